@@ -17,14 +17,12 @@ const (
 	// several on one connection.
 	group = 0
 
-	flagReject    = 1 << 0
-	flagForce     = 1 << 1 // in a MsgReadIndex: NeedsClock
-	flagSnapshot  = 1 << 2
-	flagLowDisk   = 1 << 3
-	flagMaxMemory = 1 << 4
-	flagLevel     = 1 << 5
-	flagWaiting   = 1 << 6
-	laterFlags    = 7 // flags of later versions begin with this bit
+	flagReject   = 1 << 0
+	flagForce    = 1 << 1 // in a MsgReadIndex: NeedsClock
+	flagSnapshot = 1 << 2
+	flagLowDisk  = 1 << 3
+	// flagOptional is the flag of the first of optionalNumbers. All higher flags announce a number, too.
+	flagOptional = 1 << 4
 
 	crcBytes = 4
 	// minEntryBytes is the size of an entry without data: type, three one-byte numbers, crc.
@@ -39,10 +37,18 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // errMalformed is wrapped by all errors of decodeMessage.
 var errMalformed = errors.New("malformed message")
 
-// appendMessage encodes m in the format of doc.go. It leaves out From, To and Incarnation, because
-// the handshake has proven them for the connection.
-func appendMessage(dst []byte, m *Message) []byte {
-	start := len(dst)
+// optionalNumbers returns the numbers that are sent only if they are not 0, in the order of their
+// flags. Add a new one at the end. Older versions skip it.
+func optionalNumbers(m *Message) []*uint64 {
+	return []*uint64{
+		&m.MaxMemory,
+		&m.Level,
+		&m.Waiting,
+	}
+}
+
+// flags returns the flags of the format.
+func (m *Message) flags() uint64 {
 	var flags uint64
 	if m.Reject || m.Replica.Reject {
 		flags |= flagReject
@@ -56,28 +62,27 @@ func appendMessage(dst []byte, m *Message) []byte {
 	if m.LowDisk {
 		flags |= flagLowDisk
 	}
-	if m.MaxMemory != 0 {
-		flags |= flagMaxMemory
+	for i, v := range optionalNumbers(m) {
+		if *v != 0 {
+			flags |= flagOptional << i
+		}
 	}
-	if m.Level != 0 {
-		flags |= flagLevel
-	}
-	if m.Waiting != 0 {
-		flags |= flagWaiting
-	}
-	dst = binary.AppendUvarint(append(dst, codecVersion, m.typeNumber()), flags)
+	return flags
+}
+
+// appendMessage encodes m in the format of doc.go. It leaves out From, To and Incarnation, because
+// the handshake has proven them for the connection.
+func appendMessage(dst []byte, m *Message) []byte {
+	start := len(dst)
+	dst = binary.AppendUvarint(append(dst, codecVersion, m.typeNumber()), m.flags())
 	dst = binary.AppendUvarint(dst, group)
 	for _, v := range numbers(m) {
 		dst = binary.AppendUvarint(dst, *v)
 	}
-	if m.MaxMemory != 0 {
-		dst = binary.AppendUvarint(dst, m.MaxMemory)
-	}
-	if m.Level != 0 {
-		dst = binary.AppendUvarint(dst, m.Level)
-	}
-	if m.Waiting != 0 {
-		dst = binary.AppendUvarint(dst, m.Waiting)
+	for _, v := range optionalNumbers(m) {
+		if *v != 0 {
+			dst = binary.AppendUvarint(dst, *v)
+		}
 	}
 	if s := m.Snapshot; s != nil {
 		config := s.Config.Append(nil)
@@ -110,18 +115,14 @@ func appendEntry(dst []byte, e *raft.Entry) []byte {
 // messageSize returns the exact size of an encoded message. RESP needs the length first, and the
 // queues have a limit in bytes.
 func messageSize(m *Message) int {
-	n := 3 + uvarintSize(group) + uvarintSize(uint64(m.entryCount())) + crcBytes
+	n := 2 + uvarintSize(m.flags()) + uvarintSize(group) + uvarintSize(uint64(m.entryCount())) + crcBytes
 	for _, v := range numbers(m) {
 		n += uvarintSize(*v)
 	}
-	if m.MaxMemory != 0 {
-		n += uvarintSize(m.MaxMemory)
-	}
-	if m.Level != 0 {
-		n += uvarintSize(m.Level)
-	}
-	if m.Waiting != 0 {
-		n += uvarintSize(m.Waiting)
+	for _, v := range optionalNumbers(m) {
+		if *v != 0 {
+			n += uvarintSize(*v)
+		}
 	}
 	if s := m.Snapshot; s != nil {
 		config := len(s.Config.Append(nil))
@@ -202,16 +203,14 @@ func decodeMessage(b []byte) (Message, error) {
 	for _, v := range numbers(&m) {
 		*v = d.uvarint()
 	}
-	if flags&flagMaxMemory != 0 {
-		m.MaxMemory = d.uvarint()
+	optional := flags / flagOptional
+	for _, v := range optionalNumbers(&m) {
+		if optional&1 != 0 {
+			*v = d.uvarint()
+		}
+		optional >>= 1
 	}
-	if flags&flagLevel != 0 {
-		m.Level = d.uvarint()
-	}
-	if flags&flagWaiting != 0 {
-		m.Waiting = d.uvarint()
-	}
-	for range bits.OnesCount64(flags >> laterFlags) {
+	for range bits.OnesCount64(optional) { // numbers of later versions
 		d.uvarint()
 	}
 	var config []byte

@@ -30,7 +30,9 @@ func drawMessage(t *rapid.T) Message {
 			LogTerm: rapid.Uint64().Draw(t, "logTerm"), Commit: rapid.Uint64().Draw(t, "commit"),
 			LowDisk: rapid.Bool().Draw(t, "lowDisk"),
 		},
-		MaxMemory: rapid.Uint64().Draw(t, "maxMemory"), Level: rapid.Uint64().Draw(t, "level"), Waiting: rapid.Uint64().Draw(t, "waiting"),
+	}
+	for _, v := range optionalNumbers(&m) {
+		*v = rapid.Uint64().Draw(t, "optional")
 	}
 	count := rapid.IntRange(0, 5).Draw(t, "entries")
 	data := func() []byte {
@@ -172,7 +174,7 @@ func TestGoldenBytesOfTypes(t *testing.T) {
 // A later version may add numbers, each with its own flag. This version skips them.
 func TestDecodeWithFlagsOfALaterVersion(t *testing.T) {
 	b := []byte{codecVersion, byte(raft.MsgHeartbeat)}
-	b = binary.AppendUvarint(b, flagLevel|1<<7|1<<20)
+	b = binary.AppendUvarint(b, 32|1<<40|1<<60)
 	b = append(b, group, 1, 2, 3, 4, 5, 6, 7)
 	b = append(b, 8)      // Level
 	b = append(b, 99, 99) // a number that this version does not know

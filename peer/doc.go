@@ -71,15 +71,13 @@
 //	message   bytes    content
 //	version   1        1
 //	type      1        raft.MessageType or ReplicaMessageType
-//	flags     uvarint  1 Reject, 2 Force or NeedsClock, 4 Snapshot present, 8 LowDisk, 16 MaxMemory
-//	                   present, 32 Level present, 64 Waiting present
+//	flags     uvarint  1 Reject, 2 Force or NeedsClock, 4 Snapshot present, 8 LowDisk;
+//	                   16, 32, 64, …: an optional number is present
 //	group     uvarint  0, the only Raft group
 //	numbers   uvarint  Term, LogIndex, LogTerm, Commit, Round or Nonce, Index, ID; for a
 //	                   ReplicaMessage Term, 0, 0, 0, Boot, Result, ID
-//	memory    uvarint  with flag 16: MaxMemory
-//	level     uvarint  with flag 32: Level
-//	waiting   uvarint  with flag 64: Waiting
-//	later     uvarint  one for each flag from 128 on
+//	optional  uvarint  one for each flag from 16 on: MaxMemory, Level, Waiting, and so on in
+//	                   the order of optionalNumbers
 //	snapshot           with flag 4: Index, Term uvarint; length uvarint,
 //	                   raft.Configuration
 //	count     uvarint  entries, at most 65536
