@@ -81,7 +81,7 @@ const (
 	voters    = `max(redoubt_raft_members{#,role="voter"})`
 	votersUp  = `count(redoubt_raft_state{#,state="learner"} == 0)`
 	isServing = `(` + votersUp + ` >= bool floor(` + voters + ` / 2) + 1) * max(redoubt_raft_has_leader{#})`
-	isWhole   = `(` + votersUp + ` >= bool ` + voters + `) * min(redoubt_raft_has_leader{#}) * (min(redoubt_raft_peer_up{#}) or vector(1))`
+	isWhole   = `(` + votersUp + ` >= bool ` + voters + `) * min(redoubt_raft_has_leader{#}) * (min(redoubt_raft_peer_up{#}) or vector(1)) * (1 - max(redoubt_problem{#}) or vector(1))`
 )
 
 func rows() []row {
@@ -92,7 +92,7 @@ func rows() []row {
 func health() []panel {
 	return []panel{
 		{kind: "stat", title: "Cluster", width: 6, height: 4,
-			about:   "HEALTHY: all voters run, know the leader and can reach each other. DEGRADED: the cluster serves clients, but one of these conditions is false. DOWN: there is no majority with a leader, so the cluster does not serve clients.",
+			about:   "HEALTHY: all voters run, know the leader, can reach each other and report no problem. DEGRADED: the cluster serves clients, but one of these conditions is false. DOWN: there is no majority with a leader, so the cluster does not serve clients.",
 			queries: q("("+isServing+" * (1 + "+isWhole+")) or vector(0)", "cluster"),
 			texts:   []text{{"2", "HEALTHY", "green"}, {"1", "DEGRADED", "orange"}, {"0", "DOWN", "red"}},
 			levels:  []level{{0, "red"}, {1, "orange"}, {2, "green"}}},

@@ -11,6 +11,7 @@ import (
 type Gauges struct {
 	Version, Revision, GoVersion string
 	LogLinesDropped              uint64
+	Problems                     []string // names of the states that need a person
 	// TLS. If there is no certificate, the time is zero and neither series exists.
 	CertificateExpiry time.Time
 	CertificateFailed bool // its files have changed and are not valid

@@ -12,6 +12,12 @@ func serverGauges() []gauge {
 		many("gauge", "redoubt_build_info", "Build information, value is always 1.",
 			[]string{"version", "revision", "goversion"},
 			func(g *Gauges, e emit) { e(1, g.Version, g.Revision, g.GoVersion) }),
+		many("gauge", "redoubt_problem", "1 for each state of this node that needs a person. The series ends with the problem.", []string{"problem"},
+			func(g *Gauges, e emit) {
+				for _, name := range g.Problems {
+					e(1, name)
+				}
+			}),
 		total("redoubt_log_lines_dropped_total", "Log lines that could not be written to standard error, or not in time.",
 			func(g *Gauges) float64 { return float64(g.LogLinesDropped) }),
 		many("gauge", "redoubt_tls_certificate_expiry_timestamp_seconds", "Unix time at which the certificate in use expires.", nil,

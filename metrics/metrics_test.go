@@ -15,7 +15,7 @@ import (
 // full returns a state in which every series that is read at a scrape has a sample.
 func full() Gauges {
 	return Gauges{
-		Version: "0.1.0", Revision: "abc", GoVersion: "go1.26",
+		Version: "0.1.0", Revision: "abc", GoVersion: "go1.26", Problems: []string{"disk_full"},
 		CertificateExpiry: time.Unix(1_700_000_000, 0),
 		ConnectedClients:  3, BlockedClients: 1, MaxClients: 10000,
 		Databases:       []DatabaseGauges{{DB: 0, Keys: 7, KeysExpiring: 2}, {DB: 9, Keys: 1}},
@@ -123,7 +123,7 @@ func TestPlannedSeries(t *testing.T) {
 	}
 	planned := strings.Fields(`
 		redoubt_build_info redoubt_connected_clients redoubt_blocked_clients redoubt_pubsub_channels
-		redoubt_pubsub_patterns redoubt_pubsubshard_channels
+		redoubt_pubsub_patterns redoubt_pubsubshard_channels redoubt_problem
 		redoubt_max_clients redoubt_connections_received_total redoubt_rejected_connections_total
 		redoubt_commands_total redoubt_commands_duration_seconds_total redoubt_commands_failed_total
 		redoubt_command_latency_seconds redoubt_errors_total redoubt_forwarded_commands_total

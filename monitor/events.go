@@ -127,6 +127,16 @@ func (d *differ) node(before, m *Figures) {
 	if m.StatusPage.Role == RoleCandidate && before.StatusPage.Role != RoleCandidate {
 		d.say("election", LevelWarn, "%s does not hear from a leader and is now a candidate", id)
 	}
+	for _, p := range m.Problems {
+		if !before.Problems.Has(p.Name) {
+			d.say("health", LevelWarn, "%s has the problem %s: %s", id, p.Name, p.Text)
+		}
+	}
+	for _, p := range before.Problems {
+		if !m.Problems.Has(p.Name) {
+			d.say("health", LevelInfo, "%s no longer has the problem %s", id, p.Name)
+		}
+	}
 	// Without a leader no node is ready. The events about the election say enough.
 	if before.Ready != m.Ready && d.next.Leader != "" && d.prev.Leader != "" {
 		if m.Ready {

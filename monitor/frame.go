@@ -121,7 +121,7 @@ func (h *History) memberLine(m *Member, s Screen) string {
 	switch {
 	case m.Role == RoleLeader:
 		role = colour(LevelInfo).Bold(true).Render(role)
-	case m.Role == RoleCandidate || !m.Ready:
+	case m.Role == RoleCandidate || !m.Ready || len(m.Problems) > 0:
 		role = colour(LevelWarn).Bold(true).Render(role)
 	}
 	return line[:roleAt] + role + line[end:]

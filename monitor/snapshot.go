@@ -255,6 +255,25 @@ const (
 
 // Verdict summarizes the state of the cluster. LevelInfo means that the cluster is healthy.
 func (s *Snapshot) Verdict() (Level, string) {
+	level, text := s.availability()
+	for _, m := range s.Members {
+		if m.Figures == nil {
+			continue
+		}
+		for _, p := range m.Problems {
+			switch line := fmt.Sprintf("%s has the problem %s: %s", m.ID, p.Name, p.Text); {
+			case level == LevelInfo:
+				level, text = LevelWarn, line
+			case !p.Unready || !strings.Contains(text, m.ID+" is not ready"):
+				text += "; " + line
+			}
+		}
+	}
+	return level, text
+}
+
+// availability says whether the cluster and all its members serve clients.
+func (s *Snapshot) availability() (Level, string) {
 	all, up := s.voters()
 	switch {
 	case s.MembersUp == 0:

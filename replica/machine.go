@@ -98,6 +98,7 @@ type Machine struct {
 	memory     memoryLimits
 	levels     levels
 	waiters    waiters
+	problems   Problems
 	diskFull   bool // little free space: this node should not be the leader
 	diskClosed bool // almost no free space: this node also refuses writes from the leader
 	fx         Effects

@@ -110,6 +110,7 @@ type Node struct {
 
 	pauses  snapshotPauses
 	leader  leaderHint
+	logged  Problems   // those whose beginning is in the log
 	led     leaderHint // the newest known leader
 	contact uint64     // tick of the last contact with the leader or, on the leader, with a majority
 

@@ -32,6 +32,7 @@ type Status struct {
 	DiskFull        bool // little free space: this node should not be the leader
 	Pending         int  // proposed batches without an answer
 	Ready           bool // knows a leader and has caught up
+	Problems        Problems
 	// ClusterAddrs has the addresses for clients of Redis Cluster, of all members that are up. The
 	// map never changes.
 	ClusterAddrs map[raft.NodeID]string
@@ -70,6 +71,7 @@ func (n *Node) status() Status {
 		DiskFree:        n.disk.Load(),
 		DiskFull:        m.diskFull,
 		Pending:         len(m.pending),
+		Problems:        m.problems,
 	}
 	if f := n.newest.Load(); f != nil {
 		s.LastSnapshot, s.SnapshotBytes = f.at, f.bytes
@@ -88,6 +90,8 @@ func (n *Node) status() Status {
 func (n *Node) publish() {
 	s := n.status()
 	n.recent.Store(&s)
+	n.logProblems(n.logged, s.Problems)
+	n.logged = s.Problems
 	now := &membership{s.Config, n.machine.Core.Tombstones()}
 	old := n.members.Load()
 	if old != nil && slices.Equal(old.config.Members, now.config.Members) && slices.Equal(old.removed, now.removed) {

@@ -36,6 +36,7 @@ type event struct {
 	status  chan<- Status
 	result  chan<- error
 	request *Membership
+	problem *Problem
 	reason  string // evOtherCluster
 }
 
@@ -54,6 +55,8 @@ const (
 	evDisk
 	evWaiter
 	evStatus
+	evRaise
+	evResolve
 	evTransfer
 	evMembership
 	evOtherCluster
@@ -203,6 +206,10 @@ func (n *Node) handle(events []event) {
 			n.waiters = append(n.waiters, e.waiter)
 		case evStatus:
 			e.status <- n.status()
+		case evRaise:
+			m.Raise(*e.problem)
+		case evResolve:
+			m.Resolve(e.problem.Name)
 		case evTransfer:
 			e.result <- m.Core.TransferLeadership(e.peer)
 		case evMembership:

@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"strings"
 
 	"redoubt/raft"
 )
@@ -73,6 +74,12 @@ func infoRaft(_ *Server, p *page) {
 	p.field("raft_voters", voters)
 	for i, m := range s.Config.Members {
 		p.field(fmt.Sprintf("raft_member%d", i), fmt.Sprintf("id=%s,role=%s,addr=%s", m.ID, m.Role, m.Addr))
+	}
+	p.field("raft_problems", len(s.Problems))
+	// Clients split INFO at these characters.
+	plain := strings.NewReplacer("\r", " ", "\n", " ", ",", ";", "=", " ")
+	for i, problem := range s.Problems {
+		p.field(fmt.Sprintf("raft_problem%d", i), fmt.Sprintf("name=%s,text=%s", problem.Name, plain.Replace(problem.Text)))
 	}
 }
 

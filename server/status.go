@@ -35,6 +35,8 @@ type StatusPage struct {
 	CommandLevel uint64   `json:"command_level"`
 	Ready        bool     `json:"ready"`               // as /readyz
 	NotReady     []string `json:"not_ready,omitempty"` // descriptions of the failed checks
+	// Problems are the states of this node that need a person.
+	Problems replica.Problems `json:"problems,omitempty"`
 
 	Snapshot        uint64     `json:"snapshot_index"`
 	SnapshotBytes   int64      `json:"snapshot_bytes"`
@@ -107,7 +109,7 @@ func (s *Server) StatusPage() *StatusPage {
 			page.Role = RoleNew
 		}
 	}
-	page.NotReady = s.failingChecks()
+	page.NotReady, page.Problems = s.failingChecks(), st.Problems
 	page.Ready = len(page.NotReady) == 0
 	page.Members, page.Removed = members(&st), st.Config.Removed
 	return page
@@ -165,9 +167,15 @@ func (s *Server) Checks() []Check {
 	if st.Leader == "" {
 		applied = "unknown without a leader" // only the leader knows the commit index
 	}
-	return []Check{
+	checks := []Check{
 		{Name: "leader", OK: st.Leader != "", Detail: fmt.Sprintf("%s in term %d", leader, st.Term)},
 		{Name: "caught_up", OK: st.Ready, Detail: applied},
 		{Name: "disk", OK: !st.DiskFull, Detail: fmt.Sprintf("%d bytes free", st.DiskFree)},
 	}
+	for _, p := range st.Problems {
+		if p.Unready {
+			checks = append(checks, Check{Name: p.Name, Detail: p.Text})
+		}
+	}
+	return checks
 }

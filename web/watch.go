@@ -150,7 +150,7 @@ func snapshotOf(st *replica.Status) *monitor.Snapshot {
 		s.Term = st.Term
 	}
 	self := server.StatusPage{
-		Node: st.ID, Role: st.Role.String(), Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes,
+		Node: st.ID, Role: st.Role.String(), Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, Problems: st.Problems,
 		Ready: st.Ready, NotReady: []string{fmt.Sprintf("%d of %d entries applied", st.Applied, st.Commit)},
 	}
 	if st.Role == raft.PreCandidate {

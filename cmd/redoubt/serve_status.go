@@ -77,6 +77,9 @@ func (p *process) gauges() metrics.Gauges {
 		st := p.changes.Stats()
 		g.Changes = &metrics.ChangesGauges{Records: st.Records, Bytes: st.Bytes, Since: st.Since}
 	}
+	for _, problem := range s.Problems {
+		g.Problems = append(g.Problems, problem.Name)
+	}
 	for _, d := range s.Store.Databases {
 		g.Databases = append(g.Databases, metrics.DatabaseGauges{DB: d.DB, Keys: d.Keys, KeysExpiring: d.Expires})
 	}

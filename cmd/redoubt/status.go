@@ -20,8 +20,8 @@ If --addr has several addresses, separated by commas, one answer is enough.
 
   --json              print JSON for scripts: {"members":[{"id":…,"role":…},…],…}
 ` + targetUsage + `
-Exit code 0: all members answer and are ready, and there is a leader. 1: otherwise; the
-known facts are still printed. 2: wrong usage.
+Exit code 0: there is a leader, and all members are ready and have no problem.
+1: otherwise; the known facts are still printed. 2: wrong usage.
 `
 
 func runStatus(_ context.Context, args []string, stdout, stderr io.Writer) int {

@@ -40,6 +40,15 @@ groups:
           description: 'The data directory has less free space than min-free-bytes. Writes get the error MISCONF unless a majority of the voters has more free space.'
           runbook: docs/OPERATIONS.md#redoubtdiskfull
 
+      - alert: RedoubtProblem
+        expr: redoubt_problem == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} has the problem {{ $labels.problem }}'
+          description: 'redoubt status and the log of the node have the details.'
+          runbook: docs/OPERATIONS.md#redoubtproblem
+
       - alert: RedoubtNodeDown
         expr: up{job=~"redoubt.*"} == 0
         for: 1m

@@ -425,3 +425,19 @@ tests:
               summary: '2 versions run in redoubt'
               description: 'An upgrade was started but not finished.'
               runbook: docs/OPERATIONS.md#redoubtversionsdiffer
+
+  - name: 'a node reports a problem'
+    interval: 15s
+    input_series:
+      - {series: 'redoubt_problem{job="redoubt",instance="n1",problem="disk_stalled"}', values: '1x8 stale'}
+    alert_rule_test:
+      - {eval_time: 15s, alertname: RedoubtProblem}
+      - eval_time: 1m
+        alertname: RedoubtProblem
+        exp_alerts:
+          - exp_labels: {severity: warning, job: redoubt, instance: n1, problem: disk_stalled}
+            exp_annotations:
+              summary: 'n1 has the problem disk_stalled'
+              description: 'redoubt status and the log of the node have the details.'
+              runbook: docs/OPERATIONS.md#redoubtproblem
+      - {eval_time: 3m, alertname: RedoubtProblem}

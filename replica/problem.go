@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"cmp"
+	"slices"
+)
+
+// Problem is a state of a node that needs a person. The status page, `redoubt status`, INFO and the
+// metric redoubt_problem show it. The log has one line when it begins and one when it ends.
+type Problem struct {
+	// Name is a constant such as "disk_full". docs/OPERATIONS.md lists each name under
+	// RedoubtProblem.
+	Name string `json:"name"`
+	// Text says what is wrong. It may change while the problem lasts.
+	Text string `json:"text"`
+	// Unready: the node cannot serve clients while the problem lasts.
+	Unready bool `json:"unready,omitempty"`
+}
+
+// Problems is a list that is sorted by name. It never changes, so goroutines may share it.
+type Problems []Problem
+
+func (ps Problems) find(name string) (int, bool) {
+	return slices.BinarySearchFunc(ps, name, func(p Problem, name string) int { return cmp.Compare(p.Name, name) })
+}
+
+// Has reports whether the list has a problem with this name.
+func (ps Problems) Has(name string) bool {
+	_, found := ps.find(name)
+	return found
+}
+
+// Problems returns the current problems of the node.
+func (m *Machine) Problems() Problems { return m.problems }
+
+// Raise begins a problem, or updates the one with the same name.
+func (m *Machine) Raise(p Problem) {
+	switch i, found := m.problems.find(p.Name); {
+	case !found:
+		m.problems = slices.Concat(m.problems[:i], Problems{p}, m.problems[i:])
+	case m.problems[i] != p:
+		m.problems = slices.Concat(m.problems[:i], Problems{p}, m.problems[i+1:])
+	}
+}
+
+// Resolve ends the problem with this name, if there is one.
+func (m *Machine) Resolve(name string) {
+	if i, found := m.problems.find(name); found {
+		m.problems = slices.Concat(m.problems[:i], m.problems[i+1:])
+	}
+}
+
+// Raise is Machine.Raise for code that runs outside a turn.
+func (n *Node) Raise(p Problem) { n.post(event{kind: evRaise, problem: &p}) }
+
+// Resolve is Machine.Resolve for code that runs outside a turn.
+func (n *Node) Resolve(name string) { n.post(event{kind: evResolve, problem: &Problem{Name: name}}) }
+
+// logProblems logs the problems that have begun or ended.
+func (n *Node) logProblems(old, now Problems) {
+	for _, p := range now {
+		if !old.Has(p.Name) {
+			n.log.Warn(p.Text, "event", "problem", "problem", p.Name)
+		}
+	}
+	for _, p := range old {
+		if !now.Has(p.Name) {
+			n.log.Info("the problem has ended", "event", "problem", "problem", p.Name)
+		}
+	}
+}
