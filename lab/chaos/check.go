@@ -100,18 +100,15 @@ func seenIn(ops []Operation) seen {
 		}
 	}
 	for _, op := range ops {
-		if !op.Known {
-			continue
-		}
-		switch op.Verb {
-		case Get, GetSet:
+		switch {
+		case op.Verb == Swap: // the client has read the old value, whatever happened to its EXEC
+			s.values[op.Old] = true
+		case op.Known && (op.Verb == Get || op.Verb == GetSet):
 			s.values[op.Reply] = true
 			for part := range strings.SplitAfterSeq(op.Reply, ";") {
 				s.parts[part] = true
 			}
 			s.whole = s.whole || op.Call > lastAppend
-		case Swap:
-			s.values[op.Old] = true
 		}
 	}
 	return s

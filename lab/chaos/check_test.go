@@ -3,6 +3,7 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -65,6 +66,8 @@ func TestCheck(t *testing.T) {
 		{"unknown APPEND that only a length shows", []Operation{unknown(0, Append, "a;"), op(2, 3, Append, "b;", "4")}, false},
 
 		{"SWAP", []Operation{op(0, 1, Set, "a", "OK"), swap(2, 3, "a", "b"), op(4, 5, Get, "", "b")}, false},
+		{"unknown SWAP of an unknown SET", []Operation{unknown(0, Set, "a"),
+			{Verb: Swap, Key: "k", Old: "a", Arg: "b", Call: 2, Return: Forever}, op(5, 6, Get, "", "b")}, false},
 		{"SWAP over somebody's write", []Operation{op(0, 1, Set, "a", "OK"), op(2, 3, Set, "b", "OK"), swap(4, 5, "a", "c")}, true},
 
 		{"PAIR", []Operation{op(0, 1, Pair, "", "1 1"), op(2, 3, Both, "", "1 1")}, false},
@@ -117,5 +120,29 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 	}
 	if took := time.Since(began); took > 30*time.Second {
 		t.Errorf("it took %s", took)
+	}
+}
+
+// The checker accepts every history of a correct store, whichever requests and replies are lost.
+func TestCorrectHistoriesAreAccepted(t *testing.T) {
+	families := [][]Verb{{Set, GetSet, Swap, Get}, {Append, Get}, {Incr, Get}, {Pair, Both}}
+	for seed := range uint64(2000) {
+		rng := rand.New(rand.NewPCG(seed, 0))
+		verbs, value := families[seed%4], ""
+		var ops []Operation
+		for i := range int64(8) {
+			o := op(10*i-rng.Int64N(25), 10*i+rng.Int64N(25), verbs[rng.IntN(len(verbs))], fmt.Sprint(i, ";"), "")
+			o.Old, o.Known = value, rng.IntN(2) == 0
+			if o.Known || rng.IntN(3) > 0 {
+				o.Reply, value = step(value, o)
+			}
+			if !o.Known {
+				o.Reply, o.Return = "", Forever
+			}
+			ops = append(ops, o)
+		}
+		if j := Check(t.Context(), ops, time.Minute); len(j.NotLinearizable) > 0 {
+			t.Fatalf("seed %d: a correct history is rejected: %v", seed, ops)
+		}
 	}
 }
