@@ -39,6 +39,7 @@
 // A proposal belongs to the term of the leader that received it. The terms in a log never decrease.
 // So when an entry of a later term is applied, and ours was not, ours will never be. The batch was
 // certainly not executed, and the node proposes it again to the new leader. The client does not notice.
+// The same happens to a proposal that a broken connection has lost (machine_forward.go).
 //
 // The client gets -UNCERTAIN only if its timeout ends before the outcome is known, if a snapshot that
 // may contain the entry replaces the state, or if the node stops.

@@ -74,6 +74,7 @@ type Machine struct {
 	refused []*Batch          // refused by the leader; proposed again after the next tick
 
 	forwards [][]byte // entries of this turn for another leader
+	losses   losses
 	seen     seen
 	bootTerm uint64 // term when this process began
 
@@ -278,6 +279,7 @@ func (m *Machine) Wrote(seq uint64) {
 func (m *Machine) Flush() Effects {
 	m.startRound()
 	m.startReads()
+	m.probeForwards()
 	m.sendForwards()
 	out := m.Core.Flush()
 	if out.Write != nil {
@@ -349,6 +351,7 @@ func (m *Machine) handOver(committed []raft.Entry) {
 			if o, ok := fsm.EntryOrigin(e.Data); ok && o.Boot == m.boot {
 				item.Batch = m.pending[o.Seq]
 				delete(m.pending, o.Seq)
+				m.skipped(o.Seq)
 			}
 		}
 		m.fx.Apply = append(m.fx.Apply, item)

@@ -13,6 +13,8 @@ import (
 // term. The outcome of a write is known when one of these happens:
 //   - Its entry is committed.
 //   - An entry of a later term is committed, and this one is not. Then it never will be.
+//   - A later proposal of this process is committed, and this one is not. Then it never will be,
+//     because a leader appends the proposals of a process only in the order of their numbers.
 //   - It was certainly not sent, or certainly not appended.
 
 // seen has the newest sequence number that the leader has received in its term, for each process of
@@ -30,6 +32,40 @@ func (s *seen) in(term uint64) {
 		s.term = term
 		clear(s.seq)
 		clear(s.asked)
+	}
+}
+
+// losses is what a follower needs to find proposals and refusals that a broken connection has lost.
+type losses struct {
+	committed uint64 // number of the newest committed proposal of this process
+	sentTick  uint64 // when the newest proposal was forwarded
+}
+
+// skipped is called when proposal seq is committed. It proposes the open batches with lower numbers
+// again.
+func (m *Machine) skipped(seq uint64) {
+	for l := &m.losses; l.committed < min(seq, m.seq); {
+		l.committed++
+		if lost := m.pending[l.committed]; lost != nil {
+			delete(m.pending, lost.seq)
+			m.waiting = append(m.waiting, lost)
+		}
+	}
+}
+
+// probeForwards proposes an empty entry if proposals are open and none has followed them for an
+// election timeout. Its commit shows which of them were lost. A second copy of a proposal would not
+// do: it may be large, and the leader ignores it if it has refused the first.
+func (m *Machine) probeForwards() {
+	quiet := len(m.forwards) == 0 && m.ticks-m.losses.sentTick >= uint64(m.Core.ElectionTicks())
+	if quiet && len(m.pending) > 0 && m.canPropose() && !m.leads() {
+		m.seq++
+		probe := fsm.AppendEntry(nil, nil)
+		fsm.SetOrigin(probe, fsm.Origin{Boot: m.boot, Seq: m.seq})
+		m.forwards = append(m.forwards, probe)
+	}
+	if len(m.forwards) > 0 {
+		m.losses.sentTick = m.ticks
 	}
 }
 

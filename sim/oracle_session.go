@@ -80,7 +80,7 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 		return
 	}
 	c := o.origins[origin]
-	if c == nil && givesUp(e) {
+	if c == nil && (givesUp(e) || !fsm.HasCommands(e.Data)) {
 		return
 	}
 	if c == nil {
