@@ -65,6 +65,13 @@ func (l *Log) add(w *raft.Write, st *AppendStats) error {
 	if w.HardState.Term < l.hardState.Term || len(w.HardState.Vote) > maxNodeIDBytes {
 		panic(fmt.Sprintf("wal: hard state %+v after %+v", w.HardState, l.hardState))
 	}
+	// The commit index of w may cover entries that w replaces. So a frame that ends before the
+	// first entry of w must have the old one.
+	if len(w.Entries) > 0 {
+		if err := l.makeRoom(&w.Entries[0], st); err != nil {
+			return err
+		}
+	}
 	l.hardState = w.HardState
 	if w.Snapshot != nil {
 		if err := l.addMark(w.Snapshot); err != nil {
@@ -77,14 +84,8 @@ func (l *Log) add(w *raft.Write, st *AppendStats) error {
 		if len(e.Data) > MaxEntryBytes {
 			return l.poison(fmt.Errorf("entry %d has %d bytes, more than %d", e.Index, len(e.Data), MaxEntryBytes))
 		}
-		size := recordHeaderBytes + entryHeaderBytes + len(e.Data)
-		if len(l.frame) > frameHeaderBytes && len(l.frame)+size > l.o.FrameBytes {
-			if err := l.endFrame(st); err != nil {
-				return err
-			}
-			if err := l.beginFrame(); err != nil {
-				return err
-			}
+		if err := l.makeRoom(e, st); err != nil {
+			return err
 		}
 		l.frame = appendEntry(l.frame, e)
 		l.added.sawEntry(e.Index)
@@ -92,6 +93,18 @@ func (l *Log) add(w *raft.Write, st *AppendStats) error {
 		st.Entries++
 	}
 	return nil
+}
+
+// makeRoom writes the current frame and begins a new one, if e does not fit.
+func (l *Log) makeRoom(e *raft.Entry, st *AppendStats) error {
+	size := recordHeaderBytes + entryHeaderBytes + len(e.Data)
+	if len(l.frame) <= frameHeaderBytes || len(l.frame)+size <= l.o.FrameBytes {
+		return nil
+	}
+	if err := l.endFrame(st); err != nil {
+		return err
+	}
+	return l.beginFrame()
 }
 
 func (l *Log) checkEntry(e *raft.Entry, following bool) {

@@ -94,6 +94,7 @@ func (m *model) moveTo(s raft.SnapshotMeta) {
 func (m *model) open(t *rapid.T) {
 	o := small
 	o.CacheBytes = rapid.SampledFrom([]int{0, 1, 300}).Draw(t, "cache")
+	o.FrameBytes = rapid.SampledFrom([]int{1, 90, 200, 0}).Draw(t, "frame")
 	l, rec, err := Open(m.dir, testIdentity, o)
 	if err != nil {
 		t.Fatal(err)
