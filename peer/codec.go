@@ -44,6 +44,7 @@ func optionalNumbers(m *Message) []*uint64 {
 		&m.MaxMemory,
 		&m.Level,
 		&m.Waiting,
+		&m.Unready,
 	}
 }
 

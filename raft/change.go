@@ -258,7 +258,7 @@ func (c *Core) continueChange() {
 		if m.Role != Joining || m.Incarnation == 0 || !p.caughtUp(c.log.last(), c.ticks, c.cfg.ElectionTicks) {
 			continue
 		}
-		if next := config.makeVoter(m.ID); c.upHaveQuorum(&next) {
+		if next := config.makeVoter(m.ID); !p.behind && c.upHaveQuorum(&next) {
 			c.appendOwn(EntryConfig, next.Append(nil))
 			return
 		}

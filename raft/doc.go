@@ -26,6 +26,7 @@
 //	SnapshotSent(to, ok)      the transfer requested by SnapshotTo has ended
 //	NotifyCommit(to)          a client of that member waits for the commit
 //	SetLowDisk(low)           whether the disk is low on free space
+//	SetBehind(id, behind)     whether the state machine of a member is far behind
 //
 //	output                    what the runtime must do
 //	Write                     write to disk, in the order of Seq; fsync if MustSync

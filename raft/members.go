@@ -12,6 +12,18 @@ func (c *Core) ConfigAt(index uint64) Configuration { return c.configs.at(index)
 // Member returns a member of the configuration in force.
 func (c *Core) Member(id NodeID) (Member, bool) { return c.config().member(id) }
 
+// Members returns the members of the configuration in force. The slice is read-only.
+func (c *Core) Members() []Member { return c.config().Members }
+
+// SetBehind records on the leader whether the state machine of a member is far behind. A Joining
+// member gets no vote while it is: it could become the leader, or replace a member that serves
+// clients.
+func (c *Core) SetBehind(id NodeID, behind bool) {
+	if c.role == Leader && c.lead.progress[id] != nil {
+		c.lead.progress[id].behind = behind
+	}
+}
+
 // Removed reports whether id was removed from the cluster and the removal is committed.
 func (c *Core) Removed(id NodeID) bool {
 	if id == c.cfg.ID && c.removed {

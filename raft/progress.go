@@ -41,6 +41,7 @@ type progress struct {
 	heardTick uint64
 	down      bool // the connection broke, and no message has arrived since
 	lowDisk   bool // as in its last reply
+	behind    bool // see Core.SetBehind
 
 	// Catching up of a Joining member is measured in rounds (thesis §4.2.1): the entries up to
 	// goal must arrive within an election timeout after goalTick.

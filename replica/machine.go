@@ -49,6 +49,7 @@ type Limits struct {
 	LocalReads    bool   // reads use the local state unless they ask for more
 	TimeoutMs     int64  // a batch gets an answer within this time, unless the applier already has it
 	SnapshotBytes int    // growth of the log after which a snapshot is due, if it is also more than half of the newest one
+	SampleEveryMs int64  // time between two reads that check readiness; 0 = a node with a leader has caught up
 	SnapshotAgeMs int64  // age of the newest snapshot after which the next is due; 0 = no limit
 }
 
@@ -92,6 +93,10 @@ type Machine struct {
 	heard       map[raft.NodeID]uint64 // tick of the newest message from each member
 	sharedIndex uint64                 // index of the newest checkpoint that this node has written into the log
 
+	readSample  readSample
+	writeSample writeSample
+	peers       map[raft.NodeID]peerReport
+
 	requests  []*Membership
 	requestID uint64
 
@@ -114,6 +119,7 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		bootTerm: bootTerm,
 		Core:     core, limits: l, boot: boot, rng: rng, NowMs: nowMs,
 		pending:    map[uint64]*Batch{},
+		peers:      map[raft.NodeID]peerReport{},
 		heard:      map[raft.NodeID]uint64{},
 		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
 		reads:      reads{asked: map[uint64]*readGroup{}},
@@ -153,6 +159,9 @@ func (m *Machine) start(b *Batch) {
 		b.fail(resp.ErrEntryTooLarge)
 	case m.diskClosed && !m.leads():
 		b.fail(resp.ErrMisconf) // this node would not accept the entry from the leader
+	case m.diskHangs() && !m.leads():
+		notExecuted, _ := m.timeoutTexts()
+		b.fail(notExecuted) // the leader would execute it, and the client would get -UNCERTAIN
 	default:
 		m.waiting = append(m.waiting, b)
 	}
@@ -227,6 +236,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardMaxMemory(&msg)
 	m.heardLevel(&msg)
 	m.heardWaiting(&msg)
+	m.heardUnready(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
 		m.round.forwarded = append(m.round.forwarded, msg)
@@ -278,7 +288,7 @@ func (m *Machine) Wrote(seq uint64) {
 // Flush ends a turn and returns its effects.
 func (m *Machine) Flush() Effects {
 	m.startRound()
-	m.startReads()
+	m.sampleRead(m.startReads())
 	m.probeForwards()
 	m.sendForwards()
 	out := m.Core.Flush()
@@ -300,6 +310,9 @@ func (m *Machine) Flush() Effects {
 		m.round.written(out.Write, m.UpMicros)
 	}
 	m.confirmed(out.Reads, out.FailedReads)
+	m.sampleConfirmed(out.Reads, out.FailedReads)
+	m.sampleWrite(out.Write)
+	m.reportDelay()
 	m.snapshotIfDue()
 	m.feed(out.SnapshotTo)
 	m.fx.Fetch = out.Fetch
@@ -322,6 +335,10 @@ type heldMessage struct {
 // send sends a message when write number after is durable.
 func (m *Machine) send(msg peer.Message, after uint64) {
 	msg.MaxMemory, msg.Level, msg.Waiting = m.memory.own, m.limits.HighestLevel, m.waitingBoot()
+	msg.Unready = m.unreadyFor(msg.Type)
+	if after > m.persisted && len(m.held) >= maxHeld && m.diskHangs() {
+		return
+	}
 	if after > m.persisted {
 		m.held = append(m.held, heldMessage{msg, after})
 		return
@@ -380,23 +397,24 @@ func (m *Machine) overtaken(term uint64) {
 
 // expire answers each batch whose timeout has ended.
 func (m *Machine) expire() {
+	notExecuted, unknown := m.timeoutTexts()
 	kept := m.waiting[:0]
 	for _, b := range m.waiting {
 		if m.upMs() < b.deadlineMs {
 			kept = append(kept, b)
 			continue
 		}
-		b.fail(resp.ErrClusterDown)
+		b.fail(notExecuted)
 	}
 	clear(m.waiting[len(kept):])
 	m.waiting = kept
 	for _, seq := range sortedKeys(m.pending) {
 		if b := m.pending[seq]; m.upMs() >= b.deadlineMs {
 			delete(m.pending, seq)
-			b.uncertain("no majority confirmed the write in time")
+			b.uncertain(unknown)
 		}
 	}
-	m.reads.expire(m.upMs())
+	m.reads.expire(m.upMs(), notExecuted)
 }
 
 // Stop answers all open batches, because the node stops.
@@ -409,7 +427,7 @@ func (m *Machine) Stop() {
 		b.fail(resp.ErrClusterDown)
 	}
 	m.waiting, m.refused = nil, nil
-	m.reads.expire(1<<63 - 1)
+	m.reads.expire(1<<63-1, resp.ErrClusterDown)
 	m.UpMicros = 1<<63 - 1
 	m.tickMembership()
 }

@@ -6,7 +6,6 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/resp"
 )
 
 // clockSlackMs is the greatest error of a time in a reply.
@@ -53,10 +52,11 @@ func (m *Machine) asNewAsBefore() bool {
 	return m.handed >= m.reads.former.index || m.handedTerm > m.reads.former.term
 }
 
-// startReads asks the core to confirm all reads of this turn together.
-func (m *Machine) startReads() {
+// startReads asks the core to confirm all reads of this turn together. It returns the number of
+// the request, or 0.
+func (m *Machine) startReads() uint64 {
 	if len(m.reads.queue) == 0 {
-		return
+		return 0
 	}
 	g := &readGroup{batches: m.reads.queue}
 	for _, b := range g.batches {
@@ -72,7 +72,9 @@ func (m *Machine) startReads() {
 	if err := m.Core.Read(m.reads.id, minIndex); err != nil {
 		delete(m.reads.asked, m.reads.id)
 		m.waiting = append(m.waiting, g.batches...)
+		return 0
 	}
+	return m.reads.id
 }
 
 func (r *reads) wantClock(id uint64) bool {
@@ -143,12 +145,12 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 }
 
 // expire answers reads whose timeout has ended. They were not executed.
-func (r *reads) expire(upMs int64) {
+func (r *reads) expire(upMs int64, text string) {
 	late := func(b *Batch) bool {
 		if upMs < b.deadlineMs {
 			return false
 		}
-		b.fail(resp.ErrClusterDown)
+		b.fail(text)
 		return true
 	}
 	r.queue = slices.DeleteFunc(r.queue, late)

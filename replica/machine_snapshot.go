@@ -52,6 +52,7 @@ func (m *Machine) Tick() {
 	m.tickMemory()
 	m.raiseLevel()
 	m.tickWaiters()
+	m.tickPeers()
 	m.tickMembership()
 }
 

@@ -91,7 +91,7 @@ func (n *Node) count(b *Batch) {
 	case b.refused == "" && !b.unknown:
 	case b.entry != nil:
 		m.ProposalsFailed(n.whyFailed(b)).Inc()
-	case b.refused == resp.ErrClusterDown:
+	case resp.ErrorReply(b.refused).Code() == "CLUSTERDOWN":
 		m.ReadIndexFailed.Inc()
 	}
 	if b.refused != "" || n.recent.Load().Role == raft.Leader {

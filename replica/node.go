@@ -214,7 +214,7 @@ func (n *Node) newMachine(rec wal.Recovered) *Machine {
 	}, rec.State)
 	m := NewMachine(core, rec.Snapshot, rng.Uint64(), time.Now().UnixMilli(), rng, Limits{
 		TimeoutMs: c.CommandTimeout.Milliseconds(), LocalReads: c.LocalReads, Databases: c.Store.Databases, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
-		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(),
+		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(), SampleEveryMs: SampleEveryMs,
 	})
 	m.reads.former.index, m.reads.former.term = rec.Last()
 	if f := n.newest.Load(); f != nil {

@@ -29,9 +29,12 @@ type Status struct {
 	Level           uint64        // the valid command level
 	LogAhead        time.Duration // how far log time is ahead of this node's clock
 	DiskFree        uint64
-	DiskFull        bool // little free space: this node should not be the leader
-	Pending         int  // proposed batches without an answer
-	Ready           bool // knows a leader and has caught up
+	DiskFull        bool          // little free space: this node should not be the leader
+	Pending         int           // proposed batches without an answer
+	Ready           bool          // answers clients now, see Machine.Ready
+	CaughtUp        bool          // linearizable reads end in time
+	Wanted          uint64        // the newest entry that reads are known to need
+	Unready         []raft.NodeID // the members that are known not to be ready
 	Problems        Problems
 	// ClusterAddrs has the addresses for clients of Redis Cluster, of all members that are up. The
 	// map never changes.
@@ -50,9 +53,6 @@ type Status struct {
 // Opened reports whether the node has opened its log and snapshot. Before that only ID and Loading
 // are set.
 func (s *Status) Opened() bool { return s.ClusterID != "" }
-
-// readyLag is how many committed entries a node that has caught up may still have to apply.
-const readyLag = 10_000
 
 func (n *Node) status() Status {
 	m := n.machine
@@ -82,7 +82,12 @@ func (n *Node) status() Status {
 	if s.Applied < n.recovered {
 		s.Loading = &Loading{Task: "applies its log", Since: n.began}
 	}
-	s.Ready = s.Leader != "" && s.Applied+readyLag >= s.Commit
+	s.Ready, s.CaughtUp, s.Wanted = m.Ready(), m.caughtUp(), max(s.Commit, m.readSample.index)
+	for _, member := range s.Config.Members {
+		if !m.MemberReady(member.ID) {
+			s.Unready = append(s.Unready, member.ID)
+		}
+	}
 	return s
 }
 
@@ -154,8 +159,12 @@ func (n *Node) Status() Status {
 	case s = <-fromTurn:
 	case <-n.dead:
 	}
-	if s.Loading == nil { // while loading, the applier is busy
-		n.askApplier()
+	switch {
+	case s.Loading != nil: // the applier is busy
+	case s.Applied < s.SnapshotIndex || s.Problems.Has(ProblemBehind):
+		n.askApplier(applierPatience / 10) // or `redoubt status` would call the node unreachable
+	default:
+		n.askApplier(applierPatience)
 	}
 	a := n.applierState.Load()
 	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.stats
@@ -164,13 +173,13 @@ func (n *Node) Status() Status {
 }
 
 // askApplier updates n.applierState if the applier answers in time.
-func (n *Node) askApplier() {
+func (n *Node) askApplier(patience time.Duration) {
 	answer := make(chan Applied, 1)
 	n.applies.push(ApplyItem{ask: answer})
 	select {
 	case a := <-answer:
 		n.applierState.Store(&a)
-	case <-time.After(applierPatience):
+	case <-time.After(patience):
 	case <-n.dead:
 	}
 }

@@ -271,7 +271,7 @@ func (n *Node) afterTurn(ticked bool) {
 	if ticked && id != "" {
 		n.contact = n.machine.ticks - n.machine.contactTicks()
 	}
-	if ticked || changed {
+	if ticked || changed || n.machine.Ready() != n.recent.Load().Ready {
 		n.publish()
 		n.fenceIfRefused()
 	}

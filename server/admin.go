@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"net"
+	"slices"
 	"strconv"
 	"time"
 
@@ -92,6 +93,8 @@ func attached(s *replica.Status) []follower {
 		f := follower{match: p.Match, state: "online"}
 		if p.State == "snapshot" {
 			f.state = "send_bulk"
+		} else if slices.Contains(s.Unready, p.ID) {
+			f.state = "wait_bgsave" // Redis has no other word for a replica that is not online
 		}
 		f.host, f.port = splitAddr(memberAddr(s, p.ID))
 		list = append(list, f)

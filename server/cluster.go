@@ -127,7 +127,7 @@ func shard(st *replica.Status) (list []shardMember) {
 
 func clusterSlots(c *conn, _ [][]byte, dst []byte) []byte {
 	st := c.server.settled()
-	list := shard(&st)
+	list := slices.DeleteFunc(shard(&st), func(m shardMember) bool { return m.NotReady && !m.isMaster })
 	dst = resp.AppendArray(dst, 1)
 	dst = resp.AppendArray(dst, 2+len(list))
 	dst = resp.AppendInt(resp.AppendInt(dst, 0), keyspace.SlotCount-1)
@@ -155,7 +155,10 @@ func clusterShards(c *conn, _ [][]byte, dst []byte) []byte {
 	dst = resp.AppendInt(resp.AppendInt(dst, 0), keyspace.SlotCount-1)
 	dst = resp.AppendArray(resp.AppendBulkString(dst, "nodes"), len(list))
 	for _, m := range list {
-		role := "replica"
+		role, health := "replica", "online"
+		if m.NotReady {
+			health = "fail"
+		}
 		if m.isMaster {
 			role = "master"
 		}
@@ -166,7 +169,7 @@ func clusterShards(c *conn, _ [][]byte, dst []byte) []byte {
 		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "endpoint"), m.host)
 		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "role"), role)
 		dst = resp.AppendInt(resp.AppendBulkString(dst, "replication-offset"), int64(cmp.Or(m.Match, st.Applied)))
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "health"), "online")
+		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "health"), health)
 	}
 	return dst
 }
@@ -179,6 +182,9 @@ func nodeLine(st *replica.Status, list []shardMember, m *shardMember) string {
 	}
 	if m.ID == st.ID {
 		flags = "myself," + flags
+	}
+	if m.NotReady {
+		flags += ",fail"
 	}
 	_, bus := splitAddr(m.PeerAddr)
 	return fmt.Sprintf("%s %s:%s@%s %s %s 0 0 %d connected%s", m.name, m.host, m.port, bus, flags, master, st.Term, slots)
@@ -226,7 +232,7 @@ func clusterReplicas(c *conn, args [][]byte, dst []byte) []byte {
 func clusterInfo(c *conn, _ [][]byte, dst []byte) []byte {
 	st := c.server.node.Status()
 	state := "ok"
-	if st.Leader == "" {
+	if !st.Ready {
 		state = "fail"
 	}
 	text := fmt.Sprintf("cluster_state:%s\r\ncluster_slots_assigned:%[2]d\r\ncluster_slots_ok:%[2]d\r\n"+

@@ -38,7 +38,7 @@ func awaitStatus(t *testing.T, in *instance, what string, ok func(*StatusPage) b
 }
 
 func allUp(s *StatusPage) bool {
-	return s.Ready && !slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return !m.Up })
+	return s.Ready && !slices.ContainsFunc(s.Members, func(m MemberStatus) bool { return !m.Up || m.NotReady })
 }
 
 func TestStatusOfACluster(t *testing.T) {

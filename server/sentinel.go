@@ -83,6 +83,8 @@ func (c *conn) appendMaster(dst []byte, st *replica.Status, name string) []byte 
 	id, flags := st.Leader, "master"
 	if id == "" {
 		id, flags = st.ID, "s_down,o_down,master"
+	} else if slices.Contains(st.Unready, id) {
+		flags = "s_down,master"
 	}
 	others := strconv.Itoa(max(len(st.Config.Members)-1, 0))
 	fields := append(instanceFields(st, id, name, flags),
@@ -118,6 +120,8 @@ func sentinelReplicas(c *conn, _ [][]byte, dst []byte) []byte {
 		flags, link := "slave", "ok"
 		if !m.Up {
 			flags, link = "s_down,slave,disconnected", "err"
+		} else if m.NotReady {
+			flags, link = "s_down,slave", "err"
 		}
 		dst = c.appendFields(dst, append(instanceFields(&st, m.ID, m.Addr, flags),
 			"role-reported", "slave", "role-reported-time", "0", "master-link-down-time", "0", "master-link-status", link,
@@ -135,6 +139,8 @@ func sentinelSentinels(c *conn, _ [][]byte, dst []byte) []byte {
 		flags := "sentinel"
 		if !m.Up {
 			flags = "s_down,sentinel,disconnected"
+		} else if m.NotReady {
+			flags = "s_down,sentinel"
 		}
 		dst = c.appendFields(dst, append(instanceFields(&st, m.ID, nodeName(&st, m.ID), flags),
 			"last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0"))

@@ -89,7 +89,8 @@ type Server struct {
 	listeners map[net.Listener]bool // true: for clients of Redis Cluster
 	work      sync.WaitGroup        // connections and background snapshots
 
-	closing chan struct{} // closed when Shutdown begins
+	stopping atomic.Bool   // see Stopping
+	closing  chan struct{} // closed when Shutdown begins
 }
 
 // ErrClosed is returned by Serve after Shutdown.

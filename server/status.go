@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"redoubt/raft"
@@ -71,8 +72,9 @@ type MemberStatus struct {
 	Role     string      `json:"role"` // voter, learner, joining, leaving
 	Addr     string      `json:"addr"`
 	PeerAddr string      `json:"peer_addr"`
-	Up       bool        `json:"up"`              // connected
-	Match    uint64      `json:"match,omitempty"` // only known to the leader
+	Up       bool        `json:"up"`                  // connected
+	NotReady bool        `json:"not_ready,omitempty"` // as the member or the leader has reported
+	Match    uint64      `json:"match,omitempty"`     // only known to the leader
 	// Incarnation identifies the data directory. It is "" until the member was seen.
 	Incarnation string      `json:"incarnation,omitempty"`
 	Replaces    raft.NodeID `json:"replaces,omitempty"` // the member that leaves when this one has a vote
@@ -129,7 +131,7 @@ func members(st *replica.Status) []MemberStatus {
 	for _, m := range st.Config.Members {
 		s := MemberStatus{
 			ID: m.ID, Role: m.Role.String(), Addr: m.Addr, PeerAddr: m.PeerAddr, Up: up[m.ID], Match: match[m.ID],
-			Replaces: m.Replaces, Outgoing: m.Outgoing,
+			Replaces: m.Replaces, Outgoing: m.Outgoing, NotReady: slices.Contains(st.Unready, m.ID),
 		}
 		if m.Incarnation != 0 {
 			s.Incarnation = fmt.Sprintf("%016x", m.Incarnation)
@@ -156,20 +158,23 @@ func (s *Server) failingChecks() (reasons []string) {
 	return reasons
 }
 
-// Checks returns all conditions for readiness.
+// Checks returns the conditions of replica.Machine.Ready, and those of the start and the end of the
+// process.
 func (s *Server) Checks() []Check {
 	st := s.node.Recent()
 	if st.Loading != nil {
 		return []Check{{Name: "loading", Detail: st.Loading.String()}}
 	}
 	leader := cmp.Or(string(st.Leader), "none known")
-	applied := fmt.Sprintf("applied %d of %d", st.Applied, st.Commit)
+	applied := fmt.Sprintf("applied %d of %d", st.Applied, st.Wanted)
 	if st.Leader == "" {
 		applied = "unknown without a leader" // only the leader knows the commit index
+	} else if !st.CaughtUp && st.Applied >= st.Wanted {
+		applied = "waits for the confirmation of a read"
 	}
 	checks := []Check{
 		{Name: "leader", OK: st.Leader != "", Detail: fmt.Sprintf("%s in term %d", leader, st.Term)},
-		{Name: "caught_up", OK: st.Ready, Detail: applied},
+		{Name: "caught_up", OK: st.CaughtUp, Detail: applied},
 		{Name: "disk", OK: !st.DiskFull, Detail: fmt.Sprintf("%d bytes free", st.DiskFree)},
 	}
 	for _, p := range st.Problems {
@@ -177,5 +182,14 @@ func (s *Server) Checks() []Check {
 			checks = append(checks, Check{Name: p.Name, Detail: p.Text})
 		}
 	}
-	return checks
+	if s.awaitsUsers() {
+		checks = append(checks, Check{Name: "users", Detail: "the users of aclfile are not in force yet"})
+	}
+	if s.stopping.Load() {
+		return append(checks, Check{Name: "running", Detail: "stopping"})
+	}
+	return append(checks, Check{Name: "running", OK: true})
 }
+
+// Stopping records that the process will end soon. The node still serves clients, but it is not ready.
+func (s *Server) Stopping() { s.stopping.Store(true) }

@@ -197,7 +197,7 @@ func (n *node) newMachine(rec wal.Recovered) *replica.Machine {
 		CacheBytes: cmp.Or(k.CacheBytes, raft.DefaultCacheBytes), DiskStallTicks: 10 * k.ElectionTicks, Rand: newRand(n.rng.Uint64()),
 	}, rec.State)
 	return replica.NewMachine(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), replica.Limits{
-		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes,
+		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: replica.SampleEveryMs,
 	})
 }
 

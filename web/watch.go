@@ -151,7 +151,10 @@ func snapshotOf(st *replica.Status) *monitor.Snapshot {
 	}
 	self := server.StatusPage{
 		Node: st.ID, Role: st.Role.String(), Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, Problems: st.Problems,
-		Ready: st.Ready, NotReady: []string{fmt.Sprintf("%d of %d entries applied", st.Applied, st.Commit)},
+		Ready: st.Ready, NotReady: []string{fmt.Sprintf("%d of %d entries applied", st.Applied, max(st.Commit, st.Wanted))},
+	}
+	if st.CaughtUp { // the disk and the problems have their own events
+		self.NotReady = []string{"it has a problem or a full disk"}
 	}
 	if st.Role == raft.PreCandidate {
 		self.Role = monitor.RoleCandidate

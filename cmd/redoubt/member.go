@@ -168,6 +168,9 @@ func (m *memberCommand) list(ctx context.Context) error {
 		if s.Replaces != "" {
 			note = "replaces " + string(s.Replaces)
 		}
+		if s.Up && s.NotReady {
+			note = strings.TrimPrefix(note+", not ready", ", ")
+		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", s.ID, s.Role, s.Addr, s.PeerAddr, link, note)
 	}
 	if err := w.Flush(); err != nil {

@@ -162,7 +162,7 @@ func (p *process) startPorts(ctx context.Context, failed chan<- error) (stop fun
 	if p.http == nil {
 		return func() {}
 	}
-	port := web.New(p.webConfig(ctx))
+	port := web.New(p.webConfig())
 	watching, stopWatching := context.WithCancel(context.WithoutCancel(ctx)) // until the end of the shutdown
 	go port.Run(watching)
 	go func() {
@@ -307,6 +307,7 @@ func (p *process) greet(w io.Writer, created bool) {
 // shutdown transfers leadership before this node stops accepting commands, so the cluster stays
 // available. Running commands get their replies.
 func (p *process) shutdown(node *replica.Node) error {
+	p.server.Stopping()
 	ctx, cancel := context.WithTimeout(context.Background(), p.config.ShutdownTimeout)
 	defer cancel()
 	if s := node.Recent(); s.ID == s.Leader && len(s.Config.Members) > 1 {

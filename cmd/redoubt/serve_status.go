@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"net"
 	"runtime"
 	"time"
@@ -9,16 +8,15 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/server"
 	"redoubt/web"
 )
 
-// webConfig returns the configuration of the HTTP port. ctx ends when the process is asked to stop.
-func (p *process) webConfig(ctx context.Context) web.Config {
+// webConfig returns the configuration of the HTTP port.
+func (p *process) webConfig() web.Config {
 	c := p.config
 	_, port, _ := net.SplitHostPort(p.clients.Addr().String())
 	return web.Config{
-		Node: p.node, Server: p.server, Gatherer: p.reg, Ready: func() []server.Check { return p.ready(ctx) }, Log: p.log,
+		Node: p.node, Server: p.server, Gatherer: p.reg, Ready: p.server.Checks, Log: p.log,
 		Changes: p.changes,
 		Token:   c.HTTPToken, Port: port, Hosts: c.hosts(), Warnings: c.warnings(), Pprof: c.Pprof,
 	}
@@ -31,15 +29,6 @@ func (c *Config) hosts() (list []string) {
 		list = append(list, host)
 	}
 	return list
-}
-
-// ready returns the conditions for readiness.
-func (p *process) ready(ctx context.Context) []server.Check {
-	running := server.Check{Name: "running", OK: ctx.Err() == nil && p.node.Err() == nil}
-	if !running.OK {
-		running.Detail = "stopping"
-	}
-	return append(p.server.Checks(), running)
 }
 
 // role returns the role of the node as in the metrics.
