@@ -43,10 +43,11 @@ type Settings struct {
 	Fsync bool
 	Reads string // linearizable, local
 
-	Heartbeat       time.Duration
-	ElectionTimeout time.Duration
-	CommandTimeout  time.Duration
-	ShutdownTimeout time.Duration
+	Heartbeat          time.Duration
+	ElectionTimeout    time.Duration
+	MaxElectionTimeout time.Duration
+	CommandTimeout     time.Duration
+	ShutdownTimeout    time.Duration
 
 	SnapshotBytes    int64
 	SnapshotInterval time.Duration // 0 = only by size

@@ -147,6 +147,10 @@ func (s *Settings) timingRows() []setting.Row {
 			Help: "A follower starts an election if it hears nothing from the leader for this time. Each follower waits a random time between this and twice this. " +
 				"Choose much more than the round trip between nodes and the duration of an fsync.",
 			Value: setting.Duration(&s.ElectionTimeout, 10*time.Millisecond, 5*time.Minute)},
+		{Name: "max-election-timeout", Group: setting.Timing, Default: "4s",
+			Help: "While timers or messages are late on a majority of the nodes, the election timeout grows up to this. " +
+				"The command timeout grows by four times as much. With 0 both stay as they are set.",
+			Value: setting.Duration(&s.MaxElectionTimeout, 0, 5*time.Minute)},
 		{Name: "command-timeout", Group: setting.Timing, Default: "2s",
 			Help: "A command without a result after this time gets an error reply that says whether it may still be executed. " +
 				"Choose less than the read timeout of the clients (often 3 s), because clients repeat commands that get no reply.",

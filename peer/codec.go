@@ -45,6 +45,7 @@ func optionalNumbers(m *Message) []*uint64 {
 		&m.Level,
 		&m.Waiting,
 		&m.Unready,
+		&m.DelayMs,
 	}
 }
 

@@ -18,6 +18,8 @@ type Message struct {
 	// Unready: in a heartbeat, bit i is set if member i of the configuration is not ready. In the
 	// reply of a follower, it is 1 if From is behind, and 2 if From is not ready for another reason.
 	Unready uint64
+	// DelayMs is how late timers and replies are on From or, if From leads, on the fastest majority.
+	DelayMs uint64
 	// NeedsClock: in a MsgReadIndex, the replies to the reads show the time.
 	NeedsClock bool
 }

@@ -41,6 +41,7 @@ func (c *Core) preCampaign() {
 func (c *Core) campaign(force bool) {
 	c.setTerm(c.term+1, c.cfg.ID)
 	c.role = Candidate
+	c.graceTicks = c.extraTicks
 	c.votes = map[NodeID]bool{}
 	c.elapsedTicks = 0
 	c.redrawTimeout()
@@ -120,6 +121,7 @@ func (c *Core) handleVote(m *Message) {
 	if c.role != Follower {
 		c.becomeFollower()
 	}
+	c.graceTicks = c.extraTicks
 	c.setVote(m.From)
 	c.elapsedTicks = 0
 	c.send(Message{Type: MsgVoteReply, To: m.From, Nonce: m.Nonce})
@@ -128,6 +130,9 @@ func (c *Core) handleVote(m *Message) {
 func (c *Core) handleVoteReply(m *Message) {
 	if c.role != Candidate || m.Nonce != c.nonce {
 		return
+	}
+	if m.Reject {
+		c.graceTicks = 0 // the votes may be split
 	}
 	c.votes[m.From] = !m.Reject
 	c.decideElection()

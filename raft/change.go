@@ -95,7 +95,7 @@ func (c *Core) ChangeComplete(ch *MemberChange, index uint64) (complete, lost bo
 func (c *Core) upHaveQuorum(config *Configuration) bool {
 	return config.HasQuorum(func(m Member) bool {
 		p := c.lead.progress[m.ID]
-		return m.ID == c.cfg.ID || p != nil && p.keepsUp(c.log.last()) && p.up(c.ticks, c.cfg.ElectionTicks)
+		return m.ID == c.cfg.ID || p != nil && p.keepsUp(c.log.last()) && p.up(c.ticks, c.ElectionTicks())
 	})
 }
 
@@ -255,7 +255,7 @@ func (c *Core) continueChange() {
 	}
 	for _, m := range config.Members {
 		p := ld.progress[m.ID]
-		if m.Role != Joining || m.Incarnation == 0 || !p.caughtUp(c.log.last(), c.ticks, c.cfg.ElectionTicks) {
+		if m.Role != Joining || m.Incarnation == 0 || !p.caughtUp(c.log.last(), c.ticks, c.ElectionTicks()) {
 			continue
 		}
 		if next := config.makeVoter(m.ID); !p.behind && c.upHaveQuorum(&next) {

@@ -73,6 +73,8 @@ type Core struct {
 	ticks        uint64
 	elapsedTicks int // since the last message of the leader, the last granted vote or the last lost election
 	timeoutTicks int // length of the current election timeout
+	extraTicks   int // see SetExtraTicks
+	graceTicks   int // what is left of them before elapsedTicks begins to count
 
 	nonce     uint64          // random number of this process; replies to an earlier process carry another one
 	forwarded []forwardedRead // reads forwarded to the leader
@@ -161,7 +163,7 @@ func (c *Core) LogBytes() int { return c.log.size() }
 // Tick advances the core's clock by one.
 func (c *Core) Tick() {
 	c.ticks++
-	c.elapsedTicks++
+	c.tickElectionTimer()
 	c.expireForwarded()
 	if c.role == Leader {
 		c.tickLeader()
@@ -243,6 +245,7 @@ func (c *Core) PeerDown(id NodeID) {
 	// The leader may still be alive and connected to the others; the pre-vote finds out. The
 	// random delay keeps followers from starting elections at the same time.
 	c.setLeader("")
+	c.graceTicks = 0
 	delay := c.cfg.Rand.IntN(2*c.cfg.HeartbeatTicks + 1)
 	c.elapsedTicks = max(c.elapsedTicks, c.timeoutTicks-delay)
 }

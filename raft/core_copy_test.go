@@ -130,6 +130,8 @@ func (f *fingerprint) core(c *Core) {
 		f.number(uint64(c.elapsedTicks))
 	}
 	f.number(uint64(c.timeoutTicks))
+	f.number(uint64(c.extraTicks))
+	f.number(uint64(c.graceTicks))
 	f.number(c.nonce)
 	f.flag(c.lowDisk)
 	f.number(uint64(len(c.forwarded)))

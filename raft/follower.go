@@ -25,6 +25,7 @@ func (c *Core) handleLeader(m *Message) {
 	}
 	c.setLeader(m.From)
 	c.elapsedTicks = 0
+	c.graceTicks = c.extraTicks
 	fresh := m.Round > c.seenRound
 	c.seenRound = max(c.seenRound, m.Round)
 	switch m.Type {

@@ -110,7 +110,7 @@ func (c *Core) tickLeader() {
 
 func (c *Core) quorumActive() bool {
 	return c.config().HasQuorum(func(m Member) bool {
-		return m.ID == c.cfg.ID || c.lead.progress[m.ID].active(c.ticks, c.cfg.ElectionTicks)
+		return m.ID == c.cfg.ID || c.lead.progress[m.ID].active(c.ticks, c.ElectionTicks())
 	})
 }
 
@@ -188,7 +188,7 @@ func (c *Core) replicate(id NodeID, p *progress) {
 		return
 	}
 	if p.next-1 < c.log.base() {
-		if p.active(c.ticks, c.cfg.ElectionTicks) {
+		if p.active(c.ticks, c.ElectionTicks()) {
 			p.feedSnapshot()
 			c.lead.snapshotTo = append(c.lead.snapshotTo, id)
 		}

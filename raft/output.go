@@ -98,7 +98,7 @@ func (c *Core) Status() Status {
 		}
 		s.Peers = append(s.Peers, PeerStatus{
 			ID: m.ID, Match: p.match, Next: p.next, State: p.state,
-			Active: p.active(c.ticks, c.cfg.ElectionTicks), InflightBytes: p.windowBytes,
+			Active: p.active(c.ticks, c.ElectionTicks()), InflightBytes: p.windowBytes,
 		})
 	}
 	return s

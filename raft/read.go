@@ -139,7 +139,7 @@ func (c *Core) handleReadIndexReply(m *Message) {
 
 // expireForwarded fails the reads whose request or reply was lost.
 func (c *Core) expireForwarded() {
-	for len(c.forwarded) > 0 && c.ticks-c.forwarded[0].tick >= uint64(c.cfg.ElectionTicks) {
+	for len(c.forwarded) > 0 && c.ticks-c.forwarded[0].tick >= uint64(c.ElectionTicks()) {
 		c.failed = append(c.failed, c.forwarded[0].id)
 		c.forwarded = c.forwarded[1:]
 	}

@@ -31,7 +31,7 @@ func (c *Core) bestTarget(atLeast uint64) NodeID {
 	var best NodeID
 	for _, m := range c.config().Members {
 		p := c.lead.progress[m.ID]
-		if p == nil || m.Role != Voter || p.match < atLeast || !p.up(c.ticks, c.cfg.ElectionTicks) {
+		if p == nil || m.Role != Voter || p.match < atLeast || !p.up(c.ticks, c.ElectionTicks()) {
 			continue
 		}
 		if q := c.lead.progress[best]; q == nil || q.lowDisk && !p.lowDisk || q.lowDisk == p.lowDisk && p.match > q.match {
@@ -54,7 +54,7 @@ func (c *Core) continueTransfer(id NodeID) {
 func (c *Core) tickTransfer() {
 	ld := c.lead
 	if ld.transferee != "" {
-		if ld.transferTicks++; ld.transferTicks >= c.cfg.ElectionTicks {
+		if ld.transferTicks++; ld.transferTicks >= c.ElectionTicks() {
 			ld.transferee = ""
 		}
 		return
@@ -74,7 +74,7 @@ func (c *Core) transferIfDiskStalls() {
 		return
 	}
 	oldest := c.log.writes[0]
-	if c.ticks-oldest.tick <= uint64(c.cfg.DiskStallTicks) {
+	if c.ticks-oldest.tick <= uint64(c.cfg.DiskStallTicks+c.extraTicks) {
 		return
 	}
 	there := c.config().quorumValue(func(id NodeID) uint64 {
@@ -84,7 +84,7 @@ func (c *Core) transferIfDiskStalls() {
 		return c.lead.progress[id].match
 	})
 	if to := c.bestTarget(oldest.last); to != "" && there >= oldest.last {
-		c.transferForDisk(to, c.cfg.DiskStallTicks+c.cfg.ElectionTicks)
+		c.transferForDisk(to, c.cfg.DiskStallTicks+c.ElectionTicks())
 	}
 }
 

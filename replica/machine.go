@@ -51,6 +51,9 @@ type Limits struct {
 	SnapshotBytes int    // growth of the log after which a snapshot is due, if it is also more than half of the newest one
 	SampleEveryMs int64  // time between two reads that check readiness; 0 = a node with a leader has caught up
 	SnapshotAgeMs int64  // age of the newest snapshot after which the next is due; 0 = no limit
+
+	Tick        Micros
+	MaxElection Micros // delays lengthen the election timeout up to this
 }
 
 // Machine has the rules of a member around the Raft core: which batch gets which answer, when a
@@ -104,6 +107,7 @@ type Machine struct {
 	memory     memoryLimits
 	levels     levels
 	waiters    waiters
+	timing     timing
 	problems   Problems
 	diskFull   bool // little free space: this node should not be the leader
 	diskClosed bool // almost no free space: this node also refuses writes from the leader
@@ -127,6 +131,7 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
 		memory:     memoryLimits{heard: map[raft.NodeID]uint64{}},
 		snapshot:   snapshotState{meta: newest, feeding: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
+		timing:     timing{reported: map[raft.NodeID]Micros{}},
 		handed:     newest.Index,
 		handedTerm: newest.Term,
 		applied:    newest.Index,
@@ -237,6 +242,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	m.heardLevel(&msg)
 	m.heardWaiting(&msg)
 	m.heardUnready(&msg)
+	m.heardDelay(&msg)
 	switch msg.Replica.Type {
 	case peer.MsgForward:
 		m.round.forwarded = append(m.round.forwarded, msg)
@@ -339,6 +345,7 @@ func (m *Machine) send(msg peer.Message, after uint64) {
 	if after > m.persisted && len(m.held) >= maxHeld && m.diskHangs() {
 		return
 	}
+	msg.DelayMs = m.delayToSend()
 	if after > m.persisted {
 		m.held = append(m.held, heldMessage{msg, after})
 		return
@@ -400,7 +407,7 @@ func (m *Machine) expire() {
 	notExecuted, unknown := m.timeoutTexts()
 	kept := m.waiting[:0]
 	for _, b := range m.waiting {
-		if m.upMs() < b.deadlineMs {
+		if m.expiredMs() < b.deadlineMs {
 			kept = append(kept, b)
 			continue
 		}
@@ -409,12 +416,12 @@ func (m *Machine) expire() {
 	clear(m.waiting[len(kept):])
 	m.waiting = kept
 	for _, seq := range sortedKeys(m.pending) {
-		if b := m.pending[seq]; m.upMs() >= b.deadlineMs {
+		if b := m.pending[seq]; m.expiredMs() >= b.deadlineMs {
 			delete(m.pending, seq)
 			b.uncertain(unknown)
 		}
 	}
-	m.reads.expire(m.upMs(), notExecuted)
+	m.reads.expire(m.expiredMs(), notExecuted)
 }
 
 // Stop answers all open batches, because the node stops.

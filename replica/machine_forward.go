@@ -57,7 +57,7 @@ func (m *Machine) skipped(seq uint64) {
 // election timeout. Its commit shows which of them were lost. A second copy of a proposal would not
 // do: it may be large, and the leader ignores it if it has refused the first.
 func (m *Machine) probeForwards() {
-	quiet := len(m.forwards) == 0 && m.ticks-m.losses.sentTick >= uint64(m.Core.ElectionTicks())
+	quiet := len(m.forwards) == 0 && m.ticks-m.losses.sentTick >= uint64(m.Core.ConfiguredElectionTicks())
 	if quiet && len(m.pending) > 0 && m.canPropose() && !m.leads() {
 		m.seq++
 		probe := fsm.AppendEntry(nil, nil)

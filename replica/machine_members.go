@@ -166,11 +166,11 @@ func (m *Machine) tickMembership() {
 			m.settle(r, nil)
 		case r.index > 0 && m.isLost(r):
 			r.index, r.askAgain = 0, m.ticks+1
-		case m.upMs() >= r.deadlineMs && (r.index > 0 || len(r.open) > 0):
+		case m.expiredMs() >= r.deadlineMs && (r.index > 0 || len(r.open) > 0):
 			m.settle(r, ErrUnclear)
-		case m.upMs() >= r.deadlineMs && r.refusal != nil && r.refusal != raft.ErrNotLeader:
+		case m.expiredMs() >= r.deadlineMs && r.refusal != nil && r.refusal != raft.ErrNotLeader:
 			m.settle(r, r.refusal)
-		case m.upMs() >= r.deadlineMs:
+		case m.expiredMs() >= r.deadlineMs:
 			m.settle(r, ErrNoLeader)
 		case r.index == 0 && m.ticks >= r.askAgain:
 			m.ask(r)

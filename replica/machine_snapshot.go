@@ -40,6 +40,7 @@ type snapshotState struct {
 func (m *Machine) Tick() {
 	m.Core.Tick()
 	m.ticks++
+	m.tickTiming()
 	m.waiting = append(m.waiting, m.refused...)
 	m.refused = nil
 	if m.ticks%expireEveryTicks == 0 {

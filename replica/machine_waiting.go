@@ -61,7 +61,7 @@ func (m *Machine) tickWaiters() {
 		case boot == m.boot:
 		case !known:
 			w.heard[boot] = m.upMs()
-		case m.upMs()-heardMs > m.limits.TimeoutMs:
+		case m.expiredMs()-heardMs > m.limits.TimeoutMs:
 			if _, err := m.append(fsm.AppendEntry(nil, []fsm.Command{{Gone: &fsm.Gone{Boot: boot}}})); err == nil {
 				w.heard[boot] = m.upMs()
 			}

@@ -40,6 +40,7 @@ type Config struct {
 
 	Tick                          time.Duration
 	ElectionTicks, HeartbeatTicks int
+	MaxElectionTimeout            time.Duration // optional: delays lengthen the election timeout up to this
 
 	CommandTimeout   time.Duration // each batch gets an answer within this time
 	SnapshotBytes    int           // log bytes that make a snapshot due, if they are more than half of the newest one
@@ -215,6 +216,7 @@ func (n *Node) newMachine(rec wal.Recovered) *Machine {
 	m := NewMachine(core, rec.Snapshot, rng.Uint64(), time.Now().UnixMilli(), rng, Limits{
 		TimeoutMs: c.CommandTimeout.Milliseconds(), LocalReads: c.LocalReads, Databases: c.Store.Databases, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
 		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(), SampleEveryMs: SampleEveryMs,
+		Tick: Micros(c.Tick.Microseconds()), MaxElection: Micros(c.MaxElectionTimeout.Microseconds()),
 	})
 	m.reads.former.index, m.reads.former.term = rec.Last()
 	if f := n.newest.Load(); f != nil {

@@ -28,6 +28,7 @@ type Status struct {
 	MemoryPeakBytes int64         // the largest memory use of the keyspace since the start
 	Level           uint64        // the valid command level
 	LogAhead        time.Duration // how far log time is ahead of this node's clock
+	Timeouts        Timeouts
 	DiskFree        uint64
 	DiskFull        bool          // little free space: this node should not be the leader
 	Pending         int           // proposed batches without an answer
@@ -68,6 +69,7 @@ func (n *Node) status() Status {
 		Level:           m.levels.inForce,
 		LogAhead:        time.Duration(m.logAheadMs()) * time.Millisecond,
 		ContactTicks:    m.ticks - n.contact,
+		Timeouts:        m.Timeouts(),
 		DiskFree:        n.disk.Load(),
 		DiskFull:        m.diskFull,
 		Pending:         len(m.pending),

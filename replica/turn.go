@@ -107,7 +107,10 @@ func (n *Node) turn() {
 	defer crash()
 	events := n.inbox.take()
 	n.refresh()
-	ticks := n.clock.pass(n.now, n.config.Tick)
+	ticks, lost := n.clock.pass(n.now, n.config.Tick)
+	if lost > 0 {
+		n.machine.Stalled(lost)
+	}
 	for range ticks {
 		n.machine.Tick()
 	}
@@ -129,11 +132,11 @@ type clock struct {
 }
 
 // pass returns the number of ticks since the last turn. If there are too many, the process did not
-// run, and the rest is ignored.
-func (c *clock) pass(now time.Time, tick time.Duration) int {
+// run, and the rest is lost.
+func (c *clock) pass(now time.Time, tick time.Duration) (counted, lost int) {
 	passed := now.Sub(c.last) / tick
 	c.last = c.last.Add(passed * tick)
-	return min(int(passed), c.idle)
+	return min(int(passed), c.idle), max(0, int(passed)-c.idle)
 }
 
 // await sets the timer to the given number of ticks from now.

@@ -65,6 +65,9 @@ func infoRaft(_ *Server, p *page) {
 	p.field("raft_snapshot_index", s.SnapshotIndex)
 	p.field("raft_state_hash", fmt.Sprintf("%016x", s.StateHash))
 	p.field("raft_command_level", s.Level)
+	p.field("raft_delay_ms", s.Timeouts.Delay.Milliseconds())
+	p.field("raft_election_timeout_ms", s.Timeouts.Election.Milliseconds())
+	p.field("raft_command_timeout_ms", s.Timeouts.Command.Milliseconds())
 	voters := 0
 	for _, m := range s.Config.Members {
 		if m.Role == raft.Voter {

@@ -51,6 +51,7 @@ const (
 	FaultStop                           // SIGTERM: a leader transfers leadership, and the process ends cleanly after Arg ms
 	FaultPause                          // SIGSTOP
 	FaultSuspend                        // the machine is suspended: its clock stops, too
+	FaultStarve                         // the machine is short of CPU: the process waits up to Arg ms, again and again
 	FaultClockJump                      // the wall clock jumps by Arg ms and stays there
 	FaultClockRate                      // the timer runs at Arg percent
 	FaultDiskStall                      // fsync does not return
@@ -77,7 +78,7 @@ const (
 
 var faultNames = [faultKinds]string{
 	"isolate", "split", "one-way", "deaf", "mute", "bridge", "chain", "slow-link", "loss", "kill", "power", "power-all", "kill-all",
-	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause", "suspend", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
+	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause", "suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
 	"write-error", "sync-error", "meta-error", "disk-full", "slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
 	"member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
 }
@@ -179,6 +180,8 @@ func newFault(rng *rand.Rand, p *Plan, k FaultKind) Fault {
 		f.Arg = pick[int64](rng, 0, 20, 300, 1000)
 	case FaultClockJump:
 		f.Arg = pick[int64](rng, -3_600_000, -5000, -100, 100, 5000, 3_600_000)
+	case FaultStarve:
+		f.Arg = pick[int64](rng, 50, 300, 1000)
 	case FaultClockRate:
 		f.Arg = pick[int64](rng, 50, 95, 105, 200)
 	case FaultDiskSlow:
@@ -252,6 +255,8 @@ func (w *World) inject(f Fault, n *node) (end func()) {
 		return w.stop(f, n)
 	case FaultPause, FaultSuspend:
 		return w.pause(f, n)
+	case FaultStarve:
+		return w.starve(f, n)
 	case FaultClockJump:
 		n.faults.clockMs += f.Arg
 	case FaultClockRate:

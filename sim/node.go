@@ -63,6 +63,7 @@ type process struct {
 	handled       []inboxItem // inbox of the last turn, kept to reuse its memory
 	turning       bool        // a turn is scheduled
 	ticked        bool
+	tickDueUs     int64 // when the next tick is due; 0: there was none yet
 	writes        []logItem
 	writing       bool
 	applies       []replica.ApplyItem
@@ -198,6 +199,7 @@ func (n *node) newMachine(rec wal.Recovered) *replica.Machine {
 	}, rec.State)
 	return replica.NewMachine(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), replica.Limits{
 		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: replica.SampleEveryMs,
+		Tick: replica.Micros(k.tickUs()), MaxElection: replica.Micros(1000 * k.MaxElectionMs),
 	})
 }
 
@@ -302,6 +304,10 @@ func (n *node) tick() {
 	if n.faults.tickPercent > 0 {
 		us = us * 100 / n.faults.tickPercent
 	}
+	if lost := (n.w.nowUs - n.tickDueUs) / us; lost > 0 && n.tickDueUs > 0 {
+		n.machine.Stalled(int(lost))
+	}
+	n.tickDueUs = n.w.nowUs + us
 	n.after(us, n.tick)
 	n.ticked = true
 	n.turn()

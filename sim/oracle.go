@@ -28,6 +28,7 @@ type oracle struct {
 	calls         map[*replica.Batch]*call // in progress
 	unknown       []*call                  // with an unknown outcome
 	settled       uint64                   // highest index of any answered command
+	failed        int                      // number of batches that were refused or got -UNCERTAIN
 	history       history
 	queues        queueOracle
 	firstLeaderUs int64

@@ -106,6 +106,9 @@ func (o *oracle) answered(n *node, c *call) {
 	s, b := c.session, c.batch
 	delete(o.calls, b)
 	c.outcome = o.outcomeOf(b, c)
+	if c.outcome != outcomeDone {
+		o.failed++
+	}
 	switch c.outcome {
 	case outcomeDone:
 		if c.point < c.floor || c.writes && c.point == c.floor && c.floor > 0 {

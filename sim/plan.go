@@ -17,6 +17,7 @@ type Plan struct {
 	UpgradeMs  int64 `json:",omitempty"` // processes that start after this time have a higher command level; 0: never
 	Registers  bool  // clients use only single keys, and porcupine judges the history
 	Queues     bool  `json:",omitempty"` // clients wait for elements of queues
+	Starved    bool  `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
 	Pieces, OddSessions bool `json:",omitempty"`
@@ -37,6 +38,7 @@ type ClientPlan struct {
 type Knobs struct {
 	TickMs, ElectionTicks, HeartbeatTicks int
 	TimeoutMs                             int64
+	MaxElectionMs                         int64 `json:",omitempty"` // 0: timeouts do not adapt
 	MaxAppendBytes, MaxInflightBytes      int
 	MaxUncommittedBytes                   int
 	SnapshotBytes, SegmentBytes           int
@@ -104,6 +106,11 @@ func NewPlan(seed uint64) *Plan {
 	}
 	if upgrade := p.stream(streamPlan, 2, 0); upgrade.IntN(3) == 0 {
 		p.UpgradeMs = 1 + upgrade.Int64N(p.DurationMs)
+	}
+	timing := p.stream(streamPlan, 0, 1)
+	p.Knobs.MaxElectionMs = pick[int64](timing, 0, 1000, 2000)
+	if timing.IntN(40) == 0 {
+		p.starve(timing)
 	}
 	return p
 }

@@ -107,6 +107,9 @@ func (w *World) play() {
 	for _, f := range w.plan.Faults {
 		w.after(f.AtMs*1000, func() { w.begin(f) })
 	}
+	if w.plan.Starved {
+		w.watchStarved()
+	}
 	w.runUntil(w.plan.DurationMs * 1000)
 	if w.failure != nil {
 		return

@@ -13,14 +13,15 @@ const epochMs = 1_700_000_000_000
 
 // World is one run of a plan.
 type World struct {
-	plan   *Plan
-	config raft.Configuration
-	nodes  []*node
-	net    network
-	users  []*client
-	fronts []*frontEnd
-	oracle oracle
-	asked  []*request // requested changes of the members
+	plan    *Plan
+	config  raft.Configuration
+	nodes   []*node
+	net     network
+	users   []*client
+	fronts  []*frontEnd
+	oracle  oracle
+	asked   []*request // requested changes of the members
+	starved []*node    // have had FaultStarve
 
 	nowUs                 int64
 	events                eventHeap

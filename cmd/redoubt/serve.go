@@ -226,7 +226,7 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 	node, err = p.node.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: version, Seed: randomUint64(),
 		PeerListener: p.peers, PeerTLS: c.dialer(c.TLSReplication), PeerAddr: c.Self.PeerAddr, ClusterAddr: c.ClusterAnnounce, ClusterSecrets: c.clusterSecrets(), Listed: c.Listed,
-		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: heartbeatTicks,
+		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: heartbeatTicks, MaxElectionTimeout: c.MaxElectionTimeout,
 		CommandTimeout: c.CommandTimeout, SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync, LocalReads: c.Reads == "local",
 		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
