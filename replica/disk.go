@@ -1,9 +1,13 @@
 package replica
 
-import "time"
+import (
+	"time"
 
-// The feed of changes deletes its oldest changes before writes are refused: when the free space
-// falls below MinFreeBytes and a quarter (changesFraction) more.
+	"redoubt/wal"
+)
+
+// The older snapshot and the oldest changes of the feed are deleted before writes are refused: when
+// the free space falls below MinFreeBytes and a quarter (changesFraction) more.
 const changesFraction = 4
 
 // watchDisk checks the free space every second, so that writes are refused before the log has no
@@ -12,16 +16,12 @@ func (n *Node) watchDisk() {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for {
-		free, err := n.config.DataDir.FreeBytes()
+		free, err := n.makeRoom()
 		if err != nil {
 			n.fence(err)
 			return
 		}
-		if wanted := n.config.MinFreeBytes + n.config.MinFreeBytes/changesFraction; n.config.Changes != nil && free < wanted {
-			n.config.Changes.MakeRoom(int64(wanted - free))
-		}
-		n.disk.Store(free)
-		n.post(event{kind: evDisk, free: free})
+		n.post(event{kind: evDisk, free: free, ballast: n.config.DataDir.BallastBytes()})
 		select {
 		case <-n.quit:
 			return
@@ -30,9 +30,30 @@ func (n *Node) watchDisk() {
 	}
 }
 
+// makeRoom deletes what the node does not need if space is short. It returns the free space.
+func (n *Node) makeRoom() (uint64, error) {
+	dir, wanted := n.config.DataDir, n.config.MinFreeBytes+n.config.MinFreeBytes/changesFraction
+	free, err := dir.FreeBytes()
+	if err != nil || free >= wanted && !n.noRoom.Load() {
+		return free, err
+	}
+	if err := dir.RemoveOldSnapshots(n.newestSnapshot(), 1); err != nil && !wal.IsPassing(err) {
+		return 0, err
+	}
+	if free, err = dir.FreeBytes(); err == nil && n.config.Changes != nil && free < wanted {
+		n.config.Changes.MakeRoom(int64(wanted - free))
+	}
+	return free, err
+}
+
 // diskSeen passes the free space to the machine, and logs when it becomes low or sufficient.
-func (n *Node) diskSeen(free uint64) {
+func (n *Node) diskSeen(free, ballast uint64) {
+	if n.noRoom.Load() { // the free space does not show a quota
+		free = 0
+	}
+	n.disk.Store(free)
 	m := n.machine
+	m.ballastBytes = ballast
 	wasFull := m.diskFull
 	m.Disk(free, n.config.MinFreeBytes)
 	figures := []any{"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", free, "wanted_bytes", n.config.MinFreeBytes}

@@ -41,6 +41,7 @@ func (n *Node) runLogger() {
 			n.fence(err)
 			return
 		}
+		n.noRoom.Store(false)
 		clear(batch)
 		if last {
 			return
@@ -79,6 +80,9 @@ func (n *Node) awaitRoom() bool {
 	n.unwritten = n.takeWrites(n.unwritten)
 	if n.compactTo > 0 {
 		return n.compactLog() == nil
+	}
+	if !n.noRoom.Swap(true) {
+		n.post(event{kind: evDisk})
 	}
 	if time.Since(n.roomWanted) > time.Minute {
 		n.roomWanted = time.Now()

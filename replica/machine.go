@@ -69,7 +69,8 @@ type Machine struct {
 	// UpMicros is the time since the process began, for timeouts. It never jumps.
 	UpMicros int64
 
-	SnapshotFileBytes int64 // size of the newest snapshot's file
+	SnapshotFileBytes int64  // size of the newest snapshot's file
+	ballastBytes      uint64 // size of the reserve file
 
 	seq     uint64            // number of the newest proposal of this process
 	round   round             // writes that share an fsync and messages
@@ -163,7 +164,7 @@ func (m *Machine) start(b *Batch) {
 	case len(b.entry) > maxEntryBytes:
 		b.fail(resp.ErrEntryTooLarge)
 	case m.diskClosed && !m.leads():
-		b.fail(resp.ErrMisconf) // this node would not accept the entry from the leader
+		b.fail(resp.ErrMisconfHere) // the reply comes from the entry, which this node would not accept
 	case m.diskHangs() && !m.leads():
 		notExecuted, _ := m.timeoutTexts()
 		b.fail(notExecuted) // the leader would execute it, and the client would get -UNCERTAIN

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+
 	"redoubt/peer"
 	"redoubt/raft"
 )
@@ -54,6 +56,9 @@ func (m *Machine) startRound() {
 }
 
 func (m *Machine) roundOver() bool {
+	if m.diskFull && errors.Is(m.Core.Room(), raft.ErrNoRoom) {
+		return true // the round may never end, and the next one only refuses writes
+	}
 	r := &m.round
 	return r.write <= m.persisted && (r.far || m.Core.AllCommitted())
 }

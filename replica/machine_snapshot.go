@@ -92,10 +92,10 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.shareCheckpoint(a.Newest)
 }
 
-// closedFraction: below a sixteenth of the wanted free space, a follower refuses writes of the
-// leader too. This limit is low because such a follower falls behind and cannot serve linearizable
-// reads. The leader's own limit, or an operator, should stop the writes long before.
-const closedFraction = 16
+// closedBytes returns the space that a follower keeps for votes and small entries. With less, it
+// refuses writes of the leader too. This limit is low because such a follower falls behind and cannot
+// serve clients.
+func closedBytes(minFree uint64) uint64 { return min(minFree/16, 8<<20) }
 
 // roomyFraction: the disk has room again when an eighth more than the wanted space is free.
 // Otherwise writes would stop and continue every second.
@@ -103,13 +103,15 @@ const roomyFraction = 8
 
 // Disk records the free space and the wanted free space. A leader with too little transfers its
 // leadership, or refuses writes if no majority has room. A snapshot is made so that the log can be
-// cut.
+// cut, and another one before the log takes the rest of the space.
 func (m *Machine) Disk(free, minFree uint64) {
 	full := free < minFree || m.diskFull && free-minFree < minFree/roomyFraction
-	if full && !m.diskFull {
+	usable := free + m.ballastBytes // the log deletes the ballast when it needs the space
+	closed := usable < closedBytes(minFree)
+	if full && (!m.diskFull || !closed && uint64(m.snapshot.bytesSince) > usable/2) {
 		m.snapshot.wanted = true
 	}
-	m.diskFull, m.diskClosed = full, free < minFree/closedFraction
+	m.diskFull, m.diskClosed = full, closed
 	m.Core.SetLowDisk(m.diskFull)
 }
 

@@ -124,7 +124,7 @@ func (n *Node) whyFailed(b *Batch) string {
 		return metrics.FailedLostLeadership
 	case b.unknown:
 		return metrics.FailedTimeout
-	case b.refused == resp.ErrMisconf:
+	case b.refused == resp.ErrMisconf || b.refused == resp.ErrMisconfHere:
 		return metrics.FailedDiskFull
 	case b.refused == resp.ErrEntryTooLarge:
 		return metrics.FailedTooLarge

@@ -133,6 +133,7 @@ type Node struct {
 	memoryPeak   atomic.Int64
 	memoryIsFull atomic.Bool
 	disk         atomic.Uint64 // free bytes
+	noRoom       atomic.Bool   // the logger waits for room
 	installed    atomic.Uint64 // newest entry of the last snapshot that the leader has sent
 
 	wg      sync.WaitGroup

@@ -45,7 +45,7 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 		case wal.IsPassing(err):
 			// The log is not affected, and space may become free.
 			n.log.Error("snapshot not written", "event", "snapshot", "index", meta.Index, "err", err)
-			roomMade = wal.IsFull(err) && n.releaseBallast()
+			roomMade = wal.IsFull(err) && !errors.Is(err, errDoesNotFit) && n.releaseBallast()
 		default:
 			n.fence(err)
 		}
@@ -67,6 +67,9 @@ func (n *Node) releaseBallast() bool {
 }
 
 func (n *Node) writeSnapshot(meta raft.SnapshotMeta, view *fsm.Store, dropped <-chan struct{}) (wal.SnapshotFile, error) {
+	if err := RoomForSnapshot(n.config.DataDir, view, n.newestSnapshot(), n.config.MinFreeBytes); err != nil {
+		return wal.SnapshotFile{}, err
+	}
 	w, err := n.config.DataDir.CreateSnapshot(meta, rand.Uint64())
 	if err != nil {
 		return wal.SnapshotFile{}, err

@@ -30,6 +30,7 @@ type event struct {
 	file    wal.SnapshotFile
 	ok      bool
 	free    uint64 // evDisk
+	ballast uint64
 	fetch   raft.Fetch
 	entries []raft.Entry // evFetched
 	waiter  waiter
@@ -204,7 +205,7 @@ func (n *Node) handle(events []event) {
 		case evSnapshotWanted:
 			m.snapshot.wanted = true
 		case evDisk:
-			n.diskSeen(e.free)
+			n.diskSeen(e.free, e.ballast)
 		case evWaiter:
 			n.waiters = append(n.waiters, e.waiter)
 		case evStatus:

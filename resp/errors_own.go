@@ -11,6 +11,7 @@ const (
 	ErrUncertain      = "UNCERTAIN Leadership was lost before the outcome was known" + uncertainTail
 	ErrEntryTooLarge  = "ERR The transaction is too large; the command was not executed"
 	ErrMisconf        = "MISCONF The disk is almost full: writes are refused and reads go on until space is freed; the command was not executed"
+	ErrMisconfHere    = "MISCONF The disk of this node is full: other nodes may accept writes; the command was not executed"
 	ErrNoChanges      = "ERR This node keeps no changes: they are switched on with changes-retention"
 	ErrMigrateIO      = "IOERR error or timeout reading or writing to target instance"
 	ErrMigrateChanged = "ERR The keys changed during the copy, again and again. The target has a copy, and this server still has the keys"

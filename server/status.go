@@ -172,10 +172,14 @@ func (s *Server) Checks() []Check {
 	} else if !st.CaughtUp && st.Applied >= st.Wanted {
 		applied = "waits for the confirmation of a read"
 	}
+	free := fmt.Sprintf("%d bytes free", st.DiskFree)
+	if st.DiskFull && st.DiskFree == 0 {
+		free += ", or no inodes or quota left"
+	}
 	checks := []Check{
 		{Name: "leader", OK: st.Leader != "", Detail: fmt.Sprintf("%s in term %d", leader, st.Term)},
 		{Name: "caught_up", OK: st.CaughtUp, Detail: applied},
-		{Name: "disk", OK: !st.DiskFull, Detail: fmt.Sprintf("%d bytes free", st.DiskFree)},
+		{Name: "disk", OK: !st.DiskFull, Detail: free},
 	}
 	for _, p := range st.Problems {
 		if p.Unready {

@@ -34,6 +34,12 @@ func (d Dir) HasBallast() bool {
 	return err == nil
 }
 
+// BallastBytes returns the space that ReleaseBallast would free.
+func (d Dir) BallastBytes() uint64 {
+	size, _, _ := d.FS.Stat(d.path(ballastName)) // 0 after an error
+	return uint64(size)
+}
+
 // layBallast creates the ballast if there is enough free space. The log is safe without it, so
 // a full disk is not an error here.
 func (d Dir) layBallast(size int64) error {

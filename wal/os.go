@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sys/unix"
 )
@@ -61,7 +62,21 @@ func (osFS) FreeBytes(path string) (uint64, error) {
 	if err := unix.Statfs(path, &st); err != nil {
 		return 0, fmt.Errorf("statfs %s: %w", path, err)
 	}
+	if st.Files > 0 && uint64(st.Ffree) < minFreeInodes && (st.Ffree > 0 || refusesFiles(path)) {
+		return 0, nil
+	}
 	return uint64(st.Bavail) * uint64(st.Bsize), nil
+}
+
+// minFreeInodes is enough for the next segments and a snapshot. With fewer, no space counts as free.
+const minFreeInodes = 8
+
+// refusesFiles reports whether a directory has no room for a new file. Some network file systems
+// always report 0 free inodes.
+func refusesFiles(dir string) bool {
+	path := filepath.Join(dir, "PROBE.tmp")
+	defer os.Remove(path)
+	return IsFull(os.WriteFile(path, nil, filePerm))
 }
 
 // Lock uses flock. The operating system releases the lock when the file is closed or the

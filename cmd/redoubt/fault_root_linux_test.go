@@ -201,3 +201,28 @@ func TestDiskFullWithinAWrite(t *testing.T) {
 	}
 	c.awaitEqualState()
 }
+
+func TestVolumeWithoutInodesIsFull(t *testing.T) {
+	slow(t)
+	c := newCluster(t, 1)
+	c.onSmallDisks("size=64m,nr_inodes=64")
+	c.startAll()
+	c.set("a", "1")
+	n := c.nodes[0]
+	filler := filepath.Join(n.dir, "filler")
+	for err := os.Mkdir(filler, 0o700); err == nil; {
+		_, err = os.MkdirTemp(filler, "")
+	}
+	client := n.client()
+	defer client.Close()
+	c.await("a refusal by a node that is not ready", func() bool {
+		err := client.Set(context.Background(), "b", "1", 0).Err()
+		s, ok := n.status()
+		return err != nil && strings.HasPrefix(err.Error(), "MISCONF ") && ok && !s.Ready
+	})
+	c.wantGet(n, "a", "1")
+	if err := os.RemoveAll(filler); err != nil {
+		t.Fatal(err)
+	}
+	c.await("a write", func() bool { return client.Set(context.Background(), "b", "1", 0).Err() == nil })
+}
