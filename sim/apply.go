@@ -88,7 +88,9 @@ func (n *node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 			return
 		}
 		n.onDisk(func() (err error) {
-			s.writer, err = n.dir.CreateSnapshot(meta, n.rng.Uint64())
+			if err = replica.RoomForSnapshot(n.dir, view, n.snapshotIndex, minFreeBytes); err == nil {
+				s.writer, err = n.dir.CreateSnapshot(meta, n.rng.Uint64())
+			}
 			if err != nil {
 				return n.snapshotFailed(s, err)
 			}
@@ -139,7 +141,7 @@ func (n *node) writePiece(s *snapshotRun) error {
 	}
 	n.w.mark(MarkSnapshotWritten)
 	n.snapshotEnded(s)
-	n.snapshotBytes = file.Size
+	n.snapshotBytes, n.snapshotIndex = file.Size, s.meta.Index
 	n.snapshotDone(s, true)
 	n.w.gotSnapshot(n)
 	return nil

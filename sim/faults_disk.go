@@ -42,6 +42,9 @@ func (w *World) diskFault(f Fault, n *node) func() {
 	switch f.Kind {
 	case FaultDiskStall:
 		n.faults.stalls++
+		if f.ForMs == longHangMs && len(w.plan.Faults) == 1 {
+			w.othersContinue(n)
+		}
 		return func() { n.faults.stalls--; n.releaseEvents() }
 	case FaultDiskSlow:
 		n.faults.slowDisk = f.Arg

@@ -24,7 +24,7 @@ func (n *node) runLogger() {
 	}
 	items := n.writes
 	n.writes = nil
-	n.writing = true
+	n.writing, n.readyWatch.writingUs = true, 0
 	var batch []raft.Write
 	compact, mustSync := uint64(0), false
 	for _, it := range items {

@@ -66,11 +66,13 @@ type process struct {
 	tickDueUs     int64 // when the next tick is due; 0: there was none yet
 	writes        []logItem
 	writing       bool
+	readyWatch    readyWatch
 	applies       []replica.ApplyItem
 	applying      bool
 	report        replica.Applied // of the applier, in this round
 	snapshot      *snapshotRun
 	snapshotBytes int64             // size of the newest snapshot file
+	snapshotIndex uint64            // of the newest snapshot that this process has written
 	receipt       *transfer         // the snapshot being received
 	sending       map[int]*transfer // snapshots being sent, by index of the receiver
 	sessions      []*session
@@ -311,6 +313,9 @@ func (n *node) tick() {
 	n.after(us, n.tick)
 	n.ticked = true
 	n.turn()
+	if n.up() {
+		n.checkReady(us)
+	}
 }
 
 // inboxItem is an item for the loop: a message or another event.

@@ -111,6 +111,8 @@ func NewPlan(seed uint64) *Plan {
 	p.Knobs.MaxElectionMs = pick[int64](timing, 0, 1000, 2000)
 	if timing.IntN(40) == 0 {
 		p.starve(timing)
+	} else if hang := p.stream(streamPlan, 36, 0); hang.IntN(40) == 0 {
+		p.hangDisk(hang)
 	}
 	return p
 }

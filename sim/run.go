@@ -212,7 +212,7 @@ func (w *World) settled() bool {
 		if n.away() || !w.belongs(n) {
 			continue
 		}
-		if !n.up() {
+		if !n.up() || n.delayed() {
 			return false
 		}
 		id, _ := n.machine.Core.Leader()

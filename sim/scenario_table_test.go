@@ -174,7 +174,7 @@ var scenarios = []scenario{
 
 	// Load and operation.
 	{"S89", "large appends delay heartbeats", "hashicorp/raft", at("peer.TestLanes", "peer.TestABlockedReceiverDoesNotBlockTheSender"), "", ""},
-	{"S90", "the state machine is slow, on the leader and elsewhere", "NebulaGraph, TiKV", at("s90_slow_commands.txt"), "", ""},
+	{"S90", "the state machine is slow, on the leader and elsewhere", "NebulaGraph, TiKV", at("s90_slow_commands.txt", "s90_joiner_is_slow.txt"), "", ""},
 	{"S91", "a node has a long log to replay when it starts", "any system with a log", at("s91_long_replay.txt"), "", ""},
 	{"S92", "nodes of different versions", "etcd#8501, hashicorp/raft",
 		at("s92_rolling_upgrade.txt", "lab/upgrade.TestUpgrade", "cmd/redoubt.TestRollingUpgradeToANewLevel", "cmd/redoubt.TestVersionsWithOtherErrorTexts", "peer.TestOtherProtocolVersion", "wal.TestOtherFormatVersionIsRefused", "wal.TestFrameOfAnotherVersion"), "", ""},
