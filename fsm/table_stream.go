@@ -128,7 +128,7 @@ func xinfoCommand() *Spec {
 		Summary: "Contains the commands that describe streams.",
 		Subcommands: []*Spec{
 			{
-				Name: "consumers", Arity: 4, Flags: FlagReadonly, KeySpecs: key, run: xinfoConsumers, Tips: []string{"nondeterministic_output"},
+				Name: "consumers", Arity: 4, Flags: FlagReadonly, KeySpecs: key, run: xinfoConsumers, NeedsClock: true, Tips: []string{"nondeterministic_output"},
 				Since: "5.0.0", Complexity: "O(N), N being the number of consumers", Syntax: "key groupname",
 				Summary: "Lists the consumers of a group.",
 			},
