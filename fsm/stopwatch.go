@@ -17,6 +17,8 @@ type Stopwatch struct {
 	lookedNs int64         // the last time that was read from the clock
 	timed    int           // the number of commands executed at that time
 	done     int           // the number of commands executed now
+
+	scriptedBytes int // the memory of Scripts
 }
 
 // slowCommand is the number of a command and its execution time. The commands of a transaction
@@ -32,14 +34,32 @@ type ScriptedCommand struct {
 	Args [][]byte
 }
 
-// maxScripted bounds the number of recorded commands of one script.
-const maxScripted = 1000
+const (
+	// maxScripted bounds the number of recorded commands of one script.
+	maxScripted = 1000
+	// maxScriptedBytes bounds the memory of the recorded commands of one batch.
+	maxScriptedBytes = 1 << 20
+	// sliceBytes is the size of a slice without its content.
+	sliceBytes = 24
+)
 
 // called records a command of the running script.
 func (w *Stopwatch) called(db int, args [][]byte) {
-	if w != nil && w.Scripts != nil && len(w.Scripts[w.done]) < maxScripted {
+	if w == nil || w.Scripts == nil || len(w.Scripts[w.done]) == maxScripted {
+		return
+	}
+	if bytes := w.scriptedBytes + bytesOf(args); bytes <= maxScriptedBytes {
+		w.scriptedBytes = bytes
 		w.Scripts[w.done] = append(w.Scripts[w.done], ScriptedCommand{db, cloneAll(args)})
 	}
+}
+
+// bytesOf returns the memory of a copy of args.
+func bytesOf(args [][]byte) (n int) {
+	for _, arg := range args {
+		n += sliceBytes + len(arg)
+	}
+	return n
 }
 
 const (
@@ -56,7 +76,7 @@ func (s *Store) Time(w *Stopwatch) { s.stopwatch = w }
 
 func (w *Stopwatch) start() {
 	if w != nil {
-		w.slow, w.timed, w.done = nil, 0, 0
+		w.slow, w.timed, w.done, w.scriptedBytes = nil, 0, 0, 0
 		clear(w.Scripts)
 		w.lookedNs = w.NowNs()
 	}

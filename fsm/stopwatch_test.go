@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -94,5 +95,29 @@ func TestStopwatchReadsTheClockRarely(t *testing.T) {
 	s.ReadBatch(timedBatch(strings.Repeat("GET k, ", 159)+"GET k"), 1, nil)
 	if looks != 11 {
 		t.Errorf("160 GETs have read the clock %d times, want 11", looks)
+	}
+}
+
+// The commands that a batch records for MONITOR take bounded memory.
+func TestScriptedCommandsAreBounded(t *testing.T) {
+	for name, batch := range map[string][]Command{
+		"long arguments": {command(0, "EVAL_RO", "local s = string.rep('x', 100000) for i = 1, 40 do redis.call('exists', s) end", "0")},
+		"many arguments": {command(0, "EVAL_RO", "local t = {} for i = 1, 1000 do t[i] = '' end for i = 1, 90 do redis.call('exists', unpack(t)) end", "0")},
+		"many scripts":   slices.Repeat([]Command{command(0, "EVAL_RO", "redis.call('exists', string.rep('x', 100000))", "0")}, 40),
+	} {
+		s, w := New(Config{}), &Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}}
+		s.Time(w)
+		for range 2 {
+			s.ReadBatch(batch, 1, nil)
+			recorded := 0
+			for _, commands := range w.Scripts {
+				for _, c := range commands {
+					recorded += bytesOf(c.Args)
+				}
+			}
+			if recorded == 0 || recorded > maxScriptedBytes {
+				t.Errorf("%s: %d bytes are recorded", name, recorded)
+			}
+		}
 	}
 }
