@@ -52,5 +52,8 @@ func (r *Range) start(until Until) (start State, ok bool) {
 // its only member.
 func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 	meta := raft.SnapshotMeta{Index: r.applier.Index(), Term: r.applier.Term(), Config: id.Bootstrap}
+	if meta.Term >= replica.MaxTermJump { // see replica.Recover
+		meta.Term = 1
+	}
 	return dir.CreateFrom(id, meta, func(w *wal.SnapshotWriter) error { return replica.Encode(w, r.Store()) })
 }

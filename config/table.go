@@ -85,7 +85,7 @@ func (s *Settings) clusterRows() []setting.Row {
 				"replace: take the place of the lost node under the next free name, ID.2, ID.3, …, and keep that name in the data directory.",
 			Value: setting.Choice(&s.LostData, RefuseLost, ReplaceLost)},
 		{Name: "cluster-secret", Group: setting.Cluster, Secret: true,
-			Help:  "Secret with which the nodes authenticate each other. It is the same on all nodes.",
+			Help:  "Secret with which the nodes authenticate each other. It is the same on all nodes. Without it they use --requirepass, or else --masterauth.",
 			Value: setting.Text(&s.ClusterSecret, "TEXT")},
 		{Name: "cluster-secret-file", Group: setting.Cluster,
 			Help:  "File with the cluster secret.",

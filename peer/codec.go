@@ -46,6 +46,9 @@ func optionalNumbers(m *Message) []*uint64 {
 		&m.Waiting,
 		&m.Unready,
 		&m.DelayMs,
+		&m.Versions.Own.Run, &m.Versions.Own.Writes,
+		&m.Versions.Base.Run, &m.Versions.Base.Writes,
+		&m.Versions.Seen.Run, &m.Versions.Seen.Writes,
 	}
 }
 
@@ -154,7 +157,7 @@ func (m *Message) typeNumber() byte {
 // setType sets the type, and the fields for the two flags whose meaning depends on it.
 func (m *Message) setType(number byte, reject, force bool) {
 	switch t := ReplicaMessageType(number); t {
-	case MsgForward, MsgForwardReply, MsgChange, MsgChangeReply:
+	case MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgVersions:
 		m.Replica.Type, m.Replica.Reject = t, reject
 		return
 	}

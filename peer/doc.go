@@ -34,8 +34,11 @@
 // So each side proves that it knows the secret. The proof covers the other side's nonce and both
 // identities, so it is valid only for this connection, direction and verdict. B decides about a caller
 // only after the caller has proven itself. While the secret is being changed, a node has two. Then A
-// sends a mac for each, and B answers with one that both have. A cluster without a secret uses an empty
-// key. This proves nothing, so such a port must be on a loopback address or in a trusted network.
+// sends a mac for each, and B answers with one that both have. A cluster without a secret uses its
+// password (secrets.go), or else an empty key. That proves nothing, so such a port must be on a loopback
+// address or in a trusted network.
+//
+// <version> is the release of redoubt, and after a semicolon the newest MsgVersions (versions.go).
 //
 //	word           final  meaning
 //	protocol       no     another protocol version; without mac
@@ -45,6 +48,7 @@
 //	unknown        no     B does not know <from>, and too many unknown nodes call
 //	wrong-cluster  no     B belongs to another cluster: A may be in the wrong one, or another cluster
 //	                      may use B's old address
+//	duplicate      no     B is connected to another process with the name <from>
 //	removed        yes    <from> has left the cluster; names are never used again
 //	incarnation    yes    <from> has another data directory than the recorded one
 //
@@ -53,7 +57,8 @@
 // decides which messages it accepts from a node that is not a member. If a member does not answer at
 // its own address, it is also dialled at the address of its last call or at that of Config.Elsewhere.
 //
-// A final refusal counts only with B's mac, because anybody can answer on a port. A then calls
+// A final refusal counts only with B's mac, because anybody can answer on a port. It does not count
+// if A knows B's name with another incarnation. A then calls
 // Handler.Refused, or Handler.OtherCluster if B belongs to another cluster. A checks B's id and
 // incarnation in the same way. Both sides call Handler.Verify. When the membership has changed, B calls
 // it again, and closes the connection if A may no longer take part.

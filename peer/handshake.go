@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -23,7 +24,6 @@ import (
 const (
 	protocolVersion = "2"
 	nonceBytes      = 32
-	maxSecrets      = 2 // per node
 	// maxHelloBytes limits each argument before the other side has proven itself. helloBufferBytes
 	// is the whole memory of such a connection.
 	maxHelloBytes    = 256
@@ -48,7 +48,14 @@ const (
 	refusedUnknown      = "unknown"
 	refusedRemoved      = "removed"
 	refusedIncarnation  = "incarnation"
+	refusedDuplicate    = "duplicate"
 )
+
+// ReasonSuccessor is the reason for Handler.OtherCluster if the other cluster was recovered from the
+// cluster of this node.
+const ReasonSuccessor = refusedWrongCluster + ": " + successorText
+
+const successorText = "this node belongs to another cluster, which was recovered from yours"
 
 // refusal is an explicit "no" of one side of the handshake.
 type refusal struct {
@@ -72,6 +79,15 @@ func (r *refusal) final() bool {
 func isFinal(err error) bool {
 	var r *refusal
 	return errors.As(err, &r) && r.final()
+}
+
+// provenRefusal returns the word of a proven refusal, or "".
+func provenRefusal(err error) string {
+	var r *refusal
+	if errors.As(err, &r) && r.proven {
+		return r.word
+	}
+	return ""
 }
 
 // otherCluster reports whether the other side belongs to another cluster. One of the two nodes then
@@ -178,19 +194,12 @@ func readChallenge(f frameReader) (challenge, error) {
 type proof struct {
 	secret     []byte
 	transcript []byte
+	// provisional: the secret is empty although this node has a password. See RequirePassword.
+	provisional bool
 }
 
 func newProof(secret string, h hello, c challenge) *proof {
-	return &proof{[]byte(secret), c.append(h.append(nil))}
-}
-
-// proofs returns one proof for each secret of this node.
-func (t *Transport) proofs(h hello, c challenge) []*proof {
-	var all []*proof
-	for _, secret := range t.config.Secrets {
-		all = append(all, newProof(secret, h, c))
-	}
-	return all
+	return &proof{secret: []byte(secret), transcript: c.append(h.append(nil))}
 }
 
 // appendAuth writes the proofs of the dialling side.
@@ -202,16 +211,16 @@ func appendAuth(dst []byte, proofs ...*proof) []byte {
 	return appendCommand(dst, "RAFT.AUTH", string(macs))
 }
 
-// shared returns the proof for a secret that the dialling side also knows, or nil.
-func shared(proofs []*proof, macs []byte) *proof {
+// shared returns the best proof for a secret that the dialling side also knows, or nil.
+func shared(proofs []*proof, macs []byte) (best *proof) {
 	for mac := range slices.Chunk(macs, sha256.Size) {
 		for _, p := range proofs {
-			if hmac.Equal(mac, p.dialer()) {
-				return p
+			if hmac.Equal(mac, p.dialer()) && (best == nil || best.provisional) {
+				best = p
 			}
 		}
 	}
-	return nil
+	return best
 }
 
 func (p *proof) dialer() []byte { return p.sum("redoubt dialer") }
@@ -275,7 +284,7 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 	// Big enough for what comes back on every lane: verdicts and offsets.
 	f := newFrameReader(conn, helloBufferBytes)
 	self := t.config.Self
-	h := hello{self.ClusterID, self.NodeID, to, self.Incarnation, self.Addr, self.ClusterAddr, self.Version, l, newNonce()}
+	h := hello{self.ClusterID, self.NodeID, to, self.Incarnation, self.Addr, self.ClusterAddr, t.releaseFor(to), l, newNonce()}
 	if err := conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout)); err != nil {
 		return f, challenge{}, err
 	}
@@ -287,11 +296,19 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 		return f, c, err
 	}
 	proofs := t.proofs(h, c)
+	if _, _, ok := parseRelease(c.version); !ok {
+		proofs = proofs[:min(len(proofs), maxOldSecrets)]
+	}
 	if _, err := conn.Write(appendAuth(nil, proofs...)); err != nil {
 		return f, c, err
 	}
-	if err := readVerdict(f, proofs...); err != nil {
-		return f, c, err
+	verdict := readVerdict(f, proofs...)
+	if isFinal(verdict) && errors.Is(t.config.Handler.Verify(to, c.incarnation), ErrIncarnation) {
+		// Two clusters that began with the same list have the same id.
+		return f, c, &refusal{refusedWrongCluster, "the node belongs to another cluster with the same id", true}
+	}
+	if verdict != nil && provenRefusal(verdict) != refusedDuplicate {
+		return f, c, verdict
 	}
 	if c.id != to {
 		return f, c, fmt.Errorf("node %q answered in place of %q", c.id, to)
@@ -299,7 +316,8 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 	if err := t.config.Handler.Verify(to, c.incarnation); err != nil {
 		return f, c, fmt.Errorf("the node that answered is not the member: %w", err)
 	}
-	return f, c, conn.SetDeadline(time.Time{})
+	t.deliverVersions(to, c.incarnation, c.version, false)
+	return f, c, cmp.Or(verdict, conn.SetDeadline(time.Time{}))
 }
 
 // PlainRefusal is the answer of a TLS port to a node that sends plain text.
@@ -318,16 +336,22 @@ func secureFirst(conn net.Conn) error {
 	return &refusal{word: refusedTLS, text: err.Error()}
 }
 
-// welcome runs the accepting side of the handshake. It returns the identity of the caller.
-func (t *Transport) welcome(conn net.Conn) (hello, error) {
+// caller is a node that has dialled.
+type caller struct {
+	hello
+	provisional bool // see proof
+}
+
+// welcome runs the accepting side of the handshake.
+func (t *Transport) welcome(conn net.Conn) (h caller, err error) {
 	f := newFrameReader(conn, helloBufferBytes)
 	if err := conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout)); err != nil {
-		return hello{}, err
+		return h, err
 	}
 	if err := secureFirst(conn); err != nil {
-		return hello{}, err
+		return h, err
 	}
-	h, err := readHello(f)
+	h.hello, err = readHello(f)
 	var refused *refusal
 	if errors.As(err, &refused) {
 		conn.Write(appendVerdict(nil, nil, refused)) // errors do not matter: the connection ends here
@@ -337,7 +361,7 @@ func (t *Transport) welcome(conn net.Conn) (hello, error) {
 		return h, err
 	}
 	self := t.config.Self
-	c := challenge{self.NodeID, self.Incarnation, self.Version, newNonce()}
+	c := challenge{self.NodeID, self.Incarnation, t.releaseFor(h.from), newNonce()}
 	if _, err := conn.Write(c.append(nil)); err != nil {
 		return h, err
 	}
@@ -345,17 +369,20 @@ func (t *Transport) welcome(conn net.Conn) (hello, error) {
 	if err != nil {
 		return h, unexpected(err)
 	}
-	p := shared(t.proofs(h, c), auth[0])
+	p := shared(t.proofs(h.hello, c), auth[0])
 	if p != nil {
-		refused = t.judge(h)
+		h.provisional, refused = p.provisional, t.judge(h.hello)
 	} else {
-		refused = &refusal{word: refusedSecret, text: "the cluster secrets differ"}
+		refused = &refusal{word: refusedSecret, text: "the cluster secrets differ; without one, the passwords must be equal"}
 	}
 	if f.r.Buffered() > 0 {
 		return h, fmt.Errorf("%w: data before the verdict", errProtocol)
 	}
 	if _, err := conn.Write(appendVerdict(nil, p, refused)); err != nil {
 		return h, err
+	}
+	if refused == nil || refused.word == refusedDuplicate {
+		t.deliverVersions(h.from, h.incarnation, h.version, refused != nil)
 	}
 	if refused != nil {
 		return h, refused
@@ -367,6 +394,9 @@ func (t *Transport) welcome(conn net.Conn) (hello, error) {
 func (t *Transport) judge(h hello) *refusal {
 	self := t.config.Self
 	if h.clusterID != self.ClusterID {
+		if h.clusterID == t.config.RecoveredFrom {
+			return &refusal{refusedWrongCluster, successorText, true}
+		}
 		return &refusal{refusedWrongCluster, "this node belongs to another cluster", true}
 	}
 	if h.to != self.NodeID || h.from == self.NodeID {
@@ -376,6 +406,8 @@ func (t *Transport) judge(h hello) *refusal {
 	switch {
 	case err == nil && !t.hasRoomFor(h.from):
 		return &refusal{refusedUnknown, fmt.Sprintf("this node knows neither %s nor %d others that have called", h.from, maxGuests), true}
+	case err == nil && t.isDuplicate(h):
+		return &refusal{refusedDuplicate, "another process runs as " + string(h.from), true}
 	case err == nil:
 		return nil
 	case errors.Is(err, ErrRemoved):

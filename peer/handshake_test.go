@@ -111,18 +111,18 @@ func TestTheDiallingSideChecksTheOther(t *testing.T) {
 func TestProbe(t *testing.T) {
 	n := start(t, "n2", "", nil)
 	self := Identity{ClusterID: n.config.Self.ClusterID, NodeID: "n9", Incarnation: 9, Version: "test"}
-	if err := Probe(self, n.config.Secrets, nil, "n2", n.addr); err != nil {
+	if err := Probe(Config{Self: self, Secrets: n.config.Secrets}, "n2", n.addr); err != nil {
 		t.Errorf("welcome: %v", err)
 	}
-	if err := Probe(self, []string{"guess"}, nil, "n2", n.addr); !errors.Is(err, ErrSecret) {
+	if err := Probe(Config{Self: self, Secrets: []string{"guess"}}, "n2", n.addr); !errors.Is(err, ErrSecret) {
 		t.Errorf("wrong secret: %v", err)
 	}
-	if err := Probe(self, n.config.Secrets, nil, "n3", n.addr); err == nil {
+	if err := Probe(Config{Self: self, Secrets: n.config.Secrets}, "n3", n.addr); err == nil {
 		t.Error("another node answered")
 	}
 	for _, verdict := range []error{ErrRemoved, ErrIncarnation} {
 		n.setVerify("n9", verdict)
-		if err := Probe(self, n.config.Secrets, nil, "n2", n.addr); !errors.Is(err, verdict) {
+		if err := Probe(Config{Self: self, Secrets: n.config.Secrets}, "n2", n.addr); !errors.Is(err, verdict) {
 			t.Errorf("%v: %v", verdict, err)
 		}
 	}

@@ -20,6 +20,8 @@ type Message struct {
 	Unready uint64
 	// DelayMs is how late timers and replies are on From or, if From leads, on the fastest majority.
 	DelayMs uint64
+	// Versions shows whether a data directory is a copy.
+	Versions Versions
 	// NeedsClock: in a MsgReadIndex, the replies to the reads show the time.
 	NeedsClock bool
 }
@@ -49,4 +51,5 @@ const (
 	MsgForwardReply ReplicaMessageType = 14 // one of these writes was refused
 	MsgChange       ReplicaMessageType = 16 // a change of the members or of the leader
 	MsgChangeReply  ReplicaMessageType = 17
+	MsgVersions     ReplicaMessageType = 20 // only Message.Versions; Reject: the sender's directory is a copy
 )

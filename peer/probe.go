@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"time"
 
 	"redoubt/raft"
-	"redoubt/secure"
 )
 
 // ErrSecret: the two nodes have no common cluster secret.
@@ -15,18 +15,9 @@ var ErrSecret = errors.New("the cluster secrets differ")
 
 // Probe makes the handshake with a member and then disconnects. So a node that wants to join finds
 // out early whether the member accepts it. If not, the error wraps ErrSecret, ErrRemoved or
-// ErrIncarnation.
-func Probe(self Identity, secrets []string, tls *secure.Dialer, to raft.NodeID, addr string) error {
-	t := &Transport{config: Config{
-		Self: self, Secrets: secrets,
-		Handler: Handler{Verify: func(raft.NodeID, uint64) error { return nil }},
-	}.withDefaults()}
-	conn, err := tls.Dial(context.Background(), net.Dialer{Timeout: t.config.DialTimeout}, addr, t.config.HandshakeTimeout)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	_, _, err = t.introduce(conn, to, laneCtl)
+// ErrIncarnation. c needs neither Listener nor Handler.
+func Probe(c Config, to raft.NodeID, addr string) error {
+	_, err := probe(c, to, addr)
 	var refused *refusal
 	if !errors.As(err, &refused) {
 		return err
@@ -40,4 +31,39 @@ func Probe(self Identity, secrets []string, tls *secure.Dialer, to raft.NodeID, 
 		return fmt.Errorf("%w: says %s", ErrIncarnation, to)
 	}
 	return err
+}
+
+// Affiliation says to which cluster a node belongs; 0: unknown.
+type Affiliation uint8
+
+// The answers of AskCluster.
+const (
+	SameCluster Affiliation = iota + 1
+	OtherCluster
+)
+
+// AskCluster finds out to which cluster m belongs. It calls a node without a name, so it is always
+// refused and replaces no connection. The refusal has the answer.
+func AskCluster(c Config, m raft.Member) Affiliation {
+	c.HandshakeTimeout = time.Second // m may be asking, too, and accepts no connection until then
+	answer, err := probe(c, "", m.PeerAddr)
+	switch word := provenRefusal(err); {
+	case word == refusedWrongNode:
+		return SameCluster
+	case word == refusedWrongCluster && answer.id == m.ID:
+		return OtherCluster
+	}
+	return 0
+}
+
+func probe(c Config, to raft.NodeID, addr string) (challenge, error) {
+	c.Handler = Handler{Verify: func(raft.NodeID, uint64) error { return nil }, Message: func(Message) {}}
+	t := &Transport{config: c.withDefaults()}
+	conn, err := c.TLS.Dial(context.Background(), net.Dialer{Timeout: t.config.DialTimeout}, addr, t.config.HandshakeTimeout)
+	if err != nil {
+		return challenge{}, err
+	}
+	defer conn.Close()
+	_, answer, err := t.introduce(conn, to, laneCtl)
+	return answer, err
 }

@@ -122,7 +122,8 @@ func (s *stream) run() {
 	for opened := 0; p.ctx.Err() == nil; {
 		k, answer, err := p.dial(p.ctx, s.lane)
 		if err == nil {
-			log.Info("peer link up", "addr", k.addr, "version", answer.version)
+			release, _, _ := parseRelease(answer.version)
+			log.Info("peer link up", "addr", k.addr, "version", release)
 			if opened++; opened > 1 {
 				p.traffic.reconnects.Add(1)
 			}
@@ -213,7 +214,7 @@ func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challeng
 		k.close()
 		return nil, answer, err
 	}
-	k.reader = f
+	k.reader, k.run = f, runOf(answer.version)
 	return k, answer, nil
 }
 
@@ -221,6 +222,7 @@ func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challeng
 type link struct {
 	net.Conn
 	addr   string          // the dialled address
+	run    uint64          // of the process that has answered there; 0: unknown
 	raw    syscall.RawConn // nil for TLS, and if the connection is not a socket
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -60,7 +60,13 @@ type Config struct {
 	Self Identity
 	// Secrets has one secret, or two while it is being changed. Nodes accept each other if they
 	// have a common one. "" means that the cluster has no secret, and proves nothing.
-	Secrets  []string
+	Secrets []string
+	// Passwords returns one password, or two while it is being changed. They take the place of the
+	// first secret if that is "". Optional.
+	Passwords func() []string
+	// RecoveredFrom is the id of the cluster from which this one was recovered. Optional.
+	RecoveredFrom string
+
 	Listener net.Listener
 	TLS      *secure.Dialer // nil = plain text
 	Handler  Handler
@@ -104,6 +110,7 @@ type Transport struct {
 	// membership counts the calls of SetMembers. When it has changed, a connection calls Verify
 	// again before it delivers the next message.
 	membership atomic.Uint64
+	strict     atomic.Bool // see RequirePassword
 
 	mu       sync.Mutex
 	closed   bool
@@ -113,6 +120,7 @@ type Transport struct {
 	inbound  map[inboundKey]*inbound
 	receipt  *receipt // the snapshot that is being received
 	refusals map[refusalKey]time.Time
+	versions map[raft.NodeID]Message // the newest MsgVersions for each node
 	// elsewhere has other addresses of peers. At first these come from Config, later from the
 	// peers' own handshakes.
 	elsewhere map[raft.NodeID]string
@@ -168,6 +176,7 @@ func New(c Config) *Transport {
 		traffic:   map[raft.NodeID]*traffic{},
 		inbound:   map[inboundKey]*inbound{},
 		refusals:  map[refusalKey]time.Time{},
+		versions:  map[raft.NodeID]Message{},
 		elsewhere: map[raft.NodeID]string{},
 	}
 	maps.Copy(t.elsewhere, c.Elsewhere)
@@ -262,6 +271,9 @@ func (t *Transport) Send(m Message) bool {
 	}
 	t.mu.Lock()
 	p := t.peers[m.To]
+	if m.Replica.Type == MsgVersions {
+		t.versions[m.To] = m
+	}
 	t.mu.Unlock()
 	if p == nil {
 		return false

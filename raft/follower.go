@@ -78,6 +78,27 @@ func (c *Core) handleAppend(m *Message, freshRound bool) {
 	}
 }
 
+// Contradiction returns the index of a committed entry that the leader's append m contradicts; 0: there
+// is none. Raft excludes this (§5.4.3) unless a voter has lost entries unnoticed.
+func (c *Core) Contradiction(m *Message) uint64 {
+	// A crash can leave a received snapshot without the term of its sender. Then an old leader may seem
+	// to be the current one. So the commit index must come from the log.
+	if m.Type != MsgAppend || m.Term < c.term || m.LogIndex > c.log.commit || c.log.commit == c.log.base() {
+		return 0
+	}
+	index, term := m.LogIndex, m.LogTerm
+	if n := min(uint64(len(m.Entries)), c.log.commit-index); n > 0 {
+		index, term = index+n, m.Entries[n-1].Term
+	}
+	if own, known := c.log.term(index); !known || own == term {
+		return 0
+	}
+	if sender, _ := c.Member(m.From); sender.Incarnation != m.Incarnation || !m.check() {
+		return 0
+	}
+	return index
+}
+
 func (c *Core) truncate(index uint64) {
 	c.log.truncate(index)
 	c.configs = c.configs.truncate(index)

@@ -10,6 +10,7 @@ import (
 	"redoubt/pieces"
 	"redoubt/raft"
 	"redoubt/resp"
+	"redoubt/wal"
 )
 
 // Effects is what the node must do after a turn.
@@ -20,6 +21,7 @@ type Effects struct {
 	SnapshotTo []SnapshotSend
 	Fetch      []raft.Fetch // entries to read from the log files
 	Compact    uint64       // entries up to here may be deleted from the log
+	SaveRuns   *wal.Runs    // save this and call RunsSaved; nil = nothing
 }
 
 // SnapshotSend asks the node to send the newest snapshot to a member. It replaces a running
@@ -71,6 +73,11 @@ type Machine struct {
 
 	SnapshotFileBytes int64  // size of the newest snapshot's file
 	ballastBytes      uint64 // size of the reserve file
+	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
+
+	copies    copies
+	admission admission
+	refusal   error
 
 	seq     uint64            // number of the newest proposal of this process
 	round   round             // writes that share an fsync and messages
@@ -123,6 +130,7 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 	return &Machine{
 		bootTerm: bootTerm,
 		Core:     core, limits: l, boot: boot, rng: rng, NowMs: nowMs,
+		admission:  admission{foreignAtMs: map[raft.NodeID]int64{}, jumpAtMs: map[raft.NodeID]int64{}},
 		pending:    map[uint64]*Batch{},
 		peers:      map[raft.NodeID]peerReport{},
 		heard:      map[raft.NodeID]uint64{},
@@ -152,6 +160,10 @@ func (m *Machine) Submit(b *Batch) {
 
 // start begins the work on a batch, or begins it again.
 func (m *Machine) start(b *Batch) {
+	if m.Stale() {
+		b.fail(resp.ErrClusterDown)
+		return
+	}
 	if b.entry == nil && (b.Reads == ReadsLocal || b.Reads == ReadsAsConfigured && m.limits.LocalReads) {
 		m.readHere(b)
 		return
@@ -238,6 +250,9 @@ func (m *Machine) append(entry []byte) (uint64, error) {
 
 // Receive handles a message of another member.
 func (m *Machine) Receive(msg peer.Message) {
+	if !m.admit(&msg) {
+		return
+	}
 	m.heard[msg.From] = m.ticks
 	m.heardMaxMemory(&msg)
 	m.heardLevel(&msg)
@@ -326,6 +341,7 @@ func (m *Machine) Flush() Effects {
 	if m.Core.Removed(m.Core.ID()) {
 		m.tickMembership() // the node will stop
 	}
+	m.addVersions()
 	fx := m.fx
 	clear(m.sent)
 	m.fx = Effects{Sends: m.sent[:0]}

@@ -41,6 +41,8 @@ func (m *Machine) Tick() {
 	m.Core.Tick()
 	m.ticks++
 	m.tickTiming()
+	m.tickAdmission()
+	m.tickCopies()
 	m.waiting = append(m.waiting, m.refused...)
 	m.refused = nil
 	if m.ticks%expireEveryTicks == 0 {

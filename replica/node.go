@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -31,9 +32,10 @@ type Config struct {
 
 	// PeerListener accepts connections of the other members. The node closes it.
 	PeerListener   net.Listener
-	PeerAddr       string   // optional: where other nodes reach PeerListener
-	ClusterAddr    string   // optional, see peer.Identity
-	ClusterSecrets []string // optional, see peer.Config
+	PeerAddr       string          // optional: where other nodes reach PeerListener
+	ClusterAddr    string          // optional, see peer.Identity
+	ClusterSecrets []string        // optional, see peer.Config
+	Passwords      func() []string // optional, see peer.Config
 	// Listed has the members in the settings. If the log has another address of a member, that one
 	// is tried first, and this one afterwards.
 	Listed raft.Configuration
@@ -176,6 +178,10 @@ func open(c Config, l *loading) (*Node, error) {
 			return nil, errors.Join(err, log.Close())
 		}
 	}
+	runs, err := log.BeginRun(c.Identity.ClusterID, rand.Uint32())
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
 	if c.Changes != nil {
 		last, _ := rec.Last()
 		if err := c.Changes.Open(rec.Snapshot.Index, last); err != nil {
@@ -197,10 +203,16 @@ func open(c Config, l *loading) (*Node, error) {
 	n.applierState.Store(&Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), stats: store.Stats()})
 	n.holds(store.MemoryBytes(), store.MemoryIsFull())
 	n.machine = n.newMachine(rec)
+	n.machine.BeginRun(runs)
 	n.machine.levels.inForce = store.Level()
 	n.machine.memory.own, n.machine.memory.inForce = uint64(c.MaxMemoryBytes), uint64(store.MaxMemoryOfNodes())
 	n.publish()
 	n.started = n.Members()
+	if n.listIsUnknown() {
+		if _, err := n.askListed(); err != nil {
+			return nil, errors.Join(err, log.Close())
+		}
+	}
 	n.start(store)
 	return n, nil
 }
@@ -230,30 +242,7 @@ func (n *Node) start(store *fsm.Store) {
 	n.turns.Lock() // until everything has started
 	defer n.turns.Unlock()
 	c := n.config
-	n.transport = peer.New(peer.Config{
-		Self: peer.Identity{
-			ClusterID: c.Identity.ClusterID, NodeID: c.Identity.NodeID,
-			Incarnation: c.Identity.Incarnation, Addr: c.PeerAddr, ClusterAddr: c.ClusterAddr, Version: c.Version,
-		},
-		Secrets: c.ClusterSecrets, Listener: c.PeerListener, TLS: c.PeerTLS, DataDir: c.DataDir, Log: n.log, Elsewhere: n.elsewhere(),
-		Handler: peer.Handler{
-			Message:  func(m peer.Message) { n.post(event{kind: evMessage, msg: m}) },
-			LinkDown: func(id raft.NodeID) { n.post(event{kind: evLinkDown, peer: id}) },
-			Verify:   n.verify,
-			Refused: func(by raft.NodeID, reason string) {
-				n.fence(fmt.Errorf("%w: %s says: %s", ErrRefused, by, reason))
-			},
-			OtherCluster: func(id raft.NodeID, reason string) {
-				n.post(event{kind: evOtherCluster, peer: id, reason: reason})
-			},
-			DiskFailed: n.fence,
-			SnapshotReceived: func(took time.Duration, err error) {
-				n.metrics.Snapshot.Observe(metrics.SnapshotReceive, took.Seconds(), err)
-			},
-		},
-	})
-	n.transport.SetMembers(n.others())
-	n.transport.Start()
+	n.connect()
 	n.clock = clock{last: time.Now(), idle: 1, timer: time.NewTimer(c.Tick)}
 	if c.Changes != nil {
 		go c.Changes.Run() // ends with Close, after the last change
@@ -290,6 +279,9 @@ func (n *Node) Close() error {
 	n.stop.Do(func() { close(n.quit) })
 	n.transport.Close()
 	n.wg.Wait()
+	if n.Err() == nil {
+		n.writeRuns(n.machine.RunsToSave())
+	}
 	if n.config.Changes != nil {
 		n.config.Changes.Close()
 	}

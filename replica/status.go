@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -120,20 +119,8 @@ func (n *Node) fenceIfRefused() {
 		n.fence(errRemoved)
 	case s.Replaced:
 		n.fence(errReplaced)
-	}
-}
-
-// astrayElections: after this many election timeouts without a leader, a node believes another
-// cluster's refusal.
-const astrayElections = 20
-
-// fenceIfAstray handles the refusal by a node of another cluster at a member's address. Either the
-// address was given to another cluster, or this node is in the wrong one. Only a node without a
-// leader can be in the wrong one.
-func (n *Node) fenceIfAstray(at raft.NodeID, reason string) {
-	leader, _ := n.machine.Core.Leader()
-	if leader == "" && n.machine.ticks-n.contact >= uint64(astrayElections*n.config.ElectionTicks) {
-		n.fence(fmt.Errorf("%w: %s says: %s", ErrRefused, at, reason))
+	case n.machine.refusal != nil:
+		n.fence(n.machine.refusal)
 	}
 }
 

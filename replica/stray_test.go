@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"redoubt/await"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/wal"
@@ -27,8 +28,7 @@ func (l countedListener) Accept() (net.Conn, error) {
 }
 
 // Another cluster now uses the address of a member that is down. The remaining majority continues.
-// A node stops only if it is alone and without a leader, because then it may be the one with the
-// wrong address.
+// It also survives a time without a leader.
 func TestAddressOfAMemberIsReused(t *testing.T) {
 	g := newGroup(t, 3, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
@@ -62,5 +62,8 @@ func TestAddressOfAMemberIsReused(t *testing.T) {
 	g.want(1, "$1\r\n2\r\n", "GET a")
 
 	g.close(1)
-	g.stoppedWith(0, ErrRefused, "another cluster")
+	g.awaitNoLeader(0)
+	await.Until(t, "the problem is shown", func() bool { return g.nodes[0].Status().Problems.Has(ProblemOtherCluster) })
+	g.open(1)
+	g.want(0, "+OK\r\n", "SET a 3")
 }

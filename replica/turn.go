@@ -38,7 +38,6 @@ type event struct {
 	result  chan<- error
 	request *Membership
 	problem *Problem
-	reason  string // evOtherCluster
 }
 
 type eventKind uint8
@@ -61,6 +60,7 @@ const (
 	evTransfer
 	evMembership
 	evOtherCluster
+	evRunsSaved
 	evGiveUp
 )
 
@@ -175,6 +175,9 @@ func crash() {
 func (n *Node) refresh() {
 	n.now = time.Now()
 	n.machine.NowMs, n.machine.UpMicros = n.now.UnixMilli(), n.now.Sub(n.began).Microseconds()
+	if !n.config.NoSync {
+		n.machine.DurableFrames = n.wal.Stats().LastSeq
+	}
 	if f := n.newest.Load(); f != nil {
 		n.machine.SnapshotFileBytes = f.bytes
 	}
@@ -221,7 +224,9 @@ func (n *Node) handle(events []event) {
 		case evGiveUp:
 			m.GiveUp(e.seq)
 		case evOtherCluster:
-			n.fenceIfAstray(e.peer, e.reason)
+			m.OtherCluster(e.peer, e.ok)
+		case evRunsSaved:
+			m.RunsSaved(e.ok)
 		}
 	}
 }
@@ -236,6 +241,9 @@ func (n *Node) perform(fx Effects) {
 	}
 	for i := range fx.Writes {
 		n.writes.push(logItem{write: fx.Writes[i]})
+	}
+	if fx.SaveRuns != nil {
+		n.saveRuns(fx.SaveRuns)
 	}
 	if fx.Compact > 0 {
 		n.writes.push(logItem{compact: fx.Compact})
@@ -278,6 +286,7 @@ func (n *Node) afterTurn(ticked bool) {
 	if ticked || changed || n.machine.Ready() != n.recent.Load().Ready {
 		n.publish()
 		n.fenceIfRefused()
+		n.requirePassword(n.machine.levels.inForce)
 	}
 	if changed && id != "" {
 		n.config.NewLeader(n.recent.Load())

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"sync"
 	"sync/atomic"
@@ -94,6 +95,16 @@ func DefaultValues() Values {
 func (s *Settings) PeerCredentials() []resp.Credential {
 	v := s.Values()
 	return []resp.Credential{v.Peer, {Password: v.RequirePass}, {Password: v.RequirePassSecond}}
+}
+
+// NodePasswords returns the passwords with which nodes prove themselves if they have no cluster secret.
+func (s *Settings) NodePasswords() []string {
+	v := s.Values()
+	first := cmp.Or(v.RequirePass, v.Peer.Password)
+	if v.RequirePassSecond == "" {
+		return []string{first}
+	}
+	return []string{first, v.RequirePassSecond}
 }
 
 // limits returns the limits for requests after authentication.

@@ -70,6 +70,36 @@ func TestPowerCutDuringARecovery(t *testing.T) {
 	}
 }
 
+// The same for a recovery that replaces the log by a snapshot.
+func TestPowerCutDuringARecoveryFromAState(t *testing.T) {
+	alone := raft.Configuration{Members: []raft.Member{{ID: "n3", Role: raft.Voter, Incarnation: 9}}}
+	old := wal.Identity{ClusterID: strings.Repeat("a", 32), NodeID: "n3", Incarnation: 9, Bootstrap: alone}
+	for i, done := 0, false; !done; i++ {
+		d := newDisk(newRand(uint64(i)))
+		d.capacity = wal.ReserveBytes
+		dir := wal.Dir{Path: "/data", FS: d}
+		leaveLog(t, dir, old)
+		d.release()
+		_, seen := mustInspect(t, dir)
+		d.cutIn = 1 + i/3
+		done = !cutShort(func() {
+			if _, err := dir.RecoverFrom(seen, strings.Repeat("b", 32), alone, func(*wal.SnapshotWriter) error { return nil }); err != nil {
+				t.Fatal(err)
+			}
+		})
+		d.cut()
+		id, _, _ := dir.LoadIdentity()
+		_, rec, err := wal.Open(dir, id, wal.Options{SegmentBytes: 4 << 10})
+		wantLast, wantTerm := uint64(6), uint64(3)
+		if done || id.ClusterID != old.ClusterID {
+			wantLast, wantTerm = 7, 1
+		}
+		if last, _ := rec.Last(); err != nil || last != wantLast || rec.HardState.Term != wantTerm {
+			t.Fatalf("attempt %d: cluster %s, %+v, last entry %d, %v", i, id.ClusterID, rec.HardState, last, err)
+		}
+	}
+}
+
 // leaveLog writes six entries, of which four are committed.
 func leaveLog(t *testing.T, dir wal.Dir, id wal.Identity) {
 	t.Helper()

@@ -11,6 +11,7 @@
 //	IDENTITY        the node and the cluster that the directory belongs to
 //	HIGHWATER       a frame that was durable, the command level that the entries need, and
 //	                whether the log was closed
+//	RUNS            the starts of this directory, and the versions of the other members' (runs.go)
 //	LOCK            locked by the process that uses the directory (flock)
 //	BALLAST         reserved space, released when the disk is full
 //	wal/<seq>       segments, named after their first frame, 20 digits
@@ -21,7 +22,7 @@
 //	*.tmp           unfinished files, removed by Open or, in torn/, replaced
 //
 // Directories have mode 0700, files 0600. Numbers are little endian. Checksums are CRC-32C.
-// IDENTITY and HIGHWATER begin with the line "redoubt crc32c=XXXXXXXX", the checksum of the
+// IDENTITY, HIGHWATER and RUNS begin with the line "redoubt crc32c=XXXXXXXX", the checksum of the
 // rest, which is JSON.
 //
 // # Segments and frames

@@ -180,6 +180,9 @@ func (l *Log) open(want Identity) (Recovered, error) {
 	if err := id.check(l.dir.Path, want); err != nil {
 		return Recovered{}, err
 	}
+	if err := l.dir.finishRecovery(id); err != nil {
+		return Recovered{}, fmt.Errorf("wal: recovery: %w", err)
+	}
 	s, rec, needMark, err := l.read(id)
 	if err != nil {
 		return Recovered{}, err
@@ -308,6 +311,9 @@ func (l *Log) NoteLevel(level uint64) error {
 	}
 	return nil
 }
+
+// Level returns the highest level that NoteLevel has recorded.
+func (l *Log) Level() uint64 { return l.level }
 
 // AwaitRoom sets a function that Append calls if the disk has no room for the next frame and
 // the ballast is released already. Nothing of the frame is written at that time. If f returns

@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -13,7 +14,7 @@ import (
 // the log has an earlier term.
 type Recovery struct {
 	FromClusterID string
-	Term          uint64 // higher than any term in the directory
+	Term          uint64 // higher than any term in the directory; 0 after RecoverFrom
 	Config        raft.Configuration
 }
 
@@ -43,6 +44,9 @@ func (d Dir) inspect() (Identity, Recovered, error) {
 	}
 	if err != nil {
 		return id, Recovered{}, err
+	}
+	if _, waits, err := d.stagedSnapshot(id); err != nil || waits {
+		return id, Recovered{}, cmp.Or(err, errUnfinished)
 	}
 	o, _ := Options{}.withDefaults()
 	l := &Log{dir: d, o: o, seed: frameSeed(id.Incarnation)}
@@ -82,7 +86,11 @@ func (d Dir) inspect() (Identity, Recovered, error) {
 // The incarnation does not change, because the checksums of all frames depend on it. This is
 // safe: no other node has it, and the new cluster receives none of the old cluster's messages.
 func (d Dir) Recover(seen Recovered, clusterID string, config raft.Configuration) (Identity, error) {
-	id, err := d.replaceIdentity(seen, clusterID, config)
+	return d.recover(seen, clusterID, Recovery{Term: seen.HardState.Term + 1, Config: config})
+}
+
+func (d Dir) recover(seen Recovered, clusterID string, r Recovery) (Identity, error) {
+	id, err := d.replaceIdentity(seen, clusterID, r)
 	if err != nil {
 		return id, err
 	}
@@ -93,7 +101,7 @@ func (d Dir) Recover(seen Recovered, clusterID string, config raft.Configuration
 	return id, l.Close()
 }
 
-func (d Dir) replaceIdentity(seen Recovered, clusterID string, config raft.Configuration) (Identity, error) {
+func (d Dir) replaceIdentity(seen Recovered, clusterID string, r Recovery) (Identity, error) {
 	held, err := d.lock(d.path(lockName))
 	if err != nil {
 		return Identity{}, err
@@ -106,7 +114,7 @@ func (d Dir) replaceIdentity(seen Recovered, clusterID string, config raft.Confi
 	if rec.HardState != seen.HardState || !rec.sameEnd(&seen) {
 		return id, ErrChanged
 	}
-	id.Recovery = &Recovery{FromClusterID: id.ClusterID, Term: rec.HardState.Term + 1, Config: config}
+	r.FromClusterID, id.Recovery = id.ClusterID, &r
 	id.ClusterID = clusterID
 	if err := id.validate(); err != nil {
 		return id, err

@@ -87,7 +87,11 @@ func (c *Config) warnings() []string {
 	if c.isOpenToAll() {
 		out = append(out, openToAllWarning+"; set --requirepass unless the network is protected")
 	}
-	if !c.ProtectedMode && !isLoopback(c.PeerAddr) && c.ClusterSecret == "" {
+	switch hasPassword := c.RequirePass != "" || c.Peer.Password != ""; {
+	case c.ClusterSecret != "":
+	case hasPassword && !isLoopback(c.PeerAddr):
+		out = append(out, "no cluster secret: anyone who knows the password can act as a node; set --cluster-secret-file")
+	case !hasPassword && (c.ACLFile != "" || !isLoopback(c.PeerAddr)):
 		out = append(out, "no cluster secret: anyone who can connect to "+c.PeerAddr+" can act as a node; set --cluster-secret-file unless the network is protected")
 	}
 	if c.RequirePassSecond != "" {

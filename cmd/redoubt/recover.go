@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"redoubt/raft"
+	"redoubt/replica"
 	"redoubt/server"
 )
 
@@ -141,7 +142,7 @@ func (o *recoverOptions) run(ctx context.Context, stdin io.Reader, w io.Writer) 
 	if !o.yes && !o.confirmed(ctx, stdin, w) {
 		return errors.New("nothing was changed")
 	}
-	id, err := chosen.dir.Recover(chosen.found, randomClusterID(), config)
+	id, err := replica.Recover(chosen.dir, chosen.id, chosen.found, randomClusterID(), config)
 	if err != nil {
 		return err
 	}

@@ -202,9 +202,9 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 		return unfitf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
 			page.Node, page.Members[i].PeerAddr, page.Node)
 	}
-	err := peer.Probe(peer.Identity{
+	err := peer.Probe(peer.Config{Self: peer.Identity{
 		ClusterID: page.ClusterID, NodeID: c.Self.ID, Incarnation: j.id.Incarnation, Addr: c.Self.PeerAddr, Version: version,
-	}, c.clusterSecrets(), c.dialer(c.TLSReplication), page.Node, page.Members[i].PeerAddr)
+	}, Secrets: c.clusterSecrets(), Passwords: c.serverSettings().NodePasswords, TLS: c.dialer(c.TLSReplication)}, page.Node, page.Members[i].PeerAddr)
 	switch {
 	case errors.Is(err, peer.ErrSecret):
 		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members", err)

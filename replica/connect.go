@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"redoubt/metrics"
+	"redoubt/peer"
+	"redoubt/raft"
+)
+
+// connect starts the transport.
+func (n *Node) connect() {
+	n.transport = peer.New(n.peerConfig())
+	n.requirePassword(n.wal.Level())
+	for _, m := range n.others() {
+		n.transport.Send(n.machine.versionsMessage(m.ID)) // for the first handshake
+	}
+	n.transport.SetMembers(n.others())
+	n.transport.Start()
+	if n.listIsUnknown() {
+		n.wg.Go(n.watchListed)
+	}
+}
+
+// requirePassword refuses nodes without the password from the level on at which all members prove it.
+func (n *Node) requirePassword(level uint64) {
+	if level >= peer.PasswordLevel && n.transport.RequirePassword() {
+		n.writes.wake() // the logger records the level for the next start
+	}
+}
+
+func (n *Node) peerConfig() peer.Config {
+	c := n.config
+	var recoveredFrom string
+	if r := c.Identity.Recovery; r != nil {
+		recoveredFrom = r.FromClusterID
+	}
+	return peer.Config{
+		Self: peer.Identity{
+			ClusterID: c.Identity.ClusterID, NodeID: c.Identity.NodeID,
+			Incarnation: c.Identity.Incarnation, Addr: c.PeerAddr, ClusterAddr: c.ClusterAddr, Version: c.Version,
+		},
+		Secrets: c.ClusterSecrets, Listener: c.PeerListener, TLS: c.PeerTLS, DataDir: c.DataDir, Log: n.log, Elsewhere: n.elsewhere(),
+		Passwords: c.Passwords, RecoveredFrom: recoveredFrom,
+		Handler: peer.Handler{
+			Message:  func(m peer.Message) { n.post(event{kind: evMessage, msg: m}) },
+			LinkDown: func(id raft.NodeID) { n.post(event{kind: evLinkDown, peer: id}) },
+			Verify:   n.verify,
+			Refused: func(by raft.NodeID, reason string) {
+				n.fence(fmt.Errorf("%w: %s says: %s", ErrRefused, by, reason))
+			},
+			OtherCluster: func(id raft.NodeID, reason string) {
+				n.post(event{kind: evOtherCluster, peer: id, ok: reason == peer.ReasonSuccessor})
+			},
+			DiskFailed: n.fence,
+			SnapshotReceived: func(took time.Duration, err error) {
+				n.metrics.Snapshot.Observe(metrics.SnapshotReceive, took.Seconds(), err)
+			},
+		},
+	}
+}

@@ -1,0 +1,56 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/wal"
+)
+
+// Recover makes a new cluster from the data directory of a stopped node, see wal.Dir.Recover. A term
+// that elections cannot have reached was forged, and may leave no room for more. Then the new cluster
+// keeps the data, but not the log.
+func Recover(dir wal.Dir, id wal.Identity, seen wal.Recovered, clusterID string, config raft.Configuration) (wal.Identity, error) {
+	if seen.HardState.Term < MaxTermJump {
+		return dir.Recover(seen, clusterID, config)
+	}
+	log, rec, err := wal.Open(dir, id, wal.Options{HighestLevel: fsm.HighestLevel})
+	if err != nil {
+		return id, err
+	}
+	store, err := applyLog(dir, log, &rec, fsm.Config{Databases: id.Databases})
+	if err := errors.Join(err, log.Close()); err != nil {
+		return id, err
+	}
+	return dir.RecoverFrom(seen, clusterID, config, func(w *wal.SnapshotWriter) error { return Encode(w, store) })
+}
+
+// applyLog returns the state after the last entry of a log.
+func applyLog(dir wal.Dir, log *wal.Log, rec *wal.Recovered, c fsm.Config) (store *fsm.Store, err error) {
+	if rec.Snapshot.Index == 0 {
+		store = fsm.New(c)
+	} else if store, err = LoadSnapshot(dir, rec.Snapshot, c); err != nil {
+		return nil, err
+	}
+	a := NewApplier(store, rec.Snapshot.Index, rec.Snapshot.Term, 0, ApplierHooks{Applied: func(Applied) {}})
+	for last, _ := rec.Last(); a.Index() < last; {
+		entries := rec.Entries
+		if older := entries[0].Index - 1 - a.Index(); older > 0 {
+			if entries, err = log.Entries(a.Index()); len(entries) == 0 {
+				return nil, cmp.Or(err, fmt.Errorf("replica: entry %d is not in the log", a.Index()+1))
+			}
+			entries = entries[:min(older, uint64(len(entries)))]
+		}
+		items := make([]ApplyItem, len(entries))
+		for i, e := range entries {
+			items[i].Entry = e
+		}
+		if err := a.Round(items); err != nil {
+			return nil, err
+		}
+	}
+	return a.Store(), nil
+}

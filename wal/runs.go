@@ -1,0 +1,82 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+)
+
+const (
+	runsName = "RUNS"
+	// keptRuns limits the size of the file.
+	keptRuns = 100
+)
+
+// Version is a moment in the history of a data directory. A copy of the directory lacks all versions
+// that the original reaches afterwards.
+type Version struct {
+	// Run names the process that used the directory. The upper 32 bits count the starts. The lower
+	// ones are random, so the starts of two copies differ. 0: no version.
+	Run uint64
+	// Writes counts the durable writes: the frames of the log, and Runs.Saves.
+	Writes uint64
+}
+
+// Includes reports whether v is other, or a later version of the same run.
+func (v Version) Includes(other Version) bool { return v.Run == other.Run && v.Writes >= other.Writes }
+
+// Runs is the content of the file RUNS. Package replica uses it to recognise copies of a directory.
+type Runs struct {
+	ClusterID string
+	Current   uint64    // the newest run
+	Saves     uint64    // the owner raises it for each SaveRuns
+	Ended     []Version // the last version of each earlier run, oldest first
+	// Seen has the newest known version of each other member's directory, by incarnation.
+	Seen map[uint64]Version
+	// Stale says who has seen a version that this directory lacks; "": nobody.
+	Stale string `json:",omitempty"`
+}
+
+// End returns the last version of v's run, and reports whether v is part of an ended run. A run that
+// is too old to be listed counts as ended, so that no number of restarts makes a node look like a copy.
+func (r *Runs) End(v Version) (Version, bool) {
+	for _, end := range r.Ended {
+		if end.Includes(v) {
+			return end, true
+		}
+	}
+	return v, len(r.Ended) > 0 && v.Run>>32 < r.Ended[0].Run>>32
+}
+
+// BeginRun ends the previous run and records a new one durably. Call it before the first Append.
+func (l *Log) BeginRun(clusterID string, random uint32) (Runs, error) {
+	var r Runs
+	path := l.dir.path(runsName)
+	data, err := readFile(l.dir.FS, path)
+	if err == nil {
+		err = Unseal(path, data, &r)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return r, err
+	}
+	if r.ClusterID == clusterID {
+		r.Ended = append(r.Ended, Version{r.Current, r.Saves + l.seq})
+		r.Ended = r.Ended[max(0, len(r.Ended)-keptRuns):]
+	} else { // the first run, also after Recover
+		r = Runs{ClusterID: clusterID, Seen: map[uint64]Version{}}
+	}
+	r.Current = (r.Current>>32+1)<<32 | uint64(random)
+	return r, l.dir.withBallast(func() error { return l.dir.SaveRuns(&r) })
+}
+
+// SaveRuns replaces the file durably. It may run while the log is written.
+func (d Dir) SaveRuns(r *Runs) error {
+	data, err := Seal(r)
+	if err != nil {
+		return err
+	}
+	if err := writeFile(d.FS, d.path(runsName), data); err != nil {
+		return fmt.Errorf("wal: %w", err)
+	}
+	return nil
+}

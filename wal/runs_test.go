@@ -1,0 +1,44 @@
+package wal
+
+import (
+	"os"
+	"reflect"
+	"testing"
+
+	"redoubt/raft"
+)
+
+func TestRuns(t *testing.T) {
+	dir := newDir(t)
+	l, _ := mustOpen(t, dir, small)
+	defer mustClose(t, l)
+	mustAppend(t, l, write(raft.HardState{Term: 2}, entries(1, 1, 2)...))
+	// These names are the format.
+	file, _ := Seal(map[string]any{
+		"ClusterID": "a", "Current": uint64(2<<32 | 7), "Saves": 10, "Stale": "n2",
+		"Ended": []any{map[string]uint64{"Run": 1 << 32, "Writes": 3}}, "Seen": map[string]any{"9": map[string]int{"Run": 4, "Writes": 5}},
+	})
+	if err := os.WriteFile(dir.path(runsName), file, filePerm); err != nil {
+		t.Fatal(err)
+	}
+	begin := func(cluster string) Runs {
+		r, err := l.BeginRun(cluster, 8)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	r, want := begin("a"), Runs{"a", 3<<32 | 8, 10, []Version{{1 << 32, 3}, {2<<32 | 7, 11}}, map[uint64]Version{9: {4, 5}}, "n2"}
+	if !reflect.DeepEqual(r, want) {
+		t.Errorf("got %+v, want %+v", r, want)
+	}
+	for range keptRuns {
+		r = begin("a")
+	}
+	if _, ok := r.End(want.Ended[1]); !ok || len(r.Ended) != keptRuns {
+		t.Errorf("%d runs are kept; an older one counts as ended: %t", len(r.Ended), ok)
+	}
+	if r = begin("b"); r.Stale != "" || len(r.Ended)+len(r.Seen) > 0 {
+		t.Errorf("a recovered cluster begins with %+v", r)
+	}
+}
