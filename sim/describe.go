@@ -22,6 +22,7 @@ var messageNames = map[raft.MessageType]string{
 
 var replicaMessageNames = map[peer.ReplicaMessageType]string{
 	peer.MsgForward: "Forward", peer.MsgForwardReply: "ForwardReply", peer.MsgChange: "Change", peer.MsgChangeReply: "ChangeReply",
+	peer.MsgVersions: "Versions",
 }
 
 func messageName(m *peer.Message) string {

@@ -67,6 +67,10 @@ const (
 	FaultLoseFile                       // power cut, then a file is missing
 	FaultMisdirect                      // power cut, then a sector has the content of another one
 	FaultWipe                           // the disk is replaced by an empty one
+	FaultOldDisk                        // the disk is copied (Arg 0: while Node is stopped), and the copy replaces it at the end
+	FaultClone                          // the same, but the copy runs beside Node
+	FaultForeign                        // Node is down, and another cluster answers at its address
+	FaultForgedTerm                     // Node gets a heartbeat with the highest term
 	FaultMemberAdd                      // a new node becomes a member
 	FaultMemberReplace                  // a new node replaces Node
 	FaultMemberRemove                   // Node is removed
@@ -80,6 +84,7 @@ var faultNames = [faultKinds]string{
 	"isolate", "split", "one-way", "deaf", "mute", "bridge", "chain", "slow-link", "loss", "kill", "power", "power-all", "kill-all",
 	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause", "suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
 	"write-error", "sync-error", "meta-error", "disk-full", "slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
+	"old-disk", "clone", "foreign", "forged-term",
 	"member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
 }
 
@@ -127,7 +132,7 @@ func isCorrupt(err error) bool {
 // newFaults chooses random faults and their times.
 func newFaults(rng *rand.Rand, p *Plan) []Fault {
 	var kinds []FaultKind
-	for k := range FaultMemberAdd { // for the others see changeMembers
+	for k := range FaultOldDisk { // for the others see confuseIdentities and changeMembers
 		if rng.IntN(2) == 0 && !(k.costsDisk() && rng.IntN(4) > 0) {
 			kinds = append(kinds, k)
 		}
@@ -273,6 +278,8 @@ func (w *World) inject(f Fault, n *node) (end func()) {
 		}
 	case FaultRot, FaultLoseFile, FaultMisdirect, FaultWipe:
 		return w.damage(f, n)
+	case FaultOldDisk, FaultClone, FaultForeign, FaultForgedTerm:
+		return w.identityFault(f, n)
 	case FaultMemberAdd, FaultMemberReplace, FaultMemberRemove, FaultMemberDemote, FaultMemberPromote, FaultTransfer:
 		w.changeMembers(f, n)
 	default:

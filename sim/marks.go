@@ -116,6 +116,9 @@ const (
 	MarkCorruptionRefused
 	MarkDamageHarmless
 	MarkRefusedIncarnation
+	MarkOldDiskRefused
+	MarkCloneRefused
+	MarkOtherClusterShown
 	MarkDuplicate
 	MarkReplay
 	MarkLeaderPaused
@@ -257,6 +260,9 @@ var markNames = [markCount]string{
 	MarkCorruptionRefused:           "a node refuses a damaged disk",
 	MarkDamageHarmless:              "a node starts although a file without importance is damaged",
 	MarkRefusedIncarnation:          "a node with a new disk under its old id is refused",
+	MarkOldDiskRefused:              "a node with an old copy of its disk stops, and the others show it",
+	MarkCloneRefused:                "a clone stops beside its original, and the others show it",
+	MarkOtherClusterShown:           "a node shows that another cluster has the address of a member",
 	MarkDuplicate:                   "a message arrives twice",
 	MarkReplay:                      "an old message arrives again",
 	MarkLeaderPaused:                "a leader is paused",

@@ -88,6 +88,9 @@ func (net *network) send(from *node, msg peer.Message) bool {
 	}
 	l.lanes[lane] = at
 	net.deliver(to, l, msg, at)
+	if c := w.copied; c != nil && c.of == to {
+		c.overhear(msg, at-w.nowUs)
+	}
 	if k.DuplicatePermille > 0 && l.rng.Int64N(1000) < k.DuplicatePermille {
 		w.mark(MarkDuplicate)
 		net.deliver(to, l, msg, at+l.delayUs(k))

@@ -30,6 +30,8 @@ type node struct {
 	dir      wal.Dir
 	rng      *rand.Rand
 	faults   nodeFaults
+	// savedSeen is the newest durable wal.Runs.Seen.
+	savedSeen map[uint64]wal.Version
 
 	// lost: the disk was wiped or damaged, and the node must never start again.
 	lost    bool
@@ -139,6 +141,7 @@ func (n *node) start() {
 	n.disk.release()
 	var log *wal.Log
 	var rec wal.Recovered
+	var runs wal.Runs
 	ok := n.onDisk(func() (err error) {
 		if _, exists, err := n.dir.LoadIdentity(); err != nil {
 			return err
@@ -148,6 +151,9 @@ func (n *node) start() {
 			}
 		}
 		log, rec, err = wal.Open(n.dir, n.identity, n.w.plan.Knobs.walOptions())
+		if err == nil && n.w.plan.Versions {
+			runs, err = log.BeginRun(n.identity.ClusterID, n.rng.Uint32())
+		}
 		return err
 	})
 	if !ok {
@@ -179,6 +185,7 @@ func (n *node) start() {
 		n.snapshotBytes = rec.SnapshotFile.Size
 	}
 	n.machine = n.newMachine(rec)
+	n.machine.BeginRun(runs)
 	n.applier = n.newApplier(store, rec.Snapshot.Index, rec.Snapshot.Term)
 	n.model = n.w.oracle.modelAt(n, rec.Snapshot.Index)
 	n.w.tracef("%s starts: term %d vote %q snapshot %d entries %d torn %d clean %v", n.id, rec.HardState.Term, rec.HardState.Vote,
@@ -349,6 +356,7 @@ func (n *node) postItem(item inboxItem) {
 func (n *node) turn() {
 	n.turning = false
 	m := n.machine
+	m.DurableFrames = n.log.Stats().LastSeq
 	m.NowMs, m.UpMicros, m.SnapshotFileBytes = n.nowMs(), n.w.nowUs, n.snapshotBytes
 	inbox := n.inbox
 	n.inbox, n.handled = n.handled[:0], inbox
@@ -386,10 +394,16 @@ func (n *node) turn() {
 		for _, f := range fx.Fetch {
 			n.fetch(f)
 		}
+		if fx.SaveRuns != nil {
+			n.saveRuns(fx.SaveRuns)
+		}
 		n.runApplier()
 		n.runLogger()
 	}
 	n.wakeSessions()
+	if n.up() && m.Refusal() != nil {
+		n.refused(m.Refusal())
+	}
 	if n.up() && m.Core.Removed(n.id) { // as replica.Node does
 		n.w.mark(MarkRemovedStops)
 		n.removed = true

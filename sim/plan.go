@@ -15,6 +15,7 @@ type Plan struct {
 	Joiners    int   `json:",omitempty"` // additional nodes that may be added to the cluster
 	DurationMs int64 // after this time all faults end
 	UpgradeMs  int64 `json:",omitempty"` // processes that start after this time have a higher command level; 0: never
+	Versions   bool  `json:",omitempty"` // nodes report the versions of their data directories, which older releases do not
 	Registers  bool  // clients use only single keys, and porcupine judges the history
 	Queues     bool  `json:",omitempty"` // clients wait for elements of queues
 	Starved    bool  `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
@@ -100,6 +101,9 @@ func NewPlan(seed uint64) *Plan {
 	}
 	if members := p.stream(streamPlan, 1, 0); members.IntN(3) == 0 {
 		p.changeMembers(members)
+	}
+	if identities := p.stream(streamPlan, 1, 1); identities.IntN(3) == 0 {
+		p.confuseIdentities(identities)
 	}
 	if queues := p.stream(streamPlan, 3, 0); !p.Registers {
 		p.Queues = queues.IntN(5) == 0

@@ -205,7 +205,7 @@ func (w *World) settled() bool {
 	}
 	var leader raft.NodeID
 	last := uint64(0)
-	if !w.changeComplete() {
+	if !w.changeComplete() || w.copied != nil {
 		return false
 	}
 	for _, n := range w.nodes {

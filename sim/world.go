@@ -34,6 +34,8 @@ type World struct {
 	trace   *trace
 	failure *Violation
 	picture func(path string) error
+
+	copied *copied // the copy of a member that runs; nil: none
 }
 
 // Stats counts events of a run.
