@@ -124,7 +124,7 @@ func (c *cluster) State(context.Context) (*StateStream, error) {
 	b, state := replica.NewBatch(), c.applier.Store().View()
 	defer c.applier.Store().EndView(state)
 	b.Index, b.Term = c.newest(), c.term
-	if err := replica.WriteState(&file, b, state, raft.Configuration{}); err != nil {
+	if err := replica.WriteState(&file, b, state); err != nil {
 		return nil, err
 	}
 	return &StateStream{io.NopCloser(&file), "c1", fsm.DefaultDatabases, State{Point{b.Index, state.Now()}, state.Hash()}}, nil

@@ -13,6 +13,9 @@ import (
 // Backup is a backup that is open for reading.
 type Backup struct {
 	*Catalogue
+	// IgnoreHashes lets a replay continue if the log has another hash than the state.
+	IgnoreHashes bool
+
 	place Place
 	about *about
 }
@@ -26,7 +29,7 @@ func Open(ctx context.Context, p Place) (*Backup, error) {
 	case a == nil || len(files.States) == 0:
 		return nil, fmt.Errorf("there is no backup in %s", p)
 	}
-	return &Backup{files, p, a}, nil
+	return &Backup{Catalogue: files, place: p, about: a}, nil
 }
 
 // Cluster returns the id of the cluster.
@@ -73,6 +76,9 @@ func (r *Replay) Store() *fsm.Store { return r.applier.Store() }
 // Now returns the position of the newest applied entry.
 func (r *Replay) Now() Point { return Point{r.applier.Index(), r.Store().Now()} }
 
+// Contradiction returns a replica.ErrDiverged if the log had another hash than the state.
+func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
+
 // Until says where a replay ends: after the last entry with at most this Index and at most this
 // time. 0 means no limit.
 type Until Point
@@ -109,6 +115,9 @@ func (r *Replay) Forward(ctx context.Context, until Until) error {
 			items, now = append(items, replica.ApplyItem{Entry: entries[i]}), next
 		}
 		if err := r.applier.Round(items); err != nil {
+			return fmt.Errorf("%s: %w", file.name(), err)
+		}
+		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {
 			return fmt.Errorf("%s: %w", file.name(), err)
 		}
 		if len(items) < len(entries) {

@@ -35,7 +35,7 @@ type ReplicaMessage struct {
 	// request. A MsgForward has neither, because its entries contain them.
 	Boot uint64
 	ID   uint64
-	// Data has the entries of a MsgForward, or the encoded change of a MsgChange.
+	// Data has the entries of a MsgForward, the encoded change of a MsgChange, or the hashes.
 	Data [][]byte
 	// Reject: the leader refuses the request. Result is the reason then. Otherwise it is the index of the
 	// new configuration.
@@ -51,5 +51,6 @@ const (
 	MsgForwardReply ReplicaMessageType = 14 // one of these writes was refused
 	MsgChange       ReplicaMessageType = 16 // a change of the members or of the leader
 	MsgChangeReply  ReplicaMessageType = 17
+	MsgHashes       ReplicaMessageType = 18 // hashes of the state; any member sends them to any other
 	MsgVersions     ReplicaMessageType = 20 // only Message.Versions; Reject: the sender's directory is a copy
 )

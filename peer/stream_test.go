@@ -22,7 +22,7 @@ func TestMessagesOfUnknownTypesAreDropped(t *testing.T) {
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	later := heartbeat(n2, 1)
-	later.Type = raft.MessageType(MsgChangeReply) + 1
+	later.Type = raft.MessageType(MsgHashes) + 1
 	n1.Send(later)
 	n1.Send(heartbeat(n2, 2))
 	if m := receive(t, n2.messages); m.Round != 2 {

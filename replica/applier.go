@@ -19,14 +19,19 @@ type Applier struct {
 	store       *fsm.Store
 	index, term uint64 // of the newest applied entry, also if it changed no data
 	hooks       ApplierHooks
-	reply       []byte     // replies to the newest entry of another node
-	snapshot    *fsm.Store // the view that is being written to a file, or nil
-	checkpoints checkpoints
+	reply       []byte             // replies to the newest entry of another node
+	snapshot    *fsm.Store         // the view that is being written to a file, or nil
+	members     raft.Configuration // at index
 	seed        uint64
 	reading     *fsm.Store        // the view of the long read that runs, or nil
 	long        []*Batch          // long reads that have not started
 	waiting     map[uint64]func() // Batch.Wake of blocking commands that wait, by Waiting.Since
 	unanswered  []uint64          // see Applied
+
+	checkpoints   checkpoints
+	compared      int
+	contradicted  uint64 // see Applied
+	contradiction error
 }
 
 // ApplierHooks are called by the goroutine that calls the Applier.
@@ -57,7 +62,8 @@ type Applied struct {
 	// MemoryIsFull and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
 	MemoryIsFull     bool
 	MaxMemoryOfNodes int64
-	Newest           Checkpoint
+	checkpoints      checkpoints
+	contradicted     uint64 // newest index at which the log has another hash than the state had
 	// WaitingNodes has the Origin.Boot of each process whose clients wait in blocking commands.
 	WaitingNodes []uint64
 	// Unanswered has the waiters of this node whose clients already got an answer, such as a
@@ -82,13 +88,13 @@ func (a *Applier) Index() uint64 { return a.index }
 func (a *Applier) Term() uint64 { return a.term }
 
 // Compared returns how many hashes in the log were compared with the state's, and are equal.
-func (a *Applier) Compared() int { return a.checkpoints.compared }
+func (a *Applier) Compared() int { return a.compared }
 
 // Reply returns the replies to the newest entry of another node. It is valid until the next Round.
 func (a *Applier) Reply() []byte { return a.reply }
 
 // Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
-// the state differs from the leader's, or the log needs a newer version.
+// or the log needs a newer version.
 func (a *Applier) Round(items []ApplyItem) error {
 	moved := false
 	for i := range items {
@@ -117,6 +123,7 @@ func (a *Applier) Round(items []ApplyItem) error {
 				return fmt.Errorf("replica: load snapshot at index %d: %w", it.Install.Index, err)
 			}
 			a.store, a.index, a.term, moved = store, it.Install.Index, it.Install.Term, true
+			a.members, a.checkpoints, a.contradicted = it.Install.Config, nil, 0
 			a.waitingAnew()
 		}
 	}
@@ -128,7 +135,7 @@ func (a *Applier) Round(items []ApplyItem) error {
 }
 
 func (a *Applier) state() Applied {
-	st := Applied{Index: a.index, Hash: a.store.Hash(), Level: a.store.Level(), LogMs: a.store.Now(), Newest: a.checkpoints.newest,
+	st := Applied{Index: a.index, Hash: a.store.Hash(), Level: a.store.Level(), LogMs: a.store.Now(), checkpoints: a.checkpoints, contradicted: a.contradicted,
 		MemoryBytes: a.store.MemoryBytes(), MemoryIsFull: a.store.MemoryIsFull(), MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
 		WaitingNodes: a.store.WaitingNodes(nil), Unanswered: a.unanswered}
 	if ms, ok := a.store.NextExpiry(); ok {
@@ -140,14 +147,22 @@ func (a *Applier) state() Applied {
 func (a *Applier) entry(it *ApplyItem) error {
 	e := it.Entry
 	a.index, a.term = e.Index, e.Term
-	if e.Index%checkpointEntries == 0 {
-		defer func() { a.checkpoints.note(Checkpoint{e.Index, a.store.Hash()}) }()
+	defer func(beforeMs int64) {
+		if e.Index%checkpointEntries == 0 || a.store.Now()/checkpointMs != beforeMs/checkpointMs {
+			a.checkpoints = a.checkpoints.with(Checkpoint{e.Index, a.store.Hash()})
+		}
+	}(a.store.Now())
+	if e.Type == raft.EntryConfig {
+		var err error
+		a.members, err = raft.DecodeConfiguration(e.Data)
+		return err
 	}
 	if e.Type != raft.EntryCommand {
 		return nil
 	}
 	if claim, ok := decodeCheckpoint(e.Data); ok {
-		return a.checkpoints.compare(claim)
+		a.compare(claim)
+		return nil
 	}
 	if level, ok := fsm.EntryLevel(e.Data); ok {
 		return a.store.RaiseLevel(level)

@@ -46,6 +46,7 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 		Drop:   func() { close(n.dropped) },
 		Beside: func(read func() ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
 	})
+	a.members = n.machine.snapshot.meta.Config
 	return a
 }
 
@@ -60,6 +61,7 @@ func (n *Node) holds(bytes int64, isFull bool) {
 
 // runApplier executes rounds until the node stops.
 func (n *Node) runApplier(a *Applier) {
+	defer n.saveIfDiverged(a)
 	defer a.DropSnapshot()
 	for {
 		select {

@@ -35,8 +35,8 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 
 // WriteState writes a state in the format of a snapshot file. b is the batch whose View has got
 // it.
-func WriteState(w io.Writer, b *Batch, state *fsm.Store, members raft.Configuration) error {
-	meta := raft.SnapshotMeta{Index: b.Index, Term: b.Term, Config: members}
+func WriteState(w io.Writer, b *Batch, state *fsm.Store) error {
+	meta := raft.SnapshotMeta{Index: b.Index, Term: b.Term, Config: b.members}
 	e, err := wal.EncodeSnapshot(w, meta, rand.Uint64())
 	if err != nil {
 		return err

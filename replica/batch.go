@@ -52,6 +52,8 @@ type Batch struct {
 	began      time.Time
 	committed  time.Time // when its entry was committed
 	done       chan struct{}
+
+	members raft.Configuration // for View: the members at Index
 }
 
 // NewBatch returns an empty batch.

@@ -1,20 +1,25 @@
 package replica
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
-// Replicas compare their states through the log. Every checkpointEntries entries each node
-// records its state hash. The leader also writes its hash into the log. A node that applies this
-// entry compares the hash with its own, and stops if they differ.
+// All nodes record the hash of their state at the same entries, and compare these checkpoints
+// (machine_hashes.go). The leader also writes some into the log, for replays and for nodes of older
+// versions. A hash in the log never ends a node: an older leader wrote it without asking anybody.
 
-// checkpointEntries is the number of entries between two checkpoints.
-const checkpointEntries = 256
-
-// checkpointsKept is how many own checkpoints a node remembers, so that it can compare one that
-// arrives late.
-const checkpointsKept = 64
+const (
+	// checkpointEntries is the number of entries between two checkpoints for the log.
+	checkpointEntries = 256
+	// checkpointMs is the log time between two other checkpoints.
+	checkpointMs = 500
+	// checkpointsKept is how many checkpoints a node remembers, for members that are behind.
+	checkpointsKept = 64
+	checkpointBytes = 16
+)
 
 // Checkpoint is the hash of the state at an index.
 type Checkpoint struct {
@@ -30,52 +35,69 @@ const checkVersion = 0xC0
 //	0   1   version, 0xC0
 //	1   8   index
 //	9   8   hash
-func (c Checkpoint) entry() []byte {
-	b := append(make([]byte, 0, 17), checkVersion)
-	b = binary.LittleEndian.AppendUint64(b, c.index)
-	return binary.LittleEndian.AppendUint64(b, c.hash)
+func (c Checkpoint) entry() []byte { return c.append([]byte{checkVersion}) }
+
+func (c Checkpoint) append(b []byte) []byte {
+	return binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(b, c.index), c.hash)
+}
+
+func readCheckpoint(b []byte) Checkpoint {
+	return Checkpoint{binary.LittleEndian.Uint64(b), binary.LittleEndian.Uint64(b[8:])}
 }
 
 func decodeCheckpoint(entry []byte) (c Checkpoint, ok bool) {
-	if len(entry) != 17 || entry[0] != checkVersion {
+	if len(entry) != 1+checkpointBytes || entry[0] != checkVersion {
 		return c, false
 	}
-	return Checkpoint{binary.LittleEndian.Uint64(entry[1:]), binary.LittleEndian.Uint64(entry[9:])}, true
+	return readCheckpoint(entry[1:]), true
 }
 
-// checkpoints are the newest checkpoints of this node.
-type checkpoints struct {
-	kept     [checkpointsKept]Checkpoint
-	newest   Checkpoint
-	compared int // claims that were true
+// checkpoints are the newest checkpoints of a node, sorted by index. An element never changes, so
+// goroutines can share them.
+type checkpoints []Checkpoint
+
+func (c checkpoints) with(p Checkpoint) checkpoints {
+	return append(c[max(0, len(c)+1-checkpointsKept):], p)
 }
 
-func (c *checkpoints) note(p Checkpoint) {
-	c.kept[p.index/checkpointEntries%checkpointsKept] = p
-	c.newest = p
+func (c checkpoints) at(index uint64) (hash uint64, ok bool) {
+	i, ok := slices.BinarySearchFunc(c, index, func(p Checkpoint, index uint64) int { return cmp.Compare(p.index, index) })
+	if !ok {
+		return 0, false
+	}
+	return c[i].hash, true
 }
 
-// compare returns an error if the leader's checkpoint differs from the own one. It ignores
-// checkpoints that this node does not remember.
-func (c *checkpoints) compare(leader Checkpoint) error {
-	own := c.kept[leader.index/checkpointEntries%checkpointsKept]
-	if own.index != leader.index {
-		return nil
+// encodeReport returns the data of a MsgHashes: index and hash of each checkpoint, and of the present
+// state. Idle nodes compare the latter.
+func encodeReport(c checkpoints, now Checkpoint) []byte {
+	b := make([]byte, 0, (len(c)+1)*checkpointBytes)
+	for _, p := range c {
+		b = p.append(b)
 	}
-	if own.hash == leader.hash {
-		c.compared++
-		return nil
-	}
-	return fmt.Errorf("%w: at index %d the leader has hash %016x, this node %016x", ErrDiverged,
-		leader.index, leader.hash, own.hash)
+	return now.append(b)
 }
 
-// shareCheckpoint writes the newest checkpoint into the log, once, if this node is the leader.
-func (m *Machine) shareCheckpoint(p Checkpoint) {
-	if leader, _ := m.Core.Leader(); leader != m.Core.ID() || p.index <= m.sharedIndex {
-		return
+func decodeReport(b []byte) checkpoints {
+	c := make(checkpoints, min(len(b)/checkpointBytes, checkpointsKept+1))
+	for i := range c {
+		c[i] = readCheckpoint(b[i*checkpointBytes:])
 	}
-	if _, err := m.Core.Propose(p.entry()); err == nil {
-		m.sharedIndex = p.index
+	return c
+}
+
+// compare compares a checkpoint in the log with the own one, if the applier remembers that.
+func (a *Applier) compare(claim Checkpoint) {
+	switch own, ok := a.checkpoints.at(claim.index); {
+	case !ok:
+	case own == claim.hash:
+		a.compared++
+	default:
+		a.contradicted = claim.index
+		a.contradiction = cmp.Or(a.contradiction,
+			fmt.Errorf("%w: at index %d the log has hash %016x, the replay %016x", ErrDiverged, claim.index, claim.hash, own))
 	}
 }
+
+// Contradiction returns an ErrDiverged for the first hash in the log that was not that of the state.
+func (a *Applier) Contradiction() error { return a.contradiction }

@@ -1,23 +1,23 @@
 package replica
 
 import (
-	"strings"
+	"errors"
 	"testing"
 
 	"redoubt/fsm"
 	"redoubt/raft"
 )
 
-// A node whose state differs from the leader's state stops at the next checkpoint.
-func TestDivergedNodeStops(t *testing.T) {
+// The applier notices a hash in the log that is not its own, and continues.
+func TestHashInTheLog(t *testing.T) {
 	for _, tc := range []struct {
-		name  string
-		claim func(own uint64) Checkpoint
-		stops bool
+		name    string
+		claim   func(own uint64) Checkpoint
+		differs bool
 	}{
 		{"equal", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries, own} }, false},
 		{"different", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries, own + 1} }, true},
-		{"of another index that is kept in the same place", func(own uint64) Checkpoint { return Checkpoint{(1 + checkpointsKept) * checkpointEntries, own + 1} }, false},
+		{"of an index without a checkpoint", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries - 1, own + 1} }, false},
 		{"from before this node started", func(own uint64) Checkpoint { return Checkpoint{5 * checkpointEntries, own + 1} }, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -31,8 +31,8 @@ func TestDivergedNodeStops(t *testing.T) {
 			}
 			claim := tc.claim(a.store.Hash())
 			err := a.Round([]ApplyItem{{Entry: raft.Entry{Index: checkpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.entry()}}})
-			if stopped := err != nil && strings.Contains(err.Error(), "diverged"); stopped != tc.stops {
-				t.Fatalf("err = %v, want a stop: %v", err, tc.stops)
+			if err != nil || errors.Is(a.Contradiction(), ErrDiverged) != tc.differs || (a.state().contradicted > 0) != tc.differs {
+				t.Fatalf("err = %v, contradiction = %v, want one: %v", err, a.Contradiction(), tc.differs)
 			}
 		})
 	}

@@ -35,7 +35,7 @@ func (a *Applier) read(batches []*Batch) {
 // show passes a view of the state to a batch.
 func (a *Applier) show(b *Batch) {
 	view := a.store.View()
-	b.Index, b.Term = a.index, a.term
+	b.Index, b.Term, b.members = a.index, a.term, a.members
 	a.hooks.Beside(func() ApplyItem {
 		b.View(view)
 		b.finish()

@@ -96,13 +96,13 @@ type Machine struct {
 	handed     uint64 // newest entry that the applier got
 	handedTerm uint64 // term of that entry
 
-	stamp       clockStamp
-	reached     logTime // log time of the state
-	applied     uint64
-	expiryMs    int64 // when the next key expires; 0 = never
-	ticks       uint64
-	heard       map[raft.NodeID]uint64 // tick of the newest message from each member
-	sharedIndex uint64                 // index of the newest checkpoint that this node has written into the log
+	stamp    clockStamp
+	reached  logTime // log time of the state
+	applied  uint64
+	expiryMs int64 // when the next key expires; 0 = never
+	ticks    uint64
+	heard    map[raft.NodeID]uint64 // tick of the newest message from each member
+	hashes   hashes
 
 	readSample  readSample
 	writeSample writeSample
@@ -137,6 +137,7 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
 		reads:      reads{asked: map[uint64]*readGroup{}},
 		levels:     levels{highest: map[raft.NodeID]uint64{}},
+		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
 		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
 		memory:     memoryLimits{heard: map[raft.NodeID]uint64{}},
 		snapshot:   snapshotState{meta: newest, feeding: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
@@ -195,7 +196,11 @@ const maxForwardBytes = 1 << 20
 // propose sends the batch's entry to the leader, which may be this node.
 func (m *Machine) propose(b *Batch) {
 	leader, term := m.Core.Leader()
-	if !m.canPropose() {
+	if m.Disputed() {
+		b.fail(resp.ErrDiverged)
+		return
+	}
+	if !m.canPropose() || m.unconfirmed() {
 		m.waiting = append(m.waiting, b)
 		return
 	}
@@ -251,6 +256,10 @@ func (m *Machine) append(entry []byte) (uint64, error) {
 // Receive handles a message of another member.
 func (m *Machine) Receive(msg peer.Message) {
 	if !m.admit(&msg) {
+		return
+	}
+	if msg.Replica.Type == peer.MsgHashes {
+		m.heardHashes(&msg)
 		return
 	}
 	m.heard[msg.From] = m.ticks

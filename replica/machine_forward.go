@@ -100,6 +100,7 @@ func (m *Machine) takeBack(entries [][]byte) (batches []*Batch) {
 const (
 	refusedForNow   = 0 // not the leader any more, or not able to take more
 	refusedDiskFull = 1
+	refusedDiverged = 2
 )
 
 // forwardRefused handles a proposal that was certainly not appended. The node proposes it again
@@ -112,6 +113,10 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 	delete(m.pending, msg.ID)
 	if msg.Result == refusedDiskFull {
 		b.fail(resp.ErrMisconf)
+		return
+	}
+	if msg.Result == refusedDiverged {
+		b.fail(resp.ErrDiverged)
 		return
 	}
 	b.busy = true
@@ -151,7 +156,10 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		m.seen.seq[o.Boot] = o.Seq
 		_, isMember := m.Core.Member(msg.From) // a removed node cannot answer its client
 		why := uint64(refusedForNow)
-		if isMember && leader == m.Core.ID() && fsm.CheckEntry(entry, m.limits.Databases) == nil {
+		if m.Disputed() {
+			why = refusedDiverged
+		}
+		if !m.unconfirmed() && isMember && leader == m.Core.ID() && fsm.CheckEntry(entry, m.limits.Databases) == nil {
 			err := m.appendWrite(entry)
 			if err == nil {
 				appended = true

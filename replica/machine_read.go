@@ -55,7 +55,7 @@ func (m *Machine) asNewAsBefore() bool {
 // startReads asks the core to confirm all reads of this turn together. It returns the number of
 // the request, or 0.
 func (m *Machine) startReads() uint64 {
-	if len(m.reads.queue) == 0 {
+	if len(m.reads.queue) == 0 || m.likelyWrong() && !m.Disputed() {
 		return 0
 	}
 	g := &readGroup{batches: m.reads.queue}

@@ -54,6 +54,7 @@ func (m *Machine) Tick() {
 	m.expireKeys()
 	m.tickMemory()
 	m.raiseLevel()
+	m.tickHashes()
 	m.tickWaiters()
 	m.tickPeers()
 	m.tickMembership()
@@ -91,7 +92,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	}
 	m.reachedTime(a.LogMs)
 	m.Core.Applied(a.Index)
-	m.shareCheckpoint(a.Newest)
+	m.appliedHashes(&a)
 }
 
 // closedBytes returns the space that a follower keeps for votes and small entries. With less, it
@@ -143,6 +144,10 @@ func (m *Machine) feed(to []raft.NodeID) {
 		m.snapshot.feeding[id] = m.snapshot.meta.Index
 	}
 	for _, id := range to {
+		if m.unconfirmed() {
+			m.Core.SnapshotSent(id, false) // the core asks again
+			continue
+		}
 		m.snapshot.sends++
 		m.snapshot.sending[id] = m.snapshot.sends
 		m.fx.SnapshotTo = append(m.fx.SnapshotTo, SnapshotSend{To: id, Run: m.snapshot.sends})

@@ -117,6 +117,8 @@ type Node struct {
 	led     leaderHint // the newest known leader
 	contact uint64     // tick of the last contact with the leader or, on the leader, with a majority
 
+	divergence divergence
+
 	clock clock // used only in a turn
 
 	// Used only in a turn, for measure.go:
@@ -204,6 +206,10 @@ func open(c Config, l *loading) (*Node, error) {
 	n.holds(store.MemoryBytes(), store.MemoryIsFull())
 	n.machine = n.newMachine(rec)
 	n.machine.BeginRun(runs)
+	n.machine.hashes.now = Checkpoint{rec.Snapshot.Index, store.Hash()}
+	if n.machine.hashes.suspect, err = suspectIndex(c.DataDir, rec.Snapshot.Index); err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
 	n.machine.levels.inForce = store.Level()
 	n.machine.memory.own, n.machine.memory.inForce = uint64(c.MaxMemoryBytes), uint64(store.MaxMemoryOfNodes())
 	n.publish()
@@ -346,6 +352,6 @@ var (
 	// ErrRefused: the node has the wrong cluster id, or its name was removed or belongs to another
 	// data directory.
 	ErrRefused = errors.New("replica: the cluster refuses this node")
-	// ErrDiverged: the state differs from the leader's state at the same index.
+	// ErrDiverged: the state differs from that of a majority at the same index.
 	ErrDiverged = errors.New("replica: the state diverged")
 )

@@ -301,6 +301,7 @@ func (n *Node) afterTurn(ticked bool) {
 			n.log.Warn("a new cluster elects its first leader when all its members are there", "event", "leader", "missing", n.missing())
 		}
 	}
+	n.actOnHashes()
 	n.wakeWaiters()
 }
 

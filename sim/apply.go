@@ -62,7 +62,7 @@ func (n *node) apply() {
 	n.applies = nil
 	n.report = replica.Applied{}
 	for i := range items {
-		if !n.onDisk(func() error { return n.applier.Round(items[i : i+1]) }) {
+		if !n.onDisk(func() error { return n.applier.Round(n.altered(items[i : i+1])) }) {
 			return
 		}
 		n.w.oracle.applied(n, &items[i])

@@ -23,6 +23,7 @@ var messageNames = map[raft.MessageType]string{
 var replicaMessageNames = map[peer.ReplicaMessageType]string{
 	peer.MsgForward: "Forward", peer.MsgForwardReply: "ForwardReply", peer.MsgChange: "Change", peer.MsgChangeReply: "ChangeReply",
 	peer.MsgVersions: "Versions",
+	peer.MsgHashes:   "Hashes",
 }
 
 func messageName(m *peer.Message) string {

@@ -71,6 +71,7 @@ const (
 	FaultClone                          // the same, but the copy runs beside Node
 	FaultForeign                        // Node is down, and another cluster answers at its address
 	FaultForgedTerm                     // Node gets a heartbeat with the highest term
+	FaultAlterState                     // Node executes a command that is not in the log
 	FaultMemberAdd                      // a new node becomes a member
 	FaultMemberReplace                  // a new node replaces Node
 	FaultMemberRemove                   // Node is removed
@@ -85,7 +86,7 @@ var faultNames = [faultKinds]string{
 	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause", "suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
 	"write-error", "sync-error", "meta-error", "disk-full", "slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
 	"old-disk", "clone", "foreign", "forged-term",
-	"member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
+	"alter-state", "member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
 }
 
 func (k FaultKind) String() string { return faultNames[k] }
@@ -132,7 +133,7 @@ func isCorrupt(err error) bool {
 // newFaults chooses random faults and their times.
 func newFaults(rng *rand.Rand, p *Plan) []Fault {
 	var kinds []FaultKind
-	for k := range FaultOldDisk { // for the others see confuseIdentities and changeMembers
+	for k := range FaultOldDisk { // for the others see confuseIdentities, alterState and changeMembers
 		if rng.IntN(2) == 0 && !(k.costsDisk() && rng.IntN(4) > 0) {
 			kinds = append(kinds, k)
 		}
@@ -270,6 +271,8 @@ func (w *World) inject(f Fault, n *node) (end func()) {
 	case FaultSlowApply:
 		n.faults.slowApplyUs = f.Arg
 		return func() { n.faults.slowApplyUs = 0 }
+	case FaultAlterState:
+		n.alterState()
 	case FaultHangUp:
 		if n.up() {
 			for _, s := range slices.Clone(n.sessions) {

@@ -149,6 +149,8 @@ const (
 	MarkKeyFellDue
 	MarkClockBehind
 	MarkCheckpointCompared
+	MarkDivergedLeaderEnds
+	MarkDivergedFollowerEnds
 	MarkLevelRaised
 	MarkNoFaults
 	MarkJointCommitted
@@ -292,6 +294,8 @@ var markNames = [markCount]string{
 	MarkWaitingNodeGone:             "a node whose clients were waiting stops",
 	MarkKeyFellDue:                  "a key expires",
 	MarkClockBehind:                 "a leader's clock is behind the time of the log",
+	MarkDivergedLeaderEnds:          "a leader with another state ends",
+	MarkDivergedFollowerEnds:        "a follower with another state ends",
 	MarkCheckpointCompared:          "states are compared through the log",
 	MarkLevelRaised:                 "the command level is raised",
 	MarkNoFaults:                    "a run without faults elects only one leader",

@@ -171,7 +171,7 @@ func (n *node) receive(msg *peer.Message) {
 	for i := range r.Data {
 		r.Data[i] = bytes.Clone(r.Data[i])
 	}
-	if w.tracing() && msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgHeartbeatReply {
+	if w.tracing() && r.Type != peer.MsgHashes && msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgHeartbeatReply {
 		w.tracef("%s -> %s %s", msg.From, n.id, describe(msg))
 	}
 	n.postItem(inboxItem{msg: *msg})

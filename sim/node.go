@@ -61,6 +61,8 @@ type process struct {
 	applier *replica.Applier
 	model   *model.Model
 
+	alteration alteration
+
 	inbox         []inboxItem
 	handled       []inboxItem // inbox of the last turn, kept to reuse its memory
 	turning       bool        // a turn is scheduled
@@ -404,6 +406,7 @@ func (n *node) turn() {
 	if n.up() && m.Refusal() != nil {
 		n.refused(m.Refusal())
 	}
+	n.endIfDiverged()
 	if n.up() && m.Core.Removed(n.id) { // as replica.Node does
 		n.w.mark(MarkRemovedStops)
 		n.removed = true

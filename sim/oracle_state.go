@@ -78,6 +78,9 @@ func (o *oracle) appliedEntry(n *node, store *fsm.Store, e *raft.Entry, b *repli
 			o.replayed(n, b, o.replay(n, store.Now(), b.Commands, b.Reply), e.Index)
 		} else {
 			real := n.applier.Reply()
+			if e.Index == n.alteration.index {
+				real = bytes.TrimSuffix(real, []byte(alteredReply))
+			}
 			o.queues.applied(o.w, e.Index, commands, real)
 			if got := o.replay(n, timeMs, commands, real); !bytes.Equal(got, real) {
 				o.w.fail("model", "%s entry %d %s: replies %.200q, the model says %.200q", n.id, e.Index, describeCommands(commands), real, got)
@@ -112,6 +115,9 @@ func (o *oracle) raised(n *node, w *raft.Write, term uint64) {
 
 // sameState checks that the same log gives the same state.
 func (o *oracle) sameState(n *node, index uint64, store *fsm.Store) {
+	if n.alteration.index > 0 {
+		return
+	}
 	for uint64(len(o.states)) <= index {
 		o.states = append(o.states, 0)
 	}

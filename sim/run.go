@@ -212,7 +212,7 @@ func (w *World) settled() bool {
 		if n.away() || !w.belongs(n) {
 			continue
 		}
-		if !n.up() || n.delayed() {
+		if !n.up() || n.delayed() || n.alteration.index > 0 {
 			return false
 		}
 		id, _ := n.machine.Core.Leader()

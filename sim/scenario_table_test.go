@@ -111,7 +111,7 @@ var scenarios = []scenario{
 	{"S51", "a follower's read waits for a reply that never arrives", "etcd/raft", at("s51_read_of_a_follower.txt", "s51_read_while_a_voter_leaves.txt", "raft.TestFollowersReads"), "", ""},
 	{"S52", "a forwarded command is executed by the leader and by the node that forwarded it", "RedisRaft#13", at("s52_forwarded_twice.txt", "s52_every_message_twice.txt"), "", ""},
 	{"S53", "a command in progress is reported as not executed, but is committed later", "RedisRaft#23, uhaha", at("s53_unknown_outcome.txt", "s53_behind_a_snapshot.txt"), "", ""},
-	{"S54", "the states of nodes differ, or are lost, without being noticed", "RedisRaft#14, RedisRaft#28, RedisRaft#44", at("s54_states_are_compared.txt", "replica.TestDivergedNodeStops"), "", ""},
+	{"S54", "the states of nodes differ, or are lost, without being noticed", "RedisRaft#14, RedisRaft#28, RedisRaft#44", at("s54_states_are_compared.txt", "s54_minority_ends.txt", "s54_no_majority_of_hashes.txt", "s54_no_copy_of_a_disputed_state.txt", "replica.TestMajorityOfHashes"), "", ""},
 	{"S55", "commands depend on the node's clock, on random numbers or on the order of a map", "RedisRaft", at("s55_time_of_the_log.txt", "fsm.TestEveryNodeAgrees"), "", ""},
 	{"S55b", "a fast clock is set back, and no key expires until it has the old time again", "redoubt",
 		at("s55_clock_forth_and_back.txt", "replica.TestKeysExpireWhileTheClockIsBehind"), "", ""},

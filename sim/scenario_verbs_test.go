@@ -124,6 +124,7 @@ var verbs = []verb{
 			m.Disk(1<<40, minFreeBytes)
 		})
 	})},
+	{syntax: "alter NODES", meaning: "its state changes with the next write that another node has received", run: eachNode(func(_ *scene, n *node) { n.alterState() })},
 	{syntax: "timer NODE runs out", meaning: "its election timeout expires now", run: done(func(s *scene, a []string) {
 		s.node(a[0]).post(func(m *replica.Machine) {
 			for range 2 * s.plan.Knobs.ElectionTicks {

@@ -18,6 +18,7 @@
 //	snap/<id>.snap  snapshots, id = index-term-random
 //	snap/<id>.recv  a snapshot that is being received; a restart keeps it
 //	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 16 MB
+//	diverged/       states that differed from those of other nodes, as snapshot files; at most 3
 //	changes/        the feed of package changes, if there is one
 //	*.tmp           unfinished files, removed by Open or, in torn/, replaced
 //

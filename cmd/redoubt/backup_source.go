@@ -57,9 +57,13 @@ func (s *backupSource) askOne(ctx context.Context, try func(*resp.Client) error)
 
 // State implements backup.Source.
 func (s *backupSource) State(ctx context.Context) (*backup.StateStream, error) {
+	return s.askState(ctx)
+}
+
+func (s *backupSource) askState(ctx context.Context, options ...string) (*backup.StateStream, error) {
 	out := &backup.StateStream{}
 	err := s.ask(ctx, func(client *resp.Client) error {
-		head, err := client.Do("REDOUBT", "BACKUP", "STATE")
+		head, err := client.Do(append([]string{"REDOUBT", "BACKUP", "STATE"}, options...)...)
 		if err = cmp.Or(err, head.Err()); err != nil {
 			return err
 		}

@@ -48,6 +48,7 @@ func commands() []command {
 		{"sim", "test simulated clusters with every kind of fault", runSim},
 		{"chaos", "test a real cluster with every kind of fault while clients use it", runChaos},
 		{"recover", "create a new cluster from one surviving node", runRecover},
+		{"state", "compare the states of nodes that differ, and choose one", runState},
 		{"completion", "print a script for completion in the shell", runCompletion},
 		{"version", "print the version", runVersion},
 		{"help", "show help for a subcommand", runHelp},

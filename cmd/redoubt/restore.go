@@ -13,6 +13,7 @@ import (
 
 	"redoubt/backup"
 	"redoubt/raft"
+	"redoubt/replica"
 	"redoubt/server"
 	"redoubt/wal"
 )
@@ -33,13 +34,14 @@ nodes join with empty data directories.
   --data-dir DIR      data directory to create
   --id NAME           name of the node; a name of the old cluster is allowed
   --announce ADDR     address of the node, HOST:PORT[@[BUSHOST:]BUSPORT]
+  --ignore-hashes     restore even if the log has another hash than the replay gives
   --endpoint URL      of object storage, as for redoubt backup
   --region NAME       of the bucket
 
 Keys keep their expiry times, so some may expire as soon as the node starts.
 
-Exit code 0: restored. 1: not restored, and the last line says why. 2: wrong usage. 74: a
-file is damaged.
+Exit code 0: restored. 1: not restored, and the last line says why. 2: wrong usage. 3: a
+hash differs. 74: a file is damaged.
 `
 
 type restoreCommand struct {
@@ -48,6 +50,7 @@ type restoreCommand struct {
 	until          backup.Until
 	dataDir, id    string
 	addr, peerAddr string
+	ignoreHashes   bool
 }
 
 func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -74,6 +77,7 @@ func (c *restoreCommand) parse(args []string) error {
 	f.StringVar(&c.dataDir, "data-dir", "", "")
 	f.StringVar(&c.id, "id", "", "")
 	f.StringVar(&announce, "announce", "", "")
+	f.BoolVar(&c.ignoreHashes, "ignore-hashes", false, "")
 	s3Flags(f, &c.s3)
 	err := f.Parse(args)
 	switch {
@@ -122,9 +126,15 @@ func (c *restoreCommand) run(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	b.IgnoreHashes = c.ignoreHashes
 	replay, err := b.At(ctx, c.until)
-	if err != nil {
+	if errors.Is(err, replica.ErrDiverged) {
+		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
+	} else if err != nil {
 		return err
+	}
+	if err := replay.Contradiction(); err != nil {
+		fmt.Fprintf(w, "WARNING: %v. Some keys may differ from what clients saw.\n", err)
 	}
 	files, err := filesOf(c.dataDir)
 	if errors.Is(err, fs.ErrNotExist) {

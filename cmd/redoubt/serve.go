@@ -116,6 +116,10 @@ func serve(ctx context.Context, c *Config, disk wal.FS, log *slog.Logger, logOut
 	case <-ctx.Done():
 		log.Info("stopping after a signal or SHUTDOWN", "event", "stop")
 	case <-node.Done():
+		if errors.Is(node.Err(), replica.ErrDiverged) {
+			p.stopLoading()
+			return node.Close() // waits until the state is saved
+		}
 		return node.Err() // no more replies, not even to running commands
 	case err = <-failed:
 	}
@@ -351,7 +355,7 @@ func (p *process) stopClients(ctx context.Context) {
 	}
 }
 
-// stopLoading stops a process whose node was never ready.
+// stopLoading stops a process whose node does not run.
 func (p *process) stopLoading() {
 	ctx, cancel := context.WithTimeout(context.Background(), p.config.ShutdownTimeout)
 	defer cancel()

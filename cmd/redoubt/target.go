@@ -28,7 +28,9 @@ type target struct {
 const targetUsage = `  --addr HOST:PORT    %s (default: REDOUBT_ADDR
                       in the environment, else addr in the file of
                       REDOUBT_CONFIG, else 127.0.0.1:6379)
-  --user NAME         log in as this user (default: REDOUBT_USER in the environment,
+` + loginUsage
+
+const loginUsage = `  --user NAME         log in as this user (default: REDOUBT_USER in the environment,
                       else the user default)
   --password TEXT     password of the nodes (default: REDOUBT_PASSWORD or
                       REDOUBT_REQUIREPASS in the environment, which other users of

@@ -1,0 +1,70 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica"
+)
+
+// alteration is the effect of FaultAlterState on a process. The node executes one command that is
+// not in the log. No client reads what it changes, so all replies must still be right.
+type alteration struct {
+	wanted bool
+	index  uint64 // of the entry that changed the state; 0: the state is right
+}
+
+// alteredReply is the reply to that command.
+const alteredReply = ":1\r\n"
+
+// alterState makes a plan in which the state of one node changes. A majority must keep the right
+// state. So no disk is lost, and no snapshot can copy the wrong state before anybody knows of it.
+func (p *Plan) alterState(rng *rand.Rand) {
+	p.Knobs.SnapshotBytes = 64 << 20
+	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.Kind > FaultPause })
+	p.Faults = append(p.Faults, newFault(rng, p, FaultAlterState))
+	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return int(a.AtMs - b.AtMs) })
+}
+
+// alterState changes the state with the next entry that is not from a client of this node.
+func (n *node) alterState() {
+	if n.up() {
+		n.alteration.wanted = true
+	}
+}
+
+// altered returns the round that the applier gets for one item.
+func (n *node) altered(round []replica.ApplyItem) []replica.ApplyItem {
+	if round[0].Install != nil {
+		n.alteration.index = 0
+	}
+	e := round[0].Entry
+	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || round[0].Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
+		return round
+	}
+	c := fsm.Command{Proto: 2, Args: words("EVAL", fmt.Sprint("return 1 --", n.id), "0")}
+	c.Spec, _ = fsm.Resolve(c.Args)
+	e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
+	n.alteration = alteration{index: e.Index}
+	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
+	return []replica.ApplyItem{{Entry: e}}
+}
+
+// endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.
+func (n *node) endIfDiverged() {
+	if !n.up() || n.machine.Diverged() == nil {
+		return
+	}
+	if n.alteration.index == 0 {
+		n.w.fail("no unexplained stop", "%s stops, although its state is right: %v", n.id, n.machine.Diverged())
+	}
+	leads, _ := n.leads()
+	n.w.markIf(leads, MarkDivergedLeaderEnds)
+	n.w.markIf(!leads, MarkDivergedFollowerEnds)
+	n.end("the state diverged")
+	n.disk.release()
+	n.w.after(1_000_000, n.start)
+}
