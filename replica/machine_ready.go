@@ -67,7 +67,9 @@ func (m *Machine) caughtUp() bool {
 }
 
 // patienceMs returns how long a read or a write of a ready node may take.
-func (m *Machine) patienceMs() int64 { return min(max(m.limits.TimeoutMs/2, 1000), 2000) }
+func (m *Machine) patienceMs() int64 {
+	return min(max(m.Timeouts().Command.Milliseconds()/2, 1000), 2000)
+}
 
 // sampleRead continues the timed read, or begins the next one. clients is the number
 // of the request for the reads of this turn, or 0. The sample shares this request.
@@ -147,7 +149,7 @@ const maxHeld = 1024
 // diskHangs reports whether a write to the log takes longer than a client waits.
 func (m *Machine) diskHangs() bool {
 	s := &m.writeSample
-	return s.late && m.upMs()-s.beganMs > m.limits.TimeoutMs
+	return s.late && m.upMs()-s.beganMs > m.Timeouts().Command.Milliseconds()
 }
 
 // delay returns the problem that makes the clients of this node wait. Its name is "" if there is none.

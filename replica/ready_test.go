@@ -140,3 +140,20 @@ func TestMembersLearnWhoIsReady(t *testing.T) {
 	}
 	want(true, false)
 }
+
+func TestJoiningMemberThatIsBehindGetsNoVote(t *testing.T) {
+	config := members(2)
+	config.Members[1].Role = raft.Joining
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
+	for _, unready := range []uint64{unreadyBehind, 0} {
+		for range 50 {
+			m.Tick()
+			rest(m)
+			s := m.Core.Status()
+			deliver(m, "n2", s.Term, peer.Message{Message: raft.Message{Type: raft.MsgAppendReply, Index: s.LastIndex}, Unready: unready})
+		}
+		if n2, _ := m.Core.Member("n2"); (n2.Role == raft.Voter) != (unready == 0) {
+			t.Errorf("n2 reports %d and is %v", unready, n2.Role)
+		}
+	}
+}
