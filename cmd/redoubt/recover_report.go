@@ -185,7 +185,7 @@ Before, it belonged to cluster %s.
 
  1. No node of the old cluster may still run (%s): stop them, and move their
     data directories away. The new cluster refuses them, but clients may still use them.
-`, m.ID, id.ClusterID, id.Recovery.Term, id.Recovery.FromClusterID, strings.Join(gone, ", "))
+`, m.ID, id.ClusterID, max(id.Recovery.Term, 1), id.Recovery.FromClusterID, strings.Join(gone, ", "))
 	describeStart(w, 2, id, m, dataDir)
 }
 
