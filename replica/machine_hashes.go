@@ -72,6 +72,8 @@ func (m *Machine) appliedHashes(a *Applied) {
 	h.own, h.now, h.contradicted = a.checkpoints, Checkpoint{a.Index, a.Hash}, a.contradicted
 	if isDue {
 		m.reportHashes()
+	}
+	if isDue || m.unconfirmed() {
 		m.compareHashes()
 	}
 }

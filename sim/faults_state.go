@@ -11,7 +11,8 @@ import (
 )
 
 // alteration is the effect of FaultAlterState on a process. The node executes one command that is
-// not in the log. No client reads what it changes, so all replies must still be right.
+// not in the log. Only WATCH and locks could notice it, and the clients of these plans use neither.
+// So all replies must still be right.
 type alteration struct {
 	wanted bool
 	index  uint64 // of the entry that changed the state; 0: the state is right

@@ -117,7 +117,7 @@ func NewPlan(seed uint64) *Plan {
 		p.starve(timing)
 	} else if hang := p.stream(streamPlan, 36, 0); hang.IntN(40) == 0 {
 		p.hangDisk(hang)
-	} else if alter := p.stream(streamPlan, 5, 1); alter.IntN(12) == 0 && !p.Queues && p.Joiners == 0 {
+	} else if alter := p.stream(streamPlan, 5, 1); alter.IntN(4) == 0 && p.Registers && p.Joiners == 0 {
 		p.alterState(alter)
 	}
 	return p

@@ -212,7 +212,7 @@ func (w *World) settled() bool {
 		if n.away() || !w.belongs(n) {
 			continue
 		}
-		if !n.up() || n.delayed() || n.alteration.index > 0 {
+		if !n.up() || n.delayed() || n.alteration.index > 0 || n.machine.Disputed() {
 			return false
 		}
 		id, _ := n.machine.Core.Leader()
