@@ -99,15 +99,15 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 	}
 }
 
-// newerVersion has a higher command level. From that level on, DECR subtracts the level, and there
+// newerVersion has a higher command level. From that level on, DECR subtracts 2, and there
 // are APPEND and a new setting.
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
-		change{"fsm/level.go", "const HighestLevel = 1\n", "const HighestLevel = 2\n"},
-		change{"fsm/strings_number.go", "c.add(-1)", "c.add(-int64(c.level()))"},
-		change{"fsm/table_string.go", `Name: "append",`, `Name: "append", Level: 2,`},
+		change{"fsm/level.go", "const HighestLevel = 2\n", "const HighestLevel = 3\n"},
+		change{"fsm/strings_number.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-1))"},
+		change{"fsm/table_string.go", `Name: "append",`, `Name: "append", Level: 3,`},
 		change{"fsm/settings.go", "\tsettingCount ", "\tbrandNew\n\tsettingCount "},
-		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 2},\n\taclPubsubDefault: "})
+		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 3},\n\taclPubsubDefault: "})
 }
 
 // restartAs stops a node and starts it with another version.
@@ -150,9 +150,9 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		c.restartAs(n, newer)
 		c.awaitReady(n)
 	}
-	c.await("level 2 on all nodes", func() bool {
+	c.await("level 3 on all nodes", func() bool {
 		for _, n := range c.nodes {
-			if s, ok := n.status(); !ok || s.CommandLevel != 2 {
+			if s, ok := n.status(); !ok || s.CommandLevel != 3 {
 				return false
 			}
 		}
@@ -172,7 +172,7 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		if code := c.awaitExit(n); code != exitLevel {
 			t.Errorf("%s ended with code %d, want %d", n.id, code, exitLevel)
 		}
-		const text = "a newer version of redoubt is needed: the cluster is at command level 2, and this version has no level above 1\n"
+		const text = "a newer version of redoubt is needed: the cluster is at command level 3, and this version has no level above 2\n"
 		if log := n.logText(); !strings.HasSuffix(log, text) {
 			t.Errorf("the last words of %s are not %q", n.id, text)
 		}
