@@ -10,7 +10,8 @@
 //  1. Time is log time: the highest time of all entries applied so far. A key with an expiry
 //     does not exist any more, for reads and for writes, when log time is above the expiry. It
 //     does not matter whether the key was removed yet. With the setting import-mode, keys do not
-//     expire by themselves (Store.due).
+//     expire by themselves (Store.due). Clients send and see dates, which differ from log time
+//     after a clock was set back (clock.go).
 //  2. A read changes nothing: it does not remove expired keys and does not store an access
 //     time. Hits and misses are counted outside the replicated state.
 //  3. Every entry first removes up to maxExpiredPerEntry expired keys and fields, in the order
@@ -61,7 +62,7 @@
 //	state      databases 4, log time 8, index 8, last version 8, numbers of keys expired and
 //	           evicted so far 8 each, number of scripts so far 8, time of the newest request
 //	           that was forgotten early 8, secret 16, settings 8 each, for each database the
-//	           version of its last SWAPDB 8
+//	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
 //	waiters    their length in bytes 8, then the format in waiters_snapshot.go
 //	code       scripts and functions (code.go), see keyspace.Image

@@ -45,7 +45,7 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 // reply, the payload is truncated, and the other server refuses it.
 func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
 	if c.store.reports {
-		c.outcome("RESTORE", key, r.ExpireAt, c.payload(r), "REPLACE", "ABSTTL")
+		c.outcome("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
 	}
 }
 
@@ -53,7 +53,7 @@ func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
 	items := c.store.space.Items(r)
 	isExpiring := items.SoonestMs() != math.MaxInt64
 	if isExpiring {
-		w.ExpiringHash(items.Len(), items.SoonestMs())
+		w.ExpiringHash(items.Len(), c.store.dateOf(items.SoonestMs()))
 	} else {
 		w.Collection(r.Kind, items.Len())
 	}
@@ -65,7 +65,7 @@ func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
 			w.Text(item.Key)
 		case keyspace.Hash:
 			if isExpiring {
-				w.Expiry(item.ExpireAt)
+				w.Expiry(c.store.dateOf(item.ExpireAt))
 			}
 			w.Text(item.Key)
 			w.Text(item.Bytes())
@@ -85,11 +85,11 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		positions := map[string]int{}
 		g.consumers(func(name []byte, seenMs int64) {
 			positions[string(name)] = len(group.Consumers)
-			group.Consumers = append(group.Consumers, rdb.Consumer{Name: name, SeenMs: seenMs})
+			group.Consumers = append(group.Consumers, rdb.Consumer{Name: name, SeenMs: c.store.dateOf(seenMs)})
 		})
 		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
 			group.Pending = append(group.Pending, rdb.Pending{
-				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)], DeliveredMs: p.deliveredMs, Deliveries: p.deliveries,
+				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)], DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
 			})
 			return c.spend(1)
 		})
@@ -144,10 +144,10 @@ func restore(c *call) {
 		return
 	}
 	if o.expiry > 0 && !o.isAbsolute {
-		o.expiry += c.now
+		o.expiry += c.store.Date()
 	}
 	e.setRecord(&r)
-	if e.ExpireAt = o.expiry; e.Expired(c.store.due()) {
+	if e.ExpireAt = c.store.logTime(o.expiry); e.Expired(c.store.due()) {
 		e.remove()
 	} else {
 		e.existed = false // for Redis it is a new key
@@ -213,7 +213,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 		case keyspace.Set:
 			c.addMember(&r, item.Text)
 		case keyspace.Hash:
-			c.setFieldUntil(&r, item.Text, item.Value, item.ExpireAt)
+			c.setFieldUntil(&r, item.Text, item.Value, c.store.logTime(item.ExpireAt))
 		case keyspace.SortedSet:
 			score, err := strconv.ParseFloat(string(item.Value), 64)
 			if ok = ok && err == nil && !math.IsNaN(score); ok {
@@ -242,18 +242,18 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 		if !in.SaysRead {
 			in.Groups[i].Read = s.readUpTo(streamID(in.Groups[i].Last))
 		}
-		s.restoreGroup(&in.Groups[i])
+		c.restoreGroup(s, &in.Groups[i])
 	}
 	return r, true
 }
 
-func (s *stream) restoreGroup(in *rdb.Group) {
+func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 	g := &streamGroup{s, in.Name, streamID(in.Last), in.Read}
 	g.write()
 	for _, consumer := range in.Consumers {
-		g.seen(consumer.Name, consumer.SeenMs)
+		g.seen(consumer.Name, c.store.logTime(consumer.SeenMs))
 	}
 	for _, p := range in.Pending {
-		g.setPending(pendingEntry{streamID(p.ID), in.Consumers[p.Consumer].Name, p.DeliveredMs, p.Deliveries})
+		g.setPending(pendingEntry{streamID(p.ID), in.Consumers[p.Consumer].Name, c.store.logTime(p.DeliveredMs), p.Deliveries})
 	}
 }

@@ -20,7 +20,7 @@ func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) erro
 	w := rdb.NewFileWriter(send)
 	w.Info("redis-ver", script.RedisVersion)
 	w.Info("redis-bits", "64")
-	w.Info("ctime", strconv.FormatInt(s.now/1000, 10))
+	w.Info("ctime", strconv.FormatInt(s.Date()/1000, 10))
 	w.Info(PositionInfo, strconv.FormatUint(s.index, 10))
 	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
 	for db := 0; db < s.space.Databases() && !onlyFunctions; db++ {
@@ -44,7 +44,7 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int) {
 			live = c.withoutExpired(r)
 		}
 		if live.Exists() {
-			w.Key(live.Key, live.ExpireAt)
+			w.Key(live.Key, s.dateOf(live.ExpireAt))
 			c.dumpValue(w, &live)
 		}
 		return w.Err() == nil

@@ -165,7 +165,7 @@ func (e *edit) doneSet(event string) {
 		if e.ExpireAt == 0 {
 			e.call.outcome("SET", e.Key, &e.Record)
 		} else {
-			e.call.outcome("SET", e.Key, &e.Record, "PXAT", e.ExpireAt)
+			e.call.outcome("SET", e.Key, &e.Record, "PXAT", e.call.store.dateOf(e.ExpireAt))
 		}
 	}
 	e.done(event)

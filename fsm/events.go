@@ -79,7 +79,7 @@ func (e *edit) report(event string) {
 
 func (s *Store) report(db int, event string, key []byte, command [][]byte, own bool) {
 	s.change = Change{
-		Index: s.index, Number: s.change.Number + 1, TimeMs: s.now, DB: db, Event: event, Key: key, Own: own, Command: command,
+		Index: s.index, Number: s.change.Number + 1, TimeMs: s.Date(), DB: db, Event: event, Key: key, Own: own, Command: command,
 	}
 	s.listener.Changed(&s.change)
 	s.notify(db, event, key)

@@ -67,6 +67,13 @@ func MaxMemoryEntry(bytes int64) []byte {
 	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: lookupArgs(args), Args: args}})
 }
 
+// dropsBelowData reports whether a MaxMemoryEntry would lower the limit to less than the data. The
+// leader cannot know this if writes come before the entry that it has not applied yet.
+func (s *Store) dropsBelowData(limit int64) bool {
+	old := s.settings.MaxMemoryOfNodes()
+	return limit > 0 && limit < s.MemoryBytes() && (old == 0 || limit < old)
+}
+
 const (
 	// maxEvictedPerEntry bounds the evictions of one entry to some milliseconds of work. So a
 	// lower limit does not block other commands. NextExpiry reports that more evictions are

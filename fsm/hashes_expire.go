@@ -27,8 +27,8 @@ func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 	return live
 }
 
-func hexpire(c *call)    { c.expireFields(c.now, 1000) }
-func hpexpire(c *call)   { c.expireFields(c.now, 1) }
+func hexpire(c *call)    { c.expireFields(c.store.Date(), 1000) }
+func hpexpire(c *call)   { c.expireFields(c.store.Date(), 1) }
 func hexpireAt(c *call)  { c.expireFields(0, 1000) }
 func hpexpireAt(c *call) { c.expireFields(0, 1) }
 
@@ -41,7 +41,7 @@ const (
 	fieldIsExpired = 2
 )
 
-// expireFields sets the expiry of fields to baseMs plus the argument, which is in units of
+// expireFields sets the expiry of fields to the date baseMs plus the argument, which is in units of
 // unitMs. If the expiry is in the past, it removes the fields.
 func (c *call) expireFields(baseMs, unitMs int64) {
 	e, ok := c.editItems(c.args[1], keyspace.Hash)
@@ -95,7 +95,7 @@ func (e *edit) doneExpiry(fields [][]byte, at int64) {
 		event = "hdel"
 		e.call.outcome("HDEL", e.Key, fields)
 	default:
-		e.call.outcome("HPEXPIREAT", e.Key, at, "FIELDS", len(fields), fields)
+		e.call.outcome("HPEXPIREAT", e.Key, e.call.store.dateOf(at), "FIELDS", len(fields), fields)
 	}
 	e.doneIf(len(fields) > 0, event)
 }
@@ -129,7 +129,7 @@ func (c *call) fieldExpiry(arg []byte, baseMs, unitMs int64) (at int64, errText 
 	case n > maxMs/unitMs || n*unitMs > maxMs-baseMs:
 		return 0, resp.InvalidExpire(c.spec.Name)
 	}
-	return max(n*unitMs+baseMs, 1), "" // 0 means no expiry
+	return c.store.logTime(max(n*unitMs+baseMs, 1)), "" // 0 means no expiry
 }
 
 // fieldNames reads "FIELDS 2 a b". notPositive is the error text for an invalid number.
@@ -149,8 +149,8 @@ func fieldNames(args [][]byte, notPositive string) (names [][]byte, errText stri
 
 func httl(c *call)         { c.fieldTTLs(c.now, 1000) }
 func hpttl(c *call)        { c.fieldTTLs(c.now, 1) }
-func hexpireTime(c *call)  { c.fieldTTLs(0, 1000) }
-func hpexpireTime(c *call) { c.fieldTTLs(0, 1) }
+func hexpireTime(c *call)  { c.fieldTTLs(c.store.AheadMs(), 1000) }
+func hpexpireTime(c *call) { c.fieldTTLs(c.store.AheadMs(), 1) }
 
 // fieldTTLs replies the expiry of fields, relative to baseMs, in units of unitMs, rounded up.
 func (c *call) fieldTTLs(baseMs, unitMs int64) {
@@ -270,9 +270,9 @@ func hgetex(c *call) {
 func (c *call) expiryOption(word []byte) (baseMs, unitMs int64) {
 	switch expireOption(word) {
 	case "EX":
-		return c.now, 1000
+		return c.store.Date(), 1000
 	case "PX":
-		return c.now, 1
+		return c.store.Date(), 1
 	case "EXAT":
 		return 0, 1000
 	case "PXAT":
@@ -337,7 +337,7 @@ func (s *fieldSetting) done(e *edit) {
 		e.done("hdel")
 		return
 	case s.hasExpiry:
-		c.outcome("HSETEX", e.Key, "PXAT", s.expireAt, "FIELDS", len(s.fields)/2, s.fields)
+		c.outcome("HSETEX", e.Key, "PXAT", c.store.dateOf(s.expireAt), "FIELDS", len(s.fields)/2, s.fields)
 	case s.keepExpiry:
 		c.outcome("HSETEX", e.Key, "KEEPTTL", "FIELDS", len(s.fields)/2, s.fields)
 	default:

@@ -9,12 +9,12 @@ import (
 // The expiry of keys. A relative time starts at the log time at which the entry is applied. So
 // the expiry is the same on every node.
 
-func expire(c *call)    { c.expire(c.now, 1000) }
-func pexpire(c *call)   { c.expire(c.now, 1) }
+func expire(c *call)    { c.expire(c.store.Date(), 1000) }
+func pexpire(c *call)   { c.expire(c.store.Date(), 1) }
 func expireAt(c *call)  { c.expire(0, 1000) }
 func pexpireAt(c *call) { c.expire(0, 1) }
 
-// expire sets the expiry of a key to baseMs plus the argument, which is in units of unitMs. If
+// expire sets the expiry of a key to the date baseMs plus the argument, which is in units of unitMs. If
 // the expiry is in the past, it removes the key.
 func (c *call) expire(baseMs, unitMs int64) {
 	condition, ok := c.expireCondition(c.args[3:])
@@ -30,7 +30,7 @@ func (c *call) expire(baseMs, unitMs int64) {
 		c.err(resp.InvalidExpire(c.spec.Name))
 		return
 	}
-	at = at*unitMs + baseMs
+	at = c.store.logTime(at*unitMs + baseMs)
 
 	key := c.args[1]
 	e := c.edit(key)
@@ -51,7 +51,7 @@ func (e *edit) expire(at int64) {
 		return
 	}
 	e.ExpireAt = at
-	e.call.outcome("PEXPIREAT", e.Key, at)
+	e.call.outcome("PEXPIREAT", e.Key, e.call.store.dateOf(at))
 	e.done("expire")
 }
 
@@ -112,8 +112,8 @@ func persist(c *call) {
 
 func ttl(c *call)         { c.ttl(c.now, 1000) }
 func pttl(c *call)        { c.ttl(c.now, 1) }
-func expireTime(c *call)  { c.ttl(0, 1000) }
-func pexpireTime(c *call) { c.ttl(0, 1) }
+func expireTime(c *call)  { c.ttl(c.store.AheadMs(), 1000) }
+func pexpireTime(c *call) { c.ttl(c.store.AheadMs(), 1) }
 
 // ttl replies the expiry of a key, relative to baseMs, in units of unitMs, rounded to the
 // nearest. It replies -1 if the key has no expiry, and -2 if there is no key.

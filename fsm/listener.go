@@ -34,7 +34,7 @@ const FunctionEvent = "function"
 type Change struct {
 	Index  uint64 // of the log entry
 	Number int    // within the entry, from 0
-	TimeMs int64  // log time
+	TimeMs int64  // see Store.Date
 	DB     int
 	Event  string // the name in keyspace notifications, such as set, lpush or expired; see classOfEvent
 	Key    []byte // nil: all keys, for flushdb or swapdb, or none, for function

@@ -87,7 +87,7 @@ func (e *edit) isOwnedBy(owner []byte) bool { return string(e.Bytes()) == string
 // lastUntil changes the end of the lock. The token stays the same.
 func (e *edit) lastUntil(ms int64) {
 	e.ExpireAt = ms
-	e.call.outcome("PEXPIREAT", e.Key, ms)
+	e.call.outcome("PEXPIREAT", e.Key, e.call.store.dateOf(ms))
 	e.doneUnwatched("expire")
 }
 

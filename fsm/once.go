@@ -18,7 +18,7 @@ import (
 const (
 	// onceMs is how long an id is remembered, if there is enough room.
 	onceMs = 60 * 60 * 1000
-	// onceAheadMs is how far the clock of a client may be ahead of log time.
+	// onceAheadMs is how far the clock of a client may be ahead of the date.
 	onceAheadMs = 60 * 1000
 	// maxOnceBytes bounds the memory for all ids and replies, on every node. This is enough for
 	// half a million requests with short replies.
@@ -111,7 +111,7 @@ func (s *Store) onceOnly(r *request, proto int, dst []byte, execute func(dst []b
 	}
 	var known keyspace.Record
 	place, start := s.requests.Place(r.id), len(dst)
-	if s.requests.Get(0, place, r.id, &known) && !known.Expired(s.now) {
+	if s.requests.Get(0, place, r.id, &known) && !known.Expired(s.Date()) {
 		value := known.Bytes()
 		if binary.LittleEndian.Uint64(value) != r.sum {
 			return resp.AppendError(dst, resp.ErrOnceOther)
@@ -119,9 +119,9 @@ func (s *Store) onceOnly(r *request, proto int, dst []byte, execute func(dst []b
 		return appendOnceReply(dst, value[8:], proto)
 	}
 	switch {
-	case r.ms > s.now+onceAheadMs:
+	case r.ms > s.Date()+onceAheadMs:
 		return resp.AppendError(dst, resp.ErrOnceAhead)
-	case r.ms+onceMs < s.now || r.ms <= int64(s.forgotten):
+	case r.ms+onceMs < s.Date() || r.ms <= int64(s.forgotten) || s.forgottenBeforeSetBack(r.ms):
 		return resp.AppendError(dst, resp.ErrOnceForgotten)
 	}
 	s.within++
@@ -202,10 +202,12 @@ func appendOnceReply(dst, reply []byte, proto int) []byte {
 // removes the oldest ones until the rest takes at most maxBytes.
 func (s *Store) forgetRequests(maxBytes int64) {
 	for range maxExpiredPerEntry {
-		if s.requests.SoonestMs() >= s.now {
+		if s.requests.SoonestMs() >= s.Date() {
 			break
 		}
-		s.forgetRequest()
+		if ms := s.forgetRequest(); s.level >= Level2 { // the date may go back
+			s.forgotten = max(s.forgotten, uint64(ms))
+		}
 	}
 	for s.requests.Bytes() > maxBytes {
 		s.forgotten = max(s.forgotten, uint64(s.forgetRequest()))
@@ -218,4 +220,20 @@ func (s *Store) forgetRequest() (ms int64) {
 	ms = r.ExpireAt - onceMs
 	s.requests.Remove(0, place, r.Key)
 	return ms
+}
+
+// setRequestsBack is called when the date was set back. Forgotten requests stay refused. But ids
+// that a wrong clock has made must not block all new ids until their date has come.
+func (s *Store) setRequestsBack() {
+	if int64(s.forgotten) > s.Date()+onceMs {
+		s.forgotten, s.forgottenAhead = uint64(s.Date()), s.forgotten
+	}
+	s.forgotten = uint64(max(int64(s.forgotten), s.Date()-onceAheadMs)) // level 1 has not recorded all
+}
+
+// forgottenBeforeSetBack reports whether an id is among the last that were forgotten before the date
+// was set far back. Clients may repeat these if the old date was the right one.
+func (s *Store) forgottenBeforeSetBack(ms int64) bool {
+	newest := int64(s.forgottenAhead)
+	return ms <= newest && ms >= newest-onceMs-onceAheadMs
 }

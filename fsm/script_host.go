@@ -111,8 +111,8 @@ func (h *scriptHost) answer(spec *Spec, args [][]byte) (ok bool) {
 		}
 	case "time":
 		h.reply = resp.AppendArray(h.reply, 2)
-		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.now/1000, 10))
-		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.now%1000*1000, 10))
+		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.store.Date()/1000, 10))
+		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.store.Date()%1000*1000, 10))
 	default:
 		return false
 	}

@@ -184,6 +184,9 @@ func setSettings(c *call) {
 		}
 		changed[i], seen[name], pairs = uint64(n), true, pairs[2:]
 	}
+	if c.user == acl.Node && c.level() >= Level2 && c.store.dropsBelowData(changed.MaxMemoryOfNodes()) {
+		changed[maxMemoryOfNodes] = c.store.settings[maxMemoryOfNodes]
+	}
 	c.store.settings = changed
 	c.store.findReports()
 	c.ok()

@@ -49,6 +49,9 @@ func (s *Store) fields() []*uint64 {
 	for db := range s.swapped {
 		fields = append(fields, &s.swapped[db])
 	}
+	if s.level >= Level2 {
+		fields = append(fields, &s.aheadMs, &s.forgottenAhead)
+	}
 	return fields
 }
 

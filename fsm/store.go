@@ -65,6 +65,10 @@ type Store struct {
 	requests  *keyspace.Space // executed by REDOUBT ONCE, with their replies, see once.go
 	forgotten uint64          // time of the newest request that was forgotten early
 
+	// From Level2 on.
+	aheadMs        uint64 // see AheadMs
+	forgottenAhead uint64 // see setRequestsBack
+
 	wait      *Wait      // see Wait
 	stopwatch *Stopwatch // nil: no measurement
 	listener  Listener   // nil: none
@@ -125,6 +129,9 @@ func (s *Store) Hash() uint64 {
 	}
 	for _, setting := range s.settings[:settingsAt(s.level)] {
 		h = mix(h ^ setting)
+	}
+	if s.level >= Level2 {
+		h = mix(mix(h^s.aheadMs) ^ s.forgottenAhead)
 	}
 	h = mix(h ^ s.waiters.digest)
 	h = mix(h ^ s.users.Digest())
@@ -248,7 +255,7 @@ func (s *Store) begin(index uint64, entry []byte) {
 		panic(fmt.Sprintf("fsm: entry %d: %v", index, err))
 	}
 	s.index, s.change.Number, s.engine.entrySteps = index, -1, 0
-	s.now = max(s.now, s.entry.timeMs)
+	s.advance(s.entry.timeMs)
 	if s.secret == (keyspace.Secret{}) { // the first entry
 		seeds := seeds{s.entry.seed}
 		s.secret = keyspace.Secret{K0: seeds.next() | 1, K1: seeds.next()}

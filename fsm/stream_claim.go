@@ -134,6 +134,8 @@ func (c *call) xclaimOptions(args [][]byte) (o xclaimOptions, ok bool) {
 		}
 		if optionIs(word, "IDLE") {
 			o.deliveredMs = c.now - o.deliveredMs
+		} else if optionIs(word, "TIME") {
+			o.deliveredMs = c.store.logTime(o.deliveredMs)
 		}
 		args = args[1:]
 	}

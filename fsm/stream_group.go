@@ -91,7 +91,7 @@ func (g *streamGroup) reportSeen(e *edit, consumer []byte) {
 func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
 	g.setPending(p)
 	e.call.outcome("XCLAIM", e.Key, g.name, p.consumer, 0, p.id,
-		"TIME", p.deliveredMs, "RETRYCOUNT", int64(p.deliveries), "FORCE", "JUSTID")
+		"TIME", e.call.store.dateOf(p.deliveredMs), "RETRYCOUNT", int64(p.deliveries), "FORCE", "JUSTID")
 	e.report(e.call.spec.Name)
 }
 

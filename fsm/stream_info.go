@@ -178,7 +178,7 @@ func (c *call) fullGroups(s *stream, count int64) {
 			c.bulkString("name")
 			c.bulk(name)
 			c.bulkString("seen-time")
-			c.int(seenMs)
+			c.int(c.store.dateOf(seenMs))
 			c.bulkString("pel-count")
 			c.int(int64(s.countOf(g.ownedKey(name))))
 			c.bulkString("pending")
@@ -205,7 +205,7 @@ func (c *call) firstPending(g *streamGroup, consumer []byte, count int64) {
 			c.array(3)
 			c.id(p.id)
 		}
-		c.int(p.deliveredMs)
+		c.int(c.store.dateOf(p.deliveredMs))
 		c.int(int64(p.deliveries))
 	}
 }

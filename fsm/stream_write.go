@@ -156,7 +156,7 @@ func xadd(c *call) {
 		c.err(resp.ErrStreamExhausted)
 		return
 	}
-	given, ok := s.idFor(id, c.now)
+	given, ok := s.idFor(id, c.store.Date())
 	if !ok {
 		c.err(resp.ErrStreamSmallID)
 		return

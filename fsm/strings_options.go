@@ -93,7 +93,7 @@ func (c *call) expiry(o stringOptions) (atMs int64, ok bool) {
 		at *= 1000
 	}
 	if o.absolute {
-		return at, true
+		return c.store.logTime(at), true
 	}
 	if at > math.MaxInt64-c.now {
 		c.err(resp.InvalidExpire(c.spec.Name))

@@ -50,6 +50,7 @@ func (s *Store) View() *Store {
 		index: s.index, now: s.now, level: s.level, version: s.version, expired: s.expired, evicted: s.evicted, settings: s.settings,
 		users: s.users, checksDefault: s.checksDefault,
 		space: s.space.Clone(), secret: s.secret, swapped: slices.Clone(s.swapped), code: s.code.Clone(), scripts: s.scripts,
+		aheadMs: s.aheadMs, forgottenAhead: s.forgottenAhead,
 		requests: s.requests.Clone(), forgotten: s.forgotten, waiters: waiters{all: slices.Clone(s.waiters.all), digest: s.waiters.digest},
 	}
 }

@@ -56,6 +56,10 @@ type Gauges struct {
 	LastContactSeconds float64
 	Peers              []PeerGauges
 
+	// Clocks.
+	ClockOffsetSeconds float64
+	LogAheadSeconds    float64
+
 	// Disk. The series of the snapshot's size and time exist only if there is a snapshot.
 	SnapshotIndex     uint64
 	SnapshotSizeBytes int64

@@ -49,6 +49,7 @@ func optionalNumbers(m *Message) []*uint64 {
 		&m.Versions.Own.Run, &m.Versions.Own.Writes,
 		&m.Versions.Base.Run, &m.Versions.Base.Writes,
 		&m.Versions.Seen.Run, &m.Versions.Seen.Writes,
+		&m.ClockMs,
 	}
 }
 

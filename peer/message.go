@@ -22,6 +22,7 @@ type Message struct {
 	DelayMs uint64
 	// Versions shows whether a data directory is a copy.
 	Versions Versions
+	ClockMs  uint64 // the clock of From; 0: unknown
 	// NeedsClock: in a MsgReadIndex, the replies to the reads show the time.
 	NeedsClock bool
 }

@@ -56,8 +56,10 @@ type Applied struct {
 	Index       uint64
 	Hash        uint64
 	Level       uint64 // of commands
-	LogMs       int64  // log time
-	ExpiryMs    int64  // log time at which the next key expires, 0 = none
+	DateMs      int64  // see fsm.Store.Date
+	DateIndex   uint64 // the newest entry with a time
+	AheadMs     int64  // see fsm.Store.AheadMs
+	ExpiryMs    int64  // date at which the next key expires, 0 = none
 	MemoryBytes int64
 	// MemoryIsFull and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
 	MemoryIsFull     bool
@@ -135,11 +137,12 @@ func (a *Applier) Round(items []ApplyItem) error {
 }
 
 func (a *Applier) state() Applied {
-	st := Applied{Index: a.index, Hash: a.store.Hash(), Level: a.store.Level(), LogMs: a.store.Now(), checkpoints: a.checkpoints, contradicted: a.contradicted,
+	st := Applied{Index: a.index, Hash: a.store.Hash(), Level: a.store.Level(), checkpoints: a.checkpoints, contradicted: a.contradicted,
+		DateMs: a.store.Date(), DateIndex: a.store.Index(), AheadMs: a.store.AheadMs(),
 		MemoryBytes: a.store.MemoryBytes(), MemoryIsFull: a.store.MemoryIsFull(), MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
 		WaitingNodes: a.store.WaitingNodes(nil), Unanswered: a.unanswered}
 	if ms, ok := a.store.NextExpiry(); ok {
-		st.ExpiryMs = ms
+		st.ExpiryMs = max(1, ms-st.AheadMs)
 	}
 	return st
 }

@@ -54,8 +54,9 @@ type Limits struct {
 	SampleEveryMs int64  // time between two reads that check readiness; 0 = a node with a leader has caught up
 	SnapshotAgeMs int64  // age of the newest snapshot after which the next is due; 0 = no limit
 
-	Tick        Micros
-	MaxElection Micros // delays lengthen the election timeout up to this
+	Tick           Micros
+	MaxElection    Micros // delays lengthen the election timeout up to this
+	MaxMemoryBytes uint64 // memory for data; 0 = no limit
 }
 
 // Machine has the rules of a member around the Raft core: which batch gets which answer, when a
@@ -97,7 +98,10 @@ type Machine struct {
 	handedTerm uint64 // term of that entry
 
 	stamp    clockStamp
-	reached  logTime // log time of the state
+	logged   clockStamp // the newest time in the log, of any leader
+	reached  logTime    // the highest date of the state
+	aheadMs  int64      // see fsm.Store.AheadMs
+	clocks   clocks
 	applied  uint64
 	expiryMs int64 // when the next key expires; 0 = never
 	ticks    uint64
@@ -139,7 +143,8 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		levels:     levels{highest: map[raft.NodeID]uint64{}},
 		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
 		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
-		memory:     memoryLimits{heard: map[raft.NodeID]uint64{}},
+		memory:     memoryLimits{heard: map[raft.NodeID]memoryReport{}},
+		clocks:     clocks{heard: map[raft.NodeID]logTime{}},
 		snapshot:   snapshotState{meta: newest, feeding: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
 		timing:     timing{reported: map[raft.NodeID]Micros{}},
 		handed:     newest.Index,
@@ -241,18 +246,6 @@ func (m *Machine) appendWrite(entry []byte) error {
 	return err
 }
 
-// append adds the time and a random seed to an entry, and appends it to the log.
-func (m *Machine) append(entry []byte) (uint64, error) {
-	now := m.logClock()
-	fsm.Stamp(entry, now.tenths/10, m.rng.Uint64())
-	index, err := m.Core.Propose(entry)
-	if err == nil {
-		_, term := m.Core.Leader()
-		m.stamp = clockStamp{term: term, index: index, logTime: now}
-	}
-	return index, err
-}
-
 // Receive handles a message of another member.
 func (m *Machine) Receive(msg peer.Message) {
 	if !m.admit(&msg) {
@@ -264,6 +257,7 @@ func (m *Machine) Receive(msg peer.Message) {
 	}
 	m.heard[msg.From] = m.ticks
 	m.heardMaxMemory(&msg)
+	m.heardClock(&msg)
 	m.heardLevel(&msg)
 	m.heardWaiting(&msg)
 	m.heardUnready(&msg)
@@ -325,6 +319,7 @@ func (m *Machine) Flush() Effects {
 	out := m.Core.Flush()
 	if out.Write != nil {
 		m.fx.Writes = append(m.fx.Writes, *out.Write)
+		m.loggedTime(out.Write.Entries)
 	}
 	for _, s := range out.Sends {
 		m.send(peer.Message{
@@ -366,7 +361,8 @@ type heldMessage struct {
 
 // send sends a message when write number after is durable.
 func (m *Machine) send(msg peer.Message, after uint64) {
-	msg.MaxMemory, msg.Level, msg.Waiting = m.memory.own, m.limits.HighestLevel, m.waitingBoot()
+	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
+	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)
 	if after > m.persisted && len(m.held) >= maxHeld && m.diskHangs() {
 		return

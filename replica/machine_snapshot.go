@@ -1,6 +1,9 @@
 package replica
 
-import "redoubt/raft"
+import (
+	"redoubt/fsm"
+	"redoubt/raft"
+)
 
 // entryOverheadBytes is the size of an entry in the log besides its data.
 const entryOverheadBytes = 64
@@ -51,6 +54,7 @@ func (m *Machine) Tick() {
 	if m.ticks%compactEveryTicks == 0 {
 		m.compactLog()
 	}
+	m.tickDate()
 	m.expireKeys()
 	m.tickMemory()
 	m.raiseLevel()
@@ -80,17 +84,25 @@ func (m *Machine) expireKeys() {
 	}
 }
 
+// Recovered records what the node has found on its disk: a state, and the newest entries after it.
+func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
+	m.levels.inForce, m.memory.inForce = store.Level(), uint64(store.MaxMemoryOfNodes())
+	m.reachedTime(store.Index(), store.Date())
+	m.loggedTime(entries)
+}
+
 // AppliedTo records the state of the applier.
 func (m *Machine) AppliedTo(a Applied) {
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
 	m.levels.inForce = a.Level
-	m.memory.inForce = uint64(a.MaxMemoryOfNodes)
+	m.memory.inForce, m.memory.used = uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)
 	m.waiters.nodes = a.WaitingNodes
 	for _, since := range a.Unanswered {
 		m.GiveUp(since)
 	}
-	m.reachedTime(a.LogMs)
+	m.aheadMs = a.AheadMs
+	m.reachedTime(a.DateIndex, a.DateMs)
 	m.Core.Applied(a.Index)
 	m.appliedHashes(&a)
 }

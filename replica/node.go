@@ -210,8 +210,7 @@ func open(c Config, l *loading) (*Node, error) {
 	if n.machine.hashes.suspect, err = suspectIndex(c.DataDir, rec.Snapshot.Index); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	n.machine.levels.inForce = store.Level()
-	n.machine.memory.own, n.machine.memory.inForce = uint64(c.MaxMemoryBytes), uint64(store.MaxMemoryOfNodes())
+	n.machine.Recovered(store, rec.Entries)
 	n.publish()
 	n.started = n.Members()
 	if n.listIsUnknown() {
@@ -236,6 +235,7 @@ func (n *Node) newMachine(rec wal.Recovered) *Machine {
 		TimeoutMs: c.CommandTimeout.Milliseconds(), LocalReads: c.LocalReads, Databases: c.Store.Databases, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
 		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(), SampleEveryMs: SampleEveryMs,
 		Tick: Micros(c.Tick.Microseconds()), MaxElection: Micros(c.MaxElectionTimeout.Microseconds()),
+		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
 	})
 	m.reads.former.index, m.reads.former.term = rec.Last()
 	if f := n.newest.Load(); f != nil {

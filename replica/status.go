@@ -28,6 +28,7 @@ type Status struct {
 	Level           uint64        // the valid command level
 	LogAhead        time.Duration // how far log time is ahead of this node's clock
 	Timeouts        Timeouts
+	ClockOffset     time.Duration // how far this node's clock is ahead of the cluster's
 	DiskFree        uint64
 	DiskFull        bool          // little free space: this node should not be the leader
 	Pending         int           // proposed batches without an answer
@@ -67,6 +68,7 @@ func (n *Node) status() Status {
 		MemoryPeakBytes: n.memoryPeak.Load(),
 		Level:           m.levels.inForce,
 		LogAhead:        time.Duration(m.logAheadMs()) * time.Millisecond,
+		ClockOffset:     time.Duration(m.clockOffsetMs()) * time.Millisecond,
 		ContactTicks:    m.ticks - n.contact,
 		Timeouts:        m.Timeouts(),
 		DiskFree:        n.disk.Load(),

@@ -68,6 +68,8 @@ func infoRaft(_ *Server, p *page) {
 	p.field("raft_delay_ms", s.Timeouts.Delay.Milliseconds())
 	p.field("raft_election_timeout_ms", s.Timeouts.Election.Milliseconds())
 	p.field("raft_command_timeout_ms", s.Timeouts.Command.Milliseconds())
+	p.field("raft_clock_offset_ms", s.ClockOffset.Milliseconds())
+	p.field("raft_log_time_ahead_ms", s.LogAhead.Milliseconds())
 	voters := 0
 	for _, m := range s.Config.Members {
 		if m.Role == raft.Voter {

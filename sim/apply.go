@@ -62,9 +62,12 @@ func (n *node) apply() {
 	n.applies = nil
 	n.report = replica.Applied{}
 	for i := range items {
+		store := n.applier.Store()
+		limit := store.MaxMemoryOfNodes()
 		if !n.onDisk(func() error { return n.applier.Round(n.altered(items[i : i+1])) }) {
 			return
 		}
+		n.w.oracle.limited(n, store, limit)
 		n.w.oracle.applied(n, &items[i])
 	}
 	if report := n.report; report.Index > 0 {

@@ -72,6 +72,9 @@ const (
 	FaultForeign                        // Node is down, and another cluster answers at its address
 	FaultForgedTerm                     // Node gets a heartbeat with the highest term
 	FaultAlterState                     // Node executes a command that is not in the log
+	FaultClockWrong                     // the wall clock is wrong by Arg ms, and then right again
+	FaultClocksWrong                    // the same on all nodes
+	FaultMemoryLimit                    // Node restarts with memory for Arg bytes of data
 	FaultMemberAdd                      // a new node becomes a member
 	FaultMemberReplace                  // a new node replaces Node
 	FaultMemberRemove                   // Node is removed
@@ -86,7 +89,8 @@ var faultNames = [faultKinds]string{
 	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause", "suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
 	"write-error", "sync-error", "meta-error", "disk-full", "slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
 	"old-disk", "clone", "foreign", "forged-term",
-	"alter-state", "member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
+	"alter-state", "clock-wrong", "clocks-wrong", "memory-limit",
+	"member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
 }
 
 func (k FaultKind) String() string { return faultNames[k] }
@@ -133,7 +137,7 @@ func isCorrupt(err error) bool {
 // newFaults chooses random faults and their times.
 func newFaults(rng *rand.Rand, p *Plan) []Fault {
 	var kinds []FaultKind
-	for k := range FaultOldDisk { // for the others see confuseIdentities, alterState and changeMembers
+	for k := range FaultWipe + 1 { // for the others see NewPlan
 		if rng.IntN(2) == 0 && !(k.costsDisk() && rng.IntN(4) > 0) {
 			kinds = append(kinds, k)
 		}
@@ -263,8 +267,8 @@ func (w *World) inject(f Fault, n *node) (end func()) {
 		return w.pause(f, n)
 	case FaultStarve:
 		return w.starve(f, n)
-	case FaultClockJump:
-		n.faults.clockMs += f.Arg
+	case FaultClockJump, FaultClockWrong, FaultClocksWrong, FaultMemoryLimit:
+		return w.misconfigure(f, n)
 	case FaultClockRate:
 		n.faults.tickPercent = f.Arg
 		return func() { n.faults.tickPercent = 0 }

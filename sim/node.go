@@ -50,8 +50,9 @@ type nodeFaults struct {
 	stalls      int   // number of faults that stall the disk
 	slowDisk    int64 // factor; 0: none
 	slowApplyUs int64
-	clockMs     int64 // error of the wall clock
-	tickPercent int64 // speed of the timer; 0: 100
+	clockMs     int64  // error of the wall clock
+	memoryBytes uint64 // limit of the next process; 0: none
+	tickPercent int64  // speed of the timer; 0: 100
 }
 
 // process is the state that a crash destroys. It is nil while the node is down.
@@ -188,6 +189,8 @@ func (n *node) start() {
 	}
 	n.machine = n.newMachine(rec)
 	n.machine.BeginRun(runs)
+	n.machine.UpMicros = n.w.nowUs
+	n.machine.Recovered(store, rec.Entries)
 	n.applier = n.newApplier(store, rec.Snapshot.Index, rec.Snapshot.Term)
 	n.model = n.w.oracle.modelAt(n, rec.Snapshot.Index)
 	n.w.tracef("%s starts: term %d vote %q snapshot %d entries %d torn %d clean %v", n.id, rec.HardState.Term, rec.HardState.Vote,
@@ -211,6 +214,7 @@ func (n *node) newMachine(rec wal.Recovered) *replica.Machine {
 	return replica.NewMachine(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), replica.Limits{
 		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: replica.SampleEveryMs,
 		Tick: replica.Micros(k.tickUs()), MaxElection: replica.Micros(1000 * k.MaxElectionMs),
+		MaxMemoryBytes: n.faults.memoryBytes,
 	})
 }
 

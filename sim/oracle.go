@@ -30,6 +30,7 @@ type oracle struct {
 	settled       uint64                   // highest index of any answered command
 	failed        int                      // number of batches that were refused or got -UNCERTAIN
 	history       history
+	clocks        clockOracle
 	queues        queueOracle
 	firstLeaderUs int64
 	largestBytes  int                  // of the largest entry ever written
@@ -146,6 +147,7 @@ func (o *oracle) turned(n *node, fx *replica.Effects) {
 	for _, c := range n.calls {
 		o.proposed(c)
 	}
+	o.clocks.turned(n)
 	leader, term := n.machine.Core.Leader()
 	for i := range fx.Writes {
 		o.written(n, v, &fx.Writes[i], leader == n.id)

@@ -73,6 +73,8 @@ func (o *oracle) appliedEntry(n *node, store *fsm.Store, e *raft.Entry, b *repli
 			o.w.fail("state machine safety", "entry %d cannot be decoded: %v", e.Index, err)
 			return
 		}
+		n.model.AheadMs = store.AheadMs()
+		timeMs += store.AheadMs()
 		if b != nil {
 			o.queues.applied(o.w, e.Index, commands, b.Reply)
 			o.replayed(n, b, o.replay(n, store.Now(), b.Commands, b.Reply), e.Index)
@@ -145,7 +147,9 @@ func (o *oracle) stamped(n *node, v *view, w *raft.Write, term uint64) {
 			continue
 		}
 		last, now := v.stamp, stamp{term, ms, o.w.nowUs / 1000}
-		if least := last.logMs + (now.nowMs-last.nowMs)*9/10; last.term == term && now.logMs < least-1 {
+		o.rightTime(n, ms)
+		setsBack := now.nowMs == last.nowMs && ms < last.logMs-fsm.ClockStepMs // the state adds the difference
+		if least := last.logMs + (now.nowMs-last.nowMs)*9/10; last.term == term && now.logMs < least-1 && !setsBack {
 			o.w.fail("log time goes on", "%s leads term %d and moves log time by %d ms in %d ms", n.id, term, now.logMs-last.logMs, now.nowMs-last.nowMs)
 		}
 		v.stamp = now

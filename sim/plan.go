@@ -105,6 +105,9 @@ func NewPlan(seed uint64) *Plan {
 	if identities := p.stream(streamPlan, 1, 1); identities.IntN(3) == 0 {
 		p.confuseIdentities(identities)
 	}
+	if wrong := p.stream(streamPlan, 3, 3); wrong.IntN(3) == 0 {
+		p.misconfigure(wrong)
+	}
 	if queues := p.stream(streamPlan, 3, 0); !p.Registers {
 		p.Queues = queues.IntN(5) == 0
 	}

@@ -210,8 +210,9 @@ func (f *frontEnd) Recent() *replica.Status {
 // MemoryBytes implements server.Node.
 func (f *frontEnd) MemoryBytes() int64 { return f.current.node.applier.Store().MemoryBytes() }
 
-// MemoryIsFull implements server.Node.
-func (f *frontEnd) MemoryIsFull() bool { return f.current.node.applier.Store().MemoryIsFull() }
+// MemoryIsFull implements server.Node. The oracle for sessions does not know which commands a full
+// node refuses, so the data may grow beyond the limit.
+func (f *frontEnd) MemoryIsFull() bool { return false }
 
 // TakeSnapshot implements server.Node. No simulated client asks for one.
 func (f *frontEnd) TakeSnapshot(context.Context) error { return errGone }

@@ -56,9 +56,10 @@ func (p *process) gauges() metrics.Gauges {
 		ProposalsPending: s.Pending, LastContactSeconds: (time.Duration(s.ContactTicks) * p.config.Tick()).Seconds(),
 		SnapshotIndex: s.SnapshotIndex, SnapshotTime: s.LastSnapshot, SnapshotSizeBytes: s.SnapshotBytes,
 		WALSizeBytes: s.WAL.Bytes, WALSegments: s.WAL.Segments,
-		BackupTime:      clients.LastBackup,
-		LogLinesDropped: uint64(p.logOutput.dropped.Load()),
-		DiskFreeBytes:   s.DiskFree, DiskMinFreeBytes: uint64(p.config.MinFreeBytes),
+		BackupTime:         clients.LastBackup,
+		LogLinesDropped:    uint64(p.logOutput.dropped.Load()),
+		ClockOffsetSeconds: s.ClockOffset.Seconds(), LogAheadSeconds: s.LogAhead.Seconds(),
+		DiskFreeBytes: s.DiskFree, DiskMinFreeBytes: uint64(p.config.MinFreeBytes),
 	}
 	certificate := p.config.certificates.State()
 	g.CertificateExpiry, g.CertificateFailed = certificate.Expiry, certificate.Failed

@@ -4,7 +4,7 @@ import "maps"
 
 // Clone returns an independent copy. Its counts of verdicts start at 0.
 func (m *Model) Clone() *Model {
-	c := &Model{now: m.now, changes: m.changes, soonest: m.soonest, databases: make([]database, len(m.databases)),
+	c := &Model{now: m.now, AheadMs: m.AheadMs, changes: m.changes, soonest: m.soonest, databases: make([]database, len(m.databases)),
 		unsure: maps.Clone(m.unsure), unclear: maps.Clone(m.unclear), answered: maps.Clone(m.answered)}
 	for i, d := range m.databases {
 		keys := make(map[string]*value, len(d.keys))

@@ -168,8 +168,8 @@ func swapDB(c *call) {
 	c.ok()
 }
 
-func expire(c *call)    { c.expire(1000, c.now) }
-func pExpire(c *call)   { c.expire(1, c.now) }
+func expire(c *call)    { c.expire(1000, c.now-c.AheadMs) }
+func pExpire(c *call)   { c.expire(1, c.now-c.AheadMs) }
 func expireAt(c *call)  { c.expire(1000, 0) }
 func pExpireAt(c *call) { c.expire(1, 0) }
 
@@ -179,7 +179,7 @@ func (c *call) expire(unit, base int64) {
 	if at > math.MaxInt64/unit || at < math.MinInt64/unit || at*unit > math.MaxInt64-base {
 		panic(failure("ERR invalid expire time in '" + c.name() + "' command"))
 	}
-	at = at*unit + base
+	at = c.logTime(at*unit + base)
 	v := c.forWrite(c.db, c.arg(1))
 	if v == nil || !options.allow(v.deadline, at) {
 		c.int(0)
@@ -245,8 +245,8 @@ func persist(c *call) {
 
 func ttl(c *call)         { c.time(1000, c.now) }
 func pTTL(c *call)        { c.time(1, c.now) }
-func expireTime(c *call)  { c.time(1000, 0) }
-func pExpireTime(c *call) { c.time(1, 0) }
+func expireTime(c *call)  { c.time(1000, c.AheadMs) }
+func pExpireTime(c *call) { c.time(1, c.AheadMs) }
 
 // time replies the deadline relative to base, rounded to unit (in ms).
 func (c *call) time(unit, base int64) {

@@ -52,12 +52,12 @@ func (m *Model) Learn(read func(db int, args ...string) []byte) {
 		for key := range m.unsure { // the order does not matter
 			delete(d.keys, key)
 			if kind := string(read(db, "TYPE", key)); kind != "+none\r\n" {
-				v := &value{data: other{name: kind[1 : len(kind)-2]}, deadline: max(number(read(db, "PEXPIRETIME", key)), 0)}
+				v := &value{data: other{name: kind[1 : len(kind)-2]}, deadline: m.logTime(number(read(db, "PEXPIRETIME", key)))}
 				switch kind {
 				case "+string\r\n":
 					v.data = bulkText(read(db, "GET", key))
 				case "+hash\r\n":
-					v.data = other{"hash", firstFieldMs(db, key, read)}
+					v.data = other{"hash", m.logTime(firstFieldMs(db, key, read))}
 				}
 				d.keys[key] = v
 				m.noteDeadlines(v)

@@ -32,6 +32,8 @@ type Model struct {
 	// might abort and did.
 	Verdicts [4]int
 	Spurious int
+	// AheadMs is how far log time is ahead of the dates in commands and replies.
+	AheadMs int64
 
 	now       int64 // log time in ms
 	databases []database
@@ -75,6 +77,14 @@ func New(databases int) *Model {
 
 // Now returns log time in ms.
 func (m *Model) Now() int64 { return m.now }
+
+// logTime converts a date.
+func (m *Model) logTime(dateMs int64) int64 {
+	if dateMs <= 0 {
+		return 0
+	}
+	return min(dateMs, never-m.AheadMs) + m.AheadMs
+}
 
 // Entry applies one committed log entry and appends the replies to dst. batch contains the
 // commands of the entry in order: its writes and, if known, the reads and literals between

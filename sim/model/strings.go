@@ -58,9 +58,9 @@ func (c *call) deadline(o setOptions) int64 {
 		if at > never-c.now {
 			panic(invalid)
 		}
-		at += c.now
+		return at + c.now
 	}
-	return at
+	return c.logTime(at)
 }
 
 func set(c *call)    { c.set(c.arg(1), c.arg(2), c.setOptions(3, false)) }
