@@ -156,7 +156,7 @@ func TestRetention(t *testing.T) {
 		{Retention{Age: 15 * time.Second}, []string{c.States[0].name(), c.logs[0].name()}}, // the time 25 needs the state at 20
 		{Retention{Age: time.Millisecond}, []string{c.States[0].name(), c.States[1].name(), c.logs[0].name(), c.logs[1].name()}},
 	} {
-		if got := c.outdated(tt.keep); !slices.Equal(got, tt.want) {
+		if got := c.outdated(tt.keep, 1e9); !slices.Equal(got, tt.want) {
 			t.Errorf("%+v: removed %q, want %q", tt.keep, got, tt.want)
 		}
 	}

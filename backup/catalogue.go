@@ -13,7 +13,8 @@ const (
 	logSuffix   = ".log"
 )
 
-// Point is a position in the log: an entry, and the log time after it in ms.
+// Point is a position in the log: an entry, and the date after it in ms. Dates go back where
+// the clock of the cluster was set back.
 type Point struct {
 	Index uint64
 	Ms    int64
@@ -21,7 +22,7 @@ type Point struct {
 
 func (p Point) String() string { return fmt.Sprintf("%s, index %d", FormatTime(p.Ms), p.Index) }
 
-// FormatTime formats log time as "redoubt restore" reads it.
+// FormatTime formats a date as "redoubt restore" reads it.
 func FormatTime(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
 }
@@ -142,9 +143,8 @@ type Retention struct {
 	States int
 }
 
-// outdated returns the files that are not needed any more. Age counts from the newest moment of the
-// backup, so a wrong clock deletes nothing.
-func (c *Catalogue) outdated(r Retention) (names []string) {
+// outdated returns the files that are not needed any more. nowMs is the clock of this machine.
+func (c *Catalogue) outdated(r Retention, nowMs int64) (names []string) {
 	ranges, first := c.Ranges(), 0
 	switch {
 	case len(ranges) == 0, r == (Retention{}):
@@ -152,12 +152,7 @@ func (c *Catalogue) outdated(r Retention) (names []string) {
 	case r.States > 0:
 		first = max(0, len(c.States)-r.States)
 	case r.Age > 0:
-		since := ranges[len(ranges)-1].End.Ms - r.Age.Milliseconds()
-		for i, s := range c.States {
-			if s.Ms <= since {
-				first = i
-			}
-		}
+		first = c.oldestNeeded(r.Age.Milliseconds(), nowMs)
 	}
 	for _, s := range c.States[:first] {
 		names = append(names, s.name())
@@ -168,4 +163,41 @@ func (c *Catalogue) outdated(r Retention) (names []string) {
 		}
 	}
 	return names
+}
+
+// oldestNeeded returns the position of the state from which the last ageMs can be restored. Any
+// clock may be wrong, or may have been. So the age counts from the earliest of: nowMs, the end of the
+// backup, and the moment before a recent pause that is so long that it may be a jump of both clocks.
+func (c *Catalogue) oldestNeeded(ageMs, nowMs int64) (first int) {
+	const dayMs = 24 * 60 * 60 * 1000
+	nowMs = min(nowMs, c.end().Ms)
+	since, points := nowMs-ageMs, c.points()
+	for i := len(points) - 1; i > 0 && points[i].Ms > nowMs-dayMs; i-- {
+		if before := points[i-1].Ms; points[i].Ms-before > dayMs {
+			since = min(since, before-ageMs)
+		}
+	}
+	firstMs := int64(0)
+	for i, s := range c.States {
+		switch {
+		case s.Ms > nowMs, s.Ms < firstMs: // from a wrong clock
+		case s.Ms > since:
+			return first
+		default:
+			first, firstMs = i, s.Ms
+		}
+	}
+	return first
+}
+
+// points returns the positions of the states and of the ends of the log files, sorted by index.
+func (c *Catalogue) points() (points []Point) {
+	for _, s := range c.States {
+		points = append(points, s.Point)
+	}
+	for _, l := range c.logs {
+		points = append(points, l.Point)
+	}
+	slices.SortStableFunc(points, func(a, b Point) int { return cmp.Compare(a.Index, b.Index) })
+	return points
 }

@@ -8,7 +8,7 @@ object storage. Any moment in between can be restored.
 	<index>-<ms>-<hash>.state    the state after entry <index>, as a snapshot file of package wal
 	<first>-<last>-<ms>.log      the entries <first> to <last>, as packs of package wal
 
-<ms> is log time after the last entry, in ms. Indexes have 20 digits and times 15, so files sort by
+<ms> is the date after the last entry, in ms. Indexes have 20 digits and times 15, so files sort by
 index. <hash> is the hash of the state. A file gets its name only when it is complete, and never
 changes after that. Two log files may overlap, because an entry of an index is the same everywhere.
 

@@ -85,7 +85,7 @@ func (c *cluster) append(kind raft.EntryType, data []byte) {
 	if err := c.applier.Round([]replica.ApplyItem{{Entry: e}}); err != nil {
 		panic(err)
 	}
-	c.past = append(c.past, moment{c.applier.Store().Now(), c.applier.Store().Hash()})
+	c.past = append(c.past, moment{c.applier.Store().Date(), c.applier.Store().Hash()})
 }
 
 func (c *cluster) newest() uint64 { return uint64(len(c.entries)) }
@@ -127,7 +127,7 @@ func (c *cluster) State(context.Context) (*StateStream, error) {
 	if err := replica.WriteState(&file, b, state); err != nil {
 		return nil, err
 	}
-	return &StateStream{io.NopCloser(&file), "c1", fsm.DefaultDatabases, State{Point{b.Index, state.Now()}, state.Hash()}}, nil
+	return &StateStream{io.NopCloser(&file), "c1", fsm.DefaultDatabases, State{Point{b.Index, state.Date()}, state.Hash()}}, nil
 }
 
 func (c *cluster) After(_ context.Context, index uint64) (*Page, error) {

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"redoubt/fsm"
+	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/wal"
 )
@@ -42,6 +43,7 @@ func (b *Backup) Databases() int { return b.about.Databases }
 type Replay struct {
 	backup  *Backup
 	applier *replica.Applier
+	named   Point // the position as a file name has it; at command level 1 only this date goes back
 }
 
 // Load loads a state. If its file is damaged, the error is a *wal.CorruptError.
@@ -62,39 +64,45 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 		}
 		return nil, fmt.Errorf("%s: %w", s.name(), err)
 	}
-	if r.Meta().Index != s.Index || store.Now() != s.Ms || store.Hash() != s.Hash {
+	if r.Meta().Index != s.Index || store.Date() != s.Ms || store.Hash() != s.Hash {
 		return nil, &wal.CorruptError{File: s.name(), Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
-			r.Meta().Index, store.Now(), store.Hash())}
+			r.Meta().Index, store.Date(), store.Hash())}
 	}
 	nothing := replica.ApplierHooks{Applied: func(replica.Applied) {}}
-	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, nothing)}, nil
+	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, nothing), s.Point}, nil
 }
 
 // Store returns the state. The caller must not change it.
 func (r *Replay) Store() *fsm.Store { return r.applier.Store() }
 
 // Now returns the position of the newest applied entry.
-func (r *Replay) Now() Point { return Point{r.applier.Index(), r.Store().Now()} }
+func (r *Replay) Now() Point { return Point{r.applier.Index(), r.Store().Date()} }
 
 // Contradiction returns a replica.ErrDiverged if the log had another hash than the state.
 func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 
-// Until says where a replay ends: after the last entry with at most this Index and at most this
-// time. 0 means no limit.
-type Until Point
-
-func (u Until) includes(p Point) bool {
-	return (u.Index == 0 || p.Index <= u.Index) && (u.Ms == 0 || p.Ms <= u.Ms)
+// Forward applies the following entries, up to index or to the next gap.
+func (r *Replay) Forward(ctx context.Context, index uint64) error {
+	return r.backup.read(ctx, r.applier.Index(), index, func(entries []raft.Entry) error {
+		items := make([]replica.ApplyItem, len(entries))
+		for i := range entries {
+			items[i].Entry = entries[i]
+		}
+		r.named = pointBehind(r.named, entries)
+		if err := r.applier.Round(items); err != nil {
+			return err
+		}
+		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {
+			return err
+		}
+		return nil
+	})
 }
 
-// Forward applies the following entries, up to until or to the next gap.
-func (r *Replay) Forward(ctx context.Context, until Until) error {
-	for now := r.Now(); ; {
-		file, ok := r.backup.next(now.Index)
-		if !ok || until.Index > 0 && now.Index >= until.Index {
-			return nil
-		}
-		data, err := readAll(ctx, r.backup.place, file.name())
+// read visits the entries that follow index after, file by file, up to upTo or to the next gap.
+func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft.Entry) error) error {
+	for file, ok := b.next(after); ok && after < upTo; file, ok = b.next(after) {
+		data, err := readAll(ctx, b.place, file.name())
 		if err != nil {
 			return err
 		}
@@ -105,23 +113,10 @@ func (r *Replay) Forward(ctx context.Context, until Until) error {
 		if first, last := entries[0].Index, entries[len(entries)-1].Index; first != file.First || last != file.Index {
 			return &wal.CorruptError{File: file.name(), Reason: fmt.Sprintf("the file has the entries %d to %d", first, last)}
 		}
-		entries = entries[now.Index+1-file.First:]
-		var items []replica.ApplyItem
-		for i := range entries {
-			next := Point{entries[i].Index, max(now.Ms, timeOf(&entries[i]))}
-			if !until.includes(next) {
-				break
-			}
-			items, now = append(items, replica.ApplyItem{Entry: entries[i]}), next
-		}
-		if err := r.applier.Round(items); err != nil {
+		if err := visit(entries[after+1-file.First : min(upTo, file.Index)+1-file.First]); err != nil {
 			return fmt.Errorf("%s: %w", file.name(), err)
 		}
-		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {
-			return fmt.Errorf("%s: %w", file.name(), err)
-		}
-		if len(items) < len(entries) {
-			return nil
-		}
+		after = file.Index
 	}
+	return nil
 }

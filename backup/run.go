@@ -81,7 +81,7 @@ func (r *Run) Once(ctx context.Context) (err error) {
 		return err
 	}
 	newest := r.known.States[len(r.known.States)-1]
-	if r.StateEvery > 0 && r.known.end().Ms-newest.Ms >= r.StateEvery.Milliseconds() {
+	if age := r.known.end().Ms - newest.Ms; r.StateEvery > 0 && max(age, -age) >= r.StateEvery.Milliseconds() {
 		if err := r.takeState(ctx); err != nil {
 			return err
 		}
@@ -161,7 +161,7 @@ func (r *Run) copyLog(ctx context.Context, from Point) error {
 // pointBehind returns the position after entries, which follow p.
 func pointBehind(p Point, entries []raft.Entry) Point {
 	for i := range entries {
-		p.Ms = max(p.Ms, timeOf(&entries[i]))
+		p.Ms = fsm.DateAfter(p.Ms, timeOf(&entries[i]))
 	}
 	p.Index = entries[len(entries)-1].Index
 	return p
@@ -225,7 +225,7 @@ func (c *checkedReader) Read(b []byte) (int, error) {
 
 // prune deletes files that are not needed any more.
 func (r *Run) prune(ctx context.Context) error {
-	names := r.known.outdated(r.Keep)
+	names := r.known.outdated(r.Keep, time.Now().UnixMilli())
 	for _, name := range names {
 		if err := r.Place.Remove(ctx, name); err != nil {
 			return err

@@ -48,10 +48,10 @@ func (b *Backup) Verify(ctx context.Context, progress func(Verified)) error {
 // reaches replays the log up to a state and compares the two. Without a Hash, s is only a position
 // in the log.
 func (r *Replay) reaches(ctx context.Context, s State) error {
-	if err := r.Forward(ctx, Until{Index: s.Index}); err != nil {
+	if err := r.Forward(ctx, s.Index); err != nil {
 		return err
 	}
-	if now := r.Now(); now != s.Point {
+	if now := r.Now(); now != s.Point && r.named != s.Point {
 		return fmt.Errorf("the log up to this state ends at %v, and not at %v", now, s.Point)
 	}
 	if hash := r.Store().Hash(); s.Hash != 0 && hash != s.Hash {

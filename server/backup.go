@@ -45,7 +45,7 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 func (c *conn) backupState(dst []byte, reads replica.Consistency) []byte {
 	head := func(b *replica.Batch, state *fsm.Store) string {
 		return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n", c.server.node.Recent().ClusterID, c.server.settings.load().Databases,
-			b.Index, state.Now(), state.Hash())
+			b.Index, state.Date(), state.Hash())
 	}
 	return c.sendFile(dst, reads, head, func(b *replica.Batch, state *fsm.Store, send fileWriter) error {
 		return replica.WriteState(send, b, state)
