@@ -83,3 +83,18 @@ func TestStoppedScriptsAreUndone(t *testing.T) {
 		t.Errorf("only %d scripts were cut", cut)
 	}
 }
+
+// A script may ask for the rights of any command with any number of arguments.
+func TestRightsOfIncompleteCommands(t *testing.T) {
+	s := New(Config{})
+	executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "resetchannels", "~app:*"))
+	eachSpec(func(spec *Spec) {
+		args := append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, strings.Split(spec.Name, "|")...)
+		for range 8 {
+			if reply := executeAlone(s, command(0, args...)); reply[0] == '-' && !spec.Container() {
+				t.Errorf("%q: %s", args[3:], reply)
+			}
+			args = append(args, "1")
+		}
+	})
+}

@@ -32,7 +32,7 @@ func optionKeys(first int, values map[string]int) func(args [][]byte) []foundKey
 // the word KEYS.
 func migrateKeys(args [][]byte) (found []foundKey) {
 	const flags = "RW access delete"
-	if len(args[3]) > 0 {
+	if len(args) > 3 && len(args[3]) > 0 {
 		return []foundKey{{3, flags}}
 	}
 	for i := 6; i < len(args); i++ {

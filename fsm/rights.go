@@ -89,7 +89,8 @@ func ReadsAllKeys(users *acl.Users, user uint64, s *Spec, args [][]byte) bool {
 	return users.ReadsAllKeys(users.ByID(user), s.request(args))
 }
 
-// request describes a command call to package acl.
+// request describes a command call to package acl. Arguments may be missing, because a script can
+// ask for the rights of any words.
 func (s *Spec) request(args [][]byte) *acl.Request {
 	r := &acl.Request{Command: s.number, Args: args}
 	var found []foundKey
@@ -99,11 +100,11 @@ func (s *Spec) request(args [][]byte) *acl.Request {
 		found, _ = s.findKeys(args) // after an error the command has no effect
 	}
 	for _, f := range found {
-		if f.flags != "not_key" {
+		if f.flags != "not_key" && f.at < len(args) {
 			r.Keys = append(r.Keys, acl.Key{At: f.at, Access: accessOf(f.flags)})
 		}
 	}
-	if s.Flags&FlagPubSub != 0 {
+	if s.Flags&FlagPubSub != 0 && len(args) > 1 {
 		r.Channels = channelsOf(s.Name, args)
 	}
 	return r
