@@ -98,3 +98,20 @@ func TestRightsOfIncompleteCommands(t *testing.T) {
 		}
 	})
 }
+
+// Only one node knows a script of EVAL_RO. So a log entry must not find it.
+func TestEntriesDoNotFindScriptsOfReads(t *testing.T) {
+	s, id := New(Config{}), string(scriptID([]byte("return 7")))
+	again := command(0, "EVALSHA_RO", id, "0")
+	if replies := s.ReadBatch([]Command{command(0, "EVAL_RO", "return 7", "0"), again}, 1, nil); string(replies) != ":7\r\n:7\r\n" {
+		t.Errorf("the reads reply %q", replies)
+	}
+	for _, c := range []Command{
+		command(0, "REDOUBT", "ONCE", "1-x", "EVALSHA_RO", id, "0"),
+		{Proto: 2, Exec: &Exec{Commands: []Command{again, command(0, "SET", "a", "1")}}},
+	} {
+		if reply := executeAlone(s, c); !strings.Contains(reply, "-NOSCRIPT") {
+			t.Errorf("an entry replies %q", reply)
+		}
+	}
+}

@@ -23,7 +23,7 @@ func scriptingCommands() []*Spec {
 		{
 			Name: "eval_ro", Arity: -3, Flags: scriptFlags | FlagReadonly, KeySpecs: scriptedKeys("RO access"), run: eval, NeedsClock: true,
 			Since: "7.0.0", Complexity: ofTheScript, Syntax: "script numkeys:integer [key ...] [arg ...]",
-			Summary: "Runs a Lua script that only reads.", Differences: "Only the node that receives the command stores the script, and only for EVALSHA_RO. SCRIPT LOAD stores it on all nodes.",
+			Summary: "Runs a Lua script that only reads.", Differences: "Only the node that receives the command stores the script, and only for EVALSHA_RO outside of REDOUBT ONCE and of transactions that write. SCRIPT LOAD stores it on all nodes.",
 		},
 		{
 			Name: "evalsha", Arity: -3, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"), run: evalSHA, logged: true,
