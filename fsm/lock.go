@@ -39,6 +39,9 @@ func lock(c *call) {
 			c.null()
 		}
 	case e.existed:
+		if c.isServed() && c.level() >= Level2 { // an old request must not end the lock earlier
+			forMs = max(forMs, e.ExpireAt-c.now)
+		}
 		e.lastUntil(c.now + forMs)
 		c.token(&e)
 	default:
@@ -54,6 +57,21 @@ func lock(c *call) {
 // token replies the fencing token of a lock. It is a string because some languages have no
 // integers of 64 bits.
 func (c *call) token(e *edit) { c.bulk(strconv.AppendUint(nil, e.Version, 10)) }
+
+// tokenReply returns what token replies for a lock.
+func tokenReply(r *keyspace.Record) string {
+	return string(resp.AppendBulk(nil, strconv.AppendUint(nil, r.Version, 10)))
+}
+
+// hasLostLock reports whether the lock that a waiter got has ended. Its owner may have acquired
+// the lock again since then, with another token.
+func (s *Store) hasLostLock(w *waiter) bool {
+	if !w.releasesLock() || s.level < Level2 {
+		return false
+	}
+	var r keyspace.Record
+	return !s.space.Get(w.command.DB, s.space.Place(w.keys[0]), w.keys[0], &r) || tokenReply(&r) != string(w.reply)
+}
 
 // extendLock sets a new duration of the lock, which starts now.
 func extendLock(c *call) {
@@ -82,10 +100,14 @@ func (c *call) editLock() (e edit, ok bool) {
 	return e, ok
 }
 
-func (e *edit) isOwnedBy(owner []byte) bool { return string(e.Bytes()) == string(owner) }
+func (e *edit) isOwnedBy(owner []byte) bool { return e.Equals(owner) }
 
-// lastUntil changes the end of the lock. The token stays the same.
+// lastUntil changes the end of the lock. The token stays the same. The owner now knows that it has
+// the lock. So a waiter that got the lock for this owner must not release it any more.
 func (e *edit) lastUntil(ms int64) {
+	if ws := &e.call.store.waiters; len(ws.locks) > 0 && e.call.level() >= Level2 {
+		ws.keepLock(tokenReply(&e.Record))
+	}
 	e.ExpireAt = ms
 	e.call.outcome("PEXPIREAT", e.Key, e.call.store.dateOf(ms))
 	e.doneUnwatched("expire")

@@ -14,6 +14,7 @@ type waiters struct {
 	all   []*waiter            // ordered by since
 	byKey map[waitedKey][]line // for each key, ordered by group
 	nodes []waitingNode
+	locks map[string]uint64 // reply → since, for the waiters that would release a lock
 
 	bytes   int         // approximate memory
 	digest  uint64      // the sum of their hashes; part of Store.Hash
@@ -131,6 +132,7 @@ func (ws *waiters) add(w *waiter) {
 	}
 	ws.nodes[i].count++
 	if w.isServed() {
+		ws.noteLock(w)
 		return
 	}
 	if ws.byKey == nil {
@@ -173,6 +175,9 @@ func (ws *waiters) remove(w *waiter) {
 	if !w.isServed() {
 		ws.leaveKeys(w)
 	}
+	if w.releasesLock() {
+		delete(ws.locks, string(w.reply))
+	}
 	ws.digest -= w.hash()
 	ws.bytes -= w.bytes()
 	i, _ := search(ws.all, w.since)
@@ -190,6 +195,29 @@ func (ws *waiters) serve(w, served *waiter) {
 	ws.all[i] = served
 	ws.digest += served.hash() - w.hash()
 	ws.woken = append(ws.woken, w.since)
+	ws.noteLock(served)
+}
+
+// releasesLock reports whether w got a lock, and releases it if its client is gone.
+func (w *waiter) releasesLock() bool { return w.kind == keyspace.String && w.undo != nil }
+
+func (ws *waiters) noteLock(w *waiter) {
+	if !w.releasesLock() {
+		return
+	}
+	if ws.locks == nil {
+		ws.locks = map[string]uint64{}
+	}
+	ws.locks[string(w.reply)] = w.since
+}
+
+// keepLock ensures that the waiter with this reply does not release its lock.
+func (ws *waiters) keepLock(reply string) {
+	if i, ok := search(ws.all, ws.locks[reply]); ok {
+		kept := *ws.all[i] // a copy, because views may be reading the waiter
+		kept.undo, ws.all[i] = nil, &kept
+		delete(ws.locks, reply)
+	}
 }
 
 func (ws *waiters) leaveKeys(w *waiter) {

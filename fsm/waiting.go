@@ -215,7 +215,7 @@ func (s *Store) serve(w *waiter, seeds *seeds) bool {
 
 // giveBack returns the items that the command of a waiter has popped.
 func (s *Store) giveBack(w *waiter, seeds *seeds) {
-	if w.undo != nil {
+	if w.undo != nil && !s.hasLostLock(w) {
 		spec, _ := Resolve(w.undo)
 		s.run(&Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}, nil, seeds, true, 0, nil)
 	}
