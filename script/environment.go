@@ -170,6 +170,7 @@ func (e *environment) commandArguments(c *lua.Call) (args [][]byte, errText stri
 		}
 		start := len(e.numbers)
 		e.numbers = number.AppendArgument(e.numbers, f) // if numbers grows, earlier arguments keep the old memory
+		e.lua.Surcharge(len(e.numbers) - start)
 		e.args = append(e.args, e.numbers[start:len(e.numbers):len(e.numbers)])
 	}
 	return e.args, ""
@@ -179,6 +180,7 @@ func (e *environment) commandArguments(c *lua.Call) (args [][]byte, errText stri
 func numberArgument(c *lua.Call, i int) (float64, bool) {
 	if s, ok := c.Arg(i).AsString(); ok {
 		c.Machine().Charge(len(s))
+		c.Machine().Surcharge(number.ParseCost(s))
 	}
 	return c.Arg(i).ToNumber()
 }

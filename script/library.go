@@ -42,12 +42,15 @@ func (l *Library) function(name string) *Function {
 
 // Load runs the code of a library, which registers its functions. The text of the error is
 // meant for the client. The library keeps code, so the caller must not change it.
-func (m *Machine) Load(code []byte) (*Library, error) {
+func (m *Machine) Load(code []byte) (*Library, error) { return m.LoadNew(code, false) }
+
+// LoadNew is Load for a library that may still be refused. For surcharges see Limits.
+func (m *Machine) LoadNew(code []byte, surcharges bool) (*Library, error) {
 	l, source, errText := libraryHead(code)
 	if errText != "" {
 		return nil, errors.New(errText)
 	}
-	if err := m.load(l, source); err != nil {
+	if err := m.load(l, source, surcharges); err != nil {
 		return nil, err
 	}
 	if len(l.Functions) == 0 {
@@ -110,11 +113,13 @@ func isFunctionName(name string) bool {
 }
 
 // load runs the source in a new environment and sets the functions of the library.
-func (m *Machine) load(l *Library, source []byte) error {
+func (m *Machine) load(l *Library, source []byte, surcharges bool) error {
 	e := newEnvironment()
 	l.Functions, l.loaded = nil, nil
 	e.openToLoading(l)
-	e.lua.Start(lua.Load, loadLimits)
+	limits := loadLimits
+	limits.Surcharges = surcharges
+	e.lua.Start(lua.Load, limits)
 	defer func() { m.loading = loadLimits.Instructions - e.lua.InstructionsLeft() }()
 	code, err := e.lua.Compile("@user_function", string(source))
 	if err != nil {
@@ -136,7 +141,7 @@ func (m *Machine) load(l *Library, source []byte) error {
 func (m *Machine) CallFunction(l *Library, name string, keys, args [][]byte, host Host, proto int, dst []byte) ([]byte, error) {
 	if l.loaded == nil {
 		_, source, _ := libraryHead(l.Code)
-		if err := m.load(l, source); err != nil {
+		if err := m.load(l, source, false); err != nil {
 			panic("script: a library does not load again: " + err.Error())
 		}
 	}

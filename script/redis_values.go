@@ -47,6 +47,7 @@ func (r *replyReader) value() lua.Value {
 	case '#':
 		return lua.Bool(text[0] == 't')
 	case ',':
+		r.m.Surcharge(number.ParseCost(text))
 		f, _ := number.Parse(string(text))
 		return r.field("double", lua.Number(f))
 	case '(':

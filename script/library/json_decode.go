@@ -171,6 +171,7 @@ func (d *jsonDecoder) readNumber(t *token) {
 		return
 	}
 	if f, n := number.ParsePrefix(d.data[d.at:]); n > 0 {
+		d.c.Machine().Surcharge(number.ParseCost(d.data[d.at : d.at+n]))
 		d.at += n
 		t.kind, t.value = tokenNumber, lua.Number(f)
 	}

@@ -1,6 +1,7 @@
 package library
 
 import (
+	"math"
 	"strings"
 
 	"redoubt/script/lua"
@@ -102,6 +103,8 @@ func addConversion(c *lua.Call, t *text, v number.Format, arg int) {
 	case 'e', 'E', 'f', 'g', 'G':
 		t.b = v.AppendFloat(t.b, c.Number(arg))
 		t.m.Charge(5 + (len(t.b)-start)/4) // many digits take long to compute
+		_, exponent := math.Frexp(c.Number(arg))
+		t.m.Surcharge(2 * max(exponent, -exponent))
 	case 'q':
 		addQuoted(t, c.String(arg))
 	case 's':

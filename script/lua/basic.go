@@ -121,8 +121,14 @@ func ipairsStep(c *Call) {
 	}
 }
 
-func basicRawEqual(c *Call) { c.Push(Bool(RawEqual(c.Any(1), c.Any(2)))) }
-func basicRawGet(c *Call)   { c.Push(c.Table(1).Get(c.Any(2))) }
+func basicRawEqual(c *Call) {
+	if s, ok := c.Any(1).AsString(); ok {
+		c.m.Surcharge(len(s) / bytesPerInstruction)
+	}
+	c.Push(Bool(RawEqual(c.Any(1), c.Any(2))))
+}
+
+func basicRawGet(c *Call) { c.Push(c.Table(1).Get(c.Any(2))) }
 
 func basicRawSet(c *Call) {
 	t := c.Table(1)

@@ -163,6 +163,7 @@ func arith(op operation, a, b float64) float64 {
 func (m *Machine) number(v Value) (float64, bool) {
 	if v.isString() {
 		m.Charge(len(v.str()) / 4)
+		m.Surcharge(number.ParseCost(v.str()))
 	}
 	return v.ToNumber()
 }

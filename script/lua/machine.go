@@ -14,6 +14,7 @@ type Machine struct {
 	calls   [maxGoDepth + 1]Call
 
 	instructions int64 // that may still be executed
+	surcharges   bool
 	memory       memory
 	lastID       uint64
 	touched      bool
@@ -28,6 +29,7 @@ const maxGoDepth = 199
 type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
+	Surcharges   bool // see Machine.Surcharge
 }
 
 // Phase is the phase in which an object is created. tostring shows the numbers of objects.
@@ -55,7 +57,7 @@ func New() *Machine {
 // Start begins a run with new limits. Call it before each Compile or Machine.Call that belongs
 // to a new run.
 func (m *Machine) Start(phase Phase, limits Limits) {
-	m.instructions = limits.Instructions
+	m.instructions, m.surcharges = limits.Instructions, limits.Surcharges
 	m.memory.start(limits.MemoryBytes)
 	m.lastID = uint64(phase) << 32
 	m.touched = false
@@ -90,6 +92,14 @@ func (m *Machine) Charge(n int) {
 	m.instructions -= int64(n)
 	if m.instructions < 0 {
 		panic(ErrInstructions)
+	}
+}
+
+// Surcharge is Charge for work that the first version did not count. It has an effect only with
+// Limits.Surcharges, because scripts in old logs must end as they did then.
+func (m *Machine) Surcharge(n int) {
+	if m.surcharges {
+		m.Charge(n)
 	}
 }
 

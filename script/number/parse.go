@@ -143,3 +143,24 @@ func ParseBase(text string, base int) (float64, bool) {
 	}
 	return float64(n), true
 }
+
+// ParseCost estimates the time to read a number, in instructions of Lua. strconv needs its slow
+// algorithm for numbers with very many digits, and for those at the ends of the range.
+func ParseCost[T string | []byte](text T) int {
+	const maxQuickDigits, slow = 19, 5000
+	digits, most := 0, maxQuickDigits
+	for i := range len(text) {
+		switch c := text[i]; {
+		case isDigit(c):
+			digits++
+		case c|0x20 == 'e' && digits > 0:
+			digits, most = 0, 2
+		case c != '.' && c != '-' && c != '+' && c > ' ':
+			return len(text) / 4
+		}
+		if digits > most {
+			return slow + len(text)
+		}
+	}
+	return len(text)
+}
