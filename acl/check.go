@@ -70,20 +70,26 @@ func (u *User) MayHear(name []byte, isPattern bool) bool {
 
 // Check decides whether a user may run a command. nil is a deleted user, which may run nothing.
 func (u *Users) Check(user *User, r *Request) Denial {
+	d, _ := u.CheckCounting(user, r)
+	return d
+}
+
+// CheckCounting is Check, and also returns the number of comparisons with rules.
+func (u *Users) CheckCounting(user *User, r *Request) (_ Denial, comparisons int) {
 	if user == nil {
-		return Denial{Reason: NoUser}
+		return Denial{Reason: NoUser}, 0
 	}
 	denial, steps := Denial{Reason: NoCommand}, maxSteps
 	for _, s := range user.selectors {
 		d := s.check(u.catalog, r, &steps)
 		if d.Reason == Allowed || d.Reason == TooManySteps {
-			return d
+			return d, min(maxSteps-steps, maxSteps)
 		}
 		if d.Reason > denial.Reason || d.Reason == denial.Reason && d.At > denial.At {
 			denial = d
 		}
 	}
-	return denial
+	return denial, maxSteps - steps
 }
 
 // ReadsAllKeys reports whether the user may run a command that reads keys that are not among

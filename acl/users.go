@@ -94,6 +94,9 @@ func (u *Users) Default() *User { return u.main }
 // All returns all users, sorted by name. The slice is read-only.
 func (u *Users) All() []*User { return u.sorted }
 
+// Bytes returns the total size of all users.
+func (u *Users) Bytes() int { return int(u.bytes) }
+
 // AreNew reports whether the users have never been changed.
 func (u *Users) AreNew() bool { return u.changes == 0 }
 

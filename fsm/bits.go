@@ -89,7 +89,7 @@ func bitCount(c *call) {
 	}
 	switch len(c.args) {
 	case 2:
-		c.int(countBits(&r, 0, int64(r.Len())*8))
+		c.int(c.countBits(&r, 0, int64(r.Len())*8))
 		return
 	case 4, 5:
 	default:
@@ -113,14 +113,15 @@ func bitCount(c *call) {
 		}
 	}
 	from, to := clampRange(start, end, int64(r.Len())*8/unit)
-	c.int(countBits(&r, from*unit, to*unit))
+	c.int(c.countBits(&r, from*unit, to*unit))
 }
 
 // countBits counts the set bits at positions from ≤ i < to.
-func countBits(r *keyspace.Record, from, to int64) int64 {
+func (c *call) countBits(r *keyspace.Record, from, to int64) int64 {
 	if from >= to {
 		return 0
 	}
+	c.countBytes(int((to - from) / 8))
 	// Count whole bytes. Subtract the bits before from in the first byte and after to in the
 	// last.
 	n := -bits.OnesCount8(byteAt(r, from>>3) &^ (0xff >> (from & 7)))
@@ -160,7 +161,7 @@ func bitPos(c *call) {
 	if !ok {
 		return
 	}
-	pos := findBit(&r, byte(bit), from, to)
+	pos := c.findBit(&r, byte(bit), from, to)
 	if pos < 0 && from < to && bit == 0 && len(c.args) < 5 {
 		pos = to // without a given end, the zeros after the string count
 	}
@@ -197,11 +198,12 @@ func (c *call) bitPosRange(length int64) (from, to int64, ok bool) {
 }
 
 // findBit returns the first position from ≤ i < to at which bit is, or -1.
-func findBit(r *keyspace.Record, bit byte, from, to int64) int64 {
+func (c *call) findBit(r *keyspace.Record, bit byte, from, to int64) int64 {
 	none := -bit ^ 0xff // a byte that does not contain the bit
 	eight := uint64(none) * 0x0101010101010101
 	at := from &^ 7
 	for chunk := range r.Chunks(int(from>>3), int((to+7)>>3)) {
+		c.countBytes(len(chunk))
 		for len(chunk) > 0 {
 			if len(chunk) >= 8 && binary.LittleEndian.Uint64(chunk) == eight {
 				chunk, at = chunk[8:], at+64

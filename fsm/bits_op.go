@@ -43,6 +43,7 @@ func bitOp(c *call) {
 			op = func(a, _ uint64) uint64 { return a }
 		}
 	}
+	c.countBytes(len(sources) * (longest + combinedBytes))
 	e := c.edit(c.args[2])
 	if longest == 0 {
 		e.remove()
@@ -56,9 +57,12 @@ func bitOp(c *call) {
 	c.int(int64(longest))
 }
 
+// combinedBytes is the size of a piece.
+const combinedBytes = 4 << 10
+
 // combine computes the combination of strings in pieces and passes them to write.
 func combine(sources []keyspace.Record, length int, op func(a, b uint64) uint64, write func(at int, b []byte)) {
-	var result, next [4 << 10]byte
+	var result, next [combinedBytes]byte
 	for at := 0; at < length; at += len(result) {
 		sources[0].ReadAt(result[:], at)
 		for _, r := range sources[1:] {

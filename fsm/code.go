@@ -38,6 +38,7 @@ func (s *Store) removeCode(kind int, name []byte) {
 // eachCode calls visit for all records of a kind.
 func (s *Store) eachCode(kind int, visit func(r *keyspace.Record)) {
 	s.code.Walk(kind, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+		s.meter.Count(1+(len(r.Key)+r.Len())/copiedBytes, 0)
 		visit(r)
 		return true
 	})

@@ -56,6 +56,9 @@ func (c *call) between(items *keyspace.Items, from, to int, visit func(r *keyspa
 
 // spending returns visit with a call of spend for each item.
 func (c *call) spending(visit func(r *keyspace.Record) bool) func(r *keyspace.Record) bool {
+	if c.store.meter.isOn {
+		return visit // the keyspace counts
+	}
 	return func(r *keyspace.Record) bool { return c.spend(1+r.Len()/stepBytes) && visit(r) }
 }
 
@@ -187,7 +190,7 @@ func (c *call) scanItems(collection *keyspace.Record, kind keyspace.Kind, parts 
 		next = scanFrom(uint32(cursor), options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
 			items.Walk(from, func(place uint32, r *keyspace.Record) bool { return c.spend(1) && visit(place, r) })
 		}, func(r *keyspace.Record) {
-			if options.pattern == nil || Match(options.pattern, key(r)) {
+			if options.pattern == nil || c.match(options.pattern, key(r)) {
 				found = append(found, *r)
 			}
 		})

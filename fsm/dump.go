@@ -18,6 +18,8 @@ func dump(c *call) {
 		c.null()
 		return
 	}
+	size := int(c.store.space.RecordBytes(c.db, c.store.space.Place(c.args[1]), c.args[1]))
+	c.countMemory(size)
 	c.bulk(c.payload(&r))
 }
 
@@ -45,6 +47,7 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 // reply, the payload is truncated, and the other server refuses it.
 func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
 	if c.store.reports {
+		defer c.store.meter.pause()()
 		c.outcome("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
 	}
 }
@@ -102,7 +105,9 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 	return func(yield func(rdb.StreamID, [][]byte) bool) {
 		c.between(s.items, s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
-			return yield(rdb.StreamID(readStreamID(r.Key[1:])), entryFields(r))
+			fields := entryFields(r)
+			c.count(len(fields) / 2)
+			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
 		})
 	}
 }
@@ -112,6 +117,10 @@ type restoring struct {
 	replace, isAbsolute bool
 	expiry              int64
 }
+
+// restoreSteps is what RESTORE may take for each byte of its payload, in addition to the limit of
+// its entry. So a value of any size can be imported.
+const restoreSteps = 8
 
 func restore(c *call) {
 	var o restoring
@@ -133,7 +142,9 @@ func restore(c *call) {
 		c.err(resp.ErrRestoreTTL)
 		return
 	}
-	v, ok := rdb.Open(c.args[3], c.store.config.MaxBulkBytes)
+	defer c.lendSteps(restoreSteps * len(c.args[3]))()
+	c.count(len(c.args[3]) / 4)
+	v, ok := rdb.Open(c.args[3], min(c.store.config.MaxBulkBytes, c.store.meter.room()))
 	if !ok {
 		c.err(resp.ErrDumpPayload)
 		return
@@ -215,6 +226,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 		case keyspace.Hash:
 			c.setFieldUntil(&r, item.Text, item.Value, c.store.logTime(item.ExpireAt))
 		case keyspace.SortedSet:
+			c.countNumber(item.Value)
 			score, err := strconv.ParseFloat(string(item.Value), 64)
 			if ok = ok && err == nil && !math.IsNaN(score); ok {
 				c.setScore(&r, item.Text, score)
@@ -228,6 +240,7 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 	s := streamOf(c.store.space.EditItems(&r, keyspace.Stream))
 	ok = true
 	in, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
+		c.count(len(fields))
 		if ok = ok && (s.entries == 0 || s.last.less(streamID(id))); ok {
 			s.add(streamID(id), fields)
 		}

@@ -30,6 +30,7 @@ func (c *call) edit(key []byte) edit { return c.editIn(c.db, key) }
 
 // editIn is edit in another database.
 func (c *call) editIn(db int, key []byte) edit {
+	c.countKey(key)
 	space := c.store.space
 	e := edit{call: c, db: db, place: space.Place(key)}
 	if c.store.undo.isOn {
@@ -119,6 +120,8 @@ func (e *edit) put(newVersion bool) (isLeft bool) {
 		e.take()
 		return false
 	}
+	e.call.count(changeSteps)
+	e.call.countMemory(len(e.Key) + len(e.Short))
 	if newVersion {
 		e.Version = e.call.version
 	}
@@ -146,6 +149,7 @@ func (e *edit) remove() {
 
 // setString sets the value of a key. expireAt 0 means that the key never expires.
 func (c *call) setString(key, value []byte, expireAt int64) {
+	c.countKey(key)
 	e := edit{call: c, db: c.db, place: c.store.space.Place(key)}
 	if c.store.undo.isOn {
 		c.store.undo.before(c.store, c.db, e.place, key)

@@ -63,6 +63,8 @@ func fcall(c *call) {
 	}
 	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
 	f := &l.Functions[i]
+	c.count(i / 8)
+	c.countPreparation(int(l.LoadInstructions / stepInstructions))
 	c.store.engine.uses(r.Bytes(), l.LoadInstructions/stepInstructions)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
@@ -71,6 +73,7 @@ func fcall(c *call) {
 
 // addLibraries adds either all libraries or none. The text of the error is a reply.
 func (s *Store) addLibraries(libraries []*script.Library, replace bool) error {
+	defer s.meter.pause()() // an interruption would not release the clone
 	before := s.code.Clone()
 	if err := s.tryLibraries(libraries, replace); err != nil {
 		s.code.Revert(before)
@@ -149,7 +152,7 @@ func functionLoad(c *call) {
 	if !c.hasSteps() {
 		return
 	}
-	l, err := s.engine.load(code)
+	l, err := c.load(code)
 	if err == nil {
 		err = s.addLibraries([]*script.Library{l}, replace)
 	}
@@ -237,16 +240,20 @@ func functionRestore(c *call) {
 		return
 	}
 	before.Release()
-	if s.reports { // the payload itself may be of a version that others do not read
+	c.countMemory(int(s.code.Bytes())) // for the report
+	if s.reports {                     // the payload itself may be of a version that others do not read
+		defer s.meter.pause()()
 		c.functionsChanged([][]byte{[]byte("FUNCTION"), []byte("RESTORE"), s.dumpLibraries(), []byte("FLUSH")})
 	}
 	c.ok()
 }
 
 // load loads a library for the first time. This counts like a script, because it runs one.
-func (e *engine) load(code []byte) (*script.Library, error) {
+func (c *call) load(code []byte) (*script.Library, error) {
+	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
+	e := &c.store.engine
 	e.ready()
-	l, err := e.machine.Load(bytes.Clone(code))
+	l, err := e.machine.LoadNew(bytes.Clone(code), c.store.meter.isOn)
 	e.stepsTaken += e.machine.LoadInstructions() / stepInstructions
 	return l, err
 }
@@ -265,7 +272,7 @@ func (c *call) loadAll(payload *rdb.Libraries) (all []*script.Library, ok bool) 
 			c.err(resp.ErrTooMuchCode)
 			return nil, false
 		}
-		l, err := c.store.engine.load(code)
+		l, err := c.load(code)
 		if err != nil {
 			c.err(err.Error())
 			return nil, false
@@ -296,7 +303,7 @@ func functionList(c *call) {
 	s := c.store
 	var names [][]byte
 	s.eachCode(libraryCode, func(r *keyspace.Record) {
-		if !hasPattern || Match(lowerASCII(nil, pattern), lowerASCII(nil, r.Key)) {
+		if !hasPattern || c.match(lowerASCII(nil, pattern), lowerASCII(nil, r.Key)) {
 			names = append(names, bytes.Clone(r.Key))
 		}
 	})
@@ -310,6 +317,7 @@ func functionList(c *call) {
 			c.err(err.Error()) // the error is an element of the reply
 			continue
 		}
+		c.count(int(l.LoadInstructions / stepInstructions))
 		c.describe(l, withCode)
 	}
 }

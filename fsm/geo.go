@@ -116,6 +116,7 @@ func (c *call) place(p geo.Point) {
 }
 
 func (c *call) coordinate(degrees float64) {
+	c.count(2 * doubleSteps)
 	text := formatLongDouble(big.NewFloat(degrees))
 	if c.proto == 3 {
 		c.out = append(append(append(c.out, ','), text...), "\r\n"...)

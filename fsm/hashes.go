@@ -185,7 +185,7 @@ func hincrby(c *call) {
 	var r keyspace.Record
 	n := int64(0)
 	if e.Items.Get(c.args[2], &r) {
-		if n, ok = parseInt(r.Bytes()); !ok {
+		if n, ok = parseInt(numberText(&r)); !ok {
 			c.err(resp.ErrHashNotInteger)
 			return
 		}
@@ -201,7 +201,7 @@ func hincrby(c *call) {
 }
 
 func hincrbyfloat(c *call) {
-	by, ok := parseLongDouble(c.args[3])
+	by, ok := c.longDouble(c.args[3])
 	switch {
 	case !ok:
 		c.err(resp.ErrNotFloat)
@@ -217,7 +217,7 @@ func hincrbyfloat(c *call) {
 	var r keyspace.Record
 	sum := newLongDouble()
 	if e.Items.Get(c.args[2], &r) {
-		if sum, ok = parseLongDouble(r.Bytes()); !ok {
+		if sum, ok = c.longDouble(numberText(&r)); !ok {
 			c.err(resp.ErrHashNotFloat)
 			return
 		}

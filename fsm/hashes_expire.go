@@ -14,7 +14,8 @@ import (
 // needed if more fields have expired than one entry removes.
 func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 	items := c.store.space.EditItems(&live, keyspace.Hash)
-	r.Items.Between(0, r.Items.Len(), func(item *keyspace.Record) bool {
+	all := c.store.space.Items(r)
+	all.Between(0, all.Len(), func(item *keyspace.Record) bool {
 		if !item.Expired(c.store.due()) {
 			items.Put(item)
 		}
@@ -71,7 +72,7 @@ func (c *call) expireFields(baseMs, unitMs int64) {
 		c.err(errText)
 		return
 	}
-	changed := names[:0] // reuses the memory of names
+	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {
 		result := c.expireField(&e, name, at, condition)
@@ -247,7 +248,7 @@ func hgetex(c *call) {
 		c.err(errText)
 		return
 	}
-	changed := names[:0] // reuses the memory of names
+	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {
 		c.field(e.Items, name)
@@ -328,7 +329,7 @@ func (s *fieldSetting) done(e *edit) {
 	c := e.call
 	switch {
 	case s.hasExpiry && s.expireAt <= c.store.due():
-		names := s.fields[:0] // reuses the memory of fields
+		names := make([][]byte, 0, len(s.fields)/2)
 		for i := 0; i < len(s.fields); i += 2 {
 			names = append(names, s.fields[i])
 		}

@@ -23,6 +23,7 @@ func pfadd(c *call) {
 	}
 	for _, element := range c.args[2:] {
 		var raised bool
+		c.count(h.raiseSteps())
 		if h, raised, ok = h.add(element, c.store.limit(hllMaxSparseBytes)); !ok {
 			c.err(resp.ErrHLLDamaged)
 			return
@@ -73,6 +74,7 @@ func pfmerge(c *call) {
 	} else {
 		for i, value := range merged {
 			if value > 0 {
+				c.count(h.raiseSteps())
 				h, _, _ = h.raise(i, value, c.store.limit(hllMaxSparseBytes))
 			}
 		}
@@ -83,6 +85,14 @@ func pfmerge(c *call) {
 
 // hllSteps is the cost of reading all registers.
 const hllSteps = 300
+
+// raiseSteps is the cost of raising a register. In the sparse form it must be searched.
+func (h hll) raiseSteps() int {
+	if h.isDense() {
+		return 1
+	}
+	return 1 + len(h)/32
+}
 
 // mergeHLLs returns the maximum of each register over several keys, and whether one of the
 // HyperLogLogs is dense. If ok is false, an error was replied.
@@ -123,6 +133,7 @@ func (c *call) hll(r *keyspace.Record) (h hll, ok bool) {
 		c.err(resp.ErrHLLDamaged)
 		return nil, false
 	}
+	c.countBytes(r.Len())
 	return r.Bytes(), true
 }
 

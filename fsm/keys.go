@@ -106,6 +106,11 @@ func copyKey(c *call) {
 		c.int(0)
 		return
 	}
+	c.countMemory(r.CopyBytes())
+	if target != source { // a node that reports changes serializes the value
+		size := int(c.store.space.RecordBytes(source, c.store.space.Place(from), from))
+		c.store.meter.Count(size/hashedBytes, size)
+	}
 	r = c.store.space.Copy(&r)
 	e := c.editIn(target, to)
 	if e.existed && !replace {

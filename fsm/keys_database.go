@@ -33,6 +33,12 @@ func (c *call) flush(db int) {
 		c.store.report(db, "flushdb", nil, [][]byte{[]byte("FLUSHDB")}, true)
 	}
 	c.store.space.Flush(db)
+	c.databaseChanged(db)
+}
+
+// databaseChanged records that the clients that wait in a database must be examined.
+func (c *call) databaseChanged(db int) {
+	c.count(c.store.waiters.bytes / (waitedKeyBytes / waitedKeySteps))
 	c.store.waiters.databaseChanged(db)
 }
 
@@ -54,8 +60,8 @@ func (c *call) swap(a, b int) {
 	c.store.undo.all(c.store)
 	c.store.space.Swap(a, b)
 	c.store.swapped[a], c.store.swapped[b] = c.version, c.version
-	c.store.waiters.databaseChanged(a)
-	c.store.waiters.databaseChanged(b)
+	c.databaseChanged(a)
+	c.databaseChanged(b)
 	if c.store.reports {
 		c.store.report(a, "swapdb", nil, c.args, true)
 	}

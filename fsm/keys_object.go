@@ -58,7 +58,7 @@ func objectRefCount(c *call) {
 		return
 	}
 	const shared = 10000
-	if n, ok := parseInt(r.Bytes()); ok && 0 <= n && n < shared && encodingName(&r) == "int" {
+	if n, ok := parseInt(numberText(&r)); ok && 0 <= n && n < shared && encodingName(&r) == "int" {
 		c.int(math.MaxInt32)
 		return
 	}

@@ -15,6 +15,7 @@ import (
 // walk calls visit for the keys from a place on, until it returns false.
 func (c *call) walk(from keyspace.Place, visit func(keyspace.Place, *keyspace.Record) bool) {
 	c.store.space.Walk(c.db, from, func(p keyspace.Place, r *keyspace.Record) bool {
+		c.countBytes(len(r.Key))
 		return c.spend(1) && visit(p, r)
 	})
 }
@@ -26,7 +27,7 @@ func keys(c *call) {
 	all := optionIs(pattern, "*")
 	matching := func(visit func(key []byte)) {
 		c.walk(0, func(_ keyspace.Place, r *keyspace.Record) bool {
-			if !r.Expired(c.store.due()) && (all || Match(pattern, r.Key)) {
+			if !r.Expired(c.store.due()) && (all || c.match(pattern, r.Key)) {
 				visit(r.Key)
 			}
 			return true
@@ -64,7 +65,7 @@ func scan(c *call) {
 		next = scanFrom(uint32(cursor), options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
 			c.walk(keyspace.Place(from), func(p keyspace.Place, r *keyspace.Record) bool { return visit(uint32(p), r) })
 		}, func(r *keyspace.Record) {
-			if !r.Expired(c.store.due()) && options.takes(r) {
+			if !r.Expired(c.store.due()) && options.takes(c, r) {
 				found = append(found, r.Key)
 			}
 		})
@@ -97,11 +98,11 @@ type scanOptions struct {
 	kind    []byte // nil: any
 }
 
-func (s *scanOptions) takes(r *keyspace.Record) bool {
+func (s *scanOptions) takes(c *call, r *keyspace.Record) bool {
 	if s.kind != nil && !optionIs(s.kind, r.Kind.String()) {
 		return false
 	}
-	return s.pattern == nil || Match(s.pattern, r.Key)
+	return s.pattern == nil || c.match(s.pattern, r.Key)
 }
 
 func (c *call) scanOptions(args [][]byte) (s scanOptions, ok bool) {
@@ -167,6 +168,7 @@ func randomKey(c *call) {
 	var found keyspace.Record
 	if keys := uint64(space.Len(c.db)); keys > 0 {
 		for try := 0; try < randomTries && !found.Exists(); try++ {
+			c.count(positionSteps)
 			if r := space.At(c.db, int(c.random()%keys)); !r.Expired(c.store.due()) {
 				found = r
 			}

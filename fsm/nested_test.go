@@ -25,6 +25,7 @@ func executeAlone(s *Store, c Command) string {
 	s.index++
 	s.engine.entrySteps = 0
 	s.findReports()
+	s.resetMeters()
 	seeds := seeds{s.index}
 	return string(s.executeLogged(&c, &seeds, nil))
 }

@@ -76,6 +76,18 @@ func parseLongDouble(b []byte) (*big.Float, bool) {
 	return f, true
 }
 
+// longDouble is parseLongDouble for commands. It counts the work to read the number and to print
+// a sum. This work grows with the square of the exponent.
+func (c *call) longDouble(b []byte) (*big.Float, bool) {
+	f, ok := parseLongDouble(b)
+	exponent := longDoubleMaxExp // a number may be refused because of its exponent
+	if ok {
+		exponent = f.MantExp(nil)
+	}
+	c.count(20 + len(b) + exponent*exponent/(1<<13))
+	return f, ok
+}
+
 // parseRational reads an unsigned number without rounding it.
 func parseRational(text string) (*big.Rat, bool) {
 	base, exponentBase, exponentMark := 10, int64(10), "eE"

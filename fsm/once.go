@@ -112,6 +112,7 @@ func (s *Store) onceOnly(r *request, proto int, dst []byte, execute func(dst []b
 	var known keyspace.Record
 	place, start := s.requests.Place(r.id), len(dst)
 	if s.requests.Get(0, place, r.id, &known) && !known.Expired(s.Date()) {
+		s.meter.reply(known.Len())
 		value := known.Bytes()
 		if binary.LittleEndian.Uint64(value) != r.sum {
 			return resp.AppendError(dst, resp.ErrOnceOther)

@@ -115,6 +115,8 @@ type appliedEntry struct {
 func TestEveryNodeAgrees(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		origin, follower := New(propertyConfig), New(propertyConfig)
+		silent, level := New(propertyConfig), rapid.Uint64Range(firstLevel, HighestLevel).Draw(t, "level")
+		origin.level, follower.level, silent.level = level, level, level
 		batches := batchGenerator(origin)
 		var log []appliedEntry
 		var view *Store // the source of a snapshot
@@ -141,7 +143,11 @@ func TestEveryNodeAgrees(t *testing.T) {
 			default:
 				now += int64(rapid.SampledFrom([]int{-5, 0, 1, 2, 50, 2000}).Draw(t, "ms"))
 				batch := batches.Draw(t, "batch")
-				log = append(log, applyBoth(t, origin, follower, batch, now, uint64(step)))
+				a := applyBoth(t, origin, follower, batch, now, uint64(step))
+				if silent.Replay(a.index, a.entry, nil); silent.Hash() != a.hash || silent.meters.writes.steps != origin.meters.writes.steps {
+					t.Fatalf("entry %d: a node that builds no replies differs", a.index)
+				}
+				log = append(log, a)
 			}
 		}
 		if image != nil {

@@ -14,4 +14,7 @@ func publish(c *call) {
 		receivers = 0
 	}
 	c.int(int64(receivers))
+	if reports := c.store.undo.withheld.reports; len(reports) > 0 && c.store.within == 0 {
+		reports[len(reports)-1].replyEnd = len(c.out)
+	}
 }

@@ -62,11 +62,16 @@ func (s *Store) setUsers(users *acl.Users) {
 
 // Denied returns why a user may not run a command. Resolve has accepted the command.
 func Denied(users *acl.Users, user uint64, s *Spec, args [][]byte) acl.Denial {
+	d, _ := check(users, user, s, args)
+	return d
+}
+
+func check(users *acl.Users, user uint64, s *Spec, args [][]byte) (_ acl.Denial, comparisons int) {
 	u := users.ByID(user)
 	if u != nil && u.MayAll() {
-		return acl.Denial{}
+		return acl.Denial{}, 0
 	}
-	return users.Check(u, s.request(args))
+	return users.CheckCounting(u, s.request(args))
 }
 
 // denied is Denied for a command that is about to be executed. Code that runs commands for a
@@ -76,7 +81,11 @@ func (s *Store) denied(c *Command) acl.Denial {
 	if c.User == 0 && !s.checksDefault || c.User == acl.Node || c.Spec == nil {
 		return acl.Denial{}
 	}
-	return Denied(s.users, c.User, c.Spec, c.Args)
+	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
+	if s.meter.isOn {
+		s.meter.steps -= int64(comparisons / 4) // the next count notices the end
+	}
+	return d
 }
 
 // readsAllKeys reports whether the user may also read keys that the command does not name.

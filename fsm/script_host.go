@@ -41,12 +41,15 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 		return h.reply, 0
 	}
 	c := Command{User: h.call.user, DB: h.db, Proto: proto, Spec: spec, Args: args}
-	if d := h.call.store.denied(&c); d.Reason != acl.Allowed {
+	before := h.call.store.meter.steps
+	d := h.call.store.denied(&c)
+	instructions = (before - h.call.store.meter.steps) * stepInstructions
+	if d.Reason != acl.Allowed {
 		h.reply = resp.AppendError(h.reply, noPermissionInScript(d))
-		return h.reply, 0
+		return h.reply, instructions
 	}
 	if spec.run != nil {
-		instructions = h.run(&c, left)
+		instructions += h.run(&c, left)
 	} else if !h.answer(spec, args) {
 		h.reply = resp.AppendError(h.reply, resp.ErrNotInScript)
 	}
@@ -57,14 +60,32 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	s := h.call.store
 	changes := s.space.Changes()
-	s.steps = left / stepInstructions
-	h.reply = h.call.nested(c, h.reply)
-	s.steps -= commandSteps + (s.space.Changes()-changes)*changeSteps
+	s.meter.steps = left / stepInstructions
+	if !s.meter.isOn {
+		h.reply = h.call.nested(c, h.reply)
+		s.meter.steps -= commandSteps + (s.space.Changes()-changes)*changeSteps
+	} else if !h.runMetered(c) {
+		return left + 1
+	}
 	if added := s.space.Bytes() - h.bytesBefore + int64(s.undo.withheld.bytes); added > int64(s.settings[scriptMaxMemory]) {
 		h.isFull = true
 		return left + 1
 	}
-	return left - s.steps*stepInstructions
+	return left - s.meter.steps*stepInstructions
+}
+
+// runMetered runs a command within the limits of the script. It returns false if the command has
+// passed one of them.
+func (h *scriptHost) runMetered(c *Command) bool {
+	s, outer := h.call.store, *h.call
+	m := s.meter
+	m.onlyCounts, m.replyBytes = false, int64(s.settings[scriptMaxMemory])
+	errText := s.metered(&m, func() { h.reply = h.call.nested(c, h.reply) })
+	s.meter.steps, s.meter.freeBytes = m.steps, m.freeBytes
+	if errText != "" {
+		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps
+	}
+	return errText == ""
 }
 
 // resolve finds a command that a script may call, or returns the text of an error.

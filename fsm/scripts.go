@@ -17,8 +17,12 @@ func scriptID(body []byte) []byte {
 	return hex.AppendEncode(make([]byte, 0, scriptIDBytes), sum[:])
 }
 
+// compileSteps is the cost of compiling an empty script.
+const compileSteps = 100
+
 func scriptLoad(c *call) {
 	s, body := c.store, c.args[2]
+	c.count(compileSteps + len(body))
 	id := scriptID(body)
 	if s.engine.uses(id, int64(len(body))); !c.hasSteps() {
 		return

@@ -34,7 +34,8 @@ const (
 	notifyEvents     // eventClasses
 	aclPubsubDefault // 1: new users may use all channels
 	importMode       // 1: nothing expires or is evicted by itself
-	settingCount     // new ones come last, and with a level
+	commandMaxSteps
+	settingCount // new ones come last, and with a level
 )
 
 // settingForm is the text format of a value.
@@ -76,6 +77,7 @@ var settingRows = [settingCount]struct {
 	maxMemoryPolicy:   {"maxmemory-policy", "", int64(noEviction), policy, 0, math.MaxInt64, 0},
 	aclPubsubDefault:  {"acl-pubsub-default", "", 0, channels, 0, 1, 0},
 	importMode:        {"import-mode", "", 0, yesOrNo, 0, 1, 0},
+	commandMaxSteps:   {"command-max-steps", "", 50_000_000, number, 100_000, 1e12, Level2},
 }
 
 // settingWords are the values of settings that have a few, by number.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"cmp"
+	"math/bits"
 	"slices"
 
 	"redoubt/keyspace"
@@ -120,7 +121,7 @@ func (c *call) elementsToSort(r *keyspace.Record, s *sorting) (elements [][]byte
 	c.walkItems(&items, 0, items.Len(), way, func(item *keyspace.Record) bool {
 		switch r.Kind {
 		case keyspace.List:
-			elements = append(elements, item.Bytes())
+			elements = append(elements, c.bytes(item))
 		case keyspace.Set:
 			elements = append(elements, item.Key)
 		default:
@@ -150,10 +151,12 @@ func (s *sorting) sorted(c *call, elements [][]byte) (sorted [][]byte, ok bool) 
 		}
 		if it.found && !s.alpha {
 			var inRange bool
+			c.countNumber(it.text)
 			if it.number, inRange, ok = looseDouble(it.text); !ok || !inRange {
 				return nil, false
 			}
 		}
+		c.countBytes((len(it.text) + len(element)) * bits.Len(uint(len(elements))) / 8) // for the comparisons
 		items[i] = it
 	}
 	slices.SortFunc(items, s.compare)
@@ -189,6 +192,7 @@ func (s *sorting) compare(a, b sortItem) int {
 // valueByPattern inserts an element into a pattern of BY or GET and returns the value of this
 // key. After "->" the pattern names a field of a hash. The pattern # means the element itself.
 func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool) {
+	c.count(1 + len(pattern)/stepBytes)
 	if len(pattern) == 1 && pattern[0] == '#' {
 		return element, true
 	}
@@ -205,11 +209,11 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 	case isHash && r.Kind == keyspace.Hash:
 		items := c.store.space.Items(&r)
 		found = items.Get(field, &r)
-		return r.Bytes(), found
+		return c.bytes(&r), found
 	case isHash || r.Kind != keyspace.String:
 		return nil, false
 	}
-	return r.Bytes(), true
+	return c.bytes(&r), true
 }
 
 // each calls visit for every value of the result: the elements, or the values that GET finds

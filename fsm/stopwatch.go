@@ -99,6 +99,27 @@ func (w *Stopwatch) executed(c *Command, replyBytes int) {
 	}
 }
 
+// count returns the number of the next command.
+func (w *Stopwatch) count() int {
+	if w == nil {
+		return 0
+	}
+	return w.done
+}
+
+// ended is called for a command or transaction that has passed a limit. first is its number.
+func (w *Stopwatch) ended(c *Command, first int) {
+	end := first + 1
+	if c.Exec != nil {
+		end = first + len(c.Exec.Commands)
+	}
+	if w != nil && w.done < end {
+		w.done++
+		w.look(w.done - 1)
+		w.skip(end - w.done)
+	}
+}
+
 // skip counts commands that were not executed.
 func (w *Stopwatch) skip(commands int) {
 	if w != nil {

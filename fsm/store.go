@@ -82,10 +82,12 @@ type Store struct {
 	hits, misses uint64
 	commands     uint64
 
-	steps  int64 // the steps that commands may still take, see spend
-	undo   undo  // of the running script
-	engine engine
-	within int // nesting depth: the number of commands that contain the current one
+	meter       meter // of the running command
+	meters      meters
+	isReplaying bool  // nobody reads the replies
+	undo        *undo // of the running script or savepoint
+	engine      engine
+	within      int // nesting depth: the number of commands that contain the current one
 
 	// Memory that every entry reuses.
 	entry  entryReader
@@ -106,11 +108,11 @@ func New(c Config) *Store {
 		maxReplyBytes: MaxReplyBytes,
 		settings:      usualSettings(),
 		users:         NewUsers(),
-		steps:         math.MaxInt64,
-		space:         keyspace.New(c.Databases, keyspace.Secret{}),
-		code:          keyspace.New(codeDatabases, keyspace.Secret{}),
-		requests:      keyspace.New(1, keyspace.Secret{}),
-		swapped:       make([]uint64, c.Databases),
+		meter:         meter{steps: math.MaxInt64}, undo: new(undo),
+		space:    keyspace.New(c.Databases, keyspace.Secret{}),
+		code:     keyspace.New(codeDatabases, keyspace.Secret{}),
+		requests: keyspace.New(1, keyspace.Secret{}),
+		swapped:  make([]uint64, c.Databases),
 	}
 }
 
@@ -153,13 +155,21 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 		for i := range block {
 			start := len(dst)
 			dst = s.executeLogged(&block[i], &seeds, dst)
-			if start-first > s.maxReplyBytes {
+			if s.isReplaying || start-first > s.maxReplyBytes {
 				dst = dst[:start] // as in ApplyBatch
 			}
 		}
 	}
 	s.end()
 	return dst
+}
+
+// Replay is Apply on a node where nobody reads the replies. It omits the reads of transactions.
+// It uses scratch for the other replies, and returns it for the next call.
+func (s *Store) Replay(index uint64, entry []byte, scratch []byte) []byte {
+	s.isReplaying = true
+	defer func() { s.isReplaying = false }()
+	return s.Apply(index, entry, scratch[:0])
 }
 
 // ApplyBatch is Apply on the node that made entry from batch. It appends the replies of all
@@ -175,7 +185,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 		for i := range block {
 			c := &block[i]
 			if c.Class() != Write {
-				dst = s.execute(c, &own, false, first, dst)
+				dst = s.read(c, dst, func() []byte { return s.execute(c, &own, false, first, dst) })
 				continue
 			}
 			start := len(dst)
@@ -200,10 +210,16 @@ func (s *Store) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrScriptsTookLong)
 	}
-	dst = s.execute(c, seeds, true, len(dst), dst)
+	first := s.stopwatch.count()
+	s.engine.begin()
+	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte { return s.execute(c, seeds, true, len(dst), dst) })
+	if errText != "" {
+		s.stopwatch.ended(c, first)
+		out = resp.AppendError(dst, errText)
+	}
 	s.engine.entrySteps += s.engine.stepsTaken
 	s.serveWaiters(seeds)
-	return dst
+	return out
 }
 
 // ReadBatch executes commands on the current state and appends their replies to dst. None of
@@ -215,6 +231,13 @@ func (s *Store) ReadBatch(batch []Command, seed uint64, dst []byte) []byte {
 // ReadBatchWithin is ReadBatch with a lower limit for the replies, at most MaxReplyBytes.
 // Beyond maxBytes, strings are omitted.
 func (s *Store) ReadBatchWithin(maxBytes int, batch []Command, seed uint64, dst []byte) []byte {
+	return s.readBatch(longReadFactor*s.newMeter().steps, maxBytes, batch, seed, dst)
+}
+
+func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed uint64, dst []byte) []byte {
+	m := s.newMeter()
+	m.steps, m.replyBytes, m.freeBytes = maxSteps, math.MaxInt64, minSpareBytes
+	s.meters.reads = m
 	first, seeds := len(dst)-(s.maxReplyBytes-maxBytes), seeds{seed}
 	s.stopwatch.start()
 	for block := range slices.Chunk(batch, blockCommands) {
@@ -223,7 +246,7 @@ func (s *Store) ReadBatchWithin(maxBytes int, batch []Command, seed uint64, dst 
 			if block[i].Class() == Write {
 				panic("fsm: a write in a batch of reads")
 			}
-			dst = s.execute(&block[i], &seeds, false, first, dst)
+			dst = s.read(&block[i], dst, func() []byte { return s.execute(&block[i], &seeds, false, first, dst) })
 		}
 	}
 	s.stopwatch.stop()
@@ -264,6 +287,7 @@ func (s *Store) begin(index uint64, entry []byte) {
 		s.requests = keyspace.New(1, s.secret)
 	}
 	s.wait = nil
+	s.resetMeters()
 	s.findReports()
 	s.expireDue()
 	s.forgetRequests(maxOnceBytes)

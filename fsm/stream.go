@@ -168,6 +168,7 @@ func (c *call) entry(r *keyspace.Record) {
 	c.array(2)
 	c.bulkString(readStreamID(r.Key[1:]).String())
 	fields := entryFields(r)
+	c.count(1 + len(fields)/4)
 	c.array(len(fields))
 	for _, b := range fields {
 		c.bulk(b)

@@ -67,6 +67,7 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	switch {
 	case !g.s.has(id): // the entry was deleted
 		if g.acknowledge(id) {
+			c.countMemory(len(e.Key)) // for the report
 			c.outcome("XACK", e.Key, g.name, id)
 			e.report(c.spec.Name)
 		}

@@ -89,6 +89,8 @@ func (g *streamGroup) reportSeen(e *edit, consumer []byte) {
 
 // reportPending is setPending, and also reports the change to the listener.
 func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
+	const reportBytes = 256 // a node with a listener keeps the report until the command has ended
+	e.call.countMemory(reportBytes + len(e.Key))
 	g.setPending(p)
 	e.call.outcome("XCLAIM", e.Key, g.name, p.consumer, 0, p.id,
 		"TIME", e.call.store.dateOf(p.deliveredMs), "RETRYCOUNT", int64(p.deliveries), "FORCE", "JUSTID")

@@ -33,6 +33,7 @@ func lcs(c *call) {
 	if !c.spend(a.Len() * b.Len() / 64) {
 		return
 	}
+	c.countMemory(4 * (a.Len() + 1) * (b.Len() + 1))
 	t := newLCSTable(a.Bytes(), b.Bytes())
 	switch {
 	case opts.idx:

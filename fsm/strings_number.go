@@ -41,7 +41,7 @@ func (c *call) add(by int64) {
 	}
 	var n int64
 	if e.existed {
-		if n, ok = parseInt(e.Bytes()); !ok {
+		if n, ok = parseInt(numberText(&e.Record)); !ok {
 			c.err(resp.ErrNotInteger)
 			return
 		}
@@ -64,12 +64,12 @@ func incrByFloat(c *call) {
 	}
 	sum := newLongDouble()
 	if e.existed {
-		if sum, ok = parseLongDouble(e.Bytes()); !ok {
+		if sum, ok = c.longDouble(numberText(&e.Record)); !ok {
 			c.err(resp.ErrNotFloat)
 			return
 		}
 	}
-	by, ok := parseLongDouble(c.args[2])
+	by, ok := c.longDouble(c.args[2])
 	if !ok {
 		c.err(resp.ErrNotFloat)
 		return
@@ -82,4 +82,13 @@ func incrByFloat(c *call) {
 	c.bulk(text)
 	e.setString(text, keyspace.EncodingText)
 	e.doneSet("incrbyfloat")
+}
+
+// numberText returns a string that must be a number. If it is too long for that, the result is
+// empty.
+func numberText(r *keyspace.Record) []byte {
+	if r.Len() > longDoubleMaxText {
+		return nil
+	}
+	return r.Bytes()
 }

@@ -6,16 +6,17 @@ import (
 	"redoubt/keyspace"
 )
 
-// undo can restore the state from before a script. For a small script, this must cost no more
+// undo can restore the state from before a script or a savepoint. Usually this must cost no more
 // than one look at each changed key. So undo saves the old value of a key directly before its
 // first change. For very many keys, this would take too much memory. Then, and if a whole
 // database changes, undo keeps a clone of the keyspace instead.
 type undo struct {
-	isOn bool
-	keys []keyBefore
-	text []byte          // memory of the names of keys
-	size int             // total size of the saved values, in bytes
-	rest *keyspace.Space // clone of the keyspace, taken after the changes of keys; nil: keys contains all changes
+	isOn  bool
+	outer *undo // of the transaction that contains the script; nil: none
+	keys  []keyBefore
+	text  []byte          // memory of the names of keys
+	size  int             // total size of the saved values, in bytes
+	rest  *keyspace.Space // clone of the keyspace, taken after the changes of keys; nil: keys contains all changes
 
 	version  uint64 // all changes of the script have later versions
 	expired  uint64
@@ -38,7 +39,11 @@ const maxUndoBytes = 16 << 20
 // canUndo starts to save changes, until undoAll or keepAll is called. Changes and messages are
 // reported only after that.
 func (s *Store) canUndo() {
-	u := &s.undo
+	if s.undo.isOn {
+		s.undo.all(s) // it does not see the next changes
+		s.undo = &undo{outer: s.undo}
+	}
+	u := s.undo
 	u.isOn, u.version, u.expired = true, s.version, s.expired
 	u.woken, u.reported = len(s.waiters.changed), s.change.Number
 	if u.withheld.listener = s.listener; s.listener != nil {
@@ -54,8 +59,9 @@ func (u *undo) before(s *Store, db int, place keyspace.Place, key []byte) {
 	}
 	u.size += len(key) + len(r.Short)
 	if r.Long != nil || r.Items != nil {
+		s.meter.Count(r.CopyBytes()/copiedBytes, 0)
 		r = s.space.Copy(&r)
-		u.size += r.Len()
+		u.size += r.Len() + sharedPathBytes
 	}
 	r.Key, r.Short = u.keep(key), u.keep(r.Short)
 	u.keys = append(u.keys, keyBefore{db, place, r})
@@ -66,6 +72,9 @@ func (u *undo) before(s *Store, db int, place keyspace.Place, key []byte) {
 
 // keyBeforeBytes is the approximate size of a keyBefore.
 const keyBeforeBytes = 128
+
+// sharedPathBytes is about what the first change of a shared value copies.
+const sharedPathBytes = 32 << 10
 
 // keep returns a copy of b.
 func (u *undo) keep(b []byte) []byte {
@@ -83,7 +92,7 @@ func (u *undo) all(s *Store) {
 
 // undoAll restores the state from the time of canUndo.
 func (s *Store) undoAll() {
-	u := &s.undo
+	u := s.undo
 	if u.rest != nil {
 		s.space.Revert(u.rest)
 		copy(s.swapped, u.swapped)
@@ -104,15 +113,16 @@ func (s *Store) undoAll() {
 	u.end(s)
 }
 
-// keepAll makes the changes since canUndo permanent, and reports them.
-func (s *Store) keepAll() {
-	u := &s.undo
+// keepAll makes the changes since canUndo permanent, and reports them. For replies see
+// withheld.release.
+func (s *Store) keepAll(replies []byte) []byte {
+	u := s.undo
 	if u.rest != nil {
 		u.rest.Release()
 		u.rest = nil
 	}
 	u.end(s)
-	u.withheld.release()
+	return u.withheld.release(replies)
 }
 
 // maxIdleUndo bounds the memory that is kept for the next script.
@@ -120,6 +130,9 @@ const maxIdleUndo = 64 << 10
 
 func (u *undo) end(s *Store) {
 	s.listener = u.withheld.listener
+	if u.outer != nil {
+		s.undo = u.outer
+	}
 	u.isOn, u.size = false, 0
 	clear(u.keys) // allows the collector to free long values
 	if u.keys = u.keys[:0]; cap(u.keys) > maxIdleUndo/keyBeforeBytes {

@@ -22,11 +22,18 @@ func (c *call) changeUsers(users *acl.Users, errText string) {
 	c.ok()
 }
 
+// countUsers counts a change of the users, which copies all of them.
+func (c *call) countUsers() {
+	c.count(bytesOf(c.args) + len(c.store.users.All()) + c.store.users.Bytes()/copiedBytes)
+}
+
 func setUser(c *call) {
+	c.countUsers()
 	c.changeUsers(c.store.users.Set(string(c.args[2]), texts(c.args[3:]), c.userOptions()))
 }
 
 func deleteUser(c *call) {
+	c.countUsers()
 	names := texts(c.args[2:])
 	for _, name := range names {
 		if name == acl.DefaultUser {
@@ -43,6 +50,7 @@ func deleteUser(c *call) {
 
 // loadUsers implements REDOUBT USERS: the users of a file replace all others.
 func loadUsers(c *call) {
+	c.countUsers()
 	switch first := optionIs(c.args[2], "INIT"); {
 	case !first && !optionIs(c.args[2], "LOAD"):
 		c.err(resp.ErrSyntax)

@@ -16,21 +16,23 @@ const stepBytes = 1 << 10
 // one millisecond.
 const MaxReadSteps = 10_000
 
-// spend counts work that a command is about to do. If it returns false, the command should end
-// soon, because its reply will be discarded. spend has no effect for commands from the log.
+// spend is count for work that also counts at level 1. There it returns false if a script has no
+// steps left, and the command should end soon.
 func (c *call) spend(steps int) bool {
-	c.store.steps -= int64(steps)
-	return c.store.steps >= 0
+	if c.store.meter.isOn {
+		c.count(steps)
+		return true
+	}
+	c.store.meter.steps -= int64(steps)
+	return c.store.meter.steps >= 0
 }
 
 // TryReadBatch is ReadBatch for reads that must be short. If ok is false, they need more than
 // maxSteps, and nothing was replied. Run them with ReadBatch on a View then.
 func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []byte) (replies []byte, ok bool) {
-	s.steps = int64(maxSteps)
-	defer func() { s.steps = math.MaxInt64 }()
 	hits, misses, commands := s.hits, s.misses, s.commands
-	replies = s.ReadBatch(batch, seed, dst)
-	if s.steps >= 0 {
+	replies = s.readBatch(int64(maxSteps), s.maxReplyBytes, batch, seed, dst)
+	if s.meters.reads.steps >= 0 {
 		return replies, true
 	}
 	s.hits, s.misses, s.commands = hits, misses, commands
@@ -46,7 +48,7 @@ func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []b
 // it for ReadBatch and Snapshot in another goroutine, and call EndView at the end.
 func (s *Store) View() *Store {
 	return &Store{
-		config: s.config, maxReplyBytes: s.maxReplyBytes, steps: math.MaxInt64,
+		config: s.config, maxReplyBytes: s.maxReplyBytes, meter: meter{steps: math.MaxInt64}, undo: new(undo),
 		index: s.index, now: s.now, level: s.level, version: s.version, expired: s.expired, evicted: s.evicted, settings: s.settings,
 		users: s.users, checksDefault: s.checksDefault,
 		space: s.space.Clone(), secret: s.secret, swapped: slices.Clone(s.swapped), code: s.code.Clone(), scripts: s.scripts,

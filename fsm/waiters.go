@@ -16,10 +16,11 @@ type waiters struct {
 	nodes []waitingNode
 	locks map[string]uint64 // reply → since, for the waiters that would release a lock
 
-	bytes   int         // approximate memory
-	digest  uint64      // the sum of their hashes; part of Store.Hash
-	changed []waitedKey // changed keys whose waiters were not served yet; kind is not set
-	woken   []uint64    // see Store.Woken
+	bytes      int         // approximate memory
+	replyBytes int         // of the stored replies
+	digest     uint64      // the sum of their hashes; part of Store.Hash
+	changed    []waitedKey // changed keys whose waiters were not served yet; kind is not set
+	woken      []uint64    // see Store.Woken
 }
 
 // waiter is a waiting client. Views share it, so it never changes after it was added: a new
@@ -49,6 +50,7 @@ type waitedKey struct {
 // line contains the clients that wait for the same kind of value at a key, ordered by since. If
 // the key has nothing for the first client, it has nothing for the others.
 type line struct {
+	name    string // of the key; all records in waiters.changed share it
 	group   []byte
 	waiters []*waiter
 }
@@ -99,6 +101,8 @@ const (
 	maxWaiterBytes = 4 << 20
 	// waitedKeyBytes is the memory for one key of a waiter, without its name.
 	waitedKeyBytes = 256
+	// waitedKeySteps is the cost of examining the waiters of a key.
+	waitedKeySteps = 16
 )
 
 // bytes estimates the memory of w while it waits.
@@ -126,6 +130,7 @@ func (ws *waiters) add(w *waiter) {
 	ws.all = append(ws.all, w)
 	ws.digest += w.hash()
 	ws.bytes += w.bytes()
+	ws.replyBytes += len(w.reply)
 	i, known := ws.node(w.boot)
 	if !known {
 		ws.nodes = slices.Insert(ws.nodes, i, waitingNode{boot: w.boot})
@@ -143,7 +148,7 @@ func (ws *waiters) add(w *waiter) {
 		lines := ws.byKey[k]
 		i, known := findLine(lines, w)
 		if !known {
-			lines = slices.Insert(lines, i, line{group: w.group})
+			lines = slices.Insert(lines, i, line{name: k.name, group: w.group})
 			ws.byKey[k] = lines
 		}
 		lines[i].waiters = append(lines[i].waiters, w)
@@ -180,6 +185,7 @@ func (ws *waiters) remove(w *waiter) {
 	}
 	ws.digest -= w.hash()
 	ws.bytes -= w.bytes()
+	ws.replyBytes -= len(w.reply)
 	i, _ := search(ws.all, w.since)
 	ws.all = slices.Delete(ws.all, i, i+1)
 	i, _ = ws.node(w.boot)
@@ -193,6 +199,7 @@ func (ws *waiters) serve(w, served *waiter) {
 	ws.leaveKeys(w)
 	i, _ := search(ws.all, w.since)
 	ws.all[i] = served
+	ws.replyBytes += len(served.reply)
 	ws.digest += served.hash() - w.hash()
 	ws.woken = append(ws.woken, w.since)
 	ws.noteLock(served)
@@ -247,11 +254,21 @@ func (ws *waiters) keyChanged(db int, key []byte) {
 		return
 	}
 	for _, kind := range waitedKinds {
-		if _, waited := ws.byKey[waitedKey{db, kind, string(key)}]; waited {
-			ws.changed = append(ws.changed, waitedKey{db: db, name: string(key)})
+		if lines, waited := ws.byKey[waitedKey{db, kind, string(key)}]; waited {
+			ws.changed = append(ws.changed, waitedKey{db: db, name: lines[0].name})
 			return
 		}
 	}
+}
+
+// dropRepeatedChanges keeps only the first change of each key.
+func (ws *waiters) dropRepeatedChanges() {
+	seen := map[waitedKey]bool{}
+	ws.changed = slices.DeleteFunc(ws.changed, func(key waitedKey) bool {
+		was := seen[key]
+		seen[key] = true
+		return was
+	})
 }
 
 // databaseChanged records all keys of a database that clients wait for. The order is that of

@@ -170,6 +170,9 @@ func cloneAll(args [][]byte) [][]byte {
 // serveWaiters runs the commands of clients that wait for changed keys, in the order in which
 // they began to wait. These commands can change other keys, whose waiters are served, too.
 func (s *Store) serveWaiters(seeds *seeds) {
+	if len(s.waiters.changed) > 1 && s.level >= Level2 {
+		s.waiters.dropRepeatedChanges()
+	}
 	for len(s.waiters.changed) > 0 {
 		key := s.waiters.changed[0]
 		s.waiters.changed = s.waiters.changed[1:]
@@ -203,7 +206,14 @@ func (s *Store) serve(w *waiter, seeds *seeds) bool {
 	if d := s.denied(&served.command); d.Reason != acl.Allowed { // the permissions have changed
 		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {
-		reply = s.run(&served.command, &served, seeds, true, 0, nil)
+		var errText string
+		reply, errText = s.withinLimits(&s.meters.waiters, &w.command, func() []byte {
+			return s.run(&served.command, &served, seeds, true, 0, nil)
+		})
+		if errText != "" { // the client's node sends the command again, in an entry of its own
+			s.giveUp(&Gone{Since: w.since}, seeds)
+			return true
+		}
 	}
 	if served.waits {
 		return false

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"redoubt/acl"
+	"redoubt/pieces"
+	"redoubt/resp"
 )
 
 // withheld collects the reports of a script until the script has ended, because the script may
@@ -16,8 +18,9 @@ type withheld struct {
 
 // report is a change or a message.
 type report struct {
-	change  *Change
-	message *Message
+	change   *Change
+	message  *Message
+	replyEnd int // where the reply of PUBLISH ends, if it must show the receivers; otherwise 0
 }
 
 // Published implements Listener. The number of clients that get a message differs between
@@ -45,7 +48,7 @@ func (w *withheld) Changed(c *Change) {
 // HearsChanges implements Listener.
 func (w *withheld) HearsChanges() bool { return w.listener.HearsChanges() }
 
-// UsersChanged implements Listener. Scripts do not change users.
+// UsersChanged implements Listener. Store.commit reports new users.
 func (w *withheld) UsersChanged(*acl.Users) {}
 
 // ChangesEnd implements Listener.
@@ -54,17 +57,26 @@ func (w *withheld) ChangesEnd() {}
 // drop discards all reports.
 func (w *withheld) drop() {
 	clear(w.reports)
-	w.reports, w.bytes = w.reports[:0], 0
+	if w.reports, w.bytes = w.reports[:0], 0; cap(w.reports) > maxIdleWords {
+		w.reports = nil
+	}
 }
 
-// release passes all reports to the listener.
-func (w *withheld) release() {
+// release passes all reports to the listener. Only now the numbers of receivers are known. release
+// returns replies with these numbers in place of the 0 that PUBLISH has replied.
+func (w *withheld) release(replies []byte) []byte {
+	var corrected []byte
+	done := 0
 	for _, r := range w.reports {
 		if r.change != nil {
 			w.listener.Changed(r.change)
-		} else {
-			w.listener.Published(r.message)
+		} else if n := w.listener.Published(r.message); n > 0 && r.replyEnd > 0 {
+			corrected = resp.AppendInt(pieces.Append(corrected, replies[done:r.replyEnd-len(":0\r\n")]), int64(n))
+			done = r.replyEnd
 		}
 	}
-	w.drop()
+	if w.drop(); done == 0 {
+		return replies
+	}
+	return pieces.Append(corrected, replies[done:])
 }

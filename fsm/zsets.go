@@ -269,6 +269,7 @@ func (c *call) scannedScore(score float64, inSkiplist bool) {
 	if !inSkiplist && math.Abs(score) <= maxWhole && score == math.Trunc(score) {
 		c.bulkString(strconv.FormatInt(int64(score), 10))
 	} else {
+		c.count(doubleSteps)
 		c.out = resp.AppendDouble(c.out, score, 2)
 	}
 }

@@ -35,10 +35,11 @@ type Items struct {
 // result is valid until the next Put.
 func (s *Space) Items(r *Record) Items {
 	if it := r.Items; it != nil { // not a full copy: shared may be written while a clone is read
-		return Items{tree: it.tree, kind: it.kind, space: it.space, members: it.members, order: it.order}
+		return Items{tree: it.tree, kind: it.kind, space: s, members: it.members, order: it.order}
 	}
 	it := Items{tree: newTree(), kind: r.Kind, space: s, small: r.Short}
 	it.root.count = countPacked(r.Short)
+	s.count(it.root.count/16, 0)
 	return it
 }
 
@@ -58,6 +59,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 				it.totals.add(it.root.totalsOf(it.root.page.record(i)))
 			}
 			it.order = it.links(0, it.root.count)
+			s.count(it.root.count/2, 0)
 		}
 		r.Short, r.Items = nil, it
 	case s.frozen(it.made):
@@ -128,16 +130,22 @@ func (it *Items) Len() int { return it.root.count }
 
 // Get reads the item with the given key into r and reports whether it exists, like Space.Get.
 // Not for lists.
-func (it *Items) Get(key []byte, r *Record) bool {
+func (it *Items) Get(key []byte, r *Record) (found bool) {
 	if len(it.small) > 0 {
+		it.space.count(1+it.Len()/16, 0)
 		return findPacked(it.small, key, r)
 	}
-	return it.find(it.place(key), key, r)
+	it.space.count(findSteps, len(key))
+	if found = it.find(it.place(key), key, r); found && r.Long != nil {
+		it.space.count(0, r.Len())
+	}
+	return found
 }
 
 // Put adds an item or replaces the one with the same key, like Space.Put. For hashes, sets and
 // streams only.
 func (it *Items) Put(r *Record) {
+	it.space.countWrite(r.size())
 	g := it.generations()
 	it.put(g, it.place(r.Key), canonical(g, r))
 }
@@ -153,6 +161,7 @@ func (it *Items) Soonest() Record {
 
 // Rank returns the number of items before key in a sorted set or a stream.
 func (it *Items) Rank(key []byte) int {
+	it.space.count(findSteps, len(key))
 	it.open()
 	position, _ := it.rank(it.place(key), key)
 	return position
@@ -164,6 +173,7 @@ func (it *Items) Remove(key []byte) bool {
 	if !it.Get(key, &r) {
 		return false
 	}
+	it.space.count(changeSteps, len(key))
 	it.remove(it.generations(), it.place(key), key)
 	return true
 }
@@ -172,23 +182,29 @@ func (it *Items) Remove(key []byte) bool {
 func (it *Items) At(position int) Record {
 	it.open()
 	_, r := it.at(position)
+	it.space.count(findSteps, r.size())
 	return r
 }
 
 // Between calls visit for the items at positions from ≤ i < to, until visit returns false.
 func (it *Items) Between(from, to int, visit func(r *Record) bool) {
 	it.open()
-	it.between(from, to, visit)
+	it.between(from, to, it.space.counting(visit))
 }
 
 // Backwards is like Between, but begins with the last item.
 func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
 	it.open()
-	it.root.backwards(from, to, visit)
+	it.root.backwards(from, to, it.space.counting(visit))
 }
 
 // RemoveBetween removes the items at positions from ≤ i < to.
 func (it *Items) RemoveBetween(from, to int) {
+	it.space.count(changeSteps+to-from, 0)
+	if it.kind == SortedSet { // each member is also removed from the index
+		it.space.count((to-from)*changeSteps, 0)
+		it.Between(from, to, func(*Record) bool { return true })
+	}
 	if it.members != nil {
 		it.between(from, to, func(r *Record) bool {
 			_, member := ScoreOf(r)
@@ -205,10 +221,14 @@ func (it *Items) RemoveBetween(from, to int) {
 // place of an item never changes, so a scan can stop and continue later. Not for lists.
 func (it *Items) Walk(from uint32, visit func(place uint32, r *Record) bool) {
 	it.open()
+	counted := func(place uint32, r *Record) bool {
+		it.space.count(1, r.size())
+		return visit(place, r)
+	}
 	if it.kind == SortedSet {
-		it.walkMembers(from, visit)
+		it.walkMembers(from, counted)
 	} else {
-		it.walk(from, visit)
+		it.walk(from, counted)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 // Insert adds a list element before the one at position; the length of the list is allowed,
 // too. It handles r like Space.Put.
 func (it *Items) Insert(position int, r *Record) {
+	it.space.countWrite(r.size())
 	it.order -= it.links(position, position)
 	g := it.generations()
 	it.insert(g, position, canonical(g, r))
@@ -19,6 +20,7 @@ func (it *Items) Insert(position int, r *Record) {
 
 // Replace replaces the list element at position.
 func (it *Items) Replace(position int, r *Record) {
+	it.space.countWrite(r.size())
 	it.order -= it.links(position, position+1)
 	g := it.generations()
 	it.replace(g, position, canonical(g, r))
@@ -53,7 +55,7 @@ func (it *Items) hashAt(i int) uint64 {
 	if i < 0 || i >= it.root.count {
 		return 0
 	}
-	r := it.At(i)
+	_, r := it.at(i)
 	return elementHash(&r)
 }
 

@@ -43,6 +43,7 @@ func (it *Items) packed() (b []byte, ok bool) {
 // open converts a small collection to a tree.
 func (it *Items) open() {
 	if len(it.small) > 0 {
+		it.space.count(it.Len()/4, 0)
 		it.root.page = it.space.unpack(it.kind, it.small, 0)
 		it.small = nil
 	}

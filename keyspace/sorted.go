@@ -65,6 +65,7 @@ func itemOf(r *Record) *Record {
 
 // Score returns the score of a member and whether the member exists.
 func (it *Items) Score(member []byte) (score float64, found bool) {
+	it.space.count(findSteps, len(member))
 	it.open()
 	if it.members != nil {
 		var r Record
@@ -86,6 +87,8 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 
 // SetScore adds a member to a sorted set or changes its score.
 func (it *Items) SetScore(member []byte, score float64) {
+	it.space.countWrite(len(member))
+	it.space.countWrite(len(member)) // for the index
 	g, item := it.generations(), scoredItem(score, member)
 	if old, found := it.Score(member); found {
 		it.removeItem(scoredItem(old, member))
@@ -104,6 +107,7 @@ func (it *Items) RemoveMember(member []byte) bool {
 	if !found {
 		return false
 	}
+	it.space.count(2*changeSteps, 2*len(member))
 	it.removeItem(scoredItem(score, member))
 	if it.members != nil {
 		it.members.remove(it.generations(), it.space.itemPlace(member), member)

@@ -12,6 +12,7 @@ type Space struct {
 	secret    Secret
 	generations
 	origin *Space // the Space that a clone was made from
+	meter  Meter
 }
 
 // New returns a Space with empty databases.

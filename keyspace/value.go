@@ -75,6 +75,10 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		r.Short = short
 		return
 	}
+	if grown := length - r.Len(); s.meter != nil {
+		hashed := min(length, blockBytes) / 8 // hashing is faster than copying
+		s.meter.Count((len(b)+hashed+grown/tableShare)/stepBytes, recordBytes+max(grown, len(b)))
+	}
 	if r.Long == nil {
 		r.Short, r.Long = nil, newText(&s.generations, r.Short)
 	} else {

@@ -14,6 +14,8 @@ type Applier struct {
 	// MaxReadSteps limits the work of a batch of reads before it becomes a long read, see
 	// fsm.TryReadBatch.
 	MaxReadSteps int
+	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
+	KeepsReplies bool
 
 	boot        uint64
 	store       *fsm.Store
@@ -92,7 +94,8 @@ func (a *Applier) Term() uint64 { return a.term }
 // Compared returns how many hashes in the log were compared with the state's, and are equal.
 func (a *Applier) Compared() int { return a.compared }
 
-// Reply returns the replies to the newest entry of another node. It is valid until the next Round.
+// Reply returns the replies to the newest entry of another node, if KeepsReplies is set. It is
+// valid until the next Round.
 func (a *Applier) Reply() []byte { return a.reply }
 
 // Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
@@ -185,7 +188,11 @@ func (a *Applier) entry(it *ApplyItem) error {
 	if cap(a.reply) > maxScratchBytes {
 		a.reply = nil
 	}
-	a.reply = a.store.Apply(e.Index, e.Data, a.reply[:0])
+	if a.KeepsReplies {
+		a.reply = a.store.Apply(e.Index, e.Data, a.reply[:0])
+	} else {
+		a.reply = a.store.Replay(e.Index, e.Data, a.reply)
+	}
 	a.waitsLate(e.Data)
 	a.wake()
 	return nil

@@ -26,6 +26,11 @@ const (
 	ErrLevel          = "ERR The command needs a newer version of redoubt on every member of the cluster; it was not executed"
 	ErrProtectedMode  = "DENIED Redoubt is running in protected mode because protected mode is enabled and no password is set for the default user. In this mode connections are only accepted from the loopback interface. To accept others, set a password with --requirepass, or give up the protection with --protected-mode no."
 
+	ErrTooManySteps      = "ERR The command or its pipeline needs more steps than command-max-steps allows" + notExecutedTail
+	ErrReplyTooLong      = "ERR The replies of the command or its pipeline need too much memory" + notExecutedTail
+	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
+	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
+
 	notExecutedTail = "; the command was not executed"
 	uncertainTail   = "; the command may or may not have taken effect"
 )

@@ -37,6 +37,7 @@ func (n *node) newApplier(store *fsm.Store, index, term uint64) *replica.Applier
 		Drop:   n.snapshotDropped,
 		Beside: func(read func() replica.ApplyItem) { a.Round([]replica.ApplyItem{read()}) },
 	})
+	a.KeepsReplies = true
 	if n.w.plan.Knobs.LongReads {
 		a.MaxReadSteps = 0
 	}

@@ -8,11 +8,17 @@ package glob
 // Every part of a pattern except * matches exactly one byte. Therefore, after a mismatch, it is
 // enough to extend the last *, never an earlier one. This takes at most len(pattern)×len(s)
 // steps. Trying all combinations would take exponential time.
-func Match(pattern, s []byte) bool {
+func Match(pattern, s []byte) bool { return MatchCounting(pattern, s, func(int) {}) }
+
+// MatchCounting is Match. From time to time it passes the number of new comparisons to count,
+// which may panic to end the work.
+func MatchCounting(pattern, s []byte, count func(comparisons int)) bool {
+	const together = 256
+	count(len(pattern))
 	if len(s) == 0 {
 		return len(pattern) == 0
 	}
-	p, i := 0, 0
+	p, i, compared := 0, 0, 0
 	star, retry := -1, 0 // position after the last *, and the next position in s to try
 	for i < len(s) {
 		if p < len(pattern) && pattern[p] == '*' {
@@ -21,7 +27,12 @@ func Match(pattern, s []byte) bool {
 			continue
 		}
 		if p < len(pattern) {
-			if n, ok := matchOne(pattern[p:], s[i]); ok {
+			n, ok := matchOne(pattern[p:], s[i])
+			if compared += n; compared >= together {
+				count(compared)
+				compared = 0
+			}
+			if ok {
 				p, i = p+n, i+1
 				continue
 			}

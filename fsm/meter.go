@@ -1,0 +1,146 @@
+package fsm
+
+import (
+	"math"
+
+	"redoubt/keyspace"
+	"redoubt/resp"
+	luanumber "redoubt/script/number"
+)
+
+// meter counts the work and the memory of commands. It ends a command that passes a limit: it
+// panics with an overLimit. So no loop has to check for the end.
+//
+// Most work is counted in a few places: arguments in run, keys in lookup and edit, items in
+// package keyspace, and replies in call.go. A command counts only what it computes beyond that.
+// TestStepsCoverTheWork measures all commands.
+//
+// Invariant: the counts of logged commands depend only on the log. They belong to the command
+// level. At level 1 the meter is off for these commands, and only spend counts.
+type meter struct {
+	isOn       bool
+	onlyCounts bool  // the current command cannot be undone, so it runs to its end
+	steps      int64 // that may still be taken
+	replyBytes int64 // that may still be replied
+
+	space        *keyspace.Space
+	maxBytes     int64 // for the data and commandBytes together
+	commandBytes int64 // the memory that the current command or transaction has taken
+	freeBytes    int64 // the memory that commands may still take before maxBytes applies
+}
+
+// overLimit is the error reply for a command that has passed a limit.
+type overLimit string
+
+const (
+	copiedBytes = 256 // the bytes that one step copies or compares
+	hashedBytes = 32  // the bytes of a key for which one step computes the slot and the hash
+	keySteps    = 2   // the cost of finding a key
+	doubleSteps = 4   // the cost of printing a floating-point number
+)
+
+// Count implements keyspace.Meter.
+func (m *meter) Count(steps, bytes int) {
+	if !m.isOn {
+		return
+	}
+	if m.steps -= int64(steps); m.steps < 0 && !m.onlyCounts {
+		panic(overLimit(resp.ErrTooManySteps))
+	}
+	if bytes > 0 && !m.onlyCounts {
+		m.take(bytes)
+	}
+}
+
+func (m *meter) take(bytes int) {
+	if int64(bytes) > m.freeBytes && bytes > m.room() {
+		panic(overLimit(resp.ErrTooMuchMemory))
+	}
+	m.freeBytes -= int64(bytes)
+	m.commandBytes += int64(bytes)
+}
+
+// room returns how much more memory the current command may take.
+func (m *meter) room() int {
+	if !m.isOn {
+		return math.MaxInt
+	}
+	return int(min(max(0, m.freeBytes, m.maxBytes-m.space.Bytes()-m.commandBytes), math.MaxInt))
+}
+
+// isUsedUp reports whether a command has passed the limit of steps or of replies.
+func (m *meter) isUsedUp() bool { return m.isOn && (m.steps < 0 || m.replyBytes < 0) }
+
+// count counts steps that the command is about to take.
+func (c *call) count(steps int) { c.store.meter.Count(steps, 0) }
+
+// countBytes counts bytes that the command is about to read.
+func (c *call) countBytes(n int) { c.count(n / copiedBytes) }
+
+// countMemory counts memory that the command is about to allocate and fill.
+func (c *call) countMemory(bytes int) { c.store.meter.Count(2*bytes/copiedBytes, bytes) }
+
+// countKey counts the search for a key.
+func (c *call) countKey(key []byte) { c.count(keySteps + len(key)/hashedBytes) }
+
+// countNumber counts the parsing of a text that may be a floating-point number.
+func (c *call) countNumber(text []byte) { c.count(luanumber.ParseCost(text) / stepInstructions) }
+
+// countArguments begins the count for a command.
+func (c *call) countArguments() {
+	if c.watched != nil {
+		return // WATCH must not fail, or the transaction would run without it
+	}
+	c.count(len(c.args) + bytesOf(c.args)/copiedBytes)
+	if c.spec.Categories&(CategorySortedSet|CategoryGeo|CategoryBlocking) != 0 {
+		for _, arg := range c.args[1:] {
+			c.countNumber(arg)
+		}
+	}
+}
+
+// countReply counts a part of the reply with a content of this length.
+func (c *call) countReply(length int) { c.store.meter.reply(length) }
+
+func (m *meter) reply(length int) {
+	const frameBytes = 8
+	if m.isOn {
+		if m.replyBytes -= int64(length + frameBytes); m.replyBytes < 0 && !m.onlyCounts {
+			panic(overLimit(resp.ErrReplyTooLong))
+		}
+		m.Count(2*length/copiedBytes, 0)
+	}
+}
+
+// bytes is Record.Bytes, and counts the copy of a long string.
+func (c *call) bytes(r *keyspace.Record) []byte {
+	if r.Long != nil {
+		c.countMemory(r.Len())
+	}
+	return r.Bytes()
+}
+
+// countPreparation counts the steps for compiling a script or loading a library. A node keeps
+// small ones prepared. Large ones can displace each other, so every use counts.
+func (c *call) countPreparation(steps int) { c.count(max(0, steps-maxProgramBytes/maxLoaded)) }
+
+// lendSteps allows more steps until takeBack is called. A script gets none, because it could
+// repeat the command without end.
+func (c *call) lendSteps(steps int) (takeBack func()) {
+	m := &c.store.meter
+	before := m.steps
+	if m.isOn && !c.isScripted() {
+		m.steps += int64(steps)
+	}
+	return func() { m.steps = min(m.steps, before) }
+}
+
+// pause stops counting until resume is called. It is for work that only some nodes do.
+func (m *meter) pause() (resume func()) {
+	before := *m
+	if !m.isOn {
+		return func() {}
+	}
+	*m = meter{steps: math.MaxInt64}
+	return func() { *m = before }
+}

@@ -1,0 +1,51 @@
+package keyspace
+
+// Meter counts the work on collections and long strings. A step is about 100 ns. bytes is an
+// estimate of new memory.
+//
+// Invariant: the counts depend only on the content and on the calls. They do not depend on pages,
+// clones or indexes, which differ between nodes.
+//
+// Count may panic to end the work. It is never called in the middle of a change of a tree.
+type Meter interface {
+	Count(steps, bytes int)
+}
+
+// SetMeter makes m count from now on; nil: nothing is counted. A clone has no meter.
+func (s *Space) SetMeter(m Meter) { s.meter = m }
+
+const (
+	findSteps   = 3   // to find an item by its key or position
+	changeSteps = 6   // to write or remove an item
+	stepBytes   = 128 // hashed or copied to new memory in one step
+	// tableShare is the length of a Text divided by the size of its table of blocks.
+	tableShare = blockBytes / 40
+)
+
+// count counts steps, and bytes that are read.
+func (s *Space) count(steps, bytes int) {
+	if s.meter != nil {
+		s.meter.Count(steps+bytes/stepBytes, 0)
+	}
+}
+
+// countWrite counts a change that writes bytes.
+func (s *Space) countWrite(bytes int) {
+	if s.meter != nil {
+		s.meter.Count(changeSteps+bytes/stepBytes, recordBytes+bytes)
+	}
+}
+
+// counting returns visit with a count for each item.
+func (s *Space) counting(visit func(r *Record) bool) func(r *Record) bool {
+	return func(r *Record) bool {
+		s.count(1, r.size())
+		return visit(r)
+	}
+}
+
+// size returns the length of the key and the value of an item.
+func (r *Record) size() int { return len(r.Key) + r.Len() }
+
+// CopyBytes returns about how much memory Space.Copy takes for a long string.
+func (r *Record) CopyBytes() int { return r.Len() / tableShare }
