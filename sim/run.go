@@ -175,6 +175,12 @@ func (w *World) recover() {
 			return
 		}
 	}
+	for _, n := range w.nodes {
+		if n.up() && n.alteration.index > 0 {
+			w.fail("equal states", "%s still runs with an altered state: %s", n.id, w.describeNodes())
+			return
+		}
+	}
 	if w.failure == nil {
 		w.fail("liveness", "not settled after healing: %s", w.describeNodes())
 	}
