@@ -3,6 +3,7 @@ package redoubt
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"go/ast"
 	"go/importer"
 	"go/parser"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -141,6 +143,38 @@ func TestNoStateInPackageVariables(t *testing.T) {
 					if isGlobal(e) {
 						t.Errorf("%s: writes to, or takes the address of, a package-level variable", p.at(n))
 					}
+				}
+				return true
+			})
+		}
+	}
+}
+
+// What a log entry does depends on the log alone. Commands get an fsm.executor and not the Store.
+// They may use its parts that belong to one node only by calls that return nothing. The compiler is
+// an exception: its results depend only on the arguments.
+func TestEntriesCannotReadLocalState(t *testing.T) {
+	p := loadTypes(t, "fsm")
+	name := func(e ast.Expr) string {
+		return strings.TrimPrefix(strings.TrimPrefix(fmt.Sprint(p.info.TypeOf(e)), "*"), "redoubt/fsm.")
+	}
+	local := []string{"Store", "Config", "Listener", "observer", "Stopwatch", "compiler"}
+	outside := []string{"New", "newStore", "Restore", "Diff"} // they create or get a Store
+	for _, f := range p.files {
+		for _, d := range f.Decls {
+			if fn, ok := d.(*ast.FuncDecl); ok && (fn.Recv == nil && slices.Contains(outside, fn.Name.Name) ||
+				fn.Recv != nil && slices.Contains(local, name(fn.Recv.List[0].Type))) {
+				continue
+			}
+			ast.Inspect(d, func(n ast.Node) bool {
+				use, ok := n.(*ast.SelectorExpr)
+				if !ok || !slices.Contains(local, name(use.X)) {
+					return true
+				}
+				method, ok := p.info.Uses[use.Sel].(*types.Func)
+				if !ok || name(use.X) == "Store" ||
+					method.Signature().Results().Len() > 0 && name(use.X) != "compiler" && method.Name() != "countedAtLevel1" {
+					t.Errorf("%s: code of log entries reads %s.%s", p.at(n), name(use.X), use.Sel)
 				}
 				return true
 			})

@@ -54,7 +54,7 @@ type Feed struct {
 	news    chan struct{} // closed when there is more to read; nil if nobody waits
 	files   *files        // used by the writer; nil before Open
 	opening int           // how often the files were opened
-	known   uint64        // the files had all changes up to this index at the start
+	known   uint64        // changes up to this index are not added: the files have them, or a gap
 	reached uint64        // all changes up to this index were added
 	end     uint64        // end of the newest frame
 	growing growing
@@ -75,6 +75,8 @@ type growing struct {
 	frame   []byte
 	changes int
 	newest  uint64 // log index of the newest change
+	// The length of frame and the number of changes before that entry.
+	olderBytes, olderChanges int
 }
 
 // sealed is a complete frame.
@@ -123,6 +125,26 @@ func (f *Feed) Replaced(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.seal(f.growing.newest)
+	f.gapTo(index)
+}
+
+// Missed is called when changes of the current entry are lost. The whole entry becomes a gap.
+func (f *Feed) Missed(index uint64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if index <= f.known {
+		return
+	}
+	if g := &f.growing; g.newest == index {
+		g.frame, g.changes = g.frame[:g.olderBytes], g.olderChanges
+	}
+	f.known, f.reached = index, index-1
+	f.seal(f.reached)
+	f.growing = growing{}
+	f.gapTo(index)
+}
+
+func (f *Feed) gapTo(index uint64) {
 	if index <= max(f.end, f.reached) {
 		return
 	}
@@ -151,6 +173,9 @@ func (f *Feed) Changed(c *fsm.Change) {
 			f.spare = make([]byte, 0, f.lastBytes+f.lastBytes/8)
 		}
 		g.frame, f.spare = newFrame(f.spare), nil
+	}
+	if c.Index != g.newest {
+		g.olderBytes, g.olderChanges = len(g.frame), g.changes
 	}
 	g.frame = appendChange(g.frame, c)
 	g.changes++

@@ -292,3 +292,23 @@ func TestSyncIsNotDelayedByNewChanges(t *testing.T) {
 	}
 	t.Error("the feed wrote every new change before it synced the first one")
 }
+
+// If a part of an entry is lost, readers get none of its changes.
+func TestEntryWithMissedChangesIsAGap(t *testing.T) {
+	for lost := range changesOf(11) {
+		m := newMember(t)
+		m.apply(10)
+		for i, c := range changesOf(11) {
+			if i == lost {
+				m.feed.Missed(11)
+			} else {
+				m.feed.Changed(&c)
+			}
+		}
+		m.applied++
+		m.apply(20)
+		m.wantGap("0", len(expected(EndOf(0), 10)), "11")
+		m.wantGap("11.0", 0, "11")
+		m.wantAll("11")
+	}
+}

@@ -20,7 +20,7 @@ func (c *call) bitOffset(arg []byte, unitBits int64) (offset int64, ok bool) {
 	}
 	offset, ok = parseInt(arg)
 	offset *= unit // may overflow, as in Redis
-	if !ok || offset < 0 || offset>>3 >= int64(c.store.config.MaxBulkBytes) {
+	if !ok || offset < 0 || offset>>3 >= int64(c.store.maxBulkBytes) {
 		c.err(resp.ErrBitOffset)
 		return 0, false
 	}

@@ -41,7 +41,7 @@ func (b *budget) uses(name []byte, steps int64) {
 // hasSteps reports whether the scripts of this command or transaction have steps left. If not, it
 // replies with an error. Call it before compiling or loading anything.
 func (c *call) hasSteps() bool {
-	if c.store.engine.stepsTaken < int64(c.store.settings[scriptMaxSteps]) {
+	if c.store.budget.stepsTaken < int64(c.store.settings[scriptMaxSteps]) {
 		return true
 	}
 	c.err(resp.ScriptEnded(lua.ErrInstructions))
@@ -63,11 +63,11 @@ func (c *Command) RunsScripts() bool {
 }
 
 // ScriptSteps returns how many of the script-max-steps the scripts of the newest entry have taken.
-func (s *Store) ScriptSteps() int64 { return s.engine.entrySteps }
+func (s *executor) ScriptSteps() int64 { return s.budget.entrySteps }
 
 // isOverdue reports whether a command must wait for another entry, because the scripts before it
 // have taken as many steps as one script may. So other clients are served between the scripts of a
 // pipeline.
-func (s *Store) isOverdue(c *Command) bool {
-	return s.engine.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
+func (s *executor) isOverdue(c *Command) bool {
+	return s.budget.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
 }

@@ -18,7 +18,7 @@ func DateAfter(dateMs, entryMs int64) int64 {
 }
 
 // advance moves both times to the time of an entry.
-func (s *Store) advance(entryMs int64) {
+func (s *executor) advance(entryMs int64) {
 	before := s.Date()
 	switch date := DateAfter(before, entryMs); {
 	case s.level < Level2:
@@ -33,14 +33,14 @@ func (s *Store) advance(entryMs int64) {
 }
 
 // Date returns the date in ms.
-func (s *Store) Date() int64 { return s.now - s.AheadMs() }
+func (s *state) Date() int64 { return s.now - s.AheadMs() }
 
 // AheadMs returns how far log time is ahead of the date. If the date advances by more than half of
 // this in one entry, the difference shrinks instead. So a leader writes entries more often.
-func (s *Store) AheadMs() int64 { return int64(s.aheadMs) }
+func (s *state) AheadMs() int64 { return int64(s.aheadMs) }
 
 // logTime converts a date. Numbers below 1 are no dates and stay as they are.
-func (s *Store) logTime(dateMs int64) int64 {
+func (s *state) logTime(dateMs int64) int64 {
 	if dateMs <= 0 {
 		return dateMs
 	}
@@ -48,7 +48,7 @@ func (s *Store) logTime(dateMs int64) int64 {
 }
 
 // dateOf is the inverse of logTime.
-func (s *Store) dateOf(logMs int64) int64 {
+func (s *state) dateOf(logMs int64) int64 {
 	if logMs <= 0 {
 		return logMs
 	}

@@ -53,7 +53,9 @@ type datedChanges struct {
 func (l *datedChanges) Changed(c *Change) {
 	l.text = fmt.Appendf(l.text, "%d %q\n", c.TimeMs, c.Command)
 }
-func (l *datedChanges) ChangesEnd()             {}
+func (l *datedChanges) ChangesEnd() {}
+
+func (l *datedChanges) Missed()                 { panic("the listener has missed reports") }
 func (l *datedChanges) HearsChanges() bool      { return true }
 func (l *datedChanges) UsersChanged(*acl.Users) {}
 

@@ -3,7 +3,7 @@ package fsm
 import "redoubt/keyspace"
 
 // The scripts and libraries that clients have loaded are part of the state. They are stored in
-// a separate keyspace, Store.code. So clones, hashes and snapshots work as for keys. These are
+// a separate keyspace, state.code. So clones, hashes and snapshots work as for keys. These are
 // its databases.
 const (
 	scriptCode    = iota // SHA1 in hex → script
@@ -20,23 +20,23 @@ const (
 )
 
 // codeNamed returns the record with a name; ok is false if there is none.
-func (s *Store) codeNamed(kind int, name []byte) (r keyspace.Record, ok bool) {
+func (s *executor) codeNamed(kind int, name []byte) (r keyspace.Record, ok bool) {
 	ok = s.code.Get(kind, s.code.Place(name), name, &r)
 	return r, ok
 }
 
-func (s *Store) putCode(kind int, name, text []byte, expireAt int64) {
+func (s *executor) putCode(kind int, name, text []byte, expireAt int64) {
 	s.code.Put(kind, s.code.Place(name), &keyspace.Record{
 		Kind: keyspace.String, Encoding: keyspace.EncodingRaw, Key: name, Short: text, ExpireAt: expireAt,
 	})
 }
 
-func (s *Store) removeCode(kind int, name []byte) {
+func (s *executor) removeCode(kind int, name []byte) {
 	s.code.Remove(kind, s.code.Place(name), name)
 }
 
 // eachCode calls visit for all records of a kind.
-func (s *Store) eachCode(kind int, visit func(r *keyspace.Record)) {
+func (s *executor) eachCode(kind int, visit func(r *keyspace.Record)) {
 	s.code.Walk(kind, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
 		s.meter.Count(1+(len(r.Key)+r.Len())/copiedBytes, 0)
 		visit(r)
@@ -50,7 +50,7 @@ func (s *Store) eachCode(kind int, visit func(r *keyspace.Record)) {
 // ExpireAt of the record is the total number of scripts at the time of the last use. So the
 // script with the oldest use is removed first. To avoid a change for every use, noteScript
 // updates ExpireAt only after many new scripts.
-func (s *Store) noteScript(id []byte, text *keyspace.Record) {
+func (s *executor) noteScript(id []byte, text *keyspace.Record) {
 	r, known := s.codeNamed(scriptCode, id)
 	if known && (r.ExpireAt == 0 || int64(s.scripts)-r.ExpireAt < maxScripts/4) {
 		return
@@ -62,7 +62,7 @@ func (s *Store) noteScript(id []byte, text *keyspace.Record) {
 
 // limitCode removes scripts of EVAL until the code is within its limits. It returns false if
 // this is impossible because the rest was loaded explicitly.
-func (s *Store) limitCode() bool {
+func (s *executor) limitCode() bool {
 	for s.code.Len(scriptCode) > maxScripts || s.code.Bytes() > maxCodeBytes {
 		_, _, oldest, ok := s.code.Soonest()
 		if !ok {

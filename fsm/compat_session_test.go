@@ -35,7 +35,7 @@ type session struct {
 }
 
 func newSession(proto int, now func() int64) *session {
-	return &session{origin: New(Config{}), replica: New(Config{}), proto: proto, now: now, seed: 1}
+	return &session{origin: newest(Config{}), replica: newest(Config{}), proto: proto, now: now, seed: 1}
 }
 
 // run executes commands as one pipeline and returns their raw replies.

@@ -10,15 +10,15 @@
 //  1. Time is log time: the highest time of all entries applied so far. A key with an expiry
 //     does not exist any more, for reads and for writes, when log time is above the expiry. It
 //     does not matter whether the key was removed yet. With the setting import-mode, keys do not
-//     expire by themselves (Store.due). Clients send and see dates, which differ from log time
+//     expire by themselves (state.due). Clients send and see dates, which differ from log time
 //     after a clock was set back (clock.go).
 //  2. A read changes nothing: it does not remove expired keys and does not store an access
 //     time. Hits and misses are counted outside the replicated state.
 //  3. Every entry first removes up to maxExpiredPerEntry expired keys and fields, in the order
 //     of (expiry, database, key).
 //  4. A command changes a key only through edit and done (edit.go).
-//  5. Every change of a key gives it a new version (Store.nextVersion). SWAPDB gives a new
-//     version to both databases. WATCH compares versions (Store.watchVersion).
+//  5. Every change of a key gives it a new version (state.nextVersion). SWAPDB gives a new
+//     version to both databases. WATCH compares versions (executor.watchVersion).
 //  6. The order of keys is that of keyspace.Place. It depends on a secret, which is the seed of
 //     the first entry. So clients cannot choose the order.
 //  7. Every change of a key is reported to the listener, if there is one (events.go). The state

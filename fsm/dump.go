@@ -46,10 +46,12 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 // that value, so another server need not compute it. If the value is longer than the longest
 // reply, the payload is truncated, and the other server refuses it.
 func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
-	if c.store.reports {
-		defer c.store.meter.pause()()
-		c.outcome("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
+	if c.store.countsReports() && c.isScripted() {
+		c.payload(r)
 	}
+	c.store.observer.computeOutcome(func(c *call) {
+		c.outcome("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
+	})
 }
 
 func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
@@ -144,7 +146,7 @@ func restore(c *call) {
 	}
 	defer c.lendSteps(restoreSteps * len(c.args[3]))()
 	c.count(len(c.args[3]) / 4)
-	v, ok := rdb.Open(c.args[3], min(c.store.config.MaxBulkBytes, c.store.meter.room()))
+	v, ok := rdb.Open(c.args[3], min(c.store.maxBulkBytes, c.store.meter.room()))
 	if !ok {
 		c.err(resp.ErrDumpPayload)
 		return

@@ -34,7 +34,7 @@ func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) erro
 func (s *Store) writeDatabase(w *rdb.Writer, db int) {
 	expiring, _ := s.space.Expires(db)
 	w.Database(db, s.space.Len(db), expiring)
-	c := call{store: s, db: db, now: s.now}
+	c := call{store: &s.executor, db: db, now: s.now}
 	s.space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
 		if r.Expired(s.due()) {
 			return true

@@ -33,9 +33,6 @@ func (c *call) editIn(db int, key []byte) edit {
 	c.countKey(key)
 	space := c.store.space
 	e := edit{call: c, db: db, place: space.Place(key)}
-	if c.store.undo.isOn {
-		c.store.undo.before(c.store, db, e.place, key)
-	}
 	if space.Get(db, e.place, key, &e.Record) && e.Expired(c.store.due()) {
 		c.store.expireKey(db, e.place, key)
 		e.Record = keyspace.Record{}
@@ -98,7 +95,7 @@ func (e *edit) done(event string) { e.doneIf(true, event) }
 // version: for WATCH the key has not changed, even if its encoding has.
 func (e *edit) doneIf(changed bool, event string) {
 	isLeft := e.put(changed)
-	if changed && e.call.store.reports {
+	if changed {
 		e.notifyNew()
 		e.report(event)
 		if !isLeft {
@@ -151,9 +148,6 @@ func (e *edit) remove() {
 func (c *call) setString(key, value []byte, expireAt int64) {
 	c.countKey(key)
 	e := edit{call: c, db: c.db, place: c.store.space.Place(key)}
-	if c.store.undo.isOn {
-		c.store.undo.before(c.store, c.db, e.place, key)
-	}
 	e.Key, e.ExpireAt = key, expireAt
 	e.setString(value, keyspace.EncodingAuto)
 	e.existed = c.store.notifies(classNew) && c.store.has(c.db, e.place, key) // only the notification needs it
@@ -165,12 +159,10 @@ func (c *call) setString(key, value []byte, expireAt int64) {
 
 // doneSet is done for a string that was completely replaced.
 func (e *edit) doneSet(event string) {
-	if e.call.store.reports {
-		if e.ExpireAt == 0 {
-			e.call.outcome("SET", e.Key, &e.Record)
-		} else {
-			e.call.outcome("SET", e.Key, &e.Record, "PXAT", e.call.store.dateOf(e.ExpireAt))
-		}
+	if e.ExpireAt == 0 {
+		e.call.outcome("SET", e.Key, &e.Record)
+	} else {
+		e.call.outcome("SET", e.Key, &e.Record, "PXAT", e.call.store.dateOf(e.ExpireAt))
 	}
 	e.done(event)
 }
@@ -185,7 +177,7 @@ func (c *call) delete(key []byte) bool {
 // tooLong replies an error if a string of length bytes would exceed the maximum length of a
 // bulk string after more bytes are added.
 func (c *call) tooLong(length, more int64) bool {
-	limit := int64(c.store.config.MaxBulkBytes)
+	limit := int64(c.store.maxBulkBytes)
 	if length > limit || more > limit-length {
 		c.err(resp.ErrStringTooLong)
 		return true

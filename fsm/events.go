@@ -14,11 +14,7 @@ import (
 // arguments would not have the same effect elsewhere or later. This is so if the effect depends
 // on the time or on random numbers, or if the command changes several keys. plainCommand.add
 // defines the valid types of args.
-func (c *call) outcome(name string, args ...any) {
-	if c.store.reports {
-		c.effect = c.store.plain.of(name, args...)
-	}
-}
+func (c *call) outcome(name string, args ...any) { c.store.observer.outcome(name, args...) }
 
 // plainCommand builds a command. It reuses its memory.
 type plainCommand struct {
@@ -32,7 +28,7 @@ const maxIdleWords = 1 << 10
 // of returns a command. It is valid until the next call of of.
 func (p *plainCommand) of(name string, args ...any) [][]byte {
 	if cap(p.words) > maxIdleWords {
-		p.words = nil
+		p.words, p.text = nil, nil
 	}
 	p.words, p.text = p.words[:0], p.text[:0]
 	p.add(name)
@@ -68,26 +64,7 @@ func (p *plainCommand) add(arg any) {
 	p.words = append(p.words, p.text[start:])
 }
 
-// report reports an event for a change that was made. Only the first event of a command carries
-// the plain command, which repeats all its changes.
+// report reports an event for a change that was made.
 func (e *edit) report(event string) {
-	if c := e.call; c.store.reports {
-		c.store.report(e.db, event, e.Key, c.effect, !c.isServed())
-		c.effect = nil
-	}
-}
-
-func (s *Store) report(db int, event string, key []byte, command [][]byte, own bool) {
-	s.change = Change{
-		Index: s.index, Number: s.change.Number + 1, TimeMs: s.Date(), DB: db, Event: event, Key: key, Own: own, Command: command,
-	}
-	s.listener.Changed(&s.change)
-	s.notify(db, event, key)
-}
-
-// endReports tells the listener that all changes of the entry were reported.
-func (s *Store) endReports() {
-	if s.change.Number >= 0 {
-		s.listener.ChangesEnd()
-	}
+	e.call.store.observer.changed(e.db, event, e.Key, !e.call.isServed())
 }

@@ -35,6 +35,8 @@ func (h *heard) HearsChanges() bool      { return true }
 
 func (h *heard) ChangesEnd() { h.ends++ }
 
+func (h *heard) Missed() { panic("the listener has missed reports") }
+
 func (h *heard) Changed(c *Change) {
 	kept := *c
 	kept.Key, kept.Command = bytes.Clone(c.Key), nil
@@ -180,7 +182,7 @@ func firstDifference(a, b []string) string {
 // consumers.
 func contentOf(s *Store) (all []string) {
 	for db := range s.space.Databases() {
-		c := call{store: s, db: db, now: s.now}
+		c := call{store: &s.executor, db: db, now: s.now}
 		s.space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
 			if r.ExpireAt != 0 && r.ExpireAt <= s.now+1_000_000 {
 				return true

@@ -59,7 +59,7 @@ func (s *Settings) MaxMemoryOfNodes() int64 { return int64(s[maxMemoryOfNodes]) 
 func (s *Settings) MaxMemoryPolicy() string { return policyNames[s[maxMemoryPolicy]] }
 
 // MaxMemoryOfNodes returns Settings.MaxMemoryOfNodes of the current settings.
-func (s *Store) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes() }
+func (s *executor) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes() }
 
 // MaxMemoryEntry returns the log entry that sets what MaxMemoryOfNodes returns.
 func MaxMemoryEntry(bytes int64) []byte {
@@ -69,7 +69,7 @@ func MaxMemoryEntry(bytes int64) []byte {
 
 // dropsBelowData reports whether a MaxMemoryEntry would lower the limit to less than the data. The
 // leader cannot know this if writes come before the entry that it has not applied yet.
-func (s *Store) dropsBelowData(limit int64) bool {
+func (s *executor) dropsBelowData(limit int64) bool {
 	old := s.settings.MaxMemoryOfNodes()
 	return limit > 0 && limit < s.MemoryBytes() && (old == 0 || limit < old)
 }
@@ -85,7 +85,7 @@ const (
 )
 
 // excessBytes returns by how much the data exceeds maxmemory.
-func (s *Store) excessBytes() int64 {
+func (s *executor) excessBytes() int64 {
 	if limit := s.settings.MaxMemoryBytes(); limit > 0 {
 		return s.MemoryBytes() - limit
 	}
@@ -95,12 +95,12 @@ func (s *Store) excessBytes() int64 {
 // MemoryIsFull reports whether commands that may need memory must be refused. This is so if the
 // data exceeds maxmemory and no key can be evicted. Evictions may be delayed, but the data must
 // not exceed the configured limit of the nodes by more than an eighth.
-func (s *Store) MemoryIsFull() bool {
+func (s *executor) MemoryIsFull() bool {
 	excess, ofNodes := s.excessBytes(), s.settings.MaxMemoryOfNodes()
 	return excess > 0 && (!s.canEvict() || ofNodes > 0 && s.MemoryBytes()-ofNodes > ofNodes/8)
 }
 
-func (s *Store) canEvict() bool {
+func (s *executor) canEvict() bool {
 	if s.settings[importMode] != 0 {
 		return false
 	}
@@ -115,7 +115,7 @@ func (s *Store) canEvict() bool {
 
 // evictExcess evicts keys until the data is within the limit, or until the maximum for one
 // entry is reached.
-func (s *Store) evictExcess() {
+func (s *executor) evictExcess() {
 	seeds := seeds{mix(s.entry.seed)}
 	for left := maxEvictedPerEntry; left > 0 && s.excessBytes() > 0 && s.canEvict(); left-- {
 		s.evictOne(&seeds)
@@ -123,7 +123,7 @@ func (s *Store) evictExcess() {
 	}
 }
 
-func (s *Store) evictOne(seeds *seeds) {
+func (s *executor) evictOne(seeds *seeds) {
 	switch s.settings[maxMemoryPolicy] {
 	case allKeysRandom:
 		s.evictKey(s.drawKey(seeds))
@@ -145,12 +145,12 @@ func (s *Store) evictOne(seeds *seeds) {
 	}
 }
 
-func (s *Store) evictKey(db int, r keyspace.Record) {
+func (s *executor) evictKey(db int, r keyspace.Record) {
 	s.dropKey(db, s.space.Place(r.Key), r.Key, "evicted")
 }
 
 // drawKey returns a random key of all databases. All keys have the same probability.
-func (s *Store) drawKey(seeds *seeds) (db int, r keyspace.Record) {
+func (s *executor) drawKey(seeds *seeds) (db int, r keyspace.Record) {
 	keys := 0
 	for db := range s.space.Databases() {
 		keys += s.space.Len(db)

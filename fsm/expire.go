@@ -14,7 +14,7 @@ const maxExpiredPerEntry = 256
 
 // due returns the log time up to which keys and fields have expired. With the setting import-mode
 // another server decides what expires, so nothing expires here.
-func (s *Store) due() int64 {
+func (s *state) due() int64 {
 	if s.settings[importMode] != 0 {
 		return 0
 	}
@@ -22,7 +22,7 @@ func (s *Store) due() int64 {
 }
 
 // expireDue removes expired keys and expired fields of hashes, in the order of their expiry.
-func (s *Store) expireDue() {
+func (s *executor) expireDue() {
 	due := s.due()
 	for left := maxExpiredPerEntry; left > 0 && s.space.SoonestMs() < due; {
 		db, place, r, _ := s.space.Soonest()
@@ -33,7 +33,6 @@ func (s *Store) expireDue() {
 			left -= s.expireFields(db, place, &r, due, left)
 		}
 	}
-	s.isExpiryBehind = s.space.SoonestMs() < s.now
 }
 
 // expireKeys removes those keys and fields that are due and that the command may read. For the
@@ -50,16 +49,15 @@ func (c *call) expireKeys() {
 }
 
 // expireKey removes an expired key.
-func (s *Store) expireKey(db int, place keyspace.Place, key []byte) {
+func (s *executor) expireKey(db int, place keyspace.Place, key []byte) {
 	s.dropKey(db, place, key, "expired")
 	s.expired++
 }
 
 // dropKey removes a key without a command of a client.
-func (s *Store) dropKey(db int, place keyspace.Place, key []byte, event string) {
-	if s.reports { // before the removal, because key may point into the keyspace
-		s.report(db, event, key, [][]byte{[]byte("DEL"), key}, false)
-	}
+func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event string) {
+	// The report comes before the removal, because key may point into the keyspace.
+	s.observer.changedBy([][]byte{[]byte("DEL"), key}, db, event, key, false)
 	s.waiters.keyChanged(db, key)
 	s.space.Remove(db, place, key)
 }
@@ -67,25 +65,16 @@ func (s *Store) dropKey(db int, place keyspace.Place, key []byte, event string) 
 // expireFields removes up to most fields of a hash that expire before beforeMs. With the last
 // field, it removes the key. It returns the number of removed fields. After the call, the
 // record is invalid.
-func (s *Store) expireFields(db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, most int) (removed int) {
-	items, command := s.space.EditItems(r, keyspace.Hash), [][]byte(nil)
-	if s.reports {
-		command = [][]byte{[]byte("HDEL"), r.Key}
-	}
+func (s *executor) expireFields(db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, most int) (removed int) {
+	items, command := s.space.EditItems(r, keyspace.Hash), [][]byte{[]byte("HDEL"), r.Key}
 	for ; removed < most && items.SoonestMs() < beforeMs; removed++ {
 		first := items.Soonest()
-		if s.reports {
-			command = append(command, slices.Clone(first.Key))
-		}
+		command = append(command, slices.Clone(first.Key))
 		items.Remove(first.Key)
 	}
-	if s.reports {
-		s.report(db, "hexpired", r.Key, command, false)
-		if items.Len() == 0 {
-			s.report(db, "del", r.Key, nil, false)
-		}
-	}
+	s.observer.changedBy(command, db, "hexpired", r.Key, false)
 	if items.Len() == 0 {
+		s.observer.changedBy(nil, db, "del", r.Key, false)
 		s.space.Remove(db, place, r.Key)
 		return removed
 	}
@@ -97,7 +86,7 @@ func (s *Store) expireFields(db int, place keyspace.Place, r *keyspace.Record, b
 // NextExpiry returns the log time in ms at which the next key expires. If there are keys to
 // evict, it returns the current log time. ok is false if no key expires. It visits each
 // database.
-func (s *Store) NextExpiry() (ms int64, ok bool) {
+func (s *executor) NextExpiry() (ms int64, ok bool) {
 	if s.excessBytes() > 0 && s.canEvict() {
 		return s.now, true
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // Functions belong to libraries. The replicated state contains the source code of the
-// libraries. The engine contains the compiled code.
+// libraries. The compiler has the compiled code.
 
 // maxLibraries bounds the number of libraries: each has its own globals.
 const maxLibraries = 1000
@@ -24,22 +24,10 @@ const (
 	loadSteps = 1000
 )
 
-// library returns a loaded library. It loads the library again if necessary.
-func (e *engine) library(s *Store, name []byte) (*script.Library, error) {
-	e.ready()
-	if l := e.libraries[string(name)]; l != nil {
-		return l, nil
-	}
-	r, _ := s.codeNamed(libraryCode, name)
-	l, err := e.machine.Load(bytes.Clone(r.Bytes()))
-	if err != nil {
-		return nil, err
-	}
-	if len(e.libraries) == maxLoaded {
-		clear(e.libraries)
-	}
-	e.libraries[string(name)] = l
-	return l, nil
+// library returns a library of the state in its loaded form.
+func (s *executor) library(name []byte) (*script.Library, error) {
+	code, _ := s.codeNamed(libraryCode, name)
+	return s.compiler.library(&code)
 }
 
 // fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
@@ -56,7 +44,7 @@ func fcall(c *call) {
 	if !c.hasSteps() {
 		return
 	}
-	l, err := c.store.engine.library(c.store, r.Bytes())
+	l, err := c.store.library(r.Bytes())
 	if err != nil {
 		c.err(err.Error())
 		return
@@ -65,25 +53,28 @@ func fcall(c *call) {
 	f := &l.Functions[i]
 	c.count(i / 8)
 	c.countPreparation(int(l.LoadInstructions / stepInstructions))
-	c.store.engine.uses(r.Bytes(), l.LoadInstructions/stepInstructions)
+	c.store.budget.uses(r.Bytes(), l.LoadInstructions/stepInstructions)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})
 }
 
-// addLibraries adds either all libraries or none. The text of the error is a reply.
-func (s *Store) addLibraries(libraries []*script.Library, replace bool) error {
-	defer s.meter.pause()() // an interruption would not release the clone
-	before := s.code.Clone()
+// addLibraries adds either all libraries or none. With flush they replace all others. The text of the
+// error is a reply.
+func (s *executor) addLibraries(libraries []*script.Library, replace, flush bool) error {
+	before := s.code.Savepoint()
+	if flush {
+		s.flushLibraries()
+	}
 	if err := s.tryLibraries(libraries, replace); err != nil {
-		s.code.Revert(before)
+		s.code.RollBack(&before)
 		return err
 	}
-	before.Release()
+	s.code.Keep(&before)
 	return nil
 }
 
-func (s *Store) tryLibraries(libraries []*script.Library, replace bool) error {
+func (s *executor) tryLibraries(libraries []*script.Library, replace bool) error {
 	for _, l := range libraries {
 		if !s.deleteLibrary([]byte(l.Name)) {
 			continue
@@ -113,7 +104,7 @@ func (s *Store) tryLibraries(libraries []*script.Library, replace bool) error {
 }
 
 // deleteLibrary deletes a library with its functions, and reports whether it existed.
-func (s *Store) deleteLibrary(name []byte) bool {
+func (s *executor) deleteLibrary(name []byte) bool {
 	if _, ok := s.codeNamed(libraryCode, name); !ok {
 		return false
 	}
@@ -127,7 +118,6 @@ func (s *Store) deleteLibrary(name []byte) bool {
 		s.removeCode(functionNames, f)
 	}
 	s.removeCode(libraryCode, name)
-	delete(s.engine.libraries, string(name))
 	return true
 }
 
@@ -154,29 +144,25 @@ func functionLoad(c *call) {
 	}
 	l, err := c.load(code)
 	if err == nil {
-		err = s.addLibraries([]*script.Library{l}, replace)
+		err = s.addLibraries([]*script.Library{l}, replace, false)
 	}
 	if err != nil {
 		c.err(err.Error())
 		return
 	}
-	c.functionsChanged(c.args)
+	c.functionsChanged()
 	c.bulkString(l.Name)
 }
 
 // functionsChanged reports what was done to the libraries.
-func (c *call) functionsChanged(command [][]byte) {
-	if c.store.reports {
-		c.store.report(c.db, FunctionEvent, nil, command, true)
-	}
-}
+func (c *call) functionsChanged() { c.store.observer.changed(c.db, FunctionEvent, nil, true) }
 
 func functionDelete(c *call) {
 	if !c.store.deleteLibrary(c.args[2]) {
 		c.err(resp.ErrNoSuchLibrary)
 		return
 	}
-	c.functionsChanged(c.args)
+	c.functionsChanged()
 	c.ok()
 }
 
@@ -188,20 +174,19 @@ func functionFlush(c *call) {
 		c.err(resp.ErrFunctionFlush)
 	default:
 		c.store.flushLibraries()
-		c.functionsChanged(c.args)
+		c.functionsChanged()
 		c.ok()
 	}
 }
 
-func (s *Store) flushLibraries() {
+func (s *executor) flushLibraries() {
 	s.code.Flush(libraryCode)
 	s.code.Flush(functionNames)
-	clear(s.engine.libraries)
 }
 
 func functionDump(c *call) { c.bulk(c.store.dumpLibraries()) }
 
-func (s *Store) dumpLibraries() []byte {
+func (s *executor) dumpLibraries() []byte {
 	var w rdb.Writer
 	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
 	return w.Payload()
@@ -230,31 +215,23 @@ func functionRestore(c *call) {
 	if !ok {
 		return
 	}
-	before := s.code.Clone()
-	if optionIs(policy, "flush") {
-		s.flushLibraries()
-	}
-	if err := s.addLibraries(libraries, optionIs(policy, "replace")); err != nil {
-		s.code.Revert(before)
+	if err := s.addLibraries(libraries, optionIs(policy, "replace"), optionIs(policy, "flush")); err != nil {
 		c.err(err.Error())
 		return
 	}
-	before.Release()
 	c.countMemory(int(s.code.Bytes())) // for the report
-	if s.reports {                     // the payload itself may be of a version that others do not read
-		defer s.meter.pause()()
-		c.functionsChanged([][]byte{[]byte("FUNCTION"), []byte("RESTORE"), s.dumpLibraries(), []byte("FLUSH")})
-	}
+	// The payload itself may be of a version that others do not read.
+	s.observer.computeOutcome(func(c *call) { c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH") })
+	c.functionsChanged()
 	c.ok()
 }
 
 // load loads a library for the first time. This counts like a script, because it runs one.
 func (c *call) load(code []byte) (*script.Library, error) {
 	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
-	e := &c.store.engine
-	e.ready()
-	l, err := e.machine.LoadNew(bytes.Clone(code), c.store.meter.isOn)
-	e.stepsTaken += e.machine.LoadInstructions() / stepInstructions
+	m := c.store.compiler.machine()
+	l, err := m.LoadNew(bytes.Clone(code), c.store.meter.isOn)
+	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
 	return l, err
 }
 
@@ -312,7 +289,7 @@ func functionList(c *call) {
 		if !c.spend(loadSteps) {
 			return
 		}
-		l, err := s.engine.library(s, name)
+		l, err := s.library(name)
 		if err != nil {
 			c.err(err.Error()) // the error is an element of the reply
 			continue

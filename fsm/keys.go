@@ -162,4 +162,4 @@ func (c *call) databaseNumber(arg []byte) (db int, ok bool) {
 	return 0, false
 }
 
-func (c *call) isDatabase(n int64) bool { return n >= 0 && n < int64(c.store.config.Databases) }
+func (c *call) isDatabase(n int64) bool { return n >= 0 && n < int64(c.store.databases()) }

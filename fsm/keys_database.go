@@ -1,6 +1,10 @@
 package fsm
 
-import "redoubt/resp"
+import (
+	"slices"
+
+	"redoubt/resp"
+)
 
 // Commands on whole databases.
 
@@ -16,7 +20,7 @@ func flushDB(c *call) {
 
 func flushAll(c *call) {
 	if c.flushOption() {
-		for db := range c.store.config.Databases {
+		for db := range c.store.databases() {
 			if db == c.db || c.store.space.Len(db) > 0 {
 				c.flush(db)
 			}
@@ -28,10 +32,7 @@ func flushAll(c *call) {
 // flush removes all keys of a database. It reports this even if the database is empty: clients
 // may have cached older values and must discard them.
 func (c *call) flush(db int) {
-	c.store.undo.all(c.store)
-	if c.store.reports {
-		c.store.report(db, "flushdb", nil, [][]byte{[]byte("FLUSHDB")}, true)
-	}
+	c.store.observer.changedBy([][]byte{[]byte("FLUSHDB")}, db, "flushdb", nil, true)
 	c.store.space.Flush(db)
 	c.databaseChanged(db)
 }
@@ -57,14 +58,12 @@ func (c *call) swap(a, b int) {
 	if a == b {
 		return
 	}
-	c.store.undo.all(c.store)
 	c.store.space.Swap(a, b)
+	c.store.swapped = slices.Clone(c.store.swapped)
 	c.store.swapped[a], c.store.swapped[b] = c.version, c.version
 	c.databaseChanged(a)
 	c.databaseChanged(b)
-	if c.store.reports {
-		c.store.report(a, "swapdb", nil, c.args, true)
-	}
+	c.store.observer.changed(a, "swapdb", nil, true)
 }
 
 func swapDB(c *call) {

@@ -19,7 +19,7 @@ func TestLevelIsPartOfTheState(t *testing.T) {
 		if err := s.RaiseLevel(level); err != nil {
 			t.Fatal(err)
 		}
-		if s.Level() != step.want || (&call{store: s}).level() != step.want {
+		if s.Level() != step.want || (&call{store: &s.executor}).level() != step.want {
 			t.Errorf("after an entry with level %d the level is %d, want %d", step.entry, s.Level(), step.want)
 		}
 	}
@@ -46,4 +46,11 @@ func TestLevelAboveTheHighest(t *testing.T) {
 	if _, err := Restore(bytes.NewReader(snapshotOf(newer)), older.config); !errors.Is(err, ErrLevel) {
 		t.Errorf("snapshot: %v", err)
 	}
+}
+
+// newest returns an empty store at the highest level.
+func newest(c Config) *Store {
+	s := New(c)
+	s.level = HighestLevel
+	return s
 }

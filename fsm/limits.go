@@ -7,12 +7,10 @@ import (
 	"redoubt/resp"
 )
 
-// meters bound the time and the memory of one entry or batch. Store.meter is a copy of the one
-// that counts at the moment.
+// meters bound the time and the memory of one entry.
 type meters struct {
 	writes  meter // the logged commands
 	waiters meter // the commands of waiting clients that the entry serves
-	reads   meter // the commands that only this node executes; it never influences the others
 }
 
 const (
@@ -27,7 +25,7 @@ const (
 )
 
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
-func (s *Store) newMeter() meter {
+func (s *executor) newMeter() meter {
 	m := meter{
 		isOn: true, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64, replyBytes: int64(s.maxReplyBytes),
 		steps: int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])),
@@ -40,17 +38,22 @@ func (s *Store) newMeter() meter {
 	return m
 }
 
+// noMeter returns a meter without limits.
+func noMeter() meter { return meter{steps: math.MaxInt64} }
+
 // resetMeters gives a new entry its limits.
-func (s *Store) resetMeters() {
-	m := s.newMeter()
-	s.meters = meters{m, m, m}
+func (s *executor) resetMeters() {
+	m := noMeter()
+	if s.level >= Level2 {
+		m = s.newMeter()
+	}
+	s.meters = meters{m, m}
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
-	s.meters.reads.freeBytes = minSpareBytes
 }
 
-// metered calls work while m counts. If work passes a limit, metered returns the text of an error.
-// Then the caller must undo the changes of work.
-func (s *Store) metered(m *meter, work func()) (errText string) {
+// metered calls work while m counts. If work passes a limit or panics, metered returns the text of
+// an error. Then the caller must undo the changes of work.
+func (s *executor) metered(m *meter, work func()) (errText string) {
 	outer, within := s.meter, s.within
 	s.meter = *m
 	s.meter.commandBytes = 0
@@ -62,75 +65,57 @@ func (s *Store) metered(m *meter, work func()) (errText string) {
 		case overLimit:
 			errText = string(p)
 		default:
-			panic(p)
+			s.observer.failed(s.call.spec, p)
+			errText, s.host.call = resp.ErrCommandFailed, nil
+			s.compiler.reset()
 		}
 	}()
 	work()
 	return ""
 }
 
-// read calls execute, which appends the reply of c to dst. The work and the reply concern only
-// this node.
-func (s *Store) read(c *Command, dst []byte, execute func() []byte) (out []byte) {
-	first := s.stopwatch.count()
-	errText := s.metered(&s.meters.reads, func() { out = execute() })
-	if errText == "" {
-		return out
+// atomically is metered for work that changes the state. After an error, work has no effect.
+func (s *executor) atomically(m *meter, work func()) (errText string) {
+	var before savepoint
+	s.save(&before)
+	s.call.spec = nil
+	if errText = s.metered(m, work); errText != "" {
+		s.rollBack(&before)
+	} else {
+		s.keep(&before)
 	}
-	s.stopwatch.ended(c, first)
-	return resp.AppendError(dst, errText)
+	return errText
+}
+
+// withoutLimits is atomically for work that has bounds of its own, and no client who could get an
+// error.
+func (s *executor) withoutLimits(work func()) {
+	m := noMeter()
+	s.atomically(&m, work)
 }
 
 // withinLimits calls execute, which executes the logged command c and returns the replies. If c
-// passes a limit of m, it has no effect, and withinLimits returns the text of an error.
-func (s *Store) withinLimits(m *meter, c *Command, execute func() []byte) (out []byte, errText string) {
+// fails or passes a limit of m, it has no effect, and withinLimits returns the text of an error.
+func (s *executor) withinLimits(m *meter, c *Command, execute func() []byte) (out []byte, errText string) {
 	switch {
-	case s.level < Level2 || c.Gone != nil:
+	case c.Gone != nil: // see giveBack
 		return execute(), ""
 	case m.isUsedUp():
 		return nil, resp.ErrPipelineOverLimit
 	}
-	if m.onlyCounts = c.isBounded() && s.space.Bytes() < m.maxBytes; m.onlyCounts {
-		s.metered(m, func() { out = execute() })
-		return out, ""
-	}
-	before := s.savepoint()
-	if errText = s.metered(m, func() { out = execute() }); errText != "" {
-		s.rollBack(&before)
-		return nil, errText
-	}
-	return s.commit(&before, out), ""
+	m.onlyCounts = c.trims()
+	errText = s.atomically(m, func() { out = execute() })
+	return out, errText
 }
 
-// isBounded reports whether a logged command can always run to its end: its work is at most
-// linear in short arguments and in its keys, and it replies at most what it removes. Such a
-// command needs no savepoint, which would cost more than the command. So this is only a list of
-// frequent commands. It belongs to the command level.
-func (c *Command) isBounded() bool {
-	const maxCommands, maxBytes = 16, 64 << 10
-	if c.Exec != nil {
-		return len(c.Exec.Commands) <= maxCommands && !slices.ContainsFunc(c.Exec.Commands, func(queued Command) bool {
-			return queued.Spec != nil && !queued.isLocalRead() && (bytesOf(queued.Args) > maxBytes || !queued.isSimple())
-		})
+// trims reports whether a command removes a part of one collection. Such a command runs to its end,
+// so that a collection of any size can shrink. The list belongs to the command level.
+func (c *Command) trims() bool {
+	if c.Spec == nil {
+		return false
 	}
 	switch c.Spec.Name {
-	case "eval", "evalsha", "fcall": // they have their own limits
-		return true
-	case "lmove", "blmove", "rpoplpush", "brpoplpush": // a transaction could reply an element many times
-		return true
-	}
-	return bytesOf(c.Args) <= maxBytes && c.isSimple()
-}
-
-func (c *Command) isSimple() bool {
-	switch c.Spec.Name {
-	case "set":
-		return !slices.ContainsFunc(c.Args[3:], func(arg []byte) bool { return optionIs(arg, "GET") })
-	case "setex", "psetex", "setnx", "mset", "incr", "incrby", "decr", "decrby", "append", "setrange", "setbit", "bitfield",
-		"del", "unlink", "expire", "pexpire", "expireat", "pexpireat", "persist", "publish", "spublish",
-		"lpush", "rpush", "lpop", "rpop", "blpop", "brpop", "lset", "lrem", "ltrim",
-		"hset", "hmset", "hsetnx", "hdel", "hincrby", "sadd", "srem", "spop", "xadd", "xack", "xdel", "xtrim", "geoadd",
-		"zadd", "zincrby", "zrem", "zpopmin", "zpopmax", "bzpopmin", "bzpopmax", "zremrangebyscore", "zremrangebyrank":
+	case "ltrim", "lrem", "xtrim", "xadd", "zremrangebyscore", "zremrangebyrank", "zremrangebylex":
 		return true
 	}
 	return false
@@ -142,6 +127,6 @@ func (c *Command) isLocalRead() bool { return c.Class() == Read && !c.RunsScript
 
 // hasLocalReads reports whether the reads of a logged transaction concern only the node of its
 // client. At level 1, what SORT stores depends on the length of the replies before it.
-func (s *Store) hasLocalReads(x *Exec) bool {
+func (s *executor) hasLocalReads(x *Exec) bool {
 	return s.level >= Level2 || !slices.ContainsFunc(x.Commands, func(c Command) bool { return c.Spec != nil && c.Spec.Name == "sort" })
 }

@@ -23,6 +23,8 @@ func (l *limited) HearsChanges() bool      { return true }
 func (l *limited) UsersChanged(*acl.Users) {}
 func (l *limited) ChangesEnd()             {}
 
+func (l *limited) Missed() { panic("the listener has missed reports") }
+
 func newLimited(t *testing.T, shapeName string) *limited {
 	sh := shapes[slices.IndexFunc(shapes, func(sh shape) bool { return sh.name == shapeName })]
 	l := &limited{t: t, origin: sh.store(Level2, 1000)}
@@ -145,7 +147,7 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 			}
 			l := &limited{t: t, origin: fork(s), other: fork(s)}
 			l.origin.Listen(l)
-			if !c.isBounded() {
+			if !c.trims() {
 				l.set(scriptMaxSteps, 0)
 				l.set(commandMaxSteps, uint64(measure(fork(s), c).steps*3/4))
 				if c.Spec.Name != "restore" { // it gets more steps
@@ -163,11 +165,11 @@ func TestLongRepliesInEntries(t *testing.T) {
 	for _, level := range []uint64{firstLevel, Level2} {
 		l := newLimited(t, "long members")
 		l.origin.level, l.other.level = level, level
-		c, before := transactionOf(1, "SET a 1", endless), l.other.commands
+		c, before := transactionOf(1, "SET a 1", endless), l.other.observer.commands
 		if got, want := l.apply(c, c), strings.Repeat("*2\r\n+OK\r\n-"+resp.ErrReplyTooLong+"\r\n", 2); got != want {
 			t.Errorf("level %d: the replies are %.200q, want %q", level, got, want)
 		}
-		if n := l.other.commands - before; n != 2 {
+		if n := l.other.observer.commands - before; n != 2 {
 			t.Errorf("level %d: the other node has executed %d commands, want only the writes", level, n)
 		}
 	}
@@ -190,7 +192,7 @@ func TestMemoryOfAnEntry(t *testing.T) {
 	l.refuses(commandsOf("SORT k BY nothing GET * STORE m")[0], resp.ErrTooMuchMemory)
 	l.refuses(commandsOf("BITOP NOT m zeros")[0], resp.ErrTooMuchMemory)
 	l.refuses(transactionOf(1, "COPY zeros m", "COPY zeros n"), resp.ErrTooMuchMemory)
-	if replies := l.apply(commandsOf("SETBIT m 4000000000 1", "SETBIT n 4000000000 1", "DEL m")...); replies != ":0\r\n-"+resp.ErrTooMuchMemory+"\r\n:1\r\n" {
+	if replies := l.apply(commandsOf("SETBIT m 4000000000 1", "DEL a")...); replies != "-"+resp.ErrTooMuchMemory+"\r\n:1\r\n" {
 		t.Errorf("the replies are %q", replies)
 	}
 }

@@ -19,6 +19,9 @@ type Listener interface {
 	// ChangesEnd is called after all changes of an entry, if there were any, and before any
 	// client gets the replies.
 	ChangesEnd()
+	// Missed is called instead of Changed and Published if a command has made more reports than
+	// the node keeps in memory.
+	Missed()
 }
 
 // Message is a message of PUBLISH or SPUBLISH, or a keyspace notification.
@@ -49,13 +52,48 @@ type Change struct {
 
 // Listen sets the listener for all later messages and changes; nil means none.
 func (s *Store) Listen(l Listener) {
-	if s.listener = l; l != nil {
-		l.UsersChanged(s.users)
-	}
+	s.observer.listener, s.reportedUsers = l, nil
+	s.report(nil)
 }
 
-// findReports updates reports: whether the listener or, through notifications, clients need the
-// changes.
-func (s *Store) findReports() {
-	s.reports = s.listener != nil && (s.settings[notifyEvents] != 0 || s.listener.HearsChanges())
+// Failure is a panic in a command, which is a bug. The command had no effect, and its client got an
+// error. A logged command fails on all nodes alike.
+type Failure struct {
+	Index   uint64 // of the newest entry
+	Command string // its name; empty if the panic was outside a command
+	Cause   any
+}
+
+// OnFailure makes the store and its views survive panics in commands. They call report during the
+// panic, so it can record the stack. Without OnFailure the panic continues, so that tests see it.
+func (s *Store) OnFailure(report func(Failure)) { s.observer.onFailure = report }
+
+func (s *Store) beginReports(entryBytes int) {
+	o := s.observer
+	o.hearsChanges, o.entryBytes, o.change.Number = o.listener != nil && o.listener.HearsChanges(), entryBytes, -1
+}
+
+// report passes to the listener what has happened since the last call. For replies see
+// observer.deliver.
+func (s *Store) report(replies []byte) []byte {
+	o := s.observer
+	if o.listener == nil {
+		return replies
+	}
+	if s.reportedUsers != s.users {
+		s.reportedUsers = s.users
+		o.listener.UsersChanged(s.users)
+	}
+	if o.reports.mark() == (reportsMark{}) {
+		return replies
+	}
+	return o.deliver(replies)
+}
+
+// endReports tells the listener that all changes of the entry were reported.
+func (s *Store) endReports() {
+	if o := s.observer; o.change.Number >= 0 {
+		o.change = Change{} // it refers to the memory of the reports
+		o.listener.ChangesEnd()
+	}
 }

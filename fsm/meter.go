@@ -19,7 +19,7 @@ import (
 // level. At level 1 the meter is off for these commands, and only spend counts.
 type meter struct {
 	isOn       bool
-	onlyCounts bool  // the current command cannot be undone, so it runs to its end
+	onlyCounts bool  // the current command runs to its end, see Command.trims
 	steps      int64 // that may still be taken
 	replyBytes int64 // that may still be replied
 
@@ -133,14 +133,4 @@ func (c *call) lendSteps(steps int) (takeBack func()) {
 		m.steps += int64(steps)
 	}
 	return func() { m.steps = min(m.steps, before) }
-}
-
-// pause stops counting until resume is called. It is for work that only some nodes do.
-func (m *meter) pause() (resume func()) {
-	before := *m
-	if !m.isOn {
-		return func() {}
-	}
-	*m = meter{steps: math.MaxInt64}
-	return func() { *m = before }
 }

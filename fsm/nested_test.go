@@ -23,11 +23,12 @@ func outerCommand(flags Flags, inner ...Command) Command {
 // executeAlone runs a command in a separate entry.
 func executeAlone(s *Store, c Command) string {
 	s.index++
-	s.engine.entrySteps = 0
-	s.findReports()
+	s.budget.entrySteps = 0
+	s.beginReports(0)
+	s.resetReads()
 	s.resetMeters()
 	seeds := seeds{s.index}
-	return string(s.executeLogged(&c, &seeds, nil))
+	return string(s.report(s.executeLogged(&c, &seeds, nil)))
 }
 
 // TestNested: a nested command has its own database, protocol and reply. The outer command then

@@ -83,38 +83,38 @@ func (classes eventClasses) String() string {
 }
 
 // notifies reports whether clients may get notifications for a class of events.
-func (s *Store) notifies(class eventClasses) bool {
-	return s.listener != nil && eventClasses(s.settings[notifyEvents])&class != 0
+func (s *state) notifies(class eventClasses) bool {
+	return eventClasses(s.settings[notifyEvents])&class != 0
 }
 
-// notify publishes an event of a key if its class is enabled.
-func (s *Store) notify(db int, event string, key []byte) {
-	if s.settings[notifyEvents] == 0 || !s.notifies(classOfEvent[event]) {
+// notify records the notifications for an event of a key if its class is enabled.
+func (o *observer) notify(db int, event string, key []byte) {
+	if o.state.settings[notifyEvents] == 0 || !o.state.notifies(classOfEvent[event]) {
 		return
 	}
-	publish := func(prefix string, name, text []byte) {
-		channel := strconv.AppendInt([]byte(prefix), int64(db), 10)
-		channel = append(append(channel, "__:"...), name...)
-		s.listener.Published(&Message{Channel: channel, Text: text})
+	for i, class := range [...]eventClasses{classKeyspace, classKeyevent} {
+		if o.state.notifies(class) {
+			o.countAtLevel1(len("__keyspace@__:") + len(strconv.Itoa(db)) + len(event) + len(key))
+			o.record(keyspaceNotification+reportKind(i), db, event, key, nil)
+		}
 	}
-	if s.notifies(classKeyspace) {
-		publish("__keyspace@", key, []byte(event))
-	}
-	if s.notifies(classKeyevent) {
-		publish("__keyevent@", []byte(event), key)
-	}
+}
+
+func notification(prefix string, db int, name, text []byte) *Message {
+	channel := strconv.AppendInt([]byte(prefix), int64(db), 10)
+	return &Message{Channel: append(append(channel, "__:"...), name...), Text: text}
 }
 
 // notifyNew publishes the event "new" for a key that did not exist before. It is not reported
 // as a separate change.
 func (e *edit) notifyNew() {
 	if !e.existed && e.call.store.notifies(classNew) {
-		e.call.store.notify(e.db, "new", e.Key)
+		e.call.store.observer.notify(e.db, "new", e.Key)
 	}
 }
 
 // has reports whether a key exists and has not expired.
-func (s *Store) has(db int, place keyspace.Place, key []byte) bool {
+func (s *executor) has(db int, place keyspace.Place, key []byte) bool {
 	var r keyspace.Record
 	return s.space.Get(db, place, key, &r) && !r.Expired(s.due())
 }

@@ -105,7 +105,7 @@ func (x *Exec) onceRequest() (r request, ok bool) {
 
 // onceOnly appends the stored reply of a request. For a new request it calls execute, which
 // appends the reply, and stores this reply. An execution without a reply does not count.
-func (s *Store) onceOnly(r *request, proto int, dst []byte, execute func(dst []byte) []byte) []byte {
+func (s *executor) onceOnly(r *request, proto int, dst []byte, execute func(dst []byte) []byte) []byte {
 	if r.text != "" {
 		return resp.AppendError(dst, r.text)
 	}
@@ -140,7 +140,7 @@ func (s *Store) onceOnly(r *request, proto int, dst []byte, execute func(dst []b
 
 // executeAllOnce runs a transaction that begins with REDOUBT ONCE id. If a watched key has
 // changed, the transaction does not count as executed.
-func (s *Store) executeAllOnce(r *request, c *Command, seeds *seeds, base int, dst []byte) []byte {
+func (s *executor) executeAllOnce(r *request, c *Command, seeds *seeds, base int, dst []byte) []byte {
 	commands, isOld, hasChanged := c.Exec.Commands, true, false
 	dst = s.onceOnly(r, c.Proto, dst, func(dst []byte) []byte {
 		if hasChanged = s.haveChanged(c.Exec.Watches); hasChanged {
@@ -201,7 +201,7 @@ func appendOnceReply(dst, reply []byte, proto int) []byte {
 
 // forgetRequests removes requests that are too old, up to the limit of one entry. It also
 // removes the oldest ones until the rest takes at most maxBytes.
-func (s *Store) forgetRequests(maxBytes int64) {
+func (s *executor) forgetRequests(maxBytes int64) {
 	for range maxExpiredPerEntry {
 		if s.requests.SoonestMs() >= s.Date() {
 			break
@@ -216,7 +216,7 @@ func (s *Store) forgetRequests(maxBytes int64) {
 }
 
 // forgetRequest removes the oldest id and returns its time.
-func (s *Store) forgetRequest() (ms int64) {
+func (s *executor) forgetRequest() (ms int64) {
 	_, place, r, _ := s.requests.Soonest()
 	ms = r.ExpireAt - onceMs
 	s.requests.Remove(0, place, r.Key)
@@ -225,7 +225,7 @@ func (s *Store) forgetRequest() (ms int64) {
 
 // setRequestsBack is called when the date was set back. Forgotten requests stay refused. But ids
 // that a wrong clock has made must not block all new ids until their date has come.
-func (s *Store) setRequestsBack() {
+func (s *executor) setRequestsBack() {
 	if int64(s.forgotten) > s.Date()+onceMs {
 		s.forgotten, s.forgottenAhead = uint64(s.Date()), s.forgotten
 	}
@@ -234,7 +234,7 @@ func (s *Store) setRequestsBack() {
 
 // forgottenBeforeSetBack reports whether an id is among the last that were forgotten before the date
 // was set far back. Clients may repeat these if the old date was the right one.
-func (s *Store) forgottenBeforeSetBack(ms int64) bool {
+func (s *executor) forgottenBeforeSetBack(ms int64) bool {
 	newest := int64(s.forgottenAhead)
 	return ms <= newest && ms >= newest-onceMs-onceAheadMs
 }

@@ -5,16 +5,16 @@ package fsm
 // it replies 0, because the effect of that command must not depend on the subscribers of one
 // node.
 func publish(c *call) {
-	m := Message{Channel: c.args[1], Text: c.args[2], Shard: c.spec.Name == "spublish"}
-	receivers := 0
-	if l := c.store.listener; l != nil {
-		receivers = l.Published(&m)
+	c.int(0) // observer.deliver corrects it
+	kind, replyEnd := plainMessage, 0
+	if c.spec.Name == "spublish" {
+		kind = shardMessage
 	}
-	if c.store.within > 0 {
-		receivers = 0
+	if c.store.within == 0 {
+		replyEnd = len(c.out)
 	}
-	c.int(int64(receivers))
-	if reports := c.store.undo.withheld.reports; len(reports) > 0 && c.store.within == 0 {
-		reports[len(reports)-1].replyEnd = len(c.out)
+	if c.isScripted() {
+		c.store.host.reportBytes += len(c.args[1]) + len(c.args[2])
 	}
+	c.store.observer.published(kind, c.args[1:], replyEnd)
 }

@@ -24,6 +24,8 @@ func (h *messageLog) HearsChanges() bool      { return false }
 
 func (h *messageLog) ChangesEnd() {}
 
+func (h *messageLog) Missed() { panic("the listener has missed reports") }
+
 // Messages are in the log, so every node receives all of them in the same order. Each node replies
 // with the number of its own subscribers.
 func TestMessagesReachEveryNode(t *testing.T) {

@@ -53,11 +53,8 @@ func CommandsOf(category string) (names []string) {
 func NewUsers() *acl.Users { return acl.New(catalog) }
 
 // setUsers replaces the current users.
-func (s *Store) setUsers(users *acl.Users) {
+func (s *executor) setUsers(users *acl.Users) {
 	s.users, s.checksDefault = users, !users.Default().MayAll()
-	if s.listener != nil {
-		s.listener.UsersChanged(users)
-	}
 }
 
 // Denied returns why a user may not run a command. Resolve has accepted the command.
@@ -77,7 +74,7 @@ func check(users *acl.Users, user uint64, s *Spec, args [][]byte) (_ acl.Denial,
 // denied is Denied for a command that is about to be executed. Code that runs commands for a
 // client, such as a script, must call it with the client's Command.User. For users who may do
 // everything, the check costs nothing; most clusters have only such users.
-func (s *Store) denied(c *Command) acl.Denial {
+func (s *executor) denied(c *Command) acl.Denial {
 	if c.User == 0 && !s.checksDefault || c.User == acl.Node || c.Spec == nil {
 		return acl.Denial{}
 	}

@@ -1,46 +1,40 @@
 package fsm
 
-import (
-	"redoubt/acl"
-	"redoubt/keyspace"
-)
+import "redoubt/keyspace"
 
-// savepoint is the state before a logged command that may have to be undone. Store.undo saves the
-// keys. These fields are the rest, which scripts cannot change.
+// savepoint is the state before a logged command or a script. Waiters are not saved: they are added
+// and removed only when a command has ended.
 type savepoint struct {
-	settings           Settings
-	users              *acl.Users
-	code, requests     *keyspace.Space
-	scripts, forgotten uint64
+	state
+	journals [3]keyspace.Savepoint
+	changed  int // the length of waiters.changed
+	depth    int // the number of outer savepoints
 }
 
-// savepoint begins a command that ends with commit or rollBack.
-func (s *Store) savepoint() savepoint {
-	s.canUndo()
-	return savepoint{s.settings, s.users, s.code.Clone(), s.requests.Clone(), s.scripts, s.forgotten}
-}
-
-// rollBack restores the state of a savepoint.
-func (s *Store) rollBack(p *savepoint) {
-	if s.code.Digest() != p.code.Digest() {
-		clear(s.engine.libraries)
-		clear(s.engine.programs)
+// save begins changes that end with keep or rollBack.
+func (s *executor) save(p *savepoint) {
+	p.state, p.changed, p.depth = s.state, len(s.waiters.changed), s.savepoints
+	for i, space := range s.spaces() {
+		p.journals[i] = space.Savepoint()
 	}
-	s.code.Revert(p.code)
-	s.requests.Revert(p.requests)
-	s.settings, s.scripts, s.forgotten = p.settings, p.scripts, p.forgotten
-	s.setUsers(p.users)
-	s.undoAll()
-	s.findReports()
+	s.observer.save(p.depth)
+	s.savepoints++
 }
 
-// commit keeps the changes since a savepoint and reports them. It returns the complete replies.
-func (s *Store) commit(p *savepoint, replies []byte) []byte {
-	p.code.Release()
-	p.requests.Release()
-	replies = s.keepAll(replies)
-	if s.users != p.users {
-		s.setUsers(s.users) // the listener has not heard of them yet
+// keep keeps the changes since the newest savepoint.
+func (s *executor) keep(p *savepoint) {
+	for i, space := range s.spaces() {
+		space.Keep(&p.journals[i])
 	}
-	return replies
+	s.savepoints = p.depth
+}
+
+// rollBack restores the state of a savepoint. The listener gets none of the changes.
+func (s *executor) rollBack(p *savepoint) {
+	for i, space := range s.spaces() {
+		space.RollBack(&p.journals[i])
+	}
+	s.state, s.savepoints = p.state, p.depth
+	s.waiters.changed = s.waiters.changed[:p.changed]
+	s.observer.rollBack(p.depth)
 }

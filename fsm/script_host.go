@@ -15,6 +15,7 @@ type scriptHost struct {
 	isOutOfMemory bool  // the first write must not need memory
 	bytesBefore   int64 // of the keyspace
 	changesBefore int64 // of the keyspace
+	reportBytes   int   // of its messages, see also countsReports
 	isFull        bool  // the script has added too much data
 	reply         []byte
 }
@@ -60,6 +61,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	s := h.call.store
 	changes := s.space.Changes()
+	s.observer.countedAtLevel1()
 	s.meter.steps = left / stepInstructions
 	if !s.meter.isOn {
 		h.reply = h.call.nested(c, h.reply)
@@ -67,7 +69,8 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	} else if !h.runMetered(c) {
 		return left + 1
 	}
-	if added := s.space.Bytes() - h.bytesBefore + int64(s.undo.withheld.bytes); added > int64(s.settings[scriptMaxMemory]) {
+	h.reportBytes += s.observer.countedAtLevel1()
+	if added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes); added > int64(s.settings[scriptMaxMemory]) {
 		h.isFull = true
 		return left + 1
 	}
@@ -81,6 +84,9 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	m := s.meter
 	m.onlyCounts, m.replyBytes = false, int64(s.settings[scriptMaxMemory])
 	errText := s.metered(&m, func() { h.reply = h.call.nested(c, h.reply) })
+	if errText == resp.ErrCommandFailed {
+		panic(overLimit(errText)) // the script must not continue
+	}
 	s.meter.steps, s.meter.freeBytes = m.steps, m.freeBytes
 	if errText != "" {
 		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps

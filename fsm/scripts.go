@@ -24,10 +24,10 @@ func scriptLoad(c *call) {
 	s, body := c.store, c.args[2]
 	c.count(compileSteps + len(body))
 	id := scriptID(body)
-	if s.engine.uses(id, int64(len(body))); !c.hasSteps() {
+	if s.budget.uses(id, int64(len(body))); !c.hasSteps() {
 		return
 	}
-	if _, err := s.engine.program(id, &keyspace.Record{Short: body}); err != nil {
+	if _, err := s.compiler.program(id, &keyspace.Record{Short: body}); err != nil {
 		c.err(err.Error())
 		return
 	}
@@ -54,7 +54,7 @@ func scriptFlush(c *call) {
 		return
 	}
 	c.store.code.Flush(scriptCode)
-	clear(c.store.engine.programs)
+	c.store.observer.scriptsFlushed()
 	c.ok()
 }
 

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"slices"
-
 	"redoubt/keyspace"
 	"redoubt/resp"
 )
@@ -117,16 +115,13 @@ func spop(c *call) {
 	case n == 0:
 		c.null()
 	}
-	var popped [][]byte // only needed for the listener
+	c.outcome("SREM", e.Key)
 	for range n {
 		r := e.Items.At(c.randomBelow(e.Items.Len()))
 		c.bulk(r.Key)
-		if c.store.reports {
-			popped = append(popped, slices.Clone(r.Key))
-		}
+		c.store.observer.extendOutcome(r.Key)
 		e.Items.Remove(r.Key)
 	}
-	c.outcome("SREM", e.Key, popped)
 	e.doneIf(n > 0, "spop")
 }
 

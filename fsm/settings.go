@@ -190,7 +190,6 @@ func setSettings(c *call) {
 		changed[maxMemoryOfNodes] = c.store.settings[maxMemoryOfNodes]
 	}
 	c.store.settings = changed
-	c.store.findReports()
 	c.ok()
 }
 
@@ -246,4 +245,4 @@ func ParseMemory(text string) (bytes int64, ok bool) {
 }
 
 // limit returns a setting as an int.
-func (s *Store) limit(setting int) int { return int(s.settings[setting]) }
+func (s *state) limit(setting int) int { return int(s.settings[setting]) }

@@ -35,9 +35,9 @@ func (s *Store) Stats() Stats {
 		CodeBytes:      s.code.Bytes(),
 		ExpiredKeys:    s.expired,
 		EvictedKeys:    s.evicted,
-		KeyspaceHits:   s.hits,
-		KeyspaceMisses: s.misses,
-		Commands:       s.commands,
+		KeyspaceHits:   s.observer.hits,
+		KeyspaceMisses: s.observer.misses,
+		Commands:       s.observer.commands,
 		MemoryBytes:    s.MemoryBytes(),
 	}
 	for db := range s.space.Databases() {
@@ -61,4 +61,4 @@ func (s *Store) Stats() Stats {
 const emptyBytes = 1 << 10
 
 // MemoryBytes estimates the memory of the data, as in Stats. It is the same on all nodes.
-func (s *Store) MemoryBytes() int64 { return emptyBytes + s.space.Bytes() }
+func (s *state) MemoryBytes() int64 { return emptyBytes + s.space.Bytes() }

@@ -17,6 +17,7 @@ type Stopwatch struct {
 	lookedNs int64         // the last time that was read from the clock
 	timed    int           // the number of commands executed at that time
 	done     int           // the number of commands executed now
+	execEnd  int           // done at the end of the newest transaction
 
 	scriptedBytes int // the memory of Scripts
 }
@@ -90,6 +91,9 @@ func (w *Stopwatch) stop() {
 
 // executed is called after each command.
 func (w *Stopwatch) executed(c *Command, replyBytes int) {
+	if w == nil {
+		return
+	}
 	w.done++
 	switch {
 	case c.Spec.Class != Read || c.Spec.Flags&FlagFast == 0 || len(c.Args) > quickArgs || replyBytes > quickReplyBytes:
@@ -99,21 +103,23 @@ func (w *Stopwatch) executed(c *Command, replyBytes int) {
 	}
 }
 
-// count returns the number of the next command.
-func (w *Stopwatch) count() int {
-	if w == nil {
-		return 0
+// begins is called before a command or transaction.
+func (w *Stopwatch) begins(c *Command) {
+	if w != nil && c.Exec != nil {
+		w.execEnd = w.done + len(c.Exec.Commands)
 	}
-	return w.done
 }
 
-// ended is called for a command or transaction that has passed a limit. first is its number.
-func (w *Stopwatch) ended(c *Command, first int) {
-	end := first + 1
-	if c.Exec != nil {
-		end = first + len(c.Exec.Commands)
+// ended is called for a command or transaction that has failed or passed a limit.
+func (w *Stopwatch) ended(c *Command) {
+	if w == nil {
+		return
 	}
-	if w != nil && w.done < end {
+	end := w.done + 1
+	if c.Exec != nil {
+		end = w.execEnd
+	}
+	if w.done < end {
 		w.done++
 		w.look(w.done - 1)
 		w.skip(end - w.done)

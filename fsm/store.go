@@ -36,62 +36,16 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Store contains the keyspace and the rest of the replicated state. It belongs to one
-// goroutine.
+// Store contains the replicated state, and connects it with this node: its reads, its listener and
+// its counters. It belongs to one goroutine.
 type Store struct {
+	executor
 	config        Config
-	maxReplyBytes int // MaxReplyBytes, except in tests
-
-	// The replicated state. It depends only on the log. Hash covers it, and a snapshot contains
-	// it.
-	index   uint64 // of the last entry applied
-	now     int64  // log time in ms: the highest of all entries
-	level   uint64 // of commands
-	version uint64 // the version of the last change, see nextVersion
-	expired uint64 // number of keys removed because they had expired
-	evicted uint64 // number of keys removed to free memory
-	space   *keyspace.Space
-	secret  keyspace.Secret // of space
-	swapped []uint64        // per database: version of the last SWAPDB
-
-	settings Settings
-	waiters  waiters
-	code     *keyspace.Space // of scripts and functions, see code.go
-	scripts  uint64          // number of scripts that EVAL has ever received
-	users    *acl.Users
-
-	checksDefault bool // the default user does not have all permissions
-
-	requests  *keyspace.Space // executed by REDOUBT ONCE, with their replies, see once.go
-	forgotten uint64          // time of the newest request that was forgotten early
-
-	// From Level2 on.
-	aheadMs        uint64 // see AheadMs
-	forgottenAhead uint64 // see setRequestsBack
-
-	wait      *Wait      // see Wait
-	stopwatch *Stopwatch // nil: no measurement
-	listener  Listener   // nil: none
-	reports   bool       // whether changes are reported, see findReports
-	// isExpiryBehind: more keys and fields have expired than the entry has removed.
-	isExpiryBehind bool
-	change         Change // the last one that was reported
-	plain          plainCommand
-
-	// Counters of this node.
-	hits, misses uint64
-	commands     uint64
-
-	meter       meter // of the running command
-	meters      meters
-	isReplaying bool  // nobody reads the replies
-	undo        *undo // of the running script or savepoint
-	engine      engine
-	within      int // nesting depth: the number of commands that contain the current one
+	reads         meter      // of the commands that only this node executes
+	isReplaying   bool       // nobody reads the replies
+	reportedUsers *acl.Users // the listener knows them
 
 	// Memory that every entry reuses.
-	entry  entryReader
-	call   call
 	block  [blockCommands]Command // decoded commands that are executed next
 	warmer keyspace.Warmer
 }
@@ -102,45 +56,16 @@ const blockCommands = keyspace.WarmKeys
 // New returns an empty Store, to which no entry was applied yet.
 func New(c Config) *Store {
 	c = c.withDefaults()
-	return &Store{
-		config:        c,
-		level:         firstLevel,
-		maxReplyBytes: MaxReplyBytes,
-		settings:      usualSettings(),
-		users:         NewUsers(),
-		meter:         meter{steps: math.MaxInt64}, undo: new(undo),
-		space:    keyspace.New(c.Databases, keyspace.Secret{}),
-		code:     keyspace.New(codeDatabases, keyspace.Secret{}),
-		requests: keyspace.New(1, keyspace.Secret{}),
-		swapped:  make([]uint64, c.Databases),
-	}
+	return newStore(c, newState(c.Databases), keyspace.New(1, keyspace.Secret{}))
 }
 
-// Index returns the index of the last entry applied.
-func (s *Store) Index() uint64 { return s.index }
-
-// Now returns log time in ms. It never goes back.
-func (s *Store) Now() int64 { return s.now }
-
-// Hash returns a hash of the replicated state. It is the same on two nodes that have applied
-// the same log. Replies do not influence it.
-func (s *Store) Hash() uint64 {
-	h := s.space.Digest()
-	for _, n := range [...]uint64{uint64(s.now), s.level, s.version, s.expired, s.evicted, s.secret.K0, s.secret.K1, s.code.Digest(), s.scripts, s.requests.Digest(), s.forgotten} {
-		h = mix(h ^ n)
+func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
+	s := &Store{config: c}
+	s.executor = executor{
+		state: st, maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: noMeter(),
+		observer: &observer{state: &s.state, readScripts: readScripts}, readQueued: s.readInTransaction,
 	}
-	for _, setting := range s.settings[:settingsAt(s.level)] {
-		h = mix(h ^ setting)
-	}
-	if s.level >= Level2 {
-		h = mix(mix(h^s.aheadMs) ^ s.forgottenAhead)
-	}
-	h = mix(h ^ s.waiters.digest)
-	h = mix(h ^ s.users.Digest())
-	for _, version := range s.swapped {
-		h = mix(h ^ version)
-	}
-	return h
+	return s
 }
 
 // Apply executes the commands of a committed entry and appends their replies to dst, up to
@@ -148,19 +73,19 @@ func (s *Store) Hash() uint64 {
 // AppendEntry creates entries, so an entry that cannot be decoded breaks an invariant, and
 // Apply panics. The store does not keep references to entry.
 func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
-	s.begin(index, entry)
+	s.beginEntry(index, entry)
 	first, seeds := len(dst), seeds{s.entry.seed}
 	for block := s.nextWrites(); len(block) > 0; block = s.nextWrites() {
 		s.warm(block)
 		for i := range block {
 			start := len(dst)
-			dst = s.executeLogged(&block[i], &seeds, dst)
+			dst = s.report(s.executeLogged(&block[i], &seeds, dst))
 			if s.isReplaying || start-first > s.maxReplyBytes {
 				dst = dst[:start] // as in ApplyBatch
 			}
 		}
 	}
-	s.end()
+	s.endEntry()
 	return dst
 }
 
@@ -176,7 +101,7 @@ func (s *Store) Replay(index uint64, entry []byte, scratch []byte) []byte {
 // commands of batch in order. Commands that are not in the entry run at their position between
 // the writes.
 func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []byte) []byte {
-	s.begin(index, entry)
+	s.beginEntry(index, entry)
 	logged, own, first := seeds{s.entry.seed}, seeds{^s.entry.seed}, len(dst)
 	s.stopwatch.start()
 	for part := range slices.Chunk(batch, blockCommands) {
@@ -189,7 +114,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 				continue
 			}
 			start := len(dst)
-			dst = s.executeLogged(c, &logged, dst)
+			dst = s.report(s.executeLogged(c, &logged, dst))
 			if start-first > s.maxReplyBytes {
 				dst = dst[:start] // truncated already
 			}
@@ -199,27 +124,47 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	if len(s.nextWrites()) > 0 {
 		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
 	}
-	s.end()
+	s.endEntry()
 	return dst
 }
 
-// executeLogged executes a write, and then serves the clients that were waiting for its
-// changes.
-func (s *Store) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
-	if s.isOverdue(c) {
-		s.stopwatch.skip(1)
-		return resp.AppendError(dst, resp.ErrScriptsTookLong)
+func (s *Store) beginEntry(index uint64, entry []byte) {
+	s.beginReports(len(entry))
+	s.begin(index, entry)
+	s.resetReads()
+	s.report(nil)
+}
+
+func (s *Store) endEntry() {
+	s.end()
+	s.report(nil)
+	s.endReports()
+}
+
+func (s *Store) resetReads() {
+	s.reads = s.newMeter()
+	s.reads.freeBytes = minSpareBytes
+}
+
+// read calls execute, which appends the reply of c to dst. The work and the reply concern only
+// this node.
+func (s *Store) read(c *Command, dst []byte, execute func() []byte) (out []byte) {
+	s.stopwatch.begins(c)
+	s.readScripts = s.observer.readScripts
+	errText := s.metered(&s.reads, func() { out = execute() })
+	if s.readScripts = nil; errText == "" {
+		return out
 	}
-	first := s.stopwatch.count()
-	s.engine.begin()
-	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte { return s.execute(c, seeds, true, len(dst), dst) })
-	if errText != "" {
-		s.stopwatch.ended(c, first)
-		out = resp.AppendError(dst, errText)
+	s.stopwatch.ended(c)
+	return resp.AppendError(dst, errText)
+}
+
+// readInTransaction implements executor.readQueued.
+func (s *Store) readInTransaction(c *Command, own seeds, base int, dst []byte) []byte {
+	if s.isReplaying {
+		return dst
 	}
-	s.engine.entrySteps += s.engine.stepsTaken
-	s.serveWaiters(seeds)
-	return out
+	return s.read(c, dst, func() []byte { return s.perform(c, &own, false, base, dst) })
 }
 
 // ReadBatch executes commands on the current state and appends their replies to dst. None of
@@ -235,9 +180,8 @@ func (s *Store) ReadBatchWithin(maxBytes int, batch []Command, seed uint64, dst 
 }
 
 func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed uint64, dst []byte) []byte {
-	m := s.newMeter()
-	m.steps, m.replyBytes, m.freeBytes = maxSteps, math.MaxInt64, minSpareBytes
-	s.meters.reads = m
+	s.resetReads()
+	s.reads.steps, s.reads.replyBytes = maxSteps, math.MaxInt64
 	first, seeds := len(dst)-(s.maxReplyBytes-maxBytes), seeds{seed}
 	s.stopwatch.start()
 	for block := range slices.Chunk(batch, blockCommands) {
@@ -251,61 +195,6 @@ func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed ui
 	}
 	s.stopwatch.stop()
 	return dst
-}
-
-// seeds gives each command its own seed. So the random numbers of a command do not depend on
-// how many numbers other commands have used.
-type seeds struct{ last uint64 }
-
-func (s *seeds) next() uint64 {
-	s.last += 0x9e3779b97f4a7c15
-	return mix(s.last)
-}
-
-// mix is one step of splitmix64 (Steele, Lea, Flood 2014).
-func mix(z uint64) uint64 {
-	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
-	z = (z ^ z>>27) * 0x94d049bb133111eb
-	return z ^ z>>31
-}
-
-// begin advances log time to that of an entry, and removes expired keys.
-func (s *Store) begin(index uint64, entry []byte) {
-	if index <= s.index {
-		panic(fmt.Sprintf("fsm: entry %d applied after %d", index, s.index))
-	}
-	if err := s.entry.reset(entry, s.config.Databases); err != nil {
-		panic(fmt.Sprintf("fsm: entry %d: %v", index, err))
-	}
-	s.index, s.change.Number, s.engine.entrySteps = index, -1, 0
-	s.advance(s.entry.timeMs)
-	if s.secret == (keyspace.Secret{}) { // the first entry
-		seeds := seeds{s.entry.seed}
-		s.secret = keyspace.Secret{K0: seeds.next() | 1, K1: seeds.next()}
-		s.space = keyspace.New(s.config.Databases, s.secret)
-		s.code = keyspace.New(codeDatabases, s.secret)
-		s.requests = keyspace.New(1, s.secret)
-	}
-	s.wait = nil
-	s.resetMeters()
-	s.findReports()
-	s.expireDue()
-	s.forgetRequests(maxOnceBytes)
-	s.serveFreed()
-}
-
-// end frees memory after the commands of an entry have run.
-func (s *Store) end() {
-	s.evictExcess()
-	s.serveFreed()
-	s.endReports()
-}
-
-// serveFreed serves clients that wait for a key that expired or was evicted, such as a lock.
-func (s *Store) serveFreed() {
-	if len(s.waiters.changed) > 0 {
-		s.serveWaiters(&seeds{^mix(s.entry.seed)})
-	}
 }
 
 // nextWrites decodes the next commands of the entry.
@@ -339,19 +228,3 @@ func (s *Store) nextWrite(c *Command) bool {
 	}
 	return more
 }
-
-// nextVersion returns the version for the keys that one command changes. It increases with
-// every command. Its upper bits are log time: it is the lowest number that is above the last
-// version and not below now×2^20. So the version of a key also contains the time of its change.
-func (s *Store) nextVersion() uint64 {
-	s.version = max(s.version+1, uint64(min(s.now, maxVersionTimeMs))<<versionTimeShift)
-	return s.version
-}
-
-const (
-	versionTimeShift = 20
-	maxVersionTimeMs = 1<<42 - 1 // the year 2109; later times still leave room for more versions
-)
-
-// versionTime returns the log time in ms at which a version was created.
-func versionTime(version uint64) int64 { return int64(version >> versionTimeShift) }

@@ -13,7 +13,7 @@ import (
 // streamNode returns the number of entries that Redis stores in one node. Trimming with ~
 // removes only whole nodes. If the number of entries is not limited, Redis limits the bytes of
 // a node; streamNode returns the default number then.
-func (s *Store) streamNode() int {
+func (s *executor) streamNode() int {
 	return cmp.Or(min(s.limit(streamNodeEntries), math.MaxInt32), int(settingRows[streamNodeEntries].usual))
 }
 

@@ -26,7 +26,7 @@ func lcs(c *call) {
 		return
 	}
 	// 4 bytes per cell, as Redis counts. The limit bounds time and memory.
-	if int64(a.Len()+1)*int64(b.Len()+1) > int64(c.store.config.MaxBulkBytes)/4 {
+	if int64(a.Len()+1)*int64(b.Len()+1) > int64(c.store.maxBulkBytes)/4 {
 		c.err(resp.ErrLCSMemory)
 		return
 	}

@@ -10,11 +10,12 @@ import (
 func undone(inner []Command) Command {
 	c := outerCommand(FlagWrite)
 	c.Spec.run = func(c *call) {
-		c.store.canUndo()
+		var before savepoint
+		c.store.save(&before)
 		for i := range inner {
 			c.nested(&inner[i], nil)
 		}
-		c.store.undoAll()
+		c.store.rollBack(&before)
 		c.int(0)
 	}
 	return c

@@ -1,10 +1,5 @@
 package fsm
 
-import (
-	"math"
-	"slices"
-)
-
 // A command that reads much data must not delay the commands after it. The amount of work is
 // not known before the execution. So the command starts normally and counts its steps. If it
 // passes a limit, it is aborted and runs again in another goroutine, on a view.
@@ -30,12 +25,12 @@ func (c *call) spend(steps int) bool {
 // TryReadBatch is ReadBatch for reads that must be short. If ok is false, they need more than
 // maxSteps, and nothing was replied. Run them with ReadBatch on a View then.
 func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []byte) (replies []byte, ok bool) {
-	hits, misses, commands := s.hits, s.misses, s.commands
+	before := s.observer.counters
 	replies = s.readBatch(int64(maxSteps), s.maxReplyBytes, batch, seed, dst)
-	if s.meters.reads.steps >= 0 {
+	if s.reads.steps >= 0 {
 		return replies, true
 	}
-	s.hits, s.misses, s.commands = hits, misses, commands
+	s.observer.counters = before
 	for i := range batch {
 		if c := &batch[i]; c.Watched != nil { // WATCH will record its keys again
 			*c.Watched = (*c.Watched)[:len(*c.Watched)-len(c.Args[1:])]
@@ -47,22 +42,18 @@ func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []b
 // View returns a Store with the current state. It takes the same short time for any size. Use
 // it for ReadBatch and Snapshot in another goroutine, and call EndView at the end.
 func (s *Store) View() *Store {
-	return &Store{
-		config: s.config, maxReplyBytes: s.maxReplyBytes, meter: meter{steps: math.MaxInt64}, undo: new(undo),
-		index: s.index, now: s.now, level: s.level, version: s.version, expired: s.expired, evicted: s.evicted, settings: s.settings,
-		users: s.users, checksDefault: s.checksDefault,
-		space: s.space.Clone(), secret: s.secret, swapped: slices.Clone(s.swapped), code: s.code.Clone(), scripts: s.scripts,
-		aheadMs: s.aheadMs, forgottenAhead: s.forgottenAhead,
-		requests: s.requests.Clone(), forgotten: s.forgotten, waiters: waiters{all: slices.Clone(s.waiters.all), digest: s.waiters.digest},
-	}
+	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone())
+	v.maxReplyBytes, v.observer.onFailure = s.maxReplyBytes, s.observer.onFailure
+	return v
 }
 
 // EndView releases a View that is not used any more.
 func (s *Store) EndView(v *Store) {
-	v.space.Release()
-	v.code.Release()
-	v.requests.Release()
-	s.hits += v.hits
-	s.misses += v.misses
-	s.commands += v.commands
+	for _, space := range v.spaces() {
+		space.Release()
+	}
+	v.observer.readScripts.Release()
+	s.observer.hits += v.observer.hits
+	s.observer.misses += v.observer.misses
+	s.observer.commands += v.observer.commands
 }

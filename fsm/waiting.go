@@ -77,7 +77,7 @@ func (c *Change) addedEntry() streamID {
 }
 
 // Wait describes the last executed command if it waits; nil: it was answered.
-func (s *Store) Wait() *Wait { return s.wait }
+func (s *executor) Wait() *Wait { return s.wait }
 
 // orWait ends a blocking command that has found nothing under its keys. The client then waits
 // until one of the keys has a value of this kind. If it cannot wait, orWait calls reply.
@@ -103,7 +103,7 @@ func (c *call) isServed() bool { return c.waiter != nil && c.waiter.since != 0 }
 
 // executeWaiting executes a blocking command that may wait. If the command was sent again, it
 // replies the stored result.
-func (s *Store) executeWaiting(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
+func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
 	s.wait = nil
 	if since := c.Waiting.Since; since != 0 && logged {
 		w := s.waiters.find(since)
@@ -169,7 +169,7 @@ func cloneAll(args [][]byte) [][]byte {
 
 // serveWaiters runs the commands of clients that wait for changed keys, in the order in which
 // they began to wait. These commands can change other keys, whose waiters are served, too.
-func (s *Store) serveWaiters(seeds *seeds) {
+func (s *executor) serveWaiters(seeds *seeds) {
 	if len(s.waiters.changed) > 1 && s.level >= Level2 {
 		s.waiters.dropRepeatedChanges()
 	}
@@ -190,7 +190,7 @@ func (s *Store) serveWaiters(seeds *seeds) {
 // mayServe reports whether the clients that wait for a key must be examined. Clients of a
 // consumer group also get a reply if their stream is deleted. Clients that wait for a lock wait
 // until its key is deleted.
-func (s *Store) mayServe(key waitedKey) bool {
+func (s *executor) mayServe(key waitedKey) bool {
 	var r keyspace.Record
 	name := []byte(key.name)
 	return key.kind == keyspace.Stream || key.kind == keyspace.String ||
@@ -199,7 +199,7 @@ func (s *Store) mayServe(key waitedKey) bool {
 
 // serve runs the command of a waiter again. It returns false if the client must continue to
 // wait.
-func (s *Store) serve(w *waiter, seeds *seeds) bool {
+func (s *executor) serve(w *waiter, seeds *seeds) bool {
 	served := *w // a copy, because views may be reading w
 	served.waits, served.undo = false, nil
 	var reply []byte
@@ -224,15 +224,16 @@ func (s *Store) serve(w *waiter, seeds *seeds) bool {
 }
 
 // giveBack returns the items that the command of a waiter has popped.
-func (s *Store) giveBack(w *waiter, seeds *seeds) {
+func (s *executor) giveBack(w *waiter, seeds *seeds) {
 	if w.undo != nil && !s.hasLostLock(w) {
 		spec, _ := Resolve(w.undo)
-		s.run(&Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}, nil, seeds, true, 0, nil)
+		undo := Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}
+		s.withoutLimits(func() { s.run(&undo, nil, seeds, true, 0, nil) })
 	}
 }
 
 // giveUp removes clients that no longer exist.
-func (s *Store) giveUp(g *Gone, seeds *seeds) {
+func (s *executor) giveUp(g *Gone, seeds *seeds) {
 	var gone []*waiter
 	if w := s.waiters.find(g.Since); w != nil {
 		gone = append(gone, w)

@@ -91,10 +91,7 @@ func (sh *shape) store(level uint64, n int) *Store {
 // extreme, or the last arguments are repeated many times.
 func (sh *shape) commands(n, tries int) (all []Command) {
 	random := rand.New(rand.NewPCG(1, 1))
-	g := syntax.NewGenerator(random, syntax.Config{
-		Forms: Forms(), Keys: []string{"k", "l"}, Databases: 2,
-		Value: func() string { return "a" }, DurationMs: func() int64 { return 9000 }, MomentMs: func() int64 { return 9000 },
-	})
+	g := generatorOfShapes(random)
 	extremes := []string{strconv.Itoa(n), strconv.Itoa(-n / 100), strings.Repeat("1", 900), "*" + strings.Repeat("a", 30) + "b", "1e-310"}
 	for _, form := range Forms() {
 		if form.Group != "generic" && sh.groups != "all" && !slices.Contains(strings.Fields(sh.groups), form.Group) {
@@ -117,4 +114,11 @@ func (sh *shape) commands(n, tries int) (all []Command) {
 		all = append(all, command(0, strings.Fields(line)...))
 	}
 	return all
+}
+
+func generatorOfShapes(random *rand.Rand) *syntax.Generator {
+	return syntax.NewGenerator(random, syntax.Config{
+		Forms: Forms(), Keys: []string{"k", "l"}, Databases: 2,
+		Value: func() string { return "a" }, DurationMs: func() int64 { return 9000 }, MomentMs: func() int64 { return 9000 },
+	})
 }

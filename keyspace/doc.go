@@ -30,6 +30,11 @@
 // the nodes above it first (generation.go). So a snapshot or a long read can use a clone while
 // writes continue.
 //
+// # Savepoints
+//
+// Savepoint and RollBack undo changes. The Space saves each record before it changes
+// (savepoint.go).
+//
 // # Counts and digests
 //
 // Every tree node stores the number of keys below it and their earliest expiry. Every database

@@ -29,6 +29,9 @@ type Items struct {
 	members *tree
 	// order is a hash of the order of a list, see list.go.
 	order uint64
+	// savedIn is the epoch of the journal in which the collection was created or saved as a whole.
+	// Its changes in this epoch need not be saved.
+	savedIn uint64
 }
 
 // Items returns the content of a collection for reading; it is empty for a missing key. The
@@ -50,7 +53,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	switch it := r.Items; {
 	case it == nil:
 		r.Kind = kind
-		it = &Items{tree: newTree(), kind: kind, space: s, made: s.current}
+		it = &Items{tree: newTree(), kind: kind, space: s, made: s.current, savedIn: s.journal.epoch}
 		if len(r.Short) > 0 {
 			const spare = 64 // room for items to be added
 			it.root.leaf = leaf{page: s.unpack(kind, r.Short, spare), made: s.current}
@@ -64,7 +67,7 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 		r.Short, r.Items = nil, it
 	case s.frozen(it.made):
 		own := *it
-		own.space, own.made = s, s.current
+		own.space, own.made, own.savedIn = s, s.current, s.journal.epoch
 		if it.members != nil {
 			members := *it.members
 			own.members = &members
@@ -146,8 +149,20 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 // streams only.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
+	it.putIn(&it.tree, it.place(r.Key), r)
+}
+
+// putIn puts a record into t, which is it.tree or it.members.
+func (it *Items) putIn(t *tree, place uint32, r *Record) {
+	it.saveItem(t, place, r.Key)
 	g := it.generations()
-	it.put(g, it.place(r.Key), canonical(g, r))
+	t.put(g, place, canonical(g, r))
+}
+
+// removeFrom is the opposite of putIn.
+func (it *Items) removeFrom(t *tree, place uint32, key []byte) {
+	it.saveItem(t, place, key)
+	t.remove(it.generations(), place, key)
 }
 
 // SoonestMs returns the earliest expiry of all items; math.MaxInt64: no item expires.
@@ -174,7 +189,7 @@ func (it *Items) Remove(key []byte) bool {
 		return false
 	}
 	it.space.count(changeSteps, len(key))
-	it.remove(it.generations(), it.place(key), key)
+	it.removeFrom(&it.tree, it.place(key), key)
 	return true
 }
 
@@ -205,10 +220,15 @@ func (it *Items) RemoveBetween(from, to int) {
 		it.space.count((to-from)*changeSteps, 0)
 		it.Between(from, to, func(*Record) bool { return true })
 	}
+	if it.kind == List {
+		it.saveBetween(insertElement, from, to)
+	} else {
+		it.saveBetween(restoreItem, from, to)
+	}
 	if it.members != nil {
 		it.between(from, to, func(r *Record) bool {
 			_, member := ScoreOf(r)
-			it.members.remove(it.generations(), it.space.itemPlace(member), member)
+			it.removeFrom(it.members, it.space.itemPlace(member), member)
 			return true
 		})
 	}

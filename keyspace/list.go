@@ -12,6 +12,7 @@ import (
 // too. It handles r like Space.Put.
 func (it *Items) Insert(position int, r *Record) {
 	it.space.countWrite(r.size())
+	it.saveBetween(removeElement, position, position)
 	it.order -= it.links(position, position)
 	g := it.generations()
 	it.insert(g, position, canonical(g, r))
@@ -21,6 +22,7 @@ func (it *Items) Insert(position int, r *Record) {
 // Replace replaces the list element at position.
 func (it *Items) Replace(position int, r *Record) {
 	it.space.countWrite(r.size())
+	it.saveBetween(replaceElement, position, position+1)
 	it.order -= it.links(position, position+1)
 	g := it.generations()
 	it.replace(g, position, canonical(g, r))

@@ -49,3 +49,6 @@ func (r *Record) size() int { return len(r.Key) + r.Len() }
 
 // CopyBytes returns about how much memory Space.Copy takes for a long string.
 func (r *Record) CopyBytes() int { return r.Len() / tableShare }
+
+// Unmetered returns s without its meter, for reading. The result is valid until s changes.
+func (s *Space) Unmetered() *Space { return &Space{databases: s.databases, secret: s.secret} }

@@ -89,13 +89,13 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 func (it *Items) SetScore(member []byte, score float64) {
 	it.space.countWrite(len(member))
 	it.space.countWrite(len(member)) // for the index
-	g, item := it.generations(), scoredItem(score, member)
+	item := scoredItem(score, member)
 	if old, found := it.Score(member); found {
 		it.removeItem(scoredItem(old, member))
 	}
-	it.put(g, binary.BigEndian.Uint32(item.Key), canonical(g, item))
+	it.putIn(&it.tree, binary.BigEndian.Uint32(item.Key), item)
 	if it.members != nil {
-		it.indexMember(g, item)
+		it.indexMember(item)
 	} else if it.root.count > maxSearched {
 		it.indexMembers()
 	}
@@ -110,36 +110,37 @@ func (it *Items) RemoveMember(member []byte) bool {
 	it.space.count(2*changeSteps, 2*len(member))
 	it.removeItem(scoredItem(score, member))
 	if it.members != nil {
-		it.members.remove(it.generations(), it.space.itemPlace(member), member)
+		it.removeFrom(it.members, it.space.itemPlace(member), member)
 	}
 	return true
 }
 
 func (it *Items) removeItem(r *Record) {
-	it.remove(it.generations(), binary.BigEndian.Uint32(r.Key), r.Key)
+	it.removeFrom(&it.tree, binary.BigEndian.Uint32(r.Key), r.Key)
 }
 
 // indexMembers creates the index members.
 func (it *Items) indexMembers() {
-	members, g := newTree(), it.generations()
+	members := newTree()
 	it.members = &members
 	it.between(0, it.root.count, func(r *Record) bool {
-		it.indexMember(g, r)
+		it.indexMember(r)
 		return true
 	})
 }
 
 // indexMember adds an item to the index members.
-func (it *Items) indexMember(g *generations, item *Record) {
+func (it *Items) indexMember(item *Record) {
 	score, member := item.Key[:scoreBytes], item.Key[scoreBytes:]
 	r := Record{Kind: String, Key: member, Short: slices.Concat(score, item.Bytes())}
-	it.members.put(g, it.space.itemPlace(member), canonical(g, &r))
+	it.putIn(it.members, it.space.itemPlace(member), &r)
 }
 
 // walkMembers is Walk for sorted sets. Scores change, so only the places in members are
-// constant. A set without members is small and is visited completely.
+// constant. A small set is visited completely. It may have members on some nodes only: a set that
+// has shrunk keeps them until it is loaded from a snapshot.
 func (it *Items) walkMembers(from uint32, visit func(place uint32, r *Record) bool) {
-	if it.members == nil {
+	if it.members == nil || it.Len() <= maxSearched {
 		it.between(0, it.root.count, func(r *Record) bool { return visit(0, r) })
 		return
 	}

@@ -11,8 +11,9 @@ type Space struct {
 	databases []tree
 	secret    Secret
 	generations
-	origin *Space // the Space that a clone was made from
-	meter  Meter
+	origin  *Space // the Space that a clone was made from
+	meter   Meter
+	journal journal
 }
 
 // New returns a Space with empty databases.
@@ -51,6 +52,7 @@ func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
 // point into the replaced record. It takes ownership of Long and Items.
 func (s *Space) Put(db int, place Place, r *Record) {
+	s.saveKey(db, place, r.Key, r.Items)
 	s.databases[db].put(&s.generations, uint32(place), canonical(&s.generations, r))
 }
 
@@ -87,14 +89,19 @@ func (r *Record) with(short []byte, long *Text) *Record {
 
 // Remove removes a key, which must exist.
 func (s *Space) Remove(db int, place Place, key []byte) {
+	s.saveKey(db, place, key, nil)
 	s.databases[db].remove(&s.generations, uint32(place), key)
 }
 
 // Flush removes all keys of a database. The garbage collector frees the memory later.
-func (s *Space) Flush(db int) { s.databases[db] = newTree() }
+func (s *Space) Flush(db int) {
+	s.saveAll()
+	s.databases[db] = newTree()
+}
 
 // Swap exchanges two databases.
 func (s *Space) Swap(a, b int) {
+	s.saveAll()
 	s.databases[a], s.databases[b] = s.databases[b], s.databases[a]
 }
 
@@ -110,14 +117,9 @@ func (s *Space) Clone() *Space {
 // Release ends the use of a clone. The original Space must not be in use at the same time.
 func (s *Space) Release() { s.origin.release(s.clones[0]) }
 
-// Revert restores the content of a clone, which must not have changed, and releases the clone.
-func (s *Space) Revert(clone *Space) {
-	s.databases = clone.databases
-	clone.Release()
-}
-
 // Changes returns the number of records written or removed so far, including items of
-// collections. It measures the work of a command.
+// collections. The number depends on pages and indexes, which differ between nodes. Use a Meter
+// to measure work.
 func (s *Space) Changes() int64 { return *s.changes }
 
 // Databases returns how many databases there are.

@@ -83,6 +83,7 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		r.Short, r.Long = nil, newText(&s.generations, r.Short)
 	} else {
 		r.Long = r.Long.writable(&s.generations)
+		s.journal.saveBytes(r.Long, at, len(b))
 	}
 	r.Long.write(&s.generations, at, b)
 }

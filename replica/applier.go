@@ -49,6 +49,8 @@ type ApplierHooks struct {
 	// file is written, the view must come back in a Round as EndView. Drop cancels the attempt.
 	Start func(run uint64, meta raft.SnapshotMeta, view *fsm.Store)
 	Drop  func()
+	// Failed is called for a panic in a command, also by the goroutine of a long read. It may be nil.
+	Failed func(fsm.Failure)
 	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
 }
@@ -79,6 +81,10 @@ type Applied struct {
 // NewApplier returns an applier for store, which has the state at index, an entry of term. boot is
 // that of the machine.
 func NewApplier(store *fsm.Store, index, term, boot uint64, hooks ApplierHooks) *Applier {
+	if hooks.Failed == nil {
+		hooks.Failed = func(fsm.Failure) {}
+	}
+	store.OnFailure(hooks.Failed)
 	return &Applier{MaxReadSteps: fsm.MaxReadSteps, boot: boot, store: store, index: index, term: term, hooks: hooks, waiting: map[uint64]func(){}}
 }
 
@@ -127,6 +133,7 @@ func (a *Applier) Round(items []ApplyItem) error {
 			if err != nil {
 				return fmt.Errorf("replica: load snapshot at index %d: %w", it.Install.Index, err)
 			}
+			store.OnFailure(a.hooks.Failed)
 			a.store, a.index, a.term, moved = store, it.Install.Index, it.Install.Term, true
 			a.members, a.checkpoints, a.contradicted = it.Install.Config, nil, 0
 			a.waitingAnew()

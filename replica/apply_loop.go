@@ -13,6 +13,7 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 	var a *Applier
 	former := n.machine.reads.former
 	n.audience.isNew = func() bool { return a.index > former.index || a.term > former.term }
+	n.audience.index = func() uint64 { return a.index }
 	n.audience.join(store)
 	a = NewApplier(store, n.machine.handed, n.machine.handedTerm, n.machine.boot, ApplierHooks{
 		Applied: func(a Applied) {
@@ -42,6 +43,7 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 			}
 			return s, err
 		},
+		Failed: n.commandFailed,
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },
 		Beside: func(read func() ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },

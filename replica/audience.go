@@ -14,6 +14,7 @@ type audience struct {
 	// isNew reports whether the entry was added after this node started. Clients must not receive
 	// older messages.
 	isNew func() bool
+	index func() uint64 // of the entry
 }
 
 // join subscribes to the events of store.
@@ -53,6 +54,15 @@ func (a audience) ChangesEnd() {
 
 func (a audience) HearsChanges() bool {
 	return a.feed != nil || a.listener != nil && a.listener.HearsChanges()
+}
+
+func (a audience) Missed() {
+	if a.listener != nil {
+		a.listener.Missed()
+	}
+	if a.feed != nil {
+		a.feed.Missed(a.index())
+	}
 }
 
 // missed reports that a snapshot of the leader has replaced the state. Events up to index are lost.

@@ -74,12 +74,8 @@ const (
 )
 
 // Listener receives the events of the log. The goroutine that applies entries calls its methods.
-type Listener interface {
-	fsm.Listener
-	// Missed reports that a snapshot of the leader has replaced the state. The changes and messages
-	// in between are unknown.
-	Missed()
-}
+// Missed is also called when a snapshot of the leader has replaced the state.
+type Listener = fsm.Listener
 
 // Limits for data in progress. They suit a LAN and commands of up to a few megabytes.
 const (
@@ -135,6 +131,7 @@ type Node struct {
 	recent       atomic.Pointer[Status]
 	memory       atomic.Int64
 	memoryPeak   atomic.Int64
+	showsFailure atomic.Bool // see commandFailed
 	memoryIsFull atomic.Bool
 	disk         atomic.Uint64 // free bytes
 	noRoom       atomic.Bool   // the logger waits for room

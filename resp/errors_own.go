@@ -34,3 +34,6 @@ const (
 	notExecutedTail = "; the command was not executed"
 	uncertainTail   = "; the command may or may not have taken effect"
 )
+
+// ErrCommandFailed is the reply to a command or transaction that has met a bug of redoubt.
+const ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"

@@ -46,6 +46,7 @@ func (m *Machine) Load(code []byte) (*Library, error) { return m.LoadNew(code, f
 
 // LoadNew is Load for a library that may still be refused. For surcharges see Limits.
 func (m *Machine) LoadNew(code []byte, surcharges bool) (*Library, error) {
+	m.loading = 0
 	l, source, errText := libraryHead(code)
 	if errText != "" {
 		return nil, errors.New(errText)

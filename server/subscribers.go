@@ -371,7 +371,7 @@ func (s *Server) Missed() {
 	}
 	subs.mu.Unlock()
 	if len(clients) > 0 {
-		s.log.Warn("subscribers are disconnected: a snapshot has replaced messages that they should have got", "event", "missed_messages", "clients", len(clients))
+		s.log.Warn("subscribers are disconnected: this node has missed messages for them", "event", "missed_messages", "clients", len(clients))
 	}
 	for c := range clients {
 		c.kill()

@@ -25,6 +25,7 @@ func (n *node) newApplier(store *fsm.Store, index, term uint64) *replica.Applier
 			a.Unanswered = append(n.report.Unanswered, a.Unanswered...)
 			n.report = a
 		},
+		Failed:   func(f fsm.Failure) { panic(f.Cause) },
 		Answered: func(*replica.Batch) {},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
 			store, err := replica.LoadSnapshot(n.dir, m, n.storeConfig())

@@ -1,0 +1,158 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"redoubt/pieces"
+	"redoubt/resp"
+)
+
+// reports are the changes and messages of one command that wait for the listener. A script can
+// make millions, so they are packed into blocks.
+type reports struct {
+	blocks  [][]byte
+	bytes   int
+	areLost bool     // there were too many
+	events  []string // a report has the position of its event in this list
+	words   [][]byte // memory that each reuses
+}
+
+type reportKind uint8
+
+const (
+	ownChange reportKind = iota // see Change.Own
+	otherChange
+	keyspaceNotification
+	keyeventNotification
+	plainMessage
+	shardMessage
+)
+
+type report struct {
+	kind   reportKind
+	number int // the database; for a message see observer.published
+	event  string
+	key    []byte
+	words  [][]byte // Change.Command, or the channel and the text of a message
+}
+
+const reportBlockBytes = 64 << 10
+
+func (rs *reports) add(kind reportKind, number int, event string, key []byte, words [][]byte) {
+	at := slices.Index(rs.events, event)
+	if at < 0 {
+		at, rs.events = len(rs.events), append(rs.events, event)
+	}
+	last, need := len(rs.blocks)-1, 5*binary.MaxVarintLen64+len(key)+bytesOf(words)
+	if last < 0 || cap(rs.blocks[last])-len(rs.blocks[last]) < need {
+		last, rs.blocks = last+1, append(rs.blocks, make([]byte, 0, max(need, reportBlockBytes)))
+	}
+	b := appendFlag(rs.blocks[last], key != nil)
+	for _, n := range [...]int{int(kind), number, at, len(words)} {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+	b = appendBytes(b, key)
+	for _, word := range words {
+		b = appendBytes(b, word)
+	}
+	rs.bytes += len(b) - len(rs.blocks[last])
+	rs.blocks[last] = b
+}
+
+// each calls visit for all reports, in order.
+func (rs *reports) each(visit func(r report)) {
+	for _, b := range rs.blocks {
+		number := func() int {
+			n, size := binary.Uvarint(b)
+			b = b[size:]
+			return int(n)
+		}
+		word := func() (word []byte) {
+			n := number()
+			word, b = b[:n:n], b[n:]
+			return word
+		}
+		for len(b) > 0 {
+			hasKey := number() == 1
+			r := report{kind: reportKind(number()), number: number(), event: rs.events[number()]}
+			words, key := number(), word()
+			if hasKey {
+				r.key = key
+			}
+			for rs.words = rs.words[:0]; len(rs.words) < words; r.words = rs.words {
+				rs.words = append(rs.words, word())
+			}
+			visit(r)
+			clear(rs.words)
+		}
+	}
+	if cap(rs.words) > maxIdleWords {
+		rs.words = nil
+	}
+}
+
+// reportsMark is a position to which cut returns.
+type reportsMark struct {
+	bytes   int
+	areLost bool
+}
+
+func (rs *reports) mark() reportsMark { return reportsMark{rs.bytes, rs.areLost} }
+
+// cut drops the reports after a mark. It keeps one block for the next ones.
+func (rs *reports) cut(m reportsMark) {
+	for rs.areLost = m.areLost; rs.bytes > m.bytes; {
+		last := len(rs.blocks) - 1
+		b := rs.blocks[last]
+		n := min(len(b), rs.bytes-m.bytes)
+		rs.blocks[last], rs.bytes = b[:len(b)-n], rs.bytes-n
+		if n == len(b) && (last > 0 || cap(b) > reportBlockBytes) {
+			rs.blocks = slices.Delete(rs.blocks, last, last+1)
+		}
+	}
+}
+
+// deliver passes the reports to the listener. Only now the numbers of receivers are known. deliver
+// returns replies with these numbers in place of the 0 that PUBLISH has replied.
+func (o *observer) deliver(replies []byte) []byte {
+	defer o.reports.cut(reportsMark{})
+	if o.reports.areLost {
+		o.listener.Missed()
+		return replies
+	}
+	var corrected []byte // replaces replies[start:done]
+	start, done := 0, 0
+	o.reports.each(func(r report) {
+		if n := o.pass(&r); n > 0 && r.number > 0 {
+			zero := r.number - len(":0\r\n")
+			if done == 0 {
+				start, done = zero, zero
+			}
+			corrected, done = resp.AppendInt(pieces.Append(corrected, replies[done:zero]), int64(n)), r.number
+		}
+	})
+	if done == 0 {
+		return replies
+	}
+	return pieces.Append(replies[:start], pieces.Append(corrected, replies[done:]))
+}
+
+// pass passes one report to the listener. For PUBLISH it returns the number of receivers.
+func (o *observer) pass(r *report) (receivers int) {
+	switch r.kind {
+	case ownChange, otherChange:
+		o.change = Change{
+			Index: o.state.index, Number: o.change.Number + 1, TimeMs: o.state.Date(),
+			DB: r.number, Event: r.event, Key: r.key, Own: r.kind == ownChange, Command: r.words,
+		}
+		o.listener.Changed(&o.change)
+	case keyspaceNotification:
+		o.listener.Published(notification("__keyspace@", r.number, r.key, []byte(r.event)))
+	case keyeventNotification:
+		o.listener.Published(notification("__keyevent@", r.number, []byte(r.event), r.key))
+	default:
+		return o.listener.Published(&Message{Channel: r.words[0], Text: r.words[1], Shard: r.kind == shardMessage})
+	}
+	return 0
+}

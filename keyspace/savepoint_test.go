@@ -1,0 +1,142 @@
+package keyspace
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+)
+
+// changer makes random changes of all kinds.
+type changer struct {
+	*Space
+	rng *rand.Rand
+}
+
+func (c changer) text() []byte {
+	return bytes.Repeat([]byte{byte(c.rng.IntN(3))}, []int{1, 20, 20, 20, 300, 1200}[c.rng.IntN(6)])
+}
+
+// edit changes the value of a key. The change is incomplete until put is called.
+func (c changer) edit() (put func()) {
+	db, key, other := c.rng.IntN(2), fmt.Append(nil, c.rng.IntN(4)), fmt.Append(nil, c.rng.IntN(4))
+	r := Record{Kind: []Kind{String, List, Hash, SortedSet}[c.rng.IntN(4)]}
+	existed := c.Get(db, c.Place(key), key, &r)
+	switch n := c.rng.IntN(60); {
+	case n == 0:
+		return func() { c.Flush(db) }
+	case n == 1:
+		return func() { c.Swap(0, 1) }
+	case n < 6 && existed:
+		r, key = c.Copy(&r), other
+	case r.Kind == String:
+		c.Write(&r, c.rng.IntN(r.Len()+20_000), c.text())
+	default:
+		it := c.EditItems(&r, r.Kind)
+		for range []int{1, 3, 150}[c.rng.IntN(3)] {
+			c.editItem(it)
+		}
+		if from := c.rng.IntN(it.Len() + 1); n < 20 {
+			it.RemoveBetween(from/2, from+c.rng.IntN(it.Len()-from+1))
+		}
+	}
+	return func() {
+		if r.Key = key; r.Items == nil || r.Items.Len() > 0 {
+			c.Put(db, c.Place(key), &r)
+		} else if existed {
+			c.Remove(db, c.Place(key), key)
+		}
+	}
+}
+
+func (c changer) editItem(it *Items) {
+	if c.rng.IntN(1000) == 0 {
+		c.journal.size += maxJournalBytes
+	}
+	name, adds := fmt.Appendf(nil, "%030d", c.rng.IntN(300)), c.rng.IntN(4) > 0 || it.Len() == 0
+	switch {
+	case it.kind == List && adds:
+		it.Insert(c.rng.IntN(it.Len()+1), &Record{Kind: String, Short: c.text()})
+	case it.kind == List:
+		it.Replace(c.rng.IntN(it.Len()), &Record{Kind: String, Short: c.text()})
+	case it.kind == Hash && adds:
+		it.Put(&Record{Kind: String, Key: name, Short: c.text(), ExpireAt: c.rng.Int64N(3)})
+	case it.kind == Hash:
+		it.Remove(name)
+	case adds:
+		it.SetScore(name, c.rng.Float64())
+	default:
+		it.RemoveMember(name)
+	}
+}
+
+// nest makes changes under a savepoint, and keeps them or rolls them back. With isLeftOpen it does
+// neither, as after a panic.
+func (c changer) nest(t *testing.T, depth int) (isLeftOpen bool) {
+	before, p := contentOfSpace(t, c.Space), c.Savepoint()
+	for i := c.rng.IntN(6); i > 0 && !isLeftOpen; i-- {
+		if depth < 2 && c.rng.IntN(4) == 0 {
+			isLeftOpen = c.nest(t, depth+1)
+		} else if put := c.edit(); c.rng.IntN(20) > 0 {
+			put()
+		} else {
+			isLeftOpen = true
+		}
+	}
+	switch {
+	case isLeftOpen && depth > 0 && c.rng.IntN(2) == 0:
+		return true
+	case !isLeftOpen && c.rng.IntN(3) > 0:
+		c.Keep(&p)
+	default:
+		if c.RollBack(&p); contentOfSpace(t, c.Space) != before {
+			t.Fatal("RollBack has not restored the content")
+		}
+	}
+	return false
+}
+
+// contentOfSpace checks the structure of a Space and its indexes, and returns its totals.
+func contentOfSpace(t *testing.T, s *Space) string {
+	if err := s.Check(); err != nil {
+		t.Fatal(err)
+	}
+	for db := range s.Databases() {
+		s.Walk(db, 0, func(_ Place, r *Record) bool {
+			if it := r.Items; it != nil && it.kind == SortedSet && (it.members != nil || it.Len() > maxSearched) {
+				again := s.Clone()
+				defer again.Release()
+				own := again.EditItems(&Record{Items: it}, SortedSet)
+				if own.indexMembers(); own.members.totals != it.members.totals {
+					t.Fatal("the index of a sorted set differs from its items")
+				}
+			}
+			return true
+		})
+	}
+	return fmt.Sprint(s.Digest(), s.Bytes(), s.SoonestMs())
+}
+
+// RollBack restores the content after any changes, also with nested savepoints, a full journal and
+// incomplete changes. Clones do not change.
+func TestRollBack(t *testing.T) {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	c := changer{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 0))}
+	for range 40 {
+		clone, want := c.Clone(), contentOfSpace(t, c.Space)
+		for range 5 {
+			c.nest(t, 0)
+		}
+		if contentOfSpace(t, clone) != want {
+			t.Fatal("a clone has changed")
+		}
+		clone.Release()
+		for range 10 {
+			c.nest(t, 0)
+		}
+	}
+	if len(c.clones) > 0 {
+		t.Errorf("%d clones were not released", len(c.clones))
+	}
+}

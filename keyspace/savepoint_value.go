@@ -1,0 +1,141 @@
+package keyspace
+
+import (
+	"fmt"
+	"slices"
+)
+
+// oldValue undoes one change of a collection or a long string. These change in place, so it is not
+// enough to save the record of their key.
+type oldValue struct {
+	undo     undoKind
+	hadIndex bool // the collection had Items.members
+	place    uint32
+	position int
+	order    uint64 // Items.order
+	length   int    // of the string
+	items    *Items
+	record   Record
+}
+
+type undoKind uint8
+
+const (
+	restoreItem    undoKind = iota // record at place
+	restoreMember                  // the same in Items.members
+	insertElement                  // record at position
+	replaceElement                 // by record at position
+	removeElement                  // at position
+	restoreItems                   // all of them, from record.Items
+	restoreBytes                   // record.Short at position of record.Long
+)
+
+func (old *oldValue) restore(s *Space) {
+	it, r := old.items, &old.record
+	switch old.undo {
+	case restoreBytes:
+		r.Long.write(&s.generations, old.position, r.Short)
+		r.Long.truncate(&s.generations, old.length)
+		return
+	case restoreItems:
+		it.tree, it.members = r.Items.tree, r.Items.members
+	case restoreItem:
+		it.restore(it.generations(), old.place, r)
+	case restoreMember:
+		it.members.restore(it.generations(), old.place, r)
+	case insertElement:
+		it.insert(it.generations(), old.position, r)
+	case replaceElement:
+		it.replace(it.generations(), old.position, r)
+	case removeElement:
+		it.removeBetween(it.generations(), old.position, old.position+1)
+	}
+	if it.order = old.order; !old.hadIndex {
+		it.members = nil
+	}
+}
+
+// maxSavedAtOnce is the number of items from which on a clone of their collection is cheaper.
+const maxSavedAtOnce = 128
+
+// mustSave reports whether the caller must save n items before it changes them.
+func (it *Items) mustSave(n int) bool {
+	j := &it.space.journal
+	if !j.isOpen || it.savedIn == j.epoch {
+		return false
+	}
+	if n < maxSavedAtOnce && !j.isFull() {
+		return true
+	}
+	it.save(restoreItems).record.Items = it.clone(it.space)
+	it.savedIn = j.epoch
+	j.size += int(it.totals.bytes) + maxChildren*savedBytes // the changes copy pages and nodes
+	return false
+}
+
+func (it *Items) save(undo undoKind) *oldValue {
+	j := &it.space.journal
+	j.values = append(j.values, oldValue{undo: undo, items: it, order: it.order, hadIndex: it.members != nil})
+	return &j.values[len(j.values)-1]
+}
+
+// saveItem saves the record with a key in t, which is it.tree or it.members.
+func (it *Items) saveItem(t *tree, place uint32, key []byte) {
+	if !it.mustSave(1) {
+		return
+	}
+	old := it.save(restoreItem)
+	if old.place = place; t == it.members {
+		old.undo = restoreMember
+	}
+	t.find(place, key, &old.record)
+	it.space.journal.own(&old.record, key)
+}
+
+// saveBetween saves the items at positions from ≤ i < to.
+func (it *Items) saveBetween(undo undoKind, from, to int) {
+	if from < 0 || to > it.Len() { // a panic in the middle of the change could not be undone
+		panic(fmt.Sprintf("keyspace: a change of the items from %d to %d of %d", from, to, it.Len()))
+	}
+	if !it.mustSave(to - from) {
+		return
+	}
+	if undo == removeElement {
+		it.save(undo).position = from
+		it.space.journal.size += savedBytes
+	}
+	for i := from; i < to; i++ {
+		old := it.save(undo)
+		old.position = from
+		old.place, old.record = it.at(i)
+		it.space.journal.own(&old.record, old.record.Key)
+	}
+}
+
+// saveBytes saves n bytes of a string from offset at on, and its length.
+func (j *journal) saveBytes(t *Text, at, n int) {
+	if !j.isOpen || j.isCovered {
+		return
+	}
+	at, start := min(at, t.length), len(j.bytes)
+	for chunk := range t.Chunks(at, min(at+n, t.length)) {
+		j.bytes = append(j.bytes, chunk...)
+	}
+	j.values = append(j.values, oldValue{undo: restoreBytes, position: at, length: t.length, record: Record{Long: t, Short: j.bytes[start:]}})
+	j.size += savedBytes + len(j.bytes) - start
+}
+
+// truncate shortens the Text to n bytes.
+func (t *Text) truncate(g *generations, n int) {
+	t.digest()
+	blocks := (n + blockBytes - 1) / blockBytes
+	for _, b := range t.blocks[blocks:] {
+		t.sum -= b.hash
+	}
+	t.blocks = slices.Delete(t.blocks, blocks, len(t.blocks))
+	if last := blocks - 1; n < t.length && last >= 0 && t.blocks[last].data != nil {
+		t.blocks[last].data = t.writableBlock(g, last)[:n-last*blockBytes]
+	}
+	t.length = n
+	t.digest()
+}
