@@ -18,22 +18,25 @@ const chaosUsage = `Test a real cluster with every kind of fault while clients u
 
 Usage: redoubt chaos [--rounds N] [--seed S] [--nodes N] [--round DURATION]
                      [--faults LIST] [--canary NAME] [--netns] [--tls] [--follow]
-                     [--out DIR] [--plan] [--json]
+                     [--duration DURATION] [--out DIR] [--plan] [--json]
        redoubt chaos node [--name value]…
 
 It starts nodes of this program on this machine. In each round, clients write and
 read through all nodes, while nodes are killed, paused, disconnected, slowed down or
 run out of disk space. Then all faults end, and five things are checked: every node
 accepts writes again; all nodes have the same state; every acknowledged write is
-there; all replies are linearizable; and a queue, the feed of changes and repeated
-requests have neither lost nor repeated anything. The seed determines the faults, but
-not how the processes react to them.
+there; all replies are linearizable; and a queue, the feed of changes, scripts,
+subscribers and repeated requests have neither lost nor repeated anything. The seed
+determines the faults, but not how the processes react to them. The report counts the
+elections that no fault has caused.
 
 After the first violation, it stops with exit code 1 and keeps histories, logs and
 data. If a history cannot be checked in time, the report says so, and the run does
 not count as a success.
 
   --rounds N        number of rounds (default 10)
+  --duration DURATION
+                    begin new rounds for this time, instead of --rounds
   --seed S          seed of the faults (default: a new one, which is printed)
   --nodes N         number of nodes (default 5)
   --round DURATION  time with faults in each round (default 2s)
@@ -75,6 +78,7 @@ func runChaos(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	f.Uint64Var(&o.config.Seed, "seed", randomUint64()>>32, "")
 	f.IntVar(&o.config.Nodes, "nodes", 5, "")
 	f.DurationVar(&o.config.Length, "round", 2*time.Second, "")
+	f.DurationVar(&o.config.Duration, "duration", 0, "")
 	f.StringVar(&o.faults, "faults", "", "")
 	f.StringVar(&o.config.Canary, "canary", "", "")
 	f.BoolVar(&o.config.Namespaces, "netns", false, "")
@@ -93,6 +97,8 @@ func runChaos(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		err = fmt.Errorf("chaos takes no argument %q", f.Arg(0))
 	case c.Rounds < 1:
 		err = fmt.Errorf("--rounds must be at least 1")
+	case c.Duration < 0 || c.Duration > 240*time.Hour:
+		err = fmt.Errorf("--duration must be between 0 and 240h")
 	case c.Nodes < 3 || c.Nodes > 9:
 		err = fmt.Errorf("--nodes must be between 3 and 9")
 	case c.Length < 500*time.Millisecond:
@@ -107,6 +113,9 @@ func runChaos(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	}
 	if err != nil {
 		return usageError(stderr, err, "redoubt help chaos")
+	}
+	if c := &o.config; c.Duration > 0 {
+		c.Rounds = int(c.Duration/c.Length) + 1 // at most, because checks take time, too
 	}
 	if o.plan {
 		return printPlan(&o.config, stdout, stderr)

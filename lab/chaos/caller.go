@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"context"
 	"errors"
 	"os"
 	"slices"
@@ -14,7 +15,7 @@ import (
 const (
 	dialTimeout = time.Second
 	// replyTimeout is longer than the nodes' --command-timeout. So it is reached only if a node is
-	// paused, or its machine has failed.
+	// paused or short of CPU, or its machine has failed.
 	replyTimeout = 5 * time.Second
 )
 
@@ -178,6 +179,27 @@ func (c *caller) command(patience time.Duration, args ...string) (resp.Value, ou
 		return resp.Value{}, out
 	}
 	return values[0], out
+}
+
+// insist repeats commands until all of them have a result, or ctx ends. On a busy machine any
+// command may fail without a fault. A second execution of the commands must do no harm.
+func (c *caller) insist(ctx context.Context, commands ...[]string) (values []resp.Value, out outcome) {
+	for {
+		values, out = nil, outcome{refused, "no connection"}
+		if c.connect() == nil {
+			c.conn.SetTimeout(healTimeout)
+			values, out = c.exchange(commands...)
+		}
+		for i := 0; i < len(values) && out.result == acknowledged; i++ {
+			out = judge(values[:i+1])
+		}
+		if out.result == acknowledged || out.result == unexpectedReply || ctx.Err() != nil {
+			return values, out
+		}
+		c.disconnect()
+		c.at++
+		sleep(ctx, refusedPause)
+	}
 }
 
 // exchange sends all commands together and reads all replies. The last reply determines the

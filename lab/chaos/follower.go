@@ -64,7 +64,7 @@ func (f *follower) figures() map[string]int {
 }
 
 func (f *follower) run(ctx context.Context, _ int, nodes []*cluster.Node) {
-	f.nodes = nodes
+	f.nodes = withFeed(nodes)
 	f.forget()
 	defer f.disconnect()
 	for ctx.Err() == nil {
@@ -154,7 +154,7 @@ func (f *follower) mistake(format string, args ...any) {
 
 // catchUp reads all changes up to now. It fails if no working node has them.
 func (f *follower) catchUp(ctx context.Context, nodes []*cluster.Node) (now changes.Position, err error) {
-	f.nodes = nodes
+	f.nodes = withFeed(nodes)
 	for now, err = f.now(); err != nil; now, err = f.now() {
 		if ctx.Err() != nil {
 			return now, err
@@ -193,7 +193,7 @@ func (f *follower) judge(ctx context.Context, nodes []*cluster.Node, history []O
 	defer f.disconnect()
 	f.judgeCopy(ctx, nodes)
 	f.judgeValues(history)
-	for _, n := range nodes {
+	for _, n := range withFeed(nodes) {
 		if err := f.audit(ctx, n); err != nil {
 			f.mistake("%v", err)
 		}
@@ -222,7 +222,7 @@ func (f *follower) judgeCopy(ctx context.Context, nodes []*cluster.Node) {
 		before, err := f.catchUp(ctx, nodes)
 		difference := ""
 		if err == nil {
-			difference, err = f.compare()
+			difference, err = f.compare(ctx)
 		}
 		if err == nil && difference == "" {
 			return
@@ -240,8 +240,8 @@ func (f *follower) judgeCopy(ctx context.Context, nodes []*cluster.Node) {
 }
 
 // compare returns a description of the first difference between the copy and the keyspace, or "".
-func (f *follower) compare() (difference string, err error) {
-	v, out := f.command(replyTimeout, "KEYS", "*")
+func (f *follower) compare(ctx context.Context) (difference string, err error) {
+	v, out := f.insist(ctx, []string{"KEYS", "*"})
 	if out.result != acknowledged {
 		return "", fmt.Errorf("KEYS: %s", out.why)
 	}
@@ -249,7 +249,7 @@ func (f *follower) compare() (difference string, err error) {
 	if err != nil {
 		return "", err
 	}
-	keys := sortedTexts(v)
+	keys := sortedTexts(v[0])
 	if copied := sortedTexts(mine); !slices.Equal(keys, copied) {
 		return fmt.Sprintf("the keyspace has %d keys, but the copy has %d%s", len(keys), len(copied), firstDifference(keys, copied)), nil
 	}
@@ -258,7 +258,7 @@ func (f *follower) compare() (difference string, err error) {
 		for _, key := range some {
 			dumps = append(dumps, []string{"DUMP", key})
 		}
-		values, out := f.exchange(dumps...)
+		values, out := f.insist(ctx, dumps...)
 		if out.result != acknowledged {
 			return "", fmt.Errorf("DUMP: %s", out.why)
 		}

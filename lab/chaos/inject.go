@@ -87,6 +87,8 @@ func (x *injector) enter(k Kind, n int) {
 func (x *injector) fault(ctx context.Context, f Fault) error {
 	one := x.cluster.Nodes[f.Nodes[0]]
 	switch f.Kind {
+	case None:
+		return nil
 	case KillLeader:
 		return x.killFor(ctx, f, f.Length, x.leader(f))
 	case KillOne:

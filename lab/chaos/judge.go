@@ -98,7 +98,7 @@ func (r *run) readBack(ctx context.Context, round int, history []Operation) []Op
 	r.load.readAll(healing, history)
 	err := r.cluster.AwaitEqualState(healing)
 	if err == nil {
-		err = r.checkLedger(healing, round)
+		err = r.checkLedger(ctx, round)
 	}
 	var diverged *cluster.DivergedError
 	switch {
@@ -114,8 +114,10 @@ func (r *run) readBack(ctx context.Context, round int, history []Operation) []Op
 const ledgerBatch = 500
 
 // checkLedger reads each acknowledged write of the run. Each round uses another node. It returns an
-// error if that node does not reply before ctx ends.
+// error if that node does not reply in time.
 func (r *run) checkLedger(ctx context.Context, round int) error {
+	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
+	defer cancel()
 	n := r.cluster.Nodes[round%len(r.cluster.Nodes)]
 	r.load.mu.Lock()
 	keys := r.load.ledger
@@ -182,7 +184,7 @@ func (r *run) judge(ctx context.Context, round int, history []Operation) error {
 
 // judgeOthers checks the results of the other workloads.
 func (r *run) judgeOthers(ctx context.Context, round int, history []Operation) {
-	limited, cancel := context.WithTimeout(ctx, healTimeout)
+	limited, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	for _, w := range r.others {
 		w.judge(limited, r.cluster.Nodes, history, func(kind, format string, args ...any) {

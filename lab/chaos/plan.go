@@ -35,6 +35,7 @@ const (
 	// A node joins and another one leaves: the leader, or a node whose machine has failed permanently.
 	ReplaceLeader Kind = "replace-leader"
 	ReplaceDead   Kind = "replace-dead"
+	None          Kind = "none" // shows what the load of the machine alone does
 )
 
 // exchanges reports whether the fault changes the members. A round has at most one such fault.
@@ -43,7 +44,7 @@ func (k Kind) exchanges() bool { return k == ReplaceLeader || k == ReplaceDead }
 // Kinds returns all kinds.
 func Kinds() []Kind {
 	return []Kind{KillLeader, KillOne, KillSeveral, KillAll, KillAgain, PauseLeader, PauseOne, StopLeader, RestartAll,
-		Partition, CutOffLeader, MuteLeader, DeafenLeader, OneWay, Slow, Lossy, LowDisk, FullDisk, SlowDisk, ReplaceLeader, ReplaceDead}
+		Partition, CutOffLeader, MuteLeader, DeafenLeader, OneWay, Slow, Lossy, LowDisk, FullDisk, SlowDisk, ReplaceLeader, ReplaceDead, None}
 }
 
 // ParseKinds parses a list that is separated by commas.

@@ -32,7 +32,8 @@ const (
 	// longestWait is the maximum timeout of a blocking command.
 	longestWait = time.Second
 	// returnTimeout limits the time until an element is back in the queue after its client disconnected.
-	// It is longer than the nodes' --command-timeout.
+	// It is longer than the nodes' --command-timeout. That grows on a busy machine, so an element
+	// counts as lost only after healTimeout.
 	returnTimeout = 5 * time.Second
 )
 
@@ -143,36 +144,36 @@ func (q *queue) note(out outcome) {
 func (q *queue) judge(ctx context.Context, nodes []*cluster.Node, _ []Operation, violate violate) {
 	c := &caller{nodes: nodes}
 	defer c.disconnect()
-	patient, cancel := context.WithTimeout(ctx, returnTimeout)
-	defer cancel()
-	left, moved, err := q.lists(c)
-	for (err != nil || len(q.jobs.missing(left, moved)) > 0) && patient.Err() == nil {
-		sleep(patient, refusedPause)
-		left, moved, err = q.lists(c)
-	}
-	if err != nil {
-		q.mistakes = append(q.mistakes, err.Error())
-	} else {
-		if missing := q.jobs.missing(left, moved); len(missing) > 0 {
-			q.counts["missing with a lost reply"] += len(missing)
-			if _, err := q.follower.catchUp(ctx, nodes); err != nil {
-				q.mistakes = append(q.mistakes, err.Error())
-			}
+	missing, mistakes := q.search(ctx, c)
+	for began := time.Now(); missing > 0 && ctx.Err() == nil; missing, mistakes = q.search(ctx, c) {
+		if waited := time.Since(began); waited > healTimeout || waited > returnTimeout && len(mistakes) == 0 {
+			q.counts["missing with a lost reply"] += missing
+			break
 		}
-		q.mistakes = append(q.mistakes, q.jobs.judge(left, moved, q.follower.atOnce)...)
+		sleep(ctx, 10*refusedPause)
 	}
+	q.mistakes = append(q.mistakes, mistakes...)
 	for _, m := range q.mistakes {
 		violate(WrongQueue, "%s", m)
 	}
 	q.mistakes = nil
 }
 
-// lists reads the queue and the destination of BLMOVE at the same moment.
-func (q *queue) lists(c *caller) (left, moved []string, err error) {
-	if c.connect() != nil {
-		return nil, nil, fmt.Errorf("no connection to %s", c.node().ID)
+// search returns the number of missing elements, and all errors.
+func (q *queue) search(ctx context.Context, c *caller) (missing int, mistakes []string) {
+	left, moved, err := q.lists(ctx, c)
+	if missing = len(q.jobs.missing(left, moved)); err == nil && missing > 0 {
+		_, err = q.follower.catchUp(ctx, c.nodes)
 	}
-	values, out := c.exchange([]string{"MULTI"}, []string{"LRANGE", q.key, "0", "-1"}, []string{"LRANGE", q.movedTo(), "0", "-1"}, []string{"EXEC"})
+	if err != nil {
+		return 0, []string{err.Error()}
+	}
+	return missing, q.jobs.judge(left, moved, q.follower.atOnce)
+}
+
+// lists reads the queue and the destination of BLMOVE at the same moment.
+func (q *queue) lists(ctx context.Context, c *caller) (left, moved []string, err error) {
+	values, out := c.insist(ctx, []string{"MULTI"}, []string{"LRANGE", q.key, "0", "-1"}, []string{"LRANGE", q.movedTo(), "0", "-1"}, []string{"EXEC"})
 	if out.result != acknowledged {
 		return nil, nil, fmt.Errorf("LRANGE: %s", out.why)
 	}

@@ -37,7 +37,8 @@ type Report struct {
 	FailoverSilent Times `json:"failover_silent"`
 	// Recovery is the time from the end of the last fault of a round until all nodes were ready and had
 	// acknowledged a write.
-	Recovery Times `json:"recovery"`
+	Recovery  Times     `json:"recovery"`
+	Elections Elections `json:"elections"`
 
 	Verdict    Verdict     `json:"verdict"`
 	Violations []Violation `json:"violations"`
@@ -82,6 +83,8 @@ const (
 	WrongReply      = "wrong reply"
 	WrongQueue      = "wrong queue"
 	WrongRequest    = "wrong request" // a request with REDOUBT ONCE
+	WrongScript     = "wrong script"
+	WrongMessage    = "wrong message"
 	WrongChanges    = "wrong changes"
 	WrongCopy       = "wrong copy" // the copy made by redoubt follow
 )
@@ -182,6 +185,11 @@ func (r *Report) Write(w io.Writer) {
 	row("failover", "process dies: %s", &r.Failover)
 	row("", "machine dies: %s", &r.FailoverSilent)
 	row("recovery", "%s", &r.Recovery)
+	e := &r.Elections
+	row("elections", "%d, of which no fault caused %d; %.0f s were without faults", e.Total, len(e.Uncaused), e.QuietSeconds)
+	if len(e.Uncaused) > 0 {
+		row("", "terms %v", e.Uncaused)
+	}
 	for _, v := range r.Violations[:min(shownViolations, len(r.Violations))] {
 		row("violation", "round %d: %s: %s", v.Round, v.Kind, v.Text)
 	}

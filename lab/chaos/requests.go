@@ -96,12 +96,13 @@ func (r *requests) judge(ctx context.Context, nodes []*cluster.Node, _ []Operati
 	for _, id := range r.open {
 		r.send(ctx, c, id)
 	}
-	list, out := c.command(replyTimeout, "LRANGE", r.key, "0", "-1")
+	lists, out := c.insist(ctx, []string{"LRANGE", r.key, "0", "-1"})
 	if out.result != acknowledged {
-		r.mistakes = append(r.mistakes, "LRANGE: "+out.why)
+		violate(WrongRequest, "LRANGE: %s", out.why)
+		return
 	}
 	var pushed []string
-	for _, element := range list.Array {
+	for _, element := range lists[0].Array {
 		pushed = append(pushed, element.Str)
 	}
 	for _, m := range append(r.mistakes, misplaced(pushed, r.places)...) {

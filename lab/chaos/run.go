@@ -14,13 +14,14 @@ import (
 
 // Config describes a run.
 type Config struct {
-	Program string // redoubt binary; the nodes run `redoubt chaos node`
-	Seed    uint64
-	Rounds  int
-	Nodes   int
-	Kinds   []Kind        // nil = all; ignored with a canary
-	Length  time.Duration // duration of a round until the faults are healed
-	Canary  string        // "", CanaryNoFsync or CanaryStaleReads
+	Program  string // redoubt binary; the nodes run `redoubt chaos node`
+	Seed     uint64
+	Rounds   int
+	Nodes    int
+	Kinds    []Kind        // nil = all; ignored with a canary
+	Length   time.Duration // duration of a round until the faults are healed
+	Duration time.Duration // no round begins after this time; 0 = no limit
+	Canary   string        // "", CanaryNoFsync or CanaryStaleReads
 	// Namespaces uses network namespaces and packet filters instead of proxies. It does not support slow
 	// links.
 	Namespaces bool
@@ -52,6 +53,8 @@ const (
 	// healTimeout limits the time until a cluster has recovered after the last fault. It is long,
 	// because the machine may be busy.
 	healTimeout = time.Minute
+	// compareTimeout limits the time to read and compare all data, which grow with each round.
+	compareTimeout = 5 * time.Minute
 	// checkTimeout limits the time to check one key.
 	checkTimeout = 30 * time.Second
 )
@@ -91,6 +94,9 @@ type run struct {
 	others  []workload
 	inject  *injector
 	report  *Report
+
+	disturbances []disturbance
+	logs         map[string]bool // files of all nodes, including former ones
 }
 
 // Run runs all rounds. It stops after the first violation and when ctx ends. Violations are in the
@@ -104,6 +110,7 @@ func Run(ctx context.Context, config Config) (report *Report, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
+	omitOneFeed(c, config.Nodes, c.Nodes[0])
 	starting, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	if err := c.Start(starting); err != nil {
@@ -136,6 +143,7 @@ func Run(ctx context.Context, config Config) (report *Report, err error) {
 
 func (r *run) rounds(ctx context.Context) error {
 	began := time.Now()
+	r.logs = map[string]bool{}
 	for i, round := range r.config.Plan() {
 		r.reportProgress(Progress{Round: i + 1, Faults: round.String()})
 		err := r.round(ctx, i+1, round)
@@ -157,7 +165,11 @@ func (r *run) rounds(ctx context.Context) error {
 			r.report.Verdict = Interrupted
 			break
 		}
+		if d := r.config.Duration; d > 0 && time.Since(began) >= d {
+			break
+		}
 	}
+	r.report.Elections = countElections(readElections(r.logs), r.disturbances, r.report.Seconds)
 	undecided := len(r.report.Undecided) > 0
 	if r.report.Verdict == NoViolation && undecided {
 		r.report.Verdict = Undecided
@@ -183,6 +195,7 @@ func (r *run) round(ctx context.Context, number int, round Round) error {
 		if err != nil {
 			return err
 		}
+		omitOneFeed(r.cluster, r.config.Nodes, joining)
 		r.inject.exchange.joining = joining
 	}
 	r.load.begin(number)
@@ -194,7 +207,10 @@ func (r *run) round(ctx context.Context, number int, round Round) error {
 	for _, w := range r.others {
 		wg.Go(func() { w.run(working, number, nodes) })
 	}
-	from := r.load.recorder.Now()
+	for _, n := range nodes {
+		r.logs[n.LogFile] = true
+	}
+	began, from := time.Now(), r.load.recorder.Now()
 	least := time.After(r.config.Length)
 	r.inject.run(ctx, round)
 	select {
@@ -203,6 +219,7 @@ func (r *run) round(ctx context.Context, number int, round Round) error {
 	}
 	healed := time.Now()
 	whole, err := r.heal(ctx, number)
+	r.noteDisturbance(round, began, nodes)
 	if whole {
 		r.report.Recovery.add(time.Since(healed))
 	}

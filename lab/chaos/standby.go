@@ -37,17 +37,17 @@ func (s *standby) figures() map[string]int { return s.counts }
 // follow returns the command. The end of ctx kills it.
 func (s *standby) follow(ctx context.Context, nodes []*cluster.Node, more ...string) *exec.Cmd {
 	var addrs []string
-	for _, n := range nodes {
+	for _, n := range withFeed(nodes) {
 		addrs = append(addrs, n.Addr)
 	}
-	args := []string{"follow", "--to", "redis://" + s.target.Nodes[0].Addr, "--addr", strings.Join(addrs, ","), "--timeout", "2s"}
+	args := []string{"follow", "--to", "redis://" + s.target.Nodes[0].Addr, "--addr", strings.Join(addrs, ",")}
 	return exec.CommandContext(ctx, s.program, append(args, more...)...)
 }
 
 func (s *standby) run(ctx context.Context, _ int, nodes []*cluster.Node) {
 	for ctx.Err() == nil {
 		following, kill := context.WithCancel(ctx)
-		cmd := s.follow(following, nodes)
+		cmd := s.follow(following, nodes, "--timeout", "2s")
 		if cmd.Start() == nil {
 			sleep(ctx, time.Duration(s.rng.Int64N(int64(longestFollow))))
 			if s.rng.IntN(3) == 0 {
@@ -76,12 +76,12 @@ func (s *standby) judge(ctx context.Context, nodes []*cluster.Node, _ []Operatio
 	const tries = 10 // keys can expire during the comparison
 	difference := ""
 	for range tries {
-		out, err := s.follow(ctx, nodes, "--until-caught-up").CombinedOutput()
+		out, err := s.follow(ctx, nodes, "--until-caught-up", "--timeout", healTimeout.String()).CombinedOutput()
 		if err != nil {
 			violate(WrongCopy, "redoubt follow: %v\n%s", err, out)
 			return
 		}
-		if difference = s.compare(); difference == "" {
+		if difference = s.compare(ctx); difference == "" {
 			return
 		}
 		sleep(ctx, refusedPause)
@@ -90,12 +90,9 @@ func (s *standby) judge(ctx context.Context, nodes []*cluster.Node, _ []Operatio
 }
 
 // compare returns the first difference between the target and the cluster, or "".
-func (s *standby) compare() string {
+func (s *standby) compare(ctx context.Context) string {
 	ask := func(c *caller, commands ...[]string) (texts []string, why string) {
-		if err := c.connect(); err != nil {
-			return nil, err.Error()
-		}
-		values, out := c.exchange(commands...)
+		values, out := c.insist(ctx, commands...)
 		if out.result != acknowledged {
 			return nil, out.why
 		}

@@ -24,5 +24,5 @@ type violate func(kind, format string, args ...any)
 
 func newWorkloads(seed uint64, now func() int64) []workload {
 	f := newFollower(seed)
-	return []workload{newRequests(seed), newQueue(seed, now, f), f} // the queue uses the follower's results, so the follower must be last
+	return []workload{newRequests(seed), newScripts(seed), newListeners(seed), newQueue(seed, now, f), f} // the queue uses the follower's results, so the follower must be last
 }
