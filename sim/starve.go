@@ -20,7 +20,7 @@ func (w *World) starve(f Fault, n *node) func() {
 		w.after(f.Arg*500+n.rng.Int64N(f.Arg*500), func() {
 			if !w.healed {
 				resume()
-				w.after(5000+n.rng.Int64N(15_000), again)
+				w.after(pick[int64](n.rng, 30, 30, 30, 30, 30, 30, 30, 350)*1000, again)
 			}
 		})
 	}
@@ -40,7 +40,7 @@ func (p *Plan) starve(rng *rand.Rand) {
 	for i := range 5 {
 		p.Clients = append(p.Clients, ClientPlan{Index: i, Operations: 40, Pipeline: 1})
 	}
-	f := Fault{Kind: FaultStarve, AtMs: 1000, ForMs: p.DurationMs, Arg: pick[int64](rng, 130, 400, 900)}
+	f := Fault{Kind: FaultStarve, AtMs: 1000, ForMs: p.DurationMs, Arg: pick[int64](rng, 110, 400, 1200)}
 	count := pick(rng, 1, p.Nodes)
 	for f.Node = range count {
 		f.Leader = count == 1 && rng.IntN(3) > 0
