@@ -266,6 +266,7 @@ func (f *fingerprint) progress(c *Core, p *progress) {
 	f.flag(p.verify)
 	f.flag(p.down)
 	f.flag(p.lowDisk)
+	f.flag(p.behind)
 	f.number(p.goal)
 	if p.goal > 0 {
 		f.number(min(c.ticks-p.goalTick, uint64(c.cfg.ElectionTicks)))
