@@ -1,5 +1,7 @@
 package fsm
 
+import "redoubt/acl"
+
 // A command that reads much data must not delay the commands after it. The amount of work is
 // not known before the execution. So the command starts normally and counts its steps. If it
 // passes a limit, it is aborted and runs again in another goroutine, on a view.
@@ -32,7 +34,7 @@ func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []b
 	}
 	s.observer.counters = before
 	for i := range batch {
-		if c := &batch[i]; c.Watched != nil { // WATCH will record its keys again
+		if c := &batch[i]; c.Watched != nil && s.denied(c).Reason == acl.Allowed { // WATCH will record its keys again
 			*c.Watched = (*c.Watched)[:len(*c.Watched)-len(c.Args[1:])]
 		}
 	}

@@ -90,3 +90,17 @@ func TestViewIsReadWhileTheStoreChanges(t *testing.T) {
 		checkStore(t, s)
 	}
 }
+
+// A batch that is too long takes back only the keys that its WATCH commands have recorded.
+func TestLongReadWithRefusedWatch(t *testing.T) {
+	l := newLimited(t, "many elements")
+	l.apply(commandsOf("ACL SETUSER default resetkeys ~k")...)
+	for earlier := range 2 {
+		watched := make([]Watch, earlier)
+		batch := commandsOf("WATCH k", "WATCH secret", "LRANGE k 0 -1")
+		batch[0].Watched, batch[1].Watched = &watched, &watched
+		if _, ok := l.origin.TryReadBatch(batch, 1, 100, nil); ok || len(watched) != earlier {
+			t.Errorf("answered: %v; %d keys are watched, want %d", ok, len(watched), earlier)
+		}
+	}
+}
