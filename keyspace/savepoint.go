@@ -120,8 +120,8 @@ func truncate[T any](saved []T, n int) []T {
 
 func (j *journal) isFull() bool { return j.size > maxJournalBytes }
 
-// saveKey saves a key that is about to change. next is its new collection, if it has one.
-func (s *Space) saveKey(db int, place Place, key []byte, next *Items) {
+// saveKey saves a key that is about to change. next is its new record.
+func (s *Space) saveKey(db int, place Place, key []byte, next *Record) {
 	switch j := &s.journal; {
 	case !j.isOpen || j.isCovered:
 	case j.isFull():
@@ -131,8 +131,10 @@ func (s *Space) saveKey(db int, place Place, key []byte, next *Items) {
 		r := &j.keys[len(j.keys)-1].record
 		s.Get(db, place, key, r)
 		j.own(r, key)
-		if r.Items != nil && r.Items != next { // only the journal keeps it in memory now
+		if r.Items != nil && r.Items != next.Items { // only the journal keeps it in memory now
 			j.size += int(r.Items.totals.bytes)
+		} else if r.Long != nil && r.Long == next.Long { // the key still has it
+			j.size -= r.Len()
 		}
 	}
 }

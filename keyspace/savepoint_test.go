@@ -140,3 +140,37 @@ func TestRollBack(t *testing.T) {
 		t.Errorf("%d clones were not released", len(c.clones))
 	}
 }
+
+// The journal stops growing when it has a clone, also if there are many inner savepoints.
+func TestFullJournalDoesNotGrow(t *testing.T) {
+	s, key := New(1, Secret{1, 2}), []byte("k")
+	outer := s.Savepoint()
+	s.journal.size += maxJournalBytes + 1
+	for range 100 {
+		inner := s.Savepoint()
+		s.Keep(&inner)
+		r := Record{Key: key}
+		s.Get(0, s.Place(key), key, &r)
+		s.EditItems(&r, Hash).Put(&Record{Kind: String, Key: key, Short: make([]byte, 2*maxInline)})
+		s.Put(0, s.Place(key), &r)
+	}
+	if n := len(s.journal.values); n > 0 {
+		t.Errorf("the journal has %d values", n)
+	}
+	if s.RollBack(&outer); s.Len(0) != 0 {
+		t.Error("RollBack has not removed the key")
+	}
+}
+
+// Small changes of a long string need no clone. With a clone they would copy its table of blocks.
+func TestSmallChangesOfALongString(t *testing.T) {
+	s, r := New(1, Secret{1, 2}), Record{Kind: String, Key: []byte("k")}
+	s.Savepoint()
+	for range 10 {
+		s.Write(&r, maxJournalBytes, []byte{1})
+		s.Put(0, s.Place(r.Key), &r)
+	}
+	if len(s.clones) > 0 {
+		t.Error("the journal has made a clone")
+	}
+}

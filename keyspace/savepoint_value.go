@@ -64,6 +64,9 @@ func (it *Items) mustSave(n int) bool {
 	if !j.isOpen || it.savedIn == j.epoch {
 		return false
 	}
+	if j.isCovered && !it.space.frozen(it.made) { // it is newer than the clone, so RollBack drops it
+		return false
+	}
 	if n < maxSavedAtOnce && !j.isFull() {
 		return true
 	}

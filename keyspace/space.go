@@ -52,7 +52,7 @@ func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
 // point into the replaced record. It takes ownership of Long and Items.
 func (s *Space) Put(db int, place Place, r *Record) {
-	s.saveKey(db, place, r.Key, r.Items)
+	s.saveKey(db, place, r.Key, r)
 	s.databases[db].put(&s.generations, uint32(place), canonical(&s.generations, r))
 }
 
@@ -89,7 +89,7 @@ func (r *Record) with(short []byte, long *Text) *Record {
 
 // Remove removes a key, which must exist.
 func (s *Space) Remove(db int, place Place, key []byte) {
-	s.saveKey(db, place, key, nil)
+	s.saveKey(db, place, key, &Record{})
 	s.databases[db].remove(&s.generations, uint32(place), key)
 }
 
