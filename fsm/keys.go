@@ -106,10 +106,11 @@ func copyKey(c *call) {
 		c.int(0)
 		return
 	}
-	c.countMemory(r.CopyBytes())
+	// The copy shares memory with its source, but only until a node loads a snapshot.
+	size := int(c.store.space.RecordBytes(source, c.store.space.Place(from), from))
+	c.store.meter.Count(2*r.CopyBytes()/copiedBytes, size)
 	if target != source { // a node that reports changes serializes the value
-		size := int(c.store.space.RecordBytes(source, c.store.space.Place(from), from))
-		c.store.meter.Count(size/hashedBytes, size)
+		c.count(size / hashedBytes)
 	}
 	r = c.store.space.Copy(&r)
 	e := c.editIn(target, to)

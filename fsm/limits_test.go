@@ -235,3 +235,54 @@ func TestSurchargesBeginAtLevel2(t *testing.T) {
 		}
 	}
 }
+
+// nearlyFull returns nodes whose commands may take about 1 MB.
+func nearlyFull(t *testing.T) *limited {
+	l := newLimited(t, "nothing")
+	l.set(commandMaxSteps, 1e9)
+	l.set(maxMemory, 1<<20)
+	l.apply(commandsOf("SETRANGE zeros 66000000 x")...)
+	return l
+}
+
+// A copy shares the memory of its source only until a node loads a snapshot.
+func TestCopiesCountWithTheirFullSize(t *testing.T) {
+	l := nearlyFull(t)
+	l.apply(command(0, "HSET", "h", "f", strings.Repeat("x", 700_000)))
+	l.refuses(commandsOf("COPY h m")[0], resp.ErrTooMuchMemory)
+}
+
+// A command unpacks a small collection again for each time that it names the key.
+func TestUnpackedCollectionsCount(t *testing.T) {
+	l, long := nearlyFull(t), strings.Repeat("x", 700)
+	l.apply(commandsOf("ZADD one 1 a", "ZADD z 1 a 2 "+long, "XADD s 1 a "+long, "XGROUP CREATE s g $")...)
+	for _, c := range commandsOf(
+		"ZINTERSTORE m 3001 one"+strings.Repeat(" z", 3000),
+		"XREADGROUP GROUP g c STREAMS"+strings.Repeat(" s", 3000)+strings.Repeat(" >", 3000),
+	) {
+		l.refuses(c, resp.ErrTooMuchMemory)
+	}
+}
+
+// The memory that a command of a transaction has replaced or released does not count for the next.
+func TestTransactionReusesMemory(t *testing.T) {
+	l := nearlyFull(t)
+	if reply := l.apply(transactionOf(200, "SET a "+strings.Repeat("x", 12_000))); reply[0] != '*' {
+		t.Errorf("the reply is %q", reply)
+	}
+}
+
+// Only scores cost the time for parsing. Many members look like long numbers.
+func TestMembersAreNotCountedAsNumbers(t *testing.T) {
+	const number = "1.0000000000000000000001"
+	for line, isScore := range map[string]bool{
+		"ZADD k 1 ?": false, "ZREM k ?": false, "ZSCORE k ?": false,
+		"ZADD k ? a": true, "ZCOUNT k 0 ?": true, "ZCOUNT k (? 2": true, "ZUNION 1 k WEIGHTS ?": true,
+	} {
+		l := newLimited(t, "nothing")
+		l.apply(commandsOf("REDOUBT ONCE 1000-a " + strings.Replace(line, "?", number, 1))...)
+		if steps := l.origin.newMeter().steps - l.origin.meters.writes.steps; (steps > 200) != isScore {
+			t.Errorf("%s takes %d steps", line, steps)
+		}
+	}
+}

@@ -25,7 +25,7 @@ type meter struct {
 
 	space        *keyspace.Space
 	maxBytes     int64 // for the data and commandBytes together
-	commandBytes int64 // the memory that the current command or transaction has taken
+	commandBytes int64 // the memory that the current command has taken
 	freeBytes    int64 // the memory that commands may still take before maxBytes applies
 }
 
@@ -92,7 +92,7 @@ func (c *call) countArguments() {
 		return // WATCH must not fail, or the transaction would run without it
 	}
 	c.count(len(c.args) + bytesOf(c.args)/copiedBytes)
-	if c.spec.Categories&(CategorySortedSet|CategoryGeo|CategoryBlocking) != 0 {
+	if c.spec.Categories&(CategoryGeo|CategoryBlocking) != 0 {
 		for _, arg := range c.args[1:] {
 			c.countNumber(arg)
 		}

@@ -139,6 +139,7 @@ func (c *call) addScores(o zaddOptions) {
 	}
 	members := make([]scoredMember, len(pairs)/2)
 	for i := range members {
+		c.countNumber(pairs[2*i])
 		score, ok := parseDouble(pairs[2*i])
 		if !ok {
 			c.err(resp.ErrNotFloat)

@@ -185,6 +185,9 @@ func (c *call) parseCombination(args [][]byte, options combinationOptions) (o sc
 		}
 		o.inputs = append(o.inputs, scoredSet{c.store.space.Items(&r), r.Kind, 1})
 	}
+	for _, word := range rest[n:] { // it may be a weight
+		c.countNumber(word)
+	}
 	for rest = rest[n:]; len(rest) > 0; {
 		words, errText := o.option(options, rest)
 		if errText != "" {

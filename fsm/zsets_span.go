@@ -35,8 +35,8 @@ func (c *call) parseSpan(by rangeBy, low, high []byte) (s span, ok bool) {
 	switch by {
 	case byScore:
 		var scores scoreSpan
-		scores.low, ok1 = parseScoreEnd(low, false)
-		scores.high, ok2 = parseScoreEnd(high, true)
+		scores.low, ok1 = c.parseScoreEnd(low, false)
+		scores.high, ok2 = c.parseScoreEnd(high, true)
 		s, text = scores, resp.ErrMinMaxNotFloat
 	case byLex:
 		var members lexSpan
@@ -62,8 +62,9 @@ func (s rankSpan) find(items *keyspace.Items, _ bool, _ int) (from, to int) { re
 type scoreSpan struct{ low, high []byte }
 
 // parseScoreEnd reads a score. A "(" before it excludes the score.
-func parseScoreEnd(b []byte, isHigh bool) (key []byte, ok bool) {
+func (c *call) parseScoreEnd(b []byte, isHigh bool) (key []byte, ok bool) {
 	b, excluded := bytes.CutPrefix(b, []byte("("))
+	c.countNumber(b)
 	score, ok := parseLooseDouble(b)
 	if !ok {
 		return nil, false

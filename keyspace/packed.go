@@ -43,7 +43,9 @@ func (it *Items) packed() (b []byte, ok bool) {
 // open converts a small collection to a tree.
 func (it *Items) open() {
 	if len(it.small) > 0 {
-		it.space.count(it.Len()/4, 0)
+		if m := it.space.meter; m != nil {
+			m.Count(it.Len()/4, len(it.small)+it.Len()*(entryOf(true)+1))
+		}
 		it.root.page = it.space.unpack(it.kind, it.small, 0)
 		it.small = nil
 	}
