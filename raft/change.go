@@ -254,8 +254,11 @@ func (c *Core) continueChange() {
 		return
 	}
 	for _, m := range config.Members {
+		if m.Role != Joining {
+			continue
+		}
 		p := ld.progress[m.ID]
-		if m.Role != Joining || m.Incarnation == 0 || !p.caughtUp(c.log.last(), c.ticks, c.ElectionTicks()) {
+		if m.Incarnation == 0 || !p.caughtUp(c.log.last(), c.ticks, c.ElectionTicks()) {
 			continue
 		}
 		if next := config.makeVoter(m.ID); !p.behind && c.upHaveQuorum(&next) {

@@ -9,6 +9,9 @@ func (c *Core) config() *Configuration { return c.configs.latest() }
 // base.
 func (c *Core) ConfigAt(index uint64) Configuration { return c.configs.at(index) }
 
+// Config returns the configuration in force. Its slices are read-only.
+func (c *Core) Config() Configuration { return *c.config() }
+
 // Member returns a member of the configuration in force.
 func (c *Core) Member(id NodeID) (Member, bool) { return c.config().member(id) }
 

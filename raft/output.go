@@ -77,6 +77,12 @@ func (c *Core) takeWrite() *Write {
 	return &w
 }
 
+// Reuse gives the Sends of the last Flush back. The next turn overwrites them.
+func (c *Core) Reuse(sends []Send) {
+	clear(sends)
+	c.sends = append(sends[:0], c.sends...)
+}
+
 // Status returns a copy of the core's state.
 func (c *Core) Status() Status {
 	member, _ := c.config().member(c.cfg.ID)

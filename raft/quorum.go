@@ -11,7 +11,7 @@ func quorum(n int) int { return n/2 + 1 }
 
 // Joint reports whether c is a joint configuration (§6).
 func (c *Configuration) Joint() bool {
-	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.Outgoing })
+	return c.size(outgoing) > 0
 }
 
 // HasQuorum reports whether the members for which has is true can decide: they must be a
@@ -19,8 +19,8 @@ func (c *Configuration) Joint() bool {
 func (c *Configuration) HasQuorum(has func(m Member) bool) bool {
 	majority := func(voter electorate) bool {
 		n := 0
-		for _, m := range c.Members {
-			n += count(voter(&m) && has(m))
+		for i := range c.Members {
+			n += count(voter(&c.Members[i]) && has(c.Members[i]))
 		}
 		return n >= quorum(c.size(voter))
 	}

@@ -78,10 +78,11 @@ func encodeReport(c checkpoints, now Checkpoint) []byte {
 	return now.append(b)
 }
 
-func decodeReport(b []byte) checkpoints {
-	c := make(checkpoints, min(len(b)/checkpointBytes, checkpointsKept+1))
-	for i := range c {
-		c[i] = readCheckpoint(b[i*checkpointBytes:])
+// decodeReport reuses the memory of old.
+func decodeReport(old checkpoints, b []byte) checkpoints {
+	c := old[:0]
+	for i := range min(len(b)/checkpointBytes, checkpointsKept+1) {
+		c = append(c, readCheckpoint(b[i*checkpointBytes:]))
 	}
 	return c
 }

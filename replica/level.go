@@ -20,7 +20,7 @@ type levels struct {
 
 // heardLevel records the level that a member reports.
 func (m *Machine) heardLevel(msg *peer.Message) {
-	if msg.Level > 0 {
+	if msg.Level > 0 && m.levels.inForce < m.limits.HighestLevel {
 		m.levels.highest[msg.From] = msg.Level
 	}
 }

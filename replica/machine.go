@@ -327,6 +327,7 @@ func (m *Machine) Flush() Effects {
 			NeedsClock: s.Msg.Type == raft.MsgReadIndex && m.reads.wantClock(s.Msg.ID),
 		}, s.After)
 	}
+	m.Core.Reuse(out.Sends)
 	if out.Install != nil {
 		m.install(*out.Install)
 	}
@@ -468,7 +469,7 @@ func (m *Machine) contactTicks() uint64 {
 	if leader != m.Core.ID() {
 		return m.ticks - m.heard[leader] // without a leader: since the start
 	}
-	config := m.Core.Status().Config
+	config := m.Core.Config()
 	age := func(id raft.NodeID) uint64 {
 		if id == leader {
 			return 0

@@ -72,7 +72,7 @@ func (m *Machine) OtherCluster(at raft.NodeID, successor bool) {
 	if a.ledTick > 0 || m.ticks == 0 || m.upMs()-a.aloneMs < astrayMs {
 		return
 	}
-	config := m.Core.Status().Config
+	config := m.Core.Config()
 	foreign := func(member raft.Member) bool { _, ok := a.foreignAtMs[member.ID]; return ok }
 	if m.isMember(at) && (successor || config.HasQuorum(foreign)) {
 		m.refusal = fmt.Errorf("%w: another cluster answers at the address of %s", ErrRefused, names(a.foreignAtMs))

@@ -3,7 +3,6 @@ package replica
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 
 	"redoubt/fsm"
@@ -44,7 +43,7 @@ func (m *Machine) heardClock(msg *peer.Message) {
 // could be the median. Then it returns the one that is nearest to the time in the log.
 func (m *Machine) votersClockMs() int64 {
 	reports, voters := make([]logTime, 0, 8), 1
-	for _, member := range m.Core.ConfigAt(math.MaxUint64).Members {
+	for _, member := range m.Core.Members() {
 		if member.ID == m.Core.ID() || member.Role != raft.Voter && !member.Outgoing {
 			continue
 		}

@@ -137,7 +137,7 @@ func (m *Machine) tickCopies() {
 	}
 	if m.upMs() >= c.saveMs && !c.saving {
 		c.saveMs = m.upMs() + saveRunsMs
-		if len(m.Core.Status().Config.Members) > 1 {
+		if len(m.Core.Members()) > 1 {
 			c.saving, m.fx.SaveRuns = true, m.RunsToSave()
 		}
 	}
@@ -168,7 +168,7 @@ func (m *Machine) RunsSaved(durable bool) {
 	if c.saving = false; durable {
 		c.runs.Saves++
 	}
-	for _, member := range m.Core.Status().Config.Members {
+	for _, member := range m.Core.Members() {
 		if member.ID != m.Core.ID() {
 			c.tell(member.ID)
 		}

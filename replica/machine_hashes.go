@@ -3,7 +3,6 @@ package replica
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"redoubt/peer"
@@ -96,7 +95,7 @@ func (m *Machine) reportHashes() {
 		return
 	}
 	report := peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{encodeReport(h.own, h.now)}}
-	for _, member := range m.Core.ConfigAt(math.MaxUint64).Members {
+	for _, member := range m.Core.Members() {
 		if member.ID != m.Core.ID() {
 			m.send(peer.Message{Message: raft.Message{From: m.Core.ID(), To: member.ID}, Replica: report}, 0)
 		}
@@ -109,13 +108,13 @@ func (m *Machine) heardHashes(msg *peer.Message) {
 	if !ok || member.Incarnation != msg.Incarnation || len(msg.Replica.Data) != 1 {
 		return
 	}
-	m.hashes.reports[msg.From] = decodeReport(msg.Replica.Data[0])
+	m.hashes.reports[msg.From] = decodeReport(m.hashes.reports[msg.From], msg.Replica.Data[0])
 	m.compareHashes()
 }
 
 // compareHashes looks for the newest checkpoint at which a majority agrees.
 func (m *Machine) compareHashes() {
-	h, config := &m.hashes, m.Core.ConfigAt(math.MaxUint64)
+	h, config := &m.hashes, m.Core.Config()
 	m.findDiffering(&config)
 	differsAt := uint64(0)
 	for own := range h.newestFirst {
@@ -226,6 +225,9 @@ func (m *Machine) shareCheckpoint(config *raft.Configuration) {
 // showHashes updates the problems that follow from the hashes.
 func (m *Machine) showHashes() {
 	h := &m.hashes
+	if len(m.problems)+len(h.differing) == 0 && !m.unconfirmed() && h.contradicted == 0 {
+		return
+	}
 	show := func(name string, is, unready bool, format string, args ...any) {
 		if is {
 			m.Raise(Problem{Name: name, Text: fmt.Sprintf(format, args...), Unready: unready})

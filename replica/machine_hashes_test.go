@@ -132,7 +132,7 @@ func TestOlderCheckpointDoesNotEndADifference(t *testing.T) {
 func TestGoldenReport(t *testing.T) {
 	const golden = "\x01\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x03\x00\x00\x00\x00\x00\x00\x00\x04\x00\x00\x00\x00\x00\x00\x00"
 	want := checkpoints{{1, 2}, {3, 4}}
-	if got := encodeReport(want[:1], want[1]); string(got) != golden || !slices.Equal(decodeReport(got), want) {
-		t.Errorf("the report is %q, and is read as %v", got, decodeReport(got))
+	if got := encodeReport(want[:1], want[1]); string(got) != golden || !slices.Equal(decodeReport(nil, got), want) {
+		t.Errorf("the report is %q, and is read as %v", got, decodeReport(nil, got))
 	}
 }

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"math"
 
 	"redoubt/fsm"
 	"redoubt/peer"
@@ -52,7 +51,7 @@ func (m *Machine) tickMemory() {
 		return
 	}
 	least := uint64(0)
-	for _, member := range m.Core.ConfigAt(math.MaxUint64).Members {
+	for _, member := range m.Core.Members() {
 		limit := m.memoryOf(member.ID)
 		if l.tooSmall(limit) {
 			limit = l.inForce

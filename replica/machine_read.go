@@ -170,6 +170,9 @@ func (r *reads) expire(upMs int64, text string) {
 
 // sortedKeys makes loops over maps repeatable.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
+	if len(m) == 0 {
+		return nil // each tick comes here, and a loop over an empty map is not free
+	}
 	keys := make([]K, 0, len(m))
 	for k := range m {
 		keys = append(keys, k)

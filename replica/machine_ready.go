@@ -176,6 +176,9 @@ func (m *Machine) delay() (name, text string) {
 
 // reportDelay makes the list of problems agree with the samples.
 func (m *Machine) reportDelay() {
+	if !m.writeSample.late && !m.readSample.late && len(m.problems) == 0 {
+		return
+	}
 	name, text := m.delay()
 	for _, problem := range []string{ProblemDiskStalled, ProblemBehind} {
 		if problem == name {

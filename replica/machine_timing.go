@@ -170,10 +170,13 @@ func (m *Machine) majorityDelay() Micros {
 		}
 		return unknown
 	}
-	config, least := m.Core.ConfigAt(math.MaxUint64), unknown
+	config, least := m.Core.Config(), unknown
 	for _, member := range config.Members {
 		if d := delay(member.ID); d < least && config.HasQuorum(func(o raft.Member) bool { return delay(o.ID) <= d }) {
 			least = d
+		}
+		if least == 0 {
+			break
 		}
 	}
 	if least == unknown {

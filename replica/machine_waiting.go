@@ -42,6 +42,9 @@ func (m *Machine) heardWaiting(msg *peer.Message) {
 
 func (m *Machine) tickWaiters() {
 	w := &m.waiters
+	if len(w.nodes)+len(w.heard)+len(w.gone) == 0 {
+		return
+	}
 	for _, since := range sortedKeys(w.gone) {
 		if b := w.gone[since]; b.Answered() {
 			delete(w.gone, since)

@@ -45,6 +45,9 @@ func (m *Machine) Raise(p Problem) {
 
 // Resolve ends the problem with this name, if there is one.
 func (m *Machine) Resolve(name string) {
+	if len(m.problems) == 0 {
+		return
+	}
 	if i, found := m.problems.find(name); found {
 		m.problems = slices.Concat(m.problems[:i], m.problems[i+1:])
 	}

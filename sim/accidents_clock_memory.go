@@ -59,7 +59,7 @@ func (c *clockOracle) turned(n *node) {
 	if n.faults.clockMs == 0 || c.unsure {
 		return
 	}
-	config := n.machine.Core.ConfigAt(1 << 62)
+	config := n.machine.Core.Config()
 	c.wrong, c.unsure = n, c.wrong != nil && c.wrong != n || voters(&config) == 1
 }
 

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"runtime"
 	"runtime/debug"
 	"testing"
 )
@@ -9,7 +10,8 @@ import (
 // seconds, 300 operations, all faults and all oracles. The garbage collector has the same setting
 // as in redoubt sim. GOMAXPROCS=1 limits the run to one core.
 func BenchmarkSeed(b *testing.B) {
-	defer debug.SetGCPercent(debug.SetGCPercent(1000))
+	defer runtime.KeepAlive(make([]byte, 32<<20))
+	defer debug.SetGCPercent(debug.SetGCPercent(300))
 	r := &Runner{}
 	seed := uint64(0)
 	for b.Loop() {

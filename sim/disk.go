@@ -365,10 +365,11 @@ func (n *inode) settle(rng *rand.Rand) {
 // files returns the sorted names of the files below dir.
 func (d *disk) files(dir string) []string {
 	var names []string
-	for _, name := range sortedKeys(d.names) {
-		if !d.names[name].dir && strings.HasPrefix(name, dir) {
+	for name, n := range d.names {
+		if !n.dir && strings.HasPrefix(name, dir) {
 			names = append(names, name)
 		}
 	}
+	slices.Sort(names)
 	return names
 }

@@ -167,9 +167,11 @@ func (n *node) receive(msg *peer.Message) {
 		}
 		return
 	}
-	r.Data = slices.Clone(r.Data)
-	for i := range r.Data {
-		r.Data[i] = bytes.Clone(r.Data[i])
+	if r.Type != peer.MsgHashes { // these are frequent, and the receiver only reads them
+		r.Data = slices.Clone(r.Data)
+		for i := range r.Data {
+			r.Data[i] = bytes.Clone(r.Data[i])
+		}
 	}
 	if w.tracing() && r.Type != peer.MsgHashes && msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgHeartbeatReply {
 		w.tracef("%s -> %s %s", msg.From, n.id, describe(msg))

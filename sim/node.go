@@ -64,6 +64,8 @@ type process struct {
 
 	alteration alteration
 
+	onTick, onTurn func() // each use of a method as a value would allocate memory
+
 	inbox         []inboxItem
 	handled       []inboxItem // inbox of the last turn, kept to reuse its memory
 	turning       bool        // a turn is scheduled
@@ -183,7 +185,7 @@ func (n *node) start() {
 			return
 		}
 	}
-	n.process = &process{log: log, sending: map[int]*transfer{}}
+	n.process = &process{log: log, onTick: n.tick, onTurn: n.turn, sending: map[int]*transfer{}}
 	if rec.SnapshotFile != nil {
 		n.snapshotBytes = rec.SnapshotFile.Size
 	}
@@ -323,7 +325,7 @@ func (n *node) tick() {
 		n.machine.Stalled(int(lost))
 	}
 	n.tickDueUs = n.w.nowUs + us
-	n.after(us, n.tick)
+	n.after(us, n.onTick)
 	n.ticked = true
 	n.turn()
 	if n.up() {
@@ -354,7 +356,7 @@ func (n *node) postItem(item inboxItem) {
 	if delay > 0 {
 		delay = n.rng.Int64N(delay)
 	}
-	n.after(delay, n.turn)
+	n.after(delay, n.onTurn)
 }
 
 // turn is one turn of the loop. It processes all items in the inbox and then carries out the

@@ -15,6 +15,7 @@ import (
 // oracle checks the rules at every step. It keeps its own copy of each log, which it derives
 // only from the writes that the nodes request.
 type oracle struct {
+	reader        storeReader
 	w             *World
 	views         []view
 	leaders       map[uint64]int           // by term: index of the leader

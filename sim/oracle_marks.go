@@ -31,7 +31,7 @@ func (o *oracle) electedMarks(n *node, v *view, term uint64) {
 	w.markIf(w.membersDown() == len(o.config.Members)-len(o.config.Members)/2-1, MarkElectedBareMajority)
 	w.markIf(w.Marks[MarkAllDown] > 0, MarkElectedAfterAllDown)
 	w.markIf(w.count((*node).paused) > 0, MarkElectedWhilePaused)
-	config := n.machine.Core.Status().Config
+	config := n.machine.Core.Config()
 	w.markIf(config.Joint(), MarkElectedInJoint)
 	w.markIf(w.count(func(m *node) bool { return m.up() && (m.snapshot != nil || m.receipt != nil) }) > 0, MarkElectedMidSnapshot)
 	w.markIf(w.count(func(m *node) bool { return o.views[m.index].durable.last()+20 < uint64(len(o.commits)) }) > 0, MarkElectedSomeoneLagging)

@@ -49,7 +49,7 @@ func (q *queueOracle) applied(w *World, index uint64, commands []fsm.Command, re
 func (q *queueOracle) atEnd(w *World, store *fsm.Store) {
 	left := map[string]bool{}
 	for _, key := range []string{"q0", "q1"} {
-		for _, element := range queueElement.FindAllString(string(readStore(store, 0, "LRANGE", key, "0", "-1")), -1) {
+		for _, element := range queueElement.FindAllString(string(w.oracle.reader.read(store, 0, "LRANGE", key, "0", "-1")), -1) {
 			if left[element] || q.given[element] != 0 {
 				w.fail("queues", "element %s is there twice, or was given at index %d", element, q.given[element])
 			}

@@ -88,7 +88,7 @@ func (o *oracle) appliedEntry(n *node, store *fsm.Store, e *raft.Entry, b *repli
 				o.w.fail("model", "%s entry %d %s: replies %.200q, the model says %.200q", n.id, e.Index, describeCommands(commands), real, got)
 			}
 		}
-		n.model.Learn(func(db int, args ...string) []byte { return readStore(store, db, args...) })
+		n.model.Learn(func(db int, args ...string) []byte { return o.reader.read(store, db, args...) })
 	}
 	o.sameState(n, e.Index, store)
 }
@@ -227,11 +227,23 @@ func modelCommand(c *fsm.Command) model.Command {
 	return model.Command{DB: c.DB, Args: c.Args, Literal: c.Literal, Writes: c.Class() == fsm.Write}
 }
 
-// readStore runs a read command.
-func readStore(s *fsm.Store, db int, args ...string) []byte {
-	c := fsm.Command{DB: db, Proto: 2, Args: words(args...)}
+// storeReader runs the many reads of the oracles, and reuses their memory.
+type storeReader struct {
+	batch       [1]fsm.Command
+	text, reply []byte
+}
+
+// read runs a read command. The reply is valid until the next one.
+func (r *storeReader) read(s *fsm.Store, db int, args ...string) []byte {
+	c := &r.batch[0]
+	*c, r.text = fsm.Command{DB: db, Proto: 2, Args: c.Args[:0]}, r.text[:0]
+	for _, arg := range args {
+		r.text = append(r.text, arg...)
+		c.Args = append(c.Args, r.text[len(r.text)-len(arg):])
+	}
 	c.Spec, _ = fsm.Resolve(c.Args)
-	return s.ReadBatch([]fsm.Command{c}, 1, nil)
+	r.reply = s.ReadBatch(r.batch[:], 1, r.reply[:0])
+	return r.reply
 }
 
 // replayed compares the replies to a client's batch with those of the model.

@@ -24,7 +24,7 @@ type World struct {
 	starved []*node    // have had FaultStarve
 
 	nowUs                 int64
-	events                eventHeap
+	events                eventQueue
 	ordinal               uint64 // number of the newest event
 	healed                bool
 	huntMs, cutAtSnapshot int64 // see FaultHunt, FaultCutAtSnapshot
@@ -111,11 +111,13 @@ func (w *World) push(us int64, e event) {
 
 // step runs the next event. It returns false if there is none up to limitUs.
 func (w *World) step(limitUs int64) bool {
-	if len(w.events) == 0 || w.events[0].atUs > limitUs {
+	next := len(w.events) - 1
+	if next < 0 || w.events[next].atUs > limitUs {
 		w.nowUs = max(w.nowUs, limitUs)
 		return false
 	}
-	e := w.events.pop()
+	e := w.events[next]
+	w.events = w.events[:next]
 	w.nowUs = e.atUs
 	w.Stats.Events++
 	w.trace.mix(uint64(e.atUs), e.ordinal)
@@ -133,50 +135,19 @@ func (w *World) runUntil(us int64) {
 	}
 }
 
-// eventHeap is a binary heap ordered by time and ordinal. container/heap would allocate memory
-// for every event.
-type eventHeap []event
+// eventQueue is sorted by time and ordinal, with the next event at the end. Most new events are due
+// soon, so this is faster than a heap.
+type eventQueue []event
 
-func (h eventHeap) less(i, j int) bool {
-	return h[i].atUs < h[j].atUs || h[i].atUs == h[j].atUs && h[i].ordinal < h[j].ordinal
-}
-
-func (h *eventHeap) push(e event) {
-	*h = append(*h, e)
-	s := *h
-	for i := len(s) - 1; i > 0; {
-		up := (i - 1) / 2
-		if !s.less(i, up) {
-			return
-		}
-		s[i], s[up] = s[up], s[i]
-		i = up
+// push adds the event with the highest ordinal.
+func (q *eventQueue) push(e event) {
+	s := append(*q, e)
+	i := len(s) - 1
+	for i > 0 && s[i-1].atUs <= e.atUs {
+		i--
 	}
-}
-
-func (h *eventHeap) pop() event {
-	s := *h
-	top := s[0]
-	last := len(s) - 1
-	s[0] = s[last]
-	s[last] = event{}
-	s = s[:last]
-	for i := 0; ; {
-		down := 2*i + 1
-		if down >= last {
-			break
-		}
-		if down+1 < last && s.less(down+1, down) {
-			down++
-		}
-		if !s.less(down, i) {
-			break
-		}
-		s[i], s[down] = s[down], s[i]
-		i = down
-	}
-	*h = s
-	return top
+	copy(s[i+1:], s[i:])
+	s[i], *q = e, s
 }
 
 // Add adds the counts of another run.

@@ -266,7 +266,7 @@ func (l *Log) start(s *scan) error {
 		l.segments, flag = segments{{first: 1}}, os.O_CREATE|os.O_EXCL
 	}
 	tail := l.segments.tail()
-	l.file.zeros = make([]byte, min(zeroAheadBytes, l.o.SegmentBytes))
+	l.file.zeros = zeroAhead[:min(zeroAheadBytes, l.o.SegmentBytes)]
 	l.file.limit, l.file.filled = int64(l.o.SegmentBytes), s.filled
 	l.seq = tail.next() - 1
 	l.hardState, l.durable = s.replay.hardState, s.durable

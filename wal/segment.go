@@ -11,6 +11,8 @@ import (
 // of one that extends the file, because the file system need not write to its journal.
 const zeroAheadBytes = 512 << 10
 
+var zeroAhead [zeroAheadBytes]byte // read-only
+
 // segmentFile is the file of the newest segment.
 type segmentFile struct {
 	File

@@ -117,7 +117,10 @@ type simTotal struct {
 }
 
 func runSeeds(ctx context.Context, o *simOptions, stdout, stderr io.Writer) int {
-	debug.SetGCPercent(1000) // runs are short and need little memory
+	// Runs are short and keep little memory. With this unused block the size of the heap is steady,
+	// so the runtime does not return pages to the system that it needs again at once.
+	defer runtime.KeepAlive(make([]byte, 32<<20))
+	debug.SetGCPercent(300)
 	began := time.Now()
 	total := &simTotal{next: o.seed}
 	var wg sync.WaitGroup

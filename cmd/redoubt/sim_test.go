@@ -71,6 +71,7 @@ func TestSimulationExample(t *testing.T) {
 // prints how to repeat the run, and writes a smaller plan with the same violation.
 func TestSimReportsAViolation(t *testing.T) {
 	plan := sim.NewPlan(3)
+	plan.Starved = false           // that oracle allows no other fault
 	plan.Knobs.LossPermille = 1000 // all messages are lost, and healing comes too late
 	res := (&sim.Runner{}).Run(plan)
 	if res.Violation != nil {

@@ -42,7 +42,8 @@ func (m *Model) assumeReply(c *Command, real, dst []byte) []byte {
 }
 
 // Learn reads the keys whose values are unknown after the last batch. Call it after every
-// Entry. read runs a command on the state after the entry and returns the reply in RESP2.
+// Entry. read runs a command on the state after the entry and returns the reply in RESP2. The next
+// call may overwrite it.
 func (m *Model) Learn(read func(db int, args ...string) []byte) {
 	if len(m.unsure) == 0 {
 		return
