@@ -50,6 +50,7 @@ func (p *Plan) hangDisk(rng *rand.Rand) {
 	k := &p.Knobs
 	k.Reorder, k.LossPermille, k.ReplayPermille, k.LoopUs, k.PieceUs = false, 0, 0, 0, 0
 	k.NetUs, k.DiskUs, k.ChunkBytes = min(k.NetUs, 200), min(k.DiskUs, 300), 64<<10
+	k.CacheBytes = 0 // some reads of the log take longer than a client waits; see node.fetch
 	p.DurationMs, p.Joiners = 30_000, 0
 	p.Faults = []Fault{{Kind: FaultDiskStall, AtMs: 3000 + rng.Int64N(5000), ForMs: longHangMs, Node: rng.IntN(p.Nodes), Leader: rng.IntN(2) == 0}}
 }
