@@ -78,14 +78,16 @@ func (r *running) stop(n *cluster.Node) {
 	}
 }
 
-// replaceAll replaces one node after the other. The leader is last.
-func (r *running) replaceAll(program string) {
+// replaceAll replaces one node after the other. The leader is last. It calls between while the
+// versions are mixed.
+func (r *running) replaceAll(program string, between func()) {
 	r.Helper()
 	leader, err := r.cluster.AwaitLeader(r.ctx)
 	r.must(err)
 	for _, n := range r.cluster.Nodes {
 		if n != leader {
 			r.replace(n, program)
+			between()
 		}
 	}
 	r.replace(leader, program)
@@ -131,12 +133,13 @@ func TestUpgrade(t *testing.T) {
 				addrs = append(addrs, n.Addr)
 			}
 			clients := startLoad(addrs)
-			r.replaceAll(present)
+			scripts := func() { r.runScripts(released) }
+			r.replaceAll(present, scripts)
 			r.awaitLevel(highest - 1)
 			if was == highest-1 {
 				r.replace(r.cluster.Nodes[1], released)
 			}
-			r.replaceAll(later)
+			r.replaceAll(later, scripts)
 			r.awaitLevel(highest)
 			clients.end(t)
 			r.must(r.cluster.AwaitEqualState(r.ctx))
