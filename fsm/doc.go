@@ -5,6 +5,13 @@
 // no clock, no randomness, no goroutine and no order of a Go map. A Store belongs to one
 // goroutine.
 //
+// # Parts
+//
+//	state     what all nodes have in common
+//	executor  the state, and the budgets of the current entry. A command can reach nothing else
+//	observer  the counters and reports of this node. The executor can only write to it
+//	Store     all of these, and the reads of this node
+//
 // # Rules
 //
 //  1. Time is log time: the highest time of all entries applied so far. A key with an expiry
@@ -23,10 +30,10 @@
 //     the first entry. So clients cannot choose the order.
 //  7. Every change of a key is reported to the listener, if there is one (events.go). The state
 //     does not depend on the listener.
-//  8. Hash covers the state and not the replies: the text of an error may differ between
-//     versions.
-//  9. If a script passes its limits, its changes are undone (undo.go). So its changes are
-//     reported only after it has ended.
+//  8. Hash covers the state and not the replies. But a script can store a reply. So the replies
+//     and error texts of commands belong to the command level.
+//  9. If a command passes its limits or panics, its changes are undone (savepoint.go). So its
+//     changes are reported only after it has ended.
 //
 // # Log entry
 //

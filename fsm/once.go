@@ -166,7 +166,7 @@ func (s *executor) executeAllOnce(r *request, c *Command, seeds *seeds, base int
 }
 
 // appendKeptReply appends the part of a reply that is stored. For an error this is only its
-// code: the texts of errors may differ between versions, but the state must not.
+// code.
 func appendKeptReply(dst, reply []byte) []byte {
 	if len(reply) > maxOnceReplyBytes {
 		return resp.AppendError(dst, resp.ErrOnceReply)
