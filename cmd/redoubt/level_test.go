@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"redoubt/resp"
 )
 
 // change is a difference between two versions of a source file.
@@ -54,7 +56,7 @@ func anotherVersion(t *testing.T, changes ...change) (program string) {
 	return program
 }
 
-// Two versions may have different error texts, because replies are not part of the state. Commands
+// Replies are not part of the state, unless a script stores them. With different error texts, commands
 // that fail, alone, in pipelines and in transactions, leave the same state on all nodes.
 func TestVersionsWithOtherErrorTexts(t *testing.T) {
 	c := newCluster(t, 3)
@@ -100,14 +102,41 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 }
 
 // newerVersion has a higher command level. From that level on, DECR subtracts 2, and there
-// are APPEND and a new setting.
+// are APPEND and a new setting. GETDEL has a bug.
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
 		change{"fsm/level.go", "const HighestLevel = 2\n", "const HighestLevel = 3\n"},
 		change{"fsm/strings_number.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-1))"},
+		change{"fsm/strings.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
 		change{"fsm/table_string.go", `Name: "append",`, `Name: "append", Level: 3,`},
 		change{"fsm/settings.go", "\tsettingCount ", "\tbrandNew\n\tsettingCount "},
 		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 3},\n\taclPubsubDefault: "})
+}
+
+// A command that panics ends no node, also when they apply the log again. All nodes report it.
+func TestBugInACommandEndsNoNode(t *testing.T) {
+	c, program, ctx := newCluster(t, 3), newerVersion(t), background(t)
+	for _, n := range c.nodes {
+		n.program = program
+	}
+	c.startAll()
+	client := c.nodes[0].client()
+	client.Set(ctx, "key", "kept", 0)
+	if err := client.GetDel(ctx, "key").Err(); err == nil || err.Error() != resp.ErrCommandFailed {
+		t.Errorf("GETDEL replies %v", err)
+	}
+	c.nodes[1].signal(syscall.SIGKILL)
+	c.awaitExit(c.nodes[1])
+	c.start(c.nodes[1])
+	for _, n := range c.nodes {
+		c.awaitReady(n)
+		client := n.client()
+		if got, err := client.Get(ctx, "key").Result(); got != "kept" || !strings.Contains(n.logText(), "fsm.getDel") {
+			t.Errorf("%s has %q, %v, or its log lacks the stack", n.id, got, err)
+		}
+		c.await("the problem in INFO", func() bool { return strings.Contains(client.Info(ctx, "raft").Val(), "command_failed") })
+	}
+	c.awaitEqualState()
 }
 
 // restartAs stops a node and starts it with another version.
