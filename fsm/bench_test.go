@@ -35,7 +35,7 @@ var value64 = strings.Repeat(value16, 4)
 func filled(n int) *Store { return filledWith(n, value16) }
 
 func filledWith(n int, value string) *Store {
-	s := New(Config{})
+	s := newest(Config{})
 	var out []byte
 	const perEntry = 100
 	for i := 0; i < n; i += perEntry {

@@ -26,9 +26,6 @@ type session struct {
 
 	heard [2]*heard // what both listeners have received, see listen
 
-	keepsLog bool
-	log      [][]byte // all entries, if keepsLog is set
-
 	// There was an EXEC after WATCH of a missing key. If another client created and removed the
 	// key in between, Redis aborts the transaction, and redoubt executes it.
 	watchedMissing bool
@@ -95,9 +92,6 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 
 func (s *session) replicate(entry []byte) {
 	s.replica.Apply(s.index, entry, nil)
-	if s.keepsLog {
-		s.log = append(s.log, entry)
-	}
 }
 
 func (s *session) literal(reply []byte) Command { return Command{Literal: reply} }

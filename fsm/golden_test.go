@@ -4,16 +4,12 @@ import (
 	"bytes"
 	"compress/gzip"
 	"encoding/binary"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/cockroachdb/datadriven"
 )
 
 // The files in testdata/level1 were written by the first release: a log with commands of every
@@ -28,40 +24,10 @@ const (
 	goldenInterval = 10 // entries between two hashes
 )
 
-// last contains the commands that follow the transcripts, so that the snapshot has every kind of
-// state.
-const last = `
-FLUSHALL
-SET string value
-SET expiring value PXAT 4102444800000
-SETRANGE long 200000 end
-RPUSH list a b c
-HSET hash a 1 b 2
-HPEXPIREAT hash 4102444800000 FIELDS 1 a
-SADD set 1 2 3
-ZADD zset 1 a 2.5 b -inf c
-XADD stream 1-1 field value
-XGROUP CREATE stream group 0
-XREADGROUP GROUP group me STREAMS stream >
-SELECT 3
-SET other database
-SWAPDB 3 4
-SELECT 0
-EVAL "for i = 1, 500 do redis.call('RPUSH', 'many', i); redis.call('ZADD', 'ranks', i, i); redis.call('HSET', 'fields', i, i) end" 0
-FUNCTION LOAD "#!lua name=lib\nredis.register_function('f', function() return 1 end)"
-ACL SETUSER app on >secret ~app:* +@read
-REDOUBT SET hash-max-listpack-entries 100
-`
-
-var updateGolden = flag.Bool("update", false, "write the golden log anew, before the first release")
-
 // TestGoldenLog applies the log of the first release. Every later version must reach the same
 // state.
 func TestGoldenLog(t *testing.T) {
-	if *updateGolden {
-		writeGolden(t)
-	}
-	s, log := New(Config{}), goldenEntries(t)
+	s, log := New(Config{}), goldenEntries(t, goldenLog)
 	var hashes strings.Builder
 	for i, entry := range log {
 		s.Apply(uint64(i+1), entry, nil)
@@ -86,7 +52,7 @@ func TestGoldenLog(t *testing.T) {
 
 // TestGoldenEntries: a decoded entry is encoded to the same bytes.
 func TestGoldenEntries(t *testing.T) {
-	for i, entry := range goldenEntries(t) {
+	for i, entry := range goldenEntries(t, goldenLog) {
 		timeMs, commands, err := DecodeEntry(entry, New(Config{}).config.Databases)
 		if err != nil {
 			t.Fatalf("entry %d: %v", i+1, err)
@@ -127,11 +93,6 @@ func TestGoldenCommands(t *testing.T) {
 			}
 		}
 	}
-	if *updateGolden {
-		if err := os.WriteFile(goldenCommands, []byte(list.String()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
 	text, err := os.ReadFile(goldenCommands)
 	if err != nil {
 		t.Fatal(err)
@@ -149,9 +110,9 @@ func TestGoldenCommands(t *testing.T) {
 	}
 }
 
-func goldenEntries(t *testing.T) (log [][]byte) {
+func goldenEntries(t *testing.T, path string) (log [][]byte) {
 	t.Helper()
-	for rest := unpackFile(t, goldenLog); len(rest) > 0; {
+	for rest := unpackFile(t, path); len(rest) > 0; {
 		length, n := binary.Uvarint(rest)
 		log = append(log, rest[n:n+int(length)])
 		rest = rest[n+int(length):]
@@ -175,46 +136,4 @@ func unpackFile(t *testing.T, path string) []byte {
 		t.Fatal(err)
 	}
 	return b
-}
-
-// writeGolden creates the files from the transcripts. It is not used after the first release.
-func writeGolden(t *testing.T) {
-	s := newSession(2, func() int64 { return transcriptAt })
-	s.keepsLog = true
-	eachTranscript(t, func(t *testing.T, path string) {
-		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
-			s.run(t, parseTranscript(t, d.Input))
-			return d.Expected
-		})
-	})
-	s.run(t, parseTranscript(t, last))
-	waits := command(0, "BLPOP", "nothing", "0")
-	waits.Waiting = &Waiting{}
-	s.index++
-	s.replicate(entryOf(transcriptAt, 1, waits))
-
-	var log []byte
-	hashes, twin := "", New(Config{})
-	for i, entry := range s.log {
-		log = append(binary.AppendUvarint(log, uint64(len(entry))), entry...)
-		twin.Apply(uint64(i+1), entry, nil)
-		if (i+1)%goldenInterval == 0 || i+1 == len(s.log) {
-			hashes += fmt.Sprintf("%d %016x\n", i+1, twin.Hash())
-		}
-	}
-	packed := func(b []byte) []byte {
-		var out bytes.Buffer
-		w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // the level is valid
-		w.Write(b)
-		w.Close()
-		return out.Bytes()
-	}
-	for path, content := range map[string][]byte{goldenLog: packed(log), goldenHashes: []byte(hashes), goldenSnapshot: packed(snapshotOf(twin))} {
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, content, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
 }
