@@ -112,7 +112,7 @@ func start(t testing.TB, o options) *port {
 		}
 	})
 	if o.absent == 0 {
-		await.Until(p.t, "a leader", func() bool { return node.Recent().Leader != "" })
+		await.Until(p.t, "a leader that is ready", func() bool { return node.Recent().Ready })
 	}
 	return p
 }
