@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -27,7 +28,7 @@ func (r *running) runScripts(released string) {
 		c, err := resp.Dial(n.Addr, patience)
 		r.must(err)
 		defer c.Close()
-		if clients = append(clients, c); n.Program != released {
+		if clients = append(clients, c); cmp.Or(n.Program, released) != released {
 			r.do(c, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "nothing")
 		}
 	}
