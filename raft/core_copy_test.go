@@ -384,6 +384,7 @@ func TestFingerprintDistinguishesAllStates(t *testing.T) {
 		".lead.progress[].windowBytes": "a sum over window",
 		".lead.reads.open[].round":     "they have none yet",
 		".lead.reads.waiting[].round":  "it is over",
+		".forwarded[].commit":          "it changes no later state",
 		".elections.Won":               "only counted",
 		".elections.Lost":              "only counted",
 		".elections.PreVoteLost":       "only counted",

@@ -78,9 +78,35 @@ func (c *Core) handleAppend(m *Message, freshRound bool) {
 	}
 }
 
-// Contradiction returns the index of a committed entry that the leader's append m contradicts; 0: there
-// is none. Raft excludes this (§5.4.3) unless a voter has lost entries unnoticed.
+// Contradiction returns the index of a committed entry that the leader lacks, if its message m shows
+// one; otherwise 0. Raft excludes this (§5.4.3) unless a voter has lost entries or votes unnoticed.
 func (c *Core) Contradiction(m *Message) uint64 {
+	index := max(c.replacedByAppend(m), c.missedByRead(m))
+	if index == 0 {
+		return 0
+	}
+	if sender, _ := c.Member(m.From); sender.Incarnation != m.Incarnation || !m.check() {
+		return 0
+	}
+	return index
+}
+
+// missedByRead finds an entry that was committed before a read began, and is above its read index.
+// After a lost vote, one term can have two leaders. Then the terms of the entries show no difference.
+func (c *Core) missedByRead(m *Message) uint64 {
+	if m.Type != MsgReadIndexReply || m.Reject || m.Nonce != c.nonce {
+		return 0
+	}
+	for _, r := range c.forwarded {
+		if r.id == m.ID && r.commit > m.Index {
+			return r.commit
+		}
+	}
+	return 0
+}
+
+// replacedByAppend finds a committed entry that has another term in an append.
+func (c *Core) replacedByAppend(m *Message) uint64 {
 	// A crash can leave a received snapshot without the term of its sender. Then an old leader may seem
 	// to be the current one. So the commit index must come from the log.
 	if m.Type != MsgAppend || m.Term < c.term || m.LogIndex > c.log.commit || c.log.commit == c.log.base() {
@@ -91,9 +117,6 @@ func (c *Core) Contradiction(m *Message) uint64 {
 		index, term = index+n, m.Entries[n-1].Term
 	}
 	if own, known := c.log.term(index); !known || own == term {
-		return 0
-	}
-	if sender, _ := c.Member(m.From); sender.Incarnation != m.Incarnation || !m.check() {
 		return 0
 	}
 	return index

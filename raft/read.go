@@ -28,8 +28,9 @@ type readQueue struct {
 
 // forwardedRead is a read that this follower has sent to the leader.
 type forwardedRead struct {
-	id   uint64
-	tick uint64
+	id     uint64
+	tick   uint64
+	commit uint64 // at that time; see Contradiction
 }
 
 // Read asks for the index at which a linearizable read may be served, which is at least
@@ -43,7 +44,7 @@ func (c *Core) Read(id, minIndex uint64) error {
 	case c.leader == "":
 		return ErrNoLeader
 	}
-	c.forwarded = append(c.forwarded, forwardedRead{id: id, tick: c.ticks})
+	c.forwarded = append(c.forwarded, forwardedRead{id: id, tick: c.ticks, commit: c.log.commit})
 	c.send(Message{Type: MsgReadIndex, To: c.leader, ID: id, Index: minIndex, Nonce: c.nonce})
 	return nil
 }

@@ -83,6 +83,28 @@ func TestLeaderWithoutACommittedEntry(t *testing.T) {
 	}
 }
 
+// An old copy has voted twice in term 2, so the entries of both histories have that term.
+func TestLeaderWithAShorterLogOfTheSameTerm(t *testing.T) {
+	for readIndex, stops := range map[uint64]bool{1: true, 2: false} {
+		entry := func(index uint64) raft.Entry { return raft.Entry{Type: raft.EntryNoOp, Index: index, Term: 2} }
+		m := machineOf(raft.State{
+			Snapshot: raft.SnapshotMeta{Config: members(3)}, HardState: raft.HardState{Term: 2, Commit: 2},
+			Entries: []raft.Entry{entry(1), entry(2), entry(3)},
+		})
+		hear(m, "n2", 2, raft.Message{Type: raft.MsgHeartbeat})
+		m.Submit(batchOf("GET a"))
+		for _, msg := range rest(m).Sends {
+			if msg.Type == raft.MsgReadIndex {
+				hear(m, "n2", 2, raft.Message{Type: raft.MsgHeartbeat, Commit: 3, LogTerm: 2}) // after the read began
+				hear(m, "n2", 2, raft.Message{Type: raft.MsgReadIndexReply, ID: msg.ID, Nonce: msg.Nonce, Index: readIndex})
+			}
+		}
+		if errors.Is(m.Refusal(), ErrRefused) != stops {
+			t.Errorf("read index %d: %v", readIndex, m.Refusal())
+		}
+	}
+}
+
 // configBeside returns the settings of a node with another port.
 func (g *group) configBeside(i int) Config {
 	c := g.nodes[i].config

@@ -42,6 +42,7 @@ type copies struct {
 	bases     map[raft.NodeID]wal.Version // the end of the earlier run that a member remembers
 	due       []raft.NodeID               // members that get a MsgVersions at the next tick
 	staleAtMs map[raft.NodeID]int64       // when a copy of a member reported that it is stale
+	tookPart  bool                        // this node had accepted one of these copies
 }
 
 // BeginRun gives the machine the result of wal.Log.BeginRun.
@@ -71,6 +72,7 @@ func (m *Machine) admitVersions(msg *peer.Message) bool {
 	}
 	if msg.Replica.Type == peer.MsgVersions && msg.Replica.Reject {
 		c.staleAtMs[msg.From] = m.upMs()
+		c.tookPart = c.tookPart || c.runs.Seen[msg.Incarnation].Run == v.Own.Run
 		return false
 	}
 	ours := m.hasVersion(msg.From, v.Seen)
@@ -147,7 +149,11 @@ func (m *Machine) tickCopies() {
 	c.due = c.due[:0]
 	maps.DeleteFunc(c.staleAtMs, func(id raft.NodeID, _ int64) bool { return !m.isMember(id) })
 	if !m.Stale() {
-		m.showMembers(ProblemStaleCopy, "an old copy or a clone of the data directory of %s was started, and is refused", c.staleAtMs)
+		text := "an old copy or a clone of the data directory of %s was started, and is refused"
+		if c.tookPart = c.tookPart && len(c.staleAtMs) > 0; c.tookPart {
+			text += "; it took part before, so confirmed writes may be lost"
+		}
+		m.showMembers(ProblemStaleCopy, text, c.staleAtMs)
 	} else if m.upMs() >= c.stopMs {
 		m.refusal = fmt.Errorf("%w: %s has seen a later state of it; replace this node unless the original still runs", ErrStale, c.runs.Stale)
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"os"
+	"strings"
 	"testing"
 
 	"redoubt/await"
@@ -112,6 +113,19 @@ func TestStaleCopyIsShownUntilItsMemberWorks(t *testing.T) {
 		m.UpMicros += staleShownMs * 1000
 		if m.Tick(); m.Problems().Has(ProblemStaleCopy) != stale {
 			t.Errorf("stale %t: the problems are %v", stale, m.Problems())
+		}
+	}
+}
+
+func TestCopyThatTookPartWarnsOfLostWrites(t *testing.T) {
+	for seen, warns := range map[wal.Version]bool{version(2, 7, 1): true, version(2, 8, 1): false} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.BeginRun(wal.Runs{Current: 1 << 32, Seen: map[uint64]wal.Version{2: seen}})
+		deliver(m, "n2", 0, peer.Message{
+			Replica: peer.ReplicaMessage{Type: peer.MsgVersions, Reject: true}, Versions: peer.Versions{Own: version(2, 7, 5)},
+		})
+		if m.Tick(); strings.Contains(m.Problems()[0].Text, "may be lost") != warns {
+			t.Errorf("seen %v: %v", seen, m.Problems())
 		}
 	}
 }
