@@ -13,8 +13,8 @@ import (
 // has no more weight than a follower.
 //   - A majority of the voters has the hash of this node: its state is confirmed.
 //   - A majority of the voters agrees on another hash: this node ends.
-//   - Hashes differ, and none has a majority: the state is disputed. The node accepts no write. It
-//     sends no snapshot, because a copy of its state would count as a second vote.
+//   - Hashes differ, and none has a majority: the state is disputed. The node accepts no write and
+//     no linearizable read. It sends no snapshot, because a copy would count as a second vote.
 //
 // Reports are messages and not entries. So a replay does not repeat a decision, and an idle cluster
 // writes nothing.
@@ -23,7 +23,7 @@ const (
 	reportEveryMs = 500
 	// reportSoonMs replaces reportEveryMs while commands wait for a majority of hashes.
 	reportSoonMs = 50
-	// disputeWaitMs is how long writes wait before they are refused. Most disputes end with the next
+	// disputeWaitMs is how long commands wait before they are refused. Most disputes end with the next
 	// report.
 	disputeWaitMs = 1000
 )
@@ -49,7 +49,7 @@ type hashes struct {
 // Diverged returns an ErrDiverged if a majority has another state. Then the node must stop.
 func (m *Machine) Diverged() error { return m.hashes.outvoted }
 
-// Disputed reports whether this node refuses writes because no state has a majority.
+// Disputed reports whether this node refuses commands because no state has a majority.
 func (m *Machine) Disputed() bool {
 	return m.hashes.disputed > 0 && m.upMs()-m.hashes.disputedMs >= disputeWaitMs
 }
@@ -237,7 +237,7 @@ func (m *Machine) showHashes() {
 	}
 	others := sortedKeys(h.differing)
 	show("state_diverged", m.Disputed(), true,
-		"no majority has the state of this node at index %d, so writes are refused; members with another state: %v", h.disputed, others)
+		"no majority has the state of this node at index %d, so reads and writes are refused; members with another state: %v", h.disputed, others)
 	show("state_unconfirmed", m.likelyWrong() && h.disputed == 0, true,
 		"the state of this node differed at index %d, and no majority has confirmed it since", h.suspect)
 	show("member_diverged", len(others) > 0 && !m.unconfirmed(), false, "members with another state than the majority: %v", others)

@@ -118,6 +118,26 @@ func TestDisputeRefusesWritesAndEndsWithASnapshot(t *testing.T) {
 	}
 }
 
+func TestDisputeAllowsOnlyLocalReads(t *testing.T) {
+	config := members(3)
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
+	lead(t, m)
+	reachCheckpoint(m, 0)
+	reportHash(m, config.Members[1], 'b')
+	read, local := batchOf("GET a"), batchOf("GET a")
+	m.Submit(read)
+	if rest(m); read.Answered() || len(m.reads.asked) > 0 {
+		t.Fatal("the read does not wait for the third report")
+	}
+	m.UpMicros += disputeWaitMs * 1000
+	local.Reads = ReadsLocal
+	m.Submit(local)
+	served := slices.ContainsFunc(rest(m).Apply, func(it ApplyItem) bool { return slices.Contains(it.Reads, local) })
+	if read.refused != resp.ErrDiverged || !served {
+		t.Errorf("linearizable read: %q; local read served: %t", read.Reply, served)
+	}
+}
+
 func TestOlderCheckpointDoesNotEndADifference(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	m.hashes.reports["n2"] = checkpoints{{4, 'a'}, {5, 'b'}}

@@ -6,6 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/resp"
 )
 
 // clockSlackMs is the greatest error of a time in a reply.
@@ -55,7 +56,13 @@ func (m *Machine) asNewAsBefore() bool {
 // startReads asks the core to confirm all reads of this turn together. It returns the number of
 // the request, or 0.
 func (m *Machine) startReads() uint64 {
-	if len(m.reads.queue) == 0 || m.likelyWrong() && !m.Disputed() {
+	if m.Disputed() {
+		for _, b := range m.reads.queue {
+			b.fail(resp.ErrDiverged)
+		}
+		m.reads.queue = nil
+	}
+	if len(m.reads.queue) == 0 || m.unconfirmed() {
 		return 0
 	}
 	g := &readGroup{batches: m.reads.queue}
