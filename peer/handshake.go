@@ -81,6 +81,11 @@ func isFinal(err error) bool {
 	return errors.As(err, &r) && r.final()
 }
 
+func isOtherSecret(err error) bool {
+	var r *refusal
+	return errors.As(err, &r) && r.word == refusedSecret
+}
+
 // provenRefusal returns the word of a proven refusal, or "".
 func provenRefusal(err error) string {
 	var r *refusal

@@ -59,6 +59,7 @@ func AskCluster(c Config, m raft.Member) Affiliation {
 func probe(c Config, to raft.NodeID, addr string) (challenge, error) {
 	c.Handler = Handler{Verify: func(raft.NodeID, uint64) error { return nil }, Message: func(Message) {}}
 	t := &Transport{config: c.withDefaults()}
+	t.passwordFirst.Store(c.PasswordFirst)
 	conn, err := c.TLS.Dial(context.Background(), net.Dialer{Timeout: t.config.DialTimeout}, addr, t.config.HandshakeTimeout)
 	if err != nil {
 		return challenge{}, err

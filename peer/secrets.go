@@ -1,6 +1,10 @@
 package peer
 
-import "slices"
+import (
+	"slices"
+
+	"redoubt/raft"
+)
 
 // PasswordLevel is the first command level whose releases all prove Config.Passwords.
 const PasswordLevel = 2
@@ -23,7 +27,7 @@ func (t *Transport) proofs(h hello, c challenge) []*proof {
 	for _, secret := range slices.Concat(t.config.Secrets, passwords) {
 		p := newProof(secret, h, c)
 		p.provisional = secret == "" && len(passwords) > 0 && passwords[0] != ""
-		if !p.provisional || !t.strict.Load() {
+		if !p.provisional || !t.strict.Load() && !t.passwordFirst.Load() {
 			all = append(all, p)
 		}
 	}
@@ -44,4 +48,33 @@ func (t *Transport) RequirePassword() bool {
 		}
 	}
 	return true
+}
+
+// levelToSendLocked keeps the cluster below PasswordLevel while this node would then refuse a caller.
+// The leader may have no password, so it cannot know this.
+func (t *Transport) levelToSendLocked(level uint64) uint64 {
+	if t.strict.Load() {
+		return level
+	}
+	for _, in := range t.inbound {
+		if in.provisional {
+			return min(level, PasswordLevel-1)
+		}
+	}
+	return level
+}
+
+// OtherSecrets returns the members that have another secret or password than this node. Older releases
+// prove no password, so that alone does not count.
+func (t *Transport) OtherSecrets() (ids []raft.NodeID) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, p := range t.peers {
+		in := t.inbound[inboundKey{id, laneCtl}]
+		if !p.guest && (p.otherSecret.Load() || in != nil && in.provisional && runOf(in.version) != 0) {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }

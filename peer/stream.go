@@ -120,7 +120,13 @@ func (s *stream) run() {
 	var pause backoff
 	var trouble string // the newest logged error; "" while connected
 	for opened := 0; p.ctx.Err() == nil; {
+		passwordFirst := p.t.passwordFirst.Load()
 		k, answer, err := p.dial(p.ctx, s.lane)
+		if passwordFirst && isOtherSecret(err) {
+			p.t.passwordFirst.Store(false)
+			continue
+		}
+		p.otherSecret.Store(isOtherSecret(err))
 		if err == nil {
 			release, _, _ := parseRelease(answer.version)
 			log.Info("peer link up", "addr", k.addr, "version", release)

@@ -64,6 +64,9 @@ type Config struct {
 	// Passwords returns one password, or two while it is being changed. They take the place of the
 	// first secret if that is "". Optional.
 	Passwords func() []string
+	// PasswordFirst: the node requires Passwords even before RequirePassword, until it dials a peer
+	// that lacks them. So no caller can make it accept the empty secret.
+	PasswordFirst bool
 	// RecoveredFrom is the id of the cluster from which this one was recovered. Optional.
 	RecoveredFrom string
 
@@ -109,8 +112,9 @@ type Transport struct {
 
 	// membership counts the calls of SetMembers. When it has changed, a connection calls Verify
 	// again before it delivers the next message.
-	membership atomic.Uint64
-	strict     atomic.Bool // see RequirePassword
+	membership    atomic.Uint64
+	strict        atomic.Bool // see RequirePassword
+	passwordFirst atomic.Bool // see Config
 
 	mu       sync.Mutex
 	closed   bool
@@ -135,6 +139,8 @@ type peer struct {
 	cancel  context.CancelFunc
 	streams [2]*stream // by lane
 	traffic *traffic
+	// otherSecret: the newest attempt to dial has failed because the secrets differ.
+	otherSecret atomic.Bool
 	// guest, guarded by Transport.mu: the node is not a member, but it has called. It is dialled as
 	// long as it holds a connection, so that it gets answers.
 	guest bool
@@ -179,6 +185,7 @@ func New(c Config) *Transport {
 		versions:  map[raft.NodeID]Message{},
 		elsewhere: map[raft.NodeID]string{},
 	}
+	t.passwordFirst.Store(c.PasswordFirst)
 	maps.Copy(t.elsewhere, c.Elsewhere)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
@@ -271,6 +278,7 @@ func (t *Transport) Send(m Message) bool {
 	}
 	t.mu.Lock()
 	p := t.peers[m.To]
+	m.Level = t.levelToSendLocked(m.Level)
 	if m.Replica.Type == MsgVersions {
 		t.versions[m.To] = m
 	}

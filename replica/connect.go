@@ -11,7 +11,10 @@ import (
 
 // connect starts the transport.
 func (n *Node) connect() {
-	n.transport = peer.New(n.peerConfig())
+	c := n.peerConfig()
+	// A member of a new cluster dials all others, so it finds out itself whether one is an older release.
+	c.PasswordFirst = n.Recent().Term == 0 && len(n.Members().Members) > 0 || n.config.JoinedLevel >= peer.PasswordLevel
+	n.transport = peer.New(c)
 	n.requirePassword(n.wal.Level())
 	for _, m := range n.others() {
 		n.transport.Send(n.machine.versionsMessage(m.ID)) // for the first handshake
@@ -27,6 +30,16 @@ func (n *Node) connect() {
 func (n *Node) requirePassword(level uint64) {
 	if level >= peer.PasswordLevel && n.transport.RequirePassword() {
 		n.writes.wake() // the logger records the level for the next start
+	}
+}
+
+const problemSecret = "secret_differs"
+
+func (n *Node) showOtherSecrets() {
+	if ids := n.transport.OtherSecrets(); len(ids) > 0 {
+		n.machine.Raise(Problem{Name: problemSecret, Text: fmt.Sprintf("members with another cluster secret or, without one, another password: %v", ids)})
+	} else {
+		n.machine.Resolve(problemSecret)
 	}
 }
 

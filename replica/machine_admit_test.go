@@ -190,6 +190,7 @@ func TestPasswordIsRequiredFromItsLevelOn(t *testing.T) {
 	})
 	caller := peer.Config{Self: peer.Identity{ClusterID: g.nodes[0].config.Identity.ClusterID, NodeID: "n9", Incarnation: 9}}
 	refused := func() bool { return errors.Is(peer.Probe(caller, "n1", g.config.Members[0].PeerAddr), peer.ErrSecret) }
+	await.Until(t, "the level rises", func() bool { return g.nodes[0].Recent().Level == peer.PasswordLevel })
 	await.Until(t, "a caller without the password is refused", refused)
 	g.close(0)
 	g.open(0)

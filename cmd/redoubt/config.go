@@ -27,6 +27,7 @@ type Config struct {
 
 	certificates *secure.Certificates // nil: no port uses TLS
 	origins      map[string]string    // name of a setting → source of its value
+	joinedLevel  uint64               // see replica.Config
 }
 
 // heartbeatTicks is the number of ticks of the core per heartbeat. With three, election timeouts

@@ -54,6 +54,7 @@ func newIdentity(ctx context.Context, c *Config, log *slog.Logger) (id wal.Ident
 	}
 	id.ClusterID, err = j.join(ctx, joinPatience)
 	id.NodeID, id.Bootstrap = own.Self.ID, raft.Configuration{}
+	c.joinedLevel = own.joinedLevel
 	return id, err
 }
 

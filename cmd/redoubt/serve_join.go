@@ -112,6 +112,7 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	if err := j.probe(addr, page); err != nil {
 		return "", err
 	}
+	c.joinedLevel = page.CommandLevel
 	if listed {
 		return page.ClusterID, nil
 	}
@@ -202,12 +203,14 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 		return unfitf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
 			page.Node, page.Members[i].PeerAddr, page.Node)
 	}
-	err := peer.Probe(peer.Config{Self: peer.Identity{
-		ClusterID: page.ClusterID, NodeID: c.Self.ID, Incarnation: j.id.Incarnation, Addr: c.Self.PeerAddr, Version: version,
-	}, Secrets: c.clusterSecrets(), Passwords: c.serverSettings().NodePasswords, TLS: c.dialer(c.TLSReplication)}, page.Node, page.Members[i].PeerAddr)
+	err := peer.Probe(peer.Config{
+		Self:    peer.Identity{ClusterID: page.ClusterID, NodeID: c.Self.ID, Incarnation: j.id.Incarnation, Addr: c.Self.PeerAddr, Version: version},
+		Secrets: c.clusterSecrets(), TLS: c.dialer(c.TLSReplication),
+		Passwords: c.serverSettings().NodePasswords, PasswordFirst: page.CommandLevel >= peer.PasswordLevel,
+	}, page.Node, page.Members[i].PeerAddr)
 	switch {
 	case errors.Is(err, peer.ErrSecret):
-		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members", err)
+		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)
 	case errors.Is(err, peer.ErrRemoved), errors.Is(err, peer.ErrIncarnation):
 		return unfitf("%w: %w", replica.ErrRefused, err)
 	case err != nil:
