@@ -183,7 +183,23 @@ func (r renamed) After(ctx context.Context, index uint64) (*Page, error) {
 
 // TestWrite writes a data directory, which a node can open. It never overwrites an existing one.
 func TestWrite(t *testing.T) {
-	c, place := newCluster(1), &memory{files: map[string][]byte{}}
+	c := newCluster(1)
+	if term := restoredTerm(t, c); term != c.term {
+		t.Errorf("the node begins in term %d, the backup ends in term %d", term, c.term)
+	}
+}
+
+func TestRestoreEndsAForgedTerm(t *testing.T) {
+	c := newCluster(1)
+	c.term = 1 << 61
+	if term := restoredTerm(t, c); term != 1 {
+		t.Errorf("the node begins in term %d", term)
+	}
+}
+
+// restoredTerm writes to c, restores its backup, and returns the term of the new data directory.
+func restoredTerm(t *testing.T, c *cluster) uint64 {
+	place := &memory{files: map[string][]byte{}}
 	for range 100 {
 		c.write()
 	}
@@ -206,7 +222,8 @@ func TestWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	if found.Snapshot.Index != c.newest() || found.Snapshot.Term != c.term {
-		t.Errorf("the node begins with %+v, the backup ends with entry %d of term %d", found.Snapshot, c.newest(), c.term)
+	if found.Snapshot.Index != c.newest() {
+		t.Errorf("the node begins with %+v, the backup ends with entry %d", found.Snapshot, c.newest())
 	}
+	return max(found.Snapshot.Term, found.HardState.Term)
 }
