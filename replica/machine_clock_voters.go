@@ -18,7 +18,8 @@ const (
 	clockToleranceMs = 1000
 	// clockReportMs is how long a report counts, unless it is needed for a majority.
 	clockReportMs = 2000
-	// maxDelayMs: a clock that seems to be less far behind may come from a late message.
+	// maxDelayMs: a clock that seems to be less far behind may come from a late message. After a pause
+	// of this process, messages are older by that pause.
 	maxDelayMs = 60_000
 	// clockWrongMs is how long a clock must differ before this is a problem.
 	clockWrongMs = 3000
@@ -73,7 +74,7 @@ func (m *Machine) clockMs() int64 {
 		return m.NowMs
 	}
 	ms, logged := m.votersClockMs(), m.logged.clockMs(m.upMs())
-	if distance(ms, m.NowMs) > clockToleranceMs && logged-ms < maxDelayMs {
+	if distance(ms, m.NowMs) > clockToleranceMs && logged-ms < maxDelayMs+m.timing.stall.Milliseconds() {
 		ms = max(ms, logged)
 	}
 	if distance(ms, m.NowMs) > clockToleranceMs {

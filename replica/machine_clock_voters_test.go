@@ -53,6 +53,21 @@ func TestLeaderUsesTheVotersClock(t *testing.T) {
 	}
 }
 
+func TestMessagesFromBeforeAPauseDoNotSetTheClockBack(t *testing.T) {
+	const pauseMs = 3_600_000
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	m.reachedTime(1, rightMs)
+	m.NowMs, m.UpMicros, m.limits.Tick = rightMs+pauseMs, m.UpMicros+pauseMs*1000, millisecond
+	m.Stalled(pauseMs)
+	for _, from := range []raft.NodeID{"n2", "n3"} {
+		deliver(m, from, m.Core.Status().Term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, ClockMs: rightMs})
+	}
+	if got := m.clockMs(); got != m.NowMs {
+		t.Errorf("the clock is wrong by %d ms", got-m.NowMs)
+	}
+}
+
 func TestSingleNodeFollowsItsClock(t *testing.T) {
 	for _, jumpMs := range []int64{8000, yearMs} {
 		n := newAlone(t)
