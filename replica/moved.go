@@ -1,6 +1,10 @@
 package replica
 
-import "redoubt/raft"
+import (
+	"strings"
+
+	"redoubt/raft"
+)
 
 // recordMovedElections is the time between two checks for moved members, in election timeouts.
 const recordMovedElections = 5
@@ -11,7 +15,23 @@ func (n *Node) elsewhere() map[raft.NodeID]string {
 	for _, m := range n.config.Listed.Members {
 		addrs[m.ID] = m.PeerAddr
 	}
+	for _, m := range n.Members().Members {
+		if listed, ok := n.listed(m.ID); ok {
+			addrs[m.ID] = listed.PeerAddr
+		}
+	}
 	return addrs
+}
+
+// listed returns the entry of a member in the settings. A node that has replaced its lost data has a
+// name such as n2.2, but the settings still call it n2.
+func (n *Node) listed(id raft.NodeID) (raft.Member, bool) {
+	m, ok := member(&n.config.Listed, id)
+	if dot := strings.LastIndexByte(string(id), '.'); !ok && dot > 0 {
+		m, ok = member(&n.config.Listed, id[:dot])
+	}
+	m.ID = id
+	return m, ok
 }
 
 // recordMoved asks the leader to record a new address of a member. This happens if the node reaches
@@ -20,7 +40,7 @@ func (n *Node) elsewhere() map[raft.NodeID]string {
 func (n *Node) recordMoved() {
 	now := n.Members()
 	for _, l := range n.transport.Peers() {
-		m, listed := member(&n.config.Listed, l.ID)
+		m, listed := n.listed(l.ID)
 		old, known := member(&now, l.ID)
 		atStart, _ := member(&n.started, l.ID)
 		if !l.Up || !listed || !known || m.PeerAddr != l.Addr || old.PeerAddr == l.Addr || old.PeerAddr != atStart.PeerAddr {
