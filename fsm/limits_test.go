@@ -223,10 +223,12 @@ func TestRepliesOfWaitersAreBounded(t *testing.T) {
 
 // Lua's slow conversions and comparisons count from level 2 on.
 func TestSurchargesBeginAtLevel2(t *testing.T) {
-	for _, code := range []string{"tonumber('1e-310')", "cjson.decode('1e-310')", "('%.99e'):format(1e-308)", "rawequal(ARGV[1], ARGV[2])"} {
+	for _, code := range []string{"tonumber('1e-310')", "cjson.decode('1e-310')", "('%.99e'):format(1e-308)", "rawequal(ARGV[1], ARGV[2])",
+		"loadstring('return 1e-310,2e-310')", "redis.acl_check_cmd('get', ARGV[1])"} {
 		steps := func(level uint64) int64 {
 			s, long := New(Config{}), strings.Repeat("x", 20_000)
 			s.level = level
+			executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
 			executeAlone(s, command(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", long, long))
 			return s.ScriptSteps()
 		}

@@ -42,9 +42,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 		return h.reply, 0
 	}
 	c := Command{User: h.call.user, DB: h.db, Proto: proto, Spec: spec, Args: args}
-	before := h.call.store.meter.steps
-	d := h.call.store.denied(&c)
-	instructions = (before - h.call.store.meter.steps) * stepInstructions
+	d, instructions := h.denied(&c)
 	if d.Reason != acl.Allowed {
 		h.reply = resp.AppendError(h.reply, noPermissionInScript(d))
 		return h.reply, instructions
@@ -147,12 +145,21 @@ func (h *scriptHost) answer(spec *Spec, args [][]byte) (ok bool) {
 }
 
 // MayCall implements script.Host.
-func (h *scriptHost) MayCall(args [][]byte) (allowed, exists bool) {
+func (h *scriptHost) MayCall(args [][]byte) (allowed, exists bool, instructions int64) {
 	spec := lookupArgs(args)
 	if spec == nil {
-		return false, false
+		return false, false, 0
 	}
-	return h.call.store.denied(&Command{User: h.call.user, Spec: spec, Args: args}).Reason == acl.Allowed, true
+	d, instructions := h.denied(&Command{User: h.call.user, Spec: spec, Args: args})
+	return d.Reason == acl.Allowed, true, instructions
+}
+
+// denied checks the rights for a command, and returns the cost of the check.
+func (h *scriptHost) denied(c *Command) (d acl.Denial, instructions int64) {
+	s := h.call.store
+	before := s.meter.steps
+	d = s.denied(c)
+	return d, (before - s.meter.steps) * stepInstructions
 }
 
 // Log implements script.Host. It writes nothing: otherwise a script could fill the log files of

@@ -19,7 +19,8 @@ type Host interface {
 	Call(args [][]byte, proto int, left int64) (reply []byte, instructions int64)
 
 	// MayCall reports whether the user may run a command, and whether the command exists.
-	MayCall(args [][]byte) (allowed, exists bool)
+	// instructions is the cost of the check.
+	MayCall(args [][]byte) (allowed, exists bool, instructions int64)
 
 	// Log handles redis.log. The level is one of LogDebug to LogWarning.
 	Log(level int, message string)

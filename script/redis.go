@@ -140,7 +140,8 @@ func (e *environment) aclCheckCmd(c *lua.Call) {
 	if errText != "" {
 		fail(c, "%s", errText)
 	}
-	allowed, exists := e.run.host.MayCall(args)
+	allowed, exists, instructions := e.run.host.MayCall(args)
+	e.lua.Charge(int(instructions))
 	if !exists {
 		fail(c, "Invalid command passed to redis.acl_check_cmd()")
 	}

@@ -49,8 +49,8 @@ func (h *testHost) answer(args [][]byte, proto int) []byte {
 	return []byte("-ERR Unknown Redis command called from script\r\n")
 }
 
-func (h *testHost) MayCall(args [][]byte) (allowed, exists bool) {
-	return string(args[0]) != "flushall", string(args[0]) != "nosuch"
+func (h *testHost) MayCall(args [][]byte) (allowed, exists bool, instructions int64) {
+	return string(args[0]) != "flushall", string(args[0]) != "nosuch", 0
 }
 
 func (h *testHost) Log(level int, message string) {

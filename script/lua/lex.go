@@ -70,6 +70,8 @@ var reserved = func() map[string]token {
 
 // lexer splits source text into tokens. It reports errors by a panic with a syntaxError.
 type lexer struct {
+	surcharge func(int) // Machine.Surcharge
+
 	source   string
 	name     string // for messages
 	at       int
@@ -256,6 +258,7 @@ func (l *lexer) numeral() token {
 		l.at++
 	}
 	l.scanned = append(l.scanned[:0], l.source[start:l.at]...)
+	l.surcharge(number.ParseCost(l.scanned))
 	f, ok := number.Parse(l.source[start:l.at])
 	if !ok {
 		l.fail("malformed number", tokenNumber)

@@ -32,7 +32,7 @@ const (
 )
 
 func (m *Machine) compile(name, source string) *proto {
-	l := &lexer{source: source, name: shortSource(name), line: 1, lastLine: 1}
+	l := &lexer{surcharge: m.Surcharge, source: source, name: shortSource(name), line: 1, lastLine: 1}
 	nesting := m.depth // the parser and calls share this limit, as in Lua
 	c := (&compiler{lexer: l, m: m, nesting: &nesting, p: &proto{source: name}}).function(0)
 	c.p.isVararg = true
