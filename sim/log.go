@@ -70,8 +70,8 @@ func (n *node) runLogger() {
 // maxFetchUs is the longest delay of a fetch. The leader may change in this time.
 const maxFetchUs = 1_000_000
 
-// fetch reads entries from the log. Some answers are late. Some are empty, as if the process
-// had no file descriptors left.
+// fetch reads entries from the log. Until the faults end, some answers are late. Some are empty, as
+// if the process had no file descriptors left.
 func (n *node) fetch(f raft.Fetch) {
 	n.w.markIf(f.For == n.id, MarkFetchedToApply)
 	n.w.markIf(f.For != n.id, MarkFetchedToSend)
@@ -84,7 +84,9 @@ func (n *node) fetch(f raft.Fetch) {
 			delay := n.diskUs()
 			switch n.rng.IntN(20) {
 			case 0:
-				delay = n.rng.Int64N(maxFetchUs)
+				if !n.w.healed {
+					delay = n.rng.Int64N(maxFetchUs)
+				}
 			case 1:
 				entries = nil
 			}
