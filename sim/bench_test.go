@@ -7,7 +7,7 @@ import (
 )
 
 // BenchmarkSeed measures the run for which docs/SIMULATION.md gives figures: 5 nodes, 60 simulated
-// seconds, 300 operations, all faults and all oracles. The garbage collector has the same setting
+// seconds, 300 operations, 12 faults and all oracles. The garbage collector has the same setting
 // as in redoubt sim. GOMAXPROCS=1 limits the run to one core.
 func BenchmarkSeed(b *testing.B) {
 	defer runtime.KeepAlive(make([]byte, 32<<20))
@@ -17,7 +17,7 @@ func BenchmarkSeed(b *testing.B) {
 	for b.Loop() {
 		seed++
 		p := NewPlan(seed)
-		p.Nodes, p.DurationMs, p.Registers = 5, 60_000, false
+		p.Nodes, p.DurationMs, p.Registers, p.Starved = 5, 60_000, false, false
 		p.Clients = nil
 		for i := range 5 {
 			p.Clients = append(p.Clients, ClientPlan{Index: i, Operations: 60, Pipeline: 3})
@@ -27,7 +27,7 @@ func BenchmarkSeed(b *testing.B) {
 		rng := p.stream(streamPlan, 1, 0)
 		for range 12 {
 			k := FaultKind(rng.IntN(int(faultKinds)))
-			if !k.costsDisk() {
+			if k < FaultRot || k.changesMembers() { // the others need plans of their own
 				p.Faults = append(p.Faults, newFault(rng, p, k))
 			}
 		}
