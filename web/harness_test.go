@@ -112,7 +112,9 @@ func start(t testing.TB, o options) *port {
 		}
 	})
 	if o.absent == 0 {
-		await.Until(p.t, "a leader that is ready", func() bool { return node.Recent().Ready })
+		await.Until(p.t, "a leader that is ready, at the highest command level", func() bool {
+			return node.Recent().Ready && node.Status().Level == fsm.HighestLevel
+		})
 	}
 	return p
 }
