@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"redoubt/await"
 )
 
 // cachingClient keeps the replies to reads until it gets an invalidation of the key.
@@ -126,6 +128,15 @@ func TestNoClientKeepsAnOldValue(t *testing.T) {
 		long.more = manyKeys
 		clients = append(clients, long)
 	}
+	// If the last write is SWAPDB or FLUSHALL, all caches are empty and the round proves nothing.
+	await.Until(t, "a round with hits, after which clients keep values", func() bool {
+		readWhileOthersWrite(t, nodes, clients, keys, seed)
+		seed++
+		return compareWithStore(t, nodes[0], clients, keys)
+	})
+}
+
+func readWhileOthersWrite(t *testing.T, nodes []*instance, clients []*cachingClient, keys []string, seed uint64) {
 	until := time.Now().Add(3 * time.Second)
 	if testing.Short() {
 		until = time.Now().Add(time.Second)
@@ -147,7 +158,6 @@ func TestNoClientKeepsAnOldValue(t *testing.T) {
 		})
 	}
 	work.Wait()
-	compareWithStore(t, nodes[0], clients, keys)
 }
 
 func writeAtRandom(t *testing.T, in *instance, r *rand.Rand, keys []string, until time.Time) {
@@ -175,7 +185,7 @@ func writeAtRandom(t *testing.T, in *instance, r *rand.Rand, keys []string, unti
 	}
 }
 
-func compareWithStore(t *testing.T, in *instance, clients []*cachingClient, keys []string) {
+func compareWithStore(t *testing.T, in *instance, clients []*cachingClient, keys []string) (cachesWereUsed bool) {
 	t.Helper()
 	w := dial(t, "tcp", in.addr)
 	for _, key := range keys {
@@ -203,8 +213,6 @@ func compareWithStore(t *testing.T, in *instance, clients []*cachingClient, keys
 		hits += c.hits
 		kept += len(c.cached)
 	}
-	if hits == 0 || kept == 0 {
-		t.Errorf("%d clients had %d hits and keep %d values: the test needs more", len(clients), hits, kept)
-	}
 	t.Logf("%d hits, %d values kept", hits, kept)
+	return hits > 0 && kept > 0
 }
