@@ -12,8 +12,11 @@ func serverGauges() []gauge {
 		many("gauge", "redoubt_build_info", "Build information, value is always 1.",
 			[]string{"version", "revision", "goversion"},
 			func(g *Gauges, e emit) { e(1, g.Version, g.Revision, g.GoVersion) }),
-		many("gauge", "redoubt_problem", "1 for each state of this node that needs a person. The series ends with the problem.", []string{"problem"},
+		many("gauge", "redoubt_problem", "1 for each state of this node that needs a person. The series ends with the problem. A node without problems has one series with 0 and no name.", []string{"problem"},
 			func(g *Gauges, e emit) {
+				if len(g.Problems) == 0 {
+					e(0, "")
+				}
 				for _, name := range g.Problems {
 					e(1, name)
 				}
