@@ -57,7 +57,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := fsm.Restore(r, fsm.Config{Databases: b.about.Databases})
+	store, err := fsm.Restore(r, fsm.Config{Databases: b.about.Databases, ClusterID: b.about.Cluster})
 	if err != nil {
 		if _, damage := io.Copy(io.Discard, r); damage != nil {
 			return nil, damage // the damage is the reason for err

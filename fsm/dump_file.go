@@ -12,6 +12,10 @@ import (
 // contains. The file lacks the changes after it.
 const PositionInfo = "redoubt-position"
 
+// HistoryInfo is the name of the field with the history id, see Store.History. The position is valid
+// only in this history.
+const HistoryInfo = "redoubt-history"
+
 // WriteRDB writes the state as an RDB file that Redis 7.0 can load. It passes the file to send
 // in pieces. The file contains the function libraries and, unless onlyFunctions is set, all
 // keys. WriteRDB returns the first error of send. Use a View if entries are applied at the same
@@ -22,6 +26,7 @@ func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) erro
 	w.Info("redis-bits", "64")
 	w.Info("ctime", strconv.FormatInt(s.Date()/1000, 10))
 	w.Info(PositionInfo, strconv.FormatUint(s.index, 10))
+	w.Info(HistoryInfo, s.History())
 	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
 	for db := 0; db < s.space.Databases() && !onlyFunctions; db++ {
 		if s.space.Len(db) > 0 {

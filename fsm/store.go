@@ -15,6 +15,7 @@ type Config struct {
 	Databases    int    // numbered from 0; 0 means DefaultDatabases
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
 	HighestLevel uint64 // the highest command level that this node supports; 0 means HighestLevel
+	ClusterID    string // only for History
 }
 
 // Redis's defaults.

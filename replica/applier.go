@@ -25,6 +25,7 @@ type Applier struct {
 	snapshot    *fsm.Store         // the view that is being written to a file, or nil
 	members     raft.Configuration // at index
 	seed        uint64
+	history     string
 	reading     *fsm.Store        // the view of the long read that runs, or nil
 	long        []*Batch          // long reads that have not started
 	waiting     map[uint64]func() // Batch.Wake of blocking commands that wait, by Waiting.Since
@@ -51,6 +52,8 @@ type ApplierHooks struct {
 	Drop  func()
 	// Failed is called for a panic in a command, also by the goroutine of a long read. It may be nil.
 	Failed func(fsm.Failure)
+	// History is called with a new history id, before any reply depends on it. It may be nil.
+	History func(id string)
 	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
 }
@@ -137,6 +140,8 @@ func (a *Applier) Round(items []ApplyItem) error {
 			a.store, a.index, a.term, moved = store, it.Install.Index, it.Install.Term, true
 			a.members, a.checkpoints, a.contradicted = it.Install.Config, nil, 0
 			a.waitingAnew()
+			a.history = ""
+			a.noteHistory()
 		}
 	}
 	if moved {
@@ -186,6 +191,7 @@ func (a *Applier) entry(it *ApplyItem) error {
 		b.Reply = a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply)
 		a.store.Time(nil)
 		b.ScriptSteps = a.store.ScriptSteps()
+		a.noteHistory()
 		a.hooks.Answered(b)
 		a.waits(b)
 		b.finish()
@@ -200,9 +206,17 @@ func (a *Applier) entry(it *ApplyItem) error {
 	} else {
 		a.reply = a.store.Replay(e.Index, e.Data, a.reply)
 	}
+	a.noteHistory()
 	a.waitsLate(e.Data)
 	a.wake()
 	return nil
+}
+
+func (a *Applier) noteHistory() {
+	if a.history == "" && a.hooks.History != nil {
+		a.history = a.store.History()
+		a.hooks.History(a.history)
+	}
 }
 
 // maxScratchBytes is the largest reply buffer that is kept for the next entry.

@@ -43,10 +43,11 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 			}
 			return s, err
 		},
-		Failed: n.commandFailed,
-		Start:  n.startSnapshot,
-		Drop:   func() { close(n.dropped) },
-		Beside: func(read func() ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
+		History: func(id string) { n.history.Store(id) },
+		Failed:  n.commandFailed,
+		Start:   n.startSnapshot,
+		Drop:    func() { close(n.dropped) },
+		Beside:  func(read func() ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
 	})
 	a.members = n.machine.snapshot.meta.Config
 	return a

@@ -127,6 +127,7 @@ type Node struct {
 	newest       atomic.Pointer[snapshotFile] // nil = no snapshot
 	recovered    uint64                       // commit index at the start
 	applierState atomic.Pointer[Applied]      // the applier's newest answer to Status
+	history      atomic.Value                 // a string, see History
 	members      atomic.Pointer[membership]
 	started      raft.Configuration // the members at the start
 	recent       atomic.Pointer[Status]
@@ -151,6 +152,7 @@ func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 func open(c Config, l *loading) (*Node, error) {
 	l.begin("reads the log", 0)
 	c.CacheBytes = cmp.Or(c.CacheBytes, raft.DefaultCacheBytes)
+	c.Store.ClusterID = c.Identity.ClusterID
 	if c.Latency == nil {
 		c.Latency = func(string, time.Duration) {}
 	}
@@ -199,6 +201,7 @@ func open(c Config, l *loading) (*Node, error) {
 	if rec.SnapshotFile != nil {
 		n.noteSnapshot(rec.SnapshotFile)
 	}
+	n.history.Store(store.History())
 	n.recovered = rec.HardState.Commit
 	n.applierState.Store(&Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), stats: store.Stats()})
 	n.holds(store.MemoryBytes(), store.MemoryIsFull())

@@ -44,6 +44,7 @@ type Status struct {
 	Loading *Loading
 
 	// The following fields are set by Status and not by Recent.
+	History        string // see Node.History
 	StateHash      uint64
 	StateHashIndex uint64 // index of StateHash
 	Store          fsm.Stats
@@ -129,6 +130,9 @@ func (n *Node) fenceIfRefused() {
 // Recent returns the status as of the last tick. It costs nothing.
 func (n *Node) Recent() *Status { return n.recent.Load() }
 
+// History returns the history id of the state, see fsm.Store.History.
+func (n *Node) History() string { return n.history.Load().(string) }
+
 // MemoryBytes returns the memory use of the keyspace.
 func (n *Node) MemoryBytes() int64 { return n.memory.Load() }
 
@@ -159,7 +163,7 @@ func (n *Node) Status() Status {
 	}
 	a := n.applierState.Load()
 	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.stats
-	s.WAL, s.Links = n.wal.Stats(), n.transport.Peers()
+	s.History, s.WAL, s.Links = n.History(), n.wal.Stats(), n.transport.Peers()
 	return s
 }
 

@@ -55,6 +55,7 @@ func infoRaft(_ *Server, p *page) {
 	s := &p.status
 	p.field("raft_node_id", s.ID)
 	p.field("raft_cluster_id", s.ClusterID)
+	p.field("raft_history_id", s.History)
 	p.field("raft_role", raftRole(&s.Status))
 	p.field("raft_leader_id", s.Leader)
 	p.field("raft_leader_addr", memberAddr(s, s.Leader))

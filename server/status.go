@@ -15,6 +15,7 @@ import (
 type StatusPage struct {
 	Version       string      `json:"version"`
 	ClusterID     string      `json:"cluster_id"`
+	HistoryID     string      `json:"history_id"` // new after a restore or recovery; "" while the cluster is new and empty
 	Node          raft.NodeID `json:"node"`
 	Incarnation   string      `json:"incarnation"`
 	RunID         string      `json:"run_id"`     // changes with each start
@@ -88,7 +89,7 @@ func (s *Server) StatusPage() *StatusPage {
 	st, counts, now := s.node.Status(), s.Stats(), time.Now()
 	p50, p99 := s.stats.latency.update(now, s.metrics.Latencies())
 	page := &StatusPage{
-		Version: s.version, ClusterID: st.ClusterID, Node: st.ID, Incarnation: fmt.Sprintf("%016x", st.Incarnation),
+		Version: s.version, ClusterID: st.ClusterID, HistoryID: st.History, Node: st.ID, Incarnation: fmt.Sprintf("%016x", st.Incarnation),
 		RunID: s.runID, StartedAt: s.started.UTC(), UptimeSeconds: int64(now.Sub(s.started).Seconds()),
 		Role: raftRole(&st.Status), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
 		First: st.FirstIndex, Last: st.LastIndex, Persisted: st.Persisted,

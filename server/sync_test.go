@@ -11,7 +11,9 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/rdb"
+	"redoubt/replica"
 )
 
 // keysOf reads an RDB file. It returns the keys with their databases, and the number of libraries.
@@ -103,6 +105,38 @@ func TestRedisCLI(t *testing.T) {
 			}
 			if keys, libraries := keysOf(t, bytes.NewReader(file)); len(keys) != want || libraries != 1 {
 				t.Errorf("%s: got the keys %v and %d libraries", option, keys, libraries)
+			}
+		}
+	}
+}
+
+// All test clusters have the same cluster id, as clusters with equal flags have.
+func TestHistoryID(t *testing.T) {
+	seen := map[string]bool{}
+	for seed := range uint64(2) {
+		nodes := startNodes(t, 3, nil, func(c *replica.Config) { c.Seed += 10 * seed })
+		dial(t, "tcp", nodes[0].addr).want(t, "SET k v", "+OK\r\n")
+		id := nodes[0].StatusPage().HistoryID
+		if len(id) != fsm.HistoryBytes || seen[id] {
+			t.Fatalf("the history id is %q, after %v", id, seen)
+		}
+		seen[id] = true
+		for _, in := range nodes {
+			c := dial(t, "tcp", in.addr)
+			c.want(t, "DBSIZE", ":1\r\n")
+			c.send(t, "INFO raft\r\n")
+			if got := c.reply(t); !strings.Contains(got, "raft_history_id:"+id+"\r\n") {
+				t.Errorf("INFO lacks %s: %s", id, got)
+			}
+			c.want(t, "REPLCONF capa eof", "+OK\r\n")
+			c.send(t, "SYNC\r\n")
+			_, file, _ := strings.Cut(c.rest(t), "\r\n")
+			f, err := rdb.OpenFile(strings.NewReader(file))
+			if err == nil {
+				_, err = f.Next()
+			}
+			if err != nil || f.Info[fsm.HistoryInfo] != id {
+				t.Errorf("the file lacks %s: %v", id, err)
 			}
 		}
 	}
