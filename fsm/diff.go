@@ -39,6 +39,7 @@ func Diff(a, b *Store, report func(line string)) {
 		{"scripts or functions", a.code.Digest() != b.code.Digest()},
 		{"users", a.users.Digest() != b.users.Digest()},
 		{"settings", a.settings != b.settings},
+		{"the state of the import", a.index == b.index && a.imports != b.imports},
 		{"waiting clients", a.index == b.index && a.waiters.digest != b.waiters.digest},
 	} {
 		if part.differs {

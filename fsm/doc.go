@@ -69,7 +69,8 @@
 //	state      databases 4, log time 8, index 8, last version 8, numbers of keys expired and
 //	           evicted so far 8 each, number of scripts so far 8, time of the newest request
 //	           that was forgotten early 8, secret 16, settings 8 each, for each database the
-//	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8
+//	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8,
+//	           and the three numbers of importState, 8 each
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
 //	waiters    their length in bytes 8, then the format in waiters_snapshot.go
 //	code       scripts and functions (code.go), see keyspace.Image

@@ -122,6 +122,7 @@ func (e *edit) put(newVersion bool) (isLeft bool) {
 	if newVersion {
 		e.Version = e.call.version
 	}
+	e.call.store.dataChanged()
 	e.call.store.space.Put(e.db, e.place, &e.Record)
 	e.call.store.waiters.keyChanged(e.db, e.Key)
 	return true
@@ -130,6 +131,7 @@ func (e *edit) put(newVersion bool) (isLeft bool) {
 // take removes the key from the keyspace, if it existed.
 func (e *edit) take() {
 	if e.existed {
+		e.call.store.dataChanged()
 		e.call.store.space.Remove(e.db, e.place, e.Key)
 		e.call.store.waiters.keyChanged(e.db, e.Key)
 	}

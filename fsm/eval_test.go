@@ -86,12 +86,16 @@ func TestStoppedScriptsAreUndone(t *testing.T) {
 
 // A script may ask for the rights of any command with any number of arguments.
 func TestRightsOfIncompleteCommands(t *testing.T) {
-	s := New(Config{})
+	askForAllRights(t, New(Config{}))
+	askForAllRights(t, newest(Config{}))
+}
+
+func askForAllRights(t *testing.T, s *Store) {
 	executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "resetchannels", "~app:*"))
 	eachSpec(func(spec *Spec) {
 		args := append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, strings.Split(spec.Name, "|")...)
 		for range 8 {
-			if reply := executeAlone(s, command(0, args...)); reply[0] == '-' && !spec.Container() {
+			if reply := executeAlone(s, command(0, args...)); reply[0] == '-' && !spec.Container() && spec.Level <= s.level {
 				t.Errorf("%q: %s", args[3:], reply)
 			}
 			args = append(args, "1")

@@ -26,6 +26,7 @@ type executor struct {
 	within     int   // nesting depth: the number of commands that contain the current one
 	savepoints int   // the number of open ones
 	wait       *Wait // see Wait
+	importStep importStep
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
 
@@ -54,6 +55,9 @@ func (s *executor) begin(index uint64, entry []byte) {
 		seeds := seeds{s.entry.seed}
 		s.secret = keyspace.Secret{K0: seeds.next() | 1, K1: seeds.next()}
 		s.createSpaces()
+	}
+	if end, ok := s.importEnd(); ok && s.now >= end {
+		s.endImportMode()
 	}
 	s.wait = nil
 	s.resetMeters()
@@ -89,7 +93,12 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	}
 	s.stopwatch.begins(c)
 	s.budget.begin()
-	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte { return s.execute(c, seeds, true, len(dst), dst) })
+	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte {
+		s.beginImportStep()
+		out := s.execute(c, seeds, true, len(dst), dst)
+		s.endImportStep()
+		return out
+	})
 	if errText != "" {
 		s.stopwatch.ended(c)
 		out = resp.AppendError(dst, errText)

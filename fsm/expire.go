@@ -84,14 +84,17 @@ func (s *executor) expireFields(db int, place keyspace.Place, r *keyspace.Record
 }
 
 // NextExpiry returns the log time in ms at which the next key expires. If there are keys to
-// evict, it returns the current log time. ok is false if no key expires. It visits each
-// database.
+// evict, it returns the current log time. With import-mode it returns the end of the mode. ok is
+// false if nothing is due at any time. It visits each database.
 func (s *executor) NextExpiry() (ms int64, ok bool) {
 	if s.excessBytes() > 0 && s.canEvict() {
 		return s.now, true
 	}
+	if s.settings[importMode] != 0 {
+		return s.importEnd()
+	}
 	at := s.space.SoonestMs()
-	if at == math.MaxInt64 || s.settings[importMode] != 0 {
+	if at == math.MaxInt64 {
 		return at, false // an expiry at the highest time is never reached
 	}
 	return at + 1, true

@@ -155,7 +155,10 @@ func functionLoad(c *call) {
 }
 
 // functionsChanged reports what was done to the libraries.
-func (c *call) functionsChanged() { c.store.observer.changed(c.db, FunctionEvent, nil, true) }
+func (c *call) functionsChanged() {
+	c.store.dataChanged()
+	c.store.observer.changed(c.db, FunctionEvent, nil, true)
+}
 
 func functionDelete(c *call) {
 	if !c.store.deleteLibrary(c.args[2]) {

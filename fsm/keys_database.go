@@ -39,6 +39,7 @@ func (c *call) flush(db int) {
 
 // databaseChanged records that the clients that wait in a database must be examined.
 func (c *call) databaseChanged(db int) {
+	c.store.dataChanged()
 	c.count(c.store.waiters.bytes / (waitedKeyBytes / waitedKeySteps))
 	c.store.waiters.databaseChanged(db)
 }

@@ -96,7 +96,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 func (h *scriptHost) resolve(args [][]byte) (spec *Spec, errText string) {
 	spec = lookupArgs(args)
 	switch {
-	case spec == nil:
+	case spec == nil || spec.Level > h.call.level(): // older versions do not know it
 		return nil, resp.ErrScriptCommand
 	case !spec.arityFits(len(args)):
 		return nil, resp.ErrScriptArity
@@ -147,7 +147,7 @@ func (h *scriptHost) answer(spec *Spec, args [][]byte) (ok bool) {
 // MayCall implements script.Host.
 func (h *scriptHost) MayCall(args [][]byte) (allowed, exists bool, instructions int64) {
 	spec := lookupArgs(args)
-	if spec == nil {
+	if spec == nil || spec.Level > h.call.level() {
 		return false, false, 0
 	}
 	d, instructions := h.denied(&Command{User: h.call.user, Spec: spec, Args: args})

@@ -190,6 +190,11 @@ func setSettings(c *call) {
 		changed[maxMemoryOfNodes] = c.store.settings[maxMemoryOfNodes]
 	}
 	c.store.settings = changed
+	if changed[importMode] == 0 {
+		c.store.endImportMode()
+	} else if seen[settingRows[importMode].name] {
+		c.store.setImportMode(0)
+	}
 	c.ok()
 }
 

@@ -50,7 +50,7 @@ func (s *Store) fields() []*uint64 {
 		fields = append(fields, &s.swapped[db])
 	}
 	if s.level >= Level2 {
-		fields = append(fields, &s.aheadMs, &s.forgottenAhead)
+		fields = append(fields, &s.aheadMs, &s.forgottenAhead, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 	}
 	return fields
 }

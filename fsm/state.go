@@ -34,6 +34,7 @@ type state struct {
 	// From Level2 on.
 	aheadMs        uint64 // see AheadMs
 	forgottenAhead uint64 // see setRequestsBack
+	imports        importState
 }
 
 func newState(databases int) state {
@@ -76,7 +77,9 @@ func (s *state) Hash() uint64 {
 		h = mix(h ^ setting)
 	}
 	if s.level >= Level2 {
-		h = mix(mix(h^s.aheadMs) ^ s.forgottenAhead)
+		for _, n := range [...]uint64{s.aheadMs, s.forgottenAhead, s.imports.renewedMs, s.imports.untilMs, s.imports.ownsData} {
+			h = mix(h ^ n)
+		}
 	}
 	h = mix(h ^ s.waiters.digest)
 	h = mix(h ^ s.users.Digest())

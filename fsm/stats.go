@@ -7,6 +7,7 @@ type Stats struct {
 	Expires     int             // keys with an expiry
 	MemoryBytes int64           // see Store.MemoryBytes
 	Settings    Settings
+	Import      ImportStats
 	Scripts     int    // that EVALSHA can find
 	Libraries   int    // of functions
 	Functions   int    // in them
@@ -29,6 +30,7 @@ type DatabaseStats struct {
 func (s *Store) Stats() Stats {
 	st := Stats{
 		Settings:       s.settings,
+		Import:         s.Import(),
 		Scripts:        s.code.Len(scriptCode),
 		Libraries:      s.code.Len(libraryCode),
 		Functions:      s.code.Len(functionNames),

@@ -6,7 +6,7 @@ func redoubtCommand() *Spec {
 	return &Spec{
 		Name: "redoubt", Arity: -2, Since: "redoubt 0.1.0", Complexity: "Depends on the subcommand",
 		Summary: "Contains the commands on the cluster and its nodes that Redis does not have.",
-		Subcommands: []*Spec{
+		Subcommands: append([]*Spec{
 			{
 				Name: "status", Arity: 2, Flags: FlagAdmin | FlagLoading | FlagStale,
 				Since: "redoubt 0.1.0", Complexity: "O(N), N being the number of members",
@@ -32,21 +32,9 @@ func redoubtCommand() *Spec {
 				Summary: "Changes settings of the cluster, which apply to all nodes. CONFIG SET does the same.",
 			},
 			{
-				Name: "lock", Arity: -5, Flags: FlagWrite | FlagDenyOOM | FlagBlocking | FlagFast, run: lock,
-				KeySpecs: keyAt(2, "RW access update"),
-				Since:    "redoubt 0.1.0", Complexity: "O(1)",
-				Syntax:  "key owner milliseconds [BLOCK milliseconds]",
-				Summary: "Gives a lock to an owner for some time, and returns its fencing token, which is higher than all earlier ones. Returns null if another owner has the lock; with BLOCK it waits.",
-			},
-			{
-				Name: "extend", Arity: 5, Flags: FlagWrite | FlagFast, run: extendLock, KeySpecs: keyAt(2, "RW access update"),
-				Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner milliseconds",
-				Summary: "Sets the remaining time of a lock, if the owner has it. The fencing token stays the same.",
-			},
-			{
-				Name: "unlock", Arity: 4, Flags: FlagWrite | FlagFast, run: unlock, KeySpecs: keyAt(2, "RW access delete"),
-				Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner",
-				Summary: "Releases a lock, if the owner has it.",
+				Name: "import", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: importCommand, logged: true, Level: Level2,
+				Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "<RENEW milliseconds | FLUSH>",
+				Summary: "RENEW sets import-mode for some time; 0 ends it. FLUSH deletes all keys and functions if the import has written them all: a RENEW has found the cluster empty, and every change since was in a transaction with a RENEW. FLUSH also needs the right to FLUSHALL.",
 			},
 			{
 				Name: "users", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: loadUsers, logged: true,
@@ -79,6 +67,28 @@ func redoubtCommand() *Spec {
 				Summary: "Returns a state of the whole cluster as a file, or the committed log entries behind one; redoubt backup asks for them. LOCAL returns the state of this node, and needs no leader. The user has to have the right to read all keys.",
 			},
 			helpCommand("redoubt 0.1.0"),
+		}, lockCommands()...),
+	}
+}
+
+func lockCommands() []*Spec {
+	return []*Spec{
+		{
+			Name: "lock", Arity: -5, Flags: FlagWrite | FlagDenyOOM | FlagBlocking | FlagFast, run: lock,
+			KeySpecs: keyAt(2, "RW access update"),
+			Since:    "redoubt 0.1.0", Complexity: "O(1)",
+			Syntax:  "key owner milliseconds [BLOCK milliseconds]",
+			Summary: "Gives a lock to an owner for some time, and returns its fencing token, which is higher than all earlier ones. Returns null if another owner has the lock; with BLOCK it waits.",
+		},
+		{
+			Name: "extend", Arity: 5, Flags: FlagWrite | FlagFast, run: extendLock, KeySpecs: keyAt(2, "RW access update"),
+			Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner milliseconds",
+			Summary: "Sets the remaining time of a lock, if the owner has it. The fencing token stays the same.",
+		},
+		{
+			Name: "unlock", Arity: 4, Flags: FlagWrite | FlagFast, run: unlock, KeySpecs: keyAt(2, "RW access delete"),
+			Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner",
+			Summary: "Releases a lock, if the owner has it.",
 		},
 	}
 }

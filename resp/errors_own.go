@@ -16,6 +16,8 @@ const (
 	ErrNoChanges      = "ERR This node keeps no changes: they are switched on with changes-retention"
 	ErrMigrateIO      = "IOERR error or timeout reading or writing to target instance"
 	ErrMigrateChanged = "ERR The keys changed during the copy, again and again. The target has a copy, and this server still has the keys"
+	ErrImportTime     = "ERR The time of REDOUBT IMPORT RENEW must be a number of milliseconds, 0 or more"
+	ErrImportNotOwner = "ERR The cluster may have data that the import has not written; nothing was deleted"
 	ErrOnceID         = "ERR Invalid request id. It is the time in milliseconds, a dash, and what makes it unique: 1700000000000-7f3a9c"
 	ErrOnceAlone      = "ERR REDOUBT ONCE needs a command, unless it is the first one of a transaction"
 	ErrOnceCommand    = "ERR REDOUBT ONCE cannot execute this command: it does not work on keys"

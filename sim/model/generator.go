@@ -63,8 +63,9 @@ func NewGenerator(rng *rand.Rand, databases int, forms []syntax.Form) *Generator
 		g.keys = append(g.keys, "")
 	}
 	forms = slices.DeleteFunc(slices.Clone(forms), func(f syntax.Form) bool {
-		// The time of LCS grows with the product of the lengths.
-		return f.Name == "watch" || f.Name == "lcs" && g.bigShare > 0
+		// The time of LCS grows with the product of the lengths. The model has no settings, so it
+		// does not know import-mode.
+		return f.Name == "watch" || f.Name == "redoubt|import" || f.Name == "lcs" && g.bigShare > 0
 	})
 	g.commands = syntax.NewGenerator(rng, syntax.Config{
 		Forms: forms, Keys: g.keys, Databases: g.databases, OddShare: pick(rng, 0, 0.05, 0.05, 0.3),
