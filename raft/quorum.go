@@ -18,11 +18,11 @@ func (c *Configuration) Joint() bool {
 // majority of the voters and, if c is joint, also a majority of the old voters (§6).
 func (c *Configuration) HasQuorum(has func(m Member) bool) bool {
 	majority := func(voter electorate) bool {
-		n := 0
-		for i := range c.Members {
-			n += count(voter(&c.Members[i]) && has(c.Members[i]))
+		missing := quorum(c.size(voter))
+		for i := 0; missing > 0 && i < len(c.Members); i++ {
+			missing -= count(voter(&c.Members[i]) && has(c.Members[i]))
 		}
-		return n >= quorum(c.size(voter))
+		return missing == 0
 	}
 	return majority(incoming) && (!c.Joint() || majority(outgoing))
 }

@@ -105,12 +105,12 @@ type Machine struct {
 	applied  uint64
 	expiryMs int64 // when the next key expires; 0 = never
 	ticks    uint64
-	heard    map[raft.NodeID]uint64 // tick of the newest message from each member
+	heard    byMember[uint64] // tick of the newest message from each member
 	hashes   hashes
 
 	readSample  readSample
 	writeSample writeSample
-	peers       map[raft.NodeID]peerReport
+	peers       byMember[peerReport]
 
 	requests  []*Membership
 	requestID uint64
@@ -136,17 +136,12 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		Core:     core, limits: l, boot: boot, rng: rng, NowMs: nowMs,
 		admission:  admission{foreignAtMs: map[raft.NodeID]int64{}, jumpAtMs: map[raft.NodeID]int64{}},
 		pending:    map[uint64]*Batch{},
-		peers:      map[raft.NodeID]peerReport{},
-		heard:      map[raft.NodeID]uint64{},
 		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
 		reads:      reads{asked: map[uint64]*readGroup{}},
 		levels:     levels{highest: map[raft.NodeID]uint64{}},
 		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
 		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
-		memory:     memoryLimits{heard: map[raft.NodeID]memoryReport{}},
-		clocks:     clocks{heard: map[raft.NodeID]logTime{}},
 		snapshot:   snapshotState{meta: newest, feeding: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
-		timing:     timing{reported: map[raft.NodeID]Micros{}},
 		handed:     newest.Index,
 		handedTerm: newest.Term,
 		applied:    newest.Index,
@@ -255,7 +250,7 @@ func (m *Machine) Receive(msg peer.Message) {
 		m.heardHashes(&msg)
 		return
 	}
-	m.heard[msg.From] = m.ticks
+	m.heard.set(msg.From, m.ticks)
 	m.heardMaxMemory(&msg)
 	m.heardClock(&msg)
 	m.heardLevel(&msg)
@@ -321,8 +316,9 @@ func (m *Machine) Flush() Effects {
 		m.fx.Writes = append(m.fx.Writes, *out.Write)
 		m.loggedTime(out.Write.Entries)
 	}
-	for _, s := range out.Sends {
-		m.send(peer.Message{
+	for i := range out.Sends {
+		s := &out.Sends[i]
+		m.send(&peer.Message{
 			Message:    s.Msg,
 			NeedsClock: s.Msg.Type == raft.MsgReadIndex && m.reads.wantClock(s.Msg.ID),
 		}, s.After)
@@ -361,7 +357,7 @@ type heldMessage struct {
 }
 
 // send sends a message when write number after is durable.
-func (m *Machine) send(msg peer.Message, after uint64) {
+func (m *Machine) send(msg *peer.Message, after uint64) {
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
 	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)
@@ -370,16 +366,16 @@ func (m *Machine) send(msg peer.Message, after uint64) {
 	}
 	msg.DelayMs = m.delayToSend()
 	if after > m.persisted {
-		m.held = append(m.held, heldMessage{msg, after})
+		m.held = append(m.held, heldMessage{*msg, after})
 		return
 	}
-	m.fx.Sends = append(m.fx.Sends, msg)
+	m.fx.Sends = append(m.fx.Sends, *msg)
 }
 
 // sendInTerm sends a message of this package with the current term, when the term is durable.
 func (m *Machine) sendInTerm(to raft.NodeID, msg peer.ReplicaMessage) {
 	_, term := m.Core.Leader()
-	m.send(peer.Message{Message: raft.Message{From: m.Core.ID(), To: to, Term: term}, Replica: msg}, m.Core.TermSeq())
+	m.send(&peer.Message{Message: raft.Message{From: m.Core.ID(), To: to, Term: term}, Replica: msg}, m.Core.TermSeq())
 }
 
 // canPropose reports whether a proposal can leave for the leader now. No message may leave before
@@ -467,14 +463,14 @@ func (m *Machine) Stop() {
 func (m *Machine) contactTicks() uint64 {
 	leader, _ := m.Core.Leader()
 	if leader != m.Core.ID() {
-		return m.ticks - m.heard[leader] // without a leader: since the start
+		return m.ticks - m.heard.get(leader) // without a leader: since the start
 	}
 	config := m.Core.Config()
 	age := func(id raft.NodeID) uint64 {
 		if id == leader {
 			return 0
 		}
-		return m.ticks - m.heard[id]
+		return m.ticks - m.heard.get(id)
 	}
 	var ages []uint64
 	for _, member := range config.Members {

@@ -29,14 +29,14 @@ const (
 
 // clocks has what the machine knows about the clocks of the members.
 type clocks struct {
-	heard     map[raft.NodeID]logTime // the newest report of each member
-	rightUpMs int64                   // when this node's clock last agreed with the others
-	backUpMs  int64                   // when this node last set the date back
+	heard     byMember[logTime] // the newest report of each member
+	rightUpMs int64             // when this node's clock last agreed with the others
+	backUpMs  int64             // when this node last set the date back
 }
 
 func (m *Machine) heardClock(msg *peer.Message) {
 	if msg.ClockMs != 0 { // older versions send none
-		m.clocks.heard[msg.From] = logTime{10 * int64(msg.ClockMs), m.upMs()}
+		m.clocks.heard.set(msg.From, logTime{10 * int64(msg.ClockMs), m.upMs()})
 	}
 }
 
@@ -49,7 +49,7 @@ func (m *Machine) votersClockMs() int64 {
 			continue
 		}
 		voters++
-		if report, known := m.clocks.heard[member.ID]; known {
+		if report, known := m.clocks.heard.find(member.ID); known {
 			reports = append(reports, report)
 		}
 	}
@@ -73,6 +73,9 @@ func (m *Machine) clockMs() int64 {
 	if !m.leads() {
 		return m.NowMs
 	}
+	if m.clocksAgree() {
+		return m.NowMs
+	}
 	ms, logged := m.votersClockMs(), m.logged.clockMs(m.upMs())
 	if distance(ms, m.NowMs) > clockToleranceMs && logged-ms < maxDelayMs+m.timing.stall.Milliseconds() {
 		ms = max(ms, logged)
@@ -81,6 +84,17 @@ func (m *Machine) clockMs() int64 {
 		return ms
 	}
 	return m.NowMs
+}
+
+// clocksAgree reports whether all reports are near this node's clock. Then their median is, too. A
+// leader needs its clock for each message, and this is much cheaper than the median.
+func (m *Machine) clocksAgree() bool {
+	for _, report := range m.clocks.heard {
+		if distance(report.value.clockMs(m.upMs()), m.NowMs) > clockToleranceMs {
+			return false
+		}
+	}
+	return true
 }
 
 func distance(a, b int64) int64 { return max(a-b, b-a) }
@@ -92,7 +106,7 @@ func (m *Machine) clockOffsetMs() int64 {
 		return m.NowMs - m.votersClockMs()
 	}
 	leader, _ := m.Core.Leader()
-	if report, known := m.clocks.heard[leader]; known {
+	if report, known := m.clocks.heard.find(leader); known {
 		return m.NowMs - report.clockMs(m.upMs())
 	}
 	return 0
@@ -104,7 +118,10 @@ const (
 )
 
 func (m *Machine) reportClock() {
-	c, offset := &m.clocks, m.clockOffsetMs()
+	c, offset := &m.clocks, int64(0)
+	if !m.clocksAgree() {
+		offset = m.clockOffsetMs()
+	}
 	if distance(offset, 0) <= fsm.ClockStepMs {
 		c.rightUpMs = m.upMs()
 		m.Resolve(problemClock)

@@ -97,7 +97,7 @@ func (m *Machine) reportHashes() {
 	report := peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{encodeReport(h.own, h.now)}}
 	for _, member := range m.Core.Members() {
 		if member.ID != m.Core.ID() {
-			m.send(peer.Message{Message: raft.Message{From: m.Core.ID(), To: member.ID}, Replica: report}, 0)
+			m.send(&peer.Message{Message: raft.Message{From: m.Core.ID(), To: member.ID}, Replica: report}, 0)
 		}
 	}
 }

@@ -16,7 +16,7 @@ type memoryLimits struct {
 	used    uint64 // by the state
 
 	// Only used by the leader.
-	heard map[raft.NodeID]memoryReport
+	heard byMember[memoryReport]
 	term  uint64
 	entry uint64 // the state must have this index before the limit changes
 }
@@ -41,7 +41,7 @@ func (m *Machine) tickMemory() {
 	l := &m.memory
 	m.reportMemory()
 	if !m.leads() {
-		clear(l.heard)
+		l.heard = nil
 		return
 	}
 	if _, term := m.Core.Leader(); l.term != term {
@@ -73,10 +73,10 @@ func (m *Machine) memoryOf(id raft.NodeID) uint64 {
 	if id == m.Core.ID() {
 		return m.limits.MaxMemoryBytes
 	}
-	report, known := m.memory.heard[id]
+	report, known := m.memory.heard.find(id)
 	if !known {
 		report = memoryReport{m.memory.inForce, m.upMs()}
-		m.memory.heard[id] = report
+		m.memory.heard.set(id, report)
 	}
 	if m.upMs()-report.upMs > memoryReportMs {
 		return 0
@@ -87,7 +87,7 @@ func (m *Machine) memoryOf(id raft.NodeID) uint64 {
 // heardMaxMemory records the limit that a member reports.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if msg.Type == raft.MsgAppendReply || msg.Type == raft.MsgHeartbeatReply {
-		m.memory.heard[msg.From] = memoryReport{msg.MaxMemory, m.upMs()}
+		m.memory.heard.set(msg.From, memoryReport{msg.MaxMemory, m.upMs()})
 	}
 }
 

@@ -15,7 +15,7 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	lead(t, m)
 	_, term := m.Core.Leader()
-	clear(m.memory.heard)
+	m.memory.heard = nil
 	m.limits.MaxMemoryBytes = 100
 	store := fsm.New(fsm.Config{})
 	store.Apply(1, fsm.MaxMemoryEntry(50), nil)

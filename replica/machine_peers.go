@@ -31,7 +31,7 @@ func (m *Machine) MemberReady(id raft.NodeID) bool {
 	if id == m.Core.ID() {
 		return m.Ready()
 	}
-	return !m.peers[id].unready
+	return !m.peers.get(id).unready
 }
 
 // unreadyFor returns peer.Message.Unready for a message of this type.
@@ -59,10 +59,10 @@ func (m *Machine) heardUnready(msg *peer.Message) {
 	case msg.Term != term:
 	case msg.Type == raft.MsgHeartbeat:
 		for i, member := range m.Core.Members() {
-			m.peers[member.ID] = peerReport{msg.Unready>>i&1 == 1, m.upMs()}
+			m.peers.set(member.ID, peerReport{msg.Unready>>i&1 == 1, m.upMs()})
 		}
 	case isFollowerReply(msg.Type):
-		m.peers[msg.From] = peerReport{msg.Unready != 0, m.upMs()}
+		m.peers.set(msg.From, peerReport{msg.Unready != 0, m.upMs()})
 		m.Core.SetBehind(msg.From, msg.Unready == unreadyBehind)
 	}
 }
@@ -74,8 +74,8 @@ func (m *Machine) tickPeers() {
 		return
 	}
 	for _, p := range m.Core.Status().Peers {
-		if !p.Active && m.upMs()-m.peers[p.ID].atMs > m.patienceMs() {
-			m.peers[p.ID] = peerReport{unready: true}
+		if !p.Active && m.upMs()-m.peers.get(p.ID).atMs > m.patienceMs() {
+			m.peers.set(p.ID, peerReport{unready: true})
 		}
 	}
 }

@@ -29,11 +29,11 @@ type sample struct {
 
 func (s *sample) begin(upMs int64) { s.running, s.beganMs = true, upMs }
 
-// update ends the running operation if it is done. Only an operation that is done in time clears
+// updateSample ends the running operation if it is done. Only an operation that is done in time clears
 // late.
-func (s *sample) update(upMs, limitMs int64, done bool) {
+func (m *Machine) updateSample(s *sample, done bool) {
 	if s.running {
-		s.late = upMs-s.beganMs > limitMs || s.late && !done
+		s.late = m.upMs()-s.beganMs > m.patienceMs() || s.late && !done
 		s.running = !done
 	}
 }
@@ -103,7 +103,7 @@ func (m *Machine) sampleRead(clients uint64) {
 func (m *Machine) endSample() {
 	s := &m.readSample
 	done := s.index > 0 && m.applied >= s.index
-	s.update(m.upMs(), m.patienceMs(), done)
+	m.updateSample(&s.sample, done)
 	if done {
 		s.served, s.index = s.served || !s.late, 0
 	}
@@ -133,7 +133,7 @@ func (m *Machine) sampleWrite(w *raft.Write) {
 	if w != nil {
 		s.newest = w.Seq
 	}
-	s.update(m.upMs(), m.patienceMs(), m.persisted >= s.seq)
+	m.updateSample(&s.sample, m.persisted >= s.seq)
 	switch {
 	case m.persisted >= s.newest:
 		s.late = false

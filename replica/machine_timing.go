@@ -45,11 +45,11 @@ const (
 
 // timing has the measurements of a node. Points in time count from the start of the process.
 type timing struct {
-	timer, replies Micros                 // the longest recent delays of this node
-	reported       map[raft.NodeID]Micros // by the other members
-	cluster        Micros                 // determines the election timeout
-	overdueTicks   int                    // Core.OverdueTicks at the last tick
-	decayed        Micros                 // when the delays last decayed
+	timer, replies Micros           // the longest recent delays of this node
+	reported       byMember[Micros] // by the other members
+	cluster        Micros           // determines the election timeout
+	overdueTicks   int              // Core.OverdueTicks at the last tick
+	decayed        Micros           // when the delays last decayed
 
 	stall     Micros // the longest recent time in which this process did not run
 	stallTick uint64 // when stall stops to count
@@ -123,7 +123,7 @@ func (m *Machine) delayToSend() uint64 {
 
 func (m *Machine) heardDelay(msg *peer.Message) {
 	if msg.Replica.Type == 0 && msg.Type != raft.MsgSnapshot { // not all of the others have the number
-		m.timing.reported[msg.From] = Micros(min(msg.DelayMs, math.MaxInt32)) * millisecond
+		m.timing.reported.set(msg.From, Micros(min(msg.DelayMs, math.MaxInt32))*millisecond)
 	}
 }
 
@@ -145,7 +145,7 @@ func (m *Machine) tickTiming() {
 	if leader, _ := m.Core.Leader(); leader == "" || m.leads() {
 		t.cluster = max(m.majorityDelay(), t.replies)
 	} else {
-		t.cluster = t.reported[leader]
+		t.cluster = t.reported.get(leader)
 	}
 	m.Core.SetExtraTicks(int(m.electionExtra(t.cluster) / max(m.limits.Tick, 1)))
 	if now-t.period >= starvedPeriod {
@@ -165,7 +165,7 @@ func (m *Machine) majorityDelay() Micros {
 		if id == m.Core.ID() {
 			return m.timing.own()
 		}
-		if d, ok := m.timing.reported[id]; ok && m.ticksTake(int(m.ticks-m.heard[id])) <= m.limits.MaxElection {
+		if d, ok := m.timing.reported.find(id); ok && m.ticksTake(int(m.ticks-m.heard.get(id))) <= m.limits.MaxElection {
 			return d
 		}
 		return unknown
@@ -193,7 +193,7 @@ func (m *Machine) yield() bool {
 		return false
 	}
 	for _, p := range m.Core.Status().Peers {
-		if p.Active && p.State == raft.StateReplicate && m.timing.reported[p.ID] <= fast && m.Core.TransferLeadership(p.ID) == nil {
+		if p.Active && p.State == raft.StateReplicate && m.timing.reported.get(p.ID) <= fast && m.Core.TransferLeadership(p.ID) == nil {
 			return true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"redoubt/raft"
@@ -47,8 +48,12 @@ func snapshotID(index, term, random uint64) string {
 }
 
 func parseSnapshotID(id string) (index, term, random uint64, ok bool) {
-	n, err := fmt.Sscanf(id, "%020d-%020d-%016x", &index, &term, &random)
-	return index, term, random, err == nil && n == 3 && id == snapshotID(index, term, random)
+	first, rest, _ := strings.Cut(id, "-")
+	second, third, _ := strings.Cut(rest, "-")
+	index, _ = strconv.ParseUint(first, 10, 64) // after an error, the ids below differ
+	term, _ = strconv.ParseUint(second, 10, 64)
+	random, _ = strconv.ParseUint(third, 16, 64)
+	return index, term, random, id == snapshotID(index, term, random)
 }
 
 // SnapshotWriter writes one snapshot under a temporary name. Call Commit or Abort at the end.
