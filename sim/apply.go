@@ -52,17 +52,14 @@ func (n *node) runApplier() {
 	}
 	n.applying = true
 	delay := n.exponential(n.w.plan.Knobs.ApplyUs) + n.faults.slowApplyUs
-	n.after(delay, func() {
-		n.applying = false
-		n.apply()
-	})
+	n.after(delay, n.onApply)
 }
 
 // apply processes the queue item by item, so that the oracle can check each one.
 func (n *node) apply() {
 	items := n.applies
-	n.applies = nil
-	n.report = replica.Applied{}
+	n.applies, n.applied = n.applied[:0], items
+	n.applying, n.report = false, replica.Applied{}
 	for i := range items {
 		store := n.applier.Store()
 		limit := store.MaxMemoryOfNodes()

@@ -10,7 +10,7 @@ import (
 // seconds, 300 operations, 12 faults and all oracles. The garbage collector has the same setting
 // as in redoubt sim. GOMAXPROCS=1 limits the run to one core.
 func BenchmarkSeed(b *testing.B) {
-	defer runtime.KeepAlive(make([]byte, 32<<20))
+	defer runtime.KeepAlive(make([]byte, 64<<20))
 	defer debug.SetGCPercent(debug.SetGCPercent(300))
 	r := &Runner{}
 	seed := uint64(0)

@@ -3,7 +3,6 @@ package sim
 import (
 	"io"
 	"io/fs"
-	"slices"
 	"syscall"
 )
 
@@ -105,9 +104,18 @@ func (f *file) resize(size int64) {
 		n.data = n.data[:size]
 		return
 	}
-	n.data = slices.Grow(n.data, int(size-old))[:size]
-	clear(n.data[old:])
+	n.data = extend(n.data, int(size))
 	n.mark(int(old), int(size))
+}
+
+// extend appends zeros to b until it has size bytes. Files grow in many small steps, so it doubles
+// the capacity.
+func extend(b []byte, size int) []byte {
+	if size > cap(b) {
+		return append(make([]byte, 0, max(size, 2*cap(b))), b...)[:size]
+	}
+	clear(b[len(b):size])
+	return b[:size]
 }
 
 // Truncate implements wal.File.
@@ -149,8 +157,7 @@ func (n *inode) sync() {
 	if old := len(n.durable); len(n.data) < old {
 		n.durable = n.durable[:len(n.data)]
 	} else if len(n.data) > old {
-		n.durable = slices.Grow(n.durable, len(n.data)-old)[:len(n.data)]
-		clear(n.durable[old:])
+		n.durable = extend(n.durable, len(n.data))
 	}
 	for _, e := range n.dirty {
 		lo, hi := e.sector*sectorBytes+e.lo, min(e.sector*sectorBytes+e.hi, len(n.data))

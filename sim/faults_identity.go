@@ -149,7 +149,7 @@ func (c *copied) tick() {
 		m.RunsSaved(true)
 	}
 	for _, msg := range fx.Sends {
-		w.net.send(n, msg)
+		w.net.send(n, &msg)
 	}
 	if !errors.Is(m.Refusal(), replica.ErrStale) {
 		w.after(w.plan.Knobs.tickUs(), c.tick)

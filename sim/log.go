@@ -23,9 +23,9 @@ func (n *node) runLogger() {
 		return
 	}
 	items := n.writes
-	n.writes = nil
+	n.writes = items[:0] // the loop below copies the items before new ones come
 	n.writing, n.readyWatch.writingUs = true, 0
-	var batch []raft.Write
+	batch := make([]raft.Write, 0, len(items))
 	compact, mustSync := uint64(0), false
 	for _, it := range items {
 		if it.compact > 0 {

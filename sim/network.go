@@ -66,9 +66,9 @@ func (l *link) lost(k *Knobs) bool {
 	return l.cuts > 0 || l.rng.Int64N(1000) < k.LossPermille+l.lossPermille
 }
 
-// send sends a message. It returns false if the sender notices a failure, because the link is
-// down or the queue is full.
-func (net *network) send(from *node, msg peer.Message) bool {
+// send sets the sender of a message and sends a copy. It returns false if the sender notices a
+// failure, because the link is down or the queue is full.
+func (net *network) send(from *node, msg *peer.Message) bool {
 	w, k := net.w, &net.w.plan.Knobs
 	to := w.node(msg.To)
 	msg.From, msg.Incarnation = from.id, from.identity.Incarnation
@@ -89,7 +89,7 @@ func (net *network) send(from *node, msg peer.Message) bool {
 	l.lanes[lane] = at
 	net.deliver(to, l, msg, at)
 	if c := w.copied; c != nil && c.of == to {
-		c.overhear(msg, at-w.nowUs)
+		c.overhear(*msg, at-w.nowUs)
 	}
 	if k.DuplicatePermille > 0 && l.rng.Int64N(1000) < k.DuplicatePermille {
 		w.mark(MarkDuplicate)
@@ -97,19 +97,19 @@ func (net *network) send(from *node, msg peer.Message) bool {
 	}
 	if k.ReplayPermille > 0 {
 		if len(l.sent) < replayKept {
-			l.sent = append(l.sent, msg)
+			l.sent = append(l.sent, *msg)
 		} else {
-			l.sent[l.rng.IntN(replayKept)] = msg
+			l.sent[l.rng.IntN(replayKept)] = *msg
 		}
 		if l.rng.Int64N(1000) < k.ReplayPermille {
 			w.mark(MarkReplay)
-			net.deliver(to, l, l.sent[l.rng.IntN(len(l.sent))], at+exponential(l.rng, 1_000_000))
+			net.deliver(to, l, &l.sent[l.rng.IntN(len(l.sent))], at+exponential(l.rng, 1_000_000))
 		}
 	}
 	return true
 }
 
-func (net *network) deliver(to *node, l *link, msg peer.Message, atUs int64) {
+func (net *network) deliver(to *node, l *link, msg *peer.Message, atUs int64) {
 	w := net.w
 	var e *envelope
 	if k := len(net.spare); k > 0 {
@@ -118,7 +118,8 @@ func (net *network) deliver(to *node, l *link, msg peer.Message, atUs int64) {
 		e = &envelope{net: net}
 		e.run = e.arrive
 	}
-	e.to, e.link, e.msg, e.incarnation = to, l, msg, to.identity.Incarnation
+	e.to, e.link, e.incarnation = to, l, to.identity.Incarnation
+	e.msg = *msg
 	w.after(atUs-w.nowUs, e.run)
 }
 
@@ -137,7 +138,6 @@ func (e *envelope) arrive() {
 	if e.link.cuts == 0 && e.to.up() && e.to.identity.Incarnation == e.incarnation {
 		e.to.receive(&e.msg)
 	}
-	e.msg = peer.Message{}
 	e.net.spare = append(e.net.spare, e)
 }
 
@@ -176,7 +176,11 @@ func (n *node) receive(msg *peer.Message) {
 	if w.tracing() && r.Type != peer.MsgHashes && msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgHeartbeatReply {
 		w.tracef("%s -> %s %s", msg.From, n.id, describe(msg))
 	}
-	n.postItem(inboxItem{msg: *msg})
+	n.inbox = slices.Grow(n.inbox, 1)[:len(n.inbox)+1] // append would copy the large item twice
+	item := &n.inbox[len(n.inbox)-1]
+	item.event = nil
+	item.msg = *msg
+	n.wakeLoop()
 }
 
 // processEnded tells the other nodes that a process has ended. The kernel closes its sockets,

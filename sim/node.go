@@ -64,7 +64,7 @@ type process struct {
 
 	alteration alteration
 
-	onTick, onTurn func() // each use of a method as a value would allocate memory
+	onTick, onTurn, onApply func() // each use of a method as a value would allocate memory
 
 	inbox         []inboxItem
 	handled       []inboxItem // inbox of the last turn, kept to reuse its memory
@@ -75,6 +75,7 @@ type process struct {
 	writing       bool
 	readyWatch    readyWatch
 	applies       []replica.ApplyItem
+	applied       []replica.ApplyItem // queue of the last round, kept to reuse its memory
 	applying      bool
 	report        replica.Applied // of the applier, in this round
 	snapshot      *snapshotRun
@@ -185,7 +186,7 @@ func (n *node) start() {
 			return
 		}
 	}
-	n.process = &process{log: log, onTick: n.tick, onTurn: n.turn, sending: map[int]*transfer{}}
+	n.process = &process{log: log, onTick: n.tick, onTurn: n.turn, onApply: n.apply, sending: map[int]*transfer{}}
 	if rec.SnapshotFile != nil {
 		n.snapshotBytes = rec.SnapshotFile.Size
 	}
@@ -340,10 +341,13 @@ type inboxItem struct {
 }
 
 // post adds an event to the inbox of the loop.
-func (n *node) post(event func(*replica.Machine)) { n.postItem(inboxItem{event: event}) }
+func (n *node) post(event func(*replica.Machine)) {
+	n.inbox = append(n.inbox, inboxItem{event: event})
+	n.wakeLoop()
+}
 
-func (n *node) postItem(item inboxItem) {
-	n.inbox = append(n.inbox, item)
+// wakeLoop runs the next turn, now or after the delay of the loop.
+func (n *node) wakeLoop() {
 	if n.turning {
 		return
 	}
@@ -382,7 +386,7 @@ func (n *node) turn() {
 	fx := m.Flush()
 	n.w.oracle.turned(n, &fx)
 	for i := range fx.Sends {
-		if !n.w.net.send(n, fx.Sends[i]) {
+		if !n.w.net.send(n, &fx.Sends[i]) {
 			m.Unsent(&fx.Sends[i])
 		}
 	}

@@ -16,6 +16,9 @@ import (
 // only from the writes that the nodes request.
 type oracle struct {
 	reader        storeReader
+	groups        []model.Group   // of the last replay, kept to reuse their memory
+	commands      []model.Command // likewise
+	decoded       map[entryID]decodedEntry
 	w             *World
 	views         []view
 	leaders       map[uint64]int           // by term: index of the leader
@@ -130,7 +133,8 @@ func link32(previous uint64, e *raft.Entry) uint64 {
 func (o *oracle) init(w *World) {
 	*o = oracle{
 		w: w, views: make([]view, len(w.nodes)), leaders: map[uint64]int{}, chains: map[entryID]uint64{},
-		models: map[uint64]*model.Model{}, watches: map[watchID]model.Watch{}, watchTerms: map[watchID]uint64{}, origins: map[fsm.Origin]*call{}, calls: map[*replica.Batch]*call{},
+		decoded: map[entryID]decodedEntry{},
+		models:  map[uint64]*model.Model{}, watches: map[watchID]model.Watch{}, watchTerms: map[watchID]uint64{}, origins: map[fsm.Origin]*call{}, calls: map[*replica.Batch]*call{},
 	}
 	k := &w.plan.Knobs
 	o.undisturbed = len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 && k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -68,7 +70,7 @@ func (o *oracle) appliedEntry(n *node, store *fsm.Store, e *raft.Entry, b *repli
 	case store.Index() != e.Index:
 		o.w.mark(MarkCheckpointCompared)
 	default:
-		timeMs, commands, err := fsm.DecodeEntry(e.Data, databases)
+		timeMs, commands, err := o.decode(e)
 		if err != nil {
 			o.w.fail("state machine safety", "entry %d cannot be decoded: %v", e.Index, err)
 			return
@@ -91,6 +93,28 @@ func (o *oracle) appliedEntry(n *node, store *fsm.Store, e *raft.Entry, b *repli
 		n.model.Learn(func(db int, args ...string) []byte { return o.reader.read(store, db, args...) })
 	}
 	o.sameState(n, e.Index, store)
+}
+
+// decodedEntry is the result of fsm.DecodeEntry for data.
+type decodedEntry struct {
+	data     []byte
+	timeMs   int64
+	commands []fsm.Command
+}
+
+// decode decodes an entry only once, although each node applies it, and again after each restart.
+// The commands are read-only.
+func (o *oracle) decode(e *raft.Entry) (timeMs int64, commands []fsm.Command, err error) {
+	id := entryID{e.Index, e.Term}
+	d, known := o.decoded[id]
+	if !known || !bytes.Equal(d.data, e.Data) {
+		d.data = bytes.Clone(e.Data)
+		if d.timeMs, d.commands, err = fsm.DecodeEntry(d.data, databases); err != nil {
+			return 0, nil, err
+		}
+		o.decoded[id] = d
+	}
+	return d.timeMs, d.commands, nil
 }
 
 func isLevel(e *raft.Entry) bool {
@@ -161,7 +185,8 @@ const readTime = -1
 
 // replay runs commands in the node's model and returns the replies.
 func (o *oracle) replay(n *node, nowMs int64, commands []fsm.Command, real []byte) []byte {
-	groups := make([]model.Group, len(commands))
+	groups := slices.Grow(o.groups[:0], len(commands))[:len(commands)]
+	o.groups, o.commands = groups, o.commands[:0]
 	seen := map[*[]fsm.Watch]int{} // number of watches of these commands, by list
 	for i := range commands {
 		if w := commands[i].Watched; w != nil {
@@ -202,17 +227,17 @@ func (o *oracle) replay(n *node, nowMs int64, commands []fsm.Command, real []byt
 	return replies
 }
 
-// group converts a command for the model.
+// group converts a command for the model. The result is valid until the next replay.
 func (o *oracle) group(c *fsm.Command) model.Group {
-	g := model.Group{Proto: c.Proto}
+	first := len(o.commands)
 	if c.Exec == nil {
-		g.Commands = []model.Command{modelCommand(c)}
-		return g
+		o.commands = append(o.commands, modelCommand(c))
+		return model.Group{Proto: c.Proto, Commands: o.commands[first:]}
 	}
-	g.Multi = true
 	for i := range c.Exec.Commands {
-		g.Commands = append(g.Commands, modelCommand(&c.Exec.Commands[i]))
+		o.commands = append(o.commands, modelCommand(&c.Exec.Commands[i]))
 	}
+	g := model.Group{Proto: c.Proto, Multi: true, Commands: o.commands[first:]}
 	for _, w := range c.Exec.Watches {
 		seen, ok := o.watches[watchID{w.DB, string(w.Key), w.Version}]
 		if !ok {
@@ -236,12 +261,15 @@ type storeReader struct {
 // read runs a read command. The reply is valid until the next one.
 func (r *storeReader) read(s *fsm.Store, db int, args ...string) []byte {
 	c := &r.batch[0]
+	last := c.Spec
 	*c, r.text = fsm.Command{DB: db, Proto: 2, Args: c.Args[:0]}, r.text[:0]
 	for _, arg := range args {
 		r.text = append(r.text, arg...)
 		c.Args = append(c.Args, r.text[len(r.text)-len(arg):])
 	}
-	c.Spec, _ = fsm.Resolve(c.Args)
+	if c.Spec = last; last == nil || !strings.EqualFold(last.Name, args[0]) {
+		c.Spec, _ = fsm.Resolve(c.Args)
+	}
 	r.reply = s.ReadBatch(r.batch[:], 1, r.reply[:0])
 	return r.reply
 }

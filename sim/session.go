@@ -142,7 +142,7 @@ func (s *session) feed(b []byte) {
 // wakeSessions continues the sessions whose batches are answered. A batch continues even if its
 // session has ended.
 func (n *node) wakeSessions() {
-	if !n.up() || n.w.inSession() {
+	if !n.up() || len(n.calls) == 0 || n.w.inSession() {
 		return
 	}
 	for i := 0; n.up() && i < len(n.calls); i++ {

@@ -119,7 +119,7 @@ type simTotal struct {
 func runSeeds(ctx context.Context, o *simOptions, stdout, stderr io.Writer) int {
 	// Runs are short and keep little memory. With this unused block the size of the heap is steady,
 	// so the runtime does not return pages to the system that it needs again at once.
-	defer runtime.KeepAlive(make([]byte, 32<<20))
+	defer runtime.KeepAlive(make([]byte, 64<<20))
 	debug.SetGCPercent(300)
 	began := time.Now()
 	total := &simTotal{next: o.seed}

@@ -32,9 +32,10 @@ func (m *Model) assumeReply(c *Command, real, dst []byte) []byte {
 			}
 		}
 		for _, arg := range c.Args[1:] { // each argument may be a key
-			m.unsure[string(arg)] = true
+			key := string(arg)
+			m.unsure[key] = true
 			if real[0] != '-' {
-				m.unclear[string(arg)] = m.changes
+				m.unclear[key] = m.changes
 			}
 		}
 	}
@@ -48,11 +49,14 @@ func (m *Model) Learn(read func(db int, args ...string) []byte) {
 	if len(m.unsure) == 0 {
 		return
 	}
+	askType := []string{"TYPE", ""} // most arguments are no keys, so this question is frequent
 	for db := range m.databases {
 		d := &m.databases[db]
 		for key := range m.unsure { // the order does not matter
 			delete(d.keys, key)
-			if kind := string(read(db, "TYPE", key)); kind != "+none\r\n" {
+			askType[1] = key
+			if reply := read(db, askType...); string(reply) != "+none\r\n" {
+				kind := string(reply)
 				v := &value{data: other{name: kind[1 : len(kind)-2]}, deadline: m.logTime(number(read(db, "PEXPIRETIME", key)))}
 				switch kind {
 				case "+string\r\n":
