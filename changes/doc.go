@@ -53,6 +53,11 @@ same positions.
 When the disk is almost full, the oldest files are deleted (MakeRoom) before the node refuses
 writes.
 
+# Long entries
+
+A frame has whole entries, so it can be long. Readers get it in parts (parts.go). So the work for a
+page of changes does not depend on the length of its entry.
+
 # Who waits for whom
 
 The goroutine that applies the log waits for the feed's disk only if more than 64 MB wait to be

@@ -89,11 +89,11 @@ func openFrame(frame []byte) (header, error) {
 	return h, err
 }
 
-// readChanges returns the changes after a position that match the filter. They share the frame's
-// memory.
-func readChanges(frame []byte, after Position, f Filter) ([]fsm.Change, error) {
+// readChanges decodes changes, and returns those after a position that match the filter. They share
+// the memory of encoded.
+func readChanges(encoded []byte, after Position, f Filter) ([]fsm.Change, error) {
 	var out []fsm.Change
-	d := decoder{rest: frame[headerBytes:]}
+	d := decoder{rest: encoded}
 	for len(d.rest) > 0 && !d.failed {
 		c := d.change()
 		if !d.failed && PositionOf(&c).Compare(after) > 0 && f.passes(&c) {

@@ -76,7 +76,7 @@ func (r *Reader) Await(ctx context.Context) error {
 	}
 }
 
-// Next reads the changes of some entries and returns those that match the filter. There may be
+// Next reads some changes and returns those that match the filter. There may be
 // none. They belong to the caller. isMore is false if there was nothing to read. The error is a
 // *GapError. If Next is called again, it returns the same error.
 func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
@@ -85,27 +85,39 @@ func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 		if err != nil || s.number == 0 {
 			return nil, false, err
 		}
-		frame, h, err := r.frame(s)
+		f, err := r.nextFrame(&s)
 		if errors.Is(err, fs.ErrNotExist) && tries < 3 {
 			continue // the oldest file was deleted at this moment
 		}
 		if errors.Is(err, errEnd) {
 			return nil, false, r.gap(end)
 		}
-		if err == nil && h.after > r.complete() {
-			return nil, false, r.gap(h.after)
+		if err == nil && f.after > r.complete() {
+			return nil, false, r.gap(f.after)
 		}
 		if err == nil {
-			found, err = readChanges(frame, r.at, r.filter)
+			found, err = r.readFrom(&s, f)
 		}
 		if err != nil {
 			r.feed.config.Log.Error("the feed of changes cannot be read", "event", "changes",
 				"file", segmentPath(r.feed.config.Dir, s.number), "offset", r.offset, "err", err)
 			return nil, false, r.gap(end)
 		}
-		r.at = EndOf(h.to)
 		return found, true, nil
 	}
+}
+
+// readFrom reads the next changes of a frame, and moves the reader behind them.
+func (r *Reader) readFrom(s *segment, f frame) ([]fsm.Change, error) {
+	encoded, end, err := r.readPart(s, f)
+	if err != nil {
+		return nil, err
+	}
+	found, err := readChanges(encoded, r.at, r.filter)
+	if err == nil {
+		r.at = end
+	}
+	return found, err
 }
 
 // complete returns the log index up to which the reader has all changes.
@@ -161,43 +173,41 @@ func (r *Reader) goTo(s *segment, opening int) {
 // errEnd: the segment has ended, and the next one does not begin there.
 var errEnd = errors.New("changes: end of the file")
 
-// frame reads the next frame of the segment with new changes.
-func (r *Reader) frame(s segment) ([]byte, header, error) {
+// frame is the place of a frame in its segment.
+type frame struct {
+	header
+	offset, bytes int64
+}
+
+// nextFrame finds the next frame of the segment with new changes.
+func (r *Reader) nextFrame(s *segment) (frame, error) {
 	if r.file == nil {
 		file, err := os.Open(segmentPath(r.feed.config.Dir, s.number))
 		if err != nil {
-			return nil, header{}, err
+			return frame{}, err
 		}
 		r.file = file
 	}
 	for r.offset < s.bytes {
 		begin, err := r.read(r.offset, min(binary.MaxVarintLen64+headerBytes, s.bytes-r.offset), s.bytes)
 		if err != nil {
-			return nil, header{}, err
+			return frame{}, err
 		}
 		length, n := binary.Uvarint(begin)
 		at := r.offset + int64(n)
 		if n <= 0 || length > uint64(s.bytes-at) {
-			return nil, header{}, errDamaged
+			return frame{}, errDamaged
 		}
 		h, err := readHeader(begin[n:])
 		if err != nil {
-			return nil, header{}, err
+			return frame{}, err
 		}
-		if h.to <= r.complete() {
-			r.offset = at + int64(length)
-			continue
+		if h.to > r.complete() {
+			return frame{h, at, int64(length)}, nil
 		}
-		frame, err := r.read(at, int64(length), s.bytes)
-		if err == nil {
-			_, err = openFrame(frame)
-		}
-		if err == nil {
-			r.offset = at + int64(length)
-		}
-		return frame, h, err
+		r.offset = at + int64(length)
 	}
-	return nil, header{}, errEnd
+	return frame{}, errEnd
 }
 
 // read returns n bytes of the file, which has end bytes. They are never overwritten.
