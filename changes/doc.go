@@ -12,6 +12,9 @@ A change is number n of log entry i. Every node applies the same entries. So pos
 the same change on every node, and a consumer can continue on another node. The position i
 alone is after all changes of the entry.
 
+A restored or recovered cluster uses the same indexes again for other entries. So consumers get each
+position with the history id, as i.n@id. Package server checks it before a Reader begins.
+
 # Files
 
 The feed is a log of the library tidwall/wal: files of about 256 KB. The name of a file is the

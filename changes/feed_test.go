@@ -20,8 +20,13 @@ func TestPositions(t *testing.T) {
 		if p, err := ParsePosition(text); err != nil || p != want || p.String() != text {
 			t.Errorf("%s: %v, %v", text, p, err)
 		}
+		const id = "0123456789abcdef"
+		if p, history, err := ParsePositionIn(text + "@" + id); err != nil || p != want || p.In(history) != text+"@"+id {
+			t.Errorf("%s with a history: %v, %s, %v", text, p, history, err)
+		}
 	}
-	for _, text := range []string{"", ".", "1.", ".1", "-1", "1.-1", "1-1", "a", "1.2.3", "18446744073709551616", "1.99999999999"} {
+	for _, text := range []string{"", ".", "1.", ".1", "-1", "1.-1", "1-1", "a", "1.2.3", "18446744073709551616", "1.99999999999",
+		"1@", "1@0123", "@0123456789abcdef", "1@01234567 9abcdef"} {
 		if p, err := ParsePosition(text); err == nil {
 			t.Errorf("%q is %v", text, p)
 		}

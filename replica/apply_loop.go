@@ -38,7 +38,7 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 			}
 			if err == nil {
 				n.installed.Store(m.Index)
-				n.audience.missed(m.Index)
+				n.audience.missed(s.Index())
 				n.audience.join(s)
 			}
 			return s, err

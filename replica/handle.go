@@ -59,6 +59,14 @@ func (h *Handle) Status() Status {
 	return *h.Recent()
 }
 
+// History returns the history id, see Node.History.
+func (h *Handle) History() string {
+	if n := h.node.Load(); n != nil {
+		return n.History()
+	}
+	return ""
+}
+
 // MemoryBytes returns the memory use of the keyspace.
 func (h *Handle) MemoryBytes() int64 {
 	if n := h.node.Load(); n != nil {

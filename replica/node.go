@@ -186,7 +186,8 @@ func open(c Config, l *loading) (*Node, error) {
 	}
 	if c.Changes != nil {
 		last, _ := rec.Last()
-		if err := c.Changes.Open(rec.Snapshot.Index, last); err != nil {
+		// Later entries of the snapshot have no changes, and an RDB file has this index as its position.
+		if err := c.Changes.Open(store.Index(), last); err != nil {
 			return nil, errors.Join(err, log.Close())
 		}
 	}

@@ -59,7 +59,7 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 	if c.server.backupReads.Add(1) > maxBackupReads {
 		return resp.AppendError(dst, resp.ErrTooManySyncs)
 	}
-	newest, refused := c.newestEntry()
+	newest, refused := c.server.newestEntry()
 	if refused != nil {
 		return append(dst, refused...)
 	}
@@ -87,11 +87,11 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 // newestEntry returns the index of the newest entry that this node has applied. This includes all
 // entries that were committed before the call. If the node cannot guarantee that, newestEntry returns
 // an error reply.
-func (c *conn) newestEntry() (index uint64, refused []byte) {
+func (s *Server) newestEntry() (index uint64, refused []byte) {
 	b := replica.NewBatch()
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, replica.ReadsLinearizable
 	b.View = func(*fsm.Store) {}
-	if c.server.node.Execute(b) != nil {
+	if s.node.Execute(b) != nil {
 		return 0, resp.AppendError(nil, resp.Uncertain("the node has stopped"))
 	}
 	return b.Index, b.Reply

@@ -2,7 +2,9 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"redoubt/changes"
@@ -21,6 +23,7 @@ const (
 // changesRequest has the arguments of REDOUBT CHANGES.
 type changesRequest struct {
 	after   changes.Position
+	history string // of after; "" = not named
 	filter  changes.Filter
 	count   int
 	blocks  bool
@@ -40,6 +43,9 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	if errText != "" {
 		return resp.AppendError(dst, errText)
 	}
+	if err := c.server.CheckPosition(q.after, q.history); err != nil {
+		return c.appendNoChanges(dst, err)
+	}
 	r := feed.Read(q.after, q.filter)
 	defer r.Close()
 	var page changesPage
@@ -56,9 +62,16 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	case !c.readsAllKeys(args): // the right may have been removed meanwhile
 		return resp.AppendError(dst, resp.ErrNoPermChanges)
 	case page.err != nil:
-		return resp.AppendError(dst, resp.Gap(page.err.Error()))
+		return c.appendNoChanges(dst, page.err)
 	}
-	return page.append(dst, c.proto)
+	return page.append(dst, c.proto, cmp.Or(q.history, c.server.PositionHistory()))
+}
+
+func (c *conn) appendNoChanges(dst []byte, err error) []byte {
+	if gap, ok := errors.AsType[*changes.GapError](err); ok {
+		return resp.AppendError(dst, resp.Gap(gap.In(c.server.PositionHistory())))
+	}
+	return resp.AppendError(dst, err.Error())
 }
 
 func (c *conn) parseChanges(feed *changes.Feed, args [][]byte) (q changesRequest, errText string) {
@@ -68,13 +81,13 @@ func (c *conn) parseChanges(feed *changes.Feed, args [][]byte) (q changesRequest
 		value := args[1]
 		switch name := args[0]; {
 		case isWord(name, "after") && string(value) == "$":
-			q.after, isThere = feed.Now(), true
+			q.after, q.history, isThere = feed.Now(), "", true
 		case isWord(name, "after"):
-			p, err := changes.ParsePosition(string(value))
+			p, history, err := changes.ParsePositionIn(string(value))
 			if err != nil {
 				return q, "ERR " + err.Error()
 			}
-			q.after, isThere = p, true
+			q.after, q.history, isThere = p, history, true
 		case isWord(name, "count"):
 			n, ok := parseInt(value)
 			if !ok || n < 1 || n > maxChanges {
@@ -147,14 +160,14 @@ func sizeOf(c *fsm.Change) int {
 	return n
 }
 
-func (p *changesPage) append(dst []byte, proto int) []byte {
+func (p *changesPage) append(dst []byte, proto int, history string) []byte {
 	dst = resp.AppendArray(dst, 2)
-	dst = resp.AppendBulkString(dst, p.next.String())
+	dst = resp.AppendBulkString(dst, p.next.In(history))
 	dst = resp.AppendArray(dst, len(p.found))
 	for i := range p.found {
 		c := &p.found[i]
 		dst = resp.AppendArray(dst, 6)
-		dst = resp.AppendBulkString(dst, changes.PositionOf(c).String())
+		dst = resp.AppendBulkString(dst, changes.PositionOf(c).In(history))
 		dst = resp.AppendInt(dst, c.TimeMs)
 		dst = resp.AppendInt(dst, int64(c.DB))
 		dst = resp.AppendBulkString(dst, c.Event)

@@ -59,7 +59,9 @@ func TestChanges(t *testing.T) {
 		{"DB 0 MATCH b AFTER 0", page("1003")},
 		{"AFTER $", page("1003")},
 		{"AFTER 1003 BLOCK 1", page("1003")},
-		{"AFTER 5000", page("5000")},
+		{"AFTER 5000", "-GAP this cluster has never reached position 5000; this node has the changes after 1003\r\n"},
+		{"AFTER 1000@0123456789abcdef", "-GAP position 1000 is from another cluster, or from before a restore or recovery; this node has the changes after 1003\r\n"},
+		{"AFTER 1000@", "-ERR \"1000@\" is no position in the changes\r\n"},
 		{"AFTER x", "-ERR \"x\" is no position in the changes\r\n"},
 		{"AFTER 0 COUNT 0", "-" + resp.OutOfRange(1, maxChanges) + "\r\n"},
 		{"AFTER 0 BLOCK -1", "-" + resp.ErrTimeoutNegative + "\r\n"},
@@ -105,4 +107,21 @@ func TestWaitForChanges(t *testing.T) {
 func TestChangesAreOffByDefault(t *testing.T) {
 	in := start(t, nil)
 	dial(t, "tcp", in.addr).want(t, "REDOUBT CHANGES AFTER 0", "-"+resp.ErrNoChanges+"\r\n")
+}
+
+// A node that has not applied the entry of a position yet must not call it unknown.
+func TestPositionOfANodeThatIsAhead(t *testing.T) {
+	nodes := startNodes(t, 3, nil, func(c *replica.Config) {
+		patient(c)
+		c.Changes = changes.New(changes.Config{Dir: t.TempDir() + "/changes", Log: slog.New(slog.DiscardHandler)})
+	})
+	leader := leaderOf(t, nodes)
+	ahead, behind := nodes[leader], nodes[(leader+1)%3]
+	w := dial(t, "tcp", ahead.addr)
+	for range 100 {
+		w.want(t, "SET k v", "+OK\r\n")
+		if err := behind.CheckPosition(ahead.changes.Now(), ahead.replica.History()); err != nil {
+			t.Fatal(err)
+		}
+	}
 }

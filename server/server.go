@@ -23,6 +23,7 @@ import (
 
 // Node is the replica that a Server serves: a *replica.Handle or *replica.Node, or the simulator's.
 type Node interface {
+	History() string
 	Execute(*replica.Batch) error
 	Status() replica.Status
 	Recent() *replica.Status

@@ -213,6 +213,7 @@ func (f *frontEnd) MemoryBytes() int64 { return f.current.node.applier.Store().M
 // MemoryIsFull implements server.Node. The oracle for sessions does not know which commands a full
 // node refuses, so the data may grow beyond the limit.
 func (f *frontEnd) MemoryIsFull() bool { return false }
+func (f *frontEnd) History() string    { return "" }
 
 // TakeSnapshot implements server.Node. No simulated client asks for one.
 func (f *frontEnd) TakeSnapshot(context.Context) error { return errGone }

@@ -1,6 +1,7 @@
 package web
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -24,10 +25,11 @@ const (
 
 // changesRequest has the parameters of a request for /v1/changes.
 type changesRequest struct {
-	after  changes.Position
-	filter changes.Filter
-	count  int
-	events bool // as Server-Sent Events
+	after   changes.Position
+	history string // of after; "" = not named
+	filter  changes.Filter
+	count   int
+	events  bool // as Server-Sent Events
 }
 
 // serveChanges sends changes from a position on, until the reader disconnects.
@@ -49,17 +51,21 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) {
 		p = &problem{status: http.StatusServiceUnavailable, Code: "TOOMANY", Message: "too many readers of /v1/changes"}
 	}
 	defer s.changeReaders.Add(-1)
-	reader := s.config.Changes.Read(q.after, q.filter)
-	defer reader.Close()
-	found, _, err := reader.Next() // an error can still be the whole response
-	if err != nil {
-		p = gap(err)
+	if p == nil {
+		p = s.checkPosition(q)
 	}
 	if p != nil {
 		p.write(w, r)
 		return
 	}
-	st := newChangeStream(w, q)
+	reader := s.config.Changes.Read(q.after, q.filter)
+	defer reader.Close()
+	found, _, err := reader.Next() // an error can still be the whole response
+	if err != nil {
+		gap(err, s.config.Server.PositionHistory()).write(w, r)
+		return
+	}
+	st := newChangeStream(w, q, func() string { return cmp.Or(q.history, s.config.Server.PositionHistory()) })
 	if r.Method == http.MethodHead {
 		return
 	}
@@ -72,6 +78,18 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) {
 			found, err = s.nextChanges(r.Context(), reader, st)
 		}
 	}
+}
+
+func (s *Server) checkPosition(q *changesRequest) *problem {
+	err := s.config.Server.CheckPosition(q.after, q.history)
+	if reply, ok := errors.AsType[resp.ErrorReply](err); ok {
+		p := fromError(reply)
+		p.Executed = ""
+		return p
+	} else if err != nil {
+		return gap(err, s.config.Server.PositionHistory())
+	}
+	return nil
 }
 
 // mayReadChanges checks the right to read all keys, because changes may be about any key.
@@ -130,7 +148,7 @@ func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
 		after = id // a browser that connects again repeats the original URL
 	}
 	if after != "" && after != "$" {
-		if q.after, err = changes.ParsePosition(after); err != nil {
+		if q.after, q.history, err = changes.ParsePositionIn(after); err != nil {
 			return nil, badRequest("after: %v", err)
 		}
 	}
@@ -160,10 +178,10 @@ func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
 	return q, nil
 }
 
-func gap(err error) *problem {
+func gap(err error, history string) *problem {
 	p := &problem{status: http.StatusGone, Code: "GAP", Message: err.Error()}
 	if g, ok := errors.AsType[*changes.GapError](err); ok {
-		p.First = g.First.String()
+		p.Message, p.First = g.In(history), g.First.In(history)
 	}
 	return p
 }

@@ -17,22 +17,23 @@ type changeStream struct {
 	w       http.ResponseWriter
 	rc      *http.ResponseController
 	request *changesRequest
+	history func() string // for positions; a new cluster gets it while the stream runs
 	out     bytes.Buffer
 }
 
 // changesPieceBytes is how much a reader must receive within bodyTimeout.
 const changesPieceBytes = 64 << 10
 
-func newChangeStream(w http.ResponseWriter, q *changesRequest) *changeStream {
+func newChangeStream(w http.ResponseWriter, q *changesRequest, history func() string) *changeStream {
 	h := w.Header()
 	h.Set("Content-Type", "application/x-ndjson")
 	if q.events {
 		h.Set("Content-Type", "text/event-stream")
 	}
-	h.Set("Redoubt-Position", q.after.String())
+	h.Set("Redoubt-Position", q.after.In(history()))
 	h.Set("Cache-Control", "no-store")
 	h.Set("X-Accel-Buffering", "no") // nginx must not buffer
-	st := &changeStream{w: w, rc: http.NewResponseController(w), request: q}
+	st := &changeStream{w: w, rc: http.NewResponseController(w), request: q, history: history}
 	_ = st.rc.SetReadDeadline(time.Time{}) // the reader sends nothing more
 	return st
 }
@@ -64,7 +65,7 @@ func jsonText(b []byte) any {
 func (st *changeStream) add(found []fsm.Change) bool {
 	for i := range found {
 		c := &found[i]
-		line := changeLine{Position: changes.PositionOf(c).String(), TimeMs: c.TimeMs, DB: c.DB, Event: c.Event, Key: jsonText(c.Key)}
+		line := changeLine{Position: changes.PositionOf(c).In(st.history()), TimeMs: c.TimeMs, DB: c.DB, Event: c.Event, Key: jsonText(c.Key)}
 		for _, arg := range c.Command {
 			line.Command = append(line.Command, jsonText(arg))
 		}
@@ -79,14 +80,14 @@ func (st *changeStream) add(found []fsm.Change) bool {
 // addProgress adds a position from which the reader can continue.
 func (st *changeStream) addProgress(at changes.Position) {
 	if st.request.events {
-		fmt.Fprintf(&st.out, "id: %s\n\n", at) // sets the ID without an event
+		fmt.Fprintf(&st.out, "id: %s\n\n", at.In(st.history())) // sets the ID without an event
 		return
 	}
-	fmt.Fprintf(&st.out, "{\"position\":%q}\n", at)
+	fmt.Fprintf(&st.out, "{\"position\":%q}\n", at.In(st.history()))
 }
 
 // addGap adds the error that ends the stream.
-func (st *changeStream) addGap(err error) { st.addLine("", "gap", gap(err)) }
+func (st *changeStream) addGap(err error) { st.addLine("", "gap", gap(err, st.history())) }
 
 func (st *changeStream) addLine(id, event string, line any) {
 	if st.request.events {

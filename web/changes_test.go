@@ -61,6 +61,8 @@ func TestChanges(t *testing.T) {
 			want: "id: 1001.0\ndata: " + second + "\n",
 		},
 		{request: "HEAD /v1/changes", code: 200, answers: []string{"Redoubt-Position: 1002"}},
+		{request: "GET /v1/changes?after=1003", code: 410, want: `~has never reached position 1003`},
+		{request: "GET /v1/changes", headers: []string{"Last-Event-ID: 1000.0@0123456789abcdef"}, code: 410, want: `~from another cluster`},
 		{request: "POST /v1/changes", code: 405, want: "~"},
 		{request: "GET /v1/changes?after=x", code: 400, want: `~is no position in the changes`},
 		{request: "GET /v1/changes?count=0", code: 400, want: `~is not a number above 0`},

@@ -85,7 +85,7 @@ func start(t testing.TB, o options) *port {
 	}
 	settings := server.NewSettings(v)
 	clients := server.New(server.Config{
-		Node: node, Settings: settings, Metrics: m.Server, Log: slog.New(slog.DiscardHandler), Version: "test",
+		Node: node, Settings: settings, Metrics: m.Server, Log: slog.New(slog.DiscardHandler), Version: "test", Changes: o.changes,
 	})
 	clients.UsersChanged(fsm.NewUsers()) // the node has its state
 	c := Config{

@@ -3,17 +3,26 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
 	"redoubt/changes"
 	"redoubt/lab/cluster"
+	"redoubt/resp"
 )
 
 // seenChange is a change that the follower has received.
 type seenChange struct {
 	at   changes.Position
 	text string
+}
+
+var historyID = regexp.MustCompile(`@[0-9a-f]{16}`)
+
+// changeText leaves out the history id, because positions of a new cluster get it later.
+func changeText(change resp.Value) string {
+	return historyID.ReplaceAllString(change.String(), "")
 }
 
 // audit reads all changes of the round again, from one node. The node must have the same changes,
@@ -43,7 +52,7 @@ func (f *follower) audit(ctx context.Context, n *cluster.Node) error {
 		}
 		found := v.Array[1].Array
 		for i := range min(len(found), len(left)) {
-			if text := found[i].String(); text != left[i].text {
+			if text := changeText(found[i]); text != left[i].text {
 				return fmt.Errorf("%s has the change %s where another node has %s", n.ID, text, left[i].text)
 			}
 		}

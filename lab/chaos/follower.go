@@ -101,7 +101,7 @@ func (f *follower) read() bool {
 	}
 	for _, change := range v.Array[1].Array {
 		f.take(change.Array)
-		f.round = append(f.round, seenChange{f.last, change.String()})
+		f.round = append(f.round, seenChange{f.last, changeText(change)})
 	}
 	f.after = v.Array[0].Str
 	return true
