@@ -247,8 +247,14 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 			s.add(streamID(id), fields)
 		}
 	})
-	if !ok || err != nil || in.Entries != uint64(s.entries) || streamID(in.Last).less(s.last) {
+	if !ok || err != nil || streamID(in.Last).less(s.last) {
 		return r, false
+	}
+	if in.Entries != uint64(s.entries) { // Redis loads such streams, so its files can contain them
+		if c.level() < Level2 {
+			return r, false
+		}
+		in.Added = max(in.Added, uint64(s.entries))
 	}
 	s.last, s.deleted, s.added = streamID(in.Last), streamID(in.Deleted), in.Added
 	s.writeHead()
