@@ -61,7 +61,9 @@
 // if A knows B's name with another incarnation. A then calls
 // Handler.Refused, or Handler.OtherCluster if B belongs to another cluster. A checks B's id and
 // incarnation in the same way. Both sides call Handler.Verify. When the membership has changed, B calls
-// it again, and closes the connection if A may no longer take part.
+// it again, and closes the connection if A may no longer take part. If A finds that B has another
+// incarnation, A sends nothing but holds the connection. So B dials A and is refused, even if B knows no
+// present member.
 //
 // Before the handshake is complete, a caller can use 4 KB and one file descriptor for HandshakeTimeout.
 // There are at most 128 such callers. After the handshake the frames of a member are still limited and

@@ -1,8 +1,11 @@
 package peer
 
 import (
+	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"redoubt/await"
 	"redoubt/raft"
@@ -61,6 +64,37 @@ func TestRefusalByAnotherIncarnationIsNotFinal(t *testing.T) {
 		if _, _, err := n1.introduce(rawDial(t, n2.addr), "n2", laneCtl); provenRefusal(err) != refusedWrongCluster {
 			t.Errorf("got %v", err)
 		}
+	}
+}
+
+// A node that has lost its disk may not know the caller. It learns of the refusal when it calls back,
+// which takes longer than the caller needs for its next attempts.
+func TestWipedNodeHasTimeToCallBack(t *testing.T) {
+	port := listen(t, "127.0.0.1:0").(*net.TCPListener)
+	defer port.Close()
+	var calls atomic.Int64
+	n1 := start(t, "n1", "", func(c *Config) { c.Self.Addr = port.Addr().String() })
+	wiped := start(t, "n2", "", func(c *Config) {
+		c.Handler.Verify = func(raft.NodeID, uint64) error { calls.Add(1); return nil }
+	})
+	n1.setVerify("n2", ErrIncarnation)
+	n1.SetMembers(membersOf(wiped))
+	port.SetDeadline(time.Now().Add(patience))
+	conn, err := port.Accept()
+	if err != nil {
+		t.Fatalf("n2 does not call back: %v", err)
+	}
+	defer conn.Close()
+	before := calls.Load()
+	await.Until(t, "n1 calls again", func() bool { return calls.Load() >= before+6 })
+	if _, err := n1.welcome(conn); provenRefusal(err) != refusedIncarnation {
+		t.Fatalf("n2 has not waited for the refusal: %v", err)
+	}
+	if got := receive(t, wiped.refused); !strings.HasPrefix(got, "n1 incarnation: ") {
+		t.Errorf("Refused(%q)", got)
+	}
+	if n1.Send(Message{Message: raft.Message{Type: raft.MsgHeartbeat, To: "n2"}}) {
+		t.Error("n1 sends messages to n2")
 	}
 }
 

@@ -216,12 +216,23 @@ func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challeng
 	}
 	setUserTimeout(conn, patience)
 	f, answer, err := p.t.introduce(conn, p.id, l)
+	if errors.Is(err, ErrIncarnation) && p.t.spawn(func() { awaitCallBack(k, f) }) {
+		return nil, answer, err
+	}
 	if err != nil {
 		k.close()
 		return nil, answer, err
 	}
 	k.reader, k.run = f, runOf(answer.version)
 	return k, answer, nil
+}
+
+// awaitCallBack holds the connection to a node that has lost its data directory. Only a node that
+// dials can be refused. This one may know no present member, and it dials a guest only while the guest
+// is connected. The next attempt or the deadline of the handshake ends the wait.
+func awaitCallBack(k *link, f frameReader) {
+	f.r.ReadByte()
+	k.close()
 }
 
 // link is an open connection that closes when its context ends.

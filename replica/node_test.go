@@ -280,31 +280,6 @@ func TestLostMajorityIsReported(t *testing.T) {
 	}
 }
 
-// A node whose data directory was deleted cannot return with its old id.
-func TestWipedNodeIsRefused(t *testing.T) {
-	g := newGroup(t, 3, nil)
-	g.want(0, "+OK\r\n", "SET a 1")
-	g.want(1, "+OK\r\n", "SET a 2")
-	g.close(2)
-	g.dirs[2] = newDir(t)
-	wiped := 2
-	opts := g.options
-	g.options = func(c *Config) { c.Identity.Incarnation = 77 }
-	id := wal.Identity{ClusterID: strings.Repeat("0", 32), NodeID: "n3", Incarnation: 77, Bootstrap: g.config}
-	if err := g.dirs[2].CreateIdentity(id); err != nil {
-		t.Fatal(err)
-	}
-	g.open(wiped)
-	g.options = opts
-	<-g.nodes[wiped].Done()
-	if err := g.nodes[wiped].Err(); err == nil || !strings.Contains(err.Error(), "incarnation") {
-		t.Fatalf("the wiped node stopped with %v", err)
-	}
-	_ = g.nodes[wiped].Close() // its error is the refusal
-	g.nodes[wiped] = nil
-	g.want(0, "$1\r\n2\r\n", "GET a")
-}
-
 // A transaction that is too large for a log entry is refused, and the node continues.
 func TestTooLargeTransactionIsRefused(t *testing.T) {
 	g := newGroup(t, 1, nil)

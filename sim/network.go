@@ -148,6 +148,30 @@ func (n *node) refuses(id raft.NodeID, incarnation uint64) bool {
 	return known && m.Incarnation != 0 && m.Incarnation != incarnation
 }
 
+// refusedAs stops the node for ever, if it still runs with this incarnation.
+func (n *node) refusedAs(incarnation uint64) {
+	n.w.mark(MarkRefusedIncarnation)
+	if n.identity.Incarnation == incarnation && n.up() {
+		n.lost = true
+		n.end("refused by the cluster")
+		n.disk.release()
+	}
+}
+
+// callBack makes the handshake with a caller that this node does not know, as package peer does with
+// a guest. This needs no message of the node.
+func (n *node) callBack(caller *node) {
+	k, l := &n.w.plan.Knobs, n.w.net.link(n, caller)
+	if _, known := n.machine.Core.Member(caller.id); known || l.lost(k) {
+		return
+	}
+	n.after(l.delayUs(k), func() {
+		if caller.up() && caller.refuses(n.id, n.identity.Incarnation) {
+			n.refusedAs(n.identity.Incarnation)
+		}
+	})
+}
+
 // receive processes a message from a peer. The data of messages of package replica are copied, as
 // if package peer had decoded them.
 func (n *node) receive(msg *peer.Message) {
@@ -158,14 +182,12 @@ func (n *node) receive(msg *peer.Message) {
 		w.trace.mix(uint64(msg.Type), uint64(n.index), msg.Term, msg.Index, msg.LogIndex, uint64(len(msg.Entries)))
 	}
 	from := w.node(msg.From)
-	if n.refuses(from.id, msg.Incarnation) { // a refused peer stops for ever
-		w.mark(MarkRefusedIncarnation)
-		if from.identity.Incarnation == msg.Incarnation && from.up() {
-			from.lost = true
-			from.end("refused by the cluster")
-			from.disk.release()
-		}
+	if n.refuses(from.id, msg.Incarnation) {
+		from.refusedAs(msg.Incarnation)
 		return
+	}
+	if from.up() && from.refuses(n.id, n.identity.Incarnation) {
+		n.callBack(from)
 	}
 	if r.Type != peer.MsgHashes { // these are frequent, and the receiver only reads them
 		r.Data = slices.Clone(r.Data)
