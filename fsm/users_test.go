@@ -102,6 +102,18 @@ func TestPermissionsWhileWaiting(t *testing.T) {
 	}
 }
 
+// A blocking read that is refused does not get the wait of an earlier client.
+func TestRefusedReadDoesNotWait(t *testing.T) {
+	s := New(Config{})
+	pop, read := command(0, "BLPOP", "a", "0"), command(0, "XREAD", "BLOCK", "0", "STREAMS", "s", "0")
+	pop.Waiting = &Waiting{}
+	s.Apply(1, entryOf(1, 1, command(0, "ACL", "SETUSER", "ann", "on"), pop), nil)
+	read.User, read.Waiting = s.users.Named("ann").ID, &Waiting{Since: 1}
+	if reply := s.ReadBatch([]Command{read}, 1, nil); s.Wait() != nil {
+		t.Errorf("the read replies %q and waits: %+v", reply, s.Wait())
+	}
+}
+
 // TestUsersInSnapshots: a snapshot contains the users.
 func TestUsersInSnapshots(t *testing.T) {
 	s := New(Config{})
