@@ -1,6 +1,8 @@
 package server
 
 import (
+	"bytes"
+
 	"redoubt/fsm"
 	"redoubt/resp"
 )
@@ -37,7 +39,9 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 			c.releaseInvalidations()
 			continue
 		}
-		if w.Since != 0 && b.Index == 0 { // the outcome is unknown, or there was no leader to ask
+		// After an error the client may still wait in the state: the outcome is unknown, there was no
+		// leader to ask, or the user has lost the permission.
+		if w.Since != 0 && bytes.HasPrefix(b.Reply, []byte("-")) {
 			c.server.node.GiveUp(w.Since)
 		}
 		c.endWaiting(cmd, why)

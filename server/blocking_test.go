@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -87,6 +88,38 @@ func TestBlockedClientDisconnects(t *testing.T) {
 	pusher.want(t, "RPUSH queue x", ":1\r\n")
 	if got := b.reply(t); got != "*2\r\n$5\r\nqueue\r\n$1\r\nx\r\n" {
 		t.Errorf("%q", got)
+	}
+}
+
+// A client that loses its permission while it waits gets an error. It does not take an element with
+// it, neither one that was popped for it nor a later one.
+func TestBlockedClientLosesItsPermission(t *testing.T) {
+	for name, commands := range map[string][]string{
+		"served":    {"RPUSH queue x", "ACL SETUSER ann -blpop"},
+		"unblocked": {"ACL SETUSER ann -blpop", "CLIENT UNBLOCK ID"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			in := start(t, nil)
+			ann, admin := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+			admin.want(t, "ACL SETUSER ann on nopass ~* +@all", "+OK\r\n")
+			ann.want(t, "AUTH ann x", "+OK\r\n")
+			id := strings.Trim(ann.do(t, "CLIENT ID"), ":\r\n")
+			ann.send(t, "BLPOP queue 0\r\n")
+			awaitBlocked(t, in, 1)
+			admin.send(t, strings.ReplaceAll(strings.Join(commands, "\r\n"), "ID", id)+"\r\n")
+			for range commands {
+				admin.reply(t)
+			}
+			got := ann.reply(t)
+			if !strings.HasPrefix(got, "-NOPERM") {
+				t.Fatalf("the client got %q", got)
+			}
+			admin.want(t, "ACL SETUSER ann +blpop", "+OK\r\n")
+			if name != "served" {
+				admin.want(t, "RPUSH queue x", ":1\r\n")
+			}
+			awaitField(t, admin, "LLEN queue", ":1\r\n")
+		})
 	}
 }
 
