@@ -13,26 +13,28 @@ import (
 type budget struct {
 	stepsTaken int64
 	ready      map[string]struct{} // scripts and libraries whose preparation was charged already
+	readyBytes int64               // the memory of these libraries
 	entrySteps int64               // steps of all finished commands of the entry
 }
 
 func (b *budget) begin() {
-	b.stepsTaken = 0
+	b.stepsTaken, b.readyBytes = 0, 0
 	clear(b.ready)
 }
 
 // uses charges for preparing a script or a library. It charges even if this node still has it
 // prepared, because other nodes may not. The first one is free: so a single call has the full
 // limit.
-func (b *budget) uses(name []byte, steps int64) {
+func (b *budget) uses(name []byte, steps, libraryBytes int64) {
 	if _, paid := b.ready[string(name)]; paid {
 		return
 	}
 	if len(b.ready) == 0 {
 		steps = 0
 	}
-	if b.ready == nil || len(b.ready) == maxLoaded { // more may not be kept prepared
-		b.ready = map[string]struct{}{}
+	b.readyBytes += libraryBytes
+	if b.ready == nil || len(b.ready) == maxLoaded || b.readyBytes > maxLibraryBytes { // more may not be kept prepared
+		b.ready, b.readyBytes = map[string]struct{}{}, libraryBytes
 	}
 	b.ready[string(name)] = struct{}{}
 	b.stepsTaken += steps

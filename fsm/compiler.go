@@ -17,10 +17,17 @@ type compiler struct {
 	programs     map[string]*compiled[*script.Program] // by their SHA1 in hex
 	programBytes int                                   // length of their text
 	libraries    map[string]*compiled[*script.Library] // by their name
+	libraryBytes int64
 }
 
-// maxProgramBytes bounds the total text length of the scripts that stay compiled.
-const maxProgramBytes = 8 << 20
+const (
+	// maxProgramBytes bounds the total text length of the scripts that stay compiled.
+	maxProgramBytes = 8 << 20
+	// minProgramBytes is the least that a script counts. A short one takes far more memory than its text.
+	minProgramBytes = maxProgramBytes / maxScripts
+	// maxLibraryBytes bounds the memory of the libraries that stay loaded.
+	maxLibraryBytes = 64 << 20
+)
 
 type compiled[T any] struct {
 	result T
@@ -59,9 +66,10 @@ func (c *compiler) program(id []byte, text *keyspace.Record) (*script.Program, e
 	if err != nil {
 		return nil, err
 	}
-	if c.programBytes += len(body); c.programBytes > maxProgramBytes {
+	size := max(len(body), minProgramBytes)
+	if c.programBytes += size; c.programBytes > maxProgramBytes {
 		clear(c.programs)
-		c.programBytes = len(body)
+		c.programBytes = size
 	}
 	c.programs[string(id)] = &compiled[*script.Program]{result: p, text: body}
 	return p, nil
@@ -76,8 +84,9 @@ func (c *compiler) library(code *keyspace.Record) (*script.Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(c.libraries) == maxLoaded {
+	if c.libraryBytes += l.MemoryBytes; len(c.libraries) == maxLoaded || c.libraryBytes > maxLibraryBytes {
 		clear(c.libraries)
+		c.libraryBytes = l.MemoryBytes
 	}
 	c.libraries[string(code.Key)] = &compiled[*script.Library]{result: l, text: l.Code}
 	return l, nil

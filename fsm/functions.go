@@ -53,7 +53,11 @@ func fcall(c *call) {
 	f := &l.Functions[i]
 	c.count(i / 8)
 	c.countPreparation(int(l.LoadInstructions / stepInstructions))
-	c.store.budget.uses(r.Bytes(), l.LoadInstructions/stepInstructions)
+	memory := int64(0)
+	if c.level() >= Level2 {
+		memory = l.MemoryBytes
+	}
+	c.store.budget.uses(r.Bytes(), l.LoadInstructions/stepInstructions, memory)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})

@@ -24,7 +24,7 @@ func scriptLoad(c *call) {
 	s, body := c.store, c.args[2]
 	c.count(compileSteps + len(body))
 	id := scriptID(body)
-	if s.budget.uses(id, int64(len(body))); !c.hasSteps() {
+	if s.budget.uses(id, int64(len(body)), 0); !c.hasSteps() {
 		return
 	}
 	if _, err := s.compiler.program(id, &keyspace.Record{Short: body}); err != nil {

@@ -17,6 +17,8 @@ type Library struct {
 	Functions []Function
 	// LoadInstructions is the number of instructions that loading the library took.
 	LoadInstructions int64
+	// MemoryBytes estimates what the library keeps while it is loaded. It depends only on Code.
+	MemoryBytes int64
 
 	loaded *environment // nil if the library must be loaded again before the next call
 }
@@ -42,10 +44,23 @@ func (l *Library) function(name string) *Function {
 
 // Load runs the code of a library, which registers its functions. The text of the error is
 // meant for the client. The library keeps code, so the caller must not change it.
-func (m *Machine) Load(code []byte) (*Library, error) { return m.LoadNew(code, false) }
+func (m *Machine) Load(code []byte) (*Library, error) { return m.newLibrary(code, false) }
 
-// LoadNew is Load for a library that may still be refused. For surcharges see Limits.
+// LoadNew is Load for a library that may still be refused. For surcharges see Limits. The result does
+// not stay loaded and has no descriptions, so the caller may keep many.
 func (m *Machine) LoadNew(code []byte, surcharges bool) (*Library, error) {
+	l, err := m.newLibrary(code, surcharges)
+	if err != nil {
+		return nil, err
+	}
+	l.loaded = nil
+	for i, f := range l.Functions {
+		l.Functions[i] = Function{Name: f.Name, Flags: f.Flags}
+	}
+	return l, nil
+}
+
+func (m *Machine) newLibrary(code []byte, surcharges bool) (*Library, error) {
 	m.loading = 0
 	l, source, errText := libraryHead(code)
 	if errText != "" {
@@ -130,6 +145,7 @@ func (m *Machine) load(l *Library, source []byte, surcharges bool) error {
 		return errors.New(resp.LibraryFailed(plainErrorText(err)))
 	}
 	l.LoadInstructions = loadLimits.Instructions - e.lua.InstructionsLeft()
+	l.MemoryBytes = e.lua.MemoryBytes()
 	e.openToFunctions()
 	for _, f := range l.Functions {
 		e.lua.Watch(f.callback)

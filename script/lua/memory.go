@@ -43,6 +43,9 @@ func (m *Machine) Alloc(n int) {
 	}
 }
 
+// MemoryBytes estimates the memory that the run uses, including recent garbage.
+func (m *Machine) MemoryBytes() int64 { return m.memory.limit - m.memory.trigger + m.memory.fresh }
+
 // countMemory counts the memory in use. It fails if this memory and n more bytes pass the
 // limit.
 func (m *Machine) countMemory(n int64) {
