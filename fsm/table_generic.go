@@ -253,7 +253,7 @@ func waitCommands() []*Spec {
 			Since:     "2.6.0", Complexity: "That of DUMP, RESTORE and DEL, and O(N) for the transfer of N bytes", Tips: []string{"nondeterministic_output"},
 			Syntax:      "host port:integer <key | \"\"> destination-db:integer timeout:integer [COPY] [REPLACE] [AUTH password | AUTH2 <username password>] [KEYS key ...]",
 			Summary:     "Moves keys to another server.",
-			Differences: "Other commands continue during the transfer. If they change a key, it is sent again.",
+			Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved.",
 		},
 		{
 			Name: "wait", Arity: 3, Flags: FlagNoScript, Categories: CategoryConnection,

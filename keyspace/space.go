@@ -150,12 +150,21 @@ func (s *Space) Bytes() int64 {
 
 // RecordBytes returns the part of Bytes that belongs to one key, which must exist.
 func (s *Space) RecordBytes(db int, place Place, key []byte) int64 {
+	return s.recordTotals(db, place, key).bytes
+}
+
+// RecordDigest returns the part of Digest that belongs to one key, which must exist.
+func (s *Space) RecordDigest(db int, place Place, key []byte) uint64 {
+	return s.recordTotals(db, place, key).digest
+}
+
+func (s *Space) recordTotals(db int, place Place, key []byte) totals {
 	c := &s.databases[db].root
 	for c.node != nil {
 		c = &c.node.children[c.node.seek(uint32(place), key)]
 	}
 	i, _ := c.seek(uint32(place), key)
-	return c.totalsOf(c.page.record(i)).bytes
+	return c.totalsOf(c.page.record(i))
 }
 
 // Digest returns a hash of the content, including versions and expiries. It is cheap, because

@@ -1,5 +1,7 @@
 package resp
 
+import "fmt"
+
 // The errors that Redis does not have. CLUSTERDOWN, TRYAGAIN and MISCONF guarantee that the command
 // was not executed. Client libraries repeat such commands automatically. UNCERTAIN guarantees
 // nothing, and no library repeats the command.
@@ -15,7 +17,6 @@ const (
 	ErrMisconfHere    = "MISCONF The disk of this node is full: other nodes may accept writes; the command was not executed"
 	ErrNoChanges      = "ERR This node keeps no changes: they are switched on with changes-retention"
 	ErrMigrateIO      = "IOERR error or timeout reading or writing to target instance"
-	ErrMigrateChanged = "ERR The keys changed during the copy, again and again. The target has a copy, and this server still has the keys"
 	ErrImportTime     = "ERR The time of REDOUBT IMPORT RENEW must be a number of milliseconds, 0 or more"
 	ErrImportNotOwner = "ERR The cluster may have data that the import has not written; nothing was deleted"
 	ErrOnceID         = "ERR Invalid request id. It is the time in milliseconds, a dash, and what makes it unique: 1700000000000-7f3a9c"
@@ -39,3 +40,19 @@ const (
 
 // ErrCommandFailed is the reply to a command or transaction that has met a bug of redoubt.
 const ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"
+
+// MigrateChanged is the reply to a MIGRATE during which other clients have changed keys.
+func MigrateChanged(keys [][]byte) string {
+	others := ""
+	if len(keys) > 1 {
+		others = fmt.Sprintf(", like %d others", len(keys)-1)
+	}
+	return fmt.Sprintf("ERR The key %.100q has changed or expired during the move%s. This server keeps the change, "+
+		"and the target got the older value. Delete that, or repeat the command with REPLACE", keys[0], others)
+}
+
+// MigrateIncomplete is the reply to a MIGRATE that fails here after the target has got keys. The code
+// of cause could promise that nothing was executed.
+func MigrateIncomplete(cause string) string {
+	return "ERR The target has got some keys, and this server may still have them. The next step has failed: " + cause
+}

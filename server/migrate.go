@@ -2,7 +2,10 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"net"
+	"slices"
+	"strings"
 	"time"
 
 	"redoubt/fsm"
@@ -10,7 +13,10 @@ import (
 )
 
 // MIGRATE reads values from this cluster, restores them on another server, and deletes them here.
-// If a value has changed meanwhile, it starts again. Other clients do not wait for it.
+// Other clients do not wait for it. If one changes a key meanwhile, the key stays and MIGRATE fails.
+//
+// It does not send the key again, and does not delete the copy. Clients of the target may have
+// changed the copy already, and no command of Redis can rule this out.
 
 // migration is one MIGRATE command.
 type migration struct {
@@ -23,21 +29,25 @@ type migration struct {
 	timeout   time.Duration // for each request to the target
 	keepsKeys bool          // COPY
 	replaces  bool          // REPLACE
+
+	target   *resp.Client
+	hasMoved bool     // the target has accepted a key
+	refusal  string   // the first error that the target has replied
+	changed  [][]byte // keys that the target has accepted, and that have changed here meanwhile
 }
 
 const (
 	// maxMigrateTimeout limits how long the node waits for the target.
 	maxMigrateTimeout = time.Minute
-	// migrateTries is how often a key is sent that changes all the time.
-	migrateTries = 10
 	// maxMigrateKeys and maxMigrateBytes limit how much is read and deleted at once. A single key may
 	// be longer.
 	maxMigrateKeys  = 1000
 	maxMigrateBytes = 16 << 20
-	// maxTargetBytes limits the replies of a target, in addition to an OK for each command.
-	maxTargetBytes = 64 << 10
-
-	migrateNoKey = "+NOKEY\r\n"
+	// migrateWriteBytes is how many bytes of short commands share one write, and its timeout.
+	migrateWriteBytes = 64 << 10
+	// maxTargetBytes limits the replies of a target, in addition to targetReplyBytes for each key.
+	maxTargetBytes   = 64 << 10
+	targetReplyBytes = 256
 )
 
 func migrate(c *conn, args [][]byte, dst []byte) []byte {
@@ -45,37 +55,74 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 	if errText != "" {
 		return resp.AppendError(dst, errText)
 	}
-	return append(dst, m.move()...)
+	problems := []string{m.run(), m.refusal}
+	if len(m.changed) > 0 {
+		problems = append(problems, resp.MigrateChanged(m.changed))
+	}
+	switch problems = slices.DeleteFunc(problems, func(text string) bool { return text == "" }); {
+	case len(problems) > 0:
+		return resp.AppendError(dst, strings.Join(problems, "; "))
+	case m.hasMoved:
+		return resp.AppendOK(dst)
+	}
+	return resp.AppendSimple(dst, "NOKEY")
 }
 
-// move moves the keys, and returns the reply to the client.
-func (m migration) move() (reply []byte) {
-	for range migrateTries {
-		reply, again := m.try()
-		if reply == nil {
-			return m.moveHalves()
-		}
-		if !again {
-			return reply
-		}
-		m.replaces = true // the target's value came from the first attempt
+// run moves the keys. It returns the text of an error that has ended it early.
+func (m *migration) run() (errText string) {
+	// The values are read after the login. So other clients have less time to change them.
+	if exist := m.server.execute(commandOf(m.db, "EXISTS", m.keys...)); exist[0] == '-' || string(exist) == ":0\r\n" {
+		return errorText(exist)
 	}
-	return resp.AppendError(nil, resp.ErrMigrateChanged)
+	var err error
+	if m.target, err = resp.DialTLS(m.server.settings.load().Peer.TLS, m.addr, m.timeout); err != nil {
+		return resp.ErrMigrateConnect
+	}
+	defer m.closeWithServer(m.target)()
+	m.target.SetMaxBytes(maxTargetBytes + targetReplyBytes*len(m.keys))
+	greeting := [][]string{{"SELECT", m.targetDB}}
+	if m.login != nil {
+		greeting = slices.Insert(greeting, 0, append([]string{"AUTH"}, m.login...))
+	}
+	for _, command := range greeting {
+		m.target.Send(command...)
+		if ok, errText := m.receiveOK(m.target.Flush()); !ok {
+			return errText
+		}
+	}
+	return m.move(m.keys)
 }
 
-// moveHalves moves one half of the keys after the other.
-func (m migration) moveHalves() (reply []byte) {
-	first, second := m, m
-	half := len(m.keys) / 2
-	first.keys, second.keys = m.keys[:half], m.keys[half:]
-	reply = first.move()
-	if reply[0] == '-' {
-		return reply
+// errorText returns the text of the first reply if that is an error, and "" otherwise.
+func errorText(replies []byte) string {
+	if replies[0] != '-' {
+		return ""
 	}
-	if rest := second.move(); string(rest) != migrateNoKey {
-		return rest
+	return string(replies[1 : replyLen(replies)-2])
+}
+
+// move moves some keys, in halves if they are too many or too long.
+func (m *migration) move(keys [][]byte) (errText string) {
+	values, fits, errText := m.read(keys)
+	switch {
+	case !fits:
+		if errText = m.move(keys[:len(keys)/2]); errText != "" {
+			return errText
+		}
+		return m.move(keys[len(keys)/2:])
+	case errText != "" && m.hasMoved:
+		return resp.MigrateIncomplete(errText)
+	case errText != "":
+		return errText
 	}
-	return reply
+	accepted, errText := m.send(values)
+	m.hasMoved = m.hasMoved || len(accepted) > 0
+	if !m.keepsKeys && len(accepted) > 0 {
+		if failure := m.delete(accepted); failure != "" {
+			return resp.MigrateIncomplete(failure)
+		}
+	}
+	return errText
 }
 
 func (c *conn) parseMigration(args [][]byte) (m migration, errText string) {
@@ -113,103 +160,127 @@ func (c *conn) parseMigration(args [][]byte) (m migration, errText string) {
 }
 
 // movedValue is the value of a key when it was read.
-type movedValue struct{ key, dump, ttlMs []byte }
-
-// try moves the keys once. again is true if they have changed meanwhile. Without a reply there are
-// too many keys to move at once.
-func (m *migration) try() (reply []byte, again bool) {
-	values, watches, reply := m.read()
-	if len(values) == 0 {
-		return reply, false
-	}
-	moved, reply := m.send(values)
-	if m.keepsKeys || len(moved) == 0 {
-		return reply, false
-	}
-	exec := fsm.Command{Proto: 2, Exec: &fsm.Exec{Watches: watches, Commands: []fsm.Command{commandOf(m.db, "DEL", moved...)}}}
-	deleted := m.server.execute(exec)
-	if deleted[0] == '-' {
-		return deleted, false
-	}
-	return reply, bytes.HasPrefix(deleted, []byte("*-1"))
+type movedValue struct {
+	fsm.Watch
+	dump, ttlMs []byte
 }
 
-// read returns the existing keys with their versions. If there is nothing to move, it returns the
-// results of try.
-func (m *migration) read() (values []movedValue, watches []fsm.Watch, reply []byte) {
+// read returns the values of the existing keys. If fits is false, it must be called with fewer keys.
+func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText string) {
 	maxBytes := maxMigrateBytes
-	if len(m.keys) == 1 {
+	if len(keys) == 1 {
 		maxBytes = fsm.MaxReplyBytes
-	} else if len(m.keys) > maxMigrateKeys {
-		return nil, nil, nil
+	} else if len(keys) > maxMigrateKeys {
+		return nil, false, ""
 	}
-	watch := commandOf(m.db, "WATCH", m.keys...)
+	var watches []fsm.Watch
+	watch := commandOf(m.db, "WATCH", keys...)
 	watch.Watched = &watches
 	commands := []fsm.Command{watch}
-	for _, key := range m.keys {
+	for _, key := range keys {
 		commands = append(commands, commandOf(m.db, "DUMP", key), commandOf(m.db, "PTTL", key))
 	}
 	replies := m.server.executeWithin(maxBytes, commands)
 	if replies[0] == '-' {
-		return nil, nil, replies
+		return nil, true, errorText(replies)
 	}
-	if len(replies) > maxBytes && len(m.keys) > 1 {
-		return nil, nil, nil
+	if len(replies) > maxBytes {
+		return nil, len(keys) == 1, resp.ErrReplyTooLong
 	}
-	replies = replies[replyLen(replies):]
-	for _, key := range m.keys {
-		dumpBytes := replyLen(replies)
-		dump, rest := replies[:dumpBytes], replies[dumpBytes:]
-		ttlBytes := replyLen(rest)
-		ttl := bytes.TrimSpace(rest[1:ttlBytes])
-		replies = rest[ttlBytes:]
+	next := func() []byte {
+		reply := replies[:replyLen(replies)]
+		replies = replies[len(reply):]
+		return reply
+	}
+	next()
+	for _, watched := range watches {
+		dump, ttl := next(), next()
+		if errText = cmp.Or(errorText(dump), errorText(ttl)); errText != "" { // a limit was passed
+			return nil, len(keys) == 1, errText
+		}
 		if _, payload, _ := bytes.Cut(dump, []byte("\r\n")); len(payload) > 2 {
-			if ttl[0] == '-' {
-				ttl = []byte("0") // the key does not expire
-			}
-			values = append(values, movedValue{key, payload[:len(payload)-2], ttl})
+			values = append(values, movedValue{watched, payload[:len(payload)-2], restoreTTL(ttl)})
 		}
 	}
-	if len(values) == 0 {
-		reply = []byte(migrateNoKey)
-	}
-	return values, watches, reply
+	return values, true, ""
 }
 
-// send restores the values on the target. It returns the keys that the target now has.
-func (m *migration) send(values []movedValue) (moved [][]byte, reply []byte) {
-	target, err := resp.DialTLS(m.server.settings.load().Peer.TLS, m.addr, m.timeout)
-	if err != nil {
-		return nil, resp.AppendError(nil, resp.ErrMigrateConnect)
+// restoreTTL converts a reply of PTTL. For RESTORE, 0 means that the key does not expire.
+func restoreTTL(reply []byte) []byte {
+	switch ms := reply[1 : len(reply)-2]; string(ms) {
+	case "-1":
+		return []byte("0")
+	case "0":
+		return []byte("1")
+	default:
+		return ms
 	}
-	defer m.closeWithServer(target)()
-	target.SetMaxBytes(maxTargetBytes + len("+OK\r\n")*len(values))
-	do := func(args ...string) (ok bool) {
-		v, err := target.Do(args...)
-		switch {
-		case err != nil:
-			reply = resp.AppendError(nil, resp.ErrMigrateIO)
-		case v.Err() != nil:
-			reply = resp.AppendError(nil, resp.MigrateRefused(v.Err().Error()))
-		default:
-			return true
-		}
-		return false
-	}
-	if m.login != nil && !do(append([]string{"AUTH"}, m.login...)...) || !do("SELECT", m.targetDB) {
-		return nil, reply
-	}
-	for _, v := range values {
-		restore := []string{"RESTORE", string(v.key), string(v.ttlMs), string(v.dump)}
+}
+
+// send restores the values on the target, and returns those that it has accepted. As in Redis, a
+// refused key does not stop the others.
+func (m *migration) send(values []movedValue) (accepted []fsm.Watch, errText string) {
+	var err error
+	unsent := 0
+	for i, v := range values {
+		restore := []string{"RESTORE", string(v.Key), string(v.ttlMs), string(v.dump)}
 		if m.replaces {
 			restore = append(restore, "REPLACE")
 		}
-		if !do(restore...) {
-			return moved, reply
+		m.target.Send(restore...)
+		if unsent += len(v.Key) + len(v.dump); unsent >= migrateWriteBytes || i == len(values)-1 {
+			if unsent, err = 0, m.target.Flush(); err != nil {
+				break
+			}
 		}
-		moved = append(moved, v.key)
 	}
-	return moved, resp.AppendOK(nil)
+	for _, v := range values {
+		ok, errText := m.receiveOK(err)
+		if errText != "" {
+			return accepted, errText
+		}
+		if ok {
+			accepted = append(accepted, v.Watch)
+		}
+	}
+	return accepted, ""
+}
+
+// receiveOK reads the reply to a command, unless sending has failed. It records a refusal. After an
+// error, nobody knows whether the target has executed the command.
+func (m *migration) receiveOK(sendErr error) (ok bool, errText string) {
+	if sendErr != nil {
+		return false, resp.ErrMigrateIO
+	}
+	switch v, err := m.target.Receive(); {
+	case err == nil && v.Err() != nil:
+		m.refusal = cmp.Or(m.refusal, resp.MigrateRefused(v.Err().Error()))
+		return false, ""
+	case err != nil || v.Type != '+' || v.Str != "OK":
+		return false, resp.ErrMigrateIO
+	}
+	return true, ""
+}
+
+// delete deletes each key that has not changed since it was read.
+func (m *migration) delete(accepted []fsm.Watch) (errText string) {
+	slices.SortFunc(accepted, func(a, b fsm.Watch) int { return bytes.Compare(a.Key, b.Key) })
+	accepted = slices.CompactFunc(accepted, func(a, b fsm.Watch) bool { return bytes.Equal(a.Key, b.Key) })
+	commands := make([]fsm.Command, len(accepted))
+	for i, w := range accepted {
+		commands[i] = fsm.Command{Proto: 2, Exec: &fsm.Exec{Watches: accepted[i : i+1], Commands: []fsm.Command{commandOf(m.db, "DEL", w.Key)}}}
+	}
+	replies := m.server.execute(commands...)
+	for _, w := range accepted {
+		if errText = errorText(replies); errText != "" {
+			return errText
+		}
+		if bytes.HasPrefix(replies, []byte("*-1")) {
+			m.changed = append(m.changed, w.Key)
+		}
+		replies = replies[replyLen(replies):]
+	}
+	return ""
 }
 
 // closeWithServer closes the connection to the target when the server shuts down. The returned

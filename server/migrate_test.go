@@ -31,6 +31,8 @@ func TestMigrate(t *testing.T) {
 		{source, to + `a 1 60000 AUTH secret`, "-ERR Target instance replied with error: BUSYKEY Target key name already exists.\r\n"},
 		{source, to + `a 1 60000 REPLACE AUTH2 default secret`, "+OK\r\n"},
 		{source, to + `"" 0 60000 AUTH secret KEYS h none`, "+OK\r\n"},
+		{source, "SET twice 1", "+OK\r\n"},
+		{source, to + `"" 0 60000 REPLACE AUTH secret KEYS twice twice`, "+OK\r\n"},
 		{source, "DBSIZE", ":0\r\n"},
 		{target, "HGET h f", "$1\r\nv\r\n"},
 		{target, "SELECT 1", "+OK\r\n"},
@@ -50,8 +52,8 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// If a key changes while it is moved, it is not deleted before the target has the change.
-func TestMigrateSendsChangedKeysAgain(t *testing.T) {
+// If a key changes while it is moved, it is not deleted.
+func TestMigrateKeepsChangedKeys(t *testing.T) {
 	from, to := start(t, nil), start(t, nil)
 	source, other, target := dial(t, "tcp", from.addr), dial(t, "tcp", from.addr), dial(t, "tcp", to.addr)
 	host, port, _ := net.SplitHostPort(to.addr)
