@@ -16,57 +16,47 @@ const (
 	formatVersion = 1
 )
 
-// ErrForeign: the place has the backup of another cluster.
-var ErrForeign = errors.New("the backup of another cluster")
-
-// about is the content of the file BACKUP.
+// about is the content of the file BACKUP. A backup is complete without it.
 type about struct {
 	Version   int
 	Cluster   string // id
 	Databases int
+	History   string `json:",omitempty"` // id; version 0.1.0 has not stored it
 }
 
-// open reads the list of files in a place. about is nil if there is no backup yet.
-func open(ctx context.Context, p Place) (*about, *Catalogue, error) {
+// open reads the list of files in a place. about is empty if its file is missing.
+func open(ctx context.Context, p Place) (about, *Catalogue, error) {
 	names, err := p.List(ctx)
 	if err != nil {
-		return nil, nil, err
+		return about{}, nil, err
 	}
-	files := newCatalogue(names)
 	if !slices.Contains(names, aboutName) {
-		if len(files.States)+len(files.logs) > 0 {
-			return nil, nil, &wal.CorruptError{File: aboutName, Reason: fmt.Sprintf("the file is missing, but %s has others of a backup", p)}
-		}
-		return nil, files, nil
+		return about{}, newCatalogue(names), nil
 	}
-	text, err := readAll(ctx, p, aboutName)
-	if err != nil {
-		return nil, nil, err
-	}
-	a := &about{}
-	if err := wal.Unseal(aboutName, text, a); err != nil {
-		return nil, nil, err
-	}
-	if a.Version != formatVersion {
-		return nil, nil, fmt.Errorf("%w: %s has a backup of format version %d, this version reads %d", wal.ErrNewer, p, a.Version, formatVersion)
-	}
-	return a, files, nil
+	a, err := readAbout(ctx, p)
+	return a, newCatalogue(names), err
 }
 
-func (a *about) store(ctx context.Context, p Place) error {
+func readAbout(ctx context.Context, p Place) (a about, err error) {
+	text, err := readAll(ctx, p, aboutName)
+	if err != nil {
+		return a, err
+	}
+	if err := wal.Unseal(aboutName, text, &a); err != nil {
+		return a, fmt.Errorf("%w; delete this file: a restore does not need it, and the next backup writes it again", err)
+	}
+	if a.Version != formatVersion {
+		return a, fmt.Errorf("%w: %s has a backup of format version %d, this version reads %d", wal.ErrNewer, p, a.Version, formatVersion)
+	}
+	return a, nil
+}
+
+func (a about) store(ctx context.Context, p Place) error {
 	text, err := wal.Seal(a)
 	if err != nil {
 		return err
 	}
 	return p.Put(ctx, aboutName, bytes.NewReader(text))
-}
-
-// check returns ErrForeign if the backup is of another cluster.
-func (a *about) check(p Place, cluster string) error {
-	if a.Cluster != cluster {
-		return fmt.Errorf("%w: %s has that of cluster %s, and this is cluster %s: give it a place of its own", ErrForeign, p, a.Cluster, cluster)
-	}
-	return nil
 }
 
 func readAll(ctx context.Context, p Place, name string) ([]byte, error) {

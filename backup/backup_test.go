@@ -38,7 +38,7 @@ func TestRestoreAnyMoment(t *testing.T) {
 			}
 			switch rng.IntN(10) {
 			case 0:
-				c.cut = c.newest() - uint64(rng.IntN(5))
+				c.cut = c.newest() - min(c.newest(), uint64(rng.IntN(5)))
 			case 1:
 				run.known = nil // as after a restart of the process
 			}

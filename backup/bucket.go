@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/url"
@@ -80,7 +81,25 @@ func (b *bucket) Put(ctx context.Context, name string, r io.Reader) error {
 
 func (b *bucket) Get(ctx context.Context, name string) (io.ReadCloser, error) {
 	o, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return o, b.wrap(name, err)
+	return object{o, b.String() + name}, b.wrap(name, err)
+}
+
+// object is a file that is being received.
+type object struct {
+	io.ReadCloser
+	name string
+}
+
+// Read hides io.ErrUnexpectedEOF, because readers would call the file damaged.
+func (o object) Read(p []byte) (int, error) {
+	n, err := o.ReadCloser.Read(p)
+	if errors.Is(err, io.ErrUnexpectedEOF) {
+		err = errors.New("the connection ended before the file")
+	}
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("%s: %w", o.name, err)
+	}
+	return n, err
 }
 
 func (b *bucket) Remove(ctx context.Context, name string) error {

@@ -112,7 +112,7 @@ func (c *Catalogue) lost() (logFile, bool) {
 	for _, l := range c.logs {
 		before := -1
 		for i := range ranges {
-			if ranges[i].States[0].Index < l.First {
+			if ranges[i].States[0].Index <= l.Index {
 				before = i
 			}
 		}
@@ -121,6 +121,17 @@ func (c *Catalogue) lost() (logFile, bool) {
 		}
 	}
 	return logFile{}, false
+}
+
+// lastIndex returns the newest entry of any file, or 0.
+func (c *Catalogue) lastIndex() (index uint64) {
+	for _, s := range c.States {
+		index = max(index, s.Index)
+	}
+	for _, l := range c.logs {
+		index = max(index, l.Index)
+	}
+	return index
 }
 
 // next returns the log file that contains the entry after index and ends last.
@@ -158,7 +169,7 @@ func (c *Catalogue) outdated(r Retention, nowMs int64) (names []string) {
 		names = append(names, s.name())
 	}
 	for _, l := range c.logs {
-		if l.Index <= c.States[first].Index {
+		if l.Index < c.States[first].Index {
 			names = append(names, l.name())
 		}
 	}

@@ -39,6 +39,9 @@ func (d directory) List(context.Context) ([]string, error) {
 
 // Put writes to a temporary file first.
 func (d directory) Put(ctx context.Context, name string, r io.Reader) error {
+	if err := os.MkdirAll(string(d), 0o700); err != nil { // somebody may have removed it since Claim
+		return err
+	}
 	temp := d.path(name + tempSuffix)
 	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {

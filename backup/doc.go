@@ -4,13 +4,23 @@ object storage. Any moment in between can be restored.
 
 # Files
 
-	BACKUP                       the cluster of this backup: JSON after a line with its checksum
+	BACKUP                       the ids of cluster and history: JSON after a line with its checksum
 	<index>-<ms>-<hash>.state    the state after entry <index>, as a snapshot file of package wal
 	<first>-<last>-<ms>.log      the entries <first> to <last>, as packs of package wal
 
 <ms> is the date after the last entry, in ms. Indexes have 20 digits and times 15, so files sort by
-index. <hash> is the hash of the state. A file gets its name only when it is complete, and never
-changes after that. Two log files may overlap, because an entry of an index is the same everywhere.
+index. <hash> is the hash of the state. A file gets its name only when it is complete. States and
+log files never change after that. Two log files may overlap, because an entry of an index is the same everywhere.
+
+BACKUP is written again with each state, and whenever it is missing. A restore does not need it.
+
+# One history
+
+A backup continues only if the cluster has the stored ids and the newest stored entries (history.go).
+Each log file repeats the end of the log before it, from the last entry with a time. That entry has a
+random seed. A replay compares the files where they overlap, and the secrets of all states. So it
+notices files that were copied from another backup. Version 0.1.0 has not repeated entries. In its
+files only terms and hashes show a mix.
 
 # What can be restored
 

@@ -58,13 +58,14 @@ func (m *memory) String() string            { return "memory" }
 
 // cluster is a Source that remembers its state after each entry.
 type cluster struct {
-	rng     *rand.Rand
-	applier *replica.Applier
-	entries []raft.Entry // all of them, from index 1
-	past    []moment     // by index
-	term    uint64
-	cut     uint64 // the log no longer has the entries up to here
-	done    uint64 // the newest entry at the last call of Done
+	rng       *rand.Rand
+	applier   *replica.Applier
+	entries   []raft.Entry // all of them, from index 1
+	past      []moment     // by index
+	term      uint64
+	databases int
+	cut       uint64 // the log no longer has the entries up to here
+	done      uint64 // the newest entry at the last call of Done
 }
 
 type moment struct {
@@ -72,9 +73,11 @@ type moment struct {
 	hash uint64
 }
 
-func newCluster(seed uint64) *cluster {
-	c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), term: 1, past: []moment{{}}}
-	c.applier = replica.NewApplier(fsm.New(fsm.Config{}), 0, 0, 0, replica.ApplierHooks{Applied: func(replica.Applied) {}})
+func newCluster(seed uint64) *cluster { return newClusterWith(seed, fsm.DefaultDatabases) }
+
+func newClusterWith(seed uint64, databases int) *cluster {
+	c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), term: 1, past: []moment{{}}, databases: databases}
+	c.applier = replica.NewApplier(fsm.New(fsm.Config{ClusterID: "c1", Databases: databases}), 0, 0, 0, replica.ApplierHooks{Applied: func(replica.Applied) {}})
 	c.append(raft.EntryNoOp, nil)
 	return c
 }
@@ -127,12 +130,14 @@ func (c *cluster) State(context.Context) (*StateStream, error) {
 	if err := replica.WriteState(&file, b, state); err != nil {
 		return nil, err
 	}
-	return &StateStream{io.NopCloser(&file), "c1", fsm.DefaultDatabases, State{Point{b.Index, state.Date()}, state.Hash()}}, nil
+	return &StateStream{io.NopCloser(&file), "c1", c.databases, State{Point{b.Index, state.Date()}, state.Hash()}}, nil
 }
 
 func (c *cluster) After(_ context.Context, index uint64) (*Page, error) {
-	page := &Page{Cluster: "c1", Newest: c.newest()}
+	page := &Page{Cluster: "c1", History: c.applier.Store().History(), Newest: c.newest()}
 	switch {
+	case index > c.newest():
+		return nil, ErrNotReached
 	case index < c.cut:
 		return nil, ErrGap
 	case index < c.newest():

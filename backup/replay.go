@@ -1,7 +1,9 @@
 package backup
 
 import (
+	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"io"
 
@@ -18,7 +20,10 @@ type Backup struct {
 	IgnoreHashes bool
 
 	place Place
-	about *about
+	about about
+	heads heads
+	// readsAll: damage is an error even in a file whose entries are not needed.
+	readsAll bool
 }
 
 // Open opens the backup in a place.
@@ -27,27 +32,33 @@ func Open(ctx context.Context, p Place) (*Backup, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case a == nil || len(files.States) == 0:
+	case len(files.States) == 0 && len(files.logs) > 0:
+		return nil, fmt.Errorf("there is no backup in %s: it has files of the log, but all full states are missing", p)
+	case len(files.States) == 0:
 		return nil, fmt.Errorf("there is no backup in %s", p)
 	}
-	return &Backup{Catalogue: files, place: p, about: a}, nil
+	return &Backup{Catalogue: files, place: p, about: a, heads: heads{}}, nil
 }
 
-// Cluster returns the id of the cluster.
-func (b *Backup) Cluster() string { return b.about.Cluster }
-
-// Databases returns the number of databases.
-func (b *Backup) Databases() int { return b.about.Databases }
+// Cluster returns the id of the cluster, or "unknown" if the file BACKUP is missing.
+func (b *Backup) Cluster() string { return cmp.Or(b.about.Cluster, "unknown") }
 
 // Replay is a state of the cluster to which the following entries can be applied.
 type Replay struct {
 	backup  *Backup
 	applier *replica.Applier
 	named   Point // the position as a file name has it; at command level 1 only this date goes back
+	state   State // from which it began
 }
 
 // Load loads a state. If its file is damaged, the error is a *wal.CorruptError.
 func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
+	if err := b.heads.read(ctx, b.place, b.States); err != nil {
+		return nil, err
+	}
+	if err := b.heads.read(ctx, b.place, []State{s}); err != nil { // this one must be readable
+		return nil, err
+	}
 	file, err := b.place.Get(ctx, s.name())
 	if err != nil {
 		return nil, err
@@ -57,7 +68,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := fsm.Restore(r, fsm.Config{Databases: b.about.Databases, ClusterID: b.about.Cluster})
+	store, err := fsm.Restore(r, fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster})
 	if err != nil {
 		if _, damage := io.Copy(io.Discard, r); damage != nil {
 			return nil, damage // the damage is the reason for err
@@ -69,11 +80,14 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 			r.Meta().Index, store.Date(), store.Hash())}
 	}
 	nothing := replica.ApplierHooks{Applied: func(replica.Applied) {}}
-	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, nothing), s.Point}, nil
+	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, nothing), s.Point, s}, nil
 }
 
 // Store returns the state. The caller must not change it.
 func (r *Replay) Store() *fsm.Store { return r.applier.Store() }
+
+// Databases returns the number of databases.
+func (r *Replay) Databases() int { return r.backup.heads[r.state].Databases }
 
 // Now returns the position of the newest applied entry.
 func (r *Replay) Now() Point { return Point{r.applier.Index(), r.Store().Date()} }
@@ -84,6 +98,9 @@ func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 // Forward applies the following entries, up to index or to the next gap.
 func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	return r.backup.read(ctx, r.applier.Index(), index, func(entries []raft.Entry) error {
+		if entries[0].Term < r.applier.Term() {
+			return mixed("this file", "the entries before it")
+		}
 		items := make([]replica.ApplyItem, len(entries))
 		for i := range entries {
 			items[i].Entry = entries[i]
@@ -99,24 +116,61 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 	})
 }
 
-// read visits the entries that follow index after, file by file, up to upTo or to the next gap.
+// read visits the entries that follow index after, file by file, up to upTo or to the next gap. Where
+// files overlap, it compares them.
 func (b *Backup) read(ctx context.Context, after, upTo uint64, visit func([]raft.Entry) error) error {
-	for file, ok := b.next(after); ok && after < upTo; file, ok = b.next(after) {
-		data, err := readAll(ctx, b.place, file.name())
-		if err != nil {
+	type seenEntry struct {
+		sum  [sha256.Size]byte
+		file logFile
+	}
+	seen, begin := map[uint64]seenEntry{}, after
+	for i, file := range b.logs {
+		if file.First > min(after+1, upTo) {
+			break
+		}
+		if file.Index < begin {
+			continue
+		}
+		isNeeded := file.Index > after && after < upTo
+		entries, err := readLog(ctx, b.place, file)
+		if isDamage(err) && !isNeeded && !b.readsAll {
+			continue
+		} else if err != nil {
 			return err
 		}
-		entries, err := wal.UnpackEntries(file.name(), data)
-		if err != nil {
-			return err
+		for j := range entries {
+			index := entries[j].Index
+			earlier, ok := seen[index]
+			if !ok && (i+1 == len(b.logs) || index < b.logs[i+1].First) {
+				continue // no other file has it
+			}
+			seen[index] = seenEntry{sha256.Sum256(wal.PackEntries(nil, entries[j:j+1])), file}
+			if ok && earlier.sum != seen[index].sum {
+				return mixed(earlier.file.name(), file.name())
+			}
 		}
-		if first, last := entries[0].Index, entries[len(entries)-1].Index; first != file.First || last != file.Index {
-			return &wal.CorruptError{File: file.name(), Reason: fmt.Sprintf("the file has the entries %d to %d", first, last)}
+		if !isNeeded {
+			continue
 		}
 		if err := visit(entries[after+1-file.First : min(upTo, file.Index)+1-file.First]); err != nil {
 			return fmt.Errorf("%s: %w", file.name(), err)
 		}
-		after = file.Index
+		after = min(upTo, file.Index)
 	}
 	return nil
+}
+
+func readLog(ctx context.Context, p Place, file logFile) ([]raft.Entry, error) {
+	data, err := readAll(ctx, p, file.name())
+	if err != nil {
+		return nil, err
+	}
+	entries, err := wal.UnpackEntries(file.name(), data)
+	if err != nil {
+		return nil, err
+	}
+	if first, last := entries[0].Index, entries[len(entries)-1].Index; first != file.First || last != file.Index {
+		return nil, &wal.CorruptError{File: file.name(), Reason: fmt.Sprintf("the file has the entries %d to %d", first, last)}
+	}
+	return entries, nil
 }

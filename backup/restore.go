@@ -18,6 +18,10 @@ type Until Point
 // At returns the state at one moment, or the newest state without a limit. If the backup does not
 // have this moment, the error lists the moments that it has.
 func (b *Backup) At(ctx context.Context, until Until) (*Replay, error) {
+	if end := b.end(); until == (Until{}) && end.Index < b.lastIndex() {
+		return nil, fmt.Errorf("a file is missing: the backup had the entries up to %d, but now ends at %v. --until %d restores this moment",
+			b.lastIndex(), end, end.Index)
+	}
 	index, err := b.indexAt(ctx, until)
 	if err != nil {
 		return nil, err

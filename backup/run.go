@@ -2,10 +2,12 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -17,12 +19,15 @@ import (
 // ErrGap: no node has the next log entries any more.
 var ErrGap = errors.New("the log has been cut")
 
+// ErrNotReached: the log of the cluster ends before an entry.
+var ErrNotReached = errors.New("the log ends earlier")
+
 // Source is the cluster. Any of its nodes may answer each call.
 type Source interface {
 	// State returns a state with every write that was confirmed before the call. The caller closes
 	// it.
 	State(ctx context.Context) (*StateStream, error)
-	// After returns the entries after index. The error may be ErrGap.
+	// After returns the entries after index. The error may be ErrGap or ErrNotReached.
 	After(ctx context.Context, index uint64) (*Page, error)
 	// Done reports that everything is stored.
 	Done(ctx context.Context) error
@@ -39,6 +44,7 @@ type StateStream struct {
 // Page is a part of the log.
 type Page struct {
 	Cluster string
+	History string // id; "" if the cluster has none yet, or the node is too old to tell it
 	Newest  uint64 // the commit index at the time of the call
 	Pack    []byte // packed entries; empty if there are none
 }
@@ -53,12 +59,24 @@ type Run struct {
 	Keep       Retention
 	Say        func(format string, args ...any) // prints a line for the user
 
-	about *about
+	// What the place has.
+	about about
 	known *Catalogue // nil until it was read
+	heads heads
+	tail  tail   // the one that was read or written last
+	term  uint64 // of the newest entry
+	// restorable is the index of End after the last success. It survives errors.
+	restorable uint64
+	unlisted   int // calls of Once since the files were listed
+
+	cluster, history string // of the newest answer of a node
 }
 
 // maxLogBytes is the approximate maximum size of a log file.
 const maxLogBytes = 8 << 20
+
+// namesPerRequest is how many names object storage returns at a time.
+const namesPerRequest = 1000
 
 // Once stores everything that is not in the backup yet. It may be called again after an error.
 func (r *Run) Once(ctx context.Context) (err error) {
@@ -67,12 +85,18 @@ func (r *Run) Once(ctx context.Context) (err error) {
 			r.known = nil
 		}
 	}()
-	if r.known == nil {
-		if r.about, r.known, err = open(ctx, r.Place); err != nil {
-			return err
-		}
+	if err := r.look(ctx); err != nil {
+		return err
 	}
-	if len(r.known.States) == 0 {
+	if err := r.confirm(ctx); err != nil {
+		return err
+	}
+	end := r.known.end().Index
+	hasLost := end < max(r.restorable, r.known.lastIndex())
+	if hasLost {
+		r.Say("LOST: files are missing in %s, so its newest moments cannot be restored. A new full state follows.", r.Place)
+	}
+	if hasLost || end == 0 {
 		if err := r.takeState(ctx); err != nil {
 			return err
 		}
@@ -92,7 +116,40 @@ func (r *Run) Once(ctx context.Context) (err error) {
 	if err := r.prune(ctx); err != nil {
 		return err
 	}
+	r.restorable = r.End().Index
 	return r.Source.Done(ctx)
+}
+
+// look reads what the place has, because others may have changed it. A long list of files takes many
+// requests. So it is read less often, unless the file BACKUP has changed.
+func (r *Run) look(ctx context.Context) (err error) {
+	if r.unlisted++; r.known != nil && r.unlisted*namesPerRequest < len(r.known.logs) {
+		if a, err := readAbout(ctx, r.Place); err == nil && a == r.about {
+			return nil
+		}
+	}
+	if r.about, r.known, err = open(ctx, r.Place); err != nil {
+		return err
+	}
+	if r.heads == nil {
+		r.heads = heads{}
+	}
+	maps.DeleteFunc(r.heads, func(s State, _ stateHead) bool { return !slices.Contains(r.known.States, s) })
+	if n := len(r.tail); n > 0 && !slices.ContainsFunc(r.known.logs, func(l logFile) bool { return l.Index == r.tail[n-1].Index }) {
+		r.tail = nil
+	}
+	r.unlisted = 0
+	return r.heads.read(ctx, r.Place, r.known.States)
+}
+
+// describe writes the file BACKUP for the cluster that has answered, if it differs or always.
+func (r *Run) describe(ctx context.Context, databases int, always bool) error {
+	a := about{Version: formatVersion, Cluster: r.cluster, Databases: databases, History: r.history}
+	if a == r.about && !always {
+		return nil
+	}
+	r.about = a
+	return a.store(ctx, r.Place)
 }
 
 // followLog continues where the stored log ends. If a run was interrupted right after it stored a
@@ -116,46 +173,70 @@ func (r *Run) followLog(ctx context.Context) error {
 	return r.copyLog(ctx, r.known.States[len(r.known.States)-1].Point)
 }
 
-// copyLog stores all entries after from that were committed when it began.
+// after returns the cluster's next entries after index, and its newest index.
+func (r *Run) after(ctx context.Context, index uint64) (entries []raft.Entry, newest uint64, err error) {
+	page, err := r.Source.After(ctx, index)
+	if errors.Is(err, ErrNotReached) {
+		return nil, 0, r.olderCopy(index)
+	} else if err != nil {
+		return nil, 0, err
+	}
+	if err := r.admit(page.Cluster, page.History); err != nil || len(page.Pack) == 0 {
+		return nil, page.Newest, err
+	}
+	if entries, err = wal.UnpackEntries("answer of the node", page.Pack); err != nil {
+		return nil, 0, err
+	}
+	if entries[0].Index != index+1 {
+		return nil, 0, fmt.Errorf("the node was asked for entry %d and has sent %d", index+1, entries[0].Index)
+	}
+	return entries, page.Newest, nil
+}
+
+// copyLog stores all entries after from that were committed when it began. Each file begins with the
+// tail of the one before, so that a file of another history does not fit.
 func (r *Run) copyLog(ctx context.Context, from Point) error {
+	t, err := r.storedTail(ctx, from.Index)
+	isNew := false
+	if i := slices.IndexFunc(r.known.States, func(s State) bool { return s.Point == from }); t == nil && err == nil && i >= 0 {
+		t, err = r.fetch(ctx, cmp.Or(r.heads[r.known.States[i]].Index, from.Index), from.Index)
+		isNew = t != nil
+	}
+	if err != nil {
+		return err
+	}
 	var packs []byte
 	first, upTo := from.Index+1, uint64(0)
-	for {
-		page, err := r.Source.After(ctx, from.Index)
+	for isLast := false; !isLast; {
+		if len(packs) == 0 && t != nil {
+			packs, first = wal.PackEntries(packs, t), t[0].Index
+		}
+		entries, newest, err := r.after(ctx, from.Index)
 		if err != nil {
 			return err
 		}
-		if err := r.about.check(r.Place, page.Cluster); err != nil {
+		if len(entries) > 0 {
+			if entries[0].Term < r.term && from.Index == r.known.lastIndex() {
+				return r.olderCopy(from.Index)
+			}
+			packs, from, t, isNew = wal.PackEntries(packs, entries), pointBehind(from, entries), t.with(entries), true
+		}
+		upTo = cmp.Or(upTo, newest)
+		isLast = len(entries) == 0 || from.Index >= upTo
+		if err := r.describe(ctx, cmp.Or(r.about.Databases, r.heads.newest(r.known.States).Databases), false); err != nil {
 			return err
 		}
-		if upTo == 0 {
-			upTo = page.Newest
-		}
-		if len(page.Pack) > 0 {
-			entries, err := wal.UnpackEntries("answer of the node", page.Pack)
-			if err != nil {
-				return err
-			}
-			if entries[0].Index != from.Index+1 {
-				return fmt.Errorf("the node was asked for entry %d and has sent %d", from.Index+1, entries[0].Index)
-			}
-			from = pointBehind(from, entries)
-			packs = append(packs, page.Pack...)
-		}
-		isLast := len(page.Pack) == 0 || from.Index >= upTo
-		if len(packs) >= maxLogBytes || isLast && len(packs) > 0 {
+		if isNew && (isLast || len(packs) >= maxLogBytes) {
 			file := logFile{First: first, Point: from}
 			if err := r.Place.Put(ctx, file.name(), bytes.NewReader(packs)); err != nil {
 				return err
 			}
 			r.known.logs = append(r.known.logs, file)
 			r.known.sort()
-			packs, first = packs[:0], from.Index+1
-		}
-		if isLast {
-			return nil
+			packs, r.tail, isNew = packs[:0], t, false
 		}
 	}
+	return nil
 }
 
 // pointBehind returns the position after entries, which follow p.
@@ -183,24 +264,36 @@ func (r *Run) takeState(ctx context.Context) error {
 		return err
 	}
 	defer stream.Close()
-	if r.about == nil {
-		r.about = &about{Version: formatVersion, Cluster: stream.Cluster, Databases: stream.Databases}
-		if err := r.about.store(ctx, r.Place); err != nil {
-			return err
-		}
-	}
-	if err := r.about.check(r.Place, stream.Cluster); err != nil {
-		return err
-	}
 	checked := &checkedReader{}
 	if checked.state, err = wal.ReadSnapshot(io.TeeReader(stream, &checked.read), "state of the node"); err != nil {
+		return err
+	}
+	head := stateHead{term: checked.state.Meta().Term}
+	if head.Head, err = fsm.ReadHead(checked.state); err != nil {
+		return err
+	}
+	history := head.History(stream.Cluster)
+	if err := r.admit(stream.Cluster, history); err != nil {
+		return err
+	}
+	if last := r.known.lastIndex(); stream.State.Index < last || head.term < r.term || history != r.history {
+		return r.olderCopy(last)
+	}
+	if err := r.describe(ctx, stream.Databases, false); err != nil {
 		return err
 	}
 	if err := r.Place.Put(ctx, stream.State.name(), checked); err != nil {
 		return err
 	}
-	r.known.States = append(r.known.States, stream.State)
-	r.known.sort()
+	// A rule that deletes old files must not find BACKUP before the newest state.
+	if err := r.describe(ctx, stream.Databases, true); err != nil {
+		return err
+	}
+	if !slices.Contains(r.known.States, stream.State) {
+		r.known.States = append(r.known.States, stream.State)
+		r.known.sort()
+	}
+	r.heads[stream.State] = head
 	r.Say("full state: %v", stream.State.Point)
 	return nil
 }
@@ -243,6 +336,9 @@ func (r *Run) prune(ctx context.Context) error {
 // end returns the newest moment that can be restored.
 func (c *Catalogue) end() Point {
 	ranges := c.Ranges()
+	if len(ranges) == 0 {
+		return Point{}
+	}
 	return ranges[len(ranges)-1].End
 }
 

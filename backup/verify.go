@@ -20,6 +20,8 @@ func (b *Backup) Verify(ctx context.Context, progress func(Verified)) error {
 	if l, isLost := b.lost(); isLost {
 		return &wal.CorruptError{File: l.name(), Reason: "the entries before this file are missing, though they were there once"}
 	}
+	b.readsAll = true
+	defer func() { b.readsAll = false }()
 	var done Verified
 	for _, r := range b.Ranges() {
 		for i, s := range r.States {

@@ -65,7 +65,8 @@
 // # Snapshot
 //
 //	magic      "redoubt-fsm" and the version 6
-//	level      8; a later format has a higher level. Later formats keep the fields above
+//	level      8; a later format has a higher level. Later formats keep all fields up to
+//	           the secret (Head)
 //	state      databases 4, log time 8, index 8, last version 8, numbers of keys expired and
 //	           evicted so far 8 each, number of scripts so far 8, time of the newest request
 //	           that was forgotten early 8, secret 16, settings 8 each, for each database the

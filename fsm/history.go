@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
+	"io"
 
 	"redoubt/keyspace"
 )
@@ -17,11 +18,43 @@ const HistoryBytes = 16
 //
 // It needs no entry of its own, and so no command level. The secret is random and comes from the first
 // entry. A restore and a recovery keep the secret, and choose a random cluster id.
-func (s *Store) History() string {
-	if s.secret == (keyspace.Secret{}) {
+func (s *Store) History() string { return historyID(s.config.ClusterID, s.secret) }
+
+func historyID(clusterID string, secret keyspace.Secret) string {
+	if secret == (keyspace.Secret{}) {
 		return ""
 	}
-	text := binary.LittleEndian.AppendUint64([]byte(s.config.ClusterID), s.secret.K0)
-	sum := sha256.Sum256(binary.LittleEndian.AppendUint64(text, s.secret.K1))
+	text := binary.LittleEndian.AppendUint64([]byte(clusterID), secret.K0)
+	sum := sha256.Sum256(binary.LittleEndian.AppendUint64(text, secret.K1))
 	return hex.EncodeToString(sum[:HistoryBytes/2])
 }
+
+// Head is the beginning of a snapshot.
+type Head struct {
+	Databases int
+	Index     uint64 // of the last entry with a time
+	secret    keyspace.Secret
+}
+
+// ReadHead reads the beginning of a snapshot of any level.
+func ReadHead(r io.Reader) (Head, error) {
+	var head struct {
+		Magic     [len(snapshotMagic)]byte
+		Level     uint64
+		Databases uint32
+		Now       uint64
+		Index     uint64
+		Counters  [5]uint64
+		Secret    keyspace.Secret
+	}
+	if err := binary.Read(r, binary.LittleEndian, &head); err != nil {
+		return Head{}, err
+	}
+	if string(head.Magic[:]) != snapshotMagic {
+		return Head{}, errNoSnapshot
+	}
+	return Head{int(head.Databases), head.Index, head.Secret}, nil
+}
+
+// History returns the history id that the state has in a cluster.
+func (h Head) History(clusterID string) string { return historyID(clusterID, h.secret) }

@@ -13,6 +13,8 @@ import (
 
 const snapshotMagic = "redoubt-fsm\x06"
 
+var errNoSnapshot = errors.New("not a snapshot of the keyspace, or one of another version")
+
 // Snapshot is the state of a Store as a stream of bytes. The format is in doc.go.
 type Snapshot struct {
 	head   []byte            // the rest of the head that was not returned yet
@@ -89,7 +91,7 @@ func (s *Store) restore(in *bufio.Reader) (err error) {
 		return err
 	}
 	if string(head[:len(snapshotMagic)]) != snapshotMagic {
-		return errors.New("not a snapshot of the keyspace, or one of another version")
+		return errNoSnapshot
 	}
 	head = head[len(snapshotMagic):]
 	s.level = binary.LittleEndian.Uint64(head)

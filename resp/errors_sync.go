@@ -16,9 +16,12 @@ func LogCut(after uint64) string {
 	return fmt.Sprintf("GAP The log of this node has been cut: it does not have the entries after %d", after)
 }
 
+// LogEndsBeforePrefix is how a client recognizes LogEndsBefore.
+const LogEndsBeforePrefix = "ERR This cluster has never had entry "
+
 // LogEndsBefore is the reply to a backup that has an entry which the cluster does not have.
 func LogEndsBefore(after, newest uint64) string {
-	return fmt.Sprintf("ERR This cluster has never had entry %d: its log ends at entry %d", after, newest)
+	return fmt.Sprintf(LogEndsBeforePrefix+"%d: its log ends at entry %d", after, newest)
 }
 
 // UnknownReplconf is the reply to an unknown option of REPLCONF.

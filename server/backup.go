@@ -26,6 +26,8 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 		return c.backupState(dst, replica.ReadsLinearizable)
 	case isWord(args[2], "state") && len(args) == 4 && isWord(args[3], "local"):
 		return c.backupState(dst, replica.ReadsLocal)
+	case isWord(args[2], "history") && len(args) == 3:
+		return resp.AppendBulkString(dst, c.server.node.History())
 	case isWord(args[2], "done") && len(args) == 3:
 		c.server.lastBackup.Store(time.Now().UnixMilli())
 		return resp.AppendOK(dst)

@@ -22,7 +22,8 @@ Usage: redoubt backup --to PLACE [--every DURATION] [--keep AGE|COUNT]
 PLACE is a directory or s3://BUCKET/PREFIX. Use a separate one for each cluster. The first
 backup stores the full state. Later ones store only the new part of the log: every write
 with its time. If the nodes no longer have all of that part, the next backup stores a new
-full state, and the output says so.
+full state, and the output says so. It does the same if files were deleted. A cluster that
+was created anew, restored or recovered needs a new place.
 
   list       show which moments can be restored; reads only the names of the files
   verify     read everything, replay the log, and compare the hash of the state
@@ -32,7 +33,8 @@ full state, and the output says so.
                       writes since the last backup are lost too (default: once)
   --keep AGE|COUNT    delete files that are not needed to restore a moment within this
                       age, such as 7d or 12h; or keep this number of full states and the
-                      log after them (default: delete nothing)
+                      log after them (default: delete nothing); prefer this to a rule of
+                      the bucket, which may delete a full state that is still needed
   --state-every AGE   store a new full state when the last one has this age; a restore
                       replays the log since the last full state (default 1d)
   --endpoint URL      of object storage other than Amazon's (default:
@@ -218,5 +220,5 @@ func (c *backupCommand) backUp(ctx context.Context, place backup.Place, w io.Wri
 
 // isPassing reports whether another attempt may succeed.
 func isPassing(err error) bool {
-	return exitCode(err) == exitError && !errors.Is(err, backup.ErrForeign)
+	return exitCode(err) == exitError && !errors.Is(err, backup.ErrForeign) && !errors.Is(err, backup.ErrMixed)
 }

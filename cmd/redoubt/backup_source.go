@@ -93,23 +93,37 @@ func (f stateFile) Close() error { return f.close() }
 // After implements backup.Source. Nodes cut their logs at different times. There is a gap only if
 // no node has the entry.
 func (s *backupSource) After(ctx context.Context, index uint64) (page *backup.Page, err error) {
-	isCut := false
+	isCut, isShort := false, false
 	err = s.ask(ctx, func(client *resp.Client) error {
 		v, err := client.Do("REDOUBT", "BACKUP", "AFTER", fmt.Sprint(index))
 		if err = cmp.Or(err, v.Err()); err != nil {
 			isCut = isCut || strings.HasPrefix(err.Error(), "GAP ")
+			isShort = isShort || strings.HasPrefix(err.Error(), resp.LogEndsBeforePrefix)
 			return err
 		}
 		if len(v.Array) != 3 {
 			return fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP AFTER", v)
 		}
 		page = &backup.Page{Cluster: v.Array[0].Str, Newest: uint64(v.Array[1].Int), Pack: []byte(v.Array[2].Str)}
-		return nil
+		page.History, err = historyOfNode(client)
+		return err
 	})
-	if err != nil && isCut {
+	switch {
+	case err != nil && isCut:
 		return nil, fmt.Errorf("%w: %w", backup.ErrGap, err)
+	case err != nil && isShort:
+		return nil, fmt.Errorf("%w: %w", backup.ErrNotReached, err)
 	}
 	return page, err
+}
+
+// historyOfNode returns the history id, or "" if the node is too old for the question.
+func historyOfNode(client *resp.Client) (string, error) {
+	v, err := client.Do("REDOUBT", "BACKUP", "HISTORY")
+	if err = cmp.Or(err, v.Err()); err != nil && err.Error() == resp.ErrSyntax {
+		return "", nil
+	}
+	return v.Str, err
 }
 
 // Done implements backup.Source.

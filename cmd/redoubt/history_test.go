@@ -100,6 +100,9 @@ func TestNewHistory(t *testing.T) {
 				if code, body := changesOverHTTP(t, n, old); code != http.StatusGone {
 					t.Errorf("after %s over HTTP: %d %s", old, code, body)
 				}
+				if text := say(t, exitError, "backup", "--to", place, "--addr", n.addr); !strings.Contains(text, "place of its own") {
+					t.Errorf("the backup says: %s", text)
+				}
 			}
 			now := n.reply(t, "REDOUBT", "CHANGES", "AFTER", "$").Array[0].Str
 			c.set("new", "1")

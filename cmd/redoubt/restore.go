@@ -119,13 +119,6 @@ func (c *restoreCommand) run(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	id := wal.Identity{
-		ClusterID: randomClusterID(), NodeID: raft.NodeID(c.id), Incarnation: randomUint64() | 1, Databases: b.Databases(),
-	}
-	id.Bootstrap, err = (&raft.Configuration{}).Alone(raft.Member{ID: id.NodeID, Addr: c.addr, PeerAddr: c.peerAddr, Incarnation: id.Incarnation})
-	if err != nil {
-		return err
-	}
 	b.IgnoreHashes = c.ignoreHashes
 	replay, err := b.At(ctx, c.until)
 	if errors.Is(err, replica.ErrDiverged) {
@@ -135,6 +128,13 @@ func (c *restoreCommand) run(ctx context.Context, w io.Writer) error {
 	}
 	if err := replay.Contradiction(); err != nil {
 		fmt.Fprintf(w, "WARNING: %v. Some keys may differ from what clients saw.\n", err)
+	}
+	id := wal.Identity{
+		ClusterID: randomClusterID(), NodeID: raft.NodeID(c.id), Incarnation: randomUint64() | 1, Databases: replay.Databases(),
+	}
+	id.Bootstrap, err = (&raft.Configuration{}).Alone(raft.Member{ID: id.NodeID, Addr: c.addr, PeerAddr: c.peerAddr, Incarnation: id.Incarnation})
+	if err != nil {
+		return err
 	}
 	files, err := filesOf(c.dataDir)
 	if errors.Is(err, fs.ErrNotExist) {
