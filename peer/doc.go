@@ -58,7 +58,7 @@
 // its own address, it is also dialled at the address of its last call or at that of Config.Elsewhere.
 //
 // A final refusal counts only with B's mac, because anybody can answer on a port. It does not count
-// if A knows B's name with another incarnation. A then calls
+// if A knows B's name with another incarnation, or if Handler.Believes says no. A then calls
 // Handler.Refused, or Handler.OtherCluster if B belongs to another cluster. A checks B's id and
 // incarnation in the same way. Both sides call Handler.Verify. When the membership has changed, B calls
 // it again, and closes the connection if A may no longer take part. If A finds that B has another

@@ -308,7 +308,7 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 		return f, c, err
 	}
 	verdict := readVerdict(f, proofs...)
-	if isFinal(verdict) && errors.Is(t.config.Handler.Verify(to, c.incarnation), ErrIncarnation) {
+	if isFinal(verdict) && !t.believes(to, c.incarnation) {
 		// Two clusters that began with the same list have the same id.
 		return f, c, &refusal{refusedWrongCluster, "the node belongs to another cluster with the same id", true}
 	}
@@ -323,6 +323,12 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 	}
 	t.deliverVersions(to, c.incarnation, c.version, false)
 	return f, c, cmp.Or(verdict, conn.SetDeadline(time.Time{}))
+}
+
+// believes reports whether a final refusal of a node counts.
+func (t *Transport) believes(id raft.NodeID, incarnation uint64) bool {
+	h := &t.config.Handler
+	return !errors.Is(h.Verify(id, incarnation), ErrIncarnation) && (h.Believes == nil || h.Believes(id))
 }
 
 // PlainRefusal is the answer of a TLS port to a node that sends plain text.

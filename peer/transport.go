@@ -41,6 +41,9 @@ type Handler struct {
 	// which may be wrapped. It is called when a connection opens in either direction, and for open
 	// inbound connections after each SetMembers.
 	Verify func(id raft.NodeID, incarnation uint64) error
+	// Believes reports whether a final refusal of a node counts. If not, the node belongs to another
+	// cluster. Optional.
+	Believes func(id raft.NodeID) bool
 	// Refused reports that a peer has refused this node for good: the node was removed, or has
 	// another disk. The reason begins with the word of the refusal.
 	Refused func(by raft.NodeID, reason string)

@@ -60,6 +60,7 @@ func (n *Node) peerConfig() peer.Config {
 			Message:  func(m peer.Message) { n.post(event{kind: evMessage, msg: m}) },
 			LinkDown: func(id raft.NodeID) { n.post(event{kind: evLinkDown, peer: id}) },
 			Verify:   n.verify,
+			Believes: func(id raft.NodeID) bool { return believes(&n.members.Load().config, c.Identity.NodeID, id) },
 			Refused: func(by raft.NodeID, reason string) {
 				n.fence(fmt.Errorf("%w: %s says: %s", ErrRefused, by, reason))
 			},

@@ -77,7 +77,9 @@ func (m *Machine) admitVersions(msg *peer.Message) bool {
 	}
 	ours := m.hasVersion(msg.From, v.Seen)
 	if member, ok := m.Core.Member(msg.From); member.Incarnation != msg.Incarnation {
-		if !ours && ok && member.Incarnation == 0 { // the copy is older than the first leader's entries
+		if own, _ := m.Core.Member(m.Core.ID()); !ours && ok && member.Incarnation == 0 && own.Incarnation == 0 {
+			// The copy is older than the first leader's entries. A newer directory believes only
+			// recorded members, because others may be left from an earlier cluster.
 			m.becomeStale(string(msg.From))
 		}
 		return ours // the core decides about senders that the log does not record
