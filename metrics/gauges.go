@@ -36,6 +36,7 @@ type Gauges struct {
 	KeyspaceMisses  uint64
 	ExpiredKeys     uint64
 	EvictedKeys     uint64
+	ImportMode      bool
 
 	// Consensus.
 	Role             string // leader, follower, candidate, pre_candidate, learner

@@ -67,6 +67,8 @@ func serverGauges() []gauge {
 			func(g *Gauges) float64 { return float64(g.ExpiredKeys) }),
 		total("redoubt_evicted_keys_total", "Keys removed to make room, see maxmemory-policy.",
 			func(g *Gauges) float64 { return float64(g.EvictedKeys) }),
+		one("redoubt_import_mode", "1 while import-mode is on: no key expires or is evicted.",
+			func(g *Gauges) float64 { return flag(g.ImportMode) }),
 		perDatabase("redoubt_db_keys", "Keys per database.",
 			func(d *DatabaseGauges) int { return d.Keys }),
 		perDatabase("redoubt_db_keys_expiring", "Keys with a TTL per database.",

@@ -39,6 +39,9 @@ func WriteTable(w io.Writer, s *Snapshot) error {
 			b.WriteString("\n")
 		}
 	}
+	if f := s.leading(); f != nil && f.ImportMode {
+		b.WriteString("import-mode is on: no key expires or is evicted\n")
+	}
 	_, verdict := s.Verdict()
 	b.WriteString(verdict)
 	if s.MembersUp > 0 {

@@ -30,3 +30,12 @@ degraded: n1 and n3 do not answer; 1 of 3 members up, leader n2, term 8, command
 		t.Errorf("the table is%s\nwant%s", got, want)
 	}
 }
+
+func TestTableShowsImportMode(t *testing.T) {
+	s := three().snapshot()
+	s.leading().ImportMode = true
+	var b strings.Builder
+	if err := WriteTable(&b, &s); err != nil || !strings.Contains(b.String(), "\nimport-mode is on") {
+		t.Errorf("%v, and the table is\n%s", err, &b)
+	}
+}

@@ -67,6 +67,7 @@ type Applied struct {
 	DateIndex   uint64 // the newest entry with a time
 	AheadMs     int64  // see fsm.Store.AheadMs
 	ExpiryMs    int64  // date at which the next key expires, 0 = none
+	Import      fsm.ImportStats
 	MemoryBytes int64
 	// MemoryIsFull and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
 	MemoryIsFull     bool
@@ -153,7 +154,7 @@ func (a *Applier) Round(items []ApplyItem) error {
 
 func (a *Applier) state() Applied {
 	st := Applied{Index: a.index, Hash: a.store.Hash(), Level: a.store.Level(), checkpoints: a.checkpoints, contradicted: a.contradicted,
-		DateMs: a.store.Date(), DateIndex: a.store.Index(), AheadMs: a.store.AheadMs(),
+		DateMs: a.store.Date(), DateIndex: a.store.Index(), AheadMs: a.store.AheadMs(), Import: a.store.Import(),
 		MemoryBytes: a.store.MemoryBytes(), MemoryIsFull: a.store.MemoryIsFull(), MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
 		WaitingNodes: a.store.WaitingNodes(nil), Unanswered: a.unanswered}
 	if ms, ok := a.store.NextExpiry(); ok {

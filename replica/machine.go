@@ -107,6 +107,7 @@ type Machine struct {
 	ticks    uint64
 	heard    byMember[uint64] // tick of the newest message from each member
 	hashes   hashes
+	imports  importWatch
 
 	readSample  readSample
 	writeSample writeSample

@@ -60,6 +60,7 @@ func (m *Machine) Tick() {
 	m.raiseLevel()
 	m.tickHashes()
 	m.tickWaiters()
+	m.tickImport()
 	m.tickPeers()
 	m.tickMembership()
 }
@@ -102,6 +103,7 @@ func (m *Machine) AppliedTo(a Applied) {
 		m.GiveUp(since)
 	}
 	m.aheadMs = a.AheadMs
+	m.appliedImport(a.Import)
 	m.reachedTime(a.DateIndex, a.DateMs)
 	m.Core.Applied(a.Index)
 	m.appliedHashes(&a)

@@ -108,11 +108,12 @@ type Node struct {
 	compactTo  uint64       // entries up to here may be deleted; 0 = nothing new
 	roomWanted time.Time    // when "the disk is full" was last logged
 
-	pauses  snapshotPauses
-	leader  leaderHint
-	logged  Problems   // those whose beginning is in the log
-	led     leaderHint // the newest known leader
-	contact uint64     // tick of the last contact with the leader or, on the leader, with a majority
+	pauses         snapshotPauses
+	leader         leaderHint
+	logged         Problems   // those whose beginning is in the log
+	isImportLogged bool       // the log says that import-mode is on
+	led            leaderHint // the newest known leader
+	contact        uint64     // tick of the last contact with the leader or, on the leader, with a majority
 
 	divergence divergence
 

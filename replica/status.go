@@ -37,6 +37,7 @@ type Status struct {
 	Wanted          uint64        // the newest entry that reads are known to need
 	Unready         []raft.NodeID // the members that are known not to be ready
 	Problems        Problems
+	ImportMode      bool
 	// ClusterAddrs has the addresses for clients of Redis Cluster, of all members that are up. The
 	// map never changes.
 	ClusterAddrs map[raft.NodeID]string
@@ -76,6 +77,7 @@ func (n *Node) status() Status {
 		DiskFull:        m.diskFull,
 		Pending:         len(m.pending),
 		Problems:        m.problems,
+		ImportMode:      m.imports.IsOn,
 	}
 	if f := n.newest.Load(); f != nil {
 		s.LastSnapshot, s.SnapshotBytes = f.at, f.bytes
@@ -101,6 +103,7 @@ func (n *Node) publish() {
 	n.recent.Store(&s)
 	n.logProblems(n.logged, s.Problems)
 	n.logged = s.Problems
+	n.logImport(&s)
 	now := &membership{s.Config, n.machine.Core.Tombstones()}
 	old := n.members.Load()
 	if old != nil && slices.Equal(old.config.Members, now.config.Members) && slices.Equal(old.removed, now.removed) {

@@ -155,10 +155,21 @@ func infoPersistence(s *Server, p *page) {
 	p.field("rdb_last_save_time", s.lastSave())
 	p.field("rdb_last_bgsave_status", last)
 	p.field("last_backup_time", s.lastBackup.Load()/1000)
+	p.importMode()
 	p.field("aof_enabled", 1)
 	p.field("aof_rewrite_in_progress", 0)
 	p.field("aof_last_write_status", "ok") // after a failed write the node has stopped
 	p.field("aof_current_size", p.status.WAL.Bytes)
+}
+
+// importMode writes whether import-mode is on, and the Unix time at which it ends by itself.
+func (p *page) importMode() {
+	state, on := p.status.Store.Import, 0
+	if state.IsOn {
+		on = 1
+	}
+	p.field("import_mode", on)
+	p.field("import_mode_end_time", state.UntilMs/1000)
 }
 
 // loading writes the progress of loading. Clients use it to decide when to try again. Unknown

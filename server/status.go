@@ -52,6 +52,8 @@ type StatusPage struct {
 	Keys            int   `json:"keys"`
 	MemoryUsedBytes int64 `json:"memory_used_bytes"`
 	MemoryMaxBytes  int64 `json:"memory_max_bytes"` // 0 = no limit
+	// ImportMode: no key expires or is evicted.
+	ImportMode bool `json:"import_mode,omitempty"`
 
 	ConnectedClients int     `json:"connected_clients"`
 	CommandsTotal    uint64  `json:"commands_total"`
@@ -98,6 +100,7 @@ func (s *Server) StatusPage() *StatusPage {
 		WALBytes: st.WAL.Bytes, WALSegments: st.WAL.Segments,
 		DiskUsedBytes: st.WAL.Bytes + st.SnapshotBytes, DiskFreeBytes: st.DiskFree,
 		Keys: st.Store.Keys, MemoryUsedBytes: st.Store.MemoryBytes, MemoryMaxBytes: st.Store.Settings.MaxMemoryBytes(),
+		ImportMode:       st.Store.Import.IsOn,
 		ConnectedClients: counts.Connected, CommandsTotal: counts.Commands,
 		OpsPerSecond: s.stats.rate.update(now, counts.Commands),
 		LatencyP50Us: p50.Microseconds(), LatencyP99Us: p99.Microseconds(),

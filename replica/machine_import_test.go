@@ -1,0 +1,53 @@
+package replica
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+)
+
+func TestImportModeWithoutRenewalIsAProblem(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	for i, step := range []struct {
+		state  fsm.ImportStats
+		waitMs int64
+		want   bool
+	}{
+		{fsm.ImportStats{}, importPatienceMs, false},
+		{fsm.ImportStats{IsOn: true}, importPatienceMs - 1, false}, // level 1 has no time of renewal
+		{fsm.ImportStats{IsOn: true}, 1, true},
+		{fsm.ImportStats{IsOn: true, RenewedMs: 1}, importPatienceMs - 1, false},
+		{fsm.ImportStats{IsOn: true, RenewedMs: 2, OwnsData: true}, importPatienceMs - 1, false},
+		{fsm.ImportStats{IsOn: true, RenewedMs: 2}, 1, true},
+		{fsm.ImportStats{}, 0, false},
+	} {
+		m.AppliedTo(Applied{Import: step.state})
+		m.UpMicros += step.waitMs * 1000
+		if m.Tick(); m.Problems().Has(ProblemImportStalled) != step.want {
+			t.Errorf("step %d: the problems are %v", i, m.Problems())
+		}
+	}
+}
+
+func TestImportModeIsLoggedWhenItBeginsAndEnds(t *testing.T) {
+	var log strings.Builder
+	n := &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
+	for i, step := range []struct {
+		status Status
+		line   string
+	}{
+		{Status{ImportMode: true, Loading: &Loading{}}, ""},
+		{Status{}, ""},
+		{Status{ImportMode: true}, "is on"},
+		{Status{ImportMode: true}, ""},
+		{Status{}, "has ended"},
+	} {
+		log.Reset()
+		if n.logImport(&step.status); !strings.Contains(log.String(), step.line) || step.line == "" && log.Len() > 0 {
+			t.Errorf("step %d: the log has %q, want %q", i, &log, step.line)
+		}
+	}
+}
