@@ -25,8 +25,8 @@ func TestDifferentPasswordsKeepTheLevel(t *testing.T) {
 	await.Until(t, "both followers report level 1", func() bool {
 		leader.turns.Lock()
 		defer leader.turns.Unlock()
-		highest := leader.machine.levels.highest
-		return leader.machine.leads() && highest["n2"] == 1 && highest["n3"] == 1
+		reports := leader.machine.levels.reports
+		return leader.machine.leads() && reports.get("n2").highest == 1 && reports.get("n3").highest == 1
 	})
 	g.want(0, "+OK\r\n", "SET a 1")
 }

@@ -23,15 +23,15 @@ func raisedTo(m *Machine) (level uint64) {
 	return level
 }
 
-// The leader raises the level when all members, including learners, have reported theirs in its
-// term. The new level is the lowest of them.
+// The leader raises the level when all members, including learners, have recently reported
+// theirs. The new level is the lowest of them.
 func TestLevelRisesWhenAllMembersHaveIt(t *testing.T) {
 	config := members(3)
 	config.Members[2].Role = raft.Learner
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
 	m.limits.HighestLevel = 4
 	m.levels.inForce = 1
-	deliver(m, "n3", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4}) // in an old term, so it does not count
+	deliver(m, "n3", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4}) // before the election timeout, so it does not count
 	lead(t, m)
 	_, term := m.Core.Leader()
 	raisedTo(m)
@@ -87,5 +87,51 @@ func TestApplierStopsAtALevelThatItLacks(t *testing.T) {
 	}
 	if a.Store().Index() != 1 {
 		t.Errorf("entry %d was applied", a.Store().Index())
+	}
+}
+
+// The votes of the members report their levels. So if all have voted, no write of a client comes
+// before the entry that raises the level, and no tick is needed.
+func TestLevelRisesBeforeTheFirstWrite(t *testing.T) {
+	for _, forwarded := range []bool{false, true} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.limits.HighestLevel, m.levels.inForce = 2, 1
+		for m.Core.Status().Role == raft.Follower {
+			m.Tick()
+		}
+		write := batchOf("SET a 1")
+		if !forwarded {
+			m.Submit(write)
+		}
+		var commands []string
+		for fx := rest(m); len(fx.Sends) > 0; fx = rest(m) {
+			for _, w := range fx.Writes {
+				for _, e := range w.Entries {
+					if _, isLevel := fsm.EntryLevel(e.Data); isLevel {
+						commands = append(commands, "level")
+					} else if e.Type == raft.EntryCommand {
+						commands = append(commands, "write")
+					}
+				}
+			}
+			for _, msg := range fx.Sends {
+				to := msg.To
+				msg.To = "n2"
+				if reply := emptyNode(msg.Message); reply.Type != 0 {
+					if msg.Type == raft.MsgAppend {
+						reply.Index, reply.Reject = msg.LogIndex+uint64(len(msg.Entries)), false
+					}
+					deliver(m, to, reply.Term, peer.Message{Message: reply, Level: 2})
+				}
+			}
+			if _, term := m.Core.Leader(); forwarded && m.leads() {
+				fsm.SetOrigin(write.entry, fsm.Origin{Boot: 7, Seq: 1})
+				deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{write.entry}}})
+				forwarded = false
+			}
+		}
+		if want := []string{"level", "write"}; !slices.Equal(commands, want) {
+			t.Errorf("the log has %q, want %q", commands, want)
+		}
 	}
 }

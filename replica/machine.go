@@ -139,7 +139,6 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		pending:    map[uint64]*Batch{},
 		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
 		reads:      reads{asked: map[uint64]*readGroup{}},
-		levels:     levels{highest: map[raft.NodeID]uint64{}},
 		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
 		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
 		snapshot:   snapshotState{meta: newest, feeding: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
@@ -308,6 +307,7 @@ func (m *Machine) Wrote(seq uint64) {
 
 // Flush ends a turn and returns its effects.
 func (m *Machine) Flush() Effects {
+	m.raiseLevel()
 	m.startRound()
 	m.sampleRead(m.startReads())
 	m.probeForwards()

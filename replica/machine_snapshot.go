@@ -57,7 +57,6 @@ func (m *Machine) Tick() {
 	m.tickDate()
 	m.expireKeys()
 	m.tickMemory()
-	m.raiseLevel()
 	m.tickHashes()
 	m.tickWaiters()
 	m.tickImport()

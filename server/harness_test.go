@@ -143,7 +143,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 	return in
 }
 
-// awaitLeader returns when the node can serve a read, and the new cluster has raised its level.
+// awaitLeader returns when the node can serve a read.
 func (in *instance) awaitLeader(t testing.TB) {
 	t.Helper()
 	args := [][]byte{[]byte("DBSIZE")}
@@ -152,7 +152,6 @@ func (in *instance) awaitLeader(t testing.TB) {
 		b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: fsm.Lookup(args[0]), Args: args})
 		return in.node.Execute(b) == nil && string(b.Reply) == ":0\r\n"
 	})
-	await.Until(t, "the highest command level", func() bool { return in.replica.Status().Level == fsm.HighestLevel })
 }
 
 // patient is for tests that need the same leader until the end. Followers wait longer for a heartbeat,

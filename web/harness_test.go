@@ -112,9 +112,7 @@ func start(t testing.TB, o options) *port {
 		}
 	})
 	if o.absent == 0 {
-		await.Until(p.t, "a leader that is ready, at the highest command level", func() bool {
-			return node.Recent().Ready && node.Status().Level == fsm.HighestLevel
-		})
+		await.Until(p.t, "a leader that is ready", func() bool { return node.Recent().Ready })
 	}
 	return p
 }
