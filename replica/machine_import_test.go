@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"log/slog"
 	"strings"
 	"testing"
@@ -49,5 +50,18 @@ func TestImportModeIsLoggedWhenItBeginsAndEnds(t *testing.T) {
 		if n.logImport(&step.status); !strings.Contains(log.String(), step.line) || step.line == "" && log.Len() > 0 {
 			t.Errorf("step %d: the log has %q, want %q", i, &log, step.line)
 		}
+	}
+}
+
+// A node may start from a snapshot and then get no entry for a long time.
+func TestImportModeOfASnapshotIsKnown(t *testing.T) {
+	store, args := fsm.New(fsm.Config{}), bytes.Fields([]byte("REDOUBT SET import-mode yes"))
+	spec, _ := fsm.Resolve(args)
+	store.Apply(1, fsm.AppendEntry(nil, []fsm.Command{{Proto: 2, Spec: spec, Args: args}}), nil)
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	m.Recovered(store, nil)
+	m.UpMicros += importPatienceMs * 1000
+	if m.Tick(); !m.Problems().Has(ProblemImportStalled) {
+		t.Errorf("the problems are %v", m.Problems())
 	}
 }

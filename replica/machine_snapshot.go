@@ -87,6 +87,7 @@ func (m *Machine) expireKeys() {
 // Recovered records what the node has found on its disk: a state, and the newest entries after it.
 func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
 	m.levels.inForce, m.memory.inForce = store.Level(), uint64(store.MaxMemoryOfNodes())
+	m.appliedImport(store.Import())
 	m.reachedTime(store.Index(), store.Date())
 	m.loggedTime(entries)
 }
