@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/acl"
 	"redoubt/resp"
 )
 
@@ -53,6 +54,21 @@ func TestWatch(t *testing.T) {
 		reply := s.ReadBatch(exec, 1, nil)
 		if changed := bytes.Equal(reply, resp.AppendNullArray(nil, 2)); changed != test.changed {
 			t.Errorf("%s | WATCH k | %s: EXEC replies %q", test.before, test.between, reply)
+		}
+	}
+}
+
+// The node watches keys for MIGRATE. It also notices the changes that the WATCH of a client ignores.
+func TestWatchOfTheNodeNoticesEveryChange(t *testing.T) {
+	for between, changed := range map[string]bool{"XLEN s": false, "XGROUP CREATE s g 0": true, "XSETID s 9": true, "DEL s": true} {
+		s := newest(Config{})
+		executeAlone(s, command(0, "XADD", "s", "1", "f", "v"))
+		watch, exec := command(0, "WATCH", "s"), &Exec{Commands: []Command{command(0, "DEL", "s")}}
+		watch.User, watch.Watched = acl.Node, &exec.Watches
+		s.ReadBatch([]Command{watch}, 1, nil)
+		executeAlone(s, command(0, strings.Fields(between)...))
+		if reply := executeAlone(s, Command{Proto: 2, Exec: exec}); (reply == "*-1\r\n") != changed {
+			t.Errorf("after %s, EXEC replies %q", between, reply)
 		}
 	}
 }
