@@ -3,6 +3,8 @@ package replica
 import (
 	"strings"
 	"testing"
+
+	"redoubt/fsm"
 )
 
 // A read that arrives when a key is due waits until log time has reached that moment.
@@ -25,6 +27,34 @@ func TestIdleLeaderRemovesKeys(t *testing.T) {
 	n.rest()
 	if keys := n.applier.Store().Stats().Keys; keys != 0 {
 		t.Errorf("%d keys are still there", keys)
+	}
+}
+
+// The applier of the leader hangs, for example in a listener. So the leader does not learn when keys
+// expire. They must expire for the followers all the same, with a read or without one.
+func TestKeysExpireWhileTheLeadersApplierHangs(t *testing.T) {
+	for _, reads := range []bool{true, false} {
+		n := newAlone(t)
+		follower := NewApplier(fsm.New(fsm.Config{Databases: 1}), 0, 0, 0, ApplierHooks{Applied: func(Applied) {}, Answered: func(*Batch) {}})
+		do := func(line string) string {
+			b := batchOf(line)
+			n.Submit(b)
+			if err := follower.Round(rest(n.Machine).Apply); err != nil {
+				t.Fatal(err)
+			}
+			return string(b.Reply)
+		}
+		do("SET k v PX 100")
+		n.NowMs += 101
+		n.UpMicros += 101_000
+		if !reads {
+			n.Tick()
+			if err := follower.Round(rest(n.Machine).Apply); err != nil || follower.Store().Stats().Keys != 0 {
+				t.Errorf("without a read the key stays: %v", err)
+			}
+		} else if got := do("GET k"); got != "$-1\r\n" {
+			t.Errorf("the read gets %q", got)
+		}
 	}
 }
 

@@ -111,6 +111,7 @@ type Machine struct {
 
 	readSample  readSample
 	writeSample writeSample
+	applySample applySample
 	peers       byMember[peerReport]
 
 	requests  []*Membership
@@ -329,6 +330,7 @@ func (m *Machine) Flush() Effects {
 		m.install(*out.Install)
 	}
 	m.handOver(out.Committed)
+	m.sampleApply()
 	m.round.committed(m.handed, m.UpMicros)
 	if out.Write != nil {
 		m.round.written(out.Write, m.UpMicros)

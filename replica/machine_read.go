@@ -89,15 +89,42 @@ func (r *reads) wantClock(id uint64) bool {
 	return g != nil && g.needsClock
 }
 
+// lateApplierMs is the time after which the applier is late. Its leader then writes the time this often.
+const lateApplierMs = 100
+
+// applySample is the applier's work on the entries up to index.
+type applySample struct {
+	sample
+	index uint64
+}
+
+func (m *Machine) sampleApply() {
+	s := &m.applySample
+	if s.running && m.applied >= s.index {
+		s.running, s.late = false, m.upMs()-s.beganMs > lateApplierMs
+	}
+	if !s.running && m.handed > m.applied {
+		s.index = m.handed
+		s.begin(m.upMs())
+	}
+}
+
+// missesExpiries reports whether the applier is late. Then keys may expire that this node does not know
+// yet, but that other nodes serve.
+func (m *Machine) missesExpiries() bool {
+	s := &m.applySample
+	return m.applied < m.handed && s.running && (s.late || m.upMs()-s.beganMs > lateApplierMs)
+}
+
 // clockIndex returns the index that a read must wait for to see the current time. If log time is
-// too old, it adds an entry with the time. This is so if a key has expired since, or if the reply
-// shows the time. With almost no disk space only the first reason counts, because it adds at most
-// one entry per key.
+// too old, it adds an entry with the time. This is so if a key has expired since, if one may have, or
+// if the reply shows the time. With almost no disk space only the first reason counts, because it adds
+// at most one entry per key.
 func (m *Machine) clockIndex(needsClock bool) uint64 {
 	var wanted int64
 	now := m.logNowMs()
 	switch {
-	case needsClock && !m.diskClosed:
+	case (needsClock || m.missesExpiries()) && !m.diskClosed:
 		wanted = now - clockSlackMs
 	case m.expiryMs != 0 && m.expiryMs <= now:
 		wanted = m.expiryMs

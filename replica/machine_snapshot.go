@@ -76,6 +76,9 @@ func (m *Machine) IdleTicks() int {
 // only a limited number of expired keys, so more entries may follow.
 func (m *Machine) expireKeys() {
 	leader, term := m.Core.Leader()
+	if leader == m.Core.ID() && m.missesExpiries() && !m.diskClosed && m.upMs()-m.logged.upMs >= lateApplierMs {
+		m.tickClock()
+	}
 	if leader != m.Core.ID() || m.expiryMs == 0 || m.expiryMs > m.logNowMs() {
 		return
 	}
