@@ -135,3 +135,12 @@ func TestLimitOfNodesStaysAboveTheData(t *testing.T) {
 		}
 	}
 }
+
+// An entry whose time is a little earlier does not set the date back, at any level.
+func TestSmallStepBackKeepsTheTime(t *testing.T) {
+	for _, d := range []*dated{newDated(t), {New(Config{}), t}} {
+		d.want(0, "SET k v PX 9000", "OK")
+		d.want(-ClockStepMs, "PTTL k", ":9000")
+		d.want(1000, "PTTL k", ":8000")
+	}
+}
