@@ -20,7 +20,7 @@ func clusterCommands() []*Spec {
 		{
 			Name: "readwrite", Arity: 1, Flags: sessionFastFlags, Categories: CategoryConnection,
 			Since: "3.0.0", Complexity: "O(1)",
-			Summary: "Cancels READONLY.", Differences: mainPort,
+			Summary: "Cancels READONLY.", Differences: "Makes the reads of the connection linearizable, also on a node with `--reads local`.",
 		},
 		clusterCommand(),
 	}

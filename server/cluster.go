@@ -59,7 +59,7 @@ func inCluster(handle handler) handler {
 // node can execute the command. If the node does not know an address of the leader for such
 // clients, it executes all commands, as on the main port.
 func (c *conn) moved(spec *fsm.Spec, args [][]byte) string {
-	if !c.forCluster || spec.Class == fsm.Session || spec.Class == fsm.Read && c.readOnly {
+	if !c.forCluster || spec.Class == fsm.Session || spec.Class == fsm.Read && c.reads == replica.ReadsLocal {
 		return ""
 	}
 	st := c.server.node.Recent()
@@ -74,21 +74,26 @@ func (c *conn) moved(spec *fsm.Spec, args [][]byte) string {
 	return resp.Moved(keyspace.Slot(keys[0]), addr)
 }
 
-// readOnly is READONLY and READWRITE. On the main port they have no effect, because reads are
+// readOnly is READONLY and READWRITE. READONLY has no effect on the main port, because reads are
 // linearizable on every node.
 func readOnly(on bool) handler {
 	return func(c *conn, _ [][]byte, dst []byte) []byte {
-		c.readOnly = on && c.forCluster
+		c.reads = replica.ReadsLinearizable
+		if on && c.forCluster {
+			c.reads = replica.ReadsLocal
+		} else if on {
+			c.reads = replica.ReadsAsConfigured
+		}
 		return resp.AppendOK(dst)
 	}
 }
 
 // consistency returns the consistency of the connection's reads.
 func (c *conn) consistency() replica.Consistency {
-	if c.readOnly && c.server.node.Recent().Role != raft.Leader {
-		return replica.ReadsLocal
+	if c.reads == replica.ReadsLocal && c.server.node.Recent().Role == raft.Leader {
+		return replica.ReadsAsConfigured
 	}
-	return replica.ReadsAsConfigured
+	return c.reads
 }
 
 // shardMember describes a member for clients of Redis Cluster.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/replica"
 )
 
 // session is the state of a connection that the client has set.
@@ -16,7 +17,7 @@ type session struct {
 	libVersion    []byte
 	noEvict       bool
 	noTouch       bool
-	readOnly      bool // READONLY is active
+	reads         replica.Consistency // as READONLY or READWRITE has set it
 
 	replica replicaOptions
 
