@@ -35,7 +35,7 @@ var layers = strings.Fields(`
 	changes
 	peer
 	replica
-	backup
+	backup transfer
 	server config
 	monitor web
 	sim/model sim sim/mutant
@@ -51,7 +51,7 @@ var libraryUsers = map[string][]string{
 	"github.com/HdrHistogram":    {"bench"},
 	"github.com/KimMachineGun":   {},
 	"github.com/anishathalye":    {"sim", "lab/chaos"},
-	"github.com/cespare/xxhash":  {"keyspace"},
+	"github.com/cespare/xxhash":  {"keyspace", "transfer"},
 	"github.com/charmbracelet/x": {"monitor", "lab/demo"},
 	"github.com/minio/minio-go":  {"backup"},
 	"github.com/prometheus":      {"metrics", "sim", "web"},

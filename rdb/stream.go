@@ -156,7 +156,7 @@ func (v *Value) group() Group {
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		p := Pending{ID: r.plainID(), Consumer: -1, DeliveredMs: int64(r.uint64()), Deliveries: r.number()}
-		if last := len(g.Pending) - 1; last >= 0 && compareIDs(g.Pending[last].ID, p.ID) >= 0 {
+		if last := len(g.Pending) - 1; last >= 0 && CompareIDs(g.Pending[last].ID, p.ID) >= 0 {
 			r.fail("pending entries are out of order")
 		}
 		g.Pending = append(g.Pending, p)
@@ -167,7 +167,7 @@ func (v *Value) group() Group {
 			r.uint64()
 		}
 		for n := r.number(); n > 0 && r.err == nil; n-- {
-			i, found := slices.BinarySearchFunc(g.Pending, r.plainID(), func(p Pending, id StreamID) int { return compareIDs(p.ID, id) })
+			i, found := slices.BinarySearchFunc(g.Pending, r.plainID(), func(p Pending, id StreamID) int { return CompareIDs(p.ID, id) })
 			if !found || g.Pending[i].Consumer >= 0 {
 				r.fail("a consumer has an entry that is not pending, or another consumer's")
 				break

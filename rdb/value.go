@@ -25,6 +25,17 @@ func Open(payload []byte, maxBytes int) (v *Value, ok bool) {
 	return &Value{Kind: kinds[content[0]], form: content[0], in: &reader{b: content[1:], spare: uint64(maxBytes)}}, true
 }
 
+// OpenAnyVersion is like Open, but also accepts payloads of newer servers, whose usual types have
+// not changed. ok is false for a type that this package does not know.
+func OpenAnyVersion(payload []byte, maxBytes int) (v *Value, ok bool) {
+	n := len(payload) - footBytes
+	if n < 1 || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
+		return nil, false
+	}
+	kind, ok := kinds[payload[0]]
+	return &Value{Kind: kind, form: payload[0], in: &reader{b: payload[1:n], spare: uint64(maxBytes)}}, ok
+}
+
 // withoutFoot returns the payload without its version and checksum. ok is false if they are wrong.
 func withoutFoot(payload []byte) (content []byte, ok bool) {
 	n := len(payload) - footBytes

@@ -10,7 +10,6 @@ import (
 	"math"
 	"net"
 	"os"
-	"strings"
 	"time"
 
 	"redoubt/secure"
@@ -165,31 +164,8 @@ func (c *Client) Receive() (Value, error) {
 	return c.read()
 }
 
-// ReceiveFile reads the header of the reply to SYNC. The file follows; read it from Raw. It ends
-// before the returned mark.
-func (c *Client) ReceiveFile() (mark string, err error) {
-	for {
-		if err := c.conn.SetReadDeadline(c.deadline()); err != nil {
-			return "", err
-		}
-		line, err := c.r.ReadString('\n')
-		if err != nil {
-			return "", err
-		}
-		line = strings.TrimSpace(line)
-		switch mark, isFile := strings.CutPrefix(line, "$EOF:"); {
-		case isFile:
-			return mark, nil
-		case strings.HasPrefix(line, "-"):
-			return "", ErrorReply(line[1:])
-		case line != "": // the server sends empty lines while it prepares the file
-			return "", fmt.Errorf("unexpected reply to SYNC: %.50q", line)
-		}
-	}
-}
-
-// Raw returns the bytes after the last reply, without decoding them. No other method may be called
-// after that, except Close.
+// Raw returns the bytes after the last reply, without decoding them. After that, no method that
+// reads may be called.
 func (c *Client) Raw() io.Reader { return rawReader{c} }
 
 type rawReader struct{ c *Client }

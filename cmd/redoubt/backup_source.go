@@ -70,12 +70,12 @@ func (s *backupSource) askState(ctx context.Context, options ...string) (*backup
 		if _, err := fmt.Sscanf(head.Str, "STATE %s %d %d %d %x", &out.Cluster, &out.Databases, &out.State.Index, &out.State.Ms, &out.State.Hash); err != nil {
 			return fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP STATE", head.Str)
 		}
-		mark, err := client.ReceiveFile()
+		file, err := client.ReceiveFile()
 		if err != nil {
 			return err
 		}
 		stop := context.AfterFunc(ctx, func() { _ = client.Close() })
-		out.ReadCloser = stateFile{&nodeState{client: client, raw: client.Raw(), mark: mark}, func() error { stop(); return client.Close() }}
+		out.ReadCloser = stateFile{file, func() error { stop(); return client.Close() }}
 		return nil
 	})
 	s.client = nil // the state stream owns it now, and closes it

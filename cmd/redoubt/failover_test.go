@@ -69,3 +69,20 @@ func (c *testCluster) outage(leader, other *node, sig syscall.Signal) time.Durat
 	}
 	return longest
 }
+
+// TestReadWriteEndsLocalReads checks that a connection can ask for more than the setting of its node.
+func TestReadWriteEndsLocalReads(t *testing.T) {
+	c := newCluster(t, 3, "--reads", "local")
+	c.startAll()
+	client := c.dialled(c.nodes[0].addr)
+	must(t, client, "SET", "a", "1")
+	must(t, client, "GET", "a")
+	for _, n := range c.nodes[1:] {
+		n.signal(syscall.SIGKILL)
+	}
+	wantReply(t, client, "GET a", `"1"`)
+	must(t, client, "READWRITE")
+	if v, err := client.Do("GET", "a"); err != nil || replyCode(v.Err()) != "CLUSTERDOWN" {
+		t.Errorf("a node without a majority answers %s, %v", v, err)
+	}
+}

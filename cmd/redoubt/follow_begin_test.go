@@ -2,12 +2,15 @@ package main
 
 import (
 	"bytes"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+
+	"redoubt/transfer"
 )
 
 // followTo runs redoubt follow --until-caught-up in this process.
@@ -15,11 +18,21 @@ func followTo(t *testing.T, from *testCluster, addr string, more ...string) (sai
 	t.Helper()
 	var stderr bytes.Buffer
 	args := append([]string{"--to", "redis://" + addr, "--addr", from.addrs()}, more...)
-	if len(more) == 0 || more[0] != "--release" {
+	if len(more) == 0 || more[0] != "--release" && more[0] != "--cut-over" {
 		args = append(args, "--until-caught-up")
 	}
 	code = runFollow(background(t), args, &stderr, &stderr)
 	return stderr.String(), code
+}
+
+// replaceFlagIn returns the flag that a refusal suggests.
+func replaceFlagIn(t *testing.T, said string) string {
+	t.Helper()
+	flags := regexp.MustCompile(`--replace=[0-9a-f]{8}`).FindAllString(said, -1)
+	if flags == nil {
+		t.Fatalf("no --replace=NAME in:\n%s", said)
+	}
+	return flags[len(flags)-1]
 }
 
 // TestFollowBegins checks which servers can be a target, and the errors for the others.
@@ -30,11 +43,13 @@ func TestFollowBegins(t *testing.T) {
 	must(t, from, "HSET", "h", "f", "v")
 	_, addr := newTarget(t, c)
 	to := c.dialled(addr)
-	want := func(code int, text string, more ...string) {
+	want := func(code int, text string, more ...string) string {
 		t.Helper()
-		if said, got := followTo(t, c, addr, more...); got != code || !strings.Contains(said, text) {
+		said, got := followTo(t, c, addr, more...)
+		if got != code || !strings.Contains(said, text) {
 			t.Fatalf("%q: exit code %d, want %d\n%s\nwant %s", more, got, code, said, text)
 		}
+		return said
 	}
 	wantTarget := func(text string, args ...string) {
 		t.Helper()
@@ -43,11 +58,12 @@ func TestFollowBegins(t *testing.T) {
 		}
 	}
 	must(t, to, "SET", "other", "1")
-	want(exitError, "has other data: --replace deletes it")
+	replace := replaceFlagIn(t, want(exitError, "has other data"))
+	want(exitError, "Nothing was deleted", "--replace")
 	must(t, to, "CONFIG", "SET", "maxmemory", "100mb", "maxmemory-policy", "allkeys-lru")
-	want(exitError, "set its maxmemory-policy to noeviction", "--replace")
+	want(exitError, "set its maxmemory-policy to noeviction", replace)
 	must(t, to, "CONFIG", "SET", "maxmemory", "0")
-	want(exitOK, "copied 1 keys", "--replace")
+	want(exitOK, "copied 1 keys", replace)
 	wantTarget(must(t, from, "HGETALL", "h").String(), "HGETALL", "h")
 
 	must(t, from, "SET", "k", "1", "PX", "1")
@@ -57,19 +73,21 @@ func TestFollowBegins(t *testing.T) {
 	want(exitOK, "released: 1 keys", "--release")
 	wantTarget(at, "PEXPIRETIME", "k")
 	want(exitError, "follows no cluster", "--release")
-	want(exitError, "has other data")
+	replace = replaceFlagIn(t, want(exitError, "has other data", replace)) // the old name deletes nothing
 
 	// Redis 7.0 has no expiry for hash fields.
-	want(exitOK, "copied", "--replace")
+	want(exitOK, "copied", replace)
 	must(t, from, "HPEXPIRE", "h", "100000000", "FIELDS", "1", "f")
 	want(exitError, "Fields of hashes that expire need")
-	want(exitError, "Fields of hashes that expire need", "--replace")
+	want(exitError, "Fields of hashes that expire need")
 
 	another := newCluster(t, 1, "--changes-retention", "100mb")
 	another.startAll()
+	said, _ := followTo(t, another, addr)
+	want(exitError, "Fields of hashes that expire need", replaceFlagIn(t, said))
 	must(t, from, "DEL", "h")
-	want(exitOK, "", "--replace")
-	if said, code := followTo(t, another, addr); code != exitError || !strings.Contains(said, "follows another cluster") {
+	want(exitOK, "copying everything again")
+	if said, code := followTo(t, another, addr); code != exitError || !strings.Contains(said, "not from this source") {
 		t.Errorf("another cluster: exit code %d, %s", code, said)
 	}
 
@@ -116,17 +134,18 @@ func TestFollowAfterAGap(t *testing.T) {
 	if said, code := followTo(t, c, addr); code != exitOK {
 		t.Fatal(said)
 	}
-	position := must(t, to, "GET", followKey).Str
+	position := must(t, to, "GET", transfer.FollowKey).Str
 	value := strings.Repeat("x", 100_000)
 	c.await("the oldest changes to go", func() bool {
 		must(t, from, "SET", "k", value)
 		v, err := from.Do("REDOUBT", "CHANGES", "AFTER", strings.Fields(position)[1])
 		return err == nil && v.Err() != nil
 	})
-	if said, code := followTo(t, c, addr); code != exitError || !strings.Contains(said, "no node has all changes") {
+	said, code := followTo(t, c, addr)
+	if code != exitError || !strings.Contains(said, "no longer has all changes") {
 		t.Errorf("exit code %d, %s", code, said)
 	}
-	if said, code := followTo(t, c, addr, "--replace"); code != exitOK || !strings.Contains(said, "copied 1 keys") {
+	if said, code := followTo(t, c, addr, replaceFlagIn(t, said)); code != exitOK || !strings.Contains(said, "copied 1 keys") {
 		t.Errorf("exit code %d, %s", code, said)
 	}
 	if v := must(t, to, "GET", "k"); v.Str != value {
@@ -156,7 +175,7 @@ func TestFollowOnlyOne(t *testing.T) {
 	c.await("all changes", func() bool { return must(t, to, "GET", "n").Str == "3000" })
 	must(t, from, "INCR", "n")
 	c.await("the last change", func() bool { return must(t, to, "GET", "n").Str == "3001" })
-	if first.cmd.Wait(); !strings.Contains(first.log(), "another redoubt follow has taken its place") {
+	if first.cmd.Wait(); !strings.Contains(first.log(), "has taken over") {
 		t.Errorf("the first has said %s", first.log())
 	}
 	t.Logf("%s", time.Since(began))
@@ -165,6 +184,11 @@ func TestFollowOnlyOne(t *testing.T) {
 // TestGoingBackToRedis follows the steps in docs/MIGRATION.md while clients write. The new Redis
 // has every acknowledged write.
 func TestGoingBackToRedis(t *testing.T) {
+	t.Run("by hand", func(t *testing.T) { goBackToRedis(t, false) })
+	t.Run("with a cut-over", func(t *testing.T) { goBackToRedis(t, true) })
+}
+
+func goBackToRedis(t *testing.T, cutsOver bool) {
 	c := newCluster(t, 3, "--changes-retention", "100mb")
 	c.startAll()
 	_, addr := newTarget(t, c)
@@ -186,16 +210,17 @@ func TestGoingBackToRedis(t *testing.T) {
 		})
 	}
 	c.await("some writes", func() bool { return len(must(t, to, "KEYS", "n*").Array) == len(c.nodes) })
-	began := time.Now()
-	for _, n := range c.nodes {
-		must(t, c.dialled(n.addr), "CLIENT", "PAUSE", "600000", "WRITE")
+	steps := [][]string{{"--cut-over", "--pause", "10m"}}
+	if !cutsOver {
+		steps = [][]string{nil, {"--release"}}
+		for _, n := range c.nodes {
+			must(t, c.dialled(n.addr), "CLIENT", "PAUSE", "600000", "WRITE")
+		}
 	}
-	if said, code := followTo(t, c, addr); code != exitOK {
-		t.Fatal(said)
-	}
-	t.Logf("the target had everything after %s", time.Since(began))
-	if said, code := followTo(t, c, addr, "--release"); code != exitOK {
-		t.Fatal(said)
+	for _, step := range steps {
+		if said, code := followTo(t, c, addr, step...); code != exitOK {
+			t.Fatal(said)
+		}
 	}
 	follow.kill()
 	for _, n := range c.nodes {

@@ -18,6 +18,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
+	"redoubt/transfer"
 )
 
 // victim is a process that a test kills and restarts: a Redis, or redoubt follow.
@@ -232,8 +233,8 @@ func TestFollowSurvivesKills(t *testing.T) {
 		writers.Go(func() { scribble(ctx, c.nodes, seed+uint64(i)) })
 	}
 	position := func() (at string) {
-		v, err := c.dialled(addr).Do("GET", followKey)
-		if words := strings.Fields(v.Str); err == nil && len(words) == 3 {
+		v, err := c.dialled(addr).Do("GET", transfer.FollowKey)
+		if words := strings.Fields(v.Str); err == nil && len(words) > 4 && words[4] != "copying" {
 			at = words[1]
 		}
 		return at
@@ -242,7 +243,7 @@ func TestFollowSurvivesKills(t *testing.T) {
 		before := position()
 		c.await("the target to go on", func() bool {
 			at := position()
-			return at != "" && at != before && at != stateCopying
+			return at != "" && at != before
 		})
 		switch which := rng.IntN(5); which {
 		case 0:

@@ -10,82 +10,91 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/rdb"
-	"redoubt/resp"
+	"redoubt/backup"
+	"redoubt/transfer"
 )
 
-const importUsage = `Load an RDB file of Redis or Valkey into a running cluster, or migrate a running server.
+const importUsage = `Load an RDB file or a backup into a running cluster, or migrate a running Redis.
 
 Usage: redoubt import FILE [--replace] [--addr HOST:PORT]
        redis-cli -h OLD --rdb - | redoubt import -
+       redoubt import --backup PLACE [--until TIME|INDEX] [--replace] [--addr HOST:PORT]
        redoubt import --from redis://[USER:PASSWORD@]HOST:PORT [--cut-over] [--addr HOST:PORT]
 
 It reads files of Redis up to 8.0 and of Valkey up to 9.0: all databases, types, expiry times
-and functions. Clients never see an incomplete value. Existing keys are not changed without
---replace, so after an interruption you can run the same command again.
+and functions. Each key is read back and compared. Clients never see an incomplete value. After
+an interruption, run the same command again.
 
-With --from, the cluster becomes a copy of a running Redis and follows its changes. When you
-press Enter, that Redis holds back writes until the cluster has all of them. Then the clients
-can move. After an interruption, run the same command again to continue.
-
-  --replace           overwrite existing keys and libraries; with --from: delete all data of
-                      the cluster first
+  --replace           overwrite existing keys and libraries
   --skip-modules      ignore keys with types of Redis modules, and commands of modules;
                       otherwise the import stops at the first one
+  --backup PLACE      a backup, as for redoubt restore --from
+  --until TIME|INDEX  the moment of the backup, as for redoubt restore
+  --endpoint URL      of object storage, as for redoubt backup
+  --region NAME       of the bucket
+
+With --from, the cluster becomes a copy of a running Redis and follows its changes. Users and
+settings are not copied. In a terminal, Enter does the same as --cut-over. The data waits in a
+temporary file in TMPDIR.
+
   --from URL          a running Redis or Valkey; the password can also be in
                       REDOUBT_FROM_PASSWORD in the environment
-  --cut-over          move the clients as soon as possible, without a key press
-  --pause DURATION    how long the Redis holds back writes, so that the clients can move
-                      (default %s); 0: no client writes to it any more
-` + redisURLUsage + targetUsage + `
+` + liveUsage + redisURLUsage + targetUsage + `
 Exit code 0: all data is loaded. 1: it is not, and the last line says why; loaded keys stay.
 2: wrong usage.
 `
 
+// sourceTimeout is the maximum time without data from a Redis. It sends a PING every ten seconds.
+const sourceTimeout = time.Minute
+
 func runImport(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	const timeout = time.Minute
 	var t target
-	var in importer
-	var m migration
+	var live liveFlags
+	var stored restoreCommand
 	f := flag.NewFlagSet("import", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	t.flags(f, timeout)
-	f.BoolVar(&in.replace, "replace", false, "")
-	f.BoolVar(&in.skipModules, "skip-modules", false, "")
-	from := f.String("from", "", "")
-	f.BoolVar(&m.cutsOver, "cut-over", false, "")
-	f.DurationVar(&m.pause, "pause", usualSourcePause, "")
+	live.define(f)
+	skipsModules, from := f.Bool("skip-modules", false, ""), f.String("from", "", "")
+	f.StringVar(&stored.from, "backup", "", "")
+	f.Func("until", "", func(text string) (err error) { stored.until, err = parseUntil(text); return err })
+	s3Flags(f, &stored.s3)
 	path, args := takeFile(args)
-	usage := fmt.Sprintf(importUsage, usualSourcePause, "any member, or several", timeout)
-	if code, done := parseTarget(f, &t, args, usage, stdout, stderr); done {
+	if code, done := parseTarget(f, &t, args, fmt.Sprintf(importUsage, "any member, or several", timeout), stdout, stderr); done {
 		return code
 	}
-	in.progress = newTransferProgress(stderr)
-	var err error
-	switch {
-	case (path == "") == (*from == ""):
-		return usageError(stderr, "import needs a FILE, or - for standard input, or --from", "redoubt help import")
-	case *from != "" && m.pause != 0 && m.pause < 2*maxCutOver:
-		return usageError(stderr, fmt.Sprintf("--pause must be 0, or %s or more", 2*maxCutOver), "redoubt help import")
-	case *from != "":
-		if m.source.target, err = parseSource(*from); err != nil {
-			return usageError(stderr, err, "redoubt help import")
-		}
-		m.importer, m.link = &in, positionLink{steadyLink: steadyLink{target: &t}}
-		defer m.link.close()
-		err = m.run(ctx, stdout)
-	default:
-		link := &steadyLink{target: &t}
-		defer link.close()
-		in.link = link
-		err = in.file(ctx, path)
+	var source redisURL
+	err := live.check()
+	switch given := min(len(path), 1) + min(len(*from), 1) + min(len(stored.from), 1); {
+	case given != 1:
+		err = errors.New("import needs a FILE, or - for standard input, or --backup, or --from")
+	case stored.from == "" && stored.until != backup.Until{}:
+		err = errors.New("--until belongs to --backup")
+	case *from != "" && err == nil:
+		source, err = parseSource(*from)
 	}
-	in.report(stdout)
 	if err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
+		return usageError(stderr, err, "redoubt help import")
 	}
-	return exitOK
+	o, out := live.options(ctx, *from != "", stdout, stderr)
+	o.Target, o.SkipModules = t.server(ctx), *skipsModules
+	if *from != "" {
+		o.Source = transfer.NewServer(ctx, []string{source.addr}, source.credentials(), sourceTimeout)
+		return out.exit(ctx, transfer.Migrate(ctx, o))
+	}
+	file := io.ReadCloser(os.Stdin)
+	if stored.from != "" {
+		file, err = stored.file(ctx)
+	} else if path != "-" {
+		file, err = os.Open(path)
+	}
+	if err != nil {
+		return out.exit(ctx, err)
+	}
+	defer file.Close()
+	o.Overwrite = live.replace.isSet
+	return out.exit(ctx, transfer.Load(ctx, o, file))
 }
 
 // takeFile returns the argument that is not a flag. It is the first or the last one.
@@ -105,140 +114,8 @@ func takeFile(args []string) (path string, rest []string) {
 // takesValue reports whether the next argument is the value of this flag.
 func takesValue(arg string) bool {
 	switch strings.TrimLeft(arg, "-") {
-	case "addr", "user", "password", "timeout", "from", "pause":
+	case "addr", "user", "password", "timeout", "from", "pause", "backup", "until", "endpoint", "region", "cacert", "cacertdir", "cert", "key":
 		return strings.HasPrefix(arg, "-")
 	}
 	return false
-}
-
-// importLink writes the data of an importer.
-type importLink interface {
-	// do sends commands that may be executed more than once.
-	do(ctx context.Context, commands [][]string) ([]resp.Value, error)
-	// once executes commands on a database as one transaction, exactly once.
-	once(ctx context.Context, db int, commands [][]string) ([]resp.Value, error)
-}
-
-// importer loads one file.
-type importer struct {
-	replace, skipModules bool
-	isEmpty              bool // the cluster is empty, so no key can exist
-	link                 importLink
-	progress             *transferProgress
-	batch                importBatch
-	existing             []string // some keys that existed
-	existed, modules     int
-}
-
-func (in *importer) file(ctx context.Context, path string) error {
-	file := os.Stdin
-	if path != "-" {
-		var err error
-		if file, err = os.Open(path); err != nil {
-			return err
-		}
-		defer file.Close()
-		if info, err := file.Stat(); err == nil {
-			in.progress.totalBytes = info.Size()
-		}
-	}
-	f, err := rdb.OpenFile(file)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	if err := in.load(ctx, f); err != nil {
-		var damaged fileError
-		if errors.As(err, &damaged) {
-			err = fmt.Errorf("%s: %w", path, err)
-		}
-		return err
-	}
-	in.progress.end("imported")
-	return nil
-}
-
-// fileError is an error of the file, not of the cluster.
-type fileError struct{ error }
-
-func (e fileError) Unwrap() error { return e.error }
-
-func (in *importer) load(ctx context.Context, f *rdb.File) error {
-	for {
-		e, err := f.Next()
-		if errors.Is(err, io.EOF) {
-			return in.send(ctx)
-		}
-		if err != nil {
-			return errors.Join(in.send(ctx), fileError{err}) // the entries before the error are valid
-		}
-		if err := in.entry(ctx, e); err != nil {
-			return err
-		}
-		in.progress.show(f.Offset())
-	}
-}
-
-func (in *importer) entry(ctx context.Context, e *rdb.Entry) error {
-	switch {
-	case e.Library != nil:
-		return in.library(ctx, e.Library)
-	case e.Script != nil:
-		_, err := in.link.do(ctx, [][]string{{"SCRIPT", "LOAD", string(e.Script)}})
-		return err
-	case e.Module != "" && in.skipModules:
-		in.modules++
-		return nil
-	case e.Module != "":
-		return fmt.Errorf("the key %q has a value of the module type %s, which redoubt does not have: --skip-modules leaves such keys out", e.Key, e.Module)
-	case e.Long():
-		if err := in.send(ctx); err != nil {
-			return err
-		}
-		return in.long(ctx, e)
-	}
-	if !in.batch.takes(e) {
-		if err := in.send(ctx); err != nil {
-			return err
-		}
-	}
-	in.batch.add(e)
-	return nil
-}
-
-func (in *importer) library(ctx context.Context, code []byte) error {
-	load := []string{"FUNCTION", "LOAD", string(code)}
-	if in.replace {
-		load = []string{"FUNCTION", "LOAD", "REPLACE", string(code)}
-	}
-	_, err := in.link.do(ctx, [][]string{load})
-	if err != nil && strings.HasSuffix(err.Error(), "already exists") {
-		return nil
-	}
-	return err
-}
-
-// noteExisting counts a key that existed before.
-func (in *importer) noteExisting(db int, key string) {
-	const named = 10
-	if in.existed++; in.existed <= named {
-		in.existing = append(in.existing, fmt.Sprintf("%q of database %d", key, db))
-	}
-}
-
-// report prints what may surprise the user.
-func (in *importer) report(w io.Writer) {
-	if in.existed > 0 {
-		what := "existed and were not changed; --replace overwrites them"
-		if in.replace {
-			what = "existed and were replaced"
-		}
-		names := strings.Join(in.existing, ", ")
-		if in.existed > len(in.existing) {
-			names += ", …"
-		}
-		fmt.Fprintf(w, "%d keys %s: %s\n", in.existed, what, names)
-	}
-	if in.modules > 0 {
-		fmt.Fprintf(w, "%d keys of modules were left out\n", in.modules)
-	}
 }

@@ -55,7 +55,7 @@ func dialRedis(t *testing.T, addr string) *resp.Client {
 	return c
 }
 
-func must(t *testing.T, c *resp.Client, args ...string) resp.Value {
+func must(t testing.TB, c *resp.Client, args ...string) resp.Value {
 	t.Helper()
 	v, err := c.Do(args...)
 	if err != nil || v.Err() != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"redoubt/resp"
+	"redoubt/transfer"
 )
 
 // TestMigration migrates a Redis while clients write to it. Connections break on both sides, nodes
@@ -30,7 +32,7 @@ func TestMigration(t *testing.T) {
 	c.startAll()
 	stop := writeAll(t, addr, seed)
 	defer stop()
-	m := &migrating{testCluster: c, source: addr}
+	m := &migrating{testCluster: c, source: addr, flags: []string{"--ignore-differences"}}
 	defer func() {
 		m.kill()
 		t.Logf("import says:\n%s", &m.log)
@@ -70,6 +72,9 @@ func TestMigration(t *testing.T) {
 	m.start("--cut-over")
 	if err := m.cmd.Wait(); err != nil {
 		t.Fatalf("import: %v\n%s", err, &m.log)
+	}
+	if !strings.Contains(m.log.String(), "the contents of both sides are equal") {
+		m.onlySortedSetsDiffer()
 	}
 	m.cmd = nil
 	stop()
@@ -112,7 +117,9 @@ func TestMigrationRefuses(t *testing.T) {
 		}
 	}
 	m.start("--cut-over")
-	ends(exitError, "--replace allows this")
+	ends(exitError, "has other data")
+	m.start("--cut-over", "--replace")
+	ends(exitError, "Nothing was deleted")
 	if client.Get(t.Context(), "ours").Val() != "1" {
 		t.Error("the key of the cluster is gone")
 	}
@@ -123,16 +130,12 @@ func TestMigrationRefuses(t *testing.T) {
 		must(t, old, "PFDEBUG", "TODENSE", "visitors")
 		must(t, old, "SET", "after", "1")
 	}
-	m.start("--replace")
-	m.await("the copy", func() bool { return client.HGet(t.Context(), positionKey, "replication").Val() != "" })
+	m.start(replaceFlagIn(t, m.log.String()))
+	m.await("the copy", func() bool { return strings.Contains(client.Get(t.Context(), transfer.MigrateKey).Val(), "following") })
 	unknown()
-	ends(exitError, `the cluster refuses ["PFDEBUG" "TODENSE" "visitors"]: ERR unknown command`)
-	must(t, old, "DEL", "after", "visitors")
-	must(t, old, "PFADD", "visitors", "ann")
+	ends(exitError, `the target refuses ["PFDEBUG" "TODENSE"]: ERR unknown command`)
 
 	m.start("--skip-modules")
-	m.await("another copy", func() bool { return client.HGet(t.Context(), positionKey, "replication").Val() != "" })
-	unknown()
 	m.await("what follows the unknown command", func() bool { return client.Exists(t.Context(), "after").Val() == 1 })
 	m.kill()
 	m.start("--cut-over", "--pause", "0")
@@ -146,6 +149,7 @@ func TestMigrationRefuses(t *testing.T) {
 type migrating struct {
 	*testCluster
 	source string
+	flags  []string // for every start
 	cmd    *exec.Cmd
 	log    lockedBuffer
 }
@@ -161,10 +165,24 @@ func (m *migrating) start(args ...string) {
 		addrs = append(addrs, n.addr)
 	}
 	args = append([]string{"import", "--from", "redis://" + m.source, "--addr", strings.Join(addrs, ",")}, args...)
-	m.cmd = exec.Command(path, args...)
+	m.cmd = exec.Command(path, append(args, m.flags...)...)
 	m.cmd.Stdout, m.cmd.Stderr = &m.log, &m.log
 	if err := m.cmd.Start(); err != nil {
 		m.t.Fatal(err)
+	}
+}
+
+// onlySortedSetsDiffer checks the keys that the import has named. The last digit of a distance that
+// GEORADIUS has stored may differ, and compare checks the other digits.
+func (m *migrating) onlySortedSetsDiffer() {
+	m.t.Helper()
+	cluster := m.dialled(m.nodes[0].addr)
+	_, named, _ := strings.Cut(m.log.String(), "the clients can move. ")
+	for _, k := range regexp.MustCompile(`"([^"]*)" of database (\d+) \(([^)]*)\)`).FindAllStringSubmatch(named, -1) {
+		must(m.t, cluster, "SELECT", k[2])
+		if kind := must(m.t, cluster, "TYPE", k[1]).Str; k[3] != "another value" || kind != "zset" && kind != "none" {
+			m.t.Errorf("the import names %s", k[0])
+		}
 	}
 }
 
@@ -187,10 +205,11 @@ func (m *migrating) goesOn() {
 	defer client.Close()
 	first := ""
 	m.await("changes of the source", func() bool {
-		v, err := client.HMGet(m.t.Context(), positionKey, "replication", "offset").Result()
-		if err != nil || v[0] == nil || v[0] == "" {
+		text := client.Get(m.t.Context(), transfer.MigrateKey).Val()
+		if !strings.Contains(text, "following") {
 			return false
 		}
+		v := strings.Fields(text)[:2]
 		if first == "" {
 			first = fmt.Sprint(v)
 		}

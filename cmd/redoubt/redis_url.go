@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 
@@ -105,4 +107,19 @@ func dialerOf(query string) (*secure.Dialer, error) {
 // credentials returns the login for this Redis.
 func (u *redisURL) credentials() []resp.Credential {
 	return []resp.Credential{{User: u.user, Password: u.password, TLS: u.tls}}
+}
+
+const (
+	envFromPassword = envPrefix + "FROM_PASSWORD"
+	envFollowTo     = envPrefix + "FOLLOW_TO"
+)
+
+// parseSource reads the URL of a running Redis. The password may be in the environment.
+func parseSource(text string) (redisURL, error) {
+	u, err := parseRedisURL(text)
+	if err == nil && u.db != 0 {
+		err = errors.New("--from has no database: all databases are copied")
+	}
+	u.password = cmp.Or(u.password, os.Getenv(envFromPassword))
+	return u, err
 }

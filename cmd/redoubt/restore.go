@@ -153,3 +153,27 @@ Node %s is the only member of the new cluster %s. The backup was made from clust
 	describeStart(w, 1, &id, id.Bootstrap.Members[0], c.dataDir)
 	return nil
 }
+
+// file returns the state of the backup as an RDB file.
+func (c *restoreCommand) file(ctx context.Context) (io.ReadCloser, error) {
+	place, err := backup.OpenPlace(c.from, c.s3)
+	if err != nil {
+		return nil, err
+	}
+	b, err := backup.Open(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	replay, err := b.At(ctx, c.until)
+	if err != nil {
+		return nil, err
+	}
+	r, w := io.Pipe()
+	go func() {
+		w.CloseWithError(replay.Store().WriteRDB(false, func(piece []byte) error {
+			_, err := w.Write(piece)
+			return err
+		}))
+	}()
+	return r, nil
+}

@@ -1,0 +1,115 @@
+package transfer
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"redoubt/fsm"
+)
+
+// command is a command for one database.
+type command struct {
+	db   int
+	args []string
+}
+
+func in(db int, args ...string) command { return command{db, args} }
+
+func (c command) name() string { return strings.ToUpper(c.args[0]) }
+
+// bytes is about the memory that a server needs to queue the command.
+func (c command) bytes() int {
+	const overhead = 64
+	n := overhead
+	for _, arg := range c.args {
+		n += overhead + len(arg)
+	}
+	return n
+}
+
+// keys returns the keys that the command may change. Unknown commands have none.
+func (c command) keys() (keys []key) {
+	args := make([][]byte, len(c.args))
+	for i, arg := range c.args {
+		args[i] = []byte(arg)
+	}
+	spec, _ := fsm.Resolve(args)
+	if spec == nil || spec.Name == "spublish" {
+		return nil
+	}
+	found, _ := spec.Keys(args) // the target refuses a command whose keys cannot be found
+	for _, name := range found {
+		keys = append(keys, key{c.db, string(name)})
+	}
+	switch spec.Name {
+	case "move":
+		keys = append(keys, key{int(number(c.args[2])), c.args[1]})
+	case "copy":
+		for i := 3; i+1 < len(c.args); i++ {
+			if strings.EqualFold(c.args[i], "DB") {
+				keys = append(keys, key{int(number(c.args[i+1])), c.args[2]})
+			}
+		}
+	}
+	return keys
+}
+
+// withoutLimit removes LIMIT from XADD and XTRIM with an exact trim. A Redis sends it to its
+// replicas, which ignore it, but refuses it from clients.
+func withoutLimit(args []string) []string {
+	if name := strings.ToUpper(args[0]); name != "XADD" && name != "XTRIM" {
+		return args
+	}
+	i := 2
+	for i < len(args) && strings.EqualFold(args[i], "NOMKSTREAM") {
+		i++
+	}
+	if i+4 >= len(args) || args[i+1] != "=" || !strings.EqualFold(args[i+3], "LIMIT") {
+		return args
+	}
+	switch strings.ToUpper(args[i]) {
+	case "MAXLEN", "MINID":
+		return slices.Delete(args, i+3, i+5)
+	}
+	return args
+}
+
+// delayMs is added to every expiry at the target of Follow, until Release. If keys expired there by
+// themselves, a key could be lost whose expiry a client has extended, because that change arrives
+// later. Any expiry between the years 3084 and 4199 is a delayed one. Later ones are not changed.
+const delayMs = 1 << 45
+
+// delayExpiry returns the command with a delayed expiry, if it sets one. The feed and snapshots use
+// these forms:
+//
+//	SET key value PXAT ms
+//	PEXPIREAT key ms
+//	RESTORE key ms payload …
+func delayExpiry(args []string) []string {
+	i := 0
+	switch strings.ToUpper(args[0]) {
+	case "SET":
+		i = 4
+	case "PEXPIREAT", "RESTORE":
+		i = 2
+	}
+	if i == 0 || i >= len(args) {
+		return args
+	}
+	ms, err := strconv.ParseInt(args[i], 10, 64)
+	if err != nil || ms <= 0 || ms >= delayMs {
+		return args
+	}
+	args = slices.Clone(args)
+	args[i] = decimal(ms + delayMs)
+	return args
+}
+
+// withoutDelay returns the expiry that a key has after Release.
+func withoutDelay(ms int64) int64 {
+	if ms >= delayMs && ms < 2*delayMs {
+		return ms - delayMs
+	}
+	return ms
+}

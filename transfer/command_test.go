@@ -1,0 +1,79 @@
+package transfer
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestDelayedExpiry(t *testing.T) {
+	for command, want := range map[string]string{
+		"SET k v":                         "SET k v",
+		"SET k v PXAT 1000":               "SET k v PXAT 35184372089832",
+		"PEXPIREAT k 1000":                "PEXPIREAT k 35184372089832",
+		"RESTORE k 1000 p REPLACE ABSTTL": "RESTORE k 35184372089832 p REPLACE ABSTTL",
+		"RESTORE k 0 p REPLACE ABSTTL":    "RESTORE k 0 p REPLACE ABSTTL",
+		"PEXPIREAT k 9223372036854775807": "PEXPIREAT k 9223372036854775807",
+		"HPEXPIREAT k 1000 FIELDS 1 f":    "HPEXPIREAT k 1000 FIELDS 1 f",
+	} {
+		if got := strings.Join(delayExpiry(strings.Fields(command)), " "); got != want {
+			t.Errorf("%s: got %s, want %s", command, got, want)
+		}
+	}
+}
+
+func TestWithoutLimit(t *testing.T) {
+	for command, want := range map[string]string{
+		"XADD s MAXLEN = 5 LIMIT 4 1-1 f v":             "XADD s MAXLEN = 5 1-1 f v",
+		"XADD s NOMKSTREAM MINID = 5-0 LIMIT 4 1-1 f v": "XADD s NOMKSTREAM MINID = 5-0 1-1 f v",
+		"XTRIM s MAXLEN = 5 LIMIT 4":                    "XTRIM s MAXLEN = 5",
+		"XADD s MAXLEN = 5 1-1 LIMIT 4":                 "XADD s MAXLEN = 5 1-1 LIMIT 4",
+		"XADD s 1-1 MINID = 5 LIMIT 4 x":                "XADD s 1-1 MINID = 5 LIMIT 4 x",
+		"XTRIM s MAXLEN = 5":                            "XTRIM s MAXLEN = 5",
+	} {
+		if got := strings.Join(withoutLimit(strings.Fields(command)), " "); got != want {
+			t.Errorf("%s: got %s, want %s", command, got, want)
+		}
+	}
+}
+
+// TestKeysOfCommands checks the keys that a comparison reads again after a command in database 1.
+func TestKeysOfCommands(t *testing.T) {
+	for text, want := range map[string]string{
+		"SET a 1":               "1:a",
+		"MSET a 1 b 2":          "1:a 1:b",
+		"RENAME a b":            "1:a 1:b",
+		"MOVE a 3":              "1:a 3:a",
+		"COPY a b REPLACE DB 3": "1:a 1:b 3:b",
+		"SORT a STORE b":        "1:a 1:b",
+		"XGROUP SETID a g 0":    "1:a",
+		"SPUBLISH c m":          "",
+		"JSON.SET a $ 1":        "",
+	} {
+		var got []string
+		for _, k := range in(1, strings.Fields(text)...).keys() {
+			got = append(got, fmt.Sprintf("%d:%s", k.db, k.name))
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+func TestMarks(t *testing.T) {
+	m := mark{position{"h", 12, 3}, 7, partial, 5, 0xab, "first"}
+	taken := m
+	taken.owner = "second"
+	for text, want := range map[string]mark{
+		m.String():             m,
+		m.String() + " second": taken,
+		"":                     {},
+		" second":              {}, // APPEND has created the key
+		"cluster 17 run":       {position: position{history: "cluster"}, state: following, owner: "run"},
+		"cluster copying run":  {position: position{history: "cluster"}, state: copying, owner: "run"},
+	} {
+		if got := parseMark(text); got != want {
+			t.Errorf("%q: got %v, want %v", text, got, want)
+		}
+	}
+}

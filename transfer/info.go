@@ -1,0 +1,76 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// info has the fields of INFO.
+type info map[string]string
+
+func parseInfo(text string) info {
+	fields := info{}
+	for line := range strings.Lines(text) {
+		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+			fields[name] = value
+		}
+	}
+	return fields
+}
+
+func (i info) isRedoubt() bool { return i["redoubt_version"] != "" }
+
+// history returns the id of the data of a redoubt cluster. It is "" for a Redis.
+func (i info) history() string { return i["raft_history_id"] }
+
+// isAtLeast compares the version of Redis.
+func (i info) isAtLeast(major, minor int64) bool {
+	parts := append(strings.Split(i["redis_version"], "."), "")
+	return number(parts[0]) > major || number(parts[0]) == major && number(parts[1]) >= minor
+}
+
+// databases returns the numbers of the databases with keys, in order.
+func (i info) databases() (dbs []int) {
+	for name, value := range i {
+		if digits, ok := strings.CutPrefix(name, "db"); ok && strings.HasPrefix(value, "keys=") {
+			dbs = append(dbs, int(number(digits)))
+		}
+	}
+	slices.Sort(dbs)
+	return dbs
+}
+
+// members returns the addresses of the members of a cluster.
+func (i info) members() (addrs []string) {
+	for n := 0; ; n++ {
+		_, rest, ok := strings.Cut(i[fmt.Sprint("raft_member", n)], "addr=")
+		if !ok {
+			return addrs
+		}
+		addr, _, _ := strings.Cut(rest, ",")
+		addrs = append(addrs, addr)
+	}
+}
+
+// sameCluster returns an error unless this server has the history of the one that answered before.
+// The error is temporary, because another address may still lead to the right cluster.
+func (i info) sameCluster(before info) error {
+	switch {
+	case i.isRedoubt() && i.history() == "":
+		return temporary{errors.New("the cluster has no history id yet: all its nodes must run this version of redoubt")}
+	case before != nil && i.history() != before.history():
+		return temporary{errors.New("another cluster answers at this address now, or the cluster was restored")}
+	}
+	return nil
+}
+
+// keys returns the number of keys in all databases.
+func (i info) keys() (keys int64) {
+	for _, db := range i.databases() {
+		count, _, _ := strings.Cut(strings.TrimPrefix(i[fmt.Sprint("db", db)], "keys="), ",")
+		keys += number(count)
+	}
+	return keys
+}

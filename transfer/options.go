@@ -1,0 +1,145 @@
+package transfer
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"redoubt/resp"
+)
+
+// Options describe one transfer. Each function of this package says which of them it uses.
+type Options struct {
+	World  World
+	Output Output
+	Source Server
+	Target Server
+
+	// Overwrite lets Load replace existing keys and libraries.
+	Overwrite bool
+	// Replace is the name of the data that may be deleted at the target. A refusal shows this name.
+	Replace string
+	// Confirm asks a person whether data may be deleted. nil: nobody can be asked.
+	Confirm func(question string) bool
+	// SkipModules leaves out keys and commands of Redis modules.
+	SkipModules bool
+	// IgnoreDifferences names keys that differ, but does not stop for them.
+	IgnoreDifferences bool
+
+	// CutOver is called often. It reports whether the user wants to move the clients. nil: never.
+	CutOver func() bool
+	// Pause is how long the source holds back writes for a cut-over. 0: no client writes any more.
+	Pause time.Duration
+	// UntilCaughtUp ends Follow when the target has all writes from before the call.
+	UntilCaughtUp bool
+}
+
+// World is what a transfer needs of its machine.
+type World interface {
+	Now() time.Time
+	Sleep(time.Duration)
+	// TempFile returns an empty file that disappears when it is closed or the process dies.
+	TempFile() (File, error)
+	// NewID returns a word that no other call returns, in any process.
+	NewID() string
+}
+
+// File is a temporary file.
+type File interface {
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
+	Truncate(size int64) error
+}
+
+// Server is a Redis, or the nodes of a cluster.
+type Server struct {
+	Addrs []string
+	// Dial connects and logs in. An error is tried again, unless it is a *Refusal or an error reply
+	// that cannot pass.
+	Dial func(addr string) (Conn, error)
+	// Timeout is the maximum time to wait for a reply.
+	Timeout time.Duration
+}
+
+// Conn is a connection. *resp.Client implements it and describes the methods.
+type Conn interface {
+	Send(args ...string)
+	Flush() error
+	Receive() (resp.Value, error)
+	ReceiveLine() (string, error)
+	ReceiveFile() (io.Reader, error)
+	Raw() io.Reader
+	SetTimeout(time.Duration)
+	Close() error
+}
+
+// Output receives the lines for the user.
+type Output interface {
+	// Show receives the progress, several times a second. It may drop lines.
+	Show(line string)
+	// Say receives an event.
+	Say(line string)
+	// Result receives a line of the outcome.
+	Result(line string)
+}
+
+// Refusal is an error that only a person can remove. Its text says what to do.
+type Refusal struct{ Text string }
+
+func (r *Refusal) Error() string { return r.Text }
+
+func refuse(format string, args ...any) error { return &Refusal{fmt.Sprintf(format, args...)} }
+
+// process has what all parts of one transfer share.
+type process struct {
+	Options
+	ctx context.Context
+	// patience is how long a server may fail before the transfer ends. 0: for ever.
+	patience time.Duration
+	// receive takes what the source has sent. It is called before each round trip.
+	receive func()
+
+	differences names
+	shownAt     time.Time
+	waitedAt    time.Time // time of the last line about a server that fails
+}
+
+func newProcess(ctx context.Context, o Options, patience time.Duration) *process {
+	return &process{Options: o, ctx: ctx, patience: patience, receive: func() {}}
+}
+
+func (p *process) since(t time.Time) time.Duration { return p.World.Now().Sub(t) }
+
+func (p *process) say(format string, args ...any) { p.Output.Say(fmt.Sprintf(format, args...)) }
+
+// step is called in every long loop. It shows the progress and notices the end of the context.
+func (p *process) step(progress func() string) error {
+	if p.since(p.shownAt) >= 200*time.Millisecond {
+		p.shownAt = p.World.Now()
+		p.receive()
+		p.Output.Show(progress())
+	}
+	return p.ctx.Err()
+}
+
+// waits reports a server that has failed since a time. It returns an error if that is too long ago.
+func (p *process) waits(since time.Time, err error) error {
+	if p.patience > 0 && p.since(since) > p.patience {
+		return refuse("given up after %s: %v", p.patience, err)
+	}
+	if p.since(p.waitedAt) >= 10*time.Second {
+		p.waitedAt = p.World.Now()
+		p.say("waiting: %v", err)
+	}
+	return p.ctx.Err()
+}
+
+// verdict returns an error if keys differ and the user does not accept that.
+func (p *process) verdict() error {
+	if p.differences.count == 0 || p.IgnoreDifferences {
+		return nil
+	}
+	return refuse("%d keys or libraries differ from the source: %s", p.differences.count, &p.differences)
+}

@@ -1,0 +1,263 @@
+package transfer
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"redoubt/changes"
+	"redoubt/fsm"
+	"redoubt/resp"
+)
+
+// feedSource reads the feed of changes of a cluster, from one node at a time.
+type feedSource struct {
+	link
+	taken   position         // after the last piece
+	reading changes.Position // may be inside a log entry
+	open    []command        // the changes of that entry so far
+
+	// lacking has the nodes that miss some of the next changes, since a time.
+	lacking      map[string]bool
+	lackingSince time.Time
+	gapEnd       int64 // no node has all changes up to this index
+}
+
+const (
+	feedCount = 5000 // changes per reply
+	// gapPatience is how long a node may be down that could have the changes that the others miss.
+	gapPatience = time.Minute
+)
+
+func newFeedSource(p *process) *feedSource {
+	s := &feedSource{link: link{process: p, Server: p.Source}}
+	s.accept = func(found info) error {
+		if !found.isRedoubt() {
+			return refuse("this is no node of redoubt: check --addr")
+		}
+		err := found.sameCluster(s.info)
+		if err == nil {
+			others := slices.DeleteFunc(found.members(), func(addr string) bool { return slices.Contains(p.Source.Addrs, addr) })
+			s.Addrs = slices.Concat(p.Source.Addrs, others)
+		}
+		return err
+	}
+	return s
+}
+
+func (s *feedSource) client() *link { return &s.link }
+
+func (s *feedSource) check() error {
+	if err := s.insist(func() error { _, err := s.head(); return err }); err != nil {
+		return err
+	}
+	rights := readRights
+	if s.CutOver != nil && s.Pause != 0 {
+		rights += ", REDOUBT STATUS, " + pauseRights
+	}
+	return s.checkRights(rights, FollowKey)
+}
+
+func (s *feedSource) stop() { s.open = nil }
+
+func (s *feedSource) relation(at position) (relation, error) {
+	var head int64
+	err := s.insist(func() (err error) { head, err = s.head(); return err })
+	switch {
+	case at.history != s.info.history():
+		return isOther, err
+	case at.offset > head:
+		return isOlder, err
+	case at.offset < s.gapEnd:
+		return hasGap, err
+	}
+	return continues, err
+}
+
+func (s *feedSource) head() (int64, error) {
+	// The linearizable read makes the node apply all confirmed writes.
+	if _, err := s.demand([]string{"DBSIZE"}); err != nil {
+		return 0, err
+	}
+	replies, err := s.demand([]string{"REDOUBT", "CHANGES", "AFTER", "$"})
+	if hasNoFeed(err) && !s.allLack() {
+		return 0, temporary{err}
+	}
+	if err != nil {
+		return 0, err
+	}
+	p, err := changes.ParsePosition(at(replies[0], 0).Str)
+	return int64(p.Index), err
+}
+
+func hasNoFeed(err error) bool { return errors.Is(err, resp.ErrorReply(resp.ErrNoChanges)) }
+
+func (s *feedSource) snapshot(into *spool, between func() error) (file *io.SectionReader, err error) {
+	err = s.insist(func() error {
+		defer s.close() // the node closes the connection after the file
+		r, err := s.sync()
+		if err == nil {
+			file, err = into.fill(r, between)
+		}
+		return err
+	})
+	return file, err
+}
+
+// sync asks a node for its state as an RDB file.
+func (l *link) sync() (io.Reader, error) {
+	if _, err := l.demand([]string{"REPLCONF", "capa", "eof", "rdb-only", "1"}); err != nil {
+		return nil, err
+	}
+	l.conn.Send("SYNC")
+	if err := l.conn.Flush(); err != nil {
+		return nil, classify(err)
+	}
+	r, err := l.conn.ReceiveFile()
+	return r, classify(err)
+}
+
+func (s *feedSource) snapshotAt(fields map[string]string) (position, error) {
+	at := position{history: fields[fsm.HistoryInfo], offset: number(fields[fsm.PositionInfo])}
+	if at.history != s.info.history() {
+		return at, refuse("%s does not say whose data it has sent: it needs this version of redoubt", s.addr)
+	}
+	return at, s.seek(at)
+}
+
+func (s *feedSource) seek(at position) error {
+	s.taken, s.reading, s.open, s.lacking = at, changes.EndOf(uint64(at.offset)), nil, nil
+	return nil
+}
+
+func (s *feedSource) next(wait time.Duration) (p piece, err error) {
+	var page resp.Value
+	err = s.insist(func() error {
+		replies, err := s.demand([]string{"REDOUBT", "CHANGES", "AFTER", s.reading.In(s.taken.history),
+			"COUNT", strconv.Itoa(feedCount), "BLOCK", decimal(max(wait.Milliseconds(), 1))})
+		switch lacks := code(err) == "GAP" || hasNoFeed(err); {
+		case err == nil:
+			page, s.lacking = replies[0], nil
+		case lacks && s.allLack():
+			s.gapEnd = s.taken.offset + 1
+			return errRestart
+		case lacks:
+			return temporary{err} // another node may have them
+		}
+		return err
+	})
+	if err != nil {
+		return p, err
+	}
+	return s.take(page)
+}
+
+// allLack records that this node misses changes, and reports whether all nodes do.
+func (s *feedSource) allLack() bool {
+	if s.lacking == nil {
+		s.lacking, s.lackingSince = map[string]bool{}, s.World.Now()
+	}
+	s.lacking[s.info["raft_node_id"]] = true
+	return len(s.lacking) >= len(s.info.members()) || s.since(s.lackingSince) > gapPatience
+}
+
+// take returns the changes of all complete log entries.
+func (s *feedSource) take(page resp.Value) (p piece, err error) {
+	upTo, err := changes.ParsePosition(at(page, 0).Str)
+	if err != nil {
+		return p, err
+	}
+	end := upTo.Index
+	if upTo != changes.EndOf(end) {
+		end--
+	}
+	if int64(end) > s.taken.offset {
+		p.commands, s.open = s.open, nil
+	}
+	for _, change := range at(page, 1).Array {
+		place, err := changes.ParsePosition(at(change, 0).Str)
+		if err != nil {
+			return p, err
+		}
+		c := command{db: int(at(change, 2).Int)}
+		for _, arg := range at(change, 5).Array {
+			c.args = append(c.args, arg.Str)
+		}
+		switch {
+		case c.args == nil: // the change before includes this one
+		case len(c.args) > 1 && c.args[1] == FollowKey: // the cluster is a target itself
+		case place.Index > end:
+			s.open = append(s.open, c)
+		default:
+			p.commands = append(p.commands, c)
+		}
+	}
+	s.reading, s.taken.offset = upTo, max(s.taken.offset, int64(end))
+	p.end = s.taken
+	return p, nil
+}
+
+// eachNode calls visit with a link to each member, and returns all errors.
+func (s *feedSource) eachNode(visit func(*link) error) error {
+	now, err := s.askInfo()
+	if err != nil {
+		return err
+	}
+	for _, addr := range now.members() {
+		node := link{process: s.process, Server: s.Server, accept: func(found info) error { return found.sameCluster(now) }}
+		node.Addrs = []string{addr}
+		var failed error
+		for range 3 {
+			if failed = node.try(func() error { return visit(&node) }); failed == nil {
+				break
+			}
+		}
+		node.close()
+		err = errors.Join(err, failed)
+	}
+	return err
+}
+
+// hold pauses each node, because CLIENT PAUSE applies only to the node that receives it.
+func (s *feedSource) hold(pause time.Duration) (head int64, canRead bool, err error) {
+	if pause != 0 {
+		err = s.eachNode(func(node *link) error {
+			_, err := node.demand([]string{"CLIENT", "PAUSE", decimal(pause.Milliseconds()), "WRITE"})
+			return err
+		})
+		if err != nil {
+			return 0, false, refuse("not all nodes hold back writes: %v. Start or remove such nodes, or stop the clients that write and use --pause 0", err)
+		}
+	}
+	if err := s.eachNode(settle); err != nil && pause != 0 {
+		return 0, false, fmt.Errorf("%w: %w", errNotQuiet, err)
+	}
+	err = s.insist(func() (err error) { head, err = s.head(); return err })
+	return head, true, err
+}
+
+// settle waits until a node has answered all writes that it has accepted.
+func settle(node *link) error {
+	for began := node.World.Now(); node.since(began) < 300*time.Millisecond; node.World.Sleep(2 * time.Millisecond) {
+		replies, err := node.demand([]string{"REDOUBT", "STATUS"})
+		if err != nil {
+			return err
+		}
+		var page struct{ Pending int }
+		if err := json.Unmarshal([]byte(replies[0].Str), &page); err != nil || page.Pending == 0 {
+			return err
+		}
+	}
+	return errors.New("the node still has writes in progress")
+}
+
+func (s *feedSource) unhold() {
+	_ = s.eachNode(func(node *link) error { // a pause also ends by itself
+		_, err := node.demand([]string{"CLIENT", "UNPAUSE"})
+		return err
+	})
+}

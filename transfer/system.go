@@ -1,0 +1,136 @@
+package transfer
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"redoubt/resp"
+)
+
+// System is the World of a real process. Its temporary files are in the directory TMPDIR.
+type System struct{}
+
+// Now implements World.
+func (System) Now() time.Time { return time.Now() }
+
+// Sleep implements World.
+func (System) Sleep(d time.Duration) { time.Sleep(d) }
+
+// NewID implements World.
+func (System) NewID() string { return strings.ToLower(rand.Text()[:12]) }
+
+// TempFile implements World.
+func (System) TempFile() (File, error) {
+	f, err := os.CreateTemp("", "redoubt-transfer-")
+	if err != nil {
+		return nil, err
+	}
+	return f, os.Remove(f.Name())
+}
+
+// ExportFile is like Export. The file appears at path only when it is complete and on the disk.
+func ExportFile(ctx context.Context, o Options, path string) error {
+	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-")
+	if err != nil {
+		return err
+	}
+	if err = Export(ctx, o, file); err == nil {
+		err = file.Sync()
+	}
+	if err = errors.Join(err, file.Close()); err == nil {
+		err = os.Rename(file.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(file.Name()))
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// graceTime is how long connections stay open after the end of the context, so that a transfer can
+// end a pause and write its mark.
+const graceTime = 2 * time.Second
+
+// dialTime limits the time to connect. A server with the other kind of port may never answer.
+const dialTime = 5 * time.Second
+
+// NewServer returns a Server that is reached over TCP. Its connections end shortly after ctx.
+func NewServer(ctx context.Context, addrs []string, credentials []resp.Credential, timeout time.Duration) Server {
+	closing, closeAll := context.WithCancel(context.Background())
+	context.AfterFunc(ctx, func() { time.AfterFunc(graceTime, closeAll) })
+	hasAnswered := false
+	return Server{Addrs: addrs, Timeout: timeout, Dial: func(addr string) (Conn, error) {
+		c, err := resp.Login(addr, credentials, min(timeout, dialTime))
+		if err == nil && !hasAnswered {
+			if _, err = c.Do("PING"); err != nil {
+				_ = c.Close()
+			}
+		}
+		if err != nil {
+			return nil, explain(err, addr, credentials[0].TLS != nil, hasAnswered)
+		}
+		hasAnswered = true
+		return &socket{c, context.AfterFunc(closing, func() { _ = c.Close() })}, nil
+	}}
+}
+
+// socket is a connection that a context can close.
+type socket struct {
+	*resp.Client
+	stop func() bool
+}
+
+func (s *socket) Close() error {
+	s.stop()
+	return s.Client.Close()
+}
+
+// explain turns errors that can never pass into refusals.
+func explain(err error, addr string, usesTLS, hasAnswered bool) error {
+	var op *net.OpError
+	switch isOp := errors.As(err, &op); {
+	case hasAnswered || code(err) != "" || isOp && op.Op == "dial":
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return refuse("%v. Name the authority of the server with cacert", err)
+	case errors.As(err, new(x509.HostnameError)), errors.As(err, new(x509.CertificateInvalidError)):
+		return refuse("%v. Use a name that the certificate has, or renew it", err)
+	case isOp && op.Op == "remote error":
+		return refuse("%v. The server wants a certificate of its own authority: name one with cert and key", err)
+	case usesTLS && speaksPlainText(addr) && !speaksTLS(addr):
+		return refuse("this port does not use TLS: use redis:// in a URL, and no --tls for --addr")
+	case !usesTLS && speaksTLS(addr):
+		return refuse("this port uses TLS: use rediss:// in a URL, and --tls for --addr")
+	}
+	return err
+}
+
+func speaksPlainText(addr string) bool {
+	c, err := resp.Dial(addr, time.Second)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	_, err = c.Do("PING")
+	return err == nil
+}
+
+// speaksTLS sends nothing after the handshake, so it need not know who answers.
+func speaksTLS(addr string) bool {
+	c, err := tls.DialWithDialer(&net.Dialer{Timeout: time.Second}, "tcp", addr, &tls.Config{InsecureSkipVerify: true})
+	if err == nil {
+		_ = c.Close()
+	}
+	var op *net.OpError
+	return err == nil || errors.As(err, &op) && op.Op == "remote error"
+}
