@@ -178,16 +178,23 @@ func (l *loader) send() error {
 			restore.args = append(restore.args, "REPLACE")
 		}
 		batch, commands = append(batch, v), append(commands, restore)
-		l.next.sum += l.share(v.key, v.content)
 	}
-	if l.batch, l.batchBytes = l.batch[:0], 0; len(batch) == 0 {
-		return nil
+	l.batch, l.batchBytes = l.batch[:0], 0
+	for len(batch) > 0 {
+		n := l.fitting(commands)
+		for _, v := range batch[:n] {
+			l.next.sum += l.share(v.key, v.content)
+		}
+		replies, err := l.commit(commands[:n], l.next)
+		if err == nil {
+			err = l.verify(batch[:n], commands, replies)
+		}
+		if err != nil {
+			return err
+		}
+		batch, commands = batch[n:], commands[n:]
 	}
-	replies, err := l.commit(commands, l.next)
-	if err != nil {
-		return err
-	}
-	return l.verify(batch, commands, replies)
+	return nil
 }
 
 // share returns what a key adds to the sum of the mark. Only a target without the import mode needs

@@ -101,9 +101,14 @@ func (b *builder) flush() {
 	if b.err == nil {
 		b.err = b.ctx.Err()
 	}
-	if b.err != nil {
-		return
+	for len(commands) > 0 && b.err == nil {
+		n := b.fitting(commands)
+		b.send(commands[:n:n])
+		commands = commands[n:]
 	}
+}
+
+func (b *builder) send(commands []command) {
 	if b.lease > 0 {
 		commands = append(commands, in(b.temp.db, "PEXPIRE", b.temp.name, decimal(b.lease.Milliseconds())))
 	}
