@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -348,17 +349,18 @@ func (s *redisSource) hold(pause time.Duration) (head int64, canRead bool, err e
 		head, err = s.awaitMaster(found)
 		return head, true, err
 	}
-	commands := [][]string{{"MULTI"}, {"INFO"}, {"CLIENT", "PAUSE", decimal(pause.Milliseconds()), "WRITE"}, {"EXEC"}}
-	if canRead = found.isAtLeast(6, 2); pause == 0 {
-		commands, canRead = append(commands[:2], commands[3]), true
-	} else if !canRead { // it holds back all commands
-		commands[2] = commands[2][:3]
+	// A Redis whose memory is full refuses every transaction, so only old versions get one.
+	commands := [][]string{{"CLIENT", "PAUSE", decimal(pause.Milliseconds()), "WRITE"}, {"INFO"}}
+	if canRead = pause == 0 || found.isAtLeast(6, 2); pause == 0 {
+		commands = commands[1:]
+	} else if !canRead { // it holds back all commands, also INFO
+		commands = [][]string{{"MULTI"}, {"INFO"}, commands[0][:3], {"EXEC"}}
 	}
 	err = s.insist(func() error {
 		replies, err := s.demand(commands...)
 		if err == nil {
-			results := replies[len(replies)-1]
-			found, err = parseInfo(at(results, 0).Str), at(results, 1).Err()
+			last := replies[len(replies)-1]
+			found, err = parseInfo(cmp.Or(last.Str, at(last, 0).Str)), at(last, 1).Err()
 		}
 		if code(err) != "" && !isTemporary(err) {
 			return refuse("the source cannot hold back writes: %v. Stop the clients that write, and use --pause 0", err)
