@@ -162,7 +162,7 @@ func (r *live) begin() error {
 		return r.copy("it has newer data than the source. The source has lost writes", false)
 	case t.mark.state == releasing:
 		return r.copy("it is being released, which --release completes", false)
-	case !modeHolds:
+	case !modeHolds || t.mark.state == ended:
 		return r.copy("its import was ended", false)
 	}
 	if err := t.takeOver(); err != nil {

@@ -39,6 +39,7 @@ const (
 	following state = "following" // it has a state of the source
 	partial   state = "partial"   // it has a part of a transaction that was too long for it
 	releasing state = "releasing" // it is becoming an ordinary Redis
+	ended     state = "ended"     // it belongs to its clients, and the mark is about to be deleted
 )
 
 const markFormat = "%s %d %d %d %s %d %x"

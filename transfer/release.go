@@ -16,7 +16,7 @@ func Release(ctx context.Context, o Options) error {
 		return err
 	}
 	switch t.mark.state {
-	case "":
+	case "", ended:
 		return refuse("%s follows no cluster: there is no key %s", t.addr, FollowKey)
 	case copying:
 		return refuse("%s has only a part of the data: its copy was not completed", t.addr)

@@ -100,9 +100,16 @@ func (t *target) commit(commands []command, next mark) ([]resp.Value, error) {
 	return t.transact(commands, next, append(t.renew(t.lease), store))
 }
 
-// end deletes the mark and the temporary key in database db, and ends the import mode.
+// end deletes the mark and the temporary key in database db, and ends the import mode. The
+// transaction leaves a mark, because a target without one may also have lost all its data.
 func (t *target) end(db int) error {
-	_, err := t.transact([]command{in(db, "DEL", t.tempKey())}, mark{}, t.renew(0))
+	last := mark{position: t.mark.position, number: t.mark.number + 1, state: ended, owner: t.owner}
+	store := []string{"SET", t.key, last.String(), "PX", decimal(leaseTime.Milliseconds())}
+	if _, err := t.transact([]command{in(db, "DEL", t.tempKey())}, last, append(t.renew(0), store)); err != nil {
+		return err
+	}
+	t.mark = mark{}
+	_, err := t.askIn(0, "DEL", t.key)
 	return err
 }
 
