@@ -66,8 +66,9 @@ lint: ## gofmt, go vet, staticcheck
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
 
-sim: ## run 10,000 simulated clusters through every kind of fault (SEED, SEEDS)
+sim: ## run 10,000 simulated clusters and 3,000 transfers through every kind of fault (SEED, SEEDS)
 	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds $(SEEDS) --require-marks
+	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds 3000 --transfers
 
 chaos: ## break a cluster of real processes for ROUNDS (20) and judge it; CHAOSFLAGS='--seed 7' for more settings
 	$(GO) run ./cmd/redoubt chaos --rounds $(ROUNDS) $(CHAOSFLAGS)

@@ -20,7 +20,7 @@ const simUsage = `Test simulated clusters with every kind of fault.
 
 Usage: redoubt sim [--seed S] [--seeds N] [--workers W] [--marks]
                    [--require-marks] [--trace] [--plan FILE] [--shrink SECONDS]
-                   [--out DIR]
+                   [--out DIR] [--transfers]
 
 Every seed is a cluster of three or five nodes. They run the real code in one
 goroutine, with a simulated clock, network and disks. The same seed always gives the
@@ -37,6 +37,8 @@ the first violation it stops with exit code 1 and prints the command that repeat
   --shrink SECONDS  how long to look for a smaller plan that fails (default 60)
   --out DIR         directory for the small plan, its trace and the picture of the
                     history (default: sim-<seed> in the current directory)
+  --transfers       simulate import, follow and export instead of clusters; only
+                    with --seed, --seeds, --workers and --trace
 `
 
 type simOptions struct {
@@ -48,6 +50,7 @@ type simOptions struct {
 	plan        string
 	shrink      int
 	out         string
+	transfers   bool
 }
 
 func runSim(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -63,6 +66,7 @@ func runSim(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	f.StringVar(&o.plan, "plan", "", "")
 	f.IntVar(&o.shrink, "shrink", 60, "")
 	f.StringVar(&o.out, "out", "", "")
+	f.BoolVar(&o.transfers, "transfers", false, "")
 	switch err := f.Parse(args); {
 	case err == flag.ErrHelp:
 		io.WriteString(stdout, simUsage)
@@ -75,6 +79,10 @@ func runSim(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return usageError(stderr, "--workers and --seeds must be at least 1", "redoubt help sim")
 	case o.trace && o.seeds > 1:
 		return usageError(stderr, "--trace is for one seed", "redoubt help sim")
+	case o.transfers && (o.marks || o.require || o.plan != "" || o.out != ""):
+		return usageError(stderr, "--transfers has no marks and no plans", "redoubt help sim")
+	case o.transfers:
+		return runTransferSeeds(ctx, &o, stdout)
 	}
 	if o.plan != "" {
 		return runPlan(&o, stdout, stderr)

@@ -49,7 +49,7 @@ func TestMutantsFit(t *testing.T) {
 
 // Every oracle that a mutant names must exist.
 func TestOraclesExist(t *testing.T) {
-	known := oracles(t)
+	known := append(oracles(t, "sim"), oracles(t, "sim/transfers")...)
 	for _, m := range load(t) {
 		for _, name := range append(slices.Clone(m.Oracles), m.Only) {
 			if name != "" && name != "tests" && !slices.Contains(known, name) {
@@ -62,17 +62,17 @@ func TestOraclesExist(t *testing.T) {
 // For each oracle there must be a mistake that no other oracle finds.
 func TestEveryOracleIsNeeded(t *testing.T) {
 	all := load(t)
-	for _, name := range oracles(t) {
+	for _, name := range oracles(t, "sim") {
 		if !slices.ContainsFunc(all, func(m Mutant) bool { return m.Only == name }) {
 			t.Errorf("no mutant is found by %q alone", name)
 		}
 	}
 }
 
-// oracles returns the names of all oracles, taken from the simulator's source.
-func oracles(t *testing.T) []string {
+// oracles returns the names of all oracles, taken from the source of a simulator.
+func oracles(t *testing.T, dir string) []string {
 	t.Helper()
-	files, err := fs.Glob(os.DirFS(root), "sim/*.go")
+	files, err := fs.Glob(os.DirFS(root), dir+"/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -61,7 +61,7 @@ func find(t *testing.T, m *Mutant) finding {
 	}
 	o := newOverlay(t, m)
 	var f finding
-	if f.oracle, f.seeds = o.simulate(*seedsFlag); f.oracle == "" {
+	if f.oracle, f.seeds = o.simulate(m, *seedsFlag); f.oracle == "" {
 		if f.test = o.test(m); f.test == "" {
 			t.Errorf("%s is not found: %s", m.Name(), m.Title)
 		}
@@ -71,7 +71,7 @@ func find(t *testing.T, m *Mutant) finding {
 	if m.Only != "" {
 		o.silence(m.Only)
 		seeds := 0
-		if f.alone, seeds = o.simulate(*aloneFlag); f.alone != "" {
+		if f.alone, seeds = o.simulate(m, *aloneFlag); f.alone != "" {
 			t.Errorf("%s: %q is not the only oracle that finds it: %q does, after %d seeds", m.Name(), m.Only, f.alone, seeds)
 		}
 	}
@@ -157,13 +157,17 @@ func (o *overlay) run(command ...string) (output string, ok bool) {
 }
 
 // simulate runs seeds until an oracle reports a violation.
-func (o *overlay) simulate(seeds int) (oracle string, took int) {
+func (o *overlay) simulate(m *Mutant, seeds int) (oracle string, took int) {
 	o.t.Helper()
 	binary := filepath.Join(o.dir, "redoubt")
 	if out, ok := o.run("go", "build", "-overlay", o.store(), "-o", binary, "./cmd/redoubt"); !ok {
 		o.t.Fatalf("does not compile:\n%s", out)
 	}
-	out, ok := o.run(binary, "sim", "--seed", "1", "--seeds", strconv.Itoa(seeds), "--shrink", "0", "--workers", "1")
+	command := []string{binary, "sim", "--seed", "1", "--seeds", strconv.Itoa(seeds), "--shrink", "0", "--workers", "1"}
+	if path.Dir(m.Edits[0].File) == "transfer" {
+		command = append(command, "--transfers")
+	}
+	out, ok := o.run(command...)
 	if ok {
 		return "", 0
 	}

@@ -1,0 +1,108 @@
+package transfers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"redoubt/fsm"
+	"redoubt/fsm/syntax"
+)
+
+// startClients fills the source, and sets w.write.
+func (w *world) startClients() {
+	duration := func() int64 { return pick[int64](w.rng, 5, 100, 1500, 5000, 3_600_000, 3_600_000) }
+	keys := strings.Split("a b c d e f g h i j k l", " ")[:3+w.rng.IntN(10)]
+	g := syntax.NewGenerator(w.rng, syntax.Config{
+		Forms: slices.DeleteFunc(fsm.Forms(), w.isLeftOut), Keys: keys, Databases: databases,
+		Value: func() string {
+			return pick(w.rng, fmt.Sprint(w.rng.IntN(100)), fmt.Sprint("v", w.rng.IntN(1000)), "", "\r\n\x00\xff")
+		},
+		DurationMs: duration,
+		MomentMs:   func() int64 { return w.now.UnixMilli() + 1000 + duration() },
+	})
+	next := func() fsm.Command {
+		args := g.Command()
+		if w.chance(0.3) { // the effect of this command shows how often it was executed
+			args = words("RPUSH", pick(w.rng, "list", "queue"), fmt.Sprint(w.rng.IntN(1000)))
+		}
+		return command(pick(w.rng, 0, 0, w.rng.IntN(databases)), args)
+	}
+	var first []fsm.Command
+	for range w.rng.IntN(60) {
+		first = append(first, next())
+	}
+	for range pick(w.rng, 0, 0, 0, 0, 0, 0, 30) {
+		first = append(first, parse(1, fmt.Sprintf("SET key%d value", w.rng.IntN(100))))
+	}
+	for i := range w.longValues {
+		first = append(first, w.longValue(fmt.Sprint("long", i))...)
+	}
+	w.source.apply(first...)
+	left := pick(w.rng, 0, 10, 100, 200)
+	if w.job == load {
+		w.file, left = w.source.rdb(), 0
+	}
+	w.write = func() {
+		if left == 0 || !w.acceptsWrite() {
+			return
+		}
+		left--
+		queue := []fsm.Command{next()}
+		for range pick(w.rng, 0, 0, 0, 0, 0, 1, 2, 3, pick(w.rng, 5, 5, 5, 60)) {
+			queue = append(queue, next())
+		}
+		w.writeAsClient(queue)
+	}
+}
+
+// isLeftOut reports whether the clients do not use a command.
+func (w *world) isLeftOut(f syntax.Form) bool {
+	spec, _ := fsm.Resolve(words(append(strings.Split(f.Name, "|"), make([]string, max(f.Arity, -f.Arity)-1-strings.Count(f.Name, "|"))...)...))
+	// The fields of a hash expire by themselves at the target of follow.
+	expiresFields := f.Group == "hash" && (strings.Contains(f.Name, "expire") || strings.HasSuffix(f.Name, "etex"))
+	return spec.Class != fsm.Write || strings.HasPrefix(f.Name, "redoubt") || strings.HasPrefix(f.Name, "acl") || expiresFields && w.job == follow
+}
+
+// acceptsWrite reports whether the node of a client executes a write now.
+func (w *world) acceptsWrite() bool {
+	n := pick(w.rng, w.source.nodes...)
+	isStopped := w.pause == 0 && w.isCuttingOver()
+	return !isStopped && !w.now.Before(n.pausedUntil) && !w.now.Before(w.source.fullUntil)
+}
+
+func (w *world) writeAsClient(queue []fsm.Command) {
+	w.tracef("client: %v", transaction(queue))
+	w.source.execute(fsm.Command{Proto: 2, Exec: &fsm.Exec{Commands: queue}})
+}
+
+// transaction prints commands for the trace.
+type transaction []fsm.Command
+
+func (t transaction) String() (text string) {
+	for _, c := range t {
+		if c.Args != nil {
+			text += fmt.Sprintf("%d%.120q ", c.DB, c.Args[:min(len(c.Args), 16)])
+		}
+	}
+	return text
+}
+
+func parse(db int, line string) fsm.Command { return command(db, words(strings.Fields(line)...)) }
+
+// longValue returns the commands that make a value of more than a megabyte.
+func (w *world) longValue(name string) (commands []fsm.Command) {
+	db := w.rng.IntN(databases)
+	add := func(format string, args ...any) { commands = append(commands, parse(db, fmt.Sprintf(format, args...))) }
+	format := pick(w.rng, "APPEND %s %s", "RPUSH %s %s", "SADD %s %s", "HSET %s %s 1", "ZADD %s 1 %s", "XADD %s * f %s")
+	for i := range 20 {
+		add(format, name, fmt.Sprint(i, strings.Repeat("x", 56_000)))
+	}
+	add("XGROUP CREATE %s g 0", name) // the other types refuse these three
+	add("XREADGROUP GROUP g c COUNT 3 STREAMS %s >", name)
+	add("XTRIM %s MAXLEN 19", name)
+	if w.chance(0.5) {
+		add("PEXPIRE %s %d", name, pick(w.rng, 1000, 3_600_000))
+	}
+	return commands
+}

@@ -1,0 +1,120 @@
+package transfers
+
+import (
+	"flag"
+	"io"
+	"math/rand/v2"
+	"regexp"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"time"
+
+	"redoubt/fsm"
+)
+
+var everyByte = flag.Bool("every-byte", false, "cut connections also inside commands and replies that move no data; takes minutes")
+
+// runSmall runs a small transfer without random faults. inject plans one fault.
+func runSmall(j job, trace io.Writer, inject func(*world)) *world {
+	w := newWorld(plan{
+		job: j, toRedis: true, pause: time.Minute, cutOverSteps: 45, latency: time.Millisecond, writeShare: 1,
+		backlog: unlimited, retention: unlimited, queryBytes: unlimited, scanKeys: 1000, feedCount: 2,
+	}, rand.New(rand.NewPCG(1, 1)), trace)
+	w.run(func() {
+		w.source.apply(parse(0, "SET a 1 PX 3600000"), parse(1, "RPUSH list 1"))
+		w.file = w.source.rdb()
+		writes := [][]fsm.Command{
+			{parse(1, "RPUSH list 2")},
+			{parse(1, "RPUSH list 3"), parse(0, "INCR a"), parse(1, "RPUSH list 4")},
+			{parse(1, "LPOP list")},
+		}
+		w.write = func() { // only after the snapshot, so that the changes are in the stream
+			if len(writes) > 0 && len(w.processes) > 0 && w.processes[0].snapshot != nil && w.acceptsWrite() {
+				w.writeAsClient(writes[0])
+				writes = writes[1:]
+			}
+		}
+		inject(w)
+	})
+	return w
+}
+
+// each injects a fault at each of the places. The transfer must succeed at its next try.
+func each(t *testing.T, j job, places []int, inject func(w *world, place int)) {
+	t.Logf("%d places", len(places))
+	for _, place := range places {
+		faulty := func(w *world) { inject(w, place) }
+		if r := runSmall(j, nil, faulty).result; r.Violation != nil || r.Processes > 2 {
+			var trace strings.Builder
+			runSmall(j, &trace, faulty)
+			t.Fatalf("place %d: %d processes, violation: %v\n%s", place, r.Processes, r.Violation, &trace)
+		}
+	}
+}
+
+// cuts collects the places at which the connections of a run are cut, in one direction.
+type cuts struct {
+	places []int
+	bytes  int
+}
+
+// add notes every byte of b, or only the beginning of each line that has one of the types.
+func (c *cuts) add(b []byte, isEveryByte bool, types string) {
+	for i := range b {
+		if isEveryByte || *everyByte || i == 0 || b[i-1] == '\n' && strings.IndexByte(types, b[i]) >= 0 {
+			c.places = append(c.places, c.bytes+i)
+		}
+	}
+	c.bytes += len(b)
+}
+
+// Connections are cut after every byte where data moves: in the snapshot, the stream, the feed, and the
+// transactions with data and their replies. Elsewhere they are cut before every command and reply.
+func TestEveryInterruption(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // each run allocates buffers that it hardly uses
+	hasData := regexp.MustCompile(`(?s)(RESTORE|RPUSH|LPOP).*\nEXEC\r\n$|SYNC\r|\nBLOCK\r`)
+	for _, j := range []job{load, migrate, follow, export} {
+		var requests, replies cuts
+		movesData, streamed := map[*conn]bool{}, ""
+		whole := runSmall(j, nil, func(w *world) {
+			w.carried = func(c *conn, b []byte, isRequest bool) {
+				if isRequest {
+					movesData[c] = hasData.Match(b) || c.sent >= 0
+					requests.add(b, movesData[c], "*")
+				} else if replies.add(b, movesData[c], "+-:$*"); movesData[c] {
+					streamed += string(b)
+				}
+			}
+		})
+		if r := whole.result; r.Violation != nil || r.Processes != 1 || (j == migrate || j == follow) && !strings.Contains(streamed, "LPOP") {
+			t.Fatalf("%s without a fault: %+v, after %q", j, r, streamed)
+		}
+		steps := make([]int, whole.steps)
+		for i := range steps {
+			steps[i] = i
+		}
+		t.Run(string(j)+"/a request is cut", func(t *testing.T) {
+			each(t, j, requests.places, func(w *world, n int) { w.requestBytes = n })
+		})
+		t.Run(string(j)+"/a reply is cut", func(t *testing.T) {
+			each(t, j, replies.places, func(w *world, n int) { w.replyBytes = n })
+		})
+		t.Run(string(j)+"/the process dies", func(t *testing.T) {
+			each(t, j, steps, func(w *world, n int) { w.after(n, w.killAll) })
+		})
+	}
+}
+
+func TestFileCutAfterEveryByte(t *testing.T) {
+	whole := runSmall(load, nil, func(*world) {}).file
+	for n := range whole {
+		w := runSmall(load, nil, func(w *world) {
+			w.file = whole[:n]
+			w.after(2, func() { w.file = whole }) // for the second process
+		})
+		if r := w.result; r.Violation != nil || r.Processes != 2 {
+			t.Fatalf("%d of %d bytes: %+v, want a failure and then a success", n, len(whole), r)
+		}
+	}
+}
