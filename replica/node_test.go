@@ -198,7 +198,12 @@ func TestAnyNodeAcceptsAnyCommand(t *testing.T) {
 // A write that arrives while there is no connection to the leader is sent when there is one. The
 // client does not get an UNCERTAIN error after a timeout.
 func TestProposalWaitsForTheLink(t *testing.T) {
-	g := newGroup(t, 3, func(c *Config) { c.PeerAddr = "" }) // otherwise the leader would find the node there
+	g := newGroup(t, 3, func(c *Config) {
+		c.PeerAddr = "" // otherwise the leader would find the node there
+		if c.Identity.NodeID != "n1" {
+			c.ElectionTicks = 1_000_000 // otherwise a probe would find the lost write
+		}
+	})
 	g.want(0, "+OK\r\n", "SET a 1")
 	leader := g.leader()
 	follower := (leader + 1) % 3
