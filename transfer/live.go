@@ -168,6 +168,7 @@ func (r *live) begin() error {
 	if err := t.takeOver(); err != nil {
 		return err
 	}
+	r.hasOwned = true
 	isNamed, err := t.isNamed()
 	switch {
 	case err != nil:
@@ -183,7 +184,6 @@ func (r *live) begin() error {
 	if _, err := t.commit(nil, t.mark); err != nil {
 		return err
 	}
-	r.hasOwned = true
 	return r.source.seek(t.mark.position)
 }
 
