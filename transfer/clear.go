@@ -21,6 +21,7 @@ func (h holdings) name() string { return fmt.Sprintf("%08x", uint32(hashOf(h.sum
 // survey reads the libraries and all keys, or only the first page of each database. Of that
 // page, it reads only the names of long values.
 func (t *target) survey(readsAll bool) (h holdings, err error) {
+	restarts := t.restarts
 	libraries, err := t.libraries()
 	if err != nil {
 		return h, err
@@ -37,6 +38,9 @@ func (t *target) survey(readsAll bool) (h holdings, err error) {
 		if err := t.surveyDatabase(&h, db, readsAll); err != nil {
 			return h, err
 		}
+	}
+	if t.restarts != restarts { // the scan may have missed keys
+		return t.survey(readsAll)
 	}
 	return h, nil
 }
