@@ -49,8 +49,8 @@ return released`
 func (t *target) release() error {
 	released := int64(0)
 	// A pass may miss a key that a client renames or moves, so repeat until a pass finds nothing.
-	for before, restarts := int64(-1), 0; released != before || restarts != t.restarts; {
-		before, restarts = released, t.restarts
+	for before := int64(-1); released != before; {
+		before = released
 		now, err := t.askInfo()
 		if err != nil {
 			return err

@@ -36,7 +36,13 @@ var errMarkChanged = errors.New("the position at the target has changed")
 
 func newTarget(p *process, key string) *target {
 	t := &target{link: link{process: p, Server: p.Target}, key: key, owner: p.World.NewID()}
-	t.accept = func(found info) error { return found.sameCluster(t.info) }
+	t.accept = func(found info) error {
+		// A release does not depend on the mark, so only this check keeps it from another server.
+		if t.mark.state == releasing && t.mark.owner == t.owner && !found.isRedoubt() && found["run_id"] != t.info["run_id"] {
+			return refuse("another Redis process answers now, and the release is not complete: run redoubt follow --release at the Redis that has the data")
+		}
+		return found.sameCluster(t.info)
+	}
 	return t
 }
 
