@@ -69,6 +69,7 @@ func harmfulFaults() []fault {
 // chooseFaults leaves out most kinds, so that faults do not hide each other.
 func (w *world) chooseFaults() {
 	w.faultsLeft, w.faultShare, w.lateSteps = 1+w.rng.IntN(12), pick(w.rng, 0.003, 0.01, 0.05), pick(w.rng, 0, 3, 12)
+	w.isHarmed = w.job == follow && w.retention < unlimited
 	harmless, harmful := harmlessFaults(), harmfulFaults()
 	w.kinds = append(w.kinds, harmless[pick(w.rng, 0, 1, 2, 2)])
 	for range w.rng.IntN(4) {
@@ -90,7 +91,7 @@ func (w *world) injectFault() {
 	}
 	f := pick(w.rng, w.kinds...)
 	if w.handedOver != nil || w.isLoaded { // what happens to the data from now on does not concern the transfer
-		f = w.kinds[0]
+		f = pick(w.rng, w.kinds[0], fault{"failover", func(w *world) { w.failover(w.target) }})
 	}
 	w.tracef("fault: %s", f.name)
 	w.result.Faults++
@@ -103,7 +104,7 @@ func (w *world) injectFault() {
 func (w *world) heal() {
 	w.tracef("the faults end")
 	w.faults = noFaults()
-	w.isHealed = true
+	w.isHealed, w.retention = true, unlimited
 	w.target.fullUntil = time.Time{}
 	for _, s := range w.servers {
 		w.names[s.name], s.refusesUntil = s, time.Time{}
@@ -160,11 +161,13 @@ func (w *world) mayChangeTarget() bool {
 	return !w.isCuttingOver()
 }
 
+const noEviction = "REDOUBT SET maxmemory-policy noeviction maxmemory 0"
+
 func (w *world) evict(s *server) {
 	if s == w.source && w.acceptsWrite() || s == w.target && w.mayChangeTarget() {
 		w.isEvicted = true
-		s.do(0, "REDOUBT", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", fmt.Sprint(1+s.store.MemoryBytes()*3/4))
-		s.do(0, "REDOUBT", "SET", "maxmemory-policy", "noeviction", "maxmemory", "0")
+		s.apply(parse(0, fmt.Sprint("REDOUBT SET maxmemory-policy allkeys-random maxmemory ", 1+s.store.MemoryBytes()*3/4)))
+		s.apply(parse(0, noEviction))
 	}
 }
 
@@ -206,7 +209,7 @@ func (w *world) mislead() {
 	if w.job == export || w.chance(0.6) {
 		if other = w.names["other-"+s.name]; other == nil {
 			other = w.newServer("other-"+s.name, s.isRedis)
-			other.do(0, "SET", "a", foreign)
+			other.do(0, "SET", "a", map[*server]string{w.source: "other", w.target: foreign}[s])
 		}
 	}
 	w.tracef("%s leads to %s", s.name, other.name)

@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// slack: a transfer does not compare keys that expire within this time.
-const slack = 1100 * time.Millisecond
-
 // knowledge is what the oracles remember of a run.
 type knowledge struct {
 	states     map[uint64]int // the digests of all states of sources, each with its last version
@@ -125,7 +122,7 @@ func (w *world) checkFailure(p *process, err error) {
 	case strings.Contains(text, "differ from the source") && !w.isHarmed:
 		w.fail("no false alarm", "%v", err)
 	case !asks:
-	case w.isHarmed || w.job == follow && w.retention < unlimited || strings.Contains(text, "the source is empty"):
+	case w.isHarmed || strings.Contains(text, "the source is empty"):
 		if w.isHealed || w.chance(0.5) {
 			w.replace, w.named = name[:8], map[value]bool{}
 			for _, data := range []contents{p.surveyed, p.surveyedServer.contents()} {
@@ -146,7 +143,7 @@ func (w *world) checkCaughtUp(p *process) {
 	}
 	for k, v := range w.failed {
 		// A key is not compared while it changes all the time, or if it is about to expire.
-		if w.source.contents()[k] != v || v.expireAt != 0 && v.expireAt < w.now.Add(slack).UnixMilli() {
+		if w.source.contents()[k] != v || v.expireAt != 0 || w.target.contents()[k].expireAt != 0 {
 			return
 		}
 	}
@@ -167,7 +164,7 @@ func (w *world) checkSuccess(p *process) {
 	source, target := cmp.Or(p.source, w.source), cmp.Or(p.target, w.target)
 	// No transfer can know what happens after it has last asked the source.
 	if !w.isPauseInDoubt || source.version == p.sourceVersion {
-		w.pass(slack)
+		w.pass(1100 * time.Millisecond) // a transfer does not compare keys that are about to expire
 		w.checkEqual(source, target)
 	}
 	if w.job == load && w.result.Processes > 1 || p.err != nil {

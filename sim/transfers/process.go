@@ -77,6 +77,7 @@ func (p *process) main() error {
 	w.tracef("%s begins: replace %q, until caught up %v", p.name, o.Replace, o.UntilCaughtUp)
 	switch {
 	case w.handedOver != nil:
+		w.names["target"], o.Target = w.target, p.server(p.target) // the user names the server that has the data
 		return transfer.Release(ctx, o)
 	case w.job == migrate:
 		return transfer.Migrate(ctx, o)

@@ -77,7 +77,7 @@ func (s *server) restart(entries int) {
 		n.boot, n.pausedUntil, n.feedFrom = n.boot+1, time.Time{}, uint64(entries)
 	}
 	s.data = nil
-	s.apply()
+	s.apply(parse(0, noEviction))
 	if s.history = s.store.History(); s.isRedis {
 		s.history = strings.Repeat(s.history, 3)[:40]
 	}
