@@ -253,7 +253,8 @@ func (s *redisSource) drain(wait time.Duration) error {
 	if s.since(s.ackedAt) >= time.Second { // without this, the source closes the connection
 		s.ackedAt = s.World.Now()
 		conn.SetTimeout(s.Timeout)
-		conn.Send("REPLCONF", "ACK", decimal(s.taken.offset))
+		// With the real offset, WAIT would count us as a copy, and FAILOVER could make us the master.
+		conn.Send("REPLCONF", "ACK", "0")
 		if err := conn.Flush(); err != nil {
 			return classify(err)
 		}
