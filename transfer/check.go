@@ -112,6 +112,25 @@ func (t *target) check(rights string) error {
 	return t.checkRights(rights, t.key)
 }
 
+// checkLoop returns an error if the source is a copy of the target. Each change would return to its
+// origin and be executed again, for ever.
+func checkLoop(source, target *link) error {
+	replies, err := source.ask(selectDB(0), []string{"GET", FollowKey}, []string{"GET", MigrateKey})
+	if err != nil {
+		return err
+	}
+	for i, remedy := range []string{
+		"run redoubt follow --to redis://" + source.addr + " --release first",
+		"end the import with its cut-over first, or stop it and delete the key " + MigrateKey,
+	} {
+		m := parseMark(replies[i+1].Str)
+		if m.history != "" && m.state != ended && (m.history == target.info.history() || relationOf(target.info, m.position) != isOther) {
+			return refuse("%s is a copy of %s, so each change would go round in a loop: %s", source.addr, target.addr, remedy)
+		}
+	}
+	return nil
+}
+
 // checkRoom returns an error if the target cannot hold a snapshot.
 func (t *target) checkRoom(s *snapshot) error {
 	if err := t.needsDatabase(s.highestDB); err != nil {

@@ -117,6 +117,9 @@ func (r *live) check() error {
 	if from.info.isRedoubt() && from.info.history() == to.info.history() {
 		return refuse("%s is a node of the source itself: name another server", to.addr)
 	}
+	if err := checkLoop(from, &to.link); err != nil {
+		return err
+	}
 	if dbs := from.info.databases(); len(dbs) > 0 {
 		if err := to.needsDatabase(dbs[len(dbs)-1]); err != nil {
 			return err
