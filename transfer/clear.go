@@ -14,9 +14,12 @@ type holdings struct {
 
 func (h holdings) isEmpty() bool { return h.keys == 0 && h.libraries == 0 }
 
-// name is what a person must give to delete the data. It changes when keys come or go, and when one
-// of the keys that were read changes. So a flag that stays in a script does not delete other data.
-func (h holdings) name() string { return fmt.Sprintf("%08x", uint32(hashOf(h.sum+uint64(h.keys)))) }
+// nameOf returns what a person must give to delete the data. It changes with the position, when keys
+// come or go, and when one of the keys that were read changes. So a flag that stays in a script does
+// not delete other data.
+func (t *target) nameOf(h holdings) string {
+	return fmt.Sprintf("%08x", uint32(hashOf(h.sum+uint64(h.keys), []byte(t.mark.history), []byte(decimal(t.mark.offset)))))
+}
 
 // survey reads the libraries and all keys, or only the first page of each database. Of that
 // page, it reads only the names of long values.
@@ -71,6 +74,9 @@ func (t *target) surveyDatabase(h *holdings, db int, readsAll bool) error {
 		}
 		if cursor = next; !readsAll && len(seen) >= pageKeys {
 			size, err := t.askIn(db, "DBSIZE")
+			if db == 0 && t.mark != (mark{}) {
+				seen[hashOf(0, []byte(t.key))] = true
+			}
 			h.keys += max(size.Int-int64(len(seen)), 0)
 			return err
 		}
@@ -94,7 +100,7 @@ func (t *target) clearing(why string, isOurs bool) ([]command, error) {
 		return nil, err
 	case h.isEmpty() && t.mark.state != copying: // a copy may have left a temporary key
 		return nil, nil
-	case h.name() == t.Replace:
+	case t.nameOf(h) == t.Replace:
 		return flush, nil
 	case (isOurs || h.isEmpty()) && t.usesImportMode:
 		return []command{in(0, "REDOUBT", "IMPORT", "FLUSH")}, nil
@@ -108,7 +114,7 @@ func (t *target) clearing(why string, isOurs bool) ([]command, error) {
 		why += ", and its keys were changed since"
 	}
 	if t.Confirm != nil && t.Confirm(fmt.Sprintf("%s: %s. Delete its %d keys and %d libraries?", t.addr, why, h.keys, h.libraries)) {
-		t.Replace = h.name()
+		t.Replace = t.nameOf(h)
 		return flush, nil
 	}
 	return nil, t.refuseToDelete(why, h)
@@ -116,7 +122,7 @@ func (t *target) clearing(why string, isOurs bool) ([]command, error) {
 
 func (t *target) refuseToDelete(why string, h holdings) error {
 	return refuse("%s: %s. Nothing was deleted. It has %d keys and %d libraries: --replace=%s deletes exactly these and copies the source",
-		t.addr, why, h.keys, h.libraries, h.name())
+		t.addr, why, h.keys, h.libraries, t.nameOf(h))
 }
 
 // isNamed reports whether the user has named the data of the target, to get a new copy.
@@ -125,7 +131,7 @@ func (t *target) isNamed() (bool, error) {
 		return false, nil
 	}
 	h, err := t.survey(false)
-	return h.name() == t.Replace, err
+	return t.nameOf(h) == t.Replace, err
 }
 
 // clear executes the commands of clearing, and marks the target as an unfinished copy.

@@ -294,5 +294,5 @@ func (r *live) advise(differences error) error {
 		return errors.Join(differences, err)
 	}
 	return refuse("%v. Make them equal and run this command again, or go on with --ignore-differences, or copy everything again with --replace=%s",
-		differences, h.name())
+		differences, r.target.nameOf(h))
 }

@@ -36,3 +36,25 @@ func TestLoopsAreRefused(t *testing.T) {
 	p.migrate("--cut-over", "--pause", "0").ends(exitOK)
 	p.begin(follow...).ends(exitOK)
 }
+
+// TestNameDeletesOnlyOnce leaves --replace=NAME in a service. The new copy has the same keys as the
+// data that was named.
+func TestNameDeletesOnlyOnce(t *testing.T) {
+	p := newTwoServers(t)
+	follow := []string{"follow", "--to", "redis://" + p.redisAddr, "--until-caught-up"}
+	const fill = "for i = 1, 20000 do redis.call('SET', i, 1) end"
+	createAnew := func() {
+		p.testCluster = newCluster(t, 1, "--changes-retention", "1gb")
+		p.startAll()
+		p.nodeAddr = p.nodes[0].addr
+	}
+	must(t, p.node, "EVAL", fill, "0")
+	p.begin(follow...).ends(exitOK)
+	createAnew()
+	must(t, p.dialled(p.nodeAddr), "EVAL", fill, "0")
+	follow = append(follow, replaceFlagIn(t, p.begin(follow...).ends(exitError, "It has 20000 keys")))
+	p.begin(follow...).ends(exitOK)
+	createAnew()
+	p.begin(follow...).ends(exitError, "Nothing was deleted")
+	wantReply(t, p.redis, "DBSIZE", "20001")
+}
