@@ -42,6 +42,7 @@ func (r *live) follow() (err error) {
 			err = r.advance(idleWait)
 			r.measureLag()
 		}
+		r.sayIgnored()
 		// A comparison goes on after a difference, so that all are named at once.
 		if failed := r.verdict(); err == nil && failed != nil && r.compare == nil {
 			err = r.advise(failed)
@@ -51,6 +52,13 @@ func (r *live) follow() (err error) {
 		}
 	}
 	return errors.Join(r.ctx.Err(), r.confirm())
+}
+
+// sayIgnored names the first differences when they are found, because a cut-over may never come.
+func (r *live) sayIgnored() {
+	for ; r.IgnoreDifferences && r.named < len(r.differences.first); r.named++ {
+		r.say("differs from the source: %s", r.differences.first[r.named])
+	}
 }
 
 // advance applies the next piece.

@@ -68,6 +68,7 @@ type live struct {
 	lag      lag
 
 	changes, leftOut int64
+	named            int      // number of differences that were shown
 	stays            []string // lines about users and settings
 }
 
@@ -89,6 +90,9 @@ func (r *live) run() error {
 		if errors.Is(err, errRestart) || errors.Is(err, errMarkChanged) {
 			err = r.ctx.Err()
 		}
+	}
+	if r.IgnoreDifferences && r.differences.count > 0 && (r.compare == nil || err != errDone) { // a cut-over has said it
+		r.Output.Result(fmt.Sprintf("%d keys or libraries differ from the source: %s", r.differences.count, &r.differences))
 	}
 	if r.leftOut > 0 {
 		r.Output.Result(fmt.Sprintf("%d commands of modules were left out", r.leftOut))
@@ -242,7 +246,7 @@ func (r *live) copy(why string, isOurs bool) error {
 	if err != nil {
 		return err
 	}
-	r.hasOwned, r.differences = true, names{}
+	r.hasOwned, r.differences, r.named = true, names{}, 0
 	l := &loader{target: t, snapshot: s, next: t.mark}
 	if err := l.run("copied"); err != nil {
 		return err

@@ -71,6 +71,8 @@ func runImport(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		err = errors.New("import needs a FILE, or - for standard input, or --backup, or --from")
 	case stored.from == "" && stored.until != backup.Until{}:
 		err = errors.New("--until belongs to --backup")
+	case *from == "" && (live.cutsOver || live.ignoresDifferences || live.replace.name != ""):
+		err = errors.New("--cut-over, --ignore-differences and --replace=NAME belong to --from")
 	case *from != "" && err == nil:
 		source, err = parseSource(*from)
 	}

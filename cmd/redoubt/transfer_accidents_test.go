@@ -58,3 +58,19 @@ func TestNameDeletesOnlyOnce(t *testing.T) {
 	p.begin(follow...).ends(exitError, "Nothing was deleted")
 	wantReply(t, p.redis, "DBSIZE", "20001")
 }
+
+func TestIgnoredDifferencesAreNamed(t *testing.T) {
+	p := newTwoServers(t)
+	follow := []string{"follow", "--to", "redis://" + p.redisAddr, "--ignore-differences"}
+	must(t, p.node, "HSETEX", "in the copy", "EX", "1000", "FIELDS", "1", "f", "v")
+	p.begin(append(follow, "--until-caught-up")...).ends(exitOK, `"in the copy"`, "1 keys or libraries differ")
+	must(t, p.redis, "SET", "later", "x")
+	r := p.begin(follow...).says("in step")
+	must(t, p.node, "RPUSH", "later", "a")
+	r.says(`"later"`).stop()
+
+	// These flags would do nothing, or hide that keys are missing.
+	for _, flag := range []string{"--ignore-differences", "--cut-over", "--replace=0123abcd"} {
+		p.begin("import", "dump.rdb", flag).ends(exitUsage, "--from")
+	}
+}
