@@ -135,6 +135,9 @@ func (l *loader) run(verb string) error {
 
 func (l *loader) entry(e *rdb.Entry) error {
 	k := key{e.DB, string(e.Key)}
+	if l.snapshot.isStandby {
+		e.ExpireAt = withoutDelay(e.ExpireAt)
+	}
 	switch {
 	case e.Library != nil:
 		return l.library(string(e.Library))
@@ -144,7 +147,7 @@ func (l *loader) entry(e *rdb.Entry) error {
 	case e.Module != "":
 		l.modules++
 		return nil
-	case k.name == l.key: // the source was a target itself
+	case k.name == l.key, k == key{0, FollowKey}: // the source was a target itself
 		return nil
 	case e.Long():
 		return l.long(k, e)

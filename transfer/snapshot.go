@@ -18,6 +18,8 @@ type snapshot struct {
 	highestDB int
 	bytes     int64 // of all names and values, without compression
 	long      map[key]longValue
+	// isStandby: the file is from a target of Follow, so its expiries are delayed.
+	isStandby bool
 }
 
 // longValue is what must be known about a value before it is built in parts.
@@ -49,6 +51,7 @@ func (s *snapshot) add(e *rdb.Entry) {
 	// The target refuses a short value that is damaged. A long one makes the file fail.
 	c, stream, err := contentOf(e.Value)
 	s.keys++
+	s.isStandby = s.isStandby || e.DB == 0 && string(e.Key) == FollowKey
 	s.highestDB = max(s.highestDB, e.DB)
 	s.bytes += int64(len(e.Key)) + c.bytes
 	if !e.Long() || err != nil {

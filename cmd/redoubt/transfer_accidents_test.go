@@ -74,3 +74,17 @@ func TestIgnoredDifferencesAreNamed(t *testing.T) {
 		p.begin("import", "dump.rdb", flag).ends(exitUsage, "--from")
 	}
 }
+
+// TestFileOfAStandby: the file has the delayed expiries and the mark of follow.
+func TestFileOfAStandby(t *testing.T) {
+	p := newTwoServers(t)
+	must(t, p.node, "SET", "short", "v", "PXAT", "4000000000000")
+	must(t, p.node, "SET", "long", strings.Repeat("v", 2<<20), "PXAT", "4000000000000")
+	p.begin("follow", "--to", "redis://"+p.redisAddr, "--until-caught-up").ends(exitOK)
+	must(t, p.redis, "SAVE")
+	must(t, p.node, "FLUSHALL")
+	p.begin("import", p.dir+"/dump.rdb").ends(exitOK, "imported 2 keys")
+	wantReply(t, p.node, "PEXPIRETIME short", "4000000000000")
+	wantReply(t, p.node, "PEXPIRETIME long", "4000000000000")
+	wantReply(t, p.node, "DBSIZE", "2")
+}
