@@ -1,10 +1,10 @@
 package transfer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -149,11 +149,18 @@ func (t *target) fitting(commands []command) int {
 func (r *live) execute(commands []command, next mark) error {
 	replies, err := r.target.commit(commands, next)
 	var refused refusedError
-	for !r.isStandby && errors.As(err, &refused) && strings.Contains(err.Error(), "ERR unknown command") {
-		if !r.SkipModules {
+	for !r.isStandby && errors.As(err, &refused) && isUnknown(err) {
+		name, before := commands[refused.index].name(), len(commands)
+		switch isBuiltIn, failed := r.source.client().isBuiltIn(name); {
+		case failed != nil:
+			return failed
+		case isBuiltIn: // it changes ordinary keys, and a comparison would not know which
+			h, failed := r.target.survey(false)
+			return cmp.Or(failed, refuse("%v. This is no command of a module, so it cannot be left out. "+
+				"Change the clients that send it, and copy everything again with --replace=%s", err, r.target.nameOf(h)))
+		case !r.SkipModules:
 			return fmt.Errorf("%w. --skip-modules leaves such commands out", err)
 		}
-		name, before := commands[refused.index].name(), len(commands)
 		commands = slices.DeleteFunc(slices.Clone(commands), func(c command) bool { return c.name() == name })
 		r.leftOut += int64(before - len(commands))
 		replies, err = r.target.commit(commands, next)

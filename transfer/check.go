@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
+	"redoubt/resp"
 )
 
 // The commands that a transfer needs, with arguments that do no harm in a transaction that is never
@@ -39,7 +40,7 @@ func (l *link) checkRights(rights, ownKey string) error {
 		commands = append(commands, strings.Fields(strings.ReplaceAll(text+" ", " k ", " "+ownKey+" ")))
 	}
 	var missing []string
-	reason := ""
+	reason, unknown := "", ""
 	err := l.insist(func() error {
 		defer l.close()
 		if _, err := l.demand([]string{"MULTI"}); err != nil {
@@ -55,13 +56,38 @@ func (l *link) checkRights(rights, ownKey string) error {
 			if err = lost; code(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
 				missing, reason = append(missing, commands[i][0]), v.Str
 			}
+			if isUnknown(v.Err()) && slices.Contains([]string{"CLIENT", "EVAL", "RESTORE", "SCAN"}, commands[i][0]) { // every version has these
+				unknown = commands[i][0]
+			}
 		}
 		return classify(err)
 	})
-	if err == nil && missing != nil {
+	switch {
+	case err != nil:
+		return err
+	case missing != nil:
 		return refuse("%s: the user lacks the right to %s (%s): add it with ACL SETUSER, or use another user", l.addr, strings.Join(missing, ", "), reason)
+	case unknown == "CLIENT":
+		return refuse("%s does not know CLIENT, so it cannot hold back writes: use --pause 0, and stop the clients that write before the cut-over", l.addr)
+	case unknown != "":
+		return refuse("%s does not know %s: remove its rename-command, or use another server", l.addr, unknown)
 	}
-	return err
+	return nil
+}
+
+func isUnknown(err error) bool {
+	return err != nil && strings.Contains(err.Error(), "ERR unknown command")
+}
+
+// isBuiltIn reports whether the server says that a command does not belong to a module. Commands for
+// debugging, such as PFDEBUG, do not count: they change no contents.
+func (l *link) isBuiltIn(name string) (bool, error) {
+	replies, err := l.ask([]string{"COMMAND", "INFO", name})
+	if err != nil {
+		return false, err
+	}
+	flags := at(at(replies[0], 0), 2).Array
+	return len(flags) > 0 && !slices.ContainsFunc(flags, func(v resp.Value) bool { return v.Str == "module" || v.Str == "admin" }), nil
 }
 
 // settings returns the settings with these names that the server shows. Some servers forbid CONFIG.

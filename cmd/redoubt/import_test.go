@@ -24,11 +24,12 @@ func startRedis(t *testing.T, dir string) *resp.Client {
 }
 
 // runRedis starts a Redis with the data in dir, and returns its address.
-func runRedis(t *testing.T, dir string) (addr string) {
+func runRedis(t *testing.T, dir string, settings ...string) (addr string) {
 	t.Helper()
 	addr = freePorts(t, 1)[0]
 	_, port, _ := strings.Cut(addr, ":")
 	cmd := exec.Command(tool(t, "redis-server"), "--port", port, "--dir", dir, "--save", "", "--rdbcompression", "no", "--enable-debug-command", "yes")
+	cmd.Args = append(cmd.Args, settings...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

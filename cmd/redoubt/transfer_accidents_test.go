@@ -88,3 +88,24 @@ func TestFileOfAStandby(t *testing.T) {
 	wantReply(t, p.node, "PEXPIRETIME long", "4000000000000")
 	wantReply(t, p.node, "DBSIZE", "2")
 }
+
+// TestCommandsThatAServerLacks: providers remove commands, and newer versions add some.
+func TestCommandsThatAServerLacks(t *testing.T) {
+	p := newTwoServers(t)
+	must(t, p.node, "SET", "a", "1")
+	addr, redis := quickRedis(t, t.TempDir(), "--rename-command", "EVAL", "")
+	p.begin("follow", "--to", "redis://"+addr, "--cut-over").ends(exitError, "does not know EVAL")
+	wantReply(t, redis, "DBSIZE", "0")
+
+	must(t, p.node, "FLUSHALL")
+	p.redisAddr, p.redis = quickRedis(t, t.TempDir(), "--rename-command", "CLIENT", "", "--rename-command", "MSET", "NEWSET")
+	must(t, p.redis, "SET", "a", "1")
+	p.migrate("--cut-over").ends(exitError, "--pause 0")
+	wantReply(t, p.node, "DBSIZE", "0")
+
+	r := p.migrate("--pause", "0", "--skip-modules").says("in step")
+	must(t, p.redis, "NEWSET", "a", "2")
+	said := r.ends(exitError, "no command of a module")
+	p.migrate("--pause", "0", "--cut-over", replaceFlagIn(t, said)).ends(exitOK)
+	wantReply(t, p.node, "GET a", `"2"`)
+}

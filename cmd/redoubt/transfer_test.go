@@ -35,9 +35,9 @@ func newTwoServers(t *testing.T, settings ...string) *twoServers {
 	return p
 }
 
-func quickRedis(t *testing.T, dir string) (string, *resp.Client) {
+func quickRedis(t *testing.T, dir string, settings ...string) (string, *resp.Client) {
 	t.Helper()
-	addr := runRedis(t, dir)
+	addr := runRedis(t, dir, settings...)
 	c := dialRedis(t, addr)
 	must(t, c, "CONFIG", "SET", "repl-diskless-sync-delay", "0", "repl-ping-replica-period", "1")
 	return addr, c
