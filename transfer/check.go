@@ -190,6 +190,9 @@ func nameWhatStays(source, target *link) (lines []string, err error) {
 			return nil, err
 		}
 	}
+	if !source.info.isRedoubt() && source.info["cluster_enabled"] == "1" {
+		lines = append(lines, "The source is a node of a Redis Cluster: the target gets only the keys of this shard.")
+	}
 	lacking := slices.DeleteFunc(slices.Clone(users[0]), func(user string) bool { return slices.Contains(users[1], user) })
 	if len(users[0]) > 0 && len(users[1]) > 0 && len(lacking) > 0 {
 		lines = append(lines, fmt.Sprintf("The target lacks the users %q: create them with ACL SETUSER.", lacking))

@@ -164,6 +164,7 @@ func (r *live) scanSome() error {
 		c.scans = c.scans[1:]
 	}
 	if s.ofTarget {
+		keys = slices.DeleteFunc(keys, func(k key) bool { return k.name == r.target.key }) // a shard would answer MOVED
 		exist, err := r.source.client().askEach(keys, []string{"EXISTS"})
 		if err != nil {
 			return err

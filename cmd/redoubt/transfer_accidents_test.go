@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net"
 	"strings"
 	"testing"
 )
@@ -108,4 +109,22 @@ func TestCommandsThatAServerLacks(t *testing.T) {
 	said := r.ends(exitError, "no command of a module")
 	p.migrate("--pause", "0", "--cut-over", replaceFlagIn(t, said)).ends(exitOK)
 	wantReply(t, p.node, "GET a", `"2"`)
+}
+
+// TestSourceIsAShard: the Redis refuses to read the name of the marks, whose slots it does not have.
+func TestSourceIsAShard(t *testing.T) {
+	p := newTwoServers(t)
+	shard := func(from, to string) (bus string) {
+		_, bus, _ = net.SplitHostPort(freePorts(t, 1)[0])
+		p.redisAddr, p.redis = quickRedis(t, t.TempDir(), "--cluster-enabled", "yes", "--cluster-port", bus)
+		must(t, p.redis, "CLUSTER", "ADDSLOTSRANGE", from, to)
+		return bus
+	}
+	bus := shard("8001", "16383")
+	host, port, _ := net.SplitHostPort(p.redisAddr)
+	shard("0", "8000")
+	must(t, p.redis, "CLUSTER", "MEET", host, port, bus)
+	p.await("the slots", func() bool { return strings.Contains(must(t, p.redis, "CLUSTER", "INFO").Str, "cluster_state:ok") })
+	must(t, p.redis, "SET", "b", "1")
+	p.migrate("--cut-over").ends(exitOK, "only the keys of this shard")
 }
