@@ -39,15 +39,16 @@ func (r *live) follow() (err error) {
 		case r.compare != nil && r.skip == 0:
 			err = r.towardsCutOver()
 		default:
-			err = r.advance(idleWait)
-			r.measureLag()
+			if err = r.advance(idleWait); err == nil {
+				err = r.measureLag()
+			}
 		}
 		r.sayIgnored()
 		// A comparison goes on after a difference, so that all are named at once.
 		if failed := r.verdict(); err == nil && failed != nil && r.compare == nil {
 			err = r.advise(failed)
 		}
-		if err != nil {
+		if err != nil && !errors.Is(err, r.ctx.Err()) {
 			return err
 		}
 	}
@@ -201,7 +202,7 @@ type lag struct {
 }
 
 // measureLag asks for the head of the source every second, and sees when the target reaches it.
-func (r *live) measureLag() {
+func (r *live) measureLag() error {
 	l := &r.lag
 	if r.applied.offset < l.head {
 		l.behind = r.since(l.askedAt)
@@ -222,11 +223,11 @@ func (r *live) measureLag() {
 			l.behind = time.Second
 		}
 	}
-	_ = r.step(r.progress) // follow looks at the context
+	return r.step(r.progress)
 }
 
 func (r *live) progress() string {
-	if r.compare != nil {
+	if r.compare != nil && r.compare.scans != nil {
 		return fmt.Sprintf("%d keys compared, %d changed keys wait", r.compare.keys, r.compare.changed.len())
 	}
 	return fmt.Sprintf("%d changes, %.1f s behind", r.changes, r.lag.behind.Seconds())

@@ -263,15 +263,7 @@ func (r *live) copy(why string, isOurs bool) error {
 
 // receiveSnapshot returns an intact snapshot, and its position.
 func (r *live) receiveSnapshot(file *spool, isOurs bool) (s *snapshot, at position, err error) {
-	t, show := r.target, r.receiving(file)
-	whole, err := r.source.snapshot(file, func() error {
-		if isOurs && t.lease > 0 && r.since(t.writtenAt) > t.lease/10 {
-			if _, err := t.commit(nil, t.mark); err != nil {
-				return err
-			}
-		}
-		return show()
-	})
+	whole, err := r.source.snapshot(file, r.receiving(file))
 	if errors.Is(err, errRestart) {
 		err = refuse("%s has other data than a moment ago: it was restarted, or its address leads to another server. The target was not changed", r.source.client().addr)
 	}
@@ -285,7 +277,7 @@ func (r *live) receiveSnapshot(file *spool, isOurs bool) (s *snapshot, at positi
 		return s, at, err
 	}
 	// The address may have led to another server since the mark was checked.
-	if relation, err := r.source.relation(t.mark.position); err != nil || relation >= isOlder {
+	if relation, err := r.source.relation(r.target.mark.position); err != nil || relation >= isOlder {
 		return nil, at, errors.Join(err, errRestart)
 	}
 	return s, at, nil

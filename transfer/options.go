@@ -100,6 +100,8 @@ type process struct {
 	patience time.Duration
 	// receive takes what the source has sent. It is called before each round trip.
 	receive func()
+	// keepAlive renews the lease at the target. It is called in every long loop.
+	keepAlive func() error
 
 	differences names
 	shownAt     time.Time
@@ -107,7 +109,7 @@ type process struct {
 }
 
 func newProcess(ctx context.Context, o Options, patience time.Duration) *process {
-	return &process{Options: o, ctx: ctx, patience: patience, receive: func() {}}
+	return &process{Options: o, ctx: ctx, patience: patience, receive: func() {}, keepAlive: func() error { return nil }}
 }
 
 func (p *process) since(t time.Time) time.Duration { return p.World.Now().Sub(t) }
@@ -120,6 +122,9 @@ func (p *process) step(progress func() string) error {
 		p.shownAt = p.World.Now()
 		p.receive()
 		p.Output.Show(progress())
+		if err := p.keepAlive(); err != nil {
+			return err
+		}
 	}
 	return p.ctx.Err()
 }

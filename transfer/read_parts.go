@@ -49,7 +49,7 @@ func (l *link) readInParts(k key) (content, error) {
 // chunkBytes.
 func (r *partReader) get(args ...string) (v resp.Value) {
 	if r.err == nil {
-		r.err = r.ctx.Err()
+		r.err = r.step(func() string { return "reading " + r.key.String() })
 	}
 	if r.err == nil {
 		v, r.err = r.askIn(r.key.db, args...)

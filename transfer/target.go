@@ -43,7 +43,17 @@ func newTarget(p *process, key string) *target {
 		}
 		return found.sameCluster(t.info)
 	}
+	p.keepAlive = t.keepAlive
 	return t
+}
+
+// keepAlive writes the mark again before it expires. Receiving, checking or comparing much data may
+// take longer than the lease.
+func (t *target) keepAlive() (err error) {
+	if t.lease > 0 && t.mark.owner == t.owner && t.since(t.writtenAt) > t.lease/10 {
+		_, err = t.commit(nil, t.mark)
+	}
+	return err
 }
 
 // isOwn reports whether a key is the mark or a temporary key.

@@ -2,6 +2,7 @@ package transfers
 
 import (
 	"flag"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"regexp"
@@ -116,5 +117,21 @@ func TestFileCutAfterEveryByte(t *testing.T) {
 		if r := w.result; r.Violation != nil || r.Processes != 2 {
 			t.Fatalf("%d of %d bytes: %+v, want a failure and then a success", n, len(whole), r)
 		}
+	}
+}
+
+// A comparison writes nothing to the target if the source is idle. The lease must last all the same.
+func TestComparisonThatTakesLongerThanTheLease(t *testing.T) {
+	var began time.Time
+	w := runSmall(migrate, nil, func(w *world) {
+		began, w.write = w.now, func() {}
+		w.latency, w.scanKeys, w.cutOverSteps = 400*time.Millisecond, 1, 0
+		w.source.pingedAt = w.now.Add(time.Hour)
+		for i := range 400 {
+			w.source.apply(parse(0, fmt.Sprintf("SET k%d 1", i)))
+		}
+	})
+	if r := w.result; r.Violation != nil || r.Processes != 1 || w.now.Sub(began) < 2*lease {
+		t.Errorf("%+v after %s", r, w.now.Sub(began))
 	}
 }
