@@ -51,7 +51,9 @@ func (r *live) noteChanges(commands []command) {
 		}
 		for _, k := range command.keys() {
 			w.keys[k] = true
-			c.changed.add(k)
+			if c.scans != nil {
+				c.changed.add(k)
+			}
 		}
 	}
 }

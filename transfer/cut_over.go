@@ -12,10 +12,14 @@ const MinPause = 10 * time.Second
 // errNotQuiet: this attempt of a cut-over has failed, but another one may succeed.
 var errNotQuiet = errors.New("the cut-over is tried again")
 
-// towardsCutOver takes the next step: scan both sides, compare the changed keys in rounds, and cut
-// over when the rounds no longer get shorter.
+// towardsCutOver takes the next step: catch up, scan both sides, compare the changed keys in rounds,
+// and cut over when the rounds no longer get shorter.
 func (r *live) towardsCutOver() (err error) {
 	switch c := r.compare; {
+	case c.scans == nil && !r.lag.isInStep: // otherwise all keys that it catches up with would count as changed
+		if err = r.advance(idleWait); err == nil {
+			err = r.measureLag()
+		}
 	case c.scans == nil || c.restarts != r.restarts():
 		err = r.beginScans()
 	case len(c.scans) > 0:
