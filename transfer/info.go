@@ -31,6 +31,12 @@ func (i info) isAtLeast(major, minor int64) bool {
 	return number(parts[0]) > major || number(parts[0]) == major && number(parts[1]) >= minor
 }
 
+// valkeyVersion returns the first number of the version of Valkey, or 0 for other servers.
+func (i info) valkeyVersion() int64 {
+	major, _, _ := strings.Cut(i["valkey_version"], ".")
+	return number(major)
+}
+
 // databases returns the numbers of the databases with keys, in order.
 func (i info) databases() (dbs []int) {
 	for name, value := range i {

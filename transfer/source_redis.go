@@ -132,7 +132,11 @@ func (s *redisSource) relation(at position) (relation, error) {
 
 // psync asks for the stream after s.received, or for a snapshot. It returns the words of the reply.
 func (s *redisSource) psync(id, next string) ([]string, error) {
-	if _, err := s.replica.demand([]string{"REPLCONF", "capa", "eof", "capa", "psync2"}); err != nil {
+	abilities := []string{"REPLCONF", "capa", "eof", "capa", "psync2"}
+	if s.replica.info.valkeyVersion() >= 9 { // otherwise it uses a format without the expiry of hash fields, and fails
+		abilities = append(abilities, "version", "9.0.0")
+	}
+	if _, err := s.replica.demand(abilities); err != nil {
 		return nil, err
 	}
 	s.replica.conn.Send("PSYNC", id, next)
