@@ -29,7 +29,7 @@ func Open(payload []byte, maxBytes int) (v *Value, ok bool) {
 // not changed. ok is false for a type that this package does not know.
 func OpenAnyVersion(payload []byte, maxBytes int) (v *Value, ok bool) {
 	n := len(payload) - footBytes
-	if n < 1 || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
+	if n < 1 || !isIntact(payload) {
 		return nil, false
 	}
 	kind, ok := kinds[payload[0]]
@@ -39,7 +39,7 @@ func OpenAnyVersion(payload []byte, maxBytes int) (v *Value, ok bool) {
 // withoutFoot returns the payload without its version and checksum. ok is false if they are wrong.
 func withoutFoot(payload []byte) (content []byte, ok bool) {
 	n := len(payload) - footBytes
-	if n < 0 || binary.LittleEndian.Uint16(payload[n:]) > newestVersion || binary.LittleEndian.Uint64(payload[n+2:]) != checksum(payload[:n+2]) {
+	if n < 0 || binary.LittleEndian.Uint16(payload[n:]) > newestVersion || !isIntact(payload) {
 		return nil, false
 	}
 	return payload[:n], true

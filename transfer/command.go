@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
+	"redoubt/rdb"
 )
 
 // command is a command for one database.
@@ -112,4 +113,17 @@ func withoutDelay(ms int64) int64 {
 		return ms - delayMs
 	}
 	return ms
+}
+
+// withPortablePayload converts the payload of RESTORE and FUNCTION RESTORE. A server sends it to its
+// replicas in its own version, which may be newer than ours.
+func withPortablePayload(args []string) []string {
+	i := 3
+	if len(args) > 2 && strings.EqualFold(args[0], "FUNCTION") && strings.EqualFold(args[1], "RESTORE") {
+		i = 2
+	} else if len(args) <= i || !strings.EqualFold(args[0], "RESTORE") {
+		return args
+	}
+	args[i] = string(rdb.Portable([]byte(args[i])))
+	return args
 }

@@ -325,7 +325,7 @@ func (s *redisSource) parse() (piece, error) {
 		case "SELECT":
 			s.db = int(number(args[len(args)-1]))
 		default:
-			s.open = append(s.open, command{s.db, withoutLimit(args)})
+			s.open = append(s.open, command{s.db, withPortablePayload(withoutLimit(args))})
 		}
 		if !s.inside {
 			p.commands, s.open = append(p.commands, s.open...), nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/rdb"
 	"redoubt/resp"
 )
 
@@ -37,5 +38,46 @@ func TestValkeyIsToldOurVersion(t *testing.T) {
 		if _, err := s.psync("?", "-1"); err != nil || strings.Contains(conn.sent[0], "version 9.0.0") != want {
 			t.Errorf("Valkey %q: sent %q, %v", version, conn.sent, err)
 		}
+	}
+}
+
+// Replies of Valkey 9.1 to DUMP and FUNCTION DUMP. The field a of the hash expires, and b does not.
+const (
+	valkeyString  = "\x00\x01vP\x00^\"\a#\x87j\xed:"
+	valkeyHash    = "\x16\x02\x01a\xc0\x01\x00@\x94R\xa3\x03\x00\x00\x01b\xc0\x02\xff\xff\xff\xff\xff\xff\xff\xffP\x00\xd7\xc8\xef\xadKc+\xce"
+	valkeyLibrary = "\xf58#!lua name=l\nredis.register_function(\"f\",function() end)P\x00\x84\xdf\n\xdcK\x94C\xe1"
+)
+
+// parsed returns a command of a replication stream as the target gets it.
+func parsed(t *testing.T, args ...string) []string {
+	t.Helper()
+	s := newIdleSource(t)
+	if err := s.start(position{}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.spool.Write(resp.AppendCommand(nil, args...)); err != nil {
+		t.Fatal(err)
+	}
+	p, err := s.parse()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return p.commands[0].args
+}
+
+func TestRestoreOfANewerServer(t *testing.T) {
+	for _, payload := range []string{valkeyString, valkeyHash} {
+		got := []byte(parsed(t, "restore", "k", "0", payload)[3])
+		want, have := contentOfPayload([]byte(payload)), contentOfPayload(got)
+		if _, ok := rdb.Open(got, 1000); !ok || difference(&want, &have, 0) != "" {
+			t.Errorf("%q became %q", payload, got)
+		}
+		damaged := payload[:1] + "x" + payload[1:]
+		if got := parsed(t, "restore", "k", "0", damaged)[3]; got != damaged {
+			t.Errorf("the damaged %q became %q", damaged, got)
+		}
+	}
+	if _, ok := rdb.OpenLibraries([]byte(parsed(t, "function", "restore", valkeyLibrary)[2]), 1000); !ok {
+		t.Error("the library is refused")
 	}
 }
