@@ -1,7 +1,9 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 )
 
@@ -16,6 +18,30 @@ func Portable(payload []byte) []byte {
 		return payload
 	}
 	w := Writer{b: slices.Clone(payload[:n]), version: newestVersion}
+	return w.Payload()
+}
+
+// ForValkey returns a payload as Valkey 9 reads it. Only hashes whose fields expire differ from Redis.
+func ForValkey(payload []byte) []byte {
+	v, ok := Open(payload, math.MaxInt32)
+	if !ok || v.form != formHashExpiring && v.form != formHashTriples {
+		return payload
+	}
+	var fields Writer
+	n := uint64(0)
+	err := v.Items(func(item Item) {
+		fields.Text(item.Text)
+		fields.Text(item.Value)
+		fields.uint64(uint64(cmp.Or(item.ExpireAt, -1)))
+		n++
+	})
+	if err != nil {
+		return payload
+	}
+	w := Writer{version: valkeyVersion}
+	w.form(formHashValkey)
+	w.number(n)
+	w.append(fields.b)
 	return w.Payload()
 }
 

@@ -50,6 +50,8 @@ const (
 	writtenVersion = 10
 	// newestVersion is the version of Redis 7.4 and 8.0, in which hash fields can expire.
 	newestVersion = 12
+	// valkeyVersion is the version of Valkey 9.
+	valkeyVersion = 80
 	footBytes     = 2 + 8
 )
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/rdb"
 	"redoubt/resp"
 )
 
@@ -149,11 +150,8 @@ func (t *target) transact(commands []command, next mark, last [][]string) (repli
 			db = c.db
 			all = append(all, selectDB(db))
 		}
-		if t.delaysExpiry {
-			c.args = delayExpiry(c.args)
-		}
 		places[i] = len(all)
-		all = append(all, c.args)
+		all = append(all, t.adapt(c))
 	}
 	all = slices.Concat(all, [][]string{selectDB(0)}, last, [][]string{{"EXEC"}})
 	err = t.insist(func() error {
@@ -167,6 +165,19 @@ func (t *target) transact(commands []command, next mark, last [][]string) (repli
 		t.mark, t.writtenAt = next, t.World.Now()
 	}
 	return replies, err
+}
+
+// adapt returns a command as this target needs it.
+func (t *target) adapt(c command) []string {
+	args := c.args
+	if t.delaysExpiry {
+		args = delayExpiry(args)
+	}
+	if t.info.valkeyVersion() >= 9 && c.name() == "RESTORE" {
+		args = slices.Clone(args)
+		args[3] = string(rdb.ForValkey([]byte(args[3])))
+	}
+	return args
 }
 
 // begin opens a transaction that depends on the mark. isDone means that an earlier attempt has

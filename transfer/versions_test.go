@@ -81,3 +81,22 @@ func TestRestoreOfANewerServer(t *testing.T) {
 		t.Error("the library is refused")
 	}
 }
+
+func TestHashForValkey(t *testing.T) {
+	var w rdb.Writer
+	w.ExpiringHash(2, 4e12)
+	for i, expireAt := range []int64{4e12, 0} {
+		w.Expiry(expireAt)
+		w.Text([]byte("ab")[i : i+1])
+		w.Text([]byte("12")[i : i+1])
+	}
+	ours := string(w.Payload())
+	// Valkey itself writes the values as numbers.
+	theirs := strings.NewReplacer("\xc0\x01", "\x011", "\xc0\x02", "\x012").Replace(valkeyHash[:len(valkeyHash)-8])
+	for version, want := range map[string]string{"": ours, "8.1.0": ours, "9.1.0": theirs} {
+		to := target{link: link{info: info{"valkey_version": version}}}
+		if got := to.adapt(in(0, "RESTORE", "k", "0", ours))[3]; !strings.HasPrefix(got, want) || contentOfPayload([]byte(got)).isDamaged {
+			t.Errorf("Valkey %q gets %q, want %q", version, got, want)
+		}
+	}
+}
