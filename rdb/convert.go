@@ -14,10 +14,32 @@ func Portable(payload []byte) []byte {
 	if n < 0 || binary.LittleEndian.Uint16(payload[n:]) <= newestVersion || !isIntact(payload) {
 		return payload
 	}
+	if n > 0 && isNewStream(payload[0]) {
+		return withOlderStream(payload)
+	}
 	if _, isKnown := kinds[payload[0]]; !isKnown && n > 0 && payload[0] != formLibrary {
 		return payload
 	}
 	w := Writer{b: slices.Clone(payload[:n]), version: newestVersion}
+	return w.Payload()
+}
+
+// withOlderStream writes an intact payload of a stream again, in the form of Redis 7.0. It returns a
+// stream that cannot be read as it is.
+func withOlderStream(payload []byte) []byte {
+	var ids []StreamID
+	var entries [][][]byte
+	v, _ := OpenAnyVersion(payload, math.MaxInt32)
+	s, err := v.Stream(func(id StreamID, fields [][]byte) { ids, entries = append(ids, id), append(entries, fields) })
+	if err != nil {
+		return payload
+	}
+	var w Writer
+	s.Entries = uint64(len(ids))
+	w.Stream(s, func(yield func(StreamID, [][]byte) bool) {
+		for i := 0; i < len(ids) && yield(ids[i], entries[i]); i++ {
+		}
+	})
 	return w.Payload()
 }
 

@@ -174,6 +174,7 @@ func (f *File) entry(form byte, e *Entry) {
 		return
 	}
 	e.DB, e.Key = f.db, in.text()
+	kind, _ := kindOf(form)
 	at := in.offset()
 	in.keep()
 	defer in.release()
@@ -183,7 +184,7 @@ func (f *File) entry(form byte, e *Entry) {
 	}
 	if in.hasTooMuch() {
 		in.b = in.window.b[in.window.mark:]
-		e.Value = &Value{Kind: kinds[form], form: form, in: in}
+		e.Value = &Value{Kind: kind, form: form, in: in}
 		f.long, f.longAt = e.Value, at
 		return
 	}
@@ -195,7 +196,10 @@ func (f *File) entry(form byte, e *Entry) {
 	w.byte(form)
 	w.append(body)
 	e.Payload = w.Payload()
-	e.Value = &Value{Kind: kinds[form], form: form, in: &reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes}}
+	e.Value = &Value{Kind: kind, form: form, in: &reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes}}
+	if isNewStream(form) {
+		e.Payload = withOlderStream(e.Payload)
+	}
 }
 
 // end checks the checksum. Files have one since version 5; 0 means that Redis did not calculate it.

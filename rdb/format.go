@@ -30,6 +30,8 @@ const (
 	formHashValkey   = 22 // fields can expire, as in Valkey 9
 	formHashExpiring = 24 // fields can expire
 	formHashTriples  = 25 // the same in a listpack
+	formStream4      = 26 // with the IDs by which XADD IDMP finds repetitions
+	formStream5      = 27 // with the pending entries that XNACK has taken from their consumers
 
 	formLibrary = 245 // the code of a library of functions
 )
@@ -43,6 +45,18 @@ var kinds = map[byte]keyspace.Kind{
 	formHashExpiring: keyspace.Hash, formHashTriples: keyspace.Hash, formHashValkey: keyspace.Hash,
 	formStream: keyspace.Stream, formStream2: keyspace.Stream, formStream3: keyspace.Stream,
 }
+
+// kindOf also knows the forms that only files and newer payloads have. Open does not accept them,
+// because RESTORE must do the same in all versions of redoubt.
+func kindOf(form byte) (keyspace.Kind, bool) {
+	if isNewStream(form) {
+		return keyspace.Stream, true
+	}
+	kind, ok := kinds[form]
+	return kind, ok
+}
+
+func isNewStream(form byte) bool { return form == formStream4 || form == formStream5 }
 
 const (
 	// writtenVersion is the version of Redis 7.0. Older versions cannot read the streams that this

@@ -19,7 +19,12 @@ var shapes = map[byte]string{
 	formStream:  "[tt]nnn" + "[tnn" + "[888n]" + "[t8[88]]]",
 	formStream2: "[tt]nnnnnnnn" + "[tnnn" + "[888n]" + "[t8[88]]]",
 	formStream3: "[tt]nnnnnnnn" + "[tnnn" + "[888n]" + "[t88[88]]]",
+	formStream4: "[tt]nnnnnnnn" + "[tnnn" + "[888n]" + "[t88[88]]]" + repetitionsShape,
+	formStream5: "[tt]nnnnnnnn" + "[tnnn" + "[888n]" + "[t88[88]][88]]" + repetitionsShape,
 }
+
+// repetitionsShape is what a stream stores for XADD IDMP.
+const repetitionsShape = "nn[t[tnn]]nn"
 
 // skipShape skips a value of the given shape.
 func (r *reader) skipShape(shape string) {

@@ -66,6 +66,9 @@ func (v *Value) Stream(visit func(id StreamID, fields [][]byte)) (*Stream, error
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		s.Groups = append(s.Groups, v.group())
 	}
+	if isNewStream(v.form) {
+		r.skipShape(repetitionsShape)
+	}
 	return s, v.end()
 }
 
@@ -163,20 +166,35 @@ func (v *Value) group() Group {
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		g.Consumers = append(g.Consumers, Consumer{r.text(), int64(r.uint64())})
-		if v.form == formStream3 {
+		if v.form >= formStream3 {
 			r.uint64()
 		}
-		for n := r.number(); n > 0 && r.err == nil; n-- {
-			i, found := slices.BinarySearchFunc(g.Pending, r.plainID(), func(p Pending, id StreamID) int { return CompareIDs(p.ID, id) })
-			if !found || g.Pending[i].Consumer >= 0 {
-				r.fail("a consumer has an entry that is not pending, or another consumer's")
-				break
-			}
-			g.Pending[i].Consumer = len(g.Consumers) - 1
+		r.pendingOf(&g, len(g.Consumers)-1)
+	}
+	// Redis shows an entry without a consumer as one of the consumer "".
+	if v.form == formStream5 {
+		i := slices.IndexFunc(g.Consumers, func(c Consumer) bool { return len(c.Name) == 0 })
+		if i >= 0 {
+			r.pendingOf(&g, i)
+		} else if r.pendingOf(&g, len(g.Consumers)) {
+			g.Consumers = append(g.Consumers, Consumer{})
 		}
 	}
 	if slices.ContainsFunc(g.Pending, func(p Pending) bool { return p.Consumer < 0 }) {
 		r.fail("a pending entry has no consumer")
 	}
 	return g
+}
+
+// pendingOf reads the IDs of the pending entries of a consumer, and reports whether there are any.
+func (r *reader) pendingOf(g *Group, consumer int) (hasAny bool) {
+	for n := r.number(); n > 0 && r.err == nil; n-- {
+		i, found := slices.BinarySearchFunc(g.Pending, r.plainID(), func(p Pending, id StreamID) int { return CompareIDs(p.ID, id) })
+		if !found || g.Pending[i].Consumer >= 0 {
+			r.fail("a consumer has an entry that is not pending, or another consumer's")
+			break
+		}
+		g.Pending[i].Consumer, hasAny = consumer, true
+	}
+	return hasAny
 }

@@ -32,7 +32,7 @@ func OpenAnyVersion(payload []byte, maxBytes int) (v *Value, ok bool) {
 	if n < 1 || !isIntact(payload) {
 		return nil, false
 	}
-	kind, ok := kinds[payload[0]]
+	kind, ok := kindOf(payload[0])
 	return &Value{Kind: kind, form: payload[0], in: &reader{b: payload[1:n], spare: uint64(maxBytes)}}, ok
 }
 

@@ -75,7 +75,7 @@ func (r *reader) kept() []byte { return r.window.b[r.window.mark:r.at():r.at()] 
 
 // hasTooMuch reports whether more bytes were read since keep than a payload may have.
 func (r *reader) hasTooMuch() bool {
-	return r.window.mark >= 0 && r.at()-r.window.mark > MaxPayloadBytes
+	return r.window != nil && r.window.mark >= 0 && r.at()-r.window.mark > MaxPayloadBytes
 }
 
 // canContinue reports whether to skip the next part of a value.

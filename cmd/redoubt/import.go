@@ -21,7 +21,7 @@ Usage: redoubt import FILE [--replace] [--addr HOST:PORT]
        redoubt import --backup PLACE [--until TIME|INDEX] [--replace] [--addr HOST:PORT]
        redoubt import --from redis://[USER:PASSWORD@]HOST:PORT [--cut-over] [--addr HOST:PORT]
 
-It reads files of Redis up to 8.0 and of Valkey up to 9.0: all databases, types, expiry times
+It reads files of Redis up to 8.8 and of Valkey up to 9.1: all databases, types, expiry times
 and functions. Each key is read back and compared. Clients never see an incomplete value. After
 an interruption, run the same command again.
 
