@@ -125,3 +125,17 @@ func TestSimArguments(t *testing.T) {
 		}
 	}
 }
+
+func TestSimOfTransfersDoesNotDependOnWorkers(t *testing.T) {
+	var hashes []string
+	for _, workers := range []string{"1", "3"} {
+		var out bytes.Buffer
+		if code := runSim(t.Context(), []string{"--transfers", "--seeds", "6", "--workers", workers}, &out, &out); code != exitOK {
+			t.Fatalf("code %d: %s", code, &out)
+		}
+		hashes = append(hashes, simHash.FindString(out.String()))
+	}
+	if hashes[0] == "" || hashes[0] != hashes[1] {
+		t.Errorf("got %q, want the same hash twice", hashes)
+	}
+}

@@ -46,7 +46,7 @@ func harmlessFaults() []fault {
 		{"failover", func(w *world) { w.failover(w.side()) }},
 		{"a server refuses commands", func(w *world) { w.side().refusesUntil = w.soon() }},
 		{"the memory of the target is full", func(w *world) { w.target.fullUntil = w.soon() }},
-		{"the memory of the source is full for good", func(w *world) { w.source.fullUntil = w.now.Add(1000 * time.Hour) }},
+		{"the memory of the source is full for good", (*world).fillSource},
 		{"a write is uncertain", func(w *world) { w.isUncertain = true }},
 		{"the disk is full", func(w *world) { w.isDiskFull = true }},
 		{"a node loses its feed", func(w *world) { w.source.nodes[0].feedFrom = uint64(len(w.source.log)) }},
@@ -60,7 +60,7 @@ func harmfulFaults() []fault {
 		{"the target is flushed", func(w *world) { w.isRewound = true; w.target.do(0, "FLUSHALL") }},
 		{"a server evicts keys", func(w *world) { w.evict(w.side()) }},
 		{"a client writes to the target", (*world).writeToTarget},
-		{"a command fails", func(w *world) { w.isFailing = true }},
+		{"a command fails", func(w *world) { w.isFailing = w.oldRedis == "" }},
 		{"a name leads elsewhere", (*world).mislead},
 		{"the user gives up", (*world).abandon},
 	}
@@ -121,6 +121,12 @@ func (w *world) heal() {
 	}
 }
 
+func (w *world) fillSource() {
+	if w.oldRedis != "6.0.0" { // it can begin a pause only in a transaction
+		w.source.fullUntil = w.now.Add(1000 * time.Hour)
+	}
+}
+
 // side returns one of the servers that the transfer uses.
 func (w *world) side() *server {
 	if w.job == export || w.job != load && w.chance(0.5) {
@@ -156,9 +162,11 @@ func (w *world) rewind(s *server, entries int) {
 }
 
 // mayChangeTarget is false during a comparison, which cannot see a change of a key that it has read.
+// With an old Redis, it does not compare expiries and the last changes.
 func (w *world) mayChangeTarget() bool {
-	w.isChanged = w.isChanged || !w.isCuttingOver()
-	return !w.isCuttingOver()
+	may := !w.isCuttingOver() && w.oldRedis == ""
+	w.isChanged = w.isChanged || may
+	return may
 }
 
 const noEviction = "REDOUBT SET maxmemory-policy noeviction maxmemory 0"

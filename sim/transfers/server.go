@@ -36,7 +36,8 @@ type node struct {
 	boot        int // a restart ends all connections
 	downUntil   time.Time
 	pausedUntil time.Time
-	feedFrom    uint64 // it has only the changes after this index
+	frozenUntil time.Time // before 6.2, a pause also holds back reads
+	feedFrom    uint64    // it has only the changes after this index
 }
 
 // record is a log entry, and the length of the replication stream after it.
@@ -74,7 +75,7 @@ func (s *server) restart(entries int) {
 	s.store.Listen(s)
 	s.branch(entries)
 	for _, n := range s.nodes {
-		n.boot, n.pausedUntil, n.feedFrom = n.boot+1, time.Time{}, uint64(entries)
+		*n = node{name: n.name, boot: n.boot + 1, downUntil: n.downUntil, feedFrom: uint64(entries)}
 	}
 	s.data = nil
 	s.apply(parse(0, noEviction))
@@ -145,7 +146,11 @@ func (s *server) rdb() (file []byte) {
 
 func (s *server) info(n *node) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "redis_version:7.4.0\r\nrun_id:%s-%d\r\nrole:master\r\n", n.name, n.boot)
+	version := "7.4.0"
+	if s.isRedis && s.w.oldRedis != "" {
+		version = s.w.oldRedis
+	}
+	fmt.Fprintf(&b, "redis_version:%s\r\nrun_id:%s-%d\r\nrole:master\r\n", version, n.name, n.boot)
 	if s.isRedis {
 		fmt.Fprintf(&b, "master_replid:%s\r\nmaster_replid2:%s\r\nmaster_repl_offset:%d\r\nsecond_repl_offset:%d\r\n"+
 			"repl_backlog_active:1\r\nrepl_backlog_first_byte_offset:%d\r\n", s.history, s.previous, len(s.stream), s.past[s.previous]+1, s.backlogStart()+1)

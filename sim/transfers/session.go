@@ -42,6 +42,8 @@ func (c *session) execute(args [][]byte) (reply []byte, isAnswered bool) {
 	cmd := command(c.db, args)
 	name := cmd.Spec.Name
 	switch {
+	case w.now.Before(c.node.frozenUntil) && c.sent < 0:
+		return nil, false
 	case w.now.Before(s.refusesUntil) && (cmd.Spec.Class != fsm.Session || name == "psync" || name == "sync"):
 		c.isAborted = c.queue != nil
 		if s.isRedis {
@@ -97,7 +99,9 @@ func (c *session) answer(name string, args [][]byte) []byte {
 	case "config|get":
 		return c.setting(string(args[2]))
 	case "client|pause":
-		c.node.pausedUntil = w.now.Add(time.Duration(number(args[2])) * time.Millisecond)
+		if c.node.pausedUntil = w.now.Add(time.Duration(number(args[2])) * time.Millisecond); len(args) == 3 {
+			c.node.frozenUntil = c.node.pausedUntil
+		}
 	case "client|unpause":
 		c.node.pausedUntil = time.Time{}
 	case "redoubt|status":

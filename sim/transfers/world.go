@@ -38,6 +38,7 @@ const (
 type plan struct {
 	job          job
 	toRedis      bool          // the target of follow is a Redis
+	oldRedis     string        // the version of the source of migrate, if it is before 7.0
 	overwrite    bool          // for load
 	pause        time.Duration // of the cut-over
 	cutOverSteps int           // a process is asked for the cut-over after so many steps
@@ -74,6 +75,9 @@ func newPlan(rng *rand.Rand) plan {
 		scanKeys:     pick(rng, 2, 1000),
 		feedCount:    pick(rng, 2, 20, unlimited),
 		catchUpShare: pick(rng, 0, 0.7),
+	}
+	if p.job == migrate {
+		p.oldRedis = pick(rng, "6.0.0", "6.2.0", "", "", "", "", "", "")
 	}
 	if rng.IntN(100) == 0 {
 		p.longValues, p.queryBytes = 1+rng.IntN(2), unlimited
@@ -163,7 +167,7 @@ func (w *world) run(prepare func()) (result Result) {
 	prepare()
 	for !w.isDone && w.result.Violation == nil {
 		if len(w.processes) == 0 {
-			w.start(w.upTo(time.Second))
+			w.start(max(w.upTo(time.Second), w.source.nodes[0].frozenUntil.Sub(w.now)))
 		}
 		p := slices.MinFunc(w.processes, func(a, b *process) int { return a.wakeAt.Compare(b.wakeAt) })
 		w.step(p.wakeAt)
