@@ -46,7 +46,7 @@ func (p *process) dial(addr string) (transfer.Conn, error) {
 	if w.now.Before(n.downUntil) {
 		return nil, syscall.ECONNREFUSED
 	}
-	c := &conn{w: w, session: session{p: p, s: s, node: n, boot: n.boot, sent: -1}}
+	c := &conn{w: w, session: session{p: p, s: s, node: n, boot: n.boot, isToTarget: name == "target", sent: -1}}
 	c.reader = resp.NewReader(resp.NewGuard(&c.in, resp.DefaultLimits()))
 	return client{resp.NewClient(c, 0), c}, nil
 }

@@ -180,7 +180,11 @@ func (w *world) evict(s *server) {
 }
 
 func (w *world) writeToTarget() {
-	if w.mayChangeTarget() {
+	switch {
+	case !w.mayChangeTarget():
+	case w.job != load && w.chance(0.4): // these keys change often, and no later command fails because of this
+		w.target.do(0, "DEL", pick(w.rng, "list", "queue"))
+	default:
 		k := pick(w.rng, append(sortedKeys(w.source.contents(), nil), key{0, foreign}, key{2, foreign})...)
 		w.tracef("a client sets %v", k)
 		w.target.do(max(k.db, 0), "SET", k.name, fmt.Sprint(foreign, w.steps))

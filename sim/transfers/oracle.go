@@ -60,9 +60,7 @@ func (w *world) noteSnapshot(p *process, s *server, file []byte) {
 
 // noteSurvey is called for FUNCTION LIST, with which a transfer begins to look at the data of a target.
 func (w *world) noteSurvey(p *process, s *server) {
-	if !s.isSource() || w.names["target"] == s {
-		p.surveyedServer, p.surveyed = s, maps.Clone(s.contents())
-	}
+	p.surveyedServer, p.surveyed = s, maps.Clone(s.contents())
 }
 
 // checkWrite checks what a command or transaction of a transfer does to a server.

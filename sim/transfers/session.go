@@ -16,6 +16,8 @@ type session struct {
 	s    *server
 	node *node
 	boot int
+	// isToTarget: the process has dialled the name of the target, wherever that leads.
+	isToTarget bool
 
 	waiting   [][]byte // the command that is not answered yet
 	arrivedAt time.Time
@@ -64,7 +66,7 @@ func (c *session) execute(args [][]byte) (reply []byte, isAnswered bool) {
 		return c.scan(args), true
 	case name == "memory|usage" && s.seemsLong(key{c.db, string(args[2])}):
 		return resp.AppendInt(nil, unlimited), true
-	case name == "function|list":
+	case name == "function|list" && c.isToTarget:
 		w.noteSurvey(c.p, s)
 	case name == "watch":
 		cmd.Watched = &c.watches
