@@ -91,6 +91,10 @@ func (t *target) takeOver() error {
 	if err := t.readMark(); err != nil {
 		return err
 	}
+	if t.mark == (mark{}) || t.mark.state == ended { // the owner has ended meanwhile, so undo the renewal
+		undo := slices.Concat([][]string{selectDB(0), {"DEL", t.key}}, t.renew(0))
+		return errors.Join(t.insist(func() error { _, err := t.demand(undo...); return err }), errMarkChanged)
+	}
 	if t.mark.owner != t.owner || t.mark.history != history {
 		return errMarkChanged
 	}
