@@ -104,6 +104,9 @@ func TestEveryInterruption(t *testing.T) {
 		t.Run(string(j)+"/the process dies", func(t *testing.T) {
 			each(t, j, steps, func(w *world, n int) { w.after(n, w.killAll) })
 		})
+		t.Run(string(j)+"/a second process starts", func(t *testing.T) {
+			each(t, j, steps, func(w *world, n int) { w.after(n, func() { w.start(0) }) })
+		})
 	}
 }
 

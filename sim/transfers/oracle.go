@@ -150,10 +150,10 @@ func (w *world) checkCaughtUp(p *process) {
 	}
 }
 
-// checkSuccess ends the run.
+// checkSuccess ends the run, but other processes get the time to give up.
 func (w *world) checkSuccess(p *process) {
-	w.isDone = true
-	if w.killAll(); w.job == export {
+	w.winner, w.write, w.faultsLeft = p, func() {}, 0
+	if w.after(300, w.killAll); w.job == export {
 		if !bytes.Equal(p.exported.Bytes(), p.snapshot) {
 			w.fail("equal contents", "the file is not what the source has sent")
 		}
@@ -165,10 +165,16 @@ func (w *world) checkSuccess(p *process) {
 		w.pass(1100 * time.Millisecond) // a transfer does not compare keys that are about to expire
 		w.checkEqual(source, target)
 	}
-	if w.job == load && w.result.Processes > 1 || p.err != nil {
+}
+
+func (w *world) checkEnd() {
+	if w.job == load && w.result.Processes > 1 || w.winner.err != nil {
 		w.pass(lease + time.Second)
 	}
-	w.checkNothingIsLeft(target)
+	target := cmp.Or(w.winner.target, w.target)
+	if m := target.mark(); m == nil || m.state == "ended" || !w.winner.hasRival { // else a rival has begun a new copy
+		w.checkNothingIsLeft(target)
+	}
 }
 
 func (w *world) checkEqual(source, target *server) {

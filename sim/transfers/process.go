@@ -42,11 +42,8 @@ func (w *world) start(delay time.Duration) {
 	w.result.Processes++
 	w.isTurningPoint = true
 	p := &process{w: w, name: fmt.Sprint("p", w.result.Processes), wakeAt: w.now.Add(delay), cutOverAt: w.steps + w.cutOverSteps, err: errKilled}
-	p.untilCaughtUp = w.job == follow && w.handedOver == nil && !w.isHealed && w.chance(w.catchUpShare)
+	p.untilCaughtUp = w.job == follow && !w.isHealed && w.chance(w.catchUpShare)
 	p.firstState, p.replace = w.source.version, w.replace
-	if w.handedOver != nil {
-		p.observed = w.handedOver.observed
-	}
 	p.next, p.stop = iter.Pull(func(yield func(struct{}) bool) {
 		defer func() {
 			if cause := recover(); cause != nil && cause != errKilled {
@@ -77,6 +74,7 @@ func (p *process) main() error {
 	w.tracef("%s begins: replace %q, until caught up %v", p.name, o.Replace, o.UntilCaughtUp)
 	switch {
 	case w.handedOver != nil:
+		p.source, p.sourceVersion, p.target, p.untilCaughtUp = w.handedOver.source, w.handedOver.sourceVersion, w.handedOver.target, false
 		w.names["target"], o.Target = w.target, p.server(p.target) // the user names the server that has the data
 		return transfer.Release(ctx, o)
 	case w.job == migrate:

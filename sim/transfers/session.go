@@ -17,7 +17,8 @@ type session struct {
 	node *node
 	boot int
 	// isToTarget: the process has dialled the name of the target, wherever that leads.
-	isToTarget bool
+	isToTarget   bool
+	isIntroduced bool // the first INFO was answered, with which a process checks who is there
 
 	waiting   [][]byte // the command that is not answered yet
 	arrivedAt time.Time
@@ -92,7 +93,10 @@ func (c *session) answer(name string, args [][]byte) []byte {
 	case "multi":
 		c.queue = []fsm.Command{}
 	case "info":
-		w.noteHead(c.p, c.s)
+		if c.s.isRedis && c.isIntroduced {
+			w.noteHead(c.p, c.s)
+		}
+		c.isIntroduced = true
 		return resp.AppendBulkString(nil, c.s.info(c.node))
 	case "time":
 		return resp.AppendCommand(nil, strconv.FormatInt(w.now.Unix(), 10), strconv.Itoa(w.now.Nanosecond()/1000))

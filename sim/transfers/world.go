@@ -106,7 +106,7 @@ type world struct {
 	processes []*process // that are alive
 	replace   string     // the user gives this to each later process
 	lastTries int        // processes that have begun after the last fault
-	isDone    bool
+	winner    *process   // it has succeeded
 
 	result  Result
 	carried func(c *conn, b []byte, isRequest bool) // sees all bytes of all connections
@@ -165,7 +165,7 @@ func (w *world) run(prepare func()) (result Result) {
 		result = w.result
 	}()
 	prepare()
-	for !w.isDone && w.result.Violation == nil {
+	for (w.winner == nil || len(w.processes) > 0) && w.result.Violation == nil {
 		if len(w.processes) == 0 {
 			w.start(max(w.upTo(time.Second), w.source.nodes[0].frozenUntil.Sub(w.now)))
 		}
@@ -177,6 +177,9 @@ func (w *world) run(prepare func()) (result Result) {
 		if w.steps > maxSteps {
 			w.fail("progress", "the transfer does not end")
 		}
+	}
+	if w.result.Violation == nil {
+		w.checkEnd()
 	}
 	return w.result
 }
@@ -212,15 +215,16 @@ func (w *world) ended(p *process, err error) {
 	w.tracef("%s ends: %v", p.name, err)
 	w.processes = slices.DeleteFunc(w.processes, func(other *process) bool { return other == p })
 	switch {
-	case w.isDone || w.result.Violation != nil:
+	case w.winner != nil || w.result.Violation != nil:
 	case err == nil && p.untilCaughtUp:
 		w.checkCaughtUp(p)
 	case err == nil:
 		w.checkSuccess(p)
+	case w.handedOver != nil && w.handedOver != p && len(w.processes) > 0: // a rival has given up
 	case w.handedOver != nil && !strings.Contains(err.Error(), "do not move the clients"):
 		// The target belongs to the clients, so a new copy is not what the user wants.
-		if w.write = func() {}; w.job == migrate || p.target.mark() == nil {
-			w.checkSuccess(p)
+		if w.write = func() {}; w.job == migrate || w.handedOver.target.mark() == nil {
+			w.checkSuccess(w.handedOver)
 		}
 	default:
 		w.isHarmed, w.handedOver = w.isHarmed || w.handedOver != nil, nil
