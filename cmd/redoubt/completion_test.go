@@ -66,7 +66,7 @@ func TestBashCompletion(t *testing.T) {
 		{"redoubt serve --config r", "redoubt.conf"},
 		{"redoubt serve --id r", ""},
 		{"redoubt sim --require", "--require-marks"},
-		{"redoubt sim --marks --tr", "--trace"},
+		{"redoubt sim --marks --tr", "--trace --transfers"},
 		{"redoubt bench s", "suite"},
 		{"redoubt bench --pipe", "--pipeline"},
 		{"redoubt bench suite --ro", "--rounds"},
