@@ -20,6 +20,9 @@ type position struct {
 	history string // replication id of a Redis, or history id of a cluster
 	offset  int64  // bytes of the replication stream, or index of a log entry
 	db      int    // the database that the replication stream has selected
+	// timeMs is the time of a cluster's last change up to offset; 0: unknown. A cluster that runs on an
+	// older copy of its data uses the same offsets again, but at later times.
+	timeMs int64
 }
 
 // mark says what the target has. The zero value means that the target has no mark.
@@ -42,10 +45,10 @@ const (
 	ended     state = "ended"     // it belongs to its clients, and the mark is about to be deleted
 )
 
-const markFormat = "%s %d %d %d %s %d %x"
+const markFormat = "%s %d %d %d %s %d %x %d"
 
 func (m mark) String() string {
-	return fmt.Sprintf(markFormat+" %s", m.history, m.offset, m.db, m.number, m.state, m.done, m.sum, m.owner)
+	return fmt.Sprintf(markFormat+" %s", m.history, m.offset, m.db, m.number, m.state, m.done, m.sum, m.timeMs, m.owner)
 }
 
 // parseMark reads a mark. The owner is the last word, because a process takes over by appending
@@ -55,7 +58,7 @@ func parseMark(text string) (m mark) {
 	if len(words) < 3 {
 		return mark{}
 	}
-	if _, err := fmt.Sscanf(text, markFormat, &m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum); err != nil {
+	if _, err := fmt.Sscanf(text, markFormat, &m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum, &m.timeMs); err != nil {
 		// Earlier versions wrote "CLUSTER POSITION OWNER". Such a target can still be released.
 		if m = (mark{position: position{history: words[0]}, state: following}); words[1] == string(copying) {
 			m.state = copying

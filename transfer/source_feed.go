@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ type feedSource struct {
 	taken   position         // after the last piece
 	reading changes.Position // may be inside a log entry
 	open    []command        // the changes of that entry so far
+	openMs  int64            // the time of that entry; 0 if there is none
 
 	// lacking has the nodes that miss some of the next changes, since a time.
 	lacking      map[string]bool
@@ -65,12 +67,17 @@ func (s *feedSource) check() error {
 func (s *feedSource) stop() { s.open = nil }
 
 func (s *feedSource) relation(at position) (relation, error) {
-	var head int64
-	err := s.insist(func() (err error) { head, err = s.head(); return err })
+	var head, timeMs int64
+	err := s.insist(func() (err error) {
+		if head, err = s.head(); err == nil {
+			timeMs, err = s.timeOf(at.offset)
+		}
+		return err
+	})
 	switch {
 	case at.history != s.info.history():
 		return isOther, err
-	case at.offset > head:
+	case at.offset > head, timeMs > 0 && at.timeMs != 0 && timeMs != at.timeMs:
 		return isOlder, err
 	case at.offset < s.gapEnd:
 		return hasGap, err
@@ -92,6 +99,20 @@ func (s *feedSource) head() (int64, error) {
 	}
 	p, err := changes.ParsePosition(at(replies[0], 0).Str)
 	return int64(p.Index), err
+}
+
+// timeOf returns the time of the changes of a log entry. It is -1 if the entry has changed nothing, and
+// 0 if the node does not know.
+func (s *feedSource) timeOf(index int64) (int64, error) {
+	replies, err := s.exchange([]string{"REDOUBT", "CHANGES", "AFTER", decimal(max(index-1, 0)), "COUNT", "1"})
+	if err != nil || replies[0].Err() != nil {
+		return 0, err
+	}
+	change := at(at(replies[0], 1), 0)
+	if place, err := changes.ParsePosition(at(change, 0).Str); err != nil || int64(place.Index) != index {
+		return -1, nil
+	}
+	return at(change, 1).Int, nil
 }
 
 func hasNoFeed(err error) bool { return errors.Is(err, resp.ErrorReply(resp.ErrNoChanges)) }
@@ -126,11 +147,14 @@ func (s *feedSource) snapshotAt(fields map[string]string) (position, error) {
 	if at.history != s.info.history() {
 		return at, refuse("%s does not say whose data it has sent: it needs this version of redoubt", s.addr)
 	}
+	if err := s.insist(func() (err error) { at.timeMs, err = s.timeOf(at.offset); return err }); err != nil {
+		return at, err
+	}
 	return at, s.seek(at)
 }
 
 func (s *feedSource) seek(at position) error {
-	s.taken, s.reading, s.open, s.lacking = at, changes.EndOf(uint64(at.offset)), nil, nil
+	s.taken, s.reading, s.open, s.openMs, s.lacking = at, changes.EndOf(uint64(at.offset)), nil, 0, nil
 	return nil
 }
 
@@ -177,11 +201,17 @@ func (s *feedSource) take(page resp.Value) (p piece, err error) {
 	}
 	if int64(end) > s.taken.offset {
 		p.commands, s.open = s.open, nil
+		s.taken.timeMs, s.openMs = cmp.Or(s.openMs, s.taken.timeMs), 0
 	}
 	for _, change := range at(page, 1).Array {
 		place, err := changes.ParsePosition(at(change, 0).Str)
 		if err != nil {
 			return p, err
+		}
+		if place.Index > end {
+			s.openMs = at(change, 1).Int
+		} else {
+			s.taken.timeMs = at(change, 1).Int
 		}
 		c := command{db: int(at(change, 2).Int)}
 		for _, arg := range at(change, 5).Array {

@@ -24,7 +24,7 @@ func TestPiecesEndOutsideTransactions(t *testing.T) {
 	defer s.close()
 	for cut := range len(stream) + 1 {
 		var got []command
-		at := position{"h", start, 3}
+		at := position{"h", start, 3, 0}
 		for _, end := range []int{cut, len(stream)} {
 			if err := s.start(at); err != nil {
 				t.Fatal(err)
@@ -50,8 +50,8 @@ func TestRelationOfARedis(t *testing.T) {
 		"repl_backlog_active": "1", "repl_backlog_first_byte_offset": "301",
 	}
 	for at, want := range map[position]relation{
-		{"new", 900, 0}: continues, {"new", 901, 0}: isOlder, {"new", 300, 0}: continues, {"new", 299, 0}: hasGap,
-		{"old", 500, 0}: continues, {"old", 501, 0}: isOlder, {"old", 299, 0}: hasGap, {"other", 500, 0}: isOther,
+		{"new", 900, 0, 0}: continues, {"new", 901, 0, 0}: isOlder, {"new", 300, 0, 0}: continues, {"new", 299, 0, 0}: hasGap,
+		{"old", 500, 0, 0}: continues, {"old", 501, 0, 0}: isOlder, {"old", 299, 0, 0}: hasGap, {"other", 500, 0, 0}: isOther,
 	} {
 		if got := relationOf(source, at); got != want {
 			t.Errorf("%v: got %d, want %d", at, got, want)

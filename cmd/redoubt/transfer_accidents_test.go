@@ -1,8 +1,11 @@
 package main
 
 import (
+	"errors"
 	"net"
+	"os"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -127,4 +130,39 @@ func TestSourceIsAShard(t *testing.T) {
 	p.await("the slots", func() bool { return strings.Contains(must(t, p.redis, "CLUSTER", "INFO").Str, "cluster_state:ok") })
 	must(t, p.redis, "SET", "b", "1")
 	p.migrate("--cut-over").ends(exitOK, "only the keys of this shard")
+}
+
+// TestSourceRunsOnAnOlderCopy sets the data directory back. The history id stays, and new writes get
+// the indexes of the lost ones.
+func TestSourceRunsOnAnOlderCopy(t *testing.T) {
+	for _, lost := range []string{"in the copy", "in the feed"} {
+		p := newTwoServers(t)
+		n, saved := p.nodes[0], t.TempDir()
+		follow := []string{"follow", "--to", "redis://" + p.redisAddr, "--until-caught-up"}
+		restart := func(copyFrom, copyTo string) {
+			n.signal(syscall.SIGTERM)
+			p.awaitExit(n)
+			if err := errors.Join(os.RemoveAll(copyTo), os.CopyFS(copyTo, os.DirFS(copyFrom))); err != nil {
+				t.Fatal(err)
+			}
+			p.startAll()
+			p.node = p.dialled(p.nodeAddr)
+		}
+		push := func(value string, count int) {
+			for range count {
+				must(t, p.node, "RPUSH", "l", value)
+			}
+		}
+		push("first", 1)
+		restart(n.dir, saved)
+		if lost == "in the feed" {
+			p.begin(follow...).ends(exitOK)
+		}
+		push("lost", 10)
+		p.begin(follow...).ends(exitOK)
+		restart(saved, n.dir)
+		push("new", 20)
+		p.begin(follow...).ends(exitError, "The source has lost writes")
+		wantReply(t, p.redis, "LLEN l", "11")
+	}
 }
