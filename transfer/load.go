@@ -42,15 +42,35 @@ func Load(ctx context.Context, o Options, file io.Reader) error {
 	if err := t.checkRoom(s); err != nil {
 		return err
 	}
-	l := &loader{target: t, snapshot: s, next: mark{position: position{history: "file"}, state: copying}, isShared: true}
-	if err = l.run("imported"); errors.Is(err, errMarkChanged) {
-		err = refuse("the key %s was deleted, perhaps by FLUSHALL or by eviction: run the same command again", t.key)
+	before, err := t.askInfo()
+	if err != nil {
+		return err
 	}
+	l := &loader{target: t, snapshot: s, next: mark{position: position{history: "file"}, state: copying}, isShared: true}
+	err = l.run("imported")
 	if t.mark != (mark{}) && (err == nil || ctx.Err() != nil) {
 		err = errors.Join(err, t.end(l.tempDB))
 	}
+	isMarkGone := errors.Is(err, errMarkChanged)
+	if isMarkGone {
+		err = refuse("the key %s was deleted, perhaps by FLUSHALL or by eviction: run the same command again", t.key)
+	}
 	l.report()
+	if err == nil || isMarkGone {
+		err = errors.Join(err, t.checkEvictions(before))
+	}
 	return errors.Join(err, p.verdict())
+}
+
+// checkEvictions returns an error if keys were evicted since before. A key may be gone after it was
+// compared.
+func (t *target) checkEvictions(before info) error {
+	now, err := t.askInfo()
+	// Each process has its own counter.
+	if n := number(now["evicted_keys"]) - number(before["evicted_keys"]); n > 0 && now["run_id"] == before["run_id"] {
+		return refuse("the cluster has evicted %d keys during the import, older or imported ones: raise maxmemory, and run the same command again", n)
+	}
+	return err
 }
 
 // sectionOf returns nil if the file can be read only once.

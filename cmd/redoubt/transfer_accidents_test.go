@@ -166,3 +166,13 @@ func TestSourceRunsOnAnOlderCopy(t *testing.T) {
 		wantReply(t, p.redis, "LLEN l", "11")
 	}
 }
+
+func TestImportSaysWhatWasEvicted(t *testing.T) {
+	p := newTwoServers(t)
+	const fill = "for i = 1, ARGV[2] do redis.call('SET', ARGV[1] .. i, string.rep('x', 1000)) end"
+	must(t, p.node, "CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "volatile-random")
+	must(t, p.node, "EVAL", strings.Replace(fill, "1000)", "1000), 'EX', 1000", 1), "0", "old", "2500")
+	must(t, p.redis, "EVAL", fill, "0", "new", "2500")
+	must(t, p.redis, "SAVE")
+	p.begin("import", p.dir+"/dump.rdb").ends(exitError, "has evicted")
+}
