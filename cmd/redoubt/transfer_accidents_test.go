@@ -176,3 +176,15 @@ func TestImportSaysWhatWasEvicted(t *testing.T) {
 	must(t, p.redis, "SAVE")
 	p.begin("import", p.dir+"/dump.rdb").ends(exitError, "has evicted")
 }
+
+// TestExportReplacesOnlyFiles: as root, --to /dev/null or /dev/stdout would replace the device or the link.
+func TestExportReplacesOnlyFiles(t *testing.T) {
+	p := newTwoServers(t)
+	link := p.dir + "/link"
+	if err := os.Symlink(os.DevNull, link); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{link, p.dir} {
+		p.begin("export", "--to", path).ends(exitError, "is not a regular file")
+	}
+}
