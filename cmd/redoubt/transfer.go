@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
@@ -150,6 +151,8 @@ func (o *transferOutput) exit(ctx context.Context, err error) int {
 	switch {
 	case err == nil:
 		return exitOK
+	case ctx.Err() != nil && errors.As(err, new(*transfer.Refusal)):
+		o.Say("redoubt: interrupted: " + err.Error())
 	case ctx.Err() != nil:
 		o.Say("redoubt: interrupted")
 	default:

@@ -1,12 +1,15 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
 	"strings"
 	"syscall"
 	"testing"
+
+	"redoubt/transfer"
 )
 
 // TestImportIsNoReplicaForFailover: FAILOVER takes the first replica that has confirmed all changes.
@@ -186,5 +189,17 @@ func TestExportReplacesOnlyFiles(t *testing.T) {
 	}
 	for _, path := range []string{link, p.dir} {
 		p.begin("export", "--to", path).ends(exitError, "is not a regular file")
+	}
+}
+
+// TestInterruptionKeepsTheRemedy: a signal during the release leaves keys that do not expire.
+func TestInterruptionKeepsTheRemedy(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	stop()
+	var said strings.Builder
+	out := transferOutput{stdout: &said, stderr: &said}
+	out.exit(ctx, &transfer.Refusal{Text: "run redoubt follow --release"})
+	if !strings.Contains(said.String(), "--release") || !strings.Contains(said.String(), "interrupted") {
+		t.Errorf("got %q", &said)
 	}
 }
