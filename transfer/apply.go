@@ -120,7 +120,7 @@ func (r *live) apply(p piece) error {
 		n := r.target.fitting(commands)
 		next := mark{position: r.base, state: following, done: r.done + n}
 		if n < len(commands) {
-			next.state = partial
+			next.state, next.history, next.reach = partial, p.end.history, p.end.offset
 		} else if !r.isStandby { // a Redis may not keep older changes for us
 			next.position, next.done = p.end, 0
 		}

@@ -155,7 +155,7 @@ func (r *live) begin() error {
 	case t.mark == mark{}:
 		return r.beginWithoutMark()
 	}
-	relation, err := r.source.relation(t.mark.position)
+	relation, err := r.relation()
 	if err != nil {
 		return err
 	}
@@ -192,6 +192,17 @@ func (r *live) begin() error {
 		return err
 	}
 	return r.source.seek(t.mark.position)
+}
+
+// relation says how the source relates to all that the target has, also after its position.
+func (r *live) relation() (relation, error) {
+	m := r.target.mark
+	if m.state == partial {
+		if found, err := r.source.relation(position{history: m.history, offset: m.reach}); err != nil || found >= isOlder {
+			return found, err
+		}
+	}
+	return r.source.relation(m.position)
 }
 
 func (r *live) beginWithoutMark() error {
@@ -277,7 +288,7 @@ func (r *live) receiveSnapshot(file *spool, isOurs bool) (s *snapshot, at positi
 		return s, at, err
 	}
 	// The address may have led to another server since the mark was checked.
-	if relation, err := r.source.relation(r.target.mark.position); err != nil || relation >= isOlder {
+	if relation, err := r.relation(); err != nil || relation >= isOlder {
 		return nil, at, errors.Join(err, errRestart)
 	}
 	return s, at, nil

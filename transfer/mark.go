@@ -31,6 +31,7 @@ type mark struct {
 	number int64 // of the transaction that wrote the mark
 	state  state
 	done   int    // how many commands after the position were executed
+	reach  int64  // while partial: the offset after the whole transaction
 	sum    uint64 // while copying: the sum of the contents of all keys so far
 	owner  string // id of the only process that may write
 }
@@ -45,10 +46,10 @@ const (
 	ended     state = "ended"     // it belongs to its clients, and the mark is about to be deleted
 )
 
-const markFormat = "%s %d %d %d %s %d %x %d"
+const markFormat = "%s %d %d %d %s %d %x %d %d"
 
 func (m mark) String() string {
-	return fmt.Sprintf(markFormat+" %s", m.history, m.offset, m.db, m.number, m.state, m.done, m.sum, m.timeMs, m.owner)
+	return fmt.Sprintf(markFormat+" %s", m.history, m.offset, m.db, m.number, m.state, m.done, m.sum, m.timeMs, m.reach, m.owner)
 }
 
 // parseMark reads a mark. The owner is the last word, because a process takes over by appending
@@ -58,7 +59,7 @@ func parseMark(text string) (m mark) {
 	if len(words) < 3 {
 		return mark{}
 	}
-	if _, err := fmt.Sscanf(text, markFormat, &m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum, &m.timeMs); err != nil {
+	if _, err := fmt.Sscanf(text, markFormat, &m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum, &m.timeMs, &m.reach); err != nil {
 		// Earlier versions wrote "CLUSTER POSITION OWNER". Such a target can still be released.
 		if m = (mark{position: position{history: words[0]}, state: following}); words[1] == string(copying) {
 			m.state = copying

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -136,5 +137,30 @@ func TestComparisonThatTakesLongerThanTheLease(t *testing.T) {
 	})
 	if r := w.result; r.Violation != nil || r.Processes != 1 || w.now.Sub(began) < 2*lease {
 		t.Errorf("%+v after %s", r, w.now.Sub(began))
+	}
+}
+
+// The position of the mark is before such a transaction, so it alone does not show the loss.
+func TestSourceLosesTransactionThatTargetHasInPart(t *testing.T) {
+	push := func(item string) []fsm.Command {
+		return slices.Repeat([]fsm.Command{parse(0, "RPUSH long "+item)}, 100)
+	}
+	w := runSmall(migrate, nil, func(w *world) {
+		w.queryBytes, w.isHarmed = 12_000, true
+		w.write = func() {
+			switch m := w.target.mark(); {
+			case m == nil || w.isRewound:
+			case m.state == "following" && w.source.do(0, "EXISTS", "long").Int == 0:
+				w.writeAsClient(push("first")[:1]) // so that no PING is between the position and the loss
+				w.writeAsClient(push("lost"))
+			case m.state == "partial":
+				w.rewind(w.source, 1)
+				w.writeAsClient(push("kept"))
+				w.after(0, w.killAll)
+			}
+		}
+	})
+	if w.result.Violation != nil || !w.isRewound || w.replace == "" {
+		t.Errorf("violation: %v; the source has lost writes: %v; --replace=%q", w.result.Violation, w.isRewound, w.replace)
 	}
 }
