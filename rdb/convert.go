@@ -67,6 +67,35 @@ func ForValkey(payload []byte) []byte {
 	return w.Payload()
 }
 
+// WithFieldExpiries returns a payload in which change has replaced the expiry of each hash field that
+// has one. Any other payload is returned as it is.
+func WithFieldExpiries(payload []byte, change func(atMs int64) int64) []byte {
+	if len(payload) == 0 || !slices.Contains([]byte{formHashExpiring, formHashTriples, formHashValkey}, payload[0]) {
+		return payload
+	}
+	v, ok := OpenAnyVersion(payload, math.MaxInt32)
+	var fields []Item
+	earliest := int64(math.MaxInt64)
+	ok = ok && v.Items(func(f Item) {
+		if f.ExpireAt != 0 {
+			f.ExpireAt = change(f.ExpireAt)
+			earliest = min(earliest, f.ExpireAt)
+		}
+		fields = append(fields, f)
+	}) == nil
+	if !ok || earliest == math.MaxInt64 {
+		return payload
+	}
+	var w Writer
+	w.ExpiringHash(len(fields), earliest)
+	for _, f := range fields {
+		w.Expiry(f.ExpireAt)
+		w.Text(f.Text)
+		w.Text(f.Value)
+	}
+	return w.Payload()
+}
+
 func isIntact(payload []byte) bool {
 	n := len(payload) - 8
 	return binary.LittleEndian.Uint64(payload[n:]) == checksum(payload[:n])

@@ -121,7 +121,7 @@ func (t *target) clearing(why string, isOurs bool) ([]command, error) {
 }
 
 func (t *target) refuseToDelete(why string, h holdings) error {
-	return refuse("%s: %s. Nothing was deleted. It has %d keys and %d libraries: --replace=%s deletes exactly these and copies the source",
+	return refuse("%s: %s. Nothing was deleted. The target has %d keys and %d libraries: --replace=%s deletes exactly these and copies the source",
 		t.addr, why, h.keys, h.libraries, t.nameOf(h))
 }
 
@@ -147,5 +147,5 @@ func (t *target) clear(commands []command, at position) error {
 	if err := t.end(0); err != nil {
 		return err
 	}
-	return t.refuseToDelete("it needs a new copy, but other clients have written to it", h)
+	return t.refuseToDelete("the target needs a new copy, but other clients have written to it", h)
 }

@@ -77,34 +77,47 @@ func withoutLimit(args []string) []string {
 }
 
 // delayMs is added to every expiry at the target of Follow, until Release. If keys expired there by
-// themselves, a key could be lost whose expiry a client has extended, because that change arrives
-// later. Any expiry between the years 3084 and 4199 is a delayed one. Later ones are not changed.
+// themselves, a key or a hash field could be lost whose expiry a client has extended, because that
+// change arrives later. Any expiry between the years 3084 and 4199 is a delayed one. Later ones
+// are not changed.
 const delayMs = 1 << 45
 
-// delayExpiry returns the command with a delayed expiry, if it sets one. The feed and snapshots use
+// delayExpiry returns the command with delayed expiries, if it sets any. The feed and snapshots use
 // these forms:
 //
 //	SET key value PXAT ms
+//	HSETEX key PXAT ms …
 //	PEXPIREAT key ms
+//	HPEXPIREAT key ms …
 //	RESTORE key ms payload …
 func delayExpiry(args []string) []string {
-	i := 0
-	switch strings.ToUpper(args[0]) {
+	i, name := 0, strings.ToUpper(args[0])
+	switch name {
 	case "SET":
 		i = 4
-	case "PEXPIREAT", "RESTORE":
+	case "HSETEX":
+		i = 3
+	case "PEXPIREAT", "HPEXPIREAT", "RESTORE":
 		i = 2
 	}
 	if i == 0 || i >= len(args) {
 		return args
 	}
-	ms, err := strconv.ParseInt(args[i], 10, 64)
-	if err != nil || ms <= 0 || ms >= delayMs {
-		return args
-	}
 	args = slices.Clone(args)
-	args[i] = decimal(ms + delayMs)
+	if ms, err := strconv.ParseInt(args[i], 10, 64); err == nil {
+		args[i] = decimal(withDelay(ms))
+	}
+	if name == "RESTORE" {
+		args[3] = string(rdb.WithFieldExpiries([]byte(args[3]), withDelay))
+	}
 	return args
+}
+
+func withDelay(ms int64) int64 {
+	if ms > 0 && ms < delayMs {
+		return ms + delayMs
+	}
+	return ms
 }
 
 // withoutDelay returns the expiry that a key has after Release.

@@ -14,7 +14,9 @@ func TestDelayedExpiry(t *testing.T) {
 		"RESTORE k 1000 p REPLACE ABSTTL": "RESTORE k 35184372089832 p REPLACE ABSTTL",
 		"RESTORE k 0 p REPLACE ABSTTL":    "RESTORE k 0 p REPLACE ABSTTL",
 		"PEXPIREAT k 9223372036854775807": "PEXPIREAT k 9223372036854775807",
-		"HPEXPIREAT k 1000 FIELDS 1 f":    "HPEXPIREAT k 1000 FIELDS 1 f",
+		"HPEXPIREAT k 1000 FIELDS 1 f":    "HPEXPIREAT k 35184372089832 FIELDS 1 f",
+		"HSETEX k PXAT 1000 FIELDS 1 f v": "HSETEX k PXAT 35184372089832 FIELDS 1 f v",
+		"HSETEX k KEEPTTL FIELDS 1 f v":   "HSETEX k KEEPTTL FIELDS 1 f v",
 	} {
 		if got := strings.Join(delayExpiry(strings.Fields(command)), " "); got != want {
 			t.Errorf("%s: got %s, want %s", command, got, want)

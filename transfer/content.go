@@ -78,6 +78,7 @@ func (c *content) addItem(item rdb.Item) {
 		c.add(hashOf(math.Float64bits(score), item.Text))
 	default:
 		c.bytes += int64(len(item.Value))
+		item.ExpireAt = withoutDelay(item.ExpireAt)
 		if hash := hashOf(uint64(item.ExpireAt), item.Text, item.Value); item.ExpireAt == 0 {
 			c.add(hash)
 		} else {

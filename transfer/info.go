@@ -37,6 +37,11 @@ func (i info) valkeyVersion() int64 {
 	return number(major)
 }
 
+// letsFieldsExpire reports whether the server knows HPEXPIREAT.
+func (i info) letsFieldsExpire() bool {
+	return i.isRedoubt() || i.isAtLeast(7, 4) || i.valkeyVersion() >= 9
+}
+
 // databases returns the numbers of the databases with keys, in order.
 func (i info) databases() (dbs []int) {
 	for name, value := range i {

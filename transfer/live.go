@@ -164,13 +164,13 @@ func (r *live) begin() error {
 	case err != nil:
 		return err
 	case relation == isOther:
-		return r.copy("its data is not from this source. Either the source is another server, or the source has lost its data", false)
+		return r.copy("the data of the target is not from this source. Either the source is another server, or the source has lost its data", false)
 	case relation == isOlder:
-		return r.copy("it has newer data than the source. The source has lost writes", false)
+		return r.copy("the target has newer data than the source. The source has lost writes", false)
 	case t.mark.state == releasing:
-		return r.copy("it is being released, which --release completes", false)
+		return r.copy("the target is being released: run redoubt follow --release to complete that, unless you want a new copy", false)
 	case !modeHolds || t.mark.state == ended:
-		return r.copy("its import was ended", false)
+		return r.copy("the import was ended", false)
 	}
 	if err := t.takeOver(); err != nil {
 		return err
@@ -181,11 +181,11 @@ func (r *live) begin() error {
 	case err != nil:
 		return err
 	case t.mark.state == copying:
-		return r.copy("its copy is not complete", true)
+		return r.copy("the copy is not complete", true)
 	case isNamed:
 		return r.copy("--replace names its data", true)
 	case relation == hasGap:
-		return r.copy("the source no longer has all changes that it needs (repl-backlog-size of a Redis, changes-retention of a cluster)", true)
+		return r.copy("the source no longer has all changes that the target needs (repl-backlog-size of a Redis, changes-retention of a cluster)", true)
 	}
 	r.applied, r.base, r.done, r.skip = t.mark.position, t.mark.position, 0, t.mark.done
 	if _, err := t.commit(nil, t.mark); err != nil {
@@ -207,13 +207,13 @@ func (r *live) relation() (relation, error) {
 
 func (r *live) beginWithoutMark() error {
 	if !r.hasOwned {
-		return r.copy("it has other data", false)
+		return r.copy("the target has other data", false)
 	}
 	if r.target.usesImportMode {
 		return refuse("%s no longer has the key %s: the import was ended, or the cluster was emptied", r.target.addr, MigrateKey)
 	}
 	r.say("%s has lost its position: it was released, emptied, or restarted without its data", r.target.addr)
-	return r.copy("it has data, but no position any more", false)
+	return r.copy("the target has data, but no position any more", false)
 }
 
 // importModeHolds reports whether no key of the target has expired by itself.

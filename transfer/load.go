@@ -156,7 +156,7 @@ func (l *loader) run(verb string) error {
 func (l *loader) entry(e *rdb.Entry) error {
 	k := key{e.DB, string(e.Key)}
 	if l.snapshot.isStandby {
-		e.ExpireAt = withoutDelay(e.ExpireAt)
+		e.ExpireAt, e.Payload = withoutDelay(e.ExpireAt), rdb.WithFieldExpiries(e.Payload, withoutDelay)
 	}
 	switch {
 	case e.Library != nil:

@@ -145,6 +145,9 @@ func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
 		case keyspace.SortedSet:
 			b.more("ZADD", string(item.Value), text)
 		case keyspace.Hash:
+			if b.snapshot.isStandby {
+				item.ExpireAt = withoutDelay(item.ExpireAt)
+			}
 			if b.more("HSET", text, string(item.Value)); item.ExpireAt != 0 {
 				b.add("HPEXPIREAT", b.temp.name, decimal(item.ExpireAt), "FIELDS", "1", text)
 			}

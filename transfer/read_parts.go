@@ -125,7 +125,7 @@ func (r *partReader) members(kind keyspace.Kind, scan string, width int) {
 
 // withExpiries adds the expiry of fields, and drops those that have just expired.
 func (r *partReader) withExpiries(fields []rdb.Item) (live []rdb.Item) {
-	if !r.info.isRedoubt() && !r.info.isAtLeast(7, 2) { // Valkey 9 calls itself 7.2
+	if !r.info.letsFieldsExpire() {
 		return fields
 	}
 	question := []string{"HPEXPIRETIME", r.key.name, "FIELDS", strconv.Itoa(len(fields))}

@@ -440,3 +440,42 @@ func TestImportOfABackup(t *testing.T) {
 	p.begin("import", "--backup", place).ends(exitOK, "imported 1 keys")
 	wantReply(t, p.node, "MGET kept deleted", `["new" "old"]`)
 }
+
+// TestFieldsOfAStandbyWaitForTheCluster sets expiries of hash fields in each way. They are delayed
+// until the release, so a standby that is behind does not delete a field that a client has kept.
+func TestFieldsOfAStandbyWaitForTheCluster(t *testing.T) {
+	p := newTwoServers(t)
+	next := newCluster(t, 1)
+	next.startAll()
+	standby := p.dialled(next.nodes[0].addr)
+	follow := func(flag string) { p.begin("follow", "--to", "redis://"+next.nodes[0].addr, flag).ends(exitOK) }
+	const at = "4102444800000"
+	must(t, p.node, "HSETEX", "copied", "PXAT", at, "FIELDS", "1", "f", "v")
+	must(t, p.node, "EVAL", "for i = 1, 600 do redis.call('HSETEX', 'long', 'PXAT', ARGV[1], 'FIELDS', 1, i == 1 and 'f' or i, string.rep('x', 2000)) end", "0", at)
+	follow("--until-caught-up")
+	must(t, p.node, "HSETEX", "set", "PXAT", at, "FIELDS", "1", "f", "v")
+	must(t, p.node, "HSET", "expired", "f", "v", "other", "v")
+	must(t, p.node, "HPEXPIREAT", "expired", at, "FIELDS", "1", "f")
+	must(t, p.node, "RESTORE", "restored", "0", must(t, p.node, "DUMP", "expired").Str)
+	follow("--until-caught-up")
+	keys := []string{"copied", "long", "set", "expired", "restored"}
+	for _, key := range keys {
+		wantReply(t, standby, "HPEXPIRETIME "+key+" FIELDS 1 f", "[39286816888832]")
+	}
+	follow("--cut-over")
+	for _, key := range keys {
+		wantReply(t, standby, "HPEXPIRETIME "+key+" FIELDS 2 f none", "["+at+" -2]")
+	}
+	wantReply(t, standby, "HPEXPIRETIME long FIELDS 2 2 600", "["+at+" "+at+"]")
+	wantReply(t, standby, "HPEXPIRETIME restored FIELDS 1 other", "[-1]")
+}
+
+func TestReleaseOfAFullStandby(t *testing.T) {
+	p := newTwoServers(t)
+	must(t, p.node, "SET", "k", "v", "PXAT", "4102444800000")
+	p.begin("follow", "--to", "redis://"+p.redisAddr, "--until-caught-up").ends(exitOK)
+	must(t, p.redis, "CONFIG", "SET", "maxmemory", "1")
+	p.begin("follow", "--to", "redis://"+p.redisAddr, "--release").ends(exitOK)
+	wantReply(t, p.redis, "PEXPIRETIME k", "4102444800000")
+	wantReply(t, p.redis, "DBSIZE", "1")
+}
