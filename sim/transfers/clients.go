@@ -59,10 +59,9 @@ func (w *world) startClients() {
 // isLeftOut reports whether the clients do not use a command.
 func (w *world) isLeftOut(f syntax.Form) bool {
 	spec, _ := fsm.Resolve(words(append(strings.Split(f.Name, "|"), make([]string, max(f.Arity, -f.Arity)-1-strings.Count(f.Name, "|"))...)...))
-	// The fields of a hash expire by themselves at the target of follow.
 	expiresFields := f.Group == "hash" && (strings.Contains(f.Name, "expire") || strings.HasSuffix(f.Name, "etex"))
 	return spec.Class != fsm.Write || strings.HasPrefix(f.Name, "redoubt") || strings.HasPrefix(f.Name, "acl") ||
-		expiresFields && (w.job == follow || w.oldRedis != "") || strings.HasPrefix(f.Name, "function") && w.oldRedis != ""
+		w.oldRedis != "" && (expiresFields || strings.HasPrefix(f.Name, "function"))
 }
 
 // acceptsWrite reports whether the node of a client executes a write now.

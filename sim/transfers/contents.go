@@ -28,6 +28,9 @@ type value struct {
 	expireAt int64
 }
 
+// followDelay is what follow adds to each expiry until the release.
+const followDelay = 1 << 45
+
 // foreign is the value that clients of the target write.
 const foreign = "foreign"
 
@@ -87,7 +90,7 @@ func (s *server) read(k key) {
 		parts = texts(ask("ZRANGE", "0", "-1", "WITHSCORES"))
 	case "hash":
 		for _, field := range slices.Sorted(slices.Values(texts(ask("HKEYS")))) {
-			parts = append(parts, field, ask("HGET", field).Str, ask("HPEXPIRETIME", "FIELDS", "1", field).String())
+			parts = append(parts, field, ask("HGET", field).Str, fmt.Sprint(ask("HPEXPIRETIME", "FIELDS", "1", field).Array[0].Int%followDelay))
 		}
 	case "stream":
 		about := texts(s.do(k.db, "XINFO", "STREAM", k.name))
@@ -123,7 +126,7 @@ func (v value) String() string { return fmt.Sprintf("%q (expiry %d)", v.text, v.
 // digest returns one number for a state. It ignores the delay that follow adds to each expiry.
 func (c contents) digest() (sum uint64) {
 	for _, v := range c {
-		sum += v.sum * uint64(1+2*(v.expireAt%(1<<45)))
+		sum += v.sum * uint64(1+2*(v.expireAt%followDelay))
 	}
 	return sum
 }
