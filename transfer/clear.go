@@ -9,7 +9,8 @@ import (
 type holdings struct {
 	keys      int64
 	libraries int
-	sum       uint64 // of the libraries, and of the keys that were read
+	sum       uint64    // of the libraries, and of the keys that were read
+	temporary []command // delete what an unfinished copy has left
 }
 
 func (h holdings) isEmpty() bool { return h.keys == 0 && h.libraries == 0 }
@@ -58,6 +59,9 @@ func (t *target) surveyDatabase(h *holdings, db int, readsAll bool) error {
 		keys = slices.DeleteFunc(keys, func(k key) bool {
 			hash := hashOf(0, []byte(k.name))
 			defer func() { seen[hash] = true }()
+			if t.isOwn(k.name) && k.name != t.key {
+				h.temporary = append(h.temporary, in(k.db, "DEL", k.name))
+			}
 			return seen[hash] || t.isOwn(k.name)
 		})
 		contents, err := t.read(keys, !readsAll)
@@ -98,17 +102,19 @@ func (t *target) clearing(why string, isOurs bool) ([]command, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case h.isEmpty() && t.mark.state != copying: // a copy may have left a temporary key
-		return nil, nil
+	case h.isEmpty():
+		return h.temporary, nil
 	case t.nameOf(h) == t.Replace:
 		return flush, nil
-	case (isOurs || h.isEmpty()) && t.usesImportMode:
+	case isOurs && t.usesImportMode:
 		return []command{in(0, "REDOUBT", "IMPORT", "FLUSH")}, nil
-	case h.isEmpty():
-		return flush, nil
 	case isOurs && t.mark.state == copying:
 		all, err := t.survey(true)
-		if err != nil || all.sum == t.mark.sum {
+		before := h.keys
+		if err == nil { // again, because a key may have come during the long scan
+			h, err = t.survey(false)
+		}
+		if err != nil || all.sum == t.mark.sum && h.keys == before {
 			return flush, err
 		}
 		why += ", and its keys were changed since"
