@@ -61,7 +61,7 @@ func (r *live) cutOver() error {
 	if err == nil {
 		return r.finish(began, unread)
 	}
-	if r.Pause != 0 {
+	if r.Pause != 0 && !r.target.isTaken() { // the new owner may need the pause
 		r.source.unhold()
 	}
 	if failed := r.verdict(); failed != nil {

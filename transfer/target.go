@@ -73,6 +73,17 @@ func (t *target) readMark() error {
 	return err
 }
 
+// isTaken reports whether the mark has another owner or is gone. It makes one attempt, and returns
+// false if the target does not answer.
+func (t *target) isTaken() (taken bool) {
+	_ = t.try(func() error {
+		replies, err := t.demand(selectDB(0), []string{"GET", t.key})
+		taken = err == nil && parseMark(replies[1].Str).owner != t.owner
+		return err
+	})
+	return taken
+}
+
 // takeOver makes this process the owner of the mark. It does not use WATCH, because a busy owner
 // would always be faster.
 func (t *target) takeOver() error {

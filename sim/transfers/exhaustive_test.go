@@ -164,3 +164,25 @@ func TestSourceLosesTransactionThatTargetHasInPart(t *testing.T) {
 		t.Errorf("violation: %v; the source has lost writes: %v; --replace=%q", w.result.Violation, w.isRewound, w.replace)
 	}
 }
+
+// A process stalls in its pause, and a second one completes the cut-over. If the first one then ended
+// the pause, the source would confirm writes that the target never gets.
+func TestLoserLeavesThePauseOfTheWinner(t *testing.T) {
+	for _, j := range []job{migrate, follow} {
+		w := runSmall(j, nil, func(w *world) {
+			var stallInPause func()
+			stallInPause = func() {
+				if w.source.nodes[len(w.source.nodes)-1].pausedUntil.IsZero() {
+					w.after(1, stallInPause)
+					return
+				}
+				w.processes[0].wakeAt = w.now.Add(14 * time.Second)
+				w.start(0)
+			}
+			w.after(1, stallInPause)
+		})
+		if r := w.result; r.Violation != nil || r.Processes != 2 || w.source.nodes[0].pausedUntil.IsZero() {
+			t.Errorf("%s: %+v, the pause ends at %v", j, r, w.source.nodes[0].pausedUntil)
+		}
+	}
+}

@@ -171,7 +171,7 @@ func (w *world) run(prepare func()) (result Result) {
 		}
 		p := slices.MinFunc(w.processes, func(a, b *process) int { return a.wakeAt.Compare(b.wakeAt) })
 		w.step(p.wakeAt)
-		if slices.Contains(w.processes, p) {
+		if slices.Contains(w.processes, p) && !p.wakeAt.After(w.now) { // the step may have stalled it
 			p.resume()
 		}
 		if w.steps > maxSteps {
