@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 
 	"github.com/cespare/xxhash/v2"
@@ -190,7 +191,7 @@ func difference(source, target *content, nowMs int64) string {
 	case source.expireAt != target.expireAt:
 		return fmt.Sprintf("expires at %d instead of %d", target.expireAt, source.expireAt)
 	}
-	return "another value"
+	return fmt.Sprintf("another value of the type %s", source.kind)
 }
 
 // registersOf returns the registers of a HyperLogLog, one in each byte, and any other text as it
@@ -218,8 +219,8 @@ func registersOf(text []byte) []byte {
 			registers = append(registers, bytes.Repeat([]byte{value}, run)...)
 		}
 	}
-	if len(registers) != count {
-		return text
+	if len(registers) != count { // a client has damaged it, but Redis may have stored a count before
+		return slices.Concat(text[:8], text[headBytes:])
 	}
 	return registers
 }

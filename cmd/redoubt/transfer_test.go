@@ -241,7 +241,9 @@ func TestComparisonFindsEveryDifference(t *testing.T) {
 	must(t, p.node, "FUNCTION", "FLUSH")
 
 	p.migrate().interrupted()
-	must(t, p.redis, "PFCOUNT", "visitors")
+	for _, command := range []string{"PFCOUNT visitors", "PFADD damaged ann", "PFCOUNT damaged", "APPEND damaged x"} { // Redis alone stores the count
+		must(t, p.redis, strings.Fields(command)...)
+	}
 	changes := []string{"RENAME gone extra", "DEL type", "SADD type 1", "EXPIRE expiry 1000", "PFADD visitors bob"}
 	want := map[string]bool{"gone": true, "extra": true, "type": true, "expiry": true, "visitors": true}
 	check := func() {
