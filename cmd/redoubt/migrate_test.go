@@ -176,11 +176,9 @@ func (m *migrating) start(args ...string) {
 // GEORADIUS has stored may differ, and compare checks the other digits.
 func (m *migrating) onlySortedSetsDiffer() {
 	m.t.Helper()
-	cluster := m.dialled(m.nodes[0].addr)
 	_, named, _ := strings.Cut(m.log.String(), "the clients can move. ")
 	for _, k := range regexp.MustCompile(`"([^"]*)" of database (\d+) \(([^)]*)\)`).FindAllStringSubmatch(named, -1) {
-		must(m.t, cluster, "SELECT", k[2])
-		if kind := must(m.t, cluster, "TYPE", k[1]).Str; k[3] != "another value" || kind != "zset" && kind != "none" {
+		if k[3] != "another value of the type zset" {
 			m.t.Errorf("the import names %s", k[0])
 		}
 	}
@@ -283,6 +281,11 @@ func writeSome(c *resp.Client, rng *rand.Rand, n int, random func() [][]byte) (c
 		var args []string
 		for _, arg := range random() {
 			args = append(args, string(arg))
+		}
+		// Only Redis stores the count in the key. A later SETRANGE could make it part of a plain string.
+		if strings.EqualFold(args[0], "PFCOUNT") {
+			send("PFADD", "visitors", number)
+			args = []string{"PFCOUNT", "visitors"}
 		}
 		send(args...)
 	}

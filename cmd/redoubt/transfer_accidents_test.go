@@ -59,7 +59,7 @@ func TestNameDeletesOnlyOnce(t *testing.T) {
 	p.begin(follow...).ends(exitOK)
 	createAnew()
 	must(t, p.dialled(p.nodeAddr), "EVAL", fill, "0")
-	follow = append(follow, replaceFlagIn(t, p.begin(follow...).ends(exitError, "It has 20000 keys")))
+	follow = append(follow, replaceFlagIn(t, p.begin(follow...).ends(exitError, "The target has 20000 keys")))
 	p.begin(follow...).ends(exitOK)
 	createAnew()
 	p.begin(follow...).ends(exitError, "Nothing was deleted")
