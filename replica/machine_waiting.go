@@ -15,15 +15,48 @@ type waiters struct {
 	nodes []uint64          // the boot number of each process with waiting clients
 	heard map[uint64]int64  // on the leader: when each process sent its last message, in upMs
 	gone  map[uint64]*Batch // disconnected clients by Waiting.Since, until the state has removed them
+	// failed has the commands of gone that got no answer in time. retry sends all of them in one entry.
+	// With one entry for each, a cluster that is slow would get more entries than it can commit, for ever.
+	failed []fsm.Command
+	retry  *Batch
 }
 
 // GiveUp reports that a client has disconnected that waits since this index.
 func (m *Machine) GiveUp(since uint64) {
+	m.waiters.gone[since] = m.submitGone([]fsm.Command{{Gone: &fsm.Gone{Since: since}}})
+}
+
+func (m *Machine) submitGone(commands []fsm.Command) *Batch {
 	b := NewBatch()
-	b.Commands = []fsm.Command{{Gone: &fsm.Gone{Since: since}}}
+	b.Commands = commands
 	b.Prepare()
-	m.waiters.gone[since] = b
 	m.Submit(b)
+	return b
+}
+
+// retryGone submits again what was not committed in time, for example because there was no leader.
+func (m *Machine) retryGone() {
+	w := &m.waiters
+	isAnswered := func(b *Batch) bool {
+		if !b.Answered() {
+			return false
+		}
+		if b.Index == 0 {
+			w.failed = append(w.failed, b.Commands...)
+		}
+		return true
+	}
+	for _, since := range sortedKeys(w.gone) {
+		if isAnswered(w.gone[since]) {
+			delete(w.gone, since)
+		}
+	}
+	if w.retry != nil && isAnswered(w.retry) {
+		w.retry = nil
+	}
+	if w.retry == nil && len(w.failed) > 0 {
+		w.retry, w.failed = m.submitGone(w.failed), nil
+	}
 }
 
 // waitingBoot returns this process's boot number if clients of it wait. Each message contains it.
@@ -42,17 +75,10 @@ func (m *Machine) heardWaiting(msg *peer.Message) {
 
 func (m *Machine) tickWaiters() {
 	w := &m.waiters
-	if len(w.nodes)+len(w.heard)+len(w.gone) == 0 {
+	if len(w.nodes)+len(w.heard)+len(w.gone) == 0 && w.retry == nil {
 		return
 	}
-	for _, since := range sortedKeys(w.gone) {
-		if b := w.gone[since]; b.Answered() {
-			delete(w.gone, since)
-			if b.Index == 0 { // there was no leader, so try again
-				m.GiveUp(since)
-			}
-		}
-	}
+	m.retryGone()
 	// The time without a message counts from when the clients began to wait or this node became the leader.
 	maps.DeleteFunc(w.heard, func(boot uint64, _ int64) bool { return !m.leads() || !slices.Contains(w.nodes, boot) })
 	if !m.leads() {

@@ -175,5 +175,5 @@ func (o *oracle) committedUnknown() []*call {
 // givesUp reports whether a node has written the entry because a waiting client disconnected.
 func givesUp(e *raft.Entry) bool {
 	_, commands, err := fsm.DecodeEntry(e.Data, databases)
-	return err == nil && len(commands) == 1 && commands[0].Gone != nil
+	return err == nil && len(commands) > 0 && !slices.ContainsFunc(commands, func(c fsm.Command) bool { return c.Gone == nil })
 }
