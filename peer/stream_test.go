@@ -126,12 +126,19 @@ func TestABlockedReceiverDoesNotBlockTheSender(t *testing.T) {
 	})
 	n1.dials(t, n2)
 	data := make([]byte, 256<<10)
-	for i := uint64(1); n1.Peers()[0].Drops == 0; i++ {
-		n1.Send(appendOf(n2, i, data))
-	}
-	if s := n1.Peers()[0]; s.QueueMessages > 8 || s.QueueBytes == 0 {
-		t.Errorf("queue: %+v", s)
-	}
+	sent := uint64(0)
+	// One drop is not enough: the socket may still take the whole queue after it.
+	await.Until(t, "messages are dropped while others wait", func() bool {
+		for range 16 {
+			sent++
+			n1.Send(appendOf(n2, sent, data))
+		}
+		s := n1.Peers()[0]
+		if s.QueueMessages > 8 {
+			t.Fatalf("queue: %+v", s)
+		}
+		return s.Drops > 0 && s.QueueBytes > 0
+	})
 	n1.Send(heartbeat(n2, 1)) // the other lane is free
 	if m := receive(t, n2.messages); m.Type != raft.MsgHeartbeat {
 		t.Errorf("got %+v", m)
