@@ -70,14 +70,14 @@ func (s *feedSource) relation(at position) (relation, error) {
 	var head, timeMs int64
 	err := s.insist(func() (err error) {
 		if head, err = s.head(); err == nil {
-			timeMs, err = s.timeOf(at.offset)
+			timeMs, err = s.lastChangeMs(at.offset)
 		}
 		return err
 	})
 	switch {
 	case at.history != s.info.history():
 		return isOther, err
-	case at.offset > head, timeMs > 0 && at.timeMs != 0 && timeMs != at.timeMs:
+	case at.offset > head, timeMs != 0 && at.timeMs != 0 && timeMs != at.timeMs:
 		return isOlder, err
 	case at.offset < s.gapEnd:
 		return hasGap, err
@@ -101,18 +101,50 @@ func (s *feedSource) head() (int64, error) {
 	return int64(p.Index), err
 }
 
-// timeOf returns the time of the changes of a log entry. It is -1 if the entry has changed nothing, and
-// 0 if the node does not know.
-func (s *feedSource) timeOf(index int64) (int64, error) {
-	replies, err := s.exchange([]string{"REDOUBT", "CHANGES", "AFTER", decimal(max(index-1, 0)), "COUNT", "1"})
-	if err != nil || replies[0].Err() != nil {
-		return 0, err
+// lastChangeMs returns the time of the last change up to a log entry. It is -1 if there was none, and 0
+// if the node does not know. The feed can only be read forwards, so this is a binary search. It begins
+// near the end.
+func (s *feedSource) lastChangeMs(index int64) (timeMs int64, err error) {
+	timeMs = -1
+	for low, high, step := int64(0), index, int64(1); low < high; step = min(2*step, index) {
+		after := max(high-step, (low+high)/2)
+		page, err := s.pageAfter(after, high)
+		if err != nil {
+			return 0, err
+		}
+		change := at(at(page, 1), 0)
+		switch found := indexOf(at(change, 0)); {
+		case page.Err() != nil: // a gap
+			low, timeMs = after+1, 0
+		case found > after && found <= high:
+			low, timeMs = found, at(change, 1).Int
+		default:
+			high = after
+		}
 	}
-	change := at(at(replies[0], 1), 0)
-	if place, err := changes.ParsePosition(at(change, 0).Str); err != nil || int64(place.Index) != index {
-		return -1, nil
+	return timeMs, nil
+}
+
+// pageAfter asks for the first change after a log entry. If the page is empty, there is none up to last.
+func (s *feedSource) pageAfter(index, last int64) (resp.Value, error) {
+	ask := []string{"REDOUBT", "CHANGES", "AFTER", decimal(index), "COUNT", "1"}
+	// The second request waits, because a node writes its feed some milliseconds after its log.
+	for _, command := range [][]string{ask, append(ask, "BLOCK", "1000")} {
+		replies, err := s.exchange(command)
+		if err != nil {
+			return resp.Value{}, err
+		}
+		if page := replies[0]; page.Err() != nil || len(at(page, 1).Array) > 0 || indexOf(at(page, 0)) >= last {
+			return page, nil
+		}
 	}
-	return at(change, 1).Int, nil
+	return resp.Value{}, temporary{errors.New("the feed of the node is behind its log")}
+}
+
+// indexOf returns the log index of a position in a reply, or 0.
+func indexOf(v resp.Value) int64 {
+	p, _ := changes.ParsePosition(v.Str)
+	return int64(p.Index)
 }
 
 func hasNoFeed(err error) bool { return errors.Is(err, resp.ErrorReply(resp.ErrNoChanges)) }
@@ -147,7 +179,7 @@ func (s *feedSource) snapshotAt(fields map[string]string) (position, error) {
 	if at.history != s.info.history() {
 		return at, refuse("%s does not say whose data it has sent: it needs this version of redoubt", s.addr)
 	}
-	if err := s.insist(func() (err error) { at.timeMs, err = s.timeOf(at.offset); return err }); err != nil {
+	if err := s.insist(func() (err error) { at.timeMs, err = s.lastChangeMs(at.offset); return err }); err != nil {
 		return at, err
 	}
 	return at, s.seek(at)

@@ -138,7 +138,16 @@ func TestSourceIsAShard(t *testing.T) {
 // TestSourceRunsOnAnOlderCopy sets the data directory back. The history id stays, and new writes get
 // the indexes of the lost ones.
 func TestSourceRunsOnAnOlderCopy(t *testing.T) {
-	for _, lost := range []string{"in the copy", "in the feed"} {
+	for _, c := range []struct {
+		lost        string
+		idleEntries int // after the lost writes
+		newWrites   int
+	}{
+		{"in the copy", 0, 40},
+		{"in the copy", 20, 3},
+		{"in the feed", 0, 40},
+		{"in the feed", 20, 0},
+	} {
 		p := newTwoServers(t)
 		n, saved := p.nodes[0], t.TempDir()
 		follow := []string{"follow", "--to", "redis://" + p.redisAddr, "--until-caught-up"}
@@ -156,15 +165,22 @@ func TestSourceRunsOnAnOlderCopy(t *testing.T) {
 				must(t, p.node, "RPUSH", "l", value)
 			}
 		}
+		idle := func(entries int) {
+			for range entries {
+				must(t, p.node, "DEL", "nothing")
+			}
+		}
 		push("first", 1)
 		restart(n.dir, saved)
-		if lost == "in the feed" {
+		if c.lost == "in the feed" {
 			p.begin(follow...).ends(exitOK)
 		}
 		push("lost", 10)
+		idle(c.idleEntries)
 		p.begin(follow...).ends(exitOK)
 		restart(saved, n.dir)
-		push("new", 20)
+		push("new", c.newWrites)
+		idle(60)
 		p.begin(follow...).ends(exitError, "The source has lost writes")
 		wantReply(t, p.redis, "LLEN l", "11")
 	}
