@@ -102,6 +102,12 @@
 // connection. A later release may add types and flags: a node drops messages with unknown types, and skips
 // the numbers of unknown flags. MsgSnapshot is never sent this way.
 //
+// # Questions
+//
+// Transport.Ask sends a MsgQuestion with a topic and a body, and the other node sends a MsgAnswer with the
+// same ID. Both are ordinary messages, so they may be lost, and Raft never sees them. Package server has
+// the topics. Release 0.1.0 drops both types. Its handshake shows this, so it is not asked.
+//
 // # Snapshots
 //
 //	A: RAFT.SNAP <message> <snapshot id> <size>

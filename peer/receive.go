@@ -178,7 +178,14 @@ func (t *Transport) receive(in *inbound) error {
 			m.Level = min(m.Level, PasswordLevel-1) // that level would exclude this member
 		}
 		m.From, m.To, m.Incarnation = in.from, t.config.Self.NodeID, in.incarnation
-		t.config.Handler.Message(m)
+		switch m.Replica.Type {
+		case MsgQuestion:
+			t.answer(in.from, m.Replica)
+		case MsgAnswer:
+			t.answered(in.from, m.Replica)
+		default:
+			t.config.Handler.Message(m)
+		}
 	}
 }
 

@@ -223,7 +223,8 @@ func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challeng
 		k.close()
 		return nil, answer, err
 	}
-	k.reader, k.run = f, runOf(answer.version)
+	_, _, isLater := parseRelease(answer.version)
+	k.reader, k.run, k.isFirstRelease = f, runOf(answer.version), !isLater
 	return k, answer, nil
 }
 
@@ -245,6 +246,8 @@ type link struct {
 	cancel context.CancelFunc
 	reader frameReader
 	closed chan struct{}
+
+	isFirstRelease bool // the process that has answered knows no MsgQuestion
 }
 
 func newLink(ctx context.Context, conn net.Conn) *link {

@@ -81,10 +81,14 @@ func TestLanes(t *testing.T) {
 		}
 	}
 	for _, typ := range replicaMessageTypes {
-		for want, data := range map[lane][][]byte{laneCtl: nil, laneLog: {[]byte("data")}} {
+		for want, data := range map[lane][][]byte{laneCtl: nil, laneLog: {make([]byte, maxSmallBytes)}} {
 			if got := laneOf(&Message{Replica: ReplicaMessage{Type: typ, Data: data}}); got != want {
 				t.Errorf("type %d of package replica with %d entries goes to %s", typ, len(data), got)
 			}
+		}
+		got := laneOf(&Message{Replica: ReplicaMessage{Type: typ, Data: [][]byte{[]byte("data")}}})
+		if (got == laneCtl) != (typ == MsgQuestion || typ == MsgAnswer) {
+			t.Errorf("type %d of package replica with a short entry goes to %s", typ, got)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -34,6 +35,9 @@ type Handler struct {
 	// Message receives a message, which then belongs to the node. The connection has proven From,
 	// To and Incarnation.
 	Message func(m Message)
+	// Answer answers the Ask of another node. Each call has its own goroutine and may wait until ctx
+	// ends. ok is false for an unknown topic. Optional.
+	Answer func(ctx context.Context, topic string, body []byte) (answer []byte, ok bool)
 	// LinkDown reports that the peer broke its control connection to this node. Probably its
 	// process has ended.
 	LinkDown func(id raft.NodeID)
@@ -106,7 +110,7 @@ func (c Config) withDefaults() Config {
 }
 
 // Transport has the connections to and from all other members. All methods are safe for concurrent
-// use. None of them blocks, except Close.
+// use. None of them blocks, except Ask and Close.
 type Transport struct {
 	config Config
 	ctx    context.Context // ends with Close and then closes all connections
@@ -116,8 +120,10 @@ type Transport struct {
 	// membership counts the calls of SetMembers. When it has changed, a connection calls Verify
 	// again before it delivers the next message.
 	membership    atomic.Uint64
-	strict        atomic.Bool // see RequirePassword
-	passwordFirst atomic.Bool // see Config
+	strict        atomic.Bool   // see RequirePassword
+	passwordFirst atomic.Bool   // see Config
+	questionID    atomic.Uint64 // begins at random, so that answers to an earlier process fit no question
+	answering     atomic.Int64
 
 	mu       sync.Mutex
 	closed   bool
@@ -127,6 +133,7 @@ type Transport struct {
 	inbound  map[inboundKey]*inbound
 	receipt  *receipt // the snapshot that is being received
 	refusals map[refusalKey]time.Time
+	asked    map[question]chan ReplicaMessage
 	versions map[raft.NodeID]Message // the newest MsgVersions for each node
 	// elsewhere has other addresses of peers. At first these come from Config, later from the
 	// peers' own handshakes.
@@ -185,10 +192,12 @@ func New(c Config) *Transport {
 		traffic:   map[raft.NodeID]*traffic{},
 		inbound:   map[inboundKey]*inbound{},
 		refusals:  map[refusalKey]time.Time{},
+		asked:     map[question]chan ReplicaMessage{},
 		versions:  map[raft.NodeID]Message{},
 		elsewhere: map[raft.NodeID]string{},
 	}
 	t.passwordFirst.Store(c.PasswordFirst)
+	t.questionID.Store(rand.Uint64())
 	maps.Copy(t.elsewhere, c.Elsewhere)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
@@ -316,6 +325,9 @@ func (t *Transport) Flush() {
 // laneOf returns the lane of a message. Large messages never use the control lane. Appends never
 // use it either, also if they are empty, because they must not overtake an earlier append.
 func laneOf(m *Message) lane {
+	if t := m.Replica.Type; (t == MsgQuestion || t == MsgAnswer) && messageSize(m) <= maxSmallBytes {
+		return laneCtl
+	}
 	if m.Type == raft.MsgAppend || m.entryCount() > 0 {
 		return laneLog
 	}

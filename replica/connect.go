@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -24,6 +25,11 @@ func (n *Node) connect() {
 	if n.listIsUnknown() {
 		n.wg.Go(n.watchListed)
 	}
+}
+
+// Ask asks another node over the link between them, see peer.Transport.Ask. It needs no leader.
+func (n *Node) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
+	return n.transport.Ask(ctx, to, topic, body)
 }
 
 // requirePassword refuses nodes without the password from the level on at which all members prove it.
@@ -59,6 +65,7 @@ func (n *Node) peerConfig() peer.Config {
 		Handler: peer.Handler{
 			Message:  func(m peer.Message) { n.post(event{kind: evMessage, msg: m}) },
 			LinkDown: func(id raft.NodeID) { n.post(event{kind: evLinkDown, peer: id}) },
+			Answer:   c.Answer,
 			Verify:   n.verify,
 			Believes: func(id raft.NodeID) bool { return believes(&n.members.Load().config, c.Identity.NodeID, id) },
 			Refused: func(by raft.NodeID, reason string) {

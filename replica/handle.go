@@ -126,6 +126,14 @@ func (h *Handle) TransferTo(ctx context.Context, to raft.NodeID) error {
 	return errLoading
 }
 
+// Ask asks another node, see Node.Ask.
+func (h *Handle) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
+	if n := h.node.Load(); n != nil {
+		return n.Ask(ctx, to, topic, body)
+	}
+	return nil, errLoading
+}
+
 // AwaitAcked waits until other members have all entries up to index, see Node.AwaitAcked.
 func (h *Handle) AwaitAcked(ctx context.Context, index uint64, others int) int {
 	if n := h.node.Load(); n != nil {

@@ -62,8 +62,10 @@ type Config struct {
 	Latency func(event string, took time.Duration)
 	// NewLeader is called for each new leader that this node sees. It must not block. Optional.
 	NewLeader func(s *Status)
-	Metrics   *metrics.Metrics
-	Log       *slog.Logger
+	// Answer answers the questions of other nodes, see peer.Handler. Optional.
+	Answer  func(ctx context.Context, topic string, body []byte) (answer []byte, ok bool)
+	Metrics *metrics.Metrics
+	Log     *slog.Logger
 }
 
 // Events that a node waits for. They have Redis's names where Redis has them.

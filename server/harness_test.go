@@ -113,7 +113,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 		Node: handle, Settings: settings, Metrics: m.Server, Log: log,
 		Version: "test", Shutdown: func() { close(in.stopped) }, Changes: c.Changes,
 	})
-	c.Listener, c.NewLeader = in.Server, in.Server.NewLeader
+	c.Listener, c.NewLeader, c.Answer = in.Server, in.Server.NewLeader, in.Server.Answer
 	node, err := handle.Open(c)
 	if err != nil {
 		t.Fatal(err)

@@ -33,6 +33,7 @@ type Node interface {
 	ChangeMembers(context.Context, raft.MemberChange) error
 	TransferTo(ctx context.Context, to raft.NodeID) error
 	AwaitAcked(ctx context.Context, index uint64, others int) int
+	Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error)
 	GiveUp(since uint64) // see replica.Node
 	Committed(after, upTo uint64) ([]raft.Entry, error)
 }

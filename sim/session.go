@@ -224,6 +224,11 @@ func (f *frontEnd) TransferTo(context.Context, raft.NodeID) error { return errGo
 // ChangeMembers implements server.Node. No simulated client asks for it.
 func (f *frontEnd) ChangeMembers(context.Context, raft.MemberChange) error { return errGone }
 
+// Ask implements server.Node. No simulated client asks about other members.
+func (f *frontEnd) Ask(context.Context, raft.NodeID, string, []byte) ([]byte, error) {
+	return nil, errGone
+}
+
 // Committed implements server.Node. No simulated client asks for it.
 func (f *frontEnd) Committed(_, _ uint64) ([]raft.Entry, error) { return nil, errGone }
 

@@ -234,7 +234,7 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 		CommandTimeout: c.CommandTimeout, SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync, LocalReads: c.Reads == "local",
 		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
-		Passwords: p.settings.NodePasswords, JoinedLevel: c.joinedLevel, Metrics: p.metrics, Log: p.log,
+		Answer: p.server.Answer, Passwords: p.settings.NodePasswords, JoinedLevel: c.joinedLevel, Metrics: p.metrics, Log: p.log,
 	})
 	return node, !found, err
 }
