@@ -260,12 +260,24 @@ func within(tolerance int64) func(args [][]byte, redis, ours []byte) bool {
 	}
 }
 
-// sameButTimes compares replies in which some numbers are times in milliseconds.
+// sameButTimes compares replies about streams, in which some numbers are times in milliseconds. All
+// other numbers must be equal. A pending entry has its time directly before its number of deliveries.
 func sameButTimes(_ [][]byte, redis, ours []byte) bool {
 	r, o := bytes.Split(redis, []byte("\r\n")), bytes.Split(ours, []byte("\r\n"))
-	return slices.EqualFunc(r, o, func(a, b []byte) bool {
-		return bytes.Equal(a, b) || len(a) > 0 && len(b) > 0 && within(2000)(nil, a, b)
-	})
+	if len(r) != len(o) {
+		return false
+	}
+	named := []string{"idle", "seen-time", "radix-tree-keys", "radix-tree-nodes"}
+	for i := range r {
+		if bytes.Equal(r[i], o[i]) {
+			continue
+		}
+		isLoose := i > 0 && slices.Contains(named, string(r[i-1])) || i+1 < len(r) && bytes.HasPrefix(r[i+1], []byte(":"))
+		if !isLoose || len(r[i]) == 0 || len(o[i]) == 0 || !within(2000)(nil, r[i], o[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 func sameSort(args [][]byte, redis, ours []byte) bool {

@@ -77,6 +77,9 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	case isPending && minIdleMs > 0 && c.now-p.deliveredMs < minIdleMs:
 		return false
 	}
+	if !isPending && c.level() >= Level2 {
+		p.deliveries = 1 // Redis creates a pending entry with one delivery, and then claims it
+	}
 	g.reportSeen(e, c.args[3])
 	p.consumer, p.deliveredMs = c.args[3], o.deliveredMs
 	switch {

@@ -286,7 +286,7 @@ func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
 		return
 	}
 	if read.history {
-		c.consumerHistory(g, o, next)
+		c.consumerHistory(&e, g, o, next)
 		return
 	}
 	from, to := s.between(next, maxStreamID)
@@ -306,8 +306,9 @@ func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
 	}
 }
 
-// consumerHistory replies the pending entries of a consumer.
-func (c *call) consumerHistory(g *streamGroup, o *xreadOptions, from streamID) {
+// consumerHistory replies the pending entries of a consumer. That counts as a delivery, unless the
+// entry was deleted.
+func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from streamID) {
 	var ids []streamID
 	g.pendingFrom(from, o.consumer, func(p pendingEntry) bool {
 		ids = append(ids, p.id)
@@ -315,10 +316,15 @@ func (c *call) consumerHistory(g *streamGroup, o *xreadOptions, from streamID) {
 	})
 	c.array(len(ids))
 	for _, id := range ids {
-		if !c.entryOf(g.s, id) {
+		switch {
+		case !c.entryOf(g.s, id):
 			c.array(2)
 			c.bulkString(id.String())
 			c.nullArray()
+		case c.level() >= Level2:
+			p, _ := g.pending(id)
+			p.deliveredMs, p.deliveries = c.now, p.deliveries+1
+			g.reportPending(e, p)
 		}
 	}
 }
