@@ -83,7 +83,7 @@ func introspectionCommands() []*Spec {
 			Since: "1.0.0", Complexity: "O(1)", Syntax: "[section ...]",
 			Tips:        []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
 			Summary:     "Returns information and statistics about the node.",
-			Differences: "Has a Raft section. Omits fields that have no meaning here.",
+			Differences: "Has a Raft section. Every node says role:master, except on the port for clients of Redis Cluster. Omits fields that have no meaning here.",
 		},
 		moduleCommand(),
 		{

@@ -3,7 +3,6 @@ package server
 import (
 	"bytes"
 
-	"redoubt/raft"
 	"redoubt/resp"
 	"redoubt/script"
 )
@@ -67,7 +66,7 @@ func hello(c *conn, args [][]byte, dst []byte) []byte {
 
 func (c *conn) appendHello(dst []byte) []byte {
 	role := "replica"
-	if c.server.node.Recent().Role == raft.Leader {
+	if saysMaster(&c.server.node.Recent().Status, c.forCluster) {
 		role = "master"
 	}
 	dst = resp.AppendMap(dst, 7, c.proto)

@@ -10,10 +10,15 @@ import (
 // replidBytes is the length of master_replid.
 const replidBytes = 40
 
-// infoReplication uses Redis's terms: the leader is the master. Offsets are log indexes.
+// saysMaster reports whether INFO and HELLO call this node a master. Clients send writes only to a
+// master, and on the main port every node takes them. ROLE names only the leader, because Sentinel
+// clients check with it whether they have found the leader.
+func saysMaster(s *raft.Status, forCluster bool) bool { return !forCluster || isLeader(s) }
+
+// infoReplication uses Redis's terms. Only the leader has replicas. Offsets are log indexes.
 func infoReplication(_ *Server, p *page) {
 	s := &p.status
-	if isLeader(&s.Status) {
+	if saysMaster(&s.Status, p.forCluster) {
 		followers := attached(s)
 		p.field("role", "master")
 		p.field("connected_slaves", len(followers))

@@ -322,14 +322,20 @@ func TestFollower(t *testing.T) {
 		t.Errorf("ROLE at the leader: %+v", role)
 	}
 	fields, _ := infoFields(t, f, "")
-	if fields["role"] != "slave" || fields["master_host"] != host || fields["master_port"] != port || fields["master_link_status"] != "up" || fields["raft_role"] != "follower" {
+	if fields["role"] != "master" || fields["connected_slaves"] != "0" || fields["master_host"] != "" || fields["raft_role"] != "follower" {
 		t.Errorf("INFO at a follower: %v", fields)
+	}
+	forCluster := listen(t)
+	go list[(leader+1)%3].ServeCluster(forCluster)
+	fields, _ = infoFields(t, connect(t, forCluster.Addr().String()), "")
+	if fields["role"] != "slave" || fields["master_host"] != host || fields["master_port"] != port || fields["master_link_status"] != "up" {
+		t.Errorf("INFO at a follower, for clients of Redis Cluster: %v", fields)
 	}
 	if fields, _ = infoFields(t, l, "replication"); fields["role"] != "master" || !strings.HasPrefix(fields["slave0"], "ip=127.0.0.1,port=") {
 		t.Errorf("INFO at the leader: %v", fields)
 	}
 	hello := do(t, f, "HELLO 2").Array
-	if i := slices.IndexFunc(hello, func(v resp.Value) bool { return v.Str == "role" }); i < 0 || hello[i+1].Str != "replica" {
+	if i := slices.IndexFunc(hello, func(v resp.Value) bool { return v.Str == "role" }); i < 0 || hello[i+1].Str != "master" {
 		t.Errorf("HELLO at a follower: %+v", hello)
 	}
 	if got := do(t, l, "WAIT 2 0").Int; got != 2 {
