@@ -1,6 +1,11 @@
 package metrics
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"slices"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // Values of the reason label of redoubt_rejected_connections_total.
 const (
@@ -38,7 +43,7 @@ func newServer(b *builder) *Server {
 		calls:   b.counterVec("redoubt_commands_total", "Commands executed, by command.", "cmd"),
 		seconds: b.counterVec("redoubt_commands_duration_seconds_total", "Time spent serving commands, by command.", "cmd"),
 		failed:  b.counterVec("redoubt_commands_failed_total", "Commands that replied with an error, by command.", "cmd"),
-		errors:  b.counterVec("redoubt_errors_total", "Error replies by RESP error code.", "code"),
+		errors:  b.counterVec("redoubt_errors_total", "Error replies by RESP error code. Codes that scripts invent count as other.", "code"),
 	}
 	latency := b.histogramVec("redoubt_command_latency_seconds", "Server-side latency from parsed command to reply queued.",
 		fastSeconds(), "class", ClassRead, ClassWrite, ClassAdmin)
@@ -81,8 +86,21 @@ func (s *Server) Observe(class string, seconds float64) {
 	}
 }
 
-// Errors returns the counter of error replies with the given code.
-func (s *Server) Errors(code string) prometheus.Counter { return s.errors.WithLabelValues(code) }
+// ownErrorCodes are the codes of the errors that redoubt itself replies.
+const ownErrorCodes = "BUSYGROUP BUSYKEY CLUSTERDOWN DENIED ERR EXECABORT FORGOTTEN GAP INVALIDOBJ IOERR LOADING MISCONF MOVED NOAUTH " +
+	"NOGROUP NOPERM NOPROTO NOQUORUM NOSCRIPT NOTBUSY NOTREADY OOM TRYAGAIN UNBLOCKED UNCERTAIN WRONGPASS WRONGTYPE"
+
+// OtherErrors stands for error codes that are not counted by themselves.
+const OtherErrors = "other"
+
+// Errors returns the counter of error replies with the given code. Scripts can reply any code, so
+// all codes that are not redoubt's own share one series. Callers should keep the result.
+func (s *Server) Errors(code string) prometheus.Counter {
+	if !slices.Contains(strings.Fields(ownErrorCodes), code) {
+		code = OtherErrors
+	}
+	return s.errors.WithLabelValues(code)
+}
 
 // RejectedConnections returns the counter of connections refused for the given reason.
 func (s *Server) RejectedConnections(reason string) prometheus.Counter {

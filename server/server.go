@@ -117,7 +117,7 @@ func New(c Config) *Server {
 	s.starting = usersAtStart(c.Settings.load())
 	s.users.Store(s.starting)
 	s.tracking = newTracking(s)
-	s.stats.init(c.Metrics)
+	s.stats.init(c.Metrics, c.Log)
 	s.commands = newCommands(c.Metrics)
 	return s
 }

@@ -2,6 +2,9 @@ package server
 
 import (
 	"bytes"
+	"log/slog"
+	"runtime/debug"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -66,6 +69,8 @@ func (s *Server) Stats() Stats {
 
 type stats struct {
 	metrics *metrics.Server
+	log     *slog.Logger
+	failure sync.Once // see survive
 
 	connections, rejected atomic.Uint64
 	commands              atomic.Uint64
@@ -78,9 +83,19 @@ type stats struct {
 	latency                        latency
 }
 
-func (s *stats) init(m *metrics.Server) {
-	s.metrics = m
+func (s *stats) init(m *metrics.Server, log *slog.Logger) {
+	s.metrics, s.log = m, log
 	s.errors.byCode = map[string]*errorStat{}
+}
+
+// survive ends a panic while commands are counted. They have been executed, so their client must
+// get the replies. It logs only the first panic, because a client could repeat it.
+func (s *stats) survive() {
+	if p := recover(); p != nil {
+		s.failure.Do(func() {
+			s.log.Error("commands were not counted", "event", "statistics_failed", "panic", p, "stack", string(debug.Stack()))
+		})
+	}
 }
 
 func (s *stats) read(n int) {
@@ -165,8 +180,11 @@ func (l *latency) update(now time.Time, total metrics.Latencies) (p50, p99 time.
 	return l.p50, l.p99
 }
 
-// maxErrorCodes limits the number of error series, because scripts can return errors with any code.
-const maxErrorCodes = 128
+// Scripts can return errors with any code. INFO shows a limited number of short ones.
+const (
+	maxErrorCodes     = 128
+	maxErrorCodeBytes = 64
+)
 
 type errorStats struct {
 	mu     sync.Mutex
@@ -179,22 +197,31 @@ type errorStat struct {
 	metric interface{ Inc() }
 }
 
+// errorCode returns the first word of an error reply, if it can be part of a field's name in INFO.
+func errorCode(reply []byte) []byte {
+	for i, c := range reply[1:min(len(reply), maxErrorCodeBytes+2)] {
+		if i > 0 && (c == ' ' || c == '\r') {
+			return reply[1 : 1+i]
+		}
+		if c <= ' ' || c > '~' || strings.IndexByte("#:,=", c) >= 0 {
+			break
+		}
+	}
+	return []byte(metrics.OtherErrors)
+}
+
 // add counts an error reply, which begins with '-'.
 func (e *errorStats) add(m *metrics.Server, reply []byte) {
-	code := reply[1:]
-	if i := bytes.IndexAny(code, " \r\n"); i >= 0 {
-		code = code[:i]
-	}
+	code := errorCode(reply)
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.total++
 	st := e.byCode[string(code)]
 	if st == nil {
-		if len(e.byCode) >= maxErrorCodes {
-			return
-		}
 		st = &errorStat{metric: m.Errors(string(code))}
-		e.byCode[string(code)] = st
+		if len(e.byCode) < maxErrorCodes {
+			e.byCode[string(code)] = st
+		}
 	}
 	st.count++
 	st.metric.Inc()
@@ -279,6 +306,7 @@ func splitExec(reply []byte) (head, replies []byte, ok bool) {
 // time, and the whole time as its latency. A nil command was refused or queued, so only its error
 // counts.
 func (s *stats) account(commands []*command, replies []byte, elapsed time.Duration) {
+	defer s.survive()
 	share := elapsed / time.Duration(max(len(commands), 1))
 	for i := 0; i < len(commands); {
 		cmd, run, failed := commands[i], 0, 0
