@@ -41,7 +41,8 @@ type material struct {
 	expiry      time.Time        // the earliest expiry in own
 }
 
-// Load reads the files. An error names the file that is wrong.
+// Load reads the files. An error names the file that is wrong. An expired certificate is no error:
+// the clock may be wrong, and Reload may bring a new one.
 func Load(files Files) (*Certificates, error) {
 	c := &Certificates{files: files}
 	if _, err := c.Reload(); err != nil {
@@ -56,6 +57,9 @@ func (c *Certificates) Reload() (changed bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	m, sum, err := c.files.read()
+	if old := c.current.Load(); err == nil && old != nil && m.expiry.Before(old.expiry) && time.Now().After(m.expiry) {
+		err = fmt.Errorf("%s: the certificate has expired on %s", c.files.Cert, m.expiry.Format(time.DateTime))
+	}
 	if sum == c.tried && c.current.Load() != nil && (err == nil) == (c.failed == nil) {
 		return false, nil
 	}
@@ -145,9 +149,6 @@ func (m *material) take(f Files, cert, key []byte) error {
 		if m.expiry.IsZero() || link.NotAfter.Before(m.expiry) {
 			m.expiry = link.NotAfter
 		}
-	}
-	if time.Now().After(m.expiry) {
-		return fmt.Errorf("%s: the certificate has expired on %s", f.Cert, m.expiry.Format(time.DateTime))
 	}
 	m.own = &own
 	return nil

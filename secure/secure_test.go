@@ -195,7 +195,7 @@ func TestReloadKeepsTheLastValidCertificate(t *testing.T) {
 
 func TestWrongFilesAreNamed(t *testing.T) {
 	a := newAuthority(t)
-	good, other, old := issue(t, a, "good", time.Hour), issue(t, a, "other", time.Hour), issue(t, a, "old", -time.Minute)
+	good, other := issue(t, a, "good", time.Hour), issue(t, a, "other", time.Hour)
 	dir := t.TempDir()
 	empty, locked := filepath.Join(dir, "empty"), filepath.Join(dir, "locked")
 	for path, text := range map[string]string{
@@ -214,7 +214,6 @@ func TestWrongFilesAreNamed(t *testing.T) {
 		{"an empty key", Files{Cert: good.Cert, Key: empty}, []string{empty, "no key"}},
 		{"a key with a password", Files{Cert: good.Cert, Key: locked}, []string{locked, "password", "openssl pkey"}},
 		{"the key of another certificate", Files{Cert: good.Cert, Key: other.Key}, []string{good.Cert, other.Key, "do not match"}},
-		{"an old certificate", old, []string{old.Cert, "expired"}},
 		{"an empty authority", Files{CA: empty}, []string{empty, "no certificate"}},
 		{"a directory without authorities", Files{CADir: t.TempDir()}, []string{"no file"}},
 	} {
@@ -224,6 +223,24 @@ func TestWrongFilesAreNamed(t *testing.T) {
 				t.Errorf("%s: %v, want %q in it", test.name, err, want)
 			}
 		}
+	}
+}
+
+func TestExpiredCertificateIsUsedOnlyIfThereIsNoBetterOne(t *testing.T) {
+	a := newAuthority(t)
+	files := issue(t, a, "node", -time.Minute)
+	c, err := Load(files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	issue(t, a, "node", time.Hour)
+	if _, err := c.Reload(); err != nil || time.Now().After(c.State().Expiry) {
+		t.Errorf("after the renewal: %+v, %v", c.State(), err)
+	}
+	issue(t, a, "node", -time.Minute)
+	_, err = c.Reload()
+	if err == nil || !strings.Contains(err.Error(), files.Cert+": the certificate has expired") || time.Now().After(c.State().Expiry) {
+		t.Errorf("after an expired one: %+v, %v", c.State(), err)
 	}
 }
 

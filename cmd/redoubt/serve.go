@@ -112,6 +112,7 @@ func serve(ctx context.Context, c *Config, disk wal.FS, log *slog.Logger, logOut
 		p.stopLoading()
 		return err
 	}
+	go p.showExpiry(ctx, node)
 	select {
 	case <-ctx.Done():
 		log.Info("stopping after a signal or SHUTDOWN", "event", "stop")

@@ -2,11 +2,13 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"os"
 	"time"
 
 	"redoubt/peer"
+	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/secure"
 )
@@ -68,6 +70,24 @@ func (p *process) reloadCertificates(ctx context.Context, hangUps <-chan os.Sign
 			p.log.Error("the new certificate is invalid: the old one stays in use", "event", "certificate", "err", err)
 		case changed:
 			p.log.Info("new certificate in use", "event", "certificate", "expires", certificates.State().Expiry)
+		}
+	}
+}
+
+// showExpiry shows an expired certificate as a problem of the node. It returns when ctx ends.
+func (p *process) showExpiry(ctx context.Context, node *replica.Node) {
+	const name = "certificate_expired"
+	for tick := time.Tick(time.Second); p.config.certificates != nil; {
+		if expiry := p.config.certificates.State().Expiry; time.Now().After(expiry) {
+			node.Raise(replica.Problem{Name: name, Text: fmt.Sprintf("the certificate %s has expired on %s UTC: renew it, or correct the clock",
+				p.config.TLSFiles.Cert, expiry.UTC().Format(time.DateTime))})
+		} else if node.Recent().Problems.Has(name) {
+			node.Resolve(name)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick:
 		}
 	}
 }

@@ -203,10 +203,22 @@ func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 	}
 }
 
+func TestStartWithAnExpiredCertificate(t *testing.T) {
+	a := newTestAuthority(t)
+	c := newCluster(t, 1, settingsOf(secure.Yes, a.issue("node", -time.Minute))...)
+	c.startAll()
+	n := c.nodes[0]
+	const series = `redoubt_problem{problem="certificate_expired"} `
+	c.await("the problem is shown", func() bool { return n.metrics(t, series) == "1" })
+	a.issue("node", time.Hour)
+	n.signal(syscall.SIGHUP)
+	c.await("a client can write", func() bool { return setOnce(a.dialer(t), n) == nil })
+	c.await("the problem has ended", func() bool { return n.metrics(t, series) != "1" })
+}
+
 func TestTLSSettingsThatAreWrong(t *testing.T) {
 	a := newTestAuthority(t)
 	f := a.node
-	old := a.issue("old", -time.Minute)
 	for _, test := range []struct {
 		args []string
 		want string
@@ -216,7 +228,6 @@ func TestTLSSettingsThatAreWrong(t *testing.T) {
 		{[]string{"--tls-cert-file", f.Cert, "--tls-key-file", f.Key}, "set --tls yes"},
 		{[]string{"--tls", "yes", "--tls-cert-file", f.Cert, "--tls-key-file", f.Key}, "set --tls-ca-cert-file"},
 		{[]string{"--tls", "yes", "--tls-cert-file", filepath.Join(t.TempDir(), "none.crt"), "--tls-key-file", f.Key}, "none.crt"},
-		{settingsOf("yes", old), "old.crt: the certificate has expired"},
 		{[]string{"--tls", "maybe"}, "none of no, optional, yes"},
 		{[]string{"--tls-port", "6380"}, "tls yes"},
 		{[]string{"--tls-protocols", "SSLv3"}, "SSLv3"},
