@@ -71,7 +71,11 @@ func appendInfo(dst []byte, proto int, s *Spec) []byte {
 	dst = resp.AppendArray(dst, 10)
 	dst = resp.AppendBulkString(dst, s.Name)
 	dst = resp.AppendInt(dst, int64(s.Arity))
-	dst = appendWords(dst, proto, "", s.Flags.Names())
+	flags := s.Flags
+	if !s.Container() && !s.scriptsMayCall() {
+		flags |= FlagNoScript
+	}
+	dst = appendWords(dst, proto, "", flags.Names())
 	dst = resp.AppendInt(dst, int64(s.FirstKey))
 	dst = resp.AppendInt(dst, int64(s.LastKey))
 	dst = resp.AppendInt(dst, int64(s.Step))

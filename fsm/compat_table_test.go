@@ -31,6 +31,11 @@ func TestCompatTable(t *testing.T) {
 			describe := describeInfo
 			if about == "DOCS" {
 				describe = describeDocs
+			} else if !s.Container() && !s.scriptsMayCall() { // see TestFlagNoScriptSaysWhatScriptsCannotCall
+				info := theirs.([]any)[0].([]any)
+				if flags := info[2].([]any); !slices.Contains(flags, any("noscript")) {
+					info[2] = append(flags, "noscript")
+				}
 			}
 			isKnown := about == "DOCS" && slices.Contains(otherwise, s.Name) || s.Name == "sort" // Redis does not say where the key of STORE is
 			if r, o := describe(theirs), describe(ours); r != o && !isKnown {

@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
 // runsAll is a script that runs the commands in ARGV. Each command is preceded by the number of
@@ -99,6 +101,43 @@ func askForAllRights(t *testing.T, s *Store) {
 				t.Errorf("%q: %s", args[3:], reply)
 			}
 			args = append(args, "1")
+		}
+	})
+}
+
+// A read that takes long runs again on a view. The node must keep the scripts of the whole batch.
+func TestScriptsOfLongReadsAreKept(t *testing.T) {
+	s := New(Config{})
+	scripts := []string{"for i = 1, 1e6 do end return 7", "return 7"}
+	batch := []Command{command(0, "EVAL_RO", scripts[0], "0"), command(0, "EVAL_RO", scripts[1], "0")}
+	if _, ok := s.TryReadBatch(batch, 1, MaxReadSteps, nil); ok {
+		t.Fatal("the batch is short")
+	}
+	for _, text := range scripts {
+		again := []Command{command(0, "EVALSHA_RO", string(scriptID([]byte(text))), "0")}
+		view := s.View()
+		for _, store := range []*Store{s, view} {
+			if reply := store.ReadBatch(again, 1, nil); string(reply) != ":7\r\n" {
+				t.Errorf("%s: %q", text, reply)
+			}
+		}
+		s.EndView(view)
+	}
+}
+
+func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
+	s := New(Config{})
+	eachSpec(func(spec *Spec) {
+		if spec.Container() || spec.Level > s.level {
+			return
+		}
+		args := strings.Split(spec.Name, "|")
+		for len(args) < max(spec.Arity, -spec.Arity) {
+			args = append(args, "1")
+		}
+		reply := executeAlone(s, command(0, append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, args...)...))
+		if hasFlag := strings.Contains(string(appendInfo(nil, 2, spec)), "+noscript"); hasFlag != strings.Contains(reply, resp.ErrNotInScript) {
+			t.Errorf("%s: noscript is %t, and a script gets %q", spec.Name, hasFlag, reply)
 		}
 	})
 }

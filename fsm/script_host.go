@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"slices"
 	"strconv"
 
 	"redoubt/acl"
@@ -110,6 +111,11 @@ func (h *scriptHost) resolve(args [][]byte) (spec *Spec, errText string) {
 		return nil, resp.BlocksInScript(args[0])
 	}
 	return spec, ""
+}
+
+// scriptsMayCall reports whether resolve and answer accept the command.
+func (s *Spec) scriptsMayCall() bool {
+	return s.Flags&FlagNoScript == 0 && (s.run != nil || slices.Contains([]string{"echo", "ping", "select", "time"}, s.Name))
 }
 
 // answer replies to a Session command. It returns false if scripts must not call the command,

@@ -38,7 +38,20 @@ func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []b
 			*c.Watched = (*c.Watched)[:len(*c.Watched)-len(c.Args[1:])]
 		}
 	}
+	s.keepScriptsOf(batch)
 	return dst, false
+}
+
+// keepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view.
+func (s *Store) keepScriptsOf(batch []Command) {
+	for i := range batch {
+		switch c := &batch[i]; {
+		case c.Exec != nil:
+			s.keepScriptsOf(c.Exec.Commands)
+		case c.Spec != nil && c.Spec.Name == "eval_ro" && s.denied(c).Reason == acl.Allowed:
+			keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
+		}
+	}
 }
 
 // View returns a Store with the current state. It takes the same short time for any size. Use

@@ -49,7 +49,9 @@ The class says who executes a command:
 
 - **write**: goes through the log; the reply means that a majority has it on disk.
 - **read**: is linearizable on every node and does not go through the log.
-- **session**: the node that holds the connection answers alone.
+- **session**: the node that holds the connection answers alone. Scripts cannot call these
+  commands, except ECHO, PING, SELECT and TIME: a script runs on every node, and must get the same reply
+  on each. Redis allows some of them, such as INFO and PUBSUB. COMMAND INFO shows the flag noscript.
 
 Any command may also be answered with CLUSTERDOWN, TRYAGAIN, LOADING, UNCERTAIN or MISCONF;
 docs/CONSISTENCY.md says what they promise. Expiry follows the time of the log, on all nodes alike.
