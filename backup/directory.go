@@ -43,7 +43,7 @@ func (d directory) Put(ctx context.Context, name string, r io.Reader) error {
 		return err
 	}
 	temp := d.path(name + tempSuffix)
-	f, err := os.OpenFile(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := wal.OpenNoLink(temp, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}

@@ -19,11 +19,24 @@ type osFS struct{}
 type osFile struct{ *os.File }
 
 func (osFS) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
-	f, err := os.OpenFile(path, flag, perm)
+	f, err := OpenNoLink(path, flag, perm)
 	if err != nil {
 		return nil, err
 	}
 	return osFile{f}, nil
+}
+
+// OpenNoLink is os.OpenFile, but it never writes through a symbolic link. Another user may have put
+// one into the data directory, to destroy a file elsewhere.
+func OpenNoLink(path string, flag int, perm fs.FileMode) (*os.File, error) {
+	if flag == os.O_RDONLY {
+		return os.Open(path)
+	}
+	f, err := os.OpenFile(path, flag|unix.O_NOFOLLOW, perm)
+	if errors.Is(err, unix.ELOOP) {
+		err = fmt.Errorf("%s is a symbolic link, and redoubt does not write through links", path)
+	}
+	return f, err
 }
 
 func (osFS) ReadDir(path string) ([]string, error) {
@@ -76,13 +89,17 @@ const minFreeInodes = 8
 func refusesFiles(dir string) bool {
 	path := filepath.Join(dir, "PROBE.tmp")
 	defer os.Remove(path)
-	return IsFull(os.WriteFile(path, nil, filePerm))
+	f, err := OpenNoLink(path, os.O_CREATE|os.O_WRONLY, filePerm)
+	if err == nil {
+		err = f.Close()
+	}
+	return IsFull(err)
 }
 
 // Lock uses flock. The operating system releases the lock when the file is closed or the
 // process ends.
 func (osFS) Lock(path string) (io.Closer, error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, filePerm)
+	f, err := OpenNoLink(path, os.O_CREATE|os.O_RDWR, filePerm)
 	if err != nil {
 		return nil, err
 	}

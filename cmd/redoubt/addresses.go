@@ -1,11 +1,13 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
 	"redoubt/secure"
+	"redoubt/wal"
 )
 
 // addressesName is a file in the data directory, in the format of a configuration file. It has the
@@ -25,7 +27,12 @@ func (p *process) writeAddresses() error {
 	if old, err := os.ReadFile(path); err == nil && string(old) == text {
 		return nil
 	}
-	return os.WriteFile(path, []byte(text), 0o600)
+	f, err := wal.OpenNoLink(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteString(text)
+	return errors.Join(err, f.Close())
 }
 
 // readAddresses sets the addresses of c to those of the node with its data directory, running or

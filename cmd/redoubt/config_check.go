@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"redoubt/raft"
@@ -93,6 +94,9 @@ func (c *Config) warnings() []string {
 		out = append(out, "no cluster secret: anyone who knows the password can act as a node; set --cluster-secret-file")
 	case !hasPassword && (c.ACLFile != "" || !isLoopback(c.PeerAddr)):
 		out = append(out, "no cluster secret: anyone who can connect to "+c.PeerAddr+" can act as a node; set --cluster-secret-file unless the network is protected")
+	}
+	if info, err := os.Stat(c.DataDir); err == nil && info.Mode()&0o002 != 0 {
+		out = append(out, "all users can write the data directory, so they can replace the data; run: chmod o-w "+c.DataDir)
 	}
 	if c.RequirePassSecond != "" {
 		out = append(out, "two passwords are accepted: remove --requirepass-second when all clients use the new password")

@@ -79,6 +79,9 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 			return c.run(ctx, args[1:], stdout, stderr)
 		}
 	}
+	if strings.ContainsAny(args[0], "./") { // redis-server takes its settings in this way
+		return usageError(stderr, "to start a node with a file of settings, run: redoubt --config "+args[0], "redoubt help serve")
+	}
 	return usageError(stderr, fmt.Sprintf("unknown subcommand %q", args[0]), "redoubt help")
 }
 

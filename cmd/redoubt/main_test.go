@@ -37,6 +37,7 @@ func TestDispatch(t *testing.T) {
 		{"health --timeout 0s", exitUsage, "", "--timeout must be more than 0"},
 		{"help nonsense", exitUsage, "", `unknown subcommand "nonsense"`},
 		{"nonsense", exitUsage, "", `unknown subcommand "nonsense"`},
+		{"redis.conf", exitUsage, "", "redoubt --config redis.conf"},
 		{"serve --nonsense", exitUsage, "", "no such setting"},
 		{"--nonsense", exitUsage, "", "no such setting"},
 		{"config", exitUsage, "", "config needs check or show"},

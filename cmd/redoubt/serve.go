@@ -135,21 +135,24 @@ func (p *process) listen(ctx context.Context) (err error) {
 			p.closeListeners()
 		}
 	}()
-	var lc net.ListenConfig
-	if p.clients, err = lc.Listen(ctx, "tcp", c.Addr); err != nil {
-		return err
-	}
-	if p.peers, err = lc.Listen(ctx, "tcp", c.PeerAddr); err != nil {
-		return err
-	}
-	if c.ClusterAddr != "" {
-		if p.cluster, err = lc.Listen(ctx, "tcp", c.ClusterAddr); err != nil {
-			return err
+	for _, port := range []struct {
+		listener      *net.Listener
+		setting, addr string
+	}{
+		{&p.clients, "addr", c.Addr},
+		{&p.peers, "peer-addr", c.PeerAddr},
+		{&p.cluster, "cluster-addr", c.ClusterAddr},
+		{&p.http, "http-addr", c.HTTPAddr},
+	} {
+		if port.addr == "" {
+			continue
 		}
-	}
-	if c.HTTPAddr != "" {
-		if p.http, err = lc.Listen(ctx, "tcp", c.HTTPAddr); err != nil {
-			return err
+		*port.listener, err = new(net.ListenConfig).Listen(ctx, "tcp", port.addr)
+		if errors.Is(err, syscall.EADDRINUSE) {
+			return fmt.Errorf("%w. Stop the program that uses this port, or choose another with --%s", err, port.setting)
+		}
+		if err != nil {
+			return fmt.Errorf("--%s: %w", port.setting, err)
 		}
 	}
 	p.secureListeners()

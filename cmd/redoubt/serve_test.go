@@ -7,6 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync"
 	"syscall"
@@ -24,6 +26,49 @@ func TestServeLogsWhatItStartsWith(t *testing.T) {
 	for _, want := range []string{`"level":"WARN","msg":"fsync is off`, `"event":"memory","bytes":123456789`} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the log lacks %s: %s", want, text)
+		}
+	}
+}
+
+func TestPortInUseNamesItsSetting(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	for setting := range 4 {
+		c := &Config{}
+		addrs := []*string{&c.Addr, &c.PeerAddr, &c.ClusterAddr, &c.HTTPAddr}
+		for _, addr := range addrs {
+			*addr = "127.0.0.1:0"
+		}
+		*addrs[setting] = taken.Addr().String()
+		want := "choose another with --" + []string{"addr", "peer-addr", "cluster-addr", "http-addr"}[setting]
+		if err := (&process{config: c}).listen(t.Context()); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%v, want %q at its end", err, want)
+		}
+	}
+}
+
+// Another user who can write the data directory must not make a node write to a file elsewhere.
+func TestLinksInTheDataDirectoryAreNotFollowed(t *testing.T) {
+	for _, name := range []string{"ADDRESSES", "BALLAST", "LOCK"} {
+		c := newCluster(t, 1)
+		n, other := c.nodes[0], filepath.Join(t.TempDir(), "other")
+		c.startAll()
+		n.signal(syscall.SIGTERM)
+		c.awaitExit(n)
+		link := filepath.Join(n.dir, name)
+		if err := errors.Join(os.WriteFile(other, []byte("data"), 0o600), os.Remove(link), os.Symlink(other, link), os.Chmod(n.dir, 0o777)); err != nil {
+			t.Fatal(err)
+		}
+		c.start(n)
+		c.await("the log names the link "+name, func() bool { return strings.Contains(readFile(t, n.log), link+" is a symbolic link") })
+		if got := readFile(t, other); got != "data" {
+			t.Errorf("%s: the other file has %d bytes", name, len(got))
+		}
+		if !strings.Contains(readFile(t, n.log), "all users can write the data directory") {
+			t.Error("the log has no warning about the directory")
 		}
 	}
 }
