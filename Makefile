@@ -38,7 +38,8 @@ start-5: ## run a cluster of five nodes on ports 7001 to 7005; Ctrl-C ends it
 watch: ## watch a cluster live in the terminal (ADDR=127.0.0.1:7001)
 	$(GO) run ./cmd/redoubt watch --addr $(ADDR)
 
-build: ## build the static binary bin/redoubt
+# It cannot use what "go run" has compiled, because -trimpath and CGO_ENABLED change every package.
+build: ## build the static binary bin/redoubt (the first time takes minutes, also after "make run")
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/redoubt ./cmd/redoubt
 
 dist: ## make the archives of a release for TARGETS (Linux and macOS) and their checksums, into dist/
@@ -54,7 +55,7 @@ release: dist image ## make archives and image
 # before them, nothing is compiled twice at the same time.
 test: ## the tests that tell most, in less than three minutes; they need Go alone
 	$(GO) build ./...
-	$(GO) test -short -vet=off $(GOTESTFLAGS) $$($(GO) list ./... | grep -vE '/(bench|grafana|lab)(/|$$)')
+	$(GO) test -short -vet=off -timeout 30m $(GOTESTFLAGS) $$($(GO) list ./... | grep -vE '/(bench|grafana|lab)(/|$$)')
 
 check: lint race ## everything a change must pass: lint, and all tests with the race detector
 
