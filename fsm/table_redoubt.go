@@ -22,9 +22,9 @@ func redoubtCommand() *Spec {
 			{
 				Name: "member", Arity: -3, Flags: FlagAdmin | FlagStale | FlagNoMulti,
 				Since: "redoubt 0.1.0", Complexity: "O(N), N being the number of members",
-				Syntax:  "<LIST | ADD id address [LEARNER] | REMOVE id [FORCE] | REPLACE old-id id address | PROMOTE id | DEMOTE id | ADDRESS id address>",
+				Syntax:  "<LIST | STATUS milliseconds | ADD id address [LEARNER] | REMOVE id [FORCE] | REPLACE old-id id address | PROMOTE id | DEMOTE id | ADDRESS id address>",
 				Tips:    []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
-				Summary: "Lists or changes the members. Any node accepts the command. A new member becomes a voter automatically when it has all data.",
+				Summary: "Lists or changes the members. Any node accepts the command. STATUS asks the other members for their status, and waits at most so long. A new member becomes a voter automatically when it has all data.",
 			},
 			{
 				Name: "set", Arity: -4, Flags: FlagWrite | FlagAdmin | FlagNoScript, run: setSettings,

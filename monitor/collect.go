@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode"
 
+	"redoubt/raft"
 	"redoubt/resp"
 	"redoubt/server"
 )
@@ -28,34 +29,29 @@ type Collector struct {
 	Credentials []resp.Credential
 	// Timeout limits connecting to a member and, separately, waiting for its answer.
 	Timeout time.Duration
-	// Own is the status of the member in this process. That member is not asked. It may be nil.
-	Own *server.StatusPage
 
 	clusterID string                // of the first answer
 	members   []server.MemberStatus // the newest list of members
 	silent    bool                  // a member did not answer
 	seedOf    map[string]string     // member ID → the seed where it answered
 	links     map[string]*resp.Client
+	cannotAsk map[string]*resp.Client // links whose node does not ask others
+	connected []raft.NodeID           // the members to which a node has just had a connection
 }
 
 // Collect asks all members at the same time. It returns when each of them has answered or timed out.
 func (c *Collector) Collect() Snapshot {
 	var answers []answer
-	if c.Own != nil {
-		own := answer{at: time.Now(), page: c.Own}
-		for _, m := range c.Own.Members {
-			if m.ID == c.Own.Node {
-				own.addr = m.Addr
-			}
-		}
-		answers = c.learn([]answer{own})
+	if c.links == nil {
+		c.links, c.cannotAsk = map[string]*resp.Client{}, map[string]*resp.Client{}
 	}
 	for range 2 { // the first answers may name more members
-		answers = c.learn(append(answers, c.ask(c.unasked(answers))...))
+		answers = c.learn(append(answers, c.ask(c.unasked(answers), c.isSafe)...))
 		c.silent = slices.ContainsFunc(c.members, func(m server.MemberStatus) bool {
 			return !slices.ContainsFunc(answers, func(a answer) bool { return a.page != nil && a.page.Node == m.ID })
 		})
 	}
+	answers = c.explainUnasked(c.askConnected(c.learn(c.askThrough(answers))))
 	members := slices.Clone(c.members)
 	for i := range members {
 		members[i].Addr = c.addrOf(members[i])
@@ -114,7 +110,7 @@ func (c *Collector) unasked(answers []answer) (list []string) {
 		addrs = append(addrs, c.Seeds...)
 	}
 	for _, addr := range addrs {
-		if !slices.Contains(list, addr) && !slices.ContainsFunc(answers, func(a answer) bool { return a.addr == addr }) {
+		if !slices.Contains(list, addr) && !hasAddr(answers, addr) && (c.isSafe(addr) || c.links[addr] != nil) {
 			list = append(list, addr)
 		}
 	}
@@ -145,21 +141,18 @@ func (c *Collector) learnSeeds(answers []answer) {
 }
 
 // ask asks several addresses at the same time. Each must be listed once.
-func (c *Collector) ask(addrs []string) []answer {
+func (c *Collector) ask(addrs []string, mayConnect func(addr string) bool) []answer {
 	answers := make([]answer, len(addrs))
 	links := make([]*resp.Client, len(addrs))
 	var wg sync.WaitGroup
 	for i, addr := range addrs {
 		links[i] = c.links[addr]
 		wg.Go(func() {
-			page, link, err := c.askOne(addr, links[i])
-			answers[i], links[i] = answer{addr, time.Now(), page, err}, link
+			page, link, err := c.askOne(addr, links[i], mayConnect(addr))
+			answers[i], links[i] = answer{addr: addr, at: time.Now(), page: page, err: err}, link
 		})
 	}
 	wg.Wait()
-	if c.links == nil {
-		c.links = map[string]*resp.Client{}
-	}
 	for i, addr := range addrs {
 		delete(c.links, addr)
 		if links[i] != nil {
@@ -171,14 +164,14 @@ func (c *Collector) ask(addrs []string) []answer {
 
 // askOne uses the existing link, if any, and returns the link for the next time. It replaces a
 // broken link once, because the member may have been restarted.
-func (c *Collector) askOne(addr string, link *resp.Client) (*server.StatusPage, *resp.Client, error) {
+func (c *Collector) askOne(addr string, link *resp.Client, mayConnect bool) (*server.StatusPage, *resp.Client, error) {
 	if link != nil {
 		page, err := Status(link)
 		if err == nil {
 			return page, link, nil
 		}
 		_ = link.Close()
-		if errors.Is(err, os.ErrDeadlineExceeded) {
+		if errors.Is(err, os.ErrDeadlineExceeded) || !mayConnect {
 			return nil, nil, InWords(err)
 		}
 	}
@@ -214,6 +207,10 @@ func Status(link *resp.Client) (*server.StatusPage, error) {
 	if err != nil {
 		return nil, err
 	}
+	return pageIn(v)
+}
+
+func pageIn(v resp.Value) (*server.StatusPage, error) {
 	if err := v.Err(); err != nil {
 		return nil, err
 	}
@@ -237,6 +234,17 @@ func printable(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
+var (
+	errNoPassword    = errors.New("a password is needed: set REDOUBT_PASSWORD or use --password")
+	errWrongPassword = errors.New("the password is wrong")
+	errTimedOut      = errors.New("timed out")
+)
+
+// isDenied reports whether a node has answered, but does not show its status to this user.
+func isDenied(err error) bool {
+	return errors.Is(err, errNoPassword) || errors.Is(err, errWrongPassword) || strings.HasPrefix(err.Error(), "NOPERM")
+}
+
 // InWords shortens errors of the network and of servers so that they fit into the row of a table.
 func InWords(err error) error {
 	var op *net.OpError
@@ -245,15 +253,15 @@ func InWords(err error) error {
 	case err == nil:
 		return nil
 	case strings.HasPrefix(err.Error(), "NOAUTH"):
-		return errors.New("a password is needed: set REDOUBT_PASSWORD or use --password")
+		return errNoPassword
 	case strings.HasPrefix(err.Error(), "WRONGPASS"):
-		return errors.New("the password is wrong")
+		return errWrongPassword
 	case strings.Contains(err.Error(), "unknown command"):
 		return errors.New("this server does not know REDOUBT STATUS")
 	case errors.Is(err, io.EOF):
 		return errors.New("the connection was closed")
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.As(err, &op) && op.Timeout():
-		return errors.New("timed out")
+		return errTimedOut
 	case errors.As(err, &syscallErr):
 		return syscallErr.Err
 	case op != nil && op.Op == "dial":

@@ -108,46 +108,19 @@ func TestCollectFindsTheOthers(t *testing.T) {
 	}
 }
 
-// TestCollectWithOwnStatus: the own member is not asked. Seeds are only asked while a member does not
-// answer at its address.
-func TestCollectWithOwnStatus(t *testing.T) {
+// Seeds are only asked again while a member does not answer at its address.
+func TestCollectSparesTheSeeds(t *testing.T) {
 	w := three()
-	own := listen(t, func() string { return "" })
 	var members []server.MemberStatus
-	second := listen(t, func() string { return pageOf(w.node(2), members...) })
-	third := listen(t, func() string { return pageOf(w.node(3), members...) })
-	unused := listen(t, nil)
-	unused.Close()
-	members = []server.MemberStatus{
-		{ID: "n1", Role: "voter", Addr: own.addr(), Match: 7},
-		{ID: "n2", Role: "voter", Addr: second.addr(), Match: 5},
-		{ID: "n3", Role: "voter", Addr: unused.addr()},
-	}
-	c := Collector{Timeout: 10 * time.Second}
+	first := listen(t, func() string { return pageOf(w.node(1), members...) })
+	spare := listen(t, func() string { return "-ERR no member\r\n" })
+	members = []server.MemberStatus{{ID: "n1", Role: "voter", Addr: first.addr(), Match: 7}}
+	c := Collector{Seeds: []string{first.addr(), spare.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	for range 3 {
-		page := w.node(1).StatusPage
-		page.Members = members
-		c.Own, c.Seeds = &page, []string{third.addr()}
-		s := c.Collect()
-		if s.MembersUp != 3 || s.member("n3").Addr != third.addr() || s.member("n2").Match != 5 {
-			t.Fatalf("%+v", s)
+		if s := c.Collect(); s.MembersUp != 1 || s.member("n1").Match != 7 || len(first.conns) != 1 || len(spare.conns) != 1 {
+			t.Fatalf("%d and %d connections: %+v", len(first.conns), len(spare.conns), s)
 		}
-	}
-	for name, s := range map[string]*stub{"n1": own, "n2": second, "n3": third} {
-		if n, want := len(s.conns), map[string]int{"n2": 1, "n3": 1}[name]; n != want {
-			t.Errorf("%d connections to %s, want %d", n, name, want)
-		}
-	}
-
-	members[2].Addr = third.addr()
-	page := w.node(1).StatusPage
-	page.Members = members
-	spare := listen(t, nil)
-	all := Collector{Timeout: 10 * time.Second, Own: &page, Seeds: []string{spare.addr()}}
-	defer all.Close()
-	if s := all.Collect(); s.MembersUp != 3 || len(spare.conns) != 0 {
-		t.Errorf("all members answer, and the seed has %d connections: %+v", len(spare.conns), s)
 	}
 }
 

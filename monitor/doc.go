@@ -4,13 +4,14 @@
 //	collect.go   asks the members with REDOUBT STATUS, all at the same time
 //	snapshot.go  combines the answers: leader, quorum, lag
 //	events.go    two snapshots → what happened in between
+//	indirect.go  members that get no password: other nodes ask them
 //	history.go   consecutive snapshots → rates, curves, since when a member is unreachable
 //	frame.go     a history → one screen of text; columns.go, chart.go, format.go
 //	watch.go     the terminal program
 //	table.go     a snapshot → the table of redoubt status
 //
-// Only collect.go and watch.go do I/O. The rest is pure: the same snapshots give the same events and
-// the same screen.
+// Only collect.go, indirect.go and watch.go do I/O. The rest is pure: the same snapshots give the same
+// events and the same screen.
 //
 // # What is shown
 //

@@ -64,7 +64,11 @@ func (h *History) complete(at time.Time, m *Member) (known bool) {
 	if before == nil {
 		return false
 	}
-	ops, known := m.OpsSince(before.Figures, 1)
+	requests := 1
+	if before.Figures != nil {
+		requests += before.moreRequests
+	}
+	ops, known := m.OpsSince(before.Figures, uint64(requests))
 	if known {
 		m.OpsPerSecond = ops
 	}

@@ -15,6 +15,7 @@ const (
 	RoleLeader      = "leader"
 	RoleCandidate   = "candidate"
 	RoleUnreachable = "unreachable"
+	RoleDenied      = "denied" // the password is missing or wrong, or the user lacks the right
 )
 
 // Snapshot is the state of a cluster at one time, as its members reported it.
@@ -63,6 +64,8 @@ type Figures struct {
 	Lag          uint64  `json:"lag"`
 	OpsPerSecond float64 `json:"ops_per_second"`
 	*server.StatusPage
+
+	moreRequests int // the Collector has sent the member so many commands more than one
 }
 
 // OpsSince returns the commands per second since an earlier answer, which may be nil. It does not
@@ -82,6 +85,8 @@ type answer struct {
 	at   time.Time
 	page *server.StatusPage
 	err  error
+
+	moreRequests int // see Figures
 }
 
 // assemble combines the answers. Members without an answer are only included if members lists them.
@@ -102,6 +107,9 @@ func assemble(at time.Time, members []server.MemberStatus, answers []answer) Sna
 		if a.page == nil {
 			if m.Figures == nil {
 				m.Error = a.err.Error()
+				if isDenied(a.err) {
+					m.Role = RoleDenied
+				}
 			}
 			continue
 		}
@@ -109,7 +117,7 @@ func assemble(at time.Time, members []server.MemberStatus, answers []answer) Sna
 		if m.Role != RoleLeader && (m.Kind == "joining" || m.Kind == "leaving") {
 			m.Role = m.Kind
 		}
-		m.Figures = &Figures{AnsweredAt: a.at, OpsPerSecond: a.page.OpsPerSecond, StatusPage: a.page}
+		m.Figures = &Figures{AnsweredAt: a.at, OpsPerSecond: a.page.OpsPerSecond, StatusPage: a.page, moreRequests: a.moreRequests}
 	}
 	for i := range s.Members { // another node may answer at the address of a member
 		m := &s.Members[i]
@@ -275,7 +283,10 @@ func (s *Snapshot) Verdict() (Level, string) {
 // availability says whether the cluster and all its members serve clients.
 func (s *Snapshot) availability() (Level, string) {
 	all, up := s.voters()
+	denied := slices.IndexFunc(s.Members, func(m Member) bool { return m.Role == RoleDenied })
 	switch {
+	case s.MembersUp == 0 && denied >= 0:
+		return LevelError, s.Members[denied].Error
 	case s.MembersUp == 0:
 		return LevelError, "no member answers"
 	case all == 0: // all nodes that answer are loading and do not know the members yet

@@ -56,6 +56,16 @@ func AskCluster(c Config, m raft.Member) Affiliation {
 	return 0
 }
 
+// Prove returns nil if the node at addr proves a secret of c. The empty secret counts only without
+// passwords. Like AskCluster, it replaces no connection.
+func Prove(c Config, addr string) error {
+	c.PasswordFirst = true
+	if _, err := probe(c, "", addr); provenRefusal(err) == "" {
+		return err
+	}
+	return nil
+}
+
 func probe(c Config, to raft.NodeID, addr string) (challenge, error) {
 	c.Handler = Handler{Verify: func(raft.NodeID, uint64) error { return nil }, Message: func(Message) {}}
 	t := &Transport{config: c.withDefaults()}

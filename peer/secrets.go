@@ -34,6 +34,11 @@ func (t *Transport) proofs(h hello, c challenge) []*proof {
 	return all
 }
 
+// AcceptsAnybody reports whether this node has neither a cluster secret nor a password in its place.
+func (t *Transport) AcceptsAnybody() bool {
+	return t.config.Secrets[0] == "" && (t.config.Passwords == nil || t.config.Passwords()[0] == "")
+}
+
 // RequirePassword ends the time in which a node with Config.Passwords also accepts the empty secret.
 // It closes the connections of callers that have proven only that. It returns true the first time.
 func (t *Transport) RequirePassword() bool {

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"sync/atomic"
+
 	"redoubt/acl"
 	"redoubt/changes"
 	"redoubt/fsm"
@@ -9,6 +11,8 @@ import (
 // audience receives the changes, messages and users that the log brings. Listener and feed are
 // optional. Only the applier's goroutine calls it.
 type audience struct {
+	restrictsClients *atomic.Bool // of the Node
+
 	listener Listener
 	feed     *changes.Feed
 	// isNew reports whether the entry was added after this node started. Clients must not receive
@@ -41,6 +45,8 @@ func (a audience) Changed(c *fsm.Change) {
 }
 
 func (a audience) UsersChanged(users *acl.Users) {
+	anybody := users.Default()
+	a.restrictsClients.Store(!anybody.IsOn() || !anybody.NeedsNoPassword() || !anybody.MayAll())
 	if a.listener != nil {
 		a.listener.UsersChanged(users)
 	}

@@ -39,9 +39,19 @@ func (n *Node) requirePassword(level uint64) {
 	}
 }
 
-const problemSecret = "secret_differs"
+const (
+	problemSecret   = "secret_differs"
+	problemNoSecret = "no_secret"
+)
 
-func (n *Node) showOtherSecrets() {
+// showSecrets raises and resolves the problems of the cluster secret.
+func (n *Node) showSecrets() {
+	if n.restrictsClients.Load() && n.transport.AcceptsAnybody() {
+		n.machine.Raise(Problem{Name: problemNoSecret, Text: "users restrict the clients, but anybody who can connect to the port for nodes " +
+			"can read and change all data: set cluster-secret on all nodes"})
+	} else {
+		n.machine.Resolve(problemNoSecret)
+	}
 	if ids := n.transport.OtherSecrets(); len(ids) > 0 {
 		n.machine.Raise(Problem{Name: problemSecret, Text: fmt.Sprintf("members with another cluster secret or, without one, another password: %v", ids)})
 	} else {

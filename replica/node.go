@@ -127,20 +127,21 @@ type Node struct {
 	probes                     map[raft.NodeID]*probe
 	leaderReads, followerReads interface{ Observe(float64) }
 
-	newest       atomic.Pointer[snapshotFile] // nil = no snapshot
-	recovered    uint64                       // commit index at the start
-	applierState atomic.Pointer[Applied]      // the applier's newest answer to Status
-	history      atomic.Value                 // a string, see History
-	members      atomic.Pointer[membership]
-	started      raft.Configuration // the members at the start
-	recent       atomic.Pointer[Status]
-	memory       atomic.Int64
-	memoryPeak   atomic.Int64
-	showsFailure atomic.Bool // see commandFailed
-	memoryIsFull atomic.Bool
-	disk         atomic.Uint64 // free bytes
-	noRoom       atomic.Bool   // the logger waits for room
-	installed    atomic.Uint64 // newest entry of the last snapshot that the leader has sent
+	newest           atomic.Pointer[snapshotFile] // nil = no snapshot
+	recovered        uint64                       // commit index at the start
+	applierState     atomic.Pointer[Applied]      // the applier's newest answer to Status
+	history          atomic.Value                 // a string, see History
+	members          atomic.Pointer[membership]
+	started          raft.Configuration // the members at the start
+	recent           atomic.Pointer[Status]
+	memory           atomic.Int64
+	memoryPeak       atomic.Int64
+	restrictsClients atomic.Bool // a client without a password may not do everything
+	showsFailure     atomic.Bool // see commandFailed
+	memoryIsFull     atomic.Bool
+	disk             atomic.Uint64 // free bytes
+	noRoom           atomic.Bool   // the logger waits for room
+	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
 
 	wg      sync.WaitGroup
 	quit    chan struct{} // closed to end all goroutines
@@ -202,6 +203,7 @@ func open(c Config, l *loading) (*Node, error) {
 		probes: map[raft.NodeID]*probe{}, pauses: snapshotPauses{last: map[raft.NodeID]time.Duration{}},
 		leaderReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum), followerReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadFollower),
 	}
+	n.audience.restrictsClients = &n.restrictsClients
 	if rec.SnapshotFile != nil {
 		n.noteSnapshot(rec.SnapshotFile)
 	}

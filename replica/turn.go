@@ -284,7 +284,7 @@ func (n *Node) afterTurn(ticked bool) {
 		n.contact = n.machine.ticks - n.machine.contactTicks()
 	}
 	if ticked || changed || n.machine.Ready() != n.recent.Load().Ready {
-		n.showOtherSecrets()
+		n.showSecrets()
 		n.publish()
 		n.fenceIfRefused()
 		n.requirePassword(n.machine.levels.inForce)

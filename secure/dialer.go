@@ -50,6 +50,9 @@ func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeT
 	return nil, fmt.Errorf("TLS with %s: %w", addr, err)
 }
 
+// Verifies reports whether each connection leads to a server with a certificate of the authority.
+func (s *Dialer) Verifies() bool { return s != nil && !s.plainToo && !s.TrustsAll }
+
 // Config is for libraries that open connections themselves.
 func (s *Dialer) Config(host string) *tls.Config {
 	return s.certificates.client(s.protocols, host, s.TrustsAll)

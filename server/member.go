@@ -37,6 +37,9 @@ func redoubtMember(c *conn, args [][]byte, dst []byte) []byte {
 	if verb == "list" && len(operands) == 0 {
 		return c.appendMembers(dst)
 	}
+	if verb == "status" && len(operands) == 1 {
+		return c.appendMemberPages(dst, operands[0])
+	}
 	for _, v := range memberVerbs() {
 		if v.name != verb {
 			continue

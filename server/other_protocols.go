@@ -116,6 +116,3 @@ func (s *Server) WrongSecret(from net.Addr) time.Duration {
 
 // Settings returns the current settings.
 func (s *Server) Settings() Values { return s.settings.Values() }
-
-// PeerCredentials returns the passwords with which this node logs in to others.
-func (s *Server) PeerCredentials() []resp.Credential { return s.settings.PeerCredentials() }

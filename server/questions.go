@@ -98,3 +98,25 @@ func (s *Server) SnapshotOn(ctx context.Context, id raft.NodeID) error {
 	}
 	return err
 }
+
+// maxAskMs limits how long a client can make a node wait for the others.
+const maxAskMs = 60_000
+
+// appendMemberPages is REDOUBT MEMBER STATUS. It appends a map from the other members to their status
+// pages or errors.
+func (c *conn) appendMemberPages(dst, timeout []byte) []byte {
+	ms, ok := parseInt(timeout)
+	if !ok || ms < 1 {
+		return resp.AppendError(dst, resp.ErrNotInteger)
+	}
+	answers := c.server.askOthers(time.Duration(min(ms, maxAskMs))*time.Millisecond, topicStatus, nil)
+	dst = resp.AppendMap(dst, len(answers), c.proto)
+	for _, a := range answers {
+		if dst = resp.AppendBulkString(dst, string(a.id)); a.err != nil {
+			dst = resp.AppendError(dst, "ERR "+a.err.Error())
+		} else {
+			dst = resp.AppendBulk(dst, a.body)
+		}
+	}
+	return dst
+}

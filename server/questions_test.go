@@ -1,10 +1,13 @@
 package server
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"redoubt/await"
 	"redoubt/peer"
+	"redoubt/replica"
 )
 
 // Members answer each other without a login, so also if all places for clients are taken.
@@ -30,6 +33,10 @@ func TestMembersAnswerOverTheirLink(t *testing.T) {
 			t.Errorf("%s: %+v, %v", p.ID, p.Page, p.Err)
 		}
 	}
+	reply := dial(t, "tcp", nodes[0].addr).do(t, "AUTH secret", "REDOUBT MEMBER STATUS 60000")
+	if !strings.Contains(reply, `"node":"n2"`) || !strings.Contains(reply, `"node":"n3"`) {
+		t.Errorf("REDOUBT MEMBER STATUS: %s", reply)
+	}
 	if err := nodes[0].SnapshotOn(t.Context(), "n2"); err != nil || nodes[1].replica.Status().SnapshotIndex == 0 {
 		t.Errorf("n2 has no snapshot: %v", err)
 	}
@@ -40,4 +47,30 @@ func TestMembersAnswerOverTheirLink(t *testing.T) {
 		pages = nodes[0].MemberPages(testTimeout / 10)
 		return pages[0].Page != nil && pages[1].Err == peer.ErrNotConnected
 	})
+}
+
+// Users protect only the port for clients.
+func TestOpenPortForNodesIsAProblem(t *testing.T) {
+	for _, tt := range []struct {
+		rules, secret, password string
+		want                    bool
+	}{
+		{"off", "", "", true}, {">p", "", "", true}, {"-flushall", "", "", true},
+		{"on", "", "", false}, {"off", "s", "", false}, {"off", "", "p", false},
+	} {
+		in := startNodes(t, 1, nil, func(c *replica.Config) {
+			c.ClusterSecrets, c.Passwords = []string{tt.secret}, func() []string { return []string{tt.password} }
+		})[0]
+		w := dial(t, "tcp", in.addr)
+		shows := func(want bool) {
+			t.Helper()
+			before := in.replica.Recent()
+			await.Until(t, "a newer status", func() bool { return in.replica.Recent() != before })
+			await.Until(t, fmt.Sprintf("%+v: the problem is shown: %t", tt, want), func() bool { return in.replica.Recent().Problems.Has("no_secret") == want })
+		}
+		w.want(t, "ACL SETUSER default "+tt.rules, "+OK\r\n")
+		shows(tt.want)
+		w.want(t, "ACL SETUSER default on nopass +@all", "+OK\r\n")
+		shows(false)
+	}
 }

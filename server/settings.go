@@ -59,7 +59,7 @@ type Values struct {
 	SlowlogMaxLen int
 	// ACLLogMaxLen is the length of ACL LOG.
 	ACLLogMaxLen int
-	// Peer is the user with which nodes log in to each other (masteruser). The zero value is the
+	// Peer is the user with which a node logs in to join (masteruser). The zero value is the
 	// default user.
 	Peer resp.Credential
 	// ACLFile has the users of a new cluster. ACL LOAD and ACL SAVE use it too. It may be "".

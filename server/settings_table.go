@@ -32,7 +32,7 @@ func (v *Values) accessRows() []setting.Row {
 				"and clients wait until then. Give it to all nodes. ACL LOAD and ACL SAVE read and write it.",
 			Value: setting.Text(&v.ACLFile, "FILE")},
 		{Name: "masteruser", Group: setting.Security,
-			Help:  "User with which nodes log in to each other, if that is not the default user.",
+			Help:  "User with which a node without data logs in to join, if that is not the default user.",
 			Value: setting.Text(&v.Peer.User, "NAME")},
 		{Name: "masterauth", Group: setting.Security, Secret: true,
 			Help:  "Password of --masteruser.",

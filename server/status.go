@@ -201,3 +201,11 @@ func (s *Server) Checks() []Check {
 
 // Stopping records that the process will end soon. The node still serves clients, but it is not ready.
 func (s *Server) Stopping() { s.stopping.Store(true) }
+
+// WithoutIncarnations removes what only users who have logged in may see.
+func (p *StatusPage) WithoutIncarnations() {
+	p.Incarnation = ""
+	for i := range p.Members {
+		p.Members[i].Incarnation = ""
+	}
+}

@@ -4,13 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"time"
 
-	"redoubt/monitor"
+	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -98,48 +97,10 @@ func (s *Server) snapshot(ctx context.Context, body actionBody) *problem {
 	}
 	for _, m := range recent.Config.Members {
 		if m.ID == body.Node {
-			return s.relay(m.ID, addressesOf(m.Addr, m.PeerAddr, s.config.Port), "SAVE")
+			return failed(s.config.Server.SnapshotOn(ctx, m.ID))
 		}
 	}
 	return badRequest("%s is not a member", body.Node)
-}
-
-// relay runs a command on another member.
-func (s *Server) relay(id raft.NodeID, addrs []string, args ...string) *problem {
-	client, err := s.connect(id, addrs)
-	if err != nil {
-		return &problem{
-			status: http.StatusServiceUnavailable, Code: "UNREACHABLE",
-			Message: fmt.Sprintf("%s does not answer: %v", id, err),
-		}
-	}
-	defer client.Close()
-	client.SetTimeout(actionTimeout)
-	v, err := client.Do(args...)
-	if err != nil {
-		return failed(monitor.InWords(err))
-	}
-	return failed(v.Err())
-}
-
-// connect tries the addresses of a member until that member answers. The error is that of the first
-// address, which should work.
-func (s *Server) connect(id raft.NodeID, addrs []string) (*resp.Client, error) {
-	var first error
-	for _, addr := range addrs {
-		page, client, err := monitor.Connect(addr, s.config.Server.PeerCredentials(), askTimeout)
-		if err == nil {
-			if page.Node == id && page.ClusterID == s.config.Node.Recent().ClusterID {
-				return client, nil
-			}
-			_ = client.Close()
-			err = fmt.Errorf("%s of cluster %s answers at %s", page.Node, page.ClusterID, addr)
-		}
-		if first == nil {
-			first = err
-		}
-	}
-	return nil, first
 }
 
 // failed describes an action that did not succeed. Unless the error is known to be a refusal, the
@@ -151,6 +112,8 @@ func failed(err error) *problem {
 		return nil
 	case errors.Is(err, replica.ErrNoLeader):
 		return &problem{status: http.StatusServiceUnavailable, Code: "CLUSTERDOWN", Message: "no leader accepted the request in time"}
+	case errors.Is(err, peer.ErrNotConnected), errors.Is(err, peer.ErrCannotAnswer), errors.Is(err, peer.ErrNoAnswer):
+		return &problem{status: http.StatusServiceUnavailable, Code: "UNREACHABLE", Message: "the member cannot be asked: " + err.Error()}
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrTransferring):
 		return &problem{status: http.StatusServiceUnavailable, Code: "TRYAGAIN", Message: err.Error()}
 	case errors.Is(err, raft.ErrNoTarget), errors.Is(err, raft.ErrNotVoter), errors.Is(err, raft.ErrNoMember):

@@ -2,7 +2,6 @@ package web
 
 import (
 	"cmp"
-	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	// askTimeout limits connecting to a member and, separately, waiting for its answer.
+	// askTimeout limits waiting for the answer of a member.
 	askTimeout = time.Second
 	// Rates are measured over at least minRateTime and at most maxRateTime.
 	minRateTime = 900 * time.Millisecond
@@ -45,7 +44,7 @@ type clusterMember struct {
 	// Status is the newest answer of the member. It is AgeMs old.
 	Status *server.StatusPage `json:"status,omitempty"`
 	AgeMs  int64              `json:"age_ms,omitempty"`
-	Ops    *float64           `json:"ops"` // commands per second without the requests of this node; null = unknown
+	Ops    *float64           `json:"ops"` // commands per second; null = unknown
 }
 
 const (
@@ -58,17 +57,15 @@ const (
 type cluster struct {
 	config Config
 
-	mu        sync.Mutex // held while members are asked
-	closed    bool
-	collector monitor.Collector
-	began     time.Time // when page was requested
-	complete  bool      // page has the answers of all members
-	page      clusterPage
-	members   map[raft.NodeID]*member
+	mu       sync.Mutex // held while members are asked
+	began    time.Time  // when page was requested
+	complete bool       // page has the answers of all members
+	page     clusterPage
+	members  map[raft.NodeID]*member
 }
 
 func newCluster(c Config) *cluster {
-	return &cluster{config: c, collector: monitor.Collector{Timeout: askTimeout}, members: map[raft.NodeID]*member{}}
+	return &cluster{config: c, members: map[raft.NodeID]*member{}}
 }
 
 // look returns the current state of the cluster. Without others, only this node reports. Callers
@@ -79,7 +76,7 @@ func (c *cluster) look(others bool) clusterPage {
 	defer c.mu.Unlock()
 	if c.began.Before(called) || others && !c.complete {
 		c.began, c.complete = time.Now(), others
-		c.page = c.ask(others && !c.closed)
+		c.page = c.ask(others)
 	}
 	return c.page
 }
@@ -90,27 +87,31 @@ func (c *cluster) ask(others bool) clusterPage {
 	if len(list) == 0 { // it is loading and does not know the members yet
 		list = []server.MemberStatus{{ID: own.Node, Role: raft.Joining.String()}}
 	}
-	answers := []monitor.Member{{ID: string(own.Node), Figures: &monitor.Figures{AnsweredAt: time.Now(), StatusPage: own}}}
+	answers := []server.MemberPage{{ID: own.Node, Page: own, At: time.Now()}}
 	if others {
-		c.collector.Own, c.collector.Credentials, c.collector.Seeds = own, c.config.Server.PeerCredentials(), nil
-		for _, m := range list {
-			c.collector.Seeds = append(c.collector.Seeds, addressesOf(m.Addr, m.PeerAddr, c.config.Port)[1:]...)
-		}
-		answers = c.collector.Collect().Members
-	} else {
-		c.collector.Close()
+		answers = append(answers, c.config.Server.MemberPages(askTimeout)...)
 	}
-	own.Members = nil // the rows below have this information
+	match := map[raft.NodeID]uint64{}
+	for _, a := range answers {
+		if a.Page == nil {
+			continue
+		}
+		for _, m := range a.Page.Members {
+			match[m.ID] = max(match[m.ID], m.Match)
+		}
+		a.Page.Members = nil // the rows below have this information
+		hideFromStrangers(c.config.Server, a.Page)
+	}
 
 	now := time.Now()
 	page := clusterPage{At: now.UTC(), ClusterID: own.ClusterID, Node: own.Node, Leader: own.Leader, Term: own.Term}
 	before := c.members
 	c.members = map[raft.NodeID]*member{}
 	for _, m := range list {
-		row := clusterMember{ID: m.ID, Kind: m.Role, Addr: m.Addr, PeerAddr: m.PeerAddr, Link: m.Up, Match: m.Match, Answers: notAsked}
+		row := clusterMember{ID: m.ID, Kind: m.Role, Addr: m.Addr, PeerAddr: m.PeerAddr, Link: m.Up, Match: match[m.ID], Answers: notAsked}
 		c.members[m.ID] = cmp.Or(before[m.ID], &member{})
-		if i := slices.IndexFunc(answers, func(a monitor.Member) bool { return a.ID == string(m.ID) }); i >= 0 {
-			c.members[m.ID].fill(&row, &answers[i], now, m.ID == own.Node)
+		if i := slices.IndexFunc(answers, func(a server.MemberPage) bool { return a.ID == m.ID }); i >= 0 {
+			c.members[m.ID].fill(&row, &answers[i], now)
 		}
 		page.Members = append(page.Members, row)
 	}
@@ -119,61 +120,43 @@ func (c *cluster) ask(others bool) clusterPage {
 
 // member is what this node remembers about a member.
 type member struct {
-	last     *monitor.Figures // the newest answer
-	base     *monitor.Figures // the answer since which commands are counted
-	requests uint64           // of this node since base: they are commands, too
-	ops      *float64         // nil = unknown
+	last *monitor.Figures // the newest answer
+	base *monitor.Figures // the answer since which commands are counted
+	ops  *float64         // nil = unknown
 }
 
-func (m *member) answered(f *monitor.Figures, isOwn bool) {
+func (m *member) answered(f *monitor.Figures) {
 	m.last = f
-	if !isOwn { // the own status is not requested with a command
-		m.requests++
-	}
 	if m.base != nil && f.AnsweredAt.Sub(m.base.AnsweredAt) < minRateTime {
 		return
 	}
-	ops, ok := f.OpsSince(m.base, m.requests)
+	ops, ok := f.OpsSince(m.base, 0)
 	m.ops = nil
 	if ok && f.AnsweredAt.Sub(m.base.AnsweredAt) < maxRateTime {
 		m.ops = &ops
 	}
-	m.base, m.requests = f, 0
+	m.base = f
 }
 
 // fill writes the answer of a member, or the error, into its row.
-func (m *member) fill(row *clusterMember, answer *monitor.Member, now time.Time, isOwn bool) {
-	row.Match = max(row.Match, answer.Match)
-	if answer.Figures != nil {
-		m.answered(answer.Figures, isOwn)
+func (m *member) fill(row *clusterMember, answer *server.MemberPage, now time.Time) {
+	if answer.Page != nil {
+		m.answered(&monitor.Figures{AnsweredAt: answer.At, StatusPage: answer.Page})
 		row.Answers, row.Ops = answersYes, m.ops
 	} else {
-		row.Answers, row.Error = answersNo, answer.Error
+		row.Answers, row.Error = answersNo, answer.Err.Error()
 	}
 	if m.last != nil {
 		row.Status, row.AgeMs = m.last.StatusPage, now.Sub(m.last.AnsweredAt).Milliseconds()
 	}
 }
 
-// close closes the connections for good.
-func (c *cluster) close() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.closed = true
-	c.collector.Close()
-}
-
-// addressesOf returns where a member may accept clients. The first is the address that it
-// announces. This address may not be reachable from here, for example with published ports of
-// containers. The second is then the host where other nodes reach it, with the port that this node
-// has. A wrong guess does no harm, because each node says which one it is.
-func addressesOf(addr, peerAddr, port string) []string {
-	host, _, err := net.SplitHostPort(addr)
-	peerHost, _, peerErr := net.SplitHostPort(peerAddr)
-	if port == "" || err != nil || peerErr != nil || peerHost == host {
-		return []string{addr}
+// hideFromStrangers prepares a status page for this port, which shows it without a password.
+func hideFromStrangers(s *server.Server, page *server.StatusPage) *server.StatusPage {
+	if s.NeedsPassword() {
+		page.WithoutIncarnations()
 	}
-	return []string{addr, net.JoinHostPort(peerHost, port)}
+	return page
 }
 
 // look returns the cluster for a client of this port.

@@ -40,12 +40,12 @@ type port struct {
 
 // options of a node; the zero value is a cluster of one.
 type options struct {
-	values    func(*server.Values)
-	config    func(*Config)
-	absent    int // further members that do not exist
-	clusterID string
-	timeout   time.Duration
-	changes   *changes.Feed
+	values     func(*server.Values)
+	config     func(*Config)
+	absent     int    // further members that do not exist
+	absentAddr string // their address for clients
+	timeout    time.Duration
+	changes    *changes.Feed
 }
 
 // start opens a node. Its port behaves as if it listened on loopback.
@@ -55,10 +55,10 @@ func start(t testing.TB, o options) *port {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id := wal.Identity{ClusterID: cmp.Or(o.clusterID, strings.Repeat("0", 32)), NodeID: "n1", Incarnation: 1}
+	id := wal.Identity{ClusterID: strings.Repeat("0", 32), NodeID: "n1", Incarnation: 1}
 	for i := range 1 + o.absent {
 		id.Bootstrap.Members = append(id.Bootstrap.Members, raft.Member{
-			ID: raft.NodeID("n" + string(rune('1'+i))), Role: raft.Voter, Addr: "127.0.0.1:" + string(rune('1'+i)), PeerAddr: l.Addr().String(),
+			ID: raft.NodeID("n" + string(rune('1'+i))), Role: raft.Voter, Addr: cmp.Or(o.absentAddr, "127.0.0.1:"+string(rune('1'+i))), PeerAddr: l.Addr().String(),
 		})
 	}
 	dir := wal.Dir{Path: t.TempDir(), FS: wal.OS()}
@@ -101,7 +101,6 @@ func start(t testing.TB, o options) *port {
 		if err := p.Close(); err != nil {
 			t.Errorf("close: %v", err)
 		}
-		p.cluster.close()
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
 		defer cancel()
 		if err := clients.Shutdown(ctx); err != nil {

@@ -29,7 +29,6 @@ type event struct {
 
 // Run sends events and states to the readers of /events until ctx ends.
 func (s *Server) Run(ctx context.Context) {
-	defer s.cluster.close()
 	var states sync.WaitGroup
 	states.Go(func() { s.sendStates(ctx) }) // a slow member must not delay events
 	s.sendEvents(ctx)

@@ -24,7 +24,6 @@ type Config struct {
 
 	Changes  *changes.Feed // nil: /v1/changes is off
 	Token    string        // allows actions; "": only on loopback
-	Port     string        // of this node for RESP clients; "" = unknown; see addressesOf
 	Hosts    []string      // valid host names of this port, besides IP addresses and localhost
 	Warnings []string      // about risky settings; sent as events
 	Pprof    bool          // serve /debug/pprof/

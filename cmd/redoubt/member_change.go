@@ -41,7 +41,7 @@ func (m *memberCommand) change(ctx context.Context) error {
 		}
 		return limited.Err() == nil
 	}
-	m.learn(limited)
+	_, _ = m.page(limited) // after an error, the request for the change returns it
 	for {
 		again, err := m.ask(limited)
 		if err == nil {
@@ -79,15 +79,15 @@ func (m *memberCommand) change(ctx context.Context) error {
 	}
 }
 
-// learn gets the addresses of the members, because the node at --addr may be the one that leaves.
-func (m *memberCommand) learn(ctx context.Context) {
-	page, err := m.page(ctx)
-	if err != nil {
-		return // the request for the change will return the error
+// learn records the cluster and the addresses of its members, because the node at --addr may be the one
+// that leaves. Members without a connection are left out: a stranger may listen at their addresses.
+func (m *memberCommand) learn(page *server.StatusPage) {
+	if !slices.ContainsFunc(page.Members, func(s server.MemberStatus) bool { return s.Up }) {
+		return // the node is loading
 	}
-	m.cluster = page.ClusterID
+	m.cluster, m.named = page.ClusterID, nil
 	for _, s := range page.Members {
-		if !slices.Contains(m.addrs(), s.Addr) {
+		if s.Up && !slices.Contains(m.addrs(), s.Addr) {
 			m.named = append(m.named, s.Addr)
 		}
 	}
@@ -167,6 +167,7 @@ func (m *memberCommand) page(ctx context.Context) (page *server.StatusPage, err 
 			err = m.sameCluster(page)
 		}
 		if err == nil {
+			m.learn(page)
 			return page, nil
 		}
 		if err = fmt.Errorf("%s: %w", addr, err); ctx.Err() != nil {
@@ -183,7 +184,7 @@ func (m *memberCommand) leadingPage(ctx context.Context) (*server.StatusPage, er
 	if err != nil || page.Leader == page.Node {
 		return page, err
 	}
-	if addr := addrOf(page, page.Leader); addr != "" {
+	if addr := addrOf(page, page.Leader); addr != "" && memberOf(page, page.Leader).Up {
 		if led, err := monitor.Ask(addr, m.credentials(), min(memberAnswer, m.timeout)); err == nil && led.ClusterID == page.ClusterID {
 			return led, nil
 		}

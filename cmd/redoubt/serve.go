@@ -251,12 +251,18 @@ func (c *Config) changesFeed(log *slog.Logger) *changes.Feed {
 	return changes.New(changes.Config{Dir: filepath.Join(c.DataDir, "changes"), Retention: c.ChangesRetention, Log: log})
 }
 
+// Other nodes recognise a node without data by these texts, so they never change.
+const (
+	taskJoin = "joins the cluster"
+	taskAsk  = "asks whether its cluster exists"
+)
+
 // firstTask describes what a node without data does first.
 func (c *Config) firstTask() string {
 	if c.joins() {
-		return "joins the cluster"
+		return taskJoin
 	}
-	return "asks whether its cluster exists"
+	return taskAsk
 }
 
 func (p *process) closeListeners() {

@@ -80,6 +80,9 @@ func (j *joiner) join(ctx context.Context, patience time.Duration) (clusterID st
 // node.
 func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err error) {
 	c := j.config
+	if err := j.prove(addr); err != nil {
+		return "", err
+	}
 	link, err := resp.Login(addr, c.credentials(), c.CommandTimeout+time.Second)
 	if err != nil {
 		return "", noAccess(err)
@@ -198,16 +201,13 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 	if i < 0 {
 		return fmt.Errorf("%s is not a member", page.Node)
 	}
-	c := j.config
 	if isLoopback(page.Members[i].PeerAddr) && !isLoopback(addr) {
 		return unfitf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
 			page.Node, page.Members[i].PeerAddr, page.Node)
 	}
-	err := peer.Probe(peer.Config{
-		Self:    peer.Identity{ClusterID: page.ClusterID, NodeID: c.Self.ID, Incarnation: j.id.Incarnation, Addr: c.Self.PeerAddr, Version: version},
-		Secrets: c.clusterSecrets(), TLS: c.dialer(c.TLSReplication),
-		Passwords: c.serverSettings().NodePasswords, PasswordFirst: page.CommandLevel >= peer.PasswordLevel,
-	}, page.Node, page.Members[i].PeerAddr)
+	as := j.peerConfig(page.ClusterID)
+	as.PasswordFirst = page.CommandLevel >= peer.PasswordLevel
+	err := peer.Probe(as, page.Node, page.Members[i].PeerAddr)
 	switch {
 	case errors.Is(err, peer.ErrSecret):
 		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)
@@ -218,4 +218,13 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 			strings.TrimSpace(err.Error()))
 	}
 	return nil
+}
+
+// peerConfig returns what this node needs for a handshake with a member.
+func (j *joiner) peerConfig(clusterID string) peer.Config {
+	c := j.config
+	return peer.Config{
+		Self:    peer.Identity{ClusterID: clusterID, NodeID: c.Self.ID, Incarnation: j.id.Incarnation, Addr: c.Self.PeerAddr, Version: version},
+		Secrets: c.clusterSecrets(), TLS: c.dialer(c.TLSReplication), Passwords: c.serverSettings().NodePasswords,
+	}
 }

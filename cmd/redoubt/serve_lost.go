@@ -3,11 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"redoubt/monitor"
+	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/resp"
 	"redoubt/server"
@@ -92,7 +94,7 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 			if m.ID == c.Self.ID {
 				continue
 			}
-			page, err := monitor.Ask(m.Addr, c.credentials(), c.CommandTimeout)
+			page, err := j.askListed(m)
 			switch {
 			case err != nil:
 				missing = append(missing, fmt.Sprintf("%s: %v", m.ID, err))
@@ -115,6 +117,41 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 			return false, ctx.Err()
 		}
 	}
+}
+
+// askListed returns the status of a member of --cluster. A node without data cannot prove itself yet, so
+// it is recognised without a login.
+func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
+	c := j.config
+	link, err := resp.DialTLS(c.Peer.TLS, m.Addr, c.CommandTimeout)
+	if err != nil {
+		return nil, monitor.InWords(err)
+	}
+	v, err := link.Do("REDOUBT", "READY")
+	_ = link.Close()
+	if err == nil && v.Err() != nil &&
+		slices.ContainsFunc([]string{taskJoin, taskAsk}, func(task string) bool { return strings.HasSuffix(v.Err().Error(), task) }) {
+		return &server.StatusPage{Role: server.RoleNew}, nil
+	}
+	if err := j.prove(m.Addr); err != nil {
+		return nil, err
+	}
+	return monitor.Ask(m.Addr, c.credentials(), c.CommandTimeout)
+}
+
+// prove returns an error if the password must not go to addr. A stranger may listen at the address of a
+// member of --cluster, so the member first proves itself at its port for nodes.
+func (j *joiner) prove(addr string) error {
+	c := j.config
+	i := slices.IndexFunc(c.Bootstrap.Members, func(m raft.Member) bool { return m.Addr == addr })
+	if i < 0 || c.serverSettings().NodePasswords()[0] == "" {
+		return nil
+	}
+	err := peer.Prove(j.peerConfig(clusterID(c)), c.Bootstrap.Members[i].PeerAddr)
+	if err != nil {
+		return fmt.Errorf("no proof of the cluster secret at its port for nodes: %w", monitor.InWords(err))
+	}
+	return nil
 }
 
 // isFresh reports whether a node has no data, or has just started a cluster in which self has not

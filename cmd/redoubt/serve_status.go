@@ -14,11 +14,10 @@ import (
 // webConfig returns the configuration of the HTTP port.
 func (p *process) webConfig() web.Config {
 	c := p.config
-	_, port, _ := net.SplitHostPort(p.clients.Addr().String())
 	return web.Config{
 		Node: p.node, Server: p.server, Gatherer: p.reg, Ready: p.server.Checks, Log: p.log,
 		Changes: p.changes,
-		Token:   c.HTTPToken, Port: port, Hosts: c.hosts(), Warnings: c.warnings(), Pprof: c.Pprof,
+		Token:   c.HTTPToken, Hosts: c.hosts(), Warnings: c.warnings(), Pprof: c.Pprof,
 	}
 }
 

@@ -16,6 +16,7 @@ const statusUsage = `Show all members of a cluster, each with its own view.
 Usage: redoubt status [--addr HOST:PORT] [--json]
 
 It gets the list of members from the node at --addr, and then asks all of them at once.
+A password without TLS goes only to --addr, and that node asks the others.
 If --addr has several addresses, separated by commas, one answer is enough.
 
   --json              print JSON for scripts: {"members":[{"id":…,"role":…},…],…}

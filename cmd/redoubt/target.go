@@ -25,9 +25,9 @@ type target struct {
 	dialer *secure.Dialer // nil = plain text
 }
 
-const targetUsage = `  --addr HOST:PORT    %s (default: REDOUBT_ADDR
-                      in the environment, else addr in the file of
-                      REDOUBT_CONFIG, else 127.0.0.1:6379)
+const targetUsage = `  --addr HOST:PORT    %s (default: the node that the
+                      environment or the file of REDOUBT_CONFIG names with addr,
+                      or with cluster and id, else 127.0.0.1:6379)
 ` + loginUsage
 
 const loginUsage = `  --user NAME         log in as this user (default: REDOUBT_USER in the environment,
@@ -53,7 +53,11 @@ func (t *target) resolve() error {
 	if err != nil {
 		return err
 	}
-	t.addr = cmp.Or(t.addr, reachable(node.Addr))
+	if t.addr == "" {
+		if t.addr, err = node.targetAddr(); err != nil {
+			return err
+		}
+	}
 	t.password = cmp.Or(t.password, os.Getenv(envPassword), node.RequirePass)
 	t.second = node.RequirePassSecond
 	for _, addr := range t.addrs() {
@@ -68,11 +72,31 @@ func (t *target) resolve() error {
 	return err
 }
 
+// targetAddr returns the address of the node with these settings. If they name no node, it returns those
+// of all members of --cluster.
+func (c *Config) targetAddr() (string, error) {
+	if c.given("addr") || c.Cluster == "" {
+		return reachable(c.Addr), nil
+	}
+	conf, err := parseCluster(c.Cluster)
+	if err != nil {
+		return "", fmt.Errorf("the setting cluster: %w", err)
+	}
+	var addrs []string
+	for _, m := range conf.Members {
+		if c.given("id") && string(m.ID) == c.ID {
+			return m.Addr, nil
+		}
+		addrs = append(addrs, m.Addr)
+	}
+	return strings.Join(addrs, ","), nil
+}
+
 // nodeOfEnvironment returns the settings of a node that is started in this environment. It reads
 // only those that a command needs, because the others may be wrong.
 func nodeOfEnvironment() (*Config, error) {
 	var environ []string
-	for _, name := range []string{"config", "addr", "requirepass", "requirepass-second", "tls", "tls-http",
+	for _, name := range []string{"config", "addr", "id", "cluster", "requirepass", "requirepass-second", "tls", "tls-http",
 		"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir"} {
 		if value := os.Getenv(envName(name)); value != "" {
 			environ = append(environ, envName(name)+"="+value)

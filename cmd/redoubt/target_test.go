@@ -34,6 +34,9 @@ func TestTargetOfTheEnvironment(t *testing.T) {
 		{name: "options before all", environment: map[string]string{"REDOUBT_CONFIG": file, "REDOUBT_ADDR": ":7001", "REDOUBT_PASSWORD": "t"},
 			given: target{addr: "10.0.0.1:1,10.0.0.2:1", password: "o"},
 			want:  target{addr: "10.0.0.1:1,10.0.0.2:1", password: "o", second: "g"}},
+		{name: "a cluster", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1,b=10.0.0.2:1"}, want: target{addr: "10.0.0.1:1,10.0.0.2:1"}},
+		{name: "a member", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1,b=10.0.0.2:1", "REDOUBT_ID": "b"}, want: target{addr: "10.0.0.2:1"}},
+		{name: "a member with an address", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1", "REDOUBT_ADDR": ":7001"}, want: target{addr: "127.0.0.1:7001"}},
 		{name: "a variable of something else", environment: map[string]string{"REDOUBT_NONSENSE": "1"}, want: target{addr: "127.0.0.1:6379"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

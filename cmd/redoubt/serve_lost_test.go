@@ -1,0 +1,51 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"testing"
+)
+
+// A node without data asks the members of --cluster. A stranger has both ports of one of them.
+func TestNodeWithoutDataTellsNoStrangerThePassword(t *testing.T) {
+	stranger, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	heard := make(chan string, 1)
+	go func() {
+		var all strings.Builder
+		for {
+			conn, err := stranger.Accept()
+			if err != nil {
+				heard <- all.String()
+				return
+			}
+			_, _ = io.WriteString(conn, "+OK\r\n+OK\r\n")
+			_, _ = io.Copy(&all, conn)
+			conn.Close()
+		}
+	}()
+	at := stranger.Addr().String()
+	c, err := loadConfig([]string{
+		"--id", "n1", "--data-dir", t.TempDir(), "--requirepass", "Strong", "--lost-data", "replace", "--cluster", "n1=127.0.0.1:1,n2=127.0.0.1:2",
+	}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := &c.Bootstrap.Members[1]
+	m.Addr, m.PeerAddr = at, at
+	j := &joiner{config: c, log: slog.New(slog.DiscardHandler)}
+	_, errStatus := j.askListed(*m)
+	_, errJoin := j.ask(t.Context(), at)
+	if text := fmt.Sprint(errStatus, errJoin); strings.Count(text, "no proof") != 2 {
+		t.Errorf("errors: %s", text)
+	}
+	stranger.Close()
+	if text := <-heard; strings.Contains(text, "Strong") {
+		t.Errorf("the stranger has read %q", text)
+	}
+}
