@@ -122,19 +122,19 @@ func TestCheck(t *testing.T) {
 	}{
 		{"", "auth x", Denial{}},
 		{"", "get a", Denial{Reason: NoCommand}},
-		{"+get", "get a", Denial{NoKey, 1}},
+		{"+get", "get a", Denial{Reason: NoKey, At: 1}},
 		{"+get ~a", "get a", Denial{}},
-		{"+get ~a", "get b", Denial{NoKey, 1}},
-		{"+@read %W~a", "get a", Denial{NoKey, 1}},
+		{"+get ~a", "get b", Denial{Reason: NoKey, At: 1}},
+		{"+@read %W~a", "get a", Denial{Reason: NoKey, At: 1}},
 		{"+@read %R~a", "get a", Denial{}},
-		{"+@all %R~a", "set a", Denial{NoKey, 1}},
-		{"+@all %R~a %W~*", "set a", Denial{NoKey, 1}}, // a single pattern must allow all kinds of access
+		{"+@all %R~a", "set a", Denial{Reason: NoKey, At: 1}},
+		{"+@all %R~a %W~*", "set a", Denial{Reason: NoKey, At: 1}}, // a single pattern must allow all kinds of access
 		{"+@all -@string ~*", "get a", Denial{Reason: NoCommand}},
 		{"+@all -@string ~*", "hget a", Denial{}},
 		{"+select|0", "select 0", Denial{}},
 		{"+select|0", "select 1", Denial{Reason: NoCommand}},
 		{"(+get ~a) (+set ~b)", "get a", Denial{}},
-		{"(+get ~a) (+set ~b)", "get b", Denial{NoKey, 1}}, // the rights of two selectors are not combined
+		{"(+get ~a) (+set ~b)", "get b", Denial{Reason: NoKey, At: 1}}, // the rights of two selectors are not combined
 		{"+young", "young", Denial{}},
 	} {
 		u, errText := New(testCatalog()).Set("bob", strings.Split(test.modifiers, " "), Options{Level: 2})

@@ -43,7 +43,8 @@ const (
 // allowed.
 type Denial struct {
 	Reason Reason
-	At     int // position of the denied key or channel
+	At     int    // position of the denied key or channel
+	Needed string // the denied command, if it is another than the one that was sent
 }
 
 // maxSteps limits the comparisons with rules for one command. They may take about a tenth of a
@@ -141,7 +142,7 @@ func denied(why Reason, at, steps int) Denial {
 	if steps < 0 {
 		why = TooManySteps
 	}
-	return Denial{why, at}
+	return Denial{Reason: why, At: at}
 }
 
 func (s *selector) allowsFirstArg(c *Catalog, r *Request) bool {

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
@@ -144,11 +145,10 @@ func (e *editor) apply(u *User, m string) (why string) {
 func (u *User) applyPassword(m string) (why string) {
 	hash := sha256.Sum256([]byte(m[1:]))
 	if m[0] == '#' || m[0] == '!' {
-		decoded, err := hex.DecodeString(m[1:])
-		if err != nil || len(decoded) != len(hash) || strings.ToLower(m) != m {
+		var ok bool
+		if hash, ok = parseHash(m[1:]); !ok {
 			return resp.ACLBadHash
 		}
-		hash = [sha256.Size]byte(decoded)
 	}
 	at := slices.Index(u.passwords, hash)
 	switch {
@@ -165,18 +165,58 @@ func (u *User) applyPassword(m string) (why string) {
 	return ""
 }
 
+func parseHash(text string) (hash [sha256.Size]byte, ok bool) {
+	decoded, err := hex.DecodeString(text)
+	if err != nil || len(decoded) != len(hash) || strings.ToLower(text) != text {
+		return hash, false
+	}
+	return [sha256.Size]byte(decoded), true
+}
+
 // HashPasswords returns modifiers of ACL SETUSER with hashes instead of passwords, so that no
-// password is written to a log. It does not change its argument.
+// password is written to a log. An invalid modifier stays invalid. It does not change its argument.
 func HashPasswords(modifiers [][]byte) [][]byte {
 	hashed := slices.Clone(modifiers)
 	for i, m := range modifiers {
-		if len(m) > 0 && (m[0] == '>' || m[0] == '<') {
-			sign := map[byte]string{'>': "#", '<': "!"}[m[0]]
-			hash := sha256.Sum256(m[1:])
-			hashed[i] = []byte(sign + hex.EncodeToString(hash[:]))
+		at := passwordAt(m)
+		if at < 0 {
+			continue
 		}
+		hash := sha256.Sum256(m[at+1:])
+		text := map[byte]string{'>': "#", '<': "!"}[m[at]] + hex.EncodeToString(hash[:])
+		if m[at] == '#' || m[at] == '!' {
+			text = string(m[at]) + "(redacted)"
+		}
+		hashed[i] = append(m[:at:at], text...)
 	}
 	return hashed
+}
+
+// passwordAt returns the position of the sign before a password; -1: there is none. It also finds a
+// password that is in the wrong place: within a selector, after other rules in one argument, or
+// instead of a hash.
+func passwordAt(m []byte) int {
+	if len(m) > 0 && (m[0] == '#' || m[0] == '!') {
+		if _, ok := parseHash(string(m[1:])); !ok {
+			return 0
+		}
+	}
+	for i, b := range m {
+		if (b == '>' || b == '<') && (i == 0 || i == 1 && m[0] == '(' || HasSpace(string(m[i-1:i]))) {
+			return i
+		}
+	}
+	return -1
+}
+
+// HashPasswordsOfLine is HashPasswords for a line of a file of users.
+func HashPasswordsOfLine(line []byte) []byte {
+	words := bytes.Fields(line)
+	hashed := HashPasswords(words)
+	if len(words) > 1 && string(words[0]) == "user" {
+		hashed[1] = words[1] // the name
+	}
+	return bytes.Join(hashed, []byte(" "))
 }
 
 // Accepts reports whether the user can log in with the password. The time for comparing

@@ -3,7 +3,6 @@ package fsm
 import (
 	"math"
 
-	"redoubt/acl"
 	"redoubt/resp"
 )
 
@@ -67,6 +66,13 @@ func importCommand(c *call) {
 	}
 }
 
+func importStandsFor(args [][]byte) []string {
+	if len(args) > 2 && optionIs(args[2], "flush") {
+		return []string{"flushall", "function|flush"}
+	}
+	return []string{"config|set"}
+}
+
 func (c *call) renewImport() {
 	s := c.store
 	ms, ok := parseInt(c.args[3])
@@ -93,10 +99,6 @@ func (c *call) flushImport() {
 	keys := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FLUSHALL")}}
 	functions := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}
 	keys.Spec, functions.Spec = lookupArgs(keys.Args), lookupArgs(functions.Args)
-	if d := c.store.denied(&keys); d.Reason != acl.Allowed {
-		c.err(NoPermission(d, keys.Spec))
-		return
-	}
 	if c.store.importStep.ownsData == 0 {
 		c.err(resp.ErrImportNotOwner)
 		return

@@ -97,10 +97,11 @@ func TestRightsOfImport(t *testing.T) {
 		"+@all":                     "OK OK",
 		"+@admin":                   "OK -NOPERM",
 		"+@all -flushall":           "OK -NOPERM",
-		"+redoubt|import +flushall": "OK OK",
-		"+@write +@read +@keyspace": "-NOPERM -NOPERM",
-		"+@all -@admin":             "-NOPERM -NOPERM",
-		"+@all -@dangerous":         "-NOPERM -NOPERM",
+		"+redoubt|import +flushall": "-NOPERM -NOPERM",
+		"+redoubt|import +flushall +function|flush +config|set": "OK OK",
+		"+@write +@read +@keyspace":                             "-NOPERM -NOPERM",
+		"+@all -@admin":                                         "-NOPERM -NOPERM",
+		"+@all -@dangerous":                                     "-NOPERM -NOPERM",
 	} {
 		s := newSession(2, func() int64 { return 1_000_000 })
 		s.run(t, parseTranscript(t, "ACL SETUSER u on ~* "+rules))

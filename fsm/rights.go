@@ -57,18 +57,42 @@ func (s *executor) setUsers(users *acl.Users) {
 	s.users, s.checksDefault = users, !users.Default().MayAll()
 }
 
-// Denied returns why a user may not run a command. Resolve has accepted the command.
+// Denied returns why a user may not run a command as a client has sent it. Resolve has accepted
+// the command. The user also needs the right to a command within it.
 func Denied(users *acl.Users, user uint64, s *Spec, args [][]byte) acl.Denial {
-	d, _ := check(users, user, s, args)
+	d, _ := check(users, user, s, args, HighestLevel)
+	if inner, innerArgs := s.Inner(args); d.Reason == acl.Allowed && inner != nil {
+		if d, _ = check(users, user, inner, innerArgs, HighestLevel); d.Reason != acl.Allowed {
+			d.At, d.Needed = d.At+s.inner, cmp.Or(d.Needed, inner.Name)
+		}
+	}
 	return d
 }
 
-func check(users *acl.Users, user uint64, s *Spec, args [][]byte) (_ acl.Denial, comparisons int) {
+// NeedsCheckWhenSent reports whether the client's node must call Denied, because the execution
+// checks less. Level 1 does not know what a command stands for, and see executor.deniedInBatch.
+func (s *Spec) NeedsCheckWhenSent(args [][]byte) bool {
+	inner, _ := s.Inner(args)
+	return s.Class == Session || s.standsFor != nil || inner != nil && inner.standsFor != nil
+}
+
+// check checks the right to a command and, from Level2 on, to those that it stands for.
+func check(users *acl.Users, user uint64, s *Spec, args [][]byte, level uint64) (_ acl.Denial, comparisons int) {
 	u := users.ByID(user)
 	if u != nil && u.MayAll() {
 		return acl.Denial{}, 0
 	}
-	return users.CheckCounting(u, s.request(args))
+	d, comparisons := users.CheckCounting(u, s.request(args))
+	if d.Reason != acl.Allowed || s.standsFor == nil || level < Level2 {
+		return d, comparisons
+	}
+	for _, name := range s.standsFor(args) {
+		if d = users.Check(u, &acl.Request{Command: lookupFullName([]byte(name)).number}); d.Reason != acl.Allowed {
+			d.Needed = name
+			break
+		}
+	}
+	return d, comparisons
 }
 
 // denied is Denied for a command that is about to be executed. Code that runs commands for a
@@ -78,10 +102,21 @@ func (s *executor) denied(c *Command) acl.Denial {
 	if c.User == 0 && !s.checksDefault || c.User == acl.Node || c.Spec == nil {
 		return acl.Denial{}
 	}
-	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
+	d, comparisons := check(s.users, c.User, c.Spec, c.Args, s.level)
 	if s.meter.isOn {
 		s.meter.steps -= int64(comparisons / 4) // the next count notices the end
 	}
+	return d
+}
+
+// deniedInBatch is denied for a command that ForLog has returned. A REDOUBT SET may be a CONFIG SET,
+// so only the right to that command counts here.
+func (s *executor) deniedInBatch(c *Command) acl.Denial {
+	if c.Spec == nil || c.Spec.Name != "redoubt|set" || s.level < Level2 {
+		return s.denied(c)
+	}
+	d := s.denied(&Command{User: c.User, Spec: lookupFullName([]byte("config|set"))})
+	d.Needed = "config|set"
 	return d
 }
 
@@ -146,7 +181,7 @@ func channelsOf(name string, args [][]byte) (channels []acl.Channel) {
 func NoPermission(d acl.Denial, s *Spec) string {
 	switch d.Reason {
 	case acl.NoCommand:
-		return resp.NoPermCommand(s.Name)
+		return resp.NoPermCommand(cmp.Or(d.Needed, s.Name))
 	case acl.NoKey:
 		return resp.ErrNoPermKey
 	case acl.NoChannel:

@@ -138,25 +138,6 @@ func IsSetting(name []byte) bool {
 	return ok
 }
 
-// ForLog returns a command in the form that the log must contain. Most commands stay unchanged.
-// ACL SETUSER gets hashes instead of passwords. A CONFIG SET that contains only settings of the
-// cluster becomes a REDOUBT SET.
-func ForLog(s *Spec, args [][]byte) (*Spec, [][]byte) {
-	switch s.Name {
-	case "acl|setuser":
-		return s, append(args[:3:3], acl.HashPasswords(args[3:])...)
-	case "config|set":
-		for i := 2; i < len(args); i += 2 {
-			if _, ok := settingNamed(args[i]); !ok {
-				return s, args
-			}
-		}
-		args = append([][]byte{[]byte("REDOUBT"), []byte("SET")}, args[2:]...)
-		return lookupArgs(args), args
-	}
-	return s, args
-}
-
 // setSettings changes either all given settings or none.
 func setSettings(c *call) {
 	pairs, changed := c.args[2:], c.store.settings

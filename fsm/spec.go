@@ -101,6 +101,10 @@ type Spec struct {
 	// inner is the position of the argument at which another command begins; 0: none.
 	inner int
 
+	// standsFor returns the commands of Redis that have the same effect. A user needs the right to
+	// them, too. Otherwise this command would be a way around a rule such as -config.
+	standsFor func(args [][]byte) []string
+
 	// arguments is Syntax as a tree.
 	arguments []syntax.Argument
 	// keyFlags returns the flags of the key for these arguments. It is set if the KeySpec has

@@ -28,18 +28,21 @@ func redoubtCommand() *Spec {
 			},
 			{
 				Name: "set", Arity: -4, Flags: FlagWrite | FlagAdmin | FlagNoScript, run: setSettings,
-				Since: "redoubt 0.1.0", Complexity: "O(N), N being the number of settings", Syntax: "<parameter value> ...",
-				Summary: "Changes settings of the cluster, which apply to all nodes. CONFIG SET does the same.",
+				standsFor: func([][]byte) []string { return []string{"config|set"} },
+				Since:     "redoubt 0.1.0", Complexity: "O(N), N being the number of settings", Syntax: "<parameter value> ...",
+				Summary: "Changes settings of the cluster, which apply to all nodes. CONFIG SET does the same, and the user needs the right to it.",
 			},
 			{
 				Name: "import", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: importCommand, logged: true, Level: Level2,
-				Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "<RENEW milliseconds | FLUSH>",
-				Summary: "RENEW sets import-mode for some time; 0 ends it. FLUSH deletes all keys and functions if the import has written them all: a RENEW has found the cluster empty, and every change since was in a transaction with a RENEW. FLUSH also needs the right to FLUSHALL.",
+				standsFor: importStandsFor,
+				Since:     "redoubt 0.1.0", Complexity: "O(1)", Syntax: "<RENEW milliseconds | FLUSH>",
+				Summary: "RENEW sets import-mode for some time; 0 ends it. FLUSH deletes all keys and functions if the import has written them all: a RENEW has found the cluster empty, and every change since was in a transaction with a RENEW. RENEW also needs the right to CONFIG SET, and FLUSH to FLUSHALL and FUNCTION FLUSH.",
 			},
 			{
 				Name: "users", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: loadUsers, logged: true,
-				Since: "redoubt 0.1.0", Complexity: "O(N), N being the number of users", Syntax: "<LOAD | INIT> [line ...]",
-				Summary: "Replaces all users. Each argument describes a user in the format of ACL LIST. INIT has an effect only if nobody has changed the users yet. ACL LOAD does the same with a file.",
+				standsFor: func([][]byte) []string { return []string{"acl|setuser", "acl|deluser"} },
+				Since:     "redoubt 0.1.0", Complexity: "O(N), N being the number of users", Syntax: "<LOAD | INIT> [line ...]",
+				Summary: "Replaces all users. Each argument describes a user in the format of ACL LIST. INIT has an effect only if nobody has changed the users yet. ACL LOAD does the same with a file. The user also needs the right to ACL SETUSER and ACL DELUSER.",
 			},
 			{
 				Name: "once", Arity: -3, Flags: FlagWrite | FlagDenyOOM | FlagNoScript, run: once, inner: 3,
@@ -58,7 +61,7 @@ func redoubtCommand() *Spec {
 				Since: "redoubt 0.1.0", Complexity: "O(N), N being the number of changes looked at",
 				Syntax:  "AFTER position [COUNT count] [BLOCK milliseconds] [MATCH pattern] [DB index]",
 				Tips:    []string{"nondeterministic_output"},
-				Summary: "Returns the changes of keys after a position, and the next position. $ is the current position, 0 is the beginning. The user must have permission to read all keys.",
+				Summary: "Returns the changes of keys after a position, and the next position. $ is the current position, 0 is the beginning. The user must have permission to read all keys, and to SELECT each database but 0 that the reply may show.",
 			},
 			{
 				Name: "backup", Arity: -3, Flags: FlagAdmin | FlagNoScript | FlagNoMulti,

@@ -166,7 +166,7 @@ func (c *traffic) single(s *Store, args func() [][]byte) Command {
 	for {
 		cmd := Command{DB: pickOf(c.rng, 0, 0, 0, 1, 2), Proto: 2 + c.rng.IntN(2), Args: args()}
 		if spec, _ := Resolve(cmd.Args); spec != nil && spec.run != nil && spec.Class != Session {
-			cmd.Spec, cmd.Args = ForLog(spec, cmd.Args)
+			cmd.Spec, cmd.Args, _ = ForLog(spec, cmd.Args)
 			if u := s.users.Named(pickOf(c.rng, "", "", "", "", "", "", "ann", "bob")); u != nil {
 				cmd.User = u.ID
 			}

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"redoubt/acl"
 	"redoubt/resp"
 )
@@ -136,7 +138,10 @@ func dryRun(c *call) {
 		c.err(resp.WrongArity(spec.Name))
 		return
 	}
-	d := Denied(c.store.users, user.ID, spec, command)
+	d, _ := check(c.store.users, user.ID, spec, command, c.level())
+	if c.level() >= Level2 {
+		d = Denied(c.store.users, user.ID, spec, command)
+	}
 	const denied = "This user has no permissions to "
 	switch d.Reason {
 	case acl.Allowed:
@@ -146,7 +151,7 @@ func dryRun(c *call) {
 	case acl.NoChannel:
 		c.bulkString(denied + "access the '" + string(command[d.At]) + "' channel")
 	case acl.NoCommand:
-		c.bulkString(denied + "run the '" + spec.Name + "' command")
+		c.bulkString(denied + "run the '" + cmp.Or(d.Needed, spec.Name) + "' command")
 	default:
 		c.err(NoPermission(d, spec))
 	}

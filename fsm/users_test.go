@@ -144,6 +144,32 @@ func TestRulesForUnknownCommands(t *testing.T) {
 	s.expect(t, "default", "ACL SETUSER ann +debug|object", "OK")
 }
 
+// TestRightsOfOtherNames: at its place in the log, a command needs the right to what it stands for.
+// Level 1 checks only its name.
+func TestRightsOfOtherNames(t *testing.T) {
+	const once = "REDOUBT ONCE 1-a "
+	for _, c := range []struct{ rules, line, level1, level2 string }{
+		{"+@write", "REDOUBT SET maxmemory 1", "", "config|set"},
+		{"+config", "REDOUBT SET maxmemory 1", "redoubt|set", ""}, // it was a CONFIG SET
+		{"+@write", once + "REDOUBT SET maxmemory 1", "", "config|set"},
+		{"+config +redoubt|once", once + "REDOUBT SET maxmemory 1", "redoubt|set", "redoubt|set"},
+		{"+@all -acl", "REDOUBT USERS INIT", "", "acl|setuser"},
+		{"+@all -acl|deluser", once + "REDOUBT USERS INIT", "", "acl|deluser"},
+	} {
+		for level, missing := range map[uint64]string{1: c.level1, Level2: c.level2} {
+			s := New(Config{})
+			s.level = level
+			s.Apply(1, entryOf(1, 1, command(0, strings.Fields("ACL SETUSER ann on "+c.rules)...)), nil)
+			sent := command(0, strings.Fields(c.line)...)
+			sent.User = s.users.Named("ann").ID
+			reply := string(s.Apply(2, entryOf(1, 1, sent), nil))
+			if missing == "" && strings.Contains(reply, "NOPERM") || missing != "" && reply != "-"+resp.NoPermCommand(missing)+"\r\n" {
+				t.Errorf("level %d, %s: %s replies %q, want the missing right %q", level, c.rules, c.line, reply, missing)
+			}
+		}
+	}
+}
+
 // TestFirstUsers: the users of a file are loaded only once.
 func TestFirstUsers(t *testing.T) {
 	s := newSession(2, wallClock)

@@ -116,7 +116,7 @@ func ReadUsers(file string) (lines [][]byte, err error) {
 		return nil, err
 	}
 	for line := range bytes.Lines(text) {
-		lines = append(lines, bytes.Join(acl.HashPasswords(bytes.Fields(line)), []byte(" ")))
+		lines = append(lines, acl.HashPasswordsOfLine(line))
 	}
 	return lines, nil
 }

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -70,7 +71,9 @@ func (c *conn) note(reason, object, user string, queued bool) {
 // name of the command.
 func (c *conn) noteDenied(spec *fsm.Spec, args [][]byte, queued bool) {
 	reason, object := "command", spec.Name
-	switch d := fsm.Denied(c.server.users.Load(), c.user.Load(), spec, args); d.Reason {
+	switch d := c.denied(spec, args); d.Reason {
+	case acl.NoCommand:
+		object = cmp.Or(d.Needed, object)
 	case acl.NoKey:
 		reason, object = "key", string(args[d.At])
 	case acl.NoChannel:

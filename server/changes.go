@@ -36,12 +36,12 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	if feed == nil {
 		return resp.AppendError(dst, resp.ErrNoChanges)
 	}
-	if !c.readsAllKeys(args) {
-		return resp.AppendError(dst, resp.ErrNoPermChanges)
-	}
 	q, errText := c.parseChanges(feed, args[2:])
 	if errText != "" {
 		return resp.AppendError(dst, errText)
+	}
+	if err := c.server.MayReadChanges(c.user.Load(), q.filter.Databases); err != nil {
+		return c.appendNoChanges(dst, err)
 	}
 	if err := c.server.CheckPosition(q.after, q.history); err != nil {
 		return c.appendNoChanges(dst, err)
@@ -58,11 +58,9 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 		defer cancel()
 		page = readChanges(ctx, r, &q)
 	}
-	switch {
-	case !c.readsAllKeys(args): // the right may have been removed meanwhile
-		return resp.AppendError(dst, resp.ErrNoPermChanges)
-	case page.err != nil:
-		return c.appendNoChanges(dst, page.err)
+	// The right may have been removed meanwhile.
+	if err := cmp.Or(c.server.MayReadChanges(c.user.Load(), q.filter.Databases), page.err); err != nil {
+		return c.appendNoChanges(dst, err)
 	}
 	return page.append(dst, c.proto, cmp.Or(q.history, c.server.PositionHistory()))
 }

@@ -71,7 +71,7 @@ func matchesAny(patterns [][]byte, name string) bool {
 }
 
 // configSet changes all given parameters or none. Commands that change only settings of the cluster
-// do not get here, see SettingCommand.
+// usually do not get here, see fsm.ForLog.
 func configSet(c *conn, args [][]byte, dst []byte) []byte {
 	if len(args)%2 != 0 {
 		return resp.AppendError(dst, resp.ErrSyntax)

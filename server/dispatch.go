@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/acl"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/resp"
@@ -94,7 +95,6 @@ func (c *conn) run(args [][]byte) {
 		c.reject(c.server.commands[fsm.Lookup(args[0])], errText)
 		return
 	}
-	spec, args = fsm.ForLog(spec, args)
 	cmd := c.server.commands[spec]
 	c.lastCommand = spec
 	if !c.authenticated {
@@ -105,9 +105,14 @@ func (c *conn) run(args [][]byte) {
 			return
 		}
 	}
-	if (spec.Class == fsm.Session || c.multi != nil) && !c.mayRun(cmd, args) {
+	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
 		return
 	}
+	if spec, args, errText = c.forLog(spec, args); errText != "" {
+		c.reject(cmd, errText)
+		return
+	}
+	cmd = c.server.commands[spec]
 	if text := c.moved(spec, args); text != "" {
 		c.reject(cmd, text)
 		return
@@ -148,6 +153,16 @@ func (c *conn) run(args [][]byte) {
 		c.answer(cmd, args)
 	}
 	c.flushLongScript()
+}
+
+// forLog is fsm.ForLog. At level 1 a CONFIG SET in the log would need the right to REDOUBT SET. If the
+// user lacks it, the command stays a session command.
+func (c *conn) forLog(sent *fsm.Spec, args [][]byte) (_ *fsm.Spec, _ [][]byte, errText string) {
+	spec, logged, errText := fsm.ForLog(sent, args)
+	if spec != sent && c.server.node.Recent().Level < fsm.Level2 && c.denied(spec, logged).Reason != acl.Allowed {
+		return sent, args, ""
+	}
+	return spec, logged, errText
 }
 
 // add adds a command to the batch.

@@ -74,18 +74,7 @@ func (c *conn) showFrom(origin string, db int, args [][]byte) {
 	}
 	now := time.Now()
 	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, origin)
-	secret := 0 // how many arguments are secret
-	for i, arg := range args {
-		switch {
-		case secret > 0:
-			line = append(line, ` "(redacted)"`...)
-			secret--
-			continue
-		case spec.Name == "auth":
-			secret = len(args)
-		case spec.Name == "hello" && i > 0 && isWord(arg, "auth"):
-			secret = 2
-		}
+	for _, arg := range c.server.settings.load().redacted(spec, args) {
 		line = appendQuoted(append(line, ' '), arg)
 	}
 	c.server.subscribers.show(append(line, "\r\n"...))

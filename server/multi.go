@@ -175,7 +175,7 @@ func (c *conn) transactionCommands(t *transaction) []fsm.Command {
 		commands[i].Literal = []byte{}
 		switch q.cmd.spec.Name {
 		case "select":
-			if n, errText := c.parseDB(q.args[1]); errText == "" {
+			if n, errText := c.parseDB(q.args[1]); errText == "" && c.denied(q.cmd.spec, q.args).Reason == acl.Allowed {
 				db = n
 			}
 		case "hello":
@@ -225,7 +225,7 @@ func (c *conn) runSessions(t *transaction, replies []byte) {
 
 // runQueued executes a session command of a transaction, if its user still has the right.
 func (c *conn) runQueued(q *queued) (reply []byte) {
-	d := fsm.Denied(c.server.users.Load(), c.user.Load(), q.cmd.spec, q.args)
+	d := c.denied(q.cmd.spec, q.args)
 	if d.Reason != acl.Allowed {
 		c.noteDenied(q.cmd.spec, q.args, true)
 		return resp.AppendError(c.lit[:0], fsm.NoPermissionInExec(d))

@@ -2,13 +2,15 @@ package server
 
 import (
 	"slices"
+	"strings"
 
-	"redoubt/setting"
+	"redoubt/fsm"
 )
 
-// redacted returns the arguments without passwords. It does not change args.
-func redacted(command string, args [][]byte) [][]byte {
-	hidden := secrets(command, args)
+// redacted returns the arguments of a command without passwords, for MONITOR and SLOWLOG. The command
+// may be malformed. It does not change args.
+func (v *Values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
+	hidden := v.secrets(spec, args)
 	if len(hidden) == 0 {
 		return args
 	}
@@ -21,28 +23,54 @@ func redacted(command string, args [][]byte) [][]byte {
 	return args
 }
 
-// secrets returns the positions of the arguments that contain passwords.
-func secrets(command string, args [][]byte) (hidden []int) {
-	switch command {
+// secrets returns the positions of the arguments that may contain passwords.
+func (v *Values) secrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
+	if inner, innerArgs := spec.Inner(args); inner != nil {
+		for _, i := range v.secrets(inner, innerArgs) {
+			hidden = append(hidden, i+len(args)-len(innerArgs))
+		}
+		return hidden
+	}
+	from := len(args)
+	switch spec.Name {
 	case "auth":
-		return []int{1, 2}
+		from = 1
+	case "acl|setuser", "redoubt|users":
+		from = 2
+	case "acl|dryrun":
+		if asked, _ := fsm.Resolve(args[3:]); asked == nil || asked == spec || len(v.secrets(asked, args[3:])) > 0 {
+			from = 4
+		}
 	case "hello":
-		return secretOptions(args, 2, option{"auth", 2, true}, option{"setname", 1, false})
+		return secretOptions(args, option{"auth", 2, true}, option{"setname", 1, false})
 	case "migrate":
-		return secretOptions(args, 6, option{"auth", 1, true}, option{"auth2", 2, true}, option{"keys", len(args), false})
+		return secretOptions(args, option{"auth", 1, true}, option{"auth2", 2, true})
 	case "config|set":
-		rows := new(Values).Rows()
+		if len(args)%2 != 0 { // nobody knows which arguments are names
+			from = 3
+		}
 		for i := 2; i < len(args); i += 2 {
-			if isWord(args[i], "masteruser") || slices.ContainsFunc(rows, func(r setting.Row) bool { return r.Secret && isWord(args[i], r.Name) }) {
+			if !v.isPublic(args[i]) {
 				hidden = append(hidden, i+1)
 			}
 		}
-	case "acl|setuser", "redoubt|users":
-		for i := 2; i < len(args); i++ {
-			hidden = append(hidden, i)
-		}
+	}
+	for i := from; i < len(args); i++ {
+		hidden = append(hidden, i)
 	}
 	return hidden
+}
+
+// isPublic reports whether a setting exists and is no secret. An unknown name may be a misspelled
+// secret. As in Redis, masteruser is a secret, too.
+func (v *Values) isPublic(name []byte) bool {
+	for _, row := range v.Rows() {
+		if isWord(name, row.Name) {
+			return !row.Secret && row.Name != "masteruser"
+		}
+	}
+	_, isShown := valueOf(v.parameters(), strings.ToLower(string(name)))
+	return isShown || fsm.IsSetting(name)
 }
 
 // option is an option of a command with its number of values.
@@ -52,18 +80,19 @@ type option struct {
 	secret bool
 }
 
-// secretOptions finds passwords among the options from args[i] on.
-func secretOptions(args [][]byte, i int, options ...option) (hidden []int) {
-	for ; i < len(args); i++ {
+// secretOptions finds passwords after options. It looks at all arguments, because some may be missing.
+func secretOptions(args [][]byte, options ...option) (hidden []int) {
+	for i := 1; i < len(args); i++ {
 		at := slices.IndexFunc(options, func(o option) bool { return isWord(args[i], o.word) })
 		if at < 0 {
 			continue
 		}
-		for range options[at].values {
-			i++
-			if options[at].secret {
-				hidden = append(hidden, i)
-			}
+		if !options[at].secret {
+			i += options[at].values
+			continue
+		}
+		for n := range options[at].values {
+			hidden = append(hidden, i+1+n)
 		}
 	}
 	return hidden

@@ -63,7 +63,7 @@ func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
 	c.server.NoteLatency(event, took)
 	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) && spec.Flags&fsm.FlagSkipSlowlog == 0 {
 		c.server.slowlog.add(v.SlowlogMaxLen, slowCommand{
-			at: time.Now().Unix(), micros: took.Microseconds(), args: shortened(redacted(spec.Name, args)),
+			at: time.Now().Unix(), micros: took.Microseconds(), args: shortened(v.redacted(spec, args)),
 			addr: c.nc.RemoteAddr().String(), name: string(c.name),
 		})
 	}

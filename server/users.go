@@ -3,6 +3,8 @@ package server
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"slices"
+	"strconv"
 
 	"redoubt/acl"
 	"redoubt/fsm"
@@ -166,6 +168,11 @@ func (c *conn) mayRun(cmd *command, args [][]byte) bool {
 	return false
 }
 
+// denied checks a command with the users that this node knows.
+func (c *conn) denied(spec *fsm.Spec, args [][]byte) acl.Denial {
+	return fsm.Denied(c.server.users.Load(), c.user.Load(), spec, args)
+}
+
 // userName returns the name of the connection's user.
 func (c *conn) userName() string {
 	if u := c.server.users.Load().ByID(c.user.Load()); u != nil {
@@ -180,23 +187,51 @@ func (c *conn) readsAllKeys(args [][]byte) bool {
 	return fsm.ReadsAllKeys(c.server.users.Load(), c.user.Load(), spec, args)
 }
 
-// May checks whether a user may run a command over another protocol than RESP. With readsAll, the
-// user must also have the right to read all keys.
-func (s *Server) May(user uint64, readsAll bool, args ...string) error {
-	var command [][]byte
-	for _, arg := range args {
-		command = append(command, []byte(arg))
+// May checks whether a user may run a command over another protocol than RESP. The error is a
+// resp.ErrorReply.
+func (s *Server) May(user uint64, args ...string) error {
+	spec, command := resolve(args...)
+	if d := fsm.Denied(s.users.Load(), user, spec, command); d.Reason != acl.Allowed {
+		return resp.ErrorReply(fsm.NoPermission(d, spec))
 	}
-	spec, errText := fsm.Resolve(command)
+	return nil
+}
+
+// MayUse is May for a request that names its database. Every connection begins in database 0. The
+// others need the right to SELECT.
+func (s *Server) MayUse(user uint64, db int) error {
+	if db == 0 {
+		return nil
+	}
+	return s.May(user, "SELECT", strconv.Itoa(db))
+}
+
+// MayReadChanges is May for the changes in some databases; nil: in all. They may be about any key.
+func (s *Server) MayReadChanges(user uint64, databases []int) error {
+	if u := s.users.Load().ByID(user); u != nil && u.MayAll() {
+		return nil
+	}
+	words := []string{"REDOUBT", "CHANGES", "AFTER", "$"}
+	err := s.May(user, words...)
+	if spec, args := resolve(words...); err == nil && !fsm.ReadsAllKeys(s.users.Load(), user, spec, args) {
+		err = resp.ErrorReply(resp.ErrNoPermChanges)
+	}
+	for db := 0; db < s.settings.load().Databases && err == nil; db++ {
+		if databases == nil || slices.Contains(databases, db) {
+			err = s.MayUse(user, db)
+		}
+	}
+	return err
+}
+
+// resolve returns a command, which must exist.
+func resolve(words ...string) (spec *fsm.Spec, args [][]byte) {
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	spec, errText := fsm.Resolve(args)
 	if errText != "" {
 		panic("server: " + errText)
 	}
-	users := s.users.Load()
-	if d := fsm.Denied(users, user, spec, command); d.Reason != acl.Allowed {
-		return resp.ErrorReply(fsm.NoPermission(d, spec))
-	}
-	if readsAll && !fsm.ReadsAllKeys(users, user, spec, command) {
-		return resp.ErrorReply(resp.ErrNoPermChanges)
-	}
-	return nil
+	return spec, args
 }

@@ -53,7 +53,7 @@ func TestPasswordsAreNotShown(t *testing.T) {
 	w, m := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	m.want(t, "MONITOR", "+OK\r\n")
 	w.do(t, "ACL SETUSER ann on >topsecret", "AUTH ann topsecret", "AUTH default x", "ACL SETUSER ann <topsecrets",
-		"MULTI", "ACL SETUSER bob >topsecret", "EXEC", "AUTH ann topsecrets")
+		"MULTI", "ACL SETUSER bob >topsecret", "EXEC", "AUTH ann topsecrets", "ACL DRYRUN ann AUTH topsecret")
 	seen := w.do(t, "ACL LIST", "ACL GETUSER ann", "SLOWLOG GET -1", "ACL LOG", "CLIENT LIST", "PING")
 	m.send(t, "RESET\r\n")
 	for line := ""; line != "+RESET\r\n"; seen += line {
@@ -205,5 +205,18 @@ func TestSubscribeWhileTheRightIsRemoved(t *testing.T) {
 	}
 	if in.users.Load().Named("ann").ID == fsm.NewUsers().Default().ID {
 		t.Error("ann is the default user")
+	}
+}
+
+// A SELECT whose right is removed before EXEC does not move the commands after it.
+func TestQueuedSelectWithoutTheRight(t *testing.T) {
+	in := start(t, nil)
+	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER ann on nopass ~* +@all", "+OK\r\n")
+	w.do(t, "AUTH ann x", "MULTI", "SELECT 1", "SET a 1")
+	admin.want(t, "ACL SETUSER ann -select", "+OK\r\n")
+	w.do(t, "EXEC")
+	if got := admin.do(t, "SELECT 1", "DBSIZE"); got != "+OK\r\n:0\r\n" {
+		t.Errorf("database 1: %q", got)
 	}
 }

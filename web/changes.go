@@ -36,13 +36,16 @@ type changesRequest struct {
 func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) {
 	user, p := s.admitKey(r)
 	if p == nil {
-		p = s.mayReadChanges(user)
+		p = s.mayReadChanges(user, []int{0})
 	}
 	if p != nil {
 		p.write(w, r)
 		return
 	}
 	q, p := s.parseChanges(r)
+	if p == nil {
+		p = s.mayReadChanges(user, q.filter.Databases)
+	}
 	if p != nil {
 		p.write(w, r)
 		return
@@ -71,7 +74,7 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) {
 	}
 	buffers := s.buffersOf(w, r)
 	defer buffers.Hold(0)
-	for wantsMore := true; wantsMore && err == nil && s.mayReadChanges(user) == nil; {
+	for wantsMore := true; wantsMore && err == nil && s.mayReadChanges(user, q.filter.Databases) == nil; {
 		wantsMore = st.add(found)
 		buffers.Hold(st.out.Len())
 		if err = st.send(); err == nil && wantsMore {
@@ -92,9 +95,8 @@ func (s *Server) checkPosition(q *changesRequest) *problem {
 	return nil
 }
 
-// mayReadChanges checks the right to read all keys, because changes may be about any key.
-func (s *Server) mayReadChanges(user uint64) *problem {
-	return s.may(user, true, "REDOUBT", "CHANGES", "AFTER", "$")
+func (s *Server) mayReadChanges(user uint64, databases []int) *problem {
+	return forbidden(s.config.Server.MayReadChanges(user, databases))
 }
 
 // nextChanges waits for changes. If there are none for progressEvery, it adds the position to the

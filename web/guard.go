@@ -53,7 +53,7 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 		}
 		user, p := s.admitByPassword(r)
 		if p == nil {
-			p = s.may(user, false, command...)
+			p = forbidden(s.config.Server.May(user, command...))
 		}
 		return p
 	}
@@ -72,9 +72,9 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 
 const actionHeader = "Redoubt-Action"
 
-// may checks whether a user may run a command, see server.Server.May.
-func (s *Server) may(user uint64, allKeys bool, command ...string) *problem {
-	if err := s.config.Server.May(user, allKeys, command...); err != nil {
+// forbidden converts the result of a check such as server.Server.May.
+func forbidden(err error) *problem {
+	if err != nil {
 		return fromError(err.(resp.ErrorReply))
 	}
 	return nil

@@ -51,6 +51,9 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 	q, p := s.parseKeyRequest(r, escapedKey)
 	if p == nil {
 		q.user = user
+		p = s.mayBegin(q)
+	}
+	if p == nil {
 		_ = allow(w, bodyTimeout)
 		q.value = s.buffersOf(w, r)
 		defer q.value.Hold(0)
@@ -59,6 +62,20 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 	if p != nil {
 		p.write(w, r)
 	}
+}
+
+// mayBegin checks the rights that the execution does not check, or checks too late: a failed
+// condition would tell a user without the right something about the key.
+func (s *Server) mayBegin(q *keyRequest) *problem {
+	err := s.config.Server.MayUse(q.user, q.db)
+	switch {
+	case err != nil || q.match == 0:
+	case q.delete:
+		err = s.config.Server.May(q.user, "DEL", string(q.key))
+	default:
+		err = s.config.Server.May(q.user, "SET", string(q.key), "")
+	}
+	return forbidden(err)
 }
 
 func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
@@ -82,7 +99,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	h := w.Header()
 	h.Set("ETag", etagOf(version))
 	h.Set("Cache-Control", "no-cache") // a cache must check whether the value is still valid
-	if expireAtMs > 0 {
+	if expireAtMs > 0 && s.config.Server.May(q.user, "TTL", string(q.key)) == nil {
 		logTime := time.Now().Add(s.config.Node.Recent().LogAhead)
 		left := max(time.UnixMilli(expireAtMs).Sub(logTime), 0)
 		h.Set(ttlHeader, strconv.FormatFloat(left.Seconds(), 'f', 3, 64))

@@ -1,0 +1,69 @@
+package fsm
+
+import (
+	"slices"
+
+	"redoubt/acl"
+	"redoubt/resp"
+)
+
+// ForLog returns a command in the form that the log must contain. Most commands stay unchanged.
+// A CONFIG SET that contains only settings of the cluster becomes a REDOUBT SET.
+//
+// No password may enter the log. So the rules of users get hashes instead. A command that is sure to
+// fail, and that may contain a password, is refused here with errText.
+func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
+	switch s.Name {
+	case "acl|setuser":
+		return s, append(args[:3:3], acl.HashPasswords(args[3:])...), ""
+	case "redoubt|users":
+		args = slices.Clone(args)
+		for i := 2; i < len(args); i++ {
+			args[i] = acl.HashPasswordsOfLine(args[i])
+		}
+	case "config|set":
+		if _, found := unknownSetting(args); !found && len(args)%2 == 0 {
+			args = append([][]byte{[]byte("REDOUBT"), []byte("SET")}, args[2:]...)
+			return lookupArgs(args), args, ""
+		}
+	case "redoubt|set":
+		if len(args)%2 != 0 {
+			return s, args, resp.ErrSyntax
+		}
+		if name, found := unknownSetting(args); found {
+			return s, args, resp.ConfigUnknown(name)
+		}
+	case "redoubt|once":
+		if len(args) > s.inner {
+			inner, errText := innerForLog(args[s.inner:])
+			if errText == "" {
+				args = append(args[:s.inner:s.inner], inner...)
+			}
+			return s, args, errText
+		}
+	}
+	return s, args, ""
+}
+
+// innerForLog is ForLog for the command within REDOUBT ONCE.
+func innerForLog(args [][]byte) (_ [][]byte, errText string) {
+	s, errText := Resolve(args)
+	switch {
+	case s == nil:
+		return nil, errText
+	case s.run == nil || s.inner > 0:
+		return nil, resp.ErrOnceCommand
+	}
+	_, args, errText = ForLog(s, args)
+	return args, errText
+}
+
+// unknownSetting returns the first name in a CONFIG SET that is no setting of the cluster.
+func unknownSetting(args [][]byte) (name []byte, found bool) {
+	for i := 2; i < len(args); i += 2 {
+		if !IsSetting(args[i]) {
+			return args[i], true
+		}
+	}
+	return nil, false
+}
