@@ -22,6 +22,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 		return // the users of the file come first
 	}
 	before := s.users.Swap(users)
+	s.logUsers(before, users)
 	deleted, changed := false, map[uint64]*acl.User{}
 	for _, u := range before.All() {
 		switch now := users.ByID(u.ID); {

@@ -48,6 +48,7 @@ func commands() []command {
 		{"sim", "test simulated clusters with every kind of fault", runSim},
 		{"chaos", "test a real cluster with every kind of fault while clients use it", runChaos},
 		{"recover", "create a new cluster from one surviving node", runRecover},
+		{"reset-user", "create an administrator, if nobody can log in any more", runResetUser},
 		{"state", "compare the states of nodes that differ, and choose one", runState},
 		{"completion", "print a script for completion in the shell", runCompletion},
 		{"version", "print the version", runVersion},
@@ -59,7 +60,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	// The first signal stops the program gracefully, the second one kills it.
 	context.AfterFunc(ctx, stop)
-	os.Exit(dispatch(ctx, os.Args[1:], os.Stdout, os.Stderr))
+	os.Exit(dispatch(ctx, hideSecrets(os.Args[1:]), os.Stdout, os.Stderr))
 }
 
 // dispatch runs the subcommand at the beginning of args, or serve.

@@ -166,7 +166,10 @@ func (p *process) startPorts(ctx context.Context, failed chan<- error) (stop fun
 	if p.cluster != nil {
 		go func() { failed <- p.server.ServeCluster(p.cluster) }()
 	}
-	go p.server.TakeFirstUsers(ctx)
+	go func() {
+		p.server.TakeFirstUsers(ctx)
+		p.resetUser(ctx)
+	}()
 	if p.http == nil {
 		return func() {}
 	}

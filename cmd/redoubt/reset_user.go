@@ -1,0 +1,110 @@
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"redoubt/acl"
+	"redoubt/wal"
+)
+
+const resetUserUsage = `Create an administrator, if nobody can log in or change the users any more.
+
+Usage: redoubt reset-user --data-dir DIR --user NAME
+
+The command prints a new password and leaves a request in the data directory of one
+node. Then restart this node. As soon as the cluster has a leader, the user has this
+password and all rights, on all nodes. The other nodes keep running. The data and the
+other users stay unchanged.
+
+  --data-dir DIR  data directory of any member
+  --user NAME     the new user; it replaces a user with this name, and is not "default"
+
+Exit code 0: the request is stored. 1: an error. 2: wrong usage.
+`
+
+// resetUserName is a file in the data directory. It has the name of a user and the hash of a password.
+// The node turns it into an ordinary log entry. A change of the log or of a snapshot would make the
+// state of this node differ from the others.
+const resetUserName = "RESET-USER"
+
+func runResetUser(_ context.Context, args []string, stdout, stderr io.Writer) int {
+	var dataDir, user string
+	f := flag.NewFlagSet("reset-user", flag.ContinueOnError)
+	f.SetOutput(io.Discard)
+	f.StringVar(&dataDir, "data-dir", "", "")
+	f.StringVar(&user, "user", "", "")
+	switch err := f.Parse(args); {
+	case errors.Is(err, flag.ErrHelp):
+		io.WriteString(stdout, resetUserUsage)
+		return exitOK
+	case err != nil:
+		return usageError(stderr, err, "redoubt help reset-user")
+	case dataDir == "" || user == "" || f.NArg() > 0 || acl.HasSpace(user):
+		return usageError(stderr, "reset-user needs --data-dir, and --user with a name without spaces", "redoubt help reset-user")
+	case user == acl.DefaultUser:
+		return usageError(stderr, "all connections of default would get all rights: choose another name, and repair default with ACL SETUSER", "redoubt help reset-user")
+	}
+	password := rand.Text()
+	if err := requestUser(dataDir, user, password); err != nil {
+		fmt.Fprintf(stderr, "redoubt: %v\n", err)
+		return exitError
+	}
+	fmt.Fprintf(stdout, "user      %s\npassword  %s\n\nRestart the node of %s. The user exists as soon as the cluster has a leader.\n", user, password, dataDir)
+	return exitOK
+}
+
+func requestUser(dataDir, user, password string) error {
+	files, err := filesOf(dataDir)
+	if err != nil {
+		return err
+	}
+	if _, exists, err := (wal.Dir{Path: dataDir, FS: files}).LoadIdentity(); err != nil {
+		return err
+	} else if !exists {
+		return fmt.Errorf("%s is not a data directory: it has no file IDENTITY", dataDir)
+	}
+	path := filepath.Join(dataDir, resetUserName)
+	if err := files.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	file, err := files.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // follows no link
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(file, "%s %x\n", user, sha256.Sum256([]byte(password)))
+	return errors.Join(err, file.Sync(), file.Close(), files.SyncDir(dataDir))
+}
+
+// resetUser executes the request of `redoubt reset-user`, if there is one.
+func (p *process) resetUser(ctx context.Context) {
+	path := filepath.Join(p.config.DataDir, resetUserName)
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	user, hash, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
+	if sum, _ := hex.DecodeString(hash); err == nil && (len(sum) != sha256.Size || user == acl.DefaultUser) {
+		err = errors.New("the file is damaged: run redoubt reset-user again")
+	}
+	if err == nil {
+		if !p.server.MakeAdministrator(ctx, user, hash) {
+			return
+		}
+		p.log.Warn("redoubt reset-user has given a user a new password and all rights", "event", "reset_user", "user", user)
+		err = errors.Join(os.Remove(path), p.disk.SyncDir(p.config.DataDir))
+	}
+	if err != nil {
+		p.log.Error("the request of redoubt reset-user stays in the data directory", "event", "reset_user", "file", path, "err", err)
+	}
+}
