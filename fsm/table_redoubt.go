@@ -67,7 +67,7 @@ func redoubtCommand() *Spec {
 				Name: "backup", Arity: -3, Flags: FlagAdmin | FlagNoScript | FlagNoMulti,
 				Since: "redoubt 0.1.0", Complexity: "O(N), N being the size of what is returned", Syntax: "<STATE [LOCAL] | AFTER index | HISTORY | DONE>",
 				Tips:    []string{"nondeterministic_output"},
-				Summary: "Returns a state of the whole cluster as a file, or the committed log entries behind one; redoubt backup asks for them. LOCAL returns the state of this node, and needs no leader. HISTORY returns the history id. The user has to have the right to read all keys.",
+				Summary: "Returns a state of the whole cluster as a file, or the committed log entries behind one; redoubt backup asks for them. LOCAL returns the state of this node; with the problem state_diverged it needs no leader. HISTORY returns the history id. The user has to have the right to read all keys.",
 			},
 			helpCommand("redoubt 0.1.0"),
 		}, lockCommands()...),

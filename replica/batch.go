@@ -42,6 +42,7 @@ type Batch struct {
 
 	entry      []byte // the writes, encoded as a log entry; nil when there are none
 	needsClock bool
+	onlyLog    bool   // it reads no keys, so it is also answered while the state is in doubt
 	seq        uint64 // number of the batch in this process
 	deadlineMs int64
 	proposed   bool   // a leader may have appended it in term

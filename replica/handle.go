@@ -91,6 +91,14 @@ func (h *Handle) Execute(b *Batch) error {
 	return nil
 }
 
+// Confirm waits as a read does, see Node.Confirm.
+func (h *Handle) Confirm(reads Consistency) error {
+	if n := h.node.Load(); n != nil && n.Recent().Loading == nil {
+		return n.Confirm(reads)
+	}
+	return errLoading
+}
+
 // Err returns why the node stopped by itself, or nil.
 func (h *Handle) Err() error {
 	if n := h.node.Load(); n != nil {

@@ -49,6 +49,9 @@ type hashes struct {
 // Diverged returns an ErrDiverged if a majority has another state. Then the node must stop.
 func (m *Machine) Diverged() error { return m.hashes.outvoted }
 
+// ProblemDiverged is shown while Disputed is true.
+const ProblemDiverged = "state_diverged"
+
 // Disputed reports whether this node refuses commands because no state has a majority.
 func (m *Machine) Disputed() bool {
 	return m.hashes.disputed > 0 && m.upMs()-m.hashes.disputedMs >= disputeWaitMs
@@ -236,7 +239,7 @@ func (m *Machine) showHashes() {
 		}
 	}
 	others := sortedKeys(h.differing)
-	show("state_diverged", m.Disputed(), true,
+	show(ProblemDiverged, m.Disputed(), true,
 		"no majority has the state of this node at index %d, so reads and writes are refused; members with another state: %v", h.disputed, others)
 	show("state_unconfirmed", m.likelyWrong() && h.disputed == 0, true,
 		"the state of this node differed at index %d, and no majority has confirmed it since", h.suspect)

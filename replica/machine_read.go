@@ -56,20 +56,18 @@ func (m *Machine) asNewAsBefore() bool {
 // startReads asks the core to confirm all reads of this turn together. It returns the number of
 // the request, or 0.
 func (m *Machine) startReads() uint64 {
-	if m.Disputed() {
-		for _, b := range m.reads.queue {
-			b.fail(resp.ErrDiverged)
-		}
-		m.reads.queue = nil
+	batches := m.reads.queue
+	m.reads.queue = nil
+	if m.unconfirmed() {
+		batches = slices.DeleteFunc(batches, m.holdBack)
 	}
-	if len(m.reads.queue) == 0 || m.unconfirmed() {
+	if len(batches) == 0 {
 		return 0
 	}
-	g := &readGroup{batches: m.reads.queue}
+	g := &readGroup{batches: batches}
 	for _, b := range g.batches {
 		g.needsClock = g.needsClock || b.needsClock
 	}
-	m.reads.queue = nil
 	minIndex := uint64(0)
 	if leader, _ := m.Core.Leader(); leader == m.Core.ID() {
 		minIndex = m.clockIndex(g.needsClock)
@@ -82,6 +80,20 @@ func (m *Machine) startReads() uint64 {
 		return 0
 	}
 	return m.reads.id
+}
+
+// holdBack refuses a read of a state that is in doubt, or keeps it for the next turn. It returns false if
+// the read does not depend on the state.
+func (m *Machine) holdBack(b *Batch) bool {
+	switch {
+	case b.onlyLog:
+		return false
+	case m.Disputed():
+		b.fail(resp.ErrDiverged)
+	default:
+		m.reads.queue = append(m.reads.queue, b)
+	}
+	return true
 }
 
 func (r *reads) wantClock(id uint64) bool {

@@ -17,6 +17,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/resp"
 	"redoubt/secure"
 	"redoubt/wal"
 )
@@ -317,6 +318,21 @@ func (n *Node) Execute(b *Batch) error {
 		return nil
 	}
 	return errStopped
+}
+
+// Confirm returns when the node has applied all entries that a read with this consistency would see. It
+// also works while the nodes have different states, so that an operator can repair them. The error is a
+// resp.ErrorReply.
+func (n *Node) Confirm(reads Consistency) error {
+	b := NewBatch()
+	b.Reads, b.onlyLog = reads, true
+	if n.Execute(b) != nil {
+		return resp.ErrorReply(resp.ClusterDown("the node has stopped"))
+	}
+	if b.refused != "" {
+		return resp.ErrorReply(b.refused)
+	}
+	return nil
 }
 
 // GiveUp reports that the client of a blocking command has disconnected. since is its Wait.Since.

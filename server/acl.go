@@ -127,7 +127,6 @@ func aclSave(c *conn, _ [][]byte, dst []byte) []byte {
 	if file == "" {
 		return resp.AppendError(dst, resp.ErrNoACLFile)
 	}
-	c.server.catchUp()
 	if err := writeUsers(file, c.server.users.Load()); err != nil {
 		c.server.log.Error("the users were not saved", "event", "acl_save", "file", file, "err", err)
 		return resp.AppendError(dst, resp.ErrACLSave)

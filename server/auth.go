@@ -31,6 +31,9 @@ func auth(c *conn, args [][]byte, dst []byte) []byte {
 // login checks a name and a password. If they are right, the connection gets the user.
 func (c *conn) login(command, name, pass []byte) bool {
 	u := c.server.login(name, pass)
+	if u != nil {
+		u = c.confirmPassword(name, pass)
+	}
 	if u == nil {
 		c.server.log.Warn("authentication failed", "event", "auth", "client", c.nc.RemoteAddr().String())
 		c.note("auth", string(command), string(name), c.multi != nil || c.inExec)

@@ -52,6 +52,8 @@ type conn struct {
 
 	certified string // user in the client's certificate, until the connection has this user; "" = none
 
+	confirmation confirmation
+
 	session
 	batch     *replica.Batch
 	inBatch   []*command     // the commands of batch, in the same order
@@ -100,6 +102,9 @@ func newConn(s *Server, nc net.Conn, id int64, v *values) *conn {
 		batch:   replica.NewBatch(),
 		lit:     make([]byte, 0, 128), // never nil, because nil means "no literal"
 		dead:    make(chan struct{}),
+	}
+	if c.authenticated {
+		c.noteOpenLogin()
 	}
 	c.batch.Wake = func() { c.notify(ready) }
 	c.buffers = s.Buffers(nc.RemoteAddr().String(), c.kill)

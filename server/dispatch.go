@@ -21,6 +21,7 @@ type command struct {
 	spec *fsm.Spec
 	row
 	counters
+	confirmed bool // it needs confirmed users, see confirm.go
 }
 
 // row describes how a session command is handled.
@@ -64,6 +65,7 @@ func newCommands(m *metrics.Server) map[*fsm.Spec]*command {
 	for _, top := range fsm.Table() {
 		for _, spec := range append([]*fsm.Spec{top}, top.Subcommands...) {
 			c := &command{spec: spec, row: rows[spec.Name]}
+			c.confirmed = spec.Class == fsm.Session && !needsNoLeader(spec.Name)
 			c.class = classLabel(spec.Class)
 			c.metric = m.Command(spec.Name)
 			commands[spec] = c
@@ -99,6 +101,7 @@ func (c *conn) run(args [][]byte) {
 	c.lastCommand = spec
 	if !c.authenticated {
 		if !c.server.NeedsPassword() {
+			c.noteOpenLogin()
 			c.authenticate()
 		} else if spec.Flags&fsm.FlagNoAuth == 0 {
 			c.reject(cmd, c.authError())
@@ -129,7 +132,7 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.ErrLevel)
 		return
 	}
-	if c.waitWhilePaused(cmd, args); c.closing {
+	if c.waitWhilePaused(cmd, args); c.closing || !c.isConfirmed(cmd, args) {
 		return
 	}
 	switch {

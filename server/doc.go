@@ -57,7 +57,8 @@
 // # Users
 //
 // The state machine checks what a user may do with keys, see fsm.Denied. This package checks session
-// commands, and commands that MULTI queues, with its own copy of the users (users.go).
+// commands, and commands that MULTI queues, with its own copy of the users (users.go). The leader confirms
+// this copy first (confirm.go).
 //
 // # Other protocols
 //

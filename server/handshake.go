@@ -7,7 +7,9 @@ import (
 	"os"
 	"time"
 
+	"redoubt/acl"
 	"redoubt/metrics"
+	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/secure"
 )
@@ -39,7 +41,8 @@ func (c *conn) handshake() bool {
 		c.certified = nc.CommonName()
 	}
 	c.useCertificate()
-	if !c.server.NeedsPassword() {
+	if !c.authenticated && !c.server.NeedsPassword() {
+		c.noteOpenLogin()
 		c.authenticate()
 	}
 	c.publish(nil)
@@ -63,12 +66,12 @@ func (c *conn) useCertificate() {
 	}
 	name := c.certified
 	c.certified = ""
-	u := c.server.users.Load().Named(name)
-	if u == nil {
-		c.server.catchUp()
-		u = c.server.users.Load().Named(name)
+	confirmed := c.server.confirmsNow()
+	if !confirmed && c.server.users.Load().Named(name) == nil {
+		confirmed = c.server.Confirm(replica.ReadsLinearizable) == nil
 	}
-	if u != nil && u.IsOn() {
+	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
+		c.noteLogin(confirmed, func(users *acl.Users) bool { return users.ByID(u.ID) != nil && users.ByID(u.ID).IsOn() })
 		c.user.Store(u.ID)
 		c.authenticate()
 	}

@@ -150,7 +150,7 @@ func (in *instance) awaitLeader(t testing.TB) {
 	await.Until(t, "a leader", func() bool {
 		b := replica.NewBatch()
 		b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: fsm.Lookup(args[0]), Args: args})
-		return in.node.Execute(b) == nil && string(b.Reply) == ":0\r\n"
+		return in.node.Execute(b) == nil && string(b.Reply) == ":0\r\n" && in.node.Recent().CaughtUp
 	})
 }
 

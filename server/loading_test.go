@@ -42,7 +42,8 @@ func TestLoading(t *testing.T) {
 	loading := "-" + resp.ErrLoading + "\r\n"
 	w.want(t, "GET a", "-"+resp.ErrNoAuth+"\r\n")
 	w.want(t, "AUTH secret", "+OK\r\n")
-	for _, line := range []string{"GET a", "SET a 1", "PING", "DBSIZE", "SAVE", "WAIT 1 0", "REDOUBT MEMBER LIST", "REDOUBT TRANSFER"} {
+	for _, line := range []string{"GET a", "SET a 1", "PING", "DBSIZE", "SAVE", "WAIT 1 0", "REDOUBT MEMBER LIST", "REDOUBT TRANSFER",
+		"SHUTDOWN", "CONFIG GET requirepass", "CONFIG SET requirepass evil", "CLIENT PAUSE 1", "MONITOR"} {
 		w.want(t, line, loading)
 	}
 	w.want(t, "SELECT 1", "+OK\r\n")

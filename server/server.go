@@ -25,6 +25,7 @@ import (
 type Node interface {
 	History() string
 	Execute(*replica.Batch) error
+	Confirm(replica.Consistency) error
 	Status() replica.Status
 	Recent() *replica.Status
 	MemoryBytes() int64

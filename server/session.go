@@ -49,7 +49,10 @@ func (c *conn) reset() {
 	c.user.Store(0)
 	c.muted = skipped
 	if authenticated && c.server.NeedsPassword() {
+		c.noteLogin(true, nil) // nothing to confirm
 		c.deauthenticate()
+	} else if authenticated {
+		c.noteOpenLogin()
 	}
 }
 

@@ -23,6 +23,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 	}
 	before := s.users.Swap(users)
 	s.logUsers(before, users)
+	s.expelProvisional(users)
 	deleted, changed := false, map[uint64]*acl.User{}
 	for _, u := range before.All() {
 		switch now := users.ByID(u.ID); {
@@ -104,12 +105,16 @@ func (s *Server) needsPassword(v *values) bool {
 // NeedsPassword reports whether a client must log in first.
 func (s *Server) NeedsPassword() bool { return s.needsPassword(s.settings.load()) }
 
-// login returns the user with this name and password, or nil.
+// login returns the user with this name and password, or nil. The caller must confirm the user. A refusal
+// is confirmed here, because the user or the password may be new. Without a leader only an unknown name
+// waits for one.
 func (s *Server) login(name, password []byte) *acl.User {
-	if u := s.userWith(name, password); u != nil && u.Name == acl.DefaultUser {
+	if u := s.userWith(name, password); u != nil {
 		return u
 	}
-	s.catchUp()
+	if s.node.Recent().Leader != "" || s.users.Load().Named(string(name)) == nil {
+		_ = s.Confirm(replica.ReadsLinearizable) // after an error, the known users decide
+	}
 	return s.userWith(name, password)
 }
 
@@ -134,22 +139,6 @@ func (v *values) accepts(password []byte) bool {
 		right |= subtle.ConstantTimeCompare(digest[:], v.passDigests[i][:])
 	}
 	return right == 1
-}
-
-var listOfUsers = [][]byte{[]byte("ACL"), []byte("USERS")}
-
-// catchUp returns when this node knows all changes of users that were confirmed before. Without a
-// leader it returns at once. Then the node checks session commands with the users that it knows, and
-// commands with keys are checked when they are executed.
-func (s *Server) catchUp() {
-	if s.node.Recent().Leader == "" {
-		return
-	}
-	spec, _ := fsm.Resolve(listOfUsers)
-	b := replica.NewBatch()
-	b.Reads = replica.ReadsLinearizable
-	b.Commands = append(b.Commands, fsm.Command{User: acl.Node, Proto: 2, Spec: spec, Args: listOfUsers})
-	_ = s.node.Execute(b)
 }
 
 // mayRun checks the right to a session command. If it returns false, the client already has the

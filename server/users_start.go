@@ -10,18 +10,14 @@ import (
 	"redoubt/resp"
 )
 
-// usersAtStart returns the users for the time before the node knows those of the cluster. If there is
-// no password, every client may ask for the status of the node. If there is also no file of users,
-// every client may shut the node down.
+// usersAtStart returns the users for the time before the node knows those of the cluster. They get only the
+// status of the node, because nobody confirms them. Without a password they get no messages either.
 func usersAtStart(v *values) *acl.Users {
 	users := fsm.NewUsers()
 	if v.RequirePass != "" {
 		return users
 	}
 	rules := "-@all +@connection +@transaction +info +role +time +command +lastsave +redoubt|status"
-	if v.ACLFile == "" {
-		rules += " +shutdown"
-	}
 	users, errText := users.Set(acl.DefaultUser, strings.Fields(rules), acl.Options{})
 	if errText != "" {
 		panic("server: " + errText)

@@ -199,6 +199,9 @@ func (f *frontEnd) Execute(b *replica.Batch) error {
 	return nil
 }
 
+// Confirm implements server.Node. Nobody changes the users.
+func (f *frontEnd) Confirm(replica.Consistency) error { return nil }
+
 // Status implements server.Node.
 func (f *frontEnd) Status() replica.Status { return *f.Recent() }
 

@@ -13,6 +13,7 @@ import (
 
 	"redoubt/changes"
 	"redoubt/fsm"
+	"redoubt/replica"
 	"redoubt/resp"
 )
 
@@ -35,6 +36,9 @@ type changesRequest struct {
 // serveChanges sends changes from a position on, until the reader disconnects.
 func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) {
 	user, p := s.admitKey(r)
+	if p == nil {
+		user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
+	}
 	if p == nil {
 		p = s.mayReadChanges(user, []int{0})
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/acl"
+	"redoubt/replica"
 	"redoubt/resp"
 )
 
@@ -27,6 +28,15 @@ import (
 func (s *Server) admitKey(r *http.Request) (user uint64, p *problem) {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return 0, crossOrigin(err)
+	}
+	return s.admitByPassword(r)
+}
+
+// admitConfirmed repeats the login of a request when the node knows the users that a read with this
+// consistency would see. Rights must be checked afterwards.
+func (s *Server) admitConfirmed(r *http.Request, reads replica.Consistency) (user uint64, p *problem) {
+	if err := s.config.Server.Confirm(reads); err != nil {
+		return 0, fromError(err.(resp.ErrorReply))
 	}
 	return s.admitByPassword(r)
 }
@@ -52,6 +62,9 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 			}
 		}
 		user, p := s.admitByPassword(r)
+		if p == nil {
+			user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
+		}
 		if p == nil {
 			p = forbidden(s.config.Server.May(user, command...))
 		}

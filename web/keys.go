@@ -49,6 +49,14 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 		return
 	}
 	q, p := s.parseKeyRequest(r, escapedKey)
+	// On a current node the default user needs no second round, as on a connection that stays open.
+	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
+		reads := q.reads
+		if r.Method == http.MethodPut || r.Method == http.MethodDelete {
+			reads = replica.ReadsLinearizable
+		}
+		user, p = s.admitConfirmed(r, reads)
+	}
 	if p == nil {
 		q.user = user
 		p = s.mayBegin(q)

@@ -75,16 +75,14 @@ func TestPortsAnswerWhileLoading(t *testing.T) {
 	n.signal(syscall.SIGTERM)
 	c.awaitExit(n)
 
-	for _, stop := range []func(){
-		func() { n.signal(syscall.SIGTERM) },
-		func() { n.client().Shutdown(background(t)) },
-	} {
-		c.slowDisk(n)
-		n.wantLoading(t, "loading", "opens its data directory")
-		stop()
-		if code := c.awaitExit(n); code != exitOK {
-			t.Errorf("stopped while it loads, it ends with code %d", code)
-		}
+	c.slowDisk(n)
+	n.wantLoading(t, "loading", "opens its data directory")
+	if err := n.client().Do(background(t), "SHUTDOWN").Err(); err == nil || !strings.HasPrefix(err.Error(), "LOADING") {
+		t.Errorf("SHUTDOWN before the users are known: %v", err)
+	}
+	n.signal(syscall.SIGTERM)
+	if code := c.awaitExit(n); code != exitOK {
+		t.Errorf("stopped while it loads, it ends with code %d", code)
 	}
 }
 

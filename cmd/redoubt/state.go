@@ -27,7 +27,7 @@ Usage: redoubt state diff STATE STATE
 
 A STATE is HOST:PORT of a running node, or a file that a node has saved in the folder
 "diverged" of its data directory. Keep the name of such a file. The states are loaded
-into memory. No leader is needed.
+into memory. A running node needs a leader, unless it has the problem state_diverged.
 
 diff lists the keys that differ, with the value in the first and in the second state.
 

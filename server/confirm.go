@@ -1,0 +1,180 @@
+package server
+
+import (
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"redoubt/acl"
+	"redoubt/fsm"
+	"redoubt/replica"
+	"redoubt/resp"
+)
+
+// A node that is cut off or has just started may know users that the cluster has changed since. So:
+//
+//  1. A session command first waits until the leader has confirmed the users, unless needsNoLeader
+//     lists it. Other commands are checked by the state machine.
+//  2. A login without this confirmation is provisional. It is checked again before each command, and the
+//     first command that needs a leader makes it final. So a login never fails because of an election.
+
+// needsNoLeader reports whether a session command only concerns its connection, or shows the status.
+func needsNoLeader(name string) bool {
+	const ofConnection = "acl|cat acl|genpass acl|whoami asking auth client|caching client|getname client|getredir client|id " +
+		"client|info client|no-touch client|reply client|setinfo client|setname client|trackinginfo discard echo exec hello " +
+		"multi ping punsubscribe quit readonly readwrite replconf reset select sunsubscribe unsubscribe unwatch wait waitaof"
+	const ofStatus = "cluster|count-failure-reports cluster|info cluster|keyslot cluster|links cluster|myid cluster|myshardid " +
+		"cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots info lastsave latency|doctor latency|graph " +
+		"latency|histogram latency|history latency|latest memory|doctor memory|malloc-stats memory|stats module|list " +
+		"redoubt|ready redoubt|status role sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master sentinel|masters " +
+		"sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves slowlog|len time"
+	return slices.Contains(strings.Fields(ofConnection+" "+ofStatus), name) || listens(name) ||
+		strings.HasPrefix(name, "command") || strings.HasSuffix(name, "|help")
+}
+
+// listens reports whether a command asks for messages. These come from the log, in order with the changes
+// of users. Clients send such commands when they reconnect, and many never repeat them after an error.
+func listens(name string) bool {
+	return name == "subscribe" || name == "psubscribe" || name == "ssubscribe" || name == "client|tracking"
+}
+
+// needsLeader reports whether rule 1 applies to a command with these arguments.
+func (s *Server) needsLeader(cmd *command, args [][]byte) bool {
+	switch cmd.spec.Name {
+	case "redoubt|member":
+		return !isWord(args[2], "list") && !isWord(args[2], "status")
+	case "redoubt|backup": // an operator who repairs different states has stopped the other nodes
+		return !isWord(args[len(args)-1], "local") || !s.node.Recent().Problems.Has(replica.ProblemDiverged)
+	}
+	return cmd.confirmed
+}
+
+// IsCurrent reports whether a leader has confirmed a read of this node a moment ago.
+func (s *Server) IsCurrent() bool { return s.node.Recent().CaughtUp && !s.awaitsUsers() }
+
+// Confirm returns when the node knows the users that a read with this consistency would see. It waits
+// for an election as a read does. The error is a resp.ErrorReply.
+func (s *Server) Confirm(reads replica.Consistency) error {
+	if s.awaitsUsers() {
+		return resp.ErrorReply(resp.ErrLoading)
+	}
+	return s.node.Confirm(reads)
+}
+
+// provisionalLogin is a login that the cluster has not confirmed.
+type provisionalLogin struct {
+	holds   func(*acl.Users) bool // these users would accept it too
+	listens atomic.Bool           // the connection may get messages
+}
+
+// confirmation is what a connection knows about the confirmation of its user.
+type confirmation struct {
+	provisional atomic.Pointer[provisionalLogin] // nil: the login is final
+	// The newest failure counts for the rest of its pipeline, so that a pipeline waits only once.
+	failure     error
+	failedReads replica.Consistency
+	failedSince time.Time
+}
+
+// noteLogin records a new login. One that is not confirmed stays valid while holds is true.
+func (c *conn) noteLogin(confirmed bool, holds func(*acl.Users) bool) {
+	var p *provisionalLogin
+	if !confirmed {
+		p = &provisionalLogin{holds: holds}
+		p.listens.Store(c.outbox != nil)
+	}
+	c.confirmation.provisional.Store(p)
+}
+
+// noteOpenLogin is noteLogin for a client that needs no password. It never waits.
+func (c *conn) noteOpenLogin() {
+	c.noteLogin(c.server.IsCurrent(), func(users *acl.Users) bool {
+		return users.Default().IsOn() && users.Default().NeedsNoPassword()
+	})
+}
+
+// confirmsNow is Confirm, but does not wait for a node that is known to be cut off or slow. Its status
+// is needed most then.
+func (s *Server) confirmsNow() bool {
+	return s.IsCurrent() && s.Confirm(replica.ReadsLinearizable) == nil
+}
+
+// confirmPassword checks a password again that the known users accept. It returns the user, or nil.
+func (c *conn) confirmPassword(name, password []byte) *acl.User {
+	confirmed := c.server.confirmsNow()
+	u := c.server.userWith(name, password)
+	if u == nil {
+		return nil
+	}
+	id, password := u.ID, slices.Clone(password)
+	isOfNode := u.Name == acl.DefaultUser && c.server.settings.load().accepts(password)
+	c.noteLogin(confirmed, func(users *acl.Users) bool {
+		return users.ByID(id).Accepts(password) || isOfNode && users.Default().IsOn()
+	})
+	return u
+}
+
+// expelProvisional ends the listeners whose provisional login these users refuse.
+func (s *Server) expelProvisional(users *acl.Users) {
+	for _, c := range s.connections() {
+		if p := c.confirmation.provisional.Load(); p != nil && p.listens.Load() && !p.holds(users) {
+			c.expel()
+		}
+	}
+}
+
+// isConfirmed applies both rules. If it returns false, the client already has the error.
+func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
+	p := c.confirmation.provisional.Load()
+	if p == nil && !cmd.confirmed && cmd.name != "exec" || cmd.spec.Flags&fsm.FlagNoAuth != 0 {
+		return true
+	}
+	if p != nil && listens(cmd.spec.Name) {
+		p.listens.Store(true) // before the users are loaded, so that no change is missed
+	}
+	reads, waits := c.confirmationFor(cmd, args, p != nil)
+	if waits {
+		if err := c.confirmUsers(reads); err != nil {
+			c.reject(cmd, err.Error())
+			return false
+		}
+	}
+	if p != nil && !p.holds(c.server.users.Load()) {
+		c.reject(cmd, resp.ErrNoAuth)
+		c.closing = true
+		return false
+	}
+	if waits && reads == replica.ReadsLinearizable {
+		c.confirmation.provisional.Store(nil)
+	}
+	return !waits || cmd.spec.Class != fsm.Session || c.mayRun(cmd, args)
+}
+
+// confirmationFor returns how new the users must be for a command.
+func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) (reads replica.Consistency, waits bool) {
+	all := []queued{{cmd, args}}
+	switch {
+	case c.multi != nil && cmd.name == "exec":
+		all = c.multi.queue
+	case c.multi != nil:
+		return 0, false
+	}
+	for _, q := range all {
+		class := q.cmd.spec.Class
+		if c.server.needsLeader(q.cmd, q.args) || isProvisional && (class == fsm.Write || class == fsm.Read && c.server.IsCurrent()) {
+			return replica.ReadsLinearizable, true
+		}
+		waits = waits || isProvisional && class == fsm.Read
+	}
+	return c.consistency(), waits
+}
+
+func (c *conn) confirmUsers(reads replica.Consistency) error {
+	f := &c.confirmation
+	if f.failure == nil || f.failedReads != reads || !f.failedSince.Equal(c.since) {
+		f.failure, f.failedReads, f.failedSince = c.server.Confirm(reads), reads, c.since
+		c.readClock()
+	}
+	return f.failure
+}
