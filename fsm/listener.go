@@ -6,8 +6,8 @@ import "redoubt/acl"
 // influence the replicated state. Apply calls it. So its methods must not block, and must copy
 // the data that they keep.
 type Listener interface {
-	// Published is called for every message. It returns the number of clients of this node that
-	// receive the message.
+	// Published is called for every message. It returns the number of clients that receive the
+	// message. Only the reply to the client shows this number, never the state.
 	Published(m *Message) int
 	// Changed is called for every change of a key.
 	Changed(c *Change)
@@ -28,6 +28,7 @@ type Listener interface {
 type Message struct {
 	Channel, Text []byte
 	Shard         bool // from SPUBLISH: only for subscribers of SSUBSCRIBE
+	IsCounted     bool // a client of this node gets the number of receivers
 }
 
 // FunctionEvent is the event of a change that concerns no key, but the libraries of functions.
@@ -87,7 +88,7 @@ func (s *Store) report(replies []byte) []byte {
 	if o.reports.mark() == (reportsMark{}) {
 		return replies
 	}
-	return o.deliver(replies)
+	return o.deliver(replies, !s.isReplaying)
 }
 
 // endReports tells the listener that all changes of the entry were reported.

@@ -114,8 +114,9 @@ func (rs *reports) cut(m reportsMark) {
 }
 
 // deliver passes the reports to the listener. Only now the numbers of receivers are known. deliver
-// returns replies with these numbers in place of the 0 that PUBLISH has replied.
-func (o *observer) deliver(replies []byte) []byte {
+// returns replies with these numbers in place of the 0 that PUBLISH has replied. areRead is
+// false if no client gets the replies.
+func (o *observer) deliver(replies []byte, areRead bool) []byte {
 	defer o.reports.cut(reportsMark{})
 	if o.reports.areLost {
 		o.listener.Missed()
@@ -124,7 +125,7 @@ func (o *observer) deliver(replies []byte) []byte {
 	var corrected []byte // replaces replies[start:done]
 	start, done := 0, 0
 	o.reports.each(func(r report) {
-		if n := o.pass(&r); n > 0 && r.number > 0 {
+		if n := o.pass(&r, areRead && r.number > 0); n > 0 && r.number > 0 {
 			zero := r.number - len(":0\r\n")
 			if done == 0 {
 				start, done = zero, zero
@@ -139,7 +140,7 @@ func (o *observer) deliver(replies []byte) []byte {
 }
 
 // pass passes one report to the listener. For PUBLISH it returns the number of receivers.
-func (o *observer) pass(r *report) (receivers int) {
+func (o *observer) pass(r *report, isCounted bool) (receivers int) {
 	switch r.kind {
 	case ownChange, otherChange:
 		o.change = Change{
@@ -152,7 +153,7 @@ func (o *observer) pass(r *report) (receivers int) {
 	case keyeventNotification:
 		o.listener.Published(notification("__keyevent@", r.number, []byte(r.event), r.key))
 	default:
-		return o.listener.Published(&Message{Channel: r.words[0], Text: r.words[1], Shard: r.kind == shardMessage})
+		return o.listener.Published(&Message{Channel: r.words[0], Text: r.words[1], Shard: r.kind == shardMessage, IsCounted: isCounted})
 	}
 	return 0
 }

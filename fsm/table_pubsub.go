@@ -13,7 +13,7 @@ func subscribeCommands() []*Spec {
 			Name: "psubscribe", Arity: -2, Flags: flags, Syntax: "pattern:pattern ...",
 			Since: "2.0.0", Complexity: "O(N), N being the number of patterns",
 			Summary:     "Subscribes to the channels that match glob patterns.",
-			Differences: "A pattern never matches a channel if the product of their lengths is above 262,144.",
+			Differences: "A pattern never matches a channel if the product of their lengths is above 262,144. A client whose patterns take too much time is disconnected.",
 		},
 		{
 			Name: "punsubscribe", Arity: -1, Flags: flags, Syntax: "[pattern:pattern ...]",
@@ -46,16 +46,16 @@ func subscribeCommands() []*Spec {
 func publishCommand(name, channel, since string, keys []KeySpec) *Spec {
 	return &Spec{
 		Name: name, Arity: 3, Flags: FlagPubSub | FlagLoading | FlagStale | FlagFast, KeySpecs: keys, run: publish, logged: true,
-		Since: since, Complexity: "O(N), N being the number of patterns that clients of the node have subscribed to", Syntax: channel + " message",
+		Since: since, Complexity: "O(N), N being the number of patterns that begin like the channel", Syntax: channel + " message",
 		Summary:     "Sends a message to the subscribers of a channel, on all nodes.",
-		Differences: "Goes through the log like a write. Returns the number of subscribers on the node that receives the command.",
+		Differences: "Goes through the log like a write. Counts the subscribers of all nodes that this node can reach. In a script it returns 0.",
 	}
 }
 
 func pubsubCommand() *Spec {
 	const (
 		flags      = FlagPubSub | FlagLoading | FlagStale
-		ofThisNode = "Applies only to the subscribers of the node that receives the command."
+		ofAllNodes = "Applies to the subscribers of all nodes that this node can reach."
 	)
 	return &Spec{
 		Name: "pubsub", Arity: -2, Since: "2.8.0", Complexity: "Depends on the subcommand",
@@ -64,26 +64,26 @@ func pubsubCommand() *Spec {
 			{
 				Name: "channels", Arity: -2, Flags: flags, Syntax: "[pattern:pattern]",
 				Since: "2.8.0", Complexity: "O(N), N being the number of channels",
-				Summary: "Lists the channels that have subscribers.", Differences: ofThisNode,
+				Summary: "Lists the channels that have subscribers.", Differences: ofAllNodes,
 			},
 			{
-				Name: "numpat", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(1)",
-				Summary: "Counts the patterns that have subscribers.", Differences: ofThisNode,
+				Name: "numpat", Arity: 2, Flags: flags, Since: "2.8.0", Complexity: "O(N), N being the number of patterns",
+				Summary: "Counts the patterns that have subscribers.", Differences: ofAllNodes,
 			},
 			{
 				Name: "numsub", Arity: -2, Flags: flags, Syntax: "[channel ...]",
 				Since: "2.8.0", Complexity: "O(N), N being the number of channels",
-				Summary: "Counts the subscribers of channels, without those of patterns.", Differences: ofThisNode,
+				Summary: "Counts the subscribers of channels, without those of patterns.", Differences: ofAllNodes,
 			},
 			{
 				Name: "shardchannels", Arity: -2, Flags: flags, Syntax: "[pattern:pattern]",
 				Since: "7.0.0", Complexity: "O(N), N being the number of channels",
-				Summary: "Lists the shard channels that have subscribers.", Differences: ofThisNode,
+				Summary: "Lists the shard channels that have subscribers.", Differences: ofAllNodes,
 			},
 			{
 				Name: "shardnumsub", Arity: -2, Flags: flags, Syntax: "[shardchannel ...]",
 				Since: "7.0.0", Complexity: "O(N), N being the number of channels",
-				Summary: "Counts the subscribers of shard channels.", Differences: ofThisNode,
+				Summary: "Counts the subscribers of shard channels.", Differences: ofAllNodes,
 			},
 			helpCommand("6.2.0"),
 		},

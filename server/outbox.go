@@ -24,6 +24,7 @@ type outbox struct {
 	added     int64      // all bytes ever added
 	writing   bool       // a goroutine is writing until the queue is empty
 	promised  bool       // no goroutine is writing, but one will call flush
+	held      bool       // nothing is written until other nodes know the subscriptions
 	ended     bool       // the connection has ended
 	progress  sync.Cond  // signals a smaller waiting, or the end of writing
 	softSince time.Time  // when waiting exceeded the soft limit
@@ -128,7 +129,7 @@ func (o *outbox) push(text []byte) {
 // writeReplies queues the connection's own replies, and returns when they are written or cannot be
 // written.
 // Subscriptions that they confirm become active here. So the first message comes after the
-// confirmation.
+// confirmation. Other nodes count them before the client gets it.
 func (o *outbox) writeReplies(replies []byte) {
 	if o.pubsub { // it was subscribed before these replies
 		o.conn.server.subscribers.deliver() // PUBLISH may have confirmed messages that are still queued
@@ -143,10 +144,16 @@ func (o *outbox) writeReplies(replies []byte) {
 	end := o.added
 	joined := o.new
 	o.conn.server.subscribers.join(joined)
-	o.new = nil
+	o.new, o.held = nil, o.isChanged
 	o.mu.Unlock()
 	if len(joined) > 0 {
 		o.recheckSubscriptions(joined)
+	}
+	if o.isChanged {
+		o.conn.server.awaitReports()
+		o.mu.Lock()
+		o.held, o.isChanged = false, false
+		o.mu.Unlock()
 	}
 	o.flush()
 	o.mu.Lock()
@@ -230,7 +237,7 @@ func (o *outbox) next(written int) []byte {
 	o.memory.note(int(o.waiting))
 	o.progress.Broadcast()
 	n, size := 0, 0
-	for n < len(o.queue) && (n == 0 || size+len(o.queue[n]) <= maxJoinedBytes) {
+	for !o.held && n < len(o.queue) && (n == 0 || size+len(o.queue[n]) <= maxJoinedBytes) {
 		size += len(o.queue[n])
 		n++
 	}

@@ -30,6 +30,7 @@ type subscriptions struct {
 	own       [kinds]map[string]*subscription
 	new       []*subscription // not active yet, see outbox.writeReplies
 	nameBytes int             // total length of the names in own
+	isChanged bool            // other nodes do not know about a change yet
 }
 
 // subscriptionBytes is the memory of a subscription besides its name.
@@ -95,7 +96,7 @@ func (c *conn) unsubscribeAll() {
 	for _, own := range c.outbox.own {
 		left = slices.AppendSeq(left, maps.Values(own))
 	}
-	c.outbox.subscriptions = subscriptions{}
+	c.outbox.subscriptions = subscriptions{isChanged: c.outbox.isChanged || c.outbox.isSubscribed()}
 	c.server.subscribers.leave(left)
 }
 
@@ -113,6 +114,7 @@ func subscribe(k kind) handler {
 			o.subscribe(k, string(name))
 			c.confirm(args[0], name, o.count(k))
 		}
+		o.isChanged = true
 		return dst
 	}
 }
@@ -136,7 +138,7 @@ func unsubscribe(k kind) handler {
 		var left []*subscription
 		for _, name := range names {
 			if sub := own.forget(k, string(name)); sub != nil {
-				left = append(left, sub)
+				left, own.isChanged = append(left, sub), true
 			}
 			c.confirm(args[0], name, own.count(k))
 		}
@@ -180,12 +182,12 @@ func pubsubNumSub(k kind) handler {
 		dst = resp.AppendArray(dst, 2*len(args[2:]))
 		for _, name := range args[2:] {
 			dst = resp.AppendBulk(dst, name)
-			dst = resp.AppendInt(dst, int64(c.server.subscribers.count(k, name)))
+			dst = resp.AppendInt(dst, int64(c.server.subscribers.count(k, string(name))))
 		}
 		return dst
 	}
 }
 
 func pubsubNumPat(c *conn, _ [][]byte, dst []byte) []byte {
-	return resp.AppendInt(dst, int64(c.server.subscribers.figures()[ofPattern]))
+	return resp.AppendInt(dst, int64(len(c.server.subscribers.names(ofPattern))))
 }

@@ -18,10 +18,12 @@ import (
 const (
 	topicStatus   = "status"   // the answer is a StatusPage as JSON
 	topicSnapshot = "snapshot" // the answer is empty, or the text of an error
+	// See census.go.
+	topicSubscribers = "subscribers"
 )
 
 // Answer answers a question of another node. It is for replica.Config.
-func (s *Server) Answer(ctx context.Context, topic string, _ []byte) (answer []byte, ok bool) {
+func (s *Server) Answer(ctx context.Context, topic string, body []byte) (answer []byte, ok bool) {
 	switch topic {
 	case topicStatus:
 		text, err := json.Marshal(s.StatusPage())
@@ -31,6 +33,8 @@ func (s *Server) Answer(ctx context.Context, topic string, _ []byte) (answer []b
 			return []byte("ERR snapshot failed: " + err.Error()), true
 		}
 		return nil, true
+	case topicSubscribers:
+		return s.takeReport(body)
 	}
 	return nil, false
 }

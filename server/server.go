@@ -118,6 +118,7 @@ func New(c Config) *Server {
 	s.starting = usersAtStart(c.Settings.load())
 	s.users.Store(s.starting)
 	s.tracking = newTracking(s)
+	s.subscribers.init()
 	s.stats.init(c.Metrics, c.Log)
 	s.commands = newCommands(c.Metrics)
 	return s

@@ -38,6 +38,8 @@ type Values struct {
 	TimeoutSeconds int
 	// WriteTimeout: connections that read nothing for this time are closed.
 	WriteTimeout time.Duration
+	// ReportTimeout limits how long SUBSCRIBE waits until another node counts the subscriber.
+	ReportTimeout time.Duration
 	// KeepAliveSeconds is the time between TCP keep-alive probes; 0 = none.
 	KeepAliveSeconds int
 	// MaxBulkBytes limits one argument (proto-max-bulk-len).
@@ -85,7 +87,7 @@ type Parameter struct{ Name, Value string }
 
 // DefaultValues returns the defaults.
 func DefaultValues() Values {
-	v := Values{MaxUnauthenticated: 1024, AuthTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second}
+	v := Values{MaxUnauthenticated: 1024, AuthTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, ReportTimeout: 500 * time.Millisecond}
 	setting.SetDefaults(v.Rows())
 	return v
 }

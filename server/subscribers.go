@@ -1,16 +1,16 @@
 package server
 
 import (
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 
 	"redoubt/fsm"
+	"redoubt/raft"
 	"redoubt/resp"
 )
 
-// kind is a kind of subscription.
+// kind is a kind of subscription. Reports between nodes have these numbers.
 type kind uint8
 
 const (
@@ -35,9 +35,23 @@ type subscribers struct {
 	unflushed []*outbox // outboxes with messages that no goroutine is writing
 	running   bool      // the goroutine is running
 
+	patterns patternIndex // the names of audiences[ofPattern]
+	budget   matchBudget
+
+	// See census.go:
+	recipients   []*recipient
+	repeats      bool // a timer will call repeatReports
+	others       map[raft.NodeID]*census
+	othersBudget matchBudget
+
 	monitors atomic.Int32 // number of clients that use MONITOR
 
 	delivering sync.Mutex // held while the queue is emptied, so that messages keep their order
+}
+
+func (s *subscribers) init() {
+	s.others = map[raft.NodeID]*census{}
+	s.budget.limit, s.othersBudget.limit = maxStepsPerSecond, maxStepsPerSecond
 }
 
 // audience has the subscribers of one name.
@@ -72,7 +86,7 @@ type subscription struct {
 	name   string
 
 	// Guarded by subscribers.mu:
-	audience *audience // nil until the subscription is active
+	audience *audience // nil unless the subscription is active
 	at       int       // position in audience.members
 	left     bool
 }
@@ -140,8 +154,11 @@ func (s *subscribers) join(list []*subscription) {
 		a := all[sub.name]
 		if a == nil {
 			a = newAudience(sub.kind, sub.name)
-			all[sub.name] = a
+			if all[sub.name] = a; sub.kind == ofPattern {
+				s.patterns.add(sub.name)
+			}
 		}
+		s.noteChange(sub.kind, sub.name)
 		if sub.kind == ofMonitor {
 			s.monitors.Add(1)
 		}
@@ -157,27 +174,35 @@ func (s *subscribers) leave(list []*subscription) {
 	}
 	s.mu.Lock()
 	for _, sub := range list {
-		a := sub.audience
-		if sub.left = true; a == nil {
-			continue
-		}
-		if sub.kind == ofMonitor {
-			s.monitors.Add(-1)
-		}
-		if a.lent {
-			a.members, a.lent = slices.Clone(a.members), false
-		}
-		last := len(a.members) - 1
-		a.members[sub.at] = a.members[last]
-		a.members[sub.at].at = sub.at
-		a.members[last] = nil
-		a.members = a.members[:last]
-		if last == 0 {
-			delete(s.audiences[sub.kind], sub.name)
-		}
+		s.remove(sub)
 	}
 	s.mu.Unlock()
 	s.deliver()
+}
+
+// remove ends a subscription, if it has not ended yet. The caller holds s.mu.
+func (s *subscribers) remove(sub *subscription) {
+	a := sub.audience
+	if sub.audience, sub.left = nil, true; a == nil {
+		return
+	}
+	if sub.kind == ofMonitor {
+		s.monitors.Add(-1)
+	}
+	if a.lent {
+		a.members, a.lent = slices.Clone(a.members), false
+	}
+	last := len(a.members) - 1
+	a.members[sub.at] = a.members[last]
+	a.members[sub.at].at = sub.at
+	a.members[last] = nil
+	a.members = a.members[:last]
+	if last == 0 {
+		if delete(s.audiences[sub.kind], sub.name); sub.kind == ofPattern {
+			s.patterns.remove(sub.name)
+		}
+	}
+	s.noteChange(sub.kind, sub.name)
 }
 
 // maxQueuedBytes limits the queue. Above it, a goroutine that adds a message helps to empty the
@@ -263,16 +288,15 @@ func (s *subscribers) flushSoon(unflushed []*outbox) {
 	}
 }
 
-// maxMatchSteps limits the comparison of a channel with a pattern. It runs while an entry is
-// applied, and can take as many steps as the product of both lengths.
-const maxMatchSteps = 1 << 18
-
 // Published implements replica.Listener.
 func (s *Server) Published(m *fsm.Message) (receivers int) {
 	subs := &s.subscribers
 	subs.mu.Lock()
 	var body []byte
 	post := func(a *audience) {
+		if a == nil {
+			return
+		}
 		if body == nil {
 			body = make([]byte, 0, len(m.Channel)+len(m.Text)+32)
 			body = resp.AppendBulk(resp.AppendBulk(body, m.Channel), m.Text)
@@ -283,15 +307,15 @@ func (s *Server) Published(m *fsm.Message) (receivers int) {
 	if m.Shard {
 		kind = ofShardChannel
 	}
-	if a := subs.audiences[kind][string(m.Channel)]; a != nil {
-		post(a)
-	}
+	post(subs.audiences[kind][string(m.Channel)])
 	if !m.Shard {
-		for _, a := range subs.audiences[ofPattern] {
-			if len(a.name)*len(m.Channel) <= maxMatchSteps && fsm.Match(a.name, m.Channel) {
-				post(a)
-			}
-		}
+		subs.budget.eachMatch(&subs.patterns, m.Channel, func(pattern string) { post(subs.audiences[ofPattern][pattern]) }, func() bool {
+			s.dropCostlyPatterns(m.Channel)
+			return true
+		})
+	}
+	if m.IsCounted {
+		receivers += subs.receiversElsewhere(kind, m)
 	}
 	queued := subs.bytes
 	subs.mu.Unlock()
@@ -310,18 +334,9 @@ func (s *subscribers) show(line []byte) {
 	s.relieve(queued)
 }
 
-// names returns the names of a kind with at least one subscriber.
-func (s *subscribers) names(k kind) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return slices.Sorted(maps.Keys(s.audiences[k]))
-}
-
-// count returns the number of subscribers of a name.
-func (s *subscribers) count(k kind, name []byte) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if a := s.audiences[k][string(name)]; a != nil {
+// countOwn returns the number of subscribers of a name on this node. The caller holds s.mu.
+func (s *subscribers) countOwn(k kind, name string) int {
+	if a := s.audiences[k][name]; a != nil {
 		return len(a.members)
 	}
 	return 0

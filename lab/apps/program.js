@@ -1,5 +1,6 @@
 // Shared by the programs for Node: the address of the server, and the output for run.sh (see README.md).
 export const url = process.env.REDIS_URL ?? 'redis://127.0.0.1:6379/15';
+export const otherUrl = process.env.OTHER_REDIS_URL ?? url;
 
 export function check(what, good, seen = '') {
   console.log(`${good ? 'ok' : 'failed'}\t${what}\t${seen}`);

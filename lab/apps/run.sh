@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 
 programs=("$@")
-[ $# -gt 0 ] || programs=(bullmq.js sessions.js ratelimit.js locks.py celery_app.py rq_app.py sidekiq_app.rb)
+[ $# -gt 0 ] || programs=(bullmq.js sessions.js ratelimit.js socketio.js locks.py celery_app.py rq_app.py sidekiq_app.rb)
 work=$(mktemp -d)
 trap 'kill %1 2>/dev/null && wait %1 2>/dev/null; rm -rf "$work"' EXIT
 logs=${LOGS:-$work}
@@ -73,7 +73,8 @@ run_program() {
 		[ "$result" = halfway ] || printf "$row" "$name" "$through" "$what" "$result" "$seen"
 	done < <(
 		status=0
-		REDIS_URL=redis://$address/15 timeout 180 "${program[@]}" 2>"$log" || status=$?
+		REDIS_URL=redis://$address/15 OTHER_REDIS_URL=redis://${SERVER:-127.0.0.1:$((port + 2))}/15 \
+			timeout 180 "${program[@]}" 2>"$log" || status=$?
 		[ $status -eq 0 ] || printf 'failed\tthe program runs to its end\tcode %s: %s\n' $status "$(tail -n 1 "$log")"
 	)
 }

@@ -1,0 +1,143 @@
+package server
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"redoubt/fsm/glob"
+)
+
+// The applier compares the channel of each message with patterns, and all clients of the node wait
+// meanwhile. An index leaves out most patterns, and a budget limits the work for the others.
+
+// maxIndexedBytes limits the lookups for one channel.
+const maxIndexedBytes = 128
+
+// patternIndex has patterns by their prefix: the plain text before the first special character.
+type patternIndex struct {
+	byPrefix map[string]map[string]struct{}
+	lengths  [maxIndexedBytes + 1]int // number of prefixes of each length
+}
+
+func prefixOf(pattern string) string {
+	prefix := pattern[:min(len(pattern), maxIndexedBytes)]
+	if i := strings.IndexAny(prefix, `*?[\`); i >= 0 {
+		return prefix[:i]
+	}
+	return prefix
+}
+
+func (x *patternIndex) add(pattern string) {
+	prefix := prefixOf(pattern)
+	if x.byPrefix == nil {
+		x.byPrefix = map[string]map[string]struct{}{}
+	}
+	if x.byPrefix[prefix] == nil {
+		x.byPrefix[strings.Clone(prefix)] = map[string]struct{}{}
+		x.lengths[len(prefix)]++
+	}
+	x.byPrefix[prefix][pattern] = struct{}{}
+}
+
+// remove removes a pattern, which must be in the index.
+func (x *patternIndex) remove(pattern string) {
+	prefix := prefixOf(pattern)
+	if delete(x.byPrefix[prefix], pattern); len(x.byPrefix[prefix]) == 0 {
+		delete(x.byPrefix, prefix)
+		x.lengths[len(prefix)]--
+	}
+}
+
+// candidates returns the patterns that may match a channel. The caller may remove patterns meanwhile.
+func (x *patternIndex) candidates(channel []byte) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for n, prefixes := range x.lengths[:min(len(channel), maxIndexedBytes)+1] {
+			if prefixes == 0 {
+				continue
+			}
+			for pattern := range x.byPrefix[string(channel[:n])] {
+				if !yield(pattern) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// A step is the comparison of one byte, a few nanoseconds.
+const (
+	// maxMatchSteps limits the comparison of a channel with one pattern. It can take as many steps as
+	// the product of both lengths.
+	maxMatchSteps = 1 << 18
+	// maxStepsPerSecond is the default limit of a matchBudget.
+	maxStepsPerSecond = 1 << 26
+	// patternSteps is the work to find a pattern, or to queue a message for it.
+	patternSteps = 32
+)
+
+// freeSteps is the work that each message may cause without a limit. So no publisher can use up the
+// budget of a few ordinary patterns.
+func freeSteps(channel []byte) int { return 1024 + 16*min(len(channel), 1024) }
+
+// matchBudget limits the steps for patterns in each second. Time that is spent on patterns does not
+// count for this second. So the limit also holds on a slow machine.
+type matchBudget struct {
+	limit int
+	steps int
+	since time.Time // the beginning of the second
+}
+
+// eachMatch calls visit for the patterns that match a channel. While the budget is used up, it calls
+// exceeded before each comparison, and stops if that returns false.
+func (b *matchBudget) eachMatch(x *patternIndex, channel []byte, visit func(pattern string), exceeded func() bool) {
+	if len(x.byPrefix) == 0 {
+		return
+	}
+	began := time.Now()
+	b.steps = max(b.steps-freeSteps(channel), 0)
+	for pattern := range x.candidates(channel) {
+		if b.steps > b.limit && began.Sub(b.since) >= time.Second {
+			b.steps, b.since = 0, began
+		}
+		if b.steps > b.limit && !exceeded() {
+			break
+		}
+		if b.steps += patternSteps; len(pattern)*len(channel) > maxMatchSteps {
+			continue
+		}
+		b.steps += len(channel) // a short comparison does not report its steps
+		if glob.MatchCounting([]byte(pattern), channel, func(steps int) { b.steps += steps }) {
+			b.steps += patternSteps
+			visit(pattern)
+		}
+	}
+	b.since = b.since.Add(time.Since(began))
+}
+
+// dropCostlyPatterns closes the clients that cause the most work for a channel: the one with the
+// longest list of candidates, and all with at least half as much. Otherwise they would miss messages.
+// The caller holds the lock of subscribers.
+func (s *Server) dropCostlyPatterns(channel []byte) {
+	subs := &s.subscribers
+	var all []*subscription
+	bytes := map[*conn]int{}
+	for pattern := range subs.patterns.candidates(channel) {
+		for _, sub := range subs.audiences[ofPattern][pattern].members {
+			all = append(all, sub)
+			bytes[sub.outbox.conn] += len(pattern) + patternSteps
+		}
+	}
+	most := slices.Max(slices.Collect(maps.Values(bytes)))
+	maps.DeleteFunc(bytes, func(_ *conn, n int) bool { return 2*n < most })
+	for _, sub := range all {
+		if c := sub.outbox.conn; bytes[c] > 0 {
+			c.kill()
+			subs.remove(sub)
+		}
+	}
+	s.log.Warn("subscribers are disconnected: their patterns take too much time", "event", "costly_patterns", "clients", len(bytes))
+	subs.budget.steps = subs.budget.limit - subs.budget.limit/16 // enough to show whether the rest is cheap
+}
