@@ -67,13 +67,7 @@ func (s *feedSource) check() error {
 func (s *feedSource) stop() { s.open = nil }
 
 func (s *feedSource) relation(at position) (relation, error) {
-	var head, timeMs int64
-	err := s.insist(func() (err error) {
-		if head, err = s.head(); err == nil {
-			timeMs, err = s.lastChangeMs(at.offset)
-		}
-		return err
-	})
+	head, timeMs, err := s.locate(at.offset)
 	switch {
 	case at.history != s.info.history():
 		return isOther, err
@@ -83,6 +77,17 @@ func (s *feedSource) relation(at position) (relation, error) {
 		return hasGap, err
 	}
 	return continues, err
+}
+
+// locate returns the end of the log, and lastChangeMs for an index. That is 0 if the log is shorter.
+func (s *feedSource) locate(index int64) (head, timeMs int64, err error) {
+	err = s.insist(func() (err error) {
+		if head, err = s.head(); err == nil && index <= head {
+			timeMs, err = s.lastChangeMs(index)
+		}
+		return err
+	})
+	return head, timeMs, err
 }
 
 func (s *feedSource) head() (int64, error) {
@@ -179,7 +184,8 @@ func (s *feedSource) snapshotAt(fields map[string]string) (position, error) {
 	if at.history != s.info.history() {
 		return at, refuse("%s does not say whose data it has sent: it needs this version of redoubt", s.addr)
 	}
-	if err := s.insist(func() (err error) { at.timeMs, err = s.lastChangeMs(at.offset); return err }); err != nil {
+	var err error
+	if _, at.timeMs, err = s.locate(at.offset); err != nil {
 		return at, err
 	}
 	return at, s.seek(at)
