@@ -150,6 +150,8 @@ func (c *client) compare(op *operation) {
 		s.aborted = s.aborted || !queued
 	case malformed(op.args):
 		c.session(failed, op, "there is no such command")
+	case notForLog(op.args):
+		c.session(failed, op, "the command must not enter the log")
 	case sessionCommand(name):
 		s.alone(name, op)
 	case c.w.plan.Queues && isNullArray(op.reply): // the waiting time is over
@@ -163,6 +165,16 @@ func (c *client) compare(op *operation) {
 // malformed reports whether the command is one that clients send only to have it refused.
 func malformed(args [][]byte) bool {
 	return string(args[0]) == "NOSUCH" || string(args[0]) == "GET" && len(args) == 1
+}
+
+// notForLog reports whether a command is refused before the log, because it may contain a password.
+func notForLog(args [][]byte) bool {
+	spec, _ := fsm.Resolve(args)
+	if spec == nil {
+		return false
+	}
+	_, _, errText := fsm.ForLog(spec, args)
+	return errText != ""
 }
 
 func sessionCommand(name string) bool {

@@ -66,6 +66,10 @@ func find(t *testing.T, m *Mutant) finding {
 			t.Errorf("%s is not found: %s", m.Name(), m.Title)
 		}
 	} else if !slices.Contains(m.Oracles, f.oracle) {
+		unchanged := &overlay{t, t.TempDir(), o.root, nil}
+		if oracle, seeds := unchanged.simulate(m, max(f.seeds, 1)); oracle != "" {
+			t.Fatalf("the code fails without %s, too: %q, after %d seeds", m.Name(), oracle, seeds)
+		}
 		t.Logf("%s: found by %q, expected was %q", m.Name(), f.oracle, m.Oracles)
 	}
 	if m.Only != "" {
