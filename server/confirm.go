@@ -44,6 +44,8 @@ func (s *Server) needsLeader(cmd *command, args [][]byte) bool {
 	switch cmd.spec.Name {
 	case "redoubt|member":
 		return !isWord(args[2], "list") && !isWord(args[2], "status")
+	case "client|tracking": // BCAST shows the names of all changed keys
+		return slices.ContainsFunc(args, func(arg []byte) bool { return isWord(arg, "bcast") })
 	case "redoubt|backup": // an operator who repairs different states has stopped the other nodes
 		return !isWord(args[len(args)-1], "local") || !s.node.Recent().Problems.Has(replica.ProblemDiverged)
 	}
@@ -126,8 +128,11 @@ func (s *Server) expelProvisional(users *acl.Users) {
 
 // isConfirmed applies both rules. If it returns false, the client already has the error.
 func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
+	if cmd.spec.Flags&fsm.FlagNoAuth != 0 {
+		return c.mayTryLogin(cmd, args)
+	}
 	p := c.confirmation.provisional.Load()
-	if p == nil && !cmd.confirmed && cmd.name != "exec" || cmd.spec.Flags&fsm.FlagNoAuth != 0 {
+	if p == nil && !cmd.confirmed && cmd.name != "exec" && cmd.name != "client|tracking" {
 		return true
 	}
 	if p != nil && listens(cmd.spec.Name) {
@@ -149,6 +154,23 @@ func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
 		c.confirmation.provisional.Store(nil)
 	}
 	return !waits || cmd.spec.Class != fsm.Session || c.mayRun(cmd, args)
+}
+
+// mayTryLogin replies LOADING to other users than default until the node has read any users. After
+// WRONGPASS a client would give up.
+func (c *conn) mayTryLogin(cmd *command, args [][]byte) bool {
+	var name []byte
+	if cmd.name == "auth" && len(args) == 3 {
+		name = args[1]
+	} else if cmd.name == "hello" {
+		h, _ := parseHello(args, c.proto)
+		name = h.user
+	}
+	if name == nil || string(name) == acl.DefaultUser || c.server.users.Load() != c.server.starting || !c.loading {
+		return true
+	}
+	c.reject(cmd, resp.ErrLoading)
+	return false
 }
 
 // confirmationFor returns how new the users must be for a command.

@@ -160,6 +160,8 @@ func TestClientsReconnectWithoutALeader(t *testing.T) {
 	if n := p.node.confirms.Load(); n > 0 {
 		t.Errorf("the client has waited for a leader %d times", n)
 	}
+	w.want(t, "CLIENT TRACKING ON BCAST", clusterDown)
+	p.node.confirms.Store(0)
 	p.node.cut(false)
 	w.want(t, "SET a 1", "+OK\r\n")
 	w.want(t, "SET a 2", "+OK\r\n")

@@ -41,6 +41,8 @@ func TestLoading(t *testing.T) {
 	w := dial(t, "tcp", clients.Addr().String())
 	loading := "-" + resp.ErrLoading + "\r\n"
 	w.want(t, "GET a", "-"+resp.ErrNoAuth+"\r\n")
+	w.want(t, "AUTH app x", loading)
+	w.want(t, "HELLO 3 AUTH app x", loading)
 	w.want(t, "AUTH secret", "+OK\r\n")
 	for _, line := range []string{"GET a", "SET a 1", "PING", "DBSIZE", "SAVE", "WAIT 1 0", "REDOUBT MEMBER LIST", "REDOUBT TRANSFER",
 		"SHUTDOWN", "CONFIG GET requirepass", "CONFIG SET requirepass evil", "CLIENT PAUSE 1", "MONITOR"} {
