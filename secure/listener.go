@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -46,6 +47,7 @@ type stream struct {
 	net.Conn
 	socket *replay
 	tls    *tls.Conn // nil = plain text
+	ahead  bool      // the first byte of the next Write is already in socket.unsent
 }
 
 // When a connection closes, TLS sends a last message. These limits say how long that may take if
@@ -79,7 +81,7 @@ func (c *Conn) Handshake() error {
 		if err := t.Handshake(); err != nil {
 			return err
 		}
-		c.stream.Store(&stream{t, replay, t})
+		c.stream.Store(&stream{Conn: t, socket: replay, tls: t})
 		return nil
 	}
 	if !c.listener.plainToo {
@@ -97,6 +99,10 @@ type replay struct {
 	net.Conn
 	first  []byte
 	ending atomic.Int64 // nanoseconds that the last message may take; 0 = not closing
+
+	writing sync.Mutex // TLS also writes while it reads
+	taker   Taker      // set during TryWrite
+	unsent  []byte     // what the taker has not accepted
 }
 
 // SetWriteDeadline shortens the deadline for the last message. Package tls would wait for 5

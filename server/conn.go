@@ -24,10 +24,6 @@ const (
 	maxBatchBytes    = 1 << 20
 	// maxIdleBytes is the largest buffer that a connection keeps for the next pipeline.
 	maxIdleBytes = 64 << 10
-	// writeChunkBytes is how much a slow client must read within WriteTimeout.
-	writeChunkBytes = 256 << 10
-	// maxUnauthOutputBytes limits the replies to a client before AUTH.
-	maxUnauthOutputBytes = 64 << 10
 	// lingerTimeout is how long a connection waits for the client to disconnect. If the server
 	// closed it with unread input, the kernel would reset the connection, and the client might lose
 	// the last reply.
@@ -46,6 +42,7 @@ type conn struct {
 	forCluster bool
 	began      time.Time
 	user       atomic.Uint64 // acl.User.ID; written by the connection's goroutine only
+	socket     taker
 	reader     *resp.Reader
 	guard      *resp.Guard
 	framed     *values // the limits that the guard uses; nil = those before AUTH
@@ -62,7 +59,8 @@ type conn struct {
 	stopwatch *fsm.Stopwatch // of batches; nil before the first one
 	lit       []byte         // memory for the literals in the batch
 	out       []byte         // replies that are not written yet
-	outbox    *outbox        // nil until others send something to the client
+	outbox    *outbox        // nil until others send something to the client, or replies must wait
+	behind    bool           // the last write has left replies in the outbox
 	tracker   *tracker       // nil without CLIENT TRACKING
 	buffers   *Buffers       // counts the memory of these buffers and those of the guard
 	oom       bool           // for this pipeline: maxmemory is reached
@@ -99,6 +97,7 @@ func newConn(s *Server, nc net.Conn, id int64, v *values) *conn {
 	c := &conn{
 		server: s, nc: nc, id: id, fd: descriptor(secure.Socket(nc)), began: now, unauthSince: now, since: now,
 		session: newSession(!s.needsPassword(v) && !speaksTLS(nc)),
+		socket:  newTaker(secure.Socket(nc)),
 		batch:   replica.NewBatch(),
 		lit:     make([]byte, 0, 128), // never nil, because nil means "no literal"
 		dead:    make(chan struct{}),
@@ -165,6 +164,10 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 	}
 	for {
 		commands, err := c.reader.ReadPipeline(maxCommands, maxBytes)
+		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) { // a client that still gets replies is not idle
+			c.drain()
+			continue
+		}
 		tooLong, ok := errors.AsType[*resp.TooLongError](err)
 		if !ok {
 			return commands, err
@@ -348,47 +351,6 @@ func (c *conn) tooMuchOutput(bytes int) {
 	c.kill()
 }
 
-// write sends all queued replies.
-func (c *conn) write() {
-	if c.outbox != nil {
-		c.outbox.writeReplies(c.out)
-		c.closing = c.closing || c.isDead()
-	} else if !c.send(c.out) {
-		c.closing = true
-	}
-	if !c.authenticated {
-		c.unauthBytes += len(c.out)
-		c.closing = c.closing || c.unauthBytes > maxUnauthOutputBytes
-	}
-	c.out = c.out[:0]
-	c.releaseInvalidations()
-}
-
-// send writes b and waits until the client has read enough of it. It returns false if the
-// connection has ended. Any goroutine may call it, but only one at a time.
-func (c *conn) send(b []byte) bool {
-	v := c.server.settings.load()
-	var slow time.Time
-	for len(b) > 0 {
-		_ = c.nc.SetWriteDeadline(time.Now().Add(v.WriteTimeout)) // if this fails, the write fails too
-		n, err := c.nc.Write(b[:min(len(b), writeChunkBytes)])
-		c.server.stats.wrote(n)
-		b = b[n:]
-		if err != nil {
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				c.server.log.Warn("client does not read", "event", "write_timeout", "client", c.nc.RemoteAddr().String(), "bytes", len(b))
-			}
-			c.kill()
-			return false
-		}
-		if v.Output.Normal.exceeds(int64(len(b)), &slow) {
-			c.tooMuchOutput(len(b))
-			return false
-		}
-	}
-	return true
-}
-
 // shrink releases large buffers after a large pipeline.
 func (c *conn) shrink() {
 	if cap(c.out) > maxIdleBytes {
@@ -411,10 +373,8 @@ func (c *conn) close() {
 	c.ending = true
 	c.mu.Unlock()
 	c.endTracking()
-	if c.outbox != nil {
-		c.unsubscribeAll()
-		c.outbox.writeReplies(nil) // writes earlier messages first
-	}
+	c.unsubscribeAll()
+	c.drain()
 	if half, ok := c.nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		_ = c.nc.SetReadDeadline(time.Now().Add(lingerTimeout))
 		_, _ = io.CopyN(io.Discard, c.nc, maxLingerBytes)

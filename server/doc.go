@@ -10,6 +10,7 @@
 // The guard ([resp.Guard]) checks the lengths in untrusted requests.
 // The connection reads the next pipeline when it has answered the last one. So each client has at most
 // one batch in progress, and its size is limited. Further commands wait in the kernel's socket buffer.
+// It does not wait until the client has read the replies (write.go).
 //
 // # Order
 //
@@ -38,7 +39,7 @@
 // Before AUTH a client may send ten arguments of 16 KiB, gets at most 64 KiB of replies, and has ten
 // seconds. The number of such connections is limited, in total and per address, and so are wrong
 // passwords. [Values] has the other limits. After most errors the connection stays open. It is closed if
-// the client does not read its replies in time, or if they exceed client-output-buffer-limit. A subscriber
+// the client does not read its replies in time, or if one batch exceeds client-output-buffer-limit. A subscriber
 // that is too slow is disconnected, so it never misses a message without noticing.
 //
 // # Differences from Redis

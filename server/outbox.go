@@ -7,8 +7,8 @@ import (
 )
 
 // outbox has everything that waits to be written to a client, if other connections also send to this
-// client, for example messages. A connection has no outbox until it subscribes to something. Then its
-// own replies use the outbox too, so that there is one order.
+// client, for example messages. Its own replies then use the outbox too, so that there is one order.
+// Other connections have an outbox only while replies wait for the client.
 //
 // Goroutines that add to an outbox never wait for the client. flush writes what the socket accepts
 // at once. If that is not everything, a goroutine writes the rest and ends.
@@ -20,7 +20,9 @@ type outbox struct {
 	proto     int        // RESP version of the client
 	pubsub    bool       // the output limits for subscribers apply
 	queue     [][]byte   // to be written in this order; other outboxes may share the bytes
+	ownsLast  bool       // the last element of queue has replies, and may grow
 	waiting   int64      // bytes that are not written yet
+	pinned    int        // written bytes that share their memory with the first waiting ones
 	added     int64      // all bytes ever added
 	writing   bool       // a goroutine is writing until the queue is empty
 	promised  bool       // no goroutine is writing, but one will call flush
@@ -31,7 +33,9 @@ type outbox struct {
 	memory    *Buffers   // counts waiting
 	shown     [kinds]int // number of subscriptions, for other goroutines
 
-	subscriptions // used by the connection's goroutine only
+	// Used by the connection's goroutine only:
+	subscriptions
+	onlyReplies bool // no other goroutine knows this outbox
 }
 
 // openOutbox returns the connection's outbox. It creates one if necessary.
@@ -40,9 +44,9 @@ func (c *conn) openOutbox() *outbox {
 		o := &outbox{conn: c, socket: newTaker(c.nc), proto: c.proto, memory: c.server.Buffers(c.nc.RemoteAddr().String(), c.kill)}
 		o.memory.spared = c.buffers.spared
 		o.progress.L = &o.mu
-		_ = c.nc.SetWriteDeadline(time.Time{}) // flush must not use the deadline of an earlier reply
 		c.outbox = o
 	}
+	c.outbox.onlyReplies = false
 	return c.outbox
 }
 
@@ -96,7 +100,7 @@ func (o *outbox) add(m *message) (unflushed bool) {
 	first, second := m.text(o.proto)
 	o.push(first)
 	o.push(second)
-	bytes, tooMuch, more := o.waiting, limit.exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting))
+	bytes, tooMuch, more := o.waiting, limit.exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting)+o.pinned)
 	unflushed = !o.writing && !o.promised
 	o.promised = o.promised || unflushed
 	o.mu.Unlock()
@@ -120,27 +124,39 @@ func (o *outbox) takesInvalidations(redirected bool) bool {
 
 func (o *outbox) push(text []byte) {
 	if len(text) > 0 {
-		o.queue = append(o.queue, text)
+		o.queue, o.ownsLast = append(o.queue, text), false
 		o.waiting += int64(len(text))
 		o.added += int64(len(text))
 	}
 }
 
-// writeReplies queues the connection's own replies, and returns when they are written or cannot be
-// written.
+// pushReplies is like push. It joins short replies, because their number has no limit.
+func (o *outbox) pushReplies(replies []byte) {
+	if last := len(o.queue) - 1; last >= 0 && o.ownsLast && len(o.queue[last])+len(replies) <= maxJoinedBytes {
+		o.queue[last] = append(o.queue[last], replies...)
+		o.waiting += int64(len(replies))
+		o.added += int64(len(replies))
+	} else if len(replies) > 0 {
+		o.push(replies)
+		o.ownsLast = true
+	}
+}
+
+// writeReplies queues the connection's own replies. It returns when at most mayWait bytes up to
+// their end are not written, or when they cannot be written. If it returns true, it keeps replies.
 // Subscriptions that they confirm become active here. So the first message comes after the
 // confirmation. Other nodes count them before the client gets it.
-func (o *outbox) writeReplies(replies []byte) {
+func (o *outbox) writeReplies(replies []byte, mayWait int) (kept bool) {
 	if o.pubsub { // it was subscribed before these replies
 		o.conn.server.subscribers.deliver() // PUBLISH may have confirmed messages that are still queued
 	}
 	o.mu.Lock()
 	if o.ended {
 		o.mu.Unlock()
-		return
+		return false
 	}
 	o.proto, o.pubsub = o.conn.proto, o.isSubscribed()
-	o.push(replies)
+	o.pushReplies(replies)
 	end := o.added
 	joined := o.new
 	o.conn.server.subscribers.join(joined)
@@ -155,12 +171,45 @@ func (o *outbox) writeReplies(replies []byte) {
 		o.held, o.isChanged = false, false
 		o.mu.Unlock()
 	}
-	o.flush()
+	if o.flush(); mayWait > 0 {
+		o.limitReplies(int64(mayWait))
+	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.writing && o.added-o.waiting < end {
+	for o.writing && end-(o.added-o.waiting) > int64(mayWait) {
 		o.progress.Wait()
 	}
+	return o.writing && o.added-o.waiting < end
+}
+
+// limitReplies applies the limits of memory and time to the replies that wait. A client that still
+// sends commands gets more time, because it may be unable to read before it has sent all.
+func (o *outbox) limitReplies(limitBytes int64) {
+	v := o.conn.server.settings.load()
+	o.mu.Lock()
+	if !o.writing {
+		o.mu.Unlock()
+		return
+	}
+	timeout, soft := v.WriteTimeout, v.Output.Normal
+	if o.waiting > limitBytes {
+		timeout = min(timeout, fullTimeout)
+	}
+	_ = o.conn.nc.SetWriteDeadline(time.Now().Add(timeout))
+	soft.HardBytes = 0 // at the hard limit the connection waits
+	bytes, tooMuch := o.waiting, !o.pubsub && soft.exceeds(o.waiting, &o.softSince)
+	o.memory.note(int(o.waiting) + o.pinned)
+	o.mu.Unlock()
+	if tooMuch {
+		o.conn.tooMuchOutput(int(bytes))
+	}
+	o.conn.server.limitClientMemory()
+}
+
+func (o *outbox) isWriting() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.writing
 }
 
 // maxFlushes limits the loops of flush. After that a goroutine writes the rest, because others may
@@ -193,7 +242,7 @@ func (o *outbox) flush() {
 	for i := 0; part != nil; i++ {
 		n := 0
 		if i < maxFlushes {
-			n = o.socket.take(part)
+			n = o.socket.Take(part)
 			o.conn.server.stats.wrote(n)
 		}
 		if n < len(part) {
@@ -212,7 +261,6 @@ func (o *outbox) finish(part []byte, taken int) {
 			o.close()
 			return
 		}
-		_ = o.conn.nc.SetWriteDeadline(time.Time{})
 		part, taken = o.next(len(part)), 0
 	}
 }
@@ -233,8 +281,13 @@ func (o *outbox) next(written int) []byte {
 		o.writing = false
 		return nil
 	}
-	o.waiting -= int64(written)
-	o.memory.note(int(o.waiting))
+	if written > 0 {
+		o.pinned = 0
+	}
+	if o.waiting -= int64(written); o.waiting == 0 {
+		o.softSince = time.Time{}
+	}
+	o.memory.note(int(o.waiting) + o.pinned)
 	o.progress.Broadcast()
 	n, size := 0, 0
 	for !o.held && n < len(o.queue) && (n == 0 || size+len(o.queue[n]) <= maxJoinedBytes) {

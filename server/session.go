@@ -90,7 +90,10 @@ func (c *conn) publish(last [][]byte) {
 	}
 	v.watch = len(c.watch.keys)
 	v.answeredBytes, v.queryCap, v.outputCap = c.answeredBytes, c.guard.BufferBytes(), cap(c.out)
-	v.last, v.command, v.outbox = c.since, c.lastCommand, c.outbox
+	v.last, v.command = c.since, c.lastCommand
+	if c.outbox != nil && !c.outbox.onlyReplies {
+		v.outbox = c.outbox
+	}
 	v.argBytes = 0
 	for _, arg := range last {
 		v.argBytes += len(arg)

@@ -9,4 +9,6 @@ type taker struct{}
 
 func newTaker(any) taker { return taker{} }
 
-func (*taker) take([]byte) int { return 0 }
+func (*taker) Take([]byte) int { return 0 }
+
+func (*taker) hasSocket() bool { return false }

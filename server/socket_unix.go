@@ -6,7 +6,7 @@ import "syscall"
 
 // taker writes to a socket without waiting. Only one goroutine may use it at a time.
 type taker struct {
-	raw   syscall.RawConn // nil if the connection has no socket; then take accepts nothing
+	raw   syscall.RawConn // nil if the connection has no socket; then Take accepts nothing
 	write func(fd uintptr) (done bool)
 	part  []byte
 	n     int
@@ -20,8 +20,8 @@ func newTaker(nc any) taker {
 	return t
 }
 
-// take returns how many bytes the socket has accepted. The next normal write returns any error.
-func (t *taker) take(b []byte) int {
+// Take returns how many bytes the socket has accepted. The next normal write returns any error.
+func (t *taker) Take(b []byte) int {
 	if t.raw == nil {
 		return 0
 	}
@@ -47,3 +47,5 @@ func descriptor(nc any) int {
 	}
 	return fd
 }
+
+func (t *taker) hasSocket() bool { return t.raw != nil }

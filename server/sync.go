@@ -83,14 +83,15 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 // connection closes.
 func (c *conn) sendFile(dst []byte, reads replica.Consistency, head func(*replica.Batch, *fsm.Store) string,
 	write func(*replica.Batch, *fsm.Store, fileWriter) error) []byte {
-	if c.outbox != nil {
+	if c.outbox != nil && !c.outbox.onlyReplies {
 		return resp.AppendError(dst, resp.ErrSyncMessages)
 	}
 	defer c.server.syncs.Add(-1)
 	if c.server.syncs.Add(1) > maxSyncs {
 		return resp.AppendError(dst, resp.ErrTooManySyncs)
 	}
-	c.write() // earlier replies must come first
+	c.write()
+	c.drain() // earlier replies must come first
 	mark, b := newRunID(), replica.NewBatch()
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
 	b.View = func(state *fsm.Store) {
