@@ -124,7 +124,7 @@ func TestPlannedSeries(t *testing.T) {
 	planned := strings.Fields(`
 		redoubt_build_info redoubt_connected_clients redoubt_blocked_clients redoubt_pubsub_channels
 		redoubt_pubsub_patterns redoubt_pubsubshard_channels redoubt_problem
-		redoubt_max_clients redoubt_connections_received_total redoubt_rejected_connections_total
+		redoubt_max_clients redoubt_connections_received_total redoubt_rejected_connections_total redoubt_failed_logins_total
 		redoubt_commands_total redoubt_commands_duration_seconds_total redoubt_commands_failed_total
 		redoubt_command_latency_seconds redoubt_errors_total redoubt_forwarded_commands_total
 		redoubt_redirects_total redoubt_net_input_bytes_total redoubt_net_output_bytes_total
@@ -248,7 +248,7 @@ func TestKnownLabelValuesStartAtZero(t *testing.T) {
 	reg := prometheus.NewPedanticRegistry()
 	New(reg)
 	for name, want := range map[string]int{
-		"redoubt_rejected_connections_total":       3,
+		"redoubt_rejected_connections_total":       6,
 		"redoubt_forwarded_commands_total":         2,
 		"redoubt_raft_proposals_failed_total":      6,
 		"redoubt_raft_snapshots_total":             8,
@@ -291,7 +291,10 @@ redoubt_commands_total{cmd="get"} 3
 # HELP redoubt_rejected_connections_total Refused client connections.
 # TYPE redoubt_rejected_connections_total counter
 redoubt_rejected_connections_total{reason="auth"} 0
+redoubt_rejected_connections_total{reason="http"} 0
+redoubt_rejected_connections_total{reason="idle"} 0
 redoubt_rejected_connections_total{reason="max_clients"} 1
+redoubt_rejected_connections_total{reason="open_files"} 0
 redoubt_rejected_connections_total{reason="tls"} 0
 `
 	if err := testutil.GatherAndCompare(reg, strings.NewReader(want), "redoubt_commands_total", "redoubt_commands_failed_total",

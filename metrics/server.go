@@ -12,6 +12,9 @@ const (
 	RejectedMaxClients = "max_clients" // the limit of --maxclients was reached
 	RejectedAuth       = "auth"        // refused by protected mode
 	RejectedTLS        = "tls"         // no TLS, or no valid certificate
+	RejectedIdle       = "idle"        // it had no login, or was an idle operator, and a newer one needed its place
+	RejectedHTTP       = "http"        // the limit of HTTP connections was reached
+	RejectedOpenFiles  = "open_files"  // the node needed the descriptor for a file
 )
 
 // Values of the class label of redoubt_command_latency_seconds.
@@ -24,6 +27,7 @@ const (
 // Server contains the counters for client connections. All methods are safe for concurrent use.
 type Server struct {
 	ConnectionsReceived prometheus.Counter
+	FailedLogins        prometheus.Counter
 	NetInputBytes       prometheus.Counter
 	NetOutputBytes      prometheus.Counter
 
@@ -39,11 +43,12 @@ func newServer(b *builder) *Server {
 	s := &Server{
 		ConnectionsReceived: b.counter("redoubt_connections_received_total", "Accepted client connections."),
 		rejected: b.counterVec("redoubt_rejected_connections_total", "Refused client connections.",
-			"reason", RejectedMaxClients, RejectedAuth, RejectedTLS),
-		calls:   b.counterVec("redoubt_commands_total", "Commands executed, by command.", "cmd"),
-		seconds: b.counterVec("redoubt_commands_duration_seconds_total", "Time spent serving commands, by command.", "cmd"),
-		failed:  b.counterVec("redoubt_commands_failed_total", "Commands that replied with an error, by command.", "cmd"),
-		errors:  b.counterVec("redoubt_errors_total", "Error replies by RESP error code. Codes that scripts invent count as other.", "code"),
+			"reason", RejectedMaxClients, RejectedAuth, RejectedTLS, RejectedIdle, RejectedHTTP, RejectedOpenFiles),
+		FailedLogins: b.counter("redoubt_failed_logins_total", "Wrong passwords and tokens, and logins that did not get their turn."),
+		calls:        b.counterVec("redoubt_commands_total", "Commands executed, by command.", "cmd"),
+		seconds:      b.counterVec("redoubt_commands_duration_seconds_total", "Time spent serving commands, by command.", "cmd"),
+		failed:       b.counterVec("redoubt_commands_failed_total", "Commands that replied with an error, by command.", "cmd"),
+		errors:       b.counterVec("redoubt_errors_total", "Error replies by RESP error code. Codes that scripts invent count as other.", "code"),
 	}
 	latency := b.histogramVec("redoubt_command_latency_seconds", "Server-side latency from parsed command to reply queued.",
 		fastSeconds(), "class", ClassRead, ClassWrite, ClassAdmin)

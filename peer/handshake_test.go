@@ -259,10 +259,12 @@ func TestHandshakesAreBounded(t *testing.T) {
 	for i := range silent {
 		silent[i] = rawDial(t, n.addr)
 	}
-	readAll(t, rawDial(t, n.addr)) // one too many: closed immediately
-	for _, conn := range silent {
-		conn.Close()
+	newest := rawDial(t, n.addr)
+	io.WriteString(newest, "*1\r\n$4\r\nPING\r\n")
+	if got := readAll(t, newest); !strings.Contains(got, "this is a redoubt peer port") {
+		t.Errorf("silent connections keep a new one out: it got %q", got)
 	}
+	readAll(t, silent[0]) // it has lost its place
 	n1 := start(t, "n1", "", nil)
 	n1.dials(t, n)
 }

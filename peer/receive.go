@@ -7,13 +7,15 @@ import (
 	"net"
 	"time"
 
+	"redoubt/admit"
 	"redoubt/raft"
 	"redoubt/secure"
 )
 
 const (
 	readBufferBytes = 64 << 10
-	// maxHandshakes limits the connections that have not proven anything yet.
+	// maxHandshakes limits the connections that have not proven anything yet. A new one replaces
+	// the oldest.
 	maxHandshakes = 128
 	// quietRefusals is the time during which the same refusal is not logged again.
 	quietRefusals = 10 * time.Minute
@@ -48,7 +50,7 @@ func keepAlive() net.KeepAliveConfig {
 // waits and continues.
 func (t *Transport) accept() {
 	var pause backoff
-	slots := make(chan struct{}, maxHandshakes)
+	handshakes := admit.Pool{Grace: admit.Grace}
 	for {
 		conn, err := t.config.Listener.Accept()
 		if t.ctx.Err() != nil {
@@ -65,13 +67,8 @@ func (t *Transport) accept() {
 			continue
 		}
 		pause = backoff{}
-		select {
-		case slots <- struct{}{}:
-			ok := t.spawn(func() { t.meet(conn, func() { <-slots }) })
-			if !ok {
-				conn.Close()
-			}
-		default:
+		place := handshakes.Enter(maxHandshakes, func() { secure.Socket(conn).Close() })
+		if !t.spawn(func() { t.meet(conn, place.Leave) }) {
 			conn.Close()
 		}
 	}

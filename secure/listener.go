@@ -38,6 +38,9 @@ func (l *Listener) Accept() (net.Conn, error) {
 // before. Nothing can be written before the handshake.
 type Conn struct {
 	net.Conn // the socket
+	// Progress is optional. It gets the number of bytes that the handshake has read so far.
+	Progress func(bytes int)
+
 	listener *Listener
 	stream   atomic.Pointer[stream] // nil before the handshake
 }
@@ -78,9 +81,11 @@ func (c *Conn) Handshake() error {
 	replay := &replay{Conn: c.Conn, first: first}
 	if first[0] == tlsHandshake {
 		t := tls.Server(replay, c.listener.config)
+		replay.progress = c.Progress
 		if err := t.Handshake(); err != nil {
 			return err
 		}
+		replay.progress = nil
 		c.stream.Store(&stream{Conn: t, socket: replay, tls: t})
 		return nil
 	}
@@ -100,6 +105,9 @@ type replay struct {
 	first  []byte
 	ending atomic.Int64 // nanoseconds that the last message may take; 0 = not closing
 
+	progress  func(bytes int) // set during the handshake
+	bytesRead int
+
 	writing sync.Mutex // TLS also writes while it reads
 	taker   Taker      // set during TryWrite
 	unsent  []byte     // what the taker has not accepted
@@ -116,7 +124,12 @@ func (r *replay) SetWriteDeadline(t time.Time) error {
 
 func (r *replay) Read(b []byte) (int, error) {
 	if len(r.first) == 0 || len(b) == 0 {
-		return r.Conn.Read(b)
+		n, err := r.Conn.Read(b)
+		if r.progress != nil {
+			r.bytesRead += n
+			r.progress(r.bytesRead)
+		}
+		return n, err
 	}
 	n := copy(b, r.first)
 	r.first = r.first[n:]

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -126,6 +127,9 @@ func setAll(v *Values, pairs [][]byte) (errText string) {
 			if now != value { // tools often set the current value again
 				why = whyImmutable
 			}
+		}
+		if most := v.MaxConnections - SpareFiles; why == "" && name == "maxclients" && v.MaxConnections > 0 && v.MaxClients > most {
+			why = fmt.Sprint("The operating system is not able to handle the specified number of clients, try with ", most)
 		}
 		if why != "" {
 			return resp.ConfigFailed(name, why)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"redoubt/admit"
 	"redoubt/fsm"
 	"redoubt/pieces"
 	"redoubt/replica"
@@ -74,9 +75,11 @@ type conn struct {
 	lastWrite     uint64 // log index of the newest write, for WAIT
 	deadlineSet   bool   // there is a read deadline
 
-	// Used only before AUTH:
-	unauthSince time.Time
-	unauthBytes int // bytes of replies
+	// See admission.go. A connection has either an ordinary or a reserved place.
+	ordinary, reserved, talker *admit.Place
+	isClient                   bool      // it counts for maxclients
+	waitsSince                 time.Time // for a login, or after it for a place
+	unauthBytes                int       // bytes of replies before AUTH
 
 	dead  chan struct{} // closed by kill
 	kills sync.Once
@@ -92,10 +95,10 @@ type conn struct {
 	expelled atomic.Bool // see expel
 }
 
-func newConn(s *Server, nc net.Conn, id int64, v *values) *conn {
+func newConn(s *Server, nc net.Conn, v *values) *conn {
 	now := time.Now()
 	c := &conn{
-		server: s, nc: nc, id: id, fd: descriptor(secure.Socket(nc)), began: now, unauthSince: now, since: now,
+		server: s, nc: nc, fd: descriptor(secure.Socket(nc)), began: now, waitsSince: now, since: now,
 		session: newSession(!s.needsPassword(v) && !speaksTLS(nc)),
 		socket:  newTaker(secure.Socket(nc)),
 		batch:   replica.NewBatch(),
@@ -152,6 +155,7 @@ func (c *conn) serve() {
 		c.flush()
 		c.publishAnswered(commands[len(commands)-1]) // after its reply, a client sees itself in CLIENT LIST
 		c.write()
+		c.reserved.Idle()
 		c.shrink()
 		c.countMemory()
 	}
@@ -167,6 +171,13 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) { // a client that still gets replies is not idle
 			c.drain()
 			continue
+		}
+		if c.needsPlace() && errors.Is(err, os.ErrDeadlineExceeded) {
+			if c.becomeClient() {
+				continue
+			}
+			c.noPlace()
+			c.write()
 		}
 		tooLong, ok := errors.AsType[*resp.TooLongError](err)
 		if !ok {
@@ -366,9 +377,6 @@ func (c *conn) shrink() {
 
 // close ends the connection after the client could read the last reply.
 func (c *conn) close() {
-	if !c.authenticated {
-		c.server.unauth.leave(c.nc.RemoteAddr())
-	}
 	c.mu.Lock()
 	c.ending = true
 	c.mu.Unlock()
@@ -409,6 +417,9 @@ var errShuttingDown = errors.New("server: shutting down")
 
 func (s socket) Read(p []byte) (int, error) {
 	c := s.c
+	if !c.authenticated && c.guard.BufferBytes() > talkerBytes {
+		c.noteTalker()
+	}
 	if c.parked {
 		return c.read(p) // park has set the deadline
 	}
@@ -417,8 +428,12 @@ func (s socket) Read(p []byte) (int, error) {
 	if v.TimeoutSeconds > 0 && !c.isListening() {
 		deadline = time.Now().Add(time.Duration(v.TimeoutSeconds) * time.Second)
 	}
-	if !c.authenticated {
-		if end := c.unauthSince.Add(v.AuthTimeout); deadline.IsZero() || end.Before(deadline) {
+	if !c.authenticated || c.needsPlace() {
+		timeout := v.AuthTimeout
+		if c.authenticated {
+			timeout = v.PlaceTimeout
+		}
+		if end := c.waitsSince.Add(timeout); deadline.IsZero() || end.Before(deadline) {
 			deadline = end
 		}
 	}

@@ -108,6 +108,9 @@ func (c *conn) run(args [][]byte) {
 			return
 		}
 	}
+	if c.authenticated && !c.isClient && !c.findPlace(spec, args) {
+		return
+	}
 	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
 		return
 	}

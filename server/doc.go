@@ -37,7 +37,7 @@
 // # Limits
 //
 // Before AUTH a client may send ten arguments of 16 KiB, gets at most 64 KiB of replies, and has ten
-// seconds. The number of such connections is limited, in total and per address, and so are wrong
+// seconds. admission.go decides who gets a place, and guesses.go slows down wrong
 // passwords. [Values] has the other limits. After most errors the connection stays open. It is closed if
 // the client does not read its replies in time, or if one batch exceeds client-output-buffer-limit. A subscriber
 // that is too slow is disconnected, so it never misses a message without noticing.

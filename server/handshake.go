@@ -28,9 +28,14 @@ func (c *conn) handshake() bool {
 	if !ok {
 		return true
 	}
-	_ = nc.SetDeadline(c.unauthSince.Add(c.server.settings.load().AuthTimeout))
+	_ = nc.SetDeadline(c.waitsSince.Add(c.server.settings.load().AuthTimeout))
 	if c.server.isClosing() { // Shutdown may have set its deadline before this one
 		return false
+	}
+	nc.Progress = func(bytes int) {
+		if bytes > talkerHandshakeBytes {
+			c.noteTalker()
+		}
 	}
 	if err := nc.Handshake(); err != nil {
 		c.handshakeFailed(err)

@@ -91,17 +91,13 @@ func TestCommandsOverTLS(t *testing.T) {
 }
 
 func TestConnectionsWithoutAHandshakeAreUnauthenticated(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxUnauthenticated = 2 })
+	in := start(t, func(v *Values) { v.MaxClients, v.MaxUnauthenticated, v.AuthTimeout = 1, 2, 2*testTimeout })
 	p := listenTLS(t, in, secure.No)
-	silent := []*wire{dial(t, "tcp", p.addr), dial(t, "tcp", p.addr)}
-	awaitStats(t, in, "both are counted", func(st Stats) bool { return st.Connected == 2 })
-	dial(t, "tcp", p.addr).closed(t)                     // refused: there are too many
-	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n") // needs no handshake and no password
-	silent[0].Close()
-	// The remaining ones are the client without TLS and one silent client.
-	awaitStats(t, in, "one client has disconnected", func(st Stats) bool { return st.Connected == 2 })
-	p.dial(t, "known").want(t, "CLIENT GETNAME", "$-1\r\n") // the handshake is enough without a password
-	p.dial(t, "known").want(t, "PING", "+PONG\r\n")
+	silent := []*wire{dial(t, "tcp", p.addr), dial(t, "tcp", p.addr), dial(t, "tcp", p.addr)}
+	silent[0].send(t, "\x16\x03\x01\x02\x00\x01")
+	p.dial(t, "known").want(t, "PING", "+PONG\r\n") // the handshake is enough without a password
+	silent[0].closed(t)
+	p.dial(t, "late").want(t, "PING", tooMany)
 }
 
 func TestSlowHandshakesAreClosed(t *testing.T) {

@@ -49,11 +49,12 @@ func parseHello(args [][]byte, proto int) (h greeting, errText string) {
 
 func hello(c *conn, args [][]byte, dst []byte) []byte {
 	h, errText := parseHello(args, c.proto)
+	if errText == "" && h.user != nil {
+		errText = c.login(args[0], h.user, h.pass)
+	}
 	switch {
 	case errText != "":
 		return resp.AppendError(dst, errText)
-	case h.user != nil && !c.login(args[0], h.user, h.pass):
-		return resp.AppendError(dst, resp.ErrWrongPass)
 	case !c.authenticated:
 		return resp.AppendError(dst, resp.ErrHelloNoAuth)
 	}

@@ -134,24 +134,6 @@ func TestSilentUnauthenticatedConnectionsAreClosed(t *testing.T) {
 	known.rest(t) // after RESET the limit applies again
 }
 
-func TestUnauthenticatedConnectionsAreCounted(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass, v.MaxUnauthenticated = "secret", 3 })
-	known := dial(t, "tcp", in.addr)
-	known.want(t, "AUTH secret", "+OK\r\n")
-	var unauthenticated []*wire
-	for range 3 {
-		w := dial(t, "tcp", in.addr)
-		w.want(t, "PING", "-NOAUTH Authentication required.\r\n")
-		unauthenticated = append(unauthenticated, w)
-	}
-	if got := dial(t, "tcp", in.addr).closed(t); got != "-ERR max number of clients reached\r\n" {
-		t.Fatalf("the fourth client got %q", got)
-	}
-	known.want(t, "PING", "+PONG\r\n")
-	unauthenticated[0].want(t, "AUTH secret", "+OK\r\n") // now only two are unauthenticated
-	dial(t, "tcp", in.addr).want(t, "AUTH secret", "+OK\r\n")
-}
-
 func TestMaxClients(t *testing.T) {
 	in := start(t, func(v *Values) { v.MaxClients = 2 })
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)

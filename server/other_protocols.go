@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"crypto/sha256"
+	"crypto/subtle"
 	"net"
 	"time"
 
@@ -99,19 +101,24 @@ func (s *Server) waitForPause(ctx context.Context, flags fsm.Flags) error {
 }
 
 // Authenticate checks a password of a client that does not use RESP. It returns the ID of the user,
-// for fsm.Command.User. After a wrong password, the caller must wait before it replies, if there
-// were many from that address.
-func (s *Server) Authenticate(name, pass string, from net.Addr) (user uint64, ok bool, wait time.Duration) {
-	if u := s.login([]byte(name), []byte(pass)); u != nil {
-		return u.ID, true, 0
-	}
-	return 0, false, s.WrongSecret(from)
+// for fsm.Command.User, or ErrWrongSecret or ErrTooManyGuesses. It waits if the address has sent many
+// wrong passwords. ctx must end when the client leaves.
+func (s *Server) Authenticate(ctx context.Context, name, pass string, from net.Addr) (user uint64, err error) {
+	err = s.judgePassword(from, []byte(name), []byte(pass), func() bool {
+		u := s.login([]byte(name), []byte(pass))
+		if u != nil {
+			user = u.ID
+		}
+		return u != nil
+	}, func(wait func(context.Context)) { wait(ctx) })
+	return user, err
 }
 
-// WrongSecret records a wrong password or token, and returns how long the reply must wait.
-func (s *Server) WrongSecret(from net.Addr) time.Duration {
-	s.log.Warn("authentication failed", "event", "auth", "client", from.String())
-	return max(s.unauth.failed(from, time.Now()), 0)
+// CheckToken is like Authenticate, for a secret that belongs to no user.
+func (s *Server) CheckToken(ctx context.Context, given, token string, from net.Addr) error {
+	have, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(token))
+	right := subtle.ConstantTimeCompare(have[:], want[:]) == 1
+	return s.judge(from, secret{isToken: true, text: given}, right, func() bool { return right }, func(wait func(context.Context)) { wait(ctx) })
 }
 
 // Settings returns the current settings.

@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"redoubt/acl"
+	"redoubt/admit"
 	"redoubt/changes"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/resp"
 	"redoubt/secure"
 )
 
@@ -77,7 +77,9 @@ type Server struct {
 	aclEvents   aclEvents
 	latencies   latencyMonitor
 	pause       atomic.Pointer[pause]
-	unauth      *unauthenticated
+	places      places
+	guesses     *guesses
+	warnings    sync.Map // text → *rareWarning
 	subscribers subscribers
 	awaited     awaitedEntries
 	tracking    *tracking
@@ -106,7 +108,7 @@ func New(c Config) *Server {
 		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now,
 		started:   time.Now(),
 		runID:     newRunID(),
-		unauth:    newUnauthenticated(),
+		guesses:   newGuesses(),
 		conns:     map[int64]*conn{},
 		listeners: map[net.Listener]bool{},
 		closing:   make(chan struct{}),
@@ -115,6 +117,7 @@ func New(c Config) *Server {
 	if s.now == nil {
 		s.now = time.Now
 	}
+	s.places.clients.Grace, s.places.operators.Grace = admit.Grace, admit.Grace
 	s.starting = usersAtStart(c.Settings.load())
 	s.users.Store(s.starting)
 	s.tracking = newTracking(s)
@@ -165,7 +168,7 @@ func (s *Server) serveAll(l net.Listener, forCluster bool) error {
 		// Probably there are no free file descriptors until other connections end. Without a delay
 		// the loop would use a whole core.
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
-		s.log.Warn("accept failed", "err", err, "retry_in", delay)
+		s.warnRarely("accept failed", "err", err)
 		select {
 		case <-time.After(delay):
 		case <-s.closing:
@@ -247,59 +250,22 @@ func (s *Server) keepAlive(tcp *net.TCPConn) {
 	_ = tcp.SetKeepAliveConfig(keepAlive) // if the socket is broken, the first read fails too
 }
 
-// admit adds a connection to the list. It returns nil if the connection was refused.
-func (s *Server) admit(nc net.Conn) *conn {
-	v := s.settings.load()
-	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(nc.RemoteAddr()) {
-		s.refuse(nc, metrics.RejectedAuth, resp.ErrProtectedMode)
-		return nil
-	}
-	c, ok := s.register(nc, v)
-	if !ok {
-		s.refuse(nc, metrics.RejectedMaxClients, resp.ErrMaxClients)
-		return nil
-	}
-	if c == nil { // shutting down
-		_ = nc.Close()
-		return nil
-	}
-	s.stats.connections.Add(1)
-	s.metrics.ConnectionsReceived.Inc()
-	return c
-}
-
-// refuse replies with an error and closes the connection. The socket's send buffer is empty, so the
-// write does not block. With TLS the client gets no error, because there was no handshake yet.
-func (s *Server) refuse(nc net.Conn, reason, text string) {
-	s.stats.rejected.Add(1)
-	s.metrics.RejectedConnections(reason).Inc()
-	_ = nc.SetDeadline(time.Now().Add(time.Second))
-	_, _ = nc.Write(resp.AppendError(nil, text))
-	_ = nc.Close()
-}
-
-// register adds a new connection to the list. c is nil if the server is shutting down. ok is false if
-// there are too many connections.
-func (s *Server) register(nc net.Conn, v *values) (c *conn, ok bool) {
+// register adds a new connection to the list. It returns false if the server is shutting down.
+func (s *Server) register(c *conn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.isClosing() {
-		return nil, true
-	}
-	if len(s.conns) >= v.MaxClients {
-		return nil, false
-	}
-	if (s.needsPassword(v) || speaksTLS(nc)) && !s.unauth.enter(nc.RemoteAddr(), v.MaxUnauthenticated) {
-		return nil, false
+		return false
 	}
 	s.nextID++
-	c = newConn(s, nc, s.nextID, v)
+	c.id = s.nextID
 	s.conns[c.id] = c
 	s.work.Add(1)
-	return c, true
+	return true
 }
 
 func (s *Server) unregister(c *conn) {
+	c.leavePlaces()
 	c.buffers.Hold(0)
 	if c.outbox != nil {
 		c.outbox.close()

@@ -19,11 +19,15 @@ type Values struct {
 	RequirePassSecond string
 	// ProtectedMode refuses clients of other hosts while there is no password.
 	ProtectedMode bool
-	// MaxClients limits the number of connections.
+	// MaxClients limits the connections that have logged in, without those of operators.
 	MaxClients int
-	// MaxUnauthenticated limits the connections that have not authenticated. One address other than
-	// loopback may have a quarter of them.
+	// MaxUnauthenticated is how many more connections than MaxClients may be open. They have not
+	// logged in, or have no place yet. They may also use the places that no client has.
 	MaxUnauthenticated int
+	// MaxConnections is how many connections the limit of open files allows; 0 = no limit.
+	MaxConnections int
+	// PlaceTimeout is how long a connection above MaxClients may wait before its first command.
+	PlaceTimeout time.Duration
 	// AuthTimeout limits the time until a connection must have authenticated.
 	AuthTimeout time.Duration
 	// MaxMemoryBytes is the memory for data in this node's settings; 0 = no limit. Clients may use
@@ -87,7 +91,7 @@ type Parameter struct{ Name, Value string }
 
 // DefaultValues returns the defaults.
 func DefaultValues() Values {
-	v := Values{MaxUnauthenticated: 1024, AuthTimeout: 10 * time.Second, WriteTimeout: 30 * time.Second, ReportTimeout: 500 * time.Millisecond}
+	v := Values{MaxUnauthenticated: 1024, AuthTimeout: 10 * time.Second, PlaceTimeout: time.Second, WriteTimeout: 30 * time.Second, ReportTimeout: 500 * time.Millisecond}
 	setting.SetDefaults(v.Rows())
 	return v
 }

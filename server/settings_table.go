@@ -56,7 +56,7 @@ func (v *Values) clientRows() []setting.Row {
 			Value: setting.Number(&v.Databases, 1, 1024, "N")},
 
 		{Name: "maxclients", Group: setting.Clients, Default: "10000", Live: true,
-			Help:  "Maximum number of client connections. More are refused.",
+			Help:  "Maximum number of clients. More are refused, but operators have reserved places: see docs/OPERATIONS.md#connections.",
 			Value: setting.Number(&v.MaxClients, 1, math.MaxUint32, "N")},
 		{Name: "sentinel-names", Group: setting.Clients, Default: "redoubt,mymaster",
 			Help:  "Names of this cluster for clients of Redis Sentinel. Every node answers them on --addr.",

@@ -4,7 +4,6 @@ import (
 	"net"
 	"slices"
 	"testing"
-	"time"
 
 	"redoubt/fsm"
 	"redoubt/resp"
@@ -77,49 +76,6 @@ func TestParseMemory(t *testing.T) {
 	}
 }
 
-func TestWrongPasswordsAreSlowedDownByAddress(t *testing.T) {
-	s := newUnauthenticated()
-	here, there := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}, &net.TCPAddr{IP: net.IPv4(192, 0, 2, 2), Port: 1}
-	now := time.Unix(1000, 0)
-	for i := range failureBurst {
-		if wait := s.failed(here, now); wait > 0 {
-			t.Fatalf("failure %d waits %v", i, wait)
-		}
-	}
-	for i := range 3 {
-		here.Port++ // another connection
-		if wait, want := s.failed(here, now), time.Duration(i+1)*failureInterval; wait != want {
-			t.Fatalf("waits %v, want %v", wait, want)
-		}
-	}
-	if wait := s.failed(there, now); wait > 0 {
-		t.Errorf("another address waits %v", wait)
-	}
-	for range 100 {
-		if wait := s.failed(here, now); wait > maxFailureWait {
-			t.Fatalf("waits %v", wait)
-		}
-	}
-	if wait := s.failed(here, now.Add(time.Hour)); wait > 0 {
-		t.Errorf("an hour later it waits %v", wait)
-	}
-}
-
-func TestAddressesAreForgotten(t *testing.T) {
-	s := newUnauthenticated()
-	for i := range 3 * maxAddrs {
-		a := &net.TCPAddr{IP: net.IPv4(10, byte(i>>16), byte(i>>8), byte(i)), Port: 1}
-		if !s.enter(a, 1000) {
-			t.Fatal("refused")
-		}
-		s.failed(a, time.Now())
-		s.leave(a)
-	}
-	if len(s.byAddr) > maxAddrs || s.count != 0 {
-		t.Errorf("%d addresses and %d connections are stored", len(s.byAddr), s.count)
-	}
-}
-
 func TestPasswords(t *testing.T) {
 	v := NewSettings(Values{RequirePass: "secret"}).load()
 	for pass, want := range map[string]bool{"secret": true, "Secret": false, "": false, "secret\x00": false, "secretsecret": false} {
@@ -145,8 +101,8 @@ func TestErrorCodesAreBounded(t *testing.T) {
 func TestKilledConnectionIsNotListed(t *testing.T) {
 	in := start(t, nil)
 	_, nc := net.Pipe()
-	c, ok := in.register(nc, in.settings.load())
-	if !ok || !slices.Contains(in.connections(), c) {
+	c := newConn(in.Server, nc, in.settings.load())
+	if !in.register(c) || !slices.Contains(in.connections(), c) {
 		t.Fatal("a new connection is not in the list")
 	}
 	if c.kill(); slices.Contains(in.connections(), c) {

@@ -18,7 +18,8 @@
 //  1. No event waits for a reader. The hub gives each stream a bounded queue and closes the stream
 //     when the queue is full.
 //  2. Before a request is authorized, it uses a bounded amount of memory and time. The guard
-//     (guard.go) runs before the body is read. Answers to wrong passwords are delayed (brake.go).
+//     (guard.go) runs before the body is read. Until then a newer connection may take the place
+//     (connections.go). Package server slows down wrong passwords.
 //  3. The guard protects keys, changes and actions. All other paths only show figures of the nodes,
 //     and never a key, a value or the address of a client.
 //  4. An error says whether the request had an effect. With 504, and with 502 of an action, this is

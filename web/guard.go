@@ -1,19 +1,17 @@
 package web
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"redoubt/acl"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/server"
 )
 
 // This file protects keys and actions from other machines and from pages of other origins.
@@ -74,13 +72,7 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 	if !ok {
 		return unauthorized("the token of --http-token is needed")
 	}
-	return s.admitSecret(r, "the token is wrong", func(from net.Addr) (bool, time.Duration) {
-		want, have := sha256.Sum256([]byte(s.config.Token)), sha256.Sum256([]byte(given))
-		if subtle.ConstantTimeCompare(want[:], have[:]) == 1 {
-			return true, 0
-		}
-		return false, s.config.Server.WrongSecret(from)
-	})
+	return s.admitted(r, "the token is wrong", s.config.Server.CheckToken(r.Context(), given, s.config.Token, remoteAddr(r)))
 }
 
 const actionHeader = "Redoubt-Action"
@@ -108,33 +100,22 @@ func (s *Server) admitByPassword(r *http.Request) (user uint64, p *problem) {
 		case !s.knownHost(r.Host):
 			return 0, misdirected(r.Host)
 		case !ok || name == acl.DefaultUser:
-			return 0, nil
+			return 0, s.keep(r)
 		}
 	}
 	if !ok {
 		return 0, unauthorized("a password is needed")
 	}
-	p = s.admitSecret(r, "the password is wrong", func(from net.Addr) (ok bool, wait time.Duration) {
-		user, ok, wait = s.config.Server.Authenticate(name, pass, from)
-		return ok, wait
-	})
-	return user, p
+	user, err := s.config.Server.Authenticate(r.Context(), name, pass, from)
+	return user, s.admitted(r, "the password is wrong", err)
 }
 
-// admitSecret checks a password or token. The answer to a wrong one is delayed. While too many answers
-// to one address are delayed, further secrets are refused unchecked. Otherwise a fast answer would
-// reveal the correct one.
-func (s *Server) admitSecret(r *http.Request, wrong string, check func(from net.Addr) (ok bool, wait time.Duration)) *problem {
-	from := remoteAddr(r)
-	ip := from.AddrPort().Addr()
-	if s.brake.full(ip) {
-		return tooManyGuesses()
-	}
-	ok, wait := check(from)
-	switch {
-	case ok:
-		return nil
-	case !s.brake.hold(ip, wait):
+// admitted converts the result of a login.
+func (s *Server) admitted(r *http.Request, wrong string, err error) *problem {
+	switch err {
+	case nil:
+		return s.keep(r)
+	case server.ErrTooManyGuesses:
 		return tooManyGuesses()
 	}
 	return unauthorized(wrong)

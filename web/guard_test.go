@@ -1,15 +1,8 @@
 package web
 
 import (
-	"context"
-	"net"
-	"net/http"
-	"net/http/httptest"
-	"net/netip"
-	"strings"
 	"testing"
 
-	"redoubt/await"
 	"redoubt/resp"
 	"redoubt/server"
 )
@@ -103,84 +96,4 @@ func TestActionPassword(t *testing.T) {
 		{request: "POST /v1/actions/snapshot", headers: []string{act}, code: 401, want: "~a password is needed"},
 		{request: "POST /v1/actions/snapshot", headers: []string{act, "Authorization: Bearer geheim"}, code: 200, want: `~"actions": "password"`},
 	})
-}
-
-// Answers to wrong secrets are delayed, whether the client waits for them or not.
-func TestGuessesAreSlow(t *testing.T) {
-	p := start(t, options{
-		values: func(v *server.Values) { v.RequirePass = "geheim" },
-		config: func(c *Config) { c.Token = "t0ken" },
-	})
-	const keys, actions = "GET /v1/keys/a", "POST /v1/actions/snapshot"
-	guesser, other := netip.MustParseAddrPort("10.0.0.9:1"), "10.0.0.8:1"
-	gone, cancel := context.WithCancel(t.Context())
-	cancel()
-	ask := func(from, request, secret string) (code int) { // by a client that does not wait for answers
-		method, path, _ := strings.Cut(request, " ")
-		r := httptest.NewRequestWithContext(gone, method, path, nil)
-		r.Host, r.RemoteAddr = "127.0.0.1:7379", from
-		r.Header.Set("Authorization", "Bearer "+secret)
-		r.Header.Set(actionHeader, "snapshot")
-		w := httptest.NewRecorder()
-		p.http.Handler.ServeHTTP(w, r)
-		return w.Code
-	}
-	for range 8 { // the first ones are answered immediately
-		if k, a := ask(guesser.String(), keys, "wrong"), ask(guesser.String(), actions, "wrong"); k != 401 || a != 401 {
-			t.Fatalf("answered with %d and %d", k, a)
-		}
-	}
-	for range 64 {
-		p.clients.WrongSecret(net.TCPAddrFromAddrPort(guesser)) // long delays for the next ones
-	}
-	answers := make(chan int, maxHeld)
-	for i := range maxHeld {
-		go func() { answers <- ask(guesser.String(), []string{keys, actions}[i%2], "wrong") }()
-	}
-	await.Until(p.t, "the answers are delayed", func() bool { return p.brake.full(guesser.Addr()) })
-	for request, right := range map[string]string{keys: "geheim", actions: "t0ken"} {
-		for _, secret := range []string{"wrong", right} {
-			if code := ask(guesser.String(), request, secret); code != 429 {
-				t.Errorf("%s with %s, with many delayed answers: %d", request, secret, code)
-			}
-		}
-	}
-	if code := ask(other, keys, "geheim"); code != 404 {
-		t.Errorf("another address is answered with %d", code)
-	}
-	if len(answers) > 0 {
-		t.Error("an answer was not delayed")
-	}
-	if err := p.Close(); err != nil {
-		t.Error(err)
-	}
-	for range maxHeld {
-		if code := <-answers; code != 401 {
-			t.Errorf("a delayed answer is %d", code)
-		}
-	}
-	if code := ask(guesser.String(), keys, "geheim"); code != 404 {
-		t.Errorf("the right password, without delayed answers, is answered with %d", code)
-	}
-}
-
-// Connections beyond the limit are closed immediately, and no longer counted.
-func TestConnectionsAreBounded(t *testing.T) {
-	p := start(t, options{})
-	var last net.Conn
-	for range MaxConns + 1 {
-		near, far := net.Pipe()
-		defer near.Close()
-		p.countConns(far, http.StateNew)
-		last = near
-	}
-	if _, err := last.Write([]byte("x")); err == nil {
-		t.Error("one connection too many is open")
-	}
-	for range MaxConns + 1 {
-		p.countConns(last, http.StateClosed)
-	}
-	if n := p.conns.Load(); n != 0 {
-		t.Errorf("%d connections are counted, but all are closed", n)
-	}
 }

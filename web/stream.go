@@ -30,6 +30,7 @@ func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer s.hub.leave(st)
+	_ = s.keep(r) // without protection the stream works too
 	rc := http.NewResponseController(w)
 	_ = rc.SetReadDeadline(time.Time{}) // the reader sends nothing more
 	for message := []byte(retryDelay); ; {

@@ -5,11 +5,13 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"redoubt/admit"
 	"redoubt/changes"
 	"redoubt/server"
 )
@@ -34,9 +36,9 @@ type Server struct {
 	config  Config
 	hub     *hub
 	cluster *cluster
-	brake   *brake
 	http    *http.Server
-	conns   atomic.Int64
+	places  admit.Pool
+	conns   sync.Map // net.Conn → *connection
 
 	changeReaders atomic.Int64
 	progressEvery time.Duration
@@ -44,17 +46,13 @@ type Server struct {
 	loopback atomic.Bool
 }
 
-const (
-	// MaxConns limits the connections of a port. Further ones are closed immediately.
-	MaxConns = 512
-	// maxHeaderBytes limits the header of a request. It has room for a key of several kilobytes, which
-	// percent-encoding makes three times as long.
-	maxHeaderBytes = 64 << 10
-)
+// maxHeaderBytes limits the header of a request. It has room for a key of several kilobytes, which
+// percent-encoding makes three times as long.
+const maxHeaderBytes = 64 << 10
 
 // New returns the HTTP port. The caller must start Run and Serve.
 func New(c Config) *Server {
-	s := &Server{config: c, hub: newHub(), cluster: newCluster(c), brake: newBrake(), progressEvery: progressEvery}
+	s := &Server{config: c, hub: newHub(), cluster: newCluster(c), places: admit.Pool{Grace: admit.Grace}, progressEvery: progressEvery}
 	s.http = &http.Server{
 		Handler:           s.handler(),
 		ReadHeaderTimeout: 5 * time.Second,
@@ -62,7 +60,8 @@ func New(c Config) *Server {
 		WriteTimeout:      90 * time.Second, // a profile takes 30 s by default
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    maxHeaderBytes,
-		ConnState:         s.countConns,
+		ConnContext:       s.open,
+		ConnState:         s.connState,
 		ErrorLog:          slog.NewLogLogger(c.Log.Handler(), slog.LevelWarn),
 	}
 	return s
@@ -76,23 +75,7 @@ func (s *Server) Serve(l net.Listener) error {
 }
 
 // Close closes all connections.
-func (s *Server) Close() error {
-	s.brake.release()
-	return s.http.Close()
-}
-
-// countConns limits the number of connections. The server notices at the first read that a
-// connection was closed here.
-func (s *Server) countConns(c net.Conn, state http.ConnState) {
-	switch state {
-	case http.StateNew:
-		if s.conns.Add(1) > MaxConns {
-			_ = c.Close()
-		}
-	case http.StateClosed, http.StateHijacked:
-		s.conns.Add(-1)
-	}
-}
+func (s *Server) Close() error { return s.http.Close() }
 
 func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()

@@ -20,13 +20,13 @@ func TestClientsFitTheOpenFiles(t *testing.T) {
 	}{
 		{"", math.MaxUint64, 10000, ""},
 		{"", 20000, 10000, ""},
-		{"", 10764, 10000, ""},
-		{"", 10763, 9999, "maxclients=9999 wanted=10000 limit=10763"},
-		{"", 1024, 260, "maxclients=260 wanted=10000 limit=1024"},
-		{"--http-addr=", 1024, 772, "maxclients=772 wanted=10000 limit=1024"},
+		{"", 10828, 10000, ""},
+		{"", 10827, 9999, "maxclients=9999 wanted=10000 limit=10827"},
+		{"", 1024, 196, "maxclients=196 wanted=10000 limit=1024"},
+		{"--http-addr=", 1024, 708, "maxclients=708 wanted=10000 limit=1024"},
 		{"--maxclients 100", 1024, 100, ""},
-		{"", 765, 1, "maxclients=1 wanted=10000 limit=765"},
-		{"", 764, 0, ""},
+		{"", 829, 1, "maxclients=1 wanted=10000 limit=829"},
+		{"", 828, 0, ""},
 	} {
 		c := load(t, strings.Fields(tt.args)...)
 		var text strings.Builder

@@ -102,6 +102,7 @@ func serve(ctx context.Context, c *Config, disk wal.FS, log *slog.Logger, logOut
 	}
 	p.node = replica.NewHandle(c.Self.ID)
 	p.server = server.New(p.serverConfig(shutdown))
+	p.waitForFiles()
 	metrics.RegisterGauges(p.reg, p.gauges)
 	go p.reloadCertificates(ctx, hangUps)
 	failed := make(chan error, 3)

@@ -197,6 +197,24 @@ groups:
           description: 'At the limit, new connections are refused.'
           runbook: docs/OPERATIONS.md#redoubtclientsalmostfull
 
+      - alert: RedoubtConnectionsRefused
+        expr: increase(redoubt_rejected_connections_total{reason!~"auth|tls"}[5m]) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }} refuses or closes connections at the limit {{ $labels.reason }}'
+          description: 'The log of the node names the limit and a client, with event=refused.'
+          runbook: docs/OPERATIONS.md#redoubtconnectionsrefused
+
+      - alert: RedoubtLoginsFail
+        expr: rate(redoubt_failed_logins_total[5m]) > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'logins fail again and again on {{ $labels.instance }}'
+          description: 'An application has an old password, or somebody guesses. ACL LOG shows who.'
+          runbook: docs/OPERATIONS.md#redoubtloginsfail
+
       - alert: RedoubtCertificateExpires
         expr: redoubt_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         for: 1h

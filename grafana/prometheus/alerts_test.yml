@@ -383,6 +383,32 @@ tests:
               description: 'At the limit, new connections are refused.'
               runbook: docs/OPERATIONS.md#redoubtclientsalmostfull
 
+  - name: 'refused connections and failed logins'
+    interval: 1m
+    input_series:
+      - {series: 'redoubt_rejected_connections_total{job="redoubt",instance="n1",reason="idle"}', values: '0x5 10+10x15'}
+      - {series: 'redoubt_rejected_connections_total{job="redoubt",instance="n1",reason="tls"}', values: '0+10x20'}
+      - {series: 'redoubt_failed_logins_total{job="redoubt",instance="n1"}', values: '0+1x5 60+60x15'}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: RedoubtConnectionsRefused}
+      - {eval_time: 5m, alertname: RedoubtLoginsFail}
+      - eval_time: 15m
+        alertname: RedoubtConnectionsRefused
+        exp_alerts:
+          - exp_labels: {severity: warning, job: redoubt, instance: n1, reason: idle}
+            exp_annotations:
+              summary: 'n1 refuses or closes connections at the limit idle'
+              description: 'The log of the node names the limit and a client, with event=refused.'
+              runbook: docs/OPERATIONS.md#redoubtconnectionsrefused
+      - eval_time: 15m
+        alertname: RedoubtLoginsFail
+        exp_alerts:
+          - exp_labels: {severity: warning, job: redoubt, instance: n1}
+            exp_annotations:
+              summary: 'logins fail again and again on n1'
+              description: 'An application has an old password, or somebody guesses. ACL LOG shows who.'
+              runbook: docs/OPERATIONS.md#redoubtloginsfail
+
   - name: 'certificates'
     interval: 1m
     input_series:

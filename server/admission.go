@@ -1,0 +1,213 @@
+package server
+
+import (
+	"cmp"
+	"math"
+	"net"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"redoubt/acl"
+	"redoubt/admit"
+	"redoubt/fsm"
+	"redoubt/metrics"
+	"redoubt/resp"
+)
+
+// A new connection gets an idle place, which a newer one may take away (package admit). After its
+// login it keeps the place, if there are fewer than maxclients such clients. Otherwise it may still
+// send the commands of operators, which have reserved places. Any other command gets Redis's error.
+//
+// The command decides, and not the user or the address: most applications use the default user,
+// and a proxy makes all of them come from loopback.
+
+const (
+	// operatorPlaces is the number of reserved places.
+	operatorPlaces = 32
+	// SpareFiles is how many more connections than maxclients must be possible: for operators, and
+	// for clients that have not logged in yet.
+	SpareFiles = operatorPlaces + 32
+
+	// A login needs few bytes. Only maxTalkers connections without a login may have a buffer above
+	// talkerBytes, or a TLS handshake above talkerHandshakeBytes. This limits their memory.
+	talkerBytes          = 4 << 10
+	talkerHandshakeBytes = 16 << 10
+	maxTalkers           = 256
+)
+
+// places has the places of all connections.
+type places struct {
+	clients, operators, talkers admit.Pool
+}
+
+// maxPlaces limits the connections other than those of operators.
+func (v *Values) maxPlaces() int {
+	return min(v.MaxClients+v.MaxUnauthenticated, cmp.Or(v.MaxConnections, math.MaxInt)-operatorPlaces)
+}
+
+// admit adds a connection to the list. It returns nil if the connection was refused.
+func (s *Server) admit(nc net.Conn) *conn {
+	v := s.settings.load()
+	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(nc.RemoteAddr()) {
+		s.refuse(nc, metrics.RejectedAuth, resp.ErrProtectedMode)
+		return nil
+	}
+	c := newConn(s, nc, v)
+	if c.ordinary = s.places.clients.Enter(v.maxPlaces(), c.displace); c.ordinary == nil {
+		s.refuse(nc, metrics.RejectedMaxClients, resp.ErrMaxClients)
+		return nil
+	}
+	if c.authenticated {
+		c.becomeClient()
+	}
+	if !s.register(c) {
+		c.ordinary.Leave()
+		_ = nc.Close()
+		return nil
+	}
+	s.stats.connections.Add(1)
+	s.metrics.ConnectionsReceived.Inc()
+	return c
+}
+
+// refuse replies with an error and closes the connection. The socket's send buffer is empty, so the
+// write does not block. With TLS the client gets no error, because there was no handshake yet.
+func (s *Server) refuse(nc net.Conn, reason, text string) {
+	s.Refused(reason, nc.RemoteAddr())
+	_ = nc.SetDeadline(time.Now().Add(time.Second))
+	_, _ = nc.Write(resp.AppendError(nil, text))
+	_ = nc.Close()
+}
+
+// displace closes a connection whose place a newer one needs.
+func (c *conn) displace() {
+	c.server.Refused(metrics.RejectedIdle, c.nc.RemoteAddr())
+	c.kill()
+}
+
+// becomeClient gives an authenticated connection one of the places of maxclients, if one is free.
+func (c *conn) becomeClient() bool {
+	v := c.server.settings.load()
+	if c.reserved != nil && c.server.places.clients.Kept() < v.MaxClients {
+		c.ordinary = c.server.places.clients.Enter(v.maxPlaces(), c.displace)
+	}
+	if c.isClient = c.ordinary.Keep(v.MaxClients); c.isClient {
+		c.reserved.Leave()
+		c.reserved = nil
+	} else if c.reserved != nil {
+		c.ordinary.Leave()
+	}
+	return c.isClient
+}
+
+// findPlace reports whether an authenticated connection that is no client may run a command. If
+// not, the connection gets the error and ends.
+func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
+	if c.becomeClient() || isGreeting(spec) {
+		return true
+	}
+	if isForOperators(spec) && c.denied(spec, args).Reason == acl.Allowed {
+		if c.reserved == nil {
+			c.reserved = c.server.places.operators.Enter(operatorPlaces, c.displace)
+		}
+		if c.reserved.Keep(operatorPlaces) { // until the pipeline is answered
+			c.ordinary.Leave()
+			return true
+		}
+	}
+	c.noPlace()
+	return false
+}
+
+// isGreeting reports whether libraries send this command by themselves when they connect.
+func isGreeting(spec *fsm.Spec) bool {
+	return spec.Flags&fsm.FlagNoAuth != 0 || spec.Name == "select" || spec.Name == "client|setname" || spec.Name == "client|setinfo"
+}
+
+// isForOperators reports whether a command may use a reserved place. redis-cli sends COMMAND
+// DOCS before it shows its prompt. Applications send SENTINEL.
+func isForOperators(spec *fsm.Spec) bool {
+	return spec.Name == "info" || spec.Name == "command|docs" || spec.Flags&fsm.FlagAdmin != 0 && !strings.HasPrefix(spec.Name, "sentinel")
+}
+
+// noPlace ends the connection with Redis's error.
+func (c *conn) noPlace() {
+	c.server.Refused(metrics.RejectedMaxClients, c.nc.RemoteAddr())
+	c.server.mu.Lock()
+	delete(c.server.conns, c.id) // it is no client, even while it waits for the other side to close
+	c.server.mu.Unlock()
+	c.placeError(nil, resp.ErrMaxClients)
+	c.closing = true
+}
+
+// needsPlace reports whether the connection has logged in, but is neither client nor operator.
+func (c *conn) needsPlace() bool { return c.authenticated && !c.isClient && c.reserved == nil }
+
+// noteTalker records that a connection without a login has sent many bytes.
+func (c *conn) noteTalker() {
+	if c.talker == nil {
+		c.talker = c.server.places.talkers.Enter(maxTalkers, c.displace)
+	}
+}
+
+func (c *conn) leavePlaces() {
+	c.ordinary.Leave()
+	c.reserved.Leave()
+	c.talker.Leave()
+}
+
+// freedFiles is how many connections one call of CannotOpen closes.
+const freedFiles = 8
+
+// CannotOpen reports that the node waits for a file. If descriptors are short, it closes some
+// connections: those without a login first, then the newest ones.
+func (s *Server) CannotOpen(err error, outOfFiles bool) {
+	s.warnRarely("a file cannot be opened now: the node waits and tries again", "event", "shortage", "err", err)
+	if !outOfFiles {
+		return
+	}
+	n := freedFiles
+	for n > 0 && s.places.clients.CloseOldest() {
+		n--
+	}
+	open := s.connections()
+	for _, c := range open[max(len(open)-n, 0):] {
+		s.Refused(metrics.RejectedOpenFiles, c.nc.RemoteAddr())
+		c.kill()
+	}
+}
+
+// Refused counts a connection that was refused or closed. reason is one of those of package metrics.
+// The log names the limit, once a minute for each reason.
+func (s *Server) Refused(reason string, client net.Addr) {
+	s.stats.rejected.Add(1)
+	s.metrics.RejectedConnections(reason).Inc()
+	var text string
+	switch reason {
+	case metrics.RejectedMaxClients:
+		text = "client refused: maxclients is reached"
+	case metrics.RejectedIdle:
+		text = "idle connection closed: the places for connections without a login, or those for operators, are full"
+	case metrics.RejectedHTTP:
+		text = "HTTP client closed or refused: the limit of HTTP connections is reached"
+	case metrics.RejectedOpenFiles:
+		text = "client closed: the limit of open files (ulimit -n) is reached"
+	default:
+		return
+	}
+	s.warnRarely(text, "event", "refused", "reason", reason, "client", client.String(), "maxclients", s.settings.load().MaxClients)
+}
+
+// rareWarning is the state of a warning that strangers can cause at will.
+type rareWarning struct{ nextUnix, count atomic.Int64 }
+
+// warnRarely logs a text at most once a minute, with the number of times since its last line.
+func (s *Server) warnRarely(text string, args ...any) {
+	stored, _ := s.warnings.LoadOrStore(text, &rareWarning{})
+	w := stored.(*rareWarning)
+	w.count.Add(1)
+	if next, now := w.nextUnix.Load(), time.Now().Unix(); now >= next && w.nextUnix.CompareAndSwap(next, now+60) {
+		s.log.Warn(text, append(args, "times", w.count.Swap(0))...)
+	}
+}

@@ -1,0 +1,203 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"hash/maphash"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Guessing passwords must be slow. A delay of the wrong answers is not enough: a guesser opens many
+// connections, and takes a short silence for a no. So after some wrong passwords, all logins of an
+// address wait for their turn, right or wrong. Each wrong one delays the next turn.
+//
+// A wrong password that the address has sent before teaches it nothing. It needs no turn and delays
+// none. So an application with an old password does not slow down its neighbours.
+
+const (
+	// An address may send guessBurst different wrong passwords at once, and then one per
+	// guessInterval.
+	guessBurst    = 16
+	guessInterval = 100 * time.Millisecond
+	// maxTurnWait limits the wait for a turn.
+	maxTurnWait = 8 * time.Second
+	// After guessBurst failed logins, repeated or not, a connection gets one per failureInterval.
+	failureInterval = time.Second
+
+	// maxAddrs and maxWrong limit the addresses that are remembered, and the passwords of each.
+	maxAddrs = 1 << 14
+	maxWrong = 128
+)
+
+// The errors of a login.
+var (
+	ErrWrongSecret    = errors.New("server: wrong password")
+	ErrTooManyGuesses = errors.New("server: too many wrong passwords from this address")
+)
+
+// guesses has the addresses that have sent wrong passwords.
+type guesses struct {
+	seed   maphash.Seed
+	mu     sync.Mutex
+	byAddr map[netip.Addr]*guesser
+}
+
+type guesser struct {
+	turn    chan struct{} // full while a login has the turn; a channel serves its senders in order
+	waiting int           // logins that have the turn or wait for it
+	wrong   []uint64      // hashes of the newest wrong passwords
+	// The times until which the guesses and failures would last if they had come evenly.
+	guessed, failed time.Time
+}
+
+func newGuesses() *guesses {
+	return &guesses{seed: maphash.MakeSeed(), byAddr: map[netip.Addr]*guesser{}}
+}
+
+// secret is what a client logs in with.
+type secret struct {
+	user, text string
+	isToken    bool
+}
+
+// attempt is a login whose result the client does not know yet.
+type attempt struct {
+	from  netip.Addr
+	hash  uint64 // of the secret
+	right bool
+}
+
+func (g *guesses) attempt(from net.Addr, given secret, right bool) attempt {
+	ip := addrOf(from)
+	if ip.Is6() { // one machine has a whole network
+		network, _ := ip.Prefix(64)
+		ip = network.Addr()
+	}
+	return attempt{ip, maphash.Comparable(g.seed, given), right}
+}
+
+// tryNow reports whether the client may learn the result at once.
+func (g *guesses) tryNow(a attempt) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if a.right && g.byAddr[a.from] == nil {
+		return true
+	}
+	who := g.get(a.from)
+	return (who.waiting == 0 || slices.Contains(who.wrong, a.hash)) && who.try(a) <= 0
+}
+
+// awaitTurn returns true when the client may learn the result, and false when ctx ends. A client that
+// leaves has learnt nothing, so it does not use up a turn.
+func (g *guesses) awaitTurn(ctx context.Context, a attempt) bool {
+	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
+	defer cancel()
+	g.mu.Lock()
+	who := g.get(a.from)
+	who.waiting++
+	g.mu.Unlock()
+	defer func() {
+		g.mu.Lock()
+		defer g.mu.Unlock()
+		who.waiting--
+	}()
+	select {
+	case who.turn <- struct{}{}:
+		defer func() { <-who.turn }()
+	case <-ctx.Done():
+	}
+	for ctx.Err() == nil {
+		g.mu.Lock()
+		wait := who.try(a)
+		g.mu.Unlock()
+		if wait <= 0 {
+			return true
+		}
+		sleep(ctx, wait)
+	}
+	return false
+}
+
+// try returns how long an attempt must wait. If it need not wait, try records it.
+func (who *guesser) try(a attempt) time.Duration {
+	if slices.Contains(who.wrong, a.hash) {
+		return 0
+	}
+	now := time.Now()
+	wait := who.guessed.Sub(now.Add((guessBurst - 1) * guessInterval))
+	if wait <= 0 && !a.right {
+		who.guessed = now.Add(max(who.guessed.Sub(now), 0) + guessInterval)
+		who.wrong = append(who.wrong[max(len(who.wrong)+1-maxWrong, 0):], a.hash)
+	}
+	return wait
+}
+
+// failed records a failed login. It returns how long the reply must wait.
+func (g *guesses) failed(from netip.Addr) time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	who, now := g.get(from), time.Now()
+	ahead := min(max(who.failed.Sub(now), 0), guessBurst*failureInterval) + failureInterval
+	who.failed = now.Add(ahead)
+	return ahead - guessBurst*failureInterval
+}
+
+func (g *guesses) get(ip netip.Addr) *guesser {
+	who := g.byAddr[ip]
+	if who == nil {
+		if len(g.byAddr) >= maxAddrs {
+			g.forget()
+		}
+		who = &guesser{turn: make(chan struct{}, 1)}
+		g.byAddr[ip] = who
+	}
+	return who
+}
+
+// forget makes room. It removes the addresses without recent failures, or all if that is too little.
+func (g *guesses) forget() {
+	now := time.Now()
+	maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *guesser) bool { return who.waiting == 0 && who.failed.Before(now) })
+	if len(g.byAddr) > maxAddrs/2 {
+		maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *guesser) bool { return who.waiting == 0 })
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}
+
+// waiter runs wait with a context that ends when the client leaves.
+type waiter func(wait func(context.Context))
+
+// judge returns the result of a login when the client may learn it. Before that, nothing that others
+// can see may depend on the password, not even a metric. confirm has the last word.
+func (s *Server) judge(from net.Addr, given secret, seemsRight bool, confirm func() bool, await waiter) error {
+	a := s.guesses.attempt(from, given, seemsRight)
+	hasTurn := s.guesses.tryNow(a)
+	if !hasTurn {
+		await(func(ctx context.Context) { hasTurn = s.guesses.awaitTurn(ctx, a) })
+	}
+	if hasTurn && confirm() {
+		return nil
+	}
+	s.metrics.FailedLogins.Inc()
+	s.warnRarely("authentication failed", "event", "auth", "client", from.String())
+	if !hasTurn {
+		return ErrTooManyGuesses
+	}
+	if wait := s.guesses.failed(a.from); wait > 0 {
+		await(func(ctx context.Context) { sleep(ctx, wait) })
+	}
+	return ErrWrongSecret
+}
