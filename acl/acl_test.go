@@ -219,10 +219,13 @@ func TestLoad(t *testing.T) {
 	}
 }
 
-// TestSnapshot writes random users to a snapshot and to a file, and reads them again.
+// TestSnapshot writes random users to a snapshot and to a file, and reads them again. Their next change
+// must have the same result, too.
 func TestSnapshot(t *testing.T) {
 	words := strings.Fields("on off nopass resetpass >a >b <a ~* ~a* ~b %R~c %W~c allkeys resetkeys &* &x resetchannels " +
-		"+@all -@all +@read -@string +get -get +config -config|set +select|0 +select reset clearselectors (~a) (+@all)")
+		"+@all -@all +@read -@string +get -get +config -config|set +select|0 +select reset clearselectors (~a) (+@all) " +
+		"%R~* %W~* %RW~* ~ & %R (%RW~*)")
+	words = append(words, "(%R~* ~a %W~*)", "~a\u00a0~*", "&a\u3000b", "(~a\u00a0b)", "+select|\u2003", "~\xc2")
 	for seed := range uint64(300) {
 		rng, u := rand.New(rand.NewPCG(seed, 0)), New(testCatalog())
 		for range 20 {
@@ -230,19 +233,52 @@ func TestSnapshot(t *testing.T) {
 			for range rng.IntN(6) {
 				modifiers = append(modifiers, words[rng.IntN(len(words))])
 			}
-			name := []string{"ann", "bob", "default"}[rng.IntN(3)]
-			u, _ = u.Set(name, modifiers, Options{AllChannels: rng.IntN(2) == 0}) // after an error nothing has changed
+			name := []string{"ann", "bob", "default", "a\u00a0b"}[rng.IntN(4)]
+			u, _ = u.Set(name, modifiers, Options{Level: 1 + rng.Uint64N(2), AllChannels: rng.IntN(2) == 0}) // after an error nothing has changed
 			if rng.IntN(10) == 0 {
 				u, _ = u.Delete([]string{"ann"})
 			}
 		}
 		read, err := Restore(u.AppendTo(nil), testCatalog())
-		if err != nil || read.Digest() != u.Digest() || read.File() != u.File() || read.bytes != u.bytes {
-			t.Fatalf("seed %d: %v\n%s\n%s", seed, err, u.File(), read.File())
+		if err != nil {
+			t.Fatalf("seed %d: %v\n%s", seed, err, u.File())
 		}
-		loaded, errText := u.Load(strings.Split(u.File(), "\n"), Options{})
+		if read.Digest() != u.Digest() || read.File() != u.File() || read.bytes != u.bytes {
+			t.Fatalf("seed %d:\n%s\n%s", seed, u.File(), read.File())
+		}
+		for _, user := range u.All() {
+			one, _ := u.Set(user.Name, []string{"~next"}, Options{})
+			if other, _ := read.Set(user.Name, []string{"~next"}, Options{}); one.Digest() != other.Digest() {
+				t.Fatalf("seed %d: after one more rule\n%s\n%s", seed, one.File(), other.File())
+			}
+		}
+		loaded, errText := u.Load(strings.Split(u.File(), "\n"), Options{Level: 2})
 		if errText != "" || loaded.File() != u.File() {
 			t.Fatalf("seed %d: %s\n%s\n%s", seed, errText, u.File(), loaded.File())
+		}
+	}
+}
+
+// TestOldSnapshots: version 0.1.0 writes %RW~* as ~*, also before other patterns.
+func TestOldSnapshots(t *testing.T) {
+	for _, rules := range []string{"%R~* ~a %W~*", "~a %RW~*", "~* (%RW~* ~a)", "%RW~* ~a (~*)"} {
+		u := modified(t, New(testCatalog()), "default", "resetkeys "+rules)
+		old := appendModifiers([]byte{1, 0, 1}, u.Default(), (*selector).listed)
+		if read, err := Restore(old, testCatalog()); err != nil || read.Digest() != u.Digest() || read.File() != u.File() {
+			t.Errorf("%s: %v", rules, err)
+		}
+	}
+}
+
+// TestSpacesOfUnicode: as in Redis, they are ordinary characters. Level 1 splits rules at them.
+func TestSpacesOfUnicode(t *testing.T) {
+	line := string(HashPasswordsOfLine([]byte("user bob on >pass\u00a0word (+get ~a\u00a0~*)")))
+	for level, want := range map[uint64]Reason{1: Allowed, 2: NoKey} {
+		u, errText := New(testCatalog()).Load([]string{line}, Options{Level: level})
+		r := request("get secret")
+		r.Keys = []Key{{1, Read}}
+		if bob := u.Named("bob"); !bob.Accepts([]byte("pass\u00a0word")) || u.Check(bob, r).Reason != want {
+			t.Errorf("level %d: %s%s", level, errText, u.File())
 		}
 	}
 }

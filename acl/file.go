@@ -21,7 +21,7 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 	seen, users := map[string]bool{}, []*User(nil)
 	var wrong []string
 	for i, line := range lines {
-		words := strings.Fields(line)
+		words := e.split(line)
 		if len(words) == 0 {
 			continue
 		}
@@ -81,7 +81,7 @@ func (u *Users) identify(user, before *User) *User {
 func (u *Users) File() string {
 	var b strings.Builder
 	for _, user := range u.sorted {
-		fmt.Fprintln(&b, user)
+		fmt.Fprintln(&b, user.line((*selector).exact))
 	}
 	return b.String()
 }

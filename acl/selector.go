@@ -233,13 +233,28 @@ func (s *selector) channelRules() string {
 	return strings.Join(all, " ")
 }
 
-// describe returns rules that create an equal selector.
-func (s *selector) describe() (rules []string) {
-	rules = strings.Fields(s.keyRules())
+// listed returns the rules for ACL LIST and for the digest. They may create another selector, but they
+// must not change: nodes of all versions compare the digest.
+func (s *selector) listed() []string { return s.describe(strings.Fields) }
+
+// exact returns rules that create an equal selector.
+func (s *selector) exact() []string {
+	rules := s.describe(words)
+	if i := slices.Index(rules, "~*"); i >= 0 && !s.allKeys {
+		rules[i] = readWriteAll
+	}
+	return rules
+}
+
+// readWriteAll allows the same as ~*, but other patterns may stand beside it.
+const readWriteAll = "%RW~*"
+
+func (s *selector) describe(split func(string) []string) (rules []string) {
+	rules = split(s.keyRules())
 	if !s.allChannels {
 		rules = append(rules, "resetchannels")
 	}
-	rules = append(rules, strings.Fields(s.channelRules())...)
+	rules = append(rules, split(s.channelRules())...)
 	return append(rules, s.rules...)
 }
 
@@ -247,7 +262,23 @@ func (s *selector) describe() (rules []string) {
 func (s *selector) size() int { return 1 + len(s.keys) + len(s.channels) + len(s.rules) }
 
 // HasSpace reports whether text contains a character that separates rules.
-func HasSpace(text string) bool { return strings.ContainsAny(text, " \t\n\v\f\r\x00") }
+func HasSpace(text string) bool { return strings.ContainsAny(text, spaces+"\x00") }
+
+const spaces = " \t\n\v\f\r"
+
+// words splits rules. Unlike strings.Fields it keeps the spaces of Unicode, which a name, a password
+// or a pattern may contain.
+func words(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(spaces, r) })
+}
+
+// split is words from command level 2 on.
+func (e *editor) split(text string) []string {
+	if e.level < 2 {
+		return strings.Fields(text)
+	}
+	return words(text)
+}
 
 // pattern is a glob pattern.
 type pattern struct {

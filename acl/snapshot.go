@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 )
 
 // AppendTo appends the encoding for Restore. Numbers are unsigned varints; a text is its length
@@ -15,15 +16,15 @@ func (u *Users) AppendTo(dst []byte) []byte {
 	dst = binary.AppendUvarint(dst, u.lastID)
 	dst = binary.AppendUvarint(dst, uint64(len(u.sorted)))
 	for _, user := range u.sorted {
-		dst = appendModifiers(dst, user)
+		dst = appendModifiers(dst, user, (*selector).exact)
 	}
 	return dst
 }
 
 // appendModifiers appends the ID and the name of a user, the number of modifiers, and the
 // modifiers.
-func appendModifiers(dst []byte, u *User) []byte {
-	modifiers := u.describe()
+func appendModifiers(dst []byte, u *User, rules func(*selector) []string) []byte {
+	modifiers := u.describe(rules)
 	dst = binary.AppendUvarint(dst, u.ID)
 	dst = appendText(dst, u.Name)
 	dst = binary.AppendUvarint(dst, uint64(len(modifiers)))
@@ -51,7 +52,7 @@ func Restore(b []byte, c *Catalog) (*Users, error) {
 		if id > lastID || (id == 0) != (name == DefaultUser) || seen[id] {
 			return nil, errRead
 		}
-		user, errText := e.modify(e.newUser(name, id), modifiers)
+		user, errText := e.modify(e.newUser(name, id), repaired(modifiers))
 		if errText != "" {
 			return nil, fmt.Errorf("acl: user %q: %s", name, errText)
 		}
@@ -64,6 +65,25 @@ func Restore(b []byte, c *Catalog) (*Users, error) {
 	}
 	u.changes, u.lastID = changes, lastID
 	return u, nil
+}
+
+// repaired corrects the rules that version 0.1.0 has written: a ~* beside other patterns was readWriteAll.
+func repaired(rules []string) []string {
+	all, patterns := -1, 0
+	for i, rule := range rules {
+		switch {
+		case strings.HasPrefix(rule, "(") && strings.HasSuffix(rule, ")"):
+			rules[i] = "(" + strings.Join(repaired(words(strings.TrimLeft(rule[:len(rule)-1], "("))), " ") + ")"
+		case rule == "~*":
+			all = i
+		case strings.HasPrefix(rule, "~"), strings.HasPrefix(rule, "%"):
+			patterns++
+		}
+	}
+	if all >= 0 && patterns > 0 {
+		rules[all] = readWriteAll
+	}
+	return rules
 }
 
 var errRead = errors.New("acl: invalid encoding of the users")

@@ -128,7 +128,7 @@ func (e *editor) apply(u *User, m string) (why string) {
 			return u.applyPassword(m)
 		case m[0] == '(' && m[len(m)-1] == ')':
 			s := newSelector(e.catalog, e.allChannels)
-			for _, rule := range strings.Fields(m[1 : len(m)-1]) {
+			for _, rule := range e.split(m[1 : len(m)-1]) {
 				if why := s.apply(e, rule); why != "" {
 					return why
 				}
@@ -211,10 +211,13 @@ func passwordAt(m []byte) int {
 
 // HashPasswordsOfLine is HashPasswords for a line of a file of users.
 func HashPasswordsOfLine(line []byte) []byte {
-	words := bytes.Fields(line)
-	hashed := HashPasswords(words)
-	if len(words) > 1 && string(words[0]) == "user" {
-		hashed[1] = words[1] // the name
+	var all [][]byte
+	for _, word := range words(string(line)) {
+		all = append(all, []byte(word))
+	}
+	hashed := HashPasswords(all)
+	if len(all) > 1 && string(all[0]) == "user" {
+		hashed[1] = all[1] // the name
 	}
 	return bytes.Join(hashed, []byte(" "))
 }
@@ -276,21 +279,25 @@ func (u *User) Rights() []Rights {
 	return all
 }
 
-// describe returns modifiers that create an equal user.
-func (u *User) describe() []string {
+// describe returns the modifiers of the user. rules is selector.listed or selector.exact.
+func (u *User) describe(rules func(*selector) []string) []string {
 	all := u.Flags()
 	for _, hash := range u.Passwords() {
 		all = append(all, "#"+hash)
 	}
-	all = append(all, u.selectors[0].describe()...)
+	all = append(all, rules(u.selectors[0])...)
 	for _, s := range u.selectors[1:] {
-		all = append(all, "("+strings.Join(s.describe(), " ")+")")
+		all = append(all, "("+strings.Join(rules(s), " ")+")")
 	}
 	return all
 }
 
-// String returns the user in the format of ACL LIST and of user files.
-func (u *User) String() string { return "user " + u.Name + " " + strings.Join(u.describe(), " ") }
+// String returns the user in the format of ACL LIST.
+func (u *User) String() string { return u.line((*selector).listed) }
+
+func (u *User) line(rules func(*selector) []string) string {
+	return "user " + u.Name + " " + strings.Join(u.describe(rules), " ")
+}
 
 func (u *User) size() int {
 	n := len(u.passwords)

@@ -160,7 +160,7 @@ func (u *Users) Delete(names []string) (changed *Users, deleted int) {
 
 // summarize updates digest and size. It must be called after every change of a user.
 func (u *User) summarize() {
-	text := appendModifiers(nil, u)
+	text := appendModifiers(nil, u, (*selector).listed)
 	hash := sha256.Sum256(text)
 	u.digest, u.bytes = binary.LittleEndian.Uint64(hash[:]), uint64(len(text))
 }
