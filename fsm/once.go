@@ -31,18 +31,19 @@ const (
 // request is a request that must be executed only once.
 type request struct {
 	id   []byte
-	sum  uint64 // of the commands
+	sum  uint64 // of the commands; a client can choose commands with any sum
+	user uint64
 	ms   int64  // from the id
 	text string // the error text if the id is invalid
 }
 
-func newRequest(id []byte) request {
+func newRequest(id []byte, user uint64) request {
 	time, unique, _ := bytes.Cut(id, []byte("-"))
 	ms, ok := parseInt(time)
 	if !ok || ms <= 0 || ms > maxVersionTimeMs || len(unique) == 0 || len(id) > maxOnceIDBytes {
 		return request{text: resp.ErrOnceID}
 	}
-	return request{id: id, ms: ms}
+	return request{id: id, ms: ms, user: user}
 }
 
 // add adds a command to the checksum of the request.
@@ -54,7 +55,7 @@ func (r *request) add(c *Command) {
 		_, _ = h.Write(number[:])
 	}
 	write(r.sum)
-	write(c.User) // no other user gets the reply
+	write(c.User)
 	write(uint64(c.DB))
 	for _, arg := range c.Args {
 		write(uint64(len(arg)))
@@ -83,7 +84,7 @@ func once(c *call) {
 		c.err(NoPermission(d, inner.Spec))
 		return
 	}
-	r := newRequest(c.args[2])
+	r := newRequest(c.args[2], c.user)
 	r.add(&inner)
 	c.out = c.store.onceOnly(&r, c.proto, c.out, func(dst []byte) []byte { return c.nested(&inner, dst) })
 }
@@ -96,7 +97,7 @@ func (x *Exec) onceRequest() (r request, ok bool) {
 	if first := &x.Commands[0]; first.Spec == nil || first.Spec.Name != "redoubt|once" || len(first.Args) != 3 {
 		return r, false
 	}
-	r = newRequest(x.Commands[0].Args[2])
+	r = newRequest(x.Commands[0].Args[2], x.Commands[0].User)
 	for i := range x.Commands[1:] {
 		r.add(&x.Commands[1+i])
 	}
@@ -114,7 +115,7 @@ func (s *executor) onceOnly(r *request, proto int, dst []byte, execute func(dst 
 	if s.requests.Get(0, place, r.id, &known) && !known.Expired(s.Date()) {
 		s.meter.reply(known.Len())
 		value := known.Bytes()
-		if binary.LittleEndian.Uint64(value) != r.sum {
+		if binary.LittleEndian.Uint64(value) != r.sum || known.Version != 0 && known.Version != s.ownerOf(r) {
 			return resp.AppendError(dst, resp.ErrOnceOther)
 		}
 		return appendOnceReply(dst, value[8:], proto)
@@ -133,9 +134,18 @@ func (s *executor) onceOnly(r *request, proto int, dst []byte, execute func(dst 
 		return dst
 	}
 	value := appendKeptReply(binary.LittleEndian.AppendUint64(nil, r.sum), reply)
-	s.requests.Put(0, place, &keyspace.Record{Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs})
+	s.requests.Put(0, place, &keyspace.Record{Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs, Version: s.ownerOf(r)})
 	s.forgetRequests(maxOnceBytes)
 	return appendOnceReply(dst[:start], reply, proto)
+}
+
+// ownerOf returns the Version of a request's record, so that no other user gets the reply. It is 0 at
+// level 1.
+func (s *executor) ownerOf(r *request) uint64 {
+	if s.level < Level2 {
+		return 0
+	}
+	return r.user + 1
 }
 
 // executeAllOnce runs a transaction that begins with REDOUBT ONCE id. If a watched key has

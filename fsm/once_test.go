@@ -1,10 +1,14 @@
 package fsm
 
 import (
+	"encoding/binary"
 	"fmt"
+	"math/bits"
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
 // TestOnce: a request is executed once, even if it is sent again to a node that was restored
@@ -101,4 +105,59 @@ func TestOnceUnderPressure(t *testing.T) {
 	if executed == 0 || refused == 0 || s.requests.Bytes() > maxBytes {
 		t.Errorf("seed %d: %d executed, %d refused, %d bytes", seed, executed, refused, s.requests.Bytes())
 	}
+}
+
+// TestOnceOfAnotherUser: the checksum is linear, so a user can make a command with the checksum of
+// another user's request. He must not get the stored reply.
+func TestOnceOfAnotherUser(t *testing.T) {
+	for _, inTransaction := range []bool{false, true} {
+		s := newSession(2, wallClock)
+		s.expect(t, "default", "SET secret classified", "OK")
+		s.expect(t, "default", "ACL SETUSER eve on ~eve:* +@all", "OK")
+		id := fmt.Sprint(s.origin.Date(), "-a")
+		get := func(user uint64, key string) Command {
+			c := command(0, "GET", key)
+			c.User = user
+			return c
+		}
+		once := func(c Command) string {
+			first := command(0, "REDOUBT", "ONCE", id)
+			if first.User = c.User; inTransaction {
+				first = Command{Proto: 2, Exec: &Exec{Commands: []Command{first, c}}}
+			} else {
+				first.Args = append(first.Args, c.Args...)
+			}
+			return showReply(s.apply(t, []Command{first})[0])
+		}
+		victim := get(0, "secret")
+		forged := withChecksumOf(victim, func(bits uint64) Command {
+			return get(s.origin.users.Named("eve").ID, fmt.Sprintf("eve:%s", binary.LittleEndian.AppendUint64(nil, bits)))
+		})
+		if first, other, again := once(victim), once(forged), once(victim); !strings.Contains(first, "classified") ||
+			other != "-"+resp.ErrOnceOther || again != first {
+			t.Errorf("transaction %v: %s, %s, %s", inTransaction, first, other, again)
+		}
+	}
+}
+
+// withChecksumOf finds the bits for which build returns a command with the checksum of c.
+func withChecksumOf(c Command, build func(bits uint64) Command) Command {
+	sum := func(c Command) uint64 {
+		var r request
+		r.add(&c)
+		return r.sum
+	}
+	type row struct{ sum, bits uint64 }
+	var basis [65]row // by the length of sum
+	reduce := func(r row) row {
+		for b := basis[bits.Len64(r.sum)]; b.sum != 0; b = basis[bits.Len64(r.sum)] {
+			r = row{r.sum ^ b.sum, r.bits ^ b.bits}
+		}
+		return r
+	}
+	for i := range 64 {
+		r := reduce(row{sum(build(1<<i)) ^ sum(build(0)), 1 << i})
+		basis[bits.Len64(r.sum)] = r
+	}
+	return build(reduce(row{sum: sum(c) ^ sum(build(0))}).bits)
 }
