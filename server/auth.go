@@ -39,7 +39,7 @@ func (c *conn) login(command, name, pass []byte) (errText string) {
 	}, func(wait func(context.Context)) { c.waitFor(0, wait) })
 	switch err {
 	case nil:
-		c.user.Store(u.ID)
+		c.setUser(u.ID)
 		c.authenticate()
 		return ""
 	case ErrTooManyGuesses:

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/acl"
 	"redoubt/fsm"
 	"redoubt/resp"
 )
@@ -29,6 +30,8 @@ type migration struct {
 	timeout   time.Duration // for each request to the target
 	keepsKeys bool          // COPY
 	replaces  bool          // REPLACE
+	// denial returns an error text if the user has lost the right. The target can delay every step.
+	denial func() string
 
 	target   *resp.Client
 	hasMoved bool     // the target has accepted a key
@@ -54,6 +57,13 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 	m, errText := c.parseMigration(args)
 	if errText != "" {
 		return resp.AppendError(dst, errText)
+	}
+	m.denial = func() string {
+		spec := fsm.Lookup(args[0])
+		if d := c.denied(spec, args); d.Reason != acl.Allowed {
+			return fsm.NoPermission(d, spec)
+		}
+		return ""
 	}
 	problems := []string{m.run(), m.refusal}
 	if len(m.changed) > 0 {
@@ -104,6 +114,9 @@ func errorText(replies []byte) string {
 // move moves some keys, in halves if they are too many or too long.
 func (m *migration) move(keys [][]byte) (errText string) {
 	values, fits, errText := m.read(keys)
+	if fits && errText == "" {
+		errText = m.denial() // after the read, the node knows users that are as new as the values
+	}
 	switch {
 	case !fits:
 		if errText = m.move(keys[:len(keys)/2]); errText != "" {
@@ -264,6 +277,9 @@ func (m *migration) receiveOK(sendErr error) (ok bool, errText string) {
 
 // delete deletes each key that has not changed since it was read.
 func (m *migration) delete(accepted []fsm.Watch) (errText string) {
+	if errText = m.denial(); errText != "" {
+		return errText
+	}
 	slices.SortFunc(accepted, func(a, b fsm.Watch) int { return bytes.Compare(a.Key, b.Key) })
 	accepted = slices.CompactFunc(accepted, func(a, b fsm.Watch) bool { return bytes.Equal(a.Key, b.Key) })
 	commands := make([]fsm.Command, len(accepted))

@@ -89,7 +89,7 @@ func (o *outbox) add(m *message) (unflushed bool) {
 	}
 	limits := &o.conn.server.settings.load().Output
 	o.mu.Lock()
-	if o.ended {
+	if o.ended || o.conn.expelled.Load() { // the client can delay the end of its connection
 		o.mu.Unlock()
 		return false
 	}
@@ -158,13 +158,10 @@ func (o *outbox) writeReplies(replies []byte, mayWait int) (kept bool) {
 	o.proto, o.pubsub = o.conn.proto, o.isSubscribed()
 	o.pushReplies(replies)
 	end := o.added
-	joined := o.new
-	o.conn.server.subscribers.join(joined)
+	o.conn.server.subscribers.join(o.new)
+	o.recheckSubscriptions(o.new) // before add can queue a message
 	o.new, o.held = nil, o.isChanged
 	o.mu.Unlock()
-	if len(joined) > 0 {
-		o.recheckSubscriptions(joined)
-	}
 	if o.isChanged {
 		o.conn.server.awaitReports()
 		o.mu.Lock()

@@ -3,6 +3,7 @@ package server
 import (
 	"crypto/sha256"
 	"crypto/subtle"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -49,6 +50,15 @@ func (s *Server) UsersChanged(users *acl.Users) {
 	}
 }
 
+// setUser gives a connection its user. If this user may not have its subscriptions, the connection ends.
+func (c *conn) setUser(id uint64) {
+	if c.user.Store(id); c.outbox != nil {
+		for _, own := range c.outbox.own {
+			c.outbox.recheckSubscriptions(slices.Collect(maps.Values(own)))
+		}
+	}
+}
+
 // isAllowed reports whether a user may have this subscription.
 func (s *subscription) isAllowed(users *acl.Users, u *acl.User) bool {
 	if s.kind == ofMonitor {
@@ -71,7 +81,7 @@ func (s *subscribers) eachOf(visit func(*subscription)) {
 	}
 }
 
-// expel ends a connection after its current commands. Any goroutine may call it.
+// expel ends a connection after its current commands. It gets no more messages. Any goroutine may call it.
 func (c *conn) expel() {
 	c.expelled.Store(true)
 	c.notify(shuttingDown)

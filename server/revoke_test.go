@@ -1,0 +1,81 @@
+package server
+
+import (
+	"strings"
+	"testing"
+)
+
+// revocations take all rights from the user ann.
+var revocations = []string{"ACL DELUSER ann", "ACL SETUSER ann resetkeys resetchannels -@all"}
+
+// loginAnn creates the user ann with all rights, and returns a connection of her.
+func loginAnn(t *testing.T, admin *wire, addr string) *wire {
+	admin.want(t, "ACL SETUSER ann reset on nopass ~* &* +@all", "+OK\r\n")
+	w := dial(t, "tcp", addr)
+	w.do(t, "HELLO 3 AUTH ann x")
+	return w
+}
+
+// A client can delay the end of its connection, here with a MIGRATE to a target that does not answer.
+// Meanwhile it must get nothing that has happened after the loss of its right.
+func TestBusyListenerLosesItsRight(t *testing.T) {
+	in, to := start(t, nil), start(t, nil)
+	admin := dial(t, "tcp", in.addr)
+	for _, revoke := range revocations {
+		for _, command := range []string{"SUBSCRIBE a", "PSUBSCRIBE *", "MONITOR"} {
+			w := loginAnn(t, admin, in.addr)
+			admin.want(t, "SET k v", "+OK\r\n")
+			w.do(t, command)
+			l, listener := link{bytes: 1}, listen(t)
+			l.between = func(step int) {
+				if step == 0 {
+					admin.do(t, revoke, "PUBLISH a secret", "PING")
+				}
+			}
+			w.send(t, "MIGRATE "+strings.Replace(listener.Addr().String(), ":", " ", 1)+" k 0 60000\r\n")
+			l.serve(t, listener, to.addr)
+			if got := w.rest(t); strings.Contains(got, "secret") {
+				t.Errorf("%s, %s: the client got %q", command, revoke, got)
+			}
+		}
+	}
+}
+
+// Subscriptions stay after AUTH only if the new user may have them.
+func TestListenerChangesItsUser(t *testing.T) {
+	in := start(t, nil)
+	admin := dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER bob on nopass &a +ping", "+OK\r\n")
+	for command, stays := range map[string]bool{"SUBSCRIBE a": true, "SUBSCRIBE b": false, "PSUBSCRIBE *": false, "MONITOR": false} {
+		w := loginAnn(t, admin, in.addr)
+		w.do(t, command)
+		w.want(t, "AUTH bob x", "+OK\r\n")
+		w.send(t, "PING\r\n")
+		if _, err := w.readReply(nil); (err == nil) != stays {
+			t.Errorf("%s: %v", command, err)
+		}
+	}
+}
+
+// The target decides how long MIGRATE takes. The user loses the right at each step of it.
+func TestMigrateLosesItsRight(t *testing.T) {
+	in, to := start(t, nil), start(t, nil)
+	admin, target := dial(t, "tcp", in.addr), dial(t, "tcp", to.addr)
+	for _, revoke := range revocations {
+		for at := range 4 { // SELECT, RESTORE and their replies
+			w := loginAnn(t, admin, in.addr)
+			admin.want(t, "SET k old", "+OK\r\n")
+			target.do(t, "DEL k")
+			l := link{bytes: 1 << 20, between: func(step int) {
+				if step == at {
+					admin.do(t, revoke)
+				}
+			}}
+			reply, _ := migrateThrough(t, l, w, to.addr, "k 0 60000")
+			wasSent := target.do(t, "EXISTS k") == ":1\r\n"
+			if kept := admin.do(t, "EXISTS k"); reply[0] != '-' || kept != ":1\r\n" || wasSent != (at >= 2) {
+				t.Errorf("%s at step %d: reply %q, kept %q, sent %v", revoke, at, reply, kept, wasSent)
+			}
+		}
+	}
+}
