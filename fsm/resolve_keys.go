@@ -37,12 +37,9 @@ func (s *Spec) Inner(args [][]byte) (inner *Spec, innerArgs [][]byte) {
 }
 
 func (s *Spec) findKeys(args [][]byte) ([]foundKey, error) {
-	if inner, innerArgs := s.Inner(args); inner != nil {
-		found, err := inner.findKeys(innerArgs)
-		for i := range found {
-			found[i].at += s.inner
-		}
-		return found, err
+	start := 0
+	for inner, innerArgs := s.Inner(args); inner != nil; inner, innerArgs = s.Inner(args) { // a client chooses the depth
+		start, s, args = start+s.inner, inner, innerArgs
 	}
 	var found []foundKey
 	for i := range s.KeySpecs {
@@ -62,7 +59,7 @@ func (s *Spec) findKeys(args [][]byte) ([]foundKey, error) {
 			return nil, errors.New(resp.ErrInvalidArguments)
 		}
 		for at := first; at <= last; at += k.Step {
-			found = append(found, foundKey{at, s.flagsOf(k, args)})
+			found = append(found, foundKey{start + at, s.flagsOf(k, args)})
 		}
 	}
 	return found, nil

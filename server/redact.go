@@ -7,8 +7,8 @@ import (
 	"redoubt/fsm"
 )
 
-// redacted returns the arguments of a command without passwords, for MONITOR and SLOWLOG. The command
-// may be malformed. It does not change args.
+// redacted returns the arguments of a command without passwords, for MONITOR, SLOWLOG and the log. The
+// command may be malformed. It does not change args.
 func (v *Values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
 	hidden := v.secrets(spec, args)
 	if len(hidden) == 0 {
@@ -23,13 +23,39 @@ func (v *Values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
 	return args
 }
 
-// secrets returns the positions of the arguments that may contain passwords.
+// secrets returns the positions of the arguments that may contain passwords, also in a command that is
+// the argument of another one.
 func (v *Values) secrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
-	if inner, innerArgs := spec.Inner(args); inner != nil {
-		for _, i := range v.secrets(inner, innerArgs) {
-			hidden = append(hidden, i+len(args)-len(innerArgs))
+	start := 0
+	for spec != nil && commandAt(spec) > 0 && start+commandAt(spec) < len(args) {
+		start += commandAt(spec)
+		spec, _ = fsm.Resolve(args[start:])
+	}
+	hidden = v.ownSecrets(spec, args[start:])
+	for i := range hidden {
+		hidden[i] += start
+	}
+	return hidden
+}
+
+// commandAt returns the position of the command among the arguments of a command; 0: there is none.
+func commandAt(spec *fsm.Spec) int {
+	switch spec.Name {
+	case "redoubt|once", "acl|dryrun":
+		return 3
+	case "command|getkeys", "command|getkeysandflags":
+		return 2
+	}
+	return 0
+}
+
+// ownSecrets is secrets for a command that contains no other one. spec is nil for a malformed command.
+func (v *Values) ownSecrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
+	if spec == nil {
+		if top := fsm.Lookup(args[0]); top != nil && top.Container() {
+			return positions(2, len(args))
 		}
-		return hidden
+		return positions(1, len(args))
 	}
 	from := len(args)
 	switch spec.Name {
@@ -37,15 +63,11 @@ func (v *Values) secrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
 		from = 1
 	case "acl|setuser", "redoubt|users":
 		from = 2
-	case "acl|dryrun":
-		if asked, _ := fsm.Resolve(args[3:]); asked == nil || asked == spec || len(v.secrets(asked, args[3:])) > 0 {
-			from = 4
-		}
 	case "hello":
 		return secretOptions(args, option{"auth", 2, true}, option{"setname", 1, false})
 	case "migrate":
 		return secretOptions(args, option{"auth", 1, true}, option{"auth2", 2, true})
-	case "config|set":
+	case "config|set", "redoubt|set":
 		if len(args)%2 != 0 { // nobody knows which arguments are names
 			from = 3
 		}
@@ -55,10 +77,14 @@ func (v *Values) secrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
 			}
 		}
 	}
-	for i := from; i < len(args); i++ {
-		hidden = append(hidden, i)
+	return append(hidden, positions(from, len(args))...)
+}
+
+func positions(from, end int) (all []int) {
+	for i := from; i < end; i++ {
+		all = append(all, i)
 	}
-	return hidden
+	return all
 }
 
 // isPublic reports whether a setting exists and is no secret. An unknown name may be a misspelled

@@ -220,3 +220,19 @@ func TestQueuedSelectWithoutTheRight(t *testing.T) {
 		t.Errorf("database 1: %q", got)
 	}
 }
+
+// The log gets ACL DRYRUN without passwords. Its reply must stay the same.
+func TestDryRunInTheLog(t *testing.T) {
+	w := dial(t, "tcp", start(t, nil).addr)
+	w.want(t, "ACL SETUSER ann ~a +migrate +config|set +acl|dryrun +redoubt|once", "+OK\r\n")
+	for _, asked := range []string{
+		"AUTH pw", "AUTH", "NOSUCH pw", "ACL SETUSER bob >pw", "ACL SETUSER", "ACL NOSUCH", "CONFIG SET requirepass pw", "ACL DRYRUN ann AUTH pw",
+		"MIGRATE h 1 a 0 1 AUTH pw", `MIGRATE h 1 "" 0 1 AUTH2 bob pw KEYS a b`, "REDOUBT ONCE 1-a ACL SETUSER bob >pw",
+	} {
+		line := "ACL DRYRUN ann " + asked
+		want := "+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n+OK\r\n" + w.do(t, line)
+		if got := w.do(t, "MULTI", "SET a 1", line, "EXEC"); got != want {
+			t.Errorf("%s: %q, want %q", asked, got, want)
+		}
+	}
+}

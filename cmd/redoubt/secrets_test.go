@@ -66,7 +66,8 @@ func wrapped(line string, id func() string) (all [][][]string) {
 		script = append(script, strings.ReplaceAll(arg, "Secret", "@"))
 	}
 	multi, write, exec := []string{"MULTI"}, []string{"SET", "k", "v"}, []string{"EXEC"}
-	for _, c := range [][]string{args, once(args), once(once(args)), script, once(script)} {
+	dryRun, getKeys := append([]string{"ACL", "DRYRUN", "default"}, args...), append([]string{"COMMAND", "GETKEYS"}, args...)
+	for _, c := range [][]string{args, once(args), once(once(args)), script, once(script), dryRun, once(dryRun), getKeys} {
 		all = append(all, [][]string{c}, [][]string{multi, write, c, exec}, [][]string{multi, once(nil), c, exec})
 	}
 	return all
