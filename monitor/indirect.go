@@ -15,7 +15,7 @@ import (
 // Anybody may listen at the address of a member that is down. So a password in plain text goes only to
 // the seeds, which the user has named. They ask the other members over the link between nodes.
 
-// isSafe reports whether a login at this address reveals no password to a stranger.
+// isSafe reports whether a login at this address reveals no password to an unknown program.
 func (c *Collector) isSafe(addr string) bool {
 	return slices.Contains(c.Seeds, addr) || slices.ContainsFunc(c.Credentials, func(own resp.Credential) bool { return own.TLS.Verifies() }) ||
 		!slices.ContainsFunc(c.Credentials, func(own resp.Credential) bool { return own.Password != "" })

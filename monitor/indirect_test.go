@@ -64,8 +64,8 @@ func (g *guarded) end() {
 	g.hangUp()
 }
 
-// n3 is down, and a stranger listens at its address.
-func TestPasswordGoesToNoStranger(t *testing.T) {
+// n3 is down, and an attacker listens at its address.
+func TestPasswordGoesOnlyToMembers(t *testing.T) {
 	w := three()
 	for _, tt := range []struct {
 		name, others string // the reply of n1; "" = the page of n2
@@ -80,11 +80,11 @@ func TestPasswordGoesToNoStranger(t *testing.T) {
 			page := func(i int) func() string { return func() string { return pageOf(w.node(i), *list.Load()...) } }
 			n1 := listenGuarded(t, page(1), func() string { return or(tt.others, "*2\r\n$2\r\nn2\r\n"+page(2)()) })
 			n2 := listenGuarded(t, page(2), func() string { return "*0\r\n" })
-			stranger := listenGuarded(t, page(3), page(3))
+			attacker := listenGuarded(t, page(3), page(3))
 			list.Store(&[]server.MemberStatus{
 				{ID: "n1", Role: "voter", Addr: n1.addr(), Up: true},
 				{ID: "n2", Role: "voter", Addr: n2.addr(), Up: true},
-				{ID: "n3", Role: "voter", Addr: stranger.addr()},
+				{ID: "n3", Role: "voter", Addr: attacker.addr()},
 			})
 			c := Collector{Seeds: []string{n1.addr()}, Credentials: []resp.Credential{{Password: "secret"}}, Timeout: await.Patience}
 			defer c.Close()
@@ -102,8 +102,8 @@ func TestPasswordGoesToNoStranger(t *testing.T) {
 					t.Fatalf("without the seed: %+v", s)
 				}
 			}
-			if got := stranger.logins.Load(); got != 0 {
-				t.Errorf("the stranger has got the password %d times", got)
+			if got := attacker.logins.Load(); got != 0 {
+				t.Errorf("the attacker has got the password %d times", got)
 			}
 		})
 	}

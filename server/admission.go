@@ -29,16 +29,16 @@ const (
 	// for clients that have not logged in yet.
 	SpareFiles = operatorPlaces + 32
 
-	// A login needs few bytes. Only maxTalkers connections without a login may have a buffer above
-	// talkerBytes, or a TLS handshake above talkerHandshakeBytes. This limits their memory.
-	talkerBytes          = 4 << 10
-	talkerHandshakeBytes = 16 << 10
-	maxTalkers           = 256
+	// A login needs few bytes. Only maxLargeLogins connections without a login may have a buffer above
+	// smallLoginBytes, or a TLS handshake above smallHandshakeBytes. This limits their memory.
+	smallLoginBytes     = 4 << 10
+	smallHandshakeBytes = 16 << 10
+	maxLargeLogins      = 256
 )
 
 // places has the places of all connections.
 type places struct {
-	clients, operators, talkers admit.Pool
+	clients, operators, largeLogins admit.Pool
 }
 
 // maxPlaces limits the connections other than those of operators.
@@ -144,17 +144,17 @@ func (c *conn) noPlace() {
 // needsPlace reports whether the connection has logged in, but is neither client nor operator.
 func (c *conn) needsPlace() bool { return c.authenticated && !c.isClient && c.reserved == nil }
 
-// noteTalker records that a connection without a login has sent many bytes.
-func (c *conn) noteTalker() {
-	if c.talker == nil {
-		c.talker = c.server.places.talkers.Enter(maxTalkers, c.displace)
+// noteLargeLogin records that a connection without a login has sent many bytes.
+func (c *conn) noteLargeLogin() {
+	if c.largeLogin == nil {
+		c.largeLogin = c.server.places.largeLogins.Enter(maxLargeLogins, c.displace)
 	}
 }
 
 func (c *conn) leavePlaces() {
 	c.ordinary.Leave()
 	c.reserved.Leave()
-	c.talker.Leave()
+	c.largeLogin.Leave()
 }
 
 // freedFiles is how many connections one call of CannotOpen closes.
@@ -199,10 +199,11 @@ func (s *Server) Refused(reason string, client net.Addr) {
 	s.warnRarely(text, "event", "refused", "reason", reason, "client", client.String(), "maxclients", s.settings.load().MaxClients)
 }
 
-// rareWarning is the state of a warning that strangers can cause at will.
+// rareWarning is the state of a warning that anybody can cause without a login.
 type rareWarning struct{ nextUnix, count atomic.Int64 }
 
-// warnRarely logs a text at most once a minute, with the number of times since its last line.
+// warnRarely logs a text at most once a minute, with the number of times since its last line. The text
+// must be a constant.
 func (s *Server) warnRarely(text string, args ...any) {
 	stored, _ := s.warnings.LoadOrStore(text, &rareWarning{})
 	w := stored.(*rareWarning)

@@ -42,22 +42,22 @@ func TestAllClientsComeAtOnce(t *testing.T) {
 	}
 }
 
-func TestIdleStrangersKeepNobodyOut(t *testing.T) {
+func TestIdleConnectionsKeepNobodyOut(t *testing.T) {
 	in := startLimited(t, "secret", 20, 20)
 	known := dial(t, "tcp", in.addr)
 	known.want(t, "AUTH secret", "+OK\r\n")
 	reset := dial(t, "tcp", in.addr)
 	reset.do(t, "AUTH secret", "RESET")
-	strangers := dialMany(t, in.addr, 100)
+	idle := dialMany(t, in.addr, 100)
 	dial(t, "tcp", in.addr).want(t, "AUTH secret", "+OK\r\n")
 	known.want(t, "PING", "+PONG\r\n")
-	for _, w := range append(strangers[:62:62], reset) {
+	for _, w := range append(idle[:62:62], reset) {
 		w.closed(t)
 	}
-	for _, w := range strangers[62:] {
+	for _, w := range idle[62:] {
 		w.want(t, "PING", "-"+resp.ErrNoAuth+"\r\n")
 	}
-	for _, w := range append(strangers, known) {
+	for _, w := range append(idle, known) {
 		w.Close()
 	}
 	in.shutDownForLog(t, "the places for connections without a login")
@@ -74,8 +74,8 @@ func (in *instance) shutDownForLog(t *testing.T, text string) {
 	}
 }
 
-// Few strangers may have large buffers, in a command or in a TLS handshake.
-func TestMemoryOfStrangersIsBounded(t *testing.T) {
+// Few connections without a login may have large buffers, in a command or in a TLS handshake.
+func TestMemoryWithoutALoginIsBounded(t *testing.T) {
 	record := "\x16\x03\x01\x40\x00" + "\x01\x00\xff\x00" + strings.Repeat("x", 16<<10-4)
 	for name, sent := range map[string]string{"command": "*2\r\n$16000\r\n" + strings.Repeat("x", 9000), "handshake": record + "\x16"} {
 		t.Run(name, func(t *testing.T) {
@@ -85,10 +85,10 @@ func TestMemoryOfStrangersIsBounded(t *testing.T) {
 				addr = listenTLS(t, in, secure.No).addr
 			}
 			silent := dial(t, "tcp", in.addr)
-			for _, w := range dialMany(t, addr, maxTalkers+10) {
+			for _, w := range dialMany(t, addr, maxLargeLogins+10) {
 				w.send(t, sent)
 			}
-			awaitStats(t, in, "ten are closed", func(st Stats) bool { return st.Rejected == 10 && st.Connected == maxTalkers+1 })
+			awaitStats(t, in, "ten are closed", func(st Stats) bool { return st.Rejected == 10 && st.Connected == maxLargeLogins+1 })
 			silent.want(t, "AUTH secret", "+OK\r\n")
 		})
 	}
@@ -143,7 +143,7 @@ func TestMaxClientsFitsTheOpenFiles(t *testing.T) {
 	w.want(t, "CONFIG SET maxclients 10 requirepass secret", "+OK\r\n")
 	const places = 10 + SpareFiles - operatorPlaces
 	dialMany(t, in.addr, 100)
-	awaitStats(t, in, "strangers leave files for the node", func(st Stats) bool { return st.Connections == 101 && st.Connected == places })
+	awaitStats(t, in, "idle connections leave files for the node", func(st Stats) bool { return st.Connections == 101 && st.Connected == places })
 }
 
 func TestConnectionsAreClosedForAFile(t *testing.T) {

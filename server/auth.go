@@ -59,8 +59,8 @@ func (c *conn) authenticate() {
 		return
 	}
 	c.authenticated, c.waitsSince = true, time.Now()
-	c.talker.Leave()
-	c.talker = nil
+	c.largeLogin.Leave()
+	c.largeLogin = nil
 	if c.reserved == nil {
 		c.becomeClient()
 	}

@@ -178,7 +178,7 @@ func TestReportsThatDoNotFit(t *testing.T) {
 		{report("n2", 8, 3, ofChannel, 4), unknownSeries, 3},
 		{report("n2", 7, 3, ofMonitor, 4), "refused", 3},
 		{report("n1", 7, 0, ofChannel, 4), "refused", 3},
-		{report("stranger", 7, 0, ofChannel, 4), "refused", 3},
+		{report("unknown", 7, 0, ofChannel, 4), "refused", 3},
 		{report("n2", 8, 0, ofPattern, 1), "", 0},
 	} {
 		answer, ok := in.takeReport(step.body)

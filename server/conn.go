@@ -76,10 +76,10 @@ type conn struct {
 	deadlineSet   bool   // there is a read deadline
 
 	// See admission.go. A connection has either an ordinary or a reserved place.
-	ordinary, reserved, talker *admit.Place
-	isClient                   bool      // it counts for maxclients
-	waitsSince                 time.Time // for a login, or after it for a place
-	unauthBytes                int       // bytes of replies before AUTH
+	ordinary, reserved, largeLogin *admit.Place
+	isClient                       bool      // it counts for maxclients
+	waitsSince                     time.Time // for a login, or after it for a place
+	unauthBytes                    int       // bytes of replies before AUTH
 
 	dead  chan struct{} // closed by kill
 	kills sync.Once
@@ -226,7 +226,7 @@ func (c *conn) readFailed(err error) {
 		c.reply(reply)
 		c.write()
 	case errors.As(err, &foreign):
-		c.server.log.Warn("possible security attack: request of another protocol", "event", "protocol",
+		c.server.warnRarely("possible security attack: request of another protocol", "event", "protocol",
 			"client", c.nc.RemoteAddr().String(), "line", foreign.Line)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, errShuttingDown):
 	default:
@@ -417,8 +417,8 @@ var errShuttingDown = errors.New("server: shutting down")
 
 func (s socket) Read(p []byte) (int, error) {
 	c := s.c
-	if !c.authenticated && c.guard.BufferBytes() > talkerBytes {
-		c.noteTalker()
+	if !c.authenticated && c.guard.BufferBytes() > smallLoginBytes {
+		c.noteLargeLogin()
 	}
 	if c.parked {
 		return c.read(p) // park has set the deadline

@@ -33,8 +33,8 @@ func (c *conn) handshake() bool {
 		return false
 	}
 	nc.Progress = func(bytes int) {
-		if bytes > talkerHandshakeBytes {
-			c.noteTalker()
+		if bytes > smallHandshakeBytes {
+			c.noteLargeLogin()
 		}
 	}
 	if err := nc.Handshake(); err != nil {
@@ -60,7 +60,7 @@ func (c *conn) handshakeFailed(err error) {
 	}
 	c.server.stats.rejected.Add(1)
 	c.server.metrics.RejectedConnections(metrics.RejectedTLS).Inc()
-	c.server.log.Warn("TLS handshake failed", "event", "tls", "client", c.nc.RemoteAddr().String(), "err", err)
+	c.server.warnRarely("TLS handshake failed", "event", "tls", "client", c.nc.RemoteAddr().String(), "err", err)
 }
 
 // useCertificate gives the connection the user that its certificate names, as soon as this node knows

@@ -100,7 +100,7 @@ func (c *cluster) ask(others bool) clusterPage {
 			match[m.ID] = max(match[m.ID], m.Match)
 		}
 		a.Page.Members = nil // the rows below have this information
-		hideFromStrangers(c.config.Server, a.Page)
+		publicStatus(c.config.Server, a.Page)
 	}
 
 	now := time.Now()
@@ -151,8 +151,8 @@ func (m *member) fill(row *clusterMember, answer *server.MemberPage, now time.Ti
 	}
 }
 
-// hideFromStrangers prepares a status page for this port, which shows it without a password.
-func hideFromStrangers(s *server.Server, page *server.StatusPage) *server.StatusPage {
+// publicStatus prepares a status page for this port, which shows it without a password.
+func publicStatus(s *server.Server, page *server.StatusPage) *server.StatusPage {
 	if s.NeedsPassword() {
 		page.WithoutIncarnations()
 	}

@@ -10,33 +10,33 @@ import (
 	"redoubt/server"
 )
 
-// A stranger listens at the address of a member that is down.
-func TestStrangerIsNeverDialled(t *testing.T) {
-	stranger, err := net.Listen("tcp", "127.0.0.1:0")
+// An attacker listens at the address of a member that is down.
+func TestAddressOfAMemberIsNeverDialled(t *testing.T) {
+	attacker, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer stranger.Close()
+	defer attacker.Close()
 	p := start(t, options{
-		absent: 1, absentAddr: stranger.Addr().String(),
+		absent: 1, absentAddr: attacker.Addr().String(),
 		values: func(v *server.Values) { v.RequirePass = "secret" }, config: func(c *Config) { c.Token = "token" },
 	})
 	p.run([]step{
 		{request: "GET /v1/cluster", code: 200, want: `~"answers": "no"`},
 		{request: `POST /v1/actions/snapshot {"node":"n2"}`, headers: []string{"Redoubt-Action: snapshot", "Authorization: Bearer token"}, code: 503, want: "~UNREACHABLE"},
 	})
-	own, err := net.Dial("tcp", stranger.Addr().String())
+	own, err := net.Dial("tcp", attacker.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer own.Close()
-	first, err := stranger.Accept()
+	first, err := attacker.Accept()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer first.Close()
 	if first.RemoteAddr().String() != own.LocalAddr().String() {
-		t.Error("the node has connected to the stranger")
+		t.Error("the node has connected to the attacker")
 	}
 }
 

@@ -57,7 +57,7 @@ const (
 	slowPut = "PUT /v1/keys/k HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer geheim\r\nContent-Length: 1\r\n\r\n"
 )
 
-func TestStrangersDoNotSilenceProbes(t *testing.T) {
+func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
 	for name, sent := range map[string]string{
 		"nothing": "", "half a header": "GET /livez HT", "a request": probe,
 		"no body": "GET /livez HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n",

@@ -23,7 +23,7 @@ func (s *Server) addHealth(mux *http.ServeMux) {
 		ready(w, s.config.Ready(), r.URL.Query().Has("verbose"))
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, http.StatusOK, hideFromStrangers(s.config.Server, s.config.Server.StatusPage()))
+		writeJSON(w, http.StatusOK, publicStatus(s.config.Server, s.config.Server.StatusPage()))
 	})
 	if s.config.Pprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)

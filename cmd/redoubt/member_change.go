@@ -80,7 +80,7 @@ func (m *memberCommand) change(ctx context.Context) error {
 }
 
 // learn records the cluster and the addresses of its members, because the node at --addr may be the one
-// that leaves. Members without a connection are left out: a stranger may listen at their addresses.
+// that leaves. Members without a connection are left out: anybody may listen at their addresses.
 func (m *memberCommand) learn(page *server.StatusPage) {
 	if !slices.ContainsFunc(page.Members, func(s server.MemberStatus) bool { return s.Up }) {
 		return // the node is loading

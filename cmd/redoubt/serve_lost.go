@@ -139,7 +139,7 @@ func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
 	return monitor.Ask(m.Addr, c.credentials(), c.CommandTimeout)
 }
 
-// prove returns an error if the password must not go to addr. A stranger may listen at the address of a
+// prove returns an error if the password must not go to addr. Anybody may listen at the address of a
 // member of --cluster, so the member first proves itself at its port for nodes.
 func (j *joiner) prove(addr string) error {
 	c := j.config

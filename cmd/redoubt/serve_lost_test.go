@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// A node without data asks the members of --cluster. A stranger has both ports of one of them.
-func TestNodeWithoutDataTellsNoStrangerThePassword(t *testing.T) {
-	stranger, err := net.Listen("tcp", "127.0.0.1:0")
+// A node without data asks the members of --cluster. An attacker has both ports of one of them.
+func TestNodeWithoutDataSendsThePasswordOnlyToMembers(t *testing.T) {
+	attacker, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -19,7 +19,7 @@ func TestNodeWithoutDataTellsNoStrangerThePassword(t *testing.T) {
 	go func() {
 		var all strings.Builder
 		for {
-			conn, err := stranger.Accept()
+			conn, err := attacker.Accept()
 			if err != nil {
 				heard <- all.String()
 				return
@@ -29,7 +29,7 @@ func TestNodeWithoutDataTellsNoStrangerThePassword(t *testing.T) {
 			conn.Close()
 		}
 	}()
-	at := stranger.Addr().String()
+	at := attacker.Addr().String()
 	c, err := loadConfig([]string{
 		"--id", "n1", "--data-dir", t.TempDir(), "--requirepass", "Strong", "--lost-data", "replace", "--cluster", "n1=127.0.0.1:1,n2=127.0.0.1:2",
 	}, nil)
@@ -44,8 +44,8 @@ func TestNodeWithoutDataTellsNoStrangerThePassword(t *testing.T) {
 	if text := fmt.Sprint(errStatus, errJoin); strings.Count(text, "no proof") != 2 {
 		t.Errorf("errors: %s", text)
 	}
-	stranger.Close()
+	attacker.Close()
 	if text := <-heard; strings.Contains(text, "Strong") {
-		t.Errorf("the stranger has read %q", text)
+		t.Errorf("the attacker has read %q", text)
 	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -200,6 +201,34 @@ func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 	close(stop)
 	if err := <-failed; err != nil {
 		t.Errorf("a client failed: %v", err)
+	}
+}
+
+func TestWrongProtocolsDoNotFloodTheLog(t *testing.T) {
+	a := newTestAuthority(t)
+	c := newCluster(t, 1, append(settingsOf(secure.Optional, a.node), "--tls-http", secure.Optional)...)
+	c.startAll()
+	n := c.nodes[0]
+	const requests = 50
+	for range requests {
+		for _, addr := range []string{n.addr, n.web} {
+			for _, request := range []string{"POST / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", "\x16\x03\x01\x00\x01\x00rubbish"} {
+				conn, err := net.Dial("tcp", addr)
+				if err != nil {
+					t.Fatal(err)
+				}
+				_, _ = io.WriteString(conn, request)
+				_ = conn.(*net.TCPConn).CloseWrite()
+				_, _ = io.Copy(io.Discard, conn)
+				conn.Close()
+			}
+		}
+	}
+	n.signal(syscall.SIGTERM)
+	c.awaitExit(n)
+	log := readFile(t, n.log)
+	if !strings.Contains(log, "another protocol") || !strings.Contains(log, "TLS handshake failed") || strings.Count(log, `"WARN"`) >= requests/2 {
+		t.Errorf("each kind should be in the log once a minute: %s", log)
 	}
 }
 
