@@ -7,6 +7,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"redoubt/peer"
 	"redoubt/raft"
@@ -19,7 +20,7 @@ func TestOutcomesOfActions(t *testing.T) {
 	start(t, options{}).run([]step{
 		{request: "POST /v1/actions/transfer", headers: []string{transfer}, code: 409, want: `~"executed":"no"`},
 	})
-	start(t, options{absent: 1}).run([]step{
+	start(t, options{absent: 1, timeout: 50 * time.Millisecond}).run([]step{
 		{request: "POST /v1/actions/transfer", headers: []string{transfer}, code: 503, want: `~"executed":"no"`},
 		{request: `POST /v1/actions/snapshot {"node":"n2"}`, headers: []string{snapshot}, code: 503, want: `~"executed":"no"`},
 	})

@@ -327,19 +327,21 @@ func TestStopWithoutMajority(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer waiting.Close()
+	exchange := func(request, reply string) {
+		if _, err := io.WriteString(waiting, request); err != nil {
+			t.Fatal(err)
+		}
+		got := make([]byte, len(reply))
+		if _, err := io.ReadFull(waiting, got); err != nil || string(got) != reply {
+			t.Fatalf("%q, %v", got, err)
+		}
+	}
+	exchange("CLIENT PAUSE 3600000 WRITE\r\n", "+OK\r\n") // it needs a leader
 	for _, other := range c.nodes[1:] {
 		other.signal(syscall.SIGSTOP)
 	}
 	// The node has read the write when it replies to the PING before it.
-	for _, exchange := range [][2]string{{"CLIENT PAUSE 3600000 WRITE\r\n", "+OK\r\n"}, {"PING\r\nSET a 1\r\n", "+PONG\r\n"}} {
-		if _, err := io.WriteString(waiting, exchange[0]); err != nil {
-			t.Fatal(err)
-		}
-		got := make([]byte, len(exchange[1]))
-		if _, err := io.ReadFull(waiting, got); err != nil || string(got) != exchange[1] {
-			t.Fatalf("%q, %v", got, err)
-		}
-	}
+	exchange("PING\r\nSET a 1\r\n", "+PONG\r\n")
 	n.signal(syscall.SIGTERM)
 	if code := c.awaitExit(n); code != exitOK {
 		t.Errorf("exit code %d after SIGTERM", code)
