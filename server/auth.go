@@ -54,6 +54,14 @@ func (s *Server) judgePassword(from net.Addr, name, pass []byte, confirm func() 
 	return s.judge(from, secret{user: string(name), text: string(pass)}, s.userWith(name, pass) != nil, confirm, await)
 }
 
+// expectsLogin reports whether a queued login will succeed. The client learns the result, so this counts
+// as a guess.
+func (c *conn) expectsLogin(name, pass []byte) bool {
+	g := c.server.guesses
+	a := g.attempt(c.nc.RemoteAddr(), secret{user: string(name), text: string(pass)}, c.server.userWith(name, pass) != nil)
+	return g.tryNow(a) && a.right
+}
+
 func (c *conn) authenticate() {
 	if c.authenticated {
 		return

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -147,5 +148,23 @@ func TestLoginsWaitForTheirTurn(t *testing.T) {
 		if got := w.rest(t); got != "-"+resp.ErrTooManyGuesses+"\r\n" {
 			t.Errorf("%s: %q", login, got)
 		}
+	}
+}
+
+// In a transaction, HELLO changes the protocol of the later replies. This must not reveal the result of
+// a login that has no turn.
+func TestNoGuessingInATransaction(t *testing.T) {
+	in := start(t, nil)
+	w := dial(t, "tcp", in.addr)
+	w.want(t, "ACL SETUSER ann on >right ~* +@all", "+OK\r\n")
+	transaction := []string{"MULTI", "HELLO 3 AUTH ann right", "GET missing", "EXEC"}
+	if got := dial(t, "tcp", in.addr).do(t, transaction...); !strings.HasSuffix(got, "_\r\n") {
+		t.Errorf("with a turn: %q", got)
+	}
+	in.guesses.mu.Lock()
+	in.guesses.get(addrOf(w.LocalAddr())).guessed = time.Now().Add(time.Hour)
+	in.guesses.mu.Unlock()
+	if got := w.do(t, transaction...); !strings.HasSuffix(got, resp.ErrTooManyGuesses+"\r\n$-1\r\n") {
+		t.Errorf("without a turn: %q", got)
 	}
 }

@@ -180,7 +180,7 @@ func (c *conn) transactionCommands(t *transaction) []fsm.Command {
 			}
 		case "hello":
 			h, errText := parseHello(q.args, proto)
-			if errText == "" && (h.user == nil || c.server.userWith(h.user, h.pass) != nil) {
+			if errText == "" && (h.user == nil || c.expectsLogin(h.user, h.pass)) {
 				proto = h.proto
 			}
 		}
