@@ -23,9 +23,9 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 	}
 	switch {
 	case isWord(args[2], "state") && len(args) == 3:
-		return c.backupState(dst, replica.ReadsLinearizable)
+		return c.backupState(dst, args, replica.ReadsLinearizable)
 	case isWord(args[2], "state") && len(args) == 4 && isWord(args[3], "local"):
-		return c.backupState(dst, replica.ReadsLocal)
+		return c.backupState(dst, args, replica.ReadsLocal)
 	case isWord(args[2], "history") && len(args) == 3:
 		return resp.AppendBulkString(dst, c.server.node.History())
 	case isWord(args[2], "done") && len(args) == 3:
@@ -44,12 +44,12 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 // backupState sends a line with the cluster's id, the number of databases, the index of the newest
 // entry in the state, the log's time in ms and the state's hash. Then comes a snapshot file, up to a
 // mark as in SYNC.
-func (c *conn) backupState(dst []byte, reads replica.Consistency) []byte {
+func (c *conn) backupState(dst []byte, args [][]byte, reads replica.Consistency) []byte {
 	head := func(b *replica.Batch, state *fsm.Store) string {
 		return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n", c.server.node.Recent().ClusterID, c.server.settings.load().Databases,
 			b.Index, state.Date(), state.Hash())
 	}
-	return c.sendFile(dst, reads, head, func(b *replica.Batch, state *fsm.Store, send fileWriter) error {
+	return c.sendFile(dst, args, reads, head, func(b *replica.Batch, state *fsm.Store, send fileWriter) error {
 		return replica.WriteState(send, b, state)
 	})
 }

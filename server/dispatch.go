@@ -213,7 +213,7 @@ func (c *conn) noteScripts() {
 func (c *conn) answer(cmd *command, args [][]byte) {
 	monitored := c.server.isMonitored()
 	if cmd.barrier || monitored || strings.HasSuffix(cmd.name, "watch") && c.watch.pending {
-		if c.flush(); c.closing {
+		if c.flush(); c.closing || !c.mayRun(cmd, args) { // the batch may take long, or change the user
 			return
 		}
 		c.readClock()

@@ -3,6 +3,8 @@ package server
 import (
 	"strings"
 	"testing"
+
+	"redoubt/await"
 )
 
 // revocations take all rights from the user ann.
@@ -76,6 +78,51 @@ func TestMigrateLosesItsRight(t *testing.T) {
 			if kept := admin.do(t, "EXISTS k"); reply[0] != '-' || kept != ":1\r\n" || wasSent != (at >= 2) {
 				t.Errorf("%s at step %d: reply %q, kept %q, sent %v", revoke, at, reply, kept, wasSent)
 			}
+		}
+	}
+}
+
+// A client delays the state of SYNC, because it does not read an earlier reply.
+func TestStateAfterTheRightIsLost(t *testing.T) {
+	in := start(t, nil)
+	admin := dial(t, "tcp", in.addr)
+	admin.do(t, "SETRANGE long 16000000 x")
+	for _, revoke := range revocations {
+		for _, command := range []string{"SYNC", "REDOUBT BACKUP STATE"} {
+			w := loginAnn(t, admin, in.addr)
+			admin.do(t, "DEL k")
+			w.send(t, "REPLCONF capa eof\r\nGET long\r\n"+command+"\r\n")
+			awaitSyncs := func(done func(syncs, clients int) bool) {
+				await.Until(t, command, func() bool { return done(int(in.syncs.Load()), len(in.connections())) })
+			}
+			awaitSyncs(func(syncs, clients int) bool { return syncs == 1 || clients == 1 })
+			admin.do(t, revoke, "SET k secret")
+			if strings.Contains(w.rest(t), "secret") {
+				t.Errorf("%s, %s: the client got a later value", command, revoke)
+			}
+			w.Close()
+			awaitSyncs(func(syncs, clients int) bool { return syncs == 0 && clients == 1 })
+		}
+	}
+}
+
+// The node checks some commands itself. It must know the changes of the same pipeline.
+func TestRightsChangeWithinAPipeline(t *testing.T) {
+	in := start(t, nil)
+	w := loginAnn(t, dial(t, "tcp", in.addr), in.addr)
+	for _, tt := range []struct{ pipeline, last string }{
+		{"ACL SETUSER ann -config,CONFIG SET timeout 0", "-NOPERM"},
+		{"ACL SETUSER ann +config,CONFIG SET timeout 0", "+OK"},
+		{"ACL SETUSER ann resetkeys,MIGRATE localhost 1 a 0 1", "-NOPERM"},
+		{"ACL SETUSER ann ~a,MULTI,SET a 1,EXEC", "*1"},
+	} {
+		w.send(t, strings.ReplaceAll(tt.pipeline+",", ",", "\r\n"))
+		var got string
+		for range strings.SplitSeq(tt.pipeline, ",") {
+			got = w.reply(t)
+		}
+		if !strings.HasPrefix(got, tt.last) {
+			t.Errorf("%s: %q", tt.pipeline, got)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		}
 		return ""
 	}
-	return c.sendFile(dst, replica.ReadsAsConfigured, head, func(_ *replica.Batch, state *fsm.Store, send fileWriter) error {
+	return c.sendFile(dst, args, replica.ReadsAsConfigured, head, func(_ *replica.Batch, state *fsm.Store, send fileWriter) error {
 		return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
 			_, err := send.Write(piece)
 			return err
@@ -80,8 +80,8 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 
 // sendFile sends the text of head, a line with a random mark, the file that write creates from one
 // state of the data, and the mark again. The mark shows the client where the file ends. Then the
-// connection closes.
-func (c *conn) sendFile(dst []byte, reads replica.Consistency, head func(*replica.Batch, *fsm.Store) string,
+// connection closes. args is the client's command.
+func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, head func(*replica.Batch, *fsm.Store) string,
 	write func(*replica.Batch, *fsm.Store, fileWriter) error) []byte {
 	if c.outbox != nil && !c.outbox.onlyReplies {
 		return resp.AppendError(dst, resp.ErrSyncMessages)
@@ -96,6 +96,11 @@ func (c *conn) sendFile(dst []byte, reads replica.Consistency, head func(*replic
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
 	b.View = func(state *fsm.Store) {
 		c.closing = true // in any case, because the client could not tell a reply from the file
+		// The client may have delayed the state until its right was gone.
+		if !c.readsAllKeys(args) {
+			c.send(resp.AppendError(nil, resp.ErrNoPermChanges))
+			return
+		}
 		if !c.send([]byte(head(b, state) + "$EOF:" + mark + "\r\n")) {
 			return
 		}

@@ -159,6 +159,9 @@ func (c *conn) mayRun(cmd *command, args [][]byte) bool {
 	switch {
 	case d.Reason == acl.Allowed:
 		return true
+	case len(c.batch.Commands) > 0: // an earlier command of the pipeline may give the right
+		c.flush()
+		return !c.closing && c.mayRun(cmd, args)
 	case users == c.server.starting: // the real users may give the right
 		c.reject(cmd, resp.ErrLoading)
 		return false
