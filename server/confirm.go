@@ -145,7 +145,7 @@ func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
 			return false
 		}
 	}
-	if p != nil && !p.holds(c.server.users.Load()) {
+	if p != nil && (!p.holds(c.server.users.Load()) || waits && c.server.MayUse(c.user.Load(), c.db) != nil) {
 		c.reject(cmd, resp.ErrNoAuth)
 		c.closing = true
 		return false

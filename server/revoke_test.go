@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/resp"
 )
 
 // revocations take all rights from the user ann.
@@ -124,5 +125,36 @@ func TestRightsChangeWithinAPipeline(t *testing.T) {
 		if !strings.HasPrefix(got, tt.last) {
 			t.Errorf("%s: %q", tt.pipeline, got)
 		}
+	}
+}
+
+// Another node has confirmed a new right, and this one does not know it yet.
+func TestNewRightOnANodeThatIsBehind(t *testing.T) {
+	p := startParted(t, "Strong")
+	for _, calls := range [][]string{{"CONFIG GET timeout"}, {"SELECT 1"}, {"SUBSCRIBE a"}, {"MULTI", "SET a 1"}} {
+		w := dial(t, "tcp", p.addr)
+		p.set("eve", "-@all +multi")
+		w.want(t, "AUTH eve e", "+OK\r\n")
+		news := func() { p.set("eve", "+@all") }
+		p.node.news.Store(&news)
+		if got := w.do(t, calls...); strings.Contains(got, "-NOPERM") {
+			t.Errorf("%q: %q", calls, got)
+		}
+		p.node.news.Store(nil)
+	}
+}
+
+// A node without a leader accepts SELECT with the users that it knows. This must not outlive them.
+func TestDatabaseIsCheckedAgain(t *testing.T) {
+	for rules, want := range map[string]string{"-select +select|0": "-" + resp.ErrNoAuth + "\r\n", "-select +select|1": "$-1\r\n"} {
+		p := startParted(t, "Strong")
+		p.node.cut(true)
+		w := dial(t, "tcp", p.addr)
+		w.want(t, "AUTH eve e", "+OK\r\n")
+		w.want(t, "SELECT 1", "+OK\r\n")
+		news := func() { p.set("eve", rules) }
+		p.node.news.Store(&news)
+		p.node.cut(false)
+		w.want(t, "GET a", want)
 	}
 }

@@ -154,14 +154,19 @@ func (v *values) accepts(password []byte) bool {
 // mayRun checks the right to a session command. If it returns false, the client already has the
 // error.
 func (c *conn) mayRun(cmd *command, args [][]byte) bool {
+	if c.denied(cmd.spec, args).Reason == acl.Allowed {
+		return true
+	}
+	// The right may come from an earlier command of the pipeline, or from a change on another node.
+	if c.flush(); c.closing {
+		return false
+	}
+	c.server.confirmsNow()
 	users := c.server.users.Load()
 	d := fsm.Denied(users, c.user.Load(), cmd.spec, args)
 	switch {
 	case d.Reason == acl.Allowed:
 		return true
-	case len(c.batch.Commands) > 0: // an earlier command of the pipeline may give the right
-		c.flush()
-		return !c.closing && c.mayRun(cmd, args)
 	case users == c.server.starting: // the real users may give the right
 		c.reject(cmd, resp.ErrLoading)
 		return false
