@@ -93,6 +93,7 @@ type conn struct {
 
 	wanted   atomic.Bool // see wantOutbox; set while mu is held
 	expelled atomic.Bool // see expel
+	bcast    atomic.Bool // it uses CLIENT TRACKING with BCAST
 }
 
 func newConn(s *Server, nc net.Conn, v *values) *conn {

@@ -158,3 +158,23 @@ func TestDatabaseIsCheckedAgain(t *testing.T) {
 		w.want(t, "GET a", want)
 	}
 }
+
+// BCAST shows the names of all changed keys. It ends with the right to CLIENT TRACKING, as MONITOR does.
+func TestBroadcastLosesItsRight(t *testing.T) {
+	in := start(t, nil)
+	admin := dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER bob on nopass +ping", "+OK\r\n")
+	for _, tt := range []struct {
+		own, ofAdmin string
+		stays        bool
+	}{{"PING", "ACL SETUSER ann -get", true}, {"PING", "ACL SETUSER ann -client|tracking", false}, {"AUTH bob x", "PING", false}} {
+		w := loginAnn(t, admin, in.addr)
+		w.want(t, "CLIENT TRACKING ON BCAST", "+OK\r\n")
+		w.do(t, tt.own)
+		admin.do(t, tt.ofAdmin, "SET secret 1")
+		if got, _ := w.readReply(nil); strings.Contains(string(got), "secret") != tt.stays {
+			t.Errorf("%+v: %q", tt, got)
+		}
+		w.Close()
+	}
+}

@@ -50,6 +50,8 @@ func clientTracking(c *conn, args [][]byte, dst []byte) []byte {
 	if c.tracker == nil {
 		c.tracker = &tracker{id: c.id, outbox: c.openOutbox(), inFlight: true}
 	}
+	c.bcast.Store(o.bcast)
+	c.recheckBcast()
 	c.server.tracking.join(c.tracker, o, prefixes)
 	if c.inExec { // earlier reads of the transaction were not recorded
 		c.server.tracking.invalidateAll(c.tracker)
@@ -145,6 +147,15 @@ func (c *conn) endTracking() {
 	if c.tracker != nil {
 		c.server.tracking.leave(c.tracker)
 		c.tracker, c.caching = nil, false
+		c.bcast.Store(false)
+	}
+}
+
+// recheckBcast ends a connection that gets the names of all changed keys, if its user may not ask for
+// them. Any goroutine may call it.
+func (c *conn) recheckBcast() {
+	if c.bcast.Load() && c.server.May(c.user.Load(), "CLIENT", "TRACKING", "ON") != nil {
+		c.expel()
 	}
 }
 

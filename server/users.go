@@ -34,11 +34,12 @@ func (s *Server) UsersChanged(users *acl.Users) {
 			changed[u.ID] = now
 		}
 	}
-	if deleted {
+	if deleted || len(changed) > 0 {
 		for _, c := range s.connections() {
 			if users.ByID(c.user.Load()) == nil {
 				c.expel()
 			}
+			c.recheckBcast()
 		}
 	}
 	if len(changed) > 0 {
@@ -53,6 +54,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 // setUser gives a connection its user. If this user may not have its subscriptions, the connection ends.
 func (c *conn) setUser(id uint64) {
 	if c.user.Store(id); c.outbox != nil {
+		c.recheckBcast()
 		for _, own := range c.outbox.own {
 			c.outbox.recheckSubscriptions(slices.Collect(maps.Values(own)))
 		}
