@@ -26,6 +26,8 @@ func parseFile(path, text string) ([]assignment, error) {
 		}
 		name := strings.ToLower(words[0])
 		switch _, ok := new(config.Settings).Row(name); {
+		case strings.ContainsAny(name, "=:"): // the value may be a secret
+			return nil, fmt.Errorf("%s: %s: write a space between name and value", where, name[:strings.IndexAny(name, "=:")])
 		case !ok:
 			return nil, fmt.Errorf("%s: %s: no such setting%s", where, words[0], suggestion(name))
 		case name == "config":

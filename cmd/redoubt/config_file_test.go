@@ -14,6 +14,8 @@ func TestFile(t *testing.T) {
 		{`requirepass 'it\'s'`, ""},
 		{`http-addr ""`, ""},
 		{"client-output-buffer-limit \"normal 1mb 0 0\"", ""},
+		{"requirepass=secret", ":1: requirepass: write a space between name and value"},
+		{"requirepass:secret", ":1: requirepass: write a space between name and value"},
 		{"maxclient 10", ":1: maxclient: no such setting; did you mean maxclients?"},
 		{"id n1\nid n2", ":2: id is already set in line 1"},
 		{"id", ":1: id takes one value, not 0"},

@@ -8,8 +8,8 @@ import (
 	"redoubt/config"
 )
 
-// urlPassword matches a URL with a password.
-var urlPassword = regexp.MustCompile(`://[^:/]*:(.*)@`)
+// urlPassword matches a URL with a password. As in redis-cli, the user and the colon may be missing.
+var urlPassword = regexp.MustCompile(`://(?:[^:/@]*:)?(.*)@`)
 
 // hideSecrets returns a copy of the arguments of the process, and overwrites the secrets in the
 // original. That is the memory that ps and /debug/pprof/cmdline show. args must be a part of os.Args.
