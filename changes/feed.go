@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/wal"
 )
 
 // Config says where a feed is and how much it keeps.
@@ -14,6 +15,8 @@ type Config struct {
 	Dir       string // used by the feed only
 	Retention Retention
 	Log       *slog.Logger
+	// Short is optional. The feed calls it before it waits for a descriptor, as wal.Patient does.
+	Short func(error)
 }
 
 // Retention limits the size and the age of a feed. Zero means no limit. The feed deletes whole files
@@ -36,6 +39,10 @@ const (
 	gatherPause = 20 * time.Millisecond
 	// retryPause is the time between two attempts after a failed write.
 	retryPause = 10 * time.Second
+	// shortagePause is the time between two attempts to get a descriptor.
+	shortagePause = 20 * time.Millisecond
+	// maxReading limits the files that readers have open.
+	maxReading = 8
 )
 
 // Feed keeps the changes of keys on this node. The goroutine that applies the log adds changes.
@@ -48,6 +55,7 @@ type Feed struct {
 	retryPause   time.Duration
 	closing      chan struct{} // closed by Close
 	done         chan struct{} // closed when Run has ended
+	reading      chan struct{} // has one element for each reader that may open a file
 
 	mu      sync.Mutex
 	moved   sync.Cond     // signals any change of the following fields
@@ -90,7 +98,7 @@ type sealed struct {
 func New(c Config) *Feed {
 	f := &Feed{
 		config: c, segmentBytes: segmentBytes, maxWaiting: maxWaitingBytes, retryPause: retryPause,
-		closing: make(chan struct{}), done: make(chan struct{}),
+		closing: make(chan struct{}), done: make(chan struct{}), reading: make(chan struct{}, maxReading),
 	}
 	if c.Retention.Bytes > 0 {
 		f.segmentBytes = int(max(min(segmentBytes, c.Retention.Bytes/segmentsKept), minSegmentBytes))
@@ -98,6 +106,15 @@ func New(c Config) *Feed {
 	f.frameBytes = f.segmentBytes
 	f.moved.L = &f.mu
 	return f
+}
+
+// isShort reports whether an error is only a shortage. It says nothing about the files then.
+func (f *Feed) isShort(err error) bool {
+	isShort := wal.IsShortage(err)
+	if isShort && f.config.Short != nil {
+		f.config.Short(err)
+	}
+	return isShort
 }
 
 // Open reads the files. The node's state is at index, and its log ends at lastIndex. The changes

@@ -177,7 +177,7 @@ func diskBytes(t *testing.T, dir string) (sum int64) {
 	return sum
 }
 
-// If the changes that a reader needs next were deleted, it gets a gap, even with an open file.
+// If the changes that a reader needs next were deleted, it gets a gap, even in the middle of a file.
 func TestReaderThatIsTooSlow(t *testing.T) {
 	m := newMember(t)
 	m.stop()
@@ -186,7 +186,6 @@ func TestReaderThatIsTooSlow(t *testing.T) {
 	m.apply(20)
 	m.settle()
 	r := m.feed.Read(EndOf(0), Filter{})
-	defer r.Close()
 	if _, isMore, err := r.Next(); !isMore || err != nil {
 		t.Fatal(isMore, err)
 	}
@@ -203,7 +202,6 @@ func TestReaderWaits(t *testing.T) {
 	m := newMember(t)
 	m.apply(10)
 	r := m.feed.Read(m.feed.Now(), Filter{})
-	defer r.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	for i := uint64(11); i < 200; i += 2 { // odd: these have changes
@@ -239,7 +237,6 @@ func TestPositionAdvancesWithoutChanges(t *testing.T) {
 	m.apply(10)
 	m.settle()
 	r := m.feed.Read(EndOf(10), Filter{})
-	defer r.Close()
 	m.feed.Reached(5000)
 	if _, isMore, err := r.Next(); isMore || err != nil || r.At() != EndOf(5000) {
 		t.Errorf("%v %v %v", r.At(), isMore, err)
@@ -252,7 +249,6 @@ func TestFilter(t *testing.T) {
 	m.settle()
 	count := func(f Filter) (n int) {
 		r := m.feed.Read(EndOf(0), f)
-		defer r.Close()
 		for {
 			found, isMore, err := r.Next()
 			if err != nil {

@@ -142,7 +142,6 @@ func (m *member) read(after Position) (got []string, gap *GapError) {
 	m.t.Helper()
 	m.settle()
 	r := m.feed.Read(after, Filter{})
-	defer r.Close()
 	for {
 		found, isMore, err := r.Next()
 		if errors.As(err, &gap) {

@@ -24,7 +24,6 @@ func (m *member) applyLong(changes int) {
 // page returns up to count changes from a new reader, as one REDOUBT CHANGES does.
 func (m *member) page(after Position, count int) (page []fsm.Change, err error) {
 	r := m.feed.Read(after, Filter{})
-	defer r.Close()
 	for isMore := true; isMore && len(page) < count && err == nil; {
 		var found []fsm.Change
 		found, isMore, err = r.Next()
@@ -82,7 +81,6 @@ func TestEveryPositionOfALongEntry(t *testing.T) {
 		}
 	}
 	r := m.feed.Read(Position{1, changes - 1}, Filter{})
-	defer r.Close()
 	if found, _, err := r.Next(); len(found) > 0 || err != nil || r.At() != EndOf(1) {
 		t.Errorf("after the last change: %d changes, %v, and the position %s", len(found), err, r.At())
 	}

@@ -7,12 +7,14 @@ import (
 	"io/fs"
 	"os"
 	"sort"
+	"time"
 
 	"redoubt/fsm"
 )
 
 // Reader reads the changes after a position, in order. Only one goroutine may use it. It opens its
-// own files, so it never delays the writer.
+// own files, so it never delays the writer. It has a file only during Next, because thousands of
+// readers may wait.
 type Reader struct {
 	feed   *Feed
 	filter Filter
@@ -38,7 +40,7 @@ func (f *Feed) Now() Position {
 	return EndOf(max(f.reached, f.end, f.growing.newest))
 }
 
-// Read returns a reader for the changes after a position. The caller must close it.
+// Read returns a reader for the changes after a position.
 func (f *Feed) Read(after Position, filter Filter) *Reader {
 	return &Reader{feed: f, filter: filter, at: after}
 }
@@ -47,11 +49,27 @@ func (f *Feed) Read(after Position, filter Filter) *Reader {
 // can continue there.
 func (r *Reader) At() Position { return r.at }
 
-// Close closes the reader.
-func (r *Reader) Close() {
+// openFile waits during a shortage. An error would be a gap, and the consumer would skip changes.
+func (r *Reader) openFile(s *segment) (err error) {
+	f := r.feed
+	f.reading <- struct{}{}
+	for {
+		if r.file, err = os.Open(segmentPath(f.config.Dir, s.number)); err == nil {
+			return nil
+		}
+		if !f.isShort(err) {
+			<-f.reading
+			return err
+		}
+		time.Sleep(shortagePause)
+	}
+}
+
+func (r *Reader) closeFile() {
 	if r.file != nil {
 		r.file.Close()
 		r.file = nil
+		<-r.feed.reading
 	}
 }
 
@@ -80,6 +98,7 @@ func (r *Reader) Await(ctx context.Context) error {
 // none. They belong to the caller. isMore is false if there was nothing to read. The error is a
 // *GapError. If Next is called again, it returns the same error.
 func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
+	defer r.closeFile()
 	for tries := 1; ; tries++ {
 		s, end, err := r.place()
 		if err != nil || s.number == 0 {
@@ -165,7 +184,7 @@ func (r *Reader) place() (s segment, end uint64, err error) {
 // goTo opens a segment, unless it is already open.
 func (r *Reader) goTo(s *segment, opening int) {
 	if r.segment != s.number || r.opening != opening {
-		r.Close()
+		r.closeFile()
 		r.segment, r.opening, r.offset, r.window = s.number, opening, s.offsetOf(r.complete()), nil
 	}
 }
@@ -182,11 +201,9 @@ type frame struct {
 // nextFrame finds the next frame of the segment with new changes.
 func (r *Reader) nextFrame(s *segment) (frame, error) {
 	if r.file == nil {
-		file, err := os.Open(segmentPath(r.feed.config.Dir, s.number))
-		if err != nil {
+		if err := r.openFile(s); err != nil {
 			return frame{}, err
 		}
-		r.file = file
 	}
 	for r.offset < s.bytes {
 		begin, err := r.read(r.offset, min(binary.MaxVarintLen64+headerBytes, s.bytes-r.offset), s.bytes)

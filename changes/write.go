@@ -148,17 +148,18 @@ func (f *Feed) written(n int) {
 // retry opens the files again until that succeeds, because after an error the state of the library
 // is unknown. Waiting frames stay. It returns false when Close is called.
 func (f *Feed) retry(err error) bool {
-	f.mu.Lock()
-	f.failing = true
-	f.moved.Broadcast()
-	f.mu.Unlock()
 	for {
-		f.config.Log.Error("the feed of changes cannot be written", "event", "changes", "err", err)
+		pause := shortagePause
+		if !f.isShort(err) {
+			f.fail(err)
+			pause = f.retryPause
+		}
 		f.files.log.Close() // its error would add nothing
 		select {
 		case <-f.closing:
+			f.fail(err)
 			return false
-		case <-time.After(f.retryPause):
+		case <-time.After(pause):
 		}
 		var opened *files
 		if opened, err = openFiles(f.config.Dir, f.segmentBytes); err == nil {
@@ -166,6 +167,15 @@ func (f *Feed) retry(err error) bool {
 			return true
 		}
 	}
+}
+
+// fail makes sure that nobody waits for the disk.
+func (f *Feed) fail(err error) {
+	f.config.Log.Error("the feed of changes cannot be written", "event", "changes", "err", err)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.failing = true
+	f.moved.Broadcast()
 }
 
 // resume continues with files that were opened again.

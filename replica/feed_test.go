@@ -27,7 +27,6 @@ func readFeed(t *testing.T, feed *changes.Feed, after changes.Position, last str
 	ctx, cancel := context.WithTimeout(context.Background(), await.Patience)
 	defer cancel()
 	r := feed.Read(after, changes.Filter{})
-	defer r.Close()
 	for {
 		found, _, err := r.Next()
 		if errors.As(err, &gap) {

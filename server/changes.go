@@ -47,7 +47,6 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 		return c.appendNoChanges(dst, err)
 	}
 	r := feed.Read(q.after, q.filter)
-	defer r.Close()
 	var page changesPage
 	if q.blocks {
 		if c.waitFor(q.blockMs, func(ctx context.Context) { page = readChanges(ctx, r, &q) }) {

@@ -25,7 +25,8 @@ type patientFS struct {
 // IsOutOfFiles reports whether the process or the system has no file descriptors left.
 func IsOutOfFiles(err error) bool { return errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) }
 
-func isShortage(err error) bool {
+// IsShortage reports whether a file could not be opened because descriptors or memory are short.
+func IsShortage(err error) bool {
 	failed, ok := errors.AsType[*fs.PathError](err)
 	return ok && failed.Op == "open" && (IsOutOfFiles(failed) || errors.Is(failed, unix.ENOMEM))
 }
@@ -33,7 +34,7 @@ func isShortage(err error) bool {
 func (p patientFS) retry(try func() error) error {
 	for delay := time.Millisecond; ; delay = min(2*delay, time.Second) {
 		err := try()
-		if !isShortage(err) {
+		if !IsShortage(err) {
 			return err
 		}
 		p.short(err)

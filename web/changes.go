@@ -66,7 +66,6 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	reader := s.config.Changes.Read(q.after, q.filter)
-	defer reader.Close()
 	found, _, err := reader.Next() // an error can still be the whole response
 	if err != nil {
 		gap(err, s.config.Server.PositionHistory()).write(w, r)

@@ -38,8 +38,6 @@ func (c *Config) fitClients(limit uint64, log *slog.Logger) error {
 	return nil
 }
 
-// waitForFiles makes the node survive a shortage of descriptors or memory. The limit of open files
+// short makes the node survive a shortage of descriptors or memory. The limit of open files
 // may be lowered while the node runs, and other processes may use up those of the system.
-func (p *process) waitForFiles() {
-	p.disk = wal.Patient(p.disk, func(err error) { p.server.CannotOpen(err, wal.IsOutOfFiles(err)) })
-}
+func (p *process) short(err error) { p.server.CannotOpen(err, wal.IsOutOfFiles(err)) }

@@ -96,13 +96,13 @@ func serve(ctx context.Context, c *Config, disk wal.FS, log *slog.Logger, logOut
 	go keepReserve(ctx)
 	p := &process{config: c, disk: disk, log: log, logOutput: logOutput, settings: c.serverSettings(), reg: prometheus.NewRegistry()}
 	p.metrics = metrics.New(p.reg)
-	p.changes = c.changesFeed(log)
+	p.changes = c.changesFeed(log, p.short)
 	if err := p.listen(ctx); err != nil {
 		return err
 	}
 	p.node = replica.NewHandle(c.Self.ID)
 	p.server = server.New(p.serverConfig(shutdown))
-	p.waitForFiles()
+	p.disk = wal.Patient(p.disk, p.short)
 	metrics.RegisterGauges(p.reg, p.gauges)
 	go p.reloadCertificates(ctx, hangUps)
 	failed := make(chan error, 3)
@@ -248,11 +248,11 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 }
 
 // changesFeed returns the feed of changes, or nil if it is off.
-func (c *Config) changesFeed(log *slog.Logger) *changes.Feed {
+func (c *Config) changesFeed(log *slog.Logger, short func(error)) *changes.Feed {
 	if c.ChangesRetention == (changes.Retention{}) {
 		return nil
 	}
-	return changes.New(changes.Config{Dir: filepath.Join(c.DataDir, "changes"), Retention: c.ChangesRetention, Log: log})
+	return changes.New(changes.Config{Dir: filepath.Join(c.DataDir, "changes"), Retention: c.ChangesRetention, Log: log, Short: short})
 }
 
 // Other nodes recognise a node without data by these texts, so they never change.
