@@ -82,6 +82,11 @@ const (
 // budget of a few ordinary patterns.
 func freeSteps(channel []byte) int { return 1024 + 16*min(len(channel), 1024) }
 
+// mostSteps returns the most work that a pattern can cause for a channel.
+func mostSteps(pattern string, channel []byte) int {
+	return 2*patternSteps + 2*len(pattern) + (1+len(pattern)-len(prefixOf(pattern)))*len(channel)
+}
+
 // matchBudget limits the steps for patterns in each second. Time that is spent on patterns does not
 // count for this second. So the limit also holds on a slow machine.
 type matchBudget struct {
@@ -91,18 +96,20 @@ type matchBudget struct {
 }
 
 // eachMatch calls visit for the patterns that match a channel. While the budget is used up, it calls
-// exceeded before each comparison, and stops if that returns false.
+// exceeded before each comparison that may need more than the free steps, and stops if that returns
+// false. So a channel with a few ordinary patterns does not pay for the patterns of another one.
 func (b *matchBudget) eachMatch(x *patternIndex, channel []byte, visit func(pattern string), exceeded func() bool) {
 	if len(x.byPrefix) == 0 {
 		return
 	}
 	began := time.Now()
-	b.steps = max(b.steps-freeSteps(channel), 0)
+	free := freeSteps(channel)
+	b.steps = max(b.steps-free, 0)
 	for pattern := range x.candidates(channel) {
 		if b.steps > b.limit && began.Sub(b.since) >= time.Second {
 			b.steps, b.since = 0, began
 		}
-		if b.steps > b.limit && !exceeded() {
+		if free -= mostSteps(pattern, channel); free < 0 && b.steps > b.limit && !exceeded() {
 			break
 		}
 		if b.steps += patternSteps; len(pattern)*len(channel) > maxMatchSteps {

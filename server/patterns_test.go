@@ -111,7 +111,7 @@ func TestPatternsOfOtherNodesHaveABudget(t *testing.T) {
 
 func TestBudgetIsNewEachSecond(t *testing.T) {
 	var x patternIndex
-	x.add("*")
+	x.add(strings.Repeat("*", freeSteps(nil)))
 	b, found := matchBudget{limit: 100, steps: 1 << 20, since: time.Now().Add(-time.Second)}, 0
 	for range 2 {
 		b.eachMatch(&x, []byte("c"), func(string) { found++ }, func() bool { return false })
@@ -120,4 +120,23 @@ func TestBudgetIsNewEachSecond(t *testing.T) {
 	if found != 1 {
 		t.Errorf("%d matches, want one in the new second and none after its limit", found)
 	}
+}
+
+// The budget ends during a message for somebody else, whose channel has only ordinary patterns.
+func TestOrdinaryPatternsDoNotPayForOthers(t *testing.T) {
+	nodes := startConnected(t, waitsForReports)
+	smallBudget(nodes[0])
+	channel := "costly:" + strings.Repeat("a", 400)
+	var costly, ordinary [2]*wire
+	for i := range 2 {
+		costly[i] = subscribeToPatterns(t, nodes[i], 1, "costly:*"+strings.Repeat("a", 200)+"%d")
+		ordinary[i] = subscribeToPatterns(t, nodes[i], 3, "room:*[%d-9]")
+	}
+	for i := range 100 {
+		nodes[0].Published(&fsm.Message{Channel: []byte(channel), IsCounted: true})
+		if n := nodes[0].Published(&fsm.Message{Channel: []byte("room:7"), IsCounted: true}); n != 6 {
+			t.Fatalf("message %d has %d receivers", i, n)
+		}
+	}
+	costly[0].closed(t)
 }
