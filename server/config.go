@@ -165,14 +165,14 @@ func (s *Server) applyTimeout() {
 }
 
 // setIdleDeadline does not change connections with a shorter deadline: those before AUTH, and those
-// that are being closed.
+// that are being closed or woken. A command that waits has its own deadline.
 func (c *conn) setIdleDeadline(t time.Time) {
 	if f := c.view().outbox.figures(); f.subscriptions != ([kinds]int{}) {
 		return // as in socket.Read
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen.authenticated && !c.ending {
+	if c.seen.authenticated && !c.ending && !c.parked && !c.wanted.Load() && !c.expelled.Load() {
 		_ = c.nc.SetReadDeadline(t)
 	}
 }

@@ -6,10 +6,12 @@ import (
 	"io"
 	"net"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"redoubt/await"
 	"redoubt/resp"
 )
 
@@ -433,5 +435,25 @@ func TestShutdownAnswersCommandsInProgress(t *testing.T) {
 	}
 	if _, err := net.Dial("tcp", in.addr); err == nil {
 		t.Error("the port is still open")
+	}
+}
+
+// A command that waits has its own timeout.
+func TestNewIdleTimeoutSparesBlockedClients(t *testing.T) {
+	in := start(t, nil)
+	blocked, operator := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	blocked.send(t, "BLPOP k 0\r\n")
+	await.Until(t, "the client waits", func() bool {
+		return slices.ContainsFunc(in.connections(), func(c *conn) bool {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			return c.parked
+		})
+	})
+	operator.want(t, "CONFIG SET timeout 1", "+OK\r\n")
+	operator.closed(t)
+	dial(t, "tcp", in.addr).closed(t)
+	if in.stats.blocked.Load() != 1 {
+		t.Errorf("BLPOP has ended with %q", blocked.reply(t))
 	}
 }
