@@ -60,6 +60,18 @@ func (p *Pool) Enter(limit int, close func()) *Place {
 	return place
 }
 
+// EnterIfFree is like Enter, but it closes no connection. It returns nil if there are limit places.
+func (p *Pool) EnterIfFree(limit int, close func()) *Place {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.kept+p.idle.Len() >= limit {
+		return nil
+	}
+	place := &Place{pool: p, close: close}
+	place.queue()
+	return place
+}
+
 // CloseOldest closes the oldest idle connection. It returns false if none is idle.
 func (p *Pool) CloseOldest() bool {
 	p.mu.Lock()

@@ -84,15 +84,15 @@ func (g *Guard) fill() error {
 	return nil
 }
 
-// errQueryTooLong: the client has sent too many commands ahead.
-var errQueryTooLong = errors.New("resp: the waiting commands are longer than client-query-buffer-limit")
+// ErrQueryTooLong: the client has sent too many commands ahead.
+var ErrQueryTooLong = errors.New("resp: the waiting commands are longer than client-query-buffer-limit")
 
 // ReadAhead reads once while a command of this client is executed, so that the caller notices if
 // the client disconnects. The bytes stay in the buffer for the next ReadPipeline. After a deadline
 // error the guard remains usable. After any other error it is not.
 func (g *Guard) ReadAhead() error {
 	if g.Buffered() >= g.limits.MaxCommandBytes {
-		return errQueryTooLong
+		return ErrQueryTooLong
 	}
 	return g.fill()
 }

@@ -101,6 +101,21 @@ func (c *conn) becomeClient() bool {
 	return c.isClient
 }
 
+// holdPlace protects a login that the known users accept, while it waits for the leader.
+func (c *conn) holdPlace() {
+	if c.ordinary.Keep(c.server.settings.load().MaxClients) {
+		c.largeLogin.Leave()
+		c.largeLogin = nil
+	}
+}
+
+// releasePlace ends holdPlace, unless the connection is a client now.
+func (c *conn) releasePlace() {
+	if !c.isClient {
+		c.ordinary.Idle()
+	}
+}
+
 // findPlace reports whether an authenticated connection that is no client may run a command. If
 // not, the connection gets the error and ends.
 func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
@@ -108,6 +123,11 @@ func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
 		return true
 	}
 	if isForOperators(spec) && c.denied(spec, args).Reason == acl.Allowed {
+		if c.reserved == nil && spec.Name == "info" { // applications send it too, and must not replace operators
+			if c.reserved = c.server.places.operators.EnterIfFree(operatorPlaces, c.displace); c.reserved == nil {
+				return true
+			}
+		}
 		if c.reserved == nil {
 			c.reserved = c.server.places.operators.Enter(operatorPlaces, c.displace)
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"testing"
 
+	"redoubt/await"
 	"redoubt/resp"
 	"redoubt/secure"
 )
@@ -163,4 +164,47 @@ func TestConnectionsAreClosedForAFile(t *testing.T) {
 		w.Close()
 	}
 	in.shutDownForLog(t, "the limit of open files")
+}
+
+// The confirmation of a login takes long if the leader is far away or has just failed.
+func TestLoginKeepsItsPlaceWhileItIsConfirmed(t *testing.T) {
+	p := startParted(t, "secret")
+	p.settings.update(func(v *Values) bool {
+		v.MaxClients, v.MaxUnauthenticated = 2, 2
+		return true
+	})
+	flood := func() {
+		for p.places.clients.CloseOldest() || p.places.largeLogins.CloseOldest() {
+		}
+	}
+	long := strings.Repeat("x", 2*smallLoginBytes)
+	p.set("eve", ">"+long)
+	for _, login := range []string{"AUTH secret", "AUTH eve " + long} {
+		p.node.news.Store(&flood)
+		w := dial(t, "tcp", p.addr)
+		w.want(t, login, "+OK\r\n")
+		w.Close()
+	}
+	await.Until(t, "the clients have left", func() bool { return p.places.clients.Kept() == 0 })
+
+	off := func() { p.set("eve", "off") }
+	p.node.news.Store(&off)
+	dial(t, "tcp", p.addr).want(t, "AUTH eve e", "-"+resp.ErrWrongPass+"\r\n")
+	if p.places.clients.Kept() > 0 {
+		t.Error("a login that has failed keeps its place")
+	}
+}
+
+// Libraries such as ioredis send INFO whenever they connect.
+func TestApplicationsDoNotReplaceOperators(t *testing.T) {
+	in := startLimited(t, "", 1, 100)
+	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
+	operator := dial(t, "tcp", in.addr)
+	operator.do(t, "CLIENT LIST")
+	for _, w := range dialMany(t, in.addr, 2*operatorPlaces) {
+		if got := w.do(t, "INFO server"); got[0] == '-' {
+			t.Fatal(got)
+		}
+	}
+	operator.want(t, "CONFIG SET maxclients 2", "+OK\r\n")
 }

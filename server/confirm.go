@@ -104,9 +104,11 @@ func (s *Server) confirmsNow() bool {
 
 // confirmPassword checks a password again that the known users accept. It returns the user, or nil.
 func (c *conn) confirmPassword(name, password []byte) *acl.User {
+	c.holdPlace()
 	confirmed := c.server.confirmsNow()
 	u := c.server.userWith(name, password)
 	if u == nil {
+		c.releasePlace()
 		return nil
 	}
 	id, password := u.ID, slices.Clone(password)

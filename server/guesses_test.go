@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"strings"
@@ -166,5 +167,29 @@ func TestNoGuessingInATransaction(t *testing.T) {
 	in.guesses.mu.Unlock()
 	if got := w.do(t, transaction...); !strings.HasSuffix(got, resp.ErrTooManyGuesses+"\r\n$-1\r\n") {
 		t.Errorf("without a turn: %q", got)
+	}
+}
+
+// Many libraries send their queued commands right behind AUTH.
+func TestPipelineBehindALoginThatWaits(t *testing.T) {
+	in := startLimited(t, "secret", 1000, 1000)
+	in.guesses.mu.Lock()
+	who := in.guesses.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+	who.turn <- struct{}{} // a guesser has the turn
+	who.waiting++
+	in.guesses.mu.Unlock()
+	clients, word := dialMany(t, in.addr, maxLargeLogins+10), strings.Repeat("x", 1000)
+	for _, w := range clients {
+		go io.WriteString(w, "AUTH secret\r\n"+strings.Repeat("ECHO "+word+"\r\n", 100)+"QUIT\r\n")
+	}
+	awaitStats(t, in, "all wait, or one was refused", func(st Stats) bool {
+		return in.stats.blocked.Load() == int64(len(clients)) || st.Rejected > 0 || testutil.ToFloat64(in.metrics.FailedLogins) > 0
+	})
+	<-who.turn
+	for i, w := range clients {
+		if got := w.closed(t); got != "+OK\r\n"+strings.Repeat("$1000\r\n"+word+"\r\n", 100)+"+OK\r\n" {
+			t.Fatalf("client %d got %.80q", i, got)
+		}
+		w.Close()
 	}
 }

@@ -71,6 +71,10 @@ func (c *conn) useCertificate() {
 	}
 	name := c.certified
 	c.certified = ""
+	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
+		c.holdPlace()
+		defer c.releasePlace()
+	}
 	confirmed := c.server.confirmsNow()
 	if !confirmed && c.server.users.Load().Named(name) == nil {
 		confirmed = c.server.Confirm(replica.ReadsLinearizable) == nil

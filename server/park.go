@@ -5,6 +5,8 @@ import (
 	"errors"
 	"os"
 	"time"
+
+	"redoubt/resp"
 )
 
 // A connection can wait in the middle of a command: for an element, for other members, or for the
@@ -22,6 +24,7 @@ const (
 	unblockError        // by CLIENT UNBLOCK with ERROR
 	shuttingDown        // the server shuts down
 	clientGone
+	bufferFull // a client without a login has sent more than the connection reads ahead
 )
 
 // blocking is the reason why a connection waits.
@@ -79,9 +82,16 @@ func (c *conn) park(until time.Time) signal {
 		if s := c.takeSignal(); s != noSignal {
 			return s
 		}
+		if !c.authenticated && c.guard.Buffered() >= smallLoginBytes/2 {
+			return bufferFull
+		}
 		err := c.guard.ReadAhead()
 		switch {
 		case err == nil:
+		case errors.Is(err, resp.ErrQueryTooLong):
+			c.server.warnRarely("a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
+				"event", "too_long", "client", c.nc.RemoteAddr().String())
+			return clientGone
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return clientGone
 		default:

@@ -86,6 +86,13 @@ func (c *conn) waitFor(ms int64, wait func(context.Context)) (withError bool) {
 		c.notify(ready)
 	}()
 	why := c.park(deadline(c.server.now(), ms))
+	if why == bufferFull { // the wait of a login is short, so nobody needs to notice that the client leaves
+		select {
+		case <-over:
+		case <-c.dead:
+		case <-c.server.closing:
+		}
+	}
 	cancel()
 	<-over
 	return why == unblockError
