@@ -79,7 +79,7 @@ func (c *conn) authenticate() {
 func (c *conn) deauthenticate() {
 	c.authenticated, c.isClient = false, false
 	c.ordinary.Idle()
-	c.waitsSince, c.unauthBytes = time.Now(), 0
+	c.waitsSince, c.unauthBytes = time.Now(), -len(c.out) // these replies are from before
 	c.guard.SetLimits(resp.UnauthenticatedLimits())
 	c.framed = nil
 }

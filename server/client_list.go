@@ -93,7 +93,7 @@ func (c *conn) class() string {
 // appendInfo appends a line of CLIENT LIST.
 func (c *conn) appendInfo(dst []byte, now time.Time) []byte {
 	v := c.view()
-	out := v.outbox.figures()
+	out := v.output.figures()
 	c.mu.Lock()
 	blocked := c.blocked != notBlocked
 	c.mu.Unlock()

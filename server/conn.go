@@ -169,8 +169,8 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 	}
 	for {
 		commands, err := c.reader.ReadPipeline(maxCommands, maxBytes)
-		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) { // a client that still gets replies is not idle
-			c.drain()
+		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isClosing() && !c.isExpelled() {
+			c.drain() // a client that still gets replies is not idle
 			continue
 		}
 		if c.needsPlace() && errors.Is(err, os.ErrDeadlineExceeded) {
@@ -383,10 +383,11 @@ func (c *conn) close() {
 	c.mu.Unlock()
 	c.endTracking()
 	c.unsubscribeAll()
+	c.discardInput()
 	c.drain()
 	if half, ok := c.nc.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		_ = c.nc.SetReadDeadline(time.Now().Add(lingerTimeout))
-		_, _ = io.CopyN(io.Discard, c.nc, maxLingerBytes)
+		_, _ = io.CopyN(io.Discard, secure.Socket(c.nc), maxLingerBytes)
 	}
 	c.kill()
 }

@@ -45,6 +45,9 @@ func (c *conn) openOutbox() *outbox {
 		o.memory.spared = c.buffers.spared
 		o.progress.L = &o.mu
 		c.outbox = o
+		c.mu.Lock()
+		c.seen.output = o
+		c.mu.Unlock()
 	}
 	c.outbox.onlyReplies = false
 	return c.outbox

@@ -4,11 +4,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
+	"redoubt/await"
 	"redoubt/secure"
 )
 
@@ -92,4 +95,86 @@ func TestClientThatOnlySendsIsClosed(t *testing.T) {
 		}
 		awaitStats(t, in, "the client and its memory are gone", func(st Stats) bool { return st.Connected == 0 && st.ClientMemoryBytes == 0 })
 	})
+}
+
+// The client needs the replies to know which commands were executed.
+func TestConnectionEndsWhileTheClientSends(t *testing.T) {
+	pipeline, replies := echoes()
+	for name, c := range map[string]struct {
+		sent, reply string
+		end         func(*instance)
+	}{
+		"QUIT":           {sent: "QUIT\r\n", reply: "+OK\r\n"},
+		"protocol error": {sent: "*1\r\n$x\r\n", reply: "-ERR Protocol error: invalid bulk length\r\n"},
+		"expelled":       {end: func(in *instance) { in.connections()[0].expel() }},
+		"shutdown":       {end: func(in *instance) { go in.Shutdown(t.Context()) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothProtocols(t, nil, func(t *testing.T, in *instance, connect func() *wire) {
+				w := connect()
+				smallBuffers(t, in, w)
+				if w.send(t, pipeline+c.sent); c.end != nil {
+					conn := in.connections()[0]
+					await.Until(t, "all commands are answered", func() bool { return conn.view().answeredBytes > int64(len(pipeline)) })
+					c.end(in)
+					await.Until(t, "the connection ends", conn.isLeaving)
+				}
+				w.send(t, pipeline)
+				if got := w.rest(t); got != replies+c.reply {
+					t.Errorf("got %d of %d bytes", len(got), len(replies+c.reply))
+				}
+			})
+		})
+	}
+}
+
+// smallBuffers makes sure that the sockets of the only client cannot take the replies of echoes.
+func smallBuffers(t *testing.T, in *instance, w *wire) {
+	w.want(t, "PING", "+PONG\r\n")
+	err := errors.Join(secure.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
+		secure.Socket(in.connections()[0].nc).(*net.TCPConn).SetWriteBuffer(1<<20))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The limits before a login do not apply to the replies from before RESET.
+func TestResetAfterLongReplies(t *testing.T) {
+	pipeline, replies := echoes()
+	in := startLimited(t, "secret", 10, 10)
+	w := dial(t, "tcp", in.addr)
+	w.want(t, "AUTH secret", "+OK\r\n")
+	long := strings.Repeat("x", 2*maxUnauthOutputBytes)
+	w.send(t, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$4\r\nlong\r\n$%d\r\n%s\r\n", len(long), long))
+	w.reply(t)
+	w.do(t, "GET long", "RESET")
+	w.want(t, "AUTH secret", "+OK\r\n")
+
+	w.send(t, pipeline+"RESET\r\n")
+	await.Until(t, "the login has ended", func() bool { return !in.connections()[0].view().authenticated })
+	w.send(t, "AUTH secret\r\n"+pipeline+"QUIT\r\n")
+	if got, want := w.rest(t), replies+"+RESET\r\n+OK\r\n"+replies+"+OK\r\n"; got != want {
+		t.Errorf("got %d of %d bytes", len(got), len(want))
+	}
+}
+
+// An operator must be able to find the client whose replies take the memory.
+func TestClientListShowsWaitingReplies(t *testing.T) {
+	pipeline, _ := echoes()
+	in := start(t, nil)
+	w := dial(t, "tcp", in.addr)
+	smallBuffers(t, in, w)
+	w.send(t, pipeline)
+	operator, megabytes := dial(t, "tcp", in.addr), regexp.MustCompile(` omem=\d{7}`)
+	await.Until(t, "CLIENT LIST shows them", func() bool { return megabytes.MatchString(operator.do(t, "CLIENT LIST")) })
+	w.Close()
+}
+
+func TestTooManyCommandsBehindOneThatWaits(t *testing.T) {
+	in := start(t, func(v *Values) { v.MaxQueryBytes = 16 << 10 })
+	w := dial(t, "tcp", in.addr)
+	go io.WriteString(w, "BLPOP k 0\r\n"+strings.Repeat("PING\r\n", 16<<10))
+	w.closed(t)
+	w.Close()
+	in.shutDownForLog(t, "client-query-buffer-limit")
 }

@@ -70,7 +70,8 @@ type view struct {
 	outputCap                 int
 	last                      time.Time
 	command                   *fsm.Spec
-	outbox                    *outbox
+	outbox                    *outbox // others may add to it
+	output                    *outbox // the newest one, also if it has only replies
 }
 
 // publish updates the view, after a pipeline and before the connection itself reads the list of

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"io"
 	"os"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	writeChunkBytes = 256 << 10
 	// fullTimeout replaces WriteTimeout when the waiting replies have reached their limit.
 	fullTimeout = 5 * time.Second
+	// discardFor is how often a connection that ends looks whether its replies are written.
+	discardFor = 50 * time.Millisecond
 	// maxUnauthOutputBytes limits the replies to a client before AUTH.
 	maxUnauthOutputBytes = 64 << 10
 )
@@ -29,7 +32,7 @@ func (c *conn) write() {
 		rest = rest[c.take(rest):]
 	}
 	mayWait := 0
-	if c.authenticated && c.socket.hasSocket() {
+	if c.socket.hasSocket() {
 		mayWait = c.maxOutput
 	}
 	if !c.authenticated {
@@ -74,6 +77,17 @@ func (c *conn) drain() {
 	if c.outbox != nil {
 		c.behind = c.outbox.writeReplies(nil, 0)
 		c.dropEmptyOutbox()
+	}
+}
+
+// discardInput reads while the last replies wait. Otherwise a client that is in the middle of a
+// pipeline would never begin to read them.
+func (c *conn) discardInput() {
+	for socket := secure.Socket(c.nc); c.behind && c.outbox.isWriting(); {
+		_ = socket.SetReadDeadline(time.Now().Add(discardFor))
+		if _, err := io.Copy(io.Discard, socket); !errors.Is(err, os.ErrDeadlineExceeded) {
+			return
+		}
 	}
 }
 
