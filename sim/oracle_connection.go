@@ -158,7 +158,7 @@ func (c *client) compare(op *operation) {
 	case name == "WATCH":
 		c.compareWatch(op)
 	default:
-		c.took(op, func(e *execution) bool { return slices.EqualFunc(e.args, op.args, bytes.Equal) && e.db == s.db })
+		c.took(op, func(e *execution) bool { return sameCommand(e.args, op.args) && e.db == s.db })
 	}
 }
 
@@ -175,6 +175,13 @@ func notForLog(args [][]byte) bool {
 	}
 	_, _, errText := fsm.ForLog(spec, args)
 	return errText != ""
+}
+
+// sameCommand reports whether a node has executed the command that the client has sent. The node may
+// hide the arguments of ACL DRYRUN, because they may contain a password.
+func sameCommand(executed, sent [][]byte) bool {
+	mayHide := slices.ContainsFunc(sent, func(arg []byte) bool { return strings.EqualFold(string(arg), "DRYRUN") })
+	return slices.EqualFunc(executed, sent, func(e, s []byte) bool { return bytes.Equal(e, s) || mayHide && string(e) == "(redacted)" })
 }
 
 func sessionCommand(name string) bool {
@@ -274,7 +281,7 @@ func (c *client) compareExec(op *operation) {
 		}
 		if e := c.took(op, func(e *execution) bool { return e.args == nil }); e != nil {
 			c.session(slices.EqualFunc(e.commands, want, func(a, b queued) bool {
-				return a.db == b.db && slices.EqualFunc(a.args, b.args, bytes.Equal)
+				return a.db == b.db && sameCommand(a.args, b.args)
 			}), op, fmt.Sprintf("queued was %.200q, executed %.200q", fmt.Sprint(want), fmt.Sprint(e.commands)))
 			c.session(maps.Equal(e.watched, s.watched), op, fmt.Sprintf("watched was %v, carried %v", s.watched, e.watched))
 		}
