@@ -148,6 +148,9 @@ func writeUsers(file string, users *acl.Users) error {
 		err = closed
 	}
 	if err == nil {
+		err = CheckUsers(temporary) // a file cannot express every pattern, and a wrong file prevents the next start
+	}
+	if err == nil {
 		err = os.Rename(temporary, file)
 	}
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/resp"
 )
 
 // After the reply to ACL SETUSER, the change is valid on all nodes.
@@ -136,6 +137,11 @@ func TestFirstUsers(t *testing.T) {
 	w.want(t, "ACL SAVE", "+OK\r\n")
 	if text, err := os.ReadFile(file); err != nil || !strings.Contains(string(text), "\nuser bob on resetchannels -@all\n") {
 		t.Errorf("saved: %v\n%s", err, text)
+	}
+	w.want(t, `ACL SETUSER bob "(~f(x) +get)"`, "+OK\r\n") // in a file, the pattern would end the selector
+	w.want(t, "ACL SAVE", "-"+resp.ErrACLSave+"\r\n")
+	if err := CheckUsers(file); err != nil {
+		t.Errorf("the node could not start with the saved file: %v", err)
 	}
 	write("user ann on >secret ~* &* +@all\nuser eve\n")
 	w.want(t, "ACL LOAD", "+OK\r\n")
