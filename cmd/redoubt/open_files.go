@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"net"
 
 	"redoubt/server"
 	"redoubt/wal"
@@ -41,3 +42,18 @@ func (c *Config) fitClients(limit uint64, log *slog.Logger) error {
 // short makes the node survive a shortage of descriptors or memory. The limit of open files
 // may be lowered while the node runs, and other processes may use up those of the system.
 func (p *process) short(err error) { p.server.CannotOpen(err, wal.IsOutOfFiles(err)) }
+
+// patientListener reports a shortage of descriptors, so that the next Accept finds one. Otherwise clients
+// could keep probes, operators and other nodes out.
+type patientListener struct {
+	net.Listener
+	short func(error)
+}
+
+func (l *patientListener) Accept() (net.Conn, error) {
+	nc, err := l.Listener.Accept()
+	if wal.IsOutOfFiles(err) {
+		l.short(err)
+	}
+	return nc, err
+}

@@ -155,6 +155,7 @@ func (p *process) listen(ctx context.Context) (err error) {
 		if err != nil {
 			return fmt.Errorf("--%s: %w", port.setting, err)
 		}
+		*port.listener = &patientListener{*port.listener, p.short}
 	}
 	p.secureListeners()
 	return nil
