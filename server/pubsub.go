@@ -70,7 +70,7 @@ func (o *outbox) subscribe(k kind, name string) {
 	if o.own[k] == nil {
 		o.own[k] = map[string]*subscription{}
 	}
-	sub := &subscription{outbox: o, kind: k, name: name}
+	sub := &subscription{outbox: o, kind: k, name: name, provisional: o.conn.confirmation.provisional.Load() != nil}
 	o.own[k][name] = sub
 	o.new = append(o.new, sub)
 	o.nameBytes += len(name) + subscriptionBytes

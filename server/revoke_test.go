@@ -178,3 +178,33 @@ func TestBroadcastLosesItsRight(t *testing.T) {
 		w.Close()
 	}
 }
+
+// The same holds for the right to subscribe. As in Redis, a confirmed client keeps its subscription.
+func TestSubscriptionIsCheckedAgain(t *testing.T) {
+	for _, name := range []string{"subscribe", "psubscribe", "ssubscribe"} {
+		for _, isCut := range []bool{false, true} {
+			p := startParted(t, "Strong")
+			p.node.cut(isCut)
+			w := dial(t, "tcp", p.addr)
+			w.do(t, "AUTH Strong", name+" a")
+			p.set("default", "-get")
+			w.do(t, "PING")
+			p.set("default", "-"+name)
+			if got := p.connections(); (len(got) == 0 || got[0].isExpelled()) != isCut {
+				t.Errorf("%s, without a leader %v: wrong state of the connection", name, isCut)
+			}
+		}
+	}
+}
+
+// The login becomes final in the same pipeline, before the subscription is active.
+func TestSubscriptionBeforeAConfirmation(t *testing.T) {
+	p := startParted(t, "Strong")
+	p.node.knows.Store(true)
+	w := dial(t, "tcp", p.addr)
+	w.do(t, "HELLO 3 AUTH default Strong")
+	news := func() { p.set("default", "-subscribe") }
+	p.node.news.Store(&news)
+	w.send(t, "SUBSCRIBE a\r\nCONFIG GET timeout\r\n")
+	w.rest(t) // the server closes the connection
+}

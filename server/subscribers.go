@@ -84,6 +84,8 @@ type subscription struct {
 	outbox *outbox
 	kind   kind
 	name   string
+	// provisional: the cluster had not confirmed the client's login when it subscribed.
+	provisional bool
 
 	// Guarded by subscribers.mu:
 	audience *audience // nil unless the subscription is active

@@ -61,10 +61,12 @@ func (c *conn) setUser(id uint64) {
 	}
 }
 
-// isAllowed reports whether a user may have this subscription.
+// isAllowed reports whether a user may have this subscription. As in Redis, the right to the channel is
+// enough. But a provisional login may never have had the right to the command.
 func (s *subscription) isAllowed(users *acl.Users, u *acl.User) bool {
-	if s.kind == ofMonitor {
-		args := [][]byte{[]byte("monitor")}
+	if s.kind == ofMonitor || s.provisional {
+		name := [kinds]string{ofChannel: "subscribe", ofPattern: "psubscribe", ofShardChannel: "ssubscribe", ofMonitor: "monitor"}[s.kind]
+		args := [][]byte{[]byte(name), []byte(s.name)}
 		return fsm.Denied(users, u.ID, fsm.Lookup(args[0]), args).Reason == acl.Allowed
 	}
 	return u.MayHear([]byte(s.name), s.kind == ofPattern)
