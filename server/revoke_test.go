@@ -208,3 +208,28 @@ func TestSubscriptionBeforeAConfirmation(t *testing.T) {
 	w.send(t, "SUBSCRIBE a\r\nCONFIG GET timeout\r\n")
 	w.rest(t) // the server closes the connection
 }
+
+// A busy client has redirected its invalidations to the connection of another user.
+func TestRedirectLosesItsRight(t *testing.T) {
+	in, to := start(t, nil), start(t, nil)
+	admin := dial(t, "tcp", in.addr)
+	for _, revoke := range revocations {
+		w, other := loginAnn(t, admin, in.addr), dial(t, "tcp", in.addr)
+		admin.want(t, "SET k v", "+OK\r\n")
+		other.do(t, "HELLO 3", "CLIENT TRACKING ON BCAST PREFIX end")
+		id := strings.Trim(other.do(t, "CLIENT ID"), ":\r\n")
+		w.want(t, "CLIENT TRACKING ON BCAST PREFIX secret REDIRECT "+id, "+OK\r\n")
+		l, listener := link{bytes: 1}, listen(t)
+		l.between = func(int) {
+			admin.do(t, revoke, "SET secret 1")
+			in.tracking.catchUp()
+			admin.do(t, "SET end 1")
+			if got := other.reply(t); strings.Contains(got, "secret") {
+				t.Errorf("%s: the other client got %q", revoke, got)
+			}
+		}
+		w.send(t, "MIGRATE "+strings.Replace(listener.Addr().String(), ":", " ", 1)+" k 0 60000\r\n")
+		l.serve(t, listener, to.addr)
+		w.rest(t)
+	}
+}

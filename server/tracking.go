@@ -226,7 +226,7 @@ func (t *tracking) send(c *tracker, unflushed *[]*outbox) bool {
 			return false
 		}
 	}
-	if to.takesInvalidations(c.redirect != 0) {
+	if to.takesInvalidations(c.redirect != 0) && !c.outbox.conn.expelled.Load() {
 		for _, news := range c.news {
 			add(to, news.message)
 		}
