@@ -21,7 +21,8 @@ func unread(t *testing.T, in *instance, megabytes int64, setup string) *wire {
 	before := in.Stats()
 	w.send(t, "GET "+key+"\r\n")
 	awaitStats(t, in, "the reply waits, or a client is closed because of it", func(st Stats) bool {
-		return st.ClientMemoryBytes >= before.ClientMemoryBytes+megabytes<<20 || st.EvictedClients > before.EvictedClients
+		// In whole megabytes, because a small buffer of another client may have been released meanwhile.
+		return st.ClientMemoryBytes>>20 >= before.ClientMemoryBytes>>20+megabytes || st.EvictedClients > before.EvictedClients
 	})
 	return w
 }
