@@ -17,7 +17,7 @@ func TestTheOldestIdleConnectionGoesFirst(t *testing.T) {
 		}
 	}
 	a, b, c := enter("a"), enter("b"), enter("c")
-	if !a.Keep(1) || !a.Keep(1) || b.Keep(1) {
+	if first, again := a.Keep(1), a.Keep(1); !first || !again || b.Keep(1) {
 		t.Fatal("Keep does not follow its limit")
 	}
 	b.Idle()
