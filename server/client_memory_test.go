@@ -21,8 +21,8 @@ func unread(t *testing.T, in *instance, megabytes int64, setup string) *wire {
 	before := in.Stats()
 	w.send(t, "GET "+key+"\r\n")
 	awaitStats(t, in, "the reply waits, or a client is closed because of it", func(st Stats) bool {
-		// In whole megabytes, because a small buffer of another client may have been released meanwhile.
-		return st.ClientMemoryBytes>>20 >= before.ClientMemoryBytes>>20+megabytes || st.EvictedClients > before.EvictedClients
+		// The reply counts a little more until it is in the outbox. The next client must not come before.
+		return st.ClientMemoryBytes == before.ClientMemoryBytes+megabytes<<20 || st.EvictedClients > before.EvictedClients
 	})
 	return w
 }
