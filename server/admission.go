@@ -135,6 +135,10 @@ func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
 			c.ordinary.Leave()
 			return true
 		}
+		// Commands that wait for a leader may have all places. The status is needed most then.
+		if spec.Class == fsm.Session && !c.server.needsLeader(c.server.commands[spec], args) {
+			return true
+		}
 	}
 	c.noPlace()
 	return false

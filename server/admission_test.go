@@ -208,3 +208,18 @@ func TestApplicationsDoNotReplaceOperators(t *testing.T) {
 	}
 	operator.want(t, "CONFIG SET maxclients 2", "+OK\r\n")
 }
+
+// Some libraries send CONFIG GET when they connect. Without a leader, each keeps its place for seconds.
+func TestStatusWhileAllReservedPlacesAreBusy(t *testing.T) {
+	in := startLimited(t, "", 1, 100)
+	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
+	for range operatorPlaces {
+		in.places.operators.Enter(operatorPlaces, func() {}).Keep(operatorPlaces)
+	}
+	for _, command := range []string{"REDOUBT STATUS", "REDOUBT MEMBER LIST", "INFO"} {
+		if got := dial(t, "tcp", in.addr).do(t, command); got[0] == '-' {
+			t.Errorf("%s: %s", command, got)
+		}
+	}
+	dial(t, "tcp", in.addr).want(t, "CONFIG GET timeout", tooMany)
+}
