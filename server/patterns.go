@@ -124,27 +124,34 @@ func (b *matchBudget) eachMatch(x *patternIndex, channel []byte, visit func(patt
 	b.since = b.since.Add(time.Since(began))
 }
 
-// dropCostlyPatterns closes the clients that cause the most work for a channel: the one with the
-// longest list of candidates, and all with at least half as much. Otherwise they would miss messages.
+// dropCostlyPatterns closes the clients that cause the most work for a channel: the one with the most
+// steps, and all with at least half as many. Otherwise they would miss messages. Clients with a few
+// ordinary patterns stay, unless all clients together need more than maxMatchSteps.
 // The caller holds the lock of subscribers.
 func (s *Server) dropCostlyPatterns(channel []byte) {
 	subs := &s.subscribers
+	subs.budget.steps = subs.budget.limit - subs.budget.limit/16 // enough to show whether the rest is cheap
 	var all []*subscription
-	bytes := map[*conn]int{}
+	steps, total := map[*conn]int{}, 0
 	for pattern := range subs.patterns.candidates(channel) {
+		n := mostSteps(pattern, channel)
+		total += n
 		for _, sub := range subs.audiences[ofPattern][pattern].members {
 			all = append(all, sub)
-			bytes[sub.outbox.conn] += len(pattern) + patternSteps
+			steps[sub.outbox.conn] += n
 		}
 	}
-	most := slices.Max(slices.Collect(maps.Values(bytes)))
-	maps.DeleteFunc(bytes, func(_ *conn, n int) bool { return 2*n < most })
+	most := slices.Max(slices.Collect(maps.Values(steps)))
+	maps.DeleteFunc(steps, func(_ *conn, n int) bool {
+		return 2*n < most || n <= freeSteps(channel) && total <= maxMatchSteps
+	})
 	for _, sub := range all {
-		if c := sub.outbox.conn; bytes[c] > 0 {
+		if c := sub.outbox.conn; steps[c] > 0 {
 			c.kill()
 			subs.remove(sub)
 		}
 	}
-	s.log.Warn("subscribers are disconnected: their patterns take too much time", "event", "costly_patterns", "clients", len(bytes))
-	subs.budget.steps = subs.budget.limit - subs.budget.limit/16 // enough to show whether the rest is cheap
+	if len(steps) > 0 {
+		s.log.Warn("subscribers are disconnected: their patterns take too much time", "event", "costly_patterns", "clients", len(steps))
+	}
 }

@@ -89,6 +89,24 @@ func TestOnlyClientsWithCostlyPatternsAreClosed(t *testing.T) {
 	}
 }
 
+func TestManyClientsWithAnOrdinaryPatternStay(t *testing.T) {
+	in := start(t, nil)
+	smallBudget(in)
+	for i := range 200 {
+		subscribeToPatterns(t, in, 1, fmt.Sprint("*:user%d:", i))
+	}
+	costly := subscribeToPatterns(t, in, 100, "*:other:%d")
+	for range 1000 {
+		if n := in.Published(&fsm.Message{Channel: []byte("chat:user0:7")}); n != 1 {
+			t.Fatalf("%d receivers", n)
+		}
+	}
+	costly.closed(t)
+	if n := len(in.subscribers.names(ofPattern)); n != 200 {
+		t.Errorf("%d patterns are left", n)
+	}
+}
+
 func TestPatternsOfOtherNodesHaveABudget(t *testing.T) {
 	nodes := startConnected(t, waitsForReports)
 	smallBudget(nodes[0])
