@@ -93,7 +93,7 @@ func TestManyClientsWithAnOrdinaryPatternStay(t *testing.T) {
 	in := start(t, nil)
 	smallBudget(in)
 	for i := range 200 {
-		subscribeToPatterns(t, in, 1, fmt.Sprint("*:user%d:", i))
+		subscribeToPatterns(t, in, 1, fmt.Sprintf("*:user%%d:%d", i))
 	}
 	costly := subscribeToPatterns(t, in, 100, "*:other:%d")
 	for range 1000 {
