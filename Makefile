@@ -110,7 +110,7 @@ apps: ## run BullMQ, Celery, Sidekiq and others while the leader is killed (APPS
 faults: ## break disks and processes for real (Linux, strace; some need root)
 	$(GO) test -count=1 -run "Kill|Crash|Poisons|Full|Fsync|Paused" -v ./wal ./cmd/redoubt
 
-docs: ## write the generated tables of docs/ and the dashboard of grafana/
+docs: ## write the generated tables of docs/
 	$(GO) generate ./...
 
 clean: ## remove what the targets above leave behind

@@ -1,7 +1,6 @@
-package main
+package grafana
 
 import (
-	"bytes"
 	"encoding/json"
 	"os"
 	"regexp"
@@ -55,7 +54,7 @@ type target struct {
 
 func load(t *testing.T) shipped {
 	t.Helper()
-	text, err := os.ReadFile(dashboardFile)
+	text, err := os.ReadFile("dashboards/redoubt.json")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,17 +63,6 @@ func load(t *testing.T) shipped {
 		t.Fatal(err)
 	}
 	return d
-}
-
-// TestDashboardIsGenerated compares the dashboard with the table of panels.
-func TestDashboardIsGenerated(t *testing.T) {
-	want, err := generate()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, err := os.ReadFile(dashboardFile); err != nil || !bytes.Equal(got, want) {
-		t.Errorf("%s differs from the table: run make docs (%v)", dashboardFile, err)
-	}
 }
 
 func TestPanelsDoNotOverlap(t *testing.T) {
