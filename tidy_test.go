@@ -30,7 +30,7 @@ var layers = strings.Fields(`
 	raft wal
 	keyspace rdb
 	script/number script/pattern script/lua script/library script
-	fsm/syntax fsm/geo fsm/glob acl fsm
+	glob acl fsm/syntax fsm/geo fsm
 	setting
 	changes
 	peer
@@ -66,7 +66,7 @@ var libraryUsers = map[string][]string{
 // input gives the same output on every node.
 var pure = []string{"pieces", "raft", "keyspace", "rdb",
 	"script/number", "script/pattern", "script/lua", "script/library", "script",
-	"fsm/syntax", "fsm/geo", "fsm/glob", "acl", "fsm"}
+	"glob", "acl", "fsm/syntax", "fsm/geo", "fsm"}
 
 // allowedInPure lists the packages of the standard library that pure packages may import.
 // math/rand/v2 is only allowed for its types, because the source of randomness is an argument.

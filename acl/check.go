@@ -3,7 +3,7 @@ package acl
 import (
 	"slices"
 
-	"redoubt/fsm/glob"
+	"redoubt/glob"
 )
 
 // Request is a command that a user wants to run.

@@ -1,6 +1,6 @@
 package fsm
 
-import "redoubt/fsm/glob"
+import "redoubt/glob"
 
 // Match is glob.Match.
 func Match(pattern, s []byte) bool { return glob.Match(pattern, s) }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/fsm/glob"
+	"redoubt/glob"
 )
 
 // The applier compares the channel of each message with patterns, and all clients of the node wait
