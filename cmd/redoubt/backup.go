@@ -40,7 +40,7 @@ was created anew, restored or recovered needs a new place.
   --endpoint URL      of object storage other than Amazon's (default:
                       AWS_ENDPOINT_URL in the environment)
   --region NAME       of the bucket (default: AWS_REGION in the environment)
-` + targetUsage + `
+` + remoteUsage + `
 The credentials for a bucket are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the
 environment, ~/.aws/credentials, or the role of the machine.
 
@@ -50,7 +50,7 @@ Exit code 0: the backup is stored, or correct. 1: it is not, and the last line s
 
 // backupCommand is one call of redoubt backup.
 type backupCommand struct {
-	target
+	remote
 	verb, place       string // verb "" makes a backup
 	every, stateEvery time.Duration
 	keep              backup.Retention
@@ -188,7 +188,7 @@ func (c *backupCommand) backUp(ctx context.Context, place backup.Place, w io.Wri
 		return err
 	}
 	defer claim.Close()
-	source := &backupSource{target: &c.target}
+	source := &backupSource{remote: &c.remote}
 	defer source.close()
 	say := func(format string, args ...any) {
 		fmt.Fprintf(w, "%s  %s\n", time.Now().UTC().Format(time.DateTime), fmt.Sprintf(format, args...))

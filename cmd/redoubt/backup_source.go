@@ -14,7 +14,7 @@ import (
 
 // backupSource reads a backup from the nodes of --addr. It uses one node until that node fails.
 type backupSource struct {
-	*target
+	*remote
 	client *resp.Client // nil: none is connected
 	next   int          // index in addrs of the node to ask next
 }

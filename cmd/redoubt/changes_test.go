@@ -32,7 +32,7 @@ func (f *follower) run(ctx context.Context) {
 }
 
 // follow reads one stream until it ends, and returns the last position.
-func (f *follower) follow(ctx context.Context, n *node, after string) string {
+func (f *follower) follow(ctx context.Context, n *testNode, after string) string {
 	url := fmt.Sprintf("http://%s/v1/changes?key=%s&after=%s", n.web, url.QueryEscape(f.key), after)
 	r, err := http.NewRequestWithContext(ctx, "GET", url, nil)
 	if err != nil {

@@ -30,7 +30,7 @@ type console struct {
 }
 
 // openConsole starts a browser with the page of n.
-func openConsole(c *testCluster, n *node) *console {
+func openConsole(c *testCluster, n *testNode) *console {
 	c.t.Helper()
 	path := ""
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
@@ -135,7 +135,7 @@ func TestConsole(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	leader := c.leader()
-	var followers []*node
+	var followers []*testNode
 	for _, n := range c.nodes {
 		if n != leader {
 			followers = append(followers, n)

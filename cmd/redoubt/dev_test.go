@@ -115,7 +115,7 @@ func TestDev(t *testing.T) {
 	d := startDevProcess(t, 3)
 	clients := make([]*redis.Client, 3)
 	for i := range clients {
-		n := &node{addr: fmt.Sprintf("127.0.0.1:%d", d.port+i)}
+		n := &testNode{addr: fmt.Sprintf("127.0.0.1:%d", d.port+i)}
 		clients[i] = n.client()
 		defer clients[i].Close()
 		if err := clients[i].Set(background(t), "a", i, 0).Err(); err != nil {

@@ -19,19 +19,19 @@ functions. The node continues to serve clients. The data is checked in a tempora
 in TMPDIR, and FILE appears only when it is complete.
 
   --to FILE           where to write; - is standard output
-` + targetUsage + `
+` + remoteUsage + `
 Exit code 0: the file is complete. 1: it is not, and the last line says why. 2: wrong
 usage.
 `
 
 func runExport(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	const timeout = 30 * time.Second
-	var t target
+	var t remote
 	f := flag.NewFlagSet("export", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	t.flags(f, timeout)
 	to := f.String("to", "", "")
-	if code, done := parseTarget(f, &t, args, fmt.Sprintf(exportUsage, "any member, or several", timeout), stdout, stderr); done {
+	if code, done := parseRemote(f, &t, args, fmt.Sprintf(exportUsage, "any member, or several", timeout), stdout, stderr); done {
 		return code
 	}
 	if *to == "" {

@@ -47,7 +47,7 @@ func TestFailover(t *testing.T) {
 
 // outage sends the signal to the leader while a client writes through the other node. It returns
 // the longest time between two successful writes.
-func (c *testCluster) outage(leader, other *node, sig syscall.Signal) time.Duration {
+func (c *testCluster) outage(leader, other *testNode, sig syscall.Signal) time.Duration {
 	c.t.Helper()
 	client := other.client()
 	defer client.Close()

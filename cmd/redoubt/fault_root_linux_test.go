@@ -39,7 +39,7 @@ func (c *testCluster) onSmallDisks(option string) {
 }
 
 // fill uses all space except about leaveBytes. The returned function frees it again.
-func (n *node) fill(t *testing.T, leaveBytes int64) (free func()) {
+func (n *testNode) fill(t *testing.T, leaveBytes int64) (free func()) {
 	t.Helper()
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(n.dir, &st); err != nil {

@@ -35,7 +35,7 @@ func (c *testCluster) set(key, value string) {
 	})
 }
 
-func (c *testCluster) wantGet(n *node, key, want string) {
+func (c *testCluster) wantGet(n *testNode, key, want string) {
 	c.t.Helper()
 	client := n.client()
 	defer client.Close()
@@ -44,7 +44,7 @@ func (c *testCluster) wantGet(n *node, key, want string) {
 	}
 }
 
-func (n *node) logText() string {
+func (n *testNode) logText() string {
 	text, _ := os.ReadFile(n.log)
 	return string(text)
 }
@@ -170,7 +170,7 @@ func TestFollowerComesBackBySnapshotUnderLoad(t *testing.T) {
 	c := newCluster(t, 3, "--snapshot-bytes", "100kb")
 	c.startAll()
 	c.set("a", "1")
-	var down *node
+	var down *testNode
 	for _, n := range c.nodes {
 		if n != c.leader() {
 			down = n

@@ -34,7 +34,7 @@ cluster. Until --release or the end of --cut-over, their expiry is about 1100 ye
   --until-caught-up   stop when the target has all writes from before the start of this command
   --release           stop following for good: restore the expiry of all keys, and delete the
                       key redoubt:follow. This works without the nodes
-` + liveUsage + redisURLUsage + targetUsage + `
+` + liveUsage + redisURLUsage + remoteUsage + `
 Exit code 0: finished, or stopped by a signal while it only followed. 1: it cannot continue, and
 the last line says why. 2: wrong usage. If a node or the target does not answer, the command
 waits and says so.
@@ -42,7 +42,7 @@ waits and says so.
 
 func runFollow(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	const timeout = 10 * time.Second
-	var t target
+	var t remote
 	var live liveFlags
 	f := flag.NewFlagSet("follow", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
@@ -50,7 +50,7 @@ func runFollow(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	live.define(f)
 	to := f.String("to", os.Getenv(envFollowTo), "")
 	catchesUp, releases := f.Bool("until-caught-up", false, ""), f.Bool("release", false, "")
-	if code, done := parseTarget(f, &t, args, fmt.Sprintf(followUsage, "any member, or several", timeout), stdout, stderr); done {
+	if code, done := parseRemote(f, &t, args, fmt.Sprintf(followUsage, "any member, or several", timeout), stdout, stderr); done {
 		return code
 	}
 	url, err := parseRedisURL(*to)

@@ -113,7 +113,7 @@ func (c *testCluster) dialled(addr string) (client *resp.Client) {
 }
 
 // scribble sends random commands of all types to the nodes until ctx ends.
-func scribble(ctx context.Context, nodes []*node, seed uint64) {
+func scribble(ctx context.Context, nodes []*testNode, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	forms := slices.DeleteFunc(fsm.Forms(), func(f syntax.Form) bool {
 		mayWait := f.Name[0] == 'b' && f.Name[:3] != "bit" || strings.HasPrefix(f.Name, "xread")

@@ -68,7 +68,7 @@ func TestGrafanaShowsACluster(t *testing.T) {
 	}
 	shows("HEALTHY", 2)
 	leader := c.leader()
-	followers := slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return n == leader })
+	followers := slices.DeleteFunc(slices.Clone(c.nodes), func(n *testNode) bool { return n == leader })
 	followers[0].signal(syscall.SIGKILL)
 	shows("DEGRADED", 1)
 	leader.signal(syscall.SIGKILL)

@@ -66,11 +66,11 @@ func slow(t *testing.T) {
 // testCluster is a set of real processes on loopback.
 type testCluster struct {
 	t     testing.TB
-	nodes []*node
+	nodes []*testNode
 	extra []string // additional flags of every node
 }
 
-type node struct {
+type testNode struct {
 	id              string
 	addr, peer, web string
 	dir             string
@@ -91,7 +91,7 @@ func newCluster(t testing.TB, size int, extra ...string) *testCluster {
 	ports := freePorts(t, 3*size)
 	for i := range size {
 		id := fmt.Sprintf("n%d", i+1)
-		c.nodes = append(c.nodes, &node{
+		c.nodes = append(c.nodes, &testNode{
 			id: id, addr: ports[3*i], peer: ports[3*i+1], web: ports[3*i+2],
 			dir: filepath.Join(base, id), log: filepath.Join(base, id+".log"),
 		})
@@ -137,17 +137,17 @@ func (c *testCluster) members() string {
 	return strings.Join(parts, ",")
 }
 
-func (n *node) announced() string {
+func (n *testNode) announced() string {
 	_, bus, _ := net.SplitHostPort(n.peer)
 	return n.addr + "@" + bus
 }
 
 // joining prepares an additional node that will join through the given ones.
-func (c *testCluster) joining(id string, at ...*node) *node {
+func (c *testCluster) joining(id string, at ...*testNode) *testNode {
 	c.t.Helper()
 	ports := freePorts(c.t, 3)
 	base := filepath.Dir(c.nodes[0].dir)
-	n := &node{id: id, addr: ports[0], peer: ports[1], web: ports[2], dir: filepath.Join(base, id), log: filepath.Join(base, id+".log")}
+	n := &testNode{id: id, addr: ports[0], peer: ports[1], web: ports[2], dir: filepath.Join(base, id), log: filepath.Join(base, id+".log")}
 	for _, other := range at {
 		n.join += "," + other.addr
 	}
@@ -157,7 +157,7 @@ func (c *testCluster) joining(id string, at ...*node) *node {
 }
 
 // start starts the process of the node. It does not wait until the node is ready.
-func (c *testCluster) start(n *node) {
+func (c *testCluster) start(n *testNode) {
 	c.t.Helper()
 	path, err := built()
 	if err != nil {
@@ -204,7 +204,7 @@ func (c *testCluster) startAll() {
 }
 
 // signal sends a signal. After SIGKILL, it waits for the end of the process.
-func (n *node) signal(sig syscall.Signal) {
+func (n *testNode) signal(sig syscall.Signal) {
 	if n.cmd == nil {
 		return
 	}
@@ -214,7 +214,7 @@ func (n *node) signal(sig syscall.Signal) {
 	}
 }
 
-func (n *node) running() bool {
+func (n *testNode) running() bool {
 	if n.cmd == nil {
 		return false
 	}
@@ -227,7 +227,7 @@ func (n *node) running() bool {
 }
 
 // awaitExit waits until the process ends by itself, and returns its exit code.
-func (c *testCluster) awaitExit(n *node) int {
+func (c *testCluster) awaitExit(n *testNode) int {
 	c.t.Helper()
 	c.await("exit of "+n.id, func() bool { return !n.running() })
 	return n.cmd.ProcessState.ExitCode()
@@ -238,7 +238,7 @@ func (c *testCluster) await(what string, ok func() bool) {
 	await.Until(c.t, what, ok)
 }
 
-func (c *testCluster) awaitReady(nodes ...*node) {
+func (c *testCluster) awaitReady(nodes ...*testNode) {
 	c.t.Helper()
 	for _, n := range nodes {
 		c.await(n.id+" is ready", func() bool {
@@ -256,7 +256,7 @@ func (c *testCluster) awaitReady(nodes ...*node) {
 }
 
 // status reads /status of the node. ok is false if the node does not answer.
-func (n *node) status() (s server.StatusPage, ok bool) {
+func (n *testNode) status() (s server.StatusPage, ok bool) {
 	res, err := http.Get("http://" + n.web + "/status")
 	if err != nil {
 		return s, false
@@ -266,7 +266,7 @@ func (n *node) status() (s server.StatusPage, ok bool) {
 }
 
 // leader waits for a leader among the running nodes and returns it.
-func (c *testCluster) leader() (leader *node) {
+func (c *testCluster) leader() (leader *testNode) {
 	c.t.Helper()
 	c.await("a leader", func() bool {
 		for _, n := range c.nodes {
@@ -310,7 +310,7 @@ func (c *testCluster) awaitEqualState() {
 
 // client connects to one node. It never retries, because a retry would hide the result of the first
 // attempt.
-func (n *node) client() *redis.Client {
+func (n *testNode) client() *redis.Client {
 	return redis.NewClient(&redis.Options{
 		Addr: n.addr, MaxRetries: -1, DialerRetries: 1,
 		// If the number of failed dials reaches the pool size, go-redis waits a second before it

@@ -15,7 +15,7 @@ import (
 )
 
 // reply sends one command on a new connection.
-func (n *node) reply(t *testing.T, args ...string) resp.Value {
+func (n *testNode) reply(t *testing.T, args ...string) resp.Value {
 	t.Helper()
 	client, err := resp.Login(n.addr, nil, time.Minute)
 	if err != nil {
@@ -30,7 +30,7 @@ func (n *node) reply(t *testing.T, args ...string) resp.Value {
 }
 
 // startAtHighestLevel starts nodes, and waits until their positions can have a history id.
-func (c *testCluster) startAtHighestLevel(nodes ...*node) {
+func (c *testCluster) startAtHighestLevel(nodes ...*testNode) {
 	for _, n := range nodes {
 		c.start(n)
 	}
@@ -46,7 +46,7 @@ func (c *testCluster) killAll() {
 	}
 }
 
-func removeData(t *testing.T, nodes ...*node) {
+func removeData(t *testing.T, nodes ...*testNode) {
 	for _, n := range nodes {
 		if err := os.RemoveAll(n.dir); err != nil {
 			t.Fatal(err)
@@ -58,19 +58,19 @@ func removeData(t *testing.T, nodes ...*node) {
 // while the new log is shorter than the old one, and afterwards.
 func TestNewHistory(t *testing.T) {
 	slow(t)
-	for name, begin := range map[string]func(t *testing.T, c *testCluster, place string) []*node{
-		"created anew": func(t *testing.T, c *testCluster, _ string) []*node {
+	for name, begin := range map[string]func(t *testing.T, c *testCluster, place string) []*testNode{
+		"created anew": func(t *testing.T, c *testCluster, _ string) []*testNode {
 			removeData(t, c.nodes...)
 			return c.nodes
 		},
-		"restored": func(t *testing.T, c *testCluster, place string) []*node {
+		"restored": func(t *testing.T, c *testCluster, place string) []*testNode {
 			n := c.nodes[0]
 			removeData(t, n)
 			say(t, exitOK, "restore", "--from", place, "--data-dir", n.dir, "--id", n.id, "--announce", n.announced())
 			c.nodes = c.nodes[:1]
 			return c.nodes
 		},
-		"recovered": func(t *testing.T, c *testCluster, _ string) []*node {
+		"recovered": func(t *testing.T, c *testCluster, _ string) []*testNode {
 			mustRecover(t, c.nodes[0], "--yes")
 			c.nodes = c.nodes[:1]
 			return c.nodes
@@ -114,7 +114,7 @@ func TestNewHistory(t *testing.T) {
 	}
 }
 
-func changesOverHTTP(t *testing.T, n *node, after string) (int, string) {
+func changesOverHTTP(t *testing.T, n *testNode, after string) (int, string) {
 	res, err := http.Get("http://" + n.web + "/v1/changes?count=1&after=" + after)
 	if err != nil {
 		t.Fatal(err)

@@ -13,7 +13,7 @@ import (
 )
 
 // ask sends a request to a node. headers have the format "Name: value".
-func (n *node) ask(t testing.TB, method, path, body string, headers ...string) (code int, answer string, header http.Header) {
+func (n *testNode) ask(t testing.TB, method, path, body string, headers ...string) (code int, answer string, header http.Header) {
 	t.Helper()
 	r, err := http.NewRequestWithContext(background(t), method, "http://"+n.web+path, strings.NewReader(body))
 	if err != nil {
@@ -35,7 +35,7 @@ func (n *node) ask(t testing.TB, method, path, body string, headers ...string) (
 	return res.StatusCode, string(text), res.Header
 }
 
-func (n *node) want(t testing.TB, code int, answer, method, path, body string, headers ...string) http.Header {
+func (n *testNode) want(t testing.TB, code int, answer, method, path, body string, headers ...string) http.Header {
 	t.Helper()
 	gotCode, got, header := n.ask(t, method, path, body, headers...)
 	if gotCode != code || got != answer {
@@ -90,7 +90,7 @@ func TestRESTOnEveryNode(t *testing.T) {
 }
 
 // answers returns, for each member, whether it answers n.
-func answers(t testing.TB, n *node) map[string]string {
+func answers(t testing.TB, n *testNode) map[string]string {
 	t.Helper()
 	_, text, _ := n.ask(t, "GET", "/v1/cluster", "")
 	var page struct {

@@ -39,7 +39,7 @@ temporary file in TMPDIR.
 
   --from URL          a running Redis or Valkey; the password can also be in
                       REDOUBT_FROM_PASSWORD in the environment
-` + liveUsage + redisURLUsage + targetUsage + `
+` + liveUsage + redisURLUsage + remoteUsage + `
 Exit code 0: all data is loaded. 1: it is not, and the last line says why; loaded keys stay.
 2: wrong usage.
 `
@@ -49,7 +49,7 @@ const sourceTimeout = time.Minute
 
 func runImport(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	const timeout = time.Minute
-	var t target
+	var t remote
 	var live liveFlags
 	var stored restoreCommand
 	f := flag.NewFlagSet("import", flag.ContinueOnError)
@@ -61,7 +61,7 @@ func runImport(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	f.Func("until", "", func(text string) (err error) { stored.until, err = parseUntil(text); return err })
 	s3Flags(f, &stored.s3)
 	path, args := takeFile(args)
-	if code, done := parseTarget(f, &t, args, fmt.Sprintf(importUsage, "any member, or several", timeout), stdout, stderr); done {
+	if code, done := parseRemote(f, &t, args, fmt.Sprintf(importUsage, "any member, or several", timeout), stdout, stderr); done {
 		return code
 	}
 	var source redisURL

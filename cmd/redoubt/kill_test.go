@@ -54,7 +54,7 @@ func TestKillsLoseNothing(t *testing.T) {
 	}
 	for round := range rounds {
 		progress()
-		victims := []*node{c.nodes[rng.IntN(3)]}
+		victims := []*testNode{c.nodes[rng.IntN(3)]}
 		if rng.IntN(4) == 0 {
 			victims = c.nodes
 		}

@@ -140,7 +140,7 @@ func TestBugInACommandEndsNoNode(t *testing.T) {
 }
 
 // restartAs stops a node and starts it with another version.
-func (c *testCluster) restartAs(n *node, program string) {
+func (c *testCluster) restartAs(n *testNode, program string) {
 	c.t.Helper()
 	n.signal(syscall.SIGTERM)
 	c.awaitExit(n)
@@ -196,7 +196,7 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 	}
 	c.awaitEqualState()
 
-	tooOld := func(n *node) {
+	tooOld := func(n *testNode) {
 		t.Helper()
 		if code := c.awaitExit(n); code != exitLevel {
 			t.Errorf("%s ended with code %d, want %d", n.id, code, exitLevel)

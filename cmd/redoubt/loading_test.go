@@ -12,7 +12,7 @@ import (
 )
 
 // slowDisk makes the next start of a node wait for its data until release is called.
-func (c *testCluster) slowDisk(n *node) (release func()) {
+func (c *testCluster) slowDisk(n *testNode) (release func()) {
 	c.t.Helper()
 	path := filepath.Join(n.dir, "IDENTITY")
 	kept := path + ".kept"
@@ -40,7 +40,7 @@ func (c *testCluster) slowDisk(n *node) (release func()) {
 }
 
 // wantLoading checks the replies of a node that has not loaded its data.
-func (n *node) wantLoading(t *testing.T, role, task string) {
+func (n *testNode) wantLoading(t *testing.T, role, task string) {
 	t.Helper()
 	n.want(t, 200, "ok\n", "GET", "/livez", "")
 	n.want(t, 503, "[-] loading: "+task+"\nnot ready\n", "GET", "/readyz", "")

@@ -8,7 +8,7 @@ import (
 )
 
 // loseData kills a node and deletes its data.
-func (c *testCluster) loseData(n *node) {
+func (c *testCluster) loseData(n *testNode) {
 	c.t.Helper()
 	n.signal(syscall.SIGKILL)
 	if err := os.RemoveAll(n.dir); err != nil {
@@ -70,11 +70,11 @@ func TestLostDataOfOtherMembers(t *testing.T) {
 	n := c.joining("n2", first)
 	c.start(n)
 	c.awaitMembers(first, "n1 n2")
-	c.mustMember([]*node{first}, "remove", "n2")
+	c.mustMember([]*testNode{first}, "remove", "n2")
 	c.loseData(n)
 	c.start(n)
 	c.awaitMembers(first, "n1 n2.2")
-	c.mustMember([]*node{first}, "demote", "n2.2")
+	c.mustMember([]*testNode{first}, "demote", "n2.2")
 	c.loseData(n)
 	c.start(n)
 	c.awaitMembers(first, "n1 n2.3:learner")

@@ -63,7 +63,7 @@ A change that has begun continues, and it is safe to request it again. 2: wrong 
 
 // memberCommand is one call of redoubt member.
 type memberCommand struct {
-	target
+	remote
 	verb    string
 	args    []string
 	learner bool

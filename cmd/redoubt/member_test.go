@@ -25,7 +25,7 @@ type steadyLoad struct {
 	reads  atomic.Int64
 }
 
-func startLoad(t *testing.T, nodes ...*node) *steadyLoad {
+func startLoad(t *testing.T, nodes ...*testNode) *steadyLoad {
 	l := &steadyLoad{t: t, stop: make(chan struct{})}
 	for i, n := range nodes {
 		for k := range 2 {
@@ -35,7 +35,7 @@ func startLoad(t *testing.T, nodes ...*node) *steadyLoad {
 	return l
 }
 
-func (l *steadyLoad) run(n *node, key string) {
+func (l *steadyLoad) run(n *testNode, key string) {
 	client := n.client()
 	defer client.Close()
 	ctx := context.Background()
@@ -73,7 +73,7 @@ func (l *steadyLoad) end() {
 }
 
 // member runs redoubt member against nodes and returns its output.
-func (c *testCluster) member(at []*node, args ...string) (code int, out string) {
+func (c *testCluster) member(at []*testNode, args ...string) (code int, out string) {
 	c.t.Helper()
 	var addrs []string
 	for _, n := range at {
@@ -84,7 +84,7 @@ func (c *testCluster) member(at []*node, args ...string) (code int, out string) 
 	return code, stdout.String() + stderr.String()
 }
 
-func (c *testCluster) mustMember(at []*node, args ...string) string {
+func (c *testCluster) mustMember(at []*testNode, args ...string) string {
 	c.t.Helper()
 	code, out := c.member(at, args...)
 	if code != exitOK {
@@ -94,7 +94,7 @@ func (c *testCluster) mustMember(at []*node, args ...string) string {
 }
 
 // awaitMembers waits until a node has exactly these members with these roles.
-func (c *testCluster) awaitMembers(at *node, want string) {
+func (c *testCluster) awaitMembers(at *testNode, want string) {
 	c.t.Helper()
 	c.await(at.id+" knows "+want, func() bool {
 		s, ok := at.status()
@@ -111,7 +111,7 @@ func (c *testCluster) awaitMembers(at *node, want string) {
 }
 
 // forget removes a node from those that the test checks.
-func (c *testCluster) forget(n *node) {
+func (c *testCluster) forget(n *testNode) {
 	for i, other := range c.nodes {
 		if other == n {
 			c.nodes = append(c.nodes[:i:i], c.nodes[i+1:]...)
@@ -121,7 +121,7 @@ func (c *testCluster) forget(n *node) {
 }
 
 // refusedAgain checks that a removed node ends with code 3, and again when it is restarted.
-func (c *testCluster) refusedAgain(n *node) {
+func (c *testCluster) refusedAgain(n *testNode) {
 	c.t.Helper()
 	for range 2 {
 		if code := c.awaitExit(n); code != exitRefused {
@@ -142,7 +142,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 	c := newCluster(t, 5)
 	c.startAll()
 	leader := c.leader()
-	var stay, followers []*node
+	var stay, followers []*testNode
 	for _, n := range c.nodes {
 		if n != leader {
 			followers = append(followers, n)
@@ -195,7 +195,7 @@ func TestOneNodeBecomesThree(t *testing.T) {
 		n := c.joining(id, first)
 		c.start(n)
 		c.await(id+" is a voter", func() bool {
-			out := c.mustMember([]*node{first}, "list")
+			out := c.mustMember([]*testNode{first}, "list")
 			return strings.Contains(out, id+"    voter")
 		})
 	}
@@ -220,7 +220,7 @@ func TestLearner(t *testing.T) {
 	c := newCluster(t, 1)
 	c.startAll()
 	first := c.nodes[0]
-	at := []*node{first}
+	at := []*testNode{first}
 	n2 := c.joining("n2", first)
 	if out := c.mustMember(at, "add", "n2", n2.announced(), "--learner"); out != "n2 is learner\n" {
 		t.Errorf("add printed %q", out)
@@ -235,7 +235,7 @@ func TestLearner(t *testing.T) {
 		s, ok := n2.status()
 		return ok && s.Role == "leader"
 	})
-	c.mustMember([]*node{n2}, "demote", "n1")
+	c.mustMember([]*testNode{n2}, "demote", "n1")
 	c.awaitMembers(first, "n1:learner n2")
 	code, out := c.member(at, "remove", "n2")
 	if code != exitError || !strings.Contains(out, "nothing was changed: ERR no voter would be left") {
@@ -257,21 +257,21 @@ func TestJoinIsRefused(t *testing.T) {
 	c.startAll()
 	first := c.nodes[0]
 	t.Setenv(envPassword, "p")
-	dials := func(n *node) { n.join = first.addr }
+	dials := func(n *testNode) { n.join = first.addr }
 	for _, tt := range []struct {
 		name, id string
-		edit     func(n *node)
+		edit     func(n *testNode)
 		code     int
 		want     string
 	}{
 		{"the id of another", "n1", dials, exitRefused, "n1 is already a member with data"},
-		{"wrong secret", "n2", func(n *node) { n.extra = []string{"--cluster-secret", "x"} }, exitError, "the cluster secrets differ"},
-		{"wrong password", "n2", func(n *node) { n.extra = []string{"--requirepass", "x"} }, exitError, "the password is wrong"},
-		{"other databases", "n2", func(n *node) { n.extra = []string{"--databases", "3"} }, exitError, "the cluster has --databases 16, but this node has 3"},
-		{"the address of another", "n2", func(n *node) { n.extra = []string{"--announce", first.announced()} }, exitError, "n1 is already a member at " + first.announced()},
-		{"an id that has left", "n9", func(n *node) {
-			c.mustMember([]*node{first}, "add", "n9", n.announced(), "--learner")
-			c.mustMember([]*node{first}, "remove", "n9")
+		{"wrong secret", "n2", func(n *testNode) { n.extra = []string{"--cluster-secret", "x"} }, exitError, "the cluster secrets differ"},
+		{"wrong password", "n2", func(n *testNode) { n.extra = []string{"--requirepass", "x"} }, exitError, "the password is wrong"},
+		{"other databases", "n2", func(n *testNode) { n.extra = []string{"--databases", "3"} }, exitError, "the cluster has --databases 16, but this node has 3"},
+		{"the address of another", "n2", func(n *testNode) { n.extra = []string{"--announce", first.announced()} }, exitError, "n1 is already a member at " + first.announced()},
+		{"an id that has left", "n9", func(n *testNode) {
+			c.mustMember([]*testNode{first}, "add", "n9", n.announced(), "--learner")
+			c.mustMember([]*testNode{first}, "remove", "n9")
 		}, exitRefused, "n9 was removed from the cluster"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -292,7 +292,7 @@ func TestJoinIsRefused(t *testing.T) {
 	// After all these refusals, and after an attempt that ended before it created a directory, the
 	// node can join.
 	n := c.joining("n2", first)
-	c.mustMember([]*node{first}, "add", "n2", n.announced(), "--no-wait")
+	c.mustMember([]*testNode{first}, "add", "n2", n.announced(), "--no-wait")
 	c.start(n)
 	c.awaitMembers(first, "n1 n2")
 }
@@ -350,7 +350,7 @@ func TestNodeIsRemovedThroughItself(t *testing.T) {
 		if n == leader {
 			continue
 		}
-		if out := c.mustMember([]*node{n}, "remove", n.id); !strings.HasSuffix(out, n.id+" is not a member\n") {
+		if out := c.mustMember([]*testNode{n}, "remove", n.id); !strings.HasSuffix(out, n.id+" is not a member\n") {
 			t.Errorf("remove printed %q", out)
 		}
 		if code := c.awaitExit(n); code != exitRefused {
@@ -409,7 +409,7 @@ func TestRemovalThatWouldStopTheCluster(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	leader := c.leader()
-	var others []*node
+	var others []*testNode
 	for _, n := range c.nodes {
 		if n != leader {
 			others = append(others, n)
@@ -417,7 +417,7 @@ func TestRemovalThatWouldStopTheCluster(t *testing.T) {
 	}
 	dead, alive := others[0], others[1]
 	dead.signal(syscall.SIGKILL)
-	at := []*node{dead, alive} // the first one does not answer
+	at := []*testNode{dead, alive} // the first one does not answer
 	c.await("the leader misses the dead node", func() bool {
 		info, err := leader.client().Info(background(t), "replication").Result()
 		return err == nil && strings.Contains(info, "connected_slaves:1\r\n")

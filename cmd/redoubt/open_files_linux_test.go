@@ -56,7 +56,7 @@ func TestPortsWithoutFreeFiles(t *testing.T) {
 }
 
 // useAllFiles connects clients, and then lowers the node's limit below the descriptors that are in use.
-func (n *node) useAllFiles(t *testing.T) {
+func (n *testNode) useAllFiles(t *testing.T) {
 	pid := n.cmd.Process.Pid
 	var limit unix.Rlimit
 	err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit)

@@ -68,7 +68,7 @@ func TestRecoverAfterALostMajority(t *testing.T) {
 
 	// One node of the old cluster still has its data, and one is new but has the old list of
 	// members. They start one after the other, because the old one would also refuse the new one.
-	for _, n := range []*node{stale, lost} {
+	for _, n := range []*testNode{stale, lost} {
 		c.start(n)
 		if code := c.awaitExit(n); code != exitRefused || !strings.Contains(n.logText(), "another cluster") {
 			t.Errorf("%s of the old cluster: exit code %d", n.id, code)
@@ -162,7 +162,7 @@ func TestRecoverIsInterruptedAtItsQuestion(t *testing.T) {
 	voters := raft.Configuration{Members: []raft.Member{
 		{ID: "n1", Role: raft.Voter, Addr: "h1:1", PeerAddr: "h1:2"}, {ID: "n2", Role: raft.Voter, Addr: "h2:1", PeerAddr: "h2:2"},
 	}}
-	n := &node{id: "n1", dir: dirOf(t, "n1", voters, 1, 3, nil)}
+	n := &testNode{id: "n1", dir: dirOf(t, "n1", voters, 1, 3, nil)}
 	before := tree(t, n.dir)
 	cmd := recoverCommand(t, n, nil)
 	typed, err := cmd.StdinPipe() // stays open
@@ -230,7 +230,7 @@ func dirOf(t *testing.T, id raft.NodeID, bootstrap raft.Configuration, term, las
 }
 
 // recoverCommand returns the command redoubt recover for the node, with an empty standard input.
-func recoverCommand(t *testing.T, n *node, args []string) *exec.Cmd {
+func recoverCommand(t *testing.T, n *testNode, args []string) *exec.Cmd {
 	t.Helper()
 	path, err := built()
 	if err != nil {
@@ -239,7 +239,7 @@ func recoverCommand(t *testing.T, n *node, args []string) *exec.Cmd {
 	return exec.Command(path, append([]string{"recover", "--data-dir", n.dir, "--id", n.id}, args...)...)
 }
 
-func mustRecover(t *testing.T, n *node, args ...string) string {
+func mustRecover(t *testing.T, n *testNode, args ...string) string {
 	t.Helper()
 	out, err := recoverCommand(t, n, args).CombinedOutput()
 	if err != nil {
@@ -248,7 +248,7 @@ func mustRecover(t *testing.T, n *node, args ...string) string {
 	return string(out)
 }
 
-func refusedBy(t *testing.T, n *node, code int, want string, args ...string) {
+func refusedBy(t *testing.T, n *testNode, code int, want string, args ...string) {
 	t.Helper()
 	cmd := recoverCommand(t, n, args)
 	out, _ := cmd.CombinedOutput()

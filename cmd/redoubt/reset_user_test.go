@@ -12,7 +12,7 @@ import (
 )
 
 // awaitLogin returns a connection to a node when it accepts a user and has a leader.
-func (c *testCluster) awaitLogin(n *node, user, password string) (client *resp.Client) {
+func (c *testCluster) awaitLogin(n *testNode, user, password string) (client *resp.Client) {
 	c.t.Helper()
 	c.awaitReady(n)
 	c.await(user+" logs in at "+n.id, func() bool {

@@ -11,7 +11,7 @@ import (
 )
 
 // seesAll reports whether /v1/cluster of a node has an answer from every member.
-func (n *node) seesAll() bool {
+func (n *testNode) seesAll() bool {
 	res, err := http.Get("http://" + n.web + "/v1/cluster")
 	if err != nil {
 		return false
@@ -96,7 +96,7 @@ func TestPasswordIsChangedLive(t *testing.T) {
 	}
 }
 
-func expectLogin(t *testing.T, n *node, password string, want bool) {
+func expectLogin(t *testing.T, n *testNode, password string, want bool) {
 	t.Helper()
 	link, err := resp.Login(n.addr, []resp.Credential{{Password: password}}, 10*time.Second)
 	if (err == nil) != want {

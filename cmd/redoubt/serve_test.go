@@ -190,7 +190,7 @@ func TestNodeIsAddedWhileItAsks(t *testing.T) {
 	}
 	defer l.Close()
 	n := c.joining("n2", first)
-	added := sync.OnceFunc(func() { c.mustMember([]*node{first}, "add", "n2", n.announced(), "--learner") })
+	added := sync.OnceFunc(func() { c.mustMember([]*testNode{first}, "add", "n2", n.announced(), "--learner") })
 	go func() {
 		for {
 			conn, err := l.Accept()

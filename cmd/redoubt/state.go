@@ -43,7 +43,7 @@ Exit code 0: equal, or copied. 1: an error, and the last line says why. 2: wrong
 
 func runState(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	const timeout = 30 * time.Second
-	var t target
+	var t remote
 	f := flag.NewFlagSet("state", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	t.flags(f, timeout)
@@ -51,7 +51,7 @@ func runState(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	for words < len(args) && !strings.HasPrefix(args[words], "-") {
 		words++
 	}
-	if code, done := parseTarget(f, &t, args[words:], fmt.Sprintf(stateUsage, fmt.Sprintf(loginUsage, timeout)), stdout, stderr); done {
+	if code, done := parseRemote(f, &t, args[words:], fmt.Sprintf(stateUsage, fmt.Sprintf(loginUsage, timeout)), stdout, stderr); done {
 		return code
 	}
 	var err error
@@ -84,7 +84,7 @@ type loadedState struct {
 }
 
 // loadState reads the state of a file or a running node.
-func loadState(ctx context.Context, t target, name string) (s *loadedState, err error) {
+func loadState(ctx context.Context, t remote, name string) (s *loadedState, err error) {
 	s = &loadedState{}
 	var file io.ReadCloser
 	about, isFile := wal.ParseDiverged(filepath.Base(name))
@@ -97,7 +97,7 @@ func loadState(ctx context.Context, t target, name string) (s *loadedState, err 
 			return nil, fmt.Errorf("%s is neither HOST:PORT nor the name of a saved state", name)
 		}
 		t.addr = name
-		s.node = &backupSource{target: &t}
+		s.node = &backupSource{remote: &t}
 		stream, err := s.node.askState(ctx, "LOCAL")
 		if err != nil {
 			return nil, err
@@ -145,7 +145,7 @@ func (s *loadedState) catchUp(ctx context.Context, newer *loadedState) error {
 	return nil
 }
 
-func diffStates(ctx context.Context, t target, first, second string, w io.Writer) error {
+func diffStates(ctx context.Context, t remote, first, second string, w io.Writer) error {
 	var states [2]*loadedState
 	for i, name := range []string{first, second} {
 		s, err := loadState(ctx, t, name)
@@ -182,7 +182,7 @@ func diffStates(ctx context.Context, t target, first, second string, w io.Writer
 	return errStatesDiffer
 }
 
-func copyState(ctx context.Context, t target, from, dataDir string, w io.Writer) error {
+func copyState(ctx context.Context, t remote, from, dataDir string, w io.Writer) error {
 	to, err := inspect(dataDir)
 	if err != nil {
 		return err

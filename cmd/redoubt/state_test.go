@@ -16,10 +16,10 @@ import (
 )
 
 // diverge sets the key k to "right" in the cluster, and restarts n with "wrong" instead.
-func (c *testCluster) diverge(n *node) {
+func (c *testCluster) diverge(n *testNode) {
 	c.t.Helper()
 	state := func() *loadedState {
-		s, err := loadState(c.t.Context(), target{timeout: time.Minute}, n.addr)
+		s, err := loadState(c.t.Context(), remote{timeout: time.Minute}, n.addr)
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -46,7 +46,7 @@ func (c *testCluster) diverge(n *node) {
 	c.start(n)
 }
 
-func (c *testCluster) awaitSet(n *node, key, value string) {
+func (c *testCluster) awaitSet(n *testNode, key, value string) {
 	c.t.Helper()
 	client := n.client()
 	defer client.Close()
@@ -69,7 +69,7 @@ func (c *testCluster) wantAfterRestart(value string) {
 	c.await("k is "+value, func() bool { return client.Get(c.t.Context(), "k").Val() == value })
 }
 
-func (c *testCluster) savedState(n *node) string {
+func (c *testCluster) savedState(n *testNode) string {
 	c.t.Helper()
 	var files []string
 	c.await("a saved state of "+n.id, func() bool {

@@ -20,19 +20,19 @@ A password without TLS goes only to --addr, and that node asks the others.
 If --addr has several addresses, separated by commas, one answer is enough.
 
   --json              print JSON for scripts: {"members":[{"id":…,"role":…},…],…}
-` + targetUsage + `
+` + remoteUsage + `
 Exit code 0: there is a leader, and all members are ready and have no problem.
 1: otherwise; the known facts are still printed. 2: wrong usage.
 `
 
 func runStatus(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	const timeout = 2 * time.Second
-	var t target
+	var t remote
 	f := flag.NewFlagSet("status", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	t.flags(f, timeout)
 	asJSON := f.Bool("json", false, "")
-	if code, done := parseTarget(f, &t, args, fmt.Sprintf(statusUsage, "any member, or several", timeout), stdout, stderr); done {
+	if code, done := parseRemote(f, &t, args, fmt.Sprintf(statusUsage, "any member, or several", timeout), stdout, stderr); done {
 		return code
 	}
 	c := monitor.Collector{Seeds: t.addrs(), Credentials: t.credentials(), Timeout: t.timeout}
@@ -52,8 +52,8 @@ func runStatus(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	return exitOK
 }
 
-// parseTarget reads the options of a command. done means that there is nothing more to do.
-func parseTarget(f *flag.FlagSet, t *target, args []string, usage string, stdout, stderr io.Writer) (code int, done bool) {
+// parseRemote reads the options of a command. done means that there is nothing more to do.
+func parseRemote(f *flag.FlagSet, t *remote, args []string, usage string, stdout, stderr io.Writer) (code int, done bool) {
 	err := f.Parse(args)
 	switch {
 	case err == flag.ErrHelp:

@@ -58,7 +58,7 @@ func (a *testAuthority) dialer(t testing.TB) *secure.Dialer {
 	return certificates.Dialer(secure.Protocols{}, false)
 }
 
-func runRedisCLI(t *testing.T, n *node, args ...string) string {
+func runRedisCLI(t *testing.T, n *testNode, args ...string) string {
 	t.Helper()
 	path, err := exec.LookPath("redis-cli")
 	if err != nil {
@@ -137,7 +137,7 @@ func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
 	}
 }
 
-func setOnce(d *secure.Dialer, n *node) error {
+func setOnce(d *secure.Dialer, n *testNode) error {
 	link, err := resp.DialTLS(d, n.addr, 10*time.Second)
 	if err != nil {
 		return err
@@ -272,7 +272,7 @@ func TestTLSSettingsThatAreWrong(t *testing.T) {
 }
 
 // metrics returns the text after a name on the node's metrics page.
-func (n *node) metrics(t *testing.T, name string) string {
+func (n *testNode) metrics(t *testing.T, name string) string {
 	t.Helper()
 	res, err := http.Get("http://" + n.web + "/metrics")
 	if err != nil {

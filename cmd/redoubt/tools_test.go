@@ -33,7 +33,7 @@ func run(t *testing.T, path string, args ...string) string {
 	return string(out)
 }
 
-func (n *node) hostPort() (host, port string) {
+func (n *testNode) hostPort() (host, port string) {
 	host, port, _ = strings.Cut(n.addr, ":")
 	return host, port
 }

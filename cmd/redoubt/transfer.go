@@ -109,7 +109,7 @@ func linesOf(r io.Reader) <-chan string {
 }
 
 // server returns the nodes as one side of a transfer.
-func (t *target) server(ctx context.Context) transfer.Server {
+func (t *remote) server(ctx context.Context) transfer.Server {
 	return transfer.NewServer(ctx, t.addrs(), t.credentials(), t.timeout)
 }
 

@@ -25,11 +25,11 @@ Keys: q quits, p pauses, ? explains. NO_COLOR in the environment turns colours o
                       exit code 1 if no member answers
   --json              print a line of JSON for each interval: the output of "redoubt
                       status --json", and the events since the previous line
-` + targetUsage
+` + remoteUsage
 
 func runWatch(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	const timeout = time.Second
-	var t target
+	var t remote
 	f := flag.NewFlagSet("watch", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	t.flags(f, timeout)
@@ -37,7 +37,7 @@ func runWatch(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	once := f.Bool("once", false, "")
 	asJSON := f.Bool("json", false, "")
 	usage := fmt.Sprintf(watchUsage, "any member, or several, separated by commas", timeout)
-	if code, done := parseTarget(f, &t, args, usage, stdout, stderr); done {
+	if code, done := parseRemote(f, &t, args, usage, stdout, stderr); done {
 		return code
 	}
 	switch {

@@ -14,8 +14,8 @@ import (
 	"redoubt/secure"
 )
 
-// target has the nodes that a command talks to.
-type target struct {
+// remote has the nodes that a command talks to.
+type remote struct {
 	addr     string // HOST:PORT, or several with commas
 	user     string // "" = the default user
 	password string
@@ -25,7 +25,7 @@ type target struct {
 	dialer *secure.Dialer // nil = plain text
 }
 
-const targetUsage = `  --addr HOST:PORT    %s (default: the node that the
+const remoteUsage = `  --addr HOST:PORT    %s (default: the node that the
                       environment or the file of REDOUBT_CONFIG names with addr,
                       or with cluster and id, else 127.0.0.1:6379)
 ` + loginUsage
@@ -39,42 +39,42 @@ const loginUsage = `  --user NAME         log in as this user (default: REDOUBT_
 ` + tlsUsage
 
 // flags defines the options that all these commands have.
-func (t *target) flags(f *flag.FlagSet, timeout time.Duration) {
-	f.StringVar(&t.addr, "addr", "", "")
-	f.StringVar(&t.user, "user", os.Getenv(envUser), "")
-	f.StringVar(&t.password, "password", "", "")
-	f.DurationVar(&t.timeout, "timeout", timeout, "")
-	t.tlsOptions.flags(f)
+func (r *remote) flags(f *flag.FlagSet, timeout time.Duration) {
+	f.StringVar(&r.addr, "addr", "", "")
+	f.StringVar(&r.user, "user", os.Getenv(envUser), "")
+	f.StringVar(&r.password, "password", "", "")
+	f.DurationVar(&r.timeout, "timeout", timeout, "")
+	r.tlsOptions.flags(f)
 }
 
 // resolve takes missing options from the environment and checks all.
-func (t *target) resolve() error {
+func (r *remote) resolve() error {
 	node, err := nodeOfEnvironment()
 	if err != nil {
 		return err
 	}
-	if t.addr == "" {
-		if t.addr, err = node.targetAddr(); err != nil {
+	if r.addr == "" {
+		if r.addr, err = node.remoteAddr(); err != nil {
 			return err
 		}
 	}
-	t.password = cmp.Or(t.password, os.Getenv(envPassword), node.RequirePass)
-	t.second = node.RequirePassSecond
-	for _, addr := range t.addrs() {
+	r.password = cmp.Or(r.password, os.Getenv(envPassword), node.RequirePass)
+	r.second = node.RequirePassSecond
+	for _, addr := range r.addrs() {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
 			return fmt.Errorf("--addr %q is not HOST:PORT", addr)
 		}
 	}
-	if t.timeout <= 0 {
+	if r.timeout <= 0 {
 		return errors.New("--timeout must be more than 0")
 	}
-	t.dialer, err = t.tlsOptions.resolve(node)
+	r.dialer, err = r.tlsOptions.resolve(node)
 	return err
 }
 
-// targetAddr returns the address of the node with these settings. If they name no node, it returns those
+// remoteAddr returns the address of the node with these settings. If they name no node, it returns those
 // of all members of --cluster.
-func (c *Config) targetAddr() (string, error) {
+func (c *Config) remoteAddr() (string, error) {
 	if c.given("addr") || c.Cluster == "" {
 		return reachable(c.Addr), nil
 	}
@@ -107,14 +107,14 @@ func nodeOfEnvironment() (*Config, error) {
 
 // credentials returns two passwords while the password is being changed, because some nodes may
 // accept only one.
-func (t *target) credentials() []resp.Credential {
-	if t.user != "" {
-		return []resp.Credential{{User: t.user, Password: t.password, TLS: t.dialer}}
+func (r *remote) credentials() []resp.Credential {
+	if r.user != "" {
+		return []resp.Credential{{User: r.user, Password: r.password, TLS: r.dialer}}
 	}
-	return []resp.Credential{{Password: t.password, TLS: t.dialer}, {Password: t.second}}
+	return []resp.Credential{{Password: r.password, TLS: r.dialer}, {Password: r.second}}
 }
 
-func (t *target) addrs() []string { return strings.Split(t.addr, ",") }
+func (r *remote) addrs() []string { return strings.Split(r.addr, ",") }
 
 // These variables are only for commands. serve ignores them.
 const (
