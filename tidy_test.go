@@ -94,7 +94,7 @@ func (s *source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
 // isPure also includes the rules of package replica, which are as pure as the Raft core.
 func (s *source) isPure() bool {
 	return slices.Contains(pure, s.dir) || strings.HasPrefix(s.path, "replica/machine") || s.path == "replica/check.go" ||
-		s.path == "replica/applier.go"
+		strings.HasPrefix(s.path, "replica/applier")
 }
 
 func (s *source) line(p token.Pos) int { return s.fset.Position(p).Line }

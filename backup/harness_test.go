@@ -77,7 +77,7 @@ func newCluster(seed uint64) *cluster { return newClusterWith(seed, fsm.DefaultD
 
 func newClusterWith(seed uint64, databases int) *cluster {
 	c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), term: 1, past: []moment{{}}, databases: databases}
-	c.applier = replica.NewApplier(fsm.New(fsm.Config{ClusterID: "c1", Databases: databases}), 0, 0, 0, replica.ApplierHooks{Applied: func(replica.Applied) {}})
+	c.applier = replica.NewApplier(fsm.New(fsm.Config{ClusterID: "c1", Databases: databases}), 0, 0, 0, replica.ApplierHooks{})
 	c.append(raft.EntryNoOp, nil)
 	return c
 }
@@ -85,7 +85,7 @@ func newClusterWith(seed uint64, databases int) *cluster {
 func (c *cluster) append(kind raft.EntryType, data []byte) {
 	e := raft.Entry{Index: uint64(len(c.entries) + 1), Term: c.term, Type: kind, Data: data}
 	c.entries = append(c.entries, e)
-	if err := c.applier.Round([]replica.ApplyItem{{Entry: e}}); err != nil {
+	if err := c.applier.Replay(e); err != nil {
 		panic(err)
 	}
 	c.past = append(c.past, moment{c.applier.Store().Date(), c.applier.Store().Hash()})

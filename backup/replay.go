@@ -79,7 +79,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 		return nil, &wal.CorruptError{File: s.name(), Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
 			r.Meta().Index, store.Date(), store.Hash())}
 	}
-	nothing := replica.ApplierHooks{Applied: func(replica.Applied) {}}
+	nothing := replica.ApplierHooks{}
 	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, nothing), s.Point, s}, nil
 }
 
@@ -101,12 +101,8 @@ func (r *Replay) Forward(ctx context.Context, index uint64) error {
 		if entries[0].Term < r.applier.Term() {
 			return mixed("this file", "the entries before it")
 		}
-		items := make([]replica.ApplyItem, len(entries))
-		for i := range entries {
-			items[i].Entry = entries[i]
-		}
 		r.named = pointBehind(r.named, entries)
-		if err := r.applier.Round(items); err != nil {
+		if err := r.applier.Replay(entries...); err != nil {
 			return err
 		}
 		if err := r.Contradiction(); err != nil && !r.backup.IgnoreHashes {

@@ -79,7 +79,7 @@ type Applied struct {
 	// Unanswered has the waiters of this node whose clients already got an answer, such as a
 	// timeout. They must be removed from the state.
 	Unanswered []uint64
-	stats      fsm.Stats // only if ApplyItem.ask is set
+	stats      fsm.Stats // only for askState
 }
 
 // NewApplier returns an applier for store, which has the state at index, an entry of term. boot is
@@ -112,43 +112,64 @@ func (a *Applier) Reply() []byte { return a.reply }
 // or the log needs a newer version.
 func (a *Applier) Round(items []ApplyItem) error {
 	moved := false
-	for i := range items {
-		switch it := &items[i]; {
-		case it.Entry.Index != 0:
-			moved = true
-			if err := a.entry(it); err != nil {
-				return err
+	for _, item := range items {
+		var err error
+		switch it := item.(type) {
+		case *ApplyEntry:
+			moved, err = true, a.entry(it.Entry, it.Batch)
+		case *ConfirmedReads:
+			for _, b := range it.Batches {
+				a.read(b)
 			}
-		case it.Reads != nil:
-			a.read(it.Reads)
-		case it.EndView != nil:
-			a.endView(it.EndView)
-		case it.ask != nil:
+		case LocalRead:
+			a.read(it.Batch)
+		case EndView:
+			a.endView(it.View)
+		case askState:
 			st := a.state()
 			st.stats = a.store.Stats()
-			it.ask <- st
-		case it.Snapshot != nil:
+			it <- st
+		case BeginSnapshot:
 			a.DropSnapshot()
 			a.snapshot = a.store.View()
-			a.hooks.Start(it.Run, *it.Snapshot, a.snapshot)
-		case it.Install != nil:
-			a.DropSnapshot()
-			store, err := a.hooks.Load(*it.Install)
-			if err != nil {
-				return fmt.Errorf("replica: load snapshot at index %d: %w", it.Install.Index, err)
-			}
-			store.OnFailure(a.hooks.Failed)
-			a.store, a.index, a.term, moved = store, it.Install.Index, it.Install.Term, true
-			a.members, a.checkpoints, a.contradicted = it.Install.Config, nil, 0
-			a.waitingAnew()
-			a.history = ""
-			a.noteHistory()
+			a.hooks.Start(it.Run, it.Meta, a.snapshot)
+		case InstallSnapshot:
+			moved, err = true, a.install(it.Meta)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if moved {
 		a.hooks.Applied(a.state())
 		a.unanswered = nil
 	}
+	return nil
+}
+
+// Replay applies entries for which no client waits. It calls no hook but Failed and History.
+func (a *Applier) Replay(entries ...raft.Entry) error {
+	for _, e := range entries {
+		if err := a.entry(e, nil); err != nil {
+			return err
+		}
+	}
+	a.unanswered = nil
+	return nil
+}
+
+func (a *Applier) install(meta raft.SnapshotMeta) error {
+	a.DropSnapshot()
+	store, err := a.hooks.Load(meta)
+	if err != nil {
+		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
+	}
+	store.OnFailure(a.hooks.Failed)
+	a.store, a.index, a.term = store, meta.Index, meta.Term
+	a.members, a.checkpoints, a.contradicted = meta.Config, nil, 0
+	a.waitingAnew()
+	a.history = ""
+	a.noteHistory()
 	return nil
 }
 
@@ -163,8 +184,7 @@ func (a *Applier) state() Applied {
 	return st
 }
 
-func (a *Applier) entry(it *ApplyItem) error {
-	e := it.Entry
+func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.index, a.term = e.Index, e.Term
 	defer func(beforeMs int64) {
 		if e.Index%checkpointEntries == 0 || a.store.Now()/checkpointMs != beforeMs/checkpointMs {
@@ -186,7 +206,7 @@ func (a *Applier) entry(it *ApplyItem) error {
 	if level, ok := fsm.EntryLevel(e.Data); ok {
 		return a.store.RaiseLevel(level)
 	}
-	if b := it.Batch; b != nil {
+	if b != nil {
 		b.Index = e.Index
 		a.store.Time(b.Stopwatch)
 		b.Reply = a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply)

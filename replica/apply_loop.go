@@ -18,7 +18,7 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 	a = NewApplier(store, n.machine.handed, n.machine.handedTerm, n.machine.boot, ApplierHooks{
 		Applied: func(a Applied) {
 			n.holds(a.MemoryBytes, a.MemoryIsFull)
-			n.post(event{kind: evApplied, applied: a})
+			n.post(n.appliedEvents.of(appliedEvent(a)))
 		},
 		Answered: func(b *Batch) {
 			// The next command of this client must already see the new memory use.

@@ -24,13 +24,13 @@ func TestHashInTheLog(t *testing.T) {
 			a := NewApplier(fsm.New(fsm.Config{}), 0, 0, 1, ApplierHooks{Applied: func(Applied) {}})
 			var items []ApplyItem
 			for i := uint64(1); i <= checkpointEntries; i++ {
-				items = append(items, ApplyItem{Entry: raft.Entry{Index: i, Term: 1, Type: raft.EntryCommand, Data: fsm.AppendEntry(nil, nil)}})
+				items = append(items, &ApplyEntry{Entry: raft.Entry{Index: i, Term: 1, Type: raft.EntryCommand, Data: fsm.AppendEntry(nil, nil)}})
 			}
 			if err := a.Round(items); err != nil {
 				t.Fatal(err)
 			}
 			claim := tc.claim(a.store.Hash())
-			err := a.Round([]ApplyItem{{Entry: raft.Entry{Index: checkpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.entry()}}})
+			err := a.Round([]ApplyItem{&ApplyEntry{Entry: raft.Entry{Index: checkpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.entry()}}})
 			if err != nil || errors.Is(a.Contradiction(), ErrDiverged) != tc.differs || (a.state().contradicted > 0) != tc.differs {
 				t.Fatalf("err = %v, contradiction = %v, want one: %v", err, a.Contradiction(), tc.differs)
 			}

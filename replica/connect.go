@@ -73,8 +73,8 @@ func (n *Node) peerConfig() peer.Config {
 		Secrets: c.ClusterSecrets, Listener: c.PeerListener, TLS: c.PeerTLS, DataDir: c.DataDir, Log: n.log, Elsewhere: n.elsewhere(),
 		Passwords: c.Passwords, RecoveredFrom: recoveredFrom,
 		Handler: peer.Handler{
-			Message:  func(m peer.Message) { n.post(event{kind: evMessage, msg: m}) },
-			LinkDown: func(id raft.NodeID) { n.post(event{kind: evLinkDown, peer: id}) },
+			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
+			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },
 			Answer:   c.Answer,
 			Verify:   n.verify,
 			Believes: func(id raft.NodeID) bool { return believes(&n.members.Load().config, c.Identity.NodeID, id) },
@@ -82,7 +82,7 @@ func (n *Node) peerConfig() peer.Config {
 				n.fence(fmt.Errorf("%w: %s says: %s", ErrRefused, by, reason))
 			},
 			OtherCluster: func(id raft.NodeID, reason string) {
-				n.post(event{kind: evOtherCluster, peer: id, ok: reason == peer.ReasonSuccessor})
+				n.post(otherClusterEvent{id, reason == peer.ReasonSuccessor})
 			},
 			DiskFailed: n.fence,
 			SnapshotReceived: func(took time.Duration, err error) {

@@ -96,11 +96,14 @@ func TestLocalReadsWaitAfterACrash(t *testing.T) {
 			served, applied := false, uint64(10)
 			look := func() {
 				for _, item := range rest(m).Apply {
-					if item.Install != nil {
-						applied = item.Install.Index
+					switch it := item.(type) {
+					case InstallSnapshot:
+						applied = it.Meta.Index
+					case *ApplyEntry:
+						applied = max(applied, it.Entry.Index)
+					case LocalRead:
+						served = true
 					}
-					applied = max(applied, item.Entry.Index)
-					served = served || item.Reads != nil
 				}
 			}
 			look()

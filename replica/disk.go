@@ -21,7 +21,7 @@ func (n *Node) watchDisk() {
 			n.fence(err)
 			return
 		}
-		n.post(event{kind: evDisk, free: free, ballast: n.config.DataDir.BallastBytes()})
+		n.post(diskEvent{free, n.config.DataDir.BallastBytes()})
 		select {
 		case <-n.quit:
 			return

@@ -38,7 +38,7 @@ func (n *Node) actOnHashes() {
 	if disputed && !n.divergence.disputed {
 		b := NewBatch()
 		b.View = func(state *fsm.Store) { n.saveState(b, state) }
-		n.applies.push(ApplyItem{Reads: []*Batch{b}})
+		n.applies.push(LocalRead{b})
 	}
 	n.divergence.disputed = disputed
 }

@@ -15,7 +15,7 @@ const fetchPause = 100 * time.Millisecond
 func (n *Node) fetch(f raft.Fetch) {
 	n.wg.Go(func() {
 		entries, err := n.wal.Entries(f.After)
-		answer := func() { n.post(event{kind: evFetched, fetch: f, entries: entries}) }
+		answer := func() { n.post(fetchedEvent{f, entries}) }
 		switch {
 		case err == nil:
 			answer()

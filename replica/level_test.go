@@ -80,7 +80,7 @@ func TestApplierStopsAtALevelThatItLacks(t *testing.T) {
 	set := fsm.AppendEntry(nil, batchOf("SET a 1").Commands)
 	var items []ApplyItem
 	for i, data := range [][]byte{set, fsm.LevelEntry(2), set} {
-		items = append(items, ApplyItem{Entry: raft.Entry{Index: uint64(i + 1), Term: 1, Type: raft.EntryCommand, Data: slices.Clone(data)}})
+		items = append(items, &ApplyEntry{Entry: raft.Entry{Index: uint64(i + 1), Term: 1, Type: raft.EntryCommand, Data: slices.Clone(data)}})
 	}
 	if err := a.Round(items); !errors.Is(err, fsm.ErrLevel) {
 		t.Errorf("the error is %v", err)

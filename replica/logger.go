@@ -82,7 +82,7 @@ func (n *Node) awaitRoom() bool {
 		return n.compactLog() == nil
 	}
 	if !n.noRoom.Swap(true) {
-		n.post(event{kind: evDisk})
+		n.post(diskEvent{})
 	}
 	if time.Since(n.roomWanted) > time.Minute {
 		n.roomWanted = time.Now()
@@ -117,7 +117,7 @@ func (n *Node) writeLog(batch []raft.Write) error {
 	if st.Entries > 0 {
 		n.metrics.Raft.BatchEntries.Observe(float64(st.Entries))
 	}
-	n.post(event{kind: evWrote, seq: batch[len(batch)-1].Seq})
+	n.post(n.wroteEvents.of(wroteEvent(batch[len(batch)-1].Seq)))
 	return nil
 }
 

@@ -11,25 +11,23 @@ import (
 // goroutine. Its connection waits for it, so replies keep their order. Only one long read runs at a
 // time, because several would use all processors.
 
-// read answers batches of reads from the current state.
-func (a *Applier) read(batches []*Batch) {
-	for _, b := range batches {
-		if b.View != nil {
-			a.show(b)
-			continue
-		}
-		a.seed++
-		a.store.Time(b.Stopwatch)
-		replies, ok := a.store.TryReadBatch(b.Commands, a.seed, a.MaxReadSteps, b.Reply)
-		a.store.Time(nil)
-		if !ok {
-			a.long = append(a.long, b)
-			a.nextLongRead()
-			continue
-		}
-		b.Reply, b.Wait = replies, waitOf(b, a.store)
-		b.finish()
+// read answers a batch of reads from the current state.
+func (a *Applier) read(b *Batch) {
+	if b.View != nil {
+		a.show(b)
+		return
 	}
+	a.seed++
+	a.store.Time(b.Stopwatch)
+	replies, ok := a.store.TryReadBatch(b.Commands, a.seed, a.MaxReadSteps, b.Reply)
+	a.store.Time(nil)
+	if !ok {
+		a.long = append(a.long, b)
+		a.nextLongRead()
+		return
+	}
+	b.Reply, b.Wait = replies, waitOf(b, a.store)
+	b.finish()
 }
 
 // show passes a view of the state to a batch.
@@ -39,7 +37,7 @@ func (a *Applier) show(b *Batch) {
 	a.hooks.Beside(func() ApplyItem {
 		b.View(view)
 		b.finish()
-		return ApplyItem{EndView: view}
+		return EndView{view}
 	})
 }
 
@@ -57,6 +55,6 @@ func (a *Applier) nextLongRead() {
 		b.Reply = view.ReadBatchWithin(cmp.Or(b.MaxReplyBytes, fsm.MaxReplyBytes), b.Commands, seed, b.Reply)
 		b.Wait = waitOf(b, view)
 		b.finish()
-		return ApplyItem{EndView: view}
+		return EndView{view}
 	})
 }

@@ -25,14 +25,14 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 		b := batchOf(strings.Join(words, " "))
 		b.Prepare()
 		fsm.Stamp(b.entry, 1000, index)
-		if err := a.Round([]ApplyItem{{Entry: raft.Entry{Index: index, Term: 1, Type: raft.EntryCommand, Data: b.entry}, Batch: b}}); err != nil || !b.Answered() {
+		if err := a.Round([]ApplyItem{&ApplyEntry{Entry: raft.Entry{Index: index, Term: 1, Type: raft.EntryCommand, Data: b.entry}, Batch: b}}); err != nil || !b.Answered() {
 			t.Fatalf("%q is not applied: %v", words, err)
 		}
 	}
 	read := func(words ...string) *Batch {
 		t.Helper()
 		b := batchOf(strings.Join(words, " "))
-		if err := a.Round([]ApplyItem{{Reads: []*Batch{b}}}); err != nil {
+		if err := a.Round([]ApplyItem{LocalRead{b}}); err != nil {
 			t.Fatal(err)
 		}
 		return b
@@ -70,7 +70,7 @@ func TestLongReadsAreTimed(t *testing.T) {
 	a.MaxReadSteps = 0
 	b := batchOf("GET k", "KEYS *")
 	b.Stopwatch = &fsm.Stopwatch{NowNs: func() int64 { nowNs++; return nowNs }}
-	if err := a.Round([]ApplyItem{{Reads: []*Batch{b}}}); err != nil || !b.Answered() {
+	if err := a.Round([]ApplyItem{LocalRead{b}}); err != nil || !b.Answered() {
 		t.Fatalf("the read is not answered: %v", err)
 	}
 	got := ""

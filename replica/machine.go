@@ -17,7 +17,7 @@ import (
 type Effects struct {
 	Writes     []raft.Write
 	Sends      []peer.Message // valid until the next Flush
-	Apply      []ApplyItem
+	Apply      []ApplyItem    // valid until the next Flush; the items stay valid
 	SnapshotTo []SnapshotSend
 	Fetch      []raft.Fetch // entries to read from the log files
 	Compact    uint64       // entries up to here may be deleted from the log
@@ -29,19 +29,6 @@ type Effects struct {
 type SnapshotSend struct {
 	To  raft.NodeID
 	Run uint64
-}
-
-// ApplyItem is one task of the applier. Exactly one of the first seven fields is set, apart from
-// Entry.Index = 0.
-type ApplyItem struct {
-	Entry    raft.Entry         // apply this entry, if Index > 0
-	Reads    []*Batch           // answer these reads now
-	Snapshot *raft.SnapshotMeta // begin a snapshot of the current state
-	Install  *raft.SnapshotMeta // replace the state by this snapshot
-	ask      chan<- Applied     // send the state to this channel
-	EndView  *fsm.Store         // release this view of a snapshot or a long read
-	Batch    *Batch             // with Entry: the batch of this node that it came from
-	Run      uint64             // with Snapshot: number of the attempt
 }
 
 // Limits are the settings of the machine.
@@ -126,7 +113,7 @@ type Machine struct {
 	diskFull   bool // little free space: this node should not be the leader
 	diskClosed bool // almost no free space: this node also refuses writes from the leader
 	fx         Effects
-	sent       []peer.Message // result of the last Flush; its memory is reused
+	flushed    Effects // result of the last Flush; its memory is reused
 }
 
 // NewMachine returns a machine whose state comes from the snapshot newest, which is empty if there
@@ -139,7 +126,7 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		admission:  admission{foreignAtMs: map[raft.NodeID]int64{}, jumpAtMs: map[raft.NodeID]int64{}},
 		pending:    map[uint64]*Batch{},
 		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
-		reads:      reads{asked: map[uint64]*readGroup{}},
+		reads:      reads{asked: map[uint64]*ConfirmedReads{}},
 		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
 		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
 		snapshot:   snapshotState{meta: newest, feeding: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
@@ -346,11 +333,10 @@ func (m *Machine) Flush() Effects {
 		m.tickMembership() // the node will stop
 	}
 	m.addVersions()
-	fx := m.fx
-	clear(m.sent)
-	m.fx = Effects{Sends: m.sent[:0]}
-	m.sent = fx.Sends
-	return fx
+	clear(m.flushed.Sends)
+	clear(m.flushed.Apply)
+	m.flushed, m.fx = m.fx, Effects{Sends: m.flushed.Sends[:0], Apply: m.flushed.Apply[:0]}
+	return m.flushed
 }
 
 // heldMessage waits until write number after is durable.
@@ -391,8 +377,10 @@ func (m *Machine) canPropose() bool {
 
 // handOver passes committed entries to the applier, each with the batch that it came from.
 func (m *Machine) handOver(committed []raft.Entry) {
-	for _, e := range committed {
-		item := ApplyItem{Entry: e}
+	items := make([]ApplyEntry, len(committed))
+	for i, e := range committed {
+		item := &items[i]
+		item.Entry = e
 		if e.Type == raft.EntryCommand {
 			if o, ok := fsm.EntryOrigin(e.Data); ok && o.Boot == m.boot {
 				item.Batch = m.pending[o.Seq]

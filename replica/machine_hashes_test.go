@@ -132,7 +132,7 @@ func TestDisputeAllowsOnlyLocalReads(t *testing.T) {
 	m.UpMicros += disputeWaitMs * 1000
 	local.Reads = ReadsLocal
 	m.Submit(local)
-	served := slices.ContainsFunc(rest(m).Apply, func(it ApplyItem) bool { return slices.Contains(it.Reads, local) })
+	served := slices.Contains(rest(m).Apply, ApplyItem(LocalRead{local}))
 	if read.refused != resp.ErrDiverged || !served {
 		t.Errorf("linearizable read: %q; local read served: %t", read.Reply, served)
 	}

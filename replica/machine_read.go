@@ -12,24 +12,12 @@ import (
 // clockSlackMs is the greatest error of a time in a reply.
 const clockSlackMs = 10
 
-// readGroup has the read-only batches of one turn. They share a read index.
-type readGroup struct {
-	batches    []*Batch
-	needsClock bool
-}
-
-// confirmedRead waits until the applier has the entries up to index.
-type confirmedRead struct {
-	index   uint64
-	batches []*Batch
-}
-
 // reads has the read-only batches in progress.
 type reads struct {
 	queue     []*Batch // of this turn
 	id        uint64
-	asked     map[uint64]*readGroup // by the number that the core knows
-	confirmed []confirmedRead
+	asked     map[uint64]*ConfirmedReads // by the number that the core knows
+	confirmed []*ConfirmedReads          // they wait until the applier has the entries up to their index
 
 	// former is the last entry of the log at the start. Before the restart, clients of this node
 	// may have seen everything up to it.
@@ -41,7 +29,7 @@ type reads struct {
 // restart.
 func (m *Machine) readHere(b *Batch) {
 	if m.asNewAsBefore() {
-		m.fx.Apply = append(m.fx.Apply, ApplyItem{Reads: []*Batch{b}})
+		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 		return
 	}
 	m.reads.early = append(m.reads.early, b)
@@ -64,8 +52,8 @@ func (m *Machine) startReads() uint64 {
 	if len(batches) == 0 {
 		return 0
 	}
-	g := &readGroup{batches: batches}
-	for _, b := range g.batches {
+	g := &ConfirmedReads{Batches: batches}
+	for _, b := range g.Batches {
 		g.needsClock = g.needsClock || b.needsClock
 	}
 	minIndex := uint64(0)
@@ -76,7 +64,7 @@ func (m *Machine) startReads() uint64 {
 	m.reads.asked[m.reads.id] = g
 	if err := m.Core.Read(m.reads.id, minIndex); err != nil {
 		delete(m.reads.asked, m.reads.id)
-		m.waiting = append(m.waiting, g.batches...)
+		m.waiting = append(m.waiting, g.Batches...)
 		return 0
 	}
 	return m.reads.id
@@ -165,13 +153,14 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 	for _, id := range failed {
 		if g := m.reads.asked[id]; g != nil {
 			delete(m.reads.asked, id)
-			m.waiting = append(m.waiting, g.batches...)
+			m.waiting = append(m.waiting, g.Batches...)
 		}
 	}
 	for _, s := range states {
 		if g := m.reads.asked[s.ID]; g != nil {
 			delete(m.reads.asked, s.ID)
-			m.reads.confirmed = append(m.reads.confirmed, confirmedRead{index: s.Index, batches: g.batches})
+			g.index = s.Index
+			m.reads.confirmed = append(m.reads.confirmed, g)
 		}
 	}
 	kept := m.reads.confirmed[:0]
@@ -180,12 +169,14 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 			kept = append(kept, r)
 			continue
 		}
-		m.fx.Apply = append(m.fx.Apply, ApplyItem{Reads: r.batches})
+		m.fx.Apply = append(m.fx.Apply, r)
 	}
 	clear(m.reads.confirmed[len(kept):])
 	m.reads.confirmed = kept
-	if len(m.reads.early) > 0 && m.asNewAsBefore() {
-		m.fx.Apply = append(m.fx.Apply, ApplyItem{Reads: m.reads.early})
+	if m.asNewAsBefore() {
+		for _, b := range m.reads.early {
+			m.readHere(b)
+		}
 		m.reads.early = nil
 	}
 }
@@ -203,15 +194,14 @@ func (r *reads) expire(upMs int64, text string) {
 	r.early = slices.DeleteFunc(r.early, late)
 	for _, id := range sortedKeys(r.asked) {
 		g := r.asked[id]
-		if g.batches = slices.DeleteFunc(g.batches, late); len(g.batches) == 0 {
+		if g.Batches = slices.DeleteFunc(g.Batches, late); len(g.Batches) == 0 {
 			delete(r.asked, id)
 		}
 	}
-	for i := range r.confirmed {
-		c := &r.confirmed[i]
-		c.batches = slices.DeleteFunc(c.batches, late)
-	}
-	r.confirmed = slices.DeleteFunc(r.confirmed, func(c confirmedRead) bool { return len(c.batches) == 0 })
+	r.confirmed = slices.DeleteFunc(r.confirmed, func(g *ConfirmedReads) bool {
+		g.Batches = slices.DeleteFunc(g.Batches, late)
+		return len(g.Batches) == 0
+	})
 }
 
 // sortedKeys makes loops over maps repeatable.

@@ -152,7 +152,7 @@ func (m *Machine) snapshotIfDue() {
 	s.running, s.wanted, s.bytesSince, s.covered = true, false, 0, s.writes
 	s.run++
 	meta := raft.SnapshotMeta{Index: m.handed, Term: m.handedTerm, Config: m.Core.ConfigAt(m.handed)}
-	m.fx.Apply = append(m.fx.Apply, ApplyItem{Snapshot: &meta, Run: s.run})
+	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{meta, s.run})
 }
 
 // feed starts to send the newest snapshot to followers.
@@ -233,5 +233,5 @@ func (m *Machine) install(meta raft.SnapshotMeta) {
 	s := &m.snapshot
 	s.run++
 	s.running, s.meta, s.madeMs, s.bytesSince, s.writes = false, meta, m.upMs(), 0, 0
-	m.fx.Apply = append(m.fx.Apply, ApplyItem{Install: &meta})
+	m.fx.Apply = append(m.fx.Apply, InstallSnapshot{meta})
 }

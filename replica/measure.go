@@ -68,16 +68,18 @@ func (n *Node) forget(old, now []raft.Member) {
 }
 
 // handing records when a batch is committed or a read is confirmed.
-func (n *Node) handing(it *ApplyItem) {
-	switch {
-	case it.Batch != nil:
-		it.Batch.committed = n.now
-	case len(it.Reads) > 0 && !n.local(it.Reads[0]):
+func (n *Node) handing(item ApplyItem) {
+	switch it := item.(type) {
+	case *ApplyEntry:
+		if it.Batch != nil {
+			it.Batch.committed = n.now
+		}
+	case *ConfirmedReads:
 		path := n.followerReads
-		if leader, _ := n.machine.Core.Leader(); leader == n.config.Identity.NodeID {
+		if n.machine.leads() {
 			path = n.leaderReads
 		}
-		path.Observe(n.now.Sub(it.Reads[0].began).Seconds())
+		path.Observe(n.now.Sub(it.Batches[0].began).Seconds())
 	}
 }
 

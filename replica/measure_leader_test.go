@@ -16,7 +16,7 @@ func TestReconnectionIsNoLeaderChange(t *testing.T) {
 	leader := g.leader()
 	at := (leader + 1) % 3
 	for range 10 {
-		g.nodes[at].inbox.push(event{kind: evLinkDown, peer: g.config.Members[leader].ID})
+		g.nodes[at].inbox.push(linkDownEvent(g.config.Members[leader].ID))
 		g.want(at, "+OK\r\n", "SET a 1")
 	}
 	changes := figure(t, regs[g.config.Members[at].ID], "redoubt_raft_leader_changes_total", "")

@@ -213,7 +213,7 @@ func TestStatusWhileTheApplierIsBusy(t *testing.T) {
 	g.want(0, "+OK\r\n", "SET a 1")
 	before := g.nodes[0].Status()
 	busy := make(chan Applied) // no goroutine receives from it, so the applier blocks
-	g.nodes[0].applies.push(ApplyItem{ask: busy})
+	g.nodes[0].applies.push(askState(busy))
 	s := g.nodes[0].Status()
 	if s.StateHashIndex != before.StateHashIndex || s.StateHash != before.StateHash || s.Store.Keys != 1 {
 		t.Errorf("the status has hash %x at %d with %d keys, want %x at %d", s.StateHash, s.StateHashIndex, s.Store.Keys, before.StateHash, before.StateHashIndex)

@@ -70,7 +70,7 @@ func (n *Node) TransferTo(ctx context.Context, to raft.NodeID) error {
 }
 
 func (n *Node) request(ctx context.Context, r *Membership) error {
-	n.post(event{kind: evMembership, request: r})
+	n.post(r)
 	select {
 	case err := <-r.Done():
 		return err

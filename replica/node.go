@@ -106,6 +106,10 @@ type Node struct {
 	waiters   []waiter      // used only in a turn
 	dropped   chan struct{} // closed to cancel the running snapshot; used by the applier's goroutine
 
+	messageEvents pool[messageEvent]
+	wroteEvents   pool[wroteEvent]
+	appliedEvents pool[appliedEvent]
+
 	// Used only by the logger:
 	unwritten  []raft.Write // taken from the queue while the disk was full
 	compactTo  uint64       // entries up to here may be deleted; 0 = nothing new
@@ -307,7 +311,7 @@ func (n *Node) Close() error {
 func (n *Node) Execute(b *Batch) error {
 	b.began = time.Now()
 	b.Prepare()
-	n.post(event{kind: evBatch, batch: b})
+	n.post((*batchEvent)(b))
 	select {
 	case <-b.done:
 		n.count(b)
@@ -337,13 +341,13 @@ func (n *Node) Confirm(reads Consistency) error {
 
 // GiveUp reports that the client of a blocking command has disconnected. since is its Wait.Since.
 // An element that the client already got goes back.
-func (n *Node) GiveUp(since uint64) { n.post(event{kind: evGiveUp, seq: since}) }
+func (n *Node) GiveUp(since uint64) { n.post(giveUpEvent(since)) }
 
 // Transfer moves the leadership from this node to a voter, or to the best one if to is empty. It
 // waits until another node leads or ctx ends. On a follower it does nothing.
 func (n *Node) Transfer(ctx context.Context, to raft.NodeID) error {
 	result := make(chan error, 1)
-	n.post(event{kind: evTransfer, peer: to, result: result})
+	n.post(transferEvent{to, result})
 	select {
 	case err := <-result:
 		if err != nil {
@@ -360,7 +364,7 @@ func (n *Node) Transfer(ctx context.Context, to raft.NodeID) error {
 func (n *Node) TakeSnapshot(ctx context.Context) error {
 	now := n.Status()
 	want := max(now.Applied, now.StateHashIndex) // the applier may be ahead of the machine
-	n.post(event{kind: evSnapshotWanted})
+	n.post(snapshotWantedEvent{})
 	return n.await(ctx, func(s *Status) bool { return s.SnapshotIndex >= want })
 }
 

@@ -54,10 +54,10 @@ func (m *Machine) Resolve(name string) {
 }
 
 // Raise is Machine.Raise for code that runs outside a turn.
-func (n *Node) Raise(p Problem) { n.post(event{kind: evRaise, problem: &p}) }
+func (n *Node) Raise(p Problem) { n.post(raiseEvent(p)) }
 
 // Resolve is Machine.Resolve for code that runs outside a turn.
-func (n *Node) Resolve(name string) { n.post(event{kind: evResolve, problem: &Problem{Name: name}}) }
+func (n *Node) Resolve(name string) { n.post(resolveEvent(name)) }
 
 // logProblems logs the problems that have begun or ended.
 func (n *Node) logProblems(old, now Problems) {

@@ -35,7 +35,7 @@ func applyLog(dir wal.Dir, log *wal.Log, rec *wal.Recovered, c fsm.Config) (stor
 	} else if store, err = LoadSnapshot(dir, rec.Snapshot, c); err != nil {
 		return nil, err
 	}
-	a := NewApplier(store, rec.Snapshot.Index, rec.Snapshot.Term, 0, ApplierHooks{Applied: func(Applied) {}})
+	a := NewApplier(store, rec.Snapshot.Index, rec.Snapshot.Term, 0, ApplierHooks{})
 	for last, _ := rec.Last(); a.Index() < last; {
 		entries := rec.Entries
 		if older := entries[0].Index - 1 - a.Index(); older > 0 {
@@ -44,11 +44,7 @@ func applyLog(dir wal.Dir, log *wal.Log, rec *wal.Recovered, c fsm.Config) (stor
 			}
 			entries = entries[:min(older, uint64(len(entries)))]
 		}
-		items := make([]ApplyItem, len(entries))
-		for i, e := range entries {
-			items[i].Entry = e
-		}
-		if err := a.Round(items); err != nil {
+		if err := a.Replay(entries...); err != nil {
 			return nil, err
 		}
 	}

@@ -45,11 +45,16 @@ func (p *twoMachines) run(ticks int) {
 			p.send(p.nodes[1-from], msg)
 		}
 		for _, item := range fx.Apply {
-			for _, b := range append(item.Reads, item.Batch) {
-				p.answered[b]++
-			}
-			if _, ok := fsm.EntryOrigin(item.Entry.Data); ok && from == 1 && isWrite(item.Entry) {
-				p.writes++
+			switch it := item.(type) {
+			case *ConfirmedReads:
+				for _, b := range it.Batches {
+					p.answered[b]++
+				}
+			case *ApplyEntry:
+				p.answered[it.Batch]++
+				if _, ok := fsm.EntryOrigin(it.Entry.Data); ok && from == 1 && isWrite(it.Entry) {
+					p.writes++
+				}
 			}
 		}
 	}

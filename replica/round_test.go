@@ -64,7 +64,7 @@ func TestBrokenInvariantEndsTheProcess(t *testing.T) {
 	if os.Getenv("BREAK_INVARIANT") != "" {
 		defer func() { recover() }()
 		n := &Node{inbox: newQueue[event]()}
-		n.post(event{kind: evBatch}) // without a machine
+		n.post(&batchEvent{}) // without a machine
 		return
 	}
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$")

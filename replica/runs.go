@@ -4,7 +4,7 @@ import "redoubt/wal"
 
 // saveRuns carries out Effects.SaveRuns. It does not use the logger, so that no client waits for it.
 func (n *Node) saveRuns(runs *wal.Runs) {
-	n.wg.Go(func() { n.post(event{kind: evRunsSaved, ok: n.writeRuns(runs)}) })
+	n.wg.Go(func() { n.post(runsSavedEvent(n.writeRuns(runs))) })
 }
 
 // writeRuns reports whether runs is durable. On a full disk the old file stays valid.

@@ -34,7 +34,7 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 		if !errors.Is(err, errSnapshotDropped) {
 			n.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
-		n.applies.push(ApplyItem{EndView: view})
+		n.applies.push(EndView{view})
 		roomMade := false
 		switch {
 		case err == nil:
@@ -49,9 +49,9 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 		default:
 			n.fence(err)
 		}
-		n.post(event{kind: evSnapshotDone, run: run, meta: meta, file: file, ok: err == nil})
+		n.post(snapshotDoneEvent{run, meta, err == nil})
 		if roomMade {
-			n.post(event{kind: evSnapshotWanted})
+			n.post(snapshotWantedEvent{})
 		}
 	})
 }

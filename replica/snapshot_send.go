@@ -40,13 +40,13 @@ var errNoSnapshot = errors.New("replica: there is no snapshot")
 
 // sendSnapshot sends the newest snapshot file to a follower. After a failure the machine is
 // informed when the pause is over, because it starts the next attempt immediately.
-func (n *Node) sendSnapshot(to raft.NodeID, run uint64) {
-	began := time.Now()
+func (n *Node) sendSnapshot(send SnapshotSend) {
+	to, began := send.To, time.Now()
 	done := func(err error) {
 		if !errors.Is(err, peer.ErrGivenUp) {
 			n.metrics.Snapshot.Observe(metrics.SnapshotSend, time.Since(began).Seconds(), err)
 		}
-		tell := func() { n.post(event{kind: evSnapshotSent, peer: to, run: run, ok: err == nil}) }
+		tell := func() { n.post(snapshotSentEvent{send, err == nil}) }
 		if pause := n.pauses.after(to, err == nil); pause > 0 {
 			time.AfterFunc(pause, tell)
 			return

@@ -58,8 +58,8 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 // snapshotIn returns the snapshot that is to be made, and the number of its attempt.
 func snapshotIn(fx Effects) (meta *raft.SnapshotMeta, run uint64) {
 	for _, item := range fx.Apply {
-		if item.Snapshot != nil {
-			return item.Snapshot, item.Run
+		if it, ok := item.(BeginSnapshot); ok {
+			return &it.Meta, it.Run
 		}
 	}
 	return nil, 0

@@ -80,7 +80,7 @@ func TestNodeContinuesWithoutASnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		disk.full.Store(&trouble)
-		n.inbox.push(event{kind: evSnapshotWanted})
+		n.inbox.push(snapshotWantedEvent{})
 		await.Until(t, "the snapshot has failed", func() bool { return disk.tries.Load() > 0 && !n.Status().SnapshotRunning })
 		g.want(0, "+OK\r\n", "SET a 2")
 		if tries := disk.tries.Load(); tries != 1 || n.Err() != nil {

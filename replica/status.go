@@ -152,7 +152,7 @@ const applierPatience = 2 * time.Second
 func (n *Node) Status() Status {
 	s := *n.recent.Load()
 	fromTurn := make(chan Status, 1)
-	n.post(event{kind: evStatus, status: fromTurn})
+	n.post(statusEvent(fromTurn))
 	select {
 	case s = <-fromTurn:
 	case <-n.dead:
@@ -173,7 +173,7 @@ func (n *Node) Status() Status {
 // askApplier updates n.applierState if the applier answers in time.
 func (n *Node) askApplier(patience time.Duration) {
 	answer := make(chan Applied, 1)
-	n.applies.push(ApplyItem{ask: answer})
+	n.applies.push(askState(answer))
 	select {
 	case a := <-answer:
 		n.applierState.Store(&a)
@@ -185,7 +185,7 @@ func (n *Node) askApplier(patience time.Duration) {
 // await waits until ok returns true for the status.
 func (n *Node) await(ctx context.Context, ok func(*Status) bool) error {
 	done := make(chan struct{})
-	n.post(event{kind: evWaiter, waiter: waiter{ctx: ctx, ok: ok, done: done}})
+	n.post(waiter{ctx, ok, done})
 	select {
 	case <-done:
 		return nil

@@ -51,7 +51,7 @@ func TestAnsweredComesBeforeTheReply(t *testing.T) {
 		},
 	})
 	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: b.entry}
-	if err := a.Round([]ApplyItem{{Entry: entry, Batch: b}}); err != nil {
+	if err := a.Round([]ApplyItem{&ApplyEntry{Entry: entry, Batch: b}}); err != nil {
 		t.Fatal(err)
 	}
 	if !heard || !b.Answered() {

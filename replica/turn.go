@@ -4,10 +4,6 @@ import (
 	"fmt"
 	"runtime/debug"
 	"time"
-
-	"redoubt/peer"
-	"redoubt/raft"
-	"redoubt/wal"
 )
 
 // Everything that happens to a node is an event for its machine. A turn handles all waiting events
@@ -16,53 +12,6 @@ import (
 // There is no goroutine for turns. A goroutine that posts an event takes the turn itself, or leaves
 // the event to the goroutine that is taking one. So the write of a client reaches the log and the
 // followers without waking another goroutine.
-
-// event is an input for the machine.
-type event struct {
-	kind    eventKind
-	batch   *Batch
-	msg     peer.Message
-	peer    raft.NodeID
-	seq     uint64 // evWrote; evGiveUp: Wait.Since of the client
-	applied Applied
-	run     uint64 // evSnapshotDone, evSnapshotSent
-	meta    raft.SnapshotMeta
-	file    wal.SnapshotFile
-	ok      bool
-	free    uint64 // evDisk
-	ballast uint64
-	fetch   raft.Fetch
-	entries []raft.Entry // evFetched
-	waiter  waiter
-	status  chan<- Status
-	result  chan<- error
-	request *Membership
-	problem *Problem
-}
-
-type eventKind uint8
-
-const (
-	evBatch eventKind = iota + 1
-	evMessage
-	evLinkDown
-	evWrote
-	evFetched
-	evApplied
-	evSnapshotDone
-	evSnapshotSent
-	evSnapshotWanted
-	evDisk
-	evWaiter
-	evStatus
-	evRaise
-	evResolve
-	evTransfer
-	evMembership
-	evOtherCluster
-	evRunsSaved
-	evGiveUp
-)
 
 // post passes an event to the machine.
 func (n *Node) post(e event) {
@@ -184,50 +133,8 @@ func (n *Node) refresh() {
 }
 
 func (n *Node) handle(events []event) {
-	m := n.machine
-	for i := range events {
-		switch e := &events[i]; e.kind {
-		case evBatch:
-			m.Submit(e.batch)
-		case evMessage:
-			n.received(&e.msg.Message)
-			m.Receive(e.msg)
-		case evLinkDown:
-			n.dropProbe(e.peer)
-			m.Core.PeerDown(e.peer)
-		case evWrote:
-			m.Wrote(e.seq)
-		case evFetched:
-			m.Core.Fetched(e.fetch, e.entries)
-		case evApplied:
-			m.AppliedTo(e.applied)
-		case evSnapshotDone:
-			m.SnapshotDone(e.run, e.meta, e.ok)
-		case evSnapshotSent:
-			m.SnapshotSent(e.peer, e.run, e.ok)
-		case evSnapshotWanted:
-			m.snapshot.wanted = true
-		case evDisk:
-			n.diskSeen(e.free, e.ballast)
-		case evWaiter:
-			n.waiters = append(n.waiters, e.waiter)
-		case evStatus:
-			e.status <- n.status()
-		case evRaise:
-			m.Raise(*e.problem)
-		case evResolve:
-			m.Resolve(e.problem.Name)
-		case evTransfer:
-			e.result <- m.Core.TransferLeadership(e.peer)
-		case evMembership:
-			m.RequestMembership(e.request)
-		case evGiveUp:
-			m.GiveUp(e.seq)
-		case evOtherCluster:
-			m.OtherCluster(e.peer, e.ok)
-		case evRunsSaved:
-			m.RunsSaved(e.ok)
-		}
+	for _, e := range events {
+		e.handle(n)
 	}
 }
 
@@ -248,14 +155,14 @@ func (n *Node) perform(fx Effects) {
 	if fx.Compact > 0 {
 		n.writes.push(logItem{compact: fx.Compact})
 	}
-	for i := range fx.Apply {
-		n.handing(&fx.Apply[i])
+	for _, item := range fx.Apply {
+		n.handing(item)
 	}
 	if len(fx.Apply) > 0 {
 		n.applies.push(fx.Apply...)
 	}
 	for _, s := range fx.SnapshotTo {
-		n.sendSnapshot(s.To, s.Run)
+		n.sendSnapshot(s)
 	}
 	for _, f := range fx.Fetch {
 		n.fetch(f)

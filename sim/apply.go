@@ -67,7 +67,7 @@ func (n *node) apply() {
 			return
 		}
 		n.w.oracle.limited(n, store, limit)
-		n.w.oracle.applied(n, &items[i])
+		n.w.oracle.applied(n, items[i])
 	}
 	if report := n.report; report.Index > 0 {
 		n.w.markIf(report.ExpiryMs > 0 && report.ExpiryMs <= n.nowMs(), MarkKeyFellDue)
@@ -118,7 +118,7 @@ func (n *node) snapshotPiece(s *snapshotRun) {
 // snapshotEnded returns the view to the applier.
 func (n *node) snapshotEnded(s *snapshotRun) {
 	n.snapshot = nil
-	n.applies = append(n.applies, replica.ApplyItem{EndView: s.view})
+	n.applies = append(n.applies, replica.EndView{View: s.view})
 	n.runApplier()
 }
 

@@ -39,11 +39,15 @@ func (n *node) alterState() {
 
 // altered returns the round that the applier gets for one item.
 func (n *node) altered(round []replica.ApplyItem) []replica.ApplyItem {
-	if round[0].Install != nil {
+	if _, ok := round[0].(replica.InstallSnapshot); ok {
 		n.alteration.index = 0
 	}
-	e := round[0].Entry
-	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || round[0].Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
+	it, ok := round[0].(*replica.ApplyEntry)
+	if !ok {
+		return round
+	}
+	e := it.Entry
+	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || it.Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
 		return round
 	}
 	c := fsm.Command{Proto: 2, Args: words("EVAL", fmt.Sprint("return 1 --", n.id), "0")}
@@ -51,7 +55,7 @@ func (n *node) altered(round []replica.ApplyItem) []replica.ApplyItem {
 	e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
-	return []replica.ApplyItem{{Entry: e}}
+	return []replica.ApplyItem{&replica.ApplyEntry{Entry: e}}
 }
 
 // endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.

@@ -176,12 +176,12 @@ func (o *oracle) turned(n *node, fx *replica.Effects) {
 		o.sentMarks(&fx.Sends[i])
 	}
 	o.turnedMarks(n, v, fx)
-	for i := range fx.Apply {
-		if e := &fx.Apply[i].Entry; e.Index != 0 {
-			o.committed(n, v, e)
-		}
-		if m := fx.Apply[i].Install; m != nil {
-			v.delivered = m.Index
+	for _, item := range fx.Apply {
+		switch it := item.(type) {
+		case *replica.ApplyEntry:
+			o.committed(n, v, &it.Entry)
+		case replica.InstallSnapshot:
+			v.delivered = it.Meta.Index
 		}
 	}
 }

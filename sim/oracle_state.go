@@ -40,22 +40,28 @@ func (o *oracle) snapshotBegins(n *node, index uint64) {
 }
 
 // applied compares the work of the applier with the model and with other nodes.
-func (o *oracle) applied(n *node, it *replica.ApplyItem) {
+func (o *oracle) applied(n *node, item replica.ApplyItem) {
 	store := n.applier.Store()
-	switch {
-	case it.Entry.Index != 0:
+	switch it := item.(type) {
+	case *replica.ApplyEntry:
 		o.appliedEntry(n, store, &it.Entry, it.Batch)
-	case it.Reads != nil:
-		for _, b := range it.Reads {
-			if o.w.tracing() {
-				o.w.tracef("%s reads at index %d:%s -> %.100q", n.id, store.Index(), describeCommands(b.Commands), b.Reply)
-			}
-			o.replayed(n, b, o.replay(n, readTime, b.Commands, b.Reply), store.Index())
-		}
-	case it.Install != nil:
+	case *replica.ConfirmedReads:
+		o.appliedReads(n, store, it.Batches...)
+	case replica.LocalRead:
+		o.appliedReads(n, store, it.Batch)
+	case replica.InstallSnapshot:
 		o.w.mark(MarkSnapshotInstalled)
-		n.model = o.modelAt(n, it.Install.Index)
-		o.sameState(n, it.Install.Index, store)
+		n.model = o.modelAt(n, it.Meta.Index)
+		o.sameState(n, it.Meta.Index, store)
+	}
+}
+
+func (o *oracle) appliedReads(n *node, store *fsm.Store, batches ...*replica.Batch) {
+	for _, b := range batches {
+		if o.w.tracing() {
+			o.w.tracef("%s reads at index %d:%s -> %.100q", n.id, store.Index(), describeCommands(b.Commands), b.Reply)
+		}
+		o.replayed(n, b, o.replay(n, readTime, b.Commands, b.Reply), store.Index())
 	}
 }
 

@@ -126,7 +126,7 @@ func (s *loadedState) catchUp(ctx context.Context, newer *loadedState) error {
 		return nil
 	}
 	defer node.close()
-	applier := replica.NewApplier(s.store, s.meta.Index, s.meta.Term, 0, replica.ApplierHooks{Applied: func(replica.Applied) {}})
+	applier := replica.NewApplier(s.store, s.meta.Index, s.meta.Term, 0, replica.ApplierHooks{})
 	for ; s.meta.Index < newer.meta.Index; s.meta.Index = applier.Index() {
 		page, err := node.After(ctx, s.meta.Index)
 		if err != nil || len(page.Pack) == 0 {
@@ -136,10 +136,8 @@ func (s *loadedState) catchUp(ctx context.Context, newer *loadedState) error {
 		if err != nil {
 			return err
 		}
-		for _, e := range entries[:min(uint64(len(entries)), newer.meta.Index-s.meta.Index)] {
-			if err := applier.Round([]replica.ApplyItem{{Entry: e}}); err != nil {
-				return err
-			}
+		if err := applier.Replay(entries[:min(uint64(len(entries)), newer.meta.Index-s.meta.Index)]...); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -1,0 +1,110 @@
+package replica
+
+import (
+	"sync"
+
+	"redoubt/peer"
+	"redoubt/raft"
+)
+
+// event is an input for the machine. A turn calls handle.
+type event interface{ handle(n *Node) }
+
+// Each command causes these events, so they must not allocate memory. An interface holds a pointer
+// without an allocation. A batch is one already, and the others come from a pool.
+type (
+	batchEvent   Batch
+	messageEvent peer.Message
+	wroteEvent   uint64 // the number of the newest durable write
+	appliedEvent Applied
+)
+
+func (e *batchEvent) handle(n *Node) { n.machine.Submit((*Batch)(e)) }
+
+func (e *messageEvent) handle(n *Node) {
+	n.received(&e.Message)
+	n.machine.Receive(peer.Message(*e))
+	n.messageEvents.put(e)
+}
+
+func (e *wroteEvent) handle(n *Node) {
+	n.machine.Wrote(uint64(*e))
+	n.wroteEvents.put(e)
+}
+
+func (e *appliedEvent) handle(n *Node) {
+	n.machine.AppliedTo(Applied(*e))
+	n.appliedEvents.put(e)
+}
+
+// pool reuses the memory of events.
+type pool[T any] struct{ free sync.Pool }
+
+// of returns a pointer to a copy of value.
+func (p *pool[T]) of(value T) *T {
+	e, ok := p.free.Get().(*T)
+	if !ok {
+		e = new(T)
+	}
+	*e = value
+	return e
+}
+
+func (p *pool[T]) put(e *T) {
+	*e = *new(T) // release the entries of a message
+	p.free.Put(e)
+}
+
+// The other events are rare.
+type (
+	linkDownEvent       raft.NodeID
+	giveUpEvent         uint64 // Wait.Since of the client
+	runsSavedEvent      bool   // the file is durable
+	snapshotWantedEvent struct{}
+	statusEvent         chan<- Status
+	raiseEvent          Problem
+	resolveEvent        string // the name of the problem
+	diskEvent           struct{ freeBytes, ballastBytes uint64 }
+
+	fetchedEvent struct {
+		fetch   raft.Fetch
+		entries []raft.Entry
+	}
+	snapshotDoneEvent struct {
+		run  uint64
+		meta raft.SnapshotMeta
+		ok   bool
+	}
+	snapshotSentEvent struct {
+		SnapshotSend
+		ok bool
+	}
+	transferEvent struct {
+		to     raft.NodeID
+		result chan<- error
+	}
+	otherClusterEvent struct {
+		at          raft.NodeID
+		isSuccessor bool
+	}
+)
+
+func (e linkDownEvent) handle(n *Node) {
+	n.dropProbe(raft.NodeID(e))
+	n.machine.Core.PeerDown(raft.NodeID(e))
+}
+
+func (e giveUpEvent) handle(n *Node)       { n.machine.GiveUp(uint64(e)) }
+func (e runsSavedEvent) handle(n *Node)    { n.machine.RunsSaved(bool(e)) }
+func (snapshotWantedEvent) handle(n *Node) { n.machine.snapshot.wanted = true }
+func (e statusEvent) handle(n *Node)       { e <- n.status() }
+func (e raiseEvent) handle(n *Node)        { n.machine.Raise(Problem(e)) }
+func (e resolveEvent) handle(n *Node)      { n.machine.Resolve(string(e)) }
+func (e diskEvent) handle(n *Node)         { n.diskSeen(e.freeBytes, e.ballastBytes) }
+func (e fetchedEvent) handle(n *Node)      { n.machine.Core.Fetched(e.fetch, e.entries) }
+func (e snapshotDoneEvent) handle(n *Node) { n.machine.SnapshotDone(e.run, e.meta, e.ok) }
+func (e snapshotSentEvent) handle(n *Node) { n.machine.SnapshotSent(e.To, e.Run, e.ok) }
+func (e transferEvent) handle(n *Node)     { e.result <- n.machine.Core.TransferLeadership(e.to) }
+func (e otherClusterEvent) handle(n *Node) { n.machine.OtherCluster(e.at, e.isSuccessor) }
+func (r *Membership) handle(n *Node)       { n.machine.RequestMembership(r) }
+func (w waiter) handle(n *Node)            { n.waiters = append(n.waiters, w) }
