@@ -38,7 +38,7 @@ var layers = strings.Fields(`
 	backup transfer
 	server config
 	monitor web
-	sim/model sim sim/transfers sim/mutant
+	sim sim/transfers sim/mutant
 	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/chaos lab/demo
 	bench grafana docs/generate
 	cmd/redoubt`)

@@ -82,7 +82,7 @@ func (n *node) apply() {
 
 // startSnapshot creates the file of a snapshot. snapshotPiece then writes it in pieces.
 func (n *node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store) {
-	n.w.oracle.snapshotBegins(n, meta.Index)
+	n.w.oracle.snapshotMarks(n)
 	s := &snapshotRun{run: run, meta: meta, view: view, state: view.Snapshot()}
 	n.snapshot = s
 	n.afterDisk(n.diskUs(), func() {

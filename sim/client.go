@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"math/rand/v2"
 	"strconv"
-
-	"redoubt/sim/model"
 )
 
 // client is a user of the cluster. It has one connection, sends pipelines of commands and waits
@@ -178,7 +176,7 @@ func (c *client) receiveLater(s *session, b []byte) {
 func (c *client) receive(b []byte) {
 	c.replies = append(c.replies, b...)
 	for len(c.waiting) > 0 {
-		n := model.ReplyLen(c.replies)
+		n := replyLen(c.replies)
 		if n == 0 {
 			return
 		}

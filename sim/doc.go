@@ -23,7 +23,8 @@
 //	state machine safety  all replicas apply the same entries in the same order; entries with the
 //	                      same index and term have the same history; a new leader has all
 //	                      committed entries
-//	model                 every reply equals that of the naive implementation in package model
+//	equal states          each node has the state and the replies of a second store, which only
+//	                      applies the committed entries
 //	linearizable          the replies fit one order of all commands that respects real time
 //	session               executed commands match what the client has sent: its database, its
 //	                      transaction, its watches

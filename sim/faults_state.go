@@ -50,8 +50,7 @@ func (n *node) altered(round []replica.ApplyItem) []replica.ApplyItem {
 	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || it.Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
 		return round
 	}
-	c := fsm.Command{Proto: 2, Args: words("EVAL", fmt.Sprint("return 1 --", n.id), "0")}
-	c.Spec, _ = fsm.Resolve(c.Args)
+	c := command("EVAL", fmt.Sprint("return 1 --", n.id), "0")
 	e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)

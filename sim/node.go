@@ -9,7 +9,6 @@ import (
 	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/sim/model"
 	"redoubt/wal"
 )
 
@@ -60,8 +59,8 @@ type process struct {
 	log     *wal.Log
 	machine *replica.Machine
 	applier *replica.Applier
-	model   *model.Model
 
+	reference  reference
 	alteration alteration
 
 	onTick, onTurn, onApply func() // each use of a method as a value would allocate memory
@@ -195,7 +194,7 @@ func (n *node) start() {
 	n.machine.UpMicros = n.w.nowUs
 	n.machine.Recovered(store, rec.Entries)
 	n.applier = n.newApplier(store, rec.Snapshot.Index, rec.Snapshot.Term)
-	n.model = n.w.oracle.modelAt(n, rec.Snapshot.Index)
+	n.w.oracle.loaded(n, rec.Snapshot.Index)
 	n.w.tracef("%s starts: term %d vote %q snapshot %d entries %d torn %d clean %v", n.id, rec.HardState.Term, rec.HardState.Vote,
 		rec.Snapshot.Index, len(rec.Entries), rec.TornBytes, rec.Clean)
 	n.after(n.rng.Int64N(n.w.plan.Knobs.tickUs())+1, n.tick)

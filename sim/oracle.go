@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strings"
@@ -9,25 +10,17 @@ import (
 	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/sim/model"
 )
 
 // oracle checks the rules at every step. It keeps its own copy of each log, which it derives
 // only from the writes that the nodes request.
 type oracle struct {
-	reader        storeReader
-	groups        []model.Group   // of the last replay, kept to reuse their memory
-	commands      []model.Command // likewise
-	decoded       map[entryID]decodedEntry
 	w             *World
 	views         []view
 	leaders       map[uint64]int           // by term: index of the leader
 	chains        map[entryID]uint64       // log matching: hash of the history up to each entry
 	commits       []commit                 // by index - 1
-	states        []uint64                 // by index: hash of the state after it; 0: unknown
-	models        map[uint64]*model.Model  // models at the snapshots, by index
-	watches       map[watchID]model.Watch  // what each WATCH saw in the model
-	watchTerms    map[watchID]uint64       // the term in which it was made
+	watchTerms    map[watchID]uint64       // the term in which each WATCH was made
 	origins       map[fsm.Origin]*call     // batches proposed for clients
 	calls         map[*replica.Batch]*call // in progress
 	unknown       []*call                  // with an unknown outcome
@@ -50,7 +43,7 @@ type entryID struct{ index, term uint64 }
 
 // commit is a committed entry.
 type commit struct {
-	term  uint64
+	raft.Entry
 	chain uint64
 }
 
@@ -104,15 +97,20 @@ func (o *oracle) write(v *logView, w *raft.Write) {
 
 // restart replaces the log by the committed entries up to index.
 func (o *oracle) restart(v *logView, index uint64) {
+	v.chain, v.terms = v.chain[:0], v.terms[:0]
+	for _, c := range o.commitsUpTo(index) {
+		v.chain = append(v.chain, c.chain)
+		v.terms = append(v.terms, c.Term)
+	}
+}
+
+// commitsUpTo returns the entries that a snapshot at index contains.
+func (o *oracle) commitsUpTo(index uint64) []commit {
 	if uint64(len(o.commits)) < index {
 		o.w.fail("state machine safety", "a snapshot at index %d, but only %d entries are committed", index, len(o.commits))
-		return
+		return nil
 	}
-	v.chain, v.terms = v.chain[:0], v.terms[:0]
-	for _, c := range o.commits[:index] {
-		v.chain = append(v.chain, c.chain)
-		v.terms = append(v.terms, c.term)
-	}
+	return o.commits[:index]
 }
 
 // link32 returns the hash of the history up to e.
@@ -133,8 +131,7 @@ func link32(previous uint64, e *raft.Entry) uint64 {
 func (o *oracle) init(w *World) {
 	*o = oracle{
 		w: w, views: make([]view, len(w.nodes)), leaders: map[uint64]int{}, chains: map[entryID]uint64{},
-		decoded: map[entryID]decodedEntry{},
-		models:  map[uint64]*model.Model{}, watches: map[watchID]model.Watch{}, watchTerms: map[watchID]uint64{}, origins: map[fsm.Origin]*call{}, calls: map[*replica.Batch]*call{},
+		watchTerms: map[watchID]uint64{}, origins: map[fsm.Origin]*call{}, calls: map[*replica.Batch]*call{},
 	}
 	k := &w.plan.Knobs
 	o.undisturbed = len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 && k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300
@@ -246,9 +243,9 @@ func (o *oracle) elected(n *node, v *view, term uint64) {
 		o.firstLeaderUs = o.w.nowUs
 	}
 	for i := len(o.commits); i > 0; i-- {
-		if c := o.commits[i-1]; c.term < term {
+		if c := o.commits[i-1]; c.Term < term {
 			if v.now.at(uint64(i)) != c.chain {
-				o.w.fail("state machine safety", "leader completeness: %s leads term %d without the committed entry %d of term %d", n.id, term, i, c.term)
+				o.w.fail("state machine safety", "leader completeness: %s leads term %d without the committed entry %d of term %d", n.id, term, i, c.Term)
 			}
 			break
 		}
@@ -304,7 +301,7 @@ func (o *oracle) committed(n *node, v *view, e *raft.Entry) {
 	}
 	if e.Index <= uint64(len(o.commits)) {
 		if c := o.commits[e.Index-1]; c.chain != chain {
-			o.w.fail("state machine safety", "%s applies entry %d of term %d, committed was one of term %d", n.id, e.Index, e.Term, c.term)
+			o.w.fail("state machine safety", "%s applies entry %d of term %d, committed was one of term %d", n.id, e.Index, e.Term, c.Term)
 		}
 		return
 	}
@@ -312,7 +309,11 @@ func (o *oracle) committed(n *node, v *view, e *raft.Entry) {
 		o.w.fail("state machine safety", "%s applies entry %d, only %d are committed", n.id, e.Index, len(o.commits))
 		return
 	}
-	o.commits = append(o.commits, commit{e.Term, chain})
+	o.commits = append(o.commits, commit{*e, chain})
+	o.commits[e.Index-1].Data = bytes.Clone(e.Data)
+	if o.w.tracing() {
+		o.w.tracef("%s is the first to apply entry %d of term %d:%s", n.id, e.Index, e.Term, describeCommands(commandsOf(e)))
+	}
 	o.w.Stats.Entries++
 	copies := 0
 	for i := range o.views {

@@ -10,7 +10,6 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/replica"
-	"redoubt/sim/model"
 )
 
 // connection is the expected state of a client's session after the answered commands. It is a
@@ -72,7 +71,7 @@ func (c *client) executed(s *session, b *replica.Batch) {
 	rest := b.Reply
 	for i := range b.Commands {
 		cmd := &b.Commands[i]
-		n := model.ReplyLen(rest)
+		n := replyLen(rest)
 		if len(rest) == 0 { // the command waits, or its waiting time is over
 			break
 		}

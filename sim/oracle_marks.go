@@ -199,7 +199,7 @@ func (o *oracle) execMarks(c *fsm.Command, reply []byte, term uint64) {
 	o.w.markIf(!aborted, MarkExecDone)
 	o.w.markIf(aborted, MarkExecAborted)
 	for _, watch := range c.Exec.Watches {
-		seen := o.watchTerms[watchID{watch.DB, string(watch.Key), watch.Version}]
+		seen := o.watchTerms[idOf(watch)]
 		if aborted && seen > 0 && seen < term {
 			o.w.mark(MarkExecAbortedAcrossLeaders)
 			return

@@ -4,6 +4,7 @@ import (
 	"regexp"
 
 	"redoubt/fsm"
+	"redoubt/raft"
 )
 
 // queueOracle follows the elements of queues through the log. Each element must be given to
@@ -17,16 +18,20 @@ type queueOracle struct {
 var queueElement = regexp.MustCompile(`<[0-9.]+>`)
 
 // applied checks the reply of the first node that applies an entry.
-func (q *queueOracle) applied(w *World, index uint64, commands []fsm.Command, reply []byte) {
-	if index > q.last && len(commands) > 0 && commands[0].Gone != nil {
-		w.markIf(commands[0].Gone.Since != 0, MarkWaiterGone)
-		w.markIf(commands[0].Gone.Boot != 0, MarkWaitingNodeGone)
-		q.last = index
-	}
-	if !w.plan.Queues || index <= q.last || len(commands) == 0 || commands[0].Spec == nil {
+func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte) {
+	index := e.Index
+	if index <= q.last {
 		return
 	}
 	q.last = index
+	commands := commandsOf(e)
+	if len(commands) > 0 && commands[0].Gone != nil {
+		w.markIf(commands[0].Gone.Since != 0, MarkWaiterGone)
+		w.markIf(commands[0].Gone.Boot != 0, MarkWaitingNodeGone)
+	}
+	if !w.plan.Queues || len(commands) == 0 || commands[0].Spec == nil {
+		return
+	}
 	if q.put == nil {
 		q.put, q.given = map[string]uint64{}, map[string]uint64{}
 	}
@@ -49,7 +54,8 @@ func (q *queueOracle) applied(w *World, index uint64, commands []fsm.Command, re
 func (q *queueOracle) atEnd(w *World, store *fsm.Store) {
 	left := map[string]bool{}
 	for _, key := range []string{"q0", "q1"} {
-		for _, element := range queueElement.FindAllString(string(w.oracle.reader.read(store, 0, "LRANGE", key, "0", "-1")), -1) {
+		reply := store.ReadBatch([]fsm.Command{command("LRANGE", key, "0", "-1")}, 1, nil)
+		for _, element := range queueElement.FindAllString(string(reply), -1) {
 			if left[element] || q.given[element] != 0 {
 				w.fail("queues", "element %s is there twice, or was given at index %d", element, q.given[element])
 			}

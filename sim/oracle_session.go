@@ -8,7 +8,6 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/sim/model"
 )
 
 // call is a batch of a session that is processed by the cluster.
@@ -100,7 +99,7 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 }
 
 // answered checks a batch when its replies are complete. Its position in the log must be after
-// all commands that were answered before it began. Together with the replies of the model this
+// all commands that were answered before it began. Together with the replies of the reference this
 // gives linearizability.
 func (o *oracle) answered(n *node, c *call) {
 	s, b := c.session, c.batch
@@ -134,7 +133,7 @@ func (o *oracle) outcomeOf(b *replica.Batch, c *call) outcome {
 	}
 	rest := b.Reply
 	for i := range b.Commands {
-		n := model.ReplyLen(rest)
+		n := replyLen(rest)
 		if b.Commands[i].Class() != fsm.Session {
 			switch {
 			case bytes.HasPrefix(rest, []byte("-UNCERTAIN")):
@@ -174,6 +173,6 @@ func (o *oracle) committedUnknown() []*call {
 
 // givesUp reports whether a node has written the entry because a waiting client disconnected.
 func givesUp(e *raft.Entry) bool {
-	_, commands, err := fsm.DecodeEntry(e.Data, databases)
-	return err == nil && len(commands) > 0 && !slices.ContainsFunc(commands, func(c fsm.Command) bool { return c.Gone == nil })
+	commands := commandsOf(e)
+	return len(commands) > 0 && !slices.ContainsFunc(commands, func(c fsm.Command) bool { return c.Gone == nil })
 }

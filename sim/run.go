@@ -7,7 +7,6 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/sim/model"
 	"redoubt/wal"
 )
 
@@ -50,9 +49,6 @@ func (r *Runner) Run(p *Plan) (res Result) {
 
 const dataDir = "/data"
 
-// forms are the syntax of all commands that clients send.
-var forms = fsm.Forms()
-
 func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 	p = p.clone() // heal changes it
 	w := &World{plan: p, fronts: fronts, trace: t}
@@ -77,9 +73,9 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 	}
 	w.net.init(w)
 	w.oracle.init(w)
-	var generator *model.Generator
+	var generator *generator
 	if !p.Registers && !p.Queues {
-		generator = model.NewGenerator(p.stream(streamClient, 0, 1), databases, forms)
+		generator = newGenerator(p.stream(streamClient, 0, 1))
 	}
 	for _, cp := range p.Clients {
 		c := &client{w: w, index: cp.Index, rng: p.stream(streamClient, cp.Index+1, 0)}
@@ -89,7 +85,7 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		case p.Queues:
 			c.work = &queueUser{user: cp.Index, left: cp.Operations}
 		default:
-			c.work = &everything{w: w, generator: generator, user: cp.Index, left: cp.Operations}
+			c.work = &everything{w: w, generator: generator, author: author{user: cp.Index}, left: cp.Operations}
 		}
 		w.users = append(w.users, c)
 	}

@@ -3,6 +3,8 @@ package sim
 import (
 	"math/rand/v2"
 	"strconv"
+
+	"redoubt/fsm"
 )
 
 // workload creates the commands of one client, one pipeline at a time.
@@ -46,6 +48,13 @@ func (r *registers) next(rng *rand.Rand) [][][]byte {
 		out = append(out, words(cmd...))
 	}
 	return out
+}
+
+// command returns a command that the simulator itself executes.
+func command(args ...string) fsm.Command {
+	c := fsm.Command{Proto: 2, Args: words(args...)}
+	c.Spec, _ = fsm.Resolve(c.Args)
+	return c
 }
 
 func words(s ...string) [][]byte {

@@ -6,15 +6,14 @@ import (
 	"strconv"
 
 	"redoubt/fsm"
-	"redoubt/sim/model"
 )
 
 // everything is a client that uses all commands, databases, transactions and both protocol
 // versions. All these clients share one generator.
 type everything struct {
 	w         *World
-	generator *model.Generator
-	user      int
+	generator *generator
+	author    author
 	left      int
 	db, proto int        // of the connection; db -1: unknown
 	held      [][][]byte // the rest of a pipeline that was split
@@ -55,35 +54,33 @@ func (e *everything) pipeline(rng *rand.Rand) [][][]byte {
 		return nil
 	}
 	var out [][][]byte
-	for _, g := range e.generator.Pipeline(e.user, epochMs+e.w.nowUs/1000) {
-		if g.Proto != e.proto {
-			e.proto = g.Proto
-			out = append(out, words("HELLO", strconv.Itoa(g.Proto)))
+	for _, g := range e.generator.pipeline(&e.author, epochMs+e.w.nowUs/1000) {
+		if e.proto != e.author.proto {
+			e.proto = e.author.proto
+			out = append(out, words("HELLO", strconv.Itoa(e.proto)))
 		}
 		// Waiting clients belong to another workload. Within a transaction these commands do
 		// not wait, but an odd session may end the transaction too early.
-		if slices.ContainsFunc(g.Commands, mayWait) {
+		if slices.ContainsFunc(g.commands, mayWait) {
 			if e.w.plan.OddSessions {
 				continue
 			}
-			g.Multi = true
+			g.multi = true
 		}
 		odd := e.w.plan.OddSessions && rng.IntN(6) == 0
-		if odd && g.Multi {
+		if odd && g.multi {
 			out = e.watchBefore(rng, out, &g)
 		}
-		if db := g.Commands[0].DB; db != e.db {
-			e.db = db
-			out = append(out, words("SELECT", strconv.Itoa(db)))
+		if e.db != e.author.db {
+			e.db = e.author.db
+			out = append(out, words("SELECT", strconv.Itoa(e.db)))
 		}
 		start := len(out)
-		if g.Multi {
+		if g.multi {
 			out = append(out, words("MULTI"))
 		}
-		for _, c := range g.Commands {
-			out = append(out, c.Args)
-		}
-		if g.Multi {
+		out = append(out, g.commands...)
+		if g.multi {
 			out = append(out, words("EXEC"))
 		}
 		if odd {
@@ -94,16 +91,16 @@ func (e *everything) pipeline(rng *rand.Rand) [][][]byte {
 	return out
 }
 
-func mayWait(c model.Command) bool {
-	spec, _ := fsm.Resolve(c.Args)
-	return spec != nil && fsm.MayWait(spec, c.Args)
+func mayWait(args [][]byte) bool {
+	spec, _ := fsm.Resolve(args)
+	return spec != nil && fsm.MayWait(spec, args)
 }
 
 // watchBefore adds WATCH commands for keys of the following transaction. Sometimes it watches a
 // key twice or in another database.
-func (e *everything) watchBefore(rng *rand.Rand, out [][][]byte, g *model.Group) [][][]byte {
+func (e *everything) watchBefore(rng *rand.Rand, out [][][]byte, g *group) [][][]byte {
 	key := []byte("k0")
-	if args := g.Commands[rng.IntN(len(g.Commands))].Args; len(args) > 1 {
+	if args := g.commands[rng.IntN(len(g.commands))]; len(args) > 1 {
 		key = args[1]
 	}
 	for range 1 + rng.IntN(3) {

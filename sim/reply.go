@@ -1,12 +1,12 @@
-package model
+package sim
 
 import (
 	"bytes"
 	"strconv"
 )
 
-// ReplyLen returns the length of the first complete reply in b; 0: there is none.
-func ReplyLen(b []byte) int {
+// replyLen returns the length of the first complete reply in b; 0: there is none.
+func replyLen(b []byte) int {
 	end := bytes.Index(b, []byte("\r\n"))
 	if end < 0 {
 		return 0
@@ -24,7 +24,7 @@ func ReplyLen(b []byte) int {
 			n *= 2
 		}
 		for range n {
-			rest := ReplyLen(b[min(size, len(b)):])
+			rest := replyLen(b[min(size, len(b)):])
 			if rest == 0 {
 				return 0
 			}
