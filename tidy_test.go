@@ -36,6 +36,7 @@ var layers = strings.Fields(`
 	peer
 	replica
 	backup transfer
+	pubsub
 	server config
 	monitor web
 	sim sim/transfers sim/mutant
@@ -74,7 +75,7 @@ var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 cr
 	math/bits math/rand/v2 slices sort strconv strings unicode unicode/utf8 unsafe`)
 
 // mayStartGoroutines lists the directories that may contain go statements.
-var mayStartGoroutines = []string{"cmd/redoubt", "server", "peer", "replica", "lab/cluster", "bench"}
+var mayStartGoroutines = []string{"cmd/redoubt", "server", "pubsub", "peer", "replica", "lab/cluster", "bench"}
 
 // mayBeLong lists functions that may be longer than the limit, with the reason.
 var mayBeLong = map[string]string{

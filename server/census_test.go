@@ -1,16 +1,12 @@
 package server
 
 import (
-	"context"
-	"encoding/binary"
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 
 	"redoubt/await"
-	"redoubt/raft"
 )
 
 // waitsForReports makes the counts independent of the speed of the machine.
@@ -86,31 +82,6 @@ func TestConfirmedSubscriptionCountsAtOnce(t *testing.T) {
 	work.Wait()
 }
 
-// The names need several reports. A node that has lost them gets all of them again.
-func TestManyChannelsAreReportedAgain(t *testing.T) {
-	nodes := startConnected(t, waitsForReports)
-	w, other := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
-	const channels = 1000
-	var lines []string
-	for i := range channels {
-		lines = append(lines, fmt.Sprintf("PSUBSCRIBE %0200d", i))
-	}
-	for i := 0; i < channels; i += 50 {
-		w.do(t, lines[i:i+50]...)
-	}
-	other.want(t, "PUBSUB NUMPAT", fmt.Sprintf(":%d\r\n", channels))
-	forget := func() {
-		nodes[1].subscribers.mu.Lock()
-		defer nodes[1].subscribers.mu.Unlock()
-		clear(nodes[1].subscribers.others)
-	}
-	forget()
-	w.do(t, "PSUBSCRIBE more")
-	other.want(t, "PUBSUB NUMPAT", fmt.Sprintf(":%d\r\n", channels+1))
-	forget()
-	awaitField(t, other, "PUBSUB NUMPAT", fmt.Sprintf(":%d\r\n", channels+1))
-}
-
 func TestSubscribersOfADeadNodeAreForgotten(t *testing.T) {
 	nodes := startConnected(t, nil)
 	subscriber(t, nodes[0], "c")
@@ -124,87 +95,4 @@ func TestSubscribersOfADeadNodeAreForgotten(t *testing.T) {
 	subscriber(t, nodes[1], "d")
 	awaitField(t, w, "PUBSUB NUMSUB c", numSub("c", 1))
 	awaitField(t, w, "PUBSUB NUMSUB d", numSub("d", 1))
-}
-
-// mute is a node whose questions get no answer while isMute is set.
-type mute struct {
-	Node
-	isMute atomic.Bool
-}
-
-func (m *mute) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
-	if m.isMute.Load() {
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	return m.Node.Ask(ctx, to, topic, body)
-}
-
-func TestClientsDoNotWaitForASilentNode(t *testing.T) {
-	nodes := startConnected(t, nil)
-	link := &mute{Node: nodes[0].node}
-	in := &instance{Server: New(Config{Node: link, Settings: nodes[0].settings, Metrics: nodes[0].metrics, Log: nodes[0].Server.log})}
-	in.UsersChanged(nodes[0].users.Load())
-	l := listen(t)
-	in.addr = l.Addr().String()
-	go in.Serve(l)
-	defer in.Shutdown(t.Context())
-	w, other := subscriber(t, in, "c"), dial(t, "tcp", nodes[1].addr)
-	awaitField(t, other, "PUBSUB NUMSUB c", numSub("c", 1))
-
-	link.isMute.Store(true)
-	w.do(t, "UNSUBSCRIBE c", "SUBSCRIBE d")
-	await.Until(t, "no client waits", func() bool { return len(in.startReports()) == 0 })
-	link.isMute.Store(false)
-	awaitField(t, other, "PUBSUB CHANNELS", "*1\r\n$1\r\nd\r\n")
-}
-
-func TestReportsThatDoNotFit(t *testing.T) {
-	nodes := startConnected(t, waitsForReports)
-	in := nodes[0]
-	report := func(from string, series, number uint64, k kind, count byte) []byte {
-		body := appendText(binary.AppendUvarint(binary.AppendUvarint(nil, series), number), from)
-		return appendText(append(body, byte(k), count), "c")
-	}
-	for i, step := range []struct {
-		body   []byte
-		answer string
-		count  int
-	}{
-		{report("n2", 7, 1, ofChannel, 1), unknownSeries, 0},
-		{report("n2", 7, 0, ofChannel, 1), "", 1},
-		{report("n2", 7, 2, ofChannel, 3), "", 3},
-		{report("n2", 7, 1, ofChannel, 2), "", 3}, // it is late
-		{report("n2", 8, 3, ofChannel, 4), unknownSeries, 3},
-		{report("n2", 7, 3, ofMonitor, 4), "refused", 3},
-		{report("n1", 7, 0, ofChannel, 4), "refused", 3},
-		{report("unknown", 7, 0, ofChannel, 4), "refused", 3},
-		{report("n2", 8, 0, ofPattern, 1), "", 0},
-	} {
-		answer, ok := in.takeReport(step.body)
-		if !ok {
-			answer = []byte("refused")
-		}
-		if count := in.subscribers.count(ofChannel, "c"); string(answer) != step.answer || count != step.count {
-			t.Errorf("report %d: answer %q and %d subscribers, want %q and %d", i, answer, count, step.answer, step.count)
-		}
-	}
-	whole := report("n2", 9, 0, ofChannel, 1)
-	for n := range whole {
-		if in.takeReport(whole[:n]); in.subscribers.count(ofChannel, "c") != 0 {
-			t.Errorf("the first %d bytes of a report count", n)
-		}
-	}
-}
-
-func TestCensusIsBounded(t *testing.T) {
-	c := census{counts: [ofMonitor]map[string]int{{}, {}, {}}, bytes: maxCensusBytes - 10*(censusPatternBytes+1)}
-	for i := range 20 {
-		if fits := c.set(ofPattern, string(rune('a'+i)), 1); fits != (i < 10) {
-			t.Errorf("name %d fits: %t", i, fits)
-		}
-	}
-	if !c.set(ofPattern, "b", 2) || !c.set(ofPattern, "a", 0) || !c.set(ofPattern, "z", 1) || len(c.patterns.byPrefix) != 10 {
-		t.Errorf("a full census does not follow changes: %v", c.counts)
-	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/acl"
+	"redoubt/pubsub"
 	"redoubt/resp"
 )
 
@@ -84,7 +85,7 @@ func parseType(arg []byte) (class string, ok bool) {
 
 // class returns the type of the client. There are no masters and replicas.
 func (c *conn) class() string {
-	if f := c.view().outbox.figures(); f.isSubscribed() {
+	if f := c.view().outbox.figures(); f.subscriptions.IsSubscribed() {
 		return "pubsub"
 	}
 	return "normal"
@@ -97,7 +98,7 @@ func (c *conn) appendInfo(dst []byte, now time.Time) []byte {
 	c.mu.Lock()
 	blocked := c.blocked != notBlocked
 	c.mu.Unlock()
-	tracked, redirect := c.server.tracking.describe(c.id)
+	tracked := c.server.tracking.Describe(c.id)
 	queryBytes := int(c.guard.BytesRead() - v.answeredBytes)
 	queryFree := max(v.queryCap-queryBytes, 0)
 	command, user := "NULL", "(none)"
@@ -111,23 +112,23 @@ func (c *conn) appendInfo(dst []byte, now time.Time) []byte {
 		"multi=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=0 oll=%d omem=%d tot-mem=%d "+
 		"events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s watch=%d",
 		c.id, c.nc.RemoteAddr(), c.nc.LocalAddr(), c.fd, v.name,
-		int64(now.Sub(c.began).Seconds()), int64(now.Sub(v.last).Seconds()), v.flags(blocked, redirect >= 0, &tracked, &out), v.db,
-		out.subscriptions[ofChannel], out.subscriptions[ofPattern], out.subscriptions[ofShardChannel],
+		int64(now.Sub(c.began).Seconds()), int64(now.Sub(v.last).Seconds()), v.flags(blocked, tracked.Redirect >= 0, &tracked, &out), v.db,
+		out.subscriptions[pubsub.Channel], out.subscriptions[pubsub.Pattern], out.subscriptions[pubsub.ShardChannel],
 		v.multi, queryBytes, queryFree, v.argBytes, v.multiBytes, v.outputCap, v.outputCap, out.messages, out.bytes,
 		int64(queryBytes+queryFree+v.argBytes+v.multiBytes+v.outputCap+connBytes)+out.bytes,
-		command, user, redirect, v.proto, v.libName, v.libVersion, v.watch)
+		command, user, tracked.Redirect, v.proto, v.libName, v.libVersion, v.watch)
 }
 
 // connBytes is the memory of an idle connection: the stack of its goroutine, the first buffers and
 // the struct.
 const connBytes = 12 << 10
 
-func (v *view) flags(blocked, tracks bool, tracked *trackingState, out *outboxFigures) string {
+func (v *view) flags(blocked, tracks bool, tracked *pubsub.TrackingState, out *outboxFigures) string {
 	var f []byte
-	if out.subscriptions[ofMonitor] > 0 {
+	if out.subscriptions[pubsub.Monitor] > 0 {
 		f = append(f, 'O')
 	}
-	if out.isSubscribed() {
+	if out.subscriptions.IsSubscribed() {
 		f = append(f, 'P')
 	}
 	if v.multi >= 0 {
@@ -139,10 +140,10 @@ func (v *view) flags(blocked, tracks bool, tracked *trackingState, out *outboxFi
 	if tracks {
 		f = append(f, 't')
 	}
-	if tracked.broken {
+	if tracked.IsBroken {
 		f = append(f, 'R')
 	}
-	if tracked.bcast {
+	if tracked.Bcast {
 		f = append(f, 'B')
 	}
 	if v.noEvict {

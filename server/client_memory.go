@@ -178,7 +178,7 @@ func (c *conn) countMemory() {
 		n += c.multi.bytes
 	}
 	if c.outbox != nil {
-		n += c.outbox.nameBytes
+		n += c.outbox.subs.Bytes
 	}
 	c.buffers.Hold(n)
 }

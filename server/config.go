@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/pubsub"
 	"redoubt/resp"
 	"redoubt/setting"
 )
@@ -101,7 +102,7 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 	c.server.settings.update(func(v *Values) bool { return setAll(v, own) == "" })
 	c.server.applyTimeout()
 	c.server.limitClientMemory()
-	c.server.tracking.applyLimit()
+	c.server.tracking.ApplyLimit()
 	return resp.AppendOK(dst)
 }
 
@@ -167,7 +168,7 @@ func (s *Server) applyTimeout() {
 // setIdleDeadline does not change connections with a shorter deadline: those before AUTH, and those
 // that are being closed or woken. A command that waits has its own deadline.
 func (c *conn) setIdleDeadline(t time.Time) {
-	if f := c.view().outbox.figures(); f.subscriptions != ([kinds]int{}) {
+	if f := c.view().outbox.figures(); f.subscriptions != (pubsub.Counts{}) {
 		return // as in socket.Read
 	}
 	c.mu.Lock()

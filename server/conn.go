@@ -13,6 +13,7 @@ import (
 	"redoubt/admit"
 	"redoubt/fsm"
 	"redoubt/pieces"
+	"redoubt/pubsub"
 	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/secure"
@@ -54,21 +55,21 @@ type conn struct {
 
 	session
 	batch     *replica.Batch
-	inBatch   []*command     // the commands of batch, in the same order
-	since     time.Time      // when the current commands were read
-	clocked   time.Duration  // from since to the end of the newest finished command
-	stopwatch *fsm.Stopwatch // of batches; nil before the first one
-	lit       []byte         // memory for the literals in the batch
-	out       []byte         // replies that are not written yet
-	outbox    *outbox        // nil until others send something to the client, or replies must wait
-	behind    bool           // the last write has left replies in the outbox
-	tracker   *tracker       // nil without CLIENT TRACKING
-	buffers   *Buffers       // counts the memory of these buffers and those of the guard
-	oom       bool           // for this pipeline: maxmemory is reached
-	maxOutput int            // for this pipeline: how many bytes of replies may wait
-	loading   bool           // for this pipeline: the node is not open yet
-	closing   bool           // close after the current replies
-	inExec    bool           // a session command of a transaction is running
+	inBatch   []*command      // the commands of batch, in the same order
+	since     time.Time       // when the current commands were read
+	clocked   time.Duration   // from since to the end of the newest finished command
+	stopwatch *fsm.Stopwatch  // of batches; nil before the first one
+	lit       []byte          // memory for the literals in the batch
+	out       []byte          // replies that are not written yet
+	outbox    *outbox         // nil until others send something to the client, or replies must wait
+	behind    bool            // the last write has left replies in the outbox
+	tracker   *pubsub.Tracker // nil without CLIENT TRACKING
+	buffers   *Buffers        // counts the memory of these buffers and those of the guard
+	oom       bool            // for this pipeline: maxmemory is reached
+	maxOutput int             // for this pipeline: how many bytes of replies may wait
+	loading   bool            // for this pipeline: the node is not open yet
+	closing   bool            // close after the current replies
+	inExec    bool            // a session command of a transaction is running
 
 	lastCommand   *fsm.Spec
 	answeredBytes int64  // bytes of all earlier pipelines
@@ -142,7 +143,7 @@ func (c *conn) serve() {
 		}
 		c.useCertificate()
 		if c.startClock(); c.tracker != nil {
-			c.server.tracking.catchUp() // earlier invalidations come before the replies
+			c.server.tracking.CatchUp() // earlier invalidations come before the replies
 		}
 		c.oom = c.server.node.MemoryIsFull()
 		c.maxOutput = c.maxOutputBytes()
@@ -266,7 +267,7 @@ func (c *conn) flush() {
 
 // execute runs the batch. It returns false if the node has stopped; then the connection ends.
 func (c *conn) execute() bool {
-	if c.outbox != nil && len(c.outbox.new) > 0 {
+	if c.outbox != nil && len(c.outbox.subs.New) > 0 {
 		c.write() // the confirmation of a subscription must come first
 	}
 	b := c.batch
@@ -277,8 +278,8 @@ func (c *conn) execute() bool {
 	}
 	if b.Index > 0 {
 		c.lastWrite = b.Index
-		if c.tracker != nil && c.tracker.noLoop {
-			c.server.tracking.dropOwn(c.tracker, b.Index)
+		if c.tracker != nil && c.tracker.NoLoop {
+			c.server.tracking.DropOwn(c.tracker, b.Index)
 		}
 	}
 	c.watch.settle()

@@ -52,7 +52,7 @@
 //     errors.
 //   - With CLIENT TRACKING a client may get an unnecessary invalidation, if a write comes just before its
 //     read. It gets one for SWAPDB, and with NOLOOP still follows a key that it has changed itself. Without
-//     a leader, clients must delete all kept values (tracking.go).
+//     a leader, clients must delete all kept values (package pubsub).
 //   - The slow log and the latency monitor have the time in which a command is executed (slow.go).
 //
 // # Users

@@ -118,7 +118,7 @@ func infoClients(s *Server, p *page) {
 	p.field("cluster_connections", 0)
 	p.field("maxclients", st.MaxClients)
 	p.field("blocked_clients", st.Blocked)
-	p.field("tracking_clients", s.tracking.count.Load())
+	p.field("tracking_clients", s.tracking.Clients())
 }
 
 // bytes writes a number of bytes and, as Redis does, a short form for humans.
@@ -210,10 +210,10 @@ func infoStats(s *Server, p *page) {
 	p.field("pubsub_channels", st.PubsubChannels)
 	p.field("pubsub_patterns", st.PubsubPatterns)
 	p.field("pubsubshard_channels", st.PubsubShardChannels)
-	tracked := s.tracking.figures()
-	p.field("tracking_total_keys", tracked.keys)
-	p.field("tracking_total_items", tracked.items)
-	p.field("tracking_total_prefixes", tracked.prefixes)
+	keys, items, prefixes := s.tracking.Figures()
+	p.field("tracking_total_keys", keys)
+	p.field("tracking_total_items", items)
+	p.field("tracking_total_prefixes", prefixes)
 	p.field("total_error_replies", errors)
 }
 

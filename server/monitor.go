@@ -2,27 +2,25 @@ package server
 
 import (
 	"bytes"
-	"fmt"
 	"slices"
-	"strconv"
-	"time"
 
 	"redoubt/fsm"
+	"redoubt/pubsub"
 	"redoubt/resp"
 )
 
 // monitor is MONITOR. The client gets a line for every command that clients send to this node.
 func monitor(c *conn, _ [][]byte, dst []byte) []byte {
 	o := c.openOutbox()
-	if len(o.own[ofMonitor]) > 0 {
+	if o.subs.Counts()[pubsub.Monitor] > 0 {
 		return dst // like Redis, without a reply
 	}
-	o.subscribe(ofMonitor, "")
+	o.subscribe(pubsub.Monitor, "")
 	return resp.AppendOK(dst)
 }
 
 // isMonitored reports whether a client uses MONITOR on this node.
-func (s *Server) isMonitored() bool { return s.subscribers.monitors.Load() > 0 }
+func (s *Server) isMonitored() bool { return s.subscribers.IsMonitored() }
 
 // showBatch shows the executed commands of a batch. The commands of a transaction come before their
 // EXEC.
@@ -72,37 +70,5 @@ func (c *conn) showFrom(origin string, db int, args [][]byte) {
 	if spec == nil || spec.Flags&fsm.FlagAdmin != 0 || spec.Flags&fsm.FlagSkipMonitor != 0 && spec.Group != "scripting" {
 		return
 	}
-	now := time.Now()
-	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, origin)
-	for _, arg := range c.server.settings.load().redacted(spec, args) {
-		line = appendQuoted(append(line, ' '), arg)
-	}
-	c.server.subscribers.show(append(line, "\r\n"...))
-}
-
-// appendQuoted appends an argument with quotes, as a person would type it.
-func appendQuoted(dst, arg []byte) []byte {
-	const escapes = "\aa\bb\nn\rr\tt\\\\\"\""
-	dst = append(dst, '"')
-	for _, b := range arg {
-		escape := byte(0)
-		for i := 0; i < len(escapes); i += 2 {
-			if escapes[i] == b {
-				escape = escapes[i+1]
-			}
-		}
-		switch {
-		case escape != 0:
-			dst = append(dst, '\\', escape)
-		case b < ' ' || b > '~':
-			dst = append(dst, '\\', 'x')
-			if b < 16 {
-				dst = append(dst, '0')
-			}
-			dst = strconv.AppendUint(dst, uint64(b), 16)
-		default:
-			dst = append(dst, b)
-		}
-	}
-	return append(dst, '"')
+	c.server.subscribers.Show(origin, db, c.server.settings.load().redacted(spec, args))
 }

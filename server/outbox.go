@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"redoubt/pubsub"
 )
 
 // outbox has everything that waits to be written to a client, if other connections also send to this
@@ -17,24 +19,24 @@ type outbox struct {
 	socket taker // used by the goroutine that is writing
 
 	mu        sync.Mutex
-	proto     int        // RESP version of the client
-	pubsub    bool       // the output limits for subscribers apply
-	queue     [][]byte   // to be written in this order; other outboxes may share the bytes
-	ownsLast  bool       // the last element of queue has replies, and may grow
-	waiting   int64      // bytes that are not written yet
-	pinned    int        // written bytes that share their memory with the first waiting ones
-	added     int64      // all bytes ever added
-	writing   bool       // a goroutine is writing until the queue is empty
-	promised  bool       // no goroutine is writing, but one will call flush
-	held      bool       // nothing is written until other nodes know the subscriptions
-	ended     bool       // the connection has ended
-	progress  sync.Cond  // signals a smaller waiting, or the end of writing
-	softSince time.Time  // when waiting exceeded the soft limit
-	memory    *Buffers   // counts waiting
-	shown     [kinds]int // number of subscriptions, for other goroutines
+	proto     int           // RESP version of the client
+	pubsub    bool          // the output limits for subscribers apply
+	queue     [][]byte      // to be written in this order; other outboxes may share the bytes
+	ownsLast  bool          // the last element of queue has replies, and may grow
+	waiting   int64         // bytes that are not written yet
+	pinned    int           // written bytes that share their memory with the first waiting ones
+	added     int64         // all bytes ever added
+	writing   bool          // a goroutine is writing until the queue is empty
+	promised  bool          // no goroutine is writing, but one will call flush
+	held      bool          // nothing is written until other nodes know the subscriptions
+	ended     bool          // the connection has ended
+	progress  sync.Cond     // signals a smaller waiting, or the end of writing
+	softSince time.Time     // when waiting exceeded the soft limit
+	memory    *Buffers      // counts waiting
+	shown     pubsub.Counts // number of subscriptions, for other goroutines
 
 	// Used by the connection's goroutine only:
-	subscriptions
+	subs        pubsub.Subscriptions
 	onlyReplies bool // no other goroutine knows this outbox
 }
 
@@ -74,7 +76,7 @@ func (c *conn) openWanted() {
 	c.wanted.Store(false)
 	c.seen.outbox = o
 	c.mu.Unlock()
-	c.server.tracking.catchUp()
+	c.server.tracking.CatchUp()
 }
 
 // isLeaving reports whether nothing can be sent to the client any more.
@@ -84,9 +86,8 @@ func (c *conn) isLeaving() bool {
 	return c.ending || c.isDead()
 }
 
-// add queues a message of another goroutine. If it returns true, the caller must make sure that
-// flush is called soon.
-func (o *outbox) add(m *message) (unflushed bool) {
+// Add implements pubsub.Receiver.
+func (o *outbox) Add(m *pubsub.Message) (unflushed bool) {
 	if o.conn.isDead() {
 		return false
 	}
@@ -100,7 +101,7 @@ func (o *outbox) add(m *message) (unflushed bool) {
 	if o.pubsub {
 		limit = &limits.Pubsub
 	}
-	first, second := m.text(o.proto)
+	first, second := m.Text(o.proto)
 	o.push(first)
 	o.push(second)
 	bytes, tooMuch, more := o.waiting, limit.exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting)+o.pinned)
@@ -116,10 +117,10 @@ func (o *outbox) add(m *message) (unflushed bool) {
 	return unflushed
 }
 
-// takesInvalidations reports whether the client can receive invalidations. In RESP2 this needs
+// TakesInvalidations reports whether the client can receive invalidations. In RESP2 this needs
 // subscriptions and a redirection to this connection. Otherwise the client could not tell them from
 // replies.
-func (o *outbox) takesInvalidations(redirected bool) bool {
+func (o *outbox) TakesInvalidations(redirected bool) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.proto == 3 || redirected && o.pubsub
@@ -151,27 +152,27 @@ func (o *outbox) pushReplies(replies []byte) {
 // confirmation. Other nodes count them before the client gets it.
 func (o *outbox) writeReplies(replies []byte, mayWait int) (kept bool) {
 	if o.pubsub { // it was subscribed before these replies
-		o.conn.server.subscribers.deliver() // PUBLISH may have confirmed messages that are still queued
+		o.conn.server.subscribers.Deliver() // PUBLISH may have confirmed messages that are still queued
 	}
 	o.mu.Lock()
 	if o.ended {
 		o.mu.Unlock()
 		return false
 	}
-	o.proto, o.pubsub = o.conn.proto, o.isSubscribed()
+	o.proto, o.pubsub = o.conn.proto, o.subs.Counts().IsSubscribed()
 	o.pushReplies(replies)
 	end := o.added
-	o.conn.server.subscribers.join(o.new)
-	o.recheckSubscriptions(o.new) // before add can queue a message
-	o.new, o.held = nil, o.isChanged
+	o.conn.server.subscribers.Join(o.subs.New)
+	o.recheckSubscriptions(o.subs.New) // before Add can queue a message
+	o.subs.New, o.held = nil, o.subs.IsChanged
 	o.mu.Unlock()
-	if o.isChanged {
-		o.conn.server.awaitReports()
+	if o.subs.IsChanged {
+		o.conn.server.subscribers.AwaitReports()
 		o.mu.Lock()
-		o.held, o.isChanged = false, false
+		o.held, o.subs.IsChanged = false, false
 		o.mu.Unlock()
 	}
-	if o.flush(); mayWait > 0 {
+	if o.Flush(); mayWait > 0 {
 		o.limitReplies(int64(mayWait))
 	}
 	o.mu.Lock()
@@ -216,21 +217,8 @@ func (o *outbox) isWriting() bool {
 // add messages as fast as flush writes.
 const maxFlushes = 16
 
-// flushesAtOnce is how many outboxes are flushed before other goroutines may run.
-const flushesAtOnce = 4
-
-// flushAll flushes outboxes. A message may go to thousands of clients, and each write takes long.
-// So commands of other clients go first.
-func flushAll(list []*outbox) {
-	for i, o := range list {
-		if o.flush(); i%flushesAtOnce == flushesAtOnce-1 {
-			giveWay()
-		}
-	}
-}
-
-// flush writes what the socket accepts at once.
-func (o *outbox) flush() {
+// Flush writes what the socket accepts at once.
+func (o *outbox) Flush() {
 	o.mu.Lock()
 	busy := o.writing
 	o.writing, o.promised = true, false
@@ -330,14 +318,12 @@ func (o *outbox) close() {
 func (o *outbox) publish() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for k, own := range o.own {
-		o.shown[k] = len(own)
-	}
+	o.shown = o.subs.Counts()
 }
 
 // outboxFigures are the values for CLIENT LIST.
 type outboxFigures struct {
-	subscriptions [kinds]int
+	subscriptions pubsub.Counts
 	messages      int // waiting messages
 	bytes         int64
 }
@@ -350,8 +336,4 @@ func (o *outbox) figures() (f outboxFigures) {
 		f = outboxFigures{o.shown, len(o.queue), o.waiting}
 	}
 	return f
-}
-
-func (f *outboxFigures) isSubscribed() bool {
-	return f.subscriptions[ofChannel]+f.subscriptions[ofPattern]+f.subscriptions[ofShardChannel] > 0
 }

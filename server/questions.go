@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"redoubt/pubsub"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -18,8 +19,6 @@ import (
 const (
 	topicStatus   = "status"   // the answer is a StatusPage as JSON
 	topicSnapshot = "snapshot" // the answer is empty, or the text of an error
-	// See census.go.
-	topicSubscribers = "subscribers"
 )
 
 // Answer answers a question of another node. It is for replica.Config.
@@ -33,8 +32,8 @@ func (s *Server) Answer(ctx context.Context, topic string, body []byte) (answer 
 			return []byte("ERR snapshot failed: " + err.Error()), true
 		}
 		return nil, true
-	case topicSubscribers:
-		return s.takeReport(body)
+	case pubsub.Topic:
+		return s.subscribers.TakeReport(body)
 	}
 	return nil, false
 }

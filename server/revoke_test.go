@@ -222,7 +222,7 @@ func TestRedirectLosesItsRight(t *testing.T) {
 		l, listener := link{bytes: 1}, listen(t)
 		l.between = func(int) {
 			admin.do(t, revoke, "SET secret 1")
-			in.tracking.catchUp()
+			in.tracking.CatchUp()
 			admin.do(t, "SET end 1")
 			if got := other.reply(t); strings.Contains(got, "secret") {
 				t.Errorf("%s: the other client got %q", revoke, got)

@@ -16,6 +16,7 @@ import (
 	"redoubt/changes"
 	"redoubt/fsm"
 	"redoubt/metrics"
+	"redoubt/pubsub"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/secure"
@@ -80,9 +81,9 @@ type Server struct {
 	places      places
 	guesses     *guesses
 	warnings    sync.Map // text → *rareWarning
-	subscribers subscribers
+	subscribers *pubsub.Hub
 	awaited     awaitedEntries
-	tracking    *tracking
+	tracking    *pubsub.Tracking
 	led         formerLeader
 	syncs       atomic.Int64 // number of clients that read the state
 	backupReads atomic.Int64 // number of clients that read the log
@@ -120,8 +121,14 @@ func New(c Config) *Server {
 	s.places.clients.Grace, s.places.operators.Grace = admit.Grace, admit.Grace
 	s.starting = usersAtStart(c.Settings.load())
 	s.users.Store(s.starting)
-	s.tracking = newTracking(s)
-	s.subscribers.init()
+	s.subscribers = pubsub.NewHub(pubsub.Config{
+		Node: c.Node, Log: c.Log, Closing: s.closing,
+		ReportTimeout: func() time.Duration { return s.settings.load().ReportTimeout },
+	})
+	s.tracking = pubsub.NewTracking(s.subscribers, pubsub.TrackingConfig{
+		Find:    s.receiver,
+		MaxKeys: func() int { return s.settings.load().TrackingMaxKeys },
+	})
 	s.stats.init(c.Metrics, c.Log)
 	s.commands = newCommands(c.Metrics)
 	return s

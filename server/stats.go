@@ -11,6 +11,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/metrics"
+	"redoubt/pubsub"
 	"redoubt/replica"
 )
 
@@ -43,7 +44,7 @@ func (s *Server) Stats() Stats {
 	s.mu.Unlock()
 	v := s.settings.load()
 	buffers, evicted := s.buffers.figures()
-	listened := s.subscribers.figures()
+	listened := s.subscribers.OwnNames()
 	var lastBackup time.Time
 	if ms := s.lastBackup.Load(); ms > 0 {
 		lastBackup = time.UnixMilli(ms)
@@ -63,7 +64,7 @@ func (s *Server) Stats() Stats {
 		MaxClientMemoryBytes: v.clientMemoryBytes(),
 		EvictedClients:       evicted,
 
-		PubsubChannels: listened[ofChannel], PubsubPatterns: listened[ofPattern], PubsubShardChannels: listened[ofShardChannel],
+		PubsubChannels: listened[pubsub.Channel], PubsubPatterns: listened[pubsub.Pattern], PubsubShardChannels: listened[pubsub.ShardChannel],
 	}
 }
 

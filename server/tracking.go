@@ -1,333 +1,212 @@
 package server
 
 import (
-	"maps"
+	"bytes"
 	"slices"
-	"sync"
-	"sync/atomic"
 
+	"redoubt/fsm"
+	"redoubt/pubsub"
 	"redoubt/resp"
 )
 
-// tracking informs clients when keys that they have read change, so that they can keep values
-// (CLIENT TRACKING):
-//
-//	the applier → backlog → readers of the key → outboxes
-//
-// A client must not keep an old value. Two rules guarantee this:
-//
-//  1. The client is recorded as a reader of a key before the command is executed.
-//  2. Invalidations wait until the client has the replies to its current commands. So an
-//     invalidation always comes after the value.
-//
-// If there are too many invalidations or too many keys, clients get one invalidation for all keys.
-type tracking struct {
-	server   *Server
-	maxBytes int // limit for readers; maxTrackedBytes, but less in tests
-	backlog  changeBacklog
-	count    atomic.Int32 // number of clients; without any, changes are ignored
-
-	mu       sync.Mutex // guards the following fields and all trackers
-	clients  map[int64]*tracker
-	readers  map[string][]int64 // clients that have read a key, sorted; some may have disconnected
-	items    int                // number of clients in readers, over all keys
-	bytes    int                // approximate memory of readers
-	prefixes map[string]map[*tracker]struct{}
-	lengths  map[int]int // number of prefixes by length
-	pending  []*tracker  // clients with invalidations that can be sent
-	watched  bool        // watchLeader is running
-}
-
-// tracker is a client that keeps values. The client's own connection may read what it has set
-// itself without the lock.
-type tracker struct {
-	trackingOptions
-	id       int64
-	outbox   *outbox
-	prefixes []string // for BCAST, sorted
-
-	inFlight bool // commands are being executed
-	pending  bool // the client is in tracking.pending
-	news     []invalidation
-	bytes    int  // size of news
-	broken   bool // the connection for REDIRECT has ended
-}
-
-// invalidation is a message that keys have changed.
-type invalidation struct {
-	message *message
-	index   uint64 // see changedKeys
-}
-
-const (
-	// maxTrackedBytes limits the memory for keys that clients have read.
-	maxTrackedBytes = 256 << 20
-	// trackedKeyBytes is the memory of a key besides its name, and readerBytes the memory per
-	// client.
-	trackedKeyBytes = 96
-	readerBytes     = 16
-	// maxNewsBytes limits the invalidations that wait for earlier replies.
-	maxNewsBytes = 256 << 10
-)
-
-func newTracking(s *Server) *tracking {
-	return &tracking{
-		server: s, maxBytes: maxTrackedBytes, clients: map[int64]*tracker{}, readers: map[string][]int64{},
-		prefixes: map[string]map[*tracker]struct{}{}, lengths: map[int]int{},
+// clientTracking is CLIENT TRACKING ON|OFF [option ...].
+func clientTracking(c *conn, args [][]byte, dst []byte) []byte {
+	o, errText := c.parseTracking(args[3:])
+	if errText != "" {
+		return resp.AppendError(dst, errText)
 	}
-}
-
-// isOn reports whether any client uses tracking.
-func (t *tracking) isOn() bool { return t.count.Load() > 0 }
-
-// changesEnd is called when the backlog has all changes of an entry.
-func (t *tracking) changesEnd() { t.work(t.backlog.end()) }
-
-// missed is called when changes are unknown, after a snapshot.
-func (t *tracking) missed() {
-	if t.isOn() {
-		t.work(t.backlog.missed())
+	if isWord(args[2], "off") {
+		c.endTracking()
+		return resp.AppendOK(dst)
 	}
-}
-
-// work starts the goroutine that handles the backlog, if start is true.
-func (t *tracking) work(start bool) {
-	if !start {
-		return
+	if !isWord(args[2], "on") {
+		return resp.AppendError(dst, resp.ErrSyntax)
 	}
-	go func() {
-		for t.backlog.goesOn() {
-			flushAll(t.sendPending())
-		}
-	}()
-}
-
-// catchUp sends the invalidations for all changes so far.
-func (t *tracking) catchUp() { t.server.subscribers.flushSoon(t.sendPending()) }
-
-// sendPending is like catchUp, but the caller flushes the outboxes.
-func (t *tracking) sendPending() (unflushed []*outbox) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.lookUp()
-	pending := t.pending
-	t.pending = nil
-	for _, c := range pending {
-		if c.pending = false; !c.inFlight && !t.send(c, &unflushed) {
-			t.addPending(c)
+	if errText = o.Check(c.tracker); errText != "" {
+		return resp.AppendError(dst, errText)
+	}
+	if c.tracker == nil {
+		c.tracker = pubsub.NewTracker(c.id, c.openOutbox())
+	}
+	c.bcast.Store(o.Bcast)
+	c.recheckBcast()
+	c.server.tracking.Join(c.tracker, o)
+	if c.inExec { // earlier reads of the transaction were not recorded
+		c.server.tracking.InvalidateAll(c.tracker)
+	}
+	if o.Redirect != 0 {
+		if other := c.server.connection(o.Redirect); other != nil {
+			other.wantOutbox()
 		}
 	}
-	return unflushed
+	return resp.AppendOK(dst)
 }
 
-// lookUp finds the clients for the changes in the backlog. The caller holds t.mu.
-func (t *tracking) lookUp() {
-	for _, c := range t.backlog.take() {
-		if c.all {
-			t.forgetReaders()
-			for _, client := range t.clients {
-				t.notify(client, invalidation{everything, 0})
+func (c *conn) parseTracking(args [][]byte) (o pubsub.TrackingOptions, errText string) {
+	for i := 0; i < len(args); i++ {
+		hasValue := i+1 < len(args)
+		switch {
+		case isWord(args[i], "redirect") && hasValue:
+			i++
+			id, ok := parseInt(args[i])
+			switch {
+			case o.Redirect != 0:
+				return o, resp.ErrRedirectTwice
+			case !ok:
+				return o, resp.ErrNotInteger
+			case c.server.connection(id) == nil:
+				return o, resp.ErrRedirectMissing
 			}
-			continue
+			o.Redirect = id
+		case isWord(args[i], "bcast"):
+			o.Bcast = true
+		case isWord(args[i], "optin"):
+			o.OptIn = true
+		case isWord(args[i], "optout"):
+			o.OptOut = true
+		case isWord(args[i], "noloop"):
+			o.NoLoop = true
+		case isWord(args[i], "prefix") && hasValue:
+			i++
+			o.Prefixes = append(o.Prefixes, string(args[i]))
+		default:
+			return o, resp.ErrSyntax
 		}
-		for _, key := range c.keys {
-			t.invalidate(key, c.index)
-		}
-		if len(t.prefixes) > 0 {
-			t.broadcast(&c)
-		}
+	}
+	return o, ""
+}
+
+// endTracking ends CLIENT TRACKING.
+func (c *conn) endTracking() {
+	if c.tracker != nil {
+		c.server.tracking.Leave(c.tracker)
+		c.tracker, c.caching = nil, false
+		c.bcast.Store(false)
 	}
 }
 
-func (t *tracking) forgetReaders() { t.readers, t.items, t.bytes = map[string][]int64{}, 0, 0 }
-
-// invalidate informs the clients that have read a key. Each is informed once, until it reads the
-// key again.
-func (t *tracking) invalidate(key string, index uint64) {
-	readers := t.readers[key]
-	if len(readers) == 0 {
-		return
+// recheckBcast ends a connection that gets the names of all changed keys, if its user may not ask for
+// them. Any goroutine may call it.
+func (c *conn) recheckBcast() {
+	if c.bcast.Load() && c.server.May(c.user.Load(), "CLIENT", "TRACKING", "ON") != nil {
+		c.expel()
 	}
-	news := invalidation{invalidationOf(key), index}
-	var kept []int64
-	for _, id := range readers {
-		c := t.clients[id]
-		if c == nil || c.bcast {
-			continue
-		}
-		t.notify(c, news)
-		if c.noLoop && c.inFlight && index != 0 { // with NOLOOP, own changes do not count
-			kept = append(kept, id)
-		}
-	}
-	t.items -= len(readers) - len(kept)
-	t.bytes -= (len(readers) - len(kept)) * readerBytes
-	if len(kept) > 0 {
-		t.readers[key] = kept
-		return
-	}
-	delete(t.readers, key)
-	t.bytes -= len(key) + trackedKeyBytes
 }
 
-// broadcast informs clients that follow all keys with a prefix, with one message per prefix.
-func (t *tracking) broadcast(c *changedKeys) {
-	byPrefix := map[string][]string{}
-	for _, key := range c.keys {
-		for n := range t.lengths {
-			if n <= len(key) && t.prefixes[key[:n]] != nil {
-				byPrefix[key[:n]] = append(byPrefix[key[:n]], key)
+// clientCaching is CLIENT CACHING YES|NO. It applies to the next command or transaction.
+func clientCaching(c *conn, args [][]byte, dst []byte) []byte {
+	switch {
+	case c.tracker == nil:
+		return resp.AppendError(dst, resp.ErrCachingNotTracking)
+	case isWord(args[2], "yes") && !c.tracker.OptIn:
+		return resp.AppendError(dst, resp.ErrCachingYes)
+	case isWord(args[2], "no") && !c.tracker.OptOut:
+		return resp.AppendError(dst, resp.ErrCachingNo)
+	case !isWord(args[2], "yes") && !isWord(args[2], "no"):
+		return resp.AppendError(dst, resp.ErrSyntax)
+	}
+	c.caching = true
+	return resp.AppendOK(dst)
+}
+
+// endCaching is called before each command, because CLIENT CACHING applies to one command only.
+func (c *conn) endCaching() {
+	isClient := c.lastCommand != nil && bytes.HasPrefix([]byte(c.lastCommand.Name), []byte("client|"))
+	c.caching = c.multi != nil || isClient
+}
+
+// track records what a command will read.
+func (c *conn) track(f *fsm.Command) {
+	t := c.tracker
+	var keys [][]byte
+	switch {
+	case t.Bcast:
+	case f.Exec != nil:
+		// A session command of the transaction may be CLIENT CACHING. It runs later.
+		if c.keeps() || slices.ContainsFunc(f.Exec.Commands, isLiteral) {
+			for i := range f.Exec.Commands {
+				keys = append(keys, keysRead(&f.Exec.Commands[i])...)
 			}
 		}
+	case c.keeps():
+		keys = keysRead(f)
 	}
-	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
-		slices.Sort(byPrefix[prefix])
-		news := invalidation{invalidationOf(slices.Compact(byPrefix[prefix])...), c.index}
-		for client := range t.prefixes[prefix] {
-			t.notify(client, news)
+	c.server.tracking.Note(t, keys)
+}
+
+// keeps reports whether the client may keep what the next command reads.
+func (c *conn) keeps() bool {
+	t := c.tracker
+	return !t.OptIn && !t.OptOut || t.OptIn && c.caching || t.OptOut && !c.caching
+}
+
+// keysRead returns the keys that a command reads. A script counts as a reader of all its keys.
+func keysRead(f *fsm.Command) [][]byte {
+	if f.Spec == nil || f.Spec.Flags&fsm.FlagReadonly == 0 && f.Spec.Group != "scripting" {
+		return nil
+	}
+	keys, _ := f.Spec.Keys(f.Args) // the command itself reports wrong arguments
+	return keys
+}
+
+// releaseInvalidations is called when replies are written. If the client now has all replies, waiting
+// invalidations can be sent.
+func (c *conn) releaseInvalidations() {
+	if c.tracker != nil && len(c.batch.Commands) == 0 {
+		c.server.tracking.Answered(c.tracker)
+	}
+}
+
+func clientGetRedir(c *conn, _ [][]byte, dst []byte) []byte {
+	return resp.AppendInt(dst, c.server.tracking.Describe(c.id).Redirect)
+}
+
+func clientTrackingInfo(c *conn, _ [][]byte, dst []byte) []byte {
+	state := c.server.tracking.Describe(c.id)
+	flags := []string{"off"}
+	if c.tracker != nil {
+		flags[0] = "on"
+	}
+	for _, f := range []struct {
+		name string
+		set  bool
+	}{
+		{"bcast", state.Bcast},
+		{"optin", state.OptIn},
+		{"caching-yes", state.OptIn && c.caching},
+		{"optout", state.OptOut},
+		{"caching-no", state.OptOut && c.caching},
+		{"noloop", state.NoLoop},
+		{"broken_redirect", state.IsBroken},
+	} {
+		if f.set {
+			flags = append(flags, f.name)
 		}
 	}
-}
-
-// notify adds an invalidation for a client. It is sent as soon as the rules allow.
-func (t *tracking) notify(c *tracker, news invalidation) {
-	if c.bytes += len(news.message.body) + trackedKeyBytes; c.bytes > maxNewsBytes || news.message == everything {
-		clear(c.news)
-		c.news, c.bytes, news = c.news[:0], 0, invalidation{everything, 0}
+	dst = resp.AppendMap(dst, 3, c.proto)
+	dst = resp.AppendBulkString(dst, "flags")
+	dst = resp.AppendSet(dst, len(flags), c.proto)
+	for _, name := range flags {
+		dst = resp.AppendBulkString(dst, name)
 	}
-	c.news = append(c.news, news)
-	t.addPending(c)
-}
-
-// addPending adds a client with invalidations to t.pending. If the client has commands in progress,
-// answered adds it later.
-func (t *tracking) addPending(c *tracker) {
-	if len(c.news) > 0 && !c.inFlight && !c.pending {
-		c.pending = true
-		t.pending = append(t.pending, c)
+	dst = resp.AppendBulkString(dst, "redirect")
+	dst = resp.AppendInt(dst, state.Redirect)
+	dst = resp.AppendBulkString(dst, "prefixes")
+	dst = resp.AppendArray(dst, len(state.Prefixes))
+	for _, prefix := range state.Prefixes {
+		dst = resp.AppendBulkString(dst, prefix)
 	}
+	return dst
 }
 
-// send moves the invalidations of a client to the outbox that it has chosen. It returns false if
-// that outbox is not open yet.
-func (t *tracking) send(c *tracker, unflushed *[]*outbox) bool {
-	add := func(o *outbox, m *message) {
-		if o.add(m) {
-			*unflushed = append(*unflushed, o)
-		}
+// receiver returns the outbox of a connection, for REDIRECT.
+func (s *Server) receiver(id int64) (r pubsub.Receiver, isConnected bool) {
+	c := s.connection(id)
+	if c == nil || c.isLeaving() {
+		return nil, false
 	}
-	to := c.outbox
-	if c.redirect != 0 && len(c.news) > 0 {
-		other := t.server.connection(c.redirect)
-		if c.broken = other == nil || other.isLeaving(); c.broken {
-			add(c.outbox, redirectBroken(c.redirect))
-			c.news = nil
-		} else if to = other.view().outbox; to == nil {
-			return false
-		}
+	if o := c.view().outbox; o != nil {
+		return o, true
 	}
-	if to.takesInvalidations(c.redirect != 0) && !c.outbox.conn.expelled.Load() {
-		for _, news := range c.news {
-			add(to, news.message)
-		}
-	}
-	c.news, c.bytes = nil, 0
-	return true
-}
-
-// note records that a client reads keys, or only that it has commands in progress.
-func (t *tracking) note(c *tracker, keys [][]byte) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c.inFlight = true
-	for _, key := range keys {
-		readers, known := t.readers[string(key)]
-		i, has := slices.BinarySearch(readers, c.id)
-		if has {
-			continue
-		}
-		if !known {
-			t.bytes += len(key) + trackedKeyBytes
-		}
-		t.readers[string(key)] = slices.Insert(readers, i, c.id)
-		t.items++
-		t.bytes += readerBytes
-	}
-	t.limit()
-}
-
-// limit forgets keys if there are too many, and informs their readers. The caller holds t.mu.
-func (t *tracking) limit() {
-	most := t.server.settings.load().TrackingMaxKeys
-	isFull := func() bool { return most > 0 && len(t.readers) > most || t.bytes > t.maxBytes }
-	for isFull() {
-		for key := range t.readers { // the order of a map is random
-			if t.invalidate(key, 0); !isFull() {
-				return
-			}
-		}
-	}
-}
-
-// applyLimit is called when the limit was changed.
-func (t *tracking) applyLimit() {
-	t.mu.Lock()
-	t.limit()
-	t.mu.Unlock()
-	t.catchUp()
-}
-
-// answered is called when the client has the replies to all its commands.
-func (t *tracking) answered(c *tracker) {
-	t.mu.Lock()
-	c.inFlight = false
-	t.addPending(c)
-	t.mu.Unlock()
-	t.catchUp()
-}
-
-// dropOwn removes invalidations that come from the client's own commands, in the log entry at
-// index.
-func (t *tracking) dropOwn(c *tracker, index uint64) {
-	t.catchUp()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	c.news = slices.DeleteFunc(c.news, func(n invalidation) bool { return n.index == index })
-}
-
-// trackingFigures are the values for INFO.
-type trackingFigures struct{ keys, items, prefixes int }
-
-func (t *tracking) figures() trackingFigures {
-	t.catchUp()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return trackingFigures{len(t.readers), t.items, len(t.prefixes)}
-}
-
-// invalidationHeads are the beginnings of invalidations in RESP2 and RESP3.
-var invalidationHeads = [2][]byte{
-	[]byte("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n"),
-	[]byte(">2\r\n$10\r\ninvalidate\r\n"),
-}
-
-func invalidationOf(keys ...string) *message {
-	body := resp.AppendArray(nil, len(keys))
-	for _, key := range keys {
-		body = resp.AppendBulkString(body, key)
-	}
-	return &message{heads: &invalidationHeads, body: body}
-}
-
-// everything is the invalidation of all keys.
-var everything = &message{whole: [2][]byte{
-	resp.AppendNull(slices.Clone(invalidationHeads[0]), 2),
-	resp.AppendNull(slices.Clone(invalidationHeads[1]), 3),
-}}
-
-// redirectBroken returns the message that the connection for REDIRECT has ended. It is empty in
-// RESP2.
-func redirectBroken(id int64) *message {
-	text := resp.AppendBulkString(resp.AppendPush(nil, 2, 3), "tracking-redir-broken")
-	return &message{whole: [2][]byte{{}, resp.AppendInt(text, id)}}
+	return nil, true
 }

@@ -119,45 +119,11 @@ func TestTrackingInATransaction(t *testing.T) {
 	a.wantMessage(t, invalidated("k"))
 }
 
-// The memory for keys that clients have read is limited. If a key is removed from it, its readers get an
-// invalidation.
-func TestTrackingIsBounded(t *testing.T) {
+func TestPrefixesAreBounded(t *testing.T) {
 	in := start(t, nil)
-	in.tracking.maxBytes = 100_000
-	a := tracking3(t, in, "")
-	long, invalidations := strings.Repeat("x", 1000), 0
-	for i := range 300 {
-		a.send(t, fmt.Sprintf("GET %s%d\r\nPING\r\n", long, i))
-		for reply := ""; reply != "+PONG\r\n"; {
-			if reply = a.reply(t); strings.Contains(reply, "invalidate") {
-				invalidations++
-			}
-		}
-	}
-	if invalidations < 200 || in.tracking.bytes > in.tracking.maxBytes {
-		t.Errorf("%d keys were invalidated; the others take %d bytes", invalidations, in.tracking.bytes)
-	}
 	prefixes := "CLIENT TRACKING ON BCAST"
 	for i := range 2000 {
 		prefixes += fmt.Sprintf(" PREFIX %04d", i)
 	}
-	dial(t, "tcp", in.addr).want(t, prefixes, "-"+errPrefixesTooLong+"\r\n")
-}
-
-// Writes do not wait for invalidations. If too many invalidations wait, they become one for all keys.
-func TestTrackingOfManyChanges(t *testing.T) {
-	for _, changes := range []int{10, 200} { // above the limit for one client, and for all clients
-		in := start(t, nil)
-		a, writer := tracking3(t, in, "BCAST"), dial(t, "tcp", in.addr)
-		in.tracking.mu.Lock()
-		replies := ""
-		for i := range changes {
-			replies += writer.do(t, fmt.Sprintf("SET %050000d x", i))
-		}
-		in.tracking.mu.Unlock()
-		if want := strings.Repeat("+OK\r\n", changes); replies != want {
-			t.Errorf("SET replied %.100q", replies)
-		}
-		a.wantMessage(t, invalidatedAll)
-	}
+	dial(t, "tcp", in.addr).want(t, prefixes, "-ERR the prefixes of a client are longer than 64 KB\r\n")
 }

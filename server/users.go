@@ -3,12 +3,12 @@ package server
 import (
 	"crypto/sha256"
 	"crypto/subtle"
-	"maps"
 	"slices"
 	"strconv"
 
 	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/pubsub"
 	"redoubt/replica"
 	"redoubt/resp"
 )
@@ -43,9 +43,10 @@ func (s *Server) UsersChanged(users *acl.Users) {
 		}
 	}
 	if len(changed) > 0 {
-		s.subscribers.eachOf(func(sub *subscription) {
-			if u := changed[sub.outbox.conn.user.Load()]; u != nil && !sub.isAllowed(users, u) {
-				sub.outbox.conn.expel()
+		s.subscribers.Each(func(sub *pubsub.Subscription) {
+			c := sub.Receiver.(*outbox).conn
+			if u := changed[c.user.Load()]; u != nil && !mayHave(users, u, sub) {
+				c.expel()
 			}
 		})
 	}
@@ -55,34 +56,19 @@ func (s *Server) UsersChanged(users *acl.Users) {
 func (c *conn) setUser(id uint64) {
 	if c.user.Store(id); c.outbox != nil {
 		c.recheckBcast()
-		for _, own := range c.outbox.own {
-			c.outbox.recheckSubscriptions(slices.Collect(maps.Values(own)))
-		}
+		c.outbox.recheckSubscriptions(c.outbox.subs.All())
 	}
 }
 
-// isAllowed reports whether a user may have this subscription. As in Redis, the right to the channel is
+// mayHave reports whether a user may have this subscription. As in Redis, the right to the channel is
 // enough. But a provisional login may never have had the right to the command.
-func (s *subscription) isAllowed(users *acl.Users, u *acl.User) bool {
-	if s.kind == ofMonitor || s.provisional {
-		name := [kinds]string{ofChannel: "subscribe", ofPattern: "psubscribe", ofShardChannel: "ssubscribe", ofMonitor: "monitor"}[s.kind]
-		args := [][]byte{[]byte(name), []byte(s.name)}
+func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
+	if s.Kind == pubsub.Monitor || s.Provisional {
+		name := []string{pubsub.Channel: "subscribe", pubsub.Pattern: "psubscribe", pubsub.ShardChannel: "ssubscribe", pubsub.Monitor: "monitor"}[s.Kind]
+		args := [][]byte{[]byte(name), []byte(s.Name)}
 		return fsm.Denied(users, u.ID, fsm.Lookup(args[0]), args).Reason == acl.Allowed
 	}
-	return u.MayHear([]byte(s.name), s.kind == ofPattern)
-}
-
-// eachOf calls visit for each subscription.
-func (s *subscribers) eachOf(visit func(*subscription)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, all := range s.audiences {
-		for _, a := range all {
-			for _, sub := range a.members {
-				visit(sub)
-			}
-		}
-	}
+	return u.MayHear([]byte(s.Name), s.Kind == pubsub.Pattern)
 }
 
 // expel ends a connection after its current commands. It gets no more messages. Any goroutine may call it.
@@ -99,11 +85,11 @@ func (c *conn) isExpelled() bool {
 
 // recheckSubscriptions checks the rights again after subscriptions have become active. If the
 // rights changed shortly before, UsersChanged did not see these subscriptions.
-func (o *outbox) recheckSubscriptions(joined []*subscription) {
+func (o *outbox) recheckSubscriptions(joined []*pubsub.Subscription) {
 	users := o.conn.server.users.Load()
 	u := users.ByID(o.conn.user.Load())
 	for _, sub := range joined {
-		if u == nil || !sub.isAllowed(users, u) {
+		if u == nil || !mayHave(users, u, sub) {
 			o.conn.expel()
 			return
 		}

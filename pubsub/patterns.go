@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import (
 	"iter"
@@ -16,12 +16,7 @@ import (
 // maxIndexedBytes limits the lookups for one channel.
 const maxIndexedBytes = 128
 
-// patternIndex has patterns by their prefix: the plain text before the first special character.
-type patternIndex struct {
-	byPrefix map[string]map[string]struct{}
-	lengths  [maxIndexedBytes + 1]int // number of prefixes of each length
-}
-
+// prefixOf returns the plain text before the first special character.
 func prefixOf(pattern string) string {
 	prefix := pattern[:min(len(pattern), maxIndexedBytes)]
 	if i := strings.IndexAny(prefix, `*?[\`); i >= 0 {
@@ -30,34 +25,10 @@ func prefixOf(pattern string) string {
 	return prefix
 }
 
-func (x *patternIndex) add(pattern string) {
-	prefix := prefixOf(pattern)
-	if x.byPrefix == nil {
-		x.byPrefix = map[string]map[string]struct{}{}
-	}
-	if x.byPrefix[prefix] == nil {
-		x.byPrefix[strings.Clone(prefix)] = map[string]struct{}{}
-		x.lengths[len(prefix)]++
-	}
-	x.byPrefix[prefix][pattern] = struct{}{}
-}
-
-// remove removes a pattern, which must be in the index.
-func (x *patternIndex) remove(pattern string) {
-	prefix := prefixOf(pattern)
-	if delete(x.byPrefix[prefix], pattern); len(x.byPrefix[prefix]) == 0 {
-		delete(x.byPrefix, prefix)
-		x.lengths[len(prefix)]--
-	}
-}
-
 // candidates returns the patterns that may match a channel. The caller may remove patterns meanwhile.
-func (x *patternIndex) candidates(channel []byte) iter.Seq[string] {
+func candidates(x *prefixIndex[string], channel []byte) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		for n, prefixes := range x.lengths[:min(len(channel), maxIndexedBytes)+1] {
-			if prefixes == 0 {
-				continue
-			}
+		for n := range x.lengthsWithin(len(channel)) {
 			for pattern := range x.byPrefix[string(channel[:n])] {
 				if !yield(pattern) {
 					return
@@ -98,14 +69,14 @@ type matchBudget struct {
 // eachMatch calls visit for the patterns that match a channel. While the budget is used up, it calls
 // exceeded before each comparison that may need more than the free steps, and stops if that returns
 // false. So a channel with a few ordinary patterns does not pay for the patterns of another one.
-func (b *matchBudget) eachMatch(x *patternIndex, channel []byte, visit func(pattern string), exceeded func() bool) {
+func (b *matchBudget) eachMatch(x *prefixIndex[string], channel []byte, visit func(pattern string), exceeded func() bool) {
 	if len(x.byPrefix) == 0 {
 		return
 	}
 	began := time.Now()
 	free := freeSteps(channel)
 	b.steps = max(b.steps-free, 0)
-	for pattern := range x.candidates(channel) {
+	for pattern := range candidates(x, channel) {
 		if b.steps > b.limit && began.Sub(b.since) >= time.Second {
 			b.steps, b.since = 0, began
 		}
@@ -127,31 +98,30 @@ func (b *matchBudget) eachMatch(x *patternIndex, channel []byte, visit func(patt
 // dropCostlyPatterns closes the clients that cause the most work for a channel: the one with the most
 // steps, and all with at least half as many. Otherwise they would miss messages. Clients with a few
 // ordinary patterns stay, unless all clients together need more than maxMatchSteps.
-// The caller holds the lock of subscribers.
-func (s *Server) dropCostlyPatterns(channel []byte) {
-	subs := &s.subscribers
-	subs.budget.steps = subs.budget.limit - subs.budget.limit/16 // enough to show whether the rest is cheap
-	var all []*subscription
-	steps, total := map[*conn]int{}, 0
-	for pattern := range subs.patterns.candidates(channel) {
+// The caller holds the lock of the hub.
+func (h *Hub) dropCostlyPatterns(channel []byte) {
+	h.budget.steps = h.budget.limit - h.budget.limit/16 // enough to show whether the rest is cheap
+	var all []*Subscription
+	steps, total := map[Receiver]int{}, 0
+	for pattern := range candidates(&h.patterns, channel) {
 		n := mostSteps(pattern, channel)
 		total += n
-		for _, sub := range subs.audiences[ofPattern][pattern].members {
+		for _, sub := range h.audiences[Pattern][pattern].members {
 			all = append(all, sub)
-			steps[sub.outbox.conn] += n
+			steps[sub.Receiver] += n
 		}
 	}
 	most := slices.Max(slices.Collect(maps.Values(steps)))
-	maps.DeleteFunc(steps, func(_ *conn, n int) bool {
+	maps.DeleteFunc(steps, func(_ Receiver, n int) bool {
 		return 2*n < most || n <= freeSteps(channel) && total <= maxMatchSteps
 	})
 	for _, sub := range all {
-		if c := sub.outbox.conn; steps[c] > 0 {
-			c.kill()
-			subs.remove(sub)
+		if c := sub.Receiver; steps[c] > 0 {
+			c.Disconnect()
+			h.remove(sub)
 		}
 	}
 	if len(steps) > 0 {
-		s.log.Warn("subscribers are disconnected: their patterns take too much time", "event", "costly_patterns", "clients", len(steps))
+		h.config.Log.Warn("subscribers are disconnected: their patterns take too much time", "event", "costly_patterns", "clients", len(steps))
 	}
 }

@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import (
 	"fmt"
@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"redoubt/fsm"
+	"redoubt/glob"
+	"redoubt/resp"
 )
 
 func TestIndexFindsAllPatternsThatMatch(t *testing.T) {
@@ -17,15 +19,15 @@ func TestIndexFindsAllPatternsThatMatch(t *testing.T) {
 		start := strings.Repeat("a", rapid.SampledFrom([]int{0, maxIndexedBytes - 2}).Draw(t, "start"))
 		text := rapid.Map(rapid.StringMatching(`[ab*?\[\]\\]{0,4}`), func(s string) string { return start + s })
 		patterns, channel := rapid.SliceOfDistinct(text, rapid.ID).Draw(t, "patterns"), []byte(text.Draw(t, "channel"))
-		var x patternIndex
+		var x prefixIndex[string]
 		var got, want []string
 		for _, p := range patterns {
-			x.add(p)
+			x.add(prefixOf(p), p)
 		}
 		for _, p := range patterns {
 			if rapid.Bool().Draw(t, "removed") {
-				x.remove(p)
-			} else if fsm.Match([]byte(p), channel) {
+				x.remove(prefixOf(p), p)
+			} else if glob.Match([]byte(p), channel) {
 				want = append(want, p)
 			}
 		}
@@ -38,20 +40,26 @@ func TestIndexFindsAllPatternsThatMatch(t *testing.T) {
 }
 
 // smallBudget makes the budgets small, and their second endless.
-func smallBudget(in *instance) {
-	subs := &in.subscribers
-	subs.mu.Lock()
-	defer subs.mu.Unlock()
-	subs.budget = matchBudget{limit: 1 << 20, since: time.Now().Add(time.Hour)}
-	subs.othersBudget = subs.budget
+func smallBudget(h *Hub) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.budget = matchBudget{limit: 1 << 20, since: time.Now().Add(time.Hour)}
+	h.othersBudget = h.budget
 }
 
-func subscribeToPatterns(t *testing.T, in *instance, n int, format string) *wire {
-	w := dial(t, "tcp", in.addr)
+func subscribeToPatterns(h *Hub, n int, format string) *client {
+	var names []string
 	for i := range n {
-		w.do(t, "PSUBSCRIBE "+fmt.Sprintf(format, i))
+		names = append(names, fmt.Sprintf(format, i))
 	}
-	return w
+	return subscribe(h, Pattern, names...)
+}
+
+func (c *client) closed(t *testing.T) {
+	t.Helper()
+	if !c.isDisconnected.Load() {
+		t.Error("the client is still connected")
+	}
 }
 
 func TestOnlyClientsWithCostlyPatternsAreClosed(t *testing.T) {
@@ -65,71 +73,76 @@ func TestOnlyClientsWithCostlyPatternsAreClosed(t *testing.T) {
 		"many clients":   {40, 1, "*" + channel[:200] + "%d"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			in := start(t, nil)
+			in := startHubs(t)[0]
 			smallBudget(in)
-			var closed []*wire
+			var closed []*client
 			for i := range costly.clients {
-				closed = append(closed, subscribeToPatterns(t, in, costly.patterns, fmt.Sprint(costly.format, "x", i)))
+				closed = append(closed, subscribeToPatterns(in, costly.patterns, fmt.Sprint(costly.format, "x", i)))
 			}
-			plain, indexed := subscribeToPatterns(t, in, 1, "*a[a%d]"), subscribeToPatterns(t, in, 500, "room:%d:*")
-			publisher := dial(t, "tcp", in.addr)
-			const messages = 1000
-			publisher.want(t, fmt.Sprintf(`EVAL "for i = 1, %d do redis.call('publish', ARGV[1], i) end" 0 %s`, messages, channel), "$-1\r\n")
+			plain, indexed := subscribeToPatterns(in, 1, "*a[a%d]"), subscribeToPatterns(in, 500, "room:%d:*")
+			want := ""
+			for i := range 1000 {
+				text := fmt.Sprintf("%04d", i)
+				in.Publish(&fsm.Message{Channel: []byte(channel), Text: []byte(text)})
+				want += string(resp.AppendCommand(nil, "pmessage", "*a[a0]", channel, text))
+			}
 			for _, w := range closed {
 				w.closed(t)
 			}
-			for i := range messages {
-				if got := plain.reply(t); !strings.HasSuffix(got, fmt.Sprintf("\r\n%d\r\n", i+1)) {
-					t.Fatalf("message %d is %q", i+1, got)
-				}
+			if n := in.Publish(&fsm.Message{Channel: []byte("room:7:x")}); n != 1 {
+				t.Errorf("%d receivers", n)
 			}
-			publisher.want(t, "PUBLISH room:7:x y", ":1\r\n")
-			indexed.reply(t)
+			if in.Deliver(); plain.received() != want || plain.isDisconnected.Load() {
+				t.Errorf("a client with an ordinary pattern got %d of %d bytes", len(plain.received()), len(want))
+			}
+			if indexed.received() == "" || indexed.isDisconnected.Load() {
+				t.Error("a client with patterns for other channels has lost its message")
+			}
 		})
 	}
 }
 
 func TestManyClientsWithAnOrdinaryPatternStay(t *testing.T) {
-	in := start(t, nil)
+	in := startHubs(t)[0]
 	smallBudget(in)
 	for i := range 200 {
-		subscribeToPatterns(t, in, 1, fmt.Sprintf("*:user%%d:%d", i))
+		subscribeToPatterns(in, 1, fmt.Sprintf("*:user%%d:%d", i))
 	}
-	costly := subscribeToPatterns(t, in, 100, "*:other:%d")
+	costly := subscribeToPatterns(in, 100, "*:other:%d")
 	for range 1000 {
-		if n := in.Published(&fsm.Message{Channel: []byte("chat:user0:7")}); n != 1 {
+		if n := in.Publish(&fsm.Message{Channel: []byte("chat:user0:7")}); n != 1 {
 			t.Fatalf("%d receivers", n)
 		}
 	}
 	costly.closed(t)
-	if n := len(in.subscribers.names(ofPattern)); n != 200 {
+	if n := len(in.Names(Pattern)); n != 200 {
 		t.Errorf("%d patterns are left", n)
 	}
 }
 
 func TestPatternsOfOtherNodesHaveABudget(t *testing.T) {
-	nodes := startConnected(t, waitsForReports)
+	nodes := startHubs(t)
 	smallBudget(nodes[0])
 	channel := strings.Repeat("a", 400)
-	subscribeToPatterns(t, nodes[1], 1, "*"+channel[:200]+"%d")
-	subscribeToPatterns(t, nodes[0], 1, "*[a%d]")
-	subscriber(t, nodes[2], channel)
+	subscribeToPatterns(nodes[1], 1, "*"+channel[:200]+"%d")
+	subscribeToPatterns(nodes[0], 1, "*[a%d]")
+	subscribe(nodes[2], Channel, channel)
 	for range 1000 {
-		if n := nodes[0].Published(&fsm.Message{Channel: []byte(channel), IsCounted: true}); n != 2 {
+		if n := nodes[0].Publish(&fsm.Message{Channel: []byte(channel), IsCounted: true}); n != 2 {
 			t.Fatalf("%d receivers", n)
 		}
 	}
-	subs := &nodes[0].subscribers
-	subs.mu.Lock()
-	defer subs.mu.Unlock()
-	if b := subs.othersBudget; b.steps < b.limit/2 || b.steps > b.limit+2*maxMatchSteps {
+	h := nodes[0]
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if b := h.othersBudget; b.steps < b.limit/2 || b.steps > b.limit+2*maxMatchSteps {
 		t.Errorf("%d steps with a limit of %d", b.steps, b.limit)
 	}
 }
 
 func TestBudgetIsNewEachSecond(t *testing.T) {
-	var x patternIndex
-	x.add(strings.Repeat("*", freeSteps(nil)))
+	var x prefixIndex[string]
+	x.add("", strings.Repeat("*", freeSteps(nil)))
 	b, found := matchBudget{limit: 100, steps: 1 << 20, since: time.Now().Add(-time.Second)}, 0
 	for range 2 {
 		b.eachMatch(&x, []byte("c"), func(string) { found++ }, func() bool { return false })
@@ -142,17 +155,17 @@ func TestBudgetIsNewEachSecond(t *testing.T) {
 
 // The budget ends during a message for somebody else, whose channel has only ordinary patterns.
 func TestOrdinaryPatternsDoNotPayForOthers(t *testing.T) {
-	nodes := startConnected(t, waitsForReports)
+	nodes := startHubs(t)
 	smallBudget(nodes[0])
 	channel := "costly:" + strings.Repeat("a", 400)
-	var costly, ordinary [2]*wire
+	var costly, ordinary [2]*client
 	for i := range 2 {
-		costly[i] = subscribeToPatterns(t, nodes[i], 1, "costly:*"+strings.Repeat("a", 200)+"%d")
-		ordinary[i] = subscribeToPatterns(t, nodes[i], 3, "room:*[%d-9]")
+		costly[i] = subscribeToPatterns(nodes[i], 1, "costly:*"+strings.Repeat("a", 200)+"%d")
+		ordinary[i] = subscribeToPatterns(nodes[i], 3, "room:*[%d-9]")
 	}
 	for i := range 100 {
-		nodes[0].Published(&fsm.Message{Channel: []byte(channel), IsCounted: true})
-		if n := nodes[0].Published(&fsm.Message{Channel: []byte("room:7"), IsCounted: true}); n != 6 {
+		nodes[0].Publish(&fsm.Message{Channel: []byte(channel), IsCounted: true})
+		if n := nodes[0].Publish(&fsm.Message{Channel: []byte("room:7"), IsCounted: true}); n != 6 {
 			t.Fatalf("message %d has %d receivers", i, n)
 		}
 	}

@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import (
 	"sync"
@@ -31,8 +31,9 @@ const (
 	changedKeyBytes = 32
 )
 
-// add records a change of the current entry.
-func (b *changeBacklog) add(c *fsm.Change) {
+// Changed records a change of the current entry. Only the applier may call it.
+func (t *Tracking) Changed(c *fsm.Change) {
+	b := &t.backlog
 	b.entryBytes += len(c.Key) + changedKeyBytes
 	if c.Key == nil || b.entryBytes > maxBacklogBytes {
 		clear(b.entry)
@@ -54,35 +55,40 @@ func (b *changeBacklog) add(c *fsm.Change) {
 	}
 }
 
-// end adds the changes of the current entry to the backlog. If it returns true, the caller must
-// start the goroutine that handles them.
-func (b *changeBacklog) end() (start bool) {
-	if len(b.entry) == 0 {
-		return false
+// ChangesEnd adds the changes of the current entry to the backlog. Only the applier may call it.
+func (t *Tracking) ChangesEnd() {
+	if b := &t.backlog; len(b.entry) > 0 {
+		t.extendBacklog(b.entry, b.entryBytes)
+		clear(b.entry)
+		b.entry, b.entryBytes = b.entry[:0], 0
 	}
+}
+
+// Missed records that any key may have changed, for example after a snapshot.
+func (t *Tracking) Missed() {
+	if t.IsOn() {
+		t.extendBacklog([]changedKeys{{all: true}}, changedKeyBytes)
+	}
+}
+
+// extendBacklog adds changes, and starts the goroutine that handles them.
+func (t *Tracking) extendBacklog(changes []changedKeys, bytes int) {
+	b := &t.backlog
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.changes = append(b.changes, b.entry...)
-	if b.bytes += b.entryBytes; b.bytes > maxBacklogBytes {
+	b.changes = append(b.changes, changes...)
+	if b.bytes += bytes; b.bytes > maxBacklogBytes {
 		b.changes, b.bytes = []changedKeys{{all: true}}, 0
 	}
-	clear(b.entry)
-	b.entry, b.entryBytes = b.entry[:0], 0
-	return b.run()
-}
-
-// missed records that any key may have changed. It returns the same as end.
-func (b *changeBacklog) missed() (start bool) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.changes, b.bytes = []changedKeys{{all: true}}, 0
-	return b.run()
-}
-
-func (b *changeBacklog) run() (start bool) {
-	start = !b.running
+	if b.running {
+		return
+	}
 	b.running = true
-	return start
+	go func() {
+		for b.goesOn() {
+			flushAll(t.sendPending())
+		}
+	}()
 }
 
 // take returns the backlog and clears it.

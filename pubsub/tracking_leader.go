@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import "time"
 
@@ -13,27 +13,27 @@ const (
 )
 
 // watchLeader runs while there are clients that keep values.
-func (t *tracking) watchLeader() {
+func (t *Tracking) watchLeader() {
 	poll := time.NewTicker(leaderPoll)
 	defer poll.Stop()
 	lastLeader, notified := time.Now(), false
 	for t.keepsWatching() {
 		select {
-		case <-t.server.closing:
+		case <-t.hub.config.Closing:
 			return
 		case <-poll.C:
 		}
 		switch {
-		case t.server.node.Recent().Leader != "":
+		case t.hub.config.Node.Recent().Leader != "":
 			lastLeader, notified = time.Now(), false
 		case !notified && time.Since(lastLeader) > maxLeaderless:
-			t.missed()
+			t.Missed()
 			notified = true
 		}
 	}
 }
 
-func (t *tracking) keepsWatching() bool {
+func (t *Tracking) keepsWatching() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.watched = len(t.clients) > 0

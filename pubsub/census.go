@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import (
 	"context"
@@ -15,7 +15,7 @@ import (
 // subscribers it has for each name, and the commands only read memory. This file sends the reports, and
 // census_others.go receives them. The log knows nothing about them.
 //
-// A report is a question with topicSubscribers:
+// A report is a question with Topic:
 //
 //	series  uvarint  random; a new series replaces everything that the node has reported
 //	number  uvarint  of the report in its series, from 0
@@ -23,6 +23,9 @@ import (
 //	names            to the end: kind uvarint, subscribers uvarint, name text
 //
 // The answer is empty, or unknownSeries.
+
+// Topic is the topic of reports. Nodes of other versions use it too.
+const Topic = "subscribers"
 
 const unknownSeries = "unknown series"
 
@@ -37,11 +40,11 @@ const (
 
 // subject is what a client subscribes to.
 type subject struct {
-	kind kind
+	kind Kind
 	name string
 }
 
-// recipient is a member that gets the reports of this node. The lock of subscribers guards it.
+// recipient is a member that gets the reports of this node. The lock of the hub guards it.
 type recipient struct {
 	id       raft.NodeID
 	changed  map[subject]struct{} // not reported yet; nil while there is no series
@@ -54,47 +57,48 @@ type recipient struct {
 	answeredAt     time.Time
 }
 
-// noteChange records that the number of subscribers of a name has changed. The caller holds s.mu.
-func (s *subscribers) noteChange(k kind, name string) {
-	for _, r := range s.recipients {
-		if r.changed != nil && k != ofMonitor {
+// noteChange records that the number of subscribers of a name has changed. The caller holds h.mu.
+func (h *Hub) noteChange(k Kind, name string) {
+	h.isMonitored.Store(len(h.audiences[Monitor]) > 0)
+	for _, r := range h.recipients {
+		if r.changed != nil && k != Monitor {
 			r.changed[subject{k, name}] = struct{}{}
 		}
 	}
 }
 
-// awaitReports returns when the other members know the present subscriptions. It does not wait for
+// AwaitReports returns when the other members know the present subscriptions. It does not wait for
 // members that are down or silent, and not longer than ReportTimeout.
-func (s *Server) awaitReports() {
-	rounds := s.startReports()
+func (h *Hub) AwaitReports() {
+	rounds := h.startReports()
 	if len(rounds) == 0 {
 		return
 	}
-	timeout := time.NewTimer(s.settings.load().ReportTimeout)
+	timeout := time.NewTimer(h.config.ReportTimeout())
 	defer timeout.Stop()
 	for _, ended := range rounds {
 		select {
 		case <-ended:
 		case <-timeout.C:
 			return
-		case <-s.closing:
+		case <-h.config.Closing:
 			return
 		}
 	}
 }
 
 // startReports asks for a round with each member. It returns those for which a client should wait.
-func (s *Server) startReports() (rounds []chan struct{}) {
-	subs, st := &s.subscribers, s.node.Recent()
-	subs.mu.Lock()
-	defer subs.mu.Unlock()
-	subs.recipients = slices.DeleteFunc(subs.recipients, func(r *recipient) bool { return !isOtherMember(st, r.id) })
+func (h *Hub) startReports() (rounds []chan struct{}) {
+	st := h.config.Node.Recent()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.recipients = slices.DeleteFunc(h.recipients, func(r *recipient) bool { return !isOtherMember(st, r.id) })
 	for _, m := range st.Config.Members {
-		if m.ID != st.ID && !slices.ContainsFunc(subs.recipients, func(r *recipient) bool { return r.id == m.ID }) {
-			subs.recipients = append(subs.recipients, &recipient{id: m.ID})
+		if m.ID != st.ID && !slices.ContainsFunc(h.recipients, func(r *recipient) bool { return r.id == m.ID }) {
+			h.recipients = append(h.recipients, &recipient{id: m.ID})
 		}
 	}
-	for _, r := range subs.recipients {
+	for _, r := range h.recipients {
 		if r.next == nil {
 			r.next = make(chan struct{})
 		}
@@ -103,103 +107,103 @@ func (s *Server) startReports() (rounds []chan struct{}) {
 		}
 		if !r.running {
 			r.running = true
-			go s.reportTo(r)
+			go h.reportTo(r)
 		}
 	}
-	if !subs.repeats {
-		subs.repeats = true
-		time.AfterFunc(reportEvery, s.repeatReports)
+	if !h.repeats {
+		h.repeats = true
+		time.AfterFunc(reportEvery, h.repeatReports)
 	}
 	return rounds
 }
 
 // repeatReports goes on as long as there is something to report, or a member is silent.
-func (s *Server) repeatReports() {
-	subs := &s.subscribers
-	subs.mu.Lock()
-	subs.repeats = false
-	again := len(subs.audiences[ofChannel])+len(subs.audiences[ofPattern])+len(subs.audiences[ofShardChannel]) > 0 ||
-		slices.ContainsFunc(subs.recipients, func(r *recipient) bool { return r.running || r.isSilent || len(r.changed) > 0 })
-	subs.mu.Unlock()
-	if again && !s.isClosing() {
-		s.startReports()
+func (h *Hub) repeatReports() {
+	h.mu.Lock()
+	h.repeats = false
+	again := len(h.audiences[Channel])+len(h.audiences[Pattern])+len(h.audiences[ShardChannel]) > 0 ||
+		slices.ContainsFunc(h.recipients, func(r *recipient) bool { return r.running || r.isSilent || len(r.changed) > 0 })
+	h.mu.Unlock()
+	select {
+	case <-h.config.Closing:
+	default:
+		if again {
+			h.startReports()
+		}
 	}
 }
 
 // reportTo does rounds while somebody wants one. A round reports all changes since the last one, so
 // many clients share it.
-func (s *Server) reportTo(r *recipient) {
-	subs := &s.subscribers
+func (h *Hub) reportTo(r *recipient) {
 	for {
-		subs.mu.Lock()
+		h.mu.Lock()
 		ended, hasSeries := r.next, r.changed != nil
 		r.next, r.running = nil, ended != nil
-		subs.mu.Unlock()
+		h.mu.Unlock()
 		if ended == nil {
 			return
 		}
-		if (!hasSeries || s.reportChanges(r) == unknown) && s.beginSeries(r) {
-			s.reportChanges(r)
+		if (!hasSeries || h.reportChanges(r) == unknown) && h.beginSeries(r) {
+			h.reportChanges(r)
 		}
 		close(ended)
 	}
 }
 
 // beginSeries reports whether the member has accepted a new series. Then all names count as changed.
-func (s *Server) beginSeries(r *recipient) bool {
+func (h *Hub) beginSeries(r *recipient) bool {
 	r.series, r.number = rand.Uint64(), 0
-	if s.report(r, nil) != accepted {
+	if h.report(r, nil) != accepted {
 		return false
 	}
-	subs := &s.subscribers
-	subs.mu.Lock()
-	defer subs.mu.Unlock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	r.changed = map[subject]struct{}{}
-	for k, all := range subs.audiences[:ofMonitor] {
+	for k, all := range h.audiences[:Monitor] {
 		for name := range all {
-			r.changed[subject{kind(k), name}] = struct{}{}
+			r.changed[subject{Kind(k), name}] = struct{}{}
 		}
 	}
 	return true
 }
 
 // reportChanges sends at least one report. Without a change, that shows that this node is alive.
-func (s *Server) reportChanges(r *recipient) outcome {
-	subs := &s.subscribers
-	subs.mu.Lock()
+func (h *Hub) reportChanges(r *recipient) outcome {
+	h.mu.Lock()
 	changed := r.changed
 	r.changed = map[subject]struct{}{}
-	subs.mu.Unlock()
+	h.mu.Unlock()
 	for rest := slices.Collect(maps.Keys(changed)); ; {
-		names, n := subs.describe(rest)
-		result := s.report(r, names)
+		names, n := h.describe(rest)
+		result := h.report(r, names)
 		if result == accepted {
 			if rest = rest[n:]; len(rest) == 0 {
 				return accepted
 			}
 			continue
 		}
-		subs.mu.Lock()
-		if result == unknown || time.Since(r.answeredAt) > s.forgetAfter() {
+		h.mu.Lock()
+		if result == unknown || time.Since(r.answeredAt) > h.forgetAfter() {
 			r.changed = nil // the member has forgotten the series, and the list must not grow for ever
 		} else {
 			for _, to := range rest {
 				r.changed[to] = struct{}{}
 			}
 		}
-		subs.mu.Unlock()
+		h.mu.Unlock()
 		return result
 	}
 }
 
 // describe encodes the first n subjects, as many as one report takes.
-func (s *subscribers) describe(list []subject) (names []byte, n int) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (h *Hub) describe(list []subject) (names []byte, n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	for ; n < len(list) && len(names) < maxReportBytes; n++ {
 		if to := list[n]; len(to.name) <= maxReportBytes {
 			names = binary.AppendUvarint(names, uint64(to.kind))
-			names = appendText(binary.AppendUvarint(names, uint64(s.countOwn(to.kind, to.name))), to.name)
+			names = appendText(binary.AppendUvarint(names, uint64(h.countOwn(to.kind, to.name))), to.name)
 		}
 	}
 	return names, n
@@ -218,16 +222,16 @@ const (
 	lost
 )
 
-func (s *Server) report(r *recipient, names []byte) outcome {
+func (h *Hub) report(r *recipient, names []byte) outcome {
 	body := binary.AppendUvarint(binary.AppendUvarint(nil, r.series), r.number)
-	body = append(appendText(body, string(s.node.Recent().ID)), names...)
+	body = append(appendText(body, string(h.config.Node.Recent().ID)), names...)
 	r.number++
-	ctx, cancel := context.WithTimeout(context.Background(), s.settings.load().ReportTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), h.config.ReportTimeout())
 	defer cancel()
-	answer, err := s.node.Ask(ctx, r.id, topicSubscribers, body)
-	s.subscribers.mu.Lock()
+	answer, err := h.config.Node.Ask(ctx, r.id, Topic, body)
+	h.mu.Lock()
 	r.isSilent = err != nil && ctx.Err() != nil
-	s.subscribers.mu.Unlock()
+	h.mu.Unlock()
 	switch {
 	case err != nil:
 		return lost
@@ -238,6 +242,6 @@ func (s *Server) report(r *recipient, names []byte) outcome {
 	return accepted
 }
 
-func (s *Server) forgetAfter() time.Duration {
-	return forgetAfterTimeouts * s.settings.load().ReportTimeout
+func (h *Hub) forgetAfter() time.Duration {
+	return forgetAfterTimeouts * h.config.ReportTimeout()
 }

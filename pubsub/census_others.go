@@ -1,4 +1,4 @@
-package server
+package pubsub
 
 import (
 	"encoding/binary"
@@ -19,11 +19,11 @@ const (
 	censusNameBytes, censusPatternBytes = 64, 384
 )
 
-// census has the numbers of subscribers that another node has reported. The lock of subscribers guards it.
+// census has the numbers of subscribers that another node has reported. The lock of the hub guards it.
 type census struct {
 	series, number uint64 // of the newest report
-	counts         [ofMonitor]map[string]int
-	patterns       patternIndex
+	counts         [Monitor]map[string]int
+	patterns       prefixIndex[string]
 	bytes          int
 	wasFull        bool
 	expiry         *time.Timer
@@ -33,64 +33,63 @@ func isOtherMember(st *replica.Status, id raft.NodeID) bool {
 	return id != st.ID && slices.ContainsFunc(st.Config.Members, func(m raft.Member) bool { return m.ID == id })
 }
 
-// takeReport answers a question with topicSubscribers. census.go has the format.
-func (s *Server) takeReport(body []byte) (answer []byte, ok bool) {
+// TakeReport answers a question with Topic. census.go has the format.
+func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 	r := reportReader{rest: body}
 	series, number, from := r.number(), r.number(), raft.NodeID(r.text())
-	if r.failed || !isOtherMember(s.node.Recent(), from) {
+	if r.failed || !isOtherMember(h.config.Node.Recent(), from) {
 		return nil, false
 	}
-	subs := &s.subscribers
-	subs.mu.Lock()
-	defer subs.mu.Unlock()
-	c := subs.others[from]
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := h.others[from]
 	switch {
 	case number == 0:
-		c = s.newCensus(from, series)
+		c = h.newCensus(from, series)
 	case c == nil || c.series != series:
 		return []byte(unknownSeries), true
 	case number <= c.number: // a later report has overtaken it, and has its names too
 		return nil, true
 	}
 	c.number = number
-	c.expiry.Reset(s.forgetAfter())
+	c.expiry.Reset(h.forgetAfter())
 	for len(r.rest) > 0 {
 		k, count, name := r.number(), r.number(), r.text()
 		if r.failed || k >= uint64(len(c.counts)) || count > math.MaxInt32 {
 			return nil, false
 		}
-		if !c.set(kind(k), name, int(count)) && !c.wasFull {
+		if !c.set(Kind(k), name, int(count)) && !c.wasFull {
 			c.wasFull = true
-			s.log.Warn("some subscribers of another node are not counted: it has too many channels", "event", "too_many_channels", "peer", from)
+			h.config.Log.Warn("some subscribers of another node are not counted: it has too many channels", "event", "too_many_channels", "peer", from)
 		}
 	}
 	return nil, true
 }
 
-// newCensus replaces what a node has reported. The caller holds the lock of subscribers.
-func (s *Server) newCensus(from raft.NodeID, series uint64) *census {
-	subs, c := &s.subscribers, &census{series: series}
+// newCensus replaces what a node has reported. The caller holds the lock of the hub.
+func (h *Hub) newCensus(from raft.NodeID, series uint64) *census {
+	c := &census{series: series}
 	for k := range c.counts {
 		c.counts[k] = map[string]int{}
 	}
-	c.expiry = time.AfterFunc(s.forgetAfter(), func() {
-		subs.mu.Lock()
-		defer subs.mu.Unlock()
-		if subs.others[from] == c {
-			delete(subs.others, from)
+	c.expiry = time.AfterFunc(h.forgetAfter(), func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.others[from] == c {
+			delete(h.others, from)
 		}
 	})
-	if former := subs.others[from]; former != nil {
+	if former := h.others[from]; former != nil {
 		former.expiry.Stop()
 	}
-	subs.others[from] = c
+	h.others[from] = c
 	return c
 }
 
 // set returns false if there is no room for the name.
-func (c *census) set(k kind, name string, count int) bool {
+func (c *census) set(k Kind, name string, count int) bool {
 	bytes := len(name) + censusNameBytes
-	if k == ofPattern {
+	if k == Pattern {
 		bytes = len(name) + censusPatternBytes
 	}
 	switch isKnown := c.counts[k][name] > 0; {
@@ -98,16 +97,16 @@ func (c *census) set(k kind, name string, count int) bool {
 		c.counts[k][name] = count
 	case isKnown:
 		c.bytes -= bytes
-		if delete(c.counts[k], name); k == ofPattern {
-			c.patterns.remove(name)
+		if delete(c.counts[k], name); k == Pattern {
+			c.patterns.remove(prefixOf(name), name)
 		}
 	case count == 0:
 	case c.bytes+bytes > maxCensusBytes:
 		return false
 	default:
 		c.bytes += bytes
-		if c.counts[k][name] = count; k == ofPattern {
-			c.patterns.add(name)
+		if c.counts[k][name] = count; k == Pattern {
+			c.patterns.add(prefixOf(name), name)
 		}
 	}
 	return true
@@ -137,34 +136,34 @@ func (r *reportReader) text() (text string) {
 }
 
 // receiversElsewhere returns how many clients of other nodes get a message. Their patterns have their
-// own budget, and are not counted while it is used up. The caller holds s.mu.
-func (s *subscribers) receiversElsewhere(k kind, m *fsm.Message) (n int) {
-	for _, c := range s.others {
+// own budget, and are not counted while it is used up. The caller holds h.mu.
+func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
+	for _, c := range h.others {
 		if n += c.counts[k][string(m.Channel)]; !m.Shard {
-			s.othersBudget.eachMatch(&c.patterns, m.Channel, func(pattern string) { n += c.counts[ofPattern][pattern] }, func() bool { return false })
+			h.othersBudget.eachMatch(&c.patterns, m.Channel, func(pattern string) { n += c.counts[Pattern][pattern] }, func() bool { return false })
 		}
 	}
 	return n
 }
 
-// names returns the names of a kind with at least one subscriber in the cluster.
-func (s *subscribers) names(k kind) []string {
-	s.mu.Lock()
-	names := slices.Collect(maps.Keys(s.audiences[k]))
-	for _, c := range s.others {
+// Names returns the names of a kind with at least one subscriber in the cluster.
+func (h *Hub) Names(k Kind) []string {
+	h.mu.Lock()
+	names := slices.Collect(maps.Keys(h.audiences[k]))
+	for _, c := range h.others {
 		names = slices.AppendSeq(names, maps.Keys(c.counts[k]))
 	}
-	s.mu.Unlock()
+	h.mu.Unlock()
 	slices.Sort(names)
 	return slices.Compact(names)
 }
 
-// count returns the number of subscribers of a name in the cluster.
-func (s *subscribers) count(k kind, name string) int {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := s.countOwn(k, name)
-	for _, c := range s.others {
+// Count returns the number of subscribers of a name in the cluster.
+func (h *Hub) Count(k Kind, name string) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	n := h.countOwn(k, name)
+	for _, c := range h.others {
 		n += c.counts[k][name]
 	}
 	return n

@@ -1,0 +1,316 @@
+package pubsub
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica"
+	"redoubt/resp"
+)
+
+// Node is the member of the cluster to which a hub belongs.
+type Node interface {
+	Recent() *replica.Status
+	Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error)
+}
+
+// Config has the dependencies of a Hub. Settings are functions, because they may change.
+type Config struct {
+	Node    Node
+	Log     *slog.Logger
+	Closing <-chan struct{} // closed when the server shuts down
+	// ReportTimeout limits the wait until another node counts a subscriber.
+	ReportTimeout func() time.Duration
+}
+
+// Hub has the subscriptions of all clients of this node, and the messages for them:
+//
+//	the applier → queue → receivers
+//
+// The applier only adds a message to the queue. This takes as long for one subscriber as for a
+// thousand. A goroutine does the rest, and ends when the queue is empty.
+type Hub struct {
+	config Config
+
+	mu        sync.Mutex
+	audiences [kinds]map[string]*audience
+	queue     []*Message
+	bytes     int        // size of queue
+	unflushed []Receiver // those with messages that no goroutine is writing
+	running   bool       // the goroutine is running
+
+	patterns prefixIndex[string] // the names of audiences[Pattern]
+	budget   matchBudget
+
+	// See census.go:
+	recipients   []*recipient
+	repeats      bool // a timer will call repeatReports
+	others       map[raft.NodeID]*census
+	othersBudget matchBudget
+
+	isMonitored atomic.Bool
+
+	delivering sync.Mutex // held while the queue is emptied, so that messages keep their order
+}
+
+// NewHub returns a hub without subscribers.
+func NewHub(c Config) *Hub {
+	h := &Hub{config: c, others: map[raft.NodeID]*census{}}
+	h.budget.limit, h.othersBudget.limit = maxStepsPerSecond, maxStepsPerSecond
+	for k := range h.audiences {
+		h.audiences[k] = map[string]*audience{}
+	}
+	return h
+}
+
+// audience has the subscribers of one name.
+type audience struct {
+	heads   [2][]byte // the beginning of each message, in RESP2 and RESP3
+	members []*Subscription
+	lent    bool // a queued message uses members, so they must not change
+}
+
+func newAudience(k Kind, name string) *audience {
+	a := &audience{}
+	for i := range a.heads {
+		proto := 2 + i
+		switch k {
+		case Channel:
+			a.heads[i] = resp.AppendBulkString(resp.AppendPush(nil, 3, proto), "message")
+		case ShardChannel:
+			a.heads[i] = resp.AppendBulkString(resp.AppendPush(nil, 3, proto), "smessage")
+		case Pattern:
+			a.heads[i] = resp.AppendBulkString(resp.AppendPush(nil, 4, proto), "pmessage")
+			a.heads[i] = resp.AppendBulkString(a.heads[i], name)
+		}
+	}
+	return a
+}
+
+// Join activates subscriptions. They receive all later messages.
+func (h *Hub) Join(list []*Subscription) {
+	if len(list) == 0 {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, sub := range list {
+		if sub.left {
+			continue
+		}
+		a := h.audiences[sub.Kind][sub.Name]
+		if a == nil {
+			a = newAudience(sub.Kind, sub.Name)
+			if h.audiences[sub.Kind][sub.Name] = a; sub.Kind == Pattern {
+				h.patterns.add(prefixOf(sub.Name), sub.Name)
+			}
+		}
+		sub.audience, sub.at = a, len(a.members)
+		a.members = append(a.members, sub) // queued messages do not see the new element
+		h.noteChange(sub.Kind, sub.Name)
+	}
+}
+
+// Leave ends subscriptions. When it returns, all earlier messages are with their receivers.
+func (h *Hub) Leave(list []*Subscription) {
+	if len(list) == 0 {
+		return
+	}
+	h.mu.Lock()
+	for _, sub := range list {
+		h.remove(sub)
+	}
+	h.mu.Unlock()
+	h.Deliver()
+}
+
+// remove ends a subscription, if it has not ended yet. The caller holds h.mu.
+func (h *Hub) remove(sub *Subscription) {
+	a := sub.audience
+	if sub.audience, sub.left = nil, true; a == nil {
+		return
+	}
+	if a.lent {
+		a.members, a.lent = slices.Clone(a.members), false
+	}
+	last := len(a.members) - 1
+	a.members[sub.at] = a.members[last]
+	a.members[sub.at].at = sub.at
+	a.members[last] = nil
+	a.members = a.members[:last]
+	if last == 0 {
+		if delete(h.audiences[sub.Kind], sub.Name); sub.Kind == Pattern {
+			h.patterns.remove(prefixOf(sub.Name), sub.Name)
+		}
+	}
+	h.noteChange(sub.Kind, sub.Name)
+}
+
+// maxQueuedBytes limits the queue. Above it, a goroutine that adds a message helps to empty the
+// queue. This is work in memory only.
+const maxQueuedBytes = 8 << 20
+
+const (
+	// queuedMessageBytes is the memory of a queued message besides its text.
+	queuedMessageBytes = 128
+	// receiverBytes is the memory that a message needs for each receiver. Counting it also limits the
+	// time to empty the queue.
+	receiverBytes = 32
+)
+
+// post queues a message for an audience and returns the number of receivers. The caller holds h.mu.
+func (h *Hub) post(a *audience, body []byte) int {
+	a.lent = true
+	h.bytes += len(body) + queuedMessageBytes
+	if n := len(h.queue); n == 0 || !h.queue[n-1].join(a, body) {
+		h.queue = append(h.queue, &Message{to: a.members, heads: &a.heads, body: body, bytes: len(a.heads[0]) + len(body)})
+		h.bytes += len(a.members) * receiverBytes
+	}
+	h.run()
+	return len(a.members)
+}
+
+// unlockAndRelieve releases h.mu, and empties the queue if it is too long.
+func (h *Hub) unlockAndRelieve() {
+	isFull := h.bytes > maxQueuedBytes
+	if h.mu.Unlock(); isFull {
+		h.Deliver()
+	}
+}
+
+// run starts the goroutine if it is not running. The caller holds h.mu.
+func (h *Hub) run() {
+	if h.running {
+		return
+	}
+	h.running = true
+	go func() {
+		for {
+			h.Deliver()
+			h.mu.Lock()
+			unflushed := h.unflushed
+			h.unflushed = nil
+			h.running = len(unflushed) > 0 || len(h.queue) > 0
+			ended := !h.running
+			h.mu.Unlock()
+			if ended {
+				return
+			}
+			flushAll(unflushed)
+		}
+	}()
+}
+
+// Deliver moves all queued messages to their receivers.
+func (h *Hub) Deliver() {
+	h.delivering.Lock()
+	defer h.delivering.Unlock()
+	h.mu.Lock()
+	queue := h.queue
+	h.queue, h.bytes = nil, 0
+	h.mu.Unlock()
+	var unflushed []Receiver
+	for _, m := range queue {
+		for _, sub := range m.to {
+			if sub.Receiver.Add(m) {
+				unflushed = append(unflushed, sub.Receiver)
+			}
+		}
+	}
+	h.flushSoon(unflushed)
+}
+
+// flushSoon lets the goroutine flush receivers.
+func (h *Hub) flushSoon(unflushed []Receiver) {
+	if len(unflushed) > 0 {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.unflushed = append(h.unflushed, unflushed...)
+		h.run()
+	}
+}
+
+// Publish queues a message and returns the number of its receivers.
+func (h *Hub) Publish(m *fsm.Message) (receivers int) {
+	h.mu.Lock()
+	defer h.unlockAndRelieve()
+	var body []byte
+	post := func(a *audience) {
+		if a == nil {
+			return
+		}
+		if body == nil {
+			body = make([]byte, 0, len(m.Channel)+len(m.Text)+32)
+			body = resp.AppendBulk(resp.AppendBulk(body, m.Channel), m.Text)
+		}
+		receivers += h.post(a, body)
+	}
+	kind := Channel
+	if m.Shard {
+		kind = ShardChannel
+	}
+	post(h.audiences[kind][string(m.Channel)])
+	if !m.Shard {
+		h.budget.eachMatch(&h.patterns, m.Channel, func(pattern string) { post(h.audiences[Pattern][pattern]) }, func() bool {
+			h.dropCostlyPatterns(m.Channel)
+			return true
+		})
+	}
+	if m.IsCounted {
+		receivers += h.receiversElsewhere(kind, m)
+	}
+	return receivers
+}
+
+// countOwn returns the number of subscribers of a name on this node. The caller holds h.mu.
+func (h *Hub) countOwn(k Kind, name string) int {
+	if a := h.audiences[k][name]; a != nil {
+		return len(a.members)
+	}
+	return 0
+}
+
+// OwnNames returns, for each kind, the number of names with a subscriber on this node.
+func (h *Hub) OwnNames() (n Counts) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for k, all := range h.audiences {
+		n[k] = len(all)
+	}
+	return n
+}
+
+// Each calls visit for each active subscription. visit must not use the hub.
+func (h *Hub) Each(visit func(*Subscription)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, all := range h.audiences {
+		for _, a := range all {
+			for _, sub := range a.members {
+				visit(sub)
+			}
+		}
+	}
+}
+
+// Missed disconnects the subscribers, because this node has missed messages for them.
+func (h *Hub) Missed() {
+	clients := map[Receiver]struct{}{}
+	h.Each(func(sub *Subscription) {
+		if sub.Kind != Monitor {
+			clients[sub.Receiver] = struct{}{}
+		}
+	})
+	if len(clients) > 0 {
+		h.config.Log.Warn("subscribers are disconnected: this node has missed messages for them", "event", "missed_messages", "clients", len(clients))
+	}
+	for c := range clients {
+		c.Disconnect()
+	}
+}

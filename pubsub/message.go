@@ -1,0 +1,76 @@
+package pubsub
+
+// Receiver is somebody who gets messages. Any goroutine may call its methods, and none of them waits
+// for the client.
+type Receiver interface {
+	// Add queues a message. If it returns true, the caller must make sure that Flush is called soon.
+	Add(*Message) (unflushed bool)
+	// Flush begins to send the queued messages.
+	Flush()
+	// Disconnect ends the connection of a client that would miss messages.
+	Disconnect()
+	// TakesInvalidations reports whether the client can tell invalidations from replies.
+	TakesInvalidations(redirected bool) bool
+	// IsExpelled reports whether the client has lost its right to messages.
+	IsExpelled() bool
+}
+
+// flushesAtOnce is how many receivers are flushed before other goroutines may run.
+const flushesAtOnce = 4
+
+// flushAll flushes receivers. A message may go to thousands of clients, and each write takes long.
+// So commands of other clients go first.
+func flushAll(list []Receiver) {
+	for i, r := range list {
+		if r.Flush(); i%flushesAtOnce == flushesAtOnce-1 {
+			giveWay()
+		}
+	}
+}
+
+// Message is on its way to its receivers. Short messages that follow each other for the same
+// receivers are combined. So it takes no longer to queue a thousand of them than one.
+type Message struct {
+	to    []*Subscription
+	heads *[2][]byte // the audience's heads, before each body
+	body  []byte     // the part that all audiences share
+	more  [][]byte   // the bodies of the combined messages
+	bytes int        // total size with heads
+	whole [2][]byte  // the complete text, built for the first receiver
+}
+
+// maxCopiedBytes is the longest body that is copied for each audience. There may be very many
+// patterns that match a channel.
+const maxCopiedBytes = 1 << 10
+
+// maxJoinedBytes limits the size of combined messages.
+const maxJoinedBytes = 64 << 10
+
+// join adds a message for an audience to m if both can be combined.
+func (m *Message) join(a *audience, body []byte) bool {
+	size := len(a.heads[0]) + len(body)
+	if m.heads != &a.heads || len(m.to) != len(a.members) || &m.to[0] != &a.members[0] ||
+		len(m.body) > maxCopiedBytes || len(body) > maxCopiedBytes || m.bytes+size > maxJoinedBytes {
+		return false
+	}
+	m.more = append(m.more, body)
+	m.bytes += size
+	return true
+}
+
+// Text returns the message in a version of the protocol. A long message has two parts.
+func (m *Message) Text(proto int) (first, second []byte) {
+	i := proto - 2
+	if len(m.body) > maxCopiedBytes {
+		return m.heads[i], m.body
+	}
+	if m.whole[i] == nil {
+		all := make([]byte, 0, m.bytes)
+		all = append(append(all, m.heads[i]...), m.body...)
+		for _, body := range m.more {
+			all = append(append(all, m.heads[i]...), body...)
+		}
+		m.whole[i] = all
+	}
+	return m.whole[i], nil
+}

@@ -1,0 +1,43 @@
+package pubsub
+
+import (
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"time"
+)
+
+// IsMonitored reports whether a client uses MONITOR on this node.
+func (h *Hub) IsMonitored() bool { return h.isMonitored.Load() }
+
+// Show sends an executed command to all clients that use MONITOR. origin is the address of its client.
+func (h *Hub) Show(origin string, db int, args [][]byte) {
+	now := time.Now()
+	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, origin)
+	for _, arg := range args {
+		line = appendQuoted(append(line, ' '), arg)
+	}
+	line = append(line, "\r\n"...)
+	h.mu.Lock()
+	defer h.unlockAndRelieve()
+	if a := h.audiences[Monitor][""]; a != nil {
+		h.post(a, line)
+	}
+}
+
+// appendQuoted appends an argument with quotes, as a person would type it.
+func appendQuoted(dst, arg []byte) []byte {
+	const special, escaped = "\a\b\n\r\t\\\"", `abnrt\"`
+	dst = append(dst, '"')
+	for _, b := range arg {
+		switch i := strings.IndexByte(special, b); {
+		case i >= 0:
+			dst = append(dst, '\\', escaped[i])
+		case b < ' ' || b > '~':
+			dst = hex.AppendEncode(append(dst, `\x`...), []byte{b})
+		default:
+			dst = append(dst, b)
+		}
+	}
+	return append(dst, '"')
+}

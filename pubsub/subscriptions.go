@@ -1,0 +1,101 @@
+package pubsub
+
+import (
+	"maps"
+	"slices"
+)
+
+// Kind is a kind of subscription. Reports between nodes have these numbers.
+type Kind uint8
+
+// The kinds of subscriptions.
+const (
+	Channel Kind = iota
+	Pattern
+	ShardChannel
+	Monitor // the commands of this node; its only name is ""
+	kinds
+)
+
+// Counts has a number for each kind.
+type Counts [kinds]int
+
+// IsSubscribed reports whether there is a subscription to published messages.
+func (n Counts) IsSubscribed() bool { return n[Channel]+n[Pattern]+n[ShardChannel] > 0 }
+
+// Subscription connects one client with one name.
+type Subscription struct {
+	Receiver Receiver
+	Kind     Kind
+	Name     string
+	// Provisional: the cluster had not confirmed the client's login when it subscribed.
+	Provisional bool
+
+	// Guarded by Hub.mu:
+	audience *audience // nil unless the subscription is active
+	at       int       // position in audience.members
+	left     bool
+}
+
+// SubscriptionBytes is the memory of a subscription besides its name.
+const SubscriptionBytes = 192
+
+// Subscriptions has the subscriptions of one client. It belongs to the goroutine that serves the
+// client. The hub learns about a change through Join and Leave.
+type Subscriptions struct {
+	own       [kinds]map[string]*Subscription
+	New       []*Subscription // not active yet, because their confirmation must come first
+	Bytes     int             // the memory of all subscriptions
+	IsChanged bool            // other nodes do not know about a change yet
+}
+
+// Counts returns the number of subscriptions.
+func (s *Subscriptions) Counts() (n Counts) {
+	for k, own := range s.own {
+		n[k] = len(own)
+	}
+	return n
+}
+
+// Names returns the sorted names of one kind.
+func (s *Subscriptions) Names(k Kind) []string { return slices.Sorted(maps.Keys(s.own[k])) }
+
+// All returns all subscriptions.
+func (s *Subscriptions) All() (all []*Subscription) {
+	for _, own := range s.own {
+		all = slices.AppendSeq(all, maps.Values(own))
+	}
+	return all
+}
+
+// Add adds a subscription, unless the client has it already.
+func (s *Subscriptions) Add(sub *Subscription) {
+	s.IsChanged = s.IsChanged || sub.Kind != Monitor
+	if s.own[sub.Kind][sub.Name] != nil {
+		return
+	}
+	if s.own[sub.Kind] == nil {
+		s.own[sub.Kind] = map[string]*Subscription{}
+	}
+	s.own[sub.Kind][sub.Name] = sub
+	s.New = append(s.New, sub)
+	s.Bytes += len(sub.Name) + SubscriptionBytes
+}
+
+// Remove removes a subscription and returns it; nil: the client does not have it.
+func (s *Subscriptions) Remove(k Kind, name string) *Subscription {
+	sub := s.own[k][name]
+	if sub != nil {
+		delete(s.own[k], name)
+		s.Bytes -= len(name) + SubscriptionBytes
+		s.IsChanged = true
+	}
+	return sub
+}
+
+// RemoveAll removes all subscriptions and returns them.
+func (s *Subscriptions) RemoveAll() []*Subscription {
+	all := s.All()
+	*s = Subscriptions{IsChanged: s.IsChanged || s.Counts().IsSubscribed()}
+	return all
+}

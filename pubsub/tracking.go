@@ -1,0 +1,306 @@
+package pubsub
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"redoubt/resp"
+)
+
+// Tracking informs clients when keys that they have read change, so that they can keep values
+// (CLIENT TRACKING):
+//
+//	the applier → backlog → readers of the key → receivers
+//
+// A client must not keep an old value. Two rules guarantee this:
+//
+//  1. The client is recorded as a reader of a key before the command is executed.
+//  2. Invalidations wait until the client has the replies to its current commands. So an
+//     invalidation always comes after the value.
+//
+// If there are too many invalidations or too many keys, clients get one invalidation for all keys.
+type Tracking struct {
+	hub      *Hub
+	config   TrackingConfig
+	maxBytes int // limit for readers; maxTrackedBytes, but less in tests
+	backlog  changeBacklog
+	count    atomic.Int32 // number of clients; without any, changes are ignored
+
+	mu       sync.Mutex // guards the following fields and all trackers
+	clients  map[int64]*Tracker
+	readers  map[string][]int64 // clients that have read a key, sorted; some may have disconnected
+	items    int                // number of clients in readers, over all keys
+	bytes    int                // approximate memory of readers
+	prefixes prefixIndex[*Tracker]
+	pending  []*Tracker // clients with invalidations that can be sent
+	watched  bool       // watchLeader is running
+}
+
+// invalidation is a message that keys have changed.
+type invalidation struct {
+	message *Message
+	index   uint64 // see changedKeys
+}
+
+const (
+	// maxTrackedBytes limits the memory for keys that clients have read.
+	maxTrackedBytes = 256 << 20
+	// trackedKeyBytes is the memory of a key besides its name, and readerBytes the memory per
+	// client.
+	trackedKeyBytes = 96
+	readerBytes     = 16
+	// maxNewsBytes limits the invalidations that wait for earlier replies.
+	maxNewsBytes = 256 << 10
+)
+
+// TrackingConfig has the dependencies of Tracking.
+type TrackingConfig struct {
+	// MaxKeys limits the keys whose readers are recorded; 0 = no limit.
+	MaxKeys func() int
+	// Find returns the client with an id, for REDIRECT. r is nil while it cannot receive yet.
+	Find func(id int64) (r Receiver, isConnected bool)
+}
+
+// NewTracking returns a Tracking without clients. The goroutine of the hub flushes its receivers.
+func NewTracking(h *Hub, c TrackingConfig) *Tracking {
+	return &Tracking{hub: h, config: c, maxBytes: maxTrackedBytes, clients: map[int64]*Tracker{}, readers: map[string][]int64{}}
+}
+
+// IsOn reports whether any client uses tracking.
+func (t *Tracking) IsOn() bool { return t.count.Load() > 0 }
+
+// CatchUp sends the invalidations for all changes so far.
+func (t *Tracking) CatchUp() { t.hub.flushSoon(t.sendPending()) }
+
+// sendPending is like CatchUp, but the caller flushes the receivers.
+func (t *Tracking) sendPending() (unflushed []Receiver) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lookUp()
+	pending := t.pending
+	t.pending = nil
+	for _, c := range pending {
+		if c.pending = false; !c.inFlight && !t.send(c, &unflushed) {
+			t.addPending(c)
+		}
+	}
+	return unflushed
+}
+
+// lookUp finds the clients for the changes in the backlog. The caller holds t.mu.
+func (t *Tracking) lookUp() {
+	for _, c := range t.backlog.take() {
+		if c.all {
+			t.forgetReaders()
+			for _, client := range t.clients {
+				t.notify(client, invalidation{everything, 0})
+			}
+			continue
+		}
+		for _, key := range c.keys {
+			t.invalidate(key, c.index)
+		}
+		if len(t.prefixes.byPrefix) > 0 {
+			t.broadcast(&c)
+		}
+	}
+}
+
+func (t *Tracking) forgetReaders() { t.readers, t.items, t.bytes = map[string][]int64{}, 0, 0 }
+
+// invalidate informs the clients that have read a key. Each is informed once, until it reads the
+// key again.
+func (t *Tracking) invalidate(key string, index uint64) {
+	readers := t.readers[key]
+	if len(readers) == 0 {
+		return
+	}
+	news := invalidation{invalidationOf(key), index}
+	var kept []int64
+	for _, id := range readers {
+		c := t.clients[id]
+		if c == nil || c.Bcast {
+			continue
+		}
+		t.notify(c, news)
+		if c.NoLoop && c.inFlight && index != 0 { // with NOLOOP, own changes do not count
+			kept = append(kept, id)
+		}
+	}
+	t.items -= len(readers) - len(kept)
+	t.bytes -= (len(readers) - len(kept)) * readerBytes
+	if len(kept) > 0 {
+		t.readers[key] = kept
+		return
+	}
+	delete(t.readers, key)
+	t.bytes -= len(key) + trackedKeyBytes
+}
+
+// broadcast informs clients that follow all keys with a prefix, with one message per prefix.
+func (t *Tracking) broadcast(c *changedKeys) {
+	byPrefix := map[string][]string{}
+	for _, key := range c.keys {
+		for n := range t.prefixes.lengthsWithin(len(key)) {
+			if t.prefixes.byPrefix[key[:n]] != nil {
+				byPrefix[key[:n]] = append(byPrefix[key[:n]], key)
+			}
+		}
+	}
+	for _, prefix := range slices.Sorted(maps.Keys(byPrefix)) {
+		slices.Sort(byPrefix[prefix])
+		news := invalidation{invalidationOf(slices.Compact(byPrefix[prefix])...), c.index}
+		for client := range t.prefixes.byPrefix[prefix] {
+			t.notify(client, news)
+		}
+	}
+}
+
+// notify adds an invalidation for a client. It is sent as soon as the rules allow.
+func (t *Tracking) notify(c *Tracker, news invalidation) {
+	if c.bytes += len(news.message.body) + trackedKeyBytes; c.bytes > maxNewsBytes || news.message == everything {
+		clear(c.news)
+		c.news, c.bytes, news = c.news[:0], 0, invalidation{everything, 0}
+	}
+	c.news = append(c.news, news)
+	t.addPending(c)
+}
+
+// addPending adds a client with invalidations to t.pending. If the client has commands in progress,
+// Answered adds it later.
+func (t *Tracking) addPending(c *Tracker) {
+	if len(c.news) > 0 && !c.inFlight && !c.pending {
+		c.pending = true
+		t.pending = append(t.pending, c)
+	}
+}
+
+// send moves the invalidations of a client to the receiver that it has chosen. It returns false if
+// that one cannot receive yet.
+func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) bool {
+	add := func(r Receiver, m *Message) {
+		if r.Add(m) {
+			*unflushed = append(*unflushed, r)
+		}
+	}
+	to := c.receiver
+	if c.Redirect != 0 && len(c.news) > 0 {
+		other, isConnected := t.config.Find(c.Redirect)
+		if c.IsBroken = !isConnected; c.IsBroken {
+			add(c.receiver, redirectBroken(c.Redirect))
+			c.news = nil
+		} else if to = other; to == nil {
+			return false
+		}
+	}
+	if to.TakesInvalidations(c.Redirect != 0) && !c.receiver.IsExpelled() {
+		for _, news := range c.news {
+			add(to, news.message)
+		}
+	}
+	c.news, c.bytes = nil, 0
+	return true
+}
+
+// Note records that a client reads keys, or only that it has commands in progress.
+func (t *Tracking) Note(c *Tracker, keys [][]byte) {
+	if len(keys) == 0 && c.inFlight {
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c.inFlight = true
+	for _, key := range keys {
+		readers, known := t.readers[string(key)]
+		i, has := slices.BinarySearch(readers, c.id)
+		if has {
+			continue
+		}
+		if !known {
+			t.bytes += len(key) + trackedKeyBytes
+		}
+		t.readers[string(key)] = slices.Insert(readers, i, c.id)
+		t.items++
+		t.bytes += readerBytes
+	}
+	t.limit()
+}
+
+// limit forgets keys if there are too many, and informs their readers. The caller holds t.mu.
+func (t *Tracking) limit() {
+	most := t.config.MaxKeys()
+	isFull := func() bool { return most > 0 && len(t.readers) > most || t.bytes > t.maxBytes }
+	for isFull() {
+		for key := range t.readers { // the order of a map is random
+			if t.invalidate(key, 0); !isFull() {
+				return
+			}
+		}
+	}
+}
+
+// ApplyLimit is called when the limit was changed.
+func (t *Tracking) ApplyLimit() {
+	t.mu.Lock()
+	t.limit()
+	t.mu.Unlock()
+	t.CatchUp()
+}
+
+// Answered is called when the client has the replies to all its commands.
+func (t *Tracking) Answered(c *Tracker) {
+	t.mu.Lock()
+	c.inFlight = false
+	t.addPending(c)
+	t.mu.Unlock()
+	t.CatchUp()
+}
+
+// DropOwn removes invalidations that come from the client's own commands, in the log entry at
+// index.
+func (t *Tracking) DropOwn(c *Tracker, index uint64) {
+	t.CatchUp()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c.news = slices.DeleteFunc(c.news, func(n invalidation) bool { return n.index == index })
+}
+
+// Clients returns the number of clients that use tracking.
+func (t *Tracking) Clients() int { return int(t.count.Load()) }
+
+// Figures returns the numbers of keys with readers, of their readers, and of prefixes.
+func (t *Tracking) Figures() (keys, items, prefixes int) {
+	t.CatchUp()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.readers), t.items, len(t.prefixes.byPrefix)
+}
+
+// invalidationHeads are the beginnings of invalidations in RESP2 and RESP3.
+var invalidationHeads = [2][]byte{
+	[]byte("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n"),
+	[]byte(">2\r\n$10\r\ninvalidate\r\n"),
+}
+
+func invalidationOf(keys ...string) *Message {
+	body := resp.AppendArray(nil, len(keys))
+	for _, key := range keys {
+		body = resp.AppendBulkString(body, key)
+	}
+	return &Message{heads: &invalidationHeads, body: body}
+}
+
+// everything is the invalidation of all keys.
+var everything = &Message{whole: [2][]byte{
+	resp.AppendNull(slices.Clone(invalidationHeads[0]), 2),
+	resp.AppendNull(slices.Clone(invalidationHeads[1]), 3),
+}}
+
+// redirectBroken returns the message that the connection for REDIRECT has ended. It is empty in
+// RESP2.
+func redirectBroken(id int64) *Message {
+	text := resp.AppendBulkString(resp.AppendPush(nil, 2, 3), "tracking-redir-broken")
+	return &Message{whole: [2][]byte{{}, resp.AppendInt(text, id)}}
+}
