@@ -39,6 +39,7 @@ var layers = strings.Fields(`
 	pubsub
 	server config
 	monitor web
+	admin
 	sim sim/transfers sim/mutant
 	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/chaos lab/demo
 	bench grafana docs/generate

@@ -47,3 +47,12 @@ func Done(ctx context.Context, what string, check func() (bool, error)) error {
 		}
 	}
 }
+
+// Time waits for a duration. It returns the error of ctx if that ends first.
+func Time(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -55,7 +55,7 @@ func TestRestoreAnyMoment(t *testing.T) {
 		if n := len(b.Ranges()); n > gaps+1 {
 			t.Fatalf("seed %d: %d ranges, but only %d gaps were announced", seed, n, gaps)
 		}
-		if err := b.Verify(t.Context(), func(Verified) {}); err != nil {
+		if _, err := b.Verify(t.Context()); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		for range 20 {
@@ -109,7 +109,8 @@ func TestDamage(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return b.Verify(t.Context(), func(Verified) {})
+		_, err = b.Verify(t.Context())
+		return err
 	}
 	if err := verify(); err != nil {
 		t.Fatal(err)

@@ -74,7 +74,7 @@ func TestBucket(t *testing.T) {
 	if len(b.States) != 2 || b.end().Index != c.newest() {
 		t.Errorf("%d states up to %v, want 2 up to entry %d", len(b.States), b.end(), c.newest())
 	}
-	if err := b.Verify(t.Context(), func(Verified) {}); err != nil {
+	if _, err := b.Verify(t.Context()); err != nil {
 		t.Error(err)
 	}
 

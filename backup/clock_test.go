@@ -34,7 +34,7 @@ func TestRestoreAroundAWrongClock(t *testing.T) {
 			}
 		}
 		b := reopened(t, place)
-		if err := b.Verify(t.Context(), func(Verified) {}); err != nil {
+		if _, err := b.Verify(t.Context()); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}
 		for ms, index := range want {

@@ -122,7 +122,7 @@ func TestMixIsNoticed(t *testing.T) {
 			if _, err := b.At(t.Context(), Until{}); !errors.Is(err, ErrMixed) {
 				t.Fatalf("seed %d, with %q: the restore returns %v", seed, names, err)
 			}
-			if err := b.Verify(t.Context(), func(Verified) {}); !errors.Is(err, ErrMixed) {
+			if _, err := b.Verify(t.Context()); !errors.Is(err, ErrMixed) {
 				t.Fatalf("seed %d, with %q: verify returns %v", seed, names, err)
 			}
 		}

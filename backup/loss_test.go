@@ -59,7 +59,7 @@ func wantNewest(t *testing.T, c *cluster, p Place) {
 func wantIntact(t *testing.T, c *cluster, p Place) {
 	t.Helper()
 	wantNewest(t, c, p)
-	if err := reopened(t, p).Verify(t.Context(), func(Verified) {}); err != nil {
+	if _, err := reopened(t, p).Verify(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -169,7 +169,7 @@ func TestFileIsCutAfterAnyByte(t *testing.T) {
 			place.files[name] = content[:length]
 			b, verified := Open(t.Context(), place)
 			if verified == nil {
-				verified = b.Verify(t.Context(), func(Verified) {})
+				_, verified = b.Verify(t.Context())
 			}
 			for i, err := range []error{verified, restoreNewest(t, c, place), newRun(c, place).Once(t.Context())} {
 				if (i == 0 || err != nil) && !(isDamage(err) && strings.Contains(err.Error(), name)) {

@@ -86,6 +86,9 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 // Store returns the state. The caller must not change it.
 func (r *Replay) Store() *fsm.Store { return r.applier.Store() }
 
+// Cluster is like [Backup.Cluster].
+func (r *Replay) Cluster() string { return r.backup.Cluster() }
+
 // Databases returns the number of databases.
 func (r *Replay) Databases() int { return r.backup.heads[r.state].Databases }
 

@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"redoubt/raft"
 	"redoubt/replica"
@@ -14,6 +16,28 @@ import (
 
 // Until is the moment to restore: an Index or a time. The zero value is the newest moment.
 type Until Point
+
+// Moment names a moment of a backup.
+type Moment struct {
+	Place        string // as for OpenPlace
+	S3           S3Options
+	Until        Until
+	IgnoreHashes bool // as in Backup
+}
+
+// Load returns the state at the moment.
+func (m Moment) Load(ctx context.Context) (*Replay, error) {
+	place, err := OpenPlace(m.Place, m.S3)
+	if err != nil {
+		return nil, err
+	}
+	b, err := Open(ctx, place)
+	if err != nil {
+		return nil, err
+	}
+	b.IgnoreHashes = m.IgnoreHashes
+	return b.At(ctx, m.Until)
+}
 
 // At returns the state at one moment, or the newest state without a limit. If the backup does not
 // have this moment, the error lists the moments that it has.
@@ -90,4 +114,17 @@ func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 		meta.Term = 1
 	}
 	return dir.CreateFrom(id, meta, func(w *wal.SnapshotWriter) error { return replica.Encode(w, r.Store()) })
+}
+
+// ParseUntil reads the index of an entry, or a time.
+func ParseUntil(s string) (Until, error) {
+	if index, err := strconv.ParseUint(s, 10, 64); err == nil && index > 0 {
+		return Until{Index: index}, nil
+	}
+	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05"} {
+		if t, err := time.ParseInLocation(layout, s, time.Local); err == nil {
+			return Until{Ms: t.UnixMilli()}, nil
+		}
+	}
+	return Until{}, fmt.Errorf("--until: %q is neither an index nor a time such as 2026-03-01T14:05:09Z", s)
 }

@@ -9,8 +9,10 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
+	"redoubt/await"
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/wal"
@@ -118,6 +120,30 @@ func (r *Run) Once(ctx context.Context) (err error) {
 	}
 	r.restorable = r.End().Index
 	return r.Source.Done(ctx)
+}
+
+// Repeat calls Once at an interval until ctx ends. It goes on after an error, because a cluster
+// without a majority or unreachable storage may recover. It stops if the place has another history,
+// or if isFinal says so.
+func (r *Run) Repeat(ctx context.Context, every time.Duration, isFinal func(error) bool) error {
+	for failed := false; ; {
+		began := time.Now()
+		err := r.Once(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, ErrForeign), errors.Is(err, ErrMixed), err != nil && isFinal(err):
+			return err
+		case err != nil:
+			r.Say("backup failed, the next attempt follows: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
+		case failed:
+			r.Say("backed up to %v", r.End())
+		}
+		failed = err != nil
+		if await.Time(ctx, every-time.Since(began)) != nil {
+			return nil
+		}
+	}
 }
 
 // look reads what the place has, because others may have changed it. A long list of files takes many

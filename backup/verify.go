@@ -15,14 +15,13 @@ type Verified struct {
 
 // Verify loads every state and replays all entries. It compares the hash of the state with the
 // hashes in the log, and with each later state. It returns the first error; a *wal.CorruptError
-// names file and offset. It calls progress from time to time.
-func (b *Backup) Verify(ctx context.Context, progress func(Verified)) error {
+// names file and offset.
+func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 	if l, isLost := b.lost(); isLost {
-		return &wal.CorruptError{File: l.name(), Reason: "the entries before this file are missing, though they were there once"}
+		return done, &wal.CorruptError{File: l.name(), Reason: "the entries before this file are missing, though they were there once"}
 	}
 	b.readsAll = true
 	defer func() { b.readsAll = false }()
-	var done Verified
 	for _, r := range b.Ranges() {
 		for i, s := range r.States {
 			next := State{Point: r.End}
@@ -31,20 +30,19 @@ func (b *Backup) Verify(ctx context.Context, progress func(Verified)) error {
 			}
 			replay, err := b.Load(ctx, s)
 			if err != nil {
-				return err
+				return done, err
 			}
 			if err := replay.reaches(ctx, next); err != nil {
-				return fmt.Errorf("%s: %w", s.name(), err)
+				return done, fmt.Errorf("%s: %w", s.name(), err)
 			}
 			done.Entries += next.Index - s.Index
 			done.Compared += replay.applier.Compared()
 			if next.Hash != 0 {
 				done.Compared++
 			}
-			progress(done)
 		}
 	}
-	return nil
+	return done, nil
 }
 
 // reaches replays the log up to a state and compares the two. Without a Hash, s is only a position

@@ -71,11 +71,7 @@ func Login(addr string, credentials []Credential, timeout time.Duration) (*Clien
 		case own.User == "":
 			command = []string{"AUTH", own.Password}
 		}
-		var v Value
-		if v, err = c.Do(command...); err == nil {
-			err = v.Err()
-		}
-		if err == nil || err.Error() == ErrAuthNotConfigured {
+		if _, err = c.Call(command...); err == nil || err.Error() == ErrAuthNotConfigured {
 			return c, nil
 		}
 		if err.Error() != ErrWrongPass {
@@ -131,6 +127,12 @@ func (c *Client) Do(args ...string) (Value, error) {
 		}
 		c.pushes = append(c.pushes, v)
 	}
+}
+
+// Call is like Do, but an error reply is an error too.
+func (c *Client) Call(args ...string) (Value, error) {
+	v, err := c.Do(args...)
+	return v, cmp.Or(err, v.Err())
 }
 
 // Send queues a command for the next Flush.

@@ -202,6 +202,14 @@ func (s *Server) Checks() []Check {
 // Stopping records that the process will end soon. The node still serves clients, but it is not ready.
 func (s *Server) Stopping() { s.stopping.Store(true) }
 
+// Member returns the member with this id, or nil.
+func (p *StatusPage) Member(id raft.NodeID) *MemberStatus {
+	if i := slices.IndexFunc(p.Members, func(m MemberStatus) bool { return m.ID == id }); i >= 0 {
+		return &p.Members[i]
+	}
+	return nil
+}
+
 // WithoutIncarnations removes what only users who have logged in may see.
 func (p *StatusPage) WithoutIncarnations() {
 	p.Incarnation = ""

@@ -53,7 +53,7 @@ func (l *link) checkRights(rights, ownKey string) error {
 		err := l.conn.Flush()
 		for i := 0; i < len(commands) && err == nil; i++ {
 			v, lost := l.conn.Receive()
-			if err = lost; code(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
+			if err = lost; resp.ErrorCode(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
 				missing, reason = append(missing, commands[i][0]), v.Str
 			}
 			if isUnknown(v.Err()) && slices.Contains([]string{"CLIENT", "EVAL", "RESTORE", "SCAN"}, commands[i][0]) { // every version has these

@@ -35,15 +35,6 @@ func (e temporary) Unwrap() error { return e.error }
 
 func isTemporary(err error) bool { return errors.As(err, new(temporary)) }
 
-// code returns the first word of an error reply, or "" for other errors.
-func code(err error) string {
-	var reply resp.ErrorReply
-	if !errors.As(err, &reply) {
-		return ""
-	}
-	return reply.Code()
-}
-
 // mayPass reports whether an error reply is about the state of the server and not about the command.
 func mayPass(err error) bool {
 	text := strings.TrimPrefix(err.Error(), "EXECABORT Transaction discarded because of: ")
@@ -55,7 +46,7 @@ func mayPass(err error) bool {
 // classify marks errors of the network, and error replies that may pass, as temporary.
 func classify(err error) error {
 	switch {
-	case err == nil || errors.As(err, new(*Refusal)) || code(err) != "" && !mayPass(err):
+	case err == nil || errors.As(err, new(*Refusal)) || resp.ErrorCode(err) != "" && !mayPass(err):
 		return err
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF):
 		return temporary{errors.New("the connection was closed")}

@@ -254,7 +254,7 @@ func (l *loader) verify(batch []shortValue, commands []command, replies []resp.V
 	var keys []key
 	for i, v := range batch {
 		switch {
-		case replies != nil && l.isShared && code(replies[i].Err()) == "BUSYKEY": // a client has just created it
+		case replies != nil && l.isShared && resp.ErrorCode(replies[i].Err()) == "BUSYKEY": // a client has just created it
 			l.existing.add("%s", v.key)
 		case replies != nil && replies[i].Err() != nil:
 			l.differences.add("%s (%v)", v.key, describeRefusal(commands[i].args[:1], replies[i].Err()))

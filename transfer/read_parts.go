@@ -39,7 +39,7 @@ func (l *link) readInParts(k key) (content, error) {
 	default:
 		r.found.isModule = true
 	}
-	if c := code(r.err); c == "WRONGTYPE" || c == "NOGROUP" || c == "ERR" { // the key has changed
+	if c := resp.ErrorCode(r.err); c == "WRONGTYPE" || c == "NOGROUP" || c == "ERR" { // the key has changed
 		return content{isDamaged: true}, nil
 	}
 	return r.found, r.err

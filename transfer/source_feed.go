@@ -201,7 +201,7 @@ func (s *feedSource) next(wait time.Duration) (p piece, err error) {
 	err = s.insist(func() error {
 		replies, err := s.demand([]string{"REDOUBT", "CHANGES", "AFTER", s.reading.In(s.taken.history),
 			"COUNT", strconv.Itoa(feedCount), "BLOCK", decimal(max(wait.Milliseconds(), 1))})
-		switch lacks := code(err) == "GAP" || hasNoFeed(err); {
+		switch lacks := resp.ErrorCode(err) == "GAP" || hasNoFeed(err); {
 		case err == nil:
 			page, s.lacking = replies[0], nil
 		case lacks && s.allLack():

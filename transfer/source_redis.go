@@ -113,7 +113,7 @@ func (s *redisSource) check() error {
 	}
 	return s.insist(func() error {
 		_, err := s.demand([]string{"MULTI"}, []string{"EXEC"})
-		if code(err) == "NOPERM" || code(err) == "EXECABORT" {
+		if resp.ErrorCode(err) == "NOPERM" || resp.ErrorCode(err) == "EXECABORT" {
 			return refuse("the user lacks the right to EXEC (%v): add it with ACL SETUSER, or use another user", err)
 		}
 		return err
@@ -144,7 +144,7 @@ func (s *redisSource) psync(id, next string) ([]string, error) {
 	if err == nil {
 		line, err = s.replica.conn.ReceiveLine()
 	}
-	if code(err) != "" && !mayPass(err) {
+	if resp.ErrorCode(err) != "" && !mayPass(err) {
 		err = refuse("PSYNC: %v. The user needs PSYNC and REPLCONF. If the provider forbids them, import an RDB file", err)
 	}
 	return append(strings.Fields(line), "", "", ""), classify(err)
@@ -367,7 +367,7 @@ func (s *redisSource) hold(pause time.Duration) (head int64, canRead bool, err e
 			last := replies[len(replies)-1]
 			found, err = parseInfo(cmp.Or(last.Str, at(last, 0).Str)), at(last, 1).Err()
 		}
-		if code(err) != "" && !isTemporary(err) {
+		if resp.ErrorCode(err) != "" && !isTemporary(err) {
 			return refuse("the source cannot hold back writes: %v. Stop the clients that write, and use --pause 0", err)
 		}
 		if err == nil && found["role"] != "master" {

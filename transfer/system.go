@@ -69,19 +69,19 @@ const graceTime = 2 * time.Second
 const dialTime = 5 * time.Second
 
 // NewServer returns a Server that is reached over TCP. Its connections end shortly after ctx.
-func NewServer(ctx context.Context, addrs []string, credentials []resp.Credential, timeout time.Duration) Server {
+func NewServer(ctx context.Context, s resp.Servers) Server {
 	closing, closeAll := context.WithCancel(context.Background())
 	context.AfterFunc(ctx, func() { time.AfterFunc(graceTime, closeAll) })
 	hasAnswered := false
-	return Server{Addrs: addrs, Timeout: timeout, Dial: func(addr string) (Conn, error) {
-		c, err := resp.Login(addr, credentials, min(timeout, dialTime))
+	return Server{Addrs: s.Addrs, Timeout: s.Timeout, Dial: func(addr string) (Conn, error) {
+		c, err := resp.Login(addr, s.Credentials, min(s.Timeout, dialTime))
 		if err == nil && !hasAnswered {
 			if _, err = c.Do("PING"); err != nil {
 				_ = c.Close()
 			}
 		}
 		if err != nil {
-			return nil, explain(err, addr, credentials[0].TLS != nil, hasAnswered)
+			return nil, explain(err, addr, s.Credentials[0].TLS != nil, hasAnswered)
 		}
 		hasAnswered = true
 		return &socket{c, context.AfterFunc(closing, func() { _ = c.Close() })}, nil
@@ -103,7 +103,7 @@ func (s *socket) Close() error {
 func explain(err error, addr string, usesTLS, hasAnswered bool) error {
 	var op *net.OpError
 	switch isOp := errors.As(err, &op); {
-	case hasAnswered || code(err) != "" || isOp && op.Op == "dial":
+	case hasAnswered || resp.ErrorCode(err) != "" || isOp && op.Op == "dial":
 	case errors.As(err, new(x509.UnknownAuthorityError)):
 		return refuse("%v. Name the authority of the server with cacert", err)
 	case errors.As(err, new(x509.HostnameError)), errors.As(err, new(x509.CertificateInvalidError)):

@@ -66,7 +66,7 @@ func (t *target) tempKey() string { return t.key + ":" + t.owner }
 // readMark sets t.mark.
 func (t *target) readMark() error {
 	v, err := t.askIn(0, "GET", t.key)
-	if code(err) == "WRONGTYPE" {
+	if resp.ErrorCode(err) == "WRONGTYPE" {
 		err = nil
 	}
 	t.mark = parseMark(v.Str)
@@ -204,7 +204,7 @@ func (t *target) begin(next mark) (isDone bool, err error) {
 		return false, err
 	}
 	for _, v := range replies {
-		if v.Err() != nil && code(v.Err()) != "WRONGTYPE" {
+		if v.Err() != nil && resp.ErrorCode(v.Err()) != "WRONGTYPE" {
 			return false, v.Err()
 		}
 	}

@@ -1,6 +1,8 @@
 package wal
 
 import (
+	"crypto/rand"
+	"encoding/binary"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -41,6 +43,21 @@ type Identity struct {
 	Bootstrap raft.Configuration
 	// Recovery is nil unless Recover created the cluster.
 	Recovery *Recovery `json:",omitempty"`
+}
+
+// NewIdentity returns the identity for a new data directory, with a random incarnation and a random
+// id of the cluster.
+func NewIdentity(node raft.NodeID, databases int) Identity {
+	var incarnation [8]byte
+	rand.Read(incarnation[:])
+	return Identity{ClusterID: NewClusterID(), NodeID: node, Incarnation: binary.LittleEndian.Uint64(incarnation[:]) | 1, Databases: databases}
+}
+
+// NewClusterID returns a random id.
+func NewClusterID() string {
+	var id [16]byte
+	rand.Read(id[:])
+	return hex.EncodeToString(id[:])
 }
 
 func (id Identity) validate() error {

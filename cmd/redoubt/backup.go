@@ -161,8 +161,8 @@ func (c *backupCommand) run(ctx context.Context, w io.Writer) error {
 		describeRanges(w, b)
 		return nil
 	}
-	var done backup.Verified
-	if err := b.Verify(ctx, func(now backup.Verified) { done = now }); err != nil {
+	done, err := b.Verify(ctx)
+	if err != nil {
 		return err
 	}
 	describeRanges(w, b)
@@ -180,45 +180,24 @@ func describeRanges(w io.Writer, b *backup.Backup) {
 	}
 }
 
-// backUp runs once, or until ctx ends. A failed round is repeated at the next interval, because a
-// cluster without a majority or unreachable storage may recover.
+// backUp runs once, or until ctx ends.
 func (c *backupCommand) backUp(ctx context.Context, place backup.Place, w io.Writer) error {
 	claim, err := place.Claim()
 	if err != nil {
 		return err
 	}
 	defer claim.Close()
-	source := &backupSource{remote: &c.remote}
-	defer source.close()
+	source := &backup.Nodes{Servers: c.servers()}
+	defer source.Close()
 	say := func(format string, args ...any) {
 		fmt.Fprintf(w, "%s  %s\n", time.Now().UTC().Format(time.DateTime), fmt.Sprintf(format, args...))
 	}
 	run := backup.Run{Place: place, Source: source, StateEvery: c.stateEvery, Keep: c.keep, Say: say}
-	for failed := false; ; {
-		began := time.Now()
-		err := run.Once(ctx)
-		switch {
-		case ctx.Err() != nil && c.every > 0:
-			return nil
-		case err != nil && (c.every == 0 || !isPassing(err)):
-			return err
-		case err != nil:
-			say("backup failed, the next attempt follows: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
-		case c.every == 0 || failed:
-			say("backed up to %v", run.End())
-		}
-		if failed = err != nil; c.every == 0 {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(time.Until(began.Add(c.every))):
-		}
+	if c.every > 0 {
+		return run.Repeat(ctx, c.every, func(err error) bool { return exitCode(err) != exitError })
 	}
-}
-
-// isPassing reports whether another attempt may succeed.
-func isPassing(err error) bool {
-	return exitCode(err) == exitError && !errors.Is(err, backup.ErrForeign) && !errors.Is(err, backup.ErrMixed)
+	if err = run.Once(ctx); err == nil {
+		say("backed up to %v", run.End())
+	}
+	return err
 }

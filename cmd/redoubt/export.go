@@ -38,7 +38,7 @@ func runExport(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return usageError(stderr, "export needs --to FILE", "redoubt help export")
 	}
 	o, out := new(liveFlags).options(ctx, false, stdout, stderr)
-	o.Source = t.server(ctx)
+	o.Source = transfer.NewServer(ctx, t.servers())
 	if *to == "-" {
 		return out.exit(ctx, transfer.Export(ctx, o, stdout))
 	}

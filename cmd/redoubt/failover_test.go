@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"redoubt/resp"
 )
 
 var killsFlag = flag.Int("kills", 3, "leaders that TestFailover kills")
@@ -82,7 +84,7 @@ func TestReadWriteEndsLocalReads(t *testing.T) {
 	}
 	wantReply(t, client, "GET a", `"1"`)
 	must(t, client, "READWRITE")
-	if v, err := client.Do("GET", "a"); err != nil || replyCode(v.Err()) != "CLUSTERDOWN" {
+	if v, err := client.Do("GET", "a"); err != nil || resp.ErrorCode(v.Err()) != "CLUSTERDOWN" {
 		t.Errorf("a node without a majority answers %s, %v", v, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"os"
 	"time"
 
+	"redoubt/resp"
 	"redoubt/transfer"
 )
 
@@ -53,12 +54,12 @@ func runFollow(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	if code, done := parseRemote(f, &t, args, fmt.Sprintf(followUsage, "any member, or several", timeout), stdout, stderr); done {
 		return code
 	}
-	url, err := parseRedisURL(*to)
+	url, err := resp.ParseURL(*to)
 	switch {
 	case *to == "":
 		err = errors.New("follow needs --to redis://HOST:PORT")
 	case err != nil:
-	case url.db != 0:
+	case url.DB != 0:
 		err = errors.New("--to has no database: the target gets all databases")
 	case *releases && (*catchesUp || live.replace.isSet || live.cutsOver):
 		err = errors.New("--release stands alone")
@@ -71,8 +72,8 @@ func runFollow(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return usageError(stderr, err, "redoubt help follow")
 	}
 	o, out := live.options(ctx, false, stdout, stderr)
-	o.Source, o.UntilCaughtUp = t.server(ctx), *catchesUp
-	o.Target = transfer.NewServer(ctx, []string{url.addr}, url.credentials(), max(t.timeout, timeout))
+	o.Source, o.UntilCaughtUp = transfer.NewServer(ctx, t.servers()), *catchesUp
+	o.Target = transfer.NewServer(ctx, url.Servers(max(t.timeout, timeout)))
 	if *releases {
 		return out.exit(ctx, transfer.Release(ctx, o))
 	}

@@ -8,13 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"os"
-	"strings"
 	"time"
 
+	"redoubt/admin"
 	"redoubt/monitor"
-	"redoubt/resp"
 	"redoubt/secure"
 )
 
@@ -61,11 +59,18 @@ func runHealth(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	if err != nil {
 		return usageError(stderr, err, "redoubt help health")
 	}
-	where, ask := node.Addr, node.askClientPort
+	where, mode, ask := node.Addr, node.TLS, admin.Ready
 	if node.HTTPAddr != "" { // HTTP also works when there are too many clients
-		where, ask = node.HTTPAddr, node.askHTTPPort
+		where, mode, ask = node.HTTPAddr, node.TLSHTTP, admin.ReadyByHTTP
 	}
-	if err := ask(where, *timeout); err != nil {
+	var tls *secure.Dialer
+	if mode != secure.No { // the question has no secrets, so any certificate is accepted
+		tls, err = (&tlsOptions{insecure: true}).resolve(node)
+	}
+	if err == nil {
+		err = ask(tls, where, *timeout)
+	}
+	if err != nil {
 		fmt.Fprintf(stdout, "not ready: %s: %v\n", where, monitor.InWords(err))
 		return exitError
 	}
@@ -93,64 +98,4 @@ func findNode(addr, dataDir string) (*Config, error) {
 	}
 	c.Addr, c.HTTPAddr = reachable(c.Addr), reachable(c.HTTPAddr)
 	return c, nil
-}
-
-// anyCertificate returns a dialer that accepts any certificate. It is only for questions without
-// secrets.
-func (c *Config) anyCertificate(mode string) (*secure.Dialer, error) {
-	if mode == secure.No {
-		return nil, nil
-	}
-	return (&tlsOptions{insecure: true}).resolve(c)
-}
-
-func (c *Config) askHTTPPort(addr string, timeout time.Duration) error {
-	tls, err := c.anyCertificate(c.TLSHTTP)
-	if err != nil {
-		return err
-	}
-	client := http.Client{Timeout: timeout, Transport: &http.Transport{ // without a proxy
-		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return tls.Dial(ctx, net.Dialer{}, addr, timeout)
-		},
-	}}
-	res, err := client.Get("http://" + addr + "/readyz")
-	if err != nil {
-		return err
-	}
-	defer res.Body.Close()
-	if res.StatusCode == http.StatusOK {
-		return nil
-	}
-	report, err := io.ReadAll(io.LimitReader(res.Body, 4<<10))
-	if err != nil {
-		return err
-	}
-	var failing []string
-	for line := range strings.Lines(string(report)) {
-		if check, ok := strings.CutPrefix(line, "[-] "); ok {
-			failing = append(failing, strings.TrimSpace(check))
-		}
-	}
-	return errors.New(cmp.Or(strings.Join(failing, ", "), res.Status))
-}
-
-func (c *Config) askClientPort(addr string, timeout time.Duration) error {
-	tls, err := c.anyCertificate(c.TLS)
-	if err != nil {
-		return err
-	}
-	link, err := resp.DialTLS(tls, addr, timeout)
-	if err != nil {
-		return err
-	}
-	defer link.Close()
-	v, err := link.Do("REDOUBT", "READY")
-	if err != nil {
-		return err
-	}
-	if text, ok := strings.CutPrefix(v.Str, "NOTREADY "); ok {
-		return errors.New(text)
-	}
-	return v.Err()
 }

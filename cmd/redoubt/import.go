@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/backup"
+	"redoubt/resp"
 	"redoubt/transfer"
 )
 
@@ -51,25 +53,25 @@ func runImport(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	const timeout = time.Minute
 	var t remote
 	var live liveFlags
-	var stored restoreCommand
+	var stored backup.Moment
 	f := flag.NewFlagSet("import", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	t.flags(f, timeout)
 	live.define(f)
 	skipsModules, from := f.Bool("skip-modules", false, ""), f.String("from", "", "")
-	f.StringVar(&stored.from, "backup", "", "")
-	f.Func("until", "", func(text string) (err error) { stored.until, err = parseUntil(text); return err })
-	s3Flags(f, &stored.s3)
+	f.StringVar(&stored.Place, "backup", "", "")
+	f.Func("until", "", func(text string) (err error) { stored.Until, err = backup.ParseUntil(text); return err })
+	s3Flags(f, &stored.S3)
 	path, args := takeFile(args)
 	if code, done := parseRemote(f, &t, args, fmt.Sprintf(importUsage, "any member, or several", timeout), stdout, stderr); done {
 		return code
 	}
-	var source redisURL
+	var source resp.URL
 	err := live.check()
-	switch given := min(len(path), 1) + min(len(*from), 1) + min(len(stored.from), 1); {
+	switch given := min(len(path), 1) + min(len(*from), 1) + min(len(stored.Place), 1); {
 	case given != 1:
 		err = errors.New("import needs a FILE, or - for standard input, or --backup, or --from")
-	case stored.from == "" && stored.until != backup.Until{}:
+	case stored.Place == "" && stored.Until != backup.Until{}:
 		err = errors.New("--until belongs to --backup")
 	case *from == "" && (live.cutsOver || live.ignoresDifferences || live.replace.name != ""):
 		err = errors.New("--cut-over, --ignore-differences and --replace=NAME belong to --from")
@@ -80,14 +82,14 @@ func runImport(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return usageError(stderr, err, "redoubt help import")
 	}
 	o, out := live.options(ctx, *from != "", stdout, stderr)
-	o.Target, o.SkipModules = t.server(ctx), *skipsModules
+	o.Target, o.SkipModules = transfer.NewServer(ctx, t.servers()), *skipsModules
 	if *from != "" {
-		o.Source = transfer.NewServer(ctx, []string{source.addr}, source.credentials(), sourceTimeout)
+		o.Source = transfer.NewServer(ctx, source.Servers(sourceTimeout))
 		return out.exit(ctx, transfer.Migrate(ctx, o))
 	}
 	file := io.ReadCloser(os.Stdin)
-	if stored.from != "" {
-		file, err = stored.file(ctx)
+	if stored.Place != "" {
+		file, err = fileOf(ctx, stored)
 	} else if path != "-" {
 		file, err = os.Open(path)
 	}
@@ -97,6 +99,32 @@ func runImport(ctx context.Context, args []string, stdout, stderr io.Writer) int
 	defer file.Close()
 	o.Overwrite = live.replace.isSet
 	return out.exit(ctx, transfer.Load(ctx, o, file))
+}
+
+// parseSource reads the URL of a running Redis. The password may be in the environment.
+func parseSource(text string) (resp.URL, error) {
+	u, err := resp.ParseURL(text)
+	if err == nil && u.DB != 0 {
+		err = errors.New("--from has no database: all databases are copied")
+	}
+	u.Password = cmp.Or(u.Password, os.Getenv(envFromPassword))
+	return u, err
+}
+
+// fileOf returns a moment of a backup as an RDB file.
+func fileOf(ctx context.Context, m backup.Moment) (io.ReadCloser, error) {
+	replay, err := m.Load(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r, w := io.Pipe()
+	go func() {
+		w.CloseWithError(replay.Store().WriteRDB(false, func(piece []byte) error {
+			_, err := w.Write(piece)
+			return err
+		}))
+	}()
+	return r, nil
 }
 
 // takeFile returns the argument that is not a flag. It is the first or the last one.

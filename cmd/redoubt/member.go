@@ -1,18 +1,17 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"redoubt/admin"
 	"redoubt/raft"
 	"redoubt/server"
 )
@@ -64,17 +63,8 @@ A change that has begun continues, and it is safe to request it again. 2: wrong 
 // memberCommand is one call of redoubt member.
 type memberCommand struct {
 	remote
-	verb    string
-	args    []string
-	learner bool
-	force   bool
-	noWait  bool
-	asJSON  bool
-	out     io.Writer
-
-	cluster string   // id of the cluster; "" until a node has answered
-	named   []string // addresses of members, from the nodes
-	unclear bool     // an earlier request may have begun the change
+	admin.Change
+	asJSON bool
 }
 
 // memberVerbs returns the verbs with their minimum and maximum number of operands.
@@ -85,7 +75,7 @@ func memberVerbs() map[string][2]int {
 }
 
 func runMember(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	m := &memberCommand{out: stdout}
+	m := &memberCommand{}
 	if err := m.parse(args); err == flag.ErrHelp {
 		io.WriteString(stdout, memberUsage)
 		return exitOK
@@ -93,10 +83,10 @@ func runMember(ctx context.Context, args []string, stdout, stderr io.Writer) int
 		return usageError(stderr, err, "redoubt help member")
 	}
 	var err error
-	if m.verb == "list" {
-		err = m.list(ctx)
+	if cluster := (&admin.Cluster{Servers: m.servers()}); m.Verb == "list" {
+		err = m.list(ctx, cluster, stdout)
 	} else {
-		err = m.change(ctx)
+		err = m.Make(ctx, cluster, stdout)
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
@@ -110,42 +100,38 @@ func (m *memberCommand) parse(args []string) error {
 	f := flag.NewFlagSet("member", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	m.flags(f, 2*time.Minute)
-	f.BoolVar(&m.learner, "learner", false, "")
-	f.BoolVar(&m.force, "force", false, "")
-	f.BoolVar(&m.noWait, "no-wait", false, "")
+	f.BoolVar(&m.Learner, "learner", false, "")
+	f.BoolVar(&m.Force, "force", false, "")
+	f.BoolVar(&m.NoWait, "no-wait", false, "")
 	f.BoolVar(&m.asJSON, "json", false, "")
-	for len(args) > 0 {
-		if err := f.Parse(args); err != nil {
-			return err
-		}
-		if args = f.Args(); len(args) > 0 {
-			m.args, args = append(m.args, args[0]), args[1:]
-		}
+	words, err := parseMixed(f, args)
+	if err != nil {
+		return err
 	}
-	if len(m.args) == 0 {
+	if len(words) == 0 {
 		return errors.New("member needs a verb: list, add, remove, replace, promote, demote, address or transfer")
 	}
-	m.verb, m.args = m.args[0], m.args[1:]
-	count, ok := memberVerbs()[m.verb]
+	m.Verb, m.Args = words[0], words[1:]
+	count, ok := memberVerbs()[m.Verb]
 	switch {
 	case !ok:
-		return fmt.Errorf("member has no verb %q", m.verb)
-	case len(m.args) < count[0] || len(m.args) > count[1]:
-		return fmt.Errorf("wrong number of operands for member %s", m.verb)
-	case m.learner && m.verb != "add", m.force && m.verb != "remove", m.asJSON && m.verb != "list":
+		return fmt.Errorf("member has no verb %q", m.Verb)
+	case len(m.Args) < count[0] || len(m.Args) > count[1]:
+		return fmt.Errorf("wrong number of operands for member %s", m.Verb)
+	case m.Learner && m.Verb != "add", m.Force && m.Verb != "remove", m.asJSON && m.Verb != "list":
 		return errors.New("--learner is for add, --force for remove, --json for list")
 	}
 	return m.resolve()
 }
 
 // list prints the members as one node sees them.
-func (m *memberCommand) list(ctx context.Context) error {
-	page, err := m.page(ctx)
+func (m *memberCommand) list(ctx context.Context, cluster *admin.Cluster, out io.Writer) error {
+	page, err := cluster.Status(ctx)
 	if err != nil {
 		return err
 	}
 	if m.asJSON {
-		encoder := json.NewEncoder(m.out)
+		encoder := json.NewEncoder(out)
 		encoder.SetIndent("", "  ")
 		return encoder.Encode(struct {
 			ClusterID string                `json:"cluster_id"`
@@ -155,7 +141,7 @@ func (m *memberCommand) list(ctx context.Context) error {
 			Removed   []raft.NodeID         `json:"removed"`
 		}{page.ClusterID, page.Node, page.Leader, page.Members, append([]raft.NodeID{}, page.Removed...)})
 	}
-	w := tabwriter.NewWriter(m.out, 0, 0, 2, ' ', 0)
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tROLE\tCLIENTS\tNODES\tLINK\t")
 	for _, s := range page.Members {
 		link, note := "up", ""
@@ -176,9 +162,9 @@ func (m *memberCommand) list(ctx context.Context) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
-	fmt.Fprintf(m.out, "\nThis is the view of %s. A link is up if %s is connected to that node.\n", page.Node, page.Node)
+	fmt.Fprintf(out, "\nThis is the view of %s. A link is up if %s is connected to that node.\n", page.Node, page.Node)
 	if len(page.Removed) > 0 {
-		fmt.Fprintf(m.out, "These names were removed and cannot be used again: %s.\n", strings.Join(names(page.Removed), ", "))
+		fmt.Fprintf(out, "These names were removed and cannot be used again: %s.\n", strings.Join(names(page.Removed), ", "))
 	}
 	return nil
 }
@@ -188,65 +174,4 @@ func names(ids []raft.NodeID) (out []string) {
 		out = append(out, string(id))
 	}
 	return out
-}
-
-// subject returns the member that the change is about.
-func (m *memberCommand) subject() raft.NodeID {
-	switch {
-	case m.verb == "replace":
-		return raft.NodeID(m.args[1])
-	case len(m.args) > 0:
-		return raft.NodeID(m.args[0])
-	}
-	return ""
-}
-
-// request returns the command for a node.
-func (m *memberCommand) request() []string {
-	args := append([]string{"REDOUBT", "MEMBER", strings.ToUpper(m.verb)}, m.args...)
-	switch {
-	case m.verb == "transfer":
-		return append([]string{"REDOUBT", "TRANSFER"}, m.args...)
-	case m.learner:
-		args = append(args, "LEARNER")
-	case m.force:
-		args = append(args, "FORCE")
-	}
-	return args
-}
-
-// state describes the progress of the change, and reports whether it is complete.
-func (m *memberCommand) state(page *server.StatusPage) (text string, complete bool) {
-	id := m.subject()
-	i := slices.IndexFunc(page.Members, func(s server.MemberStatus) bool { return s.ID == id })
-	role := "not a member"
-	if i >= 0 {
-		role = page.Members[i].Role
-	}
-	joint := slices.ContainsFunc(page.Members, func(s server.MemberStatus) bool { return s.Outgoing })
-	switch text = fmt.Sprintf("%s is %s", id, role); m.verb {
-	case "transfer":
-		return fmt.Sprintf("%s leads", cmp.Or(page.Leader, "nobody")), page.Leader != "" && (id == "" || id == page.Leader)
-	case "remove":
-		return text, i < 0 && slices.Contains(page.Removed, id)
-	case "demote":
-		return text, role == "learner" && !joint
-	case "address":
-		return text, i >= 0
-	}
-	want := "voter"
-	if m.learner {
-		want = "learner"
-	}
-	if role == "joining" {
-		switch s := page.Members[i]; {
-		case s.Match == 0 && !s.Up:
-			text += ": not connected; start it, with --join"
-		case page.Node == page.Leader:
-			text += fmt.Sprintf(": it has %d of %d entries", s.Match, page.Last)
-		default:
-			text += ": it is catching up"
-		}
-	}
-	return text, role == want && !joint
 }

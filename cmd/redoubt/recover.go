@@ -1,19 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"strings"
 
-	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/admin"
 	"redoubt/server"
 )
 
@@ -47,9 +43,8 @@ data is damaged.
 `
 
 type recoverOptions struct {
-	dataDir, id, compare string
-	addr, peerAddr       string // "" = the address in the log
-	dryRun, yes, force   bool
+	admin.Recovery
+	yes bool
 }
 
 func runRecover(ctx context.Context, args []string, stdout, stderr io.Writer) int {
@@ -61,7 +56,8 @@ func runRecover(ctx context.Context, args []string, stdout, stderr io.Writer) in
 	case err != nil:
 		return usageError(stderr, err, "redoubt help recover")
 	}
-	if err := o.run(ctx, os.Stdin, stdout); err != nil {
+	o.Confirm = func() bool { return o.yes || isConfirmed(ctx, o.ID, stdout) }
+	if err := o.Run(stdout); err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
 		if code := exitCode(err); code == exitDisk || code == exitFull {
 			return code
@@ -72,157 +68,39 @@ func runRecover(ctx context.Context, args []string, stdout, stderr io.Writer) in
 }
 
 func parseRecover(args []string) (o recoverOptions, err error) {
-	var announce string
+	var announce, compare string
 	f := flag.NewFlagSet("recover", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.StringVar(&o.dataDir, "data-dir", "", "")
-	f.StringVar(&o.id, "id", "", "")
+	f.StringVar(&o.DataDir, "data-dir", "", "")
+	f.StringVar(&o.ID, "id", "", "")
 	f.StringVar(&announce, "announce", "", "")
-	f.StringVar(&o.compare, "compare", "", "")
-	f.BoolVar(&o.dryRun, "dry-run", false, "")
+	f.StringVar(&compare, "compare", "", "")
+	f.BoolVar(&o.DryRun, "dry-run", false, "")
 	f.BoolVar(&o.yes, "yes", false, "")
-	f.BoolVar(&o.force, "force", false, "")
+	f.BoolVar(&o.Force, "force", false, "")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
 	switch {
 	case f.NArg() > 0:
 		return o, fmt.Errorf("recover takes no argument %q", f.Arg(0))
-	case o.dataDir == "" || o.id == "":
+	case o.DataDir == "" || o.ID == "":
 		return o, errors.New("recover needs --data-dir and --id")
 	}
+	if compare != "" {
+		o.Compare = strings.Split(compare, ",")
+	}
 	if announce != "" {
-		if o.addr, o.peerAddr, err = server.ParseAnnounced(announce); err != nil {
+		if o.Addr, o.PeerAddr, err = server.ParseAnnounced(announce); err != nil {
 			return o, fmt.Errorf("--announce: %w", err)
 		}
 	}
 	return o, nil
 }
 
-func (o *recoverOptions) run(ctx context.Context, stdin io.Reader, w io.Writer) error {
-	if err := refuseLink(o.dataDir); err != nil {
-		return err
-	}
-	chosen, err := inspect(o.dataDir)
-	if err != nil {
-		return err
-	}
-	if chosen.id.NodeID != raft.NodeID(o.id) {
-		return fmt.Errorf("data directory %s belongs to node %s, not to %s", o.dataDir, chosen.id.NodeID, o.id)
-	}
-	all := []*survivor{chosen}
-	if o.compare != "" {
-		for _, path := range strings.Split(o.compare, ",") {
-			other, err := inspect(strings.TrimSpace(path))
-			if err != nil {
-				return fmt.Errorf("--compare: %w", err)
-			}
-			all = append(all, other)
-		}
-	}
-	if err := sameCluster(all); err != nil {
-		return err
-	}
-	chosen.describe(w)
-	if len(all) > 1 {
-		describeLogs(w, all)
-	}
-	config, err := o.newConfiguration(chosen)
-	if err != nil {
-		return err
-	}
-	if err := refuse(all); err != nil && !o.force {
-		return err
-	}
-	chosen.describeLoss(w)
-	if o.dryRun {
-		fmt.Fprintf(w, "Nothing was changed: this was a dry run.\n")
-		return nil
-	}
-	if !o.yes && !o.confirmed(ctx, stdin, w) {
-		return errors.New("nothing was changed")
-	}
-	id, err := replica.Recover(chosen.dir, chosen.id, chosen.found, randomClusterID(), config)
-	if err != nil {
-		return err
-	}
-	describeNext(w, &id, o.dataDir)
-	return nil
-}
-
-// refuseLink refuses a data directory that is a symbolic link. A user who has copied only the link
-// may think that it is a copy, but recovering it would change the original.
-func refuseLink(dataDir string) error {
-	path := filepath.Clean(dataDir) // with "DIR/", Lstat would follow the link
-	info, err := os.Lstat(path)
-	if err != nil || info.Mode()&fs.ModeSymlink == 0 {
-		return err
-	}
-	real, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return err
-	}
-	return fmt.Errorf("%s is a link to %s: to recover that directory, use --data-dir %s", path, real, shellWord(real))
-}
-
-// confirmed asks for the name of the node. Any other answer means no. So does Ctrl-C, which does
-// not end a read from the terminal.
-func (o *recoverOptions) confirmed(ctx context.Context, stdin io.Reader, w io.Writer) bool {
-	fmt.Fprintf(w, "This cannot be undone. Type %s to continue: ", o.id)
+// isConfirmed asks for the name of the node. Any other answer means no.
+func isConfirmed(ctx context.Context, id string, w io.Writer) bool {
+	fmt.Fprintf(w, "This cannot be undone. Type %s to continue: ", id)
 	defer fmt.Fprintln(w)
-	answer := make(chan string, 1)
-	go func() {
-		line, _ := bufio.NewReader(stdin).ReadString('\n')
-		answer <- strings.TrimSpace(line)
-	}()
-	select {
-	case <-ctx.Done():
-		return false
-	case line := <-answer:
-		return line == o.id && ctx.Err() == nil
-	}
-}
-
-func (o *recoverOptions) newConfiguration(s *survivor) (raft.Configuration, error) {
-	m := raft.Member{ID: s.id.NodeID}
-	if i, ok := s.member(m.ID); ok {
-		m = s.config.Members[i]
-	}
-	if o.addr != "" {
-		m.Addr, m.PeerAddr = o.addr, o.peerAddr
-	}
-	m.Incarnation = s.id.Incarnation
-	config, err := s.config.Alone(m)
-	if err != nil {
-		return config, fmt.Errorf("%w: members that are added later would refuse it; recover another node", err)
-	}
-	if m.Addr == "" {
-		return config, fmt.Errorf("%s is not a member in the log: set its address with --announce", m.ID)
-	}
-	return config, nil
-}
-
-// refuse returns an error if there is a better way than to recover this node.
-func refuse(all []*survivor) error {
-	chosen := all[0]
-	for _, s := range all[1:] {
-		if s.better(chosen) {
-			return fmt.Errorf("%s in %s has a better log: recover that node, or use --force", s.id.NodeID, s.dir.Path)
-		}
-	}
-	here := func(m raft.Member) bool {
-		for _, s := range all {
-			if s.id.NodeID == m.ID && (m.Incarnation == 0 || m.Incarnation == s.id.Incarnation) {
-				return true
-			}
-		}
-		return false
-	}
-	if !chosen.config.HasQuorum(here) {
-		return nil
-	}
-	if len(all) == 1 {
-		return fmt.Errorf("%s alone is a majority of the voters: start it, there is nothing to recover", chosen.id.NodeID)
-	}
-	return errors.New("these nodes are a majority of the voters: start them, and no data is lost")
+	return isAnswer(ctx, linesOf(os.Stdin), id)
 }

@@ -145,15 +145,18 @@ func TestRecoverFromAJointConfiguration(t *testing.T) {
 	if code := runRecover(t.Context(), []string{"--data-dir", dir, "--id", "n3", "--announce", "new:1@2", "--yes"}, &out, &errs); code != exitOK {
 		t.Fatalf("exit code %d: %s", code, errs.String())
 	}
-	s, err := inspect(dir)
+	_, found, err := wal.Dir{Path: dir, FS: wal.OS()}.Inspect()
 	if err != nil {
 		t.Fatal(err)
 	}
+	config, err := found.Config()
+	index, term := found.Last()
+	commit := max(found.HardState.Commit, found.Snapshot.Index)
 	want := raft.Configuration{
 		Members: []raft.Member{{ID: "n3", Role: raft.Voter, Addr: "new:1", PeerAddr: "new:2", Incarnation: 3}}, Removed: []raft.NodeID{"n0", "n1", "n2"},
 	}
-	if fmt.Sprint(s.config) != fmt.Sprint(want) || s.commit != s.index || s.index != 7 || s.term != 5 {
-		t.Errorf("%+v, committed %d of %d, term %d", s.config, s.commit, s.index, s.term)
+	if err != nil || fmt.Sprint(config) != fmt.Sprint(want) || commit != index || index != 7 || term != 5 {
+		t.Errorf("%+v, committed %d of %d, term %d, %v", config, commit, index, term, err)
 	}
 }
 

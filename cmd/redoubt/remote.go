@@ -114,6 +114,10 @@ func (r *remote) credentials() []resp.Credential {
 	return []resp.Credential{{Password: r.password, TLS: r.dialer}, {Password: r.second}}
 }
 
+func (r *remote) servers() resp.Servers {
+	return resp.Servers{Addrs: r.addrs(), Credentials: r.credentials(), Timeout: r.timeout}
+}
+
 func (r *remote) addrs() []string { return strings.Split(r.addr, ",") }
 
 // These variables are only for commands. serve ignores them.

@@ -15,7 +15,7 @@ import (
 	"strings"
 
 	"redoubt/acl"
-	"redoubt/wal"
+	"redoubt/admin"
 )
 
 const resetUserUsage = `Create an administrator, if nobody can log in or change the users any more.
@@ -32,11 +32,6 @@ other users stay unchanged.
 
 Exit code 0: the request is stored. 1: an error. 2: wrong usage.
 `
-
-// resetUserName is a file in the data directory. It has the name of a user and the hash of a password.
-// The node turns it into an ordinary log entry. A change of the log or of a snapshot would make the
-// state of this node differ from the others.
-const resetUserName = "RESET-USER"
 
 func runResetUser(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	var dataDir, user string
@@ -56,7 +51,7 @@ func runResetUser(_ context.Context, args []string, stdout, stderr io.Writer) in
 		return usageError(stderr, "all connections of default would get all rights: choose another name, and repair default with ACL SETUSER", "redoubt help reset-user")
 	}
 	password := rand.Text()
-	if err := requestUser(dataDir, user, password); err != nil {
+	if err := admin.RequestUser(dataDir, user, password); err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
 		return exitError
 	}
@@ -64,31 +59,9 @@ func runResetUser(_ context.Context, args []string, stdout, stderr io.Writer) in
 	return exitOK
 }
 
-func requestUser(dataDir, user, password string) error {
-	files, err := filesOf(dataDir)
-	if err != nil {
-		return err
-	}
-	if _, exists, err := (wal.Dir{Path: dataDir, FS: files}).LoadIdentity(); err != nil {
-		return err
-	} else if !exists {
-		return fmt.Errorf("%s is not a data directory: it has no file IDENTITY", dataDir)
-	}
-	path := filepath.Join(dataDir, resetUserName)
-	if err := files.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	file, err := files.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600) // follows no link
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintf(file, "%s %x\n", user, sha256.Sum256([]byte(password)))
-	return errors.Join(err, file.Sync(), file.Close(), files.SyncDir(dataDir))
-}
-
 // resetUser executes the request of `redoubt reset-user`, if there is one.
 func (p *process) resetUser(ctx context.Context) {
-	path := filepath.Join(p.config.DataDir, resetUserName)
+	path := filepath.Join(p.config.DataDir, admin.ResetUserName)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return

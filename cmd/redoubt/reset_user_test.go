@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"redoubt/admin"
 	"redoubt/await"
 	"redoubt/resp"
 )
@@ -48,7 +49,7 @@ func TestResetUser(t *testing.T) {
 		}
 		restart()
 		c.await("the request is removed", func() bool {
-			_, err := os.Stat(filepath.Join(n.dir, resetUserName))
+			_, err := os.Stat(filepath.Join(n.dir, admin.ResetUserName))
 			return os.IsNotExist(err)
 		})
 		for _, n := range c.nodes {

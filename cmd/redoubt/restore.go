@@ -1,21 +1,15 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
-	"strconv"
-	"time"
 
+	"redoubt/admin"
 	"redoubt/backup"
-	"redoubt/raft"
-	"redoubt/replica"
 	"redoubt/server"
-	"redoubt/wal"
 )
 
 const restoreUsage = `Create a new cluster from any moment of a backup.
@@ -44,136 +38,46 @@ Exit code 0: restored. 1: not restored, and the last line says why. 2: wrong usa
 hash differs. 74: a file is damaged.
 `
 
-type restoreCommand struct {
-	from           string
-	s3             backup.S3Options
-	until          backup.Until
-	dataDir, id    string
-	addr, peerAddr string
-	ignoreHashes   bool
-}
-
 func runRestore(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	var c restoreCommand
-	if err := c.parse(args); err == flag.ErrHelp {
+	var c admin.Restoration
+	if err := parseRestore(&c, args); err == flag.ErrHelp {
 		io.WriteString(stdout, restoreUsage)
 		return exitOK
 	} else if err != nil {
 		return usageError(stderr, err, "redoubt help restore")
 	}
-	if err := c.run(ctx, stdout); err != nil {
+	if err := c.Run(ctx, stdout); err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
 		return exitCode(err)
 	}
 	return exitOK
 }
 
-func (c *restoreCommand) parse(args []string) error {
+func parseRestore(c *admin.Restoration, args []string) error {
 	var until, announce string
 	f := flag.NewFlagSet("restore", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.StringVar(&c.from, "from", "", "")
+	f.StringVar(&c.From.Place, "from", "", "")
 	f.StringVar(&until, "until", "", "")
-	f.StringVar(&c.dataDir, "data-dir", "", "")
-	f.StringVar(&c.id, "id", "", "")
+	f.StringVar(&c.DataDir, "data-dir", "", "")
+	f.StringVar(&c.ID, "id", "", "")
 	f.StringVar(&announce, "announce", "", "")
-	f.BoolVar(&c.ignoreHashes, "ignore-hashes", false, "")
-	s3Flags(f, &c.s3)
+	f.BoolVar(&c.From.IgnoreHashes, "ignore-hashes", false, "")
+	s3Flags(f, &c.From.S3)
 	err := f.Parse(args)
 	switch {
 	case err != nil:
 		return err
 	case f.NArg() > 0:
 		return fmt.Errorf("restore takes no argument %q", f.Arg(0))
-	case c.from == "" || c.dataDir == "" || c.id == "" || announce == "":
+	case c.From.Place == "" || c.DataDir == "" || c.ID == "" || announce == "":
 		return errors.New("restore needs --from, --data-dir, --id and --announce")
 	}
-	if c.addr, c.peerAddr, err = server.ParseAnnounced(announce); err != nil {
+	if c.Addr, c.PeerAddr, err = server.ParseAnnounced(announce); err != nil {
 		return fmt.Errorf("--announce: %w", err)
 	}
 	if until != "" {
-		c.until, err = parseUntil(until)
+		c.From.Until, err = backup.ParseUntil(until)
 	}
 	return err
-}
-
-// parseUntil reads the index of an entry, or a time.
-func parseUntil(s string) (backup.Until, error) {
-	if index, err := strconv.ParseUint(s, 10, 64); err == nil && index > 0 {
-		return backup.Until{Index: index}, nil
-	}
-	for _, layout := range []string{time.RFC3339, "2006-01-02 15:04:05", "2006-01-02T15:04:05"} {
-		if t, err := time.ParseInLocation(layout, s, time.Local); err == nil {
-			return backup.Until{Ms: t.UnixMilli()}, nil
-		}
-	}
-	return backup.Until{}, fmt.Errorf("--until: %q is neither an index nor a time such as 2026-03-01T14:05:09Z", s)
-}
-
-func (c *restoreCommand) run(ctx context.Context, w io.Writer) error {
-	place, err := backup.OpenPlace(c.from, c.s3)
-	if err != nil {
-		return err
-	}
-	b, err := backup.Open(ctx, place)
-	if err != nil {
-		return err
-	}
-	b.IgnoreHashes = c.ignoreHashes
-	replay, err := b.At(ctx, c.until)
-	if errors.Is(err, replica.ErrDiverged) {
-		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
-	} else if err != nil {
-		return err
-	}
-	if err := replay.Contradiction(); err != nil {
-		fmt.Fprintf(w, "WARNING: %v. Some keys may differ from what clients saw.\n", err)
-	}
-	id := wal.Identity{
-		ClusterID: randomClusterID(), NodeID: raft.NodeID(c.id), Incarnation: randomUint64() | 1, Databases: replay.Databases(),
-	}
-	id.Bootstrap, err = (&raft.Configuration{}).Alone(raft.Member{ID: id.NodeID, Addr: c.addr, PeerAddr: c.peerAddr, Incarnation: id.Incarnation})
-	if err != nil {
-		return err
-	}
-	files, err := filesOf(c.dataDir)
-	if errors.Is(err, fs.ErrNotExist) {
-		files, err = wal.OS(), nil
-	}
-	if err = cmp.Or(err, ctx.Err()); err != nil {
-		return err
-	}
-	if err := replay.Write(wal.Dir{Path: c.dataDir, FS: files}, id); err != nil {
-		return err
-	}
-	fmt.Fprintf(w, `Restored: %v, state hash %016x
-Node %s is the only member of the new cluster %s. The backup was made from cluster %s.
-
-`, replay.Now(), replay.Store().Hash(), c.id, id.ClusterID, b.Cluster())
-	describeStart(w, 1, &id, id.Bootstrap.Members[0], c.dataDir)
-	return nil
-}
-
-// file returns the state of the backup as an RDB file.
-func (c *restoreCommand) file(ctx context.Context) (io.ReadCloser, error) {
-	place, err := backup.OpenPlace(c.from, c.s3)
-	if err != nil {
-		return nil, err
-	}
-	b, err := backup.Open(ctx, place)
-	if err != nil {
-		return nil, err
-	}
-	replay, err := b.At(ctx, c.until)
-	if err != nil {
-		return nil, err
-	}
-	r, w := io.Pipe()
-	go func() {
-		w.CloseWithError(replay.Store().WriteRDB(false, func(piece []byte) error {
-			_, err := w.Write(piece)
-			return err
-		}))
-	}()
-	return r, nil
 }

@@ -34,12 +34,8 @@ func ownIdentity(c *Config, dir wal.Dir) (id wal.Identity, found bool, err error
 // newIdentity creates the identity of a node without data. The node starts a new cluster or joins a
 // running one.
 func newIdentity(ctx context.Context, c *Config, log *slog.Logger) (id wal.Identity, err error) {
-	id = wal.Identity{
-		NodeID:      raft.NodeID(c.ID),
-		Incarnation: randomUint64() | 1, // never 0
-		Databases:   c.Databases,
-		Bootstrap:   c.Bootstrap,
-	}
+	id = wal.NewIdentity(raft.NodeID(c.ID), c.Databases)
+	id.Bootstrap = c.Bootstrap
 	own := *c
 	j := &joiner{config: &own, id: id, log: log}
 	isNew := !c.joins()
@@ -62,7 +58,7 @@ func newIdentity(ctx context.Context, c *Config, log *slog.Logger) (id wal.Ident
 // other settings refuse each other. A single node gets a random id.
 func clusterID(c *Config) string {
 	if len(c.Bootstrap.Members) == 1 {
-		return randomClusterID()
+		return wal.NewClusterID()
 	}
 	h := sha256.New()
 	fmt.Fprintf(h, "databases=%d\n", c.Databases)
@@ -70,12 +66,6 @@ func clusterID(c *Config) string {
 		fmt.Fprintf(h, "%s=%s@%s\n", m.ID, m.Addr, m.PeerAddr)
 	}
 	return hex.EncodeToString(h.Sum(nil)[:16])
-}
-
-func randomClusterID() string {
-	var id [16]byte
-	rand.Read(id[:])
-	return hex.EncodeToString(id[:])
 }
 
 func randomUint64() uint64 {

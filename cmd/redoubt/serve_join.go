@@ -120,7 +120,7 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 		return page.ClusterID, nil
 	}
 	switch err = j.add(link, lost); {
-	case replyCode(err) == "", mayPass(err):
+	case resp.ErrorCode(err) == "", resp.IsUnavailable(err):
 		return page.ClusterID, err
 	case strings.HasSuffix(err.Error(), strings.TrimPrefix(raft.ErrMember.Error(), "raft: ")):
 		return "", err // this node, or another one with its name, was just added: isListed will find out
@@ -131,7 +131,7 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 // noAccess makes a missing or wrong password a permanent error, because all nodes have the same
 // password.
 func noAccess(err error) error {
-	if code := replyCode(err); code == "NOAUTH" || code == "WRONGPASS" {
+	if code := resp.ErrorCode(err); code == "NOAUTH" || code == "WRONGPASS" {
 		return unfit{monitor.InWords(err)}
 	}
 	return monitor.InWords(err)
@@ -160,13 +160,6 @@ func (j *joiner) isListed(page *server.StatusPage) (listed bool, err error) {
 		}
 	}
 	return listed, nil
-}
-
-func memberOf(page *server.StatusPage, id raft.NodeID) *server.MemberStatus {
-	if i := slices.IndexFunc(page.Members, func(m server.MemberStatus) bool { return m.ID == id }); i >= 0 {
-		return &page.Members[i]
-	}
-	return nil
 }
 
 func isRemoved(page *server.StatusPage, id raft.NodeID) bool {

@@ -38,7 +38,7 @@ func isNameOf(name raft.NodeID, id string) bool {
 func (j *joiner) takeName(page *server.StatusPage) (lost []*server.MemberStatus, err error) {
 	for losses := 0; ; losses++ {
 		name := nameAfterLosses(j.config.ID, losses)
-		m := memberOf(page, name)
+		m := page.Member(name)
 		switch {
 		case m != nil && m.Incarnation != "" && m.Up:
 			return nil, fmt.Errorf("%s already runs at %s", name, m.Addr)
@@ -157,6 +157,6 @@ func (j *joiner) prove(addr string) error {
 // isFresh reports whether a node has no data, or has just started a cluster in which self has not
 // appeared yet.
 func isFresh(page *server.StatusPage, self raft.NodeID) bool {
-	m := memberOf(page, self)
+	m := page.Member(self)
 	return page.Role == server.RoleNew || m != nil && m.Incarnation == ""
 }

@@ -10,30 +10,32 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/admin"
 	"redoubt/fsm"
 	"redoubt/replica"
+	"redoubt/resp"
 	"redoubt/wal"
 )
 
 // diverge sets the key k to "right" in the cluster, and restarts n with "wrong" instead.
 func (c *testCluster) diverge(n *testNode) {
 	c.t.Helper()
-	state := func() *loadedState {
-		s, err := loadState(c.t.Context(), remote{timeout: time.Minute}, n.addr)
+	state := func() *admin.State {
+		s, err := admin.LoadState(c.t.Context(), resp.Servers{Timeout: time.Minute}, n.addr)
 		if err != nil {
 			c.t.Fatal(err)
 		}
 		return s
 	}
-	var before, after *loadedState
+	var before, after *admin.State
 	c.await("two states that differ by one write", func() bool {
 		c.awaitSet(n, "same", "1")
 		before = state()
 		c.awaitSet(n, "k", "right")
 		after = state()
-		return after.meta.Index == before.meta.Index+1
+		return after.Meta.Index == before.Meta.Index+1
 	})
-	store, meta := before.store, after.meta
+	store, meta := before.Store, after.Meta
 	n.signal(syscall.SIGKILL)
 	set := fsm.Command{Proto: 2, Args: bytes.Fields([]byte("SET k wrong"))}
 	set.Spec, _ = fsm.Resolve(set.Args)

@@ -31,6 +31,16 @@ const liveUsage = `  --cut-over          compare all contents, hold back the wri
                       name keys that differ, but go on
 `
 
+// redisURLUsage explains the URL in help texts.
+const redisURLUsage = `With rediss:// the URL can name files, as in rediss://HOST?cacert=ca.crt&cert=own.crt&key=own.key.
+Without cacert, the authorities of the system are used.
+`
+
+const (
+	envFromPassword = envPrefix + "FROM_PASSWORD"
+	envFollowTo     = envPrefix + "FOLLOW_TO"
+)
+
 func (l *liveFlags) define(f *flag.FlagSet) {
 	f.BoolVar(&l.cutsOver, "cut-over", false, "")
 	f.BoolVar(&l.ignoresDifferences, "ignore-differences", false, "")
@@ -75,12 +85,7 @@ func (l *liveFlags) options(ctx context.Context, enterCutsOver bool, stdout, std
 	if typed != nil && l.replace.isSet {
 		o.Confirm = func(question string) bool {
 			out.Say(question + " Type yes:")
-			select {
-			case answer := <-typed:
-				return answer == "yes"
-			case <-ctx.Done():
-				return false
-			}
+			return isAnswer(ctx, typed, "yes")
 		}
 	}
 	switch {
@@ -101,6 +106,7 @@ func (l *liveFlags) options(ctx context.Context, enterCutsOver bool, stdout, std
 func linesOf(r io.Reader) <-chan string {
 	lines := make(chan string, 1)
 	go func() {
+		defer close(lines)
 		for in := bufio.NewScanner(r); in.Scan(); {
 			lines <- strings.TrimSpace(in.Text())
 		}
@@ -108,9 +114,15 @@ func linesOf(r io.Reader) <-chan string {
 	return lines
 }
 
-// server returns the nodes as one side of a transfer.
-func (t *remote) server(ctx context.Context) transfer.Server {
-	return transfer.NewServer(ctx, t.addrs(), t.credentials(), t.timeout)
+// isAnswer reports whether the next line is the wanted one. Ctrl-C means no, though it does not end
+// a read from the terminal.
+func isAnswer(ctx context.Context, typed <-chan string, want string) bool {
+	select {
+	case line := <-typed:
+		return line == want && ctx.Err() == nil
+	case <-ctx.Done():
+		return false
+	}
 }
 
 // transferOutput shows the progress on a terminal in one line that changes. Otherwise it writes a

@@ -1,25 +1,24 @@
-package main
+package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
 
-	"redoubt/backup"
 	"redoubt/resp"
 )
 
-// backupSource reads a backup from the nodes of --addr. It uses one node until that node fails.
-type backupSource struct {
-	*remote
+// Nodes is the Source of a real cluster. It uses one node until that node fails.
+type Nodes struct {
+	resp.Servers
 	client *resp.Client // nil: none is connected
-	next   int          // index in addrs of the node to ask next
+	next   int          // index in Addrs of the node to ask next
 }
 
-func (s *backupSource) close() {
+// Close closes the connection. The next call opens a new one.
+func (s *Nodes) Close() {
 	if s.client != nil {
 		_ = s.client.Close()
 		s.client = nil
@@ -27,9 +26,9 @@ func (s *backupSource) close() {
 }
 
 // ask calls try with one node after the other until one succeeds. Otherwise it returns all errors.
-func (s *backupSource) ask(ctx context.Context, try func(*resp.Client) error) error {
+func (s *Nodes) ask(ctx context.Context, try func(*resp.Client) error) error {
 	var errs []error
-	for range s.addrs() {
+	for range s.Addrs {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -37,16 +36,16 @@ func (s *backupSource) ask(ctx context.Context, try func(*resp.Client) error) er
 		if err == nil {
 			return nil
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", s.addrs()[s.next], err))
-		s.close()
-		s.next = (s.next + 1) % len(s.addrs())
+		errs = append(errs, fmt.Errorf("%s: %w", s.Addrs[s.next], err))
+		s.Close()
+		s.next = (s.next + 1) % len(s.Addrs)
 	}
 	return errors.Join(errs...)
 }
 
-func (s *backupSource) askOne(ctx context.Context, try func(*resp.Client) error) (err error) {
+func (s *Nodes) askOne(ctx context.Context, try func(*resp.Client) error) (err error) {
 	if s.client == nil {
-		if s.client, err = resp.Login(s.addrs()[s.next], s.credentials(), s.timeout); err != nil {
+		if s.client, err = resp.Login(s.Addrs[s.next], s.Credentials, s.Timeout); err != nil {
 			return err
 		}
 	}
@@ -55,16 +54,21 @@ func (s *backupSource) askOne(ctx context.Context, try func(*resp.Client) error)
 	return try(client)
 }
 
-// State implements backup.Source.
-func (s *backupSource) State(ctx context.Context) (*backup.StateStream, error) {
+// State implements Source.
+func (s *Nodes) State(ctx context.Context) (*StateStream, error) {
 	return s.askState(ctx)
 }
 
-func (s *backupSource) askState(ctx context.Context, options ...string) (*backup.StateStream, error) {
-	out := &backup.StateStream{}
+// LocalState returns the state that a node has itself, even if it differs from that of the others.
+func (s *Nodes) LocalState(ctx context.Context) (*StateStream, error) {
+	return s.askState(ctx, "LOCAL")
+}
+
+func (s *Nodes) askState(ctx context.Context, options ...string) (*StateStream, error) {
+	out := &StateStream{}
 	err := s.ask(ctx, func(client *resp.Client) error {
-		head, err := client.Do(append([]string{"REDOUBT", "BACKUP", "STATE"}, options...)...)
-		if err = cmp.Or(err, head.Err()); err != nil {
+		head, err := client.Call(append([]string{"REDOUBT", "BACKUP", "STATE"}, options...)...)
+		if err != nil {
 			return err
 		}
 		if _, err := fmt.Sscanf(head.Str, "STATE %s %d %d %d %x", &out.Cluster, &out.Databases, &out.State.Index, &out.State.Ms, &out.State.Hash); err != nil {
@@ -90,13 +94,13 @@ type stateFile struct {
 
 func (f stateFile) Close() error { return f.close() }
 
-// After implements backup.Source. Nodes cut their logs at different times. There is a gap only if
+// After implements Source. Nodes cut their logs at different times. There is a gap only if
 // no node has the entry.
-func (s *backupSource) After(ctx context.Context, index uint64) (page *backup.Page, err error) {
+func (s *Nodes) After(ctx context.Context, index uint64) (page *Page, err error) {
 	isCut, isShort := false, false
 	err = s.ask(ctx, func(client *resp.Client) error {
-		v, err := client.Do("REDOUBT", "BACKUP", "AFTER", fmt.Sprint(index))
-		if err = cmp.Or(err, v.Err()); err != nil {
+		v, err := client.Call("REDOUBT", "BACKUP", "AFTER", fmt.Sprint(index))
+		if err != nil {
 			isCut = isCut || strings.HasPrefix(err.Error(), "GAP ")
 			isShort = isShort || strings.HasPrefix(err.Error(), resp.LogEndsBeforePrefix)
 			return err
@@ -104,32 +108,32 @@ func (s *backupSource) After(ctx context.Context, index uint64) (page *backup.Pa
 		if len(v.Array) != 3 {
 			return fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP AFTER", v)
 		}
-		page = &backup.Page{Cluster: v.Array[0].Str, Newest: uint64(v.Array[1].Int), Pack: []byte(v.Array[2].Str)}
+		page = &Page{Cluster: v.Array[0].Str, Newest: uint64(v.Array[1].Int), Pack: []byte(v.Array[2].Str)}
 		page.History, err = historyOfNode(client)
 		return err
 	})
 	switch {
 	case err != nil && isCut:
-		return nil, fmt.Errorf("%w: %w", backup.ErrGap, err)
+		return nil, fmt.Errorf("%w: %w", ErrGap, err)
 	case err != nil && isShort:
-		return nil, fmt.Errorf("%w: %w", backup.ErrNotReached, err)
+		return nil, fmt.Errorf("%w: %w", ErrNotReached, err)
 	}
 	return page, err
 }
 
 // historyOfNode returns the history id, or "" if the node is too old for the question.
 func historyOfNode(client *resp.Client) (string, error) {
-	v, err := client.Do("REDOUBT", "BACKUP", "HISTORY")
-	if err = cmp.Or(err, v.Err()); err != nil && err.Error() == resp.ErrSyntax {
+	v, err := client.Call("REDOUBT", "BACKUP", "HISTORY")
+	if err != nil && err.Error() == resp.ErrSyntax {
 		return "", nil
 	}
 	return v.Str, err
 }
 
-// Done implements backup.Source.
-func (s *backupSource) Done(ctx context.Context) error {
+// Done implements Source.
+func (s *Nodes) Done(ctx context.Context) error {
 	return s.ask(ctx, func(client *resp.Client) error {
-		v, err := client.Do("REDOUBT", "BACKUP", "DONE")
-		return cmp.Or(err, v.Err())
+		_, err := client.Call("REDOUBT", "BACKUP", "DONE")
+		return err
 	})
 }

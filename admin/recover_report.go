@@ -1,11 +1,8 @@
-package main
+package admin
 
 import (
-	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -16,81 +13,6 @@ import (
 	"redoubt/server"
 	"redoubt/wal"
 )
-
-// survivor is a data directory of the old cluster with the facts that it contains.
-type survivor struct {
-	dir         wal.Dir
-	id          wal.Identity
-	found       wal.Recovered
-	config      raft.Configuration
-	index, term uint64    // last entry
-	commit      uint64    // highest index that is known to be committed
-	written     time.Time // time of the last write to the log
-}
-
-func inspect(path string) (*survivor, error) {
-	files, err := filesOf(path)
-	if err != nil {
-		return nil, err
-	}
-	s := &survivor{dir: wal.Dir{Path: path, FS: files}}
-	if _, exists, err := s.dir.LoadIdentity(); err == nil && !exists {
-		return nil, fmt.Errorf("%s is not a data directory: it has no file IDENTITY", path)
-	}
-	if s.id, s.found, err = s.dir.Inspect(); err != nil {
-		if errors.Is(err, wal.ErrLocked) {
-			err = fmt.Errorf("%w: stop the node first", err)
-		}
-		return nil, err
-	}
-	if s.config, err = s.found.Config(); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	s.index, s.term = s.found.Last()
-	if s.index == 0 {
-		return nil, fmt.Errorf("%s: the log of %s is empty, so there is nothing to recover", path, s.id.NodeID)
-	}
-	s.commit = max(s.found.HardState.Commit, s.found.Snapshot.Index)
-	segments, err := os.ReadDir(filepath.Join(path, "wal"))
-	if err != nil {
-		return nil, err
-	}
-	for _, file := range segments {
-		info, err := file.Info()
-		if err != nil {
-			return nil, err
-		}
-		if info.ModTime().After(s.written) {
-			s.written = info.ModTime()
-		}
-	}
-	return s, nil
-}
-
-// sameCluster checks that the directories belong to different nodes of one cluster.
-func sameCluster(all []*survivor) error {
-	for i, s := range all {
-		if s.id.ClusterID != all[0].id.ClusterID {
-			return fmt.Errorf("%s belongs to cluster %s, but %s to cluster %s", s.dir.Path, s.id.ClusterID, all[0].dir.Path, all[0].id.ClusterID)
-		}
-		for _, other := range all[:i] {
-			if s.id.NodeID == other.id.NodeID {
-				return fmt.Errorf("%s and %s both belong to node %s", other.dir.Path, s.dir.Path, s.id.NodeID)
-			}
-		}
-	}
-	return nil
-}
-
-// better compares logs as an election does (§5.4.1).
-func (s *survivor) better(other *survivor) bool {
-	return s.term > other.term || s.term == other.term && s.index > other.index
-}
-
-func (s *survivor) member(id raft.NodeID) (int, bool) {
-	i := slices.IndexFunc(s.config.Members, func(m raft.Member) bool { return m.ID == id })
-	return i, i >= 0
-}
 
 func (s *survivor) describe(w io.Writer) {
 	h := s.found.HardState
@@ -126,19 +48,9 @@ func (s *survivor) describe(w io.Writer) {
 
 // describeLogs lists the logs, the best first.
 func describeLogs(w io.Writer, all []*survivor) {
-	sorted := slices.Clone(all)
-	slices.SortStableFunc(sorted, func(a, b *survivor) int {
-		switch {
-		case a.better(b):
-			return -1
-		case b.better(a):
-			return 1
-		}
-		return 0
-	})
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, "The logs, the best first")
-	for _, s := range sorted {
+	for _, s := range slices.SortedStableFunc(slices.Values(all), compareLogs) {
 		fmt.Fprintf(t, "  %s\tterm %d, index %d\twritten %s\t%s\n", s.id.NodeID, s.term, s.index, s.written.Format(time.DateTime), s.dir.Path)
 	}
 	t.Flush()

@@ -1,0 +1,57 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"redoubt/backup"
+	"redoubt/raft"
+	"redoubt/replica"
+	"redoubt/wal"
+)
+
+// Restoration creates the data directory of the only member of a new cluster from a backup.
+type Restoration struct {
+	From           backup.Moment
+	DataDir        string // must be empty or not exist
+	ID             string
+	Addr, PeerAddr string
+}
+
+// Run creates the directory, and lists the next steps on w.
+func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
+	replay, err := r.From.Load(ctx)
+	if errors.Is(err, replica.ErrDiverged) {
+		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
+	} else if err != nil {
+		return err
+	}
+	if err := replay.Contradiction(); err != nil {
+		fmt.Fprintf(w, "WARNING: %v. Some keys may differ from what clients saw.\n", err)
+	}
+	id := wal.NewIdentity(raft.NodeID(r.ID), replay.Databases())
+	id.Bootstrap, err = (&raft.Configuration{}).Alone(raft.Member{ID: id.NodeID, Addr: r.Addr, PeerAddr: r.PeerAddr, Incarnation: id.Incarnation})
+	if err != nil {
+		return err
+	}
+	files, err := filesOf(r.DataDir)
+	if errors.Is(err, fs.ErrNotExist) {
+		files, err = wal.OS(), nil
+	}
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		return err
+	}
+	if err := replay.Write(wal.Dir{Path: r.DataDir, FS: files}, id); err != nil {
+		return err
+	}
+	fmt.Fprintf(w, `Restored: %v, state hash %016x
+Node %s is the only member of the new cluster %s. The backup was made from cluster %s.
+
+`, replay.Now(), replay.Store().Hash(), r.ID, id.ClusterID, replay.Cluster())
+	describeStart(w, 1, &id, id.Bootstrap.Members[0], r.DataDir)
+	return nil
+}
