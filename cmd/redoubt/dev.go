@@ -11,7 +11,6 @@ import (
 	"net"
 	"os"
 	"slices"
-	"strings"
 	"sync"
 	"text/tabwriter"
 	"time"
@@ -43,9 +42,7 @@ const devRestartDelay = 3 * time.Second
 // dev is a running `redoubt dev`.
 type dev struct {
 	cluster *cluster.Cluster
-	kept    bool
-	tls     bool
-	ports   bool // for clients of Redis Cluster
+	config  cluster.Config
 
 	mu  sync.Mutex // guards out, which several goroutines use
 	out io.Writer
@@ -94,7 +91,7 @@ func startDev(ctx context.Context, config cluster.Config, stdout io.Writer) (err
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	d := &dev{cluster: c, kept: config.Dir != "", tls: config.TLS, ports: slices.Contains(config.Args, "--cluster-addr"), out: stdout}
+	d := &dev{cluster: c, config: config, out: stdout}
 	starting, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	switch err := c.Start(starting); {
@@ -107,11 +104,9 @@ func startDev(ctx context.Context, config cluster.Config, stdout io.Writer) (err
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
 	c.Follow(watching, d.note)
-	var wg sync.WaitGroup
-	for _, n := range c.Nodes {
-		wg.Go(func() { d.supervise(ctx, n) })
-	}
-	wg.Wait()
+	// Like the systemd unit in docs/OPERATIONS.md, dev does not restart a node whose exit code says that
+	// this is useless.
+	c.Supervise(ctx, devRestartDelay, []int{exitOK, exitUsage, exitRefused, exitDisk}, d.tell)
 	d.tell("stopping all nodes")
 	stopping, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -122,13 +117,13 @@ func startDev(ctx context.Context, config cluster.Config, stdout io.Writer) (err
 func (d *dev) greet() {
 	c := d.cluster
 	where := "deleted at the end"
-	if d.kept {
+	if d.config.Dir != "" {
 		where = "kept"
 	}
 	fmt.Fprintf(d.out, "redoubt %s, %d nodes; data and logs in %s (%s)\n\n", version, len(c.Nodes), c.Dir, where)
 	leader := c.Leader()
 	cli, scheme := "redis-cli", "http"
-	if d.tls {
+	if d.config.TLS {
 		cli, scheme = "redis-cli --tls --cacert "+c.ClientFiles.CA, "https"
 	}
 	w := tabwriter.NewWriter(d.out, 0, 0, 3, ' ', 0)
@@ -151,10 +146,10 @@ func (d *dev) greet() {
 	} {
 		fmt.Fprintf(d.out, "  %-*s %s\n", len(cli)+21, try[0], try[1])
 	}
-	if d.tls {
+	if d.config.TLS {
 		fmt.Fprintf(d.out, "Clients use the certificate %s and the key %s.\n", c.ClientFiles.Cert, c.ClientFiles.Key)
 	}
-	if d.ports {
+	if slices.Contains(d.config.Args, "--cluster-addr") {
 		fmt.Fprintf(d.out, "Clients of Redis Cluster connect to the ports 100 above.\n")
 	}
 	fmt.Fprintf(d.out, "Ctrl-C stops all nodes.\n\n")
@@ -183,41 +178,4 @@ func (d *dev) tell(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	fmt.Fprintf(d.out, "%s  %s\n", time.Now().Format("15:04:05.000"), fmt.Sprintf(format, args...))
-}
-
-// ending describes the end of a process that will be restarted.
-func ending(code int, log string) string {
-	if code < 0 {
-		return "was killed"
-	}
-	return fmt.Sprintf("ended with code %d (its log is %s)", code, log)
-}
-
-// supervise restarts a node that ends, until ctx ends. Like the systemd unit in docs/OPERATIONS.md,
-// it does not restart a node whose exit code says that this is useless.
-func (d *dev) supervise(ctx context.Context, n *cluster.Node) {
-	for n.AwaitExit(ctx) == nil {
-		code := n.ExitCode()
-		if code == exitOK || code == exitUsage || code == exitRefused || code == exitDisk {
-			d.tell("%s ended with code %d and is not restarted; its log is %s", n.ID, code, n.LogFile)
-			<-ctx.Done()
-			return
-		}
-		d.tell("%s %s; it restarts in %v", n.ID, ending(code, n.LogFile), devRestartDelay)
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(devRestartDelay):
-		}
-		if err := n.Start(); err != nil {
-			d.tell("%v", err)
-			<-ctx.Done()
-			return
-		}
-		if err := n.AwaitReady(ctx); err == nil {
-			d.tell("%s runs again, pid %d", n.ID, n.Pid())
-		} else if ctx.Err() == nil && !strings.Contains(err.Error(), "exited") {
-			d.tell("%v", err)
-		}
-	}
 }

@@ -148,15 +148,6 @@ func TestDevKilled(t *testing.T) {
 	d.awaitNodesGone(t)
 }
 
-// dev says "killed" only if a signal ended the node.
-func TestDevSaysHowANodeEnded(t *testing.T) {
-	for code, want := range map[int]string{-1: "was killed", 1: "ended with code 1 (its log is n1.log)"} {
-		if got := ending(code, "n1.log"); got != want {
-			t.Errorf("code %d: %q, want %q", code, got, want)
-		}
-	}
-}
-
 // The data directory contains the ports of the nodes, so the cluster cannot move to other ports.
 func TestDevAtAnotherPort(t *testing.T) {
 	d := startDevProcess(t, 1, "--data-dir", t.TempDir())

@@ -40,7 +40,6 @@ type Cluster struct {
 	ClientFiles secure.Files
 
 	config   Config
-	started  *starter
 	placed   int    // number of nodes ever placed; names are not used again
 	founders string // value of --cluster
 	keep     bool
@@ -80,12 +79,7 @@ func New(config Config) (c *Cluster, err error) {
 			return nil, err
 		}
 	}
-	c.started = newStarter()
-	err = c.layOut()
-	if err == nil && config.TLS {
-		err = c.certify()
-	}
-	if err != nil {
+	if err := c.layOut(); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
@@ -134,10 +128,14 @@ func (c *Cluster) claimPorts(first, count int) (ports []nodePorts, claim net.Lis
 	return choosePorts(first, count, c.config.Links)
 }
 
-// layOut assigns addresses to all nodes and opens the proxies.
-func (c *Cluster) layOut() error {
+// layOut makes the certificates, assigns addresses to all nodes and opens the proxies.
+func (c *Cluster) layOut() (err error) {
+	if c.config.TLS {
+		if err := c.certify(); err != nil {
+			return err
+		}
+	}
 	if c.config.Namespaces {
-		var err error
 		if c.networks, err = newNamespaces(); err != nil {
 			return err
 		}
@@ -186,16 +184,13 @@ func (c *Cluster) AwaitReady(ctx context.Context) error {
 // transferred at most once.
 func (c *Cluster) Stop(ctx context.Context) error {
 	leader := c.Leader()
+	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *Node) bool { return n == leader })
 	var errs []error
-	for _, n := range c.Nodes {
-		if n != leader {
-			errs = append(errs, n.Terminate())
-		}
+	for _, n := range followers {
+		errs = append(errs, n.Terminate())
 	}
-	for _, n := range c.Nodes {
-		if n != leader {
-			errs = append(errs, n.AwaitExit(ctx))
-		}
+	for _, n := range followers {
+		errs = append(errs, n.AwaitExit(ctx))
 	}
 	if leader != nil {
 		errs = append(errs, leader.Terminate(), leader.AwaitExit(ctx))
@@ -212,7 +207,6 @@ func (c *Cluster) Close() error {
 	for _, n := range c.Nodes {
 		n.release()
 	}
-	c.started.close()
 	if c.claim != nil {
 		c.claim.Close()
 	}
@@ -243,39 +237,33 @@ func (c *Cluster) Node(id string) *Node {
 // Leader returns the node that reports to be the leader, or nil. If there are several, it returns
 // the one with the highest term.
 func (c *Cluster) Leader() *Node {
-	var leader *Node
-	term := uint64(0)
+	leader, _ := c.leader()
+	return leader
+}
+
+func (c *Cluster) leader() (leader *Node, status Status) {
 	for _, n := range c.Nodes {
 		if !n.Running() || n.Paused() {
 			continue
 		}
-		if s, err := n.Status(); err == nil && s.Role == "leader" && s.Term >= term {
-			leader, term = n, s.Term
+		if s, err := n.Status(); err == nil && s.Role == "leader" && s.Term >= status.Term {
+			leader, status = n, s
 		}
 	}
-	return leader
+	return leader, status
 }
 
 // AwaitLeader waits until a node reports to be the leader.
 func (c *Cluster) AwaitLeader(ctx context.Context) (*Node, error) {
-	var leader *Node
-	err := await.Done(ctx, "a leader", func() (bool, error) {
-		leader = c.Leader()
-		return leader != nil, nil
-	})
-	return leader, err
+	s, err := c.AwaitLeaderStatus(ctx)
+	return c.Node(s.Node), err
 }
 
 // AwaitLeaderStatus waits until a node reports to be the leader, and returns its status.
 func (c *Cluster) AwaitLeaderStatus(ctx context.Context) (s Status, err error) {
 	err = await.Done(ctx, "a leader", func() (bool, error) {
-		leader := c.Leader()
-		if leader == nil {
-			return false, nil
-		}
-		var err error
-		s, err = leader.Status()
-		return err == nil && s.Role == "leader", nil // it may be too busy to answer in time
+		_, s = c.leader()
+		return s.Role == "leader", nil
 	})
 	return s, err
 }

@@ -229,3 +229,27 @@ func TestNodeEndsProperlyAfterStart(t *testing.T) {
 		t.Errorf("exit code %d, %v", n.ExitCode(), err)
 	}
 }
+
+// With TLS, each way to reach a node must use it, for the first nodes and for those that are added.
+func TestNodesAreReachedWithTLS(t *testing.T) {
+	c := start(t, Config{Nodes: 1, TLS: true})
+	if _, err := c.Add(); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.Start(patience(t)); err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range c.Nodes {
+		if _, err := n.status(await.Patience); err != nil {
+			t.Errorf("status of %s: %v", n.ID, err)
+		}
+		conn, err := n.Dial(await.Patience)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if v, err := conn.Do("PING"); err != nil || v.Str != "PONG" {
+			t.Errorf("PING to %s: %v, %v", n.ID, v, err)
+		}
+		conn.Close()
+	}
+}

@@ -1,12 +1,13 @@
 package cluster
 
 import (
-	"bytes"
+	"bufio"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -15,12 +16,12 @@ import (
 
 // Record is a line of a node's log.
 type Record struct {
-	Node    string
-	Time    time.Time
-	Level   slog.Level
-	Message string
-	Event   string            // value of the key "event" in the log, such as "leader"
-	Rest    map[string]string // all other fields
+	Node    string            `json:"-"`
+	Time    time.Time         `json:"time"`
+	Level   slog.Level        `json:"level"`
+	Message string            `json:"msg"`
+	Event   string            `json:"event"` // such as "leader"
+	Rest    map[string]string `json:"-"`     // all other fields
 }
 
 // String returns the message and the other fields, sorted by key.
@@ -50,7 +51,7 @@ func (c *Cluster) Follow(ctx context.Context, f func(Record)) {
 			nodes := c.Nodes
 			c.mu.Unlock()
 			for _, n := range nodes {
-				offsets[n] = follow(n, offsets[n], f)
+				offsets[n] = n.ReadLog(offsets[n], f)
 			}
 			select {
 			case <-ctx.Done():
@@ -61,60 +62,39 @@ func (c *Cluster) Follow(ctx context.Context, f func(Record)) {
 	}()
 }
 
-// follow reads all complete lines after the offset. It returns the offset after them.
-func follow(n *Node, offset int64, f func(Record)) int64 {
+// ReadLog calls f for each complete record after the offset. It returns the offset after them.
+func (n *Node) ReadLog(offset int64, f func(Record)) int64 {
 	file, err := os.Open(n.LogFile)
 	if err != nil {
 		return offset // does not exist yet
 	}
 	defer file.Close()
-	text, err := io.ReadAll(io.NewSectionReader(file, offset, 1<<20))
-	if err != nil {
-		return offset
-	}
+	lines := bufio.NewReader(io.NewSectionReader(file, offset, math.MaxInt64))
 	for {
-		line, rest, whole := bytes.Cut(text, []byte("\n"))
-		if !whole {
+		line, err := lines.ReadBytes('\n')
+		if err != nil {
 			return offset
 		}
 		if r, ok := parseRecord(n.ID, line); ok {
 			f(r)
 		}
-		offset += int64(len(line)) + 1
-		text = rest
+		offset += int64(len(line))
 	}
 }
 
 // parseRecord parses a line of the log. It returns false for other output of a node.
 func parseRecord(node string, line []byte) (Record, bool) {
-	fields := map[string]any{}
-	if json.Unmarshal(line, &fields) != nil {
-		return Record{}, false
-	}
 	r := Record{Node: node, Rest: map[string]string{}}
+	var fields map[string]any
+	if json.Unmarshal(line, &r) != nil || json.Unmarshal(line, &fields) != nil {
+		return r, false
+	}
 	for k, v := range fields {
-		text := fmt.Sprint(v)
 		if n, ok := v.(float64); ok {
-			text = fmt.Sprintf("%.0f", n)
+			v = fmt.Sprintf("%.0f", n)
 		}
-		switch k {
-		case "time":
-			at, err := time.Parse(time.RFC3339Nano, text)
-			if err != nil {
-				return Record{}, false
-			}
-			r.Time = at
-		case "level":
-			if r.Level.UnmarshalText([]byte(text)) != nil {
-				return Record{}, false
-			}
-		case "msg":
-			r.Message = text
-		case "event":
-			r.Event = text
-		case "node":
-		default:
-			r.Rest[k] = text
+		if !slices.Contains([]string{"time", "level", "msg", "event", "node"}, k) {
+			r.Rest[k] = fmt.Sprint(v)
 		}
 	}
 	return r, !r.Time.IsZero()

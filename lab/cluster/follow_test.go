@@ -24,12 +24,12 @@ func TestFollowReadsWholeLinesOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	offset := follow(n, 0, note)
+	offset := n.ReadLog(0, note)
 	write("redoubt, node n1\n" + `{"time":"2026-01-02T03:04:05Z","level":"WARN","msg":"torn tail","node":"n1","event":"repair","file":"f","bytes":17}` + "\n" + `{"time":`)
-	offset = follow(n, offset, note)
+	offset = n.ReadLog(offset, note)
 	write(`"2026-01-02T03:04:06Z","level":"INFO","msg":"leader","event":"leader","leader":"n1","term":7}` + "\n")
-	offset = follow(n, offset, note)
-	follow(n, offset, note)
+	offset = n.ReadLog(offset, note)
+	n.ReadLog(offset, note)
 	want := []string{"n1 " + slog.LevelWarn.String() + " repair torn tail bytes=17 file=f", "n1 INFO leader leader leader=n1 term=7"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -1,9 +1,9 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"sync"
 	"time"
 )
@@ -25,12 +25,15 @@ type Link struct {
 
 	mu      sync.Mutex
 	state   LinkState
-	changed chan struct{} // closed by the next Set
-	conns   map[*conn]struct{}
+	changed chan struct{}   // closed by the next Set
+	intact  context.Context // of the connections that From opens; it has ended while the link is cut
+	cut     context.CancelFunc
 }
 
 func newLink(from, to string) *Link {
-	return &Link{From: from, To: to, changed: make(chan struct{}), conns: map[*conn]struct{}{}}
+	l := &Link{From: from, To: to, changed: make(chan struct{})}
+	l.intact, l.cut = context.WithCancel(context.Background())
+	return l
 }
 
 // Set changes the state immediately. It can fail only between namespaces.
@@ -42,14 +45,14 @@ func (l *Link) Set(s LinkState) error {
 			return fmt.Errorf("link from %s to %s: %w", l.From, l.To, err)
 		}
 	}
+	if s.Cut {
+		l.cut()
+	} else if l.state.Cut {
+		l.intact, l.cut = context.WithCancel(context.Background())
+	}
 	l.state = s
 	close(l.changed)
 	l.changed = make(chan struct{})
-	if s.Cut {
-		for c := range l.conns {
-			c.end(true)
-		}
-	}
 	return nil
 }
 
@@ -65,21 +68,11 @@ func (l *Link) now() (LinkState, <-chan struct{}) {
 	return l.state, l.changed
 }
 
-// add registers a connection that From has opened. It returns false if the link is cut.
-func (l *Link) add(c *conn) bool {
+// connect returns the context of a connection that From opens. It ends when the link is cut.
+func (l *Link) connect() (context.Context, context.CancelCauseFunc) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.state.Cut {
-		return false
-	}
-	l.conns[c] = struct{}{}
-	return true
-}
-
-func (l *Link) remove(c *conn) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	delete(l.conns, c)
+	return context.WithCancelCause(l.intact)
 }
 
 // due returns when data that arrives now may be delivered.
@@ -94,68 +87,17 @@ func (s LinkState) due() time.Time {
 // loses decides at random whether a message is dropped.
 func (s LinkState) loses() bool { return s.Loss > 0 && rand.Float64() < s.Loss }
 
-// conn is a connection through a proxy. It has two halves: from the caller to the proxy, and from
-// the proxy to the node. The second half is opened after the caller has named itself.
-type conn struct {
-	dialler net.Conn
-	closed  chan struct{}
-
-	mu   sync.Mutex
-	node net.Conn
-	over bool
-}
-
-// join adds the second half. It returns false if the connection has already ended.
-func (c *conn) join(node net.Conn) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.over {
-		node.Close()
-		return false
-	}
-	c.node = node
-	return true
-}
-
-// end closes both halves. If abruptly is true, data in the system's buffers is lost.
-func (c *conn) end(abruptly bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.over {
-		return
-	}
-	c.over = true
-	close(c.closed)
-	for _, half := range []net.Conn{c.dialler, c.node} {
-		if half == nil {
-			continue
-		}
-		if tcp, ok := half.(*net.TCPConn); ok && abruptly {
-			_ = tcp.SetLinger(0) // fails only if the connection has already ended
-		}
-		half.Close()
-	}
-}
-
-// pass waits until due, and then while the link is stalled. It returns false if the connection has
-// ended.
-func (c *conn) pass(l *Link, due time.Time) bool {
-	timer := time.NewTimer(time.Until(due))
-	defer timer.Stop()
+// pass waits until due, and then while the link is stalled. It returns false if ctx has ended.
+func (l *Link) pass(ctx context.Context, due time.Time) bool {
 	select {
-	case <-timer.C:
-	case <-c.closed:
-		return false
+	case <-time.After(time.Until(due)):
+	case <-ctx.Done():
 	}
-	for {
-		s, changed := l.now()
-		if !s.Stalled {
-			return true
-		}
+	for s, changed := l.now(); s.Stalled && ctx.Err() == nil; s, changed = l.now() {
 		select {
 		case <-changed:
-		case <-c.closed:
-			return false
+		case <-ctx.Done():
 		}
 	}
+	return ctx.Err() == nil
 }

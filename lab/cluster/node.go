@@ -6,21 +6,20 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"os/exec"
+	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"redoubt/await"
 	"redoubt/secure"
 )
 
-// Node is a node of the cluster. Its process may be running or not.
+// Node is a node of the cluster. Its process may be running or not. A Node that has only ID, Addr and
+// LogFile can run any other server, with Exec.
 type Node struct {
 	ID       string
 	Addr     string // address for clients
@@ -39,8 +38,7 @@ type Node struct {
 	join      string       // value of --join; "" = the node is one of the first members
 	claim     net.Listener // reserves its block of ports; nil = Cluster.claim does
 
-	mu     sync.Mutex
-	run    *run
+	run    atomic.Pointer[run] // the newest one
 	paused atomic.Bool
 }
 
@@ -52,6 +50,26 @@ type run struct {
 
 // Start starts the process. It does not wait until the node is ready.
 func (n *Node) Start() error {
+	c := n.cluster
+	args := append(slices.Clone(c.config.Command), "--id", n.ID, "--addr", n.Addr, "--peer-addr", n.PeerAddr, "--http-addr", n.HTTPAddr,
+		"--data-dir", n.DataDir, "--log-format", "json")
+	switch {
+	case n.join != "":
+		args = append(args, "--join", n.join, "--announce", n.Announced())
+	case c.config.Nodes > 1:
+		args = append(args, "--cluster", c.founders)
+	}
+	args = slices.Concat(args, c.config.Args, n.Args)
+	program := cmp.Or(n.Program, c.config.Program)
+	if c.networks != nil {
+		// ip replaces itself with the program, so the process ID is that of the node.
+		program, args = "ip", slices.Concat([]string{"netns", "exec", n.namespace.name, program}, args, []string{"--protected-mode", "no"})
+	}
+	return n.Exec(program, args...)
+}
+
+// Exec starts a program as the process of the node.
+func (n *Node) Exec(program string, args ...string) error {
 	if n.Running() {
 		return fmt.Errorf("%s is already running", n.ID)
 	}
@@ -60,36 +78,23 @@ func (n *Node) Start() error {
 		return err
 	}
 	defer log.Close()
-	c := n.cluster
-	args := append([]string{}, c.config.Command...)
-	args = append(args, "--id", n.ID, "--addr", n.Addr, "--peer-addr", n.PeerAddr, "--http-addr", n.HTTPAddr,
-		"--data-dir", n.DataDir, "--log-format", "json")
-	switch {
-	case n.join != "":
-		args = append(args, "--join", n.join, "--announce", n.Announced())
-	case c.config.Nodes > 1:
-		args = append(args, "--cluster", c.founders)
-	}
-	args = append(append(args, c.config.Args...), n.Args...)
-	program := cmp.Or(n.Program, c.config.Program)
-	if c.networks != nil {
-		// ip replaces itself with the program, so the process ID is that of the node.
-		program, args = "ip", slices.Concat([]string{"netns", "exec", n.namespace.name, program}, args, []string{"--protected-mode", "no"})
-	}
-	cmd := exec.Command(program, args...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = processAttributes()
-	if err := c.started.start(cmd); err != nil {
-		return fmt.Errorf("%s: %w", n.ID, err)
-	}
-	r := &run{cmd: cmd, exited: make(chan struct{})}
+	r := &run{cmd: exec.Command(program, args...), exited: make(chan struct{})}
+	r.cmd.Stdout, r.cmd.Stderr = log, log
+	r.cmd.SysProcAttr = processAttributes()
+	started := make(chan error)
 	go func() {
-		_ = cmd.Wait() // ProcessState has the result
+		// Linux kills the process when its parent dies. The parent in this sense is the thread, and Go
+		// can end any thread that no goroutine has locked.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		started <- r.cmd.Start()
+		_ = r.cmd.Wait() // ProcessState has the result
 		close(r.exited)
 	}()
-	n.mu.Lock()
-	n.run = r
-	n.mu.Unlock()
+	if err := <-started; err != nil {
+		return fmt.Errorf("%s: %w", n.ID, err)
+	}
+	n.run.Store(r)
 	n.paused.Store(false)
 	return nil
 }
@@ -101,18 +106,12 @@ func (n *Node) Announced() string {
 	return n.Addr + "@" + bus
 }
 
-func (n *Node) current() *run {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.run
-}
-
 // Started reports whether the process was ever started.
-func (n *Node) Started() bool { return n.current() != nil }
+func (n *Node) Started() bool { return n.run.Load() != nil }
 
 // Running reports whether the process exists. It may be paused.
 func (n *Node) Running() bool {
-	r := n.current()
+	r := n.run.Load()
 	if r == nil {
 		return false
 	}
@@ -132,14 +131,14 @@ func (n *Node) Pid() int {
 	if !n.Running() {
 		return 0
 	}
-	return n.current().cmd.Process.Pid
+	return n.run.Load().cmd.Process.Pid
 }
 
 // Kill sends SIGKILL to the process and waits until it has ended.
 func (n *Node) Kill() {
 	if n.Running() {
 		_ = n.signal(syscall.SIGKILL) // the process may already have ended
-		<-n.current().exited
+		<-n.run.Load().exited
 	}
 }
 
@@ -166,7 +165,7 @@ func (n *Node) Continue() error {
 }
 
 func (n *Node) signal(sig syscall.Signal) error {
-	r := n.current()
+	r := n.run.Load()
 	if r == nil {
 		return nil
 	}
@@ -178,7 +177,7 @@ func (n *Node) signal(sig syscall.Signal) error {
 
 // AwaitExit waits until the process has ended.
 func (n *Node) AwaitExit(ctx context.Context) error {
-	r := n.current()
+	r := n.run.Load()
 	if r == nil {
 		return nil
 	}
@@ -194,7 +193,7 @@ func (n *Node) AwaitExit(ctx context.Context) error {
 // If a process has just begun and does not handle signals yet, SIGTERM ends it immediately. This
 // also counts as 0.
 func (n *Node) ExitCode() int {
-	r := n.current()
+	r := n.run.Load()
 	if r == nil || n.Running() {
 		return -1
 	}
@@ -224,19 +223,22 @@ func (e *ExitError) Error() string {
 	return fmt.Sprintf("%s exited with code %d: %s", e.Node, e.Code, e.Last)
 }
 
-// AwaitReady waits until the node can serve clients: it knows a leader, has caught up and can
-// write. If the process ends, it returns an *ExitError.
-func (n *Node) AwaitReady(ctx context.Context) error {
-	return await.Done(ctx, n.ID+" to be ready", func() (bool, error) {
+// Await waits until the condition is true. If the process ends, it returns an *ExitError.
+func (n *Node) Await(ctx context.Context, what string, condition func() bool) error {
+	return await.Done(ctx, n.ID+" "+what, func() (bool, error) {
 		if !n.Running() {
 			return false, &ExitError{n.ID, n.ExitCode(), n.lastLine()}
 		}
-		res, err := n.get("/readyz", httpTimeout)
-		if err != nil {
-			return false, nil
-		}
-		res.Body.Close()
-		return res.StatusCode == http.StatusOK, nil
+		return condition(), nil
+	})
+}
+
+// AwaitReady waits until the node can serve clients: it knows a leader, has caught up and can
+// write. If the process ends, it returns an *ExitError.
+func (n *Node) AwaitReady(ctx context.Context) error {
+	return n.Await(ctx, "to be ready", func() bool {
+		_, err := n.get("/readyz", httpTimeout)
+		return err == nil
 	})
 }
 
@@ -245,16 +247,4 @@ func (n *Node) lastLine() string {
 	text, _ := os.ReadFile(n.LogFile) // only for an error message
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
 	return lines[len(lines)-1]
-}
-
-// httpTimeout limits a request to a node. A paused node does not reply.
-const httpTimeout = 500 * time.Millisecond
-
-func (n *Node) get(path string, patience time.Duration) (*http.Response, error) {
-	// Open connections would break each time a node is killed.
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return n.cluster.tls.Dial(ctx, net.Dialer{}, addr, patience)
-	}
-	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
-	return client.Get("http://" + n.HTTPAddr + path)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strconv"
 )
 
@@ -36,38 +37,38 @@ func choosePorts(first, count int, links bool) (all []nodePorts, claim net.Liste
 	if count > httpPortOffset {
 		return nil, nil, fmt.Errorf("%d nodes do not fit between the port offsets", count)
 	}
-	highest := first + count - 1 + peerPortOffset
-	if links {
-		highest = first + count - 1 + linkPortOffset
-	}
-	if first < 1 || highest > 65535 {
-		return nil, nil, fmt.Errorf("port %d is too high: it leaves no room for the other ports", first)
-	}
 	for i := range all {
 		p := first + i
 		all[i] = nodePorts{p, p + httpPortOffset, p + peerPortOffset, p + linkPortOffset}
-		if err := all[i].free(links); err != nil {
-			return nil, nil, fmt.Errorf("the ports of the nodes are not free; is another cluster running there? %w", err)
+	}
+	if first < 1 || slices.Max(all[count-1].used(links)) > 65535 {
+		return nil, nil, fmt.Errorf("port %d is too high: it leaves no room for the other ports", first)
+	}
+	// If a port is in use, the node would exit, and requests for it would reach a node of another cluster.
+	for _, p := range all {
+		for _, port := range p.used(links) {
+			if err := tryPort(port); err != nil {
+				return nil, nil, fmt.Errorf("the ports of the nodes are not free; is another cluster running there? %w", err)
+			}
 		}
 	}
 	return all, nil, nil
 }
 
-// free returns an error if a port is in use. Otherwise the node would exit, and requests for it
-// would reach a node of another cluster.
-func (p nodePorts) free(links bool) error {
-	ports := []int{p.client, p.http, p.peer}
+func (p nodePorts) used(links bool) []int {
 	if links {
-		ports = append(ports, p.link)
+		return []int{p.client, p.http, p.peer, p.link}
 	}
-	for _, port := range ports {
-		l, err := net.Listen("tcp", loopback(port))
-		if err != nil {
-			return err
-		}
-		l.Close()
+	return []int{p.client, p.http, p.peer}
+}
+
+// tryPort returns an error if the port is in use.
+func tryPort(port int) error {
+	l, err := net.Listen("tcp", loopback(port))
+	if err != nil {
+		return err
 	}
-	return nil
+	return l.Close()
 }
 
 // Free ports are chosen below the range for outgoing connections. That range begins at 32768 on Linux and
@@ -90,31 +91,23 @@ func FreePorts(count int) (ports []int, claim net.Listener, err error) {
 	}
 	blocks := (lastFreePort - firstFreePort + 1) / blockPorts
 	for range 10 * blocks {
-		port := firstFreePort + blockPorts*rand.IntN(blocks)
-		claim, err := net.Listen("tcp", loopback(port))
+		first := firstFreePort + blockPorts*rand.IntN(blocks)
+		claim, err := net.Listen("tcp", loopback(first))
 		if err != nil {
 			continue
 		}
-		if ports = freeAmong(port+1, port+blockPorts, count); ports != nil {
+		ports = nil
+		for port := first + 1; port < first+blockPorts && len(ports) < count; port++ {
+			if tryPort(port) == nil {
+				ports = append(ports, port)
+			}
+		}
+		if len(ports) == count {
 			return ports, claim, nil
 		}
 		claim.Close()
 	}
 	return nil, nil, errors.New("no free ports")
-}
-
-// freeAmong returns count free ports between first and end, or nil.
-func freeAmong(first, end, count int) (ports []int) {
-	for port := first; port < end && len(ports) < count; port++ {
-		if l, err := net.Listen("tcp", loopback(port)); err == nil {
-			l.Close()
-			ports = append(ports, port)
-		}
-	}
-	if len(ports) < count {
-		return nil
-	}
-	return ports
 }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

@@ -1,8 +1,11 @@
 package cluster
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"time"
 )
@@ -28,15 +31,31 @@ type Status struct {
 // Status requests the status of the node.
 func (n *Node) Status() (Status, error) { return n.status(httpTimeout) }
 
-func (n *Node) status(patience time.Duration) (Status, error) {
-	var s Status
-	res, err := n.get("/status", patience)
+func (n *Node) status(patience time.Duration) (s Status, err error) {
+	page, err := n.get("/status", patience)
+	if err == nil {
+		err = json.Unmarshal(page, &s)
+	}
+	return s, err
+}
+
+// httpTimeout limits a request to a node. A paused node does not reply.
+const httpTimeout = 500 * time.Millisecond
+
+// get returns a page of the node, or an error if its status is not 200.
+func (n *Node) get(path string, patience time.Duration) ([]byte, error) {
+	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
+		return n.tls.Dial(ctx, net.Dialer{}, addr, patience)
+	}
+	// Open connections would break each time a node is killed.
+	client := http.Client{Timeout: patience, Transport: &http.Transport{DisableKeepAlives: true, DialContext: dial}}
+	res, err := client.Get("http://" + n.HTTPAddr + path)
 	if err != nil {
-		return s, err
+		return nil, err
 	}
 	defer res.Body.Close()
 	if res.StatusCode != http.StatusOK {
-		return s, fmt.Errorf("%s: /status: %s", n.ID, res.Status)
+		return nil, fmt.Errorf("%s: %s: %s", n.ID, path, res.Status)
 	}
-	return s, json.NewDecoder(res.Body).Decode(&s)
+	return io.ReadAll(res.Body)
 }

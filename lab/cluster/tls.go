@@ -30,7 +30,7 @@ func (c *Cluster) certify() error {
 	c.tls = certificates.Dialer(secure.Protocols{}, false)
 	c.config.Args = append(c.config.Args, "--tls", secure.Yes, "--tls-auth-clients", secure.Optional, "--tls-ca-cert-file", c.ClientFiles.CA,
 		"--tls-cert-file", filepath.Join(dir, "node.crt"), "--tls-key-file", filepath.Join(dir, "node.key"))
-	if c.config.Links && c.networks == nil {
+	if c.config.Links && !c.config.Namespaces {
 		c.config.Args = append(c.config.Args, "--tls-replication", secure.No) // the proxies must read the handshake
 	}
 	return nil
