@@ -1,8 +1,10 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -20,7 +22,7 @@ func (r *Result) throughputChart() string {
 		}
 		return v
 	}
-	return columns("requests per second", r.Series, mean, func(v float64) string { return number(v) })
+	return columns("requests per second", r.Series, mean, number[float64])
 }
 
 // latencyChart shows the 99th percentile over time. For a group of points it shows the highest
@@ -35,17 +37,16 @@ func (r *Result) latencyChart() string {
 	return columns("99th percentile of the latency", r.Series, highest, us)
 }
 
-// percentileChart has a bar for each common percentile.
+// percentileChart has a bar for each common percentile. The longest has barWidth characters.
 func (r *Result) percentileChart() string {
-	var bars []bar
-	l := r.Latency
-	for _, p := range []struct {
-		name string
-		us   float64
-	}{{"p50", l.P50}, {"p90", l.P90}, {"p99", l.P99}, {"p99.9", l.P999}, {"max", l.Max}} {
-		bars = append(bars, bar{p.name, p.us, us(p.us)})
+	l, names := r.Latency, []string{"p50", "p90", "p99", "p99.9", "max"}
+	text := "  latency\n"
+	for i, v := range []float64{l.P50, l.P90, l.P99, l.P999, l.Max} {
+		whole, part := math.Modf(v / cmp.Or(l.Max, 1) * barWidth)
+		bar := strings.Repeat("█", int(whole)) + strings.TrimSpace(eighths(" ▏▎▍▌▋▊▉█", part))
+		text += fmt.Sprintf("  %-5s  %s %s\n", names[i], bar, us(v))
 	}
-	return "  latency\n" + barChart(bars)
+	return text
 }
 
 // columns draws one column per point. If there are too many points, it draws one per group of
@@ -54,50 +55,29 @@ func columns(title string, series []Point, value func(group []Point) float64, la
 	if len(series) == 0 {
 		return ""
 	}
-	values := squeeze(series, value)
-	top := 0.0
-	for _, v := range values {
-		top = max(top, v)
+	values := make([]float64, min(len(series), chartWidth))
+	for i := range values {
+		values[i] = value(series[i*len(series)/len(values) : (i+1)*len(series)/len(values)])
 	}
-	top = roundUp(top)
+	top := roundUp(slices.Max(values))
+	axis := [chartHeight]string{0: "0", chartHeight - 1: label(top)}
 	var b strings.Builder
 	fmt.Fprintf(&b, "  %s\n", title)
 	for row := chartHeight - 1; row >= 0; row-- {
-		axis := ""
-		switch row {
-		case chartHeight - 1:
-			axis = label(top)
-		case 0:
-			axis = "0"
-		}
-		fmt.Fprintf(&b, "  %9s ┤", axis)
 		line := ""
 		for _, v := range values {
-			line += eighths(v/top*chartHeight - float64(row))
+			line += eighths(" ▁▂▃▄▅▆▇█", v/top*chartHeight-float64(row))
 		}
-		b.WriteString(strings.TrimRight(line, " ") + "\n")
+		fmt.Fprintf(&b, "  %9s ┤%s\n", axis[row], strings.TrimRight(line, " "))
 	}
 	end := fmt.Sprintf("%.1f s", series[len(series)-1].Seconds)
 	fmt.Fprintf(&b, "  %9s └%s %s\n", "", strings.Repeat("─", len(values)), end)
 	return b.String()
 }
 
-// squeeze divides the series into as many groups as the chart has columns, and returns one value
-// per group.
-func squeeze(series []Point, value func(group []Point) float64) []float64 {
-	n := min(len(series), chartWidth)
-	values := make([]float64, n)
-	for i := range n {
-		values[i] = value(series[i*len(series)/n : (i+1)*len(series)/n])
-	}
-	return values
-}
-
-// eighths returns a block character that is filled from the bottom to the given part, from 0 to 1.
-func eighths(part float64) string {
-	const blocks = " ▁▂▃▄▅▆▇█"
-	n := int(math.Round(min(max(part, 0), 1) * 8))
-	return string([]rune(blocks)[n])
+// eighths returns the one of nine blocks that is filled to the given part, from 0 to 1.
+func eighths(blocks string, part float64) string {
+	return string([]rune(blocks)[int(math.Round(min(max(part, 0), 1)*8))])
 }
 
 // roundUp returns the next round number, for the end of an axis.
@@ -112,37 +92,4 @@ func roundUp(v float64) float64 {
 		}
 	}
 	return 10 * power
-}
-
-// bar is a row of a bar chart.
-type bar struct {
-	name  string
-	value float64
-	label string
-}
-
-// barChart draws bars. The longest has barWidth characters.
-func barChart(bars []bar) string {
-	top, names := 0.0, 0
-	for _, r := range bars {
-		top, names = max(top, r.value), max(names, len([]rune(r.name)))
-	}
-	if top == 0 {
-		top = 1
-	}
-	var b strings.Builder
-	for _, r := range bars {
-		length := r.value / top * barWidth
-		line := strings.Repeat("█", int(length)) + strings.TrimSpace(eighthsWide(length-math.Floor(length)))
-		padding := strings.Repeat(" ", names-len([]rune(r.name)))
-		fmt.Fprintf(&b, "  %s%s  %s %s\n", r.name, padding, line, r.label)
-	}
-	return b.String()
-}
-
-// eighthsWide returns a block character that is filled from the left to the given part, from 0 to
-// 1.
-func eighthsWide(part float64) string {
-	const blocks = " ▏▎▍▌▋▊▉█"
-	return string([]rune(blocks)[int(math.Round(part*8))])
 }

@@ -5,9 +5,21 @@ import "slices"
 // command is a command that the generator can send.
 type command struct {
 	name   string
-	reads  bool                                      // reads keys, which must be stored before the run
-	answer byte                                      // expected reply.kind
-	args   func(g *generator, dst [][]byte) [][]byte // appends the arguments after the name
+	reads  bool // reads keys, which must be stored before the run
+	answer byte // expected reply.kind
+	args   []argument
+}
+
+// argument draws an argument of a request.
+type argument func(*generator) []byte
+
+func key(prefix string) argument {
+	return func(g *generator) []byte { return g.named(prefix, g.next()) }
+}
+
+func word(text string) argument {
+	b := []byte(text)
+	return func(*generator) []byte { return b }
 }
 
 // multiKeys is the number of keys in MGET and MSET.
@@ -16,46 +28,19 @@ const multiKeys = 10
 // commands returns all commands. Each type of value has its own key names, so all commands can be
 // mixed.
 func commands() []command {
+	value, score := (*generator).value, (*generator).score
 	return []command{
-		{"ping", false, '+', func(g *generator, dst [][]byte) [][]byte {
-			return dst
-		}},
-		{"get", true, '$', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.key(stringKey))
-		}},
-		{"set", false, '+', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.key(stringKey), g.value())
-		}},
-		{"incr", false, ':', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.key(counterKey))
-		}},
-		{"exists", true, ':', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.key(stringKey))
-		}},
-		{"del", false, ':', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.key(stringKey))
-		}},
-		{"mget", true, '*', func(g *generator, dst [][]byte) [][]byte {
-			for range multiKeys {
-				dst = append(dst, g.key(stringKey))
-			}
-			return dst
-		}},
-		{"mset", false, '+', func(g *generator, dst [][]byte) [][]byte {
-			for range multiKeys {
-				dst = append(dst, g.key(stringKey), g.value())
-			}
-			return dst
-		}},
-		{"hset", false, ':', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.key(hashKey), g.word("field"), g.value())
-		}},
-		{"sadd", false, ':', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.word("bench:set"), g.key(memberName))
-		}},
-		{"zadd", false, ':', func(g *generator, dst [][]byte) [][]byte {
-			return append(dst, g.word("bench:zset"), g.score(), g.key(memberName))
-		}},
+		{"ping", false, '+', nil},
+		{"get", true, '$', []argument{key(stringKey)}},
+		{"set", false, '+', []argument{key(stringKey), value}},
+		{"incr", false, ':', []argument{key(counterKey)}},
+		{"exists", true, ':', []argument{key(stringKey)}},
+		{"del", false, ':', []argument{key(stringKey)}},
+		{"mget", true, '*', slices.Repeat([]argument{key(stringKey)}, multiKeys)},
+		{"mset", false, '+', slices.Repeat([]argument{key(stringKey), value}, multiKeys)},
+		{"hset", false, ':', []argument{key(hashKey), word("field"), value}},
+		{"sadd", false, ':', []argument{word("bench:set"), key(memberName)}},
+		{"zadd", false, ':', []argument{word("bench:zset"), score, key(memberName)}},
 	}
 }
 
@@ -64,15 +49,10 @@ func (c *command) accepts(p reply) bool {
 	return p.kind == c.answer || p.kind == anyString && (c.answer == '+' || c.answer == '$')
 }
 
-func lookupCommand(name string) (command, bool) {
-	all := commands()
-	i := slices.IndexFunc(all, func(c command) bool { return c.name == name })
-	if i < 0 {
-		return command{}, false
-	}
-	return all[i], true
-}
+// lookupCommand panics if the name is unknown. A Mix contains only known commands.
+func lookupCommand(name string) command { return commands()[slices.Index(CommandNames(), name)] }
 
+// CommandNames returns the commands that a Mix may contain.
 func CommandNames() []string {
 	var names []string
 	for _, c := range commands() {

@@ -32,6 +32,6 @@
 // [RunSuite] starts redoubt and Redis as separate processes and runs the same workloads on each of
 // them in turn. [Suite.Markdown] writes the report.
 //
-// During a Run there is one goroutine per connection. The suite has one more for each process that it
-// has started. All of them end before the call returns.
+// During a Run there is one goroutine per connection. The suite runs its processes with
+// package cluster. All of them end before the call returns.
 package bench

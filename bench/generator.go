@@ -49,9 +49,8 @@ func newGenerator(o *Options, connection int, random []byte) *generator {
 		sizes: o.ValueBytes, random: random,
 	}
 	for i, s := range o.Commands {
-		c, _ := lookupCommand(s.Command) // a Mix contains only known commands
-		g.commands = append(g.commands, c)
-		g.names = append(g.names, []byte(strings.ToUpper(c.name)))
+		g.commands = append(g.commands, lookupCommand(s.Command))
+		g.names = append(g.names, []byte(strings.ToUpper(s.Command)))
 		for range s.Weight {
 			g.chosen = append(g.chosen, i)
 		}
@@ -81,12 +80,13 @@ func (g *generator) draw(batch []request) {
 		if len(g.commands) > 1 {
 			q.command = g.chosen[g.rng.IntN(len(g.chosen))]
 		}
-		q.args = g.commands[q.command].args(g, append(q.args[:0], g.names[q.command]))
+		q.args = append(q.args[:0], g.names[q.command])
+		for _, draw := range g.commands[q.command].args {
+			q.args = append(q.args, draw(g))
+		}
 		q.reply, q.arrived = reply{}, time.Time{}
 	}
 }
-
-func (g *generator) key(prefix string) []byte { return g.named(prefix, g.next()) }
 
 func (g *generator) named(prefix string, n uint64) []byte {
 	start := len(g.memory)
@@ -97,12 +97,6 @@ func (g *generator) named(prefix string, n uint64) []byte {
 		n /= 10
 	}
 	g.memory = append(g.memory, digits[:]...)
-	return g.since(start)
-}
-
-func (g *generator) word(s string) []byte {
-	start := len(g.memory)
-	g.memory = append(g.memory, s...)
 	return g.since(start)
 }
 

@@ -38,23 +38,18 @@ const anyString = 's'
 // rawLink uses RESP2 directly.
 type rawLink struct {
 	conn     net.Conn
-	r        *bufio.Reader
-	arrivals *stamped
+	r        *bufio.Reader // reads through Read
+	arrived  time.Time
 	out      []byte
 	timeout  time.Duration
 	deadline time.Time // current deadline of conn
 }
 
-// stamped records when bytes arrived. All replies that one read returns have arrived at that time,
-// even if they are decoded later.
-type stamped struct {
-	net.Conn
-	at time.Time
-}
-
-func (s *stamped) Read(b []byte) (int, error) {
-	n, err := s.Conn.Read(b)
-	s.at = time.Now()
+// Read records when bytes arrived. All replies that one read returns have arrived at that time, even
+// if they are decoded later.
+func (l *rawLink) Read(b []byte) (int, error) {
+	n, err := l.conn.Read(b)
+	l.arrived = time.Now()
 	return n, err
 }
 
@@ -84,8 +79,9 @@ func dialRaw(ctx context.Context, addr string, o *Options) (link, error) {
 			return nil, fmt.Errorf("%s: %w", args[0], err)
 		}
 	}
-	s := &stamped{Conn: conn}
-	return &rawLink{conn: conn, r: bufio.NewReaderSize(s, 16<<10), arrivals: s, timeout: o.Timeout}, nil
+	l := &rawLink{conn: conn, timeout: o.Timeout}
+	l.r = bufio.NewReaderSize(l, 16<<10)
+	return l, nil
 }
 
 func (l *rawLink) close() { l.conn.Close() }
@@ -110,7 +106,7 @@ func (l *rawLink) roundTrip(batch []request) error {
 		if err != nil {
 			return err
 		}
-		batch[i].reply, batch[i].arrived = p, l.arrivals.at
+		batch[i].reply, batch[i].arrived = p, l.arrived
 	}
 	return nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,10 +14,7 @@ import (
 
 // run is the state of one call of Run.
 type run struct {
-	o       Options
-	dial    func(ctx context.Context, addr string, o *Options) (link, error)
-	random  []byte
-	workers []*worker
+	o Options
 
 	start    time.Time    // start of the warm-up
 	from     time.Time    // start of the measurement
@@ -31,7 +29,7 @@ type worker struct {
 	*run
 	number int
 	g      *generator
-	rec    *recorder
+	tally  *tally
 	link   link
 	dials  int
 	batch  []request
@@ -45,52 +43,48 @@ func Run(ctx context.Context, o Options, progress func(Point)) (*Result, error) 
 	if err := o.Check(); err != nil {
 		return nil, err
 	}
-	r := &run{o: o, dial: dialRaw, random: randomBytes(&o)}
-	if o.Compat {
-		r.dial = dialCompat
+	if progress == nil {
+		progress = func(Point) {}
 	}
-	if err := r.fill(ctx); err != nil {
-		return nil, fmt.Errorf("storing keys: %w", err)
-	}
-	recorders := r.newWorkers()
-	defer func() {
-		for _, w := range r.workers {
-			w.hangUp()
+	r, random := &run{o: o}, randomBytes(&o)
+	if o.Fill && slices.ContainsFunc(o.Commands, func(s Share) bool { return lookupCommand(s.Command).reads }) {
+		if err := storeKeys(ctx, o, random); err != nil {
+			return nil, fmt.Errorf("storing keys: %w", err)
 		}
-	}()
-	for _, w := range r.workers {
+	}
+	// Histograms are large, so there is a tally for each processor and not for each connection.
+	tallies := make([]*tally, min(runtime.GOMAXPROCS(0), o.Connections))
+	for i := range tallies {
+		tallies[i] = newTally(len(o.Commands))
+	}
+	var workers []*worker
+	for i := range o.Connections {
+		w := &worker{
+			run: r, number: i, g: newGenerator(&o, i, random), tally: tallies[i%len(tallies)],
+			dials: i, batch: make([]request, o.Pipeline),
+		}
 		if err := w.firstDial(ctx); err != nil {
 			return nil, err
 		}
+		defer w.hangUp()
+		workers = append(workers, w)
+	}
+	loop := (*worker).closedLoop
+	if o.Rate > 0 {
+		loop = (*worker).openLoop
 	}
 	r.schedule()
 	var working sync.WaitGroup
-	for _, w := range r.workers {
-		working.Go(func() { w.work(ctx) })
+	for _, w := range workers {
+		working.Go(func() { loop(w, ctx) })
 	}
 	over := make(chan struct{})
 	go func() {
 		working.Wait()
 		close(over)
 	}()
-	c := newCollector(r, recorders)
-	c.collectUntil(over, progress)
-	return c.result(ctx.Err() != nil), nil
-}
-
-// newWorkers creates a worker for each connection, and the recorders that they share.
-func (r *run) newWorkers() []*recorder {
-	recorders := make([]*recorder, min(runtime.GOMAXPROCS(0), r.o.Connections))
-	for i := range recorders {
-		recorders[i] = &recorder{t: newTally(len(r.o.Commands))}
-	}
-	for i := range r.o.Connections {
-		r.workers = append(r.workers, &worker{
-			run: r, number: i, g: newGenerator(&r.o, i, r.random), rec: recorders[i%len(recorders)],
-			dials: i, batch: make([]request, r.o.Pipeline),
-		})
-	}
-	return recorders
+	sum, series := r.collect(tallies, over, progress)
+	return r.result(sum, series, ctx.Err() != nil), nil
 }
 
 // schedule sets the times of the run. The run begins now.
@@ -107,14 +101,6 @@ func (r *run) schedule() {
 		}
 	} else {
 		r.requests = int64(o.Rate * (o.Warmup + o.Duration).Seconds())
-	}
-}
-
-func (w *worker) work(ctx context.Context) {
-	if w.o.Rate > 0 {
-		w.openLoop(ctx)
-	} else {
-		w.closedLoop(ctx)
 	}
 }
 
@@ -167,7 +153,7 @@ func (w *worker) openLoop(ctx context.Context) {
 			return
 		}
 		if sleepUntil(ctx, due) && !due.Before(w.from) {
-			w.rec.lag(time.Since(due))
+			w.tally.addLag(time.Since(due))
 		}
 		n, now := 0, time.Now()
 		for n < len(w.batch) && k < w.requests && !due.After(now) {
@@ -201,7 +187,7 @@ func (w *worker) send(batch []request) {
 		return
 	}
 	err := w.link.roundTrip(batch)
-	w.rec.batch(w.g, batch, w.from, err)
+	w.tally.addBatch(w.g, batch, w.from, err)
 	if err != nil {
 		w.hangUp()
 	}
@@ -218,8 +204,11 @@ func (w *worker) hangUp() {
 func (w *worker) dialNext(ctx context.Context) (err error) {
 	addr := w.o.Addrs[w.dials%len(w.o.Addrs)]
 	w.dials++
-	if w.link, err = w.dial(ctx, addr, &w.o); err != nil {
-		w.link = nil
+	dial := dialRaw
+	if w.o.Compat {
+		dial = dialCompat
+	}
+	if w.link, err = dial(ctx, addr, &w.o); err != nil {
 		return fmt.Errorf("connecting to %s: %w", addr, err)
 	}
 	return nil
@@ -248,7 +237,7 @@ func (w *worker) connected(ctx context.Context, giveUp time.Time) bool {
 			return false
 		}
 		if err := w.dialNext(ctx); err != nil {
-			w.rec.dialError(err)
+			w.tally.addDialError(err)
 			sleepUntil(ctx, time.Now().Add(redialPause))
 		}
 	}
@@ -258,19 +247,10 @@ func (w *worker) connected(ctx context.Context, giveUp time.Time) bool {
 // fillPipeline is the number of keys per batch when all keys are stored.
 const fillPipeline = 128
 
-// fill stores all keys if a command reads them.
-func (r *run) fill(ctx context.Context) error {
-	reads := false
-	for _, s := range r.o.Commands {
-		c, _ := lookupCommand(s.Command)
-		reads = reads || c.reads
-	}
-	if !r.o.Fill || !reads {
-		return nil
-	}
-	o := r.o
+// storeKeys stores each key once.
+func storeKeys(ctx context.Context, o Options, random []byte) error {
 	o.Commands = Mix{{"set", 1}}
-	w := &worker{run: &run{o: o, dial: r.dial}, g: newGenerator(&o, -1, r.random), batch: make([]request, fillPipeline)}
+	w := &worker{run: &run{o: o}, g: newGenerator(&o, -1, random), batch: make([]request, fillPipeline)}
 	if err := w.firstDial(ctx); err != nil {
 		return err
 	}

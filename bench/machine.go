@@ -1,13 +1,12 @@
 package bench
 
 import (
-	"bufio"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
-	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -25,52 +24,39 @@ type Machine struct {
 }
 
 // inspect describes the machine and the disk of dir.
-func inspect(dir string) (Machine, error) {
-	m := Machine{
-		CPU: field("/proc/cpuinfo", "model name"), Cores: runtime.NumCPU(),
-		Memory: field("/proc/meminfo", "MemTotal"), Kernel: firstLine("/proc/sys/kernel/osrelease"),
-		OS:         strings.Trim(strings.TrimPrefix(field("/etc/os-release", "PRETTY_NAME"), "="), `"`),
-		FileSystem: fileSystem(dir), Load: firstWords("/proc/loadavg", 3),
+func inspect(dir string) (m Machine, err error) {
+	m = Machine{
+		CPU: find("/proc/cpuinfo", `model name\s*: (.*)`), Cores: runtime.NumCPU(),
+		Kernel: find("/proc/sys/kernel/osrelease", `(.*)`), OS: find("/etc/os-release", `PRETTY_NAME="?([^"\n]*)`),
+		FileSystem: fileSystem(dir), Load: find("/proc/loadavg", `(\S+ \S+ \S+)`),
 	}
-	var kib int
-	if _, err := fmt.Sscanf(m.Memory, "%d kB", &kib); err == nil {
-		m.Memory = fmt.Sprintf("%.0f GiB", float64(kib)/(1<<20))
+	if size := memoryBytes("/proc/meminfo", "MemTotal"); size > 0 {
+		m.Memory = fmt.Sprintf("%.0f GiB", size/(1<<30))
 	}
-	var err error
 	m.SyncUs, err = syncTime(dir)
 	return m, err
 }
 
-// field returns the value of "name: value" or name=value in a file, or "" if there is no such file.
-func field(path, name string) string {
-	f, err := os.Open(path)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	for s := bufio.NewScanner(f); s.Scan(); {
-		if rest, ok := strings.CutPrefix(s.Text(), name); ok {
-			return strings.TrimSpace(strings.TrimLeft(rest, " \t:="))
-		}
+// find returns the group of the pattern's first match in a file, or "".
+func find(path, pattern string) string {
+	text, _ := os.ReadFile(path) // "" = unknown
+	if match := regexp.MustCompile(pattern).FindSubmatch(text); match != nil {
+		return string(match[1])
 	}
 	return ""
 }
 
-func firstLine(path string) string {
-	text, _ := os.ReadFile(path) // "" = unknown
-	line, _, _ := strings.Cut(string(text), "\n")
-	return line
-}
-
-func firstWords(path string, n int) string {
-	words := strings.Fields(firstLine(path))
-	return strings.Join(words[:min(n, len(words))], " ")
+// memoryBytes returns a size from a file in /proc; 0 = unknown.
+func memoryBytes(path, name string) float64 {
+	kib, _ := strconv.ParseFloat(find(path, name+`:\s*(\d+) kB`), 64)
+	return kib * 1024
 }
 
 // fileSystem returns the type of the file system of dir. That is the longest mount point that
 // contains dir.
 func fileSystem(dir string) string {
 	text, _ := os.ReadFile("/proc/mounts") // "" = unknown
+	dir, _ = filepath.Abs(dir)             // if it fails, no mount point contains dir
 	best, kind := "", ""
 	for line := range strings.Lines(string(text)) {
 		words := strings.Fields(line)
@@ -85,9 +71,6 @@ func fileSystem(dir string) string {
 	return kind
 }
 
-// inMemory reports whether a file system has no disk.
-func inMemory(kind string) bool { return kind == "tmpfs" || kind == "ramfs" }
-
 // syncTime returns the median time for a small write with fsync, in microseconds.
 func syncTime(dir string) (float64, error) {
 	const writes = 100
@@ -100,7 +83,7 @@ func syncTime(dir string) (float64, error) {
 	if _, err := f.Write(make([]byte, 256*writes)); err != nil {
 		return 0, err
 	}
-	var times []time.Duration
+	var times []float64
 	for i := range writes {
 		began := time.Now()
 		if _, err := f.WriteAt(make([]byte, 256), int64(256*i)); err != nil {
@@ -109,18 +92,7 @@ func syncTime(dir string) (float64, error) {
 		if err := f.Sync(); err != nil {
 			return 0, err
 		}
-		times = append(times, time.Since(began))
+		times = append(times, float64(time.Since(began))/nsPerUs)
 	}
-	slices.Sort(times)
-	return float64(times[writes/2]) / nsPerUs, nil
-}
-
-// versionOf returns the first line of the output of "program --version".
-func versionOf(program string) (string, error) {
-	out, err := exec.Command(program, "--version").Output()
-	if err != nil {
-		return "", fmt.Errorf("%s --version: %w", program, err)
-	}
-	line, _, _ := strings.Cut(string(out), "\n")
-	return line, nil
+	return median(times), nil
 }

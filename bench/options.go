@@ -3,6 +3,7 @@ package bench
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -164,7 +165,7 @@ func (m *Mix) UnmarshalText(text []byte) error {
 	for part := range strings.SplitSeq(string(text), ",") {
 		name, number, hasWeight := strings.Cut(strings.TrimSpace(part), "=")
 		s := Share{Command: strings.ToLower(name), Weight: 1}
-		if _, ok := lookupCommand(s.Command); !ok {
+		if !slices.Contains(CommandNames(), s.Command) {
 			return fmt.Errorf("unknown command %q; there are %s", name, strings.Join(CommandNames(), ", "))
 		}
 		if hasWeight {

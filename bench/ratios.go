@@ -1,82 +1,135 @@
 package bench
 
-import "fmt"
+import (
+	"math"
+	"slices"
+)
+
+// figure is a measured value of a run.
+type figure func(SuiteRun) float64
+
+func throughput(r SuiteRun) float64 { return r.PerSecond }
+func p50(r SuiteRun) float64        { return r.latency(r.P50) }
+func p99(r SuiteRun) float64        { return r.latency(r.P99) }
+
+// tail is the ratio of the 99th percentile to the median within a run.
+func tail(r SuiteRun) float64 { return r.latency(r.P99 / max(r.P50, 1)) }
+
+// latency returns infinity if no request succeeded. Otherwise a system that never replies would look
+// fast.
+func (r SuiteRun) latency(measured float64) float64 {
+	if r.PerSecond == 0 {
+		return math.Inf(1)
+	}
+	return measured
+}
+
+// runs returns the runs of a workload on a system, one for each round.
+func (s *Suite) runs(workload, system string) []SuiteRun {
+	return slices.DeleteFunc(slices.Clone(s.Runs), func(r SuiteRun) bool { return r.Workload != workload || r.System != system })
+}
+
+// values returns the figure for all rounds.
+func (s *Suite) values(workload, system string, f figure) (values []float64) {
+	for _, r := range s.runs(workload, system) {
+		values = append(values, f(r))
+	}
+	return values
+}
+
+// median returns 0 if there are no values.
+func median(values []float64) float64 {
+	sorted, n := slices.Sorted(slices.Values(values)), len(values)
+	if n == 0 {
+		return 0
+	}
+	return (sorted[(n-1)/2] + sorted[n/2]) / 2
+}
+
+// comparison has a figure of two systems, for all rounds.
+type comparison struct{ ours, theirs []float64 }
+
+func (s *Suite) compare(f figure, workload, ours, theirs string) comparison {
+	return comparison{s.values(workload, ours, f), s.values(workload, theirs, f)}
+}
+
+// compareMemory compares redoubt with Redis.
+func (s *Suite) compareMemory(of func(MemoryReport) float64) comparison {
+	known := map[string][]float64{}
+	for _, m := range s.Memory {
+		if of(m) != 0 {
+			known[m.System] = []float64{of(m)}
+		}
+	}
+	return comparison{known[redoubtOne], known[redisOne]}
+}
+
+func ownMemory(m MemoryReport) float64      { return m.Own }
+func residentMemory(m MemoryReport) float64 { return m.Resident }
+
+func (c comparison) measured() bool { return len(c.ours) > 0 && len(c.theirs) > 0 }
+
+// ratio is 0 or infinite if one of the systems had no successful request, and NaN if neither had one.
+func (c comparison) ratio(summary func([]float64) float64) float64 {
+	return summary(c.ours) / summary(c.theirs)
+}
 
 // aim is a ratio that redoubt should reach.
 type aim struct {
-	what   string
+	what string
+	comparison
 	value  float64
-	atMost bool                                       // lower is better
-	ratio  func(s *Suite, of summary) (float64, bool) // false: not measured
+	atMost bool // lower is better
 }
 
-// met compares the ratio with the aim, both rounded to two digits, as printed.
-func (a *aim) met(ratio float64) bool {
+// best returns the value of the best round, in which other processes disturbed the system least.
+func (a aim) best(values []float64) float64 {
 	if a.atMost {
-		return ratio < a.value+0.005
+		return slices.Min(values)
 	}
-	return ratio > a.value-0.005
+	return slices.Max(values)
 }
 
-// aims are in the order of the report. For the same guarantee, a replicated system needs an
+// met compares the ratio of the medians with the aim, both rounded to two digits, as printed.
+func (a aim) met() bool {
+	if a.atMost {
+		return a.ratio(median) < a.value+0.005
+	}
+	return a.ratio(median) > a.value-0.005
+}
+
+// pair is two systems that the report compares, with the aims for the throughput of set1, set16, get1
+// and get16.
+type pair struct {
+	ours, theirs string
+	aims         [4]float64
+}
+
+// pairs are in the order of the report. For the same guarantee, a replicated system needs an
 // additional round trip. On one machine it also does the work of three nodes. So a ratio says how
 // much of a single Redis's performance remains.
-func aims() []aim {
-	var out []aim
-	for _, pair := range []struct {
-		of, to string
-		values [4]float64
-	}{
+func pairs() []pair {
+	return []pair{
 		{redoubtThree, redisOne, [4]float64{0.8, 0.8, 1, 0.9}},
 		{redoubtThree, redisThree, [4]float64{1, 1, 0.95, 0.75}},
 		{redoubtOne, redisOne, [4]float64{0.9, 0.9, 0.9, 0.9}},
-	} {
+	}
+}
+
+func (s *Suite) aims() (all []aim) {
+	for _, p := range pairs() {
 		for i, w := range []string{set1, set16, get1, get16} {
-			out = append(out, aim{
-				what: fmt.Sprintf("%s: throughput of %s to %s", w, pair.of, pair.to), value: pair.values[i],
-				ratio: ratioOf(throughput(), w, pair.of, pair.to),
-			})
+			all = append(all, aim{w + ": throughput of " + p.ours + " to " + p.theirs, s.compare(throughput, w, p.ours, p.theirs), p.aims[i], false})
 		}
 	}
-	out = append(out, aim{
-		what: fmt.Sprintf("%s: median latency of %s to %s", setAlone, redoubtThree, redisOne), value: 1.6, atMost: true,
-		ratio: ratioOf(p50(), setAlone, redoubtThree, redisOne),
-	})
+	atMost := func(value float64, what string, c comparison) { all = append(all, aim{what, c, value, true}) }
+	atMost(1.6, setAlone+": median latency of "+redoubtThree+" to "+redisOne, s.compare(p50, setAlone, redoubtThree, redisOne))
 	for _, w := range []string{setHalf, getHalf} {
-		out = append(out, aim{
-			what: fmt.Sprintf("%s: p99 to p50 of %s", w, redoubtThree), value: 3, atMost: true,
-			ratio: func(s *Suite, of summary) (float64, bool) {
-				return of(s, w, redoubtThree, tail()), s.measured(w, redoubtThree)
-			},
-		})
+		atMost(3, w+": p99 to p50 of "+redoubtThree, comparison{s.values(w, redoubtThree, tail), []float64{1}})
 	}
-	return append(out, memoryAims()...)
-}
-
-// There are two memory aims, because neither measure is exact. The servers' own numbers count
-// different things, and the memory of the processes includes garbage.
-func memoryAims() []aim {
-	ratio := func(of func(MemoryReport) float64) func(*Suite, summary) (float64, bool) {
-		return func(s *Suite, _ summary) (float64, bool) {
-			return s.memoryRatio(of)
-		}
-	}
-	return []aim{{
-		what:  fmt.Sprintf("memory per small key: estimate of %s to allocated memory of %s", redoubtOne, redisOne),
-		value: 1.3, atMost: true, ratio: ratio(func(m MemoryReport) float64 { return m.Own }),
-	}, {
-		what:  fmt.Sprintf("resident memory per small key: %s to %s", redoubtOne, redisOne),
-		value: 1.3, atMost: true, ratio: ratio(func(m MemoryReport) float64 { return m.Resident }),
-	}}
-}
-
-// ratioOf compares a figure of two systems. The ratio is 0 or infinite if one of them had no
-// successful request, and NaN if neither had one.
-func ratioOf(f figure, workload, ours, theirs string) func(s *Suite, of summary) (float64, bool) {
-	return func(s *Suite, of summary) (float64, bool) {
-		if !s.measured(workload, ours) || !s.measured(workload, theirs) {
-			return 0, false
-		}
-		return of(s, workload, ours, f) / of(s, workload, theirs, f), true
-	}
+	// There are two memory aims, because neither measure is exact. The servers' own numbers count
+	// different things, and the memory of the processes includes garbage.
+	atMost(1.3, "memory per small key: estimate of "+redoubtOne+" to allocated memory of "+redisOne, s.compareMemory(ownMemory))
+	atMost(1.3, "resident memory per small key: "+redoubtOne+" to "+redisOne, s.compareMemory(residentMemory))
+	return all
 }

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -21,10 +22,11 @@ func recordIn(h *hdrhistogram.Histogram, d time.Duration) {
 	}
 }
 
-// tally counts the outcomes of requests.
+// tally counts the outcomes of requests. Several connections may share it.
 type tally struct {
-	last                        time.Time // time of the last outcome
+	mu                          sync.Mutex
 	sent, ok, misses, uncertain int64
+	last                        time.Time // time of the last outcome
 	errors                      map[string]int64
 	dialErrors                  map[string]int64
 	latency                     []*hdrhistogram.Histogram // of successful requests, by command
@@ -39,37 +41,27 @@ func newTally(commands int) *tally {
 	return t
 }
 
-func (t *tally) add(u *tally) {
-	if u.last.After(t.last) {
-		t.last = u.last
-	}
-	t.sent += u.sent
-	t.ok += u.ok
-	t.misses += u.misses
-	t.uncertain += u.uncertain
-	addCounts(t.errors, u.errors)
-	addCounts(t.dialErrors, u.dialErrors)
-	for i, h := range u.latency {
-		t.latency[i].Merge(h)
-	}
-	t.lag.Merge(u.lag)
-}
-
-func (t *tally) reset() {
-	t.last = time.Time{}
+// moveTo adds everything to u, which no other goroutine may use, and empties t.
+func (t *tally) moveTo(u *tally) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	u.last = later(u.last, t.last)
+	u.sent += t.sent
+	u.ok += t.ok
+	u.misses += t.misses
+	u.uncertain += t.uncertain
 	t.sent, t.ok, t.misses, t.uncertain = 0, 0, 0, 0
-	clear(t.errors)
-	clear(t.dialErrors)
-	for _, h := range t.latency {
+	moveCounts(t.errors, u.errors)
+	moveCounts(t.dialErrors, u.dialErrors)
+	for i, h := range t.latency {
+		u.latency[i].Merge(h)
 		h.Reset()
 	}
+	u.lag.Merge(t.lag)
 	t.lag.Reset()
 }
 
 func (t *tally) all() *hdrhistogram.Histogram {
-	if len(t.latency) == 1 {
-		return t.latency[0]
-	}
 	h := newHistogram()
 	for _, l := range t.latency {
 		h.Merge(l)
@@ -77,10 +69,18 @@ func (t *tally) all() *hdrhistogram.Histogram {
 	return h
 }
 
-func addCounts(to, from map[string]int64) {
+func moveCounts(from, to map[string]int64) {
 	for kind, n := range from {
 		to[kind] += n
 	}
+	clear(from)
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 func total(counts map[string]int64) (n int64) {
@@ -90,66 +90,46 @@ func total(counts map[string]int64) (n int64) {
 	return n
 }
 
-// recorder is a tally that several connections share.
-type recorder struct {
-	mu sync.Mutex
-	t  *tally
-}
-
-// batch records a batch, except for requests that were due before from. err is the reason why some
+// addBatch records a batch, except for requests that were due before from. err is the reason why some
 // requests have no reply. For those, the time of the outcome is now.
-func (r *recorder) batch(g *generator, batch []request, from time.Time, err error) {
+func (t *tally) addBatch(g *generator, batch []request, from time.Time, err error) {
 	now := time.Now()
-	r.mu.Lock()
-	defer r.mu.Unlock()
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	for i := range batch {
 		q := &batch[i]
 		if q.due.Before(from) {
 			continue
 		}
-		r.t.sent++
-		known := q.arrived
-		if known.IsZero() {
-			known = now
-		}
-		if known.After(r.t.last) {
-			r.t.last = known
-		}
+		t.sent++
+		t.last = later(t.last, cmp.Or(q.arrived, now))
 		switch {
 		case q.arrived.IsZero():
-			r.t.errors["no reply: "+failure(err)]++
+			t.errors["no reply: "+failure(err)]++
 		case q.reply.code == "UNCERTAIN":
-			r.t.uncertain++
+			t.uncertain++
 		case q.reply.kind == '-':
-			r.t.errors[q.reply.code]++
+			t.errors[q.reply.code]++
 		case !g.commands[q.command].accepts(q.reply):
-			r.t.errors["unexpected reply"]++
+			t.errors["unexpected reply"]++
 		default:
-			r.t.ok++
+			t.ok++
 			if q.reply.null {
-				r.t.misses++
+				t.misses++
 			}
-			recordIn(r.t.latency[q.command], q.arrived.Sub(q.due))
+			recordIn(t.latency[q.command], q.arrived.Sub(q.due))
 		}
 	}
 }
 
-func (r *recorder) dialError(err error) {
-	r.mu.Lock()
-	r.t.dialErrors[failure(err)]++
-	r.mu.Unlock()
+func (t *tally) addDialError(err error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.dialErrors[failure(err)]++
 }
 
-func (r *recorder) lag(d time.Duration) {
-	r.mu.Lock()
-	recordIn(r.t.lag, d)
-	r.mu.Unlock()
-}
-
-// collect adds the counts since the last call to t.
-func (r *recorder) collect(t *tally) {
-	r.mu.Lock()
-	t.add(r.t)
-	r.t.reset()
-	r.mu.Unlock()
+func (t *tally) addLag(d time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	recordIn(t.lag, d)
 }

@@ -1,207 +1,193 @@
 package bench
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
+	"time"
 )
+
+// markdown is a page that is being written.
+type markdown struct{ strings.Builder }
+
+// text writes a heading or a paragraph.
+func (m *markdown) text(format string, args ...any) { fmt.Fprintf(m, "\n"+format+"\n", args...) }
+
+// table begins a table. The columns after the first texts ones have numbers.
+func (m *markdown) table(texts int, names ...string) {
+	m.WriteString("\n")
+	m.row(names...)
+	m.WriteString("|" + strings.Repeat("---|", texts) + strings.Repeat("---:|", len(names)-texts) + "\n")
+}
+
+func (m *markdown) row(cells ...string) {
+	m.WriteString(strings.ReplaceAll("| "+strings.Join(cells, " | ")+" |\n", "  |", " |"))
+}
 
 // Markdown returns the report: the machine, the systems, medians, ratios, the cases where redoubt
 // is worse than Redis, and all runs.
 func (s *Suite) Markdown() string {
-	var b strings.Builder
-	s.writeCircumstances(&b)
-	s.writeSystems(&b)
-	s.writeMedians(&b)
-	s.writeMemory(&b)
-	s.writeRatios(&b)
-	s.writeLosses(&b)
-	s.writeRounds(&b)
-	return b.String()
+	m := &markdown{}
+	s.writeCircumstances(m)
+	s.writeSystems(m)
+	s.writeMedians(m)
+	s.writeMemory(m)
+	s.writeRatios(m)
+	s.writeLosses(m)
+	s.writeFailures(m)
+	s.writeRounds(m)
+	return m.String()
 }
 
-func (s *Suite) writeCircumstances(b *strings.Builder) {
-	m := &s.Machine
-	fmt.Fprintf(b, "Measured on %s.\n", s.Began.Format("2006-01-02"))
+func (s *Suite) writeCircumstances(m *markdown) {
+	on := &s.Machine
+	fmt.Fprintf(m, "Measured on %s.\n", s.Began.Format(time.DateOnly))
 	if s.Note != "" {
-		fmt.Fprintf(b, "**%s**\n", s.Note)
+		fmt.Fprintf(m, "**%s**\n", s.Note)
 	}
-	if inMemory(m.FileSystem) {
-		fmt.Fprintf(b, "**The data was on %s, which is in memory. So fsync took no time, and no result is valid for durable writes.**\n", m.FileSystem)
+	if on.FileSystem == "tmpfs" || on.FileSystem == "ramfs" {
+		fmt.Fprintf(m, "**The data was on %s, which is in memory. So fsync took no time, and no result is valid for durable writes.**\n", on.FileSystem)
 	}
-	b.WriteString("\n| | |\n|---|---|\n")
-	row := func(name, value string) {
-		if value != "" {
-			fmt.Fprintf(b, "| %s | %s |\n", name, value)
-		}
-	}
-	row("Processor", fmt.Sprintf("%s, %d cores, used by the servers and the load generator", m.CPU, m.Cores))
-	row("Memory", m.Memory)
-	row("System", strings.TrimSpace(m.OS+", kernel "+m.Kernel))
-	row("Disk", fmt.Sprintf("%s; writing 256 bytes with fsync takes %s (median of 100)", m.FileSystem, us(m.SyncUs)))
-	row("Load average before", m.Load)
-	row("Versions", strings.Join(s.Versions, "<br>"))
+	m.table(2, "", "")
+	m.row("Processor", fmt.Sprintf("%s, %d cores, used by the servers and the load generator", on.CPU, on.Cores))
+	m.row("Memory", cmp.Or(on.Memory, "unknown"))
+	m.row("System", strings.TrimSpace(on.OS+", kernel "+on.Kernel))
+	m.row("Disk", fmt.Sprintf("%s; writing 256 bytes with fsync takes %s (median of 100)", on.FileSystem, us(on.SyncUs)))
+	m.row("Load average before", cmp.Or(on.Load, "unknown"))
+	m.row("Versions", strings.Join(s.Versions, "<br>"))
 }
 
-func (s *Suite) writeSystems(b *strings.Builder) {
-	b.WriteString("\n### Systems\n\nAll systems run at the same time on the loopback interface and the same disk. Only one of them is under load at a time.\n\n| System | Guarantee | Started with |\n|---|---|---|\n")
+func (s *Suite) writeSystems(m *markdown) {
+	m.text("### Systems")
+	m.text("All systems run at the same time on the loopback interface and the same disk. Only one of them is under load at a time.")
+	m.table(3, "System", "Guarantee", "Started with")
 	for _, sys := range s.Systems {
-		commands := make([]string, len(sys.Commands))
-		for i, c := range sys.Commands {
-			commands[i] = "`" + c + "`"
+		commands := "as above"
+		if len(sys.Commands) > 0 {
+			commands = "`" + strings.Join(sys.Commands, "`<br>`") + "`"
 		}
-		text := strings.Join(commands, "<br>")
-		if text == "" {
-			text = "as above"
-		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", sys.Name, sys.Promise, text)
+		m.row(sys.Name, sys.Promise, commands)
 	}
 	if len(s.Skipped) > 0 {
-		fmt.Fprintf(b, "\nNot measured, because not installed: %s.\n", strings.Join(s.Skipped, "; "))
+		m.text("Not measured, because not installed: %s.", strings.Join(s.Skipped, "; "))
 	}
-	fmt.Fprintf(b, "\n### Workloads\n\n%s keys are stored before the runs. Each run takes %v.\n\n| Workload | Command |\n|---|---|\n", number(suiteKeys), s.Each)
+	m.text("### Workloads")
+	m.text("%s keys are stored before the runs. Each run takes %v.", number(suiteKeys), s.Each)
+	m.table(2, "Workload", "Command")
 	for _, w := range s.Loads {
-		fmt.Fprintf(b, "| %s | `%s` |\n", w.Name, w.Command)
+		m.row(w.Name, "`"+w.Command+"`")
 	}
 }
 
-// writeMedians writes a table of throughputs, a table of latencies, and a bar chart.
-func (s *Suite) writeMedians(b *strings.Builder) {
-	fmt.Fprintf(b, "\n### Medians of %d rounds\n\nSuccessful requests per second:\n\n", s.rounds())
-	s.writeTable(b, func(w WorkloadReport, sys SystemReport) string {
-		return number(median(s, w.Name, sys.Name, throughput()))
-	})
-	b.WriteString("\nLatency, median and 99th percentile:\n\n")
-	s.writeTable(b, func(w WorkloadReport, sys SystemReport) string {
-		return us(median(s, w.Name, sys.Name, p50())) + " / " + us(median(s, w.Name, sys.Name, p99()))
-	})
-	b.WriteString("\n```\n")
-	for i, name := range []string{set1, set16, get1, get16} {
-		if i > 0 {
-			b.WriteString("\n")
-		}
-		var bars []bar
+func (s *Suite) writeMedians(m *markdown) {
+	table := func(title string, cell func(workload, system string) string) {
+		names := []string{""}
 		for _, sys := range s.Systems {
-			v := median(s, name, sys.Name, throughput())
-			bars = append(bars, bar{sys.Name, v, number(v) + "/s"})
+			names = append(names, sys.Name)
 		}
-		fmt.Fprintf(b, "%s\n%s", name, barChart(bars))
-	}
-	b.WriteString("```\n")
-}
-
-func (s *Suite) writeTable(b *strings.Builder, cell func(WorkloadReport, SystemReport) string) {
-	b.WriteString("| |")
-	for _, sys := range s.Systems {
-		fmt.Fprintf(b, " %s |", sys.Name)
-	}
-	b.WriteString("\n|---|" + strings.Repeat("---:|", len(s.Systems)) + "\n")
-	for _, w := range s.Loads {
-		fmt.Fprintf(b, "| %s |", w.Name)
-		for _, sys := range s.Systems {
-			fmt.Fprintf(b, " %s |", cell(w, sys))
+		m.text("%s:", title)
+		m.table(1, names...)
+		for _, w := range s.Loads {
+			cells := []string{w.Name}
+			for _, sys := range s.Systems {
+				cells = append(cells, cell(w.Name, sys.Name))
+			}
+			m.row(cells...)
 		}
-		b.WriteString("\n")
+	}
+	m.text("### Medians of %d rounds", s.rounds())
+	table("Successful requests per second", func(w, sys string) string { return number(median(s.values(w, sys, throughput))) })
+	table("Latency, median and 99th percentile", func(w, sys string) string {
+		return us(median(s.values(w, sys, p50))) + " / " + us(median(s.values(w, sys, p99)))
+	})
+}
+
+func (s *Suite) writeMemory(m *markdown) {
+	m.text("### Memory")
+	m.text("Bytes per key, for keys of 16 bytes with values of %d bytes. Each system was newly started and stored %s keys:", memoryValueBytes, number(memoryKeys))
+	m.table(1, "System", "`used_memory` in INFO (redoubt: estimated size of the data; Redis: allocated memory)", "Resident memory of the process")
+	for _, of := range s.Memory {
+		m.row(of.System, number(of.Own), number(of.Resident))
 	}
 }
 
-func (s *Suite) writeMemory(b *strings.Builder) {
-	fmt.Fprintf(b, "\n### Memory\n\nBytes per key, for keys of 16 bytes with values of %d bytes. Each system was newly started and stored %s keys:\n\n", memoryValueBytes, number(memoryKeys))
-	b.WriteString("| System | `used_memory` in INFO (redoubt: estimated size of the data; Redis: allocated memory) | Resident memory of the process |\n|---|---:|---:|\n")
-	for _, m := range s.Memory {
-		fmt.Fprintf(b, "| %s | %.0f | %.0f |\n", m.System, m.Own, m.Resident)
-	}
-}
-
-func (s *Suite) writeRatios(b *strings.Builder) {
-	b.WriteString("\n### Ratios\n\nThe ratio of the medians of all rounds, and the ratio of the best rounds, in which other processes\n" +
-		"disturbed the systems least. The aim applies to the medians.\n\n| Ratio | Medians | Best | Aim | Met |\n|---|---:|---:|---:|---|\n")
-	for _, a := range aims() {
-		bound := "at least"
+func (s *Suite) writeRatios(m *markdown) {
+	m.text("### Ratios")
+	m.text("The ratio of the medians of all rounds, and the ratio of the best rounds, in which other processes\n" +
+		"disturbed the systems least. The aim applies to the medians.")
+	m.table(1, "Ratio", "Medians", "Best", "Aim", "Met")
+	for _, a := range s.aims() {
+		bound, met := fmt.Sprint("at least ", a.value), "no"
 		if a.atMost {
-			bound = "at most"
+			bound = fmt.Sprint("at most ", a.value)
 		}
-		ratio, ok := a.ratio(s, median)
-		if !ok {
-			fmt.Fprintf(b, "| %s | not measured | | %s %v | |\n", a.what, bound, a.value)
-			continue
-		}
-		atBest, _ := a.ratio(s, best) // always exists if there is a median
-		met := "no"
-		if a.met(ratio) {
+		if a.met() {
 			met = "yes"
 		}
-		fmt.Fprintf(b, "| %s | %s | %s | %s %v | %s |\n", a.what, ratioText(ratio), ratioText(atBest), bound, a.value, met)
-	}
-}
-
-// writeLosses writes where Redis is better, and how many requests failed.
-func (s *Suite) writeLosses(b *strings.Builder) {
-	b.WriteString("\n### Where redoubt is slower or needs more memory\n\n")
-	rows, memory := s.lossRows(), s.memoryLoss()
-	if rows != "" {
-		b.WriteString("Ratio of redoubt's median to that of Redis, if redoubt is worse: throughput below 1, latency above 1.\n\n" +
-			"| Workload | System | Compared with | Throughput | p50 | p99 |\n|---|---|---|---:|---:|---:|\n" + rows)
-	}
-	if rows != "" && memory != "" {
-		b.WriteString("\n")
-	}
-	b.WriteString(memory)
-	switch {
-	case slices.Contains(s.Skipped, redisOne):
-		b.WriteString("Redis was not measured.\n")
-	case rows == "" && memory == "":
-		b.WriteString("In none of the workloads.\n")
-	}
-	b.WriteString("\n| System | Failed requests | Requests with the reply -UNCERTAIN |\n|---|---:|---:|\n")
-	for _, sys := range s.Systems {
-		failed, uncertain := int64(0), int64(0)
-		for _, r := range s.Runs {
-			if r.System == sys.Name {
-				failed, uncertain = failed+r.Failed, uncertain+r.Uncertain
-			}
+		if a.measured() {
+			m.row(a.what, ratioText(a.ratio(median)), ratioText(a.ratio(a.best)), bound, met)
+		} else {
+			m.row(a.what, "not measured", "", bound, "")
 		}
-		fmt.Fprintf(b, "| %s | %s | %s |\n", sys.Name, number(failed), number(uncertain))
 	}
 }
 
-// lossRows has a row for each workload and pair of systems in which redoubt is worse. Differences
-// that two digits do not show are ignored.
-func (s *Suite) lossRows() string {
-	var b strings.Builder
-	for _, pair := range [][2]string{{redoubtOne, redisOne}, {redoubtThree, redisOne}, {redoubtThree, redisThree}} {
+// writeLosses writes where Redis is better. Differences that two digits do not show are ignored.
+func (s *Suite) writeLosses(m *markdown) {
+	m.text("### Where redoubt is slower or needs more memory")
+	rows := s.losses()
+	if len(rows) > 0 {
+		m.text("Ratio of redoubt's median to that of Redis, if redoubt is worse: throughput below 1, latency above 1.")
+		m.table(3, "Workload", "System", "Compared with", "Throughput", "p50", "p99")
+	}
+	for _, row := range rows {
+		m.row(row...)
+	}
+	switch memory := s.compareMemory(residentMemory); {
+	case memory.measured() && memory.ratio(median) >= 1.005:
+		m.text("Memory: a small key needs %.2f times as much resident memory in %s as in %s.", memory.ratio(median), redoubtOne, redisOne)
+	case slices.Contains(s.Skipped, redisOne):
+		m.text("Redis was not measured.")
+	case len(rows) == 0:
+		m.text("In none of the workloads.")
+	}
+}
+
+// losses has a row for each workload and pair of systems in which redoubt is worse.
+func (s *Suite) losses() (rows [][]string) {
+	for _, p := range pairs() {
 		for _, w := range s.Loads {
 			least := 0.995
 			if w.Name == setHalf || w.Name == getHalf {
 				least = 0.95 // the rate is fixed; the throughput differs only by when the last reply came
 			}
-			row, lost := "", false
-			for i, f := range []figure{throughput(), p50(), p99()} {
-				ratio, ok := ratioOf(f, w.Name, pair[0], pair[1])(s, median)
-				worse := ok && (i == 0 && ratio < least || i > 0 && ratio >= 1.005)
-				lost = lost || worse
-				if worse {
-					row += " " + ratioText(ratio)
+			var worse [3]string
+			for i, f := range []figure{throughput, p50, p99} {
+				c := s.compare(f, w.Name, p.ours, p.theirs)
+				if ratio := c.ratio(median); c.measured() && (i == 0 && ratio < least || i > 0 && ratio >= 1.005) {
+					worse[i] = ratioText(ratio)
 				}
-				row += " |"
 			}
-			if lost {
-				fmt.Fprintf(&b, "| %s | %s | %s |%s\n", w.Name, pair[0], pair[1], row)
+			if worse != [3]string{} {
+				rows = append(rows, append([]string{w.Name, p.ours, p.theirs}, worse[:]...))
 			}
 		}
 	}
-	return b.String()
+	return rows
 }
 
-// memoryLoss compares the resident memory of the processes. It returns "" if redoubt does not need
-// more.
-func (s *Suite) memoryLoss() string {
-	ratio, ok := s.memoryRatio(func(m MemoryReport) float64 { return m.Resident })
-	if !ok || ratio < 1.005 {
-		return ""
+func (s *Suite) writeFailures(m *markdown) {
+	failed, uncertain := map[string]int64{}, map[string]int64{}
+	for _, r := range s.Runs {
+		failed[r.System] += r.Failed
+		uncertain[r.System] += r.Uncertain
 	}
-	return fmt.Sprintf("Memory: a small key needs %.2f times as much resident memory in %s as in %s.\n", ratio, redoubtOne, redisOne)
+	m.table(1, "System", "Failed requests", "Requests with the reply -UNCERTAIN")
+	for _, sys := range s.Systems {
+		m.row(sys.Name, number(failed[sys.Name]), number(uncertain[sys.Name]))
+	}
 }
 
 // ratioText formats a ratio with two digits.
@@ -216,22 +202,21 @@ func ratioText(ratio float64) string {
 }
 
 // writeRounds writes all runs, with a column for each round.
-func (s *Suite) writeRounds(b *strings.Builder) {
-	rounds := s.rounds()
-	b.WriteString("\n### All runs\n\nRequests per second (p50 / p99 of the latency) for each round:\n\n| Workload | System |")
-	for i := range rounds {
-		fmt.Fprintf(b, " %d |", i+1)
+func (s *Suite) writeRounds(m *markdown) {
+	names := []string{"Workload", "System"}
+	for i := range s.rounds() {
+		names = append(names, number(i+1))
 	}
-	b.WriteString("\n|---|---|" + strings.Repeat("---:|", rounds) + "\n")
+	m.text("### All runs")
+	m.text("Requests per second (p50 / p99 of the latency) for each round:")
+	m.table(2, names...)
 	for _, w := range s.Loads {
 		for _, sys := range s.Systems {
-			fmt.Fprintf(b, "| %s | %s |", w.Name, sys.Name)
-			for _, r := range s.Runs {
-				if r.Workload == w.Name && r.System == sys.Name {
-					fmt.Fprintf(b, " %s (%s / %s) |", number(r.PerSecond), us(p50().of(r)), us(p99().of(r)))
-				}
+			cells := []string{w.Name, sys.Name}
+			for _, r := range s.runs(w.Name, sys.Name) {
+				cells = append(cells, fmt.Sprintf("%s (%s / %s)", number(r.PerSecond), us(p50(r)), us(p99(r))))
 			}
-			b.WriteString("\n")
+			m.row(cells...)
 		}
 	}
 }

@@ -20,7 +20,7 @@ func sampleSuite() *Suite {
 	}
 	s.Memory = []MemoryReport{{redoubtOne, 120, 250.4}, {redisOne, 100, 101}}
 	for i, w := range workloads() {
-		s.Loads = append(s.Loads, WorkloadReport{w.name, "redoubt bench --commands " + w.commands})
+		s.Loads = append(s.Loads, WorkloadReport{w.name, "redoubt bench --commands " + w.commands.String()})
 		for round := range 2 {
 			for j, sys := range s.Systems {
 				s.Runs = append(s.Runs, SuiteRun{
@@ -63,20 +63,20 @@ func TestMedian(t *testing.T) {
 	for i, v := range []float64{5, 1, 4, 2} {
 		s.Runs = append(s.Runs, SuiteRun{Round: i, Workload: "w", System: "s", PerSecond: v, P50: 10 * v})
 	}
-	if m := median(s, "w", "s", throughput()); m != 3 {
+	if m := median(s.values("w", "s", throughput)); m != 3 {
 		t.Errorf("median of 1 2 4 5: %v", m)
 	}
-	if v := best(s, "w", "s", throughput()); v != 5 {
+	if v := (aim{}).best(s.values("w", "s", throughput)); v != 5 {
 		t.Errorf("best throughput of 1 2 4 5: %v", v)
 	}
-	if v := best(s, "w", "s", p50()); v != 10 {
+	if v := (aim{atMost: true}).best(s.values("w", "s", p50)); v != 10 {
 		t.Errorf("best latency of 10 20 40 50: %v", v)
 	}
 	s.Runs = s.Runs[:3]
-	if m := median(s, "w", "s", throughput()); m != 4 {
+	if m := median(s.values("w", "s", throughput)); m != 4 {
 		t.Errorf("median of 1 4 5: %v", m)
 	}
-	if m := median(s, "w", "t", throughput()); m != 0 {
+	if m := median(s.values("w", "t", throughput)); m != 0 {
 		t.Errorf("median of nothing: %v", m)
 	}
 }

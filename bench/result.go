@@ -97,103 +97,68 @@ func distributionOf(h *hdrhistogram.Histogram) []Bracket {
 	return out
 }
 
-// collector collects the counts of the recorders for each interval.
-type collector struct {
-	r         *run
-	recorders []*recorder
-	total     *tally
-	interval  *tally
-	since     time.Time // start of the interval
-	over      time.Time // time at which the last connection ended
-	series    []Point
-}
-
-func newCollector(r *run, recorders []*recorder) *collector {
-	n := len(r.o.Commands)
-	return &collector{r: r, recorders: recorders, total: newTally(n), interval: newTally(n), since: r.from, series: []Point{}}
-}
-
-// collectUntil collects once per interval, and a last time when over is closed.
-func (c *collector) collectUntil(over <-chan struct{}, progress func(Point)) {
-	if progress == nil {
-		progress = func(Point) {}
-	}
-	step := c.r.o.interval()
-	for next := c.r.start; ; next = next.Add(step) {
-		timer := time.NewTimer(time.Until(next))
+// collect empties the tallies of the connections once per interval, and a last time when over is
+// closed. It returns their sum, and a point for each interval.
+func (r *run) collect(tallies []*tally, over <-chan struct{}, progress func(Point)) (*tally, []Point) {
+	sum, interval, series := newTally(len(r.o.Commands)), newTally(len(r.o.Commands)), []Point{}
+	step, since := r.o.interval(), r.from
+	ticks := time.Tick(step)
+	for ended := false; ; {
+		now := time.Now()
+		for _, t := range tallies {
+			t.moveTo(interval)
+		}
+		p := Point{Seconds: now.Sub(r.from).Seconds()}
+		if length := now.Sub(since); length >= step/2 { // a shorter interval continues
+			l := latencyOf(interval.all())
+			p.OKPerSecond, p.Errors, p.Uncertain = float64(interval.ok)/length.Seconds(), total(interval.errors), interval.uncertain
+			p.P50, p.P99, p.Max = l.P50, l.P99, l.Max
+			interval.moveTo(sum)
+			since, series = now, append(series, p)
+			progress(p)
+		} else if p.Seconds < 0 {
+			progress(p)
+		}
+		if ended {
+			interval.moveTo(sum)
+			return sum, series
+		}
 		select {
 		case <-over:
-			timer.Stop()
-			c.over = time.Now()
-			c.collect()
-			c.point(c.over, step/2, progress)
-			c.total.add(c.interval)
-			return
-		case <-timer.C:
-		}
-		if now := time.Now(); now.Before(c.r.from) {
-			progress(Point{Seconds: now.Sub(c.r.from).Seconds()})
-		} else {
-			c.collect()
-			c.point(now, step/2, progress)
+			ended = true
+		case <-ticks:
 		}
 	}
 }
 
-func (c *collector) collect() {
-	for _, r := range c.recorders {
-		r.collect(c.interval)
+// seconds returns the duration of a run that has just ended. It includes all time without replies,
+// also at the end.
+func (r *run) seconds(lastOutcome time.Time, interrupted bool) float64 {
+	end := lastOutcome
+	switch now := time.Now(); {
+	case r.o.Requests > 0:
+	case interrupted && now.Before(r.until):
+		end = now
+	default:
+		end = later(end, r.until)
 	}
+	return max(0, end.Sub(r.from).Seconds())
 }
 
-// point ends the current interval, unless it is shorter than shortest. Then the interval continues.
-func (c *collector) point(now time.Time, shortest time.Duration, progress func(Point)) {
-	length := now.Sub(c.since)
-	if length < shortest {
-		return
-	}
-	l := latencyOf(c.interval.all())
-	p := Point{
-		Seconds: now.Sub(c.r.from).Seconds(), OKPerSecond: float64(c.interval.ok) / length.Seconds(),
-		Errors: total(c.interval.errors), Uncertain: c.interval.uncertain, P50: l.P50, P99: l.P99, Max: l.Max,
-	}
-	c.total.add(c.interval)
-	c.interval.reset()
-	c.since = now
-	c.series = append(c.series, p)
-	progress(p)
-}
-
-// seconds returns the duration of the run. It includes all time without replies, also at the end.
-// If the run was interrupted, it ends at that time.
-func (c *collector) seconds(interrupted bool) float64 {
-	end := c.total.last
-	if c.r.o.Requests == 0 {
-		planned := c.r.until
-		if interrupted && c.over.Before(planned) {
-			planned = c.over
-		}
-		if planned.After(end) {
-			end = planned
-		}
-	}
-	return max(0, end.Sub(c.r.from).Seconds())
-}
-
-func (c *collector) result(interrupted bool) *Result {
-	t, all := c.total, c.total.all()
+func (r *run) result(t *tally, series []Point, interrupted bool) *Result {
+	seconds, all := r.seconds(t.last, interrupted), t.all()
 	res := &Result{
-		Schema: resultSchema, Options: c.r.o, Began: c.r.from.UTC().Truncate(time.Millisecond),
-		Seconds: c.seconds(interrupted), Interrupted: interrupted,
+		Schema: resultSchema, Options: r.o, Began: r.from.UTC().Truncate(time.Millisecond),
+		Seconds: seconds, Interrupted: interrupted,
 		Sent: t.sent, OK: t.ok, Misses: t.misses, Uncertain: t.uncertain, Errors: t.errors, DialErrors: t.dialErrors,
-		Unsent: c.r.unsent.Load() + max(0, c.r.left.Load()), Latency: latencyOf(all), GeneratorLag: latencyOf(t.lag),
-		Distribution: distributionOf(all), Series: c.series,
+		Unsent: r.unsent.Load() + max(0, r.left.Load()), Latency: latencyOf(all), GeneratorLag: latencyOf(t.lag),
+		Distribution: distributionOf(all), Series: series,
 	}
-	for i, s := range c.r.o.Commands {
+	for i, s := range r.o.Commands {
 		res.Commands = append(res.Commands, CommandResult{s.Command, latencyOf(t.latency[i])})
 	}
-	if res.Seconds > 0 {
-		res.OKPerSecond = float64(t.ok) / res.Seconds
+	if seconds > 0 {
+		res.OKPerSecond = float64(t.ok) / seconds
 	}
 	return res
 }

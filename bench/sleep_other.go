@@ -2,22 +2,9 @@
 
 package bench
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
-// sleepUntil waits until t or the end of ctx. It returns false if t has already passed.
-func sleepUntil(ctx context.Context, t time.Time) bool {
-	d := time.Until(t)
-	if d <= 0 {
-		return false
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return true
-}
+// longNap is 0, because this system has no better clock than the runtime's timers.
+const longNap = 0
+
+func nap(d time.Duration) { time.Sleep(d) }

@@ -1,13 +1,17 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -35,13 +39,6 @@ type Suite struct {
 	Memory   []MemoryReport   `json:"memory"`
 }
 
-// SystemReport describes a system in the report.
-type SystemReport struct {
-	Name     string   `json:"name"`
-	Promise  string   `json:"promise"`
-	Commands []string `json:"commands"`
-}
-
 // WorkloadReport describes a workload in the report.
 type WorkloadReport struct {
 	Name    string `json:"name"`
@@ -60,10 +57,17 @@ type SuiteRun struct {
 	Uncertain int64   `json:"uncertain"` // replies -UNCERTAIN
 }
 
+// MemoryReport says how much memory a key of 16 bytes with a value of 16 bytes needs.
+type MemoryReport struct {
+	System   string  `json:"system"`
+	Own      float64 `json:"own_bytes_per_key"`      // by used_memory in INFO; redoubt and Redis count it differently
+	Resident float64 `json:"resident_bytes_per_key"` // by the resident memory of the process; 0 = unknown
+}
+
 // workload is a kind of load.
 type workload struct {
 	name        string
-	commands    string
+	commands    Mix
 	connections int
 	pipeline    int
 	zipf        float64
@@ -83,140 +87,123 @@ const (
 	suiteKeys        = 100_000
 	suiteValueBytes  = 64
 	suiteWarmup      = 200 * time.Millisecond
+	memoryKeys       = 500_000
+	memoryValueBytes = 16
+	startTimeout     = time.Minute
 )
 
 func workloads() []workload {
+	set, get := Mix{{"set", 1}}, Mix{{"get", 1}}
 	return []workload{
-		{name: set1, commands: "set", connections: suiteConnections, pipeline: 1},
-		{name: set16, commands: "set", connections: suiteConnections, pipeline: 16},
-		{name: get1, commands: "get", connections: suiteConnections, pipeline: 1},
-		{name: get16, commands: "get", connections: suiteConnections, pipeline: 16},
-		{name: mixed, commands: "mixed", connections: suiteConnections, pipeline: 1, zipf: 1.1},
-		{name: setAlone, commands: "set", connections: 1, pipeline: 1},
-		{name: setHalf, commands: "set", connections: suiteConnections, pipeline: 1, halfOf: set1},
-		{name: getHalf, commands: "get", connections: suiteConnections, pipeline: 1, halfOf: get1},
+		{name: set1, commands: set, connections: suiteConnections, pipeline: 1},
+		{name: set16, commands: set, connections: suiteConnections, pipeline: 16},
+		{name: get1, commands: get, connections: suiteConnections, pipeline: 1},
+		{name: get16, commands: get, connections: suiteConnections, pipeline: 16},
+		{name: mixed, commands: Mix{{"get", 4}, {"set", 1}}, connections: suiteConnections, pipeline: 1, zipf: 1.1},
+		{name: setAlone, commands: set, connections: 1, pipeline: 1},
+		{name: setHalf, commands: set, connections: suiteConnections, pipeline: 1, halfOf: set1},
+		{name: getHalf, commands: get, connections: suiteConnections, pipeline: 1, halfOf: get1},
 	}
+}
+
+// product is redoubt or Redis.
+type product struct {
+	name, program string
+	start         func(ctx context.Context, program, dir string, nodes int) ([]system, error)
 }
 
 // suite is the state of one call of RunSuite.
 type suite struct {
+	Suite
 	o       SuiteOptions
 	dir     string
-	systems []*system
-	report  *Suite
+	running []system
 	say     func(format string, args ...any)
 }
 
 // RunSuite starts the systems, runs all workloads on each of them in turn, and stops them. It
 // reports its progress to say, one line per call. If it is interrupted, it returns no report.
 func RunSuite(ctx context.Context, o SuiteOptions, say func(format string, args ...any)) (report *Suite, err error) {
-	s := &suite{o: o, say: say, report: &Suite{Began: time.Now().UTC().Truncate(time.Second), Each: o.Each, Note: o.Note}}
+	s := &suite{o: o, say: say, Suite: Suite{Began: time.Now().UTC().Truncate(time.Second), Each: o.Each, Note: o.Note}}
 	if s.dir, err = os.MkdirTemp(o.Dir, "redoubt-bench-"); err != nil {
 		return nil, err
 	}
-	defer func() { err = errors.Join(err, os.RemoveAll(s.dir)) }()
-	if s.report.Machine, err = inspect(s.dir); err != nil {
-		return nil, err
-	}
 	defer func() {
-		for _, sys := range s.systems {
+		for _, sys := range s.running {
 			err = errors.Join(err, sys.stop())
 		}
+		err = errors.Join(err, os.RemoveAll(s.dir))
 	}()
-	if err := s.startAll(ctx); err != nil {
+	if s.Machine, err = inspect(s.dir); err != nil {
 		return nil, err
+	}
+	products := []product{{"redoubt", o.Redoubt, startRedoubt}, {"redis", o.Redis, startRedis}}
+	if o.Redis == "" {
+		products, s.Skipped = products[:1], []string{redisOne, redisThree}
+		say("skipping Redis: redis-server is not installed")
+	}
+	for _, p := range products {
+		out, err := exec.Command(p.program, "--version").Output()
+		if err != nil {
+			return nil, fmt.Errorf("%s --version: %w", p.program, err)
+		}
+		version, _, _ := strings.Cut(string(out), "\n")
+		s.Versions = append(s.Versions, version)
+		for _, nodes := range []int{1, 3} {
+			if err := s.start(ctx, p, nodes); err != nil {
+				return nil, err
+			}
+		}
 	}
 	if err := s.measure(ctx); err != nil {
 		return nil, err
 	}
-	if err := s.measureMemory(ctx); err != nil {
-		return nil, err
+	for _, p := range products {
+		if err := s.measureMemory(ctx, p); err != nil {
+			return nil, fmt.Errorf("memory of %s: %w", p.name, err)
+		}
 	}
-	return s.report, nil
+	return &s.Suite, nil
 }
 
-func (s *suite) startAll(ctx context.Context) error {
-	for _, nodes := range []int{1, 3} {
-		s.say("starting redoubt, %d nodes", nodes)
-		started, err := startRedoubt(ctx, s.o.Redoubt, filepath.Join(s.dir, fmt.Sprintf("redoubt%d", nodes)), nodes)
-		if err != nil {
-			return fmt.Errorf("starting redoubt: %w", err)
-		}
-		s.systems = append(s.systems, started...)
+// start adds systems to s.running.
+func (s *suite) start(ctx context.Context, p product, nodes int) error {
+	s.say("starting %s, %d nodes", p.name, nodes)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	started, err := p.start(ctx, p.program, filepath.Join(s.dir, strconv.Itoa(len(s.running))), nodes)
+	if err != nil {
+		return fmt.Errorf("starting %s: %w", p.name, err)
 	}
-	programs := []string{s.o.Redoubt}
-	if s.o.Redis == "" {
-		s.report.Skipped = append(s.report.Skipped, redisOne, redisThree)
-		s.say("skipping Redis: redis-server is not installed")
-	} else {
-		programs = append(programs, s.o.Redis)
-		for _, replicas := range []int{0, 2} {
-			s.say("starting redis, %d replicas", replicas)
-			started, err := startRedis(ctx, s.o.Redis, filepath.Join(s.dir, fmt.Sprintf("redis%d", replicas)), replicas)
-			if err != nil {
-				return fmt.Errorf("starting redis: %w", err)
-			}
-			s.systems = append(s.systems, started)
-		}
-	}
-	for _, p := range programs {
-		v, err := versionOf(p)
-		if err != nil {
-			return err
-		}
-		s.report.Versions = append(s.report.Versions, v)
-	}
-	for _, sys := range s.systems {
-		s.report.Systems = append(s.report.Systems, SystemReport{sys.name, sys.promise, sys.commands})
-	}
+	s.running = append(s.running, started...)
 	return nil
 }
 
 // measure runs all rounds. The speed of a machine can change from minute to minute. So the systems
 // take turns for each workload.
 func (s *suite) measure(ctx context.Context) error {
-	for _, sys := range s.systems {
-		s.say("storing %d keys in %s", suiteKeys, sys.name)
-		o, err := s.options(ctx, sys, workload{commands: "get", connections: 1, pipeline: 1})
-		if err != nil {
-			return err
-		}
-		o.Fill, o.Requests = true, 1
-		if _, err := Run(ctx, o, nil); err != nil {
-			return fmt.Errorf("%s: %w", sys.name, err)
+	for _, sys := range s.running {
+		s.Systems = append(s.Systems, sys.SystemReport)
+		s.say("storing %d keys in %s", suiteKeys, sys.Name)
+		if err := sys.store(ctx, suiteKeys, suiteValueBytes); err != nil {
+			return fmt.Errorf("%s: storing keys: %w", sys.Name, err)
 		}
 	}
 	// The workloads at half rate need the medians of the others, so they run after them.
 	for _, half := range []bool{false, true} {
 		loads := slices.DeleteFunc(workloads(), func(w workload) bool { return half != (w.halfOf != "") })
-		if err := s.describe(ctx, loads); err != nil {
-			return err
+		for _, w := range loads {
+			s.Loads = append(s.Loads, WorkloadReport{w.name, s.commandLine(w)})
 		}
 		for round := range s.o.Rounds {
 			for _, w := range loads {
-				for _, i := range turns(len(s.systems), round) {
-					if err := s.runOne(ctx, round, s.systems[i], w); err != nil {
-						return err
+				for _, i := range turns(len(s.running), round) {
+					if err := s.runOne(ctx, round, s.running[i], w); err != nil {
+						return fmt.Errorf("%s: %w", s.running[i].Name, err)
 					}
 				}
 			}
 		}
-	}
-	return nil
-}
-
-// describe adds the command lines of the workloads to the report.
-func (s *suite) describe(ctx context.Context, loads []workload) error {
-	for _, w := range loads {
-		o, err := s.options(ctx, s.systems[0], w)
-		if err != nil {
-			return err
-		}
-		line := commandLine(o)
-		if w.halfOf != "" {
-			line += "   # half the rate of the slowest system in " + w.halfOf
-		}
-		s.report.Loads = append(s.report.Loads, WorkloadReport{w.name, line})
 	}
 	return nil
 }
@@ -235,134 +222,82 @@ func turns(n, round int) []int {
 	return order
 }
 
-func (s *suite) runOne(ctx context.Context, round int, sys *system, w workload) error {
-	o, err := s.options(ctx, sys, w)
-	if err != nil {
-		return fmt.Errorf("%s: %w", sys.name, err)
+func (s *suite) runOne(ctx context.Context, round int, sys system, w workload) (err error) {
+	o := s.options(w)
+	if o.Addrs, err = sys.addrs(ctx); err != nil {
+		return err
 	}
 	res, err := Run(ctx, o, nil)
-	if err != nil {
-		return fmt.Errorf("%s: %w", sys.name, err)
-	}
-	if res.Interrupted {
-		return ctx.Err()
+	if err != nil || res.Interrupted {
+		return cmp.Or(err, ctx.Err())
 	}
 	r := SuiteRun{
-		Round: round + 1, Workload: w.name, System: sys.name, PerSecond: res.OKPerSecond,
+		Round: round + 1, Workload: w.name, System: sys.Name, PerSecond: res.OKPerSecond,
 		P50: res.Latency.P50, P99: res.Latency.P99, Failed: total(res.Errors) + res.Unsent, Uncertain: res.Uncertain,
 	}
-	s.report.Runs = append(s.report.Runs, r)
-	s.say("round %d of %d  %-20s %-22s %10s/s  p50 %8s  p99 %8s  failed %d", r.Round, s.o.Rounds, w.name, sys.name,
-		number(r.PerSecond), us(p50().of(r)), us(p99().of(r)), r.Failed)
+	s.Runs = append(s.Runs, r)
+	s.say("round %d of %d  %-20s %-22s %10s/s  p50 %8s  p99 %8s  failed %d", r.Round, s.o.Rounds, w.name, sys.Name,
+		number(r.PerSecond), us(p50(r)), us(p99(r)), r.Failed)
 	return nil
 }
 
-func (s *suite) options(ctx context.Context, sys *system, w workload) (Options, error) {
+func (s *suite) options(w workload) Options {
 	o := DefaultOptions()
-	o.Connections, o.Pipeline, o.Zipf = w.connections, w.pipeline, w.zipf
+	o.Commands, o.Connections, o.Pipeline, o.Zipf = w.commands, w.connections, w.pipeline, w.zipf
 	o.Keys, o.ValueBytes, o.Fill = suiteKeys, Range{suiteValueBytes, suiteValueBytes}, false
-	o.Duration, o.Warmup = s.o.Each, suiteWarmup
+	o.Duration, o.Warmup = s.Each, suiteWarmup
 	if w.halfOf != "" {
-		o.Rate = s.report.halfRate(w.halfOf)
+		o.Rate = s.halfRate(w.halfOf)
 	}
-	if err := o.Commands.UnmarshalText([]byte(w.commands)); err != nil {
-		return o, err
-	}
-	var err error
-	o.Addrs, err = sys.addrs(ctx)
-	return o, err
+	return o
 }
 
 // commandLine returns the command line that runs the workload.
-func commandLine(o Options) string {
+func (s *suite) commandLine(w workload) string {
+	o := s.options(w)
 	line := fmt.Sprintf("redoubt bench --addr HOST:PORT --commands %v --connections %d --pipeline %d --keys %d --value-bytes %v --duration %v --warmup %v",
 		o.Commands, o.Connections, o.Pipeline, o.Keys, o.ValueBytes, o.Duration, o.Warmup)
 	if o.Zipf != 0 {
 		line += fmt.Sprintf(" --zipf %v", o.Zipf)
 	}
 	if o.Rate != 0 {
-		line += fmt.Sprintf(" --rate %v", o.Rate)
+		line += fmt.Sprintf(" --rate %v   # half the rate of the slowest system in %s", o.Rate, w.halfOf)
 	}
 	return line
-}
-
-// figure is a measured value of a run.
-type figure struct {
-	of     func(SuiteRun) float64
-	atBest func(values []float64) float64
-}
-
-func throughput() figure {
-	return figure{func(r SuiteRun) float64 { return r.PerSecond }, slices.Max[[]float64]}
-}
-func p50() figure { return latency(func(r SuiteRun) float64 { return r.P50 }) }
-func p99() figure { return latency(func(r SuiteRun) float64 { return r.P99 }) }
-
-// tail is the ratio of the 99th percentile to the median within a run.
-func tail() figure {
-	return latency(func(r SuiteRun) float64 { return r.P99 / max(r.P50, 1) })
-}
-
-// latency returns a figure for latencies. If no request succeeded, it is infinite. Otherwise a
-// system that never replies would look fast.
-func latency(of func(SuiteRun) float64) figure {
-	return figure{func(r SuiteRun) float64 {
-		if r.PerSecond == 0 {
-			return math.Inf(1)
-		}
-		return of(r)
-	}, slices.Min[[]float64]}
 }
 
 // halfRate returns half the rate that the slowest system reached in a workload. All systems get the
 // same rate, so that their latencies can be compared. Systems without successful requests are
 // ignored.
 func (s *Suite) halfRate(workload string) float64 {
-	slowest := math.Inf(1)
+	slowest := 0.0
 	for _, sys := range s.Systems {
-		if v := median(s, workload, sys.Name, throughput()); v > 0 {
-			slowest = min(slowest, v)
+		if v := median(s.values(workload, sys.Name, throughput)); v > 0 {
+			slowest = min(cmp.Or(slowest, v), v)
 		}
 	}
-	if math.IsInf(slowest, 1) {
-		return 1 // 0 would be a closed loop
-	}
-	return max(math.Floor(slowest/2), 1)
+	return max(math.Floor(slowest/2), 1) // 0 would be a closed loop
 }
 
-// values returns the figure for all rounds, sorted.
-func (s *Suite) values(workload, system string, f figure) []float64 {
-	var values []float64
-	for _, r := range s.Runs {
-		if r.Workload == workload && r.System == system {
-			values = append(values, f.of(r))
-		}
+// measureMemory starts a new process and stores many keys in it.
+func (s *suite) measureMemory(ctx context.Context, p product) error {
+	if err := s.start(ctx, p, 1); err != nil {
+		return err
 	}
-	slices.Sort(values)
-	return values
-}
-
-func (s *Suite) measured(workload, system string) bool {
-	return len(s.values(workload, system, throughput())) > 0
-}
-
-// summary combines the values of all rounds. It returns 0 if there are none.
-type summary func(s *Suite, workload, system string, f figure) float64
-
-func median(s *Suite, workload, system string, f figure) float64 {
-	values := s.values(workload, system, f)
-	n := len(values)
-	if n == 0 {
-		return 0
+	sys := s.running[len(s.running)-1]
+	usedBefore, residentBefore, err := sys.memory()
+	if err != nil {
+		return err
 	}
-	return (values[(n-1)/2] + values[n/2]) / 2
-}
-
-// best returns the value of the best round, in which other processes disturbed the system least.
-func best(s *Suite, workload, system string, f figure) float64 {
-	values := s.values(workload, system, f)
-	if len(values) == 0 {
-		return 0
+	if err := sys.store(ctx, memoryKeys, memoryValueBytes); err != nil {
+		return err
 	}
-	return f.atBest(values)
+	used, resident, err := sys.memory()
+	if err != nil {
+		return err
+	}
+	m := MemoryReport{sys.Name, (used - usedBefore) / memoryKeys, (resident - residentBefore) / memoryKeys}
+	s.Memory = append(s.Memory, m)
+	s.say("memory of %-20s %.0f bytes per key by its INFO, %.0f resident", m.System, m.Own, m.Resident)
+	return sys.stop()
 }

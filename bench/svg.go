@@ -27,7 +27,7 @@ func (r *Result) WriteSVG(w io.Writer) error {
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12" fill="%s">`+"\n", svgWidth, 2*svgPanel, svgInk)
 	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="white"/>`+"\n")
 	always := func(Point) bool { return true }
-	r.svgPanel(&b, 0, "requests per second", func(v float64) string { return number(v) },
+	r.svgPanel(&b, 0, "requests per second", number[float64],
 		svgLine{"succeeded", svgBlue, always, func(p Point) float64 { return p.OKPerSecond }})
 	r.svgPanel(&b, svgPanel, "latency", us,
 		svgLine{"max", svgG, Point.HasLatency, func(p Point) float64 { return p.Max }},
@@ -67,22 +67,18 @@ func (r *Result) svgPanel(b *strings.Builder, y int, title string, label func(fl
 // pieces returns the points of the line. It begins a new piece after each gap.
 func (l *svgLine) pieces(series []Point, end, top float64) (all [][]string) {
 	var piece []string
-	finish := func() {
-		switch len(piece) {
-		case 0:
-			return
-		case 1:
+	for i, p := range series {
+		if !l.drawn(p) {
+			continue
+		}
+		piece = append(piece, fmt.Sprintf("%.1f,%.1f", p.Seconds/end*svgPlotW, svgPlotH-l.value(p)/top*svgPlotH))
+		if i+1 < len(series) && l.drawn(series[i+1]) {
+			continue
+		}
+		if len(piece) == 1 {
 			piece = append(piece, piece[0]) // drawn as a dot
 		}
 		all, piece = append(all, piece), nil
 	}
-	for _, p := range series {
-		if !l.drawn(p) {
-			finish()
-			continue
-		}
-		piece = append(piece, fmt.Sprintf("%.1f,%.1f", p.Seconds/end*svgPlotW, svgPlotH-l.value(p)/top*svgPlotH))
-	}
-	finish()
 	return all
 }

@@ -4,25 +4,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"redoubt/await"
 	"redoubt/lab/cluster"
-	"redoubt/resp"
 )
+
+// SystemReport describes a system in the report.
+type SystemReport struct {
+	Name     string   `json:"name"`
+	Promise  string   `json:"promise"`  // guarantees for writes and reads
+	Commands []string `json:"commands"` // command lines that start it
+}
 
 // system is a running system that the suite measures.
 type system struct {
-	name     string
-	promise  string   // guarantees for writes and reads
-	commands []string // command lines that start it
-
+	SystemReport
+	first *cluster.Node
 	// addrs returns the current addresses for clients. They can change with the leader.
 	addrs func(ctx context.Context) ([]string, error)
-	pid   func() int // of the first node
 	stop  func() error
 }
 
@@ -35,126 +38,125 @@ const (
 	redisThree   = "redis (2 replicas)"
 )
 
-const startTimeout = time.Minute
-
 // startRedoubt starts a cluster of real processes in dir. For three nodes it returns two systems:
 // one whose clients connect to the leader, and one whose clients are distributed to all nodes.
-func startRedoubt(ctx context.Context, program, dir string, nodes int) ([]*system, error) {
+func startRedoubt(ctx context.Context, program, dir string, nodes int) ([]system, error) {
 	c, err := cluster.New(cluster.Config{Program: program, Nodes: nodes, Dir: dir})
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	if err := c.Start(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	s := &system{
-		name: redoubtOne, promise: "confirmed writes are fsynced; reads are linearizable",
-		commands: []string{"redoubt serve --data-dir DIR"}, stop: c.Close, pid: c.Nodes[0].Pid,
-		addrs: func(ctx context.Context) ([]string, error) {
-			leader, err := c.AwaitLeader(ctx)
-			if err != nil {
-				return nil, err
-			}
-			return []string{leader.Addr}, nil
-		},
-	}
+	atLeader := system{first: c.Nodes[0], stop: c.Close, addrs: func(ctx context.Context) ([]string, error) {
+		leader, err := c.AwaitLeader(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return []string{leader.Addr}, nil
+	}}
 	if nodes == 1 {
-		return []*system{s}, nil
+		atLeader.SystemReport = SystemReport{redoubtOne, "confirmed writes are fsynced; reads are linearizable", []string{"redoubt serve --data-dir DIR"}}
+		return []system{atLeader}, nil
 	}
-	s.name, s.promise = redoubtThree, "confirmed writes are fsynced on two of three nodes; reads are linearizable. Clients connect to the leader"
-	s.commands = []string{"redoubt serve --id n1 --data-dir DIR/n1 --cluster n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT   # the same for n2 and n3"}
-	spread := &system{
-		name: redoubtAny, promise: "the same nodes, but clients are distributed to all three, and followers forward to the leader. A single client connects to a follower",
-		pid: c.Nodes[0].Pid, stop: func() error { return nil },
-		addrs: func(ctx context.Context) ([]string, error) {
-			leader, err := c.AwaitLeader(ctx)
-			if err != nil {
-				return nil, err
+	atLeader.Name, atLeader.Promise = redoubtThree, "confirmed writes are fsynced on two of three nodes; reads are linearizable. Clients connect to the leader"
+	atLeader.Commands = []string{"redoubt serve --id n1 --data-dir DIR/n1 --cluster n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT   # the same for n2 and n3"}
+	spread := system{first: c.Nodes[0], stop: c.Close, addrs: func(ctx context.Context) (followers []string, err error) {
+		leader, err := atLeader.addrs(ctx)
+		for _, n := range c.Nodes {
+			if !slices.Contains(leader, n.Addr) {
+				followers = append(followers, n.Addr)
 			}
-			var all []string
-			for _, n := range c.Nodes {
-				if n != leader {
-					all = append(all, n.Addr)
-				}
-			}
-			return append(all, leader.Addr), nil // last, so that a single client connects to a follower
-		},
-	}
-	return []*system{s, spread}, nil
+		}
+		return append(followers, leader...), err // last, so that a single client connects to a follower
+	}}
+	spread.Name, spread.Promise = redoubtAny, "the same nodes, but clients are distributed to all three, and followers forward to the leader. A single client connects to a follower"
+	return []system{atLeader, spread}, nil
 }
 
-// redisFlags make Redis as durable as possible. Snapshots are off, because they would only add
-// load: the append-only file has all data.
-var redisFlags = [...]string{"--appendonly", "yes", "--appendfsync", "always", "--save", ""}
-
-// startRedis starts a Redis in dir, with asynchronous replicas.
-func startRedis(ctx context.Context, program, dir string, replicas int) (*system, error) {
-	var running []*process
+// startRedis starts a Redis in dir. All nodes but the first are asynchronous replicas.
+func startRedis(ctx context.Context, program, dir string, nodes int) ([]system, error) {
+	ports, claim, err := cluster.FreePorts(nodes)
+	if err != nil {
+		return nil, err
+	}
+	defer claim.Close()
+	var running []*cluster.Node
 	stop := func() error {
-		for _, p := range running {
-			p.kill()
+		for _, n := range running {
+			n.Kill()
 		}
 		return nil
 	}
-	start := func(name string, more ...string) (addr string, err error) {
-		port, err := freePort()
+	for i, number := range ports {
+		port := strconv.Itoa(number)
+		data := filepath.Join(dir, port)
+		n := &cluster.Node{ID: "redis-server", Addr: "127.0.0.1:" + port, LogFile: filepath.Join(data, "log")}
+		running = append(running, n)
+		// Redis is as durable as possible. Snapshots would only add load: the append-only file has all data.
+		args := []string{"--port", port, "--bind", "127.0.0.1", "--dir", data, "--appendonly", "yes", "--appendfsync", "always", "--save", ""}
+		field, ready := "role", "master"
+		if i > 0 {
+			args = append(args, "--replicaof", "127.0.0.1", strconv.Itoa(ports[0]))
+			field, ready = "master_link_status", "up"
+		}
+		if err = os.MkdirAll(data, 0o700); err == nil {
+			err = n.Exec(program, args...)
+		}
+		if err == nil {
+			err = n.Await(ctx, "to report "+field+":"+ready, func() bool {
+				value, _ := info(n, field) // it may not listen yet
+				return value == ready
+			})
+		}
 		if err != nil {
-			return "", err
-		}
-		args := append([]string{"--port", strconv.Itoa(port), "--bind", "127.0.0.1"}, redisFlags[:]...)
-		p, err := startProcess(program, filepath.Join(dir, name), append(args, more...)...)
-		if err != nil {
-			return "", err
-		}
-		running = append(running, p)
-		return fmt.Sprintf("127.0.0.1:%d", port), nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	primary, err := start("primary")
-	if err == nil {
-		err = awaitInfo(ctx, running[0], primary, "role:master")
-	}
-	_, port, _ := strings.Cut(primary, ":")
-	for i := 0; i < replicas && err == nil; i++ {
-		var addr string
-		if addr, err = start(fmt.Sprintf("replica%d", i+1), "--replicaof", "127.0.0.1", port); err == nil {
-			err = awaitInfo(ctx, running[i+1], addr, "master_link_status:up")
+			return nil, errors.Join(err, stop())
 		}
 	}
-	if err != nil {
-		return nil, errors.Join(err, stop())
+	s := system{first: running[0], stop: stop, addrs: func(context.Context) ([]string, error) { return []string{running[0].Addr}, nil }}
+	s.Name, s.Promise = redisOne, "confirmed writes are fsynced; reads see the last write, because there is only one node"
+	s.Commands = []string{`redis-server --appendonly yes --appendfsync always --save ""`}
+	if nodes > 1 {
+		s.Name = redisThree
+		s.Promise = "confirmed writes are fsynced on the primary and copied later, so a failover can lose some; reads see the last write of the primary"
+		s.Commands = append(s.Commands, s.Commands[0]+" --replicaof HOST PORT   # two replicas")
 	}
-	s := &system{
-		name: redisOne, promise: "confirmed writes are fsynced; reads see the last write, because there is only one node",
-		pid: func() int { return running[0].cmd.Process.Pid }, stop: stop,
-		commands: []string{`redis-server --appendonly yes --appendfsync always --save ""`},
-		addrs:    func(context.Context) ([]string, error) { return []string{primary}, nil },
-	}
-	if replicas > 0 {
-		s.name = redisThree
-		s.promise = "confirmed writes are fsynced on the primary and copied later, so a failover can lose some; reads see the last write of the primary"
-		s.commands = append(s.commands, `redis-server --appendonly yes --appendfsync always --save "" --replicaof HOST PORT   # two replicas`)
-	}
-	return s, nil
+	return []system{s}, nil
 }
 
-// awaitInfo waits until "INFO replication" of addr contains the line.
-func awaitInfo(ctx context.Context, p *process, addr, line string) error {
-	return await.Done(ctx, line+" of redis-server", func() (bool, error) {
-		select {
-		case <-p.exited:
-			return false, fmt.Errorf("redis-server exited immediately: %s", p.lastLine())
-		default:
-		}
-		c, err := resp.Dial(addr, time.Second)
-		if err != nil {
-			return false, nil
-		}
-		defer c.Close()
-		v, err := c.Do("INFO", "replication")
-		return err == nil && strings.Contains(v.Str, line+"\r\n"), nil
-	})
+// info returns a field of a server's INFO, or "".
+func info(n *cluster.Node, field string) (string, error) {
+	c, err := n.Dial(DefaultOptions().Timeout)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	v, err := c.Do("INFO")
+	_, rest, _ := strings.Cut(v.Str, "\n"+field+":")
+	value, _, _ := strings.Cut(rest, "\r\n")
+	return value, err
+}
+
+// memory returns used_memory and the resident memory of the first node. In Redis, used_memory is the
+// allocated memory. In redoubt it is an estimate of the size of the data, without free memory and
+// garbage of the Go runtime.
+func (s *system) memory() (used, resident float64, err error) {
+	text, err := info(s.first, "used_memory")
+	if err != nil {
+		return 0, 0, err
+	}
+	if used, err = strconv.ParseFloat(text, 64); err != nil {
+		return 0, 0, fmt.Errorf("INFO of %s has no used_memory: %w", s.first.Addr, err)
+	}
+	return used, memoryBytes(fmt.Sprintf("/proc/%d/status", s.first.Pid()), "VmRSS"), nil
+}
+
+// store stores keys with values of the given size.
+func (s *system) store(ctx context.Context, keys, valueBytes int) (err error) {
+	o := DefaultOptions()
+	o.Keys, o.ValueBytes = keys, Range{valueBytes, valueBytes}
+	if o.Addrs, err = s.addrs(ctx); err != nil {
+		return err
+	}
+	return storeKeys(ctx, o, randomBytes(&o))
 }

@@ -91,16 +91,14 @@ func runBench(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	p := newBenchProgress(stderr, &o)
 	res, err := bench.Run(ctx, o, p.show)
 	p.end()
+	if err == nil {
+		err = out.write(res, stdout)
+	}
+	if err == nil && res.OK == 0 {
+		err = errors.New("no request succeeded")
+	}
 	if err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
-	}
-	if err := out.write(res, stdout); err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
-	}
-	if res.OK == 0 {
-		fmt.Fprintln(stderr, "redoubt: no request succeeded")
 		return exitError
 	}
 	return exitOK
@@ -143,25 +141,21 @@ func benchFlags(o *bench.Options, out *benchOutputs, tls *tlsOptions) *flag.Flag
 // write writes the files that the user asked for. It writes the text to standard output, unless a
 // file goes there.
 func (out *benchOutputs) write(res *bench.Result, stdout io.Writer) error {
-	taken := false
 	for _, form := range []struct {
 		file  string
 		write func(io.Writer) error
 	}{{out.json, res.WriteJSON}, {out.csv, res.WriteCSV}, {out.svg, res.WriteSVG}} {
-		switch form.file {
-		case "":
-		case "-":
-			taken = true
-			if err := form.write(stdout); err != nil {
-				return err
-			}
-		default:
-			if err := writeTo(form.file, form.write); err != nil {
-				return err
-			}
+		var err error
+		if form.file == "-" {
+			err = form.write(stdout)
+		} else if form.file != "" {
+			err = writeTo(form.file, form.write)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	if !taken {
+	if out.json != "-" && out.csv != "-" && out.svg != "-" {
 		res.WriteText(stdout)
 	}
 	return nil

@@ -27,7 +27,14 @@ func newBenchProgress(w io.Writer, o *bench.Options) *benchProgress {
 	return p
 }
 
-const progressWidth = 20
+// eraseLine moves the cursor of a terminal to the start of its line, and erases the line.
+const eraseLine = "\r\x1b[K"
+
+func progressBar(done, all float64) string {
+	const width = 20
+	full := int(min(max(width*done/all, 0), width))
+	return "[" + strings.Repeat("█", full) + strings.Repeat("·", width-full) + "]"
+}
 
 func (p *benchProgress) show(at bench.Point) {
 	p.errors += at.Errors + at.Uncertain
@@ -50,15 +57,14 @@ func (p *benchProgress) show(at bench.Point) {
 		return
 	}
 	if p.seconds > 0 {
-		done := int(progressWidth * min(max(at.Seconds/p.seconds, 0), 1))
-		line = "[" + strings.Repeat("█", done) + strings.Repeat("·", progressWidth-done) + "] " + line
+		line = progressBar(at.Seconds, p.seconds) + " " + line
 	}
-	fmt.Fprintf(p.w, "\r\x1b[K%s", line)
+	fmt.Fprint(p.w, eraseLine, line)
 }
 
 // end erases the line.
 func (p *benchProgress) end() {
 	if p.terminal {
-		fmt.Fprint(p.w, "\r\x1b[K")
+		fmt.Fprint(p.w, eraseLine)
 	}
 }

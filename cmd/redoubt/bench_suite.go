@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -104,11 +103,7 @@ func suiteReport(ctx context.Context, o bench.SuiteOptions, out *suiteOutputs, s
 		return err
 	}
 	if out.json != "" {
-		text, err := json.MarshalIndent(suite, "", "  ")
-		if err != nil {
-			return err
-		}
-		if err := os.WriteFile(out.json, append(text, '\n'), 0o666); err != nil {
+		if err := writeTo(out.json, func(w io.Writer) error { return writeIndented(w, suite) }); err != nil {
 			return err
 		}
 	}

@@ -8,8 +8,9 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/charmbracelet/x/ansi"
 
 	"redoubt/lab/chaos"
 )
@@ -117,76 +118,62 @@ func runChaos(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	if c := &o.config; c.Duration > 0 {
 		c.Rounds = int(c.Duration/c.Length) + 1 // at most, because checks take time, too
 	}
+	ok := true
 	if o.plan {
-		return printPlan(&o.config, stdout, stderr)
+		err = writeIndented(stdout, o.config.Plan())
+	} else {
+		ok, err = breakCluster(ctx, &o, stdout, stderr)
 	}
-	return breakCluster(ctx, &o, stdout, stderr)
-}
-
-func printPlan(c *chaos.Config, stdout, stderr io.Writer) int {
-	out := json.NewEncoder(stdout)
-	out.SetIndent("", "  ")
-	if err := out.Encode(c.Plan()); err != nil {
+	if err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
+	}
+	if err != nil || !ok {
 		return exitError
 	}
 	return exitOK
 }
 
-// breakCluster runs all rounds and reports.
-func breakCluster(ctx context.Context, o *chaosOptions, stdout, stderr io.Writer) int {
-	var err error
-	var report *chaos.Report
-	if o.config.Program, err = os.Executable(); err == nil {
-		fmt.Fprintf(stderr, "seed %d, %d nodes, %d rounds\n", o.config.Seed, o.config.Nodes, o.config.Rounds)
-		show := chaosProgress{w: stderr, terminal: isTerminal(stderr)}
-		o.config.Progress = show.show
-		report, err = chaos.Run(ctx, o.config)
+// breakCluster runs all rounds and reports. It returns whether the result was as expected.
+func breakCluster(ctx context.Context, o *chaosOptions, stdout, stderr io.Writer) (ok bool, err error) {
+	if o.config.Program, err = os.Executable(); err != nil {
+		return false, err
 	}
-	if err == nil && o.json {
-		out := json.NewEncoder(stdout)
-		out.SetIndent("", "  ")
-		err = out.Encode(report)
-	}
+	fmt.Fprintf(stderr, "seed %d, %d nodes, %d rounds\n", o.config.Seed, o.config.Nodes, o.config.Rounds)
+	o.config.Progress = func(p chaos.Progress) { showChaosProgress(stderr, p) }
+	report, err := chaos.Run(ctx, o.config)
 	if err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
+		return false, err
 	}
-	if !o.json {
-		report.Write(stdout)
+	if o.json {
+		return report.AsExpected(), writeIndented(stdout, report)
 	}
-	if report.AsExpected() {
-		return exitOK
-	}
-	return exitError
+	report.Write(stdout)
+	return report.AsExpected(), nil
 }
 
-const (
-	chaosBarWidth = 20
-	// chaosLineWidth is less than the width of a terminal, so that the line does not wrap.
-	chaosLineWidth = 79
-)
-
-// chaosProgress shows the progress of a run. On a terminal it updates one line. Otherwise it writes
-// a line for each round.
-type chaosProgress struct {
-	w        io.Writer
-	terminal bool
+// writeIndented writes v as JSON.
+func writeIndented(w io.Writer, v any) error {
+	out := json.NewEncoder(w)
+	out.SetIndent("", "  ")
+	return out.Encode(v)
 }
 
-func (s *chaosProgress) show(p chaos.Progress) {
-	r := p.Report
-	switch {
-	case s.terminal:
-		fmt.Fprintf(s.w, "\r\x1b[K%s", chaosLine(p))
+// showChaosProgress updates one line on a terminal. Otherwise it writes a line for each round.
+func showChaosProgress(w io.Writer, p chaos.Progress) {
+	switch r := p.Report; {
+	case isTerminal(w):
+		fmt.Fprint(w, eraseLine, chaosLine(p))
 		if p.Done && (p.Round == p.Rounds || len(r.Violations) > 0) {
-			fmt.Fprintln(s.w)
+			fmt.Fprintln(w)
 		}
 	case p.Done:
-		fmt.Fprintf(s.w, "round %d/%d  %s  %d acknowledged, %d unknown, available %.1f %%, %d violations\n", p.Round, p.Rounds, p.Faults,
+		fmt.Fprintf(w, "round %d/%d  %s  %d acknowledged, %d unknown, available %.1f %%, %d violations\n", p.Round, p.Rounds, p.Faults,
 			r.Operations.Acknowledged, r.Operations.Unknown, 100*r.Availability.Share, len(r.Violations))
 	}
 }
+
+// chaosLineWidth is less than the width of a terminal, so that the line does not wrap.
+const chaosLineWidth = 79
 
 // chaosLine is the line for a terminal.
 func chaosLine(p chaos.Progress) string {
@@ -194,11 +181,7 @@ func chaosLine(p chaos.Progress) string {
 	if p.Done {
 		done++
 	}
-	full := chaosBarWidth * done / p.Rounds
-	line := fmt.Sprintf("[%s%s] %d/%d  %d violations, available %.1f %%  %s", strings.Repeat("█", full), strings.Repeat("·", chaosBarWidth-full),
+	line := fmt.Sprintf("%s %d/%d  %d violations, available %.1f %%  %s", progressBar(float64(done), float64(p.Rounds)),
 		p.Round, p.Rounds, len(p.Report.Violations), 100*p.Report.Availability.Share, p.Faults)
-	if cut := []rune(line); len(cut) > chaosLineWidth {
-		return string(cut[:chaosLineWidth-1]) + "…"
-	}
-	return line
+	return ansi.Truncate(line, chaosLineWidth, "…")
 }
