@@ -31,13 +31,13 @@ var layers = strings.Fields(`
 	keyspace rdb
 	script/number script/pattern script/lua script/library script
 	glob acl fsm/syntax fsm/geo fsm
-	setting
 	changes
+	cli config
 	peer
 	replica
 	backup transfer
 	pubsub
-	server config
+	server
 	monitor web
 	admin
 	sim sim/transfers sim/mutant
@@ -52,6 +52,7 @@ var libraryUsers = map[string][]string{
 	"charm.land/lipgloss":        {"monitor", "lab/demo"},
 	"github.com/HdrHistogram":    {"bench"},
 	"github.com/KimMachineGun":   {},
+	"github.com/alecthomas/kong": {"cli"},
 	"github.com/anishathalye":    {"sim", "lab/chaos"},
 	"github.com/cespare/xxhash":  {"keyspace", "transfer"},
 	"github.com/charmbracelet/x": {"monitor", "lab/demo"},
@@ -61,7 +62,7 @@ var libraryUsers = map[string][]string{
 	"github.com/tidwall/redcon":  {"resp"},
 	"github.com/tidwall/wal":     {"changes"},
 	"go.uber.org/goleak":         {"lab/cluster/testprogram"},
-	"golang.org/x/sys":           {"wal", "peer", "lab/cluster", "bench"},
+	"golang.org/x/sys":           {"wal", "config", "peer", "lab/cluster", "bench"},
 }
 
 // pure lists the packages without a clock, I/O, concurrency or randomness of their own. The same

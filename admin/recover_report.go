@@ -8,9 +8,9 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/server"
 	"redoubt/wal"
 )
 
@@ -40,7 +40,7 @@ func (s *survivor) describe(w io.Writer) {
 		if m.Outgoing {
 			role += ", outgoing"
 		}
-		fmt.Fprintf(t, "  %s\t%s %s (%s)\n", title, m.ID, server.AnnouncedForm(m), role)
+		fmt.Fprintf(t, "  %s\t%s %s (%s)\n", title, m.ID, config.AnnouncedForm(m), role)
 	}
 	t.Flush()
 	fmt.Fprintln(w)

@@ -1,5 +1,8 @@
-// Package config has the table of all settings of a node.
+// Package config has the settings of a node.
 //
-// A new setting is a field of [Settings] and a row in table.go. If clients notice
-// it, it is a field of server.Values and a row in the table of package server.
+// A setting is one field of [Settings]. Its flag, its environment variable, its line in the file, the
+// help text, the table in docs/OPERATIONS.md, and CONFIG GET and SET all follow from that field.
+//
+// [Load] reads the settings (load.go, file.go), sets the values that follow from others (derive.go),
+// and refuses contradictions (check.go).
 package config

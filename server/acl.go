@@ -1,14 +1,13 @@
 package server
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/hex"
-	"errors"
 	"os"
 	"strings"
 
 	"redoubt/acl"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -73,7 +72,7 @@ func aclLoad(c *conn, _ [][]byte, dst []byte) []byte {
 	if file == "" {
 		return resp.AppendError(dst, resp.ErrNoACLFile)
 	}
-	lines, err := ReadUsers(file)
+	lines, err := config.ReadUsers(file)
 	if err != nil {
 		return resp.AppendError(dst, "ERR Error loading ACLs, "+err.Error())
 	}
@@ -91,34 +90,6 @@ func usersBatch(how string, lines [][]byte) *replica.Batch {
 	b := replica.NewBatch()
 	b.Commands = append(b.Commands, fsm.Command{User: acl.Node, Proto: 2, Spec: spec, Args: args})
 	return b
-}
-
-// CheckUsers returns the errors in a file of users.
-func CheckUsers(file string) error {
-	lines, err := ReadUsers(file)
-	if err != nil {
-		return err
-	}
-	var texts []string
-	for _, line := range lines {
-		texts = append(texts, string(line))
-	}
-	if _, errText := fsm.NewUsers().Load(texts, acl.Options{Level: fsm.HighestLevel}); errText != "" {
-		return errors.New(strings.TrimPrefix(errText, "ERR "))
-	}
-	return nil
-}
-
-// ReadUsers returns the lines of a file of users. Passwords are replaced by their hashes.
-func ReadUsers(file string) (lines [][]byte, err error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	for line := range bytes.Lines(text) {
-		lines = append(lines, acl.HashPasswordsOfLine(line))
-	}
-	return lines, nil
 }
 
 // aclSave replaces the file of users in one step.
@@ -148,7 +119,7 @@ func writeUsers(file string, users *acl.Users) error {
 		err = closed
 	}
 	if err == nil {
-		err = CheckUsers(temporary) // a file cannot express every pattern, and a wrong file prevents the next start
+		err = config.CheckUsers(temporary) // a file cannot express every pattern, and a wrong file prevents the next start
 	}
 	if err == nil {
 		err = os.Rename(temporary, file)

@@ -42,7 +42,7 @@ type places struct {
 }
 
 // maxPlaces limits the connections other than those of operators.
-func (v *Values) maxPlaces() int {
+func (v *values) maxPlaces() int {
 	return min(v.MaxClients+v.MaxUnauthenticated, cmp.Or(v.MaxConnections, math.MaxInt)-operatorPlaces)
 }
 

@@ -2,70 +2,15 @@ package server
 
 import (
 	"cmp"
-	"fmt"
-	"strconv"
-	"strings"
 	"sync"
-
-	"redoubt/fsm"
-	"redoubt/setting"
 )
-
-// ClientMemory is the value of maxmemory-clients: a number of bytes, or a percentage of maxmemory.
-// The zero value is no limit.
-type ClientMemory struct {
-	Bytes   int64
-	Percent int
-}
-
-func (m *ClientMemory) setting() setting.Value {
-	return setting.Value{
-		Shape: "BYTES|N%",
-		Redis: m.String,
-		Text: func() string {
-			if m.Percent > 0 {
-				return m.String()
-			}
-			return setting.FormatBytes(m.Bytes)
-		},
-		Set: func(s string) error {
-			parsed, ok := parseClientMemory(s)
-			if !ok {
-				redis := "argument must be a memory or percent value"
-				if parsed.Percent > 100 {
-					redis = "percentage argument must be less or equal to 100"
-				}
-				return setting.Invalid{Text: fmt.Sprintf("%q is neither a size, as 100mb, nor a percentage of maxmemory, as 5%%", s), Redis: redis}
-			}
-			*m = parsed
-			return nil
-		},
-	}
-}
-
-// parseClientMemory reads values such as "100mb" and "5%".
-func parseClientMemory(text string) (m ClientMemory, ok bool) {
-	if digits, found := strings.CutSuffix(text, "%"); found {
-		n, err := strconv.Atoi(digits)
-		return ClientMemory{Percent: n}, err == nil && n >= 0 && n <= 100
-	}
-	m.Bytes, ok = fsm.ParseMemory(text)
-	return m, ok
-}
-
-func (m ClientMemory) String() string {
-	if m.Percent > 0 {
-		return strconv.Itoa(m.Percent) + "%"
-	}
-	return strconv.FormatInt(m.Bytes, 10)
-}
 
 // minSharedBytes is the smallest maxmemory for which the percentage counts. An operator who sets
 // maxmemory to a few bytes wants to stop writes, and clients must still be able to read.
 const minSharedBytes = 64 << 20
 
 // clientMemoryBytes returns the current limit in bytes; 0 = none.
-func (v *Values) clientMemoryBytes() int64 {
+func (v *values) clientMemoryBytes() int64 {
 	if v.ClientMemory.Percent == 0 {
 		return v.ClientMemory.Bytes
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 )
 
 // unread connects a client that requests a value of this size and does not read the reply.
@@ -35,7 +36,7 @@ func awaitStats(t *testing.T, in *instance, what string, ok func(Stats) bool) {
 // There is a limit for the unread replies of all clients together. Above it, the client with the
 // largest replies is closed. The others get their replies.
 func TestClientMemoryClosesTheLargest(t *testing.T) {
-	in := start(t, func(v *Values) { v.ClientMemory = ClientMemory{Bytes: 60 << 20} })
+	in := start(t, func(v *Values) { v.ClientMemory = config.ClientMemory{Bytes: 60 << 20} })
 	kept := []*wire{unread(t, in, 25, "CLIENT NO-EVICT ON"), unread(t, in, 10, "")}
 	largest := unread(t, in, 20, "")
 	kept = append(kept, unread(t, in, 15, ""))
@@ -87,14 +88,16 @@ func TestClientMemoryAsAPartOfMaxmemory(t *testing.T) {
 		{"1kb", 1e9, 0, 1024},
 		{"0", 1e9, 0, 0},
 	} {
-		m, ok := parseClientMemory(c.text)
-		v := Values{ClientMemory: m, MaxMemoryBytes: c.maxMemory, DefaultMemoryBytes: c.fallback}
-		if got := v.clientMemoryBytes(); !ok || got != c.want {
+		var v values
+		v.MaxMemoryBytes, v.DefaultMemoryBytes = c.maxMemory, c.fallback
+		err := v.ClientMemory.UnmarshalText([]byte(c.text))
+		if got := v.clientMemoryBytes(); err != nil || got != c.want {
 			t.Errorf("%s with maxmemory %d and default %d: %d, want %d", c.text, c.maxMemory, c.fallback, got, c.want)
 		}
 	}
 	for _, text := range []string{"", "%", "101%", "-1%", "-1", "x"} {
-		if m, ok := parseClientMemory(text); ok {
+		var m config.ClientMemory
+		if m.UnmarshalText([]byte(text)) == nil {
 			t.Errorf("%q was accepted as %v", text, m)
 		}
 	}
@@ -102,7 +105,7 @@ func TestClientMemoryAsAPartOfMaxmemory(t *testing.T) {
 
 // If a reply exceeds the limit, the server does not build all of it first.
 func TestRepliesBeyondTheLimitAreNotBuilt(t *testing.T) {
-	in := start(t, func(v *Values) { v.ClientMemory = ClientMemory{Bytes: 4 << 20} })
+	in := start(t, func(v *Values) { v.ClientMemory = config.ClientMemory{Bytes: 4 << 20} })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, fmt.Sprintf("SETRANGE k %d x", 1<<20-1), fmt.Sprintf(":%d\r\n", 1<<20))
 	before := allocatedBytes()

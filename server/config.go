@@ -1,8 +1,8 @@
 package server
 
 import (
-	"cmp"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -11,56 +11,18 @@ import (
 	"redoubt/fsm"
 	"redoubt/pubsub"
 	"redoubt/resp"
-	"redoubt/setting"
 )
 
-// fixed returns parameters that tools expect, and that cannot be changed.
-func fixed() []Parameter {
-	return []Parameter{
-		{"appendonly", "yes"},
-		{"cluster-enabled", "no"},
-		{"daemonize", "no"},
-		{"save", ""},
-	}
-}
-
-// parameters returns what CONFIG GET shows of this node. If a name appears twice, the last one counts.
-func (v *Values) parameters() []Parameter {
-	all := append(fixed(), v.Shown...)
-	for _, row := range v.Rows() {
-		if row.Live || !row.Secret {
-			all = append(all, Parameter{row.Name, row.Value.RedisText()})
-		}
-	}
-	return all
-}
-
-const whyImmutable = "can't set immutable config"
-
 func configGet(c *conn, args [][]byte, dst []byte) []byte {
-	v := c.server.settings.Values()
-	all := append(v.parameters(), c.server.clusterSettings()...)
-	seen := map[string]bool{}
-	var found []Parameter
-	for i := len(all) - 1; i >= 0; i-- { // the last one with a name counts
-		if p := all[i]; !seen[p.Name] && matchesAny(args[2:], p.Name) {
-			seen[p.Name] = true
-			found = append(found, p)
-		}
-	}
-	slices.SortFunc(found, func(a, b Parameter) int { return cmp.Compare(a.Name, b.Name) })
+	found := c.server.settings.load().Parameters()
+	c.server.node.Status().Store.Settings.Each(func(name, value string) { found[name] = value }) // of the cluster
+	maps.DeleteFunc(found, func(name, _ string) bool { return !matchesAny(args[2:], name) })
 	dst = resp.AppendMap(dst, len(found), c.proto)
-	for _, p := range found {
-		dst = resp.AppendBulkString(dst, p.Name)
-		dst = resp.AppendBulkString(dst, p.Value)
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		dst = resp.AppendBulkString(dst, name)
+		dst = resp.AppendBulkString(dst, found[name])
 	}
 	return dst
-}
-
-// clusterSettings returns the settings that all nodes share, see fsm.Settings.
-func (s *Server) clusterSettings() (all []Parameter) {
-	s.node.Status().Store.Settings.Each(func(name, value string) { all = append(all, Parameter{name, value}) })
-	return all
 }
 
 func matchesAny(patterns [][]byte, name string) bool {
@@ -108,28 +70,16 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 
 // setAll sets parameters. pairs has names and values in turn.
 func setAll(v *Values, pairs [][]byte) (errText string) {
-	rows, parameters := v.Rows(), v.parameters()
 	seen := map[string]bool{}
-	for i := 0; i < len(pairs); i += 2 {
-		name := strings.ToLower(string(pairs[i]))
-		value := string(pairs[i+1])
-		at := slices.IndexFunc(rows, func(r setting.Row) bool { return r.Live && r.Name == name })
-		why := ""
-		switch {
+	for pair := range slices.Chunk(pairs, 2) {
+		name := strings.ToLower(string(pair[0]))
+		why, exists := v.SetParameter(name, string(pair[1]))
+		switch most := v.MaxConnections - SpareFiles; {
+		case !exists:
+			return resp.ConfigUnknown(pair[0])
 		case seen[name]:
 			why = "duplicate parameter"
-		case at >= 0:
-			why = setting.RedisError(rows[at].Value.Set(value))
-		default:
-			now, ok := valueOf(parameters, name)
-			if !ok {
-				return resp.ConfigUnknown(pairs[i])
-			}
-			if now != value { // tools often set the current value again
-				why = whyImmutable
-			}
-		}
-		if most := v.MaxConnections - SpareFiles; why == "" && name == "maxclients" && v.MaxConnections > 0 && v.MaxClients > most {
+		case why == "" && name == "maxclients" && v.MaxConnections > 0 && v.MaxClients > most:
 			why = fmt.Sprint("The operating system is not able to handle the specified number of clients, try with ", most)
 		}
 		if why != "" {
@@ -138,15 +88,6 @@ func setAll(v *Values, pairs [][]byte) (errText string) {
 		seen[name] = true
 	}
 	return ""
-}
-
-func valueOf(parameters []Parameter, name string) (value string, ok bool) {
-	for _, p := range parameters {
-		if p.Name == name {
-			value, ok = p.Value, true
-		}
-	}
-	return value, ok
 }
 
 // applyTimeout applies a changed idle timeout to waiting connections.

@@ -12,6 +12,7 @@ import (
 
 	"redoubt/acl"
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -67,7 +68,7 @@ type parted struct {
 
 func startParted(t *testing.T, requirePass string) *parted {
 	p := &parted{T: t, node: &partedNode{Node: start(t, nil).node}}
-	v := DefaultValues()
+	v := config.Default()
 	v.RequirePass = requirePass
 	p.Server = New(Config{
 		Node: p.node, Settings: NewSettings(v), Metrics: metrics.New(prometheus.NewRegistry()).Server,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/acl"
+	"redoubt/config"
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -42,7 +43,7 @@ func (c *conn) handshake() bool {
 		return false
 	}
 	_ = nc.SetDeadline(time.Time{})
-	if c.server.settings.load().CertificateUsers {
+	if c.server.settings.load().TLSClientUser == config.UsersByName {
 		c.certified = nc.CommonName()
 	}
 	c.useCertificate()

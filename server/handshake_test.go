@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/config"
 	"redoubt/secure"
 )
 
@@ -130,7 +131,7 @@ func (in *instance) shutDown(t *testing.T) {
 }
 
 func TestCertificatesNameUsers(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass, v.CertificateUsers = "secret", true })
+	in := start(t, func(v *Values) { v.RequirePass, v.TLSClientUser = "secret", config.UsersByName })
 	p := listenTLS(t, in, secure.Optional)
 	admin := p.dial(t, "nobody")
 	admin.want(t, "PING", "-NOAUTH Authentication required.\r\n") // there is no such user

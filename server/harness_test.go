@@ -18,6 +18,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -90,7 +91,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 	if err := dir.CreateIdentity(id); err != nil {
 		t.Fatal(err)
 	}
-	v := DefaultValues()
+	v := config.Default()
 	if edit != nil {
 		edit(&v)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"redoubt/config"
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -29,7 +30,7 @@ func (n loadingNode) Status() replica.Status { return *n.Recent() }
 func TestLoading(t *testing.T) {
 	began := time.Now().Add(-10 * time.Second)
 	node := loadingNode{replica.NewHandle("n1"), replica.Loading{Task: "loads", Since: began, DoneBytes: 250, TotalBytes: 1000}}
-	v := DefaultValues()
+	v := config.Default()
 	v.RequirePass = "secret"
 	s := New(Config{
 		Node: node, Settings: NewSettings(v), Metrics: metrics.New(prometheus.NewRegistry()).Server,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 
+	"redoubt/config"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -76,11 +77,11 @@ func (v *memberVerb) parse(operands [][]byte) (ch raft.MemberChange, problem str
 			ch.ID = raft.NodeID(value)
 		case "addr":
 			var err error
-			if ch.Addr, ch.PeerAddr, err = ParseAnnounced(value); err != nil {
+			if ch.Addr, ch.PeerAddr, err = config.ParseAnnounced(value); err != nil {
 				return ch, "ERR " + err.Error()
 			}
 		}
-		if name != "addr" && !ValidID(value) {
+		if name != "addr" && !config.ValidID(value) {
 			return ch, "ERR the name of a node has letters, digits, '-', '_' and '.', at most 64"
 		}
 	}

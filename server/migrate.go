@@ -85,7 +85,7 @@ func (m *migration) run() (errText string) {
 		return errorText(exist)
 	}
 	var err error
-	if m.target, err = resp.DialTLS(m.server.settings.load().Peer.TLS, m.addr, m.timeout); err != nil {
+	if m.target, err = resp.DialTLS(m.server.settings.load().ClientDialer(), m.addr, m.timeout); err != nil {
 		return resp.ErrMigrateConnect
 	}
 	defer m.closeWithServer(m.target)()

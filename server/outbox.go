@@ -104,7 +104,7 @@ func (o *outbox) Add(m *pubsub.Message) (unflushed bool) {
 	first, second := m.Text(o.proto)
 	o.push(first)
 	o.push(second)
-	bytes, tooMuch, more := o.waiting, limit.exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting)+o.pinned)
+	bytes, tooMuch, more := o.waiting, limit.Exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting)+o.pinned)
 	unflushed = !o.writing && !o.promised
 	o.promised = o.promised || unflushed
 	o.mu.Unlock()
@@ -198,7 +198,7 @@ func (o *outbox) limitReplies(limitBytes int64) {
 	}
 	_ = o.conn.nc.SetWriteDeadline(time.Now().Add(timeout))
 	soft.HardBytes = 0 // at the hard limit the connection waits
-	bytes, tooMuch := o.waiting, !o.pubsub && soft.exceeds(o.waiting, &o.softSince)
+	bytes, tooMuch := o.waiting, !o.pubsub && soft.Exceeds(o.waiting, &o.softSince)
 	o.memory.note(int(o.waiting) + o.pinned)
 	o.mu.Unlock()
 	if tooMuch {

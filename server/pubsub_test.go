@@ -5,6 +5,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"redoubt/config"
 )
 
 func subscriber(t testing.TB, in *instance, channel string) *wire {
@@ -177,7 +179,7 @@ func TestSlowSubscriberIsClosed(t *testing.T) {
 
 // Messages that wait for subscribers count for maxmemory-clients.
 func TestClientMemoryOfMessages(t *testing.T) {
-	in := start(t, func(v *Values) { v.ClientMemory = ClientMemory{Bytes: 10 << 20} })
+	in := start(t, func(v *Values) { v.ClientMemory = config.ClientMemory{Bytes: 10 << 20} })
 	slow, publisher := subscriber(t, in, "c"), dial(t, "tcp", in.addr)
 	for publisher.do(t, "PUBLISH c "+strings.Repeat("x", 50_000)) != ":0\r\n" {
 	}

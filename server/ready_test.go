@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"redoubt/config"
 	"redoubt/metrics"
 	"redoubt/peer"
 	"redoubt/raft"
@@ -35,7 +36,7 @@ func TestAllRepliesAgreeWhoIsReady(t *testing.T) {
 		st.Config.Members = append(st.Config.Members, raft.Member{ID: id, Role: raft.Voter, Addr: st.ClusterAddrs[id]})
 		st.Links = append(st.Links, peer.PeerState{ID: id, Up: true})
 	}
-	v := DefaultValues()
+	v := config.Default()
 	v.RequirePass = "secret"
 	s := New(Config{
 		Node: &fixedNode{replica.NewHandle("n1"), st}, Settings: NewSettings(v),

@@ -4,12 +4,13 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/config"
 	"redoubt/fsm"
 )
 
 // redacted returns the arguments of a command without passwords, for MONITOR, SLOWLOG and the log. The
 // command may be malformed. It does not change args.
-func (v *Values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
+func (v *values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
 	hidden := v.secrets(spec, args)
 	if len(hidden) == 0 {
 		return args
@@ -25,7 +26,7 @@ func (v *Values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
 
 // secrets returns the positions of the arguments that may contain passwords, also in a command that is
 // the argument of another one.
-func (v *Values) secrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
+func (v *values) secrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
 	start := 0
 	for spec != nil && commandAt(spec) > 0 && start+commandAt(spec) < len(args) {
 		start += commandAt(spec)
@@ -50,7 +51,7 @@ func commandAt(spec *fsm.Spec) int {
 }
 
 // ownSecrets is secrets for a command that contains no other one. spec is nil for a malformed command.
-func (v *Values) ownSecrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
+func (v *values) ownSecrets(spec *fsm.Spec, args [][]byte) (hidden []int) {
 	if spec == nil {
 		if top := fsm.Lookup(args[0]); top != nil && top.Container() {
 			return positions(2, len(args))
@@ -89,13 +90,12 @@ func positions(from, end int) (all []int) {
 
 // isPublic reports whether a setting exists and is no secret. An unknown name may be a misspelled
 // secret. As in Redis, masteruser is a secret, too.
-func (v *Values) isPublic(name []byte) bool {
-	for _, row := range v.Rows() {
-		if isWord(name, row.Name) {
-			return !row.Secret && row.Name != "masteruser"
-		}
+func (v *values) isPublic(name []byte) bool {
+	lower := strings.ToLower(string(name))
+	if row, ok := config.Find(lower); ok {
+		return !row.Secret && row.Name != "masteruser"
 	}
-	_, isShown := valueOf(v.parameters(), strings.ToLower(string(name)))
+	_, isShown := v.Parameters()[lower]
 	return isShown || fsm.IsSetting(name)
 }
 

@@ -197,7 +197,7 @@ func TestClientListAndKill(t *testing.T) {
 // CONFIG SET accepts all values of CONFIG GET, because tools restore saved settings, one by one or all
 // together.
 func TestConfigSetAcceptsAllValuesOfConfigGet(t *testing.T) {
-	in := start(t, func(v *Values) { v.Shown = []Parameter{{"addr", "127.0.0.1:7001"}, {"id", "n1"}} })
+	in := start(t, func(v *Values) { v.Addr = "127.0.0.1:7001" })
 	c := connect(t, in.addr)
 	shown := do(t, c, "CONFIG GET *").Array
 	all := []string{"CONFIG", "SET"}
@@ -212,7 +212,7 @@ func TestConfigSetAcceptsAllValuesOfConfigGet(t *testing.T) {
 		t.Errorf("%q: %v, %v", all, v, err)
 	}
 	for _, name := range []string{"id", "databases", "appendonly"} {
-		if v, err := c.Do("CONFIG", "SET", name, "other"); err != nil || !strings.Contains(v.Str, whyImmutable) {
+		if v, err := c.Do("CONFIG", "SET", name, "other"); err != nil || !strings.Contains(v.Str, "can't set immutable config") {
 			t.Errorf("CONFIG SET %s other: %v, %v", name, v, err)
 		}
 	}

@@ -71,7 +71,7 @@ func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
 
 // slowFrom returns the shortest duration that the slow log or the latency monitor records; negative
 // = none.
-func (v *Values) slowFrom() time.Duration {
+func (v *values) slowFrom() time.Duration {
 	log, monitor := span(v.SlowerThanMicros, time.Microsecond), span(v.LatencyThresholdMs, time.Millisecond)
 	if monitor == 0 || log >= 0 && log < monitor {
 		return log

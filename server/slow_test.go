@@ -59,7 +59,7 @@ func TestSlowFrom(t *testing.T) {
 		{3000, math.MaxInt, 3 * time.Millisecond},
 		{math.MaxInt, 5, 5 * time.Millisecond},
 	} {
-		v := Values{SlowerThanMicros: c.micros, LatencyThresholdMs: c.ms}
+		v := values{Values: Values{SlowerThanMicros: c.micros, LatencyThresholdMs: c.ms}}
 		if got := v.slowFrom(); got != c.want {
 			t.Errorf("with limits of %d µs and %d ms: %v, want %v", c.micros, c.ms, got, c.want)
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"redoubt/acl"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/resp"
 )
@@ -50,7 +51,7 @@ func (s *Server) TakeFirstUsers(ctx context.Context) {
 			continue
 		}
 		file := s.settings.load().ACLFile
-		lines, err := ReadUsers(file)
+		lines, err := config.ReadUsers(file)
 		if err == nil {
 			b := usersBatch("INIT", lines)
 			if s.node.Execute(b) != nil {

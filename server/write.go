@@ -119,7 +119,7 @@ func (c *conn) send(b []byte) bool {
 			c.kill()
 			return false
 		}
-		if v.Output.Normal.exceeds(int64(len(b)), &slow) {
+		if v.Output.Normal.Exceeds(int64(len(b)), &slow) {
 			c.tooMuchOutput(len(b))
 			return false
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -54,7 +55,7 @@ type frontEnd struct {
 // newFrontEnd creates a server. Its node is set later.
 func newFrontEnd() *frontEnd {
 	f := &frontEnd{}
-	v := server.DefaultValues()
+	v := config.Default()
 	v.Databases = databases
 	v.SlowerThanMicros = -1 // the simulator does not use real time
 	f.server = server.New(server.Config{

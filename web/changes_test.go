@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"redoubt/changes"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/resp"
-	"redoubt/server"
 )
 
 // startWithChanges runs a port with a feed that the test fills.
@@ -83,7 +83,7 @@ func TestChangesAreOffByDefault(t *testing.T) {
 }
 
 func TestChangesNeedThePassword(t *testing.T) {
-	p, _ := startWithChanges(t, options{values: func(v *server.Values) { v.RequirePass = "secret" }})
+	p, _ := startWithChanges(t, options{values: func(v *config.Settings) { v.RequirePass = "secret" }})
 	p.run([]step{
 		{request: "GET /v1/changes?after=0", code: 401, want: "~"},
 		{request: "HEAD /v1/changes?after=0", headers: []string{"Authorization: Bearer secret"}, code: 200},

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/config"
 	"redoubt/monitor"
 	"redoubt/server"
 )
@@ -19,7 +20,7 @@ func TestAddressOfAMemberIsNeverDialled(t *testing.T) {
 	defer attacker.Close()
 	p := start(t, options{
 		absent: 1, absentAddr: attacker.Addr().String(),
-		values: func(v *server.Values) { v.RequirePass = "secret" }, config: func(c *Config) { c.Token = "token" },
+		values: func(v *config.Settings) { v.RequirePass = "secret" }, config: func(c *Config) { c.Token = "token" },
 	})
 	p.run([]step{
 		{request: "GET /v1/cluster", code: 200, want: `~"answers": "no"`},
@@ -42,7 +43,7 @@ func TestAddressOfAMemberIsNeverDialled(t *testing.T) {
 
 func TestNoIncarnationWithoutThePassword(t *testing.T) {
 	for password, want := range map[string]bool{"": true, "secret": false} {
-		p := start(t, options{values: func(v *server.Values) { v.RequirePass = password }})
+		p := start(t, options{values: func(v *config.Settings) { v.RequirePass = password }})
 		for _, path := range []string{"/status", "/v1/cluster"} {
 			if body := p.do("GET", path, "").Body.String(); strings.Contains(body, `"incarnation": "0`) != want {
 				t.Errorf("password %q, %s: %s", password, path, body)

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"redoubt/await"
-	"redoubt/server"
+	"redoubt/config"
 )
 
 // connector serves the port on a socket. The returned function connects and sends a text.
@@ -63,7 +63,7 @@ func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
 		"no body": "GET /livez HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n",
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := start(t, options{values: func(v *server.Values) { v.RequirePass = "geheim" }})
+			p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 			send := p.connector()
 			admitted := send(slowPut)
 			await.Until(t, "the request is admitted", func() bool { return p.places.Kept() == 1 })
@@ -81,7 +81,7 @@ func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
 }
 
 func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
-	p := start(t, options{values: func(v *server.Values) { v.RequirePass = "geheim" }})
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	send := p.connector()
 	var slow []net.Conn
 	for range maxAdmitted {
@@ -99,7 +99,7 @@ func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
 // Passwords and tokens share the brake of package server. The clock of this test stands still.
 func TestGuessesAreSlow(t *testing.T) {
 	p := start(t, options{
-		values: func(v *server.Values) { v.RequirePass = "geheim" },
+		values: func(v *config.Settings) { v.RequirePass = "geheim" },
 		config: func(c *Config) { c.Token = "t0ken" },
 	})
 	const keys, actions, guesser = "GET /v1/keys/a", "POST /v1/actions/snapshot", "10.0.0.9:1"

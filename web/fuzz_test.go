@@ -8,7 +8,7 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"redoubt/server"
+	"redoubt/config"
 )
 
 // FuzzRequest: every response has a status that docs/HTTP.md lists. Errors of the API say whether
@@ -23,7 +23,7 @@ func FuzzRequest(f *testing.F) {
 	} {
 		f.Add([]byte(head))
 	}
-	p := start(f, options{values: func(v *server.Values) { v.MaxBulkBytes = 1000 }})
+	p := start(f, options{values: func(v *config.Settings) { v.MaxBulkBytes = 1000 }})
 	f.Fuzz(func(t *testing.T, raw []byte) {
 		r, err := http.ReadRequest(bufio.NewReader(bytes.NewReader(raw)))
 		if err != nil || r.URL.Path == "/events" || r.URL.Path == "/v1/actions/transfer" {

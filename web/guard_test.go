@@ -3,14 +3,14 @@ package web
 import (
 	"testing"
 
+	"redoubt/config"
 	"redoubt/resp"
-	"redoubt/server"
 )
 
 func errorReply(s string) resp.ErrorReply { return resp.ErrorReply(s) }
 
 func TestPassword(t *testing.T) {
-	p := start(t, options{values: func(v *server.Values) { v.RequirePass = "geheim" }})
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	p.run([]step{
 		{request: "PUT /v1/keys/a x", code: 401, want: `{"code":"NOAUTH","message":"a password is needed","executed":"no"}` + "\n",
 			answers: []string{`WWW-Authenticate: Bearer realm="redoubt"`}},
@@ -90,7 +90,7 @@ func TestActionToken(t *testing.T) {
 
 // On loopback without a token, actions need the password of the clients.
 func TestActionPassword(t *testing.T) {
-	p := start(t, options{values: func(v *server.Values) { v.RequirePass = "geheim" }})
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	act := "Redoubt-Action: snapshot"
 	p.run([]step{
 		{request: "POST /v1/actions/snapshot", headers: []string{act}, code: 401, want: "~a password is needed"},

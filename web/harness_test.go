@@ -17,6 +17,7 @@ import (
 
 	"redoubt/await"
 	"redoubt/changes"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -40,7 +41,7 @@ type port struct {
 
 // options of a node; the zero value is a cluster of one.
 type options struct {
-	values     func(*server.Values)
+	values     func(*config.Settings)
 	config     func(*Config)
 	absent     int    // further members that do not exist
 	absentAddr string // their address for clients
@@ -78,7 +79,7 @@ func start(t testing.TB, o options) *port {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v := server.DefaultValues()
+	v := config.Default()
 	v.Databases = 2
 	if o.values != nil {
 		o.values(&v)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/config"
 	"redoubt/server"
 )
 
@@ -102,7 +103,7 @@ func TestConsoleFiles(t *testing.T) {
 
 // Slow and silent clients are disconnected.
 func TestServerBoundsSlowClients(t *testing.T) {
-	h := start(t, options{values: func(*server.Values) {}}).http
+	h := start(t, options{values: func(*config.Settings) {}}).http
 	if h.ReadHeaderTimeout <= 0 || h.ReadTimeout <= 0 || h.WriteTimeout <= 0 || h.IdleTimeout <= 0 || h.MaxHeaderBytes <= 0 {
 		t.Errorf("a bound is missing: %+v", h)
 	}

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"redoubt/await"
-	"redoubt/server"
+	"redoubt/config"
 )
 
 // Values that clients receive or send slowly count for maxmemory-clients.
 func TestValuesCountAsBuffersOfClients(t *testing.T) {
 	const size = 20 << 20 // more than the kernel buffers for a connection
 	value := strings.Repeat("x", size)
-	p := start(t, options{values: func(v *server.Values) { v.ClientMemory = server.ClientMemory{Bytes: size * 3 / 2} }})
+	p := start(t, options{values: func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: size * 3 / 2} }})
 	url := p.serve()
 	if res := p.do("PUT", "/v1/keys/big", value); res.Code != 201 {
 		t.Fatalf("PUT: %d %s", res.Code, res.Body)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -174,7 +175,7 @@ func TestIfMatchIsAtomic(t *testing.T) {
 }
 
 func TestBadRequests(t *testing.T) {
-	p := start(t, options{values: func(v *server.Values) { v.MaxBulkBytes = 1000 }})
+	p := start(t, options{values: func(v *config.Settings) { v.MaxBulkBytes = 1000 }})
 	p.run([]step{
 		{request: "POST /v1/keys/a x", code: 405, want: "~BADMETHOD", answers: []string{"Allow: GET, HEAD, PUT, DELETE"}},
 		{request: "PUT /v1/keys/a?tll=5 x", code: 400, want: "~PUT has no parameter"},
@@ -268,7 +269,7 @@ func TestStatusOfErrorReplies(t *testing.T) {
 
 // The statistics and CLIENT PAUSE apply here as they do to RESP clients.
 func TestRulesOfTheServerApply(t *testing.T) {
-	p := start(t, options{values: func(v *server.Values) { v.ProtectedMode = false }})
+	p := start(t, options{values: func(v *config.Settings) { v.ProtectedMode = false }})
 	before := p.clients.Stats().Commands
 	p.run([]step{{request: "PUT /v1/keys/a x", code: 201}, {request: "GET /v1/keys/a", code: 200, want: "x"}})
 	if got := p.clients.Stats().Commands - before; got != 6 {
@@ -306,7 +307,7 @@ func (p *port) admin() *resp.Client {
 // A request that CLIENT PAUSE delays for too long is not executed. After the execution the client gets the
 // full time for the response.
 func TestHeldRequestsAreAnswered(t *testing.T) {
-	p := start(t, options{values: func(v *server.Values) { v.ProtectedMode = false }})
+	p := start(t, options{values: func(v *config.Settings) { v.ProtectedMode = false }})
 	admin := p.admin()
 	defer admin.Close()
 	if v, err := admin.Do("CLIENT", "PAUSE", "100000", "WRITE"); err != nil || v.Err() != nil {

@@ -14,6 +14,7 @@ import (
 
 	"redoubt/await"
 	"redoubt/changes"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -169,7 +170,7 @@ func startMember(t *testing.T, id wal.Identity, l [3]net.Listener, level uint64)
 	if err := dir.CreateIdentity(id); err != nil {
 		t.Fatal(err)
 	}
-	log, m, v := slog.New(slog.DiscardHandler), metrics.New(prometheus.NewRegistry()), server.DefaultValues()
+	log, m, v := slog.New(slog.DiscardHandler), metrics.New(prometheus.NewRegistry()), config.Default()
 	v.Databases = 2
 	feed := changes.New(changes.Config{Dir: t.TempDir(), Log: log})
 	handle := replica.NewHandle(id.NodeID)

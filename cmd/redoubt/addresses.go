@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"redoubt/config"
 	"redoubt/secure"
 	"redoubt/wal"
 )
@@ -16,11 +17,11 @@ const addressesName = "ADDRESSES"
 
 // writeAddresses does not write the file if it is already correct, because the disk may be full.
 func (p *process) writeAddresses() error {
-	text := fmt.Sprintf("addr %s\n", reachable(p.clients.Addr().String()))
+	text := fmt.Sprintf("addr %s\n", config.Reachable(p.clients.Addr().String()))
 	if p.http != nil {
-		text += fmt.Sprintf("http-addr %s\n", reachable(p.http.Addr().String()))
+		text += fmt.Sprintf("http-addr %s\n", config.Reachable(p.http.Addr().String()))
 	}
-	if c := p.config; c.speaksTLS() {
+	if c := p.config; c.SpeaksTLS() {
 		text += fmt.Sprintf("tls %s\ntls-http %s\n", c.TLS, c.TLSHTTP)
 	}
 	path := filepath.Join(p.config.DataDir, addressesName)
@@ -37,7 +38,7 @@ func (p *process) writeAddresses() error {
 
 // readAddresses sets the addresses of c to those of the node with its data directory, running or
 // not. If there is no such node, they stay unchanged.
-func (c *Config) readAddresses() error {
+func readAddresses(c *config.Settings) error {
 	path := filepath.Join(c.DataDir, addressesName)
 	text, err := os.ReadFile(path)
 	if os.IsNotExist(err) {
@@ -46,15 +47,6 @@ func (c *Config) readAddresses() error {
 	if err != nil {
 		return err
 	}
-	lines, err := parseFile(path, string(text))
-	if err != nil {
-		return err
-	}
 	c.HTTPAddr, c.TLS, c.TLSHTTP = "", secure.No, secure.No
-	for _, a := range lines {
-		if err := c.assign(a); err != nil {
-			return err
-		}
-	}
-	return nil
+	return c.ApplyFile(path, string(text))
 }

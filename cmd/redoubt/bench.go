@@ -7,10 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strconv"
 	"strings"
 
 	"redoubt/bench"
-	"redoubt/setting"
+	"redoubt/cli"
 )
 
 const benchUsage = `Measure a server that speaks RESP: redoubt or Redis.
@@ -105,7 +106,7 @@ func runBench(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 }
 
 func benchHelp() string {
-	list := wrap(strings.Join(bench.CommandNames(), ", "), 55)
+	list := cli.Wrap(strings.Join(bench.CommandNames(), ", "), 55)
 	return strings.Replace(benchUsage, "COMMANDS", strings.Join(list, "\n                      "), 1)
 }
 
@@ -125,7 +126,10 @@ func benchFlags(o *bench.Options, out *benchOutputs, tls *tlsOptions) *flag.Flag
 	f.IntVar(&o.Keys, "keys", o.Keys, "")
 	f.Float64Var(&o.Zipf, "zipf", o.Zipf, "")
 	f.TextVar(&o.ValueBytes, "value-bytes", o.ValueBytes, "")
-	f.Func("fill", "", setting.Switch(&o.Fill).Set)
+	f.Func("fill", "", func(s string) (err error) {
+		o.Fill, err = strconv.ParseBool(strings.NewReplacer("yes", "true", "no", "false").Replace(s))
+		return err
+	})
 	f.Uint64Var(&o.Seed, "seed", o.Seed, "")
 	f.StringVar(&o.User, "user", o.User, "")
 	f.StringVar(&o.Password, "password", o.Password, "")

@@ -91,16 +91,16 @@ func TestCompletionKnowsEveryFlag(t *testing.T) {
 	for _, c := range completions(t.Context()) {
 		byPath[c.path] = c
 	}
-	for _, s := range new(config.Settings).Rows() {
+	for _, s := range config.Rows() {
 		found := false
 		for _, f := range byPath["serve"].flags {
-			found = found || f.name == s.Name && f.value == s.Value.Shape && f.help != ""
+			found = found || f.name == s.Name && f.value == s.PlaceHolder && f.help != ""
 		}
 		if !found {
 			t.Errorf("--%s of serve is missing or has another form", s.Name)
 		}
 	}
-	for path, atLeast := range map[string]int{"config check": len(new(config.Settings).Rows()), "sim": 9, "bench": 20, "bench suite": 7, "dev": 3} {
+	for path, atLeast := range map[string]int{"config check": len(config.Rows()), "sim": 9, "bench": 20, "bench suite": 7, "dev": 3} {
 		if n := len(byPath[path].flags); n < atLeast {
 			t.Errorf("%s has %d flags, want %d at least", path, n, atLeast)
 		}

@@ -36,9 +36,9 @@ func imageEnvironment(t *testing.T) []string {
 }
 
 // accepted loads the settings of a container and checks its ports.
-func accepted(t *testing.T, env, ports []string) *Config {
+func accepted(t *testing.T, env, ports []string) *config.Settings {
 	t.Helper()
-	c, err := loadConfig(nil, append(imageEnvironment(t), env...))
+	c, err := config.Load(nil, append(imageEnvironment(t), env...))
 	if err != nil {
 		t.Fatalf("%q: %v", env, err)
 	}
@@ -58,7 +58,7 @@ func TestImageStartsWithoutSettings(t *testing.T) {
 		warn bool
 	}{{nil, true}, {[]string{"REDOUBT_REQUIREPASS=x"}, false}} {
 		c := accepted(t, tt.env, strings.Fields(exposed[1]))
-		if got := strings.Join(c.warnings(), "\n"); strings.Contains(got, openToAllWarning) != tt.warn {
+		if got := strings.Join(c.Warnings(), "\n"); strings.Contains(got, config.OpenToAllWarning) != tt.warn {
 			t.Errorf("%q: the warnings are %q", tt.env, got)
 		}
 	}
@@ -173,7 +173,7 @@ func TestKubernetesManifest(t *testing.T) {
 	for _, p := range container.Ports {
 		ports = append(ports, p.ContainerPort)
 	}
-	pod := func(number int) *Config {
+	pod := func(number int) *config.Settings {
 		var env []string
 		name := fmt.Sprint(set.Metadata.Name, "-", number)
 		for _, v := range container.Env {
@@ -202,10 +202,10 @@ func TestKubernetesManifest(t *testing.T) {
 	}
 	// An additional pod joins the others.
 	more := pod(set.Spec.Replicas)
-	if !more.joins() || string(more.Self.ID) != more.ID || !strings.HasPrefix(more.Self.PeerAddr, more.ID+"."+set.Spec.ServiceName+":") {
+	if !more.Joins() || string(more.Self.ID) != more.ID || !strings.HasPrefix(more.Self.PeerAddr, more.ID+"."+set.Spec.ServiceName+":") {
 		t.Errorf("a pod more: %+v", more.Self)
 	}
-	for _, addr := range more.seeds() {
+	for _, addr := range more.Seeds() {
 		if host, _, _ := strings.Cut(addr, ":"); !services[host] {
 			t.Errorf("there is no service %s to join at", host)
 		}
@@ -221,7 +221,7 @@ func TestSystemdUnit(t *testing.T) {
 	unit := readFile(t, "../../deploy/redoubt.service")
 	start := regexp.MustCompile(`(?m)^ExecStart=.*$`).FindString(unit)
 	for _, flag := range regexp.MustCompile(`--([a-z-]+)`).FindAllStringSubmatch(start, -1) {
-		if _, ok := new(config.Settings).Row(flag[1]); !ok {
+		if _, ok := config.Find(flag[1]); !ok {
 			t.Errorf("--%s is not a setting", flag[1])
 		}
 	}

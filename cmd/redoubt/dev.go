@@ -15,8 +15,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"redoubt/config"
 	"redoubt/lab/cluster"
-	"redoubt/server"
 )
 
 const devUsage = `Run a cluster on this machine, for development.
@@ -49,13 +49,13 @@ type dev struct {
 }
 
 func runDev(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	config := cluster.Config{Args: []string{"--shutdown-timeout", "2s"}}
+	plan := cluster.Config{Args: []string{"--shutdown-timeout", "2s"}}
 	f := flag.NewFlagSet("dev", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
-	f.IntVar(&config.Nodes, "nodes", 3, "")
-	f.IntVar(&config.Port, "port", 7001, "")
-	f.StringVar(&config.Dir, "data-dir", "", "")
-	f.BoolVar(&config.TLS, "tls", false, "")
+	f.IntVar(&plan.Nodes, "nodes", 3, "")
+	f.IntVar(&plan.Port, "port", 7001, "")
+	f.StringVar(&plan.Dir, "data-dir", "", "")
+	f.BoolVar(&plan.TLS, "tls", false, "")
 	clusterPorts := f.Bool("cluster-ports", false, "")
 	switch err := f.Parse(args); {
 	case err == flag.ErrHelp:
@@ -65,17 +65,17 @@ func runDev(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return usageError(stderr, err, "redoubt help dev")
 	case f.NArg() > 0:
 		return usageError(stderr, fmt.Sprintf("dev takes no argument %q", f.Arg(0)), "redoubt help dev")
-	case config.Nodes < 1 || config.Nodes > 9:
+	case plan.Nodes < 1 || plan.Nodes > 9:
 		return usageError(stderr, "--nodes must be between 1 and 9", "redoubt help dev")
-	case config.Port < 0 || config.Port+config.Nodes-1+server.PeerPortOffset > 65535:
-		return usageError(stderr, fmt.Sprintf("--port %d: the highest port that follows from it must be at most 65535", config.Port), "redoubt help dev")
+	case plan.Port < 0 || plan.Port+plan.Nodes-1+config.PeerPortOffset > 65535:
+		return usageError(stderr, fmt.Sprintf("--port %d: the highest port that follows from it must be at most 65535", plan.Port), "redoubt help dev")
 	}
 	if *clusterPorts {
-		config.Args = append(config.Args, "--cluster-addr", clusterAddrAuto)
+		plan.Args = append(plan.Args, "--cluster-addr", config.ClusterAddrAuto)
 	}
 	var err error
-	if config.Program, err = os.Executable(); err == nil {
-		err = startDev(ctx, config, stdout)
+	if plan.Program, err = os.Executable(); err == nil {
+		err = startDev(ctx, plan, stdout)
 	}
 	if err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
@@ -85,13 +85,13 @@ func runDev(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 // startDev runs the cluster until ctx ends.
-func startDev(ctx context.Context, config cluster.Config, stdout io.Writer) (err error) {
-	c, err := cluster.New(config)
+func startDev(ctx context.Context, plan cluster.Config, stdout io.Writer) (err error) {
+	c, err := cluster.New(plan)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, c.Close()) }()
-	d := &dev{cluster: c, config: config, out: stdout}
+	d := &dev{cluster: c, config: plan, out: stdout}
 	starting, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	switch err := c.Start(starting); {

@@ -1,9 +1,7 @@
 // Command redoubt is a Redis-protocol-compatible replicated datastore.
 //
 // main.go calls the subcommands. Each has its own file: serve.go runs a node,
-// config_command.go checks and shows its settings. Package config has the table of
-// settings. The config*.go files here read them from flags, environment and file,
-// check them and print them.
+// config.go checks and shows its settings, which package config reads.
 //
 // # Exit codes
 //

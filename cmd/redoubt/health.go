@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/admin"
+	"redoubt/config"
 	"redoubt/monitor"
 	"redoubt/secure"
 )
@@ -49,7 +50,7 @@ func runHealth(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	case err == nil && *timeout <= 0:
 		err = errors.New("--timeout must be more than 0")
 	}
-	var node *Config
+	var node *config.Settings
 	if err == nil {
 		node, err = findNode(*addr, *dataDir)
 	}
@@ -80,7 +81,7 @@ func runHealth(_ context.Context, args []string, stdout, stderr io.Writer) int {
 
 // findNode returns the node at addr. Without addr, it returns the node of the data directory. The
 // default of dataDir comes from the environment.
-func findNode(addr, dataDir string) (*Config, error) {
+func findNode(addr, dataDir string) (*config.Settings, error) {
 	if addr != "" {
 		c, err := nodeOfEnvironment()
 		if err == nil {
@@ -88,14 +89,14 @@ func findNode(addr, dataDir string) (*Config, error) {
 		}
 		return c, err
 	}
-	c, err := readSettings(nil, os.Environ())
+	c, err := config.Read(nil, os.Environ())
 	if err != nil {
 		return nil, err
 	}
 	c.DataDir = cmp.Or(dataDir, c.DataDir)
-	if err := c.readAddresses(); err != nil {
+	if err := readAddresses(c); err != nil {
 		return nil, err
 	}
-	c.Addr, c.HTTPAddr = reachable(c.Addr), reachable(c.HTTPAddr)
+	c.Addr, c.HTTPAddr = config.Reachable(c.Addr), config.Reachable(c.HTTPAddr)
 	return c, nil
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"redoubt/config"
 )
 
 // The health check of a container has the environment of the node, but not its arguments. It must
@@ -32,9 +34,9 @@ func TestHealthFindsTheNode(t *testing.T) {
 			if err := os.WriteFile(file, []byte(tt.file), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			t.Setenv(envName("config"), file)
-			t.Setenv(envName("data-dir"), n.dir)
-			t.Setenv(envName("addr"), freePorts(t, 1)[0]) // the arguments have another address
+			t.Setenv(config.EnvName("config"), file)
+			t.Setenv(config.EnvName("data-dir"), n.dir)
+			t.Setenv(config.EnvName("addr"), freePorts(t, 1)[0]) // the arguments have another address
 			c.start(n)
 			c.await("health says that the node is ready", func() bool {
 				_, code := c.run("health")

@@ -33,7 +33,7 @@ func hideSecrets(args []string) (clone []string) {
 
 func isSecretFlag(arg string) bool {
 	name := strings.TrimLeft(arg, "-")
-	row, _ := new(config.Settings).Row(name)
+	row, _ := config.Find(name)
 	return name != arg && (row.Secret || name == "password")
 }
 

@@ -9,10 +9,12 @@ import (
 	"time"
 
 	"github.com/charmbracelet/x/term"
+
+	"redoubt/config"
 )
 
 // openLog returns the log of a node and its output, which the caller must close.
-func openLog(c *Config, stderr io.Writer) (*slog.Logger, *output) {
+func openLog(c *config.Settings, stderr io.Writer) (*slog.Logger, *output) {
 	asText := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(stderr)
 	direct := newLogger(c, stderr, asText)
 	out := newOutput(stderr, func(lines int) error {
@@ -23,7 +25,7 @@ func openLog(c *Config, stderr io.Writer) (*slog.Logger, *output) {
 	return newLogger(c, out, asText), out
 }
 
-func newLogger(c *Config, w io.Writer, asText bool) *slog.Logger {
+func newLogger(c *config.Settings, w io.Writer, asText bool) *slog.Logger {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(c.LogLevel)); err != nil {
 		panic(fmt.Sprintf("log level %q was checked", c.LogLevel))

@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+
+	"redoubt/config"
 )
 
 // steadyLoad is a number of clients. Each increments its own key and reads it back, over one
@@ -300,7 +302,7 @@ func TestJoinIsRefused(t *testing.T) {
 // TestJoinWithoutAReachableMember checks that a node that cannot join names the address that it asked, and ends.
 func TestJoinWithoutAReachableMember(t *testing.T) {
 	addrs := freePorts(t, 4)
-	c, err := loadConfig([]string{"--id", "n4", "--addr", addrs[0], "--peer-addr", addrs[1], "--announce", addrs[0] + "@1",
+	c, err := config.Load([]string{"--id", "n4", "--addr", addrs[0], "--peer-addr", addrs[1], "--announce", addrs[0] + "@1",
 		"--join", addrs[2] + "," + addrs[3]}, nil)
 	if err != nil {
 		t.Fatal(err)

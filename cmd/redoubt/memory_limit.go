@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"redoubt/config"
 )
 
 // limitMemory sets the memory limit of the Go runtime to nine tenths of the memory of the container
@@ -26,11 +28,11 @@ const datasetFraction = 4
 // fitMemory derives the default of maxmemory from the heap limit. The rest of the heap is for the
 // buffers of clients, the newest part of the log, pages that change while a snapshot is written,
 // and garbage.
-func (c *Config) fitMemory() {
+func fitMemory(c *config.Settings) {
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
 		c.DefaultMemoryBytes = limit / datasetFraction
 	}
-	if !c.given("maxmemory") {
-		c.MaxMemoryBytes, c.origins["maxmemory"] = c.DefaultMemoryBytes, originDerived
+	if c.Derives("maxmemory") {
+		c.MaxMemoryBytes = c.DefaultMemoryBytes
 	}
 }

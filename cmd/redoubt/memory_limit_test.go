@@ -44,8 +44,8 @@ func TestMaxmemoryFitsTheMemory(t *testing.T) {
 	} {
 		debug.SetMemoryLimit(c.heap)
 		config := load(t, c.args...)
-		config.fitMemory()
-		if got := config.serverSettings().Values(); got.MaxMemoryBytes != c.want {
+		fitMemory(config)
+		if got := config; got.MaxMemoryBytes != c.want {
 			t.Errorf("a heap of %d and %q: maxmemory is %d, want %d", c.heap, c.args, got.MaxMemoryBytes, c.want)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"math"
 	"net"
 
+	"redoubt/config"
 	"redoubt/server"
 	"redoubt/wal"
 	"redoubt/web"
@@ -21,7 +22,7 @@ const (
 
 // fitClients lowers maxclients to what the limit of open files allows, as Redis does. Without a
 // free descriptor, a client is only refused, but a node that cannot open its log must wait.
-func (c *Config) fitClients(limit uint64, log *slog.Logger) error {
+func fitClients(c *config.Settings, limit uint64, log *slog.Logger) error {
 	own := uint64(ownFiles + peerFiles + server.SpareFiles)
 	if c.HTTPAddr != "" {
 		own += web.MaxConns

@@ -30,7 +30,7 @@ func TestClientsFitTheOpenFiles(t *testing.T) {
 	} {
 		c := load(t, strings.Fields(tt.args)...)
 		var text strings.Builder
-		err := c.fitClients(tt.limit, slog.New(slog.NewTextHandler(&text, nil)))
+		err := fitClients(c, tt.limit, slog.New(slog.NewTextHandler(&text, nil)))
 		if started := err == nil; started != (tt.want > 0) || started && c.MaxClients != tt.want {
 			t.Errorf("%q with %d open files: maxclients %d, %v, want %d", tt.args, tt.limit, c.MaxClients, err, tt.want)
 		}

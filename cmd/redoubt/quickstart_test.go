@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"redoubt/server"
+	"redoubt/config"
 )
 
 // TestQuickstart runs the console blocks of docs/QUICKSTART.md and compares the output. It uses
@@ -172,7 +172,7 @@ func movePorts(text string, base int) string {
 	text = regexp.MustCompile(`10\.0\.0\.(\d):6379`).ReplaceAllString(text, "127.0.0.1:700$1")
 	text = regexp.MustCompile(`-h 10\.0\.0\.(\d)`).ReplaceAllString(text, "-p 700$1")
 	text = strings.NewReplacer(" /etc/", " etc/", " /var/", " var/").Replace(text)
-	text = strings.ReplaceAll(text, ":7379/", fmt.Sprintf(":%d/", base+httpPortOffset)) // HTTP of a node without options
+	text = strings.ReplaceAll(text, ":7379/", fmt.Sprintf(":%d/", base+config.HTTPPortOffset)) // HTTP of a node without options
 	return regexp.MustCompile(`\b([78])00([1-4$])`).ReplaceAllStringFunc(text, func(m string) string {
 		from := base / 10
 		if m[0] == '8' {
@@ -187,10 +187,10 @@ func movePorts(text string, base int) string {
 // range of cluster.FreePorts.
 func freePortRange(t *testing.T) int {
 	t.Helper()
-	for base := 5010 + os.Getpid()%400*10; base+server.PeerPortOffset < 20000; base += 10 {
+	for base := 5010 + os.Getpid()%400*10; base+config.PeerPortOffset < 20000; base += 10 {
 		free := true
 		for i := range 5 {
-			for _, offset := range []int{0, httpPortOffset, server.PeerPortOffset} {
+			for _, offset := range []int{0, config.HTTPPortOffset, config.PeerPortOffset} {
 				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+i+offset))
 				if err != nil {
 					free = false

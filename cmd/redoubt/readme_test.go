@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 )
 
 const readme = "../../README.md"
@@ -94,7 +95,7 @@ func (r *reader) paste(name, command string) {
 
 func (r *reader) startNode(name, command string) {
 	r.t.Helper()
-	port := r.base + httpPortOffset
+	port := r.base + config.HTTPPortOffset
 	if id := regexp.MustCompile(`--id n(\d)`).FindStringSubmatch(command); id != nil {
 		port += int(id[1][0] - '0')
 	}

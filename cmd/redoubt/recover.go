@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"redoubt/admin"
-	"redoubt/server"
+	"redoubt/config"
 )
 
 const recoverUsage = `Create a new cluster from one surviving node, when a majority is lost for good.
@@ -91,7 +91,7 @@ func parseRecover(args []string) (o recoverOptions, err error) {
 		o.Compare = strings.Split(compare, ",")
 	}
 	if announce != "" {
-		if o.Addr, o.PeerAddr, err = server.ParseAnnounced(announce); err != nil {
+		if o.Addr, o.PeerAddr, err = config.ParseAnnounced(announce); err != nil {
 			return o, fmt.Errorf("--announce: %w", err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/config"
 	"redoubt/resp"
 	"redoubt/secure"
 )
@@ -54,7 +55,7 @@ func (r *remote) resolve() error {
 		return err
 	}
 	if r.addr == "" {
-		if r.addr, err = node.remoteAddr(); err != nil {
+		if r.addr, err = remoteAddr(node); err != nil {
 			return err
 		}
 	}
@@ -74,17 +75,17 @@ func (r *remote) resolve() error {
 
 // remoteAddr returns the address of the node with these settings. If they name no node, it returns those
 // of all members of --cluster.
-func (c *Config) remoteAddr() (string, error) {
-	if c.given("addr") || c.Cluster == "" {
-		return reachable(c.Addr), nil
+func remoteAddr(c *config.Settings) (string, error) {
+	if c.Given("addr") || c.Cluster == "" {
+		return config.Reachable(c.Addr), nil
 	}
-	conf, err := parseCluster(c.Cluster)
+	conf, err := config.ParseCluster(c.Cluster)
 	if err != nil {
 		return "", fmt.Errorf("the setting cluster: %w", err)
 	}
 	var addrs []string
 	for _, m := range conf.Members {
-		if c.given("id") && string(m.ID) == c.ID {
+		if c.Given("id") && string(m.ID) == c.ID {
 			return m.Addr, nil
 		}
 		addrs = append(addrs, m.Addr)
@@ -94,15 +95,15 @@ func (c *Config) remoteAddr() (string, error) {
 
 // nodeOfEnvironment returns the settings of a node that is started in this environment. It reads
 // only those that a command needs, because the others may be wrong.
-func nodeOfEnvironment() (*Config, error) {
+func nodeOfEnvironment() (*config.Settings, error) {
 	var environ []string
 	for _, name := range []string{"config", "addr", "id", "cluster", "requirepass", "requirepass-second", "tls", "tls-http",
 		"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir"} {
-		if value := os.Getenv(envName(name)); value != "" {
-			environ = append(environ, envName(name)+"="+value)
+		if value := os.Getenv(config.EnvName(name)); value != "" {
+			environ = append(environ, config.EnvName(name)+"="+value)
 		}
 	}
-	return readSettings(nil, environ)
+	return config.Read(nil, environ)
 }
 
 // credentials returns two passwords while the password is being changed, because some nodes may
@@ -122,6 +123,6 @@ func (r *remote) addrs() []string { return strings.Split(r.addr, ",") }
 
 // These variables are only for commands. serve ignores them.
 const (
-	envUser     = envPrefix + "USER"
-	envPassword = envPrefix + "PASSWORD"
+	envUser     = config.EnvPrefix + "USER"
+	envPassword = config.EnvPrefix + "PASSWORD"
 )

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 
+	"redoubt/config"
 	"redoubt/secure"
 )
 
@@ -35,7 +36,7 @@ func (o *tlsOptions) flags(f *flag.FlagSet) {
 }
 
 // resolve returns nil for plain text.
-func (o *tlsOptions) resolve(node *Config) (*secure.Dialer, error) {
+func (o *tlsOptions) resolve(node *config.Settings) (*secure.Dialer, error) {
 	given := o.files
 	if given != (secure.Files{}) || o.insecure {
 		o.tls = true
@@ -44,10 +45,10 @@ func (o *tlsOptions) resolve(node *Config) (*secure.Dialer, error) {
 		return nil, nil
 	}
 	if given.CA == "" && given.CADir == "" {
-		given.CA, given.CADir = node.TLSFiles.CA, node.TLSFiles.CADir
+		given.CA, given.CADir = node.TLSCAFile, node.TLSCADir
 	}
 	if given.Cert == "" && given.Key == "" {
-		given.Cert, given.Key = node.TLSFiles.Cert, node.TLSFiles.Key
+		given.Cert, given.Key = node.TLSCertFile, node.TLSKeyFile
 	}
 	if (given.Cert == "") != (given.Key == "") {
 		return nil, fmt.Errorf("--cert and --key belong together, but there is only %s", cmp.Or(given.Cert, given.Key))

@@ -9,7 +9,7 @@ import (
 
 	"redoubt/admin"
 	"redoubt/backup"
-	"redoubt/server"
+	"redoubt/config"
 )
 
 const restoreUsage = `Create a new cluster from any moment of a backup.
@@ -73,7 +73,7 @@ func parseRestore(c *admin.Restoration, args []string) error {
 	case c.From.Place == "" || c.DataDir == "" || c.ID == "" || announce == "":
 		return errors.New("restore needs --from, --data-dir, --id and --announce")
 	}
-	if c.Addr, c.PeerAddr, err = server.ParseAnnounced(announce); err != nil {
+	if c.Addr, c.PeerAddr, err = config.ParseAnnounced(announce); err != nil {
 		return fmt.Errorf("--announce: %w", err)
 	}
 	if until != "" {

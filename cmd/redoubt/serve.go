@@ -17,6 +17,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/changes"
+	"redoubt/cli"
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/replica"
@@ -33,8 +35,8 @@ func runServe(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 
 // runNode runs a node. disk returns the file system for its data directory.
 func runNode(ctx context.Context, args []string, disk func(dataDir string) wal.FS, stdout, stderr io.Writer) int {
-	c, err := loadConfig(args, os.Environ())
-	if errors.Is(err, errHelp) {
+	c, err := config.Load(args, os.Environ())
+	if errors.Is(err, cli.ErrHelp) {
 		writeHelp(stdout)
 		return exitOK
 	}
@@ -47,19 +49,19 @@ func runNode(ctx context.Context, args []string, disk func(dataDir string) wal.F
 	defer logOutput.close(lastWordsTimeout)
 	greeting := newOutput(stdout, func(int) error { return nil })
 	defer greeting.close(lastWordsTimeout)
-	for _, w := range c.warnings() {
+	for _, w := range c.Warnings() {
 		log.Warn(w, "event", "config")
 	}
 	limit, err := openFilesLimit()
 	if err == nil {
-		err = c.fitClients(limit, log)
+		err = fitClients(c, limit, log)
 	}
 	if err != nil {
 		return usageError(logOutput, err, "redoubt help serve")
 	}
-	c.fitVolume()
+	c.FitVolume()
 	limitMemory(log)
-	c.fitMemory()
+	fitMemory(c)
 	if err := serve(ctx, c, disk(c.DataDir), log, logOutput, greeting); err != nil {
 		log.Error("stopped", "event", "stop", "err", err)
 		fmt.Fprintf(logOutput, "redoubt: %v\n", err)
@@ -70,7 +72,7 @@ func runNode(ctx context.Context, args []string, disk func(dataDir string) wal.F
 
 // process has the parts of one `redoubt serve`.
 type process struct {
-	config    *Config
+	config    *config.Settings
 	disk      wal.FS
 	log       *slog.Logger
 	logOutput *output
@@ -87,16 +89,16 @@ type process struct {
 
 // serve opens the ports first, and then loads the node. So clients get a reply while the node
 // loads.
-func serve(ctx context.Context, c *Config, disk wal.FS, log *slog.Logger, logOutput *output, stdout io.Writer) error {
+func serve(ctx context.Context, c *config.Settings, disk wal.FS, log *slog.Logger, logOutput *output, stdout io.Writer) error {
 	ctx, shutdown := context.WithCancel(ctx)
 	defer shutdown()
 	hangUps := make(chan os.Signal, 1) // without this, SIGHUP would end the process
 	signal.Notify(hangUps, syscall.SIGHUP)
 	defer signal.Stop(hangUps)
 	go keepReserve(ctx)
-	p := &process{config: c, disk: disk, log: log, logOutput: logOutput, settings: c.serverSettings(), reg: prometheus.NewRegistry()}
+	p := &process{config: c, disk: disk, log: log, logOutput: logOutput, settings: server.NewSettings(*c), reg: prometheus.NewRegistry()}
 	p.metrics = metrics.New(p.reg)
-	p.changes = c.changesFeed(log, p.short)
+	p.changes = changesFeed(c, log, p.short)
 	if err := p.listen(ctx); err != nil {
 		return err
 	}
@@ -228,7 +230,7 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 	dir := wal.Dir{Path: c.DataDir, FS: p.disk}
 	id, found, err := ownIdentity(c, dir)
 	if err == nil && !found {
-		p.node.WaitForData(c.firstTask())
+		p.node.WaitForData(firstTask(c))
 		if id, err = newIdentity(ctx, c, p.log); err == nil {
 			err = dir.CreateIdentity(id)
 		}
@@ -238,22 +240,28 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 	}
 	node, err = p.node.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: version, Seed: randomUint64(),
-		PeerListener: p.peers, PeerTLS: c.dialer(c.TLSReplication), PeerAddr: c.Self.PeerAddr, ClusterAddr: c.ClusterAnnounce, ClusterSecrets: c.clusterSecrets(), Listed: c.Listed,
-		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: heartbeatTicks, MaxElectionTimeout: c.MaxElectionTimeout,
+		PeerListener: p.peers, PeerTLS: c.Dialer(c.TLSReplication), PeerAddr: c.Self.PeerAddr, ClusterAddr: c.ClusterAnnounce, ClusterSecrets: c.ClusterSecrets(), Listed: c.Listed,
+		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: config.HeartbeatTicks, MaxElectionTimeout: c.MaxElectionTimeout,
 		CommandTimeout: c.CommandTimeout, SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync, LocalReads: c.Reads == "local",
 		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
-		Answer: p.server.Answer, Passwords: p.settings.NodePasswords, JoinedLevel: c.joinedLevel, Metrics: p.metrics, Log: p.log,
+		Answer: p.server.Answer, Passwords: p.nodePasswords, JoinedLevel: c.JoinedLevel, Metrics: p.metrics, Log: p.log,
 	})
 	return node, !found, err
 }
 
+// nodePasswords follows CONFIG SET.
+func (p *process) nodePasswords() []string {
+	now := p.settings.Values()
+	return now.NodePasswords()
+}
+
 // changesFeed returns the feed of changes, or nil if it is off.
-func (c *Config) changesFeed(log *slog.Logger, short func(error)) *changes.Feed {
-	if c.ChangesRetention == (changes.Retention{}) {
+func changesFeed(c *config.Settings, log *slog.Logger, short func(error)) *changes.Feed {
+	if c.ChangesRetention == (config.Retention{}) {
 		return nil
 	}
-	return changes.New(changes.Config{Dir: filepath.Join(c.DataDir, "changes"), Retention: c.ChangesRetention, Log: log, Short: short})
+	return changes.New(changes.Config{Dir: filepath.Join(c.DataDir, "changes"), Retention: changes.Retention(c.ChangesRetention), Log: log, Short: short})
 }
 
 // Other nodes recognise a node without data by these texts, so they never change.
@@ -263,8 +271,8 @@ const (
 )
 
 // firstTask describes what a node without data does first.
-func (c *Config) firstTask() string {
-	if c.joins() {
+func firstTask(c *config.Settings) string {
+	if c.Joins() {
 		return taskJoin
 	}
 	return taskAsk
@@ -282,14 +290,14 @@ func (p *process) closeListeners() {
 func (p *process) greet(w io.Writer, created bool) {
 	c := p.config
 	s := p.node.Recent()
-	host, port, _ := net.SplitHostPort(reachable(p.clients.Addr().String()))
+	host, port, _ := net.SplitHostPort(config.Reachable(p.clients.Addr().String()))
 	how := fmt.Sprintf("recovered up to index %d", s.LastIndex)
 	if created {
 		how = "new"
 	}
 	fmt.Fprintf(w, "redoubt %s, node %s, cluster %s\n", version, s.ID, s.ClusterID)
 	fmt.Fprintf(w, "  data       %s (%s)\n", c.DataDir, how)
-	try, diskWarning := "set a 1", c.diskWarning(p.disk)
+	try, diskWarning := "set a 1", c.DiskWarning(p.disk)
 	if diskWarning != "" {
 		try = "get a"
 	}
@@ -301,9 +309,9 @@ func (p *process) greet(w io.Writer, created bool) {
 		fmt.Fprintf(w, "  discovery  clients of Redis Cluster connect to %s\n", c.ClusterAnnounce)
 	}
 	if p.http != nil {
-		fmt.Fprintf(w, "  console    %s://%s/   metrics: /metrics   health: /readyz\n", c.scheme(), reachable(p.http.Addr().String()))
+		fmt.Fprintf(w, "  console    %s://%s/   metrics: /metrics   health: /readyz\n", scheme(c), config.Reachable(p.http.Addr().String()))
 	}
-	switch n := voters(s.Config); {
+	switch n := config.Voters(s.Config); {
 	case n == 0:
 		fmt.Fprintf(w, "  joining    this node was added to a cluster; it becomes a voter when it has caught up\n")
 	case n > 1:
@@ -311,8 +319,8 @@ func (p *process) greet(w io.Writer, created bool) {
 	default:
 		fmt.Fprintf(w, "  single     a write is acknowledged when it is on disk; add other nodes with --join, see redoubt help serve\n")
 	}
-	if c.isOpenToAll() {
-		fmt.Fprintf(w, "  WARNING    %s\n", openToAllWarning)
+	if c.IsOpenToAll() {
+		fmt.Fprintf(w, "  WARNING    %s\n", config.OpenToAllWarning)
 		fmt.Fprintf(w, "             (ports of a container are only reachable if they are published, for example with docker run -p)\n")
 	}
 	if diskWarning != "" {

@@ -19,7 +19,7 @@ import (
 )
 
 // ownIdentity returns the identity in the data directory, if there is one.
-func ownIdentity(c *Config, dir wal.Dir) (id wal.Identity, found bool, err error) {
+func ownIdentity(c *config.Settings, dir wal.Dir) (id wal.Identity, found bool, err error) {
 	if id, found, err = dir.LoadIdentity(); found && err == nil {
 		if !isNameOf(id.NodeID, c.ID) {
 			return id, false, fmt.Errorf("%w: %s belongs to node %s, not to %s", wal.ErrIdentity, c.DataDir, id.NodeID, c.ID)
@@ -33,12 +33,12 @@ func ownIdentity(c *Config, dir wal.Dir) (id wal.Identity, found bool, err error
 
 // newIdentity creates the identity of a node without data. The node starts a new cluster or joins a
 // running one.
-func newIdentity(ctx context.Context, c *Config, log *slog.Logger) (id wal.Identity, err error) {
+func newIdentity(ctx context.Context, c *config.Settings, log *slog.Logger) (id wal.Identity, err error) {
 	id = wal.NewIdentity(raft.NodeID(c.ID), c.Databases)
 	id.Bootstrap = c.Bootstrap
 	own := *c
 	j := &joiner{config: &own, id: id, log: log}
-	isNew := !c.joins()
+	isNew := !c.Joins()
 	if isNew && c.LostData == config.ReplaceLost && len(c.Bootstrap.Members) > 1 {
 		if isNew, err = j.isNewCluster(ctx); err != nil {
 			return id, err
@@ -50,13 +50,13 @@ func newIdentity(ctx context.Context, c *Config, log *slog.Logger) (id wal.Ident
 	}
 	id.ClusterID, err = j.join(ctx, joinPatience)
 	id.NodeID, id.Bootstrap = own.Self.ID, raft.Configuration{}
-	c.joinedLevel = own.joinedLevel
+	c.JoinedLevel = own.JoinedLevel
 	return id, err
 }
 
 // clusterID is a hash of the settings that must be the same on all members, so that nodes with
 // other settings refuse each other. A single node gets a random id.
-func clusterID(c *Config) string {
+func clusterID(c *config.Settings) string {
 	if len(c.Bootstrap.Members) == 1 {
 		return wal.NewClusterID()
 	}

@@ -33,7 +33,7 @@ const (
 // between, the next process finds a member without data that has its name and address, and becomes
 // that member.
 type joiner struct {
-	config *Config
+	config *config.Settings
 	id     wal.Identity // without the id of the cluster
 	learns bool         // it replaces a learner
 	log    *slog.Logger
@@ -51,7 +51,7 @@ func (j *joiner) join(ctx context.Context, patience time.Duration) (clusterID st
 	retry := time.NewTicker(joinRetry)
 	defer retry.Stop()
 	for deadline := time.Now().Add(patience); ; {
-		for _, addr := range j.config.seeds() {
+		for _, addr := range j.config.Seeds() {
 			if clusterID, err = j.ask(ctx, addr); err == nil {
 				j.log.Info("joined the cluster", "event", "join", "by", addr, "cluster", clusterID)
 				return clusterID, nil
@@ -83,7 +83,7 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	if err := j.prove(addr); err != nil {
 		return "", err
 	}
-	link, err := resp.Login(addr, c.credentials(), c.CommandTimeout+time.Second)
+	link, err := resp.Login(addr, c.Credentials(), c.CommandTimeout+time.Second)
 	if err != nil {
 		return "", noAccess(err)
 	}
@@ -115,7 +115,7 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	if err := j.probe(addr, page); err != nil {
 		return "", err
 	}
-	c.joinedLevel = page.CommandLevel
+	c.JoinedLevel = page.CommandLevel
 	if listed {
 		return page.ClusterID, nil
 	}
@@ -151,12 +151,12 @@ func (j *joiner) isListed(page *server.StatusPage) (listed bool, err error) {
 				"if that directory is lost, the new node takes its place with --lost-data replace, or with: redoubt member replace %s NEW-ID %s", replica.ErrRefused, c.ID, m.Addr, c.ID, c.Announce)
 		case m.ID == self.ID && (m.Addr != self.Addr || m.PeerAddr != self.PeerAddr):
 			return false, unfitf("the members expect %s at %s, not at %s: set --announce, or use: redoubt member address %s %s", c.ID,
-				server.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}), c.Announce, c.ID, c.Announce)
+				config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}), c.Announce, c.ID, c.Announce)
 		case m.ID == self.ID:
 			listed = true
 		case c.LostData == config.ReplaceLost && isNameOf(m.ID, c.ID): // an earlier name of this node
 		case sameAddr && m.Replaces != self.ID && !j.isReplacedBy(page, m.ID):
-			return false, unfitf("%s is already a member at %s: set --announce to an address that only this node has", m.ID, server.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
+			return false, unfitf("%s is already a member at %s: set --announce to an address that only this node has", m.ID, config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
 		}
 	}
 	return listed, nil
@@ -194,7 +194,7 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 	if i < 0 {
 		return fmt.Errorf("%s is not a member", page.Node)
 	}
-	if isLoopback(page.Members[i].PeerAddr) && !isLoopback(addr) {
+	if config.IsLoopback(page.Members[i].PeerAddr) && !config.IsLoopback(addr) {
 		return unfitf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
 			page.Node, page.Members[i].PeerAddr, page.Node)
 	}
@@ -218,6 +218,6 @@ func (j *joiner) peerConfig(clusterID string) peer.Config {
 	c := j.config
 	return peer.Config{
 		Self:    peer.Identity{ClusterID: clusterID, NodeID: c.Self.ID, Incarnation: j.id.Incarnation, Addr: c.Self.PeerAddr, Version: version},
-		Secrets: c.clusterSecrets(), TLS: c.dialer(c.TLSReplication), Passwords: c.serverSettings().NodePasswords,
+		Secrets: c.ClusterSecrets(), TLS: c.Dialer(c.TLSReplication), Passwords: c.NodePasswords,
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/config"
 	"redoubt/monitor"
 	"redoubt/peer"
 	"redoubt/raft"
@@ -53,7 +54,7 @@ func (j *joiner) takeName(page *server.StatusPage) (lost []*server.MemberStatus,
 
 // add asks a node to add this one in place of its earlier members.
 func (j *joiner) add(link *resp.Client, lost []*server.MemberStatus) error {
-	id, addr := string(j.config.Self.ID), server.AnnouncedForm(j.config.Self)
+	id, addr := string(j.config.Self.ID), config.AnnouncedForm(j.config.Self)
 	var voter raft.NodeID
 	for _, m := range lost {
 		if m.Role == raft.Voter.String() {
@@ -123,7 +124,7 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 // it is recognised without a login.
 func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
 	c := j.config
-	link, err := resp.DialTLS(c.Peer.TLS, m.Addr, c.CommandTimeout)
+	link, err := resp.DialTLS(c.ClientDialer(), m.Addr, c.CommandTimeout)
 	if err != nil {
 		return nil, monitor.InWords(err)
 	}
@@ -136,7 +137,7 @@ func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
 	if err := j.prove(m.Addr); err != nil {
 		return nil, err
 	}
-	return monitor.Ask(m.Addr, c.credentials(), c.CommandTimeout)
+	return monitor.Ask(m.Addr, c.Credentials(), c.CommandTimeout)
 }
 
 // prove returns an error if the password must not go to addr. Anybody may listen at the address of a
@@ -144,7 +145,7 @@ func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
 func (j *joiner) prove(addr string) error {
 	c := j.config
 	i := slices.IndexFunc(c.Bootstrap.Members, func(m raft.Member) bool { return m.Addr == addr })
-	if i < 0 || c.serverSettings().NodePasswords()[0] == "" {
+	if i < 0 || c.NodePasswords()[0] == "" {
 		return nil
 	}
 	err := peer.Prove(j.peerConfig(clusterID(c)), c.Bootstrap.Members[i].PeerAddr)

@@ -7,6 +7,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"redoubt/config"
 )
 
 // A node without data asks the members of --cluster. An attacker has both ports of one of them.
@@ -30,7 +32,7 @@ func TestNodeWithoutDataSendsThePasswordOnlyToMembers(t *testing.T) {
 		}
 	}()
 	at := attacker.Addr().String()
-	c, err := loadConfig([]string{
+	c, err := config.Load([]string{
 		"--id", "n1", "--data-dir", t.TempDir(), "--requirepass", "Strong", "--lost-data", "replace", "--cluster", "n1=127.0.0.1:1,n2=127.0.0.1:2",
 	}, nil)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"time"
 
+	"redoubt/config"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -17,12 +18,12 @@ func (p *process) webConfig() web.Config {
 	return web.Config{
 		Node: p.node, Server: p.server, Gatherer: p.reg, Ready: p.server.Checks, Log: p.log,
 		Changes: p.changes,
-		Token:   c.HTTPToken, Hosts: c.hosts(), Warnings: c.warnings(), Pprof: c.Pprof,
+		Token:   c.HTTPToken, Hosts: hosts(c), Warnings: c.Warnings(), Pprof: c.Pprof,
 	}
 }
 
 // hosts returns the names by which clients know this node.
-func (c *Config) hosts() (list []string) {
+func hosts(c *config.Settings) (list []string) {
 	for _, addr := range []string{c.HTTPAddr, c.Self.Addr} {
 		host, _, _ := net.SplitHostPort(addr)
 		list = append(list, host)
@@ -61,7 +62,7 @@ func (p *process) gauges() metrics.Gauges {
 		ClockOffsetSeconds: s.ClockOffset.Seconds(), LogAheadSeconds: s.LogAhead.Seconds(),
 		DiskFreeBytes: s.DiskFree, DiskMinFreeBytes: uint64(p.config.MinFreeBytes),
 	}
-	certificate := p.config.certificates.State()
+	certificate := p.config.Certificates.State()
 	g.CertificateExpiry, g.CertificateFailed = certificate.Expiry, certificate.Failed
 	if p.changes != nil {
 		st := p.changes.Stats()

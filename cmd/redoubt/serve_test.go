@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"redoubt/config"
 	"redoubt/wal"
 )
 
@@ -37,7 +38,7 @@ func TestPortInUseNamesItsSetting(t *testing.T) {
 	}
 	defer taken.Close()
 	for setting := range 4 {
-		c := &Config{}
+		c := &config.Settings{}
 		addrs := []*string{&c.Addr, &c.PeerAddr, &c.ClusterAddr, &c.HTTPAddr}
 		for _, addr := range addrs {
 			*addr = "127.0.0.1:0"

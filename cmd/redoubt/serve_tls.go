@@ -7,6 +7,7 @@ import (
 	"os"
 	"time"
 
+	"redoubt/config"
 	"redoubt/peer"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -36,7 +37,7 @@ func (p *process) secureListeners() {
 		if *port.listener == nil || port.mode == secure.No {
 			continue
 		}
-		l := c.certificates.Listen(*port.listener, c.protocols(), port.clients, port.mode == secure.Optional)
+		l := c.Certificates.Listen(*port.listener, c.Protocols(), port.clients, port.mode == secure.Optional)
 		l.Refusal = port.refusal
 		*port.listener = l
 	}
@@ -49,7 +50,7 @@ const certificatesInterval = 5 * time.Second
 // after a SIGHUP. Without TLS it only logs the signal, because Redis ignores it too. It returns
 // when ctx ends.
 func (p *process) reloadCertificates(ctx context.Context, hangUps <-chan os.Signal) {
-	certificates := p.config.certificates
+	certificates := p.config.Certificates
 	var tick <-chan time.Time
 	if certificates != nil {
 		tick = time.Tick(certificatesInterval)
@@ -77,10 +78,10 @@ func (p *process) reloadCertificates(ctx context.Context, hangUps <-chan os.Sign
 // showExpiry shows an expired certificate as a problem of the node. It returns when ctx ends.
 func (p *process) showExpiry(ctx context.Context, node *replica.Node) {
 	const name = "certificate_expired"
-	for tick := time.Tick(time.Second); p.config.certificates != nil; {
-		if expiry := p.config.certificates.State().Expiry; time.Now().After(expiry) {
+	for tick := time.Tick(time.Second); p.config.Certificates != nil; {
+		if expiry := p.config.Certificates.State().Expiry; time.Now().After(expiry) {
 			node.Raise(replica.Problem{Name: name, Text: fmt.Sprintf("the certificate %s has expired on %s UTC: renew it, or correct the clock",
-				p.config.TLSFiles.Cert, expiry.UTC().Format(time.DateTime))})
+				p.config.TLSCertFile, expiry.UTC().Format(time.DateTime))})
 		} else if node.Recent().Problems.Has(name) {
 			node.Resolve(name)
 		}
@@ -93,7 +94,7 @@ func (p *process) showExpiry(ctx context.Context, node *replica.Node) {
 }
 
 // scheme returns the scheme of URLs for the HTTP port.
-func (c *Config) scheme() string {
+func scheme(c *config.Settings) string {
 	if c.TLSHTTP == secure.Yes {
 		return "https"
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/config"
 	"redoubt/resp"
 	"redoubt/secure"
 )
@@ -262,11 +263,11 @@ func TestTLSSettingsThatAreWrong(t *testing.T) {
 		{[]string{"--tls-protocols", "SSLv3"}, "SSLv3"},
 		{append(settingsOf("yes", f), "--tls-auth-clients", "no", "--tls-auth-clients-user", "CN"), "--tls-auth-clients yes or optional"},
 	} {
-		if _, err := loadConfig(test.args, nil); err == nil || !strings.Contains(err.Error(), test.want) {
+		if _, err := config.Load(test.args, nil); err == nil || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%q: %v, want %q in it", test.args, err, test.want)
 		}
 	}
-	if _, err := loadConfig(settingsOf("yes", f), nil); err != nil {
+	if _, err := config.Load(settingsOf("yes", f), nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/config"
 	"redoubt/transfer"
 )
 
@@ -37,8 +38,8 @@ Without cacert, the authorities of the system are used.
 `
 
 const (
-	envFromPassword = envPrefix + "FROM_PASSWORD"
-	envFollowTo     = envPrefix + "FOLLOW_TO"
+	envFromPassword = config.EnvPrefix + "FROM_PASSWORD"
+	envFollowTo     = config.EnvPrefix + "FOLLOW_TO"
 )
 
 func (l *liveFlags) define(f *flag.FlagSet) {

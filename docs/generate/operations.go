@@ -5,9 +5,9 @@ import (
 	"os"
 	"strings"
 
+	"redoubt/cli"
 	"redoubt/config"
 	"redoubt/metrics"
-	"redoubt/setting"
 )
 
 // operationsPage returns docs/OPERATIONS.md with new tables.
@@ -31,18 +31,16 @@ func operationsPage() ([]byte, error) {
 
 func settingsTable() string {
 	var b strings.Builder
-	group := setting.Group(-1)
-	for _, s := range new(config.Settings).Rows() {
-		if s.Group != group {
-			group = s.Group
-			fmt.Fprintf(&b, "\n**%s**\n\n| Setting | Value | Default | Live | Meaning |\n|---|---|---|---|---|\n", group)
+	for _, s := range config.Rows() {
+		if s.Group != nil {
+			fmt.Fprintf(&b, "\n**%s**\n\n| Setting | Value | Default | Live | Meaning |\n|---|---|---|---|---|\n", s.Group.Title)
 		}
 		live := ""
 		if s.Live {
 			live = "yes"
 		}
 		fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s | %s |\n", s.Name,
-			strings.ReplaceAll(s.Value.Shape, "|", `\|`), s.DefaultText(), live, strings.ReplaceAll(s.Help, "|", `\|`))
+			strings.ReplaceAll(s.PlaceHolder, "|", `\|`), cli.DefaultText(s.Flag), live, strings.ReplaceAll(s.Help, "|", `\|`))
 	}
 	return b.String()
 }

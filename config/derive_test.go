@@ -1,4 +1,4 @@
-package main
+package config
 
 import (
 	"slices"
@@ -23,7 +23,7 @@ func TestClusterAddr(t *testing.T) {
 		{"--cluster-addr 0.0.0.0:7101", "", "", "set --requirepass"},
 		{"--cluster-addr auto --addr 127.0.0.1:65500 --peer-addr 127.0.0.1:1 --http-addr=", "", "", "--cluster-addr needs an address"},
 	} {
-		c, err := loadConfig(strings.Fields(tt.args), nil)
+		c, err := Load(strings.Fields(tt.args), nil)
 		switch {
 		case tt.refusal != "" && (err == nil || !strings.Contains(err.Error(), tt.refusal)):
 			t.Errorf("%s: %v, want %q", tt.args, err, tt.refusal)
@@ -43,7 +43,7 @@ func TestSentinelNames(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 	for _, bad := range []string{"", "a,", "a b"} {
-		if _, err := loadConfig([]string{"--sentinel-names=" + bad}, nil); err == nil {
+		if _, err := Load([]string{"--sentinel-names=" + bad}, nil); err == nil {
 			t.Errorf("%q is accepted", bad)
 		}
 	}

@@ -1,18 +1,15 @@
-package main
+package config
 
 import (
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
-
-	"redoubt/config"
 )
 
-// parseFile reads a configuration file in the format of redis.conf: one "name value" per line. A
+// ApplyFile sets the settings of a file in the format of redis.conf: one "name value" per line. A
 // line that begins with # is a comment. Values with spaces need quotes.
-func parseFile(path, text string) ([]assignment, error) {
-	var out []assignment
+func (s *Settings) ApplyFile(path, text string) error {
 	seen := map[string]int{}
 	for i, line := range strings.Split(text, "\n") {
 		where := fmt.Sprintf("%s:%d", path, i+1)
@@ -22,25 +19,27 @@ func parseFile(path, text string) ([]assignment, error) {
 		}
 		words, err := splitWords(line)
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", where, err)
+			return fmt.Errorf("%s: %w", where, err)
 		}
 		name := strings.ToLower(words[0])
-		switch _, ok := new(config.Settings).Row(name); {
+		switch _, ok := Find(name); {
 		case strings.ContainsAny(name, "=:"): // the value may be a secret
-			return nil, fmt.Errorf("%s: %s: write a space between name and value", where, name[:strings.IndexAny(name, "=:")])
+			return fmt.Errorf("%s: %s: write a space between name and value", where, name[:strings.IndexAny(name, "=:")])
 		case !ok:
-			return nil, fmt.Errorf("%s: %s: no such setting%s", where, words[0], suggestion(name))
+			return noSuchSetting(where+": "+words[0], name)
 		case name == "config":
-			return nil, fmt.Errorf("%s: a file cannot refer to another file", where)
+			return fmt.Errorf("%s: a file cannot refer to another file", where)
 		case len(words) != 2:
-			return nil, fmt.Errorf("%s: %s takes one value, not %d (values with spaces need quotes, comments need a separate line)", where, name, len(words)-1)
+			return fmt.Errorf("%s: %s takes one value, not %d (values with spaces need quotes, comments need a separate line)", where, name, len(words)-1)
 		case seen[name] != 0:
-			return nil, fmt.Errorf("%s: %s is already set in line %d", where, name, seen[name])
+			return fmt.Errorf("%s: %s is already set in line %d", where, name, seen[name])
 		}
 		seen[name] = i + 1
-		out = append(out, assignment{name: name, value: words[1], origin: "file " + where, label: where + ": " + name})
+		if err := s.assign(assignment{name: name, value: words[1], origin: "file " + where, label: where + ": " + name}); err != nil {
+			return err
+		}
 	}
-	return out, nil
+	return nil
 }
 
 // splitWords splits a line at white space. "…" supports \n, \r, \t, \\, \" and \xHH. '…' supports

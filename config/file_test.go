@@ -1,10 +1,8 @@
-package main
+package config
 
 import (
 	"strings"
 	"testing"
-
-	"redoubt/config"
 )
 
 func TestFile(t *testing.T) {
@@ -26,7 +24,7 @@ func TestFile(t *testing.T) {
 		{"maxclients x", `:1: maxclients: "x" is not a whole number`},
 	}
 	for _, tt := range tests {
-		_, err := loadConfig([]string{"--config", writeFile(t, tt.text)}, nil)
+		_, err := Load([]string{"--config", writeFile(t, tt.text)}, nil)
 		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%q: %v, want %q", tt.text, err, tt.want)
 		}
@@ -44,7 +42,7 @@ func TestFile(t *testing.T) {
 // Errors must not contain a password, because others may read the journal with standard error.
 func TestErrorsInAFileShowNoPassword(t *testing.T) {
 	for _, text := range []string{`requirepass "hunter2`, `requirepass 'hunter2`, `requirepass "hunter2"hunter2`, `requirepass hunter2 hunter2`} {
-		_, err := loadConfig([]string{"--config", writeFile(t, text)}, nil)
+		_, err := Load([]string{"--config", writeFile(t, text)}, nil)
 		if err == nil || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v", text, err)
 		}
@@ -54,13 +52,14 @@ func TestErrorsInAFileShowNoPassword(t *testing.T) {
 func FuzzFile(f *testing.F) {
 	f.Add("id n1\nrequirepass \"a\\x21\" # x\n'")
 	f.Fuzz(func(t *testing.T, text string) {
-		as, err := parseFile("f", text)
+		s := Default()
+		err := s.ApplyFile("f", text)
 		if err != nil && !strings.HasPrefix(err.Error(), "f:") {
 			t.Errorf("%q: error without a line: %v", text, err)
 		}
-		for _, a := range as {
-			if _, ok := new(config.Settings).Row(a.name); !ok {
-				t.Errorf("%q: %q is no setting", text, a.name)
+		for name := range s.origins {
+			if _, ok := Find(name); !ok {
+				t.Errorf("%q: %q is no setting", text, name)
 			}
 		}
 	})

@@ -1,18 +1,23 @@
-package server
+package config
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"redoubt/raft"
 )
 
-// PeerPortOffset is the distance between the ports for clients and for nodes, as in Redis Cluster.
-const PeerPortOffset = 10000
+// The default ports are this far above the port for clients.
+const (
+	PeerPortOffset    = 10000 // for nodes, as in Redis Cluster
+	HTTPPortOffset    = 1000
+	ClusterPortOffset = 100 // for clients of Redis Cluster
+)
 
 var validID = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
@@ -27,7 +32,7 @@ func ParseAnnounced(s string) (addr, peerAddr string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	if host == "" || net.ParseIP(host).IsUnspecified() {
+	if isAnyHost(host) {
 		return "", "", fmt.Errorf("%q: other nodes need a host they can reach", s)
 	}
 	if port == 0 {
@@ -41,7 +46,7 @@ func ParseAnnounced(s string) (addr, peerAddr string, err error) {
 	}
 	busHost := host
 	if strings.Contains(bus, ":") {
-		if busHost, bus, err = net.SplitHostPort(bus); err != nil || busHost == "" || net.ParseIP(busHost).IsUnspecified() {
+		if busHost, bus, err = net.SplitHostPort(bus); err != nil || isAnyHost(busHost) {
 			return "", "", fmt.Errorf("%q: other nodes need a host they can reach behind the @", s)
 		}
 	}
@@ -78,8 +83,6 @@ func SplitAddr(addr string) (host string, port int, err error) {
 	return host, int(n), nil
 }
 
-var errPortTooHigh = errors.New("the port leaves no room for another one above it")
-
 // OffsetPort adds offset to the port of addr. Port 0 (any free port) stays 0.
 func OffsetPort(addr string, offset int) (string, error) {
 	host, port, err := SplitAddr(addr)
@@ -90,7 +93,65 @@ func OffsetPort(addr string, offset int) (string, error) {
 		return addr, nil
 	}
 	if port+offset > 65535 {
-		return "", fmt.Errorf("%s + %d: %w", addr, offset, errPortTooHigh)
+		return "", fmt.Errorf("%s + %d: the port leaves no room for another one above it", addr, offset)
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port+offset)), nil
 }
+
+// ParseCluster reads ID=HOST:PORT[@[BUSHOST:]BUSPORT],… into a configuration of voters.
+func ParseCluster(list string) (raft.Configuration, error) {
+	var conf raft.Configuration
+	ids, addrs := map[raft.NodeID]bool{}, map[string]bool{}
+	for _, item := range strings.Split(list, ",") {
+		m, err := parseMember(strings.TrimSpace(item))
+		if err != nil {
+			return conf, err
+		}
+		if ids[m.ID] {
+			return conf, fmt.Errorf("%s is in the list twice", m.ID)
+		}
+		ids[m.ID] = true
+		for _, a := range []string{m.Addr, m.PeerAddr} {
+			if addrs[a] {
+				return conf, fmt.Errorf("%s is in the list twice", a)
+			}
+			addrs[a] = true
+		}
+		conf.Members = append(conf.Members, m)
+	}
+	slices.SortFunc(conf.Members, func(a, b raft.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return conf, nil
+}
+
+func parseMember(item string) (raft.Member, error) {
+	id, announced, ok := strings.Cut(item, "=")
+	if !ok {
+		return raft.Member{}, fmt.Errorf("%q is not of the form ID=HOST:PORT[@BUSPORT]", item)
+	}
+	if !ValidID(id) {
+		return raft.Member{}, fmt.Errorf("%q is not a valid name for a node", id)
+	}
+	addr, peerAddr, err := ParseAnnounced(announced)
+	if err != nil {
+		return raft.Member{}, fmt.Errorf("%s: %w", id, err)
+	}
+	return raft.Member{ID: raft.NodeID(id), Role: raft.Voter, Addr: addr, PeerAddr: peerAddr}, nil
+}
+
+// IsLoopback reports whether only this machine can reach addr.
+func IsLoopback(addr string) bool {
+	host, _, err := net.SplitHostPort(addr)
+	return err == nil && (host == "localhost" || net.ParseIP(host).IsLoopback())
+}
+
+// Reachable replaces the "any" address by loopback, which can be dialled from this machine.
+func Reachable(addr string) string {
+	host, port, err := SplitAddr(addr)
+	if err == nil && isAnyHost(host) {
+		return net.JoinHostPort("127.0.0.1", strconv.Itoa(port))
+	}
+	return addr
+}
+
+// isAnyHost reports whether a listener on host uses all addresses of the machine.
+func isAnyHost(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }

@@ -1,0 +1,17 @@
+// Package cli reads a command line into a struct, and describes the flags of that struct.
+//
+// The library kong does the reading. Each exported field is a flag, and its tag says the rest:
+//
+//	name         the flag without its dashes; the default is the field's name in lower case, with hyphens
+//	placeholder  the form of the value, such as HOST:PORT. A flag without one is a switch
+//	enum         the words that the value can be, with commas; it replaces the placeholder
+//	default      the value without the flag. A field that is not zero keeps its value instead
+//	env          an environment variable that has priority over the default
+//	shown        describes the default where the value is not enough
+//	group        a heading in the help text, before this flag
+//	help         what the flag means
+//	arg          the field is an operand and no flag
+//
+// A value follows its flag after a space or after "=". After a space it does not begin with two
+// dashes. A switch takes a value only after "=". If the placeholder is yes|no, a missing value is yes.
+package cli

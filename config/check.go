@@ -1,0 +1,135 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"redoubt/raft"
+)
+
+// check returns errors for settings that contradict each other. It reports all of them together.
+func (s *Settings) check() error {
+	var errs []error
+	refuse := func(text string, args ...any) { errs = append(errs, fmt.Errorf(text, args...)) }
+
+	s.checkExposure(refuse)
+	s.checkPorts(refuse)
+	s.checkTLS(refuse)
+	if s.ElectionTimeout < 3*s.Heartbeat {
+		refuse("--election-timeout %s is less than three times --heartbeat %s: one late heartbeat would depose the leader",
+			formatDuration(s.ElectionTimeout), formatDuration(s.Heartbeat))
+	}
+	if s.CommandTimeout < 2*s.ElectionTimeout {
+		refuse("--command-timeout %s is less than twice --election-timeout %s: no command could survive a change of the leader",
+			formatDuration(s.CommandTimeout), formatDuration(s.ElectionTimeout))
+	}
+	if s.MaxBulkBytes > s.MaxQueryBytes {
+		refuse("--proto-max-bulk-len %s is more than --client-query-buffer-limit %s: such an argument could never arrive",
+			formatBytes(int64(s.MaxBulkBytes)), formatBytes(int64(s.MaxQueryBytes)))
+	}
+	if s.DataDir == "" {
+		refuse("--data-dir must not be empty")
+	}
+	if s.Pprof && s.HTTPAddr == "" {
+		refuse("--pprof needs --http-addr")
+	}
+	return errors.Join(errs...)
+}
+
+// checkExposure refuses addresses that other machines can reach if there is no password.
+func (s *Settings) checkExposure(refuse func(string, ...any)) {
+	if !s.ProtectedMode {
+		return
+	}
+	for _, port := range []struct{ flag, addr string }{
+		{"--addr", s.Addr}, {"--http-addr", s.HTTPAddr}, {"--cluster-addr", s.ClusterAddr},
+	} {
+		if port.addr != "" && !IsLoopback(port.addr) && !s.needsLogin() {
+			refuse("%s %s can be reached from other machines and there is no password: set --requirepass or --aclfile, or --protected-mode no if the network itself is protected", port.flag, port.addr)
+		}
+	}
+	if !IsLoopback(s.PeerAddr) && s.ClusterSecret == "" {
+		refuse("--peer-addr %s can be reached from other machines and there is no secret: set --cluster-secret-file, --peer-addr on 127.0.0.1, or --protected-mode no if the network itself is protected", s.PeerAddr)
+	}
+	if s.Pprof && !IsLoopback(s.HTTPAddr) && s.HTTPAddr != "" {
+		refuse("--pprof on --http-addr %s would show memory contents to other machines: use a loopback address, or --protected-mode no", s.HTTPAddr)
+	}
+}
+
+func (s *Settings) checkPorts(refuse func(string, ...any)) {
+	used := map[int]string{}
+	for _, l := range []struct{ flag, addr string }{
+		{"--addr", s.Addr}, {"--peer-addr", s.PeerAddr}, {"--http-addr", s.HTTPAddr}, {"--cluster-addr", s.ClusterAddr},
+	} {
+		_, port, err := SplitAddr(l.addr)
+		if err != nil || port == 0 {
+			continue
+		}
+		if used[port] != "" {
+			refuse("%s and %s use the same port %d", used[port], l.flag, port)
+		}
+		used[port] = l.flag
+	}
+}
+
+// Warnings lists settings that are allowed but weaken a guarantee. serve logs them.
+func (s *Settings) Warnings() []string {
+	var out []string
+	if !s.Fsync {
+		out = append(out, "fsync is off: a power failure may lose acknowledged writes")
+	}
+	if s.Reads == "local" {
+		out = append(out, "reads are local: they may return old values")
+	}
+	if s.IsOpenToAll() {
+		out = append(out, OpenToAllWarning+"; set --requirepass unless the network is protected")
+	}
+	switch hasPassword := s.RequirePass != "" || s.MasterAuth != ""; {
+	case s.ClusterSecret != "":
+	case hasPassword && !IsLoopback(s.PeerAddr):
+		out = append(out, "no cluster secret: anyone who knows the password can act as a node; set --cluster-secret-file")
+	case !hasPassword && (s.ACLFile != "" || !IsLoopback(s.PeerAddr)):
+		out = append(out, "no cluster secret: anyone who can connect to "+s.PeerAddr+" can act as a node; set --cluster-secret-file unless the network is protected")
+	}
+	if info, err := os.Stat(s.DataDir); err == nil && info.Mode()&0o002 != 0 {
+		out = append(out, "all users can write the data directory, so they can replace the data; run: chmod o-w "+s.DataDir)
+	}
+	if s.RequirePassSecond != "" {
+		out = append(out, "two passwords are accepted: remove --requirepass-second when all clients use the new password")
+	}
+	if s.ClusterSecretSecond != "" {
+		out = append(out, "two cluster secrets are accepted: remove --cluster-secret-second when all nodes use the new secret")
+	}
+	if n := Voters(s.Bootstrap); n > 0 && n%2 == 0 {
+		out = append(out, fmt.Sprintf("%d voters tolerate no more failures than %d", n, n-1))
+	}
+	if s.Fsync && s.ElectionTimeout < 50*time.Millisecond {
+		out = append(out, "the election timeout is short: one slow fsync or a busy host may cause an election")
+	}
+	return out
+}
+
+// OpenToAllWarning describes a node for which IsOpenToAll is true.
+const OpenToAllWarning = "no password: anyone who can connect to this node can read and change all data"
+
+// needsLogin reports whether clients need a password. This is also so if the cluster has its own
+// users.
+func (s *Settings) needsLogin() bool { return s.RequirePass != "" || s.ACLFile != "" }
+
+// IsOpenToAll reports whether other machines can use the keys without a password.
+func (s *Settings) IsOpenToAll() bool {
+	return !s.ProtectedMode && !s.needsLogin() && (!IsLoopback(s.Addr) || s.HTTPAddr != "" && !IsLoopback(s.HTTPAddr) || s.ClusterAddr != "" && !IsLoopback(s.ClusterAddr))
+}
+
+// Voters returns the number of voters.
+func Voters(conf raft.Configuration) int {
+	n := 0
+	for _, m := range conf.Members {
+		if m.Role == raft.Voter {
+			n++
+		}
+	}
+	return n
+}
