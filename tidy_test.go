@@ -38,7 +38,7 @@ var layers = strings.Fields(`
 	backup transfer
 	pubsub
 	server
-	monitor web
+	screen monitor web
 	admin
 	sim sim/transfers sim/mutant
 	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/chaos lab/demo
@@ -48,14 +48,14 @@ var layers = strings.Fields(`
 // libraryUsers lists the directories that may import an external module. cmd/redoubt may import all
 // of these modules.
 var libraryUsers = map[string][]string{
-	"charm.land/bubbletea":       {"monitor", "lab/demo"},
-	"charm.land/lipgloss":        {"monitor", "lab/demo"},
+	"charm.land/bubbletea":       {"screen"},
+	"charm.land/lipgloss":        {"screen", "monitor", "lab/demo"},
 	"github.com/HdrHistogram":    {"bench"},
 	"github.com/KimMachineGun":   {},
 	"github.com/alecthomas/kong": {"cli"},
 	"github.com/anishathalye":    {"sim", "lab/chaos"},
 	"github.com/cespare/xxhash":  {"keyspace", "transfer"},
-	"github.com/charmbracelet/x": {"monitor", "lab/demo"},
+	"github.com/charmbracelet/x": {"screen", "monitor", "lab/demo"},
 	"github.com/minio/minio-go":  {"backup"},
 	"github.com/prometheus":      {"metrics", "sim", "web"},
 	"github.com/redis/go-redis":  {"bench"},

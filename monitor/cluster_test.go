@@ -60,7 +60,7 @@ func (w *world) snapshot() Snapshot {
 	}
 	var answers []answer
 	for _, n := range w.nodes {
-		a := answer{addr: n.addr, at: w.at, err: n.err}
+		a := answer{addr: n.addr, at: w.at, err: n.err, requests: 1}
 		if n.err == nil {
 			page := n.StatusPage
 			for _, id := range n.links {

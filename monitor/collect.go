@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"slices"
@@ -34,27 +35,41 @@ type Collector struct {
 	members   []server.MemberStatus // the newest list of members
 	silent    bool                  // a member did not answer
 	seedOf    map[string]string     // member ID → the seed where it answered
-	links     map[string]*resp.Client
-	cannotAsk map[string]*resp.Client // links whose node does not ask others
-	connected []raft.NodeID           // the members to which a node has just had a connection
+	links     map[string]*link      // by address
+	connected []raft.NodeID         // the members to which a node has just had a connection
+}
+
+// link is the connection to an address.
+type link struct {
+	client    *resp.Client // nil: there is none
+	cannotAsk bool         // the node at its other end does not ask others
+}
+
+func (l *link) close() {
+	if l.client != nil {
+		_ = l.client.Close()
+	}
+	*l = link{}
 }
 
 // Collect asks all members at the same time. It returns when each of them has answered or timed out.
 func (c *Collector) Collect() Snapshot {
 	var answers []answer
 	if c.links == nil {
-		c.links, c.cannotAsk = map[string]*resp.Client{}, map[string]*resp.Client{}
+		c.links, c.seedOf = map[string]*link{}, map[string]string{}
 	}
 	for range 2 { // the first answers may name more members
-		answers = c.learn(append(answers, c.ask(c.unasked(answers), c.isSafe)...))
-		c.silent = slices.ContainsFunc(c.members, func(m server.MemberStatus) bool {
-			return !slices.ContainsFunc(answers, func(a answer) bool { return a.page != nil && a.page.Node == m.ID })
-		})
+		answers = c.ask(answers, c.direct(), c.isSafe)
+		c.silent = slices.ContainsFunc(c.members, func(m server.MemberStatus) bool { return !hasPage(answers, m.ID) })
 	}
-	answers = c.explainUnasked(c.askConnected(c.learn(c.askThrough(answers))))
+	answers = c.askConnected(c.learn(c.askThrough(answers)))
 	members := slices.Clone(c.members)
-	for i := range members {
-		members[i].Addr = c.addrOf(members[i])
+	for i, m := range members {
+		addr := c.addrOf(m)
+		members[i].Addr = addr
+		if !hasAddr(answers, addr) {
+			answers = append(answers, answer{addr: addr, err: fmt.Errorf("no node that answers is connected to it; --addr %s asks it directly", addr)})
+		}
 	}
 	if len(members) > 0 { // the silence of a seed that is not a member does not matter
 		answers = slices.DeleteFunc(answers, func(a answer) bool {
@@ -63,20 +78,17 @@ func (c *Collector) Collect() Snapshot {
 	}
 	s := assemble(time.Now(), members, answers)
 	s.ClusterID = c.clusterID
-	for _, m := range s.Members {
-		if m.Figures != nil {
-			m.StatusPage.Members = nil // the snapshot already contains this information
-		}
+	for _, m := range s.answering() {
+		m.StatusPage.Members = nil // the snapshot already contains this information
 	}
 	return s
 }
 
 // Close closes the connections. The next Collect opens new ones.
 func (c *Collector) Close() {
-	for _, link := range c.links {
-		_ = link.Close()
+	for _, l := range c.links {
+		l.close()
 	}
-	c.links = nil
 }
 
 // learn updates the list of members and their addresses. An answer from another cluster becomes an
@@ -91,17 +103,21 @@ func (c *Collector) learn(answers []answer) []answer {
 			answers[i].page, answers[i].err = nil, fmt.Errorf("node %s of another cluster answers there", a.page.Node)
 		}
 	}
+	for _, a := range answers {
+		if a.page != nil && slices.Contains(c.Seeds, a.addr) {
+			maps.DeleteFunc(c.seedOf, func(_, addr string) bool { return addr == a.addr }) // another node may have had it
+			c.seedOf[string(a.page.Node)] = a.addr
+		}
+	}
 	s := assemble(time.Time{}, nil, answers)
 	if f := s.leading(); f != nil {
 		c.members = f.StatusPage.Members
-		c.learnSeeds(answers)
 	}
 	return answers
 }
 
-// unasked returns each address once, because a connection has one user at a time. A new member may
-// have the address of the member that it replaces.
-func (c *Collector) unasked(answers []answer) (list []string) {
+// direct returns the addresses that may be asked directly.
+func (c *Collector) direct() []string {
 	var addrs []string
 	for _, m := range c.members {
 		addrs = append(addrs, c.addrOf(m))
@@ -109,12 +125,7 @@ func (c *Collector) unasked(answers []answer) (list []string) {
 	if len(c.members) == 0 || c.silent {
 		addrs = append(addrs, c.Seeds...)
 	}
-	for _, addr := range addrs {
-		if !slices.Contains(list, addr) && !hasAddr(answers, addr) && (c.isSafe(addr) || c.links[addr] != nil) {
-			list = append(list, addr)
-		}
-	}
-	return list
+	return slices.DeleteFunc(addrs, func(addr string) bool { return !c.isSafe(addr) && c.linkTo(addr).client == nil })
 }
 
 // addrOf prefers the seed where the member answered, because the address that the cluster uses may
@@ -123,82 +134,66 @@ func (c *Collector) addrOf(m server.MemberStatus) string {
 	return cmp.Or(c.seedOf[string(m.ID)], m.Addr)
 }
 
-func (c *Collector) learnSeeds(answers []answer) {
-	if c.seedOf == nil {
-		c.seedOf = map[string]string{}
-	}
-	for _, a := range answers {
-		if a.page == nil || !slices.Contains(c.Seeds, a.addr) {
-			continue
-		}
-		for id, addr := range c.seedOf { // another node may have had this address before
-			if addr == a.addr {
-				delete(c.seedOf, id)
-			}
-		}
-		c.seedOf[string(a.page.Node)] = a.addr
-	}
+func hasAddr(answers []answer, addr string) bool {
+	return slices.ContainsFunc(answers, func(a answer) bool { return a.addr == addr })
 }
 
-// ask asks several addresses at the same time. Each must be listed once.
-func (c *Collector) ask(addrs []string, mayConnect func(addr string) bool) []answer {
-	answers := make([]answer, len(addrs))
-	links := make([]*resp.Client, len(addrs))
+func hasPage(answers []answer, id raft.NodeID) bool {
+	return slices.ContainsFunc(answers, func(a answer) bool { return a.page != nil && a.page.Node == id })
+}
+
+func (c *Collector) linkTo(addr string) *link {
+	c.links[addr] = cmp.Or(c.links[addr], &link{})
+	return c.links[addr]
+}
+
+// ask adds the answers of the addresses that have none yet, and asks them at the same time. It asks
+// each address once, because a connection has one user at a time. A new member may have the address of
+// the member that it replaces.
+func (c *Collector) ask(answers []answer, addrs []string, mayConnect func(addr string) bool) []answer {
+	known := len(answers)
+	for _, addr := range addrs {
+		if !hasAddr(answers, addr) {
+			answers = append(answers, answer{addr: addr, requests: 1})
+		}
+	}
 	var wg sync.WaitGroup
-	for i, addr := range addrs {
-		links[i] = c.links[addr]
+	for i := known; i < len(answers); i++ {
+		a, l := &answers[i], c.linkTo(answers[i].addr)
 		wg.Go(func() {
-			page, link, err := c.askOne(addr, links[i], mayConnect(addr))
-			answers[i], links[i] = answer{addr: addr, at: time.Now(), page: page, err: err}, link
+			a.page, a.err = c.askOne(a.addr, l, mayConnect(a.addr))
+			a.at = time.Now()
 		})
 	}
 	wg.Wait()
-	for i, addr := range addrs {
-		delete(c.links, addr)
-		if links[i] != nil {
-			c.links[addr] = links[i]
-		}
-	}
-	return answers
+	return c.learn(answers)
 }
 
-// askOne uses the existing link, if any, and returns the link for the next time. It replaces a
-// broken link once, because the member may have been restarted.
-func (c *Collector) askOne(addr string, link *resp.Client, mayConnect bool) (*server.StatusPage, *resp.Client, error) {
-	if link != nil {
-		page, err := Status(link)
-		if err == nil {
-			return page, link, nil
+// askOne replaces a broken connection once, because the member may have been restarted.
+func (c *Collector) askOne(addr string, l *link, mayConnect bool) (page *server.StatusPage, err error) {
+	if l.client != nil {
+		if page, err = Status(l.client); err == nil {
+			return page, nil
 		}
-		_ = link.Close()
+		l.close()
 		if errors.Is(err, os.ErrDeadlineExceeded) || !mayConnect {
-			return nil, nil, InWords(err)
+			return nil, InWords(err)
 		}
 	}
-	return Connect(addr, c.Credentials, c.Timeout)
-}
-
-// Connect logs in to a node and returns its status and the connection.
-func Connect(addr string, credentials []resp.Credential, timeout time.Duration) (*server.StatusPage, *resp.Client, error) {
-	link, err := resp.Login(addr, credentials, timeout)
-	if err != nil {
-		return nil, nil, InWords(err)
+	if l.client, err = resp.Login(addr, c.Credentials, c.Timeout); err == nil {
+		page, err = Status(l.client)
 	}
-	page, err := Status(link)
 	if err != nil {
-		_ = link.Close()
-		return nil, nil, InWords(err)
+		l.close()
 	}
-	return page, link, nil
+	return page, InWords(err)
 }
 
 // Ask returns the status of one node.
 func Ask(addr string, credentials []resp.Credential, timeout time.Duration) (*server.StatusPage, error) {
-	page, link, err := Connect(addr, credentials, timeout)
-	if err == nil {
-		_ = link.Close()
-	}
-	return page, err
+	c, l := Collector{Credentials: credentials, Timeout: timeout}, &link{}
+	defer l.close()
+	return c.askOne(addr, l, true)
 }
 
 // Status returns the status of the node at the other end of the connection.

@@ -90,8 +90,8 @@ func TestCollectFindsTheOthers(t *testing.T) {
 	check := func(when string) {
 		t.Helper()
 		s := c.Collect()
-		if s.MembersUp != 2 || s.Leader != "n1" || len(s.Members) != 3 || s.member("n1").Addr != first.addr() ||
-			s.member("n3").Role != RoleUnreachable || s.member("n3").Error != "connection refused" {
+		if s.MembersUp != 2 || s.Leader != "n1" || len(s.Members) != 3 || s.Member("n1").Addr != first.addr() ||
+			s.Member("n3").Role != RoleUnreachable || s.Member("n3").Error != "connection refused" {
 			t.Errorf("%s: %+v", when, s)
 		}
 	}
@@ -103,7 +103,7 @@ func TestCollectFindsTheOthers(t *testing.T) {
 
 	first.Close()
 	first.hangUp()
-	if s := c.Collect(); s.MembersUp != 1 || s.member("n2").Figures == nil || s.ClusterID == "" {
+	if s := c.Collect(); s.MembersUp != 1 || s.Member("n2").Figures == nil || s.ClusterID == "" {
 		t.Errorf("without the seed: %+v", s)
 	}
 }
@@ -118,7 +118,7 @@ func TestCollectSparesTheSeeds(t *testing.T) {
 	c := Collector{Seeds: []string{first.addr(), spare.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	for range 3 {
-		if s := c.Collect(); s.MembersUp != 1 || s.member("n1").Match != 7 || len(first.conns) != 1 || len(spare.conns) != 1 {
+		if s := c.Collect(); s.MembersUp != 1 || s.Member("n1").Match != 7 || len(first.conns) != 1 || len(spare.conns) != 1 {
 			t.Fatalf("%d and %d connections: %+v", len(first.conns), len(spare.conns), s)
 		}
 	}
@@ -154,7 +154,7 @@ func TestCollectAsksOnce(t *testing.T) {
 	c := Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	for range 3 {
-		if s := c.Collect(); s.MembersUp != 2 || s.member("n3").Figures == nil || s.member("n2").Error != "node n3 answers there" {
+		if s := c.Collect(); s.MembersUp != 2 || s.Member("n3").Figures == nil || s.Member("n2").Error != "node n3 answers there" {
 			t.Fatalf("%+v", s)
 		}
 		if n := len(second.conns); n != 1 {
@@ -165,7 +165,7 @@ func TestCollectAsksOnce(t *testing.T) {
 	second.hangUp()
 	s := c.Collect()
 	for _, id := range []string{"n2", "n3"} {
-		if m := s.member(id); m.Figures != nil || m.Error != "connection refused" {
+		if m := s.Member(id); m.Figures != nil || m.Error != "connection refused" {
 			t.Errorf("without a server: %+v", m)
 		}
 	}
@@ -202,8 +202,8 @@ func TestCollectRefuses(t *testing.T) {
 			defer c.Close()
 			for range 2 {
 				s := c.Collect()
-				m := s.member("n2")
-				if m == nil || m.Figures != nil || !strings.HasPrefix(m.Error, tt.want) || s.member("n1").Figures == nil {
+				m := s.Member("n2")
+				if m == nil || m.Figures != nil || !strings.HasPrefix(m.Error, tt.want) || s.Member("n1").Figures == nil {
 					t.Fatalf("%+v, want n2 to be unreachable: %s", s, tt.want)
 				}
 			}

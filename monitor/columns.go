@@ -1,102 +1,91 @@
 package monitor
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
+
+	"charm.land/lipgloss/v2"
+
+	"redoubt/screen"
+	"redoubt/server"
 )
-
-// row is a member and what its cells need.
-type row struct {
-	*Member
-	h     *History
-	width int // of the cell
-}
-
-// column is one column of the table of members. Its width does not depend on the content, so that
-// nothing moves from one screen to the next.
-type column struct {
-	title string
-	width int
-	wide  int // width on terminals with at least wideColumns; 0 = the same
-	from  int // the column is only shown on terminals of at least this width
-	left  bool
-	cell  func(r *row) string
-}
 
 const (
 	wideColumns = 100 // room for all digits of indexes
 	curveFrom   = 138 // room for the curves of the members
 )
 
-// columns returns all columns from left to right. Those with from = 0 need 79 columns of the terminal.
-func columns() []column {
-	return []column{
-		{title: "node", width: 8, left: true, cell: func(r *row) string { return r.name() }},
-		{title: "address", width: 21, from: 118, left: true, cell: func(r *row) string { return r.Addr }},
-		{title: "role", width: 9, left: true, cell: func(r *row) string { return r.Member.Role }},
-		{title: "term", width: 4, wide: 6, cell: func(r *row) string { return fit(r.Term, r.width) }},
-		{title: "last", width: 7, wide: 11, cell: func(r *row) string { return fit(r.StatusPage.Last, r.width) }},
-		{title: "commit", width: 7, wide: 11, cell: func(r *row) string { return fit(r.Commit, r.width) }},
-		{title: "applied", width: 7, wide: 11, cell: func(r *row) string { return fit(r.Applied, r.width) }},
-		{title: "lag", width: 4, wide: 7, cell: func(r *row) string { return fit(r.Lag, r.width) }},
-		{title: "ops/s", width: 6, cell: func(r *row) string { return fit(uint64(r.OpsPerSecond+0.5), r.width) }},
-		{title: "p50", width: 6, from: 160, cell: func(r *row) string { return latency(r.LatencyP50Us) }},
-		{title: "p99", width: 6, cell: func(r *row) string { return latency(r.LatencyP99Us) }},
-		{title: "clients", width: 7, from: 168, cell: func(r *row) string { return fit(uint64(r.ConnectedClients), r.width) }},
-		{title: "up", width: 6, cell: func(r *row) string { return duration(time.Duration(r.UptimeSeconds) * time.Second) }},
-		{title: "used", width: 5, from: 128, cell: func(r *row) string { return size(r.DiskUsedBytes) }},
-		{title: "free", width: 4, cell: func(r *row) string { return size(int64(r.DiskFreeBytes)) }},
-	}
+// names returns the cells that also a member without an answer has.
+func names(m *Member, width int) screen.Row {
+	return screen.Row{
+		{Title: "node", Width: 8, Left: true, Text: m.name()},
+		{Title: "address", Width: 21, From: 118, Left: true, Text: m.Addr},
+	}.On(width)
 }
 
-// shown returns the columns for a terminal of this width.
-func shown(width int) []column {
-	var list []column
-	for _, c := range columns() {
-		if c.from > width {
-			continue
+// cells returns the row of a member that answers. The narrowest row needs 79 columns.
+func cells(m *Member, width int) screen.Row {
+	number := func(title string, n uint64, narrow, wide int) screen.Cell {
+		if width < wideColumns {
+			wide = narrow
 		}
-		if c.wide > 0 && width >= wideColumns {
-			c.width = c.wide
-		}
-		list = append(list, c)
+		return screen.Cell{Title: title, Width: wide, Text: fit(n, wide)}
 	}
-	return list
+	role := screen.Cell{Title: "role", Width: 9, Left: true, Text: m.Role}
+	switch {
+	case m.Role == RoleLeader:
+		role.Style = screen.Good.Bold(true)
+	case m.Role == RoleCandidate || !m.Ready || len(m.Problems) > 0:
+		role.Style = screen.Warning.Bold(true)
+	}
+	return append(names(m, width),
+		role,
+		number("term", m.Term, 4, 6),
+		number("last", m.Last, 7, 11),
+		number("commit", m.Commit, 7, 11),
+		number("applied", m.Applied, 7, 11),
+		number("lag", m.Lag, 4, 7),
+		number("ops/s", uint64(m.OpsPerSecond+0.5), 6, 6),
+		screen.Cell{Title: "p50", Width: 6, From: 160, Text: latency(float64(m.LatencyP50Us))},
+		screen.Cell{Title: "p99", Width: 6, Text: latency(float64(m.LatencyP99Us))},
+		screen.Cell{Title: "clients", Width: 7, From: 168, Text: fit(uint64(m.ConnectedClients), 7)},
+		screen.Cell{Title: "up", Width: 6, Text: duration(m.uptime())},
+		screen.Cell{Title: "used", Width: 5, From: 128, Text: size(m.DiskUsedBytes)},
+		screen.Cell{Title: "free", Width: 4, Text: size(int64(m.DiskFreeBytes))},
+	).On(width)
 }
 
-// header returns the line with the titles.
-func header(width int) string {
-	var b strings.Builder
-	for _, c := range shown(width) {
-		b.WriteString(" " + Align(c.title, c.width, c.left))
+// header returns the line with the titles, and the width that remains for the curve of a member.
+func header(width int) (line string, curveWidth int) {
+	line = cells(&Member{Figures: &Figures{StatusPage: &server.StatusPage{}}}, width).Header()
+	if width < curveFrom {
+		return line, 0
 	}
-	if n := curveWidth(width); n > 0 {
-		b.WriteString("  " + Align("ops/s", n, true))
-	}
-	return b.String()
+	curveWidth = width - lipgloss.Width(line) - 3 // two spaces before the curve, one after it
+	return line + "  " + screen.Pad("ops/s", curveWidth), curveWidth
 }
 
-// memberLine returns the line of one member, and the byte offset of the role in it.
-func memberLine(h *History, m *Member, width int, at time.Time) (line string, roleAt int) {
-	if m.ID == "" { // the cluster has not answered yet
-		address := " " + m.Addr + " "
-		return address + silence(m, at), len(address)
-	}
-	var b strings.Builder
-	for _, c := range shown(width) {
-		if c.title == "role" {
-			roleAt = b.Len() + 1
-			if m.Figures == nil {
-				b.WriteString(" " + silence(m, at))
-				break
-			}
+// memberLines returns the table of the members. Their curves have the same scale.
+func (h *History) memberLines(s Screen) []string {
+	titles, curveWidth := header(s.Width)
+	busiest := screen.Highest(curveWidth, slices.Collect(maps.Values(h.nodes))...)
+	lines := []string{screen.Faint.Render(titles)}
+	for _, m := range h.Last.Members {
+		switch {
+		case m.ID == "": // the cluster has not answered yet
+			lines = append(lines, " "+m.Addr+" "+silence(&m, s.At))
+		case m.Figures == nil:
+			lines = append(lines, names(&m, s.Width).Line()+" "+silence(&m, s.At))
+		case curveWidth > 0:
+			curve := screen.Bars(h.nodes[m.ID], busiest, curveWidth, 1, zeroBar)
+			lines = append(lines, cells(&m, s.Width).Line()+"  "+curve[0])
+		default:
+			lines = append(lines, cells(&m, s.Width).Line())
 		}
-		b.WriteString(" " + Align(c.cell(&row{m, h, c.width}), c.width, c.left))
 	}
-	if n := curveWidth(width); n > 0 && m.Figures != nil {
-		b.WriteString("  " + chart(h.nodes[m.ID], h.busiest(n), n, 1)[0])
-	}
-	return b.String(), roleAt
+	return lines
 }
 
 // silence describes a member that does not answer.
@@ -105,41 +94,5 @@ func silence(m *Member, at time.Time) string {
 	if len(m.SeenBy) > 0 {
 		text += " (connected to " + strings.Join(m.SeenBy, ", ") + ")"
 	}
-	return text
-}
-
-// curveWidth returns the width that remains for the curve of a member.
-func curveWidth(width int) int {
-	if width < curveFrom {
-		return 0
-	}
-	left := width - 3 // two spaces before the curve, one after it
-	for _, c := range shown(width) {
-		left -= 1 + c.width
-	}
-	return max(left, 0)
-}
-
-// busiest returns the highest point of all members, because their curves have the same scale.
-func (h *History) busiest(width int) float64 {
-	most := 0.0
-	for _, curve := range h.nodes {
-		if v := highest(curve, width); v > most { // false for NaN
-			most = v
-		}
-	}
-	return most
-}
-
-// Align pads or shortens text to exactly width columns.
-func Align(text string, width int, left bool) string {
-	runes := []rune(text)
-	if len(runes) > width {
-		return string(runes[:max(width-1, 0)]) + "…"
-	}
-	space := strings.Repeat(" ", width-len(runes))
-	if left {
-		return text + space
-	}
-	return space + text
+	return screen.Bad.Render(text)
 }

@@ -6,8 +6,8 @@
 //	events.go    two snapshots → what happened in between
 //	indirect.go  members that get no password: other nodes ask them
 //	history.go   consecutive snapshots → rates, curves, since when a member is unreachable
-//	frame.go     a history → one screen of text; columns.go, chart.go, format.go
-//	watch.go     the terminal program
+//	frame.go     a history → one screen of text; columns.go, format.go
+//	watch.go     the terminal program, on package screen
 //	table.go     a snapshot → the table of redoubt status
 //
 // Only collect.go, indirect.go and watch.go do I/O. The rest is pure: the same snapshots give the same

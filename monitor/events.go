@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"redoubt/screen"
 )
 
 // Event describes something that happened in the cluster.
@@ -35,18 +37,16 @@ func Diff(prev, next *Snapshot) []Event {
 		return d.events
 	}
 	d.membership()
-	for i := range next.Members {
-		m := &next.Members[i]
-		if before := prev.member(m.ID); before != nil {
-			d.reachability(before, m)
-			if before.Figures != nil && m.Figures != nil {
-				d.node(before.Figures, m.Figures)
-			}
+	for _, m := range next.Members {
+		if before := prev.Member(m.ID); before != nil {
+			d.member(before, &m)
 		}
 	}
 	d.leadership()
 	d.quorum()
-	d.states()
+	if text := differing(next); text != "" && differing(prev) == "" {
+		d.say("health", LevelError, "%s", text)
+	}
 	return d.events
 }
 
@@ -75,7 +75,7 @@ func count(n int, noun string) string {
 
 func (d *differ) membership() {
 	for _, m := range d.next.Members {
-		before := d.prev.member(m.ID)
+		before := d.prev.Member(m.ID)
 		switch {
 		case before == nil && m.Replaces != "":
 			d.say("member", LevelInfo, "%s joins and will replace %s", m.name(), m.Replaces)
@@ -93,19 +93,21 @@ func (d *differ) membership() {
 		}
 	}
 	for _, m := range d.prev.Members {
-		if m.ID != "" && d.next.member(m.ID) == nil {
+		if m.ID != "" && d.next.Member(m.ID) == nil {
 			d.say("member", LevelWarn, "%s is no longer a member", m.ID)
 		}
 	}
 }
 
-func (d *differ) reachability(before, m *Member) {
+func (d *differ) member(before, m *Member) {
 	switch {
-	case before.Figures != nil && m.Figures == nil:
+	case before.Figures != nil && m.Figures != nil:
+		d.node(before.Figures, m.Figures)
+	case before.Figures != nil:
 		d.say("health", LevelError, "%s does not answer: %s", m.ID, m.Error)
-	case before.Figures == nil && m.Figures != nil:
+	case m.Figures != nil:
 		gap, restarted := d.next.At.Sub(*before.Since), ""
-		if time.Duration(m.UptimeSeconds)*time.Second < gap {
+		if m.uptime() < gap {
 			restarted = ", restarted"
 		}
 		d.say("health", LevelInfo, "%s answers again after %s%s, as %s", m.ID, duration(gap), restarted, m.Role)
@@ -122,7 +124,7 @@ func (d *differ) node(before, m *Figures) {
 		d.say("start", LevelWarn, "%s was restarted", id)
 	}
 	if before.Snapshot < m.Snapshot { // made by the node or received from the leader: the page does not say which
-		d.say("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, whole(m.Snapshot), size(m.SnapshotBytes))
+		d.say("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, screen.Whole(m.Snapshot), size(m.SnapshotBytes))
 	}
 	if m.StatusPage.Role == RoleCandidate && before.StatusPage.Role != RoleCandidate {
 		d.say("election", LevelWarn, "%s does not hear from a leader and is now a candidate", id)
@@ -177,17 +179,12 @@ func (d *differ) quorum() {
 	}
 }
 
-// states compares the hashes of members that have applied the same entries.
-func (d *differ) states() {
-	if text := differing(d.next); text != "" && differing(d.prev) == "" {
-		d.say("health", LevelError, "%s", text)
-	}
-}
-
+// differing compares the hashes of members that have applied the same entries.
 func differing(s *Snapshot) string {
-	for i, a := range s.Members {
-		for _, b := range s.Members[i+1:] {
-			if a.Figures != nil && b.Figures != nil && a.StateHashAt == b.StateHashAt && a.StateHash != b.StateHash {
+	members := s.answering()
+	for i, a := range members {
+		for _, b := range members[i+1:] {
+			if a.StateHashAt == b.StateHashAt && a.StateHash != b.StateHash {
 				return fmt.Sprintf("the states of %s and %s differ at index %d", a.ID, b.ID, a.StateHashAt)
 			}
 		}

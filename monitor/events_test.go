@@ -158,8 +158,8 @@ func TestSnapshot(t *testing.T) {
 	t.Run("a leader out of reach", func(t *testing.T) {
 		w := three()
 		w.node(1).err = errors.New("timed out")
-		if s := w.snapshot(); s.Leader != "n1" || !s.Quorum || !slices.Equal(s.member("n1").SeenBy, []string{"n2", "n3"}) {
-			t.Errorf("leader %q, quorum %t, n1 %+v", s.Leader, s.Quorum, s.member("n1"))
+		if s := w.snapshot(); s.Leader != "n1" || !s.Quorum || !slices.Equal(s.Member("n1").SeenBy, []string{"n2", "n3"}) {
+			t.Errorf("leader %q, quorum %t, n1 %+v", s.Leader, s.Quorum, s.Member("n1"))
 		}
 	})
 	t.Run("stopped processes keep their connections", func(t *testing.T) {
@@ -181,8 +181,8 @@ func TestSnapshot(t *testing.T) {
 		w := three()
 		w.node(3).Applied = 1200
 		s := w.snapshot()
-		if s.member("n3").Lag != 34 || s.member("n1").Lag != 0 {
-			t.Errorf("n3 lags by %d, n1 by %d, want 34 and 0", s.member("n3").Lag, s.member("n1").Lag)
+		if s.Member("n3").Lag != 34 || s.Member("n1").Lag != 0 {
+			t.Errorf("n3 lags by %d, n1 by %d, want 34 and 0", s.Member("n3").Lag, s.Member("n1").Lag)
 		}
 	})
 	t.Run("the address of another member", func(t *testing.T) {
@@ -201,7 +201,7 @@ func TestRates(t *testing.T) {
 	h.Add(w.snapshot())
 	w.second(500)
 	h.Add(w.snapshot())
-	if got := h.Last.member("n2").OpsPerSecond; got != 500 {
+	if got := h.Last.Member("n2").OpsPerSecond; got != 500 {
 		t.Errorf("n2 runs %g commands a second, want 500: the request itself is not counted", got)
 	}
 	if got := newest(h.Ops); got != 1500 {

@@ -3,47 +3,28 @@ package monitor
 import (
 	"fmt"
 	"math"
-	"strconv"
 	"time"
+
+	"redoubt/screen"
 )
 
-// whole formats n with all digits, in groups of three.
-func whole(n uint64) string {
-	digits := strconv.FormatUint(n, 10)
-	out := make([]byte, 0, len(digits)+len(digits)/3)
-	for i, c := range []byte(digits) {
-		if i > 0 && (len(digits)-i)%3 == 0 {
-			out = append(out, ',')
-		}
-		out = append(out, c)
-	}
-	return string(out)
-}
-
-// fit formats n in at most width columns. It uses groups of digits if there is room, otherwise plain
-// digits, otherwise a unit as in 12M.
+// fit formats n in at most width columns. If its digits do not fit, it uses a unit as in 12M.
 func fit(n uint64, width int) string {
-	if s := whole(n); len(s) <= width {
-		return s
+	if digits := screen.Digits(n, width); len(digits) <= width {
+		return digits
 	}
-	if s := strconv.FormatUint(n, 10); len(s) <= width {
-		return s
-	}
-	return scaled(float64(n), 1000, []string{"k", "M", "G", "T", "P", "E"})
+	return scaled(float64(n), 1000, "kMGTPE")
 }
 
-// scaled formats v with two or three digits and a unit. v must be at least one of the smallest unit.
-func scaled(v, step float64, units []string) string {
-	for i, unit := range units {
-		v /= step
-		if v < step && v < 999.5 || i == len(units)-1 {
-			if v < 9.95 {
-				return fmt.Sprintf("%.1f%s", v, unit)
-			}
-			return fmt.Sprintf("%.0f%s", v, unit)
-		}
+// scaled formats v with two or three digits and a unit. The first unit is step.
+func scaled(v, step float64, units string) string {
+	switch v /= step; {
+	case v < 9.95:
+		return fmt.Sprintf("%.1f%c", v, units[0])
+	case v < 999.5 || len(units) == 1:
+		return fmt.Sprintf("%.0f%c", v, units[0])
 	}
-	return ""
+	return scaled(v, step, units[1:])
 }
 
 // size formats bytes in at most five columns: 512B, 1.2K, 64M, 930G.
@@ -51,37 +32,28 @@ func size(n int64) string {
 	if n < 1000 {
 		return fmt.Sprintf("%dB", n)
 	}
-	return scaled(float64(n), 1024, []string{"K", "M", "G", "T", "P", "E"})
+	return scaled(float64(n), 1024, "KMGTPE")
 }
 
-// latency formats microseconds in at most five columns. Zero means unknown.
-func latency(us int64) string {
+// latency formats microseconds in at most five columns. Zero and NaN mean unknown.
+func latency(us float64) string {
 	switch {
-	case us <= 0:
-		return "–"
+	case !(us > 0):
+		return screen.Unknown
 	case us < 1000:
-		return fmt.Sprintf("%dµs", us)
-	case us < 9950:
-		return fmt.Sprintf("%.1fms", float64(us)/1e3)
+		return fmt.Sprintf("%.0fµs", us)
 	case us < 999_500:
-		return fmt.Sprintf("%.0fms", float64(us)/1e3)
+		return scaled(us, 1000, "m") + "s"
 	}
-	return fmt.Sprintf("%.1fs", float64(us)/1e6)
+	return fmt.Sprintf("%.1fs", us/1e6)
 }
 
-// opsOf and latencyOf format points of curves in at most nine columns.
-func opsOf(v float64) string {
+// rate formats commands per second in at most nine columns.
+func rate(v float64) string {
 	if math.IsNaN(v) {
-		return "–"
+		return screen.Unknown
 	}
 	return fit(uint64(v+0.5), 9)
-}
-
-func latencyOf(us float64) string {
-	if math.IsNaN(us) {
-		return "–"
-	}
-	return latency(int64(us))
 }
 
 // duration formats d with at most two units: 5s, 3m20s, 4h05m, 12d3h.

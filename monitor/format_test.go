@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"math"
-	"slices"
 	"testing"
 	"time"
 )
@@ -34,27 +33,6 @@ func TestUnits(t *testing.T) {
 	} {
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
-		}
-	}
-}
-
-func TestChart(t *testing.T) {
-	unknown := math.NaN()
-	for _, tt := range []struct {
-		name          string
-		curve         []float64
-		width, height int
-		want          []string
-	}{
-		{"empty", nil, 3, 1, []string{"   "}},
-		{"newest on the right", []float64{1, 2, 4}, 5, 1, []string{"  ▂▄█"}},
-		{"only what fits", []float64{9, 1, 2, 4}, 3, 1, []string{"▂▄█"}},
-		{"zero is seen, unknown is not", []float64{0, unknown, 4}, 3, 1, []string{"▁ █"}},
-		{"all zero", []float64{0, 0}, 2, 1, []string{"▁▁"}},
-		{"two lines", []float64{1, 2, 3, 4}, 4, 2, []string{"  ▄█", "▄███"}},
-	} {
-		if got := chart(tt.curve, highest(tt.curve, tt.width), tt.width, tt.height); !slices.Equal(got, tt.want) {
-			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }

@@ -1,13 +1,16 @@
 package monitor
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
 	"charm.land/lipgloss/v2"
-	"github.com/charmbracelet/x/ansi"
+
+	"redoubt/screen"
 )
 
 // Screen has the size and the settings for a frame.
@@ -20,44 +23,33 @@ type Screen struct {
 	Help     bool
 }
 
-// minEvents is how many lines are reserved for events. Charts only use the rest.
-const minEvents = 8
+const (
+	minEvents      = 8 // lines that are reserved for events; charts only use the rest
+	maxChartHeight = 8
+	zeroBar        = '▁' // unlike an unknown point, a zero is visible
+)
 
-// Frame draws the history with Height lines that are at most Width columns wide. It uses the sixteen
-// colours of the terminal's theme, which suit light and dark backgrounds. No information depends on
-// colour alone.
+// Frame draws the history with Height lines that are at most Width columns wide.
 func (h *History) Frame(s Screen) string {
-	lines := h.overview(s)
-	lines = append(lines, "", faint.Render(header(s.Width)))
-	for i := range h.Last.Members {
-		lines = append(lines, h.memberLine(&h.Last.Members[i], s))
-	}
-	lines = append(lines, "")
+	lines := slices.Concat(h.overview(s), []string{""}, h.memberLines(s), []string{""})
 	free := s.Height - len(lines) - 3 // blank, heading, keys
-	lines = append(lines, h.charts(s, free-minEvents)...)
-	lines = append(lines, "")
+	lines = append(append(lines, h.charts(s.Width, free-minEvents)...), "")
 	if s.Help {
 		lines = append(lines, help()...)
 	} else {
 		lines = append(lines, h.eventLines(s.Height-len(lines)-2)...)
 	}
-	if s.Height > 0 {
-		for len(lines) < s.Height {
-			lines = append(lines, "")
-		}
-		lines = append(lines[:s.Height-1], faint.Render(" q quit   p pause   ? help"))
+	if s.Height == 0 {
+		return screen.Frame(s.Width, len(lines), lines)
 	}
-	for i := range lines {
-		lines[i] = ansi.Truncate(lines[i], s.Width, "…")
-	}
-	return strings.Join(lines, "\n")
+	return screen.Frame(s.Width, s.Height, lines, screen.Faint.Render(" q quit   p pause   ? help"))
 }
 
 // overview returns the lines about the whole cluster.
 func (h *History) overview(s Screen) []string {
 	last := &h.Last
-	title := " redoubt   cluster " + Align(or(last.ClusterID, "unknown"), min(32, max(8, s.Width-48)), true)
-	right := fmt.Sprintf("every %s   %s ", s.Interval, s.At.Format("15:04:05"))
+	title := " redoubt   cluster " + screen.Pad(cmp.Or(last.ClusterID, "unknown"), min(32, max(8, s.Width-48)))
+	right := fmt.Sprintf("every %s   %s ", s.Interval, s.At.Format(time.TimeOnly))
 	if s.Paused {
 		right = "PAUSED   " + right
 	}
@@ -66,147 +58,114 @@ func (h *History) overview(s Screen) []string {
 	level, verdict := last.Verdict()
 	if !h.goneFrom.IsZero() {
 		verdict = fmt.Sprintf("no member answers since %s (%s); trying again",
-			h.goneFrom.Format("15:04:05"), duration(s.At.Sub(h.goneFrom)))
+			h.goneFrom.Format(time.TimeOnly), duration(s.At.Sub(h.goneFrom)))
 	}
-	state := colour(level).Bold(true).Render(" " + mark(level, "●") + " " + verdict)
+	style, mark := level.Style("●")
 
-	quorum := "no"
-	switch {
-	case last.MembersUp == 0:
-		quorum = "unknown"
-	case last.Quorum:
-		quorum = "yes"
-	}
-	term, keys, memory, clients := "–", "–", "–", "–"
+	quorum, term, keys, memory, clients := "unknown", screen.Unknown, screen.Unknown, screen.Unknown, screen.Unknown
 	if f := last.leading(); f != nil {
-		term, keys, memory = fit(last.Term, 8), fit(uint64(f.Keys), 9), size(f.MemoryUsedBytes)
+		quorum, term, keys, memory = "no", fit(last.Term, 8), fit(uint64(f.Keys), 9), size(f.MemoryUsedBytes)
+		if last.Quorum {
+			quorum = "yes"
+		}
 		if f.MemoryMaxBytes > 0 {
 			memory += " of " + size(f.MemoryMaxBytes)
 		}
 		total := 0
-		for _, m := range last.Members {
-			if m.Figures != nil {
-				total += m.ConnectedClients
-			}
+		for _, m := range last.answering() {
+			total += m.ConnectedClients
 		}
 		clients = fit(uint64(total), 5)
 	}
-	return []string{
-		lipgloss.NewStyle().Bold(true).Render(title),
-		state,
-		facts(
-			"members", fmt.Sprintf("%d of %d up", last.MembersUp, len(last.Members)), 11,
-			"quorum", quorum, 7, "leader", or(last.Leader, "none"), 12, "term", term, 8),
-		facts("ops/s", opsOf(newest(h.Ops)), 9, "p99", latencyOf(newest(h.LatencyUs)), 5, "keys", keys, 9, "memory", memory, 12, "clients", clients, 5),
+	raft := screen.Row{
+		{Title: "members", Width: 11, Text: fmt.Sprintf("%d of %d up", last.MembersUp, len(last.Members))},
+		{Title: "quorum", Width: 7, Text: quorum},
+		{Title: "leader", Width: 12, Text: cmp.Or(last.Leader, "none")},
+		{Title: "term", Width: 8, Text: term},
 	}
-}
-
-// facts writes names and values with fixed widths, so that they never move. The fields are name, value
-// and width, repeated.
-func facts(fields ...any) string {
-	var b strings.Builder
-	for i := 0; i < len(fields); i += 3 {
-		b.WriteString(" " + faint.Render(fields[i].(string)) + " " + Align(fields[i+1].(string), fields[i+2].(int), true) + " ")
+	load := screen.Row{
+		{Title: "ops/s", Width: 9, Text: rate(newest(h.Ops))},
+		{Title: "p99", Width: 5, Text: latency(newest(h.LatencyUs))},
+		{Title: "keys", Width: 9, Text: keys},
+		{Title: "memory", Width: 12, Text: memory},
+		{Title: "clients", Width: 5, Text: clients},
 	}
-	return b.String()
-}
-
-func (h *History) memberLine(m *Member, s Screen) string {
-	line, roleAt := memberLine(h, m, s.Width, s.At)
-	if m.Figures == nil {
-		return line[:roleAt] + colour(LevelError).Render(line[roleAt:])
-	}
-	end := roleAt + len(m.Role)
-	role := line[roleAt:end]
-	switch {
-	case m.Role == RoleLeader:
-		role = colour(LevelInfo).Bold(true).Render(role)
-	case m.Role == RoleCandidate || !m.Ready || len(m.Problems) > 0:
-		role = colour(LevelWarn).Bold(true).Render(role)
-	}
-	return line[:roleAt] + role + line[end:]
+	return []string{screen.Bold.Render(title), style.Bold(true).Render(" " + mark + " " + verdict), " " + raft.Facts() + " ", " " + load.Facts() + " "}
 }
 
 // charts draws operations and latency side by side on a wide screen, otherwise one above the other. free
 // is the number of lines for charts.
-func (h *History) charts(s Screen, free int) []string {
-	ops := curve{name: "ops/s", points: h.Ops, write: opsOf, scale: func(v float64) float64 { return v }, style: opsStyle}
+func (h *History) charts(width, free int) []string {
+	ops := chart{name: "ops/s", points: h.Ops, heights: h.Ops, format: rate, style: screen.Rate}
+	p99 := chart{name: "p99 (log)", points: h.LatencyUs, format: latency, style: screen.Latency}
 	// The scale is logarithmic, so that one slow second does not flatten all others. It starts at the
 	// shortest latency that a node can measure.
-	p99 := curve{name: "p99 (log)", points: h.LatencyUs, write: latencyOf, scale: logScale, style: latencyStyle}
-	const most = 8
-	switch height := min(most, free-1); {
-	case s.Width < 40:
+	for _, us := range h.LatencyUs {
+		p99.heights = append(p99.heights, math.Log(max(us/50, 1)))
+	}
+	switch {
+	case width < 40:
 		return nil
-	case s.Width >= 100 && height >= 2:
-		left := ops.draw((s.Width-3)/2, height)
-		right := p99.draw((s.Width-3)/2, height)
+	case width >= 100 && free >= 3:
+		left, right := ops.draw((width-3)/2, free-1), p99.draw((width-3)/2, free-1)
 		for i := range left {
 			left[i] += " " + right[i]
 		}
 		return left
-	case free/2-1 >= 2:
-		height = min(most, free/2-1)
-		return append(ops.draw(s.Width-2, height), p99.draw(s.Width-2, height)...)
+	case free >= 6:
+		return append(ops.draw(width-2, free/2-1), p99.draw(width-2, free/2-1)...)
 	}
-	return []string{ops.line(s.Width - 2), p99.line(s.Width - 2)}
+	return []string{ops.line(width - 2), p99.line(width - 2)}
 }
 
-// curve is one chart with its name and scale.
-type curve struct {
-	name   string
-	points []float64
-	write  func(float64) string
-	scale  func(float64) float64 // height of a point
-	style  lipgloss.Style
+// chart is a curve with its name and scale.
+type chart struct {
+	name    string
+	points  []float64
+	heights []float64 // of the bars, one for each point
+	format  func(float64) string
+	style   lipgloss.Style
 }
 
-func logScale(us float64) float64 { return math.Log(max(us/50, 1)) }
-
-// chart draws the newest width points. It also returns the highest of them.
-func (c *curve) chart(width, height int) (lines []string, most float64) {
-	most = highest(c.points, width)
-	heights := make([]float64, len(c.points))
-	for i, v := range c.points {
-		heights[i] = c.scale(v)
-	}
-	return chart(heights, c.scale(most), width, height), most
+// bars draws the newest width points, and describes the highest of them.
+func (c *chart) bars(width, height int) (lines []string, highest string) {
+	lines = screen.Bars(c.heights, screen.Highest(width, c.heights), width, height, zeroBar)
+	return lines, "highest " + c.format(screen.Highest(width, c.points))
 }
 
-// draw returns a title and height lines, all width columns wide.
-func (c *curve) draw(width, height int) []string {
-	bars, most := c.chart(width-1, height)
-	lines := []string{faint.Render(Align(fmt.Sprintf(" %s, highest %s", c.name, c.write(most)), width, true))}
+// draw returns a title and at most height lines, all width columns wide.
+func (c *chart) draw(width, height int) []string {
+	bars, highest := c.bars(width-1, min(height, maxChartHeight))
+	lines := []string{screen.Faint.Render(screen.Pad(" "+c.name+", "+highest, width))}
 	for _, line := range bars {
 		lines = append(lines, " "+c.style.Render(line))
 	}
 	return lines
 }
 
-// line draws the curve in one line: name, curve, highest value.
-func (c *curve) line(width int) string {
+// line draws the chart in one line: name, curve, highest value.
+func (c *chart) line(width int) string {
 	const name, scale = 10, 19
-	bars, most := c.chart(width-name-scale, 1)
-	return " " + faint.Render(Align(c.name, name, true)) + c.style.Render(bars[0]) +
-		faint.Render("  "+Align("highest "+c.write(most), scale-2, true))
+	bars, highest := c.bars(width-name-scale, 1)
+	return " " + screen.Faint.Render(screen.Pad(c.name, name)) + c.style.Render(bars[0]) + screen.Faint.Render(screen.Pad("  "+highest, scale))
 }
 
 // eventLines returns a heading and the newest events, newest first.
 func (h *History) eventLines(room int) []string {
-	lines := []string{faint.Render(" what happened")}
+	lines := []string{screen.Faint.Render(" what happened")}
 	if room <= 0 {
 		room = minEvents
 	}
-	for i := len(h.Events) - 1; i >= 0 && len(lines) <= room; i-- {
-		e := h.Events[i]
-		lines = append(lines, " "+e.At.Format("15:04:05")+" "+colour(e.Level).Render(mark(e.Level, " ")+" "+e.Text))
+	for _, e := range slices.Backward(screen.Last(h.Events, room)) {
+		style, mark := e.Level.Style(" ")
+		lines = append(lines, " "+e.At.Format(time.TimeOnly)+" "+style.Render(mark+" "+e.Text))
 	}
 	return lines
 }
 
 func help() []string {
 	return []string{
-		faint.Render(" what it means"),
+		screen.Faint.Render(" what it means"),
 		" term     newest election the node knows     last    newest entry in its log",
 		" commit   newest entry a majority has on disk     applied    … in its keyspace",
 		" lag      committed entries that it has not applied yet",
@@ -217,38 +176,14 @@ func help() []string {
 	}
 }
 
-// Styles. Bold and faint also work on terminals without colour.
-var (
-	faint        = lipgloss.NewStyle().Faint(true)
-	opsStyle     = lipgloss.NewStyle().Foreground(lipgloss.Cyan)
-	latencyStyle = lipgloss.NewStyle().Foreground(lipgloss.Magenta)
-)
-
-func colour(l Level) lipgloss.Style {
-	style := lipgloss.NewStyle()
+// Style returns the colour of the level, and its mark for terminals without colour. The caller chooses
+// the mark of LevelInfo.
+func (l Level) Style(infoMark string) (style lipgloss.Style, mark string) {
 	switch l {
 	case LevelWarn:
-		return style.Foreground(lipgloss.Yellow)
+		return screen.Warning, "▲"
 	case LevelError:
-		return style.Foreground(lipgloss.Red)
+		return screen.Bad, "✖"
 	}
-	return style.Foreground(lipgloss.Green)
-}
-
-// mark returns a symbol for the level, for terminals without colour.
-func mark(l Level, info string) string {
-	switch l {
-	case LevelWarn:
-		return "▲"
-	case LevelError:
-		return "✖"
-	}
-	return info
-}
-
-func or(text, otherwise string) string {
-	if text == "" {
-		return otherwise
-	}
-	return text
+	return screen.Good, infoMark
 }

@@ -162,7 +162,8 @@ func TestNothingMoves(t *testing.T) {
 // TestHeaderFits: the header is never wider than the terminal.
 func TestHeaderFits(t *testing.T) {
 	for width := 80; width <= 250; width++ {
-		if got := lipgloss.Width(header(width)); got > width {
+		line, _ := header(width)
+		if got := lipgloss.Width(line); got > width {
 			t.Errorf("the header takes %d of %d columns", got, width)
 		}
 	}

@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"time"
@@ -24,9 +23,8 @@ func (c *Collector) isSafe(addr string) bool {
 // lacks reports whether another way to a member is worth trying. After a timeout it is not, because the
 // user would wait twice.
 func (c *Collector) lacks(answers []answer, m server.MemberStatus) bool {
-	return !slices.ContainsFunc(answers, func(a answer) bool {
-		return a.page != nil && a.page.Node == m.ID || a.addr == c.addrOf(m) && errors.Is(a.err, errTimedOut)
-	})
+	timedOut := func(a answer) bool { return a.addr == c.addrOf(m) && errors.Is(a.err, errTimedOut) }
+	return !hasPage(answers, m.ID) && !slices.ContainsFunc(answers, timedOut)
 }
 
 func isConnected(page *server.StatusPage, id raft.NodeID) bool {
@@ -36,23 +34,22 @@ func isConnected(page *server.StatusPage, id raft.NodeID) bool {
 // askThrough lets the nodes that have answered ask the missing members.
 func (c *Collector) askThrough(answers []answer) []answer {
 	for i, via := range answers {
-		link := c.links[via.addr]
+		l := c.linkTo(via.addr)
 		missing := slices.DeleteFunc(slices.Clone(c.members), func(m server.MemberStatus) bool {
 			return !c.lacks(answers, m) || !isConnected(via.page, m.ID)
 		})
-		if link == nil || len(missing) == 0 || c.cannotAsk[via.addr] == link {
+		if l.client == nil || l.cannotAsk || len(missing) == 0 {
 			continue
 		}
-		link.SetTimeout(2 * c.Timeout)
-		v, err := link.Do("REDOUBT", "MEMBER", "STATUS", strconv.FormatInt(max(c.Timeout.Milliseconds(), 1), 10))
-		link.SetTimeout(c.Timeout)
-		answers[i].moreRequests++
+		l.client.SetTimeout(2 * c.Timeout)
+		v, err := l.client.Do("REDOUBT", "MEMBER", "STATUS", strconv.FormatInt(max(c.Timeout.Milliseconds(), 1), 10))
+		l.client.SetTimeout(c.Timeout)
+		answers[i].requests++
 		switch {
 		case err != nil:
-			_ = link.Close()
-			delete(c.links, via.addr)
+			l.close()
 		case v.Err() != nil && v.Err().Error() != resp.ErrLoading: // an older version, or a user without the right
-			c.cannotAsk[via.addr] = link
+			l.cannotAsk = true
 		}
 		for _, m := range missing {
 			if a, ok := passedOn(v, m.ID); ok {
@@ -74,7 +71,7 @@ func passedOn(reply resp.Value, id raft.NodeID) (a answer, ok bool) {
 			return answer{err: errTimedOut}, err.Error() == "ERR "+errTimedOut.Error()
 		}
 		page, err := pageIn(pair[1])
-		return answer{at: time.Now(), page: page, moreRequests: -1}, err == nil && page.Node == id
+		return answer{at: time.Now(), page: page}, err == nil && page.Node == id
 	}
 	return answer{}, false
 }
@@ -85,12 +82,11 @@ func (c *Collector) askConnected(answers []answer) []answer {
 	c.noteConnected(answers)
 	var addrs []string
 	for _, m := range c.members {
-		addr := c.addrOf(m)
-		if slices.Contains(c.connected, m.ID) && c.lacks(answers, m) && !slices.Contains(addrs, addr) && !hasAddr(answers, addr) {
-			addrs = append(addrs, addr)
+		if slices.Contains(c.connected, m.ID) && c.lacks(answers, m) {
+			addrs = append(addrs, c.addrOf(m))
 		}
 	}
-	answers = c.learn(append(answers, c.ask(addrs, func(string) bool { return true })...))
+	answers = c.ask(answers, addrs, func(string) bool { return true })
 	c.connected = nil
 	c.noteConnected(answers)
 	return answers
@@ -108,18 +104,4 @@ func (c *Collector) noteConnected(answers []answer) {
 			c.connected = append(c.connected, m.ID)
 		}
 	}
-}
-
-func hasAddr(answers []answer, addr string) bool {
-	return slices.ContainsFunc(answers, func(a answer) bool { return a.addr == addr })
-}
-
-// explainUnasked adds an error for each member that was not asked.
-func (c *Collector) explainUnasked(answers []answer) []answer {
-	for _, m := range c.members {
-		if addr := c.addrOf(m); !hasAddr(answers, addr) {
-			answers = append(answers, answer{addr: addr, err: fmt.Errorf("no node that answers is connected to it; --addr %s asks it directly", addr)})
-		}
-	}
-	return answers
 }

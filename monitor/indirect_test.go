@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"bufio"
+	"cmp"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -78,7 +79,7 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			var list atomic.Pointer[[]server.MemberStatus]
 			page := func(i int) func() string { return func() string { return pageOf(w.node(i), *list.Load()...) } }
-			n1 := listenGuarded(t, page(1), func() string { return or(tt.others, "*2\r\n$2\r\nn2\r\n"+page(2)()) })
+			n1 := listenGuarded(t, page(1), func() string { return cmp.Or(tt.others, "*2\r\n$2\r\nn2\r\n"+page(2)()) })
 			n2 := listenGuarded(t, page(2), func() string { return "*0\r\n" })
 			attacker := listenGuarded(t, page(3), page(3))
 			list.Store(&[]server.MemberStatus{
@@ -89,7 +90,7 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 			c := Collector{Seeds: []string{n1.addr()}, Credentials: []resp.Credential{{Password: "secret"}}, Timeout: await.Patience}
 			defer c.Close()
 			for range 3 {
-				if s := c.Collect(); s.MembersUp != 2 || s.member("n2").Addr != n2.addr() || !strings.Contains(s.member("n3").Error, "is connected to it") {
+				if s := c.Collect(); s.MembersUp != 2 || s.Member("n2").Addr != n2.addr() || !strings.Contains(s.Member("n3").Error, "is connected to it") {
 					t.Fatalf("%+v", s)
 				}
 			}
@@ -98,7 +99,7 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 			}
 			n1.end()
 			for range 3 {
-				if s := c.Collect(); s.MembersUp != 1 || s.member("n2").Figures == nil {
+				if s := c.Collect(); s.MembersUp != 1 || s.Member("n2").Figures == nil {
 					t.Fatalf("without the seed: %+v", s)
 				}
 			}

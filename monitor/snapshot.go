@@ -65,19 +65,21 @@ type Figures struct {
 	OpsPerSecond float64 `json:"ops_per_second"`
 	*server.StatusPage
 
-	moreRequests int // the Collector has sent the member so many commands more than one
+	requests uint64 // how many commands the Collector has sent to the member for this answer
 }
 
 // OpsSince returns the commands per second since an earlier answer, which may be nil. It does not
 // count the commands with which the status was requested. ok is false if the rate is unknown,
 // because the counter was reset.
-func (f *Figures) OpsSince(before *Figures, requests uint64) (ops float64, ok bool) {
+func (f *Figures) OpsSince(before *Figures) (ops float64, ok bool) {
 	if before == nil || before.RunID != f.RunID || f.CommandsTotal < before.CommandsTotal {
 		return 0, false
 	}
 	commands := f.CommandsTotal - before.CommandsTotal
-	return float64(commands-min(requests, commands)) / f.AnsweredAt.Sub(before.AnsweredAt).Seconds(), true
+	return float64(commands-min(before.requests, commands)) / f.AnsweredAt.Sub(before.AnsweredAt).Seconds(), true
 }
+
+func (f *Figures) uptime() time.Duration { return time.Duration(f.UptimeSeconds) * time.Second }
 
 // answer is the reply from one address: a page or an error.
 type answer struct {
@@ -86,7 +88,7 @@ type answer struct {
 	page *server.StatusPage
 	err  error
 
-	moreRequests int // see Figures
+	requests uint64 // see Figures
 }
 
 // assemble combines the answers. Members without an answer are only included if members lists them.
@@ -99,33 +101,25 @@ func assemble(at time.Time, members []server.MemberStatus, answers []answer) Sna
 		})
 	}
 	for _, a := range answers {
-		m := s.find(a)
-		if m == nil {
-			s.Members = append(s.Members, Member{Addr: a.addr, Role: RoleUnreachable})
-			m = &s.Members[len(s.Members)-1]
-		}
+		m := s.place(a)
 		if a.page == nil {
-			if m.Figures == nil {
-				m.Error = a.err.Error()
-				if isDenied(a.err) {
-					m.Role = RoleDenied
-				}
-			}
 			continue
 		}
-		m.ID, m.Role, m.Error = string(a.page.Node), a.page.Role, ""
+		m.ID, m.Role = string(a.page.Node), a.page.Role
 		if m.Role != RoleLeader && (m.Kind == "joining" || m.Kind == "leaving") {
 			m.Role = m.Kind
 		}
-		m.Figures = &Figures{AnsweredAt: a.at, OpsPerSecond: a.page.OpsPerSecond, StatusPage: a.page, moreRequests: a.moreRequests}
+		m.Figures = &Figures{AnsweredAt: a.at, OpsPerSecond: a.page.OpsPerSecond, StatusPage: a.page, requests: a.requests}
 	}
-	for i := range s.Members { // another node may answer at the address of a member
+	for i := range s.Members {
 		m := &s.Members[i]
 		for _, a := range answers {
 			switch {
-			case m.Figures != nil || m.Error != "" || m.Addr != a.addr:
+			case m.Figures != nil || m.Addr != a.addr:
 			case a.page != nil:
-				m.Error = fmt.Sprintf("node %s answers there", a.page.Node)
+				m.Error = cmp.Or(m.Error, fmt.Sprintf("node %s answers there", a.page.Node))
+			case isDenied(a.err):
+				m.Role, m.Error = RoleDenied, a.err.Error()
 			default:
 				m.Error = a.err.Error()
 			}
@@ -136,22 +130,19 @@ func assemble(at time.Time, members []server.MemberStatus, answers []answer) Sna
 	return s
 }
 
-// find returns the member that an answer is about.
-func (s *Snapshot) find(a answer) *Member {
-	i := slices.IndexFunc(s.Members, func(m Member) bool {
-		if a.page != nil && m.ID != "" {
-			return m.ID == string(a.page.Node)
+// place returns the member that an answer is about. If there is none, it adds one.
+func (s *Snapshot) place(a answer) *Member {
+	for i, m := range s.Members {
+		if byID := a.page != nil && m.ID != ""; byID && m.ID == string(a.page.Node) || !byID && m.Addr == a.addr {
+			return &s.Members[i]
 		}
-		return m.Addr == a.addr
-	})
-	if i < 0 {
-		return nil
 	}
-	return &s.Members[i]
+	s.Members = append(s.Members, Member{Addr: a.addr, Role: RoleUnreachable})
+	return &s.Members[len(s.Members)-1]
 }
 
-// member returns the member with this ID, or nil.
-func (s *Snapshot) member(id string) *Member {
+// Member returns the member with this ID, or nil.
+func (s *Snapshot) Member(id string) *Member {
 	i := slices.IndexFunc(s.Members, func(m Member) bool { return m.ID == id })
 	if i < 0 || id == "" {
 		return nil
@@ -159,28 +150,27 @@ func (s *Snapshot) member(id string) *Member {
 	return &s.Members[i]
 }
 
+// answering returns the members that have answered.
+func (s *Snapshot) answering() []Member {
+	return slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Figures == nil })
+}
+
 // judge sets the fields that depend on all pages together.
 func (s *Snapshot) judge() {
 	var commit uint64
-	for _, m := range s.Members {
-		if m.Figures != nil {
-			s.ClusterID = m.ClusterID
-			s.MembersUp++
-			s.Term = max(s.Term, m.Term)
-			commit = max(commit, m.Commit)
-		}
+	for _, m := range s.answering() {
+		s.ClusterID = m.ClusterID
+		s.MembersUp++
+		s.Term = max(s.Term, m.Term)
+		commit = max(commit, m.Commit)
 	}
-	seenBy := map[string][]string{}
 	followed := ""          // the leader that members of the newest term follow
 	leaderTerm := uint64(0) // term of s.Leader
-	for _, m := range s.Members {
-		if m.Figures == nil {
-			continue
-		}
+	for _, m := range s.answering() {
 		m.Lag = commit - min(m.Applied, commit)
-		for _, other := range m.StatusPage.Members {
-			if other.Up && string(other.ID) != m.ID {
-				seenBy[string(other.ID)] = append(seenBy[string(other.ID)], m.ID)
+		for _, link := range m.StatusPage.Members {
+			if other := s.Member(string(link.ID)); link.Up && other != nil && other.Figures == nil {
+				other.SeenBy = append(other.SeenBy, m.ID)
 			}
 		}
 		if m.Role == RoleLeader && m.Term >= leaderTerm {
@@ -190,66 +180,47 @@ func (s *Snapshot) judge() {
 			followed = string(m.Leader)
 		}
 	}
-	var voters, oldVoters majority
-	for i := range s.Members {
-		m := &s.Members[i]
-		if m.Figures == nil {
-			m.SeenBy = seenBy[m.ID]
-		}
-		// Connections alone prove nothing: a process that was stopped keeps them. Its followers lose
-		// their leader, however.
-		reached := m.Figures != nil || len(m.SeenBy) > 0 && followed != ""
-		if m.Voter {
-			voters.count(reached)
-		}
-		if m.Outgoing {
-			oldVoters.count(reached)
-		}
-	}
-	s.Quorum = voters.holds() && (oldVoters.all == 0 || oldVoters.holds())
-	if m := s.member(followed); s.Leader == "" && m != nil && m.Figures == nil && len(m.SeenBy) > 0 {
+	// Connections alone prove nothing: a process that was stopped keeps them. Its followers lose
+	// their leader, however.
+	isReached := func(m Member) bool { return m.Figures != nil || len(m.SeenBy) > 0 && followed != "" }
+	all, reached := s.share(func(m Member) bool { return m.Voter }, isReached)
+	old, oldReached := s.share(func(m Member) bool { return m.Outgoing }, isReached)
+	s.Quorum = 2*reached > all && (old == 0 || 2*oldReached > old)
+	if m := s.Member(followed); s.Leader == "" && m != nil && len(m.SeenBy) > 0 {
 		s.Leader = followed
 	}
 }
 
-// majority counts voters, and how many of them are reached.
-type majority struct{ all, reached int }
-
-func (m *majority) count(reached bool) {
-	m.all++
-	if reached {
-		m.reached++
-	}
-}
-
-func (m *majority) holds() bool { return 2*m.reached > m.all }
-
-// leading returns the figures of the leader. If the leader did not answer, it returns those of the
-// member that has applied most entries, or nil if no member answered.
-func (s *Snapshot) leading() *Figures {
-	if m := s.member(s.Leader); m != nil && m.Figures != nil {
-		return m.Figures
-	}
-	var best *Figures
+// share counts the members of a group, and those of them that have a property.
+func (s *Snapshot) share(inGroup, has func(Member) bool) (all, part int) {
 	for _, m := range s.Members {
-		if m.Figures != nil && (best == nil || m.Applied > best.Applied) {
-			best = m.Figures
+		if inGroup(m) {
+			all++
+			if has(m) {
+				part++
+			}
 		}
 	}
-	return best
+	return all, part
 }
 
 // voters counts the voters, and how many of them answered.
 func (s *Snapshot) voters() (all, up int) {
-	for _, m := range s.Members {
-		if m.Voter {
-			all++
-			if m.Figures != nil {
-				up++
-			}
+	return s.share(func(m Member) bool { return m.Voter }, func(m Member) bool { return m.Figures != nil })
+}
+
+// leading returns the figures of the leader. If the leader did not answer, it returns those of the
+// member that has applied most entries, or nil if no member answered.
+func (s *Snapshot) leading() (best *Figures) {
+	for _, m := range s.answering() {
+		if m.ID == s.Leader {
+			return m.Figures
+		}
+		if best == nil || m.Applied > best.Applied {
+			best = m.Figures
 		}
 	}
-	return all, up
+	return best
 }
 
 // Level says how serious something is.
@@ -264,10 +235,7 @@ const (
 // Verdict summarizes the state of the cluster. LevelInfo means that the cluster is healthy.
 func (s *Snapshot) Verdict() (Level, string) {
 	level, text := s.availability()
-	for _, m := range s.Members {
-		if m.Figures == nil {
-			continue
-		}
+	for _, m := range s.answering() {
 		for _, p := range m.Problems {
 			switch line := fmt.Sprintf("%s has the problem %s: %s", m.ID, p.Name, p.Text); {
 			case level == LevelInfo:
@@ -282,28 +250,26 @@ func (s *Snapshot) Verdict() (Level, string) {
 
 // availability says whether the cluster and all its members serve clients.
 func (s *Snapshot) availability() (Level, string) {
-	all, up := s.voters()
-	denied := slices.IndexFunc(s.Members, func(m Member) bool { return m.Role == RoleDenied })
-	switch {
-	case s.MembersUp == 0 && denied >= 0:
-		return LevelError, s.Members[denied].Error
+	var silent, unready []string
+	for _, m := range s.Members {
+		switch {
+		case s.MembersUp == 0 && m.Role == RoleDenied:
+			return LevelError, m.Error
+		case m.Figures == nil:
+			silent = append(silent, m.name())
+		case !m.Ready:
+			unready = append(unready, m.ID+" is not ready: "+strings.Join(m.NotReady, ", "))
+		}
+	}
+	switch all, up := s.voters(); {
 	case s.MembersUp == 0:
 		return LevelError, "no member answers"
 	case all == 0: // all nodes that answer are loading and do not know the members yet
-		return LevelWarn, strings.Join(s.unready(), "; ")
+		return LevelWarn, strings.Join(unready, "; ")
 	case !s.Quorum:
 		return LevelError, fmt.Sprintf("no quorum: %d of %d voters answer; writes and reads are refused", up, all)
 	case s.Leader == "":
 		return LevelWarn, "no leader: commands wait for an election"
-	}
-	var silent []string
-	for _, m := range s.Members {
-		if m.Figures == nil {
-			silent = append(silent, m.name())
-		}
-	}
-	unready := s.unready()
-	switch {
 	case len(silent) == 1:
 		return LevelWarn, "degraded: " + silent[0] + " does not answer"
 	case len(silent) > 1:
@@ -312,16 +278,6 @@ func (s *Snapshot) availability() (Level, string) {
 		return LevelWarn, strings.Join(unready, "; ")
 	}
 	return LevelInfo, "healthy"
-}
-
-// unready describes the members that answer but are not ready.
-func (s *Snapshot) unready() (list []string) {
-	for _, m := range s.Members {
-		if m.Figures != nil && !m.Ready {
-			list = append(list, m.ID+" is not ready: "+strings.Join(m.NotReady, ", "))
-		}
-	}
-	return list
 }
 
 // name returns the ID, or the address if the ID is unknown.

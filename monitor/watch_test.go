@@ -7,27 +7,23 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	tea "charm.land/bubbletea/v2"
 )
 
 // TestKeys presses keys and checks the screen.
 func TestKeys(t *testing.T) {
 	w := three()
-	m := newModel(func() Snapshot { return w.snapshot() }, time.Second)
-	screen := func() string { return m.View().Content }
-	press := func(key string) tea.Cmd {
-		_, cmd := m.Update(tea.KeyPressMsg{Code: rune(key[0]), Text: key})
-		return cmd
+	m := &watcher{collect: w.snapshot, screen: Screen{Interval: time.Second}}
+	screen := func() string { return m.Frame(80, 24) }
+	press := m.Press
+	poll := func() {
+		if job := m.Poll(); job != nil {
+			job()()
+		}
 	}
-	if screen() != "" {
-		t.Errorf("before the size is known the screen is %q", screen())
-	}
-	m.Update(tea.WindowSizeMsg{Width: 80, Height: 24})
 	if !strings.Contains(screen(), "asking the members") {
 		t.Errorf("before the first answer the screen is %q", screen())
 	}
-	m.Update(m.ask()())
+	poll()
 	if !strings.Contains(screen(), "healthy") {
 		t.Errorf("after it the screen is %q", screen())
 	}
@@ -41,20 +37,17 @@ func TestKeys(t *testing.T) {
 	}
 
 	press("p")
+	m.screen.At = start
 	paused := screen()
-	m.Update(clockMsg(start.Add(time.Hour)))
 	w.dies(3)
-	m.Update(roundMsg(start.Add(time.Hour)))
-	if !strings.Contains(paused, "PAUSED") || screen() != paused {
+	poll()
+	if !strings.Contains(paused, "PAUSED   every 1s   12:00:0") || screen() != paused {
 		t.Errorf("p does not stop the screen: %q, then %q", paused, screen())
 	}
 	press("p")
-	m.Update(m.ask()())
+	poll()
 	if strings.Contains(screen(), "PAUSED") || !strings.Contains(screen(), "n3 does not answer") {
 		t.Errorf("a second p does not go on: %q", screen())
-	}
-	if cmd := press("q"); cmd == nil || cmd() != tea.Quit() {
-		t.Error("q does not quit")
 	}
 }
 

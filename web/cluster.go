@@ -130,7 +130,7 @@ func (m *member) answered(f *monitor.Figures) {
 	if m.base != nil && f.AnsweredAt.Sub(m.base.AnsweredAt) < minRateTime {
 		return
 	}
-	ops, ok := f.OpsSince(m.base, 0)
+	ops, ok := f.OpsSince(m.base)
 	m.ops = nil
 	if ok && f.AnsweredAt.Sub(m.base.AnsweredAt) < maxRateTime {
 		m.ops = &ops

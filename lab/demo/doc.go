@@ -4,12 +4,13 @@
 //	story.go    the steps: their texts, and the acts of each step
 //	acts.go     the acts: the leader dies, the network splits, and so on
 //	members.go  more acts: a node joins, the leader is removed
+//	keys.go     more acts: what the keys do with the selected node
+//	actor.go    executes an act: the steps that acts consist of, and how they fail
 //	stage.go    the cluster, its clients and their current state
 //	load.go     the clients that write all the time, and the ledger of their writes
 //	proof.go    checks on each node that all acknowledged writes exist
-//	frame.go    the content of the screen; table.go has the rows of the nodes
-//	program.go  the terminal program: handles keys and updates the screen
-//	keys.go     the actions of the keys on the selected node
+//	frame.go    the content of the screen
+//	tour.go     the terminal program, on package screen: the keys and the place in the story
 //	play.go     the same story as plain text, without a terminal and without keys
 //
 // # Everything is real

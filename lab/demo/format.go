@@ -2,8 +2,6 @@ package demo
 
 import (
 	"fmt"
-	"math"
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,22 +10,8 @@ import (
 	"redoubt/lab/cluster"
 )
 
-// whole formats a number with a comma between thousands.
-func whole(n uint64) string {
-	digits := strconv.FormatUint(n, 10)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
-
-// fit is like whole, but omits the commas if the result would be too wide.
-func fit(n uint64, width int) string {
-	if s := whole(n); len(s) <= width {
-		return s
-	}
-	return strconv.FormatUint(n, 10)
-}
+// eventTime is the layout of the time of an event.
+const eventTime = "15:04:05.000"
 
 // short formats a duration with about three digits: 3.4 ms, 187 ms, 1.25 s.
 func short(d time.Duration) string {
@@ -63,30 +47,6 @@ func paragraphs(text string, width int) (lines []string) {
 			continue
 		}
 		lines = append(lines, strings.Split(ansi.Wordwrap(line, max(width, 1), ""), "\n")...)
-	}
-	return lines
-}
-
-// bars draws the newest points of a curve, one per column, from 0 to most. height is the number of
-// lines. A zero is drawn as a dot, so that gaps are easy to see.
-func bars(curve []float64, most float64, width, height int) []string {
-	curve = curve[max(0, len(curve)-width):]
-	lines := make([]string, height)
-	for row := range lines {
-		below := 8 * (height - 1 - row) // eighths of a line
-		line := []rune(strings.Repeat(" ", width-len(curve)))
-		for _, v := range curve {
-			eighths := max(1, int(math.Round(v/most*float64(8*height))))
-			switch {
-			case v > 0:
-				line = append(line, []rune(" ▁▂▃▄▅▆▇█")[min(max(eighths-below, 0), 8)])
-			case below == 0:
-				line = append(line, '·')
-			default:
-				line = append(line, ' ')
-			}
-		}
-		lines[row] = string(line)
 	}
 	return lines
 }

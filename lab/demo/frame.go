@@ -7,65 +7,38 @@ import (
 	"time"
 
 	"charm.land/lipgloss/v2"
-	"github.com/charmbracelet/x/ansi"
 
 	"redoubt/monitor"
+	"redoubt/screen"
+	"redoubt/server"
 )
 
-// Scene is the content of a screen.
-type Scene struct {
-	Width, Height int
-	Look          Look
-	Events        []monitor.Event // oldest first
+// scene is the content of a screen.
+type scene struct {
+	look     Look
+	events   []monitor.Event // oldest first
+	selected string          // ID of a node
 
-	Number, Steps int    // number of the step, from 1, and number of steps
-	Title         string // title of the step
-	Text          string // what happens next, and what to watch
-	Button        string // what Enter does
-	Result        string // result of the last act
-	Failed        bool   // the last act failed; Result is the error
-	Busy          time.Duration
-	Selected      string // id of a node
+	story      []Step
+	step, act  int    // the next act of Enter
+	over       bool   // the last act has succeeded once
+	result     string // of the last act
+	failed     bool   // the last act failed; result is the error
+	running    string // name of the current act; "" = none
+	runningFor time.Duration
 }
 
-// storyLines are reserved for the text, so that the lines below do not move.
 const (
+	// storyLines are reserved for the text, so that the lines below do not move.
 	storyLines     = 6
 	wideStoryLines = 5
+	wideScreen     = 100
 	maxTextWidth   = 110
 	minEvents      = 2
+	// lagToSee is the largest lag that is not highlighted. Small values are normal, because the nodes
+	// are not asked at the same moment.
+	lagToSee = 50
 )
-
-// Frame draws the scene in Height lines, none of them wider than Width. It uses only the sixteen
-// colours of the terminal, and all information is readable without colours.
-func (s *Scene) Frame() string {
-	lines := append([]string{s.heading()}, s.story()...)
-	lines = append(lines, faint.Render(header(s.Width)))
-	for i := range s.Look.Nodes {
-		lines = append(lines, s.nodeLine(i))
-	}
-	lines = append(lines, s.writes())
-	const below = 3 // the action of Enter, and two lines with keys
-	free := s.Height - len(lines) - below
-	if height := min(free-minEvents, max(1, free/3), 8); height > 0 {
-		lines = append(lines, s.curve(height)...)
-		free -= height
-	}
-	if roomy := free > minEvents+2; roomy {
-		lines = append(lines, "")
-		free--
-	}
-	lines = append(lines, s.events(free)...)
-	for len(lines) < s.Height-below {
-		lines = append(lines, "")
-	}
-	lines = append(lines[:max(0, s.Height-below)], s.prompt(), faint.Render(keyLines[0]), faint.Render(keyLines[1]))
-	lines = lines[max(0, len(lines)-s.Height):]
-	for i := range lines {
-		lines[i] = ansi.Truncate(lines[i], s.Width, "…")
-	}
-	return strings.Join(lines, "\n")
-}
 
 // keyLines explains the keys. It is always visible.
 var keyLines = [...]string{
@@ -73,153 +46,159 @@ var keyLines = [...]string{
 	" z freeze/thaw   p cut off/heal   enter continues   q ends the demo",
 }
 
-// heading has the state of the cluster and the current step.
-func (s *Scene) heading() string {
-	left := " redoubt demo   "
-	right := fmt.Sprintf("  %s  %d of %d ", strings.Repeat("●", s.Number)+strings.Repeat("○", max(0, s.Steps-s.Number)), s.Number, s.Steps)
-	level, verdict := s.Look.Verdict()
-	style, sign := good, "● "
-	switch level {
-	case monitor.LevelWarn:
-		style, sign = warning, "▲ "
-	case monitor.LevelError:
-		style, sign = bad, "✖ "
+// next returns what happens next and what to watch, and what Enter does.
+func (s *scene) next() (text, button string) {
+	step := s.story[s.step]
+	switch {
+	case s.over:
+		return farewell, "prove it again"
+	case s.act == len(step.Acts):
+		return step.After, "go on: " + s.story[s.step+1].Title
 	}
-	room := max(1, s.Width-lipgloss.Width(left)-lipgloss.Width(right))
-	verdict = monitor.Align(sign+verdict, room, true)
-	return faint.Render(left) + style.Render(verdict) + faint.Render(right)
+	return step.Acts[s.act].Text, step.Acts[s.act].Button
 }
 
-// story has the title, the result of the last act, and the text of the next one.
-func (s *Scene) story() []string {
+// frame draws the scene in height lines, none of them wider than width.
+func (s *scene) frame(width, height int) string {
+	lines := []string{s.heading(width)}
+	if height >= 24 {
+		lines = append(lines, "")
+	}
+	lines = append(lines, " "+screen.Bold.Render(s.story[s.step].Title))
+	lines = slices.Concat(lines, s.text(width), s.look.table(width, s.selected), []string{s.look.writes(width)})
+	footer := []string{s.prompt(), screen.Faint.Render(keyLines[0]), screen.Faint.Render(keyLines[1])}
+	free := height - len(lines) - len(footer)
+	if rows := min(free-minEvents, max(1, free/3), 8); rows > 0 {
+		// A zero is a dot, so that gaps are easy to see.
+		for _, line := range screen.Bars(s.look.Curve, screen.Highest(width-3, s.look.Curve), width-3, rows, '·') {
+			lines = append(lines, "  "+screen.Rate.Render(line))
+		}
+		free -= rows
+	}
+	if roomy := free > minEvents+2; roomy {
+		lines = append(lines, "")
+		free--
+	}
+	for _, e := range screen.Last(s.events, free) {
+		text := "  " + e.Text
+		if e.Level != monitor.LevelInfo {
+			text = screen.Warning.Render("▲ " + e.Text)
+		}
+		lines = append(lines, " "+screen.Faint.Render(e.At.Format(eventTime))+" "+text)
+	}
+	return screen.Frame(width, height, lines, footer...)
+}
+
+// heading has the state of the cluster and the current step.
+func (s *scene) heading(width int) string {
+	number, steps := s.step+1, len(s.story)
+	left := " redoubt demo   "
+	right := fmt.Sprintf("  %s%s  %d of %d ", strings.Repeat("●", number), strings.Repeat("○", steps-number), number, steps)
+	level, verdict := s.look.Verdict()
+	style, mark := level.Style("●")
+	room := max(1, width-lipgloss.Width(left+right))
+	return screen.Faint.Render(left) + style.Render(screen.Pad(mark+" "+verdict, room)) + screen.Faint.Render(right)
+}
+
+// text has the result of the last act, and the text of the next one.
+func (s *scene) text(width int) (lines []string) {
 	room := storyLines
-	if s.Width >= wideScreen {
+	if width >= wideScreen {
 		room = wideStoryLines
 	}
-	width := min(s.Width-4, maxTextWidth)
-	lines := []string{"", " " + bold.Render(s.Title)}
-	if s.Height < 24 {
-		lines = lines[1:]
-	}
-	var text []string
-	if s.Result != "" {
-		sign, style := "✓ ", good
-		if s.Failed {
-			sign, style = "✖ ", bad
+	width = min(width-4, maxTextWidth)
+	if s.result != "" {
+		sign, style := "✓ ", screen.Good
+		if s.failed {
+			sign, style = "✖ ", screen.Bad
 		}
-		for i, line := range paragraphs(s.Result, width-2) {
-			if i > 0 {
-				sign = "  "
-			}
-			text = append(text, " "+style.Render(sign+line))
+		for _, line := range paragraphs(s.result, width-2) {
+			lines = append(lines, " "+style.Render(sign+line))
+			sign = "  "
 		}
 	}
-	for _, line := range paragraphs(s.Text, width) {
-		text = append(text, " "+line)
+	text, _ := s.next()
+	for _, line := range paragraphs(text, width) {
+		lines = append(lines, " "+line)
 	}
-	for len(text) < room {
-		text = append(text, "")
-	}
-	return append(lines, text[:room]...)
+	return append(lines, make([]string, room)...)[:room]
 }
 
-func (s *Scene) nodeLine(i int) string {
-	n := &s.Look.Nodes[i]
-	sign, selected := " ", n.ID == s.Selected
-	if selected {
-		sign = "▸"
+func (s *scene) prompt() string {
+	if s.running != "" {
+		spinner := []rune("⠋⠙⠹⠸⠼⠴⠦⠧⠇⠏")
+		return " " + screen.Warning.Render(fmt.Sprintf("%c %s …", spinner[int(s.runningFor/spinLength)%len(spinner)], s.running))
 	}
-	m := s.Look.member(n.ID)
-	return sign + s.Look.row(n, s.Width, func(title, cell string) string {
-		switch {
-		case title == "node" && selected:
-			return bold.Render(cell)
-		case title == "state" && n.State != Up:
-			return bad.Render(cell)
-		case title == "role" && roleOf(m) == monitor.RoleLeader:
-			return good.Bold(true).Render(cell)
-		case title == "role" && roleOf(m) == monitor.RoleCandidate:
-			return warning.Render(cell)
-		case title == "lag" && m != nil && m.Figures != nil && m.Lag > lagToSee:
-			return warning.Render(cell)
-		}
-		return cell
-	})
+	_, button := s.next()
+	return " " + lipgloss.NewStyle().Reverse(true).Render(" enter ") + " " + screen.Bold.Render(button)
 }
 
-// lagToSee is the smallest lag that is highlighted. Small values are normal, because the nodes are
-// not asked at the same moment.
-const lagToSee = 50
+// table returns a header and a line for each node.
+func (l *Look) table(width int, selected string) []string {
+	lines := []string{screen.Faint.Render(" " + l.cells(NodeLook{}).On(width).Header())}
+	for _, n := range l.Nodes {
+		sign, row := " ", l.cells(n).On(width)
+		if n.ID == selected {
+			sign, row[0].Style = "▸", screen.Bold
+		}
+		lines = append(lines, sign+row.Line())
+	}
+	return lines
+}
+
+// cells returns the row of a node. The narrowest row needs 77 columns.
+func (l *Look) cells(n NodeLook) screen.Row {
+	m := l.Member(n.ID)
+	answers := m != nil && m.Figures != nil
+	if !answers {
+		m = &monitor.Member{Role: screen.Unknown, Figures: &monitor.Figures{StatusPage: &server.StatusPage{}}}
+	}
+	figure := func(value uint64) string {
+		if !answers {
+			return screen.Unknown
+		}
+		return screen.Digits(value, 7)
+	}
+	var state, role, lag lipgloss.Style
+	if n.State != Up {
+		state = screen.Bad
+	}
+	switch m.Role {
+	case monitor.RoleLeader:
+		role = screen.Good.Bold(true)
+	case monitor.RoleCandidate:
+		role = screen.Warning
+	}
+	if m.Lag > lagToSee {
+		lag = screen.Warning
+	}
+	return screen.Row{
+		{Title: "node", Width: 4, Left: true, Text: n.ID},
+		{Title: "address", Width: 15, From: wideScreen, Left: true, Text: n.Addr},
+		{Title: "state", Width: 7, Left: true, Text: string(n.State), Style: state},
+		{Title: "role", Width: 9, Left: true, Text: m.Role, Style: role},
+		{Title: "term", Width: 4, Text: figure(m.Term)},
+		{Title: "first", Width: 7, Text: figure(m.First)},
+		{Title: "last", Width: 7, Text: figure(m.Last)},
+		{Title: "commit", Width: 7, Text: figure(m.Commit)},
+		{Title: "applied", Width: 7, Text: figure(m.Applied)},
+		{Title: "lag", Width: 6, Text: figure(m.Lag), Style: lag},
+		{Title: "snapshot", Width: 8, From: wideScreen, Text: figure(m.Snapshot)},
+		{Title: "writes/s", Width: 8, Text: fmt.Sprint(l.PerSecond[n.ID])},
+	}
+}
 
 // writes has the counts of the clients.
-func (s *Scene) writes() string {
-	f := s.Look.Figures
-	total := 0.0
-	for _, v := range f.PerSecond {
-		total += v
+func (l *Look) writes(width int) string {
+	total := 0
+	for _, n := range l.PerSecond {
+		total += n
 	}
-	var b strings.Builder
-	for _, c := range []struct {
-		name, value string
-		width, from int
-		style       lipgloss.Style
-	}{
-		{"acknowledged", whole(uint64(f.Acknowledged)), 10, 0, good},
-		{"refused", whole(uint64(f.Refused)), 6, 0, plain},
-		{"unknown", whole(uint64(f.Unknown)), 5, 0, plain},
-		{"longest gap", short(f.LongestGap), 8, 0, plain},
-		{"a second", fmt.Sprintf("%.0f", total), 6, wideScreen, plain},
-	} {
-		if s.Width >= c.from {
-			b.WriteString("  " + faint.Render(c.name) + " " + c.style.Render(monitor.Align(c.value, c.width, true)))
-		}
-	}
-	return b.String()
+	return "  " + screen.Row{
+		{Title: "acknowledged", Width: 10, Text: screen.Whole(l.Acknowledged), Style: screen.Good},
+		{Title: "refused", Width: 6, Text: screen.Whole(l.Refused)},
+		{Title: "unknown", Width: 5, Text: screen.Whole(l.Unknown)},
+		{Title: "longest gap", Width: 8, Text: short(l.LongestGap)},
+		{Title: "a second", Width: 6, From: wideScreen, Text: fmt.Sprint(total)},
+	}.On(width).Facts()
 }
-
-func (s *Scene) curve(height int) []string {
-	width := s.Width - 3
-	curve := s.Look.Curve
-	curve = curve[max(0, len(curve)-max(width, 0)):]
-	if width < 1 || len(curve) == 0 {
-		return slices.Repeat([]string{""}, height)
-	}
-	var lines []string
-	for _, line := range bars(curve, slices.Max(curve), width, height) {
-		lines = append(lines, "  "+chart.Render(line))
-	}
-	return lines
-}
-
-// events has the newest events, the last one at the bottom.
-func (s *Scene) events(room int) (lines []string) {
-	for _, e := range s.Events[max(0, len(s.Events)-max(room, 0)):] {
-		style, sign := plain, " "
-		if e.Level != monitor.LevelInfo {
-			style, sign = warning, "▲"
-		}
-		lines = append(lines, " "+faint.Render(e.At.Format("15:04:05.000"))+" "+style.Render(sign+" "+e.Text))
-	}
-	return lines
-}
-
-func (s *Scene) prompt() string {
-	if s.Busy > 0 {
-		frames := []rune("⠋⠙⠹⠸⠼⠴⠦⠧⠇⠏")
-		spin := string(frames[int(s.Busy/(100*time.Millisecond))%len(frames)])
-		return " " + warning.Render(spin+" "+s.Button+" …")
-	}
-	return " " + button.Render(" enter ") + " " + bold.Render(s.Button)
-}
-
-// Styles. Bold, faint and reverse also work without colours.
-var (
-	plain   = lipgloss.NewStyle()
-	faint   = lipgloss.NewStyle().Faint(true)
-	bold    = lipgloss.NewStyle().Bold(true)
-	button  = lipgloss.NewStyle().Reverse(true)
-	good    = lipgloss.NewStyle().Foreground(lipgloss.Green)
-	bad     = lipgloss.NewStyle().Foreground(lipgloss.Red)
-	warning = lipgloss.NewStyle().Foreground(lipgloss.Yellow)
-	chart   = lipgloss.NewStyle().Foreground(lipgloss.Cyan)
-)

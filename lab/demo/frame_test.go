@@ -26,7 +26,7 @@ var noon = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 // cast returns a cluster whose leader is n1.
 func cast(nodes int) Look {
 	var l Look
-	l.PerSecond = map[string]float64{}
+	l.PerSecond = map[string]int{}
 	for i := 1; i <= nodes; i++ {
 		id := fmt.Sprint("n", i)
 		l.Nodes = append(l.Nodes, NodeLook{id, fmt.Sprintf("127.0.0.1:%d", 20000+i), Up})
@@ -51,77 +51,73 @@ func (l *Look) die(i int, state State) {
 }
 
 // scenes returns screens of the story with five nodes.
-func scenes() map[string]*Scene {
+func scenes() map[string]*scene {
 	s := &Stage{Cluster: &cluster.Cluster{}}
 	for _, n := range cast(5).Nodes {
 		s.Cluster.Nodes = append(s.Cluster.Nodes, &cluster.Node{ID: n.ID, Addr: n.Addr})
 	}
-	scene := func(step, act int, nodes int) *Scene {
-		m := &model{stage: s, story: s.Story(), step: step, act: act}
-		m.scene.Steps, m.scene.Selected = len(m.story), "n1"
-		m.updateText()
-		m.scene.Look = cast(nodes)
-		return &m.scene
+	at := func(step, act int, nodes int) *scene {
+		return &scene{story: s.Story(), step: step, act: act, selected: "n1", look: cast(nodes)}
 	}
-	said := func(sc *Scene, level monitor.Level, text string) {
-		sc.Events = append(sc.Events, monitor.Event{At: noon.Add(time.Duration(len(sc.Events)) * 137 * time.Millisecond), Level: level, Text: text})
+	said := func(sc *scene, level monitor.Level, text string) {
+		sc.events = append(sc.events, monitor.Event{At: noon.Add(time.Duration(len(sc.events)) * 137 * time.Millisecond), Level: level, Text: text})
 	}
-	all := map[string]*Scene{}
+	all := map[string]*scene{}
 
-	start := scene(0, 0, 5)
-	start.Look.Curve = start.Look.Curve[:12]
+	start := at(0, 0, 5)
+	start.look.Curve = start.look.Curve[:12]
 	said(start, monitor.LevelInfo, "n1 leads in term 3")
 	all["start"] = start
 
-	killed := scene(1, 0, 5)
-	killed.Busy = 1200 * time.Millisecond
-	killed.Look.die(0, Down)
-	killed.Look.Leader, killed.Look.Members[2].Role = "", monitor.RoleCandidate
-	killed.Look.Curve = append(killed.Look.Curve, 0, 0, 0)
+	killed := at(1, 0, 5)
+	killed.running, killed.runningFor = "kill the leader", 1200*time.Millisecond
+	killed.look.die(0, Down)
+	killed.look.Leader, killed.look.Members[2].Role = "", monitor.RoleCandidate
+	killed.look.Curve = append(killed.look.Curve, 0, 0, 0)
 	said(killed, monitor.LevelInfo, "n1 leads in term 3")
 	said(killed, monitor.LevelWarn, "n1 was killed: SIGKILL to process 4711")
 	all["killed"] = killed
 
-	split := scene(3, 1, 5)
-	split.Result = "n3 leads the majority. The longest time without an acknowledged write was 189 ms. n1, the old leader, replies CLUSTERDOWN: the write was not executed."
-	split.Selected = "n2"
+	split := at(3, 1, 5)
+	split.result = "n3 leads the majority. The longest time without an acknowledged write was 189 ms. n1, the old leader, replies CLUSTERDOWN: the write was not executed."
+	split.selected = "n2"
 	for i := range 2 {
-		split.Look.Nodes[i].State, split.Look.Members[i].Role = Cut, monitor.RoleCandidate
-		split.Look.Members[i].Lag, split.Look.Members[i].Ready = 754, false
-		split.Look.Members[i].NotReady = []string{"leader: none known"}
+		split.look.Nodes[i].State, split.look.Members[i].Role = Cut, monitor.RoleCandidate
+		split.look.Members[i].Lag, split.look.Members[i].Ready = 754, false
+		split.look.Members[i].NotReady = []string{"leader: none known"}
 	}
-	split.Look.Members[2].Role = monitor.RoleLeader
+	split.look.Members[2].Role = monitor.RoleLeader
 	for i := range 8 {
 		said(split, monitor.LevelInfo, fmt.Sprintf("n%d leads in term %d", i%5+1, i+1))
 	}
 	said(split, monitor.LevelWarn, "n1> SET side minority   (error) CLUSTERDOWN No leader with a majority can be reached; the command was not executed")
 	all["split"] = split
 
-	joining := scene(5, 0, 6)
-	joining.Busy = 300 * time.Millisecond
-	joining.Look.Members[5].Role, joining.Look.Members[5].Lag = "joining", 7311
-	joining.Look.PerSecond["n6"] = 0
+	joining := at(5, 0, 6)
+	joining.running, joining.runningFor = "add a node", 300*time.Millisecond
+	joining.look.Members[5].Role, joining.look.Members[5].Lag = "joining", 7311
+	joining.look.PerSecond["n6"] = 0
 	said(joining, monitor.LevelInfo, "n6 is started with an empty disk and --join")
 	said(joining, monitor.LevelInfo, "n6: a member of the cluster")
 	said(joining, monitor.LevelInfo, "n6: joining, with 5,034 of 12,345 entries")
 	all["joining"] = joining
 
-	proof := scene(6, 0, 5)
-	proof.Number, proof.Text, proof.Button = 7, farewell, "prove it again"
-	proof.Result = "Proved. 16,706 acknowledged writes, read through each of 5 nodes: all are there. 1 refused: none is there. 5 with unknown outcome: 3 took effect. All states have the same hash, 0e4b507b6b09fc1e."
-	for i := range proof.Look.Members {
-		proof.Look.Members[i].Figures.StatusPage.First = 12001
-		proof.Look.Members[i].Figures.StatusPage.Snapshot = 12000
+	proof := at(6, 0, 5)
+	proof.over = true
+	proof.result = "Proved. 16,706 acknowledged writes, read through each of 5 nodes: all are there. 1 refused: none is there. 5 with unknown outcome: 3 took effect. All states have the same hash, 0e4b507b6b09fc1e."
+	for i := range proof.look.Members {
+		proof.look.Members[i].Figures.StatusPage.First = 12001
+		proof.look.Members[i].Figures.StatusPage.Snapshot = 12000
 	}
 	all["proof"] = proof
 
-	failed := scene(6, 0, 9)
-	failed.Failed, failed.Look.Quorum = true, false
-	failed.Result = errors.New("the proof has failed: demo:n1:0000017 was acknowledged and is not there, read through n1; " +
+	failed := at(6, 0, 9)
+	failed.failed, failed.look.Quorum = true, false
+	failed.result = errors.New("the proof has failed: demo:n1:0000017 was acknowledged and is not there, read through n1; " +
 		strings.Repeat("demo:n1:0000018 was acknowledged and is not there, read through n1; ", 9)).Error()
-	failed.Look.die(8, Paused)
-	failed.Look.Acknowledged, failed.Look.Refused, failed.Look.Unknown, failed.Look.LongestGap = 123456789, 123456, 1234, time.Hour
-	for _, m := range failed.Look.Members[:8] {
+	failed.look.die(8, Paused)
+	failed.look.Acknowledged, failed.look.Refused, failed.look.Unknown, failed.look.LongestGap = 123456789, 123456, 1234, time.Hour
+	for _, m := range failed.look.Members[:8] {
 		m.Term, m.First, m.StatusPage.Last, m.Commit, m.Lag = 123456, 123456789012, 123456789012, 123456789012, 1234567
 	}
 	said(failed, monitor.LevelInfo, strings.Repeat("a long word ", 30))
@@ -135,8 +131,7 @@ func TestFrames(t *testing.T) {
 		for _, size := range []struct{ width, height int }{{80, 24}, {120, 35}} {
 			t.Run(fmt.Sprintf("%s %dx%d", name, size.width, size.height), func(t *testing.T) {
 				path := filepath.Join("testdata", fmt.Sprintf("%s-%dx%d.txt", name, size.width, size.height))
-				s.Width, s.Height = size.width, size.height
-				got := ansi.Strip(s.Frame()) + "\n"
+				got := ansi.Strip(s.frame(size.width, size.height)) + "\n"
 				if *update {
 					if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 						t.Fatal(err)
@@ -157,8 +152,7 @@ func TestFrames(t *testing.T) {
 // Only the sixteen colours of the terminal may be used.
 func TestColours(t *testing.T) {
 	s := scenes()["split"]
-	s.Width, s.Height = 120, 35
-	frame := s.Frame()
+	frame := s.frame(120, 35)
 	for _, want := range []string{"\x1b[32m", "\x1b[31m", "\x1b[33m", "\x1b[36m"} {
 		if !strings.Contains(frame, want) {
 			t.Errorf("no %q", want)
@@ -173,15 +167,15 @@ func TestColours(t *testing.T) {
 // too wide.
 func TestFramesFit(t *testing.T) {
 	for name, s := range scenes() {
-		for _, s.Width = range []int{1, 20, 79, 80, 99, 100, 140, 250} {
-			for _, s.Height = range []int{1, 3, 10, 24, 45, 100} {
-				lines := strings.Split(s.Frame(), "\n")
-				if len(lines) != s.Height {
-					t.Errorf("%s at %dx%d: %d lines", name, s.Width, s.Height, len(lines))
+		for _, width := range []int{1, 20, 79, 80, 99, 100, 140, 250} {
+			for _, height := range []int{1, 3, 10, 24, 45, 100} {
+				lines := strings.Split(s.frame(width, height), "\n")
+				if len(lines) != height {
+					t.Errorf("%s at %dx%d: %d lines", name, width, height, len(lines))
 				}
 				for _, line := range lines {
-					if w := lipgloss.Width(line); w > s.Width {
-						t.Errorf("%s at %dx%d: %d columns: %s", name, s.Width, s.Height, w, line)
+					if w := lipgloss.Width(line); w > width {
+						t.Errorf("%s at %dx%d: %d columns: %s", name, width, height, w, line)
 					}
 				}
 			}

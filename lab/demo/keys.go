@@ -1,75 +1,80 @@
 package demo
 
 import (
-	"context"
+	"errors"
 	"fmt"
 
 	"redoubt/lab/cluster"
 )
 
-// The actions of the keys. They must not wait for the cluster, because the user may have killed the
-// majority.
-
-func (s *Stage) killOrStart(_ context.Context, n *cluster.Node) error {
-	if n.Running() {
-		s.kill(n)
-		return nil
+// actOfKey returns what a key does with the selected node, or nil. These acts must not wait for the
+// cluster, because the user may have killed the majority.
+func actOfKey(key string, n *cluster.Node) (name string, act func(*actor, *cluster.Node)) {
+	switch key {
+	case "k":
+		return "kill or start " + n.ID, (*actor).killOrStart
+	case "r":
+		return "restart " + n.ID, (*actor).restart
+	case "z":
+		return "freeze or thaw " + n.ID, (*actor).freezeOrThaw
+	case "p":
+		return "cut off or heal", (*actor).cutOffOrHeal
+	case "t":
+		return "make " + n.ID + " the leader", (*actor).transfer
 	}
-	s.info("%s is started", n.ID)
-	return n.Start()
+	return "", nil
 }
 
-func (s *Stage) freezeOrThaw(_ context.Context, n *cluster.Node) error {
+func (a *actor) killOrStart(n *cluster.Node) {
+	if n.Running() {
+		a.kill(n)
+		return
+	}
+	a.info("%s is started", n.ID)
+	a.must(n.Start())
+}
+
+func (a *actor) freezeOrThaw(n *cluster.Node) {
 	switch {
 	case !n.Running():
-		return fmt.Errorf("%s is not running", n.ID)
+		a.must(fmt.Errorf("%s is not running", n.ID))
 	case n.Paused():
-		s.info("%s continues: SIGCONT", n.ID)
-		return n.Continue()
+		a.info("%s continues: SIGCONT", n.ID)
+		a.must(n.Continue())
+	default:
+		a.warn("%s is frozen: SIGSTOP; its connections stay open", n.ID)
+		a.must(n.Pause())
 	}
-	s.warn("%s is frozen: SIGSTOP; its connections stay open", n.ID)
-	return n.Pause()
 }
 
 // restart stops the node with SIGTERM, so that a leader can transfer its leadership first.
-func (s *Stage) restart(ctx context.Context, n *cluster.Node) error {
+func (a *actor) restart(n *cluster.Node) {
 	if n.Running() && !n.Paused() {
-		s.info("%s is stopped: SIGTERM", n.ID)
-		if err := n.Terminate(); err != nil {
-			return err
-		}
-		if err := n.AwaitExit(ctx); err != nil {
-			return err
-		}
+		a.info("%s is stopped: SIGTERM", n.ID)
+		a.must(n.Terminate())
+		a.must(n.AwaitExit(a.ctx))
 	}
 	n.Kill() // a frozen process does not react to SIGTERM
-	s.info("%s is started again", n.ID)
-	return n.Start()
+	a.startAgain(n)
 }
 
 // cutOffOrHeal heals the network, or isolates the node if no node is isolated.
-func (s *Stage) cutOffOrHeal(_ context.Context, n *cluster.Node) error {
-	if s.heal() {
-		s.info("the network is healed")
-		return nil
+func (a *actor) cutOffOrHeal(n *cluster.Node) {
+	if a.cutOff != nil {
+		a.heal()
+		return
 	}
-	s.separate([]*cluster.Node{n})
-	s.warn("%s is cut off from all others", n.ID)
-	return nil
+	a.separate(n)
+	a.warn("%s is cut off from all others", n.ID)
 }
 
-func (s *Stage) transfer(_ context.Context, n *cluster.Node) error {
-	leader := s.Cluster.Leader()
-	switch {
-	case leader == nil:
-		return fmt.Errorf("there is no leader that could transfer its leadership")
-	case leader == n:
-		return fmt.Errorf("%s is already the leader", n.ID)
+func (a *actor) transfer(n *cluster.Node) {
+	switch leader := a.Cluster.Leader(); leader {
+	case nil:
+		a.must(errors.New("there is no leader that could transfer its leadership"))
+	case n:
+		a.must(fmt.Errorf("%s is already the leader", n.ID))
+	default:
+		a.info("%s> REDOUBT TRANSFER %s   %s", leader.ID, n.ID, a.do(leader, "REDOUBT", "TRANSFER", n.ID))
 	}
-	reply, err := do(leader, "REDOUBT", "TRANSFER", n.ID)
-	if err != nil {
-		return err
-	}
-	s.info("%s> REDOUBT TRANSFER %s   %s", leader.ID, n.ID, reply)
-	return nil
 }

@@ -1,145 +1,88 @@
 package demo
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"time"
 
-	"redoubt/await"
 	"redoubt/lab/cluster"
-	"redoubt/monitor"
+	"redoubt/screen"
+	"redoubt/server"
 )
 
 // exitRemoved is the exit code of a node that was removed from the cluster.
 const exitRemoved = 3
 
-func (s *Stage) grow(ctx context.Context) (string, error) {
-	if err := s.mend(ctx); err != nil {
-		return "", err
+func (a *actor) grow() {
+	leader, _ := a.begin()
+	before, began := a.Load.Counts(), time.Now()
+	if len(a.Cluster.Nodes) == a.size { // otherwise a previous attempt has started one
+		a.startNewcomer()
 	}
-	leader, _, err := s.leader(ctx)
-	if err != nil {
-		return "", err
-	}
-	s.Load.Mark()
-	before, began := s.Load.Figures(), time.Now()
-	n, err := s.newcomer()
-	if err != nil {
-		return "", err
-	}
-	entries, err := s.awaitVoter(ctx, leader, n)
-	if err != nil {
-		return "", err
-	}
+	n := a.Cluster.Nodes[len(a.Cluster.Nodes)-1]
+	entries := a.awaitVoter(leader, n)
 	took := time.Since(began)
-	if err := n.AwaitReady(ctx); err != nil {
-		return "", err
-	}
-	gap, err := s.checkNoFailures(before)
-	if err != nil {
-		return "", err
-	}
-	s.Load.Join(n)
-	s.Load.Start()
-	return fmt.Sprintf("%s had a vote %s after its start, and with it the data of %s entries. No request failed. The longest time without an acknowledged write was %s.",
-		n.ID, short(took), whole(entries), short(gap)), nil
+	a.must(n.AwaitReady(a.ctx))
+	gap := a.expectNoFailures(before)
+	a.Load.Start(n)
+	a.conclude("%s had a vote %s after its start, and with it the data of %s entries. No request failed. The longest time without an acknowledged write was %s.",
+		n.ID, short(took), screen.Whole(entries), short(gap))
 }
 
-// newcomer starts a new node. If a previous attempt has already started one, it returns that.
-func (s *Stage) newcomer() (n *cluster.Node, err error) {
-	if nodes := s.Cluster.Nodes; len(nodes) > s.size {
-		return nodes[len(nodes)-1], nil
-	}
-	s.mu.Lock()
-	n, err = s.Cluster.Add()
-	s.mu.Unlock()
-	if err != nil {
-		return nil, err
-	}
-	s.info("%s is started with an empty disk and --join", n.ID)
-	return n, n.Start()
+func (a *actor) startNewcomer() {
+	a.mu.Lock()
+	n, err := a.Cluster.Add()
+	a.mu.Unlock()
+	a.must(err)
+	a.info("%s is started with an empty disk and --join", n.ID)
+	a.must(n.Start())
 }
 
 // awaitVoter waits until the joining node is a voter and reports its progress. It returns the
 // number of its entries at that time.
-func (s *Stage) awaitVoter(ctx context.Context, leader, n *cluster.Node) (entries uint64, err error) {
+func (a *actor) awaitVoter(leader, n *cluster.Node) (entries uint64) {
 	role := ""
-	err = await.Done(ctx, n.ID+" to be a voter", func() (bool, error) {
-		if !n.Running() {
-			return false, fmt.Errorf("%w: %s has ended with exit code %d", errUnexpected, n.ID, n.ExitCode())
-		}
-		p, err := monitor.Ask(leader.Addr, nil, askTimeout)
-		if err != nil {
-			return false, nil
-		}
+	a.awaitStatus(leader, n.ID+" to be a voter", func(p *server.StatusPage) bool {
+		a.expect(n.Running(), "%s has ended with exit code %d", n.ID, n.ExitCode())
 		for _, m := range p.Members {
 			if string(m.ID) == n.ID && m.Role != role {
 				role, entries = m.Role, m.Match
-				s.info("%s: %s, with %s of %s entries", n.ID, role, whole(entries), whole(p.Last))
+				a.info("%s: %s, with %s of %s entries", n.ID, role, screen.Whole(entries), screen.Whole(p.Last))
 			}
 		}
-		return role == "voter", nil
+		return role == "voter"
 	})
-	return entries, err
+	return entries
 }
 
-// checkNoFailures returns an error if a request of a client has failed since before. Otherwise it
-// returns the longest gap.
-func (s *Stage) checkNoFailures(before Figures) (gap time.Duration, err error) {
-	f := s.Load.Figures()
-	if failed := f.Refused + f.Unknown - before.Refused - before.Unknown; failed > 0 {
-		return 0, fmt.Errorf("%w: %d requests failed", errUnexpected, failed)
-	}
-	return f.LongestGap, nil
+// expectNoFailures ends the act if a request of a client has failed since before. Otherwise it returns
+// the longest gap.
+func (a *actor) expectNoFailures(before Counts) time.Duration {
+	now := a.Load.Counts()
+	failed := now.Refused + now.Unknown - before.Refused - before.Unknown
+	a.expect(failed == 0, "%d requests failed", failed)
+	return now.LongestGap
 }
 
-func (s *Stage) removeLeader(ctx context.Context) (result string, err error) {
-	if err := s.mend(ctx); err != nil {
-		return "", err
-	}
-	leader, term, err := s.leader(ctx)
-	if err != nil {
-		return "", err
-	}
-	s.Load.Rest(leader)
-	s.Load.Mark()
-	before, began := s.Load.Figures(), time.Now()
-	rest := s.others(leader)
-	asked := rest[len(rest)-1]
-	reply, err := s.awaitReply(ctx, asked, "OK", "REDOUBT", "MEMBER", "REMOVE", leader.ID)
-	if err != nil {
-		return "", err
-	}
+func (a *actor) removeLeader() {
+	leader, term := a.begin()
+	a.Load.Stop(leader)
+	before, began, asked := a.Load.Counts(), time.Now(), a.lastExcept(leader)
+	reply := a.awaitReply(asked, "OK", "REDOUBT", "MEMBER", "REMOVE", leader.ID)
 	took := time.Since(began)
-	s.warn("%s> REDOUBT MEMBER REMOVE %s   %s", asked.ID, leader.ID, reply)
-	defer func() { err = errors.Join(err, s.forget(leader)) }()
-	next, err := s.awaitNewLeader(ctx, term)
-	if err != nil {
-		return "", err
-	}
-	if err := leader.AwaitExit(ctx); err != nil {
-		return "", err
-	}
-	if code := leader.ExitCode(); code != exitRemoved {
-		return "", fmt.Errorf("%w: %s has ended with exit code %d", errUnexpected, leader.ID, code)
-	}
-	s.info("%s has ended by itself: exit code %d", leader.ID, exitRemoved)
-	if err := s.awaitWrites(ctx, time.Now()); err != nil {
-		return "", err
-	}
-	gap, err := s.checkNoFailures(before)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%s had left after %s, its process ended with exit code %d, and %s leads. No request of the others failed. The longest time without an acknowledged write was %s.",
-		leader.ID, short(took), exitRemoved, next.node, short(gap)), nil
+	a.warn("%s> REDOUBT MEMBER REMOVE %s   %s", asked.ID, leader.ID, reply)
+	defer a.forget(leader)
+	next := a.awaitNewLeader(term)
+	a.must(leader.AwaitExit(a.ctx))
+	a.expect(leader.ExitCode() == exitRemoved, "%s has ended with exit code %d", leader.ID, leader.ExitCode())
+	a.info("%s has ended by itself: exit code %d", leader.ID, exitRemoved)
+	a.awaitWrites(time.Now())
+	gap := a.expectNoFailures(before)
+	a.conclude("%s had left after %s, its process ended with exit code %d, and %s leads. No request of the others failed. The longest time without an acknowledged write was %s.",
+		leader.ID, short(took), exitRemoved, next.node, short(gap))
 }
 
-// forget removes a node and its client.
-func (s *Stage) forget(n *cluster.Node) error {
-	s.Load.Leave(n)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.Cluster.Forget(n)
+// forget removes a node from the stage. The writes of its client remain in the ledger.
+func (a *actor) forget(n *cluster.Node) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.must(a.Cluster.Forget(n))
 }

@@ -1,12 +1,9 @@
 package demo
 
 import (
-	"context"
 	"errors"
 	"strings"
 	"testing"
-
-	"redoubt/await"
 )
 
 // A node joins and the leader is removed, repeatedly. If an act is repeated, it must accept the
@@ -14,32 +11,30 @@ import (
 func TestMembersChange(t *testing.T) {
 	k := onStage(t)
 	s := k.m.stage
-	act := func(name string, do func(*Stage, context.Context) (string, error), want string) {
+	act := func(name string, do func(*actor), want string) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
-		defer cancel()
-		if result, err := do(s, ctx); err != nil || !strings.HasPrefix(result, want) {
+		if result, err := s.perform(t.Context(), do); err != nil || !strings.HasPrefix(result, want) {
 			t.Fatalf("%s: %q, %v, want %s", name, result, err, want)
 		}
 	}
 	for _, id := range []string{"n4", "n5"} {
-		act("grow", (*Stage).grow, id+" had a vote ")
+		act("grow", (*actor).grow, id+" had a vote ")
 		if id == "n4" {
-			act("grow again", (*Stage).grow, id+" had a vote ")
+			act("grow again", (*actor).grow, id+" had a vote ")
 		}
 		k.await(id+" to have a client", func(l Look) bool { return l.PerSecond[id] > 0 && len(l.Nodes) == 4 })
 		leader, err := s.Cluster.AwaitLeader(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
-		k.m.scene.Selected = leader.ID
-		act("remove the leader", (*Stage).removeLeader, leader.ID+" had left after ")
-		if l := s.Look(); len(l.Nodes) != 3 || l.member(leader.ID) != nil || leader.Running() {
+		k.m.selected = leader.ID
+		act("remove the leader", (*actor).removeLeader, leader.ID+" had left after ")
+		if l := s.Look(); len(l.Nodes) != 3 || l.Member(leader.ID) != nil || leader.Running() {
 			t.Errorf("%s still exists: %+v", leader.ID, l.Nodes)
 		}
-		k.m.Update(lookMsg(s.Look()))
-		if k.m.scene.Selected != s.Cluster.Nodes[0].ID {
-			t.Errorf("%s is selected", k.m.scene.Selected)
+		k.m.Poll()()()
+		if k.m.selected != s.Cluster.Nodes[0].ID {
+			t.Errorf("%s is selected", k.m.selected)
 		}
 	}
 	names := map[string]bool{}
@@ -49,20 +44,21 @@ func TestMembersChange(t *testing.T) {
 		}
 		names[w.name] = true
 	}
-	act("prove", (*Stage).prove, "Proved. ")
+	act("prove", (*actor).prove, "Proved. ")
 }
 
 // The demo says that no request failed. If one fails, the act must return an error.
 func TestFailedRequestIsReported(t *testing.T) {
 	for _, out := range []outcome{refused, unknown} {
 		s := &Stage{Load: &Load{}}
-		before := s.Load.Figures()
+		before := s.Load.Counts()
+		check := func(a *actor) { a.expectNoFailures(before) }
 		s.Load.note(&writer{}, acknowledged, noon)
-		if _, err := s.checkNoFailures(before); err != nil {
+		if _, err := s.perform(t.Context(), check); err != nil {
 			t.Error(err)
 		}
 		s.Load.note(&writer{}, out, noon)
-		if _, err := s.checkNoFailures(before); !errors.Is(err, errUnexpected) {
+		if _, err := s.perform(t.Context(), check); !errors.Is(err, errUnexpected) {
 			t.Errorf("outcome %d: %v", out, err)
 		}
 	}

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"strings"
-	"sync"
 	"time"
 
+	"github.com/charmbracelet/x/ansi"
+
 	"redoubt/monitor"
+	"redoubt/screen"
 )
 
 const (
@@ -21,81 +24,49 @@ const (
 
 // Play shows the whole story as plain text, without keys. It returns an error if an act or the
 // proof fails, or if ctx ends before. speed divides the pauses.
-func Play(ctx context.Context, config Config, speed float64, out io.Writer) (err error) {
-	p := &player{out: out, speed: speed}
-	p.printf("redoubt demo: starting %d nodes on this machine\n", config.Nodes)
-	s, err := Open(ctx, config, p.event)
+func Play(ctx context.Context, config Config, speed float64, w io.Writer) (err error) {
+	out := log.New(w, "", 0) // has a lock, because events come from several goroutines
+	out.Printf("redoubt demo: starting %d nodes on this machine", config.Nodes)
+	s, err := Open(ctx, config, func(e monitor.Event) { out.Print(plainEvent(e)) })
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
+	tell := func(text string) { out.Printf("%s\n\n", strings.Join(paragraphs(text, textWidth), "\n")) }
+	pause := func(d time.Duration) { sleep(ctx, time.Duration(float64(d)/speed)) }
 	story := s.Story()
 	for i, step := range story {
-		p.printf("\n── %d of %d: %s ──\n\n", i+1, len(story), step.Title)
+		out.Printf("\n── %d of %d: %s ──\n\n", i+1, len(story), step.Title)
 		for _, act := range step.Acts {
-			if err := p.act(ctx, s, act); err != nil {
-				return err
+			tell(act.Text)
+			pause(readTime)
+			result, err := s.perform(ctx, act.do)
+			switch {
+			case ctx.Err() != nil:
+				return errors.New("interrupted before the proof")
+			case err != nil:
+				return fmt.Errorf("%s: %w", act.Button, err)
 			}
+			out.Printf("\n%s\n\n=> %s\n\n", plainLook(s.Look()), strings.Join(paragraphs(result, textWidth-3), "\n   "))
+			pause(lookTime)
 		}
 		if step.After != "" {
-			p.printf("%s\n\n", strings.Join(paragraphs(step.After, textWidth), "\n"))
+			tell(step.After)
 		}
 	}
 	return nil
 }
 
-// player prints the text. Events come from several goroutines.
-type player struct {
-	speed float64
-
-	mu  sync.Mutex
-	out io.Writer
-}
-
-func (p *player) printf(format string, args ...any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	fmt.Fprintf(p.out, format, args...)
-}
-
-func (p *player) event(e monitor.Event) {
+func plainEvent(e monitor.Event) string {
 	sign := " "
 	if e.Level != monitor.LevelInfo {
 		sign = "!"
 	}
-	p.printf("    %s %s %s\n", e.At.Format("15:04:05.000"), sign, e.Text)
+	return fmt.Sprintf("    %s %s %s", e.At.Format(eventTime), sign, e.Text)
 }
 
-func (p *player) pause(ctx context.Context, d time.Duration) {
-	sleep(ctx, time.Duration(float64(d)/p.speed))
-}
-
-func (p *player) act(ctx context.Context, s *Stage, act Act) error {
-	p.printf("%s\n\n", strings.Join(paragraphs(act.Text, textWidth), "\n"))
-	p.pause(ctx, readTime)
-	acting, cancel := context.WithTimeoutCause(ctx, actTimeout, errGaveUp)
-	defer cancel()
-	result, err := act.do(s, acting)
-	switch {
-	case ctx.Err() != nil:
-		return errors.New("interrupted before the proof")
-	case err != nil:
-		return fmt.Errorf("%s: %w", act.Button, err)
-	}
-	l := s.Look()
-	p.printf("\n%s\n", l.text(80))
-	p.printf("\n=> %s\n\n", strings.Join(paragraphs(result, textWidth-3), "\n   "))
-	p.pause(ctx, lookTime)
-	return nil
-}
-
-// text has the table of nodes and the results of the clients, without colours.
-func (l *Look) text(width int) string {
-	lines := []string{header(width)}
-	for i := range l.Nodes {
-		lines = append(lines, " "+l.row(&l.Nodes[i], width, func(_, cell string) string { return cell }))
-	}
-	lines = append(lines, fmt.Sprintf("  writes: %s acknowledged, %s refused, %s of unknown outcome; longest gap %s",
-		whole(uint64(l.Acknowledged)), whole(uint64(l.Refused)), whole(uint64(l.Unknown)), short(l.LongestGap)))
-	return strings.Join(lines, "\n")
+// plainLook has the table of nodes and the results of the clients, without colours.
+func plainLook(l Look) string {
+	return fmt.Sprintf("%s\n  writes: %s acknowledged, %s refused, %s of unknown outcome; longest gap %s",
+		ansi.Strip(strings.Join(l.table(80, ""), "\n")), screen.Whole(l.Acknowledged), screen.Whole(l.Refused), screen.Whole(l.Unknown), short(l.LongestGap))
 }

@@ -1,14 +1,12 @@
 package demo
 
 import (
-	"context"
 	"errors"
 	"os"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
-
-	tea "charm.land/bubbletea/v2"
 
 	"redoubt/await"
 	"redoubt/lab/cluster"
@@ -24,39 +22,29 @@ func TestMain(m *testing.M) { testprogram.Main(m, &program) }
 // keyboard presses keys and waits for the jobs that they start.
 type keyboard struct {
 	t *testing.T
-	m *model
+	m *tour
 }
 
 func (k *keyboard) press(names ...string) {
 	k.t.Helper()
-	special := map[string]rune{"enter": tea.KeyEnter, "space": tea.KeySpace, "up": tea.KeyUp, "down": tea.KeyDown}
 	for _, name := range names {
-		msg := tea.KeyPressMsg{Code: special[name]}
-		if msg.Code == 0 {
-			msg = tea.KeyPressMsg{Code: rune(name[0]), Text: name}
+		if job := k.m.Press(name); job != nil {
+			job()()
 		}
-		_, cmd := k.m.Update(msg)
-		if cmd == nil {
-			continue
-		}
-		done := cmd()
-		if d, ok := done.(keyDoneMsg); ok && d.err != nil {
-			k.t.Errorf("key %s: %v", name, d.err)
-		}
-		k.m.Update(done)
 	}
 }
 
-// paper returns a model without a real cluster.
+func newKeyboard(t *testing.T, s *Stage, story []Step) *keyboard {
+	return &keyboard{t, &tour{ctx: t.Context(), stage: s, scene: scene{story: story, selected: "n1"}}}
+}
+
+// paper returns a tour without a real cluster.
 func paper(t *testing.T, story []Step) *keyboard {
 	s := &Stage{Cluster: &cluster.Cluster{}, say: func(monitor.Event) {}}
 	for _, n := range cast(3).Nodes {
 		s.Cluster.Nodes = append(s.Cluster.Nodes, &cluster.Node{ID: n.ID, Addr: n.Addr})
 	}
-	m := newModel(t.Context(), s, nil)
-	m.story = story
-	m.updateText()
-	return &keyboard{t, m}
+	return newKeyboard(t, s, story)
 }
 
 func TestSelect(t *testing.T) {
@@ -68,13 +56,8 @@ func TestSelect(t *testing.T) {
 		if tt.keys != "" {
 			k.press(tt.keys)
 		}
-		if got := k.m.scene.Selected; got != tt.want {
+		if got := k.m.selected; got != tt.want {
 			t.Errorf("after %q: %s, want %s", tt.keys, got, tt.want)
-		}
-	}
-	for _, msg := range []tea.KeyPressMsg{{Code: 'q', Text: "q"}, {Code: 'c', Mod: tea.ModCtrl}, {Code: tea.KeyEscape}} {
-		if _, cmd := k.m.Update(msg); cmd == nil || cmd() != tea.Quit() {
-			t.Errorf("%s does not quit", msg)
 		}
 	}
 }
@@ -85,12 +68,12 @@ func TestStoryGoesOn(t *testing.T) {
 	var did []string
 	fails := true
 	act := func(name string) Act {
-		return Act{name + " text", name + " button", func(*Stage, context.Context) (string, error) {
+		return Act{name + " text", name + " button", func(a *actor) {
 			did = append(did, name)
 			if name == "b" && fails {
-				return "", errors.New("b went wrong")
+				a.must(errors.New("b went wrong"))
 			}
-			return name + " result", nil
+			a.conclude("%s result", name)
 		}}
 	}
 	k := paper(t, []Step{{"one", []Act{act("a"), act("b")}, "that was one"}, {"two", []Act{act("c")}, ""}})
@@ -108,11 +91,13 @@ func TestStoryGoesOn(t *testing.T) {
 			k.press(want.key)
 		}
 		s := &k.m.scene
-		if s.Title != want.title || s.Text != want.text || s.Button != want.button || s.Result != want.result {
-			t.Errorf("%d: %q, %q, %q, %q, want %q", i, s.Title, s.Text, s.Button, s.Result, want)
+		title := s.story[s.step].Title
+		text, button := s.next()
+		if title != want.title || text != want.text || button != want.button || s.result != want.result {
+			t.Errorf("%d: %q, %q, %q, %q, want %q", i, title, text, button, s.result, want)
 		}
-		if s.Failed != (want.result == "b went wrong") {
-			t.Errorf("%d: failed is %v", i, s.Failed)
+		if s.failed != (want.result == "b went wrong") {
+			t.Errorf("%d: failed is %v", i, s.failed)
 		}
 		if len(did) == 2 {
 			fails = false
@@ -123,32 +108,39 @@ func TestStoryGoesOn(t *testing.T) {
 	}
 }
 
-// While a job runs, no key starts another one, and q quits.
+// While a job runs, no key starts another one.
 func TestOneJobAtATime(t *testing.T) {
-	k := paper(t, []Step{{"one", []Act{{"text", "button", func(*Stage, context.Context) (string, error) { return "", nil }}}, ""}})
-	_, job := k.m.Update(tea.KeyPressMsg{Code: tea.KeyEnter})
+	k := paper(t, []Step{{"one", []Act{{"text", "button", func(*actor) {}}}, ""}})
+	job := k.m.Press("enter")
 	for _, key := range []string{"enter", "k", "r", "z", "p", "t"} {
 		k.press(key)
-		if !k.m.busy || k.m.over {
+		if k.m.running != "button" || k.m.over {
 			t.Fatalf("%s started a job", key)
 		}
 	}
 	k.press("2")
-	if k.m.scene.Selected != "n2" {
+	if k.m.selected != "n2" {
 		t.Error("no node can be selected while a job runs")
 	}
-	k.m.Update(job())
-	if k.m.busy || !k.m.over {
-		t.Errorf("after the job: busy %v, over %v", k.m.busy, k.m.over)
+	job()()
+	if k.m.running != "" || !k.m.over {
+		t.Errorf("after the job: running %q, over %v", k.m.running, k.m.over)
 	}
 }
 
-// onStage returns a model with a real cluster.
+// faults matches the warnings about what the user has done.
+var faults = regexp.MustCompile(`^n\d( was killed| is frozen| is cut off|> REDOUBT MEMBER REMOVE)`)
+
+// onStage returns a tour with a real cluster.
 func onStage(t *testing.T) *keyboard {
 	t.Helper()
 	t.Setenv("TMPDIR", t.TempDir())
-	events := make(chan monitor.Event, 1000)
-	s, err := Open(t.Context(), Config{Program: program, Nodes: 3}, func(e monitor.Event) { events <- e })
+	s, err := Open(t.Context(), Config{Program: program, Nodes: 3}, func(e monitor.Event) {
+		// The only other warnings are the errors of keys.
+		if e.Level != monitor.LevelInfo && !faults.MatchString(e.Text) {
+			t.Error(e.Text)
+		}
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +155,7 @@ func onStage(t *testing.T) *keyboard {
 			t.Errorf("%s is left behind", left[0].Name())
 		}
 	})
-	return &keyboard{t, newModel(t.Context(), s, events)}
+	return newKeyboard(t, s, s.Story())
 }
 
 func (k *keyboard) await(what string, done func(l Look) bool) {
@@ -181,7 +173,7 @@ func TestKeys(t *testing.T) {
 	}
 	answers := func(i int) func(Look) bool {
 		return func(l Look) bool {
-			m := l.member(l.Nodes[i].ID)
+			m := l.Member(l.Nodes[i].ID)
 			return l.Nodes[i].State == Up && m != nil && m.Figures != nil && m.Ready
 		}
 	}
@@ -215,7 +207,7 @@ func TestKeys(t *testing.T) {
 	k.press("2", "k") // the proof repairs the cluster
 	k.await("writes", func(l Look) bool { return l.Acknowledged > 50 })
 
-	result, err := s.prove(t.Context())
+	result, err := s.perform(t.Context(), (*actor).prove)
 	if err != nil || !strings.HasPrefix(result, "Proved. ") {
 		t.Fatalf("%q, %v", result, err)
 	}
@@ -224,7 +216,26 @@ func TestKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "demo:n3:0000000 was acknowledged and is not there, read through n1"
-	if _, err := s.prove(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
+	if _, err := s.perform(t.Context(), (*actor).prove); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("after a DEL: %v, want %s", err, want)
 	}
+}
+
+// An act ends at its first error. Deferred steps still run, and their errors are added.
+func TestActEndsAtItsFirstError(t *testing.T) {
+	first, second := errors.New("first"), errors.New("second")
+	_, err := new(Stage).perform(t.Context(), func(a *actor) {
+		defer a.must(second)
+		a.must(first)
+		t.Error("the act went on")
+	})
+	if !errors.Is(err, first) || !errors.Is(err, second) {
+		t.Errorf("%v, want both errors", err)
+	}
+	defer func() {
+		if cause := recover(); cause != "a bug" {
+			t.Errorf("the panic is %v", cause)
+		}
+	}()
+	_, _ = new(Stage).perform(t.Context(), func(*actor) { panic("a bug") })
 }
