@@ -25,7 +25,7 @@ const (
 // layers lists the directories from the lowest to the highest. A directory may import only those
 // before it in the list.
 var layers = strings.Fields(`
-	await pieces secure admit
+	await pieces secure admit carrier
 	resp resp/redistest metrics
 	raft wal
 	keyspace rdb

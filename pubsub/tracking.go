@@ -59,8 +59,8 @@ const (
 type TrackingConfig struct {
 	// MaxKeys limits the keys whose readers are recorded; 0 = no limit.
 	MaxKeys func() int
-	// Find returns the client with an id, for REDIRECT. r is nil while it cannot receive yet.
-	Find func(id int64) (r Receiver, isConnected bool)
+	// Find returns the client with an id, for REDIRECT; nil: it is not connected.
+	Find func(id int64) Receiver
 }
 
 // NewTracking returns a Tracking without clients. The goroutine of the hub flushes its receivers.
@@ -82,8 +82,8 @@ func (t *Tracking) sendPending() (unflushed []Receiver) {
 	pending := t.pending
 	t.pending = nil
 	for _, c := range pending {
-		if c.pending = false; !c.inFlight && !t.send(c, &unflushed) {
-			t.addPending(c)
+		if c.pending = false; !c.inFlight {
+			t.send(c, &unflushed)
 		}
 	}
 	return unflushed
@@ -177,9 +177,8 @@ func (t *Tracking) addPending(c *Tracker) {
 	}
 }
 
-// send moves the invalidations of a client to the receiver that it has chosen. It returns false if
-// that one cannot receive yet.
-func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) bool {
+// send moves the invalidations of a client to the receiver that it has chosen.
+func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) {
 	add := func(r Receiver, m *Message) {
 		if r.Add(m) {
 			*unflushed = append(*unflushed, r)
@@ -187,12 +186,12 @@ func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) bool {
 	}
 	to := c.receiver
 	if c.Redirect != 0 && len(c.news) > 0 {
-		other, isConnected := t.config.Find(c.Redirect)
-		if c.IsBroken = !isConnected; c.IsBroken {
+		other := t.config.Find(c.Redirect)
+		if c.IsBroken = other == nil; c.IsBroken {
 			add(c.receiver, redirectBroken(c.Redirect))
 			c.news = nil
-		} else if to = other; to == nil {
-			return false
+		} else {
+			to = other
 		}
 	}
 	if to.TakesInvalidations(c.Redirect != 0) && !c.receiver.IsExpelled() {
@@ -201,7 +200,6 @@ func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) bool {
 		}
 	}
 	c.news, c.bytes = nil, 0
-	return true
 }
 
 // Note records that a client reads keys, or only that it has commands in progress.

@@ -215,8 +215,8 @@ func shutdown(c *conn, args [][]byte, dst []byte) []byte {
 	case c.server.stop == nil:
 		return resp.AppendError(dst, "ERR SHUTDOWN is not available here")
 	}
-	c.server.log.Info("shutdown requested", "event", "shutdown", "client", c.nc.RemoteAddr().String())
-	c.closing = true
+	c.server.log.Info("shutdown requested", "event", "shutdown", "client", c.addr())
+	c.enter(closing)
 	c.server.stop()
 	return dst
 }

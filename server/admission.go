@@ -10,6 +10,7 @@ import (
 
 	"redoubt/acl"
 	"redoubt/admit"
+	"redoubt/carrier"
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/resp"
@@ -47,23 +48,23 @@ func (v *values) maxPlaces() int {
 }
 
 // admit adds a connection to the list. It returns nil if the connection was refused.
-func (s *Server) admit(nc net.Conn) *conn {
+func (s *Server) admit(carries carrier.Carrier) *conn {
 	v := s.settings.load()
-	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(nc.RemoteAddr()) {
-		s.refuse(nc, metrics.RejectedAuth, resp.ErrProtectedMode)
+	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(carries.Ends().Remote) {
+		s.refuse(carries, metrics.RejectedAuth, resp.ErrProtectedMode)
 		return nil
 	}
-	c := newConn(s, nc, v)
+	c := newConn(s, carries)
 	if c.ordinary = s.places.clients.Enter(v.maxPlaces(), c.displace); c.ordinary == nil {
-		s.refuse(nc, metrics.RejectedMaxClients, resp.ErrMaxClients)
+		s.refuse(carries, metrics.RejectedMaxClients, resp.ErrMaxClients)
 		return nil
 	}
-	if c.authenticated {
+	if c.isLoggedIn() {
 		c.becomeClient()
 	}
 	if !s.register(c) {
 		c.ordinary.Leave()
-		_ = nc.Close()
+		carries.Close()
 		return nil
 	}
 	s.stats.connections.Add(1)
@@ -73,16 +74,16 @@ func (s *Server) admit(nc net.Conn) *conn {
 
 // refuse replies with an error and closes the connection. The socket's send buffer is empty, so the
 // write does not block. With TLS the client gets no error, because there was no handshake yet.
-func (s *Server) refuse(nc net.Conn, reason, text string) {
-	s.Refused(reason, nc.RemoteAddr())
-	_ = nc.SetDeadline(time.Now().Add(time.Second))
-	_, _ = nc.Write(resp.AppendError(nil, text))
-	_ = nc.Close()
+func (s *Server) refuse(carries carrier.Carrier, reason, text string) {
+	s.Refused(reason, carries.Ends().Remote)
+	_ = carries.SetWriteDeadline(time.Now().Add(time.Second))
+	_, _ = carries.Write(resp.AppendError(nil, text))
+	carries.Close()
 }
 
 // displace closes a connection whose place a newer one needs.
 func (c *conn) displace() {
-	c.server.Refused(metrics.RejectedIdle, c.nc.RemoteAddr())
+	c.server.Refused(metrics.RejectedIdle, c.ends.Remote)
 	c.kill()
 }
 
@@ -92,13 +93,14 @@ func (c *conn) becomeClient() bool {
 	if c.reserved != nil && c.server.places.clients.Kept() < v.MaxClients {
 		c.ordinary = c.server.places.clients.Enter(v.maxPlaces(), c.displace)
 	}
-	if c.isClient = c.ordinary.Keep(v.MaxClients); c.isClient {
+	if c.ordinary.Keep(v.MaxClients) {
+		c.access = admitted
 		c.reserved.Leave()
 		c.reserved = nil
 	} else if c.reserved != nil {
 		c.ordinary.Leave()
 	}
-	return c.isClient
+	return c.access == admitted
 }
 
 // holdPlace protects a login that the known users accept, while it waits for the leader.
@@ -111,7 +113,7 @@ func (c *conn) holdPlace() {
 
 // releasePlace ends holdPlace, unless the connection is a client now.
 func (c *conn) releasePlace() {
-	if !c.isClient {
+	if c.access != admitted {
 		c.ordinary.Idle()
 	}
 }
@@ -157,16 +159,16 @@ func isForOperators(spec *fsm.Spec) bool {
 
 // noPlace ends the connection with Redis's error.
 func (c *conn) noPlace() {
-	c.server.Refused(metrics.RejectedMaxClients, c.nc.RemoteAddr())
+	c.server.Refused(metrics.RejectedMaxClients, c.ends.Remote)
 	c.server.mu.Lock()
 	delete(c.server.conns, c.id) // it is no client, even while it waits for the other side to close
 	c.server.mu.Unlock()
 	c.placeError(nil, resp.ErrMaxClients)
-	c.closing = true
+	c.enter(closing)
 }
 
 // needsPlace reports whether the connection has logged in, but is neither client nor operator.
-func (c *conn) needsPlace() bool { return c.authenticated && !c.isClient && c.reserved == nil }
+func (c *conn) needsPlace() bool { return c.access == loggedIn && c.reserved == nil }
 
 // noteLargeLogin records that a connection without a login has sent many bytes.
 func (c *conn) noteLargeLogin() {
@@ -197,7 +199,7 @@ func (s *Server) CannotOpen(err error, outOfFiles bool) {
 	}
 	open := s.connections()
 	for _, c := range open[max(len(open)-n, 0):] {
-		s.Refused(metrics.RejectedOpenFiles, c.nc.RemoteAddr())
+		s.Refused(metrics.RejectedOpenFiles, c.ends.Remote)
 		c.kill()
 	}
 }

@@ -4,11 +4,25 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"redoubt/acl"
+	"redoubt/admit"
 	"redoubt/resp"
 )
+
+// login says who the client is, and which place it has.
+type login struct {
+	user         atomic.Uint64 // acl.User.ID; others may read it
+	certified    string        // user in the client's certificate, until the connection has this user; "" = none
+	confirmation confirmation
+
+	// See admission.go. A connection has either an ordinary or a reserved place.
+	ordinary, reserved, largeLogin *admit.Place
+	waitsSince                     time.Time // for a login, or after it for a place
+	unauthBytes                    int       // bytes of replies before AUTH
+}
 
 func auth(c *conn, args [][]byte, dst []byte) []byte {
 	user, pass := []byte(acl.DefaultUser), args[1]
@@ -22,16 +36,16 @@ func auth(c *conn, args [][]byte, dst []byte) []byte {
 	default:
 		return resp.AppendError(dst, resp.ErrSyntax)
 	}
-	if errText := c.login(args[0], user, pass); errText != "" {
+	if errText := c.logIn(args[0], user, pass); errText != "" {
 		return resp.AppendError(dst, errText)
 	}
 	return resp.AppendOK(dst)
 }
 
-// login checks a name and a password. If they are right, the connection gets the user.
-func (c *conn) login(command, name, pass []byte) (errText string) {
+// logIn checks a name and a password. If they are right, the connection gets the user.
+func (c *conn) logIn(command, name, pass []byte) (errText string) {
 	var u *acl.User
-	err := c.server.judgePassword(c.nc.RemoteAddr(), name, pass, func() bool {
+	err := c.server.judgePassword(c.ends.Remote, name, pass, func() bool {
 		if u = c.server.login(name, pass); u != nil {
 			u = c.confirmPassword(name, pass)
 		}
@@ -45,7 +59,7 @@ func (c *conn) login(command, name, pass []byte) (errText string) {
 	case ErrTooManyGuesses:
 		return resp.ErrTooManyGuesses
 	}
-	c.note("auth", string(command), string(name), c.multi != nil || c.inExec)
+	c.note("auth", string(command), string(name), c.multi != nil || c.phase == inExec)
 	return resp.ErrWrongPass
 }
 
@@ -58,15 +72,15 @@ func (s *Server) judgePassword(from net.Addr, name, pass []byte, confirm func() 
 // as a guess.
 func (c *conn) expectsLogin(name, pass []byte) bool {
 	g := c.server.guesses
-	a := g.attempt(c.nc.RemoteAddr(), secret{user: string(name), text: string(pass)}, c.server.userWith(name, pass) != nil)
+	a := g.attempt(c.ends.Remote, secret{user: string(name), text: string(pass)}, c.server.userWith(name, pass) != nil)
 	return g.tryNow(a) && a.right
 }
 
 func (c *conn) authenticate() {
-	if c.authenticated {
+	if c.isLoggedIn() {
 		return
 	}
-	c.authenticated, c.waitsSince = true, time.Now()
+	c.access, c.waitsSince = loggedIn, time.Now()
 	c.largeLogin.Leave()
 	c.largeLogin = nil
 	if c.reserved == nil {
@@ -75,9 +89,18 @@ func (c *conn) authenticate() {
 	c.followLimits()
 }
 
-// deauthenticate makes a connection unauthenticated again, for RESET.
-func (c *conn) deauthenticate() {
-	c.authenticated, c.isClient = false, false
+// logOut gives the connection the default user, for RESET. If that needs a password, the client must
+// log in again.
+func (c *conn) logOut() {
+	if c.user.Store(0); !c.isLoggedIn() {
+		return
+	}
+	if !c.server.NeedsPassword() {
+		c.noteOpenLogin()
+		return
+	}
+	c.noteLogin(true, nil) // nothing to confirm
+	c.access = anonymous
 	c.ordinary.Idle()
 	c.waitsSince, c.unauthBytes = time.Now(), -len(c.out) // these replies are from before
 	c.guard.SetLimits(resp.UnauthenticatedLimits())

@@ -15,15 +15,15 @@ import (
 func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 	until := deadline(c.since, w.TimeoutMs)
 	c.write()
-	c.block(byCommand)
-	defer c.unblocked()
+	c.beginWait(blocked)
+	defer c.endWait()
 	if w.Since == 0 {
 		defer c.server.awaited.add(c, f.DB, w.Entries)()
 		c.notify(ready) // a key may have changed in between
 	}
-	for why := noSignal; !c.closing; {
+	for why := noSignal; !c.isClosing(); {
 		if why = c.park(until); why >= shuttingDown {
-			c.closing = true
+			c.enter(closing)
 			break
 		}
 		c.startClock()

@@ -75,12 +75,12 @@ func clientSetInfo(c *conn, args [][]byte, dst []byte) []byte {
 func clientReply(c *conn, args [][]byte, dst []byte) []byte {
 	switch {
 	case isWord(args[2], "on"):
-		c.muted, c.replyOff = false, false
+		c.replies = repliesOn
 		return resp.AppendOK(dst)
 	case isWord(args[2], "off"):
-		c.muted, c.replyOff = true, true
+		c.replies = repliesOff
 	case isWord(args[2], "skip"):
-		c.skipNext = !c.replyOff
+		c.replies.skip()
 	default:
 		return resp.AppendError(dst, resp.ErrSyntax)
 	}

@@ -85,7 +85,7 @@ func parseType(arg []byte) (class string, ok bool) {
 
 // class returns the type of the client. There are no masters and replicas.
 func (c *conn) class() string {
-	if f := c.view().outbox.figures(); f.subscriptions.IsSubscribed() {
+	if v := c.view(); v.subscriptions.IsSubscribed() {
 		return "pubsub"
 	}
 	return "normal"
@@ -94,10 +94,7 @@ func (c *conn) class() string {
 // appendInfo appends a line of CLIENT LIST.
 func (c *conn) appendInfo(dst []byte, now time.Time) []byte {
 	v := c.view()
-	out := v.output.figures()
-	c.mu.Lock()
-	blocked := c.blocked != notBlocked
-	c.mu.Unlock()
+	messages, outBytes := c.outbox.figures()
 	tracked := c.server.tracking.Describe(c.id)
 	queryBytes := int(c.guard.BytesRead() - v.answeredBytes)
 	queryFree := max(v.queryCap-queryBytes, 0)
@@ -111,11 +108,11 @@ func (c *conn) appendInfo(dst []byte, now time.Time) []byte {
 	return fmt.Appendf(dst, "id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=0 oll=%d omem=%d tot-mem=%d "+
 		"events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s watch=%d",
-		c.id, c.nc.RemoteAddr(), c.nc.LocalAddr(), c.fd, v.name,
-		int64(now.Sub(c.began).Seconds()), int64(now.Sub(v.last).Seconds()), v.flags(blocked, tracked.Redirect >= 0, &tracked, &out), v.db,
-		out.subscriptions[pubsub.Channel], out.subscriptions[pubsub.Pattern], out.subscriptions[pubsub.ShardChannel],
-		v.multi, queryBytes, queryFree, v.argBytes, v.multiBytes, v.outputCap, v.outputCap, out.messages, out.bytes,
-		int64(queryBytes+queryFree+v.argBytes+v.multiBytes+v.outputCap+connBytes)+out.bytes,
+		c.id, c.ends.Remote, c.ends.Local, c.ends.Descriptor, v.name,
+		int64(now.Sub(c.began).Seconds()), int64(now.Sub(v.last).Seconds()), v.flags(tracked.Redirect >= 0, &tracked), v.db,
+		v.subscriptions[pubsub.Channel], v.subscriptions[pubsub.Pattern], v.subscriptions[pubsub.ShardChannel],
+		v.multi, queryBytes, queryFree, v.argBytes, v.multiBytes, v.outputCap, v.outputCap, messages, outBytes,
+		int64(queryBytes+queryFree+v.argBytes+v.multiBytes+v.outputCap+connBytes)+outBytes,
 		command, user, tracked.Redirect, v.proto, v.libName, v.libVersion, v.watch)
 }
 
@@ -123,18 +120,18 @@ func (c *conn) appendInfo(dst []byte, now time.Time) []byte {
 // the struct.
 const connBytes = 12 << 10
 
-func (v *view) flags(blocked, tracks bool, tracked *pubsub.TrackingState, out *outboxFigures) string {
+func (v *view) flags(tracks bool, tracked *pubsub.TrackingState) string {
 	var f []byte
-	if out.subscriptions[pubsub.Monitor] > 0 {
+	if v.subscriptions[pubsub.Monitor] > 0 {
 		f = append(f, 'O')
 	}
-	if out.subscriptions.IsSubscribed() {
+	if v.subscriptions.IsSubscribed() {
 		f = append(f, 'P')
 	}
 	if v.multi >= 0 {
 		f = append(f, 'x')
 	}
-	if blocked {
+	if v.phase.waits() {
 		f = append(f, 'b')
 	}
 	if tracks {
@@ -239,7 +236,7 @@ func (c *conn) killMatching(f filter) int {
 		}
 		killed++
 		if other == c {
-			c.closing = true
+			c.enter(closing)
 		} else {
 			other.kill()
 		}
@@ -251,8 +248,8 @@ func (f *filter) matches(c *conn, now time.Time) bool {
 	switch {
 	case f.id != 0 && f.id != c.id,
 		f.class != "" && f.class != c.class(),
-		f.addr != nil && *f.addr != c.nc.RemoteAddr().String(),
-		f.laddr != nil && *f.laddr != c.nc.LocalAddr().String(),
+		f.addr != nil && *f.addr != c.addr(),
+		f.laddr != nil && *f.laddr != c.ends.Local.String(),
 		f.user != nil && *f.user != c.user.Load(),
 		f.maxAge != 0 && int64(now.Sub(c.began).Seconds()) < f.maxAge:
 		return false

@@ -118,12 +118,9 @@ func (s *Server) limitClientMemory() {
 // countMemory records how much the buffers of this connection use.
 func (c *conn) countMemory() {
 	inHand := int(c.guard.BytesRead()-c.answeredBytes) - c.guard.Buffered()
-	n := c.guard.BufferBytes() + inHand + cap(c.out) + cap(c.batch.Reply)
+	n := c.guard.BufferBytes() + inHand + cap(c.out) + cap(c.batch.Reply) + c.subs.Bytes
 	if c.multi != nil {
 		n += c.multi.bytes
-	}
-	if c.outbox != nil {
-		n += c.outbox.subs.Bytes
 	}
 	c.buffers.Hold(n)
 }

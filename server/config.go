@@ -6,10 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"redoubt/fsm"
-	"redoubt/pubsub"
 	"redoubt/resp"
 )
 
@@ -88,35 +86,6 @@ func setAll(v *Values, pairs [][]byte) (errText string) {
 		seen[name] = true
 	}
 	return ""
-}
-
-// applyTimeout applies a changed idle timeout to waiting connections.
-func (s *Server) applyTimeout() {
-	var deadline time.Time
-	if t := s.settings.load().TimeoutSeconds; t > 0 {
-		deadline = time.Now().Add(time.Duration(t) * time.Second)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.isClosing() {
-		return
-	}
-	for _, c := range s.conns {
-		c.setIdleDeadline(deadline)
-	}
-}
-
-// setIdleDeadline does not change connections with a shorter deadline: those before AUTH, and those
-// that are being closed or woken. A command that waits has its own deadline.
-func (c *conn) setIdleDeadline(t time.Time) {
-	if f := c.view().outbox.figures(); f.subscriptions != (pubsub.Counts{}) {
-		return // as in socket.Read
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.seen.authenticated && !c.ending && !c.parked && !c.wanted.Load() && !c.expelled.Load() {
-		_ = c.nc.SetReadDeadline(t)
-	}
 }
 
 func configResetStat(c *conn, _ [][]byte, dst []byte) []byte {

@@ -84,7 +84,7 @@ func (c *conn) noteLogin(confirmed bool, holds func(*acl.Users) bool) {
 	var p *provisionalLogin
 	if !confirmed {
 		p = &provisionalLogin{holds: holds}
-		p.listens.Store(c.outbox != nil)
+		p.listens.Store(c.getsMessages())
 	}
 	c.confirmation.provisional.Store(p)
 }
@@ -149,7 +149,7 @@ func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
 	}
 	if p != nil && (!p.holds(c.server.users.Load()) || waits && c.server.MayUse(c.user.Load(), c.db) != nil) {
 		c.reject(cmd, resp.ErrNoAuth)
-		c.closing = true
+		c.enter(closing)
 		return false
 	}
 	if waits && reads == replica.ReadsLinearizable {

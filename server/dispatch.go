@@ -80,15 +80,15 @@ func (c *conn) dispatch(args [][]byte) {
 	if c.caching {
 		c.endCaching()
 	}
-	if !c.skipNext {
+	if c.replies != skipsNext {
 		c.run(args)
 		return
 	}
 	c.flush()
-	c.skipNext, c.muted = false, true
+	c.replies.beginCommand()
 	c.run(args)
 	c.flush()
-	c.muted = c.replyOff
+	c.replies.endCommand()
 }
 
 func (c *conn) run(args [][]byte) {
@@ -99,7 +99,7 @@ func (c *conn) run(args [][]byte) {
 	}
 	cmd := c.server.commands[spec]
 	c.lastCommand = spec
-	if !c.authenticated {
+	if !c.isLoggedIn() {
 		if !c.server.NeedsPassword() {
 			c.noteOpenLogin()
 			c.authenticate()
@@ -108,7 +108,7 @@ func (c *conn) run(args [][]byte) {
 			return
 		}
 	}
-	if c.authenticated && !c.isClient && !c.findPlace(spec, args) {
+	if c.access == loggedIn && !c.findPlace(spec, args) {
 		return
 	}
 	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
@@ -135,7 +135,7 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.ErrLevel)
 		return
 	}
-	if c.waitWhilePaused(cmd, args); c.closing || !c.isConfirmed(cmd, args) {
+	if c.waitWhilePaused(cmd, args); c.isClosing() || !c.isConfirmed(cmd, args) {
 		return
 	}
 	switch {
@@ -213,7 +213,7 @@ func (c *conn) noteScripts() {
 func (c *conn) answer(cmd *command, args [][]byte) {
 	monitored := c.server.isMonitored()
 	if cmd.barrier || monitored || strings.HasSuffix(cmd.name, "watch") && c.watch.pending {
-		if c.flush(); c.closing || !c.mayRun(cmd, args) { // the batch may take long, or change the user
+		if c.flush(); c.isClosing() || !c.mayRun(cmd, args) { // the batch may take long, or change the user
 			return
 		}
 		c.readClock()
@@ -291,12 +291,16 @@ func ping(c *conn, args [][]byte, dst []byte) []byte {
 }
 
 func quit(c *conn, _ [][]byte, dst []byte) []byte {
-	c.closing = true
+	c.enter(closing)
 	return resp.AppendOK(dst)
 }
 
+// reset is RESET. The session is then that of a new connection.
 func reset(c *conn, _ [][]byte, dst []byte) []byte {
+	c.unsubscribeAll()
+	c.endTracking()
 	c.reset()
+	c.logOut()
 	return resp.AppendSimple(dst, "RESET")
 }
 

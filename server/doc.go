@@ -22,17 +22,20 @@
 //  4. The commands of a MULTI form one Exec with the watched versions. They are checked and executed
 //     in one log entry. Session commands in a transaction run after the Exec has succeeded, and their
 //     replies are inserted at their places. A failed transaction changes nothing.
-//  5. A connection that subscribes to something gets an outbox, which combines messages and replies.
-//     Before that it writes its replies itself, without a lock. A message never comes in the middle of
+//  5. The outbox of a connection combines messages and replies. A message never comes in the middle of
 //     a reply or of the replies of an EXEC.
 //  6. If a WATCH got no answer because there was no leader, the next EXEC fails as if a key had changed.
 //
 // # State
 //
-// The session (database, protocol, name, MULTI, watches, reply mode) belongs to the connection's
-// goroutine. Other goroutines see a copy for CLIENT LIST, which is updated once per pipeline. To end a
-// connection, other goroutines close its socket. When the server shuts down, they set a read deadline in
-// the past, so that the connection first answers what it has read.
+// The session (session.go) is what a connection is: database, protocol, MULTI, watches, subscriptions,
+// reply mode, and whether it runs, waits or closes. That file has the drawings of its states. The
+// session belongs to the connection's goroutine. Other goroutines see a copy for CLIENT LIST, which is
+// updated once per pipeline.
+//
+// A [carrier.Carrier] reads, writes and waits. To end a connection, other goroutines close its carrier.
+// For anything else they leave a signal and wake the carrier (park.go). So when the server shuts
+// down, a connection first answers what it has read.
 //
 // # Limits
 //

@@ -5,49 +5,46 @@ import (
 	"io"
 	"net"
 	"os"
-	"time"
 
 	"redoubt/acl"
+	"redoubt/carrier"
 	"redoubt/config"
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/resp"
-	"redoubt/secure"
 )
 
 // Until its handshake has ended, a TLS connection has the limits of a connection that has not
 // authenticated. The client's certificate can name its user.
 
-func speaksTLS(nc net.Conn) bool {
-	_, ok := nc.(*secure.Conn)
-	return ok
+// secured returns the carrier of a connection that needs a handshake, or nil.
+func (c *conn) secured() *carrier.Socket {
+	if socket, ok := c.carrier.(*carrier.Socket); ok && socket.NeedsHandshake() {
+		return socket
+	}
+	return nil
 }
 
 // handshake does the TLS handshake, if necessary. It returns false if the connection must end.
 func (c *conn) handshake() bool {
-	nc, ok := c.nc.(*secure.Conn)
-	if !ok {
+	socket := c.secured()
+	if socket == nil {
 		return true
 	}
-	_ = nc.SetDeadline(c.waitsSince.Add(c.server.settings.load().AuthTimeout))
-	if c.server.isClosing() { // Shutdown may have set its deadline before this one
-		return false
-	}
-	nc.Progress = func(bytes int) {
+	name, err := socket.Handshake(c.waitsSince.Add(c.server.settings.load().AuthTimeout), func(bytes int) {
 		if bytes > smallHandshakeBytes {
 			c.noteLargeLogin()
 		}
-	}
-	if err := nc.Handshake(); err != nil {
+	})
+	if err != nil {
 		c.handshakeFailed(err)
 		return false
 	}
-	_ = nc.SetDeadline(time.Time{})
 	if c.server.settings.load().TLSClientUser == config.UsersByName {
-		c.certified = nc.CommonName()
+		c.certified = name
 	}
 	c.useCertificate()
-	if !c.authenticated && !c.server.NeedsPassword() {
+	if !c.isLoggedIn() && !c.server.NeedsPassword() {
 		c.noteOpenLogin()
 		c.authenticate()
 	}
@@ -61,7 +58,7 @@ func (c *conn) handshakeFailed(err error) {
 	}
 	c.server.stats.rejected.Add(1)
 	c.server.metrics.RejectedConnections(metrics.RejectedTLS).Inc()
-	c.server.warnRarely("TLS handshake failed", "event", "tls", "client", c.nc.RemoteAddr().String(), "err", err)
+	c.server.warnRarely("TLS handshake failed", "event", "tls", "client", c.addr(), "err", err)
 }
 
 // useCertificate gives the connection the user that its certificate names, as soon as this node knows

@@ -50,12 +50,12 @@ func parseHello(args [][]byte, proto int) (h greeting, errText string) {
 func hello(c *conn, args [][]byte, dst []byte) []byte {
 	h, errText := parseHello(args, c.proto)
 	if errText == "" && h.user != nil {
-		errText = c.login(args[0], h.user, h.pass)
+		errText = c.logIn(args[0], h.user, h.pass)
 	}
 	switch {
 	case errText != "":
 		return resp.AppendError(dst, errText)
-	case !c.authenticated:
+	case !c.isLoggedIn():
 		return resp.AppendError(dst, resp.ErrHelloNoAuth)
 	}
 	if h.name != nil {

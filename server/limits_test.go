@@ -445,9 +445,7 @@ func TestNewIdleTimeoutSparesBlockedClients(t *testing.T) {
 	blocked.send(t, "BLPOP k 0\r\n")
 	await.Until(t, "the client waits", func() bool {
 		return slices.ContainsFunc(in.connections(), func(c *conn) bool {
-			c.mu.Lock()
-			defer c.mu.Unlock()
-			return c.parked
+			return c.view().phase.waits()
 		})
 	})
 	operator.want(t, "CONFIG SET timeout 1", "+OK\r\n")

@@ -49,7 +49,7 @@ func redoubtMember(c *conn, args [][]byte, dst []byte) []byte {
 		if problem != "" {
 			return resp.AppendError(dst, problem)
 		}
-		c.server.log.Info("a change of the members is asked for", "event", "members", "client", c.nc.RemoteAddr().String(),
+		c.server.log.Info("a change of the members is asked for", "event", "members", "client", c.addr(),
 			"change", string(bytes.Join(args[2:], []byte(" "))))
 		return appendOutcome(dst, c.server.node.ChangeMembers(context.Background(), change))
 	}

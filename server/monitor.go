@@ -11,11 +11,10 @@ import (
 
 // monitor is MONITOR. The client gets a line for every command that clients send to this node.
 func monitor(c *conn, _ [][]byte, dst []byte) []byte {
-	o := c.openOutbox()
-	if o.subs.Counts()[pubsub.Monitor] > 0 {
+	if c.subs.Counts()[pubsub.Monitor] > 0 {
 		return dst // like Redis, without a reply
 	}
-	o.subscribe(pubsub.Monitor, "")
+	c.subscribe(pubsub.Monitor, "")
 	return resp.AppendOK(dst)
 }
 
@@ -62,7 +61,7 @@ func (c *conn) showScript(db int, args [][]byte, number int) {
 }
 
 // show sends an executed command to the clients that use MONITOR.
-func (c *conn) show(db int, args [][]byte) { c.showFrom(c.nc.RemoteAddr().String(), db, args) }
+func (c *conn) show(db int, args [][]byte) { c.showFrom(c.addr(), db, args) }
 
 // showFrom leaves out commands for administrators, and passwords, as Redis does.
 func (c *conn) showFrom(origin string, db int, args [][]byte) {

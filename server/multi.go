@@ -127,7 +127,7 @@ const (
 // exec is EXEC.
 func (c *conn) exec(cmd *command) {
 	if c.watch.pending {
-		if c.flush(); c.closing {
+		if c.flush(); c.isClosing() {
 			return
 		}
 	}
@@ -151,7 +151,7 @@ func (c *conn) exec(cmd *command) {
 		c.place(cmd, start)
 		return
 	case t.bytes+w.bytes > maxBatchBytes, t.sessions:
-		if c.flush(); c.closing {
+		if c.flush(); c.isClosing() {
 			return
 		}
 	}
@@ -197,8 +197,8 @@ func (c *conn) runSessions(t *transaction, replies []byte) {
 		c.reply(replies)
 		return
 	}
-	c.inExec = true
-	defer func() { c.inExec = false }()
+	c.enter(inExec)
+	defer c.enter(running)
 	c.reply(head)
 	monitored := c.server.isMonitored()
 	for i, q := range t.queue {

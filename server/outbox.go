@@ -8,82 +8,34 @@ import (
 	"redoubt/pubsub"
 )
 
-// outbox has everything that waits to be written to a client, if other connections also send to this
-// client, for example messages. Its own replies then use the outbox too, so that there is one order.
-// Other connections have an outbox only while replies wait for the client.
+// outbox has everything that waits to be written to a client: its replies, and the messages of other
+// goroutines. So they have one order.
 //
 // Goroutines that add to an outbox never wait for the client. flush writes what the socket accepts
 // at once. If that is not everything, a goroutine writes the rest and ends.
 type outbox struct {
-	conn   *conn
-	socket taker // used by the goroutine that is writing
+	conn *conn
 
 	mu        sync.Mutex
-	proto     int           // RESP version of the client
-	pubsub    bool          // the output limits for subscribers apply
-	queue     [][]byte      // to be written in this order; other outboxes may share the bytes
-	ownsLast  bool          // the last element of queue has replies, and may grow
-	waiting   int64         // bytes that are not written yet
-	pinned    int           // written bytes that share their memory with the first waiting ones
-	added     int64         // all bytes ever added
-	writing   bool          // a goroutine is writing until the queue is empty
-	promised  bool          // no goroutine is writing, but one will call flush
-	held      bool          // nothing is written until other nodes know the subscriptions
-	ended     bool          // the connection has ended
-	progress  sync.Cond     // signals a smaller waiting, or the end of writing
-	softSince time.Time     // when waiting exceeded the soft limit
-	memory    *Buffers      // counts waiting
-	shown     pubsub.Counts // number of subscriptions, for other goroutines
-
-	// Used by the connection's goroutine only:
-	subs        pubsub.Subscriptions
-	onlyReplies bool // no other goroutine knows this outbox
+	proto     int       // RESP version of the client
+	pubsub    bool      // the output limits for subscribers apply
+	queue     [][]byte  // to be written in this order; other outboxes may share the bytes
+	ownsLast  bool      // the last element of queue has replies, and may grow
+	waiting   int64     // bytes that are not written yet
+	added     int64     // all bytes ever added
+	writing   bool      // a goroutine is writing until the queue is empty
+	promised  bool      // no goroutine is writing, but one will call flush
+	held      bool      // nothing is written until other nodes know the subscriptions
+	ended     bool      // the connection has ended
+	progress  sync.Cond // signals a smaller waiting, or the end of writing
+	softSince time.Time // when waiting exceeded the soft limit
+	memory    *Buffers  // counts waiting
 }
 
-// openOutbox returns the connection's outbox. It creates one if necessary.
-func (c *conn) openOutbox() *outbox {
-	if c.outbox == nil {
-		o := &outbox{conn: c, socket: newTaker(c.nc), proto: c.proto, memory: c.server.Buffers(c.nc.RemoteAddr().String(), c.kill)}
-		o.memory.spared = c.buffers.spared
-		o.progress.L = &o.mu
-		c.outbox = o
-		c.mu.Lock()
-		c.seen.output = o
-		c.mu.Unlock()
-	}
-	c.outbox.onlyReplies = false
-	return c.outbox
-}
-
-// wantOutbox asks a connection to open its outbox soon, so that others can send to its client. Any
-// goroutine may call it.
-func (c *conn) wantOutbox() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.seen.outbox != nil || c.ending {
-		return
-	}
-	c.wanted.Store(true)
-	if !c.parked {
-		c.wake()
-	}
-}
-
-// openWanted opens an outbox that another connection asked for. No reply is being written.
-func (c *conn) openWanted() {
-	o := c.openOutbox()
-	c.mu.Lock()
-	c.wanted.Store(false)
-	c.seen.outbox = o
-	c.mu.Unlock()
-	c.server.tracking.CatchUp()
-}
-
-// isLeaving reports whether nothing can be sent to the client any more.
-func (c *conn) isLeaving() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.ending || c.isDead()
+func newOutbox(c *conn) *outbox {
+	o := &outbox{conn: c, proto: c.proto, memory: c.newBuffers()}
+	o.progress.L = &o.mu
+	return o
 }
 
 // Add implements pubsub.Receiver.
@@ -104,7 +56,7 @@ func (o *outbox) Add(m *pubsub.Message) (unflushed bool) {
 	first, second := m.Text(o.proto)
 	o.push(first)
 	o.push(second)
-	bytes, tooMuch, more := o.waiting, limit.Exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting)+o.pinned)
+	bytes, tooMuch, more := o.waiting, limit.Exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting))
 	unflushed = !o.writing && !o.promised
 	o.promised = o.promised || unflushed
 	o.mu.Unlock()
@@ -146,41 +98,67 @@ func (o *outbox) pushReplies(replies []byte) {
 	}
 }
 
-// writeReplies queues the connection's own replies. It returns when at most mayWait bytes up to
-// their end are not written, or when they cannot be written. If it returns true, it keeps replies.
+// writeReplies queues the connection's own replies, and writes what the carrier accepts at once.
+// end is the position of their end, for await. If waits is true, the outbox keeps replies.
+//
 // Subscriptions that they confirm become active here. So the first message comes after the
 // confirmation. Other nodes count them before the client gets it.
-func (o *outbox) writeReplies(replies []byte, mayWait int) (kept bool) {
+func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
+	c := o.conn
 	if o.pubsub { // it was subscribed before these replies
-		o.conn.server.subscribers.Deliver() // PUBLISH may have confirmed messages that are still queued
+		c.server.subscribers.Deliver() // PUBLISH may have confirmed messages that are still queued
 	}
 	o.mu.Lock()
 	if o.ended {
 		o.mu.Unlock()
-		return false
+		return 0, false
 	}
-	o.proto, o.pubsub = o.conn.proto, o.subs.Counts().IsSubscribed()
+	o.proto, o.pubsub = c.proto, c.isSubscribed()
 	o.pushReplies(replies)
-	end := o.added
-	o.conn.server.subscribers.Join(o.subs.New)
-	o.recheckSubscriptions(o.subs.New) // before Add can queue a message
-	o.subs.New, o.held = nil, o.subs.IsChanged
-	o.mu.Unlock()
-	if o.subs.IsChanged {
-		o.conn.server.subscribers.AwaitReports()
-		o.mu.Lock()
-		o.held, o.subs.IsChanged = false, false
+	end = o.added
+	c.server.subscribers.Join(c.subs.New)
+	c.recheckSubscriptions(c.subs.New) // before Add can queue a message
+	if c.subs.New = nil; c.subs.IsChanged {
+		o.held = true
 		o.mu.Unlock()
+		c.server.subscribers.AwaitReports()
+		o.mu.Lock()
+		o.held, c.subs.IsChanged = false, false
 	}
-	if o.Flush(); mayWait > 0 {
-		o.limitReplies(int64(mayWait))
-	}
+	o.flushLocked(true)
+	waits = o.writing && o.written() < end
+	o.mu.Unlock()
+	return end, waits
+}
+
+// written returns how many bytes were ever written. The caller holds o.mu.
+func (o *outbox) written() int64 { return o.added - o.waiting }
+
+// await returns when at most mayWait bytes up to end are not written, or when they cannot be written.
+// It reports whether some of them still wait.
+func (o *outbox) await(end int64, mayWait int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.writing && end-(o.added-o.waiting) > int64(mayWait) {
+	for o.writing && end-o.written() > int64(mayWait) {
 		o.progress.Wait()
 	}
-	return o.writing && o.added-o.waiting < end
+	return o.writing && o.written() < end
+}
+
+// reserve waits until nobody writes, and lets the caller use conn.send. Messages wait until release.
+func (o *outbox) reserve() (release func()) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for o.writing {
+		o.progress.Wait()
+	}
+	o.writing = true
+	return func() {
+		o.mu.Lock()
+		defer o.mu.Unlock()
+		o.writing = false
+		o.flushLocked(false)
+	}
 }
 
 // limitReplies applies the limits of memory and time to the replies that wait. A client that still
@@ -196,10 +174,10 @@ func (o *outbox) limitReplies(limitBytes int64) {
 	if o.waiting > limitBytes {
 		timeout = min(timeout, fullTimeout)
 	}
-	_ = o.conn.nc.SetWriteDeadline(time.Now().Add(timeout))
+	_ = o.conn.carrier.SetWriteDeadline(time.Now().Add(timeout))
 	soft.HardBytes = 0 // at the hard limit the connection waits
 	bytes, tooMuch := o.waiting, !o.pubsub && soft.Exceeds(o.waiting, &o.softSince)
-	o.memory.note(int(o.waiting) + o.pinned)
+	o.memory.note(int(o.waiting))
 	o.mu.Unlock()
 	if tooMuch {
 		o.conn.tooMuchOutput(int(bytes))
@@ -217,39 +195,47 @@ func (o *outbox) isWriting() bool {
 // add messages as fast as flush writes.
 const maxFlushes = 16
 
-// Flush writes what the socket accepts at once.
+// Flush writes what the carrier accepts at once.
 func (o *outbox) Flush() {
 	o.mu.Lock()
-	busy := o.writing
-	o.writing, o.promised = true, false
-	o.mu.Unlock()
-	if busy {
+	defer o.mu.Unlock()
+	o.flushLocked(false)
+}
+
+// flushLocked is Flush for the holder of o.mu. It releases the lock while it writes.
+func (o *outbox) flushLocked(byOwner bool) {
+	if o.promised = false; o.writing {
 		return
 	}
-	part := o.next(0)
-	for i := 0; part != nil; i++ {
+	o.writing = true
+	for i, chunk := 0, o.next(); chunk != nil; i, chunk = i+1, o.next() {
 		n := 0
 		if i < maxFlushes {
-			n = o.socket.Take(part)
+			o.mu.Unlock()
+			n = o.conn.carrier.TryWrite(chunk, byOwner)
 			o.conn.server.stats.wrote(n)
+			o.mu.Lock()
 		}
-		if n < len(part) {
-			go o.finish(part, n)
+		if n < len(chunk) {
+			go o.finish(chunk, n)
 			return
 		}
-		part = o.next(n)
+		o.wrote(n)
 	}
 }
 
-// finish writes the rest of part, of which the socket has accepted some bytes, and then the rest of
+// finish writes the rest of chunk, of which the carrier has accepted some bytes, and then the rest of
 // the queue. It waits for the client.
-func (o *outbox) finish(part []byte, taken int) {
-	for part != nil {
-		if !o.conn.send(part[taken:]) {
+func (o *outbox) finish(chunk []byte, taken int) {
+	for ; chunk != nil; taken = 0 {
+		if !o.conn.send(chunk[taken:]) {
 			o.close()
 			return
 		}
-		part, taken = o.next(len(part)), 0
+		o.mu.Lock()
+		o.wrote(len(chunk))
+		chunk = o.next()
+		o.mu.Unlock()
 	}
 }
 
@@ -260,37 +246,36 @@ const (
 	maxIdleMessages = 64
 )
 
-// next records how many bytes were written, and returns the next ones. If there are none, it
-// returns nil, and the caller stops writing.
-func (o *outbox) next(written int) []byte {
-	o.mu.Lock()
-	defer o.mu.Unlock()
+// wrote records that a chunk is written. The caller holds o.mu.
+func (o *outbox) wrote(bytes int) {
 	if o.ended {
-		o.writing = false
-		return nil
+		return
 	}
-	if written > 0 {
-		o.pinned = 0
-	}
-	if o.waiting -= int64(written); o.waiting == 0 {
+	if o.waiting -= int64(bytes); o.waiting == 0 {
 		o.softSince = time.Time{}
 	}
-	o.memory.note(int(o.waiting) + o.pinned)
+	o.memory.note(int(o.waiting))
 	o.progress.Broadcast()
+}
+
+// next returns the next bytes to write. If there are none, it returns nil, and the caller stops
+// writing. The caller holds o.mu.
+func (o *outbox) next() []byte {
 	n, size := 0, 0
 	for !o.held && n < len(o.queue) && (n == 0 || size+len(o.queue[n]) <= maxJoinedBytes) {
 		size += len(o.queue[n])
 		n++
 	}
-	var part []byte
+	var chunk []byte
 	switch n {
 	case 0:
 		o.writing = false
+		o.progress.Broadcast()
 		return nil
 	case 1:
-		part = o.queue[0]
+		chunk = o.queue[0]
 	default:
-		part = slices.Concat(o.queue[:n]...)
+		chunk = slices.Concat(o.queue[:n]...)
 	}
 	clear(o.queue[:n])
 	switch rest := o.queue[n:]; {
@@ -301,7 +286,7 @@ func (o *outbox) next(written int) []byte {
 	default:
 		o.queue = o.queue[:0]
 	}
-	return part
+	return chunk
 }
 
 // close releases everything, because the client has disconnected. Nothing can be added any more.
@@ -314,26 +299,9 @@ func (o *outbox) close() {
 	o.progress.Broadcast()
 }
 
-// publish updates the number of subscriptions for other goroutines.
-func (o *outbox) publish() {
+// figures returns what waits, for CLIENT LIST.
+func (o *outbox) figures() (messages int, bytes int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.shown = o.subs.Counts()
-}
-
-// outboxFigures are the values for CLIENT LIST.
-type outboxFigures struct {
-	subscriptions pubsub.Counts
-	messages      int // waiting messages
-	bytes         int64
-}
-
-// figures may be called for a nil outbox.
-func (o *outbox) figures() (f outboxFigures) {
-	if o != nil {
-		o.mu.Lock()
-		defer o.mu.Unlock()
-		f = outboxFigures{o.shown, len(o.queue), o.waiting}
-	}
-	return f
+	return len(o.queue), o.waiting
 }

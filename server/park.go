@@ -6,6 +6,7 @@ import (
 	"os"
 	"time"
 
+	"redoubt/carrier"
 	"redoubt/resp"
 )
 
@@ -27,29 +28,20 @@ const (
 	bufferFull // a client without a login has sent more than the connection reads ahead
 )
 
-// blocking is the reason why a connection waits.
-type blocking uint8
-
-const (
-	notBlocked blocking = iota
-	byCommand           // CLIENT UNBLOCK ends it
-	byPause             // CLIENT PAUSE
-)
-
-// block marks the connection as blocked, and clears earlier signals.
-func (c *conn) block(by blocking) {
+// beginWait enters the phase blocked or paused.
+func (c *conn) beginWait(p phase) {
+	c.enter(p)
 	c.publish(nil)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.blocked = by
 	c.server.stats.blocked.Add(1)
 }
 
-func (c *conn) unblocked() {
+// endWait ends this phase, and clears its signals.
+func (c *conn) endWait() {
 	c.readClock() // the command's time does not include the wait
+	c.enter(running)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.blocked, c.signal = notBlocked, noSignal
+	c.seen.phase, c.signal = c.phase, noSignal
 	c.server.stats.blocked.Add(-1)
 }
 
@@ -57,16 +49,15 @@ func (c *conn) unblocked() {
 func (c *conn) notify(s signal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.signal = max(c.signal, s)
-	if c.parked {
-		c.wake()
+	if c.signal = max(c.signal, s); c.seen.phase.waits() {
+		c.carrier.Wake()
 	}
 }
 
 // wakeBlocked ends the wait for CLIENT UNBLOCK. It returns false if the connection is not blocked.
 func (c *conn) wakeBlocked(s signal) bool {
 	c.mu.Lock()
-	isBlocked := c.blocked == byCommand && c.signal < unblocked
+	isBlocked := c.seen.phase == blocked && c.signal < unblocked
 	c.mu.Unlock()
 	if isBlocked {
 		c.notify(s)
@@ -76,21 +67,19 @@ func (c *conn) wakeBlocked(s signal) bool {
 
 // park waits for a signal or a time. The zero time means without end.
 func (c *conn) park(until time.Time) signal {
-	c.readUntil(until)
-	defer c.unpark()
-	for {
+	for c.until = until; c.phase.waits(); {
 		if s := c.takeSignal(); s != noSignal {
 			return s
 		}
-		if !c.authenticated && c.guard.Buffered() >= smallLoginBytes/2 {
+		if !c.isLoggedIn() && c.guard.Buffered() >= smallLoginBytes/2 {
 			return bufferFull
 		}
 		err := c.guard.ReadAhead()
 		switch {
-		case err == nil:
+		case err == nil, err == carrier.ErrWoken:
 		case errors.Is(err, resp.ErrQueryTooLong):
 			c.server.warnRarely("a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
-				"event", "too_long", "client", c.nc.RemoteAddr().String())
+				"event", "too_long", "client", c.addr())
 			return clientGone
 		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return clientGone
@@ -98,18 +87,11 @@ func (c *conn) park(until time.Time) signal {
 			return cmp.Or(c.takeSignal(), timeIsUp)
 		}
 	}
-}
-
-// readUntil sets the read deadline. A signal ends the read earlier.
-func (c *conn) readUntil(moment time.Time) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.parked = true
-	_ = c.nc.SetReadDeadline(moment)
+	return clientGone
 }
 
 func (c *conn) takeSignal() signal {
-	if c.server.isClosing() { // only after the deadline is set, as in socket.Read
+	if c.server.isClosing() {
 		return shuttingDown
 	}
 	c.mu.Lock()
@@ -117,11 +99,4 @@ func (c *conn) takeSignal() signal {
 	s := c.signal
 	c.signal = noSignal
 	return s
-}
-
-func (c *conn) unpark() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.parked = false
-	_ = c.nc.SetReadDeadline(time.Time{})
 }

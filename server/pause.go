@@ -68,10 +68,7 @@ func (s *Server) pauseUntil(t time.Time, all bool) {
 func (s *Server) pauseChanged(old *pause) {
 	close(old.over)
 	for _, c := range s.conns {
-		c.mu.Lock()
-		isPaused := c.blocked == byPause
-		c.mu.Unlock()
-		if isPaused {
+		if c.view().phase == paused {
 			c.notify(ready)
 		}
 	}
@@ -85,14 +82,14 @@ func (c *conn) waitWhilePaused(cmd *command, args [][]byte) {
 		return
 	}
 	c.flush()
-	if c.write(); c.closing {
+	if c.write(); c.isClosing() {
 		return
 	}
-	c.block(byPause)
-	defer c.unblocked()
+	c.beginWait(paused)
+	defer c.endWait()
 	for p := c.pauseOf(cmd, args); p != nil; p = c.pauseOf(cmd, args) {
 		if c.park(p.until) >= shuttingDown {
-			c.closing = true
+			c.enter(closing)
 			break
 		}
 	}

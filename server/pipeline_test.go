@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/carrier"
 	"redoubt/secure"
 )
 
@@ -132,7 +133,7 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 func smallBuffers(t *testing.T, in *instance, w *wire) {
 	w.want(t, "PING", "+PONG\r\n")
 	err := errors.Join(secure.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
-		secure.Socket(in.connections()[0].nc).(*net.TCPConn).SetWriteBuffer(1<<20))
+		secure.Socket(in.connections()[0].carrier.(*carrier.Socket).Conn).(*net.TCPConn).SetWriteBuffer(1<<20))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,26 +27,8 @@ func pubsubHandlers() []row {
 
 const errSubscriptionsTooLong = "ERR subscriptions are longer than client-query-buffer-limit"
 
-// subscriptions returns the number of the client's subscriptions.
-func (c *conn) subscriptions() (n pubsub.Counts) {
-	if c.outbox != nil {
-		n = c.outbox.subs.Counts()
-	}
-	return n
-}
-
-// isSubscribed reports whether the client receives messages.
-func (c *conn) isSubscribed() bool { return c.outbox != nil && c.subscriptions().IsSubscribed() }
-
-// isListening reports whether the client receives messages or uses MONITOR.
-func (c *conn) isListening() bool { return c.subscriptions() != pubsub.Counts{} }
-
-// getsOnlyMessages reports whether most commands are forbidden. In RESP2, clients with
-// subscriptions cannot tell messages from replies.
-func (c *conn) getsOnlyMessages() bool { return c.proto == 2 && c.isSubscribed() }
-
-func (o *outbox) subscribe(k pubsub.Kind, name string) {
-	o.subs.Add(&pubsub.Subscription{Receiver: o, Kind: k, Name: name, Provisional: o.conn.confirmation.provisional.Load() != nil})
+func (c *conn) subscribe(k pubsub.Kind, name string) {
+	c.subs.Add(&pubsub.Subscription{Receiver: c.outbox, Kind: k, Name: name, Provisional: c.confirmation.provisional.Load() != nil})
 }
 
 // Disconnect implements pubsub.Receiver.
@@ -56,24 +38,20 @@ func (o *outbox) Disconnect() { o.conn.kill() }
 func (o *outbox) IsExpelled() bool { return o.conn.expelled.Load() }
 
 // unsubscribeAll ends all subscriptions without a reply.
-func (c *conn) unsubscribeAll() {
-	if c.outbox != nil {
-		c.server.subscribers.Leave(c.outbox.subs.RemoveAll())
-	}
-}
+func (c *conn) unsubscribeAll() { c.server.subscribers.Leave(c.subs.RemoveAll()) }
 
 // subscribe is SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. The client gets one confirmation per name.
 func subscribe(k pubsub.Kind) handler {
 	return func(c *conn, args [][]byte, dst []byte) []byte {
-		o, bytes := c.openOutbox(), 0
+		bytes := 0
 		for _, name := range args[1:] {
 			bytes += len(name) + pubsub.SubscriptionBytes
 		}
-		if o.subs.Bytes+bytes > c.server.settings.load().MaxQueryBytes {
+		if c.subs.Bytes+bytes > c.server.settings.load().MaxQueryBytes {
 			return resp.AppendError(dst, errSubscriptionsTooLong)
 		}
 		for _, name := range args[1:] {
-			o.subscribe(k, string(name))
+			c.subscribe(k, string(name))
 			c.confirm(args[0], k, name)
 		}
 		return dst
@@ -84,10 +62,7 @@ func subscribe(k pubsub.Kind) handler {
 // confirmations.
 func unsubscribe(k pubsub.Kind) handler {
 	return func(c *conn, args [][]byte, dst []byte) []byte {
-		own, names := &pubsub.Subscriptions{}, args[1:]
-		if c.outbox != nil {
-			own = &c.outbox.subs
-		}
+		own, names := &c.subs, args[1:]
 		if len(names) == 0 {
 			for _, name := range own.Names(k) {
 				names = append(names, []byte(name))
@@ -111,7 +86,7 @@ func unsubscribe(k pubsub.Kind) handler {
 // confirm sends the confirmation of a subscription. name is nil if there was none. CLIENT REPLY
 // does not suppress confirmations.
 func (c *conn) confirm(command []byte, k pubsub.Kind, name []byte) {
-	n := c.subscriptions()
+	n := c.subs.Counts()
 	count := n[pubsub.Channel] + n[pubsub.Pattern]
 	if k == pubsub.ShardChannel {
 		count = n[k]

@@ -13,6 +13,7 @@ import (
 
 	"redoubt/acl"
 	"redoubt/admit"
+	"redoubt/carrier"
 	"redoubt/changes"
 	"redoubt/fsm"
 	"redoubt/metrics"
@@ -227,15 +228,15 @@ func (s *Server) accept(nc net.Conn, forCluster bool) {
 	if tcp, ok := secure.Socket(nc).(*net.TCPConn); ok {
 		s.keepAlive(tcp)
 	}
-	if c := s.admit(nc); c != nil {
+	if c := s.admit(carrier.NewSocket(nc)); c != nil {
 		c.forCluster = forCluster
 		go s.serve(c)
 	}
 }
 
 // ServeConn serves one connection in the goroutine of the caller.
-func (s *Server) ServeConn(nc net.Conn) {
-	if c := s.admit(nc); c != nil {
+func (s *Server) ServeConn(carries carrier.Carrier) {
+	if c := s.admit(carries); c != nil {
 		s.serve(c)
 	}
 }
@@ -274,9 +275,7 @@ func (s *Server) register(c *conn) bool {
 func (s *Server) unregister(c *conn) {
 	c.leavePlaces()
 	c.buffers.Hold(0)
-	if c.outbox != nil {
-		c.outbox.close()
-	}
+	c.outbox.close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c.id)
@@ -294,7 +293,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		_ = l.Close()
 	}
 	for _, c := range s.conns {
-		c.wake()
+		c.carrier.Wake()
 	}
 	s.mu.Unlock()
 

@@ -1,124 +1,153 @@
 package server
 
 import (
+	"fmt"
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/pubsub"
 	"redoubt/replica"
 )
 
-// session is the state of a connection that the client has set.
+// session is what a connection is: what its client has set, and what it waits for. It has no socket,
+// buffer or lock. Only the goroutine of the connection uses it.
 type session struct {
-	proto         int // RESP version
-	db            int
-	authenticated bool
-	name          []byte
-	libName       []byte
-	libVersion    []byte
-	noEvict       bool
-	noTouch       bool
-	reads         replica.Consistency // as READONLY or READWRITE has set it
+	phase  phase
+	until  time.Time // when a waiting phase ends; zero = never
+	access access
+	options
+	subs pubsub.Subscriptions // channels, patterns and MONITOR
 
-	replica replicaOptions
+	lastCommand *fsm.Spec
+	lastWrite   uint64 // log index of the newest write, for WAIT
+}
+
+// options are what the client has set. RESET gives them their defaults.
+type options struct {
+	proto   int // RESP version
+	db      int
+	reads   replica.Consistency // as READONLY or READWRITE has set it
+	replies replyMode
 
 	multi *transaction // nil outside MULTI
 	watch *watches
 
-	// CLIENT REPLY: muted suppresses replies, replyOff keeps muted set, and skipNext mutes the next
-	// command.
-	muted, replyOff, skipNext bool
+	tracker *pubsub.Tracker // nil without CLIENT TRACKING
+	caching bool            // CLIENT CACHING YES or NO applies to the next command
 
-	// scriptsAreShort: the scripts of the newest batch with scripts were short, so many may share a
-	// batch.
-	scriptsAreShort bool
-
-	caching bool // CLIENT CACHING YES or NO applies to the next command
-}
-
-func newSession(authenticated bool) session {
-	return session{proto: 2, authenticated: authenticated, watch: &watches{}}
-}
-
-// reset is RESET. The session is then that of a new connection. An earlier CLIENT REPLY SKIP still
-// suppresses the reply to RESET. CLIENT REPLY OFF does not.
-func (c *conn) reset() {
-	c.unsubscribeAll()
-	c.endTracking()
-	authenticated, skipped := c.authenticated, c.muted && !c.replyOff
-	c.session = newSession(authenticated)
-	c.user.Store(0)
-	c.muted = skipped
-	if authenticated && c.server.NeedsPassword() {
-		c.noteLogin(true, nil) // nothing to confirm
-		c.deauthenticate()
-	} else if authenticated {
-		c.noteOpenLogin()
-	}
-}
-
-// view is a copy of the connection's state for other goroutines.
-type view struct {
-	name, libName, libVersion string
-	authenticated             bool
+	name, libName, libVersion []byte
 	noEvict, noTouch          bool
-	proto, db                 int
-	multi, watch              int // number of queued commands (-1 outside MULTI) and of watched keys
-	multiBytes                int
-	answeredBytes             int64 // bytes of all answered commands
-	queryCap                  int   // size of the buffer for requests
-	argBytes                  int   // size of the last command's arguments
-	outputCap                 int
-	last                      time.Time
-	command                   *fsm.Spec
-	outbox                    *outbox // others may add to it
-	output                    *outbox // the newest one, also if it has only replies
+	replica                   replicaOptions
 }
 
-// publish updates the view, after a pipeline and before the connection itself reads the list of
-// clients.
-func (c *conn) publish(last [][]byte) {
-	if c.outbox != nil {
-		c.outbox.publish()
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	v := &c.seen
-	v.authenticated, v.noEvict, v.noTouch = c.authenticated, c.noEvict, c.noTouch
-	v.proto, v.db = c.proto, c.db
-	v.multi, v.multiBytes = -1, 0
-	if c.multi != nil {
-		v.multi, v.multiBytes = len(c.multi.queue), c.multi.bytes
-	}
-	v.watch = len(c.watch.keys)
-	v.answeredBytes, v.queryCap, v.outputCap = c.answeredBytes, c.guard.BufferBytes(), cap(c.out)
-	v.last, v.command = c.since, c.lastCommand
-	if c.outbox != nil && !c.outbox.onlyReplies {
-		v.outbox = c.outbox
-	}
-	v.argBytes = 0
-	for _, arg := range last {
-		v.argBytes += len(arg)
-	}
-	renew(&v.name, c.name)
-	renew(&v.libName, c.libName)
-	renew(&v.libVersion, c.libVersion)
-}
+func defaultOptions() options { return options{proto: 2, watch: &watches{}} }
 
-// publishAnswered is like publish, when all commands that were read have been answered.
-func (c *conn) publishAnswered(last [][]byte) {
-	c.answeredBytes = c.guard.BytesRead() - int64(c.guard.Buffered())
-	c.publish(last)
-}
+// isSubscribed reports whether the client receives published messages.
+func (s *session) isSubscribed() bool { return s.subs.Counts().IsSubscribed() }
 
-// renew sets s to b, and allocates only if they differ.
-func renew(s *string, b []byte) {
-	if *s != string(b) {
-		*s = string(b)
+// isListening reports whether the client is subscribed or uses MONITOR.
+func (s *session) isListening() bool { return s.subs.Counts() != pubsub.Counts{} }
+
+// getsMessages reports whether the client has asked for anything that is not a reply.
+func (s *session) getsMessages() bool { return s.isListening() || s.tracker != nil }
+
+// getsOnlyMessages reports whether most commands are forbidden. In RESP2, clients with
+// subscriptions cannot tell messages from replies.
+func (s *session) getsOnlyMessages() bool { return s.proto == 2 && s.isSubscribed() }
+
+// phase says what a connection does now.
+//
+//	           ┌─ EXEC with session commands ─► inExec ──┐
+//	running ◄──┼─ BLPOP, WAIT, a delayed AUTH ► blocked ─┼─► closing ─► ended
+//	   │       └─ CLIENT PAUSE ───────────────► paused ──┘      ▲
+//	   └─ QUIT, an error of the protocol, a limit ──────────────┘
+type phase uint8
+
+const (
+	running phase = iota // it reads or executes commands
+	inExec               // it runs the session commands of a transaction; these never wait
+	blocked              // a command waits; CLIENT UNBLOCK ends that
+	paused               // a command has not begun because of CLIENT PAUSE
+	closing              // it writes the current replies, and begins no other command
+	ended                // it waits for the client to disconnect, and takes no messages
+)
+
+func (p phase) waits() bool { return p == blocked || p == paused }
+
+// enter follows an arrow of the drawing. Nothing leads back from closing, so that a command which
+// ends its wait need not check whether the connection has failed meanwhile.
+func (s *session) enter(next phase) {
+	switch {
+	case s.phase >= closing || next >= closing:
+		s.phase = max(s.phase, next)
+	case (s.phase == running) == (next == running):
+		panic(fmt.Sprintf("server: phase %d cannot follow phase %d", next, s.phase))
+	default:
+		s.phase = next
 	}
 }
 
-func (c *conn) view() view {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.seen
+func (s *session) isClosing() bool { return s.phase >= closing }
+
+// access says which commands a connection may send. admission.go has the rules for places.
+//
+//	anonymous ─ a login ─► loggedIn ─ a free place ─► admitted
+//	    ▲                     │                          │
+//	    └────────── RESET, if a password is needed ──────┘
+type access uint8
+
+const (
+	anonymous access = iota // only AUTH, HELLO and the like, with small limits
+	loggedIn                // also greetings and the commands of operators
+	admitted                // all that its user may; it counts for maxclients
+)
+
+func (s *session) isLoggedIn() bool { return s.access != anonymous }
+
+// replyMode is the state of CLIENT REPLY.
+//
+//	repliesOff ◄─ OFF, ON ─► repliesOn ─ SKIP ─► skipsNext ─ a command begins ─► skipsThis
+//	                             ▲                   ▲                            │     │
+//	                             │                   └─ it ends ─ skipsBoth ◄─ SKIP     │
+//	                             └─────────────────────────────────────────── it ends ──┘
+type replyMode uint8
+
+const (
+	repliesOn replyMode = iota
+	skipsNext
+	skipsThis
+	skipsBoth
+	repliesOff
+)
+
+// mutes reports whether the current command gets no reply.
+func (m replyMode) mutes() bool { return m >= skipsThis }
+
+// skip is CLIENT REPLY SKIP.
+func (m *replyMode) skip() {
+	m.follow(repliesOn, skipsNext)
+	m.follow(skipsThis, skipsBoth)
+}
+
+func (m *replyMode) beginCommand() { m.follow(skipsNext, skipsThis) }
+
+func (m *replyMode) endCommand() {
+	m.follow(skipsThis, repliesOn)
+	m.follow(skipsBoth, skipsNext)
+}
+
+// follow follows one arrow of the drawing, if the mode is at its beginning.
+func (m *replyMode) follow(from, to replyMode) {
+	if *m == from {
+		*m = to
+	}
+}
+
+// reset gives the options their defaults. An earlier CLIENT REPLY SKIP still suppresses the reply to
+// RESET. CLIENT REPLY OFF does not.
+func (s *session) reset() {
+	s.replies.follow(repliesOff, repliesOn)
+	replies := s.replies
+	s.options = defaultOptions()
+	s.replies = replies
 }

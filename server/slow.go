@@ -64,7 +64,7 @@ func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
 	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) && spec.Flags&fsm.FlagSkipSlowlog == 0 {
 		c.server.slowlog.add(v.SlowlogMaxLen, slowCommand{
 			at: time.Now().Unix(), micros: took.Microseconds(), args: shortened(v.redacted(spec, args)),
-			addr: c.nc.RemoteAddr().String(), name: string(c.name),
+			addr: c.addr(), name: string(c.name),
 		})
 	}
 }

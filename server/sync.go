@@ -83,7 +83,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 // connection closes. args is the client's command.
 func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, head func(*replica.Batch, *fsm.Store) string,
 	write func(*replica.Batch, *fsm.Store, fileWriter) error) []byte {
-	if c.outbox != nil && !c.outbox.onlyReplies {
+	if c.getsMessages() {
 		return resp.AppendError(dst, resp.ErrSyncMessages)
 	}
 	defer c.server.syncs.Add(-1)
@@ -91,11 +91,11 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, he
 		return resp.AppendError(dst, resp.ErrTooManySyncs)
 	}
 	c.write()
-	c.drain() // earlier replies must come first
+	defer c.outbox.reserve()() // earlier replies come first
 	mark, b := newRunID(), replica.NewBatch()
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
 	b.View = func(state *fsm.Store) {
-		c.closing = true // in any case, because the client could not tell a reply from the file
+		c.enter(closing) // in any case, because the client could not tell a reply from the file
 		// The client may have delayed the state until its right was gone.
 		if !c.readsAllKeys(args) {
 			c.send(resp.AppendError(nil, resp.ErrNoPermChanges))

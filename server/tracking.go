@@ -26,18 +26,13 @@ func clientTracking(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendError(dst, errText)
 	}
 	if c.tracker == nil {
-		c.tracker = pubsub.NewTracker(c.id, c.openOutbox())
+		c.tracker = pubsub.NewTracker(c.id, c.outbox)
 	}
 	c.bcast.Store(o.Bcast)
 	c.recheckBcast()
 	c.server.tracking.Join(c.tracker, o)
-	if c.inExec { // earlier reads of the transaction were not recorded
+	if c.phase == inExec { // earlier reads of the transaction were not recorded
 		c.server.tracking.InvalidateAll(c.tracker)
-	}
-	if o.Redirect != 0 {
-		if other := c.server.connection(o.Redirect); other != nil {
-			other.wantOutbox()
-		}
 	}
 	return resp.AppendOK(dst)
 }
@@ -200,13 +195,9 @@ func clientTrackingInfo(c *conn, _ [][]byte, dst []byte) []byte {
 }
 
 // receiver returns the outbox of a connection, for REDIRECT.
-func (s *Server) receiver(id int64) (r pubsub.Receiver, isConnected bool) {
-	c := s.connection(id)
-	if c == nil || c.isLeaving() {
-		return nil, false
+func (s *Server) receiver(id int64) pubsub.Receiver {
+	if c := s.connection(id); c != nil && !c.isLeaving() {
+		return c.outbox
 	}
-	if o := c.view().outbox; o != nil {
-		return o, true
-	}
-	return nil, true
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"redoubt/carrier"
 	"redoubt/fsm"
 	"redoubt/resp"
 )
@@ -101,7 +102,7 @@ func TestErrorCodesAreBounded(t *testing.T) {
 func TestKilledConnectionIsNotListed(t *testing.T) {
 	in := start(t, nil)
 	_, nc := net.Pipe()
-	c := newConn(in.Server, nc, in.settings.load())
+	c := newConn(in.Server, carrier.NewSocket(nc))
 	if !in.register(c) || !slices.Contains(in.connections(), c) {
 		t.Fatal("a new connection is not in the list")
 	}

@@ -54,10 +54,9 @@ func (s *Server) UsersChanged(users *acl.Users) {
 
 // setUser gives a connection its user. If this user may not have its subscriptions, the connection ends.
 func (c *conn) setUser(id uint64) {
-	if c.user.Store(id); c.outbox != nil {
-		c.recheckBcast()
-		c.outbox.recheckSubscriptions(c.outbox.subs.All())
-	}
+	c.user.Store(id)
+	c.recheckBcast()
+	c.recheckSubscriptions(c.subs.All())
 }
 
 // mayHave reports whether a user may have this subscription. As in Redis, the right to the channel is
@@ -75,7 +74,7 @@ func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
 func (c *conn) expel() {
 	c.expelled.Store(true)
 	c.notify(shuttingDown)
-	c.wake()
+	c.carrier.Wake()
 }
 
 // isExpelled reports whether expel was called.
@@ -85,12 +84,11 @@ func (c *conn) isExpelled() bool {
 
 // recheckSubscriptions checks the rights again after subscriptions have become active. If the
 // rights changed shortly before, UsersChanged did not see these subscriptions.
-func (o *outbox) recheckSubscriptions(joined []*pubsub.Subscription) {
-	users := o.conn.server.users.Load()
-	u := users.ByID(o.conn.user.Load())
+func (c *conn) recheckSubscriptions(joined []*pubsub.Subscription) {
 	for _, sub := range joined {
-		if u == nil || !mayHave(users, u, sub) {
-			o.conn.expel()
+		users := c.server.users.Load()
+		if u := users.ByID(c.user.Load()); u == nil || !mayHave(users, u, sub) {
+			c.expel()
 			return
 		}
 	}
@@ -148,7 +146,7 @@ func (c *conn) mayRun(cmd *command, args [][]byte) bool {
 		return true
 	}
 	// The right may come from an earlier command of the pipeline, or from a change on another node.
-	if c.flush(); c.closing {
+	if c.flush(); c.isClosing() {
 		return false
 	}
 	c.server.confirmsNow()

@@ -72,13 +72,13 @@ func (c *conn) awaitAcked(others, ms int64) (n int, errText string) {
 func (c *conn) waitFor(ms int64, wait func(context.Context)) (withError bool) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	if c.inExec {
+	if c.phase != running {
 		cancel()
 		wait(ctx)
 		return false
 	}
-	c.block(byCommand)
-	defer c.unblocked()
+	c.beginWait(blocked)
+	defer c.endWait()
 	over := make(chan struct{})
 	go func() {
 		defer close(over)

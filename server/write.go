@@ -2,11 +2,11 @@ package server
 
 import (
 	"errors"
-	"io"
 	"os"
 	"time"
 
-	"redoubt/secure"
+	"redoubt/fsm"
+	"redoubt/pieces"
 )
 
 // Many clients send a whole pipeline before they read. If the connection waited for such a client,
@@ -18,88 +18,84 @@ const (
 	writeChunkBytes = 256 << 10
 	// fullTimeout replaces WriteTimeout when the waiting replies have reached their limit.
 	fullTimeout = 5 * time.Second
-	// discardFor is how often a connection that ends looks whether its replies are written.
-	discardFor = 50 * time.Millisecond
 	// maxUnauthOutputBytes limits the replies to a client before AUTH.
 	maxUnauthOutputBytes = 64 << 10
 )
 
+// reply queues bytes for the client.
+func (c *conn) reply(b []byte) {
+	if !c.replies.mutes() {
+		c.out = pieces.Append(c.out, b)
+	}
+}
+
+// maxOutputBytes is how many bytes may wait for the client. Above that the connection is closed.
+func (c *conn) maxOutputBytes() int {
+	v, limit := c.server.settings.load(), fsm.MaxReplyBytes
+	hard := v.Output.Normal.HardBytes
+	if c.isSubscribed() {
+		hard = v.Output.Pubsub.HardBytes
+	}
+	if hard > 0 {
+		limit = int(min(int64(limit), hard))
+	}
+	if all := v.clientMemoryBytes(); all > 0 && !c.noEvict {
+		limit = int(min(int64(limit), all))
+	}
+	return limit
+}
+
+// checkOutput closes the connection if its replies, together with more bytes, exceed its limit or
+// the limit for all clients. As in Redis, the client then gets none of them.
+func (c *conn) checkOutput(more int) {
+	c.countMemory()
+	if bytes := len(c.out) + more; !c.isDead() && bytes > c.maxOutput {
+		c.tooMuchOutput(bytes)
+	}
+	if c.isDead() {
+		c.out = nil
+		c.replies = repliesOff
+		c.enter(closing)
+	}
+}
+
+// tooMuchOutput closes a connection that exceeds client-output-buffer-limit. Any goroutine may call
+// it.
+func (c *conn) tooMuchOutput(bytes int) {
+	c.server.log.Warn("output buffer limit reached", "event", "output_limit", "client", c.addr(), "bytes", bytes)
+	c.kill()
+}
+
 // write sends all queued replies. It waits for the client only if more replies wait than its limit
 // allows.
 func (c *conn) write() {
-	rest := c.out
-	if c.dropEmptyOutbox(); c.outbox == nil {
-		rest = rest[c.take(rest):]
-	}
-	mayWait := 0
-	if c.socket.hasSocket() {
-		mayWait = c.maxOutput
-	}
-	if !c.authenticated {
-		c.unauthBytes += len(c.out)
-		c.closing = c.closing || c.unauthBytes > maxUnauthOutputBytes
-	}
-	if c.outbox == nil && len(rest) > 0 && mayWait > 0 {
-		o := c.openOutbox()
-		o.onlyReplies, o.pinned = true, len(c.out)-len(rest)
-	}
-	if c.outbox != nil {
-		out := c.out
-		c.out = nil // the outbox counts this memory, and may keep it
-		c.countMemory()
-		if c.behind = c.outbox.writeReplies(rest, mayWait); !c.behind {
-			c.out = out
+	if !c.isLoggedIn() {
+		if c.unauthBytes += len(c.out); c.unauthBytes > maxUnauthOutputBytes {
+			c.enter(closing)
 		}
-		c.closing = c.closing || c.isDead()
-	} else if !c.send(rest) {
-		c.closing = true
+	}
+	end, waits := c.outbox.writeReplies(c.out)
+	if c.behind = waits; waits {
+		c.out = nil // the outbox keeps and counts this memory
+		c.countMemory()
+		c.outbox.limitReplies(int64(c.maxOutput))
+		c.behind = c.outbox.await(end, c.maxOutput)
+	}
+	if c.isDead() {
+		c.enter(closing)
 	}
 	c.out = c.out[:0]
 	c.releaseInvalidations()
 }
 
-// take returns how many bytes the socket has accepted at once.
-func (c *conn) take(b []byte) (n int) {
-	if len(b) == 0 || !c.socket.hasSocket() {
-		return 0
-	}
-	if nc, ok := c.nc.(*secure.Conn); ok {
-		n = nc.TryWrite(b, &c.socket)
-	} else {
-		n = c.socket.Take(b)
-	}
-	c.server.stats.wrote(n)
-	return n
-}
-
 // drain returns when all earlier replies are written, or cannot be written.
 func (c *conn) drain() {
-	if c.outbox != nil {
-		c.behind = c.outbox.writeReplies(nil, 0)
-		c.dropEmptyOutbox()
-	}
-}
-
-// discardInput reads while the last replies wait. Otherwise a client that is in the middle of a
-// pipeline would never begin to read them.
-func (c *conn) discardInput() {
-	for socket := secure.Socket(c.nc); c.behind && c.outbox.isWriting(); {
-		_ = socket.SetReadDeadline(time.Now().Add(discardFor))
-		if _, err := io.Copy(io.Discard, socket); !errors.Is(err, os.ErrDeadlineExceeded) {
-			return
-		}
-	}
-}
-
-// dropEmptyOutbox lets the connection write by itself again, which is faster.
-func (c *conn) dropEmptyOutbox() {
-	if o := c.outbox; o != nil && o.onlyReplies && !o.isWriting() {
-		c.outbox, c.behind = nil, false
-	}
+	end, _ := c.outbox.writeReplies(nil)
+	c.behind = c.outbox.await(end, 0)
 }
 
 // send writes b and waits until the client has read enough of it. It returns false if the
-// connection has ended. Any goroutine may call it, but only one at a time.
+// connection has ended. Only the goroutine that writes for the outbox may call it.
 func (c *conn) send(b []byte) bool {
 	if len(b) == 0 {
 		return true
@@ -107,14 +103,14 @@ func (c *conn) send(b []byte) bool {
 	v := c.server.settings.load()
 	var slow time.Time
 	for len(b) > 0 {
-		_ = c.nc.SetWriteDeadline(time.Now().Add(v.WriteTimeout)) // if this fails, the write fails too
-		n, err := c.nc.Write(b[:min(len(b), writeChunkBytes)])
+		_ = c.carrier.SetWriteDeadline(time.Now().Add(v.WriteTimeout)) // if this fails, the write fails too
+		n, err := c.carrier.Write(b[:min(len(b), writeChunkBytes)])
 		c.server.stats.wrote(n)
 		b = b[n:]
 		if err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) {
 				c.server.log.Warn("client closed: it does not read its replies; it is silent, or they have reached client-output-buffer-limit",
-					"event", "write_timeout", "client", c.nc.RemoteAddr().String())
+					"event", "write_timeout", "client", c.addr())
 			}
 			c.kill()
 			return false
@@ -124,6 +120,6 @@ func (c *conn) send(b []byte) bool {
 			return false
 		}
 	}
-	_ = c.nc.SetWriteDeadline(time.Time{}) // a deadline in the past would also stop the next take
+	_ = c.carrier.SetWriteDeadline(time.Time{}) // a deadline in the past would also stop the next TryWrite
 	return true
 }

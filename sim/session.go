@@ -3,11 +3,8 @@ package sim
 import (
 	"context"
 	"errors"
-	"io"
 	"iter"
 	"log/slog"
-	"net"
-	"os"
 	"slices"
 	"time"
 
@@ -16,14 +13,13 @@ import (
 	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/metrics"
-	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/server"
 )
 
 // session is the server's side of a client connection. It runs the code of package server,
 // which blocks while it waits for bytes or for the replica. Therefore it is a coroutine: when
-// it blocks, control returns to the world.
+// it blocks, control returns to the world. It is the connection's carrier, see carrier.go.
 type session struct {
 	node      *node
 	processNo uint64
@@ -38,8 +34,8 @@ type session struct {
 	in       []byte
 	eof      bool
 	reading  bool
-	deadline int   // counter; only the newest deadline ends a read
-	timedOut bool  // the read must end
+	woken    bool  // Wake was called since the last read
+	reads    int   // counter; a timer ends only the read that has set it
 	call     *call // the batch that it waits for
 	answered bool
 }
@@ -47,9 +43,10 @@ type session struct {
 // frontEnd is the server of one node. It is reused for many runs, because only its counters
 // survive a connection.
 type frontEnd struct {
-	server  *server.Server
-	node    *node
-	current *session // the session that is running
+	server.Node // nil: a call of a method that no simulated client needs is a violation
+	server      *server.Server
+	node        *node
+	current     *session // the session that is running
 }
 
 // newFrontEnd creates a server. Its node is set later.
@@ -84,7 +81,7 @@ func (n *node) open(user *client, number int) *session {
 	s := &session{node: n, processNo: n.processNo, user: user, number: number, rng: user.rng}
 	s.resume, s.stop = iter.Pull(func(yield func(struct{}) bool) {
 		s.yield = yield
-		n.front().server.ServeConn(socket{s})
+		n.front().server.ServeConn(s)
 		s.over = true
 	})
 	n.sessions = slices.DeleteFunc(n.sessions, func(s *session) bool { return s.over })
@@ -219,97 +216,12 @@ func (f *frontEnd) MemoryBytes() int64 { return f.current.node.applier.Store().M
 func (f *frontEnd) MemoryIsFull() bool { return false }
 func (f *frontEnd) History() string    { return "" }
 
-// TakeSnapshot implements server.Node. No simulated client asks for one.
-func (f *frontEnd) TakeSnapshot(context.Context) error { return errGone }
-
-// TransferTo implements server.Node. No simulated client asks for one.
-func (f *frontEnd) TransferTo(context.Context, raft.NodeID) error { return errGone }
-
-// ChangeMembers implements server.Node. No simulated client asks for it.
-func (f *frontEnd) ChangeMembers(context.Context, raft.MemberChange) error { return errGone }
-
-// Ask implements server.Node. No simulated client asks about other members.
-func (f *frontEnd) Ask(context.Context, raft.NodeID, string, []byte) ([]byte, error) {
-	return nil, errGone
-}
-
-// Committed implements server.Node. No simulated client asks for it.
-func (f *frontEnd) Committed(_, _ uint64) ([]raft.Entry, error) { return nil, errGone }
-
 // GiveUp implements server.Node.
 func (f *frontEnd) GiveUp(since uint64) {
 	if n := f.current.node; n.up() {
 		n.post(func(m *replica.Machine) { m.GiveUp(since) })
 	}
 }
-
-// AwaitAcked implements server.Node. No simulated client waits.
-func (f *frontEnd) AwaitAcked(context.Context, uint64, int) int { return 0 }
-
-// socket is the net.Conn that a session reads and writes.
-type socket struct{ s *session }
-
-func (c socket) Read(p []byte) (int, error) {
-	s := c.s
-	for len(s.in) == 0 {
-		if s.eof {
-			return 0, io.EOF
-		}
-		if s.timedOut {
-			return 0, os.ErrDeadlineExceeded
-		}
-		s.reading = true
-		ok := s.park()
-		s.reading = false
-		if !ok {
-			return 0, io.EOF
-		}
-	}
-	n := copy(p, s.in)
-	if s.node.w.plan.Knobs.SplitReads {
-		n = 1 + s.rng.IntN(n)
-	}
-	s.in = append(s.in[:0], s.in[n:]...)
-	return n, nil
-}
-
-func (c socket) Write(p []byte) (int, error) {
-	if c.s.eof {
-		return 0, net.ErrClosed
-	}
-	c.s.user.receiveLater(c.s, p)
-	return len(p), nil
-}
-
-func (c socket) Close() error                     { return nil }
-func (c socket) CloseWrite() error                { c.s.eof = true; return nil }
-func (c socket) LocalAddr() net.Addr              { return loopback() }
-func (c socket) RemoteAddr() net.Addr             { return loopback() }
-func (c socket) SetDeadline(time.Time) error      { return nil }
-func (c socket) SetWriteDeadline(time.Time) error { return nil }
-
-// SetReadDeadline ends a read at a time of the simulated clock.
-func (c socket) SetReadDeadline(at time.Time) error {
-	s := c.s
-	s.deadline++
-	s.timedOut = false
-	if at.IsZero() {
-		return nil
-	}
-	newest, left := s.deadline, max(0, at.Sub(s.node.w.now()))
-	s.node.w.after(left.Microseconds(), func() {
-		if s.deadline != newest || s.over {
-			return
-		}
-		s.timedOut = true
-		if s.reading {
-			s.node.inProcess(s.processNo, s.run)
-		}
-	})
-	return nil
-}
-
-func loopback() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
 
 // panicWatch is the server's log. It prints nothing, but it reports a violation if a connection
 // panics.

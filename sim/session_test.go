@@ -1,6 +1,9 @@
 package sim
 
 import (
+	"errors"
+	"iter"
+	"os"
 	"testing"
 	"time"
 )
@@ -17,14 +20,20 @@ func TestReadDeadlinesUseTheSimulatedClock(t *testing.T) {
 		{"now", func(now time.Time) time.Time { return now }, 0},
 		{"later", func(now time.Time) time.Time { return now.Add(1500 * time.Millisecond) }, 1_500_000},
 	} {
-		w := &World{trace: &trace{}}
-		s := &session{node: &node{w: w}}
-		_ = socket{s}.SetReadDeadline(tt.at(w.now()))
-		if w.runUntil(tt.endsUs - 1); s.timedOut {
+		w := &World{trace: &trace{}, fronts: []*frontEnd{{}}}
+		s := &session{node: &node{w: w, process: &process{}}}
+		var err error
+		s.resume, s.stop = iter.Pull(func(yield func(struct{}) bool) {
+			s.yield = yield
+			_, err = s.Read(make([]byte, 1), tt.at(w.now()))
+		})
+		s.run()
+		if w.runUntil(tt.endsUs - 1); err != nil {
 			t.Errorf("%s: the read ends before %d µs", tt.name, tt.endsUs)
 		}
-		if w.runUntil(tt.endsUs); !s.timedOut {
-			t.Errorf("%s: the read does not end after %d µs", tt.name, tt.endsUs)
+		if w.runUntil(tt.endsUs); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("%s: after %d µs the read returns %v", tt.name, tt.endsUs, err)
 		}
+		s.stop()
 	}
 }

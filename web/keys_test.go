@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/carrier"
 	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/replica"
@@ -300,7 +301,7 @@ func TestRulesOfTheServerApply(t *testing.T) {
 // admin is a RESP connection to the node.
 func (p *port) admin() *resp.Client {
 	near, far := net.Pipe()
-	go p.clients.ServeConn(far)
+	go p.clients.ServeConn(carrier.NewSocket(far))
 	return resp.NewClient(near, patience)
 }
 

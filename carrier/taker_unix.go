@@ -1,6 +1,6 @@
 //go:build unix
 
-package server
+package carrier
 
 import "syscall"
 
@@ -8,7 +8,7 @@ import "syscall"
 type taker struct {
 	raw   syscall.RawConn // nil if the connection has no socket; then Take accepts nothing
 	write func(fd uintptr) (done bool)
-	part  []byte
+	bytes []byte
 	n     int
 }
 
@@ -27,25 +27,20 @@ func (t *taker) Take(b []byte) int {
 	}
 	if t.write == nil { // created once, so that writes do not allocate
 		t.write = func(fd uintptr) bool {
-			t.n, _ = syscall.Write(int(fd), t.part)
+			t.n, _ = syscall.Write(int(fd), t.bytes)
 			return true
 		}
 	}
-	t.part, t.n = b, 0
+	t.bytes, t.n = b, 0
 	_ = t.raw.Write(t.write)
-	t.part = nil
+	t.bytes = nil
 	return max(t.n, 0)
 }
 
-// descriptor returns the number of the socket for CLIENT LIST, or -1.
-func descriptor(nc any) int {
+func (t *taker) descriptor() int {
 	fd := -1
-	if raw, ok := nc.(syscall.Conn); ok {
-		if rc, err := raw.SyscallConn(); err == nil {
-			_ = rc.Control(func(n uintptr) { fd = int(n) })
-		}
+	if t.raw != nil {
+		_ = t.raw.Control(func(n uintptr) { fd = int(n) })
 	}
 	return fd
 }
-
-func (t *taker) hasSocket() bool { return t.raw != nil }

@@ -1,8 +1,6 @@
 //go:build !unix
 
-package server
-
-func descriptor(any) int { return -1 }
+package carrier
 
 // taker accepts no bytes on this system, so a goroutine writes everything.
 type taker struct{}
@@ -11,4 +9,4 @@ func newTaker(any) taker { return taker{} }
 
 func (*taker) Take([]byte) int { return 0 }
 
-func (*taker) hasSocket() bool { return false }
+func (*taker) descriptor() int { return -1 }

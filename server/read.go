@@ -1,0 +1,150 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"redoubt/carrier"
+	"redoubt/resp"
+)
+
+// input cuts the bytes of a client into commands.
+type input struct {
+	guard         *resp.Guard
+	reader        *resp.Reader
+	framed        *values // the limits that the guard uses; nil = those before AUTH
+	answeredBytes int64   // bytes of all earlier pipelines
+}
+
+func (c *conn) readPipeline() ([][][]byte, error) {
+	maxCommands, maxBytes := maxBatchCommands, maxBatchBytes
+	if !c.isLoggedIn() { // after AUTH the guard uses other limits
+		maxCommands, maxBytes = 1, 1
+	}
+	for {
+		commands, err := c.reader.ReadPipeline(maxCommands, maxBytes)
+		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isClosing() && !c.isExpelled() {
+			c.drain() // a client that still gets replies is not idle
+			continue
+		}
+		if c.needsPlace() && errors.Is(err, os.ErrDeadlineExceeded) {
+			if c.becomeClient() {
+				continue
+			}
+			c.noPlace()
+			c.write()
+		}
+		tooLong, ok := errors.AsType[*resp.TooLongError](err)
+		if !ok {
+			return commands, err
+		}
+		if err := c.refuseTooLong(tooLong.Text); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// refuseTooLong replies to a command that exceeds the limits. It reads the whole command first,
+// because most clients read nothing until they have sent everything.
+func (c *conn) refuseTooLong(text string) error {
+	c.server.log.Warn("command refused: it is too long", "event", "too_long", "client", c.addr(), "err", text)
+	if err := c.reader.Skip(); err != nil {
+		return err
+	}
+	c.startClock()
+	c.replies.beginCommand()
+	c.reject(nil, text)
+	c.replies.endCommand()
+	c.endPipeline(nil)
+	return nil
+}
+
+// followLimits gives the guard the current limits.
+func (c *conn) followLimits() {
+	if v := c.server.settings.load(); c.isLoggedIn() && v != c.framed {
+		c.guard.SetLimits(v.limits())
+		c.framed = v
+	}
+}
+
+// readFailed ends the connection. If the client broke the protocol, it gets an error first.
+func (c *conn) readFailed(err error) {
+	var protocol *resp.ProtocolError
+	var foreign *resp.CrossProtocolError
+	switch {
+	case errors.As(err, &protocol):
+		c.server.log.Debug("protocol error", "event", "protocol", "client", c.addr(), "err", protocol.Text)
+		reply := resp.AppendError(c.lit[:0], protocol.Text)
+		c.server.stats.errors.add(c.server.metrics, reply)
+		c.reply(reply)
+		c.write()
+	case errors.As(err, &foreign):
+		c.server.warnRarely("possible security attack: request of another protocol", "event", "protocol",
+			"client", c.addr(), "line", foreign.Line)
+	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, errShuttingDown):
+	default:
+		c.server.log.Debug("read failed", "event", "read", "client", c.addr(), "err", err)
+	}
+}
+
+// requests is the source of the guard. It decides how long a read may wait, and counts the bytes.
+type requests struct{ c *conn }
+
+var errShuttingDown = errors.New("server: shutting down")
+
+func (r requests) Read(p []byte) (int, error) {
+	c := r.c
+	if !c.isLoggedIn() && c.guard.BufferBytes() > smallLoginBytes {
+		c.noteLargeLogin()
+	}
+	if c.phase.waits() {
+		return c.read(p, c.until) // park handles the errors
+	}
+	for !c.server.isClosing() && !c.isExpelled() {
+		if n, err := c.read(p, c.readDeadline()); err != carrier.ErrWoken {
+			return n, err
+		}
+	}
+	return 0, errShuttingDown
+}
+
+func (c *conn) read(p []byte, until time.Time) (int, error) {
+	n, err := c.carrier.Read(p, until)
+	c.server.stats.read(n)
+	c.followLimits() // the limits may have changed meanwhile
+	c.countMemory()
+	return n, err
+}
+
+// readDeadline returns when a silent client has waited too long; zero = never.
+func (c *conn) readDeadline() (deadline time.Time) {
+	v := c.server.settings.load()
+	if v.TimeoutSeconds > 0 && !c.isListening() {
+		deadline = time.Now().Add(time.Duration(v.TimeoutSeconds) * time.Second)
+	}
+	var limit time.Time
+	switch {
+	case !c.isLoggedIn():
+		limit = c.waitsSince.Add(v.AuthTimeout)
+	case c.needsPlace():
+		limit = c.waitsSince.Add(v.PlaceTimeout)
+	default:
+		return deadline
+	}
+	if deadline.IsZero() || limit.Before(deadline) {
+		return limit
+	}
+	return deadline
+}
+
+// applyTimeout applies a changed idle timeout to the connections that wait for a command.
+func (s *Server) applyTimeout() {
+	for _, c := range s.connections() {
+		if v := c.view(); v.authenticated && v.phase == running { // Wake would end a TLS handshake
+			c.carrier.Wake()
+		}
+	}
+}
