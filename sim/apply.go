@@ -70,8 +70,8 @@ func (n *node) apply() {
 		n.w.oracle.applied(n, items[i])
 	}
 	if report := n.report; report.Index > 0 {
-		n.w.markIf(report.ExpiryMs > 0 && report.ExpiryMs <= n.nowMs(), MarkKeyFellDue)
-		n.w.markIf(n.applier.Store().Now() > n.nowMs(), MarkClockBehind)
+		n.w.Marks.KeyFellDue.reachIf(report.ExpiryMs > 0 && report.ExpiryMs <= n.nowMs())
+		n.w.Marks.ClockBehind.reachIf(n.applier.Store().Now() > n.nowMs())
 		n.post(func(m *replica.Machine) { m.AppliedTo(report) })
 	}
 	n.wakeSessions()
@@ -141,7 +141,7 @@ func (n *node) writePiece(s *snapshotRun) error {
 	if err := n.dir.RemoveOldSnapshots(s.meta.Index, keepSnapshots); err != nil {
 		return err
 	}
-	n.w.mark(MarkSnapshotWritten)
+	n.w.Marks.SnapshotWritten.reach()
 	n.snapshotEnded(s)
 	n.snapshotBytes, n.snapshotIndex = file.Size, s.meta.Index
 	n.snapshotDone(s, true)
@@ -154,7 +154,7 @@ func (n *node) snapshotFailed(s *snapshotRun, err error) error {
 	if !errors.Is(err, errNoSpace) {
 		return err
 	}
-	n.w.mark(MarkSnapshotNoSpace)
+	n.w.Marks.SnapshotNoSpace.reach()
 	n.snapshotEnded(s)
 	n.snapshotDone(s, false)
 	return n.dir.ReleaseBallast()
@@ -166,7 +166,7 @@ func (n *node) snapshotDropped() {
 	if s == nil {
 		return // it has ended, but the applier does not know yet
 	}
-	n.w.mark(MarkSnapshotDropped)
+	n.w.Marks.SnapshotDropped.reach()
 	n.snapshotEnded(s)
 	if s.writer != nil {
 		s.writer.Abort()

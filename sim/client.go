@@ -97,7 +97,7 @@ func (c *client) disconnected(s *session) {
 		c.s = nil
 	}
 	if len(c.waiting) > 0 && s.number == c.number {
-		c.w.mark(MarkHungUpWithReplies)
+		c.w.Marks.HungUpWithReplies.reach()
 		for i, op := range c.waiting {
 			if i < len(c.ran) { // executed, but the reply was lost
 				op.reply, op.executed = c.ran[i].reply, judge(c.ran[i].reply) == outcomeDone
@@ -154,7 +154,7 @@ func (c *client) deliver(s *session, out []byte) {
 
 // timeout stops waiting for replies.
 func (c *client) timeout(s *session) {
-	c.w.mark(MarkClientTimeout)
+	c.w.Marks.ClientTimeout.reach()
 	c.disconnect()
 	if len(c.waiting) > 0 {
 		c.disconnected(s)

@@ -318,7 +318,7 @@ func (w *World) stop(f Fault, n *node) func() {
 				return
 			}
 			still, now := n.leads()
-			w.markIf(leads && !still && now == term+1, MarkStopHandedOver)
+			w.Marks.StopHandedOver.reachIf(leads && !still && now == term+1)
 			n.stop()
 		})
 	}
@@ -380,7 +380,7 @@ func (w *World) hunt(n *node) {
 // it.
 func (w *World) gotSnapshot(n *node) {
 	if w.cutAtSnapshot > 0 && !w.healed {
-		w.mark(MarkCutAtSnapshot)
+		w.Marks.CutAtSnapshot.reach()
 		n.powerOff("at a new snapshot")
 	}
 }
@@ -437,7 +437,7 @@ func (w *World) cutLinks(f Fault) func() {
 	}
 	slow := f.SlowTimer && aroundLeader
 	if slow {
-		w.mark(MarkLeaderSlow)
+		w.Marks.LeaderSlow.reach()
 		leader.faults.tickPercent = 10
 	}
 	return func() {

@@ -64,9 +64,9 @@ func (w *World) diskFault(f Fault, n *node) func() {
 		if left--; left != 0 {
 			return nil
 		}
-		w.mark(MarkDiskErrorInjected)
-		w.markIf(o == opRename, MarkDiskErrorAtRename)
-		w.markIf(o == opSyncDir, MarkDiskErrorAtSyncDir)
+		w.Marks.DiskErrorInjected.reach()
+		w.Marks.DiskErrorAtRename.reachIf(o == opRename)
+		w.Marks.DiskErrorAtSyncDir.reachIf(o == opSyncDir)
 		return injected{syscall.EIO}
 	}
 	return func() { n.disk.failOp = nil; n.start() }

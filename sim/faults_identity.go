@@ -67,7 +67,7 @@ func (w *World) answerAsOtherCluster(n *node) {
 	}
 	for _, o := range w.nodes {
 		if o.up() && !o.paused() {
-			w.markIf(o.machine.Problems().Has(replica.ProblemOtherCluster), MarkOtherClusterShown)
+			w.Marks.OtherClusterShown.reachIf(o.machine.Problems().Has(replica.ProblemOtherCluster))
 			o.post(func(m *replica.Machine) { m.OtherCluster(n.id, false) })
 		}
 	}
@@ -157,8 +157,8 @@ func (c *copied) tick() {
 	}
 	w.tracef("the copy of %s stops: %v", n.id, m.Refusal())
 	shown := w.count(func(o *node) bool { return o.up() && o.machine.Problems().Has(replica.ProblemStaleCopy) }) > 0
-	w.markIf(shown && c.replaces, MarkOldDiskRefused)
-	w.markIf(shown && !c.replaces, MarkCloneRefused)
+	w.Marks.OldDiskRefused.reachIf(shown && c.replaces)
+	w.Marks.CloneRefused.reachIf(shown && !c.replaces)
 	w.copied = nil
 }
 

@@ -66,8 +66,8 @@ func (n *node) endIfDiverged() {
 		n.w.fail("no unexplained stop", "%s stops, although its state is right: %v", n.id, n.machine.Diverged())
 	}
 	leads, _ := n.leads()
-	n.w.markIf(leads, MarkDivergedLeaderEnds)
-	n.w.markIf(!leads, MarkDivergedFollowerEnds)
+	n.w.Marks.DivergedLeaderEnds.reachIf(leads)
+	n.w.Marks.DivergedFollowerEnds.reachIf(!leads)
 	n.end("the state diverged")
 	n.disk.release()
 	n.w.after(1_000_000, n.start)

@@ -42,7 +42,7 @@ func (n *node) runLogger() {
 		if !n.onDisk(func() error {
 			st, err := n.log.Append(batch)
 			if st.Rotated {
-				n.w.mark(MarkSegmentRotated)
+				n.w.Marks.SegmentRotated.reach()
 			}
 			return err
 		}) {
@@ -73,8 +73,8 @@ const maxFetchUs = 1_000_000
 // fetch reads entries from the log. Until the faults end, some answers are late. Some are empty, as
 // if the process had no file descriptors left.
 func (n *node) fetch(f raft.Fetch) {
-	n.w.markIf(f.For == n.id, MarkFetchedToApply)
-	n.w.markIf(f.For != n.id, MarkFetchedToSend)
+	n.w.Marks.FetchedToApply.reachIf(f.For == n.id)
+	n.w.Marks.FetchedToSend.reachIf(f.For != n.id)
 	n.afterDisk(n.diskUs(), func() {
 		var entries []raft.Entry
 		if n.onDisk(func() (err error) {
@@ -110,7 +110,7 @@ func (n *node) diskUs() int64 {
 func (n *node) afterDisk(us int64, run func()) {
 	n.after(us, func() {
 		if n.faults.stalls > 0 {
-			n.w.mark(MarkDiskStall)
+			n.w.Marks.DiskStall.reach()
 			n.stalled = append(n.stalled, event{run: run, node: n, processNo: n.processNo})
 			return
 		}
@@ -132,8 +132,8 @@ func (n *node) watchDisk() {
 		n.stopped(err)
 		return
 	}
-	n.w.markIf(free < minFreeBytes, MarkDiskFullRefuses)
-	n.w.markIf(n.w.count(func(m *node) bool { return m.disk.capacity > 0 && m.disk.capacity-m.disk.used < minFreeBytes }) > len(n.w.nodes)/2, MarkDiskFullMajority)
+	n.w.Marks.DiskFullRefuses.reachIf(free < minFreeBytes)
+	n.w.Marks.DiskFullMajority.reachIf(n.w.count(func(m *node) bool { return m.disk.capacity > 0 && m.disk.capacity-m.disk.used < minFreeBytes }) > len(n.w.nodes)/2)
 	n.post(func(m *replica.Machine) { m.Disk(free, minFreeBytes) })
 	if n.up() {
 		n.w.oracle.bounded(n)

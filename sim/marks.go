@@ -1,318 +1,184 @@
 package sim
 
-// Mark is an interesting state that a run can reach. If thousands of runs never reach a mark,
-// the simulator no longer tests what it should.
-type Mark int
+import (
+	"iter"
+	"reflect"
+)
 
-// Marks counts how often each mark was reached.
-type Marks [markCount]uint32
+// Mark counts how often runs have reached an interesting state. If thousands of runs never reach a
+// mark, the simulator no longer tests what it should.
+type Mark uint32
+
+func (m *Mark) reach() { *m++ }
+
+func (m *Mark) reachIf(reached bool) {
+	if reached {
+		*m++
+	}
+}
+
+// All returns each mark with its description.
+func (m *Marks) All() iter.Seq2[string, Mark] {
+	return func(yield func(string, Mark) bool) {
+		marks := reflect.ValueOf(m).Elem()
+		for i := range marks.NumField() {
+			if !yield(marks.Type().Field(i).Tag.Get("is"), Mark(marks.Field(i).Uint())) {
+				return
+			}
+		}
+	}
+}
 
 // Add adds the counts of another run.
 func (m *Marks) Add(o *Marks) {
-	for i := range m {
-		m[i] += o[i]
+	sum, other := reflect.ValueOf(m).Elem(), reflect.ValueOf(o).Elem()
+	for i := range sum.NumField() {
+		sum.Field(i).SetUint(sum.Field(i).Uint() + other.Field(i).Uint())
 	}
 }
 
-func (w *World) mark(m Mark) { w.Marks[m]++ }
-
-func (w *World) markIf(reached bool, m Mark) {
-	if reached {
-		w.Marks[m]++
-	}
-}
-
-// String returns a description.
-func (m Mark) String() string { return markNames[m] }
-
-// The marks; markNames describes them.
-const (
-	MarkFirstLeader Mark = iota
-	MarkSameLeaderAgain
-	MarkTwoLeaders
-	MarkElectedWithUncommitted
-	MarkElectedMidSnapshot
-	MarkElectedTermGap
-	MarkElectedBareMajority
-	MarkElectedWhilePaused
-	MarkElectedAfterAllDown
-	MarkElectedBehindInApply
-	MarkElectedSomeoneLagging
-	MarkCheckQuorumStepDown
-	MarkHigherTermStepDown
-	MarkLeaderCrashed
-	MarkLeaderCrashedWithTail
-	MarkCandidateCrashed
-	MarkCrashMidSnapshot
-	MarkCrashMidReceive
-	MarkCrashWithQueue
-	MarkCrashBetweenDiskAndAck
-	MarkCrashWithClients
-	MarkStopped
-	MarkStoppedWithClients
-	MarkStopHandedOver
-	MarkRecoveredClean
-	MarkMajorityDown
-	MarkAllDown
-	MarkCommittedByBareMajority
-	MarkCommittedByAll
-	MarkCommittedOlderTerm
-	MarkCommittedWithoutLeadersDisk
-	MarkFollowerAppliesFirst
-	MarkConfigCommitted
-	MarkBigEntry
-	MarkFigure8
-	MarkSuffixOverridden
-	MarkLongSuffixOverridden
-	MarkVoteRefused
-	MarkPreVoteRefused
-	MarkAppendRefused
-	MarkForwardRefused
-	MarkReadFromFollower
-	MarkReadRefused
-	MarkForwarded
-	MarkFetchedToSend
-	MarkFetchedToApply
-	MarkLogCompacted
-	MarkCompactedUnderLagging
-	MarkSegmentRotated
-	MarkSnapshotOnLeader
-	MarkSnapshotOnFollower
-	MarkSnapshotsSideBySide
-	MarkSnapshotWritten
-	MarkSnapshotDropped
-	MarkSnapshotNoSpace
-	MarkSnapshotSent
-	MarkSnapshotReceived
-	MarkSnapshotInstalled
-	MarkTransferBroken
-	MarkTransferResumed
-	MarkTransferAcrossLeaders
-	MarkRecoveredEmpty
-	MarkRecoveredEntries
-	MarkRecoveredSnapshot
-	MarkRecoveredSnapshotAhead
-	MarkRecoveredInflight
-	MarkRecoveredPartOfInflight
-	MarkRecoveredWithoutInflight
-	MarkRecoveredVote
-	MarkCrashWhileWriting
-	MarkTornTail
-	MarkTornTailNewSegment
-	MarkCutInStep
-	MarkCutInRecovery
-	MarkCutInSnapshot
-	MarkCutAtSnapshot
-	MarkDiskStall
-	MarkDiskErrorInjected
-	MarkDiskErrorAtRename
-	MarkDiskErrorAtSyncDir
-	MarkDiskErrorStops
-	MarkDiskErrorOnLeader
-	MarkDiskErrorInRecovery
-	MarkDiskFullStops
-	MarkDiskFullRefuses
-	MarkDiskFullMajority
-	MarkCorruptionRefused
-	MarkDamageHarmless
-	MarkRefusedIncarnation
-	MarkOldDiskRefused
-	MarkCloneRefused
-	MarkOtherClusterShown
-	MarkDuplicate
-	MarkReplay
-	MarkLeaderPaused
-	MarkLeaderIsolated
-	MarkLeaderDeaf
-	MarkLeaderMute
-	MarkLeaderSlow
-	MarkStaleLeaderAsked
-	MarkClientTimeout
-	MarkUnknown
-	MarkUnknownCommitted
-	MarkUnknownNeverCommitted
-	MarkRefusedOutcome
-	MarkProposedAgain
-	MarkAnsweredAcrossLeaders
-	MarkExecDone
-	MarkExecAborted
-	MarkExecAbortedAcrossLeaders
-	MarkExecRefused
-	MarkExecBrokenWatch
-	MarkExecSelects
-	MarkTransactionInPieces
-	MarkLongPipeline
-	MarkHungUpWithReplies
-	MarkServedAfterWaiting
-	MarkWaiterGone
-	MarkWaitingNodeGone
-	MarkKeyFellDue
-	MarkClockBehind
-	MarkCheckpointCompared
-	MarkDivergedLeaderEnds
-	MarkDivergedFollowerEnds
-	MarkLevelRaised
-	MarkNoFaults
-	MarkJointCommitted
-	MarkJointLeft
-	MarkJointLeftByNextLeader
-	MarkVoterAdded
-	MarkVoterReplaced
-	MarkVoterDemoted
-	MarkMemberLeft
-	MarkLeaderLeft
-	MarkElectedInJoint
-	MarkConfigOverridden
-	MarkRemovedAnswered
-	MarkChunkMisplaced
-	MarkSnapshotReplayed
-	MarkChangeAnswered
-	MarkChangeRefused
-	MarkRemovedStops
-	markCount
-)
-
-var markNames = [markCount]string{
-	MarkFirstLeader:                 "the first leader of a cluster is elected",
-	MarkSameLeaderAgain:             "the leader of an earlier term is elected again",
-	MarkTwoLeaders:                  "two nodes lead, in different terms",
-	MarkElectedWithUncommitted:      "a leader is elected with uncommitted entries",
-	MarkElectedMidSnapshot:          "a leader is elected while a node writes or receives a snapshot",
-	MarkElectedTermGap:              "terms pass without a leader before one is elected",
-	MarkElectedBareMajority:         "a leader is elected while only a bare majority is up",
-	MarkElectedWhilePaused:          "a leader is elected while a node is paused",
-	MarkElectedAfterAllDown:         "a leader is elected after all nodes were down",
-	MarkElectedBehindInApply:        "a leader is elected that has not applied all committed entries",
-	MarkElectedSomeoneLagging:       "a leader is elected while a node lacks 20 committed entries",
-	MarkCheckQuorumStepDown:         "a leader that lost its majority steps down in its own term",
-	MarkHigherTermStepDown:          "a leader steps down because of a later term",
-	MarkLeaderCrashed:               "a leader crashes",
-	MarkLeaderCrashedWithTail:       "a leader crashes with uncommitted entries",
-	MarkCandidateCrashed:            "a candidate crashes",
-	MarkCrashMidSnapshot:            "a node crashes while it writes a snapshot",
-	MarkCrashMidReceive:             "a node crashes while it receives a snapshot",
-	MarkCrashWithQueue:              "a node crashes with more writes queued behind the current one",
-	MarkCrashBetweenDiskAndAck:      "a node crashes after a frame is on the disk, before anybody knows it",
-	MarkCrashWithClients:            "a node crashes while clients wait for replies",
-	MarkStopped:                     "a node is stopped and closes its log",
-	MarkStoppedWithClients:          "a node is stopped while clients wait for replies",
-	MarkStopHandedOver:              "a leader that is stopped has transferred its leadership",
-	MarkRecoveredClean:              "a node starts from a log that was closed",
-	MarkMajorityDown:                "a majority is down",
-	MarkAllDown:                     "all nodes are down",
-	MarkCommittedByBareMajority:     "an entry is committed that is on the disks of a bare majority",
-	MarkCommittedByAll:              "an entry is committed that is on all disks",
-	MarkCommittedOlderTerm:          "an entry of an earlier leader is committed by a later one",
-	MarkCommittedWithoutLeadersDisk: "an entry is committed that the leader's disk does not have yet",
-	MarkFollowerAppliesFirst:        "a follower applies an entry before the leader",
-	MarkConfigCommitted:             "a configuration is committed",
-	MarkBigEntry:                    "an entry of more than 100 kB is committed",
-	MarkFigure8:                     "an entry on a majority of disks is replaced (Figure 8)",
-	MarkSuffixOverridden:            "entries of a log are replaced",
-	MarkLongSuffixOverridden:        "ten or more entries of a log are replaced",
-	MarkVoteRefused:                 "a vote is refused",
-	MarkPreVoteRefused:              "a pre-vote is refused",
-	MarkAppendRefused:               "an append does not fit the follower's log",
-	MarkForwardRefused:              "a forwarded write is refused",
-	MarkReadFromFollower:            "a follower answers a read",
-	MarkReadRefused:                 "a follower's read is refused by the leader that it asks",
-	MarkForwarded:                   "a write that was sent to a follower is answered",
-	MarkFetchedToSend:               "a leader reads entries for a follower from its disk",
-	MarkFetchedToApply:              "a node reads committed entries back from its disk",
-	MarkLogCompacted:                "a log is compacted",
-	MarkCompactedUnderLagging:       "a log is compacted although a node still needs the removed entries",
-	MarkSegmentRotated:              "a segment of the log is full",
-	MarkSnapshotOnLeader:            "a leader begins a snapshot",
-	MarkSnapshotOnFollower:          "a follower begins a snapshot",
-	MarkSnapshotsSideBySide:         "two nodes write snapshots at the same time",
-	MarkSnapshotWritten:             "a snapshot is written",
-	MarkSnapshotDropped:             "a snapshot is given up because a newer one was received",
-	MarkSnapshotNoSpace:             "there is no space for a snapshot",
-	MarkSnapshotSent:                "a snapshot is sent",
-	MarkSnapshotReceived:            "a snapshot was received",
-	MarkSnapshotInstalled:           "a snapshot replaces the state of a node",
-	MarkTransferBroken:              "the connection of a snapshot transfer breaks",
-	MarkTransferResumed:             "a snapshot transfer continues where it broke",
-	MarkTransferAcrossLeaders:       "a snapshot is received from a node that is no longer the leader",
-	MarkRecoveredEmpty:              "a node starts from an empty disk, not for the first time",
-	MarkRecoveredEntries:            "a node starts with entries",
-	MarkRecoveredSnapshot:           "a node starts from a snapshot",
-	MarkRecoveredSnapshotAhead:      "a node starts with a snapshot that is newer than its log",
-	MarkRecoveredInflight:           "a restart finds the frame that was being written",
-	MarkRecoveredPartOfInflight:     "a restart finds some of the frames that were being written",
-	MarkRecoveredWithoutInflight:    "a restart does not find the frame that was being written",
-	MarkRecoveredVote:               "a restarted node remembers its vote",
-	MarkCrashWhileWriting:           "a node crashes while a frame is being written",
-	MarkTornTail:                    "a torn frame is cut off",
-	MarkTornTailNewSegment:          "the torn frame is the first of its segment",
-	MarkCutInStep:                   "power is cut between two operations of one step",
-	MarkCutInRecovery:               "power is cut while a node recovers",
-	MarkCutInSnapshot:               "power is cut while a snapshot is renamed to its final name",
-	MarkCutAtSnapshot:               "power is cut when a snapshot is durable, before the node knows it",
-	MarkDiskStall:                   "a disk hangs",
-	MarkDiskErrorInjected:           "a disk fails",
-	MarkDiskErrorAtRename:           "a rename fails",
-	MarkDiskErrorAtSyncDir:          "the fsync of a directory fails",
-	MarkDiskErrorStops:              "a node stops after a disk error",
-	MarkDiskErrorOnLeader:           "a leader stops after a disk error",
-	MarkDiskErrorInRecovery:         "a node has a disk error while it starts",
-	MarkDiskFullStops:               "a node stops because its disk is full",
-	MarkDiskFullRefuses:             "a node refuses writes because its disk is nearly full",
-	MarkDiskFullMajority:            "the disks of a majority are nearly full",
-	MarkCorruptionRefused:           "a node refuses a damaged disk",
-	MarkDamageHarmless:              "a node starts although a file without importance is damaged",
-	MarkRefusedIncarnation:          "a node with a new disk under its old id is refused",
-	MarkOldDiskRefused:              "a node with an old copy of its disk stops, and the others show it",
-	MarkCloneRefused:                "a clone stops beside its original, and the others show it",
-	MarkOtherClusterShown:           "a node shows that another cluster has the address of a member",
-	MarkDuplicate:                   "a message arrives twice",
-	MarkReplay:                      "an old message arrives again",
-	MarkLeaderPaused:                "a leader is paused",
-	MarkLeaderIsolated:              "a leader is disconnected",
-	MarkLeaderDeaf:                  "a leader can send but not receive",
-	MarkLeaderMute:                  "a leader can receive but not send",
-	MarkLeaderSlow:                  "a leader is disconnected and its timer is slow",
-	MarkStaleLeaderAsked:            "a client asks a leader that has been replaced",
-	MarkClientTimeout:               "a client stops waiting for a reply",
-	MarkUnknown:                     "a client gets the reply that the outcome is unknown",
-	MarkUnknownCommitted:            "a write of unknown outcome is committed later",
-	MarkUnknownNeverCommitted:       "a write of unknown outcome was never committed",
-	MarkRefusedOutcome:              "a client gets the reply that its command was certainly not executed",
-	MarkProposedAgain:               "a write is proposed again without the client noticing",
-	MarkAnsweredAcrossLeaders:       "a write is answered in a later term than it was sent in",
-	MarkExecDone:                    "EXEC runs with a watch",
-	MarkExecAborted:                 "EXEC is aborted by a watch",
-	MarkExecAbortedAcrossLeaders:    "EXEC is aborted by a watch of an earlier term",
-	MarkExecRefused:                 "EXEC is refused because a command was not queued",
-	MarkExecBrokenWatch:             "EXEC is aborted because a WATCH had failed",
-	MarkExecSelects:                 "a transaction selects another database",
-	MarkTransactionInPieces:         "a transaction arrives in several pipelines",
-	MarkLongPipeline:                "a batch of 20 commands or more is answered",
-	MarkHungUpWithReplies:           "a connection breaks while replies are due",
-	MarkServedAfterWaiting:          "a client gets an element that it has waited for",
-	MarkWaiterGone:                  "a client that was waiting disconnects",
-	MarkWaitingNodeGone:             "a node whose clients were waiting stops",
-	MarkKeyFellDue:                  "a key expires",
-	MarkClockBehind:                 "a leader's clock is behind the time of the log",
-	MarkDivergedLeaderEnds:          "a leader with another state ends",
-	MarkDivergedFollowerEnds:        "a follower with another state ends",
-	MarkCheckpointCompared:          "states are compared through the log",
-	MarkLevelRaised:                 "the command level is raised",
-	MarkNoFaults:                    "a run without faults elects only one leader",
-	MarkJointCommitted:              "a joint configuration is committed",
-	MarkJointLeft:                   "a joint configuration is completed",
-	MarkJointLeftByNextLeader:       "a joint configuration is completed by another leader than began it",
-	MarkVoterAdded:                  "a learner that has caught up becomes a voter",
-	MarkVoterReplaced:               "a voter replaces another one",
-	MarkVoterDemoted:                "a voter becomes a learner",
-	MarkMemberLeft:                  "a member leaves",
-	MarkLeaderLeft:                  "the leader leaves",
-	MarkElectedInJoint:              "a leader is elected under a joint configuration",
-	MarkConfigOverridden:            "a configuration is truncated",
-	MarkRemovedAnswered:             "a removed node gets the answer that it was removed",
-	MarkChunkMisplaced:              "a chunk of a snapshot arrives twice or too early",
-	MarkSnapshotReplayed:            "a node gets the message about a received snapshot again",
-	MarkChangeAnswered:              "an operator gets the answer that a change of the members is done",
-	MarkChangeRefused:               "an operator gets the answer that a change of the members is refused",
-	MarkRemovedStops:                "a removed node stops",
+// Marks has all marks.
+type Marks struct {
+	FirstLeader                 Mark `is:"the first leader of a cluster is elected"`
+	SameLeaderAgain             Mark `is:"the leader of an earlier term is elected again"`
+	TwoLeaders                  Mark `is:"two nodes lead, in different terms"`
+	ElectedWithUncommitted      Mark `is:"a leader is elected with uncommitted entries"`
+	ElectedMidSnapshot          Mark `is:"a leader is elected while a node writes or receives a snapshot"`
+	ElectedTermGap              Mark `is:"terms pass without a leader before one is elected"`
+	ElectedBareMajority         Mark `is:"a leader is elected while only a bare majority is up"`
+	ElectedWhilePaused          Mark `is:"a leader is elected while a node is paused"`
+	ElectedAfterAllDown         Mark `is:"a leader is elected after all nodes were down"`
+	ElectedBehindInApply        Mark `is:"a leader is elected that has not applied all committed entries"`
+	ElectedSomeoneLagging       Mark `is:"a leader is elected while a node lacks 20 committed entries"`
+	CheckQuorumStepDown         Mark `is:"a leader that lost its majority steps down in its own term"`
+	HigherTermStepDown          Mark `is:"a leader steps down because of a later term"`
+	LeaderCrashed               Mark `is:"a leader crashes"`
+	LeaderCrashedWithTail       Mark `is:"a leader crashes with uncommitted entries"`
+	CandidateCrashed            Mark `is:"a candidate crashes"`
+	CrashMidSnapshot            Mark `is:"a node crashes while it writes a snapshot"`
+	CrashMidReceive             Mark `is:"a node crashes while it receives a snapshot"`
+	CrashWithQueue              Mark `is:"a node crashes with more writes queued behind the current one"`
+	CrashBetweenDiskAndAck      Mark `is:"a node crashes after a frame is on the disk, before anybody knows it"`
+	CrashWithClients            Mark `is:"a node crashes while clients wait for replies"`
+	Stopped                     Mark `is:"a node is stopped and closes its log"`
+	StoppedWithClients          Mark `is:"a node is stopped while clients wait for replies"`
+	StopHandedOver              Mark `is:"a leader that is stopped has transferred its leadership"`
+	RecoveredClean              Mark `is:"a node starts from a log that was closed"`
+	MajorityDown                Mark `is:"a majority is down"`
+	AllDown                     Mark `is:"all nodes are down"`
+	CommittedByBareMajority     Mark `is:"an entry is committed that is on the disks of a bare majority"`
+	CommittedByAll              Mark `is:"an entry is committed that is on all disks"`
+	CommittedOlderTerm          Mark `is:"an entry of an earlier leader is committed by a later one"`
+	CommittedWithoutLeadersDisk Mark `is:"an entry is committed that the leader's disk does not have yet"`
+	FollowerAppliesFirst        Mark `is:"a follower applies an entry before the leader"`
+	ConfigCommitted             Mark `is:"a configuration is committed"`
+	BigEntry                    Mark `is:"an entry of more than 100 kB is committed"`
+	Figure8                     Mark `is:"an entry on a majority of disks is replaced (Figure 8)"`
+	SuffixOverridden            Mark `is:"entries of a log are replaced"`
+	LongSuffixOverridden        Mark `is:"ten or more entries of a log are replaced"`
+	VoteRefused                 Mark `is:"a vote is refused"`
+	PreVoteRefused              Mark `is:"a pre-vote is refused"`
+	AppendRefused               Mark `is:"an append does not fit the follower's log"`
+	ForwardRefused              Mark `is:"a forwarded write is refused"`
+	ReadFromFollower            Mark `is:"a follower answers a read"`
+	ReadRefused                 Mark `is:"a follower's read is refused by the leader that it asks"`
+	Forwarded                   Mark `is:"a write that was sent to a follower is answered"`
+	FetchedToSend               Mark `is:"a leader reads entries for a follower from its disk"`
+	FetchedToApply              Mark `is:"a node reads committed entries back from its disk"`
+	LogCompacted                Mark `is:"a log is compacted"`
+	CompactedUnderLagging       Mark `is:"a log is compacted although a node still needs the removed entries"`
+	SegmentRotated              Mark `is:"a segment of the log is full"`
+	SnapshotOnLeader            Mark `is:"a leader begins a snapshot"`
+	SnapshotOnFollower          Mark `is:"a follower begins a snapshot"`
+	SnapshotsSideBySide         Mark `is:"two nodes write snapshots at the same time"`
+	SnapshotWritten             Mark `is:"a snapshot is written"`
+	SnapshotDropped             Mark `is:"a snapshot is given up because a newer one was received"`
+	SnapshotNoSpace             Mark `is:"there is no space for a snapshot"`
+	SnapshotSent                Mark `is:"a snapshot is sent"`
+	SnapshotReceived            Mark `is:"a snapshot was received"`
+	SnapshotInstalled           Mark `is:"a snapshot replaces the state of a node"`
+	TransferBroken              Mark `is:"the connection of a snapshot transfer breaks"`
+	TransferResumed             Mark `is:"a snapshot transfer continues where it broke"`
+	TransferAcrossLeaders       Mark `is:"a snapshot is received from a node that is no longer the leader"`
+	RecoveredEmpty              Mark `is:"a node starts from an empty disk, not for the first time"`
+	RecoveredEntries            Mark `is:"a node starts with entries"`
+	RecoveredSnapshot           Mark `is:"a node starts from a snapshot"`
+	RecoveredSnapshotAhead      Mark `is:"a node starts with a snapshot that is newer than its log"`
+	RecoveredInflight           Mark `is:"a restart finds the frame that was being written"`
+	RecoveredPartOfInflight     Mark `is:"a restart finds some of the frames that were being written"`
+	RecoveredWithoutInflight    Mark `is:"a restart does not find the frame that was being written"`
+	RecoveredVote               Mark `is:"a restarted node remembers its vote"`
+	CrashWhileWriting           Mark `is:"a node crashes while a frame is being written"`
+	TornTail                    Mark `is:"a torn frame is cut off"`
+	TornTailNewSegment          Mark `is:"the torn frame is the first of its segment"`
+	CutInStep                   Mark `is:"power is cut between two operations of one step"`
+	CutInRecovery               Mark `is:"power is cut while a node recovers"`
+	CutInSnapshot               Mark `is:"power is cut while a snapshot is renamed to its final name"`
+	CutAtSnapshot               Mark `is:"power is cut when a snapshot is durable, before the node knows it"`
+	DiskStall                   Mark `is:"a disk hangs"`
+	DiskErrorInjected           Mark `is:"a disk fails"`
+	DiskErrorAtRename           Mark `is:"a rename fails"`
+	DiskErrorAtSyncDir          Mark `is:"the fsync of a directory fails"`
+	DiskErrorStops              Mark `is:"a node stops after a disk error"`
+	DiskErrorOnLeader           Mark `is:"a leader stops after a disk error"`
+	DiskErrorInRecovery         Mark `is:"a node has a disk error while it starts"`
+	DiskFullStops               Mark `is:"a node stops because its disk is full"`
+	DiskFullRefuses             Mark `is:"a node refuses writes because its disk is nearly full"`
+	DiskFullMajority            Mark `is:"the disks of a majority are nearly full"`
+	CorruptionRefused           Mark `is:"a node refuses a damaged disk"`
+	DamageHarmless              Mark `is:"a node starts although a file without importance is damaged"`
+	RefusedIncarnation          Mark `is:"a node with a new disk under its old id is refused"`
+	OldDiskRefused              Mark `is:"a node with an old copy of its disk stops, and the others show it"`
+	CloneRefused                Mark `is:"a clone stops beside its original, and the others show it"`
+	OtherClusterShown           Mark `is:"a node shows that another cluster has the address of a member"`
+	Duplicate                   Mark `is:"a message arrives twice"`
+	Replay                      Mark `is:"an old message arrives again"`
+	LeaderPaused                Mark `is:"a leader is paused"`
+	LeaderIsolated              Mark `is:"a leader is disconnected"`
+	LeaderDeaf                  Mark `is:"a leader can send but not receive"`
+	LeaderMute                  Mark `is:"a leader can receive but not send"`
+	LeaderSlow                  Mark `is:"a leader is disconnected and its timer is slow"`
+	StaleLeaderAsked            Mark `is:"a client asks a leader that has been replaced"`
+	ClientTimeout               Mark `is:"a client stops waiting for a reply"`
+	Unknown                     Mark `is:"a client gets the reply that the outcome is unknown"`
+	UnknownCommitted            Mark `is:"a write of unknown outcome is committed later"`
+	UnknownNeverCommitted       Mark `is:"a write of unknown outcome was never committed"`
+	RefusedOutcome              Mark `is:"a client gets the reply that its command was certainly not executed"`
+	ProposedAgain               Mark `is:"a write is proposed again without the client noticing"`
+	AnsweredAcrossLeaders       Mark `is:"a write is answered in a later term than it was sent in"`
+	ExecDone                    Mark `is:"EXEC runs with a watch"`
+	ExecAborted                 Mark `is:"EXEC is aborted by a watch"`
+	ExecAbortedAcrossLeaders    Mark `is:"EXEC is aborted by a watch of an earlier term"`
+	ExecRefused                 Mark `is:"EXEC is refused because a command was not queued"`
+	ExecBrokenWatch             Mark `is:"EXEC is aborted because a WATCH had failed"`
+	ExecSelects                 Mark `is:"a transaction selects another database"`
+	TransactionInPieces         Mark `is:"a transaction arrives in several pipelines"`
+	LongPipeline                Mark `is:"a batch of 20 commands or more is answered"`
+	HungUpWithReplies           Mark `is:"a connection breaks while replies are due"`
+	ServedAfterWaiting          Mark `is:"a client gets an element that it has waited for"`
+	WaiterGone                  Mark `is:"a client that was waiting disconnects"`
+	WaitingNodeGone             Mark `is:"a node whose clients were waiting stops"`
+	KeyFellDue                  Mark `is:"a key expires"`
+	ClockBehind                 Mark `is:"a leader's clock is behind the time of the log"`
+	CheckpointCompared          Mark `is:"states are compared through the log"`
+	DivergedLeaderEnds          Mark `is:"a leader with another state ends"`
+	DivergedFollowerEnds        Mark `is:"a follower with another state ends"`
+	LevelRaised                 Mark `is:"the command level is raised"`
+	NoFaults                    Mark `is:"a run without faults elects only one leader"`
+	JointCommitted              Mark `is:"a joint configuration is committed"`
+	JointLeft                   Mark `is:"a joint configuration is completed"`
+	JointLeftByNextLeader       Mark `is:"a joint configuration is completed by another leader than began it"`
+	VoterAdded                  Mark `is:"a learner that has caught up becomes a voter"`
+	VoterReplaced               Mark `is:"a voter replaces another one"`
+	VoterDemoted                Mark `is:"a voter becomes a learner"`
+	MemberLeft                  Mark `is:"a member leaves"`
+	LeaderLeft                  Mark `is:"the leader leaves"`
+	ElectedInJoint              Mark `is:"a leader is elected under a joint configuration"`
+	ConfigOverridden            Mark `is:"a configuration is truncated"`
+	RemovedAnswered             Mark `is:"a removed node gets the answer that it was removed"`
+	ChunkMisplaced              Mark `is:"a chunk of a snapshot arrives twice or too early"`
+	SnapshotReplayed            Mark `is:"a node gets the message about a received snapshot again"`
+	ChangeAnswered              Mark `is:"an operator gets the answer that a change of the members is done"`
+	ChangeRefused               Mark `is:"an operator gets the answer that a change of the members is refused"`
+	RemovedStops                Mark `is:"a removed node stops"`
 }

@@ -73,7 +73,7 @@ func (net *network) send(from *node, msg *peer.Message) bool {
 	to := w.node(msg.To)
 	msg.From, msg.Incarnation = from.id, from.identity.Incarnation
 	w.Stats.Messages++
-	w.markIf(msg.Type == raft.MsgRemoved, MarkRemovedAnswered)
+	w.Marks.RemovedAnswered.reachIf(msg.Type == raft.MsgRemoved)
 	l := net.link(from, to)
 	if l.lost(k) {
 		return l.rng.IntN(2) == 0
@@ -92,7 +92,7 @@ func (net *network) send(from *node, msg *peer.Message) bool {
 		c.overhear(*msg, at-w.nowUs)
 	}
 	if k.DuplicatePermille > 0 && l.rng.Int64N(1000) < k.DuplicatePermille {
-		w.mark(MarkDuplicate)
+		w.Marks.Duplicate.reach()
 		net.deliver(to, l, msg, at+l.delayUs(k))
 	}
 	if k.ReplayPermille > 0 {
@@ -102,7 +102,7 @@ func (net *network) send(from *node, msg *peer.Message) bool {
 			l.sent[l.rng.IntN(replayKept)] = *msg
 		}
 		if l.rng.Int64N(1000) < k.ReplayPermille {
-			w.mark(MarkReplay)
+			w.Marks.Replay.reach()
 			net.deliver(to, l, &l.sent[l.rng.IntN(len(l.sent))], at+exponential(l.rng, 1_000_000))
 		}
 	}
@@ -150,7 +150,7 @@ func (n *node) refuses(id raft.NodeID, incarnation uint64) bool {
 
 // refusedAs stops the node for ever, if it still runs with this incarnation.
 func (n *node) refusedAs(incarnation uint64) {
-	n.w.mark(MarkRefusedIncarnation)
+	n.w.Marks.RefusedIncarnation.reach()
 	if n.identity.Incarnation == incarnation && n.up() {
 		n.lost = true
 		n.end("refused by the cluster")
@@ -265,7 +265,7 @@ func (n *node) sendSnapshot(id raft.NodeID, run uint64) {
 		t.finish(false)
 		return
 	}
-	n.w.mark(MarkSnapshotSent)
+	n.w.Marks.SnapshotSent.reach()
 	if older := n.sending[t.to.index]; older != nil {
 		older.release()
 		older.finish(false)
@@ -314,7 +314,7 @@ func (t *transfer) broken() {
 		t.finish(false)
 		return
 	}
-	t.from.w.mark(MarkTransferBroken)
+	t.from.w.Marks.TransferBroken.reach()
 	t.from.w.tracef("the stream of the snapshot from %s to %s breaks", t.from.id, t.to.id)
 	t.from.w.after(100_000, t.dial)
 }
@@ -360,7 +360,7 @@ func (t *transfer) dial() {
 		}
 		to.receipt = t
 		if offset > 0 {
-			to.w.mark(MarkTransferResumed)
+			to.w.Marks.TransferResumed.reach()
 		}
 		t.hop(to, t.from, func() { t.chunk(offset) })
 	})
@@ -374,7 +374,7 @@ func (t *transfer) replay() {
 		return
 	}
 	t.to.after(exponential(rng, 1_000_000), func() {
-		w.mark(MarkSnapshotReplayed)
+		w.Marks.SnapshotReplayed.reach()
 		t.to.receive(&t.msg)
 	})
 }
@@ -390,7 +390,7 @@ func (t *transfer) misplace(offset int64) {
 	if at == offset {
 		return
 	}
-	w.mark(MarkChunkMisplaced)
+	w.Marks.ChunkMisplaced.reach()
 	if err := t.receiver.Append(t.raw[at:min(t.file.Size, at+int64(w.plan.Knobs.ChunkBytes))], at); !errors.Is(err, wal.ErrSnapshotOffset) {
 		w.fail("order of chunks", "%s accepts bytes at offset %d of a snapshot instead of %d: %v", t.to.id, at, offset, err)
 	}
@@ -439,9 +439,9 @@ func (t *transfer) chunk(offset int64) {
 		case done:
 			to.receipt = nil
 			t.receiver = nil
-			to.w.mark(MarkSnapshotReceived)
+			to.w.Marks.SnapshotReceived.reach()
 			leads, _ := t.from.leads()
-			to.w.markIf(!leads, MarkTransferAcrossLeaders)
+			to.w.Marks.TransferAcrossLeaders.reachIf(!leads)
 			if to.w.gotSnapshot(to); !to.up() {
 				t.broken()
 				return

@@ -175,7 +175,7 @@ func (n *node) start() {
 		return
 	}
 	n.w.oracle.recovered(n, rec, entries)
-	n.w.markIf(n.damaged, MarkDamageHarmless)
+	n.w.Marks.DamageHarmless.reachIf(n.damaged)
 	store := fsm.New(n.storeConfig())
 	if rec.Snapshot.Index > 0 {
 		if !n.onDisk(func() (err error) {
@@ -272,8 +272,8 @@ func (n *node) stop() {
 		n.w.oracle.proposed(c)
 	}
 	m.Stop()
-	n.w.mark(MarkStopped)
-	n.w.markIf(len(n.calls) > 0, MarkStoppedWithClients)
+	n.w.Marks.Stopped.reach()
+	n.w.Marks.StoppedWithClients.reachIf(len(n.calls) > 0)
 	n.wakeSessions()
 	if !n.up() || !n.onDisk(n.log.Close) {
 		return
@@ -417,7 +417,7 @@ func (n *node) turn() {
 	}
 	n.endIfDiverged()
 	if n.up() && m.Core.Removed(n.id) { // as replica.Node does
-		n.w.mark(MarkRemovedStops)
+		n.w.Marks.RemovedStops.reach()
 		n.removed = true
 		n.end("removed from the cluster")
 		n.disk.release()

@@ -353,15 +353,15 @@ func (o *oracle) stopped(n *node, err error) {
 	}
 	switch leads, _ := n.leads(); {
 	case isCorrupt(err):
-		o.w.mark(MarkCorruptionRefused)
+		o.w.Marks.CorruptionRefused.reach()
 		n.lost = true // acknowledged data may be lost
 	case errors.Is(err, fsm.ErrLevel):
 	case errors.Is(err, errNoSpace):
-		o.w.mark(MarkDiskFullStops)
+		o.w.Marks.DiskFullStops.reach()
 	default:
-		o.w.mark(MarkDiskErrorStops)
-		o.w.markIf(leads, MarkDiskErrorOnLeader)
-		o.w.markIf(!n.up(), MarkDiskErrorInRecovery)
+		o.w.Marks.DiskErrorStops.reach()
+		o.w.Marks.DiskErrorOnLeader.reachIf(leads)
+		o.w.Marks.DiskErrorInRecovery.reachIf(!n.up())
 	}
 }
 

@@ -260,10 +260,10 @@ func (c *client) compareExec(op *operation) {
 		c.session(isError(op.reply), op, "EXEC needs MULTI")
 		return
 	case s.aborted:
-		c.w.mark(MarkExecRefused)
+		c.w.Marks.ExecRefused.reach()
 		c.session(bytes.HasPrefix(op.reply, []byte("-EXECABORT")), op, "a command was not queued")
 	case s.broken:
-		c.w.mark(MarkExecBrokenWatch)
+		c.w.Marks.ExecBrokenWatch.reach()
 		c.session(isNullArray(op.reply), op, "a WATCH had failed")
 	default:
 		db := s.db
@@ -285,7 +285,7 @@ func (c *client) compareExec(op *operation) {
 			c.session(maps.Equal(e.watched, s.watched), op, fmt.Sprintf("watched was %v, carried %v", s.watched, e.watched))
 		}
 		if op.reply[0] == '*' && !isNullArray(op.reply) {
-			c.w.markIf(db != s.db, MarkExecSelects)
+			c.w.Marks.ExecSelects.reachIf(db != s.db)
 			s.db = db
 		}
 	}

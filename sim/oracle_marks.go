@@ -23,19 +23,19 @@ func (o *oracle) electedMarks(n *node, v *view, term uint64) {
 		}
 	}
 	earlier, known := o.leaders[last]
-	w.markIf(known && earlier == n.index, MarkSameLeaderAgain)
-	w.markIf(!known, MarkFirstLeader)
-	w.markIf(known && term > last+1, MarkElectedTermGap)
-	w.markIf(v.now.last() > uint64(len(o.commits)), MarkElectedWithUncommitted)
-	w.markIf(n.applier.Index() < uint64(len(o.commits)), MarkElectedBehindInApply)
-	w.markIf(w.membersDown() == len(o.config.Members)-len(o.config.Members)/2-1, MarkElectedBareMajority)
-	w.markIf(w.Marks[MarkAllDown] > 0, MarkElectedAfterAllDown)
-	w.markIf(w.count((*node).paused) > 0, MarkElectedWhilePaused)
+	w.Marks.SameLeaderAgain.reachIf(known && earlier == n.index)
+	w.Marks.FirstLeader.reachIf(!known)
+	w.Marks.ElectedTermGap.reachIf(known && term > last+1)
+	w.Marks.ElectedWithUncommitted.reachIf(v.now.last() > uint64(len(o.commits)))
+	w.Marks.ElectedBehindInApply.reachIf(n.applier.Index() < uint64(len(o.commits)))
+	w.Marks.ElectedBareMajority.reachIf(w.membersDown() == len(o.config.Members)-len(o.config.Members)/2-1)
+	w.Marks.ElectedAfterAllDown.reachIf(w.Marks.AllDown > 0)
+	w.Marks.ElectedWhilePaused.reachIf(w.count((*node).paused) > 0)
 	config := n.machine.Core.Config()
-	w.markIf(config.Joint(), MarkElectedInJoint)
-	w.markIf(w.count(func(m *node) bool { return m.up() && (m.snapshot != nil || m.receipt != nil) }) > 0, MarkElectedMidSnapshot)
-	w.markIf(w.count(func(m *node) bool { return o.views[m.index].durable.last()+20 < uint64(len(o.commits)) }) > 0, MarkElectedSomeoneLagging)
-	w.markIf(w.count(func(m *node) bool { return m != n && m.up() && o.views[m.index].term != 0 }) > 0, MarkTwoLeaders)
+	w.Marks.ElectedInJoint.reachIf(config.Joint())
+	w.Marks.ElectedMidSnapshot.reachIf(w.count(func(m *node) bool { return m.up() && (m.snapshot != nil || m.receipt != nil) }) > 0)
+	w.Marks.ElectedSomeoneLagging.reachIf(w.count(func(m *node) bool { return o.views[m.index].durable.last()+20 < uint64(len(o.commits)) }) > 0)
+	w.Marks.TwoLeaders.reachIf(w.count(func(m *node) bool { return m != n && m.up() && o.views[m.index].term != 0 }) > 0)
 }
 
 func (w *World) count(what func(*node) bool) (n int) {
@@ -49,29 +49,29 @@ func (w *World) count(what func(*node) bool) (n int) {
 
 // steppedDown is called when a node no longer leads but is still up.
 func (o *oracle) steppedDown(v *view, term uint64) {
-	o.w.markIf(term == v.term, MarkCheckQuorumStepDown)
-	o.w.markIf(term > v.term, MarkHigherTermStepDown)
+	o.w.Marks.CheckQuorumStepDown.reachIf(term == v.term)
+	o.w.Marks.HigherTermStepDown.reachIf(term > v.term)
 }
 
 func (o *oracle) committedMarks(n *node, v *view, e *raft.Entry, copies int) {
 	w := o.w
-	w.markIf(copies == len(o.config.Members)/2+1, MarkCommittedByBareMajority)
-	w.markIf(copies == len(o.config.Members), MarkCommittedByAll)
-	w.markIf(v.term > e.Term, MarkCommittedOlderTerm)
-	w.markIf(v.term == 0, MarkFollowerAppliesFirst)
-	w.markIf(e.Type == raft.EntryConfig, MarkConfigCommitted)
-	w.markIf(len(e.Data) > 100_000, MarkBigEntry)
+	w.Marks.CommittedByBareMajority.reachIf(copies == len(o.config.Members)/2+1)
+	w.Marks.CommittedByAll.reachIf(copies == len(o.config.Members))
+	w.Marks.CommittedOlderTerm.reachIf(v.term > e.Term)
+	w.Marks.FollowerAppliesFirst.reachIf(v.term == 0)
+	w.Marks.ConfigCommitted.reachIf(e.Type == raft.EntryConfig)
+	w.Marks.BigEntry.reachIf(len(e.Data) > 100_000)
 	if leader, ok := o.leaders[e.Term]; ok {
 		l := &o.views[leader]
-		w.markIf(l.term == e.Term && l.durable.last() < e.Index, MarkCommittedWithoutLeadersDisk)
+		w.Marks.CommittedWithoutLeadersDisk.reachIf(l.term == e.Term && l.durable.last() < e.Index)
 	}
 }
 
 // overridden is called before the entries from first on are removed from a log.
 func (o *oracle) overridden(v *view, first uint64) {
 	w := o.w
-	w.mark(MarkSuffixOverridden)
-	w.markIf(v.now.last() >= first+9, MarkLongSuffixOverridden)
+	w.Marks.SuffixOverridden.reach()
+	w.Marks.LongSuffixOverridden.reachIf(v.now.last() >= first+9)
 	chain := v.now.at(first)
 	copies := 0
 	for i := range o.views {
@@ -79,29 +79,29 @@ func (o *oracle) overridden(v *view, first uint64) {
 			copies++
 		}
 	}
-	w.markIf(copies > len(o.views)/2, MarkFigure8)
-	w.markIf(slices.ContainsFunc(o.configs, func(p placedConfig) bool {
+	w.Marks.Figure8.reachIf(copies > len(o.views)/2)
+	w.Marks.ConfigOverridden.reachIf(slices.ContainsFunc(o.configs, func(p placedConfig) bool {
 		return p.index >= first && p.index <= v.now.last() && p.term == v.now.terms[p.index-1]
-	}), MarkConfigOverridden)
+	}))
 }
 
 func (o *oracle) endedMarks(n *node, p *process, v *view) {
 	w := o.w
-	w.markIf(v.term != 0, MarkLeaderCrashed)
-	w.markIf(v.term != 0 && v.now.last() > uint64(len(o.commits)), MarkLeaderCrashedWithTail)
-	w.markIf(p.snapshot != nil, MarkCrashMidSnapshot)
-	w.markIf(p.receipt != nil, MarkCrashMidReceive)
-	w.markIf(p.writing && len(p.writes) > 0, MarkCrashWithQueue)
-	w.markIf(p.writing && len(v.pending) > 0, MarkCrashBetweenDiskAndAck)
+	w.Marks.LeaderCrashed.reachIf(v.term != 0)
+	w.Marks.LeaderCrashedWithTail.reachIf(v.term != 0 && v.now.last() > uint64(len(o.commits)))
+	w.Marks.CrashMidSnapshot.reachIf(p.snapshot != nil)
+	w.Marks.CrashMidReceive.reachIf(p.receipt != nil)
+	w.Marks.CrashWithQueue.reachIf(p.writing && len(p.writes) > 0)
+	w.Marks.CrashBetweenDiskAndAck.reachIf(p.writing && len(v.pending) > 0)
 	waiting := false
 	for _, s := range p.sessions {
 		waiting = waiting || s.call != nil
 	}
-	w.markIf(waiting, MarkCrashWithClients)
-	w.markIf(p.machine != nil && isCandidate(p.machine), MarkCandidateCrashed)
+	w.Marks.CrashWithClients.reachIf(waiting)
+	w.Marks.CandidateCrashed.reachIf(p.machine != nil && isCandidate(p.machine))
 	down := w.membersDown()
-	w.markIf(down > len(o.config.Members)/2, MarkMajorityDown)
-	w.markIf(down == len(o.config.Members), MarkAllDown)
+	w.Marks.MajorityDown.reachIf(down > len(o.config.Members)/2)
+	w.Marks.AllDown.reachIf(down == len(o.config.Members))
 }
 
 // membersDown returns the number of members that are down.
@@ -119,55 +119,55 @@ func isCandidate(m *replica.Machine) bool {
 
 func (o *oracle) sentMarks(m *peer.Message) {
 	w := o.w
-	w.markIf(m.Replica.Type == peer.MsgForwardReply, MarkForwardRefused)
+	w.Marks.ForwardRefused.reachIf(m.Replica.Type == peer.MsgForwardReply)
 	if !m.Reject {
 		return
 	}
 	switch m.Type {
 	case raft.MsgVoteReply:
-		w.mark(MarkVoteRefused)
+		w.Marks.VoteRefused.reach()
 	case raft.MsgPreVoteReply:
-		w.mark(MarkPreVoteRefused)
+		w.Marks.PreVoteRefused.reach()
 	case raft.MsgAppendReply:
-		w.mark(MarkAppendRefused)
+		w.Marks.AppendRefused.reach()
 	case raft.MsgReadIndexReply:
-		w.mark(MarkReadRefused)
+		w.Marks.ReadRefused.reach()
 	}
 }
 
 func (o *oracle) turnedMarks(n *node, v *view, fx *replica.Effects) {
 	w := o.w
 	if fx.Compact > 0 {
-		w.mark(MarkLogCompacted)
-		w.markIf(v.term != 0 && w.count(func(m *node) bool { return o.views[m.index].durable.last() < fx.Compact }) > 0, MarkCompactedUnderLagging)
+		w.Marks.LogCompacted.reach()
+		w.Marks.CompactedUnderLagging.reachIf(v.term != 0 && w.count(func(m *node) bool { return o.views[m.index].durable.last() < fx.Compact }) > 0)
 	}
 }
 
 func (o *oracle) snapshotMarks(n *node) {
 	leads, _ := n.leads()
-	o.w.markIf(leads, MarkSnapshotOnLeader)
-	o.w.markIf(!leads, MarkSnapshotOnFollower)
-	o.w.markIf(o.w.count(func(m *node) bool { return m != n && m.up() && m.snapshot != nil }) > 0, MarkSnapshotsSideBySide)
+	o.w.Marks.SnapshotOnLeader.reachIf(leads)
+	o.w.Marks.SnapshotOnFollower.reachIf(!leads)
+	o.w.Marks.SnapshotsSideBySide.reachIf(o.w.count(func(m *node) bool { return m != n && m.up() && m.snapshot != nil }) > 0)
 }
 
 func (o *oracle) recoveredMarks(v *view, found *logView, rec *wal.Recovered) {
 	w := o.w
 	empty := found.last() == 0 && found.hard.Term == 0
-	w.markIf(empty && w.nowUs > 0, MarkRecoveredEmpty)
-	w.markIf(rec.Clean, MarkRecoveredClean)
-	w.markIf(len(rec.Entries) > 0, MarkRecoveredEntries)
-	w.markIf(rec.Snapshot.Index > 0, MarkRecoveredSnapshot)
-	w.markIf(rec.Snapshot.Index > v.durable.last(), MarkRecoveredSnapshotAhead)
-	w.markIf(found.hard.Vote != "", MarkRecoveredVote)
+	w.Marks.RecoveredEmpty.reachIf(empty && w.nowUs > 0)
+	w.Marks.RecoveredClean.reachIf(rec.Clean)
+	w.Marks.RecoveredEntries.reachIf(len(rec.Entries) > 0)
+	w.Marks.RecoveredSnapshot.reachIf(rec.Snapshot.Index > 0)
+	w.Marks.RecoveredSnapshotAhead.reachIf(rec.Snapshot.Index > v.durable.last())
+	w.Marks.RecoveredVote.reachIf(found.hard.Vote != "")
 	if len(v.pending) > 0 {
-		w.mark(MarkCrashWhileWriting)
+		w.Marks.CrashWhileWriting.reach()
 		same := found.last() == v.durable.last() && found.at(found.last()) == v.durable.at(found.last()) && found.hard.Term == v.durable.hard.Term
-		w.markIf(same, MarkRecoveredWithoutInflight)
-		w.markIf(!same, MarkRecoveredInflight)
+		w.Marks.RecoveredWithoutInflight.reachIf(same)
+		w.Marks.RecoveredInflight.reachIf(!same)
 	}
 	if rec.TornBytes > 0 {
-		w.mark(MarkTornTail)
-		w.markIf(bytes.HasSuffix([]byte(rec.TornFile), []byte("-000000000000.torn")), MarkTornTailNewSegment)
+		w.Marks.TornTail.reach()
+		w.Marks.TornTailNewSegment.reachIf(bytes.HasSuffix([]byte(rec.TornFile), []byte("-000000000000.torn")))
 	}
 }
 
@@ -176,16 +176,16 @@ func (o *oracle) answeredMarks(n *node, c *call) {
 	leads, term := n.leads()
 	switch c.outcome {
 	case outcomeUnknown:
-		w.mark(MarkUnknown)
+		w.Marks.Unknown.reach()
 	case outcomeNever:
-		w.mark(MarkRefusedOutcome)
+		w.Marks.RefusedOutcome.reach()
 	default:
-		w.markIf(!leads && c.writes, MarkForwarded)
-		w.markIf(!leads && !c.writes, MarkReadFromFollower)
-		w.markIf(c.writes && term > c.term && c.term > 0, MarkAnsweredAcrossLeaders)
-		w.markIf(len(c.batch.Commands) >= 20, MarkLongPipeline)
+		w.Marks.Forwarded.reachIf(!leads && c.writes)
+		w.Marks.ReadFromFollower.reachIf(!leads && !c.writes)
+		w.Marks.AnsweredAcrossLeaders.reachIf(c.writes && term > c.term && c.term > 0)
+		w.Marks.LongPipeline.reachIf(len(c.batch.Commands) >= 20)
 	}
-	w.markIf(c.attempts > 1, MarkProposedAgain)
+	w.Marks.ProposedAgain.reachIf(c.attempts > 1)
 	if len(c.batch.Commands) == 1 && c.batch.Commands[0].Exec != nil && c.outcome == outcomeDone {
 		o.execMarks(&c.batch.Commands[0], c.batch.Reply, term)
 	}
@@ -196,12 +196,12 @@ func (o *oracle) execMarks(c *fsm.Command, reply []byte, term uint64) {
 		return
 	}
 	aborted := isNullArray(reply)
-	o.w.markIf(!aborted, MarkExecDone)
-	o.w.markIf(aborted, MarkExecAborted)
+	o.w.Marks.ExecDone.reachIf(!aborted)
+	o.w.Marks.ExecAborted.reachIf(aborted)
 	for _, watch := range c.Exec.Watches {
 		seen := o.watchTerms[idOf(watch)]
 		if aborted && seen > 0 && seen < term {
-			o.w.mark(MarkExecAbortedAcrossLeaders)
+			o.w.Marks.ExecAbortedAcrossLeaders.reach()
 			return
 		}
 	}
@@ -212,26 +212,26 @@ func (w *World) faultMarks(f Fault, n *node) {
 	switch {
 	case !leads:
 	case f.Kind == FaultIsolate:
-		w.mark(MarkLeaderIsolated)
+		w.Marks.LeaderIsolated.reach()
 	case f.Kind == FaultDeaf:
-		w.mark(MarkLeaderDeaf)
+		w.Marks.LeaderDeaf.reach()
 	case f.Kind == FaultMute:
-		w.mark(MarkLeaderMute)
+		w.Marks.LeaderMute.reach()
 	case f.Kind == FaultPause, f.Kind == FaultSuspend:
-		w.mark(MarkLeaderPaused)
+		w.Marks.LeaderPaused.reach()
 	}
 }
 
 // marksAtEnd sets the marks that depend on the whole run.
 func (w *World) marksAtEnd() {
 	for _, c := range w.oracle.unknown {
-		w.markIf(c.commits == 0, MarkUnknownNeverCommitted)
+		w.Marks.UnknownNeverCommitted.reachIf(c.commits == 0)
 	}
-	w.markIf(len(w.plan.Faults) == 0 && w.Stats.Elections == 1, MarkNoFaults)
+	w.Marks.NoFaults.reachIf(len(w.plan.Faults) == 0 && w.Stats.Elections == 1)
 }
 
 func (w *World) cutMarks(n *node, cut powerCut) {
-	w.mark(MarkCutInStep)
-	w.markIf(!n.up(), MarkCutInRecovery)
-	w.markIf(cut.op == opRename && strings.HasSuffix(cut.name, ".snap") || cut.op == opSyncDir && strings.HasSuffix(cut.name, "/snap"), MarkCutInSnapshot)
+	w.Marks.CutInStep.reach()
+	w.Marks.CutInRecovery.reachIf(!n.up())
+	w.Marks.CutInSnapshot.reachIf(cut.op == opRename && strings.HasSuffix(cut.name, ".snap") || cut.op == opSyncDir && strings.HasSuffix(cut.name, "/snap"))
 }

@@ -65,23 +65,23 @@ func (o *oracle) committedConfig(e *raft.Entry) {
 		w.fail("changes of members", "a removed id is forgotten: %v becomes %v", before, now)
 	}
 	o.refusalsHold(&before, &now)
-	w.markIf(now.Joint() && !before.Joint(), MarkJointCommitted)
-	w.markIf(!now.Joint() && before.Joint(), MarkJointLeft)
+	w.Marks.JointCommitted.reachIf(now.Joint() && !before.Joint())
+	w.Marks.JointLeft.reachIf(!now.Joint() && before.Joint())
 	for _, m := range now.Members {
 		was, _ := member(&before, m.ID)
-		w.markIf(was.Role == raft.Joining && m.Role == raft.Voter, MarkVoterAdded)
-		w.markIf(was.Replaces != "" && m.Role == raft.Voter, MarkVoterReplaced)
-		w.markIf(was.Role == raft.Voter && m.Role == raft.Learner, MarkVoterDemoted)
+		w.Marks.VoterAdded.reachIf(was.Role == raft.Joining && m.Role == raft.Voter)
+		w.Marks.VoterReplaced.reachIf(was.Replaces != "" && m.Role == raft.Voter)
+		w.Marks.VoterDemoted.reachIf(was.Role == raft.Voter && m.Role == raft.Learner)
 	}
 	leader, led := o.leaders[e.Term]
 	for _, m := range before.Members {
 		if _, ok := member(&now, m.ID); !ok {
-			w.mark(MarkMemberLeft)
-			w.markIf(led && w.nodes[leader].id == m.ID, MarkLeaderLeft)
+			w.Marks.MemberLeft.reach()
+			w.Marks.LeaderLeft.reachIf(led && w.nodes[leader].id == m.ID)
 		}
 	}
 	if j := slices.IndexFunc(o.configs, func(p placedConfig) bool { return p.index < e.Index && p.config.Joint() && p.term < e.Term }); j >= 0 {
-		w.markIf(before.Joint() && !now.Joint(), MarkJointLeftByNextLeader)
+		w.Marks.JointLeftByNextLeader.reachIf(before.Joint() && !now.Joint())
 	}
 }
 
@@ -93,13 +93,13 @@ func (o *oracle) requestAnswered(n *node, r *request, err error) {
 	switch {
 	case r.Transfer: // leaders may change at any time
 	case err == nil:
-		w.mark(MarkChangeAnswered)
+		w.Marks.ChangeAnswered.reach()
 		since := o.inForce[r.configs-1:]
 		if !slices.ContainsFunc(since, r.holds) && !o.placedOnQuorum(r) {
 			w.fail("changes of members", "%s says that %+v is done, but in force is %v", n.id, r.Change, o.config)
 		}
 	case err != replica.ErrUnclear && err != replica.ErrNoLeader && !r.again:
-		w.mark(MarkChangeRefused)
+		w.Marks.ChangeRefused.reach()
 		o.refused = append(o.refused, r)
 	}
 }

@@ -26,8 +26,8 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte) {
 	q.last = index
 	commands := commandsOf(e)
 	if len(commands) > 0 && commands[0].Gone != nil {
-		w.markIf(commands[0].Gone.Since != 0, MarkWaiterGone)
-		w.markIf(commands[0].Gone.Boot != 0, MarkWaitingNodeGone)
+		w.Marks.WaiterGone.reachIf(commands[0].Gone.Since != 0)
+		w.Marks.WaitingNodeGone.reachIf(commands[0].Gone.Boot != 0)
 	}
 	if !w.plan.Queues || len(commands) == 0 || commands[0].Spec == nil {
 		return
@@ -40,7 +40,7 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte) {
 		q.put[string(commands[0].Args[2])] = index
 	case name == "blmove": // the element stays in a queue
 	default:
-		w.markIf(commands[0].Waiting != nil && commands[0].Waiting.Since != 0 && len(reply) > 0, MarkServedAfterWaiting)
+		w.Marks.ServedAfterWaiting.reachIf(commands[0].Waiting != nil && commands[0].Waiting.Since != 0 && len(reply) > 0)
 		for _, element := range queueElement.FindAllString(string(reply), -1) {
 			if before := q.given[element]; before != 0 {
 				w.fail("queues", "element %s is given at index %d and again at %d", element, before, index)

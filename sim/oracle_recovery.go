@@ -58,7 +58,7 @@ func (o *oracle) mayBeFound(v *view, found *logView, snapshot uint64) bool {
 		o.write(&with, &w)
 		for k := range entries {
 			if split && found.fits(&with, snapshot) {
-				o.w.markIf(i > 0 || k > 0, MarkRecoveredPartOfInflight)
+				o.w.Marks.RecoveredPartOfInflight.reachIf(i > 0 || k > 0)
 				return true
 			}
 			o.write(&with, &raft.Write{HardState: w.HardState, Entries: entries[k : k+1]})

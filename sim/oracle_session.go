@@ -36,7 +36,7 @@ func (o *oracle) called(n *node, s *session, b *replica.Batch) *call {
 	if leads {
 		for t := range o.leaders { // the order does not matter
 			if t > term {
-				o.w.mark(MarkStaleLeaderAsked)
+				o.w.Marks.StaleLeaderAsked.reach()
 				break
 			}
 		}
@@ -94,7 +94,7 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 	case outcomeNever:
 		o.w.fail("refused is never executed", "a batch that was refused is committed at index %d", e.Index)
 	case outcomeUnknown:
-		o.w.mark(MarkUnknownCommitted)
+		o.w.Marks.UnknownCommitted.reach()
 	}
 }
 

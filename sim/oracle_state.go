@@ -71,7 +71,7 @@ func (o *oracle) applied(n *node, item replica.ApplyItem) {
 	case replica.LocalRead:
 		o.read(n, it.Batch)
 	case replica.InstallSnapshot:
-		o.w.mark(MarkSnapshotInstalled)
+		o.w.Marks.SnapshotInstalled.reach()
 		o.loaded(n, it.Meta.Index)
 	}
 }
@@ -92,7 +92,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
 		o.queues.applied(o.w, e, reply)
 	} else {
 		_, isLevel := fsm.EntryLevel(e.Data)
-		o.w.markIf(e.Type == raft.EntryCommand && !isLevel, MarkCheckpointCompared)
+		o.w.Marks.CheckpointCompared.reachIf(e.Type == raft.EntryCommand && !isLevel)
 	}
 	o.sameState(n)
 }
@@ -157,7 +157,7 @@ func (o *oracle) raised(n *node, w *raft.Write, term uint64) {
 		if !ok || w.Entries[i].Term != term {
 			continue
 		}
-		o.w.mark(MarkLevelRaised)
+		o.w.Marks.LevelRaised.reach()
 		config := n.machine.Core.ConfigAt(w.Entries[i].Index) // nodes that join later see the level and stop
 		for _, m := range config.Members {
 			if member := o.w.node(m.ID); member.level < level {

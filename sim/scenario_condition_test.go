@@ -2,7 +2,7 @@ package sim
 
 import (
 	"fmt"
-	"slices"
+	"reflect"
 	"strconv"
 	"strings"
 
@@ -119,11 +119,22 @@ var fields = map[string]func(n *node, st raft.Status) uint64{
 }
 
 func (s *scene) marked(text string) (func() uint64, error) {
-	m := slices.Index(markNames[:], text)
-	if m < 0 {
-		return nil, fmt.Errorf("no such mark")
+	if count := s.Marks.named(text); count != nil {
+		return count, nil
 	}
-	return func() uint64 { return uint64(s.Marks[m]) }, nil
+	return nil, fmt.Errorf("no such mark")
+}
+
+// named returns a function that reads the mark with this description; nil: there is none.
+func (m *Marks) named(text string) func() uint64 {
+	i := 0
+	for name := range m.All() {
+		if name == text {
+			return reflect.ValueOf(m).Elem().Field(i).Uint
+		}
+		i++
+	}
+	return nil
 }
 
 func (s *scene) compareField(a []string) (func() bool, error) {

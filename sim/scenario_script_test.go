@@ -19,8 +19,8 @@ type script struct {
 	title string // its first line, without the #
 	steps []step
 	plan  Plan
-	value string // the present value of "each"
-	reach []Mark // marks that at least one of the runs must reach
+	value string   // the present value of "each"
+	reach []string // marks that at least one of the runs must reach
 }
 
 // step is one parsed line.
@@ -181,11 +181,10 @@ var setups = []setup{
 		return err
 	}},
 	{"reach TEXT", "at least one run, of all values and seeds, must reach this mark", func(s *script, a []string) error {
-		m := slices.Index(markNames[:], a[0])
-		if m < 0 {
+		if new(Marks).named(a[0]) == nil {
 			return fmt.Errorf("no such mark")
 		}
-		s.reach = append(s.reach, Mark(m))
+		s.reach = append(s.reach, a[0])
 		return nil
 	}},
 }

@@ -42,7 +42,7 @@ func TestScenarios(t *testing.T) {
 				s.playAll(t, fronts, &marks)
 			}
 			for _, m := range scripts[0].reach {
-				if marks[m] == 0 && *scenarioSeeds >= defaultScenarioSeeds && *scenarioSeed == 0 {
+				if marks.named(m)() == 0 && *scenarioSeeds >= defaultScenarioSeeds && *scenarioSeed == 0 {
 					t.Errorf("no run reaches this mark: %s", m)
 				}
 			}

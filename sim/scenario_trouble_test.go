@@ -204,7 +204,7 @@ type diskRule struct {
 }
 
 func (s *scene) failsOnDisk(*node, diskOp, string) error {
-	s.mark(MarkDiskErrorInjected)
+	s.Marks.DiskErrorInjected.reach()
 	return injected{syscall.EIO}
 }
 

@@ -80,15 +80,15 @@ func TestPlansSurviveFiles(t *testing.T) {
 }
 
 func TestMarksHaveNames(t *testing.T) {
-	names := map[string]Mark{}
-	for m := range markCount {
-		if other, twice := names[m.String()]; m.String() == "" || twice {
-			t.Errorf("mark %d is called %q, like %d", m, m, other)
+	names := map[string]bool{}
+	for name := range new(Marks).All() {
+		if name == "" || names[name] {
+			t.Errorf("mark %d is called %q: that is no name, or that of another mark", len(names), name)
 		}
-		names[m.String()] = m
+		names[name] = true
 	}
-	if markCount < 80 {
-		t.Errorf("%d marks", markCount)
+	if len(names) < 80 {
+		t.Errorf("%d marks", len(names))
 	}
 }
 

@@ -31,7 +31,7 @@ func (e *everything) next(rng *rand.Rand) [][][]byte {
 	if end := len(out) - 1; e.w.plan.Pieces && end > 0 && rng.IntN(3) == 0 {
 		cut := 1 + rng.IntN(end)
 		out, e.held = out[:cut:cut], out[cut:]
-		e.w.markIf(endsInTransaction(out), MarkTransactionInPieces)
+		e.w.Marks.TransactionInPieces.reachIf(endsInTransaction(out))
 	}
 	return out
 }

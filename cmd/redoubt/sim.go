@@ -142,8 +142,8 @@ func runSeeds(ctx context.Context, o *simOptions, stdout, stderr io.Writer) int 
 		violations = 1
 	}
 	if o.marks {
-		for i, count := range total.marks {
-			fmt.Fprintf(stdout, "%10d  %s\n", count, sim.Mark(i))
+		for name, count := range total.marks.All() {
+			fmt.Fprintf(stdout, "%10d  %s\n", count, name)
 		}
 	}
 	fmt.Fprintf(stdout, "seeds %d, simulated seconds %d, operations %d, faults %d, crashes %d, elections %d, violations %d, seeds per second %.1f, hash %016x\n",
@@ -164,9 +164,9 @@ func runSeeds(ctx context.Context, o *simOptions, stdout, stderr io.Writer) int 
 // requireMarks fails if the runs never reached one of the interesting states.
 func requireMarks(marks *sim.Marks, stdout io.Writer) int {
 	code := exitOK
-	for i, count := range marks {
+	for name, count := range marks.All() {
 		if count == 0 {
-			fmt.Fprintf(stdout, "never reached: %s\n", sim.Mark(i))
+			fmt.Fprintf(stdout, "never reached: %s\n", name)
 			code = exitError
 		}
 	}
