@@ -54,7 +54,7 @@ var libraryUsers = map[string][]string{
 	"github.com/KimMachineGun":   {},
 	"github.com/alecthomas/kong": {"cli"},
 	"github.com/anishathalye":    {"sim", "lab/chaos"},
-	"github.com/cespare/xxhash":  {"keyspace", "transfer"},
+	"github.com/cespare/xxhash":  {"keyspace", "sim", "transfer"},
 	"github.com/charmbracelet/x": {"screen", "monitor", "lab/demo"},
 	"github.com/minio/minio-go":  {"backup"},
 	"github.com/prometheus":      {"metrics", "sim", "web"},

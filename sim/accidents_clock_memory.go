@@ -2,7 +2,6 @@ package sim
 
 import (
 	"math/rand/v2"
-	"slices"
 
 	"redoubt/fsm"
 )
@@ -21,24 +20,8 @@ func (p *Plan) misconfigure(rng *rand.Rand) {
 		case 1, 2:
 			f.Kind, f.Arg = FaultMemoryLimit, pick[int64](rng, 0, 100, 3000, 1<<30)
 		}
-		p.Faults = append(p.Faults, f)
+		p.add(f)
 	}
-	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return int(a.AtMs - b.AtMs) })
-}
-
-func (w *World) misconfigure(f Fault, n *node) (end func()) {
-	switch f.Kind {
-	case FaultClockWrong:
-		return shiftClocks(f.Arg, n)
-	case FaultClocksWrong:
-		return shiftClocks(f.Arg, w.nodes...)
-	case FaultMemoryLimit:
-		n.kill()
-		n.faults.memoryBytes = uint64(f.Arg)
-		return n.start
-	}
-	shiftClocks(f.Arg, n)
-	return nil
 }
 
 // shiftClocks moves wall clocks, and returns the function that moves them back.

@@ -80,39 +80,19 @@ func (n *node) apply() {
 	}
 }
 
-// startSnapshot creates the file of a snapshot. snapshotPiece then writes it in pieces.
+// startSnapshot begins to write a snapshot in pieces.
 func (n *node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store) {
 	n.w.oracle.snapshotMarks(n)
 	s := &snapshotRun{run: run, meta: meta, view: view, state: view.Snapshot()}
 	n.snapshot = s
-	n.afterDisk(n.diskUs(), func() {
-		if n.snapshot != s {
-			return
-		}
-		n.onDisk(func() (err error) {
-			if err = replica.RoomForSnapshot(n.dir, view, n.snapshotIndex, minFreeBytes); err == nil {
-				s.writer, err = n.dir.CreateSnapshot(meta, n.rng.Uint64())
-			}
-			if err != nil {
-				return n.snapshotFailed(s, err)
-			}
-			return nil
-		})
-		if n.up() {
-			n.snapshotPiece(s)
-		}
-	})
+	n.afterDisk(n.diskUs(), func() { n.snapshotPiece(s) })
 }
 
-// snapshotPiece writes the next piece.
+// snapshotPiece writes the next piece, unless the snapshot was given up.
 func (n *node) snapshotPiece(s *snapshotRun) {
-	if n.snapshot != s {
-		return
+	if n.snapshot == s && n.onDisk(func() error { return n.writePiece(s) }) && n.up() && n.snapshot == s {
+		n.afterDisk(n.exponential(n.w.plan.Knobs.DiskUs+n.w.plan.Knobs.PieceUs), func() { n.snapshotPiece(s) })
 	}
-	if !n.onDisk(func() error { return n.writePiece(s) }) || !n.up() || n.snapshot != s {
-		return
-	}
-	n.afterDisk(n.exponential(n.w.plan.Knobs.DiskUs+n.w.plan.Knobs.PieceUs), func() { n.snapshotPiece(s) })
 }
 
 // snapshotEnded returns the view to the applier.
@@ -123,6 +103,15 @@ func (n *node) snapshotEnded(s *snapshotRun) {
 }
 
 func (n *node) writePiece(s *snapshotRun) error {
+	if s.writer == nil {
+		err := replica.RoomForSnapshot(n.dir, s.view, n.snapshotIndex, minFreeBytes)
+		if err == nil {
+			s.writer, err = n.dir.CreateSnapshot(s.meta, n.rng.Uint64())
+		}
+		if err != nil {
+			return n.snapshotFailed(s, err)
+		}
+	}
 	piece, last, err := s.state.Next(nil, n.w.plan.Knobs.PieceBytes)
 	if err != nil {
 		return err

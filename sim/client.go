@@ -3,7 +3,8 @@ package sim
 import (
 	"bytes"
 	"math/rand/v2"
-	"strconv"
+
+	"redoubt/resp"
 )
 
 // client is a user of the cluster. It has one connection, sends pipelines of commands and waits
@@ -68,19 +69,23 @@ func (c *client) think() {
 
 func (c *client) connect() {
 	c.disconnect()
-	c.node = c.w.nodes[c.rng.IntN(len(c.w.nodes))]
-	n := c.node
+	n := pick(c.rng, c.w.nodes...)
 	c.w.after(c.delayUs(), func() {
 		if !n.up() || n.paused() {
 			c.again()
 			return
 		}
-		c.number++
-		c.replies, c.ran, c.conn = nil, nil, connection{}
-		c.work.connected()
-		c.s = n.open(c, c.number)
+		c.open(n)
 		c.send()
 	})
+}
+
+// open begins a connection to a node that is running.
+func (c *client) open(n *node) {
+	c.number++
+	c.node, c.replies, c.ran, c.conn = n, nil, nil, connection{}
+	c.work.connected()
+	c.s = n.open(c, c.number)
 }
 
 // disconnect closes the connection on the client's side.
@@ -124,15 +129,15 @@ func (c *client) send() {
 	}
 	var out []byte
 	for _, args := range ops {
-		out = appendCommand(out, args)
+		out = resp.AppendCommand(out, args...)
 		c.waiting = append(c.waiting, &operation{user: c.index, args: args, call: c.w.moment()})
 	}
-	s, number := c.s, c.number
+	s := c.s
 	at := max(c.w.nowUs+c.delayUs(), c.last[0])
 	c.last[0] = at
 	c.w.after(at-c.w.nowUs, func() { c.deliver(s, out) })
 	c.w.after(c.w.plan.Knobs.ClientTimeoutMs*1000, func() {
-		if c.number == number && c.s == s && s != nil && len(c.waiting) > 0 && c.waiting[0].call <= c.w.moment() {
+		if c.s == s && len(c.waiting) > 0 {
 			c.timeout(s)
 		}
 	})
@@ -195,15 +200,12 @@ func (c *client) receive(b []byte) {
 
 func (c *client) settle(op *operation, o outcome) {
 	op.outcome, op.ret, c.outcome = o, c.w.moment(), o
-	switch o {
-	case outcomeDone:
+	if o == outcomeDone {
 		c.w.Stats.Operations++
-	case outcomeNever:
-		c.w.Stats.Refused++
-	case outcomeUnknown:
-		c.w.Stats.Unknown++
 	}
-	c.w.oracle.history.add(op)
+	if c.w.plan.Registers {
+		c.w.oracle.history = append(c.w.oracle.history, op)
+	}
 }
 
 // moment returns the number of the current step. It orders events more finely than the clock.
@@ -219,13 +221,4 @@ func judge(reply []byte) outcome {
 		return outcomeNever
 	}
 	return outcomeDone
-}
-
-func appendCommand(dst []byte, args [][]byte) []byte {
-	dst = append(strconv.AppendInt(append(dst, '*'), int64(len(args)), 10), "\r\n"...)
-	for _, a := range args {
-		dst = append(strconv.AppendInt(append(dst, '$'), int64(len(a)), 10), "\r\n"...)
-		dst = append(append(dst, a...), "\r\n"...)
-	}
-	return dst
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"io"
 	"io/fs"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path"
@@ -102,12 +103,7 @@ func notExist(name string) error {
 }
 
 func (d *disk) change(r rename) {
-	if r.from != "" {
-		delete(d.names, r.from)
-	}
-	if r.to != "" {
-		d.names[r.to] = r.node
-	}
+	r.apply(d.names)
 	d.pending = append(d.pending, r)
 }
 
@@ -222,15 +218,12 @@ func (d *disk) SyncDir(dir string) error {
 	if err := d.step(opSyncDir, dir); err != nil {
 		return err
 	}
-	kept := d.pending[:0]
-	for _, r := range d.pending {
-		if r.dir != dir {
-			kept = append(kept, r)
-			continue
+	d.pending = slices.DeleteFunc(d.pending, func(r rename) bool {
+		if r.dir == dir {
+			r.apply(d.durable)
 		}
-		r.apply(d.durable)
-	}
-	d.pending = kept
+		return r.dir == dir
+	})
 	return nil
 }
 
@@ -289,24 +282,18 @@ func (d *disk) cut() {
 	d.cutIn = 0
 	d.settleNames()
 	d.used = 0
-	for _, name := range sortedKeys(d.durable) {
+	for _, name := range sortedKeys(d.durable) { // a directory comes before its files
 		n := d.durable[name]
 		if !n.dir {
 			n.settle(d.rng)
+		}
+		if d.durable[path.Dir(name)] == nil { // a file is lost if its directory is lost
+			delete(d.durable, name)
+		} else {
 			d.used += int64(len(n.data))
 		}
 	}
-	// A file is lost if its directory is lost.
-	for _, name := range sortedKeys(d.durable) {
-		if name != "/" && d.durable[path.Dir(name)] == nil {
-			d.used -= int64(len(d.durable[name].data))
-			delete(d.durable, name)
-		}
-	}
-	clear(d.names)
-	for name, n := range d.durable {
-		d.names[name] = n
-	}
+	d.names = maps.Clone(d.durable)
 }
 
 // settleNames decides which unsynced names remain: all, none, the first ones (as with a

@@ -129,13 +129,11 @@ func (f *file) Truncate(size int64) error {
 	return nil
 }
 
-// Sync implements wal.File.
-func (f *file) Sync() error { return f.sync() }
-
 // Datasync implements wal.File.
-func (f *file) Datasync() error { return f.sync() }
+func (f *file) Datasync() error { return f.Sync() }
 
-func (f *file) sync() error {
+// Sync implements wal.File.
+func (f *file) Sync() error {
 	n := f.inode
 	if err := f.check(opSync); err != nil {
 		// After a failed fsync, Linux marks the pages as clean although they are not on the

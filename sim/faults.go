@@ -4,10 +4,10 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"syscall"
 
 	"redoubt/replica"
-	"redoubt/wal"
 )
 
 // Fault is something that goes wrong for a limited time.
@@ -124,18 +124,14 @@ type injected struct{ syscall.Errno }
 
 func (e injected) Is(target error) bool { return target == errInjected || e.Errno.Is(target) }
 
-func isDiskFailure(err error) bool {
-	var e injected
-	return errors.As(err, &e)
+// add adds a fault after all that do not begin later.
+func (p *Plan) add(f Fault) {
+	i := sort.Search(len(p.Faults), func(i int) bool { return p.Faults[i].AtMs > f.AtMs })
+	p.Faults = slices.Insert(p.Faults, i, f)
 }
 
-func isCorrupt(err error) bool {
-	var damage *wal.CorruptError
-	return errors.As(err, &damage)
-}
-
-// newFaults chooses random faults and their times.
-func newFaults(rng *rand.Rand, p *Plan) []Fault {
+// chooseFaults chooses random faults and their times.
+func (p *Plan) chooseFaults(rng *rand.Rand) {
 	var kinds []FaultKind
 	for k := range FaultWipe + 1 { // for the others see NewPlan
 		if rng.IntN(2) == 0 && !(k.costsDisk() && rng.IntN(4) > 0) {
@@ -143,22 +139,19 @@ func newFaults(rng *rand.Rand, p *Plan) []Fault {
 		}
 	}
 	if len(kinds) == 0 || rng.IntN(50) == 0 {
-		return nil
+		return
 	}
-	var faults []Fault
 	disks := 0
 	for range rng.IntN(pick(rng, 4, 12, 30)) {
-		f := newFault(rng, p, kinds[rng.IntN(len(kinds))])
+		f := newFault(rng, p, pick(rng, kinds...))
 		if f.Kind.costsDisk() {
 			if disks++; disks > (p.Nodes-1)/2 {
 				continue
 			}
 			f.Node = p.Nodes - disks // another node each time
 		}
-		faults = append(faults, f)
+		p.add(f)
 	}
-	slices.SortStableFunc(faults, func(a, b Fault) int { return int(a.AtMs - b.AtMs) })
-	return faults
 }
 
 func newFault(rng *rand.Rand, p *Plan, k FaultKind) Fault {
@@ -213,7 +206,7 @@ func (w *World) begin(f Fault) {
 	if w.healed || n.away() && !f.Kind.changesMembers() || f.Kind.costsDisk() && !w.mayLose(n) {
 		return
 	}
-	w.Stats.Faults[f.Kind]++
+	w.Stats.Faults++
 	w.faultMarks(f, n)
 	w.tracef("FAULT %s node %s peer n%d arg %d for %d ms", f.Kind, n.id, f.Peer+1, f.Arg, f.ForMs)
 	end := w.inject(f, n)
@@ -240,17 +233,13 @@ func (w *World) inject(f Fault, n *node) (end func()) {
 		return n.start
 	case FaultPowerAll, FaultKillAll:
 		return w.all(f)
-	case FaultCutInStep:
-		if f.Peer == f.Node { // during the recovery
+	case FaultCutInStep, FaultCutAtName:
+		inRecovery := f.Kind == FaultCutInStep && f.Peer == f.Node
+		n.disk.cutIn, n.disk.cutNames = int(f.Arg), f.Kind == FaultCutAtName
+		if inRecovery {
 			n.kill()
-			n.disk.cutIn, n.disk.cutNames = int(f.Arg), false
 			n.start()
-		} else {
-			n.disk.cutIn, n.disk.cutNames = int(f.Arg), false
 		}
-		return func() { n.disk.cutIn = 0; n.start() }
-	case FaultCutAtName:
-		n.disk.cutIn, n.disk.cutNames = int(f.Arg), true
 		return func() { n.disk.cutIn = 0; n.start() }
 	case FaultCutAtSnapshot:
 		w.cutAtSnapshot++
@@ -267,8 +256,16 @@ func (w *World) inject(f Fault, n *node) (end func()) {
 		return w.pause(f, n)
 	case FaultStarve:
 		return w.starve(f, n)
-	case FaultClockJump, FaultClockWrong, FaultClocksWrong, FaultMemoryLimit:
-		return w.misconfigure(f, n)
+	case FaultClockJump:
+		shiftClocks(f.Arg, n)
+	case FaultClockWrong:
+		return shiftClocks(f.Arg, n)
+	case FaultClocksWrong:
+		return shiftClocks(f.Arg, w.nodes...)
+	case FaultMemoryLimit:
+		n.kill()
+		n.faults.memoryBytes = uint64(f.Arg)
+		return n.start
 	case FaultClockRate:
 		n.faults.tickPercent = f.Arg
 		return func() { n.faults.tickPercent = 0 }

@@ -17,13 +17,10 @@ func (w *World) mayLose(n *node) bool {
 	if slices.ContainsFunc(w.asked, func(r *request) bool { return r.open }) {
 		return false // the request was checked for safety before this loss
 	}
-	lost := 0
-	for _, m := range config.Members {
-		o := w.node(m.ID)
-		if m.Role == raft.Voter && o != n && (o.lost || o.damaged) {
-			lost++
-		}
-	}
+	lost := w.count(func(o *node) bool {
+		m, _ := member(&config, o.id)
+		return m.Role == raft.Voter && o != n && (o.lost || o.damaged)
+	})
 	for _, o := range w.nodes {
 		if o.up() && !slices.Equal(o.machine.Core.Status().Config.Members, config.Members) {
 			return false // a change is in progress

@@ -23,13 +23,12 @@ func (p *Plan) confuseIdentities(rng *rand.Rand) {
 	}
 	for _, kind := range []FaultKind{pick(rng, FaultOldDisk, FaultClone), FaultForeign, FaultForgedTerm} {
 		if rng.IntN(3) > 0 {
-			p.Faults = append(p.Faults, Fault{
+			p.add(Fault{
 				Kind: kind, AtMs: rng.Int64N(p.DurationMs * 2 / 3), ForMs: pick[int64](rng, 300, 2000, 10_000),
 				Node: rng.IntN(p.Nodes), Leader: rng.IntN(2) == 0, Arg: pick[int64](rng, 0, 1, 5),
 			})
 		}
 	}
-	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return int(a.AtMs - b.AtMs) })
 }
 
 func (w *World) identityFault(f Fault, n *node) (end func()) {
@@ -96,16 +95,15 @@ type copied struct {
 
 func (c *copied) open() {
 	n := c.of
-	log, rec, err := wal.Open(c.dir, n.identity, n.w.plan.Knobs.walOptions())
+	log, rec, runs, err := n.openLog(c.dir)
 	if err == nil {
-		c.runs, err = log.BeginRun(n.identity.ClusterID, n.rng.Uint32())
-		err = errors.Join(err, log.Close())
+		err = log.Close()
 	}
 	if err != nil {
 		n.w.fail("exact recovery", "a snapshot of the volume of %s does not start: %v", n.id, err)
 		return
 	}
-	c.machine = n.newMachine(rec)
+	c.runs, c.machine = runs, n.newMachine(rec)
 	c.machine.BeginRun(c.runs)
 }
 
@@ -188,5 +186,4 @@ func (n *node) refused(err error) {
 	}
 	n.lost = true
 	n.end(err.Error())
-	n.disk.release()
 }

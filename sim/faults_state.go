@@ -26,8 +26,7 @@ const alteredReply = ":1\r\n"
 func (p *Plan) alterState(rng *rand.Rand) {
 	p.Knobs.SnapshotBytes = 64 << 20
 	p.Faults = slices.DeleteFunc(p.Faults, func(f Fault) bool { return f.Kind > FaultPause })
-	p.Faults = append(p.Faults, newFault(rng, p, FaultAlterState))
-	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return int(a.AtMs - b.AtMs) })
+	p.add(newFault(rng, p, FaultAlterState))
 }
 
 // alterState changes the state with the next entry that is not from a client of this node.
@@ -69,6 +68,5 @@ func (n *node) endIfDiverged() {
 	n.w.Marks.DivergedLeaderEnds.reachIf(leads)
 	n.w.Marks.DivergedFollowerEnds.reachIf(!leads)
 	n.end("the state diverged")
-	n.disk.release()
 	n.w.after(1_000_000, n.start)
 }

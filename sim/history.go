@@ -8,20 +8,6 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// history contains the operations as the clients have seen them. An independent checker, which
-// knows nothing about logs and indexes, judges them.
-type history struct {
-	w   *World
-	ops []*operation
-}
-
-// add adds an operation whose outcome is known.
-func (h *history) add(op *operation) {
-	if h.w.plan.Registers {
-		h.ops = append(h.ops, op)
-	}
-}
-
 // seen is the input of an operation for the checker.
 type seen struct {
 	verb, arg, reply string
@@ -35,10 +21,11 @@ const momentBits = 20
 // because the plan is too large.
 const porcupineTimeout = 30 * time.Second
 
-// check asks porcupine whether some order of the operations on each key explains all replies.
+// checkHistory asks porcupine whether some order of the operations on each key explains all replies
+// that the clients have seen. Porcupine knows nothing about logs and indexes.
 // For operations with an unknown outcome, it gets only the committed ones and their commit
 // times. Trying all their possible orders would take too long.
-func (h *history) check() {
+func (w *World) checkHistory() {
 	var keys []string
 	byKey := map[string][]porcupine.Operation{}
 	add := func(user int, args [][]byte, reply string, known bool, call, ret int64) {
@@ -52,13 +39,13 @@ func (h *history) check() {
 		}
 		byKey[key] = append(byKey[key], porcupine.Operation{ClientId: user, Input: in, Call: call, Return: ret})
 	}
-	for _, op := range h.ops {
+	for _, op := range w.oracle.history {
 		if op.outcome == outcomeDone || op.executed {
 			add(op.user, op.args, string(op.reply), true, op.call<<momentBits, (op.ret+1)<<momentBits-1)
 		}
 	}
 	commands := int64(0) // in the order of the log
-	for _, c := range h.w.oracle.committedUnknown() {
+	for _, c := range w.oracle.committedUnknown() {
 		for _, args := range c.commands {
 			commands++
 			if at := c.committedAt<<momentBits + commands; string(args[0]) != "GET" {
@@ -69,8 +56,8 @@ func (h *history) check() {
 	for _, key := range keys {
 		ops := byKey[key]
 		if result := porcupine.CheckOperationsTimeout(register, ops, porcupineTimeout); result != porcupine.Ok {
-			h.w.fail("history", "the %d operations on %s: %v", len(ops), key, result)
-			h.w.picture = func(path string) error {
+			w.fail("history", "the %d operations on %s: %v", len(ops), key, result)
+			w.picture = func(path string) error {
 				_, info := porcupine.CheckOperationsVerbose(register, ops, porcupineTimeout)
 				return porcupine.VisualizePath(register, info, path)
 			}

@@ -15,6 +15,22 @@ func (o *oneWrite) next(*rand.Rand) [][][]byte {
 	return [][][]byte{words("SET", "last", "write")}
 }
 
+// newWriter returns a client of a node that sends nothing by itself. Writers of different kinds have
+// different sources of random numbers.
+func (w *World) newWriter(n *node, kind int) *client {
+	c := &client{w: w, index: len(w.users), rng: w.plan.stream(streamClient, kind+n.index, 0), node: n, done: true}
+	w.users = append(w.users, c)
+	return c
+}
+
+// writeOnce sends a write on a new connection.
+func (c *client) writeOnce() {
+	c.disconnect()
+	c.work = &oneWrite{}
+	c.open(c.node)
+	c.send()
+}
+
 // lastWrites sends a write to every member that is up. A cluster that agrees but accepts no
 // writes is not healthy. The outcome of a write may be unknown once, if a snapshot replaced its
 // entry, but not repeatedly.
@@ -28,9 +44,8 @@ type lastWrites struct {
 func (l *lastWrites) done(w *World) bool {
 	if l.rounds == 0 {
 		for _, n := range w.nodes {
-			if _, is := member(&w.oracle.config, n.id); is && n.up() {
-				l.writers = append(l.writers, &client{w: w, index: len(w.users), rng: w.plan.stream(streamClient, 1<<18+n.index, 0), node: n})
-				w.users = append(w.users, l.writers[len(l.writers)-1])
+			if w.isMember(n.id) && n.up() {
+				l.writers = append(l.writers, w.newWriter(n, 1<<18))
 			}
 		}
 	}
@@ -43,11 +58,7 @@ func (l *lastWrites) done(w *World) bool {
 			w.fail("liveness", "%s does not accept a write, although there are no faults", c.node.id)
 			return false
 		}
-		c.disconnect()
-		c.number++
-		c.replies, c.ran, c.conn, c.work = nil, nil, connection{}, &oneWrite{}
-		c.s = c.node.open(c, c.number)
-		c.send()
+		c.writeOnce()
 	}
 	l.rounds++
 	return all

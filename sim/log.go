@@ -3,47 +3,33 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/wal"
 )
 
-// logItem is one task of the logger.
-type logItem struct {
-	write   raft.Write
-	compact uint64
-}
+func (p *process) hasWrites() bool { return len(p.writes) > 0 || p.compact > 0 }
 
 // runLogger simulates one round of the replica's logger: all queued writes go into one frame.
 // The disk gets them immediately, or partly at a power cut. The loop is informed after the time
 // that the disk needs.
 func (n *node) runLogger() {
-	if n.writing || len(n.writes) == 0 {
+	if n.writing || !n.hasWrites() {
 		return
 	}
-	items := n.writes
-	n.writes = items[:0] // the loop below copies the items before new ones come
+	batch, compact := n.writes, n.compact
+	n.writes, n.compact = nil, 0
 	n.writing, n.readyWatch.writingUs = true, 0
-	batch := make([]raft.Write, 0, len(items))
-	compact, mustSync := uint64(0), false
-	for _, it := range items {
-		if it.compact > 0 {
-			compact = it.compact
-			continue
-		}
-		batch = append(batch, it.write)
-		mustSync = mustSync || it.write.MustSync
-	}
+	mustSync := slices.ContainsFunc(batch, func(w raft.Write) bool { return w.MustSync })
 	delay := int64(0)
 	if mustSync {
 		delay = n.diskUs()
-		n.w.oracle.writing(n, batch)
+		n.w.oracle.views[n.index].pending = batch
 		if !n.onDisk(func() error {
 			st, err := n.log.Append(batch)
-			if st.Rotated {
-				n.w.Marks.SegmentRotated.reach()
-			}
+			n.w.Marks.SegmentRotated.reachIf(st.Rotated)
 			return err
 		}) {
 			return
@@ -58,8 +44,8 @@ func (n *node) runLogger() {
 			seq := batch[len(batch)-1].Seq
 			n.post(func(m *replica.Machine) { m.Wrote(seq) })
 		}
-		if compact > 0 && n.up() && !n.onDisk(func() error { return n.log.Compact(compact) }) {
-			return
+		if compact > 0 && n.up() {
+			n.onDisk(func() error { return n.log.Compact(compact) })
 		}
 		if n.up() {
 			n.runLogger()

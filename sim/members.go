@@ -35,7 +35,7 @@ func (w *World) changeMembers(f Fault, n *node) {
 		} else if f.Leader {
 			ch.Kind = raft.AddLearner
 		}
-		ch.Addr, ch.PeerAddr = fmt.Sprintf("10.0.0.%d:6379", spare.index+1), fmt.Sprintf("10.0.0.%d:16379", spare.index+1)
+		ch.Addr, ch.PeerAddr = addrs(spare.index)
 		if f.Peer%2 == 0 {
 			ch.Incarnation = spare.identity.Incarnation
 		}
@@ -61,7 +61,7 @@ func (w *World) changeMembers(f Fault, n *node) {
 // spare returns a node that is not a member but may become one; nil: none.
 func (w *World) spare() *node {
 	for _, n := range w.nodes[w.plan.Nodes:] {
-		if _, ok := member(&w.oracle.config, n.id); !ok && !n.lost && !n.removed && !slices.Contains(w.oracle.config.Removed, n.id) {
+		if !w.isMember(n.id) && !n.lost && !n.removed && !slices.Contains(w.oracle.config.Removed, n.id) {
 			return n
 		}
 	}
@@ -119,6 +119,16 @@ func member(c *raft.Configuration, id raft.NodeID) (raft.Member, bool) {
 	return c.Members[i], true
 }
 
+// isMember reports whether a node is in the newest committed configuration.
+func (w *World) isMember(id raft.NodeID) bool {
+	return slices.ContainsFunc(w.oracle.config.Members, func(m raft.Member) bool { return m.ID == id })
+}
+
+// addrs returns the addresses of node number index, for clients and for peers.
+func addrs(index int) (addr, peerAddr string) {
+	return fmt.Sprintf("10.0.0.%d:6379", index+1), fmt.Sprintf("10.0.0.%d:16379", index+1)
+}
+
 func voters(c *raft.Configuration) (n int) {
 	for _, m := range c.Members {
 		if m.Role == raft.Voter {
@@ -132,12 +142,11 @@ func voters(c *raft.Configuration) (n int) {
 // members, and for removed nodes that can still learn that they were removed. It is false for a
 // node whose addition was truncated: it waits until it is added again.
 func (w *World) belongs(n *node) bool {
-	if _, ok := member(&w.oracle.config, n.id); ok {
+	if w.isMember(n.id) {
 		return true
 	}
 	return n.up() && slices.Contains(w.oracle.config.Removed, n.id) && slices.ContainsFunc(n.machine.Core.Status().Config.Members, func(m raft.Member) bool {
-		_, ok := member(&w.oracle.config, m.ID)
-		return ok && m.ID != n.id && !w.node(m.ID).away() // a member that can tell it
+		return w.isMember(m.ID) && m.ID != n.id && !w.node(m.ID).away() // a member that can tell it
 	})
 }
 

@@ -154,7 +154,6 @@ func (n *node) refusedAs(incarnation uint64) {
 	if n.identity.Incarnation == incarnation && n.up() {
 		n.lost = true
 		n.end("refused by the cluster")
-		n.disk.release()
 	}
 }
 
@@ -398,7 +397,7 @@ func (t *transfer) misplace(offset int64) {
 
 // received distinguishes a disk failure, which ends the process, from a refused snapshot.
 func (t *transfer) received(err error) error {
-	if err == nil || isDiskFailure(err) {
+	if err == nil || errors.Is(err, errInjected) {
 		return err
 	}
 	if t.receiver != nil {

@@ -69,8 +69,9 @@ type process struct {
 	handled       []inboxItem // inbox of the last turn, kept to reuse its memory
 	turning       bool        // a turn is scheduled
 	ticked        bool
-	tickDueUs     int64 // when the next tick is due; 0: there was none yet
-	writes        []logItem
+	tickDueUs     int64        // when the next tick is due; 0: there was none yet
+	writes        []raft.Write // for the next round of the logger
+	compact       uint64       // likewise; 0: none
 	writing       bool
 	readyWatch    readyWatch
 	applies       []replica.ApplyItem
@@ -119,19 +120,18 @@ func (n *node) happen(e event) {
 // releaseEvents schedules the events that waited for the end of a pause or a stall.
 func (n *node) releaseEvents() {
 	if !n.paused() {
-		frozen := n.frozen
-		n.frozen = nil
-		for _, e := range frozen {
-			n.w.push(0, e)
-		}
+		n.w.pushAll(&n.frozen)
 	}
 	if n.faults.stalls == 0 {
-		stalled := n.stalled
-		n.stalled = nil
-		for _, e := range stalled {
-			n.w.push(0, e)
-		}
+		n.w.pushAll(&n.stalled)
 	}
+}
+
+func (w *World) pushAll(waiting *[]event) {
+	for _, e := range *waiting {
+		w.push(0, e)
+	}
+	*waiting = nil
 }
 
 // start starts the process, like replica.Open.
@@ -143,46 +143,35 @@ func (n *node) start() {
 	if at := n.w.plan.UpgradeMs; at > 0 && n.w.nowUs >= at*1000 {
 		n.level = fsm.HighestLevel + 1
 	}
-	n.disk.release()
-	var log *wal.Log
-	var rec wal.Recovered
-	var runs wal.Runs
-	ok := n.onDisk(func() (err error) {
-		if _, exists, err := n.dir.LoadIdentity(); err != nil {
-			return err
-		} else if !exists {
-			if err := n.dir.CreateIdentity(n.identity); err != nil {
-				return err
-			}
-		}
-		log, rec, err = wal.Open(n.dir, n.identity, n.w.plan.Knobs.walOptions())
-		if err == nil && n.w.plan.Versions {
-			runs, err = log.BeginRun(n.identity.ClusterID, n.rng.Uint32())
-		}
+	n.onDisk(n.boot)
+}
+
+// boot reads the disk and creates the process.
+func (n *node) boot() error {
+	_, exists, err := n.dir.LoadIdentity()
+	if err == nil && !exists {
+		err = n.dir.CreateIdentity(n.identity)
+	}
+	if err != nil {
 		return err
-	})
-	if !ok {
-		return
+	}
+	log, rec, runs, err := n.openLog(n.dir)
+	if err != nil {
+		return err
 	}
 	if rec.Snapshot.Index == 0 {
 		rec.Snapshot.Config = n.identity.Bootstrap
 	}
-	entries := rec.Entries
-	if !n.onDisk(func() (err error) {
-		entries, err = wholeLog(log, &rec)
+	entries, err := wholeLog(log, &rec)
+	if err != nil {
 		return err
-	}) {
-		return
 	}
 	n.w.oracle.recovered(n, rec, entries)
 	n.w.Marks.DamageHarmless.reachIf(n.damaged)
 	store := fsm.New(n.storeConfig())
 	if rec.Snapshot.Index > 0 {
-		if !n.onDisk(func() (err error) {
-			store, err = replica.LoadSnapshot(n.dir, rec.Snapshot, n.storeConfig())
+		if store, err = replica.LoadSnapshot(n.dir, rec.Snapshot, n.storeConfig()); err != nil {
 			return err
-		}) {
-			return
 		}
 	}
 	n.process = &process{log: log, onTick: n.tick, onTurn: n.turn, onApply: n.apply, sending: map[int]*transfer{}}
@@ -199,6 +188,16 @@ func (n *node) start() {
 		rec.Snapshot.Index, len(rec.Entries), rec.TornBytes, rec.Clean)
 	n.after(n.rng.Int64N(n.w.plan.Knobs.tickUs())+1, n.tick)
 	n.after(1_000_000, n.watchDisk)
+	return nil
+}
+
+// openLog opens the log of the node, or a copy of it.
+func (n *node) openLog(dir wal.Dir) (log *wal.Log, rec wal.Recovered, runs wal.Runs, err error) {
+	log, rec, err = wal.Open(dir, n.identity, n.w.plan.Knobs.walOptions())
+	if err == nil && n.w.plan.Versions {
+		runs, err = log.BeginRun(n.identity.ClusterID, n.rng.Uint32())
+	}
+	return log, rec, runs, err
 }
 
 func (n *node) storeConfig() fsm.Config {
@@ -248,7 +247,6 @@ func (n *node) stopped(err error) {
 	n.w.tracef("%s stops: %v", n.id, err)
 	n.w.oracle.stopped(n, err)
 	n.end("error")
-	n.disk.release()
 	if errors.Is(err, fsm.ErrLevel) && n.w.plan.UpgradeMs > 0 {
 		n.w.after(1_000_000, n.start) // with the newer version
 	}
@@ -257,29 +255,17 @@ func (n *node) stopped(err error) {
 // stop ends the process cleanly, like replica.Node.Close: it answers all open requests and
 // closes the log.
 func (n *node) stop() {
-	m := n.machine
-	m.NowMs, m.UpMicros, m.SnapshotFileBytes = n.nowMs(), n.w.nowUs, n.snapshotBytes
-	inbox := n.inbox
-	n.inbox = nil
-	for i := range inbox {
-		if inbox[i].event != nil {
-			inbox[i].event(m)
-		} else {
-			m.Receive(inbox[i].msg)
-		}
-	}
+	n.readInbox()
 	for _, c := range n.calls {
 		n.w.oracle.proposed(c)
 	}
-	m.Stop()
+	n.machine.Stop()
 	n.w.Marks.Stopped.reach()
 	n.w.Marks.StoppedWithClients.reachIf(len(n.calls) > 0)
 	n.wakeSessions()
-	if !n.up() || !n.onDisk(n.log.Close) {
-		return
+	if n.up() && n.onDisk(n.log.Close) {
+		n.end("stopped")
 	}
-	n.end("stopped")
-	n.disk.release()
 }
 
 // kill is SIGKILL. Written data stays, whether synced or not.
@@ -288,7 +274,6 @@ func (n *node) kill() {
 		n.w.Stats.Crashes++
 	}
 	n.end("killed")
-	n.disk.release()
 }
 
 // powerOff is a power cut.
@@ -298,8 +283,9 @@ func (n *node) powerOff(why string) {
 	n.disk.cut()
 }
 
-// end removes the process.
+// end removes the process. The page cache stays.
 func (n *node) end(why string) {
+	n.disk.release()
 	p := n.process
 	n.processNo++
 	n.process = nil
@@ -362,12 +348,9 @@ func (n *node) wakeLoop() {
 	n.after(delay, n.onTurn)
 }
 
-// turn is one turn of the loop. It processes all items in the inbox and then carries out the
-// effects.
-func (n *node) turn() {
-	n.turning = false
+// readInbox tells the machine the time and all items of the inbox.
+func (n *node) readInbox() {
 	m := n.machine
-	m.DurableFrames = n.log.Stats().LastSeq
 	m.NowMs, m.UpMicros, m.SnapshotFileBytes = n.nowMs(), n.w.nowUs, n.snapshotBytes
 	inbox := n.inbox
 	n.inbox, n.handled = n.handled[:0], inbox
@@ -378,6 +361,15 @@ func (n *node) turn() {
 			m.Receive(inbox[i].msg)
 		}
 	}
+}
+
+// turn is one turn of the loop. It processes all items in the inbox and then carries out the
+// effects.
+func (n *node) turn() {
+	n.turning = false
+	m := n.machine
+	m.DurableFrames = n.log.Stats().LastSeq
+	n.readInbox()
 	if n.ticked {
 		n.ticked = false
 		m.Tick()
@@ -389,12 +381,7 @@ func (n *node) turn() {
 			m.Unsent(&fx.Sends[i])
 		}
 	}
-	for i := range fx.Writes {
-		n.writes = append(n.writes, logItem{write: fx.Writes[i]})
-	}
-	if fx.Compact > 0 {
-		n.writes = append(n.writes, logItem{compact: fx.Compact})
-	}
+	n.writes, n.compact = append(n.writes, fx.Writes...), cmp.Or(fx.Compact, n.compact)
 	n.applies = append(n.applies, fx.Apply...)
 	for _, s := range fx.SnapshotTo {
 		if n.up() {
@@ -420,17 +407,5 @@ func (n *node) turn() {
 		n.w.Marks.RemovedStops.reach()
 		n.removed = true
 		n.end("removed from the cluster")
-		n.disk.release()
 	}
-}
-
-// explained reports whether an error has a known reason: it was injected, the disk was damaged
-// before, or the node has an older version and was not a member when the command level was
-// raised (see oracle.raised).
-func (n *node) explained(err error) bool {
-	var damage *wal.CorruptError
-	if errors.As(err, &damage) {
-		return n.damaged && damage.File != ""
-	}
-	return errors.Is(err, errInjected) || errors.Is(err, errNoSpace) || errors.Is(err, fsm.ErrLevel)
 }

@@ -6,37 +6,40 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/cespare/xxhash/v2"
+
 	"redoubt/fsm"
 	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/wal"
 )
 
 // oracle checks the rules at every step. It keeps its own copy of each log, which it derives
 // only from the writes that the nodes request.
 type oracle struct {
-	w             *World
-	views         []view
-	leaders       map[uint64]int           // by term: index of the leader
-	chains        map[entryID]uint64       // log matching: hash of the history up to each entry
-	commits       []commit                 // by index - 1
-	watchTerms    map[watchID]uint64       // the term in which each WATCH was made
-	origins       map[fsm.Origin]*call     // batches proposed for clients
-	calls         map[*replica.Batch]*call // in progress
-	unknown       []*call                  // with an unknown outcome
-	settled       uint64                   // highest index of any answered command
-	failed        int                      // number of batches that were refused or got -UNCERTAIN
-	history       history
-	clocks        clockOracle
-	queues        queueOracle
-	firstLeaderUs int64
-	largestBytes  int                  // of the largest entry ever written
-	recorded      uint64               // index of the entry that records the incarnations
-	config        raft.Configuration   // the latest committed one
-	configs       []placedConfig       // all that were ever written
-	inForce       []raft.Configuration // the bootstrap configuration and all committed ones
-	refused       []*request           // refused changes of the members
-	undisturbed   bool                 // this run has no faults at all
+	w            *World
+	views        []view
+	leaders      map[uint64]int           // by term: index of the leader
+	chains       map[entryID]uint64       // log matching: hash of the history up to each entry
+	commits      []commit                 // by index - 1
+	watchTerms   map[watchID]uint64       // the term in which each WATCH was made
+	origins      map[fsm.Origin]*call     // batches proposed for clients
+	calls        map[*replica.Batch]*call // in progress
+	unknown      []*call                  // with an unknown outcome
+	settled      uint64                   // highest index of any answered command
+	failed       int                      // number of batches that were refused or got -UNCERTAIN
+	history      []*operation             // as the clients have seen them, for Plan.Registers
+	clocks       clockOracle
+	queues       queueOracle
+	newestLed    uint64               // the newest term with a leader
+	largestBytes int                  // of the largest entry ever written
+	recorded     uint64               // index of the entry that records the incarnations
+	config       raft.Configuration   // the latest committed one
+	configs      []placedConfig       // all that were ever written
+	inForce      []raft.Configuration // the bootstrap configuration and all committed ones
+	refused      []*request           // refused changes of the members
+	undisturbed  bool                 // this run has no faults at all
 }
 
 type entryID struct{ index, term uint64 }
@@ -45,13 +48,14 @@ type entryID struct{ index, term uint64 }
 type commit struct {
 	raft.Entry
 	chain uint64
+	state uint64 // hash of the state after it; 0: nobody has applied it yet
 }
 
 // view is what the oracle knows about one node.
 type view struct {
-	now       logView // including writes in progress
-	durable   logView // the durable part
-	pending   []raft.Write
+	now       logView                // including writes in progress
+	durable   logView                // the durable part
+	pending   []raft.Write           // the frame that is being written
 	term      uint64                 // the node leads this term; 0: it does not lead
 	delivered uint64                 // newest entry passed to the applier by this process
 	votes     map[uint64]raft.NodeID // all votes that were ever durable, by term
@@ -65,7 +69,6 @@ type view struct {
 type logView struct {
 	hard  raft.HardState
 	chain []uint64 // by index - 1
-	terms []uint64
 }
 
 func (v *logView) last() uint64 { return uint64(len(v.chain)) }
@@ -78,29 +81,23 @@ func (v *logView) at(index uint64) uint64 {
 }
 
 func (v *logView) clone() logView {
-	return logView{v.hard, slices.Clone(v.chain), slices.Clone(v.terms)}
+	return logView{v.hard, slices.Clone(v.chain)}
 }
 
 // write changes v as the write w changes the log.
 func (o *oracle) write(v *logView, w *raft.Write) {
 	v.hard = w.HardState
 	if w.Snapshot != nil {
-		o.restart(v, w.Snapshot.Index)
+		v.chain = v.chain[:0]
+		for _, c := range o.commitsUpTo(w.Snapshot.Index) {
+			v.chain = append(v.chain, c.chain)
+		}
 	}
 	for i := range w.Entries {
 		e := &w.Entries[i]
-		v.chain, v.terms = v.chain[:e.Index-1], v.terms[:e.Index-1]
-		v.chain = append(v.chain, link32(v.at(e.Index-1), e))
-		v.terms = append(v.terms, e.Term)
-	}
-}
-
-// restart replaces the log by the committed entries up to index.
-func (o *oracle) restart(v *logView, index uint64) {
-	v.chain, v.terms = v.chain[:0], v.terms[:0]
-	for _, c := range o.commitsUpTo(index) {
-		v.chain = append(v.chain, c.chain)
-		v.terms = append(v.terms, c.Term)
+		h := trace{hash: v.at(e.Index - 1)}
+		h.mix(e.Index, e.Term, uint64(e.Type), xxhash.Sum64(e.Data))
+		v.chain = append(v.chain[:e.Index-1], h.hash|1)
 	}
 }
 
@@ -113,34 +110,18 @@ func (o *oracle) commitsUpTo(index uint64) []commit {
 	return o.commits[:index]
 }
 
-// link32 returns the hash of the history up to e.
-func link32(previous uint64, e *raft.Entry) uint64 {
-	h := trace{hash: previous}
-	h.mix(e.Index, e.Term, uint64(e.Type), uint64(len(e.Data)))
-	b := e.Data
-	for ; len(b) >= 8; b = b[8:] {
-		h.mix(uint64(b[0]) | uint64(b[1])<<8 | uint64(b[2])<<16 | uint64(b[3])<<24 |
-			uint64(b[4])<<32 | uint64(b[5])<<40 | uint64(b[6])<<48 | uint64(b[7])<<56)
-	}
-	for _, c := range b {
-		h.mix(uint64(c))
-	}
-	return h.hash | 1
-}
-
-func (o *oracle) init(w *World) {
-	*o = oracle{
-		w: w, views: make([]view, len(w.nodes)), leaders: map[uint64]int{}, chains: map[entryID]uint64{},
-		watchTerms: map[watchID]uint64{}, origins: map[fsm.Origin]*call{}, calls: map[*replica.Batch]*call{},
-	}
+func newOracle(w *World, bootstrap raft.Configuration) oracle {
 	k := &w.plan.Knobs
-	o.undisturbed = len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 && k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300
-	o.history.w = w
-	o.config = w.config
-	o.inForce = append(o.inForce, w.config)
-	for i := range o.views {
-		o.views[i].votes = map[uint64]raft.NodeID{}
+	o := oracle{
+		w: w, leaders: map[uint64]int{}, chains: map[entryID]uint64{}, watchTerms: map[watchID]uint64{},
+		origins: map[fsm.Origin]*call{}, calls: map[*replica.Batch]*call{},
+		config: bootstrap, inForce: []raft.Configuration{bootstrap},
+		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 && k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
 	}
+	for range w.nodes {
+		o.views = append(o.views, view{votes: map[uint64]raft.NodeID{}})
+	}
+	return o
 }
 
 // turned checks the effects of a turn before they are carried out.
@@ -160,9 +141,8 @@ func (o *oracle) turned(n *node, fx *replica.Effects) {
 		}
 	}
 	if leader != n.id {
-		if v.term != 0 {
-			o.steppedDown(v, term)
-		}
+		o.w.Marks.CheckQuorumStepDown.reachIf(v.term != 0 && term == v.term)
+		o.w.Marks.HigherTermStepDown.reachIf(v.term != 0 && term > v.term)
 		v.term = 0
 	} else if v.term != term {
 		v.term = term
@@ -237,11 +217,8 @@ func (o *oracle) elected(n *node, v *view, term uint64) {
 	if other, ok := o.leaders[term]; ok && other != n.index {
 		o.w.fail("election safety", "%s and %s lead term %d", o.w.nodes[other].id, n.id, term)
 	}
-	o.leaders[term] = n.index
+	o.leaders[term], o.newestLed = n.index, max(o.newestLed, term)
 	o.w.hunt(n)
-	if o.firstLeaderUs == 0 {
-		o.firstLeaderUs = o.w.nowUs
-	}
 	for i := len(o.commits); i > 0; i-- {
 		if c := o.commits[i-1]; c.Term < term {
 			if v.now.at(uint64(i)) != c.chain {
@@ -309,18 +286,12 @@ func (o *oracle) committed(n *node, v *view, e *raft.Entry) {
 		o.w.fail("state machine safety", "%s applies entry %d, only %d are committed", n.id, e.Index, len(o.commits))
 		return
 	}
-	o.commits = append(o.commits, commit{*e, chain})
+	o.commits = append(o.commits, commit{Entry: *e, chain: chain})
 	o.commits[e.Index-1].Data = bytes.Clone(e.Data)
 	if o.w.tracing() {
 		o.w.tracef("%s is the first to apply entry %d of term %d:%s", n.id, e.Index, e.Term, describeCommands(commandsOf(e)))
 	}
-	o.w.Stats.Entries++
-	copies := 0
-	for i := range o.views {
-		if o.views[i].durable.at(e.Index) == chain && !o.w.nodes[i].lost {
-			copies++
-		}
-	}
+	copies := o.w.count(func(m *node) bool { return o.views[m.index].durable.at(e.Index) == chain && !m.lost })
 	if !o.onQuorum(e.Index, chain) {
 		o.w.fail("durable commits", "%s applies entry %d, which is on %d disks, and these are no majority of %v", n.id, e.Index, copies, o.deciding(e.Index))
 	}
@@ -330,9 +301,6 @@ func (o *oracle) committed(n *node, v *view, e *raft.Entry) {
 	o.committedOrigin(e)
 	o.committedMarks(n, v, e, copies)
 }
-
-// writing records the frame that is being written.
-func (o *oracle) writing(n *node, batch []raft.Write) { o.views[n.index].pending = batch }
 
 // wrote records that the frame is on the disk.
 func (o *oracle) wrote(n *node, batch []raft.Write) {
@@ -346,13 +314,20 @@ func (o *oracle) wrote(n *node, batch []raft.Write) {
 	}
 }
 
-// stopped checks that a process stops only for a known reason.
+// stopped checks that a process stops only for a known reason: the error was injected, the disk was
+// damaged before, or the node has an older version and was not a member when the command level was
+// raised (see raised).
 func (o *oracle) stopped(n *node, err error) {
-	if !n.explained(err) {
+	var damage *wal.CorruptError
+	isKnown := errors.Is(err, errInjected) || errors.Is(err, errNoSpace) || errors.Is(err, fsm.ErrLevel)
+	if errors.As(err, &damage) {
+		isKnown = n.damaged && damage.File != ""
+	}
+	if !isKnown {
 		o.w.fail("no unexplained stop", "%s stops: %v", n.id, err)
 	}
 	switch leads, _ := n.leads(); {
-	case isCorrupt(err):
+	case damage != nil:
 		o.w.Marks.CorruptionRefused.reach()
 		n.lost = true // acknowledged data may be lost
 	case errors.Is(err, fsm.ErrLevel):
@@ -375,24 +350,6 @@ func (o *oracle) recordedEverywhere() bool {
 func (o *oracle) wiped(n *node) {
 	v := &o.views[n.index]
 	*v = view{votes: map[uint64]raft.NodeID{}, wiped: v.durable}
-}
-
-// allEqual compares the states of all nodes after they have applied the same log.
-func (o *oracle) allEqual() {
-	var first *node
-	for _, n := range o.w.nodes {
-		switch {
-		case !n.up() || !o.w.belongs(n):
-		case first == nil:
-			first = n
-		default:
-			a, b := first.applier.Store(), n.applier.Store()
-			if a.Index() != b.Index() || a.Hash() != b.Hash() {
-				o.w.fail("equal states", "%s and %s differ in the end: index %d and %d, hash %x and %x", first.id, n.id,
-					a.Index(), b.Index(), a.Hash(), b.Hash())
-			}
-		}
-	}
 }
 
 // bounded checks that a node stays within its limits.

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"bytes"
 	"slices"
 	"strings"
 
@@ -47,12 +46,6 @@ func (w *World) count(what func(*node) bool) (n int) {
 	return n
 }
 
-// steppedDown is called when a node no longer leads but is still up.
-func (o *oracle) steppedDown(v *view, term uint64) {
-	o.w.Marks.CheckQuorumStepDown.reachIf(term == v.term)
-	o.w.Marks.HigherTermStepDown.reachIf(term > v.term)
-}
-
 func (o *oracle) committedMarks(n *node, v *view, e *raft.Entry, copies int) {
 	w := o.w
 	w.Marks.CommittedByBareMajority.reachIf(copies == len(o.config.Members)/2+1)
@@ -73,15 +66,10 @@ func (o *oracle) overridden(v *view, first uint64) {
 	w.Marks.SuffixOverridden.reach()
 	w.Marks.LongSuffixOverridden.reachIf(v.now.last() >= first+9)
 	chain := v.now.at(first)
-	copies := 0
-	for i := range o.views {
-		if o.views[i].durable.at(first) == chain {
-			copies++
-		}
-	}
+	copies := w.count(func(m *node) bool { return o.views[m.index].durable.at(first) == chain })
 	w.Marks.Figure8.reachIf(copies > len(o.views)/2)
 	w.Marks.ConfigOverridden.reachIf(slices.ContainsFunc(o.configs, func(p placedConfig) bool {
-		return p.index >= first && p.index <= v.now.last() && p.term == v.now.terms[p.index-1]
+		return p.index >= first && v.now.at(p.index) == o.chains[entryID{p.index, p.term}]
 	}))
 }
 
@@ -91,14 +79,11 @@ func (o *oracle) endedMarks(n *node, p *process, v *view) {
 	w.Marks.LeaderCrashedWithTail.reachIf(v.term != 0 && v.now.last() > uint64(len(o.commits)))
 	w.Marks.CrashMidSnapshot.reachIf(p.snapshot != nil)
 	w.Marks.CrashMidReceive.reachIf(p.receipt != nil)
-	w.Marks.CrashWithQueue.reachIf(p.writing && len(p.writes) > 0)
+	w.Marks.CrashWithQueue.reachIf(p.writing && p.hasWrites())
 	w.Marks.CrashBetweenDiskAndAck.reachIf(p.writing && len(v.pending) > 0)
-	waiting := false
-	for _, s := range p.sessions {
-		waiting = waiting || s.call != nil
-	}
-	w.Marks.CrashWithClients.reachIf(waiting)
-	w.Marks.CandidateCrashed.reachIf(p.machine != nil && isCandidate(p.machine))
+	w.Marks.CrashWithClients.reachIf(slices.ContainsFunc(p.sessions, func(s *session) bool { return s.call != nil }))
+	role := p.machine.Core.Status().Role
+	w.Marks.CandidateCrashed.reachIf(role == raft.Candidate || role == raft.PreCandidate)
 	down := w.membersDown()
 	w.Marks.MajorityDown.reachIf(down > len(o.config.Members)/2)
 	w.Marks.AllDown.reachIf(down == len(o.config.Members))
@@ -106,33 +91,16 @@ func (o *oracle) endedMarks(n *node, p *process, v *view) {
 
 // membersDown returns the number of members that are down.
 func (w *World) membersDown() int {
-	return w.count(func(n *node) bool {
-		_, ok := member(&w.oracle.config, n.id)
-		return ok && !n.up()
-	})
-}
-
-func isCandidate(m *replica.Machine) bool {
-	role := m.Core.Status().Role
-	return role == raft.Candidate || role == raft.PreCandidate
+	return w.count(func(n *node) bool { return w.isMember(n.id) && !n.up() })
 }
 
 func (o *oracle) sentMarks(m *peer.Message) {
 	w := o.w
 	w.Marks.ForwardRefused.reachIf(m.Replica.Type == peer.MsgForwardReply)
-	if !m.Reject {
-		return
-	}
-	switch m.Type {
-	case raft.MsgVoteReply:
-		w.Marks.VoteRefused.reach()
-	case raft.MsgPreVoteReply:
-		w.Marks.PreVoteRefused.reach()
-	case raft.MsgAppendReply:
-		w.Marks.AppendRefused.reach()
-	case raft.MsgReadIndexReply:
-		w.Marks.ReadRefused.reach()
-	}
+	w.Marks.VoteRefused.reachIf(m.Reject && m.Type == raft.MsgVoteReply)
+	w.Marks.PreVoteRefused.reachIf(m.Reject && m.Type == raft.MsgPreVoteReply)
+	w.Marks.AppendRefused.reachIf(m.Reject && m.Type == raft.MsgAppendReply)
+	w.Marks.ReadRefused.reachIf(m.Reject && m.Type == raft.MsgReadIndexReply)
 }
 
 func (o *oracle) turnedMarks(n *node, v *view, fx *replica.Effects) {
@@ -167,7 +135,7 @@ func (o *oracle) recoveredMarks(v *view, found *logView, rec *wal.Recovered) {
 	}
 	if rec.TornBytes > 0 {
 		w.Marks.TornTail.reach()
-		w.Marks.TornTailNewSegment.reachIf(bytes.HasSuffix([]byte(rec.TornFile), []byte("-000000000000.torn")))
+		w.Marks.TornTailNewSegment.reachIf(strings.HasSuffix(rec.TornFile, "-000000000000.torn"))
 	}
 }
 
@@ -198,27 +166,18 @@ func (o *oracle) execMarks(c *fsm.Command, reply []byte, term uint64) {
 	aborted := isNullArray(reply)
 	o.w.Marks.ExecDone.reachIf(!aborted)
 	o.w.Marks.ExecAborted.reachIf(aborted)
-	for _, watch := range c.Exec.Watches {
-		seen := o.watchTerms[idOf(watch)]
-		if aborted && seen > 0 && seen < term {
-			o.w.Marks.ExecAbortedAcrossLeaders.reach()
-			return
-		}
-	}
+	o.w.Marks.ExecAbortedAcrossLeaders.reachIf(aborted && slices.ContainsFunc(c.Exec.Watches, func(w fsm.Watch) bool {
+		seen := o.watchTerms[idOf(w)]
+		return seen > 0 && seen < term
+	}))
 }
 
 func (w *World) faultMarks(f Fault, n *node) {
-	leads, _ := n.leads()
-	switch {
-	case !leads:
-	case f.Kind == FaultIsolate:
-		w.Marks.LeaderIsolated.reach()
-	case f.Kind == FaultDeaf:
-		w.Marks.LeaderDeaf.reach()
-	case f.Kind == FaultMute:
-		w.Marks.LeaderMute.reach()
-	case f.Kind == FaultPause, f.Kind == FaultSuspend:
-		w.Marks.LeaderPaused.reach()
+	if leads, _ := n.leads(); leads {
+		w.Marks.LeaderIsolated.reachIf(f.Kind == FaultIsolate)
+		w.Marks.LeaderDeaf.reachIf(f.Kind == FaultDeaf)
+		w.Marks.LeaderMute.reachIf(f.Kind == FaultMute)
+		w.Marks.LeaderPaused.reachIf(f.Kind == FaultPause || f.Kind == FaultSuspend)
 	}
 }
 

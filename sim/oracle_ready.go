@@ -58,13 +58,14 @@ func (p *Plan) hangDisk(rng *rand.Rand) {
 // othersContinue checks that the other nodes accept writes while the disk of one node hangs, and
 // that all know who is ready.
 func (w *World) othersContinue(hung *node) {
-	w.writeAt(hung) // an idle node does not use its disk
+	w.newWriter(hung, 1<<19).writeOnce() // an idle node does not use its disk
 	for _, n := range w.nodes {
 		if n == hung {
 			continue
 		}
 		w.after(longHangMs*1000/2, func() {
-			c := w.writeAt(n)
+			c := w.newWriter(n, 1<<19)
+			c.writeOnce()
 			w.after(1_000_000, func() {
 				switch m := n.machine; {
 				case w.healed:
@@ -76,13 +77,4 @@ func (w *World) othersContinue(hung *node) {
 			})
 		})
 	}
-}
-
-// writeAt returns a new client that has sent one write to a node.
-func (w *World) writeAt(n *node) *client {
-	c := &client{w: w, index: 1<<10 + n.index, rng: w.plan.stream(streamClient, 1<<19+n.index, 0), node: n, number: 1, work: &oneWrite{}, done: true}
-	w.users = append(w.users, c)
-	c.s = n.open(c, c.number)
-	c.send()
-	return c
 }

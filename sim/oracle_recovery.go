@@ -11,13 +11,8 @@ import (
 // that were in progress.
 func (o *oracle) recovered(n *node, rec wal.Recovered, entries []raft.Entry) {
 	v := &o.views[n.index]
-	found := logView{hard: rec.HardState}
-	o.restart(&found, rec.Snapshot.Index)
-	for i := range entries {
-		e := &entries[i]
-		found.chain = append(found.chain, link32(found.at(e.Index-1), e))
-		found.terms = append(found.terms, e.Term)
-	}
+	var found logView
+	o.write(&found, &raft.Write{HardState: rec.HardState, Snapshot: &rec.Snapshot, Entries: entries})
 	for i := range entries {
 		e := &entries[i]
 		o.match(n, entryID{e.Index, e.Term}, found.at(e.Index))

@@ -19,7 +19,6 @@ type call struct {
 	writes      bool
 	commits     int // how often it was committed
 	attempts    int
-	began       int64 // moment
 	committedAt int64 // moment
 	index       uint64
 	commands    [][][]byte // for the history
@@ -30,18 +29,9 @@ type call struct {
 
 // called is called when a session submits a batch.
 func (o *oracle) called(n *node, s *session, b *replica.Batch) *call {
-	c := &call{session: s, batch: b, floor: o.settled}
 	leads, term := n.leads()
-	c.term = term
-	if leads {
-		for t := range o.leaders { // the order does not matter
-			if t > term {
-				o.w.Marks.StaleLeaderAsked.reach()
-				break
-			}
-		}
-	}
-	c.began = o.w.moment()
+	c := &call{session: s, batch: b, floor: o.settled, term: term}
+	o.w.Marks.StaleLeaderAsked.reachIf(leads && term < o.newestLed)
 	for i := range b.Commands {
 		if o.w.plan.Registers {
 			c.commands = append(c.commands, cloneArgs(b.Commands[i].Args))
@@ -102,7 +92,7 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 // all commands that were answered before it began. Together with the replies of the reference this
 // gives linearizability.
 func (o *oracle) answered(n *node, c *call) {
-	s, b := c.session, c.batch
+	b := c.batch
 	delete(o.calls, b)
 	c.outcome = o.outcomeOf(b, c)
 	if c.outcome != outcomeDone {
@@ -122,7 +112,7 @@ func (o *oracle) answered(n *node, c *call) {
 			o.w.fail("refused is never executed", "%s refuses a batch that is committed: %.100q", n.id, b.Reply)
 		}
 	}
-	s.user.executed(s, b)
+	c.session.user.executed(c.session, b)
 	o.answeredMarks(n, c)
 }
 
@@ -133,21 +123,16 @@ func (o *oracle) outcomeOf(b *replica.Batch, c *call) outcome {
 	}
 	rest := b.Reply
 	for i := range b.Commands {
-		n := replyLen(rest)
-		if b.Commands[i].Class() != fsm.Session {
-			switch {
-			case bytes.HasPrefix(rest, []byte("-UNCERTAIN")):
-				return outcomeUnknown
-			case judge(rest[:n]) == outcomeNever && !c.writes:
-				return outcomeNever
-			case judge(rest[:n]) == outcomeNever && b.Commands[i].Class() == fsm.Write:
-				return outcomeNever
-			case b.Commands[i].Class() == fsm.Write:
-				// The node refuses the entry, because it is too large.
-				return outcomeNever
-			}
+		switch class := b.Commands[i].Class(); {
+		case class == fsm.Session:
+		case judge(rest) == outcomeUnknown:
+			return outcomeUnknown
+		case judge(rest) == outcomeNever && !c.writes:
+			return outcomeNever
+		case class == fsm.Write: // with any error, for example because the entry is too large
+			return outcomeNever
 		}
-		rest = rest[n:]
+		rest = rest[replyLen(rest):]
 	}
 	return outcomeDone // a read before the first entry of the log
 }

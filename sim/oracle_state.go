@@ -30,10 +30,13 @@ func idOf(w fsm.Watch) watchID { return watchID{w.DB, string(w.Key), w.Version} 
 // loaded is called when a process has got the state at index from a snapshot, or begins with none.
 func (o *oracle) loaded(n *node, index uint64) {
 	n.reference.store = fsm.New(n.storeConfig())
-	for i := range o.commitsUpTo(index) {
-		n.reference.apply(&o.commits[i].Entry, nil)
+	commits := o.commitsUpTo(index)
+	for i := range commits {
+		n.reference.apply(&commits[i].Entry, nil)
 	}
-	o.sameState(n)
+	if len(commits) > 0 {
+		o.sameState(n, index)
+	}
 }
 
 // apply applies an entry. batch is not nil on the node whose client has sent it.
@@ -94,7 +97,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
 		_, isLevel := fsm.EntryLevel(e.Data)
 		o.w.Marks.CheckpointCompared.reachIf(e.Type == raft.EntryCommand && !isLevel)
 	}
-	o.sameState(n)
+	o.sameState(n, e.Index)
 }
 
 func (o *oracle) read(n *node, b *replica.Batch) {
@@ -138,9 +141,14 @@ func (o *oracle) isWatched(w fsm.Watch) bool {
 	return ok
 }
 
-func (o *oracle) sameState(n *node) {
-	if store := n.applier.Store(); n.alteration.index == 0 && store.Hash() != n.reference.store.Hash() {
-		o.w.fail("equal states", "%s has another state at index %d", n.id, n.applier.Index())
+// sameState compares the state of a node with that of the first reference that has reached index.
+func (o *oracle) sameState(n *node, index uint64) {
+	c := &o.commits[index-1]
+	if c.state == 0 {
+		c.state = n.reference.store.Hash() | 1
+	}
+	if n.alteration.index == 0 && n.applier.Store().Hash()|1 != c.state {
+		o.w.fail("equal states", "%s has another state at index %d", n.id, index)
 	}
 }
 

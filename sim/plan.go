@@ -37,16 +37,16 @@ type ClientPlan struct {
 // Knobs are the settings of a run. Times without another unit are in µs. Those of network, disk
 // and clients are mean values.
 type Knobs struct {
-	TickMs, ElectionTicks, HeartbeatTicks int
-	TimeoutMs                             int64
-	MaxElectionMs                         int64 `json:",omitempty"` // 0: timeouts do not adapt
-	MaxAppendBytes, MaxInflightBytes      int
-	MaxUncommittedBytes                   int
-	SnapshotBytes, SegmentBytes           int
-	FrameBytes                            int `json:",omitempty"` // 0: larger than any write
-	CacheBytes                            int `json:",omitempty"` // 0: larger than any log
-	PieceBytes, ChunkBytes                int
-	PieceUs                               int64 // between two pieces or chunks of a snapshot
+	Timer
+	TimeoutMs                        int64
+	MaxElectionMs                    int64 `json:",omitempty"` // 0: timeouts do not adapt
+	MaxAppendBytes, MaxInflightBytes int
+	MaxUncommittedBytes              int
+	SnapshotBytes, SegmentBytes      int
+	FrameBytes                       int `json:",omitempty"` // 0: larger than any write
+	CacheBytes                       int `json:",omitempty"` // 0: larger than any log
+	PieceBytes, ChunkBytes           int
+	PieceUs                          int64 // between two pieces or chunks of a snapshot
 
 	LoopUs          int64 // maximum delay of a turn; 0: none
 	DiskUs, ApplyUs int64
@@ -63,6 +63,9 @@ type Knobs struct {
 	SplitReads        bool
 	LongReads         bool `json:",omitempty"` // the applier treats every walk over the keys as long
 }
+
+// Timer has the settings that must fit together.
+type Timer struct{ TickMs, ElectionTicks, HeartbeatTicks int }
 
 func (k *Knobs) tickUs() int64 { return int64(k.TickMs) * 1000 }
 
@@ -92,7 +95,7 @@ func NewPlan(seed uint64) *Plan {
 		p.Clients = append(p.Clients, ClientPlan{Index: i, Operations: operations / clients, Pipeline: pick(rng, 1, 1, 2, 3)})
 	}
 	p.Pieces, p.OddSessions = rng.IntN(2) == 0, rng.IntN(2) == 0
-	p.Faults = newFaults(rng, p)
+	p.chooseFaults(rng)
 	if rng.IntN(40) == 0 {
 		p.hunt(rng)
 	}
@@ -135,15 +138,14 @@ func (p *Plan) changeMembers(rng *rand.Rand) {
 		}
 	}
 	for range 1 + rng.IntN(pick(rng, 3, 10, 20)) {
-		p.Faults = append(p.Faults, Fault{
+		p.add(Fault{
 			Kind: FaultMemberAdd + FaultKind(rng.IntN(int(faultKinds-FaultMemberAdd))), AtMs: rng.Int64N(p.DurationMs),
 			ForMs: pick[int64](rng, 1000, 10_000), Node: rng.IntN(p.Nodes + p.Joiners), Peer: rng.IntN(p.Nodes + p.Joiners), Leader: rng.IntN(3) == 0,
 		})
 	}
 	if rng.IntN(3) == 0 && !slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind.costsDisk() }) {
-		p.Faults = append(p.Faults, Fault{Kind: FaultWipe, AtMs: rng.Int64N(p.DurationMs), ForMs: 1000, Node: rng.IntN(p.Nodes)})
+		p.add(Fault{Kind: FaultWipe, AtMs: rng.Int64N(p.DurationMs), ForMs: 1000, Node: rng.IntN(p.Nodes)})
 	}
-	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return int(a.AtMs - b.AtMs) })
 }
 
 // size returns the number of nodes, including those that may be added.
@@ -160,7 +162,7 @@ func (p *Plan) hunt(rng *rand.Rand) {
 
 func newKnobs(rng *rand.Rand) Knobs {
 	k := Knobs{
-		TickMs: pick(rng, 10, 25, 25, 50, 50, 50, 50), TimeoutMs: pick[int64](rng, 500, 2000, 5000),
+		Timer: Timer{TickMs: pick(rng, 10, 25, 25, 50, 50, 50, 50)}, TimeoutMs: pick[int64](rng, 500, 2000, 5000),
 		MaxAppendBytes: 1 << 20, MaxInflightBytes: 16 << 20, MaxUncommittedBytes: 256 << 20,
 		SnapshotBytes: 64 << 20, SegmentBytes: 32 << 10, PieceBytes: 4 << 10, ChunkBytes: 16 << 10,
 		DiskUs: pick[int64](rng, 50, 300, 3000), ApplyUs: pick[int64](rng, 5, 100, 3000),

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+	"slices"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -52,18 +53,18 @@ const dataDir = "/data"
 func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 	p = p.clone() // heal changes it
 	w := &World{plan: p, fronts: fronts, trace: t}
+	var bootstrap raft.Configuration
 	for i := range p.Nodes {
-		w.config.Members = append(w.config.Members, raft.Member{
-			ID: raft.NodeID(fmt.Sprint("n", i+1)), Role: raft.Voter,
-			Addr: fmt.Sprintf("10.0.0.%d:6379", i+1), PeerAddr: fmt.Sprintf("10.0.0.%d:16379", i+1),
-		})
+		m := raft.Member{ID: raft.NodeID(fmt.Sprint("n", i+1)), Role: raft.Voter}
+		m.Addr, m.PeerAddr = addrs(i)
+		bootstrap.Members = append(bootstrap.Members, m)
 	}
 	for i := range p.size() {
 		n := &node{w: w, id: raft.NodeID(fmt.Sprint("n", i+1)), index: i, level: fsm.HighestLevel, rng: p.stream(streamNode, i, 0), disk: newDisk(p.stream(streamDisk, i, 0))}
 		n.dir = wal.Dir{Path: dataDir, FS: n.disk}
 		n.identity = wal.Identity{
 			ClusterID: "00112233445566778899aabbccddeeff", NodeID: n.id, Incarnation: uint64(i + 1),
-			Databases: databases, Bootstrap: w.config,
+			Databases: databases, Bootstrap: bootstrap,
 		}
 		if n.joins = i >= p.Nodes; n.joins {
 			n.identity.Bootstrap = raft.Configuration{}
@@ -72,7 +73,7 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		w.nodes = append(w.nodes, n)
 	}
 	w.net.init(w)
-	w.oracle.init(w)
+	w.oracle = newOracle(w, bootstrap)
 	var generator *generator
 	if !p.Registers && !p.Queues {
 		generator = newGenerator(p.stream(streamClient, 0, 1))
@@ -94,9 +95,7 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 
 // play runs the whole plan: start, faults, recovery, final checks.
 func (w *World) play() {
-	for _, n := range w.nodes {
-		n.start()
-	}
+	w.startAll()
 	for _, c := range w.users {
 		c.start()
 	}
@@ -113,7 +112,7 @@ func (w *World) play() {
 	w.heal()
 	w.recover()
 	if w.failure == nil {
-		w.history()
+		w.checkHistory()
 	}
 }
 
@@ -156,15 +155,12 @@ func (w *World) recover() {
 	led := false
 	for w.failure == nil && w.nowUs < limit {
 		w.runUntil(w.nowUs + 100_000)
-		if !led && w.leaderKnown() {
-			led = true
-		}
-		if !led && w.nowUs > leaderBy && w.oracle.firstLeaderUs > 0 {
+		led = led || w.leaderKnown()
+		if !led && w.nowUs > leaderBy && w.Stats.Elections > 0 {
 			w.fail("liveness", "no leader %d election timeouts after healing: %s", 10, w.describeNodes())
 			return
 		}
 		if led && w.nowUs >= writesFrom && w.settled() && last.done(w) {
-			w.oracle.allEqual()
 			w.oracle.calm()
 			w.oracle.queuesAtEnd()
 			w.marksAtEnd()
@@ -177,9 +173,7 @@ func (w *World) recover() {
 			return
 		}
 	}
-	if w.failure == nil {
-		w.fail("liveness", "not settled after healing: %s", w.describeNodes())
-	}
+	w.fail("liveness", "not settled after healing: %s", w.describeNodes())
 }
 
 // leaderKnown reports whether a majority knows the same leader.
@@ -200,16 +194,11 @@ func (w *World) leaderKnown() bool {
 // settled reports whether all nodes that have their disks know the leader and have applied the
 // whole log, and no client waits.
 func (w *World) settled() bool {
-	for _, c := range w.users {
-		if len(c.waiting) > 0 {
-			return false
-		}
+	if slices.ContainsFunc(w.users, func(c *client) bool { return len(c.waiting) > 0 }) || !w.changeComplete() || w.copied != nil {
+		return false
 	}
 	var leader raft.NodeID
 	last := uint64(0)
-	if !w.changeComplete() || w.copied != nil {
-		return false
-	}
 	for _, n := range w.nodes {
 		if n.away() || !w.belongs(n) {
 			continue
@@ -266,5 +255,3 @@ func (w *World) cleanUp() {
 		}
 	}
 }
-
-func (w *World) history() { w.oracle.history.check() }

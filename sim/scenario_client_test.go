@@ -61,10 +61,7 @@ func (a *actor) send(n *node, commands string) bool {
 		if !n.up() || n.paused() {
 			return false
 		}
-		c.node = n
-		c.number++
-		c.replies, c.ran = nil, nil
-		c.s = n.open(c, c.number)
+		c.open(n)
 	}
 	for _, text := range strings.Split(commands, "; ") {
 		a.work.commands = append(a.work.commands, arguments(text))

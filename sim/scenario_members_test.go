@@ -32,7 +32,7 @@ func (s *scene) changeMembers(at *node, words []string, outcome string) error {
 	n := s.node(words[len(words)-1])
 	ch.ID = n.id
 	if kind == raft.AddVoter || kind == raft.Replace {
-		ch.Addr, ch.PeerAddr = fmt.Sprintf("10.0.0.%d:6379", n.index+1), fmt.Sprintf("10.0.0.%d:16379", n.index+1)
+		ch.Addr, ch.PeerAddr = addrs(n.index)
 	}
 	r := replica.NewMembership(ch, words[0] == "transfer")
 	at.post(func(m *replica.Machine) { m.RequestMembership(r) })

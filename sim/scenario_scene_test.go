@@ -77,7 +77,7 @@ func (s *scene) end() error {
 		s.healAndRecover()
 	}
 	if s.failure == nil {
-		s.history()
+		s.checkHistory()
 	}
 	if s.failure != nil {
 		return fmt.Errorf("in the end: %w", s.failure)

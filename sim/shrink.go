@@ -2,6 +2,7 @@ package sim
 
 import (
 	"encoding/json"
+	"reflect"
 	"slices"
 )
 
@@ -10,8 +11,8 @@ import (
 // or when nothing can be removed any more. The result is the run of the smallest plan found.
 func (r *Runner) Shrink(failed Result, more func() bool) Result {
 	s := &shrinker{runner: &Runner{fronts: r.fronts}, best: failed, more: more}
-	for size := -1; size != s.best.Plan.decisions() && more(); {
-		size = s.best.Plan.decisions()
+	for before := (*Plan)(nil); before != s.best.Plan && more(); {
+		before = s.best.Plan
 		s.shorten()
 		s.list(func(p *Plan) int { return len(p.Faults) }, func(p *Plan, lo, hi int) { p.Faults = slices.Delete(p.Faults, lo, hi) })
 		s.list(func(p *Plan) int { return len(p.Clients) }, func(p *Plan, lo, hi int) { p.Clients = slices.Delete(p.Clients, lo, hi) })
@@ -19,21 +20,6 @@ func (r *Runner) Shrink(failed Result, more func() bool) Result {
 		s.knobs()
 	}
 	return s.best
-}
-
-// decisions returns the size of a plan: the number of faults, clients and settings that differ
-// from the plain ones.
-func (p *Plan) decisions() int {
-	n := len(p.Faults) + len(p.Clients)
-	plain := plainKnobs()
-	for _, reset := range knobResets {
-		k := p.Knobs
-		reset(&k, &plain)
-		if k != p.Knobs {
-			n++
-		}
-	}
-	return n
 }
 
 type shrinker struct {
@@ -105,9 +91,11 @@ func (s *shrinker) operations() {
 // knobs resets special settings to the plain ones, one by one.
 func (s *shrinker) knobs() {
 	plain := plainKnobs()
-	for _, reset := range knobResets {
+	plain.MaxElectionMs = s.best.Plan.Knobs.MaxElectionMs // a cluster that lacks CPU must be able to adapt
+	for i := range reflect.TypeFor[Knobs]().NumField() {
 		k := s.best.Plan.Knobs
-		if reset(&k, &plain); k != s.best.Plan.Knobs {
+		reflect.ValueOf(&k).Elem().Field(i).Set(reflect.ValueOf(plain).Field(i))
+		if k != s.best.Plan.Knobs {
 			s.try(func(p *Plan) { p.Knobs = k })
 		}
 	}
@@ -116,40 +104,11 @@ func (s *shrinker) knobs() {
 // plainKnobs returns settings without any special values.
 func plainKnobs() Knobs {
 	return Knobs{
-		TickMs: 50, ElectionTicks: 5, HeartbeatTicks: 1, TimeoutMs: 2000,
+		Timer: Timer{TickMs: 50, ElectionTicks: 5, HeartbeatTicks: 1}, TimeoutMs: 2000,
 		MaxAppendBytes: 1 << 20, MaxInflightBytes: 16 << 20, MaxUncommittedBytes: 256 << 20,
 		SnapshotBytes: 64 << 20, SegmentBytes: 32 << 10, PieceBytes: 64 << 10, ChunkBytes: 64 << 10,
 		DiskUs: 300, ApplyUs: 5, NetFloorUs: 100, NetUs: 200, ClientUs: 500, ClientTimeoutMs: 10_000, ThinkUs: 100_000,
 	}
-}
-
-var knobResets = []func(k, plain *Knobs){ // never changed
-	func(k, plain *Knobs) {
-		k.TickMs, k.ElectionTicks, k.HeartbeatTicks = plain.TickMs, plain.ElectionTicks, plain.HeartbeatTicks
-	},
-	func(k, plain *Knobs) { k.TimeoutMs = plain.TimeoutMs },
-	func(k, plain *Knobs) { k.MaxAppendBytes = plain.MaxAppendBytes },
-	func(k, plain *Knobs) { k.MaxInflightBytes = plain.MaxInflightBytes },
-	func(k, plain *Knobs) { k.MaxUncommittedBytes = plain.MaxUncommittedBytes },
-	func(k, plain *Knobs) { k.SnapshotBytes = plain.SnapshotBytes },
-	func(k, plain *Knobs) { k.SegmentBytes = plain.SegmentBytes },
-	func(k, plain *Knobs) { k.CacheBytes = plain.CacheBytes },
-	func(k, plain *Knobs) {
-		k.PieceBytes, k.ChunkBytes, k.PieceUs = plain.PieceBytes, plain.ChunkBytes, plain.PieceUs
-	},
-	func(k, plain *Knobs) { k.LoopUs = plain.LoopUs },
-	func(k, plain *Knobs) { k.DiskUs, k.ApplyUs = plain.DiskUs, plain.ApplyUs },
-	func(k, plain *Knobs) { k.NetFloorUs, k.NetUs = plain.NetFloorUs, plain.NetUs },
-	func(k, plain *Knobs) {
-		k.ClientUs, k.ClientTimeoutMs, k.ThinkUs = plain.ClientUs, plain.ClientTimeoutMs, plain.ThinkUs
-	},
-	func(k, plain *Knobs) { k.Reorder = plain.Reorder },
-	func(k, plain *Knobs) { k.LossPermille = plain.LossPermille },
-	func(k, plain *Knobs) {
-		k.DuplicatePermille, k.ReplayPermille = plain.DuplicatePermille, plain.ReplayPermille
-	},
-	func(k, plain *Knobs) { k.SplitReads = plain.SplitReads },
-	func(k, plain *Knobs) { k.LongReads = plain.LongReads },
 }
 
 // Encode returns a plan in the format of plan files.

@@ -44,7 +44,7 @@ func (p *Plan) starve(rng *rand.Rand) {
 	count := pick(rng, 1, p.Nodes)
 	for f.Node = range count {
 		f.Leader = count == 1 && rng.IntN(3) > 0
-		p.Faults = append(p.Faults, f)
+		p.add(f)
 	}
 	p.Starved = true
 }

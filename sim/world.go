@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"time"
-
-	"redoubt/raft"
 )
 
 // epochMs is the time of the wall clock at the beginning of every run.
@@ -14,7 +12,6 @@ const epochMs = 1_700_000_000_000
 // World is one run of a plan.
 type World struct {
 	plan    *Plan
-	config  raft.Configuration
 	nodes   []*node
 	net     network
 	users   []*client
@@ -44,12 +41,9 @@ type Stats struct {
 	Events      uint64
 	Messages    uint64
 	Operations  int // client commands that were answered
-	Unknown     int // with an unknown outcome
-	Refused     int // certainly not executed
-	Entries     uint64
 	Elections   int
 	Crashes     int
-	Faults      [faultKinds]int
+	Faults      int
 }
 
 // Violation is a broken rule.
@@ -156,21 +150,7 @@ func (s *Stats) Add(o *Stats) {
 	s.Events += o.Events
 	s.Messages += o.Messages
 	s.Operations += o.Operations
-	s.Unknown += o.Unknown
-	s.Refused += o.Refused
-	s.Entries += o.Entries
 	s.Elections += o.Elections
 	s.Crashes += o.Crashes
-	for i := range s.Faults {
-		s.Faults[i] += o.Faults[i]
-	}
-}
-
-// FaultsTotal returns the number of all faults.
-func (s *Stats) FaultsTotal() int {
-	n := 0
-	for _, k := range s.Faults {
-		n += k
-	}
-	return n
+	s.Faults += o.Faults
 }

@@ -147,7 +147,7 @@ func runSeeds(ctx context.Context, o *simOptions, stdout, stderr io.Writer) int 
 		}
 	}
 	fmt.Fprintf(stdout, "seeds %d, simulated seconds %d, operations %d, faults %d, crashes %d, elections %d, violations %d, seeds per second %.1f, hash %016x\n",
-		total.runs, total.stats.SimulatedUs/1e6, total.stats.Operations, total.stats.FaultsTotal(), total.stats.Crashes,
+		total.runs, total.stats.SimulatedUs/1e6, total.stats.Operations, total.stats.Faults, total.stats.Crashes,
 		total.stats.Elections, violations, float64(total.runs)/seconds, total.hash)
 	if total.failed != nil {
 		return reportViolation(o, total.failed, stdout, stderr)
