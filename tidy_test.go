@@ -40,7 +40,7 @@ var layers = strings.Fields(`
 	server
 	screen monitor web
 	admin
-	sim sim/transfers sim/mutant
+	sim sim/sweep sim/transfers sim/mutant
 	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/chaos lab/demo
 	bench grafana docs/generate
 	cmd/redoubt`)
@@ -77,7 +77,7 @@ var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 cr
 	math/bits math/rand/v2 slices sort strconv strings unicode unicode/utf8 unsafe`)
 
 // mayStartGoroutines lists the directories that may contain go statements.
-var mayStartGoroutines = []string{"cmd/redoubt", "server", "pubsub", "peer", "replica", "lab/cluster", "bench"}
+var mayStartGoroutines = []string{"cmd/redoubt", "server", "pubsub", "peer", "replica", "sim/sweep", "lab/cluster", "bench"}
 
 // mayBeLong lists functions that may be longer than the limit, with the reason.
 var mayBeLong = map[string]string{

@@ -21,13 +21,13 @@ type Runner struct {
 
 // Result is the result of a run.
 type Result struct {
-	Plan      *Plan
+	Plan      *Plan      // nil: the run was a transfer
 	Violation *Violation // nil: no rule was broken
 	Hash      uint64     // of everything that happened
 	Stats     Stats
 	Marks     Marks
-	// Picture draws the history that could not be explained, as HTML; nil: there is none.
-	Picture func(path string) error
+	// picture draws the history that could not be explained, as HTML; nil: there is none.
+	picture func(path string) error
 }
 
 // Run runs a plan.
@@ -41,7 +41,7 @@ func (r *Runner) Run(p *Plan) (res Result) {
 			w.fail("no panic", "%v\n%s", v, debug.Stack())
 		}
 		w.cleanUp()
-		res = Result{Plan: p, Violation: w.failure, Hash: w.trace.hash, Stats: w.Stats, Marks: w.Marks, Picture: w.picture}
+		res = Result{Plan: p, Violation: w.failure, Hash: w.trace.hash, Stats: w.Stats, Marks: w.Marks, picture: w.picture}
 		res.Stats.SimulatedUs = w.nowUs
 	}()
 	w.play()

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"encoding/json"
 	"reflect"
 	"slices"
 )
@@ -63,7 +62,7 @@ func (s *shrinker) list(length func(*Plan) int, remove func(p *Plan, lo, hi int)
 
 // shorten ends the plan soon after the violation and removes later faults.
 func (s *shrinker) shorten() {
-	ms := s.best.Violation.AtUs/1000 + 1
+	ms := s.best.Stats.SimulatedUs/1000 + 1 // a violation ends the run
 	for _, end := range []int64{ms / 2, ms, ms + 1000} {
 		if end >= s.best.Plan.DurationMs {
 			continue
@@ -109,19 +108,4 @@ func plainKnobs() Knobs {
 		SnapshotBytes: 64 << 20, SegmentBytes: 32 << 10, PieceBytes: 64 << 10, ChunkBytes: 64 << 10,
 		DiskUs: 300, ApplyUs: 5, NetFloorUs: 100, NetUs: 200, ClientUs: 500, ClientTimeoutMs: 10_000, ThinkUs: 100_000,
 	}
-}
-
-// Encode returns a plan in the format of plan files.
-func (p *Plan) Encode() ([]byte, error) {
-	b, err := json.MarshalIndent(p, "", "  ")
-	return append(b, '\n'), err
-}
-
-// DecodePlan is the inverse of Encode.
-func DecodePlan(b []byte) (*Plan, error) {
-	var p Plan
-	if err := json.Unmarshal(b, &p); err != nil {
-		return nil, err
-	}
-	return &p, nil
 }

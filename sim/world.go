@@ -42,6 +42,7 @@ type Stats struct {
 	Messages    uint64
 	Operations  int // client commands that were answered
 	Elections   int
+	Processes   int // of a transfer
 	Crashes     int
 	Faults      int
 }
@@ -50,11 +51,11 @@ type Stats struct {
 type Violation struct {
 	Oracle string
 	Text   string
-	AtUs   int64
+	At     string // when, in the unit of the simulator
 }
 
 func (v *Violation) Error() string {
-	return fmt.Sprintf("%s: %s (at %.6f s)", v.Oracle, v.Text, float64(v.AtUs)/1e6)
+	return fmt.Sprintf("%s: %s (at %s)", v.Oracle, v.Text, v.At)
 }
 
 // fail records the first violation, which ends the run.
@@ -62,7 +63,7 @@ func (w *World) fail(oracle, format string, args ...any) {
 	if w.failure != nil {
 		return
 	}
-	w.failure = &Violation{oracle, fmt.Sprintf(format, args...), w.nowUs}
+	w.failure = &Violation{oracle, fmt.Sprintf(format, args...), fmt.Sprintf("%.6f s", float64(w.nowUs)/1e6)}
 	w.tracef("VIOLATION %s", w.failure.Error())
 }
 
@@ -151,6 +152,7 @@ func (s *Stats) Add(o *Stats) {
 	s.Messages += o.Messages
 	s.Operations += o.Operations
 	s.Elections += o.Elections
+	s.Processes += o.Processes
 	s.Crashes += o.Crashes
 	s.Faults += o.Faults
 }

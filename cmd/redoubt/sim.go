@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -9,11 +10,11 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
-	"strings"
-	"sync"
 	"time"
 
 	"redoubt/sim"
+	"redoubt/sim/sweep"
+	"redoubt/sim/transfers"
 )
 
 const simUsage = `Test simulated clusters with every kind of fault.
@@ -81,8 +82,6 @@ func runSim(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return usageError(stderr, "--trace is for one seed", "redoubt help sim")
 	case o.transfers && (o.marks || o.require || o.plan != "" || o.out != ""):
 		return usageError(stderr, "--transfers has no marks and no plans", "redoubt help sim")
-	case o.transfers:
-		return runTransferSeeds(ctx, &o, stdout)
 	}
 	if o.plan != "" {
 		return runPlan(&o, stdout, stderr)
@@ -100,11 +99,7 @@ func runPlan(o *simOptions, stdout, stderr io.Writer) int {
 	if err != nil {
 		return usageError(stderr, fmt.Sprintf("%s: %v", o.plan, err), "redoubt help sim")
 	}
-	r := sim.Runner{}
-	if o.trace {
-		r.Trace = stdout
-	}
-	res := r.Run(plan)
+	res := (&sim.Runner{Trace: o.traceTo(stdout)}).Run(plan)
 	if res.Violation != nil {
 		fmt.Fprintf(stdout, "violation: %v\n", res.Violation)
 		return exitError
@@ -113,52 +108,60 @@ func runPlan(o *simOptions, stdout, stderr io.Writer) int {
 	return exitOK
 }
 
-// simTotal adds up the results of all runs.
-type simTotal struct {
-	mu     sync.Mutex
-	next   uint64
-	runs   uint64
-	stats  sim.Stats
-	marks  sim.Marks
-	hash   uint64 // of all runs; does not depend on their order
-	failed *sim.Result
+// traceTo returns where the trace goes; nil: nowhere.
+func (o *simOptions) traceTo(stdout io.Writer) io.Writer {
+	if o.trace {
+		return stdout
+	}
+	return nil
 }
 
+// runSeeds runs seeds of one of the two simulators.
 func runSeeds(ctx context.Context, o *simOptions, stdout, stderr io.Writer) int {
 	// Runs are short and keep little memory. With this unused block the size of the heap is steady,
 	// so the runtime does not return pages to the system that it needs again at once.
 	defer runtime.KeepAlive(make([]byte, 64<<20))
 	debug.SetGCPercent(300)
 	began := time.Now()
-	total := &simTotal{next: o.seed}
-	var wg sync.WaitGroup
-	for range min(uint64(o.workers), o.seeds) {
-		wg.Go(func() { total.work(ctx, o, stdout) })
+	total := sweep.Seeds{First: o.seed, Count: o.seeds, Workers: o.workers}.Run(ctx, func(r *sim.Runner, seed uint64) sim.Result {
+		if o.transfers {
+			return transfers.Run(seed, o.traceTo(stdout))
+		}
+		r.Trace = o.traceTo(stdout)
+		return r.Run(sim.NewPlan(seed))
+	})
+	printTotal(o, total, time.Since(began), stdout)
+	switch {
+	case total.Failed != nil && o.transfers:
+		fmt.Fprintf(stdout, "violation: %v\nreplay: redoubt sim --transfers --seed %d --trace\n", total.Failed.Violation, total.FailedSeed)
+		return exitError
+	case total.Failed != nil:
+		return reportViolation(o, total.Failed, stdout, stderr)
+	case ctx.Err() != nil:
+		return exitError
+	case o.require:
+		return requireMarks(&total.Marks, stdout)
 	}
-	wg.Wait()
-	seconds := time.Since(began).Seconds()
-	violations := 0
-	if total.failed != nil {
-		violations = 1
-	}
+	return exitOK
+}
+
+func printTotal(o *simOptions, total *sweep.Total, took time.Duration, stdout io.Writer) {
 	if o.marks {
-		for name, count := range total.marks.All() {
+		for name, count := range total.Marks.All() {
 			fmt.Fprintf(stdout, "%10d  %s\n", count, name)
 		}
 	}
-	fmt.Fprintf(stdout, "seeds %d, simulated seconds %d, operations %d, faults %d, crashes %d, elections %d, violations %d, seeds per second %.1f, hash %016x\n",
-		total.runs, total.stats.SimulatedUs/1e6, total.stats.Operations, total.stats.Faults, total.stats.Crashes,
-		total.stats.Elections, violations, float64(total.runs)/seconds, total.hash)
-	if total.failed != nil {
-		return reportViolation(o, total.failed, stdout, stderr)
+	st, violations := &total.Stats, 0
+	if total.Failed != nil {
+		violations = 1
 	}
-	if ctx.Err() != nil {
-		return exitError
+	counts := fmt.Sprintf("simulated seconds %d, operations %d, faults %d, crashes %d, elections %d",
+		st.SimulatedUs/1e6, st.Operations, st.Faults, st.Crashes, st.Elections)
+	if o.transfers {
+		counts = fmt.Sprintf("processes %d, faults %d", st.Processes, st.Faults)
 	}
-	if o.require {
-		return requireMarks(&total.marks, stdout)
-	}
-	return exitOK
+	fmt.Fprintf(stdout, "seeds %d, %s, violations %d, seeds per second %.1f, hash %016x\n",
+		total.Runs, counts, violations, float64(total.Runs)/took.Seconds(), total.Hash)
 }
 
 // requireMarks fails if the runs never reached one of the interesting states.
@@ -173,36 +176,6 @@ func requireMarks(marks *sim.Marks, stdout io.Writer) int {
 	return code
 }
 
-// work runs seeds until none are left or one has failed.
-func (t *simTotal) work(ctx context.Context, o *simOptions, stdout io.Writer) {
-	r := sim.Runner{}
-	if o.trace {
-		r.Trace = stdout
-	}
-	for ctx.Err() == nil {
-		t.mu.Lock()
-		seed := t.next
-		over := t.failed != nil || seed-o.seed >= o.seeds
-		if !over {
-			t.next++
-		}
-		t.mu.Unlock()
-		if over {
-			return
-		}
-		res := r.Run(sim.NewPlan(seed))
-		t.mu.Lock()
-		t.runs++
-		t.stats.Add(&res.Stats)
-		t.marks.Add(&res.Marks)
-		t.hash ^= res.Hash
-		if res.Violation != nil && (t.failed == nil || seed < t.failed.Plan.Seed) {
-			t.failed = &res
-		}
-		t.mu.Unlock()
-	}
-}
-
 // reportViolation prints how to repeat the run, and looks for the smallest plan that shows the
 // violation.
 func reportViolation(o *simOptions, res *sim.Result, stdout, stderr io.Writer) int {
@@ -214,38 +187,12 @@ func reportViolation(o *simOptions, res *sim.Result, stdout, stderr io.Writer) i
 	until := time.Now().Add(time.Duration(o.shrink) * time.Second)
 	r := sim.Runner{}
 	small := r.Shrink(*res, func() bool { return time.Now().Before(until) })
-	dir := o.out
-	if dir == "" {
-		dir = fmt.Sprintf("sim-%d", seed)
-	}
-	if err := writeFailure(dir, &small); err != nil {
+	dir := cmp.Or(o.out, fmt.Sprintf("sim-%d", seed))
+	if err := small.Plan.Save(dir); err != nil {
 		fmt.Fprintf(stderr, "redoubt: %v\n", err)
 		return exitError
 	}
 	fmt.Fprintf(stdout, "smaller: %d faults, %d clients, %d nodes: redoubt sim --plan %s --trace\n",
 		len(small.Plan.Faults), len(small.Plan.Clients), small.Plan.Nodes, filepath.Join(dir, "plan.json"))
 	return exitError
-}
-
-func writeFailure(dir string, res *sim.Result) error {
-	if err := os.MkdirAll(dir, 0o777); err != nil {
-		return err
-	}
-	plan, err := res.Plan.Encode()
-	if err != nil {
-		return err
-	}
-	if err := os.WriteFile(filepath.Join(dir, "plan.json"), plan, 0o666); err != nil {
-		return err
-	}
-	var text strings.Builder
-	traced := sim.Runner{Trace: &text}
-	again := traced.Run(res.Plan)
-	if err := os.WriteFile(filepath.Join(dir, "trace.txt"), []byte(text.String()), 0o666); err != nil {
-		return err
-	}
-	if again.Picture != nil {
-		return again.Picture(filepath.Join(dir, "history.html"))
-	}
-	return nil
 }

@@ -108,8 +108,8 @@ func (o *overlay) silence(oracle string) {
 	o.t.Helper()
 	e := Edit{
 		File: "sim/world.go",
-		Old:  []string{"	if w.failure != nil {", "		return", "	}", "	w.failure = &Violation{oracle, fmt.Sprintf(format, args...), w.nowUs}"},
-		New:  []string{"	if w.failure != nil || oracle == " + strconv.Quote(oracle) + " {", "		return", "	}", "	w.failure = &Violation{oracle, fmt.Sprintf(format, args...), w.nowUs}"},
+		Old:  []string{"func (w *World) fail(oracle, format string, args ...any) {"},
+		New:  []string{"func (w *World) fail(oracle, format string, args ...any) {", "	if oracle == " + strconv.Quote(oracle) + " {", "		return", "	}"},
 	}
 	text, err := (&Mutant{Edits: []Edit{e}}).Apply(os.DirFS(root))
 	if err != nil {

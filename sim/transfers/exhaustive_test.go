@@ -47,10 +47,10 @@ func each(t *testing.T, j job, places []int, inject func(w *world, place int)) {
 	t.Logf("%d places", len(places))
 	for _, place := range places {
 		faulty := func(w *world) { inject(w, place) }
-		if r := runSmall(j, nil, faulty).result; r.Violation != nil || r.Processes > 2 {
+		if r := runSmall(j, nil, faulty).result; r.Violation != nil || r.Stats.Processes > 2 {
 			var trace strings.Builder
 			runSmall(j, &trace, faulty)
-			t.Fatalf("place %d: %d processes, violation: %v\n%s", place, r.Processes, r.Violation, &trace)
+			t.Fatalf("place %d: %d processes, violation: %v\n%s", place, r.Stats.Processes, r.Violation, &trace)
 		}
 	}
 }
@@ -89,8 +89,8 @@ func TestEveryInterruption(t *testing.T) {
 				}
 			}
 		})
-		if r := whole.result; r.Violation != nil || r.Processes != 1 || (j == migrate || j == follow) && !strings.Contains(streamed, "LPOP") {
-			t.Fatalf("%s without a fault: %+v, after %q", j, r, streamed)
+		if r := whole.result; r.Violation != nil || r.Stats.Processes != 1 || (j == migrate || j == follow) && !strings.Contains(streamed, "LPOP") {
+			t.Fatalf("%s without a fault: %v, %+v, after %q", j, r.Violation, r.Stats, streamed)
 		}
 		steps := make([]int, whole.steps)
 		for i := range steps {
@@ -118,8 +118,8 @@ func TestFileCutAfterEveryByte(t *testing.T) {
 			w.file = whole[:n]
 			w.after(2, func() { w.file = whole }) // for the second process
 		})
-		if r := w.result; r.Violation != nil || r.Processes != 2 {
-			t.Fatalf("%d of %d bytes: %+v, want a failure and then a success", n, len(whole), r)
+		if r := w.result; r.Violation != nil || r.Stats.Processes != 2 {
+			t.Fatalf("%d of %d bytes: %v, %+v, want a failure and then a success", n, len(whole), r.Violation, r.Stats)
 		}
 	}
 }
@@ -135,8 +135,8 @@ func TestComparisonThatTakesLongerThanTheLease(t *testing.T) {
 			w.source.apply(parse(0, fmt.Sprintf("SET k%d 1", i)))
 		}
 	})
-	if r := w.result; r.Violation != nil || r.Processes != 1 || w.now.Sub(began) < 2*lease {
-		t.Errorf("%+v after %s", r, w.now.Sub(began))
+	if r := w.result; r.Violation != nil || r.Stats.Processes != 1 || w.now.Sub(began) < 2*lease {
+		t.Errorf("%v, %+v after %s", r.Violation, r.Stats, w.now.Sub(began))
 	}
 }
 
@@ -181,8 +181,8 @@ func TestLoserLeavesThePauseOfTheWinner(t *testing.T) {
 			}
 			w.after(1, stallInPause)
 		})
-		if r := w.result; r.Violation != nil || r.Processes != 2 || w.source.nodes[0].pausedUntil.IsZero() {
-			t.Errorf("%s: %+v, the pause ends at %v", j, r, w.source.nodes[0].pausedUntil)
+		if r := w.result; r.Violation != nil || r.Stats.Processes != 2 || w.source.nodes[0].pausedUntil.IsZero() {
+			t.Errorf("%s: %v, %+v, the pause ends at %v", j, r.Violation, r.Stats, w.source.nodes[0].pausedUntil)
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (w *world) injectFault() {
 		f = pick(w.rng, w.kinds[0], fault{"failover", func(w *world) { w.failover(w.target) }})
 	}
 	w.tracef("fault: %s", f.name)
-	w.result.Faults++
+	w.result.Stats.Faults++
 	f.inject(w)
 	if w.faultsLeft--; w.faultsLeft == 0 {
 		w.after(100, w.heal)

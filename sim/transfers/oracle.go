@@ -168,7 +168,7 @@ func (w *world) checkSuccess(p *process) {
 }
 
 func (w *world) checkEnd() {
-	if w.job == load && w.result.Processes > 1 || w.winner.err != nil {
+	if w.job == load && w.result.Stats.Processes > 1 || w.winner.err != nil {
 		w.pass(lease + time.Second)
 	}
 	target := cmp.Or(w.winner.target, w.target)

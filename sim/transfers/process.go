@@ -39,9 +39,9 @@ func (w *world) start(delay time.Duration) {
 			w.fail("progress", "the transfer fails again and again without any fault")
 		}
 	}
-	w.result.Processes++
+	w.result.Stats.Processes++
 	w.isTurningPoint = true
-	p := &process{w: w, name: fmt.Sprint("p", w.result.Processes), wakeAt: w.now.Add(delay), cutOverAt: w.steps + w.cutOverSteps, err: errKilled}
+	p := &process{w: w, name: fmt.Sprint("p", w.result.Stats.Processes), wakeAt: w.now.Add(delay), cutOverAt: w.steps + w.cutOverSteps, err: errKilled}
 	p.untilCaughtUp = w.job == follow && !w.isHealed && w.chance(w.catchUpShare)
 	p.firstState, p.replace = w.source.version, w.replace
 	p.next, p.stop = iter.Pull(func(yield func(struct{}) bool) {

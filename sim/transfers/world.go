@@ -9,17 +9,12 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"redoubt/sim"
 )
 
-// Result describes one run.
-type Result struct {
-	Violation         error // nil: none. Its text begins with the name of the oracle
-	Hash              uint64
-	Processes, Faults int
-}
-
 // Run simulates the transfer of one seed. trace receives a line for each event; it may be nil.
-func Run(seed uint64, trace io.Writer) Result {
+func Run(seed uint64, trace io.Writer) sim.Result {
 	rng := rand.New(rand.NewPCG(seed, 25))
 	w := newWorld(newPlan(rng), rng, trace)
 	return w.run(func() { w.startClients(); w.chooseFaults() })
@@ -108,7 +103,7 @@ type world struct {
 	lastTries int        // processes that have begun after the last fault
 	winner    *process   // it has succeeded
 
-	result  Result
+	result  sim.Result
 	carried func(c *conn, b []byte, isRequest bool) // sees all bytes of all connections
 	trace   io.Writer
 }
@@ -139,7 +134,7 @@ func (w *world) tracef(format string, args ...any) {
 
 func (w *world) fail(oracle, format string, args ...any) {
 	if w.result.Violation == nil {
-		w.result.Violation = fmt.Errorf("%s: %s (at step %d)", oracle, fmt.Sprintf(format, args...), w.steps)
+		w.result.Violation = &sim.Violation{Oracle: oracle, Text: fmt.Sprintf(format, args...), At: fmt.Sprint("step ", w.steps)}
 		w.tracef("violation: %v", w.result.Violation)
 	}
 }
@@ -156,7 +151,7 @@ func (w *world) after(steps int, do func()) { w.events = append(w.events, event{
 const maxSteps = 20_000
 
 // run calls prepare, and then takes steps until the transfer has succeeded.
-func (w *world) run(prepare func()) (result Result) {
+func (w *world) run(prepare func()) (result sim.Result) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			w.panicked(cause)
