@@ -25,15 +25,11 @@ type about struct {
 }
 
 // open reads the list of files in a place. about is empty if its file is missing.
-func open(ctx context.Context, p Place) (about, *Catalogue, error) {
+func open(ctx context.Context, p Place) (a about, files *Catalogue, err error) {
 	names, err := p.List(ctx)
-	if err != nil {
-		return about{}, nil, err
+	if err == nil && slices.Contains(names, aboutName) {
+		a, err = readAbout(ctx, p)
 	}
-	if !slices.Contains(names, aboutName) {
-		return about{}, newCatalogue(names), nil
-	}
-	a, err := readAbout(ctx, p)
 	return a, newCatalogue(names), err
 }
 

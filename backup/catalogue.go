@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -59,15 +58,10 @@ func newCatalogue(names []string) *Catalogue {
 	for _, name := range names {
 		var s State
 		var l logFile
-		switch {
-		case strings.HasSuffix(name, stateSuffix):
-			if _, err := fmt.Sscanf(name, "%d-%d-%x"+stateSuffix, &s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
-				c.States = append(c.States, s)
-			}
-		case strings.HasSuffix(name, logSuffix):
-			if _, err := fmt.Sscanf(name, "%d-%d-%d"+logSuffix, &l.First, &l.Index, &l.Ms); err == nil && l.name() == name {
-				c.logs = append(c.logs, l)
-			}
+		if _, err := fmt.Sscanf(name, "%d-%d-%d"+logSuffix, &l.First, &l.Index, &l.Ms); err == nil && l.name() == name {
+			c.logs = append(c.logs, l)
+		} else if _, err := fmt.Sscanf(name, "%d-%d-%x"+stateSuffix, &s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
+			c.States = append(c.States, s)
 		}
 	}
 	c.sort()
@@ -103,6 +97,15 @@ func (c *Catalogue) Ranges() (ranges []Range) {
 		ranges = append(ranges, r)
 	}
 	return ranges
+}
+
+// end returns the newest moment that can be restored.
+func (c *Catalogue) end() Point {
+	ranges := c.Ranges()
+	if len(ranges) == 0 {
+		return Point{}
+	}
+	return ranges[len(ranges)-1].End
 }
 
 // lost returns a log file after the first state that belongs to no range. So a file before it is

@@ -79,8 +79,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 		return nil, &wal.CorruptError{File: s.name(), Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
 			r.Meta().Index, store.Date(), store.Hash())}
 	}
-	nothing := replica.ApplierHooks{}
-	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, nothing), s.Point, s}, nil
+	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, replica.ApplierHooks{}), s.Point, s}, nil
 }
 
 // Store returns the state. The caller must not change it.

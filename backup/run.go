@@ -359,14 +359,5 @@ func (r *Run) prune(ctx context.Context) error {
 	return nil
 }
 
-// end returns the newest moment that can be restored.
-func (c *Catalogue) end() Point {
-	ranges := c.Ranges()
-	if len(ranges) == 0 {
-		return Point{}
-	}
-	return ranges[len(ranges)-1].End
-}
-
 // End returns the newest moment that can be restored. Call it after Once.
 func (r *Run) End() Point { return r.known.end() }

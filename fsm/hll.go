@@ -165,6 +165,14 @@ func appendRun(dst []byte, value uint8, n int) []byte {
 // registers are the registers of a HyperLogLog, one byte each.
 type registers [hllRegisters]uint8
 
+// RegistersOfHLL returns the registers of a HyperLogLog, one in each byte. It returns false if text is
+// none, or is damaged.
+func RegistersOfHLL(text []byte) ([]byte, bool) {
+	var r registers
+	ok := isHLL(text, len(text)) && r.merge(text)
+	return r[:], ok
+}
+
 // merge raises all registers at least to the values of h. It returns false if h is damaged.
 func (r *registers) merge(h hll) (ok bool) {
 	if h.isDense() {

@@ -39,9 +39,7 @@ func (r *live) follow() (err error) {
 		case r.compare != nil && r.skip == 0:
 			err = r.towardsCutOver()
 		default:
-			if err = r.advance(idleWait); err == nil {
-				err = r.measureLag()
-			}
+			err = r.keepUp()
 		}
 		r.sayIgnored()
 		// A comparison goes on after a difference, so that all are named at once.
@@ -100,7 +98,7 @@ func (r *live) confirm() error {
 
 // moveBase lets the next mark forget the commands so far, unless their results are unknown.
 func (r *live) moveBase() {
-	if !r.isStandby || r.suspects.len() == 0 && r.skip == 0 && r.verdict() == nil {
+	if !r.target.isStandby || r.suspects.len() == 0 && r.skip == 0 && r.verdict() == nil {
 		r.base, r.done = r.applied, 0
 	}
 }
@@ -121,7 +119,7 @@ func (r *live) apply(p piece) error {
 		next := mark{position: r.base, state: following, done: r.done + n}
 		if n < len(commands) {
 			next.state, next.history, next.reach = partial, p.end.history, p.end.offset
-		} else if !r.isStandby { // a Redis may not keep older changes for us
+		} else if !r.target.isStandby { // a Redis may not keep older changes for us
 			next.position, next.done = p.end, 0
 		}
 		if err := r.execute(commands[:n], next); err != nil {
@@ -150,7 +148,7 @@ func (t *target) fitting(commands []command) int {
 func (r *live) execute(commands []command, next mark) error {
 	replies, err := r.target.commit(commands, next)
 	var refused refusedError
-	for !r.isStandby && errors.As(err, &refused) && isUnknown(err) {
+	for !r.target.isStandby && errors.As(err, &refused) && isUnknown(err) {
 		name, before := commands[refused.index].name(), len(commands)
 		switch isBuiltIn, failed := r.source.client().isBuiltIn(name); {
 		case failed != nil:
@@ -201,8 +199,12 @@ type lag struct {
 	isInStep bool
 }
 
-// measureLag asks for the head of the source every second, and sees when the target reaches it.
-func (r *live) measureLag() error {
+// keepUp applies the next piece and measures the lag. It asks for the head of the source every
+// second, and sees when the target reaches it.
+func (r *live) keepUp() error {
+	if err := r.advance(idleWait); err != nil {
+		return err
+	}
 	l := &r.lag
 	if r.applied.offset < l.head {
 		l.behind = r.since(l.askedAt)

@@ -46,21 +46,18 @@ func (l *link) checkRights(rights, ownKey string) error {
 		if _, err := l.demand([]string{"MULTI"}); err != nil {
 			return err
 		}
-		for _, args := range commands {
-			l.conn.Send(args...)
-		}
 		missing = nil
-		err := l.conn.Flush()
+		err := l.send(commands...)
 		for i := 0; i < len(commands) && err == nil; i++ {
 			v, lost := l.conn.Receive()
-			if err = lost; resp.ErrorCode(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
+			if err = classify(lost); resp.ErrorCode(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
 				missing, reason = append(missing, commands[i][0]), v.Str
 			}
 			if isUnknown(v.Err()) && slices.Contains([]string{"CLIENT", "EVAL", "RESTORE", "SCAN"}, commands[i][0]) { // every version has these
 				unknown = commands[i][0]
 			}
 		}
-		return classify(err)
+		return err
 	})
 	switch {
 	case err != nil:
@@ -132,7 +129,7 @@ func (t *target) check(rights string) error {
 		return refuse("%s is a replica: name its master", t.addr)
 	case t.usesImportMode && number(t.info["raft_command_level"]) < fsm.Level2:
 		return refuse("%s is not a cluster of this version of redoubt: check --addr, or upgrade all nodes", t.addr)
-	case t.delaysExpiry && number(t.info["maxmemory"]) > 0 && policy != "noeviction":
+	case t.isStandby && number(t.info["maxmemory"]) > 0 && policy != "noeviction":
 		return refuse("%s would evict keys that the cluster has: set its maxmemory-policy to noeviction, which is %s", t.addr, policy)
 	}
 	return t.checkRights(rights, t.key)

@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -82,7 +83,7 @@ func (r *live) compareKeys(keys []key) (changed []key, err error) {
 	if err != nil {
 		return nil, err
 	}
-	found := names{}
+	var found []string
 	for i, k := range keys {
 		a, b := &source[i], &target[i]
 		if !from.knowsExpiry() && b.expireAt != 0 && (a.expireAt != 0 || a.digest(0) == 0) {
@@ -92,25 +93,24 @@ func (r *live) compareKeys(keys []key) (changed []key, err error) {
 		case r.window.all || r.window.keys[k]:
 			changed = append(changed, k)
 		case how != "" && !(a.isModule && r.SkipModules):
-			found.add("%s (%s)", k, how)
+			found = append(found, fmt.Sprintf("%s (%s)", k, how))
 		}
 	}
-	if found.count > 0 { // the cause may be a target that has lost writes, or has another owner
-		err = r.confirm()
+	if found == nil {
+		return changed, nil
 	}
-	if err == nil {
-		r.differences.merge(found)
+	if err := r.confirm(); err != nil { // the cause may be a target that has lost writes, or has another owner
+		return changed, err
 	}
-	return changed, err
+	for _, name := range found {
+		r.differences.add("%s", name)
+	}
+	return changed, nil
 }
 
 // catchUpNow applies all changes that the source has confirmed.
 func (r *live) catchUpNow() error {
-	var head int64
-	err := r.source.client().insist(func() (err error) {
-		head, err = r.source.head()
-		return err
-	})
+	head, err := retry(r.source.client(), r.source.head)
 	if err != nil {
 		return err
 	}

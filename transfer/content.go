@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"redoubt/fsm"
 	"redoubt/keyspace"
 	"redoubt/rdb"
 )
@@ -197,30 +198,12 @@ func difference(source, target *content, nowMs int64) string {
 // registersOf returns the registers of a HyperLogLog, one in each byte, and any other text as it
 // is. Two servers may encode the same registers differently.
 func registersOf(text []byte) []byte {
-	const headBytes, count = 16, 1 << 14
+	const headBytes = 16
 	if len(text) <= headBytes || !bytes.HasPrefix(text, []byte("HYLL")) {
 		return text
 	}
-	registers, body := make([]byte, 0, count), text[headBytes:]
-	switch {
-	case text[4] == 0 && len(body) == count*6/8: // dense: four registers in three bytes
-		for ; len(body) > 0; body = body[3:] {
-			bits := uint32(body[0]) | uint32(body[1])<<8 | uint32(body[2])<<16
-			registers = append(registers, byte(bits&63), byte(bits>>6&63), byte(bits>>12&63), byte(bits>>18))
-		}
-	case text[4] == 1: // sparse: runs of equal registers
-		for ; len(body) > 0 && len(registers) <= count; body = body[1:] {
-			value, run := byte(0), int(body[0]&63)+1
-			if body[0] >= 128 {
-				value, run = body[0]>>2&31+1, int(body[0]&3)+1
-			} else if body[0] >= 64 && len(body) > 1 {
-				run, body = int(binary.BigEndian.Uint16(body)&(count-1))+1, body[1:]
-			}
-			registers = append(registers, bytes.Repeat([]byte{value}, run)...)
-		}
+	if registers, ok := fsm.RegistersOfHLL(text); ok {
+		return registers
 	}
-	if len(registers) != count { // a client has damaged it, but Redis may have stored a count before
-		return slices.Concat(text[:8], text[headBytes:])
-	}
-	return registers
+	return slices.Concat(text[:8], text[headBytes:]) // a client has damaged it, but Redis may have stored a count before
 }

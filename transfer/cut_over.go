@@ -17,9 +17,7 @@ var errNotQuiet = errors.New("the cut-over is tried again")
 func (r *live) towardsCutOver() (err error) {
 	switch c := r.compare; {
 	case c.scans == nil && !r.lag.isInStep: // otherwise all keys that it catches up with would count as changed
-		if err = r.advance(idleWait); err == nil {
-			err = r.measureLag()
-		}
+		err = r.keepUp()
 	case c.scans == nil || c.restarts != r.restarts():
 		err = r.beginScans()
 	case len(c.scans) > 0:
@@ -117,7 +115,7 @@ func (r *live) compareInPause(began time.Time) (unread int, err error) {
 
 // handOver is the last step in which the target can show that it has lost writes.
 func (r *live) handOver() error {
-	if !r.isStandby {
+	if !r.target.isStandby {
 		return r.target.end(0)
 	}
 	_, err := r.target.commit(nil, mark{position: r.applied, state: releasing})
@@ -131,12 +129,12 @@ func (r *live) finish(began time.Time, unread int) error {
 		return err
 	}
 	keys := now.keys()
-	if r.isStandby {
+	if r.target.isStandby {
 		keys-- // the mark
 	}
 	text := fmt.Sprintf("All data is copied, %d keys, and the contents of both sides are equal: the clients can move.", keys)
 	if r.differences.count > 0 {
-		text = fmt.Sprintf("%d keys are copied: the clients can move. %d keys or libraries differ from the source: %s.", keys, r.differences.count, &r.differences)
+		text = fmt.Sprintf("%d keys are copied: the clients can move. %s.", keys, r.describeDifferences())
 	}
 	if unread > 0 {
 		text += fmt.Sprintf(" The last changes of %d keys were not compared, because Redis before 6.2 also holds back reads.", unread)
@@ -150,7 +148,7 @@ func (r *live) finish(began time.Time, unread int) error {
 	for _, line := range r.stays {
 		r.Output.Result(line)
 	}
-	if r.isStandby {
+	if r.target.isStandby {
 		if err := r.target.release(); err != nil {
 			return refuse("the target has all data, but its keys do not expire yet: run redoubt follow --release (%v)", err)
 		}

@@ -19,7 +19,7 @@ func Export(ctx context.Context, o Options, w io.Writer) error {
 		return err
 	}
 	defer file.close()
-	whole, err := source.snapshot(file, p.receiving(file))
+	whole, err := source.snapshot(file)
 	if err != nil {
 		return err
 	}

@@ -125,14 +125,38 @@ func (l *link) insist(attempt func() error) error {
 	}
 }
 
-// exchange sends commands on the open connection and returns their replies, error replies too. A
-// reply that may pass is returned as a temporary error.
-func (l *link) exchange(commands ...[]string) ([]resp.Value, error) {
+// retry is insist for an attempt that has a result.
+func retry[T any](l *link, attempt func() (T, error)) (result T, err error) {
+	err = l.insist(func() (err error) {
+		result, err = attempt()
+		return err
+	})
+	return result, err
+}
+
+// tryThrice repeats try a few times without a pause, for work that must not wait for a server.
+func (l *link) tryThrice(attempt func(*link) error) (err error) {
+	for range 3 {
+		if err = l.try(func() error { return attempt(l) }); err == nil {
+			break
+		}
+	}
+	return err
+}
+
+// send sends commands on the open connection, and reads no reply.
+func (l *link) send(commands ...[]string) error {
 	for _, args := range commands {
 		l.conn.Send(args...)
 	}
-	if err := l.conn.Flush(); err != nil {
-		return nil, classify(err)
+	return classify(l.conn.Flush())
+}
+
+// exchange sends commands on the open connection and returns their replies, error replies too. A
+// reply that may pass is returned as a temporary error.
+func (l *link) exchange(commands ...[]string) ([]resp.Value, error) {
+	if err := l.send(commands...); err != nil {
+		return nil, err
 	}
 	replies := make([]resp.Value, len(commands))
 	for i := range replies {
@@ -160,24 +184,31 @@ func (l *link) demand(commands ...[]string) ([]resp.Value, error) {
 }
 
 // ask is exchange with retries. The commands may be executed more than once.
-func (l *link) ask(commands ...[]string) (replies []resp.Value, err error) {
-	err = l.insist(func() error {
-		replies, err = l.exchange(commands...)
-		return err
-	})
-	return replies, err
+func (l *link) ask(commands ...[]string) ([]resp.Value, error) {
+	return retry(l, func() ([]resp.Value, error) { return l.exchange(commands...) })
+}
+
+// require is demand with retries.
+func (l *link) require(commands ...[]string) ([]resp.Value, error) {
+	return retry(l, func() ([]resp.Value, error) { return l.demand(commands...) })
 }
 
 // askIn executes a command in a database, with retries. An error reply is an error.
-func (l *link) askIn(db int, args ...string) (v resp.Value, err error) {
-	err = l.insist(func() error {
-		replies, err := l.demand(selectDB(db), args)
-		if err == nil {
-			v = replies[1]
-		}
-		return err
-	})
-	return v, err
+func (l *link) askIn(db int, args ...string) (resp.Value, error) {
+	replies, err := l.require(selectDB(db), args)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	return replies[1], nil
+}
+
+// receiveFile receives the file that follows SYNC or PSYNC.
+func (l *link) receiveFile(into *spool) (*io.SectionReader, error) {
+	r, err := l.conn.ReceiveFile()
+	if err != nil {
+		return nil, classify(err)
+	}
+	return l.fill(into, r)
 }
 
 func selectDB(db int) []string { return []string{"SELECT", strconv.Itoa(db)} }
@@ -191,13 +222,7 @@ func (l *link) readInfo() (info, error) {
 }
 
 // askInfo is readInfo with retries.
-func (l *link) askInfo() (found info, err error) {
-	err = l.insist(func() error {
-		found, err = l.readInfo()
-		return err
-	})
-	return found, err
-}
+func (l *link) askInfo() (info, error) { return retry(l, l.readInfo) }
 
 // nowMs returns the time of the server.
 func (l *link) nowMs() (int64, error) {
@@ -235,10 +260,7 @@ func number(text string) int64 {
 func decimal(n int64) string { return strconv.FormatInt(n, 10) }
 
 // unpause ends CLIENT PAUSE. If the server cannot be reached, the pause ends by itself.
-func (l *link) unpause() {
-	for range 3 {
-		if l.try(func() error { _, err := l.demand([]string{"CLIENT", "UNPAUSE"}); return err }) == nil {
-			return
-		}
-	}
+func (l *link) unpause() error {
+	_, err := l.demand([]string{"CLIENT", "UNPAUSE"})
+	return err
 }

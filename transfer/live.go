@@ -39,8 +39,8 @@ func Migrate(ctx context.Context, o Options) error {
 func Follow(ctx context.Context, o Options) error {
 	p := newProcess(ctx, o, 0)
 	t := newTarget(p, FollowKey)
-	t.delaysExpiry = true
-	r := &live{process: p, source: newFeedSource(p), target: t, isStandby: true}
+	t.isStandby = true
+	r := &live{process: p, source: newFeedSource(p), target: t}
 	defer r.close()
 	return r.run()
 }
@@ -50,9 +50,6 @@ type live struct {
 	*process
 	source source
 	target *target
-	// isStandby: the transfer may never have a cut-over that compares all keys. So the mark keeps the
-	// position before the last transaction, and the next process compares the keys of that one.
-	isStandby bool
 
 	hasOwned bool  // this process has written the mark
 	endAt    int64 // for UntilCaughtUp; 0 until it is known
@@ -92,7 +89,7 @@ func (r *live) run() error {
 		}
 	}
 	if r.IgnoreDifferences && r.differences.count > 0 && (r.compare == nil || err != errDone) { // a cut-over has said it
-		r.Output.Result(fmt.Sprintf("%d keys or libraries differ from the source: %s", r.differences.count, &r.differences))
+		r.Output.Result(r.describeDifferences())
 	}
 	if r.leftOut > 0 {
 		r.Output.Result(fmt.Sprintf("%d commands of modules were left out", r.leftOut))
@@ -274,7 +271,7 @@ func (r *live) copy(why string, isOurs bool) error {
 
 // receiveSnapshot returns an intact snapshot, and its position.
 func (r *live) receiveSnapshot(file *spool, isOurs bool) (s *snapshot, at position, err error) {
-	whole, err := r.source.snapshot(file, r.receiving(file))
+	whole, err := r.source.snapshot(file)
 	if errors.Is(err, errRestart) {
 		err = refuse("%s has other data than a moment ago: it was restarted, or its address leads to another server. The target was not changed", r.source.client().addr)
 	}

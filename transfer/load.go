@@ -31,7 +31,7 @@ func Load(ctx context.Context, o Options, file io.Reader) error {
 			return err
 		}
 		defer s.close()
-		if whole, err = s.fill(file, p.receiving(s)); err != nil {
+		if whole, err = p.fill(s, file); err != nil {
 			return err
 		}
 	}
@@ -88,11 +88,6 @@ func sectionOf(file io.Reader) *io.SectionReader {
 		return nil
 	}
 	return io.NewSectionReader(f, from, to-from)
-}
-
-// receiving returns a function that shows how much a spool has.
-func (p *process) receiving(s *spool) func() error {
-	return func() error { return p.step(func() string { return "received " + megabytes(s.written) }) }
 }
 
 // loader writes a snapshot to a target.
@@ -210,7 +205,7 @@ func (l *loader) send() error {
 		}
 		replies, err := l.commit(commands[:n], l.next)
 		if err == nil {
-			err = l.verify(batch[:n], commands, replies)
+			err = l.verify(batch[:n], replies)
 		}
 		if err != nil {
 			return err
@@ -223,7 +218,7 @@ func (l *loader) send() error {
 // share returns what a key adds to the sum of the mark. Only a target without the import mode needs
 // the sum.
 func (l *loader) share(k key, read func() content) uint64 {
-	if !l.delaysExpiry || l.isOwn(k.name) {
+	if !l.isStandby || l.isOwn(k.name) {
 		return 0
 	}
 	c := read()
@@ -249,7 +244,7 @@ func (l *loader) wanted(keys []key) ([]bool, error) {
 }
 
 // verify checks a batch by its replies, or by its contents. replies is nil if they were lost.
-func (l *loader) verify(batch []shortValue, commands []command, replies []resp.Value) error {
+func (l *loader) verify(batch []shortValue, replies []resp.Value) error {
 	var values []shortValue
 	var keys []key
 	for i, v := range batch {
@@ -257,7 +252,7 @@ func (l *loader) verify(batch []shortValue, commands []command, replies []resp.V
 		case replies != nil && l.isShared && resp.ErrorCode(replies[i].Err()) == "BUSYKEY": // a client has just created it
 			l.existing.add("%s", v.key)
 		case replies != nil && replies[i].Err() != nil:
-			l.differences.add("%s (%v)", v.key, describeRefusal(commands[i].args[:1], replies[i].Err()))
+			l.differences.add("%s (%v)", v.key, describeRefusal([]string{"RESTORE"}, replies[i].Err()))
 			l.next.sum -= l.share(v.key, v.content)
 		case replies != nil && !l.isShared:
 			l.keys++

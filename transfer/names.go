@@ -32,13 +32,6 @@ func (n *names) add(format string, args ...any) {
 	}
 }
 
-func (n *names) merge(more names) {
-	for _, name := range more.first {
-		n.add("%s", name)
-	}
-	n.count += more.count - len(more.first)
-}
-
 func (n *names) String() string {
 	if n.count > len(n.first) {
 		return strings.Join(n.first, ", ") + ", …"

@@ -146,5 +146,9 @@ func (p *process) verdict() error {
 	if p.differences.count == 0 || p.IgnoreDifferences {
 		return nil
 	}
-	return refuse("%d keys or libraries differ from the source: %s", p.differences.count, &p.differences)
+	return refuse("%s", p.describeDifferences())
+}
+
+func (p *process) describeDifferences() string {
+	return fmt.Sprintf("%d keys or libraries differ from the source: %s", p.differences.count, &p.differences)
 }

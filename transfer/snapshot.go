@@ -134,8 +134,8 @@ func (s *spool) reset() (err error) {
 	return spoolError(err)
 }
 
-// fill replaces the bytes of the spool by those of r. It calls between after each part.
-func (s *spool) fill(r io.Reader, between func() error) (*io.SectionReader, error) {
+// fill replaces the bytes of a spool by those of r, and shows the progress.
+func (p *process) fill(s *spool, r io.Reader) (*io.SectionReader, error) {
 	err := s.reset()
 	for buffer := make([]byte, 64<<10); err == nil; {
 		n, readErr := r.Read(buffer)
@@ -146,7 +146,7 @@ func (s *spool) fill(r io.Reader, between func() error) (*io.SectionReader, erro
 		case readErr != nil:
 			err = classify(readErr)
 		default:
-			err = between()
+			err = p.step(func() string { return "received " + megabytes(s.written) })
 		}
 	}
 	return nil, err

@@ -16,9 +16,8 @@ type source interface {
 	stop()
 	// relation says how the source relates to a position of the target.
 	relation(position) (relation, error)
-	// snapshot receives all data into a spool. The changes continue from there. between is called
-	// while the data arrives.
-	snapshot(into *spool, between func() error) (*io.SectionReader, error)
+	// snapshot receives all data into a spool. The changes continue from there.
+	snapshot(into *spool) (*io.SectionReader, error)
 	// snapshotAt returns the position of that snapshot, whose auxiliary fields are given.
 	snapshotAt(fields map[string]string) (position, error)
 	// seek makes the changes continue from a position.

@@ -54,7 +54,7 @@ func newFeedSource(p *process) *feedSource {
 func (s *feedSource) client() *link { return &s.link }
 
 func (s *feedSource) check() error {
-	if err := s.insist(func() error { _, err := s.head(); return err }); err != nil {
+	if _, err := retry(&s.link, s.head); err != nil {
 		return err
 	}
 	rights := readRights
@@ -154,29 +154,17 @@ func indexOf(v resp.Value) int64 {
 
 func hasNoFeed(err error) bool { return errors.Is(err, resp.ErrorReply(resp.ErrNoChanges)) }
 
-func (s *feedSource) snapshot(into *spool, between func() error) (file *io.SectionReader, err error) {
-	err = s.insist(func() error {
+func (s *feedSource) snapshot(into *spool) (*io.SectionReader, error) {
+	return retry(&s.link, func() (*io.SectionReader, error) {
 		defer s.close() // the node closes the connection after the file
-		r, err := s.sync()
-		if err == nil {
-			file, err = into.fill(r, between)
+		if _, err := s.demand([]string{"REPLCONF", "capa", "eof", "rdb-only", "1"}); err != nil {
+			return nil, err
 		}
-		return err
+		if err := s.send([]string{"SYNC"}); err != nil {
+			return nil, err
+		}
+		return s.receiveFile(into)
 	})
-	return file, err
-}
-
-// sync asks a node for its state as an RDB file.
-func (l *link) sync() (io.Reader, error) {
-	if _, err := l.demand([]string{"REPLCONF", "capa", "eof", "rdb-only", "1"}); err != nil {
-		return nil, err
-	}
-	l.conn.Send("SYNC")
-	if err := l.conn.Flush(); err != nil {
-		return nil, classify(err)
-	}
-	r, err := l.conn.ReceiveFile()
-	return r, classify(err)
 }
 
 func (s *feedSource) snapshotAt(fields map[string]string) (position, error) {
@@ -197,20 +185,20 @@ func (s *feedSource) seek(at position) error {
 }
 
 func (s *feedSource) next(wait time.Duration) (p piece, err error) {
-	var page resp.Value
-	err = s.insist(func() error {
+	page, err := retry(&s.link, func() (resp.Value, error) {
 		replies, err := s.demand([]string{"REDOUBT", "CHANGES", "AFTER", s.reading.In(s.taken.history),
 			"COUNT", strconv.Itoa(feedCount), "BLOCK", decimal(max(wait.Milliseconds(), 1))})
 		switch lacks := resp.ErrorCode(err) == "GAP" || hasNoFeed(err); {
 		case err == nil:
-			page, s.lacking = replies[0], nil
+			s.lacking = nil
+			return replies[0], nil
 		case lacks && s.allLack():
 			s.gapEnd = s.taken.offset + 1
-			return errRestart
+			err = errRestart
 		case lacks:
-			return temporary{err} // another node may have them
+			err = temporary{err} // another node may have them
 		}
-		return err
+		return resp.Value{}, err
 	})
 	if err != nil {
 		return p, err
@@ -278,14 +266,8 @@ func (s *feedSource) eachNode(visit func(*link) error) error {
 	for _, addr := range now.members() {
 		node := link{process: s.process, Server: s.Server, accept: func(found info) error { return found.sameCluster(now) }}
 		node.Addrs = []string{addr}
-		var failed error
-		for range 3 {
-			if failed = node.try(func() error { return visit(&node) }); failed == nil {
-				break
-			}
-		}
+		err = errors.Join(err, node.tryThrice(visit))
 		node.close()
-		err = errors.Join(err, failed)
 	}
 	return err
 }
@@ -304,7 +286,7 @@ func (s *feedSource) hold(pause time.Duration) (head int64, canRead bool, err er
 	if err := s.eachNode(settle); err != nil && pause != 0 {
 		return 0, false, fmt.Errorf("%w: %w", errNotQuiet, err)
 	}
-	err = s.insist(func() (err error) { head, err = s.head(); return err })
+	head, err = retry(&s.link, s.head)
 	return head, true, err
 }
 
@@ -323,9 +305,4 @@ func settle(node *link) error {
 	return errors.New("the node still has writes in progress")
 }
 
-func (s *feedSource) unhold() {
-	_ = s.eachNode(func(node *link) error { // a pause also ends by itself
-		_, err := node.demand([]string{"CLIENT", "UNPAUSE"})
-		return err
-	})
-}
+func (s *feedSource) unhold() { _ = s.eachNode((*link).unpause) }

@@ -139,18 +139,17 @@ func (s *redisSource) psync(id, next string) ([]string, error) {
 	if _, err := s.replica.demand(abilities); err != nil {
 		return nil, err
 	}
-	s.replica.conn.Send("PSYNC", id, next)
-	line, err := "", s.replica.conn.Flush()
-	if err == nil {
-		line, err = s.replica.conn.ReceiveLine()
+	if err := s.replica.send([]string{"PSYNC", id, next}); err != nil {
+		return nil, err
 	}
+	line, err := s.replica.conn.ReceiveLine()
 	if resp.ErrorCode(err) != "" && !mayPass(err) {
 		err = refuse("PSYNC: %v. The user needs PSYNC and REPLCONF. If the provider forbids them, import an RDB file", err)
 	}
 	return append(strings.Fields(line), "", "", ""), classify(err)
 }
 
-func (s *redisSource) snapshot(into *spool, between func() error) (file *io.SectionReader, err error) {
+func (s *redisSource) snapshot(into *spool) (file *io.SectionReader, err error) {
 	s.replica.close()
 	s.isStreaming = false
 	err = s.replica.insist(func() error {
@@ -163,11 +162,7 @@ func (s *redisSource) snapshot(into *spool, between func() error) (file *io.Sect
 		}
 		// From here on, only this history is accepted, also if the file does not arrive.
 		s.received = position{history: words[1], offset: number(words[2])}
-		r, err := s.replica.conn.ReceiveFile()
-		if err != nil {
-			return classify(err)
-		}
-		file, err = into.fill(r, between)
+		file, err = s.replica.receiveFile(into)
 		return err
 	})
 	if err != nil {
@@ -258,9 +253,8 @@ func (s *redisSource) drain(wait time.Duration) error {
 		s.ackedAt = s.World.Now()
 		conn.SetTimeout(s.Timeout)
 		// With the real offset, WAIT would count us as a copy, and FAILOVER could make us the master.
-		conn.Send("REPLCONF", "ACK", "0")
-		if err := conn.Flush(); err != nil {
-			return classify(err)
+		if err := s.replica.send([]string{"REPLCONF", "ACK", "0"}); err != nil {
+			return err
 		}
 	}
 	conn.SetTimeout(wait)
@@ -399,6 +393,6 @@ func (s *redisSource) awaitMaster(before info) (head int64, err error) {
 
 func (s *redisSource) unhold() {
 	if s.info.isAtLeast(6, 2) {
-		s.unpause()
+		_ = s.tryThrice((*link).unpause)
 	}
 }

@@ -18,8 +18,12 @@ type target struct {
 	// lease is how long the mark and temporary keys live after a transaction. 0: for ever.
 	lease time.Duration
 	// usesImportMode: each transaction renews the import mode of the cluster, in which keys do not
-	// expire. delaysExpiry has the same purpose and also works with a Redis.
-	usesImportMode, delaysExpiry bool
+	// expire.
+	usesImportMode bool
+	// isStandby: this is the target of Follow. It may be a Redis, so its expiries are delayed instead.
+	// It may never have a cut-over that compares all keys. So the mark keeps the position before the
+	// last transaction, and the next process compares the keys of that one.
+	isStandby bool
 
 	owner     string // id of this process
 	mark      mark   // as last read or written
@@ -95,7 +99,7 @@ func (t *target) takeOver() error {
 		commands = append(commands, []string{"PEXPIRE", t.key, decimal(t.lease.Milliseconds())})
 	}
 	commands = slices.Concat(commands, t.renew(t.lease), [][]string{{"EXEC"}}) // the cluster knows our writes by the renewal
-	if err := t.insist(func() error { _, err := t.demand(commands...); return err }); err != nil {
+	if _, err := t.require(commands...); err != nil {
 		return err
 	}
 	history := t.mark.history
@@ -103,8 +107,8 @@ func (t *target) takeOver() error {
 		return err
 	}
 	if t.mark == (mark{}) || t.mark.state == ended { // the owner has ended meanwhile, so undo the renewal
-		undo := slices.Concat([][]string{selectDB(0), {"DEL", t.key}}, t.renew(0))
-		return errors.Join(t.insist(func() error { _, err := t.demand(undo...); return err }), errMarkChanged)
+		_, err := t.require(slices.Concat([][]string{selectDB(0), {"DEL", t.key}}, t.renew(0))...)
+		return errors.Join(err, errMarkChanged)
 	}
 	if t.mark.owner != t.owner || t.mark.history != history {
 		return errMarkChanged
@@ -185,7 +189,7 @@ func (t *target) transact(commands []command, next mark, last [][]string) (repli
 // adapt returns a command as this target needs it.
 func (t *target) adapt(c command) []string {
 	args := c.args
-	if t.delaysExpiry {
+	if t.isStandby {
 		args = delayExpiry(args)
 	}
 	if t.info.valkeyVersion() >= 9 && c.name() == "RESTORE" {
