@@ -39,7 +39,7 @@ var layers = strings.Fields(`
 	pubsub
 	server
 	screen monitor web
-	admin
+	admin node
 	sim sim/sweep sim/transfers sim/mutant
 	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/chaos lab/demo
 	bench grafana docs/generate
@@ -51,13 +51,13 @@ var libraryUsers = map[string][]string{
 	"charm.land/bubbletea":       {"screen"},
 	"charm.land/lipgloss":        {"screen", "monitor", "lab/demo"},
 	"github.com/HdrHistogram":    {"bench"},
-	"github.com/KimMachineGun":   {},
+	"github.com/KimMachineGun":   {"node"},
 	"github.com/alecthomas/kong": {"cli"},
 	"github.com/anishathalye":    {"sim", "lab/chaos"},
 	"github.com/cespare/xxhash":  {"keyspace", "sim", "transfer"},
 	"github.com/charmbracelet/x": {"screen", "monitor", "lab/demo"},
 	"github.com/minio/minio-go":  {"backup"},
-	"github.com/prometheus":      {"metrics", "sim", "web"},
+	"github.com/prometheus":      {"metrics", "node", "sim", "web"},
 	"github.com/redis/go-redis":  {"bench"},
 	"github.com/tidwall/redcon":  {"resp"},
 	"github.com/tidwall/wal":     {"changes"},
@@ -77,7 +77,7 @@ var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 cr
 	math/bits math/rand/v2 slices sort strconv strings unicode unicode/utf8 unsafe`)
 
 // mayStartGoroutines lists the directories that may contain go statements.
-var mayStartGoroutines = []string{"cmd/redoubt", "server", "pubsub", "peer", "replica", "sim/sweep", "lab/cluster", "bench"}
+var mayStartGoroutines = []string{"cmd/redoubt", "node", "server", "pubsub", "peer", "replica", "sim/sweep", "lab/cluster", "bench"}
 
 // mayBeLong lists functions that may be longer than the limit, with the reason.
 var mayBeLong = map[string]string{

@@ -103,8 +103,6 @@ type Derived struct {
 	Self raft.Member
 	// Certificates is nil if no port uses TLS.
 	Certificates *secure.Certificates
-	// JoinedLevel is that of replica.Config.
-	JoinedLevel uint64
 
 	// MaxUnauthenticated is how many more connections than MaxClients may be open. They have not
 	// logged in, or have no place yet. They may also use the places that no client has.

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"time"
@@ -76,7 +77,7 @@ func runChaos(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	f := flag.NewFlagSet("chaos", flag.ContinueOnError)
 	f.SetOutput(io.Discard)
 	f.IntVar(&o.config.Rounds, "rounds", 10, "")
-	f.Uint64Var(&o.config.Seed, "seed", randomUint64()>>32, "")
+	f.Uint64Var(&o.config.Seed, "seed", uint64(rand.Uint32()), "")
 	f.IntVar(&o.config.Nodes, "nodes", 5, "")
 	f.DurationVar(&o.config.Length, "round", 2*time.Second, "")
 	f.DurationVar(&o.config.Duration, "duration", 0, "")

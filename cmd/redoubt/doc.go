@@ -1,6 +1,6 @@
 // Command redoubt is a Redis-protocol-compatible replicated datastore.
 //
-// main.go calls the subcommands. Each has its own file: serve.go runs a node,
+// main.go calls the subcommands. Each has its own file: serve.go starts package node,
 // config.go checks and shows its settings, which package config reads.
 //
 // # Exit codes

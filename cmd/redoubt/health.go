@@ -14,6 +14,7 @@ import (
 	"redoubt/admin"
 	"redoubt/config"
 	"redoubt/monitor"
+	"redoubt/node"
 	"redoubt/secure"
 )
 
@@ -50,23 +51,23 @@ func runHealth(_ context.Context, args []string, stdout, stderr io.Writer) int {
 	case err == nil && *timeout <= 0:
 		err = errors.New("--timeout must be more than 0")
 	}
-	var node *config.Settings
+	var c *config.Settings
 	if err == nil {
-		node, err = findNode(*addr, *dataDir)
+		c, err = findNode(*addr, *dataDir)
 	}
 	if err == nil {
-		_, _, err = net.SplitHostPort(node.Addr)
+		_, _, err = net.SplitHostPort(c.Addr)
 	}
 	if err != nil {
 		return usageError(stderr, err, "redoubt help health")
 	}
-	where, mode, ask := node.Addr, node.TLS, admin.Ready
-	if node.HTTPAddr != "" { // HTTP also works when there are too many clients
-		where, mode, ask = node.HTTPAddr, node.TLSHTTP, admin.ReadyByHTTP
+	where, mode, ask := c.Addr, c.TLS, admin.Ready
+	if c.HTTPAddr != "" { // HTTP also works when there are too many clients
+		where, mode, ask = c.HTTPAddr, c.TLSHTTP, admin.ReadyByHTTP
 	}
 	var tls *secure.Dialer
 	if mode != secure.No { // the question has no secrets, so any certificate is accepted
-		tls, err = (&tlsOptions{insecure: true}).resolve(node)
+		tls, err = (&tlsOptions{insecure: true}).resolve(c)
 	}
 	if err == nil {
 		err = ask(tls, where, *timeout)
@@ -94,7 +95,7 @@ func findNode(addr, dataDir string) (*config.Settings, error) {
 		return nil, err
 	}
 	c.DataDir = cmp.Or(dataDir, c.DataDir)
-	if err := readAddresses(c); err != nil {
+	if err := node.ReadAddresses(c); err != nil {
 		return nil, err
 	}
 	c.Addr, c.HTTPAddr = config.Reachable(c.Addr), config.Reachable(c.HTTPAddr)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"strings"
@@ -13,8 +12,6 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-
-	"redoubt/config"
 )
 
 // steadyLoad is a number of clients. Each increments its own key and reads it back, over one
@@ -297,26 +294,6 @@ func TestJoinIsRefused(t *testing.T) {
 	c.mustMember([]*testNode{first}, "add", "n2", n.announced(), "--no-wait")
 	c.start(n)
 	c.awaitMembers(first, "n1 n2")
-}
-
-// TestJoinWithoutAReachableMember checks that a node that cannot join names the address that it asked, and ends.
-func TestJoinWithoutAReachableMember(t *testing.T) {
-	addrs := freePorts(t, 4)
-	c, err := config.Load([]string{"--id", "n4", "--addr", addrs[0], "--peer-addr", addrs[1], "--announce", addrs[0] + "@1",
-		"--join", addrs[2] + "," + addrs[3]}, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	var log bytes.Buffer
-	_, err = (&joiner{config: c, log: slog.New(slog.NewTextHandler(&log, nil))}).join(t.Context(), 0)
-	if err == nil || !strings.Contains(err.Error(), "not added within 0s: --join "+addrs[3]) || exitCode(err) != exitError {
-		t.Errorf("it ends with %v", err)
-	}
-	for _, addr := range addrs[2:] {
-		if !strings.Contains(log.String(), "by="+addr) {
-			t.Errorf("the log does not name %s: %s", addr, &log)
-		}
-	}
 }
 
 func TestMemberUsage(t *testing.T) {

@@ -3,16 +3,10 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"flag"
 	"fmt"
 	"io"
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 
 	"redoubt/acl"
 	"redoubt/admin"
@@ -57,27 +51,4 @@ func runResetUser(_ context.Context, args []string, stdout, stderr io.Writer) in
 	}
 	fmt.Fprintf(stdout, "user      %s\npassword  %s\n\nRestart the node of %s. The user exists as soon as the cluster has a leader.\n", user, password, dataDir)
 	return exitOK
-}
-
-// resetUser executes the request of `redoubt reset-user`, if there is one.
-func (p *process) resetUser(ctx context.Context) {
-	path := filepath.Join(p.config.DataDir, admin.ResetUserName)
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	user, hash, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
-	if sum, _ := hex.DecodeString(hash); err == nil && (len(sum) != sha256.Size || user == acl.DefaultUser) {
-		err = errors.New("the file is damaged: run redoubt reset-user again")
-	}
-	if err == nil {
-		if !p.server.MakeAdministrator(ctx, user, hash) {
-			return
-		}
-		p.log.Warn("redoubt reset-user has given a user a new password and all rights", "event", "reset_user", "user", user)
-		err = errors.Join(os.Remove(path), p.disk.SyncDir(p.config.DataDir))
-	}
-	if err != nil {
-		p.log.Error("the request of redoubt reset-user stays in the data directory", "event", "reset_user", "file", path, "err", err)
-	}
 }

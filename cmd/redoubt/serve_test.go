@@ -1,11 +1,9 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -13,9 +11,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-
-	"redoubt/config"
-	"redoubt/wal"
 )
 
 // Every start logs the weakened guarantees and the heap limit.
@@ -27,26 +22,6 @@ func TestServeLogsWhatItStartsWith(t *testing.T) {
 	for _, want := range []string{`"level":"WARN","msg":"fsync is off`, `"event":"memory","bytes":123456789`} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the log lacks %s: %s", want, text)
-		}
-	}
-}
-
-func TestPortInUseNamesItsSetting(t *testing.T) {
-	taken, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer taken.Close()
-	for setting := range 4 {
-		c := &config.Settings{}
-		addrs := []*string{&c.Addr, &c.PeerAddr, &c.ClusterAddr, &c.HTTPAddr}
-		for _, addr := range addrs {
-			*addr = "127.0.0.1:0"
-		}
-		*addrs[setting] = taken.Addr().String()
-		want := "choose another with --" + []string{"addr", "peer-addr", "cluster-addr", "http-addr"}[setting]
-		if err := (&process{config: c}).listen(t.Context()); err == nil || !strings.HasSuffix(err.Error(), want) {
-			t.Errorf("%v, want %q at its end", err, want)
 		}
 	}
 }
@@ -88,31 +63,6 @@ func TestHangUpIsIgnored(t *testing.T) {
 	}
 }
 
-// A data directory belongs to one node and keeps its fixed settings. A node that does not fit is
-// refused, with an exit code that says that a restart is useless.
-func TestDirectoryOfAnotherNodeIsRefused(t *testing.T) {
-	dir := wal.Dir{Path: t.TempDir() + "/data", FS: wal.OS()}
-	for _, tt := range []struct{ args, want string }{
-		{"--id n1", ""},
-		{"--id n1", ""},
-		{"--id n2", "belongs to node n1, not to n2"},
-		{"--id n1 --databases 3", "was created with --databases 16, which cannot be changed to 3"},
-	} {
-		c := load(t, strings.Fields(tt.args)...)
-		_, found, err := ownIdentity(c, dir)
-		if err == nil && !found {
-			id, _ := newIdentity(t.Context(), c, slog.New(slog.DiscardHandler))
-			err = dir.CreateIdentity(id)
-		}
-		switch {
-		case tt.want == "" && err != nil:
-			t.Errorf("%s: %v", tt.args, err)
-		case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want) || exitCode(err) != exitRefused):
-			t.Errorf("%s: code %d, %v, want %d, …%s…", tt.args, exitCode(err), err, exitRefused, tt.want)
-		}
-	}
-}
-
 // A node that is stopped while it waits to join ends with code 0.
 func TestStopWhileJoining(t *testing.T) {
 	c := newCluster(t, 1) // it does not run
@@ -122,31 +72,6 @@ func TestStopWhileJoining(t *testing.T) {
 	n.signal(syscall.SIGTERM)
 	if code := c.awaitExit(n); code != exitOK || !strings.Contains(readFile(t, n.log), `"event":"stop"`) {
 		t.Errorf("code %d, and %s", code, readFile(t, n.log))
-	}
-}
-
-// A node can also be stopped while it waits for a reply.
-func TestStopDuringAJoinRequest(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	ctx, stop := context.WithCancel(t.Context())
-	go func() {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
-		defer conn.Close()
-		conn.Read(make([]byte, 1))
-		stop()
-		<-t.Context().Done()
-	}()
-	config := load(t, "--id", "n4", "--join", l.Addr().String(), "--command-timeout", "10m")
-	_, err = (&joiner{config: config, log: slog.New(slog.DiscardHandler)}).join(ctx, joinPatience)
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("join: %v", err)
 	}
 }
 

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"errors"
@@ -36,9 +36,9 @@ func (p *process) writeAddresses() error {
 	return errors.Join(err, f.Close())
 }
 
-// readAddresses sets the addresses of c to those of the node with its data directory, running or
+// ReadAddresses sets the addresses of c to those of the node with its data directory, running or
 // not. If there is no such node, they stay unchanged.
-func readAddresses(c *config.Settings) error {
+func ReadAddresses(c *config.Settings) error {
 	path := filepath.Join(c.DataDir, addressesName)
 	text, err := os.ReadFile(path)
 	if os.IsNotExist(err) {

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"fmt"
@@ -40,7 +40,7 @@ func TestNodeWithoutDataSendsThePasswordOnlyToMembers(t *testing.T) {
 	}
 	m := &c.Bootstrap.Members[1]
 	m.Addr, m.PeerAddr = at, at
-	j := &joiner{config: c, log: slog.New(slog.DiscardHandler)}
+	j := newJoiner(c, "", slog.New(slog.DiscardHandler))
 	_, errStatus := j.askListed(*m)
 	_, errJoin := j.ask(t.Context(), at)
 	if text := fmt.Sprint(errStatus, errJoin); strings.Count(text, "no proof") != 2 {

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"context"
@@ -6,15 +6,9 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"log/slog"
-	"syscall"
 
 	"redoubt/config"
-	"redoubt/fsm"
-	"redoubt/raft"
-	"redoubt/replica"
 	"redoubt/wal"
 )
 
@@ -31,13 +25,11 @@ func ownIdentity(c *config.Settings, dir wal.Dir) (id wal.Identity, found bool, 
 	return id, found, err
 }
 
-// newIdentity creates the identity of a node without data. The node starts a new cluster or joins a
+// identity returns the identity for a node without data. The node starts a new cluster or joins a
 // running one.
-func newIdentity(ctx context.Context, c *config.Settings, log *slog.Logger) (id wal.Identity, err error) {
-	id = wal.NewIdentity(raft.NodeID(c.ID), c.Databases)
-	id.Bootstrap = c.Bootstrap
-	own := *c
-	j := &joiner{config: &own, id: id, log: log}
+func (j *joiner) identity(ctx context.Context) (id wal.Identity, err error) {
+	c := j.config
+	id = j.id
 	isNew := !c.Joins()
 	if isNew && c.LostData == config.ReplaceLost && len(c.Bootstrap.Members) > 1 {
 		if isNew, err = j.isNewCluster(ctx); err != nil {
@@ -45,13 +37,26 @@ func newIdentity(ctx context.Context, c *config.Settings, log *slog.Logger) (id 
 		}
 	}
 	if isNew {
-		id.ClusterID = clusterID(c)
+		id.ClusterID, id.Bootstrap = clusterID(c), c.Bootstrap
 		return id, nil
 	}
 	id.ClusterID, err = j.join(ctx, joinPatience)
-	id.NodeID, id.Bootstrap = own.Self.ID, raft.Configuration{}
-	c.JoinedLevel = own.JoinedLevel
+	id.NodeID = j.self.ID
 	return id, err
+}
+
+// Other nodes recognise a node without data by these texts, so they never change.
+const (
+	taskJoin = "joins the cluster"
+	taskAsk  = "asks whether its cluster exists"
+)
+
+// task describes what a node without data does first.
+func (j *joiner) task() string {
+	if j.config.Joins() {
+		return taskJoin
+	}
+	return taskAsk
 }
 
 // clusterID is a hash of the settings that must be the same on all members, so that nodes with
@@ -72,30 +77,4 @@ func randomUint64() uint64 {
 	var b [8]byte
 	rand.Read(b[:])
 	return binary.LittleEndian.Uint64(b[:])
-}
-
-// exitCode returns separate codes for a failed disk, a full disk, a refused node and a version that
-// is too old.
-func exitCode(err error) int {
-	var damaged *wal.CorruptError
-	if errors.As(err, &damaged) {
-		return exitDisk
-	}
-	if errors.Is(err, fsm.ErrLevel) || errors.Is(err, wal.ErrNewer) {
-		return exitLevel
-	}
-	if wal.IsFull(err) {
-		return exitFull
-	}
-	for _, disk := range []error{wal.ErrPoisoned, syscall.EIO, syscall.EROFS} {
-		if errors.Is(err, disk) {
-			return exitDisk
-		}
-	}
-	for _, refused := range []error{wal.ErrIdentity, replica.ErrRefused, replica.ErrDiverged} {
-		if errors.Is(err, refused) {
-			return exitRefused
-		}
-	}
-	return exitError
 }

@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"context"
@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
+	"redoubt/await"
 	"redoubt/config"
 	"redoubt/monitor"
 	"redoubt/peer"
@@ -45,8 +45,8 @@ func (j *joiner) takeName(page *server.StatusPage) (lost []*server.MemberStatus,
 			return nil, fmt.Errorf("%s already runs at %s", name, m.Addr)
 		case m != nil && m.Incarnation != "":
 			lost = append(lost, m)
-		case !isRemoved(page, name):
-			j.config.Self.ID = name
+		case !slices.Contains(page.Removed, name):
+			j.self.ID = name
 			return lost, nil
 		}
 	}
@@ -54,7 +54,7 @@ func (j *joiner) takeName(page *server.StatusPage) (lost []*server.MemberStatus,
 
 // add asks a node to add this one in place of its earlier members.
 func (j *joiner) add(link *resp.Client, lost []*server.MemberStatus) error {
-	id, addr := string(j.config.Self.ID), config.AnnouncedForm(j.config.Self)
+	id, addr := string(j.self.ID), config.AnnouncedForm(j.self)
 	var voter raft.NodeID
 	for _, m := range lost {
 		if m.Role == raft.Voter.String() {
@@ -76,23 +76,18 @@ func (j *joiner) add(link *resp.Client, lost []*server.MemberStatus) error {
 }
 
 func member(link *resp.Client, args ...string) error {
-	v, err := link.Do(append([]string{"REDOUBT", "MEMBER"}, args...)...)
-	if err != nil {
-		return err
-	}
-	return v.Err()
+	_, err := link.Call(append([]string{"REDOUBT", "MEMBER"}, args...)...)
+	return err
 }
 
 // isNewCluster asks the other members of --cluster whether the cluster already exists. It waits
 // until all have answered or one knows a leader. The first election needs all members too.
 func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 	c := j.config
-	retry := time.NewTicker(joinRetry)
-	defer retry.Stop()
 	for said := ""; ; {
 		var missing []string
 		for _, m := range c.Bootstrap.Members {
-			if m.ID == c.Self.ID {
+			if m.ID == j.self.ID {
 				continue
 			}
 			page, err := j.askListed(m)
@@ -101,7 +96,7 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 				missing = append(missing, fmt.Sprintf("%s: %v", m.ID, err))
 			case page.Leader != "":
 				return false, nil
-			case !isFresh(page, c.Self.ID):
+			case !isFresh(page, j.self.ID):
 				missing = append(missing, fmt.Sprintf("%s has data but knows no leader", m.ID))
 			}
 		}
@@ -112,10 +107,8 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 			j.log.Warn("waiting for other members, to find out whether this node has lost its data", "event", "join", "missing", text)
 			said = text
 		}
-		select {
-		case <-retry.C:
-		case <-ctx.Done():
-			return false, ctx.Err()
+		if err := await.Time(ctx, joinRetry); err != nil {
+			return false, err
 		}
 	}
 }
@@ -128,10 +121,9 @@ func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
 	if err != nil {
 		return nil, monitor.InWords(err)
 	}
-	v, err := link.Do("REDOUBT", "READY")
+	_, err = link.Call("REDOUBT", "READY")
 	_ = link.Close()
-	if err == nil && v.Err() != nil &&
-		slices.ContainsFunc([]string{taskJoin, taskAsk}, func(task string) bool { return strings.HasSuffix(v.Err().Error(), task) }) {
+	if err != nil && (strings.HasSuffix(err.Error(), taskJoin) || strings.HasSuffix(err.Error(), taskAsk)) {
 		return &server.StatusPage{Role: server.RoleNew}, nil
 	}
 	if err := j.prove(m.Addr); err != nil {

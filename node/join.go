@@ -1,4 +1,4 @@
-package main
+package node
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/await"
 	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/monitor"
@@ -33,10 +34,18 @@ const (
 // between, the next process finds a member without data that has its name and address, and becomes
 // that member.
 type joiner struct {
-	config *config.Settings
-	id     wal.Identity // without the id of the cluster
+	config  *config.Settings
+	version string
+	log     *slog.Logger
+
+	id     wal.Identity // for the new data directory
+	self   raft.Member  // with the name that it takes
 	learns bool         // it replaces a learner
-	log    *slog.Logger
+	level  uint64       // command level of the cluster that it has joined
+}
+
+func newJoiner(c *config.Settings, version string, log *slog.Logger) *joiner {
+	return &joiner{config: c, version: version, log: log, id: wal.NewIdentity(raft.NodeID(c.ID), c.Databases), self: c.Self}
 }
 
 // unfit is an error that another attempt cannot solve.
@@ -48,8 +57,6 @@ func unfitf(format string, args ...any) error { return unfit{fmt.Errorf(format, 
 
 // join asks the seeds in turn until one adds this node, and returns the id of the cluster.
 func (j *joiner) join(ctx context.Context, patience time.Duration) (clusterID string, err error) {
-	retry := time.NewTicker(joinRetry)
-	defer retry.Stop()
 	for deadline := time.Now().Add(patience); ; {
 		for _, addr := range j.config.Seeds() {
 			if clusterID, err = j.ask(ctx, addr); err == nil {
@@ -68,10 +75,8 @@ func (j *joiner) join(ctx context.Context, patience time.Duration) (clusterID st
 		if time.Now().After(deadline) {
 			return "", fmt.Errorf("not added within %s: %w", patience, err)
 		}
-		select {
-		case <-retry.C:
-		case <-ctx.Done():
-			return "", ctx.Err()
+		if err := await.Time(ctx, joinRetry); err != nil {
+			return "", err
 		}
 	}
 }
@@ -115,7 +120,7 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	if err := j.probe(addr, page); err != nil {
 		return "", err
 	}
-	c.JoinedLevel = page.CommandLevel
+	j.level = page.CommandLevel
 	if listed {
 		return page.ClusterID, nil
 	}
@@ -140,10 +145,11 @@ func noAccess(err error) error {
 // isListed reports whether this node is already a member. It returns unfit if another node has its
 // name or its addresses.
 func (j *joiner) isListed(page *server.StatusPage) (listed bool, err error) {
-	c, self := j.config, j.config.Self
-	if isRemoved(page, self.ID) {
+	c, self := j.config, j.self
+	if slices.Contains(page.Removed, self.ID) {
 		return false, unfitf("%w: %s was removed from the cluster, and no other node may use its name: choose another --id, or set --lost-data replace", replica.ErrRefused, c.ID)
 	}
+	own := page.Member(self.ID) // if it replaces another member, both may have the same addresses
 	for _, m := range page.Members {
 		switch sameAddr := m.Addr == self.Addr || m.PeerAddr == self.PeerAddr; {
 		case m.ID == self.ID && m.Incarnation != "":
@@ -155,29 +161,17 @@ func (j *joiner) isListed(page *server.StatusPage) (listed bool, err error) {
 		case m.ID == self.ID:
 			listed = true
 		case c.LostData == config.ReplaceLost && isNameOf(m.ID, c.ID): // an earlier name of this node
-		case sameAddr && m.Replaces != self.ID && !j.isReplacedBy(page, m.ID):
+		case sameAddr && m.Replaces != self.ID && (own == nil || own.Replaces != m.ID):
 			return false, unfitf("%s is already a member at %s: set --announce to an address that only this node has", m.ID, config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
 		}
 	}
 	return listed, nil
 }
 
-func isRemoved(page *server.StatusPage, id raft.NodeID) bool {
-	return slices.Contains(page.Removed, id)
-}
-
-// isReplacedBy reports whether this node replaces old. Then both may have the same addresses.
-func (j *joiner) isReplacedBy(page *server.StatusPage, old raft.NodeID) bool {
-	return slices.ContainsFunc(page.Members, func(m server.MemberStatus) bool { return m.ID == j.config.Self.ID && m.Replaces == old })
-}
-
 // checkDatabases returns an error if the cluster has another number of databases, because replies
 // would differ.
 func (j *joiner) checkDatabases(link *resp.Client) error {
-	v, err := link.Do("CONFIG", "GET", "databases")
-	if err == nil {
-		err = v.Err()
-	}
+	v, err := link.Call("CONFIG", "GET", "databases")
 	if err != nil {
 		return noAccess(err)
 	}
@@ -190,24 +184,24 @@ func (j *joiner) checkDatabases(link *resp.Client) error {
 // probe checks that the other nodes would accept a connection of this one. They check the cluster
 // secret, which the port for clients does not.
 func (j *joiner) probe(addr string, page *server.StatusPage) error {
-	i := slices.IndexFunc(page.Members, func(m server.MemberStatus) bool { return m.ID == page.Node })
-	if i < 0 {
+	m := page.Member(page.Node)
+	if m == nil {
 		return fmt.Errorf("%s is not a member", page.Node)
 	}
-	if config.IsLoopback(page.Members[i].PeerAddr) && !config.IsLoopback(addr) {
+	if config.IsLoopback(m.PeerAddr) && !config.IsLoopback(addr) {
 		return unfitf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
-			page.Node, page.Members[i].PeerAddr, page.Node)
+			page.Node, m.PeerAddr, page.Node)
 	}
 	as := j.peerConfig(page.ClusterID)
 	as.PasswordFirst = page.CommandLevel >= peer.PasswordLevel
-	err := peer.Probe(as, page.Node, page.Members[i].PeerAddr)
+	err := peer.Probe(as, page.Node, m.PeerAddr)
 	switch {
 	case errors.Is(err, peer.ErrSecret):
 		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)
 	case errors.Is(err, peer.ErrRemoved), errors.Is(err, peer.ErrIncarnation):
 		return unfitf("%w: %w", replica.ErrRefused, err)
 	case err != nil:
-		return fmt.Errorf("unexpected reply from the port for nodes of %s, %s: %s", page.Node, page.Members[i].PeerAddr,
+		return fmt.Errorf("unexpected reply from the port for nodes of %s, %s: %s", page.Node, m.PeerAddr,
 			strings.TrimSpace(err.Error()))
 	}
 	return nil
@@ -217,7 +211,7 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 func (j *joiner) peerConfig(clusterID string) peer.Config {
 	c := j.config
 	return peer.Config{
-		Self:    peer.Identity{ClusterID: clusterID, NodeID: c.Self.ID, Incarnation: j.id.Incarnation, Addr: c.Self.PeerAddr, Version: version},
+		Self:    peer.Identity{ClusterID: clusterID, NodeID: j.self.ID, Incarnation: j.id.Incarnation, Addr: j.self.PeerAddr, Version: j.version},
 		Secrets: c.ClusterSecrets(), TLS: c.Dialer(c.TLSReplication), Passwords: c.NodePasswords,
 	}
 }

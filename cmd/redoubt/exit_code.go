@@ -1,0 +1,28 @@
+package main
+
+import (
+	"errors"
+	"syscall"
+
+	"redoubt/fsm"
+	"redoubt/replica"
+	"redoubt/wal"
+)
+
+// exitCode returns separate codes for a failed disk, a full disk, a refused node and a version that
+// is too old.
+func exitCode(err error) int {
+	switch {
+	case errors.As(err, new(*wal.CorruptError)):
+		return exitDisk
+	case errors.Is(err, fsm.ErrLevel), errors.Is(err, wal.ErrNewer):
+		return exitLevel
+	case wal.IsFull(err):
+		return exitFull
+	case errors.Is(err, wal.ErrPoisoned), errors.Is(err, syscall.EIO), errors.Is(err, syscall.EROFS):
+		return exitDisk
+	case errors.Is(err, wal.ErrIdentity), errors.Is(err, replica.ErrRefused), errors.Is(err, replica.ErrDiverged):
+		return exitRefused
+	}
+	return exitError
+}

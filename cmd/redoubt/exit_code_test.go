@@ -1,0 +1,25 @@
+package main
+
+import (
+	"fmt"
+	"syscall"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/replica"
+	"redoubt/wal"
+)
+
+func TestExitCodeOfAnError(t *testing.T) {
+	for cause, want := range map[error]int{
+		&wal.CorruptError{}: exitDisk, wal.ErrPoisoned: exitDisk, syscall.EIO: exitDisk, syscall.EROFS: exitDisk,
+		syscall.ENOSPC: exitFull,
+		fsm.ErrLevel:   exitLevel, wal.ErrNewer: exitLevel,
+		wal.ErrIdentity: exitRefused, replica.ErrRefused: exitRefused, replica.ErrDiverged: exitRefused,
+		syscall.ECONNREFUSED: exitError,
+	} {
+		if got := exitCode(fmt.Errorf("stopped: %w", cause)); got != want {
+			t.Errorf("%v: exit code %d, want %d", cause, got, want)
+		}
+	}
+}

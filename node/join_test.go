@@ -1,0 +1,69 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+
+	"redoubt/config"
+	"redoubt/lab/cluster"
+)
+
+// A node can also be stopped while it waits for a reply.
+func TestStopDuringAJoinRequest(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	ctx, stop := context.WithCancel(t.Context())
+	go func() {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		defer conn.Close()
+		conn.Read(make([]byte, 1))
+		stop()
+		<-t.Context().Done()
+	}()
+	c := load(t, "--id", "n4", "--join", l.Addr().String(), "--command-timeout", "10m")
+	_, err = newJoiner(c, "", slog.New(slog.DiscardHandler)).join(ctx, joinPatience)
+	if !errors.Is(err, context.Canceled) {
+		t.Errorf("join: %v", err)
+	}
+}
+
+// TestJoinWithoutAReachableMember checks that a node that cannot join names the address that it asked, and ends.
+func TestJoinWithoutAReachableMember(t *testing.T) {
+	ports, claim, err := cluster.FreePorts(4)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer claim.Close()
+	var addrs []string
+	for _, port := range ports {
+		addrs = append(addrs, fmt.Sprint("127.0.0.1:", port))
+	}
+	c, err := config.Load([]string{"--id", "n4", "--addr", addrs[0], "--peer-addr", addrs[1], "--announce", addrs[0] + "@1",
+		"--join", addrs[2] + "," + addrs[3]}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var log bytes.Buffer
+	_, err = newJoiner(c, "", slog.New(slog.NewTextHandler(&log, nil))).join(t.Context(), 0)
+	if err == nil || !strings.Contains(err.Error(), "not added within 0s: --join "+addrs[3]) || !errors.Is(err, syscall.ECONNREFUSED) {
+		t.Errorf("it ends with %v", err)
+	}
+	for _, addr := range addrs[2:] {
+		if !strings.Contains(log.String(), "by="+addr) {
+			t.Errorf("the log does not name %s: %s", addr, &log)
+		}
+	}
+}

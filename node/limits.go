@@ -1,0 +1,122 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"os"
+	"runtime/debug"
+	"runtime/metrics"
+	"syscall"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"redoubt/await"
+	"redoubt/config"
+	"redoubt/server"
+	"redoubt/web"
+)
+
+// Fit adapts the settings to the open files, the volume and the memory of this process. It fails if
+// the process may open too few files.
+func Fit(c *config.Settings, log *slog.Logger) error {
+	var files syscall.Rlimit // the Go runtime has already raised the soft limit to the hard one
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
+		return fmt.Errorf("limit of open files: %w", err)
+	}
+	if err := fitClients(c, uint64(files.Cur), log); err != nil {
+		return err
+	}
+	c.FitVolume()
+	limitMemory(log)
+	fitMemory(c)
+	return nil
+}
+
+// File descriptors that a node needs besides the connections of its clients: for its files and
+// listeners, for nodes that have not authenticated yet, and six connections to each of ten
+// members.
+const (
+	ownFiles  = 64
+	peerFiles = 128 + 6*10
+)
+
+// fitClients lowers maxclients to what the limit of open files allows, as Redis does. Without a
+// free descriptor, a client is only refused, but a node that cannot open its log must wait.
+func fitClients(c *config.Settings, limit uint64, log *slog.Logger) error {
+	own := uint64(ownFiles + peerFiles + server.SpareFiles)
+	if c.HTTPAddr != "" {
+		own += web.MaxConns
+	}
+	if limit <= own {
+		return fmt.Errorf("the limit of %d open files (ulimit -n) is too low: the node itself needs %d, and one more for each client", limit, own)
+	}
+	left := min(limit-own, math.MaxInt-server.SpareFiles)
+	c.MaxConnections = int(left) + server.SpareFiles
+	if left < uint64(c.MaxClients) {
+		log.Warn("maxclients lowered because of the limit of open files (ulimit -n)", "event", "config",
+			"maxclients", left, "wanted", c.MaxClients, "limit", limit)
+		c.MaxClients = int(left)
+	}
+	return nil
+}
+
+// limitMemory sets the memory limit of the Go runtime to nine tenths of the memory of the container
+// or machine. Without it, the heap could double before the next collection, and the kernel would
+// kill the node. GOMEMLIMIT and AUTOMEMLIMIT in the environment have priority.
+func limitMemory(log *slog.Logger) {
+	limit, err := memlimit.Set(memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
+	if err != nil {
+		log.Warn("no limit for the heap", "event", "memory", "err", err)
+		return
+	}
+	log.Info("limit for the heap", "event", "memory", "bytes", limit)
+}
+
+// datasetFraction: by default, the data may use a quarter of the heap.
+const datasetFraction = 4
+
+// fitMemory derives the default of maxmemory from the heap limit. The rest of the heap is for the
+// buffers of clients, the newest part of the log, pages that change while a snapshot is written,
+// and garbage.
+func fitMemory(c *config.Settings) {
+	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
+		c.DefaultMemoryBytes = limit / datasetFraction
+	}
+	if c.Derives("maxmemory") {
+		c.MaxMemoryBytes = c.DefaultMemoryBytes
+	}
+}
+
+const (
+	minReserveBytes   = 8 << 20
+	reserveFraction   = 8 // of the heap
+	reserveCheckEvery = time.Second
+)
+
+// keepReserve makes the garbage collector run when the garbage reaches an eighth of the heap, or 8
+// MB. By default Go waits until the heap has doubled. Collections are cheap here, because most of
+// the heap has no pointers. GOGC in the environment has priority.
+func keepReserve(ctx context.Context) {
+	if os.Getenv("GOGC") != "" {
+		return
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(100))
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	for set := 100; ctx.Err() == nil; {
+		metrics.Read(live)
+		if percent := gcPercent(live[0].Value.Uint64()); percent < set*9/10 || percent > set*11/10 {
+			debug.SetGCPercent(percent)
+			set = percent
+		}
+		_ = await.Time(ctx, reserveCheckEvery)
+	}
+}
+
+// gcPercent returns by how much a heap with this many live bytes may grow until the next
+// collection.
+func gcPercent(liveBytes uint64) int {
+	return int(100 * max(minReserveBytes, liveBytes/reserveFraction) / max(liveBytes, minReserveBytes/4))
+}

@@ -1,0 +1,90 @@
+package node
+
+import (
+	"log/slog"
+	"math"
+	"runtime/debug"
+	"strings"
+	"testing"
+)
+
+// The heap has a limit, unless the environment sets another one.
+func TestHeapHasALimit(t *testing.T) {
+	before := debug.SetMemoryLimit(math.MaxInt64)
+	defer debug.SetMemoryLimit(before)
+	limit := func() int64 {
+		limitMemory(slog.New(slog.DiscardHandler))
+		return debug.SetMemoryLimit(-1)
+	}
+	t.Setenv("AUTOMEMLIMIT", "off")
+	if got := limit(); got != math.MaxInt64 {
+		t.Errorf("turned off, the limit is %d", got)
+	}
+	t.Setenv("AUTOMEMLIMIT", "0.5")
+	half := limit()
+	t.Setenv("AUTOMEMLIMIT", "0.9")
+	if most := limit(); half < 1<<20 || half >= math.MaxInt64/4 || most <= half {
+		t.Errorf("limits %d and %d for a half and for nine tenths", half, most)
+	}
+}
+
+// The data may use a part of the heap, so that writes are refused before the kernel kills the node.
+// An explicit maxmemory has priority, also 0.
+func TestMaxmemoryFitsTheMemory(t *testing.T) {
+	before := debug.SetMemoryLimit(-1)
+	defer debug.SetMemoryLimit(before)
+	for _, c := range []struct {
+		heap int64
+		args []string
+		want int64
+	}{
+		{400 << 20, nil, 100 << 20},
+		{math.MaxInt64, nil, 0},
+		{400 << 20, []string{"--maxmemory", "0"}, 0},
+		{400 << 20, []string{"--maxmemory", "1gb"}, 1 << 30},
+	} {
+		debug.SetMemoryLimit(c.heap)
+		got := load(t, c.args...)
+		if fitMemory(got); got.MaxMemoryBytes != c.want {
+			t.Errorf("a heap of %d and %q: maxmemory is %d, want %d", c.heap, c.args, got.MaxMemoryBytes, c.want)
+		}
+	}
+}
+
+func TestReserveFollowsTheHeap(t *testing.T) {
+	for liveMB, wantMB := range map[uint64]uint64{8: 8, 60: 8, 400: 50, 8000: 1000} {
+		if got := liveMB * uint64(gcPercent(liveMB<<20)) / 100; got < wantMB*9/10 || got > wantMB {
+			t.Errorf("a heap of %d MB may grow by %d MB, want %d", liveMB, got, wantMB)
+		}
+	}
+}
+
+// Clients can use the open files that the node itself does not need.
+func TestClientsFitTheOpenFiles(t *testing.T) {
+	for _, tt := range []struct {
+		args  string
+		limit uint64
+		want  int // 0 if the node does not start
+		log   string
+	}{
+		{"", math.MaxUint64, 10000, ""},
+		{"", 20000, 10000, ""},
+		{"", 10828, 10000, ""},
+		{"", 10827, 9999, "maxclients=9999 wanted=10000 limit=10827"},
+		{"", 1024, 196, "maxclients=196 wanted=10000 limit=1024"},
+		{"--http-addr=", 1024, 708, "maxclients=708 wanted=10000 limit=1024"},
+		{"--maxclients 100", 1024, 100, ""},
+		{"", 829, 1, "maxclients=1 wanted=10000 limit=829"},
+		{"", 828, 0, ""},
+	} {
+		c := load(t, strings.Fields(tt.args)...)
+		var text strings.Builder
+		err := fitClients(c, tt.limit, slog.New(slog.NewTextHandler(&text, nil)))
+		if started := err == nil; started != (tt.want > 0) || started && c.MaxClients != tt.want {
+			t.Errorf("%q with %d open files: maxclients %d, %v, want %d", tt.args, tt.limit, c.MaxClients, err, tt.want)
+		}
+		if !strings.Contains(text.String(), tt.log) || (text.Len() > 0) != (tt.log != "") {
+			t.Errorf("%q with %d open files: logged %q, want %q", tt.args, tt.limit, text.String(), tt.log)
+		}
+	}
+}

@@ -1,0 +1,43 @@
+package node
+
+import (
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"redoubt/config"
+)
+
+// The HTTP port accepts the host name in --announce, in all its formats.
+func TestHostsOfTheHTTPPort(t *testing.T) {
+	for _, announce := range []string{"db1.example:6379", "db1.example:6379@16379", "db1.example:6379@10.0.0.1:16379"} {
+		c, err := config.Load([]string{"--announce", announce, "--http-addr", "localhost:7379"}, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, want := hosts(c), []string{"localhost", "db1.example"}; !slices.Equal(got, want) {
+			t.Errorf("--announce %s: known as %q, want %q", announce, got, want)
+		}
+	}
+}
+
+func TestPortInUseNamesItsSetting(t *testing.T) {
+	taken, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	for setting := range 4 {
+		c := load(t)
+		addrs := []*string{&c.Addr, &c.PeerAddr, &c.ClusterAddr, &c.HTTPAddr}
+		for _, addr := range addrs {
+			*addr = "127.0.0.1:0"
+		}
+		*addrs[setting] = taken.Addr().String()
+		want := "choose another with --" + []string{"addr", "peer-addr", "cluster-addr", "http-addr"}[setting]
+		if err := (&process{config: c}).listen(t.Context()); err == nil || !strings.HasSuffix(err.Error(), want) {
+			t.Errorf("%v, want %q at its end", err, want)
+		}
+	}
+}
