@@ -6,7 +6,7 @@
 // package wal, package fsm, and the connections of package server with their parser, sessions,
 // MULTI and WATCH.
 //
-// Simulated: the loops around them (node.go), the network between nodes (network.go), the
+// Simulated: the loops around them (node.go), the network between nodes (network*.go), the
 // sockets of clients (session.go) and the file system (disk.go). The simulated disk knows for
 // each sector and each file name what a power cut may leave.
 //

@@ -81,8 +81,8 @@ type process struct {
 	snapshot      *snapshotRun
 	snapshotBytes int64             // size of the newest snapshot file
 	snapshotIndex uint64            // of the newest snapshot that this process has written
-	receipt       *transfer         // the snapshot being received
-	sending       map[int]*transfer // snapshots being sent, by index of the receiver
+	receipt       *shipment         // the snapshot being received
+	sending       map[int]*shipment // snapshots being sent, by index of the receiver
 	sessions      []*session
 	calls         []*call // batches in progress
 }
@@ -174,7 +174,7 @@ func (n *node) boot() error {
 			return err
 		}
 	}
-	n.process = &process{log: log, onTick: n.tick, onTurn: n.turn, onApply: n.apply, sending: map[int]*transfer{}}
+	n.process = &process{log: log, onTick: n.tick, onTurn: n.turn, onApply: n.apply, sending: map[int]*shipment{}}
 	if rec.SnapshotFile != nil {
 		n.snapshotBytes = rec.SnapshotFile.Size
 	}

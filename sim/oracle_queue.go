@@ -2,6 +2,7 @@ package sim
 
 import (
 	"regexp"
+	"slices"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -51,8 +52,12 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte) {
 }
 
 // atEnd is called when no client waits any more.
-func (q *queueOracle) atEnd(w *World, store *fsm.Store) {
-	left := map[string]bool{}
+func (q *queueOracle) atEnd(w *World) {
+	i := slices.IndexFunc(w.nodes, func(n *node) bool { return n.up() && w.belongs(n) }) // all these nodes are equal
+	if !w.plan.Queues || i < 0 {
+		return
+	}
+	store, left := w.nodes[i].applier.Store(), map[string]bool{}
 	for _, key := range []string{"q0", "q1"} {
 		reply := store.ReadBatch([]fsm.Command{command("LRANGE", key, "0", "-1")}, 1, nil)
 		for _, element := range queueElement.FindAllString(string(reply), -1) {
@@ -65,15 +70,6 @@ func (q *queueOracle) atEnd(w *World, store *fsm.Store) {
 	for _, element := range sortedKeys(q.put) {
 		if q.given[element] == 0 && !left[element] {
 			w.fail("queues", "element %s, put at index %d, is lost", element, q.put[element])
-		}
-	}
-}
-
-func (o *oracle) queuesAtEnd() {
-	for _, n := range o.w.nodes {
-		if o.w.plan.Queues && n.up() && o.w.belongs(n) {
-			o.queues.atEnd(o.w, n.applier.Store())
-			return // all nodes are equal
 		}
 	}
 }

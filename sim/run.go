@@ -162,7 +162,7 @@ func (w *World) recover() {
 		}
 		if led && w.nowUs >= writesFrom && w.settled() && last.done(w) {
 			w.oracle.calm()
-			w.oracle.queuesAtEnd()
+			w.oracle.queues.atEnd(w)
 			w.marksAtEnd()
 			return
 		}
