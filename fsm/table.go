@@ -38,25 +38,25 @@ func Forms() []syntax.Form {
 
 func buildTable() []*Spec {
 	rows := slices.Concat(
-		family("connection", connectionCommands()),
-		family("string", stringCommands()),
-		family("bitmap", bitmapCommands()),
-		family("list", listCommands()),
-		family("hash", hashCommands()),
-		family("set", setCommands()),
-		family("hyperloglog", hyperLogLogCommands()),
-		family("stream", streamCommands()),
-		family("sorted-set", zsetCommands()),
-		family("geo", geoCommands()),
-		family("generic", genericCommands()),
-		family("transactions", transactionCommands()),
-		family("pubsub", pubsubCommands()),
-		family("scripting", scriptingCommands()),
-		family("server", serverCommands()),
-		family("server", introspectionCommands()),
-		family("server", replicationCommands()),
-		family("cluster", clusterCommands()),
-		family("sentinel", []*Spec{sentinelCommand()}),
+		family("connection", CategoryConnection, connectionCommands...),
+		family("string", CategoryString, stringCommands...),
+		family("bitmap", CategoryBitmap, bitmapCommands...),
+		family("list", CategoryList, listCommands...),
+		family("hash", CategoryHash, slices.Concat(hashCommands, hashExpiryCommands)...),
+		family("set", CategorySet, setCommands...),
+		family("hyperloglog", CategoryHyperLogLog, hyperLogLogCommands...),
+		family("stream", CategoryStream, streamCommands...),
+		family("sorted-set", CategorySortedSet, zsetCommands...),
+		family("geo", CategoryGeo, geoCommands...),
+		family("generic", CategoryKeyspace, genericCommands...),
+		family("generic", 0, slices.Concat(sortCommands, waitCommands)...),
+		family("transactions", CategoryTransaction, transactionCommands...),
+		family("pubsub", 0, pubsubCommands...),
+		family("scripting", CategoryScripting, scriptingCommands...),
+		family("server", CategoryConnection, commandCommand),
+		family("server", 0, slices.Concat(serverCommands, introspectionCommands, replicationCommands)...),
+		family("cluster", 0, clusterCommands...),
+		family("sentinel", 0, sentinelCommand),
 	)
 	sortByName(rows)
 	number := 0
@@ -69,17 +69,27 @@ func buildTable() []*Spec {
 	return rows
 }
 
-// family adds to the rows of one group the values that follow from other fields.
-func family(group string, rows []*Spec) []*Spec {
+// family adds to the rows of one group the values that follow from other fields. All rows except
+// containers get the categories.
+func family(group string, categories Category, rows ...*Spec) []*Spec {
 	for _, s := range rows {
-		s.complete(group)
-		for _, sub := range s.Subcommands {
+		if s.complete(group); !s.Container() {
+			s.Categories |= categories
+		}
+		for _, sub := range family(group, categories, s.Subcommands...) {
 			sub.Name = s.Name + "|" + sub.Name
-			sub.complete(group)
 		}
 		sortByName(s.Subcommands)
 	}
 	return rows
+}
+
+// container returns the row of a command that only groups subcommands.
+func container(name, since, summary string, subcommands []*Spec) *Spec {
+	return &Spec{
+		Name: name, Arity: -2, Since: since, Complexity: "Depends on the subcommand",
+		Summary: summary, Subcommands: subcommands,
+	}
 }
 
 func sortByName(rows []*Spec) {
@@ -108,9 +118,6 @@ func (s *Spec) complete(group string) {
 		s.Class = Read
 	}
 	s.Categories |= impliedCategories(s.Flags)
-	if !s.Container() {
-		s.Categories |= groupCategories[group]
-	}
 	if group == "scripting" { // as in Redis: the effect of a script depends on its commands
 		s.Categories &^= CategoryRead
 	}
@@ -120,13 +127,6 @@ func (s *Spec) complete(group string) {
 			s.Flags |= FlagMovableKeys
 		}
 	}
-}
-
-// groupCategories are the categories that all commands of a group have.
-var groupCategories = map[string]Category{
-	"list": CategoryList, "set": CategorySet, "sorted-set": CategorySortedSet, "hash": CategoryHash,
-	"hyperloglog": CategoryHyperLogLog, "geo": CategoryGeo, "stream": CategoryStream,
-	"scripting": CategoryScripting,
 }
 
 // impliedCategories are the categories that Redis derives from flags.

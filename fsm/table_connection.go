@@ -1,190 +1,158 @@
 package fsm
 
-// session contains the flags of most commands that concern only the connection.
+// The flags of most commands that concern only the connection.
 const (
 	sessionFlags     = FlagNoScript | FlagLoading | FlagStale
+	adminFlags       = sessionFlags | FlagAdmin
 	sessionFastFlags = FlagLoading | FlagStale | FlagFast
 	preAuthFlags     = sessionFlags | FlagFast | FlagNoAuth | FlagAllowBusy
 )
 
-func connectionCommands() []*Spec {
-	rows := append(plainConnectionCommands(), clientCommand())
-	for _, s := range rows {
-		if !s.Container() {
-			s.Categories |= CategoryConnection
-		}
-		for _, sub := range s.Subcommands {
-			sub.Categories |= CategoryConnection
-		}
-	}
-	return rows
+var connectionCommands = []*Spec{
+	{
+		Name: "auth", Arity: -2, Flags: preAuthFlags,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "[username] password",
+		Summary: "Authenticates the connection.",
+	},
+	{
+		Name: "echo", Arity: 2, Flags: sessionFastFlags,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "message",
+		Summary: "Returns the given string.",
+	},
+	{
+		Name: "hello", Arity: -1, Flags: preAuthFlags,
+		Since: "6.0.0", Complexity: "O(1)", Syntax: "[protover:integer [AUTH username password] [SETNAME clientname]]",
+		Summary: "Selects the protocol version, authenticates, names the connection and describes the server.",
+	},
+	{
+		Name: "ping", Arity: -1, Flags: FlagFast,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "[message]",
+		Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
+		Summary: "Returns PONG or the given string.",
+	},
+	{
+		Name: "quit", Arity: -1, Flags: preAuthFlags,
+		Since: "1.0.0", Complexity: "O(1)",
+		Summary: "Closes the connection.",
+	},
+	{
+		Name: "reset", Arity: 1, Flags: preAuthFlags,
+		Since: "6.2.0", Complexity: "O(1)",
+		Summary: "Resets the connection to its initial state.",
+	},
+	{
+		Name: "select", Arity: 2, Flags: sessionFastFlags,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
+		Summary: "Selects the database of the connection.",
+	},
+	clientCommand,
 }
 
-func plainConnectionCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "auth", Arity: -2, Flags: preAuthFlags,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "[username] password",
-			Summary: "Authenticates the connection.",
-		},
-		{
-			Name: "echo", Arity: 2, Flags: sessionFastFlags,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "message",
-			Summary: "Returns the given string.",
-		},
-		{
-			Name: "hello", Arity: -1, Flags: preAuthFlags,
-			Since: "6.0.0", Complexity: "O(1)", Syntax: "[protover:integer [AUTH username password] [SETNAME clientname]]",
-			Summary: "Selects the protocol version, authenticates, names the connection and describes the server.",
-		},
-		{
-			Name: "ping", Arity: -1, Flags: FlagFast,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "[message]",
-			Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
-			Summary: "Returns PONG or the given string.",
-		},
-		{
-			Name: "quit", Arity: -1, Flags: preAuthFlags,
-			Since: "1.0.0", Complexity: "O(1)",
-			Summary: "Closes the connection.",
-		},
-		{
-			Name: "reset", Arity: 1, Flags: preAuthFlags,
-			Since: "6.2.0", Complexity: "O(1)",
-			Summary: "Resets the connection to its initial state.",
-		},
-		{
-			Name: "select", Arity: 2, Flags: sessionFastFlags,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
-			Summary: "Selects the database of the connection.",
-		},
-	}
-}
+const ofThisNode = "Applies only to the connections of the node that receives the command."
 
-func clientCommand() *Spec {
-	s := &Spec{
-		Name: "client", Arity: -2, Since: "2.4.0", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands on connections.",
-	}
-	s.Subcommands = append(clientSelfCommands(), clientAdminCommands()...)
-	s.Subcommands = append(s.Subcommands, clientTrackingCommands()...)
-	s.Subcommands = append(s.Subcommands, helpCommand("5.0.0"))
-	return s
-}
+var clientCommand = container("client", "2.4.0", "Contains the commands on connections.", []*Spec{
+	// The commands on the connection that sends them.
+	{
+		Name: "getname", Arity: 2, Flags: sessionFlags,
+		Since: "2.6.9", Complexity: "O(1)",
+		Summary: "Returns the name of the connection.",
+	},
+	{
+		Name: "id", Arity: 2, Flags: sessionFlags,
+		Since: "5.0.0", Complexity: "O(1)",
+		Summary: "Returns the id of the connection.",
+	},
+	{
+		Name: "info", Arity: 2, Flags: sessionFlags,
+		Since: "6.2.0", Complexity: "O(1)",
+		Tips:    varyingOutput,
+		Summary: "Describes the connection.",
+	},
+	{
+		Name: "no-evict", Arity: 3, Flags: adminFlags,
+		Since: "7.0.0", Complexity: "O(1)", Syntax: "<ON | OFF>",
+		Summary: "Protects the connection from being closed when memory is low.",
+	},
+	{
+		Name: "no-touch", Arity: 3, Flags: sessionFlags,
+		Since: "7.2.0", Complexity: "O(1)", Syntax: "<ON | OFF>",
+		Summary:     "Sets whether the connection's commands update access times.",
+		Differences: "Has no effect, because access times are not stored.",
+	},
+	{
+		Name: "reply", Arity: 3, Flags: sessionFlags,
+		Since: "3.2.0", Complexity: "O(1)", Syntax: "<ON | OFF | SKIP>",
+		Summary: "Turns the replies to the connection on or off.",
+	},
+	{
+		Name: "setinfo", Arity: 4, Flags: sessionFlags,
+		Since: "7.2.0", Complexity: "O(1)", Syntax: "<LIB-NAME libname | LIB-VER libver>",
+		Summary: "Records the name or version of the client library.",
+	},
+	{
+		Name: "setname", Arity: 3, Flags: sessionFlags,
+		Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
+		Summary: "Names the connection.",
+	},
 
-// clientSelfCommands concern the connection that sends them.
-func clientSelfCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "getname", Arity: 2, Flags: sessionFlags,
-			Since: "2.6.9", Complexity: "O(1)",
-			Summary: "Returns the name of the connection.",
-		},
-		{
-			Name: "id", Arity: 2, Flags: sessionFlags,
-			Since: "5.0.0", Complexity: "O(1)",
-			Summary: "Returns the id of the connection.",
-		},
-		{
-			Name: "info", Arity: 2, Flags: sessionFlags,
-			Since: "6.2.0", Complexity: "O(1)",
-			Tips:    []string{"nondeterministic_output"},
-			Summary: "Describes the connection.",
-		},
-		{
-			Name: "no-evict", Arity: 3, Flags: sessionFlags | FlagAdmin,
-			Since: "7.0.0", Complexity: "O(1)", Syntax: "<ON | OFF>",
-			Summary: "Protects the connection from being closed when memory is low.",
-		},
-		{
-			Name: "no-touch", Arity: 3, Flags: sessionFlags,
-			Since: "7.2.0", Complexity: "O(1)", Syntax: "<ON | OFF>",
-			Summary:     "Sets whether the connection's commands update access times.",
-			Differences: "Has no effect, because access times are not stored.",
-		},
-		{
-			Name: "reply", Arity: 3, Flags: sessionFlags,
-			Since: "3.2.0", Complexity: "O(1)", Syntax: "<ON | OFF | SKIP>",
-			Summary: "Turns the replies to the connection on or off.",
-		},
-		{
-			Name: "setinfo", Arity: 4, Flags: sessionFlags,
-			Since: "7.2.0", Complexity: "O(1)", Syntax: "<LIB-NAME libname | LIB-VER libver>",
-			Summary: "Records the name or version of the client library.",
-		},
-		{
-			Name: "setname", Arity: 3, Flags: sessionFlags,
-			Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
-			Summary: "Names the connection.",
-		},
-	}
-}
+	// The commands on other connections of the same node.
+	{
+		Name: "kill", Arity: -3, Flags: adminFlags,
+		Since: "2.4.0", Complexity: "O(N), N being the number of connections",
+		Syntax:      "<ip:port | <[ID client-id:integer] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME yes/no]> ...>",
+		Summary:     "Closes connections.",
+		Differences: ofThisNode,
+	},
+	{
+		Name: "list", Arity: -2, Flags: adminFlags,
+		Since: "2.4.0", Complexity: "O(N), N being the number of connections",
+		Syntax:      "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID <client-id:integer ...>]",
+		Tips:        varyingOutput,
+		Summary:     "Describes connections.",
+		Differences: ofThisNode,
+	},
+	{
+		Name: "pause", Arity: -3, Flags: adminFlags,
+		Since: "2.9.50", Complexity: "O(1)", Syntax: "timeout:integer [WRITE | ALL]",
+		Summary:     "Delays the commands of clients for some time.",
+		Differences: ofThisNode,
+	},
+	{
+		Name: "unblock", Arity: -3, Flags: adminFlags,
+		Since: "5.0.0", Complexity: "O(1)", Syntax: "client-id:integer [TIMEOUT | ERROR]",
+		Summary:     "Ends the waiting of a connection in a blocking command.",
+		Differences: ofThisNode,
+	},
+	{
+		Name: "unpause", Arity: 2, Flags: adminFlags,
+		Since: "6.2.0", Complexity: "O(N), N being the number of paused connections",
+		Summary:     "Ends a CLIENT PAUSE.",
+		Differences: ofThisNode,
+	},
 
-// clientAdminCommands concern other connections of the same node.
-func clientAdminCommands() []*Spec {
-	const ofThisNode = "Applies only to the connections of the node that receives the command."
-	return []*Spec{
-		{
-			Name: "kill", Arity: -3, Flags: sessionFlags | FlagAdmin,
-			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-			Syntax:      "<ip:port | <[ID client-id:integer] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME yes/no]> ...>",
-			Summary:     "Closes connections.",
-			Differences: ofThisNode,
-		},
-		{
-			Name: "list", Arity: -2, Flags: sessionFlags | FlagAdmin,
-			Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-			Syntax:      "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID <client-id:integer ...>]",
-			Tips:        []string{"nondeterministic_output"},
-			Summary:     "Describes connections.",
-			Differences: ofThisNode,
-		},
-		{
-			Name: "pause", Arity: -3, Flags: sessionFlags | FlagAdmin,
-			Since: "2.9.50", Complexity: "O(1)", Syntax: "timeout:integer [WRITE | ALL]",
-			Summary:     "Delays the commands of clients for some time.",
-			Differences: ofThisNode,
-		},
-		{
-			Name: "unblock", Arity: -3, Flags: sessionFlags | FlagAdmin,
-			Since: "5.0.0", Complexity: "O(1)", Syntax: "client-id:integer [TIMEOUT | ERROR]",
-			Summary:     "Ends the waiting of a connection in a blocking command.",
-			Differences: ofThisNode,
-		},
-		{
-			Name: "unpause", Arity: 2, Flags: sessionFlags | FlagAdmin,
-			Since: "6.2.0", Complexity: "O(N), N being the number of paused connections",
-			Summary:     "Ends a CLIENT PAUSE.",
-			Differences: ofThisNode,
-		},
-	}
-}
-
-// clientTrackingCommands serve client-side caching.
-func clientTrackingCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "caching", Arity: 3, Flags: sessionFlags,
-			Since: "6.0.0", Complexity: "O(1)", Syntax: "<YES | NO>",
-			Summary: "Sets whether the keys of the next command are tracked.",
-		},
-		{
-			Name: "getredir", Arity: 2, Flags: sessionFlags,
-			Since: "6.0.0", Complexity: "O(1)",
-			Summary: "Returns the id of the connection that receives the invalidations of this connection.",
-		},
-		{
-			Name: "tracking", Arity: -3, Flags: sessionFlags,
-			Since: "6.0.0", Complexity: "O(1), O(N) with N prefixes",
-			Syntax:  "<ON | OFF> [REDIRECT client-id:integer] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
-			Summary: "Turns the tracking of keys for client-side caching on or off.",
-			Differences: "A client may get an invalidation for a key that changed just before the client read it. It also gets invalidations after SWAPDB, " +
-				"and when its node has no connection to the other nodes.",
-		},
-		{
-			Name: "trackinginfo", Arity: 2, Flags: sessionFlags,
-			Since: "6.2.0", Complexity: "O(1)",
-			Summary: "Describes the tracking of the connection.",
-		},
-	}
-}
+	// The commands for client-side caching.
+	{
+		Name: "caching", Arity: 3, Flags: sessionFlags,
+		Since: "6.0.0", Complexity: "O(1)", Syntax: "<YES | NO>",
+		Summary: "Sets whether the keys of the next command are tracked.",
+	},
+	{
+		Name: "getredir", Arity: 2, Flags: sessionFlags,
+		Since: "6.0.0", Complexity: "O(1)",
+		Summary: "Returns the id of the connection that receives the invalidations of this connection.",
+	},
+	{
+		Name: "tracking", Arity: -3, Flags: sessionFlags,
+		Since: "6.0.0", Complexity: "O(1), O(N) with N prefixes",
+		Syntax:  "<ON | OFF> [REDIRECT client-id:integer] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
+		Summary: "Turns the tracking of keys for client-side caching on or off.",
+		Differences: "A client may get an invalidation for a key that changed just before the client read it. It also gets invalidations after SWAPDB, " +
+			"and when its node has no connection to the other nodes.",
+	},
+	{
+		Name: "trackinginfo", Arity: 2, Flags: sessionFlags,
+		Since: "6.2.0", Complexity: "O(1)",
+		Summary: "Describes the tracking of the connection.",
+	},
+	helpCommand("5.0.0"),
+})

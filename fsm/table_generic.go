@@ -2,234 +2,203 @@ package fsm
 
 import "slices"
 
-func genericCommands() []*Spec {
-	rows := slices.Concat(keyCommands(), keyspaceCommands(), expiryWrites(), expiryReads(), objectCommands())
-	for _, s := range rows {
-		if !s.Container() {
-			s.Categories |= CategoryKeyspace
-		}
-		for _, sub := range s.Subcommands {
-			sub.Categories |= CategoryKeyspace
-		}
-	}
-	return slices.Concat(rows, sortCommands(), waitCommands())
-}
-
 var sumOverShards = []string{"request_policy:multi_shard", "response_policy:agg_sum"}
 
-func keyCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "copy", Arity: -3, Flags: FlagWrite | FlagDenyOOM, run: copyKey,
-			KeySpecs: slices.Concat(keyAt(1, "RO access"), keyAt(2, "OW update")),
-			Since:    "6.2.0", Complexity: "O(1) for strings", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
-			Summary: "Copies a key with its expiration.",
-		},
-		{
-			Name: "del", Arity: -2, Flags: FlagWrite, KeySpecs: keysEvery(1, "RM delete"), run: del,
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
-			Tips:    sumOverShards,
-			Summary: "Deletes keys.",
-		},
-		{
-			Name: "dump", Arity: 2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: dump,
-			Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
-			Tips:        []string{"nondeterministic_output"},
-			Summary:     "Returns the value of a key in Redis's serialization format.",
-			Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats.",
-		},
-		{
-			Name: "exists", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
-			Tips:    sumOverShards,
-			Summary: "Counts how many of the keys exist. A repeated key counts several times.",
-		},
-		{
-			Name: "move", Arity: 3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"), run: move,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
-			Summary: "Moves a key to another database.",
-		},
-		{
-			Name: "rename", Arity: 3, Flags: FlagWrite, run: rename,
-			KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "OW update")),
-			Since:    "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
-			Summary: "Renames a key. Replaces the key that has the new name, if it exists.",
-		},
-		{
-			Name: "renamenx", Arity: 3, Flags: FlagWrite | FlagFast, run: renameNX,
-			KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "OW insert")),
-			Since:    "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
-			Summary: "Renames a key unless the new name exists.",
-		},
-		{
-			Name: "restore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous, KeySpecs: oneKey("OW update"), run: restore,
-			Since: "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
-			Syntax:      "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
-			Summary:     "Creates a key from the result of DUMP, from this server or from Redis.",
-			Differences: "`IDLETIME` and `FREQ` are accepted and ignored.",
-		},
-		{
-			Name: "touch", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: touch,
-			Since: "3.2.1", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
-			Tips:        sumOverShards,
-			Summary:     "Counts how many of the keys exist.",
-			Differences: "It changes nothing, because access times are not stored.",
-		},
-		{
-			Name: "type", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: typeOf,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns the type of the value at a key.",
-		},
-		{
-			Name: "unlink", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: keysEvery(1, "RM delete"), run: unlink,
-			Since: "4.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
-			Tips:    sumOverShards,
-			Summary: "Deletes keys, like DEL.",
-		},
-	}
+var genericCommands = []*Spec{
+	{
+		Name: "copy", Arity: -3, Flags: FlagWrite | FlagDenyOOM, run: copyKey,
+		KeySpecs: slices.Concat(keyAt(1, "RO access"), keyAt(2, "OW update")),
+		Since:    "6.2.0", Complexity: "O(1) for strings", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
+		Summary: "Copies a key with its expiration.",
+	},
+	{
+		Name: "del", Arity: -2, Flags: FlagWrite, KeySpecs: keysEvery(1, "RM delete"), run: del,
+		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		Tips:    sumOverShards,
+		Summary: "Deletes keys.",
+	},
+	{
+		Name: "dump", Arity: 2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: dump,
+		Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
+		Tips:        varyingOutput,
+		Summary:     "Returns the value of a key in Redis's serialization format.",
+		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats.",
+	},
+	{
+		Name: "exists", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,
+		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		Tips:    sumOverShards,
+		Summary: "Counts how many of the keys exist. A repeated key counts several times.",
+	},
+	{
+		Name: "move", Arity: 3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"), run: move,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
+		Summary: "Moves a key to another database.",
+	},
+	{
+		Name: "rename", Arity: 3, Flags: FlagWrite, run: rename,
+		KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "OW update")),
+		Since:    "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
+		Summary: "Renames a key. Replaces the key that has the new name, if it exists.",
+	},
+	{
+		Name: "renamenx", Arity: 3, Flags: FlagWrite | FlagFast, run: renameNX,
+		KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "OW insert")),
+		Since:    "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
+		Summary: "Renames a key unless the new name exists.",
+	},
+	{
+		Name: "restore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous, KeySpecs: oneKey("OW update"), run: restore,
+		Since: "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
+		Syntax:      "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
+		Summary:     "Creates a key from the result of DUMP, from this server or from Redis.",
+		Differences: "`IDLETIME` and `FREQ` are accepted and ignored.",
+	},
+	{
+		Name: "touch", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,
+		Since: "3.2.1", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		Tips:        sumOverShards,
+		Summary:     "Counts how many of the keys exist.",
+		Differences: "It changes nothing, because access times are not stored.",
+	},
+	{
+		Name: "type", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: typeOf,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Returns the type of the value at a key.",
+	},
+	{
+		Name: "unlink", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: keysEvery(1, "RM delete"), run: del,
+		Since: "4.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		Tips:    sumOverShards,
+		Summary: "Deletes keys, like DEL.",
+	},
+
+	{
+		Name: "keys", Arity: 2, Flags: FlagReadonly, Categories: CategoryDangerous, run: keys,
+		Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "pattern:pattern",
+		Tips:        []string{"request_policy:all_shards", "nondeterministic_output_order"},
+		Summary:     "Lists the keys whose names match a glob pattern.",
+		Differences: "The order is the same on every node.",
+	},
+	{
+		Name: "randomkey", Arity: 1, Flags: FlagReadonly, run: randomKey,
+		Since: "1.0.0", Complexity: "O(1)",
+		Tips:    []string{"request_policy:all_shards", "nondeterministic_output"},
+		Summary: "Returns the name of a random key of the database.",
+	},
+	{
+		Name: "scan", Arity: -2, Flags: FlagReadonly, run: scan,
+		Since: "2.8.0", Complexity: "O(1) for every call, O(N) for a complete iteration, N being the number of keys",
+		Syntax:      "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type]",
+		Tips:        []string{"nondeterministic_output", "request_policy:special"},
+		Summary:     "Iterates over the names of the keys in steps.",
+		Differences: "A cursor is valid on every node, also after a change of leader.",
+	},
+
+	{
+		Name: "expire", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: expire,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds:integer" + expireSyntax,
+		Summary: "Sets the time to live of a key in seconds.",
+	},
+	{
+		Name: "expireat", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: expireAt,
+		Since: "1.2.0", Complexity: "O(1)", Syntax: "key unix-time-seconds:unix-time" + expireSyntax,
+		Summary: "Sets the Unix time in seconds at which a key expires.",
+	},
+	{
+		Name: "persist", Arity: 2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: persist,
+		Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Removes the expiration of a key.",
+	},
+	{
+		Name: "pexpire", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: pexpire,
+		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer" + expireSyntax,
+		Summary: "Sets the time to live of a key in milliseconds.",
+	},
+	{
+		Name: "pexpireat", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: pexpireAt,
+		Since: "2.6.0", Complexity: "O(1)", Syntax: "key unix-time-milliseconds:unix-time" + expireSyntax,
+		Summary: "Sets the Unix time in milliseconds at which a key expires.",
+	},
+
+	{
+		Name: "expiretime", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: expireTime,
+		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Returns the Unix time in seconds at which a key expires.",
+	},
+	{
+		Name: "pexpiretime", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: pexpireTime,
+		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Returns the Unix time in milliseconds at which a key expires.",
+	},
+	{
+		Name: "pttl", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: pttl, NeedsClock: true,
+		Since: "2.6.0", Complexity: "O(1)", Syntax: "key",
+		Tips:    varyingOutput,
+		Summary: "Returns the time to live of a key in milliseconds.",
+	},
+	{
+		Name: "ttl", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: ttl, NeedsClock: true,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+		Tips:    varyingOutput,
+		Summary: "Returns the time to live of a key in seconds.",
+	},
+	objectCommand,
 }
 
-func sortCommands() []*Spec {
-	const (
-		options    = "key [BY by:pattern] [LIMIT offset:integer count:integer] [GET get:pattern ...] [ASC | DESC] [ALPHA]"
-		complexity = "O(N*log(N)), N being the number of elements"
-		categories = CategoryList | CategorySet | CategorySortedSet | CategoryDangerous
-	)
-	keys := append(oneKey("RO access"), KeySpec{Flags: "RO access"}) // those of BY and GET
-	return []*Spec{
-		{
-			Name: "sort", Arity: -2, Flags: FlagWrite | FlagDenyOOM, Categories: categories, run: sortRW, findsKeys: optionKeys(2, sortValues),
-			KeySpecs: slices.Concat(keys, []KeySpec{{Flags: "OW update", Keyword: "STORE", Index: -2, Step: 1}}),
-			Since:    "1.0.0", Complexity: complexity, Syntax: options + " [STORE destination:key]",
-			Summary: "Returns or stores the sorted elements of a list, a set or a sorted set.",
-		},
-		{
-			Name: "sort_ro", Arity: -2, Flags: FlagReadonly, Categories: categories, KeySpecs: keys, run: sortRO,
-			Since: "7.0.0", Complexity: complexity, Syntax: options,
-			Summary: "Returns the sorted elements of a list, a set or a sorted set.",
-		},
-	}
-}
+const (
+	sortWords      = "key [BY by:pattern] [LIMIT offset:integer count:integer] [GET get:pattern ...] [ASC | DESC] [ALPHA]"
+	ofSorting      = "O(N*log(N)), N being the number of elements"
+	sortCategories = CategoryList | CategorySet | CategorySortedSet | CategoryDangerous
+)
 
-func keyspaceCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "keys", Arity: 2, Flags: FlagReadonly, Categories: CategoryDangerous, run: keys,
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "pattern:pattern",
-			Tips:        []string{"request_policy:all_shards", "nondeterministic_output_order"},
-			Summary:     "Lists the keys whose names match a glob pattern.",
-			Differences: "The order is the same on every node.",
-		},
-		{
-			Name: "randomkey", Arity: 1, Flags: FlagReadonly, run: randomKey,
-			Since: "1.0.0", Complexity: "O(1)",
-			Tips:    []string{"request_policy:all_shards", "nondeterministic_output"},
-			Summary: "Returns the name of a random key of the database.",
-		},
-		{
-			Name: "scan", Arity: -2, Flags: FlagReadonly, run: scan,
-			Since: "2.8.0", Complexity: "O(1) for every call, O(N) for a complete iteration, N being the number of keys",
-			Syntax:      "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type]",
-			Tips:        []string{"nondeterministic_output", "request_policy:special"},
-			Summary:     "Iterates over the names of the keys in steps.",
-			Differences: "A cursor is valid on every node, also after a change of leader.",
-		},
-	}
+var sortKeys = append(oneKey("RO access"), KeySpec{Flags: "RO access"}) // those of BY and GET
+
+var sortCommands = []*Spec{
+	{
+		Name: "sort", Arity: -2, Flags: FlagWrite | FlagDenyOOM, Categories: sortCategories, run: sortRW, findsKeys: optionKeys(2, sortValues),
+		KeySpecs: slices.Concat(sortKeys, []KeySpec{{Flags: "OW update", Keyword: "STORE", Index: -2, Step: 1}}),
+		Since:    "1.0.0", Complexity: ofSorting, Syntax: sortWords + " [STORE destination:key]",
+		Summary: "Returns or stores the sorted elements of a list, a set or a sorted set.",
+	},
+	{
+		Name: "sort_ro", Arity: -2, Flags: FlagReadonly, Categories: sortCategories, KeySpecs: sortKeys, run: sortRO,
+		Since: "7.0.0", Complexity: ofSorting, Syntax: sortWords,
+		Summary: "Returns the sorted elements of a list, a set or a sorted set.",
+	},
 }
 
 const expireSyntax = " [NX | XX | GT | LT]"
 
-func expiryWrites() []*Spec {
-	return []*Spec{
-		{
-			Name: "expire", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: expire,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds:integer" + expireSyntax,
-			Summary: "Sets the time to live of a key in seconds.",
-		},
-		{
-			Name: "expireat", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: expireAt,
-			Since: "1.2.0", Complexity: "O(1)", Syntax: "key unix-time-seconds:unix-time" + expireSyntax,
-			Summary: "Sets the Unix time in seconds at which a key expires.",
-		},
-		{
-			Name: "persist", Arity: 2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: persist,
-			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Removes the expiration of a key.",
-		},
-		{
-			Name: "pexpire", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: pexpire,
-			Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer" + expireSyntax,
-			Summary: "Sets the time to live of a key in milliseconds.",
-		},
-		{
-			Name: "pexpireat", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: pexpireAt,
-			Since: "2.6.0", Complexity: "O(1)", Syntax: "key unix-time-milliseconds:unix-time" + expireSyntax,
-			Summary: "Sets the Unix time in milliseconds at which a key expires.",
-		},
-	}
+func objectSubcommand(s Spec) *Spec {
+	s.Arity, s.Flags, s.KeySpecs = 3, FlagReadonly, keyAt(2, "RO")
+	s.Complexity, s.Syntax, s.Tips = "O(1)", "key", varyingOutput
+	return &s
 }
 
-func expiryReads() []*Spec {
-	return []*Spec{
-		{
-			Name: "expiretime", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: expireTime,
-			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns the Unix time in seconds at which a key expires.",
-		},
-		{
-			Name: "pexpiretime", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: pexpireTime,
-			Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns the Unix time in milliseconds at which a key expires.",
-		},
-		{
-			Name: "pttl", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: pttl, NeedsClock: true,
-			Since: "2.6.0", Complexity: "O(1)", Syntax: "key",
-			Tips:    []string{"nondeterministic_output"},
-			Summary: "Returns the time to live of a key in milliseconds.",
-		},
-		{
-			Name: "ttl", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: ttl, NeedsClock: true,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
-			Tips:    []string{"nondeterministic_output"},
-			Summary: "Returns the time to live of a key in seconds.",
-		},
-	}
-}
-
-func objectCommands() []*Spec {
-	inspect := func(s Spec) *Spec {
-		s.Arity, s.Flags, s.KeySpecs = 3, FlagReadonly, keyAt(2, "RO")
-		s.Complexity, s.Syntax, s.Tips = "O(1)", "key", []string{"nondeterministic_output"}
-		return &s
-	}
-	return []*Spec{{
-		Name: "object", Arity: -2, Since: "2.2.3", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands on the internal representation of a value.",
-		Subcommands: []*Spec{
-			inspect(Spec{
-				Name: "encoding", run: objectEncoding, Since: "2.2.3",
-				Summary:     "Returns the encoding that Redis would use for the value at a key.",
-				Differences: "redoubt itself stores all strings in the same way.",
-			}),
-			inspect(Spec{
-				Name: "freq", run: objectFreq, Since: "4.0.0",
-				Summary:     "Returns the access frequency of a key.",
-				Differences: "Always returns the error of a server without an LFU policy, because access frequencies are not stored.",
-			}),
-			inspect(Spec{
-				Name: "idletime", run: objectIdleTime, Since: "2.2.3", NeedsClock: true,
-				Summary:     "Returns the number of seconds since the last access to a key.",
-				Differences: "Returns the time since the last change, because reads are not recorded.",
-			}),
-			inspect(Spec{
-				Name: "refcount", run: objectRefCount, Since: "2.2.3",
-				Summary:     "Returns the number of references to the value at a key.",
-				Differences: "Returns 1, or for a small integer the number that Redis uses for a shared object.",
-			}),
-			helpCommand("6.2.0"),
-		},
-	}}
-}
+var objectCommand = container("object", "2.2.3", "Contains the commands on the internal representation of a value.", []*Spec{
+	objectSubcommand(Spec{
+		Name: "encoding", run: objectEncoding, Since: "2.2.3",
+		Summary:     "Returns the encoding that Redis would use for the value at a key.",
+		Differences: "redoubt itself stores all strings in the same way.",
+	}),
+	objectSubcommand(Spec{
+		Name: "freq", run: objectFreq, Since: "4.0.0",
+		Summary:     "Returns the access frequency of a key.",
+		Differences: "Always returns the error of a server without an LFU policy, because access frequencies are not stored.",
+	}),
+	objectSubcommand(Spec{
+		Name: "idletime", run: objectIdleTime, Since: "2.2.3", NeedsClock: true,
+		Summary:     "Returns the number of seconds since the last access to a key.",
+		Differences: "Returns the time since the last change, because reads are not recorded.",
+	}),
+	objectSubcommand(Spec{
+		Name: "refcount", run: objectRefCount, Since: "2.2.3",
+		Summary:     "Returns the number of references to the value at a key.",
+		Differences: "Returns 1, or for a small integer the number that Redis uses for a shared object.",
+	}),
+	helpCommand("6.2.0"),
+})
 
 // helpCommand is the row of a container's HELP, which AppendHelp answers.
 func helpCommand(since string) *Spec {
@@ -241,33 +210,31 @@ func helpCommand(since string) *Spec {
 }
 
 // waitCommands are the commands for which a connection waits for other nodes or servers.
-func waitCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "migrate", Arity: -6, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous,
-			KeySpecs: []KeySpec{
-				{Flags: "RW access delete", Index: 3, Step: 1},
-				{Flags: "RW access delete incomplete", Index: -2, Keyword: "KEYS", Last: -1, Step: 1},
-			},
-			findsKeys: migrateKeys,
-			Since:     "2.6.0", Complexity: "That of DUMP, RESTORE and DEL, and O(N) for the transfer of N bytes", Tips: []string{"nondeterministic_output"},
-			Syntax:      "host port:integer <key | \"\"> destination-db:integer timeout:integer [COPY] [REPLACE] [AUTH password | AUTH2 <username password>] [KEYS key ...]",
-			Summary:     "Moves keys to another server.",
-			Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved.",
+var waitCommands = []*Spec{
+	{
+		Name: "migrate", Arity: -6, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous,
+		KeySpecs: []KeySpec{
+			{Flags: "RW access delete", Index: 3, Step: 1},
+			{Flags: "RW access delete incomplete", Index: -2, Keyword: "KEYS", Last: -1, Step: 1},
 		},
-		{
-			Name: "wait", Arity: 3, Flags: FlagNoScript, Categories: CategoryConnection,
-			Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer",
-			Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
-			Summary:     "Waits until the connection's writes are stored on a number of other nodes.",
-			Differences: "When a write is answered, a majority has stored it already. So WAIT for a majority returns immediately.",
-		},
-		{
-			Name: "waitaof", Arity: 4, Flags: FlagNoScript, Categories: CategoryConnection,
-			Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer",
-			Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
-			Summary:     "Waits until the connection's writes are fsynced here and on a number of other nodes.",
-			Differences: "When a write is answered, a majority has fsynced it already.",
-		},
-	}
+		findsKeys: migrateKeys,
+		Since:     "2.6.0", Complexity: "That of DUMP, RESTORE and DEL, and O(N) for the transfer of N bytes", Tips: varyingOutput,
+		Syntax:      "host port:integer <key | \"\"> destination-db:integer timeout:integer [COPY] [REPLACE] [AUTH password | AUTH2 <username password>] [KEYS key ...]",
+		Summary:     "Moves keys to another server.",
+		Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved.",
+	},
+	{
+		Name: "wait", Arity: 3, Flags: FlagNoScript, Categories: CategoryConnection,
+		Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer",
+		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
+		Summary:     "Waits until the connection's writes are stored on a number of other nodes.",
+		Differences: "When a write is answered, a majority has stored it already. So WAIT for a majority returns immediately.",
+	},
+	{
+		Name: "waitaof", Arity: 4, Flags: FlagNoScript, Categories: CategoryConnection,
+		Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer",
+		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
+		Summary:     "Waits until the connection's writes are fsynced here and on a number of other nodes.",
+		Differences: "When a write is answered, a majority has fsynced it already.",
+	},
 }

@@ -1,11 +1,5 @@
 package fsm
 
-import "slices"
-
-func geoCommands() []*Spec {
-	return slices.Concat(geoPlaces(), geoSearches(), geoRadiusSearches())
-}
-
 const (
 	inArea       = "O(N+log(M)), N being the number of members near the area and M that of all members"
 	unitWords    = "<M | KM | FT | MI>"
@@ -17,80 +11,72 @@ const (
 	allAreasNote = "It also finds members that Redis misses in areas around a pole or across the 180th meridian."
 )
 
-func geoPlaces() []*Spec {
-	return []*Spec{
-		{
-			Name: "geoadd", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"), run: geoadd,
-			Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set",
-			Syntax:  "key [NX | XX] [CH] <longitude:double latitude:double member> ...",
-			Summary: "Adds members with their positions, or changes their positions.",
-		},
-		{
-			Name: "geodist", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geodist,
-			Since: "3.2.0", Complexity: toLogN, Syntax: "key member1 member2 [M | KM | FT | MI]",
-			Summary: "Returns the distance between two members.",
-		},
-		{
-			Name: "geohash", Arity: -2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geohash,
-			Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set", Syntax: "key [member ...]",
-			Summary: "Returns the positions of members as geohashes, a common format.",
-		},
-		{
-			Name: "geopos", Arity: -2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geopos,
-			Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set", Syntax: "key [member ...]",
-			Summary: "Returns the longitudes and latitudes of members.",
-		},
-	}
+const placeWords, memberWords = "key longitude:double latitude:double radius:double " + unitWords, "key member radius:double " + unitWords
+
+func radiusKeys(from int) []KeySpec {
+	return append(oneKey("RO access"),
+		KeySpec{Flags: "OW update", Keyword: "STORE", Index: from, Step: 1},
+		KeySpec{Flags: "OW update", Keyword: "STOREDIST", Index: from, Step: 1})
 }
 
-func geoSearches() []*Spec {
-	return []*Spec{
-		{
-			Name: "geosearch", Arity: -7, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geosearch,
-			Since: "6.2.0", Complexity: inArea, Syntax: "key " + areaWords + orderWords + countWords + withWords,
-			Summary: "Returns the members in a circle or a box.", Differences: allAreasNote,
-		},
-		{
-			Name: "geosearchstore", Arity: -8, Flags: FlagWrite | FlagDenyOOM, run: geosearchstore,
-			KeySpecs: append(oneKey("OW update"), keyAt(2, "RO access")...),
-			Since:    "6.2.0", Complexity: inArea, Syntax: "destination:key source:key " + areaWords + orderWords + countWords + " [STOREDIST]",
-			Summary: "Stores the members in a circle or a box in another key.", Differences: allAreasNote,
-		},
-	}
-}
+var geoCommands = []*Spec{
+	{
+		Name: "geoadd", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"), run: geoadd,
+		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set",
+		Syntax:  "key [NX | XX] [CH] <longitude:double latitude:double member> ...",
+		Summary: "Adds members with their positions, or changes their positions.",
+	},
+	{
+		Name: "geodist", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geodist,
+		Since: "3.2.0", Complexity: toLogN, Syntax: "key member1 member2 [M | KM | FT | MI]",
+		Summary: "Returns the distance between two members.",
+	},
+	{
+		Name: "geohash", Arity: -2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geohash,
+		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set", Syntax: "key [member ...]",
+		Summary: "Returns the positions of members as geohashes, a common format.",
+	},
+	{
+		Name: "geopos", Arity: -2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geopos,
+		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set", Syntax: "key [member ...]",
+		Summary: "Returns the longitudes and latitudes of members.",
+	},
 
-// geoRadiusSearches are the older forms of GEOSEARCH.
-func geoRadiusSearches() []*Spec {
-	const placeWords, memberWords = "key longitude:double latitude:double radius:double " + unitWords, "key member radius:double " + unitWords
-	targets := func(from int) []KeySpec {
-		return append(oneKey("RO access"),
-			KeySpec{Flags: "OW update", Keyword: "STORE", Index: from, Step: 1},
-			KeySpec{Flags: "OW update", Keyword: "STOREDIST", Index: from, Step: 1})
-	}
-	return []*Spec{
-		{
-			Name: "georadius", Arity: -6, Flags: FlagWrite | FlagDenyOOM, KeySpecs: targets(6), run: georadius, findsKeys: optionKeys(6, geoValues),
-			Since: "3.2.0", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords + targetWords,
-			DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
-			Summary: "Returns or stores the members in a circle.", Differences: allAreasNote,
-		},
-		{
-			Name: "georadius_ro", Arity: -6, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: georadiusRO,
-			Since: "3.2.10", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords,
-			DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` argument",
-			Summary: "Returns the members in a circle.", Differences: allAreasNote,
-		},
-		{
-			Name: "georadiusbymember", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: targets(5), run: georadiusbymember, findsKeys: optionKeys(5, geoValues),
-			Since: "3.2.0", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords + targetWords,
-			DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
-			Summary: "Returns or stores the members in a circle around a member.", Differences: allAreasNote,
-		},
-		{
-			Name: "georadiusbymember_ro", Arity: -5, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: georadiusbymemberRO,
-			Since: "3.2.10", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords,
-			DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments",
-			Summary: "Returns the members in a circle around a member.", Differences: allAreasNote,
-		},
-	}
+	{
+		Name: "geosearch", Arity: -7, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: geosearch,
+		Since: "6.2.0", Complexity: inArea, Syntax: "key " + areaWords + orderWords + countWords + withWords,
+		Summary: "Returns the members in a circle or a box.", Differences: allAreasNote,
+	},
+	{
+		Name: "geosearchstore", Arity: -8, Flags: FlagWrite | FlagDenyOOM, run: geosearchstore,
+		KeySpecs: append(oneKey("OW update"), keyAt(2, "RO access")...),
+		Since:    "6.2.0", Complexity: inArea, Syntax: "destination:key source:key " + areaWords + orderWords + countWords + " [STOREDIST]",
+		Summary: "Stores the members in a circle or a box in another key.", Differences: allAreasNote,
+	},
+
+	// The older forms of GEOSEARCH.
+	{
+		Name: "georadius", Arity: -6, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(6), run: georadius, findsKeys: optionKeys(6, geoValues),
+		Since: "3.2.0", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords + targetWords,
+		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
+		Summary: "Returns or stores the members in a circle.", Differences: allAreasNote,
+	},
+	{
+		Name: "georadius_ro", Arity: -6, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: georadiusRO,
+		Since: "3.2.10", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords,
+		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` argument",
+		Summary: "Returns the members in a circle.", Differences: allAreasNote,
+	},
+	{
+		Name: "georadiusbymember", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(5), run: georadiusbymember, findsKeys: optionKeys(5, geoValues),
+		Since: "3.2.0", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords + targetWords,
+		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
+		Summary: "Returns or stores the members in a circle around a member.", Differences: allAreasNote,
+	},
+	{
+		Name: "georadiusbymember_ro", Arity: -5, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: georadiusbymemberRO,
+		Since: "3.2.10", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords,
+		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` with the `BYRADIUS` and `FROMMEMBER` arguments",
+		Summary: "Returns the members in a circle around a member.", Differences: allAreasNote,
+	},
 }

@@ -1,144 +1,131 @@
 package fsm
 
-import "slices"
+const ofAddedElements = "O(N), N being the number of added elements"
 
-func listCommands() []*Spec { return slices.Concat(listReads(), listWaits(), listWrites()) }
+var listCommands = []*Spec{
+	{
+		Name: "lindex", Arity: 3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: lindex,
+		Since: "1.0.0", Complexity: "O(log(N)), N being the length of the list", Syntax: "key index:integer",
+		Summary: "Returns the element at an index. A negative index counts from the end.",
+	},
+	{
+		Name: "llen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: llen,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Returns the length of a list.",
+	},
+	{
+		Name: "lpos", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: lpos,
+		Since: "6.0.6", Complexity: "O(N), N being the number of elements looked at",
+		Syntax:  "key element [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]",
+		Summary: "Returns the index of an element, or the indexes of several equal elements.",
+	},
+	{
+		Name: "lrange", Arity: 4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: lrange,
+		Since: "1.0.0", Complexity: "O(log(N)+M), N being the length of the list and M the number of elements returned",
+		Syntax: "key start:integer stop:integer", Summary: "Returns a range of elements.",
+	},
 
-func listReads() []*Spec {
-	return []*Spec{
-		{
-			Name: "lindex", Arity: 3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: lindex,
-			Since: "1.0.0", Complexity: "O(log(N)), N being the length of the list", Syntax: "key index:integer",
-			Summary: "Returns the element at an index. A negative index counts from the end.",
-		},
-		{
-			Name: "llen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: llen,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns the length of a list.",
-		},
-		{
-			Name: "lpos", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: lpos,
-			Since: "6.0.6", Complexity: "O(N), N being the number of elements looked at",
-			Syntax:  "key element [RANK rank:integer] [COUNT num-matches:integer] [MAXLEN len:integer]",
-			Summary: "Returns the index of an element, or the indexes of several equal elements.",
-		},
-		{
-			Name: "lrange", Arity: 4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: lrange,
-			Since: "1.0.0", Complexity: "O(log(N)+M), N being the length of the list and M the number of elements returned",
-			Syntax: "key start:integer stop:integer", Summary: "Returns a range of elements.",
-		},
-	}
-}
+	// The commands that wait for an element.
+	{
+		Name: "blmove", Arity: 6, Flags: FlagWrite | FlagDenyOOM | FlagNoScript | FlagBlocking, KeySpecs: moveKeys(), run: blmove,
+		Since: "6.2.0", Complexity: "O(1)", Syntax: "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
+		Summary: "Like LMOVE, but waits for an element if there is none.",
+	},
+	{
+		Name: "blmpop", Arity: -5, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}}, run: blmpop,
+		Since: "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
+		Syntax:  "timeout:double numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
+		Summary: "Like LMPOP, but waits for an element if there is none.",
+	},
+	{
+		Name: "blpop", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: blpop,
+		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
+		Summary: "Removes the first element of the first list that exists and returns it. Waits for one if there is none.",
+	},
+	{
+		Name: "brpop", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: brpop,
+		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
+		Summary: "Removes the last element of the first list that exists and returns it. Waits for one if there is none.",
+	},
+	{
+		Name: "brpoplpush", Arity: 4, Flags: FlagWrite | FlagDenyOOM | FlagNoScript | FlagBlocking, KeySpecs: moveKeys(), run: brpoplpush,
+		Since: "2.2.0", Complexity: "O(1)", Syntax: "source:key destination:key timeout:double",
+		DeprecatedSince: "6.2.0", ReplacedBy: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
+		Summary: "Like RPOPLPUSH, but waits for an element if there is none.",
+	},
 
-// listWaits are the commands that wait for an element.
-func listWaits() []*Spec {
-	return []*Spec{
-		{
-			Name: "blmove", Arity: 6, Flags: FlagWrite | FlagDenyOOM | FlagNoScript | FlagBlocking, KeySpecs: moveKeys(), run: blmove,
-			Since: "6.2.0", Complexity: "O(1)", Syntax: "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
-			Summary: "Like LMOVE, but waits for an element if there is none.",
-		},
-		{
-			Name: "blmpop", Arity: -5, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}}, run: blmpop,
-			Since: "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
-			Syntax:  "timeout:double numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
-			Summary: "Like LMPOP, but waits for an element if there is none.",
-		},
-		{
-			Name: "blpop", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: blpop,
-			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
-			Summary: "Removes the first element of the first list that exists and returns it. Waits for one if there is none.",
-		},
-		{
-			Name: "brpop", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: brpop,
-			Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
-			Summary: "Removes the last element of the first list that exists and returns it. Waits for one if there is none.",
-		},
-		{
-			Name: "brpoplpush", Arity: 4, Flags: FlagWrite | FlagDenyOOM | FlagNoScript | FlagBlocking, KeySpecs: moveKeys(), run: brpoplpush,
-			Since: "2.2.0", Complexity: "O(1)", Syntax: "source:key destination:key timeout:double",
-			DeprecatedSince: "6.2.0", ReplacedBy: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
-			Summary: "Like RPOPLPUSH, but waits for an element if there is none.",
-		},
-	}
+	{
+		Name: "linsert", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW insert"), run: linsert,
+		Since: "2.2.0", Complexity: "O(N), N being the number of elements before the pivot", Syntax: "key <BEFORE | AFTER> pivot element",
+		Summary: "Inserts an element before or after another one.",
+	},
+	{
+		Name: "lmove", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(), run: lmove,
+		Since: "6.2.0", Complexity: "O(1)", Syntax: "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT>",
+		Summary: "Moves an element from one end of a list to an end of another list and returns it.",
+	},
+	{
+		Name: "lmpop", Arity: -4, Flags: FlagWrite, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}}, run: lmpop,
+		Since: "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
+		Syntax:  "numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
+		Summary: "Removes and returns elements from one end of the first list that exists.",
+	},
+	{
+		Name: "lpop", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: lpop,
+		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
+		Summary: "Removes the first elements of a list and returns them.",
+	},
+	{
+		Name: "lpush", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: lpush,
+		Since: "1.0.0", Complexity: ofAddedElements, Syntax: "key element ...",
+		Summary: "Adds elements to the beginning of a list. Creates the list if necessary.",
+	},
+	{
+		Name: "lpushx", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: lpushx,
+		Since: "2.2.0", Complexity: ofAddedElements, Syntax: "key element ...",
+		Summary: "Adds elements to the beginning of a list if the list exists.",
+	},
+	{
+		Name: "lrem", Arity: 4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: lrem,
+		Since: "1.0.0", Complexity: "O(N+M*log(N)), N being the length of the list and M the number of removed elements",
+		Syntax: "key count:integer element", Summary: "Removes elements that are equal to the given one.",
+	},
+	{
+		Name: "lset", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"), run: lset,
+		Since: "1.0.0", Complexity: "O(log(N)), N being the length of the list", Syntax: "key index:integer element",
+		Summary: "Replaces the element at an index.",
+	},
+	{
+		Name: "ltrim", Arity: 4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: ltrim,
+		Since: "1.0.0", Complexity: "O(N), N being the number of removed elements", Syntax: "key start:integer stop:integer",
+		Summary: "Removes all elements outside of a range.",
+	},
+	{
+		Name: "rpop", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: rpop,
+		Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
+		Summary: "Removes the last elements of a list and returns them.",
+	},
+	{
+		Name: "rpoplpush", Arity: 3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(), run: rpoplpush,
+		Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",
+		DeprecatedSince: "6.2.0", ReplacedBy: "`LMOVE` with the `RIGHT` and `LEFT` arguments",
+		Summary: "Moves the last element of a list to the beginning of another list and returns it.",
+	},
+	{
+		Name: "rpush", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: rpush,
+		Since: "1.0.0", Complexity: ofAddedElements, Syntax: "key element ...",
+		Summary: "Adds elements to the end of a list. Creates the list if necessary.",
+	},
+	{
+		Name: "rpushx", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: rpushx,
+		Since: "2.2.0", Complexity: ofAddedElements, Syntax: "key element ...",
+		Summary: "Adds elements to the end of a list if the list exists.",
+	},
 }
 
 // keysBeforeTimeout means that all arguments except the last are keys.
 func keysBeforeTimeout() []KeySpec {
 	return []KeySpec{{Flags: "RW access delete", Index: 1, Last: -2, Step: 1}}
-}
-
-func listWrites() []*Spec {
-	const ofAddedElements = "O(N), N being the number of added elements"
-	return []*Spec{
-		{
-			Name: "linsert", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW insert"), run: linsert,
-			Since: "2.2.0", Complexity: "O(N), N being the number of elements before the pivot", Syntax: "key <BEFORE | AFTER> pivot element",
-			Summary: "Inserts an element before or after another one.",
-		},
-		{
-			Name: "lmove", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(), run: lmove,
-			Since: "6.2.0", Complexity: "O(1)", Syntax: "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT>",
-			Summary: "Moves an element from one end of a list to an end of another list and returns it.",
-		},
-		{
-			Name: "lmpop", Arity: -4, Flags: FlagWrite, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}}, run: lmpop,
-			Since: "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
-			Syntax:  "numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
-			Summary: "Removes and returns elements from one end of the first list that exists.",
-		},
-		{
-			Name: "lpop", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: lpop,
-			Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
-			Summary: "Removes the first elements of a list and returns them.",
-		},
-		{
-			Name: "lpush", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: lpush,
-			Since: "1.0.0", Complexity: ofAddedElements, Syntax: "key element ...",
-			Summary: "Adds elements to the beginning of a list. Creates the list if necessary.",
-		},
-		{
-			Name: "lpushx", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: lpushx,
-			Since: "2.2.0", Complexity: ofAddedElements, Syntax: "key element ...",
-			Summary: "Adds elements to the beginning of a list if the list exists.",
-		},
-		{
-			Name: "lrem", Arity: 4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: lrem,
-			Since: "1.0.0", Complexity: "O(N+M*log(N)), N being the length of the list and M the number of removed elements",
-			Syntax: "key count:integer element", Summary: "Removes elements that are equal to the given one.",
-		},
-		{
-			Name: "lset", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"), run: lset,
-			Since: "1.0.0", Complexity: "O(log(N)), N being the length of the list", Syntax: "key index:integer element",
-			Summary: "Replaces the element at an index.",
-		},
-		{
-			Name: "ltrim", Arity: 4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: ltrim,
-			Since: "1.0.0", Complexity: "O(N), N being the number of removed elements", Syntax: "key start:integer stop:integer",
-			Summary: "Removes all elements outside of a range.",
-		},
-		{
-			Name: "rpop", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: rpop,
-			Since: "1.0.0", Complexity: "O(N), N being the number of elements returned", Syntax: "key [count:integer]",
-			Summary: "Removes the last elements of a list and returns them.",
-		},
-		{
-			Name: "rpoplpush", Arity: 3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: moveKeys(), run: rpoplpush,
-			Since: "1.2.0", Complexity: "O(1)", Syntax: "source:key destination:key",
-			DeprecatedSince: "6.2.0", ReplacedBy: "`LMOVE` with the `RIGHT` and `LEFT` arguments",
-			Summary: "Moves the last element of a list to the beginning of another list and returns it.",
-		},
-		{
-			Name: "rpush", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: rpush,
-			Since: "1.0.0", Complexity: ofAddedElements, Syntax: "key element ...",
-			Summary: "Adds elements to the end of a list. Creates the list if necessary.",
-		},
-		{
-			Name: "rpushx", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: rpushx,
-			Since: "2.2.0", Complexity: ofAddedElements, Syntax: "key element ...",
-			Summary: "Adds elements to the end of a list if the list exists.",
-		},
-	}
 }
 
 // moveKeys are the source list and the target list of a moved element.

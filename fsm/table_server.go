@@ -2,340 +2,297 @@ package fsm
 
 // Tips that several rows use.
 var (
+	varyingOutput      = []string{"nondeterministic_output"}
+	varyingOrder       = []string{"nondeterministic_output_order"}
 	allShardsSum       = []string{"request_policy:all_shards", "response_policy:agg_sum"}
 	allShardsSucceeded = []string{"request_policy:all_shards", "response_policy:all_succeeded"}
 	allNodesSucceeded  = []string{"request_policy:all_nodes", "response_policy:all_succeeded"}
 )
 
-func transactionCommands() []*Spec {
-	rows := []*Spec{
-		{
-			Name: "discard", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
-			Since: "2.0.0", Complexity: "O(N), N being the number of queued commands",
-			Summary: "Discards the commands queued since MULTI.",
-		},
-		{
-			Name: "exec", Arity: 1, Flags: sessionFlags | FlagSkipSlowlog,
-			Since: "1.2.0", Complexity: "That of the queued commands",
-			Summary: "Executes the commands queued since MULTI, unless a watched key has changed.",
-		},
-		{
-			Name: "multi", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
-			Since: "1.2.0", Complexity: "O(1)",
-			Summary: "Starts a transaction: commands are queued until EXEC.",
-		},
-		{
-			Name: "unwatch", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
-			Since: "2.2.0", Complexity: "O(1)",
-			Summary: "Ends the watching of all keys.",
-		},
-		{
-			Name: "watch", Arity: -2, Flags: sessionFlags | FlagFast | FlagAllowBusy, KeySpecs: keysEvery(1, "RO"), run: watch,
-			Since: "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
-			Summary:     "Watches keys: the next EXEC executes nothing if one of them has changed.",
-			Differences: "A key that was missing and is missing again has not changed, even if it existed in between.",
-		},
-	}
-	for _, s := range rows {
-		s.Categories |= CategoryTransaction
-	}
-	return rows
+var transactionCommands = []*Spec{
+	{
+		Name: "discard", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		Since: "2.0.0", Complexity: "O(N), N being the number of queued commands",
+		Summary: "Discards the commands queued since MULTI.",
+	},
+	{
+		Name: "exec", Arity: 1, Flags: sessionFlags | FlagSkipSlowlog,
+		Since: "1.2.0", Complexity: "That of the queued commands",
+		Summary: "Executes the commands queued since MULTI, unless a watched key has changed.",
+	},
+	{
+		Name: "multi", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		Since: "1.2.0", Complexity: "O(1)",
+		Summary: "Starts a transaction: commands are queued until EXEC.",
+	},
+	{
+		Name: "unwatch", Arity: 1, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		Since: "2.2.0", Complexity: "O(1)",
+		Summary: "Ends the watching of all keys.",
+	},
+	{
+		Name: "watch", Arity: -2, Flags: sessionFlags | FlagFast | FlagAllowBusy, KeySpecs: keysEvery(1, "RO"), run: watch,
+		Since: "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		Summary:     "Watches keys: the next EXEC executes nothing if one of them has changed.",
+		Differences: "A key that was missing and is missing again has not changed, even if it existed in between.",
+	},
 }
 
 // serverCommands are the commands of Redis's server group that work on the keyspace.
-func serverCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "dbsize", Arity: 1, Flags: fastRead, Categories: CategoryKeyspace, run: dbSize,
-			Since: "1.0.0", Complexity: "O(1)", Tips: allShardsSum,
-			Summary: "Counts the keys of the database.",
-		},
-		{
-			Name: "flushall", Arity: -1, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous, run: flushAll,
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases", Syntax: "[ASYNC | SYNC]",
-			Tips: allShardsSucceeded, Summary: "Deletes all keys of all databases.",
-		},
-		{
-			Name: "flushdb", Arity: -1, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous, run: flushDB,
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "[ASYNC | SYNC]",
-			Tips: allShardsSucceeded, Summary: "Deletes all keys of the database.",
-		},
-		{
-			Name: "swapdb", Arity: 3, Flags: FlagWrite | FlagFast, Categories: CategoryKeyspace | CategoryDangerous, run: swapDB,
-			Since: "4.0.0", Complexity: "O(1)", Syntax: "index1:integer index2:integer",
-			Summary: "Exchanges two databases.",
-		},
-	}
+var serverCommands = []*Spec{
+	{
+		Name: "dbsize", Arity: 1, Flags: fastRead, Categories: CategoryKeyspace, run: dbSize,
+		Since: "1.0.0", Complexity: "O(1)", Tips: allShardsSum,
+		Summary: "Counts the keys of the database.",
+	},
+	{
+		Name: "flushall", Arity: -1, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous, run: flushAll,
+		Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases", Syntax: "[ASYNC | SYNC]",
+		Tips: allShardsSucceeded, Summary: "Deletes all keys of all databases.",
+	},
+	{
+		Name: "flushdb", Arity: -1, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous, run: flushDB,
+		Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "[ASYNC | SYNC]",
+		Tips: allShardsSucceeded, Summary: "Deletes all keys of the database.",
+	},
+	{
+		Name: "swapdb", Arity: 3, Flags: FlagWrite | FlagFast, Categories: CategoryKeyspace | CategoryDangerous, run: swapDB,
+		Since: "4.0.0", Complexity: "O(1)", Syntax: "index1:integer index2:integer",
+		Summary: "Exchanges two databases.",
+	},
 }
 
 // introspectionCommands are the commands of Redis's server group that concern the node.
-func introspectionCommands() []*Spec {
-	return []*Spec{
-		aclCommand(),
-		commandCommand(),
-		configCommand(),
-		latencyCommand(),
-		memoryCommand(),
-		redoubtCommand(),
-		slowlogCommand(),
-		{
-			Name: "info", Arity: -1, Flags: FlagLoading | FlagStale, Categories: CategoryDangerous,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "[section ...]",
-			Tips:        []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
-			Summary:     "Returns information and statistics about the node.",
-			Differences: "Has a Raft section. Every node says role:master, except on the port for clients of Redis Cluster. Omits fields that have no meaning here.",
-		},
-		moduleCommand(),
-		{
-			Name: "bgrewriteaof", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading,
-			Since: "1.0.0", Complexity: "O(1)",
-			Summary:     "Starts a snapshot and removes the older part of the log. Does not wait for the end.",
-			Differences: "The same as BGSAVE. This also happens automatically.",
-		},
-		{
-			Name: "lolwut", Arity: -1, Flags: FlagReadonly | FlagFast, run: lolwut,
-			Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
-			Summary: "Draws a redoubt as seen from above.",
-		},
-		{
-			Name: "bgsave", Arity: -1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "[SCHEDULE]",
-			Summary:     "Starts a snapshot and does not wait for its end.",
-			Differences: "Writes a snapshot of the node that receives the command, not an RDB file. No data depends on it.",
-		},
-		{
-			Name: "lastsave", Arity: 1, Flags: sessionFastFlags, Categories: CategoryAdmin | CategoryDangerous,
-			Since: "1.0.0", Complexity: "O(1)",
-			Tips:    []string{"nondeterministic_output"},
-			Summary: "Returns the Unix time of the last snapshot.",
-		},
-		{
-			Name: "monitor", Arity: 1, Flags: sessionFlags | FlagAdmin,
-			Since: "1.0.0", Complexity: "O(1) for each command of the node",
-			Summary:     "Shows the commands of all clients as they are executed.",
-			Differences: "Shows the clients of the node that receives the command, without commands over HTTP. Of the commands that scripts call, it shows up to 1,000 per script and 1 MB per pipeline.",
-		},
-		{
-			Name: "role", Arity: 1, Flags: sessionFlags | FlagFast, Categories: CategoryAdmin | CategoryDangerous,
-			Since: "2.8.12", Complexity: "O(1)",
-			Summary: "Returns whether the node is the leader, and the followers or the leader.",
-		},
-		{
-			Name: "save", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading | FlagNoMulti,
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases",
-			Summary:     "Makes a snapshot and waits for it.",
-			Differences: "Writes a snapshot of the node that receives the command, not an RDB file. Other connections do not wait.",
-		},
-		{
-			Name: "shutdown", Arity: -1, Flags: sessionFlags | FlagAdmin | FlagNoMulti | FlagAllowBusy,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-			Summary:     "Transfers leadership and stops the node.",
-			Differences: "Every acknowledged write is stored in all cases.",
-		},
-		{
-			Name: "time", Arity: 1, Flags: sessionFastFlags,
-			Since: "2.6.0", Complexity: "O(1)",
-			Tips:    []string{"nondeterministic_output"},
-			Summary: "Returns the time of the node's clock.",
-		},
-	}
+var introspectionCommands = []*Spec{
+	aclCommand,
+	configCommand,
+	latencyCommand,
+	memoryCommand,
+	redoubtCommand,
+	slowlogCommand,
+	{
+		Name: "info", Arity: -1, Flags: FlagLoading | FlagStale, Categories: CategoryDangerous,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "[section ...]",
+		Tips:        []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+		Summary:     "Returns information and statistics about the node.",
+		Differences: "Has a Raft section. Every node says role:master, except on the port for clients of Redis Cluster. Omits fields that have no meaning here.",
+	},
+	moduleCommand,
+	{
+		Name: "bgrewriteaof", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading,
+		Since: "1.0.0", Complexity: "O(1)",
+		Summary:     "Starts a snapshot and removes the older part of the log. Does not wait for the end.",
+		Differences: "The same as BGSAVE. This also happens automatically.",
+	},
+	{
+		Name: "lolwut", Arity: -1, Flags: FlagReadonly | FlagFast, run: lolwut,
+		Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
+		Summary: "Draws a redoubt as seen from above.",
+	},
+	{
+		Name: "bgsave", Arity: -1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "[SCHEDULE]",
+		Summary:     "Starts a snapshot and does not wait for its end.",
+		Differences: "Writes a snapshot of the node that receives the command, not an RDB file. No data depends on it.",
+	},
+	{
+		Name: "lastsave", Arity: 1, Flags: sessionFastFlags, Categories: CategoryAdmin | CategoryDangerous,
+		Since: "1.0.0", Complexity: "O(1)",
+		Tips:    varyingOutput,
+		Summary: "Returns the Unix time of the last snapshot.",
+	},
+	{
+		Name: "monitor", Arity: 1, Flags: adminFlags,
+		Since: "1.0.0", Complexity: "O(1) for each command of the node",
+		Summary:     "Shows the commands of all clients as they are executed.",
+		Differences: "Shows the clients of the node that receives the command, without commands over HTTP. Of the commands that scripts call, it shows up to 1,000 per script and 1 MB per pipeline.",
+	},
+	{
+		Name: "role", Arity: 1, Flags: sessionFlags | FlagFast, Categories: CategoryAdmin | CategoryDangerous,
+		Since: "2.8.12", Complexity: "O(1)",
+		Summary: "Returns whether the node is the leader, and the followers or the leader.",
+	},
+	{
+		Name: "save", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading | FlagNoMulti,
+		Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases",
+		Summary:     "Makes a snapshot and waits for it.",
+		Differences: "Writes a snapshot of the node that receives the command, not an RDB file. Other connections do not wait.",
+	},
+	{
+		Name: "shutdown", Arity: -1, Flags: adminFlags | FlagNoMulti | FlagAllowBusy,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
+		Summary:     "Transfers leadership and stops the node.",
+		Differences: "Every acknowledged write is stored in all cases.",
+	},
+	{
+		Name: "time", Arity: 1, Flags: sessionFastFlags,
+		Since: "2.6.0", Complexity: "O(1)",
+		Tips:    varyingOutput,
+		Summary: "Returns the time of the node's clock.",
+	},
 }
 
-func configCommand() *Spec {
-	return &Spec{
-		Name: "config", Arity: -2, Since: "2.0.0", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands on the node's configuration.",
-		Subcommands: []*Spec{
-			{
-				Name: "get", Arity: -3, Flags: sessionFlags | FlagAdmin,
-				Since: "2.0.0", Complexity: "O(N), N being the number of parameters", Syntax: "parameter ...",
-				Summary: "Returns the parameters that match glob patterns.",
-			},
-			{
-				Name: "resetstat", Arity: 2, Flags: sessionFlags | FlagAdmin,
-				Since: "2.0.0", Complexity: "O(1)",
-				Summary: "Sets counters of INFO to zero.",
-			},
-			{
-				Name: "rewrite", Arity: 2, Flags: sessionFlags | FlagAdmin,
-				Since: "2.8.0", Complexity: "O(1)",
-				Summary: "Writes the current configuration to the configuration file.",
-			},
-			{
-				Name: "set", Arity: -4, Flags: sessionFlags | FlagAdmin, Tips: allNodesSucceeded,
-				Since: "2.0.0", Complexity: "O(N), N being the number of parameters", Syntax: "<parameter value> ...",
-				Summary:     "Changes parameters of the running node.",
-				Differences: "`maxmemory`, `hash-max-listpack-entries` and similar parameters are settings of the cluster: they change on all nodes. `list-max-listpack-size`, `list-compress-depth` and the class `m` of `notify-keyspace-events` have no effect.",
-			},
-			helpCommand("5.0.0"),
-		},
-	}
-}
+var configCommand = container("config", "2.0.0", "Contains the commands on the node's configuration.", []*Spec{
+	{
+		Name: "get", Arity: -3, Flags: adminFlags,
+		Since: "2.0.0", Complexity: "O(N), N being the number of parameters", Syntax: "parameter ...",
+		Summary: "Returns the parameters that match glob patterns.",
+	},
+	{
+		Name: "resetstat", Arity: 2, Flags: adminFlags,
+		Since: "2.0.0", Complexity: "O(1)",
+		Summary: "Sets counters of INFO to zero.",
+	},
+	{
+		Name: "rewrite", Arity: 2, Flags: adminFlags,
+		Since: "2.8.0", Complexity: "O(1)",
+		Summary: "Writes the current configuration to the configuration file.",
+	},
+	{
+		Name: "set", Arity: -4, Flags: adminFlags, Tips: allNodesSucceeded,
+		Since: "2.0.0", Complexity: "O(N), N being the number of parameters", Syntax: "<parameter value> ...",
+		Summary:     "Changes parameters of the running node.",
+		Differences: "`maxmemory`, `hash-max-listpack-entries` and similar parameters are settings of the cluster: they change on all nodes. `list-max-listpack-size`, `list-compress-depth` and the class `m` of `notify-keyspace-events` have no effect.",
+	},
+	helpCommand("5.0.0"),
+})
 
-func latencyCommand() *Spec {
-	tips := []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"}
-	return &Spec{
-		Name: "latency", Arity: -2, Since: "2.8.13", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands on latencies.",
-		Subcommands: []*Spec{
-			{
-				Name: "doctor", Arity: 2, Flags: sessionFlags | FlagAdmin, Tips: tips,
-				Since: "2.8.13", Complexity: "O(1)",
-				Summary: "Describes the recorded latencies and gives advice.",
-			},
-			{
-				Name: "graph", Arity: 3, Flags: sessionFlags | FlagAdmin, Tips: tips,
-				Since: "2.8.13", Complexity: "O(1)", Syntax: "event",
-				Summary: "Draws a graph of the recorded latencies of an event.",
-			},
-			{
-				Name: "histogram", Arity: -2, Flags: sessionFlags | FlagAdmin, Tips: tips,
-				Since: "7.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[command ...]",
-				Summary: "Returns the distribution of the latencies of commands.",
-			},
-			{
-				Name: "history", Arity: 3, Flags: sessionFlags | FlagAdmin, Tips: tips,
-				Since: "2.8.13", Complexity: "O(1)", Syntax: "event",
-				Summary: "Returns the recorded latencies of an event.",
-			},
-			{
-				Name: "latest", Arity: 2, Flags: sessionFlags | FlagAdmin, Tips: tips,
-				Since: "2.8.13", Complexity: "O(1)",
-				Summary: "Returns the newest latency of each kind of event.",
-			},
-			{
-				Name: "reset", Arity: -2, Flags: sessionFlags | FlagAdmin, Tips: allNodesSucceeded,
-				Since: "2.8.13", Complexity: "O(1)", Syntax: "[event ...]",
-				Summary: "Deletes the recorded latencies.",
-			},
-			helpCommand("2.8.13"),
-		},
-	}
-}
+var latencyTips = []string{"nondeterministic_output", "request_policy:all_nodes", "response_policy:special"}
 
-func moduleCommand() *Spec {
-	return &Spec{
-		Name: "module", Arity: -2, Since: "4.0.0", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands on modules.",
-		Subcommands: []*Spec{
-			{
-				Name: "list", Arity: 2, Flags: FlagAdmin | FlagNoScript,
-				Since: "4.0.0", Complexity: "O(1)", Tips: []string{"nondeterministic_output_order"},
-				Summary: "Returns an empty list: there are no modules.",
-			},
-			helpCommand("5.0.0"),
-		},
-	}
-}
+var latencyCommand = container("latency", "2.8.13", "Contains the commands on latencies.", []*Spec{
+	{
+		Name: "doctor", Arity: 2, Flags: adminFlags, Tips: latencyTips,
+		Since: "2.8.13", Complexity: "O(1)",
+		Summary: "Describes the recorded latencies and gives advice.",
+	},
+	{
+		Name: "graph", Arity: 3, Flags: adminFlags, Tips: latencyTips,
+		Since: "2.8.13", Complexity: "O(1)", Syntax: "event",
+		Summary: "Draws a graph of the recorded latencies of an event.",
+	},
+	{
+		Name: "histogram", Arity: -2, Flags: adminFlags, Tips: latencyTips,
+		Since: "7.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[command ...]",
+		Summary: "Returns the distribution of the latencies of commands.",
+	},
+	{
+		Name: "history", Arity: 3, Flags: adminFlags, Tips: latencyTips,
+		Since: "2.8.13", Complexity: "O(1)", Syntax: "event",
+		Summary: "Returns the recorded latencies of an event.",
+	},
+	{
+		Name: "latest", Arity: 2, Flags: adminFlags, Tips: latencyTips,
+		Since: "2.8.13", Complexity: "O(1)",
+		Summary: "Returns the newest latency of each kind of event.",
+	},
+	{
+		Name: "reset", Arity: -2, Flags: adminFlags, Tips: allNodesSucceeded,
+		Since: "2.8.13", Complexity: "O(1)", Syntax: "[event ...]",
+		Summary: "Deletes the recorded latencies.",
+	},
+	helpCommand("2.8.13"),
+})
 
-func memoryCommand() *Spec {
-	allShards := []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}
-	return &Spec{
-		Name: "memory", Arity: -2, Since: "4.0.0", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands on memory.",
-		Subcommands: []*Spec{
-			{
-				Name: "usage", Arity: -3, Flags: FlagReadonly, KeySpecs: keyAt(2, "RO"), run: memoryUsage,
-				Since: "4.0.0", Complexity: "O(1)", Syntax: "key [SAMPLES count:integer]",
-				Summary:     "Estimates the memory of a key in bytes.",
-				Differences: "The estimate differs from Redis's. There is no sampling.",
-			},
-			{
-				Name: "doctor", Arity: 2, Tips: allShards, Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Reports memory problems of the node and gives advice.",
-			},
-			{
-				Name: "malloc-stats", Arity: 2, Tips: allShards, Since: "4.0.0", Complexity: "O(1)",
-				Summary: "Returns the statistics of the memory allocator, which is that of Go.",
-			},
-			{
-				Name: "purge", Arity: 2, Tips: allShardsSucceeded, Since: "4.0.0", Complexity: "O(N), N being the memory in use",
-				Summary:     "Runs the garbage collector and returns free memory to the operating system.",
-				Differences: "Both also happen automatically.",
-			},
-			{
-				Name: "stats", Arity: 2, Tips: allShards, Since: "4.0.0", Complexity: "O(1)",
-				Summary:     "Returns how the node uses its memory.",
-				Differences: "Has only the fields that have a meaning here.",
-			},
-			helpCommand("4.0.0"),
-		},
-	}
-}
+var moduleCommand = container("module", "4.0.0", "Contains the commands on modules.", []*Spec{
+	{
+		Name: "list", Arity: 2, Flags: FlagAdmin | FlagNoScript,
+		Since: "4.0.0", Complexity: "O(1)", Tips: varyingOrder,
+		Summary: "Returns an empty list: there are no modules.",
+	},
+	helpCommand("5.0.0"),
+})
 
-func slowlogCommand() *Spec {
-	const flags = FlagAdmin | FlagLoading | FlagStale
-	return &Spec{
-		Name: "slowlog", Arity: -2, Since: "2.2.12", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands on the log of slow commands.",
-		Subcommands: []*Spec{
-			{
-				Name: "get", Arity: -2, Flags: flags,
-				Since: "2.2.12", Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
-				Tips:        []string{"request_policy:all_nodes", "nondeterministic_output"},
-				Summary:     "Returns the most recent slow commands.",
-				Differences: "Lists commands of clients of the node that receives the command. The time is only that of the execution, without the waiting time for the disk and for a majority.",
-			},
-			{
-				Name: "len", Arity: 2, Flags: flags,
-				Since: "2.2.12", Complexity: "O(1)",
-				Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
-				Summary: "Counts the recorded slow commands.",
-			},
-			{
-				Name: "reset", Arity: 2, Flags: flags, Tips: allNodesSucceeded,
-				Since: "2.2.12", Complexity: "O(N), N being the number of entries",
-				Summary: "Deletes the recorded slow commands.",
-			},
-			helpCommand("6.2.0"),
-		},
-	}
-}
+var memoryTips = []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"}
 
-func commandCommand() *Spec {
-	const flags = FlagLoading | FlagStale
-	order := []string{"nondeterministic_output_order"}
-	s := &Spec{
-		Name: "command", Arity: -1, Flags: flags, Tips: order,
-		Since: "2.8.13", Complexity: "O(N), N being the number of commands",
-		Summary: "Describes all commands for clients.",
-		Subcommands: []*Spec{
-			{
-				Name: "count", Arity: 2, Flags: flags, Since: "2.8.13", Complexity: "O(1)",
-				Summary: "Counts the commands.",
-			},
-			{
-				Name: "docs", Arity: -2, Flags: flags, Tips: order, Syntax: "[command-name ...]",
-				Since: "7.0.0", Complexity: "O(N), N being the number of commands asked for",
-				Summary: "Returns the documentation of commands.",
-			},
-			{
-				Name: "getkeys", Arity: -4, Flags: flags, Since: "2.8.13", Syntax: "command arg ...",
-				Complexity: "O(N), N being the number of arguments",
-				Summary:    "Finds the keys in a command.",
-			},
-			{
-				Name: "getkeysandflags", Arity: -4, Flags: flags, Since: "7.0.0", Syntax: "command arg ...",
-				Complexity: "O(N), N being the number of arguments",
-				Summary:    "Finds the keys in a command and how it uses them.",
-			},
-			{
-				Name: "info", Arity: -2, Flags: flags, Tips: order, Syntax: "[command-name ...]",
-				Since: "2.8.13", Complexity: "O(N), N being the number of commands asked for",
-				Summary: "Describes commands for clients.",
-			},
-			{
-				Name: "list", Arity: -2, Flags: flags, Tips: order,
-				Since: "7.0.0", Complexity: "O(N), N being the number of commands",
-				Syntax:  "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern:pattern>]",
-				Summary: "Lists the names of commands.",
-			},
-			helpCommand("5.0.0"),
+var memoryCommand = container("memory", "4.0.0", "Contains the commands on memory.", []*Spec{
+	{
+		Name: "usage", Arity: -3, Flags: FlagReadonly, KeySpecs: keyAt(2, "RO"), run: memoryUsage,
+		Since: "4.0.0", Complexity: "O(1)", Syntax: "key [SAMPLES count:integer]",
+		Summary:     "Estimates the memory of a key in bytes.",
+		Differences: "The estimate differs from Redis's. There is no sampling.",
+	},
+	{
+		Name: "doctor", Arity: 2, Tips: memoryTips, Since: "4.0.0", Complexity: "O(1)",
+		Summary: "Reports memory problems of the node and gives advice.",
+	},
+	{
+		Name: "malloc-stats", Arity: 2, Tips: memoryTips, Since: "4.0.0", Complexity: "O(1)",
+		Summary: "Returns the statistics of the memory allocator, which is that of Go.",
+	},
+	{
+		Name: "purge", Arity: 2, Tips: allShardsSucceeded, Since: "4.0.0", Complexity: "O(N), N being the memory in use",
+		Summary:     "Runs the garbage collector and returns free memory to the operating system.",
+		Differences: "Both also happen automatically.",
+	},
+	{
+		Name: "stats", Arity: 2, Tips: memoryTips, Since: "4.0.0", Complexity: "O(1)",
+		Summary:     "Returns how the node uses its memory.",
+		Differences: "Has only the fields that have a meaning here.",
+	},
+	helpCommand("4.0.0"),
+})
+
+const slowlogFlags = FlagAdmin | FlagLoading | FlagStale
+
+var slowlogCommand = container("slowlog", "2.2.12", "Contains the commands on the log of slow commands.", []*Spec{
+	{
+		Name: "get", Arity: -2, Flags: slowlogFlags,
+		Since: "2.2.12", Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
+		Tips:        []string{"request_policy:all_nodes", "nondeterministic_output"},
+		Summary:     "Returns the most recent slow commands.",
+		Differences: "Lists commands of clients of the node that receives the command. The time is only that of the execution, without the waiting time for the disk and for a majority.",
+	},
+	{
+		Name: "len", Arity: 2, Flags: slowlogFlags,
+		Since: "2.2.12", Complexity: "O(1)",
+		Tips:    []string{"request_policy:all_nodes", "response_policy:agg_sum", "nondeterministic_output"},
+		Summary: "Counts the recorded slow commands.",
+	},
+	{
+		Name: "reset", Arity: 2, Flags: slowlogFlags, Tips: allNodesSucceeded,
+		Since: "2.2.12", Complexity: "O(N), N being the number of entries",
+		Summary: "Deletes the recorded slow commands.",
+	},
+	helpCommand("6.2.0"),
+})
+
+const commandFlags = FlagLoading | FlagStale
+
+var commandCommand = &Spec{
+	Name: "command", Arity: -1, Flags: commandFlags, Tips: varyingOrder, Categories: CategoryConnection,
+	Since: "2.8.13", Complexity: "O(N), N being the number of commands",
+	Summary: "Describes all commands for clients.",
+	Subcommands: []*Spec{
+		{
+			Name: "count", Arity: 2, Flags: commandFlags, Since: "2.8.13", Complexity: "O(1)",
+			Summary: "Counts the commands.",
 		},
-	}
-	s.Categories = CategoryConnection
-	for _, sub := range s.Subcommands {
-		sub.Categories = CategoryConnection
-	}
-	return s
+		{
+			Name: "docs", Arity: -2, Flags: commandFlags, Tips: varyingOrder, Syntax: "[command-name ...]",
+			Since: "7.0.0", Complexity: "O(N), N being the number of commands asked for",
+			Summary: "Returns the documentation of commands.",
+		},
+		{
+			Name: "getkeys", Arity: -4, Flags: commandFlags, Since: "2.8.13", Syntax: "command arg ...",
+			Complexity: "O(N), N being the number of arguments",
+			Summary:    "Finds the keys in a command.",
+		},
+		{
+			Name: "getkeysandflags", Arity: -4, Flags: commandFlags, Since: "7.0.0", Syntax: "command arg ...",
+			Complexity: "O(N), N being the number of arguments",
+			Summary:    "Finds the keys in a command and how it uses them.",
+		},
+		{
+			Name: "info", Arity: -2, Flags: commandFlags, Tips: varyingOrder, Syntax: "[command-name ...]",
+			Since: "2.8.13", Complexity: "O(N), N being the number of commands asked for",
+			Summary: "Describes commands for clients.",
+		},
+		{
+			Name: "list", Arity: -2, Flags: commandFlags, Tips: varyingOrder,
+			Since: "7.0.0", Complexity: "O(N), N being the number of commands",
+			Syntax:  "[FILTERBY <MODULE module-name | ACLCAT category | PATTERN pattern:pattern>]",
+			Summary: "Lists the names of commands.",
+		},
+		helpCommand("5.0.0"),
+	},
 }

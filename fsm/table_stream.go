@@ -3,147 +3,132 @@ package fsm
 // trimWords are the options that trim a stream.
 const trimWords = "<MAXLEN | MINID> [= | ~] threshold [LIMIT count:integer]"
 
-func streamCommands() []*Spec { return append(entryCommands(), groupCommands()...) }
+var streamCommands = []*Spec{
+	{
+		Name: "xadd", Arity: -5, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xadd,
+		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed",
+		Syntax: "key [NOMKSTREAM] [" + trimWords + "] <* | id> <field value> ...", Tips: varyingOutput,
+		Summary:     "Adds an entry to a stream and returns its id.",
+		Differences: "* uses log time, not the clock of the node.",
+	},
+	{
+		Name: "xdel", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdel,
+		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key id ...",
+		Summary: "Removes entries from a stream and returns their number.",
+	},
+	{
+		Name: "xlen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: xlen,
+		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key",
+		Summary: "Returns the number of entries in a stream.",
+	},
+	{
+		Name: "xrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrange,
+		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key start end [COUNT count:integer]",
+		Summary: "Returns the entries of a stream within a range of ids.",
+	},
+	{
+		Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues),
+		Since: "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
+		Syntax:  "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
+		Summary: "Returns the entries of several streams after given ids. With BLOCK, waits for entries if there are none.",
+	},
+	{
+		Name: "xrevrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrevrange,
+		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key end start [COUNT count:integer]",
+		Summary: "Returns the entries of a stream within a range of ids, starting with the highest id.",
+	},
+	{
+		Name: "xsetid", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xsetid,
+		Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries_added:integer] [MAXDELETEDID max_deleted_entry_id]",
+		Summary: "Sets the last id of a stream. Tools that copy streams need it.",
+	},
+	{
+		Name: "xtrim", Arity: -4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: xtrim,
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed", Syntax: "key <" + trimWords + ">", Tips: varyingOutput,
+		Summary: "Removes the oldest entries of a stream and returns their number.",
+	},
 
-func entryCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "xadd", Arity: -5, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xadd,
-			Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed",
-			Syntax: "key [NOMKSTREAM] [" + trimWords + "] <* | id> <field value> ...", Tips: []string{"nondeterministic_output"},
-			Summary:     "Adds an entry to a stream and returns its id.",
-			Differences: "* uses log time, not the clock of the node.",
-		},
-		{
-			Name: "xdel", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdel,
-			Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key id ...",
-			Summary: "Removes entries from a stream and returns their number.",
-		},
-		{
-			Name: "xlen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: xlen,
-			Since: "5.0.0", Complexity: "O(log N)", Syntax: "key",
-			Summary: "Returns the number of entries in a stream.",
-		},
-		{
-			Name: "xrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrange,
-			Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key start end [COUNT count:integer]",
-			Summary: "Returns the entries of a stream within a range of ids.",
-		},
-		{
-			Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues),
-			Since: "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
-			Syntax:  "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
-			Summary: "Returns the entries of several streams after given ids. With BLOCK, waits for entries if there are none.",
-		},
-		{
-			Name: "xrevrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrevrange,
-			Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key end start [COUNT count:integer]",
-			Summary: "Returns the entries of a stream within a range of ids, starting with the highest id.",
-		},
-		{
-			Name: "xsetid", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xsetid,
-			Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries_added:integer] [MAXDELETEDID max_deleted_entry_id]",
-			Summary: "Sets the last id of a stream. Tools that copy streams need it.",
-		},
-		{
-			Name: "xtrim", Arity: -4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: xtrim,
-			Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed", Syntax: "key <" + trimWords + ">", Tips: []string{"nondeterministic_output"},
-			Summary: "Removes the oldest entries of a stream and returns their number.",
-		},
-	}
+	{
+		Name: "xack", Arity: -4, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xack,
+		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key group id ...",
+		Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
+	},
+	{
+		Name: "xautoclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xautoclaim,
+		Since: "6.2.0", Complexity: "O(log N + M), M being the number of entries looked at",
+		Syntax: "key group consumer min-idle-time start [COUNT count:integer] [JUSTID]", Tips: varyingOutput,
+		Summary: "Assigns entries that have been pending for a long time to another consumer.",
+	},
+	{
+		Name: "xclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xclaim,
+		Since: "5.0.0", Complexity: "O(log N) for each entry",
+		Syntax:  "key group consumer min-idle-time id ... [IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID id]",
+		Tips:    varyingOutput,
+		Summary: "Assigns pending entries to another consumer.",
+	},
+	xgroupCommand,
+	xinfoCommand,
+	{
+		Name: "xpending", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xpending, NeedsClock: true,
+		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries looked at",
+		Syntax: "key group [[IDLE min-idle-time:integer] start end count:integer [consumer]]", Tips: varyingOutput,
+		Summary: "Lists pending entries and their consumers.",
+	},
+	{
+		Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues),
+		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
+		Syntax:  "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] STREAMS <key ... id ...>",
+		Summary: "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries.",
+	},
 }
 
-func groupCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "xack", Arity: -4, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xack,
-			Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key group id ...",
-			Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
-		},
-		{
-			Name: "xautoclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xautoclaim,
-			Since: "6.2.0", Complexity: "O(log N + M), M being the number of entries looked at",
-			Syntax: "key group consumer min-idle-time start [COUNT count:integer] [JUSTID]", Tips: []string{"nondeterministic_output"},
-			Summary: "Assigns entries that have been pending for a long time to another consumer.",
-		},
-		{
-			Name: "xclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xclaim,
-			Since: "5.0.0", Complexity: "O(log N) for each entry",
-			Syntax:  "key group consumer min-idle-time id ... [IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID id]",
-			Tips:    []string{"nondeterministic_output"},
-			Summary: "Assigns pending entries to another consumer.",
-		},
-		{
-			Name: "xgroup", Arity: -2, Since: "5.0.0", Complexity: "Depends on the subcommand",
-			Summary: "Contains the commands that manage consumer groups.",
-			Subcommands: []*Spec{
-				{
-					Name: "create", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreate,
-					Since: "5.0.0", Complexity: "O(log N)", Syntax: "key groupname <id | $> [MKSTREAM] [ENTRIESREAD entries_read:integer]",
-					Summary: "Creates a consumer group.",
-				},
-				{
-					Name: "createconsumer", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreateConsumer,
-					Since: "6.2.0", Complexity: "O(log N)", Syntax: "key groupname consumername",
-					Summary: "Creates a consumer in a group.",
-				},
-				{
-					Name: "delconsumer", Arity: 5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDelConsumer,
-					Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries", Syntax: "key groupname consumername",
-					Summary: "Deletes a consumer, and returns the number of its pending entries.",
-				},
-				{
-					Name: "destroy", Arity: 4, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDestroy,
-					Since: "5.0.0", Complexity: "O(M log N), M being the number of pending entries", Syntax: "key groupname",
-					Summary: "Deletes a consumer group.",
-				},
-				helpCommand("5.0.0"),
-				{
-					Name: "setid", Arity: -5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW update"), run: xgroupSetID,
-					Since: "5.0.0", Complexity: "O(log N)", Syntax: "key groupname <id | $> [ENTRIESREAD entries_read:integer]",
-					Summary: "Sets the id after which a group reads.",
-				},
-			},
-		},
-		xinfoCommand(),
-		{
-			Name: "xpending", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xpending, NeedsClock: true,
-			Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries looked at",
-			Syntax: "key group [[IDLE min-idle-time:integer] start end count:integer [consumer]]", Tips: []string{"nondeterministic_output"},
-			Summary: "Lists pending entries and their consumers.",
-		},
-		{
-			Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues),
-			Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
-			Syntax:  "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] STREAMS <key ... id ...>",
-			Summary: "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries.",
-		},
-	}
-}
+var xgroupCommand = container("xgroup", "5.0.0", "Contains the commands that manage consumer groups.", []*Spec{
+	{
+		Name: "create", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreate,
+		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key groupname <id | $> [MKSTREAM] [ENTRIESREAD entries_read:integer]",
+		Summary: "Creates a consumer group.",
+	},
+	{
+		Name: "createconsumer", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreateConsumer,
+		Since: "6.2.0", Complexity: "O(log N)", Syntax: "key groupname consumername",
+		Summary: "Creates a consumer in a group.",
+	},
+	{
+		Name: "delconsumer", Arity: 5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDelConsumer,
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries", Syntax: "key groupname consumername",
+		Summary: "Deletes a consumer, and returns the number of its pending entries.",
+	},
+	{
+		Name: "destroy", Arity: 4, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDestroy,
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of pending entries", Syntax: "key groupname",
+		Summary: "Deletes a consumer group.",
+	},
+	helpCommand("5.0.0"),
+	{
+		Name: "setid", Arity: -5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW update"), run: xgroupSetID,
+		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key groupname <id | $> [ENTRIESREAD entries_read:integer]",
+		Summary: "Sets the id after which a group reads.",
+	},
+})
 
-func xinfoCommand() *Spec {
-	key := keyAt(2, "RO access")
-	return &Spec{
-		Name: "xinfo", Arity: -2, Since: "5.0.0", Complexity: "Depends on the subcommand",
-		Summary: "Contains the commands that describe streams.",
-		Subcommands: []*Spec{
-			{
-				Name: "consumers", Arity: 4, Flags: FlagReadonly, KeySpecs: key, run: xinfoConsumers, NeedsClock: true, Tips: []string{"nondeterministic_output"},
-				Since: "5.0.0", Complexity: "O(N), N being the number of consumers", Syntax: "key groupname",
-				Summary: "Lists the consumers of a group.",
-			},
-			{
-				Name: "groups", Arity: 3, Flags: FlagReadonly, KeySpecs: key, run: xinfoGroups,
-				Since: "5.0.0", Complexity: "O(N), N being the number of groups", Syntax: "key",
-				Summary: "Lists the consumer groups of a stream.",
-			},
-			helpCommand("5.0.0"),
-			{
-				Name: "stream", Arity: -3, Flags: FlagReadonly, KeySpecs: key, run: xinfoStream,
-				Since: "5.0.0", Complexity: "O(log N)", Syntax: "key [FULL [COUNT count:integer]]",
-				Summary:     "Describes a stream.",
-				Differences: "The numbers about Redis's radix tree are estimates.",
-			},
-		},
-	}
-}
+var xinfoKey = keyAt(2, "RO access")
+
+var xinfoCommand = container("xinfo", "5.0.0", "Contains the commands that describe streams.", []*Spec{
+	{
+		Name: "consumers", Arity: 4, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoConsumers, NeedsClock: true, Tips: varyingOutput,
+		Since: "5.0.0", Complexity: "O(N), N being the number of consumers", Syntax: "key groupname",
+		Summary: "Lists the consumers of a group.",
+	},
+	{
+		Name: "groups", Arity: 3, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoGroups,
+		Since: "5.0.0", Complexity: "O(N), N being the number of groups", Syntax: "key",
+		Summary: "Lists the consumer groups of a stream.",
+	},
+	helpCommand("5.0.0"),
+	{
+		Name: "stream", Arity: -3, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoStream,
+		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key [FULL [COUNT count:integer]]",
+		Summary:     "Describes a stream.",
+		Differences: "The numbers about Redis's radix tree are estimates.",
+	},
+})

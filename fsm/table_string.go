@@ -1,7 +1,5 @@
 package fsm
 
-import "slices"
-
 const (
 	fastWrite   = FlagWrite | FlagDenyOOM | FlagFast
 	fastRead    = FlagReadonly | FlagFast
@@ -12,144 +10,126 @@ const (
 // each node.
 const ofAnyLength = "A string may have 512 MB, independent of proto-max-bulk-len."
 
-func stringCommands() []*Spec {
-	rows := slices.Concat(stringReads(), stringWrites(), counterCommands())
-	for _, s := range rows {
-		s.Categories |= CategoryString
-	}
-	return rows
-}
+var stringCommands = []*Spec{
+	{
+		Name: "get", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: get,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Returns the string at a key.",
+	},
+	{
+		Name: "getrange", Arity: 4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: getRange,
+		Since: "2.4.0", Complexity: "O(N), N being the length of the returned part", Syntax: "key start:integer end:integer",
+		Summary: "Returns a part of the string at a key.",
+	},
+	{
+		Name: "substr", Arity: 4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: getRange,
+		Since: "1.0.0", Complexity: "O(N), N being the length of the returned part", Syntax: "key start:integer end:integer",
+		DeprecatedSince: "2.0.0", ReplacedBy: "`GETRANGE`",
+		Summary: "Returns a part of the string at a key. This is the old name of GETRANGE.",
+	},
+	{
+		Name: "lcs", Arity: -3, Flags: FlagReadonly, KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Last: 1, Step: 1}}, run: lcs,
+		Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
+		Syntax:      "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len:integer] [WITHMATCHLEN]",
+		Summary:     "Finds the longest common subsequence of two strings.",
+		Differences: "Its internal table may have 512 MB, independent of proto-max-bulk-len.",
+	},
+	{
+		Name: "mget", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO access"), run: mget,
+		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		Tips:    []string{"request_policy:multi_shard"},
+		Summary: "Returns the strings at several keys.",
+	},
+	{
+		Name: "strlen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: strLen,
+		Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Returns the length of the string at a key.",
+	},
 
-func stringReads() []*Spec {
-	return []*Spec{
-		{
-			Name: "get", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: get,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns the string at a key.",
-		},
-		{
-			Name: "getrange", Arity: 4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: getRange,
-			Since: "2.4.0", Complexity: "O(N), N being the length of the returned part", Syntax: "key start:integer end:integer",
-			Summary: "Returns a part of the string at a key.",
-		},
-		{
-			Name: "substr", Arity: 4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: getRange,
-			Since: "1.0.0", Complexity: "O(N), N being the length of the returned part", Syntax: "key start:integer end:integer",
-			DeprecatedSince: "2.0.0", ReplacedBy: "`GETRANGE`",
-			Summary: "Returns a part of the string at a key. This is the old name of GETRANGE.",
-		},
-		{
-			Name: "lcs", Arity: -3, Flags: FlagReadonly, KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Last: 1, Step: 1}}, run: lcs,
-			Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
-			Syntax:      "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len:integer] [WITHMATCHLEN]",
-			Summary:     "Finds the longest common subsequence of two strings.",
-			Differences: "Its internal table may have 512 MB, independent of proto-max-bulk-len.",
-		},
-		{
-			Name: "mget", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO access"), run: mget,
-			Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
-			Tips:    []string{"request_policy:multi_shard"},
-			Summary: "Returns the strings at several keys.",
-		},
-		{
-			Name: "strlen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: strLen,
-			Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns the length of the string at a key.",
-		},
-	}
-}
+	{
+		Name: "append", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: appendValue,
+		Since: "2.0.0", Complexity: "O(1) amortized, for short appended values", Syntax: "key value",
+		Summary:     "Appends to the string at a key. Creates the key if necessary.",
+		Differences: ofAnyLength,
+	},
+	{
+		Name: "getdel", Arity: 2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: getDel,
+		Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Returns the string at a key and deletes the key.",
+	},
+	{
+		Name: "getex", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"), run: getEx,
+		Since: "6.2.0", Complexity: "O(1)", Syntax: "key [" + expiryWords + " | PERSIST]",
+		Summary: "Returns the string at a key and sets or removes its expiration.",
+	},
+	{
+		Name: "getset", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: getSet,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
+		DeprecatedSince: "6.2.0", ReplacedBy: "`SET` with the `!GET` argument",
+		Summary: "Sets the string at a key and returns the old one.",
+	},
+	{
+		Name: "mset", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW update"), run: mset,
+		Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
+		Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+		Summary: "Sets the strings at several keys at once.",
+	},
+	{
+		Name: "msetnx", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW insert"), run: msetNX,
+		Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
+		Tips:    []string{"request_policy:multi_shard", "response_policy:agg_min"},
+		Summary: "Sets the strings at several keys. Sets none if one of the keys exists.",
+	},
+	{
+		Name: "psetex", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"), run: psetEx,
+		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer value",
+		Summary: "Sets the string at a key and its time to live in milliseconds.",
+	},
+	{
+		Name: "set", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW access update variable_flags"), run: set, keyFlags: setKeyFlags,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value [NX | XX] [GET] [" + expiryWords + " | KEEPTTL]",
+		Summary: "Sets the string at a key, independent of its old type.",
+	},
+	{
+		Name: "setex", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"), run: setEx,
+		Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds:integer value",
+		Summary: "Sets the string at a key and its time to live in seconds.",
+	},
+	{
+		Name: "setnx", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("OW insert"), run: setNX,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
+		Summary: "Sets the string at a key that does not exist.",
+	},
+	{
+		Name: "setrange", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"), run: setRange,
+		Since: "2.2.0", Complexity: "O(M), M being the length of the value and of the padding before it", Syntax: "key offset:integer value",
+		Summary:     "Overwrites the string at a key from an offset on. Extends the string with zero bytes if necessary.",
+		Differences: ofAnyLength,
+	},
 
-func stringWrites() []*Spec {
-	return []*Spec{
-		{
-			Name: "append", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: appendValue,
-			Since: "2.0.0", Complexity: "O(1) amortized, for short appended values", Syntax: "key value",
-			Summary:     "Appends to the string at a key. Creates the key if necessary.",
-			Differences: ofAnyLength,
-		},
-		{
-			Name: "getdel", Arity: 2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: getDel,
-			Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Returns the string at a key and deletes the key.",
-		},
-		{
-			Name: "getex", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"), run: getEx,
-			Since: "6.2.0", Complexity: "O(1)", Syntax: "key [" + expiryWords + " | PERSIST]",
-			Summary: "Returns the string at a key and sets or removes its expiration.",
-		},
-		{
-			Name: "getset", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: getSet,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
-			DeprecatedSince: "6.2.0", ReplacedBy: "`SET` with the `!GET` argument",
-			Summary: "Sets the string at a key and returns the old one.",
-		},
-		{
-			Name: "mset", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW update"), run: mset,
-			Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
-			Tips:    []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
-			Summary: "Sets the strings at several keys at once.",
-		},
-		{
-			Name: "msetnx", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW insert"), run: msetNX,
-			Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
-			Tips:    []string{"request_policy:multi_shard", "response_policy:agg_min"},
-			Summary: "Sets the strings at several keys. Sets none if one of the keys exists.",
-		},
-		{
-			Name: "psetex", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"), run: psetEx,
-			Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer value",
-			Summary: "Sets the string at a key and its time to live in milliseconds.",
-		},
-		{
-			Name: "set", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW access update variable_flags"), run: set, keyFlags: setKeyFlags,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key value [NX | XX] [GET] [" + expiryWords + " | KEEPTTL]",
-			Summary: "Sets the string at a key, independent of its old type.",
-		},
-		{
-			Name: "setex", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"), run: setEx,
-			Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds:integer value",
-			Summary: "Sets the string at a key and its time to live in seconds.",
-		},
-		{
-			Name: "setnx", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("OW insert"), run: setNX,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
-			Summary: "Sets the string at a key that does not exist.",
-		},
-		{
-			Name: "setrange", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"), run: setRange,
-			Since: "2.2.0", Complexity: "O(M), M being the length of the value and of the padding before it", Syntax: "key offset:integer value",
-			Summary:     "Overwrites the string at a key from an offset on. Extends the string with zero bytes if necessary.",
-			Differences: ofAnyLength,
-		},
-	}
-}
-
-func counterCommands() []*Spec {
-	return []*Spec{
-		{
-			Name: "decr", Arity: 2, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: decr,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Subtracts one from the integer at a key; a missing key counts as 0.",
-		},
-		{
-			Name: "decrby", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: decrBy,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key decrement:integer",
-			Summary: "Subtracts from the integer at a key; a missing key counts as 0.",
-		},
-		{
-			Name: "incr", Arity: 2, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: incr,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
-			Summary: "Adds one to the integer at a key; a missing key counts as 0.",
-		},
-		{
-			Name: "incrby", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: incrBy,
-			Since: "1.0.0", Complexity: "O(1)", Syntax: "key increment:integer",
-			Summary: "Adds to the integer at a key; a missing key counts as 0.",
-		},
-		{
-			Name: "incrbyfloat", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: incrByFloat,
-			Since: "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
-			Summary: "Adds to the floating-point number at a key; a missing key counts as 0.",
-		},
-	}
+	{
+		Name: "decr", Arity: 2, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: decr,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Subtracts one from the integer at a key; a missing key counts as 0.",
+	},
+	{
+		Name: "decrby", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: decrBy,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key decrement:integer",
+		Summary: "Subtracts from the integer at a key; a missing key counts as 0.",
+	},
+	{
+		Name: "incr", Arity: 2, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: incr,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+		Summary: "Adds one to the integer at a key; a missing key counts as 0.",
+	},
+	{
+		Name: "incrby", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: incrBy,
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key increment:integer",
+		Summary: "Adds to the integer at a key; a missing key counts as 0.",
+	},
+	{
+		Name: "incrbyfloat", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("RW access update"), run: incrByFloat,
+		Since: "2.6.0", Complexity: "O(1)", Syntax: "key increment:double",
+		Summary: "Adds to the floating-point number at a key; a missing key counts as 0.",
+	},
 }
