@@ -11,30 +11,21 @@ import (
 // The bitmap commands treat strings as arrays of bits. Bit 0 is the highest bit of the first
 // byte. All bits after the end of the string are 0.
 
-// bitOffset reads the position of a bit. "#n" means n × unitBits. If ok is false, an error was
-// replied.
-func (c *call) bitOffset(arg []byte, unitBits int64) (offset int64, ok bool) {
+// bitOffset reads the position of a bit. "#n" means n × unitBits.
+func (c *call) bitOffset(arg []byte, unitBits int64) int64 {
 	unit := int64(1)
 	if unitBits > 0 && len(arg) > 0 && arg[0] == '#' {
 		arg, unit = arg[1:], unitBits
 	}
-	offset, ok = parseInt(arg)
-	offset *= unit // may overflow, as in Redis
-	if !ok || offset < 0 || offset>>3 >= int64(c.store.maxBulkBytes) {
-		c.err(resp.ErrBitOffset)
-		return 0, false
-	}
-	return offset, true
+	offset := unit * c.integerOr(arg, resp.ErrBitOffset) // may overflow, as in Redis
+	c.refuseIf(offset < 0 || offset>>3 >= int64(c.store.maxBulkBytes), resp.ErrBitOffset)
+	return offset
 }
 
 func getBit(c *call) {
-	offset, ok := c.bitOffset(c.args[2], 0)
-	if !ok {
-		return
-	}
-	if r, ok := c.lookupString(c.args[1]); ok {
-		c.int(int64(byteAt(&r, offset>>3) >> (7 - offset&7) & 1))
-	}
+	offset := c.bitOffset(c.args[2], 0)
+	r := c.lookupString(c.args[1])
+	c.int(int64(byteAt(&r, offset>>3) >> (7 - offset&7) & 1))
 }
 
 // byteAt returns a byte of a string, or 0 after its end.
@@ -45,19 +36,9 @@ func byteAt(r *keyspace.Record, i int64) byte {
 }
 
 func setBit(c *call) {
-	offset, ok := c.bitOffset(c.args[2], 0)
-	if !ok {
-		return
-	}
-	on, ok := parseInt(c.args[3])
-	if !ok || on != 0 && on != 1 {
-		c.err(resp.ErrBitValue)
-		return
-	}
-	e, ok := c.editString(c.args[1])
-	if !ok {
-		return
-	}
+	offset, on := c.bitOffset(c.args[2], 0), c.integerOr(c.args[3], resp.ErrBitValue)
+	c.refuseIf(on != 0 && on != 1, resp.ErrBitValue)
+	e := c.editString(c.args[1])
 	b, shift := byteAt(&e.Record, offset>>3), 7-offset&7
 	old := int64(b >> shift & 1)
 	grows := offset>>3 >= int64(e.Len())
@@ -66,52 +47,28 @@ func setBit(c *call) {
 	c.int(old)
 }
 
-// bitUnit reads BYTE or BIT and returns the number of bits of the unit.
-func (c *call) bitUnit(arg []byte) (unitBits int64, ok bool) {
-	switch {
-	case optionIs(arg, "BIT"):
-		return 1, true
-	case optionIs(arg, "BYTE"):
-		return 8, true
+// bitUnit reads BYTE or BIT at a position, if there is one, and returns the number of bits of the
+// unit.
+func (c *call) bitUnit(position int) int64 {
+	if position >= len(c.args) {
+		return 8
 	}
-	c.err(resp.ErrSyntax)
-	return 0, false
+	return [...]int64{1, 8}[c.oneOf(c.args[position], resp.ErrSyntax, "BIT", "BYTE")]
 }
 
 func bitCount(c *call) {
-	r, ok := c.lookupString(c.args[1])
-	if !ok {
-		return
-	}
-	if !r.Exists() {
-		c.int(0)
-		return
-	}
-	switch len(c.args) {
-	case 2:
+	r := c.lookupString(c.args[1])
+	if !r.Exists() || len(c.args) == 2 {
 		c.int(c.countBits(&r, 0, int64(r.Len())*8))
 		return
-	case 4, 5:
-	default:
-		c.err(resp.ErrSyntax)
-		return
 	}
-	start, ok1 := parseInt(c.args[2])
-	end, ok2 := parseInt(c.args[3])
-	if !ok1 || !ok2 {
-		c.err(resp.ErrNotInteger)
-		return
-	}
+	c.refuseIf(len(c.args) != 4 && len(c.args) != 5, resp.ErrSyntax)
+	start, end := c.integer(c.args[2]), c.integer(c.args[3])
 	if reversedFromEnd(start, end) { // Redis checks the unit only later
 		c.int(0)
 		return
 	}
-	unit := int64(8)
-	if len(c.args) == 5 {
-		if unit, ok = c.bitUnit(c.args[4]); !ok {
-			return
-		}
-	}
+	unit := c.bitUnit(4)
 	from, to := clampRange(start, end, int64(r.Len())*8/unit)
 	c.int(c.countBits(&r, from*unit, to*unit))
 }
@@ -140,27 +97,14 @@ func (c *call) countBits(r *keyspace.Record, from, to int64) int64 {
 }
 
 func bitPos(c *call) {
-	bit, ok := parseInt(c.args[2])
-	switch {
-	case !ok:
-		c.err(resp.ErrNotInteger)
-		return
-	case bit != 0 && bit != 1:
-		c.err(resp.ErrBitArgument)
-		return
-	}
-	r, ok := c.lookupString(c.args[1])
-	switch {
-	case !ok:
-		return
-	case !r.Exists(): // a missing key is an endless string of zeros
+	bit := c.integer(c.args[2])
+	c.refuseIf(bit != 0 && bit != 1, resp.ErrBitArgument)
+	r := c.lookupString(c.args[1])
+	if !r.Exists() { // a missing key is an endless string of zeros
 		c.int(-bit)
 		return
 	}
-	from, to, ok := c.bitPosRange(int64(r.Len()))
-	if !ok {
-		return
-	}
+	from, to := c.bitPosRange(int64(r.Len()))
 	pos := c.findBit(&r, byte(bit), from, to)
 	if pos < 0 && from < to && bit == 0 && len(c.args) < 5 {
 		pos = to // without a given end, the zeros after the string count
@@ -168,33 +112,19 @@ func bitPos(c *call) {
 	c.int(pos)
 }
 
-// bitPosRange reads the range of BITPOS in bits. If ok is false, an error was
-// replied.
-func (c *call) bitPosRange(length int64) (from, to int64, ok bool) {
-	if len(c.args) > 6 {
-		c.err(resp.ErrSyntax)
-		return 0, 0, false
-	}
-	start, end, unit := int64(0), int64(-1), int64(8)
+// bitPosRange reads the range of BITPOS in bits.
+func (c *call) bitPosRange(length int64) (from, to int64) {
+	c.refuseIf(len(c.args) > 6, resp.ErrSyntax)
+	start, end := int64(0), int64(-1)
 	if len(c.args) > 3 {
-		if start, ok = parseInt(c.args[3]); !ok {
-			c.err(resp.ErrNotInteger)
-			return 0, 0, false
-		}
+		start = c.integer(c.args[3])
 	}
-	if len(c.args) > 5 {
-		if unit, ok = c.bitUnit(c.args[5]); !ok {
-			return 0, 0, false
-		}
-	}
+	unit := c.bitUnit(5)
 	if len(c.args) > 4 {
-		if end, ok = parseInt(c.args[4]); !ok {
-			c.err(resp.ErrNotInteger)
-			return 0, 0, false
-		}
+		end = c.integer(c.args[4])
 	}
 	from, to = clampRange(start, end, length*8/unit)
-	return from * unit, to * unit, true
+	return from * unit, to * unit
 }
 
 // findBit returns the first position from ≤ i < to at which bit is, or -1.

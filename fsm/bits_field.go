@@ -37,28 +37,19 @@ func bitField(c *call)         { c.bitField(false) }
 func bitFieldReadOnly(c *call) { c.bitField(true) }
 
 func (c *call) bitField(readOnly bool) {
-	ops, ok := c.parseFieldOps(c.args[2:])
-	if !ok {
-		return
-	}
+	ops := c.parseFieldOps(c.from(2))
 	length, writes := 0, false
 	for _, op := range ops {
 		if op.action != fieldGet {
 			length, writes = max(length, int(op.offset+op.bits+7)>>3), true
 		}
 	}
-	if writes && readOnly {
-		c.err(resp.ErrBitfieldReadOnly)
-		return
-	}
+	c.refuseIf(writes && readOnly, resp.ErrBitfieldReadOnly)
 	var e edit
 	if writes {
-		e, ok = c.editString(c.args[1])
+		e = c.editString(c.args[1])
 	} else {
-		e.Record, ok = c.lookupString(c.args[1])
-	}
-	if !ok {
-		return
+		e.Record = c.lookupString(c.args[1])
 	}
 	changed := e.Len() < length
 	if writes {
@@ -66,79 +57,45 @@ func (c *call) bitField(readOnly bool) {
 	}
 	c.array(len(ops))
 	for i := range ops {
-		if ops[i].run(c, &e) {
-			changed = true
-		}
+		changed = ops[i].run(c, &e) || changed
 	}
 	if writes {
 		e.doneIf(changed, "setbit")
 	}
 }
 
-// parseFieldOps reads the operations. If ok is false, an error was replied.
-func (c *call) parseFieldOps(args [][]byte) (ops []fieldOp, ok bool) {
-	overflow := overflowWrap
-	for len(args) > 0 {
-		op, n := fieldOp{overflow: overflow}, 4 // n is the number of arguments of the operation
-		switch word := args[0]; {
-		case optionIs(word, "GET") && len(args) >= 3:
-			n = 3
-		case optionIs(word, "SET") && len(args) >= 4:
+// parseFieldOps reads the operations.
+func (c *call) parseFieldOps(args arguments) (ops []fieldOp) {
+	for op := (fieldOp{overflow: overflowWrap}); len(args) > 0; {
+		switch {
+		case args.option("GET", 2):
+			op.action = fieldGet
+		case args.option("SET", 3):
 			op.action = fieldSet
-		case optionIs(word, "INCRBY") && len(args) >= 4:
+		case args.option("INCRBY", 3):
 			op.action = fieldIncrBy
-		case optionIs(word, "OVERFLOW") && len(args) >= 2:
-			if overflow, ok = parseOverflow(args[1]); !ok {
-				c.err(resp.ErrBitfieldOverflow)
-				return nil, false
-			}
-			args = args[2:]
+		case args.option("OVERFLOW", 1):
+			op.overflow = overflowMode(c.oneOf(args.next(), resp.ErrBitfieldOverflow, "WRAP", "SAT", "FAIL"))
 			continue
 		default:
-			c.err(resp.ErrSyntax)
-			return nil, false
+			c.refuse(resp.ErrSyntax)
 		}
-		if op.signed, op.bits, ok = parseFieldType(args[1]); !ok {
-			c.err(resp.ErrBitfieldType)
-			return nil, false
-		}
-		if op.offset, ok = c.bitOffset(args[2], op.bits); !ok {
-			return nil, false
-		}
+		op.signed, op.bits = c.parseFieldType(args.next())
+		op.offset = c.bitOffset(args.next(), op.bits)
 		if op.action != fieldGet {
-			if op.value, ok = parseInt(args[3]); !ok {
-				c.err(resp.ErrNotInteger)
-				return nil, false
-			}
+			op.value = c.integer(args.next())
 		}
-		ops, args = append(ops, op), args[n:]
+		ops = append(ops, op)
 	}
-	return ops, true
-}
-
-func parseOverflow(arg []byte) (overflowMode, bool) {
-	switch {
-	case optionIs(arg, "WRAP"):
-		return overflowWrap, true
-	case optionIs(arg, "SAT"):
-		return overflowSat, true
-	case optionIs(arg, "FAIL"):
-		return overflowFail, true
-	}
-	return 0, false
+	return ops
 }
 
 // parseFieldType reads i1 to i64 and u1 to u63.
-func parseFieldType(arg []byte) (signed bool, bits int64, ok bool) {
-	if len(arg) == 0 || arg[0] != 'i' && arg[0] != 'u' {
-		return false, 0, false
-	}
-	signed = arg[0] == 'i'
-	bits, ok = parseInt(arg[1:])
-	if !ok || bits < 1 || bits > 64 || bits == 64 && !signed {
-		return false, 0, false
-	}
-	return signed, bits, true
+func (c *call) parseFieldType(arg []byte) (signed bool, bits int64) {
+	c.refuseIf(len(arg) == 0 || arg[0] != 'i' && arg[0] != 'u', resp.ErrBitfieldType)
+	signed, bits = arg[0] == 'i', c.atLeast(1, arg[1:], resp.ErrBitfieldType)
+	c.refuseIf(bits > 64 || bits == 64 && !signed, resp.ErrBitfieldType)
+	return signed, bits
 }
 
 // run executes the operation on a string and replies. For a write, the string must be long

@@ -18,22 +18,15 @@ func bitOp(c *call) {
 	case optionIs(name, "XOR"):
 		op = func(a, b uint64) uint64 { return a ^ b }
 	case optionIs(name, "NOT"):
-		if len(c.args) > 4 {
-			c.err(resp.ErrBitopNot)
-			return
-		}
+		c.refuseIf(len(c.args) > 4, resp.ErrBitopNot)
 		op = func(a, _ uint64) uint64 { return ^a }
 	default:
-		c.err(resp.ErrSyntax)
-		return
+		c.refuse(resp.ErrSyntax)
 	}
 	var sources []keyspace.Record
 	longest := 0
 	for _, key := range c.args[3:] {
-		r, ok := c.lookupString(key)
-		if !ok {
-			return
-		}
+		r := c.lookupString(key)
 		sources = append(sources, r)
 		longest = max(longest, r.Len())
 	}

@@ -40,16 +40,6 @@ func (b *budget) uses(name []byte, steps, libraryBytes int64) {
 	b.stepsTaken += steps
 }
 
-// hasSteps reports whether the scripts of this command or transaction have steps left. If not, it
-// replies with an error. Call it before compiling or loading anything.
-func (c *call) hasSteps() bool {
-	if c.store.budget.stepsTaken < int64(c.store.settings[scriptMaxSteps]) {
-		return true
-	}
-	c.err(resp.ScriptEnded(lua.ErrInstructions))
-	return false
-}
-
 // RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.
 func (c *Command) RunsScripts() bool {
 	if c.Exec != nil {
@@ -72,4 +62,12 @@ func (s *executor) ScriptSteps() int64 { return s.budget.entrySteps }
 // pipeline.
 func (s *executor) isOverdue(c *Command) bool {
 	return s.budget.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
+}
+
+// needSteps refuses the command if the scripts of this command or transaction have no steps left.
+// Call it before compiling or loading anything.
+func (c *call) needSteps() {
+	if c.store.budget.stepsTaken >= int64(c.store.settings[scriptMaxSteps]) {
+		c.refuse(resp.ScriptEnded(lua.ErrInstructions))
+	}
 }

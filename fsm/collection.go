@@ -10,29 +10,37 @@ import (
 
 // Lists, hashes, sets and sorted sets are stored as keyspace.Items.
 
-// lookupItems returns the content of a collection for reading. It is empty if the key is
-// missing. If ok is false, the key has another type, and WRONGTYPE was replied.
-func (c *call) lookupItems(key []byte, kind keyspace.Kind) (items keyspace.Items, ok bool) {
+// lookupItems returns the content of a collection for reading. It is empty if the key is missing.
+// It refuses a key of another type.
+func (c *call) lookupItems(key []byte, kind keyspace.Kind) keyspace.Items {
 	r := c.lookup(key)
-	if r.Exists() && r.Kind != kind {
-		c.wrongType()
-		return items, false
-	}
-	return c.store.space.Items(&r), true
+	c.checkKind(&r, kind)
+	return c.store.space.Items(&r)
 }
 
 // editItems is edit for a collection. Its content is in e.Items, which is empty if the key is
-// missing. Changes of e.Items take effect immediately. So change it only when no error is
-// possible any more, and call done at the end. If ok is false, the key has another type, and
-// WRONGTYPE was replied.
-func (c *call) editItems(key []byte, kind keyspace.Kind) (e edit, ok bool) {
+// missing. Changes of e.Items take effect immediately. So change it only when no error is possible
+// any more, and call done at the end. It refuses a key of another type.
+func (c *call) editItems(key []byte, kind keyspace.Kind) (e edit) {
 	e = c.edit(key)
-	if e.existed && e.Kind != kind {
-		c.wrongType()
-		return e, false
-	}
+	c.checkKind(&e.Record, kind)
 	c.store.space.EditItems(&e.Record, kind)
-	return e, true
+	return e
+}
+
+// length replies the number of items of a collection.
+func (c *call) length(kind keyspace.Kind) {
+	items := c.lookupItems(c.args[1], kind)
+	c.int(int64(items.Len()))
+}
+
+// popCount reads the optional count of LPOP and similar commands.
+func (c *call) popCount() (count int64, isGiven bool) {
+	c.refuseIf(len(c.args) > 3, resp.ErrSyntax)
+	if len(c.args) == 2 {
+		return 1, false
+	}
+	return c.atLeast(0, c.args[2], resp.ErrNotPositive), true
 }
 
 // storeItems stores a collection under a key and replies its size. It replaces any old value.
@@ -65,33 +73,16 @@ func (c *call) spending(visit func(r *keyspace.Record) bool) func(r *keyspace.Re
 // positionSteps is the cost of finding an item by its position.
 const positionSteps = 5
 
-// replyItem replies an item of a collection.
-type replyItem func(r *keyspace.Record)
-
 // randomItems implements HRANDFIELD, SRANDMEMBER and ZRANDMEMBER for a key of a kind. Without a
 // count they reply one item. A positive count asks for that many different items. A negative
 // count asks for exactly that many items, which may repeat. With the option pairWord, reply
 // appends both parts of each item.
 func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *keyspace.Record, pairs bool)) {
-	if len(c.args) == 2 {
-		items, ok := c.lookupItems(c.args[1], kind)
-		switch {
-		case !ok:
-		case items.Len() == 0:
-			c.null()
-		default:
-			r := items.At(c.randomBelow(items.Len()))
-			reply(&r, false)
-		}
-		return
-	}
-	count, pairs, ok := c.randomOptions(pairWord)
-	if !ok {
-		return
-	}
-	items, ok := c.lookupItems(c.args[1], kind)
-	if !ok {
-		return
+	count, pairs := c.randomOptions(pairWord)
+	items := c.lookupItems(c.args[1], kind)
+	n := int(max(count, -count))
+	if count > 0 || items.Len() == 0 {
+		n = min(n, items.Len())
 	}
 	one := func(position int) {
 		r := items.At(position)
@@ -100,13 +91,16 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 		}
 		reply(&r, pairs)
 	}
-	n := int(max(count, -count))
-	if count > 0 || items.Len() == 0 {
-		n = min(n, items.Len())
-	}
-	if pairs && c.proto == 2 {
+	switch {
+	case len(c.args) == 2 && n == 0:
+		c.null()
+		return
+	case len(c.args) == 2:
+		one(c.randomBelow(items.Len()))
+		return
+	case pairs && c.proto == 2:
 		c.array(2 * n)
-	} else {
+	default:
 		c.array(n)
 	}
 	if count < 0 {
@@ -127,27 +121,25 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 	}
 }
 
-// randomOptions reads the count and the option after it. If ok is false, an error was replied.
-func (c *call) randomOptions(pairWord string) (count int64, pairs, ok bool) {
-	count, ok = parseInt(c.args[2])
-	switch {
-	case !ok:
-		c.err(resp.ErrNotInteger)
-		return 0, false, false
-	case count == math.MinInt64:
-		c.err(resp.OutOfRange(-math.MaxInt64, math.MaxInt64))
-		return 0, false, false
+// randomOptions reads the count and the option after it.
+func (c *call) randomOptions(pairWord string) (count int64, pairs bool) {
+	if len(c.args) == 2 {
+		return 1, false
 	}
+	count = c.negatable(c.args[2])
 	pairs = len(c.args) == 4 && pairWord != "" && optionIs(c.args[3], pairWord)
-	switch {
-	case len(c.args) > 3 && !pairs:
-		c.err(resp.ErrSyntax)
-		return 0, false, false
-	case pairs && (count > math.MaxInt64/2 || count < -math.MaxInt64/2):
-		c.err(resp.ErrOutOfRange)
-		return 0, false, false
+	c.refuseIf(len(c.args) > 3 && !pairs, resp.ErrSyntax)
+	c.refuseIf(pairs && max(count, -count) > math.MaxInt64/2, resp.ErrOutOfRange)
+	return count, pairs
+}
+
+// negatable is integer for a number whose sign has a meaning of its own.
+func (c *call) negatable(arg []byte) int64 {
+	n := c.integer(arg)
+	if n == math.MinInt64 {
+		c.refuse(resp.OutOfRange(-math.MaxInt64, math.MaxInt64))
 	}
-	return count, pairs, true
+	return n
 }
 
 // randomBelow returns a random number 0 ≤ i < n.
@@ -160,41 +152,26 @@ const maxWholeScan = 128
 // scanItems implements HSCAN, SSCAN and ZSCAN. parts is the number of parts of each item. key
 // returns the text that MATCH is compared with. An item that exists during the whole scan is
 // always replied.
-func (c *call) scanItems(collection *keyspace.Record, kind keyspace.Kind, parts int, key func(r *keyspace.Record) []byte, reply replyItem) {
-	cursor, ok := parseCursor(c.args[2])
-	if !ok {
-		c.err(resp.ErrInvalidCursor)
-		return
-	}
-	if collection.Exists() && collection.Kind != kind {
-		c.wrongType()
-		return
-	}
+func (c *call) scanItems(collection *keyspace.Record, kind keyspace.Kind, parts int, key func(r *keyspace.Record) []byte, reply func(r *keyspace.Record)) {
+	cursor := c.cursor(c.args[2])
+	c.checkKind(collection, kind)
 	items := c.store.space.Items(collection)
-	options := scanOptions{count: 10}
+	var options scanOptions
 	if items.Len() > 0 { // for a missing key, Redis does not check the options
-		if options, ok = c.scanOptions(c.args[3:]); !ok {
-			return
-		}
-		if options.kind != nil {
-			c.err(resp.ErrSyntax)
-			return
-		}
+		options = c.scanOptions(c.from(3))
+		c.refuseIf(options.kind != nil, resp.ErrSyntax)
 	}
 	if items.Len() <= maxWholeScan {
 		options.count = maxWholeScan
 	}
 	var found []keyspace.Record
-	next := uint64(0)
-	if cursor <= math.MaxUint32 { // larger cursors are never returned
-		next = scanFrom(uint32(cursor), options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
-			items.Walk(from, func(place uint32, r *keyspace.Record) bool { return c.spend(1) && visit(place, r) })
-		}, func(r *keyspace.Record) {
-			if options.pattern == nil || c.match(options.pattern, key(r)) {
-				found = append(found, *r)
-			}
-		})
-	}
+	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
+		items.Walk(from, func(place uint32, r *keyspace.Record) bool { return c.spend(1) && visit(place, r) })
+	}, func(r *keyspace.Record) {
+		if options.pattern == nil || c.match(options.pattern, key(r)) {
+			found = append(found, *r)
+		}
+	})
 	c.array(2)
 	c.bulkString(strconv.FormatUint(next, 10))
 	c.array(parts * len(found))

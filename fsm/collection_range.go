@@ -40,15 +40,9 @@ func (c *call) walkItems(items *keyspace.Items, from, to int, way way, visit fun
 // end.
 type indexRange struct{ first, last int64 }
 
-// parseIndexRange reads both indexes. If ok is false, an error was replied.
-func (c *call) parseIndexRange(first, last []byte) (r indexRange, ok bool) {
-	var ok1, ok2 bool
-	r.first, ok1 = parseInt(first)
-	r.last, ok2 = parseInt(last)
-	if !ok1 || !ok2 {
-		c.err(resp.ErrNotInteger)
-	}
-	return r, ok1 && ok2
+// parseIndexRange reads both indexes.
+func (c *call) parseIndexRange(first, last []byte) indexRange {
+	return indexRange{c.integer(first), c.integer(last)}
 }
 
 // of returns the positions from ≤ i < to of the range in a collection with length items.
@@ -67,35 +61,15 @@ func (r indexRange) of(length int) (from, to int) {
 // popFromFirst implements LMPOP and ZMPOP: it pops items from the first key that exists.
 // parseWay reads the word for the end from which it pops. For BLMPOP and BZMPOP, timeout is the
 // timeout argument; otherwise it is nil.
-func (c *call) popFromFirst(timeout []byte, args [][]byte, kind keyspace.Kind, parseWay func(arg []byte) (way, bool), pop func(e *edit, way way, count int64)) {
-	n, ok := parseInt(args[0])
-	rest := args[1:]
-	switch {
-	case !ok || n < 1:
-		c.err(resp.ErrNumKeys)
-		return
-	case n >= int64(len(rest)):
-		c.err(resp.ErrSyntax)
-		return
+func (c *call) popFromFirst(timeout []byte, args arguments, kind keyspace.Kind, parseWay func(arg []byte) way, pop func(e *edit, way way, count int64)) {
+	n := c.atLeast(1, args.next(), resp.ErrNumKeys)
+	c.refuseIf(n >= int64(len(args)), resp.ErrSyntax)
+	keys, args := args[:n], args[n:]
+	way, count := parseWay(args.next()), int64(1)
+	if args.option("count", 1) {
+		count = c.atLeast(1, args.next(), resp.ErrCountNotPositive)
 	}
-	keys, rest := rest[:n], rest[n:]
-	way, ok := parseWay(rest[0])
-	if !ok {
-		c.err(resp.ErrSyntax)
-		return
-	}
-	count := int64(1)
-	if rest = rest[1:]; len(rest) > 1 && optionIs(rest[0], "count") {
-		if count, ok = parseInt(rest[1]); !ok || count < 1 {
-			c.err(resp.ErrCountNotPositive)
-			return
-		}
-		rest = rest[2:]
-	}
-	if len(rest) > 0 {
-		c.err(resp.ErrSyntax)
-		return
-	}
+	c.refuseIf(len(args) > 0, resp.ErrSyntax)
 	c.popOrWait(timeout, keys, kind, func(e *edit) {
 		c.array(2)
 		c.bulk(e.Key)
@@ -104,37 +78,21 @@ func (c *call) popFromFirst(timeout []byte, args [][]byte, kind keyspace.Kind, p
 }
 
 // popOrWait calls pop for the first key that exists. If there is none, the client waits or gets
-// a null. timeout is nil for commands that do not wait.
+// a null. timeout is nil for commands that do not wait. A client that was waiting is served even
+// if another key has the wrong type now.
 func (c *call) popOrWait(timeout []byte, keys [][]byte, kind keyspace.Kind, pop func(e *edit)) {
-	timeoutMs, ok := int64(0), true
+	timeoutMs := int64(0)
 	if timeout != nil {
-		if timeoutMs, ok = c.parseTimeout(timeout); !ok {
+		timeoutMs = c.parseTimeout(timeout)
+	}
+	var e edit
+	for _, key := range keys {
+		if e = c.edit(key); e.Kind == kind {
+			c.store.space.EditItems(&e.Record, kind)
+			pop(&e)
 			return
 		}
+		c.refuseIf(e.existed && !c.isServed(), resp.ErrWrongType)
 	}
-	e, found, ok := c.editFirst(keys, kind)
-	switch {
-	case !ok:
-	case !found:
-		c.orWait(kind, keys, timeoutMs, c.nullArray)
-	default:
-		pop(&e)
-	}
-}
-
-// editFirst is editItems for the first key that exists. A client that was waiting is served
-// even if another key has the wrong type now.
-func (c *call) editFirst(keys [][]byte, kind keyspace.Kind) (e edit, found, ok bool) {
-	for _, key := range keys {
-		e := c.edit(key)
-		switch {
-		case e.existed && e.Kind == kind:
-			c.store.space.EditItems(&e.Record, kind)
-			return e, true, true
-		case e.existed && !c.isServed():
-			c.wrongType()
-			return e, false, false
-		}
-	}
-	return e, false, true
+	c.orWait(kind, keys, timeoutMs, c.nullArray)
 }

@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"math"
+	"slices"
 	"strings"
 
 	"redoubt/resp"
@@ -11,178 +13,156 @@ import (
 // AppendCommandReply appends the reply to COMMAND or one of its subcommands. args is the whole
 // command, checked by Resolve.
 func AppendCommandReply(dst []byte, proto int, args [][]byte) []byte {
-	if len(args) == 1 {
-		return appendInfoOfAll(dst, proto)
+	c := &call{store: &executor{maxReplyBytes: math.MaxInt}, proto: proto, args: args, out: dst} // no data, no limits
+	c.run(describeCommands)
+	return c.out
+}
+
+func describeCommands(c *call) {
+	switch args := c.from(1); {
+	case len(args) == 0, args.option("info", 0):
+		c.commandInfos(specsNamed(args))
+	case args.option("count", 0):
+		c.int(int64(len(table)))
+	case args.option("docs", 0):
+		c.commandDocs(slices.DeleteFunc(specsNamed(args), func(s *Spec) bool { return s == nil }))
+	case args.option("getkeys", 0):
+		c.commandKeys(args, false)
+	case args.option("getkeysandflags", 0):
+		c.commandKeys(args, true)
+	case args.option("help", 0):
+		c.out = AppendHelp(c.out, Lookup(c.args[0]))
+	case args.option("list", 0):
+		c.commandList(args)
+	default:
+		c.refuse(resp.UnknownSubcommand(string(c.args[0]), args[0]))
 	}
-	sub, rest := string(lowerASCII(nil, args[1])), args[2:]
-	switch sub {
-	case "count":
-		return resp.AppendInt(dst, int64(len(table)))
-	case "docs":
-		return appendDocs(dst, proto, rest)
-	case "getkeys":
-		return appendKeys(dst, proto, rest, false)
-	case "getkeysandflags":
-		return appendKeys(dst, proto, rest, true)
-	case "help":
-		return AppendHelp(dst, Lookup(args[0]))
-	case "info":
-		if len(rest) == 0 {
-			return appendInfoOfAll(dst, proto)
-		}
-		dst = resp.AppendArray(dst, len(rest))
-		for _, name := range rest {
-			dst = appendInfo(dst, proto, lookupFullName(name))
-		}
-		return dst
-	case "list":
-		return appendList(dst, rest)
+}
+
+// specsNamed returns the row of each name, or nil for an unknown name. Without names it returns all
+// rows.
+func specsNamed(names [][]byte) (specs []*Spec) {
+	if len(names) == 0 {
+		return slices.Clone(table)
 	}
-	return resp.AppendError(dst, resp.UnknownSubcommand(string(args[0]), args[1]))
+	for _, name := range names {
+		specs = append(specs, lookupFullName(name))
+	}
+	return specs
 }
 
 // AppendHelp appends the reply to the HELP subcommand of a container.
 func AppendHelp(dst []byte, container *Spec) []byte {
-	lines := []string{strings.ToUpper(container.Name) + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"}
+	dst = resp.AppendArray(dst, 1+2*len(container.Subcommands))
+	dst = resp.AppendSimple(dst, strings.ToUpper(container.Name)+" <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
 	for _, sub := range container.Subcommands {
 		_, usage, _ := strings.Cut(sub.Usage(), " ")
-		lines = append(lines, usage, "    "+sub.Summary)
-	}
-	dst = resp.AppendArray(dst, len(lines))
-	for _, line := range lines {
-		dst = resp.AppendSimple(dst, line)
+		dst = resp.AppendSimple(dst, usage)
+		dst = resp.AppendSimple(dst, "    "+sub.Summary)
 	}
 	return dst
 }
 
-func appendInfoOfAll(dst []byte, proto int) []byte {
-	dst = resp.AppendArray(dst, len(table))
-	for _, s := range table {
-		dst = appendInfo(dst, proto, s)
+func (c *call) commandInfos(specs []*Spec) {
+	c.array(len(specs))
+	for _, s := range specs {
+		c.commandInfo(s)
 	}
-	return dst
 }
 
-// appendInfo appends the ten elements that describe a command, or null if s is nil.
-func appendInfo(dst []byte, proto int, s *Spec) []byte {
+// commandInfo replies the ten elements that describe a command, or null if s is nil.
+func (c *call) commandInfo(s *Spec) {
 	if s == nil {
-		return resp.AppendNull(dst, proto)
+		c.null()
+		return
 	}
-	dst = resp.AppendArray(dst, 10)
-	dst = resp.AppendBulkString(dst, s.Name)
-	dst = resp.AppendInt(dst, int64(s.Arity))
+	c.array(10)
+	c.bulkString(s.Name)
+	c.int(int64(s.Arity))
 	flags := s.Flags
 	if !s.Container() && !s.scriptsMayCall() {
 		flags |= FlagNoScript
 	}
-	dst = appendWords(dst, proto, "", flags.Names())
-	dst = resp.AppendInt(dst, int64(s.FirstKey))
-	dst = resp.AppendInt(dst, int64(s.LastKey))
-	dst = resp.AppendInt(dst, int64(s.Step))
-	dst = appendWords(dst, proto, "@", s.Categories.Names())
-	dst = resp.AppendSet(dst, len(s.Tips), proto)
-	for _, tip := range s.Tips {
-		dst = resp.AppendBulkString(dst, tip)
-	}
-	dst = resp.AppendSet(dst, len(s.KeySpecs), proto)
+	c.flags("", flags.Names())
+	c.int(int64(s.FirstKey))
+	c.int(int64(s.LastKey))
+	c.int(int64(s.Step))
+	c.flags("@", s.Categories.Names())
+	c.bulkStrings(c.setHeader, s.Tips)
+	c.setHeader(len(s.KeySpecs))
 	for i := range s.KeySpecs {
-		dst = appendKeySpec(dst, proto, &s.KeySpecs[i])
+		c.keySpec(&s.KeySpecs[i])
 	}
-	if !s.Container() {
-		return resp.AppendSet(dst, 0, proto) // Redis replies a set here and an array elsewhere
-	}
-	dst = resp.AppendArray(dst, len(s.Subcommands))
-	for _, sub := range s.Subcommands {
-		dst = appendInfo(dst, proto, sub)
-	}
-	return dst
-}
-
-func appendWords(dst []byte, proto int, prefix string, words []string) []byte {
-	dst = resp.AppendSet(dst, len(words), proto)
-	for _, word := range words {
-		dst = resp.AppendSimple(dst, prefix+word)
-	}
-	return dst
-}
-
-func appendKeySpec(dst []byte, proto int, k *KeySpec) []byte {
-	dst = resp.AppendMap(dst, 3, proto)
-	dst = resp.AppendBulkString(dst, "flags")
-	dst = appendWords(dst, proto, "", strings.Fields(k.Flags))
-
-	dst = resp.AppendBulkString(dst, "begin_search")
-	if k.isUnknown() {
-		dst = appendKeySpecPart(dst, proto, "unknown", 0)
-		dst = resp.AppendBulkString(dst, "find_keys")
-		return appendKeySpecPart(dst, proto, "unknown", 0)
-	}
-	if k.Keyword == "" {
-		dst = appendKeySpecPart(dst, proto, "index", 1)
-		dst = appendNamedInt(dst, "index", k.Index)
+	if s.Container() {
+		c.commandInfos(s.Subcommands)
 	} else {
-		dst = appendKeySpecPart(dst, proto, "keyword", 2)
-		dst = appendNamed(dst, "keyword", k.Keyword)
-		dst = appendNamedInt(dst, "startfrom", k.Index)
+		c.setHeader(0) // Redis replies a set here and an array elsewhere
 	}
+}
 
-	dst = resp.AppendBulkString(dst, "find_keys")
+func (c *call) keySpec(k *KeySpec) {
+	c.mapHeader(3)
+	c.named("flags").flags("", strings.Fields(k.Flags))
+	switch {
+	case k.isUnknown():
+		c.keySpecPart("begin_search", "unknown", 0)
+		c.keySpecPart("find_keys", "unknown", 0)
+		return
+	case k.Keyword == "":
+		c.keySpecPart("begin_search", "index", 1)
+		c.named("index").int(int64(k.Index))
+	default:
+		c.keySpecPart("begin_search", "keyword", 2)
+		c.named("keyword").bulkString(k.Keyword)
+		c.named("startfrom").int(int64(k.Index))
+	}
 	if k.Counted {
-		dst = appendKeySpecPart(dst, proto, "keynum", 3)
-		dst = appendNamedInt(dst, "keynumidx", 0)
-		dst = appendNamedInt(dst, "firstkey", 1)
-		return appendNamedInt(dst, "keystep", k.Step)
+		c.keySpecPart("find_keys", "keynum", 3)
+		c.named("keynumidx").int(0)
+		c.named("firstkey").int(1)
+		c.named("keystep").int(int64(k.Step))
+	} else {
+		c.keySpecPart("find_keys", "range", 3)
+		c.named("lastkey").int(int64(k.Last))
+		c.named("keystep").int(int64(k.Step))
+		c.named("limit").int(int64(k.Limit))
 	}
-	dst = appendKeySpecPart(dst, proto, "range", 3)
-	dst = appendNamedInt(dst, "lastkey", k.Last)
-	dst = appendNamedInt(dst, "keystep", k.Step)
-	return appendNamedInt(dst, "limit", k.Limit)
 }
 
-// appendKeySpecPart appends the header of a begin_search or find_keys. The caller must append
-// pairs pairs after it.
-func appendKeySpecPart(dst []byte, proto int, kind string, pairs int) []byte {
-	dst = resp.AppendMap(dst, 2, proto)
-	dst = resp.AppendBulkString(dst, "type")
-	dst = resp.AppendBulkString(dst, kind)
-	dst = resp.AppendBulkString(dst, "spec")
-	return resp.AppendMap(dst, pairs, proto)
+// keySpecPart begins a part of a key spec. The caller must reply pairs pairs after it.
+func (c *call) keySpecPart(name, kind string, pairs int) {
+	c.named(name).mapHeader(2)
+	c.named("type").bulkString(kind)
+	c.named("spec").mapHeader(pairs)
 }
 
-func appendNamedInt(dst []byte, name string, n int) []byte {
-	dst = resp.AppendBulkString(dst, name)
-	return resp.AppendInt(dst, int64(n))
-}
-
-// appendList appends the names for COMMAND LIST, including subcommands.
-func appendList(dst []byte, args [][]byte) []byte {
-	wanted := func(*Spec) bool { return true }
+// commandList replies the names for COMMAND LIST, including subcommands.
+func (c *call) commandList(args arguments) {
+	c.refuseIf(len(args) > 0 && (len(args) != 3 || !args.option("FILTERBY", 2)), resp.ErrSyntax)
+	var names []string
 	switch {
 	case len(args) == 0:
-	case len(args) != 3 || !optionIs(args[0], "FILTERBY"):
-		return resp.AppendError(dst, resp.ErrSyntax)
-	case optionIs(args[1], "MODULE"):
-		wanted = func(*Spec) bool { return false } // modules do not exist here
-	case optionIs(args[1], "ACLCAT"):
-		c, _ := categoryNamed(string(args[2]))
-		wanted = func(s *Spec) bool { return s.Categories&c != 0 }
-	case optionIs(args[1], "PATTERN"):
-		pattern := lowerASCII(nil, args[2])
-		wanted = func(s *Spec) bool { return Match(pattern, []byte(s.Name)) }
+		names = namesOf(func(*Spec) bool { return true })
+	case args.option("MODULE", 1): // modules do not exist here
+	case args.option("ACLCAT", 1):
+		names = CommandsOf(string(args[0]))
+	case args.option("PATTERN", 1):
+		pattern := lowerASCII(nil, args[0])
+		names = namesOf(func(s *Spec) bool { return Match(pattern, []byte(s.Name)) })
 	default:
-		return resp.AppendError(dst, resp.ErrSyntax)
+		c.refuse(resp.ErrSyntax)
 	}
-	var names []string
+	c.bulkStrings(c.array, names)
+}
+
+// namesOf lists the wanted commands and subcommands.
+func namesOf(wanted func(*Spec) bool) (names []string) {
 	eachSpec(func(s *Spec) {
 		if wanted(s) {
 			names = append(names, s.Name)
 		}
 	})
-	dst = resp.AppendArray(dst, len(names))
-	for _, name := range names {
-		dst = resp.AppendBulkString(dst, name)
-	}
-	return dst
+	return names
 }
 
 // eachSpec visits all commands. A container comes before its subcommands.
@@ -195,29 +175,23 @@ func eachSpec(visit func(*Spec)) {
 	}
 }
 
-func appendKeys(dst []byte, proto int, command [][]byte, withFlags bool) []byte {
+func (c *call) commandKeys(command [][]byte, withFlags bool) {
 	s := lookupArgs(command)
-	switch {
-	case s == nil:
-		return resp.AppendError(dst, resp.ErrInvalidCommand)
-	case !s.hasKeys():
-		return resp.AppendError(dst, resp.ErrNoKeyArguments)
-	case !s.arityFits(len(command)):
-		return resp.AppendError(dst, resp.ErrInvalidCommandArgs)
-	}
+	c.refuseIf(s == nil, resp.ErrInvalidCommand)
+	c.refuseIf(!s.hasKeys(), resp.ErrNoKeyArguments)
+	c.refuseIf(!s.arityFits(len(command)), resp.ErrInvalidCommandArgs)
 	found, err := s.findKeys(command)
-	if err != nil && s.Flags&FlagNoMandatoryKeys == 0 {
-		return resp.AppendError(dst, err.Error())
+	if s.Flags&FlagNoMandatoryKeys == 0 {
+		c.refuseOn(err)
 	}
-	dst = resp.AppendArray(dst, len(found))
+	c.array(len(found))
 	for _, f := range found {
 		if withFlags {
-			dst = resp.AppendArray(dst, 2)
+			c.array(2)
 		}
-		dst = resp.AppendBulk(dst, command[f.at])
+		c.bulk(command[f.at])
 		if withFlags {
-			dst = appendWords(dst, proto, "", strings.Fields(f.flags))
+			c.flags("", strings.Fields(f.flags))
 		}
 	}
-	return dst
 }

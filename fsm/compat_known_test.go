@@ -130,8 +130,8 @@ var unsent = []struct {
 			return false
 		}
 		radius, ok := parseDouble(args[3])
-		_, errText := parseUnit(args[4])
-		return !ok || radius < 0 || errText != ""
+		isUnit := slices.Contains([]string{"m", "km", "ft", "mi"}, strings.ToLower(string(args[4])))
+		return !ok || radius < 0 || !isUnit
 	}},
 	{"WEIGHTS with STORE: it makes places beyond the poles, around which Redis does not find all", func(args [][]byte, _ *compatSession) bool {
 		return hasOption(args, "WEIGHTS") && bytes.HasSuffix(bytes.ToLower(args[0]), []byte("store"))
@@ -254,8 +254,8 @@ func isBulk(reply []byte) bool { return reply[0] == '$' && reply[1] != '-' }
 // within compares integers with a tolerance; 0 and negative numbers must be equal.
 func within(tolerance int64) func(args [][]byte, redis, ours []byte) bool {
 	return func(_ [][]byte, redis, ours []byte) bool {
-		r, ok1 := parseInt(bytes.TrimSpace(redis[1:]))
-		o, ok2 := parseInt(bytes.TrimSpace(ours[1:]))
+		r, ok1 := resp.ParseInt(bytes.TrimSpace(redis[1:]))
+		o, ok2 := resp.ParseInt(bytes.TrimSpace(ours[1:]))
 		return redis[0] == ':' && ours[0] == ':' && ok1 && ok2 && r >= 0 && o >= 0 && max(r-o, o-r) <= tolerance
 	}
 }

@@ -155,7 +155,7 @@ func (s *session) plainSessionCommand(spec *Spec, args [][]byte) []byte {
 			s.watches = nil
 		}
 	case name == "select":
-		db, ok := parseInt(args[1])
+		db, ok := resp.ParseInt(args[1])
 		switch {
 		case !ok:
 			return resp.AppendError(nil, resp.ErrNotInteger)

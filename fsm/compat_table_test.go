@@ -142,7 +142,7 @@ func TestCompatKeySpecs(t *testing.T) {
 		s.complete("made up")
 		reply := redis.pipeline(t, [][][]byte{words("COMMAND", "INFO", s.Name)})[0]
 		theirs := decodeReply(reply).([]any)[0].([]any)
-		ours := decodeReply(appendInfo(nil, 2, s)).([]any)
+		ours := decodeReply(infoOf(s)).([]any)
 		movable := func(flags any) bool { return slices.Contains(flags.([]any), any("movablekeys")) }
 		r := fmt.Sprint(theirs[3:6], theirs[8], movable(theirs[2]))
 		o := fmt.Sprint(ours[3:6], ours[8], movable(ours[2]))

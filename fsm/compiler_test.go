@@ -49,7 +49,7 @@ func TestMemoryOfCompiledCode(t *testing.T) {
 				w.Library([]byte(heavyLibrary(i)))
 			}
 			payload, _ := rdb.OpenLibraries(w.Payload(), maxCodeBytes)
-			all, _ := (&call{store: &s.executor}).loadAll(payload)
+			all := (&call{store: &s.executor}).loadAll(payload)
 			if len(all) != libraries {
 				t.Errorf("%d libraries are loaded", len(all))
 			}

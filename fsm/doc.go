@@ -34,6 +34,8 @@
 //     and error texts of commands belong to the command level.
 //  9. If a command passes its limits or panics, its changes are undone (savepoint.go). So its
 //     changes are reported only after it has ended.
+//  10. A command that finds a wrong argument or value calls refuse, which replies the error and ends
+//     the command (refuse.go). It must do so before it replies or changes anything.
 //
 // # Log entry
 //

@@ -114,53 +114,27 @@ func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 	}
 }
 
-// restoring contains the options of RESTORE.
-type restoring struct {
-	replace, isAbsolute bool
-	expiry              int64
-}
-
 // restoreSteps is what RESTORE may take for each byte of its payload, in addition to the limit of
 // its entry. So a value of any size can be imported.
 const restoreSteps = 8
 
 func restore(c *call) {
-	var o restoring
-	if errText := o.parse(c.args[4:]); errText != "" {
-		c.err(errText)
-		return
-	}
+	replace, isAbsolute := c.restoreOptions(c.from(4))
 	e := c.edit(c.args[1])
-	if e.existed && !o.replace {
-		c.err(resp.ErrBusyKey)
-		return
-	}
-	var ok bool
-	if o.expiry, ok = parseInt(c.args[2]); !ok {
-		c.err(resp.ErrNotInteger)
-		return
-	}
-	if o.expiry < 0 {
-		c.err(resp.ErrRestoreTTL)
-		return
-	}
+	c.refuseIf(e.existed && !replace, resp.ErrBusyKey)
+	expiry := c.integer(c.args[2])
+	c.refuseIf(expiry < 0, resp.ErrRestoreTTL)
 	defer c.lendSteps(restoreSteps * len(c.args[3]))()
 	c.count(len(c.args[3]) / 4)
 	v, ok := rdb.Open(c.args[3], min(c.store.maxBulkBytes, c.store.meter.room()))
-	if !ok {
-		c.err(resp.ErrDumpPayload)
-		return
-	}
+	c.refuseIf(!ok, resp.ErrDumpPayload)
 	r, ok := c.restored(v)
-	if !ok {
-		c.err(resp.ErrBadDataFormat)
-		return
-	}
-	if o.expiry > 0 && !o.isAbsolute {
-		o.expiry += c.store.Date()
+	c.refuseIf(!ok, resp.ErrBadDataFormat)
+	if expiry > 0 && !isAbsolute {
+		expiry += c.store.Date()
 	}
 	e.setRecord(&r)
-	if e.ExpireAt = c.store.logTime(o.expiry); e.Expired(c.store.due()) {
+	if e.ExpireAt = c.store.logTime(expiry); e.Expired(c.store.due()) {
 		e.remove()
 	} else {
 		e.existed = false // for Redis it is a new key
@@ -170,37 +144,26 @@ func restore(c *call) {
 	c.ok()
 }
 
-// parse returns the text of an error. It accepts IDLETIME and FREQ and ignores them.
-func (o *restoring) parse(args [][]byte) (errText string) {
-	hasIdle, hasFreq := false, false
-	for ; len(args) > 0; args = args[1:] {
-		is := func(name string, more int) bool { return len(args) > more && optionIs(args[0], name) }
-		limit, text := int64(math.MaxInt64), resp.ErrRestoreIdleTime
+// restoreOptions accepts IDLETIME and FREQ and ignores them.
+func (c *call) restoreOptions(args arguments) (replace, isAbsolute bool) {
+	for hasIdle, hasFreq := false, false; len(args) > 0; {
 		switch {
-		case is("replace", 0):
-			o.replace = true
-			continue
-		case is("absttl", 0):
-			o.isAbsolute = true
-			continue
-		case is("idletime", 1) && !hasFreq:
+		case args.option("replace", 0):
+			replace = true
+		case args.option("absttl", 0):
+			isAbsolute = true
+		case !hasFreq && args.option("idletime", 1):
 			hasIdle = true
-		case is("freq", 1) && !hasIdle:
+			c.refuseIf(c.integer(args.next()) < 0, resp.ErrRestoreIdleTime)
+		case !hasIdle && args.option("freq", 1):
 			hasFreq = true
-			limit, text = 255, resp.ErrRestoreFreq
+			n := c.integer(args.next())
+			c.refuseIf(n < 0 || n > 255, resp.ErrRestoreFreq)
 		default:
-			return resp.ErrSyntax
+			c.refuse(resp.ErrSyntax)
 		}
-		n, ok := parseInt(args[1])
-		if !ok {
-			return resp.ErrNotInteger
-		}
-		if n < 0 || n > limit {
-			return text
-		}
-		args = args[1:]
 	}
-	return ""
+	return replace, isAbsolute
 }
 
 // restored converts the value of a payload to a record. ok is false if the payload is damaged,

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"redoubt/keyspace"
-	"redoubt/resp"
 )
 
 // edit is a change of one key. A command calls call.edit, changes the record, and ends with
@@ -47,11 +46,11 @@ func (c *call) editIn(db int, key []byte) edit {
 	return e
 }
 
-// editString is edit for string commands. If ok is false, the key has another type, and
-// WRONGTYPE was replied.
-func (c *call) editString(key []byte) (e edit, ok bool) {
+// editString is edit for string commands. It refuses a key of another type.
+func (c *call) editString(key []byte) (e edit) {
 	e = c.edit(key)
-	return e, c.isString(&e.Record)
+	c.checkKind(&e.Record, keyspace.String)
+	return e
 }
 
 // setString makes the record a string. done copies the value.
@@ -174,15 +173,4 @@ func (c *call) delete(key []byte) bool {
 	e := c.edit(key)
 	e.remove()
 	return e.existed
-}
-
-// tooLong replies an error if a string of length bytes would exceed the maximum length of a
-// bulk string after more bytes are added.
-func (c *call) tooLong(length, more int64) bool {
-	limit := int64(c.store.maxBulkBytes)
-	if length > limit || more > limit-length {
-		c.err(resp.ErrStringTooLong)
-		return true
-	}
-	return false
 }

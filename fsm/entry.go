@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"cmp"
 	"encoding/binary"
 	"errors"
 	"math/bits"
@@ -85,10 +84,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = append(dst, tagCommand, byte(c.Proto))
 		dst = binary.AppendUvarint(dst, c.User)
 		dst = binary.AppendUvarint(dst, uint64(c.DB))
-		dst = binary.AppendUvarint(dst, uint64(len(c.Args)))
-		for _, arg := range c.Args {
-			dst = appendBytes(dst, arg)
-		}
+		dst = appendStrings(dst, c.Args)
 	}
 	return dst
 }
@@ -170,12 +166,13 @@ var (
 )
 
 // entryReader decodes the commands of an entry one after the other. The commands refer to the
-// memory of the entry.
+// memory of the entry. After an error, all that it reads is zero.
 type entryReader struct {
 	timeMs    int64
 	seed      uint64
 	origin    Origin
 	rest      []byte
+	err       error // the first one
 	databases int
 	args      [][]byte // of the commands since the last forget
 }
@@ -190,7 +187,7 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 	r.timeMs = int64(binary.LittleEndian.Uint64(entry[timeOffset:]))
 	r.seed = binary.LittleEndian.Uint64(entry[seedOffset:])
 	r.origin, _ = EntryOrigin(entry)
-	r.rest = entry[headerLength:]
+	r.rest, r.err = entry[headerLength:], nil
 	r.databases = databases
 	return nil
 }
@@ -211,202 +208,123 @@ func (r *entryReader) next(c *Command) (bool, error) {
 	if len(r.rest) == 0 {
 		return false, nil
 	}
-	tag, err := r.byte()
-	if err != nil {
-		return false, err
-	}
-	switch tag {
+	switch r.byte() {
 	case tagCommand:
-		err = r.single(c)
+		r.single(c)
 	case tagExec:
-		err = r.transaction(c)
+		r.transaction(c)
 	case tagWaiting:
-		err = r.waiting(c)
+		w := &Waiting{Since: r.uvarint(), Stop: r.byte() != 0}
+		r.failIf(r.byte() != tagCommand, errEntryTag)
+		r.single(c)
+		c.Waiting = w
 	case tagGone:
-		err = r.gone(c)
+		*c = Command{Gone: &Gone{Since: r.uvarint(), Boot: r.uvarint()}}
 	default:
-		err = errEntryTag
+		r.failIf(true, errEntryTag)
 	}
-	if err == nil && c.Class() != Write {
-		err = errEntryNoWrite
-	}
-	return err == nil, err
+	r.failIf(r.err == nil && c.Class() != Write, errEntryNoWrite)
+	return r.err == nil, r.err
 }
 
-func (r *entryReader) single(c *Command) (err error) {
+// failIf records an error and drops the rest. It returns isWrong.
+func (r *entryReader) failIf(isWrong bool, err error) bool {
+	if isWrong && r.err == nil {
+		r.err, r.rest = err, nil
+	}
+	return isWrong
+}
+
+func (r *entryReader) single(c *Command) {
 	*c = Command{}
-	if c.Proto, err = r.proto(); err != nil {
-		return err
-	}
-	if c.User, err = r.uvarint(); err != nil {
-		return err
-	}
-	if c.DB, err = r.database(); err != nil {
-		return err
-	}
-	n, err := r.count(1)
-	if err != nil {
-		return err
-	}
+	c.Proto, c.User, c.DB = r.proto(), r.uvarint(), r.database()
 	start := len(r.args)
-	for range n {
-		arg, err := r.bytes()
-		if err != nil {
-			return err
-		}
-		r.args = append(r.args, arg)
-	}
+	r.args = r.strings(r.args)
 	c.Args = r.args[start:len(r.args):len(r.args)]
-	if n == 0 {
-		return errEntryCommand
+	if len(c.Args) > 0 {
+		c.Spec, _ = Resolve(c.Args)
 	}
-	spec, text := Resolve(c.Args)
-	if text != "" || spec.run == nil {
-		return errEntryCommand
-	}
-	c.Spec = spec
-	return nil
+	r.failIf(c.Spec == nil || c.Spec.run == nil, errEntryCommand)
 }
 
-func (r *entryReader) waiting(c *Command) (err error) {
-	var w Waiting
-	if w.Since, err = r.uvarint(); err != nil {
-		return err
+func (r *entryReader) transaction(c *Command) {
+	*c = Command{Proto: r.proto(), Exec: &Exec{}}
+	for n := r.count(1 + 1 + 8); n > 0 && r.err == nil; n-- {
+		c.Exec.Watches = append(c.Exec.Watches, Watch{DB: r.database(), Key: r.bytes(), Version: r.uint64()})
 	}
-	stop, err := r.byte()
-	if err != nil {
-		return err
+	for n := r.count(2); n > 0 && r.err == nil; n-- {
+		c.Exec.Commands = append(c.Exec.Commands, r.queued())
 	}
-	w.Stop = stop != 0
-	if tag, err := r.byte(); err != nil || tag != tagCommand {
-		return cmp.Or(err, errEntryTag)
-	}
-	if err = r.single(c); err == nil {
-		c.Waiting = &w
-	}
-	return err
 }
 
-func (r *entryReader) gone(c *Command) (err error) {
-	var g Gone
-	if g.Since, err = r.uvarint(); err != nil {
-		return err
+func (r *entryReader) queued() (c Command) {
+	if tag := r.byte(); tag == tagLiteral {
+		c.Literal = r.bytes()
+	} else if !r.failIf(tag != tagCommand, errEntryTag) {
+		r.single(&c)
 	}
-	if g.Boot, err = r.uvarint(); err != nil {
-		return err
-	}
-	*c = Command{Gone: &g}
-	return nil
+	return c
 }
 
-func (r *entryReader) transaction(c *Command) (err error) {
-	*c = Command{Exec: &Exec{}}
-	if c.Proto, err = r.proto(); err != nil {
-		return err
+func (r *entryReader) byte() (b byte) {
+	if !r.failIf(len(r.rest) == 0, errEntryShort) {
+		b, r.rest = r.rest[0], r.rest[1:]
 	}
-	n, err := r.count(1 + 1 + 8)
-	if err != nil {
-		return err
-	}
-	for range n {
-		var w Watch
-		if w.DB, err = r.database(); err != nil {
-			return err
-		}
-		if w.Key, err = r.bytes(); err != nil {
-			return err
-		}
-		if len(r.rest) < 8 {
-			return errEntryShort
-		}
-		w.Version = binary.LittleEndian.Uint64(r.rest)
-		r.rest = r.rest[8:]
-		c.Exec.Watches = append(c.Exec.Watches, w)
-	}
-	if n, err = r.count(2); err != nil {
-		return err
-	}
-	for range n {
-		var queued Command
-		if err := r.queued(&queued); err != nil {
-			return err
-		}
-		c.Exec.Commands = append(c.Exec.Commands, queued)
-	}
-	return nil
+	return b
 }
 
-func (r *entryReader) queued(c *Command) error {
-	tag, err := r.byte()
-	if err != nil {
-		return err
+func (r *entryReader) uint64() (n uint64) {
+	if !r.failIf(len(r.rest) < 8, errEntryShort) {
+		n, r.rest = binary.LittleEndian.Uint64(r.rest), r.rest[8:]
 	}
-	switch tag {
-	case tagCommand:
-		return r.single(c)
-	case tagLiteral:
-		c.Literal, err = r.bytes()
-		return err
-	}
-	return errEntryTag
+	return n
 }
 
-func (r *entryReader) byte() (byte, error) {
-	if len(r.rest) == 0 {
-		return 0, errEntryShort
-	}
-	b := r.rest[0]
-	r.rest = r.rest[1:]
-	return b, nil
+func (r *entryReader) proto() int {
+	b := r.byte()
+	r.failIf(b != 2 && b != 3, errEntryProto)
+	return int(b)
 }
 
-func (r *entryReader) proto() (int, error) {
-	b, err := r.byte()
-	if err == nil && b != 2 && b != 3 {
-		err = errEntryProto
-	}
-	return int(b), err
-}
-
-func (r *entryReader) database() (int, error) {
-	n, err := r.uvarint()
-	if err == nil && n >= uint64(r.databases) {
-		err = errEntryDatabase
-	}
-	return int(n), err
+func (r *entryReader) database() int {
+	n := r.uvarint()
+	r.failIf(n >= uint64(r.databases), errEntryDatabase)
+	return int(n)
 }
 
 // count decodes the length of a list whose elements take at least minBytes each.
-func (r *entryReader) count(minBytes int) (int, error) {
-	n, err := r.uvarint()
-	if err == nil && n > uint64(len(r.rest)/minBytes) {
-		err = errEntryShort
+func (r *entryReader) count(minBytes int) int {
+	n := r.uvarint()
+	if r.failIf(n > uint64(len(r.rest)/minBytes), errEntryShort) {
+		return 0
 	}
-	return int(n), err
+	return int(n)
 }
 
-func (r *entryReader) uvarint() (uint64, error) {
+func (r *entryReader) uvarint() uint64 {
 	if len(r.rest) > 0 && r.rest[0] < 0x80 { // most numbers are small
-		n := r.rest[0]
-		r.rest = r.rest[1:]
-		return uint64(n), nil
+		return uint64(r.byte())
 	}
 	n, size := binary.Uvarint(r.rest)
-	if size <= 0 {
-		return 0, errEntryShort
+	if !r.failIf(size <= 0, errEntryShort) {
+		r.rest = r.rest[size:]
 	}
-	r.rest = r.rest[size:]
-	return n, nil
+	return n
 }
 
-func (r *entryReader) bytes() ([]byte, error) {
-	n, err := r.count(1)
-	if err != nil {
-		return nil, err
-	}
+func (r *entryReader) bytes() []byte {
+	n := r.count(1)
 	b := r.rest[:n:n]
 	r.rest = r.rest[n:]
-	return b, nil
+	return b
+}
+
+// strings decodes the format of appendStrings, and appends the strings to list.
+func (r *entryReader) strings(list [][]byte) [][]byte {
+	for n := r.count(1); n > 0 && r.err == nil; n-- {
+		list = append(list, r.bytes())
+	}
+	return list
 }
 
 // CheckEntry decodes a complete entry. A leader calls it before it appends an entry that

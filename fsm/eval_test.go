@@ -136,7 +136,7 @@ func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 			args = append(args, "1")
 		}
 		reply := executeAlone(s, command(0, append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, args...)...))
-		if hasFlag := strings.Contains(string(appendInfo(nil, 2, spec)), "+noscript"); hasFlag != strings.Contains(reply, resp.ErrNotInScript) {
+		if hasFlag := strings.Contains(string(infoOf(spec)), "+noscript"); hasFlag != strings.Contains(reply, resp.ErrNotInScript) {
 			t.Errorf("%s: noscript is %t, and a script gets %q", spec.Name, hasFlag, reply)
 		}
 	})

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"errors"
 	"slices"
 
 	"redoubt/keyspace"
@@ -33,22 +32,11 @@ func (s *executor) library(name []byte) (*script.Library, error) {
 // fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
 func fcall(c *call) {
 	r, ok := c.store.codeNamed(functionNames, lowerASCII(nil, c.args[1]))
-	if !ok {
-		c.err(resp.ErrNoSuchFunction)
-		return
-	}
-	keys, args, ok := c.scriptArguments(resp.ErrFunctionNumKeys)
-	if !ok {
-		return
-	}
-	if !c.hasSteps() {
-		return
-	}
+	c.refuseIf(!ok, resp.ErrNoSuchFunction)
+	keys, args := c.scriptArguments(resp.ErrFunctionNumKeys)
+	c.needSteps()
 	l, err := c.store.library(r.Bytes())
-	if err != nil {
-		c.err(err.Error())
-		return
-	}
+	c.refuseOn(err)
 	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
 	f := &l.Functions[i]
 	c.count(i / 8)
@@ -63,48 +51,44 @@ func fcall(c *call) {
 	})
 }
 
-// addLibraries adds either all libraries or none. With flush they replace all others. The text of the
-// error is a reply.
-func (s *executor) addLibraries(libraries []*script.Library, replace, flush bool) error {
+// addLibraries adds either all libraries or none. With flush they replace all others.
+func (c *call) addLibraries(libraries []*script.Library, replace, flush bool) {
+	s := c.store
 	before := s.code.Savepoint()
 	if flush {
 		s.flushLibraries()
 	}
-	if err := s.tryLibraries(libraries, replace); err != nil {
+	if errText := s.tryLibraries(libraries, replace); errText != "" {
 		s.code.RollBack(&before)
-		return err
+		c.refuse(errText)
 	}
 	s.code.Keep(&before)
-	return nil
 }
 
-func (s *executor) tryLibraries(libraries []*script.Library, replace bool) error {
+func (s *executor) tryLibraries(libraries []*script.Library, replace bool) (errText string) {
 	for _, l := range libraries {
-		if !s.deleteLibrary([]byte(l.Name)) {
-			continue
-		}
-		if !replace {
-			return errors.New(resp.LibraryExists(l.Name))
+		if s.deleteLibrary([]byte(l.Name)) && !replace {
+			return resp.LibraryExists(l.Name)
 		}
 	}
 	for _, l := range libraries {
 		name := []byte(l.Name)
 		if _, twice := s.codeNamed(libraryCode, name); twice {
-			return errors.New(resp.LibraryExists(l.Name))
+			return resp.LibraryExists(l.Name)
 		}
 		s.putCode(libraryCode, name, l.Code, 0)
 		for _, f := range l.Functions {
 			function := lowerASCII(nil, []byte(f.Name)) // FCALL ignores the case of the name
 			if _, taken := s.codeNamed(functionNames, function); taken {
-				return errors.New(resp.FunctionExists(f.Name))
+				return resp.FunctionExists(f.Name)
 			}
 			s.putCode(functionNames, function, name, 0)
 		}
 	}
 	if !s.limitCode() || s.code.Len(libraryCode) > maxLibraries {
-		return errors.New(resp.ErrTooMuchCode)
+		return resp.ErrTooMuchCode
 	}
-	return nil
+	return ""
 }
 
 // deleteLibrary deletes a library with its functions, and reports whether it existed.
@@ -129,31 +113,18 @@ func functionLoad(c *call) {
 	options, code := c.args[2:len(c.args)-1], c.args[len(c.args)-1]
 	for _, option := range options {
 		if !optionIs(option, "REPLACE") {
-			c.err(resp.UnknownOption("Unknown option given:", option))
-			return
+			c.refuse(resp.UnknownOption("Unknown option given:", option))
 		}
 	}
 	name, err := script.LibraryName(code)
-	if err != nil {
-		c.err(err.Error())
-		return
+	c.refuseOn(err)
+	replace := len(options) > 0
+	if _, known := c.store.codeNamed(libraryCode, []byte(name)); known && !replace {
+		c.refuse(resp.LibraryExists("'" + name + "'"))
 	}
-	s, replace := c.store, len(options) > 0
-	if _, known := s.codeNamed(libraryCode, []byte(name)); known && !replace {
-		c.err(resp.LibraryExists("'" + name + "'"))
-		return
-	}
-	if !c.hasSteps() {
-		return
-	}
-	l, err := c.load(code)
-	if err == nil {
-		err = s.addLibraries([]*script.Library{l}, replace, false)
-	}
-	if err != nil {
-		c.err(err.Error())
-		return
-	}
+	c.needSteps()
+	l := c.load(code)
+	c.addLibraries([]*script.Library{l}, replace, false)
 	c.functionsChanged()
 	c.bulkString(l.Name)
 }
@@ -165,25 +136,19 @@ func (c *call) functionsChanged() {
 }
 
 func functionDelete(c *call) {
-	if !c.store.deleteLibrary(c.args[2]) {
-		c.err(resp.ErrNoSuchLibrary)
-		return
-	}
+	c.refuseIf(!c.store.deleteLibrary(c.args[2]), resp.ErrNoSuchLibrary)
 	c.functionsChanged()
 	c.ok()
 }
 
 func functionFlush(c *call) {
-	switch {
-	case len(c.args) > 3:
-		c.err(resp.SubcommandSyntax("function", c.args[1]))
-	case len(c.args) == 3 && !optionIs(c.args[2], "sync") && !optionIs(c.args[2], "async"):
-		c.err(resp.ErrFunctionFlush)
-	default:
-		c.store.flushLibraries()
-		c.functionsChanged()
-		c.ok()
+	if len(c.args) > 3 {
+		c.refuse(resp.SubcommandSyntax("function", c.args[1]))
 	}
+	c.flushOption(c.from(2), resp.ErrFunctionFlush)
+	c.store.flushLibraries()
+	c.functionsChanged()
+	c.ok()
 }
 
 func (s *executor) flushLibraries() {
@@ -201,87 +166,61 @@ func (s *executor) dumpLibraries() []byte {
 
 // functionRestore implements FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE].
 func functionRestore(c *call) {
-	s, policy := c.store, []byte("append")
-	switch {
-	case len(c.args) > 4:
-		c.err(resp.SubcommandSyntax("function", c.args[1]))
-		return
-	case len(c.args) == 4:
-		policy = c.args[3]
+	if len(c.args) > 4 {
+		c.refuse(resp.SubcommandSyntax("function", c.args[1]))
 	}
-	if !optionIs(policy, "append") && !optionIs(policy, "replace") && !optionIs(policy, "flush") {
-		c.err(resp.ErrFunctionPolicy)
-		return
+	const add, replace, flush = 0, 1, 2
+	policy := add
+	if len(c.args) == 4 {
+		policy = c.oneOf(c.args[3], resp.ErrFunctionPolicy, "append", "replace", "flush")
 	}
 	payload, ok := rdb.OpenLibraries(c.args[2], maxCodeBytes)
-	if !ok {
-		c.err(resp.ErrDumpPayload)
-		return
-	}
-	libraries, ok := c.loadAll(payload)
-	if !ok {
-		return
-	}
-	if err := s.addLibraries(libraries, optionIs(policy, "replace"), optionIs(policy, "flush")); err != nil {
-		c.err(err.Error())
-		return
-	}
-	c.countMemory(int(s.code.Bytes())) // for the report
+	c.refuseIf(!ok, resp.ErrDumpPayload)
+	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
+	c.countMemory(int(c.store.code.Bytes())) // for the report
 	// The payload itself may be of a version that others do not read.
-	s.observer.computeOutcome(func(c *call) { c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH") })
+	c.store.observer.computeOutcome(func(c *call) { c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH") })
 	c.functionsChanged()
 	c.ok()
 }
 
 // load loads a library for the first time. This counts like a script, because it runs one.
-func (c *call) load(code []byte) (*script.Library, error) {
+func (c *call) load(code []byte) *script.Library {
 	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
 	m := c.store.compiler.machine()
 	l, err := m.LoadNew(bytes.Clone(code), c.store.meter.isOn)
 	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
-	return l, err
+	c.refuseOn(err)
+	return l
 }
 
-// loadAll loads the libraries of a payload. When ok is false it has replied an error.
-func (c *call) loadAll(payload *rdb.Libraries) (all []*script.Library, ok bool) {
-	for c.hasSteps() {
+// loadAll loads the libraries of a payload.
+func (c *call) loadAll(payload *rdb.Libraries) (all []*script.Library) {
+	for {
+		c.needSteps()
 		code, err := payload.Next()
-		switch {
-		case err != nil:
-			c.err(resp.ErrFunctionPayload)
-			return nil, false
-		case code == nil:
-			return all, true
-		case len(all) == maxLibraries:
-			c.err(resp.ErrTooMuchCode)
-			return nil, false
+		c.refuseIf(err != nil, resp.ErrFunctionPayload)
+		if code == nil {
+			return all
 		}
-		l, err := c.load(code)
-		if err != nil {
-			c.err(err.Error())
-			return nil, false
-		}
-		all = append(all, l)
+		c.refuseIf(len(all) == maxLibraries, resp.ErrTooMuchCode)
+		all = append(all, c.load(code))
 	}
-	return nil, false
 }
 
 // functionList implements FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE].
 func functionList(c *call) {
 	var pattern []byte
 	hasPattern, withCode := false, false
-	for rest := c.args[2:]; len(rest) > 0; rest = rest[1:] {
+	for args := c.from(2); len(args) > 0; {
 		switch {
-		case !withCode && optionIs(rest[0], "WITHCODE"):
+		case !withCode && args.option("WITHCODE", 0):
 			withCode = true
-		case hasPattern || !optionIs(rest[0], "LIBRARYNAME"):
-			c.err(resp.UnknownOption("Unknown argument", rest[0]))
-			return
-		case len(rest) == 1:
-			c.err(resp.ErrLibraryNameGiven)
-			return
+		case !hasPattern && args.option("LIBRARYNAME", 0):
+			c.refuseIf(len(args) == 0, resp.ErrLibraryNameGiven)
+			pattern, hasPattern = args.next(), true
 		default:
-			pattern, hasPattern, rest = rest[1], true, rest[1:]
+			c.refuse(resp.UnknownOption("Unknown argument", args[0]))
 		}
 	}
 	s := c.store
@@ -307,46 +246,30 @@ func functionList(c *call) {
 }
 
 func (c *call) describe(l *script.Library, withCode bool) {
-	pairs := 3
-	if withCode {
-		pairs++
-	}
-	c.mapHeader(pairs)
-	c.bulkString("library_name")
-	c.bulkString(l.Name)
-	c.bulkString("engine")
-	c.bulkString(l.Engine)
-	c.bulkString("functions")
-	c.array(len(l.Functions))
+	c.mapHeader(3 + countPresent(withCode))
+	c.named("library_name").bulkString(l.Name)
+	c.named("engine").bulkString(l.Engine)
+	c.named("functions").array(len(l.Functions))
 	for _, f := range l.Functions {
 		c.mapHeader(3)
-		c.bulkString("name")
-		c.bulkString(f.Name)
-		c.bulkString("description")
+		c.named("name").bulkString(f.Name)
 		if f.HasDescription {
-			c.bulkString(f.Description)
+			c.named("description").bulkString(f.Description)
 		} else {
-			c.null()
+			c.named("description").null()
 		}
-		c.bulkString("flags")
-		c.out = appendWords(c.out, c.proto, "", f.Flags.Names())
+		c.named("flags").flags("", f.Flags.Names())
 	}
 	if withCode {
-		c.bulkString("library_code")
-		c.bulk(l.Code)
+		c.named("library_code").bulk(l.Code)
 	}
 }
 
 func functionStats(c *call) {
 	c.mapHeader(2)
-	c.bulkString("running_script")
-	c.null() // no script is running: this command runs between two scripts
-	c.bulkString("engines")
-	c.mapHeader(1)
-	c.bulkString("LUA")
-	c.mapHeader(2)
-	c.bulkString("libraries_count")
-	c.int(int64(c.store.code.Len(libraryCode)))
-	c.bulkString("functions_count")
-	c.int(int64(c.store.code.Len(functionNames)))
+	c.named("running_script").null() // no script is running: this command runs between two scripts
+	c.named("engines").mapHeader(1)
+	c.named("LUA").mapHeader(2)
+	c.named("libraries_count").int(int64(c.store.code.Len(libraryCode)))
+	c.named("functions_count").int(int64(c.store.code.Len(functionNames)))
 }

@@ -15,34 +15,20 @@ import (
 func geoadd(c *call) {
 	var o zaddOptions
 	rest := o.parse(c.args[2:])
-	if len(rest) == 0 || len(rest)%3 != 0 || o.nx && o.xx || o.gt || o.lt || o.incr {
-		c.err(resp.ErrSyntax)
-		return
-	}
+	c.refuseIf(len(rest) == 0 || len(rest)%3 != 0 || o.nx && o.xx || o.gt || o.lt || o.incr, resp.ErrSyntax)
 	members := make([]scoredMember, len(rest)/3)
 	for i := range members {
-		place, errText := parsePlace(rest[3*i], rest[3*i+1])
-		if errText != "" {
-			c.err(errText)
-			return
-		}
-		members[i] = scoredMember{place.Score(), rest[3*i+2]}
+		members[i] = scoredMember{c.parsePlace(rest[3*i], rest[3*i+1]).Score(), rest[3*i+2]}
 	}
 	c.addMembers(&o, members)
 }
 
-// parsePlace returns a position, or the text of an error if the coordinates are invalid.
-func parsePlace(longitude, latitude []byte) (p geo.Point, errText string) {
-	var ok1, ok2 bool
-	p.Lon, ok1 = parseDouble(longitude)
-	p.Lat, ok2 = parseDouble(latitude)
-	switch {
-	case !ok1 || !ok2:
-		return p, resp.ErrNotFloat
-	case !p.OnMap():
-		return p, resp.InvalidPlace(p.Lon, p.Lat)
+func (c *call) parsePlace(longitude, latitude []byte) geo.Point {
+	p := geo.Point{Lon: c.floatOr(longitude, resp.ErrNotFloat), Lat: c.floatOr(latitude, resp.ErrNotFloat)}
+	if !p.OnMap() {
+		c.refuse(resp.InvalidPlace(p.Lon, p.Lat))
 	}
-	return p, ""
+	return p
 }
 
 func geopos(c *call) { c.placeOfEach((*call).nullArray, c.place) }
@@ -52,10 +38,7 @@ func geohash(c *call) { c.placeOfEach((*call).null, func(p geo.Point) { c.bulkSt
 // placeOfEach calls reply for the position of every member among the arguments, or missing if
 // there is no such member.
 func (c *call) placeOfEach(missing func(*call), reply func(geo.Point)) {
-	items, ok := c.lookupItems(c.args[1], keyspace.SortedSet)
-	if !ok {
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.SortedSet)
 	c.array(len(c.args) - 2)
 	for _, member := range c.args[2:] {
 		if score, found := items.Score(member); found {
@@ -67,21 +50,12 @@ func (c *call) placeOfEach(missing func(*call), reply func(geo.Point)) {
 }
 
 func geodist(c *call) {
-	unit, errText := 1.0, ""
-	switch {
-	case len(c.args) > 5:
-		errText = resp.ErrSyntax
-	case len(c.args) == 5:
-		unit, errText = parseUnit(c.args[4])
+	c.refuseIf(len(c.args) > 5, resp.ErrSyntax)
+	unit := 1.0
+	if len(c.args) == 5 {
+		unit = c.parseUnit(c.args[4])
 	}
-	if errText != "" {
-		c.err(errText)
-		return
-	}
-	items, ok := c.lookupItems(c.args[1], keyspace.SortedSet)
-	if !ok {
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.SortedSet)
 	a, foundA := items.Score(c.args[2])
 	b, foundB := items.Score(c.args[3])
 	if foundA && foundB {
@@ -91,19 +65,9 @@ func geodist(c *call) {
 	}
 }
 
-// parseUnit returns the length of a unit in metres, or the text of an error.
-func parseUnit(name []byte) (metres float64, errText string) {
-	switch {
-	case optionIs(name, "m"):
-		return 1, ""
-	case optionIs(name, "km"):
-		return 1000, ""
-	case optionIs(name, "ft"):
-		return 0.3048, ""
-	case optionIs(name, "mi"):
-		return 1609.34, ""
-	}
-	return 0, resp.ErrUnit
+// parseUnit returns the length of a unit in metres.
+func (c *call) parseUnit(name []byte) (metres float64) {
+	return [...]float64{1, 1000, 0.3048, 1609.34}[c.oneOf(name, resp.ErrUnit, "m", "km", "ft", "mi")]
 }
 
 // distance replies a distance with four decimals. It is a string in RESP3, too.

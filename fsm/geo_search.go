@@ -59,21 +59,10 @@ type placeSearch struct {
 
 // searchPlaces finds the members of a sorted set in an area.
 func (c *call) searchPlaces(key []byte, options [][]byte, allowed placeOptions, s *placeSearch) {
-	items, ok := c.lookupItems(key, keyspace.SortedSet)
-	if !ok {
-		return
-	}
-	errText := s.parse(&items, s.fixed, takesArea)
-	if errText == "" {
-		errText = s.parse(&items, options, allowed)
-	}
-	if errText == "" {
-		errText = s.check(c)
-	}
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+	items := c.lookupItems(key, keyspace.SortedSet)
+	s.parse(c, &items, s.fixed, takesArea)
+	s.parse(c, &items, options, allowed)
+	s.check(c)
 	found := s.find(c, &items)
 	if s.target == nil {
 		s.reply(c, found)
@@ -95,135 +84,79 @@ func (c *call) searchPlaces(key []byte, options [][]byte, allowed placeOptions, 
 	c.storeItems(s.target, &result, event)
 }
 
-// parse reads options and returns the text of an error.
-func (s *placeSearch) parse(items *keyspace.Items, args [][]byte, allowed placeOptions) (errText string) {
+// parse reads options.
+func (s *placeSearch) parse(c *call, items *keyspace.Items, args arguments, allowed placeOptions) {
 	for len(args) > 0 {
-		words, errText := s.option(items, args, allowed)
-		if errText != "" {
-			return errText
+		switch {
+		case args.option("withdist", 0):
+			s.withDistance = true
+		case args.option("withhash", 0):
+			s.withHash = true
+		case args.option("withcoord", 0):
+			s.withPlace = true
+		case args.option("any", 0):
+			s.any = true
+		case args.option("asc", 0):
+			s.nearestFirst, s.farthestFirst = true, false
+		case args.option("desc", 0):
+			s.nearestFirst, s.farthestFirst = false, true
+		case allowed&takesDistance != 0 && args.option("storedist", 0):
+			s.storeDistance = true
+		case allowed&takesTarget != 0 && args.option("store", 1):
+			s.target, s.storeDistance = args.next(), false
+		case allowed&takesTarget != 0 && args.option("storedist", 1):
+			s.target, s.storeDistance = args.next(), true
+		case args.option("count", 1):
+			s.count = c.integer(args.next())
+			c.refuseIf(s.count <= 0, resp.ErrCountBelowOne)
+		case allowed&takesArea != 0:
+			s.areaOption(c, items, &args)
+		default:
+			c.refuse(resp.ErrSyntax)
 		}
-		args = args[words:]
 	}
-	return ""
 }
 
-// option reads the option at the beginning of args. It returns the number of arguments that the
-// option takes, or the text of an error.
-func (s *placeSearch) option(items *keyspace.Items, args [][]byte, allowed placeOptions) (words int, errText string) {
-	is := func(name string, more int) bool { return len(args) > more && optionIs(args[0], name) }
+// areaOption reads the center or the shape of the area. There are two options for each of them,
+// and a command must have exactly one.
+func (s *placeSearch) areaOption(c *call, items *keyspace.Items, args *arguments) {
 	switch {
-	case is("withdist", 0):
-		s.withDistance = true
-	case is("withhash", 0):
-		s.withHash = true
-	case is("withcoord", 0):
-		s.withPlace = true
-	case is("any", 0):
-		s.any = true
-	case is("asc", 0):
-		s.nearestFirst, s.farthestFirst = true, false
-	case is("desc", 0):
-		s.nearestFirst, s.farthestFirst = false, true
-	case is("storedist", 0) && allowed&takesDistance != 0:
-		s.storeDistance = true
-	case (is("store", 1) || is("storedist", 1)) && allowed&takesTarget != 0:
-		s.target, s.storeDistance = args[1], !is("store", 1)
-		return 2, ""
-	case is("count", 1):
-		var ok bool
-		if s.count, ok = parseInt(args[1]); !ok {
-			return 0, resp.ErrNotInteger
-		}
-		if s.count <= 0 {
-			return 0, resp.ErrCountBelowOne
-		}
-		return 2, ""
-	case allowed&takesArea != 0:
-		return s.areaOption(items, args)
+	case s.center != "fromlonlat" && args.option("frommember", 1):
+		score, found := items.Score(args.next())
+		c.refuseIf(!found && items.Len() > 0, resp.ErrNoCenterMember)
+		s.center, s.area.Center = "frommember", geo.At(score)
+	case s.center != "frommember" && args.option("fromlonlat", 2):
+		s.center, s.area.Center = "fromlonlat", c.parsePlace(args.next(), args.next())
+	case s.shape != "bybox" && args.option("byradius", 2):
+		radius := c.floatOr(args.next(), resp.ErrRadiusNotFloat)
+		c.refuseIf(radius < 0, resp.ErrRadiusNegative)
+		s.shape, s.unit = "byradius", c.parseUnit(args.next())
+		s.area.Radius = radius * s.unit
+	case s.shape != "byradius" && args.option("bybox", 3):
+		width, height := c.floatOr(args.next(), resp.ErrWidthNotFloat), c.floatOr(args.next(), resp.ErrHeightNotFloat)
+		c.refuseIf(width < 0 || height < 0, resp.ErrBoxNegative)
+		s.shape, s.unit = "bybox", c.parseUnit(args.next())
+		s.area.Width, s.area.Height = width*s.unit, height*s.unit
 	default:
-		return 0, resp.ErrSyntax
+		c.refuse(resp.ErrSyntax)
 	}
-	return 1, ""
 }
 
-// areaOption is option for the center and the shape of the area. There are two options for each
-// of them, and a command must have exactly one.
-func (s *placeSearch) areaOption(items *keyspace.Items, args [][]byte) (words int, errText string) {
-	is := func(chosen *string, name string, more int) bool {
-		if len(args) <= more || !optionIs(args[0], name) || *chosen != "" && *chosen != name {
-			return false
-		}
-		*chosen = name
-		return true
-	}
-	switch {
-	case is(&s.center, "frommember", 1):
-		score, found := items.Score(args[1])
-		if s.area.Center = geo.At(score); !found && items.Len() > 0 {
-			return 0, resp.ErrNoCenterMember
-		}
-		return 2, ""
-	case is(&s.center, "fromlonlat", 2):
-		s.area.Center, errText = parsePlace(args[1], args[2])
-		return 3, errText
-	case is(&s.shape, "byradius", 2):
-		s.area.Radius, errText = parseLength(args[1], resp.ErrRadiusNotFloat)
-		if errText == "" && s.area.Radius < 0 {
-			errText = resp.ErrRadiusNegative
-		}
-		return 3, s.inUnit(args[2], errText)
-	case is(&s.shape, "bybox", 3):
-		s.area.Width, errText = parseLength(args[1], resp.ErrWidthNotFloat)
-		if errText == "" {
-			s.area.Height, errText = parseLength(args[2], resp.ErrHeightNotFloat)
-		}
-		if errText == "" && (s.area.Width < 0 || s.area.Height < 0) {
-			errText = resp.ErrBoxNegative
-		}
-		return 4, s.inUnit(args[3], errText)
-	}
-	return 0, resp.ErrSyntax
-}
-
-func parseLength(b []byte, notFloat string) (length float64, errText string) {
-	length, ok := parseDouble(b)
-	if !ok {
-		return 0, notFloat
-	}
-	return length, ""
-}
-
-// inUnit converts the size of the area to metres. If errText is not empty, it only returns
-// errText.
-func (s *placeSearch) inUnit(name []byte, errText string) string {
-	if errText != "" {
-		return errText
-	}
-	if s.unit, errText = parseUnit(name); errText == "" {
-		s.area.Radius *= s.unit
-		s.area.Width *= s.unit
-		s.area.Height *= s.unit
-	}
-	return errText
-}
-
-// check returns the text of an error if required options are missing or options exclude each
-// other.
-func (s *placeSearch) check(c *call) (errText string) {
+// check refuses the command if required options are missing or options exclude each other.
+func (s *placeSearch) check(c *call) {
 	switch {
 	case s.target != nil && (s.withDistance || s.withHash || s.withPlace):
 		if s.fixed != nil {
-			return resp.GeoStoreWith("STORE option in GEORADIUS")
+			c.refuse(resp.GeoStoreWith("STORE option in GEORADIUS"))
 		}
-		return resp.GeoStoreWith("GEOSEARCHSTORE")
+		c.refuse(resp.GeoStoreWith("GEOSEARCHSTORE"))
 	case s.center == "":
-		return resp.GeoOptionMissing(c.args[0], "FROMMEMBER or FROMLONLAT")
+		c.refuse(resp.GeoOptionMissing(c.args[0], "FROMMEMBER or FROMLONLAT"))
 	case s.shape == "":
-		return resp.GeoOptionMissing(c.args[0], "BYRADIUS and BYBOX")
+		c.refuse(resp.GeoOptionMissing(c.args[0], "BYRADIUS and BYBOX"))
 	case s.any && s.count == 0:
-		return resp.ErrAnyWithoutCount
+		c.refuse(resp.ErrAnyWithoutCount)
 	}
-	return ""
 }
 
 // foundPlace is a member in the area.
@@ -267,12 +200,7 @@ func (s *placeSearch) find(c *call, items *keyspace.Items) (found []foundPlace) 
 }
 
 func (s *placeSearch) reply(c *call, found []foundPlace) {
-	parts := 1
-	for _, with := range [...]bool{s.withDistance, s.withHash, s.withPlace} {
-		if with {
-			parts++
-		}
-	}
+	parts := 1 + countPresent(s.withDistance, s.withHash, s.withPlace)
 	c.array(len(found))
 	for i := 0; i < len(found) && !c.isFull(); i++ {
 		f := &found[i]

@@ -11,16 +11,12 @@ import (
 // The hash commands. A hash has fields, each with a value.
 
 func hget(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.Hash); ok {
-		c.field(&items, c.args[2])
-	}
+	items := c.lookupItems(c.args[1], keyspace.Hash)
+	c.field(&items, c.args[2])
 }
 
 func hmget(c *call) {
-	items, ok := c.lookupItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.Hash)
 	c.array(len(c.args) - 2)
 	for _, name := range c.args[2:] {
 		c.field(&items, name)
@@ -38,25 +34,19 @@ func (c *call) field(items *keyspace.Items, name []byte) {
 }
 
 func hexists(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.Hash); ok {
-		var r keyspace.Record
-		c.bool(items.Get(c.args[2], &r))
-	}
+	items := c.lookupItems(c.args[1], keyspace.Hash)
+	var r keyspace.Record
+	c.bool(items.Get(c.args[2], &r))
 }
 
 func hstrlen(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.Hash); ok {
-		var r keyspace.Record
-		items.Get(c.args[2], &r)
-		c.int(int64(r.Len()))
-	}
+	items := c.lookupItems(c.args[1], keyspace.Hash)
+	var r keyspace.Record
+	items.Get(c.args[2], &r)
+	c.int(int64(r.Len()))
 }
 
-func hlen(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.Hash); ok {
-		c.int(int64(items.Len()))
-	}
-}
+func hlen(c *call) { c.length(keyspace.Hash) }
 
 func hkeys(c *call)   { c.wholeHash(true, false) }
 func hvals(c *call)   { c.wholeHash(false, true) }
@@ -64,10 +54,7 @@ func hgetall(c *call) { c.wholeHash(true, true) }
 
 // wholeHash replies the names of all fields, their values, or both.
 func (c *call) wholeHash(names, values bool) {
-	items, ok := c.lookupItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.Hash)
 	if names && values {
 		c.mapHeader(items.Len())
 	} else {
@@ -84,37 +71,25 @@ func (c *call) wholeHash(names, values bool) {
 	})
 }
 
-func hset(c *call) {
-	if added, ok := c.setFields(); ok {
-		c.int(added)
-	}
-}
+func hset(c *call) { c.int(c.setFields()) }
 
 func hmset(c *call) {
-	if _, ok := c.setFields(); ok {
-		c.ok()
-	}
+	c.setFields()
+	c.ok()
 }
 
-// setFields sets the fields among the arguments and returns how many are new. If ok is false,
-// an error was replied.
-func (c *call) setFields() (added int64, ok bool) {
+// setFields sets the fields among the arguments and returns how many are new.
+func (c *call) setFields() (added int64) {
 	fields := c.args[2:]
-	if len(fields)%2 != 0 {
-		c.err(resp.WrongArity(c.spec.Name))
-		return 0, false
-	}
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return 0, false
-	}
+	c.refuseArityIf(len(fields)%2 != 0)
+	e := c.editItems(c.args[1], keyspace.Hash)
 	before := e.Items.Len()
 	for i := 0; i < len(fields); i += 2 {
 		c.setField(&e.Record, fields[i], fields[i+1])
 	}
 	added = int64(e.Items.Len() - before)
 	e.done("hset")
-	return added, true
+	return added
 }
 
 // setField sets a field without an expiry.
@@ -141,10 +116,7 @@ func hashEncoding(r *keyspace.Record) string {
 }
 
 func hsetnx(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.Hash)
 	var r keyspace.Record
 	if e.Items.Get(c.args[2], &r) {
 		c.int(0)
@@ -156,10 +128,7 @@ func hsetnx(c *call) {
 }
 
 func hdel(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.Hash)
 	removed := int64(0)
 	for _, name := range c.args[2:] {
 		if e.Items.Remove(name) {
@@ -173,60 +142,28 @@ func hdel(c *call) {
 }
 
 func hincrby(c *call) {
-	by, ok := parseInt(c.args[3])
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return
-	}
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
+	by := c.integer(c.args[3])
+	e := c.editItems(c.args[1], keyspace.Hash)
 	var r keyspace.Record
-	n := int64(0)
+	n := by
 	if e.Items.Get(c.args[2], &r) {
-		if n, ok = parseInt(numberText(&r)); !ok {
-			c.err(resp.ErrHashNotInteger)
-			return
-		}
+		n = c.sum(c.integerOr(numberText(&r), resp.ErrHashNotInteger), by)
 	}
-	if by < 0 && n < math.MinInt64-by || by > 0 && n > math.MaxInt64-by {
-		c.err(resp.ErrOverflow)
-		return
-	}
-	n += by
 	c.setFieldUntil(&e.Record, c.args[2], strconv.AppendInt(nil, n, 10), r.ExpireAt)
 	e.done("hincrby")
 	c.int(n)
 }
 
 func hincrbyfloat(c *call) {
-	by, ok := c.longDouble(c.args[3])
-	switch {
-	case !ok:
-		c.err(resp.ErrNotFloat)
-		return
-	case by.IsInf():
-		c.err(resp.ErrValueNaN)
-		return
-	}
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
+	by := c.longDoubleOr(c.args[3], resp.ErrNotFloat)
+	c.refuseIf(by.IsInf(), resp.ErrValueNaN)
+	e := c.editItems(c.args[1], keyspace.Hash)
 	var r keyspace.Record
-	sum := newLongDouble()
+	old := newLongDouble()
 	if e.Items.Get(c.args[2], &r) {
-		if sum, ok = c.longDouble(numberText(&r)); !ok {
-			c.err(resp.ErrHashNotFloat)
-			return
-		}
+		old = c.longDoubleOr(numberText(&r), resp.ErrHashNotFloat)
 	}
-	if sum.IsInf() || exceedsLongDouble(sum.Add(sum, by)) {
-		c.err(resp.ErrNaNOrInfinity)
-		return
-	}
-	text := formatLongDouble(sum)
+	text := c.longDoubleSum(old, by)
 	c.setFieldUntil(&e.Record, c.args[2], text, r.ExpireAt)
 	if r.ExpireAt == 0 {
 		c.outcome("HSET", e.Key, c.args[2], text)

@@ -28,10 +28,10 @@ func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 	return live
 }
 
-func hexpire(c *call)    { c.expireFields(c.store.Date(), 1000) }
-func hpexpire(c *call)   { c.expireFields(c.store.Date(), 1) }
-func hexpireAt(c *call)  { c.expireFields(0, 1000) }
-func hpexpireAt(c *call) { c.expireFields(0, 1) }
+func hexpire(c *call)    { c.expireFields(inSeconds) }
+func hpexpire(c *call)   { c.expireFields(inMs) }
+func hexpireAt(c *call)  { c.expireFields(atSeconds) }
+func hpexpireAt(c *call) { c.expireFields(atMs) }
 
 // The replies of these commands for each field.
 const (
@@ -42,36 +42,13 @@ const (
 	fieldIsExpired = 2
 )
 
-// expireFields sets the expiry of fields to the date baseMs plus the argument, which is in units of
-// unitMs. If the expiry is in the past, it removes the fields.
-func (c *call) expireFields(baseMs, unitMs int64) {
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
-	at, errText := c.fieldExpiry(c.args[2], baseMs, unitMs)
-	rest, condition := c.args[3:], ttlCondition{}
-	switch {
-	case optionIs(rest[0], "nx"):
-		condition.nx = true
-	case optionIs(rest[0], "xx"):
-		condition.xx = true
-	case optionIs(rest[0], "gt"):
-		condition.gt = true
-	case optionIs(rest[0], "lt"):
-		condition.lt = true
-	}
-	if condition != (ttlCondition{}) {
-		rest = rest[1:]
-	}
-	var names [][]byte
-	if errText == "" {
-		names, errText = fieldNames(rest, resp.ErrNumFieldsZero)
-	}
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+// expireFields sets the expiry of fields. If it is in the past, it removes the fields.
+func (c *call) expireFields(form expiryForm) {
+	e := c.editItems(c.args[1], keyspace.Hash)
+	at, args := c.fieldExpiry(c.args[2], form), c.from(3)
+	var condition ttlCondition
+	condition.option(&args)
+	names := c.fieldNames(args, resp.ErrNumFieldsZero)
 	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {
@@ -118,34 +95,20 @@ func (c *call) expireField(e *edit, name []byte, at int64, condition ttlConditio
 	return fieldChanged
 }
 
-// fieldExpiry computes an expiry, or returns the text of an error if it is invalid for a field.
-func (c *call) fieldExpiry(arg []byte, baseMs, unitMs int64) (at int64, errText string) {
+// fieldExpiry reads the expiry of a field, and returns it in ms of log time.
+func (c *call) fieldExpiry(arg []byte, form expiryForm) int64 {
 	const maxMs = 1<<46 - 1 // as in Redis
-	n, ok := parseInt(arg)
-	switch {
-	case !ok:
-		return 0, resp.ErrNotInteger
-	case n < 0:
-		return 0, resp.ErrFieldExpiryNegative
-	case n > maxMs/unitMs || n*unitMs > maxMs-baseMs:
-		return 0, resp.InvalidExpire(c.spec.Name)
-	}
-	return c.store.logTime(max(n*unitMs+baseMs, 1)), "" // 0 means no expiry
+	n := c.integer(arg)
+	c.refuseIf(n < 0, resp.ErrFieldExpiryNegative)
+	return c.store.logTime(max(c.expiryDate(n, form, maxMs), 1)) // 0 means no expiry
 }
 
 // fieldNames reads "FIELDS 2 a b". notPositive is the error text for an invalid number.
-func fieldNames(args [][]byte, notPositive string) (names [][]byte, errText string) {
-	if len(args) < 2 || !optionIs(args[0], "fields") {
-		return nil, resp.ErrNoFieldsWord
-	}
-	n, ok := parseInt(args[1])
-	switch {
-	case !ok || n < 1:
-		return nil, notPositive
-	case n != int64(len(args)-2):
-		return nil, resp.ErrNumFields
-	}
-	return args[2:], ""
+func (c *call) fieldNames(args arguments, notPositive string) (names [][]byte) {
+	c.refuseIf(!args.option("fields", 1), resp.ErrNoFieldsWord)
+	n := c.atLeast(1, args.next(), notPositive)
+	c.refuseIf(n != int64(len(args)), resp.ErrNumFields)
+	return args
 }
 
 func httl(c *call)         { c.fieldTTLs(c.now, 1000) }
@@ -155,15 +118,8 @@ func hpexpireTime(c *call) { c.fieldTTLs(c.store.AheadMs(), 1) }
 
 // fieldTTLs replies the expiry of fields, relative to baseMs, in units of unitMs, rounded up.
 func (c *call) fieldTTLs(baseMs, unitMs int64) {
-	items, ok := c.lookupItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
-	names, errText := fieldNames(c.args[2:], resp.ErrNumFieldsNotPositive)
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.Hash)
+	names := c.fieldNames(c.from(2), resp.ErrNumFieldsNotPositive)
 	c.array(len(names))
 	for _, name := range names {
 		var r keyspace.Record
@@ -179,15 +135,8 @@ func (c *call) fieldTTLs(baseMs, unitMs int64) {
 }
 
 func hpersist(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
-	names, errText := fieldNames(c.args[2:], resp.ErrNumFieldsNotPositive)
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.Hash)
+	names := c.fieldNames(c.from(2), resp.ErrNumFieldsNotPositive)
 	changed := false
 	c.array(len(names))
 	for _, name := range names {
@@ -208,15 +157,8 @@ func hpersist(c *call) {
 }
 
 func hgetdel(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
-	names, errText := fieldNames(c.args[2:], resp.ErrNumFieldsNotPositive)
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.Hash)
+	names := c.fieldNames(c.from(2), resp.ErrNumFieldsNotPositive)
 	changed := false
 	c.array(len(names))
 	for _, name := range names {
@@ -229,25 +171,14 @@ func hgetdel(c *call) {
 
 // hgetex replies the values of fields and then changes their expiry.
 func hgetex(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
+	e := c.editItems(c.args[1], keyspace.Hash)
+	args, at := c.from(2), int64(math.MaxInt64) // MaxInt64: do not change the expiry
+	if args.option("persist", 0) {
+		at = 0
+	} else if form, ok := args.expiryOption(); ok {
+		at = c.fieldExpiry(args.next(), form)
 	}
-	rest, at, errText := c.args[2:], int64(math.MaxInt64), "" // MaxInt64: do not change the expiry
-	if optionIs(rest[0], "persist") {
-		rest, at = rest[1:], 0
-	} else if baseMs, unitMs := c.expiryOption(rest[0]); unitMs > 0 {
-		at, errText = c.fieldExpiry(rest[1], baseMs, unitMs)
-		rest = rest[2:]
-	}
-	var names [][]byte
-	if errText == "" {
-		names, errText = fieldNames(rest, resp.ErrNumFieldsNotPositive)
-	}
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+	names := c.fieldNames(args, resp.ErrNumFieldsNotPositive)
 	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {
@@ -266,22 +197,6 @@ func hgetex(c *call) {
 	e.doneExpiry(changed, at)
 }
 
-// expiryOption returns the base and the unit of the number after EX, PX, EXAT or PXAT. For any
-// other word, unitMs is 0.
-func (c *call) expiryOption(word []byte) (baseMs, unitMs int64) {
-	switch expireOption(word) {
-	case "EX":
-		return c.store.Date(), 1000
-	case "PX":
-		return c.store.Date(), 1
-	case "EXAT":
-		return 0, 1000
-	case "PXAT":
-		return 0, 1
-	}
-	return 0, 0
-}
-
 // fieldSetting contains the arguments of HSETEX.
 type fieldSetting struct {
 	onlyMissing, onlyExisting bool
@@ -293,14 +208,8 @@ type fieldSetting struct {
 // hsetex sets either all fields or none.
 func hsetex(c *call) {
 	var s fieldSetting
-	if errText := s.parse(c, c.args[2:]); errText != "" {
-		c.err(errText)
-		return
-	}
-	e, ok := c.editItems(c.args[1], keyspace.Hash)
-	if !ok {
-		return
-	}
+	s.parse(c, c.from(2))
+	e := c.editItems(c.args[1], keyspace.Hash)
 	var r keyspace.Record
 	for i := 0; i < len(s.fields); i += 2 {
 		if found := e.Items.Get(s.fields[i], &r); found && s.onlyMissing || !found && s.onlyExisting {
@@ -350,48 +259,29 @@ func (s *fieldSetting) done(e *edit) {
 	}
 }
 
-// parse returns the text of an error.
-func (s *fieldSetting) parse(c *call, args [][]byte) (errText string) {
-	for ; len(args) > 0; args = args[1:] {
-		baseMs, unitMs := c.expiryOption(args[0])
-		isKeep := optionIs(args[0], "keepttl")
-		onlyMissing, onlyExisting := optionIs(args[0], "fnx"), optionIs(args[0], "fxx")
-		switch {
-		case optionIs(args[0], "fields"):
-			return s.parseFields(c, args[1:])
-		case (unitMs > 0 || isKeep) && (s.hasExpiry || s.keepExpiry):
-			return resp.ErrFieldExpiryTwice
-		case isKeep:
+// parse reads the arguments after the key.
+func (s *fieldSetting) parse(c *call, args arguments) {
+	for !args.option("fields", 0) {
+		c.refuseIf(len(args) == 0, resp.ErrNoFieldsWord)
+		word := args[0]
+		switch form, isExpiry := args.expiryOption(); {
+		case isExpiry:
+			c.refuseIf(s.hasExpiry || s.keepExpiry, resp.ErrFieldExpiryTwice)
+			c.refuseIf(len(args) == 0, resp.ErrFieldExpiryMissing)
+			s.hasExpiry, s.expireAt = true, c.fieldExpiry(args.next(), form)
+		case args.option("keepttl", 0):
+			c.refuseIf(s.hasExpiry || s.keepExpiry, resp.ErrFieldExpiryTwice)
 			s.keepExpiry = true
-		case unitMs > 0 && len(args) == 1:
-			return resp.ErrFieldExpiryMissing
-		case unitMs > 0:
-			s.hasExpiry = true
-			if s.expireAt, errText = c.fieldExpiry(args[1], baseMs, unitMs); errText != "" {
-				return errText
-			}
-			args = args[1:]
-		case (onlyMissing || onlyExisting) && (s.onlyMissing || s.onlyExisting):
-			return resp.ErrFieldConditionTwice
-		case onlyMissing || onlyExisting:
-			s.onlyMissing, s.onlyExisting = onlyMissing, onlyExisting
+		case args.option("fnx", 0), args.option("fxx", 0):
+			c.refuseIf(s.onlyMissing || s.onlyExisting, resp.ErrFieldConditionTwice)
+			s.onlyMissing, s.onlyExisting = optionIs(word, "fnx"), optionIs(word, "fxx")
 		default:
-			return resp.UnknownArgument(args[0])
+			c.refuse(resp.UnknownArgument(word))
 		}
 	}
-	return resp.ErrNoFieldsWord
-}
-
-func (s *fieldSetting) parseFields(c *call, args [][]byte) (errText string) {
-	if len(args) < 3 {
-		return resp.WrongArity(c.spec.Name)
-	}
-	n, ok := parseInt(args[0])
-	switch s.fields = args[1:]; {
-	case !ok || n < 1 || n > math.MaxInt32:
-		return resp.ErrFieldCount
-	case len(s.fields)%2 != 0 || n != int64(len(s.fields)/2):
-		return resp.WrongArity(c.spec.Name)
-	}
-	return ""
+	c.refuseArityIf(len(args) < 3)
+	n := c.atLeast(1, args.next(), resp.ErrFieldCount)
+	c.refuseIf(n > math.MaxInt32, resp.ErrFieldCount)
+	c.refuseArityIf(2*n != int64(len(args)))
+	s.fields = args
 }

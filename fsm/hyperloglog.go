@@ -10,25 +10,16 @@ import (
 // The commands on HyperLogLogs, which are stored as strings, see hll.
 
 func pfadd(c *call) {
-	e, ok := c.editString(c.args[1])
-	if !ok {
-		return
-	}
+	e := c.editString(c.args[1])
 	h, changed := newHLL(), true
 	if e.existed {
-		if h, ok = c.hll(&e.Record); !ok {
-			return
-		}
-		h, changed = slices.Clone(h), false
+		h, changed = slices.Clone(c.hll(&e.Record)), false
 	}
 	for _, element := range c.args[2:] {
-		var raised bool
 		c.count(h.raiseSteps())
-		if h, raised, ok = h.add(element, c.store.limit(hllMaxSparseBytes)); !ok {
-			c.err(resp.ErrHLLDamaged)
-			return
-		}
-		changed = changed || raised
+		next, raised, ok := h.add(element, c.store.limit(hllMaxSparseBytes))
+		c.refuseIf(!ok, resp.ErrHLLDamaged)
+		h, changed = next, changed || raised
 	}
 	if changed {
 		e.setHLL(h)
@@ -40,31 +31,19 @@ func pfadd(c *call) {
 // changes nothing.
 func pfcount(c *call) {
 	if len(c.args) == 2 {
-		r, ok := c.lookupString(c.args[1])
-		if !ok {
-			return
-		}
-		if r.Exists() {
-			h, ok := c.hll(&r)
-			if !ok {
-				return
-			}
-			if n, ok := h.cached(); ok {
+		if r := c.lookupString(c.args[1]); r.Exists() {
+			if n, ok := c.hll(&r).cached(); ok {
 				c.int(int64(n))
 				return
 			}
 		}
 	}
-	if merged, _, ok := c.mergeHLLs(c.args[1:]); ok {
-		c.int(merged.estimate())
-	}
+	merged, _ := c.mergeHLLs(c.args[1:])
+	c.int(merged.estimate())
 }
 
 func pfmerge(c *call) {
-	merged, dense, ok := c.mergeHLLs(c.args[1:])
-	if !ok {
-		return
-	}
+	merged, dense := c.mergeHLLs(c.args[1:])
 	e, h := c.edit(c.args[1]), newHLL()
 	if e.existed {
 		h = slices.Clone(hll(e.Bytes()))
@@ -95,46 +74,28 @@ func (h hll) raiseSteps() int {
 }
 
 // mergeHLLs returns the maximum of each register over several keys, and whether one of the
-// HyperLogLogs is dense. If ok is false, an error was replied.
-func (c *call) mergeHLLs(keys [][]byte) (merged *registers, dense, ok bool) {
+// HyperLogLogs is dense.
+func (c *call) mergeHLLs(keys [][]byte) (merged *registers, dense bool) {
 	merged = new(registers)
 	for _, key := range keys {
 		c.spend(hllSteps)
-		r, ok := c.lookupString(key)
-		if !ok {
-			return nil, false, false
+		if r := c.lookupString(key); r.Exists() {
+			h := c.hll(&r)
+			c.refuseIf(!merged.merge(h), resp.ErrHLLDamaged)
+			dense = dense || h.isDense()
 		}
-		if !r.Exists() {
-			continue
-		}
-		h, ok := c.hll(&r)
-		if !ok {
-			return nil, false, false
-		}
-		if !merged.merge(h) {
-			c.err(resp.ErrHLLDamaged)
-			return nil, false, false
-		}
-		dense = dense || h.isDense()
 	}
-	return merged, dense, true
+	return merged, dense
 }
 
-// hll returns the HyperLogLog in a string. If ok is false, the string is not a HyperLogLog, and
-// an error was replied.
-func (c *call) hll(r *keyspace.Record) (h hll, ok bool) {
+// hll returns the HyperLogLog in a string. It refuses other strings.
+func (c *call) hll(r *keyspace.Record) hll {
 	var head [hllHeadBytes]byte
 	r.ReadAt(head[:], 0)
-	if !isHLL(head[:], r.Len()) {
-		c.err(resp.ErrNotHLL)
-		return nil, false
-	}
-	if r.Len() > hllMaxBytes {
-		c.err(resp.ErrHLLDamaged)
-		return nil, false
-	}
+	c.refuseIf(!isHLL(head[:], r.Len()), resp.ErrNotHLL)
+	c.refuseIf(r.Len() > hllMaxBytes, resp.ErrHLLDamaged)
 	c.countBytes(r.Len())
-	return r.Bytes(), true
+	return r.Bytes()
 }
 
 func (e *edit) setHLL(h hll) {

@@ -56,13 +56,13 @@ func (s *state) importEnd() (ms int64, ok bool) {
 func importCommand(c *call) {
 	switch {
 	case c.level() < Level2:
-		c.err(resp.ErrLevel)
+		c.refuse(resp.ErrLevel)
 	case len(c.args) == 4 && optionIs(c.args[2], "renew"):
 		c.renewImport()
 	case len(c.args) == 3 && optionIs(c.args[2], "flush"):
 		c.flushImport()
 	default:
-		c.err(resp.ErrSyntax)
+		c.refuse(resp.ErrSyntax)
 	}
 }
 
@@ -74,15 +74,11 @@ func importStandsFor(args [][]byte) []string {
 }
 
 func (c *call) renewImport() {
-	s := c.store
-	ms, ok := parseInt(c.args[3])
-	switch {
-	case !ok || ms < 0 || ms >= math.MaxInt64-s.now:
-		c.err(resp.ErrImportTime)
-		return
-	case ms == 0:
+	s, ms := c.store, c.atLeast(0, c.args[3], resp.ErrImportTime)
+	c.refuseIf(ms >= math.MaxInt64-s.now, resp.ErrImportTime)
+	if ms == 0 {
 		s.endImportMode()
-	default:
+	} else {
 		s.setImportMode(s.now + ms)
 		s.importStep.hasRenewed = true
 		if s.isEmpty() {
@@ -99,10 +95,7 @@ func (c *call) flushImport() {
 	keys := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FLUSHALL")}}
 	functions := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}
 	keys.Spec, functions.Spec = lookupArgs(keys.Args), lookupArgs(functions.Args)
-	if c.store.importStep.ownsData == 0 {
-		c.err(resp.ErrImportNotOwner)
-		return
-	}
+	c.refuseIf(c.store.importStep.ownsData == 0, resp.ErrImportNotOwner)
 	c.nested(&keys, nil)
 	c.nested(&functions, nil)
 	c.ok()

@@ -8,6 +8,7 @@ import (
 
 // The generic commands: those that work on keys of every type.
 
+// del implements DEL and UNLINK. The garbage collector frees large values in the background anyway.
 func del(c *call) {
 	n := int64(0)
 	for _, key := range c.args[1:] {
@@ -18,10 +19,8 @@ func del(c *call) {
 	c.int(n)
 }
 
-// unlink is the same as del: the garbage collector frees large values in the background anyway.
-func unlink(c *call) { del(c) }
-
-// exists counts a key once for each time it is named.
+// exists counts a key once for each time it is named. It also implements TOUCH: there is no access
+// time to update, see objectIdleTime.
 func exists(c *call) {
 	n := int64(0)
 	for _, key := range c.args[1:] {
@@ -32,48 +31,26 @@ func exists(c *call) {
 	c.int(n)
 }
 
-// touch does the same as exists. There is no access time to update, see objectIdleTime.
-func touch(c *call) { exists(c) }
-
 func typeOf(c *call) {
 	c.simple(c.lookup(c.args[1]).Kind.String())
 }
 
 func rename(c *call) {
-	if done := c.rename(false); done {
-		c.ok()
-	}
+	c.rename(true)
+	c.ok()
 }
 
-func renameNX(c *call) {
-	if done := c.rename(true); done {
-		c.int(1)
-	}
-}
+func renameNX(c *call) { c.bool(c.rename(false)) }
 
-// rename moves a value with its expiry to another key. If there is nothing to do, it replies
-// and returns false.
-func (c *call) rename(onlyNew bool) (done bool) {
-	from, to := c.args[1], c.args[2]
-	e := c.edit(from)
-	if !e.existed {
-		c.err(resp.ErrNoSuchKey)
+// rename moves a value with its expiry to another key, and reports whether it did.
+func (c *call) rename(replace bool) bool {
+	from := c.edit(c.args[1])
+	c.refuseIf(!from.existed, resp.ErrNoSuchKey)
+	to := c.edit(c.args[2])
+	if bytes.Equal(from.Key, to.Key) || to.existed && !replace {
 		return false
 	}
-	target := c.edit(to)
-	switch {
-	case bytes.Equal(from, to):
-		if onlyNew {
-			c.int(0)
-		} else {
-			c.ok()
-		}
-		return false
-	case onlyNew && target.existed:
-		c.int(0)
-		return false
-	}
-	e.moveTo(target, "rename_from", "rename_to")
+	from.moveTo(to, "rename_from", "rename_to")
 	return true
 }
 
@@ -81,26 +58,17 @@ func (c *call) rename(onlyNew bool) (done bool) {
 func copyKey(c *call) {
 	from, to := c.args[1], c.args[2]
 	source, target, replace := c.db, c.db, false
-	for i := 3; i < len(c.args); i++ {
+	for args := c.from(3); len(args) > 0; {
 		switch {
-		case optionIs(c.args[i], "replace"):
+		case args.option("replace", 0):
 			replace = true
-		case optionIs(c.args[i], "db") && i+1 < len(c.args):
-			i++
-			db, ok := c.databaseNumber(c.args[i])
-			if !ok {
-				return
-			}
-			target = db
+		case args.option("db", 1):
+			target = c.databaseNumber(args.next())
 		default:
-			c.err(resp.ErrSyntax)
-			return
+			c.refuse(resp.ErrSyntax)
 		}
 	}
-	if source == target && bytes.Equal(from, to) {
-		c.err(resp.ErrSameObject)
-		return
-	}
+	c.refuseIf(source == target && bytes.Equal(from, to), resp.ErrSameObject)
 	r := c.lookup(from)
 	if !r.Exists() {
 		c.int(0)
@@ -130,14 +98,8 @@ func copyKey(c *call) {
 // move moves a key to another database, if that database does not have the key.
 func move(c *call) {
 	key := c.args[1]
-	target, ok := c.databaseNumber(c.args[2])
-	if !ok {
-		return
-	}
-	if c.db == target {
-		c.err(resp.ErrSameObject)
-		return
-	}
+	target := c.databaseNumber(c.args[2])
+	c.refuseIf(c.db == target, resp.ErrSameObject)
 	to, from := c.editIn(target, key), c.edit(key)
 	if !from.existed || to.existed {
 		c.int(0)
@@ -147,20 +109,14 @@ func move(c *call) {
 	c.int(1)
 }
 
-// databaseNumber parses the number of a database. If ok is false, an error was replied.
-func (c *call) databaseNumber(arg []byte) (db int, ok bool) {
-	n, ok := parseInt(arg)
-	switch {
-	case !ok:
-		c.err(resp.ErrNotInteger)
-	case n != int64(int32(n)):
-		c.err(resp.OutOfRange(-1<<31, 1<<31-1))
-	case !c.isDatabase(n):
-		c.err(resp.ErrDBIndex)
-	default:
-		return int(n), true
+// databaseNumber parses the number of a database.
+func (c *call) databaseNumber(arg []byte) int {
+	n := c.integer(arg)
+	if n != int64(int32(n)) {
+		c.refuse(resp.OutOfRange(-1<<31, 1<<31-1))
 	}
-	return 0, false
+	c.refuseIf(!c.isDatabase(n), resp.ErrDBIndex)
+	return int(n)
 }
 
 func (c *call) isDatabase(n int64) bool { return n >= 0 && n < int64(c.store.databases()) }

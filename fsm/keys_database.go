@@ -12,21 +12,19 @@ import (
 func dbSize(c *call) { c.int(int64(c.store.space.Len(c.db))) }
 
 func flushDB(c *call) {
-	if c.flushOption() {
-		c.flush(c.db)
-		c.ok()
-	}
+	c.flushOption(c.from(1), resp.ErrSyntax)
+	c.flush(c.db)
+	c.ok()
 }
 
 func flushAll(c *call) {
-	if c.flushOption() {
-		for db := range c.store.databases() {
-			if db == c.db || c.store.space.Len(db) > 0 {
-				c.flush(db)
-			}
+	c.flushOption(c.from(1), resp.ErrSyntax)
+	for db := range c.store.databases() {
+		if db == c.db || c.store.space.Len(db) > 0 {
+			c.flush(db)
 		}
-		c.ok()
 	}
+	c.ok()
 }
 
 // flush removes all keys of a database. It reports this even if the database is empty: clients
@@ -45,13 +43,12 @@ func (c *call) databaseChanged(db int) {
 }
 
 // flushOption checks ASYNC and SYNC. They make no difference: the garbage collector frees the
-// keys later in both cases. If flushOption returns false, an error was replied.
-func (c *call) flushOption() bool {
-	if len(c.args) == 1 || len(c.args) == 2 && (optionIs(c.args[1], "sync") || optionIs(c.args[1], "async")) {
-		return true
+// memory later in both cases.
+func (c *call) flushOption(args arguments, errText string) {
+	c.refuseIf(len(args) > 1, errText)
+	if len(args) == 1 {
+		c.oneOf(args[0], errText, "sync", "async")
 	}
-	c.err(resp.ErrSyntax)
-	return false
 }
 
 // swap exchanges two databases. For WATCH, every key in them has changed.
@@ -68,17 +65,11 @@ func (c *call) swap(a, b int) {
 }
 
 func swapDB(c *call) {
-	a, ok1 := parseInt(c.args[1])
-	b, ok2 := parseInt(c.args[2])
-	switch {
-	case !ok1 || a != int64(int32(a)):
-		c.err(resp.ErrFirstDBIndex)
-	case !ok2 || b != int64(int32(b)):
-		c.err(resp.ErrSecondDBIndex)
-	case !c.isDatabase(a) || !c.isDatabase(b):
-		c.err(resp.ErrDBIndex)
-	default:
-		c.swap(int(a), int(b))
-		c.ok()
-	}
+	a := c.integerOr(c.args[1], resp.ErrFirstDBIndex)
+	c.refuseIf(a != int64(int32(a)), resp.ErrFirstDBIndex)
+	b := c.integerOr(c.args[2], resp.ErrSecondDBIndex)
+	c.refuseIf(b != int64(int32(b)), resp.ErrSecondDBIndex)
+	c.refuseIf(!c.isDatabase(a) || !c.isDatabase(b), resp.ErrDBIndex)
+	c.swap(int(a), int(b))
+	c.ok()
 }

@@ -9,38 +9,64 @@ import (
 // The expiry of keys. A relative time starts at the log time at which the entry is applied. So
 // the expiry is the same on every node.
 
-func expire(c *call)    { c.expire(c.store.Date(), 1000) }
-func pexpire(c *call)   { c.expire(c.store.Date(), 1) }
-func expireAt(c *call)  { c.expire(0, 1000) }
-func pexpireAt(c *call) { c.expire(0, 1) }
+func expire(c *call)    { c.expire(inSeconds) }
+func pexpire(c *call)   { c.expire(inMs) }
+func expireAt(c *call)  { c.expire(atSeconds) }
+func pexpireAt(c *call) { c.expire(atMs) }
 
-// expire sets the expiry of a key to the date baseMs plus the argument, which is in units of unitMs. If
-// the expiry is in the past, it removes the key.
-func (c *call) expire(baseMs, unitMs int64) {
-	condition, ok := c.expireCondition(c.args[3:])
-	if !ok {
-		return
-	}
-	at, ok := parseInt(c.args[2])
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return
-	}
-	if at > math.MaxInt64/unitMs || at < math.MinInt64/unitMs || at*unitMs > math.MaxInt64-baseMs {
-		c.err(resp.InvalidExpire(c.spec.Name))
-		return
-	}
-	at = c.store.logTime(at*unitMs + baseMs)
+// expiryForm says what the number in an expiry means.
+type expiryForm struct {
+	option string // of SET and similar commands
+	unitMs int64
+	isDate bool // false: it is a duration
+}
 
-	key := c.args[1]
-	e := c.edit(key)
-	switch {
-	case !e.existed || !condition.allows(e.ExpireAt, at):
-		c.int(0)
-		return
+var (
+	inSeconds = expiryForm{"EX", 1000, false}
+	inMs      = expiryForm{"PX", 1, false}
+	atSeconds = expiryForm{"EXAT", 1000, true}
+	atMs      = expiryForm{"PXAT", 1, true}
+)
+
+// expiryOption reads the next argument if it is EX, PX, EXAT or PXAT.
+func (a *arguments) expiryOption() (_ expiryForm, ok bool) {
+	for _, form := range [...]expiryForm{inSeconds, inMs, atSeconds, atMs} {
+		if a.option(form.option, 0) {
+			return form, true
+		}
 	}
-	e.expire(at)
-	c.int(1)
+	return expiryForm{}, false
+}
+
+// expiryDate returns the date in ms that a number means. It refuses a date above maxMs.
+func (c *call) expiryDate(n int64, form expiryForm, maxMs int64) int64 {
+	baseMs := int64(0)
+	if !form.isDate {
+		baseMs = c.store.Date()
+	}
+	if n > maxMs/form.unitMs || n < math.MinInt64/form.unitMs || n*form.unitMs > maxMs-baseMs {
+		c.refuse(resp.InvalidExpire(c.spec.Name))
+	}
+	return baseMs + n*form.unitMs
+}
+
+// expire sets the expiry of a key. If it is in the past, it removes the key.
+func (c *call) expire(form expiryForm) {
+	var when ttlCondition
+	for args := c.from(3); len(args) > 0; {
+		if !when.option(&args) {
+			c.refuse(resp.UnsupportedOption(args[0]))
+		}
+	}
+	c.refuseIf(when.nx && (when.xx || when.gt || when.lt), resp.ErrExpireNXWithOthers)
+	c.refuseIf(when.gt && when.lt, resp.ErrExpireGTWithLT)
+	at := c.store.logTime(c.expiryDate(c.integer(c.args[2]), form, math.MaxInt64))
+	e := c.edit(c.args[1])
+	isAllowed := e.existed && when.allows(e.ExpireAt, at)
+	if isAllowed {
+		e.expire(at)
+	}
+	c.bool(isAllowed)
 }
 
 // expire sets the expiry of the key, in ms of log time. If it is in the past, it removes the
@@ -58,31 +84,21 @@ func (e *edit) expire(at int64) {
 // ttlCondition is the set of options of EXPIRE.
 type ttlCondition struct{ nx, xx, gt, lt bool }
 
-func (c *call) expireCondition(args [][]byte) (e ttlCondition, ok bool) {
-	for _, arg := range args {
-		switch {
-		case optionIs(arg, "nx"):
-			e.nx = true
-		case optionIs(arg, "xx"):
-			e.xx = true
-		case optionIs(arg, "gt"):
-			e.gt = true
-		case optionIs(arg, "lt"):
-			e.lt = true
-		default:
-			c.err(resp.UnsupportedOption(arg))
-			return e, false
-		}
-	}
+// option reads the next argument if it is one of the options.
+func (e *ttlCondition) option(args *arguments) bool {
 	switch {
-	case e.nx && (e.xx || e.gt || e.lt):
-		c.err(resp.ErrExpireNXWithOthers)
-		return e, false
-	case e.gt && e.lt:
-		c.err(resp.ErrExpireGTWithLT)
-		return e, false
+	case args.option("nx", 0):
+		e.nx = true
+	case args.option("xx", 0):
+		e.xx = true
+	case args.option("gt", 0):
+		e.gt = true
+	case args.option("lt", 0):
+		e.lt = true
+	default:
+		return false
 	}
-	return e, true
+	return true
 }
 
 // allows compares the current expiry, 0 for none, with the next one. A key without an expiry

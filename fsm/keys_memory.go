@@ -5,20 +5,8 @@ import "redoubt/resp"
 // memoryUsage replies the estimated memory of a key, as used in Stats. It checks SAMPLES and
 // ignores it, because the estimate needs no samples.
 func memoryUsage(c *call) {
-	for rest := c.args[3:]; len(rest) > 0; rest = rest[2:] {
-		if !optionIs(rest[0], "SAMPLES") || len(rest) == 1 {
-			c.err(resp.ErrSyntax)
-			return
-		}
-		n, ok := parseInt(rest[1])
-		switch {
-		case !ok:
-			c.err(resp.ErrNotInteger)
-			return
-		case n < 0:
-			c.err(resp.ErrSyntax)
-			return
-		}
+	for args := c.from(3); len(args) > 0; {
+		c.refuseIf(!args.option("SAMPLES", 1) || c.integer(args.next()) < 0, resp.ErrSyntax)
 	}
 	key := c.args[2]
 	if c.lookup(key).Exists() {

@@ -43,7 +43,7 @@ func encodingName(r *keyspace.Record) string {
 	case r.Encoding == keyspace.EncodingRaw || r.Len() > maxEmbstrBytes:
 		return "raw"
 	case r.Encoding == keyspace.EncodingAuto:
-		if _, isInt := parseInt(r.Bytes()); isInt {
+		if _, isInt := resp.ParseInt(r.Bytes()); isInt {
 			return "int"
 		}
 	}
@@ -58,7 +58,7 @@ func objectRefCount(c *call) {
 		return
 	}
 	const shared = 10000
-	if n, ok := parseInt(numberText(&r)); ok && 0 <= n && n < shared && encodingName(&r) == "int" {
+	if n, ok := resp.ParseInt(numberText(&r)); ok && 0 <= n && n < shared && encodingName(&r) == "int" {
 		c.int(math.MaxInt32)
 		return
 	}
@@ -75,6 +75,6 @@ func objectIdleTime(c *call) {
 
 func objectFreq(c *call) {
 	if c.lookupObject().Exists() {
-		c.err(resp.ErrNotLFU)
+		c.refuse(resp.ErrNotLFU)
 	}
 }

@@ -50,45 +50,36 @@ func (c *call) bulks(found [][]byte) {
 // scan returns keys from the place in the cursor on. COUNT is the number of examined keys. A
 // key that exists during the whole scan is always returned.
 func scan(c *call) {
-	cursor, ok := parseCursor(c.args[1])
-	if !ok {
-		c.err(resp.ErrInvalidCursor)
-		return
-	}
-	options, ok := c.scanOptions(c.args[2:])
-	if !ok {
-		return
-	}
+	cursor, options := c.cursor(c.args[1]), c.scanOptions(c.from(2))
 	var found [][]byte
-	next := uint64(0)
-	if cursor <= math.MaxUint32 { // larger cursors are never returned
-		next = scanFrom(uint32(cursor), options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
-			c.walk(keyspace.Place(from), func(p keyspace.Place, r *keyspace.Record) bool { return visit(uint32(p), r) })
-		}, func(r *keyspace.Record) {
-			if !r.Expired(c.store.due()) && options.takes(c, r) {
-				found = append(found, r.Key)
-			}
-		})
-	}
+	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
+		c.walk(keyspace.Place(from), func(p keyspace.Place, r *keyspace.Record) bool { return visit(uint32(p), r) })
+	}, func(r *keyspace.Record) {
+		if !r.Expired(c.store.due()) && options.takes(c, r) {
+			found = append(found, r.Key)
+		}
+	})
 	c.array(2)
 	c.bulkString(strconv.FormatUint(next, 10))
 	c.bulks(found)
 }
 
-// scanFrom calls take for at least count records from a place on, in the order of walk. It
-// returns the next place, or 0 at the end. It never splits the records of one place, so the
-// place is enough to continue.
-func scanFrom(from uint32, count int64, walk func(from uint32, visit func(uint32, *keyspace.Record) bool), take func(*keyspace.Record)) (next uint64) {
-	seen, last := int64(0), from
-	walk(from, func(place uint32, r *keyspace.Record) bool {
-		if seen >= count && place != last {
-			next = uint64(place)
-			return false
-		}
-		seen, last = seen+1, place
-		take(r)
-		return true
-	})
+// scanFrom calls take for at least count records from the place in a cursor on, in the order of
+// walk. It returns the next cursor, or 0 at the end. It never splits the records of one place, so
+// the place is enough to continue.
+func scanFrom(cursor uint64, count int64, walk func(from uint32, visit func(uint32, *keyspace.Record) bool), take func(*keyspace.Record)) (next uint64) {
+	seen, last := int64(0), uint32(cursor)
+	if cursor <= math.MaxUint32 { // larger cursors are never returned
+		walk(last, func(place uint32, r *keyspace.Record) bool {
+			if seen >= count && place != last {
+				next = uint64(place)
+				return false
+			}
+			seen, last = seen+1, place
+			take(r)
+			return true
+		})
+	}
 	return next
 }
 
@@ -105,36 +96,29 @@ func (s *scanOptions) takes(c *call, r *keyspace.Record) bool {
 	return s.pattern == nil || c.match(s.pattern, r.Key)
 }
 
-func (c *call) scanOptions(args [][]byte) (s scanOptions, ok bool) {
-	s.count = 10
-	for i := 0; i < len(args); i += 2 {
-		if i+1 == len(args) {
-			c.err(resp.ErrSyntax)
-			return s, false
-		}
-		switch value := args[i+1]; {
-		case optionIs(args[i], "count"):
-			if s.count, ok = parseInt(value); !ok {
-				c.err(resp.ErrNotInteger)
-				return s, false
-			}
-			if s.count < 1 {
-				c.err(resp.ErrSyntax)
-				return s, false
-			}
-		case optionIs(args[i], "match"):
-			s.pattern = value
-			if optionIs(value, "*") {
+func (c *call) scanOptions(args arguments) (s scanOptions) {
+	for s.count = 10; len(args) > 0; {
+		switch {
+		case args.option("count", 1):
+			s.count = c.integer(args.next())
+			c.refuseIf(s.count < 1, resp.ErrSyntax)
+		case args.option("match", 1):
+			if s.pattern = args.next(); optionIs(s.pattern, "*") {
 				s.pattern = nil
 			}
-		case optionIs(args[i], "type"):
-			s.kind = value
+		case args.option("type", 1):
+			s.kind = args.next()
 		default:
-			c.err(resp.ErrSyntax)
-			return s, false
+			c.refuse(resp.ErrSyntax)
 		}
 	}
-	return s, true
+	return s
+}
+
+func (c *call) cursor(arg []byte) uint64 {
+	cursor, ok := parseCursor(arg)
+	c.refuseIf(!ok, resp.ErrInvalidCursor)
+	return cursor
 }
 
 // parseCursor reads a number as Redis does, with strtoul. An empty string is 0. A sign is

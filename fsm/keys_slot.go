@@ -15,31 +15,16 @@ func (c *call) walkSlot(slot int, visit func(key []byte) bool) {
 }
 
 func countKeysInSlot(c *call) {
-	slot, ok := parseInt(c.args[2])
-	switch {
-	case !ok:
-		c.err(resp.ErrNotInteger)
-		return
-	case slot < 0 || slot >= keyspace.SlotCount:
-		c.err(resp.ErrInvalidSlot)
-		return
-	}
+	slot := c.integer(c.args[2])
+	c.refuseIf(slot < 0 || slot >= keyspace.SlotCount, resp.ErrInvalidSlot)
 	n := int64(0)
 	c.walkSlot(int(slot), func([]byte) bool { n++; return true })
 	c.int(n)
 }
 
 func getKeysInSlot(c *call) {
-	slot, okSlot := parseInt(c.args[2])
-	count, okCount := parseInt(c.args[3])
-	switch {
-	case !okSlot || !okCount:
-		c.err(resp.ErrNotInteger)
-		return
-	case slot < 0 || slot >= keyspace.SlotCount || count < 0:
-		c.err(resp.ErrInvalidSlotOrCount)
-		return
-	}
+	slot, count := c.integer(c.args[2]), c.integer(c.args[3])
+	c.refuseIf(slot < 0 || slot >= keyspace.SlotCount || count < 0, resp.ErrInvalidSlotOrCount)
 	var found [][]byte
 	c.walkSlot(int(slot), func(key []byte) bool {
 		if int64(len(found)) < count {

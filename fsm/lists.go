@@ -16,30 +16,14 @@ const (
 	right = backwards
 )
 
-// parseSide reads LEFT or RIGHT.
-func parseSide(arg []byte) (side way, ok bool) {
-	if optionIs(arg, "right") {
-		return right, true
-	}
-	return left, optionIs(arg, "left")
-}
-
-func llen(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.List); ok {
-		c.int(int64(items.Len()))
-	}
-}
+func llen(c *call) { c.length(keyspace.List) }
 
 func lrange(c *call) {
-	indexes, ok := c.parseIndexRange(c.args[2], c.args[3])
-	if !ok {
-		return
-	}
-	if items, ok := c.lookupItems(c.args[1], keyspace.List); ok {
-		from, to := indexes.of(items.Len())
-		c.array(to - from)
-		c.elements(&items, from, to, forwards)
-	}
+	indexes := c.parseIndexRange(c.args[2], c.args[3])
+	items := c.lookupItems(c.args[1], keyspace.List)
+	from, to := indexes.of(items.Len())
+	c.array(to - from)
+	c.elements(&items, from, to, forwards)
 }
 
 // elements replies the elements at positions from ≤ i < to.
@@ -51,61 +35,35 @@ func (c *call) elements(items *keyspace.Items, from, to int, way way) {
 }
 
 func lindex(c *call) {
-	items, ok := c.lookupItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.List)
 	if items.Len() == 0 { // independent of the index
 		c.null()
-		return
-	}
-	position, ok := c.parseIndex(c.args[2], items.Len())
-	switch {
-	case !ok:
-	case position < 0:
+	} else if position, ok := c.parseIndex(c.args[2], items.Len()); !ok {
 		c.null()
-	default:
+	} else {
 		r := items.At(position)
 		c.string(&r)
 	}
 }
 
-// parseIndex reads the index of an element. A negative index counts from the end. The position
-// is -1 if there is no such element. If ok is false, an error was replied.
+// parseIndex reads the index of an element. A negative index counts from the end. ok is false if
+// there is no such element.
 func (c *call) parseIndex(arg []byte, length int) (position int, ok bool) {
-	index, ok := parseInt(arg)
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return 0, false
-	}
+	index := c.integer(arg)
 	if index < 0 {
 		index += int64(length)
 	}
-	if index < 0 || index >= int64(length) {
-		return -1, true
-	}
-	return int(index), true
+	return int(index), 0 <= index && index < int64(length)
 }
 
 func lset(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
-	if !e.existed {
-		c.err(resp.ErrNoSuchKey)
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.List)
+	c.refuseIf(!e.existed, resp.ErrNoSuchKey)
 	position, ok := c.parseIndex(c.args[2], e.Items.Len())
-	switch {
-	case !ok:
-	case position < 0:
-		c.err(resp.ErrIndexOutOfRange)
-	default:
-		e.Items.Replace(position, element(c.args[3]))
-		e.done("lset")
-		c.ok()
-	}
+	c.refuseIf(!ok, resp.ErrIndexOutOfRange)
+	e.Items.Replace(position, element(c.args[3]))
+	e.done("lset")
+	c.ok()
 }
 
 func element(value []byte) *keyspace.Record {
@@ -119,10 +77,7 @@ func rpushx(c *call) { c.push(right, false) }
 
 // push adds elements one by one. It creates a missing key only if create is true.
 func (c *call) push(side way, create bool) {
-	e, ok := c.editItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.List)
 	if e.existed || create {
 		for _, value := range c.args[2:] {
 			addElement(e.Items, side, element(value))
@@ -150,21 +105,9 @@ func rpop(c *call) { c.pop(right) }
 
 // pop replies one element or, with a count, an array.
 func (c *call) pop(side way) {
-	count, isCounted := int64(1), len(c.args) > 2
-	if len(c.args) > 3 {
-		c.err(resp.WrongArity(c.spec.Name))
-		return
-	}
-	if isCounted {
-		var ok bool
-		if count, ok = parseInt(c.args[2]); !ok || count < 0 {
-			c.err(resp.ErrNotPositive)
-			return
-		}
-	}
-	e, ok := c.editItems(c.args[1], keyspace.List)
-	switch {
-	case !ok:
+	c.refuseArityIf(len(c.args) > 3)
+	count, isCounted := c.popCount()
+	switch e := c.editItems(c.args[1], keyspace.List); {
 	case !e.existed && isCounted:
 		c.nullArray()
 	case !e.existed:
@@ -189,19 +132,11 @@ func (c *call) popElements(e *edit, side way, count int64) {
 	e.doneIf(from < to, side.popEvent())
 }
 
-func lmpop(c *call) {
-	c.popFromFirst(nil, c.args[1:], keyspace.List, parseSide, c.popElements)
-}
+func lmpop(c *call) { c.popFromFirst(nil, c.from(1), keyspace.List, c.parseSide, c.popElements) }
 
 func ltrim(c *call) {
-	indexes, ok := c.parseIndexRange(c.args[2], c.args[3])
-	if !ok {
-		return
-	}
-	e, ok := c.editItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
+	indexes := c.parseIndexRange(c.args[2], c.args[3])
+	e := c.editItems(c.args[1], keyspace.List)
 	if e.existed {
 		from, to := indexes.of(e.Items.Len())
 		e.Items.RemoveBetween(to, e.Items.Len())
@@ -213,31 +148,15 @@ func ltrim(c *call) {
 
 func rpoplpush(c *call) { c.moveElement(right, left, 0) }
 
-func lmove(c *call) {
-	if from, to, ok := c.parseSides(); ok {
-		c.moveElement(from, to, 0)
-	}
-}
+func lmove(c *call) { c.moveElement(c.parseSide(c.args[3]), c.parseSide(c.args[4]), 0) }
 
-// parseSides reads the source end and the target end of LMOVE. If ok is false, an error was
-// replied.
-func (c *call) parseSides() (from, to way, ok bool) {
-	from, ok1 := parseSide(c.args[3])
-	to, ok2 := parseSide(c.args[4])
-	if !ok1 || !ok2 {
-		c.err(resp.ErrSyntax)
-		return 0, 0, false
-	}
-	return from, to, true
-}
+// parseSide reads LEFT or RIGHT.
+func (c *call) parseSide(arg []byte) way { return way(c.oneOf(arg, resp.ErrSyntax, "left", "right")) }
 
 // moveElement moves an element from one end of a list to an end of another list, or of the same
 // list.
 func (c *call) moveElement(from, to way, timeoutMs int64) {
-	source, ok := c.editItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
+	source := c.editItems(c.args[1], keyspace.List)
 	if !source.existed {
 		c.orWait(keyspace.List, c.args[1:2], timeoutMs, c.null)
 		return
@@ -245,9 +164,7 @@ func (c *call) moveElement(from, to way, timeoutMs int64) {
 	target := source
 	isOther := !bytes.Equal(c.args[1], c.args[2])
 	if isOther {
-		if target, ok = c.editItems(c.args[2], keyspace.List); !ok {
-			return
-		}
+		target = c.editItems(c.args[2], keyspace.List)
 	}
 	at, _ := from.first(1, source.Items.Len())
 	r := source.Items.At(at)

@@ -27,26 +27,16 @@ func (c *call) popElementOrWait(side way) {
 }
 
 func blmpop(c *call) {
-	c.popFromFirst(c.args[1], c.args[2:], keyspace.List, parseSide, func(e *edit, side way, count int64) {
+	c.popFromFirst(c.args[1], c.args[2:], keyspace.List, c.parseSide, func(e *edit, side way, count int64) {
 		c.givesBackElements(e, side, count)
 		c.popElements(e, side, count)
 	})
 }
 
-func brpoplpush(c *call) {
-	if timeoutMs, ok := c.parseTimeout(c.args[3]); ok {
-		c.moveElement(right, left, timeoutMs)
-	}
-}
+func brpoplpush(c *call) { c.moveElement(right, left, c.parseTimeout(c.args[3])) }
 
 func blmove(c *call) {
-	from, to, ok := c.parseSides()
-	if !ok {
-		return
-	}
-	if timeoutMs, ok := c.parseTimeout(c.args[5]); ok {
-		c.moveElement(from, to, timeoutMs)
-	}
+	c.moveElement(c.parseSide(c.args[3]), c.parseSide(c.args[4]), c.parseTimeout(c.args[5]))
 }
 
 // givesBackElements is givesBack for elements that are popped next.
@@ -67,17 +57,10 @@ func (c *call) givesBackElements(e *edit, side way, count int64) {
 	c.givesBack(args...)
 }
 
-// parseTimeout reads a timeout in seconds; 0 means none. If ok is false, an error was replied.
-func (c *call) parseTimeout(arg []byte) (ms int64, ok bool) {
-	seconds, ok := parseDouble(arg)
-	switch f := math.Ceil(seconds * 1000); {
-	case !ok, f >= 1<<62:
-		c.err(resp.ErrTimeoutNotFloat)
-		return 0, false
-	case f < 0:
-		c.err(resp.ErrTimeoutNegative)
-		return 0, false
-	default:
-		return int64(f), true
-	}
+// parseTimeout reads a timeout in seconds; 0 means none.
+func (c *call) parseTimeout(arg []byte) int64 {
+	ms := math.Ceil(1000 * c.floatOr(arg, resp.ErrTimeoutNotFloat))
+	c.refuseIf(ms >= 1<<62, resp.ErrTimeoutNotFloat)
+	c.refuseIf(ms < 0, resp.ErrTimeoutNegative)
+	return int64(ms)
 }

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"math"
 	"slices"
 
 	"redoubt/keyspace"
@@ -26,15 +25,8 @@ func (c *call) search(items *keyspace.Items, element []byte, from, to int, way w
 
 // linsert adds an element before or after the first element that equals the pivot.
 func linsert(c *call) {
-	isAfter := optionIs(c.args[2], "after")
-	if !isAfter && !optionIs(c.args[2], "before") {
-		c.err(resp.ErrSyntax)
-		return
-	}
-	e, ok := c.editItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
+	offset := c.oneOf(c.args[2], resp.ErrSyntax, "before", "after") // from the pivot
+	e := c.editItems(c.args[1], keyspace.List)
 	if !e.existed {
 		c.int(0)
 		return
@@ -48,10 +40,7 @@ func linsert(c *call) {
 		c.int(-1)
 		return
 	}
-	if isAfter {
-		position++
-	}
-	e.Items.Insert(position, element(c.args[4]))
+	e.Items.Insert(position+offset, element(c.args[4]))
 	e.done("linsert")
 	c.int(int64(e.Items.Len()))
 }
@@ -59,15 +48,8 @@ func linsert(c *call) {
 // lrem removes the first count elements that equal the given one. A negative count starts from
 // the end, and 0 means all.
 func lrem(c *call) {
-	count, ok := parseInt(c.args[2])
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return
-	}
-	e, ok := c.editItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
+	count := c.integer(c.args[2])
+	e := c.editItems(c.args[1], keyspace.List)
 	way := forwards
 	if count < 0 {
 		way, count = backwards, -count
@@ -88,14 +70,8 @@ func lrem(c *call) {
 }
 
 func lpos(c *call) {
-	o, ok := c.parseLposOptions(c.args[3:])
-	if !ok {
-		return
-	}
-	items, ok := c.lookupItems(c.args[1], keyspace.List)
-	if !ok {
-		return
-	}
+	o := c.parseLposOptions(c.args[3:])
+	items := c.lookupItems(c.args[1], keyspace.List)
 	way, rank := forwards, o.rank
 	if rank < 0 {
 		way, rank = backwards, -rank
@@ -129,45 +105,20 @@ type lposOptions struct {
 	maxLen    int64 // the maximum number of comparisons; 0: no limit
 }
 
-// parseLposOptions reads the options. If ok is false, an error was replied.
-func (c *call) parseLposOptions(args [][]byte) (o lposOptions, ok bool) {
-	o.rank, o.count = 1, 1
-	for ; len(args) > 0; args = args[2:] {
-		errText := resp.ErrSyntax
-		if len(args) > 1 {
-			errText = o.set(args[0], args[1])
-		}
-		if errText != "" {
-			c.err(errText)
-			return o, false
-		}
-	}
-	return o, true
-}
-
-func (o *lposOptions) set(option, value []byte) (errText string) {
-	n, ok := parseInt(value)
-	switch {
-	case optionIs(option, "rank"):
-		o.rank = n
+// parseLposOptions reads the options.
+func (c *call) parseLposOptions(args arguments) (o lposOptions) {
+	for o.rank, o.count = 1, 1; len(args) > 0; {
 		switch {
-		case !ok:
-			return resp.ErrNotInteger
-		case n == 0:
-			return resp.ErrRankZero
-		case n == math.MinInt64: // it cannot be negated
-			return resp.OutOfRange(-math.MaxInt64, math.MaxInt64)
+		case args.option("rank", 1):
+			o.rank = c.negatable(args.next())
+			c.refuseIf(o.rank == 0, resp.ErrRankZero)
+		case args.option("count", 1):
+			o.count, o.isCounted = c.atLeast(0, args.next(), resp.ErrCountNegative), true
+		case args.option("maxlen", 1):
+			o.maxLen = c.atLeast(0, args.next(), resp.ErrMaxLenNegative)
+		default:
+			c.refuse(resp.ErrSyntax)
 		}
-	case optionIs(option, "count"):
-		if o.count, o.isCounted = n, true; !ok || n < 0 {
-			return resp.ErrCountNegative
-		}
-	case optionIs(option, "maxlen"):
-		if o.maxLen = n; !ok || n < 0 {
-			return resp.ErrMaxLenNegative
-		}
-	default:
-		return resp.ErrSyntax
 	}
-	return ""
+	return o
 }

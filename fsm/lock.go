@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"math"
 	"strconv"
 
 	"redoubt/keyspace"
@@ -15,23 +14,13 @@ import (
 // lock gives the lock to an owner. If the owner has the lock already, the token stays the same.
 // So a client can repeat a request whose reply was lost.
 func lock(c *call) {
-	key, owner := c.args[2], c.args[3]
-	forMs, ok := c.parseLockTime(c.args[4])
-	if !ok {
-		return
-	}
+	key, owner, forMs := c.args[2], c.args[3], c.lockTime()
 	timeoutMs, blocks := int64(0), len(c.args) == 7 && optionIs(c.args[5], "BLOCK")
+	c.refuseIf(!blocks && len(c.args) != 5, resp.ErrSyntax)
 	if blocks {
-		if timeoutMs, ok = c.parseBlock(c.args[6]); !ok {
-			return
-		}
-	} else if len(c.args) != 5 {
-		c.err(resp.ErrSyntax)
-		return
+		timeoutMs = c.parseBlock(c.args[6])
 	}
-	e, ok := c.editString(key)
-	switch {
-	case !ok:
+	switch e := c.editString(key); {
 	case e.existed && !e.isOwnedBy(owner):
 		if blocks {
 			c.orWait(keyspace.String, c.args[2:3], timeoutMs, c.null)
@@ -54,6 +43,9 @@ func lock(c *call) {
 	}
 }
 
+// lockTime reads the duration of a lock in ms.
+func (c *call) lockTime() int64 { return c.expiry(c.args[4], inMs) - c.now }
+
 // token replies the fencing token of a lock. It is a string because some languages have no
 // integers of 64 bits.
 func (c *call) token(e *edit) { c.bulk(strconv.AppendUint(nil, e.Version, 10)) }
@@ -75,10 +67,7 @@ func (s *executor) hasLostLock(w *waiter) bool {
 
 // extendLock sets a new duration of the lock, which starts now.
 func extendLock(c *call) {
-	forMs, ok := c.parseLockTime(c.args[4])
-	if !ok {
-		return
-	}
+	forMs := c.lockTime()
 	if e, ok := c.editLock(); ok {
 		e.lastUntil(c.now + forMs)
 	}
@@ -90,14 +79,13 @@ func unlock(c *call) {
 	}
 }
 
-// editLock is edit for an operation that only the owner may do. If ok is false, it has replied
-// that the client does not own the lock.
-func (c *call) editLock() (e edit, ok bool) {
-	if e, ok = c.editString(c.args[2]); ok {
-		ok = e.existed && e.isOwnedBy(c.args[3])
-		c.bool(ok)
-	}
-	return e, ok
+// editLock is edit for an operation that only the owner may do. It replies whether the client owns
+// the lock.
+func (c *call) editLock() (e edit, isOwner bool) {
+	e = c.editString(c.args[2])
+	isOwner = e.existed && e.isOwnedBy(c.args[3])
+	c.bool(isOwner)
+	return e, isOwner
 }
 
 func (e *edit) isOwnedBy(owner []byte) bool { return e.Equals(owner) }
@@ -111,17 +99,4 @@ func (e *edit) lastUntil(ms int64) {
 	e.ExpireAt = ms
 	e.call.outcome("PEXPIREAT", e.Key, e.call.store.dateOf(ms))
 	e.doneUnwatched("expire")
-}
-
-// parseLockTime reads the duration of a lock. If ok is false, an error was replied.
-func (c *call) parseLockTime(arg []byte) (ms int64, ok bool) {
-	ms, ok = parseInt(arg)
-	switch {
-	case !ok:
-		c.err(resp.ErrNotInteger)
-	case ms <= 0 || ms > math.MaxInt64-c.now:
-		c.err(resp.InvalidExpire(c.spec.Name))
-		return 0, false
-	}
-	return ms, ok
 }

@@ -1,7 +1,5 @@
 package fsm
 
-import "redoubt/resp"
-
 // redoubtFromAbove is the drawing of LOLWUT.
 const redoubtFromAbove = `
         /\
@@ -19,11 +17,8 @@ redoubt, for clients of Redis 7
 
 // lolwut replies the same drawing for all versions.
 func lolwut(c *call) {
-	if len(c.args) > 2 && optionIs(c.args[1], "version") {
-		if _, ok := parseInt(c.args[2]); !ok {
-			c.err(resp.ErrNotInteger)
-			return
-		}
+	if args := c.from(1); args.option("version", 1) {
+		c.integer(args.next())
 	}
 	c.bulkString(redoubtFromAbove)
 }

@@ -8,37 +8,6 @@ import (
 	"strings"
 )
 
-// parseInt reads an integer as strictly as Redis does. It accepts only the canonical form of
-// each number, without plus sign, blanks or leading zeros.
-func parseInt(b []byte) (int64, bool) {
-	const maxDigits = 19
-	digits := b
-	negative := len(b) > 0 && b[0] == '-'
-	if negative {
-		digits = b[1:]
-	}
-	if len(digits) == 0 || len(digits) > maxDigits {
-		return 0, false
-	}
-	if digits[0] == '0' {
-		return 0, len(b) == 1
-	}
-	var n uint64
-	for _, d := range digits {
-		if d < '0' || d > '9' {
-			return 0, false
-		}
-		n = n*10 + uint64(d-'0') // 19 digits fit
-	}
-	switch {
-	case negative && n <= 1<<63:
-		return -int64(n), true
-	case !negative && n < 1<<63:
-		return int64(n), true
-	}
-	return 0, false
-}
-
 // INCRBYFLOAT uses the C type long double of x86-64: a mantissa of 64 bits and exponents up to
 // 2^16383. A big.Float with this precision rounds in the same way as the processor. Only the
 // range needs extra checks.
@@ -74,18 +43,6 @@ func parseLongDouble(b []byte) (*big.Float, bool) {
 		f.Neg(f)
 	}
 	return f, true
-}
-
-// longDouble is parseLongDouble for commands. It counts the work to read the number and to print
-// a sum. This work grows with the square of the exponent.
-func (c *call) longDouble(b []byte) (*big.Float, bool) {
-	f, ok := parseLongDouble(b)
-	exponent := longDoubleMaxExp // a number may be refused because of its exponent
-	if ok {
-		exponent = f.MantExp(nil)
-	}
-	c.count(20 + len(b) + exponent*exponent/(1<<13))
-	return f, ok
 }
 
 // parseRational reads an unsigned number without rounding it.

@@ -39,7 +39,7 @@ type request struct {
 
 func newRequest(id []byte, user uint64) request {
 	time, unique, _ := bytes.Cut(id, []byte("-"))
-	ms, ok := parseInt(time)
+	ms, ok := resp.ParseInt(time)
 	if !ok || ms <= 0 || ms > maxVersionTimeMs || len(unique) == 0 || len(id) > maxOnceIDBytes {
 		return request{text: resp.ErrOnceID}
 	}
@@ -66,23 +66,14 @@ func (r *request) add(c *Command) {
 
 // once implements REDOUBT ONCE id command [arg ...].
 func once(c *call) {
-	if len(c.args) == 3 {
-		c.err(resp.ErrOnceAlone)
-		return
-	}
+	c.refuseIf(len(c.args) == 3, resp.ErrOnceAlone)
 	inner := Command{User: c.user, DB: c.db, Proto: 2, Args: c.args[3:]}
 	var text string
-	if inner.Spec, text = Resolve(inner.Args); text != "" {
-		c.err(text)
-		return
-	}
-	if inner.Spec.run == nil || inner.Spec.inner > 0 || inner.Spec.Level > c.level() {
-		c.err(resp.ErrOnceCommand)
-		return
-	}
+	inner.Spec, text = Resolve(inner.Args)
+	c.refuseIf(text != "", text)
+	c.refuseIf(inner.Spec.run == nil || inner.Spec.inner > 0 || inner.Spec.Level > c.level(), resp.ErrOnceCommand)
 	if d := c.store.denied(&inner); d.Reason != acl.Allowed {
-		c.err(NoPermission(d, inner.Spec))
-		return
+		c.refuse(NoPermission(d, inner.Spec))
 	}
 	r := newRequest(c.args[2], c.user)
 	r.add(&inner)
@@ -188,7 +179,7 @@ func appendKeptReply(dst, reply []byte) []byte {
 			code, _, _ := bytes.Cut(reply[1:size-2], []byte(" "))
 			dst = resp.AppendError(dst, resp.OnceFailed(code))
 		case '$':
-			if length, _ := parseInt(reply[1 : size-2]); length >= 0 {
+			if length, _ := resp.ParseInt(reply[1 : size-2]); length >= 0 {
 				size += int(length) + 2
 			}
 			fallthrough

@@ -105,7 +105,7 @@ func (k *KeySpec) end(args [][]byte, first *int) (int, bool) {
 		if *first >= len(args) {
 			return 0, false
 		}
-		n, ok := parseInt(args[*first])
+		n, ok := resp.ParseInt(args[*first])
 		if !ok || n < 0 || n > int64(len(args)) {
 			return 0, false
 		}

@@ -39,14 +39,9 @@ func Categories() []string { return categoryNames[:] }
 
 // CommandsOf lists the commands and subcommands of a category. It returns nil for an unknown
 // category.
-func CommandsOf(category string) (names []string) {
+func CommandsOf(category string) []string {
 	bit, _ := categoryNamed(category)
-	eachSpec(func(s *Spec) {
-		if s.Categories&bit != 0 {
-			names = append(names, s.Name)
-		}
-	})
-	return names
+	return namesOf(func(s *Spec) bool { return s.Categories&bit != 0 })
 }
 
 // NewUsers returns the users of a new cluster.

@@ -131,7 +131,7 @@ func (h *scriptHost) answer(spec *Spec, args [][]byte) (ok bool) {
 			h.reply = resp.AppendBulk(h.reply, args[1])
 		}
 	case "select":
-		db, ok := parseInt(args[1])
+		db, ok := resp.ParseInt(args[1])
 		switch {
 		case !ok:
 			h.reply = resp.AppendError(h.reply, resp.ErrNotInteger)

@@ -24,18 +24,14 @@ func scriptLoad(c *call) {
 	s, body := c.store, c.args[2]
 	c.count(compileSteps + len(body))
 	id := scriptID(body)
-	if s.budget.uses(id, int64(len(body)), 0); !c.hasSteps() {
-		return
-	}
-	if _, err := s.compiler.program(id, &keyspace.Record{Short: body}); err != nil {
-		c.err(err.Error())
-		return
-	}
+	s.budget.uses(id, int64(len(body)), 0)
+	c.needSteps()
+	_, err := s.compiler.program(id, &keyspace.Record{Short: body})
+	c.refuseOn(err)
 	s.putCode(scriptCode, id, body, 0)
 	if !s.limitCode() {
 		s.removeCode(scriptCode, id)
-		c.err(resp.ErrTooMuchCode)
-		return
+		c.refuse(resp.ErrTooMuchCode)
 	}
 	c.bulk(id)
 }
@@ -49,10 +45,7 @@ func scriptExists(c *call) {
 }
 
 func scriptFlush(c *call) {
-	if len(c.args) > 3 || len(c.args) == 3 && !optionIs(c.args[2], "sync") && !optionIs(c.args[2], "async") {
-		c.err(resp.ErrScriptFlush)
-		return
-	}
+	c.flushOption(c.from(2), resp.ErrScriptFlush)
 	c.store.code.Flush(scriptCode)
 	c.store.observer.scriptsFlushed()
 	c.ok()
@@ -60,16 +53,10 @@ func scriptFlush(c *call) {
 
 // notBusy implements SCRIPT KILL and FUNCTION KILL. It always runs between two scripts, so no
 // script is running.
-func notBusy(c *call) { c.err(resp.ErrNotBusy) }
+func notBusy(c *call) { c.refuse(resp.ErrNotBusy) }
 
 // scriptDebug accepts only the mode that disables the debugger: there is no debugger.
 func scriptDebug(c *call) {
-	switch mode := c.args[2]; {
-	case optionIs(mode, "no"):
-		c.ok()
-	case optionIs(mode, "yes"), optionIs(mode, "sync"):
-		c.err(resp.ErrNoDebugger)
-	default:
-		c.err(resp.ErrScriptDebug)
-	}
+	c.refuseIf(c.oneOf(c.args[2], resp.ErrScriptDebug, "no", "yes", "sync") > 0, resp.ErrNoDebugger)
+	c.ok()
 }

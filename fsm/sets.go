@@ -8,10 +8,7 @@ import (
 // The set commands. Those that combine several sets are in sets_combine.go.
 
 func sadd(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.Set)
-	if !ok {
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.Set)
 	before := e.Items.Len()
 	for _, member := range c.args[2:] {
 		c.addMember(&e.Record, member)
@@ -25,7 +22,7 @@ func sadd(c *call) {
 // hash table.
 func (c *call) addMember(r *keyspace.Record, member []byte) {
 	r.Items.Put(&keyspace.Record{Kind: keyspace.String, Key: member})
-	if _, isInt := parseInt(member); !isInt || r.Items.Len() > c.store.limit(setMaxIntegers) {
+	if _, isInt := resp.ParseInt(member); !isInt || r.Items.Len() > c.store.limit(setMaxIntegers) {
 		r.Encoding = keyspace.EncodingRaw
 	}
 }
@@ -38,10 +35,7 @@ func setEncoding(r *keyspace.Record) string {
 }
 
 func srem(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.Set)
-	if !ok {
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.Set)
 	before := e.Items.Len()
 	for _, member := range c.args[2:] {
 		e.Items.Remove(member)
@@ -53,18 +47,12 @@ func srem(c *call) {
 
 func smove(c *call) {
 	member := c.args[3]
-	from, ok := c.editItems(c.args[1], keyspace.Set)
-	if !ok {
-		return
-	}
+	from := c.editItems(c.args[1], keyspace.Set)
 	if !from.existed { // then the other key may have any type
 		c.bool(false)
 		return
 	}
-	to, ok := c.editItems(c.args[2], keyspace.Set)
-	if !ok {
-		return
-	}
+	to := c.editItems(c.args[2], keyspace.Set)
 	if !isMember(from.Items, member) {
 		c.bool(false)
 		return
@@ -84,24 +72,11 @@ func smove(c *call) {
 
 // spop removes random members and replies them.
 func spop(c *call) {
-	count, ok := int64(1), true
-	switch {
-	case len(c.args) > 3:
-		c.err(resp.ErrSyntax)
-		return
-	case len(c.args) == 3:
-		if count, ok = parseInt(c.args[2]); !ok || count < 0 {
-			c.err(resp.ErrNotPositive)
-			return
-		}
-	}
-	e, ok := c.editItems(c.args[1], keyspace.Set)
-	if !ok {
-		return
-	}
+	count, isCounted := c.popCount()
+	e := c.editItems(c.args[1], keyspace.Set)
 	n := int(min(count, int64(e.Items.Len())))
 	switch {
-	case len(c.args) == 3 && n == e.Items.Len(): // all together, because there may be many
+	case isCounted && n == e.Items.Len(): // all together, because there may be many
 		c.members(e.Items)
 		if e.existed {
 			e.take()
@@ -110,7 +85,7 @@ func spop(c *call) {
 			e.report("del")
 		}
 		return
-	case len(c.args) == 3:
+	case isCounted:
 		c.setHeader(n)
 	case n == 0:
 		c.null()
@@ -125,23 +100,15 @@ func spop(c *call) {
 	e.doneIf(n > 0, "spop")
 }
 
-func scard(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.Set); ok {
-		c.int(int64(items.Len()))
-	}
-}
+func scard(c *call) { c.length(keyspace.Set) }
 
 func sismember(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.Set); ok {
-		c.bool(isMember(&items, c.args[2]))
-	}
+	items := c.lookupItems(c.args[1], keyspace.Set)
+	c.bool(isMember(&items, c.args[2]))
 }
 
 func smismember(c *call) {
-	items, ok := c.lookupItems(c.args[1], keyspace.Set)
-	if !ok {
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.Set)
 	c.array(len(c.args) - 2)
 	for _, member := range c.args[2:] {
 		c.bool(isMember(&items, member))
@@ -154,9 +121,8 @@ func isMember(items *keyspace.Items, member []byte) bool {
 }
 
 func smembers(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.Set); ok {
-		c.members(&items)
-	}
+	items := c.lookupItems(c.args[1], keyspace.Set)
+	c.members(&items)
 }
 
 // members replies all members of a set.
@@ -169,10 +135,7 @@ func (c *call) members(items *keyspace.Items) {
 }
 
 func srandmember(c *call) {
-	if len(c.args) > 3 {
-		c.err(resp.ErrSyntax)
-		return
-	}
+	c.refuseIf(len(c.args) > 3, resp.ErrSyntax)
 	c.randomItems(keyspace.Set, "", func(r *keyspace.Record, _ bool) { c.bulk(r.Key) })
 }
 

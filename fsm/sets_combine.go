@@ -21,37 +21,27 @@ func sdiffstore(c *call)  { c.storeCombined((*call).subtract) }
 // combination combines sets and adds the members to result. It may change the order of sets.
 type combination func(c *call, sets []keyspace.Items, result *keyspace.Record)
 
-func (c *call) replyCombined(combine combination) {
-	if result, ok := c.combined(c.args[1:], combine); ok {
-		c.members(result.Items)
-	}
-}
+func (c *call) replyCombined(combine combination) { c.members(c.combined(c.args[1:], combine).Items) }
 
 func (c *call) storeCombined(combine combination) {
-	if result, ok := c.combined(c.args[2:], combine); ok {
-		c.storeItems(c.args[1], &result, c.spec.Name)
-	}
+	result := c.combined(c.args[2:], combine)
+	c.storeItems(c.args[1], &result, c.spec.Name)
 }
 
-func (c *call) combined(keys [][]byte, combine combination) (result keyspace.Record, ok bool) {
-	sets, ok := c.lookupSets(keys)
-	if !ok {
-		return result, false
-	}
+func (c *call) combined(keys [][]byte, combine combination) (result keyspace.Record) {
+	sets := c.lookupSets(keys)
 	c.store.space.EditItems(&result, keyspace.Set)
 	combine(c, sets, &result)
-	return result, true
+	return result
 }
 
 // lookupSets is lookupItems for several sets.
-func (c *call) lookupSets(keys [][]byte) (sets []keyspace.Items, ok bool) {
-	sets = make([]keyspace.Items, len(keys))
+func (c *call) lookupSets(keys [][]byte) []keyspace.Items {
+	sets := make([]keyspace.Items, len(keys))
 	for i, key := range keys {
-		if sets[i], ok = c.lookupItems(key, keyspace.Set); !ok {
-			return nil, false
-		}
+		sets[i] = c.lookupItems(key, keyspace.Set)
 	}
-	return sets, true
+	return sets
 }
 
 func (c *call) intersect(sets []keyspace.Items, result *keyspace.Record) {
@@ -119,33 +109,15 @@ func (c *call) subtract(sets []keyspace.Items, result *keyspace.Record) {
 
 // sintercard counts the members that SINTER would reply, up to a limit; 0 means no limit.
 func sintercard(c *call) {
-	numKeys, ok := parseInt(c.args[1])
-	switch {
-	case !ok || numKeys < 1:
-		c.err(resp.ErrNumKeys)
-		return
-	case numKeys > int64(len(c.args)-2):
-		c.err(resp.ErrNumKeysTooMany)
-		return
+	numKeys, args := c.atLeast(1, c.args[1], resp.ErrNumKeys), c.from(2)
+	c.refuseIf(numKeys > int64(len(args)), resp.ErrNumKeysTooMany)
+	keys, args := args[:numKeys], args[numKeys:]
+	n, limit := int64(0), int64(0)
+	for len(args) > 0 {
+		c.refuseIf(!args.option("limit", 1), resp.ErrSyntax)
+		limit = c.atLeast(0, args.next(), resp.ErrLimitNegative)
 	}
-	keys, options := c.args[2:2+numKeys], c.args[2+numKeys:]
-	limit := int64(0)
-	for ; len(options) > 0; options = options[2:] {
-		if len(options) == 1 || !optionIs(options[0], "limit") {
-			c.err(resp.ErrSyntax)
-			return
-		}
-		if limit, ok = parseInt(options[1]); !ok || limit < 0 {
-			c.err(resp.ErrLimitNegative)
-			return
-		}
-	}
-	sets, ok := c.lookupSets(keys)
-	if !ok {
-		return
-	}
-	n := int64(0)
-	c.common(sets, func([]byte) bool {
+	c.common(c.lookupSets(keys), func([]byte) bool {
 		n++
 		return n != limit
 	})

@@ -142,28 +142,20 @@ func IsSetting(name []byte) bool {
 func setSettings(c *call) {
 	pairs, changed := c.args[2:], c.store.settings
 	seen := map[string]bool{} // a name and its alias may both be present, as in the reply of CONFIG GET *
-	if len(pairs)%2 != 0 {
-		c.err(resp.ErrSyntax)
-		return
-	}
+	c.refuseIf(len(pairs)%2 != 0, resp.ErrSyntax)
 	for len(pairs) > 0 {
 		i, ok := settingNamed(pairs[0])
 		if !ok {
-			c.err(resp.ConfigUnknown(pairs[0]))
-			return
+			c.refuse(resp.ConfigUnknown(pairs[0]))
 		}
-		if i >= settingsAt(c.level()) {
-			c.err(resp.ErrLevel)
-			return
-		}
+		c.refuseIf(i >= settingsAt(c.level()), resp.ErrLevel)
 		name := strings.ToLower(string(pairs[0]))
 		n, why := parseSetting(i, string(pairs[1]))
 		if seen[name] {
 			why = "duplicate parameter"
 		}
 		if why != "" {
-			c.err(resp.ConfigFailed(name, why))
-			return
+			c.refuse(resp.ConfigFailed(name, why))
 		}
 		changed[i], seen[name], pairs = uint64(n), true, pairs[2:]
 	}

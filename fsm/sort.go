@@ -29,25 +29,15 @@ type sorting struct {
 // sort replies or stores the sorted elements of a list, a set or a sorted set.
 func (c *call) sort(mayStore bool) {
 	s := sorting{count: -1, readsAll: c.readsAllKeys()}
-	if errText := s.parse(c.args[2:], mayStore); errText != "" {
-		c.err(errText)
-		return
-	}
+	s.parse(c, c.from(2), mayStore)
 	r := c.lookup(c.args[1])
-	if r.Exists() && r.Kind != keyspace.List && r.Kind != keyspace.Set && r.Kind != keyspace.SortedSet {
-		c.wrongType()
-		return
-	}
+	c.refuseIf(r.Exists() && r.Kind != keyspace.List && r.Kind != keyspace.Set && r.Kind != keyspace.SortedSet, resp.ErrWrongType)
 	if r.Kind == keyspace.Set && s.unsorted && (s.target != nil || c.isScripted()) {
 		s.unsorted, s.alpha, s.by = false, true, nil // makes the order deterministic, as Redis does for its replicas
 	}
 	elements := c.elementsToSort(&r, &s)
 	if !s.unsorted {
-		var ok bool
-		if elements, ok = s.sorted(c, elements); !ok {
-			c.err(resp.ErrSortNotFloat)
-			return
-		}
+		s.sort(c, elements)
 	}
 	n := int64(len(elements))
 	from := min(max(s.skip, 0), n)
@@ -69,46 +59,55 @@ func (c *call) sort(mayStore bool) {
 	})
 }
 
-// parse returns the text of an error.
-func (s *sorting) parse(args [][]byte, mayStore bool) (errText string) {
-	for ; len(args) > 0; args = args[1:] {
-		is := func(name string, more int) bool { return len(args) > more && optionIs(args[0], name) }
+// parse reads the options.
+func (s *sorting) parse(c *call, args arguments, mayStore bool) {
+	for len(args) > 0 {
 		switch {
-		case is("asc", 0):
+		case args.option("asc", 0):
 			s.descending = false
-		case is("desc", 0):
+		case args.option("desc", 0):
 			s.descending = true
-		case is("alpha", 0):
+		case args.option("alpha", 0):
 			s.alpha = true
-		case is("limit", 2):
-			var ok1, ok2 bool
-			s.skip, ok1 = parseInt(args[1])
-			s.count, ok2 = parseInt(args[2])
-			if !ok1 || !ok2 {
-				return resp.ErrNotInteger
-			}
-			args = args[2:]
-		case is("store", 1) && mayStore:
-			s.target = args[1]
-			args = args[1:]
-		case is("by", 1):
-			isPattern := bytes.IndexByte(args[1], '*') >= 0
-			if isPattern && !s.readsAll {
-				return resp.ErrSortBy
-			}
-			s.by, s.unsorted = args[1], s.unsorted || !isPattern
-			args = args[1:]
-		case is("get", 1):
-			if !s.readsAll {
-				return resp.ErrSortGet
-			}
-			s.get = append(s.get, args[1])
-			args = args[1:]
+		case args.option("limit", 2):
+			s.skip, s.count = c.integer(args.next()), c.integer(args.next())
+		case mayStore && args.option("store", 1):
+			s.target = args.next()
+		case args.option("by", 1):
+			s.by = args.next()
+			isPattern := bytes.IndexByte(s.by, '*') >= 0
+			c.refuseIf(isPattern && !s.readsAll, resp.ErrSortBy)
+			s.unsorted = s.unsorted || !isPattern
+		case args.option("get", 1):
+			c.refuseIf(!s.readsAll, resp.ErrSortGet)
+			s.get = append(s.get, args.next())
 		default:
-			return resp.ErrSyntax
+			c.refuse(resp.ErrSyntax)
 		}
 	}
-	return ""
+}
+
+// sort sorts the elements. If numbers are compared, it refuses a value that is not a number.
+func (s *sorting) sort(c *call, elements [][]byte) {
+	items := make([]sortItem, len(elements))
+	for i, element := range elements {
+		it := sortItem{element: element, text: element, found: true}
+		if s.by != nil {
+			it.text, it.found = c.valueByPattern(s.by, element)
+		}
+		if it.found && !s.alpha {
+			c.countNumber(it.text)
+			number, inRange, ok := looseDouble(it.text)
+			c.refuseIf(!ok || !inRange, resp.ErrSortNotFloat)
+			it.number = number
+		}
+		c.countBytes((len(it.text) + len(element)) * bits.Len(uint(len(elements))) / 8) // for the comparisons
+		items[i] = it
+	}
+	slices.SortFunc(items, s.compare)
+	for i := range items {
+		elements[i] = items[i].element
+	}
 }
 
 // elementsToSort returns the elements in their stored order. If the reply keeps this order but
@@ -138,32 +137,6 @@ type sortItem struct {
 	text    []byte
 	number  float64
 	found   bool // the value exists
-}
-
-// sorted returns the sorted elements. ok is false if numbers are compared and a value is not a
-// number.
-func (s *sorting) sorted(c *call, elements [][]byte) (sorted [][]byte, ok bool) {
-	items := make([]sortItem, len(elements))
-	for i, element := range elements {
-		it := sortItem{element: element, text: element, found: true}
-		if s.by != nil {
-			it.text, it.found = c.valueByPattern(s.by, element)
-		}
-		if it.found && !s.alpha {
-			var inRange bool
-			c.countNumber(it.text)
-			if it.number, inRange, ok = looseDouble(it.text); !ok || !inRange {
-				return nil, false
-			}
-		}
-		c.countBytes((len(it.text) + len(element)) * bits.Len(uint(len(elements))) / 8) // for the comparisons
-		items[i] = it
-	}
-	slices.SortFunc(items, s.compare)
-	for i := range items {
-		elements[i] = items[i].element
-	}
-	return elements, true
 }
 
 // compare puts elements without a text before the others. Elements without a number count as 0.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"strings"
 
 	"redoubt/resp"
 )
@@ -16,33 +17,17 @@ type xclaimOptions struct {
 }
 
 func xclaim(c *call) {
-	e, s, ok := c.editStream(c.args[1])
-	if !ok {
-		return
-	}
-	g, ok := s.group(c.args[2])
-	if !ok {
-		c.err(resp.NoKeyOrGroup(c.args[1], c.args[2]))
-		return
-	}
-	minIdleMs, ok := parseInt(c.args[4])
-	if !ok {
-		c.err(resp.InvalidXClaim("min-idle-time argument", "XCLAIM"))
-		return
-	}
+	e, s := c.editStream(c.args[1])
+	g, minIdleMs, args := c.groupOf(s), c.claimNumber(c.args[4], "min-idle-time argument"), c.from(5)
 	var ids []streamID
-	rest := c.args[5:]
-	for ; len(rest) > 0; rest = rest[1:] {
-		id, ok := parseStreamID(rest[0], 0)
+	for ; len(args) > 0; args.next() {
+		id, ok := parseStreamID(args[0], 0)
 		if !ok {
 			break
 		}
 		ids = append(ids, id)
 	}
-	o, ok := c.xclaimOptions(rest)
-	if !ok {
-		return
-	}
+	o := c.xclaimOptions(args)
 	if g.last.less(o.last) {
 		g.last = o.last
 		g.reportRead(&e)
@@ -97,95 +82,64 @@ func (c *call) claimed(s *stream, ids []streamID, justID bool) {
 	c.array(len(ids))
 	for _, id := range ids {
 		if justID {
-			c.bulkString(id.String())
+			c.id(id)
 		} else {
 			c.entryOf(s, id)
 		}
 	}
 }
 
-func (c *call) xclaimOptions(args [][]byte) (o xclaimOptions, ok bool) {
-	o.deliveredMs, o.retryCount = -1, -1
-	for ; len(args) > 0; args = args[1:] {
-		word := args[0]
-		var number *int64
+func (c *call) xclaimOptions(args arguments) (o xclaimOptions) {
+	for o.deliveredMs, o.retryCount = -1, -1; len(args) > 0; {
 		switch {
-		case optionIs(word, "FORCE"):
+		case args.option("FORCE", 0):
 			o.force = true
-			continue
-		case optionIs(word, "JUSTID"):
+		case args.option("JUSTID", 0):
 			o.justID = true
-			continue
-		case len(args) == 1:
-		case optionIs(word, "IDLE"), optionIs(word, "TIME"):
-			number = &o.deliveredMs
-		case optionIs(word, "RETRYCOUNT"):
-			number = &o.retryCount
-		case optionIs(word, "LASTID"):
-			if o.last, ok = c.streamID(args[1]); !ok {
-				return o, false
-			}
-			args = args[1:]
-			continue
+		case args.option("IDLE", 1):
+			o.deliveredMs = c.now - c.claimNumber(args.next(), "IDLE option argument")
+		case args.option("TIME", 1):
+			o.deliveredMs = c.store.logTime(c.claimNumber(args.next(), "TIME option argument"))
+		case args.option("RETRYCOUNT", 1):
+			o.retryCount = c.claimNumber(args.next(), "RETRYCOUNT option argument")
+		case args.option("LASTID", 1):
+			o.last = c.streamID(args.next())
+		default:
+			c.refuse(resp.UnrecognizedXClaim(args[0]))
 		}
-		if number == nil {
-			c.err(resp.UnrecognizedXClaim(word))
-			return o, false
-		}
-		if *number, ok = parseInt(args[1]); !ok {
-			c.err(resp.InvalidXClaim(upper(word)+" option argument", "XCLAIM"))
-			return o, false
-		}
-		if optionIs(word, "IDLE") {
-			o.deliveredMs = c.now - o.deliveredMs
-		} else if optionIs(word, "TIME") {
-			o.deliveredMs = c.store.logTime(o.deliveredMs)
-		}
-		args = args[1:]
 	}
-	return o, true
+	return o
+}
+
+// claimNumber is integer with the error of XCLAIM and XAUTOCLAIM, which names the argument.
+func (c *call) claimNumber(arg []byte, what string) int64 {
+	n, ok := resp.ParseInt(arg)
+	if !ok {
+		c.refuse(resp.InvalidXClaim(what, strings.ToUpper(c.spec.Name)))
+	}
+	return n
 }
 
 func xautoclaim(c *call) {
-	minIdleMs, ok := parseInt(c.args[4])
-	if !ok {
-		c.err(resp.InvalidXClaim("min-idle-time argument", "XAUTOCLAIM"))
-		return
-	}
-	low, ok := c.streamBound(c.args[5], 0)
-	if !ok {
-		return
-	}
+	minIdleMs, low := c.claimNumber(c.args[4], "min-idle-time argument"), c.streamBound(c.args[5], 0)
 	const (
 		attemptsPerCount = 10
 		maxCount         = math.MaxInt64 / 16
 	)
-	count, o := int64(100), xclaimOptions{retryCount: -1}
-	for args := c.args[6:]; len(args) > 0; args = args[1:] {
+	count, o := int64(100), xclaimOptions{deliveredMs: c.now, retryCount: -1}
+	for args := c.from(6); len(args) > 0; {
 		switch {
-		case optionIs(args[0], "COUNT") && len(args) > 1:
-			if count, ok = parseInt(args[1]); !ok || count < 1 || count > maxCount {
-				c.err(resp.ErrCountBelowOne)
-				return
-			}
-			args = args[1:]
-		case optionIs(args[0], "JUSTID"):
+		case args.option("COUNT", 1):
+			count = c.atLeast(1, args.next(), resp.ErrCountBelowOne)
+			c.refuseIf(count > maxCount, resp.ErrCountBelowOne)
+		case args.option("JUSTID", 0):
 			o.justID = true
 		default:
-			c.err(resp.ErrSyntax)
-			return
+			c.refuse(resp.ErrSyntax)
 		}
 	}
-	e, s, ok := c.editStream(c.args[1])
-	if !ok {
-		return
-	}
-	g, ok := s.group(c.args[2])
-	if !ok {
-		c.err(resp.NoKeyOrGroup(c.args[1], c.args[2]))
-		return
-	}
-	o.deliveredMs = c.now
+	e, s := c.editStream(c.args[1])
+	g := c.groupOf(s)
 	var candidates []pendingEntry
 	attempts := count * attemptsPerCount
 	next := streamID{}
@@ -204,17 +158,16 @@ func xautoclaim(c *call) {
 	})
 	var claimed, deleted []streamID
 	for _, p := range candidates {
-		switch {
-		case c.claim(&e, g, p.id, 0, &o):
+		if c.claim(&e, g, p.id, 0, &o) {
 			claimed = append(claimed, p.id)
-		default:
+		} else {
 			deleted = append(deleted, p.id)
 		}
 	}
 	g.write()
 	e.put(false)
 	c.array(3)
-	c.bulkString(next.String())
+	c.id(next)
 	c.claimed(s, claimed, o.justID)
 	c.claimed(s, deleted, true)
 }

@@ -1,6 +1,9 @@
 package fsm
 
 import (
+	"encoding/binary"
+	"strconv"
+
 	"redoubt/keyspace"
 	"redoubt/resp"
 )
@@ -9,32 +12,18 @@ import (
 // doneUnwatched.
 
 func xgroupCreate(c *call) {
-	makeStream, read, ok := c.xgroupOptions(true)
-	if !ok {
-		return
+	makeStream, read := c.xgroupOptions(true)
+	e, s := c.editStream(c.args[2])
+	c.refuseIf(!e.existed && !makeStream, resp.ErrXGroupNoKey)
+	if len(c.args) > 8 { // an option is repeated
+		c.refuse(resp.SubcommandSyntax("xgroup", c.args[1]))
 	}
-	e, s, ok := c.editStream(c.args[2])
-	switch {
-	case !ok:
-		return
-	case !e.existed && !makeStream:
-		c.err(resp.ErrXGroupNoKey)
-		return
-	case len(c.args) > 8: // an option is repeated
-		c.err(resp.SubcommandSyntax("xgroup", c.args[1]))
-		return
-	}
-	id, ok := c.xgroupID(s, parseStreamID)
-	if !ok {
-		return
-	}
+	id := c.xgroupID(s, parseStreamID)
 	if !e.existed {
 		s.writeHead() // Redis keeps the empty stream even after an error
 	}
-	if _, exists := s.group(c.args[3]); exists {
-		c.err(resp.ErrBusyGroup)
-		return
-	}
+	_, exists := s.group(c.args[3])
+	c.refuseIf(exists, resp.ErrBusyGroup)
 	g := streamGroup{s, c.args[3], id, read}
 	g.write()
 	if e.existed {
@@ -45,76 +34,66 @@ func xgroupCreate(c *call) {
 	c.ok()
 }
 
-// xgroupOptions reads the arguments after the id. If ok is false, an error was replied.
-func (c *call) xgroupOptions(create bool) (makeStream bool, read int64, ok bool) {
+// xgroupOptions reads the arguments after the id.
+func (c *call) xgroupOptions(create bool) (makeStream bool, read int64) {
 	read = unknownRead
-	for args := c.args[5:]; len(args) > 0; {
+	for args := c.from(5); len(args) > 0; {
 		switch {
-		case create && optionIs(args[0], "MKSTREAM"):
-			makeStream, args = true, args[1:]
-		case optionIs(args[0], "ENTRIESREAD") && len(args) > 1:
-			if read, ok = parseInt(args[1]); !ok {
-				c.err(resp.ErrNotInteger)
-				return false, 0, false
-			}
-			if read < 0 && read != unknownRead {
-				c.err(resp.ErrEntriesRead)
-				return false, 0, false
-			}
-			args = args[2:]
+		case create && args.option("MKSTREAM", 0):
+			makeStream = true
+		case args.option("ENTRIESREAD", 1):
+			read = c.integer(args.next())
+			c.refuseIf(read < 0 && read != unknownRead, resp.ErrEntriesRead)
 		default:
-			c.err(resp.SubcommandSyntax("xgroup", c.args[1]))
-			return false, 0, false
+			c.refuse(resp.SubcommandSyntax("xgroup", c.args[1]))
 		}
 	}
-	return makeStream, read, true
+	return makeStream, read
 }
 
 // xgroupID reads the id from which a group starts to read. $ means the last id; parse reads all
-// other forms. If ok is false, an error was replied.
-func (c *call) xgroupID(s *stream, parse func([]byte, uint64) (streamID, bool)) (id streamID, ok bool) {
+// other forms.
+func (c *call) xgroupID(s *stream, parse func([]byte, uint64) (streamID, bool)) streamID {
 	if string(c.args[4]) == "$" {
-		return s.last, true
+		return s.last
 	}
-	if id, ok = parse(c.args[4], 0); !ok {
-		c.err(resp.ErrStreamID)
-	}
-	return id, ok
+	id, ok := parse(c.args[4], 0)
+	c.refuseIf(!ok, resp.ErrStreamID)
+	return id
 }
 
 // editGroup is editStream for XGROUP commands that need an existing group.
-func (c *call) editGroup() (e edit, g *streamGroup, ok bool) {
-	e, s, ok := c.editStream(c.args[2])
-	switch {
-	case !ok:
-		return e, nil, false
-	case !e.existed:
-		c.err(resp.ErrXGroupNoKey)
-		return e, nil, false
+func (c *call) editGroup() (edit, *streamGroup) {
+	e, s := c.editStream(c.args[2])
+	c.refuseIf(!e.existed, resp.ErrXGroupNoKey)
+	return e, c.groupOfSubcommand(s)
+}
+
+// groupOf finds the group that a command names after its key.
+func (c *call) groupOf(s *stream) *streamGroup {
+	g, ok := s.group(c.args[2])
+	if !ok {
+		c.refuse(resp.NoKeyOrGroup(c.args[1], c.args[2]))
 	}
-	if g, ok = s.group(c.args[3]); !ok {
-		c.err(resp.NoGroupForKey(c.args[3], c.args[2]))
+	return g
+}
+
+// groupOfSubcommand is groupOf for XGROUP and XINFO.
+func (c *call) groupOfSubcommand(s *stream) *streamGroup {
+	g, ok := s.group(c.args[3])
+	if !ok {
+		c.refuse(resp.NoGroupForKey(c.args[3], c.args[2]))
 	}
-	return e, g, ok
+	return g
 }
 
 func xgroupSetID(c *call) {
-	_, read, ok := c.xgroupOptions(false)
-	if !ok {
-		return
-	}
-	e, g, ok := c.editGroup()
-	if !ok {
-		return
-	}
+	_, read := c.xgroupOptions(false)
+	e, g := c.editGroup()
 	if len(c.args) > 7 {
-		c.err(resp.SubcommandSyntax("xgroup", c.args[1]))
-		return
+		c.refuse(resp.SubcommandSyntax("xgroup", c.args[1]))
 	}
-	id, ok := c.xgroupID(g.s, parseStreamEnd)
-	if !ok {
-		return
-	}
+	id := c.xgroupID(g.s, parseStreamEnd)
 	g.last, g.read = id, read
 	g.write()
 	e.doneUnwatched("xgroup-setid")
@@ -122,14 +101,8 @@ func xgroupSetID(c *call) {
 }
 
 func xgroupDestroy(c *call) {
-	e, s, ok := c.editStream(c.args[2])
-	switch {
-	case !ok:
-		return
-	case !e.existed:
-		c.err(resp.ErrXGroupNoKey)
-		return
-	}
+	e, s := c.editStream(c.args[2])
+	c.refuseIf(!e.existed, resp.ErrXGroupNoKey)
 	g, ok := s.group(c.args[3])
 	if !ok {
 		c.int(0)
@@ -144,10 +117,7 @@ func xgroupDestroy(c *call) {
 }
 
 func xgroupCreateConsumer(c *call) {
-	e, g, ok := c.editGroup()
-	if !ok {
-		return
-	}
+	e, g := c.editGroup()
 	if g.hasConsumer(c.args[4]) {
 		c.int(0)
 		return
@@ -158,19 +128,12 @@ func xgroupCreateConsumer(c *call) {
 }
 
 func xgroupDelConsumer(c *call) {
-	e, g, ok := c.editGroup()
-	if !ok {
-		return
-	}
+	e, g := c.editGroup()
 	if !g.hasConsumer(c.args[4]) {
 		c.int(0)
 		return
 	}
-	var ids []streamID
-	g.pendingFrom(streamID{}, c.args[4], func(p pendingEntry) bool {
-		ids = append(ids, p.id)
-		return true
-	})
+	ids := g.pendingIDs(streamID{}, c.args[4], 0)
 	for _, id := range ids {
 		g.acknowledge(id)
 	}
@@ -180,19 +143,13 @@ func xgroupDelConsumer(c *call) {
 }
 
 func xack(c *call) {
-	e, s, ok := c.editStream(c.args[1])
-	if !ok {
-		return
-	}
+	e, s := c.editStream(c.args[1])
 	g, ok := s.group(c.args[2])
 	if !ok {
 		c.int(0)
 		return
 	}
-	ids, ok := c.streamIDs(c.args[3:])
-	if !ok {
-		return
-	}
+	ids := c.streamIDs(c.args[3:])
 	n := int64(0)
 	for _, id := range ids {
 		if g.acknowledge(id) {
@@ -214,36 +171,18 @@ type groupRead struct {
 }
 
 func xreadgroup(c *call) {
-	o, ok := c.xreadOptions(true)
-	if !ok {
-		return
-	}
+	o := c.xreadOptions(true)
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
-		if c.isServed() && c.lookup(key).Kind != keyspace.Stream {
-			c.err(resp.ErrStreamGone)
-			return
-		}
-		s, ok := c.lookupStream(key)
+		c.refuseIf(c.isServed() && c.lookup(key).Kind != keyspace.Stream, resp.ErrStreamGone)
+		g, ok := c.lookupStream(key).group(o.group)
 		if !ok {
-			return
+			c.refuse(resp.NoGroupForRead(key, o.group))
 		}
-		g, ok := s.group(o.group)
-		if !ok {
-			c.err(resp.NoGroupForRead(key, o.group))
-			return
-		}
-		read := groupRead{g: g, history: true}
-		switch string(o.ids[i]) {
-		case "$":
-			c.err(resp.ErrXReadGroupDollar)
-			return
-		case ">":
-			read.history, read.after = false, g.last
-		default:
-			if read.after, ok = c.streamID(o.ids[i]); !ok {
-				return
-			}
+		c.refuseIf(string(o.ids[i]) == "$", resp.ErrXReadGroupDollar)
+		read := groupRead{g: g, history: string(o.ids[i]) != ">"}
+		if read.history {
+			read.after = c.streamID(o.ids[i])
 		}
 		reads = append(reads, read)
 	}
@@ -270,7 +209,7 @@ func xreadgroup(c *call) {
 
 // readForGroup replies the entries of one stream for a consumer, and marks them as pending.
 func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
-	e, s, _ := c.editStream(key) // open the edit again, because a key may be named twice
+	e, s := c.editStream(key) // open the edit again, because a key may be named twice
 	g, _ := s.group(o.group)
 	if !read.history {
 		read.after = g.last
@@ -309,17 +248,13 @@ func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
 // consumerHistory replies the pending entries of a consumer. That counts as a delivery, unless the
 // entry was deleted.
 func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from streamID) {
-	var ids []streamID
-	g.pendingFrom(from, o.consumer, func(p pendingEntry) bool {
-		ids = append(ids, p.id)
-		return o.count == 0 || int64(len(ids)) < o.count
-	})
+	ids := g.pendingIDs(from, o.consumer, o.count)
 	c.array(len(ids))
 	for _, id := range ids {
 		switch {
 		case !c.entryOf(g.s, id):
 			c.array(2)
-			c.bulkString(id.String())
+			c.id(id)
 			c.nullArray()
 		case c.level() >= Level2:
 			p, _ := g.pending(id)
@@ -339,57 +274,23 @@ func (c *call) entryOf(s *stream, id streamID) bool {
 	return true
 }
 
-// lookupGroup finds the stream and the group in the first arguments. If ok is false, an error
-// was replied.
-func (c *call) lookupGroup() (g *streamGroup, ok bool) {
-	s, ok := c.lookupStream(c.args[1])
-	if !ok {
-		return nil, false
-	}
-	if g, ok = s.group(c.args[2]); !ok {
-		c.err(resp.NoKeyOrGroup(c.args[1], c.args[2]))
-	}
-	return g, ok
-}
-
 func xpending(c *call) {
 	if len(c.args) == 3 {
-		if g, ok := c.lookupGroup(); ok {
-			c.pendingSummary(g)
-		}
+		c.pendingSummary(c.groupOf(c.lookupStream(c.args[1])))
 		return
 	}
-	rest, minIdleMs, ok := c.args[3:], int64(0), true
-	if len(c.args) < 6 || len(c.args) > 9 {
-		c.err(resp.ErrSyntax)
-		return
+	c.refuseIf(len(c.args) < 6 || len(c.args) > 9, resp.ErrSyntax)
+	args, minIdleMs := c.from(3), int64(0)
+	if args.option("IDLE", 1) {
+		minIdleMs = c.integer(args.next())
+		c.refuseIf(len(args) < 3, resp.ErrSyntax)
 	}
-	if optionIs(rest[0], "IDLE") {
-		if minIdleMs, ok = parseInt(rest[1]); !ok {
-			c.err(resp.ErrNotInteger)
-			return
-		}
-		if rest = rest[2:]; len(rest) < 3 {
-			c.err(resp.ErrSyntax)
-			return
-		}
-	}
-	count, ok := parseInt(rest[2])
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return
-	}
-	low, high, ok := c.streamRange(rest[0], rest[1])
-	if !ok {
-		return
-	}
-	g, ok := c.lookupGroup()
-	if !ok {
-		return
-	}
+	count := c.integer(args[2])
+	low, high := c.streamRange(args[0], args[1])
+	g := c.groupOf(c.lookupStream(c.args[1]))
 	var consumer []byte
-	if len(rest) > 3 {
-		consumer = append([]byte{}, rest[3]...)
+	if len(args) > 3 {
+		consumer = append([]byte{}, args[3]...)
 	}
 	var found []pendingEntry
 	g.pendingFrom(low, consumer, func(p pendingEntry) bool {
@@ -404,7 +305,7 @@ func xpending(c *call) {
 	c.array(len(found))
 	for _, p := range found {
 		c.array(4)
-		c.bulkString(p.id.String())
+		c.id(p.id)
 		c.bulk(p.consumer)
 		c.int(max(c.now-p.deliveredMs, 0))
 		c.int(int64(p.deliveries))
@@ -441,7 +342,7 @@ func (c *call) pendingSummary(g *streamGroup) {
 	for _, o := range owners {
 		c.array(2)
 		c.bulk(o.name)
-		c.bulkString(formatInt(o.count))
+		c.bulkString(strconv.Itoa(o.count))
 	}
 }
 
@@ -451,6 +352,6 @@ func (g *streamGroup) consumers(visit func(name []byte, seenMs int64)) {
 	from, to := g.s.span(prefix)
 	for i := from; i < to; i++ {
 		r := g.s.items.At(i)
-		visit(r.Key[len(prefix):], readMs(r.Bytes()))
+		visit(r.Key[len(prefix):], int64(binary.BigEndian.Uint64(r.Bytes())))
 	}
 }

@@ -164,6 +164,15 @@ func (g *streamGroup) pendingFrom(low streamID, consumer []byte, visit func(pend
 	})
 }
 
+// pendingIDs returns the ids of the first count entries that pendingFrom visits; 0 means all.
+func (g *streamGroup) pendingIDs(low streamID, consumer []byte, count int64) (ids []streamID) {
+	g.pendingFrom(low, consumer, func(p pendingEntry) bool {
+		ids = append(ids, p.id)
+		return int64(len(ids)) != count
+	})
+	return ids
+}
+
 // removeAll removes all items whose keys begin with prefix.
 func (s *stream) removeAll(prefix []byte) {
 	for from, to := s.span(prefix); from < to; to-- {

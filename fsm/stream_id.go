@@ -39,58 +39,41 @@ func parseStreamEnd(b []byte, seq uint64) (id streamID, ok bool) {
 	return parseStreamID(b, seq)
 }
 
-// streamID reads an id. If ok is false, an error was replied.
-func (c *call) streamID(arg []byte) (id streamID, ok bool) {
-	if id, ok = parseStreamID(arg, 0); !ok {
-		c.err(resp.ErrStreamID)
-	}
-	return id, ok
+// streamID reads an id.
+func (c *call) streamID(arg []byte) streamID {
+	id, ok := parseStreamID(arg, 0)
+	c.refuseIf(!ok, resp.ErrStreamID)
+	return id
 }
 
-// streamIDs reads several ids. If ok is false, an error was replied.
-func (c *call) streamIDs(args [][]byte) (ids []streamID, ok bool) {
+// streamIDs reads several ids.
+func (c *call) streamIDs(args [][]byte) (ids []streamID) {
 	for _, arg := range args {
-		id, ok := c.streamID(arg)
-		if !ok {
-			return nil, false
-		}
-		ids = append(ids, id)
+		ids = append(ids, c.streamID(arg))
 	}
-	return ids, true
+	return ids
 }
 
-// streamBound reads one end of a range: an id, - or +. A "(" before the id excludes the id. If
-// the sequence number is missing, it is seq. If ok is false, an error was replied.
-func (c *call) streamBound(arg []byte, seq uint64) (id streamID, ok bool) {
-	exclusive := len(arg) > 1 && arg[0] == '('
-	if exclusive {
-		id, ok = parseStreamID(arg[1:], seq)
-	} else {
-		id, ok = parseStreamEnd(arg, seq)
+// streamBound reads one end of a range: an id, - or +. A "(" before the id excludes the id. If the
+// sequence number is missing, it is seq.
+func (c *call) streamBound(arg []byte, seq uint64) streamID {
+	if len(arg) < 2 || arg[0] != '(' {
+		id, ok := parseStreamEnd(arg, seq)
+		c.refuseIf(!ok, resp.ErrStreamID)
+		return id
 	}
-	if !ok {
-		c.err(resp.ErrStreamID)
-		return id, false
-	}
-	if !exclusive {
-		return id, true
-	}
-	text := resp.ErrStreamStart
+	id, ok := parseStreamID(arg[1:], seq)
+	c.refuseIf(!ok, resp.ErrStreamID)
 	if seq == 0 {
 		id, ok = id.next()
+		c.refuseIf(!ok, resp.ErrStreamStart)
 	} else {
 		id, ok = id.previous()
-		text = resp.ErrStreamEnd
+		c.refuseIf(!ok, resp.ErrStreamEnd)
 	}
-	if !ok {
-		c.err(text)
-	}
-	return id, ok
+	return id
 }
 
-func (c *call) streamRange(start, end []byte) (low, high streamID, ok bool) {
-	if low, ok = c.streamBound(start, 0); ok {
-		high, ok = c.streamBound(end, math.MaxUint64)
-	}
-	return low, high, ok
+func (c *call) streamRange(start, end []byte) (low, high streamID) {
+	return c.streamBound(start, 0), c.streamBound(end, math.MaxUint64)
 }

@@ -1,16 +1,7 @@
 package fsm
 
-import (
-	"encoding/binary"
-	"strconv"
-	"strings"
+import "redoubt/resp"
 
-	"redoubt/resp"
-)
-
-func formatInt(n int) string   { return strconv.Itoa(n) }
-func readMs(b []byte) int64    { return int64(binary.BigEndian.Uint64(b)) }
-func upper(word []byte) string { return strings.ToUpper(string(word)) }
 func (c *call) id(id streamID) { c.bulkString(id.String()) }
 func (c *call) intOrNull(n int64, ok bool) {
 	if ok {
@@ -20,14 +11,11 @@ func (c *call) intOrNull(n int64, ok bool) {
 	}
 }
 
-// infoStream finds the stream of XINFO. If ok is false, an error was replied.
-func (c *call) infoStream() (s *stream, ok bool) {
-	s, ok = c.lookupStream(c.args[2])
-	if ok && s.items.Len() == 0 {
-		c.err(resp.ErrNoSuchKey)
-		return nil, false
-	}
-	return s, ok
+// infoStream finds the stream of XINFO.
+func (c *call) infoStream() *stream {
+	s := c.lookupStream(c.args[2])
+	c.refuseIf(s.items.Len() == 0, resp.ErrNoSuchKey)
+	return s
 }
 
 // groups returns all groups, ordered by name.
@@ -42,107 +30,67 @@ func (s *stream) groups() (groups []*streamGroup) {
 }
 
 func xinfoGroups(c *call) {
-	s, ok := c.infoStream()
-	if !ok {
-		return
-	}
+	s := c.infoStream()
 	groups := s.groups()
 	c.array(len(groups))
 	for _, g := range groups {
 		c.mapHeader(6)
-		c.bulkString("name")
-		c.bulk(g.name)
-		c.bulkString("consumers")
-		c.int(int64(s.countOf(g.consumersKey())))
-		c.bulkString("pending")
-		c.int(int64(s.countOf(g.pendingKey())))
-		c.bulkString("last-delivered-id")
-		c.id(g.last)
+		c.named("name").bulk(g.name)
+		c.named("consumers").int(int64(s.countOf(g.consumersKey())))
+		c.named("pending").int(int64(s.countOf(g.pendingKey())))
+		c.named("last-delivered-id").id(g.last)
 		c.groupProgress(g)
 	}
 }
 
 // groupProgress replies the number of entries that a group has read, and its lag.
 func (c *call) groupProgress(g *streamGroup) {
-	c.bulkString("entries-read")
-	c.intOrNull(g.read, g.read != unknownRead)
-	c.bulkString("lag")
-	c.intOrNull(g.lag())
+	c.named("entries-read").intOrNull(g.read, g.read != unknownRead)
+	c.named("lag").intOrNull(g.lag())
 }
 
 func xinfoConsumers(c *call) {
-	s, ok := c.infoStream()
-	if !ok {
-		return
-	}
-	g, ok := s.group(c.args[3])
-	if !ok {
-		c.err(resp.NoGroupForKey(c.args[3], c.args[2]))
-		return
-	}
+	s := c.infoStream()
+	g := c.groupOfSubcommand(s)
 	c.array(s.countOf(g.consumersKey()))
 	g.consumers(func(name []byte, seenMs int64) {
 		c.mapHeader(3)
-		c.bulkString("name")
-		c.bulk(name)
-		c.bulkString("pending")
-		c.int(int64(s.countOf(g.ownedKey(name))))
-		c.bulkString("idle")
-		c.int(max(c.now-seenMs, 0))
+		c.named("name").bulk(name)
+		c.named("pending").int(int64(s.countOf(g.ownedKey(name))))
+		c.named("idle").int(max(c.now-seenMs, 0))
 	})
 }
 
 func xinfoStream(c *call) {
-	s, ok := c.infoStream()
-	if !ok {
-		return
+	s := c.infoStream()
+	args, count := c.from(3), int64(10)
+	full := args.option("FULL", 0)
+	if full && len(args) == 2 && args.option("COUNT", 1) {
+		if n := c.integer(args.next()); n >= 0 {
+			count = n
+		}
 	}
-	full, count := len(c.args) > 3, int64(10)
-	if full {
-		valid := optionIs(c.args[3], "FULL") && (len(c.args) == 4 || len(c.args) == 6 && optionIs(c.args[4], "COUNT"))
-		if !valid {
-			c.err(resp.SubcommandSyntax("xinfo", c.args[1]))
-			return
-		}
-		if len(c.args) == 6 {
-			if count, ok = parseInt(c.args[5]); !ok {
-				c.err(resp.ErrNotInteger)
-				return
-			}
-			if count < 0 {
-				count = 10
-			}
-		}
+	if len(args) > 0 {
+		c.refuse(resp.SubcommandSyntax("xinfo", c.args[1]))
 	}
 	node := c.store.streamNode()
 	nodes := int64((s.entries + node - 1) / node)
-	c.mapHeader(map[bool]int{false: 10, true: 9}[full])
-	c.bulkString("length")
-	c.int(int64(s.entries))
-	c.bulkString("radix-tree-keys")
-	c.int(nodes)
-	c.bulkString("radix-tree-nodes")
-	c.int(nodes + 1)
-	c.bulkString("last-generated-id")
-	c.id(s.last)
-	c.bulkString("max-deleted-entry-id")
-	c.id(s.deleted)
-	c.bulkString("entries-added")
-	c.int(int64(s.added))
-	c.bulkString("recorded-first-entry-id")
-	c.id(s.first())
+	c.mapHeader(9 + countPresent(!full))
+	c.named("length").int(int64(s.entries))
+	c.named("radix-tree-keys").int(nodes)
+	c.named("radix-tree-nodes").int(nodes + 1)
+	c.named("last-generated-id").id(s.last)
+	c.named("max-deleted-entry-id").id(s.deleted)
+	c.named("entries-added").int(int64(s.added))
+	c.named("recorded-first-entry-id").id(s.first())
 	if full {
-		c.bulkString("entries")
-		c.entriesBetween(s, 0, c.upTo(0, s.entries, count))
+		c.named("entries").entriesBetween(s, 0, c.upTo(0, s.entries, count))
 		c.fullGroups(s, count)
 		return
 	}
-	c.bulkString("groups")
-	c.int(int64(s.countOf([]byte{tagGroup})))
-	c.bulkString("first-entry")
-	c.entryAt(s, 0)
-	c.bulkString("last-entry")
-	c.entryAt(s, s.entries-1)
+	c.named("groups").int(int64(s.countOf([]byte{tagGroup})))
+	c.named("first-entry").entryAt(s, 0)
+	c.named("last-entry").entryAt(s, s.entries-1)
 }
 
 // entryAt replies entry number i, or null for an empty stream.
@@ -158,31 +106,21 @@ func (c *call) entryAt(s *stream, i int) {
 // fullGroups replies all data of all groups. It replies only the first count pending entries.
 func (c *call) fullGroups(s *stream, count int64) {
 	groups := s.groups()
-	c.bulkString("groups")
-	c.array(len(groups))
+	c.named("groups").array(len(groups))
 	for _, g := range groups {
 		c.mapHeader(7)
-		c.bulkString("name")
-		c.bulk(g.name)
-		c.bulkString("last-delivered-id")
-		c.id(g.last)
+		c.named("name").bulk(g.name)
+		c.named("last-delivered-id").id(g.last)
 		c.groupProgress(g)
-		c.bulkString("pel-count")
-		c.int(int64(s.countOf(g.pendingKey())))
-		c.bulkString("pending")
-		c.firstPending(g, nil, count)
-		c.bulkString("consumers")
-		c.array(s.countOf(g.consumersKey()))
+		c.named("pel-count").int(int64(s.countOf(g.pendingKey())))
+		c.named("pending").firstPending(g, nil, count)
+		c.named("consumers").array(s.countOf(g.consumersKey()))
 		g.consumers(func(name []byte, seenMs int64) {
 			c.mapHeader(4)
-			c.bulkString("name")
-			c.bulk(name)
-			c.bulkString("seen-time")
-			c.int(c.store.dateOf(seenMs))
-			c.bulkString("pel-count")
-			c.int(int64(s.countOf(g.ownedKey(name))))
-			c.bulkString("pending")
-			c.firstPending(g, append([]byte{}, name...), count)
+			c.named("name").bulk(name)
+			c.named("seen-time").int(c.store.dateOf(seenMs))
+			c.named("pel-count").int(int64(s.countOf(g.ownedKey(name))))
+			c.named("pending").firstPending(g, append([]byte{}, name...), count)
 		})
 	}
 }

@@ -9,44 +9,25 @@ import (
 
 // Commands that read the entries of a stream.
 
-func (c *call) lookupStream(key []byte) (s *stream, ok bool) {
-	items, ok := c.lookupItems(key, keyspace.Stream)
-	if !ok {
-		return nil, false
-	}
-	return streamOf(&items), true
+func (c *call) lookupStream(key []byte) *stream {
+	items := c.lookupItems(key, keyspace.Stream)
+	return streamOf(&items)
 }
 
-func xlen(c *call) {
-	if s, ok := c.lookupStream(c.args[1]); ok {
-		c.int(int64(s.entries))
-	}
-}
+func xlen(c *call) { c.int(int64(c.lookupStream(c.args[1]).entries)) }
 
 func xrange(c *call)    { c.xrange(c.args[2], c.args[3], false) }
 func xrevrange(c *call) { c.xrange(c.args[3], c.args[2], true) }
 
 func (c *call) xrange(start, end []byte, reverse bool) {
-	low, high, ok := c.streamRange(start, end)
-	if !ok {
-		return
-	}
+	low, high := c.streamRange(start, end)
 	count := int64(math.MaxInt64)
-	for args := c.args[4:]; len(args) > 0; args = args[2:] {
-		if !optionIs(args[0], "COUNT") || len(args) == 1 {
-			c.err(resp.ErrSyntax)
-			return
-		}
-		if count, ok = parseInt(args[1]); !ok {
-			c.err(resp.ErrNotInteger)
-			return
-		}
+	for args := c.from(4); len(args) > 0; {
+		c.refuseIf(!args.option("COUNT", 1), resp.ErrSyntax)
+		count = c.integer(args.next())
 	}
-	s, ok := c.lookupStream(c.args[1])
-	switch {
-	case !ok:
-		return
-	case s.items.Len() > 0 && count <= 0:
+	s := c.lookupStream(c.args[1])
+	if s.items.Len() > 0 && count <= 0 {
 		c.nullArray()
 		return
 	}
@@ -58,8 +39,7 @@ func (c *call) xrange(start, end []byte, reverse bool) {
 	}
 	c.array(n)
 	for i := to - 1; i >= to-n && c.spend(1); i-- {
-		r := s.items.At(s.entriesAt + i)
-		c.entry(&r)
+		c.entryAt(s, i)
 	}
 }
 
@@ -73,69 +53,36 @@ type xreadOptions struct {
 	keys, ids       [][]byte
 }
 
-// parseBlock reads a timeout in ms; 0 means none. If ok is false, an error was replied.
-func (c *call) parseBlock(arg []byte) (ms int64, ok bool) {
-	ms, ok = parseInt(arg)
-	if !ok {
-		c.err(resp.ErrTimeoutNotInteger)
-	} else if ms < 0 {
-		c.err(resp.ErrTimeoutNegative)
-	}
-	return ms, ok && ms >= 0
+// parseBlock reads a timeout in ms; 0 means none.
+func (c *call) parseBlock(arg []byte) (ms int64) {
+	ms = c.integerOr(arg, resp.ErrTimeoutNotInteger)
+	c.refuseIf(ms < 0, resp.ErrTimeoutNegative)
+	return ms
 }
 
-// xreadOptions reads the arguments. If ok is false, an error was replied.
-func (c *call) xreadOptions(forGroup bool) (o xreadOptions, ok bool) {
-	for i := 1; i < len(c.args); i++ {
-		more := len(c.args) - 1 - i
-		switch arg := c.args[i]; {
-		case optionIs(arg, "BLOCK") && more > 0:
-			i++
-			o.block = true
-			if o.blockMs, ok = c.parseBlock(c.args[i]); !ok {
-				return o, false
-			}
-		case optionIs(arg, "COUNT") && more > 0:
-			i++
-			if o.count, ok = parseInt(c.args[i]); !ok {
-				c.err(resp.ErrNotInteger)
-				return o, false
-			}
-			o.count = max(o.count, 0)
-		case optionIs(arg, "STREAMS") && more > 0:
-			if more%2 != 0 {
-				c.err(resp.ErrXReadUnbalanced)
-				return o, false
-			}
-			o.keys, o.ids = c.args[i+1:i+1+more/2], c.args[i+1+more/2:]
-			i = len(c.args)
-		case optionIs(arg, "GROUP") && more >= 2:
-			if !forGroup {
-				c.err(resp.ErrXReadGroupOption)
-				return o, false
-			}
-			o.group, o.consumer = c.args[i+1], c.args[i+2]
-			i += 2
-		case optionIs(arg, "NOACK"):
-			if !forGroup {
-				c.err(resp.ErrXReadNoAck)
-				return o, false
-			}
+// xreadOptions reads the arguments.
+func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
+	args := c.from(1)
+	for !args.option("STREAMS", 1) {
+		switch {
+		case args.option("BLOCK", 1):
+			o.block, o.blockMs = true, c.parseBlock(args.next())
+		case args.option("COUNT", 1):
+			o.count = max(c.integer(args.next()), 0)
+		case args.option("GROUP", 2):
+			c.refuseIf(!forGroup, resp.ErrXReadGroupOption)
+			o.group, o.consumer = args.next(), args.next()
+		case args.option("NOACK", 0):
+			c.refuseIf(!forGroup, resp.ErrXReadNoAck)
 			o.noAck = true
 		default:
-			c.err(resp.ErrSyntax)
-			return o, false
+			c.refuse(resp.ErrSyntax)
 		}
 	}
-	switch {
-	case o.keys == nil:
-		c.err(resp.ErrSyntax)
-		return o, false
-	case forGroup && o.group == nil:
-		c.err(resp.ErrXReadGroupMissing)
-		return o, false
-	}
-	return o, true
+	c.refuseIf(len(args)%2 != 0, resp.ErrXReadUnbalanced)
+	c.refuseIf(forGroup && o.group == nil, resp.ErrXReadGroupMissing)
+	o.keys, o.ids = args[:len(args)/2], args[len(args)/2:]
+	return o
 }
 
 // streamPart is the part of a reply of XREAD that belongs to one stream.
@@ -146,32 +93,23 @@ type streamPart struct {
 }
 
 func xread(c *call) {
-	o, ok := c.xreadOptions(false)
-	if !ok {
-		return
-	}
+	o := c.xreadOptions(false)
 	var parts []streamPart
 	awaited := make([]AwaitedEntry, len(o.keys))
 	for i, key := range o.keys {
 		if c.isServed() && c.lookup(key).Kind != keyspace.Stream { // treat the key as missing
 			continue
 		}
-		s, ok := c.lookupStream(key)
-		if !ok {
-			return
-		}
+		s := c.lookupStream(key)
 		var after streamID
 		switch string(o.ids[i]) {
 		case "$":
 			after = s.last
 			o.ids[i] = []byte(after.String()) // needed if the command waits and runs again
 		case ">":
-			c.err(resp.ErrXReadNewOnly)
-			return
+			c.refuse(resp.ErrXReadNewOnly)
 		default:
-			if after, ok = c.streamID(o.ids[i]); !ok {
-				return
-			}
+			after = c.streamID(o.ids[i])
 		}
 		awaited[i] = AwaitedEntry{key, after}
 		if next, ok := after.next(); ok {

@@ -30,58 +30,39 @@ type trimming struct {
 
 func (t *trimming) wanted() bool { return t.byLen || t.byID }
 
-// option reads an option for trimming and returns the number of its arguments. It returns 0 if
-// args begin with something else. If ok is false, an error was replied.
-func (t *trimming) option(c *call, args [][]byte) (n int, ok bool) {
-	byLen, byID := optionIs(args[0], "MAXLEN"), optionIs(args[0], "MINID")
-	if len(args) < 2 || !byLen && !byID && !optionIs(args[0], "LIMIT") {
-		return 0, true
+// option reads an option for trimming. It returns false if args begin with something else.
+func (t *trimming) option(c *call, args *arguments) bool {
+	switch {
+	case args.option("LIMIT", 1):
+		t.hasLimit, t.limit = true, c.integer(args.next())
+		c.refuseIf(t.limit < 0, resp.ErrStreamLimit)
+	case args.option("MAXLEN", 1):
+		t.maxLen = c.integer(t.threshold(c, args))
+		c.refuseIf(t.maxLen < 0, resp.ErrStreamMaxLen)
+		t.byLen = true
+	case args.option("MINID", 1):
+		t.minID = c.streamID(t.threshold(c, args))
+		t.byID = true
+	default:
+		return false
 	}
-	if !byLen && !byID {
-		t.hasLimit = true
-		if t.limit, ok = parseInt(args[1]); !ok {
-			c.err(resp.ErrNotInteger)
-		} else if t.limit < 0 {
-			c.err(resp.ErrStreamLimit)
-			ok = false
-		}
-		return 2, ok
-	}
-	if t.wanted() {
-		c.err(resp.ErrStreamTrimTwice)
-		return 0, false
-	}
-	t.byLen, t.byID, t.roughly = byLen, byID, false
-	n = 2
-	if len(args) > 2 && (string(args[1]) == "~" || string(args[1]) == "=") {
-		t.roughly, n = args[1][0] == '~', 3
-	}
-	if byID {
-		t.minID, ok = c.streamID(args[n-1])
-		return n, ok
-	}
-	if t.maxLen, ok = parseInt(args[n-1]); !ok {
-		c.err(resp.ErrNotInteger)
-	} else if t.maxLen < 0 {
-		c.err(resp.ErrStreamMaxLen)
-		ok = false
-	}
-	return n, ok
+	return true
 }
 
-// check checks the combination of options. If ok is false, an error was replied.
-func (t *trimming) check(c *call, must bool) (ok bool) {
-	switch {
-	case t.hasLimit && !t.wanted():
-		c.err(resp.ErrStreamLimitAlone)
-	case must && !t.wanted():
-		c.err(resp.ErrStreamTrimNothing)
-	case t.hasLimit && !t.roughly:
-		c.err(resp.ErrStreamLimitExact)
-	default:
-		return true
+// threshold reads "[= | ~] threshold".
+func (t *trimming) threshold(c *call, args *arguments) []byte {
+	c.refuseIf(t.wanted(), resp.ErrStreamTrimTwice)
+	if t.roughly = args.option("~", 1); !t.roughly {
+		args.option("=", 1)
 	}
-	return false
+	return args.next()
+}
+
+// check checks the combination of options.
+func (t *trimming) check(c *call, must bool) {
+	c.refuseIf(t.hasLimit && !t.wanted(), resp.ErrStreamLimitAlone)
+	c.refuseIf(must && !t.wanted(), resp.ErrStreamTrimNothing)
+	c.refuseIf(t.hasLimit && !t.roughly, resp.ErrStreamLimitExact)
 }
 
 // trim removes the oldest entries and returns their number. With the option ~, it removes only
@@ -117,12 +98,9 @@ func (s *stream) trim(t *trimming, node int) int {
 }
 
 // editStream is editItems for streams.
-func (c *call) editStream(key []byte) (e edit, s *stream, ok bool) {
-	e, ok = c.editItems(key, keyspace.Stream)
-	if !ok {
-		return e, nil, false
-	}
-	return e, streamOf(e.Items), true
+func (c *call) editStream(key []byte) (e edit, s *stream) {
+	e = c.editItems(key, keyspace.Stream)
+	return e, streamOf(e.Items)
 }
 
 // newID is the id argument of XADD.
@@ -132,35 +110,29 @@ type newID struct {
 }
 
 func xadd(c *call) {
-	t, id, fields, onlyExisting, ok := c.xaddOptions()
-	if !ok {
-		return
+	var t trimming
+	var id newID
+	args, onlyExisting := c.from(2), false
+	for len(args) > 0 {
+		if args.option("NOMKSTREAM", 0) {
+			onlyExisting = true
+		} else if !t.option(c, &args) {
+			id = c.parseNewID(args.next())
+			break
+		}
 	}
-	if len(fields) < 2 || len(fields)%2 != 0 {
-		c.err(resp.WrongArity(c.spec.Name))
-		return
-	}
-	if !id.auto && !id.autoSeq && id.streamID == (streamID{}) {
-		c.err(resp.ErrStreamZeroID)
-		return
-	}
+	t.check(c, false)
+	fields := [][]byte(args)
+	c.refuseArityIf(len(fields) < 2 || len(fields)%2 != 0)
+	c.refuseIf(id == newID{}, resp.ErrStreamZeroID)
 	if onlyExisting && !c.lookup(c.args[1]).Exists() {
 		c.null()
 		return
 	}
-	e, s, ok := c.editStream(c.args[1])
-	if !ok {
-		return
-	}
-	if s.last == maxStreamID {
-		c.err(resp.ErrStreamExhausted)
-		return
-	}
+	e, s := c.editStream(c.args[1])
+	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
 	given, ok := s.idFor(id, c.store.Date())
-	if !ok {
-		c.err(resp.ErrStreamSmallID)
-		return
-	}
+	c.refuseIf(!ok, resp.ErrStreamSmallID)
 	s.add(given, fields)
 	trimmed := 0
 	if t.wanted() {
@@ -175,46 +147,20 @@ func xadd(c *call) {
 		e.done("xadd")
 		e.report("xtrim")
 	}
-	c.bulkString(given.String())
-}
-
-// xaddOptions reads the arguments before the fields. If ok is false, an error was replied.
-func (c *call) xaddOptions() (t trimming, id newID, fields [][]byte, onlyExisting, ok bool) {
-	args := c.args[2:]
-	for len(args) > 0 {
-		n, ok := t.option(c, args)
-		if !ok {
-			return t, id, nil, false, false
-		}
-		if n > 0 {
-			args = args[n:]
-			continue
-		}
-		if optionIs(args[0], "NOMKSTREAM") {
-			onlyExisting, args = true, args[1:]
-			continue
-		}
-		if id, ok = parseNewID(args[0]); !ok {
-			c.err(resp.ErrStreamID)
-			return t, id, nil, false, false
-		}
-		return t, id, args[1:], onlyExisting, t.check(c, false)
-	}
-	return t, id, nil, onlyExisting, t.check(c, false)
+	c.id(given)
 }
 
 // parseNewID reads *, ms-* or an id.
-func parseNewID(b []byte) (id newID, ok bool) {
+func (c *call) parseNewID(b []byte) newID {
 	if string(b) == "*" {
-		return newID{auto: true}, true
+		return newID{auto: true}
 	}
 	if n := len(b); n > 2 && string(b[n-2:]) == "-*" {
-		id.Ms, ok = parseCursor(b[:n-2])
-		id.autoSeq = true
-		return id, ok
+		ms, ok := parseCursor(b[:n-2])
+		c.refuseIf(!ok, resp.ErrStreamID)
+		return newID{streamID: streamID{Ms: ms}, autoSeq: true}
 	}
-	id.streamID, ok = parseStreamID(b, 0)
-	return id, ok
+	return newID{streamID: c.streamID(b)}
 }
 
 // idFor returns the id of a new entry; ok is false if it would not be higher than the last id.
@@ -235,50 +181,28 @@ func (s *stream) idFor(id newID, nowMs int64) (_ streamID, ok bool) {
 
 func xtrim(c *call) {
 	var t trimming
-	for args := c.args[2:]; len(args) > 0; {
-		n, ok := t.option(c, args)
-		switch {
-		case !ok:
-			return
-		case n == 0:
-			c.err(resp.ErrSyntax)
-			return
-		}
-		args = args[n:]
+	for args := c.from(2); len(args) > 0; {
+		c.refuseIf(!t.option(c, &args), resp.ErrSyntax)
 	}
-	if !t.check(c, true) {
-		return
-	}
-	e, s, ok := c.editStream(c.args[1])
-	if !ok {
-		return
-	}
-	n := 0
-	if e.existed {
-		if n = s.trim(&t, c.store.streamNode()); n > 0 {
-			s.writeHead()
-			c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
-			e.done("xtrim")
-		}
+	t.check(c, true)
+	e, s := c.editStream(c.args[1])
+	n := s.trim(&t, c.store.streamNode())
+	if n > 0 {
+		s.writeHead()
+		c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
+		e.done("xtrim")
 	}
 	c.int(int64(n))
 }
 
 func xdel(c *call) {
-	e, s, ok := c.editStream(c.args[1])
-	switch {
-	case !ok:
-		return
-	case !e.existed:
+	e, s := c.editStream(c.args[1])
+	if !e.existed {
 		c.int(0)
 		return
 	}
-	ids, ok := c.streamIDs(c.args[2:])
-	if !ok {
-		return
-	}
 	n := int64(0)
-	for _, id := range ids {
+	for _, id := range c.streamIDs(c.args[2:]) {
 		if s.remove(id) {
 			n++
 			if s.deleted.less(id) {
@@ -294,49 +218,23 @@ func xdel(c *call) {
 }
 
 func xsetid(c *call) {
-	id, ok := c.streamID(c.args[2])
-	if !ok {
-		return
-	}
-	added, deleted := int64(-1), streamID{}
-	for args := c.args[3:]; len(args) > 0; args = args[2:] {
+	id, added, deleted := c.streamID(c.args[2]), int64(-1), streamID{}
+	for args := c.from(3); len(args) > 0; {
 		switch {
-		case optionIs(args[0], "ENTRIESADDED") && len(args) > 1:
-			if added, ok = parseInt(args[1]); !ok {
-				c.err(resp.ErrNotInteger)
-				return
-			}
-			if added < 0 {
-				c.err(resp.ErrStreamAddedNegative)
-				return
-			}
-		case optionIs(args[0], "MAXDELETEDID") && len(args) > 1:
-			if deleted, ok = c.streamID(args[1]); !ok {
-				return
-			}
-			if id.less(deleted) {
-				c.err(resp.ErrStreamBelowDeleted)
-				return
-			}
+		case args.option("ENTRIESADDED", 1):
+			added = c.integer(args.next())
+			c.refuseIf(added < 0, resp.ErrStreamAddedNegative)
+		case args.option("MAXDELETEDID", 1):
+			deleted = c.streamID(args.next())
+			c.refuseIf(id.less(deleted), resp.ErrStreamBelowDeleted)
 		default:
-			c.err(resp.ErrSyntax)
-			return
+			c.refuse(resp.ErrSyntax)
 		}
 	}
-	e, s, ok := c.editStream(c.args[1])
-	switch {
-	case !ok:
-		return
-	case !e.existed:
-		c.err(resp.ErrNoSuchKey)
-		return
-	case s.entries > 0 && id.less(s.at(s.entries-1)):
-		c.err(resp.ErrStreamBelowTop)
-		return
-	case s.entries > 0 && added >= 0 && added < int64(s.entries):
-		c.err(resp.ErrStreamAddedSmall)
-		return
-	}
+	e, s := c.editStream(c.args[1])
+	c.refuseIf(!e.existed, resp.ErrNoSuchKey)
+	c.refuseIf(s.entries > 0 && id.less(s.at(s.entries-1)), resp.ErrStreamBelowTop)
+	c.refuseIf(added >= 0 && added < int64(s.entries), resp.ErrStreamAddedSmall)
 	s.last = id
 	if added >= 0 {
 		s.added = uint64(added)

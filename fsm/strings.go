@@ -1,17 +1,13 @@
 package fsm
 
-import (
-	"redoubt/keyspace"
-	"redoubt/resp"
-)
+import "redoubt/keyspace"
 
 // The string commands that read and write whole values. Ranges, counters and LCS have their own
 // files.
 
 func get(c *call) {
-	if r, ok := c.lookupString(c.args[1]); ok {
-		c.stringOrNull(&r)
-	}
+	r := c.lookupString(c.args[1])
+	c.stringOrNull(&r)
 }
 
 func (c *call) stringOrNull(r *keyspace.Record) {
@@ -34,22 +30,13 @@ func mget(c *call) {
 }
 
 func strLen(c *call) {
-	if r, ok := c.lookupString(c.args[1]); ok {
-		c.int(int64(r.Len()))
-	}
+	r := c.lookupString(c.args[1])
+	c.int(int64(r.Len()))
 }
 
 func set(c *call) {
-	key, value := c.args[1], c.args[2]
-	opts, ok := parseStringOptions(c.args[3:], setOptions)
-	if !ok {
-		c.err(resp.ErrSyntax)
-		return
-	}
-	expireAt, ok := c.expiry(opts)
-	if !ok {
-		return
-	}
+	key, value, opts := c.args[1], c.args[2], c.stringOptions(c.from(3), setOptions)
+	expireAt := c.expiry(opts.expire, opts.form)
 	if !opts.get && !opts.nx && !opts.xx && !opts.keepTTL { // the old value is not needed
 		c.setString(key, value, expireAt)
 		c.ok()
@@ -57,9 +44,7 @@ func set(c *call) {
 	}
 	e := c.edit(key)
 	if opts.get {
-		if !c.isString(&e.Record) {
-			return
-		}
+		c.checkKind(&e.Record, keyspace.String)
 		c.stringOrNull(&e.Record) // copied into the reply before the change
 	}
 	if opts.nx && e.existed || opts.xx && !e.existed {
@@ -102,23 +87,16 @@ func setNX(c *call) {
 	c.int(1)
 }
 
-func setEx(c *call)  { c.setWithTTL(unitSeconds) }
-func psetEx(c *call) { c.setWithTTL(unitMillis) }
+func setEx(c *call)  { c.setWithTTL(inSeconds) }
+func psetEx(c *call) { c.setWithTTL(inMs) }
 
-func (c *call) setWithTTL(u timeUnit) {
-	expireAt, ok := c.expiry(stringOptions{expire: c.args[2], unit: u})
-	if !ok {
-		return
-	}
-	c.setString(c.args[1], c.args[3], expireAt)
+func (c *call) setWithTTL(form expiryForm) {
+	c.setString(c.args[1], c.args[3], c.expiry(c.args[2], form))
 	c.ok()
 }
 
 func getSet(c *call) {
-	e, ok := c.editString(c.args[1])
-	if !ok {
-		return
-	}
+	e := c.editString(c.args[1])
 	c.stringOrNull(&e.Record)
 	e.setString(c.args[2], keyspace.EncodingAuto)
 	e.ExpireAt = 0
@@ -126,33 +104,19 @@ func getSet(c *call) {
 }
 
 func getDel(c *call) {
-	e, ok := c.editString(c.args[1])
-	if !ok {
-		return
-	}
+	e := c.editString(c.args[1])
 	c.stringOrNull(&e.Record)
 	e.remove()
 }
 
 func getEx(c *call) {
-	key := c.args[1]
-	opts, ok := parseStringOptions(c.args[2:], getExOptions)
-	if !ok {
-		c.err(resp.ErrSyntax)
-		return
-	}
-	e, ok := c.editString(key)
-	if !ok {
-		return
-	}
+	opts := c.stringOptions(c.from(2), getExOptions)
+	e := c.editString(c.args[1])
 	if !e.existed {
 		c.null()
 		return
 	}
-	expireAt, ok := c.expiry(opts)
-	if !ok {
-		return
-	}
+	expireAt := c.expiry(opts.expire, opts.form)
 	c.string(&e.Record)
 	switch {
 	case opts.expire != nil:
@@ -164,34 +128,26 @@ func getEx(c *call) {
 }
 
 func mset(c *call) {
-	if c.setAll() {
-		c.ok()
-	}
+	c.refuseArityIf(len(c.args)%2 == 0)
+	c.setAll()
+	c.ok()
 }
 
 func msetNX(c *call) {
-	if len(c.args)%2 == 1 {
-		for i := 1; i < len(c.args); i += 2 {
-			if e := c.edit(c.args[i]); e.existed {
-				c.int(0)
-				return
-			}
+	c.refuseArityIf(len(c.args)%2 == 0)
+	for i := 1; i < len(c.args); i += 2 {
+		if c.edit(c.args[i]).existed {
+			c.int(0)
+			return
 		}
 	}
-	if c.setAll() {
-		c.int(1)
-	}
+	c.setAll()
+	c.int(1)
 }
 
-// setAll sets the keys of an MSET. If a value is missing, it replies an error and returns
-// false.
-func (c *call) setAll() bool {
-	if len(c.args)%2 == 0 {
-		c.err(resp.WrongArity(c.spec.Name))
-		return false
-	}
+// setAll sets the keys of an MSET.
+func (c *call) setAll() {
 	for i := 1; i < len(c.args); i += 2 {
 		c.setString(c.args[i], c.args[i+1], 0)
 	}
-	return true
 }

@@ -13,23 +13,32 @@ type lcsOptions struct {
 	minMatchLen               int64
 }
 
+func (c *call) lcsOptions(args arguments) (o lcsOptions) {
+	for len(args) > 0 {
+		switch {
+		case args.option("IDX", 0):
+			o.idx = true
+		case args.option("LEN", 0):
+			o.length = true
+		case args.option("WITHMATCHLEN", 0):
+			o.withMatchLen = true
+		case args.option("MINMATCHLEN", 1):
+			o.minMatchLen = c.integer(args.next())
+		default:
+			c.refuse(resp.ErrSyntax)
+		}
+	}
+	c.refuseIf(o.length && o.idx, resp.ErrLCSLenAndIdx)
+	return o
+}
+
 // lcs finds the longest common subsequence of two strings.
 func lcs(c *call) {
 	a, b := c.lookup(c.args[1]), c.lookup(c.args[2])
-	if a.Exists() && a.Kind != keyspace.String || b.Exists() && b.Kind != keyspace.String {
-		c.err(resp.ErrLCSWrongType)
-		return
-	}
-	opts, errText := parseLCSOptions(c.args[3:])
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+	c.refuseIf(a.Exists() && a.Kind != keyspace.String || b.Exists() && b.Kind != keyspace.String, resp.ErrLCSWrongType)
+	opts := c.lcsOptions(c.from(3))
 	// 4 bytes per cell, as Redis counts. The limit bounds time and memory.
-	if int64(a.Len()+1)*int64(b.Len()+1) > int64(c.store.maxBulkBytes)/4 {
-		c.err(resp.ErrLCSMemory)
-		return
-	}
+	c.refuseIf(int64(a.Len()+1)*int64(b.Len()+1) > int64(c.store.maxBulkBytes)/4, resp.ErrLCSMemory)
 	if !c.spend(a.Len() * b.Len() / 64) {
 		return
 	}
@@ -43,32 +52,6 @@ func lcs(c *call) {
 	default:
 		c.bulk(t.subsequence())
 	}
-}
-
-func parseLCSOptions(args [][]byte) (o lcsOptions, errText string) {
-	for i := 0; i < len(args); i++ {
-		switch arg := args[i]; {
-		case optionIs(arg, "IDX"):
-			o.idx = true
-		case optionIs(arg, "LEN"):
-			o.length = true
-		case optionIs(arg, "WITHMATCHLEN"):
-			o.withMatchLen = true
-		case optionIs(arg, "MINMATCHLEN") && i+1 < len(args):
-			i++
-			n, ok := parseInt(args[i])
-			if !ok {
-				return o, resp.ErrNotInteger
-			}
-			o.minMatchLen = n
-		default:
-			return o, resp.ErrSyntax
-		}
-	}
-	if o.length && o.idx {
-		return o, resp.ErrLCSLenAndIdx
-	}
-	return o, ""
 }
 
 // lcsTable contains the length of the longest common subsequence for each pair of prefixes of a
@@ -138,14 +121,9 @@ func (t *lcsTable) runs(minLength int64) []lcsRun {
 func (c *call) lcsIndexes(t *lcsTable, opts lcsOptions) {
 	runs := t.runs(opts.minMatchLen)
 	c.mapHeader(2)
-	c.bulkString("matches")
-	c.array(len(runs))
+	c.named("matches").array(len(runs))
 	for _, r := range runs {
-		if opts.withMatchLen {
-			c.array(3)
-		} else {
-			c.array(2)
-		}
+		c.array(2 + countPresent(opts.withMatchLen))
 		for _, start := range []int{r.a, r.b} {
 			c.array(2)
 			c.int(int64(start))
@@ -155,6 +133,5 @@ func (c *call) lcsIndexes(t *lcsTable, opts lcsOptions) {
 			c.int(int64(r.length))
 		}
 	}
-	c.bulkString("len")
-	c.int(int64(t.at(len(t.a), len(t.b))))
+	c.named("len").int(int64(t.at(len(t.a), len(t.b))))
 }

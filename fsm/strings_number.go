@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"math/big"
 	"strconv"
 
 	"redoubt/keyspace"
@@ -11,77 +12,59 @@ import (
 func incr(c *call) { c.add(1) }
 func decr(c *call) { c.add(-1) }
 
-func incrBy(c *call) {
-	by, ok := parseInt(c.args[2])
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return
-	}
-	c.add(by)
-}
+func incrBy(c *call) { c.add(c.integer(c.args[2])) }
 
 func decrBy(c *call) {
-	by, ok := parseInt(c.args[2])
-	switch {
-	case !ok:
-		c.err(resp.ErrNotInteger)
-	case by == math.MinInt64: // it cannot be negated
-		c.err(resp.ErrDecrOverflow)
-	default:
-		c.add(-by)
-	}
+	by := c.integer(c.args[2])
+	c.refuseIf(by == math.MinInt64, resp.ErrDecrOverflow) // it cannot be negated
+	c.add(-by)
 }
 
 // add adds to the integer at the first key and replies the sum.
 func (c *call) add(by int64) {
-	key := c.args[1]
-	e, ok := c.editString(key)
-	if !ok {
-		return
-	}
-	var n int64
+	e, n := c.editString(c.args[1]), by
 	if e.existed {
-		if n, ok = parseInt(numberText(&e.Record)); !ok {
-			c.err(resp.ErrNotInteger)
-			return
-		}
+		n = c.sum(c.integer(numberText(&e.Record)), by)
 	}
-	if by < 0 && n < math.MinInt64-by || by > 0 && n > math.MaxInt64-by {
-		c.err(resp.ErrOverflow)
-		return
-	}
-	n += by
 	c.int(n)
 	e.setString(strconv.AppendInt(c.digits[:0], n, 10), keyspace.EncodingAuto)
 	e.done("incrby")
 }
 
+// sum refuses an overflow.
+func (c *call) sum(n, by int64) int64 {
+	c.refuseIf(by < 0 && n < math.MinInt64-by || by > 0 && n > math.MaxInt64-by, resp.ErrOverflow)
+	return n + by
+}
+
 func incrByFloat(c *call) {
-	key := c.args[1]
-	e, ok := c.editString(key)
-	if !ok {
-		return
-	}
-	sum := newLongDouble()
+	e, old := c.editString(c.args[1]), newLongDouble()
 	if e.existed {
-		if sum, ok = c.longDouble(numberText(&e.Record)); !ok {
-			c.err(resp.ErrNotFloat)
-			return
-		}
+		old = c.longDoubleOr(numberText(&e.Record), resp.ErrNotFloat)
 	}
-	by, ok := c.longDouble(c.args[2])
-	if !ok {
-		c.err(resp.ErrNotFloat)
-		return
-	}
-	if sum.IsInf() || by.IsInf() || exceedsLongDouble(sum.Add(sum, by)) {
-		c.err(resp.ErrNaNOrInfinity)
-		return
-	}
-	text := formatLongDouble(sum)
+	text := c.longDoubleSum(old, c.longDoubleOr(c.args[2], resp.ErrNotFloat))
 	c.bulk(text)
 	e.setString(text, keyspace.EncodingText)
 	e.doneSet("incrbyfloat")
+}
+
+// longDoubleOr reads a long double. It counts the work to read the number and to print a sum. This
+// work grows with the square of the exponent.
+func (c *call) longDoubleOr(b []byte, errText string) *big.Float {
+	f, ok := parseLongDouble(b)
+	exponent := longDoubleMaxExp // a number may be refused because of its exponent
+	if ok {
+		exponent = f.MantExp(nil)
+	}
+	c.count(20 + len(b) + exponent*exponent/(1<<13))
+	c.refuseIf(!ok, errText)
+	return f
+}
+
+// longDoubleSum adds by to f and returns the text of the sum. It refuses an infinite sum.
+func (c *call) longDoubleSum(f, by *big.Float) []byte {
+	c.refuseIf(f.IsInf() || by.IsInf() || exceedsLongDouble(f.Add(f, by)), resp.ErrNaNOrInfinity)
+	return formatLongDouble(f)
 }
 
 // numberText returns a string that must be a number. If it is too long for that, the result is

@@ -6,20 +6,12 @@ import (
 	"redoubt/resp"
 )
 
-type timeUnit uint8
-
-const (
-	unitSeconds timeUnit = iota
-	unitMillis
-)
-
 // stringOptions are the options of SET and GETEX.
 type stringOptions struct {
 	nx, xx, get, keepTTL, persist bool
 	// expire is the argument of EX, PX, EXAT or PXAT; nil: none was given.
-	expire   []byte
-	unit     timeUnit
-	absolute bool // EXAT, PXAT
+	expire []byte
+	form   expiryForm
 }
 
 // The options that a command accepts in addition to EX, PX, EXAT and PXAT.
@@ -30,74 +22,42 @@ const (
 	getExOptions optionSet = true  // PERSIST
 )
 
-// parseStringOptions reads the options of SET or GETEX. As in Redis, an option may be repeated,
-// and the last one is valid. It only detects syntax errors; the method expiry checks the time.
-func parseStringOptions(args [][]byte, set optionSet) (o stringOptions, ok bool) {
-	expireWord := "" // EX, PX, EXAT or PXAT, if it was given
-	for i := 0; i < len(args); i++ {
-		arg := args[i]
+// stringOptions reads the options of SET or GETEX. As in Redis, an option may be repeated, and the
+// last one is valid. It only detects syntax errors; the method expiry checks the time.
+func (c *call) stringOptions(args arguments, set optionSet) (o stringOptions) {
+	for len(args) > 0 {
 		switch {
-		case set == setOptions && optionIs(arg, "NX") && !o.xx:
+		case set == setOptions && !o.xx && args.option("NX", 0):
 			o.nx = true
-		case set == setOptions && optionIs(arg, "XX") && !o.nx:
+		case set == setOptions && !o.nx && args.option("XX", 0):
 			o.xx = true
-		case set == setOptions && optionIs(arg, "GET"):
+		case set == setOptions && args.option("GET", 0):
 			o.get = true
-		case set == setOptions && optionIs(arg, "KEEPTTL") && o.expire == nil:
+		case set == setOptions && o.expire == nil && args.option("KEEPTTL", 0):
 			o.keepTTL = true
-		case set == getExOptions && optionIs(arg, "PERSIST") && o.expire == nil:
+		case set == getExOptions && o.expire == nil && args.option("PERSIST", 0):
 			o.persist = true
 		default:
-			word := expireOption(arg)
-			if word == "" || expireWord != "" && expireWord != word ||
-				o.keepTTL || o.persist || i+1 == len(args) {
-				return o, false
-			}
-			i++
-			expireWord, o.expire = word, args[i]
+			form, ok := args.expiryOption()
+			conflicts := o.keepTTL || o.persist || o.form.option != "" && o.form != form
+			c.refuseIf(!ok || conflicts || len(args) == 0, resp.ErrSyntax)
+			o.form, o.expire = form, args.next()
 		}
 	}
-	o.absolute = expireWord == "EXAT" || expireWord == "PXAT"
-	if expireWord == "PX" || expireWord == "PXAT" {
-		o.unit = unitMillis
-	}
-	return o, true
+	return o
 }
 
-func expireOption(arg []byte) string {
-	for _, word := range []string{"EX", "PX", "EXAT", "PXAT"} {
-		if optionIs(arg, word) {
-			return word
-		}
+// expiry reads the expiry of a string, and returns it in ms of log time. It is 0 if arg is nil.
+func (c *call) expiry(arg []byte, form expiryForm) int64 {
+	if arg == nil {
+		return 0
 	}
-	return ""
-}
-
-// expiry computes the expiry of the key, in ms of log time. It is 0 if none was given. If ok is
-// false, an error was replied.
-func (c *call) expiry(o stringOptions) (atMs int64, ok bool) {
-	if o.expire == nil {
-		return 0, true
+	n := c.integer(arg)
+	if n <= 0 || n > math.MaxInt64/form.unitMs || !form.isDate && n*form.unitMs > math.MaxInt64-c.now {
+		c.refuse(resp.InvalidExpire(c.spec.Name))
 	}
-	at, ok := parseInt(o.expire)
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return 0, false
+	if form.isDate {
+		return c.store.logTime(n * form.unitMs)
 	}
-	const maxSeconds = math.MaxInt64 / 1000
-	if at <= 0 || o.unit == unitSeconds && at > maxSeconds {
-		c.err(resp.InvalidExpire(c.spec.Name))
-		return 0, false
-	}
-	if o.unit == unitSeconds {
-		at *= 1000
-	}
-	if o.absolute {
-		return c.store.logTime(at), true
-	}
-	if at > math.MaxInt64-c.now {
-		c.err(resp.InvalidExpire(c.spec.Name))
-		return 0, false
-	}
-	return at + c.now, true
+	return c.now + n*form.unitMs
 }

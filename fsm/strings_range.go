@@ -7,21 +7,14 @@ import (
 
 // getRange implements GETRANGE and SUBSTR.
 func getRange(c *call) {
-	start, ok1 := parseInt(c.args[2])
-	end, ok2 := parseInt(c.args[3])
-	if !ok1 || !ok2 {
-		c.err(resp.ErrNotInteger)
+	start, end := c.integer(c.args[2]), c.integer(c.args[3])
+	r := c.lookupString(c.args[1])
+	if !r.Exists() || reversedFromEnd(start, end) {
+		c.bulk(nil)
 		return
 	}
-	r, ok := c.lookupString(c.args[1])
-	switch {
-	case !ok:
-	case !r.Exists() || reversedFromEnd(start, end):
-		c.bulk(nil)
-	default:
-		from, to := clampRange(start, end, int64(r.Len()))
-		c.stringPart(&r, int(from), int(to))
-	}
+	from, to := clampRange(start, end, int64(r.Len()))
+	c.stringPart(&r, int(from), int(to))
 }
 
 // clampRange converts Redis's inclusive range to a Go range. Negative positions count from the
@@ -45,44 +38,30 @@ func clampRange(start, end, length int64) (from, to int64) {
 func reversedFromEnd(start, end int64) bool { return start < 0 && end < 0 && start > end }
 
 func appendValue(c *call) {
-	value := c.args[2]
-	e, ok := c.editString(c.args[1])
-	if !ok {
-		return
+	e, value := c.editString(c.args[1]), c.args[2]
+	if e.existed {
+		e.writeWithinLimit(int64(e.Len()), value)
+	} else {
+		e.setString(value, keyspace.EncodingAuto)
 	}
 	length := e.Len()
-	switch {
-	case !e.existed:
-		e.setString(value, keyspace.EncodingAuto)
-	case c.tooLong(int64(length), int64(len(value))):
-		return
-	default:
-		e.write(length, value)
-	}
 	e.done("append")
-	c.int(int64(length + len(value)))
+	c.int(int64(length))
 }
 
 func setRange(c *call) {
-	value := c.args[3]
-	offset, ok := parseInt(c.args[2])
-	if !ok {
-		c.err(resp.ErrNotInteger)
-		return
-	}
-	if offset < 0 {
-		c.err(resp.ErrOffset)
-		return
-	}
-	e, ok := c.editString(c.args[1])
-	switch {
-	case !ok:
-	case len(value) == 0:
-		c.int(int64(e.Len()))
-	case c.tooLong(offset, int64(len(value))):
-	default:
-		e.write(int(offset), value)
+	offset, value := c.integer(c.args[2]), c.args[3]
+	c.refuseIf(offset < 0, resp.ErrOffset)
+	e := c.editString(c.args[1])
+	if len(value) > 0 {
+		e.writeWithinLimit(offset, value)
 		e.done("setrange")
-		c.int(int64(e.Len()))
 	}
+	c.int(int64(e.Len()))
+}
+
+// writeWithinLimit is write. It refuses a string that would be longer than a bulk string may be.
+func (e *edit) writeWithinLimit(at int64, b []byte) {
+	e.call.refuseIf(int64(len(b)) > int64(e.call.store.maxBulkBytes)-at, resp.ErrStringTooLong)
+	e.write(int(at), b)
 }

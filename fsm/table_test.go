@@ -89,6 +89,13 @@ func countArgument(a syntax.Argument) (least int, open bool) {
 	return least, open
 }
 
+// infoOf returns what COMMAND INFO says about a row, which need not be in the table.
+func infoOf(s *Spec) []byte {
+	c := call{store: &executor{maxReplyBytes: MaxReplyBytes}, proto: 2}
+	c.commandInfo(s)
+	return c.out
+}
+
 func TestUsage(t *testing.T) {
 	for name, want := range map[string]string{
 		"get":            "GET key",

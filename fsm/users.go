@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"redoubt/acl"
 	"redoubt/resp"
@@ -14,12 +15,9 @@ func (c *call) userOptions() acl.Options {
 	return acl.Options{Level: c.level(), AllChannels: c.store.settings[aclPubsubDefault] != 0}
 }
 
-// changeUsers replaces the users, or replies errText if it is not empty.
+// changeUsers replaces the users, or refuses if errText is not empty.
 func (c *call) changeUsers(users *acl.Users, errText string) {
-	if errText != "" {
-		c.err(errText)
-		return
-	}
+	c.refuseIf(errText != "", errText)
 	c.store.setUsers(users)
 	c.ok()
 }
@@ -37,12 +35,7 @@ func setUser(c *call) {
 func deleteUser(c *call) {
 	c.countUsers()
 	names := texts(c.args[2:])
-	for _, name := range names {
-		if name == acl.DefaultUser {
-			c.err(resp.ErrDefaultUser)
-			return
-		}
-	}
+	c.refuseIf(slices.Contains(names, acl.DefaultUser), resp.ErrDefaultUser)
 	users, deleted := c.store.users.Delete(names)
 	if deleted > 0 {
 		c.store.setUsers(users)
@@ -55,7 +48,7 @@ func loadUsers(c *call) {
 	c.countUsers()
 	switch first := optionIs(c.args[2], "INIT"); {
 	case !first && !optionIs(c.args[2], "LOAD"):
-		c.err(resp.ErrSyntax)
+		c.refuse(resp.ErrSyntax)
 	case first && !c.store.users.AreNew():
 		c.ok()
 	default:
@@ -94,22 +87,11 @@ func getUser(c *call) {
 		return
 	}
 	c.mapHeader(6)
-	c.bulkString("flags")
-	flags := u.Flags()
-	c.setHeader(len(flags))
-	for _, flag := range flags {
-		c.bulkString(flag)
-	}
-	c.bulkString("passwords")
-	passwords := u.Passwords()
-	c.array(len(passwords))
-	for _, hash := range passwords {
-		c.bulkString(hash)
-	}
+	c.named("flags").bulkStrings(c.setHeader, u.Flags())
+	c.named("passwords").bulkStrings(c.array, u.Passwords())
 	rights := u.Rights()
 	c.rights(rights[0])
-	c.bulkString("selectors")
-	c.array(len(rights) - 1)
+	c.named("selectors").array(len(rights) - 1)
 	for _, r := range rights[1:] {
 		c.mapHeader(3)
 		c.rights(r)
@@ -118,9 +100,9 @@ func getUser(c *call) {
 
 // rights replies three pairs of a map.
 func (c *call) rights(r acl.Rights) {
-	for _, text := range []string{"commands", r.Commands, "keys", r.Keys, "channels", r.Channels} {
-		c.bulkString(text)
-	}
+	c.named("commands").bulkString(r.Commands)
+	c.named("keys").bulkString(r.Keys)
+	c.named("channels").bulkString(r.Channels)
 }
 
 // dryRun implements ACL DRYRUN: it replies whether a user may run a command.
@@ -129,14 +111,11 @@ func dryRun(c *call) {
 	spec := lookupArgs(command)
 	switch {
 	case user == nil:
-		c.err(resp.UserNotFound(c.args[2]))
-		return
+		c.refuse(resp.UserNotFound(c.args[2]))
 	case spec == nil:
-		c.err(resp.CommandNotFound(command[0]))
-		return
+		c.refuse(resp.CommandNotFound(command[0]))
 	case !spec.arityFits(len(command)):
-		c.err(resp.WrongArity(spec.Name))
-		return
+		c.refuse(resp.WrongArity(spec.Name))
 	}
 	d, _ := check(c.store.users, user.ID, spec, command, c.level())
 	if c.level() >= Level2 {
@@ -153,6 +132,6 @@ func dryRun(c *call) {
 	case acl.NoCommand:
 		c.bulkString(denied + "run the '" + cmp.Or(d.Needed, spec.Name) + "' command")
 	default:
-		c.err(NoPermission(d, spec))
+		c.refuse(NoPermission(d, spec))
 	}
 }

@@ -47,9 +47,9 @@ func (s *Store) readWaiters(in io.Reader) error {
 	}
 	r := entryReader{rest: all, databases: s.config.Databases}
 	for last := uint64(0); len(r.rest) > 0; {
-		w, err := r.waiter()
-		if err != nil {
-			return err
+		w := r.waiter()
+		if r.err != nil {
+			return r.err
 		}
 		if w.since <= last || w.since > s.index {
 			return errors.New("the clients that wait are not in order")
@@ -76,47 +76,13 @@ func readPart(in io.Reader) ([]byte, error) {
 	return part.Bytes(), nil
 }
 
-func (r *entryReader) waiter() (w *waiter, err error) {
-	w = &waiter{}
-	var timeoutMs uint64
-	for _, n := range []*uint64{&w.since, &w.boot, &timeoutMs} {
-		if *n, err = r.uvarint(); err != nil {
-			return nil, err
-		}
+func (r *entryReader) waiter() *waiter {
+	w := &waiter{since: r.uvarint(), boot: r.uvarint(), timeoutMs: int64(r.uvarint())}
+	w.kind, w.command = keyspace.Kind(r.byte()), r.queued()
+	w.keys, w.group = r.strings(nil), r.bytes()
+	if reply := r.bytes(); len(reply) > 0 {
+		w.reply = reply
 	}
-	w.timeoutMs = int64(timeoutMs)
-	kind, err := r.byte()
-	if err != nil {
-		return nil, err
-	}
-	w.kind = keyspace.Kind(kind)
-	if err := r.queued(&w.command); err != nil {
-		return nil, err
-	}
-	if w.keys, err = r.strings(); err != nil {
-		return nil, err
-	}
-	if w.group, err = r.bytes(); err != nil {
-		return nil, err
-	}
-	if w.reply, err = r.bytes(); err != nil {
-		return nil, err
-	}
-	if len(w.reply) == 0 {
-		w.reply = nil
-	}
-	w.undo, err = r.strings()
-	return w, err
-}
-
-func (r *entryReader) strings() (list [][]byte, err error) {
-	n, err := r.count(1)
-	for range n {
-		b, err := r.bytes()
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, b)
-	}
-	return list, err
+	w.undo = r.strings(nil)
+	return w
 }

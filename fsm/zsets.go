@@ -11,23 +11,15 @@ import (
 // The sorted set commands. Members are ordered by score, then by name. Ranges are in
 // zsets_range.go, operations on several keys in zsets_combine.go.
 
-func zcard(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.SortedSet); ok {
-		c.int(int64(items.Len()))
-	}
-}
+func zcard(c *call) { c.length(keyspace.SortedSet) }
 
 func zscore(c *call) {
-	if items, ok := c.lookupItems(c.args[1], keyspace.SortedSet); ok {
-		c.scoreOrNull(items.Score(c.args[2]))
-	}
+	items := c.lookupItems(c.args[1], keyspace.SortedSet)
+	c.scoreOrNull(items.Score(c.args[2]))
 }
 
 func zmscore(c *call) {
-	items, ok := c.lookupItems(c.args[1], keyspace.SortedSet)
-	if !ok {
-		return
-	}
+	items := c.lookupItems(c.args[1], keyspace.SortedSet)
 	c.array(len(c.args) - 2)
 	for _, member := range c.args[2:] {
 		c.scoreOrNull(items.Score(member))
@@ -49,18 +41,9 @@ func zrevrank(c *call) { c.rank(true) }
 // requested.
 func (c *call) rank(reverse bool) {
 	withScore := len(c.args) > 3
-	switch {
-	case len(c.args) > 4:
-		c.err(resp.WrongArity(c.spec.Name))
-		return
-	case withScore && !optionIs(c.args[3], "withscore"):
-		c.err(resp.ErrSyntax)
-		return
-	}
-	items, ok := c.lookupItems(c.args[1], keyspace.SortedSet)
-	if !ok {
-		return
-	}
+	c.refuseArityIf(len(c.args) > 4)
+	c.refuseIf(withScore && !optionIs(c.args[3], "withscore"), resp.ErrSyntax)
+	items := c.lookupItems(c.args[1], keyspace.SortedSet)
 	score, found := items.Score(c.args[2])
 	switch {
 	case !found && withScore:
@@ -85,27 +68,25 @@ func (c *call) rank(reverse bool) {
 // zaddOptions are the options between the key and the first score of ZADD.
 type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
 
-func (o *zaddOptions) parse(args [][]byte) (rest [][]byte) {
-	for len(args) > 0 {
+func (o *zaddOptions) parse(args arguments) (rest [][]byte) {
+	for {
 		switch {
-		case optionIs(args[0], "nx"):
+		case args.option("nx", 0):
 			o.nx = true
-		case optionIs(args[0], "xx"):
+		case args.option("xx", 0):
 			o.xx = true
-		case optionIs(args[0], "gt"):
+		case args.option("gt", 0):
 			o.gt = true
-		case optionIs(args[0], "lt"):
+		case args.option("lt", 0):
 			o.lt = true
-		case optionIs(args[0], "ch"):
+		case args.option("ch", 0):
 			o.ch = true
-		case optionIs(args[0], "incr"):
+		case args.option("incr", 0):
 			o.incr = true
 		default:
 			return args
 		}
-		args = args[1:]
 	}
-	return args
 }
 
 // permits reports whether the options allow a new score for a member. old is the current score.
@@ -123,29 +104,14 @@ func zincrby(c *call) { c.addScores(zaddOptions{incr: true}) }
 
 func (c *call) addScores(o zaddOptions) {
 	pairs := o.parse(c.args[2:])
-	switch {
-	case len(pairs) == 0 || len(pairs)%2 != 0:
-		c.err(resp.ErrSyntax)
-		return
-	case o.nx && o.xx:
-		c.err(resp.ErrZaddNXWithXX)
-		return
-	case o.gt && o.nx || o.lt && o.nx || o.gt && o.lt:
-		c.err(resp.ErrZaddGTLTNX)
-		return
-	case o.incr && len(pairs) > 2:
-		c.err(resp.ErrZaddIncr)
-		return
-	}
+	c.refuseIf(len(pairs) == 0 || len(pairs)%2 != 0, resp.ErrSyntax)
+	c.refuseIf(o.nx && o.xx, resp.ErrZaddNXWithXX)
+	c.refuseIf(o.gt && o.nx || o.lt && o.nx || o.gt && o.lt, resp.ErrZaddGTLTNX)
+	c.refuseIf(o.incr && len(pairs) > 2, resp.ErrZaddIncr)
 	members := make([]scoredMember, len(pairs)/2)
 	for i := range members {
 		c.countNumber(pairs[2*i])
-		score, ok := parseDouble(pairs[2*i])
-		if !ok {
-			c.err(resp.ErrNotFloat)
-			return
-		}
-		members[i] = scoredMember{score, pairs[2*i+1]}
+		members[i] = scoredMember{c.floatOr(pairs[2*i], resp.ErrNotFloat), pairs[2*i+1]}
 	}
 	c.addMembers(&o, members)
 }
@@ -157,10 +123,7 @@ type scoredMember struct {
 
 // addMembers implements ZADD after its arguments were parsed.
 func (c *call) addMembers(o *zaddOptions, members []scoredMember) {
-	e, ok := c.editItems(c.args[1], keyspace.SortedSet)
-	if !ok {
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.SortedSet)
 	if o.incr {
 		c.addScore(&e, o, members[0].member, members[0].score)
 		return
@@ -195,7 +158,7 @@ func (c *call) addScore(e *edit, o *zaddOptions, member []byte, by float64) {
 	}
 	switch {
 	case math.IsNaN(score):
-		c.err(resp.ErrScoreNaN)
+		c.refuse(resp.ErrScoreNaN)
 	case !o.permits(score, old, found):
 		c.null()
 	default:
@@ -230,10 +193,7 @@ func zsetEncoding(r *keyspace.Record) string {
 }
 
 func zrem(c *call) {
-	e, ok := c.editItems(c.args[1], keyspace.SortedSet)
-	if !ok {
-		return
-	}
+	e := c.editItems(c.args[1], keyspace.SortedSet)
 	removed := 0
 	for _, member := range c.args[2:] {
 		if e.Items.RemoveMember(member) {

@@ -24,17 +24,13 @@ func zdiffstore(c *call)  { c.storeScored(scoredDifference, 0) }
 type combineScored func(c *call, o *scoredCombination, result *keyspace.Record)
 
 func (c *call) replyScored(combine combineScored, options combinationOptions) {
-	if o, ok := c.parseCombination(c.args[1:], options); ok {
-		result := c.combinedScores(combine, &o)
-		c.scoredMembers(result.Items, 0, result.Items.Len(), forwards, c.scores(o.withScores))
-	}
+	o := c.parseCombination(c.args[1:], options)
+	result := c.combinedScores(combine, &o)
+	c.scoredMembers(result.Items, 0, result.Items.Len(), forwards, c.scores(o.withScores))
 }
 
 func (c *call) storeScored(combine combineScored, options combinationOptions) {
-	o, ok := c.parseCombination(c.args[2:], options)
-	if !ok {
-		return
-	}
+	o := c.parseCombination(c.args[2:], options)
 	result := c.combinedScores(combine, &o)
 	if n := result.Items.Len(); n <= c.store.limit(zsetMaxEntries) {
 		if small := c.copyMembers(result.Items, 0, n); small.Encoding != keyspace.EncodingRaw {
@@ -104,10 +100,7 @@ func scoredDifference(c *call, o *scoredCombination, result *keyspace.Record) {
 }
 
 func zintercard(c *call) {
-	o, ok := c.parseCombination(c.args[1:], takesLimit)
-	if !ok {
-		return
-	}
+	o := c.parseCombination(c.args[1:], takesLimit)
 	n := int64(0)
 	o.eachCommon(c, func([]byte, float64) bool {
 		n++
@@ -118,10 +111,30 @@ func zintercard(c *call) {
 
 // scoredCombination contains the arguments of these commands.
 type scoredCombination struct {
-	inputs     []scoredSet
-	aggregate  func(sum, score float64) float64
+	inputs []scoredSet
+	aggregation
 	withScores bool
 	limit      int64 // 0: no limit
+}
+
+// aggregation says what becomes of the scores of a member that is in several inputs.
+type aggregation int
+
+const (
+	sumOfScores aggregation = iota
+	lowestScore
+	highestScore
+)
+
+// aggregate does not use min and max, which prefer NaN and distinguish -0 from 0.
+func (a aggregation) aggregate(sum, score float64) float64 {
+	switch {
+	case a == sumOfScores:
+		return orZero(sum + score)
+	case a == lowestScore && score < sum, a == highestScore && score > sum:
+		return score
+	}
+	return sum
 }
 
 // sorted returns the inputs from the smallest to the largest. Scores are added in this order.
@@ -160,43 +173,38 @@ func (s *scoredSet) each(c *call, visit func(member []byte, score float64) bool)
 	})
 }
 
-// parseCombination reads the number of keys, the keys and the options. If ok is false, an error
-// was replied.
-func (c *call) parseCombination(args [][]byte, options combinationOptions) (o scoredCombination, ok bool) {
-	n, ok := parseInt(args[0])
-	rest := args[1:]
-	switch {
-	case !ok:
-		c.err(resp.ErrNotInteger)
-		return o, false
-	case n < 1:
-		c.err(resp.NoInputKeys(c.spec.Name))
-		return o, false
-	case n > int64(len(rest)):
-		c.err(resp.ErrSyntax)
-		return o, false
+// parseCombination reads the number of keys, the keys and the options.
+func (c *call) parseCombination(args arguments, allowed combinationOptions) (o scoredCombination) {
+	n := c.integer(args.next())
+	if n < 1 {
+		c.refuse(resp.NoInputKeys(c.spec.Name))
 	}
-	o.aggregate = sumOf
-	for _, key := range rest[:n] {
-		r := c.lookup(key)
-		if r.Exists() && r.Kind != keyspace.SortedSet && r.Kind != keyspace.Set {
-			c.wrongType()
-			return o, false
-		}
+	c.refuseIf(n > int64(len(args)), resp.ErrSyntax)
+	for range n {
+		r := c.lookup(args.next())
+		c.refuseIf(r.Exists() && r.Kind != keyspace.SortedSet && r.Kind != keyspace.Set, resp.ErrWrongType)
 		o.inputs = append(o.inputs, scoredSet{c.store.space.Items(&r), r.Kind, 1})
 	}
-	for _, word := range rest[n:] { // it may be a weight
+	for _, word := range args { // it may be a weight
 		c.countNumber(word)
 	}
-	for rest = rest[n:]; len(rest) > 0; {
-		words, errText := o.option(options, rest)
-		if errText != "" {
-			c.err(errText)
-			return o, false
+	for len(args) > 0 {
+		switch {
+		case allowed&takesWeights != 0 && args.option("weights", len(o.inputs)):
+			for i := range o.inputs {
+				o.inputs[i].weight = c.floatOr(args.next(), resp.ErrWeightNotFloat)
+			}
+		case allowed&takesWeights != 0 && args.option("aggregate", 1):
+			o.aggregation = aggregation(c.oneOf(args.next(), resp.ErrSyntax, "sum", "min", "max"))
+		case allowed&takesScores != 0 && args.option("withscores", 0):
+			o.withScores = true
+		case allowed&takesLimit != 0 && args.option("limit", 1):
+			o.limit = c.atLeast(0, args.next(), resp.ErrLimitNegative)
+		default:
+			c.refuse(resp.ErrSyntax)
 		}
-		rest = rest[words:]
 	}
-	return o, true
+	return o
 }
 
 // combinationOptions is the set of options that a command accepts.
@@ -207,61 +215,6 @@ const (
 	takesScores
 	takesLimit
 )
-
-// option reads the option at the beginning of args. It returns the number of arguments that the
-// option takes, or the text of an error.
-func (o *scoredCombination) option(allowed combinationOptions, args [][]byte) (words int, errText string) {
-	is := func(option combinationOptions, name string, more int) bool {
-		return allowed&option != 0 && len(args) > more && optionIs(args[0], name)
-	}
-	var ok bool
-	switch {
-	case is(takesWeights, "weights", len(o.inputs)):
-		for i := range o.inputs {
-			if o.inputs[i].weight, ok = parseDouble(args[1+i]); !ok {
-				return 0, resp.ErrWeightNotFloat
-			}
-		}
-		return 1 + len(o.inputs), ""
-	case is(takesWeights, "aggregate", 1):
-		if o.aggregate = aggregateNamed(args[1]); o.aggregate != nil {
-			return 2, ""
-		}
-	case is(takesScores, "withscores", 0):
-		o.withScores = true
-		return 1, ""
-	case is(takesLimit, "limit", 1):
-		if o.limit, ok = parseInt(args[1]); !ok || o.limit < 0 {
-			return 0, resp.ErrLimitNegative
-		}
-		return 2, ""
-	}
-	return 0, resp.ErrSyntax
-}
-
-func aggregateNamed(name []byte) func(sum, score float64) float64 {
-	switch {
-	case optionIs(name, "sum"):
-		return sumOf
-	case optionIs(name, "min"):
-		return func(sum, score float64) float64 {
-			if score < sum {
-				return score
-			}
-			return sum
-		}
-	case optionIs(name, "max"):
-		return func(sum, score float64) float64 {
-			if score > sum {
-				return score
-			}
-			return sum
-		}
-	}
-	return nil
-}
-
-func sumOf(sum, score float64) float64 { return orZero(sum + score) }
 
 // orZero replaces NaN by 0. NaN is the result of inf-inf and 0*inf.
 func orZero(f float64) float64 {

@@ -19,22 +19,13 @@ func zpopmin(c *call) { c.popMembers(lowest) }
 func zpopmax(c *call) { c.popMembers(highest) }
 
 func (c *call) popMembers(end way) {
-	count, scores := int64(1), flatScores
-	switch {
-	case len(c.args) > 3:
-		c.err(resp.ErrSyntax)
-		return
-	case len(c.args) == 3:
-		var ok bool
-		if count, ok = parseInt(c.args[2]); !ok || count < 0 {
-			c.err(resp.ErrNotPositive)
-			return
-		}
+	count, isCounted := c.popCount()
+	scores := flatScores
+	if isCounted {
 		scores = c.scores(true)
 	}
-	if e, ok := c.editItems(c.args[1], keyspace.SortedSet); ok {
-		c.popScored(&e, end, count, scores)
-	}
+	e := c.editItems(c.args[1], keyspace.SortedSet)
+	c.popScored(&e, end, count, scores)
 }
 
 // popScored replies and removes up to count members.
@@ -49,13 +40,14 @@ func (c *call) popScored(e *edit, end way, count int64, scores scoreLayout) {
 // popScoredEvent returns the name of the event, which is that of the command.
 func (w way) popScoredEvent() string { return [...]string{lowest: "zpopmin", highest: "zpopmax"}[w] }
 
-func zmpop(c *call) {
-	c.popFromFirst(nil, c.args[1:], keyspace.SortedSet, parseEnd, c.popPairs)
-}
+func zmpop(c *call) { c.popFromFirst(nil, c.from(1), keyspace.SortedSet, c.parseEnd, c.popPairs) }
 
 func bzmpop(c *call) {
-	c.popFromFirst(c.args[1], c.args[2:], keyspace.SortedSet, parseEnd, c.popPairs)
+	c.popFromFirst(c.args[1], c.from(2), keyspace.SortedSet, c.parseEnd, c.popPairs)
 }
+
+// parseEnd reads MIN or MAX.
+func (c *call) parseEnd(arg []byte) way { return way(c.oneOf(arg, resp.ErrSyntax, "min", "max")) }
 
 func (c *call) popPairs(e *edit, end way, count int64) {
 	c.givesBackMembers(e, end, count)
@@ -96,12 +88,4 @@ func (c *call) givesBackMembers(e *edit, end way, count int64) {
 		return true
 	})
 	c.givesBack(args...)
-}
-
-// parseEnd reads MIN or MAX.
-func parseEnd(arg []byte) (end way, ok bool) {
-	if optionIs(arg, "max") {
-		return highest, true
-	}
-	return lowest, optionIs(arg, "min")
 }

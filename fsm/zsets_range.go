@@ -30,52 +30,35 @@ type memberRange struct {
 }
 
 // parseRange reads the two ends of a range and the options from args. by and way depend on the
-// command. If ok is false, an error was replied.
-func (c *call) parseRange(args [][]byte, by rangeBy, way way, mayHaveScores bool) (r memberRange, ok bool) {
-	r.count = -1
-	mayReverse := by == byAny
-	for rest := args[2:]; len(rest) > 0; rest = rest[1:] {
-		switch word := rest[0]; {
-		case mayHaveScores && optionIs(word, "withscores"):
+// command.
+func (c *call) parseRange(args arguments, by rangeBy, way way, mayHaveScores bool) (r memberRange) {
+	first, last, mayReverse := args.next(), args.next(), by == byAny
+	for r.count = -1; len(args) > 0; {
+		switch {
+		case mayHaveScores && args.option("withscores", 0):
 			r.withScores = true
-		case optionIs(word, "limit") && len(rest) > 2:
-			var ok1, ok2 bool
-			r.skip, ok1 = parseInt(rest[1])
-			r.count, ok2 = parseInt(rest[2])
-			if !ok1 || !ok2 {
-				c.err(resp.ErrNotInteger)
-				return r, false
-			}
-			rest = rest[2:]
-		case mayReverse && optionIs(word, "rev"):
+		case args.option("limit", 2):
+			r.skip, r.count = c.integer(args.next()), c.integer(args.next())
+		case mayReverse && args.option("rev", 0):
 			way, mayReverse = backwards, false
-		case by == byAny && optionIs(word, "bylex"):
+		case by == byAny && args.option("bylex", 0):
 			by = byLex
-		case by == byAny && optionIs(word, "byscore"):
+		case by == byAny && args.option("byscore", 0):
 			by = byScore
 		default:
-			c.err(resp.ErrSyntax)
-			return r, false
+			c.refuse(resp.ErrSyntax)
 		}
 	}
 	if by == byAny {
 		by = byRank
 	}
-	switch {
-	case by == byRank && r.count != -1:
-		c.err(resp.ErrZrangeLimit)
-		return r, false
-	case by == byLex && r.withScores:
-		c.err(resp.ErrZrangeScores)
-		return r, false
-	}
-	first, last := args[0], args[1]
+	c.refuseIf(by == byRank && r.count != -1, resp.ErrZrangeLimit)
+	c.refuseIf(by == byLex && r.withScores, resp.ErrZrangeScores)
 	if way == backwards && by != byRank {
 		first, last = last, first
 	}
-	r.way = way
-	r.span, ok = c.parseSpan(by, first, last)
-	return r, ok
+	r.way, r.span = way, c.parseSpan(by, first, last)
+	return r
 }
 
 // find returns the positions from ≤ i < to of the range.
@@ -96,14 +79,10 @@ func (r *memberRange) find(items *keyspace.Items) (from, to int) {
 }
 
 func (c *call) replyRange(by rangeBy, way way) {
-	r, ok := c.parseRange(c.args[2:], by, way, true)
-	if !ok {
-		return
-	}
-	if items, ok := c.lookupItems(c.args[1], keyspace.SortedSet); ok {
-		from, to := r.find(&items)
-		c.scoredMembers(&items, from, to, r.way, c.scores(r.withScores))
-	}
+	r := c.parseRange(c.args[2:], by, way, true)
+	items := c.lookupItems(c.args[1], keyspace.SortedSet)
+	from, to := r.find(&items)
+	c.scoredMembers(&items, from, to, r.way, c.scores(r.withScores))
 }
 
 // scoreLayout is the format of members with their scores in a reply.
@@ -148,14 +127,8 @@ func (c *call) scoredMembers(items *keyspace.Items, from, to int, way way, score
 }
 
 func zrangestore(c *call) {
-	r, ok := c.parseRange(c.args[3:], byAny, forwards, false)
-	if !ok {
-		return
-	}
-	items, ok := c.lookupItems(c.args[2], keyspace.SortedSet)
-	if !ok {
-		return
-	}
+	r := c.parseRange(c.args[3:], byAny, forwards, false)
+	items := c.lookupItems(c.args[2], keyspace.SortedSet)
 	from, to := r.find(&items)
 	result := c.copyMembers(&items, from, to)
 	c.storeItems(c.args[1], &result, "zrangestore")
@@ -179,25 +152,17 @@ func (c *call) copyMembers(items *keyspace.Items, from, to int) keyspace.Record 
 }
 
 func (c *call) countRange(by rangeBy) {
-	span, ok := c.parseSpan(by, c.args[2], c.args[3])
-	if !ok {
-		return
-	}
-	if items, ok := c.lookupItems(c.args[1], keyspace.SortedSet); ok {
-		from, to := span.find(&items, false, 0)
-		c.int(int64(to - from))
-	}
+	span := c.parseSpan(by, c.args[2], c.args[3])
+	items := c.lookupItems(c.args[1], keyspace.SortedSet)
+	from, to := span.find(&items, false, 0)
+	c.int(int64(to - from))
 }
 
 func (c *call) removeRange(by rangeBy) {
-	span, ok := c.parseSpan(by, c.args[2], c.args[3])
-	if !ok {
-		return
-	}
-	if e, ok := c.editItems(c.args[1], keyspace.SortedSet); ok {
-		from, to := span.find(e.Items, false, 0)
-		e.Items.RemoveBetween(from, to)
-		e.doneIf(from < to, c.spec.Name)
-		c.int(int64(to - from))
-	}
+	span := c.parseSpan(by, c.args[2], c.args[3])
+	e := c.editItems(c.args[1], keyspace.SortedSet)
+	from, to := span.find(e.Items, false, 0)
+	e.Items.RemoveBetween(from, to)
+	e.doneIf(from < to, c.spec.Name)
+	c.int(int64(to - from))
 }

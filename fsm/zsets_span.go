@@ -28,30 +28,16 @@ type span interface {
 }
 
 // parseSpan reads the ends of a span. The lower end comes first, except for ranks in reverse.
-// If ok is false, an error was replied.
-func (c *call) parseSpan(by rangeBy, low, high []byte) (s span, ok bool) {
-	var ok1, ok2 bool
-	var text string
+func (c *call) parseSpan(by rangeBy, low, high []byte) span {
 	switch by {
 	case byScore:
-		var scores scoreSpan
-		scores.low, ok1 = c.parseScoreEnd(low, false)
-		scores.high, ok2 = c.parseScoreEnd(high, true)
-		s, text = scores, resp.ErrMinMaxNotFloat
+		scores := scoreSpan{c.parseScoreEnd(low, false), c.parseScoreEnd(high, true)}
+		c.refuseIf(scores.low == nil || scores.high == nil, resp.ErrMinMaxNotFloat)
+		return scores
 	case byLex:
-		var members lexSpan
-		members.low, ok1 = parseLexEnd(low)
-		members.high, ok2 = parseLexEnd(high)
-		s, text = members, resp.ErrMinMaxNotLex
-	default:
-		ranks, ok := c.parseIndexRange(low, high)
-		return rankSpan{ranks}, ok
+		return lexSpan{c.parseLexEnd(low), c.parseLexEnd(high)}
 	}
-	if !ok1 || !ok2 {
-		c.err(text)
-		return nil, false
-	}
-	return s, true
+	return rankSpan{c.parseIndexRange(low, high)}
 }
 
 type rankSpan struct{ indexRange }
@@ -61,19 +47,20 @@ func (s rankSpan) find(items *keyspace.Items, _ bool, _ int) (from, to int) { re
 // scoreSpan contains the keys between which the items are, in the format of Items.Rank.
 type scoreSpan struct{ low, high []byte }
 
-// parseScoreEnd reads a score. A "(" before it excludes the score.
-func (c *call) parseScoreEnd(b []byte, isHigh bool) (key []byte, ok bool) {
+// parseScoreEnd reads a score. A "(" before it excludes the score. For an invalid score it returns
+// nil and does not refuse, because the work for the other end counts, too.
+func (c *call) parseScoreEnd(b []byte, isHigh bool) (key []byte) {
 	b, excluded := bytes.CutPrefix(b, []byte("("))
 	c.countNumber(b)
 	score, ok := parseLooseDouble(b)
 	if !ok {
-		return nil, false
+		return nil
 	}
 	key = keyspace.AppendScore(nil, score)
 	if excluded != isHigh { // the end is after all items with this score
 		binary.BigEndian.PutUint64(key, binary.BigEndian.Uint64(key)+1)
 	}
-	return key, true
+	return key
 }
 
 func (s scoreSpan) find(items *keyspace.Items, reverse bool, skip int) (from, to int) {
@@ -93,18 +80,12 @@ type lexEnd struct {
 	infinite int // -1: before all members; 1: after all members
 }
 
-func parseLexEnd(b []byte) (e lexEnd, ok bool) {
-	switch {
-	case len(b) == 0:
-		return e, false
-	case b[0] == '(' || b[0] == '[':
-		return lexEnd{member: b[1:], excluded: b[0] == '('}, true
-	case len(b) > 1 && b[1] != 0: // Redis reads it as a C string, which ends at a zero byte
-		return e, false
-	case b[0] == '-':
-		return lexEnd{infinite: -1}, true
+func (c *call) parseLexEnd(b []byte) lexEnd {
+	if len(b) > 0 && (b[0] == '(' || b[0] == '[') {
+		return lexEnd{member: b[1:], excluded: b[0] == '('}
 	}
-	return lexEnd{infinite: 1}, b[0] == '+'
+	sign, _, _ := bytes.Cut(b, []byte{0}) // Redis reads it as a C string
+	return lexEnd{infinite: [...]int{-1, 1}[c.oneOf(sign, resp.ErrMinMaxNotLex, "-", "+")]}
 }
 
 // compare returns -1 if a member is before the end, 1 if it is after the end, and 0 otherwise.

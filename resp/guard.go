@@ -302,7 +302,7 @@ func (g *Guard) head(b []byte, invalid, tooLong string) (n int64, size int, err 
 	if end < 0 || err != nil || end+1 == len(b) {
 		return 0, 0, err
 	}
-	n, ok := parseLength(b[1:end])
+	n, ok := ParseInt(b[1:end])
 	if !ok || b[end+1] != '\n' {
 		return 0, 0, &ProtocolError{Text: invalid}
 	}
@@ -326,9 +326,9 @@ func (g *Guard) lineEnd(b []byte, mark byte, tooLong string) (int, error) {
 	return -1, nil
 }
 
-// parseLength reads a decimal number like Redis's string2ll: no '+', no leading zeros, no spaces,
+// ParseInt reads a decimal number like Redis's string2ll: no '+', no leading zeros, no spaces,
 // no overflow.
-func parseLength(b []byte) (int64, bool) {
+func ParseInt(b []byte) (int64, bool) {
 	negative := len(b) > 0 && b[0] == '-'
 	if negative {
 		b = b[1:]

@@ -278,7 +278,7 @@ func (d *decoder) text(n int) (string, error) {
 }
 
 func replyLength(s string) (int, error) {
-	n, ok := parseLength([]byte(s))
+	n, ok := ParseInt([]byte(s))
 	if !ok || n < 0 || n > math.MaxInt32 {
 		return 0, fmt.Errorf("malformed reply: length %q", s)
 	}
