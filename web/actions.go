@@ -42,7 +42,7 @@ func (s *Server) actions() string {
 }
 
 // serveAction handles POST /v1/actions/{action}.
-func (s *Server) serveAction(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveAction(w http.ResponseWriter, r *http.Request) *problem {
 	name := r.PathValue("action")
 	action, ok := map[string]struct {
 		act     func(context.Context, actionBody) *problem
@@ -52,28 +52,25 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request) {
 		"snapshot": {s.snapshot, []string{"SAVE"}},
 	}[name]
 	if !ok {
-		(&problem{status: http.StatusNotFound, Code: "NOTFOUND", Message: "there is no action " + name}).write(w, r)
-		return
+		return newProblem(http.StatusNotFound, "NOTFOUND", "there is no action %s", name)
 	}
 	if p := s.admitAction(r, name, action.command...); p != nil {
-		p.write(w, r)
-		return
+		return p
 	}
 	var body actionBody
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxActionBytes))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&body); err != nil && !errors.Is(err, io.EOF) {
-		badRequest("the body is invalid: %v", err).write(w, r)
-		return
+		return badRequest("the body is invalid: %v", err)
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
 	s.config.Log.Info("action requested over HTTP", "event", "action", "action", name, "to", body.To, "on", body.Node, "client", r.RemoteAddr)
 	if p := action.act(ctx, body); p != nil {
-		p.write(w, r)
-		return
+		return p
 	}
-	writeJSON(w, http.StatusOK, s.look(true))
+	writeJSON(w, s.look(true))
+	return nil
 }
 
 // transfer makes another member the leader. This node does not have to be the leader.
@@ -84,7 +81,7 @@ func (s *Server) transfer(ctx context.Context, body actionBody) *problem {
 		return badRequest("%s is not a voter", body.To)
 	}
 	if recent.Leader == "" {
-		return &problem{status: http.StatusServiceUnavailable, Code: "CLUSTERDOWN", Message: "no leader is known"}
+		return unavailable("CLUSTERDOWN", "no leader is known")
 	}
 	return failed(s.config.Node.TransferTo(ctx, body.To))
 }
@@ -95,12 +92,10 @@ func (s *Server) snapshot(ctx context.Context, body actionBody) *problem {
 	if body.Node == "" || body.Node == recent.ID {
 		return failed(s.config.Node.TakeSnapshot(ctx))
 	}
-	for _, m := range recent.Config.Members {
-		if m.ID == body.Node {
-			return failed(s.config.Server.SnapshotOn(ctx, m.ID))
-		}
+	if !slices.ContainsFunc(recent.Config.Members, func(m raft.Member) bool { return m.ID == body.Node }) {
+		return badRequest("%s is not a member", body.Node)
 	}
-	return badRequest("%s is not a member", body.Node)
+	return failed(s.config.Server.SnapshotOn(ctx, body.Node))
 }
 
 // failed describes an action that did not succeed. Unless the error is known to be a refusal, the
@@ -111,15 +106,15 @@ func failed(err error) *problem {
 	case err == nil:
 		return nil
 	case errors.Is(err, replica.ErrNoLeader):
-		return &problem{status: http.StatusServiceUnavailable, Code: "CLUSTERDOWN", Message: "no leader accepted the request in time"}
+		return unavailable("CLUSTERDOWN", "no leader accepted the request in time")
 	case errors.Is(err, peer.ErrNotConnected), errors.Is(err, peer.ErrCannotAnswer), errors.Is(err, peer.ErrNoAnswer):
-		return &problem{status: http.StatusServiceUnavailable, Code: "UNREACHABLE", Message: "the member cannot be asked: " + err.Error()}
+		return unavailable("UNREACHABLE", "the member cannot be asked: %v", err)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrTransferring):
-		return &problem{status: http.StatusServiceUnavailable, Code: "TRYAGAIN", Message: err.Error()}
+		return unavailable("TRYAGAIN", "%v", err)
 	case errors.Is(err, raft.ErrNoTarget), errors.Is(err, raft.ErrNotVoter), errors.Is(err, raft.ErrNoMember):
-		return &problem{status: http.StatusConflict, Code: "REFUSED", Message: err.Error()}
+		return newProblem(http.StatusConflict, "REFUSED", "%v", err)
 	case errors.As(err, &reply) && reply.Code() != "ERR": // ERR: the snapshot was started and failed
-		return &problem{status: http.StatusConflict, Code: reply.Code(), Message: err.Error()}
+		return newProblem(http.StatusConflict, reply.Code(), "%v", err)
 	}
 	return &problem{status: http.StatusBadGateway, Code: "FAILED", Message: err.Error(), Executed: executedUnknown}
 }

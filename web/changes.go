@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -34,72 +33,50 @@ type changesRequest struct {
 }
 
 // serveChanges sends changes from a position on, until the reader disconnects.
-func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) {
+func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	user, p := s.admitKey(r)
 	if p == nil {
 		user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
 	}
 	if p == nil {
-		p = s.mayReadChanges(user, []int{0})
+		p = fromError(s.config.Server.MayReadChanges(user, []int{0}))
 	}
 	if p != nil {
-		p.write(w, r)
-		return
+		return p
 	}
 	q, p := s.parseChanges(r)
-	if p == nil {
-		p = s.mayReadChanges(user, q.filter.Databases)
-	}
 	if p != nil {
-		p.write(w, r)
-		return
+		return p
 	}
-	if s.changeReaders.Add(1) > maxChangeReaders {
-		p = &problem{status: http.StatusServiceUnavailable, Code: "TOOMANY", Message: "too many readers of /v1/changes"}
+	if err := s.config.Server.MayReadChanges(user, q.filter.Databases); err != nil {
+		return fromError(err)
 	}
 	defer s.changeReaders.Add(-1)
-	if p == nil {
-		p = s.checkPosition(q)
+	if s.changeReaders.Add(1) > maxChangeReaders {
+		return unavailable("TOOMANY", "too many readers of /v1/changes")
 	}
-	if p != nil {
-		p.write(w, r)
-		return
+	if err := s.config.Server.CheckPosition(q.after, q.history); err != nil {
+		return unreadable(err, s.config.Server.PositionHistory())
 	}
 	reader := s.config.Changes.Read(q.after, q.filter)
 	found, _, err := reader.Next() // an error can still be the whole response
 	if err != nil {
-		gap(err, s.config.Server.PositionHistory()).write(w, r)
-		return
+		return unreadable(err, s.config.Server.PositionHistory())
 	}
-	st := newChangeStream(w, q, func() string { return cmp.Or(q.history, s.config.Server.PositionHistory()) })
+	st := s.newChangeStream(w, q)
 	if r.Method == http.MethodHead {
-		return
+		return nil
 	}
 	buffers := s.buffersOf(w, r)
 	defer buffers.Hold(0)
-	for wantsMore := true; wantsMore && err == nil && s.mayReadChanges(user, q.filter.Databases) == nil; {
+	for wantsMore := true; wantsMore && err == nil && s.config.Server.MayReadChanges(user, q.filter.Databases) == nil; {
 		wantsMore = st.add(found)
-		buffers.Hold(st.out.Len())
+		buffers.Hold(st.Len())
 		if err = st.send(); err == nil && wantsMore {
 			found, err = s.nextChanges(r.Context(), reader, st)
 		}
 	}
-}
-
-func (s *Server) checkPosition(q *changesRequest) *problem {
-	err := s.config.Server.CheckPosition(q.after, q.history)
-	if reply, ok := errors.AsType[resp.ErrorReply](err); ok {
-		p := fromError(reply)
-		p.Executed = ""
-		return p
-	} else if err != nil {
-		return gap(err, s.config.Server.PositionHistory())
-	}
 	return nil
-}
-
-func (s *Server) mayReadChanges(user uint64, databases []int) *problem {
-	return forbidden(s.config.Server.MayReadChanges(user, databases))
 }
 
 // nextChanges waits for changes. If there are none for progressEvery, it adds the position to the
@@ -110,7 +87,7 @@ func (s *Server) nextChanges(ctx context.Context, reader *changes.Reader, st *ch
 	for {
 		found, isMore, err := reader.Next()
 		if err != nil {
-			st.addGap(err)
+			st.addLine("event: gap", unreadable(err, st.history()))
 			return nil, errors.Join(err, st.send())
 		}
 		if len(found) > 0 {
@@ -130,52 +107,43 @@ func (s *Server) nextChanges(ctx context.Context, reader *changes.Reader, st *ch
 }
 
 func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
-	feed := s.config.Changes
-	if feed == nil {
-		p := fromError(resp.ErrorReply(resp.ErrNoChanges))
-		p.status, p.Executed = http.StatusNotFound, ""
+	if s.config.Changes == nil {
+		p := unreadable(resp.ErrorReply(resp.ErrNoChanges), "")
+		p.status = http.StatusNotFound
 		return nil, p
 	}
 	if s.config.Node.Recent().Loading != nil {
-		p := fromError(resp.ErrorReply(resp.ErrLoading))
-		p.Executed = ""
-		return nil, p
-	}
-	query, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return nil, badRequest("invalid percent-encoding of the parameters: %v", err)
+		return nil, unreadable(resp.ErrorReply(resp.ErrLoading), "")
 	}
 	q := &changesRequest{
-		after: feed.Now(), count: math.MaxInt, events: strings.Contains(r.Header.Get("Accept"), "text/event-stream"),
+		after: s.config.Changes.Now(), count: math.MaxInt, events: strings.Contains(r.Header.Get("Accept"), eventStream),
 	}
-	after := query.Get("after")
-	if id := r.Header.Get("Last-Event-ID"); id != "" {
-		after = id // a browser that connects again repeats the original URL
+	query, p := parameters(r)
+	if p != nil {
+		return nil, p
 	}
-	if after != "" && after != "$" {
+	var err error
+	// A browser that connects again repeats the original URL.
+	if after := cmp.Or(r.Header.Get("Last-Event-ID"), query["after"], "$"); after != "$" {
 		if q.after, q.history, err = changes.ParsePositionIn(after); err != nil {
 			return nil, badRequest("after: %v", err)
 		}
 	}
-	for name, values := range query {
-		value := values[0]
-		n, err := strconv.Atoi(value)
-		switch {
-		case len(values) > 1:
-			return nil, badRequest("%s is given twice", name)
-		case name == "after":
-		case name == "key":
+	for name, value := range query {
+		switch name {
+		case "after":
+		case "key":
 			q.filter.Key = []byte(value)
-		case name == "db":
-			if databases := s.config.Server.Settings().Databases; err != nil || n < 0 || n >= databases {
-				return nil, badRequest("db: %q is not a number from 0 to %d", value, databases-1)
+		case "db":
+			db, p := s.parseDB(value)
+			if p != nil {
+				return nil, p
 			}
-			q.filter.Databases = []int{n}
-		case name == "count":
-			if err != nil || n < 1 {
+			q.filter.Databases = []int{db}
+		case "count":
+			if q.count, err = strconv.Atoi(value); err != nil || q.count < 1 {
 				return nil, badRequest("count: %q is not a number above 0", value)
 			}
-			q.count = n
 		default:
 			return nil, badRequest("%s has no parameter %q", r.URL.Path, name)
 		}
@@ -183,8 +151,14 @@ func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
 	return q, nil
 }
 
-func gap(err error, history string) *problem {
-	p := &problem{status: http.StatusGone, Code: "GAP", Message: err.Error()}
+// unreadable says why changes cannot be read: the node refuses it, or there is a gap.
+func unreadable(err error, history string) *problem {
+	if reply, ok := errors.AsType[resp.ErrorReply](err); ok {
+		p := fromError(reply)
+		p.Executed = ""
+		return p
+	}
+	p := newProblem(http.StatusGone, "GAP", "%v", err)
 	if g, ok := errors.AsType[*changes.GapError](err); ok {
 		p.Message, p.First = g.In(history), g.First.In(history)
 	}

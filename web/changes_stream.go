@@ -1,11 +1,10 @@
 package web
 
 import (
-	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"time"
 	"unicode/utf8"
 
 	"redoubt/changes"
@@ -14,28 +13,19 @@ import (
 
 // changeStream writes changes as lines of JSON or as Server-Sent Events.
 type changeStream struct {
-	w       http.ResponseWriter
-	rc      *http.ResponseController
+	*stream
 	request *changesRequest
 	history func() string // for positions; a new cluster gets it while the stream runs
-	out     bytes.Buffer
 }
 
-// changesPieceBytes is how much a reader must receive within bodyTimeout.
-const changesPieceBytes = 64 << 10
-
-func newChangeStream(w http.ResponseWriter, q *changesRequest, history func() string) *changeStream {
-	h := w.Header()
-	h.Set("Content-Type", "application/x-ndjson")
+func (s *Server) newChangeStream(w http.ResponseWriter, q *changesRequest) *changeStream {
+	contentType := "application/x-ndjson"
 	if q.events {
-		h.Set("Content-Type", "text/event-stream")
+		contentType = eventStream
 	}
-	h.Set("Redoubt-Position", q.after.In(history()))
-	h.Set("Cache-Control", "no-store")
-	h.Set("X-Accel-Buffering", "no") // nginx must not buffer
-	st := &changeStream{w: w, rc: http.NewResponseController(w), request: q, history: history}
-	_ = st.rc.SetReadDeadline(time.Time{}) // the reader sends nothing more
-	return st
+	history := func() string { return cmp.Or(q.history, s.config.Server.PositionHistory()) }
+	w.Header().Set("Redoubt-Position", q.after.In(history()))
+	return &changeStream{newStream(w, contentType, bodyTimeout), q, history}
 }
 
 // changeLine is a change in JSON.
@@ -69,7 +59,7 @@ func (st *changeStream) add(found []fsm.Change) bool {
 		for _, arg := range c.Command {
 			line.Command = append(line.Command, jsonText(arg))
 		}
-		st.addLine(line.Position, "", line)
+		st.addLine("id: "+line.Position, line)
 		if st.request.count--; st.request.count == 0 {
 			return false
 		}
@@ -80,46 +70,23 @@ func (st *changeStream) add(found []fsm.Change) bool {
 // addProgress adds a position from which the reader can continue.
 func (st *changeStream) addProgress(at changes.Position) {
 	if st.request.events {
-		fmt.Fprintf(&st.out, "id: %s\n\n", at.In(st.history())) // sets the ID without an event
+		fmt.Fprintf(st, "id: %s\n\n", at.In(st.history())) // sets the ID without an event
 		return
 	}
-	fmt.Fprintf(&st.out, "{\"position\":%q}\n", at.In(st.history()))
+	fmt.Fprintf(st, "{\"position\":%q}\n", at.In(st.history()))
 }
 
-// addGap adds the error that ends the stream.
-func (st *changeStream) addGap(err error) { st.addLine("", "gap", gap(err, st.history())) }
-
-func (st *changeStream) addLine(id, event string, line any) {
+// addLine adds a line of JSON. field is the other line of its Server-Sent Event.
+func (st *changeStream) addLine(field string, line any) {
 	if st.request.events {
-		if event != "" {
-			fmt.Fprintf(&st.out, "event: %s\n", event)
-		}
-		if id != "" {
-			fmt.Fprintf(&st.out, "id: %s\n", id)
-		}
-		st.out.WriteString("data: ")
+		st.WriteString(field + "\ndata: ")
 	}
-	e := json.NewEncoder(&st.out)
+	e := json.NewEncoder(st)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(line); err != nil {
 		panic(fmt.Sprintf("web: a change cannot be encoded as JSON: %v", err))
 	}
 	if st.request.events {
-		st.out.WriteByte('\n')
-	}
-}
-
-// send writes what was added.
-func (st *changeStream) send() error {
-	for {
-		_ = st.rc.SetWriteDeadline(time.Now().Add(bodyTimeout)) // unsupported without a socket
-		if _, err := st.w.Write(st.out.Next(changesPieceBytes)); err != nil {
-			return err
-		}
-		if st.out.Len() > 0 {
-			continue
-		}
-		st.out = bytes.Buffer{} // releases a large buffer
-		return st.rc.Flush()
+		st.WriteByte('\n')
 	}
 }

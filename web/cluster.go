@@ -167,7 +167,7 @@ func (s *Server) look(others bool) *clusterPage {
 }
 
 func (s *Server) serveCluster(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, http.StatusOK, s.look(true))
+	writeJSON(w, s.look(true))
 }
 
 // sample is one second of the charts.

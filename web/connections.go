@@ -2,7 +2,6 @@ package web
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/http"
 
@@ -63,8 +62,5 @@ func (s *Server) keep(r *http.Request) *problem {
 		return nil
 	}
 	s.config.Server.Refused(metrics.RejectedHTTP, c.from)
-	return &problem{
-		status: http.StatusServiceUnavailable, Code: "TOOMANY",
-		Message: fmt.Sprintf("this port serves at most %d requests at the same time", maxAdmitted),
-	}
+	return unavailable("TOOMANY", "this port serves at most %d requests at the same time", maxAdmitted)
 }

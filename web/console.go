@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"path"
 	"time"
 )
 
@@ -20,17 +19,14 @@ const consolePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; 
 
 // addConsole serves index.html at / and the other files below /console/.
 func (s *Server) addConsole(mux *http.ServeMux) {
-	entries, err := fs.ReadDir(consoleFiles, "console")
-	if err != nil {
-		panic("web: the console is missing: " + err.Error())
-	}
-	for _, e := range entries {
-		content, err := consoleFiles.ReadFile(path.Join("console", e.Name()))
+	names, _ := fs.Glob(consoleFiles, "console/*") // only fails for an invalid pattern
+	for _, name := range names {
+		content, err := consoleFiles.ReadFile(name)
 		if err != nil {
 			panic("web: the console is missing: " + err.Error())
 		}
-		pattern := "GET /console/" + e.Name()
-		if e.Name() == "index.html" {
+		pattern := "GET /" + name
+		if name == "console/index.html" {
 			pattern = "GET /{$}"
 		}
 		tag := fmt.Sprintf(`"%x"`, sha256.Sum256(content))
@@ -40,7 +36,7 @@ func (s *Server) addConsole(mux *http.ServeMux) {
 			h.Set("Referrer-Policy", "no-referrer")
 			h.Set("Cache-Control", "no-cache") // the files change with the version of the program
 			h.Set("ETag", tag)
-			http.ServeContent(w, r, e.Name(), time.Time{}, bytes.NewReader(content))
+			http.ServeContent(w, r, name, time.Time{}, bytes.NewReader(content))
 		})
 	}
 }

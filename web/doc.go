@@ -8,10 +8,11 @@
 //	/v1/changes         changes.go: changes of keys, from a position on
 //	/v1/cluster         cluster.go: all members, as this node sees them
 //	/v1/actions/…       actions.go: transfer, snapshot
-//	/events             stream.go: events and states, as Server-Sent Events
+//	/events             hub.go: events and states, as Server-Sent Events
 //	/status /livez /healthz /readyz /metrics /debug/pprof/   health.go
 //
 // docs/HTTP.md describes them for users. All errors of the API are problems (problem.go).
+// response.go writes whole responses and streams.
 //
 // # Rules
 //

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
@@ -10,7 +9,6 @@ import (
 
 	"redoubt/acl"
 	"redoubt/replica"
-	"redoubt/resp"
 	"redoubt/server"
 )
 
@@ -34,7 +32,7 @@ func (s *Server) admitKey(r *http.Request) (user uint64, p *problem) {
 // consistency would see. Rights must be checked afterwards.
 func (s *Server) admitConfirmed(r *http.Request, reads replica.Consistency) (user uint64, p *problem) {
 	if err := s.config.Server.Confirm(reads); err != nil {
-		return 0, fromError(err.(resp.ErrorReply))
+		return 0, fromError(err)
 	}
 	return s.admitByPassword(r)
 }
@@ -47,24 +45,18 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 		return crossOrigin(err)
 	}
 	if got := r.Header.Get(actionHeader); got != name {
-		return &problem{
-			status: http.StatusForbidden, Code: "FORBIDDEN",
-			Message: fmt.Sprintf("the header %s must repeat the name of the action", actionHeader),
-		}
+		return newProblem(http.StatusForbidden, "FORBIDDEN", "the header %s must repeat the name of the action", actionHeader)
 	}
 	if s.config.Token == "" {
 		if !s.loopback.Load() {
-			return &problem{
-				status: http.StatusForbidden, Code: "FORBIDDEN",
-				Message: "actions are off: other machines can reach this port and --http-token is not set",
-			}
+			return newProblem(http.StatusForbidden, "FORBIDDEN", "actions are off: other machines can reach this port and --http-token is not set")
 		}
 		user, p := s.admitByPassword(r)
 		if p == nil {
 			user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
 		}
 		if p == nil {
-			p = forbidden(s.config.Server.May(user, command...))
+			p = fromError(s.config.Server.May(user, command...))
 		}
 		return p
 	}
@@ -77,14 +69,6 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 
 const actionHeader = "Redoubt-Action"
 
-// forbidden converts the result of a check such as server.Server.May.
-func forbidden(err error) *problem {
-	if err != nil {
-		return fromError(err.(resp.ErrorReply))
-	}
-	return nil
-}
-
 // admitByPassword checks the password, which is the same as for RESP clients. A request without one
 // has the rights of the default user, if that user needs no password.
 func (s *Server) admitByPassword(r *http.Request) (user uint64, p *problem) {
@@ -93,10 +77,7 @@ func (s *Server) admitByPassword(r *http.Request) (user uint64, p *problem) {
 	if !s.config.Server.NeedsPassword() {
 		switch {
 		case s.config.Server.Settings().ProtectedMode && !from.IP.IsLoopback():
-			return 0, &problem{
-				status: http.StatusForbidden, Code: "DENIED",
-				Message: "protected mode: without a password, only this machine may access keys",
-			}
+			return 0, newProblem(http.StatusForbidden, "DENIED", "protected mode: without a password, only this machine may access keys")
 		case !s.knownHost(r.Host):
 			return 0, misdirected(r.Host)
 		case !ok || name == acl.DefaultUser:
@@ -116,7 +97,7 @@ func (s *Server) admitted(r *http.Request, wrong string, err error) *problem {
 	case nil:
 		return s.keep(r)
 	case server.ErrTooManyGuesses:
-		return tooManyGuesses()
+		return newProblem(http.StatusTooManyRequests, "TOOMANY", "too many wrong passwords or tokens from this address")
 	}
 	return unauthorized(wrong)
 }
@@ -139,28 +120,16 @@ func bearer(r *http.Request) (secret string, ok bool) {
 	return secret, ok && strings.EqualFold(scheme, "Bearer")
 }
 
-// unauthorized leads to an answer that only offers Bearer. A browser would store a Basic password and
-// send it by itself with later requests.
 func unauthorized(why string) *problem {
-	return &problem{status: http.StatusUnauthorized, Code: "NOAUTH", Message: why}
-}
-
-func tooManyGuesses() *problem {
-	return &problem{
-		status: http.StatusTooManyRequests, Code: "TOOMANY",
-		Message: "too many wrong passwords or tokens from this address",
-	}
+	return newProblem(http.StatusUnauthorized, "NOAUTH", "%s", why)
 }
 
 func crossOrigin(err error) *problem {
-	return &problem{status: http.StatusForbidden, Code: "FORBIDDEN", Message: "the request comes from a page of another origin: " + err.Error()}
+	return newProblem(http.StatusForbidden, "FORBIDDEN", "the request comes from a page of another origin: %v", err)
 }
 
 func misdirected(host string) *problem {
-	return &problem{
-		status: http.StatusMisdirectedRequest, Code: "WRONGHOST",
-		Message: fmt.Sprintf("%q is not a name of this port: use an IP address or localhost", host),
-	}
+	return newProblem(http.StatusMisdirectedRequest, "WRONGHOST", "%q is not a name of this port: use an IP address or localhost", host)
 }
 
 // knownHost reports whether the host is a name of this port. Every IP address is accepted, because an

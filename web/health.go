@@ -1,11 +1,9 @@
 package web
 
 import (
-	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"net/http/pprof"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
@@ -23,7 +21,7 @@ func (s *Server) addHealth(mux *http.ServeMux) {
 		ready(w, s.config.Ready(), r.URL.Query().Has("verbose"))
 	})
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
-		writeJSON(w, http.StatusOK, publicStatus(s.config.Server, s.config.Server.StatusPage()))
+		writeJSON(w, publicStatus(s.config.Server, s.config.Server.StatusPage()))
 	})
 	if s.config.Pprof {
 		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
@@ -34,54 +32,24 @@ func (s *Server) addHealth(mux *http.ServeMux) {
 	}
 }
 
-func alive(w http.ResponseWriter, _ *http.Request) {
-	plain(w, http.StatusOK)
-	io.WriteString(w, "ok\n")
-}
+const plainText = "text/plain; charset=utf-8"
+
+func alive(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, plainText, "ok") }
 
 // ready answers 200 or 503. It lists failed checks always, and the others if verbose.
 func ready(w http.ResponseWriter, checks []server.Check, verbose bool) {
-	code := http.StatusOK
+	status, verdict := http.StatusOK, "ready"
+	var lines []string
 	for _, c := range checks {
-		if !c.OK {
-			code = http.StatusServiceUnavailable
-		}
-	}
-	plain(w, code)
-	for _, c := range checks {
-		if c.OK && !verbose {
-			continue
-		}
-		mark := "+"
-		if !c.OK {
-			mark = "-"
-		}
-		fmt.Fprintf(w, "[%s] %s", mark, c.Name)
+		text := c.Name
 		if c.Detail != "" {
-			fmt.Fprintf(w, ": %s", c.Detail)
+			text += ": " + c.Detail
 		}
-		io.WriteString(w, "\n")
+		if !c.OK {
+			status, verdict, lines = http.StatusServiceUnavailable, "not ready", append(lines, "[-] "+text)
+		} else if verbose {
+			lines = append(lines, "[+] "+text)
+		}
 	}
-	if code == http.StatusOK {
-		io.WriteString(w, "ready\n")
-	} else {
-		io.WriteString(w, "not ready\n")
-	}
-}
-
-func plain(w http.ResponseWriter, code int) {
-	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(code)
-}
-
-func writeJSON(w http.ResponseWriter, code int, v any) {
-	body, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		panic(fmt.Sprintf("web: %T cannot be encoded as JSON: %v", v, err))
-	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	w.WriteHeader(code)
-	w.Write(append(body, '\n'))
+	respond(w, status, plainText, strings.Join(append(lines, verdict), "\n"))
 }

@@ -1,14 +1,14 @@
 package web
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
-	"slices"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 )
 
 const (
@@ -19,79 +19,86 @@ const (
 	// maxEvents and maxSamples limit the history for new readers.
 	maxEvents  = 200
 	maxSamples = 180
+	// writeTimeout is how long a reader may take for a piece of a message.
+	writeTimeout = 5 * time.Second
+	// retryDelay tells a reader how long to wait before it connects again, in ms.
+	retryDelay = "retry: 1000\n\n"
 )
+
+// serveEvents sends the state every second and events as they happen, until the reader disconnects
+// or is too slow.
+func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) *problem {
+	st := newStream(w, eventStream, writeTimeout)
+	if r.Method == http.MethodHead {
+		return nil // the body would never end
+	}
+	q := s.hub.join(r.Header.Get("Last-Event-ID"))
+	if q == nil {
+		return unavailable("TOOMANY", "too many readers of /events")
+	}
+	defer s.hub.leave(q)
+	_ = s.keep(r) // without protection the stream works too
+	for message, isOpen := retryDelay, true; isOpen; {
+		st.WriteString(message)
+		if st.send() != nil {
+			break
+		}
+		select {
+		case message, isOpen = <-q:
+		case <-r.Context().Done():
+			return nil
+		}
+	}
+	return nil
+}
 
 // hub sends messages to all readers of /events. It never waits for a reader.
 type hub struct {
 	runID string // part of the event IDs, which are only valid within one process
 
 	mu      sync.Mutex
-	seq     uint64
-	events  []message // the newest, oldest first
-	samples []any     // one per second, oldest first
-	state   []byte    // the newest state message
-	streams map[*stream]struct{}
+	seq     uint64   // number of the newest event
+	events  []string // the newest, oldest first
+	samples []any    // one per second, oldest first
+	state   string   // the newest state message
+	queues  map[queue]bool
 }
 
-// message is an event in its wire format.
-type message struct {
-	seq  uint64
-	wire []byte
-}
+// queue has the messages for one reader. It is closed if the reader was too slow.
+type queue chan string
 
-// stream is one reader.
-type stream struct {
-	queue chan []byte // closed if the reader was too slow
-}
-
-func newHub() *hub {
-	return &hub{runID: rand.Text()[:8], streams: map[*stream]struct{}{}}
-}
+func newHub() *hub { return &hub{runID: rand.Text()[:8], queues: map[queue]bool{}} }
 
 // join adds a reader. Its queue starts with the samples, the state, and the events after lastID. It
 // returns nil if there are too many readers.
-func (h *hub) join(lastID string) *stream {
+func (h *hub) join(lastID string) queue {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if len(h.streams) >= maxStreams {
+	if len(h.queues) >= maxStreams {
 		return nil
 	}
-	var past bytes.Buffer
-	past.Write(wire("history", "", h.samples))
-	past.Write(h.state)
-	seen := h.seen(lastID)
-	for _, e := range h.events {
-		if e.seq > seen {
-			past.Write(e.wire)
-		}
-	}
-	st := &stream{queue: make(chan []byte, maxQueued)}
-	st.queue <- past.Bytes()
-	h.streams[st] = struct{}{}
-	return st
-}
-
-// seen returns the number of the event with this ID, or 0 if another process sent it.
-func (h *hub) seen(lastID string) uint64 {
+	missed := h.events
 	runID, number, _ := strings.Cut(lastID, "-")
-	seq, err := strconv.ParseUint(number, 10, 64)
-	if runID != h.runID || err != nil {
-		return 0
+	if seen, err := strconv.ParseUint(number, 10, 64); err == nil && runID == h.runID {
+		missed = lastOf(missed, int(h.seq-min(seen, h.seq)))
 	}
-	return seq
+	q := make(queue, maxQueued)
+	q <- wire("history", h.samples) + h.state + strings.Join(missed, "")
+	h.queues[q] = true
+	return q
 }
 
-func (h *hub) leave(st *stream) {
+func (h *hub) leave(q queue) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	delete(h.streams, st)
+	delete(h.queues, q)
 }
 
 // watched reports whether there are readers.
 func (h *hub) watched() bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return len(h.streams) > 0
+	return len(h.queues) > 0
 }
 
 // addEvent sends an event and keeps it for later readers.
@@ -99,9 +106,9 @@ func (h *hub) addEvent(e event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.seq++
-	m := message{seq: h.seq, wire: wire("event", fmt.Sprintf("%s-%d", h.runID, h.seq), e)}
-	h.events = lastOf(append(h.events, m), maxEvents)
-	h.send(m.wire)
+	message := fmt.Sprintf("id: %s-%d\n%s", h.runID, h.seq, wire("event", e))
+	h.events = lastOf(append(h.events, message), maxEvents)
+	h.send(message)
 }
 
 // addState sends the state of the cluster and the newest sample, and keeps them for later readers.
@@ -109,39 +116,26 @@ func (h *hub) addState(page *clusterPage, sample any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.samples = lastOf(append(h.samples, sample), maxSamples)
-	h.state = wire("state", "", page)
-	h.send(append(wire("sample", "", sample), h.state...))
+	h.state = wire("state", page)
+	h.send(wire("sample", sample) + h.state)
 }
 
 // send disconnects readers that are too slow. They may connect again and get what they missed.
-func (h *hub) send(wire []byte) {
-	for st := range h.streams {
+func (h *hub) send(message string) {
+	for q := range h.queues {
 		select {
-		case st.queue <- wire:
+		case q <- message:
 		default:
-			close(st.queue)
-			delete(h.streams, st)
+			close(q)
+			delete(h.queues, q)
 		}
 	}
 }
 
-// lastOf removes the oldest elements so that n remain.
-func lastOf[T any](list []T, n int) []T {
-	if len(list) > n {
-		list = slices.Delete(list, 0, len(list)-n)
-	}
-	return list
-}
+// lastOf returns the last n elements.
+func lastOf[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
 
 // wire formats a message as a Server-Sent Event.
-func wire(kind, id string, v any) []byte {
-	data, err := json.Marshal(v) // one line
-	if err != nil {
-		panic(fmt.Sprintf("web: %T cannot be encoded as JSON: %v", v, err))
-	}
-	var b []byte
-	if id != "" {
-		b = fmt.Appendf(b, "id: %s\n", id)
-	}
-	return fmt.Appendf(b, "event: %s\ndata: %s\n\n", kind, data)
+func wire(kind string, v any) string {
+	return fmt.Sprintf("event: %s\ndata: %s\n\n", kind, encoded(json.Marshal(v)))
 }

@@ -15,16 +15,16 @@ import (
 	"redoubt/monitor"
 )
 
-// received returns the messages in the queue of a stream.
-func received(st *stream) string {
+// received returns the messages in a queue.
+func received(st queue) string {
 	var b strings.Builder
 	for {
 		select {
-		case m, ok := <-st.queue:
+		case m, ok := <-st:
 			if !ok {
 				return b.String() + "dropped"
 			}
-			b.Write(m)
+			b.WriteString(m)
 		default:
 			return b.String()
 		}
@@ -64,8 +64,8 @@ func TestHistoryIsBounded(t *testing.T) {
 	if len(h.events) != maxEvents || len(h.samples) != maxSamples {
 		t.Errorf("%d events and %d samples, want %d and %d", len(h.events), len(h.samples), maxEvents, maxSamples)
 	}
-	if h.events[0].seq != 2*maxEvents+1 || h.samples[0] != 3*maxEvents-maxSamples {
-		t.Errorf("the oldest are %d and %v", h.events[0].seq, h.samples[0])
+	if !strings.HasPrefix(h.events[0], fmt.Sprintf("id: %s-%d\n", h.runID, 2*maxEvents+1)) || h.samples[0] != 3*maxEvents-maxSamples {
+		t.Errorf("the oldest are %q and %v", h.events[0], h.samples[0])
 	}
 }
 

@@ -1,12 +1,12 @@
 package web
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
@@ -29,11 +29,10 @@ const (
 )
 
 // serveKey handles a request for a key. One request is one batch, in which at most one command writes.
-func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey string) {
+func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey string) *problem {
 	user, p := s.admitKey(r)
 	if p != nil {
-		p.write(w, r)
-		return
+		return p
 	}
 	var serve func(http.ResponseWriter, *http.Request, *keyRequest) *problem
 	switch r.Method {
@@ -45,14 +44,13 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 		serve = s.deleteKey
 	default:
 		w.Header().Set("Allow", "GET, HEAD, PUT, DELETE")
-		methodNotAllowed(r.Method).write(w, r)
-		return
+		return newProblem(http.StatusMethodNotAllowed, "BADMETHOD", "%s is not allowed for this path", r.Method)
 	}
 	q, p := s.parseKeyRequest(r, escapedKey)
 	// On a current node the default user needs no second round, as on a connection that stays open.
 	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
 		reads := q.reads
-		if r.Method == http.MethodPut || r.Method == http.MethodDelete {
+		if q.writes() {
 			reads = replica.ReadsLinearizable
 		}
 		user, p = s.admitConfirmed(r, reads)
@@ -61,15 +59,13 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 		q.user = user
 		p = s.mayBegin(q)
 	}
-	if p == nil {
-		_ = allow(w, bodyTimeout)
-		q.value = s.buffersOf(w, r)
-		defer q.value.Hold(0)
-		p = serve(w, r, q)
-	}
 	if p != nil {
-		p.write(w, r)
+		return p
 	}
+	allow(w, time.Now().Add(bodyTimeout))
+	q.value = s.buffersOf(w, r)
+	defer q.value.Hold(0)
+	return serve(w, r, q)
 }
 
 // mayBegin checks the rights that the execution does not check, or checks too late: a failed
@@ -78,31 +74,28 @@ func (s *Server) mayBegin(q *keyRequest) *problem {
 	err := s.config.Server.MayUse(q.user, q.db)
 	switch {
 	case err != nil || q.match == 0:
-	case q.delete:
+	case q.deletes():
 		err = s.config.Server.May(q.user, "DEL", string(q.key))
 	default:
 		err = s.config.Server.May(q.user, "SET", string(q.key), "")
 	}
-	return forbidden(err)
+	return fromError(err)
 }
 
 func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
 	var version []fsm.Watch
-	b := replica.NewBatch()
-	b.Reads = q.reads
 	expiry := q.command("PEXPIRETIME")
 	expiry.User = acl.Node
-	b.Commands = []fsm.Command{q.watch(&version), q.command("GET"), expiry}
-	replies, p := s.execute(w, r, b)
+	replies, p := s.execute(w, r, q, q.watch(&version), q.command("GET"), expiry)
 	if p != nil {
 		return p
 	}
 	value, expireAtMs := replies[1], replies[2].Int
 	if err := value.Err(); err != nil {
-		return fromError(err.(resp.ErrorReply))
+		return fromError(err)
 	}
 	if value.Null {
-		return notFound()
+		return noSuchKey()
 	}
 	h := w.Header()
 	h.Set("ETag", etagOf(version))
@@ -130,22 +123,14 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 		return tooLarge(limit)
 	}
 	var body bytes.Buffer
-	if _, err := body.ReadFrom(&arriving{Reader: http.MaxBytesReader(w, r.Body, int64(limit)), buffers: q.value}); err != nil {
-		var long *http.MaxBytesError
-		if errors.As(err, &long) {
-			return tooLarge(limit)
-		}
+	_, err := body.ReadFrom(&arriving{Reader: http.MaxBytesReader(w, r.Body, int64(limit)), buffers: q.value})
+	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {
+		return tooLarge(limit)
+	} else if err != nil {
 		return badRequest("the body could not be read: %v", err)
 	}
-	set := q.command("SET")
-	set.Args = append(set.Args, body.Bytes())
-	for _, word := range q.setOptions() {
-		set.Args = append(set.Args, []byte(word))
-	}
 	var before, after []fsm.Watch
-	b := replica.NewBatch()
-	b.Commands = []fsm.Command{q.watch(&before), q.guarded(set), q.watch(&after)}
-	replies, p := s.execute(w, r, b)
+	replies, p := s.execute(w, r, q, q.watch(&before), q.guarded(q.set(body.Bytes())), q.watch(&after))
 	if p != nil {
 		return p
 	}
@@ -153,7 +138,7 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 		return p
 	}
 	w.Header().Set("ETag", etagOf(after))
-	if exists(before) {
+	if before[0].Version != 0 {
 		w.WriteHeader(http.StatusNoContent)
 	} else {
 		w.WriteHeader(http.StatusCreated)
@@ -161,10 +146,12 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	return nil
 }
 
+func tooLarge(limit int) *problem {
+	return newProblem(http.StatusRequestEntityTooLarge, "TOOLARGE", "the value is longer than proto-max-bulk-len, %d bytes", limit)
+}
+
 func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
-	b := replica.NewBatch()
-	b.Commands = []fsm.Command{q.guarded(q.command("DEL"))}
-	replies, p := s.execute(w, r, b)
+	replies, p := s.execute(w, r, q, q.guarded(q.command("DEL")))
 	if p != nil {
 		return p
 	}
@@ -175,37 +162,34 @@ func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, q *keyRequest
 	return nil
 }
 
-// allow sets how long the client may take from now on.
-func allow(w http.ResponseWriter, d time.Duration) error {
-	rc, deadline := http.NewResponseController(w), time.Now().Add(d)
-	return errors.Join(rc.SetReadDeadline(deadline), rc.SetWriteDeadline(deadline)) // unsupported without a socket
+// allow sets until when the client may send and receive.
+func allow(w http.ResponseWriter, deadline time.Time) {
+	rc := http.NewResponseController(w)
+	_ = rc.SetReadDeadline(deadline) // unsupported without a socket
+	_ = rc.SetWriteDeadline(deadline)
 }
 
-// execute runs a batch and returns one reply for each command. Afterwards the client gets the full time
+// execute runs the commands as one batch and returns a reply for each. Afterwards the client gets the full time
 // to receive the response, because the batch may have been executed.
-func (s *Server) execute(w http.ResponseWriter, r *http.Request, b *replica.Batch) ([]resp.Value, *problem) {
+func (s *Server) execute(w http.ResponseWriter, r *http.Request, q *keyRequest, commands ...fsm.Command) ([]resp.Value, *problem) {
 	ctx, cancel := context.WithTimeout(r.Context(), pauseTimeout)
 	defer cancel()
 	// A read deadline that expires meanwhile would cancel the context of r.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
-	defer allow(w, bodyTimeout)
-	writes := false
-	for i := range b.Commands {
-		writes = writes || b.Commands[i].Class() == fsm.Write
-	}
+	defer func() { allow(w, time.Now().Add(bodyTimeout)) }()
+	b := replica.NewBatch()
+	b.Commands, b.Reads = commands, q.reads
 	switch err := s.config.Server.Execute(ctx, b); {
 	case err == nil:
-	case errors.Is(err, server.ErrClosed):
-		return nil, closing()
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
 		return nil, fromError(resp.ErrorReply(resp.TryAgain("CLIENT PAUSE is in force")))
-	case writes:
-		return nil, uncertain("the node has stopped")
+	case q.writes() && !errors.Is(err, server.ErrClosed):
+		return nil, fromError(resp.ErrorReply(resp.Uncertain("the node has stopped")))
 	default:
-		return nil, closing()
+		return nil, unavailable("CLOSING", "the node is shutting down")
 	}
 	replies := make([]resp.Value, len(b.Commands))
-	rest := newReplyReader(b.Reply)
+	rest := bufio.NewReader(bytes.NewReader(b.Reply))
 	for i := range replies {
 		v, err := resp.ReadValue(rest)
 		if err != nil {
@@ -214,14 +198,4 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, b *replica.Batc
 		replies[i] = v
 	}
 	return replies, nil
-}
-
-// parseKey decodes the percent-encoding. The result is the exact key. It may be empty and may contain
-// slashes and zero bytes.
-func parseKey(escaped string) ([]byte, *problem) {
-	key, err := url.PathUnescape(escaped)
-	if err != nil {
-		return nil, badRequest("invalid percent-encoding of the key: %v", err)
-	}
-	return []byte(key), nil
 }

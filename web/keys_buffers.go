@@ -11,12 +11,8 @@ import (
 // buffersOf counts the value in a request or response as a client buffer, so that maxmemory-clients
 // applies to it.
 func (s *Server) buffersOf(w http.ResponseWriter, r *http.Request) *server.Buffers {
-	rc := http.NewResponseController(w)
-	return s.config.Server.Buffers(r.RemoteAddr, func() {
-		past := time.Unix(1, 0) // reads and writes fail immediately, which ends the connection
-		_ = rc.SetReadDeadline(past)
-		_ = rc.SetWriteDeadline(past)
-	})
+	past := time.Unix(1, 0) // reads and writes fail immediately, which ends the connection
+	return s.config.Server.Buffers(r.RemoteAddr, func() { allow(w, past) })
 }
 
 // arriving counts the received bytes of a body.

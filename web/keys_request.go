@@ -1,7 +1,6 @@
 package web
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"math"
@@ -23,8 +22,7 @@ type keyRequest struct {
 	user   uint64
 	key    []byte
 	db     int
-	write  bool
-	delete bool
+	method string
 	reads  replica.Consistency
 	value  *server.Buffers // counts the memory of the value
 	ttl    string          // options of SET: "PX 1500", "KEEPTTL" or ""
@@ -36,61 +34,42 @@ type keyRequest struct {
 	noneMatch    []string // If-None-Match of a read
 }
 
+func (q *keyRequest) writes() bool { return q.method == http.MethodPut || q.deletes() }
+
+func (q *keyRequest) deletes() bool { return q.method == http.MethodDelete }
+
+// parseKeyRequest decodes the exact key. It may be empty and may contain slashes and zero bytes.
 func (s *Server) parseKeyRequest(r *http.Request, escapedKey string) (*keyRequest, *problem) {
-	key, p := parseKey(escapedKey)
+	key, err := url.PathUnescape(escapedKey)
+	if err != nil {
+		return nil, badRequest("invalid percent-encoding of the key: %v", err)
+	}
+	q := &keyRequest{key: []byte(key), method: r.Method}
+	query, p := parameters(r)
+	for name, value := range query {
+		switch {
+		case p != nil:
+		case name == "db":
+			q.db, p = s.parseDB(value)
+		case name == "ttl" && q.method == http.MethodPut:
+			q.ttl, p = parseTTL(value)
+		case name != "consistency" || q.writes():
+			p = badRequest("%s has no parameter %q", q.method, name)
+		case value == "linearizable":
+			q.reads = replica.ReadsLinearizable
+		case value == "local":
+			q.reads = replica.ReadsLocal
+		default:
+			p = badRequest("consistency: %q is neither linearizable nor local", value)
+		}
+	}
 	if p != nil {
-		return nil, p
-	}
-	q := &keyRequest{
-		key: key, write: r.Method == http.MethodPut || r.Method == http.MethodDelete, delete: r.Method == http.MethodDelete,
-	}
-	if p := q.parseQuery(r, s.config.Server.Settings().Databases); p != nil {
 		return nil, p
 	}
 	if r.Header.Get("Content-Range") != "" {
 		return nil, badRequest("Content-Range is not supported: a value can only be written as a whole")
 	}
 	return q, q.parseConditions(r.Header)
-}
-
-// parseQuery refuses unknown parameters. Otherwise a misspelled ttl would create a key that never
-// expires.
-func (q *keyRequest) parseQuery(r *http.Request, databases int) *problem {
-	query, err := url.ParseQuery(r.URL.RawQuery)
-	if err != nil {
-		return badRequest("invalid percent-encoding of the parameters: %v", err)
-	}
-	for name, values := range query {
-		value := values[0]
-		switch {
-		case len(values) > 1:
-			return badRequest("%s is given twice", name)
-		case name == "db":
-			n, err := strconv.Atoi(value)
-			if err != nil || n < 0 || n >= databases {
-				return badRequest("db: %q is not a number from 0 to %d", value, databases-1)
-			}
-			q.db = n
-		case name == "ttl" && r.Method == http.MethodPut:
-			words, p := parseTTL(value)
-			if p != nil {
-				return p
-			}
-			q.ttl = words
-		case name == "consistency" && !q.write:
-			switch value {
-			case "linearizable":
-				q.reads = replica.ReadsLinearizable
-			case "local":
-				q.reads = replica.ReadsLocal
-			default:
-				return badRequest("consistency: %q is neither linearizable nor local", value)
-			}
-		default:
-			return badRequest("%s has no parameter %q", r.Method, name)
-		}
-	}
-	return nil
 }
 
 // parseTTL accepts seconds, possibly with decimals, or "keep". It returns options of SET.
@@ -113,7 +92,7 @@ func (q *keyRequest) parseConditions(h http.Header) *problem {
 	switch {
 	case len(h.Values("If-Match")) > 1 || len(h.Values("If-None-Match")) > 1:
 		return badRequest("a condition is given twice")
-	case !q.write:
+	case !q.writes():
 		if match != "" {
 			return badRequest("If-Match is for PUT and DELETE")
 		}
@@ -122,10 +101,10 @@ func (q *keyRequest) parseConditions(h http.Header) *problem {
 		}
 	case match != "" && noneMatch != "":
 		return badRequest("If-Match and If-None-Match cannot be combined")
-	case noneMatch == "*" && !q.delete:
+	case noneMatch == "*" && !q.deletes():
 		q.mustNotExist = true
 	case noneMatch != "":
-		return badRequest("If-None-Match: %s is not supported for %s", noneMatch, q.method())
+		return badRequest("If-None-Match: %s is not supported for %s", noneMatch, q.method)
 	case match == "*":
 		q.mustExist = true
 	case strings.Contains(match, ","):
@@ -140,23 +119,17 @@ func (q *keyRequest) parseConditions(h http.Header) *problem {
 	return nil
 }
 
-func (q *keyRequest) method() string {
-	if q.delete {
-		return http.MethodDelete
-	}
-	return http.MethodPut
-}
-
-// setOptions returns the options of SET for this request.
-func (q *keyRequest) setOptions() []string {
-	words := strings.Fields(q.ttl)
+// set returns the SET of this request.
+func (q *keyRequest) set(value []byte) fsm.Command {
+	c := q.command("SET")
+	c.Args = append(append(c.Args, value), bytes.Fields([]byte(q.ttl))...)
 	switch {
 	case q.mustNotExist:
-		words = append(words, "NX")
+		c.Args = append(c.Args, []byte("NX"))
 	case q.mustExist:
-		words = append(words, "XX")
+		c.Args = append(c.Args, []byte("XX"))
 	}
-	return words
+	return c
 }
 
 // command returns the command NAME KEY.
@@ -196,13 +169,13 @@ func (q *keyRequest) outcome(v resp.Value) *problem {
 	}
 	switch err := v.Err(); {
 	case err != nil:
-		return fromError(err.(resp.ErrorReply))
+		return fromError(err)
 	case q.mustNotExist && v.Null:
 		return preconditionFailed("the key exists")
-	case q.mustExist && (v.Null || q.delete && v.Int == 0):
+	case q.mustExist && (v.Null || q.deletes() && v.Int == 0):
 		return preconditionFailed("there is no such key")
-	case q.delete && v.Int == 0:
-		return notFound()
+	case q.deletes() && v.Int == 0:
+		return noSuchKey()
 	}
 	return nil
 }
@@ -219,13 +192,9 @@ func etagOf(version []fsm.Watch) string {
 	return `"` + strconv.FormatUint(version[0].Version, 16) + `"`
 }
 
-func exists(version []fsm.Watch) bool { return version[0].Version != 0 }
-
 // parseETag only accepts results of etagOf for keys that exist.
 func parseETag(tag string) (version uint64, ok bool) {
 	version, err := strconv.ParseUint(strings.Trim(tag, `"`), 16, 64)
 	ok = err == nil && version != 0 && etagOf([]fsm.Watch{{Version: version}}) == tag
 	return version, ok
 }
-
-func newReplyReader(replies []byte) *bufio.Reader { return bufio.NewReader(bytes.NewReader(replies)) }

@@ -28,58 +28,44 @@ const (
 	executedUnknown = "unknown"
 )
 
-func (p *problem) write(w http.ResponseWriter, r *http.Request) {
+// handler serves a path of the API. If it returns a problem, that is the response.
+type handler func(http.ResponseWriter, *http.Request) *problem
+
+func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	p := h(w, r)
+	if p == nil {
+		return
+	}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead && p.Executed == "" {
 		p.Executed = executedNo
 	}
-	body, err := json.Marshal(p)
-	if err != nil {
-		panic(fmt.Sprintf("web: a problem cannot be encoded as JSON: %v", err))
-	}
-	h := w.Header()
-	h.Set("Content-Type", "application/json")
-	h.Set("Cache-Control", "no-store")
 	switch p.status {
 	case http.StatusServiceUnavailable, http.StatusTooManyRequests:
-		h.Set("Retry-After", "1")
+		w.Header().Set("Retry-After", "1")
 	case http.StatusUnauthorized:
-		h.Set("WWW-Authenticate", `Bearer realm="redoubt"`)
+		// Only Bearer: a browser would store a Basic password and send it by itself with later requests.
+		w.Header().Set("WWW-Authenticate", `Bearer realm="redoubt"`)
 	}
-	w.WriteHeader(p.status)
-	w.Write(append(body, '\n'))
+	respond(w, p.status, "application/json", encoded(json.Marshal(p)))
+}
+
+func newProblem(status int, code, format string, args ...any) *problem {
+	return &problem{status: status, Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
 func badRequest(format string, args ...any) *problem {
-	return &problem{status: http.StatusBadRequest, Code: "BADREQUEST", Message: fmt.Sprintf(format, args...)}
+	return newProblem(http.StatusBadRequest, "BADREQUEST", format, args...)
 }
 
-func methodNotAllowed(method string) *problem {
-	return &problem{status: http.StatusMethodNotAllowed, Code: "BADMETHOD", Message: method + " is not allowed for this path"}
-}
-
-func tooLarge(limit int) *problem {
-	return &problem{
-		status: http.StatusRequestEntityTooLarge, Code: "TOOLARGE",
-		Message: fmt.Sprintf("the value is longer than proto-max-bulk-len, %d bytes", limit),
-	}
-}
-
-func notFound() *problem {
-	return &problem{status: http.StatusNotFound, Code: "NOTFOUND", Message: "there is no such key"}
+func unavailable(code, format string, args ...any) *problem {
+	return newProblem(http.StatusServiceUnavailable, code, format, args...)
 }
 
 func preconditionFailed(why string) *problem {
-	return &problem{status: http.StatusPreconditionFailed, Code: "PRECONDITION", Message: why}
+	return newProblem(http.StatusPreconditionFailed, "PRECONDITION", "%s", why)
 }
 
-func closing() *problem {
-	return &problem{status: http.StatusServiceUnavailable, Code: "CLOSING", Message: "the node is shutting down"}
-}
-
-func uncertain(why string) *problem {
-	text := resp.Uncertain(why)
-	return fromError(resp.ErrorReply(text))
-}
+func noSuchKey() *problem { return newProblem(http.StatusNotFound, "NOTFOUND", "there is no such key") }
 
 // statusOf returns the HTTP status for the code of an error reply. Codes that are not listed mean
 // that the request was invalid.
@@ -101,8 +87,12 @@ func statusOf(code string) int {
 	return http.StatusBadRequest
 }
 
-// fromError turns an error reply into a problem.
-func fromError(e resp.ErrorReply) *problem {
+// fromError turns an error reply into a problem. err must be a resp.ErrorReply or nil.
+func fromError(err error) *problem {
+	if err == nil {
+		return nil
+	}
+	e := err.(resp.ErrorReply)
 	p := &problem{status: statusOf(e.Code()), Code: e.Code(), Executed: executedNo}
 	_, p.Message, _ = strings.Cut(string(e), " ")
 	switch string(e) {

@@ -82,21 +82,20 @@ func (s *Server) handler() http.Handler {
 	s.addHealth(mux)
 	s.addConsole(mux)
 	mux.HandleFunc("GET /v1/cluster", s.serveCluster)
-	mux.HandleFunc("GET /v1/changes", s.serveChanges)
-	mux.HandleFunc("GET /events", s.serveEvents)
-	mux.HandleFunc("POST /v1/actions/{action}", s.serveAction)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("GET /v1/changes", handler(s.serveChanges))
+	mux.Handle("GET /events", handler(s.serveEvents))
+	mux.Handle("POST /v1/actions/{action}", handler(s.serveAction))
+	return handler(func(w http.ResponseWriter, r *http.Request) *problem {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
 		if s.loopback.Load() && !s.knownHost(r.Host) {
-			misdirected(r.Host).write(w, r)
-			return
+			return misdirected(r.Host)
 		}
 		// Not through the mux, which would clean the path and so change the key.
-		if path := r.URL.EscapedPath(); strings.HasPrefix(path, keysPath) {
-			s.serveKey(w, r, path[len(keysPath):])
-			return
+		if key, ok := strings.CutPrefix(r.URL.EscapedPath(), keysPath); ok {
+			return s.serveKey(w, r, key)
 		}
 		mux.ServeHTTP(w, r)
+		return nil
 	})
 }

@@ -1,0 +1,64 @@
+package web
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+// respond sends one or more lines. text lacks the last line break.
+func respond(w http.ResponseWriter, status int, contentType, text string) {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	fmt.Fprintln(w, text)
+}
+
+func writeJSON(w http.ResponseWriter, v any) {
+	respond(w, http.StatusOK, "application/json", encoded(json.MarshalIndent(v, "", "  ")))
+}
+
+// encoded returns the result of package json, which can encode all types of this package.
+func encoded(text []byte, err error) string {
+	if err != nil {
+		panic(fmt.Sprintf("web: %v", err))
+	}
+	return string(text)
+}
+
+const (
+	eventStream = "text/event-stream"
+	// pieceBytes is how much the reader of a stream must receive within its timeout.
+	pieceBytes = 64 << 10
+)
+
+// stream is a response without an end. It collects text until send.
+type stream struct {
+	bytes.Buffer
+	w       http.ResponseWriter
+	timeout time.Duration
+}
+
+func newStream(w http.ResponseWriter, contentType string, timeout time.Duration) *stream {
+	w.Header().Set("Content-Type", contentType)
+	w.Header().Set("Cache-Control", "no-store")
+	w.Header().Set("X-Accel-Buffering", "no") // nginx must not buffer
+	return &stream{w: w, timeout: timeout}
+}
+
+func (st *stream) send() error {
+	rc := http.NewResponseController(st.w)
+	_ = rc.SetReadDeadline(time.Time{}) // the reader sends nothing more
+	for {
+		_ = rc.SetWriteDeadline(time.Now().Add(st.timeout)) // unsupported without a socket
+		if _, err := st.w.Write(st.Next(pieceBytes)); err != nil {
+			return err
+		}
+		if st.Len() == 0 {
+			st.Buffer = bytes.Buffer{} // releases a large buffer
+			return rc.Flush()
+		}
+	}
+}
