@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strconv"
 	"strings"
@@ -113,7 +114,7 @@ func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 	if meta.Term >= replica.MaxTermJump { // see replica.Recover
 		meta.Term = 1
 	}
-	return dir.CreateFrom(id, meta, func(w *wal.SnapshotWriter) error { return replica.Encode(w, r.Store()) })
+	return dir.CreateFrom(id, meta, func(w io.Writer) error { return replica.Encode(w, r.Store()) })
 }
 
 // ParseUntil reads the index of an entry, or a time.

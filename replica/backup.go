@@ -49,15 +49,8 @@ func WriteState(w io.Writer, b *Batch, state *fsm.Store) error {
 
 // Encode writes the whole content of a state that does not change.
 func Encode(w io.Writer, state *fsm.Store) error {
-	snapshot, piece := state.Snapshot(), []byte(nil)
-	for last := false; !last; {
-		var err error
-		if piece, last, err = snapshot.Next(piece[:0], snapshotPieceBytes); err == nil {
-			_, err = w.Write(piece)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return eachPiece(state, func(piece []byte) error {
+		_, err := w.Write(piece)
+		return err
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 
 	"redoubt/fsm"
 	"redoubt/raft"
@@ -25,7 +26,7 @@ func Recover(dir wal.Dir, id wal.Identity, seen wal.Recovered, clusterID string,
 	if err := errors.Join(err, log.Close()); err != nil {
 		return id, err
 	}
-	return dir.RecoverFrom(seen, clusterID, config, func(w *wal.SnapshotWriter) error { return Encode(w, store) })
+	return dir.RecoverFrom(seen, clusterID, config, func(w io.Writer) error { return Encode(w, store) })
 }
 
 // applyLog returns the state after the last entry of a log.

@@ -70,32 +70,36 @@ func (n *Node) writeSnapshot(meta raft.SnapshotMeta, view *fsm.Store, dropped <-
 	if err := RoomForSnapshot(n.config.DataDir, view, n.newestSnapshot(), n.config.MinFreeBytes); err != nil {
 		return wal.SnapshotFile{}, err
 	}
-	w, err := n.config.DataDir.CreateSnapshot(meta, rand.Uint64())
-	if err != nil {
-		return wal.SnapshotFile{}, err
-	}
-	snapshot, piece := view.Snapshot(), []byte(nil)
-	for last := false; !last; {
-		select {
-		case <-dropped:
-			w.Abort()
-			return wal.SnapshotFile{}, errSnapshotDropped
-		default:
+	file, err := n.config.DataDir.WriteSnapshot(meta, rand.Uint64(), func(w io.Writer) error {
+		err := eachPiece(view, func(piece []byte) error {
+			select {
+			case <-dropped:
+				return errSnapshotDropped
+			default:
+				_, err := w.Write(piece)
+				return err
+			}
+		})
+		if err == nil {
+			n.audience.keep() // the next start may begin with this snapshot
 		}
-		if piece, last, err = snapshot.Next(piece[:0], snapshotPieceBytes); err == nil {
-			_, err = w.Write(piece)
-		}
-		if err != nil {
-			w.Abort()
-			return wal.SnapshotFile{}, err
-		}
-	}
-	n.audience.keep() // the next start may begin with this snapshot
-	file, err := w.Commit()
+		return err
+	})
 	if err != nil {
 		return wal.SnapshotFile{}, err
 	}
 	return file, n.config.DataDir.RemoveOldSnapshots(meta.Index, keepSnapshots)
+}
+
+// eachPiece encodes a state that does not change. It stops at the first error of use.
+func eachPiece(state *fsm.Store, use func(piece []byte) error) (err error) {
+	snapshot, piece := state.Snapshot(), []byte(nil)
+	for last := false; !last && err == nil; {
+		if piece, last, err = snapshot.Next(piece[:0], snapshotPieceBytes); err == nil {
+			err = use(piece)
+		}
+	}
+	return err
 }
 
 // LoadSnapshot loads the keyspace from the snapshot file of an index. It deletes older files.

@@ -28,16 +28,12 @@ func RoomForSnapshot(dir wal.Dir, view *fsm.Store, newest, minFree uint64) error
 	// A small snapshot must be possible on a very full disk, because it frees the log.
 	room := int64(free - min(2*closedBytes(minFree), free/2))
 	// An estimate that is too high would keep the log forever. So count the bytes.
-	snapshot, piece := view.Snapshot(), []byte(nil)
-	for last := false; !last; {
-		if piece, last, err = snapshot.Next(piece[:0], snapshotPieceBytes); err != nil {
-			return err
-		}
+	return eachPiece(view, func(piece []byte) error {
 		if room -= int64(len(piece)); room < 0 {
 			return errDoesNotFit
 		}
-	}
-	return nil
+		return nil
+	})
 }
 
 // newestSnapshot returns the index of the newest durable snapshot, or 0.

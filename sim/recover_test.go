@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"io"
 	"math/rand/v2"
 	"strings"
 	"testing"
@@ -83,7 +84,7 @@ func TestPowerCutDuringARecoveryFromAState(t *testing.T) {
 		_, seen := mustInspect(t, dir)
 		d.cutIn = 1 + i/3
 		done = !cutShort(func() {
-			if _, err := dir.RecoverFrom(seen, strings.Repeat("b", 32), alone, func(*wal.SnapshotWriter) error { return nil }); err != nil {
+			if _, err := dir.RecoverFrom(seen, strings.Repeat("b", 32), alone, func(io.Writer) error { return nil }); err != nil {
 				t.Fatal(err)
 			}
 		})

@@ -2,9 +2,7 @@ package wal
 
 import (
 	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -18,14 +16,7 @@ const ReserveBytes = 32 << 20
 // for the snapshot that would allow a compaction. Append calls it by itself. The next Compact
 // or Open creates the ballast again if there is enough space.
 func (d Dir) ReleaseBallast() error {
-	err := d.FS.Remove(d.path(ballastName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("wal: ballast: %w", err)
-	}
-	return nil
+	return wrapAs("wal: ballast", ignoreMissing(d.FS.Remove(d.path(ballastName))))
 }
 
 // HasBallast reports whether ReleaseBallast would free space.
@@ -64,10 +55,7 @@ func (d Dir) layBallast(size int64) error {
 	if err == nil {
 		return nil
 	}
-	if err = ignoreFull(err); err != nil {
-		err = fmt.Errorf("wal: ballast: %w", err)
-	}
-	return errors.Join(err, d.ReleaseBallast())
+	return errors.Join(wrapAs("wal: ballast", ignoreFull(err)), d.ReleaseBallast())
 }
 
 // withBallast runs step. If the disk is full, it releases the ballast and tries once more.

@@ -133,7 +133,7 @@ func mustIndex(t *testing.T, line string, durable uint64) uint64 {
 // wantPoisoned checks that all calls fail after an Append has failed with the given cause. It
 // prints the last durable entry.
 func wantPoisoned(l *Log, durable uint64, err, cause error) {
-	if !errors.Is(err, ErrPoisoned) || !errors.Is(err, cause) || !l.Stats().Poisoned {
+	if !errors.Is(err, ErrPoisoned) || !errors.Is(err, cause) || !errors.Is(l.err, ErrPoisoned) {
 		fatal(fmt.Errorf("Append: %v, want ErrPoisoned and %v", err, cause))
 	}
 	h := raft.HardState{Term: 1 << 20}

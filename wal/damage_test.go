@@ -412,7 +412,7 @@ func TestOlderTermThanWasDurable(t *testing.T) {
 	l, _ := mustOpen(t, dir, small)
 	mustAppend(t, l, write(raft.HardState{Term: 5}))
 	mustClose(t, l)
-	if err := (highWater{Seq: 1, Term: 6}).store(dir); err != nil {
+	if err := dir.store(highWaterName, highWater{Seq: 1, Term: 6}); err != nil {
 		t.Fatal(err)
 	}
 	_, _, err := Open(dir, testIdentity, small)

@@ -3,7 +3,6 @@ package wal
 import (
 	"bytes"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -25,10 +24,7 @@ type Dir struct {
 // FreeBytes returns how many bytes can still be written to the file system of d.
 func (d Dir) FreeBytes() (uint64, error) {
 	free, err := d.FS.FreeBytes(d.Path)
-	if err != nil {
-		return 0, fmt.Errorf("wal: %w", err)
-	}
-	return free, nil
+	return free, wrap(err)
 }
 
 // path returns the path of a file in d.
@@ -39,7 +35,7 @@ func (d Dir) path(names ...string) string {
 func (d Dir) lock(path string) (io.Closer, error) {
 	held, err := d.FS.Lock(path)
 	if err != nil && !errors.Is(err, ErrLocked) {
-		return nil, fmt.Errorf("wal: %w", err)
+		return nil, wrap(err)
 	}
 	return held, err
 }
@@ -76,6 +72,19 @@ func syncParents(f FS, path string) error {
 		}
 	}
 	return nil
+}
+
+// listDir returns the names in a directory, and none if it does not exist.
+func listDir(f FS, path string) ([]string, error) {
+	names, err := f.ReadDir(path)
+	return names, ignoreMissing(err)
+}
+
+func ignoreMissing(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
 }
 
 // readFile reads a whole file. Nobody may write to it at the same time.

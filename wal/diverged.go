@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -39,10 +38,7 @@ func ParseDiverged(name string) (s DivergedState, ok bool) {
 
 // Diverged lists the saved states, the oldest first.
 func (d Dir) Diverged() (states []DivergedState, err error) {
-	names, err := d.FS.ReadDir(d.path(divergedName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	names, err := listDir(d.FS, d.path(divergedName))
 	for _, name := range names {
 		if s, ok := ParseDiverged(name); ok {
 			states = append(states, s)
@@ -98,21 +94,13 @@ func (d Dir) ReplaceState(meta raft.SnapshotMeta, random uint64, write func(io.W
 			return fmt.Errorf("wal: the state at index %d is too old: %s has a snapshot at index %d", meta.Index, d.Path, index)
 		}
 	}
-	w, err := d.CreateSnapshot(meta, random)
-	if err != nil {
-		return err
-	}
-	if err := write(w); err != nil {
-		w.Abort()
-		return err
-	}
-	file, err := w.Commit()
+	file, err := d.WriteSnapshot(meta, random, write)
 	if err != nil {
 		return err
 	}
 	for _, name := range old { // one of them may have the same index
 		if err := d.FS.Remove(d.path(snapshotsName, name)); err != nil {
-			return fmt.Errorf("wal: %w", err)
+			return wrap(err)
 		}
 	}
 	return file.syncName()

@@ -39,7 +39,7 @@ func IsFull(err error) bool {
 // IsPassing reports whether the error is temporary and not a failure of the disk: the disk is
 // full, the process has no file descriptors left, or the file was removed.
 func IsPassing(err error) bool {
-	return IsFull(err) || errors.Is(err, unix.EMFILE) || errors.Is(err, unix.ENFILE) || errors.Is(err, fs.ErrNotExist)
+	return IsFull(err) || IsOutOfFiles(err) || errors.Is(err, fs.ErrNotExist)
 }
 
 // CorruptError reports lost or changed bytes that a crash cannot explain. Nothing was repaired.
@@ -61,4 +61,16 @@ func corrupt(file string, offset int64, format string, args ...any) error {
 // newer is the error of a file in a format that this version does not know.
 func newer(file, format string, args ...any) error {
 	return fmt.Errorf("wal: %w: %s has %s", ErrNewer, file, fmt.Sprintf(format, args...))
+}
+
+// wrap names this package in an error of the file system. It returns nil for nil.
+func wrap(err error) error { return wrapAs("wal", err) }
+
+func wrapSnapshot(err error) error { return wrapAs("wal: snapshot", err) }
+
+func wrapAs(what string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", what, err)
 }

@@ -21,6 +21,7 @@ const (
 	recordHeaderBytes = 5  // type, length
 	entryHeaderBytes  = 17 // index, term, type
 	hardStateBytes    = 16 // term, commit; the vote follows
+	markBytes         = 16 // index, term; the configuration follows
 
 	// MaxEntryBytes is the maximum length of Entry.Data.
 	MaxEntryBytes = 64 << 20
@@ -100,42 +101,33 @@ func findFrame(b []byte, seed uint32, seq uint64) (offset int, found uint64, ok 
 	}
 }
 
-func appendRecord(dst []byte, kind byte) []byte {
-	return append(dst, kind, 0, 0, 0, 0)
-}
-
-func closeRecord(dst []byte, start int) []byte {
-	binary.LittleEndian.PutUint32(dst[start+1:], uint32(len(dst)-start-recordHeaderBytes))
-	return dst
+// beginRecord appends the header of a record, and makes room for its body.
+func beginRecord(dst []byte, kind byte, bodyBytes int) []byte {
+	dst = pieces.Grow(dst, recordHeaderBytes+bodyBytes)
+	return binary.LittleEndian.AppendUint32(append(dst, kind), uint32(bodyBytes))
 }
 
 func appendHardState(dst []byte, h raft.HardState) []byte {
-	start := len(dst)
-	dst = appendRecord(dst, recordHardState)
+	dst = beginRecord(dst, recordHardState, hardStateBytes+len(h.Vote))
 	dst = binary.LittleEndian.AppendUint64(dst, h.Term)
 	dst = binary.LittleEndian.AppendUint64(dst, h.Commit)
-	dst = append(dst, h.Vote...)
-	return closeRecord(dst, start)
+	return append(dst, h.Vote...)
 }
 
 func appendEntry(dst []byte, e *raft.Entry) []byte {
-	dst = pieces.Grow(dst, recordHeaderBytes+entryHeaderBytes+len(e.Data))
-	start := len(dst)
-	dst = appendRecord(dst, recordEntry)
+	dst = beginRecord(dst, recordEntry, entryHeaderBytes+len(e.Data))
 	dst = binary.LittleEndian.AppendUint64(dst, e.Index)
 	dst = binary.LittleEndian.AppendUint64(dst, e.Term)
 	dst = append(dst, byte(e.Type))
-	dst = pieces.Append(dst, e.Data)
-	return closeRecord(dst, start)
+	return pieces.Append(dst, e.Data)
 }
 
 func appendMark(dst []byte, m *raft.SnapshotMeta) []byte {
-	start := len(dst)
-	dst = appendRecord(dst, recordSnapshot)
+	config := m.Config.Append(nil)
+	dst = beginRecord(dst, recordSnapshot, markBytes+len(config))
 	dst = binary.LittleEndian.AppendUint64(dst, m.Index)
 	dst = binary.LittleEndian.AppendUint64(dst, m.Term)
-	dst = m.Config.Append(dst)
-	return closeRecord(dst, start)
+	return append(dst, config...)
 }
 
 // record is a decoded record. kind says which field is valid.
@@ -174,10 +166,10 @@ func nextRecord(p []byte) (r record, size int, reason string) {
 			r.entry.Data = b[entryHeaderBytes:]
 		}
 	case recordSnapshot:
-		if len(b) < 16 {
+		if len(b) < markBytes {
 			return r, 0, "snapshot mark has a wrong length"
 		}
-		config, err := raft.DecodeConfiguration(b[16:])
+		config, err := raft.DecodeConfiguration(b[markBytes:])
 		if err != nil {
 			return r, 0, "snapshot mark: " + err.Error()
 		}

@@ -115,7 +115,7 @@ func FuzzSnapshot(f *testing.F) {
 		var err error
 		used := allocated(func() {
 			var r *SnapshotReader
-			if r, err = newSnapshotReader(bytes.NewReader(data), "fuzzed"); err == nil {
+			if r, err = ReadSnapshot(bytes.NewReader(data), "fuzzed"); err == nil {
 				_, err = io.Copy(io.Discard, r)
 			}
 		})

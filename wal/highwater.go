@@ -1,9 +1,6 @@
 package wal
 
 import (
-	"errors"
-	"fmt"
-	"io/fs"
 	"path/filepath"
 
 	"redoubt/raft"
@@ -20,27 +17,6 @@ type highWater struct {
 	// Clean is true from a Close to the next Open: the last segment was synced successfully,
 	// and nothing was written since.
 	Clean bool
-}
-
-func loadHighWater(d Dir) (highWater, bool, error) {
-	var h highWater
-	path := d.path(highWaterName)
-	data, err := readFile(d.FS, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return h, false, nil
-	}
-	if err != nil {
-		return h, false, fmt.Errorf("wal: %w", err)
-	}
-	return h, true, Unseal(path, data, &h)
-}
-
-func (h highWater) store(d Dir) error {
-	data, err := Seal(h)
-	if err != nil {
-		return err
-	}
-	return writeFile(d.FS, d.path(highWaterName), data)
 }
 
 // check returns an error if the log ends before h.

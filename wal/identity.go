@@ -4,12 +4,9 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"io/fs"
-	"strings"
 
 	"redoubt/raft"
 )
@@ -82,28 +79,34 @@ func (id Identity) validate() error {
 // new and has none.
 func (d Dir) LoadIdentity() (Identity, bool, error) {
 	path := d.path(identityName)
-	data, err := readFile(d.FS, path)
-	if errors.Is(err, fs.ErrNotExist) {
+	var id Identity
+	exists, err := d.load(identityName, &id)
+	if err != nil {
+		return Identity{}, false, err
+	}
+	if !exists {
 		for _, name := range []string{segmentsName, highWaterName, snapshotsName} {
 			if _, _, err := d.FS.Stat(d.path(name)); err == nil {
 				return Identity{}, false, corrupt(path, 0, "the file is missing, but %s exists", name)
 			} else if !errors.Is(err, fs.ErrNotExist) {
-				return Identity{}, false, fmt.Errorf("wal: %w", err)
+				return Identity{}, false, wrap(err)
 			}
 		}
 		return Identity{}, false, nil
-	}
-	if err != nil {
-		return Identity{}, false, fmt.Errorf("wal: %w", err)
-	}
-	var id Identity
-	if err := Unseal(path, data, &id); err != nil {
-		return Identity{}, false, err
 	}
 	if id.FormatVersion != FormatVersion {
 		return Identity{}, false, newer(path, "format version %d, this program reads %d", id.FormatVersion, FormatVersion)
 	}
 	return id, true, id.validate()
+}
+
+// identity is LoadIdentity for a directory that must have one.
+func (d Dir) identity() (Identity, error) {
+	id, exists, err := d.LoadIdentity()
+	if err == nil && !exists {
+		err = fmt.Errorf("%w: %s has none", ErrIdentity, d.Path)
+	}
+	return id, err
 }
 
 // CreateIdentity writes id to a new data directory and makes it durable. If the directory has
@@ -127,10 +130,10 @@ func (d Dir) create(id Identity, prepare func() error) error {
 		return err
 	}
 	if err := makeDir(d.FS, d.Path); err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return wrap(err)
 	}
 	if err := syncParents(d.FS, d.Path); err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return wrap(err)
 	}
 	held, err := d.lock(d.path(lockName))
 	if err != nil {
@@ -140,14 +143,7 @@ func (d Dir) create(id Identity, prepare func() error) error {
 	if err := prepare(); err != nil {
 		return err
 	}
-	data, err := Seal(id)
-	if err != nil {
-		return err
-	}
-	if err := writeFile(d.FS, d.path(identityName), data); err != nil {
-		return fmt.Errorf("wal: %w", err)
-	}
-	return nil
+	return wrap(d.store(identityName, id))
 }
 
 // check returns an error if id is not the identity that the caller expects.
@@ -155,34 +151,6 @@ func (id Identity) check(dir string, want Identity) error {
 	if id.ClusterID != want.ClusterID || id.NodeID != want.NodeID || id.Incarnation != want.Incarnation {
 		return fmt.Errorf("%w: %s belongs to node %s (incarnation %x) of cluster %s, not to node %s (incarnation %x) of cluster %s",
 			ErrIdentity, dir, id.NodeID, id.Incarnation, id.ClusterID, want.NodeID, want.Incarnation, want.ClusterID)
-	}
-	return nil
-}
-
-const sealPrefix = "redoubt crc32c="
-
-// Seal returns the content of a small file that is readable for humans and has a checksum: the first
-// line contains the checksum of the rest, which is JSON.
-func Seal(v any) ([]byte, error) {
-	body, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return nil, fmt.Errorf("wal: %w", err)
-	}
-	body = append(body, '\n')
-	return append(fmt.Appendf(nil, "%s%08x\n", sealPrefix, crc32.Checksum(body, castagnoli)), body...), nil
-}
-
-// Unseal reads what Seal has made. Path names it in errors, which are *CorruptError.
-func Unseal(path string, data []byte, v any) error {
-	head, body, _ := strings.Cut(string(data), "\n")
-	if !strings.HasPrefix(head, sealPrefix) {
-		return corrupt(path, 0, "the first line is not %q and a checksum", sealPrefix)
-	}
-	if sum := fmt.Sprintf("%08x", crc32.Checksum([]byte(body), castagnoli)); head[len(sealPrefix):] != sum {
-		return corrupt(path, int64(len(sealPrefix)), "checksum failed")
-	}
-	if err := json.Unmarshal([]byte(body), v); err != nil {
-		return corrupt(path, int64(len(head)+1), "%v", err)
 	}
 	return nil
 }

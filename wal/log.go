@@ -1,12 +1,13 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
-	"sync/atomic"
+	"sync"
 
 	"redoubt/raft"
 )
@@ -40,19 +41,10 @@ type Options struct {
 }
 
 func (o Options) withDefaults() (Options, error) {
-	if o.SegmentBytes == 0 {
-		o.SegmentBytes = defaultSegmentBytes
-	}
-	if o.FrameBytes == 0 {
-		o.FrameBytes = defaultFrameBytes
-	}
-	if o.CacheBytes == 0 {
-		o.CacheBytes = raft.DefaultCacheBytes
-	}
-	if o.BallastBytes == 0 {
-		o.BallastBytes = defaultBallastBytes
-	}
-	o.BallastBytes = max(o.BallastBytes, 0)
+	o.SegmentBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes)
+	o.FrameBytes = cmp.Or(o.FrameBytes, defaultFrameBytes)
+	o.CacheBytes = cmp.Or(o.CacheBytes, raft.DefaultCacheBytes)
+	o.BallastBytes = max(cmp.Or(o.BallastBytes, defaultBallastBytes), 0)
 	if o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes {
 		return o, fmt.Errorf("wal: segments of %d bytes: allowed are %d to %d", o.SegmentBytes, minSegmentBytes, maxSegmentBytes)
 	}
@@ -98,8 +90,10 @@ type Log struct {
 
 	awaitRoom func() bool // may be nil
 
-	err    error // the first disk error, wrapping ErrPoisoned; or ErrClosed
-	counts counts
+	err error // the first disk error, wrapping ErrPoisoned; or ErrClosed
+
+	statsMu sync.Mutex
+	stats   Stats
 }
 
 // Stats contains the current figures of a log.
@@ -109,38 +103,23 @@ type Stats struct {
 	FirstSeq  uint64 // oldest frame on disk
 	LastSeq   uint64 // newest frame
 	LastIndex uint64 // last log entry
-	Poisoned  bool
 }
 
-type counts struct {
-	segments, bytes              atomic.Int64
-	firstSeq, lastSeq, lastIndex atomic.Uint64
-	poisoned                     atomic.Bool
-}
-
-// Stats returns the figures of the log. It is safe for concurrent use. The fields may differ by
-// a moment.
+// Stats returns the figures of the log. It is safe for concurrent use.
 func (l *Log) Stats() Stats {
-	return Stats{
-		Segments:  int(l.counts.segments.Load()),
-		Bytes:     l.counts.bytes.Load(),
-		FirstSeq:  l.counts.firstSeq.Load(),
-		LastSeq:   l.counts.lastSeq.Load(),
-		LastIndex: l.counts.lastIndex.Load(),
-		Poisoned:  l.counts.poisoned.Load(),
-	}
+	l.statsMu.Lock()
+	defer l.statsMu.Unlock()
+	return l.stats
 }
 
 func (l *Log) publish() {
-	var bytes int64
+	st := Stats{Segments: len(l.segments), FirstSeq: l.segments[0].first, LastSeq: l.seq, LastIndex: l.lastIndex}
 	for _, s := range l.segments {
-		bytes += s.bytes
+		st.Bytes += s.bytes
 	}
-	l.counts.segments.Store(int64(len(l.segments)))
-	l.counts.bytes.Store(bytes)
-	l.counts.firstSeq.Store(l.segments[0].first)
-	l.counts.lastSeq.Store(l.seq)
-	l.counts.lastIndex.Store(l.lastIndex)
+	l.statsMu.Lock()
+	defer l.statsMu.Unlock()
+	l.stats = st
 }
 
 // Open locks the data directory d and recovers its log. It repairs the effects of a crash. If
@@ -151,10 +130,8 @@ func Open(d Dir, id Identity, o Options) (*Log, Recovered, error) {
 	if err != nil {
 		return nil, Recovered{}, err
 	}
-	if _, exists, err := d.LoadIdentity(); err != nil {
+	if _, err := d.identity(); err != nil { // before the lock creates a file in somebody's directory
 		return nil, Recovered{}, err
-	} else if !exists {
-		return nil, Recovered{}, fmt.Errorf("%w: %s has none", ErrIdentity, d.Path)
 	}
 	held, err := d.lock(d.path(lockName))
 	if err != nil {
@@ -212,7 +189,8 @@ func (l *Log) open(want Identity) (Recovered, error) {
 	return rec, nil
 }
 
-// read reads the directory of id and changes nothing. For needMark see reconcile.
+// read reads the log of id, and compares it with the snapshot and HIGHWATER. It changes nothing. For
+// needMark see reconcile.
 func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err error) {
 	rec.Snapshot.Config = id.Bootstrap
 	file, exists, err := l.dir.LatestSnapshot()
@@ -222,26 +200,20 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	if exists {
 		rec.Snapshot, rec.SnapshotFile = file.Meta, &file
 	}
-	s, needMark, err = l.scan(rec.Snapshot)
-	return s, rec, needMark, err
-}
-
-// scan reads the log and compares it with the snapshot and HIGHWATER. For needMark see
-// reconcile.
-func (l *Log) scan(snap raft.SnapshotMeta) (s *scan, needMark bool, err error) {
-	high, exists, err := loadHighWater(l.dir)
+	var high highWater
+	exists, err = l.dir.load(highWaterName, &high)
 	if err != nil {
-		return nil, false, err
+		return nil, rec, false, err
 	}
 	if l.level = high.Level; l.o.HighestLevel > 0 && l.level > l.o.HighestLevel {
-		return nil, false, fmt.Errorf("wal: %w: the cluster is at command level %d, and this version has no level above %d", ErrNewer, l.level, l.o.HighestLevel)
+		return nil, rec, false, fmt.Errorf("wal: %w: the cluster is at command level %d, and this version has no level above %d", ErrNewer, l.level, l.o.HighestLevel)
 	}
 	s, err = scanSegments(l.dir, l.seed, l.o)
 	if err != nil {
-		return nil, false, err
+		return nil, rec, false, err
 	}
 	if err := high.check(l.dir, exists, s); err != nil {
-		return nil, false, err
+		return nil, rec, false, err
 	}
 	firstSeq := uint64(1)
 	if len(s.segments) > 0 {
@@ -250,12 +222,12 @@ func (l *Log) scan(snap raft.SnapshotMeta) (s *scan, needMark bool, err error) {
 		s.replay.begin(0, 0)
 	}
 	s.durable = s.replay.hardState
-	needMark, reason := s.replay.reconcile(snap, firstSeq)
+	needMark, reason := s.replay.reconcile(rec.Snapshot, firstSeq)
 	if reason != "" {
-		return nil, false, corrupt(filepath.Join(s.dir, segment{first: firstSeq}.name()), 0, "%s", reason)
+		return nil, rec, false, corrupt(filepath.Join(s.dir, segment{first: firstSeq}.name()), 0, "%s", reason)
 	}
 	s.clean = high.Clean && s.torn == nil && s.segments.tail().next() == high.Seq+1
-	return s, needMark, nil
+	return s, rec, needMark, nil
 }
 
 // start opens the repaired log for writing.
@@ -274,12 +246,9 @@ func (l *Log) start(s *scan) error {
 	l.lastTerm = s.replay.log.Term(l.lastIndex)
 	l.publish()
 	if err := l.file.open(l.dir, *tail, flag); err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return wrap(err)
 	}
-	if err := l.dir.withBallast(l.syncNames); err != nil {
-		return fmt.Errorf("wal: %w", err)
-	}
-	return nil
+	return wrap(l.dir.withBallast(l.syncNames))
 }
 
 // syncNames makes the names of segments and snapshots durable and then updates HIGHWATER. The
@@ -296,7 +265,7 @@ func (l *Log) syncNames() error {
 
 func (l *Log) storeHighWater(clean bool) error {
 	l.highWater = highWater{Seq: l.seq, Term: l.durable.Term, Vote: l.durable.Vote, Level: l.level, Clean: clean}
-	return l.highWater.store(l.dir)
+	return l.dir.store(highWaterName, l.highWater)
 }
 
 // NoteLevel records durably that the following entries need a command level. Open then refuses an
@@ -306,7 +275,7 @@ func (l *Log) NoteLevel(level uint64) error {
 		return l.err
 	}
 	l.level, l.highWater.Level = level, level // the frame stays the same: with NoSync the newest may not be durable
-	if err := l.dir.withBallast(func() error { return l.highWater.store(l.dir) }); err != nil {
+	if err := l.dir.withBallast(func() error { return l.dir.store(highWaterName, l.highWater) }); err != nil {
 		return l.poison(err)
 	}
 	return nil
@@ -347,6 +316,5 @@ func (l *Log) Close() error {
 // nothing. Only a restart can find out what is on the disk.
 func (l *Log) poison(err error) error {
 	l.err = fmt.Errorf("%w: %w", ErrPoisoned, err)
-	l.counts.poisoned.Store(true)
 	return l.err
 }

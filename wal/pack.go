@@ -30,10 +30,10 @@ func PackEntries(dst []byte, entries []raft.Entry) []byte {
 func UnpackEntries(path string, data []byte) (entries []raft.Entry, err error) {
 	for offset := 0; offset < len(data); {
 		first, payload, reason := decodeFrame(data[offset:], packSeed)
-		if reason != "" {
-			return nil, corrupt(path, int64(offset), "%s", reason)
+		if reason == "" {
+			entries, reason = unpack(entries, first, payload)
 		}
-		if entries, reason = unpack(entries, first, payload); reason != "" {
+		if reason != "" {
 			return nil, corrupt(path, int64(offset), "%s", reason)
 		}
 		offset += frameHeaderBytes + len(payload)

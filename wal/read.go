@@ -2,7 +2,6 @@ package wal
 
 import (
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"math"
@@ -39,7 +38,7 @@ func (l *Log) readPart(p part, first, last uint64) ([]raft.Entry, error) {
 	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF):
 		return nil, corrupt(path, p.from, "%v", err)
 	case err != nil:
-		return nil, fmt.Errorf("wal: %w", err)
+		return nil, wrap(err)
 	}
 	r := replay{cacheBytes: math.MaxInt}
 	for offset := 0; offset < len(data); {

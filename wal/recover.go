@@ -32,16 +32,13 @@ func (d Dir) Inspect() (Identity, Recovered, error) {
 		}
 		defer held.Close()
 	} else if !errors.Is(err, fs.ErrNotExist) { // no lock file: the log was never opened
-		return Identity{}, Recovered{}, fmt.Errorf("wal: %w", err)
+		return Identity{}, Recovered{}, wrap(err)
 	}
 	return d.inspect()
 }
 
 func (d Dir) inspect() (Identity, Recovered, error) {
-	id, exists, err := d.LoadIdentity()
-	if err == nil && !exists {
-		err = fmt.Errorf("%w: %s has none", ErrIdentity, d.Path)
-	}
+	id, err := d.identity()
 	if err != nil {
 		return id, Recovered{}, err
 	}
@@ -111,7 +108,8 @@ func (d Dir) replaceIdentity(seen Recovered, clusterID string, r Recovery) (Iden
 	if err != nil {
 		return id, err
 	}
-	if rec.HardState != seen.HardState || !rec.sameEnd(&seen) {
+	index, term := rec.Last()
+	if seenIndex, seenTerm := seen.Last(); rec.HardState != seen.HardState || index != seenIndex || term != seenTerm {
 		return id, ErrChanged
 	}
 	r.FromClusterID, id.Recovery = id.ClusterID, &r
@@ -119,21 +117,7 @@ func (d Dir) replaceIdentity(seen Recovered, clusterID string, r Recovery) (Iden
 	if err := id.validate(); err != nil {
 		return id, err
 	}
-	data, err := Seal(id)
-	if err != nil {
-		return id, err
-	}
-	if err := d.withBallast(func() error { return writeFile(d.FS, d.path(identityName), data) }); err != nil {
-		return id, fmt.Errorf("wal: %w", err)
-	}
-	return id, nil
-}
-
-// sameEnd reports whether both logs end with the same entry.
-func (r *Recovered) sameEnd(other *Recovered) bool {
-	index, term := r.Last()
-	otherIndex, otherTerm := other.Last()
-	return index == otherIndex && term == otherTerm
+	return id, wrap(d.withBallast(func() error { return d.store(identityName, id) }))
 }
 
 // recover adds the entry and the hard state of id.Recovery to r and returns them as a write. It

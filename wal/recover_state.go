@@ -2,7 +2,7 @@ package wal
 
 import (
 	"errors"
-	"io/fs"
+	"io"
 	"path/filepath"
 
 	"redoubt/raft"
@@ -15,17 +15,10 @@ var errUnfinished = errors.New("wal: the directory is already recovered: start t
 //
 // Here, too, the rename of IDENTITY decides. Until then the snapshot waits in a directory with the name
 // of the new cluster. Afterwards Open deletes the old log and moves the snapshot to its place.
-func (d Dir) RecoverFrom(seen Recovered, clusterID string, config raft.Configuration, write func(*SnapshotWriter) error) (Identity, error) {
+func (d Dir) RecoverFrom(seen Recovered, clusterID string, config raft.Configuration, write func(io.Writer) error) (Identity, error) {
 	last, _ := seen.Last()
-	w, err := d.staging(clusterID).CreateSnapshot(raft.SnapshotMeta{Index: last + 1, Term: 1, Config: config}, 0)
-	if err != nil {
-		return Identity{}, err
-	}
-	if err := write(w); err != nil {
-		w.Abort()
-		return Identity{}, err
-	}
-	if _, err := w.Commit(); err != nil {
+	meta := raft.SnapshotMeta{Index: last + 1, Term: 1, Config: config}
+	if _, err := d.staging(clusterID).WriteSnapshot(meta, 0, write); err != nil {
 		return Identity{}, err
 	}
 	return d.recover(seen, clusterID, Recovery{Config: config})
@@ -53,7 +46,7 @@ func (d Dir) finishRecovery(id Identity) error {
 	if err := d.FS.SyncDir(d.Path); err != nil { // the new IDENTITY must be durable first
 		return err
 	}
-	if err := d.FS.Remove(d.path(highWaterName)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := d.FS.Remove(d.path(highWaterName)); ignoreMissing(err) != nil {
 		return err
 	}
 	for _, name := range []string{segmentsName, snapshotsName} {

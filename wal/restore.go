@@ -1,16 +1,15 @@
 package wal
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
+	"io"
 
 	"redoubt/raft"
 )
 
 // CreateFrom makes d the data directory of id. Its log begins after a state, which write writes. If d
 // contains anything besides lost+found, the error is ErrNotEmpty.
-func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(*SnapshotWriter) error) error {
+func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
 	if err := d.checkEmpty(""); err != nil {
 		return err
 	}
@@ -18,15 +17,7 @@ func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(*Snapsho
 		if err := d.checkEmpty(lockName); err != nil {
 			return err
 		}
-		w, err := d.CreateSnapshot(meta, id.Incarnation)
-		if err != nil {
-			return err
-		}
-		if err := write(w); err != nil {
-			w.Abort()
-			return err
-		}
-		_, err = w.Commit()
+		_, err := d.WriteSnapshot(meta, id.Incarnation, write)
 		return err
 	})
 }
@@ -34,9 +25,9 @@ func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(*Snapsho
 // checkEmpty reports ErrNotEmpty if the directory contains anything besides lost+found and the
 // allowed file.
 func (d Dir) checkEmpty(allowed string) error {
-	names, err := d.FS.ReadDir(d.Path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("wal: %w", err)
+	names, err := listDir(d.FS, d.Path)
+	if err != nil {
+		return wrap(err)
 	}
 	for _, name := range names {
 		if name != "lost+found" && name != allowed {

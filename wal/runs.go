@@ -1,11 +1,5 @@
 package wal
 
-import (
-	"errors"
-	"fmt"
-	"io/fs"
-)
-
 const (
 	runsName = "RUNS"
 	// keptRuns limits the size of the file.
@@ -51,12 +45,7 @@ func (r *Runs) End(v Version) (Version, bool) {
 // BeginRun ends the previous run and records a new one durably. Call it before the first Append.
 func (l *Log) BeginRun(clusterID string, random uint32) (Runs, error) {
 	var r Runs
-	path := l.dir.path(runsName)
-	data, err := readFile(l.dir.FS, path)
-	if err == nil {
-		err = Unseal(path, data, &r)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if _, err := l.dir.load(runsName, &r); err != nil {
 		return r, err
 	}
 	if r.ClusterID == clusterID {
@@ -70,13 +59,4 @@ func (l *Log) BeginRun(clusterID string, random uint32) (Runs, error) {
 }
 
 // SaveRuns replaces the file durably. It may run while the log is written.
-func (d Dir) SaveRuns(r *Runs) error {
-	data, err := Seal(r)
-	if err != nil {
-		return err
-	}
-	if err := writeFile(d.FS, d.path(runsName), data); err != nil {
-		return fmt.Errorf("wal: %w", err)
-	}
-	return nil
-}
+func (d Dir) SaveRuns(r *Runs) error { return wrap(d.store(runsName, r)) }

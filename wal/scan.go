@@ -2,9 +2,7 @@ package wal
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 	"strconv"
 
@@ -108,14 +106,14 @@ func (s *scan) segment(following uint64) error {
 	path := filepath.Join(s.dir, seg.name())
 	size, _, err := s.fs.Stat(path)
 	if err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return wrap(err)
 	}
 	if size > maxSegmentFileBytes {
 		return corrupt(path, maxSegmentFileBytes, "the file has %d bytes, more than a segment can have", size)
 	}
 	data, err := readFile(s.fs, path)
 	if err != nil {
-		return fmt.Errorf("wal: %w", err)
+		return wrap(err)
 	}
 	offset, reason := 0, ""
 	for {
@@ -173,12 +171,9 @@ func (s *scan) end(path string, data []byte, reason string, following uint64) er
 // list returns the numbers of the first frames of all segments. It returns none if the
 // directory does not exist, and ignores files with other names.
 func (s *scan) list() ([]uint64, error) {
-	names, err := s.fs.ReadDir(s.dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	names, err := listDir(s.fs, s.dir)
 	if err != nil {
-		return nil, fmt.Errorf("wal: %w", err)
+		return nil, wrap(err)
 	}
 	var firsts []uint64
 	for _, name := range names {

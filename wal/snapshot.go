@@ -3,6 +3,7 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -69,13 +70,13 @@ type SnapshotWriter struct {
 func (d Dir) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWriter, error) {
 	snaps := d.path(snapshotsName)
 	if err := makeDir(d.FS, snaps); err != nil {
-		return nil, fmt.Errorf("wal: snapshot: %w", err)
+		return nil, wrapSnapshot(err)
 	}
 	id := snapshotID(meta.Index, meta.Term, random)
 	path := filepath.Join(snaps, id+snapshotSuffix)
 	f, err := d.FS.OpenFile(path+tempSuffix, os.O_CREATE|os.O_EXCL|os.O_WRONLY, filePerm)
 	if err != nil {
-		return nil, fmt.Errorf("wal: snapshot: %w", err)
+		return nil, wrapSnapshot(err)
 	}
 	w := &SnapshotWriter{f: syncedFile{File: f}, file: SnapshotFile{Path: path, ID: id, Meta: meta, fs: d.FS}}
 	if w.SnapshotEncoder, err = EncodeSnapshot(&w.f, meta, random); err != nil {
@@ -83,6 +84,19 @@ func (d Dir) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWri
 		return nil, err
 	}
 	return w, nil
+}
+
+// WriteSnapshot is CreateSnapshot, write and Commit. If write fails, it deletes the unfinished file.
+func (d Dir) WriteSnapshot(meta raft.SnapshotMeta, random uint64, write func(io.Writer) error) (SnapshotFile, error) {
+	w, err := d.CreateSnapshot(meta, random)
+	if err != nil {
+		return SnapshotFile{}, err
+	}
+	if err := write(w); err != nil {
+		w.Abort()
+		return SnapshotFile{}, err
+	}
+	return w.Commit()
 }
 
 // syncedFile is a file that is synced from time to time while it is written.
@@ -106,9 +120,7 @@ func (f *syncedFile) Write(b []byte) (int, error) {
 func (w *SnapshotWriter) Commit() (SnapshotFile, error) {
 	err := w.End()
 	if err == nil {
-		if err = w.f.Sync(); err != nil {
-			err = fmt.Errorf("wal: snapshot: %w", err)
-		}
+		err = wrapSnapshot(w.f.Sync())
 	}
 	if err != nil {
 		w.Abort()
@@ -129,24 +141,19 @@ func (f SnapshotFile) publish(file File, name string) error {
 		err = f.fs.Rename(name, f.Path)
 	}
 	if err != nil {
-		return fmt.Errorf("wal: snapshot: %w", err)
+		return wrapSnapshot(err)
 	}
 	return f.syncName()
 }
 
-func (f SnapshotFile) syncName() error {
-	if err := f.fs.SyncDir(filepath.Dir(f.Path)); err != nil {
-		return fmt.Errorf("wal: snapshot: %w", err)
-	}
-	return nil
-}
+func (f SnapshotFile) syncName() error { return wrapSnapshot(f.fs.SyncDir(filepath.Dir(f.Path))) }
 
 // Abort deletes the unfinished snapshot. It must not be called after Commit.
 func (w *SnapshotWriter) Abort() {
 	w.f.Close()
 	w.file.fs.Remove(w.file.Path + tempSuffix) // if this fails, the next Open removes the file
 	if w.SnapshotEncoder != nil && w.err == nil {
-		w.err = fmt.Errorf("wal: snapshot: %w", fs.ErrClosed)
+		w.err = wrapSnapshot(fs.ErrClosed)
 	}
 }
 
@@ -187,12 +194,9 @@ func (d Dir) Snapshot(index, term uint64) (SnapshotFile, bool, error) {
 
 // listSnapshots returns the names of all complete snapshots in ascending order.
 func (d Dir) listSnapshots() ([]string, error) {
-	files, err := d.FS.ReadDir(d.path(snapshotsName))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
+	files, err := listDir(d.FS, d.path(snapshotsName))
 	if err != nil {
-		return nil, fmt.Errorf("wal: %w", err)
+		return nil, wrap(err)
 	}
 	var names []string
 	for _, name := range files {
@@ -212,12 +216,12 @@ func (d Dir) listSnapshots() ([]string, error) {
 func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 	f, err := d.FS.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil {
-		return SnapshotFile{}, fmt.Errorf("wal: %w", err)
+		return SnapshotFile{}, wrap(err)
 	}
 	defer f.Close()
 	size, _, err := d.FS.Stat(path)
 	if err != nil {
-		return SnapshotFile{}, fmt.Errorf("wal: %w", err)
+		return SnapshotFile{}, wrap(err)
 	}
 	h, err := readSnapshotHeader(f, path)
 	if err != nil {
@@ -233,7 +237,7 @@ func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 	}
 	b := make([]byte, snapshotTrailerBytes)
 	if _, err := f.ReadAt(b, at); err != nil {
-		return SnapshotFile{}, fmt.Errorf("wal: %w", err)
+		return SnapshotFile{}, wrap(err)
 	}
 	t, reason := decodeSnapshotTrailer(b)
 	if reason == "" && t.headerSum != h.sum {
@@ -257,7 +261,7 @@ func (d Dir) RemoveOldSnapshots(upTo uint64, keep int) error {
 	if err != nil {
 		return err
 	}
-	if err := d.removeOvertaken(upTo); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := d.removeOvertaken(upTo); ignoreMissing(err) != nil {
 		return err
 	}
 	names = slices.DeleteFunc(names, func(name string) bool {
@@ -269,12 +273,9 @@ func (d Dir) RemoveOldSnapshots(upTo uint64, keep int) error {
 		return nil
 	}
 	for _, name := range names[:excess] {
-		if err := d.FS.Remove(d.path(snapshotsName, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("wal: %w", err)
+		if err := d.FS.Remove(d.path(snapshotsName, name)); ignoreMissing(err) != nil {
+			return wrap(err)
 		}
 	}
-	if err := d.FS.SyncDir(d.path(snapshotsName)); err != nil {
-		return fmt.Errorf("wal: %w", err)
-	}
-	return nil
+	return wrap(d.FS.SyncDir(d.path(snapshotsName)))
 }

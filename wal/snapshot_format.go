@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"hash/crc32"
 	"io"
 
@@ -34,9 +33,9 @@ func EncodeSnapshot(w io.Writer, meta raft.SnapshotMeta, random uint64) (*Snapsh
 // Write adds p to the payload. After the first error all later calls return it.
 func (e *SnapshotEncoder) Write(p []byte) (n int, err error) {
 	for n < len(p) && e.err == nil {
-		part := min(len(p)-n, chunkHeaderBytes+snapshotChunkBytes-len(e.chunk))
-		e.chunk = append(e.chunk, p[n:n+part]...)
-		n += part
+		size := min(len(p)-n, chunkHeaderBytes+snapshotChunkBytes-len(e.chunk))
+		e.chunk = append(e.chunk, p[n:n+size]...)
+		n += size
 		if len(e.chunk) == chunkHeaderBytes+snapshotChunkBytes {
 			e.flush()
 		}
@@ -65,11 +64,9 @@ func (e *SnapshotEncoder) flush() {
 }
 
 func (e *SnapshotEncoder) write(b []byte) {
-	if e.err != nil {
-		return
-	}
-	if _, err := e.w.Write(b); err != nil {
-		e.err = fmt.Errorf("wal: snapshot: %w", err)
+	if e.err == nil {
+		_, err := e.w.Write(b)
+		e.err = wrapSnapshot(err)
 	}
 }
 
@@ -137,10 +134,7 @@ func readFull(r io.Reader, b []byte, path string, offset int64, what string) err
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return corrupt(path, offset+int64(n), "the file ends within a %s", what)
 	}
-	if err != nil {
-		return fmt.Errorf("wal: snapshot: %w", err)
-	}
-	return nil
+	return wrapSnapshot(err)
 }
 
 type snapshotTrailer struct {

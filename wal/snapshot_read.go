@@ -32,7 +32,7 @@ func (f SnapshotFile) Open() (*SnapshotReader, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := newSnapshotReader(file, f.Path)
+	r, err := ReadSnapshot(file, f.Path)
 	if err != nil {
 		file.Close()
 		return nil, err
@@ -41,25 +41,18 @@ func (f SnapshotFile) Open() (*SnapshotReader, error) {
 	return r, nil
 }
 
-// ReadSnapshot reads a snapshot that is not in a data directory. Errors name it as path.
-func ReadSnapshot(r io.Reader, path string) (*SnapshotReader, error) {
-	s, err := newSnapshotReader(r, path)
-	if err == nil {
-		s.close = func() error { return nil }
-	}
-	return s, err
-}
-
 // Meta says of which entry the snapshot is.
 func (r *SnapshotReader) Meta() raft.SnapshotMeta { return r.header.meta }
 
-func newSnapshotReader(r io.Reader, path string) (*SnapshotReader, error) {
+// ReadSnapshot reads a snapshot from r, which it never closes. Errors name it as path.
+func ReadSnapshot(r io.Reader, path string) (*SnapshotReader, error) {
 	h, err := readSnapshotHeader(r, path)
 	if err != nil {
 		return nil, err
 	}
 	return &SnapshotReader{
 		r:       r,
+		close:   func() error { return nil },
 		path:    path,
 		header:  h,
 		trailer: snapshotTrailer{headerSum: h.sum},
@@ -70,10 +63,7 @@ func newSnapshotReader(r io.Reader, path string) (*SnapshotReader, error) {
 // OpenRaw opens the file itself, for example to send it.
 func (f SnapshotFile) OpenRaw() (File, error) {
 	file, err := f.fs.OpenFile(f.Path, os.O_RDONLY, 0)
-	if err != nil {
-		return nil, fmt.Errorf("wal: snapshot: %w", err)
-	}
-	return file, nil
+	return file, wrapSnapshot(err)
 }
 
 // Check reads the whole file. If it is damaged, the error is a *CorruptError.
@@ -155,7 +145,7 @@ func (r *SnapshotReader) end(head [chunkHeaderBytes]byte) error {
 	case n > 0:
 		return corrupt(r.path, r.offset, "bytes after the trailer")
 	case !errors.Is(err, io.EOF):
-		return fmt.Errorf("wal: snapshot: %w", err)
+		return wrapSnapshot(err)
 	}
 	return io.EOF
 }

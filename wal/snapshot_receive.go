@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -47,7 +46,7 @@ func (d Dir) ReceiveSnapshot(snapshotID string, meta raft.SnapshotMeta, size int
 	}
 	snaps := d.path(snapshotsName)
 	if err := makeDir(d.FS, snaps); err != nil {
-		return nil, 0, fmt.Errorf("wal: snapshot: %w", err)
+		return nil, 0, wrapSnapshot(err)
 	}
 	r = &SnapshotReceiver{
 		path:   filepath.Join(snaps, snapshotID+receivedSuffix),
@@ -75,7 +74,7 @@ func (r *SnapshotReceiver) openPartial(d Dir) (err error) {
 		}
 	}()
 	if r.f, err = d.FS.OpenFile(r.path, os.O_CREATE|os.O_RDWR, filePerm); err != nil {
-		return fmt.Errorf("wal: snapshot: %w", err)
+		return wrapSnapshot(err)
 	}
 	if err := d.removeReceived(func(id string) bool { return id != r.file.ID }); err != nil {
 		return err
@@ -88,7 +87,7 @@ func (r *SnapshotReceiver) openPartial(d Dir) (err error) {
 		// The stored part may make the difference. Read it only in that case.
 		have, _, err := d.FS.Stat(r.path)
 		if err != nil {
-			return fmt.Errorf("wal: snapshot: %w", err)
+			return wrapSnapshot(err)
 		}
 		if err := r.fits(free, min(have, r.file.Size)); err != nil {
 			return err
@@ -100,10 +99,7 @@ func (r *SnapshotReceiver) openPartial(d Dir) (err error) {
 	if err := r.fits(free, r.offset); err != nil {
 		return err
 	}
-	if err := r.f.Truncate(r.offset); err != nil {
-		return fmt.Errorf("wal: snapshot: %w", err)
-	}
-	return nil
+	return wrapSnapshot(r.f.Truncate(r.offset))
 }
 
 // fits returns an error if the disk has not enough space for the bytes after the first have
@@ -118,7 +114,7 @@ func (r *SnapshotReceiver) fits(free uint64, have int64) error {
 // intactPrefix returns how many bytes of the unfinished snapshot are intact.
 func intactPrefix(f File, path string, size int64) (int64, error) {
 	var damage *CorruptError
-	sr, err := newSnapshotReader(f, path)
+	sr, err := ReadSnapshot(f, path)
 	if errors.As(err, &damage) {
 		return 0, nil
 	}
@@ -145,7 +141,7 @@ func (r *SnapshotReceiver) Append(chunk []byte, offset int64) error {
 		return nil
 	}
 	if _, err := r.f.WriteAt(chunk, offset); err != nil {
-		return fmt.Errorf("wal: snapshot: %w", err)
+		return wrapSnapshot(err)
 	}
 	r.offset += int64(len(chunk))
 	r.dirty += int64(len(chunk))
@@ -153,7 +149,7 @@ func (r *SnapshotReceiver) Append(chunk []byte, offset int64) error {
 		r.dirty = 0
 		if err := r.f.Sync(); err != nil {
 			r.Abort() // for the reason given in Commit
-			return fmt.Errorf("wal: snapshot: %w", err)
+			return wrapSnapshot(err)
 		}
 	}
 	return nil
@@ -183,7 +179,7 @@ func (r *SnapshotReceiver) Commit() (SnapshotFile, error) {
 	if err := r.f.Sync(); err != nil {
 		// Bytes lost by a failed fsync are not written by the next one.
 		r.Abort()
-		return SnapshotFile{}, fmt.Errorf("wal: snapshot: %w", err)
+		return SnapshotFile{}, wrapSnapshot(err)
 	}
 	if err := errors.Join(r.file.publish(r.f, r.path), r.lock.Close()); err != nil {
 		return SnapshotFile{}, err
@@ -203,10 +199,8 @@ func (r *SnapshotReceiver) verify(path string) error {
 		return corrupt(path, 0, "the file contains snapshot %s or another configuration",
 			snapshotID(h.meta.Index, h.meta.Term, h.random))
 	}
-	if _, err := io.Copy(io.Discard, sr); err != nil {
-		return err
-	}
-	return nil
+	_, err = io.Copy(io.Discard, sr)
+	return err
 }
 
 // Close ends the attempt. The stored bytes stay for the next one.
@@ -244,7 +238,7 @@ func (d Dir) removeOvertaken(newest uint64) error {
 func (d Dir) removeReceived(stale func(id string) bool) error {
 	names, err := d.FS.ReadDir(d.path(snapshotsName))
 	if err != nil {
-		return fmt.Errorf("wal: snapshot: %w", err)
+		return wrapSnapshot(err)
 	}
 	for _, name := range names {
 		id, received := strings.CutSuffix(name, receivedSuffix)
@@ -258,8 +252,8 @@ func (d Dir) removeReceived(stale func(id string) bool) error {
 		if err == nil {
 			err = errors.Join(d.FS.Remove(d.path(snapshotsName, name)), held.Close())
 		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("wal: snapshot: %w", err)
+		if ignoreMissing(err) != nil {
+			return wrapSnapshot(err)
 		}
 	}
 	return nil
