@@ -25,7 +25,7 @@ const (
 // layers lists the directories from the lowest to the highest. A directory may import only those
 // before it in the list.
 var layers = strings.Fields(`
-	await pieces secure admit carrier
+	await pieces wire secure admit carrier
 	resp resp/redistest metrics
 	raft wal
 	keyspace rdb
@@ -67,7 +67,7 @@ var libraryUsers = map[string][]string{
 
 // pure lists the packages without a clock, I/O, concurrency or randomness of their own. The same
 // input gives the same output on every node.
-var pure = []string{"pieces", "raft", "keyspace", "rdb",
+var pure = []string{"pieces", "wire", "raft", "keyspace", "rdb",
 	"script/number", "script/pattern", "script/lua", "script/library", "script",
 	"glob", "acl", "fsm/syntax", "fsm/geo", "fsm"}
 

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/tidwall/wal"
+
+	"redoubt/wire"
 )
 
 // segment is a file of the feed. It contains complete frames in the library's format: each one
@@ -137,17 +139,12 @@ func (f *files) repairTail(s *segment) error {
 	if err != nil {
 		return err
 	}
-	for int(s.bytes) < len(text) {
-		length, n := binary.Uvarint(text[s.bytes:])
-		if n <= 0 || length > uint64(len(text)-int(s.bytes)-n) {
-			break
-		}
-		size := int64(n) + int64(length)
-		h, err := openFrame(text[s.bytes+int64(n) : s.bytes+size])
+	for d := (wire.Decoder{Rest: text}); len(d.Rest) > 0; {
+		h, err := openFrame(d.Sized())
 		if err != nil {
 			break
 		}
-		s.add(h, size)
+		s.add(h, int64(len(text)-len(d.Rest))-s.bytes)
 		f.to = h.to
 	}
 	if int(s.bytes) == len(text) {
@@ -171,11 +168,9 @@ func (f *files) readBeginning(s *segment) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	_, n := binary.Uvarint(begin[:got])
-	if n <= 0 {
-		return nil
-	}
-	if h, err := readHeader(begin[n:got]); err == nil {
+	d := wire.Decoder{Rest: begin[:got]}
+	d.Uvarint() // the length of the frame
+	if h, err := readHeader(d.Rest); err == nil {
 		s.after, s.writtenMs, s.bytes = h.after, h.writtenMs, info.Size()
 	}
 	return nil

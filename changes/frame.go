@@ -6,7 +6,7 @@ import (
 	"hash/crc32"
 
 	"redoubt/fsm"
-	"redoubt/pieces"
+	"redoubt/wire"
 )
 
 // A frame has all changes of the log entries (after, to]. doc.go shows the format.
@@ -35,24 +35,20 @@ func appendChange(dst []byte, c *fsm.Change) []byte {
 	dst = binary.AppendUvarint(dst, uint64(c.Number))
 	dst = binary.AppendVarint(dst, c.TimeMs)
 	dst = binary.AppendUvarint(dst, uint64(c.DB))
-	dst = appendBytes(dst, c.Event)
+	dst = wire.AppendSized(dst, c.Event)
 	if c.Key == nil {
 		dst = append(dst, 0)
 	} else {
-		dst = appendBytes(append(dst, 1), c.Key)
+		dst = wire.AppendSized(append(dst, 1), c.Key)
 	}
 	if c.Command == nil {
 		return binary.AppendUvarint(dst, 0)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(c.Command))+1)
 	for _, arg := range c.Command {
-		dst = appendBytes(dst, arg)
+		dst = wire.AppendSized(dst, arg)
 	}
 	return dst
-}
-
-func appendBytes[T []byte | string](dst []byte, s T) []byte {
-	return pieces.Append(binary.AppendUvarint(dst, uint64(len(s))), s)
 }
 
 // sealFrame completes a frame.
@@ -93,72 +89,34 @@ func openFrame(frame []byte) (header, error) {
 // the memory of encoded.
 func readChanges(encoded []byte, after Position, f Filter) ([]fsm.Change, error) {
 	var out []fsm.Change
-	d := decoder{rest: encoded}
-	for len(d.rest) > 0 && !d.failed {
-		c := d.change()
-		if !d.failed && PositionOf(&c).Compare(after) > 0 && f.passes(&c) {
+	for d := (wire.Decoder{Rest: encoded}); len(d.Rest) > 0; {
+		c := decodeChange(&d)
+		if d.Failed {
+			return nil, errDamaged
+		}
+		if PositionOf(&c).Compare(after) > 0 && f.passes(&c) {
 			out = append(out, c)
 		}
-	}
-	if d.failed {
-		return nil, errDamaged
 	}
 	return out, nil
 }
 
-// decoder reads a frame from its beginning. After an error it returns empty values.
-type decoder struct {
-	rest   []byte
-	failed bool
-}
-
-func (d *decoder) change() fsm.Change {
-	c := fsm.Change{Index: d.number(), Number: int(d.number())}
-	ms, n := binary.Varint(d.rest)
-	d.skip(n)
-	c.TimeMs, c.DB = ms, int(d.number())
-	c.Event = string(d.bytes())
-	if d.number() > 0 {
-		c.Key = d.bytes()
+func decodeChange(d *wire.Decoder) fsm.Change {
+	c := fsm.Change{Index: d.Uvarint(), Number: int(d.Uvarint()), TimeMs: d.Varint(), DB: int(d.Uvarint()), Event: string(d.Sized())}
+	if d.Uvarint() > 0 {
+		c.Key = d.Sized()
 	}
-	args := d.number()
-	if args == 0 || d.failed {
+	args := d.Uvarint()
+	if args == 0 {
 		return c
 	}
-	if args--; args > uint64(len(d.rest)) { // each argument has at least one byte
-		d.failed = true
+	if args--; args > uint64(len(d.Rest)) { // each argument has at least one byte
+		d.Failed = true
 		return c
 	}
 	c.Command = make([][]byte, args)
 	for i := range c.Command {
-		c.Command[i] = d.bytes()
+		c.Command[i] = d.Sized()
 	}
 	return c
-}
-
-func (d *decoder) number() uint64 {
-	v, n := binary.Uvarint(d.rest)
-	d.skip(n)
-	return v
-}
-
-func (d *decoder) bytes() []byte {
-	n := d.number()
-	if n > uint64(len(d.rest)) {
-		d.failed = true
-	}
-	if d.failed {
-		return nil
-	}
-	b := d.rest[:n:n]
-	d.rest = d.rest[n:]
-	return b
-}
-
-func (d *decoder) skip(n int) {
-	if n <= 0 {
-		d.failed, d.rest = true, nil
-		return
-	}
-	d.rest = d.rest[n:]
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"sort"
+
+	"redoubt/wire"
 )
 
 // A frame has all changes of an entry, so it can have any length. A consumer reads it in pages, each
@@ -24,13 +26,13 @@ type part struct {
 
 // divide returns the parts of a frame.
 func divide(frame []byte) (parts []part, err error) {
-	d := decoder{rest: frame[headerBytes:]}
-	for start := headerBytes; len(d.rest) > 0; {
-		c := d.change()
-		if d.failed {
+	d := wire.Decoder{Rest: frame[headerBytes:]}
+	for start := headerBytes; len(d.Rest) > 0; {
+		c := decodeChange(&d)
+		if d.Failed {
 			return nil, errDamaged
 		}
-		if end := len(frame) - len(d.rest); end-start >= partBytes || end == len(frame) {
+		if end := len(frame) - len(d.Rest); end-start >= partBytes || end == len(frame) {
 			parts = append(parts, part{int64(start), int64(end - start), crc32.Checksum(frame[start:end], castagnoli), PositionOf(&c)})
 			start = end
 		}

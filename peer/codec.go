@@ -7,8 +7,8 @@ import (
 	"hash/crc32"
 	"math/bits"
 
-	"redoubt/pieces"
 	"redoubt/raft"
+	"redoubt/wire"
 )
 
 const (
@@ -91,11 +91,9 @@ func appendMessage(dst []byte, m *Message) []byte {
 		}
 	}
 	if s := m.Snapshot; s != nil {
-		config := s.Config.Append(nil)
 		dst = binary.AppendUvarint(dst, s.Index)
 		dst = binary.AppendUvarint(dst, s.Term)
-		dst = binary.AppendUvarint(dst, uint64(len(config)))
-		dst = append(dst, config...)
+		dst = wire.AppendSized(dst, s.Config.Append(nil))
 	}
 	dst = binary.AppendUvarint(dst, uint64(m.entryCount()))
 	dst = appendCRC(dst, start)
@@ -113,8 +111,7 @@ func appendEntry(dst []byte, e *raft.Entry) []byte {
 	dst = append(dst, byte(e.Type))
 	dst = binary.AppendUvarint(dst, e.Index)
 	dst = binary.AppendUvarint(dst, e.Term)
-	dst = binary.AppendUvarint(dst, uint64(len(e.Data)))
-	dst = pieces.Append(dst, e.Data)
+	dst = wire.AppendSized(dst, e.Data)
 	return appendCRC(dst, start)
 }
 
@@ -196,37 +193,36 @@ func appendCRC(dst []byte, start int) []byte {
 // the message. Each length is checked against the remaining bytes before it is used.
 func decodeMessage(b []byte) (Message, error) {
 	var m Message
-	d := decoder{b: b}
-	if version := d.byte(); version != codecVersion {
+	d := wire.Decoder{Rest: b}
+	if version := d.Byte(); version != codecVersion {
 		return m, fmt.Errorf("%w: format version %d", errMalformed, version)
 	}
-	typ, flags := d.byte(), d.uvarint()
+	typ, flags := d.Byte(), d.Uvarint()
 	m.LowDisk = flags&flagLowDisk != 0
 	m.setType(typ, flags&flagReject != 0, flags&flagForce != 0)
-	if g := d.uvarint(); g != group {
+	if g := d.Uvarint(); g != group {
 		return m, fmt.Errorf("%w: group %d", errMalformed, g)
 	}
 	for _, v := range numbers(&m) {
-		*v = d.uvarint()
+		*v = d.Uvarint()
 	}
 	optional := flags / flagOptional
 	for _, v := range optionalNumbers(&m) {
 		if optional&1 != 0 {
-			*v = d.uvarint()
+			*v = d.Uvarint()
 		}
 		optional >>= 1
 	}
 	for range bits.OnesCount64(optional) { // numbers of later versions
-		d.uvarint()
+		d.Uvarint()
 	}
 	var config []byte
 	if flags&flagSnapshot != 0 {
-		m.Snapshot = &raft.SnapshotMeta{Index: d.uvarint(), Term: d.uvarint()}
-		config = d.bytes(d.uvarint())
+		m.Snapshot = &raft.SnapshotMeta{Index: d.Uvarint(), Term: d.Uvarint()}
+		config = d.Sized()
 	}
-	count := d.uvarint()
-	d.crc(0)
-	if d.failed {
+	count := d.Uvarint()
+	if !checkCRC(&d, b) {
 		return m, fmt.Errorf("%w: header cut short or damaged", errMalformed)
 	}
 	if m.Snapshot != nil {
@@ -236,20 +232,20 @@ func decodeMessage(b []byte) (Message, error) {
 		}
 		m.Snapshot.Config = c
 	}
-	if count > maxEntries || count > uint64(len(b)-d.off)/minEntryBytes {
-		return m, fmt.Errorf("%w: %d entries in %d bytes", errMalformed, count, len(b)-d.off)
+	if count > maxEntries || count > uint64(len(d.Rest))/minEntryBytes {
+		return m, fmt.Errorf("%w: %d entries in %d bytes", errMalformed, count, len(d.Rest))
 	}
-	if err := d.entries(&m, int(count)); err != nil {
+	if err := decodeEntries(&d, &m, int(count)); err != nil {
 		return m, err
 	}
-	if d.off != len(b) {
-		return m, fmt.Errorf("%w: %d bytes after the last entry", errMalformed, len(b)-d.off)
+	if len(d.Rest) > 0 {
+		return m, fmt.Errorf("%w: %d bytes after the last entry", errMalformed, len(d.Rest))
 	}
 	return m, nil
 }
 
-// entries decodes Entries, or Replica.Data.
-func (d *decoder) entries(m *Message, count int) error {
+// decodeEntries decodes Entries, or Replica.Data.
+func decodeEntries(d *wire.Decoder, m *Message, count int) error {
 	switch {
 	case count == 0:
 		return nil
@@ -259,8 +255,12 @@ func (d *decoder) entries(m *Message, count int) error {
 		m.Entries = make([]raft.Entry, count)
 	}
 	for i := range count {
-		e := d.entry()
-		if d.failed {
+		start := d.Rest
+		e := raft.Entry{Type: raft.EntryType(d.Byte()), Index: d.Uvarint(), Term: d.Uvarint()}
+		if data := d.Sized(); len(data) > 0 {
+			e.Data = data
+		}
+		if !checkCRC(d, start) {
 			return fmt.Errorf("%w: entry %d of %d cut short or damaged", errMalformed, i, count)
 		}
 		if m.Replica.Type != 0 {
@@ -272,64 +272,10 @@ func (d *decoder) entries(m *Message, count int) error {
 	return nil
 }
 
-func (d *decoder) entry() (e raft.Entry) {
-	start := d.off
-	e.Type = raft.EntryType(d.byte())
-	e.Index = d.uvarint()
-	e.Term = d.uvarint()
-	e.Data = d.bytes(d.uvarint())
-	d.crc(start)
-	return e
-}
-
-// decoder reads b from the beginning. After an error it returns zeros, so the caller checks only
-// once per section.
-type decoder struct {
-	b      []byte
-	off    int
-	failed bool
-}
-
-func (d *decoder) byte() byte {
-	if d.failed || d.off == len(d.b) {
-		d.failed = true
-		return 0
-	}
-	d.off++
-	return d.b[d.off-1]
-}
-
-func (d *decoder) uvarint() uint64 {
-	v, n := binary.Uvarint(d.b[d.off:])
-	if d.failed || n <= 0 {
-		d.failed = true
-		return 0
-	}
-	d.off += n
-	return v
-}
-
-// bytes returns the next n bytes without copying them, or nil if n is 0. Their capacity ends there,
-// so appending to the data of one entry cannot change the next entry.
-func (d *decoder) bytes(n uint64) []byte {
-	if d.failed || n > uint64(len(d.b)-d.off) {
-		d.failed = true
-		return nil
-	}
-	if n == 0 {
-		return nil
-	}
-	end := d.off + int(n)
-	p := d.b[d.off:end:end]
-	d.off = end
-	return p
-}
-
-// crc reads a checksum and compares it with the checksum of the bytes from start on.
-func (d *decoder) crc(start int) {
-	end := d.off
-	p := d.bytes(crcBytes)
-	if d.failed || binary.LittleEndian.Uint32(p) != crc32.Checksum(d.b[start:end], castagnoli) {
-		d.failed = true
-	}
+// checkCRC reads a checksum and compares it with that of the bytes before it. start is d.Rest at the
+// first of them.
+func checkCRC(d *wire.Decoder, start []byte) bool {
+	covered := start[:len(start)-len(d.Rest)]
+	sum := d.Bytes(crcBytes)
+	return !d.Failed && binary.LittleEndian.Uint32(sum) == crc32.Checksum(covered, castagnoli)
 }

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"redoubt/raft"
+	"redoubt/wire"
 )
 
 var messageTypes = []raft.MessageType{
@@ -273,21 +274,21 @@ func FuzzDecode(f *testing.F) {
 
 // sealHeader writes the correct header checksum into b.
 func sealHeader(b []byte) []byte {
-	d := decoder{b: b}
-	d.byte()
-	d.byte()
-	flags := d.uvarint()
+	d := wire.Decoder{Rest: b}
+	d.Byte()
+	d.Byte()
+	flags := d.Uvarint()
 	for range 8 {
-		d.uvarint()
+		d.Uvarint()
 	}
 	if flags&flagSnapshot != 0 {
-		d.uvarint()
-		d.uvarint()
-		d.bytes(d.uvarint())
+		d.Uvarint()
+		d.Uvarint()
+		d.Sized()
 	}
-	d.uvarint()
-	if d.failed || len(b)-d.off < crcBytes {
+	d.Uvarint()
+	if d.Failed || len(d.Rest) < crcBytes {
 		return b
 	}
-	return append(appendCRC(slices.Clone(b[:d.off]), 0), b[d.off+crcBytes:]...)
+	return append(appendCRC(slices.Clone(b[:len(b)-len(d.Rest)]), 0), d.Rest[crcBytes:]...)
 }

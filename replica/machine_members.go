@@ -7,6 +7,7 @@ import (
 
 	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/wire"
 )
 
 // Membership is a request of an operator to change the members or the leader.
@@ -215,30 +216,20 @@ func (r *Membership) encode() []byte {
 		b[1] = 1
 	}
 	for _, s := range []string{string(ch.ID), string(ch.Old), ch.Addr, ch.PeerAddr} {
-		b = binary.AppendUvarint(b, uint64(len(s)))
-		b = append(b, s...)
+		b = wire.AppendSized(b, s)
 	}
 	return binary.LittleEndian.AppendUint64(b, ch.Incarnation)
 }
 
 func decodeMembership(b []byte) (ch raft.MemberChange, transfer, ok bool) {
-	if len(b) < 2 || b[1] > 1 {
+	d := wire.Decoder{Rest: b}
+	kind, flags := d.Byte(), d.Byte()
+	ch.Kind, ch.Force = raft.ChangeKind(kind), flags == 1
+	ch.ID, ch.Old = raft.NodeID(d.Sized()), raft.NodeID(d.Sized())
+	ch.Addr, ch.PeerAddr = string(d.Sized()), string(d.Sized())
+	if flags > 1 || len(d.Rest) != 8 {
 		return ch, false, false
 	}
-	ch.Kind, transfer, ch.Force = raft.ChangeKind(b[0]), b[0] == 0, b[1] == 1
-	b = b[2:]
-	var s [4]string
-	for i := range s {
-		n, k := binary.Uvarint(b)
-		if k <= 0 || n > uint64(len(b)-k) {
-			return ch, false, false
-		}
-		s[i], b = string(b[k:k+int(n)]), b[k+int(n):]
-	}
-	if len(b) != 8 {
-		return ch, false, false
-	}
-	ch.ID, ch.Old, ch.Addr, ch.PeerAddr = raft.NodeID(s[0]), raft.NodeID(s[1]), s[2], s[3]
-	ch.Incarnation = binary.LittleEndian.Uint64(b)
-	return ch, transfer, true
+	ch.Incarnation = binary.LittleEndian.Uint64(d.Rest)
+	return ch, kind == 0, true
 }
