@@ -1,8 +1,10 @@
 package changes
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -124,7 +126,9 @@ func (f *Feed) Open(index, lastIndex uint64) error {
 	if err == nil && opened.to > lastIndex {
 		// Without fsync the log may have lost its end. Other entries will take these indexes.
 		f.config.Log.Warn("the feed of changes begins anew: it has more than the log", "event", "changes", "index", opened.to, "log", lastIndex)
-		opened, err = opened.renew(f.segmentBytes)
+		if err = errors.Join(opened.log.Close(), os.RemoveAll(f.config.Dir)); err == nil {
+			opened, err = openFiles(f.config.Dir, f.segmentBytes)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("changes: %w", err)

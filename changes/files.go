@@ -13,7 +13,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/tidwall/wal"
+	tidwall "github.com/tidwall/wal"
+
+	"redoubt/wal"
 
 	"redoubt/wire"
 )
@@ -62,7 +64,7 @@ func (s *segment) offsetOf(index uint64) int64 {
 // concurrent use, and its truncations are not safe in a crash.
 type files struct {
 	dir      string
-	log      *wal.Log
+	log      *tidwall.Log
 	last     uint64 // number of the newest frame
 	segments []segment
 	to       uint64 // end of the newest frame
@@ -83,7 +85,7 @@ func openFiles(dir string, segmentBytes int) (*files, error) {
 	if err := f.recover(); err != nil {
 		return nil, err
 	}
-	log, err := wal.Open(dir, &wal.Options{
+	log, err := tidwall.Open(dir, &tidwall.Options{
 		NoSync: true, AllowEmpty: true, SegmentSize: segmentBytes, SegmentCacheSize: 1, DirPerms: dirPerm, FilePerms: filePerm,
 	})
 	if err != nil {
@@ -91,7 +93,7 @@ func openFiles(dir string, segmentBytes int) (*files, error) {
 	}
 	f.log = log
 	if f.last, err = log.LastIndex(); err == nil {
-		err = errors.Join(syncDir(dir), syncDir(filepath.Dir(dir)))
+		err = errors.Join(wal.OS().SyncDir(dir), wal.OS().SyncDir(filepath.Dir(dir)))
 	}
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
@@ -105,14 +107,13 @@ func (f *files) recover() error {
 	if err != nil {
 		return err
 	}
-	tailFound := false
-	for i := len(names) - 1; i >= 0; i-- {
-		number, err := strconv.ParseUint(names[i].Name(), 10, 64)
-		if err != nil || segmentName(number) != names[i].Name() {
+	for _, name := range slices.Backward(names) {
+		number, err := strconv.ParseUint(name.Name(), 10, 64)
+		if err != nil || segmentName(number) != name.Name() {
 			continue
 		}
 		s := segment{number: number}
-		if tailFound {
+		if len(f.segments) > 0 {
 			err = f.readBeginning(&s)
 		} else {
 			err = f.repairTail(&s)
@@ -126,7 +127,6 @@ func (f *files) recover() error {
 			}
 			continue
 		}
-		tailFound = true
 		f.segments = append(f.segments, s)
 	}
 	slices.Reverse(f.segments)
@@ -203,15 +203,7 @@ func (f *files) sync() error {
 	if err := f.log.Sync(); err != nil {
 		return err
 	}
-	return syncDir(f.dir)
-}
-
-func syncDir(path string) error {
-	d, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return wal.OS().SyncDir(f.dir)
 }
 
 // drop removes the oldest segments from the list, as the retention requires. It always keeps the
@@ -247,14 +239,6 @@ func (f *files) remove(old []segment) error {
 		}
 	}
 	return nil
-}
-
-// renew deletes everything and starts again.
-func (f *files) renew(segmentBytes int) (*files, error) {
-	if err := errors.Join(f.log.Close(), os.RemoveAll(f.dir)); err != nil {
-		return nil, err
-	}
-	return openFiles(f.dir, segmentBytes)
 }
 
 func (f *files) bytes() (sum int64) {

@@ -35,7 +35,6 @@ type question struct {
 func (t *Transport) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
 	q, answer := question{to, t.questionID.Add(1)}, make(chan ReplicaMessage, 1)
 	t.mu.Lock()
-	p := t.peers[to]
 	t.asked[q] = answer
 	t.mu.Unlock()
 	defer func() {
@@ -43,10 +42,8 @@ func (t *Transport) Ask(ctx context.Context, to raft.NodeID, topic string, body 
 		delete(t.asked, q)
 		t.mu.Unlock()
 	}()
-	if p != nil {
-		if k, _, _ := p.streams[laneCtl].status(); k != nil && k.isFirstRelease {
-			return nil, ErrCannotAnswer
-		}
+	if k := t.controlLink(to); k != nil && k.isFirstRelease {
+		return nil, ErrCannotAnswer
 	}
 	if !t.sendNow(to, ReplicaMessage{Type: MsgQuestion, ID: q.id, Data: [][]byte{[]byte(topic), body}}) {
 		return nil, ErrNotConnected

@@ -134,9 +134,7 @@ func (f frameReader) open(name string, args int) error {
 	if n != int64(args)+1 {
 		return fmt.Errorf("%w: %s with %d arguments", errProtocol, name, n-1)
 	}
-	if _, err := f.r.Discard(int(size)); err != nil {
-		return err
-	}
+	f.r.Discard(int(size)) // cannot fail after Peek
 	return f.end()
 }
 

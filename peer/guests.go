@@ -1,6 +1,11 @@
 package peer
 
-import "redoubt/raft"
+import (
+	"maps"
+	"slices"
+
+	"redoubt/raft"
+)
 
 // maxGuests limits the nodes that are dialled although they are no members, because each can name
 // any address.
@@ -37,10 +42,7 @@ func (t *Transport) hasCalledLocked(id raft.NodeID) bool {
 // reason.
 func (t *Transport) expel() {
 	t.mu.Lock()
-	callers := make([]*inbound, 0, len(t.inbound))
-	for _, in := range t.inbound {
-		callers = append(callers, in)
-	}
+	callers := slices.Collect(maps.Values(t.inbound))
 	t.mu.Unlock()
 	for _, in := range callers {
 		if t.config.Handler.Verify(in.from, in.incarnation) == nil {

@@ -67,32 +67,24 @@ type refusal struct {
 
 func (r *refusal) Error() string { return "refused: " + r.word + ": " + r.text }
 
-// final reports whether another attempt is useless.
-func (r *refusal) final() bool {
-	switch r.word {
-	case refusedRemoved, refusedIncarnation:
-		return r.proven
-	}
-	return false
-}
-
-func isFinal(err error) bool {
-	var r *refusal
-	return errors.As(err, &r) && r.final()
-}
-
-func isOtherSecret(err error) bool {
-	var r *refusal
-	return errors.As(err, &r) && r.word == refusedSecret
+// refusalIn returns the refusal in err. Without one, its word is "".
+func refusalIn(err error) *refusal {
+	r := &refusal{}
+	errors.As(err, &r)
+	return r
 }
 
 // provenRefusal returns the word of a proven refusal, or "".
 func provenRefusal(err error) string {
-	var r *refusal
-	if errors.As(err, &r) && r.proven {
+	if r := refusalIn(err); r.proven {
 		return r.word
 	}
 	return ""
+}
+
+// final reports whether another attempt is useless.
+func (r *refusal) final() bool {
+	return r.proven && (r.word == refusedRemoved || r.word == refusedIncarnation)
 }
 
 // otherCluster reports whether the other side belongs to another cluster. One of the two nodes then
@@ -108,16 +100,9 @@ const (
 	laneSnap
 )
 
-func (l lane) String() string { return [...]string{"ctl", "log", "snap"}[l] }
+var laneNames = [...]string{"ctl", "log", "snap"}
 
-func parseLane(s string) (lane, bool) {
-	for _, l := range [...]lane{laneCtl, laneLog, laneSnap} {
-		if s == l.String() {
-			return l, true
-		}
-	}
-	return 0, false
-}
+func (l lane) String() string { return laneNames[l] }
 
 // hello is the first message of the side that dials.
 type hello struct {
@@ -150,10 +135,11 @@ func readHello(f frameReader) (hello, error) {
 	if h.incarnation, err = strconv.ParseUint(string(args[4]), 10, 64); err != nil {
 		return h, fmt.Errorf("%w: bad incarnation", errProtocol)
 	}
-	var ok bool
-	if h.lane, ok = parseLane(string(args[8])); !ok {
+	number := slices.Index(laneNames[:], string(args[8]))
+	if number < 0 {
 		return h, fmt.Errorf("%w: no such lane", errProtocol)
 	}
+	h.lane = lane(number)
 	if len(h.nonce) != nonceBytes {
 		return h, fmt.Errorf("%w: bad nonce", errProtocol)
 	}
@@ -308,7 +294,7 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 		return f, c, err
 	}
 	verdict := readVerdict(f, proofs...)
-	if isFinal(verdict) && !t.believes(to, c.incarnation) {
+	if refusalIn(verdict).final() && !t.believes(to, c.incarnation) {
 		// Two clusters that began with the same list have the same id.
 		return f, c, &refusal{refusedWrongCluster, "the node belongs to another cluster with the same id", true}
 	}
@@ -363,10 +349,9 @@ func (t *Transport) welcome(conn net.Conn) (h caller, err error) {
 		return h, err
 	}
 	h.hello, err = readHello(f)
-	var refused *refusal
-	if errors.As(err, &refused) {
+	refused, ok := errors.AsType[*refusal](err)
+	if ok {
 		conn.Write(appendVerdict(nil, nil, refused)) // errors do not matter: the connection ends here
-		return h, refused
 	}
 	if err != nil {
 		return h, err

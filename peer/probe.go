@@ -18,11 +18,7 @@ var ErrSecret = errors.New("the cluster secrets differ")
 // ErrIncarnation. c needs neither Listener nor Handler.
 func Probe(c Config, to raft.NodeID, addr string) error {
 	_, err := probe(c, to, addr)
-	var refused *refusal
-	if !errors.As(err, &refused) {
-		return err
-	}
-	switch refused.word {
+	switch refusalIn(err).word {
 	case refusedSecret:
 		return fmt.Errorf("%w: %s at %s", ErrSecret, to, addr)
 	case refusedRemoved:

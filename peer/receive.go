@@ -1,9 +1,11 @@
 package peer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"time"
 
@@ -128,11 +130,7 @@ func (t *Transport) register(h caller, k *link) *inbound {
 	if p := t.peers[h.from]; p != nil {
 		p.dialSoon()
 	}
-	for r := range t.refusals {
-		if r.id == h.from {
-			delete(t.refusals, r)
-		}
-	}
+	maps.DeleteFunc(t.refusals, func(r refusalKey, _ time.Time) bool { return r.id == h.from })
 	return in
 }
 
@@ -170,7 +168,6 @@ func (t *Transport) receive(in *inbound) error {
 		if in.link.ctx.Err() != nil {
 			return errLinkClosed // buffered messages must not mix with those of a newer connection
 		}
-		in.traffic.messagesIn.Add(1)
 		if in.provisional {
 			m.Level = min(m.Level, PasswordLevel-1) // that level would exclude this member
 		}
@@ -221,11 +218,7 @@ func (t *Transport) logRefusal(h hello, conn net.Conn, err error) {
 	if t.ctx.Err() != nil {
 		return
 	}
-	key := refusalKey{word: "handshake"}
-	var r *refusal
-	if errors.As(err, &r) {
-		key.word = r.word
-	}
+	key := refusalKey{word: cmp.Or(refusalIn(err).word, "handshake")}
 	t.mu.Lock()
 	if t.peers[h.from] != nil {
 		key.id = h.from

@@ -142,8 +142,7 @@ func (t *Transport) store(in *inbound, o offer) (err error) {
 
 // notStored distinguishes a failing disk from a full disk and from a damaged file.
 func (t *Transport) notStored(in *inbound, err error) error {
-	var failure syscall.Errno
-	if errors.As(err, &failure) && !wal.IsPassing(err) {
+	if _, ofSystem := errors.AsType[syscall.Errno](err); ofSystem && !wal.IsPassing(err) {
 		t.config.Handler.DiskFailed(fmt.Errorf("peer: snapshot from %s: %w", in.from, err))
 	}
 	return t.reject(in, err)

@@ -59,9 +59,7 @@ func (t *Transport) SendSnapshot(m raft.Message, f wal.SnapshotFile, done func(e
 	if m.Type != raft.MsgSnapshot || m.Snapshot == nil {
 		panic(fmt.Sprintf("peer: not a snapshot message: %+v", m))
 	}
-	t.mu.Lock()
-	p := t.peers[m.To]
-	t.mu.Unlock()
+	p := t.peerOf(m.To)
 	if p == nil {
 		t.spawn(func() { done(ErrGivenUp) })
 		return

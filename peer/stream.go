@@ -122,11 +122,12 @@ func (s *stream) run() {
 	for opened := 0; p.ctx.Err() == nil; {
 		passwordFirst := p.t.passwordFirst.Load()
 		k, answer, err := p.dial(p.ctx, s.lane)
-		if passwordFirst && isOtherSecret(err) {
+		isOtherSecret := refusalIn(err).word == refusedSecret
+		if passwordFirst && isOtherSecret {
 			p.t.passwordFirst.Store(false)
 			continue
 		}
-		p.otherSecret.Store(isOtherSecret(err))
+		p.otherSecret.Store(isOtherSecret)
 		if err == nil {
 			release, _, _ := parseRelease(answer.version)
 			log.Info("peer link up", "addr", k.addr, "version", release)
@@ -143,15 +144,14 @@ func (s *stream) run() {
 		if p.ctx.Err() != nil {
 			return
 		}
-		var r *refusal
-		refused := errors.As(err, &r)
-		if refused && r.otherCluster() {
+		r := refusalIn(err)
+		if r.otherCluster() {
 			p.t.config.Handler.OtherCluster(p.id, r.word+": "+r.text)
 		}
 		if c := cause(err); c != trouble {
 			trouble = c
 			log.Warn("peer link down", "addr", p.addr, "err", err)
-			if refused && r.final() {
+			if r.final() {
 				p.t.config.Handler.Refused(p.id, r.word+": "+r.text)
 			}
 		}
@@ -163,17 +163,21 @@ func (s *stream) run() {
 // needs the answers.
 func (p *peer) dialSoon() {
 	for _, s := range p.streams {
-		select {
-		case s.back <- struct{}{}:
-		default:
-		}
+		signal(s.back)
+	}
+}
+
+// signal puts a token into a channel of capacity 1, unless it has one.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
 	}
 }
 
 // cause returns the text of err without the local port, which differs each time.
 func cause(err error) string {
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return op.Op + ": " + op.Err.Error()
 	}
 	return err.Error()
@@ -184,11 +188,11 @@ func cause(err error) string {
 func (p *peer) dial(ctx context.Context, l lane) (*link, challenge, error) {
 	k, answer, err := p.dialAt(ctx, p.addr, l)
 	addr := p.t.elsewhereOf(p.id)
-	if err == nil || isFinal(err) || addr == "" || addr == p.addr {
+	if err == nil || refusalIn(err).final() || addr == "" || addr == p.addr {
 		return k, answer, err
 	}
 	k, answer, errElsewhere := p.dialAt(ctx, addr, l)
-	if errElsewhere == nil || isFinal(errElsewhere) {
+	if errElsewhere == nil || refusalIn(errElsewhere).final() {
 		return k, answer, errElsewhere
 	}
 	return nil, answer, err
@@ -289,17 +293,12 @@ func (s *stream) serve(k *link) error {
 // nodes do not dial at the same moment.
 type backoff struct{ next time.Duration }
 
-// wait returns false if ctx has ended. A value from early, which may be nil, ends the pause.
-func (b *backoff) wait(ctx context.Context, early <-chan struct{}) bool {
+// wait returns after the pause, or when ctx ends. A value from early, which may be nil, ends the pause.
+func (b *backoff) wait(ctx context.Context, early <-chan struct{}) {
 	b.next = min(max(2*b.next, minBackoff), maxBackoff)
-	timer := time.NewTimer(b.next/2 + rand.N(b.next/2))
-	defer timer.Stop()
 	select {
-	case <-timer.C:
-		return true
+	case <-time.After(b.next/2 + rand.N(b.next/2)):
 	case <-early:
-		return true
 	case <-ctx.Done():
-		return false
 	}
 }

@@ -58,11 +58,11 @@ func TestMessagesArriveInOrderPerLane(t *testing.T) {
 		}
 	}
 	s, r := n1.Peers()[0], n2
-	if s.MessagesOut != 2*count || s.BytesOut == 0 || s.Drops != 0 || s.Reconnects != 0 {
+	if s.BytesOut == 0 || s.Drops != 0 || s.Reconnects != 0 {
 		t.Errorf("sender: %+v", s)
 	}
 	r.SetMembers(membersOf(n1))
-	if s := r.Peers()[0]; s.ID != "n1" || s.MessagesIn != 2*count || s.BytesIn == 0 {
+	if s := r.Peers()[0]; s.ID != "n1" || s.BytesIn == 0 {
 		t.Errorf("receiver: %+v", s)
 	}
 }

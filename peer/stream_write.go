@@ -35,7 +35,7 @@ func (s *stream) writeNow() {
 	case k == nil || messages == 0:
 		return
 	case bytes > flushBytes || !s.writing.TryLock(): // the goroutine that is writing may not have seen the newest message
-		s.wakeWriter()
+		signal(s.wake)
 		return
 	}
 	defer s.writing.Unlock()
@@ -46,14 +46,7 @@ func (s *stream) writeNow() {
 		s.wrote(tryWrite(k.raw, s.out.frames[s.out.written:]))
 	}
 	if _, messages, _ = s.status(); messages > 0 {
-		s.wakeWriter()
-	}
-}
-
-func (s *stream) wakeWriter() {
-	select {
-	case s.wake <- struct{}{}:
-	default:
+		signal(s.wake)
 	}
 }
 
@@ -117,7 +110,6 @@ func (s *stream) wrote(n int) {
 	if o.written < len(o.frames) {
 		return
 	}
-	s.peer.traffic.messagesOut.Add(uint64(o.messages))
 	s.mu.Lock()
 	s.held -= o.messages
 	s.bytes -= o.bytes

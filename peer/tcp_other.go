@@ -8,5 +8,3 @@ import (
 )
 
 func setUserTimeout(net.Conn, time.Duration) {}
-
-func roundTrip(net.Conn) time.Duration { return 0 }

@@ -159,25 +159,21 @@ type peer struct {
 	snapshot *snapshotSend // the snapshot that is being sent
 }
 
-// traffic counts messages and bytes to and from one peer.
+// traffic counts the bytes to and from one peer.
 type traffic struct {
-	bytesOut, bytesIn       atomic.Uint64
-	messagesOut, messagesIn atomic.Uint64
-	drops, reconnects       atomic.Uint64
+	bytesOut, bytesIn atomic.Uint64
+	drops, reconnects atomic.Uint64
 }
 
 // PeerState describes one peer. The counters begin with the process.
 type PeerState struct {
 	ID            raft.NodeID
-	Addr          string  // the address in use or, without a connection, the one in the log
-	Up            bool    // both streams to the peer are open
-	RTTSeconds    float64 // the kernel's average for the control stream; 0 = unknown
+	Addr          string // the address in use or, without a connection, the one in the log
+	Up            bool   // both streams to the peer are open
 	QueueMessages int
 	QueueBytes    int
 	BytesOut      uint64
 	BytesIn       uint64
-	MessagesOut   uint64
-	MessagesIn    uint64
 	Drops         uint64 // messages that were not sent
 	Reconnects    uint64 // opened streams, without the first ones
 	SnapshotSent  int64  // confirmed bytes of the current snapshot
@@ -273,6 +269,21 @@ func (t *Transport) newPeerLocked(id raft.NodeID, addr string) *peer {
 	return p
 }
 
+// peerOf returns nil if this node does not dial id.
+func (t *Transport) peerOf(id raft.NodeID) *peer {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.peers[id]
+}
+
+// controlLink returns the connection of the control lane to id, or nil.
+func (t *Transport) controlLink(id raft.NodeID) (k *link) {
+	if p := t.peerOf(id); p != nil {
+		k, _, _ = p.streams[laneCtl].status()
+	}
+	return k
+}
+
 func (t *Transport) trafficLocked(id raft.NodeID) *traffic {
 	if t.traffic[id] == nil {
 		t.traffic[id] = &traffic{}
@@ -337,12 +348,8 @@ func laneOf(m *Message) lane {
 // Peers returns the state of all dialled peers, sorted by id.
 func (t *Transport) Peers() []PeerState {
 	t.mu.Lock()
-	peers := make([]*peer, 0, len(t.peers))
-	for _, p := range t.peers {
-		peers = append(peers, p)
-	}
+	peers := slices.SortedFunc(maps.Values(t.peers), func(a, b *peer) int { return cmp.Compare(a.id, b.id) })
 	t.mu.Unlock()
-	slices.SortFunc(peers, func(a, b *peer) int { return cmp.Compare(a.id, b.id) })
 	states := make([]PeerState, len(peers))
 	for i, p := range peers {
 		states[i] = p.state()
@@ -371,7 +378,6 @@ func (p *peer) state() PeerState {
 	s := PeerState{
 		ID: p.id, Addr: p.addr, Up: true,
 		BytesOut: p.traffic.bytesOut.Load(), BytesIn: p.traffic.bytesIn.Load(),
-		MessagesOut: p.traffic.messagesOut.Load(), MessagesIn: p.traffic.messagesIn.Load(),
 		Drops: p.traffic.drops.Load(), Reconnects: p.traffic.reconnects.Load(),
 	}
 	moved := 0 // number of streams to another address
@@ -388,9 +394,6 @@ func (p *peer) state() PeerState {
 		}
 		if moved == len(p.streams) {
 			s.Addr = k.addr
-		}
-		if st.lane == laneCtl {
-			s.RTTSeconds = roundTrip(k.Conn).Seconds()
 		}
 	}
 	p.mu.Lock()

@@ -64,13 +64,6 @@ func (t *Transport) deliverVersions(from raft.NodeID, incarnation uint64, text s
 
 // isDuplicate reports whether this node is connected to another process with the caller's name.
 func (t *Transport) isDuplicate(h hello) bool {
-	t.mu.Lock()
-	p := t.peers[h.from]
-	t.mu.Unlock()
-	if p == nil {
-		return false
-	}
-	k, _, _ := p.streams[laneCtl].status()
-	run := runOf(h.version)
+	k, run := t.controlLink(h.from), runOf(h.version)
 	return k != nil && k.run != 0 && run != 0 && run != k.run
 }

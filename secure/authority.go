@@ -7,7 +7,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -71,11 +70,11 @@ func (a *Authority) Issue(name string, lifetime time.Duration, hosts ...string) 
 	return files, writePEM(files.Cert, "CERTIFICATE", der)
 }
 
+// newTemplate has no serial number, so package x509 makes a random one.
 func newTemplate(name string, lifetime time.Duration) *x509.Certificate {
-	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)) // never fails, says crypto/rand
 	now := time.Now()
 	return &x509.Certificate{
-		SerialNumber: serial, Subject: pkix.Name{CommonName: name},
+		Subject:   pkix.Name{CommonName: name},
 		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(lifetime), // clocks differ
 	}
 }

@@ -17,29 +17,23 @@ const (
 // Protocols is a range of TLS versions.
 type Protocols struct{ Min, Max uint16 }
 
-var versions = []struct {
-	name    string
-	version uint16
-}{{"TLSv1.2", tls.VersionTLS12}, {"TLSv1.3", tls.VersionTLS13}}
-
 // ParseProtocols reads Redis's names, separated by spaces. "" means all versions.
-func ParseProtocols(text string) (p Protocols, err error) {
-	names := strings.Fields(text)
-	for _, v := range versions {
-		at := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, v.name) })
-		if at < 0 && len(names) > 0 {
-			continue
-		}
-		if p.Max = v.version; p.Min == 0 {
-			p.Min = v.version
-		}
-	}
-	for _, name := range names {
-		if !strings.EqualFold(name, versions[0].name) && !strings.EqualFold(name, versions[1].name) {
-			return p, fmt.Errorf("%q is not TLSv1.2 or TLSv1.3", name)
+func ParseProtocols(text string) (Protocols, error) {
+	var versions []uint16
+	for name := range strings.FieldsSeq(text) {
+		switch {
+		case strings.EqualFold(name, "TLSv1.2"):
+			versions = append(versions, tls.VersionTLS12)
+		case strings.EqualFold(name, "TLSv1.3"):
+			versions = append(versions, tls.VersionTLS13)
+		default:
+			return Protocols{}, fmt.Errorf("%q is not TLSv1.2 or TLSv1.3", name)
 		}
 	}
-	return p, nil
+	if versions == nil {
+		return Protocols{tls.VersionTLS12, tls.VersionTLS13}, nil
+	}
+	return Protocols{slices.Min(versions), slices.Max(versions)}, nil
 }
 
 // server returns the configuration for the accepting side. clients says whether clients need a
