@@ -6,12 +6,6 @@ import (
 	"redoubt/raft"
 )
 
-// logItem is one task of the logger: a write, or the index up to which entries may be deleted.
-type logItem struct {
-	write   raft.Write
-	compact uint64
-}
-
 // roomPause is the time between two attempts to write to a full disk.
 const roomPause = 100 * time.Millisecond
 
@@ -19,9 +13,7 @@ const roomPause = 100 * time.Millisecond
 // The first error stops the node, because nobody knows what is on the disk after a failed write.
 func (n *Node) runLogger() {
 	n.wal.AwaitRoom(n.awaitRoom)
-	var batch []raft.Write
-	for {
-		last := false
+	for last := false; !last; {
 		select {
 		case <-n.quit:
 			<-n.dead // no more writes will arrive
@@ -31,8 +23,8 @@ func (n *Node) runLogger() {
 		if n.Err() != nil {
 			return
 		}
-		batch = n.takeWrites(append(batch[:0], n.unwritten...))
-		n.unwritten = nil
+		compactTo := n.compactTo.Load() // first, so that the writes of the same turn are in the batch
+		batch := n.writes.take()
 		err := n.writeLog(batch)
 		if err == nil {
 			err = n.wal.NoteLevel(n.recent.Load().Level)
@@ -43,43 +35,23 @@ func (n *Node) runLogger() {
 		}
 		n.noRoom.Store(false)
 		clear(batch)
-		if last {
-			return
+		// If the index has changed, awaitRoom has done the work, or the next round does it.
+		if last || compactTo == 0 || !n.compactTo.CompareAndSwap(compactTo, 0) {
+			continue
 		}
-		if err := n.compactLog(); err != nil {
+		if err := n.wal.Compact(compactTo); err != nil {
 			n.fence(err)
 			return
 		}
 	}
 }
 
-// takeWrites adds the queued writes to batch, and records how far the log may be deleted.
-func (n *Node) takeWrites(batch []raft.Write) []raft.Write {
-	for _, it := range n.writes.take() {
-		if it.compact > 0 {
-			n.compactTo = it.compact
-			continue
-		}
-		batch = append(batch, it.write)
-	}
-	return batch
-}
-
-func (n *Node) compactLog() error {
-	index := n.compactTo
-	if n.compactTo = 0; index == 0 {
-		return nil
-	}
-	return n.wal.Compact(index)
-}
-
 // awaitRoom is called while the disk has no room for the next frame. The node then behaves as with
 // a slow disk: it confirms nothing and loses nothing. Room appears when old log files are deleted,
 // or when somebody deletes other files.
 func (n *Node) awaitRoom() bool {
-	n.unwritten = n.takeWrites(n.unwritten)
-	if n.compactTo > 0 {
-		return n.compactLog() == nil
+	if index := n.compactTo.Swap(0); index > 0 {
+		return n.wal.Compact(index) == nil
 	}
 	if !n.noRoom.Swap(true) {
 		n.post(diskEvent{})

@@ -415,16 +415,7 @@ func (m *Machine) overtaken(term uint64) {
 // expire answers each batch whose timeout has ended.
 func (m *Machine) expire() {
 	notExecuted, unknown := m.timeoutTexts()
-	kept := m.waiting[:0]
-	for _, b := range m.waiting {
-		if m.expiredMs() < b.deadlineMs {
-			kept = append(kept, b)
-			continue
-		}
-		b.fail(notExecuted)
-	}
-	clear(m.waiting[len(kept):])
-	m.waiting = kept
+	m.waiting = failLate(m.waiting, m.expiredMs(), notExecuted)
 	for _, seq := range sortedKeys(m.pending) {
 		if b := m.pending[seq]; m.expiredMs() >= b.deadlineMs {
 			delete(m.pending, seq)
@@ -432,6 +423,17 @@ func (m *Machine) expire() {
 		}
 	}
 	m.reads.expire(m.expiredMs(), notExecuted)
+}
+
+// failLate refuses the batches whose timeout has ended at upMs, and returns the others.
+func failLate(batches []*Batch, upMs int64, text string) []*Batch {
+	return slices.DeleteFunc(batches, func(b *Batch) bool {
+		if upMs < b.deadlineMs {
+			return false
+		}
+		b.fail(text)
+		return true
+	})
 }
 
 // Stop answers all open batches, because the node stops.

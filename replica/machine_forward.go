@@ -111,16 +111,15 @@ func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
 		return
 	}
 	delete(m.pending, msg.ID)
-	if msg.Result == refusedDiskFull {
+	switch msg.Result {
+	case refusedDiskFull:
 		b.fail(resp.ErrMisconf)
-		return
-	}
-	if msg.Result == refusedDiverged {
+	case refusedDiverged:
 		b.fail(resp.ErrDiverged)
-		return
+	default:
+		b.busy = true
+		m.refused = append(m.refused, b)
 	}
-	b.busy = true
-	m.refused = append(m.refused, b)
 }
 
 // Unsent reports that a message was not sent: the connection is down, or its queue is full. Raft

@@ -86,7 +86,7 @@ func (m *Machine) memoryOf(id raft.NodeID) uint64 {
 
 // heardMaxMemory records the limit that a member reports.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
-	if msg.Type == raft.MsgAppendReply || msg.Type == raft.MsgHeartbeatReply {
+	if isFollowerReply(msg.Type) {
 		m.memory.heard.set(msg.From, memoryReport{msg.MaxMemory, m.upMs()})
 	}
 }

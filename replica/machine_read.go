@@ -163,16 +163,13 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 			m.reads.confirmed = append(m.reads.confirmed, g)
 		}
 	}
-	kept := m.reads.confirmed[:0]
-	for _, r := range m.reads.confirmed {
+	m.reads.confirmed = slices.DeleteFunc(m.reads.confirmed, func(r *ConfirmedReads) bool {
 		if r.index > m.handed {
-			kept = append(kept, r)
-			continue
+			return false
 		}
 		m.fx.Apply = append(m.fx.Apply, r)
-	}
-	clear(m.reads.confirmed[len(kept):])
-	m.reads.confirmed = kept
+		return true
+	})
 	if m.asNewAsBefore() {
 		for _, b := range m.reads.early {
 			m.readHere(b)
@@ -183,23 +180,16 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 
 // expire answers reads whose timeout has ended. They were not executed.
 func (r *reads) expire(upMs int64, text string) {
-	late := func(b *Batch) bool {
-		if upMs < b.deadlineMs {
-			return false
-		}
-		b.fail(text)
-		return true
-	}
-	r.queue = slices.DeleteFunc(r.queue, late)
-	r.early = slices.DeleteFunc(r.early, late)
+	r.queue = failLate(r.queue, upMs, text)
+	r.early = failLate(r.early, upMs, text)
 	for _, id := range sortedKeys(r.asked) {
 		g := r.asked[id]
-		if g.Batches = slices.DeleteFunc(g.Batches, late); len(g.Batches) == 0 {
+		if g.Batches = failLate(g.Batches, upMs, text); len(g.Batches) == 0 {
 			delete(r.asked, id)
 		}
 	}
 	r.confirmed = slices.DeleteFunc(r.confirmed, func(g *ConfirmedReads) bool {
-		g.Batches = slices.DeleteFunc(g.Batches, late)
+		g.Batches = failLate(g.Batches, upMs, text)
 		return len(g.Batches) == 0
 	})
 }

@@ -159,8 +159,6 @@ func (m *Machine) snapshotIfDue() {
 func (m *Machine) feed(to []raft.NodeID) {
 	for _, id := range to {
 		m.snapshot.feeding[id] = m.snapshot.meta.Index
-	}
-	for _, id := range to {
 		if m.unconfirmed() {
 			m.Core.SnapshotSent(id, false) // the core asks again
 			continue

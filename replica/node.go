@@ -99,7 +99,7 @@ type Node struct {
 	machine   *Machine   // used only in a turn
 	wal       *wal.Log   // used by the logger
 	inbox     *queue[event]
-	writes    *queue[logItem]
+	writes    *queue[raft.Write]
 	applies   *queue[ApplyItem]
 	transport *peer.Transport
 	audience  audience      // used by the applier's goroutine
@@ -110,10 +110,8 @@ type Node struct {
 	wroteEvents   pool[wroteEvent]
 	appliedEvents pool[appliedEvent]
 
-	// Used only by the logger:
-	unwritten  []raft.Write // taken from the queue while the disk was full
-	compactTo  uint64       // entries up to here may be deleted; 0 = nothing new
-	roomWanted time.Time    // when "the disk is full" was last logged
+	compactTo  atomic.Uint64 // the logger may delete the entries up to here; 0 = nothing new
+	roomWanted time.Time     // when the logger last reported a full disk
 
 	pauses         snapshotPauses
 	leader         leaderHint
@@ -203,7 +201,7 @@ func open(c Config, l *loading) (*Node, error) {
 	n := &Node{
 		audience: audience{listener: c.Listener, feed: c.Changes},
 		config:   c, log: c.Log, metrics: c.Metrics, wal: log,
-		inbox: newQueue[event](), writes: newQueue[logItem](), applies: newQueue[ApplyItem](),
+		inbox: newQueue[event](), writes: newQueue[raft.Write](), applies: newQueue[ApplyItem](),
 		quit: make(chan struct{}), dead: make(chan struct{}), began: time.Now(),
 		probes: map[raft.NodeID]*probe{}, pauses: snapshotPauses{last: map[raft.NodeID]time.Duration{}},
 		leaderReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum), followerReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadFollower),

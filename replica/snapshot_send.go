@@ -55,15 +55,14 @@ func (n *Node) sendSnapshot(send SnapshotSend) {
 	}
 	core := n.machine.Core
 	_, term := core.Leader()
-	meta := n.machine.snapshot.meta
 	msg := raft.Message{
 		Type: raft.MsgSnapshot, From: core.ID(), To: to, Term: term,
-		Incarnation: n.config.Identity.Incarnation, Snapshot: &meta,
+		Incarnation: n.config.Identity.Incarnation,
 	}
 	n.wg.Go(func() {
 		file, ok, err := n.config.DataDir.LatestSnapshot()
 		switch {
-		case err != nil && wal.IsPassing(err):
+		case wal.IsPassing(err):
 			n.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)
 			done(err)
 		case err != nil:

@@ -146,14 +146,15 @@ func (n *Node) perform(fx Effects) {
 			n.machine.Unsent(&fx.Sends[i])
 		}
 	}
-	for i := range fx.Writes {
-		n.writes.push(logItem{write: fx.Writes[i]})
+	if len(fx.Writes) > 0 {
+		n.writes.push(fx.Writes...)
 	}
 	if fx.SaveRuns != nil {
 		n.saveRuns(fx.SaveRuns)
 	}
 	if fx.Compact > 0 {
-		n.writes.push(logItem{compact: fx.Compact})
+		n.compactTo.Store(fx.Compact)
+		n.writes.wake()
 	}
 	for _, item := range fx.Apply {
 		n.handing(item)
