@@ -58,8 +58,8 @@ writes.
 
 # Long entries
 
-A frame has whole entries, so it can be long. Readers get it in parts (parts.go). So the work for a
-page of changes does not depend on the length of its entry.
+A frame has whole entries, so it can be long. Readers get it in sections (sections.go). So the work
+for a page of changes does not depend on the length of its entry.
 
 # Who waits for whom
 

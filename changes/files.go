@@ -28,8 +28,8 @@ type segment struct {
 	writtenMs int64  // from the first frame
 	bytes     int64  // size of all frames
 	marks     []mark // positions of some frames for readers; files from before the start have none
-	// parts of the long frames that were read, by offset. Readers share the map, so it never changes.
-	parts map[int64][]part
+	// sections of the long frames that were read, by offset. Readers share the map, so it never changes.
+	sections map[int64][]section
 }
 
 // mark is the position of a frame. There is about one per markBytes.

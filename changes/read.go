@@ -128,7 +128,7 @@ func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 
 // readFrom reads the next changes of a frame, and moves the reader behind them.
 func (r *Reader) readFrom(s *segment, f frame) ([]fsm.Change, error) {
-	encoded, end, err := r.readPart(s, f)
+	encoded, end, err := r.readSection(s, f)
 	if err != nil {
 		return nil, err
 	}

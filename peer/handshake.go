@@ -257,8 +257,8 @@ func readVerdict(f frameReader, proofs ...*proof) error {
 		return nil
 	}
 	if rest, ok := strings.CutPrefix(line, "-REFUSED "); ok {
-		if parts := strings.SplitN(rest, " ", 3); len(parts) == 3 {
-			return &refusal{parts[0], parts[2], proven(parts[0], parts[1])}
+		if fields := strings.SplitN(rest, " ", 3); len(fields) == 3 {
+			return &refusal{fields[0], fields[2], proven(fields[0], fields[1])}
 		}
 	}
 	return fmt.Errorf("%w: expected a verdict, got %.128q", errProtocol, line)

@@ -129,7 +129,7 @@ func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs in
 		reads:      reads{asked: map[uint64]*ConfirmedReads{}},
 		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
 		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
-		snapshot:   snapshotState{meta: newest, feeding: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
+		snapshot:   snapshotState{meta: newest, receiving: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
 		handed:     newest.Index,
 		handedTerm: newest.Term,
 		applied:    newest.Index,
@@ -327,7 +327,7 @@ func (m *Machine) Flush() Effects {
 	m.sampleWrite(out.Write)
 	m.reportDelay()
 	m.snapshotIfDue()
-	m.feed(out.SnapshotTo)
+	m.sendSnapshots(out.SnapshotTo)
 	m.fx.Fetch = out.Fetch
 	if m.Core.Removed(m.Core.ID()) {
 		m.tickMembership() // the node will stop

@@ -110,7 +110,7 @@ func TestDisputeRefusesWritesAndEndsWithASnapshot(t *testing.T) {
 	if added := m.Core.Status().LastIndex - before.LastIndex; !refused || b.refused != resp.ErrDiverged || added > 0 {
 		t.Fatalf("forwarded write refused: %t; own write: %q; %d new entries", refused, b.Reply, added)
 	}
-	if m.feed([]raft.NodeID{"n3"}); len(rest(m).SnapshotTo) > 0 {
+	if m.sendSnapshots([]raft.NodeID{"n3"}); len(rest(m).SnapshotTo) > 0 {
 		t.Error("the disputed state is sent as a snapshot")
 	}
 	if reportHash(m, config.Members[2], 'a'); m.Disputed() || !m.snapshot.wanted {

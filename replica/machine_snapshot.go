@@ -12,8 +12,8 @@ const entryOverheadBytes = 64
 // would fill the disk. The limit is higher while a follower receives a snapshot. Otherwise it would
 // need the next snapshot immediately afterwards.
 const (
-	laggingKeepFactor = 2 // × dueBytes
-	feedingKeepFactor = 8 // × Limits.SnapshotBytes, if that is more
+	laggingKeepFactor   = 2 // × dueBytes
+	receivingKeepFactor = 8 // × Limits.SnapshotBytes, if that is more
 )
 
 const (
@@ -32,11 +32,11 @@ type snapshotState struct {
 	bytesSince int  // bytes of the entries applied since the last snapshot began
 	writes     int  // applied entries with writes that no snapshot has
 	covered    int  // how many of them the running snapshot has
-	// feeding has the index of the snapshot that a follower receives or has received, until the
+	// receiving has the index of the snapshot that a follower receives or has received, until the
 	// follower has caught up.
-	feeding map[raft.NodeID]uint64
-	sends   uint64                 // number of the newest transfer
-	sending map[raft.NodeID]uint64 // the newest transfer to each member
+	receiving map[raft.NodeID]uint64
+	sends     uint64                 // number of the newest transfer
+	sending   map[raft.NodeID]uint64 // the newest transfer to each member
 }
 
 // Tick is called once for each Tick of the core.
@@ -155,10 +155,10 @@ func (m *Machine) snapshotIfDue() {
 	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{meta, s.run})
 }
 
-// feed starts to send the newest snapshot to followers.
-func (m *Machine) feed(to []raft.NodeID) {
+// sendSnapshots starts to send the newest snapshot to followers.
+func (m *Machine) sendSnapshots(to []raft.NodeID) {
 	for _, id := range to {
-		m.snapshot.feeding[id] = m.snapshot.meta.Index
+		m.snapshot.receiving[id] = m.snapshot.meta.Index
 		if m.unconfirmed() {
 			m.Core.SnapshotSent(id, false) // the core asks again
 			continue
@@ -202,15 +202,15 @@ func (m *Machine) compactLog() {
 	upTo := snap.Index
 	logBytes := m.Core.LogBytes()
 	lagging := laggingKeepFactor * m.dueBytes()
-	feeding := max(lagging, feedingKeepFactor*m.limits.SnapshotBytes)
+	receiving := max(lagging, receivingKeepFactor*m.limits.SnapshotBytes)
 	for _, p := range m.Core.Status().Peers {
 		if p.State == raft.StateReplicate && p.Match >= snap.Index {
-			delete(m.snapshot.feeding, p.ID)
+			delete(m.snapshot.receiving, p.ID)
 		}
-		fed := m.snapshot.feeding[p.ID] // until the follower has what was written during the transfer
+		received := m.snapshot.receiving[p.ID] // until the follower has what was written during the transfer
 		switch {
-		case (p.State == raft.StateSnapshot || fed > 0 && p.Active) && logBytes < feeding:
-			upTo = min(upTo, max(p.Match, fed))
+		case (p.State == raft.StateSnapshot || received > 0 && p.Active) && logBytes < receiving:
+			upTo = min(upTo, max(p.Match, received))
 		case p.State != raft.StateSnapshot && p.Active && logBytes < lagging:
 			upTo = min(upTo, p.Match)
 		}

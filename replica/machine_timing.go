@@ -31,8 +31,8 @@ const (
 	// electionsPerCommand is how much faster the command timeout grows than the election timeout.
 	// A command must outlast an election.
 	electionsPerCommand = 4
-	// A delay loses one of decayParts each second, and so about half in 30 seconds.
-	decayParts = 44
+	// A delay loses 1/decayDivisor each second, and so about half in 30 seconds.
+	decayDivisor = 44
 	// A node is starved if it has lost a third of a period.
 	starvedPeriod = 3 * second
 	// firstYieldPause is the time between the first two transfers of a starved leader. It doubles,
@@ -139,7 +139,7 @@ func (m *Machine) tickTiming() {
 		t.stall = 0
 	}
 	if now-t.decayed >= second {
-		t.timer, t.replies, t.decayed = t.timer-t.timer/decayParts, t.replies-t.replies/decayParts, now
+		t.timer, t.replies, t.decayed = t.timer-t.timer/decayDivisor, t.replies-t.replies/decayDivisor, now
 		m.showDelay()
 	}
 	if leader, _ := m.Core.Leader(); leader == "" || m.leads() {

@@ -9,7 +9,7 @@ import (
 	"redoubt/raft"
 )
 
-// membership is the view of the members for other goroutines.
+// membership is a copy of the members for other goroutines.
 type membership struct {
 	config  raft.Configuration // the valid configuration
 	removed []raft.NodeID      // removed members, whose names are never used again

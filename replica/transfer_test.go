@@ -28,7 +28,7 @@ func TestEndOfAReplacedTransferIsIgnored(t *testing.T) {
 		t.Fatal("n1 does not lead")
 		return ""
 	}
-	m.feed([]raft.NodeID{"n2"})
+	m.sendSnapshots([]raft.NodeID{"n2"})
 	newer := m.Flush().SnapshotTo[0]
 	if m.SnapshotSent("n2", sends[0].Run, false); state() != raft.StateSnapshot {
 		t.Error("the end of the replaced transfer was taken for that of the newer one")

@@ -76,8 +76,8 @@
 // # Reading entries
 //
 // Log.Entries finds entries by index and checks what it reads, as Open does. An index in memory
-// divides each segment into about eight parts and stores for each part the first entry that is
-// still in the log. One part is read at a time. The owner of the log updates this index when a
+// divides each segment into about eight spans and stores for each span the first entry that is
+// still in the log. One span is read at a time. The owner of the log updates this index when a
 // frame is durable, and before it removes a segment. A reader that does not find the file looks
 // at the index again and sees that the entry is gone.
 //

@@ -6,22 +6,22 @@ import (
 	"sync"
 )
 
-// partsOfSegment is about the number of index parts per segment. A reader reads one part at a
+// spansOfSegment is about the number of index spans per segment. A reader reads one span at a
 // time.
-const partsOfSegment = 8
+const spansOfSegment = 8
 
 // index maps entries to positions in the segments. The owner of the log adds each frame when it
 // is durable. Readers use the index from other goroutines.
 type index struct {
 	mu        sync.Mutex
-	parts     []part // in the order of their entries and frames
+	spans     []span // in the order of their entries and frames
 	last      uint64 // the newest entry of the log
-	partBytes int64
+	spanBytes int64
 }
 
-// part is a sequence of frames in one segment. Of the entries in it, only those from first up
-// to the first entry of the next part are in the log. The others were replaced later.
-type part struct {
+// span is a sequence of frames in one segment. Of the entries in it, only those from first up
+// to the first entry of the next span are in the log. The others were replaced later.
+type span struct {
 	first    uint64
 	segment  uint64 // number of the segment's first frame
 	from, to int64  // offsets in the segment
@@ -47,17 +47,17 @@ func (x *index) add(segment uint64, from, to int64, a added) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if a.mark > 0 {
-		x.parts, x.last = nil, a.mark
+		x.spans, x.last = nil, a.mark
 	}
 	overrides := a.lowest > 0 && a.lowest <= x.last
 	if overrides {
-		x.parts = slices.DeleteFunc(x.parts, func(p part) bool { return p.first >= a.lowest })
+		x.spans = slices.DeleteFunc(x.spans, func(s span) bool { return s.first >= a.lowest })
 	}
-	n := len(x.parts)
-	if n > 0 && !overrides && x.parts[n-1].segment == segment && x.parts[n-1].to-x.parts[n-1].from < x.partBytes {
-		x.parts[n-1].to = to
+	n := len(x.spans)
+	if n > 0 && !overrides && x.spans[n-1].segment == segment && x.spans[n-1].to-x.spans[n-1].from < x.spanBytes {
+		x.spans[n-1].to = to
 	} else if a.lowest > 0 {
-		x.parts = append(x.parts, part{a.lowest, segment, from, to})
+		x.spans = append(x.spans, span{a.lowest, segment, from, to})
 	}
 	if a.lowest > 0 {
 		x.last = a.last
@@ -68,21 +68,21 @@ func (x *index) add(segment uint64, from, to int64, a added) {
 func (x *index) drop(segment uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.parts = slices.DeleteFunc(x.parts, func(p part) bool { return p.segment < segment })
+	x.spans = slices.DeleteFunc(x.spans, func(s span) bool { return s.segment < segment })
 }
 
-// find returns the part that contains an entry, and the last entry that the log has in this
-// part. If last is lower than entry, the segments do not contain the entry. Frames never
+// find returns the span that contains an entry, and the last entry that the log has in this
+// span. If last is lower than entry, the segments do not contain the entry. Frames never
 // change, so the result stays valid until the segment is removed.
-func (x *index) find(entry uint64) (p part, last uint64) {
+func (x *index) find(entry uint64) (s span, last uint64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	i := sort.Search(len(x.parts), func(i int) bool { return x.parts[i].first > entry })
+	i := sort.Search(len(x.spans), func(i int) bool { return x.spans[i].first > entry })
 	switch {
 	case i == 0:
-		return part{}, 0
-	case i < len(x.parts):
-		return x.parts[i-1], x.parts[i].first - 1
+		return span{}, 0
+	case i < len(x.spans):
+		return x.spans[i-1], x.spans[i].first - 1
 	}
-	return x.parts[i-1], x.last
+	return x.spans[i-1], x.last
 }

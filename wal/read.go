@@ -11,32 +11,32 @@ import (
 )
 
 // Entries reads the entries that follow index after from the segments: at least one, and about
-// as many as one part of a segment contains. It returns none if the log has no durable entry
+// as many as one span of a segment contains. It returns none if the log has no durable entry
 // there or has removed it. It never returns an entry that was replaced before the call. It is
 // safe for concurrent use until the log is closed. The caller owns the slices.
 //
 // Errors are *CorruptError and those of the file system.
 func (l *Log) Entries(after uint64) ([]raft.Entry, error) {
 	for {
-		p, last := l.index.find(after + 1)
+		s, last := l.index.find(after + 1)
 		if last <= after {
 			return nil, nil
 		}
-		entries, err := l.readPart(p, after+1, last)
-		if now, _ := l.index.find(after + 1); err != nil && now.segment != p.segment {
+		entries, err := l.readSpan(s, after+1, last)
+		if now, _ := l.index.find(after + 1); err != nil && now.segment != s.segment {
 			continue // the segment was removed in the meantime
 		}
 		return entries, err
 	}
 }
 
-// readPart returns the entries from first to last, which are in p.
-func (l *Log) readPart(p part, first, last uint64) ([]raft.Entry, error) {
-	path := l.dir.path(segmentsName, segment{first: p.segment}.name())
-	data := make([]byte, p.to-p.from)
-	switch err := readAt(l.dir.FS, path, data, p.from); {
+// readSpan returns the entries from first to last, which are in s.
+func (l *Log) readSpan(s span, first, last uint64) ([]raft.Entry, error) {
+	path := l.dir.path(segmentsName, segment{first: s.segment}.name())
+	data := make([]byte, s.to-s.from)
+	switch err := readAt(l.dir.FS, path, data, s.from); {
 	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF):
-		return nil, corrupt(path, p.from, "%v", err)
+		return nil, corrupt(path, s.from, "%v", err)
 	case err != nil:
 		return nil, wrap(err)
 	}
@@ -47,12 +47,12 @@ func (l *Log) readPart(p part, first, last uint64) ([]raft.Entry, error) {
 			_, reason = r.frame(payload)
 		}
 		if reason != "" {
-			return nil, corrupt(path, p.from+int64(offset), "%s", reason)
+			return nil, corrupt(path, s.from+int64(offset), "%s", reason)
 		}
 		offset += frameHeaderBytes + len(payload)
 	}
 	if r.log == nil || first <= r.log.Base() || last > r.log.Last() {
-		return nil, corrupt(path, p.from, "entries %d to %d are missing", first, last)
+		return nil, corrupt(path, s.from, "entries %d to %d are missing", first, last)
 	}
 	return r.log.Entries()[first-r.log.Base()-1 : last-r.log.Base()], nil
 }

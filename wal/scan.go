@@ -72,7 +72,7 @@ type scan struct {
 func scanSegments(d Dir, seed uint32, o Options) (*scan, error) {
 	s := &scan{
 		seed: seed, fs: d.FS, dir: d.path(segmentsName),
-		replay: replay{cacheBytes: o.CacheBytes}, index: &index{partBytes: int64(o.SegmentBytes / partsOfSegment)},
+		replay: replay{cacheBytes: o.CacheBytes}, index: &index{spanBytes: int64(o.SegmentBytes / spansOfSegment)},
 	}
 	firsts, err := s.list()
 	if err != nil {
