@@ -21,9 +21,9 @@ func (m *member) breakDisk() (repair func()) {
 	check(os.Rename(m.dir, m.dir+".away"))
 	check(os.WriteFile(m.dir, nil, 0o600))
 	check(m.feed.files.log.Close())
-	return func() {
-		check(os.Remove(m.dir))
-		check(os.Rename(m.dir+".away", m.dir))
+	return func() { // in one step, or the feed might create a new directory in between
+		check(os.Symlink(m.dir+".away", m.dir+".link"))
+		check(os.Rename(m.dir+".link", m.dir))
 	}
 }
 
