@@ -36,7 +36,7 @@ var layers = strings.Fields(`
 	peer
 	replica
 	backup transfer
-	pubsub
+	pubsub stats
 	server
 	screen monitor web
 	admin node
@@ -57,7 +57,7 @@ var libraryUsers = map[string][]string{
 	"github.com/cespare/xxhash":  {"keyspace", "sim", "transfer"},
 	"github.com/charmbracelet/x": {"screen", "monitor", "lab/demo"},
 	"github.com/minio/minio-go":  {"backup"},
-	"github.com/prometheus":      {"metrics", "node", "sim", "web"},
+	"github.com/prometheus":      {"metrics", "stats", "node", "sim", "web"},
 	"github.com/redis/go-redis":  {"bench"},
 	"github.com/tidwall/redcon":  {"resp"},
 	"github.com/tidwall/wal":     {"changes"},

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/metrics"
+	"redoubt/stats"
 )
 
 // shipped is the part of the dashboard's JSON file that the tests check.
@@ -171,7 +172,7 @@ var (
 
 func catalogue() map[string]metrics.Series {
 	series := map[string]metrics.Series{}
-	for _, s := range metrics.Catalogue() {
+	for _, s := range stats.Catalogue() {
 		if s.Type != "histogram" {
 			series[s.Name] = s
 			continue
@@ -213,7 +214,7 @@ func TestEverySeriesIsShown(t *testing.T) {
 			shown[known[m[1]].Name] = true
 		}
 	}
-	for _, s := range metrics.Catalogue() {
+	for _, s := range stats.Catalogue() {
 		if !shown[s.Name] {
 			t.Errorf("no panel shows %s", s.Name)
 		}

@@ -42,14 +42,11 @@ type Series struct {
 	Help   string
 }
 
-// Catalogue lists all series of this package, ordered by area. It does not contain the series
+// Catalogue lists the counted series, ordered by area. It does not contain the series
 // of the Go runtime and the process.
 func Catalogue() []Series {
 	b := &builder{reg: prometheus.NewRegistry()}
 	build(b)
-	for _, g := range gaugeTable() {
-		b.series = append(b.series, g.Series)
-	}
 	return b.series
 }
 

@@ -17,78 +17,29 @@ const (
 	RejectedOpenFiles  = "open_files"  // the node needed the descriptor for a file
 )
 
-// Values of the class label of redoubt_command_latency_seconds.
-const (
-	ClassRead  = "read"
-	ClassWrite = "write"
-	ClassAdmin = "admin"
-)
-
-// Server contains the counters for client connections. All methods are safe for concurrent use.
+// Server contains the series for client connections. Package stats counts the others itself.
 type Server struct {
-	ConnectionsReceived prometheus.Counter
-	FailedLogins        prometheus.Counter
-	NetInputBytes       prometheus.Counter
-	NetOutputBytes      prometheus.Counter
+	FailedLogins prometheus.Counter
+	// The latencies of commands, by class.
+	ReadSeconds, WriteSeconds, AdminSeconds prometheus.Observer
 
-	rejected           *prometheus.CounterVec
-	calls              *prometheus.CounterVec
-	seconds            *prometheus.CounterVec
-	failed             *prometheus.CounterVec
-	errors             *prometheus.CounterVec
-	read, write, admin prometheus.Observer
+	rejected *prometheus.CounterVec
+	errors   *prometheus.CounterVec
 }
 
 func newServer(b *builder) *Server {
 	s := &Server{
-		ConnectionsReceived: b.counter("redoubt_connections_received_total", "Accepted client connections."),
 		rejected: b.counterVec("redoubt_rejected_connections_total", "Refused client connections.",
 			"reason", RejectedMaxClients, RejectedAuth, RejectedTLS, RejectedIdle, RejectedHTTP, RejectedOpenFiles),
 		FailedLogins: b.counter("redoubt_failed_logins_total", "Wrong passwords and tokens, and logins that did not get their turn."),
-		calls:        b.counterVec("redoubt_commands_total", "Commands executed, by command.", "cmd"),
-		seconds:      b.counterVec("redoubt_commands_duration_seconds_total", "Time spent serving commands, by command.", "cmd"),
-		failed:       b.counterVec("redoubt_commands_failed_total", "Commands that replied with an error, by command.", "cmd"),
 		errors:       b.counterVec("redoubt_errors_total", "Error replies by RESP error code. Codes that scripts invent count as other.", "code"),
 	}
 	latency := b.histogramVec("redoubt_command_latency_seconds", "Server-side latency from parsed command to reply queued.",
-		fastSeconds(), "class", ClassRead, ClassWrite, ClassAdmin)
-	s.read = latency.WithLabelValues(ClassRead)
-	s.write = latency.WithLabelValues(ClassWrite)
-	s.admin = latency.WithLabelValues(ClassAdmin)
-	s.NetInputBytes = b.counter("redoubt_net_input_bytes_total", "Bytes read from clients.")
-	s.NetOutputBytes = b.counter("redoubt_net_output_bytes_total", "Bytes written to clients.")
+		fastSeconds(), "class")
+	s.ReadSeconds = latency.WithLabelValues("read")
+	s.WriteSeconds = latency.WithLabelValues("write")
+	s.AdminSeconds = latency.WithLabelValues("admin")
 	return s
-}
-
-// Command contains the counters of one command.
-type Command struct {
-	Calls   prometheus.Counter
-	Seconds prometheus.Counter
-	Failed  prometheus.Counter // replies that are errors; included in Calls
-}
-
-// Command returns the counters of a command. name must be the lower-case name from the command
-// table, never the text that a client has sent. Callers should keep the result, because each
-// call looks up three series.
-func (s *Server) Command(name string) *Command {
-	return &Command{
-		Calls:   s.calls.WithLabelValues(name),
-		Seconds: s.seconds.WithLabelValues(name),
-		Failed:  s.failed.WithLabelValues(name),
-	}
-}
-
-// Observe records the latency of a command. Any class except ClassRead and ClassWrite counts as
-// ClassAdmin.
-func (s *Server) Observe(class string, seconds float64) {
-	switch class {
-	case ClassRead:
-		s.read.Observe(seconds)
-	case ClassWrite:
-		s.write.Observe(seconds)
-	default:
-		s.admin.Observe(seconds)
-	}
 }
 
 // ownErrorCodes are the codes of the errors that redoubt itself replies.

@@ -8,7 +8,7 @@
 //	lost.go          replaces a member that has lost its data
 //	limits.go        memory, open files and the garbage collector
 //	certificates.go  reads new certificates, and reports an expired one
-//	status.go        the greeting, and the gauges for Prometheus
+//	status.go        the greeting, and the figures for Prometheus
 //	addresses.go     the file by which redoubt health finds the node
 //	reset_user.go    executes the request of redoubt reset-user
 package node

@@ -21,6 +21,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/server"
+	"redoubt/stats"
 	"redoubt/wal"
 )
 
@@ -73,7 +74,7 @@ func Run(ctx context.Context, c *config.Settings, program Program) error {
 		Shutdown: shutdown, Version: p.Version, Changes: p.changes,
 	})
 	p.Disk = wal.Patient(p.Disk, p.short)
-	metrics.RegisterGauges(p.reg, p.gauges)
+	stats.Register(p.reg, p.figures)
 	go p.reloadCertificates(ctx, hangUps)
 	failed := make(chan error, 3)
 	defer p.startPorts(ctx, failed)()

@@ -3,13 +3,10 @@ package node
 import (
 	"fmt"
 	"net"
-	"runtime"
-	"time"
 
 	"redoubt/config"
-	"redoubt/metrics"
-	"redoubt/raft"
 	"redoubt/secure"
+	"redoubt/stats"
 )
 
 // greet describes this node and what to try next.
@@ -61,61 +58,14 @@ func (p *process) greet(created bool) {
 	}
 }
 
-// gauges returns the state of the process for one scrape.
-func (p *process) gauges() metrics.Gauges {
-	s := p.node.Status()
-	clients := p.server.Stats()
-	g := metrics.Gauges{
-		Version: p.Version, Revision: p.Revision, GoVersion: runtime.Version(),
-		ConnectedClients: clients.Connected, BlockedClients: clients.Blocked, MaxClients: clients.MaxClients,
-		ClientMemoryBytes: clients.ClientMemoryBytes, ClientMemoryMaxBytes: clients.MaxClientMemoryBytes, EvictedClients: clients.EvictedClients,
-		PubsubChannels: clients.PubsubChannels, PubsubPatterns: clients.PubsubPatterns, PubsubShardChannels: clients.PubsubShardChannels,
-		MemoryUsedBytes: uint64(s.Store.MemoryBytes), MemoryMaxBytes: uint64(s.Store.Settings.MaxMemoryBytes()),
-		KeyspaceHits: s.Store.KeyspaceHits, KeyspaceMisses: s.Store.KeyspaceMisses, ExpiredKeys: s.Store.ExpiredKeys, EvictedKeys: s.Store.EvictedKeys,
-		ImportMode: s.Store.Import.IsOn,
-		Role:       s.Role.String(), HasLeader: s.Leader != "", Term: s.Term,
-		ElectionsWon: s.Elections.Won, ElectionsLost: s.Elections.Lost, PreVotesLost: s.Elections.PreVoteLost,
-		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, CommitIndex: s.Commit, AppliedIndex: s.Applied,
-		ProposalsPending: s.Pending, LastContactSeconds: (time.Duration(s.ContactTicks) * p.config.Tick()).Seconds(),
-		SnapshotIndex: s.SnapshotIndex, SnapshotTime: s.LastSnapshot, SnapshotSizeBytes: s.SnapshotBytes,
-		WALSizeBytes: s.WAL.Bytes, WALSegments: s.WAL.Segments,
-		BackupTime:         clients.LastBackup,
-		LogLinesDropped:    uint64(p.LinesDropped()),
-		ClockOffsetSeconds: s.ClockOffset.Seconds(), LogAheadSeconds: s.LogAhead.Seconds(),
-		DiskFreeBytes: s.DiskFree, DiskMinFreeBytes: uint64(p.config.MinFreeBytes),
+// figures returns the state of the process for one scrape.
+func (p *process) figures() (*stats.Figures, stats.Process) {
+	own := stats.Process{
+		Revision: p.Revision, LogLinesDropped: uint64(p.LinesDropped()), Certificate: p.config.Certificates.State(),
+		Tick: p.config.Tick(), MinFreeBytes: int64(p.config.MinFreeBytes),
 	}
-	if s.Learner {
-		g.Role = "learner"
-	}
-	certificate := p.config.Certificates.State()
-	g.CertificateExpiry, g.CertificateFailed = certificate.Expiry, certificate.Failed
 	if p.changes != nil {
-		st := p.changes.Stats()
-		g.Changes = &metrics.ChangesGauges{Records: st.Records, Bytes: st.Bytes, Since: st.Since}
+		own.Changes = new(p.changes.Stats())
 	}
-	for _, problem := range s.Problems {
-		g.Problems = append(g.Problems, problem.Name)
-	}
-	for _, d := range s.Store.Databases {
-		g.Databases = append(g.Databases, metrics.DatabaseGauges{DB: d.DB, Keys: d.Keys, KeysExpiring: d.Expires})
-	}
-	for _, m := range s.Config.Members {
-		switch m.Role {
-		case raft.Voter:
-			g.Voters++
-		case raft.Learner, raft.Joining:
-			g.Learners++
-		}
-	}
-	match := map[raft.NodeID]uint64{}
-	for _, q := range s.Peers {
-		match[q.ID] = q.Match
-	}
-	for _, l := range s.Links {
-		g.Peers = append(g.Peers, metrics.PeerGauges{
-			ID: string(l.ID), Up: l.Up, MatchIndex: match[l.ID],
-			SentBytes: l.BytesOut, ReceivedBytes: l.BytesIn, SendFailures: l.Drops,
-		})
-	}
-	return g
+	return p.server.Figures(), own
 }

@@ -108,6 +108,22 @@ func (c *Configuration) member(id NodeID) (Member, bool) {
 	return Member{}, false
 }
 
+// Addr returns the address for clients of a member, or "" if there is no such member.
+func (c *Configuration) Addr(id NodeID) string {
+	m, _ := c.member(id)
+	return m.Addr
+}
+
+// Count returns the number of members with a role.
+func (c *Configuration) Count(role MemberRole) (n int) {
+	for _, m := range c.Members {
+		if m.Role == role {
+			n++
+		}
+	}
+	return n
+}
+
 func (c Configuration) clone() Configuration {
 	return Configuration{Members: slices.Clone(c.Members), Removed: slices.Clone(c.Removed)}
 }

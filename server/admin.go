@@ -2,13 +2,9 @@ package server
 
 import (
 	"context"
-	"net"
-	"slices"
 	"strconv"
 	"time"
 
-	"redoubt/raft"
-	"redoubt/replica"
 	"redoubt/resp"
 )
 
@@ -20,12 +16,9 @@ func adminHandlers() []row {
 		{name: "config|set", handle: configSet, barrier: true},
 		{name: "config|resetstat", handle: configResetStat, barrier: true},
 		{name: "config|rewrite", handle: configRewrite},
-		{name: "info", handle: info, barrier: true},
-		{name: "lastsave", handle: lastSave, barrier: true},
 		{name: "migrate", handle: migrate, barrier: true},
 		{name: "module|list", handle: moduleList},
 		{name: "monitor", handle: monitor, barrier: true},
-		{name: "role", handle: role, barrier: true},
 		{name: "save", handle: save, barrier: true},
 		{name: "shutdown", handle: shutdown, barrier: true},
 		{name: "time", handle: timeNow},
@@ -41,100 +34,6 @@ func timeNow(_ *conn, _ [][]byte, dst []byte) []byte {
 	dst = resp.AppendArray(dst, 2)
 	dst = resp.AppendBulkString(dst, strconv.FormatInt(now.Unix(), 10))
 	return resp.AppendBulkString(dst, strconv.Itoa(now.Nanosecond()/1000))
-}
-
-// role is ROLE. Offsets are log indexes.
-func role(c *conn, _ [][]byte, dst []byte) []byte {
-	s := c.server.node.Status()
-	if isLeader(&s.Status) {
-		followers := attached(&s)
-		dst = resp.AppendArray(dst, 3)
-		dst = resp.AppendBulkString(dst, "master")
-		dst = resp.AppendInt(dst, int64(s.Commit))
-		dst = resp.AppendArray(dst, len(followers))
-		for _, f := range followers {
-			dst = resp.AppendArray(dst, 3)
-			dst = resp.AppendBulkString(dst, f.host)
-			dst = resp.AppendBulkString(dst, f.port)
-			dst = resp.AppendBulkString(dst, strconv.FormatUint(f.match, 10))
-		}
-		return dst
-	}
-	host, port := leaderAddr(&s)
-	link := "connected"
-	switch {
-	case s.Leader == "":
-		link = "connect"
-	case !s.Ready:
-		link = "sync"
-	}
-	dst = resp.AppendArray(dst, 5)
-	dst = resp.AppendBulkString(dst, "slave")
-	dst = resp.AppendBulkString(dst, host)
-	dst = resp.AppendInt(dst, int64(port))
-	dst = resp.AppendBulkString(dst, link)
-	return resp.AppendInt(dst, int64(s.Applied))
-}
-
-// follower describes another member, as the leader sees it.
-type follower struct {
-	host, port string
-	match      uint64
-	state      string // as in INFO
-}
-
-// attached returns the other members that are active. Only the leader knows them.
-func attached(s *replica.Status) []follower {
-	var list []follower
-	for _, p := range s.Peers {
-		if !p.Active {
-			continue
-		}
-		f := follower{match: p.Match, state: "online"}
-		if p.State == "snapshot" {
-			f.state = "send_bulk"
-		} else if slices.Contains(s.Unready, p.ID) {
-			f.state = "wait_bgsave" // Redis has no other word for a replica that is not online
-		}
-		f.host, f.port = splitAddr(memberAddr(s, p.ID))
-		list = append(list, f)
-	}
-	return list
-}
-
-func memberAddr(s *replica.Status, id raft.NodeID) string {
-	for _, m := range s.Config.Members {
-		if m.ID == id {
-			return m.Addr
-		}
-	}
-	return ""
-}
-
-func leaderAddr(s *replica.Status) (host string, port int) {
-	host, text := splitAddr(memberAddr(s, s.Leader))
-	port, _ = strconv.Atoi(text) // "" when there is no leader
-	return host, port
-}
-
-func splitAddr(addr string) (host, port string) {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		return addr, ""
-	}
-	return host, port
-}
-
-func lastSave(c *conn, _ [][]byte, dst []byte) []byte {
-	return resp.AppendInt(dst, c.server.lastSave())
-}
-
-// lastSave returns the time of the newest snapshot, or of the start if there is none.
-func (s *Server) lastSave() int64 {
-	if t := s.node.Status().LastSnapshot; !t.IsZero() {
-		return t.Unix()
-	}
-	return s.started.Unix()
 }
 
 func save(c *conn, _ [][]byte, dst []byte) []byte {

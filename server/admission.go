@@ -67,8 +67,7 @@ func (s *Server) admit(carries carrier.Carrier) *conn {
 		carries.Close()
 		return nil
 	}
-	s.stats.connections.Add(1)
-	s.metrics.ConnectionsReceived.Inc()
+	s.stats.Connections.Add(1)
 	return c
 }
 
@@ -207,8 +206,7 @@ func (s *Server) CannotOpen(err error, outOfFiles bool) {
 // Refused counts a connection that was refused or closed. reason is one of those of package metrics.
 // The log names the limit, once a minute for each reason.
 func (s *Server) Refused(reason string, client net.Addr) {
-	s.stats.rejected.Add(1)
-	s.metrics.RejectedConnections(reason).Inc()
+	s.stats.Reject(reason)
 	var text string
 	switch reason {
 	case metrics.RejectedMaxClients:

@@ -9,6 +9,7 @@ import (
 	"redoubt/await"
 	"redoubt/resp"
 	"redoubt/secure"
+	"redoubt/stats"
 )
 
 const tooMany = "-" + resp.ErrMaxClients + "\r\n"
@@ -89,7 +90,7 @@ func TestMemoryWithoutALoginIsBounded(t *testing.T) {
 			for _, w := range dialMany(t, addr, maxLargeLogins+10) {
 				w.send(t, sent)
 			}
-			awaitStats(t, in, "ten are closed", func(st Stats) bool { return st.Rejected == 10 && st.Connected == maxLargeLogins+1 })
+			awaitStats(t, in, "ten are closed", func(st stats.Clients) bool { return st.Rejected.SinceReset() == 10 && st.Connected == maxLargeLogins+1 })
 			silent.want(t, "AUTH secret", "+OK\r\n")
 		})
 	}
@@ -124,14 +125,14 @@ func TestOperatorsHaveReservedPlaces(t *testing.T) {
 			}
 			operators = append(operators, w)
 		}
-		awaitStats(t, in, "one operator has lost its place", func(st Stats) bool { return st.Connected == 2+operatorPlaces })
+		awaitStats(t, in, "one operator has lost its place", func(st stats.Clients) bool { return st.Connected == 2+operatorPlaces })
 		last := operators[operatorPlaces]
 		dialMany(t, in.addr, 20)
 		login(admin).want(t, "CONFIG SET maxclients 3", "+OK\r\n")
 		last.want(t, "PING", "+PONG\r\n")
 		login(admin).want(t, "PING", tooMany)
 		first.Close()
-		awaitStats(t, in, "a client that has left has no place", func(Stats) bool { return in.places.clients.Kept() == 2 })
+		awaitStats(t, in, "a client that has left has no place", func(stats.Clients) bool { return in.places.clients.Kept() == 2 })
 		login(admin).want(t, "PING", "+PONG\r\n")
 	}
 }
@@ -144,7 +145,7 @@ func TestMaxClientsFitsTheOpenFiles(t *testing.T) {
 	w.want(t, "CONFIG SET maxclients 10 requirepass secret", "+OK\r\n")
 	const places = 10 + SpareFiles - operatorPlaces
 	dialMany(t, in.addr, 100)
-	awaitStats(t, in, "idle connections leave files for the node", func(st Stats) bool { return st.Connections == 101 && st.Connected == places })
+	awaitStats(t, in, "idle connections leave files for the node", func(st stats.Clients) bool { return st.Connections.SinceReset() == 101 && st.Connected == places })
 }
 
 func TestConnectionsAreClosedForAFile(t *testing.T) {

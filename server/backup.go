@@ -29,7 +29,7 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 	case isWord(args[2], "history") && len(args) == 3:
 		return resp.AppendBulkString(dst, c.server.node.History())
 	case isWord(args[2], "done") && len(args) == 3:
-		c.server.lastBackup.Store(time.Now().UnixMilli())
+		c.server.stats.LastBackupMs.Store(time.Now().UnixMilli())
 		return resp.AppendOK(dst)
 	case isWord(args[2], "after") && len(args) == 4:
 		after, ok := parseInt(args[3])

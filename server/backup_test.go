@@ -46,7 +46,7 @@ func TestBackup(t *testing.T) {
 		t.Errorf("the log after entry %d is %q", index, got)
 	}
 	clients[2].want(t, "REDOUBT BACKUP DONE", "+OK\r\n")
-	if nodes[2].Stats().LastBackup.IsZero() || !nodes[0].Stats().LastBackup.IsZero() {
+	if nodes[2].Stats().LastBackupMs.Load() == 0 || nodes[0].Stats().LastBackupMs.Load() != 0 {
 		t.Error("only the node that got REDOUBT BACKUP DONE must have the time of the backup")
 	}
 	for line, want := range map[string]string{

@@ -61,7 +61,7 @@ func (c *conn) endWaiting(cmd *command, why signal) {
 		} else {
 			reply = resp.AppendNullArray(reply, c.proto)
 		}
-		c.server.stats.account([]*command{cmd}, reply, c.clocked)
+		c.server.count([]*command{cmd}, reply, c.clocked)
 	}
 	c.reply(reply)
 	c.endBatch()

@@ -7,6 +7,7 @@ import (
 
 	"redoubt/await"
 	"redoubt/config"
+	"redoubt/stats"
 )
 
 // unread connects a client that requests a value of this size and does not read the reply.
@@ -21,14 +22,14 @@ func unread(t *testing.T, in *instance, megabytes int64, setup string) *wire {
 	}
 	before := in.Stats()
 	w.send(t, "GET "+key+"\r\n")
-	awaitStats(t, in, "the reply waits, or a client is closed because of it", func(st Stats) bool {
+	awaitStats(t, in, "the reply waits, or a client is closed because of it", func(st stats.Clients) bool {
 		// The reply counts a little more until it is in the outbox. The next client must not come before.
 		return st.ClientMemoryBytes == before.ClientMemoryBytes+megabytes<<20 || st.EvictedClients > before.EvictedClients
 	})
 	return w
 }
 
-func awaitStats(t *testing.T, in *instance, what string, ok func(Stats) bool) {
+func awaitStats(t *testing.T, in *instance, what string, ok func(stats.Clients) bool) {
 	t.Helper()
 	await.Until(t, what, func() bool { return ok(in.Stats()) })
 }
@@ -59,10 +60,10 @@ func TestClientMemoryOfRequests(t *testing.T) {
 	other := dial(t, "tcp", in.addr)
 	w := dial(t, "tcp", in.addr)
 	w.send(t, fmt.Sprintf("*2\r\n$4\r\nECHO\r\n$%d\r\n%s", 30<<20, strings.Repeat("x", 20<<20)))
-	awaitStats(t, in, "the received bytes are counted", func(st Stats) bool { return st.ClientMemoryBytes >= 20<<20 })
+	awaitStats(t, in, "the received bytes are counted", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 20<<20 })
 	other.want(t, "CONFIG SET maxmemory-clients 10mb", "+OK\r\n")
 	w.closed(t)
-	awaitStats(t, in, "the memory is free", func(st Stats) bool { return st.ClientMemoryBytes == 0 })
+	awaitStats(t, in, "the memory is free", func(st stats.Clients) bool { return st.ClientMemoryBytes == 0 })
 }
 
 // A command that was refused because of its length takes no memory.
@@ -71,7 +72,7 @@ func TestClientMemoryOfRefusedCommands(t *testing.T) {
 	w := dial(t, "tcp", in.addr)
 	w.send(t, fmt.Sprintf("*2\r\n$4\r\nECHO\r\n$%d\r\n%s\r\n", 20<<20, strings.Repeat("x", 20<<20)))
 	w.reply(t)
-	awaitStats(t, in, "the memory is free", func(st Stats) bool { return st.ClientMemoryBytes < 1<<20 })
+	awaitStats(t, in, "the memory is free", func(st stats.Clients) bool { return st.ClientMemoryBytes < 1<<20 })
 }
 
 func TestClientMemoryAsAPartOfMaxmemory(t *testing.T) {
@@ -130,7 +131,7 @@ func TestLongReplyAfterShortOnes(t *testing.T) {
 			w.want(t, fmt.Sprintf("SETRANGE k %d x", 20<<20-1), fmt.Sprintf(":%d\r\n", 20<<20))
 			before := allocatedBytes()
 			w.send(t, c.before+"GET k\r\n"+c.after)
-			awaitStats(t, in, "the reply waits", func(st Stats) bool { return st.ClientMemoryBytes >= 20<<20 })
+			awaitStats(t, in, "the reply waits", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 20<<20 })
 			if bytes := allocatedBytes() - before; bytes > 30<<20 {
 				t.Errorf("a reply of 20 MB took %d bytes", bytes)
 			}

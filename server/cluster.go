@@ -12,6 +12,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/stats"
 )
 
 // Clients of Redis Cluster see one shard with all slots. The leader is its master, and the other
@@ -114,7 +115,7 @@ func shard(st *replica.Status) (list []shardMember) {
 	for _, m := range members(st) {
 		if addr := st.ClusterAddrs[m.ID]; addr != "" {
 			s := shardMember{MemberStatus: m, name: nodeName(st, m.ID), isMaster: m.ID == master}
-			s.host, s.port = splitAddr(addr)
+			s.host, s.port = stats.SplitAddr(addr)
 			list = append(list, s)
 		}
 	}
@@ -191,7 +192,7 @@ func nodeLine(st *replica.Status, list []shardMember, m *shardMember) string {
 	if m.NotReady {
 		flags += ",fail"
 	}
-	_, bus := splitAddr(m.PeerAddr)
+	_, bus := stats.SplitAddr(m.PeerAddr)
 	return fmt.Sprintf("%s %s:%s@%s %s %s 0 0 %d connected%s", m.name, m.host, m.port, bus, flags, master, st.Term, slots)
 }
 

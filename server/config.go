@@ -89,10 +89,7 @@ func setAll(v *Values, pairs [][]byte) (errText string) {
 }
 
 func configResetStat(c *conn, _ [][]byte, dst []byte) []byte {
-	c.server.stats.reset(c.server.node.Status().Store)
-	for _, cmd := range c.server.commands {
-		cmd.counters.reset()
-	}
+	c.server.stats.Reset(c.server.node.Status().Store)
 	return resp.AppendOK(dst)
 }
 

@@ -8,8 +8,8 @@ import (
 
 	"redoubt/acl"
 	"redoubt/fsm"
-	"redoubt/metrics"
 	"redoubt/resp"
+	"redoubt/stats"
 )
 
 // handler executes one session command and appends the reply to dst. The number of args was
@@ -20,7 +20,7 @@ type handler func(c *conn, args [][]byte, dst []byte) []byte
 type command struct {
 	spec *fsm.Spec
 	row
-	counters
+	stats     *stats.Command
 	confirmed bool // it needs confirmed users, see confirm.go
 }
 
@@ -37,8 +37,8 @@ type row struct {
 }
 
 func handlers() []row {
-	return slices.Concat(memoryHandlers(), aclHandlers(), connectionHandlers(), transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
-		slowlogHandlers(), latencyHandlers(), commandHandlers(), helpHandlers(), redoubtHandlers(),
+	return slices.Concat(figureHandlers(), aclHandlers(), connectionHandlers(), transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
+		commandHandlers(), helpHandlers(), redoubtHandlers(),
 		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
 }
 
@@ -56,7 +56,7 @@ func connectionHandlers() []row {
 
 // newCommands joins the command table with the handlers. A test checks that each session command
 // has a handler.
-func newCommands(m *metrics.Server) map[*fsm.Spec]*command {
+func newCommands(counters *stats.Counters) map[*fsm.Spec]*command {
 	rows := map[string]row{}
 	for _, r := range handlers() {
 		rows[r.name] = r
@@ -66,8 +66,7 @@ func newCommands(m *metrics.Server) map[*fsm.Spec]*command {
 		for _, spec := range append([]*fsm.Spec{top}, top.Subcommands...) {
 			c := &command{spec: spec, row: rows[spec.Name]}
 			c.confirmed = spec.Class == fsm.Session && !needsNoLeader(spec.Name)
-			c.class = classLabel(spec.Class)
-			c.metric = m.Command(spec.Name)
+			c.stats = counters.NewCommand(spec)
 			commands[spec] = c
 		}
 	}
@@ -242,7 +241,7 @@ func (c *conn) place(cmd *command, start int) {
 		return
 	}
 	c.readClock()
-	c.server.stats.account([]*command{cmd}, reply, c.clocked)
+	c.server.count([]*command{cmd}, reply, c.clocked)
 	c.reply(reply)
 	c.lit = c.lit[:start]
 	c.checkOutput(0)
@@ -259,7 +258,7 @@ func (c *conn) placeError(cmd *command, text string) {
 // for an unknown command.
 func (c *conn) reject(cmd *command, text string) {
 	if cmd != nil {
-		cmd.rejected.Add(1)
+		cmd.stats.Rejected.Add(1)
 		if cmd.spec.Name == "exec" {
 			c.discard()
 			text = resp.ExecAborted(strings.TrimPrefix(text, "ERR "))

@@ -18,6 +18,7 @@ import (
 
 	"redoubt/metrics"
 	"redoubt/resp"
+	"redoubt/stats"
 )
 
 // withBrake runs a test in which the clock moves only when all goroutines wait. try sends a password,
@@ -128,7 +129,7 @@ func TestApplicationWithAnOldPassword(t *testing.T) {
 		w := dial(t, "tcp", in.addr)
 		w.want(t, "AUTH new", "+OK\r\n")
 		w.Close()
-		awaitStats(t, in, "clients that have left have no place", func(st Stats) bool { return st.Connected == 0 })
+		awaitStats(t, in, "clients that have left have no place", func(st stats.Clients) bool { return st.Connected == 0 })
 	}
 	if n := testutil.ToFloat64(in.metrics.FailedLogins); n != 200 {
 		t.Errorf("the metric has %v failed logins", n)
@@ -182,8 +183,8 @@ func TestPipelineBehindALoginThatWaits(t *testing.T) {
 	for _, w := range clients {
 		go io.WriteString(w, "AUTH secret\r\n"+strings.Repeat("ECHO "+word+"\r\n", 100)+"QUIT\r\n")
 	}
-	awaitStats(t, in, "all wait, or one was refused", func(st Stats) bool {
-		return in.stats.blocked.Load() == int64(len(clients)) || st.Rejected > 0 || testutil.ToFloat64(in.metrics.FailedLogins) > 0
+	awaitStats(t, in, "all wait, or one was refused", func(st stats.Clients) bool {
+		return in.stats.Blocked.Load() == int64(len(clients)) || st.Rejected.SinceReset() > 0 || testutil.ToFloat64(in.metrics.FailedLogins) > 0
 	})
 	<-who.turn
 	for i, w := range clients {

@@ -56,8 +56,7 @@ func (c *conn) handshakeFailed(err error) {
 	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) {
 		return // for example a port check
 	}
-	c.server.stats.rejected.Add(1)
-	c.server.metrics.RejectedConnections(metrics.RejectedTLS).Inc()
+	c.server.stats.Reject(metrics.RejectedTLS)
 	c.server.warnRarely("TLS handshake failed", "event", "tls", "client", c.addr(), "err", err)
 }
 

@@ -23,6 +23,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/stats"
 	"redoubt/wal"
 )
 
@@ -114,6 +115,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 		Node: handle, Settings: settings, Metrics: m.Server, Log: log,
 		Version: "test", Shutdown: func() { close(in.stopped) }, Changes: c.Changes,
 	})
+	stats.Register(in.registry, func() (*stats.Figures, stats.Process) { return in.Figures(), stats.Process{} })
 	c.Listener, c.NewLeader, c.Answer = in.Server, in.Server.NewLeader, in.Server.Answer
 	node, err := handle.Open(c)
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"redoubt/resp"
 	"redoubt/script"
+	"redoubt/stats"
 )
 
 const compatibleVersion = script.RedisVersion
@@ -67,7 +68,7 @@ func hello(c *conn, args [][]byte, dst []byte) []byte {
 
 func (c *conn) appendHello(dst []byte) []byte {
 	role := "replica"
-	if saysMaster(&c.server.node.Recent().Status, c.forCluster) {
+	if stats.SaysMaster(&c.server.node.Recent().Status, c.forCluster) {
 		role = "master"
 	}
 	dst = resp.AppendMap(dst, 7, c.proto)
@@ -80,7 +81,7 @@ func (c *conn) appendHello(dst []byte) []byte {
 	dst = resp.AppendBulkString(dst, "id")
 	dst = resp.AppendInt(dst, c.id)
 	dst = resp.AppendBulkString(dst, "mode")
-	dst = resp.AppendBulkString(dst, mode(c.forCluster))
+	dst = resp.AppendBulkString(dst, stats.Mode(c.forCluster))
 	dst = resp.AppendBulkString(dst, "role")
 	dst = resp.AppendBulkString(dst, role)
 	dst = resp.AppendBulkString(dst, "modules")

@@ -13,6 +13,7 @@ import (
 
 	"redoubt/await"
 	"redoubt/resp"
+	"redoubt/stats"
 )
 
 // Each of these streams would stop or block a server that does not check requests before it parses
@@ -146,7 +147,7 @@ func TestMaxClients(t *testing.T) {
 	}
 	a.want(t, "CONFIG SET maxclients 3", "+OK\r\n")
 	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
-	if got := in.Stats(); got.Rejected != 1 || got.Connected != 3 || got.MaxClients != 3 {
+	if got := in.Stats(); got.Rejected.SinceReset() != 1 || got.Connected != 3 || got.MaxClients != 3 {
 		t.Errorf("counted %+v", got)
 	}
 }
@@ -256,7 +257,7 @@ func TestClientThatDoesNotReadIsClosed(t *testing.T) {
 	w.send(t, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value))
 	w.reply(t)
 	w.send(t, "GET k\r\n")
-	awaitStats(t, in, "the client is disconnected", func(st Stats) bool { return st.Connected == 0 })
+	awaitStats(t, in, "the client is disconnected", func(st stats.Clients) bool { return st.Connected == 0 })
 }
 
 // CONFIG SET also changes the limits of open connections.
@@ -413,7 +414,7 @@ func TestShutdownAnswersCommandsInProgress(t *testing.T) {
 		t.Fatal(got)
 	}
 	waiting.send(t, "PING\r\nWAIT 1 0\r\n")
-	awaitStats(t, in, "one client waits, and another is paused", func(st Stats) bool { return st.Blocked == 2 })
+	awaitStats(t, in, "one client waits, and another is paused", func(st stats.Clients) bool { return int(st.Blocked.Load()) == 2 })
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	done := make(chan error, 1)
@@ -451,7 +452,7 @@ func TestNewIdleTimeoutSparesBlockedClients(t *testing.T) {
 	operator.want(t, "CONFIG SET timeout 1", "+OK\r\n")
 	operator.closed(t)
 	dial(t, "tcp", in.addr).closed(t)
-	if in.stats.blocked.Load() != 1 {
+	if in.stats.Blocked.Load() != 1 {
 		t.Errorf("BLPOP has ended with %q", blocked.reply(t))
 	}
 }

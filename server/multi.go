@@ -208,7 +208,7 @@ func (c *conn) runSessions(t *transaction, replies []byte) {
 			began := c.clocked
 			c.readClock()
 			c.took(q.cmd.spec, q.args, c.clocked-began)
-			c.server.stats.account([]*command{q.cmd}, c.lit, c.clocked)
+			c.server.count([]*command{q.cmd}, c.lit, c.clocked)
 			c.reply(c.lit)
 			db = c.db
 		} else {

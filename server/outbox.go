@@ -213,7 +213,7 @@ func (o *outbox) flushLocked(byOwner bool) {
 		if i < maxFlushes {
 			o.mu.Unlock()
 			n = o.conn.carrier.TryWrite(chunk, byOwner)
-			o.conn.server.stats.wrote(n)
+			o.conn.server.stats.NetOutput.Add(n)
 			o.mu.Lock()
 		}
 		if n < len(chunk) {

@@ -32,7 +32,7 @@ const (
 func (c *conn) beginWait(p phase) {
 	c.enter(p)
 	c.publish(nil)
-	c.server.stats.blocked.Add(1)
+	c.server.stats.Blocked.Add(1)
 }
 
 // endWait ends this phase, and clears its signals.
@@ -42,7 +42,7 @@ func (c *conn) endWait() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen.phase, c.signal = c.phase, noSignal
-	c.server.stats.blocked.Add(-1)
+	c.server.stats.Blocked.Add(-1)
 }
 
 // notify sends the connection a signal. Any goroutine may call it. It does not block.

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"redoubt/stats"
 )
 
 // If a client disconnects during a pause, it no longer counts for maxclients, and its delayed commands
@@ -18,7 +20,7 @@ func TestDisconnectDuringPause(t *testing.T) {
 		w.send(t, "INCR k\r\n")
 		w.Close()
 	}
-	awaitStats(t, in, "the other clients are disconnected", func(st Stats) bool { return st.Connected == 1 })
+	awaitStats(t, in, "the other clients are disconnected", func(st stats.Clients) bool { return st.Connected == 1 })
 	operator.want(t, "CLIENT UNPAUSE", "+OK\r\n")
 	operator.want(t, "GET k", "$-1\r\n")
 }
@@ -65,9 +67,9 @@ func TestWaitOutlastsDeadlines(t *testing.T) {
 				t.Errorf("waited for %v instead of %v", took, c.took)
 			}
 			w.send(t, "WAIT 1 0\r\n")
-			awaitStats(t, in, "the client waits", func(st Stats) bool { return st.Blocked == 1 })
+			awaitStats(t, in, "the client waits", func(st stats.Clients) bool { return int(st.Blocked.Load()) == 1 })
 			w.Close()
-			awaitStats(t, in, "the client has disconnected", func(st Stats) bool { return st.Blocked == 0 })
+			awaitStats(t, in, "the client has disconnected", func(st stats.Clients) bool { return int(st.Blocked.Load()) == 0 })
 		})
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"redoubt/await"
 	"redoubt/carrier"
 	"redoubt/secure"
+	"redoubt/stats"
 )
 
 // echoes returns a pipeline and its replies. Each has 16 MB, more than sockets usually buffer.
@@ -94,7 +95,7 @@ func TestClientThatOnlySendsIsClosed(t *testing.T) {
 				t.Fatal("the server reads without a limit")
 			}
 		}
-		awaitStats(t, in, "the client and its memory are gone", func(st Stats) bool { return st.Connected == 0 && st.ClientMemoryBytes == 0 })
+		awaitStats(t, in, "the client and its memory are gone", func(st stats.Clients) bool { return st.Connected == 0 && st.ClientMemoryBytes == 0 })
 	})
 }
 

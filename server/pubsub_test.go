@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"redoubt/config"
+	"redoubt/pubsub"
+	"redoubt/stats"
 )
 
 func subscriber(t testing.TB, in *instance, channel string) *wire {
@@ -184,7 +186,7 @@ func TestClientMemoryOfMessages(t *testing.T) {
 	for publisher.do(t, "PUBLISH c "+strings.Repeat("x", 50_000)) != ":0\r\n" {
 	}
 	slow.closed(t)
-	awaitStats(t, in, "the memory is free", func(st Stats) bool { return st.ClientMemoryBytes < 1<<20 && st.EvictedClients == 1 })
+	awaitStats(t, in, "the memory is free", func(st stats.Clients) bool { return st.ClientMemoryBytes < 1<<20 && st.EvictedClients == 1 })
 }
 
 // Subscribers come and go, and are killed, while others publish.
@@ -259,7 +261,7 @@ func TestSubscriptionsAreBounded(t *testing.T) {
 // count returns the number of channels of the only subscriber.
 func (w *wire) count(t testing.TB, in *instance) int {
 	t.Helper()
-	return in.Stats().PubsubChannels
+	return in.Stats().Subscribed[pubsub.Channel]
 }
 
 // A node that got a snapshot has missed messages, so it disconnects its subscribers. Clients that only
@@ -330,7 +332,7 @@ func TestQuitAfterMessages(t *testing.T) {
 	if got := w.rest(t); got != "+OK\r\n" {
 		t.Errorf("after the messages came %.80q", got)
 	}
-	awaitStats(t, in, "the subscriber has disconnected", func(st Stats) bool { return st.PubsubChannels == 0 })
+	awaitStats(t, in, "the subscriber has disconnected", func(st stats.Clients) bool { return st.Subscribed[pubsub.Channel] == 0 })
 }
 
 // A long message is stored only once, even if many patterns match its channel.

@@ -78,7 +78,7 @@ func (c *conn) readFailed(err error) {
 	case errors.As(err, &protocol):
 		c.server.log.Debug("protocol error", "event", "protocol", "client", c.addr(), "err", protocol.Text)
 		reply := resp.AppendError(c.lit[:0], protocol.Text)
-		c.server.stats.errors.add(c.server.metrics, reply)
+		c.server.stats.Error(reply)
 		c.reply(reply)
 		c.write()
 	case errors.As(err, &foreign):
@@ -113,7 +113,7 @@ func (r requests) Read(p []byte) (int, error) {
 
 func (c *conn) read(p []byte, until time.Time) (int, error) {
 	n, err := c.carrier.Read(p, until)
-	c.server.stats.read(n)
+	c.server.stats.NetInput.Add(n)
 	c.followLimits() // the limits may have changed meanwhile
 	c.countMemory()
 	return n, err

@@ -11,6 +11,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/stats"
 )
 
 // Every node answers like a Sentinel that watches this cluster. The leader is the master, and the
@@ -58,7 +59,7 @@ func sentinelMasterAddr(c *conn, args [][]byte, dst []byte) []byte {
 	if st.Leader == "" {
 		return resp.AppendNullArray(dst, c.proto)
 	}
-	host, port := splitAddr(memberAddr(&st, st.Leader))
+	host, port := stats.SplitAddr(st.Config.Addr(st.Leader))
 	dst = resp.AppendArray(dst, 2)
 	return resp.AppendBulkString(resp.AppendBulkString(dst, host), port)
 }
@@ -89,7 +90,7 @@ func (c *conn) appendMaster(dst []byte, st *replica.Status, name string) []byte 
 	others := strconv.Itoa(max(len(st.Config.Members)-1, 0))
 	fields := append(instanceFields(st, id, name, flags),
 		"role-reported", "master", "role-reported-time", "0", "config-epoch", strconv.FormatUint(st.Term, 10),
-		"num-slaves", others, "num-other-sentinels", others, "quorum", strconv.Itoa(majority(st)),
+		"num-slaves", others, "num-other-sentinels", others, "quorum", strconv.Itoa(st.Config.Count(raft.Voter)/2+1),
 		"failover-timeout", "0", "parallel-syncs", "1")
 	return c.appendFields(dst, fields)
 }
@@ -97,7 +98,7 @@ func (c *conn) appendMaster(dst []byte, st *replica.Status, name string) []byte 
 // instanceFields returns the fields that all instances have. The times that a Sentinel measures are
 // always 0, because the nodes detect failures themselves.
 func instanceFields(st *replica.Status, id raft.NodeID, name, flags string) []string {
-	host, port := splitAddr(memberAddr(st, id))
+	host, port := stats.SplitAddr(st.Config.Addr(id))
 	return []string{"name", name, "ip", host, "port", port, "runid", nodeName(st, id), "flags", flags,
 		"link-pending-commands", "0", "link-refcount", "1", "last-ping-sent", "0", "last-ok-ping-reply", "0",
 		"last-ping-reply", "0", "down-after-milliseconds", "0", "info-refresh", "0"}
@@ -113,7 +114,7 @@ func (c *conn) appendFields(dst []byte, fields []string) []byte {
 
 func sentinelReplicas(c *conn, _ [][]byte, dst []byte) []byte {
 	st := c.server.settled()
-	masterHost, masterPort := splitAddr(memberAddr(&st, st.Leader))
+	masterHost, masterPort := stats.SplitAddr(st.Config.Addr(st.Leader))
 	replicas := slices.DeleteFunc(members(&st), func(m MemberStatus) bool { return m.ID == st.Leader })
 	dst = resp.AppendArray(dst, len(replicas))
 	for _, m := range replicas {
@@ -162,17 +163,6 @@ func sentinelQuorum(c *conn, _ [][]byte, dst []byte) []byte {
 	return resp.AppendSimple(dst, fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", up))
 }
 
-// majority returns how many voters elect a leader.
-func majority(st *replica.Status) int {
-	voters := 0
-	for _, m := range st.Config.Members {
-		if m.Role == raft.Voter {
-			voters++
-		}
-	}
-	return voters/2 + 1
-}
-
 func sentinelFailover(c *conn, _ [][]byte, dst []byte) []byte { return c.handOver(dst, "") }
 
 // NewLeader sends subscribers the address of a new leader, as a Sentinel does. Each node does this by
@@ -190,7 +180,7 @@ type formerLeader struct {
 func (s *Server) publishLeader(st *replica.Status) {
 	s.led.Lock()
 	defer s.led.Unlock()
-	former, now := s.led.addr, memberAddr(st, st.Leader)
+	former, now := s.led.addr, st.Config.Addr(st.Leader)
 	if st.Term < s.led.term || now == "" {
 		return // subscribers already have a newer leader
 	}
@@ -199,12 +189,12 @@ func (s *Server) publishLeader(st *replica.Status) {
 		return
 	}
 	for _, name := range s.settings.load().SentinelNames {
-		oldHost, oldPort := splitAddr(former)
-		host, port := splitAddr(now)
+		oldHost, oldPort := stats.SplitAddr(former)
+		host, port := stats.SplitAddr(now)
 		s.publishAsSentinel("+switch-master", fmt.Sprintf("%s %s %s %s %s", name, oldHost, oldPort, host, port))
 		for _, m := range st.Config.Members {
 			if m.ID != st.Leader {
-				h, p := splitAddr(m.Addr)
+				h, p := stats.SplitAddr(m.Addr)
 				s.publishAsSentinel("+slave", fmt.Sprintf("slave %s %s %s @ %s %s %s", net.JoinHostPort(h, p), h, p, name, host, port))
 			}
 		}

@@ -21,6 +21,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/secure"
+	"redoubt/stats"
 )
 
 // Node is the replica that a Server serves: a *replica.Handle or *replica.Node, or the simulator's.
@@ -71,13 +72,14 @@ type Server struct {
 	commands    map[*fsm.Spec]*command
 	started     time.Time
 	runID       string
-	stats       stats
+	stats       *stats.Counters
+	uncounted   sync.Once // see survive
 	buffers     clientMemory
-	slowlog     slowlog
+	slowlog     stats.Slowlog
 	users       atomic.Pointer[acl.Users]
 	starting    *acl.Users // used until the node knows the cluster's users
 	aclEvents   aclEvents
-	latencies   latencyMonitor
+	latencies   stats.LatencyMonitor
 	pause       atomic.Pointer[pause]
 	places      places
 	guesses     *guesses
@@ -88,7 +90,6 @@ type Server struct {
 	led         formerLeader
 	syncs       atomic.Int64 // number of clients that read the state
 	backupReads atomic.Int64 // number of clients that read the log
-	lastBackup  atomic.Int64 // Unix time in ms of the newest complete backup; 0 = none since the start
 
 	mu        sync.Mutex
 	conns     map[int64]*conn
@@ -130,8 +131,8 @@ func New(c Config) *Server {
 		Find:    s.receiver,
 		MaxKeys: func() int { return s.settings.load().TrackingMaxKeys },
 	})
-	s.stats.init(c.Metrics, c.Log)
-	s.commands = newCommands(c.Metrics)
+	s.stats = stats.NewCounters(c.Metrics)
+	s.commands = newCommands(s.stats)
 	return s
 }
 

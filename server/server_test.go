@@ -14,6 +14,7 @@ import (
 
 	"redoubt/await"
 	"redoubt/resp"
+	"redoubt/stats"
 )
 
 func connect(t testing.TB, addr string) *resp.Client {
@@ -88,7 +89,7 @@ func TestInfo(t *testing.T) {
 	if got := fields["db0"]; !strings.HasPrefix(got, "keys=1,expires=1,avg_ttl=") {
 		t.Errorf("db0:%s", got)
 	}
-	if n := len(fields["master_replid"]); n != replidBytes {
+	if n := len(fields["master_replid"]); n != 40 {
 		t.Errorf("master_replid has %d characters", n)
 	}
 	if _, ok := fields["cmdstat_get"]; ok {
@@ -250,7 +251,7 @@ func TestUnblock(t *testing.T) {
 	// A blocked client can disconnect.
 	waiter.send(t, "WAIT 5 0\r\n")
 	waiter.Close()
-	awaitStats(t, in, "the client has disconnected", func(st Stats) bool { return st.Connected == 1 })
+	awaitStats(t, in, "the client has disconnected", func(st stats.Clients) bool { return st.Connected == 1 })
 }
 
 func TestPause(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/stats"
 )
 
 // The time of a command is the time that this node needs to execute it. It does not include the
@@ -56,16 +57,20 @@ func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
 	if least := v.slowFrom(); least < 0 || took < least || spec == nil {
 		return
 	}
-	event := eventCommand
+	event := stats.EventCommand
 	if spec.Flags&fsm.FlagFast != 0 {
-		event = eventFastCommand
+		event = stats.EventFastCommand
 	}
 	c.server.NoteLatency(event, took)
 	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) && spec.Flags&fsm.FlagSkipSlowlog == 0 {
-		c.server.slowlog.add(v.SlowlogMaxLen, slowCommand{
-			at: time.Now().Unix(), micros: took.Microseconds(), args: shortened(v.redacted(spec, args)),
-			addr: c.addr(), name: string(c.name),
-		})
+		c.server.slowlog.Add(v.redacted(spec, args), took, c.addr(), string(c.name), v.SlowlogMaxLen)
+	}
+}
+
+// NoteLatency reports the duration of an event. Any goroutine may call it.
+func (s *Server) NoteLatency(event string, took time.Duration) {
+	if least := s.settings.load().LatencyThresholdMs; least > 0 && took.Milliseconds() >= int64(least) {
+		s.latencies.Add(event, time.Now(), took)
 	}
 }
 

@@ -66,48 +66,6 @@ func TestSlowFrom(t *testing.T) {
 	}
 }
 
-// The monitor keeps the longest duration of each second.
-func TestLatencyMonitor(t *testing.T) {
-	var m latencyMonitor
-	for _, s := range []latencySample{{100, 20}, {100, 50}, {100, 30}, {160, 200}, {4000, 80}} {
-		m.add("command", s)
-	}
-	m.add("aof-fsync-always", latencySample{4001, 25})
-	const now = 4010
-	s := m.series("command")
-	if got, want := s.graph(now), `command - high 200 ms, low 50 ms (all time high 200 ms)
---------------------------------------------------------------------------------
- # 
- | 
- | 
-_|#
-
-111
-hh0
-  s
-`; got != want {
-		t.Errorf("the graph is\n%swant\n%s", got, want)
-	}
-	got := diagnosis(m.all(), 20, now)
-	for _, want := range []string{
-		"1. aof-fsync-always: 1 samples (average 25 ms, mean deviation 0 ms, every 9.00 s), at worst 25 ms.",
-		"2. command: 3 samples (average 110 ms, mean deviation 60 ms, every 1303.33 s), at worst 200 ms.",
-	} {
-		if !strings.Contains(got, want) {
-			t.Errorf("the report does not contain %q:\n%s", want, got)
-		}
-	}
-	for i := range int64(2 * maxLatencySamples) {
-		m.add("command", latencySample{5000 + i, 10})
-	}
-	if s := m.series("command"); len(s.samples) != maxLatencySamples || s.maxMs != 200 || s.samples[0].at != 5000+maxLatencySamples {
-		t.Errorf("%d samples, the first at %d, maximum %d ms", len(s.samples), s.samples[0].at, s.maxMs)
-	}
-	if n := m.reset([][]byte{[]byte("nosuch"), []byte("COMMAND")}); n != 1 || len(m.all()) != 1 {
-		t.Errorf("%d series were deleted, and %d are left", n, len(m.all()))
-	}
-}
-
 // The monitor records events at or above the threshold, with the names of Redis.
 func TestLatencyEvents(t *testing.T) {
 	in := start(t, func(v *Values) { v.LatencyThresholdMs = 10 })
@@ -134,6 +92,40 @@ func TestPipelineOfLongScripts(t *testing.T) {
 	for i := range int64(10) {
 		if v, err := c.Receive(); err != nil || v.Int != i+1 {
 			t.Errorf("script %d replied %v, %v", i, v, err)
+		}
+	}
+}
+
+// LATENCY HISTOGRAM shows the given commands, or all. The buckets of each command add up to its number
+// of calls.
+func TestLatencyHistogram(t *testing.T) {
+	in := start(t, nil)
+	c := connect(t, in.addr)
+	do(t, c, "HELLO 3")
+	do(t, c, "CONFIG RESETSTAT")
+	for range 3 {
+		do(t, c, "SET k v")
+	}
+	do(t, c, "CONFIG GET port")
+	do(t, c, "CLIENT ID")
+	for names, want := range map[string]string{
+		"": "client|id:1 config|get:1 config|resetstat:1 set:3 ", "SET nosuch": "set:3 ",
+		"config": "config|get:1 config|resetstat:1 ", "config|get": "config|get:1 ",
+	} {
+		got := ""
+		reply := do(t, c, "LATENCY HISTOGRAM "+names).Array
+		for i := 0; i < len(reply); i += 2 {
+			if reply[i].Str == "latency|histogram" {
+				continue
+			}
+			entry := reply[i+1].Array
+			got += fmt.Sprintf("%s:%d ", reply[i].Str, entry[1].Int)
+			if buckets := entry[3].Array; buckets[len(buckets)-1].Int != entry[1].Int {
+				t.Errorf("%s: the buckets %v do not add up to %d", reply[i].Str, buckets, entry[1].Int)
+			}
+		}
+		if got != want {
+			t.Errorf("LATENCY HISTOGRAM %s has %q, want %q", names, got, want)
 		}
 	}
 }

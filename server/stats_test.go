@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/metrics"
+	"redoubt/stats"
 )
 
 // errorSeries returns the values of redoubt_errors_total by code.
@@ -49,14 +49,15 @@ func TestErrorOfAScriptMayHaveAnyCode(t *testing.T) {
 func TestSeriesOfErrorsAreBounded(t *testing.T) {
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
-	for i := range 3 * maxErrorCodes {
-		if i == maxErrorCodes {
+	const codesInInfo = 128
+	for i := range 3 * codesInInfo {
+		if i == codesInInfo {
 			w.want(t, "CONFIG RESETSTAT", "+OK\r\n")
 		}
 		w.want(t, fmt.Sprintf(`EVAL_RO "return {err=ARGV[1]}" 0 "CODE%d x"`, i), fmt.Sprintf("-CODE%d x\r\n", i))
 	}
 	w.do(t, "EVALSHA "+strings.Repeat("0", 40)+" 0")
-	if got := errorSeries(t, in); len(got) != 2 || got["other"] != 3*maxErrorCodes || got["NOSCRIPT"] != 1 {
+	if got := errorSeries(t, in); len(got) != 2 || got["other"] != 3*codesInInfo || got["NOSCRIPT"] != 1 {
 		t.Errorf("%d series: other is %v, NOSCRIPT is %v", len(got), got["other"], got["NOSCRIPT"])
 	}
 }
@@ -85,7 +86,7 @@ func TestEachOwnErrorCodeHasItsSeries(t *testing.T) {
 func TestPanicInAMetricLosesNoReply(t *testing.T) {
 	in := start(t, nil)
 	for _, cmd := range in.commands {
-		cmd.metric = &metrics.Command{} // its counters are nil
+		cmd.stats = &stats.Command{} // its metric is nil
 	}
 	if got := dial(t, "tcp", in.addr).do(t, "INCR n", "PING", "MULTI", "INCR n", "EXEC"); got != ":1\r\n+PONG\r\n+OK\r\n+QUEUED\r\n*1\r\n:2\r\n" {
 		t.Errorf("got %q", got)

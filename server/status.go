@@ -8,6 +8,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/stats"
 )
 
 // StatusPage is the JSON of REDOUBT STATUS and /status. It describes one node. New fields may be
@@ -89,11 +90,11 @@ type MemberStatus struct {
 // StatusPage returns the current status of the node.
 func (s *Server) StatusPage() *StatusPage {
 	st, counts, now := s.node.Status(), s.Stats(), time.Now()
-	p50, p99 := s.stats.latency.update(now, s.metrics.Latencies())
+	recent := s.stats.Recent(now)
 	page := &StatusPage{
 		Version: s.version, ClusterID: st.ClusterID, HistoryID: st.History, Node: st.ID, Incarnation: fmt.Sprintf("%016x", st.Incarnation),
 		RunID: s.runID, StartedAt: s.started.UTC(), UptimeSeconds: int64(now.Sub(s.started).Seconds()),
-		Role: raftRole(&st.Status), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
+		Role: stats.RaftRole(&st.Status), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
 		First: st.FirstIndex, Last: st.LastIndex, Persisted: st.Persisted,
 		StateHash: fmt.Sprintf("%016x", st.StateHash), StateHashAt: st.StateHashIndex, Pending: st.Pending, CommandLevel: st.Level,
 		Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, SnapshotRunning: st.SnapshotRunning,
@@ -101,9 +102,9 @@ func (s *Server) StatusPage() *StatusPage {
 		DiskUsedBytes: st.WAL.Bytes + st.SnapshotBytes, DiskFreeBytes: st.DiskFree,
 		Keys: st.Store.Keys, MemoryUsedBytes: st.Store.MemoryBytes, MemoryMaxBytes: st.Store.Settings.MaxMemoryBytes(),
 		ImportMode:       st.Store.Import.IsOn,
-		ConnectedClients: counts.Connected, CommandsTotal: counts.Commands,
-		OpsPerSecond: s.stats.rate.update(now, counts.Commands),
-		LatencyP50Us: p50.Microseconds(), LatencyP99Us: p99.Microseconds(),
+		ConnectedClients: counts.Connected, CommandsTotal: counts.Commands(),
+		OpsPerSecond: recent.OpsPerSecond,
+		LatencyP50Us: recent.P50.Microseconds(), LatencyP99Us: recent.P99.Microseconds(),
 	}
 	if !st.LastSnapshot.IsZero() {
 		at := st.LastSnapshot.UTC()

@@ -7,7 +7,6 @@ import (
 
 	"redoubt/carrier"
 	"redoubt/fsm"
-	"redoubt/resp"
 )
 
 func TestEverySessionCommandHasAHandler(t *testing.T) {
@@ -83,18 +82,6 @@ func TestPasswords(t *testing.T) {
 		if got := v.accepts([]byte(pass)); got != want {
 			t.Errorf("%q: %t", pass, got)
 		}
-	}
-}
-
-func TestErrorCodesAreBounded(t *testing.T) {
-	in := start(t, nil)
-	var e errorStats
-	e.byCode = map[string]*errorStat{}
-	for i := range 10 * maxErrorCodes {
-		e.add(in.metrics, resp.AppendError(nil, "CODE"+string(rune('A'+i%26))+string(rune('A'+i/26%26))+string(rune('A'+i/676))+" text"))
-	}
-	if len(e.byCode) != maxErrorCodes || e.total != 10*maxErrorCodes {
-		t.Errorf("%d codes, %d errors", len(e.byCode), e.total)
 	}
 }
 

@@ -105,7 +105,7 @@ func (c *conn) send(b []byte) bool {
 	for len(b) > 0 {
 		_ = c.carrier.SetWriteDeadline(time.Now().Add(v.WriteTimeout)) // if this fails, the write fails too
 		n, err := c.carrier.Write(b[:min(len(b), writeChunkBytes)])
-		c.server.stats.wrote(n)
+		c.server.stats.NetOutput.Add(n)
 		b = b[n:]
 		if err != nil {
 			if errors.Is(err, os.ErrDeadlineExceeded) {

@@ -71,7 +71,7 @@ func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
 				send(sent)
 			}
 			wantStatus(t, send(probe), http.StatusOK)
-			if n := p.clients.Stats().Rejected; n != 22 {
+			if n := p.clients.Stats().Rejected.SinceReset(); n != 22 {
 				t.Errorf("%d connections were closed", n)
 			}
 			io.WriteString(admitted, "v")

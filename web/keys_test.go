@@ -271,9 +271,9 @@ func TestStatusOfErrorReplies(t *testing.T) {
 // The statistics and CLIENT PAUSE apply here as they do to RESP clients.
 func TestRulesOfTheServerApply(t *testing.T) {
 	p := start(t, options{values: func(v *config.Settings) { v.ProtectedMode = false }})
-	before := p.clients.Stats().Commands
+	before := p.clients.Stats().Commands()
 	p.run([]step{{request: "PUT /v1/keys/a x", code: 201}, {request: "GET /v1/keys/a", code: 200, want: "x"}})
-	if got := p.clients.Stats().Commands - before; got != 6 {
+	if got := p.clients.Stats().Commands() - before; got != 6 {
 		t.Errorf("%d commands were counted, want 6: WATCH, SET, WATCH and WATCH, GET, PEXPIRETIME", got)
 	}
 

@@ -7,7 +7,7 @@ import (
 
 	"redoubt/cli"
 	"redoubt/config"
-	"redoubt/metrics"
+	"redoubt/stats"
 )
 
 // operationsPage returns docs/OPERATIONS.md with new tables.
@@ -48,7 +48,7 @@ func settingsTable() string {
 func metricsTable() string {
 	var b strings.Builder
 	b.WriteString("\n| Series | Type | Labels | Meaning |\n|---|---|---|---|\n")
-	for _, s := range metrics.Catalogue() {
+	for _, s := range stats.Catalogue() {
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, s.Type, strings.Join(s.Labels, ", "), s.Help)
 	}
 	return b.String()

@@ -1,5 +1,5 @@
 //go:build !unix
 
-package server
+package stats
 
 func cpuSeconds() (system, user float64) { return 0, 0 }

@@ -1,43 +1,45 @@
-package server
+package stats
 
 import (
 	"fmt"
+	"net"
+	"slices"
+	"strconv"
 	"strings"
 
 	"redoubt/raft"
+	"redoubt/replica"
 )
 
 // replidBytes is the length of master_replid.
 const replidBytes = 40
 
-// saysMaster reports whether INFO and HELLO call this node a master. Clients send writes only to a
+// SaysMaster reports whether INFO and HELLO call this node a master. Clients send writes only to a
 // master, and on the main port every node takes them. ROLE names only the leader, because Sentinel
 // clients check with it whether they have found the leader.
-func saysMaster(s *raft.Status, forCluster bool) bool { return !forCluster || isLeader(s) }
+func SaysMaster(s *raft.Status, forCluster bool) bool { return !forCluster || s.Role == raft.Leader }
 
 // infoReplication uses Redis's terms. Only the leader has replicas. Offsets are log indexes.
-func infoReplication(_ *Server, p *page) {
-	s := &p.status
-	if saysMaster(&s.Status, p.forCluster) {
+func infoReplication(p *page) {
+	s := &p.Node
+	if SaysMaster(&s.Status, p.forCluster) {
 		followers := attached(s)
 		p.field("role", "master")
 		p.field("connected_slaves", len(followers))
 		for i, f := range followers {
-			p.field(fmt.Sprintf("slave%d", i), fmt.Sprintf("ip=%s,port=%s,state=%s,offset=%d,lag=0", f.host, f.port, f.state, f.match))
+			p.field(fmt.Sprintf("slave%d", i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=0", f.host, f.port, f.state, f.match))
 		}
 	} else {
-		host, port := leaderAddr(s)
-		link, syncing := "up", 0
+		host, port := HostPort(s.Config.Addr(s.Leader))
+		link := "up"
 		if s.Leader == "" {
 			link = "down"
-		} else if !s.Ready {
-			syncing = 1
 		}
 		p.field("role", "slave")
 		p.field("master_host", host)
 		p.field("master_port", port)
 		p.field("master_link_status", link)
-		p.field("master_sync_in_progress", syncing)
+		p.field("master_sync_in_progress", Flag(s.Leader != "" && !s.Ready))
 		p.field("slave_read_repl_offset", s.LastIndex)
 		p.field("slave_repl_offset", s.Applied)
 		p.field("slave_priority", 100)
@@ -56,14 +58,14 @@ func failoverState(to raft.NodeID) string {
 	return "no-failover"
 }
 
-func infoRaft(_ *Server, p *page) {
-	s := &p.status
+func infoRaft(p *page) {
+	s := &p.Node
 	p.field("raft_node_id", s.ID)
 	p.field("raft_cluster_id", s.ClusterID)
 	p.field("raft_history_id", s.History)
-	p.field("raft_role", raftRole(&s.Status))
+	p.field("raft_role", RaftRole(&s.Status))
 	p.field("raft_leader_id", s.Leader)
-	p.field("raft_leader_addr", memberAddr(s, s.Leader))
+	p.field("raft_leader_addr", s.Config.Addr(s.Leader))
 	p.field("raft_term", s.Term)
 	p.field("raft_commit_index", s.Commit)
 	p.field("raft_applied_index", s.StateHashIndex)
@@ -76,13 +78,7 @@ func infoRaft(_ *Server, p *page) {
 	p.field("raft_command_timeout_ms", s.Timeouts.Command.Milliseconds())
 	p.field("raft_clock_offset_ms", s.ClockOffset.Milliseconds())
 	p.field("raft_log_time_ahead_ms", s.LogAhead.Milliseconds())
-	voters := 0
-	for _, m := range s.Config.Members {
-		if m.Role == raft.Voter {
-			voters++
-		}
-	}
-	p.field("raft_voters", voters)
+	p.field("raft_voters", s.Config.Count(raft.Voter))
 	for i, m := range s.Config.Members {
 		p.field(fmt.Sprintf("raft_member%d", i), fmt.Sprintf("id=%s,role=%s,addr=%s", m.ID, m.Role, m.Addr))
 	}
@@ -94,7 +90,8 @@ func infoRaft(_ *Server, p *page) {
 	}
 }
 
-func raftRole(s *raft.Status) string {
+// RaftRole returns the role as INFO and the status page show it.
+func RaftRole(s *raft.Status) string {
 	switch {
 	case s.Learner:
 		return "learner"
@@ -102,4 +99,66 @@ func raftRole(s *raft.Status) string {
 		return "candidate"
 	}
 	return s.Role.String()
+}
+
+// Role is ROLE. Offsets are log indexes.
+func Role(s *replica.Status) []any {
+	if s.Role == raft.Leader {
+		var followers [][]string
+		for _, f := range attached(s) {
+			followers = append(followers, []string{f.host, strconv.Itoa(f.port), strconv.FormatUint(f.match, 10)})
+		}
+		return []any{"master", s.Commit, followers}
+	}
+	host, port := HostPort(s.Config.Addr(s.Leader))
+	link := "connected"
+	switch {
+	case s.Leader == "":
+		link = "connect"
+	case !s.Ready:
+		link = "sync"
+	}
+	return []any{"slave", host, port, link, s.Applied}
+}
+
+// follower describes another member, as the leader sees it.
+type follower struct {
+	host  string
+	port  int
+	match uint64
+	state string // as in INFO
+}
+
+// attached returns the other members that are active. Only the leader knows them.
+func attached(s *replica.Status) (list []follower) {
+	for _, p := range s.Peers {
+		if !p.Active {
+			continue
+		}
+		f := follower{match: p.Match, state: "online"}
+		if p.State == "snapshot" {
+			f.state = "send_bulk"
+		} else if slices.Contains(s.Unready, p.ID) {
+			f.state = "wait_bgsave" // Redis has no other word for a replica that is not online
+		}
+		f.host, f.port = HostPort(s.Config.Addr(p.ID))
+		list = append(list, f)
+	}
+	return list
+}
+
+// HostPort splits the address of a member. The port is 0 if the address is unknown.
+func HostPort(addr string) (host string, port int) {
+	host, text := SplitAddr(addr)
+	port, _ = strconv.Atoi(text)
+	return host, port
+}
+
+// SplitAddr is like HostPort for replies that have the port as a text.
+func SplitAddr(addr string) (host, port string) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr, ""
+	}
+	return host, port
 }

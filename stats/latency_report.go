@@ -1,10 +1,10 @@
-package server
+package stats
 
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
-	"time"
 
 	"redoubt/replica"
 	"redoubt/resp"
@@ -16,21 +16,19 @@ const (
 	graphLevels  = "_o#" // the characters of a row, from low to high
 )
 
-func latencyGraph(c *conn, args [][]byte, dst []byte) []byte {
-	s := c.server.latencies.series(string(args[2]))
-	if len(s.samples) == 0 {
-		return resp.AppendError(dst, resp.NoLatencySamples(args[2]))
-	}
-	return resp.AppendVerbatim(dst, "txt", s.graph(time.Now().Unix()), c.proto)
-}
-
 func lower(a, b latencySample) int { return int(a.ms - b.ms) }
 
-// graph draws one column per sample, with its age below.
-func (s *latencySeries) graph(now int64) string {
+// Graph is LATENCY GRAPH. It draws one column per sample, with its age below. now is in Unix seconds.
+func (m *LatencyMonitor) Graph(event string, now int64) any {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	s := m.events[event]
+	if s == nil {
+		return resp.ErrorReply(resp.NoLatencySamples([]byte(event)))
+	}
 	low, high := slices.MinFunc(s.samples, lower).ms, slices.MaxFunc(s.samples, lower).ms
 	var out bytes.Buffer
-	fmt.Fprintf(&out, "%s - high %d ms, low %d ms (all time high %d ms)\n", s.event, high, low, s.maxMs)
+	fmt.Fprintf(&out, "%s - high %d ms, low %d ms (all time high %d ms)\n", event, high, low, s.maxMs)
 	out.Write(bytes.Repeat([]byte("-"), graphColumns))
 	out.WriteByte('\n')
 	for part := range slices.Chunk(s.samples, graphColumns) {
@@ -43,7 +41,7 @@ func (s *latencySeries) graph(now int64) string {
 		out.WriteByte('\n')
 		writeAges(&out, part, now)
 	}
-	return out.String()
+	return resp.Text(out.String())
 }
 
 // bar returns the character of a column in a row. Rows are counted from the bottom. of is the
@@ -90,28 +88,27 @@ func age(seconds int64) string {
 
 // latencyAdvice explains each event and what to do about it.
 var latencyAdvice = map[string]string{
-	eventCommand:              "Commands took long to execute. SLOWLOG GET shows which.",
-	eventFastCommand:          "Commands that are quick by nature took long. Their values or argument lists are long, or the machine had no processor to spare.",
+	EventCommand:              "Commands took long to execute. SLOWLOG GET shows which.",
+	EventFastCommand:          "Commands that are quick by nature took long. Their values or argument lists are long, or the machine had no processor to spare.",
 	replica.EventWrite:        "The log took long to write. The disk is slow, or busy with something else.",
 	replica.EventFsync:        "The disk took long to store writes, which every write waits for. Give the data directory a faster disk, or one of its own.",
 	replica.EventCommit:       "Writes waited long for a majority of the nodes. Look at " + replica.EventFsync + " on each node, and at the network between them.",
 	replica.EventLoadSnapshot: "This node was so far behind that it had to load a snapshot of the leader. It executed nothing meanwhile.",
 }
 
-func latencyDoctor(c *conn, _ [][]byte, dst []byte) []byte {
-	threshold := c.server.settings.load().LatencyThresholdMs
-	return resp.AppendVerbatim(dst, "txt", diagnosis(c.server.latencies.all(), threshold, time.Now().Unix()), c.proto)
-}
-
-func diagnosis(list []latencySeries, thresholdMs int, now int64) string {
+// Doctor is LATENCY DOCTOR. now is in Unix seconds.
+func (m *LatencyMonitor) Doctor(thresholdMs int, now int64) resp.Text {
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	switch {
-	case len(list) == 0 && thresholdMs == 0:
+	case len(m.events) == 0 && thresholdMs == 0:
 		return "The latency monitor is off. CONFIG SET latency-monitor-threshold MILLISECONDS turns it on.\n"
-	case len(list) == 0:
-		return fmt.Sprintf("Nothing has taken %d ms or longer.\n", thresholdMs)
+	case len(m.events) == 0:
+		return resp.Text(fmt.Sprintf("Nothing has taken %d ms or longer.\n", thresholdMs))
 	}
 	var out bytes.Buffer
-	for i, s := range list {
+	for i, event := range slices.Sorted(maps.Keys(m.events)) {
+		s := m.events[event]
 		count, sum, deviation := int64(len(s.samples)), int64(0), int64(0)
 		for _, sample := range s.samples {
 			sum += sample.ms
@@ -122,7 +119,7 @@ func diagnosis(list []latencySeries, thresholdMs int, now int64) string {
 		}
 		period := float64(max(now-s.samples[0].at, 1)) / float64(count)
 		fmt.Fprintf(&out, "%d. %s: %d samples (average %d ms, mean deviation %d ms, every %.2f s), at worst %d ms.\n   %s\n",
-			i+1, s.event, count, average, deviation/count, period, s.maxMs, latencyAdvice[s.event])
+			i+1, event, count, average, deviation/count, period, s.maxMs, latencyAdvice[event])
 	}
-	return out.String()
+	return resp.Text(out.String())
 }

@@ -1,12 +1,10 @@
-package server
+package stats
 
 import (
 	"os"
 	"strconv"
 	"strings"
 )
-
-func processID() int { return os.Getpid() }
 
 // residentBytes returns the resident memory of the process, or 0 without /proc.
 func residentBytes() uint64 {

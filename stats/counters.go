@@ -1,0 +1,201 @@
+package stats
+
+import (
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/metrics"
+)
+
+// Count is a number that only grows. Any goroutine may use it.
+type Count struct{ total, atReset atomic.Uint64 }
+
+// Add adds n, which must not be negative.
+func (c *Count) Add(n int) { c.total.Add(uint64(n)) }
+
+// SinceReset returns the growth since CONFIG RESETSTAT.
+func (c *Count) SinceReset() uint64 {
+	before := c.atReset.Load() // first, so that it is not above the total
+	return c.total.Load() - before
+}
+
+func resetAll(counts ...*Count) {
+	for _, c := range counts {
+		c.atReset.Store(c.total.Load())
+	}
+}
+
+// Counters has what the server counts.
+type Counters struct {
+	Connections, Rejected Count
+	NetInput, NetOutput   Count // bytes
+	Blocked               atomic.Int64
+	LastBackupMs          atomic.Int64 // Unix time of the newest complete backup; 0 = none since the start
+
+	metrics  *metrics.Server
+	commands []*Command // sorted by name
+
+	mu         sync.Mutex
+	errors     uint64
+	errorCodes map[string]*errorStat
+	keyspace   fsm.Stats // at the last reset
+	window     window
+}
+
+// NewCounters returns counters without commands.
+func NewCounters(m *metrics.Server) *Counters {
+	return &Counters{metrics: m, errorCodes: map[string]*errorStat{}}
+}
+
+// Reject counts a refused connection. reason is one of package metrics.
+func (c *Counters) Reject(reason string) {
+	c.Rejected.Add(1)
+	c.metrics.RejectedConnections(reason).Inc()
+}
+
+// Reset is CONFIG RESETSTAT. keyspace has the current counters of the keyspace.
+func (c *Counters) Reset(keyspace fsm.Stats) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	resetAll(&c.Connections, &c.Rejected, &c.NetInput, &c.NetOutput)
+	for _, cmd := range c.commands {
+		resetAll(&cmd.calls, &cmd.nanos, &cmd.failed, &cmd.Rejected)
+		cmd.latencies.reset()
+	}
+	c.keyspace, c.window, c.errors = keyspace, window{}, 0
+	clear(c.errorCodes)
+}
+
+// Command has the counters of one command.
+type Command struct {
+	Rejected Count // refused before it was executed
+
+	spec                 *fsm.Spec
+	calls, nanos, failed Count
+	latencies            histogram
+	metric               interface{ Observe(seconds float64) }
+}
+
+// NewCommand adds the counters of a command. It must be called before anything is counted.
+func (c *Counters) NewCommand(spec *fsm.Spec) *Command {
+	cmd := &Command{spec: spec, metric: c.metrics.AdminSeconds}
+	switch spec.Class {
+	case fsm.Read:
+		cmd.metric = c.metrics.ReadSeconds
+	case fsm.Write:
+		cmd.metric = c.metrics.WriteSeconds
+	}
+	at, _ := slices.BinarySearchFunc(c.commands, spec.Name, func(other *Command, name string) int { return strings.Compare(other.spec.Name, name) })
+	c.commands = slices.Insert(c.commands, at, cmd)
+	return cmd
+}
+
+// Add counts calls, of which some have failed. Each took share of the server's time, and its client
+// has waited for latency.
+func (c *Command) Add(calls, failed int, share, latency time.Duration) {
+	for range calls {
+		c.metric.Observe(latency.Seconds())
+	}
+	c.calls.Add(calls)
+	c.nanos.total.Add(uint64(calls) * uint64(share))
+	c.latencies.add(latency, calls)
+	if failed > 0 {
+		c.failed.Add(failed)
+	}
+}
+
+// Commands returns the number of executed commands since the last reset.
+func (c *Counters) Commands() (n uint64) {
+	for _, cmd := range c.commands {
+		n += cmd.calls.SinceReset()
+	}
+	return n
+}
+
+// Recent describes the commands since the last request, over about a second or more.
+type Recent struct {
+	OpsPerSecond float64
+	P50, P99     time.Duration // of reads and writes; 0 without any
+}
+
+// window has the counters at the end of the newest Recent.
+type window struct {
+	Recent
+	at        time.Time
+	commands  uint64
+	latencies distribution
+}
+
+// minWindow is a little less than a second, for tools that ask every second.
+const minWindow = 900 * time.Millisecond
+
+// Recent returns the rate and the latency of the newest commands.
+func (c *Counters) Recent(now time.Time) Recent {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	before := &c.window
+	if now.Sub(before.at) < minWindow {
+		return before.Recent
+	}
+	w := window{at: now, commands: c.Commands()}
+	if !before.at.IsZero() {
+		w.OpsPerSecond = float64(w.commands-before.commands) / now.Sub(before.at).Seconds()
+	}
+	for _, cmd := range c.commands {
+		if cmd.spec.Class == fsm.Read || cmd.spec.Class == fsm.Write {
+			cmd.latencies.addTo(&w.latencies)
+		}
+	}
+	recent := w.latencies
+	for i, n := range before.latencies {
+		recent[i] -= n
+	}
+	w.P50, w.P99 = recent.quantile(0.5), recent.quantile(0.99)
+	c.window = w
+	return w.Recent
+}
+
+// Scripts can return errors with any code. INFO shows a limited number of short ones.
+const (
+	maxErrorCodes     = 128
+	maxErrorCodeBytes = 64
+)
+
+type errorStat struct {
+	count  uint64
+	metric interface{ Inc() }
+}
+
+// errorCode returns the first word of an error reply, if it can be part of a field's name in INFO.
+func errorCode(reply []byte) []byte {
+	for i, c := range reply[1:min(len(reply), maxErrorCodeBytes+2)] {
+		if i > 0 && (c == ' ' || c == '\r') {
+			return reply[1 : 1+i]
+		}
+		if c <= ' ' || c > '~' || strings.IndexByte("#:,=", c) >= 0 {
+			break
+		}
+	}
+	return []byte(metrics.OtherErrors)
+}
+
+// Error counts an error reply, which begins with '-'.
+func (c *Counters) Error(reply []byte) {
+	code := errorCode(reply)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.errors++
+	st := c.errorCodes[string(code)]
+	if st == nil {
+		st = &errorStat{metric: c.metrics.Errors(string(code))}
+		if len(c.errorCodes) < maxErrorCodes {
+			c.errorCodes[string(code)] = st
+		}
+	}
+	st.count++
+	st.metric.Inc()
+}
