@@ -34,7 +34,7 @@ func (f *follower) audit(ctx context.Context, n *cluster.Node) error {
 	for left := f.round; len(left) > 0; {
 		v, out := c.command(replyTimeout, "REDOUBT", "CHANGES", "AFTER", after, "COUNT", "1000")
 		if strings.HasPrefix(out.why, "GAP ") {
-			f.gaps++
+			f.counts[gapsTold]++
 			after = out.why[strings.LastIndexByte(out.why, ' ')+1:]
 			first, err := changes.ParsePosition(after)
 			if err != nil {

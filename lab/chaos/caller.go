@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -46,6 +47,14 @@ type outcome struct {
 	why    string // error code, or what happened to the connection
 }
 
+// err returns nil if the operation was acknowledged.
+func (o outcome) err() error {
+	if o.result == acknowledged {
+		return nil
+	}
+	return errors.New(o.why)
+}
+
 // connectionLost: the other side has closed the connection.
 const connectionLost = "connection lost"
 
@@ -61,26 +70,29 @@ func (c *caller) disconnect() {
 	}
 }
 
+// next continues at the next node.
+func (c *caller) next() {
+	c.disconnect()
+	c.at++
+}
+
 // connect opens a connection if there is none.
-func (c *caller) connect() error {
-	if c.conn != nil {
-		return nil
+func (c *caller) connect() outcome {
+	if c.conn == nil {
+		var err error
+		if c.conn, err = c.node().Dial(dialTimeout); err != nil {
+			c.next()
+			return outcome{refused, "no connection"}
+		}
 	}
-	conn, err := c.node().Dial(dialTimeout)
-	if err != nil {
-		return err
-	}
-	conn.SetTimeout(replyTimeout)
-	c.conn = conn
-	return nil
+	return outcome{}
 }
 
 // do executes the operation and sets its result.
 func (c *caller) do(op *Operation) outcome {
 	op.Node = c.node().ID
-	if err := c.connect(); err != nil {
-		c.at++
-		return outcome{refused, "no connection"}
+	if out := c.connect(); out.result != acknowledged {
+		return out
 	}
 	if c.client == 0 {
 		c.client = c.recorder.NewClient()
@@ -97,38 +109,27 @@ func (c *caller) do(op *Operation) outcome {
 
 // send sends the commands of the operation's verb.
 func (c *caller) send(op *Operation) outcome {
+	args := []string{string(op.Verb), op.Key}
 	switch op.Verb {
-	case Set:
-		return c.one(op, "SET", op.Key, op.Arg)
-	case GetSet:
-		return c.one(op, "GETSET", op.Key, op.Arg)
-	case Get:
-		return c.one(op, "GET", op.Key)
-	case Append:
-		return c.one(op, "APPEND", op.Key, op.Arg)
-	case Incr:
-		return c.one(op, "INCR", op.Key)
 	case Pair:
-		return c.transaction(op, []string{"INCR", op.Key + ":left"}, []string{"INCR", op.Key + ":right"})
+		return c.transaction(op, "INCR")
 	case Both:
-		return c.transaction(op, []string{"GET", op.Key + ":left"}, []string{"GET", op.Key + ":right"})
+		return c.transaction(op, "GET")
 	case Swap:
 		return c.swap(op)
+	case Set, GetSet, Append:
+		args = append(args, op.Arg)
 	}
-	panic("chaos: verb " + string(op.Verb))
-}
-
-func (c *caller) one(op *Operation, args ...string) outcome {
-	values, out := c.exchange(args)
+	v, out := c.command(replyTimeout, args...)
 	if out.result == acknowledged {
-		op.Reply = text(values[0])
+		op.Reply = text(v)
 	}
 	return out
 }
 
-// transaction executes both commands in a MULTI.
-func (c *caller) transaction(op *Operation, left, right []string) outcome {
-	values, out := c.exchange([]string{"MULTI"}, left, right, []string{"EXEC"})
+// transaction executes the command for both keys of a pair, in a MULTI.
+func (c *caller) transaction(op *Operation, name string) outcome {
+	values, out := c.exchange(replyTimeout, multi([]string{name, op.Key + ":left"}, []string{name, op.Key + ":right"})...)
 	if out.result != acknowledged {
 		return out
 	}
@@ -142,7 +143,7 @@ func (c *caller) transaction(op *Operation, left, right []string) outcome {
 
 // swap changes the value, unless another client changes it in the meantime.
 func (c *caller) swap(op *Operation) outcome {
-	values, out := c.exchange([]string{"WATCH", op.Key}, []string{"GET", op.Key})
+	values, out := c.exchange(replyTimeout, []string{"WATCH", op.Key}, []string{"GET", op.Key})
 	if out.result == acknowledged && values[0].Err() != nil {
 		out = judge(values[:1])
 	}
@@ -155,7 +156,7 @@ func (c *caller) swap(op *Operation) outcome {
 	}
 	op.Old = text(values[1])
 	op.Call = c.recorder.Now()
-	values, out = c.exchange([]string{"MULTI"}, []string{"SET", op.Key, op.Arg}, []string{"EXEC"})
+	values, out = c.exchange(replyTimeout, multi([]string{"SET", op.Key, op.Arg})...)
 	if out.result != acknowledged {
 		return out
 	}
@@ -166,15 +167,14 @@ func (c *caller) swap(op *Operation) outcome {
 	return out
 }
 
-// command executes a command that is not part of the history. It waits for the reply at most for
-// patience.
+// multi puts commands between MULTI and EXEC.
+func multi(commands ...[]string) [][]string {
+	return slices.Concat([][]string{{"MULTI"}}, commands, [][]string{{"EXEC"}})
+}
+
+// command executes one command. It waits for the reply at most for patience.
 func (c *caller) command(patience time.Duration, args ...string) (resp.Value, outcome) {
-	if err := c.connect(); err != nil {
-		c.at++
-		return resp.Value{}, outcome{refused, "no connection"}
-	}
-	c.conn.SetTimeout(patience)
-	values, out := c.exchange(args)
+	values, out := c.exchange(patience, args)
 	if len(values) == 0 {
 		return resp.Value{}, out
 	}
@@ -183,28 +183,35 @@ func (c *caller) command(patience time.Duration, args ...string) (resp.Value, ou
 
 // insist repeats commands until all of them have a result, or ctx ends. On a busy machine any
 // command may fail without a fault. A second execution of the commands must do no harm.
-func (c *caller) insist(ctx context.Context, commands ...[]string) (values []resp.Value, out outcome) {
+func (c *caller) insist(ctx context.Context, commands ...[]string) ([]resp.Value, error) {
 	for {
-		values, out = nil, outcome{refused, "no connection"}
-		if c.connect() == nil {
-			c.conn.SetTimeout(healTimeout)
-			values, out = c.exchange(commands...)
-		}
+		at := c.at
+		values, out := c.exchange(healTimeout, commands...)
 		for i := 0; i < len(values) && out.result == acknowledged; i++ {
 			out = judge(values[:i+1])
 		}
 		if out.result == acknowledged || out.result == unexpectedReply || ctx.Err() != nil {
-			return values, out
+			return values, out.err()
 		}
-		c.disconnect()
-		c.at++
+		c.leave(at)
 		sleep(ctx, refusedPause)
+	}
+}
+
+// leave continues at the next node, unless a broken connection has already led there.
+func (c *caller) leave(at int) {
+	if c.at == at {
+		c.next()
 	}
 }
 
 // exchange sends all commands together and reads all replies. The last reply determines the
 // outcome.
-func (c *caller) exchange(commands ...[]string) ([]resp.Value, outcome) {
+func (c *caller) exchange(patience time.Duration, commands ...[]string) ([]resp.Value, outcome) {
+	if out := c.connect(); out.result != acknowledged {
+		return nil, out
+	}
+	c.conn.SetTimeout(patience)
 	for _, args := range commands {
 		c.conn.Send(args...)
 	}
@@ -217,8 +224,7 @@ func (c *caller) exchange(commands ...[]string) ([]resp.Value, outcome) {
 		}
 	}
 	if err != nil {
-		c.disconnect()
-		c.at++
+		c.next()
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			return nil, outcome{unknownOutcome, "no reply"}
 		}
@@ -261,4 +267,24 @@ func text(v resp.Value) string {
 		return strconv.FormatInt(v.Int, 10)
 	}
 	return v.Str
+}
+
+// texts returns the elements of an array.
+func texts(v resp.Value) (all []string) {
+	for _, element := range v.Array {
+		all = append(all, element.Str)
+	}
+	return all
+}
+
+// ask executes a command on a connection of its own. It returns an error reply as an error.
+func ask(n *cluster.Node, args ...string) (resp.Value, error) {
+	c, err := n.Dial(dialTimeout)
+	if err != nil {
+		return resp.Value{}, err
+	}
+	defer c.Close()
+	c.SetTimeout(replyTimeout)
+	v, err := c.Do(args...)
+	return v, cmp.Or(err, v.Err())
 }

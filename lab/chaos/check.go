@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
@@ -24,9 +25,8 @@ type Judgement struct {
 // checked.
 func Check(ctx context.Context, history []Operation, timeout time.Duration) Judgement {
 	var j Judgement
-	model := untilEnd(ctx)
 	for key, ops := range Split(history) {
-		result := porcupine.CheckOperationsTimeout(model, porcupineOperations(ops), timeout)
+		result := porcupine.CheckOperationsTimeout(model(ctx), porcupineOperations(ops), timeout)
 		if ctx.Err() != nil {
 			break
 		}
@@ -45,24 +45,11 @@ func Check(ctx context.Context, history []Operation, timeout time.Duration) Judg
 
 // Picture writes the history of a key as an HTML page, unless ctx ends before.
 func Picture(ctx context.Context, path string, ops []Operation, timeout time.Duration) error {
-	_, info := porcupine.CheckOperationsVerbose(untilEnd(ctx), porcupineOperations(ops), timeout)
+	_, info := porcupine.CheckOperationsVerbose(model(ctx), porcupineOperations(ops), timeout)
 	if ctx.Err() != nil {
 		return nil
 	}
-	return porcupine.VisualizePath(model, info, path)
-}
-
-// untilEnd returns the model. After the end of ctx it rejects all operations, so that the checker
-// ends soon. The result is then not valid.
-func untilEnd(ctx context.Context) porcupine.Model {
-	m := model
-	m.Step = func(state, input, output any) (bool, any) {
-		if ctx.Err() != nil {
-			return false, state
-		}
-		return model.Step(state, input, output)
-	}
-	return m
+	return porcupine.VisualizePath(model(ctx), info, path)
 }
 
 // Split returns the history of each key, ordered by call time. It omits operations without
@@ -135,24 +122,22 @@ func porcupineOperations(ops []Operation) []porcupine.Operation {
 	return out
 }
 
-// model is a key of any family. "" means that the key does not exist.
-var model = porcupine.Model{
-	Init: func() any { return "" },
-	Step: func(state, input, _ any) (bool, any) {
-		op := input.(Operation)
-		reply, next := step(state.(string), op)
-		return !op.Known || reply == op.Reply, next
-	},
-	Equal: func(a, b any) bool { return a == b },
-	Hash: func(state any) uint64 {
-		h := uint64(14695981039346656037) // FNV-1a
-		for _, b := range []byte(state.(string)) {
-			h = (h ^ uint64(b)) * 1099511628211
-		}
-		return h
-	},
-	DescribeOperation: func(input, _ any) string { return input.(Operation).String() },
-	DescribeState:     func(state any) string { return strconv.Quote(state.(string)) },
+// model is a key of any family. "" means that the key does not exist. After the end of ctx it rejects
+// all operations, so that the checker ends soon. The result is then not valid.
+func model(ctx context.Context) porcupine.Model {
+	seed := maphash.MakeSeed()
+	return porcupine.Model{
+		Init: func() any { return "" },
+		Step: func(state, input, _ any) (bool, any) {
+			op := input.(Operation)
+			reply, next := step(state.(string), op)
+			return (!op.Known || reply == op.Reply) && ctx.Err() == nil, next
+		},
+		Equal:             func(a, b any) bool { return a == b },
+		Hash:              func(state any) uint64 { return maphash.String(seed, state.(string)) },
+		DescribeOperation: func(input, _ any) string { return input.(Operation).String() },
+		DescribeState:     func(state any) string { return strconv.Quote(state.(string)) },
+	}
 }
 
 // step returns the reply and the new value if the operation is executed on the old value.

@@ -3,7 +3,10 @@ package chaos
 import (
 	"bufio"
 	"bytes"
+	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"redoubt/fsm"
 	"redoubt/resp"
@@ -44,4 +47,71 @@ func (k *keyspaceCopy) do(db int, timeMs int64, args ...string) (resp.Value, err
 		return v, fmt.Errorf("%q: %w", args, err)
 	}
 	return v, nil
+}
+
+// read is the keyspace of the copy.
+func (k *keyspaceCopy) read(_ context.Context, commands ...[]string) (values []resp.Value, err error) {
+	for _, args := range commands {
+		v, err := k.do(0, 0, args...)
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, v)
+	}
+	return values, nil
+}
+
+// keyspace executes commands that read.
+type keyspace func(ctx context.Context, commands ...[]string) ([]resp.Value, error)
+
+// errDifferent means that two keyspaces were read and are not equal.
+var errDifferent = errors.New("the copy differs")
+
+// compare returns the number of keys, or an error with the first difference. It ignores the key in
+// which redoubt follow keeps its position.
+func compare(ctx context.Context, original, copied keyspace) (int, error) {
+	both := func(commands ...[]string) (a, b []resp.Value, err error) {
+		if a, err = original(ctx, commands...); err == nil {
+			b, err = copied(ctx, commands...)
+		}
+		if err != nil {
+			err = fmt.Errorf("%s: %w", commands[0][0], err)
+		}
+		return a, b, err
+	}
+	a, b, err := both([]string{"KEYS", "*"})
+	if err != nil {
+		return 0, err
+	}
+	keys, copies := texts(a[0]), slices.DeleteFunc(texts(b[0]), func(key string) bool { return key == "redoubt:follow" })
+	slices.Sort(keys)
+	slices.Sort(copies)
+	if !slices.Equal(keys, copies) {
+		return 0, fmt.Errorf("%w: the cluster has %d keys, but the copy has %d%s", errDifferent, len(keys), len(copies), firstDifference(keys, copies))
+	}
+	for some := range slices.Chunk(keys, batchKeys) {
+		var dumps [][]string
+		for _, key := range some {
+			dumps = append(dumps, []string{"DUMP", key})
+		}
+		if a, b, err = both(dumps...); err != nil {
+			return 0, err
+		}
+		for i, key := range some {
+			if a[i].Str != b[i].Str {
+				return 0, fmt.Errorf("%w: %s is %q, but %q in the copy", errDifferent, key, a[i].Str, b[i].Str)
+			}
+		}
+	}
+	return len(keys), nil
+}
+
+// firstDifference names a key that only one of two sorted lists contains.
+func firstDifference(keys, copied []string) string {
+	for i := range min(len(keys), len(copied)) {
+		if keys[i] != copied[i] {
+			return ": one of them lacks " + min(keys[i], copied[i])
+		}
+	}
+	return ""
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"redoubt/lab/cluster"
 	"redoubt/wal"
 )
 
@@ -41,6 +42,18 @@ func (t DiskTrouble) end(dataDir string) error {
 	return nil
 }
 
+// during activates the fault on the nodes while f runs.
+func (t DiskTrouble) during(nodes []*cluster.Node, f func()) (err error) {
+	for _, n := range nodes {
+		err = errors.Join(err, t.begin(n.DataDir))
+	}
+	f()
+	for _, n := range nodes {
+		err = errors.Join(err, t.end(n.DataDir))
+	}
+	return err
+}
+
 // Disk is the system's file system, but written bytes stay in the memory of the process until they
 // are synced. So SIGKILL has the same effect as a power cut: unsynced bytes are lost. This applies
 // to the contents of files that are written and synced, such as the log and snapshots. If a file is
@@ -54,12 +67,12 @@ type Disk struct {
 	dataDir string
 
 	mu   sync.Mutex // guards open and the pending changes of its files
-	open map[string][]*unsyncedFile
+	open []*unsyncedFile
 }
 
 // NewDisk returns the disk for a data directory.
 func NewDisk(dataDir string) wal.FS {
-	return &Disk{FS: wal.OS(), dataDir: dataDir, open: map[string][]*unsyncedFile{}}
+	return &Disk{FS: wal.OS(), dataDir: dataDir}
 }
 
 func (d *Disk) suffers(t DiskTrouble) bool {
@@ -84,8 +97,11 @@ func (d *Disk) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, erro
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, other := range d.open[path] { // so that their data can be read
-		if err := other.writeOut(); err != nil {
+	for _, other := range d.open {
+		if other.path != path {
+			continue
+		}
+		if err := other.writeOut(); err != nil { // so that its data can be read
 			return nil, err
 		}
 	}
@@ -94,7 +110,7 @@ func (d *Disk) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, erro
 		return nil, err
 	}
 	file := &unsyncedFile{File: f, disk: d, path: path}
-	d.open[path] = append(d.open[path], file)
+	d.open = append(d.open, file)
 	return file, nil
 }
 
@@ -105,11 +121,11 @@ func (d *Disk) Rename(old, new string) error {
 	if err := d.FS.Rename(old, new); err != nil {
 		return err
 	}
-	for _, f := range d.open[old] {
-		f.path = new
+	for _, f := range d.open {
+		if f.path == old {
+			f.path = new
+		}
 	}
-	d.open[new] = append(d.open[new], d.open[old]...)
-	delete(d.open, old)
 	return nil
 }
 
@@ -119,12 +135,6 @@ func (d *Disk) check(op, path string) error {
 		return &fs.PathError{Op: op, Path: path, Err: syscall.ENOSPC}
 	}
 	return nil
-}
-
-func (d *Disk) beSlow() {
-	if d.suffers(DiskSlow) {
-		time.Sleep(slowSync)
-	}
 }
 
 // unsyncedFile keeps written data until Sync.
@@ -181,30 +191,23 @@ func (f *unsyncedFile) ReadAt(p []byte, offset int64) (int, error) {
 	return f.File.ReadAt(p, offset)
 }
 
-func (f *unsyncedFile) Sync() error {
-	f.disk.beSlow()
-	if err := f.flush(); err != nil {
-		return err
-	}
-	return f.File.Sync()
-}
+func (f *unsyncedFile) Sync() error     { return f.sync(f.File.Sync) }
+func (f *unsyncedFile) Datasync() error { return f.sync(f.File.Datasync) }
 
-func (f *unsyncedFile) Datasync() error {
-	f.disk.beSlow()
+func (f *unsyncedFile) sync(durably func() error) error {
+	if f.disk.suffers(DiskSlow) {
+		time.Sleep(slowSync)
+	}
 	if err := f.flush(); err != nil {
 		return err
 	}
-	return f.File.Datasync()
+	return durably()
 }
 
 func (f *unsyncedFile) Close() error {
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
-	open := f.disk.open
-	open[f.path] = slices.DeleteFunc(open[f.path], func(o *unsyncedFile) bool { return o == f })
-	if len(open[f.path]) == 0 {
-		delete(open, f.path)
-	}
+	f.disk.open = slices.DeleteFunc(f.disk.open, func(o *unsyncedFile) bool { return o == f })
 	return errors.Join(f.writeOut(), f.File.Close())
 }
 

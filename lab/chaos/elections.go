@@ -1,11 +1,9 @@
 package chaos
 
 import (
-	"bufio"
-	"encoding/json"
 	"maps"
-	"os"
 	"slices"
+	"strconv"
 	"time"
 
 	"redoubt/lab/cluster"
@@ -26,13 +24,6 @@ type disturbance struct {
 	only     string // the only affected node; "" = any node may be affected
 }
 
-// election is a line in the log of a node.
-type election struct {
-	Time        time.Time
-	Msg, Leader string
-	Term        uint64
-}
-
 // noteDisturbance records the faults of a round that has just ended.
 func (r *run) noteDisturbance(round Round, began time.Time, nodes []*cluster.Node) {
 	faults := slices.DeleteFunc(slices.Clone(round.Faults), func(f Fault) bool { return f.Kind == None })
@@ -46,30 +37,22 @@ func (r *run) noteDisturbance(round Round, began time.Time, nodes []*cluster.Nod
 	r.disturbances = append(r.disturbances, d)
 }
 
-// readElections returns, for each term, the first line in any log that names its leader.
-func readElections(logs map[string]bool) map[uint64]election {
-	first := map[uint64]election{}
-	for name := range logs {
-		f, err := os.Open(name)
-		if err != nil {
-			continue // the node was never started
-		}
-		for lines := bufio.NewScanner(f); lines.Scan(); {
-			var e election
-			if json.Unmarshal(lines.Bytes(), &e) != nil || e.Msg != "leader" {
-				continue
+// readElections returns, for each term, the first record in any log that names its leader.
+func readElections(nodes []*cluster.Node) map[uint64]cluster.Record {
+	first := map[uint64]cluster.Record{}
+	for _, n := range nodes {
+		n.ReadLog(0, func(r cluster.Record) {
+			term, err := strconv.ParseUint(r.Rest["term"], 10, 64)
+			if known, ok := first[term]; r.Message == "leader" && err == nil && (!ok || r.Time.Before(known.Time)) {
+				first[term] = r
 			}
-			if known, ok := first[e.Term]; !ok || e.Time.Before(known.Time) {
-				first[e.Term] = e
-			}
-		}
-		f.Close()
+		})
 	}
 	return first
 }
 
 // countElections finds the elections that no fault explains. A fault of one follower explains none.
-func countElections(byTerm map[uint64]election, disturbances []disturbance, seconds float64) Elections {
+func countElections(byTerm map[uint64]cluster.Record, disturbances []disturbance, seconds float64) Elections {
 	count := Elections{Uncaused: []uint64{}, QuietSeconds: seconds}
 	for _, d := range disturbances {
 		count.QuietSeconds -= d.to.Sub(d.from).Seconds()
@@ -77,7 +60,7 @@ func countElections(byTerm map[uint64]election, disturbances []disturbance, seco
 	terms := slices.Sorted(maps.Keys(byTerm))
 	for i := 1; i < len(terms); i++ {
 		count.Total++
-		at, replaced := byTerm[terms[i]].Time, byTerm[terms[i-1]].Leader
+		at, replaced := byTerm[terms[i]].Time, byTerm[terms[i-1]].Rest["leader"]
 		if !slices.ContainsFunc(disturbances, func(d disturbance) bool {
 			return at.After(d.from) && at.Before(d.to) && (d.only == "" || d.only == replaced)
 		}) {

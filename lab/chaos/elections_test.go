@@ -7,6 +7,8 @@ import (
 	"reflect"
 	"testing"
 	"time"
+
+	"redoubt/lab/cluster"
 )
 
 func TestElectionsWithoutAFault(t *testing.T) {
@@ -26,7 +28,7 @@ func TestElectionsWithoutAFault(t *testing.T) {
 		t.Fatal(err)
 	}
 	faults := []disturbance{{at(10), at(15), ""}, {at(20), at(25), "n1"}, {at(30), at(35), "n2"}}
-	got := countElections(readElections(map[string]bool{name: true}), faults, 40)
+	got := countElections(readElections([]*cluster.Node{{LogFile: name}}), faults, 40)
 	if want := (Elections{4, []uint64{4, 5}, 25}); !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
 	}

@@ -2,9 +2,9 @@ package chaos
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +18,7 @@ import (
 // reason, it continues at another node. It executes the commands of the changes in its own copy of
 // the keyspace, so lost, repeated or reordered changes lead to a difference.
 type follower struct {
+	*notes
 	caller
 	rng    *rand.Rand
 	after  string           // position from which to continue
@@ -30,9 +31,6 @@ type follower struct {
 	values   map[string]int    // how often each value was written in this round
 	began    changes.Position  // position at the start of the round
 	round    []seenChange
-	mistakes []string
-
-	seen, moves, gaps int
 }
 
 const (
@@ -45,8 +43,12 @@ const (
 	maxPage = 100
 )
 
+// Counts of the follower.
+const seenChanges, moves, gapsTold = "seen", "moves to another node", "gaps told"
+
 func newFollower(seed uint64) *follower {
-	f := &follower{rng: rand.New(rand.NewPCG(seed, 1)), after: "0", copied: newCopy()}
+	f := &follower{notes: newNotes("changes", WrongChanges), rng: rand.New(rand.NewPCG(seed, 1)), after: "0", copied: newCopy()}
+	f.counts = map[string]int{seenChanges: 0, moves: 0, gapsTold: 0}
 	f.forget()
 	return f
 }
@@ -57,31 +59,19 @@ func (f *follower) forget() {
 	f.began, f.round = f.last, nil
 }
 
-func (f *follower) name() string { return "changes" }
-
-func (f *follower) figures() map[string]int {
-	return map[string]int{"seen": f.seen, "moves to another node": f.moves, "gaps told": f.gaps}
-}
-
-func (f *follower) run(ctx context.Context, _ int, nodes []*cluster.Node) {
-	f.nodes = withFeed(nodes)
+func (f *follower) run(ctx context.Context, all clients) {
+	f.nodes = withFeed(all.nodes)
 	f.forget()
 	defer f.disconnect()
 	for ctx.Err() == nil {
 		if f.rng.IntN(50) == 0 {
-			f.move()
+			f.next()
+			f.counts[moves]++
 		}
 		if !f.read() {
 			sleep(ctx, refusedPause)
 		}
 	}
-}
-
-// move continues at the next node.
-func (f *follower) move() {
-	f.disconnect()
-	f.at++
-	f.moves++
 }
 
 // read receives the next changes. It returns false if the node did not reply with changes.
@@ -91,12 +81,12 @@ func (f *follower) read() bool {
 		"COUNT", strconv.Itoa(1+f.rng.IntN(maxPage)), "BLOCK", strconv.FormatInt(changesBlock.Milliseconds(), 10))
 	if out.result != acknowledged {
 		if strings.HasPrefix(out.why, "GAP ") {
-			f.gaps++
+			f.counts[gapsTold]++
 		} else if out.result == unexpectedReply {
 			f.mistake("%s", out.why)
 		}
-		f.at = node // command may already have gone to the next node
-		f.move()
+		f.leave(node)
+		f.counts[moves]++
 		return false
 	}
 	for _, change := range v.Array[1].Array {
@@ -118,14 +108,11 @@ func (f *follower) take(change []resp.Value) {
 		f.mistake("the change at %s follows the one at %s", change[0].Str, f.last)
 	}
 	f.last = at
-	f.seen++
+	f.counts[seenChanges]++
 	if change[5].Null {
 		return
 	}
-	var command []string
-	for _, arg := range change[5].Array {
-		command = append(command, arg.Str)
-	}
+	command := texts(change[5])
 	reply, err := f.copied.do(int(change[2].Int), change[1].Int, command...)
 	if err != nil {
 		f.mistake("the change at %s: %v", at, err)
@@ -148,20 +135,13 @@ func (f *follower) remember(index uint64, command []string, reply resp.Value) {
 	}
 }
 
-func (f *follower) mistake(format string, args ...any) {
-	f.mistakes = append(f.mistakes, fmt.Sprintf(format, args...))
-}
-
 // catchUp reads all changes up to now. It fails if no working node has them.
 func (f *follower) catchUp(ctx context.Context, nodes []*cluster.Node) (now changes.Position, err error) {
 	f.nodes = withFeed(nodes)
-	for now, err = f.now(); err != nil; now, err = f.now() {
-		if ctx.Err() != nil {
-			return now, err
-		}
-		sleep(ctx, refusedPause)
+	if now, err = f.now(ctx); err != nil {
+		return now, err
 	}
-	gaps := f.gaps
+	gaps := f.counts[gapsTold]
 	for {
 		after, err := changes.ParsePosition(f.after)
 		switch {
@@ -169,7 +149,7 @@ func (f *follower) catchUp(ctx context.Context, nodes []*cluster.Node) (now chan
 			return now, err
 		case after.Compare(now) >= 0:
 			return now, nil
-		case f.gaps-gaps > 2*len(nodes):
+		case f.counts[gapsTold]-gaps > 2*len(nodes):
 			return now, fmt.Errorf("no node has the changes after %s", f.after)
 		case ctx.Err() != nil:
 			return now, fmt.Errorf("there are changes up to %s, but no node returns those after %s", now, f.after)
@@ -179,29 +159,30 @@ func (f *follower) catchUp(ctx context.Context, nodes []*cluster.Node) (now chan
 }
 
 // now returns the position of the newest change.
-func (f *follower) now() (changes.Position, error) {
-	v, out := f.command(changesPatience, "REDOUBT", "CHANGES", "AFTER", "$")
-	if out.result != acknowledged {
-		return changes.Position{}, fmt.Errorf("REDOUBT CHANGES: %s", out.why)
-	}
-	return changes.ParsePosition(v.Array[0].Str)
+func (f *follower) now(ctx context.Context) (at changes.Position, err error) {
+	err = retry(ctx, func() error {
+		v, out := f.command(changesPatience, "REDOUBT", "CHANGES", "AFTER", "$")
+		if out.result != acknowledged {
+			return fmt.Errorf("REDOUBT CHANGES: %s", out.why)
+		}
+		at, err = changes.ParsePosition(v.Array[0].Str)
+		return err
+	})
+	return at, err
 }
 
 // judge compares the copy with the keyspace, the changes with the acknowledged writes, and the
 // nodes with each other.
-func (f *follower) judge(ctx context.Context, nodes []*cluster.Node, history []Operation, violate violate) {
+func (f *follower) judge(ctx context.Context, c *caller, history []Operation) error {
 	defer f.disconnect()
-	f.judgeCopy(ctx, nodes)
+	f.judgeCopy(ctx, c.nodes)
 	f.judgeValues(history)
-	for _, n := range withFeed(nodes) {
+	for _, n := range withFeed(c.nodes) {
 		if err := f.audit(ctx, n); err != nil {
 			f.mistake("%v", err)
 		}
 	}
-	for _, m := range f.mistakes {
-		violate(WrongChanges, "%s", m)
-	}
-	f.mistakes = nil
+	return nil
 }
 
 // judgeValues checks that there is a change for each written value. The copy has only the last
@@ -218,73 +199,20 @@ func (f *follower) judgeValues(history []Operation) {
 // judgeCopy compares the copy with the keyspace until they are equal, or differ although no changes
 // were made during the comparison.
 func (f *follower) judgeCopy(ctx context.Context, nodes []*cluster.Node) {
-	for {
+	err := retry(ctx, func() error {
 		before, err := f.catchUp(ctx, nodes)
-		difference := ""
 		if err == nil {
-			difference, err = f.compare(ctx)
+			_, err = compare(ctx, f.insist, f.copied.read)
 		}
-		if err == nil && difference == "" {
-			return
-		}
-		if after, nowErr := f.now(); err == nil && nowErr == nil && after == before {
-			f.mistake("after applying all changes up to %s: %s", after, difference)
-			return
-		}
-		if ctx.Err() != nil {
-			f.mistake("the copy could not be compared: %s%v", difference, err)
-			return
-		}
-		sleep(ctx, refusedPause)
-	}
-}
-
-// compare returns a description of the first difference between the copy and the keyspace, or "".
-func (f *follower) compare(ctx context.Context) (difference string, err error) {
-	v, out := f.insist(ctx, []string{"KEYS", "*"})
-	if out.result != acknowledged {
-		return "", fmt.Errorf("KEYS: %s", out.why)
-	}
-	mine, err := f.copied.do(0, 0, "KEYS", "*")
-	if err != nil {
-		return "", err
-	}
-	keys := sortedTexts(v[0])
-	if copied := sortedTexts(mine); !slices.Equal(keys, copied) {
-		return fmt.Sprintf("the keyspace has %d keys, but the copy has %d%s", len(keys), len(copied), firstDifference(keys, copied)), nil
-	}
-	for some := range slices.Chunk(keys, ledgerBatch) {
-		var dumps [][]string
-		for _, key := range some {
-			dumps = append(dumps, []string{"DUMP", key})
-		}
-		values, out := f.insist(ctx, dumps...)
-		if out.result != acknowledged {
-			return "", fmt.Errorf("DUMP: %s", out.why)
-		}
-		for i, key := range some {
-			if mine, err := f.copied.do(0, 0, "DUMP", key); err != nil || mine.Str != values[i].Str {
-				return fmt.Sprintf("%s is %q, but %q in the copy", key, values[i].Str, mine.Str), err
+		if errors.Is(err, errDifferent) {
+			if after, failed := f.now(ctx); failed == nil && after == before {
+				f.mistake("after applying all changes up to %s: %v", after, err)
+				return nil
 			}
 		}
+		return err
+	})
+	if err != nil {
+		f.mistake("the copy could not be compared: %v", err)
 	}
-	return "", nil
-}
-
-func sortedTexts(v resp.Value) (texts []string) {
-	for _, element := range v.Array {
-		texts = append(texts, element.Str)
-	}
-	slices.Sort(texts)
-	return texts
-}
-
-// firstDifference names a key that only one of two sorted lists contains.
-func firstDifference(keys, copied []string) string {
-	for i := range min(len(keys), len(copied)) {
-		if keys[i] != copied[i] {
-			return ": one of them lacks " + min(keys[i], copied[i])
-		}
-	}
-	return ""
 }

@@ -107,8 +107,8 @@ func TestAudit(t *testing.T) {
 			if err := f.audit(t.Context(), server(t, tt.answer)); err != nil {
 				got = err.Error()
 			}
-			if got != tt.want || f.gaps != tt.gaps {
-				t.Errorf("%q and %d gaps, want %q and %d", got, f.gaps, tt.want, tt.gaps)
+			if got != tt.want || f.counts[gapsTold] != tt.gaps {
+				t.Errorf("%q and %d gaps, want %q and %d", got, f.counts[gapsTold], tt.want, tt.gaps)
 			}
 		})
 	}

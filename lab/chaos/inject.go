@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,11 +34,6 @@ type loss struct {
 	silent bool // its connections did not break, as after the failure of a machine
 }
 
-// effect is the effect of one fault on the links.
-type effect struct {
-	on func(from, to *cluster.Node) cluster.LinkState
-}
-
 const (
 	exitKilled = -1
 	exitOK     = 0
@@ -62,25 +58,20 @@ func (x *injector) run(ctx context.Context, r Round) {
 			if ctx.Err() != nil {
 				return
 			}
-			x.enter(f.Kind, 1)
-			defer x.enter(f.Kind, -1)
-			if err := x.fault(ctx, f); err != nil {
-				x.mu.Lock()
+			x.mu.Lock()
+			x.active++
+			x.counts[f.Kind]++
+			x.mu.Unlock()
+			err := x.fault(ctx, f)
+			x.mu.Lock()
+			defer x.mu.Unlock()
+			x.active--
+			if err != nil {
 				x.failures = append(x.failures, fmt.Errorf("%s: %w", f.Kind, err))
-				x.mu.Unlock()
 			}
 		})
 	}
 	wg.Wait()
-}
-
-func (x *injector) enter(k Kind, n int) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.active += n
-	if n > 0 {
-		x.counts[k]++
-	}
 }
 
 // fault causes a fault and ends it after its time.
@@ -111,8 +102,12 @@ func (x *injector) fault(ctx context.Context, f Fault) error {
 			errs = append(errs, x.restart(ctx, n, f.Length/8))
 		}
 		return errors.Join(errs...)
-	case LowDisk, FullDisk, SlowDisk:
-		return x.troubleDisks(ctx, f)
+	case LowDisk:
+		return DiskLow.during(x.pick(f, f.Count), func() { sleep(ctx, f.Length) })
+	case SlowDisk:
+		return DiskSlow.during(x.pick(f, f.Count), func() { sleep(ctx, f.Length) })
+	case FullDisk:
+		return x.fillDisks(ctx, f.Length, x.pick(f, f.Count))
 	case ReplaceLeader, ReplaceDead:
 		return x.exchangeNode(ctx, f)
 	}
@@ -130,39 +125,27 @@ func (x *injector) pick(f Fault, count int) (nodes []*cluster.Node) {
 
 // leader returns the current leader. If there is none, it returns the first node of the fault.
 func (x *injector) leader(f Fault) *cluster.Node {
-	if n := x.cluster.Leader(); n != nil {
-		return n
-	}
-	return x.cluster.Nodes[f.Nodes[0]]
+	return cmp.Or(x.cluster.Leader(), x.cluster.Nodes[f.Nodes[0]])
 }
 
 // killFor cuts the power of nodes for some time. If a process dies, its connections break; if a
 // machine dies, they do not. f.Cut selects which of the two happens.
 func (x *injector) killFor(ctx context.Context, f Fault, length time.Duration, nodes ...*cluster.Node) error {
-	silence := &effect{on: func(from, to *cluster.Node) cluster.LinkState {
-		return cluster.LinkState{Stalled: !f.Cut && (slices.Contains(nodes, from) || slices.Contains(nodes, to))}
+	silence := &effect{cluster.LinkState{Stalled: !f.Cut}, func(from, to *cluster.Node) bool {
+		return slices.Contains(nodes, from) || slices.Contains(nodes, to)
 	}}
-	var errs []error
-	var slow []*cluster.Node
+	var err error
 	if f.BusyDisks { // so that a majority is probably syncing when the power is cut
-		slow = x.pick(f, len(f.Nodes)/2+1)
-	}
-	for _, n := range slow {
-		errs = append(errs, DiskSlow.begin(n.DataDir))
-	}
-	if len(slow) > 0 {
-		sleep(ctx, slowBefore)
-	}
-	x.kill(silence, !f.Cut, nodes)
-	for _, n := range slow {
-		errs = append(errs, DiskSlow.end(n.DataDir))
+		err = DiskSlow.during(x.pick(f, len(f.Nodes)/2+1), func() {
+			sleep(ctx, slowBefore)
+			x.kill(silence, nodes)
+		})
+	} else {
+		x.kill(silence, nodes)
 	}
 	sleep(ctx, length)
 	x.remove(silence)
-	for _, n := range nodes {
-		errs = append(errs, x.start(n))
-	}
-	return errors.Join(errs...)
+	return errors.Join(err, x.start(nodes...))
 }
 
 // slowBefore is how long the disks are slow before the power cut.
@@ -170,7 +153,7 @@ const slowBefore = 4 * slowSync
 
 // kill cuts the power of all nodes at the same moment. It first pauses them, then changes their
 // links, and then kills the processes, so that no node sees connections break when it should not.
-func (x *injector) kill(silence *effect, silent bool, nodes []*cluster.Node) {
+func (x *injector) kill(silence *effect, nodes []*cluster.Node) {
 	leader := x.cluster.Leader()
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -184,7 +167,7 @@ func (x *injector) kill(silence *effect, silent bool, nodes []*cluster.Node) {
 	}
 	majority := len(x.cluster.Nodes)/2 + 1
 	if slices.Contains(nodes, leader) && x.active == 1 && len(x.cluster.Nodes)-len(nodes) >= majority {
-		x.lost = append(x.lost, loss{x.now(), silent})
+		x.lost = append(x.lost, loss{x.now(), silence.state.Stalled})
 	}
 	x.effects = append(x.effects, silence)
 	x.setLinks()
@@ -195,17 +178,21 @@ func (x *injector) kill(silence *effect, silent bool, nodes []*cluster.Node) {
 	wg.Wait()
 }
 
-// start checks how a node has ended and starts it, unless it is running or leaving the cluster.
-func (x *injector) start(n *cluster.Node) error {
+// start checks how each node has ended and starts it, unless it is running or leaving the cluster.
+func (x *injector) start(nodes ...*cluster.Node) (err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if n.Running() || x.isLeaving(n) {
-		return nil
+	for _, n := range nodes {
+		if n.Running() || x.isLeaving(n) {
+			continue
+		}
+		failure := x.judgeExit(n)
+		if failure == nil {
+			failure = n.Start()
+		}
+		err = errors.Join(err, failure)
 	}
-	if err := x.judgeExit(n); err != nil {
-		return err
-	}
-	return n.Start()
+	return err
 }
 
 // judgeExit returns an error if the node has ended without a fault that explains it.
@@ -236,7 +223,7 @@ func (x *injector) pauseFor(ctx context.Context, length time.Duration, n *cluste
 
 // restart stops a node with SIGTERM and starts it again.
 func (x *injector) restart(ctx context.Context, n *cluster.Node, away time.Duration) error {
-	if asked, err := x.ask(n); err != nil || !asked {
+	if asked, err := x.terminate(n); err != nil || !asked {
 		return err
 	}
 	waiting, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
@@ -248,9 +235,9 @@ func (x *injector) restart(ctx context.Context, n *cluster.Node, away time.Durat
 	return x.start(n)
 }
 
-// ask sends SIGTERM to a node. It returns false if another fault has already done so and will start
+// terminate sends SIGTERM to a node. It returns false if another fault has already done so and will start
 // the node again. A second signal would end the node immediately.
-func (x *injector) ask(n *cluster.Node) (bool, error) {
+func (x *injector) terminate(n *cluster.Node) (bool, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if !n.Running() || x.asked[n] == n.Pid() {
@@ -261,36 +248,15 @@ func (x *injector) ask(n *cluster.Node) (bool, error) {
 	return true, errors.Join(n.Terminate(), n.Continue())
 }
 
-func (x *injector) troubleDisks(ctx context.Context, f Fault) error {
-	trouble := map[Kind]DiskTrouble{LowDisk: DiskLow, FullDisk: DiskFull, SlowDisk: DiskSlow}[f.Kind]
-	nodes := x.pick(f, f.Count)
-	if trouble == DiskFull {
-		x.mu.Lock()
-		for _, n := range nodes {
-			x.exits[n] = append(x.exits[n], exitFull)
-		}
-		x.mu.Unlock()
+// fillDisks lets writes fail for some time. The nodes may exit because of that.
+func (x *injector) fillDisks(ctx context.Context, length time.Duration, nodes []*cluster.Node) error {
+	x.mu.Lock()
+	for _, n := range nodes {
+		x.exits[n] = append(x.exits[n], exitFull)
 	}
-	err := x.sufferFor(ctx, trouble, f.Length, nodes)
-	if err != nil || trouble != DiskFull {
+	x.mu.Unlock()
+	if err := DiskFull.during(nodes, func() { sleep(ctx, length) }); err != nil {
 		return err
 	}
-	var errs []error
-	for _, n := range nodes {
-		errs = append(errs, x.start(n))
-	}
-	return errors.Join(errs...)
-}
-
-// sufferFor activates a disk fault on the nodes for some time.
-func (x *injector) sufferFor(ctx context.Context, t DiskTrouble, length time.Duration, nodes []*cluster.Node) error {
-	var errs []error
-	for _, n := range nodes {
-		errs = append(errs, t.begin(n.DataDir))
-	}
-	sleep(ctx, length)
-	for _, n := range nodes {
-		errs = append(errs, t.end(n.DataDir))
-	}
-	return errors.Join(errs...)
+	return x.start(nodes...)
 }

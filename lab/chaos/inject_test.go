@@ -64,9 +64,9 @@ func TestLostLeaderAcknowledgesNothing(t *testing.T) {
 	<-works
 	x := newInjector(c, now)
 	x.active, x.exits = 1, map[*cluster.Node][]int{}
-	x.kill(&effect{on: func(from, to *cluster.Node) cluster.LinkState {
-		return cluster.LinkState{Stalled: from == leader || to == leader}
-	}}, true, []*cluster.Node{leader})
+	x.kill(&effect{cluster.LinkState{Stalled: true}, func(from, to *cluster.Node) bool {
+		return from == leader || to == leader
+	}}, []*cluster.Node{leader})
 	if asked := <-last; len(x.lost) != 1 || asked == 0 || asked >= x.lost[0].at {
 		t.Errorf("lost %+v, and a write of %d was acknowledged", x.lost, asked)
 	}

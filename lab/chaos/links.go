@@ -7,40 +7,30 @@ import (
 	"redoubt/lab/cluster"
 )
 
+// effect is the state that one fault gives to some links.
+type effect struct {
+	state cluster.LinkState
+	hits  func(from, to *cluster.Node) bool
+}
+
 // bendLinks causes a fault of the links.
 func (x *injector) bendLinks(ctx context.Context, f Fault) {
-	broken := cluster.LinkState{Stalled: !f.Cut, Cut: f.Cut}
-	good := cluster.LinkState{}
-	e := &effect{}
+	e := &effect{state: cluster.LinkState{Stalled: !f.Cut, Cut: f.Cut}}
 	switch f.Kind {
 	case Partition:
 		side := x.pick(f, f.Count)
-		e.on = func(from, to *cluster.Node) cluster.LinkState {
-			if slices.Contains(side, from) != slices.Contains(side, to) {
-				return broken
-			}
-			return good
-		}
+		e.hits = func(from, to *cluster.Node) bool { return slices.Contains(side, from) != slices.Contains(side, to) }
 	case CutOffLeader, MuteLeader, DeafenLeader:
 		leader := x.leader(f)
-		e.on = func(from, to *cluster.Node) cluster.LinkState {
-			if from == leader && f.Kind != DeafenLeader || to == leader && f.Kind != MuteLeader {
-				return broken
-			}
-			return good
+		e.hits = func(from, to *cluster.Node) bool {
+			return from == leader && f.Kind != DeafenLeader || to == leader && f.Kind != MuteLeader
 		}
 	case OneWay:
 		ends := x.pick(f, 2)
-		e.on = func(from, to *cluster.Node) cluster.LinkState {
-			if from == ends[0] && to == ends[len(ends)-1] {
-				return broken
-			}
-			return good
-		}
+		e.hits = func(from, to *cluster.Node) bool { return from == ends[0] && to == ends[len(ends)-1] }
 	case Slow, Lossy:
-		e.on = func(_, _ *cluster.Node) cluster.LinkState {
-			return cluster.LinkState{Delay: f.Delay, Jitter: f.Jitter, Loss: f.Loss}
-		}
+		e.state = cluster.LinkState{Delay: f.Delay, Jitter: f.Jitter, Loss: f.Loss}
+		e.hits = func(_, _ *cluster.Node) bool { return true }
 	default:
 		panic("chaos: fault " + string(f.Kind))
 	}
@@ -69,7 +59,9 @@ func (x *injector) setLinks() {
 			}
 			var s cluster.LinkState
 			for _, e := range x.effects {
-				s = worse(s, e.on(from, to))
+				if e.hits(from, to) {
+					s = worse(s, e.state)
+				}
 			}
 			if link := x.cluster.Link(from.ID, to.ID); link.State() != s {
 				if err := link.Set(s); err != nil {

@@ -2,11 +2,8 @@ package chaos
 
 import (
 	"context"
-	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"redoubt/lab/cluster"
@@ -14,14 +11,9 @@ import (
 )
 
 // listeners is a workload of clients that only listen. They come and go on every node, so the nodes
-// apply the same entry with different listeners. Their states must still be equal.
-type listeners struct {
-	seed uint64
-
-	mu       sync.Mutex
-	counts   map[string]int // received replies and messages, by kind of listener
-	mistakes []string
-}
+// apply the same entry with different listeners. Their states must still be equal. It counts received
+// replies and messages, by kind of listener.
+type listeners struct{ *notes }
 
 // listener is a kind of client. It sends its commands and then receives.
 type listener struct {
@@ -68,26 +60,14 @@ const (
 	longestListen = time.Second
 )
 
-func newListeners(seed uint64) *listeners { return &listeners{seed: seed, counts: map[string]int{}} }
-
-func (l *listeners) name() string { return "listeners" }
-
-func (l *listeners) figures() map[string]int { return l.counts }
-
-func (l *listeners) run(ctx context.Context, round int, nodes []*cluster.Node) {
-	var wg sync.WaitGroup
-	for i, n := range slices.Repeat(nodes, listenersPerNode) {
-		wg.Go(func() {
-			rng := rand.New(rand.NewPCG(l.seed, uint64(round)<<16|uint64(i)))
-			for kinds := listenersOf(n, scriptsKey(round)); ctx.Err() == nil; {
-				staying, leave := context.WithTimeout(ctx, between(rng, 0, longestListen))
-				l.listen(staying, n, kinds[rng.IntN(len(kinds))])
-				leave()
-				sleep(ctx, between(rng, 0, longestListen))
-			}
-		})
-	}
-	wg.Wait()
+func (l *listeners) run(ctx context.Context, all clients) {
+	all.run(ctx, listenersPerNode*len(all.nodes), func(c *client) time.Duration {
+		kinds := listenersOf(c.node(), scriptsKey(all.round))
+		staying, leave := context.WithTimeout(ctx, between(c.rng, 0, longestListen))
+		defer leave()
+		l.listen(staying, c.node(), kinds[c.rng.IntN(len(kinds))])
+		return between(c.rng, 0, longestListen)
+	})
 }
 
 // listen receives until ctx ends or the connection breaks.
@@ -120,14 +100,10 @@ func (l *listeners) note(node, kind string, v resp.Value, last int) int {
 	}
 	number, err := strconv.Atoi(v.Array[2].Str)
 	if err != nil || last > 0 && number != last+1 {
-		l.mistakes = append(l.mistakes, fmt.Sprintf("a subscriber of %s got %q after %d", node, v.Array[2].Str, last))
+		l.mistake("a subscriber of %s got %q after %d", node, v.Array[2].Str, last)
 	}
 	return number
 }
 
-func (l *listeners) judge(_ context.Context, _ []*cluster.Node, _ []Operation, violate violate) {
-	for _, m := range l.mistakes {
-		violate(WrongMessage, "%s", m)
-	}
-	l.mistakes = nil
-}
+// judge has nothing to do, because note has found all mistakes.
+func (l *listeners) judge(context.Context, *caller, []Operation) error { return nil }

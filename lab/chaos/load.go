@@ -3,7 +3,6 @@ package chaos
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"time"
@@ -19,26 +18,21 @@ const (
 	generationLength = 300 * time.Millisecond
 	// pause is the time between two operations of a client.
 	pause = 2 * time.Millisecond
-	// refusedPause is the time that a client waits after a refused operation.
-	refusedPause = 10 * time.Millisecond
 )
 
 // ack has the times at which an acknowledged write was sent and its reply received.
 type ack struct{ call, ret int64 }
 
-// load is all clients of a run, with their results.
+// load is the clients whose histories are checked, with their results.
 type load struct {
-	cluster  *cluster.Cluster
 	recorder *Recorder
-	seed     uint64
+	round    int
+	began    int64 // start of the round
 
-	mu                sync.Mutex
-	round             int
-	began             int64    // start of the round
+	mu                sync.Mutex // held while the clients run
+	report            *Report
 	ledger            []string // keys whose only write was acknowledged; their value is ledgerValue
 	acks              []ack    // acknowledged writes of this round
-	operations        Operations
-	errors            map[string]int
 	unexpectedReplies []string // replies that are never allowed
 }
 
@@ -49,79 +43,24 @@ type Operations struct {
 	Unknown      int `json:"unknown"` // may or may not have been executed
 }
 
-func newLoad(c *cluster.Cluster, seed uint64) *load {
-	return &load{cluster: c, recorder: NewRecorder(), seed: seed, errors: map[string]int{}}
-}
-
-// begin begins a round, with new keys.
-func (l *load) begin(round int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.round, l.began, l.acks = round, l.recorder.Now(), nil
-}
-
-// run runs all clients until ctx ends.
-func (l *load) run(ctx context.Context) {
-	var wg sync.WaitGroup
-	nodes := l.cluster.Nodes // the nodes of this round, including the one that joins and the one that leaves
-	for i := range clientsPerNode * len(nodes) {
-		wg.Go(func() {
-			w := l.newWorker(i, nodes)
-			defer w.disconnect()
-			for ctx.Err() == nil {
-				wait := pause
-				if !w.work() {
-					wait = refusedPause
-				}
-				sleep(ctx, wait)
-			}
-		})
-	}
-	wg.Wait()
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
-}
-
-// worker is a client.
-type worker struct {
-	load   *load
-	name   string
-	rng    *rand.Rand
-	unique int // makes the values of this client unique
-	// failed: the last operation had no result. Some clients then use another node, and others
-	// stay.
-	failed bool
-	caller
-}
-
-func (l *load) newWorker(i int, nodes []*cluster.Node) *worker {
-	return &worker{
-		load: l, name: fmt.Sprintf("%d.%d", l.round, i), rng: rand.New(rand.NewPCG(l.seed, uint64(l.round)<<16|uint64(i))),
-		caller: caller{nodes: nodes, at: i, recorder: l.recorder},
-	}
-}
-
-// value returns a value that no client has written before.
-func (w *worker) value() string {
-	w.unique++
-	return fmt.Sprintf("%s.%d", w.name, w.unique)
-}
-
-// key returns a key of the family. If mayBeOld is true, it can be from an earlier generation.
-func (w *worker) key(family string, count int, mayBeOld bool) string {
-	generation := int(time.Duration(w.load.recorder.Now()-w.load.began) / generationLength)
-	if mayBeOld && w.rng.IntN(4) == 0 {
-		generation = w.rng.IntN(generation + 1)
-	}
-	return fmt.Sprintf("%s:%d:%d:%d", family, w.load.round, generation, w.rng.IntN(count))
+// run runs all clients until ctx ends. Each round has new keys.
+func (l *load) run(ctx context.Context, all clients) {
+	l.round, l.began, l.acks, l.unexpectedReplies = all.round, l.recorder.Now(), nil, nil
+	all.run(ctx, clientsPerNode*len(all.nodes), func(c *client) time.Duration {
+		c.recorder = l.recorder
+		op := l.draw(c)
+		out := c.do(&op)
+		l.note(op, out)
+		// After an operation without a result, some clients use another node, and others stay.
+		failed := out.result == refused || out.result == unknownOutcome
+		if c.rng.IntN(50) == 0 || failed && c.rng.IntN(4) == 0 {
+			c.next()
+		}
+		if failed || out.result == unexpectedReply {
+			return refusedPause
+		}
+		return pause
+	})
 }
 
 // Families of keys.
@@ -130,114 +69,96 @@ const (
 	growing  = "string"
 	counter  = "counter"
 	pair     = "pair"
+	ledger   = "ledger" // each key is written once, and is not in the history
 )
 
-// work executes one operation. It returns false if the operation had no result.
-func (w *worker) work() bool {
-	if w.rng.IntN(50) == 0 || w.failed && w.rng.IntN(4) == 0 {
-		w.disconnect()
-		w.at++ // use the next node
+// draw returns the next operation of a client. No client has written its value before.
+func (l *load) draw(c *client) Operation {
+	value := fmt.Sprintf("%d.%d.%d", l.round, c.number, c.steps)
+	on := func(family string, keys int, verb Verb, arg string) Operation {
+		generation := int(time.Duration(l.recorder.Now()-l.began) / generationLength)
+		if verb.reads() && c.rng.IntN(4) == 0 {
+			generation = c.rng.IntN(generation + 1)
+		}
+		return Operation{Verb: verb, Key: fmt.Sprintf("%s:%d:%d:%d", family, l.round, generation, c.rng.IntN(keys)), Arg: arg}
 	}
-	op := Operation{}
-	switch p := w.rng.IntN(100); {
+	switch p := c.rng.IntN(100); {
 	case p < 20:
-		return w.enter()
+		key := ledger + ":" + value
+		return Operation{Verb: Set, Key: key, Arg: ledgerValue(key)}
 	case p < 35:
-		op = Operation{Verb: Set, Key: w.key(register, 3, false), Arg: w.value()}
+		return on(register, 3, Set, value)
 	case p < 42:
-		op = Operation{Verb: GetSet, Key: w.key(register, 3, false), Arg: w.value()}
+		return on(register, 3, GetSet, value)
 	case p < 48:
-		op = Operation{Verb: Swap, Key: w.key(register, 3, false), Arg: w.value()}
+		return on(register, 3, Swap, value)
 	case p < 65:
-		op = Operation{Verb: Get, Key: w.key(register, 3, true)}
+		return on(register, 3, Get, "")
 	case p < 71:
-		op = Operation{Verb: Append, Key: w.key(growing, 2, false), Arg: w.value() + ";"}
+		return on(growing, 2, Append, value+";")
 	case p < 76:
-		op = Operation{Verb: Get, Key: w.key(growing, 2, true)}
+		return on(growing, 2, Get, "")
 	case p < 84:
-		op = Operation{Verb: Incr, Key: w.key(counter, 2, false)}
+		return on(counter, 2, Incr, "")
 	case p < 89:
-		op = Operation{Verb: Get, Key: w.key(counter, 2, true)}
+		return on(counter, 2, Get, "")
 	case p < 95:
-		op = Operation{Verb: Pair, Key: w.key(pair, 1, false)}
-	default:
-		op = Operation{Verb: Both, Key: w.key(pair, 1, true)}
+		return on(pair, 1, Pair, "")
 	}
-	out := w.do(&op)
-	w.note(out, op)
-	if out.result == acknowledged || out.result == unknownOutcome {
-		w.load.recorder.Add(op)
-	}
-	return out.result == acknowledged || out.result == aborted
-}
-
-// enter writes a new key of the ledger.
-func (w *worker) enter() bool {
-	op := Operation{Verb: Set, Key: "ledger:" + w.value()}
-	op.Arg = ledgerValue(op.Key)
-	out := w.do(&op)
-	w.note(out, op)
-	if out.result == acknowledged {
-		w.load.mu.Lock()
-		w.load.ledger = append(w.load.ledger, op.Key)
-		w.load.mu.Unlock()
-	}
-	return out.result == acknowledged
+	return on(pair, 1, Both, "")
 }
 
 func ledgerValue(key string) string { return "value of " + key }
 
-func (w *worker) note(out outcome, op Operation) {
-	w.failed = out.result == refused || out.result == unknownOutcome
-	w.load.count(out, op)
-}
-
-// count counts an operation.
-func (l *load) count(out outcome, op Operation) {
+// note counts an operation, and adds it to the history or the ledger.
+func (l *load) note(op Operation, out outcome) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch out.result {
 	case acknowledged:
-		l.operations.Acknowledged++
+		l.report.Operations.Acknowledged++
 		if !op.Verb.reads() {
 			l.acks = append(l.acks, ack{op.Call, op.Return})
 		}
 	case refused:
-		l.operations.Refused++
+		l.report.Operations.Refused++
 	case unknownOutcome:
-		l.operations.Unknown++
+		l.report.Operations.Unknown++
 	case unexpectedReply:
 		l.unexpectedReplies = append(l.unexpectedReplies, fmt.Sprintf("%s %s on %s: %s", op.Verb, op.Key, op.Node, out.why))
 	}
 	if out.result != acknowledged && out.result != aborted {
-		l.errors[out.why]++
+		l.report.Errors[out.why]++
+	}
+	switch inLedger := strings.HasPrefix(op.Key, ledger); {
+	case inLedger && out.result == acknowledged:
+		l.ledger = append(l.ledger, op.Key)
+		l.report.Ledger++
+	case !inLedger && (out.result == acknowledged || out.result == unknownOutcome):
+		l.recorder.Add(op)
 	}
 }
 
 // readAll reads each key of the history through each node, and records these operations.
-func (l *load) readAll(ctx context.Context, history []Operation) {
-	keys := map[string]bool{}
+func (l *load) readAll(ctx context.Context, nodes []*cluster.Node, history []Operation) {
+	reads := map[string]Verb{} // by key
 	for _, op := range history {
-		keys[op.Key] = true
+		reads[op.Key] = Get
+		if strings.HasPrefix(op.Key, pair) {
+			reads[op.Key] = Both
+		}
 	}
 	var wg sync.WaitGroup
-	for i := range l.cluster.Nodes {
+	for _, n := range nodes {
 		wg.Go(func() {
-			c := caller{nodes: l.cluster.Nodes[i : i+1], recorder: l.recorder}
+			c := caller{nodes: []*cluster.Node{n}, recorder: l.recorder}
 			defer c.disconnect()
-			for key := range keys {
-				verb := Get
-				if strings.HasPrefix(key, pair) {
-					verb = Both
+			for key, verb := range reads {
+				op := Operation{Verb: verb, Key: key}
+				if ctx.Err() != nil || retry(ctx, func() error { return c.do(&op).err() }) != nil {
+					return
 				}
-				for ctx.Err() == nil {
-					op := Operation{Verb: verb, Key: key}
-					if out := c.do(&op); out.result == acknowledged {
-						l.recorder.Add(op)
-						break
-					}
-					sleep(ctx, refusedPause)
-				}
+				l.recorder.Add(op)
 			}
 		})
 	}

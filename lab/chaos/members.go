@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"redoubt/lab/cluster"
 )
@@ -60,28 +59,13 @@ func (x *injector) changeMembers(ctx context.Context, verb string) error {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := x.cluster.Nodes[i%len(x.cluster.Nodes)]
 		if n != x.exchange.leaving && n.Running() {
-			if last = ask(n, args); last == nil {
+			if _, last = ask(n, args...); last == nil {
 				return nil
 			}
 		}
 		sleep(ctx, refusedPause)
 	}
 	return fmt.Errorf("%v: %w; the last error was: %w", args, context.Cause(ctx), last)
-}
-
-// ask executes a command that must reply OK.
-func ask(n *cluster.Node, args []string) error {
-	c, err := n.Dial(dialTimeout)
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	c.SetTimeout(replyTimeout)
-	v, err := c.Do(args...)
-	if err == nil {
-		err = v.Err()
-	}
-	return err
 }
 
 // completeExchange waits until the exchange is complete, and removes the node that has left.
@@ -96,15 +80,15 @@ func (x *injector) completeExchange(ctx context.Context) error {
 	if err := x.judgeExit(gone); err != nil {
 		return err
 	}
-	for {
+	err := retry(ctx, func() error {
 		s, err := come.Status()
-		if err == nil && slices.Contains([]string{"leader", "follower"}, s.Role) {
-			break
+		if err == nil && s.Role != "leader" && s.Role != "follower" {
+			err = fmt.Errorf("its role is %q", s.Role)
 		}
-		if ctx.Err() != nil {
-			return errors.Join(fmt.Errorf("%s has not become a voter: %q: %w", come.ID, s.Role, context.Cause(ctx)), err)
-		}
-		sleep(ctx, refusedPause)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("%s has not become a voter: %w; the last error was: %w", come.ID, context.Cause(ctx), err)
 	}
 	x.exchange = exchange{}
 	return x.cluster.Forget(gone)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -86,7 +85,8 @@ func (c *Config) args() []string {
 	return args
 }
 
-// run is the state of one call of Run.
+// run is the state of one call of Run. Clients and faults count directly into the report, so only
+// they may use these counts during a round.
 type run struct {
 	config  Config
 	cluster *cluster.Cluster
@@ -94,9 +94,23 @@ type run struct {
 	others  []workload
 	inject  *injector
 	report  *Report
+	number  int // of the current round, from 1
 
 	disturbances []disturbance
-	logs         map[string]bool // files of all nodes, including former ones
+	everyNode    []*cluster.Node // including former members
+}
+
+func newRun(config Config, c *cluster.Cluster) *run {
+	recorder := NewRecorder()
+	x := newInjector(c, recorder.Now)
+	report := &Report{
+		Seed: config.Seed, Nodes: config.Nodes, Namespaces: config.Namespaces, Canary: config.Canary, Verdict: NoViolation,
+		Faults: x.counts, Errors: map[string]int{}, Workloads: map[string]map[string]int{}, Violations: []Violation{}, Undecided: []string{},
+	}
+	return &run{
+		config: config, cluster: c, load: &load{recorder: recorder, report: report}, others: newWorkloads(config.Seed, recorder.Now),
+		inject: x, report: report, everyNode: slices.Clone(c.Nodes),
+	}
 }
 
 // Run runs all rounds. It stops after the first violation and when ctx ends. Violations are in the
@@ -117,11 +131,7 @@ func Run(ctx context.Context, config Config) (report *Report, err error) {
 		c.KeepDir()
 		return nil, fmt.Errorf("start: %w", err)
 	}
-	r := &run{config: config, cluster: c, load: newLoad(c, config.Seed), report: &Report{
-		Seed: config.Seed, Nodes: config.Nodes, Namespaces: config.Namespaces, Canary: config.Canary, Verdict: NoViolation,
-		Violations: []Violation{}, Undecided: []string{},
-	}}
-	r.others = newWorkloads(config.Seed, r.load.recorder.Now)
+	r := newRun(config, c)
 	if config.Follow {
 		target, failed := cluster.New(cluster.Config{Program: config.Program, Nodes: 1})
 		if failed != nil {
@@ -131,9 +141,8 @@ func Run(ctx context.Context, config Config) (report *Report, err error) {
 		if err := target.Start(starting); err != nil {
 			return nil, fmt.Errorf("starting the target of redoubt follow: %w", err)
 		}
-		r.others = append(r.others, newStandby(config.Program, target, config.Seed))
+		r.others = append(r.others, &standby{newNotes("follow", WrongCopy), config.Program, c.ClientFiles.CA, target})
 	}
-	r.inject = newInjector(c, r.load.recorder.Now)
 	if err := r.rounds(ctx); err != nil {
 		c.KeepDir()
 		return nil, fmt.Errorf("%w (data and logs: %s)", err, c.Dir)
@@ -143,33 +152,31 @@ func Run(ctx context.Context, config Config) (report *Report, err error) {
 
 func (r *run) rounds(ctx context.Context) error {
 	began := time.Now()
-	r.logs = map[string]bool{}
-	for i, round := range r.config.Plan() {
-		r.reportProgress(Progress{Round: i + 1, Faults: round.String()})
-		err := r.round(ctx, i+1, round)
-		r.figures()
+	for _, w := range r.others {
+		r.report.Workloads[w.noted().name] = w.noted().counts
+	}
+	for _, round := range r.config.Plan() {
+		r.number++
+		r.reportProgress(round, false)
+		err := r.round(ctx, round)
 		r.report.Seconds = time.Since(began).Seconds()
-		interrupted, violated := ctx.Err() != nil, len(r.report.Violations) > 0
-		if err != nil && !interrupted {
+		switch {
+		case err != nil && ctx.Err() == nil:
 			return err
-		}
-		if violated || !interrupted {
-			r.report.Rounds++
-			r.reportProgress(Progress{Round: i + 1, Faults: round.String(), Done: true})
-		}
-		if violated {
+		case len(r.report.Violations) > 0:
 			r.report.Verdict = Violated
-			break
-		}
-		if interrupted {
+		case ctx.Err() != nil:
 			r.report.Verdict = Interrupted
-			break
 		}
-		if d := r.config.Duration; d > 0 && time.Since(began) >= d {
+		if r.report.Verdict != Interrupted {
+			r.report.Rounds++
+			r.reportProgress(round, true)
+		}
+		if d := r.config.Duration; r.report.Verdict != NoViolation || d > 0 && time.Since(began) >= d {
 			break
 		}
 	}
-	r.report.Elections = countElections(readElections(r.logs), r.disturbances, r.report.Seconds)
+	r.report.Elections = countElections(readElections(r.everyNode), r.disturbances, r.report.Seconds)
 	undecided := len(r.report.Undecided) > 0
 	if r.report.Verdict == NoViolation && undecided {
 		r.report.Verdict = Undecided
@@ -181,45 +188,36 @@ func (r *run) rounds(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) reportProgress(p Progress) {
+func (r *run) reportProgress(round Round, done bool) {
 	if r.config.Progress != nil {
-		p.Rounds, p.Report = r.config.Rounds, r.report
-		r.config.Progress(p)
+		r.config.Progress(Progress{Round: r.number, Rounds: r.config.Rounds, Faults: round.String(), Done: done, Report: r.report})
 	}
 }
 
 // round runs the clients, causes the faults, heals the cluster and checks the results.
-func (r *run) round(ctx context.Context, number int, round Round) error {
+func (r *run) round(ctx context.Context, round Round) error {
 	if round.exchanges() {
 		joining, err := r.cluster.Add()
 		if err != nil {
 			return err
 		}
 		omitOneFeed(r.cluster, r.config.Nodes, joining)
-		r.inject.exchange.joining = joining
+		r.inject.exchange.joining, r.everyNode = joining, append(r.everyNode, joining)
 	}
-	r.load.begin(number)
+	all := clients{r.config.Seed, r.number, r.cluster.Nodes}
 	working, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
-	wg.Go(func() { r.load.run(working) })
-	nodes := r.cluster.Nodes // the nodes of this round, including the one that joins and the one that leaves
+	wg.Go(func() { r.load.run(working, all) })
 	for _, w := range r.others {
-		wg.Go(func() { w.run(working, number, nodes) })
-	}
-	for _, n := range nodes {
-		r.logs[n.LogFile] = true
+		wg.Go(func() { w.run(working, all) })
 	}
 	began, from := time.Now(), r.load.recorder.Now()
-	least := time.After(r.config.Length)
 	r.inject.run(ctx, round)
-	select {
-	case <-least:
-	case <-ctx.Done():
-	}
+	sleep(ctx, r.config.Length-time.Since(began))
 	healed := time.Now()
-	whole, err := r.heal(ctx, number)
-	r.noteDisturbance(round, began, nodes)
+	whole, err := r.heal(ctx)
+	r.noteDisturbance(round, began, all.nodes)
 	if whole {
 		r.report.Recovery.add(time.Since(healed))
 	}
@@ -232,16 +230,14 @@ func (r *run) round(ctx context.Context, number int, round Round) error {
 	history := r.load.recorder.Take()
 	r.measure(from, to)
 	if whole {
-		history = append(history, r.readBack(ctx, number, history)...)
-		r.judgeOthers(ctx, number, history)
+		history = append(history, r.readBack(ctx, history)...)
+		r.judgeOthers(ctx, history)
 	}
-	return r.judge(ctx, number, history)
+	return r.judge(ctx, history)
 }
 
 // measure records availability and failover times.
 func (r *run) measure(from, to int64) {
-	r.load.mu.Lock()
-	defer r.load.mu.Unlock()
 	r.report.Availability.add(from, to, r.load.acks)
 	for _, lost := range r.inject.lost {
 		times := &r.report.Failover
@@ -255,28 +251,6 @@ func (r *run) measure(from, to int64) {
 }
 
 // violate records a violation.
-func (r *run) violate(round int, kind, format string, args ...any) {
-	r.report.Violations = append(r.report.Violations, Violation{round, kind, fmt.Sprintf(format, args...)})
-}
-
-// figures copies the current counts into the report.
-func (r *run) figures() {
-	l := r.load
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	r.report.Operations, r.report.Ledger = l.operations, len(l.ledger)
-	r.report.Errors = map[string]int{}
-	for why, n := range l.errors {
-		r.report.Errors[why] = n
-	}
-	r.report.Workloads = map[string]map[string]int{}
-	for _, w := range r.others {
-		r.report.Workloads[w.name()] = maps.Clone(w.figures())
-	}
-	r.inject.mu.Lock()
-	defer r.inject.mu.Unlock()
-	r.report.Faults = map[Kind]int{}
-	for k, n := range r.inject.counts {
-		r.report.Faults[k] = n
-	}
+func (r *run) violate(kind, format string, args ...any) {
+	r.report.Violations = append(r.report.Violations, Violation{r.number, kind, fmt.Sprintf(format, args...)})
 }

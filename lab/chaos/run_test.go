@@ -55,6 +55,7 @@ func TestChaos(t *testing.T) {
 		testprogram.NeedNamespaces(t)
 		someRounds(t, Config{Namespaces: true})
 	})
+	t.Run("with TLS and redoubt follow", func(t *testing.T) { someRounds(t, Config{TLS: true, Follow: true}) })
 	t.Run("members change", func(t *testing.T) {
 		someRounds(t, Config{Kinds: []Kind{ReplaceLeader, ReplaceDead, KillLeader, PauseOne}})
 	})
@@ -105,9 +106,8 @@ func TestInterruptedRun(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c := layOut(t, false)
-			tt.report.Verdict = NoViolation
-			r := &run{config: Config{Rounds: 1, Nodes: 3, Kinds: []Kind{PauseOne}, Length: time.Second}, cluster: c, load: newLoad(c, 1), report: &tt.report}
-			r.inject = newInjector(c, r.load.recorder.Now)
+			r := newRun(Config{Rounds: 1, Nodes: 3, Kinds: []Kind{PauseOne}, Length: time.Second}, c)
+			r.report.Undecided, r.report.Violations = tt.report.Undecided, tt.report.Violations
 			ctx, interrupt := context.WithCancel(t.Context())
 			interrupt()
 			if err := r.rounds(ctx); err != nil || r.report.Verdict != tt.verdict || (r.report.Kept != "") != tt.kept {

@@ -2,27 +2,104 @@ package chaos
 
 import (
 	"context"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
 
 	"redoubt/lab/cluster"
 )
 
-// workload is a kind of clients besides those whose histories are checked. To add one, implement
-// this interface and add it to newWorkloads.
+// workload is a kind of clients besides those whose histories are checked. To add one, embed notes,
+// write run and judge, and add it to newWorkloads.
 type workload interface {
-	name() string
 	// run runs the clients until ctx ends. Faults happen during that time.
-	run(ctx context.Context, round int, nodes []*cluster.Node)
-	// judge compares the replies of the round with the current data. There are no faults and no other
-	// clients during that time. history is that of the round.
-	judge(ctx context.Context, nodes []*cluster.Node, history []Operation, violate violate)
-	// figures returns the counts since the start of the run, for the report.
-	figures() map[string]int
+	run(ctx context.Context, all clients)
+	// judge compares the replies of the round with the current data, which it reads through c. There are
+	// no faults and no other clients during that time. An error counts as a mistake.
+	judge(ctx context.Context, c *caller, history []Operation) error
+	noted() *notes
 }
-
-// violate records a violation.
-type violate func(kind, format string, args ...any)
 
 func newWorkloads(seed uint64, now func() int64) []workload {
 	f := newFollower(seed)
-	return []workload{newRequests(seed), newScripts(seed), newListeners(seed), newQueue(seed, now, f), f} // the queue uses the follower's results, so the follower must be last
+	return []workload{
+		&requests{notes: newNotes("requests", WrongRequest)},
+		&scripts{notes: newNotes("scripts", WrongScript)},
+		&listeners{newNotes("listeners", WrongMessage)},
+		&queue{notes: newNotes("queue", WrongQueue), now: now, follower: f},
+		f, // last, because the queue uses it
+	}
+}
+
+// notes are what a workload adds to the report.
+type notes struct {
+	name      string
+	violation string // kind of violation that a mistake is
+
+	mu       sync.Mutex     // held by a workload while several of its clients run, also for its other fields
+	counts   map[string]int // since the start of the run
+	mistakes []string       // of this round
+}
+
+func newNotes(name, violation string) *notes {
+	return &notes{name: name, violation: violation, counts: map[string]int{}}
+}
+
+func (n *notes) noted() *notes { return n }
+
+func (n *notes) mistake(format string, args ...any) {
+	n.mistakes = append(n.mistakes, fmt.Sprintf(format, args...))
+}
+
+// clients are the clients of a round.
+type clients struct {
+	seed  uint64
+	round int
+	nodes []*cluster.Node // including the one that joins and the one that leaves
+}
+
+// client is one of them. It begins at the node with its number.
+type client struct {
+	caller
+	number int
+	rng    *rand.Rand
+	steps  int // makes its values unique
+}
+
+// run runs count clients until ctx ends. Each repeats step, and then waits for the time that step has
+// returned.
+func (all clients) run(ctx context.Context, count int, step func(*client) time.Duration) {
+	var wg sync.WaitGroup
+	for i := range count {
+		c := &client{caller: caller{nodes: all.nodes, at: i}, number: i, rng: rand.New(rand.NewPCG(all.seed, uint64(all.round)<<16|uint64(i)))}
+		wg.Go(func() {
+			defer c.disconnect()
+			for ; ctx.Err() == nil; c.steps++ {
+				sleep(ctx, step(c))
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// refusedPause is the time that a client waits after a refused operation.
+const refusedPause = 10 * time.Millisecond
+
+// retry calls try until it succeeds or ctx ends. It returns the last error.
+func retry(ctx context.Context, try func() error) error {
+	for {
+		if err := try(); err == nil || ctx.Err() != nil {
+			return err
+		}
+		sleep(ctx, refusedPause)
+	}
+}
+
+// sleep waits for d or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
 }

@@ -32,6 +32,7 @@
 // Each node runs `Program serve` (or Config.Command) with the flags that make it a member, then
 // Config.Args, then Node.Args. Processes have their own process groups, so Ctrl-C in a terminal
 // reaches only the parent. Close kills them. On Linux the kernel kills them if the parent dies.
+// Supervise restarts nodes that end. Node.Exec runs another server in the same way, such as Redis.
 //
 // Only one goroutine at a time may use a Node, except for Running, Status and the addresses. The same
 // is true for Cluster.Nodes, which Add and Forget change.
