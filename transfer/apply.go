@@ -60,13 +60,13 @@ func (r *live) sayIgnored() {
 	}
 }
 
-// advance applies the next piece.
+// advance applies the next update.
 func (r *live) advance(wait time.Duration) error {
-	p, err := r.source.next(wait)
+	u, err := r.source.next(wait)
 	if err != nil {
 		return err
 	}
-	if err := r.apply(p); err != nil {
+	if err := r.apply(u); err != nil {
 		return err
 	}
 	if r.since(r.target.writtenAt) >= heartbeat {
@@ -103,13 +103,13 @@ func (r *live) moveBase() {
 	}
 }
 
-// apply executes a piece as one transaction, or as several if the target does not accept so many
+// apply executes an update as one transaction, or as several if the target does not accept so many
 // commands.
-func (r *live) apply(p piece) error {
+func (r *live) apply(u update) error {
 	if r.skip == 0 {
 		r.moveBase()
 	}
-	commands := p.commands
+	commands := u.commands
 	r.noteChanges(commands)
 	skipped := min(r.skip, len(commands))
 	r.suspect(commands[:skipped])
@@ -118,16 +118,16 @@ func (r *live) apply(p piece) error {
 		n := r.target.fitting(commands)
 		next := mark{position: r.base, state: following, done: r.done + n}
 		if n < len(commands) {
-			next.state, next.history, next.reach = partial, p.end.history, p.end.offset
+			next.state, next.history, next.reach = partial, u.end.history, u.end.offset
 		} else if !r.target.isStandby { // a Redis may not keep older changes for us
-			next.position, next.done = p.end, 0
+			next.position, next.done = u.end, 0
 		}
 		if err := r.execute(commands[:n], next); err != nil {
 			return err
 		}
 		commands, r.done = commands[n:], r.done+n
 	}
-	r.applied = p.end
+	r.applied = u.end
 	return nil
 }
 
@@ -199,7 +199,7 @@ type lag struct {
 	isInStep bool
 }
 
-// keepUp applies the next piece and measures the lag. It asks for the head of the source every
+// keepUp applies the next update and measures the lag. It asks for the head of the source every
 // second, and sees when the target reaches it.
 func (r *live) keepUp() error {
 	if err := r.advance(idleWait); err != nil {

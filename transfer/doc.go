@@ -6,7 +6,7 @@
 //	Follow   a cluster                ->  a Redis, or another cluster
 //	Export   a cluster                ->  an RDB file
 //
-// A source gives a snapshot (an RDB file) and then pieces: its changes, with the position after
+// A source gives a snapshot (an RDB file) and then updates: its changes, with the position after
 // them. One writer (target.go) applies both. The rules are:
 //
 //  1. Each transaction at the target watches and writes the mark, a key with the position. So it is

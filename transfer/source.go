@@ -24,7 +24,7 @@ type source interface {
 	seek(position) error
 	// next returns the next changes. If there are none, it waits for a short time. errRestart means
 	// that the source cannot continue.
-	next(wait time.Duration) (piece, error)
+	next(wait time.Duration) (update, error)
 	// head returns the offset after all writes that the source has confirmed. It makes one attempt
 	// on the open connection of client.
 	head() (int64, error)
@@ -36,8 +36,8 @@ type source interface {
 	close()
 }
 
-// piece is some changes of a source. It has only complete transactions.
-type piece struct {
+// update is some changes of a source. It has only complete transactions.
+type update struct {
 	commands []command
 	end      position
 }

@@ -18,7 +18,7 @@ import (
 // feedSource reads the feed of changes of a cluster, from one node at a time.
 type feedSource struct {
 	link
-	taken   position         // after the last piece
+	taken   position         // after the last update
 	reading changes.Position // may be inside a log entry
 	open    []command        // the changes of that entry so far
 	openMs  int64            // the time of that entry; 0 if there is none
@@ -184,7 +184,7 @@ func (s *feedSource) seek(at position) error {
 	return nil
 }
 
-func (s *feedSource) next(wait time.Duration) (p piece, err error) {
+func (s *feedSource) next(wait time.Duration) (u update, err error) {
 	page, err := retry(&s.link, func() (resp.Value, error) {
 		replies, err := s.demand([]string{"REDOUBT", "CHANGES", "AFTER", s.reading.In(s.taken.history),
 			"COUNT", strconv.Itoa(feedCount), "BLOCK", decimal(max(wait.Milliseconds(), 1))})
@@ -201,7 +201,7 @@ func (s *feedSource) next(wait time.Duration) (p piece, err error) {
 		return resp.Value{}, err
 	})
 	if err != nil {
-		return p, err
+		return u, err
 	}
 	return s.take(page)
 }
@@ -216,23 +216,23 @@ func (s *feedSource) allLack() bool {
 }
 
 // take returns the changes of all complete log entries.
-func (s *feedSource) take(page resp.Value) (p piece, err error) {
+func (s *feedSource) take(page resp.Value) (u update, err error) {
 	upTo, err := changes.ParsePosition(at(page, 0).Str)
 	if err != nil {
-		return p, err
+		return u, err
 	}
 	end := upTo.Index
 	if upTo != changes.EndOf(end) {
 		end--
 	}
 	if int64(end) > s.taken.offset {
-		p.commands, s.open = s.open, nil
+		u.commands, s.open = s.open, nil
 		s.taken.timeMs, s.openMs = cmp.Or(s.openMs, s.taken.timeMs), 0
 	}
 	for _, change := range at(page, 1).Array {
 		place, err := changes.ParsePosition(at(change, 0).Str)
 		if err != nil {
-			return p, err
+			return u, err
 		}
 		if place.Index > end {
 			s.openMs = at(change, 1).Int
@@ -249,12 +249,12 @@ func (s *feedSource) take(page resp.Value) (p piece, err error) {
 		case place.Index > end:
 			s.open = append(s.open, c)
 		default:
-			p.commands = append(p.commands, c)
+			u.commands = append(u.commands, c)
 		}
 	}
 	s.reading, s.taken.offset = upTo, max(s.taken.offset, int64(end))
-	p.end = s.taken
-	return p, nil
+	u.end = s.taken
+	return u, nil
 }
 
 // eachNode calls visit with a link to each member, and returns all errors.

@@ -29,7 +29,7 @@ type redisSource struct {
 	guard  *resp.Guard
 	reader *resp.Reader
 	base   int64    // offset of the first byte of guard
-	taken  position // after the last piece
+	taken  position // after the last update
 	db     int      // selected at the reader
 	open   []command
 	inside bool // of a transaction, whose commands so far are in open
@@ -278,35 +278,35 @@ func (s *redisSource) drain(wait time.Duration) error {
 	return nil
 }
 
-func (s *redisSource) next(wait time.Duration) (piece, error) {
-	p, err := s.parse()
-	if err != nil || p.end.offset > s.taken.offset {
-		s.taken = p.end
-		return p, err
+func (s *redisSource) next(wait time.Duration) (update, error) {
+	u, err := s.parse()
+	if err != nil || u.end.offset > s.taken.offset {
+		s.taken = u.end
+		return u, err
 	}
 	if s.err != nil { // only now, because the spool may have the last writes of a source that is gone
-		return p, s.err
+		return u, s.err
 	}
 	if pause := s.retryAt.Sub(s.World.Now()); pause > 0 {
 		s.World.Sleep(pause)
 	}
 	s.receiveFor(wait)
-	p, err = s.parse()
-	s.taken = p.end
-	return p, err
+	u, err = s.parse()
+	s.taken = u.end
+	return u, err
 }
 
 // parse returns the complete transactions in the spool, up to the size of a batch.
-func (s *redisSource) parse() (piece, error) {
-	p := piece{end: s.taken}
-	p.end.history = s.received.history
-	for len(p.commands) < maxBatchCommands && p.end.offset-s.taken.offset < maxBatchBytes {
+func (s *redisSource) parse() (update, error) {
+	u := update{end: s.taken}
+	u.end.history = s.received.history
+	for len(u.commands) < maxBatchCommands && u.end.offset-s.taken.offset < maxBatchBytes {
 		found, err := s.reader.ReadPipeline(1, 1)
 		if errors.Is(err, errSpoolEmpty) {
 			break
 		}
 		if err != nil {
-			return p, fmt.Errorf("the replication stream after offset %d: %w", p.end.offset, err)
+			return u, fmt.Errorf("the replication stream after offset %d: %w", u.end.offset, err)
 		}
 		args := make([]string, len(found[0]))
 		for i, arg := range found[0] {
@@ -322,11 +322,11 @@ func (s *redisSource) parse() (piece, error) {
 			s.open = append(s.open, command{s.db, withPortablePayload(withoutLimit(args))})
 		}
 		if !s.inside {
-			p.commands, s.open = append(p.commands, s.open...), nil
-			p.end.offset, p.end.db = s.base+s.guard.BytesRead()-int64(s.guard.Buffered()), s.db
+			u.commands, s.open = append(u.commands, s.open...), nil
+			u.end.offset, u.end.db = s.base+s.guard.BytesRead()-int64(s.guard.Buffered()), s.db
 		}
 	}
-	return p, nil
+	return u, nil
 }
 
 func (s *redisSource) head() (int64, error) {

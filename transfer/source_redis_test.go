@@ -9,9 +9,9 @@ import (
 	"redoubt/resp"
 )
 
-// TestPiecesEndOutsideTransactions cuts a replication stream after every byte. A second connection
-// continues from the position of the last piece. Together they give each command once.
-func TestPiecesEndOutsideTransactions(t *testing.T) {
+// TestUpdatesEndOutsideTransactions cuts a replication stream after every byte. A second connection
+// continues from the position of the last update. Together they give each command once.
+func TestUpdatesEndOutsideTransactions(t *testing.T) {
 	var stream []byte
 	for text := range strings.SplitSeq("PING|SET a 0|SELECT 1|MULTI|SET a one|select 2|SET b two|EXEC|REPLCONF GETACK *|DEL a|SELECT 0|MULTI|INCR n|EXEC", "|") {
 		stream = resp.AppendCommand(stream, strings.Fields(text)...)
