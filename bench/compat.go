@@ -16,7 +16,7 @@ type compatLink struct{ client *redis.Client }
 func dialCompat(ctx context.Context, addr string, o *Options) (link, error) {
 	c := redis.NewClient(&redis.Options{
 		Dialer: func(ctx context.Context, _, addr string) (net.Conn, error) {
-			return o.TLS.Dial(ctx, net.Dialer{Timeout: o.Timeout}, addr, o.Timeout)
+			return o.Dialer.Dial(ctx, net.Dialer{Timeout: o.Timeout}, addr, o.Timeout)
 		},
 		Addr: addr, Username: o.User, Password: o.Password, DB: o.DB,
 		// A retry would be a request that is not counted, and it could execute a write twice.

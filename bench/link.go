@@ -54,7 +54,7 @@ func (l *rawLink) Read(b []byte) (int, error) {
 }
 
 func dialRaw(ctx context.Context, addr string, o *Options) (link, error) {
-	conn, err := o.TLS.Dial(ctx, net.Dialer{Timeout: o.Timeout}, addr, o.Timeout)
+	conn, err := o.Dialer.Dial(ctx, net.Dialer{Timeout: o.Timeout}, addr, o.Timeout)
 	if err != nil {
 		return nil, err
 	}

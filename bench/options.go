@@ -12,30 +12,31 @@ import (
 )
 
 // Options are the options of Run. DefaultOptions sets all of them.
+// The tags make them flags of redoubt bench.
 type Options struct {
-	Addrs    []string       `json:"addrs"` // HOST:PORT; connections are distributed to them in turn
-	User     string         `json:"-"`     // "" = default user
-	Password string         `json:"-"`
-	DB       int            `json:"db"`
-	TLS      *secure.Dialer `json:"-"` // nil = plain text
+	Addrs    []string       `json:"addrs" name:"addr" group:"Access" placeholder:"LIST" shown:"127.0.0.1:6379" help:"HOST:PORT,… The connections are spread over all addresses."`
+	User     string         `json:"-" placeholder:"NAME" env:"REDOUBT_USER" shown:"default" help:"Or REDOUBT_USER in the environment."`
+	Password string         `json:"-" placeholder:"TEXT" env:"REDOUBT_PASSWORD" help:"Or REDOUBT_PASSWORD in the environment, which other users of the machine cannot see."`
+	DB       int            `json:"db" placeholder:"N" default:"0" help:"Number of the database."`
+	Dialer   *secure.Dialer `json:"-" kong:"-"` // nil = plain text
 
-	Connections int     `json:"connections"`
-	Pipeline    int     `json:"pipeline"`        // requests in a batch
-	Rate        float64 `json:"rate_per_second"` // for all connections together; 0 = closed loop
-	Compat      bool    `json:"compat"`          // through go-redis
+	Connections int     `json:"connections" group:"Load" placeholder:"N" help:"Number of connections."`
+	Pipeline    int     `json:"pipeline" placeholder:"N" help:"Requests that a connection sends together."`
+	Rate        float64 `json:"rate_per_second" placeholder:"N" default:"0" help:"Open loop: requests per second of all connections together. The latency includes the delay of late requests. 0 is a closed loop."`
+	Compat      bool    `json:"compat" help:"Use go-redis instead of raw connections."`
 
-	Commands   Mix     `json:"commands"`
-	Keys       int     `json:"keys"`
-	Zipf       float64 `json:"zipf"` // exponent, above 1; 0 = all keys are equally likely
-	ValueBytes Range   `json:"value_bytes"`
-	Fill       bool    `json:"fill"` // first store all keys, if a command reads them
-	Seed       uint64  `json:"seed"`
+	Commands   Mix     `json:"commands" group:"Requests" placeholder:"LIST" help:"Commands with weights, for example get=4,set=1, which is also called \"mixed\"."`
+	Keys       int     `json:"keys" placeholder:"N" help:"Number of keys."`
+	Zipf       float64 `json:"zipf" placeholder:"S" default:"0" help:"Use some keys more often than others: exponent of Zipf's law, above 1. 0 uses all keys equally."`
+	ValueBytes Range   `json:"value_bytes" placeholder:"N" help:"Length of a value, or a range, such as 64-1024."`
+	Fill       bool    `json:"fill" placeholder:"yes|no" shown:"yes" help:"First store all keys if one of the commands reads."`
+	Seed       uint64  `json:"seed" placeholder:"N" help:"The same seed gives each connection the same requests."`
 
-	Duration time.Duration `json:"duration_ns"`
-	Requests int64         `json:"requests"`  // 0 = run for Duration; otherwise Duration is ignored
-	Warmup   time.Duration `json:"warmup_ns"` // before the measured part
-	Timeout  time.Duration `json:"timeout_ns"`
-	Interval time.Duration `json:"interval_ns"` // of Result.Series and of calls of progress; 0 = 1/50 of Duration
+	Duration time.Duration `json:"duration_ns" group:"Time" placeholder:"TIME" help:"Length of the measurement."`
+	Requests int64         `json:"requests" placeholder:"N" default:"0" help:"Stop after this number of requests instead."`
+	Warmup   time.Duration `json:"warmup_ns" placeholder:"TIME" help:"Time before the measurement begins."`
+	Timeout  time.Duration `json:"timeout_ns" placeholder:"TIME" help:"Maximum time to wait for a reply."`
+	Interval time.Duration `json:"interval_ns" placeholder:"TIME" shown:"a fiftieth of the duration" help:"Length of an interval in the results and the progress."`
 }
 
 // DefaultOptions uses 50 connections for ten seconds to a local node on the default port.

@@ -1,4 +1,4 @@
-// Package cli reads a command line into a struct, and describes the flags of that struct.
+// Package cli reads a command line into a struct, and writes help and completion for its flags.
 //
 // The library kong does the reading. Each exported field is a flag, and its tag says the rest:
 //
@@ -10,7 +10,8 @@
 //	shown        describes the default where the value is not enough
 //	group        a heading in the help text, before this flag
 //	help         what the flag means
-//	arg          the field is an operand and no flag
+//	hidden       help and completion do not show the flag
+//	arg          the field is an operand and no flag. A slice takes all operands, also between flags
 //
 // A value follows its flag after a space or after "=". After a space it does not begin with two
 // dashes. A switch takes a value only after "=". If the placeholder is yes|no, a missing value is yes.

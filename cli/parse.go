@@ -14,7 +14,9 @@ import (
 type Flag = kong.Flag
 
 // Flags returns the flags of the struct to which command points, in the order of its fields.
-func Flags(command any) []*Flag { return newParser(command).Model.Flags }
+func Flags(command any) []*Flag {
+	return slices.DeleteFunc(newParser(command).Model.Flags, func(f *Flag) bool { return f.Hidden })
+}
 
 // ErrHelp says that --help or -h is among the arguments.
 var ErrHelp = errors.New("help requested")
@@ -31,6 +33,10 @@ func (e *UnknownError) Error() string { return fmt.Sprintf("takes no argument %q
 // counts.
 func Parse(command any, args []string) error {
 	parser := newParser(command)
+	if operands := parser.Model.Positional; len(operands) == 1 && operands[0].IsSlice() {
+		// kong ends a list of operands at the first flag. With copies, the list continues after each flag.
+		parser.Model.Positional = slices.Repeat(operands, len(args))
+	}
 	ctx, err := trace(parser, args)
 	if err != nil {
 		return err
@@ -84,6 +90,7 @@ func newParser(command any) *kong.Kong {
 			if err != nil {
 				return err
 			}
+			field.SetZero() // kong appends to a list
 			return convert.Decode(ctx.WithScanner(kong.ScanAsType(kong.FlagValueToken, value)), field)
 		})
 	}

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"strconv"
@@ -28,19 +26,6 @@ was created anew, restored or recovered needs a new place.
   list       show which moments can be restored; reads only the names of the files
   verify     read everything, replay the log, and compare the hash of the state
 
-  --to PLACE          where to store the backup
-  --every DURATION    repeat the backup at this interval; if the cluster is lost, the
-                      writes since the last backup are lost too (default: once)
-  --keep AGE|COUNT    delete files that are not needed to restore a moment within this
-                      age, such as 7d or 12h; or keep this number of full states and the
-                      log after them (default: delete nothing); prefer this to a rule of
-                      the bucket, which may delete a full state that is still needed
-  --state-every AGE   store a new full state when the last one has this age; a restore
-                      replays the log since the last full state (default 1d)
-  --endpoint URL      of object storage other than Amazon's (default:
-                      AWS_ENDPOINT_URL in the environment)
-  --region NAME       of the bucket (default: AWS_REGION in the environment)
-` + remoteUsage + `
 The credentials for a bucket are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the
 environment, ~/.aws/credentials, or the role of the machine.
 
@@ -48,89 +33,59 @@ Exit code 0: the backup is stored, or correct. 1: it is not, and the last line s
 2: wrong usage. 74: a file is damaged.
 `
 
-// backupCommand is one call of redoubt backup.
 type backupCommand struct {
+	Words      []string      `arg:"" optional:""`
+	To         string        `placeholder:"PLACE" help:"Where to store the backup."`
+	Every      time.Duration `placeholder:"DURATION" help:"Repeat the backup at this interval. If the cluster is lost, the writes since the last backup are lost too." shown:"once"`
+	Keep       string        `placeholder:"AGE|COUNT" help:"Delete files that are not needed to restore a moment within this age, such as 7d or 12h. Or keep this number of full states and the log after them. Prefer this to a rule of the bucket, which may delete a full state that is still needed." shown:"delete nothing"`
+	StateEvery string        `placeholder:"AGE" default:"1d" help:"Store a new full state when the last one has this age. A restore replays the log since the last full state."`
+	s3Flags
 	remote
-	verb, place       string // verb "" makes a backup
-	every, stateEvery time.Duration
-	keep              backup.Retention
-	s3                backup.S3Options
 }
 
-func runBackup(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	const timeout = 30 * time.Second
-	var c backupCommand
-	if err := c.parse(args, timeout); err == flag.ErrHelp {
-		fmt.Fprintf(stdout, backupUsage, "any member, or several, which are tried in turn", timeout)
-		return exitOK
-	} else if err != nil {
-		return usageError(stderr, err, "redoubt help backup")
-	}
-	if err := c.run(ctx, stdout); err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitCode(err)
-	}
-	return exitOK
+// s3Flags are backup.S3Options as flags.
+type s3Flags struct {
+	Endpoint string `placeholder:"URL" help:"Address of object storage other than Amazon's." shown:"AWS_ENDPOINT_URL in the environment"`
+	Region   string `placeholder:"NAME" help:"Region of the bucket." shown:"AWS_REGION in the environment"`
 }
 
-func (c *backupCommand) parse(args []string, timeout time.Duration) error {
-	if len(args) > 0 && (args[0] == "list" || args[0] == "verify") {
-		c.verb, args = args[0], args[1:]
+func (c *backupCommand) run(ctx context.Context, stdout, _ io.Writer) error {
+	verb, operands := "", c.Words
+	if len(operands) > 0 && (operands[0] == "list" || operands[0] == "verify") {
+		verb, operands = operands[0], operands[1:]
 	}
-	f := flag.NewFlagSet("backup", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	c.flags(f, timeout)
-	f.StringVar(&c.place, "to", "", "")
-	f.DurationVar(&c.every, "every", 0, "")
-	keep := f.String("keep", "", "")
-	stateEvery := f.String("state-every", "1d", "")
-	s3Flags(f, &c.s3)
-	operands, err := parseMixed(f, args)
-	if err != nil {
-		return err
-	}
-	if c.verb != "" && len(operands) == 1 && c.place == "" {
-		c.place, operands = operands[0], nil
+	if verb != "" && len(operands) == 1 && c.To == "" {
+		c.To, operands = operands[0], nil
 	}
 	switch {
 	case len(operands) > 0:
-		return fmt.Errorf("backup takes no argument %q", operands[0])
-	case c.place == "" && c.verb == "":
-		return errors.New("backup needs --to PLACE")
-	case c.place == "":
-		return fmt.Errorf("backup %s needs a PLACE", c.verb)
-	case c.every < 0:
-		return errors.New("--every must not be negative")
+		return wrongUsage("backup takes no argument %q", operands[0])
+	case c.To == "" && verb == "":
+		return wrongUsage("backup needs --to PLACE")
+	case c.To == "":
+		return wrongUsage("backup %s needs a PLACE", verb)
+	case c.Every < 0:
+		return wrongUsage("--every must not be negative")
 	}
-	if c.stateEvery, err = parseAge(*stateEvery); err != nil {
-		return fmt.Errorf("--state-every: %w", err)
+	var run backup.Run
+	var err error
+	if run.StateEvery, err = parseAge(c.StateEvery); err != nil {
+		return wrongUsage("--state-every: %w", err)
 	}
-	if n, err := strconv.Atoi(*keep); err == nil && n > 0 {
-		c.keep.States = n
-	} else if *keep != "" {
-		if c.keep.Age, err = parseAge(*keep); err != nil {
-			return fmt.Errorf("--keep: %w, or a number of full states", err)
+	if n, err := strconv.Atoi(c.Keep); err == nil && n > 0 {
+		run.Keep.States = n
+	} else if c.Keep != "" {
+		if run.Keep.Age, err = parseAge(c.Keep); err != nil {
+			return wrongUsage("--keep: %w, or a number of full states", err)
 		}
 	}
-	return c.resolve()
-}
-
-// parseMixed reads options and operands in any order.
-func parseMixed(f *flag.FlagSet, args []string) (operands []string, err error) {
-	for len(args) > 0 {
-		if err := f.Parse(args); err != nil {
-			return nil, err
-		}
-		if args = f.Args(); len(args) > 0 {
-			operands, args = append(operands, args[0]), args[1:]
-		}
+	if run.Place, err = backup.OpenPlace(c.To, backup.S3Options(c.s3Flags)); err != nil {
+		return withExitCode(err)
 	}
-	return operands, nil
-}
-
-func s3Flags(f *flag.FlagSet, o *backup.S3Options) {
-	f.StringVar(&o.Endpoint, "endpoint", "", "")
-	f.StringVar(&o.Region, "region", "", "")
+	if verb == "" {
+		return withExitCode(c.backUp(ctx, &run, stdout))
+	}
+	return withExitCode(describeBackup(ctx, run.Place, verb == "verify", stdout))
 }
 
 // parseAge is time.ParseDuration with days.
@@ -145,19 +100,12 @@ func parseAge(s string) (time.Duration, error) {
 	return 0, fmt.Errorf("%q is not an age such as 7d or 12h", s)
 }
 
-func (c *backupCommand) run(ctx context.Context, w io.Writer) error {
-	place, err := backup.OpenPlace(c.place, c.s3)
-	if err != nil {
-		return err
-	}
-	if c.verb == "" {
-		return c.backUp(ctx, place, w)
-	}
+func describeBackup(ctx context.Context, place backup.Place, verifies bool, w io.Writer) error {
 	b, err := backup.Open(ctx, place)
 	if err != nil {
 		return err
 	}
-	if c.verb == "list" {
+	if !verifies {
 		describeRanges(w, b)
 		return nil
 	}
@@ -181,8 +129,8 @@ func describeRanges(w io.Writer, b *backup.Backup) {
 }
 
 // backUp runs once, or until ctx ends.
-func (c *backupCommand) backUp(ctx context.Context, place backup.Place, w io.Writer) error {
-	claim, err := place.Claim()
+func (c *backupCommand) backUp(ctx context.Context, run *backup.Run, w io.Writer) error {
+	claim, err := run.Place.Claim()
 	if err != nil {
 		return err
 	}
@@ -192,9 +140,9 @@ func (c *backupCommand) backUp(ctx context.Context, place backup.Place, w io.Wri
 	say := func(format string, args ...any) {
 		fmt.Fprintf(w, "%s  %s\n", time.Now().UTC().Format(time.DateTime), fmt.Sprintf(format, args...))
 	}
-	run := backup.Run{Place: place, Source: source, StateEvery: c.stateEvery, Keep: c.keep, Say: say}
-	if c.every > 0 {
-		return run.Repeat(ctx, c.every, func(err error) bool { return exitCode(err) != exitError })
+	run.Source, run.Say = source, say
+	if c.Every > 0 {
+		return run.Repeat(ctx, c.Every, func(err error) bool { return exitCode(err) != exitError })
 	}
 	if err = run.Once(ctx); err == nil {
 		say("backed up to %v", run.End())

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -20,53 +19,16 @@ It starts one node and three nodes of this program, and redis-server with
 appendfsync always, alone and with two replicas. All run on loopback with their
 data on disk. In each round, every system gets the same loads. The report has
 medians, ratios and every run. The suite takes about rounds × duration × 40.
-
-  --rounds N           in each round, every system gets every workload once [3]
-  --duration TIME      of one run [2s]
-  --data-dir DIR       where the servers keep their data; must be on a disk
-                       [a temporary directory]
-  --redis-server FILE  [redis-server in the path; skipped if there is none]
-  --note TEXT          remarks on the test environment, for the report
-  --report FILE        page with the lines "<!-- generated: bench suite -->"
-                       and "<!-- end -->"; the report is written between them
-                       [standard output]
-  --json FILE          all results
 `
 
-type suiteOutputs struct{ report, json string }
-
-func runBenchSuite(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	o := bench.SuiteOptions{}
-	var out suiteOutputs
-	f := flag.NewFlagSet("bench suite", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	f.IntVar(&o.Rounds, "rounds", 3, "")
-	f.DurationVar(&o.Each, "duration", 2*time.Second, "")
-	f.StringVar(&o.Dir, "data-dir", "", "")
-	f.StringVar(&o.Redis, "redis-server", "", "")
-	f.StringVar(&o.Note, "note", "", "")
-	f.StringVar(&out.report, "report", "", "")
-	f.StringVar(&out.json, "json", "", "")
-	const help = "redoubt bench suite --help"
-	switch err := f.Parse(args); {
-	case err == flag.ErrHelp:
-		io.WriteString(stdout, benchSuiteUsage)
-		return exitOK
-	case err != nil:
-		return usageError(stderr, err, help)
-	case f.NArg() > 0:
-		return usageError(stderr, fmt.Sprintf("bench suite takes no argument %q", f.Arg(0)), help)
-	case o.Rounds < 1 || o.Each < 100*time.Millisecond:
-		return usageError(stderr, "--rounds must be at least 1, --duration at least 100ms", help)
-	}
-	if err := findPrograms(&o); err != nil {
-		return usageError(stderr, err, help)
-	}
-	if err := suiteReport(ctx, o, &out, stdout, stderr); err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
-	}
-	return exitOK
+type suiteCommand struct {
+	Rounds      int           `placeholder:"N" default:"3" help:"In each round, every system gets every workload once."`
+	Duration    time.Duration `placeholder:"TIME" default:"2s" help:"Length of one run."`
+	DataDir     string        `placeholder:"DIR" help:"Where the servers keep their data. It must be on a disk." shown:"a temporary directory"`
+	RedisServer string        `placeholder:"FILE" help:"The program of Redis." shown:"redis-server in the path; skipped if there is none"`
+	Note        string        `placeholder:"TEXT" help:"Remarks on the test environment, for the report."`
+	Report      string        `placeholder:"FILE" help:"Page with the lines \"<!-- generated: bench suite -->\" and \"<!-- end -->\". The report is written between them." shown:"standard output"`
+	JSON        string        `placeholder:"FILE" help:"All results."`
 }
 
 // findPrograms finds this program, and redis-server if the user did not name one.
@@ -82,17 +44,24 @@ func findPrograms(o *bench.SuiteOptions) (err error) {
 	return nil
 }
 
-func suiteReport(ctx context.Context, o bench.SuiteOptions, out *suiteOutputs, stdout, stderr io.Writer) error {
+func (c *suiteCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
+	if c.Rounds < 1 || c.Duration < 100*time.Millisecond {
+		return wrongUsage("--rounds must be at least 1, --duration at least 100ms")
+	}
+	o := bench.SuiteOptions{Rounds: c.Rounds, Each: c.Duration, Dir: c.DataDir, Redis: c.RedisServer, Note: c.Note}
+	if err := findPrograms(&o); err != nil {
+		return failure{exitUsage, err}
+	}
 	page := ""
-	if out.report != "" {
-		text, err := os.ReadFile(out.report)
+	if c.Report != "" {
+		text, err := os.ReadFile(c.Report)
 		if err != nil {
 			return err
 		}
 		page = string(text)
 		// Check the page now, not after minutes of measurements.
 		if _, err := bench.ReplaceReport(page, ""); err != nil {
-			return fmt.Errorf("%s: %w", out.report, err)
+			return fmt.Errorf("%s: %w", c.Report, err)
 		}
 	}
 	began := time.Now()
@@ -102,17 +71,17 @@ func suiteReport(ctx context.Context, o bench.SuiteOptions, out *suiteOutputs, s
 	if err != nil {
 		return err
 	}
-	if out.json != "" {
-		if err := writeTo(out.json, func(w io.Writer) error { return writeIndented(w, suite) }); err != nil {
+	if c.JSON != "" {
+		if err := writeTo(c.JSON, func(w io.Writer) error { return writeIndented(w, suite) }); err != nil {
 			return err
 		}
 	}
-	if out.report == "" {
+	if c.Report == "" {
 		_, err := io.WriteString(stdout, suite.Markdown())
 		return err
 	}
 	if page, err = bench.ReplaceReport(page, suite.Markdown()); err != nil {
 		return err
 	}
-	return os.WriteFile(out.report, []byte(page), 0o666)
+	return os.WriteFile(c.Report, []byte(page), 0o666)
 }

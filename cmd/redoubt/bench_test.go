@@ -6,7 +6,6 @@ import (
 	"encoding/xml"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -30,7 +29,7 @@ func TestBenchArguments(t *testing.T) {
 		{"extra", exitUsage, "no argument"},
 		{"--commands fly", exitUsage, "there are ping"},
 		{"--value-bytes many", exitUsage, "neither a number nor a range"},
-		{"--fill perhaps", exitUsage, "neither yes nor no"},
+		{"--fill perhaps", exitUsage, "must be true, 1, yes, false, 0 or no"},
 		{"--zipf 0.5 --pipeline 0", exitUsage, "pipeline 0"},
 		{"--addr " + nobody, exitError, "connection refused"},
 		{"--addr " + nobody + " --compat", exitError, "connection refused"},
@@ -42,24 +41,18 @@ func TestBenchArguments(t *testing.T) {
 		{"suite --report " + page, exitError, "no place for the report"},
 	} {
 		var out, errs bytes.Buffer
-		code := runBench(t.Context(), strings.Fields(tt.args), &out, &errs)
+		code := runCommand(t.Context(), "bench", strings.Fields(tt.args), &out, &errs)
 		if text := out.String() + errs.String(); code != tt.code || !strings.Contains(text, tt.says) {
 			t.Errorf("bench %s: code %d, %.300q", tt.args, code, text)
 		}
 	}
 }
 
-// The help text has every flag, and no other.
-func TestBenchHelpIsComplete(t *testing.T) {
-	for _, tt := range []struct{ command, help string }{{"bench", benchHelp()}, {"bench suite", benchSuiteUsage}} {
-		for _, m := range regexp.MustCompile(`(?m)^  --([a-z-]+)`).FindAllStringSubmatch(tt.help, -1) {
-			var out, errs bytes.Buffer
-			args := append(strings.Fields(tt.command)[1:], "--"+m[1]+"=%", "extra")
-			if runBench(t.Context(), args, &out, &errs); strings.Contains(errs.String(), "not defined") {
-				t.Errorf("%s has no --%s: %s", tt.command, m[1], errs.String())
-			}
-		}
-		for line := range strings.Lines(tt.help) {
+func TestBenchHelpFitsATerminal(t *testing.T) {
+	for _, args := range []string{"--help", "suite --help"} {
+		var help bytes.Buffer
+		runCommand(t.Context(), "bench", strings.Fields(args), &help, &help)
+		for line := range strings.Lines(help.String()) {
 			if n := len([]rune(strings.TrimRight(line, "\n"))); n > 80 {
 				t.Errorf("%d columns: %s", n, line)
 			}
@@ -77,7 +70,7 @@ func TestBenchAgainstANode(t *testing.T) {
 	files := []string{"--rate", "1000", "--csv", filepath.Join(dir, "a.csv"), "--svg", filepath.Join(dir, "a.svg")}
 
 	var out, errs bytes.Buffer
-	if code := runBench(t.Context(), append(base, files...), &out, &errs); code != exitOK {
+	if code := runCommand(t.Context(), "bench", append(base, files...), &out, &errs); code != exitOK {
 		t.Fatalf("code %d: %s", code, errs.String())
 	}
 	for _, want := range []string{"sent        2,000", "failed      0", "requests per second", "p99.9"} {
@@ -97,7 +90,7 @@ func TestBenchAgainstANode(t *testing.T) {
 
 	for _, compat := range []string{"--compat=false", "--compat"} {
 		out.Reset()
-		if code := runBench(t.Context(), append(base, compat, "--json", "-"), &out, &errs); code != exitOK {
+		if code := runCommand(t.Context(), "bench", append(base, compat, "--json", "-"), &out, &errs); code != exitOK {
 			t.Fatalf("code %d: %s", code, errs.String())
 		}
 		var r bench.Result

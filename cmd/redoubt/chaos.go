@@ -3,10 +3,9 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"flag"
+	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"slices"
 	"time"
@@ -36,120 +35,82 @@ After the first violation, it stops with exit code 1 and keeps histories, logs a
 data. If a history cannot be checked in time, the report says so, and the run does
 not count as a success.
 
-  --rounds N        number of rounds (default 10)
-  --duration DURATION
-                    begin new rounds for this time, instead of --rounds
-  --seed S          seed of the faults (default: a new one, which is printed)
-  --nodes N         number of nodes (default 5)
-  --round DURATION  time with faults in each round (default 2s)
-  --faults LIST     kinds of faults, separated by commas (default: all)
-  --canary NAME     deliberately misconfigure the nodes, and succeed only if a
-                    violation is found. nofsync: nothing is synced, and all nodes
-                    lose power. stale-reads: each node reads its own state
-  --netns           give each node a network namespace and lose packets, instead of
-                    using proxies between the nodes. Needs Linux and root, and has
-                    no slow links
-  --tls             use TLS for clients, and with --netns also between the nodes
-  --follow          run "redoubt follow" to another node, sometimes kill both, and
-                    compare all keys after each round
-  --out DIR         directory for data, logs and histories (default: a temporary one,
-                    deleted unless there was a violation)
-  --plan            print the planned faults as JSON, and stop
-  --json            print the report as JSON
-
 "redoubt chaos node" runs one node like "redoubt serve" and has the same settings.
 Its disk loses all data that was not synced when the process is killed, as in a power
 failure.
 `
 
-type chaosOptions struct {
-	config chaos.Config
-	faults string
-	plan   bool
-	json   bool
+type chaosCommand struct {
+	Rounds   int           `placeholder:"N" default:"10" help:"Number of rounds."`
+	Duration time.Duration `placeholder:"DURATION" help:"Begin new rounds for this time, instead of --rounds."`
+	Seed     uint64        `placeholder:"S" help:"Seed of the faults." shown:"a new one, which is printed"`
+	Nodes    int           `placeholder:"N" default:"5" help:"Number of nodes."`
+	Round    time.Duration `placeholder:"DURATION" default:"2s" help:"Time with faults in each round."`
+	Faults   string        `placeholder:"LIST" help:"Kinds of faults, separated by commas." shown:"all"`
+	Canary   string        `placeholder:"NAME" help:"Deliberately misconfigure the nodes, and succeed only if a violation is found. nofsync: nothing is synced, and all nodes lose power. stale-reads: each node reads its own state."`
+	Netns    bool          `help:"Give each node a network namespace and lose packets, instead of using proxies between the nodes. Needs Linux and root, and has no slow links."`
+	TLS      bool          `help:"Use TLS for clients, and with --netns also between the nodes."`
+	Follow   bool          `help:"Run \"redoubt follow\" to another node, sometimes kill both, and compare all keys after each round."`
+	Out      string        `placeholder:"DIR" help:"Directory for data, logs and histories." shown:"a temporary one, deleted unless there was a violation"`
+	Plan     bool          `help:"Print the planned faults as JSON, and stop."`
+	JSON     bool          `help:"Print the report as JSON."`
 }
 
-func runChaos(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	if len(args) > 0 && args[0] == "node" {
-		return runNode(ctx, args[1:], chaos.NewDisk, stdout, stderr)
+// config checks the flags.
+func (c *chaosCommand) config() (o chaos.Config, err error) {
+	o = chaos.Config{
+		Rounds: c.Rounds, Duration: c.Duration, Seed: c.Seed, Nodes: c.Nodes, Length: c.Round,
+		Canary: c.Canary, Namespaces: c.Netns, TLS: c.TLS, Follow: c.Follow, Dir: c.Out,
 	}
-	var o chaosOptions
-	f := flag.NewFlagSet("chaos", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	f.IntVar(&o.config.Rounds, "rounds", 10, "")
-	f.Uint64Var(&o.config.Seed, "seed", uint64(rand.Uint32()), "")
-	f.IntVar(&o.config.Nodes, "nodes", 5, "")
-	f.DurationVar(&o.config.Length, "round", 2*time.Second, "")
-	f.DurationVar(&o.config.Duration, "duration", 0, "")
-	f.StringVar(&o.faults, "faults", "", "")
-	f.StringVar(&o.config.Canary, "canary", "", "")
-	f.BoolVar(&o.config.Namespaces, "netns", false, "")
-	f.BoolVar(&o.config.TLS, "tls", false, "")
-	f.BoolVar(&o.config.Follow, "follow", false, "")
-	f.StringVar(&o.config.Dir, "out", "", "")
-	f.BoolVar(&o.plan, "plan", false, "")
-	f.BoolVar(&o.json, "json", false, "")
-	err := f.Parse(args)
-	switch c := &o.config; {
-	case err == flag.ErrHelp:
-		io.WriteString(stdout, chaosUsage)
-		return exitOK
-	case err != nil:
-	case f.NArg() > 0:
-		err = fmt.Errorf("chaos takes no argument %q", f.Arg(0))
+	switch {
 	case c.Rounds < 1:
-		err = fmt.Errorf("--rounds must be at least 1")
+		return o, errors.New("--rounds must be at least 1")
 	case c.Duration < 0 || c.Duration > 240*time.Hour:
-		err = fmt.Errorf("--duration must be between 0 and 240h")
+		return o, errors.New("--duration must be between 0 and 240h")
 	case c.Nodes < 3 || c.Nodes > 9:
-		err = fmt.Errorf("--nodes must be between 3 and 9")
-	case c.Length < 500*time.Millisecond:
-		err = fmt.Errorf("--round must be at least 500ms")
+		return o, errors.New("--nodes must be between 3 and 9")
+	case c.Round < 500*time.Millisecond:
+		return o, errors.New("--round must be at least 500ms")
 	case c.Canary != "" && c.Canary != chaos.CanaryNoFsync && c.Canary != chaos.CanaryStaleReads:
-		err = fmt.Errorf("--canary is %s or %s", chaos.CanaryNoFsync, chaos.CanaryStaleReads)
-	case o.faults != "":
-		c.Kinds, err = chaos.ParseKinds(o.faults)
+		return o, fmt.Errorf("--canary is %s or %s", chaos.CanaryNoFsync, chaos.CanaryStaleReads)
+	case c.Faults != "":
+		o.Kinds, err = chaos.ParseKinds(c.Faults)
 	}
-	if err == nil && o.config.Namespaces && slices.Contains(o.config.Kinds, chaos.Slow) {
+	if err == nil && c.Netns && slices.Contains(o.Kinds, chaos.Slow) {
 		err = fmt.Errorf("--netns has no %s links", chaos.Slow)
 	}
-	if err != nil {
-		return usageError(stderr, err, "redoubt help chaos")
+	if c.Duration > 0 {
+		o.Rounds = int(c.Duration/c.Round) + 1 // at most, because checks take time, too
 	}
-	if c := &o.config; c.Duration > 0 {
-		c.Rounds = int(c.Duration/c.Length) + 1 // at most, because checks take time, too
-	}
-	ok := true
-	if o.plan {
-		err = writeIndented(stdout, o.config.Plan())
-	} else {
-		ok, err = breakCluster(ctx, &o, stdout, stderr)
-	}
-	if err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-	}
-	if err != nil || !ok {
-		return exitError
-	}
-	return exitOK
+	return o, err
 }
 
-// breakCluster runs all rounds and reports. It returns whether the result was as expected.
-func breakCluster(ctx context.Context, o *chaosOptions, stdout, stderr io.Writer) (ok bool, err error) {
-	if o.config.Program, err = os.Executable(); err != nil {
-		return false, err
-	}
-	fmt.Fprintf(stderr, "seed %d, %d nodes, %d rounds\n", o.config.Seed, o.config.Nodes, o.config.Rounds)
-	o.config.Progress = func(p chaos.Progress) { showChaosProgress(stderr, p) }
-	report, err := chaos.Run(ctx, o.config)
+func (c *chaosCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
+	o, err := c.config()
 	if err != nil {
-		return false, err
+		return failure{exitUsage, err}
 	}
-	if o.json {
-		return report.AsExpected(), writeIndented(stdout, report)
+	if c.Plan {
+		return writeIndented(stdout, o.Plan())
 	}
-	report.Write(stdout)
-	return report.AsExpected(), nil
+	if o.Program, err = os.Executable(); err != nil {
+		return err
+	}
+	fmt.Fprintf(stderr, "seed %d, %d nodes, %d rounds\n", o.Seed, o.Nodes, o.Rounds)
+	o.Progress = func(p chaos.Progress) { showChaosProgress(stderr, p) }
+	report, err := chaos.Run(ctx, o)
+	if err != nil {
+		return err
+	}
+	if c.JSON {
+		err = writeIndented(stdout, report)
+	} else {
+		report.Write(stdout)
+	}
+	if err == nil && !report.AsExpected() {
+		return failure{code: exitError}
+	}
+	return err
 }
 
 // writeIndented writes v as JSON.

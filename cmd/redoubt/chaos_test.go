@@ -15,7 +15,7 @@ import (
 func TestChaosUsage(t *testing.T) {
 	for _, args := range []string{"--rounds 0", "--nodes 2", "--nodes 10", "--round 1ms", "--canary bird", "--faults meteor", "--netns --faults slow,lossy", "--no-such", "extra"} {
 		var stdout, stderr bytes.Buffer
-		if code := runChaos(t.Context(), strings.Fields(args), &stdout, &stderr); code != exitUsage || stderr.Len() == 0 {
+		if code := runCommand(t.Context(), "chaos", strings.Fields(args), &stdout, &stderr); code != exitUsage || stderr.Len() == 0 {
 			t.Errorf("chaos %s: code %d, %q", args, code, &stderr)
 		}
 	}
@@ -24,7 +24,7 @@ func TestChaosUsage(t *testing.T) {
 func TestChaosPlan(t *testing.T) {
 	var outputs [2]bytes.Buffer
 	for i := range outputs {
-		if code := runChaos(t.Context(), strings.Fields("--plan --seed 7 --rounds 5"), &outputs[i], &outputs[i]); code != exitOK {
+		if code := runCommand(t.Context(), "chaos", strings.Fields("--plan --seed 7 --rounds 5"), &outputs[i], &outputs[i]); code != exitOK {
 			t.Fatalf("code %d: %s", code, &outputs[i])
 		}
 	}

@@ -8,13 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/cli"
 	"redoubt/config"
 )
 
 func completionScript(t *testing.T, shell string) string {
 	t.Helper()
 	var out, errs bytes.Buffer
-	if code := runCompletion(t.Context(), []string{shell}, &out, &errs); code != exitOK {
+	if code := runCommand(t.Context(), "completion", []string{shell}, &out, &errs); code != exitOK {
 		t.Fatalf("code %d: %s", code, errs.String())
 	}
 	path := filepath.Join(t.TempDir(), "completion")
@@ -78,7 +79,7 @@ func TestBashCompletion(t *testing.T) {
 		}
 	}
 	all := offered("redoubt _")
-	for _, c := range commands() {
+	for _, c := range listedCommands() {
 		if !strings.Contains(" "+all+" ", " "+c.name+" ") {
 			t.Errorf("%s is not offered in %q", c.name, all)
 		}
@@ -87,21 +88,21 @@ func TestBashCompletion(t *testing.T) {
 
 // The completion has every setting of serve, and the flags of the other commands.
 func TestCompletionKnowsEveryFlag(t *testing.T) {
-	byPath := map[string]completion{}
-	for _, c := range completions(t.Context()) {
-		byPath[c.path] = c
+	byPath := map[string]cli.Completion{}
+	for _, c := range completions() {
+		byPath[c.Path] = c
 	}
 	for _, s := range config.Rows() {
 		found := false
-		for _, f := range byPath["serve"].flags {
-			found = found || f.name == s.Name && f.value == s.PlaceHolder && f.help != ""
+		for _, f := range byPath["serve"].Flags {
+			found = found || f.Name == s.Name && f.PlaceHolder == s.PlaceHolder && f.Help != ""
 		}
 		if !found {
 			t.Errorf("--%s of serve is missing or has another form", s.Name)
 		}
 	}
 	for path, atLeast := range map[string]int{"config check": len(config.Rows()), "sim": 9, "bench": 20, "bench suite": 7, "dev": 3} {
-		if n := len(byPath[path].flags); n < atLeast {
+		if n := len(byPath[path].Flags); n < atLeast {
 			t.Errorf("%s has %d flags, want %d at least", path, n, atLeast)
 		}
 	}
@@ -137,7 +138,7 @@ func TestFishCompletion(t *testing.T) {
 func TestCompletionArguments(t *testing.T) {
 	for _, args := range []string{"", "tcsh", "bash zsh"} {
 		var out, errs bytes.Buffer
-		if code := runCompletion(t.Context(), strings.Fields(args), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), "bash, zsh or fish") {
+		if code := runCommand(t.Context(), "completion", strings.Fields(args), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), "bash, zsh or fish") {
 			t.Errorf("%q: code %d, %s", args, code, errs.String())
 		}
 	}

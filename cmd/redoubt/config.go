@@ -2,12 +2,10 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 
-	"redoubt/cli"
 	"redoubt/config"
 )
 
@@ -21,47 +19,41 @@ check prints "ok" or what is wrong. show lists every setting with its value and 
 source of that value.
 `
 
-func runConfig(_ context.Context, args []string, stdout, stderr io.Writer) int {
-	if len(args) == 0 || args[0] != "check" && args[0] != "show" {
-		if len(args) > 0 && (args[0] == "--help" || args[0] == "-h") {
-			io.WriteString(stdout, configUsage)
-			return exitOK
-		}
-		return usageError(stderr, "config needs check or show", "redoubt help config")
+// nodeFlags are the flags of the subcommands that take the settings of a node.
+type nodeFlags struct{ config.Settings }
+
+// load also reads the environment and the file, and checks the settings.
+func (n *nodeFlags) load(args []string) error {
+	s, err := config.Load(args, os.Environ())
+	if err == nil {
+		n.Settings = *s
 	}
-	c, err := config.Load(args[1:], os.Environ())
-	if errors.Is(err, cli.ErrHelp) {
-		io.WriteString(stdout, configUsage)
-		return exitOK
-	}
-	if err != nil {
-		return usageError(stderr, err, "redoubt help serve")
-	}
-	if args[0] == "show" {
-		c.FitVolume()
-		c.Show(stdout)
-		return exitOK
-	}
+	return err
+}
+
+// configCommand is config without a known second word.
+type configCommand struct {
+	Words []string `arg:"" optional:""`
+}
+
+func (*configCommand) run(context.Context, io.Writer, io.Writer) error {
+	return wrongUsage("config needs check or show")
+}
+
+type configCheckCommand struct{ nodeFlags }
+
+func (c *configCheckCommand) run(_ context.Context, stdout, stderr io.Writer) error {
 	for _, w := range c.Warnings() {
 		fmt.Fprintln(stderr, "warning:", w)
 	}
 	fmt.Fprintln(stdout, "ok")
-	return exitOK
+	return nil
 }
 
-const serveUsage = `Run one node.
+type configShowCommand struct{ nodeFlags }
 
-Usage: redoubt serve [--name value]…
-
-Without settings, the node listens on 127.0.0.1:6379 and keeps its data in
-./redoubt-data. Each setting can also be an environment variable (--data-dir is
-REDOUBT_DATA_DIR) or a line in the file of --config (data-dir /srv/redoubt). A
-flag has priority over the environment, and the environment over the file.
-"redoubt config show" prints the effective settings and their sources.
-`
-
-// writeHelp writes the help text of serve.
-func writeHelp(w io.Writer) {
-	io.WriteString(w, serveUsage)
-	cli.WriteFlags(w, cli.Flags(new(config.Settings)))
+func (c *configShowCommand) run(_ context.Context, stdout, _ io.Writer) error {
+	c.FitVolume()
+	c.Show(stdout)
+	return nil
 }

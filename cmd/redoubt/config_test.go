@@ -58,7 +58,7 @@ func load(t *testing.T, args ...string) *config.Settings {
 
 func TestHelpFitsATerminal(t *testing.T) {
 	var b bytes.Buffer
-	writeHelp(&b)
+	dispatch(t.Context(), []string{"help", "serve"}, &b, &b)
 	for line := range strings.Lines(b.String()) {
 		if n := len([]rune(strings.TrimRight(line, "\n"))); n > 80 {
 			t.Errorf("%d columns: %s", n, line)

@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"flag"
-	"fmt"
 	"io"
 	"os"
 	"os/signal"
@@ -21,51 +19,33 @@ has seven steps. Enter starts each one: the leader is killed, the network is spl
 follower returns by snapshot. At the end, it checks that every node has every
 acknowledged write. At any time, you can also kill, disconnect or freeze nodes by
 keys. All data is deleted at the end.
-
-  --nodes N   number of nodes, 3 to 9 (default 5)
-  --auto      run the whole tour without a terminal and without keys, with lines of
-              text as output; exit code 1 if a step or the final check fails
-  --speed X   with --auto, divide the pauses for reading by X (default 1)
 `
 
-func runDemo(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	var config demo.Config
-	f := flag.NewFlagSet("demo", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	f.IntVar(&config.Nodes, "nodes", 5, "")
-	auto := f.Bool("auto", false, "")
-	speed := f.Float64("speed", 1, "")
-	err := f.Parse(args)
+type demoCommand struct {
+	Nodes int     `placeholder:"N" default:"5" help:"Number of nodes, 3 to 9."`
+	Auto  bool    `help:"Run the whole tour without a terminal and without keys, with lines of text as output. The exit code is 1 if a step or the final check fails."`
+	Speed float64 `placeholder:"X" default:"1" help:"With --auto, divide the pauses for reading by X."`
+}
+
+func (c *demoCommand) run(ctx context.Context, stdout, _ io.Writer) error {
 	switch {
-	case err == flag.ErrHelp:
-		io.WriteString(stdout, demoUsage)
-		return exitOK
-	case err != nil:
-	case f.NArg() > 0:
-		err = fmt.Errorf("demo takes no argument %q", f.Arg(0))
-	case config.Nodes < 3 || config.Nodes > 9:
-		err = fmt.Errorf("--nodes must be between 3 and 9")
-	case !(*speed > 0):
-		err = fmt.Errorf("--speed must be more than 0")
-	case !*auto && !(isTerminal(os.Stdin) && isTerminal(stdout)):
-		err = fmt.Errorf("demo needs a terminal; without one use --auto")
+	case c.Nodes < 3 || c.Nodes > 9:
+		return wrongUsage("--nodes must be between 3 and 9")
+	case !(c.Speed > 0):
+		return wrongUsage("--speed must be more than 0")
+	case !c.Auto && !(isTerminal(os.Stdin) && isTerminal(stdout)):
+		return wrongUsage("demo needs a terminal; without one use --auto")
 	}
+	program, err := os.Executable()
 	if err != nil {
-		return usageError(stderr, err, "redoubt help demo")
+		return err
 	}
 	// Also clean up when the terminal is closed.
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGHUP)
 	defer stop()
-	if config.Program, err = os.Executable(); err == nil {
-		if *auto {
-			err = demo.Play(ctx, config, *speed, stdout)
-		} else {
-			err = demo.Run(ctx, config, os.Stdin, stdout)
-		}
+	tour := demo.Config{Nodes: c.Nodes, Program: program}
+	if c.Auto {
+		return demo.Play(ctx, tour, c.Speed, stdout)
 	}
-	if err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
-	}
-	return exitOK
+	return demo.Run(ctx, tour, os.Stdin, stdout)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"log/slog"
@@ -25,14 +24,6 @@ Usage: redoubt dev [--nodes N] [--port P] [--cluster-ports] [--tls] [--data-dir 
 
 It starts the nodes, prints their addresses and what happens to them, and restarts
 nodes that are killed. Ctrl-C stops all nodes.
-
-  --nodes N       number of nodes (default 3)
-  --port P        port of the first node for clients. The other nodes use the next
-                  ports. HTTP uses port + 1000, the nodes port + 10000 (default 7001)
-  --cluster-ports also open ports for clients of Redis Cluster, port + 100
-  --tls           use TLS everywhere, with certificates that are made for this cluster
-  --data-dir DIR  directory for data and logs, which another start with the same
-                  --nodes and --port can use (default: a temporary one)
 `
 
 // devRestartDelay is the time until a killed node starts again. It is long enough to see what the
@@ -48,40 +39,29 @@ type dev struct {
 	out io.Writer
 }
 
-func runDev(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	plan := cluster.Config{Args: []string{"--shutdown-timeout", "2s"}}
-	f := flag.NewFlagSet("dev", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	f.IntVar(&plan.Nodes, "nodes", 3, "")
-	f.IntVar(&plan.Port, "port", 7001, "")
-	f.StringVar(&plan.Dir, "data-dir", "", "")
-	f.BoolVar(&plan.TLS, "tls", false, "")
-	clusterPorts := f.Bool("cluster-ports", false, "")
-	switch err := f.Parse(args); {
-	case err == flag.ErrHelp:
-		io.WriteString(stdout, devUsage)
-		return exitOK
-	case err != nil:
-		return usageError(stderr, err, "redoubt help dev")
-	case f.NArg() > 0:
-		return usageError(stderr, fmt.Sprintf("dev takes no argument %q", f.Arg(0)), "redoubt help dev")
-	case plan.Nodes < 1 || plan.Nodes > 9:
-		return usageError(stderr, "--nodes must be between 1 and 9", "redoubt help dev")
-	case plan.Port < 0 || plan.Port+plan.Nodes-1+config.PeerPortOffset > 65535:
-		return usageError(stderr, fmt.Sprintf("--port %d: the highest port that follows from it must be at most 65535", plan.Port), "redoubt help dev")
+type devCommand struct {
+	Nodes        int    `placeholder:"N" default:"3" help:"Number of nodes."`
+	Port         int    `placeholder:"P" default:"7001" help:"Port of the first node for clients. The other nodes use the next ports. HTTP uses port + 1000, the nodes port + 10000."`
+	ClusterPorts bool   `help:"Also open ports for clients of Redis Cluster, port + 100."`
+	TLS          bool   `help:"Use TLS everywhere, with certificates that are made for this cluster."`
+	DataDir      string `placeholder:"DIR" help:"Directory for data and logs, which another start with the same --nodes and --port can use." shown:"a temporary one"`
+}
+
+func (c *devCommand) run(ctx context.Context, stdout, _ io.Writer) (err error) {
+	switch {
+	case c.Nodes < 1 || c.Nodes > 9:
+		return wrongUsage("--nodes must be between 1 and 9")
+	case c.Port < 0 || c.Port+c.Nodes-1+config.PeerPortOffset > 65535:
+		return wrongUsage("--port %d: the highest port that follows from it must be at most 65535", c.Port)
 	}
-	if *clusterPorts {
+	plan := cluster.Config{Nodes: c.Nodes, Port: c.Port, Dir: c.DataDir, TLS: c.TLS, Args: []string{"--shutdown-timeout", "2s"}}
+	if c.ClusterPorts {
 		plan.Args = append(plan.Args, "--cluster-addr", config.ClusterAddrAuto)
 	}
-	var err error
-	if plan.Program, err = os.Executable(); err == nil {
-		err = startDev(ctx, plan, stdout)
+	if plan.Program, err = os.Executable(); err != nil {
+		return err
 	}
-	if err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
-	}
-	return exitOK
+	return startDev(ctx, plan, stdout)
 }
 
 // startDev runs the cluster until ctx ends.

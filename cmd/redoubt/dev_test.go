@@ -160,7 +160,7 @@ func TestDevAtAnotherPort(t *testing.T) {
 	var out, errs bytes.Buffer
 	args := []string{"--nodes", "1", "--port", fmt.Sprint(d.port + 1), "--data-dir", d.cmd.Args[len(d.cmd.Args)-1]}
 	want := fmt.Sprintf("holds a cluster whose first node is at port %d", d.port)
-	if code := runDev(t.Context(), args, &out, &errs); code != exitError || !strings.Contains(errs.String(), want) {
+	if code := runCommand(t.Context(), "dev", args, &out, &errs); code != exitError || !strings.Contains(errs.String(), want) {
 		t.Errorf("code %d, %s%s", code, &out, &errs)
 	}
 }
@@ -190,7 +190,7 @@ func TestDevUsage(t *testing.T) {
 		"now":                    `dev takes no argument "now"`,
 	} {
 		var out, errs bytes.Buffer
-		if code := runDev(t.Context(), strings.Fields(args), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), want) {
+		if code := runCommand(t.Context(), "dev", strings.Fields(args), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), want) {
 			t.Errorf("%s: code %d, %s%s", args, code, &out, &errs)
 		}
 	}

@@ -2,11 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
-	"flag"
-	"fmt"
 	"io"
-	"os"
 	"time"
 
 	"redoubt/resp"
@@ -30,56 +26,48 @@ target and the nodes at any time, and no change is lost or repeated.
 Keys do not expire by themselves at the target. They are deleted there when they expire in the
 cluster. Until --release or the end of --cut-over, their expiry is about 1100 years later.
 
-  --to URL            the target; the URL can also be in REDOUBT_FOLLOW_TO, which other users
-                      of the machine cannot see
-  --until-caught-up   stop when the target has all writes from before the start of this command
-  --release           stop following for good: restore the expiry of all keys, and delete the
-                      key redoubt:follow. This works without the nodes
-` + liveUsage + redisURLUsage + remoteUsage + `
+` + redisURLUsage + `
 Exit code 0: finished, or stopped by a signal while it only followed. 1: it cannot continue, and
 the last line says why. 2: wrong usage. If a node or the target does not answer, the command
 waits and says so.
 `
 
-func runFollow(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	const timeout = 10 * time.Second
-	var t remote
-	var live liveFlags
-	f := flag.NewFlagSet("follow", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	t.flags(f, timeout)
-	live.define(f)
-	to := f.String("to", os.Getenv(envFollowTo), "")
-	catchesUp, releases := f.Bool("until-caught-up", false, ""), f.Bool("release", false, "")
-	if code, done := parseRemote(f, &t, args, fmt.Sprintf(followUsage, "any member, or several", timeout), stdout, stderr); done {
-		return code
-	}
-	url, err := resp.ParseURL(*to)
+const followTimeout = 10 * time.Second
+
+type followCommand struct {
+	To            string `placeholder:"URL" env:"REDOUBT_FOLLOW_TO" help:"The target. The URL can also be in REDOUBT_FOLLOW_TO, which other users of the machine cannot see."`
+	UntilCaughtUp bool   `help:"Stop when the target has all writes from before the start of this command."`
+	Release       bool   `help:"Stop following for good: restore the expiry of all keys, and delete the key redoubt:follow. This works without the nodes."`
+	liveFlags
+	remote
+}
+
+func (c *followCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
+	url, err := resp.ParseURL(c.To)
 	switch {
-	case *to == "":
-		err = errors.New("follow needs --to redis://HOST:PORT")
+	case c.To == "":
+		return wrongUsage("follow needs --to redis://HOST:PORT")
 	case err != nil:
+		return failure{exitUsage, err}
 	case url.DB != 0:
-		err = errors.New("--to has no database: the target gets all databases")
-	case *releases && (*catchesUp || live.replace.isSet || live.cutsOver):
-		err = errors.New("--release stands alone")
-	case *catchesUp && live.cutsOver:
-		err = errors.New("--cut-over includes --until-caught-up")
-	default:
-		err = live.check()
+		return wrongUsage("--to has no database: the target gets all databases")
+	case c.Release && (c.UntilCaughtUp || c.Replace.isSet || c.CutOver):
+		return wrongUsage("--release stands alone")
+	case c.UntilCaughtUp && c.CutOver:
+		return wrongUsage("--cut-over includes --until-caught-up")
 	}
-	if err != nil {
-		return usageError(stderr, err, "redoubt help follow")
+	if err := c.check(); err != nil {
+		return err
 	}
-	o, out := live.options(ctx, false, stdout, stderr)
-	o.Source, o.UntilCaughtUp = transfer.NewServer(ctx, t.servers()), *catchesUp
-	o.Target = transfer.NewServer(ctx, url.Servers(max(t.timeout, timeout)))
-	if *releases {
+	o, out := c.options(ctx, false, stdout, stderr)
+	o.Source, o.UntilCaughtUp = transfer.NewServer(ctx, c.servers()), c.UntilCaughtUp
+	o.Target = transfer.NewServer(ctx, url.Servers(max(c.Timeout, followTimeout)))
+	if c.Release {
 		return out.exit(ctx, transfer.Release(ctx, o))
 	}
-	if err = transfer.Follow(ctx, o); ctx.Err() != nil && !*catchesUp && !live.cutsOver {
+	if err = transfer.Follow(ctx, o); ctx.Err() != nil && !c.UntilCaughtUp && !c.CutOver {
 		out.Say("stopped")
-		return exitOK
+		return nil
 	}
 	return out.exit(ctx, err)
 }

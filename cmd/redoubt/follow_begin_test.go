@@ -21,7 +21,7 @@ func followTo(t *testing.T, from *testCluster, addr string, more ...string) (sai
 	if len(more) == 0 || more[0] != "--release" && more[0] != "--cut-over" {
 		args = append(args, "--until-caught-up")
 	}
-	code = runFollow(background(t), args, &stderr, &stderr)
+	code = runCommand(background(t), "follow", args, &stderr, &stderr)
 	return stderr.String(), code
 }
 

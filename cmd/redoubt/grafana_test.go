@@ -31,7 +31,7 @@ func TestGrafanaShowsACluster(t *testing.T) {
 	c := newCluster(t, 3, settings...)
 	c.startAll()
 	var said strings.Builder
-	if code := runBackup(t.Context(), []string{"--to", t.TempDir() + "/backup", "--addr", c.addrs()}, &said, &said); code != exitOK {
+	if code := runCommand(t.Context(), "backup", []string{"--to", t.TempDir() + "/backup", "--addr", c.addrs()}, &said, &said); code != exitOK {
 		t.Fatalf("backup: exit code %d, %s", code, &said)
 	}
 	prom := c.startPrometheus(path)

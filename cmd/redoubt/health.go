@@ -3,8 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -25,59 +23,44 @@ Usage: redoubt health [--data-dir DIR] [--addr HOST:PORT]
 For health checks of containers and for scripts. It prints one line, with the result
 of /readyz. It needs no password.
 
-  --data-dir DIR      check the node with this data directory, which has the node's
-                      addresses (default: REDOUBT_DATA_DIR in the environment, or
-                      data-dir in the file of REDOUBT_CONFIG, else ./redoubt-data)
-  --addr HOST:PORT    check the node with this address for clients
-  --timeout DURATION  maximum time to wait for an answer (default %s)
-
 Exit code 0: ready. 1: not ready, or no answer. 2: wrong usage.
 `
 
-func runHealth(_ context.Context, args []string, stdout, stderr io.Writer) int {
-	f := flag.NewFlagSet("health", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	addr := f.String("addr", "", "")
-	dataDir := f.String("data-dir", "", "")
-	timeout := f.Duration("timeout", time.Second, "")
-	f.String("password", "", "") // accepted, because the other commands have this option
-	err := f.Parse(args)
-	switch {
-	case err == flag.ErrHelp:
-		fmt.Fprintf(stdout, healthUsage, *timeout)
-		return exitOK
-	case err == nil && f.NArg() > 0:
-		err = fmt.Errorf("health takes no argument %q", f.Arg(0))
-	case err == nil && *timeout <= 0:
-		err = errors.New("--timeout must be more than 0")
+type healthCommand struct {
+	DataDir  string        `placeholder:"DIR" help:"Check the node with this data directory, which has the node's addresses." shown:"REDOUBT_DATA_DIR in the environment, or data-dir in the file of REDOUBT_CONFIG, else ./redoubt-data"`
+	Addr     string        `placeholder:"HOST:PORT" help:"Check the node with this address for clients."`
+	Timeout  time.Duration `placeholder:"DURATION" default:"1s" help:"Maximum time to wait for an answer."`
+	Password string        `placeholder:"TEXT" hidden:""` // accepted, because the other commands have this option
+}
+
+func (c *healthCommand) run(_ context.Context, stdout, _ io.Writer) error {
+	if c.Timeout <= 0 {
+		return wrongUsage("--timeout must be more than 0")
 	}
-	var c *config.Settings
+	s, err := findNode(c.Addr, c.DataDir)
 	if err == nil {
-		c, err = findNode(*addr, *dataDir)
-	}
-	if err == nil {
-		_, _, err = net.SplitHostPort(c.Addr)
+		_, _, err = net.SplitHostPort(s.Addr)
 	}
 	if err != nil {
-		return usageError(stderr, err, "redoubt help health")
+		return failure{exitUsage, err}
 	}
-	where, mode, ask := c.Addr, c.TLS, admin.Ready
-	if c.HTTPAddr != "" { // HTTP also works when there are too many clients
-		where, mode, ask = c.HTTPAddr, c.TLSHTTP, admin.ReadyByHTTP
+	where, mode, ask := s.Addr, s.TLS, admin.Ready
+	if s.HTTPAddr != "" { // HTTP also works when there are too many clients
+		where, mode, ask = s.HTTPAddr, s.TLSHTTP, admin.ReadyByHTTP
 	}
 	var tls *secure.Dialer
 	if mode != secure.No { // the question has no secrets, so any certificate is accepted
-		tls, err = (&tlsOptions{insecure: true}).resolve(c)
+		tls, err = (&tlsOptions{Insecure: true}).dialerFor(s)
 	}
 	if err == nil {
-		err = ask(tls, where, *timeout)
+		err = ask(tls, where, c.Timeout)
 	}
 	if err != nil {
 		fmt.Fprintf(stdout, "not ready: %s: %v\n", where, monitor.InWords(err))
-		return exitError
+		return failure{code: exitError}
 	}
 	fmt.Fprintf(stdout, "ready: %s\n", where)
-	return exitOK
+	return nil
 }
 
 // findNode returns the node at addr. Without addr, it returns the node of the data directory. The

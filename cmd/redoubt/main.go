@@ -2,12 +2,22 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/signal"
+	"runtime"
+	"slices"
 	"strings"
 	"syscall"
+	"time"
+
+	"redoubt/bench"
+	"redoubt/cli"
+	"redoubt/lab/chaos"
+	"redoubt/wal"
 )
 
 // Exit codes; doc.go and docs/OPERATIONS.md list them.
@@ -21,39 +31,64 @@ const (
 	exitFull    = 75 // EX_TEMPFAIL of sysexits.h
 )
 
-// command is one subcommand. run returns the exit code.
+// command is one subcommand.
 type command struct {
-	name    string
-	summary string
-	run     func(ctx context.Context, args []string, stdout, stderr io.Writer) int
+	name    string // one word or two
+	summary string // "": the list of subcommands does not show it
+	usage   string // the help text, without the flags
+	flags   runner
+}
+
+// runner points to a struct with the flags of a subcommand, as package cli describes it.
+type runner interface {
+	// run does the work. An error gives exitError, unless it is a failure.
+	run(ctx context.Context, stdout, stderr io.Writer) error
 }
 
 // commands lists the subcommands in the order of the help text.
 func commands() []command {
 	return []command{
-		{"serve", "run a node (the default)", runServe},
-		{"watch", "watch a cluster live in the terminal", runWatch},
-		{"status", "show all members of a cluster", runStatus},
-		{"member", "show and change the members of a cluster", runMember},
-		{"health", "check whether a node is ready", runHealth},
-		{"config", "check or show the settings of a node without starting it", runConfig},
-		{"import", "load an RDB file into a cluster, or migrate a running Redis", runImport},
-		{"export", "save all data as an RDB file for Redis", runExport},
-		{"follow", "keep another Redis up to date with a cluster", runFollow},
-		{"backup", "back up a running cluster, and check backups", runBackup},
-		{"restore", "create a new cluster from any moment of a backup", runRestore},
-		{"dev", "run a cluster on this machine, for development", runDev},
-		{"demo", "take a tour: a local cluster whose nodes fail", runDemo},
-		{"bench", "measure redoubt or Redis, or compare them", runBench},
-		{"sim", "test simulated clusters with every kind of fault", runSim},
-		{"chaos", "test a real cluster with every kind of fault while clients use it", runChaos},
-		{"recover", "create a new cluster from one surviving node", runRecover},
-		{"reset-user", "create an administrator, if nobody can log in any more", runResetUser},
-		{"state", "compare the states of nodes that differ, and choose one", runState},
-		{"completion", "print a script for completion in the shell", runCompletion},
-		{"version", "print the version", runVersion},
-		{"help", "show help for a subcommand", runHelp},
+		{"serve", "run a node (the default)", serveUsage, &serveCommand{disk: func(string) wal.FS { return wal.OS() }}},
+		{"watch", "watch a cluster live in the terminal", watchUsage, &watchCommand{remote: remote{Timeout: time.Second}}},
+		{"status", "show all members of a cluster", statusUsage, &statusCommand{remote: remote{Timeout: 2 * time.Second}}},
+		{"member", "show and change the members of a cluster", memberUsage, &memberCommand{remote: remote{Timeout: 2 * time.Minute}}},
+		{"health", "check whether a node is ready", healthUsage, &healthCommand{}},
+		{"config", "check or show the settings of a node without starting it", configUsage, &configCommand{}},
+		{"config check", "", configUsage, &configCheckCommand{}},
+		{"config show", "", configUsage, &configShowCommand{}},
+		{"import", "load an RDB file into a cluster, or migrate a running Redis", importUsage, &importCommand{remote: remote{Timeout: time.Minute}}},
+		{"export", "save all data as an RDB file for Redis", exportUsage, &exportCommand{remote: remote{Timeout: 30 * time.Second}}},
+		{"follow", "keep another Redis up to date with a cluster", followUsage, &followCommand{remote: remote{Timeout: followTimeout}}},
+		{"backup", "back up a running cluster, and check backups", backupUsage, &backupCommand{remote: remote{Timeout: 30 * time.Second}}},
+		{"restore", "create a new cluster from any moment of a backup", restoreUsage, &restoreCommand{}},
+		{"dev", "run a cluster on this machine, for development", devUsage, &devCommand{}},
+		{"demo", "take a tour: a local cluster whose nodes fail", demoUsage, &demoCommand{}},
+		{"bench", "measure redoubt or Redis, or compare them", benchUsage(), &benchCommand{Options: bench.DefaultOptions()}},
+		{"bench suite", "", benchSuiteUsage, &suiteCommand{}},
+		{"sim", "test simulated clusters with every kind of fault", simUsage, &simCommand{Workers: runtime.GOMAXPROCS(0)}},
+		{"chaos", "test a real cluster with every kind of fault while clients use it", chaosUsage, &chaosCommand{Seed: uint64(rand.Uint32())}},
+		{"chaos node", "", serveUsage, &serveCommand{disk: chaos.NewDisk}},
+		{"recover", "create a new cluster from one surviving node", recoverUsage, &recoverCommand{}},
+		{"reset-user", "create an administrator, if nobody can log in any more", resetUserUsage, &resetUserCommand{}},
+		{"state", "compare the states of nodes that differ, and choose one", stateUsage, &stateCommand{remote: remote{Timeout: 30 * time.Second}}},
+		{"completion", "print a script for completion in the shell", completionUsage, &completionCommand{}},
+		{"version", "print the version", versionLine(), &versionCommand{}},
+		{"help", "show help for a subcommand", "", &helpCommand{}},
 	}
+}
+
+func listedCommands() []command {
+	return slices.DeleteFunc(commands(), func(c command) bool { return c.summary == "" })
+}
+
+// findCommand returns the subcommand with the longest name at the beginning of args.
+func findCommand(args []string) (found command, rest []string, ok bool) {
+	for _, c := range commands() {
+		if name := strings.Fields(c.name); len(name) <= len(args) && slices.Equal(name, args[:len(name)]) {
+			found, rest, ok = c, args[len(name):], true
+		}
+	}
+	return found, rest, ok
 }
 
 func main() {
@@ -63,27 +98,79 @@ func main() {
 	os.Exit(dispatch(ctx, hideSecrets(os.Args[1:]), os.Stdout, os.Stderr))
 }
 
-// dispatch runs the subcommand at the beginning of args, or serve.
+// dispatch runs the subcommand at the beginning of args, or serve. It returns the exit code.
 func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
 	case len(args) == 0:
-		return runServe(ctx, nil, stdout, stderr)
+		args = []string{"serve"}
 	case args[0] == "--help" || args[0] == "-h":
-		return runHelp(ctx, nil, stdout, stderr)
+		args = []string{"help", "--help"}
 	case args[0] == "--version" || args[0] == "-v":
-		return runVersion(ctx, nil, stdout, stderr)
+		args = []string{"version"}
 	case strings.HasPrefix(args[0], "-"):
-		return runServe(ctx, args, stdout, stderr)
+		args = append([]string{"serve"}, args...)
 	}
-	for _, c := range commands() {
-		if c.name == args[0] {
-			return c.run(ctx, args[1:], stdout, stderr)
-		}
-	}
-	if strings.ContainsAny(args[0], "./") { // redis-server takes its settings in this way
+	c, rest, ok := findCommand(args)
+	if !ok && strings.ContainsAny(args[0], "./") { // redis-server takes its settings in this way
 		return usageError(stderr, "to start a node with a file of settings, run: redoubt --config "+args[0], "redoubt help serve")
 	}
-	return usageError(stderr, fmt.Sprintf("unknown subcommand %q", args[0]), "redoubt help")
+	if !ok {
+		return usageError(stderr, fmt.Sprintf("unknown subcommand %q", args[0]), "redoubt help")
+	}
+	if err := c.parse(rest); errors.Is(err, cli.ErrHelp) {
+		c.writeHelp(stdout)
+		return exitOK
+	} else if err != nil {
+		return usageError(stderr, err, "redoubt help "+c.name)
+	}
+	err := c.flags.run(ctx, stdout, stderr)
+	if err == nil {
+		return exitOK
+	}
+	f, ok := err.(failure)
+	if !ok {
+		f = failure{exitError, err}
+	}
+	if f.code == exitUsage && f.error != nil {
+		return usageError(stderr, f.error, "redoubt help "+c.name)
+	}
+	if f.error != nil {
+		fmt.Fprintf(stderr, "redoubt: %v\n", f.error)
+	}
+	return f.code
+}
+
+// parse reads the flags, and what the environment adds to them.
+func (c command) parse(args []string) error {
+	if node, ok := c.flags.(interface{ load(args []string) error }); ok {
+		return node.load(args)
+	}
+	err := cli.Parse(c.flags, args)
+	if errors.As(err, new(*cli.UnknownError)) {
+		return fmt.Errorf("%s %w", c.name, err)
+	}
+	if remote, ok := c.flags.(interface{ resolve() error }); ok && err == nil {
+		return remote.resolve()
+	}
+	return err
+}
+
+// failure is an error with its exit code. The error is nil if the subcommand has said everything.
+type failure struct {
+	code int
+	error
+}
+
+func wrongUsage(format string, args ...any) error {
+	return failure{exitUsage, fmt.Errorf(format, args...)}
+}
+
+// withExitCode gives an error of a node or of a disk its exit code.
+func withExitCode(err error) error {
+	if err == nil {
+		return nil
+	}
+	return failure{exitCode(err), err}
 }
 
 // usageError prints each error on its own line, and which help text to read.
@@ -95,14 +182,23 @@ func usageError(stderr io.Writer, err any, help string) int {
 	return exitUsage
 }
 
-func runHelp(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	if len(args) > 0 && args[0] != "help" {
-		return dispatch(ctx, []string{args[0], "--help"}, stdout, stderr)
+func (c command) writeHelp(w io.Writer) {
+	if c.name != "help" {
+		io.WriteString(w, c.usage)
+		cli.WriteFlags(w, cli.Flags(c.flags))
+		return
 	}
-	io.WriteString(stdout, "redoubt is a Redis-protocol-compatible replicated datastore.\n\nUsage: redoubt [subcommand] [--name value]…\n\n")
-	for _, c := range commands() {
-		fmt.Fprintf(stdout, "  %-11s%s\n", c.name, c.summary)
+	io.WriteString(w, "redoubt is a Redis-protocol-compatible replicated datastore.\n\nUsage: redoubt [subcommand] [--name value]…\n\n")
+	for _, c := range listedCommands() {
+		fmt.Fprintf(w, "  %-11s%s\n", c.name, c.summary)
 	}
-	io.WriteString(stdout, "\nWithout a subcommand it runs a node: \"redoubt\" is \"redoubt serve\".\n\"redoubt help serve\" lists the settings.\n")
-	return exitOK
+	io.WriteString(w, "\nWithout a subcommand it runs a node: \"redoubt\" is \"redoubt serve\".\n\"redoubt help serve\" lists the settings.\n")
+}
+
+type helpCommand struct {
+	Name []string `arg:"" optional:""`
+}
+
+func (h *helpCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
+	return failure{code: dispatch(ctx, append(h.Name, "--help"), stdout, stderr)}
 }

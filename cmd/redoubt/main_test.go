@@ -3,8 +3,11 @@ package main
 import (
 	"bytes"
 	"context"
+	"io"
 	"strings"
 	"testing"
+
+	"redoubt/cli"
 )
 
 func TestDispatch(t *testing.T) {
@@ -25,7 +28,7 @@ func TestDispatch(t *testing.T) {
 		{"help version", exitOK, "redoubt " + version, ""},
 		{"version", exitOK, "redoubt " + version, ""},
 		{"--version", exitOK, "redoubt " + version, ""},
-		{"version 1", exitUsage, "", "takes no arguments"},
+		{"version 1", exitUsage, "", `takes no argument "1"`},
 		{"help watch", exitOK, "--once", ""},
 		{"watch", exitUsage, "", "watch needs a terminal"},
 		{"watch --once --json", exitUsage, "", "exclude each other"},
@@ -62,5 +65,25 @@ func TestDispatch(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func runCommand(ctx context.Context, name string, args []string, stdout, stderr io.Writer) int {
+	return dispatch(ctx, append([]string{name}, args...), stdout, stderr)
+}
+
+// All subcommands describe each flag, and explain that a flag has two dashes.
+func TestFlagsOfAllSubcommands(t *testing.T) {
+	for _, c := range commands() {
+		var help bytes.Buffer
+		c.writeHelp(&help)
+		for _, f := range cli.Flags(c.flags) {
+			if f.Help == "" || !strings.Contains(help.String(), "\n  --"+f.Name) {
+				t.Errorf("the help of %s does not describe --%s", c.name, f.Name)
+			}
+			if err := c.parse([]string{"-" + f.Name}); err == nil || !strings.Contains(err.Error(), "did you mean --"+f.Name+"?") {
+				t.Errorf("%s -%s: %v", c.name, f.Name, err)
+			}
+		}
 	}
 }

@@ -2,14 +2,10 @@ package main
 
 import (
 	"context"
-	"encoding/json"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"strings"
 	"text/tabwriter"
-	"time"
 
 	"redoubt/admin"
 	"redoubt/raft"
@@ -29,8 +25,8 @@ Usage: redoubt member list [--json]
 
 ADDRESS is HOST:PORT[@[BUSHOST:]BUSPORT], as other nodes and clients reach it. Any node
 accepts a change and sends it to the leader. The command shows the progress and waits
-until the change is complete. If the node at --addr does not answer or is removed, the
-command asks the other members.
+until the change is complete, at most for --timeout. If the node at --addr does not
+answer or is removed, the command asks the other members.
 
   add        add ID: first as a learner, and as a voter when it has caught up. A node
              that is started with --join does this itself
@@ -42,29 +38,18 @@ command asks the other members.
   address    change the addresses of ID
   transfer   make ID the leader, or without ID the most up-to-date voter
 
-  --learner           keep the new member a learner: it has the data but no vote
-  --force             remove even if too few of the remaining voters are up
-  --no-wait           return as soon as the change has begun
-  --json              print the list as JSON
-  --addr HOST:PORT    any member, or several, separated by commas
-                      (default: REDOUBT_ADDR in the environment, else
-                      127.0.0.1:6379)
-  --user NAME         log in as this user (default: REDOUBT_USER in the environment,
-                      else the user default)
-  --password TEXT     password of the nodes (default: REDOUBT_PASSWORD or
-                      REDOUBT_REQUIREPASS in the environment)
-  --timeout DURATION  maximum time to wait for the change (default 2m0s)
-` + tlsUsage + `
 Exit code 0: the change is complete, or was not necessary. 1: it was refused, no node
 accepted it, it is not complete yet, or its outcome is unknown; the last line says which.
 A change that has begun continues, and it is safe to request it again. 2: wrong usage.
 `
 
-// memberCommand is one call of redoubt member.
 type memberCommand struct {
+	Words   []string `arg:"" optional:""`
+	Learner bool     `help:"Keep the new member a learner: it has the data but no vote."`
+	Force   bool     `help:"Remove even if too few of the remaining voters are up."`
+	NoWait  bool     `help:"Return as soon as the change has begun."`
+	JSON    bool     `help:"Print the list as JSON."`
 	remote
-	admin.Change
-	asJSON bool
 }
 
 // memberVerbs returns the verbs with their minimum and maximum number of operands.
@@ -74,54 +59,24 @@ func memberVerbs() map[string][2]int {
 	}
 }
 
-func runMember(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	m := &memberCommand{}
-	if err := m.parse(args); err == flag.ErrHelp {
-		io.WriteString(stdout, memberUsage)
-		return exitOK
-	} else if err != nil {
-		return usageError(stderr, err, "redoubt help member")
+func (m *memberCommand) run(ctx context.Context, stdout, _ io.Writer) error {
+	if len(m.Words) == 0 {
+		return wrongUsage("member needs a verb: list, add, remove, replace, promote, demote, address or transfer")
 	}
-	var err error
-	if cluster := (&admin.Cluster{Servers: m.servers()}); m.Verb == "list" {
-		err = m.list(ctx, cluster, stdout)
-	} else {
-		err = m.Make(ctx, cluster, stdout)
-	}
-	if err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
-	}
-	return exitOK
-}
-
-// parse reads the operands and the options, in any order.
-func (m *memberCommand) parse(args []string) error {
-	f := flag.NewFlagSet("member", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	m.flags(f, 2*time.Minute)
-	f.BoolVar(&m.Learner, "learner", false, "")
-	f.BoolVar(&m.Force, "force", false, "")
-	f.BoolVar(&m.NoWait, "no-wait", false, "")
-	f.BoolVar(&m.asJSON, "json", false, "")
-	words, err := parseMixed(f, args)
-	if err != nil {
-		return err
-	}
-	if len(words) == 0 {
-		return errors.New("member needs a verb: list, add, remove, replace, promote, demote, address or transfer")
-	}
-	m.Verb, m.Args = words[0], words[1:]
-	count, ok := memberVerbs()[m.Verb]
-	switch {
+	verb, args := m.Words[0], m.Words[1:]
+	cluster := &admin.Cluster{Servers: m.servers()}
+	switch count, ok := memberVerbs()[verb]; {
 	case !ok:
-		return fmt.Errorf("member has no verb %q", m.Verb)
-	case len(m.Args) < count[0] || len(m.Args) > count[1]:
-		return fmt.Errorf("wrong number of operands for member %s", m.Verb)
-	case m.Learner && m.Verb != "add", m.Force && m.Verb != "remove", m.asJSON && m.Verb != "list":
-		return errors.New("--learner is for add, --force for remove, --json for list")
+		return wrongUsage("member has no verb %q", verb)
+	case len(args) < count[0] || len(args) > count[1]:
+		return wrongUsage("wrong number of operands for member %s", verb)
+	case m.Learner && verb != "add", m.Force && verb != "remove", m.JSON && verb != "list":
+		return wrongUsage("--learner is for add, --force for remove, --json for list")
+	case verb == "list":
+		return m.list(ctx, cluster, stdout)
 	}
-	return m.resolve()
+	change := admin.Change{Verb: verb, Args: args, Learner: m.Learner, Force: m.Force, NoWait: m.NoWait}
+	return change.Make(ctx, cluster, stdout)
 }
 
 // list prints the members as one node sees them.
@@ -130,10 +85,8 @@ func (m *memberCommand) list(ctx context.Context, cluster *admin.Cluster, out io
 	if err != nil {
 		return err
 	}
-	if m.asJSON {
-		encoder := json.NewEncoder(out)
-		encoder.SetIndent("", "  ")
-		return encoder.Encode(struct {
+	if m.JSON {
+		return writeIndented(out, struct {
 			ClusterID string                `json:"cluster_id"`
 			Node      raft.NodeID           `json:"node"` // the node that answered
 			Leader    raft.NodeID           `json:"leader"`

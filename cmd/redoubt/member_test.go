@@ -79,7 +79,7 @@ func (c *testCluster) member(at []*testNode, args ...string) (code int, out stri
 		addrs = append(addrs, n.addr)
 	}
 	var stdout, stderr bytes.Buffer
-	code = runMember(background(c.t), append(args, "--addr", strings.Join(addrs, ","), "--timeout", "1m"), &stdout, &stderr)
+	code = runCommand(background(c.t), "member", append(args, "--addr", strings.Join(addrs, ","), "--timeout", "1m"), &stdout, &stderr)
 	return code, stdout.String() + stderr.String()
 }
 
@@ -308,13 +308,13 @@ func TestMemberUsage(t *testing.T) {
 		{"list --addr nowhere", `--addr "nowhere" is not HOST:PORT`},
 	} {
 		var out, errs bytes.Buffer
-		if code := runMember(context.Background(), strings.Fields(tt.args), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), tt.want) {
+		if code := runCommand(context.Background(), "member", strings.Fields(tt.args), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), tt.want) {
 			t.Errorf("%q: code %d, %q", tt.args, code, errs.String())
 		}
 	}
 	var out, errs bytes.Buffer
 	addr := freePorts(t, 1)[0]
-	if code := runMember(context.Background(), []string{"remove", "n1", "--addr", addr}, &out, &errs); code != exitError || !strings.Contains(errs.String(), "nothing was changed: "+addr+": connection refused") {
+	if code := runCommand(context.Background(), "member", []string{"remove", "n1", "--addr", addr}, &out, &errs); code != exitError || !strings.Contains(errs.String(), "nothing was changed: "+addr+": connection refused") {
 		t.Errorf("nobody there: code %d, %q", code, errs.String())
 	}
 }
@@ -373,7 +373,7 @@ func TestOutcomeOfAChangeIsNotKnown(t *testing.T) {
 				}
 			}()
 			var out, errs bytes.Buffer
-			code := runMember(ctx, []string{"remove", "n1", "--addr", l.Addr().String(), "--timeout", tt.timeout}, &out, &errs)
+			code := runCommand(ctx, "member", []string{"remove", "n1", "--addr", l.Addr().String(), "--timeout", tt.timeout}, &out, &errs)
 			if code != exitError || !strings.Contains(errs.String(), tt.want) {
 				t.Errorf("code %d, %q, want …%s…", code, errs.String(), tt.want)
 			}

@@ -47,7 +47,7 @@ func TestRecoverAsRootLeavesTheOwner(t *testing.T) {
 		}
 	})
 	var out, errs bytes.Buffer
-	if code := runRecover(t.Context(), []string{"--data-dir", dir, "--id", "n3", "--yes"}, &out, &errs); code != exitOK {
+	if code := runCommand(t.Context(), "recover", []string{"--data-dir", dir, "--id", "n3", "--yes"}, &out, &errs); code != exitOK {
 		t.Fatalf("exit code %d: %s", code, &errs)
 	}
 	owners(dir, func(path string, owner *syscall.Stat_t) {
@@ -90,7 +90,7 @@ func TestBackupOfALinkedDirectory(t *testing.T) {
 		t.Errorf("the copy has %d files, the original %d", len(copied), len(before))
 	}
 	var out, errs bytes.Buffer
-	if code := runRecover(t.Context(), []string{"--data-dir", restored, "--id", "n3", "--yes"}, &out, &errs); code != exitOK {
+	if code := runCommand(t.Context(), "recover", []string{"--data-dir", restored, "--id", "n3", "--yes"}, &out, &errs); code != exitOK {
 		t.Errorf("exit code %d: %s", code, &errs)
 	}
 	if !maps.Equal(tree(t, original), before) {

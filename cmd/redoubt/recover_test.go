@@ -125,7 +125,7 @@ func TestRecoverChoosesTheBestLog(t *testing.T) {
 		{"an argument", []string{"--data-dir", later, "--id", "n2", "now"}, exitUsage, `"now"`},
 	} {
 		var out, errs bytes.Buffer
-		code := runRecover(t.Context(), append([]string{"--dry-run"}, test.args...), &out, &errs)
+		code := runCommand(t.Context(), "recover", append([]string{"--dry-run"}, test.args...), &out, &errs)
 		if text := out.String() + errs.String(); code != test.code || !strings.Contains(text, test.want) {
 			t.Errorf("%s: exit code %d, want %d and %q:\n%s", test.name, code, test.code, test.want, text)
 		}
@@ -142,7 +142,7 @@ func TestRecoverFromAJointConfiguration(t *testing.T) {
 	}, Removed: []raft.NodeID{"n0"}}
 	dir := dirOf(t, "n3", joint, 4, 6, joint.Append(nil))
 	var out, errs bytes.Buffer
-	if code := runRecover(t.Context(), []string{"--data-dir", dir, "--id", "n3", "--announce", "new:1@2", "--yes"}, &out, &errs); code != exitOK {
+	if code := runCommand(t.Context(), "recover", []string{"--data-dir", dir, "--id", "n3", "--announce", "new:1@2", "--yes"}, &out, &errs); code != exitOK {
 		t.Fatalf("exit code %d: %s", code, errs.String())
 	}
 	_, found, err := wal.Dir{Path: dir, FS: wal.OS()}.Inspect()
@@ -167,7 +167,7 @@ func TestRecoverIsInterruptedAtItsQuestion(t *testing.T) {
 	}}
 	n := &testNode{id: "n1", dir: dirOf(t, "n1", voters, 1, 3, nil)}
 	before := tree(t, n.dir)
-	cmd := recoverCommand(t, n, nil)
+	cmd := recoverProcess(t, n, nil)
 	typed, err := cmd.StdinPipe() // stays open
 	if err != nil {
 		t.Fatal(err)
@@ -232,8 +232,8 @@ func dirOf(t *testing.T, id raft.NodeID, bootstrap raft.Configuration, term, las
 	return dir.Path
 }
 
-// recoverCommand returns the command redoubt recover for the node, with an empty standard input.
-func recoverCommand(t *testing.T, n *testNode, args []string) *exec.Cmd {
+// recoverProcess returns the command redoubt recover for the node, with an empty standard input.
+func recoverProcess(t *testing.T, n *testNode, args []string) *exec.Cmd {
 	t.Helper()
 	path, err := built()
 	if err != nil {
@@ -244,7 +244,7 @@ func recoverCommand(t *testing.T, n *testNode, args []string) *exec.Cmd {
 
 func mustRecover(t *testing.T, n *testNode, args ...string) string {
 	t.Helper()
-	out, err := recoverCommand(t, n, args).CombinedOutput()
+	out, err := recoverProcess(t, n, args).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%v: %v\n%s", args, err, out)
 	}
@@ -253,7 +253,7 @@ func mustRecover(t *testing.T, n *testNode, args ...string) string {
 
 func refusedBy(t *testing.T, n *testNode, code int, want string, args ...string) {
 	t.Helper()
-	cmd := recoverCommand(t, n, args)
+	cmd := recoverProcess(t, n, args)
 	out, _ := cmd.CombinedOutput()
 	if cmd.ProcessState.ExitCode() != code || !bytes.Contains(out, []byte(want)) {
 		t.Errorf("%v: exit code %d, want %d and %q:\n%s", args, cmd.ProcessState.ExitCode(), code, want, out)

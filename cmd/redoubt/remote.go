@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"os"
@@ -17,35 +16,14 @@ import (
 
 // remote has the nodes that a command talks to.
 type remote struct {
-	addr     string // HOST:PORT, or several with commas
-	user     string // "" = the default user
-	password string
-	second   string // second password to try
-	timeout  time.Duration
+	Addr     string        `group:"Nodes" placeholder:"HOST:PORT" help:"Any member, or several, separated by commas." shown:"the node that the environment or the file of REDOUBT_CONFIG names with addr, or with cluster and id, else 127.0.0.1:6379"`
+	User     string        `placeholder:"NAME" env:"REDOUBT_USER" help:"Log in as this user." shown:"REDOUBT_USER in the environment, else the user default"`
+	Password string        `placeholder:"TEXT" help:"Password of the nodes." shown:"REDOUBT_PASSWORD or REDOUBT_REQUIREPASS in the environment, which other users of the machine cannot see, else requirepass in that file"`
+	Timeout  time.Duration `placeholder:"DURATION" help:"Maximum time to wait for a node."`
 	tlsOptions
+
+	second string         // second password to try
 	dialer *secure.Dialer // nil = plain text
-}
-
-const remoteUsage = `  --addr HOST:PORT    %s (default: the node that the
-                      environment or the file of REDOUBT_CONFIG names with addr,
-                      or with cluster and id, else 127.0.0.1:6379)
-` + loginUsage
-
-const loginUsage = `  --user NAME         log in as this user (default: REDOUBT_USER in the environment,
-                      else the user default)
-  --password TEXT     password of the nodes (default: REDOUBT_PASSWORD or
-                      REDOUBT_REQUIREPASS in the environment, which other users of
-                      the machine cannot see, else requirepass in that file)
-  --timeout DURATION  maximum time to wait for a node (default %s)
-` + tlsUsage
-
-// flags defines the options that all these commands have.
-func (r *remote) flags(f *flag.FlagSet, timeout time.Duration) {
-	f.StringVar(&r.addr, "addr", "", "")
-	f.StringVar(&r.user, "user", os.Getenv(envUser), "")
-	f.StringVar(&r.password, "password", "", "")
-	f.DurationVar(&r.timeout, "timeout", timeout, "")
-	r.tlsOptions.flags(f)
 }
 
 // resolve takes missing options from the environment and checks all.
@@ -54,22 +32,22 @@ func (r *remote) resolve() error {
 	if err != nil {
 		return err
 	}
-	if r.addr == "" {
-		if r.addr, err = remoteAddr(node); err != nil {
+	if r.Addr == "" {
+		if r.Addr, err = remoteAddr(node); err != nil {
 			return err
 		}
 	}
-	r.password = cmp.Or(r.password, os.Getenv(envPassword), node.RequirePass)
+	r.Password = cmp.Or(r.Password, os.Getenv(envPassword), node.RequirePass)
 	r.second = node.RequirePassSecond
 	for _, addr := range r.addrs() {
 		if _, _, err := net.SplitHostPort(addr); err != nil {
 			return fmt.Errorf("--addr %q is not HOST:PORT", addr)
 		}
 	}
-	if r.timeout <= 0 {
+	if r.Timeout <= 0 {
 		return errors.New("--timeout must be more than 0")
 	}
-	r.dialer, err = r.tlsOptions.resolve(node)
+	r.dialer, err = r.dialerFor(node)
 	return err
 }
 
@@ -109,20 +87,17 @@ func nodeOfEnvironment() (*config.Settings, error) {
 // credentials returns two passwords while the password is being changed, because some nodes may
 // accept only one.
 func (r *remote) credentials() []resp.Credential {
-	if r.user != "" {
-		return []resp.Credential{{User: r.user, Password: r.password, TLS: r.dialer}}
+	if r.User != "" {
+		return []resp.Credential{{User: r.User, Password: r.Password, TLS: r.dialer}}
 	}
-	return []resp.Credential{{Password: r.password, TLS: r.dialer}, {Password: r.second}}
+	return []resp.Credential{{Password: r.Password, TLS: r.dialer}, {Password: r.second}}
 }
 
 func (r *remote) servers() resp.Servers {
-	return resp.Servers{Addrs: r.addrs(), Credentials: r.credentials(), Timeout: r.timeout}
+	return resp.Servers{Addrs: r.addrs(), Credentials: r.credentials(), Timeout: r.Timeout}
 }
 
-func (r *remote) addrs() []string { return strings.Split(r.addr, ",") }
+func (r *remote) addrs() []string { return strings.Split(r.Addr, ",") }
 
-// These variables are only for commands. serve ignores them.
-const (
-	envUser     = config.EnvPrefix + "USER"
-	envPassword = config.EnvPrefix + "PASSWORD"
-)
+// envPassword is only for commands. serve ignores it.
+const envPassword = config.EnvPrefix + "PASSWORD"

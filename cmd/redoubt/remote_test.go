@@ -18,33 +18,33 @@ func TestRemoteOfTheEnvironment(t *testing.T) {
 		environment map[string]string
 		given, want remote
 	}{
-		{name: "nothing", want: remote{addr: "127.0.0.1:6379"}},
-		{name: "port", environment: map[string]string{"REDOUBT_ADDR": ":7001"}, want: remote{addr: "127.0.0.1:7001"}},
-		{name: "all addresses", environment: map[string]string{"REDOUBT_ADDR": "0.0.0.0:7001"}, want: remote{addr: "127.0.0.1:7001"}},
-		{name: "all addresses, IPv6", environment: map[string]string{"REDOUBT_ADDR": "[::]:7001"}, want: remote{addr: "127.0.0.1:7001"}},
-		{name: "one address", environment: map[string]string{"REDOUBT_ADDR": "10.0.0.1:7001"}, want: remote{addr: "10.0.0.1:7001"}},
+		{name: "nothing", want: remote{Addr: "127.0.0.1:6379"}},
+		{name: "port", environment: map[string]string{"REDOUBT_ADDR": ":7001"}, want: remote{Addr: "127.0.0.1:7001"}},
+		{name: "all addresses", environment: map[string]string{"REDOUBT_ADDR": "0.0.0.0:7001"}, want: remote{Addr: "127.0.0.1:7001"}},
+		{name: "all addresses, IPv6", environment: map[string]string{"REDOUBT_ADDR": "[::]:7001"}, want: remote{Addr: "127.0.0.1:7001"}},
+		{name: "one address", environment: map[string]string{"REDOUBT_ADDR": "10.0.0.1:7001"}, want: remote{Addr: "10.0.0.1:7001"}},
 		{name: "passwords", environment: map[string]string{"REDOUBT_REQUIREPASS": "p", "REDOUBT_REQUIREPASS_SECOND": "q"},
-			want: remote{addr: "127.0.0.1:6379", password: "p", second: "q"}},
+			want: remote{Addr: "127.0.0.1:6379", Password: "p", second: "q"}},
 		{name: "password for tools", environment: map[string]string{"REDOUBT_REQUIREPASS": "p", "REDOUBT_PASSWORD": "t"},
-			want: remote{addr: "127.0.0.1:6379", password: "t"}},
+			want: remote{Addr: "127.0.0.1:6379", Password: "t"}},
 		{name: "file", environment: map[string]string{"REDOUBT_CONFIG": file},
-			want: remote{addr: "127.0.0.1:7009", password: "f", second: "g"}},
+			want: remote{Addr: "127.0.0.1:7009", Password: "f", second: "g"}},
 		{name: "variables before the file", environment: map[string]string{"REDOUBT_CONFIG": file, "REDOUBT_ADDR": ":7001", "REDOUBT_REQUIREPASS": "p"},
-			want: remote{addr: "127.0.0.1:7001", password: "p", second: "g"}},
+			want: remote{Addr: "127.0.0.1:7001", Password: "p", second: "g"}},
 		{name: "options before all", environment: map[string]string{"REDOUBT_CONFIG": file, "REDOUBT_ADDR": ":7001", "REDOUBT_PASSWORD": "t"},
-			given: remote{addr: "10.0.0.1:1,10.0.0.2:1", password: "o"},
-			want:  remote{addr: "10.0.0.1:1,10.0.0.2:1", password: "o", second: "g"}},
-		{name: "a cluster", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1,b=10.0.0.2:1"}, want: remote{addr: "10.0.0.1:1,10.0.0.2:1"}},
-		{name: "a member", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1,b=10.0.0.2:1", "REDOUBT_ID": "b"}, want: remote{addr: "10.0.0.2:1"}},
-		{name: "a member with an address", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1", "REDOUBT_ADDR": ":7001"}, want: remote{addr: "127.0.0.1:7001"}},
-		{name: "a variable of something else", environment: map[string]string{"REDOUBT_NONSENSE": "1"}, want: remote{addr: "127.0.0.1:6379"}},
+			given: remote{Addr: "10.0.0.1:1,10.0.0.2:1", Password: "o"},
+			want:  remote{Addr: "10.0.0.1:1,10.0.0.2:1", Password: "o", second: "g"}},
+		{name: "a cluster", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1,b=10.0.0.2:1"}, want: remote{Addr: "10.0.0.1:1,10.0.0.2:1"}},
+		{name: "a member", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1,b=10.0.0.2:1", "REDOUBT_ID": "b"}, want: remote{Addr: "10.0.0.2:1"}},
+		{name: "a member with an address", environment: map[string]string{"REDOUBT_CLUSTER": "a=10.0.0.1:1", "REDOUBT_ADDR": ":7001"}, want: remote{Addr: "127.0.0.1:7001"}},
+		{name: "a variable of something else", environment: map[string]string{"REDOUBT_NONSENSE": "1"}, want: remote{Addr: "127.0.0.1:6379"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			for name, value := range tt.environment {
 				t.Setenv(name, value)
 			}
 			got := tt.given
-			got.timeout, tt.want.timeout = time.Second, time.Second
+			got.Timeout, tt.want.Timeout = time.Second, time.Second
 			if err := got.resolve(); err != nil || got != tt.want {
 				t.Errorf("got %+v, %v; want %+v", got, err, tt.want)
 			}

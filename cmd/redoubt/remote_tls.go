@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"flag"
 	"fmt"
 
 	"redoubt/config"
@@ -12,36 +11,21 @@ import (
 // tlsOptions are the TLS options of commands, with the names of redis-cli. The defaults are the
 // settings of a node in the same environment.
 type tlsOptions struct {
-	tls, insecure bool
-	files         secure.Files
+	TLS      bool   `group:"TLS" help:"Use TLS." shown:"REDOUBT_TLS, or the file of REDOUBT_CONFIG"`
+	CA       string `name:"cacert" placeholder:"FILE" help:"Authority of the nodes." shown:"REDOUBT_TLS_CA_CERT_FILE or that file, else those of the system"`
+	CADir    string `name:"cacertdir" placeholder:"DIR" help:"Directory with such files."`
+	Cert     string `placeholder:"FILE" help:"Certificate for nodes that require one." shown:"REDOUBT_TLS_CERT_FILE or that file"`
+	Key      string `placeholder:"FILE" help:"Its key." shown:"REDOUBT_TLS_KEY_FILE or that file"`
+	Insecure bool   `help:"Accept any certificate, so the server may be anyone."`
 }
 
-const tlsUsage = `  --tls               use TLS (default: REDOUBT_TLS or that file)
-  --cacert FILE       authority of the nodes (default: REDOUBT_TLS_CA_CERT_FILE
-                      or that file, else those of the system)
-  --cacertdir DIR     directory with such files
-  --cert FILE         certificate for nodes that require one (default:
-                      REDOUBT_TLS_CERT_FILE or that file)
-  --key FILE          its key (default: REDOUBT_TLS_KEY_FILE or that file)
-  --insecure          accept any certificate, so the server may be anyone
-`
-
-func (o *tlsOptions) flags(f *flag.FlagSet) {
-	f.BoolVar(&o.tls, "tls", false, "")
-	f.BoolVar(&o.insecure, "insecure", false, "")
-	f.StringVar(&o.files.CA, "cacert", "", "")
-	f.StringVar(&o.files.CADir, "cacertdir", "", "")
-	f.StringVar(&o.files.Cert, "cert", "", "")
-	f.StringVar(&o.files.Key, "key", "", "")
-}
-
-// resolve returns nil for plain text.
-func (o *tlsOptions) resolve(node *config.Settings) (*secure.Dialer, error) {
-	given := o.files
-	if given != (secure.Files{}) || o.insecure {
-		o.tls = true
+// dialerFor returns nil for plain text.
+func (o *tlsOptions) dialerFor(node *config.Settings) (*secure.Dialer, error) {
+	given := secure.Files{CA: o.CA, CADir: o.CADir, Cert: o.Cert, Key: o.Key}
+	if given != (secure.Files{}) || o.Insecure {
+		o.TLS = true
 	}
-	if !o.tls && node.TLS == secure.No {
+	if !o.TLS && node.TLS == secure.No {
 		return nil, nil
 	}
 	if given.CA == "" && given.CADir == "" {
@@ -57,7 +41,7 @@ func (o *tlsOptions) resolve(node *config.Settings) (*secure.Dialer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	d := certificates.Dialer(secure.Protocols{}, !o.tls && node.TLS == secure.Optional)
-	d.TrustsAll = o.insecure
+	d := certificates.Dialer(secure.Protocols{}, !o.TLS && node.TLS == secure.Optional)
+	d.TrustsAll = o.Insecure
 	return d, nil
 }

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"crypto/rand"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
 
@@ -21,34 +19,25 @@ node. Then restart this node. As soon as the cluster has a leader, the user has 
 password and all rights, on all nodes. The other nodes keep running. The data and the
 other users stay unchanged.
 
-  --data-dir DIR  data directory of any member
-  --user NAME     the new user; it replaces a user with this name, and is not "default"
-
 Exit code 0: the request is stored. 1: an error. 2: wrong usage.
 `
 
-func runResetUser(_ context.Context, args []string, stdout, stderr io.Writer) int {
-	var dataDir, user string
-	f := flag.NewFlagSet("reset-user", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	f.StringVar(&dataDir, "data-dir", "", "")
-	f.StringVar(&user, "user", "", "")
-	switch err := f.Parse(args); {
-	case errors.Is(err, flag.ErrHelp):
-		io.WriteString(stdout, resetUserUsage)
-		return exitOK
-	case err != nil:
-		return usageError(stderr, err, "redoubt help reset-user")
-	case dataDir == "" || user == "" || f.NArg() > 0 || acl.HasSpace(user):
-		return usageError(stderr, "reset-user needs --data-dir, and --user with a name without spaces", "redoubt help reset-user")
-	case user == acl.DefaultUser:
-		return usageError(stderr, "all connections of default would get all rights: choose another name, and repair default with ACL SETUSER", "redoubt help reset-user")
+type resetUserCommand struct {
+	DataDir string `placeholder:"DIR" help:"Data directory of any member."`
+	User    string `placeholder:"NAME" help:"The new user. It replaces a user with this name, and is not \"default\"."`
+}
+
+func (c *resetUserCommand) run(_ context.Context, stdout, _ io.Writer) error {
+	switch {
+	case c.DataDir == "" || c.User == "" || acl.HasSpace(c.User):
+		return wrongUsage("reset-user needs --data-dir, and --user with a name without spaces")
+	case c.User == acl.DefaultUser:
+		return wrongUsage("all connections of default would get all rights: choose another name, and repair default with ACL SETUSER")
 	}
 	password := rand.Text()
-	if err := admin.RequestUser(dataDir, user, password); err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
+	if err := admin.RequestUser(c.DataDir, c.User, password); err != nil {
+		return err
 	}
-	fmt.Fprintf(stdout, "user      %s\npassword  %s\n\nRestart the node of %s. The user exists as soon as the cluster has a leader.\n", user, password, dataDir)
-	return exitOK
+	fmt.Fprintf(stdout, "user      %s\npassword  %s\n\nRestart the node of %s. The user exists as soon as the cluster has a leader.\n", c.User, password, c.DataDir)
+	return nil
 }

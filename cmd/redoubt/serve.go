@@ -2,34 +2,39 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/signal"
 	"syscall"
 
-	"redoubt/cli"
 	"redoubt/config"
 	"redoubt/node"
 	"redoubt/wal"
 )
 
-// runServe runs a node until ctx ends or the node stops by itself.
-func runServe(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	return runNode(ctx, args, func(string) wal.FS { return wal.OS() }, stdout, stderr)
+const serveUsage = `Run one node.
+
+Usage: redoubt serve [--name value]…
+
+Without settings, the node listens on 127.0.0.1:6379 and keeps its data in
+./redoubt-data. Each setting can also be an environment variable (--data-dir is
+REDOUBT_DATA_DIR) or a line in the file of --config (data-dir /srv/redoubt). A
+flag has priority over the environment, and the environment over the file.
+"redoubt config show" prints the effective settings and their sources.
+`
+
+type serveCommand struct {
+	nodeFlags
+	disk func(dataDir string) wal.FS
 }
 
-// runNode runs a node. disk returns the file system for its data directory.
-func runNode(ctx context.Context, args []string, disk func(dataDir string) wal.FS, stdout, stderr io.Writer) int {
-	c, err := config.Load(args, os.Environ())
-	if errors.Is(err, cli.ErrHelp) {
-		writeHelp(stdout)
-		return exitOK
-	}
-	if err != nil {
-		return usageError(stderr, err, "redoubt help serve")
-	}
+func (c *serveCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
+	return failure{code: runNode(ctx, &c.Settings, c.disk, stdout, stderr)}
+}
+
+// runNode runs a node until ctx ends or the node stops by itself. disk returns the file system for its
+// data directory.
+func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) wal.FS, stdout, stderr io.Writer) int {
 	// Without this, the process would end when the reader of its output ends.
 	signal.Ignore(syscall.SIGPIPE)
 	log, logOutput := openLog(c, stderr)
@@ -42,7 +47,7 @@ func runNode(ctx context.Context, args []string, disk func(dataDir string) wal.F
 	if err := node.Fit(c, log); err != nil {
 		return usageError(logOutput, err, "redoubt help serve")
 	}
-	err = node.Run(ctx, c, node.Program{
+	err := node.Run(ctx, c, node.Program{
 		Version: version, Revision: revision(), Disk: disk(c.DataDir),
 		Greeting: greeting, Log: log, LinesDropped: logOutput.dropped.Load,
 	})

@@ -57,7 +57,7 @@ func TestSimulationExample(t *testing.T) {
 	}
 	t.Chdir(t.TempDir()) // a violation writes its trace here
 	var out, errs bytes.Buffer
-	if code := runSim(t.Context(), strings.Fields(example[1]), &out, &errs); code != exitOK {
+	if code := runCommand(t.Context(), "sim", strings.Fields(example[1]), &out, &errs); code != exitOK {
 		t.Fatalf("code %d: %s%s", code, &out, &errs)
 	}
 	speed := regexp.MustCompile(`seeds per second [0-9.]+`)
@@ -84,7 +84,7 @@ func TestSimReportsAViolation(t *testing.T) {
 	}
 	dir := t.TempDir()
 	var out bytes.Buffer
-	if code := reportViolation(&simOptions{out: dir, shrink: 5}, &res, &out, &out); code != exitError {
+	if code := reportViolation(&simCommand{Out: dir, Shrink: 5}, &res, &out, &out); code != exitError {
 		t.Errorf("exit code %d", code)
 	}
 	if !strings.Contains(out.String(), "replay: redoubt sim --seed 3") {
@@ -119,7 +119,7 @@ func TestSimArguments(t *testing.T) {
 		{"--plan /does/not/exist", exitUsage, "no such file"},
 	} {
 		var out, errs bytes.Buffer
-		code := runSim(t.Context(), strings.Fields(tc.args), &out, &errs)
+		code := runCommand(t.Context(), "sim", strings.Fields(tc.args), &out, &errs)
 		if text := out.String() + errs.String(); code != tc.code || !strings.Contains(text, tc.says) {
 			t.Errorf("sim %s: code %d, %.300q", tc.args, code, text)
 		}
@@ -130,7 +130,7 @@ func TestSimOfTransfersDoesNotDependOnWorkers(t *testing.T) {
 	var hashes []string
 	for _, workers := range []string{"1", "3"} {
 		var out bytes.Buffer
-		if code := runSim(t.Context(), []string{"--transfers", "--seeds", "6", "--workers", workers}, &out, &out); code != exitOK {
+		if code := runCommand(t.Context(), "sim", []string{"--transfers", "--seeds", "6", "--workers", workers}, &out, &out); code != exitOK {
 			t.Fatalf("code %d: %s", code, &out)
 		}
 		hashes = append(hashes, simHash.FindString(out.String()))

@@ -2,11 +2,7 @@ package main
 
 import (
 	"context"
-	"flag"
-	"fmt"
 	"io"
-	"strings"
-	"time"
 
 	"redoubt/admin"
 )
@@ -25,41 +21,27 @@ diff lists the keys that differ, with the value in the first and in the second s
 copy replaces the state in the data directory DIR, whose node must not be running. The
 node keeps its name and the log entries after the state.
 
-Options follow the arguments:
+--addr has no effect here, because each STATE names its node.
 
-%s
 Exit code 0: equal, or copied. 1: an error, and the last line says why. 2: wrong usage.
 3: the states differ.
 `
 
-func runState(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	const timeout = 30 * time.Second
-	var t remote
-	f := flag.NewFlagSet("state", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	t.flags(f, timeout)
-	words := 0
-	for words < len(args) && !strings.HasPrefix(args[words], "-") {
-		words++
+type stateCommand struct {
+	Words []string `arg:"" optional:""`
+	remote
+}
+
+func (c *stateCommand) run(ctx context.Context, stdout, _ io.Writer) error {
+	if len(c.Words) != 3 || c.Words[0] != "diff" && c.Words[0] != "copy" {
+		return wrongUsage("state needs diff STATE STATE, or copy STATE DIR")
 	}
-	if code, done := parseRemote(f, &t, args[words:], fmt.Sprintf(stateUsage, fmt.Sprintf(loginUsage, timeout)), stdout, stderr); done {
-		return code
+	if c.Words[0] == "copy" {
+		return admin.CopyState(ctx, c.servers(), c.Words[1], c.Words[2], stdout)
 	}
-	var err error
-	switch {
-	case words == 3 && args[0] == "diff":
-		err = admin.DiffStates(ctx, t.servers(), args[1], args[2], stdout)
-	case words == 3 && args[0] == "copy":
-		err = admin.CopyState(ctx, t.servers(), args[1], args[2], stdout)
-	default:
-		return usageError(stderr, "state needs diff STATE STATE, or copy STATE DIR", "redoubt help state")
+	err := admin.DiffStates(ctx, c.servers(), c.Words[1], c.Words[2], stdout)
+	if err == admin.ErrStatesDiffer {
+		return failure{code: exitRefused}
 	}
-	switch {
-	case err == nil:
-		return exitOK
-	case err == admin.ErrStatesDiffer:
-		return exitRefused
-	}
-	fmt.Fprintf(stderr, "redoubt: %v\n", err)
-	return exitError
+	return err
 }

@@ -4,54 +4,31 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
 	"strings"
 	"time"
 
-	"redoubt/config"
 	"redoubt/transfer"
 )
 
 // liveFlags are the flags that import --from and follow share.
 type liveFlags struct {
-	cutsOver, ignoresDifferences bool
-	pause                        time.Duration
-	replace                      replaceFlag
+	CutOver           bool          `help:"Compare all contents, hold back the writes of the source for the last ones, and end when the clients can move."`
+	Pause             time.Duration `placeholder:"DURATION" default:"1m" help:"How long the source holds back writes, so that the clients can move. 0 means that no client writes to it any more."`
+	Replace           replaceFlag   `help:"As --replace=NAME: delete the data of the target and copy everything. The refusal without this flag shows the NAME of the data. In a terminal, --replace alone asks."`
+	IgnoreDifferences bool          `help:"Name keys that differ, but go on."`
 }
-
-const liveUsage = `  --cut-over          compare all contents, hold back the writes of the source for the last
-                      ones, and end when the clients can move
-  --pause DURATION    how long the source holds back writes, so that the clients can move
-                      (default 1m0s); 0: no client writes to it any more
-  --replace=NAME      delete the data of the target and copy everything. The refusal without
-                      this flag shows the NAME of the data. In a terminal, --replace alone asks
-  --ignore-differences
-                      name keys that differ, but go on
-`
 
 // redisURLUsage explains the URL in help texts.
 const redisURLUsage = `With rediss:// the URL can name files, as in rediss://HOST?cacert=ca.crt&cert=own.crt&key=own.key.
 Without cacert, the authorities of the system are used.
 `
 
-const (
-	envFromPassword = config.EnvPrefix + "FROM_PASSWORD"
-	envFollowTo     = config.EnvPrefix + "FOLLOW_TO"
-)
-
-func (l *liveFlags) define(f *flag.FlagSet) {
-	f.BoolVar(&l.cutsOver, "cut-over", false, "")
-	f.BoolVar(&l.ignoresDifferences, "ignore-differences", false, "")
-	f.DurationVar(&l.pause, "pause", time.Minute, "")
-	f.Var(&l.replace, "replace", "")
-}
-
 func (l *liveFlags) check() error {
-	if l.pause != 0 && l.pause < transfer.MinPause {
-		return fmt.Errorf("--pause must be 0, or %s or more", transfer.MinPause)
+	if l.Pause != 0 && l.Pause < transfer.MinPause {
+		return wrongUsage("--pause must be 0, or %s or more", transfer.MinPause)
 	}
 	return nil
 }
@@ -62,10 +39,8 @@ type replaceFlag struct {
 	name  string
 }
 
-func (r *replaceFlag) IsBoolFlag() bool { return true }
-func (r *replaceFlag) String() string   { return r.name }
-
-func (r *replaceFlag) Set(text string) error {
+func (r *replaceFlag) UnmarshalText(value []byte) error {
+	text := string(value)
 	if r.isSet, r.name = text != "false", text; text == "true" || text == "false" {
 		r.name = ""
 	}
@@ -77,20 +52,20 @@ func (r *replaceFlag) Set(text string) error {
 func (l *liveFlags) options(ctx context.Context, enterCutsOver bool, stdout, stderr io.Writer) (transfer.Options, *transferOutput) {
 	out := &transferOutput{stdout: stdout, stderr: stderr, terminal: isTerminal(stderr), written: time.Now()}
 	o := transfer.Options{
-		World: transfer.System{}, Output: out, Pause: l.pause, Replace: l.replace.name, IgnoreDifferences: l.ignoresDifferences,
+		World: transfer.System{}, Output: out, Pause: l.Pause, Replace: l.Replace.name, IgnoreDifferences: l.IgnoreDifferences,
 	}
 	var typed <-chan string
-	if isTerminal(os.Stdin) && (enterCutsOver || l.replace.isSet) {
+	if isTerminal(os.Stdin) && (enterCutsOver || l.Replace.isSet) {
 		typed = linesOf(os.Stdin)
 	}
-	if typed != nil && l.replace.isSet {
+	if typed != nil && l.Replace.isSet {
 		o.Confirm = func(question string) bool {
 			out.Say(question + " Type yes:")
 			return isAnswer(ctx, typed, "yes")
 		}
 	}
 	switch {
-	case l.cutsOver:
+	case l.CutOver:
 		o.CutOver = func() bool { return true }
 	case typed != nil && enterCutsOver:
 		out.hint = ". Enter: compare and move over"
@@ -159,11 +134,11 @@ func (o *transferOutput) write(w io.Writer, line string) {
 	fmt.Fprintln(w, line)
 }
 
-// exit prints an error and returns the exit code.
-func (o *transferOutput) exit(ctx context.Context, err error) int {
+// exit prints an error in place of the progress.
+func (o *transferOutput) exit(ctx context.Context, err error) error {
 	switch {
 	case err == nil:
-		return exitOK
+		return nil
 	case ctx.Err() != nil && errors.As(err, new(*transfer.Refusal)):
 		o.Say("redoubt: interrupted: " + err.Error())
 	case ctx.Err() != nil:
@@ -171,5 +146,5 @@ func (o *transferOutput) exit(ctx context.Context, err error) int {
 	default:
 		o.Say("redoubt: " + err.Error())
 	}
-	return exitError
+	return failure{code: exitError}
 }

@@ -36,10 +36,13 @@ func revision() string {
 	return rev + dirty
 }
 
-func runVersion(_ context.Context, args []string, stdout, stderr io.Writer) int {
-	if len(args) > 0 && args[0] != "--help" && args[0] != "-h" {
-		return usageError(stderr, "version takes no arguments", "redoubt help")
-	}
-	fmt.Fprintf(stdout, "redoubt %s (revision %s, %s, %s/%s)\n", version, revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
-	return exitOK
+func versionLine() string {
+	return fmt.Sprintf("redoubt %s (revision %s, %s, %s/%s)\n", version, revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+}
+
+type versionCommand struct{}
+
+func (versionCommand) run(_ context.Context, stdout, _ io.Writer) error {
+	_, err := io.WriteString(stdout, versionLine())
+	return err
 }

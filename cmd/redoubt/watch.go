@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"flag"
-	"fmt"
 	"io"
 	"os"
 	"time"
@@ -19,57 +17,38 @@ Usage: redoubt watch [--addr HOST:PORT] [--interval DURATION] [--once | --json]
 
 It continues when members stop answering, and keeps asking them.
 Keys: q quits, p pauses, ? explains. NO_COLOR in the environment turns colours off.
+`
 
-  --interval DURATION time between two updates (default 1s)
-  --once              watch for one interval, print the result as plain text and stop;
-                      exit code 1 if no member answers
-  --json              print a line of JSON for each interval: the output of "redoubt
-                      status --json", and the events since the previous line
-` + remoteUsage
+type watchCommand struct {
+	Interval time.Duration `placeholder:"DURATION" default:"1s" help:"Time between two updates."`
+	Once     bool          `help:"Watch for one interval, print the result as plain text and stop. The exit code is 1 if no member answers."`
+	JSON     bool          `help:"Print a line of JSON for each interval: the output of \"redoubt status --json\", and the events since the previous line."`
+	remote
+}
 
-func runWatch(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	const timeout = time.Second
-	var t remote
-	f := flag.NewFlagSet("watch", flag.ContinueOnError)
-	f.SetOutput(io.Discard)
-	t.flags(f, timeout)
-	interval := f.Duration("interval", time.Second, "")
-	once := f.Bool("once", false, "")
-	asJSON := f.Bool("json", false, "")
-	usage := fmt.Sprintf(watchUsage, "any member, or several, separated by commas", timeout)
-	if code, done := parseRemote(f, &t, args, usage, stdout, stderr); done {
-		return code
-	}
+func (c *watchCommand) run(ctx context.Context, stdout, _ io.Writer) error {
+	collector := &monitor.Collector{Seeds: c.addrs(), Credentials: c.credentials(), Timeout: c.Timeout}
 	switch {
-	case *interval < 100*time.Millisecond:
-		return usageError(stderr, "--interval must be at least 100ms", "redoubt help watch")
-	case *once && *asJSON:
-		return usageError(stderr, "--once and --json exclude each other", "redoubt help watch")
-	case !*once && !*asJSON && !isTerminal(stdout):
-		return usageError(stderr, "watch needs a terminal; without one use --once or --json", "redoubt help watch")
-	}
-	c := &monitor.Collector{Seeds: t.addrs(), Credentials: t.credentials(), Timeout: t.timeout}
-	var err error
-	switch {
-	case *once:
-		text, answered := monitor.Once(ctx, c, *interval, terminalWidth(stdout))
-		if _, err = io.WriteString(stdout, text); !answered {
-			return exitError
+	case c.Interval < 100*time.Millisecond:
+		return wrongUsage("--interval must be at least 100ms")
+	case c.Once && c.JSON:
+		return wrongUsage("--once and --json exclude each other")
+	case c.Once:
+		text, answered := monitor.Once(ctx, collector, c.Interval, terminalWidth(stdout))
+		if _, err := io.WriteString(stdout, text); answered {
+			return err
 		}
-	case *asJSON:
-		err = monitor.WriteJSON(ctx, c, *interval, stdout)
-	default:
-		var keys io.Reader
-		if isTerminal(os.Stdin) { // otherwise there are no keys
-			keys = os.Stdin
-		}
-		err = monitor.Watch(ctx, c, *interval, keys, stdout)
+		return failure{code: exitError}
+	case c.JSON:
+		return monitor.WriteJSON(ctx, collector, c.Interval, stdout)
+	case !isTerminal(stdout):
+		return wrongUsage("watch needs a terminal; without one use --once or --json")
 	}
-	if err != nil {
-		fmt.Fprintf(stderr, "redoubt: %v\n", err)
-		return exitError
+	var keys io.Reader
+	if isTerminal(os.Stdin) { // otherwise there are no keys
+		keys = os.Stdin
 	}
-	return exitOK
+	return monitor.Watch(ctx, collector, c.Interval, keys, stdout)
 }
 
 // terminalWidth returns 80 if w is not a terminal.

@@ -1,0 +1,49 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+type example struct {
+	Words   []string      `arg:"" optional:""`
+	Text    string        `placeholder:"TEXT" env:"CLI_TEST_TEXT"`
+	Number  int           `placeholder:"N" default:"7"`
+	Timeout time.Duration `placeholder:"DURATION"`
+	List    []string      `placeholder:"LIST"`
+	Quiet   bool
+	Sync    bool `placeholder:"yes|no"`
+}
+
+func TestParse(t *testing.T) {
+	t.Setenv("CLI_TEST_TEXT", "env")
+	for args, want := range map[string]string{
+		"":                              "{[] env 7 1s [] false false}",
+		"--text a --number=0":           "{[] a 0 1s [] false false}",
+		"--text= --timeout 0s":          "{[]  7 0s [] false false}",
+		"--text -h --number -1":         "{[] -h -1 1s [] false false}",
+		"--text=--a --text \xff":        "{[] \xff 7 1s [] false false}",
+		"--list a,b --list c,d":         "{[] env 7 1s [c d] false false}",
+		"a,b --quiet c --sync no - d":   "{[a,b c - d] env 7 1s [] true false}",
+		"--sync --quiet=false -- --odd": "{[--odd] env 7 1s [] false true}",
+		"--text":                        "--text needs a value: --text TEXT",
+		"--text --quiet":                "--text needs a value: --text TEXT",
+		"--number x":                    `--number: expected a valid 64 bit int but got "x"`,
+		"--txet=secret":                 `takes no argument "--txet"; did you mean --text?`,
+		"a -text=secret":                `takes no argument "-text"; flags have two dashes: did you mean --text?`,
+		"--quiet -h":                    ErrHelp.Error(),
+		"a --help --unknown":            ErrHelp.Error(),
+	} {
+		e := example{Timeout: time.Second}
+		err := Parse(&e, strings.Fields(args))
+		got := fmt.Sprint(e)
+		if err != nil {
+			got = err.Error()
+		}
+		if got != want {
+			t.Errorf("%q: %q, want %q", args, got, want)
+		}
+	}
+}
