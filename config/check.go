@@ -102,7 +102,7 @@ func (s *Settings) Warnings() []string {
 	if s.ClusterSecretSecond != "" {
 		out = append(out, "two cluster secrets are accepted: remove --cluster-secret-second when all nodes use the new secret")
 	}
-	if n := Voters(s.Bootstrap); n > 0 && n%2 == 0 {
+	if n := s.Bootstrap.Count(raft.Voter); n > 0 && n%2 == 0 {
 		out = append(out, fmt.Sprintf("%d voters tolerate no more failures than %d", n, n-1))
 	}
 	if s.Fsync && s.ElectionTimeout < 50*time.Millisecond {
@@ -121,15 +121,4 @@ func (s *Settings) needsLogin() bool { return s.RequirePass != "" || s.ACLFile !
 // IsOpenToAll reports whether other machines can use the keys without a password.
 func (s *Settings) IsOpenToAll() bool {
 	return !s.ProtectedMode && !s.needsLogin() && (!IsLoopback(s.Addr) || s.HTTPAddr != "" && !IsLoopback(s.HTTPAddr) || s.ClusterAddr != "" && !IsLoopback(s.ClusterAddr))
-}
-
-// Voters returns the number of voters.
-func Voters(conf raft.Configuration) int {
-	n := 0
-	for _, m := range conf.Members {
-		if m.Role == raft.Voter {
-			n++
-		}
-	}
-	return n
 }

@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"redoubt/config"
+	"redoubt/raft"
 	"redoubt/secure"
 	"redoubt/stats"
 )
@@ -38,7 +39,7 @@ func (p *process) greet(created bool) {
 		}
 		fmt.Fprintf(w, "  console    %s://%s/   metrics: /metrics   health: /readyz\n", scheme, config.Reachable(p.http.Addr().String()))
 	}
-	switch n := config.Voters(s.Config); {
+	switch n := s.Config.Count(raft.Voter); {
 	case n == 0:
 		fmt.Fprintf(w, "  joining    this node was added to a cluster; it becomes a voter when it has caught up\n")
 	case n > 1:

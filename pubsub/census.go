@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/raft"
+	"redoubt/wire"
 )
 
 // PUBLISH and PUBSUB count the subscribers of all nodes. So each node reports to all others how many
@@ -203,14 +204,10 @@ func (h *Hub) describe(list []subject) (names []byte, n int) {
 	for ; n < len(list) && len(names) < maxReportBytes; n++ {
 		if to := list[n]; len(to.name) <= maxReportBytes {
 			names = binary.AppendUvarint(names, uint64(to.kind))
-			names = appendText(binary.AppendUvarint(names, uint64(h.countOwn(to.kind, to.name))), to.name)
+			names = wire.AppendSized(binary.AppendUvarint(names, uint64(h.countOwn(to.kind, to.name))), to.name)
 		}
 	}
 	return names, n
-}
-
-func appendText(dst []byte, text string) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
 }
 
 // outcome is what has happened to a report.
@@ -224,7 +221,7 @@ const (
 
 func (h *Hub) report(r *recipient, names []byte) outcome {
 	body := binary.AppendUvarint(binary.AppendUvarint(nil, r.series), r.number)
-	body = append(appendText(body, string(h.config.Node.Recent().ID)), names...)
+	body = append(wire.AppendSized(body, string(h.config.Node.Recent().ID)), names...)
 	r.number++
 	ctx, cancel := context.WithTimeout(context.Background(), h.config.ReportTimeout())
 	defer cancel()

@@ -1,7 +1,6 @@
 package pubsub
 
 import (
-	"encoding/binary"
 	"maps"
 	"math"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/wire"
 )
 
 const (
@@ -35,9 +35,9 @@ func isOtherMember(st *replica.Status, id raft.NodeID) bool {
 
 // TakeReport answers a question with Topic. census.go has the format.
 func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
-	r := reportReader{rest: body}
-	series, number, from := r.number(), r.number(), raft.NodeID(r.text())
-	if r.failed || !isOtherMember(h.config.Node.Recent(), from) {
+	r := wire.Decoder{Rest: body}
+	series, number, from := r.Uvarint(), r.Uvarint(), raft.NodeID(r.Sized())
+	if r.Failed || !isOtherMember(h.config.Node.Recent(), from) {
 		return nil, false
 	}
 	h.mu.Lock()
@@ -53,9 +53,9 @@ func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 	}
 	c.number = number
 	c.expiry.Reset(h.forgetAfter())
-	for len(r.rest) > 0 {
-		k, count, name := r.number(), r.number(), r.text()
-		if r.failed || k >= uint64(len(c.counts)) || count > math.MaxInt32 {
+	for len(r.Rest) > 0 {
+		k, count, name := r.Uvarint(), r.Uvarint(), string(r.Sized())
+		if r.Failed || k >= uint64(len(c.counts)) || count > math.MaxInt32 {
 			return nil, false
 		}
 		if !c.set(Kind(k), name, int(count)) && !c.wasFull {
@@ -110,29 +110,6 @@ func (c *census) set(k Kind, name string, count int) bool {
 		}
 	}
 	return true
-}
-
-// reportReader returns zeros after an error.
-type reportReader struct {
-	rest   []byte
-	failed bool
-}
-
-func (r *reportReader) number() uint64 {
-	v, n := binary.Uvarint(r.rest)
-	if r.failed = r.failed || n <= 0; r.failed {
-		return 0
-	}
-	r.rest = r.rest[n:]
-	return v
-}
-
-func (r *reportReader) text() (text string) {
-	n := r.number()
-	if r.failed = r.failed || n > uint64(len(r.rest)); !r.failed {
-		text, r.rest = string(r.rest[:n]), r.rest[n:]
-	}
-	return text
 }
 
 // receiversElsewhere returns how many clients of other nodes get a message. Their patterns have their

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/wire"
 )
 
 // The names need several reports. A node that has lost them gets all of them again.
@@ -51,8 +52,8 @@ func TestReportsThatDoNotFit(t *testing.T) {
 	nodes := startHubs(t)
 	in := nodes[0]
 	report := func(from string, series, number uint64, k Kind, count byte) []byte {
-		body := appendText(binary.AppendUvarint(binary.AppendUvarint(nil, series), number), from)
-		return appendText(append(body, byte(k), count), "c")
+		body := wire.AppendSized(binary.AppendUvarint(binary.AppendUvarint(nil, series), number), from)
+		return wire.AppendSized(append(body, byte(k), count), "c")
 	}
 	for i, step := range []struct {
 		body   []byte

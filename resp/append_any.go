@@ -11,6 +11,8 @@ type (
 	Map []any
 	// Set is an array without an order.
 	Set []string
+	// Simple is a simple string, such as OK.
+	Simple string
 	// Text is a verbatim string for people.
 	Text string
 )
@@ -25,6 +27,8 @@ func AppendAny(dst []byte, proto int, v any) []byte {
 		return AppendBulk(dst, v)
 	case float64:
 		return AppendDouble(dst, v, proto)
+	case Simple:
+		return AppendSimple(dst, string(v))
 	case Text:
 		return AppendVerbatim(dst, "txt", string(v), proto)
 	case ErrorReply:

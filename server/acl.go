@@ -1,15 +1,14 @@
 package server
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"os"
-	"strings"
 
 	"redoubt/acl"
 	"redoubt/config"
 	"redoubt/fsm"
-	"redoubt/replica"
 	"redoubt/resp"
 )
 
@@ -18,7 +17,7 @@ func aclHandlers() []row {
 		{name: "acl|cat", handle: aclCat},
 		{name: "acl|genpass", handle: aclGenPass},
 		{name: "acl|load", handle: aclLoad, barrier: true},
-		{name: "acl|log", handle: aclLog, barrier: true},
+		{name: "acl|log", handle: replying(aclLog), barrier: true},
 		{name: "acl|save", handle: aclSave, barrier: true},
 		{name: "acl|whoami", handle: aclWhoAmI},
 	}
@@ -28,7 +27,7 @@ func aclWhoAmI(c *conn, _ [][]byte, dst []byte) []byte {
 	return resp.AppendBulkString(dst, c.userName())
 }
 
-func aclCat(_ *conn, args [][]byte, dst []byte) []byte {
+func aclCat(c *conn, args [][]byte, dst []byte) []byte {
 	if len(args) > 3 {
 		return resp.AppendError(dst, resp.SubcommandSyntax("acl", args[1]))
 	}
@@ -38,11 +37,7 @@ func aclCat(_ *conn, args [][]byte, dst []byte) []byte {
 			return resp.AppendError(dst, resp.UnknownCategory(args[2]))
 		}
 	}
-	dst = resp.AppendArray(dst, len(names))
-	for _, name := range names {
-		dst = resp.AppendBulkString(dst, name)
-	}
-	return dst
+	return resp.AppendAny(dst, c.proto, names)
 }
 
 func aclGenPass(_ *conn, args [][]byte, dst []byte) []byte {
@@ -76,20 +71,12 @@ func aclLoad(c *conn, _ [][]byte, dst []byte) []byte {
 	if err != nil {
 		return resp.AppendError(dst, "ERR Error loading ACLs, "+err.Error())
 	}
-	b := usersBatch("LOAD", lines)
-	if err := c.server.node.Execute(b); err != nil {
-		return resp.AppendError(dst, resp.Uncertain("the node has stopped"))
-	}
-	return append(dst, b.Reply...)
+	return append(dst, c.server.execute(usersCommand("LOAD", lines))...)
 }
 
-// usersBatch returns a REDOUBT USERS command that the node itself sends.
-func usersBatch(how string, lines [][]byte) *replica.Batch {
-	args := append([][]byte{[]byte("REDOUBT"), []byte("USERS"), []byte(how)}, lines...)
-	spec, _ := fsm.Resolve(args)
-	b := replica.NewBatch()
-	b.Commands = append(b.Commands, fsm.Command{User: acl.Node, Proto: 2, Spec: spec, Args: args})
-	return b
+// usersCommand returns a REDOUBT USERS command that the node itself sends.
+func usersCommand(how string, lines [][]byte) fsm.Command {
+	return commandOf(0, "REDOUBT", append([][]byte{[]byte("USERS"), []byte(how)}, lines...)...)
 }
 
 // aclSave replaces the file of users in one step.
@@ -111,17 +98,9 @@ func writeUsers(file string, users *acl.Users) error {
 	if err != nil {
 		return err
 	}
-	_, err = strings.NewReader(users.File()).WriteTo(f)
-	if err == nil {
-		err = f.Sync()
-	}
-	if closed := f.Close(); err == nil {
-		err = closed
-	}
-	if err == nil {
-		err = config.CheckUsers(temporary) // a file cannot express every pattern, and a wrong file prevents the next start
-	}
-	if err == nil {
+	_, err = f.WriteString(users.File())
+	// A file cannot express every pattern, and a wrong file prevents the next start.
+	if err = cmp.Or(err, f.Sync(), f.Close(), config.CheckUsers(temporary)); err == nil {
 		err = os.Rename(temporary, file)
 	}
 	if err != nil {

@@ -63,7 +63,7 @@ func (c *conn) note(reason, object, user string, queued bool) {
 		e.context = "multi"
 	}
 	e.object, e.user = e.object[:min(len(e.object), maxACLObject)], e.user[:min(len(e.user), maxACLObject)]
-	e.client = string(c.appendInfo(nil, e.now))
+	e.client = c.describe().Line()
 	c.server.aclEvents.add(e, c.server.settings.load().ACLLogMaxLen)
 }
 
@@ -87,76 +87,46 @@ func (c *conn) noteDeniedInBatch() {
 	if u := c.server.users.Load().ByID(c.user.Load()); u != nil && u.MayAll() {
 		return
 	}
-	replies := c.batch.Reply
-	for i := range c.batch.Commands {
-		f, n := &c.batch.Commands[i], replyLen(replies)
-		if f.Exec == nil {
-			c.noteIfDenied(f, replies[:n], false)
-		} else if _, inner, ok := splitExec(replies[:n]); ok {
-			for j := range f.Exec.Commands {
-				if queued := &f.Exec.Commands[j]; queued.Literal == nil {
-					m := replyLen(inner)
-					c.noteIfDenied(queued, inner[:m], true)
-					inner = inner[m:]
-				}
-			}
+	note := func(f *fsm.Command, reply []byte, queued bool) {
+		if f.Spec != nil && isDenial(reply) {
+			c.noteDenied(f.Spec, f.Args, queued)
 		}
-		replies = replies[n:]
+	}
+	for f, reply := range withReplies(c.batch) {
+		note(f, reply, false)
+		for queued, reply := range executedIn(f, reply) {
+			note(queued, reply, true)
+		}
 	}
 }
 
-func (c *conn) noteIfDenied(f *fsm.Command, reply []byte, queued bool) {
-	if f.Spec != nil && bytes.HasPrefix(reply, []byte("-NOPERM ")) {
-		c.noteDenied(f.Spec, f.Args, queued)
-	}
-}
+func isDenial(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-NOPERM ")) }
 
-func aclLog(c *conn, args [][]byte, dst []byte) []byte {
+func aclLog(c *conn, args [][]byte) any {
 	l := &c.server.aclEvents
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	count := int64(10)
 	switch {
 	case len(args) > 3:
-		return resp.AppendError(dst, resp.SubcommandSyntax("acl", args[1]))
+		return resp.ErrorReply(resp.SubcommandSyntax("acl", args[1]))
 	case len(args) == 3 && isWord(args[2], "reset"):
-		l.mu.Lock()
-		defer l.mu.Unlock()
 		l.events = nil
-		return resp.AppendOK(dst)
+		return resp.Simple("OK")
 	case len(args) == 3:
 		n, ok := parseInt(args[2])
 		if !ok {
-			return resp.AppendError(dst, resp.ErrNotInteger)
+			return resp.ErrorReply(resp.ErrNotInteger)
 		}
 		count = max(n, 0)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	list := l.events[:min(count, int64(len(l.events)))]
-	dst = resp.AppendArray(dst, len(list))
-	now := time.Now()
-	for i := range list {
-		dst = list[i].appendTo(dst, c.proto, now)
+	var list []resp.Map
+	for _, e := range l.events[:min(count, int64(len(l.events)))] {
+		list = append(list, resp.Map{
+			"count", e.count, "reason", e.reason, "context", e.context, "object", e.object, "username", e.user,
+			"age-seconds", time.Since(e.now).Seconds(), "client-info", e.client, "entry-id", e.id,
+			"timestamp-created", e.created.UnixMilli(), "timestamp-last-updated", e.now.UnixMilli(),
+		})
 	}
-	return dst
-}
-
-func (e *aclEvent) appendTo(dst []byte, proto int, now time.Time) []byte {
-	text := func(name, value string) {
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, name), value)
-	}
-	number := func(name string, value int64) {
-		dst = resp.AppendInt(resp.AppendBulkString(dst, name), value)
-	}
-	dst = resp.AppendMap(dst, 10, proto)
-	number("count", e.count)
-	text("reason", e.reason)
-	text("context", e.context)
-	text("object", e.object)
-	text("username", e.user)
-	dst = resp.AppendDouble(resp.AppendBulkString(dst, "age-seconds"), now.Sub(e.now).Seconds(), proto)
-	text("client-info", e.client)
-	number("entry-id", e.id)
-	number("timestamp-created", e.created.UnixMilli())
-	number("timestamp-last-updated", e.now.UnixMilli())
-	return dst
+	return list
 }

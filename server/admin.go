@@ -1,8 +1,9 @@
 package server
 
 import (
-	"context"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"redoubt/resp"
@@ -37,7 +38,7 @@ func timeNow(_ *conn, _ [][]byte, dst []byte) []byte {
 }
 
 func save(c *conn, _ [][]byte, dst []byte) []byte {
-	if err := c.server.snapshot(); err != nil {
+	if err := c.server.node.TakeSnapshot(c.server.alive); err != nil {
 		return resp.AppendError(dst, "ERR snapshot failed: "+err.Error())
 	}
 	return resp.AppendOK(dst)
@@ -71,24 +72,10 @@ func bgSave(c *conn, args [][]byte, dst []byte) []byte {
 // for it.
 func (s *Server) beginSnapshot() {
 	s.work.Go(func() {
-		if err := s.snapshot(); err != nil {
+		if err := s.node.TakeSnapshot(s.alive); err != nil {
 			s.log.Warn("snapshot failed", "event", "snapshot", "err", err)
 		}
 	})
-}
-
-// snapshot makes a snapshot. It stops when the server shuts down.
-func (s *Server) snapshot() error {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() {
-		select {
-		case <-s.closing:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return s.node.TakeSnapshot(ctx)
 }
 
 // shutdown is SHUTDOWN. All confirmed writes are already on disk, so there is nothing to save. On
@@ -96,15 +83,11 @@ func (s *Server) snapshot() error {
 func shutdown(c *conn, args [][]byte, dst []byte) []byte {
 	seen := map[string]bool{}
 	for _, arg := range args[1:] {
-		known := false
-		for _, word := range []string{"save", "nosave", "now", "force", "abort"} {
-			if isWord(arg, word) {
-				seen[word], known = true, true
-			}
-		}
-		if !known {
+		word := strings.ToLower(string(arg))
+		if !slices.Contains([]string{"save", "nosave", "now", "force", "abort"}, word) {
 			return resp.AppendError(dst, resp.ErrSyntax)
 		}
+		seen[word] = true
 	}
 	switch {
 	case seen["save"] && seen["nosave"], seen["abort"] && len(args) > 2:

@@ -43,15 +43,8 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) bool 
 		spec, args := resolve(words...)
 		both.Commands = append(both.Commands, fsm.Command{User: acl.Node, Proto: 2, Spec: spec, Args: args})
 	}
-	for wait := firstUsersEvery; ; {
-		select {
-		case <-ctx.Done():
-			return false
-		case <-s.closing:
-			return false
-		case <-time.After(wait):
-		}
-		if recent := s.node.Recent(); recent.Loading != nil || recent.Leader == "" {
+	for wait := firstUsersEvery; s.sleep(ctx, wait); {
+		if !s.takesWrites() {
 			continue
 		}
 		reply := s.execute(fsm.Command{Proto: 2, Exec: &both})
@@ -61,4 +54,5 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) bool 
 		s.log.Warn("the user of redoubt reset-user was not created yet", "event", "reset_user", "reply", string(bytes.TrimSpace(reply)))
 		wait = min(2*wait, time.Minute)
 	}
+	return false
 }

@@ -61,9 +61,9 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 	if c.server.backupReads.Add(1) > maxBackupReads {
 		return resp.AppendError(dst, resp.ErrTooManySyncs)
 	}
-	newest, refused := c.server.newestEntry()
-	if refused != nil {
-		return append(dst, refused...)
+	newest, err := c.server.newestEntry()
+	if err != nil {
+		return resp.AppendError(dst, err.Error())
 	}
 	if after > newest {
 		return resp.AppendError(dst, resp.LogEndsBefore(after, newest))
@@ -80,21 +80,12 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 		}
 		pack = wal.PackEntries(nil, entries)
 	}
-	dst = resp.AppendArray(dst, 3)
-	dst = resp.AppendBulk(dst, []byte(c.server.node.Recent().ClusterID))
-	dst = resp.AppendInt(dst, int64(newest))
-	return resp.AppendBulk(dst, pack)
+	return resp.AppendAny(dst, c.proto, []any{c.server.node.Recent().ClusterID, newest, pack})
 }
 
 // newestEntry returns the index of the newest entry that this node has applied. This includes all
 // entries that were committed before the call. If the node cannot guarantee that, newestEntry returns
-// an error reply.
-func (s *Server) newestEntry() (index uint64, refused []byte) {
-	b := replica.NewBatch()
-	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, replica.ReadsLinearizable
-	b.View = func(*fsm.Store) {}
-	if s.node.Execute(b) != nil {
-		return 0, resp.AppendError(nil, resp.Uncertain("the node has stopped"))
-	}
-	return b.Index, b.Reply
+// a resp.ErrorReply.
+func (s *Server) newestEntry() (index uint64, err error) {
+	return s.view(replica.ReadsLinearizable, func(*replica.Batch, *fsm.Store) {})
 }

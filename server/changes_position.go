@@ -1,11 +1,8 @@
 package server
 
 import (
-	"strings"
-
 	"redoubt/changes"
 	"redoubt/fsm"
-	"redoubt/resp"
 )
 
 // PositionHistory returns the history id for the positions that consumers get. It is "" below level 2,
@@ -25,9 +22,9 @@ func (s *Server) CheckPosition(p changes.Position, history string) error {
 	own := s.node.History()
 	if p.Compare(now) > 0 && (history == "" || history == own) || history != "" && own == "" {
 		// The position may come from a node that is ahead of this one.
-		newest, refused := s.newestEntry()
-		if refused != nil {
-			return resp.ErrorReply(strings.TrimSpace(string(refused[1:])))
+		newest, err := s.newestEntry()
+		if err != nil {
+			return err
 		}
 		now, own = changes.EndOf(max(newest, now.Index)), s.node.History()
 	}

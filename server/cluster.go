@@ -8,7 +8,6 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/keyspace"
-	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -24,18 +23,18 @@ func clusterHandlers() []row {
 		{name: "asking", handle: ok},
 		{name: "readonly", handle: readOnly(true), barrier: true},
 		{name: "readwrite", handle: readOnly(false), barrier: true},
-		{name: "cluster|count-failure-reports", handle: inCluster(clusterFailureReports), barrier: true},
+		{name: "cluster|count-failure-reports", handle: inCluster(ofStatus(clusterFailureReports)), barrier: true},
 		{name: "cluster|failover", handle: inCluster(clusterFailover), barrier: true},
-		{name: "cluster|info", handle: inCluster(clusterInfo), barrier: true},
+		{name: "cluster|info", handle: inCluster(ofStatus(clusterInfo)), barrier: true},
 		{name: "cluster|keyslot", handle: inCluster(clusterKeySlot)},
-		{name: "cluster|links", handle: inCluster(clusterLinks), barrier: true},
+		{name: "cluster|links", handle: inCluster(ofStatus(clusterLinks)), barrier: true},
 		{name: "cluster|myid", handle: inCluster(myID)},
 		{name: "cluster|myshardid", handle: inCluster(clusterMyShardID)},
-		{name: "cluster|nodes", handle: inCluster(clusterNodes), barrier: true},
-		{name: "cluster|replicas", handle: inCluster(clusterReplicas), barrier: true},
-		{name: "cluster|shards", handle: inCluster(clusterShards), barrier: true},
-		{name: "cluster|slaves", handle: inCluster(clusterReplicas), barrier: true},
-		{name: "cluster|slots", handle: inCluster(clusterSlots), barrier: true},
+		{name: "cluster|nodes", handle: inCluster(ofSettled(clusterNodes)), barrier: true},
+		{name: "cluster|replicas", handle: inCluster(ofSettled(clusterReplicas)), barrier: true},
+		{name: "cluster|shards", handle: inCluster(ofSettled(clusterShards)), barrier: true},
+		{name: "cluster|slaves", handle: inCluster(ofSettled(clusterReplicas)), barrier: true},
+		{name: "cluster|slots", handle: inCluster(ofSettled(clusterSlots)), barrier: true},
 	}
 	for _, change := range []string{"addslots", "addslotsrange", "bumpepoch", "delslots", "delslotsrange", "flushslots", "forget",
 		"meet", "replicate", "reset", "saveconfig", "set-config-epoch", "setslot"} {
@@ -100,9 +99,10 @@ func (c *conn) consistency() replica.Consistency {
 // shardMember describes a member for clients of Redis Cluster.
 type shardMember struct {
 	MemberStatus
-	name       string
-	host, port string
-	isMaster   bool
+	name     string
+	host     string
+	port     int
+	isMaster bool
 }
 
 // shard returns the members that such clients can reach, with the master first. If they cannot
@@ -115,52 +115,30 @@ func shard(st *replica.Status) (list []shardMember) {
 	for _, m := range members(st) {
 		if addr := st.ClusterAddrs[m.ID]; addr != "" {
 			s := shardMember{MemberStatus: m, name: nodeName(st, m.ID), isMaster: m.ID == master}
-			s.host, s.port = stats.SplitAddr(addr)
-			list = append(list, s)
+			s.host, s.port = stats.HostPort(addr)
+			if s.isMaster {
+				list = slices.Insert(list, 0, s)
+			} else {
+				list = append(list, s)
+			}
 		}
 	}
-	slices.SortStableFunc(list, func(a, b shardMember) int {
-		switch {
-		case a.isMaster == b.isMaster:
-			return 0
-		case a.isMaster:
-			return -1
-		}
-		return 1
-	})
 	return list
 }
 
-func clusterSlots(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.settled()
-	list := slices.DeleteFunc(shard(&st), func(m shardMember) bool { return m.NotReady && !m.isMaster })
-	dst = resp.AppendArray(dst, 1)
-	dst = resp.AppendArray(dst, 2+len(list))
-	dst = resp.AppendInt(resp.AppendInt(dst, 0), keyspace.SlotCount-1)
-	for _, m := range list {
-		dst = resp.AppendArray(dst, 4)
-		dst = resp.AppendBulkString(dst, m.host)
-		dst = resp.AppendInt(dst, portNumber(m.port))
-		dst = resp.AppendBulkString(dst, m.name)
-		dst = resp.AppendArray(dst, 0)
+func clusterSlots(st *replica.Status, _ [][]byte) any {
+	slots := []any{0, keyspace.SlotCount - 1}
+	for _, m := range shard(st) {
+		if m.isMaster || !m.NotReady {
+			slots = append(slots, []any{m.host, m.port, m.name, []any{}})
+		}
 	}
-	return dst
+	return []any{slots}
 }
 
-func portNumber(text string) int64 {
-	n, _ := parseInt([]byte(text)) // always a number, because the settings were checked
-	return n
-}
-
-func clusterShards(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.settled()
-	list := shard(&st)
-	dst = resp.AppendArray(dst, 1)
-	dst = resp.AppendMap(dst, 2, c.proto)
-	dst = resp.AppendArray(resp.AppendBulkString(dst, "slots"), 2)
-	dst = resp.AppendInt(resp.AppendInt(dst, 0), keyspace.SlotCount-1)
-	dst = resp.AppendArray(resp.AppendBulkString(dst, "nodes"), len(list))
-	for _, m := range list {
+func clusterShards(st *replica.Status, _ [][]byte) any {
+	var nodes []resp.Map
+	for _, m := range shard(st) {
 		role, health := "replica", "online"
 		if m.NotReady {
 			health = "fail"
@@ -168,83 +146,70 @@ func clusterShards(c *conn, _ [][]byte, dst []byte) []byte {
 		if m.isMaster {
 			role = "master"
 		}
-		dst = resp.AppendMap(dst, 7, c.proto)
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "id"), m.name)
-		dst = resp.AppendInt(resp.AppendBulkString(dst, "port"), portNumber(m.port))
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "ip"), m.host)
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "endpoint"), m.host)
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "role"), role)
-		dst = resp.AppendInt(resp.AppendBulkString(dst, "replication-offset"), int64(cmp.Or(m.Match, st.Applied)))
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "health"), health)
+		nodes = append(nodes, resp.Map{
+			"id", m.name, "port", m.port, "ip", m.host, "endpoint", m.host,
+			"role", role, "replication-offset", cmp.Or(m.Match, st.Applied), "health", health,
+		})
 	}
-	return dst
+	return []resp.Map{{"slots", []int{0, keyspace.SlotCount - 1}, "nodes", nodes}}
 }
 
-// nodeLine returns a line of CLUSTER NODES.
-func nodeLine(st *replica.Status, list []shardMember, m *shardMember) string {
-	flags, master, slots := "slave", list[0].name, ""
-	if m.isMaster {
-		flags, master, slots = "master", "-", fmt.Sprintf(" 0-%d", keyspace.SlotCount-1)
+// nodeLines returns the lines of CLUSTER NODES, with the master first.
+func nodeLines(st *replica.Status) (lines []string) {
+	list := shard(st)
+	for _, m := range list {
+		flags, master, slots := "slave", list[0].name, ""
+		if m.isMaster {
+			flags, master, slots = "master", "-", fmt.Sprintf(" 0-%d", keyspace.SlotCount-1)
+		}
+		if m.ID == st.ID {
+			flags = "myself," + flags
+		}
+		if m.NotReady {
+			flags += ",fail"
+		}
+		_, bus := stats.SplitAddr(m.PeerAddr)
+		lines = append(lines, fmt.Sprintf("%s %s:%d@%s %s %s 0 0 %d connected%s", m.name, m.host, m.port, bus, flags, master, st.Term, slots))
 	}
-	if m.ID == st.ID {
-		flags = "myself," + flags
-	}
-	if m.NotReady {
-		flags += ",fail"
-	}
-	_, bus := stats.SplitAddr(m.PeerAddr)
-	return fmt.Sprintf("%s %s:%s@%s %s %s 0 0 %d connected%s", m.name, m.host, m.port, bus, flags, master, st.Term, slots)
+	return lines
 }
 
-func clusterNodes(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.settled()
-	list := shard(&st)
-	var text strings.Builder
-	for i := range list {
-		text.WriteString(nodeLine(&st, list, &list[i]) + "\n")
-	}
-	return resp.AppendVerbatim(dst, "txt", text.String(), c.proto)
+func clusterNodes(st *replica.Status, _ [][]byte) any {
+	return resp.Text(strings.Join(append(nodeLines(st), ""), "\n"))
 }
 
 func indexOfNode(list []shardMember, name []byte) int {
 	return slices.IndexFunc(list, func(m shardMember) bool { return m.name == string(name) })
 }
 
-func clusterFailureReports(c *conn, args [][]byte, dst []byte) []byte {
-	st := c.server.node.Status()
-	if indexOfNode(shard(&st), args[2]) < 0 {
-		return resp.AppendError(dst, resp.UnknownNode(args[2]))
+func clusterFailureReports(st *replica.Status, args [][]byte) any {
+	if indexOfNode(shard(st), args[2]) < 0 {
+		return resp.ErrorReply(resp.UnknownNode(args[2]))
 	}
-	return resp.AppendInt(dst, 0)
+	return 0
 }
 
-func clusterReplicas(c *conn, args [][]byte, dst []byte) []byte {
-	st := c.server.settled()
-	list := shard(&st)
+func clusterReplicas(st *replica.Status, args [][]byte) any {
+	list := shard(st)
 	at := indexOfNode(list, args[2])
 	switch {
 	case at < 0:
-		return resp.AppendError(dst, resp.UnknownNode(args[2]))
+		return resp.ErrorReply(resp.UnknownNode(args[2]))
 	case !list[at].isMaster:
-		return resp.AppendError(dst, resp.ErrNotMaster)
+		return resp.ErrorReply(resp.ErrNotMaster)
 	}
-	dst = resp.AppendArray(dst, len(list)-1)
-	for i := 1; i < len(list); i++ {
-		dst = resp.AppendBulkString(dst, nodeLine(&st, list, &list[i]))
-	}
-	return dst
+	return nodeLines(st)[1:]
 }
 
-func clusterInfo(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.node.Status()
+func clusterInfo(st *replica.Status, _ [][]byte) any {
 	state := "ok"
 	if !st.Ready {
 		state = "fail"
 	}
 	text := fmt.Sprintf("cluster_state:%s\r\ncluster_slots_assigned:%[2]d\r\ncluster_slots_ok:%[2]d\r\n"+
 		"cluster_slots_pfail:0\r\ncluster_slots_fail:0\r\ncluster_known_nodes:%[3]d\r\ncluster_size:1\r\n"+
-		"cluster_current_epoch:%[4]d\r\ncluster_my_epoch:%[4]d\r\n", state, keyspace.SlotCount, len(shard(&st)), st.Term)
-	return resp.AppendVerbatim(dst, "txt", text, c.proto)
+		"cluster_current_epoch:%[4]d\r\ncluster_my_epoch:%[4]d\r\n", state, keyspace.SlotCount, len(shard(st)), st.Term)
+	return resp.Text(text)
 }
 
 func clusterKeySlot(_ *conn, args [][]byte, dst []byte) []byte {
@@ -255,19 +220,17 @@ func clusterMyShardID(c *conn, _ [][]byte, dst []byte) []byte {
 	return resp.AppendBulkString(dst, nodeName(c.server.node.Recent(), "")) // "" belongs to no member
 }
 
-func clusterLinks(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.node.Status()
-	links := slices.DeleteFunc(slices.Clone(st.Links), func(l peer.PeerState) bool { return !l.Up })
-	dst = resp.AppendArray(dst, len(links))
-	for _, l := range links {
-		dst = resp.AppendMap(dst, 5, c.proto)
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "direction"), "to")
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "node"), nodeName(&st, l.ID))
-		dst = resp.AppendBulkString(resp.AppendBulkString(dst, "events"), "w")
-		dst = resp.AppendInt(resp.AppendBulkString(dst, "send-buffer-allocated"), int64(l.QueueBytes))
-		dst = resp.AppendInt(resp.AppendBulkString(dst, "send-buffer-used"), int64(l.QueueBytes))
+func clusterLinks(st *replica.Status, _ [][]byte) any {
+	var links []resp.Map
+	for _, l := range st.Links {
+		if l.Up {
+			links = append(links, resp.Map{
+				"direction", "to", "node", nodeName(st, l.ID), "events", "w",
+				"send-buffer-allocated", l.QueueBytes, "send-buffer-used", l.QueueBytes,
+			})
+		}
 	}
-	return dst
+	return links
 }
 
 func clusterFailover(c *conn, args [][]byte, dst []byte) []byte {

@@ -72,7 +72,7 @@ func newConn(s *Server, carries carrier.Carrier) *conn {
 
 func (c *conn) newBuffers() *Buffers {
 	b := c.server.Buffers(c.addr(), c.kill)
-	b.spared = func() bool { return c.view().noEvict }
+	b.spared = func() bool { return c.view().NoEvict }
 	return b
 }
 

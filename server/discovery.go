@@ -22,6 +22,19 @@ func (s *Server) settled() replica.Status {
 	return s.node.Status()
 }
 
+// description returns a reply about the cluster, for resp.AppendAny.
+type description func(st *replica.Status, args [][]byte) any
+
+// ofSettled makes a handler of a description that names the leader.
+func ofSettled(describe description) handler {
+	return replying(func(c *conn, args [][]byte) any { return describe(new(c.server.settled()), args) })
+}
+
+// ofStatus makes a handler of a description that must not wait for a leader.
+func ofStatus(describe description) handler {
+	return replying(func(c *conn, args [][]byte) any { return describe(new(c.server.node.Status()), args) })
+}
+
 // nodeName returns a member's id in the format of Redis: 40 hexadecimal digits. It never changes.
 func nodeName(st *replica.Status, id raft.NodeID) string {
 	sum := sha1.Sum([]byte(st.ClusterID + " " + string(id)))

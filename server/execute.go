@@ -27,8 +27,43 @@ func (s *Server) execute(commands ...fsm.Command) (replies []byte) {
 func (s *Server) executeWithin(maxBytes int, commands []fsm.Command) (replies []byte) {
 	b := replica.NewBatch()
 	b.Commands, b.MaxReplyBytes = commands, maxBytes
+	return s.repliesTo(b)
+}
+
+var errStopped = resp.ErrorReply(resp.Uncertain("the node has stopped"))
+
+// repliesTo executes a batch. If the node has stopped, the only reply is errStopped.
+func (s *Server) repliesTo(b *replica.Batch) []byte {
 	if s.node.Execute(b) != nil {
-		return resp.AppendError(nil, resp.Uncertain("the node has stopped"))
+		return resp.AppendError(nil, string(errStopped))
 	}
 	return b.Reply
+}
+
+// view calls look with one state of the data, and returns the index of its newest entry. The error
+// is a resp.ErrorReply.
+func (s *Server) view(reads replica.Consistency, look func(b *replica.Batch, state *fsm.Store)) (index uint64, err error) {
+	b := replica.NewBatch()
+	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
+	b.View = func(state *fsm.Store) { look(b, state) }
+	if err := errorOf(s.repliesTo(b)); err != nil {
+		return 0, err
+	}
+	return b.Index, nil
+}
+
+// errorText returns the text of the first reply if that is an error, and "" otherwise.
+func errorText(replies []byte) string {
+	if len(replies) == 0 || replies[0] != '-' {
+		return ""
+	}
+	return string(replies[1 : replyLen(replies)-2])
+}
+
+// errorOf is errorText as a resp.ErrorReply, or nil.
+func errorOf(replies []byte) error {
+	if text := errorText(replies); text != "" {
+		return resp.ErrorReply(text)
+	}
+	return nil
 }

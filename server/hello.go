@@ -71,19 +71,8 @@ func (c *conn) appendHello(dst []byte) []byte {
 	if stats.SaysMaster(&c.server.node.Recent().Status, c.forCluster) {
 		role = "master"
 	}
-	dst = resp.AppendMap(dst, 7, c.proto)
-	dst = resp.AppendBulkString(dst, "server")
-	dst = resp.AppendBulkString(dst, "redis")
-	dst = resp.AppendBulkString(dst, "version")
-	dst = resp.AppendBulkString(dst, compatibleVersion)
-	dst = resp.AppendBulkString(dst, "proto")
-	dst = resp.AppendInt(dst, int64(c.proto))
-	dst = resp.AppendBulkString(dst, "id")
-	dst = resp.AppendInt(dst, c.id)
-	dst = resp.AppendBulkString(dst, "mode")
-	dst = resp.AppendBulkString(dst, stats.Mode(c.forCluster))
-	dst = resp.AppendBulkString(dst, "role")
-	dst = resp.AppendBulkString(dst, role)
-	dst = resp.AppendBulkString(dst, "modules")
-	return resp.AppendArray(dst, 0)
+	return resp.AppendAny(dst, c.proto, resp.Map{
+		"server", "redis", "version", compatibleVersion, "proto", c.proto, "id", c.id,
+		"mode", stats.Mode(c.forCluster), "role", role, "modules", []any{},
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/stats"
 )
 
 // memberVerb is a subcommand of REDOUBT MEMBER.
@@ -111,23 +112,12 @@ func inWords(err error) string { return strings.TrimPrefix(err.Error(), "raft: "
 // appendMembers appends one map per member.
 func (c *conn) appendMembers(dst []byte) []byte {
 	st := c.server.node.Status()
-	list := members(&st)
-	dst = resp.AppendArray(dst, len(list))
-	for _, m := range list {
-		leads, up := 0, 0
-		if m.ID == st.Leader {
-			leads = 1
-		}
-		if m.Up {
-			up = 1
-		}
-		dst = resp.AppendMap(dst, 6, c.proto)
-		for _, field := range [][2]string{{"id", string(m.ID)}, {"role", m.Role}, {"addr", m.Addr}, {"peer-addr", m.PeerAddr}} {
-			dst = resp.AppendBulkString(dst, field[0])
-			dst = resp.AppendBulkString(dst, field[1])
-		}
-		dst = resp.AppendInt(resp.AppendBulkString(dst, "leader"), int64(leads))
-		dst = resp.AppendInt(resp.AppendBulkString(dst, "up"), int64(up))
+	var list []resp.Map
+	for _, m := range members(&st) {
+		list = append(list, resp.Map{
+			"id", m.ID, "role", m.Role, "addr", m.Addr, "peer-addr", m.PeerAddr,
+			"leader", stats.Flag(m.ID == st.Leader), "up", stats.Flag(m.Up),
+		})
 	}
-	return dst
+	return resp.AppendAny(dst, c.proto, list)
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"net"
 	"slices"
 	"strings"
@@ -88,7 +89,9 @@ func (m *migration) run() (errText string) {
 	if m.target, err = resp.DialTLS(m.server.settings.load().ClientDialer(), m.addr, m.timeout); err != nil {
 		return resp.ErrMigrateConnect
 	}
-	defer m.closeWithServer(m.target)()
+	defer m.target.Close()
+	stop := context.AfterFunc(m.server.alive, func() { _ = m.target.Close() })
+	defer stop()
 	m.target.SetMaxBytes(maxTargetBytes + targetReplyBytes*len(m.keys))
 	greeting := [][]string{{"SELECT", m.targetDB}}
 	if m.login != nil {
@@ -101,14 +104,6 @@ func (m *migration) run() (errText string) {
 		}
 	}
 	return m.move(m.keys)
-}
-
-// errorText returns the text of the first reply if that is an error, and "" otherwise.
-func errorText(replies []byte) string {
-	if replies[0] != '-' {
-		return ""
-	}
-	return string(replies[1 : replyLen(replies)-2])
 }
 
 // move moves some keys, in halves if they are too many or too long.
@@ -200,14 +195,9 @@ func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText
 	if len(replies) > maxBytes {
 		return nil, len(keys) == 1, resp.ErrReplyTooLong
 	}
-	next := func() []byte {
-		reply := replies[:replyLen(replies)]
-		replies = replies[len(reply):]
-		return reply
-	}
-	next()
+	nextReply(&replies)
 	for _, watched := range watches {
-		dump, ttl := next(), next()
+		dump, ttl := nextReply(&replies), nextReply(&replies)
 		if errText = cmp.Or(errorText(dump), errorText(ttl)); errText != "" { // a limit was passed
 			return nil, len(keys) == 1, errText
 		}
@@ -288,27 +278,13 @@ func (m *migration) delete(accepted []fsm.Watch) (errText string) {
 	}
 	replies := m.server.execute(commands...)
 	for _, w := range accepted {
-		if errText = errorText(replies); errText != "" {
+		reply := nextReply(&replies)
+		if errText = errorText(reply); errText != "" {
 			return errText
 		}
-		if bytes.HasPrefix(replies, []byte("*-1")) {
+		if bytes.HasPrefix(reply, []byte("*-1")) {
 			m.changed = append(m.changed, w.Key)
 		}
-		replies = replies[replyLen(replies):]
 	}
 	return ""
-}
-
-// closeWithServer closes the connection to the target when the server shuts down. The returned
-// function closes it earlier.
-func (m *migration) closeWithServer(target *resp.Client) (closeNow func()) {
-	done := make(chan struct{})
-	m.server.work.Go(func() {
-		select {
-		case <-m.server.closing:
-		case <-done:
-		}
-		_ = target.Close()
-	})
-	return func() { close(done) }
 }

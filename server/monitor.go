@@ -1,7 +1,6 @@
 package server
 
 import (
-	"bytes"
 	"slices"
 
 	"redoubt/fsm"
@@ -24,22 +23,21 @@ func (s *Server) isMonitored() bool { return s.subscribers.IsMonitored() }
 // showBatch shows the executed commands of a batch. The commands of a transaction come before their
 // EXEC.
 func (c *conn) showBatch() {
-	replies, number := c.batch.Reply, 0 // see fsm.Stopwatch
-	for i := range c.batch.Commands {
-		f, n := &c.batch.Commands[i], replyLen(replies)
+	number := 0 // see fsm.Stopwatch
+	for f, reply := range withReplies(c.batch) {
 		switch {
 		case f.Waiting != nil && f.Waiting.Since != 0: // a blocking command that was already shown
-		case bytes.HasPrefix(replies, []byte("-NOPERM ")):
+		case isDenial(reply):
 		case f.Exec == nil && f.Literal == nil:
 			c.showScript(f.DB, f.Args, number)
 		case f.Exec != nil && !slices.ContainsFunc(f.Exec.Commands, isLiteral): // with session commands, runSessions shows it
-			if _, _, ok := splitExec(replies[:n]); ok {
+			if _, _, ok := splitExec(reply); ok {
 				for j, queued := range f.Exec.Commands {
 					c.showScript(queued.DB, queued.Args, number+j)
 				}
 			}
 		}
-		if replies = replies[n:]; f.Exec != nil {
+		if f.Exec != nil {
 			number += len(f.Exec.Commands)
 		} else {
 			number++

@@ -85,18 +85,14 @@ func (s *Server) waitForPause(ctx context.Context, flags fsm.Flags) error {
 		if left <= 0 {
 			return nil
 		}
-		timer := time.NewTimer(left)
 		select {
-		case <-timer.C:
+		case <-time.After(left):
 		case <-p.over:
 		case <-ctx.Done():
-			timer.Stop()
 			return ctx.Err()
 		case <-s.closing:
-			timer.Stop()
 			return ErrClosed
 		}
-		timer.Stop()
 	}
 }
 

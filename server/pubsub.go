@@ -110,11 +110,7 @@ func pubsubChannels(k pubsub.Kind) handler {
 		if len(args) == 3 {
 			names = slices.DeleteFunc(names, func(name string) bool { return !glob.Match(args[2], []byte(name)) })
 		}
-		dst = resp.AppendArray(dst, len(names))
-		for _, name := range names {
-			dst = resp.AppendBulkString(dst, name)
-		}
-		return dst
+		return resp.AppendAny(dst, c.proto, names)
 	}
 }
 

@@ -38,58 +38,42 @@ func (s *Server) Answer(ctx context.Context, topic string, body []byte) (answer 
 	return nil, false
 }
 
-// memberAnswer is the answer of one member, or the reason why there is none.
-type memberAnswer struct {
-	id   raft.NodeID
-	body []byte
-	at   time.Time
-	err  error
-}
-
-// askOthers asks all other members at the same time. It returns when all have answered, or after the
-// timeout. Members without a connection do not delay it.
-func (s *Server) askOthers(timeout time.Duration, topic string, body []byte) (answers []memberAnswer) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
-	defer cancel()
-	st := s.node.Recent()
-	for _, m := range st.Config.Members {
-		if m.ID != st.ID {
-			answers = append(answers, memberAnswer{id: m.ID})
-		}
-	}
-	var wg sync.WaitGroup
-	for i := range answers {
-		a := &answers[i]
-		wg.Go(func() {
-			a.body, a.err = s.node.Ask(ctx, a.id, topic, body)
-			if a.at = time.Now(); errors.Is(a.err, context.DeadlineExceeded) {
-				a.err = errors.New("timed out")
-			}
-		})
-	}
-	wg.Wait()
-	return answers
-}
-
 // MemberPage is the status of another member, or the reason why it is unknown.
 type MemberPage struct {
 	ID   raft.NodeID
 	Page *StatusPage // nil after an error
 	At   time.Time
 	Err  error
+	text []byte // Page as the member has sent it. A newer version has more fields.
 }
 
-// MemberPages asks all other members for their status.
+// MemberPages asks all other members for their status at the same time. It returns when all have
+// answered, or after the timeout. Members without a connection do not delay it.
 func (s *Server) MemberPages(timeout time.Duration) (pages []MemberPage) {
-	for _, a := range s.askOthers(timeout, topicStatus, nil) {
-		p := MemberPage{ID: a.id, At: a.at, Err: a.err}
-		if page := new(StatusPage); p.Err == nil {
-			if p.Err = json.Unmarshal(a.body, page); p.Err == nil {
-				p.Page = page
-			}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	st := s.node.Recent()
+	for _, m := range st.Config.Members {
+		if m.ID != st.ID {
+			pages = append(pages, MemberPage{ID: m.ID})
 		}
-		pages = append(pages, p)
 	}
+	var wg sync.WaitGroup
+	for i := range pages {
+		p := &pages[i]
+		wg.Go(func() {
+			p.text, p.Err = s.node.Ask(ctx, p.ID, topicStatus, nil)
+			if p.At = time.Now(); errors.Is(p.Err, context.DeadlineExceeded) {
+				p.Err = errors.New("timed out")
+			}
+			if page := new(StatusPage); p.Err == nil {
+				if p.Err = json.Unmarshal(p.text, page); p.Err == nil {
+					p.Page = page
+				}
+			}
+		})
+	}
+	wg.Wait()
 	return pages
 }
 
@@ -112,14 +96,13 @@ func (c *conn) appendMemberPages(dst, timeout []byte) []byte {
 	if !ok || ms < 1 {
 		return resp.AppendError(dst, resp.ErrNotInteger)
 	}
-	answers := c.server.askOthers(time.Duration(min(ms, maxAskMs))*time.Millisecond, topicStatus, nil)
-	dst = resp.AppendMap(dst, len(answers), c.proto)
-	for _, a := range answers {
-		if dst = resp.AppendBulkString(dst, string(a.id)); a.err != nil {
-			dst = resp.AppendError(dst, "ERR "+a.err.Error())
+	var pages resp.Map
+	for _, p := range c.server.MemberPages(time.Duration(min(ms, maxAskMs)) * time.Millisecond) {
+		if p.text == nil && p.Err != nil {
+			pages = append(pages, p.ID, resp.ErrorReply("ERR "+p.Err.Error()))
 		} else {
-			dst = resp.AppendBulk(dst, a.body)
+			pages = append(pages, p.ID, p.text)
 		}
 	}
-	return dst
+	return resp.AppendAny(dst, c.proto, pages)
 }

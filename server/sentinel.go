@@ -19,15 +19,15 @@ import (
 
 func sentinelHandlers() []row {
 	return []row{
-		{name: "sentinel|ckquorum", handle: ofMaster(sentinelQuorum), barrier: true},
+		{name: "sentinel|ckquorum", handle: ofMaster(ofSettled(sentinelQuorum)), barrier: true},
 		{name: "sentinel|failover", handle: ofMaster(sentinelFailover), barrier: true},
 		{name: "sentinel|get-master-addr-by-name", handle: sentinelMasterAddr, barrier: true},
-		{name: "sentinel|master", handle: ofMaster(sentinelMaster), barrier: true},
-		{name: "sentinel|masters", handle: sentinelMasters, barrier: true},
+		{name: "sentinel|master", handle: ofMaster(ofSettled(sentinelMaster)), barrier: true},
+		{name: "sentinel|masters", handle: replying(sentinelMasters), barrier: true},
 		{name: "sentinel|myid", handle: myID},
-		{name: "sentinel|replicas", handle: ofMaster(sentinelReplicas), barrier: true},
-		{name: "sentinel|sentinels", handle: ofMaster(sentinelSentinels), barrier: true},
-		{name: "sentinel|slaves", handle: ofMaster(sentinelReplicas), barrier: true},
+		{name: "sentinel|replicas", handle: ofMaster(ofSettled(sentinelReplicas)), barrier: true},
+		{name: "sentinel|sentinels", handle: ofMaster(ofStatus(sentinelSentinels)), barrier: true},
+		{name: "sentinel|slaves", handle: ofMaster(ofSettled(sentinelReplicas)), barrier: true},
 	}
 }
 
@@ -60,27 +60,23 @@ func sentinelMasterAddr(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendNullArray(dst, c.proto)
 	}
 	host, port := stats.SplitAddr(st.Config.Addr(st.Leader))
-	dst = resp.AppendArray(dst, 2)
-	return resp.AppendBulkString(resp.AppendBulkString(dst, host), port)
+	return resp.AppendAny(dst, c.proto, []string{host, port})
 }
 
-func sentinelMasters(c *conn, _ [][]byte, dst []byte) []byte {
-	st, names := c.server.settled(), c.server.settings.load().SentinelNames
-	dst = resp.AppendArray(dst, len(names))
-	for _, name := range names {
-		dst = c.appendMaster(dst, &st, name)
-	}
-	return dst
-}
-
-func sentinelMaster(c *conn, args [][]byte, dst []byte) []byte {
+func sentinelMasters(c *conn, _ [][]byte) any {
 	st := c.server.settled()
-	return c.appendMaster(dst, &st, string(args[2]))
+	var list []resp.Map
+	for _, name := range c.server.settings.load().SentinelNames {
+		list = append(list, masterFields(&st, name))
+	}
+	return list
 }
 
-// appendMaster describes the leader. Without a leader it describes this node as a master that is
+func sentinelMaster(st *replica.Status, args [][]byte) any { return masterFields(st, string(args[2])) }
+
+// masterFields describes the leader. Without a leader it describes this node as a master that is
 // down, because clients ignore the address of such a master.
-func (c *conn) appendMaster(dst []byte, st *replica.Status, name string) []byte {
+func masterFields(st *replica.Status, name string) resp.Map {
 	id, flags := st.Leader, "master"
 	if id == "" {
 		id, flags = st.ID, "s_down,o_down,master"
@@ -88,35 +84,25 @@ func (c *conn) appendMaster(dst []byte, st *replica.Status, name string) []byte 
 		flags = "s_down,master"
 	}
 	others := strconv.Itoa(max(len(st.Config.Members)-1, 0))
-	fields := append(instanceFields(st, id, name, flags),
+	return append(instanceFields(st, id, name, flags),
 		"role-reported", "master", "role-reported-time", "0", "config-epoch", strconv.FormatUint(st.Term, 10),
 		"num-slaves", others, "num-other-sentinels", others, "quorum", strconv.Itoa(st.Config.Count(raft.Voter)/2+1),
 		"failover-timeout", "0", "parallel-syncs", "1")
-	return c.appendFields(dst, fields)
 }
 
 // instanceFields returns the fields that all instances have. The times that a Sentinel measures are
 // always 0, because the nodes detect failures themselves.
-func instanceFields(st *replica.Status, id raft.NodeID, name, flags string) []string {
+func instanceFields(st *replica.Status, id raft.NodeID, name, flags string) resp.Map {
 	host, port := stats.SplitAddr(st.Config.Addr(id))
-	return []string{"name", name, "ip", host, "port", port, "runid", nodeName(st, id), "flags", flags,
+	return resp.Map{"name", name, "ip", host, "port", port, "runid", nodeName(st, id), "flags", flags,
 		"link-pending-commands", "0", "link-refcount", "1", "last-ping-sent", "0", "last-ok-ping-reply", "0",
 		"last-ping-reply", "0", "down-after-milliseconds", "0", "info-refresh", "0"}
 }
 
-func (c *conn) appendFields(dst []byte, fields []string) []byte {
-	dst = resp.AppendMap(dst, len(fields)/2, c.proto)
-	for _, field := range fields {
-		dst = resp.AppendBulkString(dst, field)
-	}
-	return dst
-}
-
-func sentinelReplicas(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.settled()
+func sentinelReplicas(st *replica.Status, _ [][]byte) any {
 	masterHost, masterPort := stats.SplitAddr(st.Config.Addr(st.Leader))
-	replicas := slices.DeleteFunc(members(&st), func(m MemberStatus) bool { return m.ID == st.Leader })
-	dst = resp.AppendArray(dst, len(replicas))
+	replicas := slices.DeleteFunc(members(st), func(m MemberStatus) bool { return m.ID == st.Leader })
+	var list []resp.Map
 	for _, m := range replicas {
 		flags, link := "slave", "ok"
 		if !m.Up {
@@ -124,18 +110,17 @@ func sentinelReplicas(c *conn, _ [][]byte, dst []byte) []byte {
 		} else if m.NotReady {
 			flags, link = "s_down,slave", "err"
 		}
-		dst = c.appendFields(dst, append(instanceFields(&st, m.ID, m.Addr, flags),
+		list = append(list, append(instanceFields(st, m.ID, m.Addr, flags),
 			"role-reported", "slave", "role-reported-time", "0", "master-link-down-time", "0", "master-link-status", link,
 			"master-host", masterHost, "master-port", masterPort, "slave-priority", "100",
 			"slave-repl-offset", strconv.FormatUint(m.Match, 10), "replica-announced", "1"))
 	}
-	return dst
+	return list
 }
 
-func sentinelSentinels(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.node.Status()
-	others := slices.DeleteFunc(members(&st), func(m MemberStatus) bool { return m.ID == st.ID })
-	dst = resp.AppendArray(dst, len(others))
+func sentinelSentinels(st *replica.Status, _ [][]byte) any {
+	others := slices.DeleteFunc(members(st), func(m MemberStatus) bool { return m.ID == st.ID })
+	var list []resp.Map
 	for _, m := range others {
 		flags := "sentinel"
 		if !m.Up {
@@ -143,24 +128,23 @@ func sentinelSentinels(c *conn, _ [][]byte, dst []byte) []byte {
 		} else if m.NotReady {
 			flags = "s_down,sentinel"
 		}
-		dst = c.appendFields(dst, append(instanceFields(&st, m.ID, nodeName(&st, m.ID), flags),
+		list = append(list, append(instanceFields(st, m.ID, nodeName(st, m.ID), flags),
 			"last-hello-message", "0", "voted-leader", "?", "voted-leader-epoch", "0"))
 	}
-	return dst
+	return list
 }
 
-func sentinelQuorum(c *conn, _ [][]byte, dst []byte) []byte {
-	st := c.server.settled()
+func sentinelQuorum(st *replica.Status, _ [][]byte) any {
 	up := 0
-	for _, m := range members(&st) {
+	for _, m := range members(st) {
 		if m.Up {
 			up++
 		}
 	}
 	if st.Leader == "" {
-		return resp.AppendError(dst, fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover", up))
+		return resp.ErrorReply(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover", up))
 	}
-	return resp.AppendSimple(dst, fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", up))
+	return resp.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", up))
 }
 
 func sentinelFailover(c *conn, _ [][]byte, dst []byte) []byte { return c.handOver(dst, "") }

@@ -97,8 +97,10 @@ type Server struct {
 	listeners map[net.Listener]bool // true: for clients of Redis Cluster
 	work      sync.WaitGroup        // connections and background snapshots
 
-	stopping atomic.Bool   // see Stopping
-	closing  chan struct{} // closed when Shutdown begins
+	stopping     atomic.Bool     // see Stopping
+	alive        context.Context // ends when Shutdown begins
+	closing      <-chan struct{} // of alive
+	beginClosing context.CancelFunc
 }
 
 // ErrClosed is returned by Serve after Shutdown.
@@ -114,9 +116,10 @@ func New(c Config) *Server {
 		guesses:   newGuesses(),
 		conns:     map[int64]*conn{},
 		listeners: map[net.Listener]bool{},
-		closing:   make(chan struct{}),
 		buffers:   clientMemory{held: map[*Buffers]int64{}},
 	}
+	s.alive, s.beginClosing = context.WithCancel(context.Background())
+	s.closing = s.alive.Done()
 	if s.now == nil {
 		s.now = time.Now
 	}
@@ -287,9 +290,7 @@ func (s *Server) unregister(c *conn) {
 // error of ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
-	if !s.isClosing() {
-		close(s.closing)
-	}
+	s.beginClosing()
 	for l := range s.listeners {
 		_ = l.Close()
 	}

@@ -1,11 +1,10 @@
 package server
 
 import (
-	"bytes"
 	"runtime/debug"
+	"slices"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/stats"
 )
@@ -43,48 +42,25 @@ func (s *Server) survive() {
 	}
 }
 
-// account counts the commands of a batch, also those in transactions.
+// account counts the commands of a batch, also those in transactions. The session commands of a
+// transaction run later, see runSessions.
 func (s *Server) account(b *replica.Batch, commands []*command, elapsed time.Duration) {
 	s.count(commands, b.Reply, elapsed)
-	last := len(b.Commands) - 1
-	for last >= 0 && b.Commands[last].Exec == nil {
-		last--
-	}
-	replies := b.Reply
-	for i := range last + 1 {
-		n := replyLen(replies)
-		if exec := b.Commands[i].Exec; exec != nil {
-			s.accountExec(exec, replies[:n], elapsed)
-		}
-		replies = replies[n:]
-	}
-}
-
-// accountExec counts the commands of a transaction, except session commands. These run later, see
-// runSessions.
-func (s *Server) accountExec(exec *fsm.Exec, reply []byte, elapsed time.Duration) {
-	_, replies, ok := splitExec(reply)
-	if !ok {
+	if !slices.ContainsFunc(commands, isExec) {
 		return
 	}
-	var ran []*command
-	for i := range exec.Commands {
-		if spec := exec.Commands[i].Spec; spec != nil {
-			ran = append(ran, s.commands[spec])
+	for f, reply := range withReplies(b) {
+		var ran []*command
+		for queued := range executedIn(f, reply) {
+			ran = append(ran, s.commands[queued.Spec])
+		}
+		if _, replies, _ := splitExec(reply); len(ran) > 0 {
+			s.count(ran, replies, elapsed)
 		}
 	}
-	s.count(ran, replies, elapsed)
 }
 
-// splitExec divides the reply of EXEC into its head and the replies of the commands. ok is false if
-// nothing was executed.
-func splitExec(reply []byte) (head, replies []byte, ok bool) {
-	if len(reply) < 2 || reply[0] != '*' || reply[1] == '-' {
-		return nil, nil, false
-	}
-	n := bytes.IndexByte(reply, '\n') + 1
-	return reply[:n], reply[n:], true
-}
+func isExec(cmd *command) bool { return cmd != nil && cmd.name == "exec" }
 
 // count counts commands that were answered together after elapsed. Each one gets its share of the
 // time, and the whole time as its latency. A nil command was refused or queued, so only its error
@@ -106,47 +82,4 @@ func (s *Server) count(commands []*command, replies []byte, elapsed time.Duratio
 			cmd.stats.Add(run, failed, share, elapsed)
 		}
 	}
-}
-
-// replyLen returns the length of the first reply in b, or 0 if b is empty.
-func replyLen(b []byte) int {
-	at := 0
-	for open := 1; open > 0 && at < len(b); open-- {
-		end := bytes.IndexByte(b[at:], '\n')
-		if end < 0 {
-			return len(b)
-		}
-		line := b[at : at+end+1]
-		at += end + 1
-		switch line[0] {
-		case '$', '=', '!':
-			if n := lineNumber(line); n >= 0 {
-				at += n + 2
-			}
-		case '*', '~', '>':
-			open += max(lineNumber(line), 0)
-		case '%', '|':
-			open += 2 * max(lineNumber(line), 0)
-			if line[0] == '|' {
-				open++ // the reply follows its attribute
-			}
-		}
-	}
-	return min(at, len(b))
-}
-
-// lineNumber reads the number in a head such as "*3\r\n". It returns -1 for a null.
-func lineNumber(line []byte) int {
-	const most = 1 << 40 // no reply is longer
-	n := 0
-	for _, c := range line[1:] {
-		if c < '0' || c > '9' {
-			if c == '-' {
-				return -1
-			}
-			break
-		}
-		n = min(n*10+int(c-'0'), most)
-	}
-	return n
 }

@@ -92,9 +92,8 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, he
 	}
 	c.write()
 	defer c.outbox.reserve()() // earlier replies come first
-	mark, b := newRunID(), replica.NewBatch()
-	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
-	b.View = func(state *fsm.Store) {
+	mark := newRunID()
+	_, err := c.server.view(reads, func(b *replica.Batch, state *fsm.Store) {
 		c.enter(closing) // in any case, because the client could not tell a reply from the file
 		// The client may have delayed the state until its right was gone.
 		if !c.readsAllKeys(args) {
@@ -107,11 +106,11 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, he
 		if write(b, state, fileWriter{c}) == nil {
 			c.send([]byte(mark))
 		}
+	})
+	if err != nil {
+		return resp.AppendError(dst, err.Error())
 	}
-	if c.server.node.Execute(b) != nil {
-		return resp.AppendError(dst, resp.Uncertain("the node has stopped"))
-	}
-	return append(dst, b.Reply...) // an error if the node could not provide the state
+	return dst
 }
 
 // fileWriter sends a file to the client of a connection.

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"bytes"
 	"slices"
+	"strings"
 
 	"redoubt/fsm"
 	"redoubt/pubsub"
@@ -106,7 +106,7 @@ func clientCaching(c *conn, args [][]byte, dst []byte) []byte {
 
 // endCaching is called before each command, because CLIENT CACHING applies to one command only.
 func (c *conn) endCaching() {
-	isClient := c.lastCommand != nil && bytes.HasPrefix([]byte(c.lastCommand.Name), []byte("client|"))
+	isClient := c.lastCommand != nil && strings.HasPrefix(c.lastCommand.Name, "client|")
 	c.caching = c.multi != nil || isClient
 }
 
@@ -158,40 +158,22 @@ func clientGetRedir(c *conn, _ [][]byte, dst []byte) []byte {
 
 func clientTrackingInfo(c *conn, _ [][]byte, dst []byte) []byte {
 	state := c.server.tracking.Describe(c.id)
-	flags := []string{"off"}
-	if c.tracker != nil {
-		flags[0] = "on"
-	}
-	for _, f := range []struct {
-		name string
-		set  bool
-	}{
-		{"bcast", state.Bcast},
-		{"optin", state.OptIn},
-		{"caching-yes", state.OptIn && c.caching},
-		{"optout", state.OptOut},
-		{"caching-no", state.OptOut && c.caching},
-		{"noloop", state.NoLoop},
-		{"broken_redirect", state.IsBroken},
-	} {
-		if f.set {
-			flags = append(flags, f.name)
+	var flags resp.Set
+	flag := func(name string, isSet bool) {
+		if isSet {
+			flags = append(flags, name)
 		}
 	}
-	dst = resp.AppendMap(dst, 3, c.proto)
-	dst = resp.AppendBulkString(dst, "flags")
-	dst = resp.AppendSet(dst, len(flags), c.proto)
-	for _, name := range flags {
-		dst = resp.AppendBulkString(dst, name)
-	}
-	dst = resp.AppendBulkString(dst, "redirect")
-	dst = resp.AppendInt(dst, state.Redirect)
-	dst = resp.AppendBulkString(dst, "prefixes")
-	dst = resp.AppendArray(dst, len(state.Prefixes))
-	for _, prefix := range state.Prefixes {
-		dst = resp.AppendBulkString(dst, prefix)
-	}
-	return dst
+	flag("off", c.tracker == nil)
+	flag("on", c.tracker != nil)
+	flag("bcast", state.Bcast)
+	flag("optin", state.OptIn)
+	flag("caching-yes", state.OptIn && c.caching)
+	flag("optout", state.OptOut)
+	flag("caching-no", state.OptOut && c.caching)
+	flag("noloop", state.NoLoop)
+	flag("broken_redirect", state.IsBroken)
+	return resp.AppendAny(dst, c.proto, resp.Map{"flags", flags, "redirect", state.Redirect, "prefixes", state.Prefixes})
 }
 
 // receiver returns the outbox of a connection, for REDIRECT.

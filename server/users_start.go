@@ -2,13 +2,13 @@ package server
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"time"
 
 	"redoubt/acl"
 	"redoubt/config"
 	"redoubt/fsm"
-	"redoubt/resp"
 )
 
 // usersAtStart returns the users for the time before the node knows those of the cluster. They get only the
@@ -37,33 +37,37 @@ const firstUsersEvery = 50 * time.Millisecond
 // TakeFirstUsers writes the users of aclfile into the log of a new cluster. Clients must wait
 // meanwhile. It returns when the node knows the users, or when ctx ends.
 func (s *Server) TakeFirstUsers(ctx context.Context) {
-	tick := time.NewTicker(firstUsersEvery)
-	defer tick.Stop()
-	for logged := ""; s.awaitsUsers(); {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.closing:
-			return
-		case <-tick.C:
-		}
-		if recent := s.node.Recent(); recent.Loading != nil || recent.Leader == "" {
+	for logged := ""; s.awaitsUsers() && s.sleep(ctx, firstUsersEvery); {
+		if !s.takesWrites() {
 			continue
 		}
 		file := s.settings.load().ACLFile
 		lines, err := config.ReadUsers(file)
 		if err == nil {
-			b := usersBatch("INIT", lines)
-			if s.node.Execute(b) != nil {
-				return
-			}
-			if reply := strings.TrimSpace(string(b.Reply)); strings.HasPrefix(reply, "-") {
-				err = resp.ErrorReply(reply[1:])
-			}
+			err = errorOf(s.execute(usersCommand("INIT", lines)))
+		}
+		if errors.Is(err, errStopped) {
+			return
 		}
 		if err != nil && err.Error() != logged {
 			logged = err.Error()
 			s.log.Error("the users of aclfile are not in force: clients have to wait", "event", "acl_file", "file", file, "err", err)
 		}
 	}
+}
+
+// sleep returns false if ctx or the server ends first.
+func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-s.closing:
+	case <-time.After(d):
+		return true
+	}
+	return false
+}
+
+func (s *Server) takesWrites() bool {
+	recent := s.node.Recent()
+	return recent.Loading == nil && recent.Leader != ""
 }

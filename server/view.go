@@ -3,26 +3,15 @@ package server
 import (
 	"time"
 
-	"redoubt/fsm"
-	"redoubt/pubsub"
+	"redoubt/stats"
 )
 
 // view is a copy of the connection's state for other goroutines.
 type view struct {
-	name, libName, libVersion string
-	phase                     phase
-	authenticated             bool
-	noEvict, noTouch          bool
-	proto, db                 int
-	multi, watch              int // number of queued commands (-1 outside MULTI) and of watched keys
-	multiBytes                int
-	answeredBytes             int64 // bytes of all answered commands
-	queryCap                  int   // size of the buffer for requests
-	argBytes                  int   // size of the last command's arguments
-	outputCap                 int
-	last                      time.Time
-	command                   *fsm.Spec
-	subscriptions             pubsub.Counts
+	stats.Session
+	phase         phase
+	authenticated bool
+	answeredBytes int64 // bytes of all answered commands
 }
 
 // publish updates the view, after a pipeline and before the connection itself reads the list of
@@ -32,23 +21,23 @@ func (c *conn) publish(last [][]byte) {
 	defer c.mu.Unlock()
 	v := &c.seen
 	v.phase = c.phase
-	v.authenticated, v.noEvict, v.noTouch = c.isLoggedIn(), c.noEvict, c.noTouch
-	v.proto, v.db = c.proto, c.db
-	v.multi, v.multiBytes = -1, 0
+	v.authenticated, v.NoEvict, v.NoTouch = c.isLoggedIn(), c.noEvict, c.noTouch
+	v.Proto, v.DB = c.proto, c.db
+	v.Multi, v.MultiBytes = -1, 0
 	if c.multi != nil {
-		v.multi, v.multiBytes = len(c.multi.queue), c.multi.bytes
+		v.Multi, v.MultiBytes = len(c.multi.queue), c.multi.bytes
 	}
-	v.watch = len(c.watch.keys)
-	v.answeredBytes, v.queryCap, v.outputCap = c.answeredBytes, c.guard.BufferBytes(), cap(c.out)
-	v.last, v.command = c.since, c.lastCommand
-	v.subscriptions = c.subs.Counts()
-	v.argBytes = 0
+	v.Watch = len(c.watch.keys)
+	v.answeredBytes, v.QueryCap, v.OutputCap = c.answeredBytes, c.guard.BufferBytes(), cap(c.out)
+	v.Last, v.Command = c.since, c.lastCommand
+	v.Subscriptions = c.subs.Counts()
+	v.ArgBytes = 0
 	for _, arg := range last {
-		v.argBytes += len(arg)
+		v.ArgBytes += len(arg)
 	}
-	renew(&v.name, c.name)
-	renew(&v.libName, c.libName)
-	renew(&v.libVersion, c.libVersion)
+	renew(&v.Name, c.name)
+	renew(&v.LibName, c.libName)
+	renew(&v.LibVersion, c.libVersion)
 }
 
 // publishPhase updates only the phase of the view.
@@ -69,4 +58,19 @@ func (c *conn) view() view {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.seen
+}
+
+// describe returns the connection as CLIENT LIST shows it. Any goroutine may call it.
+func (c *conn) describe() *stats.Client {
+	v := c.view()
+	d := &stats.Client{
+		Session: v.Session, ID: c.id, Addr: c.addr(), LocalAddr: c.ends.Local.String(), Descriptor: c.ends.Descriptor,
+		AgeSeconds: int64(time.Since(c.began).Seconds()), UserID: c.user.Load(), User: "(none)", IsBlocked: v.phase.waits(),
+		Tracking: c.server.tracking.Describe(c.id), QueryBytes: int(c.guard.BytesRead() - v.answeredBytes),
+	}
+	d.Messages, d.OutputBytes = c.outbox.figures()
+	if v.authenticated {
+		d.User = c.userName()
+	}
+	return d
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"redoubt/raft"
 	"redoubt/resp"
 )
 
@@ -108,5 +107,3 @@ func deadline(now time.Time, ms int64) time.Time {
 
 // maxMembers is larger than any cluster.
 const maxMembers = 1 << 16
-
-func isLeader(s *raft.Status) bool { return s.Role == raft.Leader }

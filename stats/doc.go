@@ -5,6 +5,7 @@
 //     what took long.
 //   - [Figures] describe the node at one moment. INFO, ROLE, MEMORY and the series of a scrape are
 //     rendered from them.
+//   - [Client] describes a connection, for CLIENT LIST and CLIENT KILL.
 //
 // A number is counted once. CONFIG RESETSTAT only records its current value, because Prometheus would
 // take a smaller one for a restart.
