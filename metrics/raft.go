@@ -20,7 +20,7 @@ const (
 )
 
 // Raft contains the counters of the replica. All methods are safe for concurrent use. Elections
-// are counted by the raft core, see Gauges.
+// are counted by the raft core, and read at each scrape.
 //
 // A proposal is a batch: all writes of one pipeline. It becomes one log entry.
 type Raft struct {
@@ -67,7 +67,7 @@ func (r *Raft) ReadIndexSeconds(path string) prometheus.Observer {
 }
 
 // Peers contains the series of the connections to other members. Bytes and failures are read at
-// each scrape, see PeerGauges.
+// each scrape.
 type Peers struct {
 	roundTrip *prometheus.HistogramVec
 }
