@@ -47,7 +47,7 @@ func aclGenPass(_ *conn, args [][]byte, dst []byte) []byte {
 	case len(args) > 3:
 		return resp.AppendError(dst, resp.SubcommandSyntax("acl", args[1]))
 	case len(args) == 3:
-		n, ok := parseInt(args[2])
+		n, ok := resp.ParseInt(args[2])
 		if !ok {
 			return resp.AppendError(dst, resp.ErrNotInteger)
 		}

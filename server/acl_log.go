@@ -114,7 +114,7 @@ func aclLog(c *conn, args [][]byte) any {
 		l.events = nil
 		return resp.Simple("OK")
 	case len(args) == 3:
-		n, ok := parseInt(args[2])
+		n, ok := resp.ParseInt(args[2])
 		if !ok {
 			return resp.ErrorReply(resp.ErrNotInteger)
 		}

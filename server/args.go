@@ -1,7 +1,6 @@
 package server
 
 import (
-	"strconv"
 	"strings"
 	"time"
 
@@ -13,17 +12,11 @@ func isWord(arg []byte, word string) bool {
 	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
 }
 
-// parseInt reads an integer as Redis does: without a plus or leading zeros.
-func parseInt(arg []byte) (int64, bool) {
-	n, err := strconv.ParseInt(string(arg), 10, 64)
-	return n, err == nil && strconv.FormatInt(n, 10) == string(arg)
-}
-
 // maxTimeoutMs is a century. Longer times do not fit into time.Duration.
 const maxTimeoutMs = int64(100 * 365 * 24 * time.Hour / time.Millisecond)
 
 func parseTimeoutMs(arg []byte) (ms int64, errText string) {
-	n, ok := parseInt(arg)
+	n, ok := resp.ParseInt(arg)
 	switch {
 	case !ok:
 		return 0, resp.ErrTimeoutNotInteger

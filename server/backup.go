@@ -32,7 +32,7 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 		c.server.stats.LastBackupMs.Store(time.Now().UnixMilli())
 		return resp.AppendOK(dst)
 	case isWord(args[2], "after") && len(args) == 4:
-		after, ok := parseInt(args[3])
+		after, ok := resp.ParseInt(args[3])
 		if !ok || after < 0 {
 			return resp.AppendError(dst, resp.ErrNotInteger)
 		}

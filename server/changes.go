@@ -86,7 +86,7 @@ func (c *conn) parseChanges(feed *changes.Feed, args [][]byte) (q changesRequest
 			}
 			q.after, q.history, isThere = p, history, true
 		case isWord(name, "count"):
-			n, ok := parseInt(value)
+			n, ok := resp.ParseInt(value)
 			if !ok || n < 1 || n > maxChanges {
 				return q, resp.OutOfRange(1, maxChanges)
 			}

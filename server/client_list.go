@@ -44,7 +44,7 @@ func clientList(c *conn, args [][]byte, dst []byte) []byte {
 	case len(args) > 3 && isWord(args[2], "id"):
 		seen := map[int64]bool{}
 		for _, arg := range args[3:] {
-			id, ok := parseInt(arg)
+			id, ok := resp.ParseInt(arg)
 			if !ok {
 				return resp.AppendError(dst, resp.ErrClientID)
 			}
@@ -104,7 +104,7 @@ func (c *conn) parseFilter(args [][]byte) (f stats.Filter, errText string) {
 		value := args[1]
 		switch {
 		case isWord(args[0], "id"):
-			id, ok := parseInt(value)
+			id, ok := resp.ParseInt(value)
 			if !ok || id < 1 {
 				return f, resp.ErrClientIDPositive
 			}
@@ -126,7 +126,7 @@ func (c *conn) parseFilter(args [][]byte) (f stats.Filter, errText string) {
 			}
 			f.UserID = &u.ID
 		case isWord(args[0], "maxage"):
-			age, ok := parseInt(value)
+			age, ok := resp.ParseInt(value)
 			if !ok || age < 1 {
 				return f, resp.ErrNotInteger
 			}
@@ -173,7 +173,7 @@ func clientUnblock(c *conn, args [][]byte, dst []byte) []byte {
 			return resp.AppendError(dst, resp.ErrUnblockReason)
 		}
 	}
-	id, ok := parseInt(args[2])
+	id, ok := resp.ParseInt(args[2])
 	if !ok {
 		return resp.AppendError(dst, resp.ErrNotInteger)
 	}

@@ -313,7 +313,7 @@ func selectDB(c *conn, args [][]byte, dst []byte) []byte {
 }
 
 func (c *conn) parseDB(arg []byte) (db int, errText string) {
-	n, ok := parseInt(arg)
+	n, ok := resp.ParseInt(arg)
 	switch {
 	case !ok:
 		return 0, resp.ErrNotInteger

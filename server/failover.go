@@ -34,7 +34,7 @@ func failover(c *conn, args [][]byte, dst []byte) []byte {
 		case isWord(args[i], "abort") && len(args) == 2:
 			return resp.AppendError(dst, resp.ErrNoFailover) // a running FAILOVER would still block this connection
 		case isWord(args[i], "timeout") && more >= 1:
-			ms, ok := parseInt(args[i+1])
+			ms, ok := resp.ParseInt(args[i+1])
 			switch {
 			case !ok:
 				return resp.AppendError(dst, resp.ErrNotInteger)
@@ -78,7 +78,7 @@ func replicaOf(_ *conn, args [][]byte, dst []byte) []byte {
 	if isWord(args[1], "no") && isWord(args[2], "one") {
 		return resp.AppendOK(dst)
 	}
-	if port, ok := parseInt(args[2]); !ok || port < 0 || port > 65535 {
+	if port, ok := resp.ParseInt(args[2]); !ok || port < 0 || port > 65535 {
 		return resp.AppendError(dst, resp.ErrMasterPort)
 	}
 	return resp.AppendError(dst, "ERR redoubt follows no other server: nodes join a cluster with --join, see redoubt help serve")

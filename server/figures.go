@@ -72,7 +72,7 @@ func slowlogGet(c *conn, args [][]byte) any {
 	case len(args) > 3:
 		return resp.ErrorReply(resp.ErrSyntax)
 	case len(args) == 3:
-		n, ok := parseInt(args[2])
+		n, ok := resp.ParseInt(args[2])
 		if !ok || n < -1 {
 			return resp.ErrorReply(resp.ErrSlowlogCount)
 		}

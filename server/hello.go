@@ -20,7 +20,7 @@ type greeting struct {
 func parseHello(args [][]byte, proto int) (h greeting, errText string) {
 	h.proto = proto
 	if len(args) > 1 {
-		n, ok := parseInt(args[1])
+		n, ok := resp.ParseInt(args[1])
 		switch {
 		case !ok:
 			return h, resp.ErrProtoNotInteger

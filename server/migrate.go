@@ -135,8 +135,8 @@ func (m *migration) move(keys [][]byte) (errText string) {
 
 func (c *conn) parseMigration(args [][]byte) (m migration, errText string) {
 	m = migration{server: c.server, db: c.db, keys: args[3:4], addr: net.JoinHostPort(string(args[1]), string(args[2])), targetDB: string(args[4])}
-	timeoutMs, ok1 := parseInt(args[5])
-	_, ok2 := parseInt(args[4])
+	timeoutMs, ok1 := resp.ParseInt(args[5])
+	_, ok2 := resp.ParseInt(args[4])
 	if !ok1 || !ok2 {
 		return m, resp.ErrNotInteger
 	}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
 // TestMigrate moves keys from one cluster to another.
@@ -74,7 +76,7 @@ func TestMigrateKeepsChangedKeys(t *testing.T) {
 		if source.do(t, "MIGRATE "+host+" "+port+" n 0 60000") == "+OK\r\n" {
 			n := target.do(t, "GETDEL n")
 			_, digits, _ := strings.Cut(n, "\r\n")
-			count, _ := parseInt([]byte(strings.TrimSpace(digits)))
+			count, _ := resp.ParseInt([]byte(strings.TrimSpace(digits)))
 			moved += int(count)
 		} else {
 			target.do(t, "DEL n") // an old copy: the source still has the key
@@ -82,7 +84,7 @@ func TestMigrateKeepsChangedKeys(t *testing.T) {
 	}
 	if left := source.do(t, "GET n"); left != "$-1\r\n" {
 		_, digits, _ := strings.Cut(left, "\r\n")
-		count, _ := parseInt([]byte(strings.TrimSpace(digits)))
+		count, _ := resp.ParseInt([]byte(strings.TrimSpace(digits)))
 		moved += int(count)
 	}
 	if moved != 200 {

@@ -92,7 +92,7 @@ const maxAskMs = 60_000
 // appendMemberPages is REDOUBT MEMBER STATUS. It appends a map from the other members to their status
 // pages or errors.
 func (c *conn) appendMemberPages(dst, timeout []byte) []byte {
-	ms, ok := parseInt(timeout)
+	ms, ok := resp.ParseInt(timeout)
 	if !ok || ms < 1 {
 		return resp.AppendError(dst, resp.ErrNotInteger)
 	}

@@ -43,7 +43,7 @@ func (c *conn) parseTracking(args [][]byte) (o pubsub.TrackingOptions, errText s
 		switch {
 		case isWord(args[i], "redirect") && hasValue:
 			i++
-			id, ok := parseInt(args[i])
+			id, ok := resp.ParseInt(args[i])
 			switch {
 			case o.Redirect != 0:
 				return o, resp.ErrRedirectTwice

@@ -10,7 +10,7 @@ import (
 // wait is WAIT numreplicas timeout. It returns how many other members have the newest write of this
 // connection on their disks. A confirmed write is always on a majority.
 func wait(c *conn, args [][]byte, dst []byte) []byte {
-	replicas, ok := parseInt(args[1])
+	replicas, ok := resp.ParseInt(args[1])
 	if !ok {
 		return resp.AppendError(dst, resp.ErrNotInteger)
 	}
@@ -28,11 +28,11 @@ func wait(c *conn, args [][]byte, dst []byte) []byte {
 // waitAOF is WAITAOF numlocal numreplicas timeout. Every confirmed write is synced, here and
 // elsewhere.
 func waitAOF(c *conn, args [][]byte, dst []byte) []byte {
-	local, ok := parseInt(args[1])
+	local, ok := resp.ParseInt(args[1])
 	if !ok || local < 0 || local > 1 {
 		return resp.AppendError(dst, resp.OutOfRange(0, 1))
 	}
-	replicas, ok := parseInt(args[2])
+	replicas, ok := resp.ParseInt(args[2])
 	if !ok || replicas < 0 {
 		return resp.AppendError(dst, resp.ErrNotPositive)
 	}
