@@ -41,7 +41,7 @@ var scenarios = []scenario{
 	{"S9", "a node votes in a term whose leader it follows", "CCF#3808, CCF#3810", at("raft.TestFollowerOfALeaderDoesNotVoteInItsTerm"), "", ""},
 	{"S10", "logs are compared by index and term separately", "openraft a48a3282", at("raft.TestPaperUpToDate"), "", ""},
 	{"S11", "a leader grants pre-votes, or heartbeats are no shorter than timeouts", "DaosRaft#70, braft#365, braft#366, braft#492",
-		at("raft.TestLeaderAndItsFollowersRefuseVotes", "cmd/redoubt.TestRefusals/--heartbeat 100ms"), "", ""},
+		at("raft.TestLeaderAndItsFollowersRefuseVotes", "config.TestRefusals/--heartbeat 100ms"), "", ""},
 	{"S12", "the longer log has the lower term, and with pre-votes nobody can win", "etcd#8243, etcd#8501, etcd#10355, canonical/raft#142, openraft#1796",
 		at("raft.TestLongOldLogsAndShortNewLogsElectALeader", "raft.TestLongLogWithOldTermGetsElected", "s12_halves_of_a_joint_configuration.txt"), "", ""},
 	{"S13", "a removed node campaigns for ever", "thesis §4.2.3, RedisRaft#136, SOFAJRaft",
