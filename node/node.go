@@ -159,7 +159,7 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 
 // nodePasswords follows CONFIG SET.
 func (p *process) nodePasswords() []string {
-	now := p.settings.Values()
+	now := p.settings.Current()
 	return now.NodePasswords()
 }
 

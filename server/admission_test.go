@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/resp"
 	"redoubt/secure"
 	"redoubt/stats"
@@ -16,7 +17,7 @@ const tooMany = "-" + resp.ErrMaxClients + "\r\n"
 
 // startLimited runs a node on which only a lack of places ends a connection.
 func startLimited(t *testing.T, password string, clients, spare int) *instance {
-	return start(t, func(v *Values) {
+	return start(t, func(v *config.Settings) {
 		v.RequirePass, v.MaxClients, v.MaxUnauthenticated = password, clients, spare
 		v.AuthTimeout, v.PlaceTimeout = 2*testTimeout, 2*testTimeout
 	})
@@ -138,7 +139,9 @@ func TestOperatorsHaveReservedPlaces(t *testing.T) {
 }
 
 func TestMaxClientsFitsTheOpenFiles(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxClients, v.MaxConnections, v.AuthTimeout = 5, 10+SpareFiles, 2*testTimeout })
+	in := start(t, func(v *config.Settings) {
+		v.MaxClients, v.MaxConnections, v.AuthTimeout = 5, 10+SpareFiles, 2*testTimeout
+	})
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "CONFIG SET timeout 0 MaxClients 11", "-ERR CONFIG SET failed (possibly related to argument 'maxclients') - "+
 		"The operating system is not able to handle the specified number of clients, try with 10\r\n")
@@ -170,7 +173,7 @@ func TestConnectionsAreClosedForAFile(t *testing.T) {
 // The confirmation of a login takes long if the leader is far away or has just failed.
 func TestLoginKeepsItsPlaceWhileItIsConfirmed(t *testing.T) {
 	p := startParted(t, "secret")
-	p.settings.update(func(v *Values) bool {
+	p.settings.update(func(v *config.Settings) bool {
 		v.MaxClients, v.MaxUnauthenticated = 2, 2
 		return true
 	})

@@ -7,13 +7,14 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 )
 
 // waitsForReports makes the counts independent of the speed of the machine.
-func waitsForReports(v *Values) { v.ReportTimeout = testTimeout }
+func waitsForReports(v *config.Settings) { v.ReportTimeout = testTimeout }
 
 // startConnected starts three nodes, and waits until each can ask the others.
-func startConnected(t *testing.T, edit func(v *Values)) []*instance {
+func startConnected(t *testing.T, edit func(v *config.Settings)) []*instance {
 	nodes := startNodes(t, 3, edit, patient)
 	for _, in := range nodes {
 		await.Until(t, "the nodes are connected", func() bool {

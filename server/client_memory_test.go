@@ -37,7 +37,7 @@ func awaitStats(t *testing.T, in *instance, what string, ok func(stats.Clients) 
 // There is a limit for the unread replies of all clients together. Above it, the client with the
 // largest replies is closed. The others get their replies.
 func TestClientMemoryClosesTheLargest(t *testing.T) {
-	in := start(t, func(v *Values) { v.ClientMemory = config.ClientMemory{Bytes: 60 << 20} })
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 60 << 20} })
 	kept := []*wire{unread(t, in, 25, "CLIENT NO-EVICT ON"), unread(t, in, 10, "")}
 	largest := unread(t, in, 20, "")
 	kept = append(kept, unread(t, in, 15, ""))
@@ -68,7 +68,7 @@ func TestClientMemoryOfRequests(t *testing.T) {
 
 // A command that was refused because of its length takes no memory.
 func TestClientMemoryOfRefusedCommands(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxBulkBytes = 1 << 20 })
+	in := start(t, func(v *config.Settings) { v.MaxBulkBytes = 1 << 20 })
 	w := dial(t, "tcp", in.addr)
 	w.send(t, fmt.Sprintf("*2\r\n$4\r\nECHO\r\n$%d\r\n%s\r\n", 20<<20, strings.Repeat("x", 20<<20)))
 	w.reply(t)
@@ -106,7 +106,7 @@ func TestClientMemoryAsAPartOfMaxmemory(t *testing.T) {
 
 // If a reply exceeds the limit, the server does not build all of it first.
 func TestRepliesBeyondTheLimitAreNotBuilt(t *testing.T) {
-	in := start(t, func(v *Values) { v.ClientMemory = config.ClientMemory{Bytes: 4 << 20} })
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 4 << 20} })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, fmt.Sprintf("SETRANGE k %d x", 1<<20-1), fmt.Sprintf(":%d\r\n", 1<<20))
 	before := allocatedBytes()

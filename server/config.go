@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/resp"
 )
@@ -46,7 +47,7 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 			own = append(own, pair...)
 		}
 	}
-	v := c.server.settings.Values()
+	v := c.server.settings.Current()
 	if errText := setAll(&v, own); errText != "" {
 		return resp.AppendError(dst, errText)
 	}
@@ -59,7 +60,7 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 			return append(dst, reply...)
 		}
 	}
-	c.server.settings.update(func(v *Values) bool { return setAll(v, own) == "" })
+	c.server.settings.update(func(v *config.Settings) bool { return setAll(v, own) == "" })
 	c.server.applyTimeout()
 	c.server.limitClientMemory()
 	c.server.tracking.ApplyLimit()
@@ -67,7 +68,7 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 }
 
 // setAll sets parameters. pairs has names and values in turn.
-func setAll(v *Values, pairs [][]byte) (errText string) {
+func setAll(v *config.Settings, pairs [][]byte) (errText string) {
 	seen := map[string]bool{}
 	for pair := range slices.Chunk(pairs, 2) {
 		name := strings.ToLower(string(pair[0]))

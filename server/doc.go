@@ -41,7 +41,7 @@
 //
 // Before AUTH a client may send ten arguments of 16 KiB, gets at most 64 KiB of replies, and has ten
 // seconds. admission.go decides who gets a place, and guesses.go slows down wrong
-// passwords. [Values] has the other limits. After most errors the connection stays open. It is closed if
+// passwords. [config.Settings] has the other limits. After most errors the connection stays open. It is closed if
 // the client does not read its replies in time, or if one batch exceeds client-output-buffer-limit. A subscriber
 // that is too slow is disconnected, so it never misses a message without noticing.
 //

@@ -92,7 +92,7 @@ func TestCommandsOverTLS(t *testing.T) {
 }
 
 func TestConnectionsWithoutAHandshakeAreUnauthenticated(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxClients, v.MaxUnauthenticated, v.AuthTimeout = 1, 2, 2*testTimeout })
+	in := start(t, func(v *config.Settings) { v.MaxClients, v.MaxUnauthenticated, v.AuthTimeout = 1, 2, 2*testTimeout })
 	p := listenTLS(t, in, secure.No)
 	silent := []*wire{dial(t, "tcp", p.addr), dial(t, "tcp", p.addr), dial(t, "tcp", p.addr)}
 	silent[0].send(t, "\x16\x03\x01\x02\x00\x01")
@@ -102,7 +102,7 @@ func TestConnectionsWithoutAHandshakeAreUnauthenticated(t *testing.T) {
 }
 
 func TestSlowHandshakesAreClosed(t *testing.T) {
-	p := listenTLS(t, start(t, func(v *Values) { v.AuthTimeout = 50 * time.Millisecond }), secure.No)
+	p := listenTLS(t, start(t, func(v *config.Settings) { v.AuthTimeout = 50 * time.Millisecond }), secure.No)
 	for _, beginning := range []string{"", "\x16", "\x16\x03\x01\x02\x00\x01"} {
 		w := dial(t, "tcp", p.addr)
 		w.send(t, beginning)
@@ -131,7 +131,7 @@ func (in *instance) shutDown(t *testing.T) {
 }
 
 func TestCertificatesNameUsers(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass, v.TLSClientUser = "secret", config.UsersByName })
+	in := start(t, func(v *config.Settings) { v.RequirePass, v.TLSClientUser = "secret", config.UsersByName })
 	p := listenTLS(t, in, secure.Optional)
 	admin := p.dial(t, "nobody")
 	admin.want(t, "PING", "-NOAUTH Authentication required.\r\n") // there is no such user

@@ -42,19 +42,19 @@ type instance struct {
 }
 
 // start runs a cluster of one node.
-func start(t testing.TB, edit func(v *Values)) *instance {
+func start(t testing.TB, edit func(v *config.Settings)) *instance {
 	t.Helper()
 	return startCluster(t, 1, edit)[0]
 }
 
 // startCluster runs n nodes and waits until all know the leader.
-func startCluster(t testing.TB, n int, edit func(v *Values)) []*instance {
+func startCluster(t testing.TB, n int, edit func(v *config.Settings)) []*instance {
 	t.Helper()
 	return startNodes(t, n, edit, func(*replica.Config) {})
 }
 
 // startNodes is like startCluster, and can also change the configuration of the replicas.
-func startNodes(t testing.TB, n int, edit func(v *Values), node func(c *replica.Config)) []*instance {
+func startNodes(t testing.TB, n int, edit func(v *config.Settings), node func(c *replica.Config)) []*instance {
 	t.Helper()
 	var config raft.Configuration
 	clients, peers := make([]net.Listener, n), make([]net.Listener, n)
@@ -86,7 +86,7 @@ func listen(t testing.TB) net.Listener {
 	return l
 }
 
-func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, edit func(v *Values), below func(c *replica.Config)) *instance {
+func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, edit func(v *config.Settings), below func(c *replica.Config)) *instance {
 	t.Helper()
 	dir := wal.Dir{Path: t.TempDir(), FS: wal.OS()}
 	if err := dir.CreateIdentity(id); err != nil {
@@ -106,7 +106,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 	c := replica.Config{
 		DataDir: dir, Identity: id, Version: "test", Seed: id.Incarnation, PeerListener: peers, PeerAddr: peers.Addr().String(),
 		Tick: 10 * time.Millisecond, ElectionTicks: 15, HeartbeatTicks: 3,
-		CommandTimeout: testTimeout, SnapshotBytes: 64 << 20, MaxMemoryBytes: settings.Values().MaxMemoryBytes,
+		CommandTimeout: testTimeout, SnapshotBytes: 64 << 20, MaxMemoryBytes: settings.Current().MaxMemoryBytes,
 		Store: fsm.Config{Databases: v.Databases}, Metrics: m, Log: slog.New(slog.DiscardHandler),
 	}
 	below(&c)

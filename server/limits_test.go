@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/resp"
 	"redoubt/stats"
 )
@@ -45,7 +46,7 @@ func TestAttacks(t *testing.T) {
 	}
 	const secret = "attack"
 	for _, authenticated := range []bool{false, true} {
-		in := start(t, func(v *Values) { v.RequirePass = secret })
+		in := start(t, func(v *config.Settings) { v.RequirePass = secret })
 		other := dial(t, "tcp", in.addr)
 		other.want(t, "AUTH "+secret, "+OK\r\n")
 		for _, a := range attacks {
@@ -110,7 +111,7 @@ func heapBytes() uint64 {
 }
 
 func TestUnauthenticatedOutputIsBounded(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass = "secret" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	w := dial(t, "tcp", in.addr)
 	go func() { // until the server closes the connection
 		for {
@@ -125,10 +126,10 @@ func TestUnauthenticatedOutputIsBounded(t *testing.T) {
 }
 
 func TestSilentUnauthenticatedConnectionsAreClosed(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass = "secret" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	known := dial(t, "tcp", in.addr)
 	known.want(t, "AUTH secret", "+OK\r\n")
-	in.settings.update(func(v *Values) bool { v.AuthTimeout = 50 * time.Millisecond; return true })
+	in.settings.update(func(v *config.Settings) bool { v.AuthTimeout = 50 * time.Millisecond; return true })
 	if got := dial(t, "tcp", in.addr).rest(t); got != "" {
 		t.Fatalf("the silent client got %q", got)
 	}
@@ -138,7 +139,7 @@ func TestSilentUnauthenticatedConnectionsAreClosed(t *testing.T) {
 }
 
 func TestMaxClients(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxClients = 2 })
+	in := start(t, func(v *config.Settings) { v.MaxClients = 2 })
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	a.want(t, "PING", "+PONG\r\n")
 	b.want(t, "PING", "+PONG\r\n")
@@ -164,7 +165,7 @@ func TestIdleTimeout(t *testing.T) {
 }
 
 func TestOutputLimit(t *testing.T) {
-	in := start(t, func(v *Values) { v.Output.Normal.HardBytes = 1 << 20 })
+	in := start(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 1 << 20 })
 	w := dial(t, "tcp", in.addr)
 	value := strings.Repeat("x", 300<<10)
 	w.send(t, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value))
@@ -188,7 +189,7 @@ func TestOutputLimitOfSessionCommands(t *testing.T) {
 		{"in a transaction", "MULTI\r\n" + docs(200) + "EXEC\r\n"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			in := start(t, func(v *Values) { v.Output.Normal.HardBytes = 100 << 10 })
+			in := start(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 100 << 10 })
 			w := dial(t, "tcp", in.addr)
 			before := allocatedBytes()
 			w.send(t, c.sent)
@@ -205,7 +206,7 @@ func TestOutputLimitOfSessionCommands(t *testing.T) {
 
 // A transaction runs completely, even if its replies exceed the limit.
 func TestTransactionAboveTheOutputLimit(t *testing.T) {
-	in := start(t, func(v *Values) { v.Output.Normal.HardBytes = 100 << 10 })
+	in := start(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 100 << 10 })
 	w := dial(t, "tcp", in.addr)
 	w.send(t, "MULTI\r\nSET k v\r\n"+strings.Repeat("COMMAND DOCS\r\n", 20)+"CONFIG SET timeout 77\r\nEXEC\r\nSET k after\r\n")
 	w.closed(t)
@@ -216,7 +217,7 @@ func TestTransactionAboveTheOutputLimit(t *testing.T) {
 
 // Suppressed replies do not count for the limit, and take no memory.
 func TestOutputLimitOfMutedReplies(t *testing.T) {
-	in := start(t, func(v *Values) { v.Output.Normal.HardBytes = 100 << 10 })
+	in := start(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 100 << 10 })
 	w := dial(t, "tcp", in.addr)
 	before := allocatedBytes()
 	w.send(t, "CLIENT REPLY OFF\r\nGET k\r\n"+strings.Repeat("COMMAND DOCS\r\n", 200)+"CLIENT REPLY ON\r\n")
@@ -251,7 +252,7 @@ func allocatedBytes() uint64 {
 }
 
 func TestClientThatDoesNotReadIsClosed(t *testing.T) {
-	in := start(t, func(v *Values) { v.WriteTimeout = 50 * time.Millisecond })
+	in := start(t, func(v *config.Settings) { v.WriteTimeout = 50 * time.Millisecond })
 	w := dial(t, "tcp", in.addr)
 	value := strings.Repeat("x", 16<<20) // more than the kernel buffers
 	w.send(t, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$%d\r\n%s\r\n", len(value), value))
@@ -262,7 +263,7 @@ func TestClientThatDoesNotReadIsClosed(t *testing.T) {
 
 // CONFIG SET also changes the limits of open connections.
 func TestQueryLimitsAreLive(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass = "secret" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	w, operator := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	w.want(t, "AUTH secret", "+OK\r\n")
 	operator.want(t, "AUTH secret", "+OK\r\n")
@@ -279,7 +280,7 @@ func TestQueryLimitsAreLive(t *testing.T) {
 }
 
 func TestTransactionsAreBounded(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxQueryBytes = 16 << 10 })
+	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "MULTI", "+OK\r\n")
 	got := ""

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/resp"
 )
 
@@ -13,7 +14,7 @@ import (
 // until a client sets a value. Above this limit all nodes refuse writes, but still execute reads.
 func TestMaxmemoryAppliesToAllNodes(t *testing.T) {
 	started := 0
-	nodes := startCluster(t, 3, func(v *Values) { started++; v.MaxMemoryBytes = int64(started) << 30 })
+	nodes := startCluster(t, 3, func(v *config.Settings) { started++; v.MaxMemoryBytes = int64(started) << 30 })
 	var clients []*wire
 	for _, in := range nodes {
 		clients = append(clients, dial(t, "tcp", in.addr))

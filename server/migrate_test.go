@@ -8,13 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/config"
 	"redoubt/resp"
 )
 
 // TestMigrate moves keys from one cluster to another.
 func TestMigrate(t *testing.T) {
 	source := dial(t, "tcp", start(t, nil).addr)
-	in := start(t, func(v *Values) { v.RequirePass = "secret" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	target := dial(t, "tcp", in.addr)
 	target.want(t, "AUTH secret", "+OK\r\n")
 	host, port, _ := net.SplitHostPort(in.addr)

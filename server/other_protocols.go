@@ -7,6 +7,7 @@ import (
 	"net"
 	"time"
 
+	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/resp"
@@ -118,4 +119,4 @@ func (s *Server) CheckToken(ctx context.Context, given, token string, from net.A
 }
 
 // Settings returns the current settings.
-func (s *Server) Settings() Values { return s.settings.Values() }
+func (s *Server) Settings() config.Settings { return s.settings.Current() }

@@ -5,13 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/config"
 	"redoubt/stats"
 )
 
 // If a client disconnects during a pause, it no longer counts for maxclients, and its delayed commands
 // are not executed.
 func TestDisconnectDuringPause(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxClients = 4 })
+	in := start(t, func(v *config.Settings) { v.MaxClients = 4 })
 	operator := dial(t, "tcp", in.addr)
 	operator.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n")
 	for range 3 {
@@ -27,7 +28,7 @@ func TestDisconnectDuringPause(t *testing.T) {
 
 // AUTH works during a pause, because a client may need it before CLIENT UNPAUSE.
 func TestPauseDoesNotDelayAuth(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass = "secret" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	for _, login := range []string{"AUTH secret", "HELLO 2 AUTH default secret"} {
 		paused := dial(t, "tcp", in.addr)
 		paused.want(t, "AUTH secret", "+OK\r\n")
@@ -46,14 +47,14 @@ func TestPauseDoesNotDelayAuth(t *testing.T) {
 func TestWaitOutlastsDeadlines(t *testing.T) {
 	for _, c := range []struct {
 		name  string
-		edit  func(v *Values)
+		edit  func(v *config.Settings)
 		lines []string
 		want  string
 		took  time.Duration
 	}{
-		{"timeout", func(v *Values) { v.TimeoutSeconds = 1 },
+		{"timeout", func(v *config.Settings) { v.TimeoutSeconds = 1 },
 			[]string{"WAIT 1 1500"}, ":0\r\n", 1500 * time.Millisecond},
-		{"time to authenticate", func(v *Values) { v.RequirePass, v.AuthTimeout = "secret", time.Second },
+		{"time to authenticate", func(v *config.Settings) { v.RequirePass, v.AuthTimeout = "secret", time.Second },
 			[]string{"AUTH secret", "WAITAOF 0 1 1500"}, "+OK\r\n*2\r\n:1\r\n:0\r\n", 1500 * time.Millisecond},
 	} {
 		t.Run(c.name, func(t *testing.T) {

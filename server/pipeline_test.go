@@ -13,6 +13,7 @@ import (
 
 	"redoubt/await"
 	"redoubt/carrier"
+	"redoubt/config"
 	"redoubt/secure"
 	"redoubt/stats"
 )
@@ -29,7 +30,7 @@ func echoes() (pipeline, replies string) {
 }
 
 // bothProtocols runs a test with and without TLS.
-func bothProtocols(t *testing.T, edit func(*Values), test func(t *testing.T, in *instance, connect func() *wire)) {
+func bothProtocols(t *testing.T, edit func(*config.Settings), test func(t *testing.T, in *instance, connect func() *wire)) {
 	t.Run("plain", func(t *testing.T) {
 		in := start(t, edit)
 		test(t, in, func() *wire { return dial(t, "tcp", in.addr) })
@@ -69,7 +70,7 @@ func TestClientSendsEverythingBeforeItReads(t *testing.T) {
 // A client that reads slowly is not closed, although its pipeline has more replies than may wait.
 func TestPipelineWithMoreRepliesThanMayWait(t *testing.T) {
 	pipeline, replies := echoes()
-	bothProtocols(t, func(v *Values) { v.Output.Normal.HardBytes = 2 << 20 }, func(t *testing.T, _ *instance, connect func() *wire) {
+	bothProtocols(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 2 << 20 }, func(t *testing.T, _ *instance, connect func() *wire) {
 		w := connect()
 		go io.WriteString(w, pipeline)
 		got := make([]byte, len(replies))
@@ -81,7 +82,7 @@ func TestPipelineWithMoreRepliesThanMayWait(t *testing.T) {
 
 func TestClientThatOnlySendsIsClosed(t *testing.T) {
 	pipeline, _ := echoes()
-	edit := func(v *Values) { v.Output.Normal.HardBytes, v.WriteTimeout = 2<<20, 200*time.Millisecond }
+	edit := func(v *config.Settings) { v.Output.Normal.HardBytes, v.WriteTimeout = 2<<20, 200*time.Millisecond }
 	bothProtocols(t, edit, func(t *testing.T, in *instance, connect func() *wire) {
 		w := connect()
 		w.want(t, "PING", "+PONG\r\n")
@@ -173,7 +174,7 @@ func TestClientListShowsWaitingReplies(t *testing.T) {
 }
 
 func TestTooManyCommandsBehindOneThatWaits(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxQueryBytes = 16 << 10 })
+	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
 	w := dial(t, "tcp", in.addr)
 	go io.WriteString(w, "BLPOP k 0\r\n"+strings.Repeat("PING\r\n", 16<<10))
 	w.closed(t)

@@ -181,7 +181,7 @@ func TestSlowSubscriberIsClosed(t *testing.T) {
 
 // Messages that wait for subscribers count for maxmemory-clients.
 func TestClientMemoryOfMessages(t *testing.T) {
-	in := start(t, func(v *Values) { v.ClientMemory = config.ClientMemory{Bytes: 10 << 20} })
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 10 << 20} })
 	slow, publisher := subscriber(t, in, "c"), dial(t, "tcp", in.addr)
 	for publisher.do(t, "PUBLISH c "+strings.Repeat("x", 50_000)) != ":0\r\n" {
 	}
@@ -223,7 +223,7 @@ func TestKillSubscribersWhilePublishing(t *testing.T) {
 }
 
 func TestSubscribersInClientList(t *testing.T) {
-	in := start(t, func(v *Values) { v.TimeoutSeconds = 1 })
+	in := start(t, func(v *config.Settings) { v.TimeoutSeconds = 1 })
 	idle := dial(t, "tcp", in.addr)
 	w := subscriber(t, in, "c")
 	w.do(t, "PSUBSCRIBE a*", "PSUBSCRIBE b*", "SSUBSCRIBE s")
@@ -243,7 +243,7 @@ func TestSubscribersInClientList(t *testing.T) {
 }
 
 func TestSubscriptionsAreBounded(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxQueryBytes = 16 << 10 })
+	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
 	w := subscriber(t, in, "first")
 	refused := "-" + errSubscriptionsTooLong + "\r\n"
 	w.want(t, "PSUBSCRIBE"+strings.Repeat(" x", 100), refused)

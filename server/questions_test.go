@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/peer"
 	"redoubt/replica"
 )
 
 // Members answer each other without a login, so also if all places for clients are taken.
 func TestMembersAnswerOverTheirLink(t *testing.T) {
-	nodes := startNodes(t, 3, func(v *Values) { v.RequirePass = "secret" }, patient)
+	nodes := startNodes(t, 3, func(v *config.Settings) { v.RequirePass = "secret" }, patient)
 	await.Until(t, "all links are up", func() bool {
 		up := 0
 		for _, in := range nodes {

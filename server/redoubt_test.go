@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/resp"
 )
 
@@ -81,7 +82,7 @@ func TestStatusHasLatencies(t *testing.T) {
 }
 
 func TestStatusNeedsThePassword(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass = "secret" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "REDOUBT STATUS", "-"+resp.ErrNoAuth+"\r\n")
 	w.want(t, "AUTH secret", "+OK\r\n")
@@ -92,7 +93,7 @@ func TestStatusNeedsThePassword(t *testing.T) {
 
 // Load balancers ask whether a node is ready. They have no password.
 func TestReadyNeedsNoPassword(t *testing.T) {
-	cluster := startCluster(t, 2, func(v *Values) { v.RequirePass = "secret" })
+	cluster := startCluster(t, 2, func(v *config.Settings) { v.RequirePass = "secret" })
 	w := dial(t, "tcp", cluster[0].addr)
 	w.want(t, "REDOUBT READY", "+READY\r\n")
 	w.want(t, "GET k", "-"+resp.ErrNoAuth+"\r\n")

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/resp"
 	"redoubt/stats"
 )
@@ -53,7 +54,7 @@ func infoFields(t testing.TB, c *resp.Client, args string) (fields map[string]st
 }
 
 func TestInfo(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxMemoryBytes = 1 << 30 })
+	in := start(t, func(v *config.Settings) { v.MaxMemoryBytes = 1 << 30 })
 	c := connect(t, in.addr)
 	awaitMaxMemory(t, c)
 	do(t, c, "SET k v PX 1000000")
@@ -198,7 +199,7 @@ func TestClientListAndKill(t *testing.T) {
 // CONFIG SET accepts all values of CONFIG GET, because tools restore saved settings, one by one or all
 // together.
 func TestConfigSetAcceptsAllValuesOfConfigGet(t *testing.T) {
-	in := start(t, func(v *Values) { v.Addr = "127.0.0.1:7001" })
+	in := start(t, func(v *config.Settings) { v.Addr = "127.0.0.1:7001" })
 	c := connect(t, in.addr)
 	shown := do(t, c, "CONFIG GET *").Array
 	all := []string{"CONFIG", "SET"}
@@ -402,7 +403,7 @@ func TestRepliesReachTheRightConnection(t *testing.T) {
 }
 
 func TestGoRedis(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass = "secret" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	ctx := context.Background()
 	for _, proto := range []int{2, 3} {
 		c := redis.NewClient(&redis.Options{

@@ -9,9 +9,6 @@ import (
 	"redoubt/resp"
 )
 
-// Values are the settings of the node at one moment.
-type Values = config.Settings
-
 // limits returns the limits for requests after authentication.
 func (v *values) limits() resp.Limits {
 	l := resp.DefaultLimits()
@@ -20,32 +17,33 @@ func (v *values) limits() resp.Limits {
 	return l
 }
 
-// Settings has Values that may change while the server runs. Each reader gets a copy that never
+// Settings has the settings of a running server, which CONFIG SET may change. Each reader gets a copy that never
 // changes.
 type Settings struct {
 	current atomic.Pointer[values]
 	mu      sync.Mutex // held by writers
 }
 
+// values are the settings at one moment, with what the server derives from them.
 type values struct {
-	Values
+	config.Settings
 	passDigests [][sha256.Size]byte // of the default user's passwords, without empty ones
 }
 
 // NewSettings returns Settings with the values v.
-func NewSettings(v Values) *Settings {
+func NewSettings(v config.Settings) *Settings {
 	s := &Settings{}
 	s.store(v)
 	return s
 }
 
-// Values returns the current settings.
-func (s *Settings) Values() Values { return s.current.Load().Values }
+// Current returns the current settings.
+func (s *Settings) Current() config.Settings { return s.current.Load().Settings }
 
 func (s *Settings) load() *values { return s.current.Load() }
 
-func (s *Settings) store(v Values) {
-	stored := &values{Values: v}
+func (s *Settings) store(v config.Settings) {
+	stored := &values{Settings: v}
 	for _, password := range []string{v.RequirePass, v.RequirePassSecond} {
 		if password != "" {
 			stored.passDigests = append(stored.passDigests, sha256.Sum256([]byte(password)))
@@ -55,10 +53,10 @@ func (s *Settings) store(v Values) {
 }
 
 // update calls change with a copy. If change returns true, the copy becomes current.
-func (s *Settings) update(change func(v *Values) bool) {
+func (s *Settings) update(change func(v *config.Settings) bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v := s.Values(); change(&v) {
+	if v := s.Current(); change(&v) {
 		s.store(v)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/config"
 	"redoubt/resp"
 )
 
@@ -34,7 +35,7 @@ func slowCommands(t *testing.T, w *wire) string {
 // The time of a command does not include the wait for the end of a pause or for other nodes.
 func TestWaitingIsNotSlow(t *testing.T) {
 	const waitMs = 1000
-	in := start(t, func(v *Values) { v.SlowerThanMicros, v.LatencyThresholdMs = waitMs*1000, waitMs })
+	in := start(t, func(v *config.Settings) { v.SlowerThanMicros, v.LatencyThresholdMs = waitMs*1000, waitMs })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "SET k v", "+OK\r\n")
 	w.want(t, fmt.Sprint("WAIT 1 ", waitMs+50), ":0\r\n")
@@ -59,7 +60,7 @@ func TestSlowFrom(t *testing.T) {
 		{3000, math.MaxInt, 3 * time.Millisecond},
 		{math.MaxInt, 5, 5 * time.Millisecond},
 	} {
-		v := values{Values: Values{SlowerThanMicros: c.micros, LatencyThresholdMs: c.ms}}
+		v := values{Settings: config.Settings{SlowerThanMicros: c.micros, LatencyThresholdMs: c.ms}}
 		if got := v.slowFrom(); got != c.want {
 			t.Errorf("with limits of %d µs and %d ms: %v, want %v", c.micros, c.ms, got, c.want)
 		}
@@ -68,7 +69,7 @@ func TestSlowFrom(t *testing.T) {
 
 // The monitor records events at or above the threshold, with the names of Redis.
 func TestLatencyEvents(t *testing.T) {
-	in := start(t, func(v *Values) { v.LatencyThresholdMs = 10 })
+	in := start(t, func(v *config.Settings) { v.LatencyThresholdMs = 10 })
 	for event, took := range map[string]time.Duration{"command": 10 * time.Millisecond, "fast-command": 9 * time.Millisecond} {
 		in.NoteLatency(event, took)
 	}

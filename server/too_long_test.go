@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/config"
 	"redoubt/resp"
 )
 
@@ -17,7 +18,7 @@ func TestTooLongCommandsAreAnswered(t *testing.T) {
 			t.Errorf("the log has %d refused commands, want 6: %s", n, in.log)
 		}
 	})
-	in = start(t, func(v *Values) { v.MaxBulkBytes, v.MaxQueryBytes = 1<<20, 2<<20 })
+	in = start(t, func(v *config.Settings) { v.MaxBulkBytes, v.MaxQueryBytes = 1<<20, 2<<20 })
 	w := dial(t, "tcp", in.addr)
 	value := strings.Repeat("x", 40<<20)
 	c := connect(t, in.addr)

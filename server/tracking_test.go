@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/config"
 )
 
 // cachingClient keeps the replies to reads until it gets an invalidation of the key.
@@ -110,7 +111,7 @@ func (c *cachingClient) listen() {
 // Clients on all nodes keep the values that they have read, while others write through all nodes. After
 // the last write, all kept values must be equal to those in the store.
 func TestNoClientKeepsAnOldValue(t *testing.T) {
-	nodes := startCluster(t, 3, func(v *Values) { v.TrackingMaxKeys = 40 })
+	nodes := startCluster(t, 3, func(v *config.Settings) { v.TrackingMaxKeys = 40 })
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	keys := make([]string, 50)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"redoubt/config"
 	"redoubt/resp/redistest"
 )
 
@@ -59,7 +60,7 @@ func playAll(t *testing.T, serve func(in *instance) (addr string)) {
 	for _, dir := range []string{"testdata/redis", "testdata/redoubt"} {
 		datadriven.Walk(t, dir, func(t *testing.T, path string) {
 			play(t, path, func(t *testing.T, args []datadriven.CmdArg) (network, addr string) {
-				return "tcp", serve(start(t, func(v *Values) {
+				return "tcp", serve(start(t, func(v *config.Settings) {
 					v.SlowerThanMicros = -1 // on a busy machine any command may be slow
 					for _, arg := range args {
 						if errText := setAll(v, [][]byte{[]byte(arg.Key), []byte(arg.Vals[0])}); errText != "" {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/carrier"
+	"redoubt/config"
 	"redoubt/fsm"
 )
 
@@ -77,7 +78,7 @@ func TestParseMemory(t *testing.T) {
 }
 
 func TestPasswords(t *testing.T) {
-	v := NewSettings(Values{RequirePass: "secret"}).load()
+	v := NewSettings(config.Settings{RequirePass: "secret"}).load()
 	for pass, want := range map[string]bool{"secret": true, "Secret": false, "": false, "secret\x00": false, "secretsecret": false} {
 		if got := v.accepts([]byte(pass)); got != want {
 			t.Errorf("%q: %t", pass, got)

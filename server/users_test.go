@@ -51,7 +51,7 @@ func TestDeletedUserWithABlockedCommand(t *testing.T) {
 
 // Passwords are not visible in MONITOR, in the slow log, or in the replies about users and clients.
 func TestPasswordsAreNotShown(t *testing.T) {
-	in := start(t, func(v *Values) { v.SlowerThanMicros = 0 })
+	in := start(t, func(v *config.Settings) { v.SlowerThanMicros = 0 })
 	w, m := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	m.want(t, "MONITOR", "+OK\r\n")
 	w.do(t, "ACL SETUSER ann on >topsecret", "AUTH ann topsecret", "AUTH default x", "ACL SETUSER ann <topsecrets",
@@ -120,7 +120,7 @@ func TestFirstUsers(t *testing.T) {
 		}
 	}
 	write("user default off\nuser ann on >secret ~* &* +@all\n")
-	in := start(t, func(v *Values) { v.ACLFile = file })
+	in := start(t, func(v *config.Settings) { v.ACLFile = file })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "GET a", "-LOADING Redis is loading the dataset in memory\r\n")
 	w.want(t, "CONFIG GET requirepass", "-LOADING Redis is loading the dataset in memory\r\n")
@@ -164,7 +164,7 @@ func TestFirstUsers(t *testing.T) {
 
 // requirepass is one more password of the default user, valid on this node only.
 func TestRequirePass(t *testing.T) {
-	in := start(t, func(v *Values) { v.RequirePass = "own" })
+	in := start(t, func(v *config.Settings) { v.RequirePass = "own" })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "AUTH any", "-WRONGPASS invalid username-password pair or user is disabled.\r\n")
 	w.want(t, "AUTH own", "+OK\r\n")

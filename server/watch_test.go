@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/replica"
 )
 
@@ -29,7 +30,7 @@ func TestExecAfterARefusedWatch(t *testing.T) {
 
 // A refused WATCH stores none of its keys, even if the client repeats it many times.
 func TestRefusedWatchesStoreNothing(t *testing.T) {
-	in := start(t, func(v *Values) { v.MaxQueryBytes = 16 << 10 })
+	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "WATCH a", "+OK\r\n")
 	before := heapBytes()
