@@ -88,7 +88,6 @@ const (
 	ErrRestoreIdleTime    = "ERR Invalid IDLETIME value, must be >= 0"
 	ErrRestoreFreq        = "ERR Invalid FREQ value, must be >= 0 and <= 255"
 	ErrNotLFU             = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
-	ErrIsLFU              = "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
 	ErrSortNotFloat       = "ERR One or more scores can't be converted into double"
 
 	// Strings and bits.

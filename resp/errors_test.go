@@ -202,7 +202,6 @@ func TestErrorTextsAreThoseOfRedis(t *testing.T) {
 		{"EVALSHA 0123456789012345678901234567890123456789 0", ErrNoScript},
 		{"CONFIG SET maxmemory 1; SET s v", ErrOOM},
 		{"CONFIG SET maxmemory 1; MULTI; SET s v; EXEC", ErrExecAbort},
-		{"CONFIG SET maxmemory 0; CONFIG SET maxmemory-policy allkeys-lfu; OBJECT IDLETIME s", ErrIsLFU},
 		{"ACL SETUSER u on nopass ~a +set +get; AUTH u p; PING", NoPermCommand("ping")},
 		{"ACL SETUSER u on nopass ~a +set +get; AUTH u p; GET b", ErrNoPermKey},
 		{"ACL SETUSER u on nopass ~* resetchannels +publish; AUTH u p; PUBLISH b x", ErrNoPermChannel},

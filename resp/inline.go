@@ -2,7 +2,9 @@ package resp
 
 import (
 	"bytes"
+	"encoding/hex"
 	"math"
+	"strings"
 )
 
 // inline finds a command that is a line of words separated by spaces. size is the length of the
@@ -100,47 +102,31 @@ func appendQuoted(dst, b []byte, quote byte) (_ []byte, n int, ok bool) {
 		case c == '\\' && quote == '\'' && i+1 < len(b) && b[i+1] == '\'':
 			c = '\''
 			i++
-		case c == '\\' && quote == '"' && i+3 < len(b) && b[i+1] == 'x' && isHex(b[i+2]) && isHex(b[i+3]):
-			c = unhex(b[i+2])<<4 | unhex(b[i+3])
-			i += 3
 		case c == '\\' && quote == '"' && i+1 < len(b):
-			c = unescape(b[i+1])
-			i++
+			c, n = unescape(b[i+1:])
+			i += n
 		}
 		dst = append(dst, c)
 	}
 	return dst, 0, false
 }
 
-func unescape(c byte) byte {
-	switch c {
-	case 'n':
-		return '\n'
-	case 'r':
-		return '\r'
-	case 't':
-		return '\t'
-	case 'b':
-		return '\b'
-	case 'a':
-		return '\a'
-	}
-	return c
-}
-
 func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
-
-func isHex(c byte) bool {
-	return '0' <= c && c <= '9' || 'a' <= c && c <= 'f' || 'A' <= c && c <= 'F'
-}
-
-func unhex(c byte) byte {
-	if c <= '9' {
-		return c - '0'
-	}
-	return c&^0x20 - 'A' + 10
-}
 
 // SplitWords splits a line into words like an inline command. ok is false if a quote is not closed,
 // or if something other than a space follows it.
 func SplitWords(line []byte) (words [][]byte, ok bool) { return splitWords(line, math.MaxInt) }
+
+// unescape decodes the first n bytes of b, which follows a backslash.
+func unescape(b []byte) (c byte, n int) {
+	if len(b) >= len("xHH") && b[0] == 'x' {
+		var decoded [1]byte
+		if _, err := hex.Decode(decoded[:], b[1:3]); err == nil {
+			return decoded[0], len("xHH")
+		}
+	}
+	if i := strings.IndexByte("nrtba", b[0]); i >= 0 {
+		return "\n\r\t\b\a"[i], 1
+	}
+	return b[0], 1
+}
