@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"strings"
+
+	"redoubt/wire"
 )
 
 // AppendTo appends the encoding for Restore. Numbers are unsigned varints; a text is its length
@@ -26,28 +28,24 @@ func (u *Users) AppendTo(dst []byte) []byte {
 func appendModifiers(dst []byte, u *User, rules func(*selector) []string) []byte {
 	modifiers := u.describe(rules)
 	dst = binary.AppendUvarint(dst, u.ID)
-	dst = appendText(dst, u.Name)
+	dst = wire.AppendSized(dst, u.Name)
 	dst = binary.AppendUvarint(dst, uint64(len(modifiers)))
 	for _, m := range modifiers {
-		dst = appendText(dst, m)
+		dst = wire.AppendSized(dst, m)
 	}
 	return dst
 }
 
-func appendText(dst []byte, text string) []byte {
-	return append(binary.AppendUvarint(dst, uint64(len(text))), text...)
-}
-
 // Restore is the inverse of AppendTo.
 func Restore(b []byte, c *Catalog) (*Users, error) {
-	r, u := reader{b}, New(c)
-	changes, lastID, count := r.number(), r.number(), r.number()
+	r, u := wire.Decoder{Rest: b}, New(c)
+	changes, lastID, count := r.Uvarint(), r.Uvarint(), r.Uvarint()
 	e, users, seen := u.editor(Options{Level: math.MaxUint64}), []*User(nil), map[uint64]bool{}
 	for range min(count, uint64(len(b))) {
-		id, name := r.number(), r.text()
-		modifiers := make([]string, min(r.number(), uint64(len(r.rest))))
+		id, name := r.Uvarint(), string(r.Sized())
+		modifiers := make([]string, min(r.Uvarint(), uint64(len(r.Rest))))
 		for i := range modifiers {
-			modifiers[i] = r.text()
+			modifiers[i] = string(r.Sized())
 		}
 		if id > lastID || (id == 0) != (name == DefaultUser) || seen[id] {
 			return nil, errRead
@@ -60,7 +58,7 @@ func Restore(b []byte, c *Catalog) (*Users, error) {
 		users = append(users, user)
 	}
 	u = u.with(users...)
-	if r.rest == nil || len(r.rest) > 0 || uint64(len(u.sorted)) != count {
+	if r.Failed || len(r.Rest) > 0 || uint64(len(u.sorted)) != count {
 		return nil, errRead
 	}
 	u.changes, u.lastID = changes, lastID
@@ -87,27 +85,3 @@ func repaired(rules []string) []string {
 }
 
 var errRead = errors.New("acl: invalid encoding of the users")
-
-// reader decodes numbers and texts. After an error, rest is nil and all results are zero.
-type reader struct{ rest []byte }
-
-func (r *reader) number() uint64 {
-	n, size := binary.Uvarint(r.rest)
-	if size <= 0 {
-		r.rest = nil
-		return 0
-	}
-	r.rest = r.rest[size:]
-	return n
-}
-
-func (r *reader) text() string {
-	n := r.number()
-	if n > uint64(len(r.rest)) {
-		r.rest = nil
-		return ""
-	}
-	text := string(r.rest[:n])
-	r.rest = r.rest[n:]
-	return text
-}

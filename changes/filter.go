@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/glob"
 )
 
 // Filter selects changes. The zero value selects all.
@@ -13,5 +14,5 @@ type Filter struct {
 }
 
 func (f *Filter) passes(c *fsm.Change) bool {
-	return (f.Databases == nil || slices.Contains(f.Databases, c.DB)) && (f.Key == nil || c.Key == nil || fsm.Match(f.Key, c.Key))
+	return (f.Databases == nil || slices.Contains(f.Databases, c.DB)) && (f.Key == nil || c.Key == nil || glob.Match(f.Key, c.Key))
 }

@@ -34,6 +34,24 @@ func (c *call) length(kind keyspace.Kind) {
 	c.int(int64(items.Len()))
 }
 
+func hasItem(items *keyspace.Items, key []byte) bool {
+	var r keyspace.Record
+	return items.Get(key, &r)
+}
+
+// removeMembers implements SREM and ZREM. remove reports whether the member existed.
+func (c *call) removeMembers(kind keyspace.Kind, remove func(items *keyspace.Items, member []byte) bool) {
+	e := c.editItems(c.args[1], kind)
+	removed := 0
+	for _, member := range c.args[2:] {
+		if remove(e.Items, member) {
+			removed++
+		}
+	}
+	e.doneIf(removed > 0, c.spec.Name)
+	c.int(int64(removed))
+}
+
 // popCount reads the optional count of LPOP and similar commands.
 func (c *call) popCount() (count int64, isGiven bool) {
 	c.refuseIf(len(c.args) > 3, resp.ErrSyntax)

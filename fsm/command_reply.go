@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/glob"
 	"redoubt/resp"
 )
 
@@ -148,7 +149,7 @@ func (c *call) commandList(args arguments) {
 		names = CommandsOf(string(args[0]))
 	case args.option("PATTERN", 1):
 		pattern := lowerASCII(nil, args[0])
-		names = namesOf(func(s *Spec) bool { return Match(pattern, []byte(s.Name)) })
+		names = namesOf(func(s *Spec) bool { return glob.Match(pattern, []byte(s.Name)) })
 	default:
 		c.refuse(resp.ErrSyntax)
 	}

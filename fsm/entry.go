@@ -1,11 +1,13 @@
 package fsm
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"math/bits"
 
 	"redoubt/pieces"
+	"redoubt/wire"
 )
 
 // The layout of an entry is in doc.go.
@@ -63,7 +65,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = binary.AppendUvarint(dst, uint64(len(c.Exec.Watches)))
 		for _, w := range c.Exec.Watches {
 			dst = binary.AppendUvarint(dst, uint64(w.DB))
-			dst = appendBytes(dst, w.Key)
+			dst = wire.AppendSized(dst, w.Key)
 			dst = binary.LittleEndian.AppendUint64(dst, w.Version)
 		}
 		dst = binary.AppendUvarint(dst, uint64(len(c.Exec.Commands)))
@@ -72,7 +74,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		}
 	case c.Literal != nil:
 		dst = append(dst, tagLiteral)
-		dst = appendBytes(dst, c.Literal)
+		dst = wire.AppendSized(dst, c.Literal)
 	case c.Gone != nil:
 		dst = binary.AppendUvarint(append(dst, tagGone), c.Gone.Since)
 		dst = binary.AppendUvarint(dst, c.Gone.Boot)
@@ -116,11 +118,6 @@ func appendFlag(dst []byte, flag bool) []byte {
 		return append(dst, 1)
 	}
 	return append(dst, 0)
-}
-
-func appendBytes[T string | []byte](dst []byte, b T) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(b)))
-	return pieces.Append(dst, b)
 }
 
 // Stamp sets the time and the seed of an entry. Only the leader calls it.
@@ -168,11 +165,11 @@ var (
 // entryReader decodes the commands of an entry one after the other. The commands refer to the
 // memory of the entry. After an error, all that it reads is zero.
 type entryReader struct {
+	wire.Decoder
 	timeMs    int64
 	seed      uint64
 	origin    Origin
-	rest      []byte
-	err       error // the first one
+	cause     error // why it has failed; nil: the entry is too short
 	databases int
 	args      [][]byte // of the commands since the last forget
 }
@@ -187,7 +184,7 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 	r.timeMs = int64(binary.LittleEndian.Uint64(entry[timeOffset:]))
 	r.seed = binary.LittleEndian.Uint64(entry[seedOffset:])
 	r.origin, _ = EntryOrigin(entry)
-	r.rest, r.err = entry[headerLength:], nil
+	r.Decoder, r.cause = wire.Decoder{Rest: entry[headerLength:]}, nil
 	r.databases = databases
 	return nil
 }
@@ -205,39 +202,44 @@ func (r *entryReader) forget() {
 
 // next decodes a command into c. It returns false at the end of the entry.
 func (r *entryReader) next(c *Command) (bool, error) {
-	if len(r.rest) == 0 {
+	if len(r.Rest) == 0 {
 		return false, nil
 	}
-	switch r.byte() {
+	switch r.Byte() {
 	case tagCommand:
 		r.single(c)
 	case tagExec:
 		r.transaction(c)
 	case tagWaiting:
-		w := &Waiting{Since: r.uvarint(), Stop: r.byte() != 0}
-		r.failIf(r.byte() != tagCommand, errEntryTag)
+		w := &Waiting{Since: r.Uvarint(), Stop: r.Byte() != 0}
+		r.failIf(r.Byte() != tagCommand, errEntryTag)
 		r.single(c)
 		c.Waiting = w
 	case tagGone:
-		*c = Command{Gone: &Gone{Since: r.uvarint(), Boot: r.uvarint()}}
+		*c = Command{Gone: &Gone{Since: r.Uvarint(), Boot: r.Uvarint()}}
 	default:
 		r.failIf(true, errEntryTag)
 	}
-	r.failIf(r.err == nil && c.Class() != Write, errEntryNoWrite)
-	return r.err == nil, r.err
+	if r.failIf(r.Failed || c.Class() != Write, errEntryNoWrite) {
+		return false, r.err()
+	}
+	return true, nil
 }
 
-// failIf records an error and drops the rest. It returns isWrong.
+// err returns the first error of a reader that has failed.
+func (r *entryReader) err() error { return cmp.Or(r.cause, errEntryShort) }
+
+// failIf records an error, unless there is one already, and drops the rest. It returns isWrong.
 func (r *entryReader) failIf(isWrong bool, err error) bool {
-	if isWrong && r.err == nil {
-		r.err, r.rest = err, nil
+	if isWrong && !r.Failed {
+		r.cause, r.Decoder = err, wire.Decoder{Failed: true}
 	}
 	return isWrong
 }
 
 func (r *entryReader) single(c *Command) {
 	*c = Command{}
-	c.Proto, c.User, c.DB = r.proto(), r.uvarint(), r.database()
+	c.Proto, c.User, c.DB = r.proto(), r.Uvarint(), r.database()
 	start := len(r.args)
 	r.args = r.strings(r.args)
 	c.Args = r.args[start:len(r.args):len(r.args)]
@@ -249,80 +251,55 @@ func (r *entryReader) single(c *Command) {
 
 func (r *entryReader) transaction(c *Command) {
 	*c = Command{Proto: r.proto(), Exec: &Exec{}}
-	for n := r.count(1 + 1 + 8); n > 0 && r.err == nil; n-- {
-		c.Exec.Watches = append(c.Exec.Watches, Watch{DB: r.database(), Key: r.bytes(), Version: r.uint64()})
+	for n := r.count(1 + 1 + 8); n > 0 && !r.Failed; n-- {
+		c.Exec.Watches = append(c.Exec.Watches, Watch{DB: r.database(), Key: r.Sized(), Version: r.uint64()})
 	}
-	for n := r.count(2); n > 0 && r.err == nil; n-- {
+	for n := r.count(2); n > 0 && !r.Failed; n-- {
 		c.Exec.Commands = append(c.Exec.Commands, r.queued())
 	}
 }
 
 func (r *entryReader) queued() (c Command) {
-	if tag := r.byte(); tag == tagLiteral {
-		c.Literal = r.bytes()
+	if tag := r.Byte(); tag == tagLiteral {
+		c.Literal = r.Sized()
 	} else if !r.failIf(tag != tagCommand, errEntryTag) {
 		r.single(&c)
 	}
 	return c
 }
 
-func (r *entryReader) byte() (b byte) {
-	if !r.failIf(len(r.rest) == 0, errEntryShort) {
-		b, r.rest = r.rest[0], r.rest[1:]
-	}
-	return b
-}
-
 func (r *entryReader) uint64() (n uint64) {
-	if !r.failIf(len(r.rest) < 8, errEntryShort) {
-		n, r.rest = binary.LittleEndian.Uint64(r.rest), r.rest[8:]
+	if b := r.Bytes(8); b != nil {
+		n = binary.LittleEndian.Uint64(b)
 	}
 	return n
 }
 
 func (r *entryReader) proto() int {
-	b := r.byte()
+	b := r.Byte()
 	r.failIf(b != 2 && b != 3, errEntryProto)
 	return int(b)
 }
 
 func (r *entryReader) database() int {
-	n := r.uvarint()
+	n := r.Uvarint()
 	r.failIf(n >= uint64(r.databases), errEntryDatabase)
 	return int(n)
 }
 
 // count decodes the length of a list whose elements take at least minBytes each.
 func (r *entryReader) count(minBytes int) int {
-	n := r.uvarint()
-	if r.failIf(n > uint64(len(r.rest)/minBytes), errEntryShort) {
+	n := r.Uvarint()
+	if r.failIf(n > uint64(len(r.Rest)/minBytes), errEntryShort) {
 		return 0
 	}
 	return int(n)
 }
 
-func (r *entryReader) uvarint() uint64 {
-	if len(r.rest) > 0 && r.rest[0] < 0x80 { // most numbers are small
-		return uint64(r.byte())
-	}
-	n, size := binary.Uvarint(r.rest)
-	if !r.failIf(size <= 0, errEntryShort) {
-		r.rest = r.rest[size:]
-	}
-	return n
-}
-
-func (r *entryReader) bytes() []byte {
-	n := r.count(1)
-	b := r.rest[:n:n]
-	r.rest = r.rest[n:]
-	return b
-}
-
 // strings decodes the format of appendStrings, and appends the strings to list.
 func (r *entryReader) strings(list [][]byte) [][]byte {
-	for n := r.count(1); n > 0 && r.err == nil; n-- {
-		list = append(list, r.bytes())
+	for n := r.count(1); n > 0 && !r.Failed; n-- {
+		list = append(list, r.Sized())
 	}
 	return list
 }

@@ -2,9 +2,7 @@ package fsm
 
 import (
 	"math"
-	"slices"
 	"strconv"
-	"strings"
 
 	"redoubt/acl"
 	"redoubt/keyspace"
@@ -25,18 +23,6 @@ const (
 
 var policyNames = []string{
 	noEviction: "noeviction", volatileTTL: "volatile-ttl", volatileRandom: "volatile-random", allKeysRandom: "allkeys-random",
-}
-
-// parsePolicy returns the number of a policy. If there is no such policy, why is the reason.
-func parsePolicy(text string) (n int64, why string) {
-	if i := slices.Index(policyNames, strings.ToLower(text)); i >= 0 {
-		return int64(i), ""
-	}
-	why = "argument must be one of the following: " + strings.Join(policyNames, ", ")
-	if strings.HasSuffix(text, "-lru") || strings.HasSuffix(text, "-lfu") {
-		why += ". Nodes do not tell each other which keys are read"
-	}
-	return 0, why
 }
 
 // limitOfNodes is the value of maxmemory if no client has set it.

@@ -164,7 +164,7 @@ func BenchmarkEvict(b *testing.B) {
 }
 
 func policyIndex(name string) int64 {
-	n, _ := parsePolicy(name)
+	n, _ := parseSetting(maxMemoryPolicy, name)
 	return n
 }
 

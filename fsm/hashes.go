@@ -35,8 +35,7 @@ func (c *call) field(items *keyspace.Items, name []byte) {
 
 func hexists(c *call) {
 	items := c.lookupItems(c.args[1], keyspace.Hash)
-	var r keyspace.Record
-	c.bool(items.Get(c.args[2], &r))
+	c.bool(hasItem(&items, c.args[2]))
 }
 
 func hstrlen(c *call) {
@@ -117,8 +116,7 @@ func hashEncoding(r *keyspace.Record) string {
 
 func hsetnx(c *call) {
 	e := c.editItems(c.args[1], keyspace.Hash)
-	var r keyspace.Record
-	if e.Items.Get(c.args[2], &r) {
+	if hasItem(e.Items, c.args[2]) {
 		c.int(0)
 		return
 	}

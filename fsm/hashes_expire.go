@@ -46,13 +46,13 @@ const (
 func (c *call) expireFields(form expiryForm) {
 	e := c.editItems(c.args[1], keyspace.Hash)
 	at, args := c.fieldExpiry(c.args[2], form), c.from(3)
-	var condition ttlCondition
-	condition.option(&args)
+	var when condition
+	when.option(&args)
 	names := c.fieldNames(args, resp.ErrNumFieldsZero)
 	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {
-		result := c.expireField(&e, name, at, condition)
+		result := c.expireField(&e, name, at, when)
 		if result > 0 {
 			changed = append(changed, name)
 		}
@@ -79,12 +79,12 @@ func (e *edit) doneExpiry(fields [][]byte, at int64) {
 }
 
 // expireField sets the expiry of a field. If it is in the past, it removes the field.
-func (c *call) expireField(e *edit, name []byte, at int64, condition ttlCondition) (result int) {
+func (c *call) expireField(e *edit, name []byte, at int64, when condition) (result int) {
 	var r keyspace.Record
 	switch {
 	case !e.Items.Get(name, &r):
 		return noField
-	case !condition.allows(r.ExpireAt, at):
+	case !when.allows(r.ExpireAt, at):
 		return notPermitted
 	case at <= c.store.due():
 		e.Items.Remove(name)

@@ -38,22 +38,17 @@ type Head struct {
 
 // ReadHead reads the beginning of a snapshot of any level.
 func ReadHead(r io.Reader) (Head, error) {
-	var head struct {
-		Magic     [len(snapshotMagic)]byte
-		Level     uint64
-		Databases uint32
-		Now       uint64
-		Index     uint64
-		Counters  [5]uint64
-		Secret    keyspace.Secret
-	}
-	if err := binary.Read(r, binary.LittleEndian, &head); err != nil {
+	start, err := readStart(r)
+	if err != nil {
 		return Head{}, err
 	}
-	if string(head.Magic[:]) != snapshotMagic {
-		return Head{}, errNoSnapshot
+	var fields struct { // the first of Store.fields
+		Index    uint64
+		Counters [5]uint64
+		Secret   keyspace.Secret
 	}
-	return Head{int(head.Databases), head.Index, head.Secret}, nil
+	err = binary.Read(r, binary.LittleEndian, &fields)
+	return Head{int(start.Databases), fields.Index, fields.Secret}, err
 }
 
 // History returns the history id that the state has in a cluster.

@@ -52,7 +52,7 @@ func (c *call) expiryDate(n int64, form expiryForm, maxMs int64) int64 {
 
 // expire sets the expiry of a key. If it is in the past, it removes the key.
 func (c *call) expire(form expiryForm) {
-	var when ttlCondition
+	var when condition
 	for args := c.from(3); len(args) > 0; {
 		if !when.option(&args) {
 			c.refuse(resp.UnsupportedOption(args[0]))
@@ -81,11 +81,11 @@ func (e *edit) expire(at int64) {
 	e.done("expire")
 }
 
-// ttlCondition is the set of options of EXPIRE.
-type ttlCondition struct{ nx, xx, gt, lt bool }
+// condition is the set of options that EXPIRE, HEXPIRE and ZADD share.
+type condition struct{ nx, xx, gt, lt bool }
 
 // option reads the next argument if it is one of the options.
-func (e *ttlCondition) option(args *arguments) bool {
+func (e *condition) option(args *arguments) bool {
 	switch {
 	case args.option("nx", 0):
 		e.nx = true
@@ -103,7 +103,7 @@ func (e *ttlCondition) option(args *arguments) bool {
 
 // allows compares the current expiry, 0 for none, with the next one. A key without an expiry
 // counts as one that expires after all others.
-func (e ttlCondition) allows(current, next int64) bool {
+func (e condition) allows(current, next int64) bool {
 	never := current == 0
 	switch {
 	case e.nx && !never,

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"errors"
 	"math"
 	"math/big"
@@ -86,23 +87,8 @@ func parseRational(text string) (*big.Rat, bool) {
 
 func parseExponent(text string) (int64, bool) {
 	const limit = 1 << 32
-	digits := strings.TrimLeft(strings.TrimPrefix(text, "-"), "0")
-	if !strings.HasPrefix(text, "-") {
-		digits = strings.TrimLeft(strings.TrimPrefix(text, "+"), "0")
-	}
-	if text == "" || strings.Trim(digits, "0123456789") != "" || strings.IndexByte("0123456789", text[len(text)-1]) < 0 {
-		return 0, false
-	}
-	n := int64(limit)
-	if len(digits) == 0 {
-		n = 0
-	} else if v, err := strconv.ParseInt(digits, 10, 64); err == nil {
-		n = min(v, limit)
-	}
-	if text[0] == '-' {
-		n = -n
-	}
-	return n, true
+	n, err := strconv.ParseInt(text, 10, 64) // after an overflow, it does not check the other digits
+	return max(-limit, min(n, limit)), !errors.Is(err, strconv.ErrSyntax) && strings.Trim(text[1:], "0123456789") == ""
 }
 
 func newLongDouble() *big.Float {
@@ -125,15 +111,8 @@ func vanishesAsLongDouble(f *big.Float) bool {
 // formatLongDouble prints f in the format that Redis calls human: 17 decimals without trailing
 // zeros.
 func formatLongDouble(f *big.Float) []byte {
-	text := f.Append(nil, 'f', 17)
-	n := len(text)
-	for text[n-1] == '0' {
-		n--
-	}
-	if text[n-1] == '.' {
-		n--
-	}
-	if text = text[:n]; string(text) == "-0" {
+	text := bytes.TrimSuffix(bytes.TrimRight(f.Append(nil, 'f', 17), "0"), []byte("."))
+	if string(text) == "-0" {
 		return []byte("0")
 	}
 	return text

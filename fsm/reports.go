@@ -6,6 +6,7 @@ import (
 
 	"redoubt/pieces"
 	"redoubt/resp"
+	"redoubt/wire"
 )
 
 // reports are the changes and messages of one command that wait for the listener. A script can
@@ -52,9 +53,9 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 	for _, n := range [...]int{int(kind), number, at, len(words)} {
 		b = binary.AppendUvarint(b, uint64(n))
 	}
-	b = appendBytes(b, key)
+	b = wire.AppendSized(b, key)
 	for _, word := range words {
-		b = appendBytes(b, word)
+		b = wire.AppendSized(b, word)
 	}
 	rs.bytes += len(b) - len(rs.blocks[last])
 	rs.blocks[last] = b
@@ -63,25 +64,15 @@ func (rs *reports) add(kind reportKind, number int, event string, key []byte, wo
 // each calls visit for all reports, in order.
 func (rs *reports) each(visit func(r report)) {
 	for _, b := range rs.blocks {
-		number := func() int {
-			n, size := binary.Uvarint(b)
-			b = b[size:]
-			return int(n)
-		}
-		word := func() (word []byte) {
-			n := number()
-			word, b = b[:n:n], b[n:]
-			return word
-		}
-		for len(b) > 0 {
-			hasKey := number() == 1
-			r := report{kind: reportKind(number()), number: number(), event: rs.events[number()]}
-			words, key := number(), word()
+		for d := (wire.Decoder{Rest: b}); len(d.Rest) > 0; {
+			hasKey := d.Byte() == 1
+			r := report{kind: reportKind(d.Uvarint()), number: int(d.Uvarint()), event: rs.events[d.Uvarint()]}
+			words, key := int(d.Uvarint()), d.Sized()
 			if hasKey {
 				r.key = key
 			}
 			for rs.words = rs.words[:0]; len(rs.words) < words; r.words = rs.words {
-				rs.words = append(rs.words, word())
+				rs.words = append(rs.words, d.Sized())
 			}
 			visit(r)
 			clear(rs.words)

@@ -34,16 +34,7 @@ func setEncoding(r *keyspace.Record) string {
 	return "intset"
 }
 
-func srem(c *call) {
-	e := c.editItems(c.args[1], keyspace.Set)
-	before := e.Items.Len()
-	for _, member := range c.args[2:] {
-		e.Items.Remove(member)
-	}
-	removed := before - e.Items.Len()
-	e.doneIf(removed > 0, "srem")
-	c.int(int64(removed))
-}
+func srem(c *call) { c.removeMembers(keyspace.Set, (*keyspace.Items).Remove) }
 
 func smove(c *call) {
 	member := c.args[3]
@@ -53,7 +44,7 @@ func smove(c *call) {
 		return
 	}
 	to := c.editItems(c.args[2], keyspace.Set)
-	if !isMember(from.Items, member) {
+	if !hasItem(from.Items, member) {
 		c.bool(false)
 		return
 	}
@@ -61,7 +52,7 @@ func smove(c *call) {
 	if string(from.Key) == string(to.Key) {
 		return
 	}
-	isNew := !isMember(to.Items, member)
+	isNew := !hasItem(to.Items, member)
 	from.Items.Remove(member)
 	c.addMember(&to.Record, member)
 	c.outcome("SREM", from.Key, member)
@@ -104,20 +95,15 @@ func scard(c *call) { c.length(keyspace.Set) }
 
 func sismember(c *call) {
 	items := c.lookupItems(c.args[1], keyspace.Set)
-	c.bool(isMember(&items, c.args[2]))
+	c.bool(hasItem(&items, c.args[2]))
 }
 
 func smismember(c *call) {
 	items := c.lookupItems(c.args[1], keyspace.Set)
 	c.array(len(c.args) - 2)
 	for _, member := range c.args[2:] {
-		c.bool(isMember(&items, member))
+		c.bool(hasItem(&items, member))
 	}
-}
-
-func isMember(items *keyspace.Items, member []byte) bool {
-	var r keyspace.Record
-	return items.Get(member, &r)
 }
 
 func smembers(c *call) {

@@ -63,7 +63,7 @@ func (c *call) common(sets []keyspace.Items, visit func(member []byte) bool) {
 // least one set does not contain it.
 func (c *call) find(sets []keyspace.Items, member []byte, has bool) bool {
 	for i := range sets {
-		if c.spend(1) && isMember(&sets[i], member) == has {
+		if c.spend(1) && hasItem(&sets[i], member) == has {
 			return true
 		}
 	}

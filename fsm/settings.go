@@ -82,6 +82,7 @@ var settingRows = [settingCount]struct {
 
 // settingWords are the values of settings that have a few, by number.
 var settingWords = map[settingForm][]string{
+	policy:   policyNames,
 	channels: {"resetchannels", "allchannels"},
 	yesOrNo:  {"no", "yes"},
 }
@@ -102,9 +103,7 @@ func (s Settings) Each(visit func(name, value string)) {
 			value = eventClasses(s[i]).String()
 		case memoryLimit:
 			value = strconv.FormatInt(s.MaxMemoryBytes(), 10)
-		case policy:
-			value = s.MaxMemoryPolicy()
-		case channels, yesOrNo:
+		case policy, channels, yesOrNo:
 			value = settingWords[row.form][s[i]]
 		}
 		visit(row.name, value)
@@ -190,14 +189,16 @@ func parseSetting(setting int, text string) (n int64, why string) {
 			return 0, "Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
 		}
 		return int64(classes), ""
-	case policy:
-		return parsePolicy(text)
-	case channels, yesOrNo:
+	case policy, channels, yesOrNo:
 		words := settingWords[row.form]
 		if i := slices.Index(words, strings.ToLower(text)); i >= 0 {
 			return int64(i), ""
 		}
-		return 0, "argument must be one of the following: " + strings.Join(words, ", ")
+		why = "argument must be one of the following: " + strings.Join(words, ", ")
+		if row.form == policy && (strings.HasSuffix(text, "-lru") || strings.HasSuffix(text, "-lfu")) {
+			why += ". Nodes do not tell each other which keys are read"
+		}
+		return 0, why
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {

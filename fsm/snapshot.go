@@ -85,32 +85,25 @@ func Restore(r io.Reader, c Config) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) restore(in *bufio.Reader) (err error) {
-	head := make([]byte, len(snapshotMagic)+8+4+8)
-	if _, err = io.ReadFull(in, head); err != nil {
+func (s *Store) restore(in *bufio.Reader) error {
+	start, err := readStart(in)
+	if err != nil {
 		return err
 	}
-	if string(head[:len(snapshotMagic)]) != snapshotMagic {
-		return errNoSnapshot
-	}
-	head = head[len(snapshotMagic):]
-	s.level = binary.LittleEndian.Uint64(head)
+	s.level, s.now = start.Level, start.Now
 	if err = CheckLevel(s.level, s.config.HighestLevel); err != nil {
 		return err
 	}
-	head = head[8:]
-	if n := binary.LittleEndian.Uint32(head); n != uint32(len(s.swapped)) {
-		return fmt.Errorf("the snapshot has %d databases, this node %d: is --databases the same on every node?", n, len(s.swapped))
+	if start.Databases != uint32(len(s.swapped)) {
+		return fmt.Errorf("the snapshot has %d databases, this node %d: is --databases the same on every node?", start.Databases, len(s.swapped))
 	}
-	if s.now = int64(binary.LittleEndian.Uint64(head[4:])); s.now < 0 {
+	if s.now < 0 {
 		return errors.New("log time is negative")
 	}
 	for _, field := range s.fields() {
-		var b [8]byte
-		if _, err = io.ReadFull(in, b[:]); err != nil {
+		if err = binary.Read(in, binary.LittleEndian, field); err != nil {
 			return err
 		}
-		*field = binary.LittleEndian.Uint64(b[:])
 	}
 	users, err := readPart(in)
 	if err != nil {
@@ -136,4 +129,19 @@ func (s *Store) restore(in *bufio.Reader) (err error) {
 		return errors.New("something follows the end")
 	}
 	return nil
+}
+
+// snapshotStart is the first part of a snapshot of any level.
+type snapshotStart struct {
+	Magic     [len(snapshotMagic)]byte
+	Level     uint64
+	Databases uint32
+	Now       int64
+}
+
+func readStart(in io.Reader) (start snapshotStart, err error) {
+	if err = binary.Read(in, binary.LittleEndian, &start); err == nil && string(start.Magic[:]) != snapshotMagic {
+		err = errNoSnapshot
+	}
+	return start, err
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -24,19 +25,6 @@ const (
 	DefaultMaxBulkBytes = 512 << 20
 )
 
-func (c Config) withDefaults() Config {
-	if c.Databases == 0 {
-		c.Databases = DefaultDatabases
-	}
-	if c.MaxBulkBytes == 0 {
-		c.MaxBulkBytes = DefaultMaxBulkBytes
-	}
-	if c.HighestLevel == 0 {
-		c.HighestLevel = HighestLevel
-	}
-	return c
-}
-
 // Store contains the replicated state, and connects it with this node: its reads, its listener and
 // its counters. It belongs to one goroutine.
 type Store struct {
@@ -56,7 +44,9 @@ const blockCommands = keyspace.WarmKeys
 
 // New returns an empty Store, to which no entry was applied yet.
 func New(c Config) *Store {
-	c = c.withDefaults()
+	c.Databases = cmp.Or(c.Databases, DefaultDatabases)
+	c.MaxBulkBytes = cmp.Or(c.MaxBulkBytes, DefaultMaxBulkBytes)
+	c.HighestLevel = cmp.Or(c.HighestLevel, HighestLevel)
 	return newStore(c, newState(c.Databases), keyspace.New(1, keyspace.Secret{}))
 }
 

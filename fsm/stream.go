@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"redoubt/keyspace"
+	"redoubt/wire"
 )
 
 // A stream is an ordered collection of records of several kinds. The first byte of a record's
@@ -133,10 +134,7 @@ func (s *stream) between(low, high streamID) (from, to int) {
 }
 
 // has reports whether an entry exists.
-func (s *stream) has(id streamID) bool {
-	var r keyspace.Record
-	return s.items.Get(entryKey(id), &r)
-}
+func (s *stream) has(id streamID) bool { return hasItem(s.items, entryKey(id)) }
 
 // add adds an entry. Its id must be higher than the last one.
 func (s *stream) add(id streamID, fields [][]byte) {
@@ -144,11 +142,7 @@ func (s *stream) add(id streamID, fields [][]byte) {
 	for _, b := range fields {
 		size += len(b) + 2
 	}
-	value := binary.AppendUvarint(make([]byte, 0, size), uint64(len(fields)))
-	for _, b := range fields {
-		value = append(binary.AppendUvarint(value, uint64(len(b))), b...)
-	}
-	s.put(entryKey(id), value)
+	s.put(entryKey(id), appendStrings(make([]byte, 0, size), fields))
 	s.last = id
 	s.added++
 	s.entries++
@@ -177,14 +171,10 @@ func (c *call) entry(r *keyspace.Record) {
 
 // entryFields returns the fields and values of an entry, alternately.
 func entryFields(r *keyspace.Record) [][]byte {
-	value := r.Bytes()
-	n, at := binary.Uvarint(value)
-	fields := make([][]byte, n)
+	d := wire.Decoder{Rest: r.Bytes()}
+	fields := make([][]byte, d.Uvarint())
 	for i := range fields {
-		length, width := binary.Uvarint(value[at:])
-		at += width
-		fields[i] = value[at : at+int(length)]
-		at += int(length)
+		fields[i] = d.Sized()
 	}
 	return fields
 }

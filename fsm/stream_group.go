@@ -73,8 +73,7 @@ func (s *stream) countOf(prefix []byte) int {
 // necessary, and reports whether it did.
 func (g *streamGroup) seen(consumer []byte, nowMs int64) (created bool) {
 	key := append(g.consumersKey(), consumer...)
-	var r keyspace.Record
-	created = !g.s.items.Get(key, &r)
+	created = !hasItem(g.s.items, key)
 	g.s.put(key, binary.BigEndian.AppendUint64(nil, uint64(nowMs)))
 	return created
 }
@@ -104,8 +103,7 @@ func (g *streamGroup) reportRead(e *edit) {
 }
 
 func (g *streamGroup) hasConsumer(consumer []byte) bool {
-	var r keyspace.Record
-	return g.s.items.Get(append(g.consumersKey(), consumer...), &r)
+	return hasItem(g.s.items, append(g.consumersKey(), consumer...))
 }
 
 func readPending(r *keyspace.Record) pendingEntry {

@@ -21,18 +21,15 @@ func Table() []*Spec { return table }
 
 // Forms describes the commands on the keyspace for generators of random commands
 // (syntax.Generator).
-func Forms() []syntax.Form {
-	var forms []syntax.Form
-	for _, container := range table {
-		for _, s := range append([]*Spec{container}, container.Subcommands...) {
-			if s.Class != Session {
-				forms = append(forms, syntax.Form{
-					Name: s.Name, Group: s.Group, Arity: s.Arity, Arguments: s.arguments,
-					Sweeping: s.Flags&FlagWrite != 0 && len(s.KeySpecs) == 0,
-				})
-			}
+func Forms() (forms []syntax.Form) {
+	eachSpec(func(s *Spec) {
+		if s.Class != Session {
+			forms = append(forms, syntax.Form{
+				Name: s.Name, Group: s.Group, Arity: s.Arity, Arguments: s.arguments,
+				Sweeping: s.Flags&FlagWrite != 0 && len(s.KeySpecs) == 0,
+			})
 		}
-	}
+	})
 	return forms
 }
 

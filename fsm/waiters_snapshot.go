@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"redoubt/keyspace"
+	"redoubt/wire"
 )
 
 // The format of the waiters in a snapshot. Each waiter has: since, boot, timeout, kind and
@@ -23,8 +24,8 @@ func (ws *waiters) appendTo(dst []byte) []byte {
 		dst = append(dst, byte(w.kind))
 		dst = appendCommand(dst, &w.command)
 		dst = appendStrings(dst, w.keys)
-		dst = appendBytes(dst, w.group)
-		dst = appendBytes(dst, w.reply)
+		dst = wire.AppendSized(dst, w.group)
+		dst = wire.AppendSized(dst, w.reply)
 		dst = appendStrings(dst, w.undo)
 	}
 	binary.LittleEndian.PutUint64(dst[start:], uint64(len(dst)-start-8))
@@ -34,7 +35,7 @@ func (ws *waiters) appendTo(dst []byte) []byte {
 func appendStrings(dst []byte, list [][]byte) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(list)))
 	for _, b := range list {
-		dst = appendBytes(dst, b)
+		dst = wire.AppendSized(dst, b)
 	}
 	return dst
 }
@@ -45,11 +46,11 @@ func (s *Store) readWaiters(in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	r := entryReader{rest: all, databases: s.config.Databases}
-	for last := uint64(0); len(r.rest) > 0; {
+	r := entryReader{Decoder: wire.Decoder{Rest: all}, databases: s.config.Databases}
+	for last := uint64(0); len(r.Rest) > 0; {
 		w := r.waiter()
-		if r.err != nil {
-			return r.err
+		if r.Failed {
+			return r.err()
 		}
 		if w.since <= last || w.since > s.index {
 			return errors.New("the clients that wait are not in order")
@@ -62,25 +63,20 @@ func (s *Store) readWaiters(in io.Reader) error {
 
 // readPart reads a length of 8 bytes and then that many bytes.
 func readPart(in io.Reader) ([]byte, error) {
-	var length [8]byte
-	if _, err := io.ReadFull(in, length[:]); err != nil {
+	var length uint64
+	if err := binary.Read(in, binary.LittleEndian, &length); err != nil {
 		return nil, err
 	}
-	n := binary.LittleEndian.Uint64(length[:])
 	var part bytes.Buffer // grows with the data that was read, so a wrong length cannot waste memory
-	if read, err := io.Copy(&part, io.LimitReader(in, int64(min(n, 1<<62)))); err != nil {
-		return nil, err
-	} else if uint64(read) < n {
-		return nil, io.ErrUnexpectedEOF
-	}
-	return part.Bytes(), nil
+	_, err := io.CopyN(&part, in, int64(min(length, 1<<62)))
+	return part.Bytes(), err
 }
 
 func (r *entryReader) waiter() *waiter {
-	w := &waiter{since: r.uvarint(), boot: r.uvarint(), timeoutMs: int64(r.uvarint())}
-	w.kind, w.command = keyspace.Kind(r.byte()), r.queued()
-	w.keys, w.group = r.strings(nil), r.bytes()
-	if reply := r.bytes(); len(reply) > 0 {
+	w := &waiter{since: r.Uvarint(), boot: r.Uvarint(), timeoutMs: int64(r.Uvarint())}
+	w.kind, w.command = keyspace.Kind(r.Byte()), r.queued()
+	w.keys, w.group = r.strings(nil), r.Sized()
+	if reply := r.Sized(); len(reply) > 0 {
 		w.reply = reply
 	}
 	w.undo = r.strings(nil)

@@ -66,24 +66,19 @@ func (c *call) rank(reverse bool) {
 }
 
 // zaddOptions are the options between the key and the first score of ZADD.
-type zaddOptions struct{ nx, xx, gt, lt, ch, incr bool }
+type zaddOptions struct {
+	condition
+	ch, incr bool
+}
 
 func (o *zaddOptions) parse(args arguments) (rest [][]byte) {
 	for {
 		switch {
-		case args.option("nx", 0):
-			o.nx = true
-		case args.option("xx", 0):
-			o.xx = true
-		case args.option("gt", 0):
-			o.gt = true
-		case args.option("lt", 0):
-			o.lt = true
 		case args.option("ch", 0):
 			o.ch = true
 		case args.option("incr", 0):
 			o.incr = true
-		default:
+		case !o.option(&args):
 			return args
 		}
 	}
@@ -192,17 +187,7 @@ func zsetEncoding(r *keyspace.Record) string {
 	return "listpack"
 }
 
-func zrem(c *call) {
-	e := c.editItems(c.args[1], keyspace.SortedSet)
-	removed := 0
-	for _, member := range c.args[2:] {
-		if e.Items.RemoveMember(member) {
-			removed++
-		}
-	}
-	e.doneIf(removed > 0, "zrem")
-	c.int(int64(removed))
-}
+func zrem(c *call) { c.removeMembers(keyspace.SortedSet, (*keyspace.Items).RemoveMember) }
 
 func zrandmember(c *call) {
 	c.randomItems(keyspace.SortedSet, "WITHSCORES", func(r *keyspace.Record, withScore bool) {

@@ -153,8 +153,7 @@ type scoredSet struct {
 // score returns the score of a member, before multiplication with the factor.
 func (s *scoredSet) score(member []byte) (score float64, found bool) {
 	if s.kind == keyspace.Set {
-		var r keyspace.Record
-		return 1, s.Get(member, &r)
+		return 1, hasItem(&s.Items, member)
 	}
 	return s.Score(member)
 }
