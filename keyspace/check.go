@@ -20,10 +20,10 @@ func (s *Space) Check() error {
 
 // checker checks a tree. For a tree that was read from an image, the records are untrusted
 // input.
-type checker struct { // kind of the collection, or Missing for a database
-	space  *Space // also check the values that records refer to
-	of     Kind   // of the collection that the tree is, Missing for a database
-	deep   bool   // look also at what records refer to
+type checker struct {
+	space  *Space
+	of     Kind // kind of the collection, or Missing for a database
+	deep   bool // also check the values that records refer to
 	totals totals
 	place  uint32 // place of the last record
 	key    []byte

@@ -33,8 +33,9 @@ type run struct {
 func newEnvironment() *environment {
 	e := &environment{lua: lua.New()}
 	library.Add(e.lua)
-	e.lua.Globals().SetString("pcall", e.lua.NewFunction(pcall))
-	e.addRandom(e.lua.Globals().Get(lua.String("math")).AsTable())
+	// pcall is made again because scripts can print its number and those of the objects after it.
+	e.setFunction(e.lua.Globals(), "pcall", lua.Pcall)
+	e.addRandom(e.lua.Globals().GetString("math").AsTable())
 	e.addClock()
 	e.convert = e.lua.NewFunction(func(c *lua.Call) {
 		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto}
@@ -127,8 +128,8 @@ func (e *environment) protect() {
 			t.SetReadonly(true)
 		}
 	}
-	if json := globals.Get(lua.String("cjson")).AsTable(); json != nil {
-		e.lua.Watch(json.Get(lua.String("encode"))) // encode holds the settings, which scripts can change
+	if json := globals.GetString("cjson").AsTable(); json != nil {
+		e.lua.Watch(json.GetString("encode")) // encode holds the settings, which scripts can change
 	}
 	if globals.Metatable() == nil {
 		globals.SetMetatable(e.failingIndex())

@@ -144,7 +144,7 @@ func plainErrorText(err error) string {
 	if !errors.As(err, &e) || e.Value.AsTable() == nil {
 		return "ERR " + err.Error()
 	}
-	text, ok := e.Value.AsTable().Get(lua.String("err")).ToString()
+	text, ok := e.Value.AsTable().GetString("err").ToString()
 	if !ok {
 		return "ERR unknown error"
 	}

@@ -61,27 +61,26 @@ func (w *replyWriter) value(v lua.Value, depth int) {
 // table writes a table. The first of these fields that the table has determines the type: err,
 // ok, double, big_number, verbatim_string, map, set. A table without them is an array.
 func (w *replyWriter) table(t *lua.Table, depth int) {
-	field := func(name string) lua.Value { return t.Get(lua.String(name)) }
-	if text, ok := field("err").AsString(); ok {
+	if text, ok := t.GetString("err").AsString(); ok {
 		w.spend(len(text))
 		w.dst = resp.AppendError(w.dst, text)
-	} else if text, ok := field("ok").AsString(); ok {
+	} else if text, ok := t.GetString("ok").AsString(); ok {
 		w.spend(len(text))
 		w.dst = resp.AppendSimple(w.dst, text)
-	} else if f, ok := field("double").AsNumber(); ok {
+	} else if f, ok := t.GetString("double").AsNumber(); ok {
 		w.double(f)
-	} else if digits, ok := field("big_number").AsString(); ok {
+	} else if digits, ok := t.GetString("big_number").AsString(); ok {
 		w.spend(len(digits))
 		w.dst = resp.AppendBigNumber(w.dst, strings.NewReplacer("\r", " ", "\n", " ").Replace(digits), w.proto)
-	} else if w.verbatim(field("verbatim_string").AsTable()) {
+	} else if w.verbatim(t.GetString("verbatim_string").AsTable()) {
 		return
-	} else if m := field("map").AsTable(); m != nil {
+	} else if m := t.GetString("map").AsTable(); m != nil {
 		w.dst = resp.AppendMap(w.dst, count(m), w.proto)
 		for key, value := range m.All {
 			w.value(key, depth)
 			w.value(value, depth)
 		}
-	} else if s := field("set").AsTable(); s != nil {
+	} else if s := t.GetString("set").AsTable(); s != nil {
 		w.dst = resp.AppendSet(w.dst, count(s), w.proto)
 		for key := range s.All {
 			w.value(key, depth)
@@ -124,8 +123,8 @@ func (w *replyWriter) verbatim(t *lua.Table) bool {
 	if t == nil {
 		return false
 	}
-	format, ok := t.Get(lua.String("format")).AsString()
-	text, hasText := t.Get(lua.String("string")).AsString()
+	format, ok := t.GetString("format").AsString()
+	text, hasText := t.GetString("string").AsString()
 	if !ok || !hasText {
 		return false
 	}

@@ -56,18 +56,14 @@ func index(c *lua.Call, t, key lua.Value) lua.Value {
 		if v := t.AsTable().Get(key); !v.IsNil() || t.AsTable().Metatable() == nil {
 			return v
 		}
-		next := t.AsTable().Metatable().Get(lua.String("__index"))
+		next := t.AsTable().Metatable().GetString("__index")
 		switch next.Kind() {
 		case lua.KindNil:
 			return lua.Nil
 		case lua.KindTable:
 			t = next
 		default:
-			results := c.Call(next, t, key)
-			if len(results) == 0 {
-				return lua.Nil
-			}
-			return results[0]
+			return c.Call(next, t, key)
 		}
 	}
 	c.Errorf("loop in gettable")

@@ -13,7 +13,7 @@ func addMath(m *lua.Machine) {
 	t := addTable(m, "math", mathFunctions)
 	t.SetString("pi", lua.Number(math.Pi))
 	t.SetString("huge", lua.Number(math.Inf(1)))
-	t.SetString("mod", t.Get(lua.String("fmod")))
+	t.SetString("mod", t.GetString("fmod"))
 }
 
 const radiansPerDegree = math.Pi / 180

@@ -31,9 +31,7 @@ func unpackMessages(c *lua.Call, limit, offset int) {
 		}
 		pushInt(c, next)
 	}
-	for _, v := range values {
-		c.Push(v)
-	}
+	c.PushAll(values)
 }
 
 type unpacker struct {
@@ -93,25 +91,15 @@ func (u *unpacker) value(depth int) lua.Value {
 		return lua.Number(math.Float64frombits(u.unsigned(8)))
 	case 0xcc, 0xcd, 0xce:
 		return lua.Number(float64(u.unsigned(size)))
-	case 0xcf, 0xd3: // Redis reads both as signed
-		return lua.Number(float64(int64(u.unsigned(8))))
-	case 0xd0, 0xd1, 0xd2:
+	case 0xcf, 0xd0, 0xd1, 0xd2, 0xd3: // Redis reads 0xcf as signed, too
 		unused := 64 - 8*size
 		return lua.Number(float64(int64(u.unsigned(size)<<unused) >> unused))
-	case 0xd9:
-		return u.text(int(u.unsigned(1)))
-	case 0xda:
-		return u.text(int(u.unsigned(2)))
-	case 0xdb:
-		return u.text(int(u.unsigned(4)))
-	case 0xdc:
-		return u.array(int(u.unsigned(2)), depth)
-	case 0xdd:
-		return u.array(int(u.unsigned(4)), depth)
-	case 0xde:
-		return u.pairs(int(u.unsigned(2)), depth)
-	case 0xdf:
-		return u.pairs(int(u.unsigned(4)), depth)
+	case 0xd9, 0xda, 0xdb:
+		return u.text(int(u.unsigned(1 << (kind - 0xd9))))
+	case 0xdc, 0xdd:
+		return u.array(int(u.unsigned(2<<(kind-0xdc))), depth)
+	case 0xde, 0xdf:
+		return u.pairs(int(u.unsigned(2<<(kind-0xde))), depth)
 	}
 	u.c.Errorf("Bad data format in input.")
 	return lua.Nil

@@ -11,37 +11,27 @@ import (
 func stringFormat(c *lua.Call) {
 	format := c.String(1)
 	t := text{m: c.Machine(), b: c.Machine().Scratch()}
-	for arg := 2; ; arg++ {
-		var plain string
-		plain, format = untilConversion(&t, format)
-		t.add(plain)
-		if format == "" {
+	for arg := 2; ; {
+		at := strings.IndexByte(format, '%')
+		if at < 0 {
 			break
 		}
+		if strings.HasPrefix(format[at:], "%%") {
+			t.add(format[:at+1])
+			format = format[at+2:]
+			continue
+		}
+		t.add(format[:at])
 		if arg > c.Count() {
 			c.BadArgument(arg, "no value")
 		}
-		conversion, n := parseConversion(c, format[1:])
-		format = format[1+n:]
+		conversion, n := parseConversion(c, format[at+1:])
+		format = format[at+1+n:]
 		addConversion(c, &t, conversion, arg)
+		arg++
 	}
+	t.add(format)
 	c.Push(t.value())
-}
-
-// untilConversion returns the text before the next conversion, and the rest. If there is a %%
-// before it, untilConversion itself adds the text up to there.
-func untilConversion(t *text, format string) (plain, rest string) {
-	for {
-		at := strings.IndexByte(format, '%')
-		switch {
-		case at < 0:
-			return format, ""
-		case !strings.HasPrefix(format[at:], "%%"):
-			return format[:at], format[at:]
-		}
-		t.add(format[:at+1])
-		format = format[at+2:]
-	}
 }
 
 // parseConversion reads the conversion after a %, and returns its length.

@@ -148,9 +148,7 @@ func addReplacement(c *lua.Call, t *text, m *pattern.Matcher, replacement lua.Va
 		for i := range count {
 			args[i] = captured(c, m, i, at, at+len(match))
 		}
-		if results := c.Call(replacement, args[:count]...); len(results) > 0 {
-			result = results[0]
-		}
+		result = c.Call(replacement, args[:count]...)
 	default:
 		template, _ := replacement.ToString()
 		addTemplate(c, t, m, template, match, at)

@@ -32,12 +32,8 @@ func newStructFormat(c *lua.Call) *structFormat {
 	return &structFormat{c: c, rest: format, alignment: 1}
 }
 
-// next returns the next letter and its size in bytes, or 0 for letters without a fixed size. ok
-// is false at the end.
-func (f *structFormat) next() (letter byte, size int, ok bool) {
-	if f.rest == "" {
-		return 0, 0, false
-	}
+// next returns the next letter and its size in bytes, or 0 for letters without a fixed size.
+func (f *structFormat) next() (letter byte, size int) {
 	f.c.Machine().Charge(1)
 	letter, f.rest = f.rest[0], f.rest[1:]
 	switch letter {
@@ -56,7 +52,7 @@ func (f *structFormat) next() (letter byte, size int, ok bool) {
 			f.c.Errorf("integral size %d is larger than limit of %d", size, maxIntegerBytes)
 		}
 	}
-	return letter, size, true
+	return letter, size
 }
 
 // number reads the number that may follow a letter.
@@ -114,11 +110,8 @@ func structPack(c *lua.Call) {
 	f := newStructFormat(c)
 	t := text{m: c.Machine(), b: c.Machine().Scratch()}
 	arg := 2
-	for {
-		letter, size, ok := f.next()
-		if !ok {
-			break
-		}
+	for f.rest != "" {
+		letter, size := f.next()
 		for range f.padding(len(t.b), letter, size) {
 			t.addByte(0)
 		}
@@ -177,11 +170,8 @@ func structUnpack(c *lua.Call) {
 	}
 	at := uint(start - 1)
 	var results []lua.Value
-	for {
-		letter, size, ok := f.next()
-		if !ok {
-			break
-		}
+	for f.rest != "" {
+		letter, size := f.next()
 		at += uint(f.padding(int(at&(1<<30-1)), letter, size))
 		if size > len(data) || at > uint(len(data)-size) {
 			c.BadArgument(2, "data string too short")
@@ -217,9 +207,7 @@ func structUnpack(c *lua.Call) {
 		}
 		at += uint(size)
 	}
-	for _, v := range results {
-		c.Push(v)
-	}
+	c.PushAll(results)
 	pushInt(c, int(at)+1)
 }
 
@@ -252,20 +240,15 @@ func (f *structFormat) integer(field string, isSigned bool) lua.Value {
 	if !isSigned {
 		return lua.Number(float64(n))
 	}
-	if unused := 64 - 8*len(field); unused > 0 {
-		return lua.Number(float64(int64(n<<unused) >> unused))
-	}
-	return lua.Number(float64(int64(n)))
+	unused := max(0, 64-8*len(field))
+	return lua.Number(float64(int64(n<<unused) >> unused))
 }
 
 func structSize(c *lua.Call) {
 	f := newStructFormat(c)
 	at := 0
-	for {
-		letter, size, ok := f.next()
-		if !ok {
-			break
-		}
+	for f.rest != "" {
+		letter, size := f.next()
 		at += f.padding(at, letter, size)
 		switch isLetter := letter|0x20 >= 'a' && letter|0x20 <= 'z' || letter >= '0' && letter <= '9'; {
 		case letter == 's':

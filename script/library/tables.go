@@ -36,7 +36,8 @@ func tableConcat(c *lua.Call) {
 func tableForeach(c *lua.Call) {
 	t, f := c.Table(1), c.Function(2)
 	for key, value := t.Next(lua.Nil); !key.IsNil(); key, value = t.Next(key) {
-		if returned(c, c.Call(f, key, value)) {
+		if result := c.Call(f, key, value); !result.IsNil() {
+			c.Push(result)
 			return
 		}
 	}
@@ -45,19 +46,11 @@ func tableForeach(c *lua.Call) {
 func tableForeachi(c *lua.Call) {
 	t, f := c.Table(1), c.Function(2)
 	for i := range t.Len() {
-		if returned(c, c.Call(f, lua.Number(float64(i+1)), t.GetInt(i+1))) {
+		if result := c.Call(f, lua.Number(float64(i+1)), t.GetInt(i+1)); !result.IsNil() {
+			c.Push(result)
 			return
 		}
 	}
-}
-
-// returned pushes the first result if it is not nil. Then it returns true, and the loop ends.
-func returned(c *lua.Call, results []lua.Value) bool {
-	if len(results) == 0 || results[0].IsNil() {
-		return false
-	}
-	c.Push(results[0])
-	return true
 }
 
 func tableMaxn(c *lua.Call) {

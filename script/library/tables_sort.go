@@ -24,8 +24,7 @@ func (s *sorter) isLess(a, b lua.Value) bool {
 	if s.less.IsNil() {
 		return s.c.Less(a, b)
 	}
-	results := s.c.Call(s.less, a, b)
-	return len(results) > 0 && results[0].Truth()
+	return s.c.Call(s.less, a, b).Truth()
 }
 
 // order swaps t[i] and t[j] if they are in the wrong order.

@@ -16,7 +16,7 @@ func (m *Machine) addBasics() {
 		{"assert", basicAssert}, {"collectgarbage", basicCollectGarbage}, {"error", basicError},
 		{"gcinfo", basicGCInfo}, {"getmetatable", basicGetMetatable},
 		{"load", basicLoad}, {"loadstring", basicLoadString}, {"next", basicNext},
-		{"pcall", basicPcall}, {"rawequal", basicRawEqual}, {"rawget", basicRawGet},
+		{"pcall", Pcall}, {"rawequal", basicRawEqual}, {"rawget", basicRawGet},
 		{"rawset", basicRawSet}, {"select", basicSelect}, {"setmetatable", basicSetMetatable},
 		{"tonumber", basicToNumber}, {"tostring", basicToString}, {"type", basicType},
 		{"unpack", basicUnpack}, {"xpcall", basicXpcall},
@@ -37,9 +37,7 @@ func basicAssert(c *Call) {
 	if !c.Any(1).Truth() {
 		c.Errorf("%s", c.OptString(2, "assertion failed!"))
 	}
-	for i := 1; i <= c.Count(); i++ {
-		c.Push(c.Arg(i))
-	}
+	c.PushAll(c.args(1))
 }
 
 // basicCollectGarbage does nothing. A script must not see when Go collects garbage, because the
@@ -148,9 +146,7 @@ func basicSelect(c *Call) {
 	if i < 1 {
 		c.BadArgument(1, "index out of range")
 	}
-	for i++; i <= c.Count(); i++ {
-		c.Push(c.Arg(i))
-	}
+	c.PushAll(c.args(i + 1))
 }
 
 func basicToNumber(c *Call) {
@@ -178,11 +174,7 @@ func basicToNumber(c *Call) {
 func basicToString(c *Call) {
 	v := c.Any(1)
 	if h := c.m.metamethod(v, eventToString); !h.IsNil() {
-		result := Nil
-		if r := c.Call(h, v); len(r) > 0 {
-			result = r[0]
-		}
-		c.Push(result)
+		c.Push(c.Call(h, v))
 		return
 	}
 	if v.isString() {
@@ -200,8 +192,7 @@ const maxUnpacked = 8000
 func basicUnpack(c *Call) {
 	t := c.Table(1)
 	from := int(int32(c.OptInt(2, 1)))
-	to := c.OptInt(3, t.Len())
-	to = int(int32(to))
+	to := int(int32(c.OptInt(3, t.Len())))
 	if from > to {
 		return
 	}
@@ -214,14 +205,10 @@ func basicUnpack(c *Call) {
 	}
 }
 
-// basicPcall returns errors as Redis does. If the error is a table with a text in its field
-// err, as redis.call creates it, basicPcall returns the text instead of the table.
-func basicPcall(c *Call) {
-	f := c.Arg(1)
-	if c.count == 0 {
-		f = True // Redis calls this value then
-	}
-	results, err := c.Protected(f, c.args(2)...)
+// Pcall is Lua's pcall with one difference. For an error with a text in its field err, such as
+// that of redis.call, it returns only the text, as Redis did before version 7.
+func Pcall(c *Call) {
+	results, err := c.Protected(c.Any(1), c.args(2)...)
 	if err == nil {
 		c.pushBehind(True, results)
 		return
@@ -232,9 +219,9 @@ func basicPcall(c *Call) {
 		c.Push(err.Value)
 		return
 	}
-	text := c.m.index(err.Value, String("err"), -1)
+	text := t.GetString("err")
 	if !isText(text) {
-		c.Push(err.Value)
+		c.Push(err.Value) // and the field err, as Redis does
 	}
 	c.Push(text)
 }

@@ -2,6 +2,7 @@ package lua
 
 import (
 	"fmt"
+	"strconv"
 
 	"redoubt/script/number"
 )
@@ -41,6 +42,13 @@ func (c *Call) Push(v Value) {
 	}
 	c.co.stack[c.top] = v
 	c.top++
+}
+
+// PushAll adds several results.
+func (c *Call) PushAll(values []Value) {
+	for _, v := range values {
+		c.Push(v)
+	}
 }
 
 // Held returns one of the values that NewFunction received, counted from 0.
@@ -153,13 +161,14 @@ func (c *Call) Errorf(format string, args ...any) {
 // Throw fails with v as the error value, as lua_error in C.
 func (c *Call) Throw(v Value) { c.m.throw(v) }
 
-// Call calls a value as Lua code does: the value may have the metamethod __call. An error in
-// the called function also ends the calling function; see Protected. The results are valid
-// until the next Push or call.
-func (c *Call) Call(f Value, args ...Value) []Value {
-	at := c.top
-	n := c.m.callFrom(c, f, args)
-	return c.co.stack[at : at+n]
+// Call calls a value as Lua code does: the value may have the metamethod __call. It returns the
+// first result, or nil. An error in the called function also ends the calling function; see
+// Protected.
+func (c *Call) Call(f Value, args ...Value) Value {
+	if c.m.callFrom(c, f, args) == 0 {
+		return Nil
+	}
+	return c.co.stack[c.top]
 }
 
 // Less is Lua's operator <, with metamethods. It fails for values that have no order.
@@ -177,10 +186,7 @@ func (v Value) text() string {
 	case KindNil:
 		return "nil"
 	case KindBoolean:
-		if v == True {
-			return "true"
-		}
-		return "false"
+		return strconv.FormatBool(v == True)
 	case KindString, KindNumber:
 		s, _ := v.ToString()
 		return s

@@ -6,9 +6,7 @@ func TestFunctionsInGo(t *testing.T) {
 	m := New()
 	twice := m.NewFunction(func(c *Call) {
 		for range 2 {
-			for _, v := range c.Call(c.Function(1), c.Arg(2)) {
-				c.Push(v)
-			}
+			c.Push(c.Call(c.Function(1), c.Arg(2)))
 		}
 	})
 	length := m.NewFunction(func(c *Call) { c.Push(Number(float64(len(c.String(1))))) })

@@ -27,10 +27,8 @@ type compiler struct {
 	free    int   // the first free register
 	target  int   // the last possible target of a jump: the code before it must not change
 	strings map[string]int
-	numbers map[float64]int
 	others  map[Value]int
 	nesting *int
-	m       *Machine // for its limits
 }
 
 // block is a part of a function that has its own variables.
@@ -182,22 +180,17 @@ func (c *compiler) stringConstant(s string) int {
 	return k
 }
 
-// numberConstant uses the constant 0 for -0 if there is one already, as Lua 5.1 does.
-func (c *compiler) numberConstant(f float64) int {
-	k, known := c.numbers[f]
-	if !known {
-		k = c.addConstant(Number(f), 0)
-		c.numbers[f] = k
+// constant returns the constant for a number, nil, false or true. 0 and -0 share the constant
+// that came first, as in Lua 5.1.
+func (c *compiler) constant(v Value) int {
+	key := v
+	if RawEqual(v, Number(0)) {
+		key = Number(0)
 	}
-	return k
-}
-
-// otherConstant returns the constant for nil, false or true.
-func (c *compiler) otherConstant(v Value) int {
-	k, known := c.others[v]
+	k, known := c.others[key]
 	if !known {
 		k = c.addConstant(v, 0)
-		c.others[v] = k
+		c.others[key] = k
 	}
 	return k
 }

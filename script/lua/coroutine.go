@@ -64,9 +64,7 @@ func coroutineResume(c *Call) {
 		return
 	}
 	c.Push(True)
-	for _, v := range results {
-		c.Push(v)
-	}
+	c.PushAll(results)
 }
 
 func wrapped(c *Call) {
@@ -77,9 +75,7 @@ func wrapped(c *Call) {
 		}
 		panic(err)
 	}
-	for _, v := range results {
-		c.Push(v)
-	}
+	c.PushAll(results)
 }
 
 // resume runs a coroutine until it yields or ends. The results are on its stack.
@@ -95,7 +91,7 @@ func (c *Call) resume(co *thread, args []Value) ([]Value, *Error) {
 		return nil, &Error{Value: String("C stack overflow"), Line: -1}
 	}
 	var n int
-	err := m.protect(func() {
+	err := m.Protect(func() {
 		c.co.status, co.status = normal, running
 		m.running, m.inGo = co, false
 		m.depth++

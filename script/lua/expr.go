@@ -98,7 +98,7 @@ func (c *compiler) load(e *expr, register int) {
 	case exprString:
 		c.emit(opConst, register, 0, 0, e.info)
 	case exprNumber:
-		c.emit(opConst, register, 0, 0, c.numberConstant(e.number))
+		c.emit(opConst, register, 0, 0, c.constant(Number(e.number)))
 	case exprAnywhere:
 		c.p.code[e.info] = c.p.code[e.info].withA(register)
 	case exprRegister:

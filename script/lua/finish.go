@@ -49,18 +49,6 @@ func (m *Machine) finish(co *thread, i instruction) {
 			co.frames[len(co.frames)-1].pc += int32(i.d())
 			m.loop(min(0, i.d()))
 		}
-	default:
-		m.finishRest(co, i, a)
-	}
-}
-
-// setAt is a function, so that the stack is looked up after the value was computed. The
-// computation can replace the stack.
-func (m *Machine) setAt(co *thread, at int, v Value) { co.stack[at] = v }
-
-func (m *Machine) finishRest(co *thread, i instruction, a int) {
-	fr := &co.frames[len(co.frames)-1]
-	switch i.op() {
 	case opClose:
 		co.close(a)
 	case opForPrep:
@@ -80,6 +68,10 @@ func (m *Machine) finishRest(co *thread, i instruction, a int) {
 		panic("an instruction that does not exist")
 	}
 }
+
+// setAt is a function, so that the stack is looked up after the value was computed. The
+// computation can replace the stack.
+func (m *Machine) setAt(co *thread, at int, v Value) { co.stack[at] = v }
 
 func (m *Machine) closure(co *thread, fr *frame, p *proto) *Function {
 	m.Alloc(functionBytes + 8*len(p.captures))
@@ -215,11 +207,9 @@ func (m *Machine) negative(x Value, at int) Value {
 	return Number(-f)
 }
 
+// length is the operator # for all values except tables.
 func (m *Machine) length(x Value, at int) Value {
-	switch {
-	case x.isTable():
-		return Number(float64(x.table().Len()))
-	case x.isString():
+	if x.isString() {
 		return Number(float64(len(x.str())))
 	}
 	return m.binary(eventLength, "get length of", x, Nil, false, at, at)

@@ -7,11 +7,18 @@ func (m *Machine) loop(d int) {
 	}
 }
 
-// call executes opCall. A Lua function gets a frame and runs later. A function written in Go is
-// complete when call returns.
-func (m *Machine) call(co *thread, i instruction) int {
-	at := int(co.frames[len(co.frames)-1].base) + int(i.a())
-	count := int(i.b()) - 1
+// jump returns the distance d of a jump. It charges for a backward jump.
+func (m *Machine) jump(d int) int {
+	if d < 0 {
+		m.loop(d)
+	}
+	return d
+}
+
+// call calls the value at a position of the stack with count arguments, for want results; -1
+// means all. A Lua function gets a frame and runs later. A function written in Go is complete
+// when call returns.
+func (m *Machine) call(co *thread, at, count, want int) int {
 	if count < 0 {
 		count = co.top - at - 1
 	}
@@ -21,12 +28,12 @@ func (m *Machine) call(co *thread, i instruction) int {
 		count++
 	}
 	if f.proto != nil {
-		m.enter(co, f, at, count, int(i.c())-1)
+		m.enter(co, f, at, count, want)
 		return 0
 	}
 	n := m.callNative(co, f, at, count)
 	if n != yielded {
-		co.settle(at, n, int(i.c())-1)
+		co.settle(at, n, want)
 	}
 	return n
 }
@@ -139,11 +146,7 @@ func (m *Machine) tailCall(co *thread, i instruction) int {
 		count++
 	}
 	if f.proto == nil {
-		n := m.callNative(co, f, at, count)
-		if n != yielded {
-			co.settle(at, n, -1)
-		}
-		return n
+		return m.call(co, at, count, -1)
 	}
 	if co.open != nil {
 		co.close(int(fr.base))

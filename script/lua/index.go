@@ -62,11 +62,10 @@ func (m *Machine) setIndex(t, key, v Value, at int) {
 			if t.guard&readonly != 0 {
 				m.guarded(t.guard)
 			}
-			if t.meta == nil || !t.Get(key).IsNil() {
-				t.Set(key, v)
-				return
+			if t.meta != nil && t.Get(key).IsNil() {
+				h = t.meta.event(eventNewIndex)
 			}
-			if h = t.meta.event(eventNewIndex); h.IsNil() {
+			if h.IsNil() {
 				t.Set(key, v)
 				return
 			}
@@ -101,26 +100,22 @@ func (m *Machine) callMeta(h Value, args ...Value) Value {
 
 // compare executes all comparisons except those of two numbers.
 func (m *Machine) compare(co *thread, i instruction, a, b int) bool {
-	x := co.stack[a]
-	if i.op() == opEqual {
-		return m.equal(x, co.stack[b])
-	}
-	if i.op() == opLess {
-		return m.less(x, co.stack[b])
-	}
-	if i.op() == opLessEqual {
-		return m.lessEqual(x, co.stack[b])
-	}
-	k := co.frames[len(co.frames)-1].f.proto.constants[i.b()]
+	x, constants := co.stack[a], co.frames[len(co.frames)-1].f.proto.constants
 	switch i.op() {
+	case opEqual:
+		return m.equal(x, co.stack[b])
+	case opLess:
+		return m.less(x, co.stack[b])
+	case opLessEqual:
+		return m.lessEqual(x, co.stack[b])
 	case opLessK:
-		return m.less(x, k)
+		return m.less(x, constants[i.b()])
 	case opLessEqualK:
-		return m.lessEqual(x, k)
+		return m.lessEqual(x, constants[i.b()])
 	case opMoreK:
-		return m.less(k, x)
+		return m.less(constants[i.b()], x)
 	}
-	return m.lessEqual(k, x)
+	return m.lessEqual(constants[i.b()], x)
 }
 
 // equal is the operator ==.
@@ -147,11 +142,9 @@ func (m *Machine) sharedEvent(a, b Value, e event) Value {
 	return h
 }
 
+// less is the operator < for all values except two numbers.
 func (m *Machine) less(a, b Value) bool {
-	switch {
-	case a.isNumber() && b.isNumber():
-		return a.float() < b.float()
-	case a.isString() && b.isString():
+	if a.isString() && b.isString() {
 		m.Charge(min(len(a.str()), len(b.str())) / bytesPerInstruction)
 		return a.str() < b.str()
 	}
@@ -164,11 +157,9 @@ func (m *Machine) less(a, b Value) bool {
 	return false
 }
 
+// lessEqual is the operator <= for all values except two numbers.
 func (m *Machine) lessEqual(a, b Value) bool {
-	switch {
-	case a.isNumber() && b.isNumber():
-		return a.float() <= b.float()
-	case a.isString() && b.isString():
+	if a.isString() && b.isString() {
 		m.Charge(min(len(a.str()), len(b.str())) / bytesPerInstruction)
 		return a.str() <= b.str()
 	}

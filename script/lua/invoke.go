@@ -5,23 +5,19 @@ package lua
 func (m *Machine) Call(f Value, args ...Value) ([]Value, error) {
 	co := m.main
 	var n int
-	err := m.protect(func() { n = m.callAt(co, 0, f, args) })
+	err := m.Protect(func() { n = m.callAt(co, 0, f, args) })
 	if err != nil {
 		return nil, err
 	}
 	return co.stack[:n], nil
 }
 
-// Protect runs f, which creates values outside of all scripts. It returns the same errors as
-// Call.
-func (m *Machine) Protect(f func()) error { return m.protect(f) }
-
 // Protected is like Call, but an error that a script may catch ends only f, and Protected
 // returns it.
 func (c *Call) Protected(f Value, args ...Value) ([]Value, *Error) {
 	at := c.top
 	var n int
-	err := c.m.protect(func() { n = c.m.callFrom(c, f, args) })
+	err := c.m.Protect(func() { n = c.m.callFrom(c, f, args) })
 	if e, ok := err.(*Error); ok {
 		return nil, e
 	}
@@ -31,8 +27,9 @@ func (c *Call) Protected(f Value, args ...Value) ([]Value, *Error) {
 	return c.co.stack[at : at+n], nil
 }
 
-// protect runs f. If f fails, protect restores the state of the machine and returns the error.
-func (m *Machine) protect(f func()) (err error) {
+// Protect runs f. If f fails, Protect restores the state of the machine and returns an *Error or
+// an *OverLimit. Go code needs it to create values outside of all scripts.
+func (m *Machine) Protect(f func()) (err error) {
 	co, depth, inGo, pinned := m.running, m.depth, m.inGo, m.memory.pinned
 	frames, top := len(co.frames), co.top
 	defer func() {

@@ -33,24 +33,7 @@ func (m *Machine) iterate(co *thread, i instruction) int {
 		return 0
 	}
 	copy(r[4:7], r[:3])
-	if f == nil {
-		m.callable(co, at+4, 2)
-		f = co.stack[at+4].function()
-		return m.step(co, f, at+4, 3, int(i.c()))
-	}
-	return m.step(co, f, at+4, 2, int(i.c()))
-}
-
-func (m *Machine) step(co *thread, f *Function, at, count, want int) int {
-	if f.proto != nil {
-		m.enter(co, f, at, count, want)
-		return 0
-	}
-	n := m.callNative(co, f, at, count)
-	if n != yielded {
-		co.settle(at, n, want)
-	}
-	return n
+	return m.call(co, at+4, 2, int(i.c()))
 }
 
 // isAt reports whether the key is the one before a position that after returned.

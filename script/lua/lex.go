@@ -60,9 +60,10 @@ func (t token) String() string {
 	return string([]byte{byte(t)})
 }
 
+// reserved contains the keywords and the operators of several characters.
 var reserved = func() map[string]token {
 	words := map[string]token{}
-	for t := tokenAnd; t <= tokenWhile; t++ {
+	for t := tokenAnd; t <= tokenNotEqual; t++ {
 		words[t.String()] = t
 	}
 	return words
@@ -70,7 +71,7 @@ var reserved = func() map[string]token {
 
 // lexer splits source text into tokens. It reports errors by a panic with a syntaxError.
 type lexer struct {
-	surcharge func(int) // Machine.Surcharge
+	m *Machine // for its limits
 
 	source   string
 	name     string // for messages
@@ -199,7 +200,7 @@ func (l *lexer) scanRest(c int) token {
 	switch c {
 	case '=', '<', '>', '~':
 		if l.accept('=') {
-			return withEqual(c)
+			return reserved[l.source[start:l.at]]
 		}
 	case '.':
 		if l.accept('.') {
@@ -227,19 +228,6 @@ func (l *lexer) scanRest(c int) token {
 	return tokenName
 }
 
-// withEqual returns the operator that consists of a character and =.
-func withEqual(c int) token {
-	switch c {
-	case '=':
-		return tokenEqual
-	case '<':
-		return tokenLessEqual
-	case '>':
-		return tokenGreaterEqual
-	}
-	return tokenNotEqual
-}
-
 func isDigit(c int) bool  { return c >= '0' && c <= '9' }
 func isLetter(c int) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c == '_' }
 
@@ -258,7 +246,7 @@ func (l *lexer) numeral() token {
 		l.at++
 	}
 	l.scanned = append(l.scanned[:0], l.source[start:l.at]...)
-	l.surcharge(number.ParseCost(l.scanned))
+	l.m.Surcharge(number.ParseCost(l.scanned))
 	f, ok := number.Parse(l.source[start:l.at])
 	if !ok {
 		l.fail("malformed number", tokenNumber)

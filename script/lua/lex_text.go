@@ -2,55 +2,23 @@ package lua
 
 import "strings"
 
+// lineBreaks replaces each line break by \n.
+var lineBreaks = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n")
+
 // longText reads a string or a comment that is in long brackets.
 func (l *lexer) longText(level int, what string) {
-	start := l.at
-	l.at += level + 2
-	if c := l.char(); c == '\n' || c == '\r' {
-		l.newline()
+	start, closing := l.at, "]"+strings.Repeat("=", level)+"]"
+	text, rest, isClosed := strings.Cut(l.source[start+len(closing):], closing)
+	if strings.Contains(text, "\r") {
+		text = lineBreaks.Replace(text)
 	}
-	begin := l.at
-	broken := false // there is a line break other than \n, which becomes \n
-	for {
-		switch l.char() {
-		case -1:
-			l.fail("unfinished long "+what, tokenEOF)
-		case ']':
-			if l.bracket() != level {
-				l.at++
-				continue
-			}
-			l.text = l.source[begin:l.at]
-			l.at += level + 2
-			l.scanned = append(l.scanned[:0], l.source[start:l.at]...)
-			if broken {
-				l.text = oneBreak(l.text)
-			}
-			return
-		case '\n', '\r':
-			from := l.at
-			l.newline()
-			broken = broken || l.source[from:l.at] != "\n"
-		default:
-			l.at++
-		}
+	l.line += strings.Count(text, "\n")
+	if !isClosed {
+		l.fail("unfinished long "+what, tokenEOF)
 	}
-}
-
-// oneBreak replaces each line break by \n.
-func oneBreak(s string) string {
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		c := s[i]
-		if c == '\n' || c == '\r' {
-			if i+1 < len(s) && (s[i+1] == '\n' || s[i+1] == '\r') && s[i+1] != c {
-				i++
-			}
-			c = '\n'
-		}
-		b.WriteByte(c)
-	}
-	return b.String()
+	l.at = len(l.source) - len(rest)
+	l.text = strings.TrimPrefix(text, "\n")
+	l.scanned = append(l.scanned[:0], l.source[start:l.at]...)
 }
 
 // quoted reads a string between quotes.

@@ -58,7 +58,7 @@ func New() *Machine {
 // to a new run.
 func (m *Machine) Start(phase Phase, limits Limits) {
 	m.instructions, m.surcharges = limits.Instructions, limits.Surcharges
-	m.memory.start(limits.MemoryBytes)
+	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
 	m.lastID = uint64(phase) << 32
 	m.touched = false
 	m.depth, m.inGo, m.running = 0, false, m.main

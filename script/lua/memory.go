@@ -23,12 +23,6 @@ const (
 	longString = 64
 )
 
-func (u *memory) start(limit int64) {
-	u.limit = limit
-	u.fresh, u.pinned = 0, 0
-	u.trigger = limit
-}
-
 // Alloc must be called before n bytes are allocated for something that a script can keep. It
 // ends the run if the memory in use would pass the limit.
 func (m *Machine) Alloc(n int) {

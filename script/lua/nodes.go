@@ -1,5 +1,7 @@
 package lua
 
+import "math/bits"
+
 // node is a key that is not in the array part, with its value. A node is also the bucket of a
 // hash: first is the beginning of that bucket's chain. Nodes are numbered from 1.
 type node struct {
@@ -103,11 +105,7 @@ func (t *Table) rehash() {
 			live++
 		}
 	}
-	size := 4
-	for size < live+live/2+1 {
-		size *= 2
-	}
-	t.resizeNodes(size)
+	t.resizeNodes(max(4, 1<<bits.Len(uint(live+live/2))))
 }
 
 func (t *Table) resizeNodes(size int) {

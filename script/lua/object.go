@@ -2,7 +2,7 @@ package lua
 
 import (
 	"math"
-	"unsafe"
+	"math/bits"
 )
 
 // object is the common part of all tables, functions and coroutines.
@@ -47,7 +47,7 @@ func hashObject(v Value) uint32 {
 	if v.p == nil {
 		return uint32(v.bits)
 	}
-	return mix((*object)(unsafe.Pointer(v.p)).id, seedNumber)
+	return mix((*object)(v.p).id, seedNumber)
 }
 
 // Function is a function of Lua, or one written in Go.
@@ -87,11 +87,7 @@ func (m *Machine) NewTable(elements, keys int) *Table {
 		t.growArray(elements)
 	}
 	if keys > 0 {
-		size := 1
-		for size < keys {
-			size *= 2
-		}
-		t.resizeNodes(size)
+		t.resizeNodes(1 << bits.Len(uint(keys-1)))
 	}
 	return t
 }

@@ -136,7 +136,7 @@ func (c *compiler) arithmetic(op operation, left, right *expr) {
 	if right.isNumeral() {
 		l := c.toAnyRegister(left)
 		c.releaseExpr(left)
-		left.set(exprAnywhere, c.emit(op-opAdd+opAddK, 0, l, 0, c.numberConstant(right.number)))
+		left.set(exprAnywhere, c.emit(op-opAdd+opAddK, 0, l, 0, c.constant(Number(right.number))))
 		return
 	}
 	l, r := c.bothInRegisters(left, right)
@@ -188,17 +188,17 @@ func (c *compiler) smallConstant(e *expr) int {
 	}
 	switch e.kind {
 	case exprNil:
-		k = c.otherConstant(Nil)
+		k = c.constant(Nil)
 	case exprTrue:
-		k = c.otherConstant(True)
+		k = c.constant(True)
 	case exprFalse:
-		k = c.otherConstant(False)
+		k = c.constant(False)
 	case exprString:
 		if len(c.p.constants[e.info].str()) < longString { // comparing longer strings costs instructions
 			k = e.info
 		}
 	case exprNumber:
-		k = c.numberConstant(e.number)
+		k = c.constant(Number(e.number))
 	}
 	if k > 255 {
 		return -1

@@ -1,6 +1,9 @@
 package lua
 
-import "math"
+import (
+	"math"
+	"strconv"
+)
 
 // Compile translates source text to a program. Messages show the name; a name that begins with
 // @ or = is shown without this character. The text of an error is Lua's message. Compiling
@@ -32,9 +35,9 @@ const (
 )
 
 func (m *Machine) compile(name, source string) *proto {
-	l := &lexer{surcharge: m.Surcharge, source: source, name: shortSource(name), line: 1, lastLine: 1}
+	l := &lexer{m: m, source: source, name: shortSource(name), line: 1, lastLine: 1}
 	nesting := m.depth // the parser and calls share this limit, as in Lua
-	c := (&compiler{lexer: l, m: m, nesting: &nesting, p: &proto{source: name}}).function(0)
+	c := (&compiler{lexer: l, nesting: &nesting, p: &proto{source: name}}).function(0)
 	c.p.isVararg = true
 	c.next()
 	c.chunk()
@@ -46,8 +49,8 @@ func (m *Machine) compile(name, source string) *proto {
 // function returns a compiler for a function that is declared inside this one.
 func (c *compiler) function(line int) *compiler {
 	c.m.Alloc(4 * protoBytes)
-	inner := &compiler{lexer: c.lexer, m: c.m, nesting: c.nesting, outer: c, free: 0, target: 0, pending: -1,
-		strings: map[string]int{}, numbers: map[float64]int{}, others: map[Value]int{}}
+	inner := &compiler{lexer: c.lexer, nesting: c.nesting, outer: c, pending: -1,
+		strings: map[string]int{}, others: map[Value]int{}}
 	inner.p = &proto{source: c.p.source, line: line, registers: 2, loaded: c.m.inGo}
 	inner.block = &block{breaks: noJump}
 	if line == 0 {
@@ -92,14 +95,13 @@ func (c *compiler) expect(t token) {
 
 // expectClosing requires the token that closes a construct. The construct was opened at a line.
 func (c *compiler) expectClosing(t, opened token, line int) {
-	if c.token == t {
-		c.next()
+	if c.accept(t) {
 		return
 	}
 	if line == c.line {
 		c.check(t)
 	}
-	c.failHere("'" + t.String() + "' expected (to close '" + opened.String() + "' at line " + itoa(line) + ")")
+	c.failHere("'" + t.String() + "' expected (to close '" + opened.String() + "' at line " + strconv.Itoa(line) + ")")
 }
 
 func (c *compiler) name() string {
@@ -153,15 +155,22 @@ func (c *compiler) close() {
 
 // find searches for a variable in this function and in the enclosing ones.
 func (c *compiler) find(name string) expr {
-	for r := len(c.locals) - 1; r >= 0; r-- {
-		if c.p.locals[c.locals[r]].name == name {
-			return newExpr(exprLocal, r)
-		}
+	if r := c.local(name); r >= 0 {
+		return newExpr(exprLocal, r)
 	}
 	if i := c.capture(name); i >= 0 {
 		return newExpr(exprUp, i)
 	}
 	return newExpr(exprGlobal, c.stringConstant(name))
+}
+
+// local returns the register of a visible variable of this function, or -1.
+func (c *compiler) local(name string) int {
+	r := len(c.locals) - 1
+	for r >= 0 && c.p.locals[c.locals[r]].name != name {
+		r--
+	}
+	return r
 }
 
 // capture returns the index of a captured variable of an enclosing function, or -1.
@@ -175,15 +184,13 @@ func (c *compiler) capture(name string) int {
 		return -1
 	}
 	c.m.Charge(len(c.outer.locals) / 8)
-	for r := len(c.outer.locals) - 1; r >= 0; r-- {
-		if c.outer.p.locals[c.outer.locals[r]].name == name {
-			b := c.outer.block
-			for b.locals > r {
-				b = b.outer
-			}
-			b.captured = true
-			return c.addCapture(name, true, r)
+	if r := c.outer.local(name); r >= 0 {
+		b := c.outer.block
+		for b.locals > r {
+			b = b.outer
 		}
+		b.captured = true
+		return c.addCapture(name, true, r)
 	}
 	if i := c.outer.capture(name); i >= 0 {
 		return c.addCapture(name, false, i)

@@ -1,8 +1,6 @@
 package lua
 
-import "strconv"
-
-func itoa(i int) string { return strconv.Itoa(i) }
+import "math/bits"
 
 // expression reads an expression.
 func (c *compiler) expression() expr { return c.operation(0) }
@@ -217,10 +215,7 @@ func (c *compiler) table() expr {
 	}
 	c.expectClosing('}', '{', line)
 	c.lastItems(&e, &item, items, waiting)
-	sized := 0 // the exponent of the power of two that has room for the keys, plus one
-	for keys > 0 && 1<<sized>>1 < keys {
-		sized++
-	}
+	sized := bits.Len(uint(max(0, 2*keys-1))) // the exponent of the power of two that has room for the keys, plus one
 	c.p.code[at] = c.p.code[at].withB(sized).withD(items)
 	return e
 }

@@ -171,13 +171,13 @@ func (c *compiler) numeric(name string, line int) {
 	if c.accept(',') {
 		c.single()
 	} else {
-		c.emit(opConst, c.free, 0, 0, c.numberConstant(1))
+		c.emit(opConst, c.free, 0, 0, c.constant(Number(1)))
 		c.reserve(1)
 	}
 	c.activate()
 	c.expect(tokenDo)
 	prepare := c.emit(opForPrep, base, 0, 0, noJump)
-	c.loopBody(1, name)
+	c.loopBody(name)
 	c.lead(prepare, c.here())
 	c.lead(c.emit(opForLoop, base, 0, 0, noJump), prepare+1)
 	c.setLine(line)
@@ -208,7 +208,7 @@ func (c *compiler) generic(name string) {
 	c.activate()
 	c.expect(tokenDo)
 	prepare := c.jump()
-	c.loopBody(len(names), names...)
+	c.loopBody(names...)
 	c.lead(prepare, c.here())
 	c.emit(opIterate, base, 0, len(names), 0)
 	c.setLine(line)
@@ -216,13 +216,13 @@ func (c *compiler) generic(name string) {
 	c.setLine(line)
 }
 
-func (c *compiler) loopBody(variables int, names ...string) {
+func (c *compiler) loopBody(names ...string) {
 	c.open(false)
 	for _, name := range names {
 		c.declare(name)
 	}
 	c.activate()
-	c.reserve(variables)
+	c.reserve(len(names))
 	c.inner()
 	c.close()
 }
@@ -294,13 +294,11 @@ func (c *compiler) returns() {
 	}
 	n, e := c.list()
 	switch {
-	case e.kind == exprCall && n == 1:
-		c.results(&e, -1)
-		i := c.p.code[e.info]
-		c.p.code[e.info] = encode(opTailCall, int(i.a()), int(i.b()), 0, 0)
-		c.emit(opReturn, len(c.locals), 0, 0, 0)
 	case e.kind == exprCall || e.kind == exprVararg:
 		c.results(&e, -1)
+		if i := c.p.code[e.info]; e.kind == exprCall && n == 1 {
+			c.p.code[e.info] = encode(opTailCall, int(i.a()), int(i.b()), 0, 0)
+		}
 		c.emit(opReturn, len(c.locals), 0, 0, 0)
 	case n == 1:
 		c.emit(opReturn, c.toAnyRegister(&e), 2, 0, 0)

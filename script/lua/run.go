@@ -8,6 +8,9 @@ import "math"
 // This is one long function because the time between two instructions matters. A case that is
 // complete continues with the next instruction. All rare cases leave the switch, and finish
 // executes them.
+//
+// Arithmetic does not check the types of its operands. For a value that is not a number, float
+// returns a NaN. Then the result is a NaN, which is one of the rare cases.
 func (m *Machine) run(co *thread) int {
 frames:
 	for {
@@ -119,74 +122,54 @@ frames:
 				r[i.a()] = m.closure(co, fr, p.functions[i.d()]).Value()
 				continue
 			case opAdd:
-				if b, c := r[i.b()], r[i.c()]; b.isNumber() && c.isNumber() {
-					if f := b.float() + c.float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() + r[i.c()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opSub:
-				if b, c := r[i.b()], r[i.c()]; b.isNumber() && c.isNumber() {
-					if f := b.float() - c.float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() - r[i.c()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opMul:
-				if b, c := r[i.b()], r[i.c()]; b.isNumber() && c.isNumber() {
-					if f := b.float() * c.float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() * r[i.c()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opDiv:
-				if b, c := r[i.b()], r[i.c()]; b.isNumber() && c.isNumber() {
-					if f := b.float() / c.float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() / r[i.c()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opMod:
-				if b, c := r[i.b()], r[i.c()]; b.isNumber() && c.isNumber() {
-					if f := modulo(b.float(), c.float()); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := modulo(r[i.b()].float(), r[i.c()].float()); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opAddK:
-				if b := r[i.b()]; b.isNumber() {
-					if f := b.float() + k[i.d()].float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() + k[i.d()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opSubK:
-				if b := r[i.b()]; b.isNumber() {
-					if f := b.float() - k[i.d()].float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() - k[i.d()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opMulK:
-				if b := r[i.b()]; b.isNumber() {
-					if f := b.float() * k[i.d()].float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() * k[i.d()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opDivK:
-				if b := r[i.b()]; b.isNumber() {
-					if f := b.float() / k[i.d()].float(); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := r[i.b()].float() / k[i.d()].float(); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opModK:
-				if b := r[i.b()]; b.isNumber() {
-					if f := modulo(b.float(), k[i.d()].float()); f == f {
-						r[i.a()].setNumber(f)
-						continue
-					}
+				if f := modulo(r[i.b()].float(), k[i.d()].float()); f == f {
+					r[i.a()].setNumber(f)
+					continue
 				}
 			case opNeg:
 				if b := r[i.b()]; b.isNumber() {
@@ -202,104 +185,71 @@ frames:
 					continue
 				}
 			case opJump:
-				pc += i.d()
-				if i.d() < 0 {
-					m.loop(i.d())
-				}
+				pc += m.jump(i.d())
 				continue
 			case opEqual:
 				if b, c := r[i.a()], r[i.b()]; b.bits != c.bits || b.isNumber() || b.bits < tagString+longString {
 					if RawEqual(b, c) == (i.c() != 0) {
-						pc += i.d()
-						if i.d() < 0 {
-							m.loop(i.d())
-						}
+						pc += m.jump(i.d())
 					}
 					continue
 				}
 			case opLess:
 				if b, c := r[i.a()], r[i.b()]; b.isNumber() && c.isNumber() {
 					if (b.float() < c.float()) == (i.c() != 0) {
-						pc += i.d()
-						if i.d() < 0 {
-							m.loop(i.d())
-						}
+						pc += m.jump(i.d())
 					}
 					continue
 				}
 			case opLessEqual:
 				if b, c := r[i.a()], r[i.b()]; b.isNumber() && c.isNumber() {
 					if (b.float() <= c.float()) == (i.c() != 0) {
-						pc += i.d()
-						if i.d() < 0 {
-							m.loop(i.d())
-						}
+						pc += m.jump(i.d())
 					}
 					continue
 				}
 			case opEqualK:
 				if RawEqual(r[i.a()], k[i.b()]) == (i.c() != 0) {
-					pc += i.d()
-					if i.d() < 0 {
-						m.loop(i.d())
-					}
+					pc += m.jump(i.d())
 				}
 				continue
 			case opLessK:
 				if b := r[i.a()]; b.isNumber() {
 					if (b.float() < k[i.b()].float()) == (i.c() != 0) {
-						pc += i.d()
-						if i.d() < 0 {
-							m.loop(i.d())
-						}
+						pc += m.jump(i.d())
 					}
 					continue
 				}
 			case opLessEqualK:
 				if b := r[i.a()]; b.isNumber() {
 					if (b.float() <= k[i.b()].float()) == (i.c() != 0) {
-						pc += i.d()
-						if i.d() < 0 {
-							m.loop(i.d())
-						}
+						pc += m.jump(i.d())
 					}
 					continue
 				}
 			case opMoreK:
 				if b := r[i.a()]; b.isNumber() {
 					if (b.float() > k[i.b()].float()) == (i.c() != 0) {
-						pc += i.d()
-						if i.d() < 0 {
-							m.loop(i.d())
-						}
+						pc += m.jump(i.d())
 					}
 					continue
 				}
 			case opMoreEqualK:
 				if b := r[i.a()]; b.isNumber() {
 					if (b.float() >= k[i.b()].float()) == (i.c() != 0) {
-						pc += i.d()
-						if i.d() < 0 {
-							m.loop(i.d())
-						}
+						pc += m.jump(i.d())
 					}
 					continue
 				}
 			case opTest:
 				if r[i.a()].Truth() == (i.c() != 0) {
-					pc += i.d()
-					if i.d() < 0 {
-						m.loop(i.d())
-					}
+					pc += m.jump(i.d())
 				}
 				continue
 			case opTestSet:
 				if b := r[i.b()]; b.Truth() == (i.c() != 0) {
 					r[i.a()] = b
-					pc += i.d()
-					if i.d() < 0 {
-						m.loop(i.d())
-					}
+					pc += m.jump(i.d())
 				}
 				continue
 			case opForLoop:
@@ -324,11 +274,10 @@ frames:
 				continue
 			case opCall:
 				fr.pc = int32(pc)
-				if f := r[i.a()].AsFunction(); f != nil && f.proto != nil && i.b() > 0 {
-					m.enter(co, f, int(fr.base)+int(i.a()), int(i.b())-1, int(i.c())-1)
-					continue frames
-				}
-				if m.call(co, i) == yielded {
+				at, count, want := int(fr.base)+int(i.a()), int(i.b())-1, int(i.c())-1
+				if f := r[i.a()].AsFunction(); f != nil && f.proto != nil && count >= 0 {
+					m.enter(co, f, at, count, want)
+				} else if m.call(co, at, count, want) == yielded {
 					return yielded
 				}
 				continue frames

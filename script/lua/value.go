@@ -13,7 +13,7 @@ import (
 //
 // bits contains the type. A number is stored as its inverted IEEE bits. There are only two NaNs
 // (see Number), so small values of bits are free for other types: three bits for the type, and
-// 48 bits for the length of a string.
+// 48 bits for the length of a string. Inverted, these bits are NaNs, too.
 type Value struct {
 	p    unsafe.Pointer // the bytes of a string, or the object
 	bits uint64

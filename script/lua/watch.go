@@ -1,47 +1,48 @@
 package lua
 
+import "slices"
+
 // Watch marks everything that the values reference, directly or indirectly. Touched reports
 // later writes to it. Use Watch at the end of phase Load.
 func (m *Machine) Watch(values ...Value) {
-	w := watcher{queue: append([]Value(nil), values...)}
-	for len(w.queue) > 0 {
-		v := w.queue[len(w.queue)-1]
-		w.queue = w.queue[:len(w.queue)-1]
-		w.visit(v)
+	queue := slices.Clone(values)
+	for len(queue) > 0 {
+		last := len(queue) - 1
+		queue = watch(queue[last], queue[:last])
 	}
 }
 
 // Touched reports whether an object that Watch marked was changed since Start.
 func (m *Machine) Touched() bool { return m.touched }
 
-type watcher struct{ queue []Value }
-
-func (w *watcher) visit(v Value) {
+// watch marks v. If v was not marked before, it appends the values that v references to queue.
+func watch(v Value, queue []Value) []Value {
 	switch v.Kind() {
 	case KindTable:
 		if t := v.table(); mark(&t.guard) {
-			w.add(t.array...)
+			queue = append(queue, t.array...)
 			for _, n := range t.nodes[:t.used] {
-				w.add(n.key, n.value)
+				queue = append(queue, n.key, n.value)
 			}
 			if t.meta != nil {
-				w.add(t.meta.Value())
+				queue = append(queue, t.meta.Value())
 			}
 		}
 	case KindFunction:
 		if f := v.function(); mark(&f.guard) {
-			w.add(f.held...)
+			queue = append(queue, f.held...)
 			for _, up := range f.captured {
 				if mark(&up.guard) {
-					w.add(*up.at)
+					queue = append(queue, *up.at)
 				}
 			}
 		}
 	case KindThread:
 		if co := v.thread(); mark(&co.guard) {
-			w.add(co.stack[:co.reach()]...)
+			queue = append(queue, co.stack[:co.reach()]...)
 		}
 	}
+	return queue
 }
 
 // mark returns false if the object was marked before.
@@ -51,13 +52,4 @@ func mark(g *guard) bool {
 	}
 	*g |= watched
 	return true
-}
-
-// add adds the values that can be changed.
-func (w *watcher) add(values ...Value) {
-	for _, v := range values {
-		if k := v.Kind(); k == KindTable || k == KindFunction || k == KindThread {
-			w.queue = append(w.queue, v)
-		}
-	}
 }

@@ -61,7 +61,7 @@ func (v Format) appendDigits(dst []byte, f float64) []byte {
 		}
 		return dst
 	case 'f':
-		dst = appendFixed(dst, f, precision)
+		dst = strconv.AppendFloat(dst, f, 'f', precision, 64)
 		if precision == 0 && v.Sharp {
 			dst = append(dst, '.')
 		}
@@ -80,47 +80,6 @@ func (v Format) appendDigits(dst []byte, f float64) []byte {
 		v.Verb, v.Precision = 'f', precision-1-exponent
 	}
 	return v.appendDigits(dst, f)
-}
-
-// appendFixed gives the same result as strconv's 'f', which is slow. It uses strconv's 'e',
-// which is fast for up to 17 digits.
-func appendFixed(dst []byte, f float64, precision int) []byte {
-	const mostDigits = 17
-	var buffer [32]byte
-	whole := 0 // digits before the point
-	if f >= 1 && f < 1e15 {
-		whole = len(strconv.AppendUint(buffer[:0], uint64(f), 10))
-	}
-	digits := whole + precision
-	if f < 0.1 || f >= 1e15 || digits < 1 || digits > mostDigits {
-		return strconv.AppendFloat(dst, f, 'f', precision, 64)
-	}
-	text := strconv.AppendFloat(buffer[:0], f, 'e', digits-1, 64) // d.ddde+xx
-	exponent := int(text[len(text)-1]-'0') + 10*int(text[len(text)-2]-'0')
-	if text[len(text)-3] == '-' {
-		exponent = -exponent
-	}
-	if exponent == whole { // rounding produced the next power of ten
-		digits++
-	}
-	if exponent < 0 {
-		dst = append(dst, '0')
-	}
-	for i := range digits {
-		if i == exponent+1 {
-			dst = append(dst, '.')
-		}
-		at := i
-		if i > 0 {
-			at++ // after the point
-		}
-		if at < len(text)-len("e+00") {
-			dst = append(dst, text[at])
-		} else {
-			dst = append(dst, '0')
-		}
-	}
-	return dst
 }
 
 // AppendInt appends n for the verbs d and i.
