@@ -45,8 +45,6 @@ func TestConfigGetAndSetFollowTheTable(t *testing.T) {
 	}
 }
 
-const threeNodes = "n1=127.0.0.1:7001@17001,n2=127.0.0.1:7002@17002,n3=127.0.0.1:7003@17003"
-
 func load(t *testing.T, args ...string) *config.Settings {
 	t.Helper()
 	c, err := config.Load(args, nil)
