@@ -90,7 +90,12 @@ func newParser(command any) *kong.Kong {
 			if err != nil {
 				return err
 			}
-			field.SetZero() // kong appends to a list
+			field.SetZero()
+			if list, ok := field.Addr().Interface().(*[]string); ok && value != "" {
+				// kong would drop an empty last element, such as a variable that the shell does not know.
+				*list = strings.Split(value, ",")
+				return nil
+			}
 			return convert.Decode(ctx.WithScanner(kong.ScanAsType(kong.FlagValueToken, value)), field)
 		})
 	}

@@ -26,6 +26,8 @@ func TestParse(t *testing.T) {
 		"--text -h --number -1":         "{[] -h -1 1s [] false false}",
 		"--text=--a --text \xff":        "{[] \xff 7 1s [] false false}",
 		"--list a,b --list c,d":         "{[] env 7 1s [c d] false false}",
+		`--list a\,,b,`:                 `{[] env 7 1s [a\  b ] false false}`,
+		"--list a --list=":              "{[] env 7 1s [] false false}",
 		"a,b --quiet c --sync no - d":   "{[a,b c - d] env 7 1s [] true false}",
 		"--sync --quiet=false -- --odd": "{[--odd] env 7 1s [] false true}",
 		"--text":                        "--text needs a value: --text TEXT",

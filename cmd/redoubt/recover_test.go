@@ -114,6 +114,7 @@ func TestRecoverChoosesTheBestLog(t *testing.T) {
 		{"nothing in it", []string{"--data-dir", empty, "--id", "n3"}, exitError, empty + " is not a data directory: it has no file IDENTITY"},
 		{"nothing there", []string{"--data-dir", "nope", "--id", "n3"}, exitError, "nope: no such file or directory"},
 		{"nothing to compare with", []string{"--data-dir", later, "--id", "n2", "--compare", "nope"}, exitError, "--compare: stat nope: no such file or directory"},
+		{"an empty name at the end", []string{"--data-dir", later, "--id", "n2", "--compare", longer + ","}, exitError, "--compare: stat : no such file or directory"},
 		{"a link", []string{"--data-dir", link, "--id", "n2"}, exitError, link + " is a link to " + later},
 		{"what a link leads to", []string{"--data-dir", link + "/", "--id", "n2"}, exitError, "use --data-dir " + later},
 		{"an empty log", []string{"--data-dir", dirOf(t, "n1", voters, 0, 0, nil), "--id", "n1"}, exitError, "nothing to recover"},
