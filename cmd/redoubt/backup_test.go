@@ -106,6 +106,8 @@ func TestBackupUsage(t *testing.T) {
 		"backup verify s3:///x":   "s3:// needs the name of a bucket",
 		"restore --from x":        "restore needs --from, --data-dir, --id and --announce",
 		"restore --from x --data-dir d --id n --announce h:1 --until noon": "neither an index nor a time",
+		"import --backup x --replace --until noon":                         "neither an index nor a time",
+		"import --backup x --replace --until=":                             "neither an index nor a time",
 	} {
 		var out bytes.Buffer
 		if code := dispatch(ctx, strings.Fields(line), &out, &out); code == exitOK || !strings.Contains(out.String(), want) {

@@ -40,10 +40,10 @@ const sourceTimeout = time.Minute
 const envFromPassword = config.EnvPrefix + "FROM_PASSWORD"
 
 type importCommand struct {
-	File        string `arg:"" optional:""`
-	SkipModules bool   `help:"Ignore keys with types of Redis modules, and commands of modules. Otherwise the import stops at the first one."`
-	Backup      string `group:"From a backup" placeholder:"PLACE" help:"A backup, as for redoubt restore --from."`
-	Until       string `placeholder:"TIME|INDEX" help:"The moment of the backup, as for redoubt restore."`
+	File        string  `arg:"" optional:""`
+	SkipModules bool    `help:"Ignore keys with types of Redis modules, and commands of modules. Otherwise the import stops at the first one."`
+	Backup      string  `group:"From a backup" placeholder:"PLACE" help:"A backup, as for redoubt restore --from."`
+	Until       *string `placeholder:"TIME|INDEX" help:"The moment of the backup, as for redoubt restore."`
 	s3Flags
 	From string `group:"From a running Redis" placeholder:"URL" help:"A running Redis or Valkey. The password can also be in REDOUBT_FROM_PASSWORD in the environment."`
 	liveFlags
@@ -52,12 +52,16 @@ type importCommand struct {
 
 func (c *importCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
 	var source resp.URL
-	stored, err := c.moment(c.Backup, c.Until)
+	var err error
+	stored := backup.Moment{Place: c.Backup, S3: backup.S3Options(c.s3Flags)}
+	if c.Until != nil { // an empty value is an error, because the wrong moment could replace keys
+		stored.Until, err = backup.ParseUntil(*c.Until)
+	}
 	switch given := min(len(c.File), 1) + min(len(c.From), 1) + min(len(c.Backup), 1); {
 	case err != nil:
 	case given != 1:
 		err = errors.New("import needs a FILE, or - for standard input, or --backup, or --from")
-	case c.Backup == "" && c.Until != "":
+	case c.Backup == "" && c.Until != nil:
 		err = errors.New("--until belongs to --backup")
 	case c.From == "" && (c.CutOver || c.IgnoreDifferences || c.Replace.name != ""):
 		err = errors.New("--cut-over, --ignore-differences and --replace=NAME belong to --from")

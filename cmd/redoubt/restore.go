@@ -42,18 +42,11 @@ func (c *restoreCommand) run(ctx context.Context, stdout, _ io.Writer) (err erro
 	if r.Addr, r.PeerAddr, err = config.ParseAnnounced(c.Announce); err != nil {
 		return wrongUsage("--announce: %w", err)
 	}
-	if r.From, err = c.moment(c.From, c.Until); err != nil {
-		return failure{exitUsage, err}
+	r.From = backup.Moment{Place: c.From, S3: backup.S3Options(c.s3Flags), IgnoreHashes: c.IgnoreHashes}
+	if c.Until != "" {
+		if r.From.Until, err = backup.ParseUntil(c.Until); err != nil {
+			return failure{exitUsage, err}
+		}
 	}
-	r.From.IgnoreHashes = c.IgnoreHashes
 	return withExitCode(r.Run(ctx, stdout))
-}
-
-// moment returns a moment of the backup at place. until may be "".
-func (f s3Flags) moment(place, until string) (m backup.Moment, err error) {
-	m = backup.Moment{Place: place, S3: backup.S3Options(f)}
-	if until != "" {
-		m.Until, err = backup.ParseUntil(until)
-	}
-	return m, err
 }
