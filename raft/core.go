@@ -12,7 +12,7 @@ var (
 	ErrNoLeader     = errors.New("raft: no leader known")
 	ErrBusy         = errors.New("raft: too many bytes not committed yet")
 	ErrTransferring = errors.New("raft: leadership is being transferred")
-	ErrNoTarget     = errors.New("raft: no such voter to transfer leadership to")
+	ErrNoTransferee = errors.New("raft: no such voter to transfer leadership to")
 )
 
 // Config holds the settings of a core. They never change.
@@ -85,7 +85,7 @@ type Core struct {
 	writtenHard  HardState     // as in the last Write
 	snapshot     *SnapshotMeta // installed, but not yet returned by Flush
 
-	own     feed // committed entries read from disk for this node's state machine
+	own     fetchBuffer // committed entries read from disk for this node's state machine
 	fetches []Fetch
 
 	// Collected for the next Flush.

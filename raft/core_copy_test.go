@@ -38,7 +38,7 @@ func cloneCore(c *Core) *Core {
 		for id, p := range c.lead.progress {
 			q := *p
 			q.window = slices.Clone(p.window)
-			q.feed.entries = slices.Clone(p.feed.entries)
+			q.fetchBuffer.entries = slices.Clone(p.fetchBuffer.entries)
 			lead.progress[id] = &q
 		}
 		lead.reads.open = slices.Clone(c.lead.reads.open)
@@ -162,7 +162,7 @@ func (f *fingerprint) coreLog(c *Core) {
 		f.number(r.first)
 		f.number(r.term)
 	}
-	f.feed(&c.own)
+	f.fetchBuffer(&c.own)
 	f.number(uint64(len(l.writes)))
 	for _, w := range l.writes {
 		f.number(w.seq - c.persistedSeq)
@@ -171,7 +171,7 @@ func (f *fingerprint) coreLog(c *Core) {
 	}
 }
 
-func (f *fingerprint) feed(d *feed) {
+func (f *fingerprint) fetchBuffer(d *fetchBuffer) {
 	f.flag(d.asked)
 	f.entries(d.entries)
 }
@@ -256,7 +256,7 @@ func (f *fingerprint) progress(c *Core, p *progress) {
 	if p.probing {
 		f.number(min(c.ticks-p.probeTick, uint64(c.cfg.HeartbeatTicks)))
 	}
-	f.feed(&p.feed)
+	f.fetchBuffer(&p.fetchBuffer)
 	f.number(uint64(len(p.window)))
 	for _, w := range p.window {
 		f.number(w.last)

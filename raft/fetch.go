@@ -8,15 +8,15 @@ type Fetch struct {
 	After uint64
 }
 
-// feed holds the entries that were read from disk for one member or for the state machine.
-type feed struct {
+// fetchBuffer holds the entries that were read from disk for one member or for the state machine.
+type fetchBuffer struct {
 	asked   bool // a Fetch is in progress
 	entries []Entry
 }
 
 // entriesAfter returns entries that follow lo, for the reader that owns f. If they are only on
 // disk, it returns none and requests them.
-func (c *Core) entriesAfter(lo uint64, reader NodeID, f *feed) []Entry {
+func (c *Core) entriesAfter(lo uint64, reader NodeID, f *fetchBuffer) []Entry {
 	if lo >= c.log.evicted {
 		f.entries = nil
 		return c.log.between(lo, c.log.last())
@@ -42,13 +42,13 @@ func (c *Core) Fetched(f Fetch, entries []Entry) {
 		if c.role != Leader || c.lead.progress[f.For] == nil {
 			return
 		}
-		to = &c.lead.progress[f.For].feed
+		to = &c.lead.progress[f.For].fetchBuffer
 	}
 	n := 0
 	for n < len(entries) && entries[n].Index <= c.log.commit && c.log.matches(entries[n].Index, entries[n].Term) {
 		n++
 	}
-	*to = feed{entries: entries[:n]}
+	*to = fetchBuffer{entries: entries[:n]}
 }
 
 // takeCommitted returns the next committed entries for the state machine. It returns none while

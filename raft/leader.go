@@ -10,7 +10,7 @@ type leadership struct {
 
 	reads readQueue
 
-	transferee    NodeID // target of the transfer in progress; "": none
+	transferee    NodeID // who gets the leadership; "": none
 	transferTicks int
 	timeoutSent   bool
 	stallTick     uint64 // no transfer because of the disk before this tick
@@ -189,7 +189,7 @@ func (c *Core) replicate(id NodeID, p *progress) {
 	}
 	if p.next-1 < c.log.base() {
 		if p.active(c.ticks, c.ElectionTicks()) {
-			p.feedSnapshot()
+			p.beginSnapshot()
 			c.lead.snapshotTo = append(c.lead.snapshotTo, id)
 		}
 		return
@@ -204,7 +204,7 @@ func (c *Core) replicate(id NodeID, p *progress) {
 		return
 	}
 	for p.next <= c.log.last() {
-		entries, bytes := chunk(c.entriesAfter(p.next-1, id, &p.feed), min(c.cfg.MaxAppendBytes, c.cfg.MaxInflightBytes-p.windowBytes))
+		entries, bytes := chunk(c.entriesAfter(p.next-1, id, &p.fetchBuffer), min(c.cfg.MaxAppendBytes, c.cfg.MaxInflightBytes-p.windowBytes))
 		if len(entries) == 0 || len(p.window) > 0 && p.windowBytes+bytes > c.cfg.MaxInflightBytes {
 			break // the entries are being fetched, or the window is full
 		}

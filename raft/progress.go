@@ -22,7 +22,7 @@ type progress struct {
 	probing   bool   // a probe was sent and not answered
 	probeTick uint64 // when it was sent
 
-	feed        feed
+	fetchBuffer fetchBuffer
 	window      []inflight // unacknowledged appends, oldest first
 	windowBytes int
 
@@ -76,7 +76,7 @@ func (p *progress) replicate() {
 	p.state = StateReplicate
 }
 
-func (p *progress) feedSnapshot() {
+func (p *progress) beginSnapshot() {
 	p.probe(p.match + 1)
 	p.state = StateSnapshot
 }

@@ -42,7 +42,7 @@ func (c *Core) majorityHasRoom() bool {
 // voterWithRoom returns the voter to which a leader with a low disk transfers leadership; "":
 // none. That voter has acknowledged the no-op, so it has reported its disk space in this term.
 func (c *Core) voterWithRoom() NodeID {
-	to := c.bestTarget(c.lead.noOp)
+	to := c.bestTransferee(c.lead.noOp)
 	if to == "" || c.lead.progress[to].lowDisk {
 		return ""
 	}

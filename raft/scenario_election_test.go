@@ -366,7 +366,7 @@ func TestLeaderAcceptsOneIncarnationOfAnUnrecordedMember(t *testing.T) {
 	config.Members[0].Incarnation = 100
 	s := &solo{New(testConfig("1", 100, 1), State{Snapshot: SnapshotMeta{Config: config}}), t, 1}
 	s.stand()
-	if err := s.TransferLeadership("2"); s.role != Leader || err != ErrNoTarget {
+	if err := s.TransferLeadership("2"); s.role != Leader || err != ErrNoTransferee {
 		t.Fatalf("%s, %v", s.role, err)
 	}
 	round := func(incarnation uint64) uint64 {

@@ -386,7 +386,7 @@ func TestNoChangeThatLeavesNoLiveMajority(t *testing.T) {
 	_, _ = s.Propose([]byte("x"))
 	s.turn()
 	s.ack(s.log.last(), "2")
-	s.lead.progress["3"].feedSnapshot() // reachable, but far behind
+	s.lead.progress["3"].beginSnapshot() // reachable, but far behind
 	s.change(remove("2"), ErrNoQuorum)
 	s.change(MemberChange{Kind: Remove, ID: "2", Force: true}, nil)
 	s.wantRoles("1:voter/outgoing 2:leaving/outgoing 3:voter/outgoing")

@@ -199,14 +199,14 @@ func TestForwardedReadIsAnsweredWithTheCommitIndex(t *testing.T) {
 	}
 }
 
-func TestTransferTargets(t *testing.T) {
+func TestTransferees(t *testing.T) {
 	s := newSolo(t, 3, HardState{}, nil)
 	if err := s.TransferLeadership(""); err != ErrNotLeader {
 		t.Error(err)
 	}
 	s.win()
 	for _, to := range []NodeID{"1", "9"} {
-		if err := s.TransferLeadership(to); err != ErrNoTarget {
+		if err := s.TransferLeadership(to); err != ErrNoTransferee {
 			t.Errorf("to %s: %v", to, err)
 		}
 	}

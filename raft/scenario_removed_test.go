@@ -346,7 +346,7 @@ func TestReadOfAMemberThatHasLeft(t *testing.T) {
 func TestNoTransferToALeavingMember(t *testing.T) {
 	s := leads(t, 3)
 	s.change(remove("3"), nil)
-	if err := s.TransferLeadership("3"); err != ErrNoTarget {
+	if err := s.TransferLeadership("3"); err != ErrNoTransferee {
 		t.Errorf("to one that leaves: %v", err)
 	}
 	if err := s.TransferLeadership("2"); err != nil {

@@ -9,7 +9,7 @@ func (c *Core) TransferLeadership(to NodeID) error {
 	}
 	ld := c.lead
 	if to == "" {
-		to = c.bestTarget(0)
+		to = c.bestTransferee(0)
 	}
 	switch {
 	case ld.transferee != "" && ld.transferee != to:
@@ -18,16 +18,16 @@ func (c *Core) TransferLeadership(to NodeID) error {
 		return nil
 	}
 	if m, _ := c.config().member(to); m.Role != Voter || to == c.cfg.ID {
-		return ErrNoTarget
+		return ErrNoTransferee
 	}
 	ld.transferee, ld.transferTicks, ld.timeoutSent = to, 0, false
 	c.continueTransfer(to)
 	return nil
 }
 
-// bestTarget returns the active voter with the longest log, which must reach at least atLeast;
+// bestTransferee returns the active voter with the longest log, which must reach at least atLeast;
 // "": none. Voters with free disk space are preferred.
-func (c *Core) bestTarget(atLeast uint64) NodeID {
+func (c *Core) bestTransferee(atLeast uint64) NodeID {
 	var best NodeID
 	for _, m := range c.config().Members {
 		p := c.lead.progress[m.ID]
@@ -41,7 +41,7 @@ func (c *Core) bestTarget(atLeast uint64) NodeID {
 	return best
 }
 
-// continueTransfer tells the target to start an election when it has the complete log.
+// continueTransfer tells the transferee to start an election when it has the complete log.
 func (c *Core) continueTransfer(id NodeID) {
 	ld := c.lead
 	if ld.transferee != id || ld.timeoutSent || ld.progress[id].match < c.log.last() {
@@ -66,8 +66,8 @@ func (c *Core) tickTransfer() {
 // transferIfDiskStalls transfers leadership if the oldest write of this leader takes too long.
 // Without this, reads of entries that only the others have on disk would wait for our disk.
 //
-// The target must have acknowledged that write, and the cluster must be able to elect it and
-// commit without our disk. If all disks are slow there is no such target, and this leader
+// The transferee must have acknowledged that write, and the cluster must be able to elect it and
+// commit without our disk. If all disks are slow there is no such transferee, and this leader
 // continues to serve reads.
 func (c *Core) transferIfDiskStalls() {
 	if c.cfg.DiskStallTicks == 0 || len(c.log.writes) == 0 || c.ticks < c.lead.stallTick {
@@ -83,7 +83,7 @@ func (c *Core) transferIfDiskStalls() {
 		}
 		return c.lead.progress[id].match
 	})
-	if to := c.bestTarget(oldest.last); to != "" && there >= oldest.last {
+	if to := c.bestTransferee(oldest.last); to != "" && there >= oldest.last {
 		c.transferForDisk(to, c.cfg.DiskStallTicks+c.ElectionTicks())
 	}
 }

@@ -119,7 +119,7 @@ func (r *Membership) answered(attempt uint64) {
 var refusals = []error{
 	errors.New("replica: the leader does not know this request"),
 	raft.ErrNotLeader, raft.ErrTransferring, raft.ErrChanging,
-	raft.ErrNoQuorum, raft.ErrMember, raft.ErrNoMember, raft.ErrNotVoter, raft.ErrRemoved, raft.ErrLast, raft.ErrNoTarget,
+	raft.ErrNoQuorum, raft.ErrMember, raft.ErrNoMember, raft.ErrNotVoter, raft.ErrRemoved, raft.ErrLast, raft.ErrNoTransferee,
 }
 
 // passingRefusals are reasons that may disappear soon.

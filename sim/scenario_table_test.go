@@ -105,7 +105,7 @@ var scenarios = []scenario{
 	{"S47", "a lease was granted by a configuration that is no longer in force", "any lease", nil, leases, ""},
 	{"S48", "clocks that drift and jump", "systems that trust clocks", at("s48_clocks.txt"), leases, "clocks within the bound of a lease"},
 	{"S49", "leadership is transferred to a node that is behind, fails or does not exist, while clients write", "hashicorp/raft#493, hashicorp/raft#696, dragonboat#223, etcd/raft",
-		at("s49_transfer.txt", "s49_transfer_to_one_that_leaves.txt", "raft.TestTransferTargets", "raft.TestTransferWaitsForTheLogAndTimesOut", "raft.TestTransferEndsWithTheLeadership", "raft.TestTransferWorksAlthoughTheLeaderIsAlive", "raft/testdata/transfer.txt"),
+		at("s49_transfer.txt", "s49_transfer_to_one_that_leaves.txt", "raft.TestTransferees", "raft.TestTransferWaitsForTheLogAndTimesOut", "raft.TestTransferEndsWithTheLeadership", "raft.TestTransferWorksAlthoughTheLeaderIsAlive", "raft/testdata/transfer.txt"),
 		"", ""},
 	{"S50", "a late request to start an election is followed by any node that gets it", "hashicorp/raft, braft b9e1293", at("s50_late_order.txt", "raft.TestTimeoutNowIsObeyedOnlyByAFollowerOfItsSender"), "", ""},
 	{"S51", "a follower's read waits for a reply that never arrives", "etcd/raft", at("s51_read_of_a_follower.txt", "s51_read_while_a_voter_leaves.txt", "raft.TestFollowersReads"), "", ""},

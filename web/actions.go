@@ -111,7 +111,7 @@ func failed(err error) *problem {
 		return unavailable("UNREACHABLE", "the member cannot be asked: %v", err)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrTransferring):
 		return unavailable("TRYAGAIN", "%v", err)
-	case errors.Is(err, raft.ErrNoTarget), errors.Is(err, raft.ErrNotVoter), errors.Is(err, raft.ErrNoMember):
+	case errors.Is(err, raft.ErrNoTransferee), errors.Is(err, raft.ErrNotVoter), errors.Is(err, raft.ErrNoMember):
 		return newProblem(http.StatusConflict, "REFUSED", "%v", err)
 	case errors.As(err, &reply) && reply.Code() != "ERR": // ERR: the snapshot was started and failed
 		return newProblem(http.StatusConflict, reply.Code(), "%v", err)

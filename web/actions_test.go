@@ -32,7 +32,7 @@ func TestOutcomesOfActions(t *testing.T) {
 		{peer.ErrNotConnected, 503},
 		{peer.ErrCannotAnswer, 503},
 		{raft.ErrTransferring, 503},
-		{raft.ErrNoTarget, 409},
+		{raft.ErrNoTransferee, 409},
 		{errorReply("NOAUTH Authentication required."), 409},
 		{errorReply("ERR snapshot failed: context canceled"), 502},
 		{fmt.Errorf("%w: cut short", replica.ErrUnclear), 502},
