@@ -17,12 +17,12 @@ func geosearch(c *call) {
 }
 
 func geosearchstore(c *call) {
-	c.searchPlaces(c.args[2], c.args[3:], takesArea|takesDistance, &placeSearch{target: c.args[1]})
+	c.searchPlaces(c.args[2], c.args[3:], takesArea|takesDistance, &placeSearch{destination: c.args[1]})
 }
 
-func georadius(c *call)           { c.searchRadius("fromlonlat", 2, takesTarget) }
+func georadius(c *call)           { c.searchRadius("fromlonlat", 2, takesDestination) }
 func georadiusRO(c *call)         { c.searchRadius("fromlonlat", 2, 0) }
-func georadiusbymember(c *call)   { c.searchRadius("frommember", 1, takesTarget) }
+func georadiusbymember(c *call)   { c.searchRadius("frommember", 1, takesDestination) }
 func georadiusbymemberRO(c *call) { c.searchRadius("frommember", 1, 0) }
 
 // searchRadius implements GEORADIUS. The center takes the given number of arguments.
@@ -35,9 +35,9 @@ func (c *call) searchRadius(center string, words int, options placeOptions) {
 type placeOptions int
 
 const (
-	takesArea     placeOptions = 1 << iota // FROMMEMBER, FROMLONLAT, BYRADIUS, BYBOX
-	takesTarget                            // STORE key, STOREDIST key
-	takesDistance                          // STOREDIST
+	takesArea        placeOptions = 1 << iota // FROMMEMBER, FROMLONLAT, BYRADIUS, BYBOX
+	takesDestination                          // STORE key, STOREDIST key
+	takesDistance                             // STOREDIST
 )
 
 // placeSearch contains the arguments of these commands.
@@ -53,7 +53,7 @@ type placeSearch struct {
 	withDistance  bool
 	withHash      bool
 	withPlace     bool
-	target        []byte // the key for the result; nil: reply the result
+	destination   []byte // the key for the result; nil: reply the result
 	storeDistance bool   // store the distance as the score, not the position
 }
 
@@ -64,7 +64,7 @@ func (c *call) searchPlaces(key []byte, options [][]byte, allowed placeOptions, 
 	s.parse(c, &items, options, allowed)
 	s.check(c)
 	found := s.find(c, &items)
-	if s.target == nil {
+	if s.destination == nil {
 		s.reply(c, found)
 		return
 	}
@@ -80,8 +80,8 @@ func (c *call) searchPlaces(key []byte, options [][]byte, allowed placeOptions, 
 	if s.fixed == nil {
 		event = "geosearchstore"
 	}
-	c.outcomeValue(s.target, &result)
-	c.storeItems(s.target, &result, event)
+	c.outcomeValue(s.destination, &result)
+	c.storeItems(s.destination, &result, event)
 }
 
 // parse reads options.
@@ -102,10 +102,10 @@ func (s *placeSearch) parse(c *call, items *keyspace.Items, args arguments, allo
 			s.nearestFirst, s.farthestFirst = false, true
 		case allowed&takesDistance != 0 && args.option("storedist", 0):
 			s.storeDistance = true
-		case allowed&takesTarget != 0 && args.option("store", 1):
-			s.target, s.storeDistance = args.next(), false
-		case allowed&takesTarget != 0 && args.option("storedist", 1):
-			s.target, s.storeDistance = args.next(), true
+		case allowed&takesDestination != 0 && args.option("store", 1):
+			s.destination, s.storeDistance = args.next(), false
+		case allowed&takesDestination != 0 && args.option("storedist", 1):
+			s.destination, s.storeDistance = args.next(), true
 		case args.option("count", 1):
 			s.count = c.integer(args.next())
 			c.refuseIf(s.count <= 0, resp.ErrCountBelowOne)
@@ -145,7 +145,7 @@ func (s *placeSearch) areaOption(c *call, items *keyspace.Items, args *arguments
 // check refuses the command if required options are missing or options exclude each other.
 func (s *placeSearch) check(c *call) {
 	switch {
-	case s.target != nil && (s.withDistance || s.withHash || s.withPlace):
+	case s.destination != nil && (s.withDistance || s.withHash || s.withPlace):
 		if s.fixed != nil {
 			c.refuse(resp.GeoStoreWith("STORE option in GEORADIUS"))
 		}

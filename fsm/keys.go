@@ -57,18 +57,18 @@ func (c *call) rename(replace bool) bool {
 // copyKey copies a value with its expiry, within a database or to another one.
 func copyKey(c *call) {
 	from, to := c.args[1], c.args[2]
-	source, target, replace := c.db, c.db, false
+	source, destination, replace := c.db, c.db, false
 	for args := c.from(3); len(args) > 0; {
 		switch {
 		case args.option("replace", 0):
 			replace = true
 		case args.option("db", 1):
-			target = c.databaseNumber(args.next())
+			destination = c.databaseNumber(args.next())
 		default:
 			c.refuse(resp.ErrSyntax)
 		}
 	}
-	c.refuseIf(source == target && bytes.Equal(from, to), resp.ErrSameObject)
+	c.refuseIf(source == destination && bytes.Equal(from, to), resp.ErrSameObject)
 	r := c.lookup(from)
 	if !r.Exists() {
 		c.int(0)
@@ -77,18 +77,18 @@ func copyKey(c *call) {
 	// The copy shares memory with its source, but only until a node loads a snapshot.
 	size := int(c.store.space.RecordBytes(source, c.store.space.Place(from), from))
 	c.store.meter.Count(2*r.CopyBytes()/copiedBytes, size)
-	if target != source { // a node that reports changes serializes the value
+	if destination != source { // a node that reports changes serializes the value
 		c.count(size / hashedBytes)
 	}
 	r = c.store.space.Copy(&r)
-	e := c.editIn(target, to)
+	e := c.editIn(destination, to)
 	if e.existed && !replace {
 		c.int(0)
 		return
 	}
 	e.setRecord(&r)
 	e.existed = false // for Redis it is a new key
-	if target != source {
+	if destination != source {
 		c.outcomeValue(to, &r) // a plain command runs in the database of its key
 	}
 	e.done("copy_to")
@@ -98,9 +98,9 @@ func copyKey(c *call) {
 // move moves a key to another database, if that database does not have the key.
 func move(c *call) {
 	key := c.args[1]
-	target := c.databaseNumber(c.args[2])
-	c.refuseIf(c.db == target, resp.ErrSameObject)
-	to, from := c.editIn(target, key), c.edit(key)
+	destination := c.databaseNumber(c.args[2])
+	c.refuseIf(c.db == destination, resp.ErrSameObject)
+	to, from := c.editIn(destination, key), c.edit(key)
 	if !from.existed || to.existed {
 		c.int(0)
 		return

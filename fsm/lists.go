@@ -161,19 +161,19 @@ func (c *call) moveElement(from, to way, timeoutMs int64) {
 		c.orWait(keyspace.List, c.args[1:2], timeoutMs, c.null)
 		return
 	}
-	target := source
+	destination := source
 	isOther := !bytes.Equal(c.args[1], c.args[2])
 	if isOther {
-		target = c.editItems(c.args[2], keyspace.List)
+		destination = c.editItems(c.args[2], keyspace.List)
 	}
 	at, _ := from.first(1, source.Items.Len())
 	r := source.Items.At(at)
 	c.string(&r)
 	r.Short = slices.Clone(r.Short) // its memory in the keyspace may be reused
 	source.Items.RemoveBetween(at, at+1)
-	addElement(target.Items, to, &r)
-	c.outcome(to.pushEvent(), target.Key, &r)
-	target.done(to.pushEvent())
+	addElement(destination.Items, to, &r)
+	c.outcome(to.pushEvent(), destination.Key, &r)
+	destination.done(to.pushEvent())
 	c.outcome(from.popEvent(), source.Key)
 	if isOther {
 		source.done(from.popEvent())

@@ -105,7 +105,7 @@ func (s *Store) restore(in *bufio.Reader) error {
 			return err
 		}
 	}
-	users, err := readPart(in)
+	users, err := readSized(in)
 	if err != nil {
 		return err
 	}

@@ -15,15 +15,15 @@ func sortRO(c *call) { c.sort(false) }
 
 // sorting contains the arguments of SORT.
 type sorting struct {
-	descending bool
-	alpha      bool // compare as texts, not as numbers
-	skip       int64
-	count      int64  // negative: all
-	by         []byte // pattern of the keys to compare by; nil: the elements themselves
-	unsorted   bool   // BY has a text without a *: do not sort
-	get        [][]byte
-	target     []byte // nil: reply the result
-	readsAll   bool   // the user may read all keys, which BY and GET require
+	descending  bool
+	alpha       bool // compare as texts, not as numbers
+	skip        int64
+	count       int64  // negative: all
+	by          []byte // pattern of the keys to compare by; nil: the elements themselves
+	unsorted    bool   // BY has a text without a *: do not sort
+	get         [][]byte
+	destination []byte // nil: reply the result
+	readsAll    bool   // the user may read all keys, which BY and GET require
 }
 
 // sort replies or stores the sorted elements of a list, a set or a sorted set.
@@ -32,7 +32,7 @@ func (c *call) sort(mayStore bool) {
 	s.parse(c, c.from(2), mayStore)
 	r := c.lookup(c.args[1])
 	c.refuseIf(r.Exists() && r.Kind != keyspace.List && r.Kind != keyspace.Set && r.Kind != keyspace.SortedSet, resp.ErrWrongType)
-	if r.Kind == keyspace.Set && s.unsorted && (s.target != nil || c.isScripted()) {
+	if r.Kind == keyspace.Set && s.unsorted && (s.destination != nil || c.isScripted()) {
 		s.unsorted, s.alpha, s.by = false, true, nil // makes the order deterministic, as Redis does for its replicas
 	}
 	elements := c.elementsToSort(&r, &s)
@@ -45,7 +45,7 @@ func (c *call) sort(mayStore bool) {
 		n = min(n, from+min(s.count, n))
 	}
 	elements = elements[from:n]
-	if s.target != nil {
+	if s.destination != nil {
 		s.store(c, elements)
 		return
 	}
@@ -72,7 +72,7 @@ func (s *sorting) parse(c *call, args arguments, mayStore bool) {
 		case args.option("limit", 2):
 			s.skip, s.count = c.integer(args.next()), c.integer(args.next())
 		case mayStore && args.option("store", 1):
-			s.target = args.next()
+			s.destination = args.next()
 		case args.option("by", 1):
 			s.by = args.next()
 			isPattern := bytes.IndexByte(s.by, '*') >= 0
@@ -210,6 +210,6 @@ func (s *sorting) store(c *call, elements [][]byte) {
 	var result keyspace.Record
 	list := c.store.space.EditItems(&result, keyspace.List)
 	s.each(c, elements, func(value []byte, _ bool) { addElement(list, right, element(value)) })
-	c.outcomeValue(s.target, &result)
-	c.storeItems(s.target, &result, "sortstore")
+	c.outcomeValue(s.destination, &result)
+	c.storeItems(s.destination, &result, "sortstore")
 }

@@ -85,8 +85,8 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 	return o
 }
 
-// streamPart is the part of a reply of XREAD that belongs to one stream.
-type streamPart struct {
+// streamRange is the part of a reply of XREAD that belongs to one stream.
+type streamRange struct {
 	key      []byte
 	s        *stream
 	from, to int
@@ -94,7 +94,7 @@ type streamPart struct {
 
 func xread(c *call) {
 	o := c.xreadOptions(false)
-	var parts []streamPart
+	var ranges []streamRange
 	awaited := make([]AwaitedEntry, len(o.keys))
 	for i, key := range o.keys {
 		if c.isServed() && c.lookup(key).Kind != keyspace.Stream { // treat the key as missing
@@ -114,20 +114,20 @@ func xread(c *call) {
 		awaited[i] = AwaitedEntry{key, after}
 		if next, ok := after.next(); ok {
 			if from, to := s.between(next, maxStreamID); from < to {
-				parts = append(parts, streamPart{key, s, from, c.upTo(from, to, o.count)})
+				ranges = append(ranges, streamRange{key, s, from, c.upTo(from, to, o.count)})
 			}
 		}
 	}
-	if len(parts) == 0 {
+	if len(ranges) == 0 {
 		c.noEntries(&o)
 		if c.waiter != nil {
 			c.waiter.entries = awaited
 		}
 		return
 	}
-	c.streamsHeader(len(parts))
-	for i := range parts {
-		p := &parts[i]
+	c.streamsHeader(len(ranges))
+	for i := range ranges {
+		p := &ranges[i]
 		c.streamHeader(p.key)
 		c.entriesBetween(p.s, p.from, p.to)
 	}

@@ -14,7 +14,7 @@ func getRange(c *call) {
 		return
 	}
 	from, to := clampRange(start, end, int64(r.Len()))
-	c.stringPart(&r, int(from), int(to))
+	c.stringRange(&r, int(from), int(to))
 }
 
 // clampRange converts Redis's inclusive range to a Go range. Negative positions count from the

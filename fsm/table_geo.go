@@ -7,7 +7,7 @@ const (
 	orderWords   = " [ASC | DESC]"
 	countWords   = " [COUNT count:integer [ANY]]"
 	withWords    = " [WITHCOORD] [WITHDIST] [WITHHASH]"
-	targetWords  = " [STORE key:key | STOREDIST key:key]"
+	storeWords   = " [STORE key:key | STOREDIST key:key]"
 	allAreasNote = "It also finds members that Redis misses in areas around a pole or across the 180th meridian."
 )
 
@@ -57,7 +57,7 @@ var geoCommands = []*Spec{
 	// The older forms of GEOSEARCH.
 	{
 		Name: "georadius", Arity: -6, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(6), run: georadius, findsKeys: optionKeys(6, geoValues),
-		Since: "3.2.0", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords + targetWords,
+		Since: "3.2.0", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords + storeWords,
 		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 		Summary: "Returns or stores the members in a circle.", Differences: allAreasNote,
 	},
@@ -69,7 +69,7 @@ var geoCommands = []*Spec{
 	},
 	{
 		Name: "georadiusbymember", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(5), run: georadiusbymember, findsKeys: optionKeys(5, geoValues),
-		Since: "3.2.0", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords + targetWords,
+		Since: "3.2.0", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords + storeWords,
 		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
 		Summary: "Returns or stores the members in a circle around a member.", Differences: allAreasNote,
 	},

@@ -128,7 +128,7 @@ func keysBeforeTimeout() []KeySpec {
 	return []KeySpec{{Flags: "RW access delete", Index: 1, Last: -2, Step: 1}}
 }
 
-// moveKeys are the source list and the target list of a moved element.
+// moveKeys are the source list and the destination list of a moved element.
 func moveKeys() []KeySpec {
 	return []KeySpec{{Flags: "RW access delete", Index: 1, Step: 1}, {Flags: "RW insert", Index: 2, Step: 1}}
 }

@@ -42,7 +42,7 @@ func appendStrings(dst []byte, list [][]byte) []byte {
 
 // readWaiters reads the format of appendTo.
 func (s *Store) readWaiters(in io.Reader) error {
-	all, err := readPart(in)
+	all, err := readSized(in)
 	if err != nil {
 		return err
 	}
@@ -61,8 +61,8 @@ func (s *Store) readWaiters(in io.Reader) error {
 	return nil
 }
 
-// readPart reads a length of 8 bytes and then that many bytes.
-func readPart(in io.Reader) ([]byte, error) {
+// readSized reads a length of 8 bytes and then that many bytes.
+func readSized(in io.Reader) ([]byte, error) {
 	var length uint64
 	if err := binary.Read(in, binary.LittleEndian, &length); err != nil {
 		return nil, err

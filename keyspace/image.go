@@ -25,14 +25,14 @@ const (
 type Image struct {
 	space *Space
 	// todo is a stack of what remains to be written. A tree on top is replaced by its content.
-	todo  []part
+	todo  []task
 	db    int    // the next database to begin
 	found totals // of the pages written of the database before it
 	ended bool
 }
 
-// part is something to write: bytes or a tree.
-type part struct {
+// task is something to write: bytes or a tree.
+type task struct {
 	bytes []byte
 	tree  *child
 	items bool // the tree is a collection
@@ -81,11 +81,11 @@ func (m *Image) nextDatabase() error {
 	}
 	if m.db == len(m.space.databases) {
 		m.ended = true
-		m.todo = append(m.todo, part{bytes: binary.LittleEndian.AppendUint64([]byte{imageEnd}, m.space.Digest())})
+		m.todo = append(m.todo, task{bytes: binary.LittleEndian.AppendUint64([]byte{imageEnd}, m.space.Digest())})
 		return nil
 	}
 	if root := &m.space.databases[m.db].root; root.count > 0 {
-		m.todo = append(m.todo, part{tree: root}, part{bytes: binary.AppendUvarint([]byte{imageDatabase}, uint64(m.db))})
+		m.todo = append(m.todo, task{tree: root}, task{bytes: binary.AppendUvarint([]byte{imageDatabase}, uint64(m.db))})
 	}
 	m.db++
 	return nil
@@ -100,7 +100,7 @@ func (m *Image) open() {
 		return
 	}
 	for i := len(p.tree.node.children) - 1; i >= 0; i-- {
-		m.todo = append(m.todo, part{tree: &p.tree.node.children[i], items: p.items})
+		m.todo = append(m.todo, task{tree: &p.tree.node.children[i], items: p.items})
 	}
 }
 
@@ -109,9 +109,9 @@ func (m *Image) page(l *leaf, items bool) {
 	for i := 0; i < l.page.count() && !items; i++ {
 		m.found.add(l.freshTotals(i))
 	}
-	packed := l.part(&m.space.generations, 0, l.page.count(), 0) // without gaps and dead bytes
+	packed := l.excerpt(&m.space.generations, 0, l.page.count(), 0) // without gaps and dead bytes
 	p := packed.page
-	parts := []part{
+	tasks := []task{
 		{bytes: append([]byte{imagePage}, p[:p.index(p.count())]...)},
 		{bytes: p[len(p)-p.used():]},
 		{bytes: binary.AppendUvarint(nil, uint64(len(packed.larges())))},
@@ -120,20 +120,20 @@ func (m *Image) page(l *leaf, items bool) {
 		big := &packed.larges()[i]
 		head := append(binary.AppendUvarint(nil, uint64(len(big.key))), big.key...)
 		if big.items != nil {
-			parts = append(parts, part{bytes: append(head, byte(big.items.kind))},
-				part{tree: &big.items.root, items: true}, part{bytes: []byte{imageItemsEnd}})
+			tasks = append(tasks, task{bytes: append(head, byte(big.items.kind))},
+				task{tree: &big.items.root, items: true}, task{bytes: []byte{imageItemsEnd}})
 			continue
 		}
-		parts = append(parts, part{bytes: binary.AppendUvarint(append(head, byte(String)), uint64(big.text.length))})
+		tasks = append(tasks, task{bytes: binary.AppendUvarint(append(head, byte(String)), uint64(big.text.length))})
 		for _, b := range big.text.blocks {
 			if b.data == nil {
-				parts = append(parts, part{bytes: []byte{0}})
+				tasks = append(tasks, task{bytes: []byte{0}})
 			} else {
-				parts = append(parts, part{bytes: []byte{1}}, part{bytes: b.data})
+				tasks = append(tasks, task{bytes: []byte{1}}, task{bytes: b.data})
 			}
 		}
 	}
-	for i := len(parts) - 1; i >= 0; i-- {
-		m.todo = append(m.todo, parts[i])
+	for i := len(tasks) - 1; i >= 0; i-- {
+		m.todo = append(m.todo, tasks[i])
 	}
 }

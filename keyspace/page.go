@@ -187,8 +187,8 @@ func (p page) seek(place uint32) int {
 	return i
 }
 
-// part returns a new leaf with the records from ≤ i < to and with spare bytes of free space.
-func (l *leaf) part(g *generations, from, to, spare int) leaf {
+// excerpt returns a new leaf with the records from ≤ i < to and with spare bytes of free space.
+func (l *leaf) excerpt(g *generations, from, to, spare int) leaf {
 	size := pageHead + spare
 	for i := from; i < to; i++ {
 		size += l.page.entry() + layoutOf(l.page.record(i)).size
@@ -228,7 +228,7 @@ func (l *leaf) resize(g *generations, need int) {
 		return
 	}
 	if l.page.dead() > 0 {
-		*l = l.part(g, 0, l.page.count(), spare)
+		*l = l.excerpt(g, 0, l.page.count(), spare)
 		return
 	}
 	old := l.page

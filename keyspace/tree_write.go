@@ -149,8 +149,8 @@ func (w writer) split(c *child, at int, replace bool) child {
 		}
 		cut = min(cut, n-1)
 	}
-	right := child{leaf: c.part(w.g, cut, n, 0)}
-	c.leaf = c.part(w.g, 0, cut, 0)
+	right := child{leaf: c.excerpt(w.g, cut, n, 0)}
+	c.leaf = c.excerpt(w.g, 0, cut, 0)
 	right.sum()
 	c.sum()
 	return right
@@ -262,7 +262,7 @@ func (w writer) join(n *node, i int) {
 		if a.live()+b.live() > maxPage*3/4 {
 			return
 		}
-		joined := a.part(w.g, 0, a.page.count(), b.live())
+		joined := a.excerpt(w.g, 0, a.page.count(), b.live())
 		joined.appendFrom(&b.leaf, 0, b.page.count())
 		a.leaf = joined
 	}

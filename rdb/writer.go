@@ -19,12 +19,12 @@ type Writer struct {
 	file     *output
 }
 
-// String writes a string value of n bytes, which come in parts.
-func (w *Writer) String(n int, parts iter.Seq[[]byte]) {
+// String writes a string value of n bytes, which come in pieces.
+func (w *Writer) String(n int, pieces iter.Seq[[]byte]) {
 	w.form(formString)
 	w.number(uint64(n))
-	for part := range parts {
-		w.append(part)
+	for piece := range pieces {
+		w.append(piece)
 	}
 }
 

@@ -227,27 +227,27 @@ func (d *decoder) elements(rest string, per, depth int) ([]Value, error) {
 func (d *decoder) line() (string, error) {
 	var long []byte
 	for {
-		part, err := d.r.ReadSlice('\n')
-		if d.bytes -= len(part); d.bytes < 0 || len(long)+len(part) > maxReplyLine {
+		piece, err := d.r.ReadSlice('\n')
+		if d.bytes -= len(piece); d.bytes < 0 || len(long)+len(piece) > maxReplyLine {
 			return "", errReplyTooBig
 		}
 		if err == bufio.ErrBufferFull {
-			long = append(long, part...)
+			long = append(long, piece...)
 			continue
 		}
 		if err != nil {
-			if err == io.EOF && len(long)+len(part) > 0 {
+			if err == io.EOF && len(long)+len(piece) > 0 {
 				err = io.ErrUnexpectedEOF
 			}
 			return "", err
 		}
 		if long != nil {
-			part = append(long, part...)
+			piece = append(long, piece...)
 		}
-		if len(part) < 2 || part[len(part)-2] != '\r' {
+		if len(piece) < 2 || piece[len(piece)-2] != '\r' {
 			return "", fmt.Errorf("malformed reply: a line without CRLF")
 		}
-		return string(part[:len(part)-2]), nil
+		return string(piece[:len(piece)-2]), nil
 	}
 }
 

@@ -36,7 +36,7 @@ type jsonDecoder struct {
 	allowsInvalid bool // accept numbers that JSON does not have, such as 0x10 and nan
 }
 
-// token is a piece of JSON: one of the names below, or an error text.
+// token is a word of JSON: one of the names below, or an error text.
 type token struct {
 	kind  string
 	at    int
@@ -199,7 +199,7 @@ func (d *jsonDecoder) readString(t *token) {
 	}
 	m := d.c.Machine()
 	if d.at < len(d.data) && d.data[d.at] == '"' {
-		t.kind, t.value = tokenString, part(m, d.data[start:d.at])
+		t.kind, t.value = tokenString, substring(m, d.data[start:d.at])
 		d.at++
 		return
 	}

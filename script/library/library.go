@@ -94,8 +94,8 @@ var singleBytes = func() string {
 	return string(all[:])
 }()
 
-// part returns a copy of a part of a string. So the whole string need not stay in memory.
-func part(m *lua.Machine, s string) lua.Value {
+// substring returns a copy of a part of a string. So the whole string need not stay in memory.
+func substring(m *lua.Machine, s string) lua.Value {
 	switch len(s) {
 	case 0:
 		return lua.String("")

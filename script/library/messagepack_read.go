@@ -108,7 +108,7 @@ func (u *unpacker) value(depth int) lua.Value {
 func (u *unpacker) text(n int) lua.Value {
 	s := u.take(n)
 	chargeBytes(u.c.Machine(), n)
-	return part(u.c.Machine(), s)
+	return substring(u.c.Machine(), s)
 }
 
 func (u *unpacker) array(n, depth int) lua.Value {

@@ -45,7 +45,7 @@ func stringSub(c *lua.Call) {
 		return
 	}
 	chargeBytes(c.Machine(), to-from)
-	c.Push(part(c.Machine(), s[from-1:to]))
+	c.Push(substring(c.Machine(), s[from-1:to]))
 }
 
 func stringByte(c *lua.Call) {

@@ -62,7 +62,7 @@ func captured(c *lua.Call, m *pattern.Matcher, i, from, to int) lua.Value {
 	if position > 0 {
 		return lua.Number(float64(position))
 	}
-	return part(c.Machine(), s)
+	return substring(c.Machine(), s)
 }
 
 func stringGmatch(c *lua.Call) {

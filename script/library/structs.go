@@ -193,14 +193,14 @@ func structUnpack(c *lua.Call) {
 				results, size = takeSize(c, results, len(data), at)
 			}
 			chargeBytes(c.Machine(), size)
-			results = append(results, part(c.Machine(), data[at:][:size]))
+			results = append(results, substring(c.Machine(), data[at:][:size]))
 		case 's':
 			size = strings.IndexByte(data[at:], 0)
 			if size < 0 {
 				c.Errorf("unfinished string in data")
 			}
 			chargeBytes(c.Machine(), size)
-			results = append(results, part(c.Machine(), data[at:][:size]))
+			results = append(results, substring(c.Machine(), data[at:][:size]))
 			size++
 		default:
 			f.control(letter)

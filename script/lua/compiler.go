@@ -19,16 +19,16 @@ const (
 // declaration. Temporary values follow them.
 type compiler struct {
 	*lexer
-	p       *proto
-	outer   *compiler
-	block   *block
-	locals  []int // the variables that are visible now, as indexes of p.locals
-	pending int   // the newest of p.locals, which is not visible yet
-	free    int   // the first free register
-	target  int   // the last possible target of a jump: the code before it must not change
-	strings map[string]int
-	others  map[Value]int
-	nesting *int
+	p           *proto
+	outer       *compiler
+	block       *block
+	locals      []int // the variables that are visible now, as indexes of p.locals
+	pending     int   // the newest of p.locals, which is not visible yet
+	free        int   // the first free register
+	destination int   // the last possible destination of a jump: the code before it must not change
+	strings     map[string]int
+	others      map[Value]int
+	nesting     *int
 }
 
 // block is a part of a function that has its own variables.
@@ -40,7 +40,7 @@ type block struct {
 	captured bool // a function inside uses one of its variables
 }
 
-// noJump ends a list of jumps. While the target of the jumps is unknown, the field d of each
+// noJump ends a list of jumps. While the destination of the jumps is unknown, the field d of each
 // jump links to the next jump of its list.
 const noJump = -1
 
@@ -56,15 +56,15 @@ func (c *compiler) emit(op operation, a, b, k, d int) int {
 
 func (c *compiler) setLine(line int) { c.p.lines[len(c.p.lines)-1] = int32(line) }
 
-// here marks the next instruction as a possible target of jumps.
+// here marks the next instruction as a possible destination of jumps.
 func (c *compiler) here() int {
-	c.target = len(c.p.code)
-	return c.target
+	c.destination = len(c.p.code)
+	return c.destination
 }
 
 func (c *compiler) jump() int { return c.emit(opJump, 0, 0, 0, noJump) }
 
-// lead sets the target of a jump or of the end of a loop.
+// lead sets the destination of a jump or of the end of a loop.
 func (c *compiler) lead(at, to int) { c.p.code[at] = c.p.code[at].withD(to - at - 1) }
 
 // add puts a single jump in front of a list.
@@ -91,7 +91,7 @@ func (c *compiler) join(first *int, second int) {
 	c.p.code[last] = c.p.code[last].withD(second)
 }
 
-// leadAll sets the target of all jumps of a list.
+// leadAll sets the destination of all jumps of a list.
 func (c *compiler) leadAll(list, to int) { c.leadTests(list, to, noRegister, to) }
 
 func (c *compiler) leadHere(list int) {
@@ -100,7 +100,7 @@ func (c *compiler) leadHere(list int) {
 	}
 }
 
-// leadTests sets the targets of a list of jumps. Jumps that also copy a value go to withValue,
+// leadTests sets the destinations of a list of jumps. Jumps that also copy a value go to withValue,
 // with the value in the register. The others go to without.
 func (c *compiler) leadTests(list, withValue, register, without int) {
 	for list != noJump {
@@ -114,7 +114,7 @@ func (c *compiler) leadTests(list, withValue, register, without int) {
 	}
 }
 
-// noRegister as the target of a test means that the value is not needed.
+// noRegister as the destination of a test means that the value is not needed.
 const noRegister = 255
 
 // bringsValue sets the register to which a test copies its value. It returns false if the jump
@@ -195,7 +195,7 @@ func (c *compiler) constant(v Value) int {
 	return k
 }
 
-// skipJumps shortens chains: a jump whose target is another jump gets the target of that jump.
+// skipJumps shortens chains: a jump whose destination is another jump gets the destination of that jump.
 func (p *proto) skipJumps() {
 	for at, i := range p.code {
 		if !i.jumps() || i.op() == opForPrep || i.op() == opIterated || i.op() == opForLoop {

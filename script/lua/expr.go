@@ -119,7 +119,7 @@ func b2i(b bool) int {
 }
 
 func (c *compiler) loadNil(from, n int) {
-	if last := len(c.p.code) - 1; last >= c.target && last >= 0 {
+	if last := len(c.p.code) - 1; last >= c.destination && last >= 0 {
 		if i := c.p.code[last]; i.op() == opNil && int(i.a()) <= from && from <= int(i.b())+1 {
 			c.p.code[last] = i.withB(max(int(i.b()), from+n-1))
 			return
@@ -203,22 +203,22 @@ func (c *compiler) releaseExpr(e *expr) {
 }
 
 // store assigns the value to a variable.
-func (c *compiler) store(target, value *expr) {
-	if target.kind == exprLocal {
+func (c *compiler) store(place, value *expr) {
+	if place.kind == exprLocal {
 		c.releaseExpr(value)
-		c.toRegister(value, target.info)
+		c.toRegister(value, place.info)
 		return
 	}
 	r := c.toAnyRegister(value)
-	switch target.kind {
+	switch place.kind {
 	case exprUp:
-		c.emit(opSetUp, r, target.info, 0, 0)
+		c.emit(opSetUp, r, place.info, 0, 0)
 	case exprGlobal:
-		c.emit(opSetGlobal, r, 0, 0, target.info)
+		c.emit(opSetGlobal, r, 0, 0, place.info)
 	case exprField:
-		c.emit(opSetField, target.info, r, 0, target.key)
+		c.emit(opSetField, place.info, r, 0, place.key)
 	case exprIndex:
-		c.emit(opSetIndex, target.info, target.key, r, 0)
+		c.emit(opSetIndex, place.info, place.key, r, 0)
 	}
 	c.releaseExpr(value)
 }

@@ -7,46 +7,46 @@ func (c *compiler) callOrAssignment() {
 		c.p.code[e.info] = c.p.code[e.info].withC(1) // no results
 		return
 	}
-	targets := []expr{e}
-	for c.isTarget(&targets[len(targets)-1]); c.accept(','); c.isTarget(&targets[len(targets)-1]) {
+	places := []expr{e}
+	for c.isPlace(&places[len(places)-1]); c.accept(','); c.isPlace(&places[len(places)-1]) {
 		next := c.suffixed()
 		if next.kind == exprLocal {
-			c.protect(targets, next.info)
+			c.protect(places, next.info)
 		}
-		targets = append(targets, next)
-		c.limit(len(targets)-1, maxNesting-*c.nesting, "variables in assignment")
+		places = append(places, next)
+		c.limit(len(places)-1, maxNesting-*c.nesting, "variables in assignment")
 	}
 	c.expect('=')
 	n, value := c.list()
-	if n == len(targets) {
+	if n == len(places) {
 		c.oneResult(&value)
-		c.store(&targets[n-1], &value)
-		targets = targets[:n-1]
+		c.store(&places[n-1], &value)
+		places = places[:n-1]
 	} else {
-		c.adjust(len(targets), n, &value)
-		if n > len(targets) {
-			c.free -= n - len(targets)
+		c.adjust(len(places), n, &value)
+		if n > len(places) {
+			c.free -= n - len(places)
 		}
 	}
-	for i := len(targets) - 1; i >= 0; i-- {
+	for i := len(places) - 1; i >= 0; i-- {
 		value = newExpr(exprRegister, c.free-1)
-		c.store(&targets[i], &value)
+		c.store(&places[i], &value)
 	}
 }
 
-func (c *compiler) isTarget(e *expr) {
+func (c *compiler) isPlace(e *expr) {
 	if e.kind < exprLocal || e.kind > exprIndex {
 		c.failHere("syntax error")
 	}
 }
 
 // protect handles statements such as a, t[a] = …. If the statement assigns to a variable that
-// an earlier target uses, that target gets a copy of the variable.
-func (c *compiler) protect(targets []expr, variable int) {
+// an earlier place uses, that place gets a copy of the variable.
+func (c *compiler) protect(places []expr, variable int) {
 	copied := c.free
 	found := false
-	for i := range targets {
-		t := &targets[i]
+	for i := range places {
+		t := &places[i]
 		if (t.kind == exprField || t.kind == exprIndex) && t.info == variable {
 			t.info, found = copied, true
 		}

@@ -239,7 +239,7 @@ func (c *compiler) lastItems(table, item *expr, items, waiting int) {
 // keyed reads name = value or [key] = value.
 func (c *compiler) keyed(table int) {
 	free := c.free
-	var key, target expr
+	var key, place expr
 	if c.token == tokenName {
 		key = newExpr(exprString, c.stringConstant(c.name()))
 	} else {
@@ -248,10 +248,10 @@ func (c *compiler) keyed(table int) {
 		c.toValue(&key)
 		c.expect(']')
 	}
-	c.index(&target, table, &key)
+	c.index(&place, table, &key)
 	c.expect('=')
 	value := c.expression()
-	c.store(&target, &value)
+	c.store(&place, &value)
 	c.free = free
 }
 

@@ -250,16 +250,16 @@ func (c *compiler) adjust(wanted, n int, e *expr) {
 
 func (c *compiler) functionStatement(line int) {
 	c.next()
-	target := c.find(c.name())
+	place := c.find(c.name())
 	for c.token == '.' {
-		c.field(&target)
+		c.field(&place)
 	}
 	isMethod := c.token == ':'
 	if isMethod {
-		c.field(&target)
+		c.field(&place)
 	}
 	f := c.body(isMethod, line)
-	c.store(&target, &f)
+	c.store(&place, &f)
 	c.setLine(line)
 }
 
