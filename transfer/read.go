@@ -123,7 +123,7 @@ func (l *link) readTogether(keys []key, isLong bool) ([]content, error) {
 			contents[i] = contentOfPayload([]byte(r[1].Str))
 		}
 		if isLong || contents[i].isDamaged {
-			if contents[i], err = l.readInParts(keys[i]); err != nil {
+			if contents[i], err = l.readLong(keys[i]); err != nil {
 				return nil, err
 			}
 		}

@@ -10,8 +10,8 @@ import (
 	"redoubt/resp"
 )
 
-// partReader reads one long value with many short commands.
-type partReader struct {
+// longReader reads one long value with many short commands.
+type longReader struct {
 	*link
 	key   key
 	count int64 // of the items to ask for
@@ -19,9 +19,9 @@ type partReader struct {
 	err   error
 }
 
-// readInParts returns the content of a key without its expiry.
-func (l *link) readInParts(k key) (content, error) {
-	r := partReader{link: l, key: k, count: 16}
+// readLong returns the content of a key without its expiry.
+func (l *link) readLong(k key) (content, error) {
+	r := longReader{link: l, key: k, count: 16}
 	switch kind := r.get("TYPE", k.name).Str; kind {
 	case "none":
 	case "string":
@@ -47,7 +47,7 @@ func (l *link) readInParts(k key) (content, error) {
 
 // get returns the zero Value after an error. It adapts r.count, so that replies have about
 // chunkBytes.
-func (r *partReader) get(args ...string) (v resp.Value) {
+func (r *longReader) get(args ...string) (v resp.Value) {
 	if r.err == nil {
 		r.err = r.step(func() string { return "reading " + r.key.String() })
 	}
@@ -70,7 +70,7 @@ func bytesOf(v resp.Value) int {
 	return n
 }
 
-func (r *partReader) text() {
+func (r *longReader) text() {
 	r.found.kind = keyspace.String
 	for from := int64(0); ; from += chunkBytes {
 		chunk := r.get("GETRANGE", r.key.name, decimal(from), decimal(from+chunkBytes-1)).Str
@@ -83,7 +83,7 @@ func (r *partReader) text() {
 	}
 }
 
-func (r *partReader) list() {
+func (r *longReader) list() {
 	r.found.kind = keyspace.List
 	for {
 		elements := r.get("LRANGE", r.key.name, decimal(r.found.items), decimal(r.found.items+r.count-1)).Array
@@ -97,7 +97,7 @@ func (r *partReader) list() {
 }
 
 // members reads a set, a hash or a sorted set. Each item is width elements of a reply.
-func (r *partReader) members(kind keyspace.Kind, scan string, width int) {
+func (r *longReader) members(kind keyspace.Kind, scan string, width int) {
 	r.found.kind = kind
 	seen := map[uint64]bool{} // a scan may return an item twice
 	for cursor := ""; cursor != "0" && r.err == nil; {
@@ -124,7 +124,7 @@ func (r *partReader) members(kind keyspace.Kind, scan string, width int) {
 }
 
 // withExpiries adds the expiry of fields, and drops those that have just expired.
-func (r *partReader) withExpiries(fields []rdb.Item) (live []rdb.Item) {
+func (r *longReader) withExpiries(fields []rdb.Item) (live []rdb.Item) {
 	if !r.info.letsFieldsExpire() {
 		return fields
 	}
@@ -145,7 +145,7 @@ func (r *partReader) withExpiries(fields []rdb.Item) (live []rdb.Item) {
 	return live
 }
 
-func (r *partReader) stream() {
+func (r *longReader) stream() {
 	name, c := r.key.name, &r.found
 	c.kind = keyspace.Stream
 	r.eachByID(func(from, count string) []string { return []string{"XRANGE", name, from, "+", "COUNT", count} }, func(entry resp.Value) {
@@ -166,7 +166,7 @@ func (r *partReader) stream() {
 }
 
 // eachByID visits all rows of a command whose rows begin with a stream ID.
-func (r *partReader) eachByID(question func(from, count string) []string, visit func(resp.Value)) {
+func (r *longReader) eachByID(question func(from, count string) []string, visit func(resp.Value)) {
 	for from := (rdb.StreamID{}); ; {
 		rows := r.get(question(streamID(from), decimal(r.count))...).Array
 		for _, row := range rows {
