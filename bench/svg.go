@@ -56,7 +56,7 @@ func (r *Result) svgPanel(b *strings.Builder, y int, title string, label func(fl
 	}
 	fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end">%.1f s</text>`+"\n", svgPlotW, svgPlotH+16, end)
 	for i, l := range lines {
-		for _, points := range l.pieces(r.Series, end, top) {
+		for _, points := range l.strokes(r.Series, end, top) {
 			fmt.Fprintf(b, `<polyline fill="none" stroke="%s" stroke-width="1.5" stroke-linecap="round" points="%s"/>`+"\n", l.colour, strings.Join(points, " "))
 		}
 		fmt.Fprintf(b, `<text x="%d" y="-14" text-anchor="end" fill="%s">%s</text>`+"\n", svgPlotW-70*i, l.colour, l.name)
@@ -64,21 +64,21 @@ func (r *Result) svgPanel(b *strings.Builder, y int, title string, label func(fl
 	b.WriteString("</g>\n")
 }
 
-// pieces returns the points of the line. It begins a new piece after each gap.
-func (l *svgLine) pieces(series []Point, end, top float64) (all [][]string) {
-	var piece []string
+// strokes returns the points of the line. It begins a new stroke after each gap.
+func (l *svgLine) strokes(series []Point, end, top float64) (all [][]string) {
+	var stroke []string
 	for i, p := range series {
 		if !l.drawn(p) {
 			continue
 		}
-		piece = append(piece, fmt.Sprintf("%.1f,%.1f", p.Seconds/end*svgPlotW, svgPlotH-l.value(p)/top*svgPlotH))
+		stroke = append(stroke, fmt.Sprintf("%.1f,%.1f", p.Seconds/end*svgPlotW, svgPlotH-l.value(p)/top*svgPlotH))
 		if i+1 < len(series) && l.drawn(series[i+1]) {
 			continue
 		}
-		if len(piece) == 1 {
-			piece = append(piece, piece[0]) // drawn as a dot
+		if len(stroke) == 1 {
+			stroke = append(stroke, stroke[0]) // drawn as a dot
 		}
-		all, piece = append(all, piece), nil
+		all, stroke = append(all, stroke), nil
 	}
 	return all
 }

@@ -11,7 +11,7 @@ const (
 const ofAllInputs = "O(N*log(N)), N being the number of members in all sets"
 
 var inputKeys = KeySpec{Flags: "RO access", Index: 1, Counted: true, Step: 1}
-var targetAndInputKeys = []KeySpec{{Flags: "OW update", Index: 1, Step: 1}, {Flags: "RO access", Index: 2, Counted: true, Step: 1}}
+var destinationAndInputKeys = []KeySpec{{Flags: "OW update", Index: 1, Step: 1}, {Flags: "RO access", Index: 2, Counted: true, Step: 1}}
 
 var zsetCommands = []*Spec{
 	{
@@ -160,7 +160,7 @@ var zsetCommands = []*Spec{
 		Summary: "Returns the members of a sorted set that are in none of the others.",
 	},
 	{
-		Name: "zdiffstore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: targetAndInputKeys, run: zdiffstore,
+		Name: "zdiffstore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: destinationAndInputKeys, run: zdiffstore,
 		Since: "6.2.0", Complexity: ofAllInputs, Syntax: "destination:key numkeys:integer key ...",
 		Summary: "Stores the members of a sorted set that are in none of the others in another key.",
 	},
@@ -176,7 +176,7 @@ var zsetCommands = []*Spec{
 		Summary: "Returns the number of members that all of several sorted sets have.",
 	},
 	{
-		Name: "zinterstore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: targetAndInputKeys, run: zinterstore,
+		Name: "zinterstore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: destinationAndInputKeys, run: zinterstore,
 		Since: "2.0.0", Complexity: ofAllInputs, Syntax: "destination:key numkeys:integer key ..." + weightWords,
 		Summary: "Stores the members that all of several sorted sets have in another key.",
 	},
@@ -186,7 +186,7 @@ var zsetCommands = []*Spec{
 		Summary: "Returns the members of several sorted sets.",
 	},
 	{
-		Name: "zunionstore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: targetAndInputKeys, run: zunionstore,
+		Name: "zunionstore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: destinationAndInputKeys, run: zunionstore,
 		Since: "2.0.0", Complexity: ofAllInputs, Syntax: "destination:key numkeys:integer key ..." + weightWords,
 		Summary: "Stores the members of several sorted sets in another key.",
 	},

@@ -150,11 +150,11 @@ func (c *client) deliver(s *session, out []byte) {
 		first, rest := out[:cut], out[cut:]
 		c.last[0] = max(c.last[0], c.w.nowUs+1)
 		c.w.after(0, func() {
-			s.node.inProcess(s.processNo, func() { s.feed(first); s.feed(rest) })
+			s.node.inProcess(s.processNo, func() { s.input(first); s.input(rest) })
 		})
 		return
 	}
-	s.node.inProcess(s.processNo, func() { s.feed(out) })
+	s.node.inProcess(s.processNo, func() { s.input(out) })
 }
 
 // timeout stops waiting for replies.

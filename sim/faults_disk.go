@@ -86,23 +86,23 @@ func (w *World) damage(f Fault, n *node) func() {
 		return n.start
 	}
 	name := files[rng.IntN(len(files))]
-	target := n.disk.names[name]
-	w.tracef("%s: %s in %s of %d bytes", n.id, f.Kind, name, len(target.data))
+	victim := n.disk.names[name]
+	w.tracef("%s: %s in %s of %d bytes", n.id, f.Kind, name, len(victim.data))
 	// Damage to the last frame after an unclean stop cannot be distinguished from an unfinished
 	// frame (wal/doc.go, "Some damage cannot be detected"). So the last frame is not damaged.
-	limit := len(target.data)
+	limit := len(victim.data)
 	segments := n.disk.files(dataDir + "/wal/")
 	newest := len(segments) > 0 && name == segments[len(segments)-1]
 	if newest {
-		limit = max(0, bytes.LastIndex(target.data, []byte{0xa5, 0xb3, 0xd2, 0x9f}))
+		limit = max(0, bytes.LastIndex(victim.data, []byte{0xa5, 0xb3, 0xd2, 0x9f}))
 	}
 	switch f.Kind {
 	case FaultRot:
 		if limit == 0 {
 			return n.start
 		}
-		target.data[rng.IntN(limit)] ^= byte(1 + rng.IntN(255))
-		target.durable = slices.Clone(target.data)
+		victim.data[rng.IntN(limit)] ^= byte(1 + rng.IntN(255))
+		victim.durable = slices.Clone(victim.data)
 	case FaultLoseFile:
 		if newest { // the loss of the newest segment leaves no gap and cannot be detected
 			return n.start
@@ -112,12 +112,12 @@ func (w *World) damage(f Fault, n *node) func() {
 	case FaultMisdirect:
 		from := n.disk.names[files[rng.IntN(len(files))]].data
 		sector := rng.IntN((len(from)+sectorBytes-1)/sectorBytes) * sectorBytes
-		to := rng.IntN((len(target.data)+sectorBytes-1)/sectorBytes) * sectorBytes
-		if to+sectorBytes > limit && limit < len(target.data) {
+		to := rng.IntN((len(victim.data)+sectorBytes-1)/sectorBytes) * sectorBytes
+		if to+sectorBytes > limit && limit < len(victim.data) {
 			return n.start
 		}
-		copy(target.data[to:], slices.Clone(from[sector:min(sector+sectorBytes, len(from))]))
-		target.durable = slices.Clone(target.data)
+		copy(victim.data[to:], slices.Clone(from[sector:min(sector+sectorBytes, len(from))]))
+		victim.durable = slices.Clone(victim.data)
 	}
 	return n.start
 }

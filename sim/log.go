@@ -26,7 +26,7 @@ func (n *node) runLogger() {
 	delay := int64(0)
 	if mustSync {
 		delay = n.diskUs()
-		n.w.oracle.views[n.index].pending = batch
+		n.w.oracle.known[n.index].pending = batch
 		if !n.onDisk(func() error {
 			st, err := n.log.Append(batch)
 			n.w.Marks.SegmentRotated.reachIf(st.Rotated)

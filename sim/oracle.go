@@ -19,7 +19,7 @@ import (
 // only from the writes that the nodes request.
 type oracle struct {
 	w            *World
-	views        []view
+	known        []knownNode
 	leaders      map[uint64]int           // by term: index of the leader
 	chains       map[entryID]uint64       // log matching: hash of the history up to each entry
 	commits      []commit                 // by index - 1
@@ -51,41 +51,41 @@ type commit struct {
 	state uint64 // hash of the state after it; 0: nobody has applied it yet
 }
 
-// view is what the oracle knows about one node.
-type view struct {
-	now       logView                // including writes in progress
-	durable   logView                // the durable part
+// knownNode is what the oracle knows about one node.
+type knownNode struct {
+	now       knownLog               // including writes in progress
+	durable   knownLog               // the durable part
 	pending   []raft.Write           // the frame that is being written
 	term      uint64                 // the node leads this term; 0: it does not lead
 	delivered uint64                 // newest entry passed to the applier by this process
 	votes     map[uint64]raft.NodeID // all votes that were ever durable, by term
 	stamp     stamp                  // of the newest entry that it appended as a leader
-	wiped     logView                // the log on a lost disk: its acknowledgements may still count
+	wiped     knownLog               // the log on a lost disk: its acknowledgements may still count
 	// unfinished is the number of unfinished snapshots when the process started.
 	unfinished int
 }
 
-// logView is a log: its hard state and, for each entry, a hash of the history up to it.
-type logView struct {
+// knownLog is a log: its hard state and, for each entry, a hash of the history up to it.
+type knownLog struct {
 	hard  raft.HardState
 	chain []uint64 // by index - 1
 }
 
-func (v *logView) last() uint64 { return uint64(len(v.chain)) }
+func (v *knownLog) last() uint64 { return uint64(len(v.chain)) }
 
-func (v *logView) at(index uint64) uint64 {
+func (v *knownLog) at(index uint64) uint64 {
 	if index == 0 || index > v.last() {
 		return 0
 	}
 	return v.chain[index-1]
 }
 
-func (v *logView) clone() logView {
-	return logView{v.hard, slices.Clone(v.chain)}
+func (v *knownLog) clone() knownLog {
+	return knownLog{v.hard, slices.Clone(v.chain)}
 }
 
 // write changes v as the write w changes the log.
-func (o *oracle) write(v *logView, w *raft.Write) {
+func (o *oracle) write(v *knownLog, w *raft.Write) {
 	v.hard = w.HardState
 	if w.Snapshot != nil {
 		v.chain = v.chain[:0]
@@ -119,14 +119,14 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 && k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
 	}
 	for range w.nodes {
-		o.views = append(o.views, view{votes: map[uint64]raft.NodeID{}})
+		o.known = append(o.known, knownNode{votes: map[uint64]raft.NodeID{}})
 	}
 	return o
 }
 
 // turned checks the effects of a turn before they are carried out.
 func (o *oracle) turned(n *node, fx *replica.Effects) {
-	v := &o.views[n.index]
+	v := &o.known[n.index]
 	for _, c := range n.calls {
 		o.proposed(c)
 	}
@@ -165,7 +165,7 @@ func (o *oracle) turned(n *node, fx *replica.Effects) {
 
 // written checks that terms and commit indexes grow, that a node votes once per term, and that
 // a leader only appends.
-func (o *oracle) written(n *node, v *view, w *raft.Write, leads bool) {
+func (o *oracle) written(n *node, v *knownNode, w *raft.Write, leads bool) {
 	old := v.now.hard
 	switch {
 	case w.HardState.Term < old.Term:
@@ -210,7 +210,7 @@ func (o *oracle) match(n *node, id entryID, chain uint64) {
 
 // elected checks that the term has no other leader (§5.2) and that the new leader has all
 // committed entries (§5.4.3). If it lacked one, it would make other nodes apply something else.
-func (o *oracle) elected(n *node, v *view, term uint64) {
+func (o *oracle) elected(n *node, v *knownNode, term uint64) {
 	o.w.Stats.Elections++
 	o.w.tracef("%s leads term %d, log up to %d", n.id, term, v.now.last())
 	o.electedMarks(n, v, term)
@@ -230,7 +230,7 @@ func (o *oracle) elected(n *node, v *view, term uint64) {
 }
 
 // sent checks that a message promises nothing that is not durable.
-func (o *oracle) sent(n *node, v *view, m *peer.Message) {
+func (o *oracle) sent(n *node, v *knownNode, m *peer.Message) {
 	hard := v.durable.hard
 	if m.Type != raft.MsgPreVote && !(m.Type == raft.MsgPreVoteReply && !m.Reject) && m.Term > hard.Term {
 		o.w.fail("durable promises", "%s sends %s of term %d, but term %d is durable", n.id, describe(m), m.Term, hard.Term)
@@ -258,7 +258,7 @@ func (o *oracle) sent(n *node, v *view, m *peer.Message) {
 			o.w.fail("durable promises", "%s acknowledges entry %d, durable is %d", n.id, m.Index, v.durable.last())
 		}
 		if leader, ok := o.leaders[m.Term]; ok && m.Index > 0 {
-			if l := &o.views[leader]; l.term == m.Term && l.now.at(m.Index) != v.durable.at(m.Index) {
+			if l := &o.known[leader]; l.term == m.Term && l.now.at(m.Index) != v.durable.at(m.Index) {
 				o.w.fail("state machine safety", "log matching: %s acknowledges entry %d, which is not the leader's", n.id, m.Index)
 			}
 		}
@@ -267,7 +267,7 @@ func (o *oracle) sent(n *node, v *view, m *peer.Message) {
 
 // committed checks that all nodes apply the same entries in the same order (§5.4.3), and that
 // committed entries are on the disks of a majority.
-func (o *oracle) committed(n *node, v *view, e *raft.Entry) {
+func (o *oracle) committed(n *node, v *knownNode, e *raft.Entry) {
 	if e.Index != v.delivered+1 {
 		o.w.fail("state machine safety", "%s applies entry %d after %d", n.id, e.Index, v.delivered)
 	}
@@ -291,7 +291,7 @@ func (o *oracle) committed(n *node, v *view, e *raft.Entry) {
 	if o.w.tracing() {
 		o.w.tracef("%s is the first to apply entry %d of term %d:%s", n.id, e.Index, e.Term, describeCommands(commandsOf(e)))
 	}
-	copies := o.w.count(func(m *node) bool { return o.views[m.index].durable.at(e.Index) == chain && !m.lost })
+	copies := o.w.count(func(m *node) bool { return o.known[m.index].durable.at(e.Index) == chain && !m.lost })
 	if !o.onQuorum(e.Index, chain) {
 		o.w.fail("durable commits", "%s applies entry %d, which is on %d disks, and these are no majority of %v", n.id, e.Index, copies, o.deciding(e.Index))
 	}
@@ -304,7 +304,7 @@ func (o *oracle) committed(n *node, v *view, e *raft.Entry) {
 
 // wrote records that the frame is on the disk.
 func (o *oracle) wrote(n *node, batch []raft.Write) {
-	v := &o.views[n.index]
+	v := &o.known[n.index]
 	v.pending = nil
 	for i := range batch {
 		o.write(&v.durable, &batch[i])
@@ -343,13 +343,13 @@ func (o *oracle) stopped(n *node, err error) {
 // recordedEverywhere reports whether the incarnations are recorded on the disks of all nodes.
 // Before that, the first election needs all of them.
 func (o *oracle) recordedEverywhere() bool {
-	return o.recorded > 0 && !slices.ContainsFunc(o.views[:o.w.plan.Nodes], func(v view) bool { return v.durable.last() < o.recorded })
+	return o.recorded > 0 && !slices.ContainsFunc(o.known[:o.w.plan.Nodes], func(v knownNode) bool { return v.durable.last() < o.recorded })
 }
 
 // wiped records that a node has an empty disk.
 func (o *oracle) wiped(n *node) {
-	v := &o.views[n.index]
-	*v = view{votes: map[uint64]raft.NodeID{}, wiped: v.durable}
+	v := &o.known[n.index]
+	*v = knownNode{votes: map[uint64]raft.NodeID{}, wiped: v.durable}
 }
 
 // bounded checks that a node stays within its limits.
@@ -364,7 +364,7 @@ func (o *oracle) bounded(n *node) {
 	// Some snapshots may not be loaded yet. A power cut may restore unfinished ones whose
 	// removal was not durable.
 	snapshots, unfinished := n.snapshotFiles()
-	if snapshots > keepSnapshots+3 || unfinished > max(2, o.views[n.index].unfinished+1) {
+	if snapshots > keepSnapshots+3 || unfinished > max(2, o.known[n.index].unfinished+1) {
 		o.w.fail("bounds", "%s has %d snapshots and %d unfinished ones: %q", n.id, snapshots, unfinished, n.disk.files(dataDir+"/snap/"))
 	}
 }
@@ -416,7 +416,7 @@ func (o *oracle) calm() {
 
 // ended is called when a process has ended.
 func (o *oracle) ended(n *node, p *process) {
-	v := &o.views[n.index]
+	v := &o.known[n.index]
 	o.endedMarks(n, p, v)
 	v.term = 0
 }

@@ -13,7 +13,7 @@ import (
 
 // The marks that depend on the oracle's data.
 
-func (o *oracle) electedMarks(n *node, v *view, term uint64) {
+func (o *oracle) electedMarks(n *node, v *knownNode, term uint64) {
 	w := o.w
 	last := uint64(0)
 	for t := range o.leaders { // the order does not matter for the maximum
@@ -33,8 +33,8 @@ func (o *oracle) electedMarks(n *node, v *view, term uint64) {
 	config := n.machine.Core.Config()
 	w.Marks.ElectedInJoint.reachIf(config.Joint())
 	w.Marks.ElectedMidSnapshot.reachIf(w.count(func(m *node) bool { return m.up() && (m.snapshot != nil || m.receipt != nil) }) > 0)
-	w.Marks.ElectedSomeoneLagging.reachIf(w.count(func(m *node) bool { return o.views[m.index].durable.last()+20 < uint64(len(o.commits)) }) > 0)
-	w.Marks.TwoLeaders.reachIf(w.count(func(m *node) bool { return m != n && m.up() && o.views[m.index].term != 0 }) > 0)
+	w.Marks.ElectedSomeoneLagging.reachIf(w.count(func(m *node) bool { return o.known[m.index].durable.last()+20 < uint64(len(o.commits)) }) > 0)
+	w.Marks.TwoLeaders.reachIf(w.count(func(m *node) bool { return m != n && m.up() && o.known[m.index].term != 0 }) > 0)
 }
 
 func (w *World) count(what func(*node) bool) (n int) {
@@ -46,7 +46,7 @@ func (w *World) count(what func(*node) bool) (n int) {
 	return n
 }
 
-func (o *oracle) committedMarks(n *node, v *view, e *raft.Entry, copies int) {
+func (o *oracle) committedMarks(n *node, v *knownNode, e *raft.Entry, copies int) {
 	w := o.w
 	w.Marks.CommittedByBareMajority.reachIf(copies == len(o.config.Members)/2+1)
 	w.Marks.CommittedByAll.reachIf(copies == len(o.config.Members))
@@ -55,25 +55,25 @@ func (o *oracle) committedMarks(n *node, v *view, e *raft.Entry, copies int) {
 	w.Marks.ConfigCommitted.reachIf(e.Type == raft.EntryConfig)
 	w.Marks.BigEntry.reachIf(len(e.Data) > 100_000)
 	if leader, ok := o.leaders[e.Term]; ok {
-		l := &o.views[leader]
+		l := &o.known[leader]
 		w.Marks.CommittedWithoutLeadersDisk.reachIf(l.term == e.Term && l.durable.last() < e.Index)
 	}
 }
 
 // overridden is called before the entries from first on are removed from a log.
-func (o *oracle) overridden(v *view, first uint64) {
+func (o *oracle) overridden(v *knownNode, first uint64) {
 	w := o.w
 	w.Marks.SuffixOverridden.reach()
 	w.Marks.LongSuffixOverridden.reachIf(v.now.last() >= first+9)
 	chain := v.now.at(first)
-	copies := w.count(func(m *node) bool { return o.views[m.index].durable.at(first) == chain })
-	w.Marks.Figure8.reachIf(copies > len(o.views)/2)
+	copies := w.count(func(m *node) bool { return o.known[m.index].durable.at(first) == chain })
+	w.Marks.Figure8.reachIf(copies > len(o.known)/2)
 	w.Marks.ConfigOverridden.reachIf(slices.ContainsFunc(o.configs, func(p placedConfig) bool {
 		return p.index >= first && v.now.at(p.index) == o.chains[entryID{p.index, p.term}]
 	}))
 }
 
-func (o *oracle) endedMarks(n *node, p *process, v *view) {
+func (o *oracle) endedMarks(n *node, p *process, v *knownNode) {
 	w := o.w
 	w.Marks.LeaderCrashed.reachIf(v.term != 0)
 	w.Marks.LeaderCrashedWithTail.reachIf(v.term != 0 && v.now.last() > uint64(len(o.commits)))
@@ -103,11 +103,11 @@ func (o *oracle) sentMarks(m *peer.Message) {
 	w.Marks.ReadRefused.reachIf(m.Reject && m.Type == raft.MsgReadIndexReply)
 }
 
-func (o *oracle) turnedMarks(n *node, v *view, fx *replica.Effects) {
+func (o *oracle) turnedMarks(n *node, v *knownNode, fx *replica.Effects) {
 	w := o.w
 	if fx.Compact > 0 {
 		w.Marks.LogCompacted.reach()
-		w.Marks.CompactedUnderLagging.reachIf(v.term != 0 && w.count(func(m *node) bool { return o.views[m.index].durable.last() < fx.Compact }) > 0)
+		w.Marks.CompactedUnderLagging.reachIf(v.term != 0 && w.count(func(m *node) bool { return o.known[m.index].durable.last() < fx.Compact }) > 0)
 	}
 }
 
@@ -118,7 +118,7 @@ func (o *oracle) snapshotMarks(n *node) {
 	o.w.Marks.SnapshotsSideBySide.reachIf(o.w.count(func(m *node) bool { return m != n && m.up() && m.snapshot != nil }) > 0)
 }
 
-func (o *oracle) recoveredMarks(v *view, found *logView, rec *wal.Recovered) {
+func (o *oracle) recoveredMarks(v *knownNode, found *knownLog, rec *wal.Recovered) {
 	w := o.w
 	empty := found.last() == 0 && found.hard.Term == 0
 	w.Marks.RecoveredEmpty.reachIf(empty && w.nowUs > 0)

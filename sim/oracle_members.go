@@ -44,7 +44,7 @@ func (o *oracle) deciding(index uint64) []raft.Configuration {
 func (o *oracle) onQuorum(index, chain uint64) bool {
 	return slices.ContainsFunc(o.deciding(index), func(c raft.Configuration) bool {
 		return c.HasQuorum(func(m raft.Member) bool {
-			v := &o.views[o.w.node(m.ID).index]
+			v := &o.known[o.w.node(m.ID).index]
 			return v.durable.at(index) == chain || v.wiped.at(index) == chain
 		})
 	})

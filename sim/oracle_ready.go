@@ -28,7 +28,7 @@ func (n *node) checkReady(us int64) {
 	if r.markUs >= behindUs {
 		r.markUs, r.due, r.mark = 0, r.mark, uint64(len(n.w.oracle.commits))
 	}
-	syncing := len(n.w.oracle.views[n.index].pending) > 0 && n.writing
+	syncing := len(n.w.oracle.known[n.index].pending) > 0 && n.writing
 	switch {
 	case syncing && r.writingUs > stalledUs && (n.machine.Ready() || !n.machine.Problems().Has(replica.ProblemDiskStalled)):
 		n.w.fail("readiness", "%s does not report that its disk hangs for %d ms", n.id, r.writingUs/1000)

@@ -10,8 +10,8 @@ import (
 // recovered checks that a restart finds exactly the durable data, with or without the writes
 // that were in progress.
 func (o *oracle) recovered(n *node, rec wal.Recovered, entries []raft.Entry) {
-	v := &o.views[n.index]
-	var found logView
+	v := &o.known[n.index]
+	var found knownLog
 	o.write(&found, &raft.Write{HardState: rec.HardState, Snapshot: &rec.Snapshot, Entries: entries})
 	for i := range entries {
 		e := &entries[i]
@@ -40,7 +40,7 @@ func (o *oracle) recovered(n *node, rec wal.Recovered, entries []raft.Entry) {
 // mayBeFound reports whether a log may be the result of a crash: the durable log, or that and
 // the writes in progress. If these need several frames, any number of their entries may be
 // there.
-func (o *oracle) mayBeFound(v *view, found *logView, snapshot uint64) bool {
+func (o *oracle) mayBeFound(v *knownNode, found *knownLog, snapshot uint64) bool {
 	with := v.durable.clone()
 	if found.fits(&with, snapshot) {
 		return true
@@ -64,7 +64,7 @@ func (o *oracle) mayBeFound(v *view, found *logView, snapshot uint64) bool {
 
 // fits reports whether v equals want. A snapshot may have replaced the log up to an index and
 // raised the term.
-func (v *logView) fits(want *logView, snapshot uint64) bool {
+func (v *knownLog) fits(want *knownLog, snapshot uint64) bool {
 	sameHard := v.hard.Term == want.hard.Term && v.hard.Vote == want.hard.Vote
 	if !sameHard && !(snapshot > 0 && v.hard.Term > want.hard.Term && v.hard.Vote == "") {
 		return false

@@ -183,7 +183,7 @@ type stamp struct {
 
 // stamped checks that log time advances with at least nine tenths of the speed of real time while a
 // node leads, even if its clock jumps. So keys expire approximately on time.
-func (o *oracle) stamped(n *node, v *view, w *raft.Write, term uint64) {
+func (o *oracle) stamped(n *node, v *knownNode, w *raft.Write, term uint64) {
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		ms, ok := fsm.EntryTime(e.Data)

@@ -207,7 +207,7 @@ func (w *World) settled() bool {
 			return false
 		}
 		id, _ := n.machine.Core.Leader()
-		v := &w.oracle.views[n.index]
+		v := &w.oracle.known[n.index]
 		if id == "" || leader != "" && id != leader {
 			return false
 		}

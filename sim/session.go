@@ -126,8 +126,8 @@ func (s *session) disconnect() {
 	s.user.disconnected(s)
 }
 
-// feed passes bytes from the client to the session.
-func (s *session) feed(b []byte) {
+// input passes bytes from the client to the session.
+func (s *session) input(b []byte) {
 	if s.over || !s.node.up() || s.node.processNo != s.processNo {
 		return
 	}
