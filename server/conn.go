@@ -41,7 +41,7 @@ func (i *identity) addr() string { return i.ends.Remote.String() }
 // shared is the part of a connection that other goroutines use.
 type shared struct {
 	mu     sync.Mutex
-	seen   view   // copy of the state
+	seen   shown  // copy of the state
 	signal signal // newest signal that was not handled yet
 
 	expelled atomic.Bool // see expel
@@ -72,7 +72,7 @@ func newConn(s *Server, carries carrier.Carrier) *conn {
 
 func (c *conn) newBuffers() *Buffers {
 	b := c.server.Buffers(c.addr(), c.kill)
-	b.spared = func() bool { return c.view().NoEvict }
+	b.spared = func() bool { return c.shown().NoEvict }
 	return b
 }
 
@@ -142,4 +142,4 @@ func (c *conn) isDead() bool {
 }
 
 // isLeaving reports whether nothing can be sent to the client any more. Any goroutine may call it.
-func (c *conn) isLeaving() bool { return c.view().phase == ended || c.isDead() }
+func (c *conn) isLeaving() bool { return c.shown().phase == ended || c.isDead() }

@@ -447,7 +447,7 @@ func TestNewIdleTimeoutSparesBlockedClients(t *testing.T) {
 	blocked.send(t, "BLPOP k 0\r\n")
 	await.Until(t, "the client waits", func() bool {
 		return slices.ContainsFunc(in.connections(), func(c *conn) bool {
-			return c.view().phase.waits()
+			return c.shown().phase.waits()
 		})
 	})
 	operator.want(t, "CONFIG SET timeout 1", "+OK\r\n")

@@ -68,7 +68,7 @@ func (s *Server) pauseUntil(t time.Time, all bool) {
 func (s *Server) pauseChanged(old *pause) {
 	close(old.over)
 	for _, c := range s.conns {
-		if c.view().phase == paused {
+		if c.shown().phase == paused {
 			c.notify(ready)
 		}
 	}

@@ -118,7 +118,7 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 				smallBuffers(t, in, w)
 				if w.send(t, pipeline+c.sent); c.end != nil {
 					conn := in.connections()[0]
-					await.Until(t, "all commands are answered", func() bool { return conn.view().answeredBytes > int64(len(pipeline)) })
+					await.Until(t, "all commands are answered", func() bool { return conn.shown().answeredBytes > int64(len(pipeline)) })
 					c.end(in)
 					await.Until(t, "the connection ends", conn.isLeaving)
 				}
@@ -154,7 +154,7 @@ func TestResetAfterLongReplies(t *testing.T) {
 	w.want(t, "AUTH secret", "+OK\r\n")
 
 	w.send(t, pipeline+"RESET\r\n")
-	await.Until(t, "the login has ended", func() bool { return !in.connections()[0].view().authenticated })
+	await.Until(t, "the login has ended", func() bool { return !in.connections()[0].shown().authenticated })
 	w.send(t, "AUTH secret\r\n"+pipeline+"QUIT\r\n")
 	if got, want := w.rest(t), replies+"+RESET\r\n+OK\r\n"+replies+"+OK\r\n"; got != want {
 		t.Errorf("got %d of %d bytes", len(got), len(want))

@@ -143,7 +143,7 @@ func (c *conn) readDeadline() (deadline time.Time) {
 // applyTimeout applies a changed idle timeout to the connections that wait for a command.
 func (s *Server) applyTimeout() {
 	for _, c := range s.connections() {
-		if v := c.view(); v.authenticated && v.phase == running { // Wake would end a TLS handshake
+		if v := c.shown(); v.authenticated && v.phase == running { // Wake would end a TLS handshake
 			c.carrier.Wake()
 		}
 	}

@@ -6,15 +6,15 @@ import (
 	"redoubt/stats"
 )
 
-// view is a copy of the connection's state for other goroutines.
-type view struct {
+// shown is a copy of the connection's state for other goroutines.
+type shown struct {
 	stats.Session
 	phase         phase
 	authenticated bool
 	answeredBytes int64 // bytes of all answered commands
 }
 
-// publish updates the view, after a pipeline and before the connection itself reads the list of
+// publish updates what is shown, after a pipeline and before the connection itself reads the list of
 // clients.
 func (c *conn) publish(last [][]byte) {
 	c.mu.Lock()
@@ -40,7 +40,7 @@ func (c *conn) publish(last [][]byte) {
 	renew(&v.LibVersion, c.libVersion)
 }
 
-// publishPhase updates only the phase of the view.
+// publishPhase updates only the phase of what is shown.
 func (c *conn) publishPhase() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,7 +54,7 @@ func renew(s *string, b []byte) {
 	}
 }
 
-func (c *conn) view() view {
+func (c *conn) shown() shown {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.seen
@@ -62,7 +62,7 @@ func (c *conn) view() view {
 
 // describe returns the connection as CLIENT LIST shows it. Any goroutine may call it.
 func (c *conn) describe() *stats.Client {
-	v := c.view()
+	v := c.shown()
 	d := &stats.Client{
 		Session: v.Session, ID: c.id, Addr: c.addr(), LocalAddr: c.ends.Local.String(), Descriptor: c.ends.Descriptor,
 		AgeSeconds: int64(time.Since(c.began).Seconds()), UserID: c.user.Load(), User: "(none)", IsBlocked: v.phase.waits(),
