@@ -64,7 +64,7 @@ func expectSnapshot(t *testing.T, n *node, payload []byte) {
 // snapshots.
 type proxy struct {
 	listener net.Listener
-	target   string
+	behind   string
 	// confirmed is called for each ":offset" that the receiver sends. first is true for the reply
 	// to the offer. If confirmed returns false, the connection is broken.
 	confirmed func(offset int64, first bool) bool
@@ -76,8 +76,8 @@ type proxy struct {
 	wg   sync.WaitGroup
 }
 
-func startProxy(t *testing.T, target *node) *proxy {
-	p := &proxy{listener: listen(t, "127.0.0.1:0"), target: target.addr,
+func startProxy(t *testing.T, behind *node) *proxy {
+	p := &proxy{listener: listen(t, "127.0.0.1:0"), behind: behind.addr,
 		confirmed: func(int64, bool) bool { return true }, pass: func([]byte) {}}
 	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.wg.Go(func() {
@@ -103,7 +103,7 @@ func (p *proxy) member(id raft.NodeID) []raft.Member {
 
 func (p *proxy) forward(client net.Conn) {
 	defer client.Close()
-	server, err := net.Dial("tcp", p.target)
+	server, err := net.Dial("tcp", p.behind)
 	if err != nil {
 		return
 	}

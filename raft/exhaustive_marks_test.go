@@ -156,22 +156,22 @@ func (x *explorer) worldMarks(w, next *world, e event, s *step) marks {
 	}
 	for i, number := range x.nodesOf(next) {
 		for _, other := range next.nodes[:i] {
-			if x.views[number].role == Leader && x.views[other].role == Leader {
+			if x.summaries[number].role == Leader && x.summaries[other].role == Leader {
 				m |= markTwoLeaders
 			}
 		}
 	}
-	v := &x.views[w.nodes[e.node()]]
+	v := &x.summaries[w.nodes[e.node()]]
 	if e.kind() == evRead && v.role == Leader && terms>>v.term > 1 {
 		m |= markStaleReadAsked
 	}
-	if x.views[s.to].disk == v.disk || e.kind() == evWipe || len(x.root.changes) > 0 {
+	if x.summaries[s.to].disk == v.disk || e.kind() == evWipe || len(x.root.changes) > 0 {
 		return m
 	}
 	logs, committed := x.logs, x.pasts[next.past].committed
 	was, is := x.onMajority(w, committed), x.onMajority(next, committed)
 	for i := range x.nodesOf(next) {
-		leader := &x.views[next.nodes[i]]
+		leader := &x.summaries[next.nodes[i]]
 		if leader.role == Leader && !logs.begins(committed, is) && logs.ends[is].term < leader.term &&
 			logs.begins(logs.whole(leader.log, committed), is) {
 			m |= markFigure8
@@ -188,7 +188,7 @@ func (x *explorer) onMajority(w *world, committed uint32) uint32 {
 	var longest uint32
 	for i, number := range x.nodesOf(w) {
 		next := w.nodes[(i+1)%3]
-		both := x.logs.common(x.logs.whole(x.views[number].disk, committed), x.logs.whole(x.views[next].disk, committed))
+		both := x.logs.common(x.logs.whole(x.summaries[number].disk, committed), x.logs.whole(x.summaries[next].disk, committed))
 		if x.logs.last[both] > x.logs.last[longest] {
 			longest = both
 		}

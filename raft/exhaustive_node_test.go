@@ -317,8 +317,8 @@ func failureOf(f func()) (failure string) {
 	return ""
 }
 
-// view is what the search needs to know about a node's state.
-type view struct {
+// summary is what the search needs to know about a node's state.
+type summary struct {
 	term         uint64
 	role         Role
 	hears        bool // a follower that ignores vote requests of other candidates
@@ -342,7 +342,7 @@ func (x *explorer) nodeNumber(n *node) uint32 {
 	x.nodeOf[key] = i
 	x.nodes = append(x.nodes, n)
 	c := n.core
-	v := view{
+	v := summary{
 		term: c.term, role: c.role, hasLeader: c.leader != "",
 		hears: c.role != Leader && c.leader != "" && c.elapsedTicks < c.cfg.ElectionTicks,
 		log:   tail{c.log.base(), c.log.runs[0].term, x.logs.of(c.log.entries)}, commit: c.log.commit,
@@ -360,7 +360,7 @@ func (x *explorer) nodeNumber(n *node) uint32 {
 			v.snapshotting[nodeIndex(id)] = p.state == StateSnapshot
 		}
 	}
-	x.views = append(x.views, v)
+	x.summaries = append(x.summaries, v)
 	return i
 }
 

@@ -24,13 +24,13 @@ func (s *script) happen(e event) {
 	s.x.check(&s.w)
 }
 
-func (s *script) view(id int) *view { return &s.x.views[s.w.nodes[id-1]] }
+func (s *script) summary(id int) *summary { return &s.x.summaries[s.w.nodes[id-1]] }
 
 // one performs the next step among ids: it completes a write, or delivers the oldest undelivered
 // message. It reports whether there was one.
 func (s *script) one(ids ...int) bool {
 	for _, id := range ids {
-		if s.view(id).pending > 0 {
+		if s.summary(id).pending > 0 {
 			s.do(evPersist, id, 0)
 			return true
 		}
@@ -49,7 +49,7 @@ func (s *script) one(ids ...int) bool {
 func (s *script) deliver(number uint32) {
 	m := &s.x.messages[number]
 	e := newEvent(evDeliver, nodeIndex(m.To), number)
-	if (m.Type == MsgVote || m.Type == MsgPreVote) && s.x.views[s.w.nodes[e.node()]].hears {
+	if (m.Type == MsgVote || m.Type == MsgPreVote) && s.x.summaries[s.w.nodes[e.node()]].hears {
 		e |= eventLate
 	}
 	s.delivered[number] = true
@@ -67,7 +67,7 @@ func (s *script) elect(ids ...int) {
 	for range 3 { // a refused candidate learns the current term
 		s.do(evTimeout, ids[0], 0)
 		for s.one(ids...) {
-			if s.view(ids[0]).role == Leader {
+			if s.summary(ids[0]).role == Leader {
 				return
 			}
 		}

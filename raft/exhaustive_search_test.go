@@ -17,7 +17,7 @@ type explorer struct {
 
 	nodes     []*node
 	nodeOf    map[[16]byte]uint32
-	views     []view
+	summaries []summary
 	messages  []Message
 	messageOf map[string]uint32
 	logs      *logs

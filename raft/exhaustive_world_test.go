@@ -60,12 +60,12 @@ func (x *explorer) events(w *world, f func(e event)) {
 		m := &x.messages[number]
 		i := nodeIndex(m.To)
 		both(newEvent(evDeliver, i, number))
-		if (m.Type == MsgVote || m.Type == MsgPreVote) && x.views[w.nodes[i]].hears {
+		if (m.Type == MsgVote || m.Type == MsgPreVote) && x.summaries[w.nodes[i]].hears {
 			both(newEvent(evDeliver, i, number) | eventLate)
 		}
 	}
 	for i, number := range x.nodesOf(w) {
-		v := &x.views[number]
+		v := &x.summaries[number]
 		if v.pending > 0 {
 			both(newEvent(evPersist, i, 0))
 		}
@@ -107,7 +107,7 @@ func (x *explorer) leaderEvents(w *world, i int, f func(e event)) {
 		if w.left.of(evTransfer) > 0 {
 			f(newEvent(evTransfer, i, to))
 		}
-		if x.views[w.nodes[i]].snapshotting[to] {
+		if x.summaries[w.nodes[i]].snapshotting[to] {
 			f(newEvent(evSnapshotSent, i, 2*to))
 			f(newEvent(evSnapshotSent, i, 2*to+1))
 		}
@@ -151,7 +151,7 @@ func (x *explorer) union(w, sent []uint32) []uint32 {
 // remember checks the guarantees that depend on the history and adds the new facts to it.
 func (x *explorer) remember(number uint32, s *step) uint32 {
 	p, logs := x.pasts[number], x.logs
-	v := &x.views[s.to]
+	v := &x.summaries[s.to]
 	if s.elected > 0 {
 		if p.terms>>s.elected&1 == 1 {
 			panic(fmt.Sprintf("Election Safety: term %d has its second leader", s.elected))
@@ -190,7 +190,7 @@ func (x *explorer) check(w *world) {
 	var memory [maxNodes]uint32
 	var has [maxNodes]bool
 	for i, number := range x.nodesOf(w) {
-		v := &x.views[number]
+		v := &x.summaries[number]
 		memory[i] = x.logs.whole(v.log, past.committed)
 		for j := range i {
 			x.checkLogs(memory[i], memory[j])
@@ -202,7 +202,7 @@ func (x *explorer) check(w *world) {
 		panic(fmt.Sprintf("%s is committed and on the disks %v", x.logs.describe(past.committed), has))
 	}
 	for i, number := range x.nodesOf(w) {
-		if x.views[number].role == Leader {
+		if x.summaries[number].role == Leader {
 			x.checkLeader(w, i, memory[i])
 		}
 	}
@@ -246,7 +246,7 @@ func (x *explorer) checkLogs(p, q uint32) {
 // followers is true. Exceptions: a follower of a later term may have truncated its log since,
 // and one with a new disk has nothing.
 func (x *explorer) checkLeader(w *world, i int, log uint32) {
-	v, past := &x.views[w.nodes[i]], &x.pasts[w.past]
+	v, past := &x.summaries[w.nodes[i]], &x.pasts[w.past]
 	index := x.logs.last[past.committed]
 	for index > 0 && uint64(past.by[index]) >= v.term {
 		index--
@@ -256,7 +256,7 @@ func (x *explorer) checkLeader(w *world, i int, log uint32) {
 			i+1, v.term, x.logs.describe(log), x.logs.describe(must)))
 	}
 	for j, number := range x.nodesOf(w) {
-		f := &x.views[number]
+		f := &x.summaries[number]
 		if j == i || f.term > v.term || f.diskTerm > v.term || len(f.lost) > 0 {
 			continue
 		}

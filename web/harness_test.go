@@ -118,12 +118,12 @@ func start(t testing.TB, o options) *port {
 }
 
 // do sends a request like a program on this machine. headers are "Name: value".
-func (p *port) do(method, target, body string, headers ...string) *httptest.ResponseRecorder {
+func (p *port) do(method, uri, body string, headers ...string) *httptest.ResponseRecorder {
 	var reader io.Reader
 	if body != "" {
 		reader = strings.NewReader(body)
 	}
-	r := httptest.NewRequest(method, target, reader)
+	r := httptest.NewRequest(method, uri, reader)
 	r.Host, r.RemoteAddr = "127.0.0.1:7379", "127.0.0.1:55555"
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
@@ -144,7 +144,7 @@ func (p *port) do(method, target, body string, headers ...string) *httptest.Resp
 // step is a request and the expected response. In request headers, $E is replaced by the newest
 // ETag. A body "~x" must contain x.
 type step struct {
-	request string   // METHOD target [body]
+	request string   // METHOD uri [body]
 	headers []string // of the request
 	code    int
 	want    string   // the body
@@ -156,12 +156,12 @@ func (p *port) run(steps []step) {
 	etag := ""
 	for _, st := range steps {
 		method, rest, _ := strings.Cut(st.request, " ")
-		target, body, _ := strings.Cut(rest, " ")
+		uri, body, _ := strings.Cut(rest, " ")
 		var headers []string
 		for _, h := range st.headers {
 			headers = append(headers, strings.ReplaceAll(h, "$E", etag))
 		}
-		w := p.do(method, target, body, headers...)
+		w := p.do(method, uri, body, headers...)
 		if part, isPart := strings.CutPrefix(st.want, "~"); w.Code != st.code ||
 			isPart && !strings.Contains(w.Body.String(), part) || !isPart && w.Body.String() != st.want {
 			p.t.Errorf("%s %q\ngot  %d %q\nwant %d %q", st.request, headers, w.Code, w.Body, st.code, st.want)

@@ -269,21 +269,21 @@ func errorsOf(v resp.Value) (text string) {
 // tryHTTP sends requests that stand for commands.
 func (u *judge) tryHTTP(t *testing.T, at place) {
 	login := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(u.name+":x"))
-	try := func(method, target, header string, commands ...string) {
+	try := func(method, uri, header string, commands ...string) {
 		want := !slices.ContainsFunc(commands, func(line string) bool { return !u.allows(line) })
-		if w := at.port.do(method, target, "", login, header); want == (w.Code == 403) || w.Code == 401 {
-			t.Errorf("%.100q at %s: %s %s %s: allowed is %v, the answer is %d %s", u.selectors, at.name, method, target, header, want, w.Code, w.Body)
+		if w := at.port.do(method, uri, "", login, header); want == (w.Code == 403) || w.Code == 401 {
+			t.Errorf("%.100q at %s: %s %s %s: allowed is %v, the answer is %d %s", u.selectors, at.name, method, uri, header, want, w.Code, w.Body)
 		}
 	}
 	const plain = "Accept: */*"
 	for _, key := range []string{"a", "b"} {
 		for db, needs := range [][]string{nil, {"select 1"}} {
-			target := fmt.Sprintf("/v1/keys/%s?db=%d", key, db)
-			try("GET", target, plain, append(needs, "get "+key)...)
-			try("HEAD", target, "If-None-Match: *", append(needs, "get "+key)...)
+			uri := fmt.Sprintf("/v1/keys/%s?db=%d", key, db)
+			try("GET", uri, plain, append(needs, "get "+key)...)
+			try("HEAD", uri, "If-None-Match: *", append(needs, "get "+key)...)
 			for _, header := range []string{plain, "If-Match: *", `If-Match: "1"`} {
-				try("PUT", target, header, append(needs, "set "+key+" a a")...)
-				try("DELETE", target, header, append(needs, "del "+key+" "+key)...)
+				try("PUT", uri, header, append(needs, "set "+key+" a a")...)
+				try("DELETE", uri, header, append(needs, "del "+key+" "+key)...)
 			}
 		}
 	}
