@@ -79,6 +79,32 @@ func TestSync(t *testing.T) {
 	c.want(t, "PSYNC ? -1", "-ERR A Redis cannot be a replica of this cluster. REDOUBT CHANGES has every change, redis-cli --rdb the whole state\r\n")
 }
 
+// The client finds the end of the file by its mark, so no message may come in the file or after it.
+func TestSyncSendsNoMessages(t *testing.T) {
+	in := start(t, nil)
+	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	for i := range 20 {
+		a.want(t, fmt.Sprintf("SETRANGE k%d 1000000 x", i), ":1000001\r\n")
+	}
+	b.do(t, "HELLO 3")
+	a.want(t, "CLIENT TRACKING ON BCAST REDIRECT "+strings.Trim(b.do(t, "CLIENT ID"), ":\r\n"), "+OK\r\n")
+	b.want(t, "REPLCONF capa eof", "+OK\r\n")
+	b.send(t, "SYNC\r\n")
+	line, err := b.r.ReadString('\n')
+	if err != nil {
+		t.Fatal(err)
+	}
+	a.want(t, "SET changed 1", "+OK\r\n")
+	a.want(t, "PING", "+PONG\r\n") // the invalidation is sent before this reply
+	file, isWhole := strings.CutSuffix(b.rest(t), strings.TrimPrefix(strings.TrimSpace(line), "$EOF:"))
+	if !isWhole {
+		t.Fatalf("the mark is not at the end: %q", file[len(file)-100:])
+	}
+	if keys, _ := keysOf(t, strings.NewReader(file)); len(keys) != 20 {
+		t.Errorf("the file has %v", keys)
+	}
+}
+
 // TestRedisCLI gets the file from each node with redis-cli.
 func TestRedisCLI(t *testing.T) {
 	cli, err := exec.LookPath("redis-cli")
