@@ -58,6 +58,13 @@ func (b *Buffers) Hold(bytes int) {
 	}
 }
 
+// IsClosed reports whether the client has used too much. It is true before close is called.
+func (b *Buffers) IsClosed() bool {
+	b.server.buffers.mu.Lock()
+	defer b.server.buffers.mu.Unlock()
+	return b.closed
+}
+
 // note is like Hold, but closes no clients. If it returns true, the caller must call
 // limitClientMemory later.
 func (b *Buffers) note(bytes int) (more bool) {

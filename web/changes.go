@@ -67,11 +67,9 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	buffers := s.buffersOf(w, r)
-	defer buffers.Hold(0)
+	st.buffers = s.buffersOf(w, r)
 	for wantsMore := true; wantsMore && err == nil && s.config.Server.MayReadChanges(user, q.filter.Databases) == nil; {
 		wantsMore = st.add(found)
-		buffers.Hold(st.Len())
 		if err = st.send(); err == nil && wantsMore {
 			found, err = s.nextChanges(r.Context(), reader, st)
 		}

@@ -48,3 +48,22 @@ func TestValuesCountAsBuffersOfClients(t *testing.T) {
 		await.Until(p.t, "the memory to be free", func() bool { return p.clients.Stats().ClientMemoryBytes == 0 })
 	}
 }
+
+// A reader of changes that needs too much memory is closed like any other client. One that has read
+// everything needs none.
+func TestReadersOfChangesCountAsClients(t *testing.T) {
+	const limit = 1 << 20
+	p, feed := startWithChanges(t, options{values: func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} }})
+	r := p.follow(p.serve() + "/v1/changes")
+	fits := strings.Repeat("x", limit/2)
+	addSet(feed, 1000, 0, "k", fits)
+	wantLines(t, r, changeJSON(1000, 0, `"k"`, `"`+fits+`"`))
+	await.Until(t, "the memory to be free", func() bool { return p.clients.Stats().ClientMemoryBytes == 0 })
+	addSet(feed, 1001, 0, "k", strings.Repeat("x", 2*limit))
+	if rest, _ := io.ReadAll(r); len(rest) > limit {
+		t.Fatalf("the reader got %d bytes", len(rest))
+	}
+	if n := p.clients.Stats().EvictedClients; n != 1 {
+		t.Errorf("%d clients were closed", n)
+	}
+}

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net"
 	"net/http"
 	"time"
+
+	"redoubt/server"
 )
 
 // respond sends one or more lines. text lacks the last line break.
@@ -39,6 +42,7 @@ type stream struct {
 	bytes.Buffer
 	w       http.ResponseWriter
 	timeout time.Duration
+	buffers *server.Buffers // optional: counts the text while it is sent
 }
 
 func newStream(w http.ResponseWriter, contentType string, timeout time.Duration) *stream {
@@ -49,10 +53,17 @@ func newStream(w http.ResponseWriter, contentType string, timeout time.Duration)
 }
 
 func (st *stream) send() error {
+	if st.buffers != nil {
+		st.buffers.Hold(st.Len())
+		defer st.buffers.Hold(0)
+	}
 	rc := http.NewResponseController(st.w)
 	_ = rc.SetReadDeadline(time.Time{}) // the reader sends nothing more
 	for {
 		_ = rc.SetWriteDeadline(time.Now().Add(st.timeout)) // unsupported without a socket
+		if st.buffers != nil && st.buffers.IsClosed() {     // the new deadline has replaced that of buffersOf
+			return net.ErrClosed
+		}
 		if _, err := st.w.Write(st.Next(pieceBytes)); err != nil {
 			return err
 		}
