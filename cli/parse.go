@@ -30,7 +30,7 @@ type UnknownError struct {
 func (e *UnknownError) Error() string { return fmt.Sprintf("takes no argument %q%s", e.Arg, e.Hint) }
 
 // Parse reads args into the struct to which command points. If a flag appears twice, the last one
-// counts.
+// counts, unless its tag has the key repeats.
 func Parse(command any, args []string) error {
 	parser := newParser(command)
 	if operands := parser.Model.Positional; len(operands) == 1 && operands[0].IsSlice() {
@@ -90,10 +90,13 @@ func newParser(command any) *kong.Kong {
 			if err != nil {
 				return err
 			}
-			field.SetZero()
-			if list, ok := field.Addr().Interface().(*[]string); ok && value != "" {
+			repeats := flag.Tag.Has("repeats")
+			if !repeats {
+				field.SetZero()
+			}
+			if list, ok := field.Addr().Interface().(*[]string); ok && (repeats || value != "") {
 				// kong would drop an empty last element, such as a variable that the shell does not know.
-				*list = strings.Split(value, ",")
+				*list = append(*list, strings.Split(value, ",")...)
 				return nil
 			}
 			return convert.Decode(ctx.WithScanner(kong.ScanAsType(kong.FlagValueToken, value)), field)

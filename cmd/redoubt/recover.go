@@ -32,7 +32,7 @@ type recoverCommand struct {
 	DataDir  string   `placeholder:"DIR" help:"Data directory of the node, which must not be running."`
 	ID       string   `placeholder:"NAME" help:"Name of the node, as a check."`
 	Announce string   `placeholder:"ADDR" help:"New address of the node, HOST:PORT[@[BUSHOST:]BUSPORT]." shown:"the address in the log"`
-	Compare  []string `placeholder:"DIR,…" help:"Data directories of all other surviving nodes. The command shows which has the best log, and refuses to recover a worse one."`
+	Compare  []string `placeholder:"DIR,…" repeats:"" help:"Data directories of all other surviving nodes. The command shows which has the best log, and refuses to recover a worse one."`
 	DryRun   bool     `help:"Describe everything and change nothing."`
 	Yes      bool     `help:"Do not ask."`
 	Force    bool     `help:"Recover even if a node of --compare is better, or if all of them are a majority."`
