@@ -53,7 +53,7 @@ func scoredUnion(c *call, o *scoredCombination, result *keyspace.Record) {
 	for i := range inputs {
 		in := &inputs[i]
 		in.each(c, func(member []byte, score float64) bool {
-			score = orZero(score * in.weight)
+			score = orZero(in.weighted(score))
 			if sum, found := result.Items.Score(member); found {
 				score = o.aggregate(sum, score)
 			}
@@ -74,14 +74,14 @@ func scoredIntersection(c *call, o *scoredCombination, result *keyspace.Record) 
 func (o *scoredCombination) eachCommon(c *call, visit func(member []byte, score float64) bool) {
 	inputs := o.sorted()
 	inputs[0].each(c, func(member []byte, score float64) bool {
-		score = orZero(score * inputs[0].weight)
+		score = orZero(inputs[0].weighted(score))
 		for i := range inputs[1:] {
 			in := &inputs[1+i]
 			more, found := in.score(member)
 			if !found {
 				return true
 			}
-			score = o.aggregate(score, more*in.weight)
+			score = o.aggregate(score, in.weighted(more))
 		}
 		return visit(member, score)
 	})
@@ -149,6 +149,10 @@ type scoredSet struct {
 	kind   keyspace.Kind
 	weight float64
 }
+
+// weighted multiplies a score by the factor. The conversion rounds the product. Without it some
+// processors would round only the sum, and their nodes would store other scores.
+func (s *scoredSet) weighted(score float64) float64 { return float64(score * s.weight) }
 
 // score returns the score of a member, before multiplication with the factor.
 func (s *scoredSet) score(member []byte) (score float64, found bool) {
