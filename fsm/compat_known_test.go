@@ -295,3 +295,33 @@ func sameElements(_ [][]byte, redis, ours []byte) bool {
 	}
 	return bytes.Equal(sorted(redis), sorted(ours))
 }
+
+// expiredKeys has, for each key that has expired in redoubt, the notification of its deletion.
+type expiredKeys map[string]bool
+
+func (e expiredKeys) note(ours []string) {
+	for _, message := range ours {
+		if before, after, ok := strings.Cut(message, "__:expired"); ok {
+			e[before+"__:del"+after] = true
+		}
+	}
+}
+
+// withoutLateDeletions removes one known difference from the notifications of Redis. A command that
+// stores an empty result deletes its destination. If that has expired, Redis reports "del", and redoubt
+// reports "expired".
+func (e expiredKeys) withoutLateDeletions(pipeline [][][]byte, redis, ours []string) (kept []string) {
+	stores := slices.ContainsFunc(pipeline, func(args [][]byte) bool {
+		text := bytes.ToLower(bytes.Join(args, nil))
+		return bytes.Contains(text, []byte("store")) || bytes.Contains(text, []byte("bitop")) || isCommand(args, "exec")
+	})
+	ours = slices.DeleteFunc(slices.Clone(ours), isExpiry)
+	for _, message := range slices.DeleteFunc(redis, isExpiry) {
+		if isShared := len(kept) < len(ours) && ours[len(kept)] == message; stores && e[message] && !isShared {
+			delete(e, message)
+		} else {
+			kept = append(kept, message)
+		}
+	}
+	return kept
+}

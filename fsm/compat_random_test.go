@@ -191,6 +191,7 @@ func (r *comparison) run(pipelines [][][][]byte) *difference {
 	ours.run(r.t, [][][]byte{words("REDOUBT", "SET", "notify-keyspace-events", "AnE")})
 	ours.listen()
 	var c comparer
+	expired := expiredKeys{}
 	differs := false // a documented difference: from here on, the contents may differ
 	both := func(pipeline [][][]byte) ([][]byte, *difference) {
 		theirs := r.redis.pipeline(r.t, pipeline)
@@ -204,7 +205,9 @@ func (r *comparison) run(pipelines [][][][]byte) *difference {
 			differs = found[0].command == "exec" && ours.watchedMissing
 			return nil, &found[0]
 		}
-		return theirs, compareEvents(r.subscriber.notifications(r.t), ours.forget(r.t).messages)
+		messages := ours.forget(r.t).messages
+		expired.note(messages)
+		return theirs, compareEvents(expired.withoutLateDeletions(pipeline, r.subscriber.notifications(r.t), messages), messages)
 	}
 	for _, pipeline := range pipelines {
 		if _, d := both(pipeline); differs {

@@ -240,11 +240,12 @@ func (c *redisConn) notifications(t *testing.T) (messages []string) {
 	}
 }
 
+func isExpiry(message string) bool { return strings.Contains(message, "__:expired") }
+
 // compareEvents returns the first difference between the notifications of Redis and redoubt.
 // The two servers may report expired keys at different times.
 func compareEvents(redis, ours []string) *difference {
-	isExpired := func(message string) bool { return strings.Contains(message, "__:expired") }
-	redis, ours = slices.DeleteFunc(redis, isExpired), slices.DeleteFunc(ours, isExpired)
+	redis, ours = slices.DeleteFunc(redis, isExpiry), slices.DeleteFunc(ours, isExpiry)
 	for i := range max(len(redis), len(ours)) {
 		if i == len(redis) || i == len(ours) || redis[i] != ours[i] {
 			return &difference{i, "notifications", fmt.Sprintf("notifications from the first that differs:\nredis   %s\nredoubt %s", redis[i:], ours[i:])}
