@@ -10,6 +10,7 @@
 //	shown        describes the default where the value is not enough
 //	group        a heading in the help text, before this flag
 //	help         what the flag means
+//	nonempty     an empty value is an error
 //	repeats      each use of the flag adds to its list, and an empty value adds an empty element
 //	hidden       help and completion do not show the flag
 //	arg          the field is an operand and no flag. A slice takes all operands, also between flags

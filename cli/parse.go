@@ -90,6 +90,9 @@ func newParser(command any) *kong.Kong {
 			if err != nil {
 				return err
 			}
+			if value == "" && flag.Tag.Has("nonempty") {
+				return errors.New("the value is empty")
+			}
 			repeats := flag.Tag.Has("repeats")
 			if !repeats {
 				field.SetZero()

@@ -16,7 +16,7 @@ import (
 
 // remote has the nodes that a command talks to.
 type remote struct {
-	Addr     string        `group:"Nodes" placeholder:"HOST:PORT" help:"Any member, or several, separated by commas." shown:"the node that the environment or the file of REDOUBT_CONFIG names with addr, or with cluster and id, else 127.0.0.1:6379"`
+	Addr     string        `group:"Nodes" placeholder:"HOST:PORT" nonempty:"" help:"Any member, or several, separated by commas." shown:"the node that the environment or the file of REDOUBT_CONFIG names with addr, or with cluster and id, else 127.0.0.1:6379"`
 	User     string        `placeholder:"NAME" env:"REDOUBT_USER" help:"Log in as this user." shown:"REDOUBT_USER in the environment, else the user default"`
 	Password string        `placeholder:"TEXT" help:"Password of the nodes." shown:"REDOUBT_PASSWORD or REDOUBT_REQUIREPASS in the environment, which other users of the machine cannot see, else requirepass in that file"`
 	Timeout  time.Duration `placeholder:"DURATION" help:"Maximum time to wait for a node."`

@@ -17,7 +17,7 @@ import (
 type liveFlags struct {
 	CutOver           bool          `help:"Compare all contents, hold back the writes of the source for the last ones, and end when the clients can move."`
 	Pause             time.Duration `placeholder:"DURATION" default:"1m" help:"How long the source holds back writes, so that the clients can move. 0 means that no client writes to it any more."`
-	Replace           replaceFlag   `help:"As --replace=NAME: delete the data of the target and copy everything. The refusal without this flag shows the NAME of the data. In a terminal, --replace alone asks."`
+	Replace           replaceFlag   `nonempty:"" help:"As --replace=NAME: delete the data of the target and copy everything. The refusal without this flag shows the NAME of the data. In a terminal, --replace alone asks."`
 	IgnoreDifferences bool          `help:"Name keys that differ, but go on."`
 }
 
