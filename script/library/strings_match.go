@@ -138,7 +138,7 @@ func stringGsub(c *lua.Call) {
 
 // addReplacement adds the replacement of the match that begins at a position.
 func addReplacement(c *lua.Call, t *text, m *pattern.Matcher, replacement lua.Value, match string, at int) {
-	result := lua.Nil
+	var result lua.Value
 	switch replacement.Kind() {
 	case lua.KindTable:
 		result = index(c, replacement, captured(c, m, 0, at, at+len(match)))
