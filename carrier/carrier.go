@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Carrier carries one connection. One goroutine owns it and reads. One goroutine at a time writes.
+// Carrier reads and writes the bytes of one connection. One goroutine, the owner, reads. Only one
+// goroutine writes at a time.
 // Any goroutine may call Ends, Wake, SetWriteDeadline and Close.
 type Carrier interface {
 	Ends() Ends

@@ -1,7 +1,7 @@
 // Package carrier moves the bytes of a client's connection, and waits for them. It knows nothing
 // about commands.
 //
-// Package server runs a connection as straight code that waits where it must. A [Carrier] decides
-// what waiting means. [Socket] blocks a goroutine. The simulator's carrier returns to the simulated
-// world, and continues when the bytes or the time have come.
+// The code of a connection in package server calls a [Carrier] whenever it must wait. [Socket] blocks
+// the goroutine of the connection. The carrier of the simulator lets other simulated events run, until
+// bytes arrive or the deadline passes.
 package carrier

@@ -59,7 +59,7 @@ func (s *Socket) TryWrite(b []byte, byOwner bool) int {
 	switch secured, ok := s.Conn.(*secure.Conn); {
 	case !ok:
 		return s.taker.Take(b)
-	case byOwner: // TLS may make any other goroutine wait for the owner
+	case byOwner: // another goroutine could block on a lock of TLS that the owner holds
 		return secured.TryWrite(b, &s.taker)
 	}
 	return 0

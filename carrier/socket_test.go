@@ -26,7 +26,9 @@ func connect(t *testing.T) (*Socket, net.Conn) {
 		t.Fatal(err)
 	}
 	s := NewSocket(accepted)
+	limit := time.AfterFunc(time.Minute, s.Close) // a read that misses its end fails, and does not hang
 	t.Cleanup(func() {
+		limit.Stop()
 		s.Close()
 		client.Close()
 	})

@@ -58,7 +58,8 @@ func (b *Buffers) Hold(bytes int) {
 	}
 }
 
-// IsClosed reports whether the client has used too much. It is true before close is called.
+// IsClosed reports whether the client was closed because of maxmemory-clients. It becomes true before
+// the server calls close.
 func (b *Buffers) IsClosed() bool {
 	b.server.buffers.mu.Lock()
 	defer b.server.buffers.mu.Unlock()

@@ -107,7 +107,7 @@ func (c *conn) serve() {
 	}
 }
 
-// discardFor is how often a connection that ends looks whether its replies are written.
+// discardFor is the time between two checks whether the last replies are written.
 const discardFor = 50 * time.Millisecond
 
 // close ends the connection after the client could read the last reply.

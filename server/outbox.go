@@ -11,7 +11,7 @@ import (
 // outbox has everything that waits to be written to a client: its replies, and the messages of other
 // goroutines. So they have one order.
 //
-// Goroutines that add to an outbox never wait for the client. flush writes what the socket accepts
+// Goroutines that add to an outbox never wait for the client. Flush writes what the socket accepts
 // at once. If that is not everything, a goroutine writes the rest and ends.
 type outbox struct {
 	conn *conn
@@ -24,7 +24,7 @@ type outbox struct {
 	waiting   int64     // bytes that are not written yet
 	added     int64     // all bytes ever added
 	writing   bool      // a goroutine is writing until the queue is empty
-	promised  bool      // no goroutine is writing, but one will call flush
+	promised  bool      // no goroutine is writing, but one will call Flush
 	held      bool      // nothing is written until other nodes know the subscriptions
 	ended     bool      // the connection has ended
 	progress  sync.Cond // signals a smaller waiting, or the end of writing
@@ -99,9 +99,10 @@ func (o *outbox) pushReplies(replies []byte) {
 }
 
 // writeReplies queues the connection's own replies, and writes what the carrier accepts at once.
-// end is the position of their end, for await. If waits is true, the outbox keeps replies.
+// The caller can pass end to await. If waits is true, the outbox keeps the slice, and the caller must
+// not reuse it.
 //
-// Subscriptions that they confirm become active here. So the first message comes after the
+// Subscriptions that these replies confirm become active here. So the first message comes after the
 // confirmation. Other nodes count them before the client gets it.
 func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 	c := o.conn

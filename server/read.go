@@ -11,7 +11,7 @@ import (
 	"redoubt/resp"
 )
 
-// input cuts the bytes of a client into commands.
+// input parses the bytes of a client into commands.
 type input struct {
 	guard         *resp.Guard
 	reader        *resp.Reader
@@ -90,7 +90,8 @@ func (c *conn) readFailed(err error) {
 	}
 }
 
-// requests is the source of the guard. It decides how long a read may wait, and counts the bytes.
+// requests is the reader from which the guard gets its bytes. It decides how long a read may wait,
+// and counts the bytes.
 type requests struct{ c *conn }
 
 var errShuttingDown = errors.New("server: shutting down")

@@ -9,8 +9,8 @@ import (
 	"redoubt/replica"
 )
 
-// session is what a connection is: what its client has set, and what it waits for. It has no socket,
-// buffer or lock. Only the goroutine of the connection uses it.
+// session is the state of a connection: the options of its client, and what the client waits for. It
+// has no socket, buffer or lock. Only the goroutine of the connection uses it.
 type session struct {
 	phase  phase
 	until  time.Time // when a waiting phase ends; zero = never
@@ -74,8 +74,8 @@ const (
 
 func (p phase) waits() bool { return p == blocked || p == paused }
 
-// enter follows an arrow of the drawing. Nothing leads back from closing, so that a command which
-// ends its wait need not check whether the connection has failed meanwhile.
+// enter changes the phase, and panics if the drawing does not allow the change. A closing connection
+// never returns to an earlier phase. So a command may end its wait even if the connection has failed.
 func (s *session) enter(next phase) {
 	switch {
 	case s.phase >= closing || next >= closing:

@@ -95,7 +95,7 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, he
 	mark := newRunID()
 	_, err := c.server.view(reads, func(b *replica.Batch, state *fsm.Store) {
 		c.enter(closing) // in any case, because the client could not tell a reply from the file
-		c.outbox.close() // nor a message
+		c.outbox.close() // no message may follow the file
 		// The client may have delayed the state until its right was gone.
 		if !c.readsAllKeys(args) {
 			c.send(resp.AppendError(nil, resp.ErrNoPermChanges))
