@@ -52,6 +52,10 @@ func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
 // point into the replaced record. It takes ownership of Long and Items.
 func (s *Space) Put(db int, place Place, r *Record) {
+	if r.Kind != String && r.Items == nil && len(r.Key) > maxInline { // it was packed under a short key
+		r = r.with(r.Short, nil)
+		s.EditItems(r, r.Kind)
+	}
 	s.saveKey(db, place, r.Key, r)
 	s.databases[db].put(&s.generations, uint32(place), canonical(&s.generations, r))
 }
@@ -61,9 +65,6 @@ func (s *Space) Put(db int, place Place, r *Record) {
 func canonical(g *generations, r *Record) *Record {
 	longKey := len(r.Key) > maxInline
 	if r.Kind != String {
-		if r.Items == nil && longKey {
-			panic("keyspace: EditItems was not called for a collection with a long key")
-		}
 		if r.Items != nil && !longKey {
 			if small, ok := r.Items.packed(); ok {
 				return r.with(small, nil)
