@@ -106,7 +106,7 @@
 //	AppendReply     –                 –                   progress, commit, read round
 //	HeartbeatReply  –                 –                   read round, probe
 //	TimeoutNow      campaign [3]      –                   –
-//	ReadIndex       refuse            refuse              next read round
+//	ReadIndex       refuse            refuse              answer, or next round
 //	ReadIndexReply  answer the read   –                   –
 //	Removed         stop              stop                stop
 //
@@ -153,6 +153,7 @@
 //     term.
 //   - Reads need no heartbeats of their own (§8). Every append and heartbeat carries the number
 //     of the newest read round, and the replies repeat it.
+//   - A follower's read needs no round if the follower and the leader are a majority.
 //   - Every change of the voters uses a joint configuration, even if only one voter changes. So
 //     there is only one rule, and a failed voter can be replaced in one step, without a time
 //     with four voters.

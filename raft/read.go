@@ -122,7 +122,21 @@ func (c *Core) handleReadIndex(m *Message) {
 		c.refuseRead(m.From, m.ID, m.Nonce)
 		return
 	}
-	c.lead.reads.open = append(c.lead.reads.open, read{id: m.ID, nonce: m.Nonce, from: m.From, index: c.readIndex(m.Index)})
+	q, r := &c.lead.reads, read{id: m.ID, nonce: m.Nonce, from: m.From, index: c.readIndex(m.Index)}
+	if !c.isQuorumWith(m.From) {
+		q.open = append(q.open, r)
+		return
+	}
+	q.waiting = append(q.waiting, r)
+	c.answerForwarded()
+}
+
+// isQuorumWith reports whether this leader and one other member are a quorum. Then a read of that
+// member needs no round. Its request was sent after the read began, and has the term of this leader.
+// So the request proves as much as a reply to a round. A late or repeated request does too, because
+// the answer counts only for the read that it names.
+func (c *Core) isQuorumWith(other NodeID) bool {
+	return c.config().quorumValue(func(id NodeID) uint64 { return uint64(count(id == c.cfg.ID || id == other)) }) == 1
 }
 
 func (c *Core) handleReadIndexReply(m *Message) {

@@ -180,8 +180,6 @@ func TestForwardedReadIsAnsweredWithTheCommitIndex(t *testing.T) {
 	s := newSolo(t, 3, HardState{}, nil)
 	s.win()
 	s.hear("2", Message{Type: MsgReadIndex, ID: 4, Nonce: 77})
-	round := s.turn().sent(MsgHeartbeat)[0].Round
-	s.hear("3", Message{Type: MsgHeartbeatReply, Round: round})
 	if out := s.turn(); len(out.sent(MsgReadIndexReply)) > 0 {
 		t.Fatal("answered before the no-op is committed")
 	}
@@ -196,6 +194,76 @@ func TestForwardedReadIsAnsweredWithTheCommitIndex(t *testing.T) {
 	s.hear("2", Message{Type: MsgReadIndex, ID: 5, Index: 99})
 	if m := s.one(s.turn(), MsgReadIndexReply); !m.Reject {
 		t.Errorf("%s", describe(m)) // 99 is not a member
+	}
+}
+
+// leaderOf returns a leader whose no-op is committed. change alters its configuration afterwards.
+func leaderOf(t *testing.T, voters int, change func(m []Member)) *solo {
+	s := newSolo(t, voters, HardState{}, nil)
+	s.win()
+	for _, m := range s.Members()[1:] {
+		s.ack(1, m.ID)
+	}
+	s.turn()
+	change(s.config().Members)
+	return s
+}
+
+// joint gives each member a part: 'o' votes in the old configuration, 'n' in the new one, 'b' in both.
+func joint(parts string) func([]Member) {
+	return func(members []Member) {
+		for i, part := range parts {
+			members[i].Outgoing = part != 'n'
+			if part == 'o' {
+				members[i].Role = Leaving
+			}
+		}
+	}
+}
+
+func TestForwardedReadNeedsNoRoundIfLeaderAndAskerAreAQuorum(t *testing.T) {
+	for name, test := range map[string]struct {
+		members int
+		change  func(m []Member)
+		atOnce  bool
+	}{
+		"two voters":                      {2, func([]Member) {}, true},
+		"three voters":                    {3, func([]Member) {}, true},
+		"four voters":                     {4, func([]Member) {}, false},
+		"five voters":                     {5, func([]Member) {}, false},
+		"a learner asks":                  {4, func(m []Member) { m[1].Role = Learner }, false},
+		"three voters and a learner":      {4, func(m []Member) { m[3].Role = Learner }, true},
+		"the incarnation is not recorded": {3, func(m []Member) { m[1].Incarnation = 0 }, false},
+		"the leader has no vote":          {4, func(m []Member) { m[0].Role = Learner }, false},
+		"both are in both configurations": {4, joint("bbon"), true},
+		"only an old voter asks":          {4, joint("bobn"), false},
+		"only a new voter asks":           {4, joint("bnbo"), false},
+		"the leader is only an old voter": {4, joint("obbn"), false},
+	} {
+		s := leaderOf(t, test.members, test.change)
+		s.Receive(Message{Type: MsgReadIndex, From: "2", Incarnation: 101, Term: s.term, ID: 4})
+		if got := len(s.sends) == 1 && s.sends[0].Msg.Type == MsgReadIndexReply; got != test.atOnce {
+			t.Errorf("%s: answered at once: %v, want %v", name, got, test.atOnce)
+		}
+	}
+}
+
+// The leader sends the commit index together with the answer. So the follower needs no second round trip.
+func TestReadOfAFollowerTakesOneRoundTrip(t *testing.T) {
+	c := newCluster(3, 0, 1)
+	leader, follower := c.elect("1"), c.node("2")
+	index, _ := leader.propose("a")
+	c.stabilize() // only the leader knows that the entry is committed
+	if _, err := follower.read(0); err != nil || follower.applied >= index {
+		t.Fatal(err, follower.applied)
+	}
+	for _, n := range []*node{follower, leader} {
+		for n.flush(); len(c.net) > 0; {
+			c.deliver(c.take(0))
+		}
+	}
+	if follower.flush(); len(follower.answers) != 1 || follower.answers[0].Index != index || follower.applied != index {
+		t.Errorf("answers %v, applied %d, want entry %d", follower.answers, follower.applied, index)
 	}
 }
 

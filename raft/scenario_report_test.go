@@ -95,6 +95,7 @@ func TestCommitIsNotSentAfterCompactedEntries(t *testing.T) {
 			}
 		}
 	}
+	s.config().Members[2].Role = Learner // so its read waits for a round
 	s.hear("3", Message{Type: MsgReadIndex, ID: 1, Nonce: 9})
 	s.turn()
 	round := s.lead.reads.round

@@ -75,6 +75,7 @@ const (
 	FaultClockWrong                     // the wall clock is wrong by Arg ms, and then right again
 	FaultClocksWrong                    // the same on all nodes
 	FaultMemoryLimit                    // Node restarts with memory for Arg bytes of data
+	FaultPair                           // Peer has a slow timer and is connected only with Node; Arg 1: Node only with Peer, too
 	FaultMemberAdd                      // a new node becomes a member
 	FaultMemberReplace                  // a new node replaces Node
 	FaultMemberRemove                   // Node is removed
@@ -89,7 +90,7 @@ var faultNames = [faultKinds]string{
 	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause", "suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
 	"write-error", "sync-error", "meta-error", "disk-full", "slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
 	"old-disk", "clone", "foreign", "forged-term",
-	"alter-state", "clock-wrong", "clocks-wrong", "memory-limit",
+	"alter-state", "clock-wrong", "clocks-wrong", "memory-limit", "pair",
 	"member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
 }
 
@@ -221,7 +222,7 @@ func (w *World) begin(f Fault) {
 // inject starts a fault and returns the function that ends it.
 func (w *World) inject(f Fault, n *node) (end func()) {
 	switch f.Kind {
-	case FaultIsolate, FaultSplit, FaultOneWay, FaultDeaf, FaultMute, FaultBridge, FaultChain:
+	case FaultIsolate, FaultSplit, FaultOneWay, FaultDeaf, FaultMute, FaultBridge, FaultChain, FaultPair:
 		return w.cutLinks(f)
 	case FaultSlowLink, FaultLoss:
 		return w.worsenLinks(f)
@@ -396,73 +397,4 @@ func (w *World) crashLoop(f Fault, n *node) func() {
 	}
 	again()
 	return n.start
-}
-
-// cutLinks disconnects nodes.
-func (w *World) cutLinks(f Fault) func() {
-	inSet := func(i int) bool { return f.Arg>>i&1 == 1 }
-	cut := func(from, to int) bool {
-		switch f.Kind {
-		case FaultIsolate:
-			return from == f.Node || to == f.Node
-		case FaultSplit:
-			return inSet(from) != inSet(to)
-		case FaultOneWay:
-			return from == f.Node && to == f.Peer
-		case FaultDeaf:
-			return to == f.Node
-		case FaultMute:
-			return from == f.Node
-		case FaultBridge:
-			return from != f.Node && to != f.Node && inSet(from) != inSet(to)
-		default: // FaultChain
-			d := (from - to + len(w.nodes)) % len(w.nodes)
-			return d != 1 && d != len(w.nodes)-1
-		}
-	}
-	var links []*link
-	leader, aroundLeader := w.leader(), false
-	for i := range w.nodes {
-		for j := range w.nodes {
-			if i != j && cut(i, j) {
-				l := &w.net.links[i][j]
-				l.cuts++
-				links = append(links, l)
-				aroundLeader = aroundLeader || leader != nil && (leader.index == i || leader.index == j)
-			}
-		}
-	}
-	slow := f.SlowTimer && aroundLeader
-	if slow {
-		w.Marks.LeaderSlow.reach()
-		leader.faults.tickPercent = 10
-	}
-	return func() {
-		for _, l := range links {
-			l.cuts--
-		}
-		if slow {
-			leader.faults.tickPercent = 0
-		}
-	}
-}
-
-func (w *World) worsenLinks(f Fault) func() {
-	if f.Kind == FaultSlowLink {
-		l := &w.net.links[f.Node][f.Peer]
-		l.slowUs += f.Arg
-		return func() { l.slowUs -= f.Arg }
-	}
-	var links []*link
-	for i := range w.nodes {
-		links = append(links, &w.net.links[i][f.Node], &w.net.links[f.Node][i])
-	}
-	for _, l := range links {
-		l.lossPermille += f.Arg
-	}
-	return func() {
-		for _, l := range links {
-			l.lossPermille -= f.Arg
-		}
-	}
 }

@@ -125,6 +125,8 @@ func NewPlan(seed uint64) *Plan {
 		p.hangDisk(hang)
 	} else if alter := p.stream(streamPlan, 5, 1); alter.IntN(4) == 0 && p.Registers && p.Joiners == 0 {
 		p.alterState(alter)
+	} else if depose := p.stream(streamPlan, 6, 0); depose.IntN(20) == 0 {
+		p.depose(depose)
 	}
 	return p
 }
