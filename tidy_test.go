@@ -62,7 +62,7 @@ var libraryUsers = map[string][]string{
 	"github.com/tidwall/redcon":  {"resp"},
 	"github.com/tidwall/wal":     {"changes"},
 	"go.uber.org/goleak":         {"lab/cluster/testprogram"},
-	"golang.org/x/sys":           {"wal", "config", "peer", "lab/cluster", "bench"},
+	"golang.org/x/sys":           {"wal", "config", "peer", "node", "lab/cluster", "bench"},
 }
 
 // pure lists the packages without a clock, I/O, concurrency or randomness of their own. The same

@@ -7,6 +7,7 @@
 //	join.go          adds a node without data to a running cluster
 //	lost.go          replaces a member that has lost its data
 //	limits.go        memory, open files and the garbage collector
+//	sysmon.go        keeps Go's monitor thread from waking up all the time
 //	certificates.go  reads new certificates, and reports an expired one
 //	status.go        the greeting, and the figures for Prometheus
 //	addresses.go     the file by which redoubt health finds the node

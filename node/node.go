@@ -44,6 +44,7 @@ type process struct {
 	server   *server.Server
 	metrics  *metrics.Metrics
 	reg      *prometheus.Registry
+	pace     pace
 
 	clients, peers net.Listener
 	http, cluster  net.Listener // nil: off
@@ -60,6 +61,8 @@ func Run(ctx context.Context, c *config.Settings, program Program) error {
 	go keepReserve(ctx)
 	p := &process{Program: program, config: c, settings: server.NewSettings(*c), reg: prometheus.NewRegistry()}
 	p.metrics = metrics.New(p.reg)
+	p.pace.busy = make(chan struct{}, 1)
+	go calmSysmon(ctx, p.pace.busy)
 	if c.ChangesRetention != (config.Retention{}) {
 		p.changes = changes.New(changes.Config{
 			Dir: filepath.Join(c.DataDir, "changes"), Retention: changes.Retention(c.ChangesRetention), Log: p.Log, Short: p.short,
@@ -152,7 +155,7 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 		CommandTimeout: c.CommandTimeout, SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync, LocalReads: c.Reads == "local",
 		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
-		Answer: p.server.Answer, Passwords: p.nodePasswords, JoinedLevel: j.level, Metrics: p.metrics, Log: p.Log,
+		Answer: p.server.Answer, Passwords: p.nodePasswords, JoinedLevel: j.level, Turned: p.pace.turned, Metrics: p.metrics, Log: p.Log,
 	})
 	return node, !found, err
 }

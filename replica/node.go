@@ -63,6 +63,8 @@ type Config struct {
 	Latency func(event string, took time.Duration)
 	// NewLeader is called for each new leader that this node sees. It must not block. Optional.
 	NewLeader func(s *Status)
+	// Turned is called in each turn, with its time. It must not block. Optional.
+	Turned func(now time.Time)
 	// Answer answers the questions of other nodes, see peer.Handler. Optional.
 	Answer  func(ctx context.Context, topic string, body []byte) (answer []byte, ok bool)
 	Metrics *metrics.Metrics
@@ -162,6 +164,9 @@ func open(c Config, l *loading) (*Node, error) {
 	c.Store.ClusterID = c.Identity.ClusterID
 	if c.Latency == nil {
 		c.Latency = func(string, time.Duration) {}
+	}
+	if c.Turned == nil {
+		c.Turned = func(time.Time) {}
 	}
 	if c.NewLeader == nil {
 		c.NewLeader = func(*Status) {}

@@ -172,6 +172,7 @@ func (n *Node) perform(fx Effects) {
 
 // afterTurn logs and publishes what has changed.
 func (n *Node) afterTurn(ticked bool) {
+	n.config.Turned(n.now)
 	core := n.machine.Core
 	id, term := core.Leader()
 	changed := n.leader != leaderHint{id, term}
