@@ -16,29 +16,56 @@ func Lookup(name []byte) *Spec {
 	if len(name) > maxNameBytes {
 		return nil
 	}
-	var lower [maxNameBytes]byte
-	return rows.byName()[string(lowerASCII(lower[:0], name))] // no allocation
+	return *rows.byName().slot(name)
+}
+
+// nameIndex is a hash table of rows. A map would need the name in lower case first, and a slower
+// hash. Clients cannot add names, so they cannot make a search long.
+type nameIndex [1024]*Spec
+
+// slot returns the slot that has the row with this name, or else a free slot for it.
+func (x *nameIndex) slot(name []byte) **Spec {
+	hash := uint32(0)
+	for _, b := range name {
+		hash = (hash + uint32(b|('a'-'A'))) * 0x9e3779b1
+	}
+	for at := hash >> 16; ; at++ {
+		if slot := &x[at%uint32(len(x))]; *slot == nil || equalsLower(name, (*slot).Name) {
+			return slot
+		}
+	}
+}
+
+// equalsLower reports whether name in lower case is lower.
+func equalsLower(name []byte, lower string) bool {
+	if len(name) != len(lower) {
+		return false
+	}
+	for i, b := range name {
+		if 'A' <= b && b <= 'Z' {
+			b += 'a' - 'A'
+		}
+		if b != lower[i] {
+			return false
+		}
+	}
+	return true
 }
 
 // rows gives access to the rows of the table. Some commands use the table themselves, and Go
 // does not allow a table whose rows refer to the table. A call through an interface avoids
 // this. So the initialization of a global variable must not use Lookup: the table may not exist
 // yet.
-var rows interface{ byName() map[string]*Spec } = tableRows{}
+var rows interface{ byName() *nameIndex } = tableRows{}
 
 type tableRows struct{}
 
-func (tableRows) byName() map[string]*Spec { return tableByName }
+func (tableRows) byName() *nameIndex { return tableByName }
 
 // Subcommand finds a subcommand by its own name, ignoring case.
 func (s *Spec) Subcommand(name []byte) *Spec {
-	if len(name) > maxNameBytes {
-		return nil
-	}
-	var lower [maxNameBytes]byte
-	want := lowerASCII(lower[:0], name)
 	for _, sub := range s.Subcommands {
-		if sub.Name[len(s.Name)+len("|"):] == string(want) {
+		if equalsLower(name, sub.Name[len(s.Name)+len("|"):]) {
 			return sub
 		}
 	}

@@ -136,6 +136,10 @@ type KeySpec struct {
 
 func (k *KeySpec) isUnknown() bool { return k.Index == 0 && k.Keyword == "" }
 
+// Number returns the position of the row in Table, if each container is followed by its
+// subcommands.
+func (s *Spec) Number() int { return s.number }
+
 // Container reports whether the command only groups subcommands.
 func (s *Spec) Container() bool { return len(s.Subcommands) > 0 }
 

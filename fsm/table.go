@@ -93,15 +93,19 @@ func sortByName(rows []*Spec) {
 	slices.SortFunc(rows, func(a, b *Spec) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-func indexByName(rows []*Spec) map[string]*Spec {
-	m := make(map[string]*Spec, len(rows))
+func indexByName(rows []*Spec) *nameIndex {
+	x := new(nameIndex)
+	if len(rows) > len(x)/2 {
+		panic("fsm: the index of names is too small")
+	}
 	for _, s := range rows {
-		if m[s.Name] != nil {
+		slot := x.slot([]byte(s.Name))
+		if *slot != nil {
 			panic("fsm: two rows for command " + s.Name)
 		}
-		m[s.Name] = s
+		*slot = s
 	}
-	return m
+	return x
 }
 
 func (s *Spec) complete(group string) {

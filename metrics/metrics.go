@@ -77,31 +77,22 @@ func (b *builder) counterVec(name, help, label string, values ...string) *promet
 	return c
 }
 
-func (b *builder) histogram(name, help string, buckets []float64) prometheus.Histogram {
-	h := prometheus.NewHistogram(histogramOpts(name, help, buckets))
-	b.add(h, "histogram", name, help)
-	return h
+func (b *builder) histogram(name, help string, buckets []float64) *Histogram {
+	return b.histograms(name, help, buckets).with("")
 }
 
-func (b *builder) histogramVec(name, help string, buckets []float64, label string, values ...string) *prometheus.HistogramVec {
-	h := prometheus.NewHistogramVec(histogramOpts(name, help, buckets), []string{label})
-	b.add(h, "histogram", name, help, label)
+func (b *builder) histogramVec(name, help string, buckets []float64, label string, values ...string) *histograms {
+	h := b.histograms(name, help, buckets, label)
 	for _, v := range values {
-		h.WithLabelValues(v)
+		h.with(v)
 	}
 	return h
 }
 
-func histogramOpts(name, help string, buckets []float64) prometheus.HistogramOpts {
-	return prometheus.HistogramOpts{
-		Name:    name,
-		Help:    help,
-		Buckets: buckets,
-		// Each native bucket is at most 10 % wider than the previous one. The limit bounds the
-		// memory of one series.
-		NativeHistogramBucketFactor:    1.1,
-		NativeHistogramMaxBucketNumber: 160,
-	}
+func (b *builder) histograms(name, help string, buckets []float64, labels ...string) *histograms {
+	h := &histograms{desc: prometheus.NewDesc(name, help, labels, nil), labels: len(labels), classic: buckets, byLabel: map[string]*Histogram{}}
+	b.add(h, "histogram", name, help, labels...)
+	return h
 }
 
 // fastSeconds returns buckets from 50 µs (an fsync on a good NVMe drive) to 6.5 s.

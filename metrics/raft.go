@@ -26,15 +26,15 @@ const (
 type Raft struct {
 	LeaderChanges   prometheus.Counter
 	Proposals       prometheus.Counter
-	CommitSeconds   prometheus.Histogram
-	ApplySeconds    prometheus.Histogram
-	BatchEntries    prometheus.Histogram
+	CommitSeconds   *Histogram
+	ApplySeconds    *Histogram
+	BatchEntries    *Histogram
 	ReadIndexFailed prometheus.Counter
 
 	ForwardedWrites, ForwardedReads prometheus.Counter
 
 	proposalsFailed *prometheus.CounterVec
-	readIndex       *prometheus.HistogramVec
+	readIndex       *histograms
 }
 
 func newRaft(b *builder) *Raft {
@@ -62,14 +62,14 @@ func (r *Raft) ProposalsFailed(reason string) prometheus.Counter {
 }
 
 // ReadIndexSeconds returns the histogram of one path. Callers that use it often should keep it.
-func (r *Raft) ReadIndexSeconds(path string) prometheus.Observer {
-	return r.readIndex.WithLabelValues(path)
+func (r *Raft) ReadIndexSeconds(path string) *Histogram {
+	return r.readIndex.with(path)
 }
 
 // Peers contains the series of the connections to other members. Bytes and failures are read at
 // each scrape.
 type Peers struct {
-	roundTrip *prometheus.HistogramVec
+	roundTrip *histograms
 }
 
 func newPeers(b *builder) *Peers {
@@ -79,9 +79,9 @@ func newPeers(b *builder) *Peers {
 }
 
 // RoundTripSeconds returns the histogram of one peer. Callers should keep it.
-func (p *Peers) RoundTripSeconds(peer string) prometheus.Observer {
-	return p.roundTrip.WithLabelValues(peer)
+func (p *Peers) RoundTripSeconds(peer string) *Histogram {
+	return p.roundTrip.with(peer)
 }
 
 // Forget removes the series of a peer that has left the configuration.
-func (p *Peers) Forget(peer string) { p.roundTrip.DeleteLabelValues(peer) }
+func (p *Peers) Forget(peer string) { p.roundTrip.delete(peer) }

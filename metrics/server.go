@@ -21,7 +21,7 @@ const (
 type Server struct {
 	FailedLogins prometheus.Counter
 	// The latencies of commands, by class.
-	ReadSeconds, WriteSeconds, AdminSeconds prometheus.Observer
+	ReadSeconds, WriteSeconds, AdminSeconds *Histogram
 
 	rejected *prometheus.CounterVec
 	errors   *prometheus.CounterVec
@@ -36,9 +36,9 @@ func newServer(b *builder) *Server {
 	}
 	latency := b.histogramVec("redoubt_command_latency_seconds", "Server-side latency from parsed command to reply queued.",
 		fastSeconds(), "class")
-	s.ReadSeconds = latency.WithLabelValues("read")
-	s.WriteSeconds = latency.WithLabelValues("write")
-	s.AdminSeconds = latency.WithLabelValues("admin")
+	s.ReadSeconds = latency.with("read")
+	s.WriteSeconds = latency.with("write")
+	s.AdminSeconds = latency.with("admin")
 	return s
 }
 

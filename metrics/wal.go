@@ -4,8 +4,8 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // WAL contains the series of the write-ahead log.
 type WAL struct {
-	FsyncSeconds prometheus.Histogram
-	WriteSeconds prometheus.Histogram
+	FsyncSeconds *Histogram
+	WriteSeconds *Histogram
 	WrittenBytes prometheus.Counter
 	TornRecords  prometheus.Counter
 }
@@ -30,7 +30,7 @@ const (
 // Snapshot counts operations on snapshots.
 type Snapshot struct {
 	done    *prometheus.CounterVec
-	seconds *prometheus.HistogramVec
+	seconds *histograms
 }
 
 func newSnapshot(b *builder) *Snapshot {
@@ -57,5 +57,5 @@ func (s *Snapshot) Observe(op string, seconds float64, err error) {
 		return
 	}
 	s.done.WithLabelValues(op, "ok").Inc()
-	s.seconds.WithLabelValues(op).Observe(seconds)
+	s.seconds.with(op).Observe(seconds)
 }

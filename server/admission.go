@@ -137,7 +137,7 @@ func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
 			return true
 		}
 		// Commands that wait for a leader may have all places. The status is needed most then.
-		if spec.Class == fsm.Session && !c.server.needsLeader(c.server.commands[spec], args) {
+		if spec.Class == fsm.Session && !c.server.needsLeader(c.server.commands.of(spec), args) {
 			return true
 		}
 	}

@@ -119,7 +119,8 @@ func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
 		"sentinel|get-master-addr-by-name sentinel|master sentinel|masters sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves "
 	for _, when := range []string{"login before the cut", "login after the cut", "the node does not know"} {
 		p := startParted(t, "Strong")
-		for spec, cmd := range p.commands {
+		for _, cmd := range p.commands {
+			spec := cmd.spec
 			isDangerous := spec.Categories&(fsm.CategoryAdmin|fsm.CategoryDangerous) != 0 && !strings.Contains(shown, " "+spec.Name+" ")
 			refused := isDangerous || cmd.confirmed || spec.Class != fsm.Session
 			if spec.Container() || !refused || spec.Class != fsm.Session && when == "login before the cut" { // the state machine checks these

@@ -54,20 +54,31 @@ func connectionHandlers() []row {
 	}
 }
 
+// commandTable has the commands by fsm.Spec.Number.
+type commandTable []*command
+
+// of returns the command of a row, or nil for nil.
+func (t commandTable) of(spec *fsm.Spec) *command {
+	if spec == nil {
+		return nil
+	}
+	return t[spec.Number()]
+}
+
 // newCommands joins the command table with the handlers. A test checks that each session command
 // has a handler.
-func newCommands(counters *stats.Counters) map[*fsm.Spec]*command {
+func newCommands(counters *stats.Counters) commandTable {
 	rows := map[string]row{}
 	for _, r := range handlers() {
 		rows[r.name] = r
 	}
-	commands := map[*fsm.Spec]*command{}
+	var commands commandTable
 	for _, top := range fsm.Table() {
 		for _, spec := range append([]*fsm.Spec{top}, top.Subcommands...) {
 			c := &command{spec: spec, row: rows[spec.Name]}
 			c.confirmed = spec.Class == fsm.Session && !needsNoLeader(spec.Name)
 			c.stats = counters.NewCommand(spec)
-			commands[spec] = c
+			commands = append(commands, c)
 		}
 	}
 	return commands
@@ -93,10 +104,10 @@ func (c *conn) dispatch(args [][]byte) {
 func (c *conn) run(args [][]byte) {
 	spec, errText := fsm.Resolve(args)
 	if spec == nil {
-		c.reject(c.server.commands[fsm.Lookup(args[0])], errText)
+		c.reject(c.server.commands.of(fsm.Lookup(args[0])), errText)
 		return
 	}
-	cmd := c.server.commands[spec]
+	cmd := c.server.commands.of(spec)
 	c.lastCommand = spec
 	if !c.isLoggedIn() {
 		if !c.server.NeedsPassword() {
@@ -117,7 +128,7 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, errText)
 		return
 	}
-	cmd = c.server.commands[spec]
+	cmd = c.server.commands.of(spec)
 	if text := c.moved(spec, args); text != "" {
 		c.reject(cmd, text)
 		return

@@ -63,11 +63,11 @@ func (s *Server) commandsOf(b *replica.Batch) (rows []*command, flags fsm.Flags)
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		if c.Exec == nil {
-			rows = append(rows, s.commands[c.Spec])
+			rows = append(rows, s.commands.of(c.Spec))
 			flags |= c.Spec.Flags
 			continue
 		}
-		rows = append(rows, s.commands[fsm.Lookup([]byte("exec"))])
+		rows = append(rows, s.commands.of(fsm.Lookup([]byte("exec"))))
 		for _, q := range c.Exec.Commands {
 			flags |= q.Spec.Flags
 		}

@@ -57,12 +57,14 @@ func splitExec(reply []byte) (head, replies []byte, ok bool) {
 func replyLen(b []byte) int {
 	at := 0
 	for open := 1; open > 0 && at < len(b); open-- {
-		end := bytes.IndexByte(b[at:], '\n')
-		if end < 0 {
+		begin := at
+		for at < len(b) && b[at] != '\n' { // most lines are too short for bytes.IndexByte
+			at++
+		}
+		if at++; at > len(b) {
 			return len(b)
 		}
-		line := b[at : at+end+1]
-		at += end + 1
+		line := b[begin:at]
 		switch line[0] {
 		case '$', '=', '!':
 			if n := lineNumber(line); n >= 0 {

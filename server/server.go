@@ -15,7 +15,6 @@ import (
 	"redoubt/admit"
 	"redoubt/carrier"
 	"redoubt/changes"
-	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/pubsub"
 	"redoubt/raft"
@@ -69,7 +68,7 @@ type Server struct {
 	now      func() time.Time
 	changes  *changes.Feed // nil = off
 
-	commands    map[*fsm.Spec]*command
+	commands    commandTable
 	started     time.Time
 	runID       string
 	stats       *stats.Counters
@@ -121,7 +120,7 @@ func New(c Config) *Server {
 	s.alive, s.beginClosing = context.WithCancel(context.Background())
 	s.closing = s.alive.Done()
 	if s.now == nil {
-		s.now = time.Now
+		s.now = monotonic(time.Now())
 	}
 	s.places.clients.Grace, s.places.operators.Grace = admit.Grace, admit.Grace
 	s.starting = usersAtStart(c.Settings.load())

@@ -88,3 +88,9 @@ func (v *values) slowFrom() time.Duration {
 func span(n int, unit time.Duration) time.Duration {
 	return min(time.Duration(n), math.MaxInt64/unit) * unit
 }
+
+// monotonic returns a clock for durations and deadlines. It reads one clock of the system, where
+// time.Now reads two.
+func monotonic(began time.Time) func() time.Time {
+	return func() time.Time { return began.Add(time.Since(began)) }
+}

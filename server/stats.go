@@ -52,7 +52,7 @@ func (s *Server) account(b *replica.Batch, commands []*command, elapsed time.Dur
 	for f, reply := range withReplies(b) {
 		var ran []*command
 		for queued := range executedIn(f, reply) {
-			ran = append(ran, s.commands[queued.Spec])
+			ran = append(ran, s.commands.of(queued.Spec))
 		}
 		if _, replies, _ := splitExec(reply); len(ran) > 0 {
 			s.count(ran, replies, elapsed)
@@ -68,18 +68,37 @@ func isExec(cmd *command) bool { return cmd != nil && cmd.name == "exec" }
 func (s *Server) count(commands []*command, replies []byte, elapsed time.Duration) {
 	defer s.survive()
 	share := elapsed / time.Duration(max(len(commands), 1))
-	for i := 0; i < len(commands); {
-		cmd, run, failed := commands[i], 0, 0
-		for ; i < len(commands) && commands[i] == cmd; i++ {
-			if len(replies) > 0 && replies[0] == '-' {
-				s.stats.Error(replies)
-				failed++
-			}
-			replies = replies[replyLen(replies):]
-			run++
+	// All connections share the counters. So each counter changes once for a pipeline, unless the
+	// pipeline has many different commands.
+	var memory [8]tally
+	tallies := memory[:0]
+	for _, cmd := range commands {
+		failed := 0
+		if len(replies) > 0 && replies[0] == '-' {
+			s.stats.Error(replies)
+			failed = 1
 		}
-		if cmd != nil {
-			cmd.stats.Add(run, failed, share, elapsed)
+		if replies = replies[replyLen(replies):]; cmd == nil {
+			continue
+		}
+		at := slices.IndexFunc(tallies, func(t tally) bool { return t.stats == cmd.stats })
+		switch {
+		case at >= 0:
+			tallies[at].calls++
+			tallies[at].failed += failed
+		case len(tallies) < len(memory):
+			tallies = append(tallies, tally{cmd.stats, 1, failed})
+		default:
+			cmd.stats.Add(1, failed, share, elapsed)
 		}
 	}
+	for _, t := range tallies {
+		t.stats.Add(t.calls, t.failed, share, elapsed)
+	}
+}
+
+// tally counts the calls of one command in a pipeline.
+type tally struct {
+	stats         *stats.Command
+	calls, failed int
 }

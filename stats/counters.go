@@ -77,7 +77,7 @@ type Command struct {
 	spec                 *fsm.Spec
 	calls, nanos, failed Count
 	latencies            histogram
-	metric               interface{ Observe(seconds float64) }
+	metric               *metrics.Histogram
 }
 
 // NewCommand adds the counters of a command. It must be called before anything is counted.
@@ -97,9 +97,7 @@ func (c *Counters) NewCommand(spec *fsm.Spec) *Command {
 // Add counts calls, of which some have failed. Each took share of the server's time, and its client
 // has waited for latency.
 func (c *Command) Add(calls, failed int, share, latency time.Duration) {
-	for range calls {
-		c.metric.Observe(latency.Seconds())
-	}
+	c.metric.ObserveMany(latency.Seconds(), calls)
 	c.calls.Add(calls)
 	c.nanos.total.Add(uint64(calls) * uint64(share))
 	c.latencies.add(latency, calls)
