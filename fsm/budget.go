@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"slices"
-
 	"redoubt/resp"
 	"redoubt/script/lua"
 )
@@ -19,7 +17,9 @@ type budget struct {
 
 func (b *budget) begin() {
 	b.stepsTaken, b.readyBytes = 0, 0
-	clear(b.ready)
+	if len(b.ready) > 0 { // clear is a call even for an empty map
+		clear(b.ready)
+	}
 }
 
 // uses charges for preparing a script or a library. It charges even if this node still has it
@@ -43,7 +43,12 @@ func (b *budget) uses(name []byte, steps, libraryBytes int64) {
 // RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.
 func (c *Command) RunsScripts() bool {
 	if c.Exec != nil {
-		return slices.ContainsFunc(c.Exec.Commands, func(queued Command) bool { return queued.RunsScripts() })
+		for i := range c.Exec.Commands {
+			if c.Exec.Commands[i].RunsScripts() {
+				return true
+			}
+		}
+		return false
 	}
 	if c.Spec == nil {
 		return false

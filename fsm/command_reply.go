@@ -14,7 +14,7 @@ import (
 // AppendCommandReply appends the reply to COMMAND or one of its subcommands. args is the whole
 // command, checked by Resolve.
 func AppendCommandReply(dst []byte, proto int, args [][]byte) []byte {
-	c := &call{store: &executor{maxReplyBytes: math.MaxInt}, proto: proto, args: args, out: dst} // no data, no limits
+	c := &call{store: &executor{maxReplyBytes: math.MaxInt, meter: unmetered()}, proto: proto, args: args, out: dst} // no data, no limits
 	c.run(describeCommands)
 	return c.out
 }

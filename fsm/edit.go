@@ -28,11 +28,11 @@ type edit struct {
 func (c *call) edit(key []byte) edit { return c.editIn(c.db, key) }
 
 // editIn is edit in another database.
-func (c *call) editIn(db int, key []byte) edit {
+func (c *call) editIn(db int, key []byte) (e edit) {
 	c.countKey(key)
 	space := c.store.space
-	e := edit{call: c, db: db, place: space.Place(key)}
-	if space.Get(db, e.place, key, &e.Record) && e.Expired(c.store.due()) {
+	e.call, e.db = c, db
+	if e.place, e.existed = space.Find(db, key, &e.Record); e.existed && e.Expired(c.store.due()) {
 		c.store.expireKey(db, e.place, key)
 		e.Record = keyspace.Record{}
 	}
@@ -148,7 +148,7 @@ func (e *edit) remove() {
 // setString sets the value of a key. expireAt 0 means that the key never expires.
 func (c *call) setString(key, value []byte, expireAt int64) {
 	c.countKey(key)
-	e := edit{call: c, db: c.db, place: c.store.space.Place(key)}
+	e := edit{call: c, db: c.db, place: c.store.space.PlaceIn(c.db, key)}
 	e.Key, e.ExpireAt = key, expireAt
 	e.setString(value, keyspace.EncodingAuto)
 	e.existed = c.store.notifies(classNew) && c.store.has(c.db, e.place, key) // only the notification needs it

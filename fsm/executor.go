@@ -21,7 +21,7 @@ type executor struct {
 	call       call
 	host       scriptHost
 	budget     budget
-	meter      meter // a copy of the one that counts at the moment
+	meter      currentMeter
 	meters     meters
 	within     int   // nesting depth: the number of commands that contain the current one
 	savepoints int   // the number of open ones

@@ -54,7 +54,8 @@ func fcall(c *call) {
 // addLibraries adds either all libraries or none. With flush they replace all others.
 func (c *call) addLibraries(libraries []*script.Library, replace, flush bool) {
 	s := c.store
-	before := s.code.Savepoint()
+	var before keyspace.Savepoint
+	s.code.Savepoint(&before)
 	if flush {
 		s.flushLibraries()
 	}

@@ -55,11 +55,11 @@ func (s *executor) resetMeters() {
 // an error. Then the caller must undo the changes of work.
 func (s *executor) metered(m *meter, work func()) (errText string) {
 	outer, within := s.meter, s.within
-	s.meter = *m
+	s.meter = currentMeter{m}
 	s.meter.commandBytes = 0
 	s.space.SetMeter(&s.meter)
 	defer func() {
-		*m, s.meter, s.within = s.meter, outer, within
+		s.meter, s.within = outer, within
 		switch p := recover().(type) {
 		case nil:
 		case overLimit:

@@ -21,6 +21,7 @@ type meter struct {
 	isOn       bool
 	onlyCounts bool  // the current command runs to its end, see Command.trims
 	steps      int64 // that may still be taken
+	lentSteps  int64 // the sum of all lendSteps
 	replyBytes int64 // that may still be replied
 
 	space        *keyspace.Space
@@ -28,6 +29,12 @@ type meter struct {
 	commandBytes int64 // the memory that the current command has taken
 	freeBytes    int64 // the memory that commands may still take before maxBytes applies
 }
+
+// currentMeter is the meter that counts at the moment.
+type currentMeter struct{ *meter }
+
+// unmetered is the current meter of a new executor.
+func unmetered() currentMeter { return currentMeter{new(noMeter())} }
 
 // overLimit is the error reply for a command that has passed a limit.
 type overLimit string
@@ -67,6 +74,9 @@ func (m *meter) room() int {
 	}
 	return int(min(max(0, m.freeBytes, m.maxBytes-m.space.Bytes()-m.commandBytes), math.MaxInt))
 }
+
+// progress returns a number that grows with the work. It counts lent steps as taken.
+func (m *meter) progress() int64 { return m.lentSteps - m.steps }
 
 // isUsedUp reports whether a command has passed the limit of steps or of replies.
 func (m *meter) isUsedUp() bool { return m.isOn && (m.steps < 0 || m.replyBytes < 0) }
@@ -127,10 +137,11 @@ func (c *call) countPreparation(steps int) { c.count(max(0, steps-maxProgramByte
 // lendSteps allows more steps until takeBack is called. A script gets none, because it could
 // repeat the command without end.
 func (c *call) lendSteps(steps int) (takeBack func()) {
-	m := &c.store.meter
+	m := c.store.meter
 	before := m.steps
 	if m.isOn && !c.isScripted() {
 		m.steps += int64(steps)
+		m.lentSteps += int64(steps)
 	}
 	return func() { m.steps = min(m.steps, before) }
 }

@@ -83,7 +83,7 @@ func (o *observer) computeOutcome(compute func(c *call)) {
 	if !o.wantsChanges() {
 		return
 	}
-	beside := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: noMeter(), observer: o}
+	beside := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
 	beside.space = o.state.space.Unmetered()
 	defer func() {
 		if cause := recover(); cause != nil {

@@ -52,5 +52,5 @@ func (c *call) refuseArityIf(isWrong bool) {
 
 // checkKind refuses a key that exists and has another type.
 func (c *call) checkKind(r *keyspace.Record, kind keyspace.Kind) {
-	c.refuseIf(r.Exists() && r.Kind != kind, resp.ErrWrongType)
+	c.refuseIf(r.Kind != kind && r.Kind != keyspace.Missing, resp.ErrWrongType)
 }

@@ -15,7 +15,7 @@ type savepoint struct {
 func (s *executor) save(p *savepoint) {
 	p.state, p.changed, p.depth = s.state, len(s.waiters.changed), s.savepoints
 	for i, space := range s.spaces() {
-		p.journals[i] = space.Savepoint()
+		space.Savepoint(&p.journals[i])
 	}
 	s.observer.save(p.depth)
 	s.savepoints++

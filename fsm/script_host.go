@@ -19,6 +19,7 @@ type scriptHost struct {
 	reportBytes   int   // of its messages, see also countsReports
 	isFull        bool  // the script has added too much data
 	reply         []byte
+	meter         meter // of the command that the script calls
 }
 
 // maxIdleReply bounds the memory that is kept for the next reply.
@@ -80,9 +81,10 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 // passed one of them.
 func (h *scriptHost) runMetered(c *Command) bool {
 	s, outer := h.call.store, *h.call
-	m := s.meter
+	m := &h.meter
+	*m = *s.meter.meter
 	m.onlyCounts, m.replyBytes = false, int64(s.settings[scriptMaxMemory])
-	errText := s.metered(&m, func() { h.reply = h.call.nested(c, h.reply) })
+	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
 	if errText == resp.ErrCommandFailed {
 		panic(overLimit(errText)) // the script must not continue
 	}

@@ -4,8 +4,8 @@ package fsm
 // which a command waits for the log, for other nodes or for other commands.
 //
 // This package has no clock, so the caller provides one. Reading the clock takes a fifth of the
-// time of a GET. So reads that are always fast are measured together, and the time is divided
-// among them.
+// time of a GET. So commands that have done little work are measured together, and the time is
+// divided among them.
 type Stopwatch struct {
 	NowNs   func() int64 // a clock that never goes back
 	LeastNs int64        // faster commands are not recorded
@@ -64,13 +64,20 @@ func bytesOf(args [][]byte) (n int) {
 }
 
 const (
-	// quickArgs and quickReplyBytes are the limits within which a command with FlagFast is
-	// always fast.
+	// Within these limits a command takes a few microseconds.
 	quickArgs       = 8
+	quickSteps      = 64
 	quickReplyBytes = 4 << 10
 	// quickTogether is the maximum number of commands that are measured together.
 	quickTogether = 16
 )
+
+// wasQuick reports whether a command that has taken these steps of the meter has done little work.
+// The meter counts the work on keys. Scripts and commands without keys may do more than that.
+func (c *Command) wasQuick(steps int64, replyBytes int) bool {
+	return steps <= quickSteps && replyBytes <= quickReplyBytes && len(c.Args) <= quickArgs &&
+		c.Spec.FirstKey > 0 && c.Spec.Flags&FlagMovableKeys == 0
+}
 
 // Time makes w measure all later batches; nil stops the measurement.
 func (s *Store) Time(w *Stopwatch) { s.stopwatch = w }
@@ -90,13 +97,13 @@ func (w *Stopwatch) stop() {
 }
 
 // executed is called after each command.
-func (w *Stopwatch) executed(c *Command, replyBytes int) {
+func (w *Stopwatch) executed(wasQuick bool) {
 	if w == nil {
 		return
 	}
 	w.done++
 	switch {
-	case c.Spec.Class != Read || c.Spec.Flags&FlagFast == 0 || len(c.Args) > quickArgs || replyBytes > quickReplyBytes:
+	case !wasQuick:
 		w.look(w.done - 1) // the earlier ones took almost no time
 	case w.done-w.timed == quickTogether:
 		w.look(w.timed)

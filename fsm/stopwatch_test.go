@@ -53,6 +53,37 @@ func TestStopwatch(t *testing.T) {
 	}
 }
 
+// From level 2 on, the meter shows which writes have done little work.
+func TestStopwatchNamesTheSlowWrite(t *testing.T) {
+	s := New(Config{})
+	if err := s.RaiseLevel(Level2); err != nil {
+		t.Fatal(err)
+	}
+	s.Apply(1, entryOf(1, 1, command(0, strings.Fields("RPUSH list"+strings.Repeat(" x", 1000))...)), nil)
+	dump := string(s.ReadBatch([]Command{command(0, "DUMP", "list")}, 1, nil))
+	_, dump, _ = strings.Cut(strings.TrimSuffix(dump, "\r\n"), "\r\n")
+	for i, slow := range []Command{
+		command(0, "LREM", "list", "0", "y"),
+		command(0, "RESTORE", "copy", "0", dump),
+		command(0, "SET", "k", strings.Repeat("x", 100_000)),
+		command(0, "EVAL", "return 1", "1", "k"),
+		command(0, "FLUSHALL"),
+	} {
+		const lookNs = 10e6
+		nowNs := int64(0)
+		w := &Stopwatch{LeastNs: lookNs, NowNs: func() int64 { nowNs += lookNs; return nowNs }}
+		s.Time(w)
+		quick := timedBatch("SET a b, INCR n, HSET h f v, GET a")
+		batch := slices.Concat(quick, []Command{slow}, quick)
+		s.ApplyBatch(uint64(2+i), entryOf(1, 1, batch...), batch, nil)
+		var got []string
+		w.Take(batch, func(c *Command, _ int64) { got = append(got, c.Spec.Name) })
+		if !slices.Equal(got, []string{slow.Spec.Name}) || nowNs != 3*lookNs {
+			t.Errorf("slow were %q after %d readings of the clock, want %s after 3", got, nowNs/lookNs, slow.Spec.Name)
+		}
+	}
+}
+
 // timedBatch reads commands between commas; those of a transaction are between semicolons.
 func timedBatch(text string) (batch []Command) {
 	for _, words := range strings.Split(text, ", ") {

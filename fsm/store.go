@@ -37,6 +37,7 @@ type Store struct {
 	// Memory that every entry reuses.
 	block  [blockCommands]Command // decoded commands that are executed next
 	warmer keyspace.Warmer
+	hints  [blockCommands]*keyspace.Hint // for the commands of the block
 }
 
 // blockCommands is the number of commands that are decoded and executed together.
@@ -53,7 +54,7 @@ func New(c Config) *Store {
 func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	s := &Store{config: c}
 	s.executor = executor{
-		state: st, maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: noMeter(),
+		state: st, maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts}, readQueued: s.readInTransaction,
 	}
 	return s
@@ -69,6 +70,7 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 	for block := s.nextWrites(); len(block) > 0; block = s.nextWrites() {
 		s.warm(block)
 		for i := range block {
+			s.expect(i)
 			start := len(dst)
 			dst = s.report(s.executeLogged(&block[i], &seeds, dst))
 			if s.isReplaying || start-first > s.maxReplyBytes {
@@ -99,6 +101,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 		block := s.withWrites(part)
 		s.warm(block)
 		for i := range block {
+			s.expect(i)
 			c := &block[i]
 			if c.Class() != Write {
 				dst = s.read(c, dst, func() []byte { return s.execute(c, &own, false, first, dst) })
@@ -179,6 +182,7 @@ func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed ui
 	for block := range slices.Chunk(batch, blockCommands) {
 		s.warm(block)
 		for i := range block {
+			s.expect(i)
 			if block[i].Class() == Write {
 				panic("fsm: a write in a batch of reads")
 			}

@@ -91,7 +91,7 @@ func countArgument(a syntax.Argument) (least int, open bool) {
 
 // infoOf returns what COMMAND INFO says about a row, which need not be in the table.
 func infoOf(s *Spec) []byte {
-	c := call{store: &executor{maxReplyBytes: MaxReplyBytes}, proto: 2}
+	c := call{store: &executor{maxReplyBytes: MaxReplyBytes, meter: unmetered()}, proto: 2}
 	c.commandInfo(s)
 	return c.out
 }

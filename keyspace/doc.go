@@ -23,6 +23,9 @@
 // collection is stored inside the record of its key (packed.go). A larger one has a tree of its
 // own (items.go).
 //
+// A Warmer searches several keys together. It gives a Hint for each, which saves the hash and the
+// search when the key is used. A hint is checked before use, so no result depends on it (route.go).
+//
 // # Clones
 //
 // Clone returns a second Space with the same content in constant time. Both share the same

@@ -47,14 +47,14 @@ type Savepoint struct {
 	outer                       span
 }
 
-// Savepoint begins changes that end with Keep or RollBack. Savepoints may be nested. No change of
-// a value may be in progress, and no clone may be made or released before the end.
-func (s *Space) Savepoint() Savepoint {
+// Savepoint begins changes that end with Keep or RollBack, and stores in p what these need.
+// Savepoints may be nested. No change of a value may be in progress, and no clone may be made or
+// released before the end.
+func (s *Space) Savepoint(p *Savepoint) {
 	j := &s.journal
-	p := Savepoint{len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span}
+	p.keys, p.values, p.clones, p.bytes, p.outer = len(j.keys), len(j.values), len(j.clones), len(j.bytes), j.span
 	j.span = span{isOpen: true}
 	j.epoch++
-	return p
 }
 
 // Keep ends the newest savepoint and keeps the changes. An outer savepoint can still undo them.
@@ -120,16 +120,21 @@ func truncate[T any](saved []T, n int) []T {
 
 func (j *journal) isFull() bool { return j.size > maxJournalBytes }
 
-// saveKey saves a key that is about to change. next is its new record.
-func (s *Space) saveKey(db int, place Place, key []byte, next *Record) {
+// saveKey saves a key that is about to change. old is its encoded record in l, or nil if it is
+// missing. next is its new record.
+func (s *Space) saveKey(db int, place Place, key []byte, l *leaf, old []byte, next *Record) {
 	switch j := &s.journal; {
 	case !j.isOpen || j.isCovered:
 	case j.isFull():
 		s.saveAll()
 	default:
-		j.keys = append(j.keys, oldKey{db: db, place: place})
-		r := &j.keys[len(j.keys)-1].record
-		s.Get(db, place, key, r)
+		j.keys = append(j.keys, oldKey{})
+		saved := &j.keys[len(j.keys)-1]
+		saved.db, saved.place = db, place
+		r := &saved.record
+		if old != nil {
+			l.decode(old, r)
+		}
 		j.own(r, key)
 		if r.Items != nil && r.Items != next.Items { // only the journal keeps it in memory now
 			j.size += int(r.Items.totals.bytes)

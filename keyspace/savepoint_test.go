@@ -73,7 +73,7 @@ func (c changer) editItem(it *Items) {
 // nest makes changes under a savepoint, and keeps them or rolls them back. With isLeftOpen it does
 // neither, as after a panic.
 func (c changer) nest(t *testing.T, depth int) (isLeftOpen bool) {
-	before, p := contentOfSpace(t, c.Space), c.Savepoint()
+	before, p := contentOfSpace(t, c.Space), savepointOf(c.Space)
 	for i := c.rng.IntN(6); i > 0 && !isLeftOpen; i-- {
 		if depth < 2 && c.rng.IntN(4) == 0 {
 			isLeftOpen = c.nest(t, depth+1)
@@ -144,10 +144,10 @@ func TestRollBack(t *testing.T) {
 // The journal stops growing when it has a clone, also if there are many inner savepoints.
 func TestFullJournalDoesNotGrow(t *testing.T) {
 	s, key := New(1, Secret{1, 2}), []byte("k")
-	outer := s.Savepoint()
+	outer := savepointOf(s)
 	s.journal.size += maxJournalBytes + 1
 	for range 100 {
-		inner := s.Savepoint()
+		inner := savepointOf(s)
 		s.Keep(&inner)
 		r := Record{Key: key}
 		s.Get(0, s.Place(key), key, &r)
@@ -165,7 +165,7 @@ func TestFullJournalDoesNotGrow(t *testing.T) {
 // Small changes of a long string need no clone. With a clone they would copy its table of blocks.
 func TestSmallChangesOfALongString(t *testing.T) {
 	s, r := New(1, Secret{1, 2}), Record{Kind: String, Key: []byte("k")}
-	s.Savepoint()
+	savepointOf(s)
 	for range 10 {
 		s.Write(&r, maxJournalBytes, []byte{1})
 		s.Put(0, s.Place(r.Key), &r)
@@ -173,4 +173,9 @@ func TestSmallChangesOfALongString(t *testing.T) {
 	if len(s.clones) > 0 {
 		t.Error("the journal has made a clone")
 	}
+}
+
+func savepointOf(s *Space) (p Savepoint) {
+	s.Savepoint(&p)
+	return p
 }

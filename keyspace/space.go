@@ -14,6 +14,7 @@ type Space struct {
 	origin  *Space // the Space that a clone was made from
 	meter   Meter
 	journal journal
+	hint    *Hint // see Expect
 }
 
 // New returns a Space with empty databases.
@@ -49,6 +50,40 @@ func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
 	return s.databases[db].find(uint32(place), key, r)
 }
 
+// Find is Get for a caller that does not know the place. It returns the place, too.
+func (s *Space) Find(db int, key []byte, r *Record) (_ Place, found bool) {
+	if l := s.hinted(db, key); l != nil {
+		l.decode(l.page.record(s.hint.record), r)
+		return Place(l.page.place(s.hint.record)), true
+	}
+	place := s.Place(key)
+	return place, s.Get(db, place, key, r)
+}
+
+// PlaceIn is Place for a key that may exist in a database. With a hint it needs no hash.
+func (s *Space) PlaceIn(db int, key []byte) Place {
+	if l := s.hinted(db, key); l != nil {
+		return Place(l.page.place(s.hint.record))
+	}
+	return s.Place(key)
+}
+
+// hinted returns the leaf of a key if the hint leads to that key, and otherwise nil.
+func (s *Space) hinted(db int, key []byte) *leaf {
+	if s.hint == nil {
+		return nil
+	}
+	return s.databases[db].follow(s.hint.route, key)
+}
+
+// search is tree.search, but tries the hint first.
+func (s *Space) search(db int, place Place, key []byte) (_ route, _ *leaf, found bool) {
+	if l := s.hinted(db, key); l != nil {
+		return s.hint.route, l, true
+	}
+	return s.databases[db].search(uint32(place), key)
+}
+
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
 // point into the replaced record. It takes ownership of Long and Items.
 func (s *Space) Put(db int, place Place, r *Record) {
@@ -56,8 +91,13 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		r = r.with(r.Short, nil)
 		s.EditItems(r, r.Kind)
 	}
-	s.saveKey(db, place, r.Key, r)
-	s.databases[db].put(&s.generations, uint32(place), canonical(&s.generations, r))
+	to, l, found := s.search(db, place, r.Key)
+	var old []byte
+	if found {
+		old = l.page.record(to.record)
+	}
+	s.saveKey(db, place, r.Key, l, old, r)
+	s.databases[db].putAt(&s.generations, to, found, uint32(place), canonical(&s.generations, r))
 }
 
 // canonical returns r in a form that depends only on its content, not on its history: values
@@ -90,8 +130,12 @@ func (r *Record) with(short []byte, long *Text) *Record {
 
 // Remove removes a key, which must exist.
 func (s *Space) Remove(db int, place Place, key []byte) {
-	s.saveKey(db, place, key, &Record{})
-	s.databases[db].remove(&s.generations, uint32(place), key)
+	to, l, found := s.search(db, place, key)
+	if !found {
+		panic(errNoRecord)
+	}
+	s.saveKey(db, place, key, l, l.page.record(to.record), &Record{})
+	s.databases[db].removeAt(&s.generations, to)
 }
 
 // Flush removes all keys of a database. The garbage collector frees the memory later.

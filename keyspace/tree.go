@@ -87,13 +87,9 @@ func (c *child) first() *leaf {
 
 // find reads the record of a key into r and reports whether it exists.
 func (t *tree) find(place uint32, key []byte, r *Record) bool {
-	c := &t.root
-	for c.node != nil {
-		c = &c.node.children[c.node.seek(place, key)]
-	}
-	i, found := c.seek(place, key)
+	to, l, found := t.search(place, key)
 	if found {
-		c.decode(c.page.record(i), r)
+		l.decode(l.page.record(to.record), r)
 	}
 	return found
 }

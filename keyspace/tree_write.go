@@ -4,23 +4,29 @@ import "slices"
 
 // put adds a record or replaces the one with the same key.
 func (t *tree) put(g *generations, place uint32, r *Record) {
-	t.change(writer{g: g, totals: &t.totals, position: byKey}, place, r)
+	to, _, found := t.search(place, r.Key)
+	t.putAt(g, to, found, place, r)
+}
+
+// putAt is put for a caller that has searched the key.
+func (t *tree) putAt(g *generations, to route, found bool, place uint32, r *Record) {
+	t.change(&writer{g: g, totals: &t.totals, position: byKey, route: to, existing: found}, place, r)
 }
 
 // insert adds a record before the one at a position. The records of this tree have no keys.
 func (t *tree) insert(g *generations, position int, r *Record) {
-	t.change(writer{g: g, totals: &t.totals, position: position}, 0, r)
+	t.change(&writer{g: g, totals: &t.totals, position: position}, 0, r)
 }
 
 // replace replaces the record at a position. The records of this tree have no keys.
 func (t *tree) replace(g *generations, position int, r *Record) {
-	t.change(writer{g: g, totals: &t.totals, position: position, existing: true}, 0, r)
+	t.change(&writer{g: g, totals: &t.totals, position: position, existing: true}, 0, r)
 }
 
-func (t *tree) change(w writer, place uint32, r *Record) {
+func (t *tree) change(w *writer, place uint32, r *Record) {
 	*w.g.changes++
-	if right, isSplit := w.put(&t.root, place, r); isSplit {
-		n := &node{made: w.g.current, from: []uint32{0, right.begin()}, children: []child{t.root, right}}
+	if right := w.put(&t.root, place, r); right != nil {
+		n := &node{made: w.g.current, from: []uint32{0, right.begin()}, children: []child{t.root, *right}}
 		t.root = child{node: n}
 		t.root.sum()
 	}
@@ -28,33 +34,45 @@ func (t *tree) change(w writer, place uint32, r *Record) {
 
 // remove removes the record of a key, which must exist.
 func (t *tree) remove(g *generations, place uint32, key []byte) {
-	t.removeUpTo(writer{g: g, totals: &t.totals, position: byKey}, place, key, 1)
+	to, _, found := t.search(place, key)
+	if !found {
+		panic(errNoRecord)
+	}
+	t.removeAt(g, to)
+}
+
+const errNoRecord = "keyspace: the record to remove does not exist"
+
+// removeAt is remove for a caller that has found the key.
+func (t *tree) removeAt(g *generations, to route) {
+	t.removeUpTo(&writer{g: g, totals: &t.totals, position: byKey, route: to, existing: true}, 1)
 }
 
 // removeBetween removes the records at positions from ≤ i < to, page by page.
 func (t *tree) removeBetween(g *generations, from, to int) {
 	for from < to {
-		to -= t.removeUpTo(writer{g: g, totals: &t.totals, position: from, existing: true}, 0, nil, to-from)
+		to -= t.removeUpTo(&writer{g: g, totals: &t.totals, position: from, existing: true}, to-from)
 	}
 }
 
 // removeUpTo removes up to most records of one page and returns their number.
-func (t *tree) removeUpTo(w writer, place uint32, key []byte, most int) int {
+func (t *tree) removeUpTo(w *writer, most int) int {
 	*w.g.changes++
-	taken := w.remove(&t.root, place, key, most)
+	taken := w.remove(&t.root, most)
 	for t.root.node != nil && len(t.root.node.children) == 1 {
 		t.root = t.root.node.children[0]
 	}
 	return taken
 }
 
-// writer makes one change in a tree and updates the totals. It finds the record by place and
-// key, or by position.
+// writer makes one change in a tree and updates the totals. It finds the record by the route to
+// its key, or by position.
 type writer struct {
 	g        *generations
 	totals   *totals
-	position int  // relative to the current child, or byKey
-	existing bool // the change concerns the record at position; otherwise a record is inserted before it
+	position int   // relative to the current child, or byKey
+	route    route // from the current child on, if position is byKey
+	existing bool  // the change concerns the record there; otherwise a record is inserted before it
 }
 
 const byKey = -1
@@ -65,10 +83,10 @@ func (w *writer) hasPlaces() bool { return w.position == byKey }
 
 // child returns the position of the child of c that contains the record, or to which it must be
 // added.
-func (w *writer) child(c *child, place uint32, key []byte) (i int) {
+func (w *writer) child(c *child) (i int) {
 	switch {
 	case w.position == byKey:
-		return c.node.seek(place, key)
+		i, w.route.children = int(w.route.children&0xff), w.route.children>>8
 	case w.existing:
 		i, w.position = c.at(w.position)
 	case w.position > 0: // after the record before it
@@ -78,65 +96,64 @@ func (w *writer) child(c *child, place uint32, key []byte) (i int) {
 	return i
 }
 
-// record returns the position of the record in l and whether it exists.
-func (w *writer) record(l *leaf, place uint32, key []byte) (i int, found bool) {
+// record returns the position of the record in its leaf.
+func (w *writer) record() int {
 	if w.position == byKey {
-		return l.seek(place, key)
+		return w.route.record
 	}
-	return w.position, w.existing
+	return w.position
 }
 
 // put adds a record below c. If c must be split, put returns the second half.
-func (w writer) put(c *child, place uint32, r *Record) (right child, isSplit bool) {
+func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 	if c.node == nil {
 		return w.putLeaf(c, place, r)
 	}
 	n := w.writableNode(c)
-	i := w.child(c, place, r.Key)
+	i := w.child(c)
 	k := &n.children[i]
 	count, soonest := k.count, k.soonest
-	right, isSplit = w.put(k, place, r)
-	if !isSplit {
+	if right = w.put(k, place, r); right == nil {
 		c.count += k.count - count
 		c.correct(soonest, k.soonest)
-		return child{}, false
+		return nil
 	}
 	n.from = slices.Insert(n.from, i+1, right.begin())
-	n.children = slices.Insert(n.children, i+1, right)
+	n.children = slices.Insert(n.children, i+1, *right)
 	if len(n.children) <= maxChildren {
 		c.sum()
-		return child{}, false
+		return nil
 	}
 	half := len(n.children) / 2
-	right = child{node: &node{w.g.current, slices.Clone(n.from[half:]), slices.Clone(n.children[half:])}}
+	right = &child{node: &node{w.g.current, slices.Clone(n.from[half:]), slices.Clone(n.children[half:])}}
 	clear(n.children[half:]) // so that the garbage collector can free them
 	n.from, n.children = n.from[:half], n.children[:half]
 	right.sum()
 	c.sum()
-	return right, true
+	return right
 }
 
 // putLeaf is put for a leaf.
-func (w writer) putLeaf(c *child, place uint32, r *Record) (right child, isSplit bool) {
-	i, replace := w.record(&c.leaf, place, r.Key)
+func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
+	i, replace := w.record(), w.existing
 	if replace {
 		w.totals.subtract(c.totalsOf(c.page.record(i)))
 	}
 	need := encodedSize(r) + entryOf(w.hasPlaces())
 	if n := c.page.count(); n > 1 && c.live()+need > maxPage && c.page.free() < need {
-		right, isSplit = w.split(c, i, replace), true
+		right = w.split(c, i, replace)
 		if n = c.page.count(); n > 0 && i >= n {
-			w.write(&right, i-n, replace, place, r)
-			return right, true
+			w.write(right, i-n, replace, place, r)
+			return right
 		}
 	}
 	w.write(c, i, replace, place, r)
-	return right, isSplit
+	return right
 }
 
 // split moves the second half of a leaf to a new one. If the new record is at an end of the
 // leaf, all present records stay together. So pages stay full when records are added in order.
-func (w writer) split(c *child, at int, replace bool) child {
+func (w *writer) split(c *child, at int, replace bool) *child {
 	n := c.page.count()
 	cut := 0
 	switch {
@@ -149,7 +166,7 @@ func (w writer) split(c *child, at int, replace bool) child {
 		}
 		cut = min(cut, n-1)
 	}
-	right := child{leaf: c.excerpt(w.g, cut, n, 0)}
+	right := &child{leaf: c.excerpt(w.g, cut, n, 0)}
 	c.leaf = c.excerpt(w.g, 0, cut, 0)
 	right.sum()
 	c.sum()
@@ -157,7 +174,7 @@ func (w writer) split(c *child, at int, replace bool) child {
 }
 
 // write writes a record to a leaf. If necessary, the leaf gets a larger page.
-func (w writer) write(c *child, i int, replace bool, place uint32, r *Record) {
+func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 	old, need := int64(never), encodedSize(r)
 	if replace {
 		b := c.page.record(i)
@@ -182,15 +199,15 @@ func (w writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 
 // remove removes a record below c and those after it in the same page, at most most records in
 // total. It returns their number.
-func (w writer) remove(c *child, place uint32, key []byte, most int) (removed int) {
+func (w *writer) remove(c *child, most int) (removed int) {
 	if c.node == nil {
-		return w.removeLeaf(c, place, key, most)
+		return w.removeLeaf(c, most)
 	}
 	n := w.writableNode(c)
-	i := w.child(c, place, key)
+	i := w.child(c)
 	k := &n.children[i]
 	soonest := k.soonest
-	removed = w.remove(k, place, key, most)
+	removed = w.remove(k, most)
 	c.count -= removed
 	c.correct(soonest, k.soonest)
 	if k.isSmall() {
@@ -200,11 +217,8 @@ func (w writer) remove(c *child, place uint32, key []byte, most int) (removed in
 }
 
 // removeLeaf is remove for a leaf.
-func (w writer) removeLeaf(c *child, place uint32, key []byte, most int) (removed int) {
-	from, found := w.record(&c.leaf, place, key)
-	if !found {
-		panic("keyspace: the record to remove does not exist")
-	}
+func (w *writer) removeLeaf(c *child, most int) (removed int) {
+	from := w.record()
 	to, soonest := min(from+most, c.count), int64(never)
 	for i := from; i < to; i++ {
 		b := c.page.record(i)
@@ -224,7 +238,7 @@ func (w writer) removeLeaf(c *child, place uint32, key []byte, most int) (remove
 }
 
 // writableNode returns the node of c for writing.
-func (w writer) writableNode(c *child) *node {
+func (w *writer) writableNode(c *child) *node {
 	if w.g.frozen(c.node.made) {
 		c.node = &node{w.g.current, slices.Clone(c.node.from), slices.Clone(c.node.children)}
 	}
@@ -240,7 +254,7 @@ func (c *child) isSmall() bool {
 
 // join removes child i of n if it is empty. Otherwise it joins the child with a neighbour if
 // both fit into one.
-func (w writer) join(n *node, i int) {
+func (w *writer) join(n *node, i int) {
 	if n.children[i].count == 0 {
 		n.drop(i)
 		return

@@ -1,55 +1,103 @@
 package keyspace
 
+import "encoding/binary"
+
 // WarmKeys is the maximum number of keys of a Warmer.
 const WarmKeys = 16
 
-// Warmer loads the memory that Get will need for several keys into the processor's cache.
-// Finding one key takes several cache misses, one after the other: nodes, page, record. The
-// Warmer makes each step for all keys together, so the processor waits for all of them at the
-// same time.
+// Warmer finds several keys together, and loads their records into the processor's cache. Finding
+// one key takes several cache misses, one after the other: nodes, page, record. The Warmer makes
+// each step for all keys together, so the processor waits for all of them at the same time. For
+// that, no branch may depend on memory that is still being loaded: after a wrong prediction the
+// processor drops the loads behind it.
 type Warmer struct {
-	space  *Space
-	n      int
-	keys   [WarmKeys][]byte
-	places [WarmKeys]uint32
-	at     [WarmKeys]*child
+	space *Space
+	n     int
+	hints [WarmKeys]Hint
+	at    [WarmKeys]*child
 	// sum uses a byte of everything that was read. Otherwise the compiler would remove the
 	// reads.
-	sum uint64
+	sum byte
 }
+
+// Hint says where a key probably is. A wrong or old hint costs only time.
+type Hint struct {
+	route
+	place uint32
+}
+
+// Expect gives a hint for the key that will be used next; nil: there is none.
+func (s *Space) Expect(h *Hint) { s.hint = h }
 
 // Begin removes all keys.
 func (w *Warmer) Begin(s *Space) { w.space, w.n = s, 0 }
 
-// Add adds a key. It has no effect if there are WarmKeys already.
-func (w *Warmer) Add(db int, key []byte) {
-	if root := &w.space.databases[db].root; w.n < WarmKeys && root.count > 0 {
-		w.keys[w.n], w.places[w.n], w.at[w.n] = key, uint32(w.space.Place(key)), root
-		w.n++
-	}
+// Add adds a key. There must be less than WarmKeys. After Run, the result says where the key is. It
+// is valid until Begin.
+func (w *Warmer) Add(db int, key []byte) *Hint {
+	h := &w.hints[w.n]
+	h.children, h.place = 0, uint32(w.space.Place(key))
+	w.at[w.n] = &w.space.databases[db].root
+	w.n++
+	return h
 }
 
 // Run reads the nodes, pages and records on the way to the keys.
 func (w *Warmer) Run() {
-	const lineBytes = 64 // of the cache
-	chains := w.at[:w.n]
-	for found := 0; found < len(chains); {
-		found = 0
-		for i, c := range chains {
-			if c.node == nil {
-				found++
-				continue
+	at, hints, sum := w.at[:w.n], w.hints[:w.n], w.sum
+	for shift, moved := uint(0), true; moved; shift += 8 {
+		moved = false
+		for k, c := range at {
+			if n := c.node; n != nil {
+				i := n.lastFrom(hints[k].place)
+				hints[k].children |= uint64(i) << shift
+				at[k], moved = &n.children[i], true
 			}
-			chains[i] = &c.node.children[c.node.seek(w.places[i], w.keys[i])]
+		}
+		for _, c := range at {
+			sum += byte(c.count)
 		}
 	}
-	for _, c := range chains {
-		w.sum += uint64(c.page[0]) + uint64(c.page[c.page.index(c.count)-1])
-	}
-	for i, c := range chains {
-		if at := c.page.seek(w.places[i]); at < c.count {
-			b := c.page.record(at)
-			w.sum += uint64(b[0]) + uint64(b[min(lineBytes, len(b)-1)])
+	for _, c := range at {
+		if end := pageHead + c.count*entryOf(true) - 1; c.count > 0 {
+			sum += c.page[0] + c.page[end/3] + c.page[end-end/3] + c.page[end]
 		}
 	}
+	var records [WarmKeys][]byte
+	for k, c := range at {
+		if c.count > 0 {
+			hints[k].record = c.page.lastFrom(hints[k].place, c.count)
+			records[k] = c.page.record(hints[k].record)
+		}
+	}
+	const lineBytes = 64 // of the cache
+	for _, b := range records[:w.n] {
+		if last := len(b) - 1; last >= 0 {
+			sum += b[0] + b[atMost(lineBytes, last)] + b[atMost(2*lineBytes-16, last)]
+		}
+	}
+	w.sum = sum
+	clear(at) // so that the garbage collector can free nodes
 }
+
+// lastFrom returns the last child that begins at place or before it, or else 0.
+func (n *node) lastFrom(place uint32) (i int) {
+	for size := len(n.from); size > 1; size -= size / 2 {
+		i += size / 2 & onesIfAtMost(n.from[i+size/2], place)
+	}
+	return i
+}
+
+// lastFrom is the same for the count records of a page with places.
+func (p page) lastFrom(place uint32, count int) (i int) {
+	for size := count; size > 1; size -= size / 2 {
+		i += size / 2 & onesIfAtMost(binary.LittleEndian.Uint32(p[pageHead+(i+size/2)*6+2:]), place)
+	}
+	return i
+}
+
+// The compiler would use branches for the obvious forms of these two.
+
+func onesIfAtMost(a, b uint32) int { return int((int64(a) - int64(b) - 1) >> 63) }
+
+func atMost(a, b int) int { return b + (a-b)&((a-b)>>63) }

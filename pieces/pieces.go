@@ -24,6 +24,13 @@ func copyPiece[T []byte | string](dst []byte, src T) { copy(dst, src) }
 
 // Append is like the built-in append(dst, src...).
 func Append[T []byte | string](dst []byte, src T) []byte {
+	if len(src) <= min(cap(dst)-len(dst), maxBytes) {
+		return append(dst, src...)
+	}
+	return appendInPieces(dst, src)
+}
+
+func appendInPieces[T []byte | string](dst []byte, src T) []byte {
 	at := len(dst)
 	dst = Grow(dst, len(src))[:at+len(src)]
 	Copy(dst[at:], src)

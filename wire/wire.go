@@ -43,6 +43,10 @@ func (d *Decoder) Byte() byte {
 
 // Uvarint reads what binary.AppendUvarint has written.
 func (d *Decoder) Uvarint() uint64 {
+	if b := d.Rest; len(b) > 0 && b[0] < 0x80 { // most numbers are small
+		d.Rest = b[1:]
+		return uint64(b[0])
+	}
 	v, n := binary.Uvarint(d.Rest)
 	d.skip(n)
 	return v

@@ -1,0 +1,41 @@
+package keyspace
+
+import "bytes"
+
+// route leads from the root of a tree to a record, or to the position at which it must be added. It
+// has positions and no pointers. So it stays right when nodes and pages are copied, and an old
+// route can be checked.
+type route struct {
+	// children has one byte for each node, the lowest for the root. No tree reaches nine levels: that
+	// would take 128^8 splits.
+	children uint64
+	record   int
+}
+
+// search returns the route to a key, its leaf, and whether the key exists.
+func (t *tree) search(place uint32, key []byte) (to route, l *leaf, found bool) {
+	c := &t.root
+	for shift := uint(0); c.node != nil; shift += 8 {
+		i := c.node.seek(place, key)
+		to.children |= uint64(i) << shift
+		c = &c.node.children[i]
+	}
+	to.record, found = c.seek(place, key)
+	return to, &c.leaf, found
+}
+
+// follow returns the leaf at the end of a route if the route leads to the key, and otherwise nil.
+func (t *tree) follow(to route, key []byte) *leaf {
+	c := &t.root
+	for ; c.node != nil; to.children >>= 8 {
+		i := int(to.children & 0xff)
+		if i >= len(c.node.children) {
+			return nil
+		}
+		c = &c.node.children[i]
+	}
+	if to.record >= c.count || !bytes.Equal(c.key(to.record), key) {
+		return nil
+	}
+	return &c.leaf
+}
