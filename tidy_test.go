@@ -62,7 +62,7 @@ var libraryUsers = map[string][]string{
 	"github.com/tidwall/redcon":  {"resp"},
 	"github.com/tidwall/wal":     {"changes"},
 	"go.uber.org/goleak":         {"lab/cluster/testprogram"},
-	"golang.org/x/sys":           {"wal", "config", "peer", "node", "lab/cluster", "bench"},
+	"golang.org/x/sys":           {"wal", "carrier", "config", "peer", "node", "lab/cluster", "bench"},
 }
 
 // pure lists the packages without a clock, I/O, concurrency or randomness of their own. The same
@@ -77,7 +77,7 @@ var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 cr
 	math/bits math/rand/v2 slices sort strconv strings unicode unicode/utf8 unsafe`)
 
 // mayStartGoroutines lists the directories that may contain go statements.
-var mayStartGoroutines = []string{"cmd/redoubt", "node", "server", "pubsub", "peer", "replica", "sim/sweep", "lab/cluster", "bench"}
+var mayStartGoroutines = []string{"cmd/redoubt", "node", "server", "carrier", "pubsub", "peer", "replica", "sim/sweep", "lab/cluster", "bench"}
 
 // mayBeLong lists functions that may be longer than the limit, with the reason.
 var mayBeLong = map[string]string{

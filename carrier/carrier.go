@@ -15,6 +15,13 @@ type Carrier interface {
 	// Read waits for bytes until a time; the zero time means without end. Then it returns
 	// os.ErrDeadlineExceeded. It can be called again after this error and after ErrWoken.
 	Read(p []byte, until time.Time) (int, error)
+	// Rest asks whether the owner may return instead of waiting in Read, and so free its stack. If so, the
+	// carrier calls the owner again when a Read with this deadline would end. Then Rest returns false,
+	// and the next Read keeps the deadline.
+	Rest(until time.Time) bool
+	// Detach says that the owner will now wait for something else, or work for long. If it shares a
+	// goroutine with other connections, these continue without it.
+	Detach()
 	// Wake ends the current or the next Read with ErrWoken. So the owner misses no change that was
 	// made before Wake. It does not block.
 	Wake()

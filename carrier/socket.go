@@ -54,6 +54,12 @@ func (s *Socket) Read(p []byte, until time.Time) (int, error) {
 	return n, err
 }
 
+// Rest implements Carrier.
+func (*Socket) Rest(time.Time) bool { return false }
+
+// Detach implements Carrier.
+func (*Socket) Detach() {}
+
 // TryWrite implements Carrier.
 func (s *Socket) TryWrite(b []byte, byOwner bool) int {
 	switch secured, ok := s.Conn.(*secure.Conn); {

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"math"
 	"os"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"syscall"
@@ -19,13 +20,14 @@ import (
 	"redoubt/web"
 )
 
-// Fit adapts the settings to the open files, the volume and the memory of this process. It fails if
-// the process may open too few files.
+// Fit adapts the settings to the processors, the open files, the volume and the memory of this process.
+// It fails if the process may open too few files.
 func Fit(c *config.Settings, log *slog.Logger) error {
 	var files syscall.Rlimit // the Go runtime has already raised the soft limit to the hard one
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return fmt.Errorf("limit of open files: %w", err)
 	}
+	fitProcessors(c)
 	if err := fitClients(c, uint64(files.Cur), log); err != nil {
 		return err
 	}
@@ -33,6 +35,22 @@ func Fit(c *config.Settings, log *slog.Logger) error {
 	limitMemory(log)
 	fitMemory(c)
 	return nil
+}
+
+// maxEventLoops limits the default. All loops share one applier, which more of them could not keep busier.
+const maxEventLoops = 8
+
+// fitProcessors derives the number of event loops, and raises GOMAXPROCS by the threads that wait in system
+// calls: the loops and the logger. If one of Go's processors is idle, such a thread keeps its own. Otherwise
+// Go's monitor thread takes it away, and then wakes up every 20 µs. GOMAXPROCS in the environment has priority.
+func fitProcessors(c *config.Settings) {
+	processors := runtime.GOMAXPROCS(0)
+	if c.Derives("event-loops") {
+		c.EventLoops = min(max(processors/2, 1), maxEventLoops)
+	}
+	if os.Getenv("GOMAXPROCS") == "" {
+		runtime.GOMAXPROCS(processors + c.EventLoops + 1)
+	}
 }
 
 // File descriptors that a node needs besides the connections of its clients: for its files and

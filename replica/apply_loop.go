@@ -53,7 +53,7 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 	return a
 }
 
-// holds records the memory use of the keyspace. Only the applier's goroutine calls it.
+// holds records the memory use of the keyspace. Only the applier calls it.
 func (n *Node) holds(bytes int64, isFull bool) {
 	n.memory.Store(bytes)
 	n.memoryIsFull.Store(isFull)
@@ -62,22 +62,79 @@ func (n *Node) holds(bytes int64, isFull bool) {
 	}
 }
 
-// runApplier executes rounds until the node stops.
-func (n *Node) runApplier(a *Applier) {
-	defer n.saveIfDiverged(a)
-	defer a.DropSnapshot()
+// The applier runs in rounds, one at a time. An event loop runs the rounds that have a batch of its
+// connections, because it must wake up for the replies anyway. A goroutine runs all others. Those that read
+// messages or write the log never run a round, because a slow command would then delay heartbeats.
+
+// hand passes items to the applier, and wakes somebody who runs it.
+func (n *Node) hand(items []ApplyItem) {
+	waiter := waiterOf(items) // first, because a round changes the items
+	if n.applies.add(items...); waiter != nil {
+		waiter.Nudge()
+	} else {
+		n.applies.wake()
+	}
+}
+
+// waiterOf returns the Waiter of one of the batches in items, or nil.
+func waiterOf(items []ApplyItem) Waiter {
+	for _, item := range items {
+		var b *Batch
+		switch it := item.(type) {
+		case *ApplyEntry:
+			b = it.Batch
+		case *ConfirmedReads:
+			b = it.Batches[0]
+		case LocalRead:
+			b = it.Batch
+		}
+		if b != nil && b.Waiter != nil {
+			return b.Waiter
+		}
+	}
+	return nil
+}
+
+// applyRounds runs the applier, unless another goroutine is doing so: after its round that one looks for
+// more items.
+func (n *Node) applyRounds() {
+	for range maxTurns {
+		if n.applies.isEmpty() || !n.applying.TryLock() {
+			return
+		}
+		n.applyRound()
+		n.applying.Unlock()
+	}
+	if !n.applies.isEmpty() {
+		n.applies.wake()
+	}
+}
+
+// applyRound executes all waiting items. The caller holds n.applying.
+func (n *Node) applyRound() {
+	if isClosed(n.quit) {
+		return
+	}
+	began := time.Now()
+	if err := n.applier.Round(n.applies.take()); err != nil {
+		n.fence(err)
+		return
+	}
+	n.audience.reached(n.applier.Index())
+	n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
+}
+
+// runApplier runs the rounds that no event loop runs, until the node stops.
+func (n *Node) runApplier() {
 	for {
 		select {
 		case <-n.quit:
+			n.applying.Lock() // no round follows
+			n.applier.DropSnapshot()
+			n.saveIfDiverged(n.applier)
 			return
 		case <-n.applies.ready:
-			began := time.Now()
-			if err := a.Round(n.applies.take()); err != nil {
-				n.fence(err)
-				return
-			}
-			n.audience.reached(a.Index())
-			n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
+			n.applyRounds()
 		}
 	}
 }

@@ -24,6 +24,8 @@ type Batch struct {
 	// Wake is called when the client of a blocking command should send the command again, with its
 	// Wait.Since. It must not block.
 	Wake func()
+	// Waiter is set if the connection is in an event loop. It must not change.
+	Waiter Waiter
 	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.
 	Wait *fsm.Wait
 	// View, if set, gets the state instead of Commands, which must be one read. It runs in its own
@@ -55,6 +57,16 @@ type Batch struct {
 	done       chan struct{}
 
 	members raft.Configuration // for View: the members at Index
+}
+
+// Waiter lets a connection in an event loop wait for its batch, while the loop serves others. The loop
+// must call Node.Work after Await and after Nudge. When the node has stopped, it must end every Await.
+type Waiter interface {
+	// Await returns after Resume, or earlier.
+	Await()
+	// Resume and Nudge are called by any goroutine. They must not block.
+	Resume()
+	Nudge()
 }
 
 // NewBatch returns an empty batch.
@@ -145,6 +157,9 @@ func (b *Batch) uncertain(why string) {
 func (b *Batch) finish() {
 	select {
 	case b.done <- struct{}{}:
+		if b.Waiter != nil {
+			b.Waiter.Resume()
+		}
 	default: // the connection may already reuse the batch
 		panic(fmt.Sprintf("replica: a batch of %d commands is answered twice, now with %.100q", len(b.Commands), b.Reply))
 	}

@@ -12,7 +12,8 @@
 //	          goroutines do:
 //	  logger    writes the log: all waiting writes in one frame, with one fsync.
 //	  applier   owns the keyspace. It applies committed entries and answers confirmed reads, in
-//	            the order in which it gets them.
+//	            the order in which it gets them. The event loops of clients may run it, too
+//	            (apply_loop.go).
 //	  snapshot  writes a view of the keyspace to a file.
 //	  fetch     reads old entries from the log files.
 //	  feed      writes the changes of keys for programs that follow them (package changes).

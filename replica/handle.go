@@ -18,11 +18,12 @@ type Handle struct {
 	node    atomic.Pointer[Node]
 	id      raft.NodeID
 	loading loading
+	done    chan struct{}
 }
 
 // NewHandle returns a handle for a node that will be opened later.
 func NewHandle(id raft.NodeID) *Handle {
-	h := &Handle{id: id}
+	h := &Handle{id: id, done: make(chan struct{})}
 	h.loading.begin("opens its data directory", 0)
 	return h
 }
@@ -37,6 +38,10 @@ func (h *Handle) Open(c Config) (*Node, error) {
 	n, err := open(c, &h.loading)
 	if err == nil {
 		h.node.Store(n)
+		go func() {
+			<-n.Done()
+			close(h.done)
+		}()
 	}
 	return n, err
 }
@@ -90,6 +95,16 @@ func (h *Handle) Execute(b *Batch) error {
 	<-b.done
 	return nil
 }
+
+// Work handles the batches of event loops, see Node.Work.
+func (h *Handle) Work() {
+	if n := h.node.Load(); n != nil {
+		n.Work()
+	}
+}
+
+// Done returns a channel that is closed when the node was opened and has stopped.
+func (h *Handle) Done() <-chan struct{} { return h.done }
 
 // Confirm waits as a read does, see Node.Confirm.
 func (h *Handle) Confirm(reads Consistency) error {

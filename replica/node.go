@@ -104,9 +104,11 @@ type Node struct {
 	writes    *queue[raft.Write]
 	applies   *queue[ApplyItem]
 	transport *peer.Transport
-	audience  audience      // used by the applier's goroutine
+	applying  sync.Mutex    // held during a round of the applier, see apply_loop.go
+	applier   *Applier      // used only in such a round
+	audience  audience      // used by the applier
 	waiters   []waiter      // used only in a turn
-	dropped   chan struct{} // closed to cancel the running snapshot; used by the applier's goroutine
+	dropped   chan struct{} // closed to cancel the running snapshot; used by the applier
 
 	messageEvents pool[messageEvent]
 	wroteEvents   pool[wroteEvent]
@@ -268,8 +270,8 @@ func (n *Node) start(store *fsm.Store) {
 	if c.Changes != nil {
 		go c.Changes.Run() // ends with Close, after the last change
 	}
-	a := n.newApplier(store)
-	n.wg.Go(func() { n.runApplier(a) })
+	n.applier = n.newApplier(store)
+	n.wg.Go(n.runApplier)
 	n.wg.Go(n.runLogger)
 	n.wg.Go(n.watchDisk)
 	n.wg.Go(n.run)
@@ -314,17 +316,43 @@ func (n *Node) Close() error {
 func (n *Node) Execute(b *Batch) error {
 	b.began = time.Now()
 	b.Prepare()
-	n.post((*batchEvent)(b))
+	n.inbox.add((*batchEvent)(b))
+	if b.Waiter == nil {
+		n.takeTurns()
+		select {
+		case <-b.done:
+			n.count(b)
+			return nil
+		case <-n.dead:
+		}
+	}
+	for {
+		stopped := isClosed(n.dead) // first, because the node may answer just before it stops
+		switch {
+		case b.Answered():
+			n.count(b)
+			return nil
+		case stopped:
+			return errStopped
+		}
+		b.Waiter.Await()
+	}
+}
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-b.done:
-		n.count(b)
-		return nil
-	case <-n.dead:
+	case <-c:
+		return true
+	default:
+		return false
 	}
-	if b.Answered() { // the node may have answered just before it stopped
-		return nil
-	}
-	return errStopped
+}
+
+// Work handles the batches that have a Waiter: it takes a turn for all of them, and runs the applier if
+// nobody else does. So it takes as long as their commands.
+func (n *Node) Work() {
+	n.takeTurns()
+	n.applyRounds()
 }
 
 // Confirm returns when the node has applied all entries that a read with this consistency would see. It

@@ -160,7 +160,7 @@ func (n *Node) perform(fx Effects) {
 		n.handing(item)
 	}
 	if len(fx.Apply) > 0 {
-		n.applies.push(fx.Apply...)
+		n.hand(fx.Apply)
 	}
 	for _, s := range fx.SnapshotTo {
 		n.sendSnapshot(s)

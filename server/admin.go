@@ -22,7 +22,7 @@ func adminHandlers() []row {
 		{name: "monitor", handle: monitor, barrier: true},
 		{name: "save", handle: save, barrier: true},
 		{name: "shutdown", handle: shutdown, barrier: true},
-		{name: "time", handle: timeNow},
+		{name: "time", handle: timeNow, quick: true},
 		{name: "wait", handle: wait, barrier: true},
 		{name: "waitaof", handle: waitAOF, barrier: true},
 	}

@@ -8,14 +8,14 @@ import (
 
 func clientHandlers() []row {
 	return []row{
-		{name: "client|id", handle: clientID},
-		{name: "client|getname", handle: clientGetName},
-		{name: "client|setname", handle: clientSetName},
-		{name: "client|setinfo", handle: clientSetInfo},
+		{name: "client|id", handle: clientID, quick: true},
+		{name: "client|getname", handle: clientGetName, quick: true},
+		{name: "client|setname", handle: clientSetName, quick: true},
+		{name: "client|setinfo", handle: clientSetInfo, quick: true},
 		{name: "client|list", handle: clientList, barrier: true},
 		{name: "client|info", handle: clientInfo, barrier: true},
 		{name: "client|kill", handle: clientKill, barrier: true},
-		{name: "client|reply", handle: clientReply, barrier: true},
+		{name: "client|reply", handle: clientReply, barrier: true, quick: true},
 		{name: "client|pause", handle: clientPause, barrier: true},
 		{name: "client|unpause", handle: clientUnpause, barrier: true},
 		{name: "client|unblock", handle: clientUnblock, barrier: true},
@@ -24,7 +24,7 @@ func clientHandlers() []row {
 		{name: "client|getredir", handle: clientGetRedir},
 		{name: "client|trackinginfo", handle: clientTrackingInfo},
 		{name: "client|tracking", handle: clientTracking, barrier: true},
-		{name: "client|caching", handle: clientCaching},
+		{name: "client|caching", handle: clientCaching, quick: true},
 	}
 }
 

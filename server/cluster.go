@@ -20,9 +20,9 @@ import (
 
 func clusterHandlers() []row {
 	rows := []row{
-		{name: "asking", handle: ok},
-		{name: "readonly", handle: readOnly(true), barrier: true},
-		{name: "readwrite", handle: readOnly(false), barrier: true},
+		{name: "asking", handle: ok, quick: true},
+		{name: "readonly", handle: readOnly(true), barrier: true, quick: true},
+		{name: "readwrite", handle: readOnly(false), barrier: true, quick: true},
 		{name: "cluster|count-failure-reports", handle: inCluster(ofStatus(clusterFailureReports)), barrier: true},
 		{name: "cluster|failover", handle: inCluster(clusterFailover), barrier: true},
 		{name: "cluster|info", handle: inCluster(ofStatus(clusterInfo)), barrier: true},

@@ -197,6 +197,7 @@ func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) 
 func (c *conn) confirmUsers(reads replica.Consistency) error {
 	f := &c.confirmation
 	if f.failure == nil || f.failedReads != reads || !f.failedSince.Equal(c.since) {
+		c.carrier.Detach()
 		f.failure, f.failedReads, f.failedSince = c.server.Confirm(reads), reads, c.since
 		c.readClock()
 	}

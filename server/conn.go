@@ -76,9 +76,16 @@ func (c *conn) newBuffers() *Buffers {
 	return b
 }
 
-// serve reads and executes commands until the connection ends.
+// serve reads and executes commands until the connection ends or rests. After a rest the carrier calls it
+// again.
 func (c *conn) serve() {
-	defer c.close()
+	if rests := c.serveCommands(); !rests {
+		defer c.server.unregister(c)
+		c.close()
+	}
+}
+
+func (c *conn) serveCommands() (rests bool) {
 	// A panic in a session command ends one connection and not the node. Otherwise the client would
 	// connect to the next node and stop that one too. Commands on the keyspace run elsewhere, and
 	// are not covered.
@@ -88,13 +95,16 @@ func (c *conn) serve() {
 		}
 	}()
 	if !c.handshake() {
-		return
+		return false
 	}
 	for !c.isClosing() {
+		if c.mayRest() && c.carrier.Rest(c.readDeadline()) {
+			return true
+		}
 		commands, err := c.readPipeline()
 		if err != nil {
 			c.readFailed(err)
-			return
+			return false
 		}
 		c.beginPipeline()
 		for _, args := range commands {
@@ -105,6 +115,12 @@ func (c *conn) serve() {
 		c.flush()
 		c.endPipeline(commands[len(commands)-1])
 	}
+	return false
+}
+
+// mayRest reports whether the connection would now wait for a new command.
+func (c *conn) mayRest() bool {
+	return c.guard.Buffered() == 0 && !c.server.isClosing() && !c.isExpelled()
 }
 
 // discardFor is the time between two checks whether the last replies are written.

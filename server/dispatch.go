@@ -34,6 +34,16 @@ type row struct {
 	immediate bool
 	// subscribed: clients with subscriptions may send it in RESP2.
 	subscribed bool
+	// quick: the handler is short and never waits, so it may run in an event loop.
+	quick bool
+}
+
+// call calls the handler.
+func (cmd *command) call(c *conn, args [][]byte, dst []byte) []byte {
+	if !cmd.quick {
+		c.carrier.Detach()
+	}
+	return cmd.handle(c, args, dst)
 }
 
 func handlers() []row {
@@ -45,12 +55,12 @@ func handlers() []row {
 func connectionHandlers() []row {
 	return []row{
 		{name: "auth", handle: auth, barrier: true},
-		{name: "echo", handle: echo},
+		{name: "echo", handle: echo, quick: true},
 		{name: "hello", handle: hello, barrier: true},
-		{name: "ping", handle: ping, subscribed: true},
-		{name: "quit", handle: quit, immediate: true, subscribed: true},
+		{name: "ping", handle: ping, subscribed: true, quick: true},
+		{name: "quit", handle: quit, immediate: true, subscribed: true, quick: true},
 		{name: "reset", handle: reset, barrier: true, immediate: true, subscribed: true},
-		{name: "select", handle: selectDB},
+		{name: "select", handle: selectDB, quick: true},
 	}
 }
 
@@ -229,7 +239,7 @@ func (c *conn) answer(cmd *command, args [][]byte) {
 		c.readClock()
 	}
 	start := len(c.lit)
-	c.lit = cmd.handle(c, args, c.lit)
+	c.lit = cmd.call(c, args, c.lit)
 	began, timed := c.clocked, len(c.batch.Commands) == 0
 	if c.place(cmd, start); timed {
 		c.took(cmd.spec, args, c.clocked-began)

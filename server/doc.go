@@ -3,7 +3,8 @@
 //
 // # One connection
 //
-// Each connection has one goroutine and one [replica.Batch]:
+// Each connection runs in an event loop (loops.go) or in its own goroutine. Its code is the same in both
+// cases, and "its goroutine" means either. It has one [replica.Batch]:
 //
 //	guard → reader → pipeline of commands → dispatch → batch → Execute → one write
 //

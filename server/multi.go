@@ -33,11 +33,11 @@ func (t *transaction) abort() {
 
 func transactionHandlers() []row {
 	return []row{
-		{name: "multi", handle: multi, immediate: true},
+		{name: "multi", handle: multi, immediate: true, quick: true},
 		{name: "exec", immediate: true}, // conn.exec
-		{name: "discard", handle: discard, immediate: true},
+		{name: "discard", handle: discard, immediate: true, quick: true},
 		{name: "watch", immediate: true}, // the state machine executes it
-		{name: "unwatch", handle: unwatch},
+		{name: "unwatch", handle: unwatch, quick: true},
 	}
 }
 
@@ -230,7 +230,7 @@ func (c *conn) runQueued(q *queued) (reply []byte) {
 		c.noteDenied(q.cmd.spec, q.args, true)
 		return resp.AppendError(c.lit[:0], fsm.NoPermissionInExec(d))
 	}
-	return q.cmd.handle(c, q.args, c.lit[:0])
+	return q.cmd.call(c, q.args, c.lit[:0])
 }
 
 // watches has the keys of WATCH and their versions.

@@ -122,6 +122,7 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 	if c.subs.New = nil; c.subs.IsChanged {
 		o.held = true
 		o.mu.Unlock()
+		c.carrier.Detach()
 		c.server.subscribers.AwaitReports()
 		o.mu.Lock()
 		o.held, c.subs.IsChanged = false, false
@@ -136,11 +137,12 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 func (o *outbox) written() int64 { return o.added - o.waiting }
 
 // await returns when at most mayWait bytes up to end are not written, or when they cannot be written.
-// It reports whether some of them still wait.
+// It reports whether some of them still wait. Only the connection itself may call it.
 func (o *outbox) await(end int64, mayWait int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for o.writing && end-o.written() > int64(mayWait) {
+		o.conn.carrier.Detach()
 		o.progress.Wait()
 	}
 	return o.writing && o.written() < end

@@ -8,11 +8,11 @@ import (
 	"os"
 	"regexp"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"redoubt/await"
-	"redoubt/carrier"
 	"redoubt/config"
 	"redoubt/secure"
 	"redoubt/stats"
@@ -135,7 +135,7 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 func smallBuffers(t *testing.T, in *instance, w *wire) {
 	w.want(t, "PING", "+PONG\r\n")
 	err := errors.Join(secure.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
-		secure.Socket(in.connections()[0].carrier.(*carrier.Socket).Conn).(*net.TCPConn).SetWriteBuffer(1<<20))
+		syscall.SetsockoptInt(in.connections()[0].ends.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 1<<20))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -27,6 +27,8 @@ import (
 type Node interface {
 	History() string
 	Execute(*replica.Batch) error
+	Work()
+	Done() <-chan struct{}
 	Confirm(replica.Consistency) error
 	Status() replica.Status
 	Recent() *replica.Status
@@ -96,6 +98,11 @@ type Server struct {
 	listeners map[net.Listener]bool // true: for clients of Redis Cluster
 	work      sync.WaitGroup        // connections and background snapshots
 
+	loops      []*carrier.Loop // never changes after loopsStart
+	loopsStart sync.Once
+	stallTime  time.Duration // see carrier.NewLoop
+	ended      chan struct{} // closed when all connections have ended after Shutdown
+
 	stopping     atomic.Bool     // see Stopping
 	alive        context.Context // ends when Shutdown begins
 	closing      <-chan struct{} // of alive
@@ -111,6 +118,8 @@ func New(c Config) *Server {
 		node: c.Node, settings: c.Settings, metrics: c.Metrics, log: c.Log,
 		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now,
 		started:   time.Now(),
+		stallTime: carrier.StallTime,
+		ended:     make(chan struct{}),
 		runID:     newRunID(),
 		guesses:   newGuesses(),
 		conns:     map[int64]*conn{},
@@ -195,6 +204,7 @@ func (s *Server) addListener(l net.Listener, forCluster bool) bool {
 		return false
 	}
 	s.listeners[l] = forCluster
+	s.loopsStart.Do(s.startLoops)
 	return true
 }
 
@@ -226,28 +236,27 @@ func (s *Server) isClosing() bool {
 	}
 }
 
-// accept serves a connection in a new goroutine, or refuses it.
+// accept serves a connection in an event loop or in a new goroutine, or refuses it.
 func (s *Server) accept(nc net.Conn, forCluster bool) {
 	if tcp, ok := secure.Socket(nc).(*net.TCPConn); ok {
 		s.keepAlive(tcp)
 	}
-	if c := s.admit(carrier.NewSocket(nc)); c != nil {
+	if polled := s.adopt(nc); polled != nil {
+		if c := s.admit(polled); c != nil {
+			c.forCluster, c.batch.Waiter = forCluster, polled
+			polled.Start(c.serve)
+		}
+	} else if c := s.admit(carrier.NewSocket(nc)); c != nil {
 		c.forCluster = forCluster
-		go s.serve(c)
+		go c.serve()
 	}
 }
 
 // ServeConn serves one connection in the goroutine of the caller.
 func (s *Server) ServeConn(carries carrier.Carrier) {
 	if c := s.admit(carries); c != nil {
-		s.serve(c)
+		c.serve()
 	}
-}
-
-func (s *Server) serve(c *conn) {
-	defer s.work.Done()
-	defer s.unregister(c)
-	c.serve()
 }
 
 func (s *Server) keepAlive(tcp *net.TCPConn) {
@@ -276,6 +285,7 @@ func (s *Server) register(c *conn) bool {
 }
 
 func (s *Server) unregister(c *conn) {
+	defer s.work.Done()
 	c.leavePlaces()
 	c.buffers.Hold(0)
 	c.outbox.close()
@@ -289,6 +299,9 @@ func (s *Server) unregister(c *conn) {
 // error of ctx.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
+	if !s.isClosing() {
+		defer s.endLoops()
+	}
 	s.beginClosing()
 	for l := range s.listeners {
 		_ = l.Close()

@@ -12,12 +12,16 @@ import (
 // Stats returns the current figures about clients.
 func (s *Server) Stats() stats.Clients {
 	s.mu.Lock()
-	connected := len(s.conns)
+	connected, loops := len(s.conns), s.loops
 	s.mu.Unlock()
+	var stalls uint64
+	for _, l := range loops {
+		stalls += l.Stalls()
+	}
 	v := s.settings.load()
 	buffers, evicted := s.buffers.figures()
 	return stats.Clients{
-		Connected: connected, MaxClients: v.MaxClients,
+		Connected: connected, MaxClients: v.MaxClients, EventLoops: len(loops), EventLoopStalls: stalls,
 		ClientMemoryBytes: buffers, MaxClientMemoryBytes: v.clientMemoryBytes(), EvictedClients: evicted,
 		Subscribed: s.subscribers.OwnNames(),
 		Counters:   s.stats,

@@ -98,5 +98,4 @@ func TestKilledConnectionIsNotListed(t *testing.T) {
 		t.Error("a killed connection is in the list")
 	}
 	in.unregister(c)
-	in.work.Done()
 }

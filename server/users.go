@@ -149,6 +149,7 @@ func (c *conn) mayRun(cmd *command, args [][]byte) bool {
 	if c.flush(); c.isClosing() {
 		return false
 	}
+	c.carrier.Detach()
 	c.server.confirmsNow()
 	users := c.server.users.Load()
 	d := fsm.Denied(users, c.user.Load(), cmd.spec, args)

@@ -69,5 +69,7 @@ func (s *session) TryWrite(b []byte, _ bool) int {
 func (s *session) Write(b []byte) (int, error)      { return s.TryWrite(b, true), nil }
 func (s *session) SetWriteDeadline(time.Time) error { return nil }
 func (s *session) Discard(time.Duration) bool       { return false }
+func (s *session) Rest(time.Time) bool              { return false }
+func (s *session) Detach()                          {}
 func (s *session) Linger()                          { s.eof = true }
 func (s *session) Close()                           {}

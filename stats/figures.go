@@ -12,6 +12,8 @@ type Clients struct {
 	*Counters
 	Connected            int
 	MaxClients           int
+	EventLoops           int
+	EventLoopStalls      uint64        // steps that took so long that another goroutine continued the loop
 	ClientMemoryBytes    int64         // buffers for requests and replies
 	MaxClientMemoryBytes int64         // 0 = no limit
 	EvictedClients       uint64        // clients closed because of that limit

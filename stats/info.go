@@ -113,6 +113,8 @@ func infoClients(p *page) {
 	p.field("maxclients", p.MaxClients)
 	p.field("blocked_clients", p.Blocked.Load())
 	p.field("tracking_clients", p.Tracking.Clients())
+	p.field("event_loops", p.EventLoops)
+	p.field("event_loop_stalls", p.EventLoopStalls)
 }
 
 // bytes writes a number of bytes and, as Redis does, a short form for humans.

@@ -1,0 +1,169 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"redoubt/await"
+	"redoubt/config"
+	"redoubt/fsm"
+	"redoubt/metrics"
+	"redoubt/raft"
+	"redoubt/replica"
+	"redoubt/stats"
+)
+
+// slowNode calls wait before everything that may take long.
+type slowNode struct {
+	Node
+	wait func(call string)
+}
+
+func (n slowNode) Execute(b *replica.Batch) error {
+	if b.Waiter == nil {
+		n.wait("Execute")
+	}
+	return n.Node.Execute(b)
+}
+
+func (n slowNode) Confirm(reads replica.Consistency) error {
+	n.wait("Confirm")
+	return n.Node.Confirm(reads)
+}
+
+func (n slowNode) Status() replica.Status {
+	n.wait("Status")
+	return n.Node.Status()
+}
+
+func (n slowNode) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
+	n.wait("Ask")
+	return n.Node.Ask(ctx, to, topic, body)
+}
+
+// The watchdog is off here. So a command that waits without Detach stops the loop, and the PING of another
+// client gets no reply.
+func TestNoCommandWaitsInTheLoop(t *testing.T) {
+	nodes := startNodes(t, 3, nil, patient)
+	var pinging sync.Mutex
+	var other *wire
+	var command atomic.Value
+	var waits atomic.Int64
+	s := New(Config{
+		Settings: NewSettings(config.Default()), Metrics: metrics.New(prometheus.NewRegistry()).Server,
+		Log: slog.New(slog.DiscardHandler), Shutdown: func() {},
+		Node: slowNode{nodes[leaderOf(t, nodes)].replica, func(call string) {
+			pinging.Lock()
+			defer pinging.Unlock()
+			if other == nil {
+				return
+			}
+			waits.Add(1)
+			_ = other.SetDeadline(time.Now().Add(await.Patience))
+			_, _ = other.Write([]byte("PING\r\n"))
+			if _, err := other.readReply(nil); err != nil {
+				t.Errorf("%s holds the loop in %s: %v", command.Load(), call, err)
+				other = nil
+			}
+		}},
+	})
+	s.stallTime = time.Hour
+	s.UsersChanged(fsm.NewUsers())
+	l := listen(t)
+	go func() { _ = s.Serve(l) }()
+	defer s.Shutdown(context.Background())
+	w := dial(t, "tcp", l.Addr().String())
+	pinging.Lock()
+	other = w
+	pinging.Unlock()
+	for _, line := range sessionCommands() {
+		command.Store(line)
+		for _, request := range []string{line, "MULTI\r\n" + line + "\r\nEXEC"} {
+			w := dial(t, "tcp", l.Addr().String())
+			w.send(t, request+"\r\nQUIT\r\n")
+			w.rest(t)
+			w.Close()
+		}
+	}
+	pinging.Lock()
+	other = nil
+	pinging.Unlock()
+	if waits.Load() < 100 {
+		t.Errorf("only %d calls have waited", waits.Load())
+	}
+}
+
+// sessionCommands returns each command that the connection answers itself, unless it would disturb the test.
+func sessionCommands() (lines []string) {
+	for spec := range newCommands(stats.NewCounters(metrics.New(prometheus.NewRegistry()).Server)) {
+		switch spec.Name {
+		case "client|pause", "client|kill", "failover", "redoubt|transfer", "sentinel|failover", "cluster|failover", "wait", "waitaof":
+		default:
+			if words := strings.Count(spec.Name, "|") + 1; spec.Class == fsm.Session {
+				lines = append(lines, strings.ReplaceAll(spec.Name, "|", " ")+strings.Repeat(" 1", max(spec.Arity, -spec.Arity)-words))
+			}
+		}
+	}
+	return append(lines, "AUTH nobody wrong", "HELLO 3 AUTH default x", "WAIT 5 1", "CLIENT TRACKING ON BCAST", "BLPOP q 0.001")
+}
+
+// The loop runs the applier, so a long script holds its goroutine.
+func TestLoopContinuesWhileTheApplierIsHeld(t *testing.T) {
+	held, release := make(chan struct{}), make(chan struct{})
+	var holds atomic.Bool
+	in := startNodes(t, 1, nil, func(c *replica.Config) {
+		c.Latency = func(event string, _ time.Duration) {
+			if event == replica.EventCommit && holds.Swap(false) {
+				close(held)
+				<-release
+			}
+		}
+	})[0]
+	writer, reader, other := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	writer.want(t, "SET k old", "+OK\r\n")
+	holds.Store(true)
+	writer.send(t, "SET k new\r\n")
+	<-held
+	reader.send(t, "GET k\r\n")
+	other.want(t, "PING", "+PONG\r\n")
+	close(release)
+	if set, get := writer.reply(t), reader.reply(t); set != "+OK\r\n" || get != "$3\r\nnew\r\n" {
+		t.Errorf("got %q and %q", set, get)
+	}
+}
+
+// Clients on several loops, and on none, count together. Each one sees its own increments in order.
+func TestAnyNumberOfLoops(t *testing.T) {
+	for _, loops := range []int{0, 1, 4} {
+		t.Run(fmt.Sprint(loops), func(t *testing.T) {
+			const clients, increments = 12, 50
+			nodes := startNodes(t, 3, func(v *config.Settings) { v.EventLoops = loops }, patient)
+			var all sync.WaitGroup
+			for i := range clients {
+				w := dial(t, "tcp", nodes[i%2].addr)
+				all.Go(func() {
+					for n := 1; n <= increments; n++ {
+						extra := []string{"PING", "CLIENT INFO", "INCRBY sum 0"}[rand.IntN(3)]
+						w.send(t, fmt.Sprintf("INCR sum\r\nINCR own%d\r\n%s\r\nSTRLEN none\r\n", i, extra))
+						if _, own, _, last := w.reply(t), w.reply(t), w.reply(t), w.reply(t); own != fmt.Sprintf(":%d\r\n", n) || last != ":0\r\n" {
+							t.Errorf("client %d, pipeline %d: got %q and %q", i, n, own, last)
+						}
+					}
+				})
+			}
+			all.Wait()
+			w := dial(t, "tcp", nodes[2].addr)
+			w.want(t, "GET sum", "$3\r\n600\r\n")
+			awaitField(t, w, "INFO clients", fmt.Sprintf("event_loops:%d\r\n", loops))
+		})
+	}
+}
