@@ -83,6 +83,9 @@ func (s *Settings) Warnings() []string {
 	if s.Reads == "local" {
 		out = append(out, "reads are local: they may return old values")
 	}
+	if s.Reads == "lease" {
+		out = append(out, "reads rely on leases: they may return old values if a clock stops, or is more than 10 % fast or slow")
+	}
 	if s.IsOpenToAll() {
 		out = append(out, OpenToAllWarning+"; set --requirepass unless the network is protected")
 	}

@@ -324,7 +324,7 @@ func TestRefusals(t *testing.T) {
 		{"--proto-max-bulk-len 1gb", "more than the maximum of 48mb"},
 		{"--proto-max-bulk-len 1", "less than the minimum"},
 		{"--fsync maybe", "neither yes nor no"},
-		{"--reads stale", "none of linearizable, local"},
+		{"--reads stale", "none of linearizable, lease, local"},
 		{"--heartbeat 30", "write 30ms"},
 		{"--heartbeat 1us", "not between 3ms and 10s"},
 		{"--client-output-buffer-limit pubsub 1 2 3", "unexpected argument"},
@@ -411,6 +411,7 @@ func TestWarnings(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
 		{"--fsync no", "fsync is off"},
 		{"--reads local", "may return old values"},
+		{"--reads lease", "if a clock stops"},
 		{"--addr 0.0.0.0:1 --protected-mode no", "no password: "},
 		{"--http-addr 0.0.0.0:1 --protected-mode no", "no password: "},
 		{"--peer-addr 0.0.0.0:1 --protected-mode no", "no cluster secret: "},

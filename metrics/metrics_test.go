@@ -47,7 +47,7 @@ func TestKnownLabelValuesStartAtZero(t *testing.T) {
 		"redoubt_raft_proposals_failed_total":      6,
 		"redoubt_raft_snapshots_total":             8,
 		"redoubt_command_latency_seconds":          3,
-		"redoubt_raft_read_index_duration_seconds": 2,
+		"redoubt_raft_read_index_duration_seconds": 3,
 		"redoubt_raft_snapshot_duration_seconds":   4,
 	} {
 		got, err := testutil.GatherAndCount(reg, name)

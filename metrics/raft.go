@@ -12,11 +12,11 @@ const (
 	FailedTimeout        = "timeout"         // outcome unknown: no majority confirmed it within the command timeout
 )
 
-// Values of the path label of redoubt_raft_read_index_duration_seconds. There are no leases: a
-// majority confirms every linearizable read.
+// Values of the path label of redoubt_raft_read_index_duration_seconds.
 const (
 	ReadQuorum   = "quorum"   // the leader asked a majority
 	ReadFollower = "follower" // a follower asked the leader
+	ReadLease    = "lease"    // the leader asked nobody, because it had a lease
 )
 
 // Raft contains the counters of the replica. All methods are safe for concurrent use. Elections
@@ -46,8 +46,8 @@ func newRaft(b *builder) *Raft {
 		CommitSeconds: b.histogram("redoubt_raft_commit_duration_seconds", "Time from a batch of writes of a client of this node to its commit.", fastSeconds()),
 		ApplySeconds:  b.histogram("redoubt_raft_apply_duration_seconds", "Time to apply all newly committed entries.", fastSeconds()),
 		BatchEntries:  b.histogram("redoubt_raft_batch_entries", "Entries per fsync of the log.", prometheus.ExponentialBuckets(1, 2, 12)),
-		readIndex: b.histogramVec("redoubt_raft_read_index_duration_seconds", "Time until a majority has confirmed the index of a linearizable read and this node has applied it.",
-			fastSeconds(), "path", ReadQuorum, ReadFollower),
+		readIndex: b.histogramVec("redoubt_raft_read_index_duration_seconds", "Time until a majority or a lease has confirmed the index of a linearizable read and this node has applied it.",
+			fastSeconds(), "path", ReadQuorum, ReadFollower, ReadLease),
 		ReadIndexFailed: b.counter("redoubt_raft_read_index_failed_total", "Batches of reads refused because no leader could be confirmed."),
 	}
 	forwarded := b.counterVec("redoubt_forwarded_commands_total", "Commands for which a follower needed the leader: forwarded writes, and reads whose index it requested.",

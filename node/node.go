@@ -136,6 +136,10 @@ func (p *process) open(ctx context.Context, failed <-chan error) (*replica.Node,
 // load reads or creates the identity of this node, and opens the node.
 func (p *process) load(ctx context.Context) (node *replica.Node, created bool, err error) {
 	c := p.config
+	clock, err := leaseClock(c)
+	if err != nil {
+		return nil, false, err
+	}
 	dir := wal.Dir{Path: c.DataDir, FS: p.Disk}
 	id, found, err := ownIdentity(c, dir)
 	j := newJoiner(c, p.Version, p.Log)
@@ -153,7 +157,8 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 		PeerListener: p.peers, PeerTLS: c.Dialer(c.TLSReplication), PeerAddr: c.Self.PeerAddr, ClusterAddr: c.ClusterAnnounce, ClusterSecrets: c.ClusterSecrets(), Listed: c.Listed,
 		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: config.HeartbeatTicks, MaxElectionTimeout: c.MaxElectionTimeout,
 		CommandTimeout: c.CommandTimeout, SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
-		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync, LocalReads: c.Reads == "local",
+		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync,
+		LocalReads: c.Reads == "local", LeaseClock: clock,
 		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
 		Answer: p.server.Answer, Passwords: p.nodePasswords, JoinedLevel: j.level, Turned: p.pace.turned, Metrics: p.metrics, Log: p.Log,
 	})

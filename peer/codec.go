@@ -50,6 +50,7 @@ func optionalNumbers(m *Message) []*uint64 {
 		&m.Versions.Base.Run, &m.Versions.Base.Writes,
 		&m.Versions.Seen.Run, &m.Versions.Seen.Writes,
 		&m.ClockMs,
+		&m.PromiseMicros,
 	}
 }
 

@@ -149,10 +149,11 @@ func TestGoldenBytes(t *testing.T) {
 // format.
 func TestGoldenBytesOfTypes(t *testing.T) {
 	for golden, m := range map[string]Message{
-		"0103020007ac020600010000006ea7690d":       {Message: raft.Message{Type: raft.MsgVote, Term: 7, LogIndex: 300, LogTerm: 6, Nonce: 1, Force: true}},
-		"0108780007000000010000ac020203000f6645d9": {Message: raft.Message{Type: raft.MsgHeartbeatReply, Term: 7, Round: 1, LowDisk: true}, MaxMemory: 300, Level: 2, Waiting: 3},
-		"010a020007000000010203004149f452":         {Message: raft.Message{Type: raft.MsgReadIndex, Term: 7, Nonce: 1, Index: 2, ID: 3}, NeedsClock: true},
-		"010f00000700000000000000f15d17a6":         {Message: raft.Message{Type: raft.MsgRemoved, Term: 7}},
+		"0103020007ac020600010000006ea7690d":         {Message: raft.Message{Type: raft.MsgVote, Term: 7, LogIndex: 300, LogTerm: 6, Nonce: 1, Force: true}},
+		"0108780007000000010000ac020203000f6645d9":   {Message: raft.Message{Type: raft.MsgHeartbeatReply, Term: 7, Round: 1, LowDisk: true}, MaxMemory: 300, Level: 2, Waiting: 3},
+		"010a020007000000010203004149f452":           {Message: raft.Message{Type: raft.MsgReadIndex, Term: 7, Nonce: 1, Index: 2, ID: 3}, NeedsClock: true},
+		"01088080040007000000010000a08d060014bff999": {Message: raft.Message{Type: raft.MsgHeartbeatReply, Term: 7, Round: 1, PromiseMicros: 100_000}},
+		"010f00000700000000000000f15d17a6":           {Message: raft.Message{Type: raft.MsgRemoved, Term: 7}},
 		"010d2000070000000000000202d13a624c00000003616263997f338f00000001643fea8cf0": {
 			Message: raft.Message{Term: 7}, Replica: ReplicaMessage{Type: MsgForward, Data: [][]byte{[]byte("abc"), []byte("d")}}, Level: 2,
 		},

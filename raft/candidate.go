@@ -111,10 +111,10 @@ func (c *Core) handlePreVoteReply(m *Message) {
 }
 
 // handleVote implements RequestVote (Figure 2). Only a granted vote restarts the election
-// timeout.
+// timeout. A forced vote breaks no promise, because the leader has given up its lease.
 func (c *Core) handleVote(m *Message) {
 	free := c.vote == m.From || c.vote == "" && c.leader == ""
-	if !free || !c.upToDate(m) {
+	if !free || !c.upToDate(m) || c.promised() && !m.Force {
 		c.send(Message{Type: MsgVoteReply, To: m.From, Nonce: m.Nonce, Reject: true})
 		return
 	}

@@ -34,6 +34,12 @@ type Config struct {
 	// DiskStallTicks is how long a write of the leader may take. After that the leader
 	// transfers leadership to a voter with a faster disk. 0: never.
 	DiskStallTicks int
+	// PromiseMicros turns leases on. As a follower, this node promises with each read round not to vote
+	// for this time. As the leader, it relies on promises up to this length. 0: no leases.
+	PromiseMicros uint64
+	// MaxPromiseMicros is the longest promise that any process with this data directory makes,
+	// whatever its settings. A node that starts again does not vote for this time.
+	MaxPromiseMicros uint64
 	// Rand chooses the timeouts. Only the core uses it.
 	Rand *rand.Rand
 }
@@ -75,6 +81,9 @@ type Core struct {
 	timeoutTicks int // length of the current election timeout
 	extraTicks   int // see SetExtraTicks
 	graceTicks   int // what is left of them before elapsedTicks begins to count
+
+	nowMicros        uint64 // see SetClock
+	promiseEndMicros uint64 // this node does not vote before; see lease.go
 
 	nonce     uint64          // random number of this process; replies to an earlier process carry another one
 	forwarded []forwardedRead // reads forwarded to the leader
@@ -127,6 +136,9 @@ func New(cfg Config, st State) *Core {
 		panic(fmt.Sprintf("raft: recovered %+v with a log up to %d/t%d", st.HardState, c.log.last(), c.log.lastTerm()))
 	}
 	c.log.commitTo(st.HardState.Commit)
+	if c.term > 0 { // otherwise no earlier process has replied to a leader
+		c.promiseEndMicros = cfg.MaxPromiseMicros
+	}
 	c.redrawTimeout()
 	return c
 }
@@ -139,6 +151,8 @@ func (cfg *Config) check() error {
 		return fmt.Errorf("raft: Config with election after %d and heartbeat after %d ticks", cfg.ElectionTicks, cfg.HeartbeatTicks)
 	case cfg.MaxAppendBytes < 1 || cfg.MaxInflightBytes < 1 || cfg.MaxUncommittedBytes < 1 || cfg.CacheBytes < 1:
 		return errors.New("raft: Config without a bound on bytes")
+	case cfg.PromiseMicros > cfg.MaxPromiseMicros:
+		return errors.New("raft: Config with a promise that a restart would break")
 	}
 	return nil
 }
@@ -169,7 +183,11 @@ func (c *Core) Tick() {
 		c.tickLeader()
 		return
 	}
-	if c.elapsedTicks >= c.timeoutTicks {
+	switch {
+	case c.elapsedTicks < c.timeoutTicks:
+	case c.promised():
+		c.postponeElection()
+	default:
 		c.electionTimeout()
 	}
 }
@@ -242,13 +260,14 @@ func (c *Core) PeerDown(id NodeID) {
 	if c.role != Follower || c.leader != id {
 		return
 	}
-	// The leader may still be alive and connected to the others; the pre-vote finds out. The
-	// random delay keeps followers from starting elections at the same time.
+	// The leader may still be alive and connected to the others; the pre-vote finds out.
 	c.setLeader("")
 	c.graceTicks = 0
-	delay := c.cfg.Rand.IntN(2*c.cfg.HeartbeatTicks + 1)
-	c.elapsedTicks = max(c.elapsedTicks, c.timeoutTicks-delay)
+	c.elapsedTicks = max(c.elapsedTicks, c.timeoutTicks-c.shortDelayTicks())
 }
+
+// shortDelayTicks returns a random delay that keeps followers from starting elections at the same time.
+func (c *Core) shortDelayTicks() int { return c.cfg.Rand.IntN(2*c.cfg.HeartbeatTicks + 1) }
 
 // setTerm moves to a later term. Vote and leader of the old term no longer count (§5.1).
 func (c *Core) setTerm(term uint64, vote NodeID) {

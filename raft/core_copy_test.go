@@ -89,7 +89,7 @@ func (f *fingerprint) message(m *Message) {
 	f.number(uint64(m.Type))
 	f.text(string(m.From))
 	f.text(string(m.To))
-	for _, v := range []uint64{m.Incarnation, m.Term, m.LogIndex, m.LogTerm, m.Commit, m.Round, m.Nonce, m.Index, m.ID} {
+	for _, v := range []uint64{m.Incarnation, m.Term, m.LogIndex, m.LogTerm, m.Commit, m.Round, m.PromiseMicros, m.Nonce, m.Index, m.ID} {
 		f.number(v)
 	}
 	f.flag(m.Reject)
@@ -132,6 +132,8 @@ func (f *fingerprint) core(c *Core) {
 	f.number(uint64(c.timeoutTicks))
 	f.number(uint64(c.extraTicks))
 	f.number(uint64(c.graceTicks))
+	f.number(c.nowMicros)
+	f.number(c.promiseEndMicros)
 	f.number(c.nonce)
 	f.flag(c.lowDisk)
 	f.number(uint64(len(c.forwarded)))
@@ -234,6 +236,7 @@ func (f *fingerprint) leadership(c *Core) {
 	f.text(string(ld.transferee))
 	f.number(uint64(ld.transferTicks))
 	f.flag(ld.timeoutSent)
+	f.flag(ld.handedOver && c.cfg.PromiseMicros > 0)
 	f.flag(ld.transferTried)
 	f.number(max(ld.stallTick, c.ticks) - c.ticks)
 	f.number(uint64(len(ld.snapshotTo)))
@@ -249,7 +252,7 @@ func (f *fingerprint) leadership(c *Core) {
 
 func (f *fingerprint) progress(c *Core, p *progress) {
 	f.text(p.state)
-	for _, v := range []uint64{p.match, p.next, p.beatMatch, p.commitSent, p.notify, p.round, p.roundSent} {
+	for _, v := range []uint64{p.match, p.next, p.beatMatch, p.commitSent, p.notify, p.round, p.roundSent, p.leaseEndMicros} {
 		f.number(v)
 	}
 	f.flag(p.probing)
@@ -363,6 +366,7 @@ func filledCore() *Core {
 	c.role = Follower
 	c.ticks, c.persistedSeq, c.lead.stallTick = 100, 1, 200
 	c.cfg.ElectionTicks, c.cfg.HeartbeatTicks, c.cfg.DiskStallTicks = 1000, 1000, 1000
+	c.cfg.PromiseMicros = 1000
 	return c
 }
 

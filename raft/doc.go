@@ -13,6 +13,7 @@
 //
 //	input                     meaning
 //	Tick                      time passes
+//	SetClock(micros)          the time of this turn, for leases and promises
 //	Receive(Message)          a message from another node (untrusted)
 //	Propose(data)             append a command (leader only)
 //	Read(id, minIndex)        at which index may I read?
@@ -75,7 +76,8 @@
 //
 // A nonce is a random number that a process chooses when it starts. Requests carry it and
 // replies repeat it, so that replies to an earlier process can be ignored. A read round is a
-// number with which the leader confirms that it still leads (see readQueue).
+// number with which the leader confirms that it still leads (see readQueue). A reply with a
+// Round also has PromiseMicros.
 //
 //	type               fields
 //	MsgPreVote         Term = own term + 1 (proposed); LogIndex, LogTerm: last entry; Nonce
@@ -134,6 +136,7 @@
 //	thesis §4.2.3 removed members     members.go: refuseRemoved
 //	thesis §4.2.3, §9.6 PreVote       follower.go: hearsLeader; candidate.go
 //	thesis §6.2 stepping down         leader.go: tickLeader
+//	thesis §6.4.1 leases              lease.go
 //	thesis §10.2.1 parallel disk      rules 1 to 3
 //
 // # Differences from the paper
@@ -208,6 +211,26 @@
 // A node also accepts messages of leaders and candidates that are not in its own configuration,
 // because they may have a later one (thesis §4.1). The receiver of votes and acknowledgements
 // counts them by its own configuration.
+//
+// # Leases
+//
+// With Config.PromiseMicros, a follower that receives a new read round promises not to vote for
+// that time, not even for itself. Its replies state the promise. While the promises of a quorum
+// last, the leader has a lease: it answers reads without a round. The rules:
+//
+//   - The leader counts each promise from the beginning of its round, and relies on four fifths of
+//     it. So every clock may be 10 % fast or slow. A member that states no promise gives no lease.
+//   - Promises and leases use SetClock, never ticks. Ticks get lost while a process does not run.
+//   - A promise holds whatever else happens: a broken connection, a timeout, a later term. A node
+//     that starts again has forgotten its promise, so it waits for the longest possible one.
+//   - The quorum is that of the configuration in force at the time of the read.
+//   - The votes of a transfer (Force) ignore promises. So a leader has no lease from its
+//     MsgTimeoutNow to the end of its term. That message may arrive at any later time.
+//
+// Why this is safe: at the time of a read, no member of some quorum has voted in a later term.
+// This is all that a read round proves. A forced vote in term T+1 needs a MsgTimeoutNow of the
+// leader of T. That leader has no lease any more, and all earlier leases had ended when it was
+// elected.
 //
 // # Incarnations
 //

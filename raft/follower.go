@@ -9,9 +9,9 @@ type pendingAck struct {
 
 // hearsLeader reports whether the leader was heard from within the shortest election timeout.
 // If so, this node does not vote for another candidate, because the election would only disturb
-// (thesis §4.2.3, §9.6). A leader always hears itself.
+// (thesis §4.2.3, §9.6). A leader always hears itself. A promise counts as hearing the leader.
 func (c *Core) hearsLeader() bool {
-	return c.role == Leader || c.leader != "" && c.elapsedTicks < c.cfg.ElectionTicks
+	return c.role == Leader || c.leader != "" && c.elapsedTicks < c.cfg.ElectionTicks || c.promised()
 }
 
 // handleLeader processes messages of the leader of the current term. There is only one such
@@ -27,7 +27,10 @@ func (c *Core) handleLeader(m *Message) {
 	c.elapsedTicks = 0
 	c.graceTicks = c.extraTicks
 	fresh := m.Round > c.seenRound
-	c.seenRound = max(c.seenRound, m.Round)
+	if fresh {
+		c.seenRound = m.Round
+		c.promise()
+	}
 	switch m.Type {
 	case MsgAppend:
 		c.handleAppend(m, fresh)

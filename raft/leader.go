@@ -13,6 +13,7 @@ type leadership struct {
 	transferee    NodeID // who gets the leadership; "": none
 	transferTicks int
 	timeoutSent   bool
+	handedOver    bool   // a MsgTimeoutNow of this term may still arrive, so there is no lease
 	stallTick     uint64 // no transfer because of the disk before this tick
 	transferTried bool   // a leaving leader has tried to transfer leadership
 
@@ -124,6 +125,7 @@ func (c *Core) handleFollower(m *Message) {
 		return
 	}
 	p.heard(c.ticks, m.Round)
+	c.heardPromise(p, m)
 	p.lowDisk = m.LowDisk
 	switch {
 	case m.Type == MsgHeartbeatReply:

@@ -8,6 +8,9 @@ func (c *Core) sendAfter(m Message, after uint64) {
 	if m.Term == 0 {
 		m.Term = c.term
 	}
+	if m.Round > 0 && !m.fromLeader() {
+		m.PromiseMicros = c.cfg.PromiseMicros
+	}
 	c.sends = append(c.sends, Send{Msg: m, After: max(after, c.hardSeq)})
 }
 

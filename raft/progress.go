@@ -35,8 +35,9 @@ type progress struct {
 	commitSent uint64 // highest commit index sent to the member
 	notify     uint64 // send the commit index immediately when it reaches this value
 
-	round     uint64 // highest read round that the member has confirmed
-	roundSent uint64
+	round          uint64 // highest read round that the member has confirmed
+	roundSent      uint64
+	leaseEndMicros uint64 // the member does not vote before this time of the leader's clock
 
 	heardTick uint64
 	down      bool // the connection broke, and no message has arrived since

@@ -38,6 +38,9 @@ type forwardedRead struct {
 // chooses id and must not use it twice.
 func (c *Core) Read(id, minIndex uint64) error {
 	switch {
+	case c.HasLease():
+		c.reads = append(c.reads, ReadState{ID: id, Index: c.readIndex(minIndex)})
+		return nil
 	case c.role == Leader:
 		c.lead.reads.open = append(c.lead.reads.open, read{id: id, index: c.readIndex(minIndex)})
 		return nil
@@ -56,15 +59,15 @@ func (c *Core) readIndex(minIndex uint64) uint64 {
 	return max(c.log.commit, c.lead.noOp, minIndex)
 }
 
-// startRound begins a round for the open reads. While a round is in progress, the next one
-// begins only after a tick. This limits the number of messages, and if the followers are far
-// away, a read still does not wait for two round trips.
+// startRound begins a round for the open reads or for the lease. While a round is in progress,
+// the next one for reads begins only after a tick. This limits the number of messages, and if the
+// followers are far away, a read still does not wait for two round trips.
 func (c *Core) startRound() {
 	q := &c.lead.reads
-	if len(q.open) == 0 || len(q.asked) > 0 && !q.ticked {
+	if (len(q.open) == 0 || len(q.asked) > 0 && !q.ticked) && !c.leaseNeedsRound() {
 		return
 	}
-	q.round++
+	q.round = c.nextRound()
 	q.ticked = false
 	for _, r := range q.open {
 		r.round = q.round
@@ -123,7 +126,7 @@ func (c *Core) handleReadIndex(m *Message) {
 		return
 	}
 	q, r := &c.lead.reads, read{id: m.ID, nonce: m.Nonce, from: m.From, index: c.readIndex(m.Index)}
-	if !c.isQuorumWith(m.From) {
+	if !c.isQuorumWith(m.From) && !c.HasLease() {
 		q.open = append(q.open, r)
 		return
 	}

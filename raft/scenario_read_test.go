@@ -209,6 +209,8 @@ func leaderOf(t *testing.T, voters int, change func(m []Member)) *solo {
 	return s
 }
 
+func unchanged([]Member) {}
+
 // joint gives each member a part: 'o' votes in the old configuration, 'n' in the new one, 'b' in both.
 func joint(parts string) func([]Member) {
 	return func(members []Member) {
@@ -227,10 +229,10 @@ func TestForwardedReadNeedsNoRoundIfLeaderAndAskerAreAQuorum(t *testing.T) {
 		change  func(m []Member)
 		atOnce  bool
 	}{
-		"two voters":                      {2, func([]Member) {}, true},
-		"three voters":                    {3, func([]Member) {}, true},
-		"four voters":                     {4, func([]Member) {}, false},
-		"five voters":                     {5, func([]Member) {}, false},
+		"two voters":                      {2, unchanged, true},
+		"three voters":                    {3, unchanged, true},
+		"four voters":                     {4, unchanged, false},
+		"five voters":                     {5, unchanged, false},
 		"a learner asks":                  {4, func(m []Member) { m[1].Role = Learner }, false},
 		"three voters and a learner":      {4, func(m []Member) { m[3].Role = Learner }, true},
 		"the incarnation is not recorded": {3, func(m []Member) { m[1].Incarnation = 0 }, false},

@@ -47,7 +47,7 @@ func (c *Core) continueTransfer(id NodeID) {
 	if ld.transferee != id || ld.timeoutSent || ld.progress[id].match < c.log.last() {
 		return
 	}
-	ld.timeoutSent = true
+	ld.timeoutSent, ld.handedOver = true, true
 	c.send(Message{Type: MsgTimeoutNow, To: id})
 }
 

@@ -135,6 +135,9 @@ type Message struct {
 	Entries  []Entry // MsgAppend
 	Commit   uint64  // MsgAppend, MsgHeartbeat: the leader's commit index
 	Round    uint64  // MsgAppend(Reply), MsgHeartbeat(Reply): the read round; see readQueue
+	// PromiseMicros is how long From does not vote after it has first received Round: MsgAppendReply,
+	// MsgHeartbeatReply.
+	PromiseMicros uint64
 	// Nonce is the random number of the process that sent the request: MsgPreVote(Reply),
 	// MsgVote(Reply), MsgReadIndex(Reply).
 	Nonce uint64

@@ -20,6 +20,7 @@ type ConfirmedReads struct {
 	Batches    []*Batch
 	needsClock bool
 	index      uint64 // the applier gets them after this entry
+	byLease    bool   // the leader has asked nobody
 }
 
 // LocalRead answers a read-only batch that needs no leader.

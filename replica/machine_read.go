@@ -52,7 +52,7 @@ func (m *Machine) startReads() uint64 {
 	if len(batches) == 0 {
 		return 0
 	}
-	g := &ConfirmedReads{Batches: batches}
+	g := &ConfirmedReads{Batches: batches, byLease: m.Core.HasLease()}
 	for _, b := range g.Batches {
 		g.needsClock = g.needsClock || b.needsClock
 	}

@@ -76,7 +76,9 @@ func (n *Node) handing(item ApplyItem) {
 		}
 	case *ConfirmedReads:
 		path := n.followerReads
-		if n.machine.leads() {
+		if it.byLease {
+			path = n.leaseReads
+		} else if n.machine.leads() {
 			path = n.leaderReads
 		}
 		path.Observe(n.now.Sub(it.Batches[0].began).Seconds())

@@ -55,6 +55,9 @@ type Config struct {
 	LocalReads       bool          // serve reads from the local state, however old it is
 	CacheBytes       int           // optional: how much of the log stays in memory, about; default 8 MB
 
+	// LeaseClock turns lease reads on. It must never jump, and must count while the machine sleeps. Optional.
+	LeaseClock func() time.Duration
+
 	Store    fsm.Config
 	Listener Listener      // optional
 	Changes  *changes.Feed // optional: the node opens, runs and closes it
@@ -129,10 +132,11 @@ type Node struct {
 	clock clock // used only in a turn
 
 	// Used only in a turn, for measure.go:
-	now                        time.Time // of this turn
-	began                      time.Time // start of this process, for the monotonic clock
-	probes                     map[raft.NodeID]*probe
-	leaderReads, followerReads interface{ Observe(float64) }
+	now                                    time.Time     // of this turn
+	began                                  time.Time     // start of this process, for the monotonic clock
+	leaseBegan                             time.Duration // the same for Config.LeaseClock
+	probes                                 map[raft.NodeID]*probe
+	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
 
 	newest           atomic.Pointer[snapshotFile] // nil = no snapshot
 	recovered        uint64                       // commit index at the start
@@ -212,6 +216,7 @@ func open(c Config, l *loading) (*Node, error) {
 		quit: make(chan struct{}), dead: make(chan struct{}), began: time.Now(),
 		probes: map[raft.NodeID]*probe{}, pauses: snapshotPauses{last: map[raft.NodeID]time.Duration{}},
 		leaderReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum), followerReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadFollower),
+		leaseReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadLease), leaseBegan: c.leaseTime(),
 	}
 	n.audience.restrictsClients = &n.restrictsClients
 	if rec.SnapshotFile != nil {
@@ -247,6 +252,7 @@ func (n *Node) newMachine(rec wal.Recovered) *Machine {
 		ElectionTicks: c.ElectionTicks, HeartbeatTicks: c.HeartbeatTicks,
 		MaxAppendBytes: maxAppendBytes, MaxInflightBytes: maxInflightBytes, MaxUncommittedBytes: maxUncommittedBytes,
 		CacheBytes: c.CacheBytes, DiskStallTicks: diskStallTicks, Rand: newRand(rng.Uint64()),
+		PromiseMicros: uint64(c.promise()), MaxPromiseMicros: uint64(MaxPromise),
 	}, rec.State)
 	m := NewMachine(core, rec.Snapshot, rng.Uint64(), time.Now().UnixMilli(), rng, Limits{
 		TimeoutMs: c.CommandTimeout.Milliseconds(), LocalReads: c.LocalReads, Databases: c.Store.Databases, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),

@@ -120,10 +120,12 @@ func crash() {
 	}
 }
 
-// refresh gives the machine the current time and the size of the newest snapshot.
+// refresh gives the machine the current time and the size of the newest snapshot. A turn must take its
+// events first: a lease counts only if the clock is read after the read has arrived.
 func (n *Node) refresh() {
 	n.now = time.Now()
 	n.machine.NowMs, n.machine.UpMicros = n.now.UnixMilli(), n.now.Sub(n.began).Microseconds()
+	n.machine.Core.SetClock(n.leaseMicros())
 	if !n.config.NoSync {
 		n.machine.DurableFrames = n.wal.Stats().LastSeq
 	}

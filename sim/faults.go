@@ -22,6 +22,10 @@ type Fault struct {
 	// SlowTimer slows the timer of a disconnected leader to a tenth of its speed. So it
 	// continues to lead while the others elect a new leader.
 	SlowTimer bool `json:",omitempty"`
+	// Resets breaks the connections of the links that are cut, so the nodes notice it at once.
+	Resets bool `json:",omitempty"`
+	// AtJoint delays the fault until a leader appends a joint configuration.
+	AtJoint bool `json:",omitempty"`
 }
 
 // FaultKind is a kind of fault.
@@ -200,6 +204,11 @@ func newFault(rng *rand.Rand, p *Plan, k FaultKind) Fault {
 
 // begin starts a fault and schedules its end.
 func (w *World) begin(f Fault) {
+	if f.AtJoint {
+		f.AtJoint = false
+		w.atJoint = append(w.atJoint, f)
+		return
+	}
 	if leader := w.leader(); f.Leader && leader != nil {
 		f.Node = leader.index
 	}
@@ -217,6 +226,14 @@ func (w *World) begin(f Fault) {
 			end()
 		}
 	})
+}
+
+// jointAppended begins the faults that wait for a joint configuration, before it is sent.
+func (w *World) jointAppended() {
+	for _, f := range w.atJoint {
+		w.begin(f)
+	}
+	w.atJoint = nil
 }
 
 // inject starts a fault and returns the function that ends it.

@@ -138,6 +138,7 @@ func (c *copied) overhear(msg peer.Message, afterUs int64) {
 func (c *copied) tick() {
 	n, w, m := c.of, c.of.w, c.machine
 	m.NowMs, m.UpMicros = n.nowMs(), w.nowUs
+	m.Core.SetClock(uint64(w.nowUs))
 	m.Tick()
 	fx := m.Flush()
 	if leader, _ := m.Core.Leader(); leader != "" || slices.ContainsFunc(fx.Writes, func(w raft.Write) bool { return w.MustSync }) {

@@ -1,5 +1,7 @@
 package sim
 
+import "redoubt/replica"
+
 // cutLinks disconnects nodes.
 func (w *World) cutLinks(f Fault) func() {
 	inSet := func(i int) bool { return f.Arg>>i&1 == 1 }
@@ -33,6 +35,9 @@ func (w *World) cutLinks(f Fault) func() {
 				l := &w.net.links[i][j]
 				l.cuts++
 				links = append(links, l)
+				if from, to := w.nodes[i], w.nodes[j]; f.Resets && to.up() {
+					to.after(0, func() { to.post(func(m *replica.Machine) { m.Core.PeerDown(from.id) }) })
+				}
 				aroundLeader = aroundLeader || leader != nil && (leader.index == i || leader.index == j)
 			}
 		}

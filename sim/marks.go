@@ -82,6 +82,8 @@ type Marks struct {
 	ForwardRefused              Mark `is:"a forwarded write is refused"`
 	ReadFromFollower            Mark `is:"a follower answers a read"`
 	ReadRefused                 Mark `is:"a follower's read is refused by the leader that it asks"`
+	Lease                       Mark `is:"a leader has a lease"`
+	LeaseEndedInTime            Mark `is:"a leader with leases does not know yet that it was replaced"`
 	Forwarded                   Mark `is:"a write that was sent to a follower is answered"`
 	FetchedToSend               Mark `is:"a leader reads entries for a follower from its disk"`
 	FetchedToApply              Mark `is:"a node reads committed entries back from its disk"`

@@ -59,6 +59,7 @@ type process struct {
 	log     *wal.Log
 	machine *replica.Machine
 	applier *replica.Applier
+	clock   leaseClock
 
 	reference  reference
 	alteration alteration
@@ -174,7 +175,7 @@ func (n *node) boot() error {
 			return err
 		}
 	}
-	n.process = &process{log: log, onTick: n.tick, onTurn: n.turn, onApply: n.apply, sending: map[int]*shipment{}}
+	n.process = &process{log: log, clock: n.newLeaseClock(), onTick: n.tick, onTurn: n.turn, onApply: n.apply, sending: map[int]*shipment{}}
 	if rec.SnapshotFile != nil {
 		n.snapshotBytes = rec.SnapshotFile.Size
 	}
@@ -211,6 +212,7 @@ func (n *node) newMachine(rec wal.Recovered) *replica.Machine {
 		ElectionTicks: k.ElectionTicks, HeartbeatTicks: k.HeartbeatTicks,
 		MaxAppendBytes: k.MaxAppendBytes, MaxInflightBytes: k.MaxInflightBytes, MaxUncommittedBytes: k.MaxUncommittedBytes,
 		CacheBytes: cmp.Or(k.CacheBytes, raft.DefaultCacheBytes), DiskStallTicks: 10 * k.ElectionTicks, Rand: newRand(n.rng.Uint64()),
+		PromiseMicros: uint64(n.promise()), MaxPromiseMicros: uint64(replica.MaxPromise),
 	}, rec.State)
 	return replica.NewMachine(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), replica.Limits{
 		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: replica.SampleEveryMs,
@@ -352,6 +354,7 @@ func (n *node) wakeLoop() {
 func (n *node) readInbox() {
 	m := n.machine
 	m.NowMs, m.UpMicros, m.SnapshotFileBytes = n.nowMs(), n.w.nowUs, n.snapshotBytes
+	m.Core.SetClock(n.clock.at(n.w.nowUs))
 	inbox := n.inbox
 	n.inbox, n.handled = n.handled[:0], inbox
 	for i := range inbox {

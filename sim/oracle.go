@@ -148,6 +148,7 @@ func (o *oracle) turned(n *node, fx *replica.Effects) {
 		v.term = term
 		o.elected(n, v, term)
 	}
+	o.leased(n)
 	for i := range fx.Sends {
 		o.sent(n, v, &fx.Sends[i])
 		o.sentMarks(&fx.Sends[i])
@@ -218,6 +219,9 @@ func (o *oracle) elected(n *node, v *knownNode, term uint64) {
 		o.w.fail("election safety", "%s and %s lead term %d", o.w.nodes[other].id, n.id, term)
 	}
 	o.leaders[term], o.newestLed = n.index, max(o.newestLed, term)
+	for _, other := range o.w.nodes {
+		o.leased(other)
+	}
 	o.w.hunt(n)
 	for i := len(o.commits); i > 0; i-- {
 		if c := o.commits[i-1]; c.Term < term {

@@ -26,6 +26,9 @@ func (o *oracle) noteConfig(e *raft.Entry) {
 		return
 	}
 	o.configs = append(o.configs, placedConfig{e.Index, e.Term, config})
+	if config.Joint() {
+		o.w.jointAppended()
+	}
 }
 
 // deciding returns the configurations under which the entry at index may be committed: the one

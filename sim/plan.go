@@ -22,6 +22,8 @@ type Plan struct {
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
 	Pieces, OddSessions bool `json:",omitempty"`
+	// Leases turns lease reads on. With MixedLeases, some processes promise less or nothing.
+	Leases, MixedLeases bool `json:",omitempty"`
 	Clients             []ClientPlan
 	Knobs               Knobs
 	Faults              []Fault
@@ -127,6 +129,9 @@ func NewPlan(seed uint64) *Plan {
 		p.alterState(alter)
 	} else if depose := p.stream(streamPlan, 6, 0); depose.IntN(20) == 0 {
 		p.depose(depose)
+	}
+	if leases := p.stream(streamPlan, 7, 0); leases.IntN(4) == 0 && !p.Leases {
+		p.useLeases(leases)
 	}
 	return p
 }

@@ -131,7 +131,6 @@ var signs = map[feature]struct {
 	dirs  []string
 	names *regexp.Regexp
 }{
-	leases:          {at("raft", "replica"), regexp.MustCompile(`(?i)lease`)},
 	repairFromPeers: {at("raft", "replica"), regexp.MustCompile(`(?i)repair`)},
 }
 
@@ -172,7 +171,7 @@ func identifier(t *testing.T, dir string, names *regexp.Regexp) (found string) {
 			t.Fatal(err)
 		}
 		ast.Inspect(tree, func(n ast.Node) bool {
-			if id, ok := n.(*ast.Ident); ok && names.MatchString(strings.ReplaceAll(strings.ToLower(id.Name), "release", "")) {
+			if id, ok := n.(*ast.Ident); ok && names.MatchString(id.Name) {
 				found = id.Name
 			}
 			return true

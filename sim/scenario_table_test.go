@@ -16,10 +16,7 @@ type scenario struct {
 // feature is something that redoubt does not have yet.
 type feature string
 
-const (
-	leases          feature = "leases"
-	repairFromPeers feature = "repair of a damaged log from the other nodes"
-)
+const repairFromPeers feature = "repair of a damaged log from the other nodes"
 
 func at(tests ...string) []string { return tests }
 
@@ -98,12 +95,12 @@ var scenarios = []scenario{
 	{"S42", "a single node serves a state older than what it answered, after a restart", "etcd-io/raft#105",
 		at("s42_single_node.txt", "replica.TestSingleNodeKeepsAcknowledgedWrites"), "", ""},
 	{"S43", "a leader is paused between a request and its reply", "etcd#20418, Jepsen on etcd and RedisRaft", at("s43_paused_leader.txt", "cmd/redoubt.TestPausedLeader"), "", ""},
-	{"S44", "a lease is longer than the promise that it depends on", "etcd-io/raft#166", nil, leases, ""},
-	{"S45", "a voter restarts and forgets its promise for a lease", "etcd/raft", nil, leases, ""},
+	{"S44", "a lease is longer than the promise that it depends on", "etcd-io/raft#166", at("raft.TestLeaseEndsBeforeThePromise"), "", ""},
+	{"S45", "a voter restarts and forgets its promise for a lease", "etcd/raft", at("raft.TestPromiseIsKept"), "", ""},
 	{"S46", "a leader that has transferred its leadership serves reads by its lease", "etcd#12704, etcd-io/raft#99, TiKV#4680, TiKV#4688, openraft#1747, openraft#1748",
-		at("raft.TestNoReadIsServedAfterATransfer"), leases, "reads by lease"},
-	{"S47", "a lease was granted by a configuration that is no longer in force", "any lease", nil, leases, ""},
-	{"S48", "clocks that drift and jump", "systems that trust clocks", at("s48_clocks.txt"), leases, "clocks within the bound of a lease"},
+		at("raft.TestNoReadIsServedAfterATransfer", "raft.TestNoLeaseAfterATransferHasBegun"), "", ""},
+	{"S47", "a lease was granted by a configuration that is no longer in force", "any lease", at("raft.TestLeaseNeedsThePromisesOfAQuorum"), "", ""},
+	{"S48", "clocks that drift and jump", "systems that trust clocks", at("s48_clocks.txt", "raft.TestLeaseEndsBeforeThePromise"), "", ""},
 	{"S49", "leadership is transferred to a node that is behind, fails or does not exist, while clients write", "hashicorp/raft#493, hashicorp/raft#696, dragonboat#223, etcd/raft",
 		at("s49_transfer.txt", "s49_transfer_to_one_that_leaves.txt", "raft.TestTransferees", "raft.TestTransferWaitsForTheLogAndTimesOut", "raft.TestTransferEndsWithTheLeadership", "raft.TestTransferWorksAlthoughTheLeaderIsAlive", "raft/testdata/transfer.txt"),
 		"", ""},

@@ -24,7 +24,8 @@ type World struct {
 	events                eventQueue
 	ordinal               uint64 // number of the newest event
 	healed                bool
-	huntMs, cutAtSnapshot int64 // see FaultHunt, FaultCutAtSnapshot
+	huntMs, cutAtSnapshot int64   // see FaultHunt, FaultCutAtSnapshot
+	atJoint               []Fault // see Fault.AtJoint
 
 	Marks   Marks
 	Stats   Stats
@@ -74,6 +75,7 @@ const (
 	streamDisk
 	streamLink
 	streamClient
+	streamClock
 )
 
 // stream returns the source of random numbers for one purpose and one object.

@@ -19,7 +19,7 @@ const chaosUsage = `Test a real cluster with every kind of fault while clients u
 
 Usage: redoubt chaos [--rounds N] [--seed S] [--nodes N] [--round DURATION]
                      [--faults LIST] [--canary NAME] [--netns] [--tls] [--follow]
-                     [--duration DURATION] [--out DIR] [--plan] [--json]
+                     [--leases] [--duration DURATION] [--out DIR] [--plan] [--json]
        redoubt chaos node [--name value]…
 
 It starts nodes of this program on this machine. In each round, clients write and
@@ -51,6 +51,7 @@ type chaosCommand struct {
 	Netns    bool          `help:"Give each node a network namespace and lose packets, instead of using proxies between the nodes. Needs Linux and root, and has no slow links."`
 	TLS      bool          `help:"Use TLS for clients, and with --netns also between the nodes."`
 	Follow   bool          `help:"Run \"redoubt follow\" to another node, sometimes kill both, and compare all keys after each round."`
+	Leases   bool          `help:"Run the nodes with --reads lease."`
 	Out      string        `placeholder:"DIR" help:"Directory for data, logs and histories." shown:"a temporary one, deleted unless there was a violation"`
 	Plan     bool          `help:"Print the planned faults as JSON, and stop."`
 	JSON     bool          `help:"Print the report as JSON."`
@@ -60,7 +61,7 @@ type chaosCommand struct {
 func (c *chaosCommand) config() (o chaos.Config, err error) {
 	o = chaos.Config{
 		Rounds: c.Rounds, Duration: c.Duration, Seed: c.Seed, Nodes: c.Nodes, Length: c.Round,
-		Canary: c.Canary, Namespaces: c.Netns, TLS: c.TLS, Follow: c.Follow, Dir: c.Out,
+		Canary: c.Canary, Namespaces: c.Netns, TLS: c.TLS, Follow: c.Follow, Leases: c.Leases, Dir: c.Out,
 	}
 	switch {
 	case c.Rounds < 1:

@@ -27,6 +27,7 @@ type Config struct {
 	TLS        bool // for clients, and between the nodes only with Namespaces
 	// Follow runs redoubt follow, which copies all changes to another node. Both are also killed.
 	Follow bool
+	Leases bool   // the nodes run with --reads lease
 	Dir    string // data, logs and histories; "" = a temporary directory
 	// Progress is called when a round begins and after its check. It may be nil.
 	Progress func(Progress)
@@ -76,6 +77,9 @@ func (c *Config) Plan() []Round {
 func (c *Config) args() []string {
 	// Small snapshots, so that nodes also write snapshots and shorten their logs.
 	args := []string{"--snapshot-bytes", "256kb", "--shutdown-timeout", "2s", "--changes-retention", "1gb"}
+	if c.Leases && c.Canary != CanaryStaleReads {
+		args = append(args, "--reads", "lease")
+	}
 	switch c.Canary {
 	case CanaryNoFsync:
 		args = append(args, "--fsync", "no")
