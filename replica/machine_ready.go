@@ -52,7 +52,7 @@ type readSample struct {
 type writeSample struct {
 	sample
 	seq    uint64
-	newest uint64 // number of the newest write
+	newest uint64 // number of the newest write that needs a sync
 }
 
 // Ready reports whether the node answers clients now. This is the only rule for readiness.
@@ -127,10 +127,11 @@ func (m *Machine) sampleConfirmed(states []raft.ReadState, failed []uint64) {
 	m.endSample()
 }
 
-// sampleWrite times the writes to the log. w is the write of this turn, or nil.
+// sampleWrite times the writes to the log. w is the write of this turn, or nil. A write that needs
+// no sync is not timed, because the logger takes it only with the next one.
 func (m *Machine) sampleWrite(w *raft.Write) {
 	s := &m.writeSample
-	if w != nil {
+	if w != nil && w.MustSync {
 		s.newest = w.Seq
 	}
 	m.updateSample(&s.sample, m.persisted >= s.seq)

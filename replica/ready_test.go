@@ -103,6 +103,21 @@ func TestNodeWithoutDataIsNeverReady(t *testing.T) {
 	}
 }
 
+func TestNewCommitIndexAloneNeedsNoDisk(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	hear(m, "n2", 1, raft.Message{Type: raft.MsgAppend, Entries: []raft.Entry{{Index: 1, Term: 1, Type: raft.EntryNoOp}}})
+	rest(m)
+	hear(m, "n2", 1, raft.Message{Type: raft.MsgHeartbeat, Commit: 1, LogTerm: 1})
+	if fx := m.Flush(); len(fx.Writes) != 1 || fx.Writes[0].MustSync || len(fx.Apply) != 1 {
+		t.Fatalf("writes %+v and %d items to apply, want one write without a sync, and the entry", fx.Writes, len(fx.Apply))
+	}
+	m.UpMicros += 60_000_000
+	hear(m, "n2", 1, raft.Message{Type: raft.MsgHeartbeat, Commit: 1, LogTerm: 1})
+	if fx := m.Flush(); len(m.problems) > 0 || len(fx.Sends) == 0 {
+		t.Errorf("a minute later, without Wrote: problems %v and %d messages, want only the reply", m.problems, len(fx.Sends))
+	}
+}
+
 func TestDiskThatHangsForLong(t *testing.T) {
 	f := newTimedFollower()
 	f.run(100)

@@ -148,8 +148,10 @@ func (n *Node) perform(fx Effects) {
 			n.machine.Unsent(&fx.Sends[i])
 		}
 	}
-	if len(fx.Writes) > 0 {
-		n.writes.push(fx.Writes...)
+	for _, w := range fx.Writes {
+		if n.writes.add(w); w.MustSync { // a new commit index alone waits for the next frame
+			n.writes.wake()
+		}
 	}
 	if fx.SaveRuns != nil {
 		n.saveRuns(fx.SaveRuns)

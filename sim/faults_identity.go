@@ -141,7 +141,7 @@ func (c *copied) tick() {
 	m.Core.SetClock(uint64(w.nowUs))
 	m.Tick()
 	fx := m.Flush()
-	if leader, _ := m.Core.Leader(); leader != "" || slices.ContainsFunc(fx.Writes, func(w raft.Write) bool { return w.MustSync }) {
+	if leader, _ := m.Core.Leader(); leader != "" || slices.ContainsFunc(fx.Writes, needsSync) {
 		w.fail("state machine safety", "a copy of %s takes part in the cluster", n.id)
 	}
 	if fx.SaveRuns != nil {

@@ -10,7 +10,10 @@ import (
 	"redoubt/wal"
 )
 
-func (p *process) hasWrites() bool { return len(p.writes) > 0 || p.compact > 0 }
+// hasWrites reports whether the logger must run. A new commit index alone waits for the next frame.
+func (p *process) hasWrites() bool { return slices.ContainsFunc(p.writes, needsSync) || p.compact > 0 }
+
+func needsSync(w raft.Write) bool { return w.MustSync }
 
 // runLogger simulates one round of the replica's logger: all queued writes go into one frame.
 // The disk gets them immediately, or partly at a power cut. The loop is informed after the time
@@ -22,7 +25,7 @@ func (n *node) runLogger() {
 	batch, compact := n.writes, n.compact
 	n.writes, n.compact = nil, 0
 	n.writing, n.readyWatch.writingUs = true, 0
-	mustSync := slices.ContainsFunc(batch, func(w raft.Write) bool { return w.MustSync })
+	mustSync := slices.ContainsFunc(batch, needsSync)
 	delay := int64(0)
 	if mustSync {
 		delay = n.diskUs()
