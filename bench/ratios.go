@@ -9,6 +9,7 @@ import (
 type figure func(SuiteRun) float64
 
 func throughput(r SuiteRun) float64 { return r.PerSecond }
+func cpu(r SuiteRun) float64        { return r.latency(r.CPU) }
 func p50(r SuiteRun) float64        { return r.latency(r.P50) }
 func p99(r SuiteRun) float64        { return r.latency(r.P99) }
 
@@ -98,14 +99,13 @@ func (a aim) met() bool {
 	return a.ratio(median) > a.value-0.005
 }
 
-// pair is two systems that the report compares, with the aims for the throughput of set1, set16, get1
-// and get16.
+// pair is two systems that the report compares, with the aims for set1, set16, get1 and get16.
 type pair struct {
 	ours, theirs string
 	aims         [4]float64
 }
 
-// pairs are in the order of the report. For the same guarantee, a replicated system needs an
+// pairs have the aims for throughput, in the order of the report. For the same guarantee, a replicated system needs an
 // additional round trip. On one machine it also does the work of three nodes. So a ratio says how
 // much of a single Redis's performance remains.
 func pairs() []pair {
@@ -123,6 +123,11 @@ func (s *Suite) aims() (all []aim) {
 		}
 	}
 	atMost := func(value float64, what string, c comparison) { all = append(all, aim{what, c, value, true}) }
+	for _, p := range []pair{{redoubtThree, redisOne, [4]float64{2, 1.4, 1.5, 1.5}}, {redoubtOne, redisOne, [4]float64{1.6, 1.1, 1.2, 1.1}}} {
+		for i, w := range []string{set1, set16, get1, get16} {
+			atMost(p.aims[i], w+": CPU per command of "+p.ours+" to "+p.theirs, s.compare(cpu, w, p.ours, p.theirs))
+		}
+	}
 	atMost(1.6, setAlone+": median latency of "+redoubtThree+" to "+redisOne, s.compare(p50, setAlone, redoubtThree, redisOne))
 	for _, w := range []string{setHalf, getHalf} {
 		atMost(3, w+": p99 to p50 of "+redoubtThree, comparison{s.values(w, redoubtThree, tail), []float64{1}})

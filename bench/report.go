@@ -99,6 +99,9 @@ func (s *Suite) writeMedians(m *markdown) {
 	}
 	m.text("### Medians of %d rounds", s.rounds())
 	table("Successful requests per second", func(w, sys string) string { return number(median(s.values(w, sys, throughput))) })
+	table("CPU time per command in µs, of the servers to which clients are connected", func(w, sys string) string {
+		return ratioText(median(s.values(w, sys, cpu)))
+	})
 	table("Latency, median and 99th percentile", func(w, sys string) string {
 		return us(median(s.values(w, sys, p50))) + " / " + us(median(s.values(w, sys, p99)))
 	})

@@ -25,7 +25,7 @@ func sampleSuite() *Suite {
 			for j, sys := range s.Systems {
 				s.Runs = append(s.Runs, SuiteRun{
 					Round: round + 1, Workload: w.name, System: sys.Name, PerSecond: float64(10_000 * (i + 1) * (j + 1) / (round + 1)),
-					P50: 100 * float64(5-j), P99: 290 * float64(5-j), Failed: int64(i / 7 * j / 4), Uncertain: 0,
+					CPU: float64(12*(5-j)) / float64(i+1), P50: 100 * float64(5-j), P99: 290 * float64(5-j), Failed: int64(i / 7 * j / 4), Uncertain: 0,
 				})
 			}
 		}
@@ -121,7 +121,7 @@ func TestSuite(t *testing.T) {
 	}
 	succeeded := map[string]float64{}
 	for _, r := range s.Runs {
-		if r.Failed+r.Uncertain != 0 {
+		if r.Failed+r.Uncertain != 0 || r.PerSecond > 0 && r.CPU <= 0 {
 			t.Errorf("%+v", r)
 		}
 		succeeded[r.System] += r.PerSecond // on a busy machine, no request may succeed within a tenth of a second

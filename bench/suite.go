@@ -53,6 +53,7 @@ type SuiteRun struct {
 	PerSecond float64 `json:"ok_per_second"`
 	P50       float64 `json:"p50_us"`
 	P99       float64 `json:"p99_us"`
+	CPU       float64 `json:"cpu_us"`    // per command, of the servers to which clients are connected
 	Failed    int64   `json:"failed"`    // errors and unsent requests
 	Uncertain int64   `json:"uncertain"` // replies -UNCERTAIN
 }
@@ -227,12 +228,21 @@ func (s *suite) runOne(ctx context.Context, round int, sys system, w workload) (
 	if o.Addrs, err = sys.addrs(ctx); err != nil {
 		return err
 	}
+	before, err := workOf(o.Addrs)
+	if err != nil {
+		return err
+	}
 	res, err := Run(ctx, o, nil)
 	if err != nil || res.Interrupted {
 		return cmp.Or(err, ctx.Err())
 	}
+	after, err := workOf(o.Addrs)
+	if err != nil {
+		return err
+	}
 	r := SuiteRun{
 		Round: round + 1, Workload: w.name, System: sys.Name, PerSecond: res.OKPerSecond,
+		CPU: 1e6 * (after.cpuSeconds - before.cpuSeconds) / max(after.commands-before.commands, 1),
 		P50: res.Latency.P50, P99: res.Latency.P99, Failed: total(res.Errors) + res.Unsent, Uncertain: res.Uncertain,
 	}
 	s.Runs = append(s.Runs, r)

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -137,16 +138,42 @@ func info(n *cluster.Node, field string) (string, error) {
 	return value, err
 }
 
+// infoNumber is info for a field that must be a number.
+func infoNumber(n *cluster.Node, field string) (float64, error) {
+	text, err := info(n, field)
+	if err != nil {
+		return 0, err
+	}
+	number, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return 0, fmt.Errorf("INFO of %s has no %s: %w", n.Addr, field, err)
+	}
+	return number, nil
+}
+
+// work is what servers have done since their start.
+type work struct{ cpuSeconds, commands float64 }
+
+func workOf(addrs []string) (sum work, _ error) {
+	for _, addr := range addrs {
+		n := &cluster.Node{Addr: addr}
+		user, errUser := infoNumber(n, "used_cpu_user")
+		kernel, errKernel := infoNumber(n, "used_cpu_sys")
+		commands, errCommands := infoNumber(n, "total_commands_processed")
+		if err := cmp.Or(errUser, errKernel, errCommands); err != nil {
+			return work{}, err
+		}
+		sum = work{sum.cpuSeconds + user + kernel, sum.commands + commands}
+	}
+	return sum, nil
+}
+
 // memory returns used_memory and the resident memory of the first node. In Redis, used_memory is the
 // allocated memory. In redoubt it is an estimate of the size of the data, without free memory and
 // garbage of the Go runtime.
 func (s *system) memory() (used, resident float64, err error) {
-	text, err := info(s.first, "used_memory")
-	if err != nil {
+	if used, err = infoNumber(s.first, "used_memory"); err != nil {
 		return 0, 0, err
-	}
-	if used, err = strconv.ParseFloat(text, 64); err != nil {
-		return 0, 0, fmt.Errorf("INFO of %s has no used_memory: %w", s.first.Addr, err)
 	}
 	return used, memoryBytes(fmt.Sprintf("/proc/%d/status", s.first.Pid()), "VmRSS"), nil
 }
