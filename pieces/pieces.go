@@ -6,6 +6,9 @@ import "slices"
 // milliseconds if the kernel is slow to provide new memory.
 const maxBytes = 256 << 10
 
+// IsLong reports whether b is longer than one piece. Then it is worth some work to avoid a copy.
+func IsLong(b []byte) bool { return len(b) > maxBytes }
+
 // Copy is like the built-in copy. If the slices overlap, dst must begin before src.
 func Copy[T []byte | string](dst []byte, src T) int {
 	n := min(len(dst), len(src))
@@ -54,4 +57,14 @@ func Grow(dst []byte, n int) []byte {
 	grown := make([]byte, len(dst), max(need+spareBytes, 2*cap(dst)))
 	Copy(grown, dst)
 	return grown
+}
+
+// Toward returns the next size of a buffer that must reach need bytes, but may have at most limit
+// bytes now. If the limit grows by factor with each step, the last step uses all of that factor. So
+// the earlier buffers are as small as possible: together about need/(factor-1).
+func Toward(need, limit, factor int) int {
+	for need > limit {
+		need = (need + factor - 1) / factor
+	}
+	return need
 }
