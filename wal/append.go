@@ -20,7 +20,8 @@ type AppendStats struct {
 
 // Append makes ws durable, in order, with one frame and one fdatasync. If they exceed
 // Options.FrameBytes, it uses several frames, one after the other. Writes that need no sync are
-// delayed until the next frame or Close. Append does not keep the slices.
+// delayed until the next frame or Close. Append does not keep the slices, and does not copy long
+// entries.
 //
 // After the first error, this call and all later ones return an error that wraps ErrPoisoned.
 // After a restart the data of the failed call may or may not be there. Append panics if a write
@@ -87,7 +88,8 @@ func (l *Log) add(w *raft.Write, st *AppendStats) error {
 		if err := l.makeRoom(e, st); err != nil {
 			return err
 		}
-		l.frame = appendEntry(l.frame, e)
+		l.frame.Own = appendEntryHead(l.frame.Own, e)
+		l.frame.Append(e.Data)
 		l.added.sawEntry(e.Index)
 		l.lastIndex, l.lastTerm = e.Index, e.Term
 		st.Entries++
@@ -98,7 +100,7 @@ func (l *Log) add(w *raft.Write, st *AppendStats) error {
 // makeRoom writes the current frame and begins a new one, if e does not fit.
 func (l *Log) makeRoom(e *raft.Entry, st *AppendStats) error {
 	size := recordHeaderBytes + entryHeaderBytes + len(e.Data)
-	if len(l.frame) <= frameHeaderBytes || len(l.frame)+size <= l.o.FrameBytes {
+	if l.frame.Len() <= frameHeaderBytes || l.frame.Len()+size <= l.o.FrameBytes {
 		return nil
 	}
 	if err := l.endFrame(st); err != nil {
@@ -126,7 +128,7 @@ func (l *Log) addMark(m *raft.SnapshotMeta) error {
 	if newest.Meta.Index < m.Index || m.Index == 0 {
 		panic(fmt.Sprintf("wal: reset of the log to snapshot %d, but the newest durable one is %d", m.Index, newest.Meta.Index))
 	}
-	l.frame = appendMark(l.frame, m)
+	l.frame.Own = appendMark(l.frame.Own, m)
 	l.added.sawMark(m.Index)
 	l.base, l.lastIndex, l.lastTerm = m.Index, m.Index, m.Term
 	return nil
@@ -140,7 +142,7 @@ func (l *Log) beginFrame() error {
 			return l.poison(err)
 		}
 	}
-	l.frame, l.added = beginFrame(l.frame), added{}
+	l.frame.Own, l.added = beginFrame(l.frame.Own), added{}
 	return nil
 }
 
@@ -149,19 +151,17 @@ func (l *Log) beginFrame() error {
 func (l *Log) endFrame(st *AppendStats) error {
 	h := l.hardState
 	h.Commit = min(h.Commit, l.lastIndex) // later entries may follow in the next frame
-	l.frame = appendHardState(l.frame, h)
-	sealFrame(l.frame, l.seed, l.seq+1)
+	l.frame.Own = appendHardState(l.frame.Own, h)
+	sealChain(&l.frame, l.seed, l.seq+1)
 	if err := l.writeFrame(st); err != nil {
 		return l.poison(err)
 	}
 	l.durable = h
 	l.segments.add(l.added)
 	tail := l.segments.tail()
-	l.index.add(tail.first, tail.bytes-int64(len(l.frame)), tail.bytes, l.added)
+	l.index.add(tail.first, tail.bytes-int64(l.frame.Len()), tail.bytes, l.added)
 	st.Frames++
 	l.publish()
-	if cap(l.frame) > 2*l.o.FrameBytes {
-		l.frame = nil // do not keep the buffer of a very large entry
-	}
+	l.frame.Reset()
 	return nil
 }

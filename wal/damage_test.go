@@ -480,9 +480,9 @@ func TestImpossibleFrames(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, add := range tt.records {
-				l.frame = add(l.frame)
+				l.frame.Own = add(l.frame.Own)
 			}
-			sealFrame(l.frame, l.seed, l.seq+1)
+			sealFrame(l.frame.Own, l.seed, l.seq+1)
 			if err := l.writeFrame(&AppendStats{}); err != nil {
 				t.Fatal(err)
 			}

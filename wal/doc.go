@@ -29,7 +29,8 @@
 // # Segments and frames
 //
 // A segment is a file that contains frames, followed by zeros up to the end of the file. One
-// Append writes one frame, with one write and one fdatasync. The same sync covers the zeros,
+// Append writes one frame, with one write and one fdatasync. An entry of more than 256 KB is not
+// copied into the frame's buffer, so it has a write of its own. The same sync covers the zeros,
 // which are written in advance up to the next multiple of 512 KB, but not beyond the size of a
 // full segment. So most frames overwrite zeros. This changes neither the length of the file nor
 // its blocks, and takes half the time of a write that extends the file. A frame:

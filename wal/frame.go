@@ -45,15 +45,18 @@ func beginFrame(dst []byte) []byte {
 }
 
 // sealFrame writes the header of frame f.
-func sealFrame(f []byte, seed uint32, seq uint64) {
-	le := binary.LittleEndian
+func sealFrame(f []byte, seed uint32, seq uint64) { sealChain(&pieces.Chain{Own: f}, seed, seq) }
+
+// sealChain is sealFrame for a frame that may refer to long entries.
+func sealChain(c *pieces.Chain, seed uint32, seq uint64) {
+	le, f := binary.LittleEndian, c.Own
 	le.PutUint32(f[0:], frameMagic)
-	le.PutUint32(f[8:], uint32(len(f)-frameHeaderBytes))
+	le.PutUint32(f[8:], uint32(c.Len()-frameHeaderBytes))
 	f[12] = frameVersion
 	f[13] = 0
 	le.PutUint64(f[16:], seq)
 	le.PutUint16(f[14:], headerCheck(f, seed))
-	le.PutUint32(f[4:], crc32.Update(seed, castagnoli, f[8:]))
+	le.PutUint32(f[4:], c.Checksum(seed, castagnoli, 8))
 }
 
 // headerCheck is a checksum of length and sequence number only. A search for frames in damaged
@@ -101,9 +104,8 @@ func findFrame(b []byte, seed uint32, seq uint64) (offset int, found uint64, ok 
 	}
 }
 
-// beginRecord appends the header of a record, and makes room for its body.
+// beginRecord appends the header of a record.
 func beginRecord(dst []byte, kind byte, bodyBytes int) []byte {
-	dst = pieces.Grow(dst, recordHeaderBytes+bodyBytes)
 	return binary.LittleEndian.AppendUint32(append(dst, kind), uint32(bodyBytes))
 }
 
@@ -115,11 +117,15 @@ func appendHardState(dst []byte, h raft.HardState) []byte {
 }
 
 func appendEntry(dst []byte, e *raft.Entry) []byte {
+	return pieces.Append(appendEntryHead(dst, e), e.Data)
+}
+
+// appendEntryHead appends the record of an entry without the data.
+func appendEntryHead(dst []byte, e *raft.Entry) []byte {
 	dst = beginRecord(dst, recordEntry, entryHeaderBytes+len(e.Data))
 	dst = binary.LittleEndian.AppendUint64(dst, e.Index)
 	dst = binary.LittleEndian.AppendUint64(dst, e.Term)
-	dst = append(dst, byte(e.Type))
-	return pieces.Append(dst, e.Data)
+	return append(dst, byte(e.Type))
 }
 
 func appendMark(dst []byte, m *raft.SnapshotMeta) []byte {

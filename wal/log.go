@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"redoubt/pieces"
 	"redoubt/raft"
 )
 
@@ -74,7 +75,7 @@ type Log struct {
 	seed  uint32
 	lock  io.Closer
 	file  segmentFile
-	frame []byte // the frame being built; the buffer is reused
+	frame pieces.Chain // the frame being built; its buffer is reused
 
 	segments  segments
 	index     *index         // positions of the entries, for readers

@@ -140,8 +140,8 @@ func TestBigBatchIsSplit(t *testing.T) {
 	if st := mustAppend(t, l, write(h, huge)); st.Frames != 1 {
 		t.Errorf("stats %+v, want 1 frame for 1 entry", st)
 	}
-	if cap(l.frame) > 2*defaultFrameBytes {
-		t.Errorf("the buffer of a huge entry is kept: %d bytes", cap(l.frame))
+	if cap(l.frame.Own) > 2*defaultFrameBytes {
+		t.Errorf("the buffer of a huge entry is kept: %d bytes", cap(l.frame.Own))
 	}
 	crash(l)
 	_, rec := mustOpen(t, dir, Options{BallastBytes: -1, CacheBytes: 64 << 20})

@@ -22,23 +22,28 @@ type segmentFile struct {
 	isNew  bool   // the name may not be durable yet
 }
 
-// writeFrame appends the current frame to the newest segment, with one write and one sync.
+// writeFrame appends the current frame to the newest segment, with one sync. It needs one write,
+// and two more for each long entry.
 func (l *Log) writeFrame(st *AppendStats) error {
 	start := time.Now()
 	tail := l.segments.tail()
-	end := tail.bytes + int64(len(l.frame))
+	end := tail.bytes + int64(l.frame.Len())
 	if err := l.withRoom(func() error { return l.file.makeRoom(end) }); err != nil {
 		return fmt.Errorf("room for frame %d: %w", l.seq+1, err)
 	}
-	if _, err := l.file.WriteAt(l.frame, tail.bytes); err != nil {
-		return fmt.Errorf("write of frame %d: %w", l.seq+1, err)
+	at := tail.bytes
+	for b := range l.frame.From(0) {
+		if _, err := l.file.WriteAt(b, at); err != nil {
+			return fmt.Errorf("write of frame %d: %w", l.seq+1, err)
+		}
+		at += int64(len(b))
 	}
 	wrote := time.Now()
 	st.WriteSeconds += wrote.Sub(start).Seconds()
 	l.seq++
 	tail.frames++
 	tail.bytes = end
-	st.Bytes += int64(len(l.frame))
+	st.Bytes += int64(l.frame.Len())
 	if l.o.NoSync && !l.file.isNew {
 		return nil
 	}

@@ -33,6 +33,7 @@ func TestStepsOfAnAppend(t *testing.T) {
 	const kb = 1 << 10
 	inZeros := "write fdatasync"
 	moreZeros := "write write fdatasync"
+	long := "write write " // the bytes before a long entry, and the entry
 	highWater := "open write fsync close rename syncdir"
 	newSegment := "close open " + moreZeros + " syncdir " + highWater
 	type step struct {
@@ -49,10 +50,10 @@ func TestStepsOfAnAppend(t *testing.T) {
 		{"steps of 512 KB", 2048 * kb, false, []step{
 			{100, moreZeros, 512 * kb},
 			{12 * kb, inZeros, 512 * kb},
-			{490 * kb, inZeros, 512 * kb},
+			{490 * kb, long + inZeros, 512 * kb},
 			{20 * kb, moreZeros, 1024 * kb},
-			{1000 * kb, moreZeros, 1536 * kb},
-			{800 * kb, "write " + moreZeros, 2323 * kb}, // the last frame may exceed the segment size
+			{1000 * kb, long + moreZeros, 1536 * kb},
+			{800 * kb, "write " + long + moreZeros, 2323 * kb}, // the last frame may exceed the segment size
 			{100, newSegment, 512 * kb},
 		}},
 		{"after a crash there are no zeros", 2048 * kb, false, []step{
@@ -63,7 +64,7 @@ func TestStepsOfAnAppend(t *testing.T) {
 		}},
 		{"the limit is no multiple", 700 * kb, false, []step{
 			{100, moreZeros, 512 * kb},
-			{600 * kb, moreZeros, 700 * kb},
+			{600 * kb, long + moreZeros, 700 * kb},
 			{110 * kb, moreZeros, 711 * kb},
 			{100, newSegment, 512 * kb},
 		}},
