@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"math/bits"
 
+	"redoubt/pieces"
 	"redoubt/raft"
 	"redoubt/wire"
 )
@@ -77,9 +78,26 @@ func (m *Message) flags() uint64 {
 	return flags
 }
 
-// appendMessage encodes m in the format of doc.go. It leaves out From, To and Incarnation, because
-// the handshake has proven them for the connection.
+// addMessage encodes m in the format of doc.go. It leaves out From, To and Incarnation, because
+// the handshake has proven them for the connection. c refers to the data of long entries.
+func addMessage(c *pieces.Chain, m *Message) {
+	c.Own = appendHeader(c.Own, m)
+	for i := range m.Entries {
+		addEntry(c, &m.Entries[i])
+	}
+	for _, data := range m.Replica.Data {
+		addEntry(c, &raft.Entry{Data: data})
+	}
+}
+
+// appendMessage is addMessage for a slice.
 func appendMessage(dst []byte, m *Message) []byte {
+	c := pieces.Chain{Own: dst}
+	addMessage(&c, m)
+	return c.Joined()
+}
+
+func appendHeader(dst []byte, m *Message) []byte {
 	start := len(dst)
 	dst = binary.AppendUvarint(append(dst, codecVersion, m.typeNumber()), m.flags())
 	dst = binary.AppendUvarint(dst, group)
@@ -97,23 +115,16 @@ func appendMessage(dst []byte, m *Message) []byte {
 		dst = wire.AppendSized(dst, s.Config.Append(nil))
 	}
 	dst = binary.AppendUvarint(dst, uint64(m.entryCount()))
-	dst = appendCRC(dst, start)
-	for i := range m.Entries {
-		dst = appendEntry(dst, &m.Entries[i])
-	}
-	for _, data := range m.Replica.Data {
-		dst = appendEntry(dst, &raft.Entry{Data: data})
-	}
-	return dst
+	return appendCRC(dst, start)
 }
 
-func appendEntry(dst []byte, e *raft.Entry) []byte {
-	start := len(dst)
-	dst = append(dst, byte(e.Type))
-	dst = binary.AppendUvarint(dst, e.Index)
-	dst = binary.AppendUvarint(dst, e.Term)
-	dst = wire.AppendSized(dst, e.Data)
-	return appendCRC(dst, start)
+func addEntry(c *pieces.Chain, e *raft.Entry) {
+	start := c.Len()
+	head := binary.AppendUvarint(append(c.Own, byte(e.Type)), e.Index)
+	head = binary.AppendUvarint(head, e.Term)
+	c.Own = binary.AppendUvarint(head, uint64(len(e.Data)))
+	c.Append(e.Data)
+	c.Own = binary.LittleEndian.AppendUint32(c.Own, c.Checksum(0, castagnoli, start))
 }
 
 // messageSize returns the exact size of an encoded message. RESP needs the length first, and the

@@ -11,9 +11,13 @@ import (
 	"redoubt/resp"
 )
 
-// eagerBytes is how much memory is reserved for an announced length. More is reserved only when
-// bytes arrive.
-const eagerBytes = 4 << 20
+const (
+	// eagerBytes is how much memory is reserved for an announced length. More is reserved only when
+	// bytes arrive.
+	eagerBytes = 4 << 20
+	// growth is the factor by which a full buffer grows.
+	growth = 8
+)
 
 // errProtocol is wrapped by all errors in frames.
 var errProtocol = errors.New("protocol error")
@@ -80,12 +84,12 @@ func (f frameReader) bulkInto(buf []byte, maxBytes int) ([]byte, error) {
 	}
 	n := int(size)
 	if cap(buf) < n {
-		buf = make([]byte, 0, min(n, eagerBytes))
+		buf = make([]byte, 0, pieces.Toward(n, eagerBytes, growth))
 	}
 	buf = buf[:0]
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
-			grown := make([]byte, len(buf), min(n, 2*len(buf)))
+			grown := make([]byte, len(buf), pieces.Toward(n, growth*len(buf), growth))
 			pieces.Copy(grown, buf)
 			buf = grown
 		}

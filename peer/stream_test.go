@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/pieces"
 	"redoubt/raft"
 )
 
@@ -333,7 +334,9 @@ func TestLinkDownOnlyForTheNewestControlConnection(t *testing.T) {
 func TestBadFramesCloseTheConnection(t *testing.T) {
 	n := start(t, "n2", "", func(c *Config) { c.MaxMessageBytes = 1 << 20 })
 	frame := func(m Message) string {
-		return string(appendFrame(nil, &queued{m, messageSize(&m)}))
+		var c pieces.Chain
+		addFrame(&c, &queued{m, messageSize(&m)})
+		return string(c.Joined())
 	}
 	damaged := []byte(frame(appendOf(n, 1, []byte("data"))))
 	damaged[bytes.Index(damaged, []byte("data"))] ^= 1
@@ -398,7 +401,7 @@ func slowReaderGetsItAll(t *testing.T) {
 	const timeout = time.Second
 	s := &stream{peer: &peer{t: &Transport{config: Config{WriteTimeout: timeout}}, traffic: &traffic{}}}
 	const size = 5 * flushBytes
-	s.out.frames = make([]byte, size)
+	s.out.frames.Own = make([]byte, size)
 	go func() {
 		pace := time.NewTicker(timeout / 4)
 		defer pace.Stop()

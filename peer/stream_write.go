@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -20,10 +19,16 @@ const (
 
 // outgoing has encoded messages that are being written. stream.writing guards it.
 type outgoing struct {
-	frames   []byte
-	written  int // how many bytes of frames are written
-	messages int // number of messages in frames
-	bytes    int // their size in the queue
+	frames   pieces.Chain // refers to long entries
+	written  int          // how many bytes of frames are written
+	messages int          // number of messages in frames
+	bytes    int          // their size in the queue
+}
+
+// next returns the bytes for the next write.
+func (o *outgoing) next() []byte {
+	b := o.frames.At(o.written)
+	return b[:min(len(b), flushBytes)]
 }
 
 // writeNow writes as much as the socket accepts without waiting. The stream's goroutine writes the
@@ -43,7 +48,7 @@ func (s *stream) writeNow() {
 		return
 	}
 	if k.raw != nil && s.encode() {
-		s.wrote(tryWrite(k.raw, s.out.frames[s.out.written:]))
+		s.wrote(tryWrite(k.raw, s.out.next()))
 	}
 	if _, messages, _ = s.status(); messages > 0 {
 		signal(s.wake)
@@ -70,15 +75,13 @@ func (s *stream) writeAll(k *link) error {
 	for s.encode() {
 		// The deadline applies to each piece. So it ends the connection to a peer that reads
 		// nothing, but not a large message on a slow connection.
-		for piece := range slices.Chunk(s.out.frames[s.out.written:], flushBytes) {
-			if err := k.SetWriteDeadline(time.Now().Add(s.peer.t.config.WriteTimeout)); err != nil {
-				return err
-			}
-			n, err := k.Write(piece)
-			s.wrote(n)
-			if err != nil {
-				return err
-			}
+		if err := k.SetWriteDeadline(time.Now().Add(s.peer.t.config.WriteTimeout)); err != nil {
+			return err
+		}
+		n, err := k.Write(s.out.next())
+		s.wrote(n)
+		if err != nil {
+			return err
 		}
 	}
 	return k.SetWriteDeadline(time.Time{}) // otherwise it would also apply to writeNow
@@ -88,12 +91,12 @@ func (s *stream) writeAll(k *link) error {
 // nothing to write.
 func (s *stream) encode() bool {
 	o := &s.out
-	if o.written < len(o.frames) {
+	if o.written < o.frames.Len() {
 		return true
 	}
 	batch := s.take()
 	for i := range batch {
-		o.frames = appendFrame(o.frames, &batch[i])
+		addFrame(&o.frames, &batch[i])
 		o.bytes += batch[i].size
 	}
 	o.messages = len(batch)
@@ -107,18 +110,18 @@ func (s *stream) wrote(n int) {
 	o := &s.out
 	o.written += n
 	s.peer.traffic.bytesOut.Add(uint64(n))
-	if o.written < len(o.frames) {
+	if o.written < o.frames.Len() {
 		return
 	}
 	s.mu.Lock()
 	s.held -= o.messages
 	s.bytes -= o.bytes
 	s.mu.Unlock()
-	frames := o.frames[:0]
-	if cap(frames) > keepBufferBytes {
-		frames = nil
+	own := o.frames.Own[:0]
+	if cap(own) > keepBufferBytes {
+		own = nil
 	}
-	*o = outgoing{frames: frames}
+	*o = outgoing{frames: pieces.Chain{Own: own}}
 }
 
 // tryWrite writes as many bytes as the socket accepts without waiting, and returns their number.
@@ -132,11 +135,9 @@ func tryWrite(socket syscall.RawConn, b []byte) int {
 	return max(n, 0)
 }
 
-func appendFrame(dst []byte, q *queued) []byte {
-	dst = pieces.Grow(dst, len(messagePrefix)+20+q.size+len("\r\n\r\n"))
-	dst = append(dst, messagePrefix...)
-	dst = strconv.AppendInt(dst, int64(q.size), 10)
-	dst = append(dst, "\r\n"...)
-	dst = appendMessage(dst, &q.message)
-	return append(dst, "\r\n"...)
+func addFrame(c *pieces.Chain, q *queued) {
+	c.Own = strconv.AppendInt(append(c.Own, messagePrefix...), int64(q.size), 10)
+	c.Own = append(c.Own, "\r\n"...)
+	addMessage(c, &q.message)
+	c.Own = append(c.Own, "\r\n"...)
 }

@@ -294,7 +294,7 @@ func (t *Transport) trafficLocked(id raft.NodeID) *traffic {
 // Send queues m for m.To, and m then belongs to the transport. Flush writes it. Send never blocks.
 // It returns false if the message was dropped, because the queue is full, the connection is down or
 // the receiver is unknown. A queued message may still be lost. Messages keep their order within a
-// lane only.
+// lane only. Long entries are written from where they are, so the data of entries must not change.
 func (t *Transport) Send(m Message) bool {
 	if m.Type == raft.MsgSnapshot {
 		panic(fmt.Sprintf("peer: a snapshot is sent with SendSnapshot: %+v", m))

@@ -1,0 +1,56 @@
+package peer
+
+import (
+	"bytes"
+	"math/rand/v2"
+	"reflect"
+	"runtime"
+	"testing"
+
+	"redoubt/raft"
+)
+
+func randomBytes(n int) []byte {
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8([32]byte{byte(n)}).Read(b)
+	return b
+}
+
+// The sender writes a long entry from where it is. The receiver needs one buffer for it, and a small one
+// before that.
+func TestLongEntryIsAllocatedOnce(t *testing.T) {
+	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
+	n1.dials(t, n2)
+	data := randomBytes(30 << 20)
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	n1.Send(appendOf(n2, 1, data))
+	m := receive(t, n2.messages)
+	runtime.ReadMemStats(&after)
+	if !bytes.Equal(m.Entries[0].Data, data) {
+		t.Error("the entry has changed on its way")
+	}
+	if n := after.TotalAlloc - before.TotalAlloc; n > uint64(len(data))*5/4 {
+		t.Errorf("both nodes together allocated %d bytes for an entry of %d", n, len(data))
+	}
+}
+
+func TestLongAndShortEntriesKeepTheirOrder(t *testing.T) {
+	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
+	n1.dials(t, n2)
+	var sent [][]raft.Entry
+	for _, sizes := range [][]int{{1}, {flushBytes}, {flushBytes + 1}, {2}, {3, 300_000, 300_001, 4}, {5}} {
+		m := appendOf(n2, 1, nil)
+		m.Entries = nil
+		for i, size := range sizes {
+			m.Entries = append(m.Entries, raft.Entry{Index: uint64(i + 1), Term: 1, Data: randomBytes(size)})
+		}
+		sent = append(sent, m.Entries)
+		n1.Send(m)
+	}
+	for i, want := range sent {
+		if !reflect.DeepEqual(receive(t, n2.messages).Entries, want) {
+			t.Errorf("message %d has other entries than were sent", i)
+		}
+	}
+}
