@@ -40,6 +40,8 @@ type cache struct {
 	evicted  uint64 // index of the newest entry that is only on disk
 	entries  []Entry
 	bytes    int // of entries
+	// heldBytes is the size of the evicted entries that are still in the array of entries.
+	heldBytes int
 
 	// runs cover the entry before the log and all entries of the log, in order.
 	runs []run
@@ -113,6 +115,9 @@ func (l *cache) append(e *Entry) {
 	if e.Term > l.lastTerm() || l.end-l.runs[len(l.runs)-1].at > l.maxBytes/runsPerCache {
 		l.runs = append(l.runs, run{e.Index, e.Term, l.end})
 	}
+	if len(l.entries) == cap(l.entries) {
+		l.heldBytes = 0
+	}
 	l.entries = append(l.entries, *e)
 	l.bytes += entryBytes(e)
 	l.end += entryBytes(e)
@@ -130,12 +135,17 @@ func (l *cache) truncate(i uint64) int {
 }
 
 // evict drops the oldest entries from memory, at most up to upTo, until the rest fits into
-// maxBytes. The memory becomes free when append allocates the next array.
+// maxBytes. Their memory becomes free with the array, which a Write or a message may still read.
+// With large entries it would take long until append needs the next array.
 func (l *cache) evict(upTo uint64) {
 	for l.bytes > l.maxBytes && l.evicted < upTo {
-		l.bytes -= entryBytes(&l.entries[0])
+		size := entryBytes(&l.entries[0])
+		l.bytes, l.heldBytes = l.bytes-size, l.heldBytes+size
 		l.entries = l.entries[1:]
 		l.evicted++
+	}
+	if l.heldBytes > l.maxBytes {
+		l.entries, l.heldBytes = slices.Clone(l.entries), 0
 	}
 }
 
@@ -145,7 +155,7 @@ func (l *cache) compact(index uint64) {
 	l.runs[0].first = index
 	if index >= l.evicted {
 		l.entries = slices.Clone(l.between(index, l.last()))
-		l.evicted, l.bytes = index, sizeOf(l.entries)
+		l.evicted, l.bytes, l.heldBytes = index, sizeOf(l.entries), 0
 		l.runs[0].at = l.end - l.bytes
 	}
 }

@@ -33,6 +33,7 @@ type Config struct {
 	CacheBytes int
 	// DiskStallTicks is how long a write of the leader may take. After that the leader
 	// transfers leadership to a voter with a faster disk. 0: never.
+	// A write gets that time once more for each diskStallBytes of its entries.
 	DiskStallTicks int
 	// PromiseMicros turns leases on. As a follower, this node promises with each read round not to vote
 	// for this time. As the leader, it relies on promises up to this length. 0: no leases.

@@ -184,6 +184,10 @@ func (c *Core) flushLeader() {
 	}
 }
 
+// maxProbeBytes limits the entry in a probe. A probe is repeated with each heartbeat until the member
+// answers, and a large entry takes longer than that.
+const maxProbeBytes = 1 << 20
+
 // replicate sends a member the entries that it lacks, as far as its window allows.
 func (c *Core) replicate(id NodeID, p *progress) {
 	if p.state == StateSnapshot || p.state == StateProbe && (p.probing || p.match == c.log.last()) {
@@ -200,6 +204,9 @@ func (c *Core) replicate(id NodeID, p *progress) {
 		var entries []Entry // never fetched from disk: the member may need other entries
 		if p.next > c.log.evicted {
 			entries, _ = chunk(c.log.between(p.next-1, c.log.last()), c.cfg.MaxAppendBytes)
+		}
+		if len(entries) == 1 && len(entries[0].Data) > maxProbeBytes {
+			entries = nil
 		}
 		c.sendAppend(id, p, entries)
 		p.waitForContact(c.ticks)

@@ -63,6 +63,9 @@ func (c *Core) tickTransfer() {
 	c.transferIfDiskLow()
 }
 
+// diskStallBytes is how much a healthy disk writes at least within Config.DiskStallTicks.
+const diskStallBytes = 16 << 20
+
 // transferIfDiskStalls transfers leadership if the oldest write of this leader takes too long.
 // Without this, reads of entries that only the others have on disk would wait for our disk.
 //
@@ -74,7 +77,8 @@ func (c *Core) transferIfDiskStalls() {
 		return
 	}
 	oldest := c.log.writes[0]
-	if c.ticks-oldest.tick <= uint64(c.cfg.DiskStallTicks+c.extraTicks) {
+	bytes := sizeOf(c.log.between(max(c.log.durable, c.log.evicted), oldest.last))
+	if c.ticks-oldest.tick <= uint64(c.cfg.DiskStallTicks*(1+bytes/diskStallBytes)+c.extraTicks) {
 		return
 	}
 	there := c.config().quorumValue(func(id NodeID) uint64 {
