@@ -44,12 +44,50 @@ func AppendEntry(dst []byte, cmds []Command) []byte {
 		}
 	}
 	dst = pieces.Grow(dst, n) // the log keeps the entry in memory, including unused capacity
+	return appendWrites(dst, cmds, nil)
+}
+
+// NewEntry returns the same bytes as AppendEntry. If long is an argument of a write, NewEntry builds the
+// entry around it and does not copy it. The argument is then a part of the entry, and must not change.
+// long may be nil.
+func NewEntry(cmds []Command, long *pieces.Padded) []byte {
+	if long != nil {
+		g := gap{long: long}
+		if rest := appendWrites(nil, cmds, &g); g.at > 0 {
+			if entry := long.Surround(rest[:g.at], rest[g.at:]); entry != nil {
+				return entry
+			}
+		}
+	}
+	return AppendEntry(nil, cmds)
+}
+
+// gap leaves one argument out of an entry. A nil *gap leaves out nothing.
+type gap struct {
+	long *pieces.Padded
+	at   int // where the argument belongs; 0: it has not occurred
+}
+
+func (g *gap) appendArgs(dst []byte, args [][]byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(args)))
+	for _, arg := range args {
+		if g == nil || g.at > 0 || !g.long.Is(arg) {
+			dst = wire.AppendSized(dst, arg)
+			continue
+		}
+		dst = binary.AppendUvarint(dst, uint64(len(arg)))
+		g.at = len(dst)
+	}
+	return dst
+}
+
+func appendWrites(dst []byte, cmds []Command, g *gap) []byte {
 	var header [headerLength]byte
 	header[0] = entryVersion
 	dst = append(dst, header[:]...)
 	for i := range cmds {
 		if cmds[i].Class() == Write {
-			dst = appendCommand(dst, &cmds[i])
+			dst = appendCommand(dst, &cmds[i], g)
 		}
 	}
 	return dst
@@ -58,7 +96,7 @@ func AppendEntry(dst []byte, cmds []Command) []byte {
 // HasCommands reports whether an entry contains commands. Otherwise it only advances log time.
 func HasCommands(entry []byte) bool { return len(entry) > headerLength }
 
-func appendCommand(dst []byte, c *Command) []byte {
+func appendCommand(dst []byte, c *Command, g *gap) []byte {
 	switch {
 	case c.Exec != nil:
 		dst = append(dst, tagExec, byte(c.Proto))
@@ -70,7 +108,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		}
 		dst = binary.AppendUvarint(dst, uint64(len(c.Exec.Commands)))
 		for i := range c.Exec.Commands {
-			dst = appendCommand(dst, &c.Exec.Commands[i])
+			dst = appendCommand(dst, &c.Exec.Commands[i], g)
 		}
 	case c.Literal != nil:
 		dst = append(dst, tagLiteral)
@@ -86,7 +124,7 @@ func appendCommand(dst []byte, c *Command) []byte {
 		dst = append(dst, tagCommand, byte(c.Proto))
 		dst = binary.AppendUvarint(dst, c.User)
 		dst = binary.AppendUvarint(dst, uint64(c.DB))
-		dst = appendStrings(dst, c.Args)
+		dst = g.appendArgs(dst, c.Args)
 	}
 	return dst
 }

@@ -8,6 +8,7 @@ import (
 
 	"redoubt/acl"
 	"redoubt/keyspace"
+	"redoubt/pieces"
 	"redoubt/resp"
 )
 
@@ -78,7 +79,7 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 			}
 		}
 	}
-	s.endEntry()
+	s.endEntry(entry)
 	return dst
 }
 
@@ -118,7 +119,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	if len(s.nextWrites()) > 0 {
 		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
 	}
-	s.endEntry()
+	s.endEntry(entry)
 	return dst
 }
 
@@ -129,10 +130,14 @@ func (s *Store) beginEntry(index uint64, entry []byte) {
 	s.report(nil)
 }
 
-func (s *Store) endEntry() {
+func (s *Store) endEntry(entry []byte) {
 	s.end()
 	s.report(nil)
 	s.endReports()
+	if pieces.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
+		s.entry, s.call, s.block, s.warmer = entryReader{}, call{}, [blockCommands]Command{}, keyspace.Warmer{}
+		s.observer.effect = nil
+	}
 }
 
 func (s *Store) resetReads() {

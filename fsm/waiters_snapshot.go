@@ -22,7 +22,7 @@ func (ws *waiters) appendTo(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, w.boot)
 		dst = binary.AppendUvarint(dst, uint64(w.timeoutMs))
 		dst = append(dst, byte(w.kind))
-		dst = appendCommand(dst, &w.command)
+		dst = appendCommand(dst, &w.command, nil)
 		dst = appendStrings(dst, w.keys)
 		dst = wire.AppendSized(dst, w.group)
 		dst = wire.AppendSized(dst, w.reply)

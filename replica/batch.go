@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/pieces"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -16,6 +17,9 @@ import (
 // its data belong to the node.
 type Batch struct {
 	Commands []fsm.Command
+	// Long is an argument of Commands that may become a part of the entry, see fsm.NewEntry. It may be
+	// nil. The log keeps this argument after Execute, so the caller must never change it.
+	Long *pieces.Padded
 	// Reads is the consistency of a batch without writes.
 	Reads Consistency
 	// MaxReplyBytes limits the replies of a batch without writes; 0 = fsm.MaxReplyBytes. Longer
@@ -42,12 +46,13 @@ type Batch struct {
 	// after Execute.
 	ScriptSteps int64
 
-	entry      []byte // the writes, encoded as a log entry; nil when there are none
+	entry      []byte     // the writes, encoded as a log entry; nil when there are none
+	copying    *EntryCopy // of entry, for the next proposal
 	needsClock bool
 	onlyLog    bool   // it reads no keys, so it is also answered while the state is in doubt
 	seq        uint64 // number of the batch in this process
 	deadlineMs int64
-	proposed   bool   // a leader may have appended it in term
+	proposed   bool   // a leader may have appended these bytes of entry in term
 	term       uint64 // of the leader it was proposed to
 	refused    string // the error reply if the batch was not executed, or ""
 	unknown    bool   // the client got -UNCERTAIN
@@ -76,7 +81,7 @@ func NewBatch() *Batch { return &Batch{done: make(chan struct{}, 1)} }
 func (b *Batch) Reset() {
 	clear(b.Commands) // release the arguments
 	b.Commands = b.Commands[:0]
-	b.Reply = b.Reply[:0]
+	b.Reply, b.Long, b.copying = b.Reply[:0], nil, nil
 	b.Reads, b.Index, b.Term, b.entry, b.needsClock, b.proposed, b.term = ReadsAsConfigured, 0, 0, nil, false, false, 0
 	b.refused, b.unknown, b.busy, b.Wait, b.ScriptSteps = "", false, false, nil, 0
 }
@@ -120,7 +125,7 @@ func (b *Batch) Prepare() {
 		b.needsClock = b.needsClock || b.Commands[i].NeedsClock()
 	}
 	if writes {
-		b.entry = fsm.AppendEntry(nil, b.Commands)
+		b.entry = fsm.NewEntry(b.Commands, b.Long)
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/peer"
-	"redoubt/pieces"
 	"redoubt/raft"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -20,8 +19,9 @@ type Effects struct {
 	Apply      []ApplyItem    // valid until the next Flush; the items stay valid
 	SnapshotTo []SnapshotSend
 	Fetch      []raft.Fetch // entries to read from the log files
-	Compact    uint64       // entries up to here may be deleted from the log
-	SaveRuns   *wal.Runs    // save this and call RunsSaved; nil = nothing
+	Copy       []*EntryCopy
+	Compact    uint64    // entries up to here may be deleted from the log
+	SaveRuns   *wal.Runs // save this and call RunsSaved; nil = nothing
 }
 
 // SnapshotSend asks the node to send the newest snapshot to a member. It replaces a running
@@ -192,9 +192,9 @@ func (m *Machine) propose(b *Batch) {
 		m.waiting = append(m.waiting, b)
 		return
 	}
-	if b.proposed {
-		// A log or a message may still use the bytes of the first attempt.
-		b.entry = pieces.Append(nil, b.entry)
+	if b.proposed && !m.renewEntry(b) {
+		m.waiting = append(m.waiting, b)
+		return
 	}
 	m.seq++
 	fsm.SetOrigin(b.entry, fsm.Origin{Boot: m.boot, Seq: m.seq})

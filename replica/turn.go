@@ -172,6 +172,9 @@ func (n *Node) perform(fx Effects) {
 	for _, f := range fx.Fetch {
 		n.fetch(f)
 	}
+	for _, c := range fx.Copy {
+		n.copyEntry(c)
+	}
 }
 
 // afterTurn logs and publishes what has changed.

@@ -12,7 +12,7 @@ import (
 
 // Guard reads from an untrusted socket and finds the commands in the bytes. It checks each length
 // before it allocates memory for it, and examines each byte once. Its buffer is at most three times
-// as large as the bytes that have arrived, or maxIdleBytes.
+// as large as the bytes that have arrived, or maxIdleBytes. Before it there may be paddingBytes.
 //
 // Only one goroutine may use it, but any goroutine may call BytesRead.
 type Guard struct {
@@ -21,6 +21,7 @@ type Guard struct {
 
 	// buf[start:end] has been read and not returned yet. The current command begins at start.
 	buf        []byte
+	block      []byte // the memory that ends with buf, if there is padding before buf
 	start, end int
 	reach      int   // end after the last read
 	readErr    error // came with the last bytes; returned after they are used up
@@ -111,12 +112,12 @@ func (g *Guard) atEnd(err error) error {
 // read filled the buffer, it also grows, up to maxIdleBytes. An empty buffer shrinks if the last
 // read needed little of it.
 func (g *Guard) resize() {
-	size := len(g.buf)
+	size, padding := len(g.buf), 0
 	switch {
 	case size == 0:
 		size = minBufferBytes
 	case g.end == size:
-		size = g.grown()
+		size, padding = g.grown()
 	case g.reach == size && size < maxIdleBytes:
 		size *= 2
 	case g.end == 0 && size > minBufferBytes && g.reach < size/4:
@@ -124,43 +125,50 @@ func (g *Guard) resize() {
 	default:
 		return
 	}
-	buf := make([]byte, size)
-	pieces.Copy(buf, g.buf[:g.end])
-	g.buf = buf
+	block := make([]byte, padding+size)
+	pieces.Copy(block[padding:], g.buf[:g.end])
+	if g.buf, g.block = block[padding:], nil; padding > 0 {
+		g.block = block
+	}
 }
 
-// grown returns the next size of a full buffer. It grows by at least half. If it grew by one small
-// argument at a time, a long command would be copied again and again.
-func (g *Guard) grown() int {
+// grown returns the next size of a full buffer. It grows by at least half, except for the first step
+// toward a long argument. If it grew by one small argument at a time, a long command would be copied
+// again and again.
+func (g *Guard) grown() (size, padding int) {
 	size, need := len(g.buf), 0
 	if g.bulk >= 0 {
 		need = g.pos + g.bulk + minBufferBytes // with room for the end of the command
 	}
 	switch {
 	case size < maxIdleBytes && need > 0:
-		return maxIdleBytes
-	case size+size/2 < need && need <= 3*size:
-		return need
+		return maxIdleBytes, 0
+	case need <= size+size/2:
+		return 2 * size, 0
+	case need > 3*size:
+		return pieces.Toward(need, 3*size, 3), 0
 	}
-	return 2 * size
+	return need, paddingBytes
 }
 
 // take returns the bytes of a batch, which begins at buf[from:]. They belong to the caller. If the
 // batch fills most of the buffer, the caller gets the buffer itself. Otherwise take copies the
-// batch, so that a small batch does not keep a large buffer in memory.
-func (g *Guard) take(from int) []byte {
-	batch := g.buf[from:g.start:g.start]
+// batch, so that a small batch does not keep a large buffer in memory. If the caller gets a buffer
+// with padding, block is all of its memory.
+func (g *Guard) take(from int) (batch, block []byte) {
+	batch = g.buf[from:g.start:g.start]
 	if len(batch) < maxIdleBytes/2 || len(batch) < len(g.buf)/2 {
-		return pieces.Append(nil, batch)
+		return pieces.Append(nil, batch), nil
 	}
 	size := len(g.buf)
 	if size > maxIdleBytes {
 		size = minBufferBytes
 	}
 	rest := g.buf[g.start:g.end]
-	g.buf = make([]byte, max(len(rest), size))
+	block = g.block
+	g.buf, g.block = make([]byte, max(len(rest), size)), nil
 	g.start, g.end = 0, pieces.Copy(g.buf, rest)
-	return batch
+	return batch, block
 }
 
 // rewind resets the state of the current command.

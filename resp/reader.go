@@ -1,5 +1,7 @@
 package resp
 
+import "redoubt/pieces"
+
 // Reader returns the commands that a Guard finds in batches.
 type Reader struct {
 	guard *Guard
@@ -8,6 +10,8 @@ type Reader struct {
 	// arguments of an incomplete command.
 	spans    []span
 	commands []frame
+
+	long *pieces.Padded // see TakeLong
 }
 
 // frame is a complete command: its start in the buffer, and the index in spans after its last
@@ -23,13 +27,14 @@ func NewReader(g *Guard) *Reader { return &Reader{guard: g} }
 // ReadPipeline waits for a complete command. It returns that command and the complete commands
 // after it in the buffer: at most maxCommands, and none that begins after maxBytes. The slices
 // belong to the caller. All arguments of one call share a block of memory, so a caller that keeps
-// one of them for long should clone it.
+// one of them for long should clone it. The exception is that of TakeLong.
 //
 // After a *ProtocolError or *CrossProtocolError the connection must end. The commands before the
 // wrong bytes were already returned. Any other error is a connection error. It is
 // io.ErrUnexpectedEOF if the connection ended inside a command. After a deadline error the caller
 // may read on.
 func (r *Reader) ReadPipeline(maxCommands, maxBytes int) ([][][]byte, error) {
+	r.long = nil
 	for {
 		err := r.collect(maxCommands, maxBytes)
 		if len(r.commands) > 0 {
@@ -63,7 +68,7 @@ func (r *Reader) take() [][][]byte {
 	// command again, which happens at most once per command.
 	r.guard.rewind()
 	first, last := r.commands[0], r.commands[len(r.commands)-1]
-	block := r.guard.take(first.start)
+	batch, block := r.guard.take(first.start)
 	args := make([][]byte, last.spansEnd)
 	commands := make([][][]byte, len(r.commands))
 	i := 0
@@ -71,9 +76,12 @@ func (r *Reader) take() [][][]byte {
 		from, base := i, f.start-first.start
 		for ; i < f.spansEnd; i++ {
 			at, end := base+r.spans[i].offset, base+r.spans[i].offset+r.spans[i].length
-			args[i] = block[at:end:end]
+			args[i] = batch[at:end:end]
 		}
 		commands[c] = args[from:i:i]
+	}
+	if block != nil {
+		r.isolate(block, paddingBytes+first.start, args)
 	}
 	r.commands = r.commands[:0]
 	r.spans = r.spans[:0]

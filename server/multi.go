@@ -1,6 +1,8 @@
 package server
 
 import (
+	"cmp"
+	"slices"
 	"strconv"
 
 	"redoubt/acl"
@@ -12,6 +14,7 @@ import (
 // transaction has the commands since MULTI.
 type transaction struct {
 	queue    []queued
+	long     *pieces.Padded // an argument in the queue, for Batch.Long
 	bytes    int
 	flags    fsm.Flags // of all queued commands
 	writes   bool      // a queued command may write, perhaps in a script
@@ -91,7 +94,10 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		return
 	}
 	if !t.aborted {
-		t.queue = append(t.queue, queued{cmd, cloneArgs(args)})
+		t.queue = append(t.queue, queued{cmd, cloneArgs(args, c.long)})
+		if slices.ContainsFunc(args, c.long.Is) {
+			t.long = c.long
+		}
 		t.bytes += size
 		t.flags |= cmd.spec.Flags
 		t.writes = t.writes || fsm.MayWrite(cmd.spec, args)
@@ -103,18 +109,21 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 }
 
 // cloneArgs copies arguments that are kept for long. The arguments of a pipeline share memory, so
-// keeping one of them would keep all.
-func cloneArgs(args [][]byte) [][]byte {
-	clone := make([][]byte, len(args))
+// keeping one of them would keep all. Only long has memory of its own.
+func cloneArgs(args [][]byte, long *pieces.Padded) [][]byte {
+	clone := slices.Clone(args)
 	size := 0
 	for _, arg := range args {
-		size += len(arg)
+		if !long.Is(arg) {
+			size += len(arg)
+		}
 	}
 	block := make([]byte, size)
 	for i, arg := range args {
-		pieces.Copy(block, arg)
-		clone[i] = block[:len(arg):len(arg)]
-		block = block[len(arg):]
+		if !long.Is(arg) {
+			n := pieces.Copy(block, arg)
+			clone[i], block = block[:n:n], block[n:]
+		}
 	}
 	return clone
 }
@@ -155,6 +164,7 @@ func (c *conn) exec(cmd *command) {
 			return
 		}
 	}
+	c.batch.Long = cmp.Or(t.long, c.batch.Long)
 	c.add(cmd, fsm.Command{Proto: c.proto, Exec: &fsm.Exec{Watches: w.keys, Commands: c.transactionCommands(t)}})
 	if t.sessions && c.execute() {
 		c.runSessions(t, c.batch.Reply)

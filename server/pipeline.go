@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/pieces"
 	"redoubt/replica"
 	"redoubt/resp"
 )
@@ -20,10 +21,11 @@ const (
 // pipeline has the commands that a connection has read together, and their replies.
 type pipeline struct {
 	batch   *replica.Batch
-	inBatch []*command // the commands of batch, in the same order
-	lit     []byte     // memory for the literals in the batch
-	out     []byte     // replies that are not written yet
-	behind  bool       // the last write has left replies in the outbox
+	long    *pieces.Padded // the argument that has memory of its own, or nil
+	inBatch []*command     // the commands of batch, in the same order
+	lit     []byte         // memory for the literals in the batch
+	out     []byte         // replies that are not written yet
+	behind  bool           // the last write has left replies in the outbox
 
 	since     time.Time      // when the commands were read
 	clocked   time.Duration  // from since to the end of the newest finished command
@@ -43,6 +45,8 @@ func newLiterals() []byte { return make([]byte, 0, 128) }
 
 func (c *conn) beginPipeline() {
 	c.useCertificate()
+	c.long = c.reader.TakeLong()
+	c.batch.Long = c.long
 	if c.startClock(); c.tracker != nil {
 		c.server.tracking.CatchUp() // earlier invalidations come before the replies
 	}
@@ -54,6 +58,7 @@ func (c *conn) beginPipeline() {
 // endPipeline writes the replies. last is the last command.
 func (c *conn) endPipeline(last [][]byte) {
 	c.answeredBytes = c.guard.BytesRead() - int64(c.guard.Buffered())
+	c.long, c.batch.Long = nil, nil
 	c.publish(last) // after its reply, a client sees itself in CLIENT LIST
 	c.write()
 	c.reserved.Idle()

@@ -395,6 +395,10 @@ func (n *node) turn() {
 		for _, f := range fx.Fetch {
 			n.fetch(f)
 		}
+		for _, c := range fx.Copy {
+			c.Run()
+			n.afterDisk(n.diskUs(), func() { n.post(func(m *replica.Machine) { m.Copied(c) }) })
+		}
 		if fx.SaveRuns != nil {
 			n.saveRuns(fx.SaveRuns)
 		}
