@@ -70,6 +70,16 @@ func (s *Store) Woken() []uint64 {
 	return woken
 }
 
+// FinalReply returns the reply of a served client if no later entry can undo its command. Otherwise
+// it returns nil. The reply never changes. The waiter stays in the state until a Gone removes it,
+// so a node that has missed the entry finds the reply in a snapshot.
+func (s *Store) FinalReply(since uint64) []byte {
+	if w := s.waiters.find(since); w != nil && w.undo == nil {
+		return w.reply
+	}
+	return nil
+}
+
 // WaitingNodes appends the Origin.Boot of every process that has waiting clients, in a fixed
 // order.
 func (s *Store) WaitingNodes(dst []uint64) []uint64 {

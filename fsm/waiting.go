@@ -16,6 +16,9 @@ import (
 //     within the same entry. The waiter stores the reply.
 //  2. The client's node then sends the command again, with Waiting.Since, and gets the reply.
 //  3. If the client or its node no longer exists, the popped items are returned to their key.
+//
+// Commands such as BLMOVE leave their items in the state, so step 3 returns nothing. Their reply is
+// final after step 1, and the node may skip step 2: see Store.FinalReply.
 
 // Waiting allows a blocking command to wait. The command must be the last one of its batch. If
 // it waits, it replies nothing, and Store.Wait describes it. Without Waiting, a blocking

@@ -14,7 +14,7 @@ type Message struct {
 
 	MaxMemory uint64 // how many bytes of data From can hold; 0: no limit
 	Level     uint64 // the highest command level that From supports; 0: unknown
-	Waiting   uint64 // the boot number of From if it has clients that wait; 0: no client waits
+	Waiting   uint64 // the boot number of From if it has clients that may wait; 0: no client waits
 	// Unready: in a heartbeat, bit i is set if member i of the configuration is not ready. In the
 	// reply of a follower, it is 1 if From is behind, and 2 if From is not ready for another reason.
 	Unready uint64

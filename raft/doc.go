@@ -26,6 +26,7 @@
 //	PeerDown(id)              a connection broke; only a hint
 //	SnapshotSent(to, ok)      the transfer requested by SnapshotTo has ended
 //	NotifyCommit(to)          a client of that member waits for the commit
+//	SetEager(id, eager)       whether clients of a member wait for the commits of others
 //	SetLowDisk(low)           whether the disk is low on free space
 //	SetBehind(id, behind)     whether the state machine of a member is far behind
 //

@@ -77,6 +77,14 @@ func (c *Core) NotifyCommit(to NodeID) {
 	}
 }
 
+// SetEager records on the leader whether a member waits for entries that other members propose. An
+// eager member gets each new commit index at once. This costs a heartbeat if no append follows.
+func (c *Core) SetEager(id NodeID, eager bool) {
+	if c.role == Leader && c.lead.progress[id] != nil {
+		c.lead.progress[id].eager = eager
+	}
+}
+
 // SnapshotSent reports the end of a snapshot transfer that SnapshotTo requested. ok: the member
 // has installed the snapshot.
 func (c *Core) SnapshotSent(to NodeID, ok bool) {
@@ -177,6 +185,9 @@ func (c *Core) flushLeader() {
 			c.sendHeartbeat(m.ID, p)
 		}
 		c.sendNotifiedCommit(m.ID, p)
+		if p.eager && max(p.commitSent, c.log.base()) < min(p.match, c.log.commit) {
+			c.sendHeartbeat(m.ID, p)
+		}
 	}
 	ld.beatDue = false
 	if done {

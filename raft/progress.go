@@ -34,6 +34,7 @@ type progress struct {
 
 	commitSent uint64 // highest commit index sent to the member
 	notify     uint64 // send the commit index immediately when it reaches this value
+	eager      bool   // see Core.SetEager
 
 	round          uint64 // highest read round that the member has confirmed
 	roundSent      uint64

@@ -26,10 +26,10 @@ type Applier struct {
 	members     raft.Configuration // at index
 	seed        uint64
 	history     string
-	reading     *fsm.Store        // the view of the long read that runs, or nil
-	long        []*Batch          // long reads that have not started
-	waiting     map[uint64]func() // Batch.Wake of blocking commands that wait, by Waiting.Since
-	unanswered  []uint64          // see Applied
+	reading     *fsm.Store               // the view of the long read that runs, or nil
+	long        []*Batch                 // long reads that have not started
+	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
+	unanswered  []uint64                 // see Applied
 
 	checkpoints   checkpoints
 	compared      int
@@ -89,7 +89,7 @@ func NewApplier(store *fsm.Store, index, term, boot uint64, hooks ApplierHooks) 
 		hooks.Failed = func(fsm.Failure) {}
 	}
 	store.OnFailure(hooks.Failed)
-	return &Applier{MaxReadSteps: fsm.MaxReadSteps, boot: boot, store: store, index: index, term: term, hooks: hooks, waiting: map[uint64]func(){}}
+	return &Applier{MaxReadSteps: fsm.MaxReadSteps, boot: boot, store: store, index: index, term: term, hooks: hooks, waiting: map[uint64]func(*Served){}}
 }
 
 // Store returns the keyspace. The caller must not change it.

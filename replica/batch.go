@@ -26,8 +26,8 @@ type Batch struct {
 	// replies are cut.
 	MaxReplyBytes int
 	// Wake is called when the client of a blocking command should send the command again, with its
-	// Wait.Since. It must not block.
-	Wake func()
+	// Wait.Since. If it gets a Served, it may use that reply instead. Wake must not block.
+	Wake func(*Served)
 	// Waiter is set if the connection is in an event loop. It must not change.
 	Waiter Waiter
 	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.

@@ -59,6 +59,7 @@ func (p *pool[T]) put(e *T) {
 type (
 	linkDownEvent       raft.NodeID
 	giveUpEvent         uint64 // Wait.Since of the client
+	repliedEvent        uint64 // the same
 	runsSavedEvent      bool   // the file is durable
 	snapshotWantedEvent struct{}
 	statusEvent         chan<- Status
@@ -95,6 +96,7 @@ func (e linkDownEvent) handle(n *Node) {
 }
 
 func (e giveUpEvent) handle(n *Node)       { n.machine.GiveUp(uint64(e)) }
+func (e repliedEvent) handle(n *Node)      { n.machine.Replied(uint64(e)) }
 func (e runsSavedEvent) handle(n *Node)    { n.machine.RunsSaved(bool(e)) }
 func (snapshotWantedEvent) handle(n *Node) { n.machine.snapshot.wanted = true }
 func (e statusEvent) handle(n *Node)       { e <- n.status() }

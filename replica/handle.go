@@ -180,6 +180,13 @@ func (h *Handle) GiveUp(since uint64) {
 	}
 }
 
+// Replied reports that a waiting client has got its reply, see Node.Replied.
+func (h *Handle) Replied(since uint64) {
+	if n := h.node.Load(); n != nil {
+		n.Replied(since)
+	}
+}
+
 // Loading is the progress of a node that does not serve clients yet.
 type Loading struct {
 	Task       string    // what the node does, as text

@@ -62,6 +62,7 @@ type Machine struct {
 	SnapshotFileBytes int64  // size of the newest snapshot's file
 	ballastBytes      uint64 // size of the reserve file
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
+	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
 
 	copies    copies
 	admission admission
@@ -144,6 +145,7 @@ func (m *Machine) upMs() int64 { return m.UpMicros / 1000 }
 // Submit accepts a batch from a connection.
 func (m *Machine) Submit(b *Batch) {
 	b.deadlineMs = m.upMs() + m.limits.TimeoutMs
+	m.waiters.submitted(b)
 	m.start(b)
 }
 

@@ -60,6 +60,9 @@ func (m *Machine) Disputed() bool {
 // unconfirmed reports whether there is a reason to doubt the state.
 func (m *Machine) unconfirmed() bool { return m.hashes.disputed > 0 || m.likelyWrong() }
 
+// InDoubt reports whether this node holds back or refuses commands, because its state may be wrong.
+func (m *Machine) InDoubt() bool { return m.unconfirmed() || m.Stale() }
+
 // likelyWrong reports whether the state has differed, and no majority has confirmed it since. At level
 // 1 the others may have a version that confirms nothing.
 func (m *Machine) likelyWrong() bool {

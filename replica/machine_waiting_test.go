@@ -86,3 +86,65 @@ func TestGiveUpIsRepeated(t *testing.T) {
 	}
 	t.Error("the new leader's log does not say that the client is gone")
 }
+
+// The waiters of clients that have their replies are removed together, and not before the next tick.
+func TestRepliedClientsShareAnEntry(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
+	lead(t, m)
+	m.Replied(5)
+	m.Replied(6)
+	if writes := rest(m).Writes; len(writes) > 0 {
+		t.Fatalf("before the tick: %+v", writes)
+	}
+	m.Tick()
+	if waiters := gone(t, m); len(waiters) != 2 || len(m.waiters.retry.Commands) != 2 {
+		t.Errorf("%d waiters are removed, %d of them by one batch", len(waiters), len(m.waiters.retry.Commands))
+	}
+}
+
+// A follower whose clients wait learns of a commit at once, and only once. Others learn of it with the
+// next append or heartbeat.
+func TestFollowerWithWaitingClientsLearnsOfCommits(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	_, term := m.Core.Leader()
+	for _, waiting := range []uint64{0, 77, 77, 0} {
+		m.Submit(batchOf("RPUSH q x"))
+		rest(m)
+		push := m.Core.Status().LastIndex
+		deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgAppendReply, Index: push}, Waiting: waiting})
+		sends := rest(m).Sends
+		if learns := len(sends) == 1 && sends[0].To == "n2" && sends[0].Commit == push; waiting != 0 && !learns || waiting == 0 && len(sends) > 0 {
+			t.Errorf("Waiting is %d, and entry %d is committed: %+v", waiting, push, sends)
+		}
+		deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Waiting: waiting})
+		if sends := rest(m).Sends; len(sends) > 0 {
+			t.Errorf("Waiting is %d, and nothing is new: %+v", waiting, sends)
+		}
+	}
+}
+
+// A follower confirms a push that follows a blocking command before it has applied that command. It
+// must say already then that a client may wait.
+func TestWhenANodeSaysThatClientsWait(t *testing.T) {
+	blocking := func(m *Machine) {
+		b := batchOf("BLPOP q 0")
+		b.Commands[0].Waiting = &fsm.Waiting{}
+		m.Submit(b)
+	}
+	for name, tt := range map[string]struct {
+		do   func(*Machine)
+		says bool
+	}{
+		"after a write":            {func(m *Machine) { m.Submit(batchOf("LPOP q")) }, false},
+		"after a blocking command": {blocking, true},
+		"after its deadline":       {func(m *Machine) { blocking(m); m.UpMicros += 1000 * m.limits.TimeoutMs }, false},
+		"with a waiter":            {func(m *Machine) { m.waiters.nodes = []uint64{m.Boot()} }, true},
+		"with a client in XREAD":   {func(m *Machine) { m.HearsChanges = true }, true},
+	} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		if tt.do(m); (m.waitingBoot() != 0) != tt.says {
+			t.Errorf("%s: Waiting is %d", name, m.waitingBoot())
+		}
+	}
+}

@@ -83,7 +83,8 @@ const (
 )
 
 // Listener receives the events of the log. The goroutine that applies entries calls its methods.
-// Missed is also called when a snapshot of the leader has replaced the state.
+// Any goroutine may call HearsChanges. Missed is also called when a snapshot of the leader has replaced
+// the state.
 type Listener = fsm.Listener
 
 // Limits for data in progress. They suit a LAN and commands of up to a few megabytes.
@@ -379,6 +380,9 @@ func (n *Node) Confirm(reads Consistency) error {
 // GiveUp reports that the client of a blocking command has disconnected. since is its Wait.Since.
 // An element that the client already got goes back.
 func (n *Node) GiveUp(since uint64) { n.post(giveUpEvent(since)) }
+
+// Replied reports that the client of a blocking command has got the reply of a Served.
+func (n *Node) Replied(since uint64) { n.post(repliedEvent(since)) }
 
 // Transfer moves the leadership from this node to a voter, or to the best one if to is empty. It
 // waits until another node leads or ctx ends. On a follower it does nothing.

@@ -37,6 +37,7 @@ type Status struct {
 	Wanted          uint64        // the newest entry that reads are known to need
 	Unready         []raft.NodeID // the members that are known not to be ready
 	Problems        Problems
+	InDoubt         bool // see Machine.InDoubt
 	ImportMode      bool
 	// ClusterAddrs has the addresses for clients of Redis Cluster, of all members that are up. The
 	// map never changes.
@@ -69,6 +70,7 @@ func (n *Node) status() Status {
 		UnsavedWrites:   m.snapshot.writes,
 		MemoryPeakBytes: n.memoryPeak.Load(),
 		Level:           m.levels.inForce,
+		InDoubt:         m.InDoubt(),
 		LogAhead:        time.Duration(m.logAheadMs()) * time.Millisecond,
 		ClockOffset:     time.Duration(m.clockOffsetMs()) * time.Millisecond,
 		ContactTicks:    m.ticks - n.contact,

@@ -120,12 +120,13 @@ func crash() {
 	}
 }
 
-// refresh gives the machine the current time and the size of the newest snapshot. A turn must take its
-// events first: a lease counts only if the clock is read after the read has arrived.
+// refresh gives the machine the current time, and what it must know about the disk and the clients. A turn
+// must take its events first: a lease counts only if the clock is read after the read has arrived.
 func (n *Node) refresh() {
 	n.now = time.Now()
 	n.machine.NowMs, n.machine.UpMicros = n.now.UnixMilli(), n.now.Sub(n.began).Microseconds()
 	n.machine.Core.SetClock(n.leaseMicros())
+	n.machine.HearsChanges = n.config.Listener != nil && n.config.Listener.HearsChanges()
 	if !n.config.NoSync {
 		n.machine.DurableFrames = n.wal.Stats().LastSeq
 	}
@@ -199,7 +200,7 @@ func (n *Node) afterTurn(ticked bool) {
 	if ticked && id != "" {
 		n.contact = n.machine.ticks - n.machine.contactTicks()
 	}
-	if ticked || changed || n.machine.Ready() != n.recent.Load().Ready {
+	if s := n.recent.Load(); ticked || changed || n.machine.Ready() != s.Ready || n.machine.InDoubt() != s.InDoubt {
 		n.showSecrets()
 		n.publish()
 		n.fenceIfRefused()

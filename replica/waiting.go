@@ -9,6 +9,14 @@ import (
 
 // This file handles batches whose last command is blocked, see fsm.Waiting.
 
+// Served is the final reply to a blocking command, see fsm.Store.FinalReply. A connection that uses
+// it must call Node.Replied.
+type Served struct {
+	Since uint64 // see fsm.Waiting
+	Index uint64 // of the entry that has served the client
+	Reply []byte // belongs to the state; do not change it
+}
+
 // waits records whether the last command of a batch is blocked.
 func (a *Applier) waits(b *Batch) {
 	if last := b.Commands[len(b.Commands)-1].Waiting; last != nil {
@@ -43,9 +51,18 @@ func (a *Applier) wake() {
 	for _, since := range a.store.Woken() {
 		if wake := a.waiting[since]; wake != nil {
 			delete(a.waiting, since)
-			wake()
+			wake(a.served(since))
 		}
 	}
+}
+
+// served returns nil if the client must send its command again.
+func (a *Applier) served(since uint64) *Served {
+	reply := a.store.FinalReply(since)
+	if reply == nil {
+		return nil
+	}
+	return &Served{Since: since, Index: a.index, Reply: reply}
 }
 
 // waitingAnew is called when a snapshot has replaced the state. All waiting clients of this node
@@ -58,7 +75,7 @@ func (a *Applier) waitingAnew() {
 		}
 	}
 	for _, since := range slices.Sorted(maps.Keys(a.waiting)) {
-		a.waiting[since]()
+		a.waiting[since](nil)
 	}
 	clear(a.waiting)
 }

@@ -4,12 +4,19 @@ import (
 	"bytes"
 
 	"redoubt/fsm"
+	"redoubt/replica"
 	"redoubt/resp"
 )
 
 // Blocking commands wait in the state, so that all nodes serve their clients in the same order (see
 // fsm.Waiting). The connection waits until the applier wakes it. Then it sends the command again to
-// get its element.
+// get its element, unless the applier has passed it a final reply.
+
+// wake implements replica.Batch.Wake.
+func (c *conn) wake(s *replica.Served) {
+	c.served.Store(s)
+	c.notify(ready)
+}
 
 // awaitServed waits until a blocking command has its reply.
 func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
@@ -17,6 +24,7 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 	c.write()
 	c.beginWait(blocked)
 	defer c.endWait()
+	defer c.served.Store(nil)
 	if w.Since == 0 {
 		defer c.server.awaited.add(c, f.DB, w.Entries)()
 		c.notify(ready) // a key may have changed in between
@@ -27,6 +35,9 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 			break
 		}
 		c.startClock()
+		if c.replyServed(cmd, w.Since) {
+			return
+		}
 		f.Waiting = &fsm.Waiting{Since: max(w.Since, 1), Stop: why != ready}
 		c.add(cmd, f)
 		if !c.execute() {
@@ -50,6 +61,34 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 	if w.Since != 0 {
 		c.server.node.GiveUp(w.Since)
 	}
+}
+
+// replyServed queues the final reply that the applier has passed. It returns false if the command must
+// be sent again.
+func (c *conn) replyServed(cmd *command, since uint64) bool {
+	s := c.served.Swap(nil)
+	switch {
+	case s == nil:
+		return false
+	case s.Since != since: // for an earlier command, which has ended with an error
+		return false
+	case s.Reply[0] == '-': // ACL LOG sees only the replies of batches
+		return false
+	case c.server.node.Recent().InDoubt:
+		return false
+	}
+	c.server.node.Replied(since)
+	c.lastWrite = s.Index
+	c.server.count([]*command{cmd}, s.Reply, c.clocked)
+	c.reply(s.Reply)
+	c.checkOutput(0)
+	return true
+}
+
+// readsAgain reports whether the batch repeats a read that was woken. It need not ask other nodes. The
+// first attempt has seen all writes from before the command, and this node's state only gets newer.
+func (c *conn) readsAgain() bool {
+	return c.phase == blocked && len(c.batch.Commands) == 1 && !c.batch.Commands[0].Waiting.Stop && !c.server.node.Recent().InDoubt
 }
 
 // endWaiting queues the reply to a blocking command when the wait has ended without an element.

@@ -90,6 +90,9 @@ func readOnly(on bool) handler {
 
 // consistency returns the consistency of the connection's reads.
 func (c *conn) consistency() replica.Consistency {
+	if c.readsAgain() {
+		return replica.ReadsLocal
+	}
 	if c.reads == replica.ReadsLocal && c.server.node.Recent().Role == raft.Leader {
 		return replica.ReadsAsConfigured
 	}

@@ -44,6 +44,8 @@ type shared struct {
 	seen   shown  // copy of the state
 	signal signal // newest signal that was not handled yet
 
+	served atomic.Pointer[replica.Served] // see wake
+
 	expelled atomic.Bool // see expel
 	bcast    atomic.Bool // it uses CLIENT TRACKING with BCAST
 
@@ -56,7 +58,7 @@ func newConn(s *Server, carries carrier.Carrier) *conn {
 	c.ends, c.began, c.dead = carries.Ends(), time.Now(), make(chan struct{})
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: replica.NewBatch(), lit: newLiterals()}
-	c.batch.Wake = func() { c.notify(ready) }
+	c.batch.Wake = c.wake
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
 	c.reader = resp.NewReader(c.guard)

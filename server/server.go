@@ -40,6 +40,7 @@ type Node interface {
 	AwaitAcked(ctx context.Context, index uint64, others int) int
 	Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error)
 	GiveUp(since uint64) // see replica.Node
+	Replied(since uint64)
 	Committed(after, upTo uint64) ([]raft.Entry, error)
 }
 

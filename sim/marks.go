@@ -158,6 +158,7 @@ type Marks struct {
 	LongPipeline                Mark `is:"a batch of 20 commands or more is answered"`
 	HungUpWithReplies           Mark `is:"a connection breaks while replies are due"`
 	ServedAfterWaiting          Mark `is:"a client gets an element that it has waited for"`
+	ServedWithOneCommit         Mark `is:"a waiting client gets its reply without a second entry"`
 	WaiterGone                  Mark `is:"a client that was waiting disconnects"`
 	WaitingNodeGone             Mark `is:"a node whose clients were waiting stops"`
 	KeyFellDue                  Mark `is:"a key expires"`

@@ -6,25 +6,34 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica"
 )
 
 // queueOracle follows the elements of queues through the log. Each element must be given to
 // exactly one client or be in a queue at the end. Whether the client receives it is checked
 // elsewhere, see client.took.
 type queueOracle struct {
-	put, given map[string]uint64 // by element: log index
-	last       uint64            // index of the newest checked entry
+	put, given map[string]uint64         // by element: log index
+	last       uint64                    // index of the newest checked entry
+	final      map[uint64]replica.Served // by Since: the replies that a session may use without an entry
 }
 
 var queueElement = regexp.MustCompile(`<[0-9.]+>`)
 
-// applied checks the reply of the first node that applies an entry.
-func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte) {
-	index := e.Index
+// applied checks the reply of the first node that applies an entry. Its reference has applied it, too.
+func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte, reference *fsm.Store) {
+	index, woken := e.Index, reference.Woken()
 	if index <= q.last {
 		return
 	}
-	q.last = index
+	if q.last = index; q.put == nil {
+		q.put, q.given, q.final = map[string]uint64{}, map[string]uint64{}, map[uint64]replica.Served{}
+	}
+	for _, since := range woken {
+		if reply := reference.FinalReply(since); reply != nil {
+			q.final[since] = replica.Served{Since: since, Index: index, Reply: reply}
+		}
+	}
 	commands := commandsOf(e)
 	if len(commands) > 0 && commands[0].Gone != nil {
 		w.Marks.WaiterGone.reachIf(commands[0].Gone.Since != 0)
@@ -33,21 +42,43 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte) {
 	if !w.plan.Queues || len(commands) == 0 || commands[0].Spec == nil {
 		return
 	}
-	if q.put == nil {
-		q.put, q.given = map[string]uint64{}, map[string]uint64{}
-	}
-	switch name := commands[0].Spec.Name; {
-	case name == "lpush", name == "rpush":
-		q.put[string(commands[0].Args[2])] = index
-	case name == "blmove": // the element stays in a queue
+	switch c := &commands[0]; c.Spec.Name {
+	case "lpush", "rpush":
+		q.put[string(c.Args[2])] = index
 	default:
-		w.Marks.ServedAfterWaiting.reachIf(commands[0].Waiting != nil && commands[0].Waiting.Since != 0 && len(reply) > 0)
-		for _, element := range queueElement.FindAllString(string(reply), -1) {
-			if before := q.given[element]; before != 0 {
-				w.fail("queues", "element %s is given at index %d and again at %d", element, before, index)
-			}
-			q.given[element] = index
+		w.Marks.ServedAfterWaiting.reachIf(c.Waiting != nil && c.Waiting.Since != 0 && len(reply) > 0)
+		q.give(w, c, reply, index)
+	}
+}
+
+// give records the elements in the reply to a command.
+func (q *queueOracle) give(w *World, c *fsm.Command, reply []byte, index uint64) {
+	if c.Spec.Name == "blmove" { // the element stays in a queue
+		return
+	}
+	for _, element := range queueElement.FindAllString(string(reply), -1) {
+		if before := q.given[element]; before != 0 {
+			w.fail("queues", "element %s is given at index %d and again at %d", element, before, index)
 		}
+		q.given[element] = index
+	}
+}
+
+// replied is called when a session answers a blocking command without sending it again. The client must
+// receive the reply that the log has given to this command.
+func (o *oracle) replied(s *session, since uint64) {
+	served, ok := o.queues.final[since]
+	if !ok {
+		o.w.fail("queues", "%s answers the client that waits since index %d, but the log has no final reply for it", s.node.id, since)
+		return
+	}
+	o.w.Marks.ServedWithOneCommit.reach()
+	o.settled = max(o.settled, served.Index)
+	commands := commandsOf(&o.commits[since-1].Entry)
+	c := &commands[len(commands)-1]
+	o.queues.give(o.w, c, served.Reply, served.Index)
+	if s.number == s.user.number {
+		s.user.ran = append(s.user.ran, execution{db: c.DB, args: c.Args, reply: served.Reply})
 	}
 }
 

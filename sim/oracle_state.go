@@ -83,7 +83,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
 	r := &n.reference
 	if b != nil {
 		o.sameReplies(n, b, e.Index, func(batch []fsm.Command) { r.apply(e, batch) })
-		o.queues.applied(o.w, e, b.Reply)
+		o.queues.applied(o.w, e, b.Reply, r.store)
 	} else if r.apply(e, nil) {
 		reply := n.applier.Reply()
 		if e.Index == n.alteration.index {
@@ -92,7 +92,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
 		if !bytes.Equal(reply, r.reply) {
 			o.w.fail("equal states", "%s entry %d%s: replies %.200q, the reference %.200q", n.id, e.Index, describeCommands(commandsOf(e)), reply, r.reply)
 		}
-		o.queues.applied(o.w, e, reply)
+		o.queues.applied(o.w, e, reply, r.store)
 	} else {
 		_, isLevel := fsm.EntryLevel(e.Data)
 		o.w.Marks.CheckpointCompared.reachIf(e.Type == raft.EntryCommand && !isLevel)

@@ -205,7 +205,8 @@ func (f *frontEnd) Status() replica.Status { return *f.Recent() }
 
 // Recent implements server.Node.
 func (f *frontEnd) Recent() *replica.Status {
-	return &replica.Status{Status: f.current.node.machine.Core.Status()}
+	m := f.current.node.machine
+	return &replica.Status{Status: m.Core.Status(), InDoubt: m.InDoubt()}
 }
 
 // MemoryBytes implements server.Node.
@@ -220,6 +221,14 @@ func (f *frontEnd) History() string    { return "" }
 func (f *frontEnd) GiveUp(since uint64) {
 	if n := f.current.node; n.up() {
 		n.post(func(m *replica.Machine) { m.GiveUp(since) })
+	}
+}
+
+// Replied implements server.Node.
+func (f *frontEnd) Replied(since uint64) {
+	if n := f.current.node; n.up() {
+		n.w.oracle.replied(f.current, since)
+		n.post(func(m *replica.Machine) { m.Replied(since) })
 	}
 }
 
