@@ -104,8 +104,8 @@ func TestNoCommandWaitsInTheLoop(t *testing.T) {
 
 // sessionCommands returns each command that the connection answers itself, unless it would disturb the test.
 func sessionCommands() (lines []string) {
-	for spec := range newCommands(stats.NewCounters(metrics.New(prometheus.NewRegistry()).Server)) {
-		switch spec.Name {
+	for _, cmd := range newCommands(stats.NewCounters(metrics.New(prometheus.NewRegistry()).Server)) {
+		switch spec := cmd.spec; spec.Name {
 		case "client|pause", "client|kill", "failover", "redoubt|transfer", "sentinel|failover", "cluster|failover", "wait", "waitaof":
 		default:
 			if words := strings.Count(spec.Name, "|") + 1; spec.Class == fsm.Session {
