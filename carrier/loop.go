@@ -3,6 +3,7 @@ package carrier
 import (
 	"fmt"
 	"net"
+	"runtime"
 	"sync"
 	"time"
 )
@@ -37,6 +38,7 @@ type Loop struct {
 	isWatched bool   // the timer runs
 	seenSteps uint64 // when it was set
 	stalls    uint64
+	yields    bool // the runner should let Go's scheduler run
 }
 
 // StallTime is the usual argument of NewLoop. Each check wakes a thread, so a shorter time costs CPU.
@@ -153,9 +155,14 @@ type readiness struct {
 // poll gives the events of the kernel to their connections. It waits if there is nothing else to do. Like
 // the next methods, it is called with l.mu and unlocks it meanwhile.
 func (l *Loop) poll() {
-	waits := l.mayWait()
-	l.asleep = waits
+	waits, yields := l.mayWait(), l.yields
+	l.asleep, l.yields = waits, false
 	l.mu.Unlock()
+	if yields {
+		// Neither coroutines nor system calls pass through the scheduler. After 10 ms without it, Go's
+		// monitor thread would take the processor away, and then wake up every 20 µs for a while.
+		runtime.Gosched()
+	}
 	found := l.poller.poll(waits)
 	l.mu.Lock()
 	l.asleep = false
@@ -243,6 +250,7 @@ func (l *Loop) watch() {
 	l.isWatched = false
 	switch {
 	case l.steps != l.seenSteps:
+		l.yields = true
 		l.setWatchdog()
 	case l.inStep:
 		l.stalls++
