@@ -36,9 +36,10 @@ type Store struct {
 	reportedUsers *acl.Users // the listener knows them
 
 	// Memory that every entry reuses.
-	block  [blockCommands]Command // decoded commands that are executed next
-	warmer keyspace.Warmer
-	hints  [blockCommands]*keyspace.Hint // for the commands of the block
+	block    [blockCommands]Command // decoded commands that are executed next
+	warmer   keyspace.Warmer
+	foreseen entryReader                   // see ForeseeEntry
+	hints    [blockCommands]*keyspace.Hint // for the commands of the block
 }
 
 // blockCommands is the number of commands that are decoded and executed together.

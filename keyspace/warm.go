@@ -11,7 +11,6 @@ const WarmKeys = 16
 // that, no branch may depend on memory that is still being loaded: after a wrong prediction the
 // processor drops the loads behind it.
 type Warmer struct {
-	space *Space
 	n     int
 	hints [WarmKeys]Hint
 	at    [WarmKeys]*child
@@ -29,20 +28,20 @@ type Hint struct {
 // Expect gives a hint for the key that will be used next; nil: there is none.
 func (s *Space) Expect(h *Hint) { s.hint = h }
 
-// Begin removes all keys.
-func (w *Warmer) Begin(s *Space) { w.space, w.n = s, 0 }
-
-// Add adds a key. There must be less than WarmKeys. After Run, the result says where the key is. It
-// is valid until Begin.
-func (w *Warmer) Add(db int, key []byte) *Hint {
+// Add adds a key. There must be less than WarmKeys. After Run, the result says where the key is,
+// until the next Add. It is nil for a long key, whose hash takes longer than its search.
+func (w *Warmer) Add(s *Space, db int, key []byte) *Hint {
+	if len(key) > maxInline {
+		return nil
+	}
 	h := &w.hints[w.n]
-	h.children, h.place = 0, uint32(w.space.Place(key))
-	w.at[w.n] = &w.space.databases[db].root
+	h.children, h.place = 0, uint32(s.Place(key))
+	w.at[w.n] = &s.databases[db].root
 	w.n++
 	return h
 }
 
-// Run reads the nodes, pages and records on the way to the keys.
+// Run reads the nodes, pages and records on the way to the keys, and removes the keys.
 func (w *Warmer) Run() {
 	at, hints, sum := w.at[:w.n], w.hints[:w.n], w.sum
 	for shift, moved := uint(0), true; moved; shift += 8 {
@@ -76,7 +75,7 @@ func (w *Warmer) Run() {
 			sum += b[0] + b[atMost(lineBytes, last)] + b[atMost(2*lineBytes-16, last)]
 		}
 	}
-	w.sum = sum
+	w.sum, w.n = sum, 0
 	clear(at) // so that the garbage collector can free nodes
 }
 

@@ -19,9 +19,8 @@ func TestWarmerFindsKeys(t *testing.T) {
 		missed := 0
 		for i := 0; i <= keys; i += 2 {
 			key := fmt.Append(nil, "key", i)
-			w.Begin(s)
-			w.Add(0, key)
-			hint := w.Add(1, key)
+			w.Add(s, 0, key)
+			hint := w.Add(s, 1, key)
 			w.Run()
 			if s.Expect(hint); i < keys && s.hinted(1, key) == nil {
 				missed++
@@ -42,11 +41,10 @@ func TestHintsChangeNoResult(t *testing.T) {
 	for round := range 4000 {
 		var keys [WarmKeys][]byte
 		var hints [WarmKeys]*Hint
-		w.Begin(hinted)
 		for i := range keys {
 			n := random.IntN(1 + round*round%3000)
 			keys[i] = fmt.Append(nil, n, strings.Repeat("k", n%100/99*maxInline))
-			hints[i] = w.Add(min(1, random.IntN(10)), keys[i])
+			hints[i] = w.Add(hinted, min(1, random.IntN(10)), keys[i])
 		}
 		w.Run()
 		clone, digest := hinted.Clone(), hinted.Digest()

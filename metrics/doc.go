@@ -18,7 +18,7 @@
 //     command name.
 //  4. If all values of a label are known, all its series exist from the start with the value 0.
 //     Otherwise the first event would look like the start of a new series.
-//  5. Every histogram has classic buckets and also a native histogram.
+//  5. Every histogram has classic buckets and also a native histogram, see [Histogram].
 //
 // stats.Catalogue lists all series; docs/OPERATIONS.md is generated from it.
 package metrics

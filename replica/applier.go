@@ -112,13 +112,15 @@ func (a *Applier) Reply() []byte { return a.reply }
 // or the log needs a newer version.
 func (a *Applier) Round(items []ApplyItem) error {
 	moved := false
-	for _, item := range items {
+	for i, item := range items {
+		a.warmEntries(items, i)
 		var err error
 		switch it := item.(type) {
 		case *ApplyEntry:
 			moved, err = true, a.entry(it.Entry, it.Batch)
 		case *ConfirmedReads:
-			for _, b := range it.Batches {
+			for i, b := range it.Batches {
+				a.warmReads(it.Batches, i)
 				a.read(b)
 			}
 		case LocalRead:

@@ -321,7 +321,7 @@ func (n *Node) Close() error {
 // Execute executes a batch in the cluster, and returns when the batch has its replies. After an
 // error the node has stopped without an answer, and the batch must not be used again.
 func (n *Node) Execute(b *Batch) error {
-	b.began = time.Now()
+	b.began = n.began.Add(time.Since(n.began)) // time.Now would also read the date
 	b.Prepare()
 	n.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {

@@ -153,12 +153,12 @@ func (g *Guard) grown() (size, padding int) {
 
 // take returns the bytes of a batch, which begins at buf[from:]. They belong to the caller. If the
 // batch fills most of the buffer, the caller gets the buffer itself. Otherwise take copies the
-// batch, so that a small batch does not keep a large buffer in memory. If the caller gets a buffer
+// batch to dst, so that a small batch does not keep a large buffer in memory. If the caller gets a buffer
 // with padding, block is all of its memory.
-func (g *Guard) take(from int) (batch, block []byte) {
+func (g *Guard) take(from int, dst []byte) (batch, block []byte) {
 	batch = g.buf[from:g.start:g.start]
 	if len(batch) < maxIdleBytes/2 || len(batch) < len(g.buf)/2 {
-		return pieces.Append(nil, batch), nil
+		return pieces.Append(dst, batch), nil
 	}
 	size := len(g.buf)
 	if size > maxIdleBytes {

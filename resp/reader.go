@@ -12,6 +12,8 @@ type Reader struct {
 	commands []frame
 
 	long *pieces.Padded // see TakeLong
+	pool *Pool          // nil: none
+	lent *memory        // of the newest pipeline, if it came from the pool
 }
 
 // frame is a complete command: its start in the buffer, and the index in spans after its last
@@ -62,15 +64,21 @@ func (r *Reader) collect(maxCommands, maxBytes int) error {
 	return nil
 }
 
-// take converts the batch to slices. It allocates three times for a batch of any size.
+// take converts the batch to slices. It allocates at most three times for a batch of any size.
 func (r *Reader) take() [][][]byte {
 	// The spans of an incomplete command after the batch are dropped. The next call parses that
 	// command again, which happens at most once per command.
 	r.guard.rewind()
 	first, last := r.commands[0], r.commands[len(r.commands)-1]
-	batch, block := r.guard.take(first.start)
-	args := make([][]byte, last.spansEnd)
-	commands := make([][][]byte, len(r.commands))
+	var m memory
+	if r.lent = r.pool.get(r.guard.start-first.start, last.spansEnd); r.lent != nil {
+		m = *r.lent
+	}
+	batch, block := r.guard.take(first.start, m.bytes[:0])
+	args, commands := sized(m.args, last.spansEnd), sized(m.commands, len(r.commands))
+	if r.lent != nil {
+		*r.lent = memory{batch, args, commands}
+	}
 	i := 0
 	for c, f := range r.commands {
 		from, base := i, f.start-first.start

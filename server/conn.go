@@ -62,6 +62,7 @@ func newConn(s *Server, carries carrier.Carrier) *conn {
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
 	c.reader = resp.NewReader(c.guard)
+	c.reader.UsePool(&s.requests)
 	if c.secured() == nil && !s.NeedsPassword() {
 		c.noteOpenLogin()
 		c.access = loggedIn

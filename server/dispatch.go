@@ -97,6 +97,7 @@ func newCommands(counters *stats.Counters) commandTable {
 // dispatch handles one command of the pipeline. It adds the command to the batch, answers it, or
 // queues it for EXEC.
 func (c *conn) dispatch(args [][]byte) {
+	c.mayKeep++
 	if c.caching {
 		c.endCaching()
 	}
@@ -167,6 +168,7 @@ func (c *conn) run(args [][]byte) {
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args, Waiting: &fsm.Waiting{}})
 		c.flush() // no other command may follow in the same batch
 	case spec.Class != fsm.Session:
+		c.mayKeep--
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args})
 	case spec.Name == "exec":
 		if c.exec(cmd); c.server.isMonitored() {

@@ -27,6 +27,10 @@ type pipeline struct {
 	out     []byte         // replies that are not written yet
 	behind  bool           // the last write has left replies in the outbox
 
+	// mayKeep is the number of commands whose arguments may be in use after the pipeline: all but
+	// those that only a batch has got.
+	mayKeep int
+
 	since     time.Time      // when the commands were read
 	clocked   time.Duration  // from since to the end of the newest finished command
 	stopwatch *fsm.Stopwatch // of batches; nil before the first one
@@ -60,6 +64,9 @@ func (c *conn) endPipeline(last [][]byte) {
 	c.answeredBytes = c.guard.BytesRead() - int64(c.guard.Buffered())
 	c.long, c.batch.Long = nil, nil
 	c.publish(last) // after its reply, a client sees itself in CLIENT LIST
+	// A node that has stopped keeps the batch.
+	c.reader.Done(c.mayKeep == 0 && !c.isClosing())
+	c.mayKeep = 0
 	c.write()
 	c.reserved.Idle()
 	c.shrink()

@@ -19,6 +19,7 @@ import (
 	"redoubt/pubsub"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/resp"
 	"redoubt/secure"
 	"redoubt/stats"
 )
@@ -71,6 +72,7 @@ type Server struct {
 	now      func() time.Time
 	changes  *changes.Feed // nil = off
 
+	requests    resp.Pool // memory for pipelines
 	commands    commandTable
 	started     time.Time
 	runID       string

@@ -1,0 +1,43 @@
+package fsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// One store gets blocks of commands, and warms their keys. The other gets one command at a time.
+func TestWarmingChangesNoReply(t *testing.T) {
+	var batch []Command
+	for i := range 3 * warmBytes / 900 {
+		key := fmt.Sprint("key", i*7%(2*warmBytes/900))
+		batch = append(batch, command(0, "SET", key, strings.Repeat("v", 900+i%50)), command(i%2, "STRLEN", key),
+			command(0, "APPEND", fmt.Sprint("key", i/2), "x"), command(0, "COPY", key, fmt.Sprint("copy", i%9), "REPLACE"),
+			command(0, "DEL", fmt.Sprint("key", i*i)), command(0, "EXISTS", key, "copy1"))
+	}
+	warmed, plain := New(Config{}), New(Config{})
+	got, want := warmed.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil), []byte(nil)
+	for i := range batch {
+		want = plain.ApplyBatch(uint64(1+i), entryOf(1, 1, batch[i]), batch[i:i+1], want)
+	}
+	if !warmed.NeedsWarming() || string(got) != string(want) || warmed.space.Digest() != plain.space.Digest() {
+		t.Errorf("with %d bytes of keys, the replies or the keys differ", warmed.space.Bytes())
+	}
+}
+
+func TestForeseeAcceptsAnyEntry(t *testing.T) {
+	s := New(Config{})
+	entry := entryOf(1, 1, command(3, "SET", "key", "value"))
+	for at := range entry {
+		for b := range 256 {
+			changed := append([]byte(nil), entry...)
+			changed[at] = byte(b)
+			s.ForeseeEntry(changed)
+			s.ForeseeEntry(changed[:at])
+			s.Warm()
+		}
+	}
+	if s.Hash() != New(Config{}).Hash() {
+		t.Error("the state has changed")
+	}
+}
