@@ -38,6 +38,15 @@ func MayWait(s *Spec, args [][]byte) bool {
 		(!strings.Contains(s.Syntax, "[BLOCK") || slices.ContainsFunc(args, func(arg []byte) bool { return optionIs(arg, "BLOCK") }))
 }
 
+// MayHaveRun reports whether a command that is sent again may have an effect even if it is refused now.
+// A push may have served it, and nothing undoes these commands.
+func (c *Command) MayHaveRun() bool {
+	if c.Waiting == nil || c.Waiting.Since == 0 {
+		return false
+	}
+	return c.Spec.Name == "blmove" || c.Spec.Name == "brpoplpush" || c.Spec.Name == "xreadgroup"
+}
+
 // Gone names clients that do not wait any more, because nobody would receive their reply.
 type Gone struct {
 	Since uint64 // one client, see Waiting

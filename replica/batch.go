@@ -136,6 +136,8 @@ func (b *Batch) fail(text string) {
 	for i := range b.Commands {
 		if c := &b.Commands[i]; c.Class() == fsm.Session {
 			b.Reply = append(b.Reply, c.Literal...)
+		} else if c.MayHaveRun() {
+			b.Reply = resp.AppendError(b.Reply, resp.Uncertain("the node could not end the wait"))
 		} else {
 			b.Reply = resp.AppendError(b.Reply, text)
 		}

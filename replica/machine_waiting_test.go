@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"strings"
 	"testing"
 
 	"redoubt/fsm"
@@ -145,6 +146,34 @@ func TestWhenANodeSaysThatClientsWait(t *testing.T) {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 		if tt.do(m); (m.waitingBoot() != 0) != tt.says {
 			t.Errorf("%s: Waiting is %d", name, m.waitingBoot())
+		}
+	}
+}
+
+// A node without a leader cannot end a wait. Meanwhile the others may have served the client. It is told
+// "surely not executed" only if its element then goes back.
+func TestWaitThatCannotBeEnded(t *testing.T) {
+	for line, want := range map[string]string{
+		"BLPOP q 1":                                "-CLUSTERDOWN",
+		"BLMPOP 1 1 q LEFT":                        "-CLUSTERDOWN",
+		"BZPOPMIN z 1":                             "-CLUSTERDOWN",
+		"REDOUBT LOCK l me 1000 BLOCK 1":           "-CLUSTERDOWN",
+		"XREAD BLOCK 1 STREAMS s 0":                "-CLUSTERDOWN",
+		"BLMOVE q d LEFT LEFT 1":                   "-UNCERTAIN",
+		"BRPOPLPUSH q d 1":                         "-UNCERTAIN",
+		"XREADGROUP GROUP g c BLOCK 1 STREAMS s >": "-UNCERTAIN",
+	} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		first, again := batchOf(line), batchOf(line)
+		first.Commands[0].Waiting, again.Commands[0].Waiting = &fsm.Waiting{}, &fsm.Waiting{Since: 5, Stop: true}
+		m.Submit(first)
+		m.Submit(again)
+		m.UpMicros = 2_000_000
+		for range expireEveryTicks {
+			m.Tick()
+		}
+		if !strings.HasPrefix(string(first.Reply), "-CLUSTERDOWN") || !strings.HasPrefix(string(again.Reply), want) {
+			t.Errorf("%s: %q before the wait, %q after it, want %s", line, first.Reply, again.Reply, want)
 		}
 	}
 }
