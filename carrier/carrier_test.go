@@ -205,3 +205,20 @@ func TestDiscardReportsTheEndOfTheInput(t *testing.T) {
 		}
 	})
 }
+
+// Without this, the kernel would reset the connection, and the client would lose its last replies.
+func TestLingerReadsOnAfterAnEarlierWake(t *testing.T) {
+	eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+		send(t, client, "unread")
+		_ = client.CloseWrite()
+		c.Wake()
+		c.Linger()
+		n, err := c.Read(make([]byte, 8), time.Now().Add(await.Patience))
+		for err == ErrWoken {
+			n, err = c.Read(make([]byte, 8), time.Now().Add(await.Patience))
+		}
+		if err != io.EOF {
+			t.Errorf("%d bytes were left: %v", n, err)
+		}
+	})
+}

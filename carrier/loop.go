@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 )
@@ -132,6 +133,9 @@ func (l *Loop) mayWait() bool { return l.first == len(l.ready) && !l.hasWork && 
 func (l *Loop) run(runner uint64) {
 	l.mu.Lock()
 	defer l.unlockAndWake()
+	if !l.doWork(runner) { // the last runner has not finished its pass, and the next ones may not either
+		return
+	}
 	for !l.closed {
 		l.poll()
 		// Often work answers the batches at once. Their replies need not wait for the next pass.
@@ -177,7 +181,8 @@ func (l *Loop) poll() {
 // continueReady continues the connections that are ready now. Those that become ready meanwhile come
 // later, so that no client can keep the others waiting. It returns false if the runner was replaced.
 func (l *Loop) continueReady(runner uint64) bool {
-	for range len(l.ready) - l.first {
+	l.ready, l.first = slices.Delete(l.ready, 0, l.first), 0
+	for range len(l.ready) {
 		s := l.ready[l.first]
 		l.ready[l.first] = nil
 		l.first++
@@ -192,9 +197,6 @@ func (l *Loop) continueReady(runner uint64) bool {
 			return false
 		}
 	}
-	n := copy(l.ready, l.ready[l.first:])
-	clear(l.ready[n:])
-	l.ready, l.first = l.ready[:n], 0
 	return true
 }
 

@@ -110,6 +110,34 @@ func TestOthersContinueWhileOneIsSlow(t *testing.T) {
 	}
 }
 
+// Each of these owners starts the next one and then replaces the runner, so no pass ever ends.
+func TestWorkIsCalledWhileConnectionsDetach(t *testing.T) {
+	var detached atomic.Int64
+	result := make(chan int64, 1)
+	l := newLoop(t, func() { result <- detached.Load() }, never)
+	all := make([]*Polled, 20)
+	for i := range all {
+		all[i], _ = adopt(t, l)
+	}
+	var start func(i int)
+	start = func(i int) {
+		all[i].Start(func() {
+			if detached.Add(1) == 1 {
+				l.Nudge()
+			}
+			if i+1 < len(all) {
+				start(i + 1)
+			}
+			all[i].Detach()
+		})
+	}
+	start(0)
+	if n := receive(t, "work", result); n > 2 {
+		t.Errorf("work has waited for %d connections", n)
+	}
+	await.Until(t, "all owners", func() bool { return detached.Load() == int64(len(all)) })
+}
+
 // A connection that always has input does not keep the loop from serving others.
 func TestGreedyClientGetsItsShare(t *testing.T) {
 	l := newLoop(t, func() {}, never)

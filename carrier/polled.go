@@ -267,6 +267,7 @@ func (s *Polled) discard(d time.Duration, maxBytes int) bool {
 // Linger implements Carrier.
 func (s *Polled) Linger() {
 	if s.socket.endOutput() == nil {
+		s.take(woken) // only a later Wake ends the wait
 		s.discard(lingerTimeout, maxLingerBytes)
 	}
 }
