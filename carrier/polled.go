@@ -13,7 +13,7 @@ import (
 type Polled struct {
 	loop   *Loop
 	ends   Ends
-	socket socket
+	socket descriptor
 	owner  func()
 
 	// These belong to the owner while it runs, and otherwise to the runner.

@@ -1,18 +1,15 @@
 package carrier
 
 import (
-	"io"
-	"net"
 	"os"
-	"sync"
 
 	"golang.org/x/sys/unix"
 )
 
 // poller waits for sockets with epoll. Only one goroutine at a time may call poll.
 type poller struct {
-	epoll  socket
-	wakeUp socket // an eventfd
+	epoll  descriptor
+	wakeUp descriptor // an eventfd
 	events [maxPolled]unix.EpollEvent
 	found  []readiness
 }
@@ -30,7 +27,7 @@ func newPoller() (*poller, error) {
 		_ = unix.Close(epoll)
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	p := &poller{epoll: socket{descriptor: epoll}, wakeUp: socket{descriptor: wakeUp}}
+	p := &poller{epoll: descriptor{number: epoll}, wakeUp: descriptor{number: wakeUp}}
 	// With EPOLLET each write is an event, so nobody needs to read the counter.
 	if err := p.control(unix.EPOLL_CTL_ADD, wakeUp, unix.EPOLLIN|unix.EPOLLET); err != nil {
 		p.close()
@@ -62,7 +59,7 @@ func (p *poller) poll(waits bool) []readiness {
 	if waits {
 		timeoutMs = -1
 	}
-	n, err := unix.EpollWait(p.epoll.descriptor, p.events[:], timeoutMs)
+	n, err := unix.EpollWait(p.epoll.number, p.events[:], timeoutMs)
 	if err != nil && err != unix.EINTR {
 		panic(os.NewSyscallError("epoll_wait", err)) // only wrong arguments cause this
 	}
@@ -91,62 +88,4 @@ func (p *poller) wake() {
 func (p *poller) close() {
 	p.epoll.close()
 	p.wakeUp.close()
-}
-
-// socket is a descriptor whose calls do not wait. The kernel reuses the numbers of descriptors. So the
-// lock is held during each call: a late write must never reach another client or a file.
-type socket struct {
-	mu         sync.Mutex
-	descriptor int // -1 after close
-}
-
-// duplicate gives s a new descriptor for the socket of tcp, and returns it.
-func (s *socket) duplicate(tcp *net.TCPConn) (descriptor int, err error) {
-	raw, err := tcp.SyscallConn()
-	if err != nil {
-		return 0, err
-	}
-	if closed := raw.Control(func(fd uintptr) { s.descriptor, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }); closed != nil {
-		return 0, closed
-	}
-	return s.descriptor, os.NewSyscallError("fcntl", err)
-}
-
-func (s *socket) use(call func(descriptor int) (int, error)) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for s.descriptor >= 0 {
-		switch n, err := call(s.descriptor); err {
-		case unix.EINTR:
-		case unix.EAGAIN:
-			return 0, errWouldBlock
-		default:
-			return max(n, 0), err
-		}
-	}
-	return 0, net.ErrClosed
-}
-
-func (s *socket) read(p []byte) (int, error) {
-	n, err := s.use(func(fd int) (int, error) { return unix.Read(fd, p) })
-	if n == 0 && err == nil && len(p) > 0 {
-		return 0, io.EOF
-	}
-	return n, err
-}
-
-func (s *socket) write(b []byte) (int, error) {
-	return s.use(func(fd int) (int, error) { return unix.Write(fd, b) })
-}
-
-func (s *socket) endOutput() error {
-	_, err := s.use(func(fd int) (int, error) { return 0, unix.Shutdown(fd, unix.SHUT_WR) })
-	return err
-}
-
-func (s *socket) close() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	_ = unix.Close(s.descriptor) // Linux frees the descriptor also after an error
-	s.descriptor = -1
 }

@@ -10,8 +10,8 @@ import (
 // Only Linux has event loops. Here NewLoop fails, so nobody calls the methods.
 
 type (
-	poller struct{}
-	socket struct{}
+	poller     struct{}
+	descriptor struct{}
 )
 
 func newPoller() (*poller, error)     { return nil, errors.ErrUnsupported }
@@ -21,8 +21,8 @@ func (*poller) poll(bool) []readiness { return nil }
 func (*poller) wake()                 {}
 func (*poller) close()                {}
 
-func (*socket) duplicate(*net.TCPConn) (int, error) { return 0, errors.ErrUnsupported }
-func (*socket) read([]byte) (int, error)            { return 0, errors.ErrUnsupported }
-func (*socket) write([]byte) (int, error)           { return 0, errors.ErrUnsupported }
-func (*socket) endOutput() error                    { return errors.ErrUnsupported }
-func (*socket) close()                              {}
+func (*descriptor) duplicate(*net.TCPConn) (int, error) { return 0, errors.ErrUnsupported }
+func (*descriptor) read([]byte) (int, error)            { return 0, errors.ErrUnsupported }
+func (*descriptor) write([]byte) (int, error)           { return 0, errors.ErrUnsupported }
+func (*descriptor) endOutput() error                    { return errors.ErrUnsupported }
+func (*descriptor) close()                              {}

@@ -1,0 +1,5 @@
+//go:build !race
+
+package carrier
+
+const maxRawBytes = 64 << 10
