@@ -8,6 +8,7 @@
 //	lost.go          replaces a member that has lost its data
 //	limits.go        memory, open files and the garbage collector
 //	sysmon.go        keeps Go's monitor thread from waking up all the time
+//	lease_clock.go   the clock of lease reads
 //	certificates.go  reads new certificates, and reports an expired one
 //	status.go        the greeting, and the figures for Prometheus
 //	addresses.go     the file by which redoubt health finds the node
