@@ -23,3 +23,21 @@ func TestNodesThatHaveReplacedLostDataCanMove(t *testing.T) {
 		await.Until(t, "the log has the new address", func() bool { return g.nodes[0].Members().Members[i].PeerAddr == m.PeerAddr })
 	}
 }
+
+func TestPeriodEndsHoweverTicksAreCounted(t *testing.T) {
+	const period = 75
+	for step := 1; step <= 6; step++ {
+		for start := range uint64(step) {
+			n, ends := &Node{machine: &Machine{}}, 0
+			for n.machine.ticks = start; n.machine.ticks < 10*period; {
+				n.machine.ticks += uint64(step)
+				if n.passed(step, period) {
+					ends++
+				}
+			}
+			if ends != 10 {
+				t.Errorf("%d ticks at once from %d on: %d of 10 periods have ended", step, start, ends)
+			}
+		}
+	}
+}

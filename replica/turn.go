@@ -66,7 +66,7 @@ func (n *Node) turn() {
 	}
 	n.handle(events)
 	n.perform(n.machine.Flush())
-	n.afterTurn(ticks > 0)
+	n.afterTurn(ticks)
 	n.clock.await(n.now, n.config.Tick, n.machine.IdleTicks())
 	n.turns.Unlock()
 	n.transport.Flush()
@@ -179,7 +179,8 @@ func (n *Node) perform(fx Effects) {
 }
 
 // afterTurn logs and publishes what has changed.
-func (n *Node) afterTurn(ticked bool) {
+func (n *Node) afterTurn(ticks int) {
+	ticked := ticks > 0
 	n.config.Turned(n.now)
 	core := n.machine.Core
 	id, term := core.Leader()
@@ -209,10 +210,10 @@ func (n *Node) afterTurn(ticked bool) {
 	if changed && id != "" {
 		n.config.NewLeader(n.recent.Load())
 	}
-	if ticked && id != "" && n.machine.ticks%uint64(recordMovedElections*n.config.ElectionTicks) == 0 {
+	if id != "" && n.passed(ticks, recordMovedElections*n.config.ElectionTicks) {
 		n.recordMoved()
 	}
-	if ticked && term == 0 && n.machine.ticks%firstElectionEveryTicks == 0 {
+	if term == 0 && n.passed(ticks, firstElectionEveryTicks) {
 		if len(n.Members().Members) == 0 {
 			n.log.Warn("waiting to be added to the cluster", "event", "members")
 		} else {
@@ -221,6 +222,12 @@ func (n *Node) afterTurn(ticked bool) {
 	}
 	n.actOnHashes()
 	n.wakeWaiters()
+}
+
+// passed reports whether a period has ended within the ticks of this turn. An idle node counts several ticks
+// at once, so its count may never be a multiple of the period.
+func (n *Node) passed(ticks, periodTicks int) bool {
+	return n.machine.ticks%uint64(periodTicks) < uint64(ticks)
 }
 
 // firstElectionEveryTicks is the time between two log lines of a new cluster that waits for its
