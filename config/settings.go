@@ -70,7 +70,7 @@ type Settings struct {
 	ChangesRetention Retention     `name:"changes-retention" placeholder:"BYTES|DURATION" default:"0" help:"How many changes of keys this node keeps for the feed of changes (docs/HTTP.md#changes): a size such as 1gb, or a time such as 24h; 0 = none. Each node has its own feed."`
 
 	MaxClients         int          `name:"maxclients" group:"Clients" placeholder:"N" min:"1" max:"4294967295" default:"10000" live:"" help:"Maximum number of clients. More are refused, but operators have reserved places: see docs/OPERATIONS.md#connections."`
-	EventLoops         int          `name:"event-loops" placeholder:"N" max:"64" default:"1" shown:"half of the processors, at least 1, at most 8" help:"Number of event loops that serve the connections without TLS, on Linux. With 0, each connection has a goroutine."`
+	EventLoops         int          `name:"event-loops" placeholder:"N" max:"64" default:"1" shown:"half of the processors, 1 to 8; 0 with GOMAXPROCS=1" help:"Number of event loops that serve the connections without TLS, on Linux. With 0, each connection has a goroutine."`
 	SentinelNames      Names        `name:"sentinel-names" placeholder:"NAME,…" default:"redoubt,mymaster" help:"Names of this cluster for clients of Redis Sentinel. Every node answers them on --addr."`
 	TimeoutSeconds     int          `name:"timeout" placeholder:"SECONDS" max:"2147483647" default:"0" live:"" help:"Close connections that are idle for this number of seconds; 0 = never."`
 	KeepAliveSeconds   int          `name:"tcp-keepalive" placeholder:"SECONDS" max:"2147483647" default:"300" live:"" help:"Seconds between TCP keepalive probes; 0 = off."`

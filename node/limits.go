@@ -44,13 +44,22 @@ const maxEventLoops = 8
 // calls: the loops and the logger. If one of Go's processors is idle, such a thread keeps its own. Otherwise
 // Go's monitor thread takes it away, and then wakes up every 20 µs. GOMAXPROCS in the environment has priority.
 func fitProcessors(c *config.Settings) {
-	processors := runtime.GOMAXPROCS(0)
+	processors, isFixed := runtime.GOMAXPROCS(0), os.Getenv("GOMAXPROCS") != ""
 	if c.Derives("event-loops") {
-		c.EventLoops = min(max(processors/2, 1), maxEventLoops)
+		c.EventLoops = eventLoops(processors, isFixed)
 	}
-	if os.Getenv("GOMAXPROCS") == "" {
+	if !isFixed {
 		runtime.GOMAXPROCS(processors + c.EventLoops + 1)
 	}
+}
+
+// eventLoops returns the default number of loops. A busy loop on the only processor would let the logger
+// and the connections to other nodes run only every 10 ms.
+func eventLoops(processors int, isFixed bool) int {
+	if processors == 1 && !isFixed {
+		return 1
+	}
+	return min(processors/2, maxEventLoops)
 }
 
 // File descriptors that a node needs besides the connections of its clients: for its files and

@@ -88,3 +88,15 @@ func TestClientsFitTheOpenFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestEventLoopsLeaveAProcessorForTheRest(t *testing.T) {
+	for _, c := range []struct {
+		processors int
+		isFixed    bool
+		want       int
+	}{{1, true, 0}, {1, false, 1}, {2, true, 1}, {3, false, 1}, {4, true, 2}, {16, false, 8}, {192, false, 8}} {
+		if got := eventLoops(c.processors, c.isFixed); got != c.want {
+			t.Errorf("%+v: %d loops", c, got)
+		}
+	}
+}
