@@ -62,7 +62,7 @@ func TestBashCompletion(t *testing.T) {
 		{"redoubt serve --fsync _", "yes no"},
 		{"redoubt serve --fsync = _", "yes no"},
 		{"redoubt serve --fsync =", "yes no"},
-		{"redoubt serve --reads l", "linearizable local"},
+		{"redoubt serve --reads l", "linearizable lease local"},
 		{"redoubt --fsync n", "no"},
 		{"redoubt serve --config r", "redoubt.conf"},
 		{"redoubt serve --id r", ""},
