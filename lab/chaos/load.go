@@ -11,13 +11,16 @@ import (
 )
 
 const (
-	// clientsPerNode is the number of concurrent clients per node.
-	clientsPerNode = 2
+	// writersPerNode is the number of clients per node that write and read. On a node that is cut off, they
+	// soon wait in a write. So each node has one more client, which only reads and does not move.
+	writersPerNode = 2
 	// generationLength is how long a set of keys is written. Only short histories can be checked in time.
 	// Reads also use keys of earlier generations.
 	generationLength = 300 * time.Millisecond
 	// pause is the time between two operations of a client.
 	pause = 2 * time.Millisecond
+	// readerPause is that of a client that only reads.
+	readerPause = 10 * time.Millisecond
 )
 
 // ack has the times at which an acknowledged write was sent and its reply received.
@@ -46,11 +49,18 @@ type Operations struct {
 // run runs all clients until ctx ends. Each round has new keys.
 func (l *load) run(ctx context.Context, all clients) {
 	l.round, l.began, l.acks, l.unexpectedReplies = all.round, l.recorder.Now(), nil, nil
-	all.run(ctx, clientsPerNode*len(all.nodes), func(c *client) time.Duration {
+	writers := writersPerNode * len(all.nodes)
+	all.run(ctx, writers+len(all.nodes), func(c *client) time.Duration {
 		c.recorder = l.recorder
-		op := l.draw(c)
+		op, onlyReads := l.draw(c), c.number >= writers
+		for onlyReads && !op.Verb.reads() {
+			op = l.draw(c)
+		}
 		out := c.do(&op)
-		l.note(op, out)
+		if l.note(op, out); onlyReads {
+			c.at = c.number // a broken connection has moved it
+			return readerPause
+		}
 		// After an operation without a result, some clients use another node, and others stay.
 		failed := out.result == refused || out.result == unknownOutcome
 		if c.rng.IntN(50) == 0 || failed && c.rng.IntN(4) == 0 {
