@@ -5,6 +5,7 @@ import (
 	"net"
 	"os"
 	"sync"
+	"syscall"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -47,7 +48,7 @@ func (d *descriptor) use(call func(fd int) (int, error)) (int, error) {
 func (d *descriptor) read(p []byte) (int, error) {
 	n, err := d.use(func(fd int) (int, error) {
 		if len(p) > maxRawBytes {
-			return unix.Read(fd, p)
+			return syscall.Read(fd, p)
 		}
 		return raw(unix.SYS_RECVFROM, fd, p)
 	})
@@ -60,7 +61,7 @@ func (d *descriptor) read(p []byte) (int, error) {
 func (d *descriptor) write(b []byte) (int, error) {
 	return d.use(func(fd int) (int, error) {
 		if len(b) > maxRawBytes {
-			return unix.Write(fd, b)
+			return syscall.Write(fd, b)
 		}
 		return raw(unix.SYS_SENDTO, fd, b)
 	})

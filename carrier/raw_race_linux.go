@@ -2,5 +2,6 @@
 
 package carrier
 
-// The race detector learns only from ordinary calls that a write to a socket comes before its read.
+// The race detector learns only from Read and Write of package syscall that a write to a socket comes
+// before its read.
 const maxRawBytes = 0
