@@ -43,7 +43,7 @@ func (l *Loop) releaseCoroutine(c *coroutine) {
 	}
 }
 
-// stopSpare ends all unused coroutines but keep. The caller holds l.mu.
+// stopSpare ends unused coroutines until at most keep are left. The caller holds l.mu.
 func (l *Loop) stopSpare(keep int) {
 	if len(l.spare) <= keep {
 		return

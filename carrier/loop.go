@@ -37,7 +37,7 @@ type Loop struct {
 
 	watchdog  *time.Timer
 	isWatched bool   // the timer runs
-	seenSteps uint64 // when it was set
+	seenSteps uint64 // the value of steps when the timer was set
 	stalls    uint64
 	yields    bool // the runner should let Go's scheduler run
 }
@@ -45,9 +45,10 @@ type Loop struct {
 // StallTime is the usual argument of NewLoop. Each check wakes a thread, so a shorter time costs CPU.
 const StallTime = 5 * time.Millisecond
 
-// NewLoop starts a loop. It calls work after connections have begun to Await, and after Nudge. If work or
-// a connection has held the runner for once or twice stall, another goroutine continues the loop. So work
-// may be called concurrently. On other systems than Linux the error is errors.ErrUnsupported.
+// NewLoop starts a loop. It calls work after connections have begun to Await, and after Nudge. A watchdog
+// checks the loop at intervals of stall. If one step lasts from one check to the next, another goroutine
+// continues the loop. So work may be called concurrently. Only Linux has loops; elsewhere the error is
+// errors.ErrUnsupported.
 func NewLoop(work func(), stall time.Duration) (*Loop, error) {
 	p, err := newPoller()
 	if err != nil {
@@ -133,7 +134,8 @@ func (l *Loop) mayWait() bool { return l.first == len(l.ready) && !l.hasWork && 
 func (l *Loop) run(runner uint64) {
 	l.mu.Lock()
 	defer l.unlockAndWake()
-	if !l.doWork(runner) { // the last runner has not finished its pass, and the next ones may not either
+	// The old runner did not reach the work of its pass. If each pass replaced its runner, none would.
+	if !l.doWork(runner) {
 		return
 	}
 	for !l.closed {

@@ -36,8 +36,8 @@ type events uint8
 
 const (
 	input events = 1 << iota // the socket may have bytes
-	// unusualInput is the end of the input, an error, or urgent data. It is never cleared. Without it, a
-	// short read proves that the socket is empty.
+	// unusualInput is the end of the input, an error, or urgent data. It is never cleared. Usually a
+	// short read proves that the socket is empty. After this event it does not.
 	unusualInput
 	room // the socket may accept bytes
 	woken
@@ -196,7 +196,7 @@ func (s *Polled) Await() {
 // Resume ends the current or the next Await. Any goroutine may call it. It does not block.
 func (s *Polled) Resume() { s.signal(resumed) }
 
-// Nudge is that of the connection's Loop.
+// Nudge makes the connection's loop call its work soon.
 func (s *Polled) Nudge() { s.loop.Nudge() }
 
 // TryWrite implements Carrier.

@@ -37,7 +37,7 @@ func Fit(c *config.Settings, log *slog.Logger) error {
 	return nil
 }
 
-// maxEventLoops limits the default. All loops share one applier, which more of them could not keep busier.
+// maxEventLoops limits the default. All loops share one applier. Eight are enough to keep it busy.
 const maxEventLoops = 8
 
 // fitProcessors derives the number of event loops, and raises GOMAXPROCS by the threads that wait in system

@@ -63,8 +63,8 @@ func (n *Node) holds(bytes int64, isFull bool) {
 }
 
 // The applier runs in rounds, one at a time. An event loop runs the rounds that have a batch of its
-// connections, because it must wake up for the replies anyway. A goroutine runs all others. Those that read
-// messages or write the log never run a round, because a slow command would then delay heartbeats.
+// connections, because it must wake up for the replies anyway. A goroutine runs all others. The goroutines
+// that read messages or write the log never run a round, because a slow command would then delay heartbeats.
 
 // hand passes items to the applier, and wakes somebody who runs it.
 func (n *Node) hand(items []ApplyItem) {

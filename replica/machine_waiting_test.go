@@ -150,8 +150,8 @@ func TestWhenANodeSaysThatClientsWait(t *testing.T) {
 	}
 }
 
-// A node without a leader cannot end a wait. Meanwhile the others may have served the client. It is told
-// "surely not executed" only if its element then goes back.
+// A node without a leader cannot end a wait. Meanwhile the others may have served the client. The reply
+// says "surely not executed" only if the element then goes back.
 func TestWaitThatCannotBeEnded(t *testing.T) {
 	for line, want := range map[string]string{
 		"BLPOP q 1":                                "-CLUSTERDOWN",
