@@ -13,11 +13,14 @@ import (
 // So if a version changes the effect of a command, it must introduce a new level here, and use
 // the new behavior only if call.level is at least that level. A new command has its level in
 // its row of the table.
-const HighestLevel = 2
+const HighestLevel = 3
 
 // Level2 is the level from which on nothing that only one node knows counts for an entry.
 // docs/FORMATS.md lists what it changes.
 const Level2 = 2
+
+// Level3 is the level from which on commands behave as in Redis 7.2, and not as in 7.0.
+const Level3 = 3
 
 // firstLevel is the level of every new cluster, independent of the version that creates it.
 const firstLevel = 1

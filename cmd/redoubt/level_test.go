@@ -105,12 +105,12 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 // are APPEND and a new setting. GETDEL has a bug.
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
-		change{"fsm/level.go", "const HighestLevel = 2\n", "const HighestLevel = 3\n"},
-		change{"fsm/strings_number.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-1))"},
+		change{"fsm/level.go", "const HighestLevel = 3\n", "const HighestLevel = 4\n"},
+		change{"fsm/strings_number.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-2))"},
 		change{"fsm/strings.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
-		change{"fsm/table_string.go", `Name: "append",`, `Name: "append", Level: 3,`},
+		change{"fsm/table_string.go", `Name: "append",`, `Name: "append", Level: 4,`},
 		change{"fsm/settings.go", "\tsettingCount ", "\tbrandNew\n\tsettingCount "},
-		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 3},\n\taclPubsubDefault: "})
+		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 4},\n\taclPubsubDefault: "})
 }
 
 // A command that panics ends no node, also when they apply the log again. All nodes report it.
@@ -179,9 +179,9 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		c.restartAs(n, newer)
 		c.awaitReady(n)
 	}
-	c.await("level 3 on all nodes", func() bool {
+	c.await("level 4 on all nodes", func() bool {
 		for _, n := range c.nodes {
-			if s, ok := n.status(); !ok || s.CommandLevel != 3 {
+			if s, ok := n.status(); !ok || s.CommandLevel != 4 {
 				return false
 			}
 		}
@@ -201,7 +201,7 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		if code := c.awaitExit(n); code != exitLevel {
 			t.Errorf("%s ended with code %d, want %d", n.id, code, exitLevel)
 		}
-		const text = "a newer version of redoubt is needed: the cluster is at command level 3, and this version has no level above 2\n"
+		const text = "a newer version of redoubt is needed: the cluster is at command level 4, and this version has no level above 3\n"
 		if log := n.logText(); !strings.HasSuffix(log, text) {
 			t.Errorf("the last words of %s are not %q", n.id, text)
 		}
