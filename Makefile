@@ -18,7 +18,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check lint race sim chaos bench mutants exhaustive fuzz compat clients upgrade redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check lint race sim chaos bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -90,6 +90,9 @@ fuzz: ## run every fuzz target for FUZZTIME (30s)
 			$(GO) test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) $$pkg || exit 1; \
 		done; \
 	done
+
+tools: ## install the versions of Redis and Valkey that tests compare with (needs micromamba)
+	lab/tools.sh
 
 compat: ## compare with a real redis-server 7.0 (COMMANDS, 300000 random ones), and run the tools of Redis against a node
 	$(GO) test -count=1 -run Compat -v ./fsm -compat.commands $(COMMANDS)

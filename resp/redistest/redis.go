@@ -9,12 +9,41 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"redoubt/await"
 )
 
-const program = "/usr/bin/redis-server"
+// A Version is a release of Redis or Valkey. Its value is the name of its directory among the tools.
+type Version string
+
+// The versions that tests compare with. "make tools" installs them.
+const (
+	Redis72 Version = "redis-7.2"  // redoubt behaves as this one
+	Redis8  Version = "redis-8.6"  // for newer commands
+	Valkey9 Version = "valkey-9.1" // for commands that only Valkey has
+)
+
+const debianProgram = "/usr/bin/redis-server"
+
+// Program returns the path of the server. The tools are in the directory $REDOUBT_TOOLS, by default in
+// redoubt/tools in the user's cache directory.
+func (v Version) Program() string {
+	tools := os.Getenv("REDOUBT_TOOLS")
+	if tools == "" {
+		cache, _ := os.UserCacheDir() // without one, the program is not found
+		tools = filepath.Join(cache, "redoubt", "tools")
+	}
+	name, _, _ := strings.Cut(string(v), "-")
+	return filepath.Join(tools, string(v), "bin", name+"-server")
+}
+
+// StartVersion is like Start, for a certain version.
+func StartVersion(t testing.TB, v Version, flags ...string) (socket string) {
+	t.Helper()
+	return start(t, v.Program(), `"make tools"`, flags)
+}
 
 // Start starts a Redis without persistence and stops it at the end of the test. It returns the Unix
 // socket once Redis accepts connections. flags are added to the command line. If Redis is not
@@ -22,11 +51,16 @@ const program = "/usr/bin/redis-server"
 // missing.
 func Start(t testing.TB, flags ...string) (socket string) {
 	t.Helper()
+	return start(t, debianProgram, "Debian's package redis-server", flags)
+}
+
+func start(t testing.TB, program, origin string, flags []string) (socket string) {
+	t.Helper()
 	if _, err := os.Stat(program); err != nil {
 		if os.Getenv("CI") == "true" {
-			t.Fatalf("comparing with Redis needs %s, from Debian's package redis-server: %v", program, err)
+			t.Fatalf("comparing with Redis needs %s, from %s: %v", program, origin, err)
 		}
-		t.Skipf("no %s (Debian's package redis-server) to compare with", program)
+		t.Skipf("no %s (from %s) to compare with", program, origin)
 	}
 	dir, err := os.MkdirTemp("", "redis") // the path of t.TempDir may be too long for a socket
 	if err != nil {

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Installs the servers that tests compare with (resp/redistest). Debian has only one version of Redis, so
+# they come from conda-forge. They go to $REDOUBT_TOOLS, by default to the user's cache directory.
+set -euo pipefail
+
+cache=${XDG_CACHE_HOME:-$HOME/.cache}
+[ "$(uname)" != Darwin ] || cache=$HOME/Library/Caches
+tools=${REDOUBT_TOOLS:-$cache/redoubt/tools}
+
+command -v micromamba >/dev/null || {
+	echo "micromamba is not installed" >&2
+	exit 1
+}
+
+# install NAME VERSION
+install() {
+	local dir=$tools/$1-${2%.*}
+	[ -x "$dir/bin/$1-server" ] ||
+		micromamba create --yes --quiet --prefix "$dir" --override-channels --channel conda-forge "$1-server=$2"
+}
+
+install redis 7.2.11
+install redis 8.6.2
+install valkey 9.1.0
