@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"redoubt/await"
 	"redoubt/raft"
 	"redoubt/replica"
 )
@@ -43,7 +44,8 @@ func startDiscoverable(t *testing.T) *discoverable {
 	return d
 }
 
-// lead makes node i the leader, and waits until all nodes know this and the addresses for clients.
+// lead makes node i the leader, and waits until all nodes know this, the addresses for clients, and that
+// all are ready.
 func (d *discoverable) lead(t *testing.T, i int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
@@ -54,9 +56,18 @@ func (d *discoverable) lead(t *testing.T, i int) {
 			t.Fatal(err)
 		}
 	}
-	for n := range d.nodes {
-		awaitField(t, dial(t, "tcp", d.cluster[n].Addr().String()), "CLUSTER INFO", "cluster_known_nodes:3")
-		awaitField(t, dial(t, "tcp", d.nodes[n].addr), "INFO raft", "raft_leader_id:"+string(to))
+	var clusters, mains []*wire
+	for n, in := range d.nodes {
+		clusters, mains = append(clusters, dial(t, "tcp", d.cluster[n].Addr().String())), append(mains, dial(t, "tcp", in.addr))
+		awaitField(t, mains[n], "INFO raft", "raft_leader_id:"+string(to))
+		awaitField(t, clusters[n], "CLUSTER INFO", "cluster_known_nodes:3", "cluster_state:ok")
+	}
+	// Each node is ready now. The leader learns this from the replies to a write, and the followers from
+	// its next heartbeat.
+	mains[i].want(t, "DEL nosuch", ":0\r\n")
+	mains[i].want(t, "WAIT 2 0", ":2\r\n")
+	for _, w := range clusters {
+		await.Until(t, "CLUSTER NODES shows no failed node", func() bool { return !strings.Contains(w.do(t, "CLUSTER NODES"), "fail") })
 	}
 }
 
