@@ -53,6 +53,7 @@ var mayDiffer = map[string]struct {
 	"xpending":        {"time passes between the two", sameButTimes},
 	"xinfo|consumers": {"time passes between the two", sameButTimes},
 	"xinfo|stream":    {"time passes between the two, and redoubt has no radix tree", sameButTimes},
+	"object|encoding": {"Redis remembers that a list was larger", sameEncoding},
 	"object|idletime": {"reads leave no trace in redoubt", sameKind},
 	"object|refcount": {"Redis shares small integers among keys", sameKind},
 	"lolwut":          {"each server draws something else", func(_ [][]byte, _, _ []byte) bool { return true }},
@@ -223,6 +224,11 @@ func sameReplies(commands [][][]byte, redis, ours []byte) bool {
 }
 
 func sameKind(_ [][]byte, redis, ours []byte) bool { return redis[0] == ours[0] }
+
+func sameEncoding(_ [][]byte, redis, ours []byte) bool {
+	isLarge := decodeReply(redis) == "quicklist" || decodeReply(redis) == "hashtable" && comparedVersion < "7.2"
+	return isLarge && decodeReply(ours) == "listpack"
+}
 
 // sameScan compares scans that return everything in one call. at is the position of the cursor.
 func sameScan(at int) func(args [][]byte, redis, ours []byte) bool {

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"math"
 	"strconv"
 
 	"redoubt/keyspace"
@@ -102,16 +101,6 @@ func (c *call) setFieldUntil(r *keyspace.Record, name, value []byte, expireAt in
 	if len(name) > maxValue || len(value) > maxValue || r.Items.Len() > c.store.limit(hashMaxEntries) {
 		r.Encoding = keyspace.EncodingRaw
 	}
-}
-
-func hashEncoding(r *keyspace.Record) string {
-	switch {
-	case r.Encoding == keyspace.EncodingRaw:
-		return "hashtable"
-	case r.Items != nil && r.Items.SoonestMs() != math.MaxInt64:
-		return "listpackex"
-	}
-	return "listpack"
 }
 
 func hsetnx(c *call) {

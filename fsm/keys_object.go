@@ -24,14 +24,14 @@ func (c *call) lookupObject() keyspace.Record {
 
 func objectEncoding(c *call) {
 	if r := c.lookupObject(); r.Exists() {
-		c.bulkString(encodingName(&r))
+		c.bulkString(c.encodingName(&r))
 	}
 }
 
-func encodingName(r *keyspace.Record) string {
+func (c *call) encodingName(r *keyspace.Record) string {
 	switch {
 	case r.Kind == keyspace.List:
-		return "quicklist"
+		return c.listEncoding(r)
 	case r.Kind == keyspace.Hash:
 		return hashEncoding(r)
 	case r.Kind == keyspace.Set:
@@ -58,7 +58,7 @@ func objectRefCount(c *call) {
 		return
 	}
 	const shared = 10000
-	if n, ok := resp.ParseInt(numberText(&r)); ok && 0 <= n && n < shared && encodingName(&r) == "int" {
+	if n, ok := resp.ParseInt(numberText(&r)); ok && 0 <= n && n < shared && c.encodingName(&r) == "int" {
 		c.int(math.MaxInt32)
 		return
 	}

@@ -10,28 +10,13 @@ import (
 func sadd(c *call) {
 	e := c.editItems(c.args[1], keyspace.Set)
 	before := e.Items.Len()
+	c.prepareSet(&e.Record, c.args[2:])
 	for _, member := range c.args[2:] {
 		c.addMember(&e.Record, member)
 	}
 	added := e.Items.Len() - before
 	e.doneIf(added > 0, "sadd")
 	c.int(int64(added))
-}
-
-// addMember adds a member to a set. It also records whether Redis would now store the set as a
-// hash table.
-func (c *call) addMember(r *keyspace.Record, member []byte) {
-	r.Items.Put(&keyspace.Record{Kind: keyspace.String, Key: member})
-	if _, isInt := resp.ParseInt(member); !isInt || r.Items.Len() > c.store.limit(setMaxIntegers) {
-		r.Encoding = keyspace.EncodingRaw
-	}
-}
-
-func setEncoding(r *keyspace.Record) string {
-	if r.Encoding == keyspace.EncodingRaw {
-		return "hashtable"
-	}
-	return "intset"
 }
 
 func srem(c *call) { c.removeMembers(keyspace.Set, (*keyspace.Items).Remove) }
@@ -54,6 +39,7 @@ func smove(c *call) {
 	}
 	isNew := !hasItem(to.Items, member)
 	from.Items.Remove(member)
+	c.prepareSet(&to.Record, c.args[3:])
 	c.addMember(&to.Record, member)
 	c.outcome("SREM", from.Key, member)
 	from.done("srem")

@@ -22,8 +22,8 @@ const (
 	setMaxIntegers
 	zsetMaxEntries
 	zsetMaxValue
-	listMaxSize // has no effect, like the next one: lists have only one format
-	listCompressDepth
+	listMaxSize
+	listCompressDepth // has no effect
 	streamNodeEntries
 	hllMaxSparseBytes
 	scriptMaxSteps
@@ -35,6 +35,8 @@ const (
 	aclPubsubDefault // 1: new users may use all channels
 	importMode       // 1: nothing expires or is evicted by itself
 	commandMaxSteps
+	setMaxEntries
+	setMaxValue
 	settingCount // new ones come last, and with a level
 )
 
@@ -78,6 +80,8 @@ var settingRows = [settingCount]struct {
 	aclPubsubDefault:  {"acl-pubsub-default", "", 0, channels, 0, 1, 0},
 	importMode:        {"import-mode", "", 0, yesOrNo, 0, 1, 0},
 	commandMaxSteps:   {"command-max-steps", "", 50_000_000, number, 100_000, 1e12, Level2},
+	setMaxEntries:     {"set-max-listpack-entries", "", 128, number, 0, math.MaxInt64, Level3},
+	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64, Level3},
 }
 
 // settingWords are the values of settings that have a few, by number.

@@ -16,7 +16,8 @@ REDOUBT SET hash-max-listpack-entries 2 SET-MAX-INTSET-ENTRIES 1 -> OK
 OBJECT ENCODING h -> "listpack"
 HSET h a 2 -> :0
 OBJECT ENCODING h -> "hashtable"
-SADD s 1 2 -> :2
+SADD s 1 -> :1
+SADD s 2 -> :1
 OBJECT ENCODING s -> "hashtable"
 REDOUBT SET zset-max-ziplist-value 1kb zset-max-ziplist-entries 1 -> OK
 ZADD z 1 `+strings.Repeat("m", 1024)+` -> :1

@@ -180,7 +180,7 @@ var objectCommand = container("object", "2.2.3", "Contains the commands on the i
 	objectSubcommand(Spec{
 		Name: "encoding", run: objectEncoding, Since: "2.2.3",
 		Summary:     "Returns the encoding that Redis would use for the value at a key.",
-		Differences: "redoubt itself stores all strings in the same way.",
+		Differences: "redoubt itself stores all strings in the same way, and all lists. A list is a `listpack` whenever it is within `list-max-listpack-size`; Redis waits until a list has shrunk to half of that.",
 	}),
 	objectSubcommand(Spec{
 		Name: "freq", run: objectFreq, Since: "4.0.0",

@@ -41,6 +41,9 @@ const (
 	EncodingRaw
 )
 
+// EncodingListed is listpack, for a set.
+const EncodingListed Encoding = 1
+
 // Record is a key with its value. The zero Record is a missing key.
 type Record struct {
 	Kind     Kind
