@@ -82,7 +82,7 @@ type Settings struct {
 	SlowlogMaxLen      int          `name:"slowlog-max-len" placeholder:"N" default:"128" live:"" help:"Number of commands that SLOWLOG keeps."`
 	ACLLogMaxLen       int          `name:"acllog-max-len" placeholder:"N" default:"128" live:"" help:"Number of denied commands and failed logins that ACL LOG keeps."`
 	LatencyThresholdMs int          `name:"latency-monitor-threshold" placeholder:"MILLISECONDS" default:"0" live:"" help:"LATENCY records events that take at least this number of milliseconds; 0 = none."`
-	Output             OutputLimits `name:"client-output-buffer-limit" placeholder:"LIMITS" default:"normal 256mb 0 0 pubsub 32mb 8mb 60" live:"" help:"Close a client if more bytes of replies and messages wait for it than the first number, or more than the second number for this many seconds; 0 = no limit. pubsub applies to clients with subscriptions."`
+	Output             OutputLimits `name:"client-output-buffer-limit" placeholder:"LIMITS" default:"normal 0 0 0 pubsub 32mb 8mb 60" live:"" help:"Close a client if more bytes of replies and messages wait for it than the first number, or more than the second number for this many seconds; 0 = no limit. Replies never take more than the longest string needs, 512 MB. pubsub applies to clients with subscriptions."`
 
 	ConfigFile string `name:"config" group:"Process" placeholder:"FILE" help:"File with settings, one \"name value\" per line."`
 	LogFormat  string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`

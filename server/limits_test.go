@@ -13,6 +13,7 @@ import (
 
 	"redoubt/await"
 	"redoubt/config"
+	"redoubt/fsm"
 	"redoubt/resp"
 	"redoubt/stats"
 )
@@ -178,6 +179,22 @@ func TestOutputLimit(t *testing.T) {
 		t.Fatalf("got %d bytes of a reply above the limit", len(got))
 	}
 	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
+}
+
+// SETRANGE builds such a string with a short command. If its reply closed the connection, GETDEL would lose it.
+func TestLongestStringIsReadWithDefaultSettings(t *testing.T) {
+	if testing.Short() {
+		t.Skip("takes 512 MB")
+	}
+	const size = fsm.DefaultMaxBulkBytes
+	w := dial(t, "tcp", start(t, nil).addr)
+	w.want(t, fmt.Sprint("SETRANGE k ", size-1, " x"), fmt.Sprint(":", size, "\r\n"))
+	w.send(t, "GETDEL k\r\n")
+	want := int64(len(fmt.Sprint("$", size, "\r\n")) + size + len("\r\n"))
+	if n, err := io.CopyN(io.Discard, w.r, want); err != nil {
+		t.Fatalf("got %d of %d bytes: %v", n, want, err)
+	}
+	w.want(t, "EXISTS k", ":0\r\n")
 }
 
 // The limit also counts the replies to session commands, and counts them before all are complete.
