@@ -104,7 +104,7 @@ clients: ## take client libraries through failovers: go-redis, and those of lab/
 upgrade: ## upgrade clusters of all releases to this version while clients use them, and try to go back
 	$(GO) test -count=1 -v ./lab/upgrade -all
 
-redis-suite: ## run the tests of Redis itself against three nodes (VIA=follower, UNITS='unit/sort unit/dump'; needs tcl)
+redis-suite: ## run the tests of Redis itself against three nodes (REDIS_TREE=source, VIA=follower, UNITS='unit/sort unit/dump'; needs tcl)
 	VIA=$(VIA) lab/redis-suite.sh $(UNITS)
 
 apps: ## run BullMQ, Celery, Sidekiq and others while the leader is killed (APPS='locks.py', SERVER=host:port; see lab/apps)

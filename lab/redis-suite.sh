@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Runs Redis's own tests against three nodes: through the leader, or with VIA=follower through a
-# follower. The arguments are the units to run. It needs tcl and dpkg-dev. It also needs a deb-src line
-# for apt, because the tests are in Debian's source package.
+# follower. The arguments are the units to run. It needs tcl.
+#
+# REDIS_TREE names a source tree of Redis 7.0 or 7.2, which is only read. Without it, the tests come from
+# Debian's source package. That needs dpkg-dev and a deb-src line for apt.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,11 +18,23 @@ units=("$@")
 work=$(mktemp -d)
 trap 'kill %1 2>/dev/null && wait %1 2>/dev/null; rm -rf "$work"' EXIT
 
-(cd "$work" && apt-get source -qq redis >source.log 2>&1) || {
-	cat "$work/source.log" >&2
+if [ -z "${REDIS_TREE:-}" ]; then
+	(cd "$work" && apt-get source -qq redis >source.log 2>&1) || {
+		cat "$work/source.log" >&2
+		exit 1
+	}
+	REDIS_TREE=$(echo "$work"/redis-*/)
+fi
+version=$(sed -n 's/^#define REDIS_VERSION "\(.*\)"/\1/p' "$REDIS_TREE/src/version.h")
+skipped=lab/redis-suite-${version%.*}.skip
+[ -f "$skipped" ] || {
+	echo "$REDIS_TREE has Redis $version; this script knows the tests of 7.0 and 7.2" >&2
 	exit 1
 }
-tests=$(echo "$work"/redis-*/)
+tests=$work/suite
+mkdir "$tests"
+cp -r "$REDIS_TREE"/{runtest,tests,utils} "$tests"
+cat lab/redis-suite.skip "$skipped" >"$work/skipped"
 # The first tests of these files also work with an external server.
 sed -i '1s/ external:skip//' "$tests"/tests/unit/{pubsubshard,acl,acl-v2}.tcl
 # The runner asks these programs for their versions, although it does not use them.
@@ -30,7 +44,7 @@ for program in redis-cli redis-server redis-benchmark; do
 done
 
 go build -o "$work/redoubt" ./cmd/redoubt
-port=7401
+port=${PORT:-7401}
 "$work/redoubt" dev --nodes 3 --port $port --data-dir "$work/data" >"$work/cluster.log" 2>&1 &
 for _ in {1..60}; do
 	"$work/redoubt" status --addr 127.0.0.1:$port >/dev/null 2>&1 && ready=yes && break
@@ -45,13 +59,13 @@ role=leader
 until redis-cli -p $port info raft | grep -q "^raft_role:$role"; do
 	port=$((port + 1))
 done
-echo "$role on port $port"
+echo "tests of Redis $version, through the $role on port $port"
 
 # Run each unit separately, so that a failure does not stop the others.
 failed=0
 for unit in "${units[@]}"; do
-	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --durable --ignore-digest \
-		--skipfile "$OLDPWD/lab/redis-suite.skip" --single "$unit" \
+	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --baseport $((port + 100)) --durable --ignore-digest \
+		--skipfile "$work/skipped" --single "$unit" \
 		--tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:config-maxmemory -needs:pfdebug") ||
 		failed=$((failed + 1))
 done
