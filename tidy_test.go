@@ -57,6 +57,7 @@ var libraryUsers = map[string][]string{
 	"github.com/cespare/xxhash":  {"keyspace", "sim", "transfer"},
 	"github.com/charmbracelet/x": {"screen", "monitor", "lab/demo"},
 	"github.com/minio/minio-go":  {"backup"},
+	"github.com/pbnjay/memory":   {"stats"},
 	"github.com/prometheus":      {"metrics", "stats", "node", "sim", "web"},
 	"github.com/redis/go-redis":  {"bench"},
 	"github.com/tidwall/redcon":  {"resp"},

@@ -12,6 +12,8 @@ type Stats struct {
 	Libraries   int    // of functions
 	Functions   int    // in them
 	CodeBytes   int64  // estimated memory for the text of scripts and libraries
+	WaitedKeys  int    // for which a client of any node waits
+	GroupKeys   int    // those of them for which a consumer of a group waits
 	ExpiredKeys uint64 // removed because they had expired, since the start of the log
 	EvictedKeys uint64 // removed to free memory, since the start of the log
 
@@ -35,6 +37,8 @@ func (s *Store) Stats() Stats {
 		Libraries:      s.code.Len(libraryCode),
 		Functions:      s.code.Len(functionNames),
 		CodeBytes:      s.code.Bytes(),
+		WaitedKeys:     s.waiters.keys,
+		GroupKeys:      s.waiters.groupKeys,
 		ExpiredKeys:    s.expired,
 		EvictedKeys:    s.evicted,
 		KeyspaceHits:   s.observer.hits,

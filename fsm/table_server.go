@@ -75,7 +75,7 @@ var introspectionCommands = []*Spec{
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[section ...]",
 		Tips:        []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
 		Summary:     "Returns information and statistics about the node.",
-		Differences: "Has a Raft section. Every node says role:master, except on the port for clients of Redis Cluster. Omits fields that have no meaning here.",
+		Differences: "Has a Raft section. Every node says role:master, except on the port for clients of Redis Cluster. The figures are those of one node, except for those about keys, such as total_blocking_keys. Fields about work that redoubt never does, such as forks, are 0. Fields about the inner parts of Redis, such as its event loop, are left out.",
 	},
 	moduleCommand,
 	{

@@ -16,6 +16,8 @@ type waiters struct {
 	nodes []waitingNode
 	locks map[string]uint64 // reply → since, for the waiters that would release a lock
 
+	keys       int         // for which a client waits
+	groupKeys  int         // those of them for which a consumer of a group waits
 	bytes      int         // approximate memory
 	replyBytes int         // of the stored replies
 	digest     uint64      // the sum of their hashes; part of Store.Hash
@@ -158,8 +160,10 @@ func (ws *waiters) add(w *waiter) {
 		lines := ws.byKey[k]
 		i, known := findLine(lines, w)
 		if !known {
+			ws.countKey(k, -1)
 			lines = slices.Insert(lines, i, line{name: k.name, group: w.group})
 			ws.byKey[k] = lines
+			ws.countKey(k, 1)
 		}
 		lines[i].waiters = append(lines[i].waiters, w)
 	}
@@ -247,11 +251,28 @@ func (ws *waiters) leaveKeys(w *waiter) {
 		if len(lines[i].waiters) > 0 {
 			continue
 		}
+		ws.countKey(k, -1)
 		if lines = slices.Delete(lines, i, i+1); len(lines) == 0 {
 			delete(ws.byKey, k)
 		} else {
 			ws.byKey[k] = lines
 		}
+		ws.countKey(k, 1)
+	}
+}
+
+// countKey adds n to each counter of keys in which this key counts now.
+func (ws *waiters) countKey(k waitedKey, n int) {
+	isWaited := false
+	for _, k.kind = range waitedKinds {
+		lines := ws.byKey[k]
+		isWaited = isWaited || len(lines) > 0
+		if len(lines) > 0 && len(lines[len(lines)-1].group) > 0 {
+			ws.groupKeys += n
+		}
+	}
+	if isWaited {
+		ws.keys += n
 	}
 }
 

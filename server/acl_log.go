@@ -64,6 +64,7 @@ func (c *conn) note(reason, object, user string, queued bool) {
 	}
 	e.object, e.user = e.object[:min(len(e.object), maxACLObject)], e.user[:min(len(e.user), maxACLObject)]
 	e.client = c.describe().Line()
+	c.server.stats.Denied[reason].Add(1)
 	c.server.aclEvents.add(e, c.server.settings.load().ACLLogMaxLen)
 }
 

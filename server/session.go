@@ -18,6 +18,8 @@ type session struct {
 	options
 	subs pubsub.Subscriptions // channels, patterns and MONITOR
 
+	libName, libVersion []byte // RESET keeps them, because the library stays the same
+
 	lastCommand *fsm.Spec
 	lastWrite   uint64 // log index of the newest write, for WAIT
 }
@@ -35,9 +37,9 @@ type options struct {
 	tracker *pubsub.Tracker // nil without CLIENT TRACKING
 	caching bool            // CLIENT CACHING YES or NO applies to the next command
 
-	name, libName, libVersion []byte
-	noEvict, noTouch          bool
-	replica                   replicaOptions
+	name             []byte
+	noEvict, noTouch bool
+	replica          replicaOptions
 }
 
 func defaultOptions() options { return options{proto: 2, watch: &watches{}} }

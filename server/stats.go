@@ -32,7 +32,7 @@ func (s *Server) Stats() stats.Clients {
 func (s *Server) Figures() *stats.Figures {
 	return &stats.Figures{
 		Node: s.node.Status(), Clients: s.Stats(), Tracking: s.tracking, MemoryBytes: s.node.MemoryBytes(),
-		Version: s.version, RunID: s.runID, Started: s.started, Port: s.port(),
+		Version: s.version, RunID: s.runID, ConfigFile: s.settings.load().ConfigFile, Started: s.started, Port: s.port(),
 	}
 }
 

@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -32,7 +33,8 @@ func resetAll(counts ...*Count) {
 // Counters has what the server counts.
 type Counters struct {
 	Connections, Rejected Count
-	NetInput, NetOutput   Count // bytes
+	NetInput, NetOutput   Count             // bytes
+	Denied                map[string]*Count // by the reason of ACL LOG; the map never changes
 	Blocked               atomic.Int64
 	LastBackupMs          atomic.Int64 // Unix time of the newest complete backup; 0 = none since the start
 
@@ -48,7 +50,8 @@ type Counters struct {
 
 // NewCounters returns counters without commands.
 func NewCounters(m *metrics.Server) *Counters {
-	return &Counters{metrics: m, errorCodes: map[string]*errorStat{}}
+	denied := map[string]*Count{"auth": {}, "command": {}, "key": {}, "channel": {}}
+	return &Counters{metrics: m, errorCodes: map[string]*errorStat{}, Denied: denied}
 }
 
 // Reject counts a refused connection. reason is one of package metrics.
@@ -62,6 +65,7 @@ func (c *Counters) Reset(keyspace fsm.Stats) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	resetAll(&c.Connections, &c.Rejected, &c.NetInput, &c.NetOutput)
+	resetAll(slices.Collect(maps.Values(c.Denied))...)
 	for _, cmd := range c.commands {
 		resetAll(&cmd.calls, &cmd.nanos, &cmd.failed, &cmd.Rejected)
 		cmd.latencies.reset()
@@ -116,16 +120,18 @@ func (c *Counters) Commands() (n uint64) {
 
 // Recent describes the commands since the last request, over about a second or more.
 type Recent struct {
-	OpsPerSecond float64
-	P50, P99     time.Duration // of reads and writes; 0 without any
+	OpsPerSecond                              float64
+	InputBytesPerSecond, OutputBytesPerSecond float64
+	P50, P99                                  time.Duration // of reads and writes; 0 without any
 }
 
 // window has the counters at the end of the newest Recent.
 type window struct {
 	Recent
-	at        time.Time
-	commands  uint64
-	latencies distribution
+	at                      time.Time
+	commands                uint64
+	inputBytes, outputBytes uint64
+	latencies               distribution
 }
 
 // minWindow is a little less than a second, for tools that ask every second.
@@ -139,9 +145,12 @@ func (c *Counters) Recent(now time.Time) Recent {
 	if now.Sub(before.at) < minWindow {
 		return before.Recent
 	}
-	w := window{at: now, commands: c.Commands()}
+	w := window{at: now, commands: c.Commands(), inputBytes: c.NetInput.SinceReset(), outputBytes: c.NetOutput.SinceReset()}
 	if !before.at.IsZero() {
-		w.OpsPerSecond = float64(w.commands-before.commands) / now.Sub(before.at).Seconds()
+		seconds := now.Sub(before.at).Seconds()
+		w.OpsPerSecond = float64(w.commands-before.commands) / seconds
+		w.InputBytesPerSecond = float64(w.inputBytes-before.inputBytes) / seconds
+		w.OutputBytesPerSecond = float64(w.outputBytes-before.outputBytes) / seconds
 	}
 	for _, cmd := range c.commands {
 		if cmd.spec.Class == fsm.Read || cmd.spec.Class == fsm.Write {

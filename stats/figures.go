@@ -28,6 +28,7 @@ type Figures struct {
 	MemoryBytes int64 // of the data; newer than the value in Node
 
 	Version, RunID string
+	ConfigFile     string
 	Started        time.Time
 	Port           int
 }

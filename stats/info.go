@@ -70,6 +70,9 @@ func (f *Figures) Info(names [][]byte, forCluster bool) resp.Text {
 		}
 		fmt.Fprintf(&p.text, "# %s\r\n", title(s.name))
 		s.write(p)
+		for _, name := range alwaysZero(s.name) {
+			p.field(name, 0)
+		}
 	}
 	return resp.Text(p.text.String())
 }
@@ -84,17 +87,22 @@ func title(name string) string {
 func infoServer(p *page) {
 	uptime := p.now.Sub(p.Started)
 	p.field("redis_version", script.RedisVersion)
+	p.field("redis_git_sha1", "00000000") // as in a Redis that was not built from Git
 	p.field("redoubt_version", p.Version)
 	p.field("redis_mode", Mode(p.forCluster))
 	p.field("os", runtime.GOOS+" "+runtime.GOARCH)
 	p.field("arch_bits", 32<<(^uint(0)>>63))
 	p.field("go_version", runtime.Version())
 	p.field("process_id", os.Getpid())
+	p.field("process_supervised", "no")
 	p.field("run_id", p.RunID)
 	p.field("tcp_port", p.Port)
 	p.field("server_time_usec", p.now.UnixMicro())
 	p.field("uptime_in_seconds", int64(uptime.Seconds()))
 	p.field("uptime_in_days", int64(uptime.Hours()/24))
+	executable, _ := os.Executable() // empty if it is unknown
+	p.field("executable", executable)
+	p.field("config_file", p.ConfigFile)
 }
 
 // Mode returns redis_mode. Tools ask for the nodes of the cluster if it is "cluster".
@@ -109,10 +117,11 @@ func infoCluster(p *page) { p.field("cluster_enabled", Flag(p.forCluster)) }
 
 func infoClients(p *page) {
 	p.field("connected_clients", p.Connected)
-	p.field("cluster_connections", 0)
 	p.field("maxclients", p.MaxClients)
 	p.field("blocked_clients", p.Blocked.Load())
 	p.field("tracking_clients", p.Tracking.Clients())
+	p.field("total_blocking_keys", p.Node.Store.WaitedKeys)
+	p.field("total_blocking_keys_on_nokey", p.Node.Store.GroupKeys)
 	p.field("event_loops", p.EventLoops)
 	p.field("event_loop_stalls", p.EventLoopStalls)
 }
@@ -142,7 +151,6 @@ func infoPersistence(p *page) {
 		last = "err"
 	}
 	p.loading()
-	p.field("async_loading", 0)
 	p.field("rdb_changes_since_last_save", p.Node.UnsavedWrites)
 	p.field("rdb_bgsave_in_progress", Flag(p.Node.SnapshotRunning))
 	p.field("rdb_last_save_time", p.LastSave())
@@ -151,8 +159,8 @@ func infoPersistence(p *page) {
 	p.field("import_mode", Flag(p.Node.Store.Import.IsOn))
 	p.field("import_mode_end_time", p.Node.Store.Import.UntilMs/1000)
 	p.field("aof_enabled", 1)
-	p.field("aof_rewrite_in_progress", 0)
-	p.field("aof_last_write_status", "ok") // after a failed write the node has stopped
+	p.field("aof_last_bgrewrite_status", last) // a snapshot takes the place of a rewrite
+	p.field("aof_last_write_status", "ok")     // after a failed write the node has stopped
 	p.field("aof_current_size", p.Node.WAL.Bytes)
 }
 
@@ -180,14 +188,16 @@ func infoStats(p *page) {
 	p.mu.Unlock()
 	p.field("total_connections_received", p.Connections.SinceReset())
 	p.field("total_commands_processed", p.Commands())
-	p.field("instantaneous_ops_per_sec", int64(p.Recent(p.now).OpsPerSecond))
+	recent := p.Recent(p.now)
+	p.field("instantaneous_ops_per_sec", int64(recent.OpsPerSecond))
+	p.field("instantaneous_input_kbps", fmt.Sprintf("%.2f", recent.InputBytesPerSecond/1024))
+	p.field("instantaneous_output_kbps", fmt.Sprintf("%.2f", recent.OutputBytesPerSecond/1024))
 	p.field("total_net_input_bytes", p.NetInput.SinceReset())
 	p.field("total_net_output_bytes", p.NetOutput.SinceReset())
 	p.field("rejected_connections", p.Rejected.SinceReset())
 	p.field("expired_keys", since(atReset.ExpiredKeys, p.Node.Store.ExpiredKeys))
 	p.field("evicted_keys", since(atReset.EvictedKeys, p.Node.Store.EvictedKeys))
 	p.field("evicted_clients", p.EvictedClients)
-	p.field("migrate_cached_sockets", 0)
 	p.field("keyspace_hits", since(atReset.KeyspaceHits, p.Node.Store.KeyspaceHits))
 	p.field("keyspace_misses", since(atReset.KeyspaceMisses, p.Node.Store.KeyspaceMisses))
 	p.field("pubsub_channels", p.Subscribed[pubsub.Channel])
@@ -198,6 +208,10 @@ func infoStats(p *page) {
 	p.field("tracking_total_items", items)
 	p.field("tracking_total_prefixes", prefixes)
 	p.field("total_error_replies", errors)
+	p.field("acl_access_denied_auth", p.Denied["auth"].SinceReset())
+	p.field("acl_access_denied_cmd", p.Denied["command"].SinceReset())
+	p.field("acl_access_denied_key", p.Denied["key"].SinceReset())
+	p.field("acl_access_denied_channel", p.Denied["channel"].SinceReset())
 }
 
 // since returns how much a counter of the keyspace has grown since the reset. After a snapshot has

@@ -48,7 +48,9 @@ func infoReplication(p *page) {
 	}
 	p.field("master_failover_state", failoverState(s.Transferee))
 	p.field("master_replid", fmt.Sprintf("%-*.*s", replidBytes, replidBytes, s.ClusterID+"00000000"))
+	p.field("master_replid2", strings.Repeat("0", replidBytes)) // the ID never changes
 	p.field("master_repl_offset", s.Commit)
+	p.field("second_repl_offset", -1)
 }
 
 func failoverState(to raft.NodeID) string {

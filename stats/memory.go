@@ -5,6 +5,8 @@ import (
 	"runtime/metrics"
 	"strings"
 
+	"github.com/pbnjay/memory"
+
 	"redoubt/resp"
 )
 
@@ -35,18 +37,18 @@ func infoMemory(p *page) {
 	p.bytes("used_memory", m.used)
 	p.bytes("used_memory_rss", m.resident)
 	p.bytes("used_memory_peak", m.peak)
+	p.field("used_memory_peak_perc", fmt.Sprintf("%.2f%%", 100*float64(m.used)/float64(max(m.peak, 1))))
 	p.field("used_memory_dataset", m.used)
+	p.bytes("total_system_memory", memory.TotalMemory())
 	p.field("allocator_allocated", m.allocated)
 	p.field("allocator_resident", m.heap)
 	p.field("mem_fragmentation_ratio", fmt.Sprintf("%.2f", m.ratio))
 	p.field("mem_fragmentation_bytes", m.beyond)
 	p.bytes("maxmemory", m.limit)
 	p.field("maxmemory_policy", store.Settings.MaxMemoryPolicy())
-	p.field("mem_not_counted_for_evict", 0)
 	p.field("mem_clients_normal", p.ClientMemoryBytes)
 	p.field("mem_allocator", "go")
-	p.field("lazyfree_pending_objects", 0)          // deleted keys free their memory at once
-	p.field("used_memory_scripts", store.CodeBytes) // their text, because only some compiled scripts are kept
+	p.bytes("used_memory_scripts", uint64(store.CodeBytes)) // their text, because only some compiled scripts are kept
 	p.field("number_of_cached_scripts", store.Scripts)
 	p.field("number_of_functions", store.Functions)
 	p.field("number_of_libraries", store.Libraries)
