@@ -17,6 +17,7 @@ func (s *Settings) check() error {
 	s.checkExposure(refuse)
 	s.checkPorts(refuse)
 	s.checkTLS(refuse)
+	s.checkParameters(refuse)
 	if s.ElectionTimeout < 3*s.Heartbeat {
 		refuse("--election-timeout %s is less than three times --heartbeat %s: one late heartbeat would depose the leader",
 			formatDuration(s.ElectionTimeout), formatDuration(s.Heartbeat))
@@ -74,7 +75,7 @@ func (s *Settings) checkPorts(refuse func(string, ...any)) {
 	}
 }
 
-// Warnings lists settings that are allowed but weaken a guarantee. serve logs them.
+// Warnings lists settings that are allowed but weaken a guarantee or do nothing. serve logs them.
 func (s *Settings) Warnings() []string {
 	var out []string
 	if !s.Fsync {
@@ -110,6 +111,9 @@ func (s *Settings) Warnings() []string {
 	}
 	if s.Fsync && s.ElectionTimeout < 50*time.Millisecond {
 		out = append(out, "the election timeout is short: one slow fsync or a busy host may cause an election")
+	}
+	if ignored := s.ignoredWarning(); ignored != "" {
+		out = append(out, ignored)
 	}
 	return out
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -123,9 +124,16 @@ func (s *Settings) deriveCluster() (*raft.Member, error) {
 	return nil, fmt.Errorf("--id %s is not in --cluster, which has %s; --join adds it to a running cluster", s.ID, strings.Join(ids, ", "))
 }
 
+// useListedAddr sets addr to the address of this node in --cluster. --bind and --port still change it.
+func (s *Settings) useListedAddr(addr string) {
+	s.Addr = addr
+	setHost(s, s.ofRedis["bind"])
+	setPort(s, cmp.Or(s.ofRedis["port"], "0"))
+}
+
 func (s *Settings) deriveListeners(own *raft.Member) error {
 	if own != nil && s.Derives("addr") {
-		s.Addr = own.Addr
+		s.useListedAddr(own.Addr)
 	}
 	host, _, err := SplitAddr(s.Addr)
 	if err != nil {

@@ -3,6 +3,9 @@
 // A setting is one field of [Settings]. Its flag, its environment variable, its line in the file, the
 // help text, the table in docs/OPERATIONS.md, and CONFIG GET and SET all follow from that field.
 //
+// The other parameters of Redis are in one table, in parameters.go. It says which of them take effect,
+// which are only kept for CONFIG GET, and which values are refused.
+//
 // [Load] reads the settings (load.go, file.go), sets the values that follow from others (derive.go),
 // and refuses contradictions (check.go).
 package config

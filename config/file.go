@@ -8,7 +8,7 @@ import (
 )
 
 // ApplyFile sets the settings of a file in the format of redis.conf: one "name value" per line. A
-// line that begins with # is a comment. Values with spaces need quotes.
+// line that begins with # is a comment. Values with spaces need quotes, except for lists.
 func (s *Settings) ApplyFile(path, text string) error {
 	seen := map[string]int{}
 	for i, line := range strings.Split(text, "\n") {
@@ -22,13 +22,15 @@ func (s *Settings) ApplyFile(path, text string) error {
 			return fmt.Errorf("%s: %w", where, err)
 		}
 		name := strings.ToLower(words[0])
-		switch _, ok := Find(name); {
+		switch {
 		case strings.ContainsAny(name, "=:"): // the value may be a secret
 			return fmt.Errorf("%s: %s: write a space between name and value", where, name[:strings.IndexAny(name, "=:")])
-		case !ok:
+		case !exists(name):
 			return noSuchSetting(where+": "+words[0], name)
 		case name == "config":
 			return fmt.Errorf("%s: a file cannot refer to another file", where)
+		case takesList(name) && len(words) > 1:
+			words[1] = strings.Join(words[1:], " ")
 		case len(words) != 2:
 			return fmt.Errorf("%s: %s takes one value, not %d (values with spaces need quotes, comments need a separate line)", where, name, len(words)-1)
 		case seen[name] != 0:

@@ -58,7 +58,7 @@ func FuzzFile(f *testing.F) {
 			t.Errorf("%q: error without a line: %v", text, err)
 		}
 		for name := range s.origins {
-			if _, ok := Find(name); !ok {
+			if !exists(name) {
 				t.Errorf("%q: %q is no setting", text, name)
 			}
 		}

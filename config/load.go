@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -65,7 +66,7 @@ type assignment struct {
 func (s *Settings) assign(a assignment) error {
 	row, ok := Find(a.name)
 	if !ok {
-		return noSuchSetting(a.label, a.name)
+		return s.assignOfRedis(a)
 	}
 	if err := s.Set(row, a.value); err != nil {
 		return fmt.Errorf("%s: %w", a.label, err)
@@ -76,19 +77,52 @@ func (s *Settings) assign(a assignment) error {
 
 // noSuchSetting names a setting that the user may have meant.
 func noSuchSetting(label, name string) error {
-	if hint, ok := redisHints[name]; ok {
+	if hint, ok := directives[name]; ok {
 		return fmt.Errorf("%s: no such setting; %s", label, hint)
 	}
 	return fmt.Errorf("%s: no such setting%s", label, cli.Suggest(new(Settings), name))
 }
 
+func flagAssignment(name, value string) assignment {
+	return assignment{name: name, value: value, origin: "flag", label: "--" + name}
+}
+
+// cutFlagsOfRedis removes the flags that are no fields of Settings or that take several words. As in
+// redis-server, their values end before the next flag.
+func cutFlagsOfRedis(args []string) (cut []assignment, rest []string, err error) {
+	for len(args) > 0 {
+		end := 1
+		for end < len(args) && !strings.HasPrefix(args[end], "--") {
+			end++
+		}
+		flag, value, hasValue := strings.Cut(args[0], "=")
+		name, isFlag := strings.CutPrefix(flag, "--")
+		words := args[1:end]
+		if hasValue {
+			words = append([]string{value}, words...)
+		}
+		switch _, isRow := Find(name); {
+		case !isFlag || !exists(name) || isRow && !takesList(name):
+			rest = append(rest, args[:end]...)
+		case len(words) != 1 && !takesList(name):
+			return nil, nil, fmt.Errorf("%s takes one value, not %d", flag, len(words))
+		default:
+			cut = append(cut, flagAssignment(name, strings.Join(words, " ")))
+		}
+		args = args[end:]
+	}
+	return cut, rest, nil
+}
+
 func parseFlags(args []string) (all []assignment, err error) {
-	err = cli.Each(new(Settings), args, func(name, value string) {
-		all = append(all, assignment{name: name, value: value, origin: "flag", label: "--" + name})
-	})
+	ofRedis, args, err := cutFlagsOfRedis(args)
+	if err != nil {
+		return nil, err
+	}
+	err = cli.Each(new(Settings), args, func(name, value string) { all = append(all, flagAssignment(name, value)) })
 	unknown, ok := errors.AsType[*cli.UnknownError](err)
 	if !ok {
-		return all, err
+		return append(all, ofRedis...), err
 	}
 	if name, isFlag := strings.CutPrefix(unknown.Arg, "--"); isFlag {
 		return nil, noSuchSetting(unknown.Arg, name)
@@ -145,16 +179,22 @@ func (s *Settings) Derives(name string) bool {
 	return true
 }
 
-// Show lists all settings with their values and sources, but without secrets.
+// Show lists all settings and the given parameters of Redis with their values and sources, but
+// without secrets.
 func (s *Settings) Show(w io.Writer) {
-	for _, row := range Rows() {
-		text := s.Text(row)
+	show := func(name, text string) {
 		switch {
-		case row.Secret && text != "":
+		case !IsPublic(name) && text != "":
 			text = "(set)"
 		case text == "" || strings.ContainsAny(text, " \t\"'"):
 			text = fmt.Sprintf("%q", text)
 		}
-		fmt.Fprintf(w, "%-27s %-24s %s\n", row.Name, text, s.Origin(row.Name))
+		fmt.Fprintf(w, "%-27s %-24s %s\n", name, text, s.Origin(name))
+	}
+	for _, row := range Rows() {
+		show(row.Name, s.Text(row))
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.ofRedis)) {
+		show(name, s.ofRedis[name])
 	}
 }

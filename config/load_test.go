@@ -327,7 +327,7 @@ func TestRefusals(t *testing.T) {
 		{"--reads stale", "none of linearizable, lease, local"},
 		{"--heartbeat 30", "write 30ms"},
 		{"--heartbeat 1us", "not between 3ms and 10s"},
-		{"--client-output-buffer-limit pubsub 1 2 3", "unexpected argument"},
+		{"--client-output-buffer-limit pubsub 1 2", "Wrong number of arguments"},
 		{"--client-output-buffer-limit 1x", "Write 256mb, or normal"},
 		// combinations
 		{"--heartbeat 100ms", "less than three times --heartbeat"},
@@ -338,8 +338,7 @@ func TestRefusals(t *testing.T) {
 		// names
 		{"--requirepas x", "--requirepas: no such setting; did you mean one of requirepass, requirepass-second?"},
 		{"--election 1s", "did you mean election-timeout?"},
-		{"--port 6379", "redoubt has addr HOST:PORT"},
-		{"--appendfsync no", "redoubt has fsync yes|no"},
+		{"--rename-command FLUSHALL x", "no such setting; deny commands with the rules of users"},
 		{"--zzzzzzzz x", "--zzzzzzzz: no such setting"},
 		{"--id", "--id needs a value: --id NAME"},
 		{"--id --addr x", "--id needs a value"},
@@ -377,7 +376,7 @@ func TestEnvironment(t *testing.T) {
 		{"REDOUBT_SERVICE_PORT_RESP=6379", ""},
 		{"REDOUBT_PORT=tcp://10.0.0.1:6379", ""},
 		{"REDOUBT_HEADLESS_PORT_6379_TCP_ADDR=10.0.0.1", ""},
-		{"REDOUBT_PORT=6379", "redoubt has addr HOST:PORT"},
+		{"REDOUBT_PORT=63790x", "REDOUBT_PORT: argument couldn't be parsed into an integer"},
 	}
 	for _, tt := range tests {
 		_, err := Load(nil, []string{tt.env})

@@ -3,28 +3,21 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net"
+	"maps"
+	"slices"
 	"strconv"
+	"strings"
+	"time"
 
-	"redoubt/secure"
+	"redoubt/fsm"
 )
 
-// Parameters returns what CONFIG GET shows of this node: the settings, some of them also under
-// Redis's names, and fixed values that tools expect. It has only the secrets that CONFIG SET can change.
+// Parameters returns what CONFIG GET shows of this node: the settings and the parameters of Redis.
+// It has only the secrets that CONFIG SET can change.
 func (s *Settings) Parameters() map[string]string {
-	host, port, _ := net.SplitHostPort(s.Addr)
-	all := map[string]string{
-		"appendonly": "yes", "cluster-enabled": "no", "daemonize": "no", "save": "",
-		"appendfsync": "always", "bind": host, "dir": s.DataDir, "port": port, "tls-port": port,
-	}
-	if !s.Fsync {
-		all["appendfsync"] = "no"
-	}
-	switch s.TLS {
-	case secure.No:
-		all["tls-port"] = "0"
-	case secure.Yes:
-		all["port"] = "0"
+	all := map[string]string{}
+	for name, p := range parameters() {
+		all[name] = s.value(p)
 	}
 	for _, row := range Rows() {
 		if row.Live {
@@ -36,11 +29,40 @@ func (s *Settings) Parameters() map[string]string {
 	return all
 }
 
-// redisText is like Text, but sizes have no unit.
+// value returns what CONFIG GET shows for a parameter.
+func (s *Settings) value(p Parameter) string {
+	if p.shows != nil {
+		return p.shows(s)
+	}
+	if value, ok := s.ofRedis[p.Name]; ok && p.Treatment != Fixed {
+		return value
+	}
+	return p.usual
+}
+
+// store keeps a value that has the form of p.
+func (s *Settings) store(p Parameter, value string) {
+	changed := map[string]string{} // other copies of s still use the old map
+	maps.Copy(changed, s.ofRedis)
+	changed[p.Name], s.ofRedis = value, changed
+	if p.apply != nil {
+		p.apply(s, value)
+	}
+}
+
+func (s *Settings) isRefused(p Parameter, value string) bool {
+	return p.Treatment == Fixed && value != s.value(p) || p.refuses != nil && p.refuses(s, value)
+}
+
+// redisText is like Text, but numbers have no unit.
 func (s *Settings) redisText(row Row) string {
 	switch value := s.field(row).Interface().(type) {
 	case int, int64:
 		return fmt.Sprint(value)
+	case time.Duration:
+		if row.Tag.Has("seconds") && value%time.Second == 0 {
+			return fmt.Sprint(int64(value / time.Second))
+		}
 	case ClientMemory:
 		if value.Percent == 0 {
 			return strconv.FormatInt(value.Bytes, 10)
@@ -52,38 +74,113 @@ func (s *Settings) redisText(row Row) string {
 	return s.Text(row)
 }
 
-// SetParameter does the work of CONFIG SET for one name. It returns Redis's reason for a refusal, or "".
-func (s *Settings) SetParameter(name, value string) (why string, exists bool) {
-	if row, _ := Find(name); row.Live {
-		err := s.Set(row, value)
-		if refusal, ok := errors.AsType[invalid](err); ok {
-			return refusal.redis, true
-		} else if err != nil {
-			return err.Error(), true
-		}
+// maxParameterBytes limits the memory that CONFIG SET can fill with the values of parameters.
+const maxParameterBytes = 4096
+
+// SetParameter does the work of CONFIG SET for one name. It returns the reason for a refusal, or "".
+// Tools often set the current value again, so this is never refused.
+func (s *Settings) SetParameter(name, text string) (why string, exists bool) {
+	const immutable = "can't set immutable config"
+	row, isRow := Find(name)
+	p, isParameter := parameters()[name]
+	switch {
+	case row.Live:
+		return reasonOfRedis(s.Set(row, text)), true
+	case !isRow && !isParameter:
+		return "", false
+	case isRow && !row.Secret && text == s.Text(row), isParameter && text == s.value(p):
 		return "", true
+	case isRow || p.AtStart:
+		return immutable, true
+	case len(text) > maxParameterBytes:
+		return "argument is too long", true
 	}
-	now, exists := s.Parameters()[name]
-	if now != value { // tools often set the current value again
-		why = "can't set immutable config"
+	value, err := p.form.read(text)
+	switch {
+	case p.Treatment == Fixed && s.isRefused(p, value):
+		return immutable + ". " + p.Why, true
+	case err != nil:
+		return err.Error(), true
+	case s.isRefused(p, value):
+		return p.Why, true
 	}
-	return why, exists
+	s.store(p, value)
+	return "", true
 }
 
-// redisHints says what redoubt has instead of some settings of Redis.
-var redisHints = map[string]string{
-	"port":                 "redoubt has addr HOST:PORT",
-	"bind":                 "redoubt has addr HOST:PORT",
-	"tls-port":             "redoubt uses TLS on its normal ports: tls yes",
-	"tls-cluster":          "redoubt uses TLS on its normal ports: tls yes",
-	"tls-key-file-pass":    "write the key without a password: openssl pkey -in KEY -out FILE",
-	"tls-client-cert-file": "a node also uses the certificate of tls-cert-file for connections to others",
-	"tls-client-key-file":  "a node also uses the certificate of tls-cert-file for connections to others",
-	"dir":                  "redoubt has data-dir DIR",
-	"dbfilename":           "redoubt has data-dir DIR",
-	"appendfsync":          "redoubt has fsync yes|no",
-	"appendonly":           "redoubt has fsync yes|no",
-	"loglevel":             "redoubt has log-level",
-	"save":                 "redoubt has snapshot-bytes and snapshot-interval",
-	"maxmemory-policy":     "it is a setting of the cluster: CONFIG SET maxmemory-policy, on any node",
+func reasonOfRedis(err error) string {
+	if refusal, ok := errors.AsType[invalid](err); ok {
+		return refusal.redis
+	} else if err != nil {
+		return err.Error()
+	}
+	return ""
+}
+
+// IsPublic reports whether a name is known and its value is no secret.
+func IsPublic(name string) bool {
+	if row, ok := Find(name); ok {
+		return !row.Secret
+	}
+	p, ok := parameters()[name]
+	return ok && !p.secret || fsm.IsSetting([]byte(name))
+}
+
+// assignOfRedis takes a value for a name that is no field of Settings, at the start. Whether it is
+// refused may depend on later values, so checkParameters decides that.
+func (s *Settings) assignOfRedis(a assignment) error {
+	p, isParameter := parameters()[a.name]
+	switch {
+	case isParameter:
+		value, err := p.form.read(a.value)
+		if err != nil {
+			return fmt.Errorf("%s: %w", a.label, err)
+		}
+		s.store(p, value)
+		s.origins[p.Name] = a.origin
+	case !fsm.IsSetting([]byte(a.name)):
+		return noSuchSetting(a.label, a.name)
+	case !fsm.IsUsualSetting(a.name, a.value):
+		return fmt.Errorf("%s: it is a setting of the cluster: run CONFIG SET %s once, on any node", a.label, a.name)
+	default:
+		s.origins[a.name] = a.origin
+	}
+	return nil
+}
+
+func (s *Settings) checkParameters(refuse func(string, ...any)) {
+	for _, name := range slices.Sorted(maps.Keys(s.ofRedis)) {
+		if p := parameters()[name]; s.isRefused(p, s.ofRedis[name]) {
+			refuse("%s (%s): this value is refused. %s", name, s.Origin(name), p.Why)
+		}
+	}
+}
+
+// ignoredWarning names what the user gave at the start without any effect, or is "".
+func (s *Settings) ignoredWarning() string {
+	var names []string
+	for _, name := range slices.Sorted(maps.Keys(s.origins)) {
+		_, isRow := Find(name)
+		if p, ok := parameters()[name]; !isRow && (!ok || p.Treatment == NoEffect || p.Treatment == Limited) {
+			names = append(names, name)
+		}
+	}
+	if names == nil {
+		return ""
+	}
+	return "these parameters of Redis have no effect: " + strings.Join(names, ", ")
+}
+
+// takesList reports whether the value of a setting or parameter may be several words. Such a name may
+// also be in several lines of a file.
+func takesList(name string) bool {
+	row, isRow := Find(name)
+	return isRow && row.Tag.Has("list") || parameters()[name].form.isList
+}
+
+// exists reports whether a user may give this name at the start.
+func exists(name string) bool {
+	_, isRow := Find(name)
+	_, isParameter := parameters()[name]
+	return isRow || isParameter || fsm.IsSetting([]byte(name))
 }

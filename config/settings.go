@@ -1,6 +1,7 @@
 package config
 
 import (
+	"log/slog"
 	"time"
 
 	"redoubt/raft"
@@ -12,6 +13,8 @@ import (
 //
 //	min, max  the limits of a number, size or duration; the default of min is 0
 //	live      CONFIG SET can change the setting
+//	list      the value may be several words without quotes
+//	seconds   a duration without a unit is in seconds, as in Redis
 //	secret    the value must not appear in logs and reports
 //
 // The defaults of Redis's settings are those of Redis, except for the length of a command. A command
@@ -60,7 +63,7 @@ type Settings struct {
 	ElectionTimeout    time.Duration `name:"election-timeout" placeholder:"DURATION" min:"10ms" max:"5m" default:"150ms" help:"A follower starts an election if it hears nothing from the leader for this time. Each follower waits a random time between this and twice this. Choose much more than the round trip between nodes and the duration of an fsync."`
 	MaxElectionTimeout time.Duration `name:"max-election-timeout" placeholder:"DURATION" max:"5m" default:"4s" help:"While timers or messages are late on a majority of the nodes, the election timeout grows up to this. The command timeout grows by four times as much. With 0 both stay as they are set."`
 	CommandTimeout     time.Duration `name:"command-timeout" placeholder:"DURATION" min:"10ms" max:"1h" default:"2s" help:"A command without a result after this time gets an error reply that says whether it may still be executed. Choose less than the read timeout of the clients (often 3 s), because clients repeat commands that get no reply."`
-	ShutdownTimeout    time.Duration `name:"shutdown-timeout" placeholder:"DURATION" max:"1h" default:"10s" help:"Maximum time between SIGTERM and exit. The node uses it to transfer leadership and to finish running commands."`
+	ShutdownTimeout    time.Duration `name:"shutdown-timeout" placeholder:"DURATION" max:"1h" default:"10s" seconds:"" live:"" help:"Maximum time between SIGTERM and exit. The node uses it to transfer leadership and to finish running commands."`
 
 	MaxMemoryBytes   int64         `name:"maxmemory" group:"Storage" placeholder:"BYTES" default:"0" shown:"a quarter of the heap limit" live:"" help:"Memory for data on this node; 0 = no limit. The lowest value of all members is the limit of the cluster, until CONFIG SET sets another one for the cluster. Above the limit, writes that may need memory are refused, or keys are evicted: see docs/OPERATIONS.md#memory."`
 	Databases        int           `name:"databases" placeholder:"N" min:"1" max:"1024" default:"16" help:"Number of databases for SELECT. It must be the same on every node, and it can never change."`
@@ -82,11 +85,11 @@ type Settings struct {
 	SlowlogMaxLen      int          `name:"slowlog-max-len" placeholder:"N" default:"128" live:"" help:"Number of commands that SLOWLOG keeps."`
 	ACLLogMaxLen       int          `name:"acllog-max-len" placeholder:"N" default:"128" live:"" help:"Number of denied commands and failed logins that ACL LOG keeps."`
 	LatencyThresholdMs int          `name:"latency-monitor-threshold" placeholder:"MILLISECONDS" default:"0" live:"" help:"LATENCY records events that take at least this number of milliseconds; 0 = none."`
-	Output             OutputLimits `name:"client-output-buffer-limit" placeholder:"LIMITS" default:"normal 0 0 0 pubsub 32mb 8mb 60" live:"" help:"Close a client if more bytes of replies and messages wait for it than the first number, or more than the second number for this many seconds; 0 = no limit. Replies never take more than the longest string needs, 512 MB. pubsub applies to clients with subscriptions."`
+	Output             OutputLimits `name:"client-output-buffer-limit" placeholder:"LIMITS" default:"normal 0 0 0 pubsub 32mb 8mb 60" list:"" live:"" help:"Close a client if more bytes of replies and messages wait for it than the first number, or more than the second number for this many seconds; 0 = no limit. Replies never take more than the longest string needs, 512 MB. pubsub applies to clients with subscriptions."`
 
 	ConfigFile string `name:"config" group:"Process" placeholder:"FILE" help:"File with settings, one \"name value\" per line."`
 	LogFormat  string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`
-	LogLevel   string `name:"log-level" enum:"debug,info,warn,error" default:"info" help:"Lowest level that is logged."`
+	LogLevel   string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
 	Pprof      bool   `name:"pprof" placeholder:"yes|no" default:"no" help:"Serve /debug/pprof/ on --http-addr."`
 
 	Derived `kong:"-"` // must be the last field
@@ -122,6 +125,8 @@ type Derived struct {
 	ReportTimeout time.Duration
 
 	origins map[string]string // name of a setting → source of its value
+	ofRedis map[string]string // name of a Parameter → the value that was set; store replaces the map
+	leveler *slog.LevelVar    // all copies of the settings share it
 }
 
 // Values of lost-data.
@@ -142,6 +147,7 @@ func Default() Settings {
 		WriteTimeout:       30 * time.Second,
 		ReportTimeout:      500 * time.Millisecond,
 		origins:            map[string]string{},
+		leveler:            new(slog.LevelVar),
 	}}
 	for _, row := range Rows() {
 		if err := s.Set(row, row.Default); err != nil {

@@ -141,6 +141,13 @@ func IsSetting(name []byte) bool {
 	return ok
 }
 
+// IsUsualSetting reports whether text is the value that a setting has in a new cluster.
+func IsUsualSetting(name, text string) bool {
+	i, ok := settingNamed([]byte(name))
+	n, why := parseSetting(i, text)
+	return ok && why == "" && n == settingRows[i].usual
+}
+
 // setSettings changes either all given settings or none.
 func setSettings(c *call) {
 	pairs, changed := c.args[2:], c.store.settings

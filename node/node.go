@@ -175,10 +175,10 @@ func (p *process) nodePasswords() []string {
 // available. Running commands get their replies.
 func (p *process) shutdown(node *replica.Node) error {
 	p.server.Stopping()
-	ctx, cancel := context.WithTimeout(context.Background(), p.config.ShutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Current().ShutdownTimeout)
 	defer cancel()
 	if s := node.Recent(); s.ID == s.Leader && len(s.Config.Members) > 1 {
-		handover, stop := context.WithTimeout(ctx, max(p.config.ShutdownTimeout/4, 2*p.config.ElectionTimeout))
+		handover, stop := context.WithTimeout(ctx, max(p.settings.Current().ShutdownTimeout/4, 2*p.config.ElectionTimeout))
 		if err := node.Transfer(handover, ""); err != nil {
 			p.Log.Warn("leadership not transferred", "event", "stop", "err", err)
 		} else if p.server.Stats().Connected > 0 {
@@ -213,7 +213,7 @@ func (p *process) stopClients(ctx context.Context) {
 
 // stopLoading stops a process whose node does not run.
 func (p *process) stopLoading() {
-	ctx, cancel := context.WithTimeout(context.Background(), p.config.ShutdownTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Current().ShutdownTimeout)
 	defer cancel()
 	p.stopClients(ctx)
 	p.peers.Close()

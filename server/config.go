@@ -1,21 +1,36 @@
 package server
 
 import (
+	"bytes"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
 	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/glob"
 	"redoubt/resp"
 )
 
 func configGet(c *conn, args [][]byte, dst []byte) []byte {
-	found := c.server.settings.load().Parameters()
-	c.server.node.Status().Store.Settings.Each(func(name, value string) { found[name] = value }) // of the cluster
-	maps.DeleteFunc(found, func(name, _ string) bool { return !matchesAny(args[2:], name) })
+	all := c.server.settings.load().Parameters()
+	c.server.node.Status().Store.Settings.Each(func(name, value string) { all[name] = value }) // of the cluster
+	found := map[string]string{}
+	for _, asked := range args[2:] {
+		pattern := bytes.ToLower(asked)
+		if value, ok := all[string(pattern)]; ok { // as in Redis, the reply spells it as the client did
+			found[string(asked)] = value
+			delete(all, string(pattern))
+		} else if bytes.ContainsAny(pattern, "*?[") && len(pattern) <= maxConfigPatternBytes {
+			for name, value := range all {
+				if glob.Match(pattern, []byte(name)) {
+					found[name] = value
+					delete(all, name)
+				}
+			}
+		}
+	}
 	dst = resp.AppendMap(dst, len(found), c.proto)
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		dst = resp.AppendBulkString(dst, name)
@@ -24,14 +39,8 @@ func configGet(c *conn, args [][]byte, dst []byte) []byte {
 	return dst
 }
 
-func matchesAny(patterns [][]byte, name string) bool {
-	for _, p := range patterns {
-		if ok, err := path.Match(strings.ToLower(string(p)), name); ok && err == nil {
-			return true
-		}
-	}
-	return false
-}
+// maxConfigPatternBytes limits the work for one pattern of CONFIG GET. A longer one matches nothing.
+const maxConfigPatternBytes = 1024
 
 // configSet changes all given parameters or none. Commands that change only settings of the cluster
 // usually do not get here, see fsm.ForLog.

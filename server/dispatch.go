@@ -187,7 +187,7 @@ func (c *conn) run(args [][]byte) {
 // user lacks it, the command stays a session command.
 func (c *conn) forLog(sent *fsm.Spec, args [][]byte) (_ *fsm.Spec, _ [][]byte, errText string) {
 	if inner, _ := sent.Inner(args); c.multi != nil && sent.Name == "acl|dryrun" || inner != nil && inner.Name == "acl|dryrun" {
-		args = c.server.settings.load().redacted(sent, args) // the reply does not depend on a password
+		args = redacted(sent, args) // the reply does not depend on a password
 	}
 	spec, logged, errText := fsm.ForLog(sent, args)
 	if spec != sent && c.server.node.Recent().Level < fsm.Level2 && c.denied(spec, logged).Reason != acl.Allowed {

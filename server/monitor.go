@@ -67,5 +67,5 @@ func (c *conn) showFrom(origin string, db int, args [][]byte) {
 	if spec == nil || spec.Flags&fsm.FlagAdmin != 0 || spec.Flags&fsm.FlagSkipMonitor != 0 && spec.Group != "scripting" {
 		return
 	}
-	c.server.subscribers.Show(origin, db, c.server.settings.load().redacted(spec, args))
+	c.server.subscribers.Show(origin, db, redacted(spec, args))
 }

@@ -10,14 +10,14 @@ import (
 
 // redacted returns the arguments of a command without passwords, for MONITOR, SLOWLOG and the log. The
 // command may be malformed, or the argument of another one. It does not change args.
-func (v *values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
+func redacted(spec *fsm.Spec, args [][]byte) [][]byte {
 	start := 0
 	for spec != nil && commandAt(spec) > 0 && start+commandAt(spec) < len(args) {
 		start += commandAt(spec)
 		spec, _ = fsm.Resolve(args[start:])
 	}
 	var shown [][]byte // nil while nothing is hidden
-	v.eachSecret(spec, args[start:], func(from, n int) {
+	eachSecret(spec, args[start:], func(from, n int) {
 		if shown == nil {
 			shown = slices.Clone(args)
 		}
@@ -33,7 +33,7 @@ func (v *values) redacted(spec *fsm.Spec, args [][]byte) [][]byte {
 
 // eachSecret calls hide for each n arguments that may contain passwords. Some may be missing. spec is
 // nil for a malformed command.
-func (v *values) eachSecret(spec *fsm.Spec, args [][]byte, hide func(from, n int)) {
+func eachSecret(spec *fsm.Spec, args [][]byte, hide func(from, n int)) {
 	if spec == nil {
 		top := fsm.Lookup(args[0])
 		if top != nil && top.Container() {
@@ -69,7 +69,7 @@ func (v *values) eachSecret(spec *fsm.Spec, args [][]byte, hide func(from, n int
 			hide(3, len(args))
 		}
 		for i := 2; i < len(args); i += 2 {
-			if !v.isPublic(args[i]) {
+			if !isPublic(args[i]) {
 				hide(i+1, 1)
 			}
 		}
@@ -89,11 +89,7 @@ func commandAt(spec *fsm.Spec) int {
 
 // isPublic reports whether a setting exists and is no secret. An unknown name may be a misspelled
 // secret. As in Redis, masteruser is a secret, too.
-func (v *values) isPublic(name []byte) bool {
+func isPublic(name []byte) bool {
 	lower := strings.ToLower(string(name))
-	if row, ok := config.Find(lower); ok {
-		return !row.Secret && row.Name != "masteruser"
-	}
-	_, isShown := v.Parameters()[lower]
-	return isShown || fsm.IsSetting(name)
+	return config.IsPublic(lower) && lower != "masteruser"
 }

@@ -49,6 +49,7 @@ func (s *Settings) store(v config.Settings) {
 			stored.passDigests = append(stored.passDigests, sha256.Sum256([]byte(password)))
 		}
 	}
+	v.PublishLogLevel()
 	s.current.Store(stored)
 }
 

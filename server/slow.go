@@ -63,7 +63,7 @@ func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
 	}
 	c.server.NoteLatency(event, took)
 	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) && spec.Flags&fsm.FlagSkipSlowlog == 0 {
-		c.server.slowlog.Add(v.redacted(spec, args), took, c.addr(), string(c.name), v.SlowlogMaxLen)
+		c.server.slowlog.Add(redacted(spec, args), took, c.addr(), string(c.name), v.SlowlogMaxLen)
 	}
 }
 

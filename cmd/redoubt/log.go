@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -26,11 +25,7 @@ func openLog(c *config.Settings, stderr io.Writer) (*slog.Logger, *output) {
 }
 
 func newLogger(c *config.Settings, w io.Writer, asText bool) *slog.Logger {
-	var level slog.Level
-	if err := level.UnmarshalText([]byte(c.LogLevel)); err != nil {
-		panic(fmt.Sprintf("log level %q was checked", c.LogLevel))
-	}
-	opts := &slog.HandlerOptions{Level: level}
+	opts := &slog.HandlerOptions{Level: c.Leveler()}
 	var h slog.Handler = slog.NewJSONHandler(w, opts)
 	if asText {
 		h = slog.NewTextHandler(w, opts)

@@ -17,7 +17,7 @@ func operationsPage() ([]byte, error) {
 		return nil, err
 	}
 	page := string(text)
-	for name, table := range map[string]string{"settings": settingsTable(), "metrics": metricsTable()} {
+	for name, table := range map[string]string{"settings": settingsTable(), "parameters": parametersTable(), "metrics": metricsTable()} {
 		begin, end := "<!-- generated: "+name+" -->\n", "<!-- end -->\n"
 		head, rest, ok := strings.Cut(page, begin)
 		_, tail, ok2 := strings.Cut(rest, end)
@@ -41,6 +41,26 @@ func settingsTable() string {
 		}
 		fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s | %s |\n", s.Name,
 			strings.ReplaceAll(s.PlaceHolder, "|", `\|`), cli.DefaultText(s.Flag), live, strings.ReplaceAll(s.Help, "|", `\|`))
+	}
+	return b.String()
+}
+
+func parametersTable() string {
+	var b strings.Builder
+	b.WriteString("\n| Parameters | Treatment | Why |\n|---|---|---|\n")
+	for _, f := range config.Families() {
+		var names []string
+		for _, p := range f.Parameters {
+			name := "`" + p.Name + "`"
+			if p.Alias != "" {
+				name += " (`" + p.Alias + "`)"
+			}
+			if p.AtStart {
+				name += "†"
+			}
+			names = append(names, name)
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", strings.Join(names, ", "), f.Treatment, f.Why)
 	}
 	return b.String()
 }

@@ -1,0 +1,99 @@
+package config
+
+import (
+	"bytes"
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+func TestFlagsOfRedis(t *testing.T) {
+	for _, tt := range []struct{ args, name, want string }{
+		{"--save 60 1 --appendonly yes", "save", "60 1"},
+		{"--save 60 1 --save= --id a", "save", ""},
+		{"--save --hz=20", "hz", "20"},
+		{"--lua-time-limit 7", "busy-reply-threshold", "7"},
+		{"--appendfsync everysec", "appendfsync", "everysec"},
+		{"--appendfsync no --fsync no", "appendfsync", "no"},
+		{"--loglevel WARNING", "log-level", "warn"},
+		{"--loglevel verbose", "loglevel", "verbose"},
+		{"--log-level error", "loglevel", "nothing"},
+		{"--shutdown-timeout 90", "shutdown-timeout", "90"},
+		{"--port 7000", "peer-addr", "127.0.0.1:17000"},
+		{"--port 7000 --bind ::1 -127.0.0.1", "addr", "[::1]:7000"},
+		{"--bind * -::* --requirepass p", "addr", "0.0.0.0:6379"},
+		{"--port 7000 --id a --cluster a=127.0.0.2:6000", "addr", "127.0.0.2:7000"},
+		{"--bind 127.0.0.3 --id a --cluster a=127.0.0.2:6000", "addr", "127.0.0.3:6000"},
+		{"--client-output-buffer-limit normal 1 2 3", "client-output-buffer-limit", "normal 1 2 3 slave 0 0 0 pubsub 33554432 8388608 60"},
+	} {
+		if got := load(t, strings.Fields(tt.args)...).Parameters()[tt.name]; got != tt.want {
+			t.Errorf("%s: %s is %q, want %q", tt.args, tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestRefusedFlagsOfRedis(t *testing.T) {
+	for args, want := range map[string]string{
+		"--appendonly no":                             "appendonly (flag): this value is refused. Every write goes to the log",
+		"--appendfsync always --fsync no":             "only no is accepted",
+		"--slave-serve-stale-data no --reads local":   "only yes is accepted",
+		"--replica-priority 0":                        "Every voter can become the leader",
+		"--supervised systemd":                        "only no and auto",
+		"--dir /data":                                 "The data is in data-dir",
+		"--replicaof 10.0.0.1 6379":                   "redoubt import",
+		"--daemonize yes":                             "stays in the foreground",
+		"--port 0":                                    "only with tls yes",
+		"--tls-port 6380":                             "set tls yes",
+		"--tls-cluster yes":                           "set tls-replication yes",
+		"--tls-ciphers HIGH":                          "cannot be changed",
+		"--tls-key-file-pass hunter2":                 "without a password",
+		"--bind 127.0.0.1 10.0.0.1":                   "listens on one host",
+		"--bind 0.0.0.0":                              "there is no password",
+		"--maxmemory-policy allkeys-random":           "run CONFIG SET maxmemory-policy once",
+		"--hz 1 2":                                    "--hz takes one value, not 2",
+		"--hz often":                                  "--hz: argument couldn't be parsed into an integer",
+		"--save 60":                                   "--save: Invalid save parameters",
+		"--daemonize yes --unixsocket /run/some.sock": "only TCP",
+	} {
+		_, err := Load(strings.Fields(args), nil)
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v, want …%s…", args, err, want)
+		}
+	}
+}
+
+func TestFileOfRedis(t *testing.T) {
+	c := load(t, "--hz", "30", "--config", writeFile(t, `bind 127.0.0.1 -::1
+port 7000
+save 900 1
+save 300 10
+hz 20
+appendonly yes
+maxmemory-policy noeviction
+notify-keyspace-events ""
+client-output-buffer-limit normal 1mb 0 0
+client-output-buffer-limit pubsub 2mb 0 0`))
+	got := c.Parameters()
+	if c.Addr != "127.0.0.1:7000" || got["save"] != "300 10" || got["hz"] != "30" || c.Output.String() != "normal 1mb 0 0 pubsub 2mb 0 0" {
+		t.Errorf("addr %s, save %q, hz %s, limits %v", c.Addr, got["save"], got["hz"], c.Output)
+	}
+	want := "these parameters of Redis have no effect: hz, maxmemory-policy, notify-keyspace-events, save"
+	if w := c.Warnings(); len(w) != 1 || w[0] != want {
+		t.Errorf("warnings %q, want %q", w, want)
+	}
+	var shown bytes.Buffer
+	if c.Show(&shown); !strings.Contains(strings.Join(strings.Fields(shown.String()), " "), "hz 30 flag") {
+		t.Errorf("hz is not shown:\n%s", &shown)
+	}
+}
+
+func TestLogLevelChangesOnlyWhenItIsPublished(t *testing.T) {
+	started := load(t, "--loglevel", "warning")
+	level, changed := started.Leveler(), *started
+	if why, _ := changed.SetParameter("loglevel", "debug"); why != "" || level.Level() != slog.LevelWarn {
+		t.Errorf("before: %q, level %v", why, level.Level())
+	}
+	if changed.PublishLogLevel(); level.Level() != slog.LevelDebug {
+		t.Errorf("after: level %v", level.Level())
+	}
+}
