@@ -98,6 +98,11 @@ func TestWrongModifiers(t *testing.T) {
 	if _, errText := New(testCatalog()).Set("bob", []string{"on", "(~a", "+get"}, Options{}); errText != resp.UnmatchedSelector("(~a") {
 		t.Errorf("a selector without an end: %s", errText)
 	}
+	for level, isRefused := range map[uint64]bool{2: false, 3: true} {
+		if _, errText := New(testCatalog()).Set("bob", []string{"(~a", "(+get", ")"}, Options{Level: level}); (errText != "") != isRefused {
+			t.Errorf("a selector in a selector, at level %d: %q", level, errText)
+		}
+	}
 	if _, errText := New(testCatalog()).Set("b b", nil, Options{}); errText != resp.ErrUserName {
 		t.Errorf("a name with a blank: %s", errText)
 	}

@@ -64,7 +64,7 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 	if len(modifiers) > 4*maxRules {
 		return nil, resp.ErrUserTooLong
 	}
-	modifiers, errText = joinSelectors(modifiers)
+	modifiers, errText = e.joinSelectors(modifiers)
 	if errText != "" {
 		return nil, errText
 	}
@@ -87,12 +87,13 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 	return u, ""
 }
 
-// joinSelectors combines selectors that were passed in several arguments.
-func joinSelectors(modifiers []string) (joined []string, errText string) {
+// joinSelectors combines selectors that were passed in several arguments. Below command level 3, a
+// selector that begins inside another one replaces it. From then on it is a wrong rule of the first.
+func (e *editor) joinSelectors(modifiers []string) (joined []string, errText string) {
 	var open []string
 	for _, m := range modifiers {
 		switch {
-		case strings.HasPrefix(m, "(") && !strings.HasSuffix(m, ")"):
+		case strings.HasPrefix(m, "(") && !strings.HasSuffix(m, ")") && (open == nil || e.level < 3):
 			open = []string{m}
 		case open == nil:
 			joined = append(joined, m)
