@@ -63,7 +63,9 @@ func (c *conn) note(reason, object, user string, queued bool) {
 		e.context = "multi"
 	}
 	e.object, e.user = e.object[:min(len(e.object), maxACLObject)], e.user[:min(len(e.user), maxACLObject)]
-	e.client = c.describe().Line()
+	client := c.describe()
+	client.Command = c.lastCommand // others see it only after the pipeline
+	e.client = client.Line()
 	c.server.stats.Denied[reason].Add(1)
 	c.server.aclEvents.add(e, c.server.settings.load().ACLLogMaxLen)
 }

@@ -80,3 +80,12 @@ func TestResetKeepsTheLibrary(t *testing.T) {
 	w.do(t, "CLIENT SETINFO LIB-NAME lib", "CLIENT SETINFO LIB-VER 1.2", "CLIENT SETNAME joe", "CLIENT NO-EVICT ON", "CLIENT NO-TOUCH ON", "RESET")
 	awaitField(t, w, "CLIENT INFO", " name= ", " flags=N ", " lib-name=lib lib-ver=1.2")
 }
+
+func TestACLLogShowsTheDeniedCommandOfTheClient(t *testing.T) {
+	in := start(t, nil)
+	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER ann on >secret +get", "+OK\r\n")
+	w.want(t, "AUTH ann secret", "+OK\r\n")
+	w.do(t, "GET a")
+	awaitField(t, admin, "ACL LOG", " cmd=get user=ann ")
+}

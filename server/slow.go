@@ -43,11 +43,17 @@ func (c *conn) startClock() { c.since, c.clocked = c.server.now(), 0 }
 // readClock records the end of a command, or of a wait.
 func (c *conn) readClock() { c.clocked = c.server.now().Sub(c.since) }
 
-// noteSlow records the slow commands of the batch.
+// noteSlow records the slow commands of the batch. A command that waits has not ended yet.
 func (c *conn) noteSlow() {
-	if w := c.batch.Stopwatch; w != nil {
-		w.Take(c.batch.Commands, func(f *fsm.Command, tookNs int64) { c.took(f.Spec, f.Args, time.Duration(tookNs)) })
+	b := c.batch
+	if b.Stopwatch == nil {
+		return
 	}
+	b.Stopwatch.Take(b.Commands, func(f *fsm.Command, tookNs int64) {
+		if b.Wait == nil || f != &b.Commands[len(b.Commands)-1] {
+			c.took(f.Spec, f.Args, time.Duration(tookNs))
+		}
+	})
 }
 
 // took records the duration of a command if it was slow. spec is nil for a refused or queued

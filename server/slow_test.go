@@ -130,3 +130,21 @@ func TestLatencyHistogram(t *testing.T) {
 		}
 	}
 }
+
+func TestSlowLogHasABlockingCommandWhenItHasEnded(t *testing.T) {
+	in := start(t, nil)
+	w, waits := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	w.want(t, "CONFIG SET slowlog-log-slower-than 0", "+OK\r\n")
+	want := func(times int) {
+		t.Helper()
+		if log := w.do(t, "SLOWLOG GET -1"); strings.Count(log, "BLPOP") != times {
+			t.Fatalf("want BLPOP %d times in %q", times, log)
+		}
+	}
+	waits.send(t, "BLPOP a 0\r\n")
+	awaitField(t, w, "INFO clients", "blocked_clients:1")
+	want(0)
+	w.want(t, "RPUSH a x", ":1\r\n")
+	waits.reply(t)
+	want(1)
+}
