@@ -3,7 +3,8 @@
 # follower. The arguments are the units to run. It needs tcl.
 #
 # REDIS_TREE names a source tree of Redis 7.0 or 7.2, which is only read. Without it, the tests come from
-# Debian's source package. That needs dpkg-dev and a deb-src line for apt.
+# Debian's source package. That needs dpkg-dev and a deb-src line for apt. The unit integration/redis-cli
+# needs the redis-cli of the same version, built in the tree or first in PATH.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -40,7 +41,7 @@ sed -i '1s/ external:skip//' "$tests"/tests/unit/{pubsubshard,acl,acl-v2}.tcl
 # The runner asks these programs for their versions, although it does not use them.
 mkdir -p "$tests/src"
 for program in redis-cli redis-server redis-benchmark; do
-	ln -sf "$(command -v $program || echo /bin/false)" "$tests/src/$program"
+	ln -sf "$(PATH=$REDIS_TREE/src:$PATH command -v $program || echo /bin/false)" "$tests/src/$program"
 done
 
 go build -o "$work/redoubt" ./cmd/redoubt
