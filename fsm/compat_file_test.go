@@ -66,7 +66,7 @@ func load(t *testing.T, file []byte) *Store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, index := New(Config{}), uint64(0)
+	s, index := newest(Config{}), uint64(0)
 	for {
 		e, err := f.Next()
 		if err == io.EOF {

@@ -187,7 +187,7 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 		case keyspace.List:
 			addElement(items, right, element(item.Text))
 		case keyspace.Set:
-			c.addMember(&r, item.Text)
+			c.appendMember(&r, item.Text)
 		case keyspace.Hash:
 			c.setFieldUntil(&r, item.Text, item.Value, c.store.logTime(item.ExpireAt))
 		case keyspace.SortedSet:
@@ -198,6 +198,9 @@ func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
 			}
 		}
 	})
+	if v.Kind == keyspace.Set && r.Encoding == keyspace.EncodingRaw {
+		c.preferIntset(&r)
+	}
 	return r, ok && err == nil && n > 0 && n == items.Len()
 }
 

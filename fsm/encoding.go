@@ -7,12 +7,23 @@ import (
 	"redoubt/resp"
 )
 
-// Redis has compact encodings for small collections. The record of a hash or a set says which
-// encoding Redis would use:
+// Redis has compact encodings for small collections, and clients see their order. The record of a
+// hash or a set says which encoding Redis would use. The keyspace keeps the items in that order.
 //
-//	EncodingAuto    listpack for a hash, intset for a set
-//	EncodingListed  listpack for a set, from Level3 on
-//	EncodingRaw     hashtable; the collection keeps this encoding when it shrinks
+//	EncodingListed   listpack: in the order of insertion
+//	EncodingNumeric  intset: sorted
+//	EncodingRaw      hashtable: no order; the collection keeps this encoding when it shrinks
+//	EncodingAuto     a listpack or an intset without order, from before Level3; the next new item
+//	                 gives it one of the other encodings
+
+// maxOrdered bounds the settings for the number of items from Level3 on. A search in a listpack
+// reads all its keys, and a change of the encoding moves all items.
+const maxOrdered = 1024
+
+// fits reports whether a setting allows a compact encoding for this number of items.
+func (c *call) fits(items, setting int) bool {
+	return items <= c.store.limit(setting) && (items <= maxOrdered || c.level() < Level3)
+}
 
 func hashEncoding(r *keyspace.Record) string {
 	switch {
@@ -58,19 +69,27 @@ func (c *call) listEncoding(r *keyspace.Record) string {
 	return "listpack"
 }
 
-// encode changes the encoding of a hash or a set that is being edited.
-func (c *call) encode(r *keyspace.Record, encoding keyspace.Encoding) { r.Encoding = encoding }
+// setFieldUntil sets a field that expires at a log time in ms; 0 means never.
+func (c *call) setFieldUntil(r *keyspace.Record, name, value []byte, expireAt int64) {
+	if r.Encoding == keyspace.EncodingAuto && c.level() >= Level3 && c.fits(r.Items.Len(), hashMaxEntries) {
+		r.SetEncoding(keyspace.EncodingListed)
+	}
+	r.Items.Put(&keyspace.Record{Kind: keyspace.String, Key: name, Short: value, ExpireAt: expireAt})
+	if max(len(name), len(value)) > c.store.limit(hashMaxValue) || !c.fits(r.Items.Len(), hashMaxEntries) {
+		r.SetEncoding(keyspace.EncodingRaw)
+	}
+}
 
 // addMember adds a member to a set.
 func (c *call) addMember(r *keyspace.Record, member []byte) {
 	if c.level() >= Level3 && r.Encoding != keyspace.EncodingRaw {
 		if next := c.encodingWith(r, member); next != r.Encoding && !hasItem(r.Items, member) {
-			c.encode(r, next)
+			r.SetEncoding(next)
 		}
 	}
 	r.Items.Put(&keyspace.Record{Kind: keyspace.String, Key: member})
-	if c.level() < Level3 && (!isInteger(member) || r.Items.Len() > c.store.limit(setMaxIntegers)) {
-		r.Encoding = keyspace.EncodingRaw
+	if c.level() < Level3 && (!isInteger(member) || !c.fits(r.Items.Len(), setMaxIntegers)) {
+		r.SetEncoding(keyspace.EncodingRaw)
 	}
 }
 
@@ -78,9 +97,9 @@ func (c *call) addMember(r *keyspace.Record, member []byte) {
 func (c *call) encodingWith(r *keyspace.Record, member []byte) keyspace.Encoding {
 	size := r.Items.Len() + 1
 	switch isIntset := r.Encoding != keyspace.EncodingListed && isInteger(member); {
-	case isIntset && size <= c.store.limit(setMaxIntegers):
-		return keyspace.EncodingAuto
-	case !isIntset && size <= c.store.limit(setMaxEntries) && len(member) <= c.store.limit(setMaxValue):
+	case isIntset && c.fits(size, setMaxIntegers):
+		return keyspace.EncodingNumeric
+	case !isIntset && c.fits(size, setMaxEntries) && len(member) <= c.store.limit(setMaxValue):
 		return keyspace.EncodingListed
 	}
 	return keyspace.EncodingRaw
@@ -92,12 +111,41 @@ func (c *call) prepareSet(r *keyspace.Record, members [][]byte) {
 	if c.level() < Level3 || r.Encoding == keyspace.EncodingRaw {
 		return
 	}
-	fitsIntset := len(members) <= c.store.limit(setMaxIntegers)
-	if r.Items.Len() == 0 && !(fitsIntset && isInteger(members[0])) {
-		c.encode(r, keyspace.EncodingListed)
+	if r.Items.Len() == 0 && !(isInteger(members[0]) && c.fits(len(members), setMaxIntegers)) {
+		r.SetEncoding(keyspace.EncodingListed)
 	}
-	if isListed := r.Encoding == keyspace.EncodingListed; isListed && len(members) > c.store.limit(setMaxEntries) || !isListed && !fitsIntset {
-		c.encode(r, keyspace.EncodingRaw)
+	setting := setMaxIntegers
+	if r.Encoding == keyspace.EncodingListed {
+		setting = setMaxEntries
+	}
+	if !c.fits(len(members), setting) {
+		r.SetEncoding(keyspace.EncodingRaw)
+	}
+}
+
+// appendMember is addMember for a new set that keeps the order of its source. So the set is an
+// intset only as long as the integers come in ascending order.
+func (c *call) appendMember(r *keyspace.Record, member []byte) {
+	if r.Encoding == keyspace.EncodingNumeric && isInteger(member) {
+		if last := r.Items.At(r.Items.Len() - 1); keyspace.CompareIntegers(member, last.Key) < 0 {
+			r.SetEncoding(keyspace.EncodingListed)
+		}
+	}
+	c.addMember(r, member)
+}
+
+// preferIntset makes a set an intset if it can be one.
+func (c *call) preferIntset(r *keyspace.Record) {
+	if c.level() < Level3 || !c.fits(r.Items.Len(), setMaxIntegers) {
+		return
+	}
+	hasText := false
+	c.between(r.Items, 0, r.Items.Len(), func(member *keyspace.Record) bool {
+		hasText = !isInteger(member.Key)
+		return !hasText
+	})
+	if !hasText {
+		r.SetEncoding(keyspace.EncodingNumeric)
 	}
 }
 

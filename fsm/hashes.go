@@ -93,16 +93,6 @@ func (c *call) setFields() (added int64) {
 // setField sets a field without an expiry.
 func (c *call) setField(r *keyspace.Record, name, value []byte) { c.setFieldUntil(r, name, value, 0) }
 
-// setFieldUntil sets a field that expires at a log time in ms; 0 means never. It also records
-// whether Redis would now store the hash as a hash table.
-func (c *call) setFieldUntil(r *keyspace.Record, name, value []byte, expireAt int64) {
-	r.Items.Put(&keyspace.Record{Kind: keyspace.String, Key: name, Short: value, ExpireAt: expireAt})
-	maxValue := c.store.limit(hashMaxValue)
-	if len(name) > maxValue || len(value) > maxValue || r.Items.Len() > c.store.limit(hashMaxEntries) {
-		r.Encoding = keyspace.EncodingRaw
-	}
-}
-
 func hsetnx(c *call) {
 	e := c.editItems(c.args[1], keyspace.Hash)
 	if hasItem(e.Items, c.args[2]) {

@@ -13,6 +13,7 @@ import (
 // withoutExpired returns a copy of a hash without its expired fields. It is for reading. It is
 // needed if more fields have expired than one entry removes.
 func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
+	live.Encoding = r.Encoding
 	items := c.store.space.EditItems(&live, keyspace.Hash)
 	all := c.store.space.Items(r)
 	all.Between(0, all.Len(), func(item *keyspace.Record) bool {
@@ -24,7 +25,7 @@ func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 	if items.Len() == 0 {
 		return keyspace.Record{}
 	}
-	live.Key, live.Encoding, live.Version, live.ExpireAt = r.Key, r.Encoding, r.Version, r.ExpireAt
+	live.Key, live.Version, live.ExpireAt = r.Key, r.Version, r.ExpireAt
 	return live
 }
 

@@ -12,7 +12,7 @@ import (
 // the sources.
 
 func sinter(c *call)      { c.replyCombined((*call).intersect) }
-func sinterstore(c *call) { c.storeCombined((*call).intersect) }
+func sinterstore(c *call) { c.storeCombined((*call).intersectToStore) }
 func sunion(c *call)      { c.replyCombined((*call).unite) }
 func sunionstore(c *call) { c.storeCombined((*call).unite) }
 func sdiff(c *call)       { c.replyCombined((*call).subtract) }
@@ -44,11 +44,17 @@ func (c *call) lookupSets(keys [][]byte) []keyspace.Items {
 	return sets
 }
 
+// intersect keeps the order of the smallest set, as Redis does.
 func (c *call) intersect(sets []keyspace.Items, result *keyspace.Record) {
 	c.common(sets, func(member []byte) bool {
-		c.addMember(result, member)
+		c.appendMember(result, member)
 		return true
 	})
+}
+
+func (c *call) intersectToStore(sets []keyspace.Items, result *keyspace.Record) {
+	c.intersect(sets, result)
+	c.preferIntset(result)
 }
 
 // common calls visit for the members that all sets contain, until it returns false.

@@ -22,7 +22,7 @@ func (s *Space) Check() error {
 // input.
 type checker struct {
 	space  *Space
-	of     Kind // kind of the collection, or Missing for a database
+	of     form // of the collection; its kind is Missing for a database
 	deep   bool // also check the values that records refer to
 	totals totals
 	place  uint32 // place of the last record
@@ -60,8 +60,8 @@ func (c *checker) child(k *child) error {
 }
 
 func (c *checker) leaf(k *child) error {
-	if k.page.count() > 0 && k.page.hasPlaces() != (c.of != List) {
-		return fmt.Errorf("a page of the kind %v has places: %v", c.of, k.page.hasPlaces())
+	if k.page.count() > 0 && k.page.hasPlaces() != c.of.hasPlaces() {
+		return fmt.Errorf("a page of the kind %v has places: %v", c.of.kind, k.page.hasPlaces())
 	}
 	for i := range k.page.count() {
 		if err := checkRecord(k.page.record(i)); err != nil {
@@ -82,26 +82,26 @@ func (c *checker) leaf(k *child) error {
 }
 
 func (c *checker) record(place uint32, r *Record) error {
-	if err := c.of.checkItem(r.Key); err != nil {
+	if err := c.of.kind.checkItem(r.Key); err != nil {
 		return err
 	}
 	var want uint32
-	if c.of == Missing {
+	if c.of.kind == Missing {
 		want = uint32(c.space.Place(r.Key))
 	} else {
-		want = (&Items{kind: c.of, space: c.space}).place(r.Key)
+		want = (&Items{form: c.of, space: c.space}).place(r.Key)
 	}
 	switch {
 	case place != want:
 		return fmt.Errorf("has place %x instead of %x", place, want)
-	case c.of != List && c.begun && (place < c.place || place == c.place && bytes.Compare(r.Key, c.key) <= 0):
+	case c.begun && !c.follows(place, r.Key):
 		return errors.New("is out of order")
 	case r.Kind == String && r.Items == nil:
 		return nil
-	case r.Kind == String || r.Long != nil || c.of != Missing || r.Items != nil && r.Items.kind != r.Kind:
+	case r.Kind == String || r.Long != nil || c.of.kind != Missing || r.Items != nil && r.Items.form != formOf(r.Kind, r.Encoding):
 		return fmt.Errorf("holds a %v in a wrong form", r.Kind)
 	}
-	inner := checker{space: c.space, of: r.Kind, deep: c.deep}
+	inner := checker{space: c.space, of: formOf(r.Kind, r.Encoding), deep: c.deep}
 	if r.Items != nil {
 		if !c.deep {
 			return nil
@@ -111,9 +111,17 @@ func (c *checker) record(place uint32, r *Record) error {
 	if err := checkPacked(r.Kind, r.Short); err != nil {
 		return err
 	}
-	small := child{leaf: leaf{page: c.space.unpack(r.Kind, r.Short, 0)}}
+	small := child{leaf: leaf{page: c.space.unpack(inner.of, r.Short, 0)}}
 	small.sum()
 	return inner.leaf(&small)
+}
+
+// follows reports whether a record may come after the last one.
+func (c *checker) follows(place uint32, key []byte) bool {
+	if c.of.ordering == EncodingNumeric {
+		return CompareIntegers(key, c.key) > 0
+	}
+	return !c.of.hasPlaces() || place > c.place || place == c.place && bytes.Compare(key, c.key) > 0
 }
 
 // checkSum checks count and earliest expiry of c.
@@ -138,7 +146,7 @@ func (l *leaf) freshTotals(i int) totals {
 		big.key = r.Key
 	}
 	if r.Items != nil {
-		big.items = &Items{tree: tree{root: r.Items.root, totals: r.Items.root.contentTotals()}, kind: r.Kind}
+		big.items = &Items{tree: tree{root: r.Items.root, totals: r.Items.root.contentTotals()}, form: r.Items.form}
 		big.items.order = big.items.links(0, r.Items.root.count)
 		return largeTotals(appendRecord(nil, &r, 0), &big)
 	}

@@ -21,7 +21,8 @@
 //
 // Lists, hashes, sets, sorted sets and streams are collections of items (type Items). A small
 // collection is stored inside the record of its key (packed.go). A larger one has a tree of its
-// own (items.go).
+// own (items.go). The encoding of a hash or a set can ask for the order of insertion, or for the
+// order of numbers (ordered.go).
 //
 // A Warmer searches several keys together. It gives a Hint for each, which saves the hash and the
 // search when the key is used. A hint is checked before use, so no result depends on it (route.go).

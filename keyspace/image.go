@@ -12,7 +12,8 @@ import (
 //	2  page      the page without free space, records in order; the number of large records n;
 //	             for each large record: the length of the key n (0: the key is in the page),
 //	             the key, and the Kind. Then for a string: the length n, and for each block
-//	             0 for zeros, or 1 and its bytes. For a collection: its pages, then 0
+//	             0 for zeros, or 1 and its bytes. For a collection: its pages, then 0.
+//	             The byte of the Kind has EncodingListed or EncodingNumeric in bits 3-4
 //	3  end       digest 8
 const (
 	imageItemsEnd = 0
@@ -120,7 +121,7 @@ func (m *Image) page(l *leaf, items bool) {
 		big := &packed.larges()[i]
 		head := append(binary.AppendUvarint(nil, uint64(len(big.key))), big.key...)
 		if big.items != nil {
-			tasks = append(tasks, task{bytes: append(head, byte(big.items.kind))},
+			tasks = append(tasks, task{bytes: append(head, byte(big.items.kind)|byte(big.items.ordering)<<3)},
 				task{tree: &big.items.root, items: true}, task{bytes: []byte{imageItemsEnd}})
 			continue
 		}

@@ -101,7 +101,7 @@ func (in *reader) page(b *builder) error {
 		return fmt.Errorf("%d large records of %d", larges, h.count())
 	}
 	for range larges {
-		big, err := in.large(b.check.of != Missing)
+		big, err := in.large(b.check.of.kind != Missing)
 		if err != nil {
 			return err
 		}
@@ -132,14 +132,14 @@ func (in *reader) large(isItem bool) (large, error) {
 			return large{}, err
 		}
 	}
-	kind, err := in.r.ReadByte()
-	switch {
+	head, err := in.r.ReadByte()
+	switch f := (form{Kind(head & 7), Encoding(head >> 3)}); {
 	case err != nil:
 		return large{}, err
-	case Kind(kind) == Missing || Kind(kind) >= kinds || Kind(kind) != String && isItem:
-		return large{}, fmt.Errorf("unknown kind %d of a value", kind)
-	case Kind(kind) != String:
-		big.items, err = in.items(Kind(kind))
+	case f.kind == Missing || f.kind >= kinds || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
+		return large{}, fmt.Errorf("unknown kind %d of a value", head)
+	case f.kind != String:
+		big.items, err = in.items(f)
 		return big, err
 	}
 	length, err := binary.ReadUvarint(in.r)
@@ -165,17 +165,17 @@ func (in *reader) large(isItem bool) (large, error) {
 }
 
 // items reads the pages of a collection.
-func (in *reader) items(kind Kind) (*Items, error) {
-	b := builder{check: checker{space: in.space, of: kind}}
+func (in *reader) items(f form) (*Items, error) {
+	b := builder{check: checker{space: in.space, of: f}}
 	for {
 		part, err := in.r.ReadByte()
 		switch {
 		case err != nil:
 			return nil, err
 		case part == imageItemsEnd && len(b.leaves) > 0:
-			it := &Items{tree: b.tree(in.space.current), kind: kind, space: in.space, made: in.space.current}
+			it := &Items{tree: b.tree(in.space.current), form: f, space: in.space, made: in.space.current}
 			it.order = it.links(0, it.root.count)
-			if kind == SortedSet && it.root.count > maxSearched {
+			if f.kind == SortedSet && it.root.count > maxSearched {
 				it.indexMembers()
 			}
 			return it, nil

@@ -11,13 +11,13 @@ import (
 // collection is stored inside the record of its key (packed.go), a larger one in a tree like
 // that of a database. The order of items is:
 //
-//	hash, set   by a secret hash of the key
+//	hash, set   by a secret hash of the key, or as the encoding says (ordered.go)
 //	list        by position; elements have no keys
 //	sorted set  by score and member, see sorted.go
 //	stream      by key, which begins with a number, see streamPlace
 type Items struct {
 	tree
-	kind  Kind
+	form
 	space *Space
 	// small is a small collection as stored in its record. open converts it to the tree when
 	// more than one item is read.
@@ -27,7 +27,7 @@ type Items struct {
 	shared uint64
 	// members is an index from member to score, for large sorted sets.
 	members *tree
-	// order is a hash of the order of a list, see list.go.
+	// order is a hash of the order of a list or of EncodingListed, see list.go.
 	order uint64
 	// savedIn is the epoch of the journal in which the collection was created or saved as a whole.
 	// Its changes in this epoch need not be saved.
@@ -38,9 +38,9 @@ type Items struct {
 // result is valid until the next Put.
 func (s *Space) Items(r *Record) Items {
 	if it := r.Items; it != nil { // not a full copy: shared may be written while a clone is read
-		return Items{tree: it.tree, kind: it.kind, space: s, members: it.members, order: it.order}
+		return Items{tree: it.tree, form: it.form, space: s, members: it.members, order: it.order}
 	}
-	it := Items{tree: newTree(), kind: r.Kind, space: s, small: r.Short}
+	it := Items{tree: newTree(), form: formOf(r.Kind, r.Encoding), space: s, small: r.Short}
 	it.root.count = countPacked(r.Short)
 	s.count(it.root.count/16, 0)
 	return it
@@ -53,10 +53,10 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	switch it := r.Items; {
 	case it == nil:
 		r.Kind = kind
-		it = &Items{tree: newTree(), kind: kind, space: s, made: s.current, savedIn: s.journal.epoch}
+		it = &Items{tree: newTree(), form: formOf(kind, r.Encoding), space: s, made: s.current, savedIn: s.journal.epoch}
 		if len(r.Short) > 0 {
 			const spare = 64 // room for items to be added
-			it.root.leaf = leaf{page: s.unpack(kind, r.Short, spare), made: s.current}
+			it.root.leaf = leaf{page: s.unpack(it.form, r.Short, spare), made: s.current}
 			it.root.sum()
 			for i := range it.root.count {
 				it.totals.add(it.root.totalsOf(it.root.page.record(i)))
@@ -81,12 +81,12 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 func (s *Space) itemPlace(key []byte) uint32 { return uint32(s.secret.hash(key) >> 32) }
 
 func (it *Items) place(key []byte) uint32 {
-	switch it.kind {
-	case List:
+	switch {
+	case !it.hasPlaces():
 		return 0
-	case SortedSet:
+	case it.kind == SortedSet:
 		return binary.BigEndian.Uint32(key)
-	case Stream:
+	case it.kind == Stream:
 		return streamPlace(key)
 	}
 	return it.space.itemPlace(key)
@@ -139,7 +139,14 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 		return findPacked(it.small, key, r)
 	}
 	it.space.count(findSteps, len(key))
-	if found = it.find(it.place(key), key, r); found && r.Long != nil {
+	if !it.isOrdered() {
+		found = it.find(it.place(key), key, r)
+	} else if position, isThere := it.position(key); isThere {
+		l, i := it.leafAt(position)
+		l.decode(l.page.record(i), r)
+		found = true
+	}
+	if found && r.Long != nil {
 		it.space.count(0, r.Len())
 	}
 	return found
@@ -149,7 +156,15 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 // streams only.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
-	it.putIn(&it.tree, it.place(r.Key), r)
+	it.store(r)
+}
+
+func (it *Items) store(r *Record) {
+	if it.isOrdered() {
+		it.putOrdered(r)
+	} else {
+		it.putIn(&it.tree, it.place(r.Key), r)
+	}
 }
 
 // putIn puts a record into t, which is it.tree or it.members.
@@ -184,6 +199,14 @@ func (it *Items) Rank(key []byte) int {
 
 // Remove removes an item and reports whether it existed. For hashes, sets and streams only.
 func (it *Items) Remove(key []byte) bool {
+	if it.isOrdered() {
+		it.space.count(findSteps, len(key))
+		position, found := it.position(key)
+		if found {
+			it.RemoveBetween(position, position+1)
+		}
+		return found
+	}
 	var r Record
 	if !it.Get(key, &r) {
 		return false
@@ -220,7 +243,7 @@ func (it *Items) RemoveBetween(from, to int) {
 		it.space.count((to-from)*changeSteps, 0)
 		it.Between(from, to, func(*Record) bool { return true })
 	}
-	if it.kind == List {
+	if !it.hasPlaces() {
 		it.saveBetween(insertElement, from, to)
 	} else {
 		it.saveBetween(restoreItem, from, to)
@@ -238,17 +261,21 @@ func (it *Items) RemoveBetween(from, to int) {
 }
 
 // Walk calls visit for the items whose place is at least from, until visit returns false. The
-// place of an item never changes, so a scan can stop and continue later. Not for lists.
+// place of an item never changes, so a scan can stop and continue later. A collection
+// without places is visited completely.
 func (it *Items) Walk(from uint32, visit func(place uint32, r *Record) bool) {
 	it.open()
 	counted := func(place uint32, r *Record) bool {
 		it.space.count(1, r.size())
 		return visit(place, r)
 	}
-	if it.kind == SortedSet {
+	switch {
+	case it.kind == SortedSet:
 		it.walkMembers(from, counted)
-	} else {
+	case it.hasPlaces():
 		it.walk(from, counted)
+	default:
+		it.walk(0, counted)
 	}
 }
 

@@ -12,6 +12,10 @@ import (
 // too. It handles r like Space.Put.
 func (it *Items) Insert(position int, r *Record) {
 	it.space.countWrite(r.size())
+	it.insertAt(position, r)
+}
+
+func (it *Items) insertAt(position int, r *Record) {
 	it.saveBetween(removeElement, position, position)
 	it.order -= it.links(position, position)
 	g := it.generations()
@@ -36,21 +40,23 @@ func (it *Items) Replace(position int, r *Record) {
 // links returns the part of the sum that belongs to the elements at positions from ≤ i < to:
 // all pairs that contain one of them.
 func (it *Items) links(from, to int) (order uint64) {
+	if it.ordering == EncodingListed {
+		return it.keyLinks(from, to)
+	}
 	if it.kind != List {
 		return 0
 	}
 	last := it.hashAt(from - 1)
-	link := func(hash uint64) {
-		order += bits.RotateLeft64(last, 31)*digestFactor ^ hash
-		last = hash
-	}
 	it.between(from, to, func(r *Record) bool {
-		link(elementHash(r))
+		hash := elementHash(r)
+		order, last = order+link(last, hash), hash
 		return true
 	})
-	link(it.hashAt(to))
-	return order
+	return order + link(last, it.hashAt(to))
 }
+
+// link returns what two neighbours with these hashes add to the sum.
+func link(first, second uint64) uint64 { return bits.RotateLeft64(first, 31)*digestFactor ^ second }
 
 // hashAt returns the hash of element i, or 0 before the first and after the last element.
 func (it *Items) hashAt(i int) uint64 {

@@ -46,18 +46,18 @@ func (it *Items) open() {
 		if m := it.space.meter; m != nil {
 			m.Count(it.Len()/4, len(it.small)+it.Len()*(entryOf(true)+1))
 		}
-		it.root.page = it.space.unpack(it.kind, it.small, 0)
+		it.root.page = it.space.unpack(it.form, it.small, 0)
 		it.small = nil
 	}
 }
 
 // unpack returns a page with the items of a small collection and with spare bytes of free
 // space.
-func (s *Space) unpack(kind Kind, b []byte, spare int) page {
+func (s *Space) unpack(f form, b []byte, spare int) page {
 	count := countPacked(b)
-	p := newPage(pageHead + len(b) + count*(entryOf(kind != List)+1) + spare)
-	p.begin(kind != List)
-	it, used := Items{kind: kind, space: s}, 0
+	p := newPage(pageHead + len(b) + count*(entryOf(f.hasPlaces())+1) + spare)
+	p.begin(f.hasPlaces())
+	it, used := Items{form: f, space: s}, 0
 	for i := range count {
 		size := packedSize(b)
 		used += 1 + size

@@ -18,7 +18,7 @@ import (
 //	     2     2  size of all records at the end of the page, including dead bytes
 //	     4     2  dead bytes: the size of records that were replaced or removed
 //	     6     6  for each record, in order: distance of its first byte from the end of
-//	              the page 2, place 4. List elements have no place.
+//	              the page 2, place 4. Some collections have no places (form.hasPlaces).
 //	              free space
 //	              encoded records
 //

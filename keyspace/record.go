@@ -29,7 +29,7 @@ func (k Kind) String() string {
 }
 
 // Encoding affects the reply of OBJECT ENCODING. It records how the value was created, not how
-// it is stored here.
+// it is stored here. Only the encodings in ordered.go also change how it is stored.
 type Encoding uint8
 
 const (
@@ -40,9 +40,6 @@ const (
 	// EncodingRaw is always raw: APPEND, SETRANGE, SETBIT.
 	EncodingRaw
 )
-
-// EncodingListed is listpack, for a set.
-const EncodingListed Encoding = 1
 
 // Record is a key with its value. The zero Record is a missing key.
 type Record struct {
@@ -315,7 +312,7 @@ var errRecord = errors.New("not the encoding of a record")
 // checkRecord returns an error if b does not begin with a valid encoded record. b is untrusted
 // input.
 func checkRecord(b []byte) error {
-	if len(b) == 0 || Kind(b[0]&7) == Missing || Kind(b[0]&7) >= kinds || Encoding(b[0]>>3&3) > EncodingRaw {
+	if len(b) == 0 || Kind(b[0]&7) == Missing || Kind(b[0]&7) >= kinds || Encoding(b[0]>>3&3) > EncodingRaw && Kind(b[0]&7) != Set {
 		return errRecord
 	}
 	if _, _, _, err := checkLengths(b[1:]); err != nil {

@@ -35,6 +35,9 @@ func (c changer) edit() (put func()) {
 		it := c.EditItems(&r, r.Kind)
 		for range []int{1, 3, 150}[c.rng.IntN(3)] {
 			c.editItem(it)
+			if r.Kind == Hash && c.rng.IntN(50) == 0 {
+				r.SetEncoding([]Encoding{EncodingListed, EncodingRaw}[c.rng.IntN(2)])
+			}
 		}
 		if from := c.rng.IntN(it.Len() + 1); n < 20 {
 			it.RemoveBetween(from/2, from+c.rng.IntN(it.Len()-from+1))

@@ -38,7 +38,7 @@ func (old *oldValue) restore(s *Space) {
 		r.Long.truncate(&s.generations, old.length)
 		return
 	case restoreItems:
-		it.tree, it.members = r.Items.tree, r.Items.members
+		it.tree, it.form, it.members = r.Items.tree, r.Items.form, r.Items.members
 	case restoreItem:
 		it.restore(it.generations(), old.place, r)
 	case restoreMember:

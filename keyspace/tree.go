@@ -96,12 +96,24 @@ func (t *tree) find(place uint32, key []byte, r *Record) bool {
 
 // at returns the place and the record at a position.
 func (t *tree) at(position int) (uint32, Record) {
+	l, i := t.leafAt(position)
+	return l.page.place(i), l.recordAt(i)
+}
+
+// keyAt returns the key of the record at a position.
+func (t *tree) keyAt(position int) []byte {
+	l, i := t.leafAt(position)
+	return l.key(i)
+}
+
+// leafAt returns the leaf with the record at a position, and the position within that leaf.
+func (t *tree) leafAt(position int) (*leaf, int) {
 	c := &t.root
 	for c.node != nil {
 		i, within := c.at(position)
 		c, position = &c.node.children[i], within
 	}
-	return c.page.place(position), c.recordAt(position)
+	return &c.leaf, position
 }
 
 // at returns the child that contains the record at a position, and the position within that

@@ -13,12 +13,12 @@ func (t *tree) putAt(g *generations, to route, found bool, place uint32, r *Reco
 	t.change(&writer{g: g, totals: &t.totals, position: byKey, route: to, existing: found}, place, r)
 }
 
-// insert adds a record before the one at a position. The records of this tree have no keys.
+// insert adds a record before the one at a position. The records of this tree have no places.
 func (t *tree) insert(g *generations, position int, r *Record) {
 	t.change(&writer{g: g, totals: &t.totals, position: position}, 0, r)
 }
 
-// replace replaces the record at a position. The records of this tree have no keys.
+// replace replaces the record at a position. The records of this tree have no places.
 func (t *tree) replace(g *generations, position int, r *Record) {
 	t.change(&writer{g: g, totals: &t.totals, position: position, existing: true}, 0, r)
 }
@@ -77,8 +77,8 @@ type writer struct {
 
 const byKey = -1
 
-// hasPlaces reports whether the records have places. List elements, which are found by
-// position, do not.
+// hasPlaces reports whether the records have places. Records that are found by position
+// do not.
 func (w *writer) hasPlaces() bool { return w.position == byKey }
 
 // child returns the position of the child of c that contains the record, or to which it must be

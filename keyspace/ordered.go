@@ -1,0 +1,135 @@
+package keyspace
+
+import (
+	"bytes"
+	"cmp"
+	"sort"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// A hash or a set with one of the following encodings has an order that clients can rely on. Its
+// items are stored by position, like the elements of a list, so they have no places. This takes
+// less memory. But a search may read all keys, so these encodings are for small collections.
+const (
+	// EncodingListed keeps the items of a hash or a set in the order of insertion.
+	EncodingListed Encoding = 1
+	// EncodingNumeric keeps the members of a set in ascending order. They are decimal integers.
+	EncodingNumeric Encoding = 3
+)
+
+// form says how the items of a collection are stored.
+type form struct {
+	kind     Kind
+	ordering Encoding // EncodingListed, EncodingNumeric, or 0 for the usual order of the kind
+}
+
+func formOf(kind Kind, e Encoding) form {
+	if kind == Set && e == EncodingNumeric || (kind == Set || kind == Hash) && e == EncodingListed {
+		return form{kind, e}
+	}
+	return form{kind: kind}
+}
+
+func (f form) isOrdered() bool { return f.ordering != 0 }
+
+func (f form) hasPlaces() bool { return f.kind != List && !f.isOrdered() }
+
+// SetEncoding changes the encoding of a hash or a set after EditItems, and moves the items to the
+// order of this encoding. For EncodingListed they keep their present order.
+func (r *Record) SetEncoding(e Encoding) {
+	r.Encoding = e
+	it, next := r.Items, formOf(r.Kind, e)
+	if it.form == next {
+		return
+	}
+	it.mustSave(maxSavedAtOnce) // saves the whole collection
+	old := it.tree
+	it.tree, it.form, it.order = newTree(), next, 0
+	old.between(0, old.root.count, func(item *Record) bool {
+		it.space.count(changeSteps, len(item.Key)+len(item.Short)) // a long value is not copied
+		it.store(item)
+		return true
+	})
+}
+
+// putOrdered replaces the item with the same key, or adds r where it belongs.
+func (it *Items) putOrdered(r *Record) {
+	position, found := it.position(r.Key)
+	if !found {
+		it.insertAt(position, r)
+		return
+	}
+	it.saveBetween(replaceElement, position, position+1)
+	g := it.generations()
+	it.replace(g, position, canonical(g, r))
+}
+
+// position returns where the item with a key is, or where it must be added.
+func (it *Items) position(key []byte) (position int, found bool) {
+	if it.ordering == EncodingNumeric {
+		it.space.count(findSteps, 0)
+		return sort.Find(it.Len(), func(i int) int { return CompareIntegers(key, it.keyAt(i)) })
+	}
+	it.root.leaves(func(l *leaf) bool {
+		i := l.scan(key)
+		position, found = position+i, i < l.page.count()
+		return !found
+	})
+	it.space.count(position/16, position*len(key)/16) // comparing is faster than copying
+	return position, found
+}
+
+// scan returns the position of the record with a key, or the number of records. Most other keys
+// differ in their length or in their last byte, and these are cheap to compare.
+func (l *leaf) scan(key []byte) int {
+	n, last := l.page.count(), len(key)-1
+	for i := range n {
+		if b := l.page.record(i); b[0] == byte(String) && b[1]|b[2] < 0x80 { // the key begins at offset 3
+			if int(b[1]) != len(key) || last >= 0 && b[3+last] != key[last] {
+				continue
+			}
+		}
+		if bytes.Equal(l.key(i), key) {
+			return i
+		}
+	}
+	return n
+}
+
+// CompareIntegers compares two decimal integers without leading zeros.
+func CompareIntegers(a, b []byte) int {
+	isNegative := func(n []byte) bool { return len(n) > 0 && n[0] == '-' }
+	switch {
+	case isNegative(a) && isNegative(b):
+		a, b = b, a
+	case isNegative(a):
+		return -1
+	case isNegative(b):
+		return 1
+	}
+	if len(a) != len(b) {
+		return cmp.Compare(len(a), len(b))
+	}
+	return bytes.Compare(a, b)
+}
+
+// keyLinks is links for EncodingListed. It reads only the keys, so a new value does not change it.
+func (it *Items) keyLinks(from, to int) (order uint64) {
+	last := it.keyHashAt(from - 1)
+	for i := from; i <= to; i++ {
+		hash := it.keyHashAt(i)
+		order, last = order+link(last, hash), hash
+	}
+	return order
+}
+
+// keyHashAt is like hashAt. It reads only the beginning of a long key, because the meter does not
+// count the neighbours of an item.
+func (it *Items) keyHashAt(i int) uint64 {
+	if i < 0 || i >= it.root.count {
+		return 0
+	}
+	key := it.keyAt(i)
+	return xxhash.Sum64(key[:min(len(key), maxInline)]) | 1
+}
