@@ -94,7 +94,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s)
 tools: ## install the versions of Redis and Valkey that tests compare with (needs micromamba)
 	lab/tools.sh
 
-compat: ## compare with a real redis-server 7.0 (COMMANDS, 300000 random ones), and run the tools of Redis against a node
+compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), and run the tools of Redis against a node
 	$(GO) test -count=1 -run Compat -v ./fsm -compat.commands $(COMMANDS)
 	$(GO) test -count=1 -run 'Compat|Redis|Quickstart' -v ./resp ./cmd/redoubt
 

@@ -146,6 +146,9 @@ func TestCheck(t *testing.T) {
 		if errText != "" {
 			t.Fatal(errText)
 		}
+		if test.want.Reason != Allowed {
+			test.want.User = "bob"
+		}
 		if got := u.Check(u.Named("bob"), request(test.command)); got != test.want {
 			t.Errorf("%q, %s: got %+v, want %+v", test.modifiers, test.command, got, test.want)
 		}

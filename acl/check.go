@@ -45,6 +45,7 @@ type Denial struct {
 	Reason Reason
 	At     int    // position of the denied key or channel
 	Needed string // the denied command, if it is another than the one that was sent
+	User   string // its name
 }
 
 // maxSteps limits the comparisons with rules for one command. They may take about a tenth of a
@@ -90,6 +91,7 @@ func (u *Users) CheckCounting(user *User, r *Request) (_ Denial, comparisons int
 			denial = d
 		}
 	}
+	denial.User = user.Name
 	return denial, maxSteps - steps
 }
 

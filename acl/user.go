@@ -2,6 +2,7 @@ package acl
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
@@ -242,6 +243,14 @@ func (u *User) IsOn() bool { return u.on }
 
 // NeedsNoPassword reports whether any password is accepted.
 func (u *User) NeedsNoPassword() bool { return u.noPass }
+
+// WithDefaultFlags returns the user as Redis 7.2 shows it: with sanitize-payload, unless it has the
+// opposite flag.
+func (u *User) WithDefaultFlags() *User {
+	shown := *u
+	shown.sanitize = cmp.Or(u.sanitize, "sanitize-payload")
+	return &shown
+}
 
 // Flags returns the flags of the user, such as "on" and "nopass".
 func (u *User) Flags() []string {

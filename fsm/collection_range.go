@@ -92,7 +92,7 @@ func (c *call) popOrWait(timeout []byte, keys [][]byte, kind keyspace.Kind, pop 
 			pop(&e)
 			return
 		}
-		c.refuseIf(e.existed && !c.isServed(), resp.ErrWrongType)
+		c.refuseIf(e.existed && !(c.isServed() && c.store.isRedis70()), resp.ErrWrongType)
 	}
 	c.orWait(kind, keys, timeoutMs, c.nullArray)
 }

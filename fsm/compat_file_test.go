@@ -11,12 +11,18 @@ import (
 	"testing"
 
 	"redoubt/rdb"
+	"redoubt/resp/redistest"
 )
 
 // TestRDBFiles: Redis saves random data. A Store loads this file and writes a new one. Redis
 // loads the new file and must have the original data.
 func TestRDBFiles(t *testing.T) {
-	redis := startRedis(t)(2)
+	for _, v := range []redistest.Version{redistest.Redis70, redistest.Redis72} {
+		t.Run(string(v), func(t *testing.T) { checkRDBFiles(t, startRedisVersion(t, v)(2)) })
+	}
+}
+
+func checkRDBFiles(t *testing.T, redis *redisConn) {
 	do := func(args ...string) string { return string(redis.pipeline(t, [][][]byte{words(args...)})[0]) }
 	do("DEBUG", "SET-ACTIVE-EXPIRE", "0")
 	dir := strings.Split(do("CONFIG", "GET", "dir"), "\r\n")[4]

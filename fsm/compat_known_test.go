@@ -111,14 +111,12 @@ var unsent = []struct {
 	{"XSETID with MAXDELETEDID: no entry had that id, which XTRIM MINID ~ believes", func(args [][]byte, _ *compatSession) bool {
 		return isCommand(args, "xsetid") && hasOption(args, "MAXDELETEDID")
 	}},
-	{"LPOS with the least integer as its RANK, an error since Redis 7.2", func(args [][]byte, _ *compatSession) bool {
-		return isCommand(args, "lpos") && hasOption(args, "-9223372036854775808")
-	}},
-	{"ZRANK and ZREVRANK with an option, which they have since Redis 7.2", func(args [][]byte, _ *compatSession) bool {
-		if isCommand(args, "command") && len(args) > 2 {
-			args = args[2:] // GETKEYSANDFLAGS
+	{"LSET with an index of more than 32 bits: Redis 7.2 cuts it off, and changes another element", func(args [][]byte, _ *compatSession) bool {
+		if !isCommand(args, "lset") || len(args) < 3 {
+			return false
 		}
-		return len(args) > 3 && (isCommand(args, "zrank") || isCommand(args, "zrevrank"))
+		index, _ := resp.ParseInt(args[2])
+		return index != int64(int32(index))
 	}},
 	{"ANY of a geo command: it replies what the server finds first", func(args [][]byte, _ *compatSession) bool {
 		return bytes.HasPrefix(bytes.ToLower(args[0]), []byte("geo")) && hasOption(args, "ANY")
@@ -154,12 +152,8 @@ var unsent = []struct {
 	}},
 }
 
-// comparedVersion is the newest Redis in Debian 12.
-const comparedVersion = "7.0.9"
-
-// grown lists the commands that have got new arguments since the Redis version that is
-// compared.
-var grown = []string{"zrank", "zrevrank"}
+// comparedVersion is the version of redistest.Redis72, as far as it matters for Spec.Since.
+const comparedVersion = "7.2.0"
 
 func isUnsent(args [][]byte, s *compatSession) bool {
 	commands, isWhole := syntax.Scripted(args)
@@ -273,7 +267,7 @@ func sameButTimes(_ [][]byte, redis, ours []byte) bool {
 	if len(r) != len(o) {
 		return false
 	}
-	named := []string{"idle", "seen-time", "radix-tree-keys", "radix-tree-nodes"}
+	named := []string{"idle", "inactive", "seen-time", "active-time", "radix-tree-keys", "radix-tree-nodes"}
 	for i := range r {
 		if bytes.Equal(r[i], o[i]) {
 			continue

@@ -22,7 +22,12 @@ type redisConn struct {
 // startRedis starts an empty Redis server and returns a function that connects to it.
 func startRedis(t *testing.T) (dial func(proto int) *redisConn) {
 	t.Helper()
-	socket := redistest.Start(t, "--enable-debug-command", "yes")
+	return startRedisVersion(t, redistest.Redis72)
+}
+
+func startRedisVersion(t *testing.T, v redistest.Version) (dial func(proto int) *redisConn) {
+	t.Helper()
+	socket := redistest.StartVersion(t, v, "--enable-debug-command", "yes")
 	return func(proto int) *redisConn {
 		t.Helper()
 		conn := redistest.Dial(t, socket)

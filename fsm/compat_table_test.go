@@ -13,12 +13,13 @@ import (
 // arity, flags, categories, tips, keys, group, release and arguments.
 func TestCompatTable(t *testing.T) {
 	// Redis describes these arguments in another way: with a group around a single argument,
-	// without a group around several, not at all, or as required although they are optional.
+	// without a group around several, not at all, as required although they are optional, or
+	// with names that only programs see. It has no complexity for XREAD.
 	otherwise := []string{"config|get", "command|getkeys", "command|getkeysandflags", "pfmerge", "xinfo|stream",
-		"zinter", "zinterstore", "zunion", "zunionstore", "geohash", "geopos", "geosearch", "geosearchstore", "georadius", "georadiusbymember", "sort", "sort_ro", "psubscribe", "monitor", "lolwut", "migrate", "psync", "replconf", "sync"}
+		"zinter", "zinterstore", "zunion", "zunionstore", "geohash", "geopos", "geosearch", "geosearchstore", "georadius", "georadiusbymember", "sort", "sort_ro", "psubscribe", "monitor", "lolwut", "bitop", "client|kill", "client|list", "cluster|setslot", "xgroup|setid", "xread", "migrate", "psync", "replconf", "sync"}
 	redis := startRedis(t)(2)
 	eachSpec(func(s *Spec) {
-		if s.Since > comparedVersion || slices.Contains(grown, s.Name) {
+		if s.Since > comparedVersion {
 			return // newer than the Redis version that is compared
 		}
 		if s.Group == "sentinel" {

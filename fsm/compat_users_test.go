@@ -75,7 +75,7 @@ func compareUser(t *testing.T, redis, ours []byte) {
 // comparedSpecs are the commands that both servers have.
 func comparedSpecs() (specs []*Spec) {
 	eachSpec(func(s *Spec) {
-		if s.Since <= comparedVersion && s.Group != "sentinel" && !slices.Contains(grown, s.Name) {
+		if s.Since <= comparedVersion && s.Group != "sentinel" {
 			specs = append(specs, s)
 		}
 	})
@@ -130,7 +130,7 @@ func randomRequests(rng *rand.Rand) func() [][]byte {
 				}
 			}
 			s := lookupArgs(args)
-			if s != nil && s.Since <= comparedVersion && !slices.Contains(grown, s.Name) && !isUnsentRequest(s, args) {
+			if s != nil && s.Since <= comparedVersion && !isUnsentRequest(s, args) {
 				return args
 			}
 		}

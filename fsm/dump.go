@@ -88,9 +88,11 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 	for _, g := range s.groups() {
 		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
 		positions := map[string]int{}
-		g.consumers(func(name []byte, seenMs int64) {
-			positions[string(name)] = len(group.Consumers)
-			group.Consumers = append(group.Consumers, rdb.Consumer{Name: name, SeenMs: c.store.dateOf(seenMs)})
+		g.consumers(func(who consumer) {
+			positions[string(who.name)] = len(group.Consumers)
+			group.Consumers = append(group.Consumers, rdb.Consumer{
+				Name: who.name, SeenMs: c.store.dateOf(who.seenMs), ActiveMs: unlessNever(who.activeMs, c.store.dateOf),
+			})
 		})
 		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
 			group.Pending = append(group.Pending, rdb.Pending{
@@ -237,8 +239,8 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 	g := &streamGroup{s, in.Name, streamID(in.Last), in.Read}
 	g.write()
-	for _, consumer := range in.Consumers {
-		g.seen(consumer.Name, c.store.logTime(consumer.SeenMs))
+	for _, who := range in.Consumers {
+		c.writeConsumer(g, consumer{who.Name, c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)})
 	}
 	for _, p := range in.Pending {
 		g.setPending(pendingEntry{streamID(p.ID), in.Consumers[p.Consumer].Name, c.store.logTime(p.DeliveredMs), p.Deliveries})

@@ -126,7 +126,7 @@ func TestScriptsOfLongReadsAreKept(t *testing.T) {
 }
 
 func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	eachSpec(func(spec *Spec) {
 		if spec.Container() || spec.Level > s.level {
 			return

@@ -73,7 +73,7 @@ func once(c *call) {
 	c.refuseIf(text != "", text)
 	c.refuseIf(inner.Spec.run == nil || inner.Spec.inner > 0 || inner.Spec.Level > c.level(), resp.ErrOnceCommand)
 	if d := c.store.denied(&inner); d.Reason != acl.Allowed {
-		c.refuse(NoPermission(d, inner.Spec))
+		c.refuse(c.store.noPermission(d, inner.Spec))
 	}
 	r := newRequest(c.args[2], c.user)
 	r.add(&inner)

@@ -176,7 +176,7 @@ func channelsOf(name string, args [][]byte) (channels []acl.Channel) {
 func NoPermission(d acl.Denial, s *Spec) string {
 	switch d.Reason {
 	case acl.NoCommand:
-		return resp.NoPermCommand(cmp.Or(d.Needed, s.Name))
+		return resp.NoPermCommand(d.User, cmp.Or(d.Needed, s.Name))
 	case acl.NoKey:
 		return resp.ErrNoPermKey
 	case acl.NoChannel:
@@ -187,19 +187,14 @@ func NoPermission(d acl.Denial, s *Spec) string {
 	return resp.ErrNoAuth
 }
 
-// denials are Redis's texts for commands within a transaction or a script.
-var denials = map[acl.Reason]struct{ inExec, inScript string }{
-	acl.NoCommand: {"no permission to execute the command or subcommand", "can't run this command or subcommand"},
-	acl.NoKey:     {"no permission to touch the specified keys", "can't access at least one of the keys mentioned in the command arguments"},
-	acl.NoChannel: {"no permission to access one of the channels used as arguments", "can't publish to the channel mentioned in the command"},
+// denialsInExec are Redis's texts for commands within a transaction.
+var denialsInExec = map[acl.Reason]string{
+	acl.NoCommand: "no permission to execute the command or subcommand",
+	acl.NoKey:     "no permission to touch the specified keys",
+	acl.NoChannel: "no permission to access one of the channels used as arguments",
 }
 
 // NoPermissionInExec is NoPermission for a queued command.
 func NoPermissionInExec(d acl.Denial) string {
-	return resp.NoPermInExec(cmp.Or(denials[d.Reason].inExec, "no permission"))
-}
-
-// noPermissionInScript is NoPermission for a command that a script calls.
-func noPermissionInScript(d acl.Denial) string {
-	return resp.NoPermInScript(cmp.Or(denials[d.Reason].inScript, "lacks the permissions"))
+	return resp.NoPermInExec(cmp.Or(denialsInExec[d.Reason], "no permission"))
 }

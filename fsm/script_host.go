@@ -46,7 +46,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 	c := Command{User: h.call.user, DB: h.db, Proto: proto, Spec: spec, Args: args}
 	d, instructions := h.denied(&c)
 	if d.Reason != acl.Allowed {
-		h.reply = resp.AppendError(h.reply, noPermissionInScript(d))
+		h.reply = resp.AppendError(h.reply, h.call.store.noPermissionInScript(d, spec))
 		return h.reply, instructions
 	}
 	if spec.run != nil {
@@ -101,9 +101,9 @@ func (h *scriptHost) resolve(args [][]byte) (spec *Spec, errText string) {
 	switch {
 	case spec == nil || spec.Level > h.call.level(): // older versions do not know it
 		return nil, resp.ErrScriptCommand
-	case !spec.arityFits(len(args)):
+	case !h.call.store.arityFits(spec, len(args)):
 		return nil, resp.ErrScriptArity
-	case spec.Flags&FlagNoScript != 0:
+	case h.call.store.isNoScript(spec):
 		return nil, resp.ErrNotInScript
 	case h.readsOnly && spec.Class == Write:
 		return nil, resp.ErrReadOnlyWrite
@@ -117,7 +117,7 @@ func (h *scriptHost) resolve(args [][]byte) (spec *Spec, errText string) {
 
 // scriptsMayCall reports whether resolve and answer accept the command.
 func (s *Spec) scriptsMayCall() bool {
-	return s.Flags&FlagNoScript == 0 && (s.run != nil || slices.Contains([]string{"echo", "ping", "select", "time"}, s.Name))
+	return s.Flags&FlagNoScript == 0 && (s.run != nil || slices.Contains([]string{"echo", "ping", "select", "time", "wait"}, s.Name))
 }
 
 // answer replies to a Session command. It returns false if scripts must not call the command,
@@ -146,10 +146,27 @@ func (h *scriptHost) answer(spec *Spec, args [][]byte) (ok bool) {
 		h.reply = resp.AppendArray(h.reply, 2)
 		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.store.Date()/1000, 10))
 		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.store.Date()%1000*1000, 10))
+	case "wait":
+		h.reply = appendWaitInScript(h.reply, args)
 	default:
 		return false
 	}
 	return true
+}
+
+// appendWaitInScript appends the reply of WAIT. It does not wait. The number of replicas is 0, because
+// the log does not say how many nodes have an entry.
+func appendWaitInScript(dst []byte, args [][]byte) []byte {
+	_, isNumber := resp.ParseInt(args[1])
+	switch timeoutMs, ok := resp.ParseInt(args[2]); {
+	case !isNumber:
+		return resp.AppendError(dst, resp.ErrNotInteger)
+	case !ok:
+		return resp.AppendError(dst, resp.ErrTimeoutNotInteger)
+	case timeoutMs < 0:
+		return resp.AppendError(dst, resp.ErrTimeoutNegative)
+	}
+	return resp.AppendInt(dst, 0)
 }
 
 // MayCall implements script.Host.
@@ -173,6 +190,9 @@ func (h *scriptHost) denied(c *Command) (d acl.Denial, instructions int64) {
 // Log implements script.Host. It writes nothing: otherwise a script could fill the log files of
 // all nodes.
 func (h *scriptHost) Log(int, string) {}
+
+// IsRedis70 implements script.Host.
+func (h *scriptHost) IsRedis70() bool { return h.call.store.isRedis70() }
 
 // Seed implements script.Host.
 func (h *scriptHost) Seed() uint32 { return uint32(h.call.random()) }

@@ -15,7 +15,8 @@ import (
 //	head      last id 16, highest deleted id 16, entries ever added 8
 //	entry     key: id 16; value: its fields and values, each with its length in front
 //	group     key: name; value: last id delivered 16, entries read 8 (or -1: unknown)
-//	consumer  key: group, name; value: time of its last command 8
+//	consumer  key: group, name; value: time of its last command 8; from Level3 on, time of its
+//	          last new pending entry 8 (or -1: never)
 //	pending   key: group, id 16; value: time of delivery 8, deliveries 8, consumer
 //	owned     key: group, consumer, id 16: the pending entries of a consumer
 //

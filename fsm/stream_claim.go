@@ -35,6 +35,7 @@ func xclaim(c *call) {
 	if o.deliveredMs < 0 || o.deliveredMs > c.now {
 		o.deliveredMs = c.now
 	}
+	g.reportAttempt(&e, c.args[3])
 	var claimed []streamID
 	for _, id := range ids {
 		if c.claim(&e, g, id, minIdleMs, &o) {
@@ -65,7 +66,7 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	if !isPending && c.level() >= Level2 {
 		p.deliveries = 1 // Redis creates a pending entry with one delivery, and then claims it
 	}
-	g.reportSeen(e, c.args[3])
+	g.reportSeen(e, c.args[3], true)
 	p.consumer, p.deliveredMs = c.args[3], o.deliveredMs
 	switch {
 	case o.retryCount >= 0:
@@ -140,6 +141,7 @@ func xautoclaim(c *call) {
 	}
 	e, s := c.editStream(c.args[1])
 	g := c.groupOf(s)
+	g.reportAttempt(&e, c.args[3])
 	var candidates []pendingEntry
 	attempts := count * attemptsPerCount
 	next := streamID{}

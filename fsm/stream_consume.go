@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"strconv"
 
 	"redoubt/keyspace"
@@ -122,7 +121,7 @@ func xgroupCreateConsumer(c *call) {
 		c.int(0)
 		return
 	}
-	g.seen(c.args[4], c.now)
+	c.seen(g, c.args[4], false)
 	e.doneUnwatched("xgroup-createconsumer")
 	c.int(1)
 }
@@ -137,7 +136,7 @@ func xgroupDelConsumer(c *call) {
 	for _, id := range ids {
 		g.acknowledge(id)
 	}
-	g.s.items.Remove(append(g.consumersKey(), c.args[4]...))
+	g.s.items.Remove(g.consumerKey(c.args[4]))
 	e.doneUnwatched("xgroup-delconsumer")
 	c.int(int64(len(ids)))
 }
@@ -174,7 +173,7 @@ func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
-		c.refuseIf(c.isServed() && c.lookup(key).Kind != keyspace.Stream, resp.ErrStreamGone)
+		c.refuseIf(c.isServed() && c.store.isRedis70() && c.lookup(key).Kind != keyspace.Stream, errStreamGone70)
 		g, ok := c.lookupStream(key).group(o.group)
 		if !ok {
 			c.refuse(resp.NoGroupForRead(key, o.group))
@@ -188,22 +187,32 @@ func xreadgroup(c *call) {
 	}
 	served := 0
 	for i := range reads {
-		if r := &reads[i]; r.history || r.g.s.entries > 0 && r.g.last.less(r.g.s.at(r.g.s.entries-1)) {
+		if r := &reads[i]; r.history || r.g.hasUnread() {
 			served++
 		} else {
 			r.g = nil
 		}
 	}
-	if served == 0 {
+	if served == 0 && c.isServed() { // any change of the stream runs the command again, also DELCONSUMER
 		c.noEntries(&o)
 		return
 	}
-	c.streamsHeader(served)
+	if served > 0 {
+		c.streamsHeader(served)
+	}
 	for i, key := range o.keys {
 		if reads[i].g != nil {
 			c.streamHeader(key)
 			c.readForGroup(key, &o, reads[i])
+		} else if !c.store.isRedis70() {
+			e, s := c.editStream(key)
+			g, _ := s.group(o.group)
+			g.reportSeen(&e, o.consumer, false)
+			e.put(false)
 		}
+	}
+	if served == 0 {
+		c.noEntries(&o)
 	}
 }
 
@@ -214,7 +223,7 @@ func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
 	if !read.history {
 		read.after = g.last
 	}
-	g.reportSeen(&e, o.consumer)
+	g.reportSeen(&e, o.consumer, !read.history && !o.noAck)
 	defer func() {
 		g.write()
 		e.put(false)
@@ -333,9 +342,9 @@ func (c *call) pendingSummary(g *streamGroup) {
 		count int
 	}
 	var owners []owner
-	g.consumers(func(name []byte, _ int64) {
-		if n := g.s.countOf(g.ownedKey(name)); n > 0 {
-			owners = append(owners, owner{name, n})
+	g.consumers(func(who consumer) {
+		if n := g.s.countOf(g.ownedKey(who.name)); n > 0 {
+			owners = append(owners, owner{who.name, n})
 		}
 	})
 	c.array(len(owners))
@@ -343,15 +352,5 @@ func (c *call) pendingSummary(g *streamGroup) {
 		c.array(2)
 		c.bulk(o.name)
 		c.bulkString(strconv.Itoa(o.count))
-	}
-}
-
-// consumers calls visit for all consumers, ordered by name.
-func (g *streamGroup) consumers(visit func(name []byte, seenMs int64)) {
-	prefix := g.consumersKey()
-	from, to := g.s.span(prefix)
-	for i := from; i < to; i++ {
-		r := g.s.items.At(i)
-		visit(r.Key[len(prefix):], int64(binary.BigEndian.Uint64(r.Bytes())))
 	}
 }

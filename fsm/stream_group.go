@@ -69,23 +69,6 @@ func (s *stream) countOf(prefix []byte) int {
 	return to - from
 }
 
-// seen updates the time of the last command of a consumer. It creates the consumer if
-// necessary, and reports whether it did.
-func (g *streamGroup) seen(consumer []byte, nowMs int64) (created bool) {
-	key := append(g.consumersKey(), consumer...)
-	created = !hasItem(g.s.items, key)
-	g.s.put(key, binary.BigEndian.AppendUint64(nil, uint64(nowMs)))
-	return created
-}
-
-// reportSeen is seen, and also reports a new consumer to the listener.
-func (g *streamGroup) reportSeen(e *edit, consumer []byte) {
-	if g.seen(consumer, e.call.now) {
-		e.call.outcome("XGROUP", "CREATECONSUMER", e.Key, g.name, consumer)
-		e.report("xgroup-createconsumer")
-	}
-}
-
 // reportPending is setPending, and also reports the change to the listener.
 func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
 	const reportBytes = 256 // a node with a listener keeps the report until the command has ended
@@ -100,10 +83,6 @@ func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
 func (g *streamGroup) reportRead(e *edit) {
 	e.call.outcome("XGROUP", "SETID", e.Key, g.name, g.last, "ENTRIESREAD", g.read)
 	e.report(e.call.spec.Name)
-}
-
-func (g *streamGroup) hasConsumer(consumer []byte) bool {
-	return hasItem(g.s.items, append(g.consumersKey(), consumer...))
 }
 
 func readPending(r *keyspace.Record) pendingEntry {
@@ -178,6 +157,9 @@ func (s *stream) removeAll(prefix []byte) {
 		s.items.Remove(append([]byte(nil), r.Key...))
 	}
 }
+
+// hasUnread reports whether the stream has entries that the group has not read.
+func (g *streamGroup) hasUnread() bool { return g.s.entries > 0 && g.last.less(g.s.at(g.s.entries-1)) }
 
 // delivered updates the group after it has read an entry.
 func (g *streamGroup) delivered(id streamID) {

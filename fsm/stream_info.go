@@ -53,11 +53,16 @@ func xinfoConsumers(c *call) {
 	s := c.infoStream()
 	g := c.groupOfSubcommand(s)
 	c.array(s.countOf(g.consumersKey()))
-	g.consumers(func(name []byte, seenMs int64) {
-		c.mapHeader(3)
-		c.named("name").bulk(name)
-		c.named("pending").int(int64(s.countOf(g.ownedKey(name))))
-		c.named("idle").int(max(c.now-seenMs, 0))
+	since := func(ms int64) int64 { return max(c.now-ms, 0) }
+	showsActive := !c.store.isRedis70()
+	g.consumers(func(who consumer) {
+		c.mapHeader(3 + countPresent(showsActive))
+		c.named("name").bulk(who.name)
+		c.named("pending").int(int64(s.countOf(g.ownedKey(who.name))))
+		c.named("idle").int(since(who.seenMs))
+		if showsActive {
+			c.named("inactive").int(unlessNever(who.activeMs, since))
+		}
 	})
 }
 
@@ -105,7 +110,7 @@ func (c *call) entryAt(s *stream, i int) {
 
 // fullGroups replies all data of all groups. It replies only the first count pending entries.
 func (c *call) fullGroups(s *stream, count int64) {
-	groups := s.groups()
+	groups, showsActive := s.groups(), !c.store.isRedis70()
 	c.named("groups").array(len(groups))
 	for _, g := range groups {
 		c.mapHeader(7)
@@ -115,12 +120,15 @@ func (c *call) fullGroups(s *stream, count int64) {
 		c.named("pel-count").int(int64(s.countOf(g.pendingKey())))
 		c.named("pending").firstPending(g, nil, count)
 		c.named("consumers").array(s.countOf(g.consumersKey()))
-		g.consumers(func(name []byte, seenMs int64) {
-			c.mapHeader(4)
-			c.named("name").bulk(name)
-			c.named("seen-time").int(c.store.dateOf(seenMs))
-			c.named("pel-count").int(int64(s.countOf(g.ownedKey(name))))
-			c.named("pending").firstPending(g, append([]byte{}, name...), count)
+		g.consumers(func(who consumer) {
+			c.mapHeader(4 + countPresent(showsActive))
+			c.named("name").bulk(who.name)
+			c.named("seen-time").int(c.store.dateOf(who.seenMs))
+			if showsActive {
+				c.named("active-time").int(unlessNever(who.activeMs, c.store.dateOf))
+			}
+			c.named("pel-count").int(int64(s.countOf(g.ownedKey(who.name))))
+			c.named("pending").firstPending(g, append([]byte{}, who.name...), count)
 		})
 	}
 }

@@ -55,9 +55,7 @@ type xreadOptions struct {
 
 // parseBlock reads a timeout in ms; 0 means none.
 func (c *call) parseBlock(arg []byte) (ms int64) {
-	ms = c.integerOr(arg, resp.ErrTimeoutNotInteger)
-	c.refuseIf(ms < 0, resp.ErrTimeoutNegative)
-	return ms
+	return c.checkedTimeout(c.integerOr(arg, resp.ErrTimeoutNotInteger))
 }
 
 // xreadOptions reads the arguments.
@@ -79,7 +77,10 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 			c.refuse(resp.ErrSyntax)
 		}
 	}
-	c.refuseIf(len(args)%2 != 0, resp.ErrXReadUnbalanced)
+	if len(args)%2 != 0 {
+		newest := map[bool]string{false: "$", true: ">"}[forGroup]
+		c.refuse(c.store.textOr70(resp.XReadUnbalanced(c.spec.Name, newest), errXReadUnbalanced70))
+	}
 	c.refuseIf(forGroup && o.group == nil, resp.ErrXReadGroupMissing)
 	o.keys, o.ids = args[:len(args)/2], args[len(args)/2:]
 	return o

@@ -4,7 +4,7 @@ package fsm
 // machine, so that all nodes have the same users.
 var aclCommand = container("acl", "6.0.0", "Contains the commands on users and their permissions.", []*Spec{
 	{
-		Name: "deluser", Arity: -3, Flags: adminFlags, run: deleteUser, logged: true,
+		Name: "deluser", Arity: -3, Flags: adminFlags, Tips: allNodesSucceeded, run: deleteUser, logged: true,
 		Since: "6.0.0", Complexity: "O(N), N being the number of users", Syntax: "username ...",
 		Summary: "Deletes users and closes their connections, on all nodes.",
 	},
@@ -26,7 +26,7 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 		Differences: "`requirepass` is a setting of the node. Its password is not in the list.",
 	},
 	{
-		Name: "setuser", Arity: -3, Flags: adminFlags, run: setUser, logged: true,
+		Name: "setuser", Arity: -3, Flags: adminFlags, Tips: allNodesSucceeded, run: setUser, logged: true,
 		Since: "6.0.0", Complexity: "O(N), N being the number of rules", Syntax: "username [rule ...]",
 		Summary:     "Creates or changes a user, on all nodes.",
 		Differences: "A user has at most 1,024 rules. Error texts contain the hash of a password instead of the password.",
@@ -39,7 +39,7 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 
 	{
 		Name: "cat", Arity: -2, Flags: sessionFlags,
-		Since: "6.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[categoryname]",
+		Since: "6.0.0", Complexity: "O(N), N being the number of commands", Syntax: "[category]",
 		Summary: "Lists the categories of commands, or the commands of one category.",
 	},
 	{
@@ -60,7 +60,7 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 		Differences: "Applies only to the connections of the node that receives the command.",
 	},
 	{
-		Name: "save", Arity: 2, Flags: adminFlags,
+		Name: "save", Arity: 2, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "6.0.0", Complexity: "O(N), N being the number of users",
 		Summary: "Writes the users to the node's `aclfile`.",
 	},

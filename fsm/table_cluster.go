@@ -88,7 +88,7 @@ var clusterCommand = container("cluster", "3.0.0", "Contains the cluster command
 		Summary: "Lists the followers of a member.", Differences: onlyMembers,
 	},
 	{
-		Name: "shards", Arity: 2, Flags: FlagStale, Tips: varyingOutput,
+		Name: "shards", Arity: 2, Flags: FlagLoading | FlagStale, Tips: varyingOutput,
 		Since: "7.0.0", Complexity: "O(N), N being the number of members",
 		Summary: "Describes the only shard and its members.", Differences: onlyMembers,
 	},
@@ -99,7 +99,7 @@ var clusterCommand = container("cluster", "3.0.0", "Contains the cluster command
 		Summary: "Lists the followers of a member.", Differences: onlyMembers,
 	},
 	{
-		Name: "slots", Arity: 2, Flags: FlagStale, Tips: varyingOutput,
+		Name: "slots", Arity: 2, Flags: FlagLoading | FlagStale, Tips: varyingOutput,
 		Since: "3.0.0", Complexity: "O(N), N being the number of members",
 		DeprecatedSince: "7.0.0", ReplacedBy: "`CLUSTER SHARDS`",
 		Summary: "Lists the members for each range of slots. Every member has all slots. The leader comes first.", Differences: onlyMembers,
@@ -120,7 +120,7 @@ func clusterChanges() (rows []*Spec) {
 		{"delslotsrange", "7.0.0", "<start-slot:integer end-slot:integer> ...", -4},
 		{"flushslots", "3.0.0", "", 2},
 		{"forget", "3.0.0", "node-id:string", 3},
-		{"meet", "3.0.0", "ip:string port:integer [cluster_bus_port:integer]", -4},
+		{"meet", "3.0.0", "ip:string port:integer [cluster-bus-port:integer]", -4},
 		{"replicate", "3.0.0", "node-id:string", 3},
 		{"reset", "3.0.0", "[HARD | SOFT]", -2},
 		{"saveconfig", "3.0.0", "", 2},

@@ -33,6 +33,7 @@ var connectionCommands = []*Spec{
 	{
 		Name: "quit", Arity: -1, Flags: preAuthFlags,
 		Since: "1.0.0", Complexity: "O(1)",
+		DeprecatedSince: "7.2.0", ReplacedBy: "just closing the connection",
 		Summary: "Closes the connection.",
 	},
 	{
@@ -85,12 +86,12 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 		Summary: "Turns the replies to the connection on or off.",
 	},
 	{
-		Name: "setinfo", Arity: 4, Flags: sessionFlags,
+		Name: "setinfo", Arity: 4, Flags: sessionFlags, Tips: allNodesSucceeded,
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "<LIB-NAME libname | LIB-VER libver>",
 		Summary: "Records the name or version of the client library.",
 	},
 	{
-		Name: "setname", Arity: 3, Flags: sessionFlags,
+		Name: "setname", Arity: 3, Flags: sessionFlags, Tips: allNodesSucceeded,
 		Since: "2.6.9", Complexity: "O(1)", Syntax: "connection-name",
 		Summary: "Names the connection.",
 	},
@@ -99,7 +100,7 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 	{
 		Name: "kill", Arity: -3, Flags: adminFlags,
 		Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-		Syntax:      "<ip:port | <[ID client-id:integer] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME yes/no]> ...>",
+		Syntax:      "<ip:port | <[ID client-id:integer] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>]> ...>",
 		Summary:     "Closes connections.",
 		Differences: ofThisNode,
 	},
@@ -113,7 +114,7 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 	},
 	{
 		Name: "pause", Arity: -3, Flags: adminFlags,
-		Since: "2.9.50", Complexity: "O(1)", Syntax: "timeout:integer [WRITE | ALL]",
+		Since: "3.0.0", Complexity: "O(1)", Syntax: "timeout:integer [WRITE | ALL]",
 		Summary:     "Delays the commands of clients for some time.",
 		Differences: ofThisNode,
 	},

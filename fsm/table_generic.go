@@ -83,14 +83,14 @@ var genericCommands = []*Spec{
 	{
 		Name: "randomkey", Arity: 1, Flags: FlagReadonly, run: randomKey,
 		Since: "1.0.0", Complexity: "O(1)",
-		Tips:    []string{"request_policy:all_shards", "nondeterministic_output"},
+		Tips:    []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 		Summary: "Returns the name of a random key of the database.",
 	},
 	{
 		Name: "scan", Arity: -2, Flags: FlagReadonly, run: scan,
 		Since: "2.8.0", Complexity: "O(1) for every call, O(N) for a complete iteration, N being the number of keys",
 		Syntax:      "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type]",
-		Tips:        []string{"nondeterministic_output", "request_policy:special"},
+		Tips:        []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
 		Summary:     "Iterates over the names of the keys in steps.",
 		Differences: "A cursor is valid on every node, also after a change of leader.",
 	},
@@ -224,11 +224,11 @@ var waitCommands = []*Spec{
 		Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved.",
 	},
 	{
-		Name: "wait", Arity: 3, Flags: FlagNoScript, Categories: CategoryConnection,
+		Name: "wait", Arity: 3, Categories: CategoryConnection,
 		Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer",
 		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
 		Summary:     "Waits until the connection's writes are stored on a number of other nodes.",
-		Differences: "When a write is answered, a majority has stored it already. So WAIT for a majority returns immediately.",
+		Differences: "When a write is answered, a majority has stored it already. So WAIT for a majority returns immediately. In a script it replies 0.",
 	},
 	{
 		Name: "waitaof", Arity: 4, Flags: FlagNoScript, Categories: CategoryConnection,

@@ -27,7 +27,7 @@ var listCommands = []*Spec{
 
 	// The commands that wait for an element.
 	{
-		Name: "blmove", Arity: 6, Flags: FlagWrite | FlagDenyOOM | FlagNoScript | FlagBlocking, KeySpecs: moveKeys(), run: blmove,
+		Name: "blmove", Arity: 6, Flags: FlagWrite | FlagDenyOOM | FlagBlocking, KeySpecs: moveKeys(), run: blmove,
 		Since: "6.2.0", Complexity: "O(1)", Syntax: "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
 		Summary: "Like LMOVE, but waits for an element if there is none.",
 	},
@@ -38,17 +38,17 @@ var listCommands = []*Spec{
 		Summary: "Like LMPOP, but waits for an element if there is none.",
 	},
 	{
-		Name: "blpop", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: blpop,
+		Name: "blpop", Arity: -3, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: blpop,
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
 		Summary: "Removes the first element of the first list that exists and returns it. Waits for one if there is none.",
 	},
 	{
-		Name: "brpop", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: brpop,
+		Name: "brpop", Arity: -3, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(), run: brpop,
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
 		Summary: "Removes the last element of the first list that exists and returns it. Waits for one if there is none.",
 	},
 	{
-		Name: "brpoplpush", Arity: 4, Flags: FlagWrite | FlagDenyOOM | FlagNoScript | FlagBlocking, KeySpecs: moveKeys(), run: brpoplpush,
+		Name: "brpoplpush", Arity: 4, Flags: FlagWrite | FlagDenyOOM | FlagBlocking, KeySpecs: moveKeys(), run: brpoplpush,
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "source:key destination:key timeout:double",
 		DeprecatedSince: "6.2.0", ReplacedBy: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
 		Summary: "Like RPOPLPUSH, but waits for an element if there is none.",

@@ -139,12 +139,12 @@ var configCommand = container("config", "2.0.0", "Contains the commands on the n
 		Summary: "Returns the parameters that match glob patterns.",
 	},
 	{
-		Name: "resetstat", Arity: 2, Flags: adminFlags,
+		Name: "resetstat", Arity: 2, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "2.0.0", Complexity: "O(1)",
 		Summary: "Sets counters of INFO to zero.",
 	},
 	{
-		Name: "rewrite", Arity: 2, Flags: adminFlags,
+		Name: "rewrite", Arity: 2, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "2.8.0", Complexity: "O(1)",
 		Summary: "Writes the current configuration to the configuration file.",
 	},
@@ -186,7 +186,7 @@ var latencyCommand = container("latency", "2.8.13", "Contains the commands on la
 		Summary: "Returns the newest latency of each kind of event.",
 	},
 	{
-		Name: "reset", Arity: -2, Flags: adminFlags, Tips: allNodesSucceeded,
+		Name: "reset", Arity: -2, Flags: adminFlags, Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum"},
 		Since: "2.8.13", Complexity: "O(1)", Syntax: "[event ...]",
 		Summary: "Deletes the recorded latencies.",
 	},
@@ -273,12 +273,12 @@ var commandCommand = &Spec{
 			Summary: "Returns the documentation of commands.",
 		},
 		{
-			Name: "getkeys", Arity: -4, Flags: commandFlags, Since: "2.8.13", Syntax: "command arg ...",
+			Name: "getkeys", Arity: -3, Flags: commandFlags, Since: "2.8.13", Syntax: "command [arg ...]",
 			Complexity: "O(N), N being the number of arguments",
 			Summary:    "Finds the keys in a command.",
 		},
 		{
-			Name: "getkeysandflags", Arity: -4, Flags: commandFlags, Since: "7.0.0", Syntax: "command arg ...",
+			Name: "getkeysandflags", Arity: -3, Flags: commandFlags, Since: "7.0.0", Syntax: "command [arg ...]",
 			Complexity: "O(N), N being the number of arguments",
 			Summary:    "Finds the keys in a command and how it uses them.",
 		},

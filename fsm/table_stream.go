@@ -39,7 +39,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xsetid", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xsetid,
-		Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries_added:integer] [MAXDELETEDID max_deleted_entry_id]",
+		Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
 		Summary: "Sets the last id of a stream. Tools that copy streams need it.",
 	},
 	{
@@ -62,7 +62,7 @@ var streamCommands = []*Spec{
 	{
 		Name: "xclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xclaim,
 		Since: "5.0.0", Complexity: "O(log N) for each entry",
-		Syntax:  "key group consumer min-idle-time id ... [IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID id]",
+		Syntax:  "key group consumer min-idle-time id ... [IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid]",
 		Tips:    varyingOutput,
 		Summary: "Assigns pending entries to another consumer.",
 	},
@@ -85,28 +85,28 @@ var streamCommands = []*Spec{
 var xgroupCommand = container("xgroup", "5.0.0", "Contains the commands that manage consumer groups.", []*Spec{
 	{
 		Name: "create", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreate,
-		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key groupname <id | $> [MKSTREAM] [ENTRIESREAD entries_read:integer]",
+		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]",
 		Summary: "Creates a consumer group.",
 	},
 	{
 		Name: "createconsumer", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreateConsumer,
-		Since: "6.2.0", Complexity: "O(log N)", Syntax: "key groupname consumername",
+		Since: "6.2.0", Complexity: "O(log N)", Syntax: "key group consumer",
 		Summary: "Creates a consumer in a group.",
 	},
 	{
 		Name: "delconsumer", Arity: 5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDelConsumer,
-		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries", Syntax: "key groupname consumername",
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries", Syntax: "key group consumer",
 		Summary: "Deletes a consumer, and returns the number of its pending entries.",
 	},
 	{
 		Name: "destroy", Arity: 4, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDestroy,
-		Since: "5.0.0", Complexity: "O(M log N), M being the number of pending entries", Syntax: "key groupname",
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of pending entries", Syntax: "key group",
 		Summary: "Deletes a consumer group.",
 	},
 	helpCommand("5.0.0"),
 	{
 		Name: "setid", Arity: -5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW update"), run: xgroupSetID,
-		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key groupname <id | $> [ENTRIESREAD entries_read:integer]",
+		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key group <id | $> [ENTRIESREAD entries-read:integer]",
 		Summary: "Sets the id after which a group reads.",
 	},
 })
@@ -116,7 +116,7 @@ var xinfoKey = keyAt(2, "RO access")
 var xinfoCommand = container("xinfo", "5.0.0", "Contains the commands that describe streams.", []*Spec{
 	{
 		Name: "consumers", Arity: 4, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoConsumers, NeedsClock: true, Tips: varyingOutput,
-		Since: "5.0.0", Complexity: "O(N), N being the number of consumers", Syntax: "key groupname",
+		Since: "5.0.0", Complexity: "O(N), N being the number of consumers", Syntax: "key group",
 		Summary: "Lists the consumers of a group.",
 	},
 	{

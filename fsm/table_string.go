@@ -30,7 +30,7 @@ var stringCommands = []*Spec{
 	{
 		Name: "lcs", Arity: -3, Flags: FlagReadonly, KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Last: 1, Step: 1}}, run: lcs,
 		Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
-		Syntax:      "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len:integer] [WITHMATCHLEN]",
+		Syntax:      "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
 		Summary:     "Finds the longest common subsequence of two strings.",
 		Differences: "Its internal table may have 512 MB, independent of proto-max-bulk-len.",
 	},
@@ -77,12 +77,12 @@ var stringCommands = []*Spec{
 	{
 		Name: "msetnx", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW insert"), run: msetNX,
 		Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
-		Tips:    []string{"request_policy:multi_shard", "response_policy:agg_min"},
 		Summary: "Sets the strings at several keys. Sets none if one of the keys exists.",
 	},
 	{
 		Name: "psetex", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"), run: psetEx,
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer value",
+		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `PX` argument",
 		Summary: "Sets the string at a key and its time to live in milliseconds.",
 	},
 	{
@@ -93,11 +93,13 @@ var stringCommands = []*Spec{
 	{
 		Name: "setex", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"), run: setEx,
 		Since: "2.0.0", Complexity: "O(1)", Syntax: "key seconds:integer value",
+		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `EX` argument",
 		Summary: "Sets the string at a key and its time to live in seconds.",
 	},
 	{
 		Name: "setnx", Arity: 3, Flags: fastWrite, KeySpecs: oneKey("OW insert"), run: setNX,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value",
+		DeprecatedSince: "2.6.12", ReplacedBy: "`SET` with the `NX` argument",
 		Summary: "Sets the string at a key that does not exist.",
 	},
 	{

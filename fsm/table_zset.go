@@ -199,12 +199,12 @@ var zsetCommands = []*Spec{
 		Summary: "Does what ZMPOP does, and waits for a member if there is none.",
 	},
 	{
-		Name: "bzpopmax", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking | FlagFast, KeySpecs: keysBeforeTimeout(), run: bzpopmax,
+		Name: "bzpopmax", Arity: -3, Flags: FlagWrite | FlagBlocking | FlagFast, KeySpecs: keysBeforeTimeout(), run: bzpopmax,
 		Since: "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
 		Summary: "Removes the member with the highest score from the first sorted set that exists. Waits for one if there is none.",
 	},
 	{
-		Name: "bzpopmin", Arity: -3, Flags: FlagWrite | FlagNoScript | FlagBlocking | FlagFast, KeySpecs: keysBeforeTimeout(), run: bzpopmin,
+		Name: "bzpopmin", Arity: -3, Flags: FlagWrite | FlagBlocking | FlagFast, KeySpecs: keysBeforeTimeout(), run: bzpopmin,
 		Since: "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
 		Summary: "Removes the member with the lowest score from the first sorted set that exists. Waits for one if there is none.",
 	},

@@ -76,7 +76,7 @@ func listUsers(c *call) {
 	all := c.store.users.All()
 	c.array(len(all))
 	for _, u := range all {
-		c.bulkString(u.String())
+		c.bulkString(c.store.shownUser(u).String())
 	}
 }
 
@@ -87,7 +87,7 @@ func getUser(c *call) {
 		return
 	}
 	c.mapHeader(6)
-	c.named("flags").bulkStrings(c.setHeader, u.Flags())
+	c.named("flags").bulkStrings(c.setHeader, c.store.shownUser(u).Flags())
 	c.named("passwords").bulkStrings(c.array, u.Passwords())
 	rights := u.Rights()
 	c.rights(rights[0])
@@ -114,14 +114,14 @@ func dryRun(c *call) {
 		c.refuse(resp.UserNotFound(c.args[2]))
 	case spec == nil:
 		c.refuse(resp.CommandNotFound(command[0]))
-	case !spec.arityFits(len(command)):
+	case !c.store.arityFits(spec, len(command)):
 		c.refuse(resp.WrongArity(spec.Name))
 	}
 	d, _ := check(c.store.users, user.ID, spec, command, c.level())
 	if c.level() >= Level2 {
 		d = Denied(c.store.users, user.ID, spec, command)
 	}
-	const denied = "This user has no permissions to "
+	denied := c.store.textOr70("User "+user.Name, "This user") + " has no permissions to "
 	switch d.Reason {
 	case acl.Allowed:
 		c.ok()
@@ -132,6 +132,6 @@ func dryRun(c *call) {
 	case acl.NoCommand:
 		c.bulkString(denied + "run the '" + cmp.Or(d.Needed, spec.Name) + "' command")
 	default:
-		c.refuse(NoPermission(d, spec))
+		c.refuse(c.store.noPermission(d, spec))
 	}
 }

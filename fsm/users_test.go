@@ -50,8 +50,8 @@ func TestPermissionsFollowLogOrder(t *testing.T) {
 		got = append(got, showReply(r))
 	}
 	want := []string{
-		"OK", "-" + resp.NoPermCommand("get"), "-" + resp.ErrNoPermKey,
-		"OK", `"1"`, "-" + resp.NoPermCommand("set"),
+		"OK", "-" + resp.NoPermCommand("ann", "get"), "-" + resp.ErrNoPermKey,
+		"OK", `"1"`, "-" + resp.NoPermCommand("ann", "set"),
 		":1", "-" + resp.ErrNoAuth, "OK", "-" + resp.ErrNoAuth, // a new user with the name ann
 	}
 	if !slices.Equal(got, want) {
@@ -64,7 +64,7 @@ func TestPermissionsOfTheDefaultUser(t *testing.T) {
 	s.expect(t, "default", "ACL SETUSER default resetkeys ~a* -get", "OK")
 	s.expect(t, "default", "SET a 1", "OK")
 	s.expect(t, "default", "SET b 1", "-"+resp.ErrNoPermKey)
-	s.expect(t, "default", "GET a", "-"+resp.NoPermCommand("get"))
+	s.expect(t, "default", "GET a", "-"+resp.NoPermCommand("default", "get"))
 	s.expect(t, "default", "ACL SETUSER default allkeys +@all", "OK")
 	s.expect(t, "default", "GET b", "nil")
 	s.expect(t, "default", "ACL DELUSER bob default", "-"+resp.ErrDefaultUser)
@@ -86,7 +86,7 @@ func TestPermissionsInTransactions(t *testing.T) {
 // TestPermissionsWhileWaiting: a client that loses the permission for a key while it waits gets
 // nothing from the key.
 func TestPermissionsWhileWaiting(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	s.Apply(1, entryOf(1, 1, command(0, "ACL", "SETUSER", "ann", "on", "~a", "+blpop")), nil)
 	wait := command(0, "BLPOP", "a", "0")
 	wait.User, wait.Waiting = s.users.Named("ann").ID, &Waiting{}
@@ -163,7 +163,7 @@ func TestRightsOfOtherNames(t *testing.T) {
 			sent := command(0, strings.Fields(c.line)...)
 			sent.User = s.users.Named("ann").ID
 			reply := string(s.Apply(2, entryOf(1, 1, sent), nil))
-			if missing == "" && strings.Contains(reply, "NOPERM") || missing != "" && reply != "-"+resp.NoPermCommand(missing)+"\r\n" {
+			if missing == "" && strings.Contains(reply, "NOPERM") || missing != "" && reply != "-NOPERM this user has no permissions to run the '"+missing+"' command\r\n" {
 				t.Errorf("level %d, %s: %s replies %q, want the missing right %q", level, c.rules, c.line, reply, missing)
 			}
 		}
@@ -290,10 +290,10 @@ func TestPermissionsForNestedCommands(t *testing.T) {
 	s.expect(t, "default", "ACL SETUSER ann on ~a +redoubt|once +eval +get +set", "OK")
 	s.expect(t, "ann", "REDOUBT ONCE "+id+"-1 SET a 1", "OK")
 	s.expect(t, "ann", "REDOUBT ONCE "+id+"-2 SET secret 1", "-"+resp.ErrNoPermKey)
-	s.expect(t, "ann", "REDOUBT ONCE "+id+"-3 DEL a", "-"+resp.NoPermCommand("del"))
+	s.expect(t, "ann", "REDOUBT ONCE "+id+"-3 DEL a", "-"+resp.NoPermCommand("ann", "del"))
 	s.expect(t, "ann", `EVAL "return redis.call('get', 'a')" 0`, `"1"`)
 	for _, command := range []string{"'get', 'secret'", "'del', 'a'"} {
-		if reply := s.say(t, "ann", `EVAL "return redis.call(`+command+`)" 0`); !strings.HasPrefix(reply, "-"+resp.NoPermInScript("can't")) {
+		if reply := s.say(t, "ann", `EVAL "return redis.call(`+command+`)" 0`); !strings.HasPrefix(reply, "-"+"ERR ACL failure in script: ") {
 			t.Errorf("a script of ann calls %s: %s", command, reply)
 		}
 	}

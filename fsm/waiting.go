@@ -216,7 +216,7 @@ func (s *executor) serve(w *waiter, seeds *seeds) bool {
 	served.waits, served.undo = false, nil
 	var reply []byte
 	if d := s.denied(&served.command); d.Reason != acl.Allowed { // the permissions have changed
-		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
+		reply = resp.AppendError(reply, s.noPermission(d, served.command.Spec))
 	} else {
 		var errText string
 		reply, errText = s.withinLimits(&s.meters.waiters, &w.command, func() []byte {

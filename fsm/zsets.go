@@ -209,14 +209,18 @@ func zscan(c *call) {
 }
 
 // scannedScore replies a score in the format of ZSCAN, which is a string in RESP3, too. If the
-// set is a listpack in Redis, whole numbers have all their digits.
+// set is a listpack in Redis, whole numbers have all their digits. In a skiplist, scores have 17 digits.
 func (c *call) scannedScore(score float64, inSkiplist bool) {
 	const maxWhole = 1 << 62
-	if !inSkiplist && math.Abs(score) <= maxWhole && score == math.Trunc(score) {
-		c.bulkString(strconv.FormatInt(int64(score), 10))
-	} else {
+	switch {
+	case inSkiplist:
 		c.count(doubleSteps)
-		c.out = resp.AppendDouble(c.out, score, 2)
+		c.out = resp.AppendDouble17(c.out, score, 2)
+	case math.Abs(score) <= maxWhole && score == math.Trunc(score):
+		c.bulkString(strconv.FormatInt(int64(score), 10))
+	default:
+		c.count(doubleSteps)
+		c.out = c.store.appendDouble(c.out, score, 2)
 	}
 }
 

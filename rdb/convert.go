@@ -15,7 +15,7 @@ func Portable(payload []byte) []byte {
 		return payload
 	}
 	if n > 0 && isNewStream(payload[0]) {
-		return withOlderStream(payload)
+		return withOlderStream(payload, false)
 	}
 	if _, isKnown := kinds[payload[0]]; !isKnown && n > 0 && payload[0] != formLibrary {
 		return payload
@@ -24,9 +24,17 @@ func Portable(payload []byte) []byte {
 	return w.Payload()
 }
 
-// withOlderStream writes an intact payload of a stream again, in the form of Redis 7.0. It returns a
+// ForRedis70 returns a payload as Redis 7.0 reads it. A stream loses Consumer.ActiveMs.
+func ForRedis70(payload []byte) []byte {
+	if len(payload) <= footBytes || payload[0] != formStream3 || !isIntact(payload) {
+		return payload
+	}
+	return withOlderStream(payload, true)
+}
+
+// withOlderStream writes an intact payload of a stream again, for Redis 7.2 or 7.0. It returns a
 // stream that cannot be read as it is.
-func withOlderStream(payload []byte) []byte {
+func withOlderStream(payload []byte, isFor70 bool) []byte {
 	var ids []StreamID
 	var entries [][][]byte
 	v, _ := OpenAnyVersion(payload, math.MaxInt32)
@@ -34,7 +42,7 @@ func withOlderStream(payload []byte) []byte {
 	if err != nil {
 		return payload
 	}
-	var w Writer
+	w := Writer{dropsActive: isFor70}
 	s.Entries = uint64(len(ids))
 	w.Stream(s, func(yield func(StreamID, [][]byte) bool) {
 		for i := 0; i < len(ids) && yield(ids[i], entries[i]); i++ {

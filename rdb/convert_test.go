@@ -17,7 +17,7 @@ func TestStreamOfRedis88(t *testing.T) {
 		"\x01\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01" +
 		"@d@d\x01\x02pp\x01\x02ii\x81\x00\x00\x01\xa2\xae\xb7]j\x00\x01\x00\x0e\x00\xfc\xad\xc6\xa5B\x81;\x99"
 	const want = "stream 1-1[a b] 1798227582314-0[a b] {Entries:2 Last:{Ms:1798227582314 Seq:0} Deleted:{Ms:0 Seq:0} Added:2 " +
-		"Groups:[{Name:[103] Last:{Ms:1798227582314 Seq:0} Read:2 Consumers:[{Name:[99] SeenMs:1798227582343} {Name:[] SeenMs:0}] " +
+		"Groups:[{Name:[103] Last:{Ms:1798227582314 Seq:0} Read:2 Consumers:[{Name:[99] SeenMs:1798227582343 ActiveMs:1798227582343} {Name:[] SeenMs:0 ActiveMs:0}] " +
 		"Pending:[{ID:{Ms:1 Seq:1} Consumer:1 DeliveredMs:0 Deliveries:1} " +
 		"{ID:{Ms:1798227582314 Seq:0} Consumer:0 DeliveredMs:1798227582343 Deliveries:1}]}] SaysRead:true}"
 	body := payload[1 : len(payload)-footBytes]

@@ -198,7 +198,7 @@ func (f *File) entry(form byte, e *Entry) {
 	e.Payload = w.Payload()
 	e.Value = &Value{Kind: kind, form: form, in: &reader{b: e.Payload[1 : 1+len(body)], spare: maxTextBytes}}
 	if isNewStream(form) {
-		e.Payload = withOlderStream(e.Payload)
+		e.Payload = withOlderStream(e.Payload, false)
 	}
 }
 

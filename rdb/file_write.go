@@ -25,7 +25,7 @@ type output struct {
 // Redis 7.0 and newer can read the file. Only Redis 7.4 and newer accept hashes whose fields
 // expire.
 func NewFileWriter(send func(piece []byte) error) *Writer {
-	w := &Writer{b: make([]byte, 0, pieceBytes), file: &output{send: send}}
+	w := &Writer{b: make([]byte, 0, pieceBytes), file: &output{send: send}, dropsActive: true}
 	w.append(fmt.Appendf(nil, "REDIS%04d", writtenVersion))
 	return w
 }

@@ -62,6 +62,8 @@ const (
 	// writtenVersion is the version of Redis 7.0. Older versions cannot read the streams that this
 	// package writes.
 	writtenVersion = 10
+	// activeTimeVersion is the version of Redis 7.2, which has formStream3.
+	activeTimeVersion = 11
 	// newestVersion is the version of Redis 7.4 and 8.0, in which hash fields can expire.
 	newestVersion = 12
 	// valkeyVersion is the version of Valkey 9.

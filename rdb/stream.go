@@ -34,7 +34,13 @@ const UnknownRead = -1
 type Consumer struct {
 	Name   []byte
 	SeenMs int64 // Unix time of its last command
+	// ActiveMs is the Unix time at which it last got a pending entry, or NeverActive. It equals
+	// SeenMs if the payload is from Redis before 7.2.
+	ActiveMs int64
 }
+
+// NeverActive is the value of Consumer.ActiveMs if the consumer has never got a pending entry.
+const NeverActive = -1
 
 // Pending is an entry that was delivered but not acknowledged.
 type Pending struct {
@@ -165,10 +171,11 @@ func (v *Value) group() Group {
 		g.Pending = append(g.Pending, p)
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
-		g.Consumers = append(g.Consumers, Consumer{r.text(), int64(r.uint64())})
-		if v.form >= formStream3 {
-			r.uint64()
+		c := Consumer{Name: r.text(), SeenMs: int64(r.uint64())}
+		if c.ActiveMs = c.SeenMs; v.form >= formStream3 {
+			c.ActiveMs = int64(r.uint64())
 		}
+		g.Consumers = append(g.Consumers, c)
 		r.pendingOf(&g, len(g.Consumers)-1)
 	}
 	// Redis shows an entry without a consumer as one of the consumer "".

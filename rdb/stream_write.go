@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"iter"
 	"math"
+	"slices"
 )
 
 // CompareIDs returns -1, 0 or 1 if a is before, equal to or after b.
@@ -19,8 +20,14 @@ const blockEntries = 100
 
 // Stream writes a stream. entries must have s.Entries entries, ordered by ID. The fields of each
 // alternate between names and values.
+//
+// A payload has the form of Redis 7.2 if Consumer.ActiveMs needs that. A file loses these times.
 func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
-	w.form(formStream2)
+	form := byte(formStream2)
+	if !w.dropsActive && s.hasActiveTimes() {
+		form, w.version = formStream3, activeTimeVersion
+	}
+	w.form(form)
 	w.number((s.Entries + blockEntries - 1) / blockEntries)
 	var first StreamID
 	var block streamBlock
@@ -46,8 +53,14 @@ func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
 	w.number(s.Added)
 	w.number(uint64(len(s.Groups)))
 	for i := range s.Groups {
-		w.group(&s.Groups[i])
+		w.group(&s.Groups[i], form)
 	}
+}
+
+func (s *Stream) hasActiveTimes() bool {
+	return slices.ContainsFunc(s.Groups, func(g Group) bool {
+		return slices.ContainsFunc(g.Consumers, func(c Consumer) bool { return c.ActiveMs != c.SeenMs })
+	})
 }
 
 func (w *Writer) id(id StreamID) {
@@ -55,7 +68,7 @@ func (w *Writer) id(id StreamID) {
 	w.number(id.Seq)
 }
 
-func (w *Writer) group(g *Group) {
+func (w *Writer) group(g *Group, form byte) {
 	w.Text(g.Name)
 	w.id(g.Last)
 	w.number(uint64(g.Read))
@@ -71,6 +84,9 @@ func (w *Writer) group(g *Group) {
 	for i, consumer := range g.Consumers {
 		w.Text(consumer.Name)
 		w.uint64(uint64(consumer.SeenMs))
+		if form == formStream3 {
+			w.uint64(uint64(consumer.ActiveMs))
+		}
 		w.number(uint64(len(owned[i])))
 		for _, id := range owned[i] {
 			w.append(appendID(nil, id))

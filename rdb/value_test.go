@@ -172,7 +172,7 @@ func someStream(entries int) (*Stream, iter.Seq2[StreamID, [][]byte]) {
 			{Name: []byte("empty"), Read: UnknownRead},
 			{
 				Name: []byte("g"), Last: StreamID{5, 0}, Read: 3,
-				Consumers: []Consumer{{[]byte("c1"), 1_700_000_000_000}, {[]byte("c2"), 0}},
+				Consumers: []Consumer{{[]byte("c1"), 1_700_000_000_000, 1_700_000_000_000}, {[]byte("c2"), 0, NeverActive}},
 				Pending:   []Pending{{StreamID{4, 0}, 1, 1_700_000_000_001, 1}, {StreamID{4, 1}, 0, 5, 1 << 40}},
 			},
 		},
@@ -217,9 +217,9 @@ func TestStream(t *testing.T) {
 	const head = "\x00\x00\x05\x01" // no entries, last id 5-1
 	for _, test := range []struct{ body, want string }{
 		{"\x0f" + head + "\x01\x01g\x04\x00\x00\x01\x01c" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x00",
-			"stream {Entries:0 Last:{Ms:5 Seq:1} Deleted:{Ms:0 Seq:0} Added:0 Groups:[{Name:[103] Last:{Ms:4 Seq:0} Read:-1 Consumers:[{Name:[99] SeenMs:1}] Pending:[]}] SaysRead:false}"},
+			"stream {Entries:0 Last:{Ms:5 Seq:1} Deleted:{Ms:0 Seq:0} Added:0 Groups:[{Name:[103] Last:{Ms:4 Seq:0} Read:-1 Consumers:[{Name:[99] SeenMs:1 ActiveMs:1}] Pending:[]}] SaysRead:false}"},
 		{"\x15" + head + "\x00\x00\x03\x00\x09" + "\x01\x01g\x04\x00\x02\x00\x01\x01c" + "\x01\x00\x00\x00\x00\x00\x00\x00" + "\x02\x00\x00\x00\x00\x00\x00\x00" + "\x00",
-			"stream {Entries:0 Last:{Ms:5 Seq:1} Deleted:{Ms:3 Seq:0} Added:9 Groups:[{Name:[103] Last:{Ms:4 Seq:0} Read:2 Consumers:[{Name:[99] SeenMs:1}] Pending:[]}] SaysRead:true}"},
+			"stream {Entries:0 Last:{Ms:5 Seq:1} Deleted:{Ms:3 Seq:0} Added:9 Groups:[{Name:[103] Last:{Ms:4 Seq:0} Read:2 Consumers:[{Name:[99] SeenMs:1 ActiveMs:2}] Pending:[]}] SaysRead:true}"},
 	} {
 		if got := show(seal(test.body)); got != test.want {
 			t.Errorf("got  %s\nwant %s", got, test.want)

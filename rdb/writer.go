@@ -17,6 +17,8 @@ type Writer struct {
 	earliest int64  // earliest expiry of the fields of a hash
 	key      []byte // in a file: key of the next value
 	file     *output
+
+	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
 }
 
 // String writes a string value of n bytes, which come in pieces.

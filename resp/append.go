@@ -15,7 +15,7 @@ import (
 // built-in append. The caller builds the whole reply in one []byte and writes it to the socket once.
 //
 // proto is the protocol version of the connection: 2 or 3. If RESP2 does not have a type, the functions
-// write the RESP2 type that Redis 7.0 uses instead.
+// write the RESP2 type that Redis uses instead.
 
 // AppendSimple appends a simple string. CR and LF in s become spaces.
 func AppendSimple(dst []byte, s string) []byte { return redcon.AppendString(dst, s) }
@@ -92,11 +92,21 @@ func AppendSet(dst []byte, n, proto int) []byte { return appendAggregate(dst, '~
 // AppendPush appends the header of a push message. The caller appends the n values after it.
 func AppendPush(dst []byte, n, proto int) []byte { return appendAggregate(dst, '>', n, proto) }
 
-// AppendDouble appends a floating-point number with 17 significant digits, like Redis 7.0: 0.1
-// becomes 0.10000000000000001.
+// AppendDouble appends a floating-point number, see AppendFloat.
 func AppendDouble(dst []byte, f float64, proto int) []byte {
 	var number [32]byte
-	text := appendG17(number[:0], f)
+	return AppendDoubleText(dst, AppendFloat(number[:0], f), proto)
+}
+
+// AppendDouble17 appends a floating-point number with 17 significant digits, like Redis 7.0: 0.1
+// becomes 0.10000000000000001.
+func AppendDouble17(dst []byte, f float64, proto int) []byte {
+	var number [32]byte
+	return AppendDoubleText(dst, appendG17(number[:0], f), proto)
+}
+
+// AppendDoubleText appends a floating-point number that is already printed.
+func AppendDoubleText(dst, text []byte, proto int) []byte {
 	if proto == 2 {
 		return appendBulk(dst, text)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // The error replies, without the leading '-': code, space, message. The texts are exactly those of
-// Redis 7.0, because clients compare them. Errors that only redoubt has are in errors_own.go.
+// Redis 7.2, because clients compare them. Errors that only redoubt has are in errors_own.go.
 const (
 	// Any command.
 	ErrSyntax             = "ERR syntax error"
@@ -20,6 +20,7 @@ const (
 	ErrOutOfRange         = "ERR value is out of range"
 	ErrIndexOutOfRange    = "ERR index out of range"
 	ErrTimeoutNegative    = "ERR timeout is negative"
+	ErrTimeoutRange       = "ERR timeout is out of range"
 	ErrTimeoutNotFloat    = "ERR timeout is not a float or out of range"
 	ErrTimeoutNotInteger  = "ERR timeout is not an integer or out of range"
 	ErrOOM                = "OOM command not allowed when used memory > 'maxmemory'."
@@ -39,7 +40,7 @@ const (
 
 	// Connection.
 	ErrNoAuth            = "NOAUTH Authentication required."
-	ErrHelloNoAuth       = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
+	ErrHelloNoAuth       = "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time"
 	ErrWrongPass         = "WRONGPASS invalid username-password pair or user is disabled."
 	ErrAuthNotConfigured = "ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?"
 	ErrNoProto           = "NOPROTO unsupported protocol version"
@@ -52,8 +53,6 @@ const (
 	ErrUnblockReason     = "ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"
 	ErrPauseMode         = "ERR CLIENT PAUSE mode must be WRITE or ALL"
 	ErrDBIndex           = "ERR DB index is out of range"
-	ErrNoPermKey         = "NOPERM this user has no permissions to access one of the keys used as arguments"
-	ErrNoPermChannel     = "NOPERM this user has no permissions to access one of the channels used as arguments"
 
 	// CLIENT TRACKING and CACHING.
 	ErrRedirectTwice      = "ERR A client can only redirect to a single other client"
@@ -111,27 +110,27 @@ const (
 	ErrNotHLL     = "WRONGTYPE Key is not a valid HyperLogLog string value."
 	ErrHLLDamaged = "INVALIDOBJ Corrupted HLL object detected"
 	// Streams.
-	ErrStreamID            = "ERR Invalid stream ID specified as stream command argument"
-	ErrStreamStart         = "ERR invalid start ID for the interval"
-	ErrStreamEnd           = "ERR invalid end ID for the interval"
-	ErrStreamTrimTwice     = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
-	ErrStreamMaxLen        = "ERR The MAXLEN argument must be >= 0."
-	ErrStreamLimit         = "ERR The LIMIT argument must be >= 0."
-	ErrStreamLimitAlone    = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
-	ErrStreamLimitExact    = "ERR syntax error, LIMIT cannot be used without the special ~ option"
-	ErrStreamTrimNothing   = "ERR syntax error, XTRIM must be called with a trimming strategy"
-	ErrStreamZeroID        = "ERR The ID specified in XADD must be greater than 0-0"
-	ErrStreamSmallID       = "ERR The ID specified in XADD is equal or smaller than the target stream top item"
-	ErrStreamExhausted     = "ERR The stream has exhausted the last possible ID, unable to add more items"
-	ErrStreamAddedNegative = "ERR entries_added must be positive"
-	ErrStreamAddedSmall    = "ERR The entries_added specified in XSETID is smaller than the target stream length"
-	ErrStreamBelowDeleted  = "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
-	ErrStreamBelowTop      = "ERR The ID specified in XSETID is smaller than the target stream top item"
-	ErrXReadUnbalanced     = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
-	ErrXReadGroupOption    = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
-	ErrXReadNoAck          = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
-	ErrXReadGroupMissing   = "ERR Missing GROUP option for XREADGROUP"
-	ErrXReadNewOnly        = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
+	ErrStreamID              = "ERR Invalid stream ID specified as stream command argument"
+	ErrStreamStart           = "ERR invalid start ID for the interval"
+	ErrStreamEnd             = "ERR invalid end ID for the interval"
+	ErrStreamTrimTwice       = "ERR syntax error, MAXLEN and MINID options at the same time are not compatible"
+	ErrStreamMaxLen          = "ERR The MAXLEN argument must be >= 0."
+	ErrStreamLimit           = "ERR The LIMIT argument must be >= 0."
+	ErrStreamLimitAlone      = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy"
+	ErrStreamLimitExact      = "ERR syntax error, LIMIT cannot be used without the special ~ option"
+	ErrStreamTrimNothing     = "ERR syntax error, XTRIM must be called with a trimming strategy"
+	ErrStreamZeroID          = "ERR The ID specified in XADD must be greater than 0-0"
+	ErrStreamSmallID         = "ERR The ID specified in XADD is equal or smaller than the target stream top item"
+	ErrStreamExhausted       = "ERR The stream has exhausted the last possible ID, unable to add more items"
+	ErrStreamAddedNegative   = "ERR entries_added must be positive"
+	ErrStreamAddedSmall      = "ERR The entries_added specified in XSETID is smaller than the target stream length"
+	ErrStreamBelowDeleted    = "ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id"
+	ErrStreamBelowTop        = "ERR The ID specified in XSETID is smaller than the target stream top item"
+	ErrStreamBelowOwnDeleted = "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id"
+	ErrXReadGroupOption      = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead."
+	ErrXReadNoAck            = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead."
+	ErrXReadGroupMissing     = "ERR Missing GROUP option for XREADGROUP"
+	ErrXReadNewOnly          = "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
 
 	// Consumer groups.
 	ErrXGroupNoKey      = "ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically."
@@ -193,7 +192,6 @@ const (
 	ErrUnbalancedQuotes       = "ERR Protocol error: unbalanced quotes in request"
 
 	// Others.
-	ErrStreamGone     = "UNBLOCKED the stream key no longer exists"
 	ErrMigrateConnect = "IOERR error or timeout connecting to the client"
 	ErrMigrateKeys    = "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
 )
@@ -316,9 +314,15 @@ func NoLatencySamples(event []byte) string {
 	return "ERR No samples available for event '" + cString(event) + "'"
 }
 
+// XReadUnbalanced is the reply of XREAD and XREADGROUP if a key has no id. newest is the command's sign
+// for new entries.
+func XReadUnbalanced(command, newest string) string {
+	return "ERR Unbalanced '" + command + "' list of streams: for each stream key an ID or '" + newest + "' must be specified."
+}
+
 // NoPermCommand is the reply if the user may not run the command.
-func NoPermCommand(name string) string {
-	return "NOPERM this user has no permissions to run the '" + name + "' command"
+func NoPermCommand(user, name string) string {
+	return "NOPERM User " + user + " has no permissions to run the '" + name + "' command"
 }
 
 // ExecAborted is the reply to an EXEC that was refused. reason is the error, such as ErrOOM.

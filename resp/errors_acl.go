@@ -1,5 +1,7 @@
 package resp
 
+import "strings"
+
 // The reasons why ACL SETUSER refuses a modifier; see ACLModifier.
 const (
 	ACLSyntax               = "Syntax error"
@@ -22,6 +24,8 @@ const (
 	ErrSortGet        = "ERR GET option of SORT denied due to insufficient ACL permissions."
 	ErrUserTooLong    = "ERR a user has at most 1024 rules, passwords and selectors, in 64 KiB"
 	ErrUsersTooLong   = "ERR there are at most 10000 users, with 16 MiB of rules, passwords and selectors"
+	ErrNoPermKey      = "NOPERM No permissions to access a key"
+	ErrNoPermChannel  = "NOPERM No permissions to access a channel"
 	ErrNoPermSteps    = "NOPERM the command has too many keys to compare each with the rules of this user"
 	ErrNoPermChanges  = "NOPERM this user has no permissions to read all keys"
 	noPermInExec      = "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC call. This command is no longer allowed for the following reason: "
@@ -43,8 +47,12 @@ func UnknownCategory(name []byte) string { return "ERR Unknown category '" + quo
 // queued.
 func NoPermInExec(reason string) string { return noPermInExec + reason }
 
-// NoPermInScript is the reply to a script that calls a command without permission.
-func NoPermInScript(reason string) string { return "ERR The user executing the script " + reason }
+// NoPermInScript is the reply to a script that calls a command without permission. errText is the reply
+// outside a script.
+func NoPermInScript(errText string) string {
+	_, reason, _ := strings.Cut(errText, " ")
+	return "ERR ACL failure in script: " + reason
+}
 
 // UserNotFound and CommandNotFound are replies of ACL DRYRUN.
 func UserNotFound(name []byte) string    { return "ERR User '" + cString(name) + "' not found" }

@@ -8,10 +8,11 @@ import (
 	"go/token"
 	"math"
 	"os"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/resp/redistest"
 )
 
 func TestErrorTexts(t *testing.T) {
@@ -202,7 +203,7 @@ func TestErrorTextsAreThoseOfRedis(t *testing.T) {
 		{"EVALSHA 0123456789012345678901234567890123456789 0", ErrNoScript},
 		{"CONFIG SET maxmemory 1; SET s v", ErrOOM},
 		{"CONFIG SET maxmemory 1; MULTI; SET s v; EXEC", ErrExecAbort},
-		{"ACL SETUSER u on nopass ~a +set +get; AUTH u p; PING", NoPermCommand("ping")},
+		{"ACL SETUSER u on nopass ~a +set +get; AUTH u p; PING", NoPermCommand("u", "ping")},
 		{"ACL SETUSER u on nopass ~a +set +get; AUTH u p; GET b", ErrNoPermKey},
 		{"ACL SETUSER u on nopass ~* resetchannels +publish; AUTH u p; PUBLISH b x", ErrNoPermChannel},
 	}
@@ -226,11 +227,7 @@ func TestErrorTextsAreThoseOfRedis(t *testing.T) {
 
 // Constants that no short command causes are searched for in the Redis program.
 func TestErrorConstantsAreInRedis(t *testing.T) {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
-	program, err := os.ReadFile(path)
+	program, err := os.ReadFile(redistest.Redis72.Program())
 	if err != nil {
 		t.Skip(err)
 	}

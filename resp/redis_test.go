@@ -8,7 +8,6 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,19 +16,11 @@ import (
 	"redoubt/resp/redistest"
 )
 
-// These tests compare redoubt with a real Redis 7.0. If it is not installed, they are skipped.
+// These tests compare redoubt with a real Redis 7.2. If it is not installed, they are skipped.
 
 // startRedis runs a redis-server with a socket in its own directory.
 func startRedis(t *testing.T, args ...string) (socket string) {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
-	version, err := exec.Command(path, "--version").Output()
-	if err != nil || !bytes.Contains(version, []byte(" v=7.0.")) {
-		t.Skipf("redis-server is not 7.0: %s", version)
-	}
 	return redistest.Start(t, append([]string{"--enable-debug-command", "yes"}, args...)...)
 }
 
@@ -190,8 +181,8 @@ func TestEncodersAreThoseOfRedis(t *testing.T) {
 		"false":    func(p int) []byte { return AppendBool(nil, false, p) },
 		"bignum":   func(p int) []byte { return AppendBigNumber(nil, "1234567999999999999999999999999999999", p) },
 		"push": func(p int) []byte {
-			d := AppendInt(AppendBulkString(AppendPush(nil, 2, p), "server-cpu-usage"), 42)
-			return AppendBulkString(d, "Some real reply following the push reply")
+			d := AppendBulkString(nil, "Some real reply following the push reply")
+			return AppendInt(AppendBulkString(AppendPush(d, 2, p), "server-cpu-usage"), 42)
 		},
 		"attrib": func(p int) []byte {
 			var d []byte

@@ -2,8 +2,10 @@ package script
 
 import (
 	"fmt"
+	"math"
 	"unsafe"
 
+	"redoubt/resp"
 	"redoubt/script/library"
 	"redoubt/script/lua"
 	"redoubt/script/number"
@@ -38,7 +40,7 @@ func newEnvironment() *environment {
 	e.addRandom(e.lua.Globals().GetString("math").AsTable())
 	e.addClock()
 	e.convert = e.lua.NewFunction(func(c *lua.Call) {
-		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto}
+		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto, host: e.run.host}
 		w.value(c.Arg(1), 0)
 		e.run.reply = w.dst
 	})
@@ -170,11 +172,22 @@ func (e *environment) commandArguments(c *lua.Call) (args [][]byte, errText stri
 			return nil, "Lua redis lib command arguments must be strings or integers"
 		}
 		start := len(e.numbers)
-		e.numbers = number.AppendArgument(e.numbers, f) // if numbers grows, earlier arguments keep the old memory
+		e.numbers = e.appendArgument(e.numbers, f) // if numbers grows, earlier arguments keep the old memory
 		e.lua.Surcharge(len(e.numbers) - start)
 		e.args = append(e.args, e.numbers[start:len(e.numbers):len(e.numbers)])
 	}
 	return e.args, ""
+}
+
+// appendArgument appends a number as an argument of a command.
+func (e *environment) appendArgument(dst []byte, f float64) []byte {
+	switch {
+	case e.run.host.IsRedis70() || math.IsNaN(f): // NaN keeps its sign
+		return number.AppendExact(dst, f)
+	case f == 0: // -0 loses its sign
+		return append(dst, '0')
+	}
+	return resp.AppendFloat(dst, f)
 }
 
 // numberArgument converts a value like tonumber. It charges for long texts.

@@ -35,7 +35,7 @@ func (e *environment) redisTable() *lua.Table {
 	e.setFunction(t, "sha1hex", sha1hex)
 	e.setFunction(t, "error_reply", errorReply)
 	e.setFunction(t, "status_reply", statusReply)
-	e.setFunction(t, "set_repl", setRepl)
+	e.setFunction(t, "set_repl", e.setRepl)
 	e.setFunction(t, "acl_check_cmd", e.aclCheckCmd)
 	t.SetString("REPL_NONE", lua.Number(0))
 	t.SetString("REPL_AOF", lua.Number(1))
@@ -126,9 +126,11 @@ func statusReply(c *lua.Call) {
 const replicateAll = 3
 
 // setRepl checks its argument and has no effect: all nodes always have the same data.
-func setRepl(c *lua.Call) {
-	if c.Count() != 1 {
+func (e *environment) setRepl(c *lua.Call) {
+	if c.Count() != 1 && e.run.host.IsRedis70() {
 		fail(c, "redis.set_repl() requires two arguments.")
+	} else if c.Count() != 1 {
+		fail(c, "redis.set_repl() requires one argument.")
 	}
 	if flags, _ := numberArgument(c, 1); number.ToInt64(flags)&^replicateAll != 0 {
 		fail(c, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")

@@ -14,6 +14,7 @@ const maxReplyDepth = 7995
 // replyWriter converts Lua values to a reply.
 type replyWriter struct {
 	m           *lua.Machine
+	host        Host
 	dst         []byte
 	proto       int // of the client
 	scriptProto int // the version that the script selected with redis.setresp
@@ -110,12 +111,11 @@ func (w *replyWriter) array(t *lua.Table, depth int) {
 }
 
 func (w *replyWriter) double(f float64) {
-	text := string(number.AppendArgument(nil, f))
-	if w.proto == 2 {
-		w.dst = resp.AppendBulkString(w.dst, text)
-		return
+	if w.host.IsRedis70() {
+		w.dst = resp.AppendDoubleText(w.dst, number.AppendExact(nil, f), w.proto)
+	} else {
+		w.dst = resp.AppendDouble(w.dst, f, w.proto)
 	}
-	w.dst = append(w.dst, ","+text+"\r\n"...)
 }
 
 // verbatim writes a table that has the fields format and string. Otherwise it returns false.

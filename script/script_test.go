@@ -59,6 +59,8 @@ func (h *testHost) Log(level int, message string) {
 
 func (h *testHost) Seed() uint32 { return 7 }
 
+func (h *testHost) IsRedis70() bool { return false }
+
 // eval runs a script with an empty list of keys.
 func eval(t testing.TB, m *Machine, source string, proto int, args ...string) string {
 	t.Helper()
@@ -77,7 +79,7 @@ func eval(t testing.TB, m *Machine, source string, proto int, args ...string) st
 	return string(reply)
 }
 
-// The files in testdata/scripts contain scripts, each followed by the replies of Redis 7.0.15 in
+// The files in testdata/scripts contain scripts, each followed by the replies of Redis 7.2 in
 // RESP2 and in RESP3. If the two are equal, the second is omitted.
 func TestScriptsAsRedisRunsThem(t *testing.T) {
 	names, err := filepath.Glob("testdata/scripts/*.txt")

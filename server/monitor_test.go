@@ -18,8 +18,11 @@ func TestMonitor(t *testing.T) {
 func checkMonitor(t *testing.T, network, addr string) {
 	m, w := dial(t, network, addr), dial(t, network, addr)
 	m.want(t, "MONITOR", "+OK\r\n")
-	w.do(t, `SET k "a\"b\n\x01\xff\\"`, "NOSUCH", "GET", "SELECT 3", "GET k", "CONFIG GET x", "CLIENT ID",
-		"AUTH secret", "AUTH joe secret", "HELLO 3 AUTH joe secret SETNAME x", "HELLO 2",
+	w.do(t, `SET k "a\"b\n\x01\xff\\"`, "NOSUCH", "GET", "SELECT 3", "GET k", "CONFIG GET x", "CLIENT ID")
+	for _, line := range []string{"AUTH secret", "AUTH joe secret", "HELLO 3 AUTH joe secret SETNAME x"} {
+		w.do(t, line) // in a pipeline, Redis 7.2 does not reply to a wrong password
+	}
+	w.do(t, "HELLO 2",
 		"MULTI", "SET k v", "SELECT 4", "CONFIG GET x", "GET k", "EXEC",
 		"MULTI", "NOSUCH", "EXEC", "EXEC",
 		"WATCH k", "SET k v", "MULTI", "GET k", "EXEC", "PING",

@@ -23,7 +23,7 @@ func TestUsersOnAllNodes(t *testing.T) {
 		w.want(t, "AUTH ann secret", "+OK\r\n")
 		w.want(t, "SET a 1", "+OK\r\n")
 		admin.want(t, "ACL SETUSER ann -set <secret >other", "+OK\r\n")
-		w.want(t, "SET a 1", "-NOPERM this user has no permissions to run the 'set' command\r\n")
+		w.want(t, "SET a 1", "-NOPERM User ann has no permissions to run the 'set' command\r\n")
 		w.want(t, "AUTH ann secret", "-WRONGPASS invalid username-password pair or user is disabled.\r\n")
 		w.want(t, "AUTH ann other", "+OK\r\n")
 		admin.want(t, "ACL DELUSER ann", ":1\r\n")

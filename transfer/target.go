@@ -196,6 +196,10 @@ func (t *target) adapt(c command) []string {
 		args = slices.Clone(args)
 		args[3] = string(rdb.ForValkey([]byte(args[3])))
 	}
+	if !t.info.isAtLeast(7, 2) && c.name() == "RESTORE" {
+		args = slices.Clone(args)
+		args[3] = string(rdb.ForRedis70([]byte(args[3])))
+	}
 	return args
 }
 

@@ -100,3 +100,21 @@ func TestHashForValkey(t *testing.T) {
 		}
 	}
 }
+
+func TestStreamForRedis70(t *testing.T) {
+	stream := func(activeMs int64) string {
+		var w rdb.Writer
+		group := rdb.Group{Name: []byte("g"), Consumers: []rdb.Consumer{{Name: []byte("c"), SeenMs: 9, ActiveMs: activeMs}}}
+		w.Stream(&rdb.Stream{Groups: []rdb.Group{group}}, func(func(rdb.StreamID, [][]byte) bool) {})
+		return string(w.Payload())
+	}
+	if stream(5) == stream(9) {
+		t.Fatal("the payload lacks the active time")
+	}
+	for version, want := range map[string]string{"7.0.15": stream(9), "7.2.4": stream(5)} {
+		to := target{link: link{info: info{"redis_version": version}}}
+		if got := to.adapt(in(0, "RESTORE", "k", "0", stream(5)))[3]; got != want {
+			t.Errorf("Redis %s gets %q, want %q", version, got, want)
+		}
+	}
+}

@@ -247,7 +247,8 @@ func (u *judge) pipeline(t *testing.T, w way, at place, requests []request) {
 				}
 				reply += errorsOf(v)
 			}
-			isDenied := strings.Contains(reply, "NOPERM") || strings.Contains(reply, "The user executing the script")
+			isDenied := strings.Contains(reply, "NOPERM") || strings.Contains(reply, "ACL failure in script") ||
+				strings.Contains(reply, "The user executing the script") // below level 3
 			isRefused := reply != "" && !w.can(r.spec) || strings.HasPrefix(reply, "MOVED") || strings.HasPrefix(reply, resp.ErrNotAllowedInMulti)
 			if want := u.allows(r.line); want && isDenied && w.can(r.spec) || !want && !isDenied && !isRefused {
 				t.Errorf("%.100q at %s: %s %s %s: allowed is %v, the errors are %q", u.selectors, at.name, w.before, w.prefix, r.line, want, reply)

@@ -41,7 +41,7 @@ func commandsPage() ([]byte, error) {
 
 <!-- Generated from the command table by make docs. -->
 
-redoubt answers %d commands, byte for byte as Redis 7.0 does unless a difference is noted. A command
+redoubt answers %d commands, byte for byte as Redis 7.2 does unless a difference is noted. A command
 that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command. The same facts are served by COMMAND,
 COMMAND DOCS and HELP.
 

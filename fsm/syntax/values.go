@@ -34,12 +34,12 @@ var makers = map[string]maker{
 	"min:string": oneOf(bounds...), "max:string": oneOf(bounds...),
 	"min:double": oneOf("-inf", "-3", "(1", "0", "1"), "max:double": oneOf("inf", "+inf", "3", "(1", "1"),
 	"weight": either(oneOf("1", "2", "-1", "0.5", "0"), oddFloats),
-	"id":     oneOf("0", "1", "1-1", "2-0", "3-*", "5"), "last-id": oneOf("5", "7-1"), "max_deleted_entry_id": oneOf("0", "1-1", "6"), "threshold": between(0, 5),
+	"id":     oneOf("0", "1", "1-1", "2-0", "3-*", "5"), "last-id": oneOf("5", "7-1"), "max-deleted-id": oneOf("0", "1-1", "6"), "threshold": between(0, 5),
 	"owner": oneOf("anna", "bob"), "command": oneOf("INCR", "INCR", "INCR", "GET", "DEL"), "argument": (*Generator).anyKey,
 	"request-id": func(g *Generator) string { // few different ids, so that requests are repeated
 		return strconv.FormatInt(g.MomentMs()/10_000*10_000, 10) + "-" + pick(g.rng, "a", "b", "c", "d", "e", "f")
 	},
-	"group": oneOf("g1", "g2"), "groupname": oneOf("g1", "g2"), "consumer": oneOf("c1", "c2"), "consumername": oneOf("c1", "c2"),
+	"group": oneOf("g1", "g2"), "consumer": oneOf("c1", "c2"), "lastid": oneOf("0", "1", "1-1", "2-0", "3-*", "5"),
 	"min-idle-time": oneOf("0", "1000000"), "BLOCK milliseconds": oneOf("1", "5"),
 
 	// Places that are not at the edge of the map, and areas that do not reach around it.

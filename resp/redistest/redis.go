@@ -25,11 +25,15 @@ const (
 	Valkey9 Version = "valkey-9.1" // for commands that only Valkey has
 )
 
-const debianProgram = "/usr/bin/redis-server"
+// Redis70 is the Redis of Debian 12. Command levels 1 and 2 behave as this one.
+const Redis70 Version = "redis-7.0"
 
 // Program returns the path of the server. The tools are in the directory $REDOUBT_TOOLS, by default in
 // redoubt/tools in the user's cache directory.
 func (v Version) Program() string {
+	if v == Redis70 {
+		return "/usr/bin/redis-server"
+	}
 	tools := os.Getenv("REDOUBT_TOOLS")
 	if tools == "" {
 		cache, _ := os.UserCacheDir() // without one, the program is not found
@@ -39,23 +43,22 @@ func (v Version) Program() string {
 	return filepath.Join(tools, string(v), "bin", name+"-server")
 }
 
-// StartVersion is like Start, for a certain version.
-func StartVersion(t testing.TB, v Version, flags ...string) (socket string) {
-	t.Helper()
-	return start(t, v.Program(), `"make tools"`, flags)
-}
-
-// Start starts a Redis without persistence and stops it at the end of the test. It returns the Unix
-// socket once Redis accepts connections. flags are added to the command line. If Redis is not
-// installed, the test is skipped. In CI it fails instead, so that the comparison cannot silently be
-// missing.
+// Start is StartVersion for the version whose behavior redoubt has.
 func Start(t testing.TB, flags ...string) (socket string) {
 	t.Helper()
-	return start(t, debianProgram, "Debian's package redis-server", flags)
+	return StartVersion(t, Redis72, flags...)
 }
 
-func start(t testing.TB, program, origin string, flags []string) (socket string) {
+// StartVersion starts a server without persistence and stops it at the end of the test. It returns the
+// Unix socket once the server accepts connections. flags are added to the command line. If the server
+// is not installed, the test is skipped. In CI it fails instead, so that the comparison cannot silently
+// be missing.
+func StartVersion(t testing.TB, v Version, flags ...string) (socket string) {
 	t.Helper()
+	program, origin := v.Program(), `"make tools"`
+	if v == Redis70 {
+		origin = "Debian's package redis-server"
+	}
 	if _, err := os.Stat(program); err != nil {
 		if os.Getenv("CI") == "true" {
 			t.Fatalf("comparing with Redis needs %s, from %s: %v", program, origin, err)

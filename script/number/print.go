@@ -9,8 +9,8 @@ import (
 // Append appends f as Lua's tostring prints it: "%.14g".
 func Append(dst []byte, f float64) []byte { return appendG(dst, f, 14) }
 
-// AppendArgument appends f in the form in which Redis passes it to a command: "%.17g".
-func AppendArgument(dst []byte, f float64) []byte { return appendG(dst, f, 17) }
+// AppendExact appends f with so many digits that it reads back as the same number: "%.17g".
+func AppendExact(dst []byte, f float64) []byte { return appendG(dst, f, 17) }
 
 func appendG(dst []byte, f float64, precision int) []byte {
 	const exact = 1e14 // integers below it have at most 14 digits
