@@ -135,9 +135,12 @@ func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
 				t.Errorf("%s: %s: %q", when, call, got)
 			}
 			if spec.Name != "watch" {
-				if got := w.do(t, "MULTI", call, "EXEC"); !strings.Contains(got, "-EXECABORT") {
+				// EXECABORT would say that the transaction is wrong, and that it is useless to try again.
+				want := "+OK\r\n+QUEUED\r\n" + clusterDown
+				if got := w.do(t, "MULTI", call, "EXEC"); got != want && !strings.HasPrefix(got, "+OK\r\n-"+resp.ErrNotAllowedInMulti+"\r\n-") {
 					t.Errorf("%s: %s in a transaction: %q", when, call, got)
 				}
+				w.want(t, "DISCARD", "-ERR DISCARD without MULTI\r\n")
 			}
 			w.Close()
 		}

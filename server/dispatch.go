@@ -284,13 +284,23 @@ func (c *conn) reject(cmd *command, text string) {
 		cmd.stats.Rejected.Add(1)
 		if cmd.spec.Name == "exec" {
 			c.discard()
-			text = resp.ExecAborted(strings.TrimPrefix(text, "ERR "))
+			text = execRefusal(text)
 		}
 	}
 	if c.multi != nil {
 		c.multi.abort()
 	}
 	c.placeError(nil, text)
+}
+
+// execRefusal returns the reply to an EXEC that is refused with this error. EXECABORT means that the
+// transaction is wrong. So an error after which clients try again keeps its code.
+func execRefusal(text string) string {
+	switch resp.ErrorReply(text).Code() {
+	case "CLUSTERDOWN", "TRYAGAIN", "LOADING":
+		return text
+	}
+	return resp.ExecAborted(strings.TrimPrefix(text, "ERR "))
 }
 
 func ok(_ *conn, _ [][]byte, dst []byte) []byte { return resp.AppendOK(dst) }
