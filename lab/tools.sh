@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Installs the servers that tests compare with (resp/redistest). Debian has only one version of Redis, so
-# they come from conda-forge. They go to $REDOUBT_TOOLS, by default to the user's cache directory.
+# they come from conda-forge. They go to $REDIS_TOOLS, by default to the user's cache directory.
 set -euo pipefail
 
 cache=${XDG_CACHE_HOME:-$HOME/.cache}
 [ "$(uname)" != Darwin ] || cache=$HOME/Library/Caches
-tools=${REDOUBT_TOOLS:-$cache/redoubt/tools}
+tools=${REDIS_TOOLS:-$cache/redoubt/tools}
 
 command -v micromamba >/dev/null || {
 	echo "micromamba is not installed" >&2

@@ -28,13 +28,13 @@ const (
 // Redis70 is the Redis of Debian 12. Command levels 1 and 2 behave as this one.
 const Redis70 Version = "redis-7.0"
 
-// Program returns the path of the server. The tools are in the directory $REDOUBT_TOOLS, by default in
+// Program returns the path of the server. The tools are in the directory $REDIS_TOOLS, by default in
 // redoubt/tools in the user's cache directory.
 func (v Version) Program() string {
 	if v == Redis70 {
 		return "/usr/bin/redis-server"
 	}
-	tools := os.Getenv("REDOUBT_TOOLS")
+	tools := os.Getenv("REDIS_TOOLS")
 	if tools == "" {
 		cache, _ := os.UserCacheDir() // without one, the program is not found
 		tools = filepath.Join(cache, "redoubt", "tools")
