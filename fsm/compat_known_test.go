@@ -19,15 +19,15 @@ var mayDiffer = map[string]struct {
 	agree  func(args [][]byte, redis, ours []byte) bool
 }{
 	"keys":         {"the order is each server's own", sameElements},
-	"hgetall":      {"the order is each server's own", sameElements},
-	"hkeys":        {"the order is each server's own", sameElements},
-	"hvals":        {"the order is each server's own", sameElements},
+	"hgetall":      {"a hash table has no order", sameElements},
+	"hkeys":        {"a hash table has no order", sameElements},
+	"hvals":        {"a hash table has no order", sameElements},
 	"hscan":        {"the order and the cursors are each server's own", sameScan(2)},
 	"hrandfield":   {"it is random", sameLength},
-	"smembers":     {"the order is each server's own", sameElements},
-	"sinter":       {"the order is each server's own", sameElements},
-	"sunion":       {"the order is each server's own", sameElements},
-	"sdiff":        {"the order is each server's own", sameElements},
+	"smembers":     {"a hash table has no order", sameElements},
+	"sinter":       {"a hash table has no order", sameElements},
+	"sunion":       {"a hash table has no order", sameElements},
+	"sdiff":        {"a hash table has no order", sameElements},
 	"sscan":        {"the order and the cursors are each server's own", sameScan(2)},
 	"srandmember":  {"it is random", sameLength},
 	"spop":         {"it is random", sameLength},
@@ -185,7 +185,7 @@ func hasOption(args [][]byte, name string) bool {
 }
 
 // sameReply compares two replies to a command.
-func sameReply(args [][]byte, redis, ours []byte) bool {
+func (c *comparer) sameReply(args [][]byte, redis, ours []byte) bool {
 	if bytes.Equal(redis, ours) {
 		return true
 	}
@@ -197,14 +197,14 @@ func sameReply(args [][]byte, redis, ours []byte) bool {
 		return false
 	}
 	if commands, _ := syntax.Scripted(args); commands != nil {
-		return sameReplies(commands, redis, ours)
+		return c.sameReplies(commands, redis, ours)
 	}
 	known, ok := mayDiffer[s.Name]
-	return ok && known.agree(args, redis, ours)
+	return ok && !c.needsOrder(s.Name, args, redis) && known.agree(args, redis, ours)
 }
 
 // sameReplies compares the replies of the commands in a script.
-func sameReplies(commands [][][]byte, redis, ours []byte) bool {
+func (c *comparer) sameReplies(commands [][][]byte, redis, ours []byte) bool {
 	head := []byte("*" + strconv.Itoa(len(commands)) + "\r\n")
 	if !bytes.HasPrefix(redis, head) || !bytes.HasPrefix(ours, head) {
 		return false
@@ -213,15 +213,14 @@ func sameReplies(commands [][][]byte, redis, ours []byte) bool {
 	return !slices.ContainsFunc(commands, func(args [][]byte) bool {
 		theirs, err1 := redistest.ReadReply(r, nil)
 		own, err2 := redistest.ReadReply(o, nil)
-		return err1 != nil || err2 != nil || !sameReply(args, theirs, own)
+		return err1 != nil || err2 != nil || !c.sameReply(args, theirs, own)
 	})
 }
 
 func sameKind(_ [][]byte, redis, ours []byte) bool { return redis[0] == ours[0] }
 
 func sameEncoding(_ [][]byte, redis, ours []byte) bool {
-	isLarge := decodeReply(redis) == "quicklist" || decodeReply(redis) == "hashtable" && comparedVersion < "7.2"
-	return isLarge && decodeReply(ours) == "listpack"
+	return decodeReply(redis) == "quicklist" && decodeReply(ours) == "listpack"
 }
 
 // sameScan compares scans that return everything in one call. at is the position of the cursor.

@@ -35,7 +35,7 @@ func TestCompatRandom(t *testing.T) {
 		if seed == 0 {
 			seed = rand.Uint64()
 		}
-		r := &comparison{t: t, proto: 2 + int(seed%2), redis: conns[2+int(seed%2)], subscriber: subscriber}
+		r := &comparison{t: t, proto: 2 + int(seed%2), redis: conns[2+int(seed%2)], subscriber: subscriber, isOrdered: seed/2%2 == 0}
 		pipelines := randomPipelines(seed, isUnsent)
 		if d := r.run(pipelines); d != nil {
 			t.Fatalf("RESP%d, seed %d. The shortest transcript that was found:\n\n%s\n%s\n\nreplay: go test ./fsm -run TestCompatRandom -compat.seed=%d",
@@ -180,6 +180,7 @@ type comparison struct {
 	proto        int
 	redis        *redisConn
 	subscriber   *redisConn // to the notifications of Redis
+	isOrdered    bool       // long values do not make a hash table, so all hashes and sets have an order
 	sent, errors int
 }
 
@@ -190,7 +191,7 @@ func (r *comparison) run(pipelines [][][][]byte) *difference {
 	ours := newSession(r.proto, wallClock)
 	ours.run(r.t, [][][]byte{words("REDOUBT", "SET", "notify-keyspace-events", "AnE")})
 	ours.listen()
-	var c comparer
+	c := comparer{ordered: r.setUpOrder(ours)}
 	expired := expiredKeys{}
 	differs := false // a documented difference: from here on, the contents may differ
 	both := func(pipeline [][][]byte) ([][]byte, *difference) {
@@ -222,7 +223,9 @@ func (r *comparison) run(pipelines [][][][]byte) *difference {
 	if d := compareContents(both); d != nil {
 		return d
 	}
-	r.exchange(ours)
+	if r.exchange(ours); r.isOrdered {
+		c.ordered = []string{"hgetall"} // Redis sorts the first integers of a set in our payload
+	}
 	return compareContents(both)
 }
 
@@ -371,7 +374,10 @@ func (r *comparison) shrink(pipelines [][][][]byte, d *difference) (transcript [
 func wallClock() int64 { return time.Now().UnixMilli() }
 
 // comparer compares the replies to what one client sends.
-type comparer struct{ queued [][][]byte }
+type comparer struct {
+	queued  [][][]byte
+	ordered []string // the commands whose replies must have the same order
+}
 
 type difference struct {
 	index   int
@@ -385,12 +391,12 @@ func (c *comparer) compare(t *testing.T, pipeline [][][]byte, redis, ours [][]by
 	t.Helper()
 	for i, args := range pipeline {
 		r, o := redis[i], ours[i]
-		same := sameReply(args, r, o)
+		same := c.sameReply(args, r, o)
 		switch {
 		case string(r) == "+QUEUED\r\n":
 			c.queued = append(c.queued, args)
 		case isCommand(args, "exec"):
-			args, r, o, same = compareExec(t, c.queued, r, o)
+			args, r, o, same = c.compareExec(t, c.queued, r, o)
 			c.queued = nil
 		case isCommand(args, "discard"):
 			c.queued = nil

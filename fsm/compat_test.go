@@ -47,7 +47,7 @@ func TestCompatTranscripts(t *testing.T) {
 				return d.Expected
 			})
 			redis, ours := dial(proto), newSession(proto, wallClock)
-			for _, at := range new(comparer).compare(t, pipeline, redis.pipeline(t, pipeline), ours.run(t, pipeline)) {
+			for _, at := range (&comparer{ordered: orderedCommands}).compare(t, pipeline, redis.pipeline(t, pipeline), ours.run(t, pipeline)) {
 				t.Errorf("RESP%d, command %d: %s", proto, at.index, at.text)
 			}
 		}
@@ -91,7 +91,7 @@ func parseTranscript(t *testing.T, input string) [][][]byte {
 }
 
 // compareExec searches for the first queued command whose replies differ.
-func compareExec(t *testing.T, queued [][][]byte, redis, ours []byte) (args [][]byte, r, o []byte, same bool) {
+func (c *comparer) compareExec(t *testing.T, queued [][][]byte, redis, ours []byte) (args [][]byte, r, o []byte, same bool) {
 	head := fmt.Appendf(nil, "*%d\r\n", len(queued))
 	if !bytes.HasPrefix(redis, head) || !bytes.HasPrefix(ours, head) {
 		return words("EXEC"), redis, ours, bytes.Equal(redis, ours)
@@ -99,7 +99,7 @@ func compareExec(t *testing.T, queued [][][]byte, redis, ours []byte) (args [][]
 	rs := splitReplies(t, redis[len(head):], len(queued))
 	os := splitReplies(t, ours[len(head):], len(queued))
 	for i, args := range queued {
-		if !sameReply(args, rs[i], os[i]) {
+		if !c.sameReply(args, rs[i], os[i]) {
 			return args, rs[i], os[i], false
 		}
 	}
