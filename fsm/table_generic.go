@@ -228,13 +228,13 @@ var waitCommands = []*Spec{
 		Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer",
 		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
 		Summary:     "Waits until the connection's writes are stored on a number of other nodes.",
-		Differences: "When a write is answered, a majority has stored it already. So WAIT for a majority returns immediately. In a script it replies 0.",
+		Differences: "When a write is answered, a majority has stored it already. So WAIT for a majority does not wait for a disk. Learners count too. A follower asks the leader for the number. In a script it replies 0.",
 	},
 	{
 		Name: "waitaof", Arity: 4, Flags: FlagNoScript, Categories: CategoryConnection,
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer",
 		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
 		Summary:     "Waits until the connection's writes are fsynced here and on a number of other nodes.",
-		Differences: "When a write is answered, a majority has fsynced it already.",
+		Differences: "When a write is answered, a majority has fsynced it already, and so has the node of the connection.",
 	},
 }

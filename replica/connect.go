@@ -32,6 +32,17 @@ func (n *Node) Ask(ctx context.Context, to raft.NodeID, topic string, body []byt
 	return n.transport.Ask(ctx, to, topic, body)
 }
 
+// answer answers a question of another node.
+func (n *Node) answer(ctx context.Context, topic string, body []byte) (answer []byte, ok bool) {
+	switch {
+	case topic == topicProgress:
+		return n.answerProgress(ctx, body)
+	case n.config.Answer != nil:
+		return n.config.Answer(ctx, topic, body)
+	}
+	return nil, false
+}
+
 // requirePassword refuses nodes without the password from the level on at which all members prove it.
 func (n *Node) requirePassword(level uint64) {
 	if level >= peer.PasswordLevel && n.transport.RequirePassword() {
@@ -75,7 +86,7 @@ func (n *Node) peerConfig() peer.Config {
 		Handler: peer.Handler{
 			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
 			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },
-			Answer:   c.Answer,
+			Answer:   n.answer,
 			Verify:   n.verify,
 			Believes: func(id raft.NodeID) bool { return believes(&n.members.Load().config, c.Identity.NodeID, id) },
 			Refused: func(by raft.NodeID, reason string) {

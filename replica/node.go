@@ -129,6 +129,7 @@ type Node struct {
 	contact        uint64     // tick of the last contact with the leader or, on the leader, with a majority
 
 	divergence divergence
+	progress   progressWatch
 
 	clock clock // used only in a turn
 

@@ -198,46 +198,6 @@ func (n *Node) await(ctx context.Context, ok func(*Status) bool) error {
 	}
 }
 
-// AwaitAcked waits until the given number of other members have all entries up to index on their
-// disks, or until ctx ends. It returns how many have them.
-//
-// Only the leader can count them. Another node returns what a committed entry guarantees: a
-// majority.
-func (n *Node) AwaitAcked(ctx context.Context, index uint64, others int) int {
-	count := 0
-	_ = n.await(ctx, func(s *Status) bool { // after an error, return the count so far
-		count = acked(s, index)
-		return count >= others
-	})
-	if err := ctx.Err(); err != nil {
-		s := n.Status()
-		return acked(&s, index)
-	}
-	return count
-}
-
-func acked(s *Status, index uint64) int {
-	if s.Role != raft.Leader {
-		voters := 0
-		for _, m := range s.Config.Members {
-			if m.Role == raft.Voter {
-				voters++
-			}
-		}
-		if index > s.Commit {
-			return 0
-		}
-		return voters / 2
-	}
-	count := 0
-	for _, p := range s.Peers {
-		if p.Match >= index {
-			count++
-		}
-	}
-	return count
-}
-
 // waiter is a caller of await.
 type waiter struct {
 	ctx  context.Context

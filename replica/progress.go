@@ -1,0 +1,178 @@
+package replica
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"redoubt/raft"
+)
+
+// WAIT counts the members that have an entry on their disks. Only the leader knows them. So another node
+// asks the leader while it has clients that wait. All of them share one question.
+//
+// The question has topicProgress, and its body is the previous answer or null. The answer is a progress
+// as JSON. The leader sends it as soon as it differs from the previous one, or after progressHold.
+
+const topicProgress = "progress"
+
+const (
+	progressHold    = 250 * time.Millisecond
+	progressTimeout = progressHold + time.Second
+	progressRetry   = 50 * time.Millisecond
+)
+
+// progress has the newest committed entry that each member has on its disk.
+type progress map[raft.NodeID]uint64
+
+// progressOf returns what a leader knows. Entries above its commit index do not count. It may have been
+// replaced without knowing it, and then the cluster has other entries with these indexes.
+func progressOf(s *Status) progress {
+	p := progress{s.ID: min(s.Persisted, s.Commit)}
+	for _, peer := range s.Peers {
+		p[peer.ID] = min(peer.Match, s.Commit)
+	}
+	return p
+}
+
+// acked counts the other members that have a committed entry. reported is from the leader, and may be nil.
+func acked(s *Status, reported progress, index uint64) (count int) {
+	if s.Role == raft.Leader {
+		reported = progressOf(s)
+	}
+	for _, m := range s.Config.Members {
+		if newest, ok := reported[m.ID]; ok && newest >= index && m.ID != s.ID {
+			count++
+		}
+	}
+	if s.Role != raft.Leader && index <= s.Commit { // a majority has it, whatever the leader says
+		return max(count, s.Config.Count(raft.Voter)/2)
+	}
+	return count
+}
+
+// AwaitAcked waits until the given number of other members have all entries up to index on their
+// disks, or until ctx ends. It returns how many have them. If the leader does not answer, that is only
+// what a committed entry guarantees: a majority.
+func (n *Node) AwaitAcked(ctx context.Context, index uint64, others int) int {
+	defer n.watchProgress()()
+	var count atomic.Int64 // a turn may still set it after ctx has ended
+	isEnough := func(s *Status) bool {
+		reported, hasAsked := n.progress.get()
+		count.Store(int64(acked(s, reported, index)))
+		return count.Load() >= int64(others) && (hasAsked || s.Role == raft.Leader)
+	}
+	if n.await(ctx, isEnough) != nil { // ctx may have ended before the first count
+		_ = n.await(context.Background(), func(s *Status) bool { isEnough(s); return true })
+	}
+	return int(count.Load())
+}
+
+// progressWatch is what a node has heard from the leader since its clients began to wait.
+type progressWatch struct {
+	mu        sync.Mutex
+	callers   int  // of AwaitAcked
+	isRunning bool // askForProgress
+	hasAsked  bool // the first question has ended, with or without an answer
+	reported  progress
+}
+
+func (w *progressWatch) get() (_ progress, hasAsked bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.reported, w.hasAsked
+}
+
+func (w *progressWatch) set(p progress) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reported, w.hasAsked = p, true
+}
+
+// goesOn reports whether anybody waits. If not, askForProgress must end.
+func (w *progressWatch) goesOn() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.callers == 0 {
+		w.isRunning, w.hasAsked, w.reported = false, false, nil
+	}
+	return w.isRunning
+}
+
+// watchProgress keeps n.progress up to date until stop is called.
+func (n *Node) watchProgress() (stop func()) {
+	w := &n.progress
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.callers++; !w.isRunning {
+		w.isRunning = true
+		go n.askForProgress()
+	}
+	return func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.callers--
+	}
+}
+
+// progressEvent causes a turn, at whose end the waiters count again.
+type progressEvent struct{}
+
+func (progressEvent) handle(*Node) {}
+
+func (n *Node) askForProgress() {
+	var known progress // it stays true if a later question fails
+	for n.progress.goesOn() {
+		p, ok := n.askLeaderForProgress(known)
+		if ok {
+			known = p
+		}
+		n.progress.set(known)
+		n.post(progressEvent{})
+		if !ok {
+			select {
+			case <-time.After(progressRetry):
+			case <-n.dead:
+				return
+			}
+		}
+	}
+}
+
+func (n *Node) askLeaderForProgress(known progress) (p progress, ok bool) {
+	s := n.Recent()
+	if s.Leader == "" || s.Leader == s.ID {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), progressTimeout)
+	defer cancel()
+	body, _ := json.Marshal(known) // numbers and strings cannot fail
+	answer, err := n.Ask(ctx, s.Leader, topicProgress, body)
+	ok = err == nil && json.Unmarshal(answer, &p) == nil
+	return p, ok
+}
+
+// answerProgress answers a question with topicProgress. Only the leader can.
+func (n *Node) answerProgress(ctx context.Context, body []byte) (answer []byte, ok bool) {
+	var known progress
+	if json.Unmarshal(body, &known) != nil {
+		return nil, false
+	}
+	ctx, cancel := context.WithTimeout(ctx, progressHold)
+	defer cancel()
+	var now progress
+	err := n.await(ctx, func(s *Status) bool {
+		if now = nil; s.Role == raft.Leader {
+			now = progressOf(s)
+		}
+		return now == nil || !maps.Equal(now, known)
+	})
+	if err != nil {
+		return body, true
+	}
+	answer, err = json.Marshal(now)
+	return answer, now != nil && err == nil
+}

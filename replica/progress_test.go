@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"encoding/json"
+	"testing"
+
+	"redoubt/raft"
+)
+
+func statusOf(id raft.NodeID, role raft.Role, commit, persisted uint64, peers ...raft.PeerStatus) *Status {
+	s := &Status{Status: raft.Status{ID: id, Role: role, Commit: commit, Persisted: persisted, Peers: peers}}
+	for _, id := range []raft.NodeID{"a", "b", "c", "d", "e"} {
+		s.Config.Members = append(s.Config.Members, raft.Member{ID: id, Role: raft.Voter})
+	}
+	return s
+}
+
+func TestAckedAtAFollower(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		reported string // as the leader sends it
+		want     int
+	}{
+		{"no answer leaves the majority", `null`, 2},
+		{"an old answer too", `{"a":9,"b":9,"c":9,"d":9,"e":9}`, 2},
+		{"the node itself does not count", `{"a":10,"b":10,"c":12,"d":10,"e":9}`, 3},
+		{"a removed member does not count", `{"a":10,"c":10,"d":10,"gone":10}`, 3},
+		{"all", `{"a":10,"b":10,"c":10,"d":10,"e":10}`, 4},
+	} {
+		var reported progress
+		if err := json.Unmarshal([]byte(tt.reported), &reported); err != nil {
+			t.Fatal(err)
+		}
+		if got := acked(statusOf("b", raft.Follower, 10, 10), reported, 10); got != tt.want {
+			t.Errorf("%s: %d others, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+// The leader a has sent its own entry 10 to b. The other three have committed another entry 10.
+func TestReplacedLeaderDoesNotCountItsOwnEntries(t *testing.T) {
+	replaced := statusOf("a", raft.Leader, 9, 10, raft.PeerStatus{ID: "b", Match: 10})
+	if got := progressOf(replaced); got["a"] != 9 || got["b"] != 9 {
+		t.Errorf("it reports %v", got)
+	}
+}
