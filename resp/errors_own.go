@@ -41,6 +41,32 @@ const (
 // ErrCommandFailed is the reply to a command or transaction that has met a bug of redoubt.
 const ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"
 
+// ErrClientFilterTooLong is the reply to a CLIENT LIST or CLIENT KILL that is too long for other nodes.
+const ErrClientFilterTooLong = "ERR The filter has too many IDs, or its address is too long"
+
+// NoSuchNode is the reply to the option NODE of CLIENT LIST and CLIENT KILL.
+func NoSuchNode(id string) string { return fmt.Sprintf("ERR The cluster has no member %.100q", id) }
+
+// ClientsUnknown is the reply to a CLIENT LIST that would lack the clients of a member.
+func ClientsUnknown(member string) string {
+	return "TRYAGAIN No answer from " + member + ", so its clients are unknown. The option NODE lists the clients of one node"
+}
+
+// ClientListTooLong is the reply to a CLIENT LIST for which another member has too many lines.
+func ClientListTooLong(member string, maxMB int) string {
+	return fmt.Sprintf("ERR The list of %s is longer than %d MB. Use a filter, or connect to that node", member, maxMB)
+}
+
+// ClientsUncertain is the reply to a CLIENT KILL or CLIENT UNBLOCK that some members have not answered.
+func ClientsUncertain(members string, count int64) string {
+	return fmt.Sprintf("UNCERTAIN No answer from %s%s there. Clients affected at other nodes: %d", members, uncertainTail, count)
+}
+
+// RedirectElsewhere is the reply to a REDIRECT to a client that the node has never had.
+func RedirectElsewhere(node string) string {
+	return ErrRedirectMissing + " at node " + node + ". Both connections must use the same node. Or use RESP3 without REDIRECT"
+}
+
 // MigrateChanged is the reply to a MIGRATE during which other clients have changed keys.
 func MigrateChanged(keys [][]byte) string {
 	others := ""

@@ -49,6 +49,7 @@
 // # Differences from Redis
 //
 //   - Offsets in INFO and ROLE are log indexes, not bytes.
+//   - CLIENT LIST, KILL and UNBLOCK ask the other nodes (client_query.go), and say so if one is silent.
 //   - CLIENT UNPAUSE and the commands before AUTH work during CLIENT PAUSE ALL. A pause ends when the
 //     server shuts down, and the delayed commands are not executed.
 //   - SUBSCRIBE and AUTH within a transaction take effect at the end of the transaction.

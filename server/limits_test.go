@@ -250,7 +250,8 @@ func TestOutputLimitOfMutedReplies(t *testing.T) {
 func TestRepeatedArgumentsOfSessionCommands(t *testing.T) {
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
-	if got := w.do(t, "CLIENT LIST ID"+strings.Repeat(" 1 99", 5000)); strings.Count(got, "id=1 ") != 1 {
+	id := w.id(t)
+	if got := w.do(t, "CLIENT LIST ID"+strings.Repeat(" "+id+" 99", 3000)); strings.Count(got, "id="+id+" ") != 1 {
 		t.Errorf("CLIENT LIST of one client replied %d bytes", len(got))
 	}
 	for _, sub := range []string{"DOCS", "INFO"} {

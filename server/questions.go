@@ -19,6 +19,7 @@ import (
 const (
 	topicStatus   = "status"   // the answer is a StatusPage as JSON
 	topicSnapshot = "snapshot" // the answer is empty, or the text of an error
+	topicClients  = "clients"  // see client_query.go
 )
 
 // Answer answers a question of another node. It is for replica.Config.
@@ -32,6 +33,8 @@ func (s *Server) Answer(ctx context.Context, topic string, body []byte) (answer 
 			return []byte("ERR snapshot failed: " + err.Error()), true
 		}
 		return nil, true
+	case topicClients:
+		return s.answerQuery(body)
 	case pubsub.Topic:
 		return s.subscribers.TakeReport(body)
 	}
@@ -64,7 +67,7 @@ func (s *Server) MemberPages(timeout time.Duration) (pages []MemberPage) {
 		wg.Go(func() {
 			p.text, p.Err = s.node.Ask(ctx, p.ID, topicStatus, nil)
 			if p.At = time.Now(); errors.Is(p.Err, context.DeadlineExceeded) {
-				p.Err = errors.New("timed out")
+				p.Err = errTimedOut
 			}
 			if page := new(StatusPage); p.Err == nil {
 				if p.Err = json.Unmarshal(p.text, page); p.Err == nil {

@@ -88,6 +88,7 @@ type Server struct {
 	places      places
 	guesses     *guesses
 	warnings    sync.Map // text → *rareWarning
+	openQueries sync.Map // member → a channel with one element for each query, see queryMember
 	subscribers *pubsub.Hub
 	awaited     awaitedEntries
 	tracking    *pubsub.Tracking
@@ -97,6 +98,7 @@ type Server struct {
 
 	mu        sync.Mutex
 	conns     map[int64]*conn
+	firstID   int64 // see client_id.go
 	nextID    int64
 	listeners map[net.Listener]bool // true: for clients of Redis Cluster
 	work      sync.WaitGroup        // connections and background snapshots
@@ -129,6 +131,8 @@ func New(c Config) *Server {
 		listeners: map[net.Listener]bool{},
 		buffers:   clientMemory{held: map[*Buffers]int64{}},
 	}
+	s.firstID = firstClientID()
+	s.nextID = s.firstID
 	s.alive, s.beginClosing = context.WithCancel(context.Background())
 	s.closing = s.alive.Done()
 	if s.now == nil {
@@ -280,8 +284,8 @@ func (s *Server) register(c *conn) bool {
 	if s.isClosing() {
 		return false
 	}
-	s.nextID++
 	c.id = s.nextID
+	s.nextID++
 	s.conns[c.id] = c
 	s.work.Add(1)
 	return true

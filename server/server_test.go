@@ -225,13 +225,13 @@ func TestConfigSetAcceptsAllValuesOfConfigGet(t *testing.T) {
 func TestClientListShowsTheQueryBuffer(t *testing.T) {
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	b.want(t, "PING", "+PONG\r\n")
+	id := b.id(t)
 	if got := a.do(t, "CLIENT INFO", "PING", "PING"); !strings.Contains(got, " qbuf=25 ") || !strings.Contains(got, " argv-mem=10 ") {
 		t.Errorf("with 25 unanswered bytes: %s", got)
 	}
-	awaitField(t, a, "CLIENT LIST ID 2", " qbuf=0 ")
+	awaitField(t, a, "CLIENT LIST ID "+id, " qbuf=0 ")
 	b.send(t, "*2\r\n$3\r\nGET\r\n$5\r\nab")
-	awaitField(t, a, "CLIENT LIST ID 2", " qbuf=19 ")
+	awaitField(t, a, "CLIENT LIST ID "+id, " qbuf=19 ")
 }
 
 func TestUnblock(t *testing.T) {

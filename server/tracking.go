@@ -49,6 +49,8 @@ func (c *conn) parseTracking(args [][]byte) (o pubsub.TrackingOptions, errText s
 				return o, resp.ErrRedirectTwice
 			case !ok:
 				return o, resp.ErrNotInteger
+			case id >= minClientID && !c.server.hasIssued(id):
+				return o, resp.RedirectElsewhere(string(c.server.node.Recent().ID))
 			case c.server.connection(id) == nil:
 				return o, resp.ErrRedirectMissing
 			}

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -157,9 +158,12 @@ func step(t *testing.T, out *strings.Builder, line string, conn func(name string
 		if !show {
 			reply = "(a reply)"
 		}
-		fmt.Fprintf(out, "%s: %s\n", name, reply)
+		fmt.Fprintf(out, "%s: %s\n", name, idInHello.ReplaceAllString(reply, "id :N"))
 	}
 }
+
+// idInHello matches the ID of a client, which differs in each run.
+var idInHello = regexp.MustCompile(`id :\d{16}\b`)
 
 // counts returns the fields of INFO that do not depend on time.
 func counts(info string) string {

@@ -3,6 +3,7 @@ package stats
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"redoubt/fsm"
@@ -78,13 +79,16 @@ func (c *Client) flags() (letters string) {
 	return cmp.Or(letters, "N")
 }
 
-// Filter has the conditions of CLIENT LIST and CLIENT KILL. A zero field matches any client.
+// Filter has the conditions of CLIENT LIST and CLIENT KILL. A zero field matches any client. Nodes send it
+// to each other, so its names in JSON never change.
 type Filter struct {
-	ID, NotID       int64
-	Addr, LocalAddr *string
-	UserID          *uint64
-	MinAgeSeconds   int64
-	Type            string // no client is a master or a replica
+	IDs           []int64 `json:"ids,omitempty"` // sorted
+	NotID         int64   `json:"not_id,omitempty"`
+	Addr          *string `json:"addr,omitempty"`
+	LocalAddr     *string `json:"laddr,omitempty"`
+	UserID        *uint64 `json:"user_id,omitempty"`
+	MinAgeSeconds int64   `json:"min_age_seconds,omitempty"`
+	Type          string  `json:"type,omitempty"` // no client is a master or a replica
 }
 
 // Matches reports whether a client meets all conditions.
@@ -93,7 +97,8 @@ func (f *Filter) Matches(c *Client) bool {
 	if c.Subscriptions.IsSubscribed() {
 		kind = "pubsub"
 	}
-	return (f.ID == 0 || f.ID == c.ID) && f.NotID != c.ID &&
+	_, isListed := slices.BinarySearch(f.IDs, c.ID)
+	return (len(f.IDs) == 0 || isListed) && f.NotID != c.ID &&
 		(f.Type == "" || f.Type == kind) &&
 		(f.Addr == nil || *f.Addr == c.Addr) &&
 		(f.LocalAddr == nil || *f.LocalAddr == c.LocalAddr) &&

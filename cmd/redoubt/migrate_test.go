@@ -55,7 +55,7 @@ func TestMigration(t *testing.T) {
 		case what == 2:
 			for _, n := range c.nodes {
 				client := n.client()
-				_ = client.Do(t.Context(), "CLIENT", "KILL", "TYPE", "normal").Err() // this also closes our own connection
+				_ = client.Do(t.Context(), "CLIENT", "KILL", "TYPE", "normal").Err() // UNCERTAIN if a node is still starting
 				client.Close()
 			}
 		default:

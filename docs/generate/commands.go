@@ -49,9 +49,17 @@ The class says who executes a command:
 
 - **write**: goes through the log; the reply means that a majority has it on disk.
 - **read**: is linearizable on every node and does not go through the log.
-- **session**: the node that holds the connection answers alone. Scripts cannot call these
+- **session**: the node that holds the connection answers it. Scripts cannot call these
   commands, except ECHO, PING, SELECT and TIME: a script runs on every node, and must get the same reply
   on each. Redis allows some of them, such as INFO and PUBSUB. COMMAND INFO shows the flag noscript.
+
+The cluster answers as one server. Keys, scripts, functions, users, messages and the settings of the cluster are
+the same through every node. CLIENT LIST, CLIENT KILL, CLIENT UNBLOCK, PUBSUB and WAIT count the other nodes too.
+These commands apply **only to the node that receives them**:
+
+- its figures: INFO (also connected_clients), ROLE, TIME, SLOWLOG, LATENCY, ACL LOG, CONFIG RESETSTAT, and MEMORY except USAGE;
+- its clients: MONITOR, CLIENT PAUSE, CLIENT UNPAUSE, and REDIRECT of CLIENT TRACKING;
+- its process and files: SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN, CONFIG REWRITE, and CONFIG GET and SET for the settings of a node.
 
 Any command may also be answered with CLUSTERDOWN, TRYAGAIN, LOADING, UNCERTAIN or MISCONF;
 docs/CONSISTENCY.md says what they promise. Expiry follows the time of the log, on all nodes alike.
