@@ -7,7 +7,7 @@ set -euo pipefail
 cd "$(dirname "$0")"
 
 programs=("$@")
-[ $# -gt 0 ] || programs=(bullmq.js sessions.js ratelimit.js socketio.js locks.py celery_app.py rq_app.py sidekiq_app.rb)
+[ $# -gt 0 ] || programs=(bullmq.js dashboard.js sessions.js expiry.js ratelimit.js socketio.js wait.js locks.py celery_app.py rq_app.py sidekiq_app.rb)
 work=$(mktemp -d)
 trap 'kill %1 2>/dev/null && wait %1 2>/dev/null; rm -rf "$work"' EXIT
 logs=${LOGS:-$work}
