@@ -62,6 +62,7 @@ var libraryUsers = map[string][]string{
 	"github.com/redis/go-redis":  {"bench"},
 	"github.com/tidwall/redcon":  {"resp"},
 	"github.com/tidwall/wal":     {"changes"},
+	"github.com/zeebo/xxh3":      {"fsm"},
 	"go.uber.org/goleak":         {"lab/cluster/testprogram"},
 	"golang.org/x/sys":           {"wal", "carrier", "config", "peer", "node", "lab/cluster", "bench"},
 }

@@ -54,7 +54,12 @@ func (c *call) floatOr(arg []byte, errText string) float64 {
 
 // oneOf returns the position of an argument among the words that are allowed.
 func (c *call) oneOf(arg []byte, errText string, words ...string) int {
-	i := slices.IndexFunc(words, func(word string) bool { return optionIs(arg, word) })
+	i := wordAmong(arg, words)
 	c.refuseIf(i < 0, errText)
 	return i
+}
+
+// wordAmong returns the position of an argument among words, ignoring case; -1: it is none of them.
+func wordAmong(arg []byte, words []string) int {
+	return slices.IndexFunc(words, func(word string) bool { return optionIs(arg, word) })
 }

@@ -71,8 +71,7 @@ var unsent = []struct {
 		if isCommand(args, "command") && len(args) > 2 {
 			args = args[2:]
 		}
-		s := lookupArgs(args)
-		return s != nil && s.Since > comparedVersion
+		return isNewer(args)
 	}},
 	{"EVAL_RO: redoubt does not keep the script for EVALSHA and SCRIPT EXISTS", func(args [][]byte, _ *compatSession) bool {
 		commands, _ := syntax.Scripted(args)

@@ -181,6 +181,7 @@ type comparison struct {
 	redis        *redisConn
 	subscriber   *redisConn // to the notifications of Redis
 	isOrdered    bool       // long values do not make a hash table, so all hashes and sets have an order
+	isNewer      bool       // redoubt does not read its dumps
 	sent, errors int
 }
 
@@ -208,7 +209,12 @@ func (r *comparison) run(pipelines [][][][]byte) *difference {
 		}
 		messages := ours.forget(r.t).messages
 		expired.note(messages)
-		return theirs, compareEvents(expired.withoutLateDeletions(pipeline, r.subscriber.notifications(r.t), messages), messages)
+		notified := expired.withoutLateDeletions(pipeline, r.subscriber.notifications(r.t), messages)
+		if slices.ContainsFunc(pipeline, func(args [][]byte) bool { return isCommand(args, "msetex") }) { // see its row
+			slices.Sort(notified)
+			slices.Sort(messages)
+		}
+		return theirs, compareEvents(notified, messages)
 	}
 	for _, pipeline := range pipelines {
 		if _, d := both(pipeline); differs {
@@ -220,7 +226,7 @@ func (r *comparison) run(pipelines [][][][]byte) *difference {
 	if _, d := both([][][]byte{words("DISCARD")}); d != nil {
 		return d
 	}
-	if d := compareContents(both); d != nil {
+	if d := compareContents(both); d != nil || r.isNewer {
 		return d
 	}
 	if r.exchange(ours); r.isOrdered {

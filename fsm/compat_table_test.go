@@ -12,38 +12,42 @@ import (
 // TestCompatTable compares every row of the table with Redis's description of the command:
 // arity, flags, categories, tips, keys, group, release and arguments.
 func TestCompatTable(t *testing.T) {
-	// Redis describes these arguments in another way: with a group around a single argument,
-	// without a group around several, not at all, as required although they are optional, or
-	// with names that only programs see. It has no complexity for XREAD.
-	otherwise := []string{"config|get", "command|getkeys", "command|getkeysandflags", "pfmerge", "xinfo|stream",
-		"zinter", "zinterstore", "zunion", "zunionstore", "geohash", "geopos", "geosearch", "geosearchstore", "georadius", "georadiusbymember", "sort", "sort_ro", "psubscribe", "monitor", "lolwut", "bitop", "client|kill", "client|list", "cluster|setslot", "xgroup|setid", "xread", "migrate", "psync", "replconf", "sync"}
 	redis := startRedis(t)(2)
 	eachSpec(func(s *Spec) {
-		if s.Since > comparedVersion {
+		if s.Since > comparedVersion || s.hasNewOption != nil {
 			return // newer than the Redis version that is compared
 		}
 		if s.Group == "sentinel" {
 			return // only Sentinel has them
 		}
-		for _, about := range []string{"INFO", "DOCS"} {
-			command := words("COMMAND", about, s.Name)
-			theirs := decodeReply(redis.pipeline(t, [][][]byte{command})[0])
-			ours := decodeReply(AppendCommandReply(nil, 2, command))
-			describe := describeInfo
-			if about == "DOCS" {
-				describe = describeDocs
-			} else if !s.Container() && !s.scriptsMayCall() { // see TestFlagNoScriptSaysWhatScriptsCannotCall
-				info := theirs.([]any)[0].([]any)
-				if flags := info[2].([]any); !slices.Contains(flags, any("noscript")) {
-					info[2] = append(flags, "noscript")
-				}
-			}
-			isKnown := about == "DOCS" && slices.Contains(otherwise, s.Name) || s.Name == "sort" // Redis does not say where the key of STORE is
-			if r, o := describe(theirs), describe(ours); r != o && !isKnown {
-				t.Errorf("COMMAND %s %s\nredis   %s\nredoubt %s", about, s.Name, r, o)
+		compareRow(t, redis, s)
+	})
+}
+
+func compareRow(t *testing.T, redis *redisConn, s *Spec) {
+	// Redis describes these arguments in another way: with a group around a single argument,
+	// without a group around several, not at all, as required although they are optional, or
+	// with names that only programs see. It has no complexity for XREAD.
+	otherwise := []string{"config|get", "command|getkeys", "command|getkeysandflags", "pfmerge", "xinfo|stream",
+		"zinter", "zinterstore", "zunion", "zunionstore", "geohash", "geopos", "geosearch", "geosearchstore", "georadius", "georadiusbymember", "sort", "sort_ro", "psubscribe", "monitor", "lolwut", "bitop", "client|kill", "client|list", "cluster|setslot", "xgroup|setid", "xread", "migrate", "psync", "replconf", "sync"}
+	for _, about := range []string{"INFO", "DOCS"} {
+		command := words("COMMAND", about, s.Name)
+		theirs := decodeReply(redis.pipeline(t, [][][]byte{command})[0])
+		ours := decodeReply(AppendCommandReply(nil, 2, command))
+		describe := describeInfo
+		if about == "DOCS" {
+			describe = describeDocs
+		} else if !s.Container() && !s.scriptsMayCall() { // see TestFlagNoScriptSaysWhatScriptsCannotCall
+			info := theirs.([]any)[0].([]any)
+			if flags := info[2].([]any); !slices.Contains(flags, any("noscript")) {
+				info[2] = append(flags, "noscript")
 			}
 		}
-	})
+		isKnown := about == "DOCS" && slices.Contains(otherwise, s.Name) || s.Name == "sort" // Redis does not say where the key of STORE is
+		if r, o := describe(theirs), describe(ours); r != o && !isKnown {
+			t.Errorf("COMMAND %s %s\nredis   %s\nredoubt %s", about, s.Name, r, o)
+		}
+	}
 }
 
 // decodeReply turns a RESP2 reply into string, int64, nil and []any.

@@ -38,8 +38,8 @@ func TestTranscripts(t *testing.T) {
 // TestCompatTranscripts sends the transcripts to Redis and to redoubt, in both protocols, and
 // compares every reply byte by byte.
 func TestCompatTranscripts(t *testing.T) {
-	dial := startRedis(t)
 	eachTranscript(t, func(t *testing.T, path string) {
+		dial := startRedisVersion(t, versionOfTranscript(path))
 		for _, proto := range []int{2, 3} {
 			var pipeline [][][]byte
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {

@@ -130,7 +130,7 @@ func randomRequests(rng *rand.Rand) func() [][]byte {
 				}
 			}
 			s := lookupArgs(args)
-			if s != nil && s.Since <= comparedVersion && !isUnsentRequest(s, args) {
+			if s != nil && !isNewer(args) && !isUnsentRequest(s, args) {
 				return args
 			}
 		}

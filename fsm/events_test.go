@@ -140,32 +140,36 @@ func TestCompatChanges(t *testing.T) {
 		if *compatSeed != 0 {
 			seed = *compatSeed
 		}
-		redis.pipeline(t, [][][]byte{words("FLUSHALL"), words("FUNCTION", "FLUSH")})
-		ours := newSession(2, wallClock)
-		ours.listen()
-		for _, pipeline := range randomPipelines(seed, isUnsent) {
-			ours.run(t, pipeline)
-			for _, change := range ours.forget(t).changes {
-				if change.Command == nil {
-					continue
-				}
-				reply := redis.pipeline(t, [][][]byte{words("SELECT", fmt.Sprint(change.DB)), change.Command})[1]
-				if reply[0] == '-' {
-					t.Fatalf("seed %d: %s: %s", seed, change.text(), reply)
-				}
+		compareChanges(t, redis, seed, randomPipelines(seed, isUnsent))
+	}
+}
+
+func compareChanges(t *testing.T, redis *redisConn, seed uint64, pipelines [][][][]byte) {
+	redis.pipeline(t, [][][]byte{words("FLUSHALL"), words("FUNCTION", "FLUSH")})
+	ours := newSession(2, wallClock)
+	ours.listen()
+	for _, pipeline := range pipelines {
+		ours.run(t, pipeline)
+		for _, change := range ours.forget(t).changes {
+			if change.Command == nil {
+				continue
+			}
+			reply := redis.pipeline(t, [][][]byte{words("SELECT", fmt.Sprint(change.DB)), change.Command})[1]
+			if reply[0] == '-' {
+				t.Fatalf("seed %d: %s: %s", seed, change.text(), reply)
 			}
 		}
-		ours.run(t, [][][]byte{words("DISCARD")}) // drop commands that are still queued
-		both := func(pipeline [][][]byte) ([][]byte, *difference) {
-			theirs := redis.pipeline(t, pipeline)
-			if found := new(comparer).compare(t, pipeline, theirs, ours.run(t, pipeline)); len(found) > 0 {
-				return nil, &found[0]
-			}
-			return theirs, nil
+	}
+	ours.run(t, [][][]byte{words("DISCARD")}) // drop commands that are still queued
+	both := func(pipeline [][][]byte) ([][]byte, *difference) {
+		theirs := redis.pipeline(t, pipeline)
+		if found := new(comparer).compare(t, pipeline, theirs, ours.run(t, pipeline)); len(found) > 0 {
+			return nil, &found[0]
 		}
-		if d := compareContents(both); d != nil {
-			t.Fatalf("%s\n\nreplay: go test ./fsm -run %s -compat.seed=%d", d.text, t.Name(), seed)
-		}
+		return theirs, nil
+	}
+	if d := compareContents(both); d != nil {
+		t.Fatalf("%s\n\nreplay: go test ./fsm -run %s -compat.seed=%d", d.text, t.Name(), seed)
 	}
 }
 

@@ -89,6 +89,8 @@ type Spec struct {
 
 	// Level is the first command level that has the command. 0 means all levels.
 	Level uint64
+	// hasNewOption reports whether args have an option that begins at Level3. Arguments may be missing.
+	hasNewOption func(args [][]byte) bool
 	// NeedsClock marks commands whose reply contains a time, such as TTL.
 	NeedsClock bool
 

@@ -1,6 +1,11 @@
 package fsm
 
-import "redoubt/keyspace"
+import (
+	"math"
+
+	"redoubt/keyspace"
+	"redoubt/resp"
+)
 
 // The string commands that read and write whole values. Ranges, counters and LCS have their own
 // files.
@@ -37,23 +42,33 @@ func strLen(c *call) {
 func set(c *call) {
 	key, value, opts := c.args[1], c.args[2], c.stringOptions(c.from(3), setOptions)
 	expireAt := c.expiry(opts.expire, opts.form)
-	if !opts.get && !opts.nx && !opts.xx && !opts.keepTTL { // the old value is not needed
+	readsValue := opts.get || opts.condition.word != ""
+	if !readsValue && !opts.nx && !opts.xx && !opts.keepTTL { // the old key is not needed
 		c.setString(key, value, expireAt)
 		c.ok()
 		return
 	}
 	e := c.edit(key)
-	if opts.get {
+	if readsValue {
 		c.checkKind(&e.Record, keyspace.String)
+	}
+	sets := opts.allows(e.existed) && c.holds(opts.condition, &e.Record)
+	switch {
+	case opts.get:
 		c.stringOrNull(&e.Record) // copied into the reply before the change
+	case sets:
+		c.ok()
+	default:
+		c.null()
 	}
-	if opts.nx && e.existed || opts.xx && !e.existed {
-		if !opts.get {
-			c.null()
-		}
-		return
+	if sets {
+		e.replace(value, expireAt, opts.keepTTL)
 	}
-	if !opts.keepTTL {
+}
+
+// replace completes the edit of a SET.
+func (e *edit) replace(value []byte, expireAt int64, keepTTL bool) {
+	if !keepTTL {
 		e.ExpireAt = expireAt
 	}
 	e.setString(value, keyspace.EncodingAuto)
@@ -61,17 +76,16 @@ func set(c *call) {
 	if expireAt != 0 {
 		e.report("expire")
 	}
-	if !opts.get {
-		c.ok()
-	}
 }
 
-// setKeyFlags returns how SET uses its key, for COMMAND GETKEYSANDFLAGS.
+// setKeyFlags returns how SET uses its key, for COMMAND GETKEYSANDFLAGS. As in Redis, a condition
+// needs no right to read.
 func setKeyFlags(args [][]byte) string {
-	for _, arg := range args[min(3, len(args)):] {
-		if optionIs(arg, "get") {
-			return "RW access update"
-		}
+	switch {
+	case anyWordFrom(3, "GET")(args):
+		return "RW access update"
+	case anyWordFrom(3, conditionWords...)(args):
+		return "RW update"
 	}
 	return "OW update"
 }
@@ -142,6 +156,26 @@ func msetNX(c *call) {
 		}
 	}
 	c.setAll()
+	c.int(1)
+}
+
+func msetEx(c *call) {
+	keys := c.atLeast(1, c.args[1], resp.ErrMSetExCount)
+	c.refuseIf(keys > math.MaxInt32, resp.ErrMSetExCount)
+	c.refuseIf(2*keys > int64(len(c.args)-2), resp.ErrMSetExPairs)
+	pairs := c.args[2 : 2+2*keys]
+	opts := c.stringOptions(c.from(2+len(pairs)), msetExOptions)
+	expireAt := c.expiry(opts.expire, opts.form)
+	for i := 0; i < len(pairs) && (opts.nx || opts.xx); i += 2 {
+		if !opts.allows(c.edit(pairs[i]).existed) {
+			c.int(0)
+			return
+		}
+	}
+	for i := 0; i < len(pairs); i += 2 {
+		e := c.edit(pairs[i])
+		e.replace(pairs[i+1], expireAt, opts.keepTTL)
+	}
 	c.int(1)
 }
 

@@ -1,9 +1,10 @@
 package fsm
 
 const (
-	fastWrite   = FlagWrite | FlagDenyOOM | FlagFast
-	fastRead    = FlagReadonly | FlagFast
-	expiryWords = "EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time"
+	fastWrite       = FlagWrite | FlagDenyOOM | FlagFast
+	fastRead        = FlagReadonly | FlagFast
+	expiryWords     = "EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time"
+	conditionSyntax = "IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest:integer | IFDNE ifdne-digest:integer"
 )
 
 // ofAnyLength: the limit must be the same on all nodes, but proto-max-bulk-len is a setting of
@@ -15,6 +16,11 @@ var stringCommands = []*Spec{
 		Name: "get", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: get,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the string at a key.",
+	},
+	{
+		Name: "digest", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: digest, Level: Level3,
+		Since: "8.4.0", Complexity: "O(N), N being the length of the string", Syntax: "key",
+		Summary: "Returns the XXH3 hash of the string at a key, for the conditions IFDEQ and IFDNE.",
 	},
 	{
 		Name: "getrange", Arity: 4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: getRange,
@@ -53,6 +59,16 @@ var stringCommands = []*Spec{
 		Differences: ofAnyLength,
 	},
 	{
+		Name: "delex", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete variable_flags"), run: delEx, keyFlags: delExKeyFlags, Level: Level3,
+		Since: "8.4.0", Complexity: "O(N), N being the length of the string that is compared", Syntax: "key [" + conditionSyntax + "]",
+		Summary: "Deletes a key if its string, or the digest of its string, is equal or unequal to an argument.",
+	},
+	{
+		Name: "delifeq", Arity: 3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RM delete"), run: delIfEq, Level: Level3,
+		Since: "9.0.0", Complexity: "O(N), N being the length of the value", Syntax: "key value",
+		Summary: "Deletes a key if its string is equal to a value. This is a command of Valkey; Redis has DELEX.",
+	},
+	{
 		Name: "getdel", Arity: 2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: getDel,
 		Since: "6.2.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the string at a key and deletes the key.",
@@ -75,6 +91,13 @@ var stringCommands = []*Spec{
 		Summary: "Sets the strings at several keys at once.",
 	},
 	{
+		Name: "msetex", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}}, run: msetEx, Level: Level3,
+		Since: "8.4.0", Complexity: "O(N), N being the number of keys", Syntax: "numkeys:integer <key value> ... [NX | XX] [" + expiryWords + " | KEEPTTL]",
+		Tips:        []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
+		Summary:     "Sets the strings at several keys and their expiration. With NX or XX, sets all of them or none.",
+		Differences: "The event set comes before the event expire, as with SET. In Redis 8.6 it comes after it.",
+	},
+	{
 		Name: "msetnx", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keysEvery(2, "OW insert"), run: msetNX,
 		Since: "1.0.1", Complexity: "O(N), N being the number of keys", Syntax: "<key value> ...",
 		Summary: "Sets the strings at several keys. Sets none if one of the keys exists.",
@@ -87,8 +110,9 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "set", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW access update variable_flags"), run: set, keyFlags: setKeyFlags,
-		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value [NX | XX] [GET] [" + expiryWords + " | KEEPTTL]",
-		Summary: "Sets the string at a key, independent of its old type.",
+		hasNewOption: anyWordFrom(3, conditionWords...),
+		Since:        "1.0.0", Complexity: "O(1)", Syntax: "key value [NX | XX | " + conditionSyntax + "] [GET] [" + expiryWords + " | KEEPTTL]",
+		Summary: "Sets the string at a key, independent of its old type. A condition such as IFEQ compares the old string first.",
 	},
 	{
 		Name: "setex", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"), run: setEx,

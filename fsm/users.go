@@ -112,7 +112,7 @@ func dryRun(c *call) {
 	switch {
 	case user == nil:
 		c.refuse(resp.UserNotFound(c.args[2]))
-	case spec == nil:
+	case spec == nil || spec.Level > max(c.level(), Level2): // older versions do not know it
 		c.refuse(resp.CommandNotFound(command[0]))
 	case !c.store.arityFits(spec, len(command)):
 		c.refuse(resp.WrongArity(spec.Name))

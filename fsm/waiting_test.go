@@ -21,6 +21,7 @@ import (
 //	stop     the timeout of the named clients is over
 //	hangup   the named clients have disconnected
 //	gone     the process of a node has ended
+//	level    raises the command level
 //
 // After each directive, a snapshot must restore the same state.
 func TestWaiting(t *testing.T) {
@@ -82,6 +83,8 @@ func (q *queueWorld) run(d *datadriven.TestData) {
 		case "gone":
 			q.apply(AppendEntry(nil, []Command{{Gone: &Gone{Boot: uint64(name[0] - '0')}}}))
 			fmt.Fprintf(&q.out, "node %s is gone\n", name)
+		case "level":
+			q.store.level = uint64(name[0] - '0')
 		default:
 			d.Fatalf(q.t, "unknown directive %s", d.Cmd)
 		}

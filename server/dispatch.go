@@ -152,7 +152,7 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.OnlySubscribed(spec.Name))
 		return
 	}
-	if spec.Level > 0 && spec.Level > c.server.node.Recent().Level {
+	if level := spec.LevelOf(args); level > 0 && level > c.server.node.Recent().Level {
 		c.reject(cmd, resp.ErrLevel)
 		return
 	}

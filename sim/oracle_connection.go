@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/replica"
+	"redoubt/resp"
 )
 
 // connection is the expected state of a client's session after the answered commands. It is a
@@ -151,6 +152,8 @@ func (c *client) compare(op *operation) {
 		c.session(failed, op, "there is no such command")
 	case notForLog(op.args):
 		c.session(failed, op, "the command must not enter the log")
+	case string(op.reply) == "-"+resp.ErrLevel+"\r\n":
+		c.session(needsLevel(op.args), op, "every level has the command")
 	case sessionCommand(name):
 		s.alone(name, op)
 	case c.w.plan.Queues && isNullArray(op.reply): // the waiting time is over
@@ -174,6 +177,12 @@ func notForLog(args [][]byte) bool {
 	}
 	_, _, errText := fsm.ForLog(spec, args)
 	return errText != ""
+}
+
+// needsLevel reports whether the first command levels do not have a command.
+func needsLevel(args [][]byte) bool {
+	spec, _ := fsm.Resolve(args)
+	return spec != nil && spec.LevelOf(args) > 0
 }
 
 // sameCommand reports whether a node has executed the command that the client has sent. The node may

@@ -45,6 +45,8 @@ redoubt answers %d commands, byte for byte as Redis 7.2 does unless a difference
 that it [does not have](#what-redoubt-does-not-have) gets Redis's error for an unknown command. The same facts are served by COMMAND,
 COMMAND DOCS and HELP.
 
+**There are no commands for JSON, search, vectors, Bloom filters or time series.**
+
 The class says who executes a command:
 
 - **write**: goes through the log; the reply means that a majority has it on disk.

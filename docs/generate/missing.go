@@ -17,6 +17,14 @@ var missing = []struct{ commands, why string }{
 	// What is being built.
 }
 
+const newerMissing = `
+Of later releases, redoubt has only the commands and options that are listed above. It does not have:
+
+- JSON, search, vectors, Bloom filters and the other probabilistic types, and time series.
+- What Redis 8.6 and later have added, such as HOTKEYS, XCFGSET and XADD with IDMP.
+- The statistics and the migration of slots: CLUSTER SLOT-STATS and CLUSTER MIGRATION.
+`
+
 func writeMissing(b *bytes.Buffer) {
 	b.WriteString("\n## What redoubt does not have\n\nThese are all commands of Redis 7.2 that are not above.\n\n| Command | Why |\n|---|---|\n")
 	for _, row := range missing {
@@ -26,4 +34,5 @@ func writeMissing(b *bytes.Buffer) {
 		}
 		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(names, ", "), row.why)
 	}
+	b.WriteString(newerMissing)
 }

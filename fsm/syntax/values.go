@@ -25,6 +25,7 @@ var makers = map[string]maker{
 	":pattern": oneOf("*", "*1", "?*", "[a-m]*", "[^s]*", "s*", "*i*", "", `\s*`, "[s", "**", "[z-a]*", `\`, "[]", "*}"),
 
 	"value": stored, "arg": stored, "numkeys": repeats, "numfields": repeats,
+	"ifeq-value": stored, "ifne-value": stored, "ifdeq-digest": digest, "ifdne-digest": digest,
 	"element": member, "pivot": member, "field": member, "member": member, "member1": member, "member2": member,
 
 	"channel": oneOf("news", "news.1"), "shardchannel": (*Generator).anyKey, "message": oneOf("hello", ""),
@@ -119,6 +120,11 @@ func stored(g *Generator) string {
 		return small(g)
 	}
 	return g.Value()
+}
+
+// digest returns the reply of DIGEST for the string "1" or for an empty string.
+func digest(g *Generator) string {
+	return either(oneOf("65cd25028f98f158", "2D06800538D394C2"), []string{"", "x", "65cd25028f98f15x"})(g)
 }
 
 // member returns an element of a collection. There are few, so that commands find existing

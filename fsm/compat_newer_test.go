@@ -1,0 +1,168 @@
+package fsm
+
+import (
+	"flag"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"redoubt/fsm/syntax"
+	"redoubt/resp"
+	"redoubt/resp/redistest"
+)
+
+// Tests that compare commands and options that Redis 7.2 does not have with newer servers.
+
+var newerSeeds = flag.Int("newer.seeds", 20, "runs of TestCompatNewerRandom for each family")
+
+// newerFamily describes the random commands for one comparison.
+type newerFamily struct {
+	name    string
+	version redistest.Version
+	// forms are the commands that are generated from the table. They reach the errors.
+	forms string
+	// lines are templates, see fillTemplate. They use few values, so that they reach the effects.
+	lines []string
+}
+
+var newerFamilies = []newerFamily{
+	{"strings", redistest.Redis8, "set delex digest msetex get", []string{
+		"SET KEY VALUE", "SET KEY VALUE (EX 9000|)", "DEL KEY", "RPUSH KEY x", "APPEND KEY (|1)", "DIGEST KEY", "PEXPIRETIME KEY",
+		"SET KEY VALUE (IFEQ|IFNE) VALUE (GET|) (KEEPTTL|EX 7000|)", "SET KEY VALUE (GET|) (IFDEQ|IFDNE) HASH (KEEPTTL|)",
+		"DELEX KEY (IFEQ|IFNE) VALUE", "DELEX KEY (IFDEQ|IFDNE) HASH", "DELEX KEY",
+		"MSETEX 2 KEY VALUE KEY VALUE (NX|XX|) (KEEPTTL|EX 5000|PXAT 4102444800000|)",
+	}},
+	{"valkey", redistest.Valkey9, "delifeq", []string{"SET KEY VALUE", "RPUSH KEY x", "DEL KEY", "DELIFEQ KEY VALUE", "SET KEY VALUE IFEQ VALUE (GET|)"}},
+}
+
+// newerUnsent lists what is not sent to the newer servers.
+var newerUnsent = []struct {
+	reason string
+	is     func(args [][]byte) bool
+}{
+	{"SET with GET and a digest of a wrong length: Redis replies twice", func(args [][]byte) bool {
+		return isCommand(args, "set") && hasOption(args, "GET") && (hasOption(args, "IFDEQ") || hasOption(args, "IFDNE"))
+	}},
+	{"short expiries: the clocks differ", func(args [][]byte) bool {
+		for i := 1; i < len(args); i++ {
+			if n, _ := resp.ParseInt(args[i]); wordAmong(args[i-1], []string{"EX", "PX", "EXAT", "PXAT"}) >= 0 && n > 0 && n < 1000 {
+				return true
+			}
+		}
+		return false
+	}},
+}
+
+// TestCompatNewerRandom is TestCompatRandom for the newer commands.
+func TestCompatNewerRandom(t *testing.T) {
+	for _, f := range newerFamilies {
+		t.Run(f.name, func(t *testing.T) {
+			dial := startRedisVersion(t, f.version)
+			conns, subscriber, sent := [...]*redisConn{dial(2), dial(3)}, dial(2), 0
+			subscriber.subscribe(t)
+			for seed := range uint64(*newerSeeds) {
+				r := &comparison{t: t, proto: 2 + int(seed%2), redis: conns[seed%2], subscriber: subscriber, isNewer: true}
+				pipelines := f.pipelines(t, seed)
+				if d := r.run(pipelines); d != nil {
+					t.Fatalf("RESP%d, seed %d. The shortest transcript that was found:\n\n%s\n%s", r.proto, seed, strings.Join(r.shrink(pipelines, d), "\n"), d.text)
+				}
+				sent += r.sent
+			}
+			t.Logf("%d commands", sent)
+		})
+	}
+}
+
+// TestNewerChangesAreOldCommands: a Redis 7.2 that executes the commands of all changes gets the
+// same data.
+func TestNewerChangesAreOldCommands(t *testing.T) {
+	redis := startRedis(t)(2)
+	for _, f := range newerFamilies {
+		for seed := range uint64(*newerSeeds) {
+			compareChanges(t, redis, seed, f.pipelines(t, seed))
+		}
+	}
+}
+
+func (f *newerFamily) pipelines(t *testing.T, seed uint64) (pipelines [][][][]byte) {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	g := syntax.NewGenerator(rng, syntax.Config{
+		Forms: slices.DeleteFunc(Forms(), func(form syntax.Form) bool { return !slices.Contains(strings.Fields(f.forms), form.Name) }),
+		Keys:  []string{"a", "b"}, Databases: 1, OddShare: 0.6,
+		Value:      func() string { return randomValue(rng) },
+		DurationMs: func() int64 { return 1_000_000 },
+		MomentMs:   func() int64 { return 4_102_444_800_000 },
+	})
+	for range 10 {
+		var pipeline [][][]byte
+		for len(pipeline) < 30 {
+			args := g.Command()
+			switch {
+			case rng.IntN(3) > 0:
+				pipeline = append(pipeline, parseTranscript(t, fillTemplate(rng, f.lines[rng.IntN(len(f.lines))]))...)
+			case rng.IntN(10) == 0:
+				pipeline = append(pipeline, append(words("COMMAND", "GETKEYSANDFLAGS"), args...))
+			case !isUnsentToNewer(args):
+				pipeline = append(pipeline, args)
+			}
+		}
+		pipelines = append(pipelines, pipeline)
+	}
+	return pipelines
+}
+
+func isUnsentToNewer(args [][]byte) bool {
+	for _, u := range newerUnsent {
+		if u.is(args) {
+			return true
+		}
+	}
+	return false
+}
+
+// templateWords are the words of templates that stand for alternatives.
+var templateWords = strings.NewReplacer("KEY", "(a|b)", "VALUE", `(1|11|"")`, "HASH", "(65cd25028f98f158|2D06800538D394C2)")
+
+// fillTemplate replaces each "(a|b)" by one of its alternatives.
+func fillTemplate(rng *rand.Rand, template string) (line string) {
+	for rest := templateWords.Replace(template); rest != ""; {
+		before, group, _ := strings.Cut(rest, "(")
+		group, rest, _ = strings.Cut(group, ")")
+		choices := strings.Split(group, "|")
+		line += before + choices[rng.IntN(len(choices))]
+	}
+	return line
+}
+
+// TestCompatNewerTable is TestCompatTable for the newer commands.
+func TestCompatNewerTable(t *testing.T) {
+	redis, valkey := startRedisVersion(t, redistest.Redis8)(2), startRedisVersion(t, redistest.Valkey9)(2)
+	eachSpec(func(s *Spec) {
+		switch {
+		case s.Name == "delifeq":
+			compareRow(t, valkey, s)
+		case s.hasNewOption != nil || s.Level == Level3 && s.Class != Session:
+			compareRow(t, redis, s)
+		}
+	})
+}
+
+// versionOfTranscript returns the server that a transcript is compared with. Its name may begin with
+// that of a newer one.
+func versionOfTranscript(path string) redistest.Version {
+	switch prefix, _, _ := strings.Cut(filepath.Base(path), "_"); prefix {
+	case "redis8":
+		return redistest.Redis8
+	case "valkey9":
+		return redistest.Valkey9
+	}
+	return redistest.Redis72
+}
+
+// isNewer reports whether a command has a name or an option that the compared Redis does not know.
+func isNewer(args [][]byte) bool {
+	s := lookupArgs(args)
+	return s != nil && (s.Since > comparedVersion || s.hasNewOption != nil && s.hasNewOption(args))
+}

@@ -1,0 +1,48 @@
+package fsm
+
+import (
+	"strings"
+	"testing"
+)
+
+// TestNewOptionsBeginAtLevel3: below level 3 a new option has the error of older versions, also in a
+// script, which could store it. LevelOf knows these commands, and no others.
+func TestNewOptionsBeginAtLevel3(t *testing.T) {
+	const syntaxError = "-ERR syntax error"
+	for line, old := range map[string]string{
+		"SET s w IFEQ v":                      syntaxError,
+		"SET s w GET ifne x":                  syntaxError,
+		"SET s w IFDEQ 0123456789abcdef":      syntaxError,
+		"SET s w EX 9 IFDNE 0123456789abcdef": syntaxError,
+		"SET IFEQ IFEQ":                       "",
+	} {
+		args := words(strings.Fields(line)...)
+		if got := lookupArgs(args).LevelOf(args); (got == Level3) != (old != "") {
+			t.Errorf("%s has the level %d", line, got)
+		}
+		for _, level := range []uint64{firstLevel, Level2, Level3} {
+			s := New(Config{})
+			s.level = level
+			run := func(c Command) string { return showReply(s.Apply(s.Index()+1, entryOf(1000, 1, c), nil)) }
+			for _, fill := range []string{"SET s v", "HSET h f v", "XADD x 1 f v", "XGROUP CREATE x g 0"} {
+				run(command(0, strings.Fields(fill)...))
+			}
+			got := run(command(0, append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, strings.Fields(line)...)...))
+			if isOld := level < Level3 && old != ""; isOld && got != old || !isOld && got[0] == '-' {
+				t.Errorf("level %d, %s: %s", level, line, got)
+			}
+		}
+	}
+}
+
+// Older versions do not know the new commands. A transaction of REDOUBT ONCE stores this reply.
+func TestDryRunOfANewCommand(t *testing.T) {
+	for level, isKnown := range map[uint64]bool{Level2: false, Level3: true} {
+		s := New(Config{})
+		s.level = level
+		reply := s.ReadBatch([]Command{command(0, "ACL", "DRYRUN", "default", "DELEX", "k")}, 1, nil)
+		if (reply[0] == '+') != isKnown {
+			t.Errorf("level %d: %s", level, reply)
+		}
+	}
+}
