@@ -2,26 +2,53 @@ package fsm
 
 import (
 	"encoding/binary"
+	"strings"
 
 	"redoubt/keyspace"
 	"redoubt/resp"
 )
 
+// bitOperation computes one word of the result of BITOP. start gets the word of the first source,
+// and next those of the others. note is a second word that an operation may keep between them.
+type bitOperation struct {
+	start func(word uint64) (result, note uint64)
+	next  func(result, note, word uint64) (_, _ uint64)
+}
+
+var (
+	oldBitOperations = []string{"AND", "OR", "XOR", "NOT"}
+	newBitOperations = []string{"DIFF", "DIFF1", "ANDOR", "ONE"}
+)
+
+var bitOperations = map[string]bitOperation{
+	"AND":   {keepFirst, func(r, _, w uint64) (_, _ uint64) { return r & w, 0 }},
+	"OR":    {keepFirst, func(r, _, w uint64) (_, _ uint64) { return r | w, 0 }},
+	"XOR":   {keepFirst, func(r, _, w uint64) (_, _ uint64) { return r ^ w, 0 }},
+	"NOT":   {func(w uint64) (_, _ uint64) { return ^w, 0 }, nil},
+	"DIFF":  {keepFirst, func(r, _, w uint64) (_, _ uint64) { return r &^ w, 0 }},
+	"DIFF1": {func(w uint64) (_, mask uint64) { return 0, ^w }, orWithin},
+	"ANDOR": {func(w uint64) (_, mask uint64) { return 0, w }, orWithin},
+	"ONE":   {keepFirst, func(r, twice, w uint64) (_, _ uint64) { return (r ^ w) &^ twice, twice | r&w }},
+}
+
+func keepFirst(word uint64) (_, _ uint64) { return word, 0 }
+
+func orWithin(result, mask, word uint64) (_, _ uint64) { return result | word&mask, mask }
+
+func isNewBitOperation(args [][]byte) bool {
+	return len(args) > 1 && wordAmong(args[1], newBitOperations) >= 0
+}
+
 // bitOp combines strings bit by bit. Shorter strings are extended with zeros.
 func bitOp(c *call) {
-	var op func(a, b uint64) uint64
-	switch name := c.args[1]; {
-	case optionIs(name, "AND"):
-		op = func(a, b uint64) uint64 { return a & b }
-	case optionIs(name, "OR"):
-		op = func(a, b uint64) uint64 { return a | b }
-	case optionIs(name, "XOR"):
-		op = func(a, b uint64) uint64 { return a ^ b }
-	case optionIs(name, "NOT"):
+	isKnown := wordAmong(c.args[1], oldBitOperations) >= 0 || c.level() >= Level3 && isNewBitOperation(c.args)
+	c.refuseIf(!isKnown, resp.ErrSyntax)
+	name := strings.ToUpper(string(c.args[1]))
+	switch name {
+	case "NOT":
 		c.refuseIf(len(c.args) > 4, resp.ErrBitopNot)
-		op = func(a, _ uint64) uint64 { return ^a }
-	default:
-		c.refuse(resp.ErrSyntax)
+	case "DIFF", "DIFF1", "ANDOR":
+		c.refuseIf(len(c.args) == 4, resp.BitopSources(name))
 	}
 	var sources []keyspace.Record
 	longest := 0
@@ -30,13 +57,7 @@ func bitOp(c *call) {
 		sources = append(sources, r)
 		longest = max(longest, r.Len())
 	}
-	if len(sources) == 1 { // NOT has one source; the other operations return a single source unchanged
-		sources = append(sources, keyspace.Record{})
-		if !optionIs(c.args[1], "NOT") {
-			op = func(a, _ uint64) uint64 { return a }
-		}
-	}
-	c.countBytes(len(sources) * (longest + combinedBytes))
+	c.countBytes(max(len(sources), 2) * (longest + combinedBytes))
 	e := c.edit(c.args[2])
 	if longest == 0 {
 		e.remove()
@@ -45,8 +66,12 @@ func bitOp(c *call) {
 	}
 	result := edit{call: c, db: e.db, place: e.place, existed: e.existed}
 	result.Key = e.Key
-	combine(sources, longest, op, func(at int, b []byte) { result.write(at, b) })
-	result.done("set")
+	combine(sources, longest, bitOperations[name], func(at int, b []byte) { result.write(at, b) })
+	if isNewBitOperation(c.args) {
+		result.doneSet("set") // an older server could not repeat the command
+	} else {
+		result.done("set")
+	}
 	c.int(int64(longest))
 }
 
@@ -54,17 +79,23 @@ func bitOp(c *call) {
 const combinedBytes = 4 << 10
 
 // combine computes the combination of strings in pieces and passes them to write.
-func combine(sources []keyspace.Record, length int, op func(a, b uint64) uint64, write func(at int, b []byte)) {
-	var result, next [combinedBytes]byte
-	for at := 0; at < length; at += len(result) {
-		sources[0].ReadAt(result[:], at)
+func combine(sources []keyspace.Record, length int, op bitOperation, write func(at int, b []byte)) {
+	var piece [combinedBytes]byte
+	var results, notes [combinedBytes / 8]uint64
+	for at := 0; at < length; at += len(piece) {
+		sources[0].ReadAt(piece[:], at)
+		for i := range results {
+			results[i], notes[i] = op.start(binary.LittleEndian.Uint64(piece[8*i:]))
+		}
 		for _, r := range sources[1:] {
-			r.ReadAt(next[:], at)
-			for i := 0; i < len(result); i += 8 {
-				a, b := binary.LittleEndian.Uint64(result[i:]), binary.LittleEndian.Uint64(next[i:])
-				binary.LittleEndian.PutUint64(result[i:], op(a, b))
+			r.ReadAt(piece[:], at)
+			for i := range results {
+				results[i], notes[i] = op.next(results[i], notes[i], binary.LittleEndian.Uint64(piece[8*i:]))
 			}
 		}
-		write(at, result[:min(len(result), length-at)])
+		for i, word := range results {
+			binary.LittleEndian.PutUint64(piece[8*i:], word)
+		}
+		write(at, piece[:min(len(piece), length-at)])
 	}
 }

@@ -34,6 +34,11 @@ var newerFamilies = []newerFamily{
 		"DELEX KEY (IFEQ|IFNE) VALUE", "DELEX KEY (IFDEQ|IFDNE) HASH", "DELEX KEY",
 		"MSETEX 2 KEY VALUE KEY VALUE (NX|XX|) (KEEPTTL|EX 5000|PXAT 4102444800000|)",
 	}},
+	{"bits", redistest.Redis8, "bitop", []string{
+		"SET (a|b|c) (1|abc|zzzzzzzzzzz|K)", "DEL (a|b|c)", "SETBIT (a|b|c) (3|32767|32768|70000) 1", "GET d",
+		"BITOP (AND|OR|XOR|DIFF|DIFF1|ANDOR|ONE) (a|d|d|d) (a|b|c) (a|b|c|) (a|b|c|) (a|b|c|)",
+	}},
+	{"hashes", redistest.Redis8, "hscan", []string{"HSET KEY (1|2|novalues) VALUE", "DEL KEY", "HSCAN KEY 0 (NOVALUES|) (MATCH novalues|MATCH 1|) (NOVALUES|)"}},
 	{"valkey", redistest.Valkey9, "delifeq", []string{"SET KEY VALUE", "RPUSH KEY x", "DEL KEY", "DELIFEQ KEY VALUE", "SET KEY VALUE IFEQ VALUE (GET|)"}},
 }
 

@@ -162,8 +162,20 @@ func hrandfield(c *call) {
 
 func hscan(c *call) {
 	hash := c.lookup(c.args[1])
-	c.scanItems(&hash, keyspace.Hash, 2, func(r *keyspace.Record) []byte { return r.Key }, func(r *keyspace.Record) {
-		c.bulk(r.Key)
-		c.string(r)
+	withValues := !hasNoValues(c.args)
+	c.scanItems(&hash, keyspace.Hash, 1+countPresent(withValues), func(r *keyspace.Record) []byte { return r.Key }, func(r *keyspace.Record) {
+		if c.bulk(r.Key); withValues {
+			c.string(r)
+		}
 	})
+}
+
+// hasNoValues reports whether an HSCAN has the option NOVALUES. Each other option has one value.
+func hasNoValues(args [][]byte) bool {
+	for i := 3; i < len(args); i += 2 {
+		if optionIs(args[i], "NOVALUES") {
+			return true
+		}
+	}
+	return false
 }

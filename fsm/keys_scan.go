@@ -108,6 +108,8 @@ func (c *call) scanOptions(args arguments) (s scanOptions) {
 			}
 		case args.option("type", 1):
 			s.kind = args.next()
+		case c.newOption(&args, "novalues", 0):
+			c.refuseIf(c.spec.Name != "hscan", resp.ErrNoValues)
 		default:
 			c.refuse(resp.ErrSyntax)
 		}

@@ -3,17 +3,26 @@ package fsm
 import (
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
 // TestNewOptionsBeginAtLevel3: below level 3 a new option has the error of older versions, also in a
 // script, which could store it. LevelOf knows these commands, and no others.
 func TestNewOptionsBeginAtLevel3(t *testing.T) {
-	const syntaxError = "-ERR syntax error"
+	const syntaxError, badID = "-" + resp.ErrSyntax, "-" + resp.ErrStreamID
 	for line, old := range map[string]string{
 		"SET s w IFEQ v":                      syntaxError,
 		"SET s w GET ifne x":                  syntaxError,
 		"SET s w IFDEQ 0123456789abcdef":      syntaxError,
 		"SET s w EX 9 IFDNE 0123456789abcdef": syntaxError,
+		"HSCAN h 0 COUNT 5 NOVALUES":          syntaxError,
+		"HSCAN h 0 MATCH NOVALUES":            "",
+		"BITOP diff1 d s s":                   syntaxError,
+		"BITOP ONE d s":                       syntaxError,
+		"BITOP OR ONE s":                      "",
+		"XREAD STREAMS x y 0 +":               badID,
+		"XREAD STREAMS + x 0 0":               "",
 		"SET IFEQ IFEQ":                       "",
 	} {
 		args := words(strings.Fields(line)...)

@@ -179,6 +179,7 @@ func xreadgroup(c *call) {
 			c.refuse(resp.NoGroupForRead(key, o.group))
 		}
 		c.refuseIf(string(o.ids[i]) == "$", resp.ErrXReadGroupDollar)
+		c.refuseIf(string(o.ids[i]) == "+" && c.level() >= Level3, resp.ErrXReadGroupPlus)
 		read := groupRead{g: g, history: string(o.ids[i]) != ">"}
 		if read.history {
 			read.after = c.streamID(o.ids[i])

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"slices"
 
 	"redoubt/keyspace"
 	"redoubt/resp"
@@ -86,6 +87,12 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 	return o
 }
 
+// hasNewReadOption reports whether an XREAD or XREADGROUP has the id +.
+func hasNewReadOption(args [][]byte) bool {
+	keys := optionKeys(1, xreadValues)(args)
+	return slices.ContainsFunc(args[len(args)-len(keys):], func(id []byte) bool { return string(id) == "+" })
+}
+
 // streamRange is the part of a reply of XREAD that belongs to one stream.
 type streamRange struct {
 	key      []byte
@@ -103,11 +110,15 @@ func xread(c *call) {
 		}
 		s := c.lookupStream(key)
 		var after streamID
-		switch string(o.ids[i]) {
-		case "$":
+		switch id := string(o.ids[i]); {
+		case id == "+" && c.level() >= Level3: // only the newest entry, also after waiting
+			if s.entries > 0 {
+				after, _ = s.at(s.entries - 1).previous()
+			}
+		case id == "$":
 			after = s.last
 			o.ids[i] = []byte(after.String()) // needed if the command waits and runs again
-		case ">":
+		case id == ">":
 			c.refuse(resp.ErrXReadNewOnly)
 		default:
 			after = c.streamID(o.ids[i])

@@ -27,10 +27,10 @@ var streamCommands = []*Spec{
 		Summary: "Returns the entries of a stream within a range of ids.",
 	},
 	{
-		Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues),
+		Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues), hasNewOption: hasNewReadOption,
 		Since: "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
 		Syntax:  "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
-		Summary: "Returns the entries of several streams after given ids. With BLOCK, waits for entries if there are none.",
+		Summary: "Returns the entries of several streams after given ids. The id + means the newest entry. With BLOCK, waits for entries if there are none.",
 	},
 	{
 		Name: "xrevrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrevrange,
@@ -75,7 +75,7 @@ var streamCommands = []*Spec{
 		Summary: "Lists pending entries and their consumers.",
 	},
 	{
-		Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues),
+		Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues), hasNewOption: hasNewReadOption,
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
 		Syntax:  "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary: "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries.",

@@ -7,4 +7,12 @@ const (
 	ErrConditionType = "ERR Key should be of string type if conditions are specified"
 	ErrMSetExCount   = "ERR invalid numkeys value"
 	ErrMSetExPairs   = "ERR wrong number of key-value pairs"
+	ErrNoValues      = "ERR NOVALUES option can only be used in HSCAN"
+
+	ErrXReadGroupPlus = "ERR The + ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The + ID would just return an empty result set."
 )
+
+// BitopSources is for an operation of BITOP that compares the first source with the others.
+func BitopSources(operation string) string {
+	return "ERR BITOP " + operation + " must be called with at least two source keys."
+}

@@ -147,7 +147,8 @@ func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
 
 // isGreeting reports whether libraries send this command by themselves when they connect.
 func isGreeting(spec *fsm.Spec) bool {
-	return spec.Flags&fsm.FlagNoAuth != 0 || spec.Name == "select" || spec.Name == "client|setname" || spec.Name == "client|setinfo"
+	return spec.Flags&fsm.FlagNoAuth != 0 || spec.Name == "select" || spec.Name == "client|setname" || spec.Name == "client|setinfo" ||
+		spec.Name == "client|maint_notifications"
 }
 
 // isForOperators reports whether a command may use a reserved place. redis-cli sends COMMAND

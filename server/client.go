@@ -20,6 +20,7 @@ func clientHandlers() []row {
 		{name: "client|unpause", handle: clientUnpause, barrier: true},
 		{name: "client|unblock", handle: clientUnblock, barrier: true},
 		{name: "client|no-evict", handle: clientNoEvict},
+		{name: "client|maint_notifications", handle: clientMaintNotifications, quick: true},
 		{name: "client|no-touch", handle: clientNoTouch},
 		{name: "client|getredir", handle: clientGetRedir},
 		{name: "client|trackinginfo", handle: clientTrackingInfo},
@@ -93,6 +94,15 @@ func clientNoEvict(c *conn, args [][]byte, dst []byte) []byte {
 
 func clientNoTouch(c *conn, args [][]byte, dst []byte) []byte {
 	return onOff(&c.noTouch, args[2], dst)
+}
+
+// clientMaintNotifications accepts every type of endpoint. With an error, libraries would write a
+// warning, or close the connection if the user has asked for the notifications.
+func clientMaintNotifications(_ *conn, args [][]byte, dst []byte) []byte {
+	if len(args) != 3 && (len(args) != 5 || !isWord(args[3], "moving-endpoint-type")) {
+		return resp.AppendError(dst, resp.ErrSyntax)
+	}
+	return onOff(new(bool), args[2], dst)
 }
 
 func onOff(flag *bool, arg, dst []byte) []byte {

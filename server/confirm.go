@@ -22,8 +22,8 @@ import (
 // needsNoLeader reports whether a session command only concerns its connection, or shows the status.
 func needsNoLeader(name string) bool {
 	const ofConnection = "acl|cat acl|genpass acl|whoami asking auth client|caching client|getname client|getredir client|id " +
-		"client|info client|no-touch client|reply client|setinfo client|setname client|trackinginfo discard echo exec hello " +
-		"multi ping punsubscribe quit readonly readwrite replconf reset select sunsubscribe unsubscribe unwatch wait waitaof"
+		"client|info client|maint_notifications client|no-touch client|reply client|setinfo client|setname client|trackinginfo " +
+		"discard echo exec hello multi ping punsubscribe quit readonly readwrite replconf reset select sunsubscribe unsubscribe unwatch wait waitaof"
 	const ofStatus = "cluster|count-failure-reports cluster|info cluster|keyslot cluster|links cluster|myid cluster|myshardid " +
 		"cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots info lastsave latency|doctor latency|graph " +
 		"latency|histogram latency|history latency|latest memory|doctor memory|malloc-stats memory|stats module|list " +

@@ -80,7 +80,6 @@ var makers = map[string]maker{
 	"type":          oneOf("string", "STRING", "list", "set", "zset", "hash", "stream", "nosuch"),
 	"bit":           either(between(0, 1), oddIntegers),
 	"value:integer": either(oneOf("0", "1", "0", "1", "-5", "100"), oddIntegers), // for SETBIT and BITFIELD
-	"operation":     either(oneOf("AND", "or", "Xor", "NOT"), []string{"nand", ""}),
 	"encoding": either(func(g *Generator) string { return pick(g.rng, "u", "i") + g.number(1, 63) },
 		[]string{"u64", "i64", "i65", "u0", "i", "x8", "U8", "u08", "u-1", ""}),
 }
