@@ -51,6 +51,7 @@ var mayDiffer = map[string]struct {
 	"pttl":            {"time passes between the two", within(2000)},
 	"pexpiretime":     {"time passes between the two", within(2000)},
 	"xpending":        {"time passes between the two", sameButTimes},
+	"xreadgroup":      {"time passes between the two, and CLAIM shows it", sameButTimes},
 	"xinfo|consumers": {"time passes between the two", sameButTimes},
 	"xinfo|stream":    {"time passes between the two, and redoubt has no radix tree", sameButTimes},
 	"object|encoding": {"Redis remembers that a list was larger", sameEncoding},

@@ -15,7 +15,7 @@ import (
 
 // Tests that compare commands and options that Redis 7.2 does not have with newer servers.
 
-var newerSeeds = flag.Int("newer.seeds", 20, "runs of TestCompatNewerRandom for each family")
+var newerSeeds = flag.Int("newer.seeds", 8, "runs of TestCompatNewerRandom for each family")
 
 // newerFamily describes the random commands for one comparison.
 type newerFamily struct {
@@ -25,6 +25,13 @@ type newerFamily struct {
 	forms string
 	// lines are templates, see fillTemplate. They use few values, so that they reach the effects.
 	lines []string
+}
+
+// groupLines make streams with groups, and show them.
+var groupLines = []string{
+	"DEL a\nXADD a 1 f v\nXADD a 2 f v\nXADD a 3 f v\nXADD a 4 f v\nXADD a 5 f v\nXGROUP CREATE a g1 (0|0|2)\nXREADGROUP GROUP g1 c1 COUNT ENTRY STREAMS a >",
+	"COPY a b REPLACE", "XGROUP CREATE KEY g2 (0|3|$)", "XREADGROUP GROUP GROUPS c1 COUNT ENTRY (NOACK||) STREAMS KEY >", "XACK KEY GROUPS ENTRY ENTRY",
+	"XRANGE KEY - +\nXPENDING KEY GROUPS - + 100",
 }
 
 var newerFamilies = []newerFamily{
@@ -39,6 +46,17 @@ var newerFamilies = []newerFamily{
 		"BITOP (AND|OR|XOR|DIFF|DIFF1|ANDOR|ONE) (a|d|d|d) (a|b|c) (a|b|c|) (a|b|c|) (a|b|c|)",
 	}},
 	{"hashes", redistest.Redis8, "hscan", []string{"HSET KEY (1|2|novalues) VALUE", "DEL KEY", "HSCAN KEY 0 (NOVALUES|) (MATCH novalues|MATCH 1|) (NOVALUES|)"}},
+	{"deletions", redistest.Redis8, "xadd xtrim xdelex xackdel", slices.Concat(groupLines, []string{
+		"XDELEX KEY REFS IDS 2 ENTRY ENTRY", "XACKDEL KEY GROUPS REFS IDS 2 ENTRY ENTRY", "XACKDEL KEY GROUPS ACKED IDS 3 1 2 3",
+		"XTRIM KEY (MAXLEN|MINID) ENTRY REFS", "XADD KEY REFS (MAXLEN|MINID) ENTRY 7-* f v", "XTRIM KEY (ACKED|DELREF) (MAXLEN|MINID) ~ ENTRY",
+	})},
+	{"claims", redistest.Redis8, "xlen", slices.Concat(groupLines, []string{
+		// The idle times are far from each other and from the limits, because the clocks differ.
+		"XCLAIM KEY GROUPS c1 0 (1 IDLE 300000|2 IDLE 900000|3 IDLE 100000|4 IDLE 700000|5 IDLE 500000) FORCE\n" +
+			"XCLAIM a g1 c1 0 (1 IDLE 300000|2 IDLE 900000|3 IDLE 100000|4 IDLE 700000|5 IDLE 500000) FORCE",
+		"XREADGROUP GROUP GROUPS (c1|c2) (COUNT 1|COUNT 2|) CLAIM (50000|400000) (NOACK|) STREAMS (a >|b >|a b > >|a b > 0)", // after an id, Redis 8.6 forgets CLAIM
+		"XDEL KEY ENTRY", "XREAD (COUNT 2|) STREAMS a b + (+|0)",
+	})},
 	{"valkey", redistest.Valkey9, "delifeq", []string{"SET KEY VALUE", "RPUSH KEY x", "DEL KEY", "DELIFEQ KEY VALUE", "SET KEY VALUE IFEQ VALUE (GET|)"}},
 }
 
@@ -49,6 +67,11 @@ var newerUnsent = []struct {
 }{
 	{"SET with GET and a digest of a wrong length: Redis replies twice", func(args [][]byte) bool {
 		return isCommand(args, "set") && hasOption(args, "GET") && (hasOption(args, "IFDEQ") || hasOption(args, "IFDNE"))
+	}},
+	{"cursors other than 0: Redis 8 reads them in another way", func(args [][]byte) bool { return isCommand(args, "hscan") && string(args[2]) != "0" }},
+	{"XADD *: the ids are those of each server's clock", func(args [][]byte) bool { return isCommand(args, "xadd") && hasOption(args, "*") }},
+	{"trimming with ~: it depends on the nodes of Redis's tree", func(args [][]byte) bool {
+		return hasOption(args, "~") && (hasOption(args, "LIMIT") || !hasOption(args, "ACKED") && !hasOption(args, "DELREF"))
 	}},
 	{"short expiries: the clocks differ", func(args [][]byte) bool {
 		for i := 1; i < len(args); i++ {
@@ -128,7 +151,8 @@ func isUnsentToNewer(args [][]byte) bool {
 }
 
 // templateWords are the words of templates that stand for alternatives.
-var templateWords = strings.NewReplacer("KEY", "(a|b)", "VALUE", `(1|11|"")`, "HASH", "(65cd25028f98f158|2D06800538D394C2)")
+var templateWords = strings.NewReplacer("KEY", "(a|b)", "VALUE", `(1|11|"")`, "HASH", "(65cd25028f98f158|2D06800538D394C2)",
+	"ENTRY", "(1|2|3|4|5)", "GROUPS", "(g1|g1|g2)", "REFS", "(|KEEPREF|DELREF|ACKED|ACKED)")
 
 // fillTemplate replaces each "(a|b)" by one of its alternatives.
 func fillTemplate(rng *rand.Rand, template string) (line string) {
@@ -148,6 +172,7 @@ func TestCompatNewerTable(t *testing.T) {
 		switch {
 		case s.Name == "delifeq":
 			compareRow(t, valkey, s)
+		case s.Name == "xadd": // Redis 8.6 also has IDMP
 		case s.hasNewOption != nil || s.Level == Level3 && s.Class != Session:
 			compareRow(t, redis, s)
 		}

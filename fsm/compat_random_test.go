@@ -273,10 +273,10 @@ func (r *comparison) exchange(ours *session) {
 	}
 }
 
-// readWhole contains the command that returns the whole value of a type.
+// readWhole contains the commands that return the whole value of a type. The key is their first argument.
 var readWhole = map[string]string{
 	"+string\r\n": "GET k", "+list\r\n": "LRANGE k 0 -1", "+hash\r\n": "HGETALL k", "+set\r\n": "SMEMBERS k",
-	"+zset\r\n": "ZRANGE k 0 -1 WITHSCORES", "+stream\r\n": "XINFO STREAM k FULL COUNT 0",
+	"+zset\r\n": "ZRANGE k 0 -1 WITHSCORES", "+stream\r\n": "XRANGE k - +\nXPENDING k g1\nXPENDING k g2",
 }
 
 // compareContents compares the whole content.
@@ -299,7 +299,8 @@ func compareContents(both func([][][]byte) ([][]byte, *difference)) *difference 
 		}
 		pipeline = nil
 		for i, key := range keys {
-			if command := words(strings.Fields(readWhole[string(replies[2*i])])...); len(command) > 0 { // else it has just expired
+			for line := range strings.Lines(readWhole[string(replies[2*i])]) { // none if it has just expired
+				command := words(strings.Fields(line)...)
 				command[1] = key
 				pipeline = append(pipeline, command)
 			}

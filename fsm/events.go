@@ -50,6 +50,11 @@ func (p *plainCommand) add(arg any) {
 	case [][]byte:
 		p.words = append(p.words, arg...)
 		return
+	case []streamID:
+		for _, id := range arg {
+			p.add(id)
+		}
+		return
 	case string:
 		p.text = append(p.text, arg...)
 	case streamID:

@@ -66,6 +66,7 @@ func (s *executor) begin(index uint64, entry []byte) {
 	}
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
 	s.forgetRequests(maxOnceBytes)
+	s.waiters.noteDue(s.now)
 	s.serveFreed()
 }
 
@@ -77,7 +78,8 @@ func (s *executor) end() {
 	s.serveFreed()
 }
 
-// serveFreed serves clients that wait for a key that expired or was evicted, such as a lock.
+// serveFreed serves clients that wait for a key that expired or was evicted, such as a lock, and those
+// that are due.
 func (s *executor) serveFreed() {
 	if len(s.waiters.changed) > 0 {
 		s.serveWaiters(&seeds{^mix(s.entry.seed)})

@@ -83,10 +83,20 @@ func (s *executor) expireFields(db int, place keyspace.Place, r *keyspace.Record
 	return removed
 }
 
-// NextExpiry returns the log time in ms at which the next key expires. If there are keys to
+// NextExpiry returns the log time in ms at which an entry is needed even if no client writes: for
+// nextRemoval, or for a waiting client that is due. ok is false if there is no such time.
+func (s *executor) NextExpiry() (ms int64, ok bool) {
+	ms, ok = s.nextRemoval()
+	if dueMs := s.waiters.nextDueMs(); dueMs != 0 && (!ok || dueMs < ms) {
+		return dueMs, true
+	}
+	return ms, ok
+}
+
+// nextRemoval returns the log time in ms at which the next key expires. If there are keys to
 // evict, it returns the current log time. With import-mode it returns the end of the mode. ok is
 // false if nothing is due at any time. It visits each database.
-func (s *executor) NextExpiry() (ms int64, ok bool) {
+func (s *executor) nextRemoval() (ms int64, ok bool) {
 	if s.excessBytes() > 0 && s.canEvict() {
 		return s.now, true
 	}

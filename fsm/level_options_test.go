@@ -12,18 +12,24 @@ import (
 func TestNewOptionsBeginAtLevel3(t *testing.T) {
 	const syntaxError, badID = "-" + resp.ErrSyntax, "-" + resp.ErrStreamID
 	for line, old := range map[string]string{
-		"SET s w IFEQ v":                      syntaxError,
-		"SET s w GET ifne x":                  syntaxError,
-		"SET s w IFDEQ 0123456789abcdef":      syntaxError,
-		"SET s w EX 9 IFDNE 0123456789abcdef": syntaxError,
-		"HSCAN h 0 COUNT 5 NOVALUES":          syntaxError,
-		"HSCAN h 0 MATCH NOVALUES":            "",
-		"BITOP diff1 d s s":                   syntaxError,
-		"BITOP ONE d s":                       syntaxError,
-		"BITOP OR ONE s":                      "",
-		"XREAD STREAMS x y 0 +":               badID,
-		"XREAD STREAMS + x 0 0":               "",
-		"SET IFEQ IFEQ":                       "",
+		"SET s w IFEQ v":                                   syntaxError,
+		"SET s w GET ifne x":                               syntaxError,
+		"SET s w IFDEQ 0123456789abcdef":                   syntaxError,
+		"SET s w EX 9 IFDNE 0123456789abcdef":              syntaxError,
+		"HSCAN h 0 COUNT 5 NOVALUES":                       syntaxError,
+		"HSCAN h 0 MATCH NOVALUES":                         "",
+		"BITOP diff1 d s s":                                syntaxError,
+		"BITOP ONE d s":                                    syntaxError,
+		"BITOP OR ONE s":                                   "",
+		"XREAD STREAMS x y 0 +":                            badID,
+		"XREAD STREAMS + x 0 0":                            "",
+		"XADD x NOMKSTREAM MAXLEN ~ 5 LIMIT 9 ACKED 2 f v": badID,
+		"XADD x KEEPREF 2 f v":                             badID,
+		"XADD x MAXLEN 5 2 ACKED DELREF":                   "",
+		"XTRIM x MAXLEN 5 DELREF":                          syntaxError,
+		"XREADGROUP GROUP g c NOACK CLAIM 5 STREAMS x >":   syntaxError,
+		"XREADGROUP GROUP g CLAIM STREAMS x >":             "",
+		"SET IFEQ IFEQ":                                    "",
 	} {
 		args := words(strings.Fields(line)...)
 		if got := lookupArgs(args).LevelOf(args); (got == Level3) != (old != "") {

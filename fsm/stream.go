@@ -158,15 +158,30 @@ func (s *stream) remove(id streamID) bool {
 	return true
 }
 
+// delete is remove for an entry that may not be the oldest.
+func (s *stream) delete(id streamID) bool {
+	existed := s.remove(id)
+	if existed && s.deleted.less(id) {
+		s.deleted = id
+	}
+	return existed
+}
+
 // entry replies an entry: its id, and its fields and values.
-func (c *call) entry(r *keyspace.Record) {
-	c.array(2)
+func (c *call) entry(r *keyspace.Record) { c.entryWith(r) }
+
+// entryWith is entry with numbers at the end.
+func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
+	c.array(2 + len(numbers))
 	c.bulkString(readStreamID(r.Key[1:]).String())
 	fields := entryFields(r)
 	c.count(1 + len(fields)/4)
 	c.array(len(fields))
 	for _, b := range fields {
 		c.bulk(b)
+	}
+	for _, n := range numbers {
+		c.int(n)
 	}
 }
 

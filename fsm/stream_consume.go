@@ -188,7 +188,7 @@ func xreadgroup(c *call) {
 	}
 	served := 0
 	for i := range reads {
-		if r := &reads[i]; r.history || r.g.hasUnread() {
+		if r := &reads[i]; r.history || r.g.hasUnread() || c.hasIdle(r.g, &o) {
 			served++
 		} else {
 			r.g = nil
@@ -221,37 +221,52 @@ func xreadgroup(c *call) {
 func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
 	e, s := c.editStream(key) // open the edit again, because a key may be named twice
 	g, _ := s.group(o.group)
-	if !read.history {
-		read.after = g.last
-	}
 	g.reportSeen(&e, o.consumer, !read.history && !o.noAck)
 	defer func() {
 		g.write()
 		e.put(false)
 	}()
-	next, ok := read.after.next()
-	if !ok {
-		c.array(0)
-		return
-	}
-	if read.history {
+	switch next, ok := read.after.next(); {
+	case !read.history:
+		c.deliver(&e, g, o)
+	case ok:
 		c.consumerHistory(&e, g, o, next)
-		return
+	default:
+		c.array(0)
 	}
-	from, to := s.between(next, maxStreamID)
-	to = c.upTo(from, to, o.count)
-	c.array(to - from)
+}
+
+// deliver replies the idle entries that the command claims, and then those that the group has not read.
+func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
+	var idle []idleEntry
+	var history []int64 // of a new entry: its idle time and its earlier deliveries
+	if o.claim.isOn {
+		idle, _ = c.idleEntries(g, o.claim.minIdleMs, o.count)
+		history = []int64{0, 0}
+	}
+	if len(idle) > 0 {
+		g.reportSeen(e, o.consumer, true)
+	}
+	from, to := 0, 0
+	if next, ok := g.last.next(); ok {
+		from, to = g.s.between(next, maxStreamID)
+		to = c.upTo(from-len(idle), to, o.count) // COUNT includes the idle entries
+	}
+	c.array(len(idle) + to - from)
+	for _, entry := range idle {
+		c.claimIdle(e, g, entry.id, o.consumer)
+	}
 	for i := from; i < to; i++ {
-		r := s.items.At(s.entriesAt + i)
-		c.entry(&r)
+		r := g.s.items.At(g.s.entriesAt + i)
+		c.entryWith(&r, history...)
 		id := readStreamID(r.Key[1:])
 		g.delivered(id)
 		if !o.noAck {
-			g.reportPending(&e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
+			g.reportPending(e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
 		}
 	}
 	if from < to {
-		g.reportRead(&e)
+		g.reportRead(e)
 	}
 }
 

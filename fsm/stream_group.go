@@ -69,9 +69,11 @@ func (s *stream) countOf(prefix []byte) int {
 	return to - from
 }
 
+// reportBytes is the memory of one report. A node with a listener keeps it until the command has ended.
+const reportBytes = 256
+
 // reportPending is setPending, and also reports the change to the listener.
 func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
-	const reportBytes = 256 // a node with a listener keeps the report until the command has ended
 	e.call.countMemory(reportBytes + len(e.Key))
 	g.setPending(p)
 	e.call.outcome("XCLAIM", e.Key, g.name, p.consumer, 0, p.id,

@@ -50,6 +50,7 @@ type xreadOptions struct {
 	block           bool  // wait if there are no new entries, at most blockMs
 	blockMs         int64 // 0: no limit
 	noAck           bool
+	claim           claim
 	group, consumer []byte
 	keys, ids       [][]byte
 }
@@ -74,6 +75,10 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 		case args.option("NOACK", 0):
 			c.refuseIf(!forGroup, resp.ErrXReadNoAck)
 			o.noAck = true
+		case c.newOption(&args, "CLAIM", 1):
+			c.refuseIf(!forGroup, resp.ErrXReadClaim)
+			o.claim = claim{isOn: true, minIdleMs: c.integerOr(args.next(), resp.ErrIdleNotInteger)}
+			c.refuseIf(o.claim.minIdleMs < 0, resp.ErrIdleNegative)
 		default:
 			c.refuse(resp.ErrSyntax)
 		}
@@ -87,10 +92,21 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 	return o
 }
 
-// hasNewReadOption reports whether an XREAD or XREADGROUP has the id +.
+// hasNewReadOption reports whether an XREAD or XREADGROUP has the option CLAIM or the id +.
 func hasNewReadOption(args [][]byte) bool {
-	keys := optionKeys(1, xreadValues)(args)
-	return slices.ContainsFunc(args[len(args)-len(keys):], func(id []byte) bool { return string(id) == "+" })
+	for rest := arguments(args[1:]); len(rest) > 0; {
+		switch {
+		case rest.option("CLAIM", 1):
+			return true
+		case rest.option("STREAMS", 1):
+			return slices.ContainsFunc(rest[len(rest)/2:], func(id []byte) bool { return string(id) == "+" })
+		case rest.option("GROUP", 2):
+			rest = rest[2:]
+		default: // NOACK, or COUNT, BLOCK or their number
+			rest.next()
+		}
+	}
+	return false
 }
 
 // streamRange is the part of a reply of XREAD that belongs to one stream.
@@ -150,7 +166,7 @@ func (c *call) noEntries(o *xreadOptions) {
 	if o.block {
 		c.orWait(keyspace.Stream, o.keys, o.blockMs, c.nullArray)
 		if c.waiter != nil {
-			c.waiter.group = o.group
+			c.waiter.group, c.waiter.claim = o.group, o.claim
 		}
 	} else {
 		c.nullArray()

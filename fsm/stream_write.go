@@ -26,6 +26,7 @@ type trimming struct {
 	roughly  bool
 	limit    int64
 	hasLimit bool
+	refs     references
 }
 
 func (t *trimming) wanted() bool { return t.byLen || t.byID }
@@ -44,7 +45,7 @@ func (t *trimming) option(c *call, args *arguments) bool {
 		t.minID = c.streamID(t.threshold(c, args))
 		t.byID = true
 	default:
-		return false
+		return t.refs.option(c, args)
 	}
 	return true
 }
@@ -65,10 +66,8 @@ func (t *trimming) check(c *call, must bool) {
 	c.refuseIf(t.hasLimit && !t.roughly, resp.ErrStreamLimitExact)
 }
 
-// trim removes the oldest entries and returns their number. With the option ~, it removes only
-// complete nodes.
-func (s *stream) trim(t *trimming, node int) int {
-	n := 0
+// excess returns the number of entries beyond the threshold.
+func (s *stream) excess(t *trimming) (n int) {
 	switch {
 	case t.byLen:
 		n = max(s.entries-int(min(t.maxLen, math.MaxInt32)), 0)
@@ -76,14 +75,34 @@ func (s *stream) trim(t *trimming, node int) int {
 		before, _ := t.minID.previous()
 		_, n = s.between(streamID{}, before)
 	}
+	return n
+}
+
+// limited returns how many of n entries one command may remove.
+func (t *trimming) limited(n, node int) int {
+	limit := int64(min(100*node, 1e6))
+	if t.hasLimit {
+		limit = t.limit
+	}
+	if t.roughly && limit > 0 {
+		return int(min(int64(n), limit))
+	}
+	return n
+}
+
+// trim removes entries and returns their number. For gap see trimReferenced.
+func (c *call) trim(e *edit, s *stream, t *trimming) (removed int, gap []streamID) {
+	if t.refs > keepRefs {
+		return c.trimReferenced(e, s, t)
+	}
+	return s.trim(t, c.store.streamNode()), nil
+}
+
+// trim removes the oldest entries and returns their number. With the option ~, it removes only
+// complete nodes.
+func (s *stream) trim(t *trimming, node int) int {
+	n := t.limited(s.excess(t), node)
 	if t.roughly {
-		limit := int64(min(100*node, 1e6))
-		if t.hasLimit {
-			limit = t.limit
-		}
-		if limit > 0 {
-			n = int(min(int64(n), limit))
-		}
 		if n < s.entries || t.byID && !s.deleted.less(t.minID) {
 			// Nodes begin at multiples of their size, counted from the first entry ever.
 			first, node := s.added-uint64(s.entries), uint64(node)
@@ -134,17 +153,18 @@ func xadd(c *call) {
 	given, ok := s.idFor(id, c.store.Date())
 	c.refuseIf(!ok, resp.ErrStreamSmallID)
 	s.add(given, fields)
-	trimmed := 0
-	if t.wanted() {
-		trimmed = s.trim(&t, c.store.streamNode())
-	}
+	trimmed, gap := c.trim(&e, s, &t)
 	s.writeHead()
-	if trimmed == 0 {
+	if trimmed == 0 || gap != nil {
 		c.outcome("XADD", e.Key, given, fields)
-		e.done("xadd")
 	} else {
 		c.outcome("XADD", e.Key, "MAXLEN", s.entries, given, fields)
-		e.done("xadd")
+	}
+	e.done("xadd")
+	if gap != nil {
+		c.outcome("XDEL", e.Key, gap)
+	}
+	if trimmed > 0 {
 		e.report("xtrim")
 	}
 	c.id(given)
@@ -186,10 +206,14 @@ func xtrim(c *call) {
 	}
 	t.check(c, true)
 	e, s := c.editStream(c.args[1])
-	n := s.trim(&t, c.store.streamNode())
+	n, gap := c.trim(&e, s, &t)
 	if n > 0 {
 		s.writeHead()
-		c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
+		if gap != nil {
+			c.outcome("XDEL", e.Key, gap)
+		} else {
+			c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
+		}
 		e.done("xtrim")
 	}
 	c.int(int64(n))
@@ -203,11 +227,8 @@ func xdel(c *call) {
 	}
 	n := int64(0)
 	for _, id := range c.streamIDs(c.args[2:]) {
-		if s.remove(id) {
+		if s.delete(id) {
 			n++
-			if s.deleted.less(id) {
-				s.deleted = id
-			}
 		}
 	}
 	if n > 0 {

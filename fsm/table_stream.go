@@ -3,18 +3,30 @@ package fsm
 // trimWords are the options that trim a stream.
 const trimWords = "<MAXLEN | MINID> [= | ~] threshold [LIMIT count:integer]"
 
+const (
+	referenceSyntax = "[KEEPREF | DELREF | ACKED]"
+	idsSyntax       = "IDS <numids:integer id ...>"
+	ofTrimming      = "With MAXLEN and ACKED, it removes newer entries in place of pending ones; Redis does this only within one node of its radix tree. " +
+		"Then max-deleted-entry-id changes, as with XDEL. With ~ and ACKED, it passes at most 10,000 pending entries."
+)
+
 var streamCommands = []*Spec{
 	{
-		Name: "xadd", Arity: -5, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xadd,
+		Name: "xadd", Arity: -5, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xadd, hasNewOption: hasReferenceOption,
 		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed",
-		Syntax: "key [NOMKSTREAM] [" + trimWords + "] <* | id> <field value> ...", Tips: varyingOutput,
+		Syntax: "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...", Tips: varyingOutput,
 		Summary:     "Adds an entry to a stream and returns its id.",
-		Differences: "* uses log time, not the clock of the node.",
+		Differences: "* uses log time, not the clock of the node. For ACKED see XTRIM.",
 	},
 	{
 		Name: "xdel", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdel,
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key id ...",
 		Summary: "Removes entries from a stream and returns their number.",
+	},
+	{
+		Name: "xdelex", Arity: -5, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdelEx, Level: Level3,
+		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key " + referenceSyntax + " " + idsSyntax,
+		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. With ACKED an entry stays until all groups have read and acknowledged it.",
 	},
 	{
 		Name: "xlen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: xlen,
@@ -43,15 +55,21 @@ var streamCommands = []*Spec{
 		Summary: "Sets the last id of a stream. Tools that copy streams need it.",
 	},
 	{
-		Name: "xtrim", Arity: -4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: xtrim,
-		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed", Syntax: "key <" + trimWords + ">", Tips: varyingOutput,
-		Summary: "Removes the oldest entries of a stream and returns their number.",
+		Name: "xtrim", Arity: -4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: xtrim, hasNewOption: anyWordFrom(2, referenceWords...),
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed", Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
+		Summary:     "Removes the oldest entries of a stream and returns their number. For DELREF and ACKED see XDELEX.",
+		Differences: ofTrimming,
 	},
 
 	{
 		Name: "xack", Arity: -4, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xack,
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key group id ...",
 		Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
+	},
+	{
+		Name: "xackdel", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"), run: xackDel, Level: Level3,
+		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key group " + referenceSyntax + " " + idsSyntax,
+		Summary: "Acknowledges pending entries, and removes them from the stream like XDELEX.",
 	},
 	{
 		Name: "xautoclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xautoclaim,
@@ -77,8 +95,9 @@ var streamCommands = []*Spec{
 	{
 		Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues), hasNewOption: hasNewReadOption,
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
-		Syntax:  "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [NOACK] STREAMS <key ... id ...>",
-		Summary: "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries.",
+		Syntax:      "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
+		Summary:     "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
+		Differences: "CLAIM examines all pending entries of the group, so its time grows with their number.",
 	},
 }
 

@@ -16,6 +16,9 @@ type waiters struct {
 	nodes []waitingNode
 	locks map[string]uint64 // reply → since, for the waiters that would release a lock
 
+	claiming int         // the number of waiters in lines that have a claim
+	due      []dueWaiter // those of them with a due time, the earliest first
+
 	keys       int         // for which a client waits
 	groupKeys  int         // those of them for which a consumer of a group waits
 	bytes      int         // approximate memory
@@ -36,6 +39,7 @@ type waiter struct {
 	group     []byte   // consumer group of a stream, or empty
 	timeoutMs int64
 	entries   []AwaitedEntry // the entries for which XREAD waits
+	claim     claim
 
 	reply []byte   // the reply that the client will get; nil: none yet
 	undo  [][]byte // the command that returns the popped items; nil: there is none
@@ -50,7 +54,7 @@ type waitedKey struct {
 }
 
 // line contains the clients that wait for the same kind of value at a key, ordered by since. If
-// the key has nothing for the first client, it has nothing for the others.
+// the key has nothing for the first client, it has nothing for the others, except for a claim.
 type line struct {
 	name    string // of the key; all records in waiters.changed share it
 	group   []byte
@@ -134,7 +138,7 @@ func (w *waiter) waitedKey(key []byte) waitedKey {
 }
 
 func (w *waiter) hash() uint64 {
-	return mix(w.since ^ mix(w.boot^uint64(w.kind)<<32^uint64(len(w.reply))))
+	return mix(w.since^mix(w.boot^uint64(w.kind)<<32^uint64(len(w.reply)))) + uint64(w.claim.dueMs)
 }
 
 // add adds a waiter that is newer than all others.
@@ -151,6 +155,9 @@ func (ws *waiters) add(w *waiter) {
 	if w.isServed() {
 		ws.noteLock(w)
 		return
+	}
+	if w.claim.isOn {
+		ws.addClaim(w)
 	}
 	if ws.byKey == nil {
 		ws.byKey = map[waitedKey][]line{}
@@ -258,6 +265,10 @@ func (ws *waiters) leaveKeys(w *waiter) {
 			ws.byKey[k] = lines
 		}
 		ws.countKey(k, 1)
+	}
+	if w.claim.isOn {
+		ws.removeClaim(w)
+		ws.keysChanged(w) // another waiter may have the shortest idle time now
 	}
 }
 

@@ -11,7 +11,10 @@ import (
 )
 
 // The format of the waiters in a snapshot. Each waiter has: since, boot, timeout, kind and
-// command; whether it was served and, if so, reply and undo; its keys and group.
+// command; whether it was served and, if so, reply and undo; its keys and group. From Level3 on,
+// the kind may have the bit hasClaim. Then the idle time and the due time follow at the end.
+
+const hasClaim = 0x80
 
 // appendTo appends the total length and then the waiters.
 func (ws *waiters) appendTo(dst []byte) []byte {
@@ -21,12 +24,16 @@ func (ws *waiters) appendTo(dst []byte) []byte {
 		dst = binary.AppendUvarint(dst, w.since)
 		dst = binary.AppendUvarint(dst, w.boot)
 		dst = binary.AppendUvarint(dst, uint64(w.timeoutMs))
-		dst = append(dst, byte(w.kind))
+		dst = append(dst, byte(w.kind)|hasClaim*byte(countPresent(w.claim.isOn)))
 		dst = appendCommand(dst, &w.command, nil)
 		dst = appendStrings(dst, w.keys)
 		dst = wire.AppendSized(dst, w.group)
 		dst = wire.AppendSized(dst, w.reply)
 		dst = appendStrings(dst, w.undo)
+		if w.claim.isOn {
+			dst = binary.AppendUvarint(dst, uint64(w.claim.minIdleMs))
+			dst = binary.AppendUvarint(dst, uint64(w.claim.dueMs))
+		}
 	}
 	binary.LittleEndian.PutUint64(dst[start:], uint64(len(dst)-start-8))
 	return dst
@@ -74,11 +81,15 @@ func readSized(in io.Reader) ([]byte, error) {
 
 func (r *entryReader) waiter() *waiter {
 	w := &waiter{since: r.Uvarint(), boot: r.Uvarint(), timeoutMs: int64(r.Uvarint())}
-	w.kind, w.command = keyspace.Kind(r.Byte()), r.queued()
+	kind := r.Byte()
+	w.kind, w.command = keyspace.Kind(kind&^hasClaim), r.queued()
 	w.keys, w.group = r.strings(nil), r.Sized()
 	if reply := r.Sized(); len(reply) > 0 {
 		w.reply = reply
 	}
 	w.undo = r.strings(nil)
+	if kind&hasClaim != 0 {
+		w.claim = claim{isOn: true, minIdleMs: int64(r.Uvarint()), dueMs: int64(r.Uvarint())}
+	}
 	return w
 }

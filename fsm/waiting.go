@@ -191,7 +191,7 @@ func (s *executor) serveWaiters(seeds *seeds) {
 		for _, kind := range waitedKinds {
 			key.kind = kind
 			for i := 0; i < len(s.waiters.byKey[key]) && s.mayServe(key); {
-				if !s.serve(s.waiters.byKey[key][i].waiters[0], seeds) {
+				if line := s.waiters.byKey[key][i].waiters; !s.serve(line[0], seeds) && !s.serveClaim(line, seeds) {
 					i++ // there is nothing for the others in this line either
 				}
 			}
@@ -228,6 +228,7 @@ func (s *executor) serve(w *waiter, seeds *seeds) bool {
 		}
 	}
 	if served.waits {
+		s.waiters.setDue(w, served.claim.dueMs)
 		return false
 	}
 	served.reply = reply

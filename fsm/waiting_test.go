@@ -22,6 +22,7 @@ import (
 //	hangup   the named clients have disconnected
 //	gone     the process of a node has ended
 //	level    raises the command level
+//	tick     some ms pass, and an entry without commands follows; shows when the next one is needed
 //
 // After each directive, a snapshot must restore the same state.
 func TestWaiting(t *testing.T) {
@@ -50,12 +51,15 @@ func TestWaiting(t *testing.T) {
 
 // queueWorld is a store and the clients that wait in it.
 type queueWorld struct {
-	t       *testing.T
-	store   *Store
-	out     strings.Builder
-	waiting map[string]waitingClient
-	woken   []string
+	t        *testing.T
+	store    *Store
+	out      strings.Builder
+	waiting  map[string]waitingClient
+	woken    []string
+	passedMs int64 // since waitingAt
 }
+
+const waitingAt = 1_000_000 // ms
 
 type waitingClient struct {
 	node    uint64
@@ -83,6 +87,15 @@ func (q *queueWorld) run(d *datadriven.TestData) {
 		case "gone":
 			q.apply(AppendEntry(nil, []Command{{Gone: &Gone{Boot: uint64(name[0] - '0')}}}))
 			fmt.Fprintf(&q.out, "node %s is gone\n", name)
+		case "tick":
+			ms, _ := resp.ParseInt(words[0])
+			q.passedMs += ms
+			if due, ok := q.store.NextExpiry(); ok {
+				fmt.Fprintf(&q.out, "due at %d, ", due-waitingAt)
+			}
+			fmt.Fprintf(&q.out, "it is %d\n", q.passedMs)
+			q.apply(AppendEntry(nil, nil))
+			q.take()
 		case "level":
 			q.store.level = uint64(name[0] - '0')
 		default:
@@ -150,7 +163,7 @@ func (q *queueWorld) resume(name string, stop bool) {
 }
 
 func (q *queueWorld) apply(entry []byte) []byte {
-	Stamp(entry, 1_000_000, 1)
+	Stamp(entry, waitingAt+q.passedMs, 1)
 	reply := q.store.Apply(q.store.Index()+1, entry, nil)
 	for _, woken := range q.store.Woken() {
 		for name, w := range q.waiting {

@@ -22,7 +22,8 @@ const (
 	readAll    = "r('xreadgroup','group','g1','c1','streams','k','>') "
 	ofStreams  = "XAUTOCLAIM k g1 c2 3600000 0 COUNT 1000000,XAUTOCLAIM k g1 c2 0 0 COUNT 1000000,XREADGROUP GROUP g1 c1 STREAMS k 0," +
 		"XREADGROUP GROUP g1 c1 STREAMS k >,XPENDING k g1,XPENDING k g1 - + 1000000,XINFO STREAM k FULL COUNT 0,XRANGE k - +,XREVRANGE k + -," +
-		"XGROUP DELCONSUMER k g1 c1,XGROUP DESTROY k g1,XTRIM k MINID ~ 999999 LIMIT 0"
+		"XGROUP DELCONSUMER k g1 c1,XGROUP DESTROY k g1,XTRIM k MINID ~ 999999 LIMIT 0,XTRIM k MAXLEN 0 ACKED,XTRIM k MAXLEN 0 DELREF," +
+		"XDELEX k DELREF IDS 3 1 2 3,XREADGROUP GROUP g1 c2 CLAIM 0 STREAMS k >,XREADGROUP GROUP g1 c2 COUNT 1 CLAIM 3600000 STREAMS k >"
 	ofLists = "LRANGE k 0 -1,SORT k ALPHA,SORT k BY * GET * GET x STORE m,LREM k 0 a"
 	ofZsets = "ZRANGE k 0 -1 WITHSCORES,ZRANGESTORE m k 0 -1,ZREMRANGEBYRANK k 1 -2,ZLEXCOUNT k [a [b,GEOSEARCH k FROMLONLAT 13 38 BYRADIUS 9000 km ASC WITHCOORD WITHDIST"
 )
@@ -53,6 +54,7 @@ var shapes = []shape{
 	{"many pending entries", "stream", addEntries + readAll, ofStreams},
 	{"many consumers", "stream", addEntries + "for i=1,n do r('xreadgroup','group','g1','c'..i,'count',1,'streams','k','>') end", ofStreams},
 	{"many groups", "stream", "for i=1,n do r('xgroup','create','k','g'..i,0,'mkstream') end", ofStreams},
+	{"many entries and groups", "", addEntries + "for i=2,n/10 do r('xgroup','create','k','g'..i,'$') end" + " " + readAll, ofStreams},
 	{"long consumer", "stream", "n=4 " + addEntries + "r('xreadgroup','group','g1',long,'streams','k','>')", ofStreams},
 	{"wide entries", "stream", "local t={} for i=1,4000 do t[i]='' end for i=1,4 do r('xadd','k',i,unpack(t)) end r('xgroup','create','k','g1',0)" + readAll, ofStreams},
 	{"waiters", "server", "", "SWAPDB 0 1"},

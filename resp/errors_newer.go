@@ -9,6 +9,11 @@ const (
 	ErrMSetExPairs   = "ERR wrong number of key-value pairs"
 	ErrNoValues      = "ERR NOVALUES option can only be used in HSCAN"
 
+	ErrIDsCount       = "ERR Number of IDs must be a positive integer"
+	ErrIDsMissing     = "ERR The `numids` parameter must match the number of arguments"
+	ErrXReadClaim     = "ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead."
+	ErrIdleNotInteger = "ERR min-idle-time is not an integer or out of range"
+	ErrIdleNegative   = "ERR min-idle-time must be a positive integer"
 	ErrXReadGroupPlus = "ERR The + ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The + ID would just return an empty result set."
 )
 

@@ -178,3 +178,30 @@ func TestXReadWaits(t *testing.T) {
 	dial(t, "tcp", nodes[0].addr).want(t, "CLIENT KILL "+id, "+OK\r\n")
 	awaitBlocked(t, nodes[0], 0)
 }
+
+// Nobody writes while the client waits. The leader must begin an entry when the pending entry is due.
+func TestXReadGroupWaitsForAnIdleEntry(t *testing.T) {
+	nodes := startCluster(t, 3, nil)
+	follower := nodes[(leaderOf(t, nodes)+1)%len(nodes)]
+	a, b := dial(t, "tcp", follower.addr), dial(t, "tcp", nodes[0].addr)
+	awaitField(t, a, "INFO raft", "raft_command_level:3")
+	b.do(t, "XADD s 1-1 k v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g dead STREAMS s >")
+	a.send(t, "XREADGROUP GROUP g a BLOCK 0 CLAIM 3600000 STREAMS s >\r\n")
+	awaitBlocked(t, follower, 1)
+	b.do(t, "XCLAIM s g dead 0 1-1 IDLE 3599900 JUSTID")
+	if got := a.reply(t); !strings.Contains(got, "*4\r\n$3\r\n1-1\r\n") {
+		t.Errorf("the client gets %q", got)
+	}
+}
+
+func TestXReadWaitsForTheNewestEntry(t *testing.T) {
+	in := start(t, nil)
+	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	awaitField(t, a, "INFO raft", "raft_command_level:3")
+	a.send(t, "XREAD BLOCK 0 STREAMS s +\r\n")
+	awaitBlocked(t, in, 1)
+	b.do(t, "MULTI", "XADD s 1-1 k old", "XADD s 2-1 k new", "EXEC")
+	if got := a.reply(t); strings.Contains(got, "old") || !strings.Contains(got, "new") {
+		t.Errorf("the client gets %q", got)
+	}
+}

@@ -62,16 +62,21 @@ func withoutLimit(args []string) []string {
 	if name := strings.ToUpper(args[0]); name != "XADD" && name != "XTRIM" {
 		return args
 	}
-	i := 2
-	for i < len(args) && strings.EqualFold(args[i], "NOMKSTREAM") {
-		i++
+	limit, isExact := 0, false
+options:
+	for i := 2; i+1 < len(args); i++ {
+		switch strings.ToUpper(args[i]) {
+		case "NOMKSTREAM", "KEEPREF", "DELREF", "ACKED":
+		case "LIMIT":
+			limit, i = i, i+1
+		case "MAXLEN", "MINID":
+			isExact, i = args[i+1] == "=", i+2
+		default:
+			break options
+		}
 	}
-	if i+4 >= len(args) || args[i+1] != "=" || !strings.EqualFold(args[i+3], "LIMIT") {
-		return args
-	}
-	switch strings.ToUpper(args[i]) {
-	case "MAXLEN", "MINID":
-		return slices.Delete(args, i+3, i+5)
+	if isExact && limit > 0 {
+		return slices.Delete(args, limit, limit+2)
 	}
 	return args
 }

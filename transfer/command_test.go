@@ -31,6 +31,9 @@ func TestWithoutLimit(t *testing.T) {
 		"XTRIM s MAXLEN = 5 LIMIT 4":                    "XTRIM s MAXLEN = 5",
 		"XADD s MAXLEN = 5 1-1 LIMIT 4":                 "XADD s MAXLEN = 5 1-1 LIMIT 4",
 		"XADD s 1-1 MINID = 5 LIMIT 4 x":                "XADD s 1-1 MINID = 5 LIMIT 4 x",
+		"XADD s acked MAXLEN = 5 LIMIT 4 1-1 f v":       "XADD s acked MAXLEN = 5 1-1 f v",
+		"XTRIM s LIMIT 4 MINID = 5-0 DELREF":            "XTRIM s MINID = 5-0 DELREF",
+		"XTRIM s MAXLEN = 5 KEEPREF LIMIT 4":            "XTRIM s MAXLEN = 5 KEEPREF",
 		"XTRIM s MAXLEN = 5":                            "XTRIM s MAXLEN = 5",
 	} {
 		if got := strings.Join(withoutLimit(strings.Fields(command)), " "); got != want {

@@ -24,7 +24,7 @@ var makers = map[string]maker{
 	":double":  either(oneOf("0.5", "-0.25", "1e2", "3", "0.1", "-3.0e-3", "1e20", "-1e-20", "0", "-7", "1.5"), oddFloats),
 	":pattern": oneOf("*", "*1", "?*", "[a-m]*", "[^s]*", "s*", "*i*", "", `\s*`, "[s", "**", "[z-a]*", `\`, "[]", "*}"),
 
-	"value": stored, "arg": stored, "numkeys": repeats, "numfields": repeats,
+	"value": stored, "arg": stored, "numkeys": repeats, "numfields": repeats, "numids": repeats,
 	"ifeq-value": stored, "ifne-value": stored, "ifdeq-digest": digest, "ifdne-digest": digest,
 	"element": member, "pivot": member, "field": member, "member": member, "member1": member, "member2": member,
 
