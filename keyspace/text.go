@@ -68,7 +68,10 @@ func (t *Text) digest() uint64 {
 
 const digestFactor = 0x9e3779b97f4a7c15 // odd, with random-looking bits
 
-// blockHash is never 0.
+// blockHash is never 0. It is a separate function because Go can stop a goroutine only at such a call,
+// and not in assembly. Otherwise the garbage collector, and so the heartbeats, would wait for all blocks.
+//
+//go:noinline
 func blockHash(data []byte, i int) uint64 {
 	return max(bits.RotateLeft64(xxhash.Sum64(data), 27)*(uint64(i)*digestFactor|1), 1)
 }
