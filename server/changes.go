@@ -135,8 +135,11 @@ func readChanges(ctx context.Context, r *changes.Reader, q *changesRequest) (p c
 		}
 		p.next = r.At()
 		for i := range found {
+			if bytes += sizeOf(&found[i]); bytes > maxChangesBytes && len(p.found) > 0 {
+				p.next = changes.PositionOf(&p.found[len(p.found)-1]) // the longest value needs a reply of its own
+				return p
+			}
 			p.found = append(p.found, found[i])
-			bytes += sizeOf(&found[i])
 			if len(p.found) == q.count || bytes >= maxChangesBytes {
 				p.next = changes.PositionOf(&found[i])
 				return p

@@ -80,6 +80,19 @@ func TestChanges(t *testing.T) {
 	w.want(t, "REDOUBT CHANGES AFTER 2000", page("2000"))
 }
 
+// With other changes before it, the reply with a string of 512 MB would be too long, and close the connection.
+func TestLongChangeHasItsOwnReply(t *testing.T) {
+	in, feed := startWithChanges(t)
+	addChanges(feed, 1000, "a", strings.Repeat("k", maxChangesBytes), "b")
+	c := connect(t, in.addr)
+	for _, step := range [][2]string{{"0", "1000.0"}, {"1000.0", "1000.1"}, {"1000.1", "1000"}} {
+		v, err := c.Do("REDOUBT", "CHANGES", "AFTER", step[0])
+		if err != nil || len(v.Array) != 2 || v.Array[0].Str != step[1] || len(v.Array[1].Array) != 1 {
+			t.Fatalf("after %s: %.40v, %v; want one change and the position %s", step[0], v, err, step[1])
+		}
+	}
+}
+
 func TestWaitForChanges(t *testing.T) {
 	in, feed := startWithChanges(t)
 	addChanges(feed, 1000, "a")
