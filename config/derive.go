@@ -28,6 +28,9 @@ func (s *Settings) derive() error {
 	if err := s.readSecret("cluster-secret-second", &s.ClusterSecretSecond, s.ClusterSecretSecondFile); err != nil {
 		return err
 	}
+	if limit := queryBytesFor(s.MaxBulkBytes); limit > s.MaxQueryBytes && s.Derives("client-query-buffer-limit") {
+		s.MaxQueryBytes = limit
+	}
 	if err := s.deriveTLS(); err != nil {
 		return err
 	}
@@ -130,6 +133,10 @@ func (s *Settings) useListedAddr(addr string) {
 	setHost(s, s.ofRedis["bind"])
 	setPort(s, cmp.Or(s.ofRedis["port"], "0"))
 }
+
+// queryBytesFor returns the default of client-query-buffer-limit. It follows proto-max-bulk-len, so that
+// one setting is enough for a long value.
+func queryBytesFor(bulkBytes int) int { return max(48<<20, bulkBytes+16<<20) }
 
 func (s *Settings) deriveListeners(own *raft.Member) error {
 	if own != nil && s.Derives("addr") {

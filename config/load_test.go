@@ -321,7 +321,7 @@ func TestRefusals(t *testing.T) {
 		{"--maxmemory -1", "is not a size"},
 		{"--maxmemory 99999999999gb", "too large"},
 		{"--maxmemory-clients 101%", "neither a size"},
-		{"--proto-max-bulk-len 1gb", "more than the maximum of 48mb"},
+		{"--proto-max-bulk-len 1gb", "more than the maximum of 512mb"},
 		{"--proto-max-bulk-len 1", "less than the minimum"},
 		{"--fsync maybe", "neither yes nor no"},
 		{"--reads stale", "none of linearizable, lease, local"},
@@ -438,6 +438,29 @@ func TestShownInConfigGet(t *testing.T) {
 	} {
 		if v, ok := got[name]; !ok || v != want {
 			t.Errorf("%s = %q, want %q", name, v, want)
+		}
+	}
+}
+
+// One setting is enough for a long value. A limit for commands that the user has chosen stays.
+func TestQueryLimitFollowsTheLimitOfArguments(t *testing.T) {
+	for _, tt := range []struct {
+		flags, configSet string
+		wantMB           int
+	}{
+		{"--proto-max-bulk-len 1mb", "", 48},
+		{"--proto-max-bulk-len 512mb", "", 528},
+		{"--proto-max-bulk-len 512mb --client-query-buffer-limit 1gb", "", 1024},
+		{"", "512mb", 528},
+		{"--proto-max-bulk-len 512mb", "1mb", 48},
+		{"--client-query-buffer-limit 40mb", "512mb", 40},
+	} {
+		v := load(t, strings.Fields(tt.flags)...)
+		if tt.configSet != "" {
+			v.SetParameter("proto-max-bulk-len", tt.configSet)
+		}
+		if v.MaxQueryBytes != tt.wantMB<<20 {
+			t.Errorf("%+v: the limit is %d MB", tt, v.MaxQueryBytes>>20)
 		}
 	}
 }

@@ -84,6 +84,10 @@ func (s *Settings) SetParameter(name, text string) (why string, exists bool) {
 	row, isRow := Find(name)
 	p, isParameter := parameters()[name]
 	switch {
+	case name == "proto-max-bulk-len" && s.MaxQueryBytes == queryBytesFor(s.MaxBulkBytes):
+		err := s.Set(row, text)
+		s.MaxQueryBytes = queryBytesFor(s.MaxBulkBytes)
+		return reasonOfRedis(err), true
 	case row.Live:
 		return reasonOfRedis(s.Set(row, text)), true
 	case !isRow && !isParameter:

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"slices"
 
 	"redoubt/keyspace"
 )
@@ -40,6 +41,8 @@ func Diff(a, b *Store, report func(line string)) {
 		{"users", a.users.Digest() != b.users.Digest()},
 		{"settings", a.settings != b.settings},
 		{"the state of the import", a.index == b.index && a.imports != b.imports},
+		{"the pieces of long entries", a.index == b.index && !slices.EqualFunc(a.longEntries, b.longEntries,
+			func(x, y longEntry) bool { return x.numbers() == y.numbers() })},
 		{"waiting clients", a.index == b.index && a.waiters.digest != b.waiters.digest},
 	} {
 		if part.differs {

@@ -58,6 +58,8 @@
 //	3  reply        string: the reply of a queued command that the connection itself answers
 //	4  waiting      since n, stop 1, then a command of kind 1 (see Waiting)
 //	5  gone         since n, boot n (see Gone)
+//	6  piece        id n, offset n, total n, then bytes until the end; the only content of its
+//	                entry, from level 3 on (long_entry.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //
@@ -76,6 +78,8 @@
 //	           and the three numbers of importState, 8 each
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
 //	waiters    their length in bytes 8, then the format in waiters_snapshot.go
+//	long       from level 3 on: the number of unfinished long entries 8; for each: boot, id,
+//	           total, time of its newest piece, CRC-32 and length of its bytes, 8 each; its bytes
 //	code       scripts and functions (code.go), see keyspace.Image
 //	requests   those executed by REDOUBT ONCE, see keyspace.Image
 //	keyspace   see keyspace.Image

@@ -27,6 +27,7 @@ const (
 	tagLiteral = 3 // only within tagExec
 	tagWaiting = 4 // before a tagCommand
 	tagGone    = 5
+	tagPiece   = 6 // alone in its entry
 )
 
 // Origin identifies the pending batch from which a node made an entry. Boot is the number of
@@ -345,6 +346,13 @@ func (r *entryReader) strings(list [][]byte) [][]byte {
 // CheckEntry decodes a complete entry. A leader calls it before it appends an entry that
 // another node has forwarded. An entry that no node can apply must not get into the log.
 func CheckEntry(entry []byte, databases int) error {
+	if _, ok := EntryPiece(entry); ok {
+		return nil
+	}
+	return checkCommands(entry, databases)
+}
+
+func checkCommands(entry []byte, databases int) error {
 	var r entryReader
 	if err := r.reset(entry, databases); err != nil {
 		return err

@@ -27,6 +27,7 @@ type executor struct {
 	savepoints int   // the number of open ones
 	wait       *Wait // see Wait
 	importStep importStep
+	refusal    string // see Refusal
 	// isExpiryBehind: more keys and fields have expired than the entry has removed.
 	isExpiryBehind bool
 
@@ -41,8 +42,9 @@ type executor struct {
 	readScripts *keyspace.Space
 }
 
-// begin advances log time to that of an entry, and removes expired keys.
-func (s *executor) begin(index uint64, entry []byte) {
+// begin advances log time to that of an entry, and removes expired keys. It returns the entry whose
+// commands follow: entry itself, or the long entry that it completes.
+func (s *executor) begin(index uint64, entry []byte) []byte {
 	if index <= s.index {
 		panic(fmt.Sprintf("fsm: entry %d applied after %d", index, s.index))
 	}
@@ -68,6 +70,16 @@ func (s *executor) begin(index uint64, entry []byte) {
 	s.forgetRequests(maxOnceBytes)
 	s.waiters.noteDue(s.now)
 	s.serveFreed()
+	s.dropAbandoned()
+	s.refusal = ""
+	if p, ok := EntryPiece(entry); ok {
+		s.entry.Rest = nil
+		var whole []byte
+		if whole, s.refusal = s.takePiece(p); whole != nil {
+			entry, s.entry.Rest = whole, whole[headerLength:]
+		}
+	}
+	return entry
 }
 
 // end frees memory after the commands of an entry have run.

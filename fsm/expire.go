@@ -84,9 +84,12 @@ func (s *executor) expireFields(db int, place keyspace.Place, r *keyspace.Record
 }
 
 // NextExpiry returns the log time in ms at which an entry is needed even if no client writes: for
-// nextRemoval, or for a waiting client that is due. ok is false if there is no such time.
+// nextRemoval, for nextDrop, or for a waiting client that is due. ok is false if there is no such time.
 func (s *executor) NextExpiry() (ms int64, ok bool) {
 	ms, ok = s.nextRemoval()
+	if dropMs, drops := s.nextDrop(); drops && (!ok || dropMs < ms) {
+		ms, ok = dropMs, true
+	}
 	if dueMs := s.waiters.nextDueMs(); dueMs != 0 && (!ok || dueMs < ms) {
 		return dueMs, true
 	}

@@ -13,6 +13,9 @@ import (
 // No password may enter the log. So the rules of users get hashes instead. A command that is sure to
 // fail, and that may contain a password, is refused here with errText.
 func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
+	if bytesOf(args) > DefaultMaxBulkBytes && hasTooLongValue(s, args) {
+		return s, args, resp.ErrStringTooLong
+	}
 	switch s.Name {
 	case "acl|setuser":
 		return s, append(args[:3:3], acl.HashPasswords(args[3:])...), ""
@@ -43,6 +46,15 @@ func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
 		}
 	}
 	return s, args, ""
+}
+
+// hasTooLongValue reports whether a command could store a value that no reply has room for. A dump may be
+// a little longer than its value. All fields of a stream entry are replied together.
+func hasTooLongValue(s *Spec, args [][]byte) bool {
+	if s.Name == "restore" || s.inner > 0 {
+		return false
+	}
+	return s.Name == "xadd" || slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > DefaultMaxBulkBytes })
 }
 
 // innerForLog is ForLog for the command within REDOUBT ONCE.

@@ -2,100 +2,202 @@ package fsm
 
 import (
 	"bytes"
-	"runtime"
 	"slices"
+	"strings"
 	"testing"
-	"weak"
 
-	"redoubt/pieces"
+	"redoubt/resp"
 )
 
-// commandWith returns a command in which value replaces each "$".
-func commandWith(value []byte, words ...string) Command {
-	c := Command{Proto: 2}
-	for _, word := range words {
-		if c.Args = append(c.Args, []byte(word)); word == "$" {
-			c.Args[len(c.Args)-1] = value
-		}
+// collector is a store at Level3 that gets pieces.
+type collector struct {
+	*Store
+	t     *testing.T
+	nowMs int64
+}
+
+func newCollector(t *testing.T) *collector {
+	c := &collector{Store: New(Config{}), t: t, nowMs: 1000}
+	if err := c.RaiseLevel(Level3); err != nil {
+		t.Fatal(err)
 	}
-	c.Spec, _ = Resolve(c.Args)
+	c.do("SET k old")
 	return c
 }
 
-func TestEntryAroundALongArgumentEqualsTheCopiedOne(t *testing.T) {
-	const padding, size = 100, 300_000
-	wide := string(make([]byte, padding))
-	for name, tt := range map[string]struct {
-		commands [][]string
-		isExec   bool
-		isAround bool
-	}{
-		"last":            {[][]string{{"SET", "k", "$"}}, false, true},
-		"with options":    {[][]string{{"SET", "k", "$", "EX", "5"}}, false, true},
-		"among others":    {[][]string{{"DEL", "a"}, {"GET", "a"}, {"SET", "k", "$"}, {"INCR", "n"}}, false, true},
-		"transaction":     {[][]string{{"DEL", "k"}, {"APPEND", "k", "$"}, {"STRLEN", "k"}}, true, true},
-		"twice":           {[][]string{{"MSET", "a", "$", "b", "$"}}, false, false},
-		"in a read":       {[][]string{{"GET", "$"}, {"INCR", "n"}}, false, false},
-		"not there":       {[][]string{{"INCR", "n"}}, false, false},
-		"too much before": {[][]string{{"SET", wide, "$"}}, false, false},
-		"too much after":  {[][]string{{"SET", "k", "$"}, {"DEL", wide}}, false, false},
-	} {
-		block := bytes.Repeat([]byte("0123456789"), (size+2*padding)/10)
-		value := block[padding : padding+size]
-		sent := slices.Clone(value)
-		var cmds []Command
-		for _, words := range tt.commands {
-			cmds = append(cmds, commandWith(value, words...))
+func (c *collector) apply(boot uint64, entry []byte) string {
+	Stamp(entry, c.nowMs, 1)
+	SetOrigin(entry, Origin{Boot: boot, Seq: c.Index() + 1})
+	return string(c.Apply(c.Index()+1, entry, nil))
+}
+
+func (c *collector) do(lines ...string) string {
+	return c.apply(9, AppendEntry(nil, commandsOf(lines...)))
+}
+
+// send applies pieces of a process, and returns the replies and refusals.
+func (c *collector) send(boot uint64, all ...Piece) (replies string) {
+	for _, p := range all {
+		replies += c.apply(boot, PieceEntry(p)) + c.Refusal()
+	}
+	return replies
+}
+
+func (c *collector) want(got, want string) {
+	c.t.Helper()
+	if got != want {
+		c.t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func (c *collector) get(key string) string {
+	return string(c.ReadBatch(commandsOf("GET "+key), 1, nil))
+}
+
+// piecesOf returns the pieces of an entry with these commands.
+func piecesOf(id uint64, lines ...string) (all []Piece) {
+	whole, offset := AppendEntry(nil, commandsOf(lines...)), 0
+	for data := range slices.Chunk(whole, 10) {
+		all = append(all, Piece{ID: id, Offset: offset, Total: len(whole), Data: data})
+		offset += len(data)
+	}
+	return append(all, Piece{ID: id, Offset: offset, Total: len(whole)})
+}
+
+// A node restarts from a snapshot after any piece. The snapshot is written while later pieces arrive.
+func TestLongEntryIsExecutedByItsLastPiece(t *testing.T) {
+	all := piecesOf(1, "SET k new", "INCR n")
+	for cut := range all {
+		c := newCollector(t)
+		before := c.Hash()
+		c.want(c.send(1, all[:cut]...), "")
+		c.want(c.get("k")+c.get("n"), "$3\r\nold\r\n$-1\r\n")
+		if cut > 0 && c.Hash() == before {
+			t.Error("the hash does not cover the pieces")
 		}
-		if tt.isExec {
-			cmds = []Command{{Proto: 2, Exec: &Exec{Commands: cmds}}}
+		view, hash := c.View(), c.Hash()
+		c.want(c.send(1, all[cut:]...), "+OK\r\n:1\r\n")
+
+		other := &collector{Store: restored(t, view), t: t, nowMs: c.nowMs}
+		if other.Hash() != hash {
+			t.Errorf("the snapshot after %d pieces has another state", cut)
 		}
-		want := AppendEntry(nil, cmds)
-		long := pieces.NewPadded(block, padding, padding+size)
-		entry := NewEntry(cmds, long)
-		if at := bytes.Index(entry, sent); (at >= 0 && &entry[at] == &value[0]) != tt.isAround {
-			t.Errorf("%s: the entry contains the argument itself: %v, want %v", name, !tt.isAround, tt.isAround)
+		c.want(other.send(1, all[cut:]...), "+OK\r\n:1\r\n")
+		c.want(other.get("k"), "$3\r\nnew\r\n")
+		if other.Hash() != c.Hash() || c.LongEntryBytes() != 0 {
+			t.Errorf("after a restart at piece %d the states differ, or %d bytes are left", cut, c.LongEntryBytes())
 		}
-		again := NewEntry(cmds, long) // a blocked client sends its command again
-		Stamp(again, -1, 1<<64-1)
-		if !bytes.Equal(entry, want) {
-			t.Errorf("%s: the entry differs from that of AppendEntry", name)
-		}
-		Stamp(entry, -1, 1<<64-1)
-		SetOrigin(entry, Origin{1<<64 - 1, 1<<64 - 1})
-		if !bytes.Equal(value, sent) {
-			t.Errorf("%s: the argument has changed", name)
+		c.want(c.send(1, all[len(all)-1]), resp.ErrPiecesDropped)
+	}
+}
+
+func TestLongEntriesOfProcessesAreSeparate(t *testing.T) {
+	c, a, b, replies := newCollector(t), piecesOf(1, "APPEND k a"), piecesOf(1, "APPEND k b"), ""
+	for i := range a {
+		replies += c.send(1, a[i]) + c.send(2, b[i])
+		c.do("INCR n")
+	}
+	c.want(replies+c.get("k"), ":4\r\n:5\r\n$5\r\noldab\r\n")
+}
+
+func TestLongEntryWithAWrongPieceIsNeverExecuted(t *testing.T) {
+	all, other := piecesOf(1, "SET k new"), piecesOf(2, "SET k bad")
+	for i := range len(all) - 1 {
+		for name, sent := range map[string][]Piece{
+			"missing":          slices.Concat(all[:i], all[i+1:]),
+			"of another entry": slices.Concat(all[:i], other[i:i+1], all[i+1:]),
+		} {
+			c := newCollector(t)
+			c.send(1, sent...)
+			if c.Refusal() != resp.ErrPiecesDropped || c.get("k") != "$3\r\nold\r\n" || c.LongEntryBytes() != 0 {
+				t.Errorf("piece %d is %s: refusal %q, value %q, %d bytes left", i, name, c.Refusal(), c.get("k"), c.LongEntryBytes())
+			}
 		}
 	}
 }
 
-// The log, the messages and the client's batch use an entry while and after it is applied.
-func TestStoreNeitherChangesNorKeepsALongEntry(t *testing.T) {
-	value := bytes.Repeat([]byte("v"), 2<<20)
-	s, index := New(Config{}), uint64(0)
-	for _, commands := range [][][]string{
-		{{"SET", "k", "$"}},
-		{{"SET", "k", "$"}, {"SETBIT", "k", "0", "1"}, {"SETRANGE", "k", "70000", "x"}, {"APPEND", "k", "x"}},
-		{{"SETRANGE", "r", "0", "$"}, {"SETBIT", "r", "0", "1"}},
-		{{"SET", "small", "v"}, {"RPUSH", "list", "$"}, {"HSET", "hash", "f", "$"}, {"SET", "$", "v"}},
-		{{"EVAL", "return redis.call('SET', KEYS[1], ARGV[1])", "1", "k", "$"}},
-	} {
-		var cmds []Command
-		for _, words := range commands {
-			cmds = append(cmds, commandWith(value, words...))
+func TestUnfinishedLongEntryIsDropped(t *testing.T) {
+	all, next := piecesOf(1, "SET k new"), piecesOf(2, "SET k later")
+	for cut := 1; cut < len(all); cut++ {
+		c := newCollector(t)
+		c.send(1, all[:cut]...)
+		if c.send(1, next[0]); c.LongEntryBytes() != int64(next[0].Total) {
+			t.Errorf("the next long entry of the process leaves %d bytes", c.LongEntryBytes())
 		}
-		entry := AppendEntry(nil, cmds)
-		memory := weak.Make(&entry[0])
-		index++
-		if reply := s.Apply(index, entry, nil); bytes.Contains(reply, []byte("-")) {
-			t.Fatalf("%v: %q", commands, reply)
+		c.want(c.send(1, next[1:]...), "+OK\r\n")
+
+		for _, p := range all[:cut] {
+			c.nowMs += maxPieceGapMs - 1
+			c.want(c.send(1, p), "")
 		}
-		if !bytes.Equal(entry, AppendEntry(nil, cmds)) {
-			t.Errorf("%v: the entry has changed", commands)
+		c.nowMs += maxPieceGapMs
+		if ms, ok := c.NextExpiry(); !ok || ms != c.nowMs {
+			t.Errorf("the leader would add an entry at %d (%v), want %d", ms, ok, c.nowMs)
 		}
-		if runtime.GC(); memory.Value() != nil {
-			t.Errorf("%v: the store keeps the entry in memory", commands)
+		if c.do(); c.LongEntryBytes() != 0 {
+			t.Errorf("%d bytes are left after the gap", c.LongEntryBytes())
+		}
+		c.want(c.send(1, all[cut]), resp.ErrPiecesDropped)
+	}
+}
+
+func TestLongEntriesShareTheMemoryOfCommands(t *testing.T) {
+	c := newCollector(t)
+	c.want(c.do("REDOUBT SET maxmemory 1mb"), "+OK\r\n") // commands may take 64 MB more
+	c.want(c.send(1, Piece{Total: 1 << 20, Data: []byte("x")}), "")
+	c.want(c.send(2, Piece{Total: 64 << 20, Data: []byte("x")}), resp.ErrTooMuchMemory)
+	c.want(c.send(2, Piece{Total: 1 << 20, Data: []byte("x")}), "")
+	c.do("SET big " + strings.Repeat("x", 1<<20))
+	c.want(c.send(3, Piece{Total: 62<<20 + 1<<19, Data: []byte("x")}), resp.ErrTooMuchMemory)
+}
+
+// The leader cannot check the commands in a piece. No piece may stop a node.
+func TestInvalidPieces(t *testing.T) {
+	for _, p := range []Piece{{Offset: 2, Total: 1}, {Total: 1, Data: []byte("xx")}, {Total: MaxLongEntryBytes + 1}} {
+		if CheckEntry(PieceEntry(p), 1) == nil {
+			t.Errorf("a leader accepts %+v", p)
 		}
 	}
-	runtime.KeepAlive(s)
+	valid := AppendEntry(nil, commandsOf("SET k new"))
+	for _, whole := range [][]byte{valid[:5], valid[:len(valid)-1], PieceEntry(Piece{Total: 1})} {
+		c := newCollector(t)
+		c.want(c.send(1, Piece{Total: len(whole), Data: whole}, Piece{Offset: len(whole), Total: len(whole)}), resp.ErrCommandFailed)
+	}
+	old := &collector{Store: New(Config{}), t: t}
+	old.want(old.send(1, piecesOf(1, "SET k new")[0]), resp.ErrLevel)
+}
+
+func TestSnapshotWithDamagedPiecesIsRefused(t *testing.T) {
+	c := newCollector(t)
+	c.send(1, Piece{Total: 100, Data: []byte("some bytes")})
+	var image []byte
+	for s, last := c.Snapshot(), false; !last; {
+		image, last, _ = s.Next(image, 7)
+	}
+	in := bytes.NewReader(bytes.Replace(image, []byte("some"), []byte("same"), 1))
+	if _, err := Restore(in, Config{}); err == nil || !strings.Contains(err.Error(), "pieces") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestValueThatNoReplyCouldHoldIsRefused(t *testing.T) {
+	long := make([]byte, DefaultMaxBulkBytes+1) // nothing touches this memory
+	for _, tt := range []struct {
+		line string
+		arg  []byte
+		want string
+	}{
+		{"SET k", long[1:], ""},
+		{"SET k", long, resp.ErrStringTooLong},
+		{"REDOUBT ONCE 1-a SET k", long, resp.ErrStringTooLong},
+		{"XADD k * field", long[1:], resp.ErrStringTooLong},
+		{"RESTORE k 0", long, ""},
+		{"REDOUBT ONCE 1-a RESTORE k 0", long, ""},
+	} {
+		args := append(bytes.Fields([]byte(tt.line)), tt.arg)
+		spec, _ := Resolve(args)
+		if _, _, got := ForLog(spec, args); got != tt.want {
+			t.Errorf("%s with %d bytes: %q, want %q", tt.line, len(tt.arg), got, tt.want)
+		}
+	}
 }

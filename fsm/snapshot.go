@@ -17,22 +17,26 @@ var errNoSnapshot = errors.New("not a snapshot of the keyspace, or one of anothe
 
 // Snapshot is the state of a Store as a stream of bytes. The format is in doc.go.
 type Snapshot struct {
-	head   []byte            // the rest of the head that was not returned yet
+	head   [][]byte          // what comes before the keyspaces and was not returned yet
 	images []*keyspace.Image // the rest of the keyspaces
 }
 
 // Snapshot returns the stream. The Store must not change while it is read. Use a View if
 // entries are applied at the same time.
 func (s *Store) Snapshot() *Snapshot {
-	return &Snapshot{s.appendHead(nil), []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}}
+	head := append([][]byte{s.appendHead(nil)}, s.longEntriesImage()...)
+	return &Snapshot{head, []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}}
 }
 
 // Next appends the next piece to dst, about maxBytes, and reports whether it was the last. An
 // error means that the content is damaged in memory.
 func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err error) {
 	if len(n.head) > 0 {
-		take := min(len(n.head), max(maxBytes, 1))
-		dst, n.head = append(dst, n.head[:take]...), n.head[take:]
+		part := n.head[0]
+		take := min(len(part), max(maxBytes, 1))
+		if dst, n.head[0] = append(dst, part[:take]...), part[take:]; take == len(part) {
+			n.head = n.head[1:]
+		}
 		return dst, false, nil
 	}
 	dst, last, err = n.images[0].Next(dst, maxBytes)
@@ -57,7 +61,7 @@ func (s *Store) fields() []*uint64 {
 	return fields
 }
 
-// appendHead appends everything except the keyspaces.
+// appendHead appends everything except the long entries and the keyspaces.
 func (s *Store) appendHead(dst []byte) []byte {
 	dst = append(dst, snapshotMagic...)
 	dst = binary.LittleEndian.AppendUint64(dst, s.level)
@@ -114,6 +118,9 @@ func (s *Store) restore(in *bufio.Reader) error {
 	}
 	s.setUsers(s.users)
 	if err = s.readWaiters(in); err != nil {
+		return err
+	}
+	if err = s.readLongEntries(in); err != nil {
 		return err
 	}
 	if s.code, err = keyspace.Read(in, codeDatabases, s.secret); err != nil {

@@ -35,6 +35,8 @@ type state struct {
 	aheadMs        uint64 // see AheadMs
 	forgottenAhead uint64 // see setRequestsBack
 	imports        importState
+
+	longEntries []longEntry // from Level3 on, in the order of their newest pieces
 }
 
 func newState(databases int) state {
@@ -57,6 +59,7 @@ func (s *state) clone() state {
 	c := *s
 	c.space, c.code, c.requests = s.space.Clone(), s.code.Clone(), s.requests.Clone()
 	c.waiters = &waiters{all: slices.Clone(s.waiters.all), digest: s.waiters.digest}
+	c.longEntries = slices.Clone(s.longEntries)
 	return c
 }
 
@@ -78,6 +81,11 @@ func (s *state) Hash() uint64 {
 	}
 	if s.level >= Level2 {
 		for _, n := range [...]uint64{s.aheadMs, s.forgottenAhead, s.imports.renewedMs, s.imports.untilMs, s.imports.ownsData} {
+			h = mix(h ^ n)
+		}
+	}
+	for i := range s.longEntries {
+		for _, n := range s.longEntries[i].numbers() {
 			h = mix(h ^ n)
 		}
 	}

@@ -67,7 +67,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 // AppendEntry creates entries, so an entry that cannot be decoded breaks an invariant, and
 // Apply panics. The store does not keep references to entry.
 func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
-	s.beginEntry(index, entry)
+	entry = s.beginEntry(index, entry)
 	first, seeds := len(dst), seeds{s.entry.seed}
 	for block := s.nextWrites(); len(block) > 0; block = s.nextWrites() {
 		s.warm(block)
@@ -94,9 +94,11 @@ func (s *Store) Replay(index uint64, entry []byte, scratch []byte) []byte {
 
 // ApplyBatch is Apply on the node that made entry from batch. It appends the replies of all
 // commands of batch in order. Commands that are not in the entry run at their position between
-// the writes.
+// the writes. After a Refusal there are no replies.
 func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []byte) []byte {
-	s.beginEntry(index, entry)
+	if entry = s.beginEntry(index, entry); s.refusal != "" {
+		batch = nil
+	}
 	logged, own, first := seeds{s.entry.seed}, seeds{^s.entry.seed}, len(dst)
 	s.stopwatch.start()
 	for part := range slices.Chunk(batch, blockCommands) {
@@ -124,11 +126,13 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	return dst
 }
 
-func (s *Store) beginEntry(index uint64, entry []byte) {
+func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
 	s.beginReports(len(entry))
-	s.begin(index, entry)
+	executed = s.begin(index, entry)
+	s.observer.entryBytes = len(executed)
 	s.resetReads()
 	s.report(nil)
+	return executed
 }
 
 func (s *Store) endEntry(entry []byte) {

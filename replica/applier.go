@@ -209,15 +209,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 		return a.store.RaiseLevel(level)
 	}
 	if b != nil {
-		b.Index = e.Index
-		a.store.Time(b.Stopwatch)
-		b.Reply = a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply)
-		a.store.Time(nil)
-		b.ScriptSteps = a.store.ScriptSteps()
-		a.noteHistory()
-		a.hooks.Answered(b)
-		a.waits(b)
-		b.finish()
+		a.answer(e, b)
 		a.wake()
 		return nil
 	}
@@ -233,6 +225,24 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.waitsLate(e.Data)
 	a.wake()
 	return nil
+}
+
+// answer applies the entry of a batch of this node.
+func (a *Applier) answer(e raft.Entry, b *Batch) {
+	a.store.Time(b.Stopwatch)
+	b.Reply = a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply)
+	a.store.Time(nil)
+	a.noteHistory()
+	if text := a.store.Refusal(); text != "" {
+		b.fail(text)
+		return
+	}
+	b.Index, b.ScriptSteps = e.Index, a.store.ScriptSteps()
+	if len(b.Commands) > 0 { // otherwise it is a piece
+		a.hooks.Answered(b)
+		a.waits(b)
+	}
+	b.finish()
 }
 
 func (a *Applier) noteHistory() {

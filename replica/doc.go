@@ -45,6 +45,9 @@
 // The client gets -UNCERTAIN only if its timeout ends before the outcome is known, if a snapshot that
 // may contain the entry replaces the state, or if the node stops.
 //
+// A long entry goes through the log in pieces (machine_long.go). Only the last one executes the commands,
+// so these rules decide the outcome of that piece. If an earlier one fails, the batch was not executed.
+//
 // # Time
 //
 // The leader adds its time to every entry, and the keyspace knows no other time. If the clock is

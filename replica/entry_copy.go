@@ -13,8 +13,8 @@ type EntryCopy struct {
 	isDone   bool // only the turn uses it
 }
 
-// Run makes the copy.
-func (c *EntryCopy) Run() { c.to = pieces.Append(nil, c.from) }
+// Run makes the copy. It follows the head of a piece, if there is one.
+func (c *EntryCopy) Run() { c.to = pieces.Append(c.to, c.from) }
 
 // Copied reports that Run has returned.
 func (m *Machine) Copied(c *EntryCopy) { c.isDone = true }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -44,6 +45,8 @@ type Limits struct {
 	Tick           Micros
 	MaxElection    Micros // delays lengthen the election timeout up to this
 	MaxMemoryBytes uint64 // memory for data; 0 = no limit
+
+	LongEntryBytes, PieceBytes int // a longer entry is sent in pieces of this size; 0 = the defaults
 }
 
 // Machine has the rules of a member around the Raft core: which batch gets which answer, when a
@@ -73,6 +76,7 @@ type Machine struct {
 	pending map[uint64]*Batch // by seq: batches whose entry may be in a log
 	waiting []*Batch          // not proposed yet: they wait for the next round or for a leader
 	refused []*Batch          // refused by the leader; proposed again after the next tick
+	long    longWrites
 
 	forwards [][]byte // entries of this turn for another leader
 	losses   losses
@@ -121,6 +125,7 @@ type Machine struct {
 // is none.
 func NewMachine(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs int64, rng *rand.Rand, l Limits) *Machine {
 	_, bootTerm := core.Leader()
+	l.LongEntryBytes, l.PieceBytes = cmp.Or(l.LongEntryBytes, longEntryBytes), cmp.Or(l.PieceBytes, pieceBytes)
 	return &Machine{
 		bootTerm: bootTerm,
 		Core:     core, limits: l, boot: boot, rng: rng, NowMs: nowMs,
@@ -145,6 +150,10 @@ func (m *Machine) upMs() int64 { return m.UpMicros / 1000 }
 // Submit accepts a batch from a connection.
 func (m *Machine) Submit(b *Batch) {
 	b.deadlineMs = m.upMs() + m.limits.TimeoutMs
+	if len(b.entry) > m.limits.LongEntryBytes {
+		m.submitLong(b)
+		return
+	}
 	m.waiters.submitted(b)
 	m.start(b)
 }
@@ -164,8 +173,6 @@ func (m *Machine) start(b *Batch) {
 		return
 	}
 	switch {
-	case len(b.entry) > maxEntryBytes:
-		b.fail(resp.ErrEntryTooLarge)
 	case m.diskClosed && !m.leads():
 		b.fail(resp.ErrMisconfHere) // the reply comes from the entry, which this node would not accept
 	case m.diskHangs() && !m.leads():
@@ -175,10 +182,6 @@ func (m *Machine) start(b *Batch) {
 		m.waiting = append(m.waiting, b)
 	}
 }
-
-// maxEntryBytes limits an entry to what the log and the streams accept. A pipeline is divided long
-// before. Only a transaction with large commands can reach this limit.
-const maxEntryBytes = 60 << 20
 
 // maxForwardBytes limits the entries of one MsgForward. A single larger entry is still sent.
 const maxForwardBytes = 1 << 20
@@ -298,6 +301,7 @@ func (m *Machine) Wrote(seq uint64) {
 // Flush ends a turn and returns its effects.
 func (m *Machine) Flush() Effects {
 	m.raiseLevel()
+	m.sendPieces()
 	m.startRound()
 	m.sampleRead(m.startReads())
 	m.probeForwards()
@@ -444,10 +448,10 @@ func (m *Machine) Stop() {
 		m.pending[seq].uncertain("the node is stopping")
 	}
 	clear(m.pending)
-	for _, b := range append(m.waiting, m.refused...) {
+	for _, b := range slices.Concat(m.waiting, m.refused, m.long.queue) {
 		b.fail(resp.ErrClusterDown)
 	}
-	m.waiting, m.refused = nil, nil
+	m.waiting, m.refused, m.long.queue = nil, nil, nil
 	m.reads.expire(1<<63-1, resp.ErrClusterDown)
 	m.UpMicros = 1<<63 - 1
 	m.tickMembership()

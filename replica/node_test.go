@@ -285,9 +285,10 @@ func TestLostMajorityIsReported(t *testing.T) {
 	}
 }
 
-// A transaction that is too large for a log entry is refused, and the node continues.
-func TestTooLargeTransactionIsRefused(t *testing.T) {
+// A transaction that is too large for a log entry is sent in pieces, and the node continues.
+func TestLargeTransactionIsExecuted(t *testing.T) {
 	g := newGroup(t, 1, nil)
+	await.Until(t, "level 3", func() bool { return g.nodes[0].Status().Level >= fsm.Level3 })
 	value := []byte(strings.Repeat("x", 16<<20))
 	exec := &fsm.Exec{}
 	for range 4 {
@@ -297,7 +298,7 @@ func TestTooLargeTransactionIsRefused(t *testing.T) {
 	}
 	b := NewBatch()
 	b.Commands = append(b.Commands, fsm.Command{Proto: 2, Exec: exec})
-	if err := g.nodes[0].Execute(b); err != nil || !strings.HasPrefix(string(b.Reply), "-ERR The transaction is too large") {
+	if err := g.nodes[0].Execute(b); err != nil || string(b.Reply) != "*4\r\n"+strings.Repeat("+OK\r\n", 4) {
 		t.Fatalf("replied %.100q, %v", b.Reply, err)
 	}
 	g.want(0, "+OK\r\n", "SET a 1")

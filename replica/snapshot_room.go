@@ -15,7 +15,7 @@ var errDoesNotFit = fmt.Errorf("replica: the snapshot would take the space that 
 // short, it first deletes the snapshots before the one with the index newest.
 func RoomForSnapshot(dir wal.Dir, view *fsm.Store, newest, minFree uint64) error {
 	free, err := dir.FreeBytes()
-	if err != nil || free >= minFree+2*uint64(view.MemoryBytes()) {
+	if err != nil || free >= minFree+2*uint64(view.MemoryBytes()+view.LongEntryBytes()) {
 		return err
 	}
 	if err := dir.RemoveOldSnapshots(newest, 1); err != nil {

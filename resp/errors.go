@@ -390,11 +390,11 @@ func (e *TooLongError) Error() string { return e.Text }
 
 // ArgumentTooLong and CommandTooLong name the setting whose limit was reached.
 func ArgumentTooLong(length int64, limit int) string {
-	return fmt.Sprintf("ERR An argument has %d bytes, proto-max-bulk-len allows %d", length, limit) + notExecutedTail
+	return fmt.Sprintf("ERR An argument has %d bytes, proto-max-bulk-len allows %d: raise this setting", length, limit) + notExecutedTail
 }
 
 func CommandTooLong(limit int) string {
-	return fmt.Sprintf("ERR The command is longer than the %d bytes of client-query-buffer-limit", limit) + notExecutedTail
+	return fmt.Sprintf("ERR The command is longer than the %d bytes of client-query-buffer-limit: raise this setting", limit) + notExecutedTail
 }
 
 // CrossProtocolError means that the bytes belong to another protocol. A typical case is a malicious

@@ -12,6 +12,7 @@ const (
 	ErrTryAgain       = "TRYAGAIN The leader is changing; the command was not executed"
 	ErrUncertain      = "UNCERTAIN Leadership was lost before the outcome was known" + uncertainTail
 	ErrEntryTooLarge  = "ERR The transaction is too large; the command was not executed"
+	ErrPiecesDropped  = "TRYAGAIN The long command was interrupted for too long; the command was not executed"
 	ErrDiverged       = "CLUSTERDOWN The states of the nodes have diverged and none has a majority: an operator must choose a node; the command was not executed"
 	ErrMisconf        = "MISCONF The disk is almost full: writes are refused and reads go on until space is freed; the command was not executed"
 	ErrMisconfHere    = "MISCONF The disk of this node is full: other nodes may accept writes; the command was not executed"

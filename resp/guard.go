@@ -279,7 +279,7 @@ func (g *Guard) checkCount(count int64) error {
 func (g *Guard) checkBulk(length int64, size int) error {
 	tooLong := length > int64(g.limits.MaxBulkBytes)
 	switch {
-	case length < 0 || length > maxBulkBytes:
+	case length < 0 || tooLong && length > maxBulkBytes:
 		return &ProtocolError{Text: ErrInvalidBulkLength}
 	case !tooLong && int64(g.pos+size)+length+2 <= int64(g.limits.MaxCommandBytes):
 		return nil

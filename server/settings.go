@@ -6,13 +6,16 @@ import (
 	"sync/atomic"
 
 	"redoubt/config"
+	"redoubt/fsm"
 	"redoubt/resp"
 )
 
 // limits returns the limits for requests after authentication.
 func (v *values) limits() resp.Limits {
 	l := resp.DefaultLimits()
-	l.MaxBulkBytes = v.MaxBulkBytes
+	if l.MaxBulkBytes = v.MaxBulkBytes; l.MaxBulkBytes == fsm.DefaultMaxBulkBytes {
+		l.MaxBulkBytes = fsm.MaxReplyBytes // for the dump of the longest string; see fsm.ForLog
+	}
 	l.MaxCommandBytes = v.MaxQueryBytes
 	return l
 }

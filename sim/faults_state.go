@@ -46,6 +46,9 @@ func (n *node) altered(round []replica.ApplyItem) []replica.ApplyItem {
 		return round
 	}
 	e := it.Entry
+	if _, isPiece := fsm.EntryPiece(e.Data); isPiece {
+		return round
+	}
 	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || it.Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
 		return round
 	}

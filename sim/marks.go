@@ -73,6 +73,10 @@ type Marks struct {
 	FollowerAppliesFirst        Mark `is:"a follower applies an entry before the leader"`
 	ConfigCommitted             Mark `is:"a configuration is committed"`
 	BigEntry                    Mark `is:"an entry of more than 100 kB is committed"`
+	LongEntry                   Mark `is:"an entry that was sent in pieces is executed"`
+	LongEntryAcrossLeaders      Mark `is:"the pieces of an executed entry are from several leaders"`
+	LongEntryReplaced           Mark `is:"a node begins a long entry although its last one is unfinished"`
+	LongEntryInSnapshot         Mark `is:"a node loads a snapshot with an unfinished long entry"`
 	Figure8                     Mark `is:"an entry on a majority of disks is replaced (Figure 8)"`
 	SuffixOverridden            Mark `is:"entries of a log are replaced"`
 	LongSuffixOverridden        Mark `is:"ten or more entries of a log are replaced"`

@@ -217,7 +217,7 @@ func (n *node) newMachine(rec wal.Recovered) *replica.Machine {
 	return replica.NewMachine(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), replica.Limits{
 		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: replica.SampleEveryMs,
 		Tick: replica.Micros(k.tickUs()), MaxElection: replica.Micros(1000 * k.MaxElectionMs),
-		MaxMemoryBytes: n.faults.memoryBytes,
+		MaxMemoryBytes: n.faults.memoryBytes, LongEntryBytes: k.LongEntryBytes, PieceBytes: k.EntryPieceBytes,
 	})
 }
 
@@ -397,7 +397,7 @@ func (n *node) turn() {
 		}
 		for _, c := range fx.Copy {
 			c.Run()
-			n.afterDisk(n.diskUs(), func() { n.post(func(m *replica.Machine) { m.Copied(c) }) })
+			n.after(n.diskUs(), func() { n.post(func(m *replica.Machine) { m.Copied(c) }) })
 		}
 		if fx.SaveRuns != nil {
 			n.saveRuns(fx.SaveRuns)

@@ -32,6 +32,7 @@ type oracle struct {
 	history      []*operation             // as the clients have seen them, for Plan.Registers
 	clocks       clockOracle
 	queues       queueOracle
+	long         longOracle
 	newestLed    uint64               // the newest term with a leader
 	largestBytes int                  // of the largest entry ever written
 	recorded     uint64               // index of the entry that records the incarnations
@@ -47,6 +48,7 @@ type entryID struct{ index, term uint64 }
 // commit is a committed entry.
 type commit struct {
 	raft.Entry
+	whole []byte // the long entry that it executes, if it is a piece
 	chain uint64
 	state uint64 // hash of the state after it; 0: nobody has applied it yet
 }
@@ -292,8 +294,9 @@ func (o *oracle) committed(n *node, v *knownNode, e *raft.Entry) {
 	}
 	o.commits = append(o.commits, commit{Entry: *e, chain: chain})
 	o.commits[e.Index-1].Data = bytes.Clone(e.Data)
+	o.committedPiece(&o.commits[e.Index-1])
 	if o.w.tracing() {
-		o.w.tracef("%s is the first to apply entry %d of term %d:%s", n.id, e.Index, e.Term, describeCommands(commandsOf(e)))
+		o.w.tracef("%s is the first to apply entry %d of term %d:%s", n.id, e.Index, e.Term, describeCommands(o.commandsAt(e.Index)))
 	}
 	copies := o.w.count(func(m *node) bool { return o.known[m.index].durable.at(e.Index) == chain && !m.lost })
 	if !o.onQuorum(e.Index, chain) {

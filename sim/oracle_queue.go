@@ -34,7 +34,7 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte, reference *
 			q.final[since] = replica.Served{Since: since, Index: index, Reply: reply}
 		}
 	}
-	commands := commandsOf(e)
+	commands := w.oracle.commandsAt(index)
 	if len(commands) > 0 && commands[0].Gone != nil {
 		w.Marks.WaiterGone.reachIf(commands[0].Gone.Since != 0)
 		w.Marks.WaitingNodeGone.reachIf(commands[0].Gone.Boot != 0)
@@ -74,7 +74,7 @@ func (o *oracle) replied(s *session, since uint64) {
 	}
 	o.w.Marks.ServedWithOneCommit.reach()
 	o.settled = max(o.settled, served.Index)
-	commands := commandsOf(&o.commits[since-1].Entry)
+	commands := o.commandsAt(since)
 	c := &commands[len(commands)-1]
 	o.queues.give(o.w, c, served.Reply, served.Index)
 	if s.number == s.user.number {

@@ -61,7 +61,7 @@ func (o *oracle) proposed(c *call) {
 
 // committedOrigin checks that no batch is committed twice or after it was refused.
 func (o *oracle) committedOrigin(e *raft.Entry) {
-	if e.Type != raft.EntryCommand {
+	if e.Type != raft.EntryCommand || o.commits[e.Index-1].isIdlePiece() {
 		return
 	}
 	origin, ok := fsm.EntryOrigin(e.Data)
@@ -69,7 +69,7 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 		return
 	}
 	c := o.origins[origin]
-	if c == nil && (givesUp(e) || !fsm.HasCommands(e.Data)) {
+	if c == nil && (givesUp(o.commandsAt(e.Index)) || !fsm.HasCommands(e.Data)) {
 		return
 	}
 	if c == nil {
@@ -156,8 +156,7 @@ func (o *oracle) committedUnknown() []*call {
 	return calls
 }
 
-// givesUp reports whether a node has written the entry because a waiting client disconnected.
-func givesUp(e *raft.Entry) bool {
-	commands := commandsOf(e)
+// givesUp reports whether a node has written the commands because waiting clients disconnected.
+func givesUp(commands []fsm.Command) bool {
 	return len(commands) > 0 && !slices.ContainsFunc(commands, func(c fsm.Command) bool { return c.Gone == nil })
 }

@@ -35,6 +35,7 @@ func (o *oracle) loaded(n *node, index uint64) {
 		n.reference.apply(&commits[i].Entry, nil)
 	}
 	if len(commits) > 0 {
+		o.w.Marks.LongEntryInSnapshot.reachIf(n.reference.store.LongEntryBytes() > 0)
 		o.sameState(n, index)
 	}
 }
@@ -81,7 +82,10 @@ func (o *oracle) applied(n *node, item replica.ApplyItem) {
 
 func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
 	r := &n.reference
-	if b != nil {
+	if o.commits[e.Index-1].isIdlePiece() {
+		r.apply(e, nil)
+		o.queues.applied(o.w, e, nil, r.store)
+	} else if b != nil {
 		o.sameReplies(n, b, e.Index, func(batch []fsm.Command) { r.apply(e, batch) })
 		o.queues.applied(o.w, e, b.Reply, r.store)
 	} else if r.apply(e, nil) {
@@ -90,7 +94,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
 			reply = bytes.TrimSuffix(reply, []byte(alteredReply))
 		}
 		if !bytes.Equal(reply, r.reply) {
-			o.w.fail("equal states", "%s entry %d%s: replies %.200q, the reference %.200q", n.id, e.Index, describeCommands(commandsOf(e)), reply, r.reply)
+			o.w.fail("equal states", "%s entry %d%s: replies %.200q, the reference %.200q", n.id, e.Index, describeCommands(o.commandsAt(e.Index)), reply, r.reply)
 		}
 		o.queues.applied(o.w, e, reply, r.store)
 	} else {
@@ -152,9 +156,13 @@ func (o *oracle) sameState(n *node, index uint64) {
 	}
 }
 
-// commandsOf returns the commands of an entry; nil: it is of another kind.
-func commandsOf(e *raft.Entry) []fsm.Command {
-	_, commands, _ := fsm.DecodeEntry(e.Data, databases)
+// commandsAt returns the commands that a committed entry executes; nil: it is of another kind.
+func (o *oracle) commandsAt(index uint64) []fsm.Command {
+	entry := o.commits[index-1].whole
+	if entry == nil {
+		entry = o.commits[index-1].Data
+	}
+	_, commands, _ := fsm.DecodeEntry(entry, databases)
 	return commands
 }
 

@@ -47,6 +47,7 @@ type Knobs struct {
 	SnapshotBytes, SegmentBytes      int
 	FrameBytes                       int `json:",omitempty"` // 0: larger than any write
 	CacheBytes                       int `json:",omitempty"` // 0: larger than any log
+	LongEntryBytes, EntryPieceBytes  int `json:",omitempty"` // 0: larger than any entry
 	PieceBytes, ChunkBytes           int
 	PieceUs                          int64 // between two pieces or chunks of a snapshot
 
@@ -132,6 +133,9 @@ func NewPlan(seed uint64) *Plan {
 	}
 	if leases := p.stream(streamPlan, 7, 0); leases.IntN(4) == 0 && !p.Leases {
 		p.useLeases(leases)
+	}
+	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {
+		p.splitEntries(long)
 	}
 	return p
 }

@@ -1,0 +1,70 @@
+package sim
+
+import (
+	"math/rand/v2"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+)
+
+// splitEntries makes a plan in which entries of a few commands are long, and are sent in pieces. An empty
+// entry has 33 bytes, and the last piece about 40.
+func (p *Plan) splitEntries(rng *rand.Rand) {
+	p.Knobs.LongEntryBytes, p.Knobs.EntryPieceBytes = pick(rng, 50, 60, 200), pick(rng, 1000, 20_000)
+	if p.Registers || p.Queues { // their values are short
+		p.Knobs.LongEntryBytes, p.Knobs.EntryPieceBytes = pick(rng, 50, 60), pick(rng, 7, 20, 40)
+	}
+}
+
+// longOracle puts the committed pieces together, so that the other checks know the commands.
+type longOracle struct {
+	// store applies all committed entries at once. It says which pieces the state refuses.
+	store *fsm.Store
+	begun map[uint64]*begunEntry // by the boot number of the process
+}
+
+type begunEntry struct {
+	data []byte
+	term uint64 // of its first piece
+}
+
+// committedPiece is called once for each committed entry. It sets c.whole.
+func (o *oracle) committedPiece(c *commit) {
+	l := &o.long
+	if o.w.plan.Knobs.LongEntryBytes == 0 {
+		return
+	}
+	if l.store == nil {
+		l.store, l.begun = fsm.New(fsm.Config{Databases: databases, HighestLevel: fsm.HighestLevel + 1}), map[uint64]*begunEntry{}
+	}
+	(&reference{store: l.store}).apply(&c.Entry, nil)
+	p, ok := fsm.EntryPiece(c.Data)
+	if !ok || c.Type != raft.EntryCommand {
+		return
+	}
+	origin, _ := fsm.EntryOrigin(c.Data)
+	if p.Offset == 0 {
+		o.w.Marks.LongEntryReplaced.reachIf(l.begun[origin.Boot] != nil)
+		l.begun[origin.Boot] = &begunEntry{term: c.Term}
+	}
+	e := l.begun[origin.Boot]
+	if e == nil || len(e.data) != p.Offset {
+		o.w.fail("at most once", "the piece at index %d does not follow the one before it", c.Index)
+		return
+	}
+	if e.data = append(e.data, p.Data...); !p.IsLast() {
+		return
+	}
+	delete(l.begun, origin.Boot)
+	if l.store.Refusal() == "" {
+		c.whole = e.data
+		o.w.Marks.LongEntry.reach()
+		o.w.Marks.LongEntryAcrossLeaders.reachIf(e.term != c.Term)
+	}
+}
+
+// isIdlePiece reports whether the entry is a piece that executes nothing.
+func (c *commit) isIdlePiece() bool {
+	_, isPiece := fsm.EntryPiece(c.Data)
+	return isPiece && c.Type == raft.EntryCommand && c.whole == nil
+}
