@@ -9,7 +9,7 @@ import (
 	"redoubt/resp"
 )
 
-// Below Level3, commands behave as in Redis 7.0. This file has the old texts and rules. The callers of
+// Below Level3, commands behave as in Redis 7.0. This file has the old rules. The callers of
 // isRedis70 are all places where the two versions differ.
 
 func (s *state) isRedis70() bool { return s.level < Level3 }
@@ -56,32 +56,26 @@ func (s *state) noPermission(d acl.Denial, spec *Spec) string {
 	switch {
 	case !s.isRedis70():
 	case d.Reason == acl.NoCommand:
-		return "NOPERM this user has no permissions to run the '" + cmp.Or(d.Needed, spec.Name) + "' command"
+		return resp.NoPermCommand70(cmp.Or(d.Needed, spec.Name))
 	case d.Reason == acl.NoKey:
-		return "NOPERM this user has no permissions to access one of the keys used as arguments"
+		return resp.ErrNoPermKey70
 	case d.Reason == acl.NoChannel:
-		return "NOPERM this user has no permissions to access one of the channels used as arguments"
+		return resp.ErrNoPermChannel70
 	}
 	return NoPermission(d, spec)
 }
 
 // noPermissionInScript is noPermission for a command that a script calls.
 func (s *state) noPermissionInScript(d acl.Denial, spec *Spec) string {
-	const old = "ERR The user executing the script "
 	switch {
 	case !s.isRedis70():
 		return resp.NoPermInScript(NoPermission(d, spec))
 	case d.Reason == acl.NoCommand:
-		return old + "can't run this command or subcommand"
+		return resp.NoPermInScript70("can't run this command or subcommand")
 	case d.Reason == acl.NoKey:
-		return old + "can't access at least one of the keys mentioned in the command arguments"
+		return resp.NoPermInScript70("can't access at least one of the keys mentioned in the command arguments")
 	case d.Reason == acl.NoChannel:
-		return old + "can't publish to the channel mentioned in the command"
+		return resp.NoPermInScript70("can't publish to the channel mentioned in the command")
 	}
-	return old + "lacks the permissions"
+	return resp.NoPermInScript70("lacks the permissions")
 }
-
-const (
-	errXReadUnbalanced70 = "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified."
-	errStreamGone70      = "UNBLOCKED the stream key no longer exists"
-)

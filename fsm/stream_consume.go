@@ -173,7 +173,7 @@ func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
-		c.refuseIf(c.isServed() && c.store.isRedis70() && c.lookup(key).Kind != keyspace.Stream, errStreamGone70)
+		c.refuseIf(c.isServed() && c.store.isRedis70() && c.lookup(key).Kind != keyspace.Stream, resp.ErrStreamGone70)
 		g, ok := c.lookupStream(key).group(o.group)
 		if !ok {
 			c.refuse(resp.NoGroupForRead(key, o.group))

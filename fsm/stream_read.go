@@ -85,7 +85,7 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 	}
 	if len(args)%2 != 0 {
 		newest := map[bool]string{false: "$", true: ">"}[forGroup]
-		c.refuse(c.store.textOr70(resp.XReadUnbalanced(c.spec.Name, newest), errXReadUnbalanced70))
+		c.refuse(c.store.textOr70(resp.XReadUnbalanced(c.spec.Name, newest), resp.ErrXReadUnbalanced70))
 	}
 	c.refuseIf(forGroup && o.group == nil, resp.ErrXReadGroupMissing)
 	o.keys, o.ids = args[:len(args)/2], args[len(args)/2:]

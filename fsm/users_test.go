@@ -163,7 +163,7 @@ func TestRightsOfOtherNames(t *testing.T) {
 			sent := command(0, strings.Fields(c.line)...)
 			sent.User = s.users.Named("ann").ID
 			reply := string(s.Apply(2, entryOf(1, 1, sent), nil))
-			if missing == "" && strings.Contains(reply, "NOPERM") || missing != "" && reply != "-NOPERM this user has no permissions to run the '"+missing+"' command\r\n" {
+			if missing == "" && strings.Contains(reply, "NOPERM") || missing != "" && reply != "-"+resp.NoPermCommand70(missing)+"\r\n" {
 				t.Errorf("level %d, %s: %s replies %q, want the missing right %q", level, c.rules, c.line, reply, missing)
 			}
 		}
