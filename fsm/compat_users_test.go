@@ -56,14 +56,13 @@ func TestCompatUsers(t *testing.T) {
 	t.Logf("%d requests, %d%% of them denied", asked, 100*denied/asked)
 }
 
-// compareUser ignores the rules about commands, because Redis 7.0 formats them differently.
 func compareUser(t *testing.T, redis, ours []byte) {
 	t.Helper()
 	describe := func(reply []byte) string {
 		u := pairs(decodeReply(reply))
-		text := fmt.Sprint(u["flags"], u["passwords"], u["keys"], u["channels"])
+		text := fmt.Sprint(u["flags"], u["passwords"], u["commands"], u["keys"], u["channels"])
 		for _, s := range u["selectors"].([]any) {
-			text += fmt.Sprint(pairs(s)["keys"], pairs(s)["channels"])
+			text += fmt.Sprint(pairs(s)["commands"], pairs(s)["keys"], pairs(s)["channels"])
 		}
 		return text
 	}

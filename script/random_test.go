@@ -181,8 +181,12 @@ func (r expressions) calculation() string {
 	case 3:
 		return "tonumber(" + r.quoted(r.some(4, "1", "0", ".", "e", "x", "-", "+", " ", "f", "p", "inf", "nan")) + ")"
 	}
-	// The last digits of some functions depend on the C library.
-	return "(function(...) local t = {...} for i = 1, #t do t[i] = string.format('%.14g', t[i]) end return unpack(t) end)(math." + one + "(" + r.number() + "))"
+	// The last digits of some functions depend on the C library. So does the sign of the NaN of log.
+	text := "string.format('%.14g', t[i])"
+	if one == "log" {
+		text += ":gsub('%-nan', 'nan')"
+	}
+	return "(function(...) local t = {...} for i = 1, #t do t[i] = " + text + " end return unpack(t) end)(math." + one + "(" + r.number() + "))"
 }
 
 func (r expressions) any() string {
