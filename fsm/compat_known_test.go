@@ -3,6 +3,7 @@ package fsm
 import (
 	"bufio"
 	"bytes"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -117,6 +118,13 @@ var unsent = []struct {
 		}
 		index, _ := resp.ParseInt(args[2])
 		return index != int64(int32(index))
+	}},
+	{"RESTORE with a ttl that ends after the highest date: Redis overflows", func(args [][]byte, _ *compatSession) bool {
+		if !isCommand(args, "restore") || len(args) < 3 || hasOption(args, "ABSTTL") {
+			return false
+		}
+		ttl, _ := resp.ParseInt(args[2])
+		return ttl > math.MaxInt64-wallClock()
 	}},
 	{"ANY of a geo command: it replies what the server finds first", func(args [][]byte, _ *compatSession) bool {
 		return bytes.HasPrefix(bytes.ToLower(args[0]), []byte("geo")) && hasOption(args, "ANY")

@@ -133,6 +133,9 @@ func restore(c *call) {
 	r, ok := c.restored(v)
 	c.refuseIf(!ok, resp.ErrBadDataFormat)
 	if expiry > 0 && !isAbsolute {
+		if !c.store.isRedis70() { // there the sum overflows, and the key has expired
+			expiry = min(expiry, math.MaxInt64-c.store.Date())
+		}
 		expiry += c.store.Date()
 	}
 	e.setRecord(&r)

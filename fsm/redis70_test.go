@@ -28,6 +28,7 @@ var versionDifferences = []struct{ commands, in70, in72 string }{
 	{`EVAL "return redis.call('WAIT', 1, -1)" 0`, "not allowed from script", "timeout is negative"},
 	{"BLPOP l 1e17", "-ERR timeout is", "timeout is out of range"},
 	{"XADD s 1 a b; XREAD BLOCK 9223372036854775807 STREAMS s 0", `"1-0"`, "timeout is out of range"},
+	{`RESTORE k 9223372036854775807 "\x00\x01b\n\x00\x16$\xb8\x91\xa6\xe3\x12\x83"; EXISTS k`, ":0", ":1"},
 	{"XREAD STREAMS s t 0", "Unbalanced XREAD list", "Unbalanced 'xread' list"},
 	{"XREADGROUP GROUP g c STREAMS s t 0", "an ID or '$'", "an ID or '>'"},
 	{"XADD s 5 a b; XDEL s 5; XSETID s 4", "OK", "smaller than current max_deleted_entry_id"},

@@ -22,7 +22,7 @@ var genericCommands = []*Spec{
 		Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
 		Tips:        varyingOutput,
 		Summary:     "Returns the value of a key in Redis's serialization format.",
-		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats.",
+		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats. The payload names the oldest version that can read it, so Redis 7.0 reads most payloads, too.",
 	},
 	{
 		Name: "exists", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,
@@ -52,7 +52,7 @@ var genericCommands = []*Spec{
 		Since: "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
 		Syntax:      "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
 		Summary:     "Creates a key from the result of DUMP, from this server or from Redis.",
-		Differences: "`IDLETIME` and `FREQ` are accepted and ignored.",
+		Differences: "`IDLETIME` and `FREQ` are accepted and ignored. A ttl that ends after the highest date ends at that date; in Redis it overflows.",
 	},
 	{
 		Name: "touch", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,

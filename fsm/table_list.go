@@ -93,7 +93,8 @@ var listCommands = []*Spec{
 	{
 		Name: "lset", Arity: 4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"), run: lset,
 		Since: "1.0.0", Complexity: "O(log(N)), N being the length of the list", Syntax: "key index:integer element",
-		Summary: "Replaces the element at an index.",
+		Summary:     "Replaces the element at an index.",
+		Differences: "An index that needs more than 32 bits is out of range. Redis 7.2 uses its lower 32 bits.",
 	},
 	{
 		Name: "ltrim", Arity: 4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: ltrim,
