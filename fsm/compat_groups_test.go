@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestCompatGroups compares the pending entries of a consumer group after each command. The commands of
-// TestCompatRandom are too varied for this: they seldom find a pending entry.
+// TestCompatGroups compares the pending entries and the lag of a consumer group after each command. The
+// commands of TestCompatRandom are too varied for this: they seldom find a pending entry.
 func TestCompatGroups(t *testing.T) {
 	commands := []string{
 		"XADD s NEW a 1", "XADD s NEW a 1", "XDEL s OLD", "XACK s g OLD",
@@ -16,7 +16,7 @@ func TestCompatGroups(t *testing.T) {
 		"XREADGROUP GROUP g WHO STREAMS s 0", "XREADGROUP GROUP g WHO COUNT 1 NOACK STREAMS s OLD", "XREADGROUP GROUP g WHO STREAMS s s OLD 0",
 		"XCLAIM s g WHO 0 OLD", "XCLAIM s g WHO 0 OLD JUSTID", "XCLAIM s g WHO 0 OLD RETRYCOUNT 7 IDLE 500000", "XCLAIM s g WHO 0 OLD FORCE",
 		"XAUTOCLAIM s g WHO 0 OLD COUNT 2", "XAUTOCLAIM s g WHO 0 OLD COUNT 1 JUSTID", "XAUTOCLAIM s g WHO 400000 0",
-		"XGROUP SETID s g OLD", "XGROUP DELCONSUMER s g WHO",
+		"XGROUP SETID s g OLD", "XGROUP SETID s g OLD ENTRIESREAD 1", "XTRIM s MINID OLD", "XGROUP DELCONSUMER s g WHO",
 	}
 	redis := startRedis(t)(2)
 	for seed := range uint64(50) {
@@ -24,7 +24,7 @@ func TestCompatGroups(t *testing.T) {
 		text := "DEL s\nXGROUP CREATE s g 0 MKSTREAM\nXGROUP CREATECONSUMER s g c0\nXGROUP CREATECONSUMER s g c1\n"
 		for i := range 40 {
 			fill := strings.NewReplacer("NEW", strconv.Itoa(i+1), "OLD", strconv.Itoa(rng.IntN(i+1)), "WHO", "c"+strconv.Itoa(rng.IntN(2)))
-			text += fill.Replace(commands[rng.IntN(len(commands))]) + "\nXPENDING s g - + 100\n"
+			text += fill.Replace(commands[rng.IntN(len(commands))]) + "\nXPENDING s g - + 100\nXINFO GROUPS s\n"
 		}
 		pipeline := parseTranscript(t, text+"DEL s")
 		if found := new(comparer).compare(t, pipeline, redis.pipeline(t, pipeline), ours.run(t, pipeline)); len(found) > 0 {

@@ -35,6 +35,9 @@ var versionDifferences = []struct{ commands, in70, in72 string }{
 	{"XGROUP CREATE s g 0 MKSTREAM; XREADGROUP GROUP g c STREAMS s >; XGROUP CREATECONSUMER s g c", ":1", ":0"},
 	{"XGROUP CREATE s g 0 MKSTREAM; XCLAIM s g c 0 1; XGROUP CREATECONSUMER s g c", ":1", ":0"},
 	{"XGROUP CREATE s g 0 MKSTREAM; XAUTOCLAIM s g c 0 0; XGROUP CREATECONSUMER s g c", ":1", ":0"},
+	{"XGROUP CREATE s g 5 MKSTREAM; XADD s MINID 5 1 a b; XINFO GROUPS s", `"lag" nil`, `"lag" :0`},
+	{trimmedBeforeRead + "XINFO GROUPS s", `"lag" :2`, `"lag" :1`},
+	{trimmedBeforeRead + "XREADGROUP GROUP g c STREAMS s >; XINFO GROUPS s", `"entries-read" :1 "lag" :1`, `"entries-read" :2 "lag" :0`},
 	{"ACL SETUSER u; ACL DRYRUN u GET a", "This user has no", "User u has no"},
 	{"ACL SETUSER u; ACL DRYRUN u COMMAND GETKEYS GET", "wrong number of arguments", "no permissions"},
 	{"ACL SETUSER u; ACL GETUSER u", `["off"]`, `["off" "sanitize-payload"]`},
@@ -46,6 +49,8 @@ var versionDifferences = []struct{ commands, in70, in72 string }{
 	{`ACL SETUSER default resetkeys; EVAL "redis.call('GET', 'a')" 0`, "can't access at least one", "ERR ACL failure in script: No permissions to access a key"},
 	{`ACL SETUSER default resetchannels; EVAL "redis.call('PUBLISH', 'a', 'b')" 0`, "can't publish", "ERR ACL failure in script: No permissions to access a channel"},
 }
+
+const trimmedBeforeRead = "XGROUP CREATE s g 0 MKSTREAM ENTRIESREAD 0; XADD s 1 a b; XADD s MAXLEN 1 2 a b; "
 
 // checkVersion checks the replies of a server that run starts anew for each pipeline.
 func checkVersion(t *testing.T, is70 bool, run func(pipeline [][][]byte) (replies [][]byte)) {

@@ -260,7 +260,7 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 		r := g.s.items.At(g.s.entriesAt + i)
 		c.entryWith(&r, history...)
 		id := readStreamID(r.Key[1:])
-		g.delivered(id)
+		g.delivered(id, c.store.isRedis70())
 		if !o.noAck {
 			g.reportPending(e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
 		}

@@ -164,16 +164,25 @@ func (s *stream) removeAll(prefix []byte) {
 func (g *streamGroup) hasUnread() bool { return g.s.entries > 0 && g.last.less(g.s.at(g.s.entries-1)) }
 
 // delivered updates the group after it has read an entry.
-func (g *streamGroup) delivered(id streamID) {
+func (g *streamGroup) delivered(id streamID, isRedis70 bool) {
 	if !g.last.less(id) {
 		return
 	}
-	if g.read != unknownRead && !g.s.deletedSince(id) {
+	if g.read != unknownRead && !g.mayHaveMissed(id, isRedis70) {
 		g.read++
 	} else if g.s.added > 0 {
 		g.read = g.s.readUpTo(id)
 	}
 	g.last = id
+}
+
+// mayHaveMissed reports whether the count of read entries may be wrong when the group reads next,
+// because entries were trimmed or deleted.
+func (g *streamGroup) mayHaveMissed(next streamID, isRedis70 bool) bool {
+	if isRedis70 {
+		return g.s.deletedSince(next)
+	}
+	return g.last.less(g.s.first()) || g.s.deletedSince(g.last)
 }
 
 // deletedSince reports whether an entry with this id or a higher one may have been deleted.
@@ -204,11 +213,13 @@ func (s *stream) readUpTo(id streamID) int64 {
 
 // lag returns the number of entries that the group has not read; ok is false if this is not
 // known.
-func (g *streamGroup) lag() (lag int64, ok bool) {
+func (g *streamGroup) lag(isRedis70 bool) (lag int64, ok bool) {
 	read := g.read
 	switch {
 	case g.s.added == 0:
 		return 0, true
+	case !isRedis70 && (g.s.entries == 0 || g.last.less(g.s.first()) && g.s.deleted.less(g.s.first())):
+		return int64(g.s.entries), true // all entries are unread
 	case read == unknownRead || g.s.deletedSince(g.last):
 		read = g.s.readUpTo(g.last)
 	}

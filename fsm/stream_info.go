@@ -46,7 +46,7 @@ func xinfoGroups(c *call) {
 // groupProgress replies the number of entries that a group has read, and its lag.
 func (c *call) groupProgress(g *streamGroup) {
 	c.named("entries-read").intOrNull(g.read, g.read != unknownRead)
-	c.named("lag").intOrNull(g.lag())
+	c.named("lag").intOrNull(g.lag(c.store.isRedis70()))
 }
 
 func xinfoConsumers(c *call) {
