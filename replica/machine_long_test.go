@@ -177,10 +177,10 @@ func TestLongWritesShareTheLog(t *testing.T) {
 	s.commitSent(2)
 	s.wantReply(short, ":1")
 	for range 2*longSetPieces - 1 {
+		s.pass(s.limits.TimeoutMs/2 - 1)
 		if len(s.sent) != 1 {
 			t.Fatalf("%d pieces are on their way", len(s.sent))
 		}
-		s.pass(s.limits.TimeoutMs/2 - 1)
 		s.commitSent(1)
 	}
 	s.wantReply(first, ":60")
