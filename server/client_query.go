@@ -29,9 +29,10 @@ const (
 	maxSentNameBytes = 4 << 10
 	// maxOpenQueries limits the queries that wait for one member. Their answers share a queue with the log.
 	maxOpenQueries = 8
-	// queryTimeouts: a query waits this many times ReportTimeout, but only once for a member that is not ready.
-	queryTimeouts  = 6
-	reconnectEvery = 50 * time.Millisecond
+	// pageTimeouts: a query waits this many times ReportTimeout for each page, but only once if the member
+	// is not ready. All pages together have queryTimeouts.
+	pageTimeouts, queryTimeouts = 6, 60
+	reconnectEvery              = 50 * time.Millisecond
 )
 
 // The actions of a query.
@@ -160,21 +161,23 @@ var (
 // queryMember runs a query at another member, and joins the pages of the answer.
 func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery) (clientResult, error) {
 	timeout := s.settings.load().ReportTimeout
-	if s.isReady(id) {
-		timeout *= queryTimeouts
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimedOut)
+	ctx, cancel := context.WithTimeout(ctx, queryTimeouts*timeout)
 	defer cancel()
+	if s.isReady(id) {
+		timeout *= pageTimeouts
+	}
 	stored, _ := s.openQueries.LoadOrStore(id, make(chan struct{}, maxOpenQueries))
 	open := stored.(chan struct{})
 	select {
 	case open <- struct{}{}:
 		defer func() { <-open }()
+	case <-time.After(timeout):
+		return clientResult{}, errors.New("too many commands wait for it")
 	case <-ctx.Done():
-		return clientResult{}, context.Cause(ctx)
+		return clientResult{}, ctx.Err()
 	}
 	for lines := []byte(nil); len(lines) <= maxListBytes; {
-		page, err := s.askPage(ctx, id, &q)
+		page, err := s.askPage(ctx, id, &q, timeout)
 		if err != nil {
 			return clientResult{}, err
 		}
@@ -189,7 +192,9 @@ func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery)
 
 // askPage asks one question. Without a connection it waits until there is one again, or until the cluster
 // has noticed that the member is gone. It never sends a question twice.
-func (s *Server) askPage(ctx context.Context, id raft.NodeID, q *clientQuery) (page clientResult, err error) {
+func (s *Server) askPage(ctx context.Context, id raft.NodeID, q *clientQuery, timeout time.Duration) (page clientResult, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
 	body := q.encode()
 	answer, err := s.node.Ask(ctx, id, topicClients, body)
 	for errors.Is(err, peer.ErrNotConnected) && s.isReady(id) {

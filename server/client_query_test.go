@@ -269,6 +269,23 @@ func TestEndlessListOfAnotherNode(t *testing.T) {
 	dial(t, "tcp", serveAsked(t, node, testTimeout)).wantError(t, "CLIENT LIST", "-ERR The list of n3")
 }
 
+// A busy node needs long for many clients. It is not silent as long as pages arrive.
+func TestEachPageHasItsOwnTimeout(t *testing.T) {
+	var deadlines []time.Time
+	node := &askedNode{startConnected(t, nil)[0].node, fsm.Level3, func(ctx context.Context) ([]byte, error) {
+		deadline, _ := ctx.Deadline()
+		if deadlines = append(deadlines, deadline); len(deadlines) == 1 {
+			await.Until(t, "the clock moves", func() bool { return time.Until(deadline) < pageTimeouts*time.Hour-time.Millisecond })
+			return []byte(`{"next":1}`), nil
+		}
+		if !deadline.After(deadlines[0]) {
+			t.Errorf("the pages have the deadlines %v", deadlines)
+		}
+		return []byte(`{}`), nil
+	}}
+	dial(t, "tcp", serveAsked(t, node, time.Hour)).wantNames(t, "CLIENT LIST NODE n3", "")
+}
+
 func TestOpenQueriesAreLimited(t *testing.T) {
 	var open, most atomic.Int64
 	var mu sync.Mutex
