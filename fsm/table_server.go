@@ -227,7 +227,7 @@ var memoryCommand = container("memory", "4.0.0", "Contains the commands on memor
 	{
 		Name: "stats", Arity: 2, Tips: memoryTips, Since: "4.0.0", Complexity: "O(1)",
 		Summary:     "Returns how the node uses its memory.",
-		Differences: "Has only the fields that have a meaning here.",
+		Differences: "`total.allocated` counts only data, so the fields for buffers and overhead are 0. `lua.caches` includes functions. There are no fields for each database.",
 	},
 	helpCommand("4.0.0"),
 })

@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"redoubt/acl"
@@ -86,7 +88,9 @@ func (m *migration) run() (errText string) {
 		return errorText(exist)
 	}
 	var err error
-	if m.target, err = resp.DialTLS(m.server.settings.load().ClientDialer(), m.addr, m.timeout); err != nil {
+	if m.target, err = resp.DialTLS(m.server.settings.load().ClientDialer(), m.addr, m.timeout); errors.Is(err, syscall.ECONNREFUSED) {
+		return resp.ErrMigrateRefused
+	} else if err != nil {
 		return resp.ErrMigrateConnect
 	}
 	defer m.target.Close()

@@ -44,7 +44,7 @@ func TestMigrate(t *testing.T) {
 		{source, to + `a 0 60000 NOSUCH`, "-ERR syntax error\r\n"},
 		{source, to + `a 0 x`, "-ERR value is not an integer or out of range\r\n"},
 		{source, "SET a 1", "+OK\r\n"},
-		{source, "MIGRATE 127.0.0.1 1 a 0 60000", "-IOERR error or timeout connecting to the client\r\n"},
+		{source, "MIGRATE 127.0.0.1 1 a 0 60000", "-IOERR error or timeout writing to target instance\r\n"},
 		{source, "GET a", "$1\r\n1\r\n"},
 	} {
 		step.at.want(t, step.line, step.reply)
@@ -180,5 +180,9 @@ func TestMemoryCommands(t *testing.T) {
 	}
 	if stats["keys.count"] != 1 || stats["dataset.bytes"] == 0 || stats["keys.bytes-per-key"] != stats["dataset.bytes"] {
 		t.Errorf("MEMORY STATS: %v", stats)
+	}
+	parts := stats["allocator-fragmentation.bytes"] + stats["allocator-rss.bytes"] + stats["rss-overhead.bytes"]
+	if len(stats) != 27 || parts != stats["fragmentation.bytes"] {
+		t.Errorf("MEMORY STATS must have the 27 fields of Redis, and the parts must add up: %v", stats)
 	}
 }

@@ -14,6 +14,7 @@ import (
 type memoryFigures struct {
 	used, peak, limit uint64 // for data; maxmemory is the limit
 	allocated, heap   uint64 // of the Go runtime: in use, and in total
+	active            uint64 // allocated, and the gaps between the objects
 	resident          uint64 // of the whole process
 	// How much more memory the process has than it uses:
 	ratio  float64
@@ -21,14 +22,21 @@ type memoryFigures struct {
 }
 
 func (f *Figures) memory() memoryFigures {
-	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"}}
+	heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/unused:bytes"}}
 	metrics.Read(heap)
 	m := memoryFigures{
 		used: uint64(f.MemoryBytes), peak: uint64(max(f.MemoryBytes, f.Node.MemoryPeakBytes)), limit: uint64(f.Node.Store.Settings.MaxMemoryBytes()),
 		allocated: heap[0].Value.Uint64(), heap: heap[1].Value.Uint64(), resident: residentBytes(),
 	}
-	m.ratio, m.beyond = float64(m.resident)/float64(m.allocated), int64(m.resident)-int64(m.allocated)
+	m.active = m.allocated + heap[2].Value.Uint64()
+	m.ratio, m.beyond = excess(m.resident, m.allocated)
 	return m
+}
+
+// excess says how much larger outer is than inner.
+func excess(outer, inner uint64) (ratio float64, bytes int64) {
+	return float64(outer) / float64(inner), int64(outer) - int64(inner)
 }
 
 // infoMemory writes the section memory. The allocator_ fields describe the Go runtime.
@@ -54,20 +62,39 @@ func infoMemory(p *page) {
 	p.field("number_of_libraries", store.Libraries)
 }
 
-// MemoryStats is MEMORY STATS.
+// MemoryStats is MEMORY STATS. It has all fields of Redis, because typed clients expect them.
+// total.allocated counts only data, so the fields for the buffers of Redis are 0.
 func (f *Figures) MemoryStats() resp.Map {
 	m, keys := f.memory(), f.Node.Store.Keys
+	gapsRatio, gaps := excess(m.active, m.allocated)
+	heapRatio, heap := excess(m.heap, m.active)
+	processRatio, process := excess(m.resident, m.heap)
 	return resp.Map{
 		"peak.allocated", m.peak,
 		"total.allocated", m.used,
+		"startup.allocated", 0,
+		"replication.backlog", 0,
+		"clients.slaves", 0,
 		"clients.normal", f.ClientMemoryBytes,
+		"cluster.links", 0,
+		"aof.buffer", 0,
+		"lua.caches", uint64(f.Node.Store.CodeBytes), // also of functions
+		"functions.caches", 0,
+		"overhead.total", 0,
 		"keys.count", keys,
 		"keys.bytes-per-key", m.used / uint64(max(keys, 1)),
 		"dataset.bytes", m.used,
 		"dataset.percentage", 100 * float64(m.used) / float64(m.allocated),
 		"peak.percentage", 100 * float64(m.used) / float64(max(m.peak, 1)),
 		"allocator.allocated", m.allocated,
+		"allocator.active", m.active,
 		"allocator.resident", m.heap,
+		"allocator-fragmentation.ratio", gapsRatio,
+		"allocator-fragmentation.bytes", gaps,
+		"allocator-rss.ratio", heapRatio,
+		"allocator-rss.bytes", heap,
+		"rss-overhead.ratio", processRatio,
+		"rss-overhead.bytes", process,
 		"fragmentation", m.ratio,
 		"fragmentation.bytes", m.beyond,
 	}
