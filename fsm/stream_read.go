@@ -127,11 +127,9 @@ func xread(c *call) {
 		s := c.lookupStream(key)
 		var after streamID
 		switch id := string(o.ids[i]); {
-		case id == "+" && c.level() >= Level3: // only the newest entry, also after waiting
-			if s.entries > 0 {
-				after, _ = s.at(s.entries - 1).previous()
-			}
-		case id == "$":
+		case id == "+" && c.level() >= Level3 && s.entries > 0:
+			after, _ = s.at(s.entries - 1).previous()
+		case id == "$", id == "+" && c.level() >= Level3: // a client that waits must not miss an entry
 			after = s.last
 			o.ids[i] = []byte(after.String()) // needed if the command waits and runs again
 		case id == ">":

@@ -41,8 +41,9 @@ var streamCommands = []*Spec{
 	{
 		Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues), hasNewOption: hasNewReadOption,
 		Since: "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
-		Syntax:  "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
-		Summary: "Returns the entries of several streams after given ids. The id + means the newest entry. With BLOCK, waits for entries if there are none.",
+		Syntax:      "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
+		Summary:     "Returns the entries of several streams after given ids. The id + means the newest entry. With BLOCK, waits for entries if there are none.",
+		Differences: "A client that waits with the id + gets all entries that were added since, not only one of them.",
 	},
 	{
 		Name: "xrevrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrevrange,

@@ -205,3 +205,16 @@ func TestXReadWaitsForTheNewestEntry(t *testing.T) {
 		t.Errorf("the client gets %q", got)
 	}
 }
+
+// A client that continues after the newest id of the reply misses no entry.
+func TestWaitingForTheNewestEntryMissesNone(t *testing.T) {
+	in := start(t, nil)
+	w, reader := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	w.want(t, "DEL s", ":0\r\n")
+	reader.send(t, "XREAD BLOCK 0 STREAMS s +\r\n")
+	awaitField(t, w, "INFO clients", "blocked_clients:1")
+	w.do(t, "MULTI", "XADD s 1-1 a b", "XADD s 2-1 a b", "EXEC")
+	if got := reader.reply(t); !strings.Contains(got, "1-1") || !strings.Contains(got, "2-1") {
+		t.Errorf("got %q, want both entries", got)
+	}
+}
