@@ -20,6 +20,8 @@ func TestRemoteOfTheEnvironment(t *testing.T) {
 	}{
 		{name: "nothing", want: remote{Addr: "127.0.0.1:6379"}},
 		{name: "port", environment: map[string]string{"REDOUBT_ADDR": ":7001"}, want: remote{Addr: "127.0.0.1:7001"}},
+		{name: "port and bind of Redis", environment: map[string]string{"REDOUBT_PORT": "7001", "REDOUBT_BIND": "10.0.0.1"}, want: remote{Addr: "10.0.0.1:7001"}},
+		{name: "port of a Service", environment: map[string]string{"REDOUBT_PORT": "tcp://10.0.0.1:7001"}, want: remote{Addr: "127.0.0.1:6379"}},
 		{name: "all addresses", environment: map[string]string{"REDOUBT_ADDR": "0.0.0.0:7001"}, want: remote{Addr: "127.0.0.1:7001"}},
 		{name: "all addresses, IPv6", environment: map[string]string{"REDOUBT_ADDR": "[::]:7001"}, want: remote{Addr: "127.0.0.1:7001"}},
 		{name: "one address", environment: map[string]string{"REDOUBT_ADDR": "10.0.0.1:7001"}, want: remote{Addr: "10.0.0.1:7001"}},
