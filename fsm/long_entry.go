@@ -86,6 +86,9 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 		if s.space.Bytes()+s.LongEntryBytes()+int64(p.Total) > s.newMeter().maxBytes {
 			return nil, resp.ErrTooMuchMemory
 		}
+		if s.exceedsReplies(p.Total) {
+			return nil, resp.ErrTooMuchMemory
+		}
 		e = longEntry{boot: s.entry.origin.Boot, id: p.ID, total: p.Total}
 	}
 	if e.id != p.ID || e.total != p.Total || len(e.data) != p.Offset {
@@ -104,6 +107,12 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 	e.lastMs = s.now
 	s.longEntries = append(s.longEntries, e)
 	return nil, ""
+}
+
+// exceedsReplies reports whether maxmemory is too low for a write that replies with this many bytes. An
+// element of that length could never be popped.
+func (s *executor) exceedsReplies(bytes int) bool {
+	return int64(min(bytes, s.maxReplyBytes)) > s.newMeter().replyBytes
 }
 
 // removeLongEntry removes the long entry of a process and returns it. It is zero if there is none.

@@ -151,6 +151,14 @@ func TestLongEntriesShareTheMemoryOfCommands(t *testing.T) {
 	c.want(c.send(3, Piece{Total: 62<<20 + 1<<19, Data: []byte("x")}), resp.ErrTooMuchMemory)
 }
 
+// What a command can push, another one can pop.
+func TestLongEntryIsNoLongerThanAReply(t *testing.T) {
+	c := newCollector(t)
+	c.want(c.do("REDOUBT SET maxmemory 140mb"), "+OK\r\n")
+	c.want(c.send(1, Piece{Total: 70<<20 + 1, Data: []byte("x")}), resp.ErrTooMuchMemory)
+	c.want(c.send(1, Piece{Total: 70 << 20, Data: []byte("x")}), "")
+}
+
 // The leader cannot check the commands in a piece. No piece may stop a node.
 func TestInvalidPieces(t *testing.T) {
 	for _, p := range []Piece{{Offset: 2, Total: 1}, {Total: 1, Data: []byte("xx")}, {Total: MaxLongEntryBytes + 1}} {
