@@ -67,8 +67,9 @@ func bitOp(c *call) {
 	result := edit{call: c, db: e.db, place: e.place, existed: e.existed}
 	result.Key = e.Key
 	combine(sources, longest, bitOperations[name], func(at int, b []byte) { result.write(at, b) })
-	if isNewBitOperation(c.args) {
-		result.doneSet("set") // an older server could not repeat the command
+	// An older server could not repeat a new operation. But long results would overflow the reports.
+	if isNewBitOperation(c.args) && longest <= combinedBytes {
+		result.doneSet("set")
 	} else {
 		result.done("set")
 	}
