@@ -20,6 +20,9 @@ func (c *Core) ConfiguredElectionTicks() int { return c.cfg.ElectionTicks }
 func (c *Core) OverdueTicks() int {
 	switch c.role {
 	case Candidate:
+		if c.config().HasQuorum(func(m Member) bool { _, replied := c.votes[m.ID]; return replied }) {
+			return 0 // the votes are split, and only a minority is late
+		}
 		return c.elapsedTicks
 	case Leader:
 		heard := c.config().quorumValue(func(id NodeID) uint64 {

@@ -13,3 +13,11 @@ func TestLackOfCPU(t *testing.T) {
 		}
 	}
 }
+
+// In this seed the two fast nodes split the votes twice, and wait for the starved one. They are not slow.
+func TestSplitVotesAreNoDelay(t *testing.T) {
+	p := NewPlan(97811)
+	if res := (&Runner{}).Run(p); !p.Starved || res.Violation != nil {
+		t.Errorf("the plan starves a node: %t; violation: %v", p.Starved, res.Violation)
+	}
+}
