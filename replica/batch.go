@@ -28,6 +28,9 @@ type Batch struct {
 	// Wake is called when the client of a blocking command should send the command again, with its
 	// Wait.Since. If it gets a Served, it may use that reply instead. Wake must not block.
 	Wake func(*Served)
+	// IsAbandoned reports whether the connection was closed. A long write then ends before its next
+	// piece, so that it does not overwrite newer data much later. It may be nil, and must not block.
+	IsAbandoned func() bool
 	// Waiter is set if the connection is in an event loop. It must not change.
 	Waiter Waiter
 	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.

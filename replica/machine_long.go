@@ -72,6 +72,8 @@ func (m *Machine) sendPieces() {
 			l.piece = NewBatch()
 			l.piece.entry, l.piece.deadlineMs, l.copying = l.copying.to, l.queue[0].deadlineMs, nil
 			m.start(l.piece)
+		case l.queue[0].IsAbandoned != nil && l.queue[0].IsAbandoned():
+			l.pop().fail(resp.ErrPiecesDropped)
 		default:
 			m.nextPiece()
 		}
@@ -116,6 +118,11 @@ func (l *longWrites) pop() *Batch {
 	b := l.queue[0]
 	l.queue, l.id, l.sent = slices.Delete(l.queue, 0, 1), l.id+1, 0
 	return b
+}
+
+// unanswered counts the batches with writes that may still be executed. A cut-over waits until there is none.
+func (m *Machine) unanswered() int {
+	return len(m.pending) + len(m.waiting) + len(m.refused) + len(m.long.queue)
 }
 
 // isUndecided reports whether the machine still waits for the commit of a batch.

@@ -206,3 +206,35 @@ func TestTooLargeTransactionIsRefused(t *testing.T) {
 	s.Submit(b)
 	s.wantReply(b, "-"+resp.ErrEntryTooLarge)
 }
+
+// A cut-over believes that no write can follow when the status shows none.
+func TestLongWriteIsPendingUntilItsAnswer(t *testing.T) {
+	s := newLongSender(t, fsm.Level3)
+	b := batchOf(longSet)
+	s.Submit(b)
+	for range longSetPieces {
+		if s.unanswered() == 0 { // the first time, no piece is proposed yet
+			t.Fatal("no write is pending")
+		}
+		s.rest()
+		s.commitSent(1)
+	}
+	if s.wantReply(b, ":60"); s.unanswered() != 0 {
+		t.Errorf("%d writes are pending after the answer", s.unanswered())
+	}
+}
+
+func TestLongWriteOfAClosedConnectionEnds(t *testing.T) {
+	for pieces := range longSetPieces - 1 {
+		s, isClosed := newLongSender(t, fsm.Level3), false
+		b := batchOf(longSet)
+		b.IsAbandoned = func() bool { return isClosed }
+		s.Submit(b)
+		s.rest()
+		s.commitSent(pieces)
+		isClosed = true
+		s.commitSent(1)
+		s.wantReply(b, "-"+resp.ErrPiecesDropped)
+		s.wantLength(0)
+	}
+}

@@ -31,7 +31,7 @@ type Status struct {
 	ClockOffset     time.Duration // how far this node's clock is ahead of the cluster's
 	DiskFree        uint64
 	DiskFull        bool          // little free space: this node should not be the leader
-	Pending         int           // proposed batches without an answer
+	Pending         int           // batches with writes that have no answer yet
 	Ready           bool          // answers clients now, see Machine.Ready
 	CaughtUp        bool          // linearizable reads end in time
 	Wanted          uint64        // the newest entry that reads are known to need
@@ -77,7 +77,7 @@ func (n *Node) status() Status {
 		Timeouts:        m.Timeouts(),
 		DiskFree:        n.disk.Load(),
 		DiskFull:        m.diskFull,
-		Pending:         len(m.pending),
+		Pending:         m.unanswered(),
 		Problems:        m.problems,
 		ImportMode:      m.imports.IsOn,
 	}

@@ -58,7 +58,7 @@ func newConn(s *Server, carries carrier.Carrier) *conn {
 	c.ends, c.began, c.dead = carries.Ends(), time.Now(), make(chan struct{})
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: replica.NewBatch(), lit: newLiterals()}
-	c.batch.Wake = c.wake
+	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
 	c.reader = resp.NewReader(c.guard)
