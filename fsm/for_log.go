@@ -49,12 +49,14 @@ func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
 }
 
 // hasTooLongValue reports whether a command could store a value that no reply has room for. A dump may be
-// a little longer than its value. All fields of a stream entry are replied together.
+// a little longer than its value. All fields of a stream entry are replied together, and the feed
+// replies with a whole command.
 func hasTooLongValue(s *Spec, args [][]byte) bool {
 	if s.Name == "restore" || s.inner > 0 {
 		return false
 	}
-	return s.Name == "xadd" || slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > DefaultMaxBulkBytes })
+	return s.Name == "xadd" || bytesOf(args) > MaxReplyBytes ||
+		slices.ContainsFunc(args, func(arg []byte) bool { return len(arg) > DefaultMaxBulkBytes })
 }
 
 // innerForLog is ForLog for the command within REDOUBT ONCE.

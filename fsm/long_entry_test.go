@@ -199,6 +199,7 @@ func TestValueThatNoReplyCouldHoldIsRefused(t *testing.T) {
 		{"SET k", long, resp.ErrStringTooLong},
 		{"REDOUBT ONCE 1-a SET k", long, resp.ErrStringTooLong},
 		{"XADD k * field", long[1:], resp.ErrStringTooLong},
+		{"RPUSH k " + strings.Repeat("x", 2<<10), long[1:], resp.ErrStringTooLong},
 		{"RESTORE k 0", long, ""},
 		{"REDOUBT ONCE 1-a RESTORE k 0", long, ""},
 	} {
