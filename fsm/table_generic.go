@@ -235,6 +235,6 @@ var waitCommands = []*Spec{
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer",
 		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
 		Summary:     "Waits until the connection's writes are fsynced here and on a number of other nodes.",
-		Differences: "When a write is answered, a majority has fsynced it already, and so has the node of the connection.",
+		Differences: "When a write is answered, a majority has fsynced it already, and so has the node of the connection. A node with fsync no replies an error.",
 	},
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/config"
 	"redoubt/resp/redistest"
 )
 
@@ -88,4 +89,9 @@ func TestACLLogShowsTheDeniedCommandOfTheClient(t *testing.T) {
 	w.want(t, "AUTH ann secret", "+OK\r\n")
 	w.do(t, "GET a")
 	awaitField(t, admin, "ACL LOG", " cmd=get user=ann ")
+}
+
+func TestWaitAOFNeedsFsync(t *testing.T) {
+	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.Fsync = false }).addr)
+	w.want(t, "WAITAOF 1 0 0", "-ERR WAITAOF cannot be used on a node that runs with fsync no\r\n")
 }

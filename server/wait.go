@@ -40,6 +40,9 @@ func waitAOF(c *conn, args [][]byte, dst []byte) []byte {
 	if errText != "" {
 		return resp.AppendError(dst, errText)
 	}
+	if !c.server.settings.load().Fsync {
+		return resp.AppendError(dst, "ERR WAITAOF cannot be used on a node that runs with fsync no")
+	}
 	n, errText := c.awaitAcked(replicas, ms)
 	if errText != "" {
 		return resp.AppendError(dst, errText)
