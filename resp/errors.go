@@ -193,7 +193,6 @@ const (
 
 	// Others.
 	ErrMigrateConnect = "IOERR error or timeout connecting to the client"
-	ErrMigrateRefused = "IOERR error or timeout writing to target instance" // Redis notices it at its first write
 	ErrMigrateKeys    = "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
 )
 

@@ -17,6 +17,7 @@ const (
 	ErrMisconf        = "MISCONF The disk is almost full: writes are refused and reads go on until space is freed; the command was not executed"
 	ErrMisconfHere    = "MISCONF The disk of this node is full: other nodes may accept writes; the command was not executed"
 	ErrNoChanges      = "ERR This node keeps no changes: they are switched on with changes-retention"
+	ErrMigrateRefused = "IOERR error or timeout writing to target instance" // Redis builds this text from parts
 	ErrMigrateIO      = "IOERR error or timeout reading or writing to target instance"
 	ErrImportTime     = "ERR The time of REDOUBT IMPORT RENEW must be a number of milliseconds, 0 or more"
 	ErrImportNotOwner = "ERR The cluster may have data that the import has not written; nothing was deleted"

@@ -194,23 +194,11 @@ func TestXReadGroupWaitsForAnIdleEntry(t *testing.T) {
 	}
 }
 
-func TestXReadWaitsForTheNewestEntry(t *testing.T) {
-	in := start(t, nil)
-	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	awaitField(t, a, "INFO raft", "raft_command_level:3")
-	a.send(t, "XREAD BLOCK 0 STREAMS s +\r\n")
-	awaitBlocked(t, in, 1)
-	b.do(t, "MULTI", "XADD s 1-1 k old", "XADD s 2-1 k new", "EXEC")
-	if got := a.reply(t); strings.Contains(got, "old") || !strings.Contains(got, "new") {
-		t.Errorf("the client gets %q", got)
-	}
-}
-
 // A client that continues after the newest id of the reply misses no entry.
 func TestWaitingForTheNewestEntryMissesNone(t *testing.T) {
 	in := start(t, nil)
 	w, reader := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	w.want(t, "DEL s", ":0\r\n")
+	awaitField(t, w, "INFO raft", "raft_command_level:3")
 	reader.send(t, "XREAD BLOCK 0 STREAMS s +\r\n")
 	awaitField(t, w, "INFO clients", "blocked_clients:1")
 	w.do(t, "MULTI", "XADD s 1-1 a b", "XADD s 2-1 a b", "EXEC")

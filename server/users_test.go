@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/await"
 	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/resp"
@@ -187,6 +188,8 @@ func TestUsersWithoutLeader(t *testing.T) {
 	if err := nodes[0].replica.Close(); err != nil {
 		t.Fatal(err)
 	}
+	// Until then, AUTH waits for a confirmation as long as any command, which is very long in these tests.
+	await.Until(t, "the node knows that it has no majority", func() bool { return !nodes[1].IsCurrent() })
 	w = dial(t, "tcp", nodes[1].addr)
 	w.want(t, "AUTH ann x", "+OK\r\n")
 	w.want(t, "AUTH ann y", "-WRONGPASS invalid username-password pair or user is disabled.\r\n")

@@ -16,7 +16,9 @@ func TestValueThatIsSentInPieces(t *testing.T) {
 	leader, ctx := c.leader(), background(t)
 	i := slices.Index(c.nodes, leader)
 	follower, late := c.nodes[(i+1)%3], c.nodes[(i+2)%3]
-	c.await("level 3", func() bool { return strings.Contains(follower.client().Info(ctx, "raft").Val(), "raft_command_level:3") })
+	c.await("level 3", func() bool {
+		return strings.Contains(follower.client().Info(ctx, "raft").Val(), "raft_command_level:3")
+	})
 	late.signal(syscall.SIGKILL)
 
 	value := make([]byte, 66<<20)
