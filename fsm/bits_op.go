@@ -68,7 +68,7 @@ func bitOp(c *call) {
 	result.Key = e.Key
 	combine(sources, longest, bitOperations[name], func(at int, b []byte) { result.write(at, b) })
 	// An older server could not repeat a new operation. But long results would overflow the reports.
-	if isNewBitOperation(c.args) && longest <= combinedBytes {
+	if isNewBitOperation(c.args) && longest <= maxReportedResultBytes {
 		result.doneSet("set")
 	} else {
 		result.done("set")
@@ -76,8 +76,12 @@ func bitOp(c *call) {
 	c.int(int64(longest))
 }
 
-// combinedBytes is the size of a piece.
-const combinedBytes = 4 << 10
+const (
+	// combinedBytes is the size of a piece.
+	combinedBytes = 4 << 10
+	// maxReportedResultBytes is the longest result of a new operation that is reported as a SET.
+	maxReportedResultBytes = 16 << 10
+)
 
 // combine computes the combination of strings in pieces and passes them to write.
 func combine(sources []keyspace.Record, length int, op bitOperation, write func(at int, b []byte)) {
