@@ -12,7 +12,8 @@ func (o *oneWrite) next(*rand.Rand) [][][]byte {
 		return nil
 	}
 	o.sent = true
-	return [][][]byte{words("SET", "last", "write")}
+	// No plan sends an entry of this length in pieces. They would take longer than a round of lastWrites.
+	return [][][]byte{words("SET", "z", "1")}
 }
 
 // newWriter returns a client of a node that sends nothing by itself. Writers of different kinds have
