@@ -25,7 +25,7 @@ var data = []struct{ write, read string }{
 	{"PFADD visitors a b c", "PFCOUNT visitors"},
 	{"EVAL return(redis.call('SET','{s}cript',ARGV[1])) 0 1", "GET {s}cript"},
 	{"SCRIPT LOAD return(ARGV[1])", "EVALSHA_RO c5bb426fae3cfbe52508dff16057f911d4eaa1df 0 x"},
-	{"ACL SETUSER app on >secret ~app:* +@read", "ACL GETUSER app"},
+	{"ACL SETUSER app on skip-sanitize-payload >secret ~app:* +@read", "ACL GETUSER app"},
 	{"CONFIG SET hash-max-listpack-entries 100", "CONFIG GET hash-max-listpack-entries"},
 }
 
