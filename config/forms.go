@@ -39,6 +39,7 @@ var (
 	savePoints = listOf(func(words []string) error {
 		for i, word := range words { // seconds from 1 on, and changes from 0 on, in turn
 			if n, err := strconv.ParseInt(word, 10, 64); err != nil || n < int64(1-i%2) || len(words)%2 != 0 {
+				//lint:ignore ST1005 the text of Redis
 				return errors.New("Invalid save parameters")
 			}
 		}
@@ -51,6 +52,7 @@ var (
 		}
 		for _, word := range words {
 			if n, err := strconv.Atoi(word); err != nil || n < -2000 || n > 2000 {
+				//lint:ignore ST1005 the text of Redis
 				return errors.New("Invalid oom-score-adj-values, elements must be between -2000 and 2000.")
 			}
 		}
@@ -62,6 +64,7 @@ var (
 			p, err := strconv.ParseFloat(word, 64)
 			switch {
 			case err != nil || math.IsNaN(p):
+				//lint:ignore ST1005 the text of Redis
 				return errors.New("Invalid latency-tracking-info-percentiles parameters")
 			case p < 0 || p > 100:
 				return errors.New("latency-tracking-info-percentiles parameters should sit between [0.0,100.0]")
