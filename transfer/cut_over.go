@@ -53,9 +53,6 @@ func (r *live) cutOver() error {
 	if err == nil {
 		err = r.handOver()
 	}
-	if err == nil && r.Pause != 0 && r.since(began) >= r.Pause {
-		return refuse("the source accepts writes again, because the target was too slow: do not move the clients, and begin again")
-	}
 	if err == nil {
 		return r.finish(began, unread)
 	}
@@ -124,7 +121,10 @@ func (r *live) handOver() error {
 
 func (r *live) finish(began time.Time, unread int) error {
 	waited := r.since(began)
-	now, err := r.target.askInfo()
+	now, err := r.target.askInfo() // the last request, and it may take long, too
+	if r.Pause != 0 && r.since(began) >= r.Pause {
+		return refuse("the source accepts writes again, because the target was too slow: do not move the clients, and begin again")
+	}
 	if err != nil {
 		return err
 	}
