@@ -30,7 +30,7 @@ func TestRights(t *testing.T) {
 			for i, selectors := range users {
 				u := newJudge(t, redis, fmt.Sprint("u", i), selectors, requests)
 				mustDo(t, admin, u.setUser(func(string) bool { return true })...)
-				for j, w := range allWays() {
+				for j, w := range allWays(level) {
 					u.try(t, w, places[(i+j)%len(places)], requests)
 				}
 				u.tryHTTP(t, places[i%len(places)])
@@ -187,15 +187,19 @@ type way struct {
 	can    func(*fsm.Spec) bool // false: the command is refused in this way, whatever the rights are
 }
 
-func allWays() []way {
-	always := func(*fsm.Spec) bool { return true }
-	inScript := func(s *fsm.Spec) bool { return s.Flags&fsm.FlagNoScript == 0 }
-	inOnce := func(s *fsm.Spec) bool { return s.Class != fsm.Session && s.Name != "redoubt|once" }
+func allWays(level uint64) []way {
+	isOld := level < fsm.Level3
+	waiting := []string{"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin", "wait"}
+	exists := func(s *fsm.Spec) bool { return !isOld || s.Level < fsm.Level3 }
+	inScript := func(s *fsm.Spec) bool {
+		return exists(s) && s.Flags&fsm.FlagNoScript == 0 && !(isOld && slices.Contains(waiting, s.Name))
+	}
+	inOnce := func(s *fsm.Spec) bool { return exists(s) && s.Class != fsm.Session && s.Name != "redoubt|once" }
 	return []way{
-		{can: always},
+		{can: exists},
 		{prefix: []string{"eval", "return redis.pcall(unpack(ARGV))", "0"}, can: inScript},
 		{prefix: []string{"fcall", "f", "0"}, can: inScript},
-		{before: []string{"multi"}, after: []string{"exec"}, can: always},
+		{before: []string{"multi"}, after: []string{"exec"}, can: exists},
 		{prefix: []string{"redoubt", "once", "1-old"}, can: inOnce},
 		{before: []string{"multi"}, prefix: []string{"redoubt", "once", "1-old"}, after: []string{"exec"}, can: inOnce},
 	}
