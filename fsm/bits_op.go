@@ -67,7 +67,8 @@ func bitOp(c *call) {
 	result := edit{call: c, db: e.db, place: e.place, existed: e.existed}
 	result.Key = e.Key
 	combine(sources, longest, bitOperations[name], func(at int, b []byte) { result.write(at, b) })
-	// An older server could not repeat a new operation. But long results would overflow the reports.
+	// An older server does not know the new operations, so the feed gets their result as a SET.
+	// A long result is not copied, because too many bytes of reports cause a gap in the feed.
 	if isNewBitOperation(c.args) && longest <= maxReportedResultBytes {
 		result.doneSet("set")
 	} else {

@@ -120,8 +120,8 @@ func (l *longWrites) pop() *Batch {
 	return b
 }
 
-// unanswered counts the batches with writes that may still be executed. A cut-over waits until there is none.
-func (m *Machine) unanswered() int {
+// pendingWrites counts the batches with writes that may still be executed. A cut-over waits until it is 0.
+func (m *Machine) pendingWrites() int {
 	return len(m.pending) + len(m.waiting) + len(m.refused) + len(m.long.queue)
 }
 

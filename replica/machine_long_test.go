@@ -207,20 +207,20 @@ func TestTooLargeTransactionIsRefused(t *testing.T) {
 	s.wantReply(b, "-"+resp.ErrEntryTooLarge)
 }
 
-// A cut-over believes that no write can follow when the status shows none.
+// A cut-over ends when no write is pending. So a long write must count between its pieces, too.
 func TestLongWriteIsPendingUntilItsAnswer(t *testing.T) {
 	s := newLongSender(t, fsm.Level3)
 	b := batchOf(longSet)
 	s.Submit(b)
 	for range longSetPieces {
-		if s.unanswered() == 0 { // the first time, no piece is proposed yet
+		if s.pendingWrites() == 0 { // the first time, no piece is proposed yet
 			t.Fatal("no write is pending")
 		}
 		s.rest()
 		s.commitSent(1)
 	}
-	if s.wantReply(b, ":60"); s.unanswered() != 0 {
-		t.Errorf("%d writes are pending after the answer", s.unanswered())
+	if s.wantReply(b, ":60"); s.pendingWrites() != 0 {
+		t.Errorf("%d writes are pending after the answer", s.pendingWrites())
 	}
 }
 

@@ -77,7 +77,7 @@ func (n *Node) status() Status {
 		Timeouts:        m.Timeouts(),
 		DiskFree:        n.disk.Load(),
 		DiskFull:        m.diskFull,
-		Pending:         m.unanswered(),
+		Pending:         m.pendingWrites(),
 		Problems:        m.problems,
 		ImportMode:      m.imports.IsOn,
 	}
