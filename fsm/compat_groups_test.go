@@ -17,6 +17,7 @@ func TestCompatGroups(t *testing.T) {
 		"XCLAIM s g WHO 0 OLD", "XCLAIM s g WHO 0 OLD JUSTID", "XCLAIM s g WHO 0 OLD RETRYCOUNT 7 IDLE 500000", "XCLAIM s g WHO 0 OLD FORCE",
 		"XAUTOCLAIM s g WHO 0 OLD COUNT 2", "XAUTOCLAIM s g WHO 0 OLD COUNT 1 JUSTID", "XAUTOCLAIM s g WHO 400000 0",
 		"XGROUP SETID s g OLD", "XGROUP SETID s g OLD ENTRIESREAD 1", "XTRIM s MINID OLD", "XGROUP DELCONSUMER s g WHO",
+		"XGROUP SETID s g OLD ENTRIESREAD 99", // the lag is negative; Redis 8.2 would lower the number
 	}
 	redis := startRedis(t)(2)
 	for seed := range uint64(50) {

@@ -240,7 +240,7 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 }
 
 func (c *call) restoreGroup(s *stream, in *rdb.Group) {
-	g := &streamGroup{s, in.Name, streamID(in.Last), in.Read}
+	g := &streamGroup{s: s, name: in.Name, last: streamID(in.Last), read: in.Read}
 	g.write()
 	for _, who := range in.Consumers {
 		c.writeConsumer(g, consumer{who.Name, c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)})

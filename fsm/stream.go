@@ -14,11 +14,13 @@ import (
 //
 //	head      last id 16, highest deleted id 16, entries ever added 8
 //	entry     key: id 16; value: its fields and values, each with its length in front
-//	group     key: name; value: last id delivered 16, entries read 8 (or -1: unknown)
+//	group     key: name; value: last id delivered 16, entries read 8 (or -1: unknown); from
+//	          Level3 on, the byte 1 if the group has an index by time (stream_idle.go)
 //	consumer  key: group, name; value: time of its last command 8; from Level3 on, time of its
 //	          last new pending entry 8 (or -1: never)
 //	pending   key: group, id 16; value: time of delivery 8, deliveries 8, consumer
 //	owned     key: group, consumer, id 16: the pending entries of a consumer
+//	delivery  key: group, time of delivery 8, id 16: the index by time
 //
 // The names of groups and consumers in keys are preceded by their length.
 const (
@@ -28,6 +30,7 @@ const (
 	tagConsumer
 	tagPending
 	tagOwned
+	tagDelivery
 )
 
 // streamID is the id of an entry.

@@ -23,7 +23,7 @@ func xgroupCreate(c *call) {
 	}
 	_, exists := s.group(c.args[3])
 	c.refuseIf(exists, resp.ErrBusyGroup)
-	g := streamGroup{s, c.args[3], id, read}
+	g := streamGroup{s: s, name: c.args[3], last: id, read: read}
 	g.write()
 	if e.existed {
 		e.doneUnwatched("xgroup-create")
@@ -110,6 +110,9 @@ func xgroupDestroy(c *call) {
 	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), withName([]byte{tagOwned}, g.name)} {
 		s.removeAll(prefix)
 	}
+	if g.hasIndex {
+		s.removeAll(g.indexKey())
+	}
 	s.items.Remove(groupKey(g.name))
 	e.doneUnwatched("xgroup-destroy")
 	c.int(1)
@@ -188,7 +191,7 @@ func xreadgroup(c *call) {
 	}
 	served := 0
 	for i := range reads {
-		if r := &reads[i]; r.history || r.g.hasUnread() || c.hasIdle(r.g, &o) {
+		if r := &reads[i]; r.history || c.hasEntries(o.keys[i], r.g, &o) {
 			served++
 		} else {
 			r.g = nil
@@ -238,7 +241,7 @@ func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
 
 // deliver replies the idle entries that the command claims, and then those that the group has not read.
 func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
-	var idle []idleEntry
+	var idle []streamID
 	var history []int64 // of a new entry: its idle time and its earlier deliveries
 	if o.claim.isOn {
 		idle, _ = c.idleEntries(g, o.claim.minIdleMs, o.count)
@@ -253,8 +256,8 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 		to = c.upTo(from-len(idle), to, o.count) // COUNT includes the idle entries
 	}
 	c.array(len(idle) + to - from)
-	for _, entry := range idle {
-		c.claimIdle(e, g, entry.id, o.consumer)
+	for _, id := range idle {
+		c.claimIdle(e, g, id, o.consumer)
 	}
 	for i := from; i < to; i++ {
 		r := g.s.items.At(g.s.entriesAt + i)

@@ -13,6 +13,8 @@ type streamGroup struct {
 	name []byte
 	last streamID // delivered
 	read int64    // the number of entries from the beginning up to last, or unknownRead
+
+	hasIndex bool // by time of delivery, see stream_idle.go
 }
 
 const unknownRead = -1
@@ -46,11 +48,15 @@ func (s *stream) group(name []byte) (g *streamGroup, ok bool) {
 		return nil, false
 	}
 	value := r.Bytes()
-	return &streamGroup{s, name, readStreamID(value), int64(binary.BigEndian.Uint64(value[16:]))}, true
+	return &streamGroup{s, name, readStreamID(value), int64(binary.BigEndian.Uint64(value[16:])), len(value) > 24}, true
 }
 
 func (g *streamGroup) write() {
-	g.s.put(groupKey(g.name), binary.BigEndian.AppendUint64(g.last.append(nil), uint64(g.read)))
+	value := binary.BigEndian.AppendUint64(g.last.append(nil), uint64(g.read))
+	if g.hasIndex {
+		value = append(value, 1)
+	}
+	g.s.put(groupKey(g.name), value)
 }
 
 // span returns the positions of the items whose keys begin with prefix.
@@ -114,6 +120,9 @@ func (g *streamGroup) setPending(p pendingEntry) {
 	value = append(binary.BigEndian.AppendUint64(value, p.deliveries), p.consumer...)
 	g.s.put(p.id.append(g.pendingKey()), value)
 	g.s.put(p.id.append(g.ownedKey(p.consumer)), nil)
+	if g.hasIndex {
+		g.s.put(g.deliveryKey(delivery{p.deliveredMs, p.id}), nil)
+	}
 }
 
 // acknowledge removes a pending entry and reports whether it existed.
@@ -122,6 +131,9 @@ func (g *streamGroup) acknowledge(id streamID) bool {
 	if ok {
 		g.s.items.Remove(id.append(g.pendingKey()))
 		g.s.items.Remove(id.append(g.ownedKey(p.consumer)))
+	}
+	if ok && g.hasIndex {
+		g.s.items.Remove(g.deliveryKey(delivery{p.deliveredMs, id}))
 	}
 	return ok
 }

@@ -98,7 +98,7 @@ var streamCommands = []*Spec{
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
 		Syntax:      "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary:     "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
-		Differences: "CLAIM examines all pending entries of the group, so its time grows with their number. While a client waits with CLAIM, each write to the stream takes this time, too. CLIENT PAUSE does not stop such a client from claiming.",
+		Differences: "The first CLAIM in a group builds an index of all its pending entries. CLAIM may ignore a pending entry that was deleted, even if XSETID and XADD use its id again. CLIENT PAUSE does not stop such a client from claiming.",
 	},
 }
 
