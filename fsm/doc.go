@@ -29,7 +29,8 @@
 //  6. The order of keys is that of keyspace.Place. It depends on a secret, which is the seed of
 //     the first entry. So clients cannot choose the order.
 //  7. Every change of a key is reported to the listener, if there is one (events.go). The state
-//     does not depend on the listener.
+//     does not depend on the listener. So all nodes count the reports for their limit, also those
+//     without a listener (meter_reports.go).
 //  8. Hash covers the state and not the replies. But a script can store a reply. So the replies
 //     and error texts of commands belong to the command level.
 //  9. If a command passes its limits or panics, its changes are undone (savepoint.go). So its

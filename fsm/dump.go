@@ -43,9 +43,10 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 }
 
 // outcomeValue is outcome for a key that gets a new value. The plain command is RESTORE with
-// that value, so another server need not compute it. If the value is longer than the longest
-// reply, the payload is truncated, and the other server refuses it.
+// that value, so another server need not compute it. Below level 3, a value may be longer than the
+// longest reply. Then the payload is truncated, and the other server refuses it.
 func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
+	c.countValue(key, r)
 	if c.store.countsReports() && c.isScripted() {
 		c.payload(r)
 	}

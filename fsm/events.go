@@ -14,7 +14,16 @@ import (
 // arguments would not have the same effect elsewhere or later. This is so if the effect depends
 // on the time or on random numbers, or if the command changes several keys. plainCommand.add
 // defines the valid types of args.
-func (c *call) outcome(name string, args ...any) { c.store.observer.outcome(name, args...) }
+func (c *call) outcome(name string, args ...any) {
+	c.countOutcome(plainBytes(name, args))
+	c.store.observer.outcome(name, args...)
+}
+
+// extendOutcome appends a copy of a word to the plain command of the last outcome.
+func (c *call) extendOutcome(word []byte) {
+	c.countOutcome(wordBytes(word))
+	c.store.observer.extendOutcome(word)
+}
 
 // plainCommand builds a command. It reuses its memory.
 type plainCommand struct {
@@ -70,6 +79,10 @@ func (p *plainCommand) add(arg any) {
 }
 
 // report reports an event for a change that was made.
-func (e *edit) report(event string) {
-	e.call.store.observer.changed(e.db, event, e.Key, !e.call.isServed())
+func (e *edit) report(event string) { e.call.changed(e.db, event, e.Key) }
+
+// changed reports an event. For key see Change.Key.
+func (c *call) changed(db int, event string, key []byte) {
+	c.countChange(key)
+	c.store.observer.changed(db, event, key, !c.isServed())
 }

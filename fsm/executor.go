@@ -79,6 +79,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 			entry, s.entry.Rest = whole, whole[headerLength:]
 		}
 	}
+	s.meters.writes.reports.bytes += 2 * int64(len(entry))
 	return entry
 }
 

@@ -133,7 +133,7 @@ func functionLoad(c *call) {
 // functionsChanged reports what was done to the libraries.
 func (c *call) functionsChanged() {
 	c.store.dataChanged()
-	c.store.observer.changed(c.db, FunctionEvent, nil, true)
+	c.changed(c.db, FunctionEvent, nil)
 }
 
 func functionDelete(c *call) {
@@ -179,6 +179,7 @@ func functionRestore(c *call) {
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
 	c.countMemory(int(c.store.code.Bytes())) // for the report
+	c.countOutcome(c.store.code.Bytes())
 	// The payload itself may be of a version that others do not read.
 	c.store.observer.computeOutcome(func(c *call) { c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH") })
 	c.functionsChanged()

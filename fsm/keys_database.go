@@ -30,7 +30,8 @@ func flushAll(c *call) {
 // flush removes all keys of a database. It reports this even if the database is empty: clients
 // may have cached older values and must discard them.
 func (c *call) flush(db int) {
-	c.store.observer.changedBy([][]byte{[]byte("FLUSHDB")}, db, "flushdb", nil, true)
+	c.outcome("FLUSHDB")
+	c.changed(db, "flushdb", nil)
 	c.store.space.Flush(db)
 	c.databaseChanged(db)
 }
@@ -61,7 +62,7 @@ func (c *call) swap(a, b int) {
 	c.store.swapped[a], c.store.swapped[b] = c.version, c.version
 	c.databaseChanged(a)
 	c.databaseChanged(b)
-	c.store.observer.changed(a, "swapdb", nil, true)
+	c.changed(a, "swapdb", nil)
 }
 
 func swapDB(c *call) {

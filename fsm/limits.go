@@ -28,12 +28,24 @@ const (
 func (s *executor) newMeter() meter {
 	m := meter{
 		isOn: true, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64, replyBytes: int64(s.maxReplyBytes),
-		steps: int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])),
+		steps: int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
 	}
-	if limit := s.settings.MaxMemoryBytes(); limit > 0 {
+	limit := s.settings.MaxMemoryBytes()
+	if limit > 0 {
 		limit = min(max(limit, s.settings.MaxMemoryOfNodes()), math.MaxInt64/2)
 		spare := max(limit/2, minSpareBytes)
 		m.maxBytes, m.replyBytes = limit+spare, min(m.replyBytes, spare)
+	}
+	if s.level < Level3 {
+		return m
+	}
+	if limit > 0 { // a node closes a client with a longer reply
+		m.maxPartBytes = max(limit, minSpareBytes)
+		m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
+	}
+	m.reports = reportMeter{
+		isOn: true, bytes: m.replyBytes + int64(min(s.settings[scriptMaxMemory], math.MaxInt64/2)),
+		long: longest{maxBytes: int64(s.maxReplyBytes)},
 	}
 	return m
 }

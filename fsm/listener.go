@@ -20,7 +20,7 @@ type Listener interface {
 	// client gets the replies.
 	ChangesEnd()
 	// Missed is called instead of Changed and Published if a command has made more reports than
-	// the node keeps in memory.
+	// the node keeps in memory. From level 3 on, such a command is refused instead.
 	Missed()
 }
 

@@ -109,8 +109,8 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 	return nil, ""
 }
 
-// exceedsReplies reports whether maxmemory is too low for a write that replies with this many bytes. An
-// element of that length could never be popped.
+// exceedsReplies reports whether maxmemory is too low for a write that replies with this many bytes. So
+// one command can pop all that another one has pushed.
 func (s *executor) exceedsReplies(bytes int) bool {
 	return int64(min(bytes, s.maxReplyBytes)) > s.newMeter().replyBytes
 }

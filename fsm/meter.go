@@ -23,11 +23,25 @@ type meter struct {
 	steps      int64 // that may still be taken
 	lentSteps  int64 // the sum of all lendSteps
 	replyBytes int64 // that may still be replied
+	longReply  longest
+	reports    reportMeter
 
 	space        *keyspace.Space
 	maxBytes     int64 // for the data and commandBytes together
+	maxPartBytes int64 // for one allocation, so that no value is longer than a reply
 	commandBytes int64 // the memory that the current command has taken
 	freeBytes    int64 // the memory that commands may still take before maxBytes applies
+}
+
+// longest is the longest value of replies or reports. It does not count for their limit. So a command
+// can pop or move any one value.
+type longest struct{ bytes, maxBytes int64 }
+
+// grow notes a value, and returns by how much the limit rises.
+func (l *longest) grow(bytes int64) (more int64) {
+	more = max(0, min(bytes, l.maxBytes)-l.bytes)
+	l.bytes += more
+	return more
 }
 
 // currentMeter is the meter that counts at the moment.
@@ -72,14 +86,16 @@ func (m *meter) room() int {
 	if !m.isOn {
 		return math.MaxInt
 	}
-	return int(min(max(0, m.freeBytes, m.maxBytes-m.space.Bytes()-m.commandBytes), math.MaxInt))
+	return int(min(max(0, m.freeBytes, m.maxBytes-m.space.Bytes()-m.commandBytes), m.maxPartBytes, math.MaxInt))
 }
 
 // progress returns a number that grows with the work. It counts lent steps as taken.
 func (m *meter) progress() int64 { return m.lentSteps - m.steps }
 
-// isUsedUp reports whether a command has passed the limit of steps or of replies.
-func (m *meter) isUsedUp() bool { return m.isOn && (m.steps < 0 || m.replyBytes < 0) }
+// isUsedUp reports whether a command has passed the limit of steps, of replies or of reports.
+func (m *meter) isUsedUp() bool {
+	return m.isOn && (m.steps < 0 || m.replyBytes < 0 || m.reports.bytes < 0)
+}
 
 // count counts steps that the command is about to take.
 func (c *call) count(steps int) { c.store.meter.Count(steps, 0) }
@@ -112,9 +128,15 @@ func (c *call) countArguments() {
 // countReply counts a part of the reply with a content of this length.
 func (c *call) countReply(length int) { c.store.meter.reply(length) }
 
+// frameBytes is about what a part of a reply takes besides its content.
+const frameBytes = 8
+
+// expectReply notes a value of this length that is about to be replied, see longest.
+func (m *meter) expectReply(length int) { m.replyBytes += m.longReply.grow(int64(length)) }
+
 func (m *meter) reply(length int) {
-	const frameBytes = 8
 	if m.isOn {
+		m.expectReply(length)
 		if m.replyBytes -= int64(length + frameBytes); m.replyBytes < 0 && !m.onlyCounts {
 			panic(overLimit(resp.ErrReplyTooLong))
 		}

@@ -109,6 +109,7 @@ func notification(prefix string, db int, name, text []byte) *Message {
 // as a separate change.
 func (e *edit) notifyNew() {
 	if !e.existed && e.call.store.notifies(classNew) {
+		e.call.countChange(e.Key)
 		e.call.store.observer.notify(e.db, "new", e.Key)
 	}
 }

@@ -123,15 +123,17 @@ func (o *observer) published(kind reportKind, channelAndText [][]byte, replyEnd 
 	o.record(kind, replyEnd, "", nil, channelAndText)
 }
 
-// spareReportBytes is how much more memory than a script the reports of one command may take.
+// spareReportBytes is how much more memory than a script the reports of one command may take below
+// level 3.
 const spareReportBytes = 64 << 20
 
-// record adds a report. If there are too many, the listener misses all reports of the command.
+// record adds a report. From level 3 on, reportMeter bounds them. Below it, the listener misses all
+// reports of a command that has too many.
 func (o *observer) record(kind reportKind, number int, event string, key []byte, words [][]byte) {
 	maxBytes := spareReportBytes + 2*o.entryBytes + min(o.state.limit(scriptMaxMemory), math.MaxInt/2)
 	switch {
 	case o.listener == nil || o.reports.areLost:
-	case o.reports.bytes > maxBytes:
+	case o.state.level < Level3 && o.reports.bytes > maxBytes:
 		o.reports.areLost = true
 	default:
 		o.reports.add(kind, number, event, key, words)

@@ -16,5 +16,6 @@ func publish(c *call) {
 	if c.isScripted() {
 		c.store.host.reportBytes += len(c.args[1]) + len(c.args[2])
 	}
+	c.countChange(nil)
 	c.store.observer.published(kind, c.args[1:], replyEnd)
 }

@@ -83,12 +83,12 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	s, outer := h.call.store, *h.call
 	m := &h.meter
 	*m = *s.meter.meter
-	m.onlyCounts, m.replyBytes = false, int64(s.settings[scriptMaxMemory])
+	m.onlyCounts, m.replyBytes, m.longReply = false, int64(s.settings[scriptMaxMemory]), longest{}
 	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
 	if errText == resp.ErrCommandFailed {
 		panic(overLimit(errText)) // the script must not continue
 	}
-	s.meter.steps, s.meter.freeBytes = m.steps, m.freeBytes
+	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
 	if errText != "" {
 		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps
 	}

@@ -71,7 +71,7 @@ func spop(c *call) {
 	for range n {
 		r := e.Items.At(c.randomBelow(e.Items.Len()))
 		c.bulk(r.Key)
-		c.store.observer.extendOutcome(r.Key)
+		c.extendOutcome(r.Key)
 		e.Items.Remove(r.Key)
 	}
 	e.doneIf(n > 0, "spop")

@@ -186,7 +186,7 @@ func (s *Store) ReadBatchWithin(maxBytes int, batch []Command, seed uint64, dst 
 func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed uint64, dst []byte) []byte {
 	s.resetReads()
 	s.wait = nil
-	s.reads.steps, s.reads.replyBytes = maxSteps, math.MaxInt64
+	s.reads.steps, s.reads.replyBytes = maxSteps, math.MaxInt64/2
 	first, seeds := len(dst)-(s.maxReplyBytes-maxBytes), seeds{seed}
 	s.stopwatch.start()
 	for block := range slices.Chunk(batch, blockCommands) {

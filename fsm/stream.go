@@ -179,6 +179,7 @@ func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
 	c.bulkString(readStreamID(r.Key[1:]).String())
 	fields := entryFields(r)
 	c.count(1 + len(fields)/4)
+	c.store.meter.expectReply(r.Len() + frameBytes*len(fields))
 	c.array(len(fields))
 	for _, b := range fields {
 		c.bulk(b)

@@ -92,7 +92,6 @@ func (d *deletion) done() {
 func (g *streamGroup) reportAcknowledged(e *edit, id streamID) bool {
 	wasPending := g.acknowledge(id)
 	if wasPending {
-		e.call.countMemory(reportBytes + len(e.Key) + len(g.name))
 		e.call.outcome("XACK", e.Key, g.name, id)
 		e.report("xack")
 	}

@@ -47,6 +47,14 @@ func (s *Space) counting(visit func(r *Record) bool) func(r *Record) bool {
 // size returns the length of the key and the value of an item.
 func (r *Record) size() int { return len(r.Key) + r.Len() }
 
+// ValueBytes returns the length of a string, or the estimated memory of the items of a collection.
+func (r *Record) ValueBytes() int64 {
+	if r.Items != nil {
+		return r.Items.totals.bytes
+	}
+	return int64(r.Len())
+}
+
 // CopyBytes returns about how much memory Space.Copy takes for a long string.
 func (r *Record) CopyBytes() int { return r.Len() / tableShare }
 

@@ -33,6 +33,7 @@ const (
 
 	ErrTooManySteps      = "ERR The command or its pipeline needs more steps than command-max-steps allows" + notExecutedTail
 	ErrReplyTooLong      = "ERR The replies of the command or its pipeline need too much memory" + notExecutedTail
+	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
 
