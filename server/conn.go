@@ -132,6 +132,7 @@ const discardFor = 50 * time.Millisecond
 // close ends the connection after the client could read the last reply.
 func (c *conn) close() {
 	c.enter(ended)
+	c.endWriting() // after a panic
 	c.publishPhase()
 	c.endTracking()
 	c.unsubscribeAll()

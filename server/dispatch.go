@@ -238,7 +238,9 @@ func (c *conn) answer(cmd *command, args [][]byte) {
 		if c.flush(); c.isClosing() || !c.mayRun(cmd, args) { // the batch may take long, or change the user
 			return
 		}
-		c.readClock()
+		if c.readClock(); !mayWrite(cmd.spec, args) {
+			c.endWriting()
+		}
 	}
 	start := len(c.lit)
 	c.lit = cmd.call(c, args, c.lit)

@@ -100,7 +100,7 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		}
 		t.bytes += size
 		t.flags |= cmd.spec.Flags
-		t.writes = t.writes || fsm.MayWrite(cmd.spec, args)
+		t.writes = t.writes || mayWrite(cmd.spec, args)
 		t.sessions = t.sessions || cmd.spec.Class == fsm.Session
 	}
 	start := len(c.lit)

@@ -25,9 +25,14 @@ func (s *Server) Execute(ctx context.Context, b *replica.Batch) error {
 	}
 	defer s.work.Done()
 	commands, flags := s.commandsOf(b)
-	if err := s.waitForPause(ctx, flags); err != nil {
+	var writers int64
+	if flags&fsm.FlagWrite != 0 {
+		writers = 1
+	}
+	if err := s.waitForPause(ctx, writers); err != nil {
 		return err
 	}
+	defer s.writers.Add(-writers)
 	began := time.Now()
 	refused := ""
 	switch {
@@ -75,17 +80,20 @@ func (s *Server) commandsOf(b *replica.Batch) (rows []*command, flags fsm.Flags)
 	return rows, flags
 }
 
-// waitForPause waits while CLIENT PAUSE stops commands with these flags.
-func (s *Server) waitForPause(ctx context.Context, flags fsm.Flags) error {
+// waitForPause waits while CLIENT PAUSE stops a batch. writers is 1 for a batch with writes, and 0
+// otherwise. Unless there is an error, it was added to s.writers.
+func (s *Server) waitForPause(ctx context.Context, writers int64) error {
 	for {
+		s.writers.Add(writers)
 		p := s.pause.Load()
-		if p == nil || !p.all && flags&fsm.FlagWrite == 0 {
+		if p == nil || !p.all && writers == 0 {
 			return nil
 		}
 		left := time.Until(p.until)
 		if left <= 0 {
 			return nil
 		}
+		s.writers.Add(-writers)
 		select {
 		case <-time.After(left):
 		case <-p.over:

@@ -67,6 +67,7 @@ func (c *conn) wakeBlocked(s signal) bool {
 
 // park waits for a signal or a time. The zero time means without end.
 func (c *conn) park(until time.Time) signal {
+	c.endWriting()
 	for c.until = until; c.phase.waits(); {
 		if s := c.takeSignal(); s != noSignal {
 			return s

@@ -7,6 +7,10 @@ import (
 	"redoubt/resp"
 )
 
+// A pause does not stop writes that have passed its check. A cut-over must wait for them, so the status
+// counts their clients in Server.writers. A client is counted before it looks for a pause. So either it
+// sees the pause, or each status after CLIENT PAUSE sees the client until its write has an answer.
+
 // pause is a CLIENT PAUSE. It never changes. A new pause replaces it.
 type pause struct {
 	until time.Time
@@ -96,10 +100,14 @@ func (c *conn) waitWhilePaused(cmd *command, args [][]byte) {
 	c.startClock()
 }
 
-// pauseOf returns the pause that delays cmd, or nil.
+// pauseOf returns the pause that delays cmd, or nil. If cmd may write, it counts the connection as a writer.
 func (c *conn) pauseOf(cmd *command, args [][]byte) *pause {
+	writes := c.wouldWrite(cmd, args)
+	if writes {
+		c.beginWriting()
+	}
 	p := c.server.pause.Load()
-	if p == nil || !c.stoppedBy(p, cmd, args) {
+	if p == nil || !p.stops(cmd, writes) {
 		return nil
 	}
 	if !time.Now().Before(p.until) {
@@ -109,14 +117,40 @@ func (c *conn) pauseOf(cmd *command, args [][]byte) *pause {
 	return p
 }
 
-// stoppedBy reports whether p delays cmd. CLIENT UNPAUSE always runs, and also the AUTH that may
+// stops reports whether p delays cmd. CLIENT UNPAUSE always runs, and also the AUTH that may
 // have to come before it. Redis delays both, so nobody can end a pause of all commands there.
-func (c *conn) stoppedBy(p *pause, cmd *command, args [][]byte) bool {
+func (p *pause) stops(cmd *command, writes bool) bool {
 	if p.all {
 		return cmd.name != "client|unpause" && cmd.spec.Flags&fsm.FlagNoAuth == 0
 	}
-	if cmd.spec.Name == "exec" {
-		return c.multi != nil && c.multi.writes
+	return writes
+}
+
+// wouldWrite reports whether cmd may write if it runs now. Inside MULTI, only EXEC does.
+func (c *conn) wouldWrite(cmd *command, args [][]byte) bool {
+	if c.multi != nil {
+		return cmd.spec.Name == "exec" && c.multi.writes
 	}
-	return c.multi == nil && fsm.MayWrite(cmd.spec, args)
+	return mayWrite(cmd.spec, args)
+}
+
+// mayWrite is fsm.MayWrite, and includes MIGRATE. That is a session command which deletes keys.
+func mayWrite(spec *fsm.Spec, args [][]byte) bool {
+	return fsm.MayWrite(spec, args) || spec.Class == fsm.Session && spec.Flags&fsm.FlagWrite != 0
+}
+
+// beginWriting counts the connection as a writer. All writes of a pipeline share this cost.
+func (c *conn) beginWriting() {
+	if !c.isWriter {
+		c.isWriter = true
+		c.server.writers.Add(1)
+	}
+}
+
+// endWriting is called before the connection may wait for long. All its writes must have their answers.
+func (c *conn) endWriting() {
+	if c.isWriter {
+		c.isWriter = false
+		c.server.writers.Add(-1)
+	}
 }

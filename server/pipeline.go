@@ -27,6 +27,8 @@ type pipeline struct {
 	out     []byte         // replies that are not written yet
 	behind  bool           // the last write has left replies in the outbox
 
+	isWriter bool // Server.writers counts the connection
+
 	// mayKeep is the number of commands whose arguments may be in use after the pipeline: all but
 	// those that only a batch has got.
 	mayKeep int
@@ -61,6 +63,7 @@ func (c *conn) beginPipeline() {
 
 // endPipeline writes the replies. last is the last command.
 func (c *conn) endPipeline(last [][]byte) {
+	c.endWriting()
 	c.answeredBytes = c.guard.BytesRead() - int64(c.guard.Buffered())
 	c.long, c.batch.Long = nil, nil
 	c.publish(last) // after its reply, a client sees itself in CLIENT LIST

@@ -85,6 +85,7 @@ type Server struct {
 	aclEvents   aclEvents
 	latencies   stats.LatencyMonitor
 	pause       atomic.Pointer[pause]
+	writers     atomic.Int64 // number of clients whose writes a new pause would not stop, see pause.go
 	places      places
 	guesses     *guesses
 	warnings    sync.Map // text → *rareWarning

@@ -33,7 +33,7 @@ type StatusPage struct {
 	Persisted   uint64      `json:"persisted_index"`
 	StateHash   string      `json:"state_hash"`
 	StateHashAt uint64      `json:"state_hash_index"`
-	Pending     int         `json:"pending"`
+	Pending     int         `json:"pending"` // batches with writes that have no answer yet
 	// CommandLevel is the valid command level, which all members support.
 	CommandLevel uint64   `json:"command_level"`
 	Ready        bool     `json:"ready"`               // as /readyz
@@ -96,7 +96,8 @@ func (s *Server) StatusPage() *StatusPage {
 		RunID: s.runID, StartedAt: s.started.UTC(), UptimeSeconds: int64(now.Sub(s.started).Seconds()),
 		Role: stats.RaftRole(&st.Status), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
 		First: st.FirstIndex, Last: st.LastIndex, Persisted: st.Persisted,
-		StateHash: fmt.Sprintf("%016x", st.StateHash), StateHashAt: st.StateHashIndex, Pending: st.Pending, CommandLevel: st.Level,
+		StateHash: fmt.Sprintf("%016x", st.StateHash), StateHashAt: st.StateHashIndex, CommandLevel: st.Level,
+		Pending:  max(st.Pending, int(s.writers.Load())), // most batches are in both numbers
 		Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, SnapshotRunning: st.SnapshotRunning,
 		WALBytes: st.WAL.Bytes, WALSegments: st.WAL.Segments,
 		DiskUsedBytes: st.WAL.Bytes + st.SnapshotBytes, DiskFreeBytes: st.DiskFree,
