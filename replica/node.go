@@ -55,6 +55,8 @@ type Config struct {
 	LocalReads       bool          // serve reads from the local state, however old it is
 	CacheBytes       int           // optional: how much of the log stays in memory, about; default 8 MB
 
+	LongEntryBytes, PieceBytes int // optional, see Limits
+
 	// LeaseClock turns lease reads on. It must never jump, and must count while the machine sleeps. Optional.
 	LeaseClock func() time.Duration
 
@@ -260,7 +262,7 @@ func (n *Node) newMachine(rec wal.Recovered) *Machine {
 		TimeoutMs: c.CommandTimeout.Milliseconds(), LocalReads: c.LocalReads, Databases: c.Store.Databases, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
 		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(), SampleEveryMs: SampleEveryMs,
 		Tick: Micros(c.Tick.Microseconds()), MaxElection: Micros(c.MaxElectionTimeout.Microseconds()),
-		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
+		MaxMemoryBytes: uint64(c.MaxMemoryBytes), LongEntryBytes: c.LongEntryBytes, PieceBytes: c.PieceBytes,
 	})
 	m.reads.former.index, m.reads.former.term = rec.Last()
 	if f := n.newest.Load(); f != nil {
