@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
 	"redoubt/resp/redistest"
 )
 
@@ -74,24 +73,4 @@ func TestInfoCountsDeniedAccess(t *testing.T) {
 	awaitField(t, admin, "INFO stats", "denied_auth:1\r", "denied_cmd:2\r", "denied_key:3\r", "denied_channel:4\r")
 	admin.want(t, "CONFIG RESETSTAT", "+OK\r\n")
 	awaitField(t, admin, "INFO stats", "denied_auth:0\r", "denied_cmd:0\r", "denied_key:0\r", "denied_channel:0\r")
-}
-
-func TestResetKeepsTheLibrary(t *testing.T) {
-	w := dial(t, "tcp", start(t, nil).addr)
-	w.do(t, "CLIENT SETINFO LIB-NAME lib", "CLIENT SETINFO LIB-VER 1.2", "CLIENT SETNAME joe", "CLIENT NO-EVICT ON", "CLIENT NO-TOUCH ON", "RESET")
-	awaitField(t, w, "CLIENT INFO", " name= ", " flags=N ", " lib-name=lib lib-ver=1.2")
-}
-
-func TestACLLogShowsTheDeniedCommandOfTheClient(t *testing.T) {
-	in := start(t, nil)
-	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
-	admin.want(t, "ACL SETUSER ann on >secret +get", "+OK\r\n")
-	w.want(t, "AUTH ann secret", "+OK\r\n")
-	w.do(t, "GET a")
-	awaitField(t, admin, "ACL LOG", " cmd=get user=ann ")
-}
-
-func TestWaitAOFNeedsFsync(t *testing.T) {
-	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.Fsync = false }).addr)
-	w.want(t, "WAITAOF 1 0 0", "-ERR WAITAOF cannot be used on a node that runs with fsync no\r\n")
 }

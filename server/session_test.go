@@ -64,3 +64,9 @@ func TestReplyModes(t *testing.T) {
 		}
 	}
 }
+
+func TestResetKeepsTheLibrary(t *testing.T) {
+	w := dial(t, "tcp", start(t, nil).addr)
+	w.do(t, "CLIENT SETINFO LIB-NAME lib", "CLIENT SETINFO LIB-VER 1.2", "CLIENT SETNAME joe", "CLIENT NO-EVICT ON", "CLIENT NO-TOUCH ON", "RESET")
+	awaitField(t, w, "CLIENT INFO", " name= ", " flags=N ", " lib-name=lib lib-ver=1.2")
+}

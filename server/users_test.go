@@ -97,6 +97,15 @@ func TestACLLog(t *testing.T) {
 	}
 }
 
+func TestACLLogShowsTheDeniedCommandOfTheClient(t *testing.T) {
+	in := start(t, nil)
+	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	admin.want(t, "ACL SETUSER ann on >secret +get", "+OK\r\n")
+	w.want(t, "AUTH ann secret", "+OK\r\n")
+	w.do(t, "GET a")
+	awaitField(t, admin, "ACL LOG", " cmd=get user=ann ")
+}
+
 // REDOUBT CHANGES needs the right to all keys, because the feed has the values of all keys.
 func TestChangesNeedTheRightToAllKeys(t *testing.T) {
 	in, feed := startWithChanges(t)

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"redoubt/config"
 	"redoubt/replica"
 	"redoubt/wal"
 )
@@ -92,4 +93,9 @@ func TestWaitOutlastsTheLeader(t *testing.T) {
 	if got := w.reply(t); got != ":2\r\n" {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestWaitAOFNeedsFsync(t *testing.T) {
+	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.Fsync = false }).addr)
+	w.want(t, "WAITAOF 1 0 0", "-ERR WAITAOF cannot be used on a node that runs with fsync no\r\n")
 }
