@@ -73,6 +73,9 @@ func (c *conn) note(reason, object, user string, queued bool) {
 // noteDenied records a denied command. If the user has got the right meanwhile, the event has the
 // name of the command.
 func (c *conn) noteDenied(spec *fsm.Spec, args [][]byte, queued bool) {
+	if spec.Name == "client|maint_notifications" {
+		return // libraries send it with each connection, it has no effect, and Redis logs nothing for it
+	}
 	reason, object := "command", spec.Name
 	switch d := c.denied(spec, args); d.Reason {
 	case acl.NoCommand:

@@ -106,6 +106,18 @@ func TestACLLogShowsTheDeniedCommandOfTheClient(t *testing.T) {
 	awaitField(t, admin, "ACL LOG", " cmd=get user=ann ")
 }
 
+func TestACLLogLeavesOutMaintNotifications(t *testing.T) {
+	in := start(t, nil)
+	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	awaitField(t, admin, "INFO raft", "raft_command_level:3")
+	admin.want(t, "ACL SETUSER ann on >secret +get", "+OK\r\n")
+	w.want(t, "AUTH ann secret", "+OK\r\n")
+	w.wantError(t, "CLIENT MAINT_NOTIFICATIONS ON", "NOPERM")
+	admin.want(t, "ACL LOG", "*0\r\n")
+	w.wantError(t, "CLIENT SETINFO LIB-NAME lib", "NOPERM")
+	awaitField(t, admin, "ACL LOG", "client|setinfo")
+}
+
 // REDOUBT CHANGES needs the right to all keys, because the feed has the values of all keys.
 func TestChangesNeedTheRightToAllKeys(t *testing.T) {
 	in, feed := startWithChanges(t)
