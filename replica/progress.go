@@ -25,7 +25,8 @@ const (
 	progressRetry   = 50 * time.Millisecond
 )
 
-// progress has the newest committed entry that each member has on its disk.
+// progress has the newest committed entry that each member has on its disk. It leaves out members that the
+// leader has not heard for an election timeout, as Redis leaves out replicas without a connection.
 type progress map[raft.NodeID]uint64
 
 // progressOf returns what a leader knows. Entries above its commit index do not count. It may have been
@@ -33,6 +34,9 @@ type progress map[raft.NodeID]uint64
 func progressOf(s *Status) progress {
 	p := progress{s.ID: min(s.Persisted, s.Commit)}
 	for _, peer := range s.Peers {
+		if !peer.Active {
+			continue
+		}
 		p[peer.ID] = min(peer.Match, s.Commit)
 	}
 	return p
@@ -48,7 +52,9 @@ func acked(s *Status, reported progress, index uint64) (count int) {
 			count++
 		}
 	}
-	if s.Role != raft.Leader && index <= s.Commit { // a majority has it, whatever the leader says
+	// A majority has a committed entry, whatever the leader says. Index 0 is no entry: then only a leader
+	// shows that there is a majority.
+	if index <= s.Commit && (index > 0 || s.Leader != "") {
 		return max(count, s.Config.Count(raft.Voter)/2)
 	}
 	return count
@@ -124,12 +130,10 @@ type progressEvent struct{}
 func (progressEvent) handle(*Node) {}
 
 func (n *Node) askForProgress() {
-	var known progress // it stays true if a later question fails
+	var known progress
 	for n.progress.goesOn() {
-		p, ok := n.askLeaderForProgress(known)
-		if ok {
-			known = p
-		}
+		var ok bool
+		known, ok = n.askLeaderForProgress(known)
 		n.progress.set(known)
 		n.post(progressEvent{})
 		if !ok {
@@ -151,8 +155,10 @@ func (n *Node) askLeaderForProgress(known progress) (p progress, ok bool) {
 	defer cancel()
 	body, _ := json.Marshal(known) // numbers and strings cannot fail
 	answer, err := n.Ask(ctx, s.Leader, topicProgress, body)
-	ok = err == nil && json.Unmarshal(answer, &p) == nil
-	return p, ok
+	if err != nil || json.Unmarshal(answer, &p) != nil {
+		return nil, false
+	}
+	return p, true
 }
 
 // answerProgress answers a question with topicProgress. Only the leader can.

@@ -37,9 +37,34 @@ func TestAckedAtAFollower(t *testing.T) {
 	}
 }
 
+func TestAckedWhileMembersAreSilent(t *testing.T) {
+	leader := statusOf("a", raft.Leader, 10, 10,
+		raft.PeerStatus{ID: "b", Match: 10, Active: true}, raft.PeerStatus{ID: "c", Match: 10, Active: true},
+		raft.PeerStatus{ID: "d", Match: 10, Active: true}, raft.PeerStatus{ID: "e", Match: 10})
+	follower, alone := statusOf("b", raft.Follower, 10, 10), statusOf("b", raft.Follower, 10, 10)
+	follower.Leader = "a"
+	for _, tt := range []struct {
+		name   string
+		status *Status
+		index  uint64
+		want   int
+	}{
+		{"the leader, after a write", leader, 10, 3},
+		{"the leader, without a write", leader, 0, 3},
+		{"a leader that hears nobody, after a write", statusOf("a", raft.Leader, 10, 10), 10, 2},
+		{"a follower with a leader, without a write", follower, 0, 2},
+		{"a follower without a leader, after a write", alone, 10, 2},
+		{"a follower without a leader, without a write", alone, 0, 0},
+	} {
+		if got := acked(tt.status, nil, tt.index); got != tt.want {
+			t.Errorf("%s: %d others, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
 // The leader a has sent its own entry 10 to b. The other three have committed another entry 10.
 func TestReplacedLeaderDoesNotCountItsOwnEntries(t *testing.T) {
-	replaced := statusOf("a", raft.Leader, 9, 10, raft.PeerStatus{ID: "b", Match: 10})
+	replaced := statusOf("a", raft.Leader, 9, 10, raft.PeerStatus{ID: "b", Match: 10, Active: true})
 	if got := progressOf(replaced); got["a"] != 9 || got["b"] != 9 {
 		t.Errorf("it reports %v", got)
 	}

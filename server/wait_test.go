@@ -95,6 +95,21 @@ func TestWaitOutlastsTheLeader(t *testing.T) {
 	}
 }
 
+// A connection without writes waits for no entry, but only nodes that run count.
+func TestWaitDoesNotCountAStoppedNode(t *testing.T) {
+	nodes := startNodes(t, 3, nil, patient)
+	leader := leaderOf(t, nodes)
+	stopped := nodes[(leader+2)%3]
+	if stopped.nodeClosed = true; stopped.replica.Close() != nil {
+		t.Fatal("close")
+	}
+	for _, in := range []*instance{nodes[leader], nodes[(leader+1)%3]} {
+		w := dial(t, "tcp", in.addr)
+		awaitField(t, w, "WAIT 2 200", ":1\r\n")
+		w.want(t, "WAITAOF 1 2 200", "*2\r\n:1\r\n:1\r\n")
+	}
+}
+
 func TestWaitAOFNeedsFsync(t *testing.T) {
 	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.Fsync = false }).addr)
 	w.want(t, "WAITAOF 1 0 0", "-ERR WAITAOF cannot be used on a node that runs with fsync no\r\n")
