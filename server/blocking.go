@@ -23,7 +23,8 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 	until := deadline(c.since, w.TimeoutMs)
 	c.write()
 	c.beginWait(blocked)
-	defer c.endWait()
+	endedBy := noSignal
+	defer func() { c.endWait(endedBy) }()
 	defer c.served.Store(nil)
 	if w.Since == 0 {
 		defer c.server.awaited.add(c, f.DB, w.Entries)()
@@ -52,8 +53,12 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 		}
 		// After an error the client may still wait in the state: the outcome is unknown, there was no
 		// leader to ask, or the user has lost the permission.
-		if w.Since != 0 && bytes.HasPrefix(b.Reply, []byte("-")) {
+		failed := bytes.HasPrefix(b.Reply, []byte("-"))
+		if w.Since != 0 && failed {
 			c.server.node.GiveUp(w.Since)
+		}
+		if failed || len(b.Reply) == 0 {
+			endedBy = why
 		}
 		c.endWaiting(cmd, why)
 		return

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -74,6 +75,32 @@ func TestBlockedWithoutResult(t *testing.T) {
 	}
 	b.want(t, "RPUSH queue x", ":1\r\n")
 	b.want(t, "LLEN queue", ":1\r\n") // no client waits any more
+}
+
+// CLIENT UNBLOCK replies 1 only if it has ended the wait. The rounds give it many chances to arrive while
+// the wait is about to end for another reason.
+func TestUnblockCountsOnlyWhatItEnds(t *testing.T) {
+	in := start(t, nil)
+	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	unblock := "CLIENT UNBLOCK " + a.id(t)
+	for _, tt := range []struct {
+		name            string
+		commands        []string
+		replies, result string
+	}{
+		{"repeated", slices.Repeat([]string{unblock}, 30), ":1\r\n" + strings.Repeat(":0\r\n", 29), "*-1\r\n"},
+		{"after a push", []string{"RPUSH q x", unblock}, ":1\r\n:0\r\n", "*2\r\n$1\r\nq\r\n$1\r\nx\r\n"},
+		{"in a transaction", []string{"MULTI", unblock, "EXEC"}, "+OK\r\n+QUEUED\r\n*1\r\n:1\r\n", "*-1\r\n"},
+	} {
+		for range 20 {
+			a.send(t, "BLPOP q 0\r\n")
+			awaitField(t, b, "INFO clients", "\nblocked_clients:1\r")
+			if replies, result := b.do(t, tt.commands...), a.reply(t); replies != tt.replies || result != tt.result {
+				t.Errorf("%s: the replies are %q and the client gets %q, want %q and %q", tt.name, replies, result, tt.replies, tt.result)
+				break
+			}
+		}
+	}
 }
 
 // If a blocked client disconnects, the next client gets the element.

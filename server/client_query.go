@@ -91,9 +91,9 @@ func (s *Server) runQuery(q *clientQuery, caller *conn) (r clientResult) {
 func (c *conn) undergo(action string, caller *conn) bool {
 	switch {
 	case action == actionUnblock:
-		return c.wakeBlocked(unblocked)
+		return c.unblock(unblocked)
 	case action == actionUnblockError:
-		return c.wakeBlocked(unblockError)
+		return c.unblock(unblockError)
 	case c == caller:
 		c.enter(closing) // it gets its reply first
 	default:

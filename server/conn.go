@@ -44,6 +44,8 @@ type shared struct {
 	seen   shown  // copy of the state
 	signal signal // newest signal that was not handled yet
 
+	unblocker chan<- bool // of the CLIENT UNBLOCK that waits for endWait; mu guards it
+
 	served atomic.Pointer[replica.Served] // see wake
 
 	expelled atomic.Bool // see expel

@@ -35,14 +35,18 @@ func (c *conn) beginWait(p phase) {
 	c.server.stats.Blocked.Add(1)
 }
 
-// endWait ends this phase, and clears its signals.
-func (c *conn) endWait() {
+// endWait ends this phase, and clears its signals. endedBy is noSignal if the wait has a result.
+func (c *conn) endWait(endedBy signal) {
 	c.readClock() // the command's time does not include the wait
 	c.enter(running)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen.phase, c.signal = c.phase, noSignal
 	c.server.stats.Blocked.Add(-1)
+	if c.unblocker != nil {
+		c.unblocker <- endedBy == unblocked || endedBy == unblockError
+		c.unblocker = nil
+	}
 }
 
 // notify sends the connection a signal. Any goroutine may call it. It does not block.
@@ -54,15 +58,18 @@ func (c *conn) notify(s signal) {
 	}
 }
 
-// wakeBlocked ends the wait for CLIENT UNBLOCK. It returns false if the connection is not blocked.
-func (c *conn) wakeBlocked(s signal) bool {
+// unblock is CLIENT UNBLOCK. It returns when the wait is over, and reports whether s has ended it. Only
+// the log shows whether an element came first. This takes as long as a write.
+func (c *conn) unblock(s signal) bool {
+	outcome := make(chan bool, 1)
 	c.mu.Lock()
-	isBlocked := c.seen.phase == blocked && c.signal < unblocked
-	c.mu.Unlock()
-	if isBlocked {
-		c.notify(s)
+	isFirst := c.seen.phase == blocked && c.unblocker == nil
+	if isFirst {
+		c.unblocker, c.signal = outcome, max(c.signal, s)
+		c.carrier.Wake()
 	}
-	return isBlocked
+	c.mu.Unlock()
+	return isFirst && <-outcome
 }
 
 // park waits for a signal or a time. The zero time means without end.

@@ -90,7 +90,7 @@ func (c *conn) waitWhilePaused(cmd *command, args [][]byte) {
 		return
 	}
 	c.beginWait(paused)
-	defer c.endWait()
+	defer c.endWait(noSignal)
 	for p := c.pauseOf(cmd, args); p != nil; p = c.pauseOf(cmd, args) {
 		if c.park(p.until) >= shuttingDown {
 			c.enter(closing)

@@ -80,14 +80,15 @@ func (c *conn) waitFor(ms int64, wait func(context.Context)) (withError bool) {
 		return false
 	}
 	c.beginWait(blocked)
-	defer c.endWait()
+	why := noSignal
+	defer func() { c.endWait(why) }()
 	over := make(chan struct{})
 	go func() {
 		defer close(over)
 		wait(ctx)
 		c.notify(ready)
 	}()
-	why := c.park(deadline(c.server.now(), ms))
+	why = c.park(deadline(c.server.now(), ms))
 	c.carrier.Detach()     // park has returned to the event loop
 	if why == bufferFull { // the wait of a login is short, so nobody needs to notice that the client leaves
 		select {
