@@ -47,7 +47,9 @@ func (s *Settings) derive() error {
 	if err := s.deriveDiscovery(); err != nil {
 		return err
 	}
+	s.Voters = s.Bootstrap.Count(raft.Voter)
 	if s.Join != "" && own == nil {
+		s.Voters = max(s.Listed.Count(raft.Voter), 1) + 1 // at least one other node, and this one
 		return s.deriveJoin()
 	}
 	return nil

@@ -3,6 +3,7 @@ package config
 import (
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 
@@ -169,7 +170,6 @@ func ignoredForData() []*Family {
 func ignoredForReplication() []*Family {
 	return []*Family{
 		family(NoEffect, "A write is acknowledged when a majority of the voters has it, never earlier or later. WAIT can ask for more nodes.",
-			parameter("min-replicas-to-write min-slaves-to-write", "0", count),
 			parameter("min-replicas-max-lag min-slaves-max-lag", "10", count)),
 		family(NoEffect, "The nodes replicate with Raft, and a follower passes writes to the leader. See heartbeat and election-timeout.",
 			parameter("repl-backlog-size", "1048576", size(1).clamped(16<<10, math.MaxInt64)),
@@ -261,10 +261,20 @@ func limited() []*Family {
 		family(Limited, "Every voter can become the leader, so 0 is not accepted.",
 			parameter("replica-priority slave-priority", "100", count),
 		).refusing(func(_ *Settings, value string) bool { return value == "0" }),
+		family(Limited, "A write is acknowledged when a majority of the voters has it. So the highest value is the number of replicas in a "+
+			"majority: 0 with one voter, 1 with three, 2 with five. WAIT can ask for more nodes.",
+			parameter("min-replicas-to-write min-slaves-to-write", "0", count),
+		).refusing(exceedsMajority),
 		family(Limited, "A node does not tell a supervisor that it is ready, so only no and auto are accepted.",
 			atStart("supervised", "no", oneOf("upstart systemd auto no")),
 		).refusing(func(_ *Settings, value string) bool { return value != "no" && value != "auto" }),
 	}
+}
+
+// exceedsMajority reports whether a write may be acknowledged with fewer replicas than value.
+func exceedsMajority(s *Settings, value string) bool {
+	replicas, err := strconv.Atoi(value)
+	return err != nil || replicas > s.Voters/2
 }
 
 func fixed() []*Family {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -58,6 +59,22 @@ func TestRefusedFlagsOfRedis(t *testing.T) {
 		_, err := Load(strings.Fields(args), nil)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v, want …%s…", args, err, want)
+		}
+	}
+}
+
+func TestMinReplicasToWriteAtTheStart(t *testing.T) {
+	const three = "--id a --cluster a=127.0.0.1:7001,b=127.0.0.1:7002,c=127.0.0.1:7003"
+	for args, most := range map[string]int{
+		"--id a": 0,
+		three:    1,
+		three + ",d=127.0.0.1:7004,e=127.0.0.1:7005": 2,
+		"--id d --join 127.0.0.1:7001":               1,
+	} {
+		load(t, strings.Fields(fmt.Sprint(args, " --min-replicas-to-write ", most))...)
+		_, err := Load(strings.Fields(fmt.Sprint(args, " --min-replicas-to-write ", most+1)), nil)
+		if err == nil || !strings.Contains(err.Error(), "a majority of the voters") {
+			t.Errorf("%s with %d: %v, want a refusal", args, most+1, err)
 		}
 	}
 }

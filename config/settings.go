@@ -103,6 +103,9 @@ type Derived struct {
 	Bootstrap raft.Configuration
 	// Listed has the members of --cluster, even if this node is not one of them.
 	Listed raft.Configuration
+	// Voters is the number of voters for which values are checked. At the start it follows from --cluster
+	// and --join. CONFIG SET uses the current members.
+	Voters int
 	// Self is this node with the addresses that others use.
 	Self raft.Member
 	// Certificates is nil if no port uses TLS.

@@ -10,6 +10,7 @@ import (
 	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/glob"
+	"redoubt/raft"
 	"redoubt/resp"
 )
 
@@ -56,8 +57,12 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 			own = append(own, pair...)
 		}
 	}
-	v := c.server.settings.Current()
-	if errText := setAll(&v, own); errText != "" {
+	voters := c.server.node.Recent().Config.Count(raft.Voter)
+	setOwn := func(v *config.Settings) (errText string) {
+		v.Voters = voters
+		return setAll(v, own)
+	}
+	if errText := setOwn(new(c.server.settings.Current())); errText != "" {
 		return resp.AppendError(dst, errText)
 	}
 	if len(ofCluster) > 0 {
@@ -69,7 +74,7 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 			return append(dst, reply...)
 		}
 	}
-	c.server.settings.update(func(v *config.Settings) bool { return setAll(v, own) == "" })
+	c.server.settings.update(func(v *config.Settings) bool { return setOwn(v) == "" })
 	c.server.applyTimeout()
 	c.server.limitClientMemory()
 	c.server.tracking.ApplyLimit()

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
@@ -40,6 +41,15 @@ func TestParametersOfRedis(t *testing.T) {
 	}
 	if got := w.do(t, "SLOWLOG GET"); strings.Contains(got, "hunter2") || !strings.Contains(got, "tls-key-file-pass") {
 		t.Errorf("SLOWLOG GET: %q", got)
+	}
+}
+
+func TestMinReplicasToWriteIsLimitedByTheMajority(t *testing.T) {
+	for voters, most := range map[int]int{1: 0, 3: 1} {
+		w := dial(t, "tcp", startCluster(t, voters, nil)[0].addr)
+		w.want(t, fmt.Sprint("CONFIG SET min-replicas-to-write ", most), "+OK\r\n")
+		w.wantError(t, fmt.Sprint("CONFIG SET min-slaves-to-write ", most+1), "ERR", "a majority of the voters")
+		w.want(t, "CONFIG GET min-replicas-to-write", fmt.Sprintf("*2\r\n$21\r\nmin-replicas-to-write\r\n$1\r\n%d\r\n", most))
 	}
 }
 
