@@ -22,7 +22,7 @@ var genericCommands = []*Spec{
 		Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
 		Tips:        varyingOutput,
 		Summary:     "Returns the value of a key in Redis's serialization format.",
-		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats. The payload names the oldest version that can read it, so Redis 7.0 reads most payloads, too.",
+		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats. The payload names the oldest version that can read it, so Redis 7.0 reads most payloads, too. A stream with consumers usually needs Redis 7.2, and a hash whose fields expire needs Redis 7.4.",
 	},
 	{
 		Name: "exists", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,
@@ -221,7 +221,7 @@ var waitCommands = []*Spec{
 		Since:     "2.6.0", Complexity: "That of DUMP, RESTORE and DEL, and O(N) for the transfer of N bytes", Tips: varyingOutput,
 		Syntax:      "host port:integer <key | \"\"> destination-db:integer timeout:integer [COPY] [REPLACE] [AUTH password | AUTH2 <username password>] [KEYS key ...]",
 		Summary:     "Moves keys to another server.",
-		Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved.",
+		Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved. If the target does not know the format of a value, MIGRATE sends a stream again in the format of Redis 7.0, without the times at which its consumers were active, and a hash whose fields expire in the format of Valkey 9.",
 	},
 	{
 		Name: "wait", Arity: 3, Categories: CategoryConnection,

@@ -13,6 +13,7 @@ import (
 
 	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/rdb"
 	"redoubt/resp"
 )
 
@@ -103,7 +104,8 @@ func (m *migration) run() (errText string) {
 	}
 	for _, command := range greeting {
 		m.target.Send(command...)
-		if ok, errText := m.receiveOK(m.target.Flush()); !ok {
+		if refusal, errText := m.receive(m.target.Flush()); refusal != nil || errText != "" {
+			m.noteRefusal(refusal)
 			return errText
 		}
 	}
@@ -127,7 +129,12 @@ func (m *migration) move(keys [][]byte) (errText string) {
 	case errText != "":
 		return errText
 	}
-	accepted, errText := m.send(values)
+	accepted, converted, errText := m.send(values, true)
+	if len(converted) > 0 && errText == "" {
+		var more []fsm.Watch
+		more, _, errText = m.send(converted, false)
+		accepted = append(accepted, more...)
+	}
 	m.hasMoved = m.hasMoved || len(accepted) > 0
 	if !m.keepsKeys && len(accepted) > 0 {
 		if failure := m.delete(accepted); failure != "" {
@@ -225,8 +232,9 @@ func restoreTTL(reply []byte) []byte {
 }
 
 // send restores the values on the target, and returns those that it has accepted. As in Redis, a
-// refused key does not stop the others.
-func (m *migration) send(values []movedValue) (accepted []fsm.Watch, errText string) {
+// refused key does not stop the others. With mayConvert, it returns the values whose format the target
+// does not know, in another format.
+func (m *migration) send(values []movedValue, mayConvert bool) (accepted []fsm.Watch, converted []movedValue, errText string) {
 	var err error
 	unsent := 0
 	for i, v := range values {
@@ -242,31 +250,47 @@ func (m *migration) send(values []movedValue) (accepted []fsm.Watch, errText str
 		}
 	}
 	for _, v := range values {
-		ok, errText := m.receiveOK(err)
-		if errText != "" {
-			return accepted, errText
-		}
-		if ok {
+		switch refusal, errText := m.receive(err); {
+		case errText != "":
+			return accepted, nil, errText
+		case refusal == nil:
 			accepted = append(accepted, v.Watch)
+		case mayConvert && refusal.Error() == resp.ErrDumpPayload && v.convert():
+			converted = append(converted, v)
+		default:
+			m.noteRefusal(refusal)
 		}
 	}
-	return accepted, ""
+	return accepted, converted, ""
 }
 
-// receiveOK reads the reply to a command, unless sending has failed. It records a refusal. After an
-// error, nobody knows whether the target has executed the command.
-func (m *migration) receiveOK(sendErr error) (ok bool, errText string) {
+// convert gives a stream the format of Redis 7.0, and a hash whose fields expire that of Valkey. It
+// returns false if the value has no other format.
+func (v *movedValue) convert() bool {
+	before := v.dump
+	v.dump = rdb.ForValkey(rdb.ForRedis70(before))
+	return !bytes.Equal(v.dump, before)
+}
+
+// receive reads the reply to a command, unless sending has failed. After an error, nobody knows whether
+// the target has executed the command.
+func (m *migration) receive(sendErr error) (refusal error, errText string) {
 	if sendErr != nil {
-		return false, resp.ErrMigrateIO
+		return nil, resp.ErrMigrateIO
 	}
 	switch v, err := m.target.Receive(); {
 	case err == nil && v.Err() != nil:
-		m.refusal = cmp.Or(m.refusal, resp.MigrateRefused(v.Err().Error()))
-		return false, ""
+		return v.Err(), ""
 	case err != nil || v.Type != '+' || v.Str != "OK":
-		return false, resp.ErrMigrateIO
+		return nil, resp.ErrMigrateIO
 	}
-	return true, ""
+	return nil, ""
+}
+
+func (m *migration) noteRefusal(refusal error) {
+	if refusal != nil {
+		m.refusal = cmp.Or(m.refusal, resp.MigrateRefused(refusal.Error()))
+	}
 }
 
 // delete deletes each key that has not changed since it was read.

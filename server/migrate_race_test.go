@@ -34,7 +34,11 @@ func (l *link) serve(t *testing.T, listener net.Listener, targetAddr string) (br
 		return false // MIGRATE had nothing to send
 	}
 	defer source.Close()
-	target, in := dial(t, "tcp", targetAddr), bufio.NewReader(source)
+	network := "tcp"
+	if strings.Contains(targetAddr, "/") {
+		network = "unix"
+	}
+	target, in := dial(t, network, targetAddr), bufio.NewReader(source)
 	defer target.Close()
 	steps := 0
 	pass := func(to net.Conn, b []byte) bool {

@@ -2,6 +2,7 @@ package server
 
 import (
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -10,6 +11,7 @@ import (
 
 	"redoubt/config"
 	"redoubt/resp"
+	"redoubt/resp/redistest"
 )
 
 // TestMigrate moves keys from one cluster to another.
@@ -52,6 +54,36 @@ func TestMigrate(t *testing.T) {
 	target.want(t, "SELECT 0", "+OK\r\n")
 	if ttl := target.do(t, "PTTL h"); len(ttl) < len(":900000\r\n") || strings.HasPrefix(ttl, ":-") {
 		t.Errorf("the hash expires in %s", ttl)
+	}
+}
+
+// Each server gets the values that it can store, in a format that it reads. The others stay.
+func TestMigrateToOtherVersions(t *testing.T) {
+	in := start(t, nil)
+	awaitField(t, dial(t, "tcp", in.addr), "INFO raft", "raft_command_level:3")
+	for version, expiresFields := range map[redistest.Version]bool{
+		redistest.Redis70: false, redistest.Redis72: false, redistest.Redis8: true, redistest.Valkey9: true,
+	} {
+		t.Run(string(version), func(t *testing.T) {
+			socket := redistest.StartVersion(t, version)
+			source, target := dial(t, "tcp", in.addr), dial(t, "unix", socket)
+			source.do(t, "FLUSHALL", "SET k v", "RPUSH l a", "SADD set a", "ZADD z 1 a", "HSET h f v", "HSET e f v", "HEXPIREAT e 4102444800 FIELDS 1 f",
+				"XADD s 1 a b", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c CLAIM 5 STREAMS s >", "XGROUP CREATECONSUMER s g idle")
+			reads := []string{"GET k", "LRANGE l 0 -1", "SMEMBERS set", "ZSCORE z a", "HGETALL h", "XRANGE s - +", "XPENDING s g", "XINFO GROUPS s"}
+			wantReply, wantLeft := "-"+resp.MigrateRefused(resp.ErrDumpPayload)+"\r\n", "*1\r\n$1\r\ne\r\n"
+			if expiresFields {
+				reads, wantReply, wantLeft = append(reads, "HEXPIRETIME e FIELDS 1 f"), "+OK\r\n", "*0\r\n"
+			}
+			want := source.do(t, reads...)
+			via := link{between: func(int) {}, bytes: math.MaxInt}
+			if got, _ := migrateThrough(t, via, source, socket, `"" 0 60000 KEYS k s e l set z h`); got != wantReply {
+				t.Errorf("MIGRATE replies %q, want %q", got, wantReply)
+			}
+			source.want(t, "KEYS *", wantLeft)
+			if got := target.do(t, reads...); got != want {
+				t.Errorf("the target replies %q, want %q", got, want)
+			}
+		})
 	}
 }
 
