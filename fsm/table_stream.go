@@ -98,7 +98,7 @@ var streamCommands = []*Spec{
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
 		Syntax:      "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary:     "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
-		Differences: "The first CLAIM in a group builds an index of all its pending entries. CLAIM may ignore a pending entry that was deleted, even if XSETID and XADD use its id again. CLIENT PAUSE does not stop such a client from claiming.",
+		Differences: "The first CLAIM in a group builds an index of all its pending entries. CLAIM may ignore a pending entry that was deleted, even if XSETID and XADD use its id again. A client that waits with CLAIM loses its place in the line during CLIENT PAUSE.",
 	},
 }
 
@@ -142,7 +142,7 @@ var xinfoCommand = container("xinfo", "5.0.0", "Contains the commands that descr
 	{
 		Name: "groups", Arity: 3, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoGroups,
 		Since: "5.0.0", Complexity: "O(N), N being the number of groups", Syntax: "key",
-		Summary: "Lists the consumer groups of a stream.",
+		Summary: "Lists the consumer groups of a stream. As in Redis 7.2, the lag is negative if ENTRIESREAD was above the number of entries added.",
 	},
 	helpCommand("5.0.0"),
 	{

@@ -58,6 +58,11 @@ type Wait struct {
 	Since     uint64         // see Waiting; 0 for a read, which does not wait in the state
 	TimeoutMs int64          // from the command; 0 = none
 	Entries   []AwaitedEntry // the entries for which a read waits; repeat the read when one of them may exist
+	IsTimed   bool           // time alone can serve the client: an entry becomes idle, or a lock expires
+}
+
+func (w *waiter) wait(since uint64) *Wait {
+	return &Wait{Since: since, TimeoutMs: w.timeoutMs, Entries: w.entries, IsTimed: w.claim.isOn || w.kind == keyspace.String}
 }
 
 // AwaitedEntry means the next entry of a stream after an id.
@@ -130,7 +135,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 			s.waiters.remove(w)
 			return dst
 		default:
-			s.wait = &Wait{Since: since, TimeoutMs: w.timeoutMs}
+			s.wait = w.wait(since)
 			return dst
 		}
 	}
@@ -145,7 +150,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	if logged && s.waiters.bytes+w.bytes() > maxWaitersBytes {
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
-	s.wait = &Wait{TimeoutMs: w.timeoutMs, Entries: w.entries}
+	s.wait = w.wait(0)
 	if logged {
 		w.since, w.boot = s.index, s.entry.origin.Boot
 		w.copyArguments()

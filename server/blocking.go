@@ -30,6 +30,10 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 		defer c.server.awaited.add(c, f.DB, w.Entries)()
 		c.notify(ready) // a key may have changed in between
 	}
+	if w.IsTimed {
+		c.beginTimedWait()
+		defer c.endTimedWait()
+	}
 	for why := noSignal; !c.isClosing(); {
 		if why = c.park(until); why >= shuttingDown {
 			c.enter(closing)
@@ -39,7 +43,9 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 		if c.replyServed(cmd, w.Since) {
 			return
 		}
-		f.Waiting = &fsm.Waiting{Since: max(w.Since, 1), Stop: why != ready}
+		// In a pause the client gets a stored reply, but its command must not run again.
+		isPaused := why == ready && w.Since != 0 && c.pauseOf(cmd, f.Args) != nil
+		f.Waiting = &fsm.Waiting{Since: max(w.Since, 1), Stop: why != ready || isPaused}
 		c.add(cmd, f)
 		if !c.execute() {
 			return
@@ -49,6 +55,12 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 			w = *b.Wait
 			c.endBatch()
 			c.releaseInvalidations()
+			continue
+		}
+		if isPaused && len(b.Reply) == 0 {
+			c.endBatch()
+			c.releaseInvalidations()
+			c.notify(c.awaitEndOfPause(cmd, f.Args, until))
 			continue
 		}
 		// After an error the client may still wait in the state: the outcome is unknown, there was no

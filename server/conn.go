@@ -48,6 +48,8 @@ type shared struct {
 
 	served atomic.Pointer[replica.Served] // see wake
 
+	followsPauses atomic.Bool // each change of the pause wakes it, see pause_blocked.go
+
 	expelled atomic.Bool // see expel
 	bcast    atomic.Bool // it uses CLIENT TRACKING with BCAST
 

@@ -62,17 +62,17 @@ func (s *Server) pauseUntil(t time.Time, all bool) {
 		}
 	}
 	s.pause.Store(p)
-	if old != nil {
-		s.pauseChanged(old)
-	}
+	s.pauseChanged(old)
 }
 
-// pauseChanged wakes connections that wait for the end of old, so that they check again. The caller
-// holds s.mu.
+// pauseChanged wakes the connections that must check the pause again. old may be nil. The caller holds
+// s.mu.
 func (s *Server) pauseChanged(old *pause) {
-	close(old.over)
+	if old != nil {
+		close(old.over)
+	}
 	for _, c := range s.conns {
-		if c.shown().phase == paused {
+		if c.shown().phase == paused || c.followsPauses.Load() {
 			c.notify(ready)
 		}
 	}

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
+	"redoubt/await"
 	"redoubt/config"
 	"redoubt/stats"
 )
@@ -106,5 +108,63 @@ func TestPauseDelaysScriptsInTransactions(t *testing.T) {
 	operator.want(t, "CLIENT UNPAUSE", "+OK\r\n")
 	if got := paused.reply(t); got != "*1\r\n:12\r\n" {
 		t.Errorf("the reply to the delayed command is %q", got)
+	}
+}
+
+// Time alone can serve some blocked clients. This does not happen while their node is paused. The other
+// node is not paused, and makes the time come.
+func TestPauseStopsClientsThatWaitForATime(t *testing.T) {
+	nodes := startCluster(t, 3, nil)
+	operator, other := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
+	awaitField(t, operator, "INFO raft", "raft_command_level:3")
+	for _, c := range []struct{ waits, soon, check, unchanged, reply string }{
+		{"XREADGROUP GROUP g a BLOCK %d CLAIM 3600000 STREAMS s >", "XCLAIM s g dead 0 1-1 IDLE 3599999", "XPENDING s g IDLE 3600001 - + 1", "dead", "1-1"},
+		{"REDOUBT LOCK l a 3600000 BLOCK %d", "PEXPIRE l 1", "EXISTS l", ":0", "$19"},
+	} {
+		for _, mode := range []string{"WRITE", "ALL"} {
+			other.do(t, "FLUSHALL", "XADD s 1-1 k v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g dead STREAMS s >", "REDOUBT LOCK l dead 3600000")
+			patient, unblocked := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[0].addr)
+			id := strings.Trim(unblocked.do(t, "CLIENT ID"), ":\r\n")
+			patient.send(t, fmt.Sprintf(c.waits+"\r\n", 0))
+			unblocked.send(t, fmt.Sprintf(c.waits+"\r\n", 3600000))
+			awaitBlocked(t, nodes[0], 2)
+			operator.want(t, "CLIENT PAUSE 1000000 "+mode, "+OK\r\n")
+			await.Until(t, "no write is in progress", func() bool { return nodes[0].StatusPage().Pending == 0 })
+			other.do(t, c.soon)
+			awaitField(t, other, c.check, c.unchanged)
+			if got := other.do(t, "SET x 1", c.check); !strings.Contains(got, c.unchanged) {
+				t.Errorf("%s is served in a pause: %q", c.waits, got)
+			}
+			other.want(t, "CLIENT UNBLOCK "+id, ":1\r\n")
+			if got := unblocked.reply(t); got != "*-1\r\n" {
+				t.Errorf("%s: after CLIENT UNBLOCK the reply is %q", c.waits, got)
+			}
+			operator.want(t, "CLIENT UNPAUSE", "+OK\r\n")
+			if got := patient.reply(t); !strings.Contains(got, c.reply) {
+				t.Errorf("%s: after the pause the reply is %q", c.waits, got)
+			}
+		}
+	}
+}
+
+// A client that waits for a time notices its timeout in a pause, and the end of the pause.
+func TestWaitingForATimeEndsDuringAndAfterAPause(t *testing.T) {
+	in := start(t, nil)
+	w := dial(t, "tcp", in.addr)
+	w.do(t, "REDOUBT LOCK l dead 3600000")
+	hasty, patient := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	patient.send(t, "REDOUBT LOCK l a 3600000 BLOCK 0\r\n")
+	awaitBlocked(t, in, 1)
+	w.do(t, "MULTI", "CLIENT PAUSE 200 WRITE", "PEXPIRE l 100", "EXEC")
+	if got := patient.reply(t); !strings.HasPrefix(got, "$19") {
+		t.Errorf("after the pause the reply is %q", got)
+	}
+	hasty.send(t, "REDOUBT LOCK l b 3600000 BLOCK 1000\r\n")
+	reply := make(chan string, 1)
+	go func() { reply <- hasty.reply(t) }()
+	awaitStats(t, in, "the client has begun to wait", func(st stats.Clients) bool { return st.Blocked.Load() == 1 || len(reply) > 0 })
+	w.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n")
+	if got := <-reply; got != "*-1\r\n" {
+		t.Errorf("after the timeout the reply is %q", got)
 	}
 }

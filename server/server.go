@@ -72,20 +72,23 @@ type Server struct {
 	now      func() time.Time
 	changes  *changes.Feed // nil = off
 
-	requests    resp.Pool // memory for pipelines
-	commands    commandTable
-	started     time.Time
-	runID       string
-	stats       *stats.Counters
-	uncounted   sync.Once // see survive
-	buffers     clientMemory
-	slowlog     stats.Slowlog
-	users       atomic.Pointer[acl.Users]
-	starting    *acl.Users // used until the node knows the cluster's users
-	aclEvents   aclEvents
-	latencies   stats.LatencyMonitor
-	pause       atomic.Pointer[pause]
-	writers     atomic.Int64 // number of clients whose writes a new pause would not stop, see pause.go
+	requests  resp.Pool // memory for pipelines
+	commands  commandTable
+	started   time.Time
+	runID     string
+	stats     *stats.Counters
+	uncounted sync.Once // see survive
+	buffers   clientMemory
+	slowlog   stats.Slowlog
+	users     atomic.Pointer[acl.Users]
+	starting  *acl.Users // used until the node knows the cluster's users
+	aclEvents aclEvents
+	latencies stats.LatencyMonitor
+	pause     atomic.Pointer[pause]
+	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see pause.go
+
+	timedWaiters atomic.Int64 // see pause_blocked.go
+
 	places      places
 	guesses     *guesses
 	warnings    sync.Map // text → *rareWarning

@@ -97,7 +97,7 @@ func (s *Server) StatusPage() *StatusPage {
 		Role: stats.RaftRole(&st.Status), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
 		First: st.FirstIndex, Last: st.LastIndex, Persisted: st.Persisted,
 		StateHash: fmt.Sprintf("%016x", st.StateHash), StateHashAt: st.StateHashIndex, CommandLevel: st.Level,
-		Pending:  max(st.Pending, int(s.writers.Load())), // most batches are in both numbers
+		Pending:  max(st.Pending, s.writesInProgress()), // most batches are in both numbers
 		Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, SnapshotRunning: st.SnapshotRunning,
 		WALBytes: st.WAL.Bytes, WALSegments: st.WAL.Segments,
 		DiskUsedBytes: st.WAL.Bytes + st.SnapshotBytes, DiskFreeBytes: st.DiskFree,
