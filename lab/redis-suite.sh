@@ -10,8 +10,9 @@ cd "$(dirname "$0")/.."
 
 units=("$@")
 [ $# -gt 0 ] || units=(
+	unit/scan # first, because unit/type/hash does not restore the settings of encodings
 	unit/type/{string,incr,list,list-2,list-3,hash,set,zset,stream,stream-cgroups}
-	unit/{keyspace,scan,expire,sort,dump,bitops,bitfield,geo,hyperloglog,other,lazyfree,multi,pubsub,pubsubshard}
+	unit/{keyspace,expire,sort,dump,bitops,bitfield,geo,hyperloglog,other,lazyfree,multi,pubsub,pubsubshard}
 	unit/{tracking,pause,slowlog,latency-monitor,introspection,introspection-2,info-command,querybuf,quit,protocol,violations}
 	unit/{acl,acl-v2,scripting,functions}
 	integration/redis-cli
@@ -38,6 +39,13 @@ cp -r "$REDIS_TREE"/{runtest,tests,utils} "$tests"
 cat lab/redis-suite.skip "$skipped" >"$work/skipped"
 # The first tests of these files also work with an external server.
 sed -i '1s/ external:skip//' "$tests"/tests/unit/{pubsubshard,acl,acl-v2}.tcl
+options=(--durable --ignore-digest)
+if [ "${version%.*}" = 7.0 ]; then
+	# Redis 7.2 has other encodings for lists and sets, and its own tests check them.
+	options+=(--ignore-encoding)
+	# Its NOPERM says "a channel" and "a key". These tests create users for later ones, so they must run.
+	sed -i -E 's/(NOPERM\*(channel|key))s/\1/' "$tests"/tests/unit/{acl,acl-v2}.tcl
+fi
 # The runner asks these programs for their versions, although it does not use them.
 mkdir -p "$tests/src"
 for program in redis-cli redis-server redis-benchmark; do
@@ -65,7 +73,7 @@ echo "tests of Redis $version, through the $role on port $port"
 # Run each unit separately, so that a failure does not stop the others.
 failed=0
 for unit in "${units[@]}"; do
-	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --baseport $((port + 100)) --durable --ignore-digest \
+	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --baseport $((port + 100)) "${options[@]}" \
 		--skipfile "$work/skipped" --single "$unit" \
 		--tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:config-maxmemory -needs:pfdebug") ||
 		failed=$((failed + 1))

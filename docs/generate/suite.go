@@ -7,19 +7,33 @@ import (
 	"strings"
 )
 
-// suiteExceptions is the file with the tests of Redis that redoubt does not pass. Each
+// skipLists are the files with the tests of Redis that redoubt does not pass. After a head, each
 // paragraph contains a reason, in lines that begin with #, and the names of tests.
-const suiteExceptions = "../../lab/redis-suite.skip"
+var skipLists = []struct{ versions, file string }{
+	{"7.0 and 7.2", "redis-suite.skip"},
+	{"7.2", "redis-suite-7.2.skip"},
+	{"7.0", "redis-suite-7.0.skip"},
+}
 
 func writeSuiteExceptions(b *bytes.Buffer) error {
-	text, err := os.ReadFile(suiteExceptions)
-	if err != nil {
-		return err
+	b.WriteString("\n## Redis's own tests\n")
+	for _, list := range skipLists {
+		text, err := os.ReadFile("../../lab/" + list.file)
+		if err != nil {
+			return err
+		}
+		head, rest, _ := strings.Cut(string(text), "\n\n")
+		if _, counts, ok := strings.Cut(head, "\n#\n"); ok {
+			fmt.Fprintf(b, "\n%s `make redis-suite` runs the tests.\n", withoutMarks(counts))
+		}
+		fmt.Fprintf(b, "\n| Tests of Redis %s that are left out | Why |\n|---|---|\n", list.versions)
+		writeReasons(b, rest)
 	}
-	head, rest, _ := strings.Cut(string(text), "\n\n")
-	_, counts, _ := strings.Cut(head, "\n#\n")
-	fmt.Fprintf(b, "\n## Redis's own tests\n\n%s `make redis-suite` runs them.\n\n| Tests that are left out | Why |\n|---|---|\n", withoutMarks(counts))
-	for paragraph := range strings.SplitSeq(strings.TrimSpace(rest), "\n\n") {
+	return nil
+}
+
+func writeReasons(b *bytes.Buffer, paragraphs string) {
+	for paragraph := range strings.SplitSeq(strings.TrimSpace(paragraphs), "\n\n") {
 		var reason, tests []string
 		for line := range strings.SplitSeq(paragraph, "\n") {
 			if strings.HasPrefix(line, "#") {
@@ -30,7 +44,6 @@ func writeSuiteExceptions(b *bytes.Buffer) error {
 		}
 		fmt.Fprintf(b, "| %s | %s |\n", strings.Join(tests, "<br>"), withoutMarks(strings.Join(reason, "\n")))
 	}
-	return nil
 }
 
 // withoutMarks converts a comment to one line of text.
