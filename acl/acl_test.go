@@ -267,7 +267,7 @@ func TestSnapshot(t *testing.T) {
 	}
 }
 
-// TestOldSnapshots: version 0.1.0 writes %RW~* as ~*, also before other patterns.
+// TestOldSnapshots: the preview writes %RW~* as ~*, also before other patterns.
 func TestOldSnapshots(t *testing.T) {
 	for _, rules := range []string{"%R~* ~a %W~*", "~a %RW~*", "~* (%RW~* ~a)", "%RW~* ~a (~*)"} {
 		u := modified(t, New(testCatalog()), "default", "resetkeys "+rules)

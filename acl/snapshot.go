@@ -65,7 +65,7 @@ func Restore(b []byte, c *Catalog) (*Users, error) {
 	return u, nil
 }
 
-// repaired corrects the rules that version 0.1.0 has written: a ~* beside other patterns was readWriteAll.
+// repaired corrects the rules that the preview has written: a ~* beside other patterns was readWriteAll.
 func repaired(rules []string) []string {
 	all, patterns := -1, 0
 	for i, rule := range rules {

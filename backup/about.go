@@ -21,7 +21,7 @@ type about struct {
 	Version   int
 	Cluster   string // id
 	Databases int
-	History   string `json:",omitempty"` // id; version 0.1.0 has not stored it
+	History   string `json:",omitempty"` // id; the preview has not stored it
 }
 
 // open reads the list of files in a place. about is empty if its file is missing.

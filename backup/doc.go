@@ -19,7 +19,7 @@ BACKUP is written again with each state, and whenever it is missing. A restore d
 A backup continues only if the cluster has the stored ids and the newest stored entries (history.go).
 Each log file repeats the end of the log before it, from the last entry with a time. That entry has a
 random seed. A replay compares the files where they overlap, and the secrets of all states. So it
-notices files that were copied from another backup. Version 0.1.0 has not repeated entries. In its
+notices files that were copied from another backup. The preview has not repeated entries. In its
 files only terms and hashes show a mix.
 
 # What can be restored

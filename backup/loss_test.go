@@ -277,8 +277,8 @@ func TestDownloadEndsAfterAnyByte(t *testing.T) {
 	}
 }
 
-// Version 0.1.0 has stored no history id, and its log files do not overlap.
-func TestBackupOfTheFirstRelease(t *testing.T) {
+// The preview has stored no history id, and its log files do not overlap.
+func TestBackupOfThePreview(t *testing.T) {
 	c, place := newCluster(1), newPlace()
 	c.writes(5)
 	stream, _ := c.State(t.Context())

@@ -18,12 +18,18 @@ import (
 func levelLog(level uint64) string     { return fmt.Sprintf("testdata/level%d/log.gz", level) }
 func levelResults(level uint64) string { return fmt.Sprintf("testdata/level%d/results.txt", level) }
 
+// releasedLevel is the HighestLevel of the newest release.
+const releasedLevel = 3
+
 var updateLevel = flag.Bool("update", false, "write the golden files of the highest level anew, before it is released")
 
 // TestGoldenLevels applies at each level its own log and those of all lower levels. Every later version
 // must get the same results, on every processor.
 func TestGoldenLevels(t *testing.T) {
 	if *updateLevel {
+		if HighestLevel <= releasedLevel {
+			t.Fatalf("level %d is released, so its files never change: raise HighestLevel", HighestLevel)
+		}
 		writeLevelLog(t)
 		writeFile(t, levelResults(HighestLevel), []byte(strings.Join(resultsAt(t, HighestLevel), "")))
 	}

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// The files in testdata/level1 were written by the first release: a log with commands of every
+// The files in testdata/level1 were written by the preview: a log with commands of every
 // kind, hashes of the state at regular intervals, and a snapshot of the last state. They are never
 // rewritten. If a test fails here, nodes of this version and of a released version would have
 // different data. A change that affects the data needs a new command level, see docs/FORMATS.md.
@@ -24,7 +24,7 @@ const (
 	goldenInterval = 10 // entries between two hashes
 )
 
-// TestGoldenLog applies the log of the first release. Every later version must reach the same
+// TestGoldenLog applies the log of the preview. Every later version must reach the same
 // state.
 func TestGoldenLog(t *testing.T) {
 	s, log := New(Config{}), goldenEntries(t, goldenLog)
@@ -42,11 +42,11 @@ func TestGoldenLog(t *testing.T) {
 	got := strings.Split(hashes.String(), "\n")
 	for i, line := range strings.Split(string(want), "\n") {
 		if i >= len(got) || got[i] != line {
-			t.Fatalf("the state after entry %s is not that of the first release: a command before it has changed its effect", line)
+			t.Fatalf("the state after entry %s is not that of the preview: a command before it has changed its effect", line)
 		}
 	}
 	if !bytes.Equal(snapshotOf(s), unpackFile(t, goldenSnapshot)) {
-		t.Error("a snapshot of the same state has other bytes than in the first release")
+		t.Error("a snapshot of the same state has other bytes than in the preview")
 	}
 }
 
@@ -65,7 +65,7 @@ func TestGoldenEntries(t *testing.T) {
 	}
 }
 
-// TestGoldenSnapshot loads the snapshot of the first release.
+// TestGoldenSnapshot loads the snapshot of the preview.
 func TestGoldenSnapshot(t *testing.T) {
 	s, err := Restore(bytes.NewReader(unpackFile(t, goldenSnapshot)), Config{})
 	if err != nil {
@@ -81,7 +81,7 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 }
 
-// TestGoldenCommands: every command that is newer than the first release has a Level, because older
+// TestGoldenCommands: every command that is newer than the preview has a Level, because older
 // nodes can neither apply it nor use it in the rules of users. The first commands keep their class
 // and categories.
 func TestGoldenCommands(t *testing.T) {

@@ -42,7 +42,7 @@ func (t *Transport) Ask(ctx context.Context, to raft.NodeID, topic string, body 
 		delete(t.asked, q)
 		t.mu.Unlock()
 	}()
-	if k := t.controlLink(to); k != nil && k.isFirstRelease {
+	if k := t.controlLink(to); k != nil && k.isPreview {
 		return nil, ErrCannotAnswer
 	}
 	if !t.sendNow(to, ReplicaMessage{Type: MsgQuestion, ID: q.id, Data: [][]byte{[]byte(topic), body}}) {

@@ -106,7 +106,7 @@
 //
 // Transport.Ask sends a MsgQuestion with a topic and a body, and the other node sends a MsgAnswer with the
 // same ID. Both are ordinary messages, so they may be lost, and Raft never sees them. Package server has
-// the topics. Release 0.1.0 drops both types. Its handshake shows this, so it is not asked.
+// the topics. The preview drops both types. Its handshake shows this, so it is not asked.
 //
 // # Snapshots
 //

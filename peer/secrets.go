@@ -12,7 +12,7 @@ const PasswordLevel = 2
 const (
 	// maxSecrets per node: the empty one, a second secret and two passwords.
 	maxSecrets = 4
-	// maxOldSecrets is how many macs a node of release 0.1.0 accepts.
+	// maxOldSecrets is how many macs a node of the preview accepts.
 	maxOldSecrets = 2
 )
 

@@ -228,7 +228,7 @@ func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challeng
 		return nil, answer, err
 	}
 	_, _, isLater := parseRelease(answer.version)
-	k.reader, k.run, k.isFirstRelease = f, runOf(answer.version), !isLater
+	k.reader, k.run, k.isPreview = f, runOf(answer.version), !isLater
 	return k, answer, nil
 }
 
@@ -251,7 +251,7 @@ type link struct {
 	reader frameReader
 	closed chan struct{}
 
-	isFirstRelease bool // the process that has answered knows no MsgQuestion
+	isPreview bool // the process that has answered knows no MsgQuestion
 }
 
 func newLink(ctx context.Context, conn net.Conn) *link {

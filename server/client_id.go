@@ -7,7 +7,7 @@ import "math/rand/v2"
 // a random number. After a billion connections at each of two processes, the chance that they have a
 // common ID is 1 in 3 million.
 //
-// All IDs have 16 digits. They stay below 2^53, so JavaScript and Lua do not round them. Release 0.1.0
+// All IDs have 16 digits. They stay below 2^53, so JavaScript and Lua do not round them. The preview
 // counts from 1, so its IDs differ too.
 const (
 	minClientID   = 1e15

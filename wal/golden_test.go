@@ -11,12 +11,12 @@ import (
 	"redoubt/raft"
 )
 
-// testdata/format1 is a data directory written by the first release. It is never rewritten. Every
+// testdata/format1 is a data directory written by the preview. It is never rewritten. Every
 // later version must read it, and must write the same bytes as long as the version of the format
 // does not change, see docs/FORMATS.md.
 const golden = "testdata/format1"
 
-var updateGolden = flag.Bool("update", false, "write testdata/format1 anew, before the first release")
+var updateGolden = flag.Bool("update", false, "write testdata/format1 anew; never do this after a release")
 
 var goldenMembers = raft.Configuration{
 	Members: []raft.Member{

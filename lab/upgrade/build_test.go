@@ -66,7 +66,8 @@ func (r release) build(t *testing.T) (program string) {
 	run(t, dir, "tar", "-xf", source)
 	program = filepath.Join(dir, "redoubt-"+r.version)
 	run(t, dir, "go", "build", "-ldflags", "-X main.linkedRevision="+r.commit[:12], "-o", program, "./cmd/redoubt")
-	if version := run(t, dir, program, "version"); !strings.HasPrefix(version, "redoubt "+r.version+" ") {
+	number := strings.TrimSuffix(r.version, "-preview")
+	if version := run(t, dir, program, "version"); !strings.HasPrefix(version, "redoubt "+number+" ") {
 		t.Fatalf("the commit of release %s has version %s", r.version, version)
 	}
 	return program

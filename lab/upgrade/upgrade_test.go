@@ -16,7 +16,7 @@ import (
 	"redoubt/lab/cluster"
 )
 
-var allReleases = flag.Bool("all", false, "upgrade from all releases, not only from the newest")
+var allReleases = flag.Bool("all", false, "upgrade from all releases, not only from the oldest and the newest")
 
 const exitLevel = 4 // docs/OPERATIONS.md, "Exit codes"
 
@@ -119,8 +119,8 @@ func TestUpgrade(t *testing.T) {
 		t.Skip("builds releases: make check and make upgrade run it")
 	}
 	all := releases(t)
-	if !*allReleases {
-		all = all[len(all)-1:]
+	if !*allReleases && len(all) > 2 {
+		all = []release{all[0], all[len(all)-1]}
 	}
 	later, highest := next(t)
 	for _, from := range all {
