@@ -1,7 +1,7 @@
 // Package config has the settings of a node.
 //
 // A setting is one field of [Settings]. Its flag, its environment variable, its line in the file, the
-// help text, the table in docs/OPERATIONS.md, and CONFIG GET and SET all follow from that field.
+// help text, the table in docs/SETTINGS.md, and CONFIG GET and SET all follow from that field.
 //
 // The other parameters of Redis are in one table, in parameters.go. It says which of them take effect,
 // which are only kept for CONFIG GET, and which values are refused.

@@ -12,7 +12,7 @@
 #
 # To add nodes, scale the set. Pods that are not in REDOUBT_CLUSTER join automatically. To remove
 # a node, first remove the last member ("redoubt member remove redoubt-4"). Then scale down and
-# delete its volume claim. See docs/OPERATIONS.md, Membership and Kubernetes.
+# delete its volume claim. See docs/OPERATIONS.md#kubernetes.
 apiVersion: v1
 kind: Service
 metadata:
@@ -104,7 +104,7 @@ spec:
               valueFrom: {secretKeyRef: {name: redoubt, key: password}}
             - name: REDOUBT_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: redoubt, key: cluster-secret}}
-            # Only needed while the two secrets above are changed. See docs/OPERATIONS.md, Changing secrets.
+            # Only needed while the two secrets above are changed. See docs/OPERATIONS.md#changing-secrets.
             - name: REDOUBT_REQUIREPASS_SECOND
               valueFrom: {secretKeyRef: {name: redoubt, key: password-second, optional: true}}
             - name: REDOUBT_CLUSTER_SECRET_SECOND

@@ -152,7 +152,7 @@ var configCommand = container("config", "2.0.0", "Contains the commands on the n
 		Name: "set", Arity: -4, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "2.0.0", Complexity: "O(N), N being the number of parameters", Syntax: "<parameter value> ...",
 		Summary:     "Changes parameters of the running node.",
-		Differences: "`maxmemory`, `hash-max-listpack-entries` and similar parameters are settings of the cluster: they change on all nodes. `list-compress-depth` and the class `m` of `notify-keyspace-events` have no effect. [Many parameters of Redis](OPERATIONS.md#parameters-of-redis) are accepted and have no effect.",
+		Differences: "`maxmemory`, `hash-max-listpack-entries` and similar parameters are settings of the cluster: they change on all nodes. `list-compress-depth` and the class `m` of `notify-keyspace-events` have no effect. [Many parameters of Redis](SETTINGS.md#parameters-of-redis) are accepted and have no effect.",
 	},
 	helpCommand("5.0.0"),
 })

@@ -52,7 +52,7 @@ func rules(t *testing.T) map[string]string {
 
 // Every alert needs an explanation of what to do.
 func TestAlertsAreExplainedAndTested(t *testing.T) {
-	page, err := os.ReadFile("../docs/OPERATIONS.md")
+	page, err := os.ReadFile("../docs/PROBLEMS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,14 +63,14 @@ func TestAlertsAreExplainedAndTested(t *testing.T) {
 	all := rules(t)
 	for name, body := range all {
 		for _, needed := range []string{
-			"expr:", "labels: {severity: ", "summary: ", "description: ", "runbook: docs/OPERATIONS.md#" + strings.ToLower(name) + "\n",
+			"expr:", "labels: {severity: ", "summary: ", "description: ", "runbook: docs/PROBLEMS.md#" + strings.ToLower(name) + "\n",
 		} {
 			if !strings.Contains(body, needed) {
 				t.Errorf("%s lacks %q", name, needed)
 			}
 		}
 		if !strings.Contains(string(page), "\n### "+name+"\n\n") {
-			t.Errorf("docs/OPERATIONS.md does not explain %s", name)
+			t.Errorf("docs/PROBLEMS.md does not explain %s", name)
 		}
 		if fires := regexp.MustCompile(`alertname: ` + name + `\n +exp_alerts:`); !fires.Match(tests) {
 			t.Errorf("no test fires %s", name)
@@ -81,7 +81,7 @@ func TestAlertsAreExplainedAndTested(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`(?m)^### (Redoubt\w+)$`).FindAllStringSubmatch(string(page), -1) {
 		if all[m[1]] == "" {
-			t.Errorf("docs/OPERATIONS.md explains %s, which does not exist", m[1])
+			t.Errorf("docs/PROBLEMS.md explains %s, which does not exist", m[1])
 		}
 	}
 }

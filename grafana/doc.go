@@ -7,7 +7,7 @@
 //
 // To change the dashboard, make it editable in Grafana and change it there. Then export it as JSON in
 // the classic model, replace the file, and set "editable" to false again. Each alert needs a rule, a
-// test, and a section in docs/OPERATIONS.md that says what to do.
+// test, and a section in docs/PROBLEMS.md that says what to do.
 //
 // Tests in cmd/redoubt run each query on a Prometheus that scrapes a cluster.
 package grafana

@@ -20,5 +20,5 @@
 //     Otherwise the first event would look like the start of a new series.
 //  5. Every histogram has classic buckets and also a native histogram, see [Histogram].
 //
-// stats.Catalogue lists all series; docs/OPERATIONS.md is generated from it.
+// stats.Catalogue lists all series; docs/SETTINGS.md is generated from it.
 package metrics

@@ -20,7 +20,7 @@ import (
 	"redoubt/wal"
 )
 
-// Exit codes; doc.go and docs/OPERATIONS.md list them.
+// Exit codes; doc.go and docs/PROBLEMS.md list them.
 const (
 	exitOK      = 0
 	exitError   = 1

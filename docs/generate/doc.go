@@ -1,3 +1,3 @@
-// Generate writes docs/COMMANDS.md and the tables of docs/OPERATIONS.md from the
-// code. "make docs" runs it.
+// Generate writes docs/COMMANDS.md and the tables of docs/SETTINGS.md from the code, and the tables
+// of contents of the pages for operators from their headings. "make docs" runs it.
 package main

@@ -1,4 +1,4 @@
-# docs/OPERATIONS.md explains each alert and says what to do. alerts_test.yml tests each of them.
+# docs/PROBLEMS.md explains each alert and says what to do. alerts_test.yml tests each of them.
 # Severities: critical = clients are not served, or data is in danger; warning = this can happen soon;
 # info = can wait until the next working day.
 groups:
@@ -11,7 +11,7 @@ groups:
         annotations:
           summary: 'no node of {{ $labels.job }} answers'
           description: 'Prometheus cannot reach any node. Either all nodes have stopped, or the network is broken.'
-          runbook: docs/OPERATIONS.md#redoubtdown
+          runbook: docs/PROBLEMS.md#redoubtdown
 
       - alert: RedoubtNoLeader
         expr: max by (job) (redoubt_raft_has_leader) == 0
@@ -20,7 +20,7 @@ groups:
         annotations:
           summary: 'no node of {{ $labels.job }} knows a leader'
           description: 'Reads and writes get the error CLUSTERDOWN.'
-          runbook: docs/OPERATIONS.md#redoubtnoleader
+          runbook: docs/PROBLEMS.md#redoubtnoleader
 
       - alert: RedoubtTwoLeadersOneTerm
         expr: count_values by (job) ("term", redoubt_raft_term and on (job, instance) (redoubt_raft_is_leader == 1)) > 1
@@ -29,7 +29,7 @@ groups:
         annotations:
           summary: 'two nodes of {{ $labels.job }} claim leadership of term {{ $labels.term }}'
           description: 'This must never happen. Either a guarantee of Raft was violated, or two clusters share a Prometheus job.'
-          runbook: docs/OPERATIONS.md#redoubttwoleadersoneterm
+          runbook: docs/PROBLEMS.md#redoubttwoleadersoneterm
 
       - alert: RedoubtDiskFull
         expr: redoubt_disk_free_bytes < redoubt_disk_min_free_bytes
@@ -38,7 +38,7 @@ groups:
         annotations:
           summary: 'the disk of {{ $labels.instance }} is almost full: {{ $value | humanize1024 }}B free'
           description: 'The data directory has less free space than min-free-bytes. Writes get the error MISCONF unless a majority of the voters has more free space.'
-          runbook: docs/OPERATIONS.md#redoubtdiskfull
+          runbook: docs/PROBLEMS.md#redoubtdiskfull
 
       - alert: RedoubtProblem
         expr: redoubt_problem == 1
@@ -47,7 +47,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has the problem {{ $labels.problem }}'
           description: 'redoubt status and the log of the node have the details.'
-          runbook: docs/OPERATIONS.md#redoubtproblem
+          runbook: docs/PROBLEMS.md#redoubtproblem
 
       - alert: RedoubtNodeDown
         expr: up{job=~"redoubt.*"} == 0
@@ -56,7 +56,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} does not answer'
           description: 'The node has stopped, or Prometheus cannot reach its HTTP port.'
-          runbook: docs/OPERATIONS.md#redoubtnodedown
+          runbook: docs/PROBLEMS.md#redoubtnodedown
 
       - alert: RedoubtQuorumAtRisk
         expr: >
@@ -68,7 +68,7 @@ groups:
         annotations:
           summary: '{{ $labels.job }} stops if another voter fails'
           description: '{{ $value }} voters are running, which is the smallest majority.'
-          runbook: docs/OPERATIONS.md#redoubtquorumatrisk
+          runbook: docs/PROBLEMS.md#redoubtquorumatrisk
 
       - alert: RedoubtCutOff
         expr: redoubt_raft_has_leader == 0 and on (job) (max by (job) (redoubt_raft_has_leader) == 1)
@@ -77,7 +77,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} knows no leader, but other nodes do'
           description: 'Its clients get the error CLUSTERDOWN.'
-          runbook: docs/OPERATIONS.md#redoubtcutoff
+          runbook: docs/PROBLEMS.md#redoubtcutoff
 
       - alert: RedoubtPeerUnreachable
         # If the peer has stopped, only RedoubtNodeDown fires. targets.yml sets the instance label to the
@@ -90,7 +90,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot reach {{ $labels.peer }}'
           description: 'Both answer Prometheus, but the connection between them is down.'
-          runbook: docs/OPERATIONS.md#redoubtpeerunreachable
+          runbook: docs/PROBLEMS.md#redoubtpeerunreachable
 
       - alert: RedoubtFrequentElections
         expr: max by (job) (increase(redoubt_raft_leader_changes_total[15m])) > 4
@@ -98,7 +98,7 @@ groups:
         annotations:
           summary: 'the leader of {{ $labels.job }} changes often'
           description: '{{ $value | humanize }} changes within 15 minutes. Each one interrupts reads and writes for a moment.'
-          runbook: docs/OPERATIONS.md#redoubtfrequentelections
+          runbook: docs/PROBLEMS.md#redoubtfrequentelections
 
       - alert: RedoubtUncertainWrites
         expr: sum by (job) (increase(redoubt_raft_proposals_failed_total{reason=~"lost_leadership|timeout"}[5m])) > 0
@@ -107,7 +107,7 @@ groups:
         annotations:
           summary: 'clients of {{ $labels.job }} do not know the outcome of their writes'
           description: 'Some writes get the error UNCERTAIN, and have done so for longer than one leader change can explain.'
-          runbook: docs/OPERATIONS.md#redoubtuncertainwrites
+          runbook: docs/PROBLEMS.md#redoubtuncertainwrites
 
       - alert: RedoubtOverloaded
         expr: sum by (job) (rate(redoubt_raft_proposals_failed_total{reason="overloaded"}[5m])) > 0
@@ -116,7 +116,7 @@ groups:
         annotations:
           summary: 'the leader of {{ $labels.job }} refuses writes'
           description: 'Writes arrive faster than a majority can store them.'
-          runbook: docs/OPERATIONS.md#redoubtoverloaded
+          runbook: docs/PROBLEMS.md#redoubtoverloaded
 
       - alert: RedoubtFollowerBehind
         expr: redoubt_raft_peer_lag_entries > 10000
@@ -125,7 +125,7 @@ groups:
         annotations:
           summary: '{{ $labels.peer }} is {{ $value | humanize }} entries behind'
           description: 'The node does not catch up. The newest writes are not stored on it, so it does not protect them.'
-          runbook: docs/OPERATIONS.md#redoubtfollowerbehind
+          runbook: docs/PROBLEMS.md#redoubtfollowerbehind
 
       - alert: RedoubtApplyBehind
         expr: redoubt_raft_commit_index - redoubt_raft_applied_index > 10000
@@ -134,7 +134,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} executes entries more slowly than the cluster commits them'
           description: '{{ $value | humanize }} committed entries are waiting. Reads on this node wait too.'
-          runbook: docs/OPERATIONS.md#redoubtapplybehind
+          runbook: docs/PROBLEMS.md#redoubtapplybehind
 
       - alert: RedoubtSlowFsync
         expr: histogram_quantile(0.99, sum by (le, job, instance) (rate(redoubt_wal_fsync_duration_seconds_bucket[5m]))) > 0.1
@@ -143,7 +143,7 @@ groups:
         annotations:
           summary: 'the p99 of fsync on {{ $labels.instance }} is {{ $value | humanizeDuration }}'
           description: 'Writes wait for fsync. With the default election-timeout of 150 ms, this can also cause elections.'
-          runbook: docs/OPERATIONS.md#redoubtslowfsync
+          runbook: docs/PROBLEMS.md#redoubtslowfsync
 
       - alert: RedoubtDiskFillingUp
         expr: predict_linear(redoubt_disk_free_bytes[1h], 4 * 3600) < redoubt_disk_min_free_bytes
@@ -152,7 +152,7 @@ groups:
         annotations:
           summary: 'the disk of {{ $labels.instance }} will be full within 4 hours'
           description: 'If the disk fills up as fast as in the last hour, free space will fall below min-free-bytes and writes will be refused.'
-          runbook: docs/OPERATIONS.md#redoubtdiskfillingup
+          runbook: docs/PROBLEMS.md#redoubtdiskfillingup
 
       - alert: RedoubtSnapshotsFail
         expr: increase(redoubt_raft_snapshots_total{result="error"}[1h]) > 3
@@ -160,7 +160,7 @@ groups:
         annotations:
           summary: 'snapshots of {{ $labels.instance }} fail ({{ $labels.op }})'
           description: 'Without snapshots the log grows, and a follower that is far behind cannot catch up.'
-          runbook: docs/OPERATIONS.md#redoubtsnapshotsfail
+          runbook: docs/PROBLEMS.md#redoubtsnapshotsfail
 
       - alert: RedoubtBackupOld
         expr: time() - max by (job) (max_over_time(redoubt_backup_timestamp_seconds[7d])) > 86400 + 3600
@@ -169,7 +169,7 @@ groups:
         annotations:
           summary: 'the last backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old'
           description: 'If the cluster is lost, all later writes are lost too.'
-          runbook: docs/OPERATIONS.md#redoubtbackupold
+          runbook: docs/PROBLEMS.md#redoubtbackupold
 
       - alert: RedoubtRestarts
         expr: changes(process_start_time_seconds{job=~"redoubt.*"}[15m]) > 2
@@ -177,7 +177,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} restarts repeatedly'
           description: '{{ $value }} starts within 15 minutes.'
-          runbook: docs/OPERATIONS.md#redoubtrestarts
+          runbook: docs/PROBLEMS.md#redoubtrestarts
 
       - alert: RedoubtMemoryAlmostFull
         expr: redoubt_memory_used_bytes / (redoubt_memory_max_bytes > 0) > 0.9
@@ -186,7 +186,7 @@ groups:
         annotations:
           summary: 'the dataset uses {{ $value | humanizePercentage }} of maxmemory on {{ $labels.instance }}'
           description: 'At the limit, writes that may need memory get the error OOM, or keys are evicted; see maxmemory-policy.'
-          runbook: docs/OPERATIONS.md#redoubtmemoryalmostfull
+          runbook: docs/PROBLEMS.md#redoubtmemoryalmostfull
 
       - alert: RedoubtClientsAlmostFull
         expr: redoubt_connected_clients / redoubt_max_clients > 0.9
@@ -195,7 +195,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of its maxclients'
           description: 'At the limit, new connections are refused.'
-          runbook: docs/OPERATIONS.md#redoubtclientsalmostfull
+          runbook: docs/PROBLEMS.md#redoubtclientsalmostfull
 
       - alert: RedoubtConnectionsRefused
         expr: increase(redoubt_rejected_connections_total{reason!~"auth|tls"}[5m]) > 0
@@ -204,7 +204,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} refuses or closes connections at the limit {{ $labels.reason }}'
           description: 'The log of the node names the limit and a client, with event=refused.'
-          runbook: docs/OPERATIONS.md#redoubtconnectionsrefused
+          runbook: docs/PROBLEMS.md#redoubtconnectionsrefused
 
       - alert: RedoubtLoginsFail
         expr: rate(redoubt_failed_logins_total[5m]) > 0.1
@@ -213,7 +213,7 @@ groups:
         annotations:
           summary: 'logins fail again and again on {{ $labels.instance }}'
           description: 'An application has an old password, or somebody guesses. ACL LOG shows who.'
-          runbook: docs/OPERATIONS.md#redoubtloginsfail
+          runbook: docs/PROBLEMS.md#redoubtloginsfail
 
       - alert: RedoubtCertificateExpires
         expr: redoubt_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
@@ -222,7 +222,7 @@ groups:
         annotations:
           summary: 'the certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}'
           description: 'After that, clients and other nodes refuse connections to this node.'
-          runbook: docs/OPERATIONS.md#redoubtcertificateexpires
+          runbook: docs/PROBLEMS.md#redoubtcertificateexpires
 
       - alert: RedoubtCertificateNotTaken
         expr: redoubt_tls_certificate_reload_failed == 1
@@ -231,7 +231,7 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} cannot use its new certificate'
           description: 'The old one is still in use. If the node stops, it cannot start again.'
-          runbook: docs/OPERATIONS.md#redoubtcertificatenottaken
+          runbook: docs/PROBLEMS.md#redoubtcertificatenottaken
 
       - alert: RedoubtVersionsDiffer
         expr: count by (job) (count by (job, version, revision) (redoubt_build_info)) > 1
@@ -240,4 +240,4 @@ groups:
         annotations:
           summary: '{{ $value }} versions run in {{ $labels.job }}'
           description: 'An upgrade was started but not finished.'
-          runbook: docs/OPERATIONS.md#redoubtversionsdiffer
+          runbook: docs/PROBLEMS.md#redoubtversionsdiffer

@@ -18,7 +18,7 @@ tests:
             exp_annotations:
               summary: 'no node of redoubt answers'
               description: 'Prometheus cannot reach any node. Either all nodes have stopped, or the network is broken.'
-              runbook: docs/OPERATIONS.md#redoubtdown
+              runbook: docs/PROBLEMS.md#redoubtdown
 
   - name: 'the last leader is lost'
     interval: 5s
@@ -34,7 +34,7 @@ tests:
             exp_annotations:
               summary: 'no node of redoubt knows a leader'
               description: 'Reads and writes get the error CLUSTERDOWN.'
-              runbook: docs/OPERATIONS.md#redoubtnoleader
+              runbook: docs/PROBLEMS.md#redoubtnoleader
 
   - name: 'two leaders, first in different terms and then in the same'
     interval: 5s
@@ -52,7 +52,7 @@ tests:
             exp_annotations:
               summary: 'two nodes of redoubt claim leadership of term 7'
               description: 'This must never happen. Either a guarantee of Raft was violated, or two clusters share a Prometheus job.'
-              runbook: docs/OPERATIONS.md#redoubttwoleadersoneterm
+              runbook: docs/PROBLEMS.md#redoubttwoleadersoneterm
 
   - name: 'a disk fills up'
     interval: 1m
@@ -70,7 +70,7 @@ tests:
             exp_annotations:
               summary: 'the disk of n1 is almost full: 64MiB free'
               description: 'The data directory has less free space than min-free-bytes. Writes get the error MISCONF unless a majority of the voters has more free space.'
-              runbook: docs/OPERATIONS.md#redoubtdiskfull
+              runbook: docs/PROBLEMS.md#redoubtdiskfull
       - {eval_time: 5m, alertname: RedoubtDiskFillingUp}
       - eval_time: 80m
         alertname: RedoubtDiskFillingUp
@@ -79,7 +79,7 @@ tests:
             exp_annotations:
               summary: 'the disk of n1 will be full within 4 hours'
               description: 'If the disk fills up as fast as in the last hour, free space will fall below min-free-bytes and writes will be refused.'
-              runbook: docs/OPERATIONS.md#redoubtdiskfillingup
+              runbook: docs/PROBLEMS.md#redoubtdiskfillingup
 
   - name: 'one of three voters stops; a learner does not count'
     interval: 5s
@@ -102,7 +102,7 @@ tests:
             exp_annotations:
               summary: 'n3 does not answer'
               description: 'The node has stopped, or Prometheus cannot reach its HTTP port.'
-              runbook: docs/OPERATIONS.md#redoubtnodedown
+              runbook: docs/PROBLEMS.md#redoubtnodedown
       - eval_time: 2m
         alertname: RedoubtQuorumAtRisk
         exp_alerts:
@@ -110,7 +110,7 @@ tests:
             exp_annotations:
               summary: 'redoubt stops if another voter fails'
               description: '2 voters are running, which is the smallest majority.'
-              runbook: docs/OPERATIONS.md#redoubtquorumatrisk
+              runbook: docs/PROBLEMS.md#redoubtquorumatrisk
       - {eval_time: 2m, alertname: RedoubtDown}
 
   - name: 'two of three voters stop: the majority is already lost'
@@ -128,7 +128,7 @@ tests:
             exp_annotations:
               summary: 'no node of redoubt knows a leader'
               description: 'Reads and writes get the error CLUSTERDOWN.'
-              runbook: docs/OPERATIONS.md#redoubtnoleader
+              runbook: docs/PROBLEMS.md#redoubtnoleader
 
   - name: 'a single node is never at risk of losing its majority'
     interval: 5s
@@ -157,7 +157,7 @@ tests:
             exp_annotations:
               summary: 'n2 knows no leader, but other nodes do'
               description: 'Its clients get the error CLUSTERDOWN.'
-              runbook: docs/OPERATIONS.md#redoubtcutoff
+              runbook: docs/PROBLEMS.md#redoubtcutoff
       - eval_time: 2m
         alertname: RedoubtPeerUnreachable
         exp_alerts:
@@ -165,7 +165,7 @@ tests:
             exp_annotations:
               summary: 'n1 cannot reach n2'
               description: 'Both answer Prometheus, but the connection between them is down.'
-              runbook: docs/OPERATIONS.md#redoubtpeerunreachable
+              runbook: docs/PROBLEMS.md#redoubtpeerunreachable
       - {eval_time: 2m, alertname: RedoubtNoLeader}
 
   - name: 'a peer that has stopped causes another alert'
@@ -195,7 +195,7 @@ tests:
             exp_annotations:
               summary: 'n1 cannot reach n2'
               description: 'Both answer Prometheus, but the connection between them is down.'
-              runbook: docs/OPERATIONS.md#redoubtpeerunreachable
+              runbook: docs/PROBLEMS.md#redoubtpeerunreachable
 
   - name: 'elections'
     interval: 1m
@@ -211,7 +211,7 @@ tests:
             exp_annotations:
               summary: 'the leader of redoubt changes often'
               description: '15 changes within 15 minutes. Each one interrupts reads and writes for a moment.'
-              runbook: docs/OPERATIONS.md#redoubtfrequentelections
+              runbook: docs/PROBLEMS.md#redoubtfrequentelections
 
   - name: 'unknown outcomes: briefly after a leader change, and continuously'
     interval: 1m
@@ -227,7 +227,7 @@ tests:
             exp_annotations:
               summary: 'clients of redoubt do not know the outcome of their writes'
               description: 'Some writes get the error UNCERTAIN, and have done so for longer than one leader change can explain.'
-              runbook: docs/OPERATIONS.md#redoubtuncertainwrites
+              runbook: docs/PROBLEMS.md#redoubtuncertainwrites
 
   - name: 'the leader is overloaded: for a moment, and for longer'
     interval: 1m
@@ -245,7 +245,7 @@ tests:
             exp_annotations:
               summary: 'the leader of redoubt refuses writes'
               description: 'Writes arrive faster than a majority can store them.'
-              runbook: docs/OPERATIONS.md#redoubtoverloaded
+              runbook: docs/PROBLEMS.md#redoubtoverloaded
 
   - name: 'a follower does not catch up'
     interval: 1m
@@ -261,7 +261,7 @@ tests:
             exp_annotations:
               summary: 'n3 is 20k entries behind'
               description: 'The node does not catch up. The newest writes are not stored on it, so it does not protect them.'
-              runbook: docs/OPERATIONS.md#redoubtfollowerbehind
+              runbook: docs/PROBLEMS.md#redoubtfollowerbehind
 
   - name: 'a node executes entries too slowly'
     interval: 15s
@@ -279,7 +279,7 @@ tests:
             exp_annotations:
               summary: 'n2 executes entries more slowly than the cluster commits them'
               description: '90k committed entries are waiting. Reads on this node wait too.'
-              runbook: docs/OPERATIONS.md#redoubtapplybehind
+              runbook: docs/PROBLEMS.md#redoubtapplybehind
 
   - name: 'a slow disk'
     interval: 1m
@@ -298,7 +298,7 @@ tests:
             exp_annotations:
               summary: 'the p99 of fsync on n1 is 203.8ms'
               description: 'Writes wait for fsync. With the default election-timeout of 150 ms, this can also cause elections.'
-              runbook: docs/OPERATIONS.md#redoubtslowfsync
+              runbook: docs/PROBLEMS.md#redoubtslowfsync
 
   - name: 'snapshots fail: a few, and all'
     interval: 10m
@@ -314,7 +314,7 @@ tests:
             exp_annotations:
               summary: 'snapshots of n1 fail (create)'
               description: 'Without snapshots the log grows, and a follower that is far behind cannot catch up.'
-              runbook: docs/OPERATIONS.md#redoubtsnapshotsfail
+              runbook: docs/PROBLEMS.md#redoubtsnapshotsfail
 
   - name: 'the last backup is a day old, and the node that knows of it no longer runs'
     interval: 1h
@@ -331,7 +331,7 @@ tests:
             exp_annotations:
               summary: 'the last backup of redoubt is 1d 3h 0m 0s old'
               description: 'If the cluster is lost, all later writes are lost too.'
-              runbook: docs/OPERATIONS.md#redoubtbackupold
+              runbook: docs/PROBLEMS.md#redoubtbackupold
 
   - name: 'a node restarts repeatedly, another once'
     interval: 1m
@@ -347,7 +347,7 @@ tests:
             exp_annotations:
               summary: 'n1 restarts repeatedly'
               description: '3 starts within 15 minutes.'
-              runbook: docs/OPERATIONS.md#redoubtrestarts
+              runbook: docs/PROBLEMS.md#redoubtrestarts
 
   - name: 'memory, with and without a limit'
     interval: 1m
@@ -365,7 +365,7 @@ tests:
             exp_annotations:
               summary: 'the dataset uses 95% of maxmemory on n1'
               description: 'At the limit, writes that may need memory get the error OOM, or keys are evicted; see maxmemory-policy.'
-              runbook: docs/OPERATIONS.md#redoubtmemoryalmostfull
+              runbook: docs/PROBLEMS.md#redoubtmemoryalmostfull
 
   - name: 'clients'
     interval: 1m
@@ -381,7 +381,7 @@ tests:
             exp_annotations:
               summary: 'n1 has 95% of its maxclients'
               description: 'At the limit, new connections are refused.'
-              runbook: docs/OPERATIONS.md#redoubtclientsalmostfull
+              runbook: docs/PROBLEMS.md#redoubtclientsalmostfull
 
   - name: 'refused connections and failed logins'
     interval: 1m
@@ -399,7 +399,7 @@ tests:
             exp_annotations:
               summary: 'n1 refuses or closes connections at the limit idle'
               description: 'The log of the node names the limit and a client, with event=refused.'
-              runbook: docs/OPERATIONS.md#redoubtconnectionsrefused
+              runbook: docs/PROBLEMS.md#redoubtconnectionsrefused
       - eval_time: 15m
         alertname: RedoubtLoginsFail
         exp_alerts:
@@ -407,7 +407,7 @@ tests:
             exp_annotations:
               summary: 'logins fail again and again on n1'
               description: 'An application has an old password, or somebody guesses. ACL LOG shows who.'
-              runbook: docs/OPERATIONS.md#redoubtloginsfail
+              runbook: docs/PROBLEMS.md#redoubtloginsfail
 
   - name: 'certificates'
     interval: 1m
@@ -424,7 +424,7 @@ tests:
             exp_annotations:
               summary: 'the certificate of n1 expires in 2d 0h 0m 0s'
               description: 'After that, clients and other nodes refuse connections to this node.'
-              runbook: docs/OPERATIONS.md#redoubtcertificateexpires
+              runbook: docs/PROBLEMS.md#redoubtcertificateexpires
       - {eval_time: 5m, alertname: RedoubtCertificateNotTaken}
       - eval_time: 15m
         alertname: RedoubtCertificateNotTaken
@@ -433,7 +433,7 @@ tests:
             exp_annotations:
               summary: 'n1 cannot use its new certificate'
               description: 'The old one is still in use. If the node stops, it cannot start again.'
-              runbook: docs/OPERATIONS.md#redoubtcertificatenottaken
+              runbook: docs/PROBLEMS.md#redoubtcertificatenottaken
 
   - name: 'an upgrade was started but not finished'
     interval: 5m
@@ -450,7 +450,7 @@ tests:
             exp_annotations:
               summary: '2 versions run in redoubt'
               description: 'An upgrade was started but not finished.'
-              runbook: docs/OPERATIONS.md#redoubtversionsdiffer
+              runbook: docs/PROBLEMS.md#redoubtversionsdiffer
 
   - name: 'a node reports a problem'
     interval: 15s
@@ -465,5 +465,5 @@ tests:
             exp_annotations:
               summary: 'n1 has the problem disk_stalled'
               description: 'redoubt status and the log of the node have the details.'
-              runbook: docs/OPERATIONS.md#redoubtproblem
+              runbook: docs/PROBLEMS.md#redoubtproblem
       - {eval_time: 3m, alertname: RedoubtProblem}

@@ -18,7 +18,7 @@ import (
 
 var allReleases = flag.Bool("all", false, "upgrade from all releases, not only from the oldest and the newest")
 
-const exitLevel = 4 // docs/OPERATIONS.md, "Exit codes"
+const exitLevel = 4 // docs/PROBLEMS.md#exit-codes
 
 // running is a cluster with data and clients.
 type running struct {

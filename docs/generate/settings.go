@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"strings"
 
 	"redoubt/cli"
@@ -10,30 +9,11 @@ import (
 	"redoubt/stats"
 )
 
-// operationsPage returns docs/OPERATIONS.md with new tables.
-func operationsPage() ([]byte, error) {
-	text, err := os.ReadFile("../OPERATIONS.md")
-	if err != nil {
-		return nil, err
-	}
-	page := string(text)
-	for name, table := range map[string]string{"settings": settingsTable(), "parameters": parametersTable(), "metrics": metricsTable()} {
-		begin, end := "<!-- generated: "+name+" -->\n", "<!-- end -->\n"
-		head, rest, ok := strings.Cut(page, begin)
-		_, tail, ok2 := strings.Cut(rest, end)
-		if !ok || !ok2 {
-			return nil, fmt.Errorf("OPERATIONS.md has no place for the table of %s", name)
-		}
-		page = head + begin + table + "\n" + end + tail
-	}
-	return []byte(page), nil
-}
-
 func settingsTable() string {
 	var b strings.Builder
 	for _, s := range config.Rows() {
 		if s.Group != nil {
-			fmt.Fprintf(&b, "\n**%s**\n\n| Setting | Value | Default | Live | Meaning |\n|---|---|---|---|---|\n", s.Group.Title)
+			fmt.Fprintf(&b, "\n### %s\n\n| Setting | Value | Default | Live | Meaning |\n|---|---|---|---|---|\n", s.Group.Title)
 		}
 		live := ""
 		if s.Live {
