@@ -14,12 +14,6 @@ const completionUsage = `Print a script for completion of subcommands and flags 
 Usage: redoubt completion bash
        redoubt completion zsh
        redoubt completion fish
-
-For the current shell, or at the end of ~/.bashrc or ~/.zshrc:
-
-  source <(redoubt completion bash)
-  source <(redoubt completion zsh)
-  redoubt completion fish | source
 `
 
 type completionCommand struct {

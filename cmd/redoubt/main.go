@@ -183,11 +183,16 @@ func usageError(stderr io.Writer, err any, help string) int {
 }
 
 func (c command) writeHelp(w io.Writer) {
-	if c.name != "help" {
+	if c.name == "help" {
+		writeOverview(w)
+	} else {
 		io.WriteString(w, c.usage)
 		cli.WriteFlags(w, cli.Flags(c.flags))
-		return
 	}
+	writeExamples(w, examples()[c.name])
+}
+
+func writeOverview(w io.Writer) {
 	io.WriteString(w, "redoubt is a Redis-protocol-compatible replicated datastore.\n\nUsage: redoubt [subcommand] [--name value]…\n\n")
 	for _, c := range listedCommands() {
 		fmt.Fprintf(w, "  %-11s%s\n", c.name, c.summary)
