@@ -6,11 +6,14 @@
 // The programs in programs/ need their libraries; without them they are skipped. go-redis is always
 // available.
 //
-//	apt-get install python3-redis libhiredis-dev gcc
+//	apt-get install python3-redis ruby-redis libhiredis-dev gcc
 //	npm install --prefix .clients redis ioredis
 //	make clients
 //
 // All programs run at the same time. The test prints a table of the results. If a value is skipped, a
 // write was executed twice. This is an error, unless the client got an error in between: then the
 // outcome of that write was unknown.
+//
+// TestExamples runs the programs of docs/CLIENTS.md. The one in Java needs a JDK, and Jedis with its
+// libraries in CLASSPATH. The one for .NET is not run.
 package clients
