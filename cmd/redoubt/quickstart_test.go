@@ -93,7 +93,7 @@ const prelude = redisCLI + `
 declare -A web
 redoubt() {
 	case $1 in import | export | backup | restore) command redoubt "$@"; return ;; esac
-	case "$*" in *--cluster* | *--config*) ;; *) export REDOUBT_ADDR=127.0.0.1:$BASE ;; esac
+	case "$*" in dev) set -- dev --port $((BASE + 1)) ;; *--cluster* | *--config*) ;; *) export REDOUBT_ADDR=127.0.0.1:$BASE ;; esac
 	exec redoubt "$@" >>nodes.log 2>&1
 }
 kill() { # waits for all of them, so that bash does not report their ends later
@@ -105,6 +105,7 @@ kill() { # waits for all of them, so that bash does not report their ends later
 started() { # PID words of the command
 	local pid=$1 id=0
 	[ "$2" = redoubt ] || return
+	[ "$3" = dev ] && web[$pid]="$((BASE + 1001)) $((BASE + 1002)) $((BASE + 1003))" && return
 	while [ $# -gt 0 ]; do
 		[ "$1" = --id ] && id=${2#n}
 		shift
@@ -112,10 +113,12 @@ started() { # PID words of the command
 	web[$pid]=$((BASE + id + 1000))
 }
 ready() {
-	local pid
+	local pid port
 	for pid in "${!web[@]}"; do
-		while builtin kill -0 $pid 2>/dev/null && ! curl -fs http://127.0.0.1:${web[$pid]}/readyz >/dev/null; do
-			sleep 0.02
+		for port in ${web[$pid]}; do
+			while builtin kill -0 $pid 2>/dev/null && ! curl -fs http://127.0.0.1:$port/readyz >/dev/null; do
+				sleep 0.02
+			done
 		done
 	done
 }
