@@ -1,0 +1,38 @@
+{{- /* Refuses values that would stop a cluster or put its data at risk. It creates no object. */}}
+{{- $name := include "redoubt.name" . }}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" $name) }}
+  {{- fail (printf "the name %s must begin with a letter, and have no dot and at most 52 characters" $name) }}
+{{- end }}
+
+{{- range $setting, $_ := .Values.settings }}
+  {{- if regexMatch "^(id|cluster|join|announce|(peer-|http-)?addr|bind|port|(data-)?dir|config|requirepass.*|cluster-secret.*|tls(-http|-replication|-auth-clients|-.*-file)?)$" $setting }}
+    {{- fail (printf "settings.%s: the chart sets this itself" $setting) }}
+  {{- end }}
+{{- end }}
+
+{{- if and .Values.auth.password .Values.auth.existingSecret }}
+  {{- fail "set auth.password or auth.existingSecret, not both" }}
+{{- end }}
+
+{{- if and (or (hasPrefix "/" .Values.backup.to) (hasPrefix "/" .Values.restore.from)) (not .Values.backup.existingClaim) }}
+  {{- fail "a backup in a directory needs backup.existingClaim" }}
+{{- end }}
+
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- $now := int .spec.replicas }}
+  {{- $new := int $.Values.replicas }}
+  {{- if and (lt $new $now) (ne $new (int $.Values.membersRemovedDownTo)) }}
+    {{- fail (printf "%s has %d nodes, but replicas is %d. A stopped node still counts for the majority. Set replicas=%d, or first remove the last members with \"redoubt member remove\" and then set membersRemovedDownTo=%d" $name $now $new $now $new) }}
+  {{- end }}
+  {{- if $.Values.restore.from }}
+    {{- fail (printf "%s has nodes. A restore makes a new cluster, so install it as a new release" $name) }}
+  {{- end }}
+{{- end }}
+
+{{- if not .Values.restore.from }}
+  {{- with lookup "batch/v1" "Job" .Release.Namespace (printf "%s-restore" $name) }}
+    {{- if not (dig "status" "succeeded" 0 .) }}
+      {{- fail (printf "the job %s-restore has not succeeded, so the nodes would start without the data" $name) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
