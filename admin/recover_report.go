@@ -29,7 +29,7 @@ func (s *survivor) describe(w io.Writer) {
 		fmt.Fprintf(t, "  snapshot\tnone\n")
 	}
 	if s.found.TornBytes > 0 {
-		fmt.Fprintf(t, "  torn tail\t%d bytes, which were never acknowledged\n", s.found.TornBytes)
+		fmt.Fprintf(t, "  torn tail\t%d bytes, which were never confirmed\n", s.found.TornBytes)
 	}
 	for i, m := range s.config.Members {
 		title := ""
@@ -60,7 +60,7 @@ func describeLogs(w io.Writer, all []*survivor) {
 // describeLoss describes what may be lost, as far as this disk knows.
 func (s *survivor) describeLoss(w io.Writer) {
 	fmt.Fprintf(w, `What may be lost
-  Everything after index %d. A majority without %s may have committed and acknowledged
+  Everything after index %d. A majority without %s may have committed and confirmed
   any number of writes that never reached this disk. This disk cannot show whether there
   were any. This log was last written at %s: look for writes of clients
   after that time, and also before it if this node was behind.
@@ -78,7 +78,7 @@ func (s *survivor) describeLoss(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, `  Entries with writes after index %d: %d. This disk does not know whether they were
-  committed. Now all of them will be. Some may have been acknowledged. Others may have
+  committed. Now all of them will be. Some may have been confirmed. Others may have
   got the reply UNCERTAIN or none, or the lost majority may have discarded them. These
   writes will now appear.
 

@@ -79,7 +79,7 @@ func (s *Settings) checkPorts(refuse func(string, ...any)) {
 func (s *Settings) Warnings() []string {
 	var out []string
 	if !s.Fsync {
-		out = append(out, "fsync is off: a power failure may lose acknowledged writes")
+		out = append(out, "fsync is off: a power failure may lose confirmed writes")
 	}
 	if s.Reads == "local" {
 		out = append(out, "reads are local: they may return old values")

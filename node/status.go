@@ -43,9 +43,9 @@ func (p *process) greet(created bool) {
 	case n == 0:
 		fmt.Fprintf(w, "  joining    this node was added to a cluster; it becomes a voter when it has caught up\n")
 	case n > 1:
-		fmt.Fprintf(w, "  cluster    %d members; a write is acknowledged when it is on %d disks\n", len(s.Config.Members), n/2+1)
+		fmt.Fprintf(w, "  cluster    %d members; a write is confirmed when it is on %d disks\n", len(s.Config.Members), n/2+1)
 	default:
-		fmt.Fprintf(w, "  single     a write is acknowledged when it is on disk; add other nodes with --join, see redoubt help serve\n")
+		fmt.Fprintf(w, "  single     a write is confirmed when it is on disk; add other nodes with --join, see redoubt help serve\n")
 	}
 	if c.IsOpenToAll() {
 		fmt.Fprintf(w, "  WARNING    %s\n", config.OpenToAllWarning)
@@ -55,7 +55,7 @@ func (p *process) greet(created bool) {
 		fmt.Fprintf(w, "  WARNING    %s\n", diskWarning)
 	}
 	if !c.Fsync {
-		fmt.Fprintf(w, "  WARNING    --fsync no: a power failure may lose acknowledged writes\n")
+		fmt.Fprintf(w, "  WARNING    --fsync no: a power failure may lose confirmed writes\n")
 	}
 }
 

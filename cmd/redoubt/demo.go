@@ -17,7 +17,7 @@ Usage: redoubt demo [--nodes N] [--auto] [--speed X]
 It starts the nodes on this machine, with clients that write all the time. The tour
 has seven steps. Enter starts each one: the leader is killed, the network is split, a
 follower returns by snapshot. At the end, it checks that every node has every
-acknowledged write. At any time, you can also kill, disconnect or freeze nodes by
+confirmed write. At any time, you can also kill, disconnect or freeze nodes by
 keys. All data is deleted at the end.
 `
 

@@ -130,7 +130,7 @@ func TestDemo(t *testing.T) {
 		`! n\d was killed: SIGKILL to process \d+`,
 		`=> n\d led [\d.]+ m?s after n\d was killed`,
 		`=> n\d was ready [\d.]+ m?s after its start`,
-		`=> [\d,]+ writes were acknowledged within`,
+		`=> [\d,]+ writes were confirmed within`,
 		`=> n\d was [\d,]+ entries behind and caught up within`,
 		`> SET side minority +\(error\) CLUSTERDOWN`,
 		`> SET side majority +OK`,
@@ -142,7 +142,7 @@ func TestDemo(t *testing.T) {
 		`> REDOUBT MEMBER REMOVE n\d +OK`,
 		`n\d has ended by itself: exit code 3`,
 		`=> n\d had left after [\d.]+ m?s, its process ended with exit code 3, and`,
-		`=> Proved\. [\d,]+ acknowledged writes, read through each of 3 nodes: all are`,
+		`=> Proved\. [\d,]+ confirmed writes, read through each of 3 nodes: all are`,
 	} {
 		if !regexp.MustCompile(want).MatchString(text) {
 			t.Errorf("nothing like %q", want)
@@ -176,7 +176,7 @@ func TestDemoProofFails(t *testing.T) {
 	if _, err := c.Do("FLUSHALL"); err != nil {
 		t.Fatal(err)
 	}
-	if code := d.end(); code != exitError || !strings.Contains(d.text.String(), "was acknowledged and is not there") {
+	if code := d.end(); code != exitError || !strings.Contains(d.text.String(), "was confirmed and is not there") {
 		t.Errorf("exit code %d\n%s", code, &d.text)
 	}
 }

@@ -17,7 +17,7 @@ Usage: redoubt recover --data-dir DIR --id NAME [--announce ADDR]
 
 If a majority can still be started, start those nodes instead: then no data is lost.
 This command may lose writes that a majority had without this node, and writes that
-were never acknowledged may appear. It describes this and asks before it changes
+were never confirmed may appear. It describes this and asks before it changes
 anything. Choose the node with the best log; --compare finds it.
 
 The node keeps all its entries and becomes the only member of a new cluster with a

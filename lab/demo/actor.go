@@ -87,9 +87,9 @@ func (a *actor) awaitNewLeader(above uint64) (next leadership) {
 	return next
 }
 
-// awaitWrites waits for a write that was acknowledged after the given time.
+// awaitWrites waits for a write that was confirmed after the given time.
 func (a *actor) awaitWrites(after time.Time) {
-	a.await("an acknowledged write", func() bool { return a.Load.Counts().LastAck.After(after) })
+	a.await("a confirmed write", func() bool { return a.Load.Counts().LastAck.After(after) })
 }
 
 func (a *actor) status(n *cluster.Node) *server.StatusPage {

@@ -58,7 +58,7 @@ func (a *actor) killLeader() {
 	next := a.awaitNewLeader(term)
 	a.awaitWrites(next.at)
 	now := a.Load.Counts()
-	a.conclude("%s led %s after %s was killed. The longest time without an acknowledged write was %s. %s",
+	a.conclude("%s led %s after %s was killed. The longest time without a confirmed write was %s. %s",
 		next.node, short(next.at.Sub(began)), leader.ID, short(now.LongestGap), unclear(now.Unknown-before.Unknown))
 }
 
@@ -93,8 +93,8 @@ func (a *actor) killFollower() {
 	a.Load.Bulk(bulk, leader, bulkWrites)
 	a.must(a.ctx.Err())
 	now := a.Load.Counts()
-	a.conclude("%s writes were acknowledged within %s, without %s. The longest time without one was %s.",
-		screen.Whole(now.Acknowledged-before.Acknowledged), short(time.Since(began)), a.victim.ID, short(now.LongestGap))
+	a.conclude("%s writes were confirmed within %s, without %s. The longest time without one was %s.",
+		screen.Whole(now.Confirmed-before.Confirmed), short(time.Since(began)), a.victim.ID, short(now.LongestGap))
 }
 
 func (a *actor) catchUp() {
@@ -144,7 +144,7 @@ func (a *actor) split() {
 	reply := a.awaitReply(majority[0], "OK", "SET", "side", "majority")
 	a.warn("%s> SET side minority   %s", leader.ID, refusal)
 	a.info("%s> SET side majority   %s", majority[0].ID, reply)
-	a.conclude("%s leads the majority. The longest time without an acknowledged write was %s. %s, the old leader, replies CLUSTERDOWN: the write was not executed.",
+	a.conclude("%s leads the majority. The longest time without a confirmed write was %s. %s, the old leader, replies CLUSTERDOWN: the write was not executed.",
 		next.node, short(gap), leader.ID)
 }
 
@@ -205,7 +205,7 @@ func (a *actor) prove() {
 		a.must(fmt.Errorf("the proof has failed: %w", err))
 	}
 	c := a.Load.Counts()
-	a.conclude("Proved. %s acknowledged writes, read through each of %d nodes: all are there. %s refused: none is there. "+
+	a.conclude("Proved. %s confirmed writes, read through each of %d nodes: all are there. %s refused: none is there. "+
 		"%s with unknown outcome: %s took effect. All states have the same hash, %s.",
-		screen.Whole(c.Acknowledged), len(a.Cluster.Nodes), screen.Whole(c.Refused), screen.Whole(c.Unknown), screen.Whole(tookEffect), p.StateHash)
+		screen.Whole(c.Confirmed), len(a.Cluster.Nodes), screen.Whole(c.Refused), screen.Whole(c.Unknown), screen.Whole(tookEffect), p.StateHash)
 }

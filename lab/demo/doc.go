@@ -8,7 +8,7 @@
 //	actor.go    executes an act: the steps that acts consist of, and how they fail
 //	stage.go    the cluster, its clients and their current state
 //	load.go     the clients that write all the time, and the ledger of their writes
-//	proof.go    checks on each node that all acknowledged writes exist
+//	proof.go    checks on each node that all confirmed writes exist
 //	frame.go    the content of the screen
 //	tour.go     the terminal program, on package screen: the keys and the place in the story
 //	play.go     the same story as plain text, without a terminal and without keys
@@ -22,8 +22,8 @@
 // # Writes
 //
 // There is one client per node. It writes through that node, one key after the other, and never
-// repeats a write. A write is acknowledged, refused with an error which guarantees that it was not
-// executed, or has an unknown outcome. The proof checks all of them: acknowledged writes must exist,
+// repeats a write. A write is confirmed, refused with an error which guarantees that it was not
+// executed, or has an unknown outcome. The proof checks all of them: confirmed writes must exist,
 // refused ones must not, and the others may.
 //
 // # Ownership

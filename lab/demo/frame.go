@@ -195,7 +195,7 @@ func (l *Look) writes(width int) string {
 		total += n
 	}
 	return "  " + screen.Row{
-		{Title: "acknowledged", Width: 10, Text: screen.Whole(l.Acknowledged), Style: screen.Good},
+		{Title: "confirmed", Width: 10, Text: screen.Whole(l.Confirmed), Style: screen.Good},
 		{Title: "refused", Width: 6, Text: screen.Whole(l.Refused)},
 		{Title: "unknown", Width: 5, Text: screen.Whole(l.Unknown)},
 		{Title: "longest gap", Width: 8, Text: short(l.LongestGap)},

@@ -37,7 +37,7 @@ func cast(nodes int) Look {
 	}
 	l.Members[0].Role = monitor.RoleLeader
 	l.Leader, l.Quorum, l.MembersUp = "n1", true, nodes
-	l.Acknowledged, l.Refused, l.Unknown, l.LongestGap = 12012, 6, 2, 187*time.Millisecond
+	l.Confirmed, l.Refused, l.Unknown, l.LongestGap = 12012, 6, 2, 187*time.Millisecond
 	for i := range 200 {
 		l.Curve = append(l.Curve, math.Round(20+6*math.Sin(float64(i)/4)))
 	}
@@ -79,7 +79,7 @@ func scenes() map[string]*scene {
 	all["killed"] = killed
 
 	split := at(3, 1, 5)
-	split.result = "n3 leads the majority. The longest time without an acknowledged write was 189 ms. n1, the old leader, replies CLUSTERDOWN: the write was not executed."
+	split.result = "n3 leads the majority. The longest time without a confirmed write was 189 ms. n1, the old leader, replies CLUSTERDOWN: the write was not executed."
 	split.selected = "n2"
 	for i := range 2 {
 		split.look.Nodes[i].State, split.look.Members[i].Role = Cut, monitor.RoleCandidate
@@ -104,7 +104,7 @@ func scenes() map[string]*scene {
 
 	proof := at(6, 0, 5)
 	proof.over = true
-	proof.result = "Proved. 16,706 acknowledged writes, read through each of 5 nodes: all are there. 1 refused: none is there. 5 with unknown outcome: 3 took effect. All states have the same hash, 0e4b507b6b09fc1e."
+	proof.result = "Proved. 16,706 confirmed writes, read through each of 5 nodes: all are there. 1 refused: none is there. 5 with unknown outcome: 3 took effect. All states have the same hash, 0e4b507b6b09fc1e."
 	for i := range proof.look.Members {
 		proof.look.Members[i].Figures.StatusPage.First = 12001
 		proof.look.Members[i].Figures.StatusPage.Snapshot = 12000
@@ -113,10 +113,10 @@ func scenes() map[string]*scene {
 
 	failed := at(6, 0, 9)
 	failed.failed, failed.look.Quorum = true, false
-	failed.result = errors.New("the proof has failed: demo:n1:0000017 was acknowledged and is not there, read through n1; " +
-		strings.Repeat("demo:n1:0000018 was acknowledged and is not there, read through n1; ", 9)).Error()
+	failed.result = errors.New("the proof has failed: demo:n1:0000017 was confirmed and is not there, read through n1; " +
+		strings.Repeat("demo:n1:0000018 was confirmed and is not there, read through n1; ", 9)).Error()
 	failed.look.die(8, Paused)
-	failed.look.Acknowledged, failed.look.Refused, failed.look.Unknown, failed.look.LongestGap = 123456789, 123456, 1234, time.Hour
+	failed.look.Confirmed, failed.look.Refused, failed.look.Unknown, failed.look.LongestGap = 123456789, 123456, 1234, time.Hour
 	for _, m := range failed.look.Members[:8] {
 		m.Term, m.First, m.StatusPage.Last, m.Commit, m.Lag = 123456, 123456789012, 123456789012, 123456789012, 1234567
 	}

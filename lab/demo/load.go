@@ -14,7 +14,7 @@ import (
 
 const (
 	writePause    = 15 * time.Millisecond  // between two writes of a client
-	refusedPause  = 100 * time.Millisecond // after a write that was not acknowledged
+	refusedPause  = 100 * time.Millisecond // after a write that was not confirmed
 	clientTimeout = 3 * time.Second        // much longer than the nodes' timeouts
 	pointLength   = 100 * time.Millisecond // of a point of the curve
 	maxPoints     = 1024
@@ -25,9 +25,9 @@ const (
 type outcome byte
 
 const (
-	acknowledged outcome = iota
-	refused              // certainly not executed
-	unknown              // may or may not have been executed
+	confirmed outcome = iota
+	refused           // certainly not executed
+	unknown           // may or may not have been executed
 )
 
 // refusals are the error codes which guarantee that the command was not executed.
@@ -46,9 +46,9 @@ type Load struct {
 
 // Counts has the results of the clients.
 type Counts struct {
-	Acknowledged, Refused, Unknown int
-	LastAck                        time.Time
-	LongestGap                     time.Duration // longest time between two acknowledged writes of all clients since Mark
+	Confirmed, Refused, Unknown int
+	LastAck                     time.Time
+	LongestGap                  time.Duration // longest time between two confirmed writes of all clients since Mark
 }
 
 // writer is a client. It writes through only one node.
@@ -150,7 +150,7 @@ func (w *writer) key(number int) string { return fmt.Sprintf("demo:%s:%07d", w.n
 
 func valueOf(key string) string { return "the value of " + key }
 
-// write writes the next key, and reports whether that was acknowledged.
+// write writes the next key, and reports whether that was confirmed.
 func (l *Load) write(w *writer) bool {
 	if w.conn == nil {
 		if w.conn, _ = w.node.Dial(clientTimeout); w.conn == nil {
@@ -164,13 +164,13 @@ func (l *Load) write(w *writer) bool {
 		w.disconnect()
 	}
 	l.note(w, out, time.Now())
-	return out == acknowledged
+	return out == confirmed
 }
 
 func judge(v resp.Value) outcome {
 	switch reply, failed := errors.AsType[resp.ErrorReply](v.Err()); {
 	case !failed:
-		return acknowledged
+		return confirmed
 	case slices.Contains(refusals, reply.Code()):
 		return refused
 	}
@@ -194,8 +194,8 @@ func (l *Load) note(w *writer, out outcome, now time.Time) {
 		c.Refused++
 	case unknown:
 		c.Unknown++
-	case acknowledged:
-		c.Acknowledged++
+	case confirmed:
+		c.Confirmed++
 		if w.steady {
 			c.LongestGap, c.LastAck = max(c.LongestGap, now.Sub(c.LastAck)), now
 		}
@@ -220,7 +220,7 @@ func (l *Load) Counts() Counts {
 	return c
 }
 
-// Rates counts the acknowledged writes in each complete tenth of a second, and those of the last second
+// Rates counts the confirmed writes in each complete tenth of a second, and those of the last second
 // by node.
 func (l *Load) Rates(now time.Time) (curve []float64, perSecond map[string]int) {
 	l.mu.Lock()
@@ -232,10 +232,10 @@ func (l *Load) Rates(now time.Time) (curve []float64, perSecond map[string]int) 
 	for _, w := range l.writers {
 		for i := len(w.ledger) - 1; w.steady && i >= 0 && w.ledger[i].at >= start; i-- {
 			done := w.ledger[i]
-			if done.outcome == acknowledged && done.at < end {
+			if done.outcome == confirmed && done.at < end {
 				curve[(done.at-start)/pointLength]++
 			}
-			if done.outcome == acknowledged && age-done.at <= time.Second {
+			if done.outcome == confirmed && age-done.at <= time.Second {
 				perSecond[w.node.ID]++
 			}
 		}

@@ -53,7 +53,7 @@ func TestFailedRequestIsReported(t *testing.T) {
 		s := &Stage{Load: &Load{}}
 		before := s.Load.Counts()
 		check := func(a *actor) { a.expectNoFailures(before) }
-		s.Load.note(&writer{}, acknowledged, noon)
+		s.Load.note(&writer{}, confirmed, noon)
 		if _, err := s.perform(t.Context(), check); err != nil {
 			t.Error(err)
 		}

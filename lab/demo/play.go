@@ -67,6 +67,6 @@ func plainEvent(e monitor.Event) string {
 
 // plainLook has the table of nodes and the results of the clients, without colours.
 func plainLook(l Look) string {
-	return fmt.Sprintf("%s\n  writes: %s acknowledged, %s refused, %s of unknown outcome; longest gap %s",
-		ansi.Strip(strings.Join(l.table(80, ""), "\n")), screen.Whole(l.Acknowledged), screen.Whole(l.Refused), screen.Whole(l.Unknown), short(l.LongestGap))
+	return fmt.Sprintf("%s\n  writes: %s confirmed, %s refused, %s of unknown outcome; longest gap %s",
+		ansi.Strip(strings.Join(l.table(80, ""), "\n")), screen.Whole(l.Confirmed), screen.Whole(l.Refused), screen.Whole(l.Unknown), short(l.LongestGap))
 }

@@ -80,8 +80,8 @@ func (p *proof) find(node, key string, out outcome, v resp.Value) {
 	switch there := !v.Null; {
 	case there && v.Str != valueOf(key):
 		wrong = fmt.Sprintf("has %q, which nobody wrote", v.Str)
-	case out == acknowledged && !there:
-		wrong = "was acknowledged and is not there"
+	case out == confirmed && !there:
+		wrong = "was confirmed and is not there"
 	case out == refused && there:
 		wrong = "was refused and is there"
 	case out == unknown && there:

@@ -16,8 +16,8 @@ func TestFind(t *testing.T) {
 		v    resp.Value
 		want string // part of the error
 	}{
-		{"acknowledged and there", acknowledged, there, ""},
-		{"acknowledged and lost", acknowledged, nothing, "was acknowledged and is not there"},
+		{"confirmed and there", confirmed, there, ""},
+		{"confirmed and lost", confirmed, nothing, "was confirmed and is not there"},
 		{"refused and not there", refused, nothing, ""},
 		{"refused and there", refused, there, "was refused and is there"},
 		{"unknown and there", unknown, there, ""},

@@ -136,8 +136,8 @@ const (
 type Look struct {
 	monitor.Snapshot
 	Counts
-	Curve     []float64      // acknowledged writes in each tenth of a second
-	PerSecond map[string]int // acknowledged writes, by node
+	Curve     []float64      // confirmed writes in each tenth of a second
+	PerSecond map[string]int // confirmed writes, by node
 	Nodes     []NodeLook
 }
 

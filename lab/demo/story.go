@@ -31,7 +31,7 @@ func (s *Stage) Story() []Step {
 				inWords[n], s.commands()),
 				"do it here", (*actor).useAnyNode},
 		}, "The table shows the term, the first and last entry of each log, the newest committed and the newest applied entry, " +
-			"and how many entries a node has not applied yet (lag). Below it are the acknowledged writes of one client per node."},
+			"and how many entries a node has not applied yet (lag). Below it are the confirmed writes of one client per node."},
 		{"The leader dies", []Act{
 			{"Every write goes through the leader. Now its process is killed with SIGKILL, so it cannot save data or warn the others. " +
 				"Watch the roles and the curve of the writes while the others elect a new leader in a new term.",
@@ -68,7 +68,7 @@ func (s *Stage) Story() []Step {
 				"remove the leader", (*actor).removeLeader},
 		}, "In this way you can replace machines without an interruption. The name of a removed node is never used again."},
 		{"The proof", []Act{
-			{"The clients pause. Each of their writes is read through each node: acknowledged writes must exist, and refused ones must not. " +
+			{"The clients pause. Each of their writes is read through each node: confirmed writes must exist, and refused ones must not. " +
 				"The hash of the whole state must be the same on all nodes.",
 				"prove it", (*actor).prove},
 		}, ""},

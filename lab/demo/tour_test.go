@@ -205,7 +205,7 @@ func TestKeys(t *testing.T) {
 		break
 	}
 	k.press("2", "k") // the proof repairs the cluster
-	k.await("writes", func(l Look) bool { return l.Acknowledged > 50 })
+	k.await("writes", func(l Look) bool { return l.Confirmed > 50 })
 
 	result, err := s.perform(t.Context(), (*actor).prove)
 	if err != nil || !strings.HasPrefix(result, "Proved. ") {
@@ -215,7 +215,7 @@ func TestKeys(t *testing.T) {
 	if _, err := do(s.Cluster.Nodes[0], "DEL", s.Load.writers[2].key(0)); err != nil {
 		t.Fatal(err)
 	}
-	want := "demo:n3:0000000 was acknowledged and is not there, read through n1"
+	want := "demo:n3:0000000 was confirmed and is not there, read through n1"
 	if _, err := s.perform(t.Context(), (*actor).prove); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("after a DEL: %v, want %s", err, want)
 	}
