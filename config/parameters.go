@@ -169,7 +169,7 @@ func ignoredForData() []*Family {
 
 func ignoredForReplication() []*Family {
 	return []*Family{
-		family(NoEffect, "A write is acknowledged when a majority of the voters has it, never earlier or later. WAIT can ask for more nodes.",
+		family(NoEffect, "A write is confirmed when a majority of the voters has it, never earlier or later. WAIT can ask for more nodes.",
 			parameter("min-replicas-max-lag min-slaves-max-lag", "10", count)),
 		family(NoEffect, "The nodes replicate with Raft, and a follower passes writes to the leader. See heartbeat and election-timeout.",
 			parameter("repl-backlog-size", "1048576", size(1).clamped(16<<10, math.MaxInt64)),
@@ -261,7 +261,7 @@ func limited() []*Family {
 		family(Limited, "Every voter can become the leader, so 0 is not accepted.",
 			parameter("replica-priority slave-priority", "100", count),
 		).refusing(func(_ *Settings, value string) bool { return value == "0" }),
-		family(Limited, "A write is acknowledged when a majority of the voters has it. So the highest value is the number of replicas in a "+
+		family(Limited, "A write is confirmed when a majority of the voters has it. So the highest value is the number of followers in a "+
 			"majority: 0 with one voter, 1 with three, 2 with five. WAIT can ask for more nodes.",
 			parameter("min-replicas-to-write min-slaves-to-write", "0", count),
 		).refusing(exceedsMajority),
@@ -271,7 +271,7 @@ func limited() []*Family {
 	}
 }
 
-// exceedsMajority reports whether a write may be acknowledged with fewer replicas than value.
+// exceedsMajority reports whether a write may be confirmed with fewer replicas than value.
 func exceedsMajority(s *Settings, value string) bool {
 	replicas, err := strconv.Atoi(value)
 	return err != nil || replicas > s.Voters/2

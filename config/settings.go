@@ -56,8 +56,8 @@ type Settings struct {
 	TLSClientUser  string      `name:"tls-auth-clients-user" enum:"off,CN" default:"off" help:"CN: a client logs in as the user whose name is the common name of its certificate. If there is no such user, the client logs in with AUTH."`
 	TLSProtocols   TLSVersions `name:"tls-protocols" placeholder:"VERSIONS" shown:"TLSv1.2 TLSv1.3" help:"Accepted versions of TLS."`
 
-	Fsync bool   `name:"fsync" group:"Safety" placeholder:"yes|no" default:"yes" help:"Force every write to disk before the reply. With no, a power failure may lose acknowledged writes."`
-	Reads string `name:"reads" enum:"linearizable,lease,local" default:"linearizable" help:"linearizable: on any node, a read sees every write that was acknowledged before the read began. lease: the same as long as no clock is more than 10 % fast or slow, and the leader answers without asking the others; see docs/CONSISTENCY.md#lease-reads. local: a node answers from its own state, which may be old."`
+	Fsync bool   `name:"fsync" group:"Safety" placeholder:"yes|no" default:"yes" help:"Force every write to disk before the reply. With no, a power failure may lose confirmed writes."`
+	Reads string `name:"reads" enum:"linearizable,lease,local" default:"linearizable" help:"linearizable: on any node, a read sees every write that was confirmed before the read began. lease: the same as long as no clock is more than 10 % fast or slow, and the leader answers without asking the others; see docs/CONSISTENCY.md#lease-reads. local: a node answers from its own state, which may be old."`
 
 	Heartbeat          time.Duration `name:"heartbeat" group:"Timing" placeholder:"DURATION" min:"3ms" max:"10s" default:"30ms" help:"Time between two heartbeats of an idle leader."`
 	ElectionTimeout    time.Duration `name:"election-timeout" placeholder:"DURATION" min:"10ms" max:"5m" default:"150ms" help:"A follower starts an election if it hears nothing from the leader for this time. Each follower waits a random time between this and twice this. Choose much more than the round trip between nodes and the duration of an fsync."`

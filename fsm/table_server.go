@@ -122,7 +122,7 @@ var introspectionCommands = []*Spec{
 		Name: "shutdown", Arity: -1, Flags: adminFlags | FlagNoMulti | FlagAllowBusy,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
 		Summary:     "Transfers leadership and stops the node.",
-		Differences: "Every acknowledged write is stored in all cases.",
+		Differences: "Every confirmed write is stored in all cases.",
 	},
 	{
 		Name: "time", Arity: 1, Flags: sessionFastFlags,

@@ -69,8 +69,10 @@ func TestAlertsAreExplainedAndTested(t *testing.T) {
 				t.Errorf("%s lacks %q", name, needed)
 			}
 		}
-		if !strings.Contains(string(page), "\n### "+name+"\n\n") {
-			t.Errorf("docs/PROBLEMS.md does not explain %s", name)
+		_, severity, _ := strings.Cut(body, "{severity: ")
+		severity, _, _ = strings.Cut(severity, "}")
+		if !regexp.MustCompile(`\n### ` + name + `\n\n(?i:` + severity + `)\. \*\*`).Match(page) {
+			t.Errorf("docs/PROBLEMS.md has no section %s that begins with its severity and, in bold, what to do", name)
 		}
 		if fires := regexp.MustCompile(`alertname: ` + name + `\n +exp_alerts:`); !fires.Match(tests) {
 			t.Errorf("no test fires %s", name)

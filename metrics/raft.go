@@ -74,7 +74,7 @@ type Peers struct {
 
 func newPeers(b *builder) *Peers {
 	return &Peers{
-		roundTrip: b.histogramVec("redoubt_raft_peer_round_trip_seconds", "Time from sending an append to the acknowledgement that it is on the peer's disk, leader only.", fastSeconds(), "peer"),
+		roundTrip: b.histogramVec("redoubt_raft_peer_round_trip_seconds", "Time from sending entries to the reply that they are on the follower's disk, leader only.", fastSeconds(), "peer"),
 	}
 }
 

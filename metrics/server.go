@@ -34,7 +34,7 @@ func newServer(b *builder) *Server {
 		FailedLogins: b.counter("redoubt_failed_logins_total", "Wrong passwords and tokens, and logins that did not get their turn."),
 		errors:       b.counterVec("redoubt_errors_total", "Error replies by RESP error code. Codes that scripts invent count as other.", "code"),
 	}
-	latency := b.histogramVec("redoubt_command_latency_seconds", "Server-side latency from parsed command to reply queued.",
+	latency := b.histogramVec("redoubt_command_latency_seconds", "Time in the node from the parsed command to the queued reply.",
 		fastSeconds(), "class")
 	s.ReadSeconds = latency.with("read")
 	s.WriteSeconds = latency.with("write")

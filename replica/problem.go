@@ -8,7 +8,7 @@ import (
 // Problem is a state of a node that needs a person. The status page, `redoubt status`, INFO and the
 // metric redoubt_problem show it. The log has one line when it begins and one when it ends.
 type Problem struct {
-	// Name is a constant such as "disk_full". docs/PROBLEMS.md lists each name under
+	// Name is a constant such as "disk_stalled". docs/PROBLEMS.md lists each name under
 	// RedoubtProblem.
 	Name string `json:"name"`
 	// Text says what is wrong. It may change while the problem lasts.

@@ -107,7 +107,7 @@ func (t *table) clients(c *Clients) {
 		failed.Add(float64(cmd.failed.total.Load()), cmd.spec.Name)
 	}
 	one(t, "redoubt_connected_clients", "Client connections, excluding node-to-node links.", c.Connected)
-	one(t, "redoubt_blocked_clients", "Clients that wait in WAIT or WAITAOF.", c.Blocked.Load())
+	one(t, "redoubt_blocked_clients", "Clients that wait in a blocking command, in WAIT or for the end of CLIENT PAUSE.", c.Blocked.Load())
 	one(t, "redoubt_max_clients", "Configured connection limit.", c.MaxClients)
 	one(t, "redoubt_client_memory_bytes", "Bytes in the buffers of all clients: requests and waiting replies.", c.ClientMemoryBytes)
 	one(t, "redoubt_client_memory_max_bytes", "The limit of maxmemory-clients, 0 for none.", c.MaxClientMemoryBytes)
@@ -132,7 +132,7 @@ func (t *table) keyspace(s *fsm.Stats) {
 		keys.Add(float64(d.Keys), "db"+strconv.Itoa(d.DB))
 		expiring.Add(float64(d.Expires), "db"+strconv.Itoa(d.DB))
 	}
-	one(t, "redoubt_memory_used_bytes", "Estimated bytes held by the dataset.", s.MemoryBytes)
+	one(t, "redoubt_memory_used_bytes", "Estimated bytes of the data: used_memory.", s.MemoryBytes)
 	one(t, "redoubt_memory_max_bytes", "Configured memory limit, 0 for none.", s.Settings.MaxMemoryBytes())
 }
 
@@ -168,12 +168,12 @@ func (t *table) raft(s *replica.Status, tick time.Duration) {
 }
 
 func (t *table) peers(s *replica.Status) {
-	up := t.series("redoubt_raft_peer_up", "1 when the connections to the peer are open.", "peer")
-	match := t.series("redoubt_raft_peer_match_index", "Highest index known replicated on the peer, leader only.", "peer")
-	lag := t.series("redoubt_raft_peer_lag_entries", "Entries the peer is behind the leader, leader only.", "peer")
-	sent := t.series("redoubt_raft_peer_sent_bytes_total", "Bytes sent to the peer.", "peer")
-	received := t.series("redoubt_raft_peer_received_bytes_total", "Bytes received from the peer.", "peer")
-	dropped := t.series("redoubt_raft_peer_send_failures_total", "Messages to the peer that were dropped: it cannot be reached, or is too slow.", "peer")
+	up := t.series("redoubt_raft_peer_up", "1 when the connections to the other member are open.", "peer")
+	match := t.series("redoubt_raft_peer_match_index", "Highest index that the follower is known to have, leader only.", "peer")
+	lag := t.series("redoubt_raft_peer_lag_entries", "Entries that the follower is behind the leader, leader only.", "peer")
+	sent := t.series("redoubt_raft_peer_sent_bytes_total", "Bytes sent to the other member.", "peer")
+	received := t.series("redoubt_raft_peer_received_bytes_total", "Bytes received from the other member.", "peer")
+	dropped := t.series("redoubt_raft_peer_send_failures_total", "Messages to the other member that were dropped: it cannot be reached, or is too slow.", "peer")
 	for _, l := range s.Links {
 		up.Add(float64(Flag(l.Up)), string(l.ID))
 		sent.Add(float64(l.BytesOut), string(l.ID))

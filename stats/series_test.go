@@ -165,7 +165,7 @@ redoubt_db_keys{db="db9"} 1
 redoubt_raft_elections_total{outcome="lost"} 2
 redoubt_raft_elections_total{outcome="prevote_lost"} 3
 redoubt_raft_elections_total{outcome="won"} 1
-# HELP redoubt_raft_peer_lag_entries Entries the peer is behind the leader, leader only.
+# HELP redoubt_raft_peer_lag_entries Entries that the follower is behind the leader, leader only.
 # TYPE redoubt_raft_peer_lag_entries gauge
 redoubt_raft_peer_lag_entries{peer="n2"} 1
 redoubt_raft_peer_lag_entries{peer="n3"} 0
@@ -216,10 +216,10 @@ func TestPeerThatHasNotRepliedYet(t *testing.T) {
 	f, p := full()
 	f.Node.Peers[1].Match = 0
 	const want = `
-# HELP redoubt_raft_peer_lag_entries Entries the peer is behind the leader, leader only.
+# HELP redoubt_raft_peer_lag_entries Entries that the follower is behind the leader, leader only.
 # TYPE redoubt_raft_peer_lag_entries gauge
 redoubt_raft_peer_lag_entries{peer="n2"} 1
-# HELP redoubt_raft_peer_match_index Highest index known replicated on the peer, leader only.
+# HELP redoubt_raft_peer_match_index Highest index that the follower is known to have, leader only.
 # TYPE redoubt_raft_peer_match_index gauge
 redoubt_raft_peer_match_index{peer="n2"} 99
 `
