@@ -16,10 +16,10 @@ func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
 	p.clients.UsersChanged(users)
 	for _, login := range []string{"User-Agent: anybody", "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("eve:e"))} {
 		var steps []step
-		for _, request := range []string{"GET /v1/keys/a", "PUT /v1/keys/a x", "DELETE /v1/keys/a", "GET /v1/changes"} {
+		for _, request := range []string{"GET /v1/keys/a", "PUT /v1/keys/a x", "DELETE /v1/keys/a", "GET /v1/changes", "GET /v1/search", "GET /v1/value?key=a"} {
 			steps = append(steps, step{request: request, headers: []string{login}, code: 503, want: "~CLUSTERDOWN"})
 		}
-		for _, name := range []string{"snapshot", "transfer"} {
+		for _, name := range []string{"snapshot", "transfer", "edit"} {
 			steps = append(steps, step{request: "POST /v1/actions/" + name, headers: []string{login, actionHeader + ": " + name}, code: 503, want: "~CLUSTERDOWN"})
 		}
 		for _, path := range []string{"/", "/status", "/v1/cluster", "/metrics", "/livez", "/healthz"} {

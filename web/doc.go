@@ -5,9 +5,11 @@
 //
 //	/                   the console: console/, embedded, without a build step
 //	/v1/keys/{key}      keys.go: GET, HEAD, PUT, DELETE
+//	/v1/search          search.go: a page of the keys that match a pattern
+//	/v1/value           value.go: a page of a value of any type; view.go bounds both
 //	/v1/changes         changes.go: changes of keys, from a position on
 //	/v1/cluster         cluster.go: all members, as this node sees them
-//	/v1/actions/…       actions.go: transfer, snapshot
+//	/v1/actions/…       actions.go: transfer, snapshot; edit.go: edit
 //	/events             hub.go: events and states, as Server-Sent Events
 //	/status /livez /healthz /readyz /metrics /debug/pprof/   health.go
 //

@@ -41,33 +41,44 @@ func (s *Server) admitConfirmed(r *http.Request, reads replica.Consistency) (use
 // name, because a browser does not send such a header to another origin without permission. Without a
 // token the user must be allowed to run command, which has the same effect.
 func (s *Server) admitAction(r *http.Request, name string, command ...string) *problem {
+	token, _ := bearer(r)
+	if p := s.admitOperator(r, name, token); p != nil || s.config.Token != "" {
+		return p
+	}
+	user, p := s.admitByPassword(r)
+	if p == nil {
+		user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
+	}
+	if p == nil {
+		p = fromError(s.config.Server.May(user, command...))
+	}
+	return p
+}
+
+// admitOperator has the checks of an action that do not depend on the user.
+func (s *Server) admitOperator(r *http.Request, name, token string) *problem {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return crossOrigin(err)
 	}
 	if got := r.Header.Get(actionHeader); got != name {
 		return newProblem(http.StatusForbidden, "FORBIDDEN", "the header %s must repeat the name of the action", actionHeader)
 	}
-	if s.config.Token == "" {
-		if !s.loopback.Load() {
-			return newProblem(http.StatusForbidden, "FORBIDDEN", "actions are off: other machines can reach this port and --http-token is not set")
-		}
-		user, p := s.admitByPassword(r)
-		if p == nil {
-			user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
-		}
-		if p == nil {
-			p = fromError(s.config.Server.May(user, command...))
-		}
-		return p
-	}
-	given, ok := bearer(r)
-	if !ok {
+	switch {
+	case s.config.Token == "" && s.loopback.Load():
+		return nil
+	case s.config.Token == "":
+		return newProblem(http.StatusForbidden, "FORBIDDEN", "actions are off: other machines can reach this port and --http-token is not set")
+	case token == "":
 		return unauthorized("the token of --http-token is needed")
 	}
-	return s.admitted(r, "the token is wrong", s.config.Server.CheckToken(r.Context(), given, s.config.Token, remoteAddr(r)))
+	return s.admitted(r, "the token is wrong", s.config.Server.CheckToken(r.Context(), token, s.config.Token, remoteAddr(r)))
 }
 
-const actionHeader = "Redoubt-Action"
+const (
+	actionHeader = "Redoubt-Action"
+	// tokenHeader has the token of an edit, whose Authorization has the password of a user.
+	tokenHeader = "Redoubt-Token"
+)
 
 // admitByPassword checks the password, which is the same as for RESP clients. A request without one
 // has the rights of the default user, if that user needs no password.

@@ -169,27 +169,39 @@ func allow(w http.ResponseWriter, deadline time.Time) {
 	_ = rc.SetWriteDeadline(deadline)
 }
 
-// execute runs the commands as one batch and returns a reply for each. Afterwards the client gets the full time
-// to receive the response, because the batch may have been executed.
+// execute runs the commands as one batch and returns a reply for each.
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, q *keyRequest, commands ...fsm.Command) ([]resp.Value, *problem) {
+	b := replica.NewBatch()
+	b.Commands = commands
+	if p := s.submit(w, r, q, b); p != nil {
+		return nil, p
+	}
+	return decode(b.Reply, len(commands)), nil
+}
+
+// submit runs a batch. Afterwards the client gets the full time to receive the response, because the
+// batch may have been executed.
+func (s *Server) submit(w http.ResponseWriter, r *http.Request, q *keyRequest, b *replica.Batch) *problem {
 	ctx, cancel := context.WithTimeout(r.Context(), pauseTimeout)
 	defer cancel()
 	// A read deadline that expires meanwhile would cancel the context of r.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
 	defer func() { allow(w, time.Now().Add(bodyTimeout)) }()
-	b := replica.NewBatch()
-	b.Commands, b.Reads = commands, q.reads
+	b.Reads = q.reads
 	switch err := s.config.Server.Execute(ctx, b); {
 	case err == nil:
+		return nil
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
-		return nil, fromError(resp.ErrorReply(resp.TryAgain("CLIENT PAUSE is in force")))
+		return fromError(resp.ErrorReply(resp.TryAgain("CLIENT PAUSE is in force")))
 	case q.writes() && !errors.Is(err, server.ErrClosed):
-		return nil, fromError(resp.ErrorReply(resp.Uncertain("the node has stopped")))
-	default:
-		return nil, unavailable("CLOSING", "the node is shutting down")
+		return fromError(resp.ErrorReply(resp.Uncertain("the node has stopped")))
 	}
-	replies := make([]resp.Value, len(b.Commands))
-	rest := bufio.NewReader(bytes.NewReader(b.Reply))
+	return unavailable("CLOSING", "the node is shutting down")
+}
+
+func decode(reply []byte, count int) []resp.Value {
+	replies := make([]resp.Value, count)
+	rest := bufio.NewReaderSize(bytes.NewReader(reply), min(len(reply), 4096))
 	for i := range replies {
 		v, err := resp.ReadValue(rest)
 		if err != nil {
@@ -197,5 +209,5 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, q *keyRequest, 
 		}
 		replies[i] = v
 	}
-	return replies, nil
+	return replies
 }

@@ -34,7 +34,7 @@ type keyRequest struct {
 	noneMatch    []string // If-None-Match of a read
 }
 
-func (q *keyRequest) writes() bool { return q.method == http.MethodPut || q.deletes() }
+func (q *keyRequest) writes() bool { return q.method != http.MethodGet && q.method != http.MethodHead }
 
 func (q *keyRequest) deletes() bool { return q.method == http.MethodDelete }
 
@@ -132,11 +132,18 @@ func (q *keyRequest) set(value []byte) fsm.Command {
 	return c
 }
 
-// command returns the command NAME KEY.
-func (q *keyRequest) command(name string) fsm.Command {
-	return fsm.Command{
-		User: q.user, DB: q.db, Proto: 2, Spec: fsm.Lookup([]byte(name)), Args: [][]byte{[]byte(name), q.key},
+// command returns the command NAME KEY ARGS….
+func (q *keyRequest) command(name string, args ...string) fsm.Command {
+	return q.commandOf(append([]string{name, string(q.key)}, args...)...)
+}
+
+// commandOf returns a command of the user in the database of the request.
+func (q *keyRequest) commandOf(words ...string) fsm.Command {
+	c := fsm.Command{User: q.user, DB: q.db, Proto: 2, Spec: fsm.Lookup([]byte(words[0]))}
+	for _, word := range words {
+		c.Args = append(c.Args, []byte(word))
 	}
+	return c
 }
 
 // watch returns WATCH KEY, which puts the version of the key into v. It runs with the rights of the node:

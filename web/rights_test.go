@@ -292,6 +292,7 @@ func (u *judge) tryHTTP(t *testing.T, at place) {
 			}
 		}
 	}
+	u.tryConsole(t, at, login)
 	try("HEAD", "/v1/changes", plain, "redoubt changes after $")
 	try("HEAD", "/v1/changes?db=0", plain, "redoubt changes after $ db 0")
 	try("HEAD", "/v1/changes?db=1", plain, "redoubt changes after $ db 1")

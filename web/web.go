@@ -40,6 +40,7 @@ type Server struct {
 	places  admit.Pool
 	conns   sync.Map // net.Conn → *connection
 
+	views         chan struct{} // has an element for each request that reads a view
 	changeReaders atomic.Int64
 	progressEvery time.Duration
 	// loopback: only this machine can connect to the listener.
@@ -53,6 +54,7 @@ const maxHeaderBytes = 64 << 10
 // New returns the HTTP port. The caller must start Run and Serve.
 func New(c Config) *Server {
 	s := &Server{config: c, hub: newHub(), cluster: newCluster(c), places: admit.Pool{Grace: admit.Grace}, progressEvery: progressEvery}
+	s.views = make(chan struct{}, maxViews)
 	s.http = &http.Server{
 		Handler:           s.handler(),
 		ReadHeaderTimeout: 5 * time.Second,
@@ -83,6 +85,9 @@ func (s *Server) handler() http.Handler {
 	s.addConsole(mux)
 	mux.HandleFunc("GET /v1/cluster", s.serveCluster)
 	mux.Handle("GET /v1/changes", handler(s.serveChanges))
+	mux.Handle("GET /v1/search", handler(s.serveSearch))
+	mux.Handle("GET /v1/value", handler(s.serveValue))
+	mux.Handle("POST /v1/actions/edit", handler(s.serveEdit))
 	mux.Handle("GET /events", handler(s.serveEvents))
 	mux.Handle("POST /v1/actions/{action}", handler(s.serveAction))
 	return handler(func(w http.ResponseWriter, r *http.Request) *problem {

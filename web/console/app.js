@@ -3,6 +3,7 @@
 import * as actions from './actions.js';
 import * as cards from './cards.js';
 import * as charts from './charts.js';
+import * as keys from './keys.js';
 import * as log from './log.js';
 import * as strip from './strip.js';
 import {count, duration, latency, setText} from './format.js';
@@ -43,13 +44,14 @@ function show() {
   const self = state.members.find(m => m.id === state.node);
   setText(byId('version'), `served by ${state.node}` + (self?.status ? `, redoubt ${self.status.version}` : ''));
   document.title = `${state.leader ? state.leader + ' leads' : 'no leader'} · redoubt`;
+  keys.setActions(state.actions);
   summary();
   cards.update(byId('cards'), state, (name, member) => actions.ask(name, member, state, cluster => {
     state = cluster;
     heardAt = Date.now();
     show();
   }));
-  charts.draw(state.members.map(m => m.id));
+  if (!byId('page').hidden) charts.draw(state.members.map(m => m.id));
   drawStrip();
   health();
 }

@@ -1,0 +1,45 @@
+// Requests for keys. The login is only kept until the page is closed.
+
+import {forURL, fromText} from './bytes.js';
+
+export const session = {
+  authorization: '',
+  token: '',
+  actions: 'off', // what the node needs for an action; see /v1/cluster
+};
+
+export function logIn(user, password) {
+  session.authorization = user || password ? 'Basic ' + btoa(fromText(`${user}:${password}`)) : '';
+}
+
+// request never throws. A failure has a problem, as the node would send it. parameters are bytes.
+async function request(path, parameters, options) {
+  const query = Object.entries(parameters).map(([name, value]) => `${name}=${forURL(String(value))}`).join('&');
+  if (session.authorization) options.headers.Authorization = session.authorization;
+  try {
+    const answer = await fetch(`${path}?${query}`, {...options, cache: 'no-store'});
+    const status = answer.status;
+    if (status === 204 || status === 304) return {status};
+    const body = await answer.json();
+    return answer.ok ? {status, page: body, etag: answer.headers.get('ETag')} : {status, problem: body};
+  } catch {
+    return {status: 0, problem: {message: 'the node does not answer', executed: 'unknown'}};
+  }
+}
+
+export function search(db, match, cursor, signal) {
+  return request('/v1/search', {db, match, cursor}, {headers: {}, signal});
+}
+
+export function value({db, key, cursor}, etag, signal) {
+  return request('/v1/value', {db, key, cursor}, {headers: etag ? {'If-None-Match': etag} : {}, signal});
+}
+
+export function edit({db, key}, etag, what, name = '', value = '') {
+  const headers = {'Content-Type': 'application/json', 'Redoubt-Action': 'edit', 'If-Match': etag};
+  if (session.token) headers['Redoubt-Token'] = fromText(session.token);
+  const body = JSON.stringify({do: what, name: btoa(name), value: btoa(value)});
+  return request('/v1/actions/edit', {db, key}, {method: 'POST', headers, body});
+}
+
+export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + '.';

@@ -1,0 +1,187 @@
+// The tab with the keys: the search, its results and the login.
+
+import * as api from './api.js';
+import * as bytes from './bytes.js';
+import * as value from './value.js';
+import {Pager, follower, updateRows} from './follow.js';
+import {count, setText} from './format.js';
+
+const byId = id => document.getElementById(id);
+const list = byId('key-list');
+const enoughKeys = 100;
+const order = new Intl.Collator('en', {numeric: true});
+
+let query = {db: 0, match: '*'};
+let isNew = true; // the list does not show this query yet
+
+const reload = follower(load);
+const pager = new Pager(byId('key-pager'), restart);
+
+// setActions takes the field actions of /v1/cluster.
+export function setActions(actions) {
+  api.session.actions = actions;
+  byId('keys-tab').dataset.actions = actions;
+}
+
+function restart() {
+  isNew = true;
+  reload();
+}
+
+// patternOf accepts \xNN for a byte. A text without wildcards may be anywhere in the name.
+function patternOf(text) {
+  const pattern = bytes.fromText(text).replace(/\\x([0-9a-fA-F]{2})|\\./gs, (all, code) => code ? '\\' + String.fromCharCode(parseInt(code, 16)) : all);
+  return /[*?[]/.test(text) ? pattern : text ? `*${pattern}*` : '*';
+}
+
+function search() {
+  if (!byId('db').validity.valid) return;
+  const db = Number(byId('db').value);
+  if (db !== query.db) value.close();
+  query = {db, match: patternOf(byId('pattern').value)};
+  pager.turn([''], restart);
+}
+
+// load goes on until it has enough keys, because a response may have none.
+async function load(signal) {
+  const found = [];
+  for (let cursor = pager.cursor, requests = 1; ; requests++) {
+    const {status, page, problem} = await api.search(query.db, query.match, cursor, signal);
+    if (signal.aborted) return 0;
+    if (problem) return fail(status, problem, found) ? requests : 0;
+    byId('login').hidden = !byId('login').dataset.wanted;
+    byId('db').max = page.databases - 1;
+    found.push(...page.keys);
+    cursor = page.next;
+    const isDone = !cursor || found.length >= enoughKeys;
+    if (isDone || isNew) showKeys(found);
+    if (isDone) {
+      pager.show(cursor);
+      note(summary(found.length, page.total, cursor || pager.cursor));
+      isNew = false;
+      return requests;
+    }
+    if (isNew) note(`Searching… ${count(found.length)} so far`);
+  }
+}
+
+function summary(shown, total, hasPages) {
+  if (total === 0) return `Database ${query.db} is empty. Keys appear here when you write them.`;
+  if (shown === 0) return pager.cursor ? 'No more keys match.' : 'No key matches.';
+  const of = total > shown ? ` of ${count(total)}` : '';
+  return `${count(shown)}${of} ${shown === 1 && !of ? 'key' : 'keys'}${hasPages ? ' on this page' : ''}`;
+}
+
+function note(text, isError = false) {
+  setText(byId('key-note'), text);
+  byId('key-note').classList.toggle('error', isError);
+}
+
+// fail returns whether another try may help. A wrong password is not repeated.
+function fail(status, problem, found) {
+  const mayPass = status === 0 || status >= 500;
+  if (isNew || !mayPass) showKeys(found);
+  if (status === 401) value.close();
+  if (status === 401 || problem.code === 'NOPERM') byId('login').hidden = false;
+  note(api.sentence(problem.message) + (problem.code === 'NOPERM' ? ' To open a key, type its name and press Enter.' : ''), true);
+  return mayPass;
+}
+
+function showKeys(found) {
+  const entries = found.map((k, i) => {
+    const key = bytes.fromPreview(k.name);
+    return {id: k.name.cut ? i : key, key, cut: k.name.cut, type: k.type, version: `${k.type} ${k.version} ${k.name.cut && key}`};
+  }).sort((a, b) => order.compare(a.key, b.key));
+  updateRows(list, entries, () => byId('key-row').content.firstElementChild.cloneNode(true), (row, e) => {
+    bytes.show(row.querySelector('.name'), e.key.slice(0, 1000), {cut: e.cut || e.key.length > 1000, isName: true});
+    setText(row.querySelector('.type'), e.type ?? '');
+    row.disabled = Boolean(e.cut);
+  }, !isNew);
+  markOpen();
+}
+
+// markOpen also makes the list one stop for the Tab key.
+function markOpen() {
+  const rows = [...list.children].filter(row => !row.disabled);
+  const open = rows.find(row => value.isOpen(query.db, row.entry.key));
+  for (const row of rows) {
+    row.setAttribute('aria-current', row === open);
+    row.tabIndex = row === (open ?? rows[0]) ? 0 : -1;
+  }
+}
+
+function open(key) {
+  value.open(query.db, key, reload);
+  markOpen();
+}
+
+list.onclick = event => {
+  const row = event.target.closest('button');
+  if (!row) return;
+  open(row.entry.key);
+  if (event.isTrusted) byId('value').scrollIntoView({block: 'nearest'});
+};
+
+byId('keys-tab').onkeydown = event => {
+  const rows = [...list.children].filter(row => !row.disabled);
+  const at = rows.indexOf(event.target);
+  if (at < 0 && (event.target !== byId('pattern') || event.key !== 'ArrowDown')) return;
+  const to = {ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: rows.length - 1}[event.key];
+  if (to === undefined) return;
+  event.preventDefault();
+  (to < 0 ? byId('pattern') : rows[to])?.focus();
+  rows[to]?.click();
+};
+
+document.addEventListener('keydown', event => {
+  if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, dialog')) return;
+  event.preventDefault();
+  location.hash = 'keys';
+  showTab();
+  byId('pattern').focus();
+  byId('pattern').select();
+});
+
+let typing;
+byId('search').oninput = event => {
+  if (event.target === byId('follow')) return;
+  clearTimeout(typing);
+  typing = setTimeout(search, 200);
+};
+
+byId('search').onsubmit = event => {
+  event.preventDefault();
+  clearTimeout(typing);
+  search();
+  const text = byId('pattern').value;
+  if (text && !/[*?[\\]/.test(text)) open(bytes.fromText(text));
+};
+
+byId('login-button').onclick = () => {
+  byId('login').dataset.wanted = byId('login').hidden ? 'yes' : '';
+  byId('login').hidden = !byId('login').hidden;
+  byId('login-user').focus();
+};
+
+byId('login').onsubmit = event => {
+  event.preventDefault();
+  api.logIn(byId('login-user').value, byId('login-password').value);
+  byId('login-password').value = byId('login').dataset.wanted = '';
+  byId('login').hidden = true;
+  value.close();
+  search();
+  byId('pattern').focus();
+};
+
+function showTab() {
+  const isKeys = location.hash === '#keys';
+  const wasHidden = byId('keys-tab').hidden;
+  byId('keys-tab').hidden = !isKeys;
+  byId('page').hidden = isKeys;
+  byId('tab-keys').setAttribute('aria-current', isKeys && 'page');
+  byId('tab-cluster').setAttribute('aria-current', !isKeys && 'page');
+  if (isKeys && wasHidden) reload();
+}
+
+addEventListener('hashchange', showTab);
+showTab();

@@ -1,0 +1,152 @@
+// The value of the open key.
+
+import * as api from './api.js';
+import * as bytes from './bytes.js';
+import * as editor from './editor.js';
+import {Pager, follower, lightUp, updateRows} from './follow.js';
+import * as format from './format.js';
+
+const byId = id => document.getElementById(id);
+const {setText} = format;
+
+// The words for the parts of each type. A part without a word does not exist.
+const types = {
+  string: {title: 'string', value: 'Value'},
+  list: {title: 'list', one: 'element', name: 'Index', value: 'Element'},
+  hash: {title: 'hash', one: 'field', name: 'Field', value: 'Value'},
+  set: {title: 'set', one: 'member', name: 'Member'},
+  zset: {title: 'sorted set', one: 'member', name: 'Member', value: 'Score'},
+  stream: {title: 'stream', one: 'entry', many: 'entries, newest first', name: 'ID', value: 'Fields'},
+  none: {title: 'no such key'},
+};
+
+let opened = null; // {db, key}
+let shown = null;  // {db, key, cursor, page, etag, at}
+let edited;        // is called after an edit
+
+const reload = follower(load);
+const pager = new Pager(byId('value-pager'), reload);
+
+export const isOpen = (db, key) => opened?.db === db && opened.key === key;
+
+export function open(db, key, afterEdit) {
+  close();
+  opened = {db, key};
+  edited = afterEdit;
+  bytes.show(byId('value-name'), key, {isName: true});
+  byId('value-name').hidden = false;
+  byId('value-hint').hidden = true;
+  reload();
+}
+
+export function close() {
+  opened = null;
+  clear();
+  pager.turn([''], reload);
+  byId('value-name').hidden = byId('value-error').hidden = true;
+  byId('value-hint').hidden = false;
+}
+
+function clear() {
+  shown = null;
+  byId('value-body').hidden = true;
+  byId('value-rows').replaceChildren();
+  byId('value-text').replaceChildren();
+}
+
+async function load(signal) {
+  if (!opened) return 0;
+  const place = {...opened, cursor: pager.cursor};
+  const isSame = shown?.cursor === place.cursor;
+  const {status, page, etag, problem} = await api.value(place, isSame && shown.etag, signal);
+  if (signal.aborted) return 0;
+  const mayPass = status === 0 || status >= 500;
+  if (page) {
+    shown = {...place, page, etag, at: performance.now()};
+    show(isSame);
+  } else if (problem && !mayPass) {
+    clear();
+  }
+  const error = problem?.message ?? shown.page.error;
+  byId('value-error').hidden = !error;
+  setText(byId('value-error'), error ? api.sentence(error) : '');
+  return !problem || mayPass ? 1 : 0;
+}
+
+function show(highlight) {
+  const {page} = shown;
+  const type = types[page.type];
+  byId('value-body').hidden = false;
+  byId('value').dataset.type = page.type;
+  setText(byId('value-type'), type.title);
+  setText(byId('value-size'), sizeOf(page, type));
+  const text = page.type === 'string' ? page.items[0].value : null;
+  byId('value-text').hidden = !text;
+  byId('value-table').hidden = !type.name;
+  byId('value-edit').hidden = !text;
+  byId('value-edit').disabled = Boolean(text?.cut);
+  byId('value-edit').title = text?.cut ? 'Only the beginning is shown, so it cannot be edited here.' : '';
+  byId('value-add').hidden = !type.name || page.type === 'stream';
+  byId('value-expire').hidden = byId('value-delete').hidden = page.type === 'none';
+  if (text) bytes.show(byId('value-text'), bytes.fromPreview(text), text);
+  if (text && highlight) lightUp(byId('value-text'));
+  const heads = byId('value-table').querySelectorAll('th');
+  setText(heads[0], type.name ?? '');
+  setText(heads[1], type.value ?? '');
+  const entries = !type.name ? [] : page.items.map((item, i) => ({
+    item, id: page.type + (item.name.cut ? i : JSON.stringify(item.name.data)), version: JSON.stringify({...item, ttl_ms: null}),
+  }));
+  updateRows(byId('value-rows'), entries, () => byId('value-row').content.firstElementChild.cloneNode(true), fillRow, highlight);
+  pager.show(page.next);
+  countDown();
+}
+
+function sizeOf(page, type) {
+  if (page.size == null) return '';
+  if (!type.one) return format.bytes(page.size);
+  return `${format.count(page.size)} ${page.size === 1 ? type.one : type.many ?? type.one + 's'}`;
+}
+
+function fillRow(row, {item}) {
+  const [name, value] = row.querySelectorAll('div');
+  const put = (element, preview, isName) => bytes.show(element, bytes.fromPreview(preview), {cut: preview.cut, isName});
+  put(name, item.name, true);
+  value.replaceChildren();
+  if (item.value) put(value, item.value);
+  item.fields?.forEach((part, i) => put(value.appendChild(document.createElement(i % 2 ? 'span' : 'b')), part));
+  if (item.cut) value.append('(more fields)');
+  const isWhole = !item.name.cut;
+  row.querySelector('.edit').hidden = !item.value;
+  row.querySelector('.edit').disabled = !isWhole || Boolean(item.value?.cut);
+  row.querySelector('.remove').disabled = !isWhole;
+}
+
+function countDown() {
+  if (!shown) return;
+  const left = ms => format.duration((ms - (performance.now() - shown.at)) / 1000);
+  const ttl = shown.page.ttl_ms;
+  setText(byId('value-ttl'), ttl == null ? '' : ttl < 0 ? 'no expiry' : `expires in ${left(ttl)}`);
+  for (const row of byId('value-rows').children) {
+    const ms = row.entry.item.ttl_ms;
+    setText(row.querySelector('.ttl'), ms >= 0 ? `expires in ${left(ms)}` : '');
+  }
+}
+
+setInterval(countDown, 500);
+
+// ask opens the editor for the value as it is shown now. Later changes do not reach the editor.
+function ask(verb, item) {
+  editor.ask(verb, shown, types[shown.page.type], item, () => {
+    reload();
+    edited();
+  });
+}
+
+byId('value-edit').onclick = () => ask('set', shown.page.items[0]);
+byId('value-add').onclick = () => ask('add');
+byId('value-expire').onclick = () => ask('expire');
+byId('value-delete').onclick = () => ask('delete');
+byId('value-rows').onclick = event => {
+  const button = event.target.closest('button');
+  if (button) ask(button.matches('.edit') ? 'set' : 'remove', button.closest('tr').entry.item);
+};

@@ -1,0 +1,95 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"time"
+
+	"redoubt/fsm"
+)
+
+const (
+	// pageKeys is the number of keys after which a search ends its page.
+	pageKeys = 500
+	// searchTime is the time after which a search returns what it has, even if that is nothing.
+	searchTime = 100 * time.Millisecond
+)
+
+// searchPage is the response of /v1/search. Fields that the user may not read are missing.
+type searchPage struct {
+	Keys      []foundKey `json:"keys"`
+	Next      string     `json:"next,omitempty"` // the cursor of the next page
+	Total     *int64     `json:"total,omitempty"`
+	Databases int        `json:"databases"`
+}
+
+type foundKey struct {
+	Name    *preview `json:"name"`
+	Type    string   `json:"type,omitempty"`
+	Version uint64   `json:"version,omitempty,string"`
+}
+
+// serveSearch handles GET /v1/search.
+func (s *Server) serveSearch(w http.ResponseWriter, r *http.Request) *problem {
+	q, query, p := s.admitQuery(r, "match", "cursor")
+	if p != nil {
+		return p
+	}
+	page := searchPage{Keys: []foundKey{}, Databases: s.config.Server.Settings().Databases}
+	p = s.withView(w, r, q, func(v *view) *problem {
+		return v.search(&page, cmp.Or(query["match"], "*"), cmp.Or(query["cursor"], "0"))
+	})
+	if p == nil {
+		s.writePage(w, r, page)
+	}
+	return p
+}
+
+func (v *view) search(page *searchPage, pattern, cursor string) *problem {
+	page.Total = v.number(v.commandOf("DBSIZE"))
+	for end := time.Now().Add(searchTime); ; {
+		reply, p := v.readMany("SCAN", cursor, "MATCH", pattern)
+		switch {
+		case isTooLarge(p) && page.Next != "":
+			return nil // the next page has the error
+		case isTooLarge(p):
+			p.Message = "the next key is too long, or this pattern takes too long for it"
+			return p
+		case p != nil:
+			return p
+		}
+		for _, name := range reply.Array[1].Array {
+			page.Keys = append(page.Keys, v.describe(name.Str))
+		}
+		cursor = reply.Array[0].Str
+		page.Next = nextCursor(cursor)
+		if page.Next == "" || len(page.Keys) >= pageKeys || v.isFull() || time.Now().After(end) {
+			return nil
+		}
+	}
+}
+
+func (v *view) describe(name string) foundKey {
+	found := foundKey{Name: v.preview(name, previewBytes)}
+	if kind, p := v.read(maxItemSteps, v.commandOf("TYPE", name)); p == nil {
+		found.Type = kind.Str
+	}
+	var version []fsm.Watch
+	watch := v.commandOf("WATCH", name)
+	watch.Watched = &version
+	if found.Name.Cut {
+		return found // WATCH has no limit of steps
+	}
+	if _, p := v.read(maxItemSteps, watch); p == nil {
+		found.Version = version[0].Version
+	}
+	return found
+}
+
+// nextCursor converts a cursor of SCAN. It returns "" at the end.
+func nextCursor(cursor string) string {
+	if cursor == "0" {
+		return ""
+	}
+	return cursor
+}

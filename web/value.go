@@ -1,0 +1,196 @@
+package web
+
+import (
+	"cmp"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"redoubt/fsm"
+	"redoubt/resp"
+)
+
+// stringBytes is how much a page shows of a string.
+const stringBytes = 256 << 10
+
+// valuePage is the response of /v1/value. Fields that the user may not read are missing.
+type valuePage struct {
+	Type  string `json:"type"`
+	Size  *int64 `json:"size,omitempty"` // the bytes of a string, or the number of items
+	TTLMs *int64 `json:"ttl_ms,omitempty"`
+	Items []item `json:"items"`
+	Next  string `json:"next,omitempty"`  // the cursor of the next page
+	Error string `json:"error,omitempty"` // why the items are missing
+}
+
+// item is a string, or a part of a collection.
+type item struct {
+	Name   *preview   `json:"name,omitempty"`  // an index, a field, a member or an ID
+	Value  *preview   `json:"value,omitempty"` // also a score
+	TTLMs  *int64     `json:"ttl_ms,omitempty"`
+	Fields []*preview `json:"fields,omitempty"` // of an entry of a stream: name, value, name, …
+	Cut    bool       `json:"cut,omitempty"`    // the entry has more fields
+}
+
+// valueType says how a type is read.
+type valueType struct {
+	size string   // the command for the size
+	peek []string // a read of the first page, without the key
+	read func(v *view, page *valuePage, cursor string) *problem
+}
+
+func valueTypeOf(name string) valueType {
+	return map[string]valueType{
+		"string": {"STRLEN", []string{"GETRANGE", "0", "0"}, (*view).readString},
+		"list":   {"LLEN", []string{"LRANGE", "0", "0"}, (*view).readList},
+		"hash":   {"HLEN", []string{"HGET", ""}, (*view).readHash},
+		"set":    {"SCARD", []string{"SSCAN", "0"}, (*view).readSet},
+		"zset":   {"ZCARD", []string{"ZRANGE", "0", "0"}, (*view).readSortedSet},
+		"stream": {"XLEN", []string{"XREVRANGE", "+", "-"}, (*view).readStream},
+	}[name]
+}
+
+// serveValue handles GET /v1/value. A missing key has the type none, so that a reader can wait for it.
+func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
+	q, query, p := s.admitQuery(r, "key", "cursor")
+	if p == nil {
+		p = q.parseConditions(r.Header)
+	}
+	if p != nil {
+		return p
+	}
+	var version []fsm.Watch
+	page := valuePage{Items: []item{}}
+	p = s.withView(w, r, q, func(v *view) *problem {
+		kind, p := v.read(maxItemSteps, q.command("TYPE"))
+		if p != nil {
+			return p
+		}
+		page.Type = kind.Str
+		t := valueTypeOf(page.Type)
+		if t.read != nil { // 304 needs the right, too
+			p = fromError(s.config.Server.May(q.user, slices.Insert(t.peek, 1, string(q.key))...))
+		}
+		if p == nil {
+			_, p = v.read(maxPageSteps, q.watch(&version))
+		}
+		if p != nil || t.read == nil || q.unchanged(version) {
+			return p
+		}
+		page.Size, page.TTLMs = v.number(q.command(t.size)), v.ttlMs(q.command("PEXPIRETIME"))
+		if p = t.read(v, &page, query["cursor"]); isTooLarge(p) { // the user can still delete the key
+			page.Error, p = p.Message, nil
+		}
+		return p
+	})
+	if p != nil {
+		return p
+	}
+	if w.Header().Set("ETag", etagOf(version)); q.unchanged(version) {
+		w.WriteHeader(http.StatusNotModified)
+	} else {
+		s.writePage(w, r, page)
+	}
+	return nil
+}
+
+func (v *view) readString(page *valuePage, _ string) *problem {
+	text, p := v.read(maxItemSteps, v.command("GETRANGE", "0", strconv.Itoa(stringBytes)))
+	page.Items = append(page.Items, item{Value: v.preview(text.Str, stringBytes)})
+	return p
+}
+
+// unread stands for a name or a value that is too long to be read.
+func unread() *preview { return &preview{Data: "", Cut: true} }
+
+func (v *view) readList(page *valuePage, cursor string) *problem {
+	return v.readByIndex(page, cursor, []string{"LRANGE"}, func(index string, reply []resp.Value) item {
+		if reply == nil {
+			return item{Name: &preview{Data: index}, Value: unread()}
+		}
+		return item{Name: &preview{Data: index}, Value: v.preview(reply[0].Str, previewBytes)}
+	})
+}
+
+func (v *view) readSortedSet(page *valuePage, cursor string) *problem {
+	return v.readByIndex(page, cursor, []string{"ZRANGE", "WITHSCORES"}, func(_ string, reply []resp.Value) item {
+		if reply == nil {
+			return item{Name: unread(), Value: unread()}
+		}
+		return item{Name: v.preview(reply[0].Str, previewBytes), Value: &preview{Data: reply[1].Str}}
+	})
+}
+
+// readByIndex reads each item with its own command, so that a long one does not hide the others. convert
+// gets nil for such an item.
+func (v *view) readByIndex(page *valuePage, cursor string, command []string, convert func(string, []resp.Value) item) *problem {
+	from, err := strconv.ParseUint(cmp.Or(cursor, "0"), 10, 62)
+	if err != nil {
+		return badRequest("cursor: %q is not an index", cursor)
+	}
+	for i := from; ; i++ {
+		index := strconv.FormatUint(i, 10)
+		reply, p := v.read(maxItemSteps, v.command(command[0], append([]string{index, index}, command[1:]...)...))
+		switch {
+		case !isTooLarge(p) && len(reply.Array) == 0:
+			return p
+		case len(page.Items) == pageItems || v.isFull():
+			page.Next = index
+			return nil
+		}
+		page.Items = append(page.Items, convert(index, reply.Array))
+	}
+}
+
+func (v *view) readHash(page *valuePage, cursor string) *problem {
+	reply, p := v.readMany("HSCAN", string(v.key), cmp.Or(cursor, "0"), "NOVALUES")
+	if p != nil {
+		return p
+	}
+	page.Next = nextCursor(reply.Array[0].Str)
+	for _, field := range reply.Array[1].Array {
+		it := item{Name: v.preview(field.Str, previewBytes), Value: unread()}
+		if value, p := v.read(maxItemSteps, v.command("HGET", field.Str)); p == nil {
+			it.Value = v.preview(value.Str, previewBytes)
+		}
+		it.TTLMs = v.ttlMs(v.command("HPEXPIRETIME", "FIELDS", "1", field.Str))
+		page.Items = append(page.Items, it)
+	}
+	return nil
+}
+
+func (v *view) readSet(page *valuePage, cursor string) *problem {
+	reply, p := v.readMany("SSCAN", string(v.key), cmp.Or(cursor, "0"))
+	if p != nil {
+		return p
+	}
+	page.Next = nextCursor(reply.Array[0].Str)
+	for _, member := range reply.Array[1].Array {
+		page.Items = append(page.Items, item{Name: v.preview(member.Str, previewBytes)})
+	}
+	return nil
+}
+
+// readStream begins with the newest entry.
+func (v *view) readStream(page *valuePage, cursor string) *problem {
+	reply, p := v.readMany("XREVRANGE", string(v.key), cmp.Or(cursor, "+"), "-")
+	if p != nil || len(reply.Array) == 0 {
+		return p
+	}
+	for _, entry := range reply.Array {
+		id, fields := entry.Array[0].Str, entry.Array[1].Array
+		it := item{Name: &preview{Data: id}}
+		for i := 0; i < min(len(fields), 2*pageItems) && !v.isFull(); i += 2 {
+			it.Fields = append(it.Fields, v.preview(fields[i].Str, previewBytes), v.preview(fields[i+1].Str, previewBytes))
+		}
+		it.Cut = len(it.Fields) < len(fields)
+		page.Items, page.Next = append(page.Items, it), "("+id
+		if v.isFull() {
+			break
+		}
+	}
+	if older, p := v.read(maxItemSteps, v.command("XREVRANGE", page.Next, "-", "COUNT", "1")); p == nil && len(older.Array) == 0 {
+		page.Next = ""
+	}
+	return nil
+}
