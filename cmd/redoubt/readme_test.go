@@ -135,6 +135,22 @@ func (r *reader) awaitSuccess(name string) {
 	}
 }
 
+// README.md repeats the commands that install redoubt. They must be those of docs/INSTALL.md.
+func TestReadmeInstallsAsTheInstallPage(t *testing.T) {
+	_, section, _ := strings.Cut(readFile(t, readme), "\n## Install\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	install := readFile(t, "../../docs/INSTALL.md")
+	commands := regexp.MustCompile(`\x60([^\x60\n]*redoubt[-_:]\d[^\x60\n]*)\x60`).FindAllStringSubmatch(section, -1)
+	if len(commands) == 0 {
+		t.Error("README.md names no file of a release")
+	}
+	for _, c := range commands {
+		if !strings.Contains(install, c[1]) {
+			t.Errorf("docs/INSTALL.md does not have: %s", c[1])
+		}
+	}
+}
+
 func TestReadmeNamesTheGoVersion(t *testing.T) {
 	module, err := os.ReadFile("../../go.mod")
 	if err != nil {
