@@ -41,7 +41,7 @@ var layers = strings.Fields(`
 	screen monitor web
 	admin node
 	sim sim/sweep sim/transfers sim/mutant
-	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/chaos lab/demo
+	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/probe lab/chaos lab/prove lab/demo
 	bench grafana docs/generate
 	cmd/redoubt`)
 
@@ -53,7 +53,7 @@ var libraryUsers = map[string][]string{
 	"github.com/HdrHistogram":    {"bench"},
 	"github.com/KimMachineGun":   {"node"},
 	"github.com/alecthomas/kong": {"cli"},
-	"github.com/anishathalye":    {"sim", "lab/chaos"},
+	"github.com/anishathalye":    {"sim", "lab/probe"},
 	"github.com/cespare/xxhash":  {"keyspace", "sim", "transfer"},
 	"github.com/charmbracelet/x": {"screen", "monitor", "lab/demo"},
 	"github.com/minio/minio-go":  {"backup"},

@@ -9,6 +9,7 @@ import (
 
 	"redoubt/changes"
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 	"redoubt/resp"
 )
 
@@ -28,26 +29,26 @@ func changeText(change resp.Value) string {
 // audit reads all changes of the round again, from one node. The node must have the same changes,
 // or report a gap. This must be true for each node, no matter what happened to its disk.
 func (f *follower) audit(ctx context.Context, n *cluster.Node) error {
-	c := caller{nodes: []*cluster.Node{n}}
-	defer c.disconnect()
+	c := caller{Nodes: []*cluster.Node{n}}
+	defer c.Disconnect()
 	after := f.began.String()
 	for left := f.round; len(left) > 0; {
-		v, out := c.command(replyTimeout, "REDOUBT", "CHANGES", "AFTER", after, "COUNT", "1000")
-		if strings.HasPrefix(out.why, "GAP ") {
+		v, out := c.Command(probe.ReplyTimeout, "REDOUBT", "CHANGES", "AFTER", after, "COUNT", "1000")
+		if strings.HasPrefix(out.Why, "GAP ") {
 			f.counts[gapsTold]++
-			after = out.why[strings.LastIndexByte(out.why, ' ')+1:]
+			after = out.Why[strings.LastIndexByte(out.Why, ' ')+1:]
 			first, err := changes.ParsePosition(after)
 			if err != nil {
-				return fmt.Errorf("%s: %s", n.ID, out.why)
+				return fmt.Errorf("%s: %s", n.ID, out.Why)
 			}
 			left = slices.DeleteFunc(slices.Clone(left), func(c seenChange) bool { return c.at.Compare(first) <= 0 })
 			continue
 		}
-		if out.result != acknowledged {
+		if out.Result != probe.Acknowledged {
 			if ctx.Err() != nil {
-				return fmt.Errorf("%s does not return its changes: %s", n.ID, out.why)
+				return fmt.Errorf("%s does not return its changes: %s", n.ID, out.Why)
 			}
-			sleep(ctx, refusedPause)
+			sleep(ctx, probe.RefusedPause)
 			continue
 		}
 		found := v.Array[1].Array

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/lab/probe"
 	"redoubt/resp"
 )
 
@@ -83,7 +84,7 @@ func compare(ctx context.Context, original, copied keyspace) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	keys, copies := texts(a[0]), slices.DeleteFunc(texts(b[0]), func(key string) bool { return key == "redoubt:follow" })
+	keys, copies := probe.Texts(a[0]), slices.DeleteFunc(probe.Texts(b[0]), func(key string) bool { return key == "redoubt:follow" })
 	slices.Sort(keys)
 	slices.Sort(copies)
 	if !slices.Equal(keys, copies) {

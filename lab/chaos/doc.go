@@ -15,19 +15,8 @@
 //  6. The other workloads check their results, for example those of a queue and of a consumer of the
 //     change feed.
 //
-// # Outcomes
-//
-// There are three outcomes of an operation:
-//
-//   - It was acknowledged.
-//   - It was refused with an error which guarantees that it was not executed. The history does not
-//     contain such operations. If a client reads the value of a refused write, no operation explains
-//     that reply.
-//   - Its outcome is unknown: -UNCERTAIN, a timeout, or a connection that broke after the request.
-//     Such an operation has no end in the history, and its client number is not used again.
-//
-// No operation is ever repeated. Values are unique, so lost, stale and repeated writes are detected.
-// If a history cannot be checked in time, it is reported as undecided, and the run is not successful.
+// Package probe has the clients' connections, the outcomes of operations and the checker. If a history
+// cannot be checked in time, it is reported as undecided, and the run is not successful.
 //
 // # Power cuts
 //

@@ -11,6 +11,7 @@ import (
 
 	"redoubt/changes"
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 	"redoubt/resp"
 )
 
@@ -60,32 +61,32 @@ func (f *follower) forget() {
 }
 
 func (f *follower) run(ctx context.Context, all clients) {
-	f.nodes = withFeed(all.nodes)
+	f.Nodes = withFeed(all.nodes)
 	f.forget()
-	defer f.disconnect()
+	defer f.Disconnect()
 	for ctx.Err() == nil {
 		if f.rng.IntN(50) == 0 {
-			f.next()
+			f.Next()
 			f.counts[moves]++
 		}
 		if !f.read() {
-			sleep(ctx, refusedPause)
+			sleep(ctx, probe.RefusedPause)
 		}
 	}
 }
 
 // read receives the next changes. It returns false if the node did not reply with changes.
 func (f *follower) read() bool {
-	node := f.at
-	v, out := f.command(changesPatience, "REDOUBT", "CHANGES", "AFTER", f.after,
+	node := f.At
+	v, out := f.Command(changesPatience, "REDOUBT", "CHANGES", "AFTER", f.after,
 		"COUNT", strconv.Itoa(1+f.rng.IntN(maxPage)), "BLOCK", strconv.FormatInt(changesBlock.Milliseconds(), 10))
-	if out.result != acknowledged {
-		if strings.HasPrefix(out.why, "GAP ") {
+	if out.Result != probe.Acknowledged {
+		if strings.HasPrefix(out.Why, "GAP ") {
 			f.counts[gapsTold]++
-		} else if out.result == unexpectedReply {
-			f.mistake("%s", out.why)
+		} else if out.Result == probe.UnexpectedReply {
+			f.mistake("%s", out.Why)
 		}
-		f.leave(node)
+		f.Leave(node)
 		f.counts[moves]++
 		return false
 	}
@@ -112,7 +113,7 @@ func (f *follower) take(change []resp.Value) {
 	if change[5].Null {
 		return
 	}
-	command := texts(change[5])
+	command := probe.Texts(change[5])
 	reply, err := f.copied.do(int(change[2].Int), change[1].Int, command...)
 	if err != nil {
 		f.mistake("the change at %s: %v", at, err)
@@ -137,7 +138,7 @@ func (f *follower) remember(index uint64, command []string, reply resp.Value) {
 
 // catchUp reads all changes up to now. It fails if no working node has them.
 func (f *follower) catchUp(ctx context.Context, nodes []*cluster.Node) (now changes.Position, err error) {
-	f.nodes = withFeed(nodes)
+	f.Nodes = withFeed(nodes)
 	if now, err = f.now(ctx); err != nil {
 		return now, err
 	}
@@ -161,9 +162,9 @@ func (f *follower) catchUp(ctx context.Context, nodes []*cluster.Node) (now chan
 // now returns the position of the newest change.
 func (f *follower) now(ctx context.Context) (at changes.Position, err error) {
 	err = retry(ctx, func() error {
-		v, out := f.command(changesPatience, "REDOUBT", "CHANGES", "AFTER", "$")
-		if out.result != acknowledged {
-			return fmt.Errorf("REDOUBT CHANGES: %s", out.why)
+		v, out := f.Command(changesPatience, "REDOUBT", "CHANGES", "AFTER", "$")
+		if out.Result != probe.Acknowledged {
+			return fmt.Errorf("REDOUBT CHANGES: %s", out.Why)
 		}
 		at, err = changes.ParsePosition(v.Array[0].Str)
 		return err
@@ -173,11 +174,11 @@ func (f *follower) now(ctx context.Context) (at changes.Position, err error) {
 
 // judge compares the copy with the keyspace, the changes with the acknowledged writes, and the
 // nodes with each other.
-func (f *follower) judge(ctx context.Context, c *caller, history []Operation) error {
-	defer f.disconnect()
-	f.judgeCopy(ctx, c.nodes)
+func (f *follower) judge(ctx context.Context, c *caller, history []probe.Operation) error {
+	defer f.Disconnect()
+	f.judgeCopy(ctx, c.Nodes)
 	f.judgeValues(history)
-	for _, n := range withFeed(c.nodes) {
+	for _, n := range withFeed(c.Nodes) {
 		if err := f.audit(ctx, n); err != nil {
 			f.mistake("%v", err)
 		}
@@ -187,9 +188,9 @@ func (f *follower) judge(ctx context.Context, c *caller, history []Operation) er
 
 // judgeValues checks that there is a change for each written value. The copy has only the last
 // value of a key.
-func (f *follower) judgeValues(history []Operation) {
+func (f *follower) judgeValues(history []probe.Operation) {
 	for _, op := range history {
-		isWrite := op.Verb == Set || op.Verb == GetSet || op.Verb == Swap
+		isWrite := op.Verb == probe.Set || op.Verb == probe.GetSet || op.Verb == probe.Swap
 		if n := f.values[op.Arg]; isWrite && (n > 1 || n == 0 && op.Known) {
 			f.mistake("there are %d changes for %s %s", n, op.Key, op)
 		}
@@ -202,7 +203,7 @@ func (f *follower) judgeCopy(ctx context.Context, nodes []*cluster.Node) {
 	err := retry(ctx, func() error {
 		before, err := f.catchUp(ctx, nodes)
 		if err == nil {
-			_, err = compare(ctx, f.insist, f.copied.read)
+			_, err = compare(ctx, f.Insist, f.copied.read)
 		}
 		if errors.Is(err, errDifferent) {
 			if after, failed := f.now(ctx); failed == nil && after == before {

@@ -3,10 +3,14 @@ package chaos
 import (
 	"bufio"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"testing"
 
 	"redoubt/changes"
+	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 	"redoubt/resp"
 )
 
@@ -60,9 +64,9 @@ func TestFollowerMissesAWrite(t *testing.T) {
 	for i, value := range []string{"once", "twice", "twice"} {
 		f.take(reported(t, fmt.Sprintf("%d.0", i+1), "SET a "+value))
 	}
-	f.judgeValues([]Operation{
-		{Verb: Set, Key: "a", Arg: "once", Known: true}, {Verb: Set, Key: "a", Arg: "twice", Known: true}, {Verb: Set, Key: "a", Arg: "unknown"},
-		{Verb: Swap, Key: "a", Arg: "lost", Reply: "OK", Known: true}, {Verb: Append, Key: "b", Arg: "elsewhere", Known: true},
+	f.judgeValues([]probe.Operation{
+		{Verb: probe.Set, Key: "a", Arg: "once", Known: true}, {Verb: probe.Set, Key: "a", Arg: "twice", Known: true}, {Verb: probe.Set, Key: "a", Arg: "unknown"},
+		{Verb: probe.Swap, Key: "a", Arg: "lost", Reply: "OK", Known: true}, {Verb: probe.Append, Key: "b", Arg: "elsewhere", Known: true},
 	})
 	if got := strings.Join(f.mistakes, "; "); !strings.HasPrefix(got, "there are 2 changes for a SET twice") ||
 		!strings.HasSuffix(got, `there are 0 changes for a SWAP "" lost -> "OK"`) || len(f.mistakes) != 2 {
@@ -112,4 +116,25 @@ func TestAudit(t *testing.T) {
 			}
 		})
 	}
+}
+
+// server answers one connection with the text.
+func server(t *testing.T, answer string) *cluster.Node {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		c, err := l.Accept()
+		if l.Close(); err != nil {
+			return
+		}
+		defer c.Close()
+		if _, err := c.Read(make([]byte, 4096)); err == nil {
+			io.WriteString(c, answer)
+		}
+	}()
+	return &cluster.Node{ID: "n1", Addr: l.Addr().String()}
 }

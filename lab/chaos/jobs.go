@@ -3,6 +3,8 @@ package chaos
 import (
 	"fmt"
 	"slices"
+
+	"redoubt/lab/probe"
 )
 
 // jobs is what the clients of a queue know about its elements.
@@ -17,7 +19,7 @@ type jobs struct {
 
 type push struct {
 	called int64
-	result result
+	result probe.Result
 }
 
 func newJobs() *jobs { return &jobs{pushed: map[string]push{}} }
@@ -30,7 +32,7 @@ func (j *jobs) missing(left, moved []string) (missing []string) {
 		there[element] = true
 	}
 	for element, p := range j.pushed {
-		if p.result == acknowledged && !there[element] {
+		if p.result == probe.Acknowledged && !there[element] {
 			missing = append(missing, element)
 		}
 	}
@@ -49,7 +51,7 @@ func (j *jobs) judge(left, moved []string, atOnce map[string]bool) (mistakes []s
 	for element, n := range places {
 		p, known := j.pushed[element]
 		switch {
-		case !known || p.result == refused:
+		case !known || p.result == probe.Refused:
 			mistakes = append(mistakes, fmt.Sprintf("%s exists, but was not pushed", element))
 		case n > 1:
 			mistakes = append(mistakes, fmt.Sprintf("%s was returned, or exists, %d times", element, n))

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/lab/probe"
 )
 
 // Five elements were pushed at the times 10, 20, 30, 40 and 50. The last two pushes were not
@@ -35,7 +37,7 @@ func TestJobs(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			j := newJobs()
 			j.pushed = map[string]push{
-				"a": {10, acknowledged}, "b": {20, acknowledged}, "c": {30, acknowledged}, "unknown": {40, unknownOutcome}, "refused": {50, refused},
+				"a": {10, probe.Acknowledged}, "b": {20, probe.Acknowledged}, "c": {30, probe.Acknowledged}, "unknown": {40, probe.UnknownOutcome}, "refused": {50, probe.Refused},
 			}
 			j.taken, j.moved, j.unanswered = words(tt.taken), words(tt.replied), tt.unanswered
 			atOnce := map[string]bool{}

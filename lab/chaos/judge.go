@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 	"redoubt/resp"
 )
 
@@ -90,7 +91,7 @@ func (r *run) blame(ctx context.Context, err error) {
 
 // readBack compares the nodes with each other and with the acknowledged writes. It returns reads of
 // all keys of the round through all nodes.
-func (r *run) readBack(ctx context.Context, history []Operation) []Operation {
+func (r *run) readBack(ctx context.Context, history []probe.Operation) []probe.Operation {
 	healing, cancel := context.WithTimeout(ctx, healTimeout)
 	defer cancel()
 	r.load.readAll(healing, r.cluster.Nodes, history)
@@ -131,11 +132,11 @@ func (r *run) checkLedger(ctx context.Context) error {
 
 // judge checks the history with porcupine. If there is a violation or an undecided key, it saves
 // the history. If ctx ends, the remaining keys are not checked.
-func (r *run) judge(ctx context.Context, history []Operation) error {
+func (r *run) judge(ctx context.Context, history []probe.Operation) error {
 	for _, s := range r.load.unexpectedReplies {
 		r.violate(WrongReply, "%s", s)
 	}
-	j := Check(ctx, history, checkTimeout)
+	j := probe.Check(ctx, history, checkTimeout)
 	r.report.HistoryKeys += j.Keys
 	r.report.HistoryOperations += len(history)
 	for _, key := range j.NotLinearizable {
@@ -149,15 +150,15 @@ func (r *run) judge(ctx context.Context, history []Operation) error {
 }
 
 // judgeOthers checks the results of the other workloads.
-func (r *run) judgeOthers(ctx context.Context, history []Operation) {
+func (r *run) judgeOthers(ctx context.Context, history []probe.Operation) {
 	limited, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	for _, w := range r.others {
-		c, found := &caller{nodes: r.cluster.Nodes}, w.noted()
+		c, found := &caller{Nodes: r.cluster.Nodes}, w.noted()
 		if err := w.judge(limited, c, history); err != nil {
 			found.mistake("%v", err)
 		}
-		c.disconnect()
+		c.Disconnect()
 		if ctx.Err() != nil {
 			return
 		}
@@ -172,7 +173,7 @@ func (r *run) judgeOthers(ctx context.Context, history []Operation) {
 const pictures = 5
 
 // writeHistory writes all operations, one per line, and a page for each of the first keys.
-func writeHistory(ctx context.Context, dir string, round int, history []Operation, keys []string) error {
+func writeHistory(ctx context.Context, dir string, round int, history []probe.Operation, keys []string) error {
 	var text bytes.Buffer
 	lines := json.NewEncoder(&text)
 	for _, op := range history {
@@ -183,10 +184,10 @@ func writeHistory(ctx context.Context, dir string, round int, history []Operatio
 	if err := os.WriteFile(filepath.Join(dir, fmt.Sprintf("round-%d.jsonl", round)), text.Bytes(), 0o666); err != nil {
 		return err
 	}
-	byKey := Split(history)
+	byKey := probe.Split(history)
 	for _, key := range keys[:min(pictures, len(keys))] {
 		name := fmt.Sprintf("round-%d-%s.html", round, strings.ReplaceAll(key, ":", "-"))
-		if err := Picture(ctx, filepath.Join(dir, name), byKey[key], checkTimeout); err != nil {
+		if err := probe.Picture(ctx, filepath.Join(dir, name), byKey[key], checkTimeout); err != nil {
 			return err
 		}
 	}

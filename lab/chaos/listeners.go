@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 	"redoubt/resp"
 )
 
@@ -62,17 +63,17 @@ const (
 
 func (l *listeners) run(ctx context.Context, all clients) {
 	all.run(ctx, listenersPerNode*len(all.nodes), func(c *client) time.Duration {
-		kinds := listenersOf(c.node(), scriptsKey(all.round))
+		kinds := listenersOf(c.Node(), scriptsKey(all.round))
 		staying, leave := context.WithTimeout(ctx, between(c.rng, 0, longestListen))
 		defer leave()
-		l.listen(staying, c.node(), kinds[c.rng.IntN(len(kinds))])
+		l.listen(staying, c.Node(), kinds[c.rng.IntN(len(kinds))])
 		return between(c.rng, 0, longestListen)
 	})
 }
 
 // listen receives until ctx ends or the connection breaks.
 func (l *listeners) listen(ctx context.Context, n *cluster.Node, kind listener) {
-	conn, err := n.Dial(dialTimeout)
+	conn, err := n.Dial(probe.DialTimeout)
 	if err != nil {
 		return
 	}
@@ -106,4 +107,4 @@ func (l *listeners) note(node, kind string, v resp.Value, last int) int {
 }
 
 // judge has nothing to do, because note has found all mistakes.
-func (l *listeners) judge(context.Context, *caller, []Operation) error { return nil }
+func (l *listeners) judge(context.Context, *caller, []probe.Operation) error { return nil }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 )
 
 const (
@@ -28,7 +29,7 @@ type ack struct{ call, ret int64 }
 
 // load is the clients whose histories are checked, with their results.
 type load struct {
-	recorder *Recorder
+	recorder *probe.Recorder
 	round    int
 	began    int64 // start of the round
 
@@ -51,23 +52,23 @@ func (l *load) run(ctx context.Context, all clients) {
 	l.round, l.began, l.acks, l.unexpectedReplies = all.round, l.recorder.Now(), nil, nil
 	writers := writersPerNode * len(all.nodes)
 	all.run(ctx, writers+len(all.nodes), func(c *client) time.Duration {
-		c.recorder = l.recorder
+		c.Recorder = l.recorder
 		op, onlyReads := l.draw(c), c.number >= writers
-		for onlyReads && !op.Verb.reads() {
+		for onlyReads && !op.Verb.Reads() {
 			op = l.draw(c)
 		}
-		out := c.do(&op)
+		out := c.Do(&op)
 		if l.note(op, out); onlyReads {
-			c.at = c.number // a broken connection has moved it
+			c.At = c.number // a broken connection has moved it
 			return readerPause
 		}
 		// After an operation without a result, some clients use another node, and others stay.
-		failed := out.result == refused || out.result == unknownOutcome
+		failed := out.Result == probe.Refused || out.Result == probe.UnknownOutcome
 		if c.rng.IntN(50) == 0 || failed && c.rng.IntN(4) == 0 {
-			c.next()
+			c.Next()
 		}
-		if failed || out.result == unexpectedReply {
-			return refusedPause
+		if failed || out.Result == probe.UnexpectedReply {
+			return probe.RefusedPause
 		}
 		return pause
 	})
@@ -83,89 +84,89 @@ const (
 )
 
 // draw returns the next operation of a client. No client has written its value before.
-func (l *load) draw(c *client) Operation {
+func (l *load) draw(c *client) probe.Operation {
 	value := fmt.Sprintf("%d.%d.%d", l.round, c.number, c.steps)
-	on := func(family string, keys int, verb Verb, arg string) Operation {
+	on := func(family string, keys int, verb probe.Verb, arg string) probe.Operation {
 		generation := int(time.Duration(l.recorder.Now()-l.began) / generationLength)
-		if verb.reads() && c.rng.IntN(4) == 0 {
+		if verb.Reads() && c.rng.IntN(4) == 0 {
 			generation = c.rng.IntN(generation + 1)
 		}
-		return Operation{Verb: verb, Key: fmt.Sprintf("%s:%d:%d:%d", family, l.round, generation, c.rng.IntN(keys)), Arg: arg}
+		return probe.Operation{Verb: verb, Key: fmt.Sprintf("%s:%d:%d:%d", family, l.round, generation, c.rng.IntN(keys)), Arg: arg}
 	}
 	switch p := c.rng.IntN(100); {
 	case p < 20:
 		key := ledger + ":" + value
-		return Operation{Verb: Set, Key: key, Arg: ledgerValue(key)}
+		return probe.Operation{Verb: probe.Set, Key: key, Arg: ledgerValue(key)}
 	case p < 35:
-		return on(register, 3, Set, value)
+		return on(register, 3, probe.Set, value)
 	case p < 42:
-		return on(register, 3, GetSet, value)
+		return on(register, 3, probe.GetSet, value)
 	case p < 48:
-		return on(register, 3, Swap, value)
+		return on(register, 3, probe.Swap, value)
 	case p < 65:
-		return on(register, 3, Get, "")
+		return on(register, 3, probe.Get, "")
 	case p < 71:
-		return on(growing, 2, Append, value+";")
+		return on(growing, 2, probe.Append, value+";")
 	case p < 76:
-		return on(growing, 2, Get, "")
+		return on(growing, 2, probe.Get, "")
 	case p < 84:
-		return on(counter, 2, Incr, "")
+		return on(counter, 2, probe.Incr, "")
 	case p < 89:
-		return on(counter, 2, Get, "")
+		return on(counter, 2, probe.Get, "")
 	case p < 95:
-		return on(pair, 1, Pair, "")
+		return on(pair, 1, probe.Pair, "")
 	}
-	return on(pair, 1, Both, "")
+	return on(pair, 1, probe.Both, "")
 }
 
 func ledgerValue(key string) string { return "value of " + key }
 
 // note counts an operation, and adds it to the history or the ledger.
-func (l *load) note(op Operation, out outcome) {
+func (l *load) note(op probe.Operation, out probe.Outcome) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	switch out.result {
-	case acknowledged:
+	switch out.Result {
+	case probe.Acknowledged:
 		l.report.Operations.Acknowledged++
-		if !op.Verb.reads() {
+		if !op.Verb.Reads() {
 			l.acks = append(l.acks, ack{op.Call, op.Return})
 		}
-	case refused:
+	case probe.Refused:
 		l.report.Operations.Refused++
-	case unknownOutcome:
+	case probe.UnknownOutcome:
 		l.report.Operations.Unknown++
-	case unexpectedReply:
-		l.unexpectedReplies = append(l.unexpectedReplies, fmt.Sprintf("%s %s on %s: %s", op.Verb, op.Key, op.Node, out.why))
+	case probe.UnexpectedReply:
+		l.unexpectedReplies = append(l.unexpectedReplies, fmt.Sprintf("%s %s on %s: %s", op.Verb, op.Key, op.Node, out.Why))
 	}
-	if out.result != acknowledged && out.result != aborted {
-		l.report.Errors[out.why]++
+	if out.Result != probe.Acknowledged && out.Result != probe.Aborted {
+		l.report.Errors[out.Why]++
 	}
 	switch inLedger := strings.HasPrefix(op.Key, ledger); {
-	case inLedger && out.result == acknowledged:
+	case inLedger && out.Result == probe.Acknowledged:
 		l.ledger = append(l.ledger, op.Key)
 		l.report.Ledger++
-	case !inLedger && (out.result == acknowledged || out.result == unknownOutcome):
+	case !inLedger && (out.Result == probe.Acknowledged || out.Result == probe.UnknownOutcome):
 		l.recorder.Add(op)
 	}
 }
 
 // readAll reads each key of the history through each node, and records these operations.
-func (l *load) readAll(ctx context.Context, nodes []*cluster.Node, history []Operation) {
-	reads := map[string]Verb{} // by key
+func (l *load) readAll(ctx context.Context, nodes []*cluster.Node, history []probe.Operation) {
+	reads := map[string]probe.Verb{} // by key
 	for _, op := range history {
-		reads[op.Key] = Get
+		reads[op.Key] = probe.Get
 		if strings.HasPrefix(op.Key, pair) {
-			reads[op.Key] = Both
+			reads[op.Key] = probe.Both
 		}
 	}
 	var wg sync.WaitGroup
 	for _, n := range nodes {
 		wg.Go(func() {
-			c := caller{nodes: []*cluster.Node{n}, recorder: l.recorder}
-			defer c.disconnect()
+			c := caller{Nodes: []*cluster.Node{n}, Recorder: l.recorder}
+			defer c.Disconnect()
 			for key, verb := range reads {
-				op := Operation{Verb: verb, Key: key}
-				if ctx.Err() != nil || retry(ctx, func() error { return c.do(&op).err() }) != nil {
+				op := probe.Operation{Verb: verb, Key: key}
+				if ctx.Err() != nil || retry(ctx, func() error { return c.Do(&op).Err() }) != nil {
 					return
 				}
 				l.recorder.Add(op)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 )
 
 // exchange is a change of the members in a round: one node joins and one leaves. A round has at
@@ -63,7 +64,7 @@ func (x *injector) changeMembers(ctx context.Context, verb string) error {
 				return nil
 			}
 		}
-		sleep(ctx, refusedPause)
+		sleep(ctx, probe.RefusedPause)
 	}
 	return fmt.Errorf("%v: %w; the last error was: %w", args, context.Cause(ctx), last)
 }

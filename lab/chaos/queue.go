@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"redoubt/lab/probe"
 )
 
 // queue is a workload with a list of jobs per round. For each node, one client pushes unique
@@ -42,7 +44,7 @@ func (q *queue) run(ctx context.Context, all clients) {
 			return between(c.rng, 0, 100*time.Millisecond)
 		}
 		if !q.take(c) {
-			return refusedPause
+			return probe.RefusedPause
 		}
 		return 0
 	})
@@ -52,12 +54,12 @@ func (q *queue) run(ctx context.Context, all clients) {
 func (q *queue) push(c *client) {
 	called := q.now()
 	element := fmt.Sprintf("%s/%d.%d", q.key, called, c.rng.Uint32())
-	_, out := c.command(replyTimeout, []string{"LPUSH", "RPUSH"}[c.rng.IntN(2)], q.key, element)
+	_, out := c.Command(probe.ReplyTimeout, []string{"LPUSH", "RPUSH"}[c.rng.IntN(2)], q.key, element)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.note(out)
-	q.jobs.pushed[element] = push{called, out.result}
-	if out.result == acknowledged {
+	q.jobs.pushed[element] = push{called, out.Result}
+	if out.Result == probe.Acknowledged {
 		q.counts["pushed"]++
 	}
 }
@@ -70,28 +72,28 @@ func (q *queue) take(c *client) bool {
 	command := [][]string{
 		{"BLPOP", q.key, seconds}, {"BRPOP", q.key, seconds}, {"BLMOVE", q.key, q.movedTo(), "LEFT", "RIGHT", seconds},
 	}[c.rng.IntN(3)]
-	patience := replyTimeout
+	patience := probe.ReplyTimeout
 	if c.rng.IntN(50) == 0 {
 		patience = wait / 2
 	}
 	called := q.now()
-	v, out := c.command(patience, command...)
+	v, out := c.Command(patience, command...)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.note(out)
 	isMove := command[0] == "BLMOVE"
 	switch {
-	case out.result == unknownOutcome && !isMove:
+	case out.Result == probe.UnknownOutcome && !isMove:
 		q.counts["replies lost"]++
 		// A node that has died gets no more elements for its clients. There is an exception: after the
 		// timeout of the command, the node asks what its client was given, and that request may still be
 		// in flight.
 		until := q.now()
-		if out.why != connectionLost || time.Duration(until-called) >= wait {
-			until = Forever
+		if out.Why != probe.ConnectionLost || time.Duration(until-called) >= wait {
+			until = probe.Forever
 		}
 		q.jobs.unanswered = append(q.jobs.unanswered, until)
-	case out.result != acknowledged || v.Null:
+	case out.Result != probe.Acknowledged || v.Null:
 	case isMove:
 		q.counts["moved"]++
 		q.jobs.moved = append(q.jobs.moved, v.Str)
@@ -99,18 +101,18 @@ func (q *queue) take(c *client) bool {
 		q.counts["taken"]++
 		q.jobs.taken = append(q.jobs.taken, v.Array[1].Str)
 	}
-	return out.result == acknowledged
+	return out.Result == probe.Acknowledged
 }
 
-func (q *queue) note(out outcome) {
-	if out.result == unexpectedReply {
-		q.mistake("%s", out.why)
+func (q *queue) note(out probe.Outcome) {
+	if out.Result == probe.UnexpectedReply {
+		q.mistake("%s", out.Why)
 	}
 }
 
 // judge searches for each element. It waits for elements that were given to a disconnected client,
 // because they come back after some time.
-func (q *queue) judge(ctx context.Context, c *caller, _ []Operation) error {
+func (q *queue) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
 	var began time.Time
 	for {
 		missing, mistakes, err := q.search(ctx, c)
@@ -123,20 +125,20 @@ func (q *queue) judge(ctx context.Context, c *caller, _ []Operation) error {
 			q.mistakes = append(q.mistakes, mistakes...)
 			return err
 		}
-		sleep(ctx, 10*refusedPause)
+		sleep(ctx, 10*probe.RefusedPause)
 	}
 }
 
 // search returns the number of missing elements, and all mistakes. It reads the queue and the
 // destination of BLMOVE at the same moment.
 func (q *queue) search(ctx context.Context, c *caller) (missing int, mistakes []string, err error) {
-	values, err := c.insist(ctx, multi([]string{"LRANGE", q.key, "0", "-1"}, []string{"LRANGE", q.movedTo(), "0", "-1"})...)
+	values, err := c.Insist(ctx, probe.Multi([]string{"LRANGE", q.key, "0", "-1"}, []string{"LRANGE", q.movedTo(), "0", "-1"})...)
 	if err != nil {
 		return 0, nil, fmt.Errorf("LRANGE: %w", err)
 	}
-	left, moved := texts(values[3].Array[0]), texts(values[3].Array[1])
+	left, moved := probe.Texts(values[3].Array[0]), probe.Texts(values[3].Array[1])
 	if missing = len(q.jobs.missing(left, moved)); missing > 0 {
-		if _, err := q.follower.catchUp(ctx, c.nodes); err != nil {
+		if _, err := q.follower.catchUp(ctx, c.Nodes); err != nil {
 			return 0, nil, err
 		}
 	}

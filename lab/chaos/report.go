@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"redoubt/lab/probe"
 )
 
 // Report is the result of a run.
@@ -147,13 +149,13 @@ func (t *Times) String() string {
 // failover returns the time from lost to the first acknowledgement of a write that was sent after
 // it. It returns false if there was none.
 func failover(lost int64, acks []ack) (time.Duration, bool) {
-	first := int64(Forever)
+	first := int64(probe.Forever)
 	for _, k := range acks {
 		if k.call >= lost {
 			first = min(first, k.ret)
 		}
 	}
-	return time.Duration(first - lost), first != Forever
+	return time.Duration(first - lost), first != probe.Forever
 }
 
 // shownViolations is the number of violations in the text report. The JSON report has all of them.

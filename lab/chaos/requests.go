@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"redoubt/lab/probe"
 )
 
 // requests is a workload that pushes to a list with REDOUBT ONCE. Each round has its own list. A
@@ -35,27 +37,27 @@ func (r *requests) run(ctx context.Context, all clients) {
 // send repeats a request until it has a reply. It returns false if ctx ends before.
 func (r *requests) send(ctx context.Context, c *caller, id string) bool {
 	for ctx.Err() == nil {
-		v, out := c.command(replyTimeout, "REDOUBT", "ONCE", id, "RPUSH", r.key, id)
+		v, out := c.Command(probe.ReplyTimeout, "REDOUBT", "ONCE", id, "RPUSH", r.key, id)
 		if r.note(id, v.Int, out) {
 			return true
 		}
-		sleep(ctx, refusedPause)
+		sleep(ctx, probe.RefusedPause)
 	}
 	return false
 }
 
 // note records the outcome and returns whether the request has its reply.
-func (r *requests) note(id string, place int64, out outcome) bool {
+func (r *requests) note(id string, place int64, out probe.Outcome) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch out.result {
-	case refused:
+	switch out.Result {
+	case probe.Refused:
 		return false
-	case unknownOutcome:
+	case probe.UnknownOutcome:
 		r.counts["repeated"]++
 		return false
-	case unexpectedReply:
-		r.mistake("request %s got the reply %s", id, out.why)
+	case probe.UnexpectedReply:
+		r.mistake("request %s got the reply %s", id, out.Why)
 		return true
 	}
 	if before, known := r.places[id]; known && before != place {
@@ -67,15 +69,15 @@ func (r *requests) note(id string, place int64, out outcome) bool {
 }
 
 // judge sends the requests without a reply again, and then checks all requests.
-func (r *requests) judge(ctx context.Context, c *caller, _ []Operation) error {
+func (r *requests) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
 	for _, id := range r.open {
 		r.send(ctx, c, id)
 	}
-	lists, err := c.insist(ctx, []string{"LRANGE", r.key, "0", "-1"})
+	lists, err := c.Insist(ctx, []string{"LRANGE", r.key, "0", "-1"})
 	if err != nil {
 		return fmt.Errorf("LRANGE: %w", err)
 	}
-	r.mistakes = append(r.mistakes, misplaced(texts(lists[0]), r.places)...)
+	r.mistakes = append(r.mistakes, misplaced(probe.Texts(lists[0]), r.places)...)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 )
 
 // Config describes a run.
@@ -105,7 +106,7 @@ type run struct {
 }
 
 func newRun(config Config, c *cluster.Cluster) *run {
-	recorder := NewRecorder()
+	recorder := probe.NewRecorder()
 	x := newInjector(c, recorder.Now)
 	report := &Report{
 		Seed: config.Seed, Nodes: config.Nodes, Namespaces: config.Namespaces, Canary: config.Canary, Verdict: NoViolation,

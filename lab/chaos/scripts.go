@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"redoubt/lab/probe"
 )
 
 // countingScript takes the next number, adds it to a stream and publishes it. It stores how many
@@ -41,7 +43,7 @@ func (s *scripts) run(ctx context.Context, all clients) {
 	s.key, s.last, s.done, s.unknown = scriptsKey(all.round), 0, 0, 0
 	all.run(ctx, 1, func(c *client) time.Duration {
 		if c.steps == 0 {
-			_, err := c.insist(ctx, []string{"CONFIG", "SET", "script-max-steps", "30000", "script-max-memory", "1mb",
+			_, err := c.Insist(ctx, []string{"CONFIG", "SET", "script-max-steps", "30000", "script-max-memory", "1mb",
 				"notify-keyspace-events", []string{"KEA", "", ""}[all.round%3]})
 			if err != nil && ctx.Err() == nil {
 				s.mistake("CONFIG SET: %v", err)
@@ -55,35 +57,35 @@ func (s *scripts) run(ctx context.Context, all clients) {
 		case p < 20:
 			loops = c.rng.IntN(1_500_000)
 		case p < 60:
-			c.next()
+			c.Next()
 		}
-		v, out := c.command(replyTimeout, "EVAL", countingScript, "1", s.key, strconv.Itoa(loops), strconv.Itoa(values), []string{"1", "100"}[c.rng.IntN(2)])
+		v, out := c.Command(probe.ReplyTimeout, "EVAL", countingScript, "1", s.key, strconv.Itoa(loops), strconv.Itoa(values), []string{"1", "100"}[c.rng.IntN(2)])
 		s.note(v.Int, out)
 		return between(c.rng, 0, 40*time.Millisecond)
 	})
 }
 
-func (s *scripts) note(number int64, out outcome) {
+func (s *scripts) note(number int64, out probe.Outcome) {
 	switch {
-	case out.result == acknowledged:
+	case out.Result == probe.Acknowledged:
 		if number <= s.last {
 			s.mistake("a script got the number %d after %d", number, s.last)
 		}
 		s.last = number
 		s.done++
 		s.counts["executed"]++
-	case out.result == unknownOutcome:
+	case out.Result == probe.UnknownOutcome:
 		s.unknown++
-	case strings.Contains(out.why, "script-max-"):
+	case strings.Contains(out.Why, "script-max-"):
 		s.counts["undone at a limit"]++
-	case out.result == unexpectedReply:
-		s.mistake("%s", out.why)
+	case out.Result == probe.UnexpectedReply:
+		s.mistake("%s", out.Why)
 	}
 }
 
 // judge checks that each script was executed completely and once, or not at all.
-func (s *scripts) judge(ctx context.Context, c *caller, _ []Operation) error {
-	values, err := c.insist(ctx, multi([]string{"GET", s.key + ":count"}, []string{"XLEN", s.key})...)
+func (s *scripts) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
+	values, err := c.Insist(ctx, probe.Multi([]string{"GET", s.key + ":count"}, []string{"XLEN", s.key})...)
 	if err != nil {
 		return fmt.Errorf("XLEN: %w", err)
 	}

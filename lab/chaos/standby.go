@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 )
 
 // standby is another cluster with one node, to which redoubt follow copies all changes. The redoubt
@@ -58,22 +59,22 @@ func (s *standby) run(ctx context.Context, all clients) {
 }
 
 // judge waits until the copy has caught up, and compares all keys.
-func (s *standby) judge(ctx context.Context, c *caller, _ []Operation) error {
+func (s *standby) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
 	if err := s.target.Start(ctx); err != nil {
 		return fmt.Errorf("the target does not start: %w", err)
 	}
-	copied := &caller{nodes: s.target.Nodes}
-	defer copied.disconnect()
+	copied := &caller{Nodes: s.target.Nodes}
+	defer copied.Disconnect()
 	for tries := 1; ; tries++ {
-		out, err := s.follow(ctx, c.nodes, "--until-caught-up", "--timeout", healTimeout.String()).CombinedOutput()
+		out, err := s.follow(ctx, c.Nodes, "--until-caught-up", "--timeout", healTimeout.String()).CombinedOutput()
 		if err != nil {
 			return fmt.Errorf("redoubt follow: %w\n%s", err, out)
 		}
-		keys, err := compare(ctx, c.insist, copied.insist)
+		keys, err := compare(ctx, c.Insist, copied.Insist)
 		s.counts["compared"] += keys
 		if err == nil || tries == 10 { // keys can expire during the comparison
 			return err
 		}
-		sleep(ctx, refusedPause)
+		sleep(ctx, probe.RefusedPause)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 )
 
 // workload is a kind of clients besides those whose histories are checked. To add one, embed notes,
@@ -17,7 +18,7 @@ type workload interface {
 	run(ctx context.Context, all clients)
 	// judge compares the replies of the round with the current data, which it reads through c. There are
 	// no faults and no other clients during that time. An error counts as a mistake.
-	judge(ctx context.Context, c *caller, history []Operation) error
+	judge(ctx context.Context, c *caller, history []probe.Operation) error
 	noted() *notes
 }
 
@@ -72,9 +73,9 @@ type client struct {
 func (all clients) run(ctx context.Context, count int, step func(*client) time.Duration) {
 	var wg sync.WaitGroup
 	for i := range count {
-		c := &client{caller: caller{nodes: all.nodes, at: i}, number: i, rng: rand.New(rand.NewPCG(all.seed, uint64(all.round)<<16|uint64(i)))}
+		c := &client{caller: caller{Nodes: all.nodes, At: i}, number: i, rng: rand.New(rand.NewPCG(all.seed, uint64(all.round)<<16|uint64(i)))}
 		wg.Go(func() {
-			defer c.disconnect()
+			defer c.Disconnect()
 			for ; ctx.Err() == nil; c.steps++ {
 				sleep(ctx, step(c))
 			}
@@ -83,16 +84,13 @@ func (all clients) run(ctx context.Context, count int, step func(*client) time.D
 	wg.Wait()
 }
 
-// refusedPause is the time that a client waits after a refused operation.
-const refusedPause = 10 * time.Millisecond
-
 // retry calls try until it succeeds or ctx ends. It returns the last error.
 func retry(ctx context.Context, try func() error) error {
 	for {
 		if err := try(); err == nil || ctx.Err() != nil {
 			return err
 		}
-		sleep(ctx, refusedPause)
+		sleep(ctx, probe.RefusedPause)
 	}
 }
 

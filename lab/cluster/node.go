@@ -106,6 +106,9 @@ func (n *Node) Announced() string {
 	return n.Addr + "@" + bus
 }
 
+// Name returns the ID.
+func (n *Node) Name() string { return n.ID }
+
 // Started reports whether the process was ever started.
 func (n *Node) Started() bool { return n.run.Load() != nil }
 

@@ -1,4 +1,4 @@
-package chaos
+package probe
 
 import (
 	"cmp"
@@ -166,7 +166,7 @@ func step(old string, op Operation) (reply, next string) {
 	case Both:
 		return old + " " + old, old
 	}
-	panic(fmt.Sprintf("chaos: operation %+v", op))
+	panic(fmt.Sprintf("probe: operation %+v", op))
 }
 
 func plusOne(old string) string {

@@ -1,4 +1,4 @@
-package chaos
+package probe
 
 import (
 	"math"
@@ -22,8 +22,8 @@ const (
 	Both   Verb = "BOTH" // MULTI, GET, GET, EXEC
 )
 
-// reads reports whether the operation only reads.
-func (v Verb) reads() bool { return v == Get || v == Both }
+// Reads reports whether the operation only reads.
+func (v Verb) Reads() bool { return v == Get || v == Both }
 
 // Forever is the return time of an operation of unknown outcome. The operation may be executed at
 // any time after its call.
