@@ -18,7 +18,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check lint race sim chaos bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check lint race sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -73,6 +73,9 @@ sim: ## run 10,000 simulated clusters and 3,000 transfers through every kind of 
 
 chaos: ## break a cluster of real processes for ROUNDS (20) and judge it; CHAOSFLAGS='--seed 7' for more settings
 	$(GO) run ./cmd/redoubt chaos --rounds $(ROUNDS) $(CHAOSFLAGS)
+
+proof: build ## give redoubt, Redis and Valkey the same faults and count what they lose (Linux; needs "make tools")
+	lab/prove.sh
 
 bench: build ## measure redoubt and Redis side by side, into docs/BENCHMARKS.md (BENCHFLAGS='--rounds 1')
 	bin/redoubt bench suite --report docs/BENCHMARKS.md $(BENCHFLAGS)

@@ -60,6 +60,10 @@ func examples() map[string][]example {
 		"chaos node":  {node},
 		"recover":     {{"See what would happen, and change nothing", "redoubt recover --data-dir redoubt-data --id n1 --dry-run"}},
 		"reset-user":  {{"Give the user admin a new password and all rights", "redoubt reset-user --data-dir redoubt-data --user admin"}},
+		"prove": {
+			{"Test Redis through its Sentinels, while you kill nodes by hand", "redoubt prove --sentinel mymaster 10.0.0.1:26379 10.0.0.2:26379"},
+			{"Test three nodes, and kill one of them", "redoubt prove 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379 \\\n      --fault ./kill-and-restart-n1.sh"},
+		},
 		"state": {
 			{"List the keys in which two nodes differ", "redoubt state diff 10.0.0.1:6379 10.0.0.2:6379"},
 			{"Give a stopped node the state of a running one", "redoubt state copy 10.0.0.1:6379 redoubt-data"},

@@ -68,6 +68,7 @@ func commands() []command {
 		{"sim", "test simulated clusters with every kind of fault", simUsage, &simCommand{Workers: runtime.GOMAXPROCS(0)}},
 		{"chaos", "test a real cluster with every kind of fault while clients use it", chaosUsage, &chaosCommand{Seed: uint64(rand.Uint32())}},
 		{"chaos node", "", serveUsage, &serveCommand{disk: chaos.NewDisk}},
+		{"prove", "count what redoubt, Redis or any such server loses when nodes fail", proveUsage, &proveCommand{}},
 		{"recover", "create a new cluster from one surviving node", recoverUsage, &recoverCommand{}},
 		{"reset-user", "create an administrator, if nobody can log in any more", resetUserUsage, &resetUserCommand{}},
 		{"state", "compare the states of nodes that differ, and choose one", stateUsage, &stateCommand{remote: remote{Timeout: 30 * time.Second}}},
