@@ -74,12 +74,12 @@ func (v *view) describe(name string) foundKey {
 	if kind, p := v.read(maxItemSteps, v.commandOf("TYPE", name)); p == nil {
 		found.Type = kind.Str
 	}
-	var version []fsm.Watch
-	watch := v.commandOf("WATCH", name)
-	watch.Watched = &version
 	if found.Name.Cut {
 		return found // WATCH has no limit of steps
 	}
+	var version []fsm.Watch
+	watch := v.commandOf("WATCH", name)
+	watch.Watched = &version
 	if _, p := v.read(maxItemSteps, watch); p == nil {
 		found.Version = version[0].Version
 	}

@@ -211,9 +211,9 @@ func (p keysTab) keepsBytes() {
 		p.expect(k.value+"!", "GET", k.key)
 	}
 	p.await("no HTML", `!document.querySelector("#keys-tab img, #editor img")`)
-	p.command("SETRANGE", "long", 1<<20, "x")
+	p.command("SET", "long", strings.Repeat("line\n", 60_000))
 	p.open("long", "string")
-	p.awaitText("#value-text", "only the beginning")
+	p.awaitText("#value-size", "only the beginning")
 	p.await("a preview cannot be edited", `document.querySelector("#value-edit").disabled`)
 	p.shoot("keys-bytes")
 }

@@ -45,10 +45,10 @@ export function ask(verb, seen, words, item, done) {
     } else if (status === 412 && verb === 'delete') {
       etag = '*';
       ok.textContent = 'Delete anyway';
-      complain('The key has changed since it was shown. It was not deleted.');
+      complain('The key has changed since it was shown, so the node has refused to delete it.');
       byId('editor-cancel').focus();
     } else if (status === 412) {
-      complain('The key has changed since it was shown. Nothing was saved. Copy what you need from here, and look at the key again.');
+      complain('The key has changed since it was shown, so the node has refused the edit. Copy what you need from here, and look at the key again.');
     } else {
       complain(`${api.sentence(problem.message)} Nothing was changed.`);
     }

@@ -103,7 +103,7 @@ function show(highlight) {
 
 function sizeOf(page, type) {
   if (page.size == null) return '';
-  if (!type.one) return format.bytes(page.size);
+  if (!type.one) return format.bytes(page.size) + (page.items[0].value.cut ? ', only the beginning is shown' : '');
   return `${format.count(page.size)} ${page.size === 1 ? type.one : type.many ?? type.one + 's'}`;
 }
 
