@@ -41,6 +41,9 @@ const (
 	proveSettle = 3 * time.Second
 )
 
+// shellCommands is no []string, because package cli divides those at commas.
+type shellCommands []string
+
 type proveCommand struct {
 	Servers    []string      `arg:"" optional:""`
 	Sentinel   string        `group:"Server" placeholder:"NAME" help:"The servers are Sentinels. Ask them for the primary with this name."`
@@ -49,7 +52,7 @@ type proveCommand struct {
 	Wait       int           `placeholder:"N" help:"Send WAIT after each write. The write counts as confirmed only if N replicas have it."`
 	NoEviction bool          `help:"The server evicts no keys. Needed only if its INFO shows no maxmemory_policy."`
 	Duration   time.Duration `group:"Faults" placeholder:"DURATION" default:"1m" help:"Time for faults by hand, without --fault. Ctrl-C ends it early."`
-	Fault      []string      `placeholder:"COMMAND" repeats:"" help:"A shell command that breaks something and repairs it. Several run one after the other."`
+	Fault      shellCommands `placeholder:"COMMAND" repeats:"" sep:"none" help:"A shell command that breaks something and repairs it. Several run one after the other."`
 	Rounds     int           `placeholder:"N" default:"1" help:"How often each command runs."`
 	Calm       time.Duration `placeholder:"DURATION" default:"5s" help:"Time with confirmed writes before and after each command."`
 	Patience   time.Duration `placeholder:"DURATION" default:"1m" help:"How long the server may take to work again."`
