@@ -11,6 +11,8 @@ import (
 	"testing"
 )
 
+const nowhere = "127.0.0.1:1"
+
 // helpExamples returns the arguments of the examples at the end of "redoubt help PATH".
 func helpExamples(t *testing.T, path string) (all [][]string) {
 	t.Helper()
@@ -33,6 +35,7 @@ func helpExamples(t *testing.T, path string) (all [][]string) {
 // Each subcommand and each of its verbs has an example, and the program accepts its arguments.
 func TestHelpEndsWithAnExample(t *testing.T) {
 	t.Chdir(t.TempDir())
+	t.Setenv("REDOUBT_ADDR", nowhere)
 	if err := os.WriteFile("redoubt.conf", nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -70,10 +73,12 @@ func checkExample(t *testing.T, args []string) {
 	if err := c.parse(rest); err != nil {
 		t.Fatalf("%q: %v", args, err)
 	}
-	// These check their operands only when they run. The context has ended, so they reach no node.
+	// These check their operands only when they run. They must not reach a real node, so they get an
+	// address at which nothing listens.
 	if slices.Contains([]string{"member", "backup", "state", "completion", "config", "help"}, c.name) {
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
+		args = strings.Fields(regexp.MustCompile(`[\d.]+:\d+`).ReplaceAllString(strings.Join(args, " "), nowhere))
 		var said bytes.Buffer
 		if dispatch(ended, args, io.Discard, &said) == exitUsage {
 			t.Errorf("%q: %s", args, &said)
