@@ -25,7 +25,7 @@ Usage: redoubt chaos [--rounds N] [--seed S] [--nodes N] [--round DURATION]
 It starts nodes of this program on this machine. In each round, clients write and
 read through all nodes, while nodes are killed, paused, disconnected, slowed down or
 run out of disk space. Then all faults end, and five things are checked: every node
-accepts writes again; all nodes have the same state; every acknowledged write is
+accepts writes again; all nodes have the same state; every confirmed write is
 there; all replies are linearizable; and a queue, the feed of changes, scripts,
 subscribers and repeated requests have neither lost nor repeated anything. The seed
 determines the faults, but not how the processes react to them. The report counts the
@@ -130,7 +130,7 @@ func showChaosProgress(w io.Writer, p chaos.Progress) {
 			fmt.Fprintln(w)
 		}
 	case p.Done:
-		fmt.Fprintf(w, "round %d/%d  %s  %d acknowledged, %d unknown, available %.1f %%, %d violations\n", p.Round, p.Rounds, p.Faults,
+		fmt.Fprintf(w, "round %d/%d  %s  %d confirmed, %d unknown, available %.1f %%, %d violations\n", p.Round, p.Rounds, p.Faults,
 			r.Operations.Acknowledged, r.Operations.Unknown, 100*r.Availability.Share, len(r.Violations))
 	}
 }

@@ -46,7 +46,7 @@ func (r *run) heal(ctx context.Context) (bool, error) {
 	return err == nil && ctx.Err() == nil, nil
 }
 
-// awaitRecovery waits until each node is ready and has acknowledged a write, and the members have
+// awaitRecovery waits until each node is ready and has confirmed a write, and the members have
 // changed.
 func (r *run) awaitRecovery(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, healTimeout)
@@ -59,7 +59,7 @@ func (r *run) awaitRecovery(ctx context.Context) error {
 			return err
 		}
 		if _, err := askUntilDone(ctx, n, "SET", "probe:"+n.ID, "1"); err != nil {
-			return fmt.Errorf("no write through %s was acknowledged: %w", n.ID, err)
+			return fmt.Errorf("no write through %s was confirmed: %w", n.ID, err)
 		}
 	}
 	if r.inject.exchange.leaving == nil {
@@ -89,7 +89,7 @@ func (r *run) blame(ctx context.Context, err error) {
 	}
 }
 
-// readBack compares the nodes with each other and with the acknowledged writes. It returns reads of
+// readBack compares the nodes with each other and with the confirmed writes. It returns reads of
 // all keys of the round through all nodes.
 func (r *run) readBack(ctx context.Context, history []probe.Operation) []probe.Operation {
 	healing, cancel := context.WithTimeout(ctx, healTimeout)
@@ -106,7 +106,7 @@ func (r *run) readBack(ctx context.Context, history []probe.Operation) []probe.O
 // batchKeys is the number of keys that are read together.
 const batchKeys = 500
 
-// checkLedger reads each acknowledged write of the run. Each round uses another node. It returns an
+// checkLedger reads each confirmed write of the run. Each round uses another node. It returns an
 // error if that node does not reply in time.
 func (r *run) checkLedger(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
@@ -122,7 +122,7 @@ func (r *run) checkLedger(ctx context.Context) error {
 		}
 		for i, v := range values.Array {
 			if v.Null || v.Str != ledgerValue(keys[i]) {
-				r.violate(LostWrite, "%s: SET %s was acknowledged, but GET returns %v", n.ID, keys[i], v)
+				r.violate(LostWrite, "%s: SET %s was confirmed, but GET returns %v", n.ID, keys[i], v)
 				return nil // one example is enough
 			}
 		}

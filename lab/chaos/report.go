@@ -24,7 +24,7 @@ type Report struct {
 	Faults     map[Kind]int   `json:"faults"`
 	Operations Operations     `json:"operations"`
 	Errors     map[string]int `json:"errors"` // error replies and connection errors
-	// Ledger is the number of acknowledged writes that were read at the end of each round. They were read
+	// Ledger is the number of confirmed writes that were read at the end of each round. They were read
 	// from one node, and all nodes had the same state.
 	Ledger            int `json:"ledger"`
 	HistoryKeys       int `json:"history_keys"`
@@ -38,7 +38,7 @@ type Report struct {
 	Failover       Times `json:"failover"`
 	FailoverSilent Times `json:"failover_silent"`
 	// Recovery is the time from the end of the last fault of a round until all nodes were ready and had
-	// acknowledged a write.
+	// confirmed a write.
 	Recovery  Times     `json:"recovery"`
 	Elections Elections `json:"elections"`
 
@@ -95,7 +95,7 @@ const (
 const sliceLength = 100 * time.Millisecond
 
 // Availability counts intervals of 100 ms, from the start of each round until its clients stop. An
-// interval is available if a write was acknowledged in it.
+// interval is available if a write was confirmed in it.
 type Availability struct {
 	Slices    int     `json:"slices"`
 	Available int     `json:"available"`
@@ -176,14 +176,14 @@ func (r *Report) Write(w io.Writer) {
 	}
 	row("faults", "%s", tally(r.Faults))
 	o := r.Operations
-	row("operations", "%d acknowledged, %d refused (surely not executed), %d of unknown outcome", o.Acknowledged, o.Refused, o.Unknown)
+	row("operations", "%d confirmed, %d refused (surely not executed), %d of unknown outcome", o.Acknowledged, o.Refused, o.Unknown)
 	row("errors", "%s", tally(r.Errors))
 	row("histories", "%d operations on %d keys", r.HistoryOperations, r.HistoryKeys)
-	row("ledger", "%d acknowledged writes, read back", r.Ledger)
+	row("ledger", "%d confirmed writes, read back", r.Ledger)
 	for _, name := range slices.Sorted(maps.Keys(r.Workloads)) {
 		row(name, "%s", tally(r.Workloads[name]))
 	}
-	row("availability", "%.1f %% of %d slices of %v had an acknowledged write", 100*r.Availability.Share, r.Availability.Slices, sliceLength)
+	row("availability", "%.1f %% of %d slices of %v had a confirmed write", 100*r.Availability.Share, r.Availability.Slices, sliceLength)
 	row("failover", "process dies: %s", &r.Failover)
 	row("", "machine dies: %s", &r.FailoverSilent)
 	row("recovery", "%s", &r.Recovery)

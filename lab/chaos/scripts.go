@@ -91,7 +91,7 @@ func (s *scripts) judge(ctx context.Context, c *caller, _ []probe.Operation) err
 	}
 	count, _ := strconv.ParseInt(values[3].Array[0].Str, 10, 64) // "" is 0
 	if entries := values[3].Array[1].Int; entries != count || count < s.last || count > s.done+s.unknown {
-		s.mistake("%d scripts were acknowledged and %d have an unknown outcome, but the counter is %d and the stream has %d entries",
+		s.mistake("%d scripts were confirmed and %d have an unknown outcome, but the counter is %d and the stream has %d entries",
 			s.done, s.unknown, count, entries)
 	}
 	return nil
