@@ -12,6 +12,7 @@ RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
     go build -trimpath -ldflags '-s -w' -o /image/redoubt ./cmd/redoubt \
     && mkdir /image/data
 
+# deploy/image reads this stage, and builds the image of a release from it without Docker.
 FROM scratch
 # A number, so that Kubernetes can see that it is not root.
 COPY --from=build --chown=65532:65532 /image /

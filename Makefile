@@ -14,11 +14,12 @@ GOTESTFLAGS ?=
 # Of the release, and of the commit ("-dirty" when files differ from it).
 VERSION  = $(shell sed -n 's/^const version = "\(.*\)"/\1/p' cmd/redoubt/version.go)
 REVISION = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
+TAG      = $(shell git describe --tags --exact-match 2>/dev/null)
 LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check lint race sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check lint race packaging sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -42,14 +43,17 @@ watch: ## watch a cluster live in the terminal (ADDR=127.0.0.1:7001)
 build: ## build the static binary bin/redoubt (the first time takes minutes, also after "make run")
 	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/redoubt ./cmd/redoubt
 
-dist: ## make the archives of a release for TARGETS (Linux and macOS) and their checksums, into dist/
+dist: ## make archives for TARGETS, Debian packages, image, Helm chart and checksums, into dist/
 	@rm -rf dist
-	@deploy/archives.sh dist $(VERSION) '$(REVISION)' $(TARGETS)
+	@deploy/dist.sh dist $(VERSION) '$(REVISION)' $(TARGETS)
 
-image: ## build the container image redoubt:VERSION
+image: ## build the container image redoubt:VERSION with Docker
 	docker build -t redoubt:$(VERSION) .
 
-release: dist image ## make archives and image
+release: ## make dist/, if the commit has the tag of its version and no file differs from it
+	@test '$(TAG)' = 'v$(VERSION)' || { echo "the version is $(VERSION), but the tag is '$(TAG)'"; exit 1; }
+	@test -z "$$(git status --porcelain)" || { echo "files differ from the commit:"; git status --short; exit 1; }
+	@$(MAKE) --no-print-directory dist
 
 # Without the tools around the product. Some tests build the program: when it is built
 # before them, nothing is compiled twice at the same time.
@@ -57,10 +61,16 @@ test: ## the tests that tell most, in less than three minutes; they need Go alon
 	$(GO) build ./...
 	$(GO) test -short -vet=off -timeout 30m $(GOTESTFLAGS) $$($(GO) list ./... | grep -vE '/(bench|grafana|lab)(/|$$)')
 
-check: lint race ## everything a change must pass: lint, and all tests with the race detector
+check: lint race packaging ## everything a change must pass: lint, and all tests with the race detector
 
 race: ## all tests with the race detector, the long ones too
 	$(GO) test -race -vet=off -timeout 30m $(GOTESTFLAGS) ./...
+
+# deploy/ is a module of its own, so that the program does not depend on Kubernetes. Its types take long
+# to compile. The race detector, and staticcheck on the tests, would each do that again.
+packaging: ## test the Helm chart, the scripts of the Debian package and the builder of the image
+	$(GO) -C deploy test -timeout 30m $(GOTESTFLAGS) ./...
+	cd deploy && $(STATICCHECK) ./image
 
 lint: ## gofmt, go vet, staticcheck
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not gofmt'ed:"; echo "$$unformatted"; exit 1; fi
@@ -94,7 +104,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s)
 		done; \
 	done
 
-tools: ## install the versions of Redis and Valkey that tests compare with (needs micromamba)
+tools: ## install the versions of Redis and Valkey that tests compare with, and Helm (needs micromamba)
 	lab/tools.sh
 
 compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), and run the tools of Redis against a node

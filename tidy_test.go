@@ -42,29 +42,31 @@ var layers = strings.Fields(`
 	admin node
 	sim sim/sweep sim/transfers sim/mutant
 	lab/cluster lab/cluster/testprogram lab/clients lab/upgrade lab/probe lab/chaos lab/prove lab/demo
-	bench grafana docs/generate
+	bench grafana deploy deploy/image docs/generate
 	cmd/redoubt`)
 
 // libraryUsers lists the directories that may import an external module. cmd/redoubt may import all
 // of these modules.
 var libraryUsers = map[string][]string{
-	"charm.land/bubbletea":       {"screen"},
-	"charm.land/lipgloss":        {"screen", "monitor", "lab/demo"},
-	"github.com/HdrHistogram":    {"bench"},
-	"github.com/KimMachineGun":   {"node"},
-	"github.com/alecthomas/kong": {"cli"},
-	"github.com/anishathalye":    {"sim", "lab/probe"},
-	"github.com/cespare/xxhash":  {"keyspace", "sim", "transfer"},
-	"github.com/charmbracelet/x": {"screen", "monitor", "lab/demo"},
-	"github.com/minio/minio-go":  {"backup"},
-	"github.com/pbnjay/memory":   {"stats"},
-	"github.com/prometheus":      {"metrics", "stats", "node", "sim", "web"},
-	"github.com/redis/go-redis":  {"bench"},
-	"github.com/tidwall/redcon":  {"resp"},
-	"github.com/tidwall/wal":     {"changes"},
-	"github.com/zeebo/xxh3":      {"fsm"},
-	"go.uber.org/goleak":         {"lab/cluster/testprogram"},
-	"golang.org/x/sys":           {"wal", "carrier", "config", "peer", "node", "lab/cluster", "bench"},
+	"charm.land/bubbletea":                   {"screen"},
+	"charm.land/lipgloss":                    {"screen", "monitor", "lab/demo"},
+	"github.com/HdrHistogram":                {"bench"},
+	"github.com/KimMachineGun":               {"node"},
+	"github.com/alecthomas/kong":             {"cli"},
+	"github.com/anishathalye":                {"sim", "lab/probe"},
+	"github.com/cespare/xxhash":              {"keyspace", "sim", "transfer"},
+	"github.com/charmbracelet/x":             {"screen", "monitor", "lab/demo"},
+	"github.com/google/go-containerregistry": {"deploy/image"},
+	"github.com/minio/minio-go":              {"backup"},
+	"github.com/pbnjay/memory":               {"stats"},
+	"github.com/prometheus":                  {"metrics", "stats", "node", "sim", "web"},
+	"github.com/redis/go-redis":              {"bench"},
+	"github.com/tidwall/redcon":              {"resp"},
+	"github.com/tidwall/wal":                 {"changes"},
+	"github.com/zeebo/xxh3":                  {"fsm"},
+	"go.uber.org/goleak":                     {"lab/cluster/testprogram"},
+	"golang.org/x/crypto/x509roots":          {},
+	"golang.org/x/sys":                       {"wal", "carrier", "config", "peer", "node", "lab/cluster", "bench"},
 }
 
 // pure lists the packages without a clock, I/O, concurrency or randomness of their own. The same

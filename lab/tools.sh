@@ -22,3 +22,7 @@ install() {
 install redis 7.2.11
 install redis 8.6.2
 install valkey 9.1.0
+
+# For the tests of the chart (deploy).
+[ -x "$tools/helm/bin/helm" ] ||
+	micromamba create --yes --quiet --prefix "$tools/helm" --override-channels --channel conda-forge kubernetes-helm=4.2.0

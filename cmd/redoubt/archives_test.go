@@ -13,10 +13,10 @@ import (
 	"testing"
 )
 
-// The same commit always gives the same archives.
+// The same commit always gives the same archives, package, image and chart.
 func TestArchivesAreReproducible(t *testing.T) {
 	slow(t)
-	for _, tool := range []string{"bash", "git", "gzip", "sha256sum"} {
+	for _, tool := range []string{"bash", "git", "gzip", "sha256sum", "dpkg-deb"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed", tool)
 		}
@@ -37,7 +37,7 @@ func TestArchivesAreReproducible(t *testing.T) {
 	var dirs []string
 	for _, source := range []string{"../..", copied} {
 		dir := t.TempDir()
-		build := exec.Command("deploy/archives.sh", dir, version, "feedc0ffee00", "linux/amd64")
+		build := exec.Command("deploy/dist.sh", dir, version, "feedc0ffee00", "linux/amd64")
 		build.Dir, build.Env = source, append(os.Environ(), "SOURCE_DATE_EPOCH=1700000000")
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
@@ -48,12 +48,20 @@ func TestArchivesAreReproducible(t *testing.T) {
 		t.Errorf("the checksums differ:\n%s%s", sums[0], sums[1])
 	}
 	name := "redoubt-" + version + "-linux-amd64"
-	if !strings.HasSuffix(sums[0], "  "+name+".tar.gz\n") {
-		t.Errorf("SHA256SUMS is %q", sums[0])
+	deb := "redoubt_" + version + "_amd64.deb"
+	for _, file := range []string{name + ".tar.gz", deb, "redoubt-" + version + "-image.tar", "redoubt-" + version + "-chart.tgz"} {
+		if !strings.Contains(sums[0], "  "+file+"\n") {
+			t.Errorf("SHA256SUMS lacks %s:\n%s", file, sums[0])
+		}
+	}
+	// dpkg keeps the user's changes only in these files.
+	conffiles, err := exec.Command("dpkg-deb", "--info", filepath.Join(dirs[0], deb), "conffiles").Output()
+	if !strings.Contains(string(conffiles), "/etc/redoubt/redoubt.conf\n") {
+		t.Errorf("the conffiles are %q: %v", conffiles, err)
 	}
 	var want []string
 	for _, file := range []string{"", "CHANGELOG.md", "LICENSE", "README.md", "completion/", "completion/redoubt.bash",
-		"completion/redoubt.fish", "completion/redoubt.zsh", "redoubt", "redoubt.service"} {
+		"completion/redoubt.fish", "completion/redoubt.zsh", "redoubt", "redoubt.conf", "redoubt.service"} {
 		want = append(want, name+"/"+file)
 	}
 	if got := archived(t, filepath.Join(dirs[0], name+".tar.gz")); !slices.Equal(got, want) {

@@ -1,10 +1,6 @@
 package main
 
 import (
-	"bytes"
-	"errors"
-	"fmt"
-	"io"
 	"os"
 	"regexp"
 	"slices"
@@ -113,105 +109,6 @@ func TestComposeFile(t *testing.T) {
 	}
 	if nodes != 3 {
 		t.Errorf("%d nodes", nodes)
-	}
-}
-
-// kubeObject has the fields of a manifest that the test checks.
-type kubeObject struct {
-	Kind     string
-	Metadata struct{ Name string }
-	Spec     struct {
-		ServiceName string `yaml:"serviceName"`
-		Replicas    int
-		Selector    any
-		Template    struct {
-			Metadata struct{ Labels map[string]string }
-			Spec     struct {
-				Containers []struct {
-					Env []struct {
-						Name  string
-						Value string
-					}
-					Ports []struct {
-						Name          string
-						ContainerPort string `yaml:"containerPort"`
-					}
-					LivenessProbe struct {
-						HTTPGet struct{ Path string } `yaml:"httpGet"`
-					} `yaml:"livenessProbe"`
-					ReadinessProbe struct {
-						HTTPGet struct{ Path string } `yaml:"httpGet"`
-					} `yaml:"readinessProbe"`
-				}
-			}
-		}
-	}
-}
-
-func TestKubernetesManifest(t *testing.T) {
-	services := map[string]bool{}
-	var set *kubeObject
-	for d := yaml.NewDecoder(bytes.NewReader([]byte(readFile(t, "../../deploy/kubernetes.yaml")))); ; {
-		var o kubeObject
-		if err := d.Decode(&o); errors.Is(err, io.EOF) {
-			break
-		} else if err != nil {
-			t.Fatal(err)
-		}
-		switch o.Kind {
-		case "Service":
-			services[o.Metadata.Name] = true
-		case "StatefulSet":
-			set = &o
-		}
-	}
-	if set == nil || !services[set.Spec.ServiceName] {
-		t.Fatalf("services %v, stateful set %+v", services, set)
-	}
-	container := set.Spec.Template.Spec.Containers[0]
-	var ports []string
-	for _, p := range container.Ports {
-		ports = append(ports, p.ContainerPort)
-	}
-	pod := func(number int) *config.Settings {
-		var env []string
-		name := fmt.Sprint(set.Metadata.Name, "-", number)
-		for _, v := range container.Env {
-			if v.Value == "" {
-				v.Value = map[string]string{"REDOUBT_ID": name}[v.Name] // otherwise a secret
-				if v.Value == "" {
-					v.Value = "secret"
-				}
-			}
-			env = append(env, v.Name+"="+strings.ReplaceAll(v.Value, "$(REDOUBT_ID)", name))
-		}
-		return accepted(t, env, ports)
-	}
-	c := pod(0)
-	if len(c.Bootstrap.Members) != set.Spec.Replicas {
-		t.Errorf("%d members, %d replicas", len(c.Bootstrap.Members), set.Spec.Replicas)
-	}
-	for _, m := range c.Bootstrap.Members {
-		if !strings.HasPrefix(m.Addr, string(m.ID)+"."+set.Spec.ServiceName+":") {
-			t.Errorf("%s cannot be reached as %s", m.ID, m.Addr)
-		}
-	}
-	// Its name never changes, even if its volume is lost.
-	if c.LostData != config.ReplaceLost {
-		t.Error("a pod that has lost its volume is refused for ever")
-	}
-	// An additional pod joins the others.
-	more := pod(set.Spec.Replicas)
-	if !more.Joins() || string(more.Self.ID) != more.ID || !strings.HasPrefix(more.Self.PeerAddr, more.ID+"."+set.Spec.ServiceName+":") {
-		t.Errorf("a pod more: %+v", more.Self)
-	}
-	for _, addr := range more.Seeds() {
-		if host, _, _ := strings.Cut(addr, ":"); !services[host] {
-			t.Errorf("there is no service %s to join at", host)
-		}
-	}
-	if container.LivenessProbe.HTTPGet.Path != "/livez" || container.ReadinessProbe.HTTPGet.Path != "/readyz" {
-		t.Errorf("probes: %+v %+v", container.LivenessProbe, container.ReadinessProbe)
 	}
 }
 

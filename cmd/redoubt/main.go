@@ -14,6 +14,9 @@ import (
 	"syscall"
 	"time"
 
+	// The image has no root certificates, and a backup to object storage needs them.
+	_ "golang.org/x/crypto/x509roots/fallback"
+
 	"redoubt/bench"
 	"redoubt/cli"
 	"redoubt/lab/chaos"

@@ -1,0 +1,150 @@
+package deploy
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	apps "k8s.io/api/apps/v1"
+	batch "k8s.io/api/batch/v1"
+	core "k8s.io/api/core/v1"
+	policy "k8s.io/api/policy/v1"
+	meta "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+)
+
+const allValues = `replicas: 5, image: {repository: r/redoubt, tag: "1", pullSecrets: [pull]},
+	auth: {existingSecret: own}, tls: {existingSecret: tls}, storage: {size: 1Ti, className: ssd},
+	settings: {maxclients: 1000000, fsync: no, lost-data: refuse}, resources: {limits: {memory: 9Gi}},
+	antiAffinity: {mode: preferred}, nodeSelector: {a: b}, tolerations: [{operator: Exists}],
+	priorityClassName: high, podAnnotations: {a: b}, serviceMonitor: {enabled: true, labels: {a: b}},
+	backup: {to: /backup/a, keep: 7, existingClaim: nfs, existingSecret: aws, serviceAccountName: s3}`
+
+func (r release) nodes() *apps.StatefulSet { return r["StatefulSet/redoubt"].(*apps.StatefulSet) }
+func (r release) secret() *core.Secret     { return r["Secret/redoubt"].(*core.Secret) }
+
+func TestLintAndObjects(t *testing.T) {
+	t.Parallel()
+	const services = "Service/redoubt Service/redoubt-nodes"
+	for values, want := range map[string]string{
+		"":        "PodDisruptionBudget/redoubt Secret/redoubt " + services + " StatefulSet/redoubt",
+		allValues: "Deployment/redoubt-backup PodDisruptionBudget/redoubt " + services + " ServiceMonitor/redoubt StatefulSet/redoubt",
+		`backup: {to: "s3://b"}, disruptionBudget: {enabled: false}`: "Deployment/redoubt-backup Secret/redoubt " + services + " StatefulSet/redoubt",
+		allValues + `, restore: {from: "s3://b", until: 1000000}`: "Job/redoubt-restore PersistentVolumeClaim/data-redoubt-0 PodDisruptionBudget/redoubt " +
+			services + " ServiceMonitor/redoubt",
+	} {
+		if _, err := helm(t, values, "lint", "--strict", "chart"); err != nil {
+			t.Errorf("%s: %v", values, err)
+		}
+		if got := install(t, values).names(); got != want {
+			t.Errorf("%s gives\n%s, want\n%s", values, got, want)
+		}
+	}
+}
+
+// A backup pod must get no clients, and must not count as a node.
+func TestSelectorsFindOnlyNodes(t *testing.T) {
+	t.Parallel()
+	r := install(t, allValues)
+	node, backup := r.nodes().Spec.Template, r["Deployment/redoubt-backup"].(*apps.Deployment).Spec.Template
+	apart := install(t, "").nodes().Spec.Template.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0]
+	for name, selector := range map[string]map[string]string{
+		"clients":       r["Service/redoubt"].(*core.Service).Spec.Selector,
+		"names":         r["Service/redoubt-nodes"].(*core.Service).Spec.Selector,
+		"budget":        r["PodDisruptionBudget/redoubt"].(*policy.PodDisruptionBudget).Spec.Selector.MatchLabels,
+		"set":           r.nodes().Spec.Selector.MatchLabels,
+		"anti-affinity": apart.LabelSelector.MatchLabels,
+	} {
+		if s := labels.SelectorFromSet(selector); !s.Matches(labels.Set(node.Labels)) || s.Matches(labels.Set(backup.Labels)) {
+			t.Errorf("%s: %v", name, selector)
+		}
+	}
+}
+
+func TestSettingsBecomeVariables(t *testing.T) {
+	t.Parallel()
+	got := map[string]string{}
+	for _, v := range install(t, allValues).nodes().Spec.Template.Spec.Containers[0].Env {
+		got[v.Name] += v.Value
+	}
+	for name, want := range map[string]string{"MAXCLIENTS": "1000000", "FSYNC": "no", "LOST_DATA": "refuse", "PROTECTED_MODE": "yes"} {
+		if got["REDOUBT_"+name] != want {
+			t.Errorf("%s is %q, want %q", name, got["REDOUBT_"+name], want)
+		}
+	}
+}
+
+func TestSecretStays(t *testing.T) {
+	t.Parallel()
+	first := install(t, "")
+	if other := install(t, ""); reflect.DeepEqual(other.secret().Data["cluster-secret"], first.secret().Data["cluster-secret"]) {
+		t.Error("two releases have the same secret")
+	}
+	again, err := release{"Secret/redoubt": first.secret()}.render(t, false, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for when, r := range map[string]release{"an upgrade": first.upgrade(t, ""), "a new installation": again} {
+		if !reflect.DeepEqual(r.secret().Data, first.secret().Data) {
+			t.Errorf("%s changes the secret", when)
+		}
+	}
+	if s := first.secret(); s.Immutable == nil || !*s.Immutable {
+		t.Error("a tool that uses helm template can overwrite the secret")
+	}
+}
+
+func TestUninstallDeletesNoData(t *testing.T) {
+	t.Parallel()
+	r := install(t, "")
+	restored := install(t, `restore: {from: "s3://b"}`)["PersistentVolumeClaim/data-redoubt-0"]
+	for _, o := range []meta.Object{r.secret(), restored} {
+		if o.GetAnnotations()["helm.sh/resource-policy"] != "keep" {
+			t.Errorf("Helm deletes %s", o.GetName())
+		}
+	}
+	if p := r.nodes().Spec.PersistentVolumeClaimRetentionPolicy; p.WhenDeleted != "Retain" || p.WhenScaled != "Retain" {
+		t.Errorf("Kubernetes deletes volumes: %+v", p)
+	}
+}
+
+func TestReplicasChangeNoRunningPod(t *testing.T) {
+	t.Parallel()
+	three := install(t, "")
+	five := three.upgrade(t, "replicas: 5")
+	if !reflect.DeepEqual(five.nodes().Spec.Template, three.nodes().Spec.Template) {
+		t.Error("the pods of three and of five nodes differ")
+	}
+	if got := *five.upgrade(t, "membersRemovedDownTo: 3").nodes().Spec.Replicas; got != 3 {
+		t.Errorf("%d replicas, want 3", got)
+	}
+}
+
+func TestDangerousValuesAreRefused(t *testing.T) {
+	t.Parallel()
+	three, five := install(t, ""), install(t, "replicas: 5")
+	for _, tt := range []struct {
+		before       release
+		values, want string
+	}{
+		{three, "replicas: 1, membersRemovedDownTo: 1", "minimum"},
+		{three, "replica: 5", "not allowed"},
+		{five, "", "first remove the last members"},
+		{five, "membersRemovedDownTo: 4", "first remove the last members"},
+		{release{}, "", "the secret redoubt was not found"},
+		{three, "auth: {password: other}", "is not the password in the secret"},
+		{three, "auth: {password: a, existingSecret: b}", "not both"},
+		{three, "settings: {data-dir: /tmp}", "the chart sets this itself"},
+		{three, "settings: {cluster: a}", "the chart sets this itself"},
+		{three, "backup: {to: /backup/a}", "needs backup.existingClaim"},
+		{three, "backup: {to: /tmp/a, existingClaim: nfs}", "does not match"},
+		{three, `restore: {from: "s3://b"}`, "install it as a new release"},
+		{install(t, `restore: {from: "s3://b"}`), "", "has not succeeded"},
+	} {
+		if _, err := tt.before.render(t, true, tt.values); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("%s: the error is %v, want %q", tt.values, err, tt.want)
+		}
+	}
+}
+
+func (r release) restoreJob() *batch.Job { return r["Job/redoubt-restore"].(*batch.Job) }

@@ -1,0 +1,57 @@
+#!/usr/bin/env bash
+# Creates all files of a release and their checksums: an archive for each target, a Debian package for each
+# target with Linux, one image for all of those, and the Helm chart. "make dist" runs it. The same commit and
+# the same tools always give identical files. It requires GNU tar and dpkg-deb.
+#
+#   deploy/dist.sh DIRECTORY VERSION REVISION linux/amd64 darwin/arm64 …
+set -euo pipefail
+umask 022
+out=$(realpath -m "$1") version=$2 revision=$3
+shift 3
+cd "$(dirname "$0")/.."
+mkdir -p "$out"
+# All files get the time of the commit.
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)} CGO_ENABLED=0
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+
+# pack DIRECTORY NAME… writes a tar file that depends only on the names and contents.
+pack() {
+	tar --create --directory="$1" --sort=name --format=ustar --mtime="@$SOURCE_DATE_EPOCH" \
+		--owner=0 --group=0 --numeric-owner --mode=u=rwX,go=rX "${@:2}"
+}
+
+mkdir "$work/completion"
+go build -trimpath -buildvcs=false -o "$work/host" ./cmd/redoubt
+for shell in bash zsh fish; do
+	"$work/host" completion "$shell" >"$work/completion/redoubt.$shell"
+done
+
+programs=()
+for target in "$@"; do
+	os=${target%/*} arch=${target#*/}
+	name=redoubt-$version-$os-$arch
+	mkdir "$work/$name"
+	# The revision is set by the linker, so the binary does not depend on .git.
+	GOOS=$os GOARCH=$arch go build -trimpath -buildvcs=false \
+		-ldflags "-s -w -X main.linkedRevision=$revision" -o "$work/$name/redoubt" ./cmd/redoubt
+	cp -r README.md LICENSE CHANGELOG.md deploy/redoubt.service deploy/redoubt.conf "$work/completion" "$work/$name"
+	pack "$work" "$name" | gzip -n >"$out/$name.tar.gz"
+	if [ "$os" = linux ]; then
+		deploy/debian/build.sh "$work/$name" "$version" "$arch" "$out/redoubt_${version}_$arch.deb"
+		programs+=("$arch=$work/$name/redoubt")
+	fi
+done
+
+if [ ${#programs[@]} -gt 0 ]; then
+	go -C deploy run -trimpath ./image ../Dockerfile "$work/image" "$version" "${programs[@]}"
+	pack "$work/image" blobs index.json oci-layout >"$out/redoubt-$version-image.tar"
+fi
+
+cp -r deploy/chart "$work/redoubt"
+sed -i -E "s/^(version|appVersion): .*/\1: \"$version\"/" "$work/redoubt/Chart.yaml"
+pack "$work" redoubt | gzip -n >"$out/redoubt-$version-chart.tgz"
+
+cd "$out"
+LC_ALL=C
+sha256sum redoubt[-_]* | tee SHA256SUMS

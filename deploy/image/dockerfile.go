@@ -1,0 +1,87 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"strings"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+)
+
+// stage is the last stage of the Dockerfile.
+type stage struct {
+	config   v1.Config
+	uid, gid int // of all files
+}
+
+func parseDockerfile(text string) (*stage, error) {
+	_, last, found := strings.Cut(text, "\nFROM scratch\n")
+	if !found {
+		return nil, errors.New("there is no stage FROM scratch")
+	}
+	s := new(stage)
+	for line := range strings.Lines(last) {
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+			continue
+		}
+		if err := s.apply(line); err != nil {
+			return nil, fmt.Errorf("%s: %w", line, err)
+		}
+	}
+	return s, nil
+}
+
+func (s *stage) apply(line string) error {
+	instruction, rest, _ := strings.Cut(line, " ")
+	if plain, _, _ := strings.Cut(rest, `["`); strings.ContainsAny(plain, `"'$\`) {
+		return errors.New("quotes, variables and continued lines are not supported")
+	}
+	c := &s.config
+	switch instruction {
+	case "COPY":
+		_, err := fmt.Sscanf(rest+"\n", "--from=build --chown=%d:%d /image /\n", &s.uid, &s.gid)
+		return err
+	case "USER":
+		c.User = rest
+	case "STOPSIGNAL":
+		c.StopSignal = rest
+	case "ENV":
+		c.Env = append(c.Env, strings.Fields(rest)...)
+	case "VOLUME":
+		c.Volumes = addAll(c.Volumes, rest, "")
+	case "EXPOSE":
+		c.ExposedPorts = addAll(c.ExposedPorts, rest, "/tcp")
+	case "ENTRYPOINT":
+		return json.Unmarshal([]byte(rest), &c.Entrypoint)
+	case "HEALTHCHECK":
+		c.Healthcheck = new(v1.HealthConfig)
+		return parseHealthcheck(c.Healthcheck, rest)
+	default:
+		return errors.New("this instruction is not supported")
+	}
+	return nil
+}
+
+func addAll(set map[string]struct{}, words, suffix string) map[string]struct{} {
+	if set == nil {
+		set = map[string]struct{}{}
+	}
+	for word := range strings.FieldsSeq(words) {
+		set[word+suffix] = struct{}{}
+	}
+	return set
+}
+
+func parseHealthcheck(h *v1.HealthConfig, text string) error {
+	options, command, _ := strings.Cut(text, "CMD ")
+	flags := flag.NewFlagSet("HEALTHCHECK", flag.ContinueOnError)
+	flags.DurationVar(&h.Interval, "interval", 0, "")
+	flags.DurationVar(&h.Timeout, "timeout", 0, "")
+	flags.DurationVar(&h.StartPeriod, "start-period", 0, "")
+	var words []string
+	err := errors.Join(flags.Parse(strings.Fields(options)), json.Unmarshal([]byte(command), &words))
+	h.Test = append([]string{"CMD"}, words...)
+	return err
+}
