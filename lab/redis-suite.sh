@@ -14,7 +14,8 @@ units=("$@")
 	unit/type/{string,incr,list,list-2,list-3,hash,set,zset,stream,stream-cgroups}
 	unit/{keyspace,expire,sort,dump,bitops,bitfield,geo,hyperloglog,other,lazyfree,multi,pubsub,pubsubshard}
 	unit/{tracking,pause,slowlog,latency-monitor,introspection,introspection-2,info-command,querybuf,quit,protocol,violations}
-	unit/{acl,acl-v2,scripting,functions}
+	unit/{scripting,functions}
+	unit/{acl,acl-v2} # after scripting, because they leave a user behind whose name it uses
 	integration/redis-cli
 )
 work=$(mktemp -d)
