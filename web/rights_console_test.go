@@ -52,6 +52,7 @@ func (u *judge) tryConsole(t *testing.T, at place, login string) {
 		shows(body, `"total"`, "scan 0", "dbsize")
 		shows(body, `"type"`, "scan 0", "type "+key)
 		shows(body, `"version"`, "scan 0", "watch "+key)
+		at.port.do("DELETE", "/v1/keys/"+key+"?db=1", "", "Authorization: Bearer x")
 		get("/v1/value?db=1&key="+key, "select 1", "type "+key)
 		for do, needs := range map[string][]string{
 			"delete": {"del K"}, "expire": {"pexpire K 1"}, "persist": {"persist K"}, "string-set": {"set K v keepttl"},

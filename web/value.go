@@ -3,7 +3,6 @@ package web
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"redoubt/fsm"
@@ -34,19 +33,19 @@ type item struct {
 
 // valueType says how a type is read.
 type valueType struct {
-	size string   // the command for the size
-	peek []string // a read of the first page, without the key
-	read func(v *view, page *valuePage, cursor string) *problem
+	size  string   // the command for the size
+	needs []string // the commands that read a page
+	read  func(v *view, page *valuePage, cursor string) *problem
 }
 
 func valueTypeOf(name string) valueType {
 	return map[string]valueType{
-		"string": {"STRLEN", []string{"GETRANGE", "0", "0"}, (*view).readString},
-		"list":   {"LLEN", []string{"LRANGE", "0", "0"}, (*view).readList},
-		"hash":   {"HLEN", []string{"HGET", ""}, (*view).readHash},
-		"set":    {"SCARD", []string{"SSCAN", "0"}, (*view).readSet},
-		"zset":   {"ZCARD", []string{"ZRANGE", "0", "0"}, (*view).readSortedSet},
-		"stream": {"XLEN", []string{"XREVRANGE", "+", "-"}, (*view).readStream},
+		"string": {"STRLEN", []string{"GETRANGE"}, (*view).readString},
+		"list":   {"LLEN", []string{"LRANGE"}, (*view).readList},
+		"hash":   {"HLEN", []string{"HSCAN", "HGET"}, (*view).readHash},
+		"set":    {"SCARD", []string{"SSCAN"}, (*view).readSet},
+		"zset":   {"ZCARD", []string{"ZRANGE"}, (*view).readSortedSet},
+		"stream": {"XLEN", []string{"XREVRANGE"}, (*view).readStream},
 	}[name]
 }
 
@@ -68,12 +67,14 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 		}
 		page.Type = kind.Str
 		t := valueTypeOf(page.Type)
-		if t.read != nil { // 304 needs the right, too
-			p = fromError(s.config.Server.May(q.user, slices.Insert(t.peek, 1, string(q.key))...))
+		for _, name := range t.needs { // 304 needs the rights, too
+			words := []string{name, string(q.key), "0", "0"}
+			arity := fsm.Lookup([]byte(name)).Arity
+			if err := s.config.Server.May(q.user, words[:max(arity, -arity)]...); err != nil {
+				return fromError(err)
+			}
 		}
-		if p == nil {
-			_, p = v.read(maxPageSteps, q.watch(&version))
-		}
+		_, p = v.read(maxPageSteps, q.watch(&version))
 		if p != nil || t.read == nil || q.unchanged(version) {
 			return p
 		}
