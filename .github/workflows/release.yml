@@ -40,7 +40,7 @@ jobs:
           version=${GITHUB_REF_NAME#v}
           command -v skopeo || { sudo apt-get update && sudo apt-get install -y skopeo; }
           skopeo login --username "$REGISTRY_USER" --password-stdin "${IMAGE_REPOSITORY%%/*}" <<<"$REGISTRY_PASSWORD"
-          skopeo copy --all --preserve-digests "oci-archive:dist/redoubt-$version-image.tar" "docker://$IMAGE_REPOSITORY:$version"
+          skopeo copy --all "oci-archive:dist/redoubt-$version-image.tar" "docker://$IMAGE_REPOSITORY:$version"
       - name: Publish the files
         env:
           GH_TOKEN: ${{ github.token }}
