@@ -14,8 +14,7 @@ units=("$@")
 	unit/type/{string,incr,list,list-2,list-3,hash,set,zset,stream,stream-cgroups}
 	unit/{keyspace,expire,sort,dump,bitops,bitfield,geo,hyperloglog,other,lazyfree,multi,pubsub,pubsubshard}
 	unit/{tracking,pause,slowlog,latency-monitor,introspection,introspection-2,info-command,querybuf,quit,protocol,violations}
-	unit/{scripting,functions}
-	unit/{acl,acl-v2} # after scripting, because they leave a user behind whose name it uses
+	unit/{acl,acl-v2,scripting,functions}
 	integration/redis-cli
 )
 work=$(mktemp -d)
@@ -74,6 +73,7 @@ echo "tests of Redis $version, through the $role on port $port"
 # Run each unit separately, so that a failure does not stop the others.
 failed=0
 for unit in "${units[@]}"; do
+	redis-cli -p $port acl deluser bob >/dev/null # several units create this user and leave it behind
 	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --baseport $((port + 100)) "${options[@]}" \
 		--skipfile "$work/skipped" --single "$unit" \
 		--tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:config-maxmemory -needs:pfdebug") ||
