@@ -147,4 +147,30 @@ func TestDangerousValuesAreRefused(t *testing.T) {
 	}
 }
 
+// "helm uninstall" keeps the volumes. Their nodes would run the old cluster beside the restored one.
+func TestRestoreRefusesOldVolumes(t *testing.T) {
+	t.Parallel()
+	const values = `restore: {from: "s3://b"}`
+	withClaims := func(names ...string) release {
+		r := release{}
+		for _, name := range names {
+			r["PersistentVolumeClaim/"+name] = &core.PersistentVolumeClaim{
+				TypeMeta: meta.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}, ObjectMeta: meta.ObjectMeta{Name: name},
+			}
+		}
+		return r
+	}
+	for _, old := range []string{"data-redoubt-1", "data-redoubt-10"} {
+		if _, err := withClaims(old).render(t, false, values); err == nil || !strings.Contains(err.Error(), "the volume "+old+" ") {
+			t.Errorf("a restore beside %s: the error is %v", old, err)
+		}
+	}
+	if _, err := withClaims("data-redoubt-0", "data-redoubt2-1", "data-redoubt-1-1", "data-my-data-redoubt-1").render(t, false, values); err != nil {
+		t.Errorf("a second attempt, beside other releases: %v", err)
+	}
+	if _, err := withClaims("data-redoubt-0", "data-redoubt-1").render(t, false, ""); err != nil {
+		t.Errorf("an installation that continues with the old data: %v", err)
+	}
+}
+
 func (r release) restoreJob() *batch.Job { return r["Job/redoubt-restore"].(*batch.Job) }

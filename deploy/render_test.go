@@ -65,11 +65,13 @@ func (r release) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 		for kind := range types {
 			resource := strings.ToLower(kind) + "s"
 			list.APIResources = append(list.APIResources, meta.APIResource{Name: resource, Kind: kind, Namespaced: true})
+			all, items := path.Join(root, "namespaces", namespace, resource), []meta.Object{}
 			for name, o := range r {
 				if path.Dir(name) == kind {
-					pages[path.Join(root, "namespaces", namespace, resource, o.GetName())] = o
+					pages[path.Join(all, o.GetName())], items = o, append(items, o)
 				}
 			}
+			pages[all] = map[string]any{"apiVersion": version, "kind": kind + "List", "items": items}
 		}
 		pages[root] = list
 	}

@@ -29,7 +29,14 @@
   {{- end }}
 {{- end }}
 
-{{- if not .Values.restore.from }}
+{{- if .Values.restore.from }}
+  {{- /* The job itself refuses a first volume that has data. */}}
+  {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+    {{- if regexMatch (printf "^data-%s-[1-9][0-9]*$" $name) .metadata.name }}
+      {{- fail (printf "the volume %s is left from an earlier release. Its node would run the old cluster beside the restored one. Restore under another release name, or first delete all claims data-%s-N and lose their data" .metadata.name $name) }}
+    {{- end }}
+  {{- end }}
+{{- else }}
   {{- with lookup "batch/v1" "Job" .Release.Namespace (printf "%s-restore" $name) }}
     {{- if not (dig "status" "succeeded" 0 .) }}
       {{- fail (printf "the job %s-restore has not succeeded, so the nodes would start without the data" $name) }}
