@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"redoubt/await"
+	"redoubt/config"
 	"redoubt/monitor"
 	"redoubt/raft"
 	"redoubt/resp"
@@ -40,7 +41,10 @@ func (m *Change) Make(ctx context.Context, c *Cluster, w io.Writer) error {
 		}
 		return fmt.Sprintf("within %s", c.Timeout)
 	}
-	_, _ = c.Status(limited) // after an error, the request for the change returns it
+	// After an error, the request for the change returns it.
+	if page, err := c.Status(limited); err == nil && m.Verb == "remove" {
+		describeRemoval(w, page, m.subject())
+	}
 	again, err := m.ask(limited, c)
 	for again && await.Time(limited, memberPoll) == nil {
 		again, err = m.ask(limited, c)
@@ -69,6 +73,19 @@ func (m *Change) Make(ctx context.Context, c *Cluster, w io.Writer) error {
 		}
 		if await.Time(limited, memberPoll) != nil {
 			return fmt.Errorf("not complete %s, but still in progress: %s", ended(), last)
+		}
+	}
+}
+
+// describeRemoval says if a removal does less than the operator may expect. That is no error, because it
+// must be safe to repeat a removal.
+func describeRemoval(w io.Writer, page *server.StatusPage, id raft.NodeID) {
+	if slices.Contains(page.Removed, id) {
+		fmt.Fprintf(w, "%s was already removed\n", id)
+	}
+	for _, s := range page.Members {
+		if s.ID != id && config.IsNameOf(s.ID, string(id)) {
+			fmt.Fprintf(w, "WARNING: %s stays a member. A node gets such a name after it has lost its data. To remove it, run: redoubt member remove %[1]s\n", s.ID)
 		}
 	}
 }

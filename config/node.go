@@ -2,9 +2,11 @@ package config
 
 import (
 	"cmp"
+	"strconv"
 	"strings"
 	"time"
 
+	"redoubt/raft"
 	"redoubt/resp"
 )
 
@@ -38,6 +40,21 @@ func (s *Settings) Seeds() (list []string) {
 
 // Joins reports whether a node with an empty data directory must join a running cluster.
 func (s *Settings) Joins() bool { return len(s.Bootstrap.Members) == 0 }
+
+// NameAfterLosses returns the name of a node that has lost its data this many times: n2, n2.2, n2.3.
+func NameAfterLosses(id string, losses int) raft.NodeID {
+	if losses == 0 {
+		return raft.NodeID(id)
+	}
+	return raft.NodeID(id + "." + strconv.Itoa(losses+1))
+}
+
+// IsNameOf reports whether a node that was started with --id id may have this name.
+func IsNameOf(name raft.NodeID, id string) bool {
+	number, ok := strings.CutPrefix(string(name), id+".")
+	n, err := strconv.Atoi(number)
+	return string(name) == id || ok && err == nil && name == NameAfterLosses(id, n-1)
+}
 
 // ClusterSecrets returns the secrets that this node shares with others. An empty one is included,
 // because a cluster without a secret gets its first one in the same way.

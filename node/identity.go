@@ -15,7 +15,7 @@ import (
 // ownIdentity returns the identity in the data directory, if there is one.
 func ownIdentity(c *config.Settings, dir wal.Dir) (id wal.Identity, found bool, err error) {
 	if id, found, err = dir.LoadIdentity(); found && err == nil {
-		if !isNameOf(id.NodeID, c.ID) {
+		if !config.IsNameOf(id.NodeID, c.ID) {
 			return id, false, fmt.Errorf("%w: %s belongs to node %s, not to %s", wal.ErrIdentity, c.DataDir, id.NodeID, c.ID)
 		}
 		if id.Databases != c.Databases {

@@ -160,7 +160,7 @@ func (j *joiner) isListed(page *server.StatusPage) (listed bool, err error) {
 				config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}), c.Announce, c.ID, c.Announce)
 		case m.ID == self.ID:
 			listed = true
-		case c.LostData == config.ReplaceLost && isNameOf(m.ID, c.ID): // an earlier name of this node
+		case c.LostData == config.ReplaceLost && config.IsNameOf(m.ID, c.ID): // an earlier name of this node
 		case sameAddr && m.Replaces != self.ID && (own == nil || own.Replaces != m.ID):
 			return false, unfitf("%s is already a member at %s: set --announce to an address that only this node has", m.ID, config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"redoubt/await"
@@ -20,25 +19,10 @@ import (
 // votes and acknowledged entries. With --lost-data replace, it replaces the lost node under the
 // next free name: n2, then n2.2, n2.3 and so on. That name is stored in the directory.
 
-// nameAfterLosses returns the name of a node that has lost its data this many times.
-func nameAfterLosses(id string, losses int) raft.NodeID {
-	if losses == 0 {
-		return raft.NodeID(id)
-	}
-	return raft.NodeID(id + "." + strconv.Itoa(losses+1))
-}
-
-// isNameOf reports whether a node that was started with --id id may have this name.
-func isNameOf(name raft.NodeID, id string) bool {
-	number, ok := strings.CutPrefix(string(name), id+".")
-	n, err := strconv.Atoi(number)
-	return string(name) == id || ok && err == nil && name == nameAfterLosses(id, n-1)
-}
-
 // takeName chooses the name with which this node joins, and returns its earlier members.
 func (j *joiner) takeName(page *server.StatusPage) (lost []*server.MemberStatus, err error) {
 	for losses := 0; ; losses++ {
-		name := nameAfterLosses(j.config.ID, losses)
+		name := config.NameAfterLosses(j.config.ID, losses)
 		m := page.Member(name)
 		switch {
 		case m != nil && m.Incarnation != "" && m.Up:

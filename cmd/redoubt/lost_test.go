@@ -36,6 +36,18 @@ func TestLostDataIsReplaced(t *testing.T) {
 	c.awaitReady(n)
 	c.awaitMembers(n, "n1 n2.3 n3")
 	c.awaitEqualState()
+
+	// An operator who knows only the name in the settings must not believe that the node is gone.
+	at := []*testNode{other}
+	if out := c.mustMember(at, "remove", "n2"); !strings.Contains(out, "n2 was already removed\n") || !strings.Contains(out, "WARNING: n2.3 ") {
+		t.Errorf("remove printed %q", out)
+	}
+	if out := c.mustMember(at, "remove", "n2.3"); strings.Contains(out, "already") {
+		t.Errorf("remove printed %q", out)
+	}
+	if out := c.mustMember(at, "remove", "n2"); out != "n2 was already removed\nn2 is not a member\n" {
+		t.Errorf("remove printed %q", out)
+	}
 }
 
 // A node without data asks the other members whether the cluster is new. It waits while they are
