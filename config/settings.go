@@ -87,10 +87,11 @@ type Settings struct {
 	LatencyThresholdMs int          `name:"latency-monitor-threshold" placeholder:"MILLISECONDS" default:"0" live:"" help:"LATENCY records events that take at least this number of milliseconds; 0 = none."`
 	Output             OutputLimits `name:"client-output-buffer-limit" placeholder:"LIMITS" default:"normal 0 0 0 pubsub 32mb 8mb 60" list:"" live:"" help:"Close a client if more bytes of replies and messages wait for it than the first number, or more than the second number for this many seconds; 0 = no limit. Replies never take more than the longest string needs, 512 MB. pubsub applies to clients with subscriptions."`
 
-	ConfigFile string `name:"config" group:"Process" placeholder:"FILE" help:"File with settings, one \"name value\" per line."`
-	LogFormat  string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`
-	LogLevel   string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
-	Pprof      bool   `name:"pprof" placeholder:"yes|no" default:"no" help:"Serve /debug/pprof/ on --http-addr."`
+	ConfigFile  string `name:"config" group:"Process" placeholder:"FILE" help:"File with settings, one \"name value\" per line."`
+	StrictPorts bool   `name:"strict-ports" placeholder:"yes|no" default:"no" help:"If a port is in use, exit with code 2 as for a wrong setting, and not with 1. Then a supervisor does not restart the node, which could take the port while its owner restarts."`
+	LogFormat   string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`
+	LogLevel    string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
+	Pprof       bool   `name:"pprof" placeholder:"yes|no" default:"no" help:"Serve /debug/pprof/ on --http-addr."`
 
 	Derived `kong:"-"` // must be the last field
 }

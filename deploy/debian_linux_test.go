@@ -13,7 +13,7 @@ func TestScriptsOfTheDebianPackage(t *testing.T) {
 	root := t.TempDir()
 	shell := func(script string, args ...string) string {
 		t.Helper()
-		script = strings.NewReplacer("/etc/", root+"/etc/", "/var/", root+"/var/", "/run/", root+"/run/", "/usr/bin/", root+"/bin/").Replace(script)
+		script = strings.NewReplacer("/etc/", root+"/etc/", "/var/", root+"/var/", "/run/", root+"/run/", "/usr/bin/", root+"/bin/", "/proc/", root+"/proc/").Replace(script)
 		cmd := exec.Command("sh", append([]string{"-ec", script, "script"}, args...)...)
 		cmd.Env = []string{"PATH=" + root + "/bin:" + os.Getenv("PATH")}
 		out, err := cmd.CombinedOutput()
@@ -22,7 +22,7 @@ func TestScriptsOfTheDebianPackage(t *testing.T) {
 		}
 		return string(out)
 	}
-	shell(`mkdir -p /etc/redoubt /run/systemd/system /usr/bin/
+	shell(`mkdir -p /etc/redoubt /run/systemd/system /usr/bin/ /proc/net
 		for c in useradd systemctl deb-systemd-helper deb-systemd-invoke; do
 			printf '#!/bin/sh\necho "+ $*" >&2\n' >/usr/bin/$c && chmod +x /usr/bin/$c
 		done`)
@@ -49,6 +49,18 @@ func TestScriptsOfTheDebianPackage(t *testing.T) {
 			t.Errorf("%s: %q, want %q", what, got, want)
 		}
 	}
+	// A node must not take the port of another server while that one restarts.
+	for file, content := range map[string]string{
+		"/proc/net/tcp":          "   0: 0100007F:18EB 00000000:0000 0A 00000000:00000000",
+		"/proc/net/tcp6":         "   0: 00000000000000000000000000000000:18EB 00000000000000000000000000000000:0000 0A 00000000:00000000",
+		"/usr/bin/redis-server":  "",
+		"/usr/bin/valkey-server": "",
+	} {
+		shell("echo '" + content + "' >" + file)
+		expect("an installation with "+file, dpkg("postinst configure"), "")
+		shell("rm " + file)
+	}
+	shell(`printf '%s\n' '   0: 00000000:0016 00000000:0000 0A' '   1: 0100000A:9C40 0200000A:18EB 01' >/proc/net/tcp`) // sshd, and a client
 	expect("the first installation", dpkg("postinst configure"), "enable start ")
 	expect("the mode of the secret", shell("stat -c %a /etc/redoubt/secret"), "600\n")
 	secret := shell("mkdir -p /var/lib/redoubt && echo data >/var/lib/redoubt/log && cat /etc/redoubt/secret")

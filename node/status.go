@@ -10,6 +10,11 @@ import (
 	"redoubt/stats"
 )
 
+// aloneWarning is no error, because a restored or recovered node has such settings until the others
+// have joined.
+const aloneWarning = "--cluster adds no members to existing data: this node is the only member, so there is only one copy. " +
+	"Add the others with --join, or start a new cluster with an empty data directory"
+
 // greet describes this node and what to try next.
 func (p *process) greet(created bool) {
 	c, w := p.config, p.Greeting
@@ -46,6 +51,10 @@ func (p *process) greet(created bool) {
 		fmt.Fprintf(w, "  cluster    %d members; a write is confirmed when it is on %d disks\n", len(s.Config.Members), n/2+1)
 	default:
 		fmt.Fprintf(w, "  single     a write is confirmed when it is on disk; add other nodes with --join, see redoubt help serve\n")
+	}
+	if len(s.Config.Members) == 1 && len(c.Listed.Members) > 1 {
+		p.Log.Warn(aloneWarning, "event", "config")
+		fmt.Fprintf(w, "  WARNING    %s\n", aloneWarning)
 	}
 	if c.IsOpenToAll() {
 		fmt.Fprintf(w, "  WARNING    %s\n", config.OpenToAllWarning)

@@ -125,6 +125,9 @@ func TestSystemdUnit(t *testing.T) {
 	if !strings.Contains(unit, "RestartPreventExitStatus=2 3 4 74\n") || exitUsage != 2 || exitRefused != 3 || exitLevel != 4 || exitDisk != 74 {
 		t.Error("the exit codes of the unit are not those of the program")
 	}
+	if !strings.Contains(start, " --strict-ports") {
+		t.Error("a node whose port is in use is restarted until it gets the port")
+	}
 	if !strings.Contains(unit, "\nStartLimitIntervalSec=0\n") {
 		t.Error("a node that waits for disk space is no longer restarted after some attempts")
 	}

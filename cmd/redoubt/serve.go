@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os/signal"
@@ -54,6 +55,9 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 	if err != nil {
 		log.Error("stopped", "event", "stop", "err", err)
 		fmt.Fprintf(logOutput, "redoubt: %v\n", err)
+		if c.StrictPorts && errors.Is(err, syscall.EADDRINUSE) {
+			return exitUsage
+		}
 		return exitCode(err)
 	}
 	return exitOK

@@ -26,6 +26,60 @@ func TestServeLogsWhatItStartsWith(t *testing.T) {
 	}
 }
 
+// --cluster does not change the members of a directory with data. The node must not refuse to start,
+// because a restored node has such settings until the others have joined.
+func TestSingleNodeWarnsThatClusterAddsNoMembers(t *testing.T) {
+	c := newCluster(t, 2)
+	first, second := c.nodes[0], c.nodes[1]
+	list := []string{"--cluster", c.members()}
+	second.join = first.addr
+	restart := func(extra ...string) string {
+		first.signal(syscall.SIGKILL)
+		first.log, first.extra = filepath.Join(t.TempDir(), "log"), extra
+		c.start(first)
+		c.await("the greeting", func() bool { return strings.Contains(readFile(t, first.log), "  clients  ") })
+		first.signal(syscall.SIGTERM)
+		c.awaitExit(first)
+		return readFile(t, first.log)
+	}
+	const warning = "--cluster adds no members"
+	if text := restart(); strings.Contains(text, warning) {
+		t.Errorf("a single node warns: %s", text)
+	}
+	text := restart(list...)
+	for _, want := range []string{`"level":"WARN","msg":"` + warning, "WARNING    " + warning} {
+		if !strings.Contains(text, want) {
+			t.Errorf("the output lacks %s: %s", want, text)
+		}
+	}
+	c.startAll()
+	c.awaitMembers(first, "n1 n2")
+	if text := restart(list...); strings.Contains(text, warning) {
+		t.Errorf("a node warns after the other has joined: %s", text)
+	}
+}
+
+// systemd restarts a node after code 1. That node would take the port as soon as its owner restarts.
+func TestPortInUse(t *testing.T) {
+	c := newCluster(t, 1)
+	n := c.nodes[0]
+	other, err := net.Listen("tcp", n.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	for flags, want := range map[string]int{"": exitError, "--strict-ports": exitUsage} {
+		n.extra = strings.Fields(flags)
+		c.start(n)
+		if code := c.awaitExit(n); code != want {
+			t.Errorf("%q: code %d, want %d", flags, code, want)
+		}
+	}
+	if got := strings.Count(readFile(t, n.log), "\nredoubt: listen tcp "+n.addr); got != 2 {
+		t.Errorf("%d of 2 starts name the port", got)
+	}
+}
+
 // Another user who can write the data directory must not make a node write to a file elsewhere.
 func TestLinksInTheDataDirectoryAreNotFollowed(t *testing.T) {
 	for _, name := range []string{"ADDRESSES", "BALLAST", "LOCK"} {
