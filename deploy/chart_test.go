@@ -97,7 +97,7 @@ func TestSecretStays(t *testing.T) {
 func TestUninstallDeletesNoData(t *testing.T) {
 	t.Parallel()
 	r := install(t, "")
-	restored := install(t, `restore: {from: "s3://b"}`)["PersistentVolumeClaim/data-redoubt-0"]
+	restored := install(t, `restore: {from: "s3://b", until: "2026-03-01T14:05:09Z"}`)["PersistentVolumeClaim/data-redoubt-0"]
 	for _, o := range []meta.Object{r.secret(), restored} {
 		if o.GetAnnotations()["helm.sh/resource-policy"] != "keep" {
 			t.Errorf("Helm deletes %s", o.GetName())
@@ -139,7 +139,10 @@ func TestDangerousValuesAreRefused(t *testing.T) {
 		{three, "backup: {to: /backup/a}", "needs backup.existingClaim"},
 		{three, "backup: {to: /tmp/a, existingClaim: nfs}", "does not match"},
 		{three, `restore: {from: "s3://b"}`, "install it as a new release"},
-		{install(t, `restore: {from: "s3://b"}`), "", "has not succeeded"},
+		{three, "replicas: 5, membersRemovedDownTo: 3", "set membersRemovedDownTo to 0"},
+		{release{}, `auth: {existingSecret: own}, restore: {from: "s3://b", until: "2026-03-01 14:05:09"}`, "needs a time zone"},
+		{release{}, `auth: {existingSecret: own}, restore: {from: "s3://b/"}, backup: {to: "s3://b"}`, "another backup.to"},
+		{install(t, `restore: {from: "s3://b", until: "2026-03-01T14:05:09.5+01:00"}`), "", "has not succeeded"},
 	} {
 		if _, err := tt.before.render(t, true, tt.values); err == nil || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: the error is %v, want %q", tt.values, err, tt.want)

@@ -67,13 +67,14 @@ func TestPodsOfTheChart(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	k.release = install(t, values+", restore: {from: /backup/a}")
+	restored := strings.Replace(values, "/backup/a", "/backup/b", 1)
+	k.release = install(t, restored+", restore: {from: /backup/a}")
 	job := k.release.restoreJob()
 	if out, err := k.command("restore", job.Spec.Template.Spec).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	job.Status.Succeeded = 1
-	k.release = k.release.upgrade(t, values)
+	k.release = k.release.upgrade(t, restored)
 	k.startNodes(0, 1, 2)
 	k.untilVoters("redoubt-0", "redoubt-1", "redoubt-2")
 	k.until("the restored key", func() bool { return k.key(2, "GET") == http.StatusOK })

@@ -74,4 +74,4 @@ backup:
 # With restore.from, a new release starts no nodes. It only writes a backup into the volume of the first one.
 restore:
   from: ""
-  until: "" # default: the newest moment
+  until: "" # a time with its zone, such as 2026-03-01T14:05:09Z, or a log index. Default: the newest moment

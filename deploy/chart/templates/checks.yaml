@@ -18,6 +18,18 @@
   {{- fail "a backup in a directory needs backup.existingClaim" }}
 {{- end }}
 
+{{- if and .Values.restore.from (eq (trimSuffix "/" .Values.restore.from) (trimSuffix "/" .Values.backup.to)) }}
+  {{- fail "the restored cluster needs another backup.to than restore.from: a place has the backups of only one cluster" }}
+{{- end }}
+
+{{- if not (regexMatch "^[0-9]*$|T.*(Z|[+-][0-9:]+)$" (include "redoubt.text" .Values.restore.until)) }}
+  {{- fail "restore.until needs a time zone, because the job does not know yours. Write 2026-03-01T14:05:09Z or 2026-03-01T15:05:09+01:00" }}
+{{- end }}
+
+{{- if and .Values.membersRemovedDownTo (lt (int .Values.membersRemovedDownTo) (int .Values.replicas)) }}
+  {{- fail "set membersRemovedDownTo to 0: it is lower than replicas, so it would allow a later reduction without a check" }}
+{{- end }}
+
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
   {{- $now := int .spec.replicas }}
   {{- $new := int $.Values.replicas }}
