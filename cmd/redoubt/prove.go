@@ -50,7 +50,7 @@ type proveCommand struct {
 	User       string        `placeholder:"NAME" help:"The user for --password."`
 	Password   string        `placeholder:"TEXT" help:"Password of the nodes with the data. Sentinels get only that of their URL." shown:"that of the URL, else REDOUBT_PASSWORD in the environment"`
 	Wait       int           `placeholder:"N" help:"Send WAIT after each write. The write counts as confirmed only if N replicas have it."`
-	NoEviction bool          `help:"The server evicts no keys. Needed only if its INFO shows no maxmemory_policy."`
+	NoEviction bool          `help:"The server evicts no keys and has free memory. Needed only if INFO is forbidden or shows no maxmemory_policy."`
 	Duration   time.Duration `group:"Faults" placeholder:"DURATION" default:"1m" help:"Time for faults by hand, without --fault. Ctrl-C ends it early."`
 	Fault      shellCommands `placeholder:"COMMAND" repeats:"" sep:"none" help:"A shell command that breaks something and repairs it. Several run one after the other."`
 	Rounds     int           `placeholder:"N" default:"1" help:"How often each command runs."`

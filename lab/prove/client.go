@@ -2,6 +2,7 @@ package prove
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -73,9 +74,10 @@ type client struct {
 	probe.Caller[*node]
 	*run
 	number   int
-	steps    int       // makes its values unique
-	writable bool      // the connection has confirmed a write
-	arrived  time.Time // when it last moved on without a failure
+	steps    int              // makes its values unique
+	writable bool             // the connection has confirmed a write
+	read     *probe.Operation // counts only if the same connection takes the next write
+	arrived  time.Time        // when it last moved on without a failure
 }
 
 // newClient returns a client that begins at the node with its number.
@@ -96,19 +98,31 @@ func (r *run) newClientAt(index int) *client {
 }
 
 // perform executes an operation and records it. It reports whether the server has confirmed it.
-func (c *client) perform(op probe.Operation) bool {
+func (c *client) perform(ctx context.Context, op probe.Operation) bool {
 	n := c.Node()
 	out := c.Connect()
 	if out.Result == probe.Acknowledged {
 		out = c.Do(&op)
 		if out.Result == probe.Acknowledged && op.Verb != probe.Get {
+			if c.writable && c.read != nil {
+				c.Recorder.Add(*c.read)
+			}
+			c.writable, c.read = true, nil
+			c.watch(ctx, n)
 			out = c.awaitReplicas()
-			op.Return, c.writable = c.Recorder.Now(), true
+			op.Return = c.Recorder.Now()
 		}
 		if out.Result != probe.Acknowledged {
 			op.Known, op.Return, op.Reply = false, probe.Forever, ""
 		}
-		c.Recorder.Add(op)
+		if op.Verb != probe.Get {
+			c.Recorder.Add(op)
+		} else if op.Known {
+			c.read = &op
+		}
+	}
+	if out.Why == "OOM" {
+		c.abort(n.Name() + " is out of memory")
 	}
 	c.note(n.Name(), op.Verb, out)
 	if out.Result != probe.Acknowledged {

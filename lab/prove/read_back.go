@@ -31,6 +31,9 @@ type ending struct {
 func (r *run) readBack(ctx context.Context, history []probe.Operation) (*ending, error) {
 	var first *ending // of those that are equal to the newest
 	for began := time.Now(); ; _ = await.Time(ctx, failedPause) {
+		if r.report.Aborted != "" {
+			return nil, errors.New("the keys had to be deleted at once")
+		}
 		end, err := r.readAllNodes(history)
 		switch {
 		case err != nil:
@@ -60,6 +63,7 @@ func (r *run) readAllNodes(history []probe.Operation) (agreed *ending, err error
 			continue
 		}
 		end, err := c.readEnding(history)
+		c.guard() // it may have evicted keys since the clients stopped
 		c.Disconnect()
 		if err != nil {
 			return nil, err
@@ -114,8 +118,10 @@ func (c *client) readEnding(history []probe.Operation) (*ending, error) {
 			}
 		}
 	}
-	_, err := c.ask("INCR", c.prefix+markerKey) // it has not become a replica in the meantime
-	return &ending{c.Node().Name(), c.Recorder.Now(), gone}, err
+	if _, err := c.ask("INCR", c.prefix+markerKey); err != nil { // it has not become a replica in the meantime
+		return nil, err
+	}
+	return &ending{c.Node().Name(), c.Recorder.Now(), gone}, c.checkMajority()
 }
 
 func (c *client) readList(key string, into map[string]bool) error {
@@ -145,11 +151,8 @@ func (r *run) cleanUp(history []probe.Operation) error {
 	var failures []error
 	for i := range r.config.Servers {
 		c := r.newClientAt(i)
-		for some := range slices.Chunk(slices.Collect(maps.Keys(keys)), batch) {
-			if _, err := c.ask(append([]string{"DEL"}, some...)...); err != nil {
-				failures = append(failures, err)
-				break
-			}
+		if err := c.deleteKeys(slices.Collect(maps.Keys(keys))); err != nil {
+			failures = append(failures, err)
 		}
 		c.Disconnect()
 	}
@@ -157,4 +160,13 @@ func (r *run) cleanUp(history []probe.Operation) error {
 		return nil
 	}
 	return errors.Join(failures...)
+}
+
+func (c *client) deleteKeys(keys []string) error {
+	for some := range slices.Chunk(keys, batch) {
+		if _, err := c.ask(append([]string{"DEL"}, some...)...); err != nil {
+			return err
+		}
+	}
+	return c.checkMajority()
 }

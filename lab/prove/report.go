@@ -25,10 +25,10 @@ type Report struct {
 	Failures        map[string]int `json:"failures"`         // operations that were not confirmed, by reason
 	FaultNoticed    bool           `json:"fault_noticed"`
 	Unchecked       int            `json:"unchecked,omitempty"`        // registers that could not be checked in time
-	EvictionUnknown bool           `json:"eviction_unknown,omitempty"` // no node has named its policy
+	ReplicasUnknown bool           `json:"replicas_unknown,omitempty"` // neither INFO nor WAIT has counted them
 
 	// What went wrong; "" = nothing.
-	Eviction     string `json:"eviction,omitempty"`
+	Aborted      string `json:"aborted,omitempty"` // a node is full, or may be
 	FailedFault  string `json:"failed_fault,omitempty"`
 	NotReadBack  string `json:"not_read_back,omitempty"`
 	NotCleanedUp string `json:"not_cleaned_up,omitempty"`
@@ -82,10 +82,8 @@ func (r *Report) decide() (Verdict, string) {
 	found := slices.ContainsFunc(rows, func(row row) bool { return row.Count > 0 })
 	empty := slices.IndexFunc(rows, func(row row) bool { return row.Of == 0 })
 	switch {
-	case r.Eviction != "":
-		return Undecided, "The run proves nothing, because " + r.Eviction + "."
-	case found && r.EvictionUnknown:
-		return Undecided, "Eviction could explain these findings, because INFO shows no maxmemory_policy. If the server evicts nothing, use --no-eviction."
+	case r.Aborted != "":
+		return Undecided, "The run proves nothing, because " + r.Aborted + "."
 	case found:
 		return Broken, "The server has lost confirmed data, or its replies contradict each other."
 	case r.NotReadBack != "":
@@ -98,6 +96,8 @@ func (r *Report) decide() (Verdict, string) {
 		return Undecided, fmt.Sprintf("The histories of %d keys could not be checked in time.", r.Unchecked)
 	case !r.FaultNoticed:
 		return NoFault, "The run proves nothing, because the clients have noticed no fault."
+	case r.ReplicasUnknown:
+		return Undecided, "The node that was read back may be an old primary, because neither INFO nor WAIT counts its replicas."
 	}
 	return Kept, "The clients have noticed faults, and nothing that was confirmed is lost."
 }

@@ -41,11 +41,15 @@ type run struct {
 	config   Config
 	prefix   string
 	recorder *probe.Recorder
+	workers  sync.WaitGroup
+	stop     func() // ends the workers
 
-	mu      sync.Mutex
-	report  Report
-	writing map[string]bool    // addresses that have confirmed a write
-	evicted map[string]float64 // by address: evicted_keys
+	mu       sync.Mutex
+	report   Report
+	writing  map[string]bool    // addresses that have confirmed a write
+	watched  map[string]bool    // addresses that have taken a write
+	evicted  map[string]float64 // by address: evicted_keys
+	replicas map[string]int     // by address: the most that it has had
 }
 
 // Run tests the servers. When ctx ends, the clients stop early, and the rest of the run still happens.
@@ -53,9 +57,9 @@ type run struct {
 func Run(ctx context.Context, config Config) (*Report, error) {
 	r := &run{
 		config: config, prefix: "{redoubt-prove-" + strings.ToLower(rand.Text()[:12]) + "}:", recorder: probe.NewRecorder(),
-		writing: map[string]bool{}, evicted: map[string]float64{},
+		writing: map[string]bool{}, watched: map[string]bool{}, evicted: map[string]float64{}, replicas: map[string]int{},
 	}
-	r.report = Report{Prefix: r.prefix, Failures: map[string]int{}, EvictionUnknown: !config.NoEviction}
+	r.report = Report{Prefix: r.prefix, Failures: map[string]int{}}
 	if err := r.checkServers(); err != nil {
 		return nil, err
 	}
@@ -77,18 +81,22 @@ func Run(ctx context.Context, config Config) (*Report, error) {
 	return &r.report, nil
 }
 
-// checkServers returns an error unless a node confirms writes, and all such nodes share their data.
+// checkServers returns an error unless a node confirms writes, and all such nodes are safe and share their data.
 func (r *run) checkServers() (err error) {
 	var clients []*client
+	var failures []error
 	for i := range r.config.Servers {
 		c := r.newClientAt(i)
 		defer c.Disconnect()
-		if err := c.checkEviction(); err != nil {
-			return fmt.Errorf("%w; the test could push out other keys", err)
+		if _, err := c.ask("GET", r.prefix+markerKey); err != nil { // it leads to the node that gets the keys
+			failures = append(failures, err)
+			continue
+		}
+		if err := c.inspect(); err != nil {
+			return fmt.Errorf("%w; the test could push out other keys or fill the server", err)
 		}
 		clients = append(clients, c)
 	}
-	var failures []error
 	var count int64
 	for _, c := range clients {
 		v, failure := c.ask("INCR", r.prefix+markerKey)
@@ -99,7 +107,8 @@ func (r *run) checkServers() (err error) {
 		if v.Int <= count {
 			err = fmt.Errorf("%s does not have the data of the nodes before it; give the nodes of one cluster", c.Node().Name())
 		} else if err == nil {
-			err = c.checkEviction() // a redirection may have led to another node
+			c.learnReplicas()
+			err = c.checkMajority()
 		}
 		count = v.Int
 	}
@@ -114,14 +123,10 @@ func (r *run) checkServers() (err error) {
 
 // load runs the clients and the faults.
 func (r *run) load(ctx context.Context) {
-	ctx, stop := context.WithCancel(ctx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stop()
-	r.startClients(ctx, &wg)
-	for i := range r.config.Servers {
-		wg.Go(func() { r.watchEviction(ctx, i, stop) })
-	}
+	ctx, r.stop = context.WithCancel(ctx)
+	defer r.workers.Wait()
+	defer r.stop()
+	r.startClients(ctx)
 	if len(r.config.Faults) == 0 {
 		r.tell("now kill nodes or cut them off; the clients work for %s, or until Ctrl-C", r.config.Duration)
 		_ = await.Time(ctx, r.config.Duration)
@@ -182,7 +187,7 @@ func (r *run) note(addr string, verb probe.Verb, out probe.Outcome) {
 		why, _, _ = strings.Cut(why, " ")
 	}
 	r.report.Failures[why]++
-	if r.writing[addr] && why != "NOPERM" && !strings.HasPrefix(out.Why, "ERR unknown command") {
+	if r.writing[addr] && why != "OOM" && !isForbidden(out) {
 		if !r.report.FaultNoticed {
 			r.tellLocked("the clients notice a fault: %s: %s", addr, out.Why)
 		}

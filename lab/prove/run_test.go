@@ -216,8 +216,8 @@ func TestVerdicts(t *testing.T) {
 		{"a loss without a fault", func(r *Report) { r.FaultNoticed, r.LostJobs.Count = false, 1 }, Broken},
 		{"no locks", func(r *Report) { r.TwoHolders.Of = 0 }, NothingConfirmed},
 		{"stale, and not read back", func(r *Report) { r.NotReadBack, r.StaleReads.Count = "down", 1 }, Broken},
-		{"a loss that may be an eviction", func(r *Report) { r.EvictionUnknown, r.LostWrites.Count = true, 1 }, Undecided},
-		{"no loss without INFO", func(r *Report) { r.EvictionUnknown = true }, Kept},
+		{"a loss that may be an eviction", func(r *Report) { r.Aborted, r.LostWrites.Count = "evicted", 1 }, Undecided},
+		{"a loss with unknown replicas", func(r *Report) { r.ReplicasUnknown, r.LostWrites.Count = true, 1 }, Broken},
 		{"no time to check", func(r *Report) { r.Unchecked = 1 }, Undecided},
 	} {
 		r := Report{LostWrites: some, StaleReads: some, TwoHolders: some, LostJobs: some, RepeatedJobs: some, Contradictions: some, FaultNoticed: true}
@@ -253,6 +253,8 @@ func TestWaysToThePrimary(t *testing.T) {
 					return array(host, port)
 				case way == "redirection":
 					return "-MOVED 1 :" + port + "\r\n"
+				case args[0] == "INFO":
+					return s.answer(args)
 				case args[0] == "GET":
 					return bulk("")
 				}
@@ -287,8 +289,8 @@ func TestRunsThatDoNotBegin(t *testing.T) {
 		}
 		for _, s := range stores {
 			s.mu.Lock()
-			if keys := slices.Collect(maps.Keys(s.strings)); len(keys) != 1 || s == full && len(s.keys) > 0 {
-				t.Errorf("%s: the server has %v, and %v were used", want, keys, s.keys)
+			if keys := slices.Collect(maps.Keys(s.strings)); len(keys) != 1 || s == full && s.seen["INCR"] > 0 {
+				t.Errorf("%s: the server has %v, and %v were used", want, keys, s.seen)
 			}
 			s.mu.Unlock()
 		}

@@ -136,7 +136,7 @@ func (s *store) during(t *testing.T, q quirk) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return !slices.ContainsFunc([]string{"SET", "SETNX", "LPUSH", "RPOPLPUSH"}, func(name string) bool { return s.seen[name] < 12 }) &&
-			(s.seen["GET"] >= 12 || s.seen["SET"] >= 60) // a client that gets no write confirmed does not read
+			(s.seen["GET"] >= 12 || s.seen["SET"] >= 120) // a client that gets no write confirmed does not read
 	})
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"redoubt/await"
@@ -38,6 +37,7 @@ const (
 	lockKey     = "lock:"
 	queueKey    = "queue"
 	takenKey    = "taken"
+	readerKey   = "reader" // shows that the node of a reader is no replica
 	markerKey   = "marker" // shows that a node confirms writes
 )
 
@@ -75,9 +75,10 @@ func (c *client) writeRegister() probe.Operation {
 	return probe.Operation{Verb: probe.Set, Key: c.recent(registerKey, false), Arg: c.value()}
 }
 
+// readRegister reads between two writes. A primary can become a replica and keep its connections.
 func (c *client) readRegister() probe.Operation {
-	if !c.writable {
-		return c.writeRegister()
+	if !c.writable || c.read != nil {
+		return probe.Operation{Verb: probe.Set, Key: c.prefix + readerKey, Arg: c.value()}
 	}
 	return probe.Operation{Verb: probe.Get, Key: c.recent(registerKey, true)}
 }
@@ -96,11 +97,11 @@ func (c *client) pushOrTake() probe.Operation {
 func (r *run) clientsPerWorkload() int { return max(3, len(r.config.Servers)) }
 
 // startClients starts all clients. They stop when ctx ends.
-func (r *run) startClients(ctx context.Context, wg *sync.WaitGroup) {
+func (r *run) startClients(ctx context.Context) {
 	each := r.clientsPerWorkload()
 	for kind, w := range workloads() {
 		for i := range each {
-			wg.Go(func() { r.newClient(kind*each+i).work(ctx, w) })
+			r.workers.Go(func() { r.newClient(kind*each+i).work(ctx, w) })
 		}
 	}
 }
@@ -113,7 +114,7 @@ func (c *client) work(ctx context.Context, w workload) {
 			c.Next()
 			c.arrived, c.writable = time.Now(), false
 		}
-		if wait = pause; !c.perform(w.next(c)) {
+		if wait = pause; !c.perform(ctx, w.next(c)) {
 			wait = failedPause
 		}
 		if stays {
