@@ -160,3 +160,20 @@ func TestSystemdUnitKeepsSecrets(t *testing.T) {
 		t.Errorf("the settings have to say %q", secret)
 	}
 }
+
+// The package starts a single node. If the machine then gets the settings of the member n1, that member
+// must refuse the data directory. Otherwise it would serve an empty cluster at its address.
+func TestPackagedNodeHasNoNameOfAMember(t *testing.T) {
+	file := t.TempDir() + "/redoubt.conf"
+	text := strings.Replace(readFile(t, "../../deploy/redoubt.conf"), "\ncluster-secret-file ", "\ncluster-secret ", 1)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := config.Load([]string{"--config", file}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.ID != "single" {
+		t.Errorf("the node of the package is %s, but the documentation calls it single", c.ID)
+	}
+}

@@ -24,7 +24,8 @@ tls:
   existingSecret: ""
   # Also accept plain text. Use it while you turn TLS on or off in a running cluster.
   optional: false
-  # Clients need a certificate of the authority.
+  # Clients of port 6379 need a certificate of the authority. The HTTP port 7379 asks for none, because
+  # the probes have none. There the password alone protects the keys, unless a NetworkPolicy closes it.
   clientCertificates: true
 
 # More settings of the nodes, for example {maxmemory: 400mb, changes-retention: 24h}.
