@@ -74,7 +74,9 @@ func (s *Server) commandsOf(b *replica.Batch) (rows []*command, flags fsm.Flags)
 		}
 		rows = append(rows, s.commands.of(fsm.Lookup([]byte("exec"))))
 		for _, q := range c.Exec.Commands {
-			flags |= q.Spec.Flags
+			if q.Spec.Name != "redoubt|once" || len(q.Args) > 3 { // an id alone must not stop a DEL when the memory is full
+				flags |= q.Spec.Flags
+			}
 		}
 	}
 	return rows, flags

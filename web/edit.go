@@ -1,12 +1,14 @@
 package web
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"strings"
 
+	"redoubt/acl"
 	"redoubt/fsm"
 	"redoubt/resp"
 )
@@ -16,6 +18,7 @@ const maxEditBytes = 1 << 20
 
 // edit is the body of POST /v1/actions/edit. Name and Value are base64 in JSON.
 type edit struct {
+	ID    string `json:"id"` // as for REDOUBT ONCE; optional
 	Do    string `json:"do"`
 	Name  []byte `json:"name"`
 	Value []byte `json:"value"`
@@ -32,28 +35,37 @@ func (e *edit) commands() ([][]string, *problem) {
 		}
 		return [][]string{{"PEXPIRE", ms}}, nil
 	}
-	mark := "removed-" + rand.Text() // no command removes an element by its index
-	commands, ok := map[string][][]string{
-		"delete":        {{"DEL"}},
-		"persist":       {{"PERSIST"}},
-		"string-set":    {{"SET", value, "KEEPTTL"}},
-		"list-add":      {{"RPUSH", value}},
-		"list-set":      {{"LSET", name, value}},
-		"list-remove":   {{"LSET", name, mark}, {"LREM", "1", mark}},
-		"hash-add":      {{"HSETNX", name, value}},
-		"hash-set":      {{"HSETEX", "KEEPTTL", "FIELDS", "1", name, value}},
-		"hash-remove":   {{"HDEL", name}},
-		"set-add":       {{"SADD", name}},
-		"set-remove":    {{"SREM", name}},
-		"zset-add":      {{"ZADD", "NX", value, name}},
-		"zset-set":      {{"ZADD", "XX", value, name}},
-		"zset-remove":   {{"ZREM", name}},
-		"stream-remove": {{"XDEL", name}},
+	// No command removes an element by its index. A repeated edit must have the same commands.
+	mark := "removed-" + cmp.Or(e.ID, rand.Text())
+	kind, ok := map[string]struct {
+		needs    string
+		commands [][]string
+	}{
+		"delete":        {"", [][]string{{"DEL"}}},
+		"persist":       {"", [][]string{{"PERSIST"}}},
+		"string-set":    {"value", [][]string{{"SET", value, "KEEPTTL"}}},
+		"list-add":      {"value", [][]string{{"RPUSH", value}}},
+		"list-set":      {"name value", [][]string{{"LSET", name, value}}},
+		"list-remove":   {"name", [][]string{{"LSET", name, mark}, {"LREM", "1", mark}}},
+		"hash-add":      {"name value", [][]string{{"HSETNX", name, value}}},
+		"hash-set":      {"name value", [][]string{{"HSETEX", "KEEPTTL", "FIELDS", "1", name, value}}},
+		"hash-remove":   {"name", [][]string{{"HDEL", name}}},
+		"set-add":       {"name", [][]string{{"SADD", name}}},
+		"set-remove":    {"name", [][]string{{"SREM", name}}},
+		"zset-add":      {"name value", [][]string{{"ZADD", "NX", value, name}}},
+		"zset-set":      {"name value", [][]string{{"ZADD", "XX", value, name}}},
+		"zset-remove":   {"name", [][]string{{"ZREM", name}}},
+		"stream-remove": {"name", [][]string{{"XDEL", name}}},
 	}[e.Do]
-	if !ok {
+	switch {
+	case !ok:
 		return nil, badRequest("do: there is no edit %q", e.Do)
+	case e.Name == nil && strings.Contains(kind.needs, "name"):
+		return nil, badRequest("%s needs a name", e.Do)
+	case e.Value == nil && strings.Contains(kind.needs, "value"):
+		return nil, badRequest("%s needs a value", e.Do)
 	}
-	return commands, nil
+	return kind.commands, nil
 }
 
 // serveEdit changes a key if it still has the version that the user has seen. It is an action, and also a
@@ -74,6 +86,9 @@ func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
 		return p
 	}
 	transaction, p := s.transactionOf(q, e)
+	if p == nil {
+		p = s.checkTarget(w, r, q, e)
+	}
 	if p != nil {
 		return p
 	}
@@ -112,6 +127,9 @@ func (s *Server) transactionOf(q *keyRequest, e *edit) (*fsm.Exec, *problem) {
 		return nil, tooLarge(limit)
 	}
 	var x fsm.Exec
+	if e.ID != "" { // it changes no key, so the user needs no right to it
+		x.Commands = append(x.Commands, q.commandOf("REDOUBT", "ONCE", e.ID))
+	}
 	for _, words := range commands {
 		if err := s.config.Server.May(q.user, append([]string{words[0], string(q.key)}, words[1:]...)...); err != nil {
 			return nil, fromError(err)
@@ -127,6 +145,34 @@ func (s *Server) transactionOf(q *keyRequest, e *edit) (*fsm.Exec, *problem) {
 	return &x, nil
 }
 
+// checkTarget refuses what the commands of an edit would accept: SET replaces a value of any type, and
+// ZADD XX ignores a missing member. It only judges the version of If-Match. For any other version the
+// transaction answers, which also knows whether the edit was executed before.
+func (s *Server) checkTarget(w http.ResponseWriter, r *http.Request, q *keyRequest, e *edit) *problem {
+	var read fsm.Command
+	switch e.Do {
+	case "string-set":
+		read = q.command("STRLEN")
+	case "zset-set":
+		read = q.command("ZSCORE", string(e.Name))
+	default:
+		return nil
+	}
+	read.User = acl.Node
+	var version []fsm.Watch
+	replies, p := s.execute(w, r, q, q.watch(&version), read)
+	if p == nil {
+		p = fromError(replies[0].Err())
+	}
+	switch {
+	case p != nil || version[0].Version != q.match:
+		return p
+	case replies[1].Null:
+		return newProblem(http.StatusNotFound, "NOTFOUND", "there is no such member")
+	}
+	return fromError(replies[1].Err())
+}
+
 func (e *edit) outcome(reply resp.Value) *problem {
 	if p := fromError(reply.Err()); p != nil {
 		return p
@@ -135,6 +181,9 @@ func (e *edit) outcome(reply resp.Value) *problem {
 		return preconditionFailed("the key is not at the version of If-Match")
 	}
 	first := reply.Array[0]
+	if e.ID != "" {
+		first = reply.Array[1]
+	}
 	switch p := fromError(first.Err()); {
 	case p != nil:
 		return p

@@ -1,8 +1,10 @@
 package web
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"redoubt/config"
 	"redoubt/resp"
@@ -34,6 +36,7 @@ func TestEdits(t *testing.T) {
 		{list, "list-remove", "2", "", 204, "LRANGE k 0 -1", "a b"},
 		{list, "list-remove", "3", "", 400, "LRANGE k 0 -1", "a b a"},
 		{list, "hash-remove", "a", "", 409, "LRANGE k 0 -1", "a b a"},
+		{hash, "string-set", "", "b", 409, "HGETALL k", "f 1 g 2"},
 		{hash, "hash-add", "h", "3", 204, "HGETALL k", "f 1 g 2 h 3"},
 		{hash, "hash-add", "f", "3", 409, "HGETALL k", "f 1 g 2"},
 		{hash, "hash-set", "f", "3", 204, "HGETALL k", "f 3 g 2"},
@@ -44,6 +47,7 @@ func TestEdits(t *testing.T) {
 		{zset, "zset-add", "b", "0", 409, "ZRANGE k 0 -1", "a b"},
 		{zset, "zset-set", "b", "0", 204, "ZRANGE k 0 -1", "b a"},
 		{zset, "zset-set", "b", "x", 400, "ZRANGE k 0 -1", "a b"},
+		{zset, "zset-set", "c", "0", 404, "ZRANGE k 0 -1", "a b"},
 		{zset, "zset-remove", "a", "", 204, "ZRANGE k 0 -1", "b"},
 		{"XADD k 1 f v", "stream-remove", "1-0", "", 204, "XRANGE k - +", ""},
 		{"SET k a", "expire", "", "0", 400, "GET k", "a"},
@@ -82,6 +86,8 @@ func TestEditsOfTheWholeKey(t *testing.T) {
 		{request: "PUT /v1/keys/k v", code: 201},
 		{request: post("string-set", strings.Repeat("x", 1001)), headers: atVersion, code: 413, want: "~proto-max-bulk-len"},
 		{request: post("string-set", strings.Repeat("x", maxEditBytes)), headers: atVersion, code: 413, want: "~an edit has at most"},
+		{request: `POST /v1/actions/edit?key=k {"do":"string-set"}`, headers: atVersion, code: 400, want: "~needs a value"},
+		{request: `POST /v1/actions/edit?key=k {"do":"set-add","value":""}`, headers: atVersion, code: 400, want: "~needs a name"},
 		{request: post("expire", "8900"), headers: atVersion, code: 204},
 		{request: post("delete", ""), headers: atVersion, code: 412, want: "~PRECONDITION"},
 		{request: look, code: 200, want: `~"ttl_ms":8`},
@@ -92,12 +98,64 @@ func TestEditsOfTheWholeKey(t *testing.T) {
 		{request: post("string-set", "v"), headers: atVersion, code: 412, want: "~PRECONDITION"},
 		{request: post("delete", ""), headers: anyVersion, code: 404, want: "~NOTFOUND"},
 		{request: "PUT /v1/keys/k v", code: 201},
+		{request: post("string-set", ""), headers: atVersion, code: 204},
 		{request: post("delete", ""), headers: anyVersion, code: 204},
 	})
 	_ = p.node.Close()
 	p.run([]step{
 		{request: post("delete", ""), headers: anyVersion, code: 504, want: `~"executed":"unknown"`},
 		{request: look, code: 503, want: "~CLOSING"},
+	})
+}
+
+// A browser repeats a request by itself if the connection breaks before the response.
+func TestARepeatedEditGetsTheFirstAnswer(t *testing.T) {
+	p := startAtLevel(t, options{})
+	p.setUser("editor", "on >pw ~k +@all -redoubt -@transaction -@read")
+	const login = "Authorization: Basic ZWRpdG9yOnB3"
+	post := func(id, do, name, value string) string {
+		return fmt.Sprintf(`POST /v1/actions/edit?key=k {"id":%q,%s`, id, editBody(do, name, value)[1:])
+	}
+	id := func(unique any) string { return fmt.Sprintf("%d-%v", time.Now().UnixMilli(), unique) }
+	look := step{request: "GET /v1/value?key=k", code: 200, want: "~"}
+	for i, c := range []struct {
+		before, do, name, value string
+		code                    int
+		read, want              string
+	}{
+		{"RPUSH k a", "list-add", "", "b", 204, "LRANGE k 0 -1", "a b"},
+		{"RPUSH k a b c", "list-remove", "0", "", 204, "LRANGE k 0 -1", "b c"},
+		{"HSET k f 1", "hash-add", "g", "2", 204, "HGETALL k", "f 1 g 2"},
+		{"HSET k f 1", "hash-add", "f", "2", 409, "HGETALL k", "f 1"},
+		{"ZADD k 1 a 2 b", "zset-set", "a", "3", 204, "ZRANGE k 0 -1", "b a"},
+		{"SET k a", "string-set", "", "b", 204, "GET k", "b"},
+		{"SET k a", "delete", "", "", 204, "TYPE k", "none"},
+	} {
+		p.lines("DEL k", c.before)
+		edit := step{request: post(id(i), c.do, c.name, c.value), headers: []string{editAction, login, "If-Match: $E"}, code: c.code, want: "~"}
+		p.run([]step{look, edit, edit})
+		if got := flat(p.command(strings.Fields(c.read)...)); got != c.want {
+			t.Errorf("%+v: the value is %q", c, got)
+		}
+	}
+	anyVersion := []string{editAction, "If-Match: *"}
+	set := step{request: post(id("set"), "string-set", "", "b"), code: 204}
+	remove := step{request: post(id("delete"), "delete", "", ""), headers: anyVersion, code: 204}
+	p.run([]step{{request: "PUT /v1/keys/k a", code: 201}})
+	set.headers = []string{editAction, "If-Match: " + p.do("GET", "/v1/value?key=k", "").Header().Get("ETag")}
+	p.run([]step{set, remove})
+	p.lines("RPUSH k new")
+	p.run([]step{
+		set, remove, // they leave the new key alone
+		{request: post(id("stale"), "string-set", "", "b"), headers: set.headers, code: 412, want: `~"executed":"no"`},
+		{request: post("1-old", "delete", "", ""), headers: anyVersion, code: 504, want: `~"executed":"unknown"`},
+		{request: post("invalid", "delete", "", ""), headers: anyVersion, code: 400, want: "~Invalid request id"},
+	})
+	p.lines("REDOUBT SET maxmemory 1")
+	p.run([]step{
+		look,
+		{request: post(id("add"), "list-add", "", "b"), headers: atVersion, code: 507, want: "~OOM"},
+		{request: post(id("full"), "delete", "", ""), headers: atVersion, code: 204},
 	})
 }
 

@@ -139,9 +139,12 @@ func (q *keyRequest) command(name string, args ...string) fsm.Command {
 
 // commandOf returns a command of the user in the database of the request.
 func (q *keyRequest) commandOf(words ...string) fsm.Command {
-	c := fsm.Command{User: q.user, DB: q.db, Proto: 2, Spec: fsm.Lookup([]byte(words[0]))}
+	c := fsm.Command{User: q.user, DB: q.db, Proto: 2}
 	for _, word := range words {
 		c.Args = append(c.Args, []byte(word))
+	}
+	if c.Spec = fsm.Lookup(c.Args[0]); words[0] == "REDOUBT" {
+		c.Spec, _ = fsm.Resolve(c.Args) // the subcommand
 	}
 	return c
 }

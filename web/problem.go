@@ -73,7 +73,7 @@ func statusOf(code string) int {
 	switch code {
 	case "CLUSTERDOWN", "TRYAGAIN", "LOADING", "BUSY", "READONLY", "MOVED":
 		return http.StatusServiceUnavailable
-	case "UNCERTAIN":
+	case "UNCERTAIN", "FORGOTTEN":
 		return http.StatusGatewayTimeout
 	case "OOM", "MISCONF":
 		return http.StatusInsufficientStorage
@@ -99,7 +99,7 @@ func fromError(err error) *problem {
 	case resp.ErrStringTooLong, resp.ErrEntryTooLarge:
 		p.status = http.StatusRequestEntityTooLarge
 	}
-	if p.Code == "UNCERTAIN" {
+	if p.status == http.StatusGatewayTimeout {
 		p.Executed = executedUnknown
 	}
 	return p
