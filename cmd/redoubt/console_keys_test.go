@@ -41,6 +41,14 @@ func (p keysTab) awaitText(selector, part string) {
 		fmt.Sprintf(`(e => !!e?.checkVisibility() && e.textContent.includes(%q))(document.querySelector(%q))`, part, selector))
 }
 
+// check evaluates a JavaScript expression only once.
+func (p keysTab) check(what, expression string) {
+	p.c.t.Helper()
+	if ok, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](expression)); !ok || err != nil {
+		p.c.t.Errorf("not true: %s (error: %v)", what, err)
+	}
+}
+
 func (p keysTab) click(selector string) {
 	p.c.t.Helper()
 	p.await(selector+" can be clicked", fmt.Sprintf(`(e => !!e?.checkVisibility() && !e.disabled && (e.click(), true))(document.querySelector(%q))`, selector))
@@ -85,6 +93,8 @@ func TestConsoleKeys(t *testing.T) {
 	p.awaitText("#key-note", "is empty")
 	p.showsEachType()
 	p.editsSafely()
+	p.survivesRepeats()
+	p.keepsAnUnknownExpiry()
 	p.keepsBytes()
 	p.turnsPages()
 
@@ -105,7 +115,7 @@ func TestConsoleKeys(t *testing.T) {
 
 	p.mu.Lock()
 	p.messages = slices.DeleteFunc(p.messages, func(m string) bool {
-		return strings.Contains(m, "status of 401") || strings.Contains(m, "status of 412")
+		return slices.ContainsFunc([]string{"400", "401", "412", "507"}, func(s string) bool { return strings.Contains(m, "status of "+s) })
 	})
 	p.mu.Unlock()
 	p.checkMessages()
@@ -179,6 +189,7 @@ func (p keysTab) editsSafely() {
 	// The same element at the same index may be another one.
 	p.open("jobs:mail", "list")
 	p.click("#value-rows .remove")
+	p.check("the element is shown", `document.querySelector("#editor").innerText.includes("welcome")`)
 	p.command("LPUSH", "jobs:mail", "welcome")
 	p.click("#editor-ok")
 	p.awaitText("#editor-error", "has changed")
@@ -192,9 +203,43 @@ func (p keysTab) editsSafely() {
 	p.expect("1", "SADD", "tags", "new")
 	p.click("#editor-ok")
 	p.awaitText("#editor-ok", "Delete anyway")
+	p.check("the second half of a double click does nothing",
+		`(e => (e.dispatchEvent(new MouseEvent("click", {detail: 2, cancelable: true})), !e.disabled && e.checkVisibility()))(document.querySelector("#editor-ok"))`)
 	p.expect("4", "SCARD", "tags")
 	p.confirm()
 	p.awaitText("#value-type", "no such key")
+}
+
+// From here on the page sends each edit twice, as a browser does after a broken connection. Also, its
+// clock is a day ahead.
+func (p keysTab) survivesRepeats() {
+	p.check("the browser is changed", `((send, now) => {
+		window.fetch = async (url, options) => (options?.method === "POST" && await send(url, options), send(url, options));
+		Date.now = () => now() + 864e5;
+		return true;
+	})(fetch, Date.now)`)
+	p.command("RPUSH", "queue", "order")
+	p.open("queue", "list")
+	p.click("#value-add")
+	p.write("#editor-value", "pay")
+	p.command("CONFIG", "SET", "maxmemory", "1")
+	p.click("#editor-ok")
+	p.awaitText("#editor-error", "maxmemory")
+	p.check("the first request may have filled the memory", `!document.querySelector("#editor-error").textContent.includes("Nothing was changed")`)
+	p.command("CONFIG", "SET", "maxmemory", "0")
+	p.confirm()
+	p.expect("[order pay]", "LRANGE", "queue", 0, -1)
+}
+
+func (p keysTab) keepsAnUnknownExpiry() {
+	p.command("ACL", "SETUSER", "default", "-pexpiretime")
+	p.open("greeting", "string")
+	p.click("#value-expire")
+	p.click("#editor-ok")
+	p.awaitText("#editor-error", "not a number")
+	p.click("#editor-cancel")
+	p.command("ACL", "SETUSER", "default", "+pexpiretime")
+	p.expect("1", "PERSIST", "greeting")
 }
 
 func (p keysTab) keepsBytes() {

@@ -8,6 +8,9 @@ export const session = {
   actions: 'off', // what the node needs for an action; see /v1/cluster
 };
 
+// The id of an edit has a time, and the clock of the browser may be wrong.
+let nodeAheadMs = 0;
+
 export function logIn(user, password) {
   session.authorization = user || password ? 'Basic ' + btoa(fromText(`${user}:${password}`)) : '';
 }
@@ -18,6 +21,7 @@ async function request(path, parameters, options) {
   if (session.authorization) options.headers.Authorization = session.authorization;
   try {
     const answer = await fetch(`${path}?${query}`, {...options, cache: 'no-store'});
+    nodeAheadMs = Date.parse(answer.headers.get('Date')) - Date.now() || 0;
     const status = answer.status;
     if (status === 204 || status === 304) return {status};
     const body = await answer.json();
@@ -35,10 +39,13 @@ export function value({db, key, cursor}, etag, signal) {
   return request('/v1/value', {db, key, cursor}, {headers: etag ? {'If-None-Match': etag} : {}, signal});
 }
 
+// A browser repeats a request by itself if the connection breaks. Because of the id, the repeat gets the
+// outcome of the first request.
 export function edit({db, key}, etag, what, name = '', value = '') {
   const headers = {'Content-Type': 'application/json', 'Redoubt-Action': 'edit', 'If-Match': etag};
   if (session.token) headers['Redoubt-Token'] = fromText(session.token);
-  const body = JSON.stringify({do: what, name: btoa(name), value: btoa(value)});
+  const id = [Date.now() + nodeAheadMs, ...crypto.getRandomValues(new Uint32Array(4))].join('-');
+  const body = JSON.stringify({id, do: what, name: btoa(name), value: btoa(value)});
   return request('/v1/actions/edit', {db, key}, {method: 'POST', headers, body});
 }
 

@@ -22,6 +22,7 @@ export function ask(verb, seen, words, item, done) {
   prepare(form, seen, item, value);
   ok.onclick = async event => {
     event.preventDefault();
+    if (event.detail > 1) return; // a double click must not confirm a question that its first click has opened
     api.session.token = byId('editor-token').value;
     let typed;
     try {
@@ -49,8 +50,10 @@ export function ask(verb, seen, words, item, done) {
       byId('editor-cancel').focus();
     } else if (status === 412) {
       complain('The key has changed since it was shown, so the node has refused the edit. Copy what you need from here, and look at the key again.');
-    } else {
+    } else if ([400, 404, 409, 413].includes(status)) {
       complain(`${api.sentence(problem.message)} Nothing was changed.`);
+    } else { // the node has not looked for the id
+      complain(`${api.sentence(problem.message)} If a connection broke, the browser may have sent the edit before. Look at the key before you try again.`);
     }
   };
 }
@@ -98,6 +101,9 @@ function prepare(form, seen, item, value) {
   bytes.show(byId('editor-key'), seen.key, {isName: true});
   byId('editor-item').hidden = !item?.name;
   if (item?.name) bytes.show(byId('editor-item'), bytes.fromPreview(item.name), {isName: true});
+  const removed = form.destroys && item?.value;
+  byId('editor-removed').hidden = !removed;
+  if (removed) bytes.show(byId('editor-removed'), bytes.fromPreview(removed), removed);
   for (const [part, field] of Object.entries(fields)) {
     field.parentElement.hidden = !form[part];
     field.previousElementSibling.textContent = form[part] || '';
@@ -107,7 +113,8 @@ function prepare(form, seen, item, value) {
   fields.name.value = '';
   write(fields.value, value);
   const ttl = seen.page.ttl_ms;
-  if (form.isNumber && ttl >= 0) fields.value.value = Math.max(1, Math.ceil((ttl - (performance.now() - seen.at)) / 1000));
+  if (form.isNumber && ttl == null) fields.value.value = 'unknown'; // an empty field would remove the expiry
+  else if (form.isNumber && ttl >= 0) fields.value.value = Math.max(1, Math.ceil((ttl - (performance.now() - seen.at)) / 1000));
   fields.value.rows = form.isNumber || form.value === 'Score' ? 1 : 8;
   byId('editor-token').parentElement.hidden = api.session.actions !== 'token';
   byId('editor-error').hidden = true;
