@@ -8,7 +8,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"strings"
+	"syscall"
 	"time"
 
 	"redoubt/lab/prove"
@@ -110,6 +112,11 @@ func (c *proveCommand) run(ctx context.Context, stdout, stderr io.Writer) error 
 	o.Tell = func(line string) { fmt.Fprintln(stderr, line) }
 	ctx, cancel := context.WithTimeout(ctx, longestProof)
 	defer cancel()
+	// If the terminal is gone, the keys must still be deleted. With nohup the run goes on.
+	if !signal.Ignored(syscall.SIGHUP) {
+		ctx, cancel = signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGPIPE)
+		defer cancel()
+	}
 	report, err := prove.Run(ctx, o)
 	if err != nil {
 		return err

@@ -109,6 +109,7 @@ func (c *client) perform(ctx context.Context, op probe.Operation) bool {
 			}
 			c.writable, c.read = true, nil
 			c.watch(ctx, n)
+			c.age(op.Return)
 			out = c.awaitReplicas()
 			op.Return = c.Recorder.Now()
 		}

@@ -24,6 +24,8 @@ type Report struct {
 	ConfirmedWrites int            `json:"confirmed_writes"` // of all workloads
 	Failures        map[string]int `json:"failures"`         // operations that were not confirmed, by reason
 	FaultNoticed    bool           `json:"fault_noticed"`
+	Faults          int            `json:"faults"`                     // of Config.Faults
+	FaultsDone      int            `json:"faults_done"`                // those after which the clients have worked again
 	Unchecked       int            `json:"unchecked,omitempty"`        // registers that could not be checked in time
 	ReplicasUnknown bool           `json:"replicas_unknown,omitempty"` // neither INFO nor WAIT has counted them
 
@@ -92,6 +94,8 @@ func (r *Report) decide() (Verdict, string) {
 		return NothingConfirmed, "The run proves nothing, because there were no " + rows[empty].unit + "."
 	case r.FailedFault != "":
 		return Undecided, "The run proves nothing, because the command of a fault has failed."
+	case r.FaultsDone < r.Faults:
+		return Undecided, fmt.Sprintf("The run has ended early: the clients have worked again after only %d of %d faults.", r.FaultsDone, r.Faults)
 	case r.Unchecked > 0:
 		return Undecided, fmt.Sprintf("The histories of %d keys could not be checked in time.", r.Unchecked)
 	case !r.FaultNoticed:

@@ -50,6 +50,8 @@ type run struct {
 	watched  map[string]bool    // addresses that have taken a write
 	evicted  map[string]float64 // by address: evicted_keys
 	replicas map[string]int     // by address: the most that it has had
+	keyTime  int64              // the time of the run without its outages
+	aged     int64              // when keyTime last grew
 }
 
 // Run tests the servers. When ctx ends, the clients stop early, and the rest of the run still happens.
@@ -59,7 +61,7 @@ func Run(ctx context.Context, config Config) (*Report, error) {
 		config: config, prefix: "{redoubt-prove-" + strings.ToLower(rand.Text()[:12]) + "}:", recorder: probe.NewRecorder(),
 		writing: map[string]bool{}, watched: map[string]bool{}, evicted: map[string]float64{}, replicas: map[string]int{},
 	}
-	r.report = Report{Prefix: r.prefix, Failures: map[string]int{}}
+	r.report = Report{Prefix: r.prefix, Failures: map[string]int{}, Faults: len(config.Faults)}
 	if err := r.checkServers(); err != nil {
 		return nil, err
 	}
@@ -132,10 +134,10 @@ func (r *run) load(ctx context.Context) {
 		_ = await.Time(ctx, r.config.Duration)
 		return
 	}
+	if !r.awaitCalm(ctx) {
+		return
+	}
 	for _, f := range r.config.Faults {
-		if !r.awaitCalm(ctx) {
-			return
-		}
 		r.tell("fault begins: %s", f.Name)
 		if err := f.Run(); err != nil {
 			r.mu.Lock()
@@ -144,8 +146,11 @@ func (r *run) load(ctx context.Context) {
 			return
 		}
 		r.tell("fault ends")
+		if !r.awaitCalm(ctx) {
+			return
+		}
+		r.report.FaultsDone++
 	}
-	r.awaitCalm(ctx)
 }
 
 // awaitCalm waits for a confirmed write, and then for Config.Calm. It reports whether the run goes on.

@@ -1,9 +1,11 @@
 package prove
 
 import (
+	"context"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"redoubt/await"
 	"redoubt/resp"
@@ -141,5 +143,40 @@ func TestAWitnessNeedsAMajority(t *testing.T) {
 				t.Errorf("want %q, got %q:\n%s", tt.want, r.Verdict, text(r))
 			}
 		})
+	}
+}
+
+func TestARunThatOmitsAFaultProvesNothing(t *testing.T) {
+	t.Parallel()
+	s := newStore()
+	ctx, stop := context.WithCancel(t.Context())
+	first := func() error {
+		defer stop()
+		s.during(t, nil)
+		s.during(t, replies(hangUp))
+		s.during(t, nil)
+		return nil
+	}
+	r, err := Run(ctx, Config{
+		Servers: []resp.URL{listen(t, s.answer)}, Tell: func(string) {}, Patience: await.Patience,
+		Faults: []Fault{{"first", first}, {"second", first}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if r.Verdict != Undecided || !strings.Contains(r.Reason, "of 2 faults") {
+		t.Errorf("%q:\n%s", r.Verdict, text(r))
+	}
+}
+
+func TestKeysFromBeforeAnOutageStayInUse(t *testing.T) {
+	c := &client{run: &run{}}
+	for i := range int64(50) {
+		c.age(i * int64(keyLife))
+	}
+	before := c.recent("", false)
+	c.age(int64(time.Hour))
+	if after := c.recent("", false); before != "49" || after != "50" {
+		t.Errorf("the newest key is %s before the outage, and %s after it", before, after)
 	}
 }

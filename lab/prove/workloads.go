@@ -58,9 +58,21 @@ func workloads() []workload {
 // value returns a value that no operation had before.
 func (c *client) value() string { return fmt.Sprintf("%d.%d", c.number, c.steps) }
 
+// age lets the keys grow older when a node takes a write. They do not age during an outage, so that the
+// clients return to the keys from just before it.
+func (r *run) age(now int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if now > r.aged {
+		r.keyTime, r.aged = r.keyTime+min(now-r.aged, int64(keyLife)), now
+	}
+}
+
 // recent returns the newest key of a family, or sometimes an older one.
 func (c *client) recent(family string, alsoOlder bool) string {
-	number := c.Recorder.Now() / int64(keyLife)
+	c.mu.Lock()
+	number := c.keyTime / int64(keyLife)
+	c.mu.Unlock()
 	if alsoOlder && rand.IntN(4) == 0 {
 		number -= rand.Int64N(min(number, recentKeys) + 1)
 	}
