@@ -104,7 +104,7 @@ func (m *migration) run() (errText string) {
 	}
 	for _, command := range greeting {
 		m.target.Send(command...)
-		if refusal, errText := m.receive(m.target.Flush()); refusal != nil || errText != "" {
+		if errText, refusal := m.receive(m.target.Flush()); refusal != nil || errText != "" {
 			m.noteRefusal(refusal)
 			return errText
 		}
@@ -250,7 +250,7 @@ func (m *migration) send(values []movedValue, mayConvert bool) (accepted []fsm.W
 		}
 	}
 	for _, v := range values {
-		switch refusal, errText := m.receive(err); {
+		switch errText, refusal := m.receive(err); {
 		case errText != "":
 			return accepted, nil, errText
 		case refusal == nil:
@@ -274,17 +274,17 @@ func (v *movedValue) convert() bool {
 
 // receive reads the reply to a command, unless sending has failed. After an error, nobody knows whether
 // the target has executed the command.
-func (m *migration) receive(sendErr error) (refusal error, errText string) {
+func (m *migration) receive(sendErr error) (errText string, refusal error) {
 	if sendErr != nil {
-		return nil, resp.ErrMigrateIO
+		return resp.ErrMigrateIO, nil
 	}
 	switch v, err := m.target.Receive(); {
 	case err == nil && v.Err() != nil:
-		return v.Err(), ""
+		return "", v.Err()
 	case err != nil || v.Type != '+' || v.Str != "OK":
-		return nil, resp.ErrMigrateIO
+		return resp.ErrMigrateIO, nil
 	}
-	return nil, ""
+	return "", nil
 }
 
 func (m *migration) noteRefusal(refusal error) {
