@@ -162,7 +162,7 @@ func (c *conn) run(args [][]byte) {
 	switch {
 	case c.multi != nil && !cmd.immediate:
 		c.enqueue(cmd, args)
-	case c.oom && spec.Flags&fsm.FlagDenyOOM != 0:
+	case c.oom && needsMemory(spec, args):
 		c.reject(cmd, resp.ErrOOM)
 	case fsm.MayWait(spec, args):
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args, Waiting: &fsm.Waiting{}})
@@ -181,6 +181,14 @@ func (c *conn) run(args [][]byte) {
 		c.answer(cmd, args)
 	}
 	c.flushLongScript()
+}
+
+// needsMemory reports whether a full node refuses a command. For REDOUBT ONCE the command inside decides.
+func needsMemory(spec *fsm.Spec, args [][]byte) bool {
+	if inner, _ := spec.Inner(args); inner != nil {
+		spec = inner
+	}
+	return spec.Flags&fsm.FlagDenyOOM != 0
 }
 
 // forLog is fsm.ForLog. At level 1 a CONFIG SET in the log would need the right to REDOUBT SET. If the

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"redoubt/await"
 	"redoubt/config"
@@ -43,6 +44,23 @@ func TestMaxmemoryAppliesToAllNodes(t *testing.T) {
 	clients[0].want(t, "SET other v", "+OK\r\n")
 	clients[0].want(t, "CONFIG SET maxmemory auto", "+OK\r\n")
 	shows(1 << 30)
+}
+
+// A worker that sends each command with an id must be able to empty the queue that fills the memory.
+func TestFullNodeJudgesTheCommandInsideOnce(t *testing.T) {
+	w := dial(t, "tcp", startCluster(t, 1, nil)[0].addr)
+	once := fmt.Sprint("REDOUBT ONCE ", time.Now().UnixMilli(), "-")
+	w.want(t, "RPUSH q a "+strings.Repeat("x", 10000), ":2\r\n")
+	w.want(t, "CONFIG SET maxmemory 5000", "+OK\r\n")
+	awaitField(t, w, "SET other v", "-OOM ")
+	w.want(t, once+"1 RPUSH q b", "-"+resp.ErrOOM+"\r\n")
+	if got := w.do(t, once+`2 EVAL "redis.call('rpush','q','b')" 0`); !strings.HasPrefix(got, "-OOM ") {
+		t.Errorf("a script that pushes replies %q", got)
+	}
+	for range 2 {
+		w.want(t, once+"3 LPOP q", "$1\r\na\r\n")
+	}
+	w.want(t, once+"4 DEL q", ":1\r\n")
 }
 
 // With an eviction policy, writes continue to work above maxmemory, and old data is evicted.
