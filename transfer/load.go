@@ -24,6 +24,9 @@ func Load(ctx context.Context, o Options, file io.Reader) error {
 	if err := t.check(loadRights); err != nil {
 		return err
 	}
+	if !t.info.isRedoubt() { // it may be the Redis that has written the file
+		return refuse("%s is not a node of redoubt: check --addr", t.addr)
+	}
 	whole := sectionOf(file)
 	if whole == nil {
 		s, err := p.newSpool()

@@ -40,7 +40,7 @@ func examples() map[string][]example {
 			{"Load a file of Redis", "redoubt import dump.rdb --addr 10.0.0.1:6379"},
 			{"Copy a running Redis and follow its changes", "redoubt import --from redis://10.0.0.9:6379 --addr 10.0.0.1:6379"},
 		},
-		"export": {{"Save all data", "redoubt export --to dump.rdb --addr 10.0.0.1:6379"}},
+		"export": {{"Save all data", "redoubt export --to exported.rdb --addr 10.0.0.1:6379"}},
 		"follow": {{"Keep a Redis up to date, so that you can go back to it", "redoubt follow --to redis://10.0.0.9:6379 --addr 10.0.0.1:6379"}},
 		"backup": {
 			{"Back up every minute into the directory backups, and keep a week", "redoubt backup --to backups --every 1m --keep 7d --addr 10.0.0.1:6379"},

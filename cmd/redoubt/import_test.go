@@ -229,3 +229,18 @@ func TestParseSource(t *testing.T) {
 		}
 	}
 }
+
+// The default address may be that of the Redis whose file this is. Its keys must not become older.
+func TestImportOfAFileRefusesRedis(t *testing.T) {
+	dir := t.TempDir()
+	addr := runRedis(t, dir)
+	redis := dialRedis(t, addr)
+	must(t, redis, "SET", "k", "old")
+	must(t, redis, "SAVE")
+	must(t, redis, "DEL", "k")
+	var text strings.Builder
+	code := runCommand(t.Context(), "import", []string{filepath.Join(dir, "dump.rdb"), "--addr", addr}, &text, &text)
+	if keys := must(t, redis, "DBSIZE").Int; code == exitOK || !strings.Contains(text.String(), "check --addr") || keys != 0 {
+		t.Errorf("exit code %d, %d keys, %s", code, keys, &text)
+	}
+}
