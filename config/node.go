@@ -22,14 +22,20 @@ func (s *Settings) ElectionTicks() int {
 	return int((s.ElectionTimeout + s.Tick() - 1) / s.Tick())
 }
 
-// Seeds returns the addresses of nodes that can add this one to the cluster: those of --join, and
-// those of the other members if --cluster lists this node.
-func (s *Settings) Seeds() (list []string) {
+// JoinAddrs returns the addresses of --join.
+func (s *Settings) JoinAddrs() (list []string) {
 	if s.Join != "" {
 		for _, addr := range strings.Split(s.Join, ",") {
 			list = append(list, strings.TrimSpace(addr))
 		}
 	}
+	return list
+}
+
+// Seeds returns the addresses of nodes that can add this one to the cluster: those of --join, and
+// those of the other members if --cluster lists this node.
+func (s *Settings) Seeds() []string {
+	list := s.JoinAddrs()
 	for _, m := range s.Bootstrap.Members {
 		if string(m.ID) != s.ID {
 			list = append(list, m.Addr)

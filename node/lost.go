@@ -66,15 +66,21 @@ func member(link *resp.Client, args ...string) error {
 
 // isNewCluster asks the other members of --cluster whether the cluster already exists. It waits
 // until all have answered or one knows a leader. The first election needs all members too.
+//
+// It asks the addresses of --join first, because all members of --cluster may have lost their data while
+// a majority of later members runs.
 func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 	c := j.config
 	for said := ""; ; {
+		if slices.ContainsFunc(c.JoinAddrs(), j.knowsLeader) {
+			return false, nil
+		}
 		var missing []string
 		for _, m := range c.Bootstrap.Members {
 			if m.ID == j.self.ID {
 				continue
 			}
-			page, err := j.askListed(m)
+			page, err := j.askListed(m.Addr)
 			switch {
 			case err != nil:
 				missing = append(missing, fmt.Sprintf("%s: %v", m.ID, err))
@@ -97,11 +103,17 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 	}
 }
 
-// askListed returns the status of a member of --cluster. A node without data cannot prove itself yet, so
-// it is recognised without a login.
-func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
+// knowsLeader takes an error for no, because nobody answers at --join before a new cluster is ready.
+func (j *joiner) knowsLeader(addr string) bool {
+	page, err := j.askListed(addr)
+	return err == nil && page.Leader != ""
+}
+
+// askListed returns the status of a node of --cluster or --join. A node without data cannot prove itself
+// yet, so it is recognised without a login.
+func (j *joiner) askListed(addr string) (*server.StatusPage, error) {
 	c := j.config
-	link, err := resp.DialTLS(c.ClientDialer(), m.Addr, c.CommandTimeout)
+	link, err := resp.DialTLS(c.ClientDialer(), addr, c.CommandTimeout)
 	if err != nil {
 		return nil, monitor.InWords(err)
 	}
@@ -110,10 +122,10 @@ func (j *joiner) askListed(m raft.Member) (*server.StatusPage, error) {
 	if err != nil && (strings.HasSuffix(err.Error(), taskJoin) || strings.HasSuffix(err.Error(), taskAsk)) {
 		return &server.StatusPage{Role: server.RoleNew}, nil
 	}
-	if err := j.prove(m.Addr); err != nil {
+	if err := j.prove(addr); err != nil {
 		return nil, err
 	}
-	return monitor.Ask(m.Addr, c.Credentials(), c.CommandTimeout)
+	return monitor.Ask(addr, c.Credentials(), c.CommandTimeout)
 }
 
 // prove returns an error if the password must not go to addr. Anybody may listen at the address of a

@@ -73,6 +73,33 @@ func TestLostDataAndAllNodesAreStartedAgain(t *testing.T) {
 	c.wantGet(lost, "a", "1")
 }
 
+// The members of --cluster may be a minority by now. If all of them lose their data, --join leads them to
+// the others. They must not begin a second cluster.
+func TestLostDataOfAllFirstMembers(t *testing.T) {
+	slow(t)
+	c := newCluster(t, 2, "--lost-data", "replace")
+	c.startAll()
+	c.set("a", "1")
+	first, members := c.nodes[:2], "n1 n2"
+	for _, id := range []string{"n3", "n4", "n5"} {
+		c.start(c.joining(id, first[0]))
+		members += " " + id
+		c.awaitMembers(first[0], members)
+	}
+	later := c.nodes[2]
+	for _, n := range first {
+		c.loseData(n)
+		n.extra = []string{"--join", later.addr}
+	}
+	c.await("the others have a leader", func() bool { s, ok := later.status(); return ok && s.Leader >= "n3" })
+	for _, n := range first {
+		c.start(n)
+	}
+	c.awaitMembers(later, "n1.2 n2.2 n3 n4 n5")
+	c.awaitReady(first...)
+	c.wantGet(first[0], "a", "1")
+}
+
 // A node that joined later and a node that was removed return in the same way. A learner stays a
 // learner.
 func TestLostDataOfOtherMembers(t *testing.T) {
