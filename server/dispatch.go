@@ -184,8 +184,9 @@ func (c *conn) run(args [][]byte) {
 }
 
 // needsMemory reports whether a full node refuses a command. For REDOUBT ONCE the command inside decides.
+// A script inside is always refused: its own -OOM would be stored as the reply of the id.
 func needsMemory(spec *fsm.Spec, args [][]byte) bool {
-	if inner, _ := spec.Inner(args); inner != nil {
+	if inner, _ := spec.Inner(args); inner != nil && inner.Group != "scripting" {
 		spec = inner
 	}
 	return spec.Flags&fsm.FlagDenyOOM != 0

@@ -54,13 +54,14 @@ func TestFullNodeJudgesTheCommandInsideOnce(t *testing.T) {
 	w.want(t, "CONFIG SET maxmemory 5000", "+OK\r\n")
 	awaitField(t, w, "SET other v", "-OOM ")
 	w.want(t, once+"1 RPUSH q b", "-"+resp.ErrOOM+"\r\n")
-	if got := w.do(t, once+`2 EVAL "redis.call('rpush','q','b')" 0`); !strings.HasPrefix(got, "-OOM ") {
-		t.Errorf("a script that pushes replies %q", got)
-	}
+	script := once + `2 EVAL "return redis.call('rpush','q','b')" 0`
+	w.want(t, script, "-"+resp.ErrOOM+"\r\n")
 	for range 2 {
 		w.want(t, once+"3 LPOP q", "$1\r\na\r\n")
 	}
 	w.want(t, once+"4 DEL q", ":1\r\n")
+	awaitField(t, w, "SET other v", "+OK")
+	w.want(t, script, ":1\r\n") // the refusal was not stored as the reply of this id
 }
 
 // With an eviction policy, writes continue to work above maxmemory, and old data is evicted.
