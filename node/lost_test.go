@@ -41,7 +41,7 @@ func TestNodeWithoutDataSendsThePasswordOnlyToMembers(t *testing.T) {
 	m := &c.Bootstrap.Members[1]
 	m.Addr, m.PeerAddr = at, at
 	j := newJoiner(c, "", slog.New(slog.DiscardHandler))
-	_, errStatus := j.askListed(*m)
+	_, errStatus := j.askListed(m.Addr)
 	_, errJoin := j.ask(t.Context(), at)
 	if text := fmt.Sprint(errStatus, errJoin); strings.Count(text, "no proof") != 2 {
 		t.Errorf("errors: %s", text)
