@@ -77,8 +77,8 @@ func (m *Change) Make(ctx context.Context, c *Cluster, w io.Writer) error {
 	}
 }
 
-// describeRemoval says if a removal does less than the operator may expect. That is no error, because it
-// must be safe to repeat a removal.
+// describeRemoval tells the operator if the node was already removed, or stays under a newer name. Neither
+// is an error, because it must be safe to repeat a removal.
 func describeRemoval(w io.Writer, page *server.StatusPage, id raft.NodeID) {
 	if slices.Contains(page.Removed, id) {
 		fmt.Fprintf(w, "%s was already removed\n", id)

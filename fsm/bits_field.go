@@ -51,7 +51,7 @@ func (c *call) bitField(readOnly bool) {
 	} else {
 		e.Record = c.lookupString(c.args[1])
 	}
-	changed := e.Len() < length
+	grows, changed := e.Len() < length, false
 	if writes {
 		e.write(length, nil) // grows as needed
 	}
@@ -59,8 +59,13 @@ func (c *call) bitField(readOnly bool) {
 	for i := range ops {
 		changed = ops[i].run(c, &e) || changed
 	}
+	// Redis does not log a BITFIELD in which every operation fails. So a target would lose the growth at
+	// its restart. The limit of reports still counts the longer arguments, so the effect of entries stays.
+	if grows && !changed && c.level() >= Level2 {
+		c.store.observer.outcome("SETBIT", c.args[1], int64(length)*8-1, "0")
+	}
 	if writes {
-		e.doneIf(changed, "setbit")
+		e.doneIf(grows || changed, "setbit")
 	}
 }
 

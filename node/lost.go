@@ -103,7 +103,8 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 	}
 }
 
-// knowsLeader takes an error for no, because nobody answers at --join before a new cluster is ready.
+// knowsLeader reports whether the node at addr knows a leader. An error means false, because an address of
+// --join does not answer before a new cluster is ready.
 func (j *joiner) knowsLeader(addr string) bool {
 	page, err := j.askListed(addr)
 	return err == nil && page.Leader != ""

@@ -10,8 +10,8 @@ import (
 	"redoubt/stats"
 )
 
-// aloneWarning is no error, because a restored or recovered node has such settings until the others
-// have joined.
+// aloneWarning is for a node that is the only member although --cluster lists several. The node still
+// starts, because a restored or recovered node has such settings until the others have joined.
 const aloneWarning = "--cluster adds no members to existing data: this node is the only member, so there is only one copy. " +
 	"Add the others with --join, or start a new cluster with an empty data directory"
 

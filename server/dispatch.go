@@ -183,8 +183,8 @@ func (c *conn) run(args [][]byte) {
 	c.flushLongScript()
 }
 
-// needsMemory reports whether a full node refuses a command. For REDOUBT ONCE the command inside decides.
-// A script inside is always refused: its own -OOM would be stored as the reply of the id.
+// needsMemory reports whether a full node refuses a command. For REDOUBT ONCE, the inner command decides.
+// A full node refuses every inner script. Otherwise the id would store the -OOM of the script as its reply.
 func needsMemory(spec *fsm.Spec, args [][]byte) bool {
 	if inner, _ := spec.Inner(args); inner != nil && inner.Group != "scripting" {
 		spec = inner

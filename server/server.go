@@ -87,7 +87,7 @@ type Server struct {
 	pause     atomic.Pointer[pause]
 	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see pause.go
 
-	timedWaiters atomic.Int64 // see pause_blocked.go
+	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see pause_blocked.go
 
 	places      places
 	guesses     *guesses

@@ -233,7 +233,9 @@ func TestFollowSurvivesKills(t *testing.T) {
 		writers.Go(func() { scribble(ctx, c.nodes, seed+uint64(i)) })
 	}
 	position := func() (at string) {
-		v, err := c.dialled(addr).Do("GET", transfer.FollowKey)
+		client := c.dialled(addr)
+		defer client.Close() // or a long wait takes all places for clients
+		v, err := client.Do("GET", transfer.FollowKey)
 		if words := strings.Fields(v.Str); err == nil && len(words) > 4 && words[4] != "copying" {
 			at = words[1]
 		}
