@@ -91,7 +91,7 @@ bench: build ## measure redoubt and Redis side by side, into docs/BENCHMARKS.md 
 	bin/redoubt bench suite --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
 mutants: ## plant every known mistake and see it found (hours; ONLY=M1,M2 for some)
-	nice $(GO) test -count=1 -timeout 0 -run '^TestMutants$$' -v ./sim/mutant -mutants $(if $(ONLY),-only $(ONLY))
+	nice $(GO) test -count=1 -timeout 0 -run '^TestMutants$$' -v ./lab/sim/mutant -mutants $(if $(ONLY),-only $(ONLY))
 
 exhaustive: ## try every order of events in small clusters, 10 million states
 	$(GO) test -count=1 ./raft -run TestExhaustive -v -states 10000000

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/await"
-	"redoubt/config"
-	"redoubt/monitor"
+	"redoubt/admin/monitor"
+	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/resp"
 	"redoubt/server"
+	"redoubt/server/config"
 )
 
 // memberPoll is the time between two requests.

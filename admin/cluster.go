@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"redoubt/monitor"
+	"redoubt/admin/monitor"
 	"redoubt/resp"
 	"redoubt/server"
 )

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/internal/tlsconf"
 	"redoubt/resp"
-	"redoubt/secure"
 )
 
 // ReadyByHTTP asks the HTTP port of a node. It returns why the node is not ready, or nil.
-func ReadyByHTTP(tls *secure.Dialer, addr string, timeout time.Duration) error {
+func ReadyByHTTP(tls *tlsconf.Dialer, addr string, timeout time.Duration) error {
 	client := http.Client{Timeout: timeout, Transport: &http.Transport{ // without a proxy
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return tls.Dial(ctx, net.Dialer{}, addr, timeout)
@@ -43,7 +43,7 @@ func ReadyByHTTP(tls *secure.Dialer, addr string, timeout time.Duration) error {
 }
 
 // Ready is like ReadyByHTTP, but asks the port for clients.
-func Ready(tls *secure.Dialer, addr string, timeout time.Duration) error {
+func Ready(tls *tlsconf.Dialer, addr string, timeout time.Duration) error {
 	link, err := resp.DialTLS(tls, addr, timeout)
 	if err != nil {
 		return err

@@ -8,9 +8,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 

@@ -8,7 +8,7 @@ import (
 	"io"
 	"io/fs"
 
-	"redoubt/backup"
+	"redoubt/admin/backup"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/wal"

@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"redoubt/backup"
+	"redoubt/admin/backup"
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"

@@ -8,17 +8,17 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/secure"
+	"redoubt/internal/tlsconf"
 )
 
 // Options are the options of Run. DefaultOptions sets all of them.
 // The tags make them flags of redoubt bench.
 type Options struct {
-	Addrs    []string       `json:"addrs" name:"addr" group:"Access" placeholder:"LIST" shown:"127.0.0.1:6379" help:"HOST:PORT,… The connections are spread over all addresses."`
-	User     string         `json:"-" placeholder:"NAME" env:"REDOUBT_USER" shown:"default" help:"Or REDOUBT_USER in the environment."`
-	Password string         `json:"-" placeholder:"TEXT" env:"REDOUBT_PASSWORD" help:"Or REDOUBT_PASSWORD in the environment, which other users of the machine cannot see."`
-	DB       int            `json:"db" placeholder:"N" default:"0" help:"Number of the database."`
-	Dialer   *secure.Dialer `json:"-" kong:"-"` // nil = plain text
+	Addrs    []string        `json:"addrs" name:"addr" group:"Access" placeholder:"LIST" shown:"127.0.0.1:6379" help:"HOST:PORT,… The connections are spread over all addresses."`
+	User     string          `json:"-" placeholder:"NAME" env:"REDOUBT_USER" shown:"default" help:"Or REDOUBT_USER in the environment."`
+	Password string          `json:"-" placeholder:"TEXT" env:"REDOUBT_PASSWORD" help:"Or REDOUBT_PASSWORD in the environment, which other users of the machine cannot see."`
+	DB       int             `json:"db" placeholder:"N" default:"0" help:"Number of the database."`
+	Dialer   *tlsconf.Dialer `json:"-" kong:"-"` // nil = plain text
 
 	Connections int     `json:"connections" group:"Load" placeholder:"N" help:"Number of connections."`
 	Pipeline    int     `json:"pipeline" placeholder:"N" help:"Requests that a connection sends together."`

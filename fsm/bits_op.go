@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"strings"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

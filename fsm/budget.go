@@ -1,8 +1,8 @@
 package fsm
 
 import (
+	"redoubt/fsm/script/lua"
 	"redoubt/resp"
-	"redoubt/script/lua"
 )
 
 // budget counts the work of all scripts of one command or transaction. Together they may take

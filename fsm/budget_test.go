@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/script/lua"
 	"redoubt/resp"
-	"redoubt/script/lua"
 )
 
 // TestCompilingCountsAsScripts: a transaction that only loads scripts and libraries, even if

@@ -1,6 +1,6 @@
 package fsm
 
-import "redoubt/keyspace"
+import "redoubt/fsm/keyspace"
 
 // The scripts and libraries that clients have loaded are part of the state. They are stored in
 // a separate keyspace, state.code. So clones, hashes and snapshots work as for keys. These are

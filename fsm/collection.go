@@ -4,7 +4,7 @@ import (
 	"math"
 	"strconv"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

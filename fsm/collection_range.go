@@ -1,7 +1,7 @@
 package fsm
 
 import (
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/glob"
+	"redoubt/internal/glob"
 	"redoubt/resp"
 )
 

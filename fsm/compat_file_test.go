@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/rdb"
+	"redoubt/fsm/rdb"
 	"redoubt/resp/redistest"
 )
 

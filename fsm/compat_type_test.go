@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"testing"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // TestCompatWrongType runs every string command on a key of a type that only Redis has.

@@ -3,8 +3,8 @@ package fsm
 import (
 	"bytes"
 
-	"redoubt/keyspace"
-	"redoubt/script"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/script"
 )
 
 // compiler compiles scripts and loads libraries. It keeps the results to save time.

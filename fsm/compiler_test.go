@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/rdb"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/script/lua"
 	"redoubt/resp"
-	"redoubt/script/lua"
 )
 
 // heavyLibrary is a short library that keeps 4 MB while it is loaded.

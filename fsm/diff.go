@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // Diff describes how two states differ, with one call of report for each key or other part. If one

@@ -5,8 +5,8 @@ import (
 	"math"
 	"strconv"
 
-	"redoubt/keyspace"
-	"redoubt/rdb"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
 

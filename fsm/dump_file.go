@@ -3,9 +3,9 @@ package fsm
 import (
 	"strconv"
 
-	"redoubt/keyspace"
-	"redoubt/rdb"
-	"redoubt/script"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/script"
 )
 
 // PositionInfo is the name of a field in an RDB file. Its value is the last log entry that the file

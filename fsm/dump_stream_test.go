@@ -6,7 +6,7 @@ import (
 	"hash/crc64"
 	"testing"
 
-	"redoubt/rdb"
+	"redoubt/fsm/rdb"
 )
 
 // Old versions of Redis have written streams with a wrong length, and Redis loads them. From level 2

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // edit is a change of one key. A command calls call.edit, changes the record, and ends with

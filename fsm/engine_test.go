@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // TestEngine runs transcripts with a simulated clock. Directives:

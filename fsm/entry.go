@@ -6,8 +6,8 @@ import (
 	"errors"
 	"math/bits"
 
-	"redoubt/pieces"
-	"redoubt/wire"
+	"redoubt/internal/bigbytes"
+	"redoubt/internal/wire"
 )
 
 // The layout of an entry is in doc.go.
@@ -44,14 +44,14 @@ func AppendEntry(dst []byte, cmds []Command) []byte {
 			n += commandBytes(&cmds[i])
 		}
 	}
-	dst = pieces.Grow(dst, n) // the log keeps the entry in memory, including unused capacity
+	dst = bigbytes.Grow(dst, n) // the log keeps the entry in memory, including unused capacity
 	return appendWrites(dst, cmds, nil)
 }
 
 // NewEntry returns the same bytes as AppendEntry. If long is an argument of a write, NewEntry builds the
 // entry around it and does not copy it. The argument is then a part of the entry, and must not change.
 // long may be nil.
-func NewEntry(cmds []Command, long *pieces.Padded) []byte {
+func NewEntry(cmds []Command, long *bigbytes.Padded) []byte {
 	if long != nil {
 		g := gap{long: long}
 		if rest := appendWrites(nil, cmds, &g); g.at > 0 {
@@ -65,7 +65,7 @@ func NewEntry(cmds []Command, long *pieces.Padded) []byte {
 
 // gap leaves one argument out of an entry. A nil *gap leaves out nothing.
 type gap struct {
-	long *pieces.Padded
+	long *bigbytes.Padded
 	at   int // where the argument belongs; 0: it has not occurred
 }
 

@@ -3,7 +3,7 @@ package fsm
 import (
 	"strconv"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // How changes are reported to the listener. A command names the event when it completes a

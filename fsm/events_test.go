@@ -10,9 +10,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"redoubt/acl"
-	"redoubt/keyspace"
-	"redoubt/rdb"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
 	"redoubt/resp/redistest"
 )
 

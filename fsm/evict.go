@@ -4,8 +4,8 @@ import (
 	"math"
 	"strconv"
 
-	"redoubt/acl"
-	"redoubt/keyspace"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/keyspace"
 )
 
 // Keys are evicted if the data takes more than maxmemory and the policy allows it. The limit

@@ -3,7 +3,7 @@ package fsm
 import (
 	"fmt"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

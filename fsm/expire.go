@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // maxExpiredPerEntry bounds the number of expired keys and fields that one entry removes. So a

@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

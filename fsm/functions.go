@@ -4,10 +4,10 @@ import (
 	"bytes"
 	"slices"
 
-	"redoubt/keyspace"
-	"redoubt/rdb"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/script"
 	"redoubt/resp"
-	"redoubt/script"
 )
 
 // Functions belong to libraries. The replicated state contains the source code of the

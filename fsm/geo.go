@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm/geo"
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

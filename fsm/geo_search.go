@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"redoubt/fsm/geo"
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -6,7 +6,7 @@ import (
 	"encoding/hex"
 	"io"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // HistoryBytes is the length of a history id, which consists of hexadecimal digits.

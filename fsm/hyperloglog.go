@@ -3,7 +3,7 @@ package fsm
 import (
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 const (

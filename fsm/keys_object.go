@@ -3,7 +3,7 @@ package fsm
 import (
 	"math"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strconv"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

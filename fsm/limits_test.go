@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

@@ -1,6 +1,6 @@
 package fsm
 
-import "redoubt/acl"
+import "redoubt/fsm/acl"
 
 // Listener receives messages and changes on this node, in the order of the log. It does not
 // influence the replicated state. Apply calls it. So its methods must not block, and must copy

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

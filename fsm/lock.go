@@ -3,7 +3,7 @@ package fsm
 import (
 	"strconv"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -7,9 +7,9 @@ import (
 	"io"
 	"slices"
 
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
+	"redoubt/internal/wire"
 	"redoubt/resp"
-	"redoubt/wire"
 )
 
 // From Level3 on, a long entry may go through the log in pieces. Each piece is a short entry, and other
@@ -68,7 +68,7 @@ type longEntry struct {
 
 // Write appends bytes.
 func (e *longEntry) Write(b []byte) (int, error) {
-	e.data, e.crc = pieces.Append(e.data, b), crc32.Update(e.crc, crc32.IEEETable, b)
+	e.data, e.crc = bigbytes.Append(e.data, b), crc32.Update(e.crc, crc32.IEEETable, b)
 	return len(b), nil
 }
 
@@ -101,7 +101,7 @@ func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 		return e.data, ""
 	}
 	if cap(e.data) < e.total { // one allocation, so that no piece copies all earlier ones
-		e.data = pieces.Append(make([]byte, 0, e.total), e.data)
+		e.data = bigbytes.Append(make([]byte, 0, e.total), e.data)
 	}
 	_, _ = e.Write(p.Data) // it never fails
 	e.lastMs = s.now

@@ -1,6 +1,6 @@
 package fsm
 
-import "redoubt/glob"
+import "redoubt/internal/glob"
 
 // match is glob.Match for commands: it counts its work.
 func (c *call) match(pattern, s []byte) bool {

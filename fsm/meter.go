@@ -3,9 +3,9 @@ package fsm
 import (
 	"math"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
+	luanumber "redoubt/fsm/script/number"
 	"redoubt/resp"
-	luanumber "redoubt/script/number"
 )
 
 // meter counts the work and the memory of commands. It ends a command that passes a limit: it

@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"strings"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // Keyspace notifications: messages to clients about events of keys.

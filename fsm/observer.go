@@ -3,7 +3,7 @@ package fsm
 import (
 	"math"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // observer is what this node records about the commands: counters, and reports for its listener.

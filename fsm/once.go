@@ -5,8 +5,8 @@ import (
 	"encoding/binary"
 	"hash/crc64"
 
-	"redoubt/acl"
-	"redoubt/keyspace"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 )
 
 // messageLog records the messages of a listener.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
+	"redoubt/internal/wire"
 	"redoubt/resp"
-	"redoubt/wire"
 )
 
 // reports are the changes and messages of one command that wait for the listener. A script can
@@ -121,13 +121,13 @@ func (o *observer) deliver(replies []byte, areRead bool) []byte {
 			if done == 0 {
 				start, done = zero, zero
 			}
-			corrected, done = resp.AppendInt(pieces.Append(corrected, replies[done:zero]), int64(n)), r.number
+			corrected, done = resp.AppendInt(bigbytes.Append(corrected, replies[done:zero]), int64(n)), r.number
 		}
 	})
 	if done == 0 {
 		return replies
 	}
-	return pieces.Append(replies[:start], pieces.Append(corrected, replies[done:]))
+	return bigbytes.Append(replies[:start], bigbytes.Append(corrected, replies[done:]))
 }
 
 // pass passes one report to the listener. For PUBLISH it returns the number of receivers.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 )
 
 var (

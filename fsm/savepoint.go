@@ -1,6 +1,6 @@
 package fsm
 
-import "redoubt/keyspace"
+import "redoubt/fsm/keyspace"
 
 // savepoint is the state before a logged command or a script. Waiters are not saved: they are added
 // and removed only when a command has ended.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strconv"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

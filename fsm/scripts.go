@@ -4,7 +4,7 @@ import (
 	"crypto/sha1" // for names of scripts, not for security
 	"encoding/hex"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

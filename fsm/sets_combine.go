@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

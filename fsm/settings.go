@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

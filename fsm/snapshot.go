@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 
-	"redoubt/acl"
-	"redoubt/keyspace"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/keyspace"
 )
 
 const snapshotMagic = "redoubt-fsm\x06"

@@ -6,7 +6,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

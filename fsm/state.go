@@ -3,8 +3,8 @@ package fsm
 import (
 	"slices"
 
-	"redoubt/acl"
-	"redoubt/keyspace"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/keyspace"
 )
 
 // state is the replicated state. It depends only on the log. Hash covers it, and a snapshot

@@ -6,9 +6,9 @@ import (
 	"math"
 	"slices"
 
-	"redoubt/acl"
-	"redoubt/keyspace"
-	"redoubt/pieces"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/keyspace"
+	"redoubt/internal/bigbytes"
 	"redoubt/resp"
 )
 
@@ -139,7 +139,7 @@ func (s *Store) endEntry(entry []byte) {
 	s.end()
 	s.report(nil)
 	s.endReports()
-	if pieces.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
+	if bigbytes.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
 		s.entry, s.call, s.block, s.warmer = entryReader{}, call{}, [blockCommands]Command{}, keyspace.Warmer{}
 		s.observer.effect = nil
 	}

@@ -5,8 +5,8 @@ import (
 	"math"
 	"strconv"
 
-	"redoubt/keyspace"
-	"redoubt/wire"
+	"redoubt/fsm/keyspace"
+	"redoubt/internal/wire"
 )
 
 // A stream is an ordered collection of records of several kinds. The first byte of a record's

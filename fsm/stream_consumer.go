@@ -3,8 +3,8 @@ package fsm
 import (
 	"encoding/binary"
 
-	"redoubt/keyspace"
-	"redoubt/rdb"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
 )
 
 // consumer is a member of a consumer group. Its times are log time.

@@ -3,7 +3,7 @@ package fsm
 import (
 	"encoding/binary"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // streamGroup is a consumer group. It stores the last delivered id. For each entry that was

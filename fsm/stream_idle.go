@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"math"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // The option CLAIM of XREADGROUP: a consumer first gets the pending entries of its group that have

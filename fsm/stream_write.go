@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"math"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math/big"
 	"strconv"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
+	"redoubt/fsm/rdb"
 	"redoubt/fsm/syntax"
-	"redoubt/rdb"
 )
 
 var (

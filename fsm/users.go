@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

@@ -1,6 +1,6 @@
 package fsm
 
-import "redoubt/acl"
+import "redoubt/fsm/acl"
 
 // A command that reads much data must not delay the commands after it. The amount of work is
 // not known before the execution. So the command starts normally and counts its steps. If it

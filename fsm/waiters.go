@@ -5,7 +5,7 @@ import (
 	"cmp"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 )
 
 // waiters are the waiting clients of all nodes, in the order in which they began to wait. They

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"io"
 
-	"redoubt/keyspace"
-	"redoubt/wire"
+	"redoubt/fsm/keyspace"
+	"redoubt/internal/wire"
 )
 
 // The format of the waiters in a snapshot. Each waiter has: since, boot, timeout, kind and

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/acl"
-	"redoubt/keyspace"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

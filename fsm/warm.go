@@ -1,6 +1,6 @@
 package fsm
 
-import "redoubt/keyspace"
+import "redoubt/fsm/keyspace"
 
 // warmBytes is the size below which the keyspace is in the processor's cache anyway.
 const warmBytes = 1 << 20

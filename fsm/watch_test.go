@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/acl"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

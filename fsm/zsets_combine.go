@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

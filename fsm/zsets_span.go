@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"sort"
 
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"redoubt/metrics"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // shipped is the part of the dashboard's JSON file that the tests check.

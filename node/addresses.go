@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"redoubt/config"
-	"redoubt/secure"
+	"redoubt/internal/tlsconf"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 
@@ -47,6 +47,6 @@ func ReadAddresses(c *config.Settings) error {
 	if err != nil {
 		return err
 	}
-	c.HTTPAddr, c.TLS, c.TLSHTTP = "", secure.No, secure.No
+	c.HTTPAddr, c.TLS, c.TLSHTTP = "", tlsconf.No, tlsconf.No
 	return c.ApplyFile(path, string(text))
 }

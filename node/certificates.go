@@ -6,7 +6,7 @@ import (
 	"os"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/replica"
 )
 

@@ -8,7 +8,7 @@ import (
 	"encoding/hex"
 	"fmt"
 
-	"redoubt/config"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 

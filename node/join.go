@@ -10,15 +10,15 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/admin/monitor"
 	"redoubt/fsm"
-	"redoubt/monitor"
-	"redoubt/peer"
+	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/server"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"redoubt/config"
 	"redoubt/lab/cluster"
+	"redoubt/server/config"
 )
 
 // A node can also be stopped while it waits for a reply.

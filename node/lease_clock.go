@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // leaseClock returns replica.Config.LeaseClock. Go's monotonic clock would not do: it stops while the

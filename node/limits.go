@@ -14,10 +14,10 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
+	"redoubt/node/web"
 	"redoubt/server"
-	"redoubt/web"
+	"redoubt/server/config"
 )
 
 // Fit adapts the settings to the processors, the open files, the volume and the memory of this process.

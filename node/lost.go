@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/await"
-	"redoubt/config"
-	"redoubt/monitor"
-	"redoubt/peer"
+	"redoubt/admin/monitor"
+	"redoubt/internal/await"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/server"
+	"redoubt/server/config"
 )
 
 // A node that has lost its data directory cannot use its name again, because it has forgotten its

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // A node without data asks the members of --cluster. An attacker has both ports of one of them.

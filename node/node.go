@@ -14,14 +14,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/await"
-	"redoubt/changes"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica"
+	"redoubt/replica/changes"
 	"redoubt/server"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 	"redoubt/wal"
 )
 

@@ -8,12 +8,12 @@ import (
 	"net/http"
 	"syscall"
 
-	"redoubt/config"
-	"redoubt/peer"
+	"redoubt/internal/tlsconf"
+	"redoubt/node/web"
+	"redoubt/replica/peer"
 	"redoubt/resp"
-	"redoubt/secure"
+	"redoubt/server/config"
 	"redoubt/wal"
-	"redoubt/web"
 )
 
 // Replies to plain text on a port that only accepts TLS.
@@ -34,9 +34,9 @@ func (p *process) listen(ctx context.Context) error {
 		refusal       string
 	}{
 		{&p.clients, "addr", c.Addr, c.TLS, c.TLSAuthClients, plainRESP},
-		{&p.peers, "peer-addr", c.PeerAddr, c.TLSReplication, secure.Yes, peer.PlainRefusal},
+		{&p.peers, "peer-addr", c.PeerAddr, c.TLSReplication, tlsconf.Yes, peer.PlainRefusal},
 		{&p.cluster, "cluster-addr", c.ClusterAddr, c.TLS, c.TLSAuthClients, plainRESP},
-		{&p.http, "http-addr", c.HTTPAddr, c.TLSHTTP, secure.No, plainHTTP},
+		{&p.http, "http-addr", c.HTTPAddr, c.TLSHTTP, tlsconf.No, plainHTTP},
 	} {
 		if port.addr == "" {
 			continue
@@ -52,8 +52,8 @@ func (p *process) listen(ctx context.Context) error {
 			return fmt.Errorf("--%s: %w", port.setting, err)
 		}
 		opened, *port.listener = append(opened, l), &patientListener{l, p.short}
-		if port.tls != secure.No {
-			secured := c.Certificates.Listen(*port.listener, c.Protocols(), port.clients, port.tls == secure.Optional)
+		if port.tls != tlsconf.No {
+			secured := c.Certificates.Listen(*port.listener, c.Protocols(), port.clients, port.tls == tlsconf.Optional)
 			secured.Refusal, *port.listener = port.refusal, secured
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // The HTTP port accepts the host name in --announce, in all its formats.

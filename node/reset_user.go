@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"redoubt/acl"
 	"redoubt/admin"
+	"redoubt/fsm/acl"
 )
 
 // resetUser executes the request of `redoubt reset-user`, if there is one.

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"net"
 
-	"redoubt/config"
+	"redoubt/internal/tlsconf"
 	"redoubt/raft"
-	"redoubt/secure"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // aloneWarning is for a node that is the only member although --cluster lists several. The node still
@@ -30,7 +30,7 @@ func (p *process) greet(created bool) {
 	if diskWarning != "" {
 		try = "get a"
 	}
-	if c.TLS == secure.Yes {
+	if c.TLS == tlsconf.Yes {
 		try = "--tls … " + try
 	}
 	fmt.Fprintf(w, "  clients    %s   try: redis-cli -h %s -p %s %s\n", p.clients.Addr(), host, port, try)
@@ -39,7 +39,7 @@ func (p *process) greet(created bool) {
 	}
 	if p.http != nil {
 		scheme := "http"
-		if c.TLSHTTP == secure.Yes {
+		if c.TLSHTTP == tlsconf.Yes {
 			scheme = "https"
 		}
 		fmt.Fprintf(w, "  console    %s://%s/   metrics: /metrics   health: /readyz\n", scheme, config.Reachable(p.http.Addr().String()))

@@ -3,9 +3,9 @@ package replica
 import (
 	"sync/atomic"
 
-	"redoubt/acl"
-	"redoubt/changes"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/replica/changes"
 )
 
 // audience receives the changes, messages and users that the log brings. Listener and feed are

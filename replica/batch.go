@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 	"redoubt/resp"
 )
@@ -19,7 +19,7 @@ type Batch struct {
 	Commands []fsm.Command
 	// Long is an argument of Commands that may become a part of the entry, see fsm.NewEntry. It may be
 	// nil. The log keeps this argument after Execute, so the caller must never change it.
-	Long *pieces.Padded
+	Long *bigbytes.Padded
 	// Reads is the consistency of a batch without writes.
 	Reads Consistency
 	// MaxReplyBytes limits the replies of a batch without writes; 0 = fsm.MaxReplyBytes. Longer

@@ -4,9 +4,9 @@ import (
 	"errors"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/peer"
+	"redoubt/internal/await"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 func password(text string) func() []string { return func() []string { return []string{text} } }

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/resp"
 	"redoubt/wal"
 )

@@ -1,6 +1,6 @@
 package replica
 
-import "redoubt/pieces"
+import "redoubt/internal/bigbytes"
 
 // Each proposal of a batch changes the head of its entry. But a log or a message may still use the bytes
 // of the attempt before. So a batch that is proposed again needs a copy of its entry.
@@ -14,7 +14,7 @@ type EntryCopy struct {
 }
 
 // Run makes the copy. It follows the head of a piece, if there is one.
-func (c *EntryCopy) Run() { c.to = pieces.Append(c.to, c.from) }
+func (c *EntryCopy) Run() { c.to = bigbytes.Append(c.to, c.from) }
 
 // Copied reports that Run has returned.
 func (m *Machine) Copied(c *EntryCopy) { c.isDone = true }
@@ -32,8 +32,8 @@ func (n *Node) copyEntry(c *EntryCopy) {
 // that.
 func (m *Machine) renewEntry(b *Batch) bool {
 	switch {
-	case !pieces.IsLong(b.entry):
-		b.entry = pieces.Append(nil, b.entry)
+	case !bigbytes.IsLong(b.entry):
+		b.entry = bigbytes.Append(nil, b.entry)
 	case b.copying == nil:
 		b.copying = &EntryCopy{from: b.entry}
 		m.fx.Copy = append(m.fx.Copy, b.copying)

@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // refusedLongWrite returns a follower whose leader n2 has refused a long write, and the entry that n2 got.

@@ -3,8 +3,8 @@ package replica
 import (
 	"sync"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // event is an input for the machine. A turn calls handle.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/changes"
+	"redoubt/internal/await"
+	"redoubt/replica/changes"
 )
 
 // newGroupWithFeeds returns a group with a feed on every node. feed returns the feed of node i.

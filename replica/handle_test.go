@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/resp"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 )
 
 func TestPromiseIsShorterThanTheElectionTimeout(t *testing.T) {

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"redoubt/fsm"
-	"redoubt/peer"
+	"redoubt/replica/peer"
 )
 
 // levels are the command levels of the members (see fsm.HighestLevel). Each member reports its

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // raisedTo returns the level that the machine writes into the log in its next tick, or 0.

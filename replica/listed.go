@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // The list of members in the settings may have no entry in common with the log. Then either all

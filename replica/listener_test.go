@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 )
 
 // hearer records what a listener receives.

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/wal"
 )

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // Names of problems.

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // Every message contains the clock of its sender. A leader uses its own clock only if the

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/peer"
+	"redoubt/internal/await"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 )
 

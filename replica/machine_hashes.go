@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // Each member reports its checkpoints (check.go) to all others, and decides for itself. The leader

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 )
 

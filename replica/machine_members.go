@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 
-	"redoubt/peer"
+	"redoubt/internal/wire"
 	"redoubt/raft"
-	"redoubt/wire"
+	"redoubt/replica/peer"
 )
 
 // Membership is a request of an operator to change the members or the leader.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 func TestMembershipCodec(t *testing.T) {

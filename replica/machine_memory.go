@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // memoryLimits are the memory limits of the members, in bytes of data; 0 = no limit. All members

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // The leader writes the lowest limit of all members into the log. While it has not heard from a

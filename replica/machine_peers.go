@@ -1,8 +1,8 @@
 package replica
 
 import (
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // Sentinel and Cluster replies must not send clients to a member that is not ready. So each follower

@@ -3,8 +3,8 @@ package replica
 import (
 	"errors"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // A leader writes in rounds. Writes that arrive during a round wait for the next one. So several

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // members returns a configuration of size voters n1, n2, … with incarnations 1, 2, …

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // Timeouts adapt to machines that are short of CPU. Each node measures its delay: how late its

@@ -4,8 +4,8 @@ import (
 	"math"
 	"testing"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // adapting returns a follower of n2 whose election timeout may grow from 100 ms to 2 s.

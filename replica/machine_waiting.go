@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // waiters has what the machine knows about clients in blocking commands. The clients wait in the

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // Writes that arrive during a round are appended when it is over, also those of a follower.

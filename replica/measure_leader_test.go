@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"redoubt/metrics"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/resp"
 )
 

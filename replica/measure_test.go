@@ -9,7 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
 )

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // membership is a copy of the members for other goroutines.

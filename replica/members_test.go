@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/raft"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 )
 
 func TestNodesThatHaveReplacedLostDataCanMove(t *testing.T) {

@@ -12,19 +12,19 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/changes"
 	"redoubt/fsm"
+	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/changes"
+	"redoubt/replica/peer"
 	"redoubt/resp"
-	"redoubt/secure"
 	"redoubt/wal"
 )
 
 // Config has the settings of a node. All fields are required unless they say otherwise.
 type Config struct {
-	PeerTLS *secure.Dialer // nil = plain text
+	PeerTLS *tlsconf.Dialer // nil = plain text
 
 	DataDir  wal.Dir
 	Identity wal.Identity // of DataDir

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // timedFollower is n1 with the leader n2. Each field switches one part off.

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // twoMachines are a leader and a follower with a connection that loses messages.

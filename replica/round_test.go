@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 )
 
 // Writes that arrive during a round become the next round: one write to disk and one message for

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"redoubt/metrics"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/wal"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 

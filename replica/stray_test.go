@@ -7,10 +7,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/metrics"
-	"redoubt/peer"
 	"redoubt/raft"
+	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 

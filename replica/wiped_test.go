@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/wal"
 )

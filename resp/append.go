@@ -8,7 +8,7 @@ import (
 
 	"github.com/tidwall/redcon"
 
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
 )
 
 // Each Append function appends one part of a reply to dst and returns the extended slice, like the
@@ -39,7 +39,7 @@ func AppendBulk(dst, b []byte) []byte { return appendBulk(dst, b) }
 // AppendBulkChunks appends a bulk string that comes in chunks. length is their total length in
 // bytes.
 func AppendBulkChunks(dst []byte, length int, chunks iter.Seq[[]byte]) []byte {
-	dst = appendHead(pieces.Grow(dst, length+overheadBytes), '$', length)
+	dst = appendHead(bigbytes.Grow(dst, length+overheadBytes), '$', length)
 	for chunk := range chunks {
 		dst = append(dst, chunk...)
 	}
@@ -53,8 +53,8 @@ const overheadBytes = len("$") + 20 + len("\r\n\r\n")
 func AppendBulkString(dst []byte, s string) []byte { return appendBulk(dst, s) }
 
 func appendBulk[T string | []byte](dst []byte, b T) []byte {
-	dst = appendHead(pieces.Grow(dst, len(b)+overheadBytes), '$', len(b))
-	dst = pieces.Append(dst, b)
+	dst = appendHead(bigbytes.Grow(dst, len(b)+overheadBytes), '$', len(b))
+	dst = bigbytes.Append(dst, b)
 	return append(dst, '\r', '\n')
 }
 

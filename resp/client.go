@@ -12,7 +12,7 @@ import (
 	"os"
 	"time"
 
-	"redoubt/secure"
+	"redoubt/internal/tlsconf"
 )
 
 // Client is one connection to a server, for tests, tools and load generation. It uses RESP2 until
@@ -36,7 +36,7 @@ const maxKeptPushes = 1 << 16
 func Dial(addr string, timeout time.Duration) (*Client, error) { return DialTLS(nil, addr, timeout) }
 
 // DialTLS is like Dial, but uses TLS if d is not nil.
-func DialTLS(d *secure.Dialer, addr string, timeout time.Duration) (*Client, error) {
+func DialTLS(d *tlsconf.Dialer, addr string, timeout time.Duration) (*Client, error) {
 	conn, err := d.Dial(context.Background(), net.Dialer{Timeout: timeout}, addr, timeout)
 	if err != nil {
 		return nil, err
@@ -48,14 +48,14 @@ func DialTLS(d *secure.Dialer, addr string, timeout time.Duration) (*Client, err
 // empty too, the client does not send AUTH.
 type Credential struct {
 	User, Password string
-	TLS            *secure.Dialer // nil: plain text
+	TLS            *tlsconf.Dialer // nil: plain text
 }
 
 // Login connects like Dial and logs in with the first credential that the server accepts. If any
 // credential has TLS, the connection uses it. If the server has no password, Login succeeds with
 // any credential.
 func Login(addr string, credentials []Credential, timeout time.Duration) (*Client, error) {
-	var tls *secure.Dialer
+	var tls *tlsconf.Dialer
 	for _, own := range credentials {
 		tls = cmp.Or(tls, own.TLS)
 	}

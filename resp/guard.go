@@ -7,7 +7,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
 )
 
 // Guard reads from an untrusted socket and finds the commands in the bytes. It checks each length
@@ -70,7 +70,7 @@ func (g *Guard) fill() error {
 		return g.atEnd(err)
 	}
 	if g.start > 0 {
-		g.end = pieces.Copy(g.buf, g.buf[g.start:g.end])
+		g.end = bigbytes.Copy(g.buf, g.buf[g.start:g.end])
 		g.start = 0
 	}
 	g.resize()
@@ -126,7 +126,7 @@ func (g *Guard) resize() {
 		return
 	}
 	block := make([]byte, padding+size)
-	pieces.Copy(block[padding:], g.buf[:g.end])
+	bigbytes.Copy(block[padding:], g.buf[:g.end])
 	if g.buf, g.block = block[padding:], nil; padding > 0 {
 		g.block = block
 	}
@@ -146,7 +146,7 @@ func (g *Guard) grown() (size, padding int) {
 	case need <= size+size/2:
 		return 2 * size, 0
 	case need > 3*size:
-		return pieces.Toward(need, 3*size, 3), 0
+		return bigbytes.Toward(need, 3*size, 3), 0
 	}
 	return need, paddingBytes
 }
@@ -158,7 +158,7 @@ func (g *Guard) grown() (size, padding int) {
 func (g *Guard) take(from int, dst []byte) (batch, block []byte) {
 	batch = g.buf[from:g.start:g.start]
 	if len(batch) < maxIdleBytes/2 || len(batch) < len(g.buf)/2 {
-		return pieces.Append(dst, batch), nil
+		return bigbytes.Append(dst, batch), nil
 	}
 	size := len(g.buf)
 	if size > maxIdleBytes {
@@ -167,7 +167,7 @@ func (g *Guard) take(from int, dst []byte) (batch, block []byte) {
 	rest := g.buf[g.start:g.end]
 	block = g.block
 	g.buf, g.block = make([]byte, max(len(rest), size)), nil
-	g.start, g.end = 0, pieces.Copy(g.buf, rest)
+	g.start, g.end = 0, bigbytes.Copy(g.buf, rest)
 	return batch, block
 }
 

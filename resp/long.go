@@ -1,6 +1,6 @@
 package resp
 
-import "redoubt/pieces"
+import "redoubt/internal/bigbytes"
 
 // paddingBytes is the free memory before a buffer that is made for a long argument. With the room after
 // the argument, it is enough for the rest of a usual log entry.
@@ -9,7 +9,7 @@ const paddingBytes = 4 << 10
 // TakeLong returns the argument of the newest batch that fills nearly all of its block of memory, or nil if
 // there is none. The other arguments are not in this block. So the caller may keep the argument, and
 // may use the rest of the block. The reader forgets it.
-func (r *Reader) TakeLong() (long *pieces.Padded) {
+func (r *Reader) TakeLong() (long *bigbytes.Padded) {
 	long, r.long = r.long, nil
 	return long
 }
@@ -18,7 +18,7 @@ func (r *Reader) TakeLong() (long *pieces.Padded) {
 // block[base:]. Only its first command can have made the buffer grow.
 func (r *Reader) isolate(block []byte, base int, args [][]byte) {
 	for i, arg := range args[:r.commands[0].spansEnd] {
-		if !pieces.IsLong(arg) || len(arg) < len(block)-len(block)/8 {
+		if !bigbytes.IsLong(arg) || len(arg) < len(block)-len(block)/8 {
 			continue
 		}
 		size := -len(arg)
@@ -28,12 +28,12 @@ func (r *Reader) isolate(block []byte, base int, args [][]byte) {
 		rest := make([]byte, size)
 		for j, other := range args {
 			if j != i {
-				n := pieces.Copy(rest, other)
+				n := bigbytes.Copy(rest, other)
 				args[j], rest = rest[:n:n], rest[n:]
 			}
 		}
 		from := base + r.spans[i].offset
-		r.long = pieces.NewPadded(block, from, from+len(arg))
+		r.long = bigbytes.NewPadded(block, from, from+len(arg))
 		return
 	}
 }

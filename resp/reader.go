@@ -1,6 +1,6 @@
 package resp
 
-import "redoubt/pieces"
+import "redoubt/internal/bigbytes"
 
 // Reader returns the commands that a Guard finds in batches.
 type Reader struct {
@@ -11,9 +11,9 @@ type Reader struct {
 	spans    []span
 	commands []frame
 
-	long *pieces.Padded // see TakeLong
-	pool *Pool          // nil: none
-	lent *memory        // of the newest pipeline, if it came from the pool
+	long *bigbytes.Padded // see TakeLong
+	pool *Pool            // nil: none
+	lent *memory          // of the newest pipeline, if it came from the pool
 }
 
 // frame is a complete command: its start in the buffer, and the index in spans after its last

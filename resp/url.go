@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/secure"
+	"redoubt/internal/tlsconf"
 )
 
 // URL has the address of another Redis, and the login.
@@ -55,12 +55,12 @@ func ParseURL(s string) (URL, error) {
 var errURLParameters = errors.New("the parameters of a rediss:// URL are cacert, cacertdir, cert, key and insecure")
 
 // dialerOf returns a dialer with the certificates of a URL.
-func dialerOf(query string) (*secure.Dialer, error) {
+func dialerOf(query string) (*tlsconf.Dialer, error) {
 	values, err := url.ParseQuery(query)
 	if err != nil {
 		return nil, errURLParameters
 	}
-	var files secure.Files
+	var files tlsconf.Files
 	trustsAll := false
 	for name, value := range values {
 		switch name {
@@ -81,11 +81,11 @@ func dialerOf(query string) (*secure.Dialer, error) {
 	if (files.Cert == "") != (files.Key == "") {
 		return nil, errors.New("a rediss:// URL needs both cert and key, or neither")
 	}
-	certificates, err := secure.Load(files)
+	certificates, err := tlsconf.Load(files)
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	d := certificates.Dialer(secure.Protocols{}, false)
+	d := certificates.Dialer(tlsconf.Protocols{}, false)
 	d.TrustsAll = trustsAll
 	return d, nil
 }

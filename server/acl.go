@@ -6,10 +6,10 @@ import (
 	"encoding/hex"
 	"os"
 
-	"redoubt/acl"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 func aclHandlers() []row {

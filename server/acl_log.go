@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 )
 

@@ -5,8 +5,8 @@ import (
 	"context"
 	"time"
 
-	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 )
 
 // A restart or a changed aclfile gives an administrator of Redis his rights back. Here the users are

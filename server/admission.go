@@ -8,15 +8,15 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/acl"
-	"redoubt/admit"
-	"redoubt/carrier"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/internal/connlimit"
 	"redoubt/metrics"
 	"redoubt/resp"
+	"redoubt/server/netpoll"
 )
 
-// A new connection gets an idle place, which a newer one may take away (package admit). After its
+// A new connection gets an idle place, which a newer one may take away (package connlimit). After its
 // login it keeps the place, if there are fewer than maxclients such clients. Otherwise it may still
 // send the commands of operators, which have reserved places. Any other command gets Redis's error.
 //
@@ -39,7 +39,7 @@ const (
 
 // places has the places of all connections.
 type places struct {
-	clients, operators, largeLogins admit.Pool
+	clients, operators, largeLogins connlimit.Pool
 }
 
 // maxPlaces limits the connections other than those of operators.
@@ -48,7 +48,7 @@ func (v *values) maxPlaces() int {
 }
 
 // admit adds a connection to the list. It returns nil if the connection was refused.
-func (s *Server) admit(carries carrier.Carrier) *conn {
+func (s *Server) admit(carries netpoll.Carrier) *conn {
 	v := s.settings.load()
 	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(carries.Ends().Remote) {
 		s.refuse(carries, metrics.RejectedAuth, resp.ErrProtectedMode)
@@ -73,7 +73,7 @@ func (s *Server) admit(carries carrier.Carrier) *conn {
 
 // refuse replies with an error and closes the connection. The socket's send buffer is empty, so the
 // write does not block. With TLS the client gets no error, because there was no handshake yet.
-func (s *Server) refuse(carries carrier.Carrier, reason, text string) {
+func (s *Server) refuse(carries netpoll.Carrier, reason, text string) {
 	s.Refused(reason, carries.Ends().Remote)
 	_ = carries.SetWriteDeadline(time.Now().Add(time.Second))
 	_, _ = carries.Write(resp.AppendError(nil, text))

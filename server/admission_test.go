@@ -6,11 +6,11 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
+	"redoubt/internal/tlsconf"
 	"redoubt/resp"
-	"redoubt/secure"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 const tooMany = "-" + resp.ErrMaxClients + "\r\n"
@@ -85,7 +85,7 @@ func TestMemoryWithoutALoginIsBounded(t *testing.T) {
 			in := startLimited(t, "secret", 1000, 1000)
 			addr := in.addr
 			if name == "handshake" {
-				addr = listenTLS(t, in, secure.No).addr
+				addr = listenTLS(t, in, tlsconf.No).addr
 			}
 			silent := dial(t, "tcp", in.addr)
 			for _, w := range dialMany(t, addr, maxLargeLogins+10) {

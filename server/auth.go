@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/acl"
-	"redoubt/admit"
+	"redoubt/fsm/acl"
+	"redoubt/internal/connlimit"
 	"redoubt/resp"
 )
 
@@ -19,7 +19,7 @@ type login struct {
 	confirmation confirmation
 
 	// See admission.go. A connection has either an ordinary or a reserved place.
-	ordinary, reserved, largeLogin *admit.Place
+	ordinary, reserved, largeLogin *connlimit.Place
 	waitsSince                     time.Time // for a login, or after it for a place
 	unauthBytes                    int       // bytes of replies before AUTH
 }

@@ -10,11 +10,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/await"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica"
+	"redoubt/server/config"
 )
 
 // commandEntries returns how many committed entries after an index have a command of a client, and how

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
+	"redoubt/server/config"
 )
 
 // waitsForReports makes the counts independent of the speed of the machine.

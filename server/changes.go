@@ -7,8 +7,8 @@ import (
 	"errors"
 	"time"
 
-	"redoubt/changes"
 	"redoubt/fsm"
+	"redoubt/replica/changes"
 	"redoubt/resp"
 )
 

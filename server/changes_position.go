@@ -1,8 +1,8 @@
 package server
 
 import (
-	"redoubt/changes"
 	"redoubt/fsm"
+	"redoubt/replica/changes"
 )
 
 // PositionHistory returns the history id for the positions that consumers get. It is "" below level 2,

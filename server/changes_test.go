@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/changes"
 	"redoubt/fsm"
 	"redoubt/replica"
+	"redoubt/replica/changes"
 	"redoubt/resp"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // connections returns the open connections with these IDs, or all of them, ordered by ID. Killed

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
-	"redoubt/stats"
+	"redoubt/internal/await"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // unread connects a client that requests a value of this size and does not read the reply.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/peer"
 	"redoubt/raft"
-	"redoubt/stats"
+	"redoubt/replica/peer"
+	"redoubt/server/stats"
 )
 
 // CLIENT LIST, KILL and UNBLOCK apply to the clients of all nodes. The node that receives the command

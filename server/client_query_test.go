@@ -15,14 +15,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/await"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
-	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/peer"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 func (w *wire) id(t testing.TB) string {

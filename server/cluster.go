@@ -7,11 +7,11 @@ import (
 	"strings"
 
 	"redoubt/fsm"
-	"redoubt/keyspace"
+	"redoubt/fsm/keyspace"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // Clients of Redis Cluster see one shard with all slots. The leader is its master, and the other

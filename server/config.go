@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/config"
 	"redoubt/fsm"
-	"redoubt/glob"
+	"redoubt/internal/glob"
 	"redoubt/raft"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 func configGet(c *conn, args [][]byte, dst []byte) []byte {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
 	"redoubt/resp/redistest"
+	"redoubt/server/config"
 )
 
 func TestParametersOfRedis(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 	"redoubt/replica"
 	"redoubt/resp"
 )

@@ -10,14 +10,14 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/acl"
-	"redoubt/await"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // partedNode is a real node whose contact with the cluster a test controls. Batches still work, so

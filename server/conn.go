@@ -6,9 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/carrier"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/server/netpoll"
 )
 
 // conn is the connection of one client. Fields without a comment about others belong to the
@@ -21,7 +21,7 @@ type conn struct {
 	input    // read.go
 
 	server  *Server
-	carrier carrier.Carrier
+	carrier netpoll.Carrier
 	outbox  *outbox  // write.go
 	buffers *Buffers // counts the memory of input and pipeline
 	shared
@@ -30,7 +30,7 @@ type conn struct {
 // identity never changes after the connection was registered. Any goroutine may read it.
 type identity struct {
 	id         int64
-	ends       carrier.Ends
+	ends       netpoll.Ends
 	began      time.Time
 	forCluster bool // the client uses the port for clients of Redis Cluster
 }
@@ -57,7 +57,7 @@ type shared struct {
 	kills sync.Once
 }
 
-func newConn(s *Server, carries carrier.Carrier) *conn {
+func newConn(s *Server, carries netpoll.Carrier) *conn {
 	c := &conn{server: s, carrier: carries}
 	c.ends, c.began, c.dead = carries.Ends(), time.Now(), make(chan struct{})
 	c.options, c.waitsSince = defaultOptions(), c.began

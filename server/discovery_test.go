@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/replica"
 )

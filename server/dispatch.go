@@ -6,10 +6,10 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // handler executes one session command and appends the reply to dst. The number of args was

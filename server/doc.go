@@ -34,7 +34,7 @@
 // session belongs to the connection's goroutine. Other goroutines see a copy for CLIENT LIST, which is
 // updated once per pipeline.
 //
-// A [carrier.Carrier] reads, writes and waits. To end a connection, other goroutines close its carrier.
+// A [netpoll.Carrier] reads, writes and waits. To end a connection, other goroutines close its carrier.
 // For anything else they leave a signal and wake the carrier (park.go). So when the server shuts
 // down, a connection first answers what it has read.
 //

@@ -1,8 +1,8 @@
 package server
 
 import (
-	"redoubt/acl"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 	"redoubt/replica"
 	"redoubt/resp"
 )

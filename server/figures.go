@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // These commands show the figures of package stats.

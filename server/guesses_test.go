@@ -18,7 +18,7 @@ import (
 
 	"redoubt/metrics"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // withBrake runs a test in which the clock moves only when all goroutines wait. try sends a password,

@@ -6,20 +6,20 @@ import (
 	"net"
 	"os"
 
-	"redoubt/acl"
-	"redoubt/carrier"
-	"redoubt/config"
+	"redoubt/fsm/acl"
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/server/config"
+	"redoubt/server/netpoll"
 )
 
 // Until its handshake has ended, a TLS connection has the limits of a connection that has not
 // authenticated. The client's certificate can name its user.
 
 // secured returns the carrier of a connection that needs a handshake, or nil.
-func (c *conn) secured() *carrier.Socket {
-	if socket, ok := c.carrier.(*carrier.Socket); ok && socket.NeedsHandshake() {
+func (c *conn) secured() *netpoll.Socket {
+	if socket, ok := c.carrier.(*netpoll.Socket); ok && socket.NeedsHandshake() {
 		return socket
 	}
 	return nil

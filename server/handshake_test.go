@@ -8,25 +8,25 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/config"
-	"redoubt/secure"
+	"redoubt/internal/tlsconf"
+	"redoubt/server/config"
 )
 
 // tlsPort is a TLS port of a running instance, with an authority for certificates.
 type tlsPort struct {
 	*instance
 	addr      string
-	authority *secure.Authority
+	authority *tlsconf.Authority
 }
 
 func listenTLS(t *testing.T, in *instance, clients string) *tlsPort {
 	t.Helper()
-	authority, err := secure.NewAuthority(t.TempDir())
+	authority, err := tlsconf.NewAuthority(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
 	p := &tlsPort{in, "", authority}
-	l := p.certificates(t, "server").Listen(listen(t), secure.Protocols{}, clients, false)
+	l := p.certificates(t, "server").Listen(listen(t), tlsconf.Protocols{}, clients, false)
 	l.Refusal = "-ERR speak TLS\r\n"
 	p.addr = l.Addr().String()
 	done := make(chan error, 1)
@@ -38,13 +38,13 @@ func listenTLS(t *testing.T, in *instance, clients string) *tlsPort {
 	return p
 }
 
-func (p *tlsPort) certificates(t *testing.T, name string) *secure.Certificates {
+func (p *tlsPort) certificates(t *testing.T, name string) *tlsconf.Certificates {
 	t.Helper()
 	files, err := p.authority.Issue(name, time.Hour)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := secure.Load(files)
+	c, err := tlsconf.Load(files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func (p *tlsPort) certificates(t *testing.T, name string) *secure.Certificates {
 // dial connects with a certificate for this name.
 func (p *tlsPort) dial(t *testing.T, name string) *wire {
 	t.Helper()
-	nc, err := p.certificates(t, name).Dialer(secure.Protocols{}, false).Dial(t.Context(), net.Dialer{}, p.addr, testTimeout)
+	nc, err := p.certificates(t, name).Dialer(tlsconf.Protocols{}, false).Dial(t.Context(), net.Dialer{}, p.addr, testTimeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +64,7 @@ func (p *tlsPort) dial(t *testing.T, name string) *wire {
 }
 
 func TestCommandsOverTLS(t *testing.T) {
-	p := listenTLS(t, start(t, nil), secure.Yes)
+	p := listenTLS(t, start(t, nil), tlsconf.Yes)
 	w, other := p.dial(t, "a"), p.dial(t, "b")
 	w.want(t, "SET k v", "+OK\r\n")
 	long := strings.Repeat("x", 1<<20)
@@ -93,7 +93,7 @@ func TestCommandsOverTLS(t *testing.T) {
 
 func TestConnectionsWithoutAHandshakeAreUnauthenticated(t *testing.T) {
 	in := start(t, func(v *config.Settings) { v.MaxClients, v.MaxUnauthenticated, v.AuthTimeout = 1, 2, 2*testTimeout })
-	p := listenTLS(t, in, secure.No)
+	p := listenTLS(t, in, tlsconf.No)
 	silent := []*wire{dial(t, "tcp", p.addr), dial(t, "tcp", p.addr), dial(t, "tcp", p.addr)}
 	silent[0].send(t, "\x16\x03\x01\x02\x00\x01")
 	p.dial(t, "known").want(t, "PING", "+PONG\r\n") // the handshake is enough without a password
@@ -102,7 +102,7 @@ func TestConnectionsWithoutAHandshakeAreUnauthenticated(t *testing.T) {
 }
 
 func TestSlowHandshakesAreClosed(t *testing.T) {
-	p := listenTLS(t, start(t, func(v *config.Settings) { v.AuthTimeout = 50 * time.Millisecond }), secure.No)
+	p := listenTLS(t, start(t, func(v *config.Settings) { v.AuthTimeout = 50 * time.Millisecond }), tlsconf.No)
 	for _, beginning := range []string{"", "\x16", "\x16\x03\x01\x02\x00\x01"} {
 		w := dial(t, "tcp", p.addr)
 		w.send(t, beginning)
@@ -111,7 +111,7 @@ func TestSlowHandshakesAreClosed(t *testing.T) {
 }
 
 func TestPlainTextOnATLSPort(t *testing.T) {
-	p := listenTLS(t, start(t, nil), secure.No)
+	p := listenTLS(t, start(t, nil), tlsconf.No)
 	w := dial(t, "tcp", p.addr)
 	w.send(t, "PING\r\n")
 	if got := w.closed(t); got != "-ERR speak TLS\r\n" {
@@ -132,7 +132,7 @@ func (in *instance) shutDown(t *testing.T) {
 
 func TestCertificatesNameUsers(t *testing.T) {
 	in := start(t, func(v *config.Settings) { v.RequirePass, v.TLSClientUser = "secret", config.UsersByName })
-	p := listenTLS(t, in, secure.Optional)
+	p := listenTLS(t, in, tlsconf.Optional)
 	admin := p.dial(t, "nobody")
 	admin.want(t, "PING", "-NOAUTH Authentication required.\r\n") // there is no such user
 	admin.want(t, "AUTH secret", "+OK\r\n")

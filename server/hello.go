@@ -3,9 +3,9 @@ package server
 import (
 	"bytes"
 
+	"redoubt/fsm/script"
 	"redoubt/resp"
-	"redoubt/script"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 const compatibleVersion = script.RedisVersion

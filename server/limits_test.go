@@ -11,11 +11,11 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // Each of these streams would stop or block a server that does not check requests before it parses

@@ -9,10 +9,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/config"
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // loadingNode is a node that has read a part of its snapshot.

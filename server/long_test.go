@@ -7,7 +7,7 @@ import (
 	"runtime"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/resp"
 )

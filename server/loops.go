@@ -5,19 +5,19 @@ import (
 	"net"
 	"slices"
 
-	"redoubt/carrier"
+	"redoubt/server/netpoll"
 )
 
 // Event loops serve the connections without TLS. A loop gives the batches of all its connections to one
 // turn, and then runs the applier if nobody else does. So a request wakes no goroutine.
 //
 // Code that waits for anything but its carrier or its batch calls Detach first. If it does not, it delays
-// the other connections of the loop for up to twice carrier.StallTime.
+// the other connections of the loop for up to twice netpoll.StallTime.
 
 // startLoops starts the event loops. Without them each connection gets a goroutine. The caller holds s.mu.
 func (s *Server) startLoops() {
 	for range s.settings.load().EventLoops {
-		l, err := carrier.NewLoop(s.node.Work, s.stallTime)
+		l, err := netpoll.NewLoop(s.node.Work, s.stallTime)
 		if err != nil {
 			if !errors.Is(err, errors.ErrUnsupported) {
 				s.log.Warn("fewer event loops than event-loops says", "event", "config", "loops", len(s.loops), "err", err)
@@ -51,12 +51,12 @@ func (s *Server) resumeAfterStop() {
 
 // adopt moves a connection to the loop that has the fewest. It returns nil if the connection needs a
 // goroutine.
-func (s *Server) adopt(nc net.Conn) *carrier.Polled {
+func (s *Server) adopt(nc net.Conn) *netpoll.Polled {
 	tcp, isPlain := nc.(*net.TCPConn)
 	if !isPlain || len(s.loops) == 0 {
 		return nil
 	}
-	best := slices.MinFunc(s.loops, func(a, b *carrier.Loop) int { return a.Connections() - b.Connections() })
+	best := slices.MinFunc(s.loops, func(a, b *netpoll.Loop) int { return a.Connections() - b.Connections() })
 	polled, _ := best.Adopt(tcp) // it needs a free descriptor, and a goroutine does not
 	return polled
 }

@@ -13,13 +13,13 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/await"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // slowNode calls wait before everything that may take long.

@@ -6,11 +6,11 @@ import (
 	"errors"
 	"strings"
 
-	"redoubt/config"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // memberVerb is a subcommand of REDOUBT MEMBER.

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // All members have the same data. So the smallest maxmemory of all members applies to the cluster,

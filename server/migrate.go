@@ -11,9 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"redoubt/acl"
 	"redoubt/fsm"
-	"redoubt/rdb"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
 

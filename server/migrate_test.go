@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
+	"redoubt/server/config"
 )
 
 // TestMigrate moves keys from one cluster to another.

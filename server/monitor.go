@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/pubsub"
 	"redoubt/resp"
+	"redoubt/server/pubsub"
 )
 
 // monitor is MONITOR. The client gets a line for every command that clients send to this node.

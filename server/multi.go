@@ -5,16 +5,16 @@ import (
 	"slices"
 	"strconv"
 
-	"redoubt/acl"
 	"redoubt/fsm"
-	"redoubt/pieces"
+	"redoubt/fsm/acl"
+	"redoubt/internal/bigbytes"
 	"redoubt/resp"
 )
 
 // transaction has the commands since MULTI.
 type transaction struct {
 	queue    []queued
-	long     *pieces.Padded // an argument in the queue, for Batch.Long
+	long     *bigbytes.Padded // an argument in the queue, for Batch.Long
 	bytes    int
 	flags    fsm.Flags // of all queued commands
 	writes   bool      // a queued command may write, perhaps in a script
@@ -110,7 +110,7 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 
 // cloneArgs copies arguments that are kept for long. The arguments of a pipeline share memory, so
 // keeping one of them would keep all. Only long has memory of its own.
-func cloneArgs(args [][]byte, long *pieces.Padded) [][]byte {
+func cloneArgs(args [][]byte, long *bigbytes.Padded) [][]byte {
 	clone := slices.Clone(args)
 	size := 0
 	for _, arg := range args {
@@ -121,7 +121,7 @@ func cloneArgs(args [][]byte, long *pieces.Padded) [][]byte {
 	block := make([]byte, size)
 	for i, arg := range args {
 		if !long.Is(arg) {
-			n := pieces.Copy(block, arg)
+			n := bigbytes.Copy(block, arg)
 			clone[i], block = block[:n:n], block[n:]
 		}
 	}

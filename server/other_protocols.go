@@ -7,10 +7,10 @@ import (
 	"net"
 	"time"
 
-	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // Execute executes a batch for a client that does not use RESP, such as the REST interface of

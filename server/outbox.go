@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"redoubt/pubsub"
+	"redoubt/server/pubsub"
 )
 
 // outbox has everything that waits to be written to a client: its replies, and the messages of other

@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"redoubt/carrier"
 	"redoubt/resp"
+	"redoubt/server/netpoll"
 )
 
 // A connection can wait in the middle of a command: for an element, for other members, or for the
@@ -84,7 +84,7 @@ func (c *conn) park(until time.Time) signal {
 		}
 		err := c.guard.ReadAhead()
 		switch {
-		case err == nil, err == carrier.ErrWoken:
+		case err == nil, err == netpoll.ErrWoken:
 		case errors.Is(err, resp.ErrQueryTooLong):
 			c.server.warnRarely("a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
 				"event", "too_long", "client", c.addr())

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
-	"redoubt/config"
-	"redoubt/stats"
+	"redoubt/internal/await"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // If a client disconnects during a pause, it no longer counts for maxclients, and its delayed commands

@@ -7,13 +7,13 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/changes"
+	"redoubt/admin/transfer"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/changes"
 	"redoubt/resp"
-	"redoubt/transfer"
 	"redoubt/wal"
 )
 

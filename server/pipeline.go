@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
 	"redoubt/replica"
 	"redoubt/resp"
 )
@@ -21,11 +21,11 @@ const (
 // pipeline has the commands that a connection has read together, and their replies.
 type pipeline struct {
 	batch   *replica.Batch
-	long    *pieces.Padded // the argument that has memory of its own, or nil
-	inBatch []*command     // the commands of batch, in the same order
-	lit     []byte         // memory for the literals in the batch
-	out     []byte         // replies that are not written yet
-	behind  bool           // the last write has left replies in the outbox
+	long    *bigbytes.Padded // the argument that has memory of its own, or nil
+	inBatch []*command       // the commands of batch, in the same order
+	lit     []byte           // memory for the literals in the batch
+	out     []byte           // replies that are not written yet
+	behind  bool             // the last write has left replies in the outbox
 
 	isWriter bool // Server.writers counts the connection
 

@@ -12,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
-	"redoubt/config"
-	"redoubt/secure"
-	"redoubt/stats"
+	"redoubt/internal/await"
+	"redoubt/internal/tlsconf"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 // echoes returns a pipeline and its replies. Each has 16 MB, more than sockets usually buffer.
@@ -36,7 +36,7 @@ func bothProtocols(t *testing.T, edit func(*config.Settings), test func(t *testi
 		test(t, in, func() *wire { return dial(t, "tcp", in.addr) })
 	})
 	t.Run("TLS", func(t *testing.T) {
-		p := listenTLS(t, start(t, edit), secure.No)
+		p := listenTLS(t, start(t, edit), tlsconf.No)
 		test(t, p.instance, func() *wire { return p.dial(t, "client") })
 	})
 }
@@ -134,7 +134,7 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 // smallBuffers makes sure that the sockets of the only client cannot take the replies of echoes.
 func smallBuffers(t *testing.T, in *instance, w *wire) {
 	w.want(t, "PING", "+PONG\r\n")
-	err := errors.Join(secure.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
+	err := errors.Join(tlsconf.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
 		syscall.SetsockoptInt(in.connections()[0].ends.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 1<<20))
 	if err != nil {
 		t.Fatal(err)

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"slices"
 
-	"redoubt/glob"
-	"redoubt/pubsub"
+	"redoubt/internal/glob"
 	"redoubt/resp"
+	"redoubt/server/pubsub"
 )
 
 func pubsubHandlers() []row {

@@ -6,9 +6,9 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/config"
-	"redoubt/pubsub"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/pubsub"
+	"redoubt/server/stats"
 )
 
 func subscriber(t testing.TB, in *instance, channel string) *wire {

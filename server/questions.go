@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"redoubt/pubsub"
 	"redoubt/raft"
 	"redoubt/resp"
+	"redoubt/server/pubsub"
 )
 
 // Nodes ask each other over their own link, where both sides have proven the cluster secret. A node

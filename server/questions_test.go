@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
-	"redoubt/peer"
+	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/replica/peer"
+	"redoubt/server/config"
 )
 
 // Members answer each other without a login, so also if all places for clients are taken.

@@ -7,8 +7,8 @@ import (
 	"os"
 	"time"
 
-	"redoubt/carrier"
 	"redoubt/resp"
+	"redoubt/server/netpoll"
 )
 
 // input parses the bytes of a client into commands.
@@ -105,7 +105,7 @@ func (r requests) Read(p []byte) (int, error) {
 		return c.read(p, c.until) // park handles the errors
 	}
 	for !c.server.isClosing() && !c.isExpelled() {
-		if n, err := c.read(p, c.readDeadline()); err != carrier.ErrWoken {
+		if n, err := c.read(p, c.readDeadline()); err != netpoll.ErrWoken {
 			return n, err
 		}
 	}

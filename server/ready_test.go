@@ -7,11 +7,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/config"
 	"redoubt/metrics"
-	"redoubt/peer"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/peer"
+	"redoubt/server/config"
 )
 
 // fixedNode is a node whose status never changes.

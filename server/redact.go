@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/server/config"
 )
 
 // redacted returns the arguments of a command without passwords, for MONITOR, SLOWLOG and the log. The

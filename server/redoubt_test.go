@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 func statusOf(t *testing.T, in *instance) (page StatusPage) {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/resp"
 )
 

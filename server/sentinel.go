@@ -11,7 +11,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // Every node answers like a Sentinel that watches this cluster. The leader is the master, and the

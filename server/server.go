@@ -11,17 +11,17 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/acl"
-	"redoubt/admit"
-	"redoubt/carrier"
-	"redoubt/changes"
+	"redoubt/fsm/acl"
+	"redoubt/internal/connlimit"
+	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
-	"redoubt/pubsub"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/changes"
 	"redoubt/resp"
-	"redoubt/secure"
-	"redoubt/stats"
+	"redoubt/server/netpoll"
+	"redoubt/server/pubsub"
+	"redoubt/server/stats"
 )
 
 // Node is the replica that a Server serves: a *replica.Handle or *replica.Node, or the simulator's.
@@ -107,9 +107,9 @@ type Server struct {
 	listeners map[net.Listener]bool // true: for clients of Redis Cluster
 	work      sync.WaitGroup        // connections and background snapshots
 
-	loops      []*carrier.Loop // never changes after loopsStart
+	loops      []*netpoll.Loop // never changes after loopsStart
 	loopsStart sync.Once
-	stallTime  time.Duration // see carrier.NewLoop
+	stallTime  time.Duration // see netpoll.NewLoop
 	ended      chan struct{} // closed when all connections have ended after Shutdown
 
 	stopping     atomic.Bool     // see Stopping
@@ -127,7 +127,7 @@ func New(c Config) *Server {
 		node: c.Node, settings: c.Settings, metrics: c.Metrics, log: c.Log,
 		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now,
 		started:   time.Now(),
-		stallTime: carrier.StallTime,
+		stallTime: netpoll.StallTime,
 		ended:     make(chan struct{}),
 		runID:     newRunID(),
 		guesses:   newGuesses(),
@@ -142,7 +142,7 @@ func New(c Config) *Server {
 	if s.now == nil {
 		s.now = monotonic(time.Now())
 	}
-	s.places.clients.Grace, s.places.operators.Grace = admit.Grace, admit.Grace
+	s.places.clients.Grace, s.places.operators.Grace = connlimit.Grace, connlimit.Grace
 	s.starting = usersAtStart(c.Settings.load())
 	s.users.Store(s.starting)
 	s.subscribers = pubsub.NewHub(pubsub.Config{
@@ -249,7 +249,7 @@ func (s *Server) isClosing() bool {
 
 // accept serves a connection in an event loop or in a new goroutine, or refuses it.
 func (s *Server) accept(nc net.Conn, forCluster bool) {
-	if tcp, ok := secure.Socket(nc).(*net.TCPConn); ok {
+	if tcp, ok := tlsconf.Socket(nc).(*net.TCPConn); ok {
 		s.keepAlive(tcp)
 	}
 	if polled := s.adopt(nc); polled != nil {
@@ -257,14 +257,14 @@ func (s *Server) accept(nc net.Conn, forCluster bool) {
 			c.forCluster, c.batch.Waiter = forCluster, polled
 			polled.Start(c.serve)
 		}
-	} else if c := s.admit(carrier.NewSocket(nc)); c != nil {
+	} else if c := s.admit(netpoll.NewSocket(nc)); c != nil {
 		c.forCluster = forCluster
 		go c.serve()
 	}
 }
 
 // ServeConn serves one connection in the goroutine of the caller.
-func (s *Server) ServeConn(carries carrier.Carrier) {
+func (s *Server) ServeConn(carries netpoll.Carrier) {
 	if c := s.admit(carries); c != nil {
 		c.serve()
 	}

@@ -12,10 +12,10 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
 	"redoubt/resp"
-	"redoubt/stats"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 func connect(t testing.TB, addr string) *resp.Client {

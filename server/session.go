@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/pubsub"
 	"redoubt/replica"
+	"redoubt/server/pubsub"
 )
 
 // session is the state of a connection: the options of its client, and what the client waits for. It

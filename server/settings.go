@@ -5,9 +5,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"redoubt/config"
 	"redoubt/fsm"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // limits returns the limits for requests after authentication.

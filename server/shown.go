@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // shown is a copy of the connection's state for other goroutines.

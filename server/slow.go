@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // The time of a command is the time that this node needs to execute it. It does not include the

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/config"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // slowCommands returns SLOWLOG GET without the fields that differ in each run.

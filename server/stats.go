@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"redoubt/replica"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // Stats returns the current figures about clients.

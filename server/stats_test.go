@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // errorSeries returns the values of redoubt_errors_total by code.

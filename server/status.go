@@ -8,7 +8,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/stats"
+	"redoubt/server/stats"
 )
 
 // StatusPage is the JSON of REDOUBT STATUS and /status. It describes one node. New fields may be

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/rdb"
+	"redoubt/fsm/rdb"
 	"redoubt/replica"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // A client that sends a command that is too long gets an error, even if it reads only after it has sent

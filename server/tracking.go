@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"redoubt/fsm"
-	"redoubt/pubsub"
 	"redoubt/resp"
+	"redoubt/server/pubsub"
 )
 
 // clientTracking is CLIENT TRACKING ON|OFF [option ...].

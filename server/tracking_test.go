@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
+	"redoubt/server/config"
 )
 
 // cachingClient keeps the replies to reads until it gets an invalidation of the key.

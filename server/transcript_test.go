@@ -11,8 +11,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"redoubt/config"
 	"redoubt/resp/redistest"
+	"redoubt/server/config"
 )
 
 // The files in testdata are transcripts over real sockets. The replies in testdata/redis were recorded

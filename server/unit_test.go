@@ -5,9 +5,9 @@ import (
 	"slices"
 	"testing"
 
-	"redoubt/carrier"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/server/config"
+	"redoubt/server/netpoll"
 )
 
 func TestEverySessionCommandHasAHandler(t *testing.T) {
@@ -90,7 +90,7 @@ func TestPasswords(t *testing.T) {
 func TestKilledConnectionIsNotListed(t *testing.T) {
 	in := start(t, nil)
 	_, nc := net.Pipe()
-	c := newConn(in.Server, carrier.NewSocket(nc))
+	c := newConn(in.Server, netpoll.NewSocket(nc))
 	if !in.register(c) || !slices.Contains(in.connections(), c) {
 		t.Fatal("a new connection is not in the list")
 	}

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strconv"
 
-	"redoubt/acl"
 	"redoubt/fsm"
-	"redoubt/pubsub"
+	"redoubt/fsm/acl"
 	"redoubt/replica"
 	"redoubt/resp"
+	"redoubt/server/pubsub"
 )
 
 // The users are part of the state (package acl). The state machine checks what a user may do with

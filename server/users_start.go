@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/acl"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/server/config"
 )
 
 // usersAtStart returns the users for the time before the node knows those of the cluster. They get only the

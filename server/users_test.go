@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // After the reply to ACL SETUSER, the change is valid on all nodes.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/config"
 	"redoubt/replica"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 

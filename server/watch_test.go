@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/server/config"
 )
 
 // After an error a WATCH has no effect, so the next EXEC must fail. The client may have sent it without

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
 )
 
 // Many clients send a whole pipeline before they read. If the connection waited for such a client,
@@ -25,7 +25,7 @@ const (
 // reply queues bytes for the client.
 func (c *conn) reply(b []byte) {
 	if !c.replies.mutes() {
-		c.out = pieces.Append(c.out, b)
+		c.out = bigbytes.Append(c.out, b)
 	}
 }
 

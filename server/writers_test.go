@@ -10,11 +10,11 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"redoubt/await"
-	"redoubt/config"
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica"
+	"redoubt/server/config"
 )
 
 // gatedNode holds each batch with writes before the replica sees it.

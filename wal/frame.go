@@ -5,7 +5,7 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 )
 
@@ -45,10 +45,10 @@ func beginFrame(dst []byte) []byte {
 }
 
 // sealFrame writes the header of frame f.
-func sealFrame(f []byte, seed uint32, seq uint64) { sealChain(&pieces.Chain{Own: f}, seed, seq) }
+func sealFrame(f []byte, seed uint32, seq uint64) { sealChain(&bigbytes.Chain{Own: f}, seed, seq) }
 
 // sealChain is sealFrame for a frame that may refer to long entries.
-func sealChain(c *pieces.Chain, seed uint32, seq uint64) {
+func sealChain(c *bigbytes.Chain, seed uint32, seq uint64) {
 	le, f := binary.LittleEndian, c.Own
 	le.PutUint32(f[0:], frameMagic)
 	le.PutUint32(f[8:], uint32(c.Len()-frameHeaderBytes))
@@ -117,7 +117,7 @@ func appendHardState(dst []byte, h raft.HardState) []byte {
 }
 
 func appendEntry(dst []byte, e *raft.Entry) []byte {
-	return pieces.Append(appendEntryHead(dst, e), e.Data)
+	return bigbytes.Append(appendEntryHead(dst, e), e.Data)
 }
 
 // appendEntryHead appends the record of an entry without the data.

@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"sync"
 
-	"redoubt/pieces"
+	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 )
 
@@ -75,7 +75,7 @@ type Log struct {
 	seed  uint32
 	lock  io.Closer
 	file  segmentFile
-	frame pieces.Chain // the frame being built; its buffer is reused
+	frame bigbytes.Chain // the frame being built; its buffer is reused
 
 	segments  segments
 	index     *index         // positions of the entries, for readers

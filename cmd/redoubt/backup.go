@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/backup"
+	"redoubt/admin/backup"
 )
 
 const backupUsage = `Back up a running cluster, so that any moment can be restored.

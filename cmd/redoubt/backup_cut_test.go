@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"redoubt/backup"
+	"redoubt/admin/backup"
 )
 
 // breakingLink passes connections on to addr. It closes them when the node has sent left bytes.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/backup"
+	"redoubt/admin/backup"
 )
 
 // say runs a subcommand in this process, and returns its output.

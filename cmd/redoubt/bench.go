@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"redoubt/bench"
-	"redoubt/cli"
+	"redoubt/internal/cli"
 )
 
 func benchUsage() string {

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"redoubt/cli"
+	"redoubt/internal/cli"
 )
 
 const completionUsage = `Print a script for completion of subcommands and flags in the shell.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/cli"
-	"redoubt/config"
+	"redoubt/internal/cli"
+	"redoubt/server/config"
 )
 
 func completionScript(t *testing.T, shell string) string {

@@ -6,7 +6,7 @@ import (
 	"io"
 	"os"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 const configUsage = `Check or show the settings of a node without starting it.

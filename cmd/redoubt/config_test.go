@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // CONFIG GET shows every setting under its name, and CONFIG SET can change exactly those with Live.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/resp"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 func readFile(t testing.TB, path string) string {

@@ -14,8 +14,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"redoubt/config"
 	"redoubt/lab/cluster"
+	"redoubt/server/config"
 )
 
 const devUsage = `Run a cluster on this machine, for development.

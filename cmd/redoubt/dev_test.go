@@ -18,7 +18,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 )
 
 // devProcess is a running `redoubt dev`.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"redoubt/transfer"
+	"redoubt/admin/transfer"
 )
 
 const exportUsage = `Save all data of a cluster as an RDB file for Redis 7.0 and newer.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
+	"redoubt/admin/transfer"
 	"redoubt/resp"
-	"redoubt/transfer"
 )
 
 const followUsage = `Keep another Redis up to date with a cluster, or move to it.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/transfer"
+	"redoubt/admin/transfer"
 )
 
 // followTo runs redoubt follow --until-caught-up in this process.

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/admin/transfer"
 	"redoubt/fsm"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
-	"redoubt/transfer"
 )
 
 // victim is a process that a test kills and restarts: a Redis, or redoubt follow.

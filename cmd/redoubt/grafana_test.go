@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/secure"
+	"redoubt/internal/tlsconf"
 )
 
 // Every query of the dashboard and every series in an alert has data, in a real Prometheus that
@@ -27,7 +27,7 @@ import (
 func TestGrafanaShowsACluster(t *testing.T) {
 	slow(t)
 	path := tool(t, "prometheus")
-	settings := append(settingsOf(secure.Optional, newTestAuthority(t).node), "--changes-retention", "10mb")
+	settings := append(settingsOf(tlsconf.Optional, newTestAuthority(t).node), "--changes-retention", "10mb")
 	c := newCluster(t, 3, settings...)
 	c.startAll()
 	var said strings.Builder

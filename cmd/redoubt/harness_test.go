@@ -19,7 +19,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/server"
 )

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"redoubt/admin"
-	"redoubt/config"
-	"redoubt/monitor"
+	"redoubt/admin/monitor"
+	"redoubt/internal/tlsconf"
 	"redoubt/node"
-	"redoubt/secure"
+	"redoubt/server/config"
 )
 
 const healthUsage = `Check whether a node is ready: it knows a leader, has caught up and can write.
@@ -48,8 +48,8 @@ func (c *healthCommand) run(_ context.Context, stdout, _ io.Writer) error {
 	if s.HTTPAddr != "" { // HTTP also works when there are too many clients
 		where, mode, ask = s.HTTPAddr, s.TLSHTTP, admin.ReadyByHTTP
 	}
-	var tls *secure.Dialer
-	if mode != secure.No { // the question has no secrets, so any certificate is accepted
+	var tls *tlsconf.Dialer
+	if mode != tlsconf.No { // the question has no secrets, so any certificate is accepted
 		tls, err = (&tlsOptions{Insecure: true}).dialerFor(s)
 	}
 	if err == nil {

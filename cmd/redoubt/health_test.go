@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // The health check of a container has the environment of the node, but not its arguments. It must

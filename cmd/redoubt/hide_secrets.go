@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unsafe"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // urlPassword matches a URL with a password. As in redis-cli, the user and the colon may be missing.

@@ -8,10 +8,10 @@ import (
 	"os"
 	"time"
 
-	"redoubt/backup"
-	"redoubt/config"
+	"redoubt/admin/backup"
+	"redoubt/admin/transfer"
 	"redoubt/resp"
-	"redoubt/transfer"
+	"redoubt/server/config"
 )
 
 const importUsage = `Load an RDB file or a backup into a running cluster, or migrate a running Redis.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
 	"redoubt/fsm"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/await"
 	"redoubt/resp"
 )
 

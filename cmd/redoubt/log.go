@@ -9,7 +9,7 @@ import (
 
 	"github.com/charmbracelet/x/term"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // openLog returns the log of a node and its output, which the caller must close.

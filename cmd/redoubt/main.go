@@ -18,7 +18,7 @@ import (
 	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"redoubt/bench"
-	"redoubt/cli"
+	"redoubt/internal/cli"
 	"redoubt/lab/chaos"
 	"redoubt/wal"
 )

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/cli"
+	"redoubt/internal/cli"
 )
 
 func TestDispatch(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/admin/transfer"
 	"redoubt/resp"
-	"redoubt/transfer"
 )
 
 // TestMigration migrates a Redis while clients write to it. Connections break on both sides, nodes

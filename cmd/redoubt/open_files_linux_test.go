@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 )
 
 // Clients have all descriptors when the node needs one for a snapshot or a segment of its log.

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 // TestQuickstart runs the console blocks of docs/QUICKSTART.md and compares the output. It uses

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
-	"redoubt/config"
+	"redoubt/internal/await"
+	"redoubt/server/config"
 )
 
 const readme = "../../README.md"

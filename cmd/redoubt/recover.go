@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"redoubt/admin"
-	"redoubt/config"
+	"redoubt/server/config"
 )
 
 const recoverUsage = `Create a new cluster from one surviving node, when a majority is lost for good.

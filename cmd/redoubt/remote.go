@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/config"
+	"redoubt/internal/tlsconf"
 	"redoubt/resp"
-	"redoubt/secure"
+	"redoubt/server/config"
 )
 
 // remote has the nodes that a command talks to.
@@ -22,8 +22,8 @@ type remote struct {
 	Timeout  time.Duration `placeholder:"DURATION" help:"Maximum time to wait for a node."`
 	tlsOptions
 
-	second string         // second password to try
-	dialer *secure.Dialer // nil = plain text
+	second string          // second password to try
+	dialer *tlsconf.Dialer // nil = plain text
 }
 
 // resolve takes missing options from the environment and checks all.

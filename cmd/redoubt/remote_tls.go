@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"fmt"
 
-	"redoubt/config"
-	"redoubt/secure"
+	"redoubt/internal/tlsconf"
+	"redoubt/server/config"
 )
 
 // tlsOptions are the TLS options of commands, with the names of redis-cli. The defaults are the
@@ -20,12 +20,12 @@ type tlsOptions struct {
 }
 
 // dialerFor returns nil for plain text.
-func (o *tlsOptions) dialerFor(node *config.Settings) (*secure.Dialer, error) {
-	given := secure.Files{CA: o.CA, CADir: o.CADir, Cert: o.Cert, Key: o.Key}
-	if given != (secure.Files{}) || o.Insecure {
+func (o *tlsOptions) dialerFor(node *config.Settings) (*tlsconf.Dialer, error) {
+	given := tlsconf.Files{CA: o.CA, CADir: o.CADir, Cert: o.Cert, Key: o.Key}
+	if given != (tlsconf.Files{}) || o.Insecure {
 		o.TLS = true
 	}
-	if !o.TLS && node.TLS == secure.No {
+	if !o.TLS && node.TLS == tlsconf.No {
 		return nil, nil
 	}
 	if given.CA == "" && given.CADir == "" {
@@ -37,11 +37,11 @@ func (o *tlsOptions) dialerFor(node *config.Settings) (*secure.Dialer, error) {
 	if (given.Cert == "") != (given.Key == "") {
 		return nil, fmt.Errorf("--cert and --key belong together, but there is only %s", cmp.Or(given.Cert, given.Key))
 	}
-	certificates, err := secure.Load(given)
+	certificates, err := tlsconf.Load(given)
 	if err != nil {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
-	d := certificates.Dialer(secure.Protocols{}, !o.TLS && node.TLS == secure.Optional)
+	d := certificates.Dialer(tlsconf.Protocols{}, !o.TLS && node.TLS == tlsconf.Optional)
 	d.TrustsAll = o.Insecure
 	return d, nil
 }

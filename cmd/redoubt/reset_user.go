@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 
-	"redoubt/acl"
 	"redoubt/admin"
+	"redoubt/fsm/acl"
 )
 
 const resetUserUsage = `Create an administrator, if nobody can log in or change the users any more.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"redoubt/admin"
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/resp"
 )
 

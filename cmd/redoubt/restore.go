@@ -5,8 +5,8 @@ import (
 	"io"
 
 	"redoubt/admin"
-	"redoubt/backup"
-	"redoubt/config"
+	"redoubt/admin/backup"
+	"redoubt/server/config"
 )
 
 const restoreUsage = `Create a new cluster from any moment of a backup.

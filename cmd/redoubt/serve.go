@@ -8,8 +8,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"redoubt/config"
 	"redoubt/node"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 

@@ -11,9 +11,9 @@ import (
 	"runtime/debug"
 	"time"
 
-	"redoubt/sim"
-	"redoubt/sim/sweep"
-	"redoubt/sim/transfers"
+	"redoubt/lab/sim"
+	"redoubt/lab/sim/sweep"
+	"redoubt/lab/sim/transfers"
 )
 
 const simUsage = `Test simulated clusters with every kind of fault.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/sim"
+	"redoubt/lab/sim"
 )
 
 var simHash = regexp.MustCompile(`hash ([0-9a-f]{16})`)

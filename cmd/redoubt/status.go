@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"redoubt/monitor"
+	"redoubt/admin/monitor"
 )
 
 const statusUsage = `Show all members of a cluster, each with its own view.

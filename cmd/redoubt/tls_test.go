@@ -13,21 +13,21 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/config"
+	"redoubt/internal/tlsconf"
 	"redoubt/resp"
-	"redoubt/secure"
+	"redoubt/server/config"
 )
 
 // testAuthority issues certificates for a test.
 type testAuthority struct {
 	t testing.TB
-	*secure.Authority
-	node, client secure.Files
+	*tlsconf.Authority
+	node, client tlsconf.Files
 }
 
 func newTestAuthority(t testing.TB) *testAuthority {
 	t.Helper()
-	authority, err := secure.NewAuthority(t.TempDir())
+	authority, err := tlsconf.NewAuthority(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func newTestAuthority(t testing.TB) *testAuthority {
 	return a
 }
 
-func (a *testAuthority) issue(name string, lifetime time.Duration) secure.Files {
+func (a *testAuthority) issue(name string, lifetime time.Duration) tlsconf.Files {
 	a.t.Helper()
 	files, err := a.Issue(name, lifetime, "localhost", "127.0.0.1")
 	if err != nil {
@@ -46,17 +46,17 @@ func (a *testAuthority) issue(name string, lifetime time.Duration) secure.Files 
 }
 
 // settingsOf returns the settings of a node with these files.
-func settingsOf(mode string, f secure.Files) []string {
-	return []string{"--tls", mode, "--tls-http", secure.No, "--tls-cert-file", f.Cert, "--tls-key-file", f.Key, "--tls-ca-cert-file", f.CA}
+func settingsOf(mode string, f tlsconf.Files) []string {
+	return []string{"--tls", mode, "--tls-http", tlsconf.No, "--tls-cert-file", f.Cert, "--tls-key-file", f.Key, "--tls-ca-cert-file", f.CA}
 }
 
-func (a *testAuthority) dialer(t testing.TB) *secure.Dialer {
+func (a *testAuthority) dialer(t testing.TB) *tlsconf.Dialer {
 	t.Helper()
-	certificates, err := secure.Load(a.client)
+	certificates, err := tlsconf.Load(a.client)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return certificates.Dialer(secure.Protocols{}, false)
+	return certificates.Dialer(tlsconf.Protocols{}, false)
 }
 
 func runRedisCLI(t *testing.T, n *testNode, args ...string) string {
@@ -74,7 +74,7 @@ func runRedisCLI(t *testing.T, n *testNode, args ...string) string {
 // authority is refused, and so is a client without a certificate.
 func TestClusterOverTLS(t *testing.T) {
 	a := newTestAuthority(t)
-	c := newCluster(t, 3, settingsOf(secure.Yes, a.node)...)
+	c := newCluster(t, 3, settingsOf(tlsconf.Yes, a.node)...)
 	c.startAll()
 	access := []string{"--tls", "--cacert", a.client.CA, "--cert", a.client.Cert, "--key", a.client.Key}
 	if got := runRedisCLI(t, c.nodes[0], append(access, "set", "k", "v")...); got != "OK" {
@@ -97,7 +97,7 @@ func TestClusterOverTLS(t *testing.T) {
 	refused.signal(syscall.SIGKILL)
 	foreign := other.node
 	foreign.CA = a.node.CA
-	refused.extra = settingsOf(secure.Yes, foreign)
+	refused.extra = settingsOf(tlsconf.Yes, foreign)
 	c.start(refused)
 	c.await("a node of another authority to be refused", func() bool {
 		text, _ := os.ReadFile(c.nodes[0].log)
@@ -115,11 +115,11 @@ func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
 	for _, round := range []struct {
 		mode       string
 		plain, tls bool // which clients work after this round
-	}{{secure.Optional, true, true}, {secure.Yes, false, true}, {secure.Optional, true, true}, {secure.No, true, false}} {
+	}{{tlsconf.Optional, true, true}, {tlsconf.Yes, false, true}, {tlsconf.Optional, true, true}, {tlsconf.No, true, false}} {
 		for _, n := range c.nodes {
 			n.signal(syscall.SIGTERM)
 			c.awaitExit(n)
-			if n.extra = nil; round.mode != secure.No {
+			if n.extra = nil; round.mode != tlsconf.No {
 				n.extra = settingsOf(round.mode, a.node)
 			}
 			c.start(n)
@@ -129,7 +129,7 @@ func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
 			}
 		}
 		for _, n := range c.nodes {
-			for dialer, want := range map[*secure.Dialer]bool{nil: round.plain, a.dialer(t): round.tls} {
+			for dialer, want := range map[*tlsconf.Dialer]bool{nil: round.plain, a.dialer(t): round.tls} {
 				if err := setOnce(dialer, n); (err == nil) != want {
 					t.Errorf("%s, with %s and TLS %v: %v", n.id, round.mode, dialer != nil, err)
 				}
@@ -138,7 +138,7 @@ func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
 	}
 }
 
-func setOnce(d *secure.Dialer, n *testNode) error {
+func setOnce(d *tlsconf.Dialer, n *testNode) error {
 	link, err := resp.DialTLS(d, n.addr, 10*time.Second)
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func setOnce(d *secure.Dialer, n *testNode) error {
 // A node uses new certificates while clients work. It does not use invalid ones, and reports them.
 func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 	a := newTestAuthority(t)
-	c := newCluster(t, 1, settingsOf(secure.Yes, a.node)...)
+	c := newCluster(t, 1, settingsOf(tlsconf.Yes, a.node)...)
 	c.startAll()
 	n, dialer := c.nodes[0], a.dialer(t)
 	var done atomic.Int64
@@ -207,7 +207,7 @@ func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 
 func TestWrongProtocolsDoNotFloodTheLog(t *testing.T) {
 	a := newTestAuthority(t)
-	c := newCluster(t, 1, append(settingsOf(secure.Optional, a.node), "--tls-http", secure.Optional)...)
+	c := newCluster(t, 1, append(settingsOf(tlsconf.Optional, a.node), "--tls-http", tlsconf.Optional)...)
 	c.startAll()
 	n := c.nodes[0]
 	const requests = 50
@@ -235,7 +235,7 @@ func TestWrongProtocolsDoNotFloodTheLog(t *testing.T) {
 
 func TestStartWithAnExpiredCertificate(t *testing.T) {
 	a := newTestAuthority(t)
-	c := newCluster(t, 1, settingsOf(secure.Yes, a.issue("node", -time.Minute))...)
+	c := newCluster(t, 1, settingsOf(tlsconf.Yes, a.issue("node", -time.Minute))...)
 	c.startAll()
 	n := c.nodes[0]
 	const series = `redoubt_problem{problem="certificate_expired"} `

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/transfer"
+	"redoubt/admin/transfer"
 )
 
 // liveFlags are the flags that import --from and follow share.

@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"testing"
 
-	"redoubt/transfer"
+	"redoubt/admin/transfer"
 )
 
 // TestImportIsNoReplicaForFailover: FAILOVER takes the first replica that has confirmed all changes.

@@ -11,12 +11,12 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"redoubt/admin/transfer"
+	"redoubt/internal/tlsconf"
 	"redoubt/resp"
-	"redoubt/secure"
-	"redoubt/transfer"
 )
 
-// twoServers is a real Redis and a real node. The simulator in sim/transfers tries many more faults, but
+// twoServers is a real Redis and a real node. The simulator in lab/sim/transfers tries many more faults, but
 // only with its own idea of Redis.
 type twoServers struct {
 	*testCluster
@@ -387,7 +387,7 @@ func TestRefusalsBeforeTheCopy(t *testing.T) {
 	wantReply(t, p.node, "DBSIZE", "0")
 
 	authority := newTestAuthority(t)
-	secured := newCluster(t, 1, append(settingsOf(secure.Yes, authority.node), "--tls-auth-clients", "yes")...)
+	secured := newCluster(t, 1, append(settingsOf(tlsconf.Yes, authority.node), "--tls-auth-clients", "yes")...)
 	secured.startAll()
 	for url, text := range map[string]string{
 		"redis://ADDR": "a rediss:// URL", "rediss://ADDR": "with cacert", "rediss://ADDR?cacert=" + authority.client.CA: "with cert and key",

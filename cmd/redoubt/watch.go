@@ -8,7 +8,7 @@ import (
 
 	"github.com/charmbracelet/x/term"
 
-	"redoubt/monitor"
+	"redoubt/admin/monitor"
 )
 
 const watchUsage = `Watch a cluster: its members, their figures, and a log of events.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"redoubt/monitor"
+	"redoubt/admin/monitor"
 )
 
 // run runs a subcommand of the program and returns its standard output.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"redoubt/cli"
-	"redoubt/config"
-	"redoubt/stats"
+	"redoubt/internal/cli"
+	"redoubt/server/config"
+	"redoubt/server/stats"
 )
 
 func settingsTable() string {

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/changes"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
+	"redoubt/replica/changes"
 	"redoubt/resp"
 )
 

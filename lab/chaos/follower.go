@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/changes"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
+	"redoubt/replica/changes"
 	"redoubt/resp"
 )
 

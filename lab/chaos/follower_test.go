@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/changes"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
+	"redoubt/replica/changes"
 	"redoubt/resp"
 )
 

@@ -14,7 +14,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/cluster/testprogram"
 )

@@ -13,8 +13,8 @@ import (
 	"strings"
 	"sync"
 
-	"redoubt/await"
-	"redoubt/secure"
+	"redoubt/internal/await"
+	"redoubt/internal/tlsconf"
 )
 
 // Config describes a cluster.
@@ -37,13 +37,13 @@ type Cluster struct {
 	Nodes []*Node // only for the goroutine that calls Add and Forget
 	Dir   string
 	// ClientFiles are the certificate files for clients, if Config.TLS is set.
-	ClientFiles secure.Files
+	ClientFiles tlsconf.Files
 
 	config   Config
 	placed   int    // number of nodes ever placed; names are not used again
 	founders string // value of --cluster
 	keep     bool
-	tls      *secure.Dialer // nil = plain text
+	tls      *tlsconf.Dialer // nil = plain text
 
 	networks *namespaces  // nil without Config.Namespaces
 	claim    net.Listener // reserves the block of ports, see FreePorts; may be nil

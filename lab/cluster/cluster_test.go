@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/cluster/testprogram"
 )
 

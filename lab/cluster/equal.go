@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 )
 
 // AwaitEqualState waits until all nodes have applied everything that was acknowledged before the

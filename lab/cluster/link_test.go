@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 )
 
 // pair contains n2 with its proxy, and n1, which connects to the proxy.

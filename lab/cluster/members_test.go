@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/cluster/testprogram"
 	"redoubt/resp"
 )

@@ -14,8 +14,8 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"redoubt/await"
-	"redoubt/secure"
+	"redoubt/internal/await"
+	"redoubt/internal/tlsconf"
 )
 
 // Node is a node of the cluster. Its process may be running or not. A Node that has only ID, Addr and
@@ -31,9 +31,9 @@ type Node struct {
 	Args     []string // more flags for its next starts
 
 	cluster   *Cluster
-	tls       *secure.Dialer // nil = plain text
-	announced string         // address for the other nodes: PeerAddr or a proxy
-	proxy     *proxy         // nil without Config.Links
+	tls       *tlsconf.Dialer // nil = plain text
+	announced string          // address for the other nodes: PeerAddr or a proxy
+	proxy     *proxy          // nil without Config.Links
 	namespace namespace
 	join      string       // value of --join; "" = the node is one of the first members
 	claim     net.Listener // reserves its block of ports; nil = Cluster.claim does

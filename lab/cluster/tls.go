@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"redoubt/internal/tlsconf"
 	"redoubt/resp"
-	"redoubt/secure"
 )
 
 const certificateLifetime = 365 * 24 * time.Hour
@@ -15,23 +15,23 @@ const certificateLifetime = 365 * 24 * time.Hour
 // tls. If they exist from an earlier start, it uses them again.
 func (c *Cluster) certify() error {
 	dir := filepath.Join(c.Dir, "tls")
-	c.ClientFiles = secure.Files{
-		Cert: filepath.Join(dir, "client.crt"), Key: filepath.Join(dir, "client.key"), CA: filepath.Join(dir, secure.AuthorityFile),
+	c.ClientFiles = tlsconf.Files{
+		Cert: filepath.Join(dir, "client.crt"), Key: filepath.Join(dir, "client.key"), CA: filepath.Join(dir, tlsconf.AuthorityFile),
 	}
-	certificates, err := secure.Load(c.ClientFiles)
+	certificates, err := tlsconf.Load(c.ClientFiles)
 	if err != nil {
 		if err := issue(dir); err != nil {
 			return err
 		}
-		if certificates, err = secure.Load(c.ClientFiles); err != nil {
+		if certificates, err = tlsconf.Load(c.ClientFiles); err != nil {
 			return err
 		}
 	}
-	c.tls = certificates.Dialer(secure.Protocols{}, false)
-	c.config.Args = append(c.config.Args, "--tls", secure.Yes, "--tls-auth-clients", secure.Optional, "--tls-ca-cert-file", c.ClientFiles.CA,
+	c.tls = certificates.Dialer(tlsconf.Protocols{}, false)
+	c.config.Args = append(c.config.Args, "--tls", tlsconf.Yes, "--tls-auth-clients", tlsconf.Optional, "--tls-ca-cert-file", c.ClientFiles.CA,
 		"--tls-cert-file", filepath.Join(dir, "node.crt"), "--tls-key-file", filepath.Join(dir, "node.key"))
 	if c.config.Links && !c.config.Namespaces {
-		c.config.Args = append(c.config.Args, "--tls-replication", secure.No) // the proxies must read the handshake
+		c.config.Args = append(c.config.Args, "--tls-replication", tlsconf.No) // the proxies must read the handshake
 	}
 	return nil
 }
@@ -40,7 +40,7 @@ func issue(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	authority, err := secure.NewAuthority(dir)
+	authority, err := tlsconf.NewAuthority(dir)
 	if err != nil {
 		return err
 	}

@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"redoubt/await"
+	"redoubt/admin/monitor"
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
-	"redoubt/monitor"
 	"redoubt/server"
 )
 

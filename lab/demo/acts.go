@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/admin/monitor"
+	"redoubt/admin/screen"
 	"redoubt/lab/cluster"
-	"redoubt/monitor"
-	"redoubt/screen"
 	"redoubt/server"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"charm.land/lipgloss/v2"
 
-	"redoubt/monitor"
-	"redoubt/screen"
+	"redoubt/admin/monitor"
+	"redoubt/admin/screen"
 	"redoubt/server"
 )
 

@@ -14,8 +14,8 @@ import (
 	"charm.land/lipgloss/v2"
 	"github.com/charmbracelet/x/ansi"
 
+	"redoubt/admin/monitor"
 	"redoubt/lab/cluster"
-	"redoubt/monitor"
 	"redoubt/server"
 )
 

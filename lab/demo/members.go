@@ -3,8 +3,8 @@ package demo
 import (
 	"time"
 
+	"redoubt/admin/screen"
 	"redoubt/lab/cluster"
-	"redoubt/screen"
 	"redoubt/server"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"redoubt/monitor"
-	"redoubt/screen"
+	"redoubt/admin/monitor"
+	"redoubt/admin/screen"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"redoubt/admin/monitor"
 	"redoubt/lab/cluster"
-	"redoubt/monitor"
 )
 
 // Config describes the cluster of the demo.

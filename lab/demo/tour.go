@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"redoubt/admin/monitor"
+	"redoubt/admin/screen"
 	"redoubt/lab/cluster"
-	"redoubt/monitor"
-	"redoubt/screen"
 )
 
 const (

@@ -8,10 +8,10 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/admin/monitor"
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/cluster/testprogram"
-	"redoubt/monitor"
 )
 
 // program is built once for all tests.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/resp"
 )
 

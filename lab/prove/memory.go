@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 )
 

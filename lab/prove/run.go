@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 	"redoubt/resp"
 )

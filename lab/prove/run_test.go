@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 	"redoubt/resp"
 )

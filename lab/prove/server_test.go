@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 	"redoubt/resp"
 )

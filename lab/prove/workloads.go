@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 )
 

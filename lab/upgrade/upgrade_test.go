@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/await"
+	"redoubt/internal/await"
 )
 
 // A Version is a release of Redis or Valkey. Its value is the name of its directory among the tools.

@@ -1,0 +1,73 @@
+package monitor
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"redoubt/admin/screen"
+)
+
+// fit formats n in at most width columns. If its digits do not fit, it uses a unit as in 12M.
+func fit(n uint64, width int) string {
+	if digits := screen.Digits(n, width); len(digits) <= width {
+		return digits
+	}
+	return scaled(float64(n), 1000, "kMGTPE")
+}
+
+// scaled formats v with two or three digits and a unit. The first unit is step.
+func scaled(v, step float64, units string) string {
+	switch v /= step; {
+	case v < 9.95:
+		return fmt.Sprintf("%.1f%c", v, units[0])
+	case v < 999.5 || len(units) == 1:
+		return fmt.Sprintf("%.0f%c", v, units[0])
+	}
+	return scaled(v, step, units[1:])
+}
+
+// size formats bytes in at most five columns: 512B, 1.2K, 64M, 930G.
+func size(n int64) string {
+	if n < 1000 {
+		return fmt.Sprintf("%dB", n)
+	}
+	return scaled(float64(n), 1024, "KMGTPE")
+}
+
+// latency formats microseconds in at most five columns. Zero and NaN mean unknown.
+func latency(us float64) string {
+	switch {
+	case !(us > 0):
+		return screen.Unknown
+	case us < 1000:
+		return fmt.Sprintf("%.0fµs", us)
+	case us < 999_500:
+		return scaled(us, 1000, "m") + "s"
+	}
+	return fmt.Sprintf("%.1fs", us/1e6)
+}
+
+// rate formats commands per second in at most nine columns.
+func rate(v float64) string {
+	if math.IsNaN(v) {
+		return screen.Unknown
+	}
+	return fit(uint64(v+0.5), 9)
+}
+
+// duration formats d with at most two units: 5s, 3m20s, 4h05m, 12d3h.
+func duration(d time.Duration) string {
+	s := int64(d.Round(time.Second) / time.Second)
+	switch {
+	case s < 60:
+		return fmt.Sprintf("%ds", max(s, 0))
+	case s < 3600:
+		return fmt.Sprintf("%dm%02ds", s/60, s%60)
+	case s < 86400:
+		return fmt.Sprintf("%dh%02dm", s/3600, s/60%60)
+	case s < 100*86400:
+		return fmt.Sprintf("%dd%dh", s/86400, s/3600%24)
+	}
+	return fmt.Sprintf("%dd", s/86400)
+}

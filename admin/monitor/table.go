@@ -1,0 +1,63 @@
+package monitor
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"redoubt/admin/screen"
+)
+
+// WriteTable writes the output of `redoubt status`: a line for each member, the errors of unreachable
+// members, and a summary.
+func WriteTable(w io.Writer, s *Snapshot) error {
+	rows := [][]string{{"ID", "ADDRESS", "ROLE", "TERM", "LAST", "COMMIT", "APPLIED", "LAG", "UPTIME", "USED", "FREE", "VERSION"}}
+	var notes []string
+	for _, m := range s.Members {
+		rows = append(rows, tableRow(&m))
+		if len(m.SeenBy) > 0 {
+			notes = append(notes, m.name()+": "+m.Error+"; connected to "+strings.Join(m.SeenBy, " and "))
+		} else if m.Figures == nil {
+			notes = append(notes, m.name()+": "+m.Error)
+		}
+	}
+	_, summary := s.Verdict()
+	if f := s.leading(); f != nil {
+		if f.ImportMode {
+			notes = append(notes, "import-mode is on: no key expires or is evicted")
+		}
+		summary += fmt.Sprintf("; %d of %s up, leader %s, term %d, command level %d",
+			s.MembersUp, count(len(s.Members), "member"), cmp.Or(s.Leader, "none"), s.Term, f.CommandLevel)
+	}
+	_, err := fmt.Fprintf(w, "%s\n%s\n", align(rows), strings.Join(append(notes, summary), "\n"))
+	return err
+}
+
+func tableRow(m *Member) []string {
+	row := []string{cmp.Or(m.ID, "?"), m.Addr, m.Role}
+	if m.Figures == nil {
+		return append(row, slices.Repeat([]string{screen.Unknown}, 9)...)
+	}
+	for _, n := range []uint64{m.Term, m.Last, m.Commit, m.Applied, m.Lag} {
+		row = append(row, fmt.Sprint(n))
+	}
+	return append(row, duration(m.uptime()), size(m.DiskUsedBytes), size(int64(m.DiskFreeBytes)), m.Version)
+}
+
+// align makes each column as wide as its widest cell. Words are on the left, figures on the right.
+func align(rows [][]string) (table string) {
+	for _, row := range rows {
+		for i, text := range row {
+			cell := screen.Cell{Text: text, Left: i < 3 || i == len(row)-1}
+			for _, other := range rows {
+				cell.Width = max(cell.Width, utf8.RuneCountInString(other[i]))
+			}
+			row[i] = cell.String()
+		}
+		table += strings.TrimRight(strings.Join(row, "  "), " ") + "\n"
+	}
+	return table
+}

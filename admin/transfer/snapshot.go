@@ -1,0 +1,155 @@
+package transfer
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+
+	"redoubt/fsm/rdb"
+)
+
+// snapshot is an RDB file that was read once and is intact.
+type snapshot struct {
+	file      *io.SectionReader
+	info      map[string]string // its auxiliary fields
+	keys      int64
+	libraries int
+	highestDB int
+	bytes     int64 // of all names and values, without compression
+	long      map[key]longValue
+	// isStandby: the file is from a target of Follow, so its expiries are delayed.
+	isStandby bool
+}
+
+// longValue is what must be known about a value before it is built in parts.
+type longValue struct {
+	content content
+	pending []rdb.StreamID // of all groups, in order
+}
+
+// checkSnapshot reads a whole file. So damage and keys of modules are found before the target
+// changes.
+func (p *process) checkSnapshot(file *io.SectionReader) (*snapshot, error) {
+	s := &snapshot{file: file, long: map[key]longValue{}}
+	err := s.each(func(f *rdb.File, e *rdb.Entry) error {
+		switch s.info = f.Info; {
+		case e == nil:
+		case e.Library != nil:
+			s.libraries++
+		case e.Module != "" && !p.SkipModules:
+			return refuse("the key %q has a value of the module type %s, which redoubt does not have: --skip-modules leaves such keys out", e.Key, e.Module)
+		case e.Value != nil:
+			s.add(e)
+		}
+		return p.step(func() string { return fmt.Sprintf("%3d%%  checking %d keys", s.percent(f), s.keys) })
+	})
+	return s, err
+}
+
+func (s *snapshot) add(e *rdb.Entry) {
+	// The target refuses a short value that is damaged. A long one makes the file fail.
+	c, stream, err := contentOf(e.Value)
+	s.keys++
+	s.isStandby = s.isStandby || e.DB == 0 && string(e.Key) == FollowKey
+	s.highestDB = max(s.highestDB, e.DB)
+	s.bytes += int64(len(e.Key)) + c.bytes
+	if !e.Long() || err != nil {
+		return
+	}
+	long := longValue{content: c}
+	if stream != nil {
+		for _, g := range stream.Groups {
+			for _, p := range g.Pending {
+				long.pending = append(long.pending, p.ID)
+			}
+		}
+		slices.SortFunc(long.pending, rdb.CompareIDs)
+		long.pending = slices.Compact(long.pending)
+	}
+	s.long[key{e.DB, string(e.Key)}] = long
+}
+
+// each calls visit for all entries, and at the end of an intact file once more with nil.
+func (s *snapshot) each(visit func(*rdb.File, *rdb.Entry) error) error {
+	f, err := rdb.OpenFile(io.NewSectionReader(s.file, 0, s.file.Size()))
+	for err == nil {
+		var e *rdb.Entry
+		if e, err = f.Next(); err == nil {
+			err = visit(f, e)
+		} else if err == io.EOF {
+			return visit(f, nil)
+		}
+	}
+	return err
+}
+
+func (s *snapshot) percent(f *rdb.File) int64 { return 100 * int64(f.Offset()) / max(s.file.Size(), 1) }
+
+// spool is a temporary file that is written at its end and read from its beginning.
+type spool struct {
+	file          File
+	read, written int64
+}
+
+func (p *process) newSpool() (*spool, error) {
+	file, err := p.World.TempFile()
+	return &spool{file: file}, spoolError(err)
+}
+
+func spoolError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return refuse("temporary file: %v. Set TMPDIR to a directory with space for the data", err)
+}
+
+func (s *spool) close() { _ = s.file.Close() } // its data is no longer needed
+
+func (s *spool) Write(b []byte) (int, error) {
+	n, err := s.file.WriteAt(b, s.written)
+	s.written += int64(n)
+	return n, spoolError(err)
+}
+
+// errSpoolEmpty: all bytes were read, but more may be written.
+var errSpoolEmpty = errors.New("no more bytes yet")
+
+func (s *spool) Read(b []byte) (int, error) {
+	if s.read == s.written {
+		return 0, errSpoolEmpty
+	}
+	n, err := s.file.ReadAt(b[:min(int64(len(b)), s.written-s.read)], s.read)
+	if s.read += int64(n); s.read == s.written {
+		return n, s.reset()
+	}
+	return n, spoolError(err)
+}
+
+func (s *spool) reset() (err error) {
+	if s.written > chunkBytes {
+		err = s.file.Truncate(0)
+	}
+	s.read, s.written = 0, 0
+	return spoolError(err)
+}
+
+// fill replaces the bytes of a spool by those of r, and shows the progress.
+func (p *process) fill(s *spool, r io.Reader) (*io.SectionReader, error) {
+	err := s.reset()
+	for buffer := make([]byte, 64<<10); err == nil; {
+		n, readErr := r.Read(buffer)
+		switch _, err = s.Write(buffer[:n]); {
+		case err != nil:
+		case readErr == io.EOF:
+			return io.NewSectionReader(s.file, 0, s.written), nil
+		case readErr != nil:
+			err = classify(readErr)
+		default:
+			err = p.step(func() string { return "received " + megabytes(s.written) })
+		}
+	}
+	return nil, err
+}
+
+func megabytes(bytes int64) string { return fmt.Sprintf("%.1f MB", float64(bytes)/(1<<20)) }

@@ -1,0 +1,205 @@
+package acl
+
+import (
+	"slices"
+
+	"redoubt/internal/glob"
+)
+
+// Request is a command that a user wants to run.
+type Request struct {
+	Command  int // its number in the Catalog
+	Args     [][]byte
+	Keys     []Key
+	Channels []Channel
+}
+
+// Key is an argument that is a key, and how the command uses this key.
+type Key struct {
+	At     int // position in Request.Args
+	Access Access
+}
+
+// Channel is an argument that is a channel or a pattern of channels.
+type Channel struct {
+	At      int
+	Pattern bool
+}
+
+// Reason says why a command is denied. If several selectors deny it for different reasons, the
+// highest one is reported.
+type Reason uint8
+
+const (
+	Allowed Reason = iota
+	NoCommand
+	NoKey
+	NoChannel
+	TooManySteps // too many comparisons of keys with rules
+	NoUser       // the user was deleted
+)
+
+// Denial says why a user may not run a command. The zero Denial means that the command is
+// allowed.
+type Denial struct {
+	Reason Reason
+	At     int    // position of the denied key or channel
+	Needed string // the denied command, if it is another than the one that was sent
+	User   string // its name
+}
+
+// maxSteps limits the comparisons with rules for one command. They may take about a tenth of a
+// second, during which the node applies nothing else.
+const maxSteps = 1 << 22
+
+// MayAll reports whether the user may run everything, so that no checks are needed.
+func (u *User) MayAll() bool {
+	for _, s := range u.selectors {
+		if s.allKeys && s.allChannels && len(s.rules) == 1 && s.rules[0] == everything {
+			return true
+		}
+	}
+	return false
+}
+
+// MayHear reports whether the user may subscribe to a channel or to a pattern of channels.
+func (u *User) MayHear(name []byte, isPattern bool) bool {
+	steps := maxSteps
+	return slices.ContainsFunc(u.selectors, func(s *selector) bool {
+		return s.allChannels || s.allowsChannel(name, isPattern, &steps)
+	})
+}
+
+// Check decides whether a user may run a command. nil is a deleted user, which may run nothing.
+func (u *Users) Check(user *User, r *Request) Denial {
+	d, _ := u.CheckCounting(user, r)
+	return d
+}
+
+// CheckCounting is Check, and also returns the number of comparisons with rules.
+func (u *Users) CheckCounting(user *User, r *Request) (_ Denial, comparisons int) {
+	if user == nil {
+		return Denial{Reason: NoUser}, 0
+	}
+	denial, steps := Denial{Reason: NoCommand}, maxSteps
+	for _, s := range user.selectors {
+		d := s.check(u.catalog, r, &steps)
+		if d.Reason == Allowed || d.Reason == TooManySteps {
+			return d, min(maxSteps-steps, maxSteps)
+		}
+		if d.Reason > denial.Reason || d.Reason == denial.Reason && d.At > denial.At {
+			denial = d
+		}
+	}
+	denial.User = user.Name
+	return denial, maxSteps - steps
+}
+
+// ReadsAllKeys reports whether the user may run a command that reads keys that are not among
+// its arguments.
+func (u *Users) ReadsAllKeys(user *User, r *Request) bool {
+	if user == nil {
+		return false
+	}
+	steps := maxSteps
+	for _, s := range user.selectors {
+		if s.readsAll() && s.check(u.catalog, r, &steps).Reason == Allowed {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *selector) readsAll() bool {
+	for i := range s.keys {
+		if k := &s.keys[i]; k.access&Read != 0 && string(k.text) == "*" {
+			return true
+		}
+	}
+	return s.allKeys
+}
+
+func (s *selector) check(c *Catalog, r *Request, steps *int) Denial {
+	if !s.commands.has(r.Command) && !c.open.has(r.Command) && !s.allowsFirstArg(c, r) {
+		return Denial{Reason: NoCommand}
+	}
+	if !s.allKeys {
+		for _, key := range r.Keys {
+			if !s.allowsKey(r.Args[key.At], key.Access, steps) {
+				return denied(NoKey, key.At, *steps)
+			}
+		}
+	}
+	if !s.allChannels {
+		for _, channel := range r.Channels {
+			if !s.allowsChannel(r.Args[channel.At], channel.Pattern, steps) {
+				return denied(NoChannel, channel.At, *steps)
+			}
+		}
+	}
+	return Denial{}
+}
+
+func denied(why Reason, at, steps int) Denial {
+	if steps < 0 {
+		why = TooManySteps
+	}
+	return Denial{Reason: why, At: at}
+}
+
+func (s *selector) allowsFirstArg(c *Catalog, r *Request) bool {
+	for _, allowed := range s.firstArgs {
+		if allowed.command == r.Command && len(r.Args) > 1 && equalFold(r.Args[1], allowed.text) {
+			return true
+		}
+	}
+	return false
+}
+
+// equalFold compares arg with a lower-case text, ignoring case.
+func equalFold(arg []byte, lower string) bool {
+	if len(arg) != len(lower) {
+		return false
+	}
+	for i, b := range arg {
+		if 'A' <= b && b <= 'Z' {
+			b += 'a' - 'A'
+		}
+		if b != lower[i] {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *selector) allowsKey(key []byte, access Access, steps *int) bool {
+	for i := range s.keys {
+		if k := &s.keys[i]; k.access&access == access && k.matches(key, steps) {
+			return true
+		}
+	}
+	return false
+}
+
+// allowsChannel reports whether a rule allows a channel. A subscription to a pattern needs a
+// rule with exactly the same pattern.
+func (s *selector) allowsChannel(name []byte, isPattern bool, steps *int) bool {
+	for i := range s.channels {
+		p := &s.channels[i]
+		if isPattern && p.is(name) || !isPattern && p.matches(name, steps) {
+			return true
+		}
+	}
+	return false
+}
+
+// matches returns false if there are no steps left.
+func (p *pattern) matches(text []byte, steps *int) bool {
+	const bytesPerStep = 16
+	cost := len(p.text) + len(text)
+	if p.stars > 1 {
+		cost = len(p.text) * len(text)
+	}
+	*steps -= 1 + cost/bytesPerStep
+	return *steps >= 0 && glob.Match(p.text, text)
+}

@@ -1,0 +1,87 @@
+package acl
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+
+	"redoubt/internal/wire"
+)
+
+// AppendTo appends the encoding for Restore. Numbers are unsigned varints; a text is its length
+// and its bytes. The encoding is: changes, last ID, number of users, and for each user the
+// output of appendModifiers.
+func (u *Users) AppendTo(dst []byte) []byte {
+	dst = binary.AppendUvarint(dst, u.changes)
+	dst = binary.AppendUvarint(dst, u.lastID)
+	dst = binary.AppendUvarint(dst, uint64(len(u.sorted)))
+	for _, user := range u.sorted {
+		dst = appendModifiers(dst, user, (*selector).exact)
+	}
+	return dst
+}
+
+// appendModifiers appends the ID and the name of a user, the number of modifiers, and the
+// modifiers.
+func appendModifiers(dst []byte, u *User, rules func(*selector) []string) []byte {
+	modifiers := u.describe(rules)
+	dst = binary.AppendUvarint(dst, u.ID)
+	dst = wire.AppendSized(dst, u.Name)
+	dst = binary.AppendUvarint(dst, uint64(len(modifiers)))
+	for _, m := range modifiers {
+		dst = wire.AppendSized(dst, m)
+	}
+	return dst
+}
+
+// Restore is the inverse of AppendTo.
+func Restore(b []byte, c *Catalog) (*Users, error) {
+	r, u := wire.Decoder{Rest: b}, New(c)
+	changes, lastID, count := r.Uvarint(), r.Uvarint(), r.Uvarint()
+	e, users, seen := u.editor(Options{Level: math.MaxUint64}), []*User(nil), map[uint64]bool{}
+	for range min(count, uint64(len(b))) {
+		id, name := r.Uvarint(), string(r.Sized())
+		modifiers := make([]string, min(r.Uvarint(), uint64(len(r.Rest))))
+		for i := range modifiers {
+			modifiers[i] = string(r.Sized())
+		}
+		if id > lastID || (id == 0) != (name == DefaultUser) || seen[id] {
+			return nil, errRead
+		}
+		user, errText := e.modify(e.newUser(name, id), repaired(modifiers))
+		if errText != "" {
+			return nil, fmt.Errorf("acl: user %q: %s", name, errText)
+		}
+		seen[id] = true
+		users = append(users, user)
+	}
+	u = u.with(users...)
+	if r.Failed || len(r.Rest) > 0 || uint64(len(u.sorted)) != count {
+		return nil, errRead
+	}
+	u.changes, u.lastID = changes, lastID
+	return u, nil
+}
+
+// repaired corrects the rules that the preview has written: a ~* beside other patterns was readWriteAll.
+func repaired(rules []string) []string {
+	all, patterns := -1, 0
+	for i, rule := range rules {
+		switch {
+		case strings.HasPrefix(rule, "(") && strings.HasSuffix(rule, ")"):
+			rules[i] = "(" + strings.Join(repaired(words(strings.TrimLeft(rule[:len(rule)-1], "("))), " ") + ")"
+		case rule == "~*":
+			all = i
+		case strings.HasPrefix(rule, "~"), strings.HasPrefix(rule, "%"):
+			patterns++
+		}
+	}
+	if all >= 0 && patterns > 0 {
+		rules[all] = readWriteAll
+	}
+	return rules
+}
+
+var errRead = errors.New("acl: invalid encoding of the users")

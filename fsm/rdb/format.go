@@ -1,0 +1,95 @@
+package rdb
+
+import (
+	"hash/crc64"
+
+	"redoubt/fsm/keyspace"
+)
+
+// The first byte of a payload: the type of the value and its form.
+const (
+	formString       = 0
+	formList         = 1
+	formSet          = 2
+	formSortedSet    = 3 // scores are decimal strings
+	formHash         = 4
+	formSortedSet2   = 5 // scores are binary
+	formHashZipmap   = 9
+	formListZiplist  = 10
+	formSetIntset    = 11
+	formZsetZiplist  = 12
+	formHashZiplist  = 13
+	formQuicklist    = 14 // a list of ziplists
+	formStream       = 15
+	formHashListpack = 16
+	formZsetListpack = 17
+	formQuicklist2   = 18 // a list of listpacks and large elements
+	formStream2      = 19 // with the number of entries ever added
+	formSetListpack  = 20
+	formStream3      = 21 // with the time at which a consumer last received an entry
+	formHashValkey   = 22 // fields can expire, as in Valkey 9
+	formHashExpiring = 24 // fields can expire
+	formHashTriples  = 25 // the same in a listpack
+	formStream4      = 26 // with the IDs by which XADD IDMP finds repetitions
+	formStream5      = 27 // with the pending entries that XNACK has taken from their consumers
+
+	formLibrary = 245 // the code of a library of functions
+)
+
+var kinds = map[byte]keyspace.Kind{
+	formString: keyspace.String,
+	formList:   keyspace.List, formListZiplist: keyspace.List, formQuicklist: keyspace.List, formQuicklist2: keyspace.List,
+	formSet: keyspace.Set, formSetIntset: keyspace.Set, formSetListpack: keyspace.Set,
+	formSortedSet: keyspace.SortedSet, formSortedSet2: keyspace.SortedSet, formZsetZiplist: keyspace.SortedSet, formZsetListpack: keyspace.SortedSet,
+	formHash: keyspace.Hash, formHashZipmap: keyspace.Hash, formHashZiplist: keyspace.Hash, formHashListpack: keyspace.Hash,
+	formHashExpiring: keyspace.Hash, formHashTriples: keyspace.Hash, formHashValkey: keyspace.Hash,
+	formStream: keyspace.Stream, formStream2: keyspace.Stream, formStream3: keyspace.Stream,
+}
+
+// kindOf also knows the forms that only files and newer payloads have. Open does not accept them,
+// because RESTORE must do the same in all versions of redoubt.
+func kindOf(form byte) (keyspace.Kind, bool) {
+	if isNewStream(form) {
+		return keyspace.Stream, true
+	}
+	kind, ok := kinds[form]
+	return kind, ok
+}
+
+func isNewStream(form byte) bool { return form == formStream4 || form == formStream5 }
+
+const (
+	// writtenVersion is the version of Redis 7.0. Older versions cannot read the streams that this
+	// package writes.
+	writtenVersion = 10
+	// activeTimeVersion is the version of Redis 7.2, which has formStream3.
+	activeTimeVersion = 11
+	// newestVersion is the version of Redis 7.4 and 8.0, in which hash fields can expire.
+	newestVersion = 12
+	// valkeyVersion is the version of Valkey 9.
+	valkeyVersion = 80
+	footBytes     = 2 + 8
+)
+
+// The two highest bits of a length's first byte say how long the length is. If both are set, an encoded
+// string follows, and the other bits name its encoding.
+const (
+	length14Bits = 0x40
+	length32Bits = 0x80
+	length64Bits = 0x81
+	encodedText  = 0xc0
+
+	textInt8  = 0
+	textInt16 = 1
+	textInt32 = 2
+	textLZF   = 3
+)
+
+// jones is the polynomial of the checksum, with its bits reversed.
+var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
+
+// checksum is a CRC-64 without the inversions that package crc64 makes at the start and the end.
+func checksum(b []byte) uint64 { return addToChecksum(0, b) }
+
+// addToChecksum returns the checksum of b after bytes whose checksum is sum.
+func addToChecksum(sum uint64, b []byte) uint64 { return ^crc64.Update(^sum, jones, b) }

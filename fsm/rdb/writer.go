@@ -1,0 +1,105 @@
+package rdb
+
+import (
+	"encoding/binary"
+	"iter"
+	"math"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/internal/bigbytes"
+)
+
+// Writer writes a payload. Begin with the method for the type, add exactly the announced number of
+// items, and end with Payload.
+type Writer struct {
+	b        []byte
+	version  uint16 // minimum version of the format
+	earliest int64  // earliest expiry of the fields of a hash
+	key      []byte // in a file: key of the next value
+	file     *output
+
+	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
+}
+
+// String writes a string value of n bytes, which come in pieces.
+func (w *Writer) String(n int, pieces iter.Seq[[]byte]) {
+	w.form(formString)
+	w.number(uint64(n))
+	for piece := range pieces {
+		w.append(piece)
+	}
+}
+
+// Collection begins a list, set, sorted set or hash with n items. An item is one Text; for a hash,
+// two Texts; for a sorted set, a Text and a Score.
+func (w *Writer) Collection(kind keyspace.Kind, n int) {
+	w.form(map[keyspace.Kind]byte{keyspace.List: formList, keyspace.Set: formSet, keyspace.SortedSet: formSortedSet2, keyspace.Hash: formHash}[kind])
+	w.number(uint64(n))
+}
+
+// ExpiringHash begins a hash with n fields, some of which expire. earliestMs is the first expiry.
+// The caller writes Expiry before each field.
+func (w *Writer) ExpiringHash(n int, earliestMs int64) {
+	w.version, w.earliest = newestVersion, earliestMs
+	w.form(formHashExpiring)
+	w.uint64(uint64(earliestMs))
+	w.number(uint64(n))
+}
+
+// Expiry writes the Unix time in ms at which the next field expires; 0 means never.
+func (w *Writer) Expiry(atMs int64) {
+	if atMs > 0 {
+		atMs += 1 - w.earliest
+	}
+	w.number(uint64(atMs))
+}
+
+// Text writes a string.
+func (w *Writer) Text(text []byte) {
+	w.number(uint64(len(text)))
+	w.append(text)
+}
+
+// Score writes the score of a member.
+func (w *Writer) Score(score float64) { w.uint64(math.Float64bits(score)) }
+
+// Len returns the current length of the payload; for a file, the number of bytes not yet passed to
+// send.
+func (w *Writer) Len() int { return len(w.b) }
+
+// Payload ends the payload and returns it.
+func (w *Writer) Payload() []byte {
+	w.append(binary.LittleEndian.AppendUint16(nil, max(w.version, writtenVersion)))
+	w.uint64(checksum(w.b))
+	return w.b
+}
+
+// form writes the type of a value. In a file the key follows it.
+func (w *Writer) form(form byte) {
+	w.byte(form)
+	if w.file != nil {
+		w.Text(w.key)
+	}
+}
+
+func (w *Writer) append(b []byte) {
+	if w.file != nil {
+		b = w.fill(b)
+	}
+	w.b = bigbytes.Append(w.b, b)
+}
+func (w *Writer) byte(b byte)     { w.append([]byte{b}) }
+func (w *Writer) uint64(n uint64) { w.append(binary.LittleEndian.AppendUint64(nil, n)) }
+
+func (w *Writer) number(n uint64) {
+	switch {
+	case n < length14Bits:
+		w.byte(byte(n))
+	case n < 1<<14:
+		w.append([]byte{length14Bits | byte(n>>8), byte(n)})
+	case n <= math.MaxUint32:
+		w.append(binary.BigEndian.AppendUint32([]byte{length32Bits}, uint32(n)))
+	default:
+		w.append(binary.BigEndian.AppendUint64([]byte{length64Bits}, n))
+	}
+}

@@ -1,0 +1,214 @@
+package script
+
+import (
+	"fmt"
+	"math"
+	"unsafe"
+
+	"redoubt/fsm/script/library"
+	"redoubt/fsm/script/lua"
+	"redoubt/fsm/script/number"
+	"redoubt/resp"
+)
+
+// environment is a Lua machine with the globals of Redis. All scripts share one environment.
+// Each library has its own.
+type environment struct {
+	lua     *lua.Machine
+	convert lua.Value // converts its argument to a reply and appends it to run.reply
+	run     run
+	hidden  *lua.Table // the globals that a library cannot use while it loads
+	args    [][]byte   // of redis.call; kept to reuse the memory
+	numbers []byte     // the digits of the arguments that are numbers
+}
+
+// run is one call of a script or function.
+type run struct {
+	host        Host
+	limit       int64 // of instructions
+	proto       int   // of the client
+	scriptProto int   // of the replies that redis.call gives
+	random      random
+	reply       []byte
+}
+
+func newEnvironment() *environment {
+	e := &environment{lua: lua.New()}
+	library.Add(e.lua)
+	// pcall is made again because scripts can print its number and those of the objects after it.
+	e.setFunction(e.lua.Globals(), "pcall", lua.Pcall)
+	e.addRandom(e.lua.Globals().GetString("math").AsTable())
+	e.addClock()
+	e.convert = e.lua.NewFunction(func(c *lua.Call) {
+		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto, host: e.run.host}
+		w.value(c.Arg(1), 0)
+		e.run.reply = w.dst
+	})
+	return e
+}
+
+// addClock adds os.clock, which newer releases of Redis have. A real clock would differ between
+// nodes, so the time is computed from the number of executed instructions.
+func (e *environment) addClock() {
+	const instructionsPerSecond = 100_000_000
+	t := e.lua.NewTable(0, 1)
+	e.setFunction(t, "clock", func(c *lua.Call) {
+		c.Push(lua.Number(float64(e.run.limit-e.lua.InstructionsLeft()) / instructionsPerSecond))
+	})
+	e.lua.Globals().SetString("os", t.Value())
+}
+
+func (e *environment) start(limits Limits, host Host, proto int) {
+	e.lua.Start(lua.Run, limits)
+	e.run = run{host: host, limit: limits.Instructions, proto: proto, scriptProto: 2}
+}
+
+// list returns a table of strings.
+func (e *environment) list(texts [][]byte) lua.Value {
+	t := e.lua.NewTable(len(texts), 0)
+	for i, text := range texts {
+		t.SetInt(i+1, e.lua.NewString(text))
+	}
+	return t.Value()
+}
+
+// setArguments sets KEYS and ARGV.
+func (e *environment) setArguments(keys, args lua.Value) {
+	globals := e.lua.Globals()
+	globals.SetReadonly(false)
+	globals.SetString("KEYS", keys)
+	globals.SetString("ARGV", args)
+	globals.SetReadonly(true)
+}
+
+// openToScripts adds the globals that scripts of EVAL use.
+func (e *environment) openToScripts() {
+	t := e.redisTable()
+	e.setFunction(t, "breakpoint", func(c *lua.Call) { c.Push(lua.False) })
+	e.setFunction(t, "debug", func(*lua.Call) {})
+	e.setFunction(t, "replicate_commands", func(c *lua.Call) { c.Push(lua.True) })
+	e.lua.Globals().SetString("redis", t.Value())
+	e.protect()
+	e.setArguments(lua.False, lua.False)
+}
+
+// openToLoading leaves only the table redis, with the functions that a loading library may
+// call.
+func (e *environment) openToLoading(l *Library) {
+	globals := e.lua.Globals()
+	e.hidden = e.lua.NewTable(0, 64)
+	for name, v := range globals.All {
+		e.hidden.Set(name, v)
+		globals.Set(name, lua.Nil)
+	}
+	t := e.lua.NewTable(0, 8)
+	e.addLogAndVersion(t)
+	e.setFunction(t, "register_function", l.register)
+	t.SetMetatable(e.failingIndex())
+	globals.SetString("redis", t.Value())
+	e.protect()
+}
+
+// openToFunctions adds the globals that functions use when they run.
+func (e *environment) openToFunctions() {
+	globals := e.lua.Globals()
+	globals.SetReadonly(false)
+	for name, v := range e.hidden.All {
+		globals.Set(name, v)
+	}
+	globals.SetString("redis", e.redisTable().Value())
+	e.hidden = nil
+	e.protect()
+}
+
+// protect makes the globals and all tables in them readonly. Reading an unknown global is then
+// an error.
+func (e *environment) protect() {
+	globals := e.lua.Globals()
+	for _, v := range globals.All {
+		if t := v.AsTable(); t != nil && t != globals {
+			t.SetReadonly(true)
+		}
+	}
+	if json := globals.GetString("cjson").AsTable(); json != nil {
+		e.lua.Watch(json.GetString("encode")) // encode holds the settings, which scripts can change
+	}
+	if globals.Metatable() == nil {
+		globals.SetMetatable(e.failingIndex())
+	}
+	globals.SetReadonly(true)
+}
+
+// failingIndex returns a metatable that makes reading a missing field an error.
+func (e *environment) failingIndex() *lua.Table {
+	meta := e.lua.NewTable(0, 1)
+	meta.SetString("__index", e.lua.NewFunction(func(c *lua.Call) {
+		name, ok := c.Arg(2).ToString()
+		if !ok {
+			c.Errorf("Second argument to luaProtectedTableError must be a string or number")
+		}
+		c.Errorf("Script attempted to access nonexistent global variable '%s'", name)
+	}))
+	meta.SetReadonly(true)
+	return meta
+}
+
+// commandArguments returns the arguments of redis.call or redis.pcall, or the text of an error.
+// The arguments are valid until the next call of commandArguments.
+func (e *environment) commandArguments(c *lua.Call) (args [][]byte, errText string) {
+	if c.Count() == 0 {
+		return nil, "Please specify at least one argument for this redis lib call"
+	}
+	e.args, e.numbers = e.args[:0], e.numbers[:0]
+	for i := range c.Count() {
+		v := c.Arg(i + 1)
+		if s, ok := v.AsString(); ok {
+			e.args = append(e.args, lend(s))
+			e.lua.Charge(len(s) / 16)
+			continue
+		}
+		f, ok := v.AsNumber()
+		if !ok {
+			return nil, "Lua redis lib command arguments must be strings or integers"
+		}
+		start := len(e.numbers)
+		e.numbers = e.appendArgument(e.numbers, f) // if numbers grows, earlier arguments keep the old memory
+		e.lua.Surcharge(len(e.numbers) - start)
+		e.args = append(e.args, e.numbers[start:len(e.numbers):len(e.numbers)])
+	}
+	return e.args, ""
+}
+
+// appendArgument appends a number as an argument of a command.
+func (e *environment) appendArgument(dst []byte, f float64) []byte {
+	switch {
+	case e.run.host.IsRedis70() || math.IsNaN(f): // NaN keeps its sign
+		return number.AppendExact(dst, f)
+	case f == 0: // -0 loses its sign
+		return append(dst, '0')
+	}
+	return resp.AppendFloat(dst, f)
+}
+
+// numberArgument converts a value like tonumber. It charges for long texts.
+func numberArgument(c *lua.Call, i int) (float64, bool) {
+	if s, ok := c.Arg(i).AsString(); ok {
+		c.Machine().Charge(len(s))
+		c.Machine().Surcharge(number.ParseCost(s))
+	}
+	return c.Arg(i).ToNumber()
+}
+
+// lend returns the bytes of a string without a copy. The caller must not change them.
+func lend(s string) []byte {
+	if s == "" {
+		return []byte{}
+	}
+	return unsafe.Slice(unsafe.StringData(s), len(s))
+}
+
+// fail ends the script with an error that has the form of a command's error: it begins with a
+// code.
+func fail(c *lua.Call, format string, args ...any) {
+	c.Throw(errorTable(c.Machine(), "ERR "+fmt.Sprintf(format, args...)))
+}

@@ -1,0 +1,176 @@
+package script
+
+import (
+	"bytes"
+	"errors"
+	"strings"
+
+	"redoubt/fsm/script/lua"
+	"redoubt/resp"
+)
+
+// Library is a loaded library of functions. It belongs to the Machine that loaded it.
+type Library struct {
+	Name      string
+	Engine    string
+	Code      []byte // the source text that Load received
+	Functions []Function
+	// LoadInstructions is the number of instructions that loading the library took.
+	LoadInstructions int64
+	// MemoryBytes estimates what the library keeps while it is loaded. It depends only on Code.
+	MemoryBytes int64
+
+	loaded *environment // nil if the library must be loaded again before the next call
+}
+
+// Function describes one function of a library.
+type Function struct {
+	Name           string
+	Description    string
+	HasDescription bool
+	Flags          Flags
+	callback       lua.Value
+}
+
+// function returns the function with a name, or nil.
+func (l *Library) function(name string) *Function {
+	for i := range l.Functions {
+		if l.Functions[i].Name == name {
+			return &l.Functions[i]
+		}
+	}
+	return nil
+}
+
+// Load runs the code of a library, which registers its functions. The text of the error is
+// meant for the client. The library keeps code, so the caller must not change it.
+func (m *Machine) Load(code []byte) (*Library, error) { return m.newLibrary(code, false) }
+
+// LoadNew is Load for a library that may still be refused. For surcharges see Limits. The result does
+// not stay loaded and has no descriptions, so the caller may keep many.
+func (m *Machine) LoadNew(code []byte, surcharges bool) (*Library, error) {
+	l, err := m.newLibrary(code, surcharges)
+	if err != nil {
+		return nil, err
+	}
+	l.loaded = nil
+	for i, f := range l.Functions {
+		l.Functions[i] = Function{Name: f.Name, Flags: f.Flags}
+	}
+	return l, nil
+}
+
+func (m *Machine) newLibrary(code []byte, surcharges bool) (*Library, error) {
+	m.loading = 0
+	l, source, errText := libraryHead(code)
+	if errText != "" {
+		return nil, errors.New(errText)
+	}
+	if err := m.load(l, source, surcharges); err != nil {
+		return nil, err
+	}
+	if len(l.Functions) == 0 {
+		return nil, errors.New(resp.ErrLibraryWithoutFunction)
+	}
+	return l, nil
+}
+
+// LibraryName returns the name that the first line of a library declares. The text of the error
+// is meant for the client.
+func LibraryName(code []byte) (string, error) {
+	l, _, errText := libraryHead(code)
+	if errText != "" {
+		return "", errors.New(errText)
+	}
+	return l.Name, nil
+}
+
+// libraryHead reads the line #!lua name=…, and returns the text after it.
+func libraryHead(code []byte) (l *Library, source []byte, errText string) {
+	words, source, found, ok := splitShebang(code)
+	switch {
+	case !found:
+		return nil, nil, resp.ErrLibraryNoMetadata
+	case !ok || len(words) == 0:
+		return nil, nil, resp.ErrLibraryMetadata
+	}
+	l = &Library{Engine: "LUA", Code: code}
+	hasName := false
+	for _, word := range words[1:] {
+		const option = "name="
+		if len(word) < len(option) || !strings.EqualFold(string(word[:len(option)]), option) {
+			return nil, nil, resp.LibraryOption(word)
+		}
+		if hasName {
+			return nil, nil, resp.ErrLibraryNameTwice
+		}
+		l.Name, hasName = string(word[len(option):]), true
+	}
+	engine := bytes.TrimPrefix(words[0], []byte("#!"))
+	switch {
+	case !hasName:
+		return nil, nil, resp.ErrLibraryNoName
+	case !isFunctionName(l.Name):
+		return nil, nil, resp.ErrLibraryName
+	case !strings.EqualFold(string(engine), l.Engine):
+		return nil, nil, resp.LibraryEngine(engine)
+	}
+	return l, source, ""
+}
+
+// isFunctionName reports whether name is valid for a function or a library.
+func isFunctionName(name string) bool {
+	for _, c := range []byte(name) {
+		if isLetterOrDigit := '0' <= c && c <= '9' || 'a' <= c|0x20 && c|0x20 <= 'z'; !isLetterOrDigit && c != '_' {
+			return false
+		}
+	}
+	return name != ""
+}
+
+// load runs the source in a new environment and sets the functions of the library.
+func (m *Machine) load(l *Library, source []byte, surcharges bool) error {
+	e := newEnvironment()
+	l.Functions, l.loaded = nil, nil
+	e.openToLoading(l)
+	limits := loadLimits
+	limits.Surcharges = surcharges
+	e.lua.Start(lua.Load, limits)
+	defer func() { m.loading = loadLimits.Instructions - e.lua.InstructionsLeft() }()
+	code, err := e.lua.Compile("@user_function", string(source))
+	if err != nil {
+		return errors.New(resp.LibrarySyntax(err.Error()))
+	}
+	if _, err := e.lua.Call(e.lua.Load(code)); err != nil {
+		return errors.New(resp.LibraryFailed(plainErrorText(err)))
+	}
+	l.LoadInstructions = loadLimits.Instructions - e.lua.InstructionsLeft()
+	l.MemoryBytes = e.lua.MemoryBytes()
+	e.openToFunctions()
+	for _, f := range l.Functions {
+		e.lua.Watch(f.callback)
+	}
+	l.loaded = e
+	return nil
+}
+
+// CallFunction calls a function of a library. It works like Run. The function must exist.
+func (m *Machine) CallFunction(l *Library, name string, keys, args [][]byte, host Host, proto int, dst []byte) ([]byte, error) {
+	if l.loaded == nil {
+		_, source, _ := libraryHead(l.Code)
+		if err := m.load(l, source, false); err != nil {
+			panic("script: a library does not load again: " + err.Error())
+		}
+	}
+	e := l.loaded
+	e.start(m.limits, host, proto)
+	dst, err := e.reply(name, dst, func() (lua.Value, []lua.Value) {
+		return l.function(name).callback, []lua.Value{e.list(keys), e.list(args)}
+	})
+	m.left = e.lua.InstructionsLeft()
+	if e.lua.Touched() {
+		l.loaded = nil // the call changed a variable of the library; it pays for loading the library again
+		m.left = max(0, m.left-l.LoadInstructions)
+	}
+	return dst, err
+}

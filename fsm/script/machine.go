@@ -1,0 +1,156 @@
+package script
+
+import (
+	"errors"
+	"fmt"
+
+	"redoubt/fsm/script/lua"
+	"redoubt/resp"
+)
+
+// Host is the server, as a script sees it.
+type Host interface {
+	// Call runs a command and returns its reply in RESP2 or RESP3. Errors are replies, too,
+	// also for an unknown command or one that scripts must not call. Call must not change or
+	// keep args. The reply must stay unchanged until the next Call.
+	//
+	// left is the number of instructions that the script may still execute. instructions is the
+	// cost of the command, as a number of instructions that take the same time.
+	Call(args [][]byte, proto int, left int64) (reply []byte, instructions int64)
+
+	// MayCall reports whether the user may run a command, and whether the command exists.
+	// instructions is the cost of the check.
+	MayCall(args [][]byte) (allowed, exists bool, instructions int64)
+
+	// Log handles redis.log. The level is one of LogDebug to LogWarning.
+	Log(level int, message string)
+
+	// Seed returns the seed of math.random. It is called when a script first needs a random
+	// number, and must return the same value on all nodes.
+	Seed() uint32
+
+	// IsRedis70 reports whether scripts must get the numbers and texts of Redis 7.0, and not
+	// those of 7.2.
+	IsRedis70() bool
+}
+
+// The levels of Host.Log.
+const (
+	LogDebug = iota
+	LogVerbose
+	LogNotice
+	LogWarning
+)
+
+// Machine runs scripts. It belongs to one goroutine.
+type Machine struct {
+	limits  Limits
+	left    int64        // see InstructionsLeft
+	loading int64        // see LoadInstructions
+	scripts *environment // nil if the next script needs a new environment
+}
+
+// New returns a Machine that applies the limits to scripts and functions.
+func New(limits Limits) *Machine { return &Machine{limits: limits} }
+
+// Program is a compiled script. It never changes.
+type Program struct {
+	// Flags are the flags that its first line declares.
+	Flags Flags
+	sha   string
+	code  *lua.Program
+}
+
+// Compile compiles the script with this SHA1. The text of the error is meant for the client.
+func (m *Machine) Compile(sha string, body []byte) (*Program, error) {
+	flags, source, errText := scriptFlags(body)
+	if errText != "" {
+		return nil, errors.New(errText)
+	}
+	e := m.environment()
+	e.lua.Start(lua.Run, compileLimits)
+	code, err := e.lua.Compile("@user_script", string(source))
+	if err != nil {
+		return nil, errors.New(resp.ScriptSyntax(err.Error()))
+	}
+	return &Program{Flags: flags, sha: sha, code: code}, nil
+}
+
+// environment returns the environment of scripts.
+func (m *Machine) environment() *environment {
+	if m.scripts == nil {
+		m.scripts = newEnvironment()
+		m.scripts.openToScripts()
+	}
+	return m.scripts
+}
+
+// Run runs a script for a client that uses the protocol version proto, and appends one reply to
+// dst. An error of the script is a reply.
+//
+// Run returns an error, a *lua.OverLimit, only if the script passed a limit. Then dst is
+// unchanged, and the caller must undo the writes of the script.
+func (m *Machine) Run(p *Program, keys, args [][]byte, host Host, proto int, dst []byte) ([]byte, error) {
+	e := m.environment()
+	e.start(m.limits, host, proto)
+	dst, err := e.reply(p.sha, dst, func() (lua.Value, []lua.Value) {
+		e.setArguments(e.list(keys), e.list(args))
+		return e.lua.Load(p.code), nil
+	})
+	e.setArguments(lua.False, lua.False) // release KEYS and ARGV: they may be long
+	m.left = e.lua.InstructionsLeft()
+	if e.lua.Touched() {
+		m.scripts = nil // the script changed the settings of cjson, the only state that it can change
+	}
+	return dst, err
+}
+
+// reply appends the result of a function, or its error. prepare returns the function and its
+// arguments. It runs inside reply because it may pass the limits, too.
+func (e *environment) reply(name string, dst []byte, prepare func() (f lua.Value, args []lua.Value)) ([]byte, error) {
+	defer func() { e.run = run{} }()
+	var f lua.Value
+	var args, results []lua.Value
+	err := e.lua.Protect(func() { f, args = prepare() })
+	if err == nil {
+		results, err = e.lua.Call(f, args...)
+	}
+	if err == nil {
+		result := lua.Nil
+		if len(results) > 0 {
+			result = results[0]
+		}
+		e.run.reply = dst
+		_, err = e.lua.Call(e.convert, result)
+	}
+	var failure *lua.Error
+	if errors.As(err, &failure) {
+		return resp.AppendError(dst, errorText(failure, name)), nil
+	}
+	if err != nil {
+		return dst, err
+	}
+	return e.run.reply, nil
+}
+
+// errorText returns the text that the client gets for an uncaught error.
+func errorText(e *lua.Error, name string) string {
+	if e.Line < 0 {
+		return plainErrorText(e)
+	}
+	return fmt.Sprintf("%s script: %s, on %s:%d.", plainErrorText(e), name, e.Source, e.Line)
+}
+
+// plainErrorText returns the text of an error without its position. If the error is a table,
+// the text is in its field err.
+func plainErrorText(err error) string {
+	var e *lua.Error
+	if !errors.As(err, &e) || e.Value.AsTable() == nil {
+		return "ERR " + err.Error()
+	}
+	text, ok := e.Value.AsTable().GetString("err").ToString()
+	if !ok {
+		return "ERR unknown error"
+	}
+	return text
+}

@@ -1,0 +1,70 @@
+package bigbytes
+
+import "slices"
+
+// maxBytes is copied at once. This usually takes well below a millisecond, and a few
+// milliseconds if the kernel is slow to provide new memory.
+const maxBytes = 256 << 10
+
+// IsLong reports whether b is longer than one piece. Then it is worth some work to avoid a copy.
+func IsLong(b []byte) bool { return len(b) > maxBytes }
+
+// Copy is like the built-in copy. If the slices overlap, dst must begin before src.
+func Copy[T []byte | string](dst []byte, src T) int {
+	n := min(len(dst), len(src))
+	for at := 0; at < n; at += maxBytes {
+		end := min(at+maxBytes, n)
+		copyPiece(dst[at:end], src[at:end])
+	}
+	return n
+}
+
+// copyPiece is a separate function because Go can always stop a goroutine at a function call,
+// but rarely between two copies in a loop.
+//
+//go:noinline
+func copyPiece[T []byte | string](dst []byte, src T) { copy(dst, src) }
+
+// Append is like the built-in append(dst, src...).
+func Append[T []byte | string](dst []byte, src T) []byte {
+	if len(src) <= min(cap(dst)-len(dst), maxBytes) {
+		return append(dst, src...)
+	}
+	return appendInPieces(dst, src)
+}
+
+func appendInPieces[T []byte | string](dst []byte, src T) []byte {
+	at := len(dst)
+	dst = Grow(dst, len(src))[:at+len(src)]
+	Copy(dst[at:], src)
+	return dst
+}
+
+// spareBytes is additional room in a long slice, so that short appends after it need no new
+// copy.
+const spareBytes = 64 << 10
+
+// Grow returns dst with room for n more bytes. If it has to allocate, it reserves more than
+// that, so that many small appends cause only a few copies.
+func Grow(dst []byte, n int) []byte {
+	need := len(dst) + n
+	switch {
+	case need <= cap(dst):
+		return dst
+	case need <= maxBytes:
+		return slices.Grow(dst, n)
+	}
+	grown := make([]byte, len(dst), max(need+spareBytes, 2*cap(dst)))
+	Copy(grown, dst)
+	return grown
+}
+
+// Toward returns the next size of a buffer that must reach need bytes, but may have at most limit
+// bytes now. If the limit grows by factor with each step, the last step uses all of that factor. So
+// the earlier buffers are as small as possible: together about need/(factor-1).
+func Toward(need, limit, factor int) int {
+	for need > limit {
+		need = (need + factor - 1) / factor
+	}
+	return need
+}

@@ -1,0 +1,84 @@
+package tidy
+
+import (
+	"flag"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const frozenTexts = "fsm/testdata/level2/texts.txt"
+
+var updateTexts = flag.Bool("update", false, "write "+frozenTexts+" anew, before its level is released")
+
+// A script can store the text of an error. So the texts of commands and of Lua belong to the command
+// level: a later level may use another text, but the old one must stay for the old levels.
+func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
+	used := map[string]bool{} // names of package resp
+	for _, pattern := range []string{"fsm/*.go", "fsm/script/*.go"} {
+		inspectFiles(t, pattern, func(n ast.Node) bool {
+			if use, ok := n.(*ast.SelectorExpr); ok && isName(use.X, "resp") {
+				used[use.Sel.Name] = true
+			}
+			return true
+		})
+	}
+	var texts []string
+	collect := func(n ast.Node) bool {
+		if text, ok := n.(*ast.BasicLit); ok && text.Kind == token.STRING && strings.Contains(text.Value, " ") {
+			texts = append(texts, strings.ReplaceAll(text.Value, "\n", " ")+"\n")
+		}
+		call, ok := n.(*ast.CallExpr)
+		return !ok || !isName(call.Fun, "panic")
+	}
+	inspectFiles(t, "fsm/script/*.go", collect)
+	inspectFiles(t, "fsm/script/*/*.go", collect)
+	inspectFiles(t, "resp/errors*.go", func(n ast.Node) bool {
+		switch d := n.(type) {
+		case *ast.ValueSpec:
+			return used[d.Names[0].Name]
+		case *ast.FuncDecl:
+			return used[d.Name.Name]
+		}
+		return collect(n)
+	})
+	if slices.Sort(texts); *updateTexts {
+		if err := os.WriteFile(frozenTexts, []byte(strings.Join(slices.Compact(slices.Clone(texts)), "")), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	frozen, err := os.ReadFile(frozenTexts)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for text := range strings.Lines(string(frozen)) {
+		if !slices.Contains(texts, text) {
+			t.Errorf("this text has changed: %s", text)
+		}
+	}
+}
+
+func isName(e ast.Expr, name string) bool {
+	id, ok := e.(*ast.Ident)
+	return ok && id.Name == name
+}
+
+// inspectFiles calls ast.Inspect for the files that match a pattern, except tests.
+func inspectFiles(t *testing.T, pattern string, visit func(ast.Node) bool) {
+	names, _ := filepath.Glob(pattern) // the pattern is valid
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		f, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ast.Inspect(f, visit)
+	}
+}

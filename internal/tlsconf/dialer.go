@@ -1,0 +1,66 @@
+package tlsconf
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+	"time"
+)
+
+// Dialer opens TLS connections. A nil Dialer opens plain ones.
+type Dialer struct {
+	certificates *Certificates
+	protocols    Protocols
+	plainToo     bool
+	// TrustsAll accepts any certificate. The other side may then be anybody.
+	TrustsAll bool
+}
+
+// Dialer returns a dialer that shows the own certificate if a server asks for it. With plainToo it
+// uses plain text for servers without TLS.
+func (c *Certificates) Dialer(p Protocols, plainToo bool) *Dialer {
+	return &Dialer{certificates: c, protocols: p, plainToo: plainToo}
+}
+
+// Dial connects and makes the handshake within handshakeTimeout; 0 = no limit.
+func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeTimeout time.Duration) (net.Conn, error) {
+	socket, err := d.DialContext(ctx, "tcp", addr)
+	if err != nil || s == nil {
+		return socket, err
+	}
+	host, _, _ := net.SplitHostPort(addr) // addr is valid, because it was dialled
+	conn := tls.Client(socket, s.Config(host))
+	if handshakeTimeout > 0 {
+		_ = socket.SetDeadline(time.Now().Add(handshakeTimeout))
+	}
+	if err = conn.HandshakeContext(ctx); err == nil {
+		return conn, socket.SetDeadline(time.Time{})
+	}
+	_ = socket.Close()
+	if isPlain(err) {
+		if s.plainToo {
+			return d.DialContext(ctx, "tcp", addr)
+		}
+		return nil, fmt.Errorf("%s does not speak TLS: %w", addr, err)
+	}
+	return nil, fmt.Errorf("TLS with %s: %w", addr, err)
+}
+
+// Verifies reports whether each connection leads to a server with a certificate of the authority.
+func (s *Dialer) Verifies() bool { return s != nil && !s.plainToo && !s.TrustsAll }
+
+// Config is for libraries that open connections themselves.
+func (s *Dialer) Config(host string) *tls.Config {
+	return s.certificates.client(s.protocols, host, s.TrustsAll)
+}
+
+// isPlain reports whether a handshake failed because the server uses plain text: it answers in
+// plain text or disconnects.
+func isPlain(err error) bool {
+	return errors.As(err, new(tls.RecordHeaderError)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+}

@@ -1,0 +1,71 @@
+package tlsconf
+
+// Taker writes to a socket without waiting.
+type Taker interface {
+	// Take returns how many bytes the socket has accepted.
+	Take(b []byte) int
+}
+
+// tryBytes is how much TryWrite encrypts before it looks whether the socket is full.
+const tryBytes = 16 << 10
+
+// TryWrite is like Write, but it does not wait for the other side. It returns how many bytes are
+// written. The caller must give the rest to Write before it writes anything else. Only the
+// goroutine that reads may call it.
+//
+// A deadline cannot do this, because TLS cannot continue after one.
+func (c *Conn) TryWrite(b []byte, socket Taker) (n int) {
+	s := c.stream.Load()
+	switch {
+	case s == nil:
+		return 0
+	case s.tls == nil:
+		return socket.Take(b)
+	}
+	s.socket.taker = socket
+	defer func() { s.socket.taker = nil }()
+	for n < len(b) {
+		m, err := s.tls.Write(b[n:min(n+tryBytes, len(b))])
+		if n += m; err != nil {
+			return n // the next Write fails too
+		}
+		if len(s.socket.unsent) > 0 {
+			s.ahead = true // so that the caller always has a rest
+			return n - 1
+		}
+	}
+	return n
+}
+
+func (s *stream) Write(b []byte) (int, error) {
+	if !s.ahead || len(b) == 0 {
+		return s.Conn.Write(b)
+	}
+	s.ahead = false
+	if _, err := s.socket.Write(nil); err != nil {
+		return 0, err
+	}
+	n, err := s.Conn.Write(b[1:])
+	return n + 1, err
+}
+
+// Write gets the records of TLS. It keeps their order, also if TryWrite has left some bytes.
+func (r *replay) Write(b []byte) (int, error) {
+	r.writing.Lock()
+	defer r.writing.Unlock()
+	if r.taker != nil {
+		taken := 0
+		if len(r.unsent) == 0 {
+			taken = r.taker.Take(b)
+		}
+		r.unsent = append(r.unsent, b[taken:]...)
+		return len(b), nil
+	}
+	if unsent := r.unsent; len(unsent) > 0 {
+		r.unsent = nil
+		if _, err := r.Conn.Write(unsent); err != nil {
+			return 0, err
+		}
+	}
+	return r.Conn.Write(b)
+}

@@ -1,0 +1,143 @@
+package web
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"redoubt/internal/await"
+	"redoubt/server/config"
+)
+
+// connector serves the port on a socket. The returned function connects and sends a text.
+func (p *port) connector() func(text string) net.Conn {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		p.t.Fatal(err)
+	}
+	p.http.ReadHeaderTimeout, p.http.ReadTimeout, p.http.IdleTimeout = 0, 0, 0 // only a lack of places ends a connection
+	var served sync.WaitGroup
+	served.Go(func() { p.Serve(l) })
+	p.t.Cleanup(func() {
+		p.Close()
+		served.Wait()
+	})
+	return func(text string) net.Conn {
+		c, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		p.t.Cleanup(func() { c.Close() })
+		c.SetDeadline(time.Now().Add(patience))
+		io.WriteString(c, text)
+		return c
+	}
+}
+
+func wantStatus(t *testing.T, c net.Conn, want int) {
+	t.Helper()
+	res, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil || res.StatusCode != want {
+		t.Fatalf("got %v, %v, want status %d", res, err, want)
+	}
+}
+
+const (
+	probe = "GET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
+	// slowPut lacks the one byte of its body.
+	slowPut = "PUT /v1/keys/k HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer geheim\r\nContent-Length: 1\r\n\r\n"
+)
+
+func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
+	for name, sent := range map[string]string{
+		"nothing": "", "half a header": "GET /livez HT", "a request": probe,
+		"no body": "GET /livez HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n",
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
+			send := p.connector()
+			admitted := send(slowPut)
+			await.Until(t, "the request is admitted", func() bool { return p.places.Kept() == 1 })
+			for range MaxConns + 20 {
+				send(sent)
+			}
+			wantStatus(t, send(probe), http.StatusOK)
+			if n := p.clients.Stats().Rejected.SinceReset(); n != 22 {
+				t.Errorf("%d connections were closed", n)
+			}
+			io.WriteString(admitted, "v")
+			wantStatus(t, admitted, http.StatusCreated)
+		})
+	}
+}
+
+func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
+	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
+	send := p.connector()
+	var slow []net.Conn
+	for range maxAdmitted {
+		slow = append(slow, send(slowPut))
+	}
+	await.Until(t, "the requests are admitted", func() bool { return p.places.Kept() == maxAdmitted })
+	wantStatus(t, send(slowPut+"v"), http.StatusServiceUnavailable)
+	wantStatus(t, send(probe), http.StatusOK)
+	for _, c := range slow {
+		c.Close()
+	}
+	await.Until(t, "the places are free", func() bool { return p.places.Kept() == 0 })
+}
+
+// Passwords and tokens share the brake of package server. The clock of this test stands still.
+func TestGuessesAreSlow(t *testing.T) {
+	p := start(t, options{
+		values: func(v *config.Settings) { v.RequirePass = "geheim" },
+		config: func(c *Config) { c.Token = "t0ken" },
+	})
+	const keys, actions, guesser = "GET /v1/keys/a", "POST /v1/actions/snapshot", "10.0.0.9:1"
+	ask := func(from, request, secret string) (code int) { // by a client that does not wait for answers
+		gone, cancel := context.WithCancel(context.Background())
+		cancel()
+		method, path, _ := strings.Cut(request, " ")
+		r := httptest.NewRequestWithContext(gone, method, path, nil)
+		r.Host, r.RemoteAddr = "127.0.0.1:7379", from
+		r.Header.Set("Authorization", "Bearer "+secret)
+		r.Header.Set(actionHeader, "snapshot")
+		w := httptest.NewRecorder()
+		p.http.Handler.ServeHTTP(w, r)
+		return w.Code
+	}
+	for i := range 16 { // outside the bubble, because a wrong password makes the node read its users
+		if code := ask("10.0.0.7:1", keys, "old"); code != 401 {
+			t.Fatalf("attempt %d with an old password: %d", i, code)
+		}
+	}
+	if code := ask("10.0.0.7:1", keys, "geheim"); code != 404 {
+		t.Errorf("the right password after an old one: %d", code)
+	}
+	synctest.Test(t, func(t *testing.T) {
+		for i := range 16 {
+			if code := ask(guesser, actions, fmt.Sprint(i)); code != 401 {
+				t.Fatalf("guess %d: %d", i, code)
+			}
+		}
+		for request, right := range map[string]string{keys: "geheim", actions: "t0ken"} {
+			for _, secret := range []string{"wrong", right} {
+				if code := ask(guesser, request, secret); code != 429 {
+					t.Errorf("%s with %s, after many guesses: %d", request, secret, code)
+				}
+			}
+		}
+	})
+	if code := ask("10.0.0.8:1", keys, "geheim"); code != 404 {
+		t.Errorf("another address is answered with %d", code)
+	}
+}

@@ -1,0 +1,213 @@
+package web
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/replica"
+	"redoubt/resp"
+	"redoubt/server"
+)
+
+const (
+	keysPath = "/v1/keys/"
+	// ttlHeader has the remaining lifetime of a key in seconds. It is only as exact as the clock of this
+	// node agrees with that of the leader.
+	ttlHeader = "Redoubt-TTL"
+	// bodyTimeout limits sending a value and, separately, receiving the response. pauseTimeout limits how
+	// long CLIENT PAUSE may delay a request.
+	bodyTimeout  = time.Minute
+	pauseTimeout = time.Minute
+)
+
+// serveKey handles a request for a key. One request is one batch, in which at most one command writes.
+func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey string) *problem {
+	user, p := s.admitKey(r)
+	if p != nil {
+		return p
+	}
+	var serve func(http.ResponseWriter, *http.Request, *keyRequest) *problem
+	switch r.Method {
+	case http.MethodGet, http.MethodHead:
+		serve = s.getKey
+	case http.MethodPut:
+		serve = s.putKey
+	case http.MethodDelete:
+		serve = s.deleteKey
+	default:
+		w.Header().Set("Allow", "GET, HEAD, PUT, DELETE")
+		return newProblem(http.StatusMethodNotAllowed, "BADMETHOD", "%s is not allowed for this path", r.Method)
+	}
+	q, p := s.parseKeyRequest(r, escapedKey)
+	// On a current node the default user needs no second round, as on a connection that stays open.
+	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
+		reads := q.reads
+		if q.writes() {
+			reads = replica.ReadsLinearizable
+		}
+		user, p = s.admitConfirmed(r, reads)
+	}
+	if p == nil {
+		q.user = user
+		p = s.mayBegin(q)
+	}
+	if p != nil {
+		return p
+	}
+	allow(w, time.Now().Add(bodyTimeout))
+	q.value = s.buffersOf(w, r)
+	defer q.value.Hold(0)
+	return serve(w, r, q)
+}
+
+// mayBegin checks the rights that the execution does not check, or checks too late: a failed
+// condition would tell a user without the right something about the key.
+func (s *Server) mayBegin(q *keyRequest) *problem {
+	err := s.config.Server.MayUse(q.user, q.db)
+	switch {
+	case err != nil || q.match == 0:
+	case q.deletes():
+		err = s.config.Server.May(q.user, "DEL", string(q.key))
+	default:
+		err = s.config.Server.May(q.user, "SET", string(q.key), "")
+	}
+	return fromError(err)
+}
+
+func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
+	var version []fsm.Watch
+	expiry := q.command("PEXPIRETIME")
+	expiry.User = acl.Node
+	replies, p := s.execute(w, r, q, q.watch(&version), q.command("GET"), expiry)
+	if p != nil {
+		return p
+	}
+	value, expireAtMs := replies[1], replies[2].Int
+	if err := value.Err(); err != nil {
+		return fromError(err)
+	}
+	if value.Null {
+		return noSuchKey()
+	}
+	h := w.Header()
+	h.Set("ETag", etagOf(version))
+	h.Set("Cache-Control", "no-cache") // a cache must check whether the value is still valid
+	if expireAtMs > 0 && s.config.Server.May(q.user, "TTL", string(q.key)) == nil {
+		logTime := time.Now().Add(s.config.Node.Recent().LogAhead)
+		left := max(time.UnixMilli(expireAtMs).Sub(logTime), 0)
+		h.Set(ttlHeader, strconv.FormatFloat(left.Seconds(), 'f', 3, 64))
+	}
+	if q.unchanged(version) {
+		w.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	// A browser must not display a stored value as a page, or run it.
+	h.Set("Content-Type", "application/octet-stream")
+	h.Set("Content-Length", strconv.Itoa(len(value.Str)))
+	q.value.Hold(len(value.Str))
+	io.WriteString(w, value.Str) // net/http omits the body for HEAD
+	return nil
+}
+
+func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
+	limit := s.config.Server.Settings().MaxBulkBytes
+	if r.ContentLength > int64(limit) {
+		return tooLarge(limit)
+	}
+	var body bytes.Buffer
+	_, err := body.ReadFrom(&arriving{Reader: http.MaxBytesReader(w, r.Body, int64(limit)), buffers: q.value})
+	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {
+		return tooLarge(limit)
+	} else if err != nil {
+		return badRequest("the body could not be read: %v", err)
+	}
+	var before, after []fsm.Watch
+	replies, p := s.execute(w, r, q, q.watch(&before), q.guarded(q.set(body.Bytes())), q.watch(&after))
+	if p != nil {
+		return p
+	}
+	if p := q.outcome(replies[1]); p != nil {
+		return p
+	}
+	w.Header().Set("ETag", etagOf(after))
+	if before[0].Version != 0 {
+		w.WriteHeader(http.StatusNoContent)
+	} else {
+		w.WriteHeader(http.StatusCreated)
+	}
+	return nil
+}
+
+func tooLarge(limit int) *problem {
+	return newProblem(http.StatusRequestEntityTooLarge, "TOOLARGE", "the value is longer than proto-max-bulk-len, %d bytes", limit)
+}
+
+func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
+	replies, p := s.execute(w, r, q, q.guarded(q.command("DEL")))
+	if p != nil {
+		return p
+	}
+	if p := q.outcome(replies[0]); p != nil {
+		return p
+	}
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// allow sets until when the client may send and receive.
+func allow(w http.ResponseWriter, deadline time.Time) {
+	rc := http.NewResponseController(w)
+	_ = rc.SetReadDeadline(deadline) // unsupported without a socket
+	_ = rc.SetWriteDeadline(deadline)
+}
+
+// execute runs the commands as one batch and returns a reply for each.
+func (s *Server) execute(w http.ResponseWriter, r *http.Request, q *keyRequest, commands ...fsm.Command) ([]resp.Value, *problem) {
+	b := replica.NewBatch()
+	b.Commands = commands
+	if p := s.submit(w, r, q, b); p != nil {
+		return nil, p
+	}
+	return decode(b.Reply, len(commands)), nil
+}
+
+// submit runs a batch. Afterwards the client gets the full time to receive the response, because the
+// batch may have been executed.
+func (s *Server) submit(w http.ResponseWriter, r *http.Request, q *keyRequest, b *replica.Batch) *problem {
+	ctx, cancel := context.WithTimeout(r.Context(), pauseTimeout)
+	defer cancel()
+	// A read deadline that expires meanwhile would cancel the context of r.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Time{})
+	defer func() { allow(w, time.Now().Add(bodyTimeout)) }()
+	b.Reads = q.reads
+	switch err := s.config.Server.Execute(ctx, b); {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
+		return fromError(resp.ErrorReply(resp.TryAgain("CLIENT PAUSE is in force")))
+	case q.writes() && !errors.Is(err, server.ErrClosed):
+		return fromError(resp.ErrorReply(resp.Uncertain("the node has stopped")))
+	}
+	return unavailable("CLOSING", "the node is shutting down")
+}
+
+func decode(reply []byte, count int) []resp.Value {
+	replies := make([]resp.Value, count)
+	rest := bufio.NewReaderSize(bytes.NewReader(reply), min(len(reply), 4096))
+	for i := range replies {
+		v, err := resp.ReadValue(rest)
+		if err != nil {
+			panic("web: invalid reply: " + err.Error())
+		}
+		replies[i] = v
+	}
+	return replies
+}

@@ -1,0 +1,106 @@
+package web
+
+import (
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"redoubt/internal/connlimit"
+	"redoubt/replica/changes"
+	"redoubt/server"
+)
+
+// Config configures the HTTP port. The fields from Changes on are optional.
+type Config struct {
+	Node     server.Node
+	Server   *server.Server // executes requests for keys; its password is valid here, too
+	Gatherer prometheus.Gatherer
+	Ready    func() []server.Check
+	Log      *slog.Logger
+
+	Changes  *changes.Feed // nil: /v1/changes is off
+	Token    string        // allows actions; "": only on loopback
+	Hosts    []string      // valid host names of this port, besides IP addresses and localhost
+	Warnings []string      // about risky settings; sent as events
+	Pprof    bool          // serve /debug/pprof/
+}
+
+// Server is the HTTP port of one node.
+type Server struct {
+	config  Config
+	hub     *hub
+	cluster *cluster
+	http    *http.Server
+	places  connlimit.Pool
+	conns   sync.Map // net.Conn → *connection
+
+	views         chan struct{} // has an element for each request that reads a view
+	changeReaders atomic.Int64
+	progressEvery time.Duration
+	// loopback: only this machine can connect to the listener.
+	loopback atomic.Bool
+}
+
+// maxHeaderBytes limits the header of a request. It has room for a key of several kilobytes, which
+// percent-encoding makes three times as long.
+const maxHeaderBytes = 64 << 10
+
+// New returns the HTTP port. The caller must start Run and Serve.
+func New(c Config) *Server {
+	s := &Server{config: c, hub: newHub(), cluster: newCluster(c), places: connlimit.Pool{Grace: connlimit.Grace}, progressEvery: progressEvery}
+	s.views = make(chan struct{}, maxViews)
+	s.http = &http.Server{
+		Handler:           s.handler(),
+		ReadHeaderTimeout: 5 * time.Second,
+		ReadTimeout:       10 * time.Second,
+		WriteTimeout:      90 * time.Second, // a profile takes 30 s by default
+		IdleTimeout:       2 * time.Minute,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnContext:       s.open,
+		ConnState:         s.connState,
+		ErrorLog:          slog.NewLogLogger(c.Log.Handler(), slog.LevelWarn),
+	}
+	return s
+}
+
+// Serve answers requests on l until Close. Then it returns http.ErrServerClosed.
+func (s *Server) Serve(l net.Listener) error {
+	addr, ok := l.Addr().(*net.TCPAddr)
+	s.loopback.Store(ok && addr.IP.IsLoopback())
+	return s.http.Serve(l)
+}
+
+// Close closes all connections.
+func (s *Server) Close() error { return s.http.Close() }
+
+func (s *Server) handler() http.Handler {
+	mux := http.NewServeMux()
+	s.addHealth(mux)
+	s.addConsole(mux)
+	mux.HandleFunc("GET /v1/cluster", s.serveCluster)
+	mux.Handle("GET /v1/changes", handler(s.serveChanges))
+	mux.Handle("GET /v1/search", handler(s.serveSearch))
+	mux.Handle("GET /v1/value", handler(s.serveValue))
+	mux.Handle("POST /v1/actions/edit", handler(s.serveEdit))
+	mux.Handle("GET /events", handler(s.serveEvents))
+	mux.Handle("POST /v1/actions/{action}", handler(s.serveAction))
+	return handler(func(w http.ResponseWriter, r *http.Request) *problem {
+		w.Header().Set("X-Content-Type-Options", "nosniff")
+		w.Header().Set("Cross-Origin-Resource-Policy", "same-origin")
+		if s.loopback.Load() && !s.knownHost(r.Host) {
+			return misdirected(r.Host)
+		}
+		// Not through the mux, which would clean the path and so change the key.
+		if key, ok := strings.CutPrefix(r.URL.EscapedPath(), keysPath); ok {
+			return s.serveKey(w, r, key)
+		}
+		mux.ServeHTTP(w, r)
+		return nil
+	})
+}

@@ -1,0 +1,256 @@
+package changes
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sort"
+	"strconv"
+	"time"
+
+	tidwall "github.com/tidwall/wal"
+
+	"redoubt/wal"
+
+	"redoubt/internal/wire"
+)
+
+// segment is a file of the feed. It contains complete frames in the library's format: each one
+// follows its length.
+type segment struct {
+	number    uint64 // number of the first frame, which is also the file's name
+	after     uint64 // from the first frame
+	writtenMs int64  // from the first frame
+	bytes     int64  // size of all frames
+	marks     []mark // positions of some frames for readers; files from before the start have none
+	// sections of the long frames that were read, by offset. Readers share the map, so it never changes.
+	sections map[int64][]section
+}
+
+// mark is the position of a frame. There is about one per markBytes.
+type mark struct {
+	after  uint64
+	offset int64
+}
+
+const markBytes = 64 << 10
+
+// add records a new frame. bytes includes its length field.
+func (s *segment) add(h header, bytes int64) {
+	if s.bytes == 0 {
+		s.after, s.writtenMs = h.after, h.writtenMs
+	}
+	if n := len(s.marks); n == 0 || s.bytes-s.marks[n-1].offset >= markBytes {
+		s.marks = append(s.marks, mark{h.after, s.bytes})
+	}
+	s.bytes += bytes
+}
+
+// offsetOf returns an offset at or before the first frame after a log index.
+func (s *segment) offsetOf(index uint64) int64 {
+	n := sort.Search(len(s.marks), func(i int) bool { return s.marks[i].after > index })
+	if n == 0 {
+		return 0
+	}
+	return s.marks[n-1].offset
+}
+
+// files are the feed's files. The library only appends to them. Its reads are not safe for
+// concurrent use, and its truncations are not safe in a crash.
+type files struct {
+	dir      string
+	log      *tidwall.Log
+	last     uint64 // number of the newest frame
+	segments []segment
+	to       uint64 // end of the newest frame
+}
+
+const (
+	dirPerm  fs.FileMode = 0o700
+	filePerm fs.FileMode = 0o600
+)
+
+// openFiles opens the files. It cuts the newest one at the first damage. The replay of the log
+// restores these changes, or the feed reports a gap.
+func openFiles(dir string, segmentBytes int) (*files, error) {
+	if err := os.MkdirAll(dir, dirPerm); err != nil {
+		return nil, err
+	}
+	f := &files{dir: dir}
+	if err := f.recover(); err != nil {
+		return nil, err
+	}
+	log, err := tidwall.Open(dir, &tidwall.Options{
+		NoSync: true, AllowEmpty: true, SegmentSize: segmentBytes, SegmentCacheSize: 1, DirPerms: dirPerm, FilePerms: filePerm,
+	})
+	if err != nil {
+		return nil, err
+	}
+	f.log = log
+	if f.last, err = log.LastIndex(); err == nil {
+		err = errors.Join(wal.OS().SyncDir(dir), wal.OS().SyncDir(filepath.Dir(dir)))
+	}
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	return f, nil
+}
+
+// recover reads the newest file completely, and the beginning of the others.
+func (f *files) recover() error {
+	names, err := os.ReadDir(f.dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Backward(names) {
+		number, err := strconv.ParseUint(name.Name(), 10, 64)
+		if err != nil || segmentName(number) != name.Name() {
+			continue
+		}
+		s := segment{number: number}
+		if len(f.segments) > 0 {
+			err = f.readBeginning(&s)
+		} else {
+			err = f.repairTail(&s)
+		}
+		if err != nil {
+			return err
+		}
+		if s.bytes == 0 { // an empty file, or a damaged first frame
+			if err := os.Remove(f.path(number)); err != nil {
+				return err
+			}
+			continue
+		}
+		f.segments = append(f.segments, s)
+	}
+	slices.Reverse(f.segments)
+	return nil
+}
+
+// repairTail cuts the file after its last valid frame.
+func (f *files) repairTail(s *segment) error {
+	text, err := os.ReadFile(f.path(s.number))
+	if err != nil {
+		return err
+	}
+	for d := (wire.Decoder{Rest: text}); len(d.Rest) > 0; {
+		h, err := openFrame(d.Sized())
+		if err != nil {
+			break
+		}
+		s.add(h, int64(len(text)-len(d.Rest))-s.bytes)
+		f.to = h.to
+	}
+	if int(s.bytes) == len(text) {
+		return nil
+	}
+	return os.Truncate(f.path(s.number), s.bytes)
+}
+
+func (f *files) readBeginning(s *segment) error {
+	file, err := os.Open(f.path(s.number))
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	begin := make([]byte, binary.MaxVarintLen64+headerBytes)
+	got, err := file.ReadAt(begin, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return err
+	}
+	d := wire.Decoder{Rest: begin[:got]}
+	d.Uvarint() // the length of the frame
+	if h, err := readHeader(d.Rest); err == nil {
+		s.after, s.writtenMs, s.bytes = h.after, h.writtenMs, info.Size()
+	}
+	return nil
+}
+
+// write appends a frame. The library decides when a new file begins, and names it after its first
+// frame. begins is true for the first frame of a file.
+func (f *files) write(frame []byte) (begins bool, err error) {
+	if err := f.log.Write(f.last+1, frame); err != nil {
+		return false, err
+	}
+	f.last++
+	_, err = os.Stat(f.path(f.last))
+	return err == nil, nil
+}
+
+// note adds a written frame to the list of segments.
+func (f *files) note(s sealed, begins bool) {
+	if begins || len(f.segments) == 0 {
+		f.segments = append(f.segments, segment{number: f.last})
+	}
+	length := binary.AppendUvarint(nil, uint64(len(s.frame)))
+	f.segments[len(f.segments)-1].add(s.header, int64(len(length)+len(s.frame)))
+	f.to = s.to
+}
+
+// sync makes all frames durable. The library syncs a file before it begins the next one, but never
+// the directory.
+func (f *files) sync() error {
+	if err := f.log.Sync(); err != nil {
+		return err
+	}
+	return wal.OS().SyncDir(f.dir)
+}
+
+// drop removes the oldest segments from the list, as the retention requires. It always keeps the
+// newest one.
+func (f *files) drop(r Retention, now time.Time, segmentBytes int) (old []segment) {
+	for bytes := f.bytes() + int64(segmentBytes); len(f.segments) > 1; {
+		isOld := r.Age > 0 && now.UnixMilli()-f.segments[1].writtenMs > r.Age.Milliseconds()
+		isTooMuch := r.Bytes > 0 && bytes > r.Bytes
+		if !isOld && !isTooMuch {
+			break
+		}
+		bytes -= f.segments[0].bytes
+		old = append(old, f.segments[0])
+		f.segments = f.segments[1:]
+	}
+	return old
+}
+
+// release removes the oldest segments from the list until they have at least this many bytes
+// together. It always keeps the newest one.
+func (f *files) release(bytes int64) (old []segment) {
+	for ; bytes > 0 && len(f.segments) > 1; f.segments = f.segments[1:] {
+		bytes -= f.segments[0].bytes
+		old = append(old, f.segments[0])
+	}
+	return old
+}
+
+func (f *files) remove(old []segment) error {
+	for _, s := range old {
+		if err := os.Remove(f.path(s.number)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f *files) bytes() (sum int64) {
+	for i := range f.segments {
+		sum += f.segments[i].bytes
+	}
+	return sum
+}
+
+func (f *files) path(number uint64) string { return segmentPath(f.dir, number) }
+
+func segmentPath(dir string, number uint64) string { return filepath.Join(dir, segmentName(number)) }
+
+// segmentName returns the library's name for a file.
+func segmentName(number uint64) string { return fmt.Sprintf("%020d", number) }

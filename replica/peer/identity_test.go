@@ -1,0 +1,128 @@
+package peer
+
+import (
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"redoubt/internal/await"
+	"redoubt/raft"
+	"redoubt/wal"
+)
+
+func knowing(secrets, passwords string) func(*Config) {
+	return func(c *Config) {
+		c.Secrets = strings.Split(secrets, ",")
+		c.Passwords = func() []string { return strings.Split(passwords, ",") }
+	}
+}
+
+func TestPasswordReplacesAMissingSecret(t *testing.T) {
+	for i, tt := range []struct {
+		one, other    func(*Config)
+		before, after bool // RequirePassword
+	}{
+		{knowing("", "p"), knowing("", "p"), true, true},
+		{knowing("", "p"), knowing("", ""), true, false},
+		{knowing("", "p"), knowing("", "guess"), true, false},
+		{knowing("", "p"), knowing("", ",p"), true, true},
+		{knowing("", ""), knowing("", ",p"), true, true},
+		{knowing("", "q"), knowing(",s", "p,q"), true, true},
+		{knowing("s", "p"), knowing(",s", "q"), true, true},
+		{knowing("s", "p"), knowing("", "p"), false, false},
+	} {
+		n1, n2 := start(t, "n1", "", tt.one), start(t, "n2", "", tt.other)
+		for _, want := range []bool{tt.before, tt.after} {
+			for from, to := range map[*node]*node{n1: n2, n2: n1} {
+				if _, _, err := from.introduce(rawDial(t, to.addr), to.id(), laneCtl); (err == nil) != want {
+					t.Errorf("case %d: %s calls: %v, want success: %t", i, from.id(), err, want)
+				}
+			}
+			n1.RequirePassword()
+		}
+	}
+}
+
+func TestCallerWithoutThePassword(t *testing.T) {
+	n1, n2 := start(t, "n1", "", knowing("", "")), start(t, "n2", "", knowing("", "p"))
+	n1.dials(t, n2)
+	n1.Send(Message{Message: raft.Message{Type: raft.MsgHeartbeat, To: "n2"}, Level: 2})
+	if m := receive(t, n2.messages); m.Level != 1 {
+		t.Errorf("it reports level %d, which would exclude it", m.Level)
+	}
+	n2.RequirePassword()
+	await.Until(t, "its connections are closed", func() bool { return n2.inboundCount() == 0 })
+}
+
+func TestRefusalByAnotherIncarnationIsNotFinal(t *testing.T) {
+	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
+	n1.setVerify("n2", ErrIncarnation)
+	for _, verdict := range []error{ErrIncarnation, ErrRemoved} {
+		n2.setVerify("n1", verdict)
+		if _, _, err := n1.introduce(rawDial(t, n2.addr), "n2", laneCtl); provenRefusal(err) != refusedWrongCluster {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
+// A node that has lost its disk may not know the caller. It learns of the refusal when it calls back,
+// which takes longer than the caller needs for its next attempts.
+func TestWipedNodeHasTimeToCallBack(t *testing.T) {
+	port := listen(t, "127.0.0.1:0").(*net.TCPListener)
+	defer port.Close()
+	var calls atomic.Int64
+	n1 := start(t, "n1", "", func(c *Config) { c.Self.Addr = port.Addr().String() })
+	wiped := start(t, "n2", "", func(c *Config) {
+		c.Handler.Verify = func(raft.NodeID, uint64) error { calls.Add(1); return nil }
+	})
+	n1.setVerify("n2", ErrIncarnation)
+	n1.SetMembers(membersOf(wiped))
+	port.SetDeadline(time.Now().Add(patience))
+	conn, err := port.Accept()
+	if err != nil {
+		t.Fatalf("n2 does not call back: %v", err)
+	}
+	defer conn.Close()
+	before := calls.Load()
+	await.Until(t, "n1 calls again", func() bool { return calls.Load() >= before+6 })
+	if _, err := n1.welcome(conn); provenRefusal(err) != refusedIncarnation {
+		t.Fatalf("n2 has not waited for the refusal: %v", err)
+	}
+	if got := receive(t, wiped.refused); !strings.HasPrefix(got, "n1 incarnation: ") {
+		t.Errorf("Refused(%q)", got)
+	}
+	if n1.Send(Message{Message: raft.Message{Type: raft.MsgHeartbeat, To: "n2"}}) {
+		t.Error("n1 sends messages to n2")
+	}
+}
+
+func TestSecondProcessOfAMemberIsRefused(t *testing.T) {
+	n1, n2, clone := start(t, "n1", "", nil), start(t, "n2", "", nil), start(t, "n2", "", nil)
+	says := func(n *node, to raft.NodeID, run uint64) Versions {
+		v := Versions{wal.Version{Run: run, Writes: 4}, wal.Version{Run: 5, Writes: 6}, wal.Version{Run: 7, Writes: 1<<64 - 1}}
+		n.Send(Message{Message: raft.Message{To: to}, Replica: ReplicaMessage{Type: MsgVersions}, Versions: v})
+		return v
+	}
+	want := says(n1, "n2", 1)
+	says(n2, "n1", 2)
+	says(clone, "n1", 3)
+	if got := n1.releaseFor("n2"); got != "test;1.4 5.6 7.ffffffffffffffff false" {
+		t.Errorf("the format has changed: %q", got)
+	}
+	n1.dials(t, n2)
+	if _, _, err := clone.introduce(rawDial(t, n1.addr), "n1", laneCtl); provenRefusal(err) != refusedDuplicate {
+		t.Fatalf("got %v", err)
+	}
+	if m := receive(t, clone.messages); m.From != "n1" || m.Versions != want {
+		t.Errorf("the clone learns %+v", m)
+	}
+	m := receive(t, n1.messages)
+	for m.Versions.Own.Run != 3 {
+		m = receive(t, n1.messages)
+	}
+	if m.Versions.Base.Run != 0 {
+		t.Errorf("the clone could replace the original: %+v", m.Versions)
+	}
+}

@@ -1,0 +1,236 @@
+package peer
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"time"
+
+	"redoubt/internal/connlimit"
+	"redoubt/internal/tlsconf"
+	"redoubt/raft"
+)
+
+const (
+	readBufferBytes = 64 << 10
+	// maxHandshakes limits the connections that have not proven anything yet. A new one replaces
+	// the oldest.
+	maxHandshakes = 128
+	// quietRefusals is the time during which the same refusal is not logged again.
+	quietRefusals = 10 * time.Minute
+)
+
+// inbound is an open connection from a peer.
+type inbound struct {
+	caller
+	link    *link
+	traffic *traffic
+	// replaced, guarded by Transport.mu: the peer has opened another connection, so the end of this
+	// one says nothing about the peer.
+	replaced bool
+}
+
+type inboundKey struct {
+	id   raft.NodeID
+	lane lane
+}
+
+type refusalKey struct {
+	id   raft.NodeID // "" if the caller is not a member
+	word string
+}
+
+// keepAlive detects a failed host within about ten seconds, on connections without traffic.
+func keepAlive() net.KeepAliveConfig {
+	return net.KeepAliveConfig{Enable: true, Idle: 5 * time.Second, Interval: 2 * time.Second, Count: 3}
+}
+
+// accept accepts connections until Close. After an error, such as a lack of file descriptors, it
+// waits and continues.
+func (t *Transport) accept() {
+	var pause backoff
+	handshakes := connlimit.Pool{Grace: connlimit.Grace}
+	for {
+		conn, err := t.config.Listener.Accept()
+		if t.ctx.Err() != nil {
+			if err == nil {
+				conn.Close()
+			}
+			return
+		}
+		if err != nil {
+			if pause == (backoff{}) {
+				t.config.Log.Warn("peer port: accept failed", "err", err)
+			}
+			pause.wait(t.ctx, nil)
+			continue
+		}
+		pause = backoff{}
+		place := handshakes.Enter(maxHandshakes, func() { tlsconf.Socket(conn).Close() })
+		if !t.spawn(func() { t.meet(conn, place.Leave) }) {
+			conn.Close()
+		}
+	}
+}
+
+// meet handles one inbound connection. It calls proven when the handshake has ended.
+func (t *Transport) meet(conn net.Conn, proven func()) {
+	k := newLink(t.ctx, conn)
+	defer k.close()
+	if tcp, ok := tlsconf.Socket(conn).(*net.TCPConn); ok {
+		tcp.SetKeepAliveConfig(keepAlive())
+	}
+	setUserTimeout(conn, t.config.WriteTimeout)
+	h, err := t.welcome(conn)
+	proven()
+	if err != nil {
+		complain(conn, err)
+		t.logRefusal(h.hello, conn, err)
+		return
+	}
+	in := t.register(h, k)
+	k.reader = newFrameReader(conn, readBufferBytes)
+	if h.lane == laneSnap {
+		err = t.receiveSnapshot(in)
+	} else {
+		err = t.receive(in)
+	}
+	t.leave(in, err)
+}
+
+// register records a connection as the one of its peer and lane. It closes an older one, because
+// the peer does not use that any more.
+func (t *Transport) register(h caller, k *link) *inbound {
+	key := inboundKey{h.from, h.lane}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	in := &inbound{caller: h, link: k, traffic: t.trafficLocked(h.from)}
+	if old := t.inbound[key]; old != nil {
+		old.replaced = true
+		old.link.cancel()
+	}
+	t.inbound[key] = in
+	if h.provisional && t.strict.Load() { // RequirePassword was called during the handshake
+		k.cancel()
+	}
+	if h.addr != "" {
+		t.elsewhere[h.from] = h.addr
+	}
+	if p := t.peers[h.from]; p != nil && p.guest && p.addr != h.addr { // the peer has a new address
+		p.cancel()
+		delete(t.peers, h.from)
+	}
+	if t.peers[h.from] == nil && h.addr != "" && !t.closed {
+		t.peers[h.from] = t.newPeerLocked(h.from, h.addr)
+		t.peers[h.from].guest = true
+	}
+	if p := t.peers[h.from]; p != nil {
+		p.dialSoon()
+	}
+	maps.DeleteFunc(t.refusals, func(r refusalKey, _ time.Time) bool { return r.id == h.from })
+	return in
+}
+
+// errVerify ends the connection of a peer that may no longer take part.
+var errVerify = errors.New("the peer may no longer take part")
+
+// receive delivers the messages of one connection in order.
+func (t *Transport) receive(in *inbound) error {
+	var verified uint64 // value of membership at the last Verify
+	for {
+		if err := in.link.reader.open("RAFT.MSG", 1); err != nil {
+			return err
+		}
+		body, err := in.link.reader.bulk(t.config.MaxMessageBytes)
+		if err != nil {
+			return err
+		}
+		in.traffic.bytesIn.Add(uint64(len(messagePrefix) + len(body)))
+		m, err := decodeMessage(body)
+		if err != nil {
+			return err
+		}
+		if m.Type > raft.MsgRemoved {
+			continue // a type of a later version; any message may be lost
+		}
+		if m.Type == raft.MsgSnapshot {
+			return fmt.Errorf("%w: a snapshot message without its snapshot", errMalformed)
+		}
+		if now := t.membership.Load(); now != verified {
+			if err := t.config.Handler.Verify(in.from, in.incarnation); err != nil {
+				return fmt.Errorf("%w: %w", errVerify, err)
+			}
+			verified = now
+		}
+		if in.link.ctx.Err() != nil {
+			return errLinkClosed // buffered messages must not mix with those of a newer connection
+		}
+		if in.provisional {
+			m.Level = min(m.Level, PasswordLevel-1) // that level would exclude this member
+		}
+		m.From, m.To, m.Incarnation = in.from, t.config.Self.NodeID, in.incarnation
+		switch m.Replica.Type {
+		case MsgQuestion:
+			t.answer(in.from, m.Replica)
+		case MsgAnswer:
+			t.answered(in.from, m.Replica)
+		default:
+			t.config.Handler.Message(m)
+		}
+	}
+}
+
+// leave removes an inbound connection. If the peer has broken it, leave informs the node.
+func (t *Transport) leave(in *inbound, err error) {
+	key := inboundKey{in.from, in.lane}
+	t.mu.Lock()
+	if t.inbound[key] == in {
+		delete(t.inbound, key)
+	}
+	if p := t.peers[in.from]; p != nil && p.guest && !t.hasCalledLocked(in.from) {
+		p.cancel()
+		delete(t.peers, in.from)
+	}
+	replaced := in.replaced
+	t.mu.Unlock()
+	if replaced || err == nil || t.ctx.Err() != nil {
+		return
+	}
+	if errors.Is(err, errProtocol) || errors.Is(err, errMalformed) ||
+		errors.Is(err, errVerify) || errors.Is(err, errNoSnapshot) {
+		t.config.Log.Warn("peer connection closed", "peer", in.from, "lane", in.lane.String(), "err", err)
+		return
+	}
+	if !errors.Is(err, io.EOF) {
+		t.config.Log.Debug("peer connection broke", "peer", in.from, "lane", in.lane.String(), "err", err)
+	}
+	if in.lane == laneCtl {
+		t.config.Handler.LinkDown(in.from)
+	}
+}
+
+// logRefusal logs each reason once per caller, until the caller is accepted or ten minutes have
+// passed. Unknown callers share one line per reason, so they cannot fill the log or the memory.
+func (t *Transport) logRefusal(h hello, conn net.Conn, err error) {
+	if t.ctx.Err() != nil {
+		return
+	}
+	key := refusalKey{word: cmp.Or(refusalIn(err).word, "handshake")}
+	t.mu.Lock()
+	if t.peers[h.from] != nil {
+		key.id = h.from
+	}
+	last, seen := t.refusals[key]
+	now := time.Now()
+	quiet := seen && now.Sub(last) < quietRefusals
+	if !quiet {
+		t.refusals[key] = now
+	}
+	t.mu.Unlock()
+	if !quiet {
+		t.config.Log.Warn("peer connection refused", "from", fmt.Sprintf("%.128q", h.from), "remote", conn.RemoteAddr().String(), "err", err)
+	}
+}

@@ -1,0 +1,58 @@
+package netpoll
+
+import (
+	"iter"
+	"slices"
+)
+
+// coroutine runs the owner of a connection, and gives it a stack while it waits in the middle of a
+// command. A connection that rests has none. So a few coroutines serve many connections.
+type coroutine struct {
+	socket *Polled
+	resume func() (awaited events, _ bool) // no events: the owner has returned
+	yield  func(awaited events) bool
+	stop   func()
+}
+
+// maxIdleCoroutines is how many unused coroutines an idle loop keeps.
+const maxIdleCoroutines = 64
+
+// takeCoroutine returns a coroutine that will call the owner of s. The caller holds l.mu.
+func (l *Loop) takeCoroutine(s *Polled) *coroutine {
+	if last := len(l.spare) - 1; last >= 0 {
+		c := l.spare[last]
+		l.spare, c.socket = slices.Delete(l.spare, last, last+1), s
+		return c
+	}
+	c := &coroutine{socket: s}
+	c.resume, c.stop = iter.Pull(func(yield func(events) bool) {
+		for c.yield = yield; ; {
+			if c.socket.owner(); !yield(0) {
+				return
+			}
+		}
+	})
+	return c
+}
+
+// releaseCoroutine keeps a coroutine whose owner has returned. The caller holds l.mu.
+func (l *Loop) releaseCoroutine(c *coroutine) {
+	c.socket = nil
+	if l.spare = append(l.spare, c); l.closed {
+		l.stopSpare(0)
+	}
+}
+
+// stopSpare ends unused coroutines until at most keep are left. The caller holds l.mu.
+func (l *Loop) stopSpare(keep int) {
+	if len(l.spare) <= keep {
+		return
+	}
+	unused := l.spare[keep:]
+	l.spare = slices.Clone(l.spare[:keep])
+	go func() {
+		for _, c := range unused {
+			c.stop()
+		}
+	}()
+}

@@ -1,0 +1,27 @@
+// Package netpoll moves the bytes of a client's connection, and waits for them. It knows nothing
+// about commands.
+//
+// The code of a connection in package server is its owner. It calls a [Carrier] whenever it must wait.
+// There are three carriers:
+//
+//   - [Polled] lets a [Loop] continue with other connections. It serves plain connections on Linux.
+//   - [Socket] blocks the goroutine of the connection. It serves TLS, and other systems.
+//   - The carrier of the simulator lets other simulated events run.
+//
+// # The event loop
+//
+// One goroutine, the runner, runs the owners as coroutines. An owner is in one of these states:
+//
+//	           ┌─ Rest, and return ─► resting, without a stack ─┐
+//	running ───┼─ Read ─────────────► waiting for input ────────┼─ an event ─► ready ─► running
+//	           └─ Await ────────────► waiting for Resume ───────┘
+//
+// Rules:
+//
+//  1. An event is never lost. It stays in the connection's set until the owner takes it.
+//  2. A connection reads once each time it runs, and ready connections run in order. So all get their share.
+//  3. Nothing holds a loop for long. An owner that will block calls Detach, and a new goroutine becomes the
+//     runner. The old one stays with the owner until that waits again. A watchdog does the same for any step
+//     that takes too long, such as a long script.
+//  4. Nobody uses a descriptor after it is closed, because it may then belong to another client.
+package netpoll

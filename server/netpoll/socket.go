@@ -1,0 +1,119 @@
+package netpoll
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"sync/atomic"
+	"time"
+
+	"redoubt/internal/tlsconf"
+)
+
+// Socket is the Carrier of a connection that has a goroutine of its own.
+type Socket struct {
+	net.Conn // with TLS, if the listener uses it
+	taker    taker
+	until    time.Time // the read deadline that the owner has set
+	woken    atomic.Bool
+}
+
+// NewSocket returns a carrier that owns nc.
+func NewSocket(nc net.Conn) *Socket { return &Socket{Conn: nc, taker: newTaker(tlsconf.Socket(nc))} }
+
+// Ends implements Carrier.
+func (s *Socket) Ends() Ends { return Ends{s.RemoteAddr(), s.LocalAddr(), s.taker.descriptor()} }
+
+// past is a deadline that has ended.
+func past() time.Time { return time.Unix(1, 0) }
+
+// Wake implements Carrier. Read sets its deadline before it checks the flag. So it either sees the
+// flag, or gets this deadline.
+func (s *Socket) Wake() {
+	s.woken.Store(true)
+	_ = s.SetReadDeadline(past())
+}
+
+// Read implements Carrier.
+func (s *Socket) Read(p []byte, until time.Time) (int, error) {
+	if !until.Equal(s.until) {
+		s.until = until
+		_ = s.SetReadDeadline(until) // if this fails, the read fails too
+	}
+	if s.woken.Load() {
+		s.woken.Store(false)
+		s.until = past()
+		return 0, ErrWoken
+	}
+	n, err := s.Conn.Read(p)
+	if err != nil && errors.Is(err, os.ErrDeadlineExceeded) && (until.IsZero() || time.Now().Before(until)) {
+		s.woken.Store(false)
+		s.until, err = past(), ErrWoken
+	}
+	return n, err
+}
+
+// Rest implements Carrier.
+func (*Socket) Rest(time.Time) bool { return false }
+
+// Detach implements Carrier.
+func (*Socket) Detach() {}
+
+// TryWrite implements Carrier.
+func (s *Socket) TryWrite(b []byte, byOwner bool) int {
+	switch secured, ok := s.Conn.(*tlsconf.Conn); {
+	case !ok:
+		return s.taker.Take(b)
+	case byOwner: // another goroutine could block on a lock of TLS that the owner holds
+		return secured.TryWrite(b, &s.taker)
+	}
+	return 0
+}
+
+// Discard implements Carrier.
+func (s *Socket) Discard(d time.Duration) bool {
+	s.until = time.Now().Add(d)
+	_ = s.SetReadDeadline(s.until)
+	_, err := io.Copy(io.Discard, tlsconf.Socket(s.Conn))
+	return errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// If a socket is closed with unread input, the kernel resets the connection, and the client may lose
+// the last reply. These limits say how long the connection still reads.
+const (
+	lingerTimeout  = time.Second
+	maxLingerBytes = 1 << 20
+)
+
+// Linger implements Carrier.
+func (s *Socket) Linger() {
+	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
+		_ = s.SetReadDeadline(time.Now().Add(lingerTimeout))
+		_, _ = io.CopyN(io.Discard, tlsconf.Socket(s.Conn), maxLingerBytes)
+	}
+}
+
+// Close implements Carrier.
+func (s *Socket) Close() { _ = tlsconf.Socket(s.Conn).Close() }
+
+// NeedsHandshake reports whether the listener uses TLS.
+func (s *Socket) NeedsHandshake() bool {
+	_, ok := s.Conn.(*tlsconf.Conn)
+	return ok
+}
+
+// Handshake makes the TLS handshake, and returns the name in the client's certificate, or "".
+// progress gets the number of bytes that were read so far. A handshake cannot continue after Wake.
+func (s *Socket) Handshake(until time.Time, progress func(bytes int)) (commonName string, err error) {
+	secured := s.Conn.(*tlsconf.Conn)
+	s.until, secured.Progress = until, progress
+	if _ = s.SetDeadline(until); s.woken.Load() {
+		return "", os.ErrDeadlineExceeded
+	}
+	if err := secured.Handshake(); err != nil {
+		return "", err
+	}
+	_ = s.SetWriteDeadline(time.Time{})
+	return secured.CommonName(), nil
+}

@@ -1,0 +1,46 @@
+//go:build unix
+
+package netpoll
+
+import "syscall"
+
+// taker writes to a socket without waiting. Only one goroutine may use it at a time.
+type taker struct {
+	raw   syscall.RawConn // nil if the connection has no socket; then Take accepts nothing
+	write func(fd uintptr) (done bool)
+	bytes []byte
+	n     int
+}
+
+func newTaker(nc any) taker {
+	var t taker
+	if socket, ok := nc.(syscall.Conn); ok {
+		t.raw, _ = socket.SyscallConn()
+	}
+	return t
+}
+
+// Take returns how many bytes the socket has accepted. The next normal write returns any error.
+func (t *taker) Take(b []byte) int {
+	if t.raw == nil {
+		return 0
+	}
+	if t.write == nil { // created once, so that writes do not allocate
+		t.write = func(fd uintptr) bool {
+			t.n, _ = syscall.Write(int(fd), t.bytes)
+			return true
+		}
+	}
+	t.bytes, t.n = b, 0
+	_ = t.raw.Write(t.write)
+	t.bytes = nil
+	return max(t.n, 0)
+}
+
+func (t *taker) descriptor() int {
+	fd := -1
+	if t.raw != nil {
+		_ = t.raw.Control(func(n uintptr) { fd = int(n) })
+	}
+	return fd
+}

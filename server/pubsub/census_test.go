@@ -1,0 +1,99 @@
+package pubsub
+
+import (
+	"encoding/binary"
+	"slices"
+	"testing"
+	"time"
+
+	"redoubt/internal/await"
+	"redoubt/internal/wire"
+)
+
+// The names need several reports. A node that has lost them gets all of them again.
+func TestManyChannelsAreReportedAgain(t *testing.T) {
+	nodes := startHubs(t)
+	const channels = 1000
+	subscribeToPatterns(nodes[0], channels, "%0200d")
+	if n := len(nodes[1].Names(Pattern)); n != channels {
+		t.Fatalf("%d patterns", n)
+	}
+	forget := func() {
+		nodes[1].mu.Lock()
+		defer nodes[1].mu.Unlock()
+		clear(nodes[1].others)
+	}
+	forget()
+	subscribe(nodes[0], Pattern, "more")
+	if n := len(nodes[1].Names(Pattern)); n != channels+1 {
+		t.Fatalf("%d patterns after a new one", n)
+	}
+	forget()
+	await.Until(t, "all patterns are back", func() bool { return len(nodes[1].Names(Pattern)) == channels+1 })
+}
+
+func TestClientsDoNotWaitForASilentNode(t *testing.T) {
+	nodes := startHubs(t)
+	h, other := nodes[0], nodes[1]
+	h.config.ReportTimeout = func() time.Duration { return 100 * time.Millisecond }
+	c := subscribe(h, Channel, "c")
+	await.Until(t, "the subscriber counts", func() bool { return other.Count(Channel, "c") == 1 })
+
+	link := h.config.Node.(*member)
+	link.isMute.Store(true)
+	h.Leave(c.subs.RemoveAll())
+	subscribe(h, Channel, "d")
+	await.Until(t, "no client waits", func() bool { return len(h.startReports()) == 0 })
+	link.isMute.Store(false)
+	await.Until(t, "the changes are reported", func() bool { return slices.Equal(other.Names(Channel), []string{"d"}) })
+}
+
+func TestReportsThatDoNotFit(t *testing.T) {
+	nodes := startHubs(t)
+	in := nodes[0]
+	report := func(from string, series, number uint64, k Kind, count byte) []byte {
+		body := wire.AppendSized(binary.AppendUvarint(binary.AppendUvarint(nil, series), number), from)
+		return wire.AppendSized(append(body, byte(k), count), "c")
+	}
+	for i, step := range []struct {
+		body   []byte
+		answer string
+		count  int
+	}{
+		{report("n2", 7, 1, Channel, 1), unknownSeries, 0},
+		{report("n2", 7, 0, Channel, 1), "", 1},
+		{report("n2", 7, 2, Channel, 3), "", 3},
+		{report("n2", 7, 1, Channel, 2), "", 3}, // it is late
+		{report("n2", 8, 3, Channel, 4), unknownSeries, 3},
+		{report("n2", 7, 3, Monitor, 4), "refused", 3},
+		{report("n1", 7, 0, Channel, 4), "refused", 3},
+		{report("unknown", 7, 0, Channel, 4), "refused", 3},
+		{report("n2", 8, 0, Pattern, 1), "", 0},
+	} {
+		answer, ok := in.TakeReport(step.body)
+		if !ok {
+			answer = []byte("refused")
+		}
+		if count := in.Count(Channel, "c"); string(answer) != step.answer || count != step.count {
+			t.Errorf("report %d: answer %q and %d subscribers, want %q and %d", i, answer, count, step.answer, step.count)
+		}
+	}
+	whole := report("n2", 9, 0, Channel, 1)
+	for n := range whole {
+		if in.TakeReport(whole[:n]); in.Count(Channel, "c") != 0 {
+			t.Errorf("the first %d bytes of a report count", n)
+		}
+	}
+}
+
+func TestCensusIsBounded(t *testing.T) {
+	c := census{counts: [Monitor]map[string]int{{}, {}, {}}, bytes: maxCensusBytes - 10*(censusPatternBytes+1)}
+	for i := range 20 {
+		if fits := c.set(Pattern, string(rune('a'+i)), 1); fits != (i < 10) {
+			t.Errorf("name %d fits: %t", i, fits)
+		}
+	}
+	if !c.set(Pattern, "b", 2) || !c.set(Pattern, "a", 0) || !c.set(Pattern, "z", 1) || len(c.patterns.byPrefix) != 10 {
+		t.Errorf("a full census does not follow changes: %v", c.counts)
+	}
+}

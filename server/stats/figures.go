@@ -1,0 +1,50 @@
+package stats
+
+import (
+	"time"
+
+	"redoubt/replica"
+	"redoubt/server/pubsub"
+)
+
+// Clients has the figures about the clients of a node.
+type Clients struct {
+	*Counters
+	Connected            int
+	MaxClients           int
+	EventLoops           int
+	EventLoopStalls      uint64        // steps that took so long that another goroutine continued the loop
+	ClientMemoryBytes    int64         // buffers for requests and replies
+	MaxClientMemoryBytes int64         // 0 = no limit
+	EvictedClients       uint64        // clients closed because of that limit
+	Subscribed           pubsub.Counts // names with at least one subscriber on this node
+}
+
+// Figures describe a node at one moment.
+type Figures struct {
+	Clients
+	Node        replica.Status
+	Tracking    *pubsub.Tracking
+	MemoryBytes int64 // of the data; newer than the value in Node
+
+	Version, RunID string
+	ConfigFile     string
+	Started        time.Time
+	Port           int
+}
+
+// LastSave returns the Unix time of the newest snapshot, or of the start if there is none.
+func (f *Figures) LastSave() int64 {
+	if t := f.Node.LastSnapshot; !t.IsZero() {
+		return t.Unix()
+	}
+	return f.Started.Unix()
+}
+
+// Flag returns 1 for true and 0 for false.
+func Flag(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
