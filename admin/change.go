@@ -151,7 +151,8 @@ func (m *Change) state(page *server.StatusPage) (text string, complete bool) {
 		role = s.Role
 	}
 	joint := slices.ContainsFunc(page.Members, func(other server.MemberStatus) bool { return other.Outgoing })
-	switch text = fmt.Sprintf("%s is %s", id, role); m.Verb {
+	text = fmt.Sprintf("%s is %s", id, role)
+	switch m.Verb {
 	case "transfer":
 		return fmt.Sprintf("%s leads", cmp.Or(page.Leader, "nobody")), page.Leader != "" && (id == "" || id == page.Leader)
 	case "remove":

@@ -36,7 +36,8 @@ func (c *Cluster) Status(ctx context.Context) (page *server.StatusPage, err erro
 			c.learn(page)
 			return page, nil
 		}
-		if err = fmt.Errorf("%s: %w", addr, err); ctx.Err() != nil {
+		err = fmt.Errorf("%s: %w", addr, err)
+		if ctx.Err() != nil {
 			break
 		}
 	}

@@ -141,7 +141,8 @@ func readReply(r *bufio.Reader, depth int) (reply, error) {
 	if err != nil || n < -1 {
 		return p, errMalformed
 	}
-	if p.null = n < 0; p.null {
+	p.null = n < 0
+	if p.null {
 		return p, nil
 	}
 	if p.kind == '$' {

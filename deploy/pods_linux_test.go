@@ -215,7 +215,8 @@ func (k *kubelet) start(name string, pod core.PodSpec) (stop func()) {
 		_ = cmd.Wait()
 	}
 	k.t.Cleanup(func() {
-		if stop(); k.t.Failed() {
+		stop()
+		if k.t.Failed() {
 			k.t.Logf("%s:\n%s", name, &log)
 		}
 	})

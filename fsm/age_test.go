@@ -37,7 +37,8 @@ func TestRepliesThatShowAnAge(t *testing.T) {
 				Value: func() string { return "a" }, DurationMs: func() int64 { return 1 }, MomentMs: func() int64 { return 1 },
 			})
 			for range 100 {
-				if c = command(0, texts(g.Make(&form))...); c.Class() != Read {
+				c = command(0, texts(g.Make(&form))...)
+				if c.Class() != Read {
 					break
 				}
 				if batch := []Command{c}; string(earlier.ReadBatch(batch, 1, nil)) != string(later.ReadBatch(batch, 1, nil)) {

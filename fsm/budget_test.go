@@ -68,7 +68,8 @@ func TestScriptsOfEntryAreOverdue(t *testing.T) {
 	if reply, want := string(s.ApplyBatch(1, entry, batch, nil)), ":1\r\n:1\r\n:2\r\n:3\r\n"+again+":4\r\n"+again+again; reply != want {
 		t.Errorf("the replies are %q, want %q", reply, want)
 	}
-	if other.Apply(1, entry, nil); other.Hash() != s.Hash() {
+	other.Apply(1, entry, nil)
+	if other.Hash() != s.Hash() {
 		t.Error("the other node has another state")
 	}
 	if reply := string(s.ApplyBatch(2, entryOf(1, 2, script), []Command{script}, nil)); reply != ":5\r\n" {

@@ -87,7 +87,8 @@ func (c *call) popOrWait(timeout []byte, keys [][]byte, kind keyspace.Kind, pop 
 	}
 	var e edit
 	for _, key := range keys {
-		if e = c.edit(key); e.Kind == kind {
+		e = c.edit(key)
+		if e.Kind == kind {
 			c.store.space.EditItems(&e.Record, kind)
 			pop(&e)
 			return

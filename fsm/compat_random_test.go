@@ -229,7 +229,8 @@ func (r *comparison) run(pipelines [][][][]byte) *difference {
 	if d := compareContents(both); d != nil || r.isNewer {
 		return d
 	}
-	if r.exchange(ours); r.isOrdered {
+	r.exchange(ours)
+	if r.isOrdered {
 		c.ordered = []string{"hgetall"} // Redis sorts the first integers of a set in our payload
 	}
 	return compareContents(both)
@@ -294,7 +295,8 @@ func compareContents(both func([][][]byte) ([][]byte, *difference)) *difference 
 		for _, key := range keys {
 			pipeline = append(pipeline, [][]byte{[]byte("TYPE"), key}, [][]byte{[]byte("PEXPIRETIME"), key})
 		}
-		if replies, d = both(pipeline); d != nil {
+		replies, d = both(pipeline)
+		if d != nil {
 			return d
 		}
 		pipeline = nil
@@ -305,7 +307,8 @@ func compareContents(both func([][][]byte) ([][]byte, *difference)) *difference 
 				pipeline = append(pipeline, command)
 			}
 		}
-		if _, d = both(pipeline); d != nil {
+		_, d = both(pipeline)
+		if d != nil {
 			return d
 		}
 	}

@@ -67,7 +67,8 @@ func (c *compiler) program(id []byte, text *keyspace.Record) (*script.Program, e
 		return nil, err
 	}
 	size := max(len(body), minProgramBytes)
-	if c.programBytes += size; c.programBytes > maxProgramBytes {
+	c.programBytes += size
+	if c.programBytes > maxProgramBytes {
 		clear(c.programs)
 		c.programBytes = size
 	}
@@ -84,7 +85,8 @@ func (c *compiler) library(code *keyspace.Record) (*script.Library, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.libraryBytes += l.MemoryBytes; len(c.libraries) == maxLoaded || c.libraryBytes > maxLibraryBytes {
+	c.libraryBytes += l.MemoryBytes
+	if len(c.libraries) == maxLoaded || c.libraryBytes > maxLibraryBytes {
 		clear(c.libraries)
 		c.libraryBytes = l.MemoryBytes
 	}

@@ -140,7 +140,8 @@ func restore(c *call) {
 		expiry += c.store.Date()
 	}
 	e.setRecord(&r)
-	if e.ExpireAt = c.store.logTime(expiry); e.Expired(c.store.due()) {
+	e.ExpireAt = c.store.logTime(expiry)
+	if e.Expired(c.store.due()) {
 		e.remove()
 	} else {
 		e.existed = false // for Redis it is a new key

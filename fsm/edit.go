@@ -32,7 +32,8 @@ func (c *call) editIn(db int, key []byte) (e edit) {
 	c.countKey(key)
 	space := c.store.space
 	e.call, e.db = c, db
-	if e.place, e.existed = space.Find(db, key, &e.Record); e.existed && e.Expired(c.store.due()) {
+	e.place, e.existed = space.Find(db, key, &e.Record)
+	if e.existed && e.Expired(c.store.due()) {
 		c.store.expireKey(db, e.place, key)
 		e.Record = keyspace.Record{}
 	}

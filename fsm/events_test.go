@@ -285,7 +285,8 @@ func TestOwnChanges(t *testing.T) {
 			}
 			got += fmt.Sprintf("%s %s", c.Event, c.Key)
 		}
-		if got += strings.Repeat("; ", h.ends); got != step.heard {
+		got += strings.Repeat("; ", h.ends)
+		if got != step.heard {
 			t.Errorf("%s: heard %q, want %q", step.command, got, step.heard)
 		}
 	}

@@ -75,7 +75,8 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if p, ok := EntryPiece(entry); ok {
 		s.entry.Rest = nil
 		var whole []byte
-		if whole, s.refusal = s.takePiece(p); whole != nil {
+		whole, s.refusal = s.takePiece(p)
+		if whole != nil {
 			entry, s.entry.Rest = whole, whole[headerLength:]
 		}
 	}

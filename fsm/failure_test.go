@@ -47,7 +47,8 @@ func plantPanic(t *testing.T, name string) {
 	spec := Lookup([]byte(name))
 	run := spec.run
 	spec.run = func(c *call) {
-		if run(c); c.waiter == nil || !c.waiter.waits {
+		run(c)
+		if c.waiter == nil || !c.waiter.waits {
 			panic("planted")
 		}
 	}
@@ -68,7 +69,8 @@ func TestPanicIsUndone(t *testing.T) {
 		for _, line := range []string{"LTRIM k 5 500", "LMOVE k l LEFT RIGHT", "FLUSHALL"} {
 			for _, c := range waysIn("a", strings.Fields(line)...) {
 				before := s.Hash()
-				if failures = 0; applyAlone(s, c, command(0, "EXISTS", "k")) != failed+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
+				failures = 0
+				if applyAlone(s, c, command(0, "EXISTS", "k")) != failed+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
 					t.Errorf("level %d: %s: same state %v, %d reports, %d failures", level, describeBatch([]Command{c}), s.Hash() == before, l.reports, failures)
 				}
 			}

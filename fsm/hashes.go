@@ -164,7 +164,8 @@ func hscan(c *call) {
 	hash := c.lookup(c.args[1])
 	withValues := !hasNoValues(c.args)
 	c.scanItems(&hash, keyspace.Hash, 1+countPresent(withValues), func(r *keyspace.Record) []byte { return r.Key }, func(r *keyspace.Record) {
-		if c.bulk(r.Key); withValues {
+		c.bulk(r.Key)
+		if withValues {
 			c.string(r)
 		}
 	})

@@ -188,7 +188,8 @@ func hgetex(c *call) {
 		if at == math.MaxInt64 || !e.Items.Get(name, &r) || at == 0 && r.ExpireAt == 0 {
 			continue
 		}
-		if r.ExpireAt = at; at == 0 || at > c.store.due() {
+		r.ExpireAt = at
+		if at == 0 || at > c.store.due() {
 			e.Items.Put(&r)
 		} else {
 			e.Items.Remove(name)

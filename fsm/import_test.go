@@ -83,7 +83,8 @@ func TestEveryChangeEndsOwnershipOfImport(t *testing.T) {
 		if dataOf(s) == before {
 			continue
 		}
-		if changes++; s.Import().OwnsData {
+		changes++
+		if s.Import().OwnsData {
 			t.Fatalf("the import still owns the data after %q", entry)
 		}
 	}

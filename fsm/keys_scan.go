@@ -103,7 +103,8 @@ func (c *call) scanOptions(args arguments) (s scanOptions) {
 			s.count = c.integer(args.next())
 			c.refuseIf(s.count < 1, resp.ErrSyntax)
 		case args.option("match", 1):
-			if s.pattern = args.next(); optionIs(s.pattern, "*") {
+			s.pattern = args.next()
+			if optionIs(s.pattern, "*") {
 				s.pattern = nil
 			}
 		case args.option("type", 1):

@@ -91,7 +91,8 @@ func (s *executor) atomically(m *meter, work func()) (errText string) {
 	var before savepoint
 	s.save(&before)
 	s.call.spec = nil
-	if errText = s.metered(m, work); errText != "" {
+	errText = s.metered(m, work)
+	if errText != "" {
 		s.rollBack(&before)
 	} else {
 		s.keep(&before)

@@ -82,7 +82,8 @@ func lpos(c *call) {
 	}
 	var found []int
 	c.search(&items, c.args[2], from, to, way, func(at int) bool {
-		if rank--; rank <= 0 {
+		rank--
+		if rank <= 0 {
 			found = append(found, at)
 		}
 		return rank > 0 || o.count == 0 || int64(len(found)) < o.count

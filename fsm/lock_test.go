@@ -18,7 +18,8 @@ func TestLockExpires(t *testing.T) {
 	waiting.Waiting = &Waiting{}
 	reply(1000, waiting)
 	since := s.Index()
-	if reply(1500); len(s.Woken()) != 0 {
+	reply(1500)
+	if len(s.Woken()) != 0 {
 		t.Fatal("the lock has ended too early")
 	}
 	twin := restored(t, s)
@@ -62,7 +63,8 @@ func TestLostWaiterReleasesOnlyItsOwnLock(t *testing.T) {
 			q := &queueWorld{t: t, store: New(Config{HighestLevel: Level2}), waiting: map[string]waitingClient{}}
 			q.store.level = Level2
 			send := func(node uint64, line string) {
-				if q.send(line, node, q.command(command(0, strings.Fields(line)...).Args)); restarts {
+				q.send(line, node, q.command(command(0, strings.Fields(line)...).Args))
+				if restarts {
 					q.store = restored(t, q.store)
 				}
 			}

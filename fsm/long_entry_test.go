@@ -121,7 +121,8 @@ func TestUnfinishedLongEntryIsDropped(t *testing.T) {
 	for cut := 1; cut < len(all); cut++ {
 		c := newCollector(t)
 		c.send(1, all[:cut]...)
-		if c.send(1, next[0]); c.LongEntryBytes() != int64(next[0].Total) {
+		c.send(1, next[0])
+		if c.LongEntryBytes() != int64(next[0].Total) {
 			t.Errorf("the next long entry of the process leaves %d bytes", c.LongEntryBytes())
 		}
 		c.want(c.send(1, next[1:]...), "+OK\r\n")
@@ -134,7 +135,8 @@ func TestUnfinishedLongEntryIsDropped(t *testing.T) {
 		if ms, ok := c.NextExpiry(); !ok || ms != c.nowMs {
 			t.Errorf("the leader would add an entry at %d (%v), want %d", ms, ok, c.nowMs)
 		}
-		if c.do(); c.LongEntryBytes() != 0 {
+		c.do()
+		if c.LongEntryBytes() != 0 {
 			t.Errorf("%d bytes are left after the gap", c.LongEntryBytes())
 		}
 		c.want(c.send(1, all[cut]), resp.ErrPiecesDropped)

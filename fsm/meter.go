@@ -65,7 +65,8 @@ func (m *meter) Count(steps, bytes int) {
 	if !m.isOn {
 		return
 	}
-	if m.steps -= int64(steps); m.steps < 0 && !m.onlyCounts {
+	m.steps -= int64(steps)
+	if m.steps < 0 && !m.onlyCounts {
 		panic(overLimit(resp.ErrTooManySteps))
 	}
 	if bytes > 0 && !m.onlyCounts {
@@ -137,7 +138,8 @@ func (m *meter) expectReply(length int) { m.replyBytes += m.longReply.grow(int64
 func (m *meter) reply(length int) {
 	if m.isOn {
 		m.expectReply(length)
-		if m.replyBytes -= int64(length + frameBytes); m.replyBytes < 0 && !m.onlyCounts {
+		m.replyBytes -= int64(length + frameBytes)
+		if m.replyBytes < 0 && !m.onlyCounts {
 			panic(overLimit(resp.ErrReplyTooLong))
 		}
 		m.Count(2*length/copiedBytes, 0)

@@ -23,7 +23,8 @@ func (m *reportMeter) count(bytes int64) {
 	if !m.isOn {
 		return
 	}
-	if m.bytes += m.long.grow(bytes) - bytes; m.bytes < 0 {
+	m.bytes += m.long.grow(bytes) - bytes
+	if m.bytes < 0 {
 		panic(overLimit(resp.ErrTooManyChanges))
 	}
 }

@@ -144,7 +144,8 @@ func (s *executor) ownerOf(r *request) uint64 {
 func (s *executor) executeAllOnce(r *request, c *Command, seeds *seeds, base int, dst []byte) []byte {
 	commands, isOld, hasChanged := c.Exec.Commands, true, false
 	dst = s.onceOnly(r, c.Proto, dst, func(dst []byte) []byte {
-		if hasChanged = s.haveChanged(c.Exec.Watches); hasChanged {
+		hasChanged = s.haveChanged(c.Exec.Watches)
+		if hasChanged {
 			return dst
 		}
 		isOld = false

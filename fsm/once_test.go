@@ -122,7 +122,8 @@ func TestOnceOfAnotherUser(t *testing.T) {
 		}
 		once := func(c Command) string {
 			first := command(0, "REDOUBT", "ONCE", id)
-			if first.User = c.User; inTransaction {
+			first.User = c.User
+			if inTransaction {
 				first = Command{Proto: 2, Exec: &Exec{Commands: []Command{first, c}}}
 			} else {
 				first.Args = append(first.Args, c.Args...)

@@ -135,7 +135,8 @@ func TestEveryNodeAgrees(t *testing.T) {
 			case 1:
 				if view != nil {
 					var last bool
-					if image, last = next(snapshot, image, rapid.IntRange(1, 300).Draw(t, "maxBytes")); last {
+					image, last = next(snapshot, image, rapid.IntRange(1, 300).Draw(t, "maxBytes"))
+					if last {
 						origin.EndView(view)
 						view = nil
 					}
@@ -144,7 +145,8 @@ func TestEveryNodeAgrees(t *testing.T) {
 				now += int64(rapid.SampledFrom([]int{-5, 0, 1, 2, 50, 2000}).Draw(t, "ms"))
 				batch := batches.Draw(t, "batch")
 				a := applyBoth(t, origin, follower, batch, now, uint64(step))
-				if silent.Replay(a.index, a.entry, nil); silent.Hash() != a.hash || silent.meters.writes.steps != origin.meters.writes.steps {
+				silent.Replay(a.index, a.entry, nil)
+				if silent.Hash() != a.hash || silent.meters.writes.steps != origin.meters.writes.steps {
 					t.Fatalf("entry %d: a node that builds no replies differs", a.index)
 				}
 				log = append(log, a)
@@ -262,7 +264,8 @@ func scanWhileOthersWrite(t *rapid.T, scan, add, remove string) {
 		for _, key := range replies[1:] {
 			delete(stays, key)
 		}
-		if cursor = replies[0]; cursor == "0" {
+		cursor = replies[0]
+		if cursor == "0" {
 			break
 		}
 		for range rapid.IntRange(0, 30).Draw(t, "churn") {

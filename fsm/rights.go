@@ -57,7 +57,8 @@ func (s *executor) setUsers(users *acl.Users) {
 func Denied(users *acl.Users, user uint64, s *Spec, args [][]byte) acl.Denial {
 	d, _ := check(users, user, s, args, HighestLevel)
 	if inner, innerArgs := s.Inner(args); d.Reason == acl.Allowed && inner != nil {
-		if d, _ = check(users, user, inner, innerArgs, HighestLevel); d.Reason != acl.Allowed {
+		d, _ = check(users, user, inner, innerArgs, HighestLevel)
+		if d.Reason != acl.Allowed {
 			d.At, d.Needed = d.At+s.inner, cmp.Or(d.Needed, inner.Name)
 		}
 	}
@@ -82,7 +83,8 @@ func check(users *acl.Users, user uint64, s *Spec, args [][]byte, level uint64) 
 		return d, comparisons
 	}
 	for _, name := range s.standsFor(args) {
-		if d = users.Check(u, &acl.Request{Command: lookupFullName([]byte(name)).number}); d.Reason != acl.Allowed {
+		d = users.Check(u, &acl.Request{Command: lookupFullName([]byte(name)).number})
+		if d.Reason != acl.Allowed {
 			d.Needed = name
 			break
 		}

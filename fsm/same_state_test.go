@@ -58,7 +58,8 @@ type busyNode struct {
 }
 
 func (n *busyNode) endView() {
-	if n.reading.Wait(); n.view != nil {
+	n.reading.Wait()
+	if n.view != nil {
 		n.EndView(n.view)
 		n.view = nil
 	}
@@ -124,7 +125,8 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 	var batch []Command
 	var entry []byte
 	defer func() {
-		if busy.endView(); batch != nil {
+		busy.endView()
+		if batch != nil {
 			t.Logf("-same.seed %d, entry %d:\n%s", seed, quiet.Index(), describeBatch(batch))
 		}
 	}()

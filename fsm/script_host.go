@@ -35,7 +35,8 @@ const (
 
 // Call implements script.Host.
 func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, instructions int64) {
-	if h.reply = h.reply[:0]; cap(h.reply) > maxIdleReply {
+	h.reply = h.reply[:0]
+	if cap(h.reply) > maxIdleReply {
 		h.reply = nil
 	}
 	spec, errText := h.resolve(args)

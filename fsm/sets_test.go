@@ -39,7 +39,8 @@ func TestRandomMembers(t *testing.T) {
 			t.Errorf("SPOP of %d replies %d members", size/2, len(popped))
 		}
 		all := append(popped, members("SMEMBERS", "s")...)
-		if slices.Sort(all); !slices.Equal(all, want) {
+		slices.Sort(all)
+		if !slices.Equal(all, want) {
 			t.Errorf("SPOP of %d out of %d: it and SMEMBERS do not reply each member once", size/2, size)
 		}
 		checkStore(t, s.origin)

@@ -34,7 +34,8 @@ func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err 
 	if len(n.head) > 0 {
 		part := n.head[0]
 		take := min(len(part), max(maxBytes, 1))
-		if dst, n.head[0] = append(dst, part[:take]...), part[take:]; take == len(part) {
+		dst, n.head[0] = append(dst, part[:take]...), part[take:]
+		if take == len(part) {
 			n.head = n.head[1:]
 		}
 		return dst, false, nil

@@ -174,7 +174,8 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 		return nil, false
 	}
 	keyEnd, field, isHash := bytes.Cut(behind, []byte("->"))
-	if isHash = isHash && len(field) > 0; !isHash {
+	isHash = isHash && len(field) > 0
+	if !isHash {
 		keyEnd = behind
 	}
 	r := c.lookup(slices.Concat(before, element, keyEnd))

@@ -96,7 +96,8 @@ func (s *Store) Replay(index uint64, entry []byte, scratch []byte) []byte {
 // commands of batch in order. Commands that are not in the entry run at their position between
 // the writes. After a Refusal there are no replies.
 func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []byte) []byte {
-	if entry = s.beginEntry(index, entry); s.refusal != "" {
+	entry = s.beginEntry(index, entry)
+	if s.refusal != "" {
 		batch = nil
 	}
 	logged, own, first := seeds{s.entry.seed}, seeds{^s.entry.seed}, len(dst)
@@ -156,7 +157,8 @@ func (s *Store) read(c *Command, dst []byte, execute func() []byte) (out []byte)
 	s.stopwatch.begins(c)
 	s.readScripts = s.observer.readScripts
 	errText := s.metered(&s.reads, func() { out = execute() })
-	if s.readScripts = nil; errText == "" {
+	s.readScripts = nil
+	if errText == "" {
 		return out
 	}
 	s.stopwatch.ended(c)

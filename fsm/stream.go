@@ -44,7 +44,8 @@ func (id streamID) less(other streamID) bool {
 
 // next returns the id after id; ok is false if there is none.
 func (id streamID) next() (_ streamID, ok bool) {
-	if id.Seq++; id.Seq == 0 {
+	id.Seq++
+	if id.Seq == 0 {
 		id.Ms++
 	}
 	return id, id != streamID{}
@@ -55,7 +56,8 @@ func (id streamID) previous() (_ streamID, ok bool) {
 	if id == (streamID{}) {
 		return id, false
 	}
-	if id.Seq--; id.Seq == math.MaxUint64 {
+	id.Seq--
+	if id.Seq == math.MaxUint64 {
 		id.Ms--
 	}
 	return id, true

@@ -25,7 +25,8 @@ func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
 				s, run := streamWith(addEntries+readAll+backlog, n)
 				waiter := command(0, strings.Fields(claim+"500 BLOCK 0 STREAMS k >")...)
 				waiter.Waiting = &Waiting{}
-				if s.Apply(s.Index()+1, entryOf(1000, 1, waiter), nil); s.Wait() == nil {
+				s.Apply(s.Index()+1, entryOf(1000, 1, waiter), nil)
+				if s.Wait() == nil {
 					t.Fatal("the client does not wait")
 				}
 				twin := restored(t, s)
@@ -64,7 +65,8 @@ func TestClaimAgreesWithPendingEntries(t *testing.T) {
 		for i := range 60 {
 			now += rng.Int64N(3)
 			fill := strings.NewReplacer("NEW", strconv.Itoa(i+1), "OLD", strconv.Itoa(i-rng.IntN(min(i+1, 15))), "WHO", "c"+strconv.Itoa(rng.IntN(2)))
-			if list(fill.Replace(commands[rng.IntN(len(commands))])); rng.IntN(4) > 0 {
+			list(fill.Replace(commands[rng.IntN(len(commands))]))
+			if rng.IntN(4) > 0 {
 				continue
 			}
 			list("XREADGROUP GROUP g c0 STREAMS s >")

@@ -198,8 +198,11 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimming) (removed int, gap
 		}
 		if !d.release(id) {
 			kept++
-		} else if ids = append(ids, id); kept > 0 {
-			gap = ids
+		} else {
+			ids = append(ids, id)
+			if kept > 0 {
+				gap = ids
+			}
 		}
 	}
 	for _, id := range ids {

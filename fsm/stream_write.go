@@ -53,7 +53,8 @@ func (t *trimming) option(c *call, args *arguments) bool {
 // threshold reads "[= | ~] threshold".
 func (t *trimming) threshold(c *call, args *arguments) []byte {
 	c.refuseIf(t.wanted(), resp.ErrStreamTrimTwice)
-	if t.roughly = args.option("~", 1); !t.roughly {
+	t.roughly = args.option("~", 1)
+	if !t.roughly {
 		args.option("=", 1)
 	}
 	return args.next()

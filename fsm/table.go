@@ -70,7 +70,8 @@ func buildTable() []*Spec {
 // containers get the categories.
 func family(group string, categories Category, rows ...*Spec) []*Spec {
 	for _, s := range rows {
-		if s.complete(group); !s.Container() {
+		s.complete(group)
+		if !s.Container() {
 			s.Categories |= categories
 		}
 		for _, sub := range family(group, categories, s.Subcommands...) {

@@ -206,11 +206,13 @@ func (c *traffic) command(s *Store) Command {
 
 // entry returns the next batch for the state s, and its log entry. The clock may go back.
 func (c *traffic) entry(s *Store) (batch []Command, entry []byte) {
-	if c.ms += pickOf[int64](c.rng, 0, 0, 1, 1, 5, 50, 500, 5000); c.rng.IntN(200) == 0 {
+	c.ms += pickOf[int64](c.rng, 0, 0, 1, 1, 5, 50, 500, 5000)
+	if c.rng.IntN(200) == 0 {
 		c.ms -= 20_000
 	}
 	for range 1 + c.rng.IntN(10) {
-		if batch = append(batch, c.command(s)); batch[len(batch)-1].Waiting != nil {
+		batch = append(batch, c.command(s))
+		if batch[len(batch)-1].Waiting != nil {
 			break // it must be the last one
 		}
 	}

@@ -246,7 +246,8 @@ func TestPermissionsHideData(t *testing.T) {
 			worlds[0].seed, worlds[1].seed = seed, seed
 			one, other := worlds[0].run(t, [][][]byte{args})[0], worlds[1].run(t, [][][]byte{args})[0]
 			worlds[0].user, worlds[1].user = 0, 0
-			if allowed++; bytes.HasPrefix(one, []byte("-NOPERM")) {
+			allowed++
+			if bytes.HasPrefix(one, []byte("-NOPERM")) {
 				denied++
 			}
 			if !bytes.Equal(one, other) {

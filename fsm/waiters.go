@@ -210,7 +210,8 @@ func (ws *waiters) remove(w *waiter) {
 	i, _ := search(ws.all, w.since)
 	ws.all = slices.Delete(ws.all, i, i+1)
 	i, _ = ws.node(w.boot)
-	if ws.nodes[i].count--; ws.nodes[i].count == 0 {
+	ws.nodes[i].count--
+	if ws.nodes[i].count == 0 {
 		ws.nodes = slices.Delete(ws.nodes, i, i+1)
 	}
 }
@@ -259,7 +260,8 @@ func (ws *waiters) leaveKeys(w *waiter) {
 			continue
 		}
 		ws.countKey(k, -1)
-		if lines = slices.Delete(lines, i, i+1); len(lines) == 0 {
+		lines = slices.Delete(lines, i, i+1)
+		if len(lines) == 0 {
 			delete(ws.byKey, k)
 		} else {
 			ws.byKey[k] = lines

@@ -34,7 +34,8 @@ func (ws *waiters) findDue(w *waiter) (i int, ok bool) {
 // addClaim and removeClaim are called when a waiter enters or leaves its lines.
 
 func (ws *waiters) addClaim(w *waiter) {
-	if ws.claiming++; w.claim.dueMs != 0 {
+	ws.claiming++
+	if w.claim.dueMs != 0 {
 		i, _ := ws.findDue(w)
 		ws.due = slices.Insert(ws.due, i, dueWaiter{w.claim.dueMs, w.since})
 	}

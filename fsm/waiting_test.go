@@ -215,7 +215,8 @@ func TestMemoryOfWaiters(t *testing.T) {
 	refused := "-" + resp.ErrWaitersMemory
 	names := 0
 	for !strings.Contains(q.out.String(), refused) {
-		if names++; names > 400 {
+		names++
+		if names > 400 {
 			t.Fatalf("%d clients wait for a key of %d bytes each", names, len(long))
 		}
 		q.send(fmt.Sprint("c", names), 1, q.command([][]byte{[]byte("BLPOP"), []byte(long), []byte("0")}))

@@ -55,7 +55,8 @@ func (s *Store) ForeseeEntry(entry []byte) {
 		return
 	}
 	r.forget()
-	if r.single(&c); !r.Failed && len(r.Rest) == 0 {
+	r.single(&c)
+	if !r.Failed && len(r.Rest) == 0 {
 		s.foresee(&c)
 	}
 }

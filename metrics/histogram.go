@@ -106,7 +106,8 @@ func (h *Histogram) scrape(desc *prometheus.Desc, labels ...string) prometheus.M
 		if !math.IsInf(b.cut, 1) {
 			classic = append(classic, &dto.Bucket{UpperBound: new(b.cut), CumulativeCount: new(total + below)})
 		}
-		if total += below + above; i == 0 {
+		total += below + above
+		if i == 0 {
 			zero = total
 		} else if below+above > 0 {
 			native[firstNumber+i] = int64(below + above)

@@ -54,7 +54,8 @@ func countsOf(t *testing.T, m prometheus.Metric) (counts map[any]int64, sum floa
 	for _, span := range h.GetPositiveSpan() {
 		number += span.GetOffset()
 		for range span.GetLength() {
-			if count, deltas = count+deltas[0], deltas[1:]; count > 0 {
+			count, deltas = count+deltas[0], deltas[1:]
+			if count > 0 {
 				counts[number] = count
 			}
 			number++

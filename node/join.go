@@ -124,7 +124,8 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	if listed {
 		return page.ClusterID, nil
 	}
-	switch err = j.add(link, lost); {
+	err = j.add(link, lost)
+	switch {
 	case resp.ErrorCode(err) == "", resp.IsUnavailable(err):
 		return page.ClusterID, err
 	case strings.HasSuffix(err.Error(), strings.TrimPrefix(raft.ErrMember.Error(), "raft: ")):

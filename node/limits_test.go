@@ -45,7 +45,8 @@ func TestMaxmemoryFitsTheMemory(t *testing.T) {
 	} {
 		debug.SetMemoryLimit(c.heap)
 		got := load(t, c.args...)
-		if fitMemory(got); got.MaxMemoryBytes != c.want {
+		fitMemory(got)
+		if got.MaxMemoryBytes != c.want {
 			t.Errorf("a heap of %d and %q: maxmemory is %d, want %d", c.heap, c.args, got.MaxMemoryBytes, c.want)
 		}
 	}

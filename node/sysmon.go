@@ -37,7 +37,8 @@ func (p *pace) turned(now time.Time) {
 	if now.Sub(p.since) > busyWindow {
 		p.since, p.turns = now, 0
 	}
-	if p.turns++; p.turns == busyTurns {
+	p.turns++
+	if p.turns == busyTurns {
 		select {
 		case p.busy <- struct{}{}:
 		default:

@@ -110,7 +110,8 @@ func (c *Core) tickLeader() {
 		c.becomeFollower() // thesis §6.2: a leader without a majority steps down
 		return
 	}
-	if ld.beatTicks++; ld.beatTicks >= c.cfg.HeartbeatTicks {
+	ld.beatTicks++
+	if ld.beatTicks >= c.cfg.HeartbeatTicks {
 		ld.beatTicks = 0
 		ld.beatDue = true
 	}

@@ -176,10 +176,12 @@ func TestPromiseIsKept(t *testing.T) {
 	} {
 		for who, promiser := range promisers {
 			s := promiser.start(t)
-			if s.SetClock(promiser.endMicros - 1); helps(s) {
+			s.SetClock(promiser.endMicros - 1)
+			if helps(s) {
 				t.Errorf("%s, %s: breaks its promise", who, what)
 			}
-			if s.SetClock(promiser.endMicros); !helps(s) {
+			s.SetClock(promiser.endMicros)
+			if !helps(s) {
 				t.Errorf("%s, %s: still refuses after its promise", who, what)
 			}
 		}

@@ -17,7 +17,8 @@ func TestCacheReleasesLargeEvictedEntries(t *testing.T) {
 		l.append(&e)
 		l.append(&Entry{Index: l.last() + 1, Term: 1})
 		l.evict(l.last())
-		if runtime.GC(); data.Value() != nil {
+		runtime.GC()
+		if data.Value() != nil {
 			t.Fatalf("entry %d is evicted, but still in memory", l.evicted)
 		}
 	}
@@ -46,7 +47,8 @@ func TestLargeEntryIsSentOnceToAMemberThatIsProbed(t *testing.T) {
 		s.hear("3", Message{Type: MsgHeartbeatReply})
 	}
 	s.ack(index-1, "3")
-	if turn(); sent != 1 {
+	turn()
+	if sent != 1 {
 		t.Errorf("the entry was sent %d times, want once", sent)
 	}
 }

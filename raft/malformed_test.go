@@ -63,7 +63,8 @@ func arbitraryMessage(rng *rand.Rand, term uint64) Message {
 	}
 	index := m.LogIndex
 	for range rng.IntN(4) {
-		if index++; rng.IntN(8) == 0 {
+		index++
+		if rng.IntN(8) == 0 {
 			index = number()
 		}
 		e := Entry{Index: index, Term: m.LogTerm + rng.Uint64N(2), Type: EntryType(rng.IntN(5))}

@@ -22,7 +22,8 @@ func randomConfig(rng *rand.Rand) Configuration {
 	if joint := rng.IntN(2) == 0; joint {
 		for i := range config.Members {
 			m := &config.Members[i]
-			if m.Outgoing = rng.IntN(2) == 0; m.Outgoing && i > 0 && rng.IntN(3) == 0 {
+			m.Outgoing = rng.IntN(2) == 0
+			if m.Outgoing && i > 0 && rng.IntN(3) == 0 {
 				m.Role = Leaving
 			}
 		}

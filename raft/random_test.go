@@ -68,7 +68,8 @@ func runRandom(seed uint64) (err error) {
 		n.template.DiskStallTicks = rng.IntN(2) * 15
 		n.template.CacheBytes = 1 + rng.IntN(2)*rng.IntN(4000)
 	}
-	if c.changes = rng.IntN(2) == 0; !c.changes && rng.IntN(3) == 0 {
+	c.changes = rng.IntN(2) == 0
+	if !c.changes && rng.IntN(3) == 0 {
 		c.wipes = (voters - 1) / 2
 	}
 	if rng.IntN(4) > 0 { // start with a leader; otherwise the cluster must elect one during the faults

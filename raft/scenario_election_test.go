@@ -292,8 +292,11 @@ func TestSingleVoterCommitsWithoutItsLearner(t *testing.T) {
 	}
 	if id, err := n.read(0); err != nil {
 		t.Error(err)
-	} else if n.flush(); len(n.answers) != 1 || n.answers[0].ID != id {
-		t.Errorf("answers %v", n.answers)
+	} else {
+		n.flush()
+		if len(n.answers) != 1 || n.answers[0].ID != id {
+			t.Errorf("answers %v", n.answers)
+		}
 	}
 }
 
@@ -514,7 +517,8 @@ func TestNewNodeAcceptsALeader(t *testing.T) {
 func TestNewNodeAcceptsHeartbeatsAndSnapshots(t *testing.T) {
 	s := &solo{New(testConfig("9", 7, 1), State{}), t, 3}
 	s.Receive(Message{Type: MsgHeartbeat, From: "2", Incarnation: 101, Term: 4})
-	if s.one(s.turn(), MsgHeartbeatReply); s.leader != "2" {
+	s.one(s.turn(), MsgHeartbeatReply)
+	if s.leader != "2" {
 		t.Errorf("follows %q", s.leader)
 	}
 	snap := SnapshotMeta{Index: 5, Term: 3, Config: recorded(3)}

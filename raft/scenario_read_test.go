@@ -264,7 +264,8 @@ func TestReadOfAFollowerTakesOneRoundTrip(t *testing.T) {
 			c.deliver(c.take(0))
 		}
 	}
-	if follower.flush(); len(follower.answers) != 1 || follower.answers[0].Index != index || follower.applied != index {
+	follower.flush()
+	if len(follower.answers) != 1 || follower.answers[0].Index != index || follower.applied != index {
 		t.Errorf("answers %v, applied %d, want entry %d", follower.answers, follower.applied, index)
 	}
 }

@@ -23,7 +23,8 @@ func TestNonMembersMayLeadAndAskForVotes(t *testing.T) {
 		t.Error("refused a vote")
 	}
 	s.Receive(nonMember(Message{Type: MsgHeartbeat, Term: 2}))
-	if s.turn(); s.leader != "4" {
+	s.turn()
+	if s.leader != "4" {
 		t.Errorf("follows %q", s.leader)
 	}
 	if err := s.Read(1, 0); err != nil {

@@ -54,7 +54,8 @@ func (c *Core) continueTransfer(id NodeID) {
 func (c *Core) tickTransfer() {
 	ld := c.lead
 	if ld.transferee != "" {
-		if ld.transferTicks++; ld.transferTicks >= c.ElectionTicks() {
+		ld.transferTicks++
+		if ld.transferTicks >= c.ElectionTicks() {
 			ld.transferee = ""
 		}
 		return

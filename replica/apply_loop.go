@@ -69,7 +69,8 @@ func (n *Node) holds(bytes int64, isFull bool) {
 // hand passes items to the applier, and wakes somebody who runs it.
 func (n *Node) hand(items []ApplyItem) {
 	waiter := waiterOf(items) // first, because a round changes the items
-	if n.applies.add(items...); waiter != nil {
+	n.applies.add(items...)
+	if waiter != nil {
 		waiter.Nudge()
 	} else {
 		n.applies.wake()

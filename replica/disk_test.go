@@ -54,7 +54,8 @@ func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 		f.ballastBytes = test.ballast
 		f.Disk(test.free, test.minFree)
 		f.Submit(b)
-		if f.run(10); string(b.Reply) != test.reply || b.proposed != (test.reply == "") || f.Ready() {
+		f.run(10)
+		if string(b.Reply) != test.reply || b.proposed != (test.reply == "") || f.Ready() {
 			t.Errorf("%+v: reply %q, forwarded %v, ready %v", test, b.Reply, b.proposed, f.Ready())
 		}
 	}
@@ -66,7 +67,8 @@ func TestWritesAreRefusedWhileTheLogWaitsForRoom(t *testing.T) {
 	n.Flush() // this write never ends
 	n.Disk(0, 1<<20)
 	n.Submit(b)
-	if n.Flush(); string(b.Reply) != "-"+resp.ErrMisconf+"\r\n" {
+	n.Flush()
+	if string(b.Reply) != "-"+resp.ErrMisconf+"\r\n" {
 		t.Errorf("SET replied %q", b.Reply)
 	}
 }

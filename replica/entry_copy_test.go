@@ -49,7 +49,8 @@ func TestLongEntryIsCopiedOutsideTheTurnBeforeItIsProposedAgain(t *testing.T) {
 	if !bytes.Equal(first, sent) {
 		t.Error("the second attempt has changed the bytes of the first")
 	}
-	if fsm.SetOrigin(sent, b.Origin()); !bytes.Equal(forwards[0].Replica.Data[0], sent) {
+	fsm.SetOrigin(sent, b.Origin())
+	if !bytes.Equal(forwards[0].Replica.Data[0], sent) {
 		t.Error("the attempts differ in more than their origin")
 	}
 }
@@ -59,7 +60,8 @@ func TestLateCopyDoesNotReplaceTheNextEntryOfItsBatch(t *testing.T) {
 	b := batchOf("SET old " + strings.Repeat("v", 1<<20))
 	m, _ := refusedLongWrite(t, b)
 	late := m.Flush().Copy[0]
-	if m.Stop(); !b.Answered() {
+	m.Stop()
+	if !b.Answered() {
 		t.Fatal("the batch has no answer")
 	}
 	b.Reset()

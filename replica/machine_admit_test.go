@@ -60,7 +60,8 @@ func TestOtherClusterStopsOnlyANodeInTheWrongPlace(t *testing.T) {
 			t.Errorf("%+v: %v, problems %v", tt, m.Refusal(), m.Problems())
 		}
 		m.UpMicros += otherClusterMs * 1000
-		if m.Tick(); m.Problems().Has(ProblemOtherCluster) {
+		m.Tick()
+		if m.Problems().Has(ProblemOtherCluster) {
 			t.Errorf("%+v: the problem does not end", tt)
 		}
 	}
@@ -170,7 +171,8 @@ func TestRecoverEndsAForgedTerm(t *testing.T) {
 	if err = errors.Join(err, log.Close()); err == nil {
 		id, rec, err = dir.Inspect()
 	}
-	if id.Databases = 2; err == nil {
+	id.Databases = 2
+	if err == nil {
 		id, err = Recover(dir, id, rec, strings.Repeat("f", 32), config)
 	}
 	if err != nil {

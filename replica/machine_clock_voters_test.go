@@ -47,7 +47,8 @@ func TestLeaderUsesTheVotersClock(t *testing.T) {
 		if got := m.clockMs() - rightMs; got != tt.want {
 			t.Errorf("%s: the clock is wrong by %d ms, want %d", tt.name, got, tt.want)
 		}
-		if m.reportClock(); tt.own != tt.want && !m.Problems().Has(problemClock) {
+		m.reportClock()
+		if tt.own != tt.want && !m.Problems().Has(problemClock) {
 			t.Errorf("%s: no problem is shown", tt.name)
 		}
 	}
@@ -89,7 +90,8 @@ func TestSingleNodeFollowsItsClock(t *testing.T) {
 		n.want("PEXPIRETIME k", fmt.Sprintf(":%d\r\n", date))
 		n.pass(1)
 		n.want("EXISTS k", ":0\r\n")
-		if n.pass(setBackShownMs); n.Problems().Has(problemSetBack) {
+		n.pass(setBackShownMs)
+		if n.Problems().Has(problemSetBack) {
 			t.Error("the problem does not end")
 		}
 	}

@@ -152,7 +152,8 @@ func (m *Machine) tickCopies() {
 	maps.DeleteFunc(c.staleAtMs, func(id raft.NodeID, _ int64) bool { return !m.isMember(id) })
 	if !m.Stale() {
 		text := "an old copy or a clone of the data directory of %s was started, and is refused"
-		if c.tookPart = c.tookPart && len(c.staleAtMs) > 0; c.tookPart {
+		c.tookPart = c.tookPart && len(c.staleAtMs) > 0
+		if c.tookPart {
 			text += "; it took part before, so confirmed writes may be lost"
 		}
 		m.showMembers(ProblemStaleCopy, text, c.staleAtMs)
@@ -173,7 +174,8 @@ func (m *Machine) RunsToSave() *wal.Runs {
 // send each other nothing else.
 func (m *Machine) RunsSaved(durable bool) {
 	c := &m.copies
-	if c.saving = false; durable {
+	c.saving = false
+	if durable {
 		c.runs.Saves++
 	}
 	for _, member := range m.Core.Members() {

@@ -47,7 +47,8 @@ func TestVersionsOfDirectories(t *testing.T) {
 		}
 		m.Tick()
 		again := machineOf(raft.State{})
-		if again.BeginRun(*m.Flush().SaveRuns); again.Stale() != tt.stale {
+		again.BeginRun(*m.Flush().SaveRuns)
+		if again.Stale() != tt.stale {
 			t.Errorf("%s: stale after a restart: %t", tt.name, again.Stale())
 		}
 	}
@@ -111,7 +112,8 @@ func TestStaleCopyIsShownUntilItsMemberWorks(t *testing.T) {
 			Replica: peer.ReplicaMessage{Type: peer.MsgVersions, Reject: stale}, Versions: peer.Versions{Own: version(1, 1, 1)},
 		})
 		m.UpMicros += staleShownMs * 1000
-		if m.Tick(); m.Problems().Has(ProblemStaleCopy) != stale {
+		m.Tick()
+		if m.Problems().Has(ProblemStaleCopy) != stale {
 			t.Errorf("stale %t: the problems are %v", stale, m.Problems())
 		}
 	}
@@ -124,7 +126,8 @@ func TestCopyThatTookPartWarnsOfLostWrites(t *testing.T) {
 		deliver(m, "n2", 0, peer.Message{
 			Replica: peer.ReplicaMessage{Type: peer.MsgVersions, Reject: true}, Versions: peer.Versions{Own: version(2, 7, 5)},
 		})
-		if m.Tick(); strings.Contains(m.Problems()[0].Text, "may be lost") != warns {
+		m.Tick()
+		if strings.Contains(m.Problems()[0].Text, "may be lost") != warns {
 			t.Errorf("seen %v: %v", seen, m.Problems())
 		}
 	}

@@ -99,7 +99,8 @@ func TestDisputeRefusesWritesAndEndsWithASnapshot(t *testing.T) {
 	reportHash(m, config.Members[1], 'b')
 	before, b := m.Core.Status(), batchOf("SET a 1")
 	m.Submit(b)
-	if rest(m); b.Answered() {
+	rest(m)
+	if b.Answered() {
 		t.Fatalf("the write does not wait for the third report: %q", b.Reply)
 	}
 	m.UpMicros += disputeWaitMs * 1000
@@ -110,10 +111,12 @@ func TestDisputeRefusesWritesAndEndsWithASnapshot(t *testing.T) {
 	if added := m.Core.Status().LastIndex - before.LastIndex; !refused || b.refused != resp.ErrDiverged || added > 0 {
 		t.Fatalf("forwarded write refused: %t; own write: %q; %d new entries", refused, b.Reply, added)
 	}
-	if m.sendSnapshots([]raft.NodeID{"n3"}); len(rest(m).SnapshotTo) > 0 {
+	m.sendSnapshots([]raft.NodeID{"n3"})
+	if len(rest(m).SnapshotTo) > 0 {
 		t.Error("the disputed state is sent as a snapshot")
 	}
-	if reportHash(m, config.Members[2], 'a'); m.Disputed() || !m.snapshot.wanted {
+	reportHash(m, config.Members[2], 'a')
+	if m.Disputed() || !m.snapshot.wanted {
 		t.Errorf("with a majority: disputed %t, snapshot wanted %t", m.Disputed(), m.snapshot.wanted)
 	}
 }
@@ -126,7 +129,8 @@ func TestDisputeAllowsOnlyLocalReads(t *testing.T) {
 	reportHash(m, config.Members[1], 'b')
 	read, local := batchOf("GET a"), batchOf("GET a")
 	m.Submit(read)
-	if rest(m); read.Answered() || len(m.reads.asked) > 0 {
+	rest(m)
+	if read.Answered() || len(m.reads.asked) > 0 {
 		t.Fatal("the read does not wait for the third report")
 	}
 	m.UpMicros += disputeWaitMs * 1000
@@ -143,7 +147,8 @@ func TestOlderCheckpointDoesNotEndADifference(t *testing.T) {
 	m.hashes.reports["n2"] = checkpoints{{4, 'a'}, {5, 'b'}}
 	for _, index := range []uint64{5, 6} {
 		m.appliedHashes(&Applied{Index: index, Hash: 'a', checkpoints: checkpoints{{4, 'a'}}})
-		if m.compareHashes(); len(m.hashes.differing) != 1 {
+		m.compareHashes()
+		if len(m.hashes.differing) != 1 {
 			t.Errorf("at index %d, n2 does not count as different", index)
 		}
 	}

@@ -36,7 +36,8 @@ func (n *Node) logImport(s *Status) {
 	if s.Loading != nil || s.ImportMode == n.isImportLogged {
 		return
 	}
-	if n.isImportLogged = s.ImportMode; s.ImportMode {
+	n.isImportLogged = s.ImportMode
+	if s.ImportMode {
 		n.log.Info("import-mode is on: no key expires or is evicted", "event", "import")
 	} else {
 		n.log.Info("import-mode has ended: keys expire and are evicted again", "event", "import")

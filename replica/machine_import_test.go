@@ -27,7 +27,8 @@ func TestImportModeWithoutRenewalIsAProblem(t *testing.T) {
 	} {
 		m.AppliedTo(Applied{Import: step.state})
 		m.UpMicros += step.waitMs * 1000
-		if m.Tick(); m.Problems().Has(ProblemImportStalled) != step.want {
+		m.Tick()
+		if m.Problems().Has(ProblemImportStalled) != step.want {
 			t.Errorf("step %d: the problems are %v", i, m.Problems())
 		}
 	}
@@ -47,7 +48,8 @@ func TestImportModeIsLoggedWhenItBeginsAndEnds(t *testing.T) {
 		{Status{}, "has ended"},
 	} {
 		log.Reset()
-		if n.logImport(&step.status); !strings.Contains(log.String(), step.line) || step.line == "" && log.Len() > 0 {
+		n.logImport(&step.status)
+		if !strings.Contains(log.String(), step.line) || step.line == "" && log.Len() > 0 {
 			t.Errorf("step %d: the log has %q, want %q", i, &log, step.line)
 		}
 	}
@@ -61,7 +63,8 @@ func TestImportModeOfASnapshotIsKnown(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	m.Recovered(store, nil)
 	m.UpMicros += importPatienceMs * 1000
-	if m.Tick(); !m.Problems().Has(ProblemImportStalled) {
+	m.Tick()
+	if !m.Problems().Has(ProblemImportStalled) {
 		t.Errorf("the problems are %v", m.Problems())
 	}
 }

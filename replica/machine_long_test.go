@@ -144,7 +144,8 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 			tick := fsm.AppendEntry(nil, nil)
 			fsm.Stamp(tick, 3_600_000, 1)
 			s.commit(tick)
-			if s.commitSent(1); left == longSetPieces { // it had none yet
+			s.commitSent(1)
+			if left == longSetPieces { // it had none yet
 				s.commitSent(left - 1)
 				s.wantReply(b, ":60")
 				return
@@ -162,7 +163,8 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 				if done == longSetPieces-1 {
 					unknown = "-UNCERTAIN"
 				}
-				if interrupt(s, b, longSetPieces-done, unknown); len(s.sent) > 0 {
+				interrupt(s, b, longSetPieces-done, unknown)
+				if len(s.sent) > 0 {
 					t.Errorf("%d more entries were sent", len(s.sent))
 				}
 			})
@@ -219,7 +221,8 @@ func TestLongWriteIsPendingUntilItsAnswer(t *testing.T) {
 		s.rest()
 		s.commitSent(1)
 	}
-	if s.wantReply(b, ":60"); s.pendingWrites() != 0 {
+	s.wantReply(b, ":60")
+	if s.pendingWrites() != 0 {
 		t.Errorf("%d writes are pending after the answer", s.pendingWrites())
 	}
 }

@@ -140,7 +140,8 @@ func (m *Machine) membershipAsked(msg *peer.Message) {
 	if ok {
 		index, err = m.decideMembership(change, transfer)
 	}
-	if reply.Result = index; err != nil {
+	reply.Result = index
+	if err != nil {
 		reply.Reject = true
 		reply.Result = uint64(max(slices.Index(refusals, err), 0))
 	}
@@ -152,7 +153,8 @@ func (m *Machine) membershipReplied(msg *peer.ReplicaMessage) {
 	if r == nil || r.index > 0 || msg.Boot != m.boot || msg.Reject && msg.Result >= uint64(len(refusals)) {
 		return
 	}
-	if r.answered(msg.ID); msg.Reject {
+	r.answered(msg.ID)
+	if msg.Reject {
 		m.membershipAnswered(r, 0, refusals[msg.Result])
 	} else {
 		m.membershipAnswered(r, msg.Result, nil)

@@ -184,7 +184,8 @@ func (r *reads) expire(upMs int64, text string) {
 	r.early = failLate(r.early, upMs, text)
 	for _, id := range sortedKeys(r.asked) {
 		g := r.asked[id]
-		if g.Batches = failLate(g.Batches, upMs, text); len(g.Batches) == 0 {
+		g.Batches = failLate(g.Batches, upMs, text)
+		if len(g.Batches) == 0 {
 			delete(r.asked, id)
 		}
 	}

@@ -92,7 +92,8 @@ func (m *Machine) sampleRead(clients uint64) {
 	if !s.running || s.id > 0 || s.index > 0 {
 		return
 	}
-	if s.id = clients; s.id == 0 && m.ticks >= s.retryTick && m.canPropose() {
+	s.id = clients
+	if s.id == 0 && m.ticks >= s.retryTick && m.canPropose() {
 		m.reads.id++
 		s.id = m.reads.id
 		_ = m.Core.Read(s.id, 0) // fails only without a leader

@@ -75,10 +75,12 @@ func TestCommandTimeoutGrowsAndReturns(t *testing.T) {
 	m.Submit(b)
 	rest(m)
 	stall(m, 300)
-	if beat(m, 20, 0); b.Answered() {
+	beat(m, 20, 0)
+	if b.Answered() {
 		t.Fatalf("the node answers %q before it has had time to learn the outcome", b.Reply)
 	}
-	if beat(m, 40, 0); !b.Answered() {
+	beat(m, 40, 0)
+	if !b.Answered() {
 		t.Fatal("the write waits for ever")
 	}
 	want("after one pause", second, false)

@@ -144,7 +144,8 @@ func TestWhenANodeSaysThatClientsWait(t *testing.T) {
 		"with a client in XREAD":   {func(m *Machine) { m.HearsChanges = true }, true},
 	} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-		if tt.do(m); (m.waitingBoot() != 0) != tt.says {
+		tt.do(m)
+		if (m.waitingBoot() != 0) != tt.says {
 			t.Errorf("%s: Waiting is %d", name, m.waitingBoot())
 		}
 	}

@@ -78,7 +78,8 @@ func (g *group) open(i int) {
 		}
 	}
 	l := g.ports[i]
-	if g.ports[i] = nil; l == nil {
+	g.ports[i] = nil
+	if l == nil {
 		var err error
 		if l, err = net.Listen("tcp", g.config.Members[i].PeerAddr); err != nil {
 			g.t.Fatal(err)

@@ -113,7 +113,8 @@ func (n *Node) watchProgress() (stop func()) {
 	w := &n.progress
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.callers++; !w.isRunning {
+	w.callers++
+	if !w.isRunning {
 		w.isRunning = true
 		go n.askForProgress()
 	}
@@ -171,7 +172,8 @@ func (n *Node) answerProgress(ctx context.Context, body []byte) (answer []byte, 
 	defer cancel()
 	var now progress
 	err := n.await(ctx, func(s *Status) bool {
-		if now = nil; s.Role == raft.Leader {
+		now = nil
+		if s.Role == raft.Leader {
 			now = progressOf(s)
 		}
 		return now == nil || !maps.Equal(now, known)

@@ -68,11 +68,13 @@ func TestNodeThatDoesNotAnswerIsNotReady(t *testing.T) {
 		{&f.mute, ProblemBehind, "does not get the data of the leader n2"},
 		{&f.applierHangs, ProblemBehind, "does not execute"},
 	} {
-		if f.run(1500); !f.Ready() || len(f.problems) > 0 || f.reported != 0 {
+		f.run(1500)
+		if !f.Ready() || len(f.problems) > 0 || f.reported != 0 {
 			t.Fatalf("before %q: ready %v, %v, reported %d", test.text, f.Ready(), f.problems, f.reported)
 		}
 		*test.fault = true
-		if f.run(900); !f.Ready() {
+		f.run(900)
+		if !f.Ready() {
 			t.Errorf("%s: not ready after a short delay", test.text)
 		}
 		f.run(1200)
@@ -93,12 +95,14 @@ func TestNodeWithoutDataIsNeverReady(t *testing.T) {
 	f := newTimedFollower()
 	f.linkIsSlow = true
 	for range 300 {
-		if f.run(10); f.Ready() {
+		f.run(10)
+		if f.Ready() {
 			t.Fatalf("ready after %d ms without an entry", f.upMs())
 		}
 	}
 	f.linkIsSlow = false
-	if f.run(100); !f.Ready() {
+	f.run(100)
+	if !f.Ready() {
 		t.Errorf("not ready with all entries: %v", f.problems)
 	}
 }
@@ -124,11 +128,13 @@ func TestDiskThatHangsForLong(t *testing.T) {
 	f.diskHangs = true
 	f.run(2100)
 	write := batchOf("SET k 1")
-	if f.Submit(write); !strings.HasPrefix(string(write.Reply), "-CLUSTERDOWN Not ready: the disk") {
+	f.Submit(write)
+	if !strings.HasPrefix(string(write.Reply), "-CLUSTERDOWN Not ready: the disk") {
 		t.Errorf("SET replied %q, want a certain refusal", write.Reply)
 	}
 	f.term++ // from now on all messages wait for the disk
-	if f.run(20 * maxHeld); len(f.held) > maxHeld {
+	f.run(20 * maxHeld)
+	if len(f.held) > maxHeld {
 		t.Errorf("%d messages wait for the disk", len(f.held))
 	}
 }

@@ -40,7 +40,8 @@ func applyLog(dir wal.Dir, log *wal.Log, rec *wal.Recovered, c fsm.Config) (stor
 	for last, _ := rec.Last(); a.Index() < last; {
 		entries := rec.Entries
 		if older := entries[0].Index - 1 - a.Index(); older > 0 {
-			if entries, err = log.Entries(a.Index()); len(entries) == 0 {
+			entries, err = log.Entries(a.Index())
+			if len(entries) == 0 {
 				return nil, cmp.Or(err, fmt.Errorf("replica: entry %d is not in the log", a.Index()+1))
 			}
 			entries = entries[:min(older, uint64(len(entries)))]

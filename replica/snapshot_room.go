@@ -29,7 +29,8 @@ func RoomForSnapshot(dir wal.Dir, view *fsm.Store, newest, minFree uint64) error
 	room := int64(free - min(2*closedBytes(minFree), free/2))
 	// An estimate that is too high would keep the log forever. So count the bytes.
 	return eachPiece(view, func(piece []byte) error {
-		if room -= int64(len(piece)); room < 0 {
+		room -= int64(len(piece))
+		if room < 0 {
 			return errDoesNotFit
 		}
 		return nil

@@ -83,7 +83,8 @@ func TestForgottenNodeOfAnEarlierCluster(t *testing.T) {
 	for i := range 3 {
 		id, _, _ := g.dirs[i].LoadIdentity()
 		id.Incarnation += 100
-		if g.dirs[i] = newDir(t); g.dirs[i].CreateIdentity(id) != nil {
+		g.dirs[i] = newDir(t)
+		if g.dirs[i].CreateIdentity(id) != nil {
 			t.Fatal("no identity")
 		}
 		g.open(i)

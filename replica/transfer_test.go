@@ -30,10 +30,12 @@ func TestEndOfAReplacedTransferIsIgnored(t *testing.T) {
 	}
 	m.sendSnapshots([]raft.NodeID{"n2"})
 	newer := m.Flush().SnapshotTo[0]
-	if m.SnapshotSent("n2", sends[0].Run, false); state() != raft.StateSnapshot {
+	m.SnapshotSent("n2", sends[0].Run, false)
+	if state() != raft.StateSnapshot {
 		t.Error("the end of the replaced transfer was taken for that of the newer one")
 	}
-	if m.SnapshotSent("n2", newer.Run, false); state() == raft.StateSnapshot {
+	m.SnapshotSent("n2", newer.Run, false)
+	if state() == raft.StateSnapshot {
 		t.Error("the end of the newer transfer was not heard")
 	}
 }

@@ -150,7 +150,8 @@ func (n *Node) perform(fx Effects) {
 		}
 	}
 	for _, w := range fx.Writes {
-		if n.writes.add(w); w.MustSync { // a new commit index alone waits for the next frame
+		n.writes.add(w)
+		if w.MustSync { // a new commit index alone waits for the next frame
 			n.writes.wake()
 		}
 	}

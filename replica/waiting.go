@@ -22,7 +22,8 @@ func (a *Applier) waits(b *Batch) {
 	if last := b.Commands[len(b.Commands)-1].Waiting; last != nil {
 		delete(a.waiting, last.Since)
 	}
-	if b.Wait = waitOf(b, a.store); b.Wait != nil {
+	b.Wait = waitOf(b, a.store)
+	if b.Wait != nil {
 		a.waiting[b.Wait.Since] = b.Wake
 	}
 }

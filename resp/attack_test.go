@@ -198,7 +198,8 @@ func (e *endless) Read(p []byte) (int, error) {
 	for n := 0; ; {
 		m := copy(p[n:], e.data[e.at:])
 		e.at = (e.at + m) % len(e.data)
-		if n += m; n == len(p) {
+		n += m
+		if n == len(p) {
 			return n, nil
 		}
 	}

@@ -127,7 +127,8 @@ func (g *Guard) resize() {
 	}
 	block := make([]byte, padding+size)
 	bigbytes.Copy(block[padding:], g.buf[:g.end])
-	if g.buf, g.block = block[padding:], nil; padding > 0 {
+	g.buf, g.block = block[padding:], nil
+	if padding > 0 {
 		g.block = block
 	}
 }

@@ -333,7 +333,8 @@ type timeouts struct {
 }
 
 func (r *timeouts) Read(p []byte) (int, error) {
-	if r.calls++; r.calls%2 == 1 {
+	r.calls++
+	if r.calls%2 == 1 {
 		return 0, os.ErrDeadlineExceeded
 	}
 	return r.Reader.Read(p[:min(len(p), 3)])

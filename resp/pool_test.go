@@ -21,7 +21,8 @@ func TestPoolReusesOnlyUnusedMemory(t *testing.T) {
 		if err != nil || len(commands) != 1 || len(commands[0]) != 2 || string(commands[0][1]) != valueOf(i) {
 			t.Fatalf("pipeline %d is %.20q, %v", i, commands, err)
 		}
-		if r.Done(i%5 != 0); i%5 == 0 {
+		r.Done(i%5 != 0)
+		if i%5 == 0 {
 			kept[i] = commands
 		}
 	}

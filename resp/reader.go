@@ -71,7 +71,8 @@ func (r *Reader) take() [][][]byte {
 	r.guard.rewind()
 	first, last := r.commands[0], r.commands[len(r.commands)-1]
 	var m memory
-	if r.lent = r.pool.get(r.guard.start-first.start, last.spansEnd); r.lent != nil {
+	r.lent = r.pool.get(r.guard.start-first.start, last.spansEnd)
+	if r.lent != nil {
 		m = *r.lent
 	}
 	batch, block := r.guard.take(first.start, m.bytes[:0])

@@ -117,7 +117,8 @@ func (d *decoder) value(depth int) (Value, error) {
 		if err != nil {
 			return Value{}, err
 		}
-		if d.values--; d.values < 0 {
+		d.values--
+		if d.values < 0 {
 			return Value{}, errReplyTooBig
 		}
 		if len(line) == 0 {
@@ -166,7 +167,8 @@ func (d *decoder) typed(kind byte, rest string, depth int) (v Value, err error) 
 	case '$', '!', '=':
 		err = d.bulk(&v, rest)
 	case '*':
-		if v.Null = rest == "-1"; !v.Null {
+		v.Null = rest == "-1"
+		if !v.Null {
 			v.Array, err = d.elements(rest, 1, depth)
 		}
 	case '~', '>':
@@ -181,7 +183,8 @@ func (d *decoder) typed(kind byte, rest string, depth int) (v Value, err error) 
 
 // bulk reads the content of a bulk string, a RESP3 error or a verbatim string.
 func (d *decoder) bulk(v *Value, rest string) error {
-	if v.Null = rest == "-1" && v.Type == '$'; v.Null {
+	v.Null = rest == "-1" && v.Type == '$'
+	if v.Null {
 		return nil
 	}
 	length, err := replyLength(rest)
@@ -228,7 +231,8 @@ func (d *decoder) line() (string, error) {
 	var long []byte
 	for {
 		piece, err := d.r.ReadSlice('\n')
-		if d.bytes -= len(piece); d.bytes < 0 || len(long)+len(piece) > maxReplyLine {
+		d.bytes -= len(piece)
+		if d.bytes < 0 || len(long)+len(piece) > maxReplyLine {
 			return "", errReplyTooBig
 		}
 		if err == bufio.ErrBufferFull {
@@ -253,7 +257,8 @@ func (d *decoder) line() (string, error) {
 
 // text reads n bytes and CRLF. Its buffer doubles as bytes arrive.
 func (d *decoder) text(n int) (string, error) {
-	if d.bytes -= n + len("\r\n"); d.bytes < 0 {
+	d.bytes -= n + len("\r\n")
+	if d.bytes < 0 {
 		return "", errReplyTooBig
 	}
 	total := n + len("\r\n")

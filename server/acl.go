@@ -33,7 +33,8 @@ func aclCat(c *conn, args [][]byte, dst []byte) []byte {
 	}
 	names := fsm.Categories()
 	if len(args) == 3 {
-		if names = fsm.CommandsOf(string(args[2])); names == nil {
+		names = fsm.CommandsOf(string(args[2]))
+		if names == nil {
 			return resp.AppendError(dst, resp.UnknownCategory(args[2]))
 		}
 	}

@@ -55,7 +55,8 @@ func (s *Server) admit(carries netpoll.Carrier) *conn {
 		return nil
 	}
 	c := newConn(s, carries)
-	if c.ordinary = s.places.clients.Enter(v.maxPlaces(), c.displace); c.ordinary == nil {
+	c.ordinary = s.places.clients.Enter(v.maxPlaces(), c.displace)
+	if c.ordinary == nil {
 		s.refuse(carries, metrics.RejectedMaxClients, resp.ErrMaxClients)
 		return nil
 	}
@@ -125,7 +126,8 @@ func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
 	}
 	if isForOperators(spec) && c.denied(spec, args).Reason == acl.Allowed {
 		if c.reserved == nil && spec.Name == "info" { // applications send it too, and must not replace operators
-			if c.reserved = c.server.places.operators.EnterIfFree(operatorPlaces, c.displace); c.reserved == nil {
+			c.reserved = c.server.places.operators.EnterIfFree(operatorPlaces, c.displace)
+			if c.reserved == nil {
 				return true
 			}
 		}

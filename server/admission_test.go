@@ -112,7 +112,8 @@ func TestOperatorsHaveReservedPlaces(t *testing.T) {
 		for _, c := range [][2]string{{admin, "PING"}, {admin, "GET k"}, {admin, "SENTINEL MASTERS"}, {app, "REDOUBT STATUS"}} {
 			w := login(c[0])
 			w.want(t, "SELECT 0", "+OK\r\n")
-			if w.send(t, c[1]+"\r\nPING\r\n"); w.rest(t) != tooMany {
+			w.send(t, c[1]+"\r\nPING\r\n")
+			if w.rest(t) != tooMany {
 				t.Errorf("%s: %s was not refused", c[0], c[1])
 			}
 			w.Close()

@@ -46,7 +46,8 @@ func auth(c *conn, args [][]byte, dst []byte) []byte {
 func (c *conn) logIn(command, name, pass []byte) (errText string) {
 	var u *acl.User
 	err := c.server.judgePassword(c.ends.Remote, name, pass, func() bool {
-		if u = c.server.login(name, pass); u != nil {
+		u = c.server.login(name, pass)
+		if u != nil {
 			u = c.confirmPassword(name, pass)
 		}
 		return u != nil
@@ -92,7 +93,8 @@ func (c *conn) authenticate() {
 // logOut gives the connection the default user, for RESET. If that needs a password, the client must
 // log in again.
 func (c *conn) logOut() {
-	if c.user.Store(0); !c.isLoggedIn() {
+	c.user.Store(0)
+	if !c.isLoggedIn() {
 		return
 	}
 	if !c.server.NeedsPassword() {

@@ -44,7 +44,8 @@ func (a *awaitedEntries) remove(db int, entries []fsm.AwaitedEntry) {
 	defer a.mu.Unlock()
 	for i := range entries {
 		k := awaitedKey{db, string(entries[i].Key)}
-		if delete(a.readers[k], &entries[i]); len(a.readers[k]) == 0 {
+		delete(a.readers[k], &entries[i])
+		if len(a.readers[k]) == 0 {
 			delete(a.readers, k)
 		}
 	}

@@ -35,7 +35,8 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 		defer c.endTimedWait()
 	}
 	for why := noSignal; !c.isClosing(); {
-		if why = c.park(until); why >= shuttingDown {
+		why = c.park(until)
+		if why >= shuttingDown {
 			c.enter(closing)
 			break
 		}

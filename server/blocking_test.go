@@ -158,7 +158,8 @@ func TestNodeOfABlockedClientStops(t *testing.T) {
 	a, b := dial(t, "tcp", lost.addr), dial(t, "tcp", other.addr)
 	a.send(t, "BLPOP queue 0\r\n")
 	awaitBlocked(t, lost, 1)
-	if lost.nodeClosed = true; lost.replica.Close() != nil {
+	lost.nodeClosed = true
+	if lost.replica.Close() != nil {
 		t.Fatal("close")
 	}
 	b.want(t, "RPUSH queue x", ":1\r\n")

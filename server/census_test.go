@@ -36,7 +36,8 @@ func TestAllNodesCountAllSubscribers(t *testing.T) {
 		t.Helper()
 		for i, in := range nodes {
 			got := dial(t, "tcp", in.addr).do(t, "PUBSUB NUMSUB r", "PUBSUB CHANNELS", "PUBSUB NUMPAT", "PUBSUB SHARDNUMSUB r", "PUBSUB SHARDCHANNELS s*")
-			if got = strings.Join(strings.Fields(got), " "); got != want {
+			got = strings.Join(strings.Fields(got), " ")
+			if got != want {
 				t.Fatalf("node %d: %s\nwant %s", i, got, want)
 			}
 		}

@@ -93,7 +93,8 @@ func (c *conn) parseChanges(feed *changes.Feed, args [][]byte) (q changesRequest
 			q.count = int(n)
 		case isWord(name, "block"):
 			q.blocks = true
-			if q.blockMs, errText = parseTimeoutMs(value); errText != "" {
+			q.blockMs, errText = parseTimeoutMs(value)
+			if errText != "" {
 				return q, errText
 			}
 		case isWord(name, "match"):
@@ -135,7 +136,8 @@ func readChanges(ctx context.Context, r *changes.Reader, q *changesRequest) (p c
 		}
 		p.next = r.At()
 		for i := range found {
-			if bytes += sizeOf(&found[i]); bytes > maxChangesBytes && len(p.found) > 0 {
+			bytes += sizeOf(&found[i])
+			if bytes > maxChangesBytes && len(p.found) > 0 {
 				p.next = changes.PositionOf(&p.found[len(p.found)-1]) // the longest value needs a reply of its own
 				return p
 			}

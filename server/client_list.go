@@ -158,7 +158,8 @@ func (c *conn) changeClients(action string, sel *selection) (count int64, errTex
 	results, errText := c.queryClients(action, sel)
 	var silent []string
 	for _, r := range results {
-		if count += int64(r.Count); r.err != nil {
+		count += int64(r.Count)
+		if r.err != nil {
 			silent = append(silent, r.silence())
 		}
 	}

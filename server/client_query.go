@@ -78,7 +78,8 @@ func (s *Server) runQuery(q *clientQuery, caller *conn) (r clientResult) {
 			for _, name := range []*string{&d.Name, &d.LibName, &d.LibVersion, &d.User} {
 				*name = (*name)[:min(len(*name), maxSentNameBytes)]
 			}
-			if r.Lines = append(append(r.Lines, d.Line()...), '\n'); len(r.Lines) >= maxPageBytes {
+			r.Lines = append(append(r.Lines, d.Line()...), '\n')
+			if len(r.Lines) >= maxPageBytes {
 				r.Next = c.id
 				return r
 			}
@@ -129,7 +130,8 @@ func (c *conn) query(q clientQuery, members []raft.NodeID) []memberResult {
 	results := make([]memberResult, len(members))
 	own := slices.Index(members, s.node.Recent().ID)
 	if own >= 0 {
-		if results[own] = (memberResult{members[own], s.runQuery(&q, c), nil}); results[own].Complete {
+		results[own] = (memberResult{members[own], s.runQuery(&q, c), nil})
+		if results[own].Complete {
 			return results[own : own+1]
 		}
 	}
@@ -140,7 +142,8 @@ func (c *conn) query(q clientQuery, members []raft.NodeID) []memberResult {
 		if i != own {
 			wg.Go(func() {
 				r, err := s.queryMember(ctx, id, q)
-				if results[i] = (memberResult{id, r, err}); r.Complete {
+				results[i] = (memberResult{id, r, err})
+				if r.Complete {
 					cancel()
 				}
 			})
@@ -181,7 +184,8 @@ func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery)
 		if err != nil {
 			return clientResult{}, err
 		}
-		if lines = append(lines, page.Lines...); page.Next == 0 {
+		lines = append(lines, page.Lines...)
+		if page.Next == 0 {
 			page.Lines = lines
 			return page, nil
 		}

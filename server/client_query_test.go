@@ -274,7 +274,8 @@ func TestEachPageHasItsOwnTimeout(t *testing.T) {
 	var deadlines []time.Time
 	node := &askedNode{startConnected(t, nil)[0].node, fsm.Level3, func(ctx context.Context) ([]byte, error) {
 		deadline, _ := ctx.Deadline()
-		if deadlines = append(deadlines, deadline); len(deadlines) == 1 {
+		deadlines = append(deadlines, deadline)
+		if len(deadlines) == 1 {
 			await.Until(t, "the clock moves", func() bool { return time.Until(deadline) < pageTimeouts*time.Hour-time.Millisecond })
 			return []byte(`{"next":1}`), nil
 		}

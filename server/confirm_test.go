@@ -32,7 +32,8 @@ type partedNode struct {
 
 func (n *partedNode) Recent() *replica.Status {
 	st := *n.Node.Recent()
-	if st.CaughtUp = !n.knows.Load(); !st.CaughtUp {
+	st.CaughtUp = !n.knows.Load()
+	if !st.CaughtUp {
 		st.Leader, st.Role = "", raft.Follower
 	}
 	return &st

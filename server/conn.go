@@ -115,7 +115,8 @@ func (c *conn) serveCommands() (rests bool) {
 		}
 		c.beginPipeline()
 		for _, args := range commands {
-			if c.dispatch(args); c.isClosing() {
+			c.dispatch(args)
+			if c.isClosing() {
 				break
 			}
 		}

@@ -135,7 +135,8 @@ func (c *conn) run(args [][]byte) {
 	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
 		return
 	}
-	if spec, args, errText = c.forLog(spec, args); errText != "" {
+	spec, args, errText = c.forLog(spec, args)
+	if errText != "" {
 		c.reject(cmd, errText)
 		return
 	}
@@ -156,7 +157,8 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.ErrLevel)
 		return
 	}
-	if c.waitWhilePaused(cmd, args); c.isClosing() || !c.isConfirmed(cmd, args) {
+	c.waitWhilePaused(cmd, args)
+	if c.isClosing() || !c.isConfirmed(cmd, args) {
 		return
 	}
 	switch {
@@ -171,7 +173,8 @@ func (c *conn) run(args [][]byte) {
 		c.mayKeep--
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args})
 	case spec.Name == "exec":
-		if c.exec(cmd); c.server.isMonitored() {
+		c.exec(cmd)
+		if c.server.isMonitored() {
 			c.flush()
 			c.show(c.db, args)
 		}
@@ -244,17 +247,20 @@ func (c *conn) noteScripts() {
 func (c *conn) answer(cmd *command, args [][]byte) {
 	monitored := c.server.isMonitored()
 	if cmd.barrier || monitored || strings.HasSuffix(cmd.name, "watch") && c.watch.pending {
-		if c.flush(); c.isClosing() || !c.mayRun(cmd, args) { // the batch may take long, or change the user
+		c.flush()
+		if c.isClosing() || !c.mayRun(cmd, args) { // the batch may take long, or change the user
 			return
 		}
-		if c.readClock(); !mayWrite(cmd.spec, args) {
+		c.readClock()
+		if !mayWrite(cmd.spec, args) {
 			c.endWriting()
 		}
 	}
 	start := len(c.lit)
 	c.lit = cmd.call(c, args, c.lit)
 	began, timed := c.clocked, len(c.batch.Commands) == 0
-	if c.place(cmd, start); timed {
+	c.place(cmd, start)
+	if timed {
 		c.took(cmd.spec, args, c.clocked-began)
 	}
 	if monitored {

@@ -46,10 +46,12 @@ func failover(c *conn, args [][]byte, dst []byte) []byte {
 			ctx = limited
 			i += 2
 		case isWord(args[i], "to") && more >= 2:
-			if to = c.follower(net.JoinHostPort(string(args[i+1]), string(args[i+2]))); to == "" {
+			to = c.follower(net.JoinHostPort(string(args[i+1]), string(args[i+2])))
+			if to == "" {
 				return resp.AppendError(dst, resp.ErrFailoverTarget)
 			}
-			if i += 3; i < len(args) && isWord(args[i], "force") {
+			i += 3
+			if i < len(args) && isWord(args[i], "force") {
 				i++
 			}
 		default:

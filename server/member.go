@@ -63,7 +63,8 @@ func (v *memberVerb) parse(operands [][]byte) (ch raft.MemberChange, problem str
 	switch extra := len(operands) - len(v.operands); {
 	case extra == 0:
 	case extra == 1 && v.option != "" && strings.EqualFold(string(operands[len(v.operands)]), v.option):
-		if ch.Force = v.option == "force"; v.option == "learner" {
+		ch.Force = v.option == "force"
+		if v.option == "learner" {
 			ch.Kind = raft.AddLearner
 		}
 	default:

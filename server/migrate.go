@@ -73,7 +73,8 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 	if len(m.changed) > 0 {
 		problems = append(problems, resp.MigrateChanged(m.changed))
 	}
-	switch problems = slices.DeleteFunc(problems, func(text string) bool { return text == "" }); {
+	problems = slices.DeleteFunc(problems, func(text string) bool { return text == "" })
+	switch {
 	case len(problems) > 0:
 		return resp.AppendError(dst, strings.Join(problems, "; "))
 	case m.hasMoved:
@@ -120,7 +121,8 @@ func (m *migration) move(keys [][]byte) (errText string) {
 	}
 	switch {
 	case !fits:
-		if errText = m.move(keys[:len(keys)/2]); errText != "" {
+		errText = m.move(keys[:len(keys)/2])
+		if errText != "" {
 			return errText
 		}
 		return m.move(keys[len(keys)/2:])
@@ -151,7 +153,8 @@ func (c *conn) parseMigration(args [][]byte) (m migration, errText string) {
 	if !ok1 || !ok2 {
 		return m, resp.ErrNotInteger
 	}
-	if m.timeout = time.Duration(timeoutMs) * time.Millisecond; timeoutMs <= 0 {
+	m.timeout = time.Duration(timeoutMs) * time.Millisecond
+	if timeoutMs <= 0 {
 		m.timeout = time.Second
 	} else if timeoutMs > maxMigrateTimeout.Milliseconds() {
 		m.timeout = maxMigrateTimeout
@@ -209,7 +212,8 @@ func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText
 	nextReply(&replies)
 	for _, watched := range watches {
 		dump, ttl := nextReply(&replies), nextReply(&replies)
-		if errText = cmp.Or(errorText(dump), errorText(ttl)); errText != "" { // a limit was passed
+		errText = cmp.Or(errorText(dump), errorText(ttl))
+		if errText != "" { // a limit was passed
 			return nil, len(keys) == 1, errText
 		}
 		if _, payload, _ := bytes.Cut(dump, []byte("\r\n")); len(payload) > 2 {
@@ -243,8 +247,10 @@ func (m *migration) send(values []movedValue, mayConvert bool) (accepted []fsm.W
 			restore = append(restore, "REPLACE")
 		}
 		m.target.Send(restore...)
-		if unsent += len(v.Key) + len(v.dump); unsent >= migrateWriteBytes || i == len(values)-1 {
-			if unsent, err = 0, m.target.Flush(); err != nil {
+		unsent += len(v.Key) + len(v.dump)
+		if unsent >= migrateWriteBytes || i == len(values)-1 {
+			unsent, err = 0, m.target.Flush()
+			if err != nil {
 				break
 			}
 		}
@@ -295,7 +301,8 @@ func (m *migration) noteRefusal(refusal error) {
 
 // delete deletes each key that has not changed since it was read.
 func (m *migration) delete(accepted []fsm.Watch) (errText string) {
-	if errText = m.denial(); errText != "" {
+	errText = m.denial()
+	if errText != "" {
 		return errText
 	}
 	slices.SortFunc(accepted, func(a, b fsm.Watch) int { return bytes.Compare(a.Key, b.Key) })
@@ -307,7 +314,8 @@ func (m *migration) delete(accepted []fsm.Watch) (errText string) {
 	replies := m.server.execute(commands...)
 	for _, w := range accepted {
 		reply := nextReply(&replies)
-		if errText = errorText(reply); errText != "" {
+		errText = errorText(reply)
+		if errText != "" {
 			return errText
 		}
 		if bytes.HasPrefix(reply, []byte("*-1")) {

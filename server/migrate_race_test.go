@@ -84,7 +84,8 @@ func sideOf(t *testing.T, w *wire) side {
 	s := side{}
 	for _, key := range []string{"a", "b"} {
 		if lines := strings.Fields(w.do(t, "GET "+key, "PTTL "+key)); len(lines) == 3 {
-			if s[key] = lines[1]; lines[2] != ":-1" {
+			s[key] = lines[1]
+			if lines[2] != ":-1" {
 				s[key] += "+"
 			}
 		}
@@ -167,7 +168,8 @@ func (r *race) atomically(isBefore [2]bool) (sides [2]side, replies [2]string, r
 		case reply == "+NOKEY":
 			reply = "+OK"
 		}
-		if sides[1][key] = sides[0][key]; !strings.Contains(r.options, "COPY") {
+		sides[1][key] = sides[0][key]
+		if !strings.Contains(r.options, "COPY") {
 			delete(sides[0], key)
 		}
 	}
@@ -227,7 +229,8 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 			if r.atSource == "" && r.steps[0] > 0 || r.atTarget == "" && r.steps[1] > 0 {
 				continue
 			}
-			if count++; r.atSource != "" && r.atTarget != "" && testing.Short() && count%17 != 0 {
+			count++
+			if r.atSource != "" && r.atTarget != "" && testing.Short() && count%17 != 0 {
 				continue
 			}
 			r.run(t, source, [2]*wire{other, target}, to.addr)

@@ -136,7 +136,8 @@ const (
 // exec is EXEC.
 func (c *conn) exec(cmd *command) {
 	if c.watch.pending {
-		if c.flush(); c.isClosing() {
+		c.flush()
+		if c.isClosing() {
 			return
 		}
 	}
@@ -160,7 +161,8 @@ func (c *conn) exec(cmd *command) {
 		c.place(cmd, start)
 		return
 	case t.bytes+w.bytes > maxBatchBytes, t.sessions:
-		if c.flush(); c.isClosing() {
+		c.flush()
+		if c.isClosing() {
 			return
 		}
 	}
@@ -277,7 +279,8 @@ func (c *conn) addWatch(cmd *command, f *fsm.Command) (ok bool) {
 		if _, known := w.names[name]; known {
 			continue
 		}
-		if w.bytes += len(key) + queuedOverheadBytes; w.bytes > limit {
+		w.bytes += len(key) + queuedOverheadBytes
+		if w.bytes > limit {
 			// The watched keys do not matter any more. A WATCH in the current batch keeps its own
 			// list.
 			c.watch = &watches{bytes: w.bytes, broken: true}

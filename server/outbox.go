@@ -119,7 +119,8 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 	end = o.added
 	c.server.subscribers.Join(c.subs.New)
 	c.recheckSubscriptions(c.subs.New) // before Add can queue a message
-	if c.subs.New = nil; c.subs.IsChanged {
+	c.subs.New = nil
+	if c.subs.IsChanged {
 		o.held = true
 		o.mu.Unlock()
 		c.carrier.Detach()
@@ -207,7 +208,8 @@ func (o *outbox) Flush() {
 
 // flushLocked is Flush for the holder of o.mu. It releases the lock while it writes.
 func (o *outbox) flushLocked(byOwner bool) {
-	if o.promised = false; o.writing {
+	o.promised = false
+	if o.writing {
 		return
 	}
 	o.writing = true
@@ -254,7 +256,8 @@ func (o *outbox) wrote(bytes int) {
 	if o.ended {
 		return
 	}
-	if o.waiting -= int64(bytes); o.waiting == 0 {
+	o.waiting -= int64(bytes)
+	if o.waiting == 0 {
 		o.softSince = time.Time{}
 	}
 	o.memory.note(int(o.waiting))

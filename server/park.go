@@ -53,7 +53,8 @@ func (c *conn) endWait(endedBy signal) {
 func (c *conn) notify(s signal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.signal = max(c.signal, s); c.seen.phase.waits() {
+	c.signal = max(c.signal, s)
+	if c.seen.phase.waits() {
 		c.carrier.Wake()
 	}
 }

@@ -86,7 +86,8 @@ func (c *conn) waitWhilePaused(cmd *command, args [][]byte) {
 		return
 	}
 	c.flush()
-	if c.write(); c.isClosing() {
+	c.write()
+	if c.isClosing() {
 		return
 	}
 	c.beginWait(paused)

@@ -149,7 +149,8 @@ func TestCutOverWaitsForALongWrite(t *testing.T) {
 		World: transfer.System{}, Source: serverAt(c.leader), Target: serverAt(target),
 		CutOver: func() bool { return true }, Pause: 2 * testTimeout,
 		Output: listener(func(line string) {
-			if t.Log(line); !hasWaited && strings.Contains(line, "still has writes in progress") {
+			t.Log(line)
+			if !hasWaited && strings.Contains(line, "still has writes in progress") {
 				hasWaited = true
 				c.release()
 			}

@@ -53,7 +53,8 @@ func (c *conn) beginPipeline() {
 	c.useCertificate()
 	c.long = c.reader.TakeLong()
 	c.batch.Long = c.long
-	if c.startClock(); c.tracker != nil {
+	c.startClock()
+	if c.tracker != nil {
 		c.server.tracking.CatchUp() // earlier invalidations come before the replies
 	}
 	c.oom = c.server.node.MemoryIsFull()
@@ -83,7 +84,8 @@ func (c *conn) flush() {
 		return
 	}
 	if !c.replies.mutes() && len(c.out) > 0 && len(b.Reply) > maxIdleBytes { // do not copy a long reply: write what is queued, then the reply
-		if c.checkOutput(len(b.Reply)); !c.isClosing() {
+		c.checkOutput(len(b.Reply))
+		if !c.isClosing() {
 			c.write()
 		}
 	}
@@ -100,7 +102,8 @@ func (c *conn) flush() {
 	wait, last := b.Wait, len(b.Commands)-1
 	cmd, f := c.inBatch[last], b.Commands[last]
 	c.endBatch()
-	if c.checkOutput(0); wait != nil {
+	c.checkOutput(0)
+	if wait != nil {
 		c.awaitServed(cmd, f, *wait)
 	}
 }

@@ -116,7 +116,8 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 			bothProtocols(t, nil, func(t *testing.T, in *instance, connect func() *wire) {
 				w := connect()
 				smallBuffers(t, in, w)
-				if w.send(t, pipeline+c.sent); c.end != nil {
+				w.send(t, pipeline+c.sent)
+				if c.end != nil {
 					conn := in.connections()[0]
 					await.Until(t, "all commands are answered", func() bool { return conn.shown().answeredBytes > int64(len(pipeline)) })
 					c.end(in)

@@ -66,11 +66,13 @@ func (s *Server) MemberPages(timeout time.Duration) (pages []MemberPage) {
 		p := &pages[i]
 		wg.Go(func() {
 			p.text, p.Err = s.node.Ask(ctx, p.ID, topicStatus, nil)
-			if p.At = time.Now(); errors.Is(p.Err, context.DeadlineExceeded) {
+			p.At = time.Now()
+			if errors.Is(p.Err, context.DeadlineExceeded) {
 				p.Err = errTimedOut
 			}
 			if page := new(StatusPage); p.Err == nil {
-				if p.Err = json.Unmarshal(p.text, page); p.Err == nil {
+				p.Err = json.Unmarshal(p.text, page)
+				if p.Err == nil {
 					p.Page = page
 				}
 			}

@@ -61,7 +61,8 @@ func replyLen(b []byte) int {
 		for at < len(b) && b[at] != '\n' { // most lines are too short for bytes.IndexByte
 			at++
 		}
-		if at++; at > len(b) {
+		at++
+		if at > len(b) {
 			return len(b)
 		}
 		line := b[begin:at]

@@ -103,13 +103,16 @@ func TestInfo(t *testing.T) {
 	if got := fields["cmdstat_incr"]; !strings.HasSuffix(got, ",failed_calls=1") {
 		t.Errorf("cmdstat_incr:%s", got)
 	}
-	if _, titles = infoFields(t, c, "KEYSPACE raft nosuch"); !slices.Equal(titles, []string{"Keyspace", "Raft"}) {
+	_, titles = infoFields(t, c, "KEYSPACE raft nosuch")
+	if !slices.Equal(titles, []string{"Keyspace", "Raft"}) {
 		t.Errorf("sections %v", titles)
 	}
-	if _, titles = infoFields(t, c, "everything"); len(titles) != 14 {
+	_, titles = infoFields(t, c, "everything")
+	if len(titles) != 14 {
 		t.Errorf("sections %v", titles)
 	}
-	if fields, _ = infoFields(t, c, "stats"); fields["keyspace_hits"] == "0" || fields["keyspace_misses"] == "0" {
+	fields, _ = infoFields(t, c, "stats")
+	if fields["keyspace_hits"] == "0" || fields["keyspace_misses"] == "0" {
 		t.Errorf("before a reset: %v", fields)
 	}
 	do(t, c, "CONFIG RESETSTAT")
@@ -285,7 +288,8 @@ func TestSnapshotCommands(t *testing.T) {
 	if got := do(t, c, "SAVE"); got.Str != "OK" {
 		t.Fatalf("SAVE: %+v", got)
 	}
-	if fields, _ = infoFields(t, c, "raft"); fields["raft_snapshot_index"] < applied {
+	fields, _ = infoFields(t, c, "raft")
+	if fields["raft_snapshot_index"] < applied {
 		t.Errorf("after SAVE at index %s, the newest snapshot has index %s", applied, fields["raft_snapshot_index"])
 	}
 	do(t, c, "SET k w")
@@ -320,7 +324,8 @@ func TestFollower(t *testing.T) {
 	if len(role) != 5 || role[0].Str != "slave" || role[1].Str != host || strconv.FormatInt(role[2].Int, 10) != port || role[3].Str != "connected" {
 		t.Errorf("ROLE at a follower: %+v", role)
 	}
-	if role = do(t, l, "ROLE").Array; len(role) != 3 || role[0].Str != "master" || len(role[2].Array) == 0 {
+	role = do(t, l, "ROLE").Array
+	if len(role) != 3 || role[0].Str != "master" || len(role[2].Array) == 0 {
 		t.Errorf("ROLE at the leader: %+v", role)
 	}
 	fields, _ := infoFields(t, f, "")
@@ -333,7 +338,8 @@ func TestFollower(t *testing.T) {
 	if fields["role"] != "slave" || fields["master_host"] != host || fields["master_port"] != port || fields["master_link_status"] != "up" {
 		t.Errorf("INFO at a follower, for clients of Redis Cluster: %v", fields)
 	}
-	if fields, _ = infoFields(t, l, "replication"); fields["role"] != "master" || !strings.HasPrefix(fields["slave0"], "ip=127.0.0.1,port=") {
+	fields, _ = infoFields(t, l, "replication")
+	if fields["role"] != "master" || !strings.HasPrefix(fields["slave0"], "ip=127.0.0.1,port=") {
 		t.Errorf("INFO at the leader: %v", fields)
 	}
 	hello := do(t, f, "HELLO 2").Array

@@ -13,7 +13,8 @@ import (
 // limits returns the limits for requests after authentication.
 func (v *values) limits() resp.Limits {
 	l := resp.DefaultLimits()
-	if l.MaxBulkBytes = v.MaxBulkBytes; l.MaxBulkBytes == fsm.DefaultMaxBulkBytes {
+	l.MaxBulkBytes = v.MaxBulkBytes
+	if l.MaxBulkBytes == fsm.DefaultMaxBulkBytes {
 		l.MaxBulkBytes = fsm.MaxReplyBytes // for the dump of the longest string; see fsm.ForLog
 	}
 	l.MaxCommandBytes = v.MaxQueryBytes

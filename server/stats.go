@@ -82,7 +82,8 @@ func (s *Server) count(commands []*command, replies []byte, elapsed time.Duratio
 			s.stats.Error(replies)
 			failed = 1
 		}
-		if replies = replies[replyLen(replies):]; cmd == nil {
+		replies = replies[replyLen(replies):]
+		if cmd == nil {
 			continue
 		}
 		at := slices.IndexFunc(tallies, func(t tally) bool { return t.stats == cmd.stats })

@@ -73,7 +73,8 @@ func TestEachOwnErrorCodeHasItsSeries(t *testing.T) {
 		}
 		for _, m := range regexp.MustCompile(`(?:= |return |Sprintf\()"([A-Z]{3,}) `).FindAllSubmatch(text, -1) {
 			code := string(m[1])
-			if in.metrics.Errors(code).Inc(); errorSeries(t, in)[code] == 0 {
+			in.metrics.Errors(code).Inc()
+			if errorSeries(t, in)[code] == 0 {
 				t.Errorf("package metrics does not know the code %s of %s", code, file)
 			}
 		}

@@ -22,7 +22,8 @@ func clientTracking(c *conn, args [][]byte, dst []byte) []byte {
 	if !isWord(args[2], "on") {
 		return resp.AppendError(dst, resp.ErrSyntax)
 	}
-	if errText = o.Check(c.tracker); errText != "" {
+	errText = o.Check(c.tracker)
+	if errText != "" {
 		return resp.AppendError(dst, errText)
 	}
 	if c.tracker == nil {

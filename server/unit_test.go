@@ -94,7 +94,8 @@ func TestKilledConnectionIsNotListed(t *testing.T) {
 	if !in.register(c) || !slices.Contains(in.connections(), c) {
 		t.Fatal("a new connection is not in the list")
 	}
-	if c.kill(); slices.Contains(in.connections(), c) {
+	c.kill()
+	if slices.Contains(in.connections(), c) {
 		t.Error("a killed connection is in the list")
 	}
 	in.unregister(c)

@@ -146,7 +146,8 @@ func (c *conn) mayRun(cmd *command, args [][]byte) bool {
 		return true
 	}
 	// The right may come from an earlier command of the pipeline, or from a change on another node.
-	if c.flush(); c.isClosing() {
+	c.flush()
+	if c.isClosing() {
 		return false
 	}
 	c.carrier.Detach()

@@ -100,7 +100,8 @@ func TestWaitDoesNotCountAStoppedNode(t *testing.T) {
 	nodes := startNodes(t, 3, nil, patient)
 	leader := leaderOf(t, nodes)
 	stopped := nodes[(leader+2)%3]
-	if stopped.nodeClosed = true; stopped.replica.Close() != nil {
+	stopped.nodeClosed = true
+	if stopped.replica.Close() != nil {
 		t.Fatal("close")
 	}
 	for _, in := range []*instance{nodes[leader], nodes[(leader+1)%3]} {

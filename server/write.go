@@ -70,12 +70,14 @@ func (c *conn) tooMuchOutput(bytes int) {
 // allows.
 func (c *conn) write() {
 	if !c.isLoggedIn() {
-		if c.unauthBytes += len(c.out); c.unauthBytes > maxUnauthOutputBytes {
+		c.unauthBytes += len(c.out)
+		if c.unauthBytes > maxUnauthOutputBytes {
 			c.enter(closing)
 		}
 	}
 	end, waits := c.outbox.writeReplies(c.out)
-	if c.behind = waits; waits {
+	c.behind = waits
+	if waits {
 		c.out = nil // the outbox keeps and counts this memory
 		c.countMemory()
 		c.outbox.limitReplies(int64(c.maxOutput))

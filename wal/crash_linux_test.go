@@ -46,7 +46,8 @@ func childFullDisk(mount Dir) {
 		if dir.HasBallast() {
 			fatal(errors.New("the log waits for room although there is a ballast"))
 		}
-		if waits++; waits == 1 {
+		waits++
+		if waits == 1 {
 			shrink(300 << 10)
 		}
 		return waits == 1

@@ -488,7 +488,8 @@ func TestImpossibleFrames(t *testing.T) {
 			}
 			crash(l)
 			_, _, err := Open(dir, testIdentity, small)
-			if wantCorrupt(t, err); !strings.Contains(err.Error(), tt.reason) {
+			wantCorrupt(t, err)
+			if !strings.Contains(err.Error(), tt.reason) {
 				t.Errorf("%v, want %q", err, tt.reason)
 			}
 		})

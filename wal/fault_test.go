@@ -196,7 +196,8 @@ func failEveryOperation(t *testing.T, prepared files, found []state, run func(*p
 					if l.noFaults {
 						return nil
 					}
-					if n++; n < nth || n > nth && !fault.more {
+					n++
+					if n < nth || n > nth && !fault.more {
 						if n > nth && !IsFull(fault.err) && slices.Contains(essential, failed) && op == "rename" && strings.HasSuffix(path, highWaterName) {
 							t.Errorf("HIGHWATER promises something after operation %d, %s, has failed", nth, where)
 						}

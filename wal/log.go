@@ -206,7 +206,8 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	if err != nil {
 		return nil, rec, false, err
 	}
-	if l.level = high.Level; l.o.HighestLevel > 0 && l.level > l.o.HighestLevel {
+	l.level = high.Level
+	if l.o.HighestLevel > 0 && l.level > l.o.HighestLevel {
 		return nil, rec, false, fmt.Errorf("wal: %w: the cluster is at command level %d, and this version has no level above %d", ErrNewer, l.level, l.o.HighestLevel)
 	}
 	s, err = scanSegments(l.dir, l.seed, l.o)

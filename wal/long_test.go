@@ -22,7 +22,8 @@ func TestLongEntryIsNeitherCopiedNorKept(t *testing.T) {
 	if n := after.TotalAlloc - before.TotalAlloc; n > size/16 {
 		t.Errorf("%d bytes allocated for an entry of %d", n, size)
 	}
-	if runtime.GC(); data.Value() != nil {
+	runtime.GC()
+	if data.Value() != nil {
 		t.Error("the log keeps the entry in memory")
 	}
 	crash(l)

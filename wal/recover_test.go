@@ -61,7 +61,8 @@ func wantRecovered(t testing.TB, dir Dir, before state) (isNew bool) {
 	t.Helper()
 	id, seen := mustInspect(t, dir)
 	want := before
-	if isNew = id.ClusterID == newCluster; isNew {
+	isNew = id.ClusterID == newCluster
+	if isNew {
 		want = before.recovered()
 	} else if id.ClusterID != testIdentity.ClusterID || id.Recovery != nil {
 		t.Fatalf("neither the old identity nor the new one: %+v", id)
@@ -195,7 +196,8 @@ func TestEveryOperationOfARecoveryFails(t *testing.T) {
 				prepared.write(t, dir)
 				n := 0
 				watched := Dir{dir.Path, watchedFS{noRoom{OS()}, func(op, path string) error {
-					if n++; n == nth || n > nth && fault.more {
+					n++
+					if n == nth || n > nth && fault.more {
 						return fault.err
 					}
 					return nil
@@ -211,7 +213,8 @@ func TestEveryOperationOfARecoveryFails(t *testing.T) {
 				if err == nil && !isNew {
 					t.Fatalf("operation %d of %d: no error, but nothing was recovered", nth, n)
 				}
-				if reached[isNew] = true; isNew {
+				reached[isNew] = true
+				if isNew {
 					continue
 				}
 				_, again := mustInspect(t, dir)

@@ -38,7 +38,8 @@ func TestRuns(t *testing.T) {
 	if _, ok := r.End(want.Ended[1]); !ok || len(r.Ended) != keptRuns {
 		t.Errorf("%d runs are kept; an older one counts as ended: %t", len(r.Ended), ok)
 	}
-	if r = begin("b"); r.Stale != "" || len(r.Ended)+len(r.Seen) > 0 {
+	r = begin("b")
+	if r.Stale != "" || len(r.Ended)+len(r.Seen) > 0 {
 		t.Errorf("a recovered cluster begins with %+v", r)
 	}
 }

@@ -119,7 +119,8 @@ func (s *scan) segment(following uint64) error {
 	for {
 		var seq uint64
 		var payload []byte
-		if seq, payload, reason = decodeFrame(data[offset:], s.seed); reason != "" {
+		seq, payload, reason = decodeFrame(data[offset:], s.seed)
+		if reason != "" {
 			break
 		}
 		if header := data[offset:]; header[12] != frameVersion || header[13] != 0 {

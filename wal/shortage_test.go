@@ -20,7 +20,8 @@ type scarceFS struct {
 }
 
 func (s scarceFS) fail(path string) error {
-	if *s.calls++; *s.calls%2 == 0 {
+	*s.calls++
+	if *s.calls%2 == 0 {
 		return nil
 	}
 	return &fs.PathError{Op: s.op, Path: path, Err: s.errno}

@@ -38,7 +38,8 @@ func openBucket(name string, o S3Options) (Place, error) {
 	if name == "" {
 		return nil, fmt.Errorf("s3:// needs the name of a bucket: s3://BUCKET/PREFIX")
 	}
-	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+	prefix = strings.Trim(prefix, "/")
+	if prefix != "" {
 		prefix += "/"
 	}
 	endpoint := cmp.Or(o.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"), amazon)

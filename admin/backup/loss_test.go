@@ -193,7 +193,8 @@ type breaking struct {
 }
 
 func (b *breaking) spend(n int) error {
-	if b.left -= n; b.left < 0 {
+	b.left -= n
+	if b.left < 0 {
 		return errBroken
 	}
 	return nil

@@ -149,7 +149,8 @@ func (r *Run) Repeat(ctx context.Context, every time.Duration, isFinal func(erro
 // look reads what the place has, because others may have changed it. A long list of files takes many
 // requests. So it is read less often, unless the file BACKUP has changed.
 func (r *Run) look(ctx context.Context) (err error) {
-	if r.unlisted++; r.known != nil && r.unlisted*namesPerRequest < len(r.known.logs) {
+	r.unlisted++
+	if r.known != nil && r.unlisted*namesPerRequest < len(r.known.logs) {
 		if a, err := readAbout(ctx, r.Place); err == nil && a == r.about {
 			return nil
 		}

@@ -18,7 +18,8 @@ func fit(n uint64, width int) string {
 
 // scaled formats v with two or three digits and a unit. The first unit is step.
 func scaled(v, step float64, units string) string {
-	switch v /= step; {
+	v /= step
+	switch {
 	case v < 9.95:
 		return fmt.Sprintf("%.1f%c", v, units[0])
 	case v < 999.5 || len(units) == 1:

@@ -135,7 +135,8 @@ func (r *live) apply(u update) error {
 func (t *target) fitting(commands []command) int {
 	bytes, db := 0, 0
 	for i, c := range commands {
-		if bytes += c.bytes(); c.db != db {
+		bytes += c.bytes()
+		if c.db != db {
 			bytes, db = bytes+in(0, selectDB(c.db)...).bytes(), c.db
 		}
 		if bytes > t.limits.transactionBytes {

@@ -50,7 +50,8 @@ func (l *link) checkRights(rights, ownKey string) error {
 		err := l.send(commands...)
 		for i := 0; i < len(commands) && err == nil; i++ {
 			v, lost := l.conn.Receive()
-			if err = classify(lost); resp.ErrorCode(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
+			err = classify(lost)
+			if resp.ErrorCode(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
 				missing, reason = append(missing, commands[i][0]), v.Str
 			}
 			if isUnknown(v.Err()) && slices.Contains([]string{"CLIENT", "EVAL", "RESTORE", "SCAN"}, commands[i][0]) { // every version has these

@@ -69,14 +69,17 @@ func (t *target) surveyDatabase(h *holdings, db int, readsAll bool) error {
 			return err
 		}
 		for i := range contents {
-			if h.sum += contents[i].share(keys[i]); !readsAll {
+			h.sum += contents[i].share(keys[i])
+			if !readsAll {
 				h.sum += hashOf(uint64(db), []byte(keys[i].name))
 			}
 		}
-		if h.keys += int64(len(keys)); next == "0" {
+		h.keys += int64(len(keys))
+		if next == "0" {
 			return nil
 		}
-		if cursor = next; !readsAll && len(seen) >= pageKeys {
+		cursor = next
+		if !readsAll && len(seen) >= pageKeys {
 			size, err := t.askIn(db, "DBSIZE")
 			if db == 0 && t.mark != (mark{}) {
 				seen[hashOf(0, []byte(t.key))] = true

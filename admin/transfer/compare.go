@@ -162,7 +162,8 @@ func (r *live) scanSome() error {
 	if err != nil {
 		return err
 	}
-	if c.scans[0].cursor = next; next == "0" {
+	c.scans[0].cursor = next
+	if next == "0" {
 		c.scans = c.scans[1:]
 	}
 	if s.ofTarget {

@@ -108,7 +108,8 @@ func streamID(id rdb.StreamID) string {
 
 // contentOf reads a value. For a stream it also returns what the stream has besides its entries.
 func contentOf(v *rdb.Value) (c content, s *rdb.Stream, err error) {
-	switch c.kind = v.Kind; v.Kind {
+	c.kind = v.Kind
+	switch v.Kind {
 	case keyspace.String:
 		var text []byte
 		text, err = v.Text()

@@ -23,7 +23,8 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 	if err := b.value(e.Value, known.pending); err != nil {
 		return err
 	}
-	if b.flush(); b.err != nil {
+	b.flush()
+	if b.err != nil {
 		return b.err
 	}
 	found, nowMs, err := l.readNow([]key{temp})
@@ -148,7 +149,8 @@ func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
 			if b.snapshot.isStandby {
 				item.ExpireAt = withoutDelay(item.ExpireAt)
 			}
-			if b.more("HSET", text, string(item.Value)); item.ExpireAt != 0 {
+			b.more("HSET", text, string(item.Value))
+			if item.ExpireAt != 0 {
 				b.add("HPEXPIREAT", b.temp.name, decimal(item.ExpireAt), "FIELDS", "1", text)
 			}
 		}
@@ -170,7 +172,8 @@ func (b *builder) stream(v *rdb.Value, pending []rdb.StreamID) error {
 		}
 	}
 	s, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
-		if addDeletedBefore(&id); first == nil {
+		addDeletedBefore(&id)
+		if first == nil {
 			first = &id
 		}
 		args := []string{"XADD", name, streamID(id)}

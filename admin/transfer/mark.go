@@ -61,7 +61,8 @@ func parseMark(text string) (m mark) {
 	}
 	if _, err := fmt.Sscanf(text, markFormat, &m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum, &m.timeMs, &m.reach); err != nil {
 		// Earlier versions wrote "CLUSTER POSITION OWNER". Such a target can still be released.
-		if m = (mark{position: position{history: words[0]}, state: following}); words[1] == string(copying) {
+		m = (mark{position: position{history: words[0]}, state: following})
+		if words[1] == string(copying) {
 			m.state = copying
 		}
 	}

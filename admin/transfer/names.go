@@ -27,7 +27,8 @@ func (n *names) add(format string, args ...any) {
 	if slices.Contains(n.first, name) {
 		return
 	}
-	if n.count++; n.count <= maxNames {
+	n.count++
+	if n.count <= maxNames {
 		n.first = append(n.first, name)
 	}
 }

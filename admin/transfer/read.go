@@ -127,7 +127,8 @@ func (l *link) readTogether(keys []key, isLong bool) ([]content, error) {
 				return nil, err
 			}
 		}
-		if contents[i].expireAt = withoutDelay(max(r[0].Int, 0)); !l.knowsExpiry() && r[0].Int >= 0 {
+		contents[i].expireAt = withoutDelay(max(r[0].Int, 0))
+		if !l.knowsExpiry() && r[0].Int >= 0 {
 			contents[i].expireAt = unknownExpiry
 		}
 	}

@@ -133,7 +133,8 @@ func (r *longReader) withExpiries(fields []rdb.Item) (live []rdb.Item) {
 		question = append(question, string(f.Text))
 	}
 	replies, err := r.ask(selectDB(r.key.db), question)
-	if r.err = err; err != nil {
+	r.err = err
+	if err != nil {
 		return nil
 	}
 	for i, f := range fields { // a server without this command has no such fields
@@ -179,7 +180,8 @@ func (r *longReader) eachByID(question func(from, count string) []string, visit 
 			r.found.isDamaged = true
 			return
 		}
-		if from.Seq++; from.Seq == 0 { // Redis before 6.2 has no exclusive ranges
+		from.Seq++
+		if from.Seq == 0 { // Redis before 6.2 has no exclusive ranges
 			if from.Ms == math.MaxUint64 {
 				return
 			}

@@ -115,7 +115,8 @@ func (t *target) releaseDatabase(db int, withFields bool, released *int64) error
 			eval = append(eval, k.name)
 		}
 		v, err := t.askIn(db, append(eval, decimal(delayMs))...)
-		if *released += v.Int; err == nil && withFields {
+		*released += v.Int
+		if err == nil && withFields {
 			err = t.releaseHashes(keys, released)
 		}
 		if err != nil || next == "0" {

@@ -33,7 +33,8 @@ type longValue struct {
 func (p *process) checkSnapshot(file *io.SectionReader) (*snapshot, error) {
 	s := &snapshot{file: file, long: map[key]longValue{}}
 	err := s.each(func(f *rdb.File, e *rdb.Entry) error {
-		switch s.info = f.Info; {
+		s.info = f.Info
+		switch {
 		case e == nil:
 		case e.Library != nil:
 			s.libraries++
@@ -120,7 +121,8 @@ func (s *spool) Read(b []byte) (int, error) {
 		return 0, errSpoolEmpty
 	}
 	n, err := s.file.ReadAt(b[:min(int64(len(b)), s.written-s.read)], s.read)
-	if s.read += int64(n); s.read == s.written {
+	s.read += int64(n)
+	if s.read == s.written {
 		return n, s.reset()
 	}
 	return n, spoolError(err)
@@ -139,7 +141,8 @@ func (p *process) fill(s *spool, r io.Reader) (*io.SectionReader, error) {
 	err := s.reset()
 	for buffer := make([]byte, 64<<10); err == nil; {
 		n, readErr := r.Read(buffer)
-		switch _, err = s.Write(buffer[:n]); {
+		_, err = s.Write(buffer[:n])
+		switch {
 		case err != nil:
 		case readErr == io.EOF:
 			return io.NewSectionReader(s.file, 0, s.written), nil

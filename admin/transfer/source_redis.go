@@ -350,7 +350,8 @@ func (s *redisSource) hold(pause time.Duration) (head int64, canRead bool, err e
 	}
 	// A Redis whose memory is full refuses every transaction, so only old versions get one.
 	commands := [][]string{{"CLIENT", "PAUSE", decimal(pause.Milliseconds()), "WRITE"}, {"INFO"}}
-	if canRead = pause == 0 || found.isAtLeast(6, 2); pause == 0 {
+	canRead = pause == 0 || found.isAtLeast(6, 2)
+	if pause == 0 {
 		commands = commands[1:]
 	} else if !canRead { // it holds back all commands, also INFO
 		commands = [][]string{{"MULTI"}, {"INFO"}, commands[0][:3], {"EXEC"}}
@@ -381,10 +382,12 @@ func (s *redisSource) awaitMaster(before info) (head int64, err error) {
 		if now["master_link_status"] != "up" || s.since(began) > s.Timeout {
 			return 0, refuse("%s is a replica that has lost its master, so it may lack confirmed writes: repair its link and run this command again, or import from the master", s.addr)
 		}
-		if head = number(now["master_repl_offset"]); head > number(before["master_repl_offset"]) {
+		head = number(now["master_repl_offset"])
+		if head > number(before["master_repl_offset"]) {
 			return head, nil
 		}
-		if s.World.Sleep(20 * time.Millisecond); s.ctx.Err() != nil {
+		s.World.Sleep(20 * time.Millisecond)
+		if s.ctx.Err() != nil {
 			return 0, s.ctx.Err()
 		}
 	}

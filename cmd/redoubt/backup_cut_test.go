@@ -60,7 +60,8 @@ func TestBackupWhoseConnectionBreaks(t *testing.T) {
 		place := filepath.Join(dir, fmt.Sprint(length))
 		left.Store(int64(length))
 		var out bytes.Buffer
-		if code = dispatch(t.Context(), []string{"backup", "--to", place, "--addr", link}, &out, &out); code != exitOK && code != exitError {
+		code = dispatch(t.Context(), []string{"backup", "--to", place, "--addr", link}, &out, &out)
+		if code != exitOK && code != exitError {
 			t.Fatalf("after %d bytes: code %d: %s", length, code, &out)
 		}
 		if text := say(t, exitOK, "backup", "--to", place, "--addr", n.addr); strings.Contains(text, "LOST") {

@@ -88,7 +88,8 @@ func TestBackupOfRestartingNodes(t *testing.T) {
 		}
 		compared++
 	}
-	if t.Logf("%d of %d states compared", compared, len(hashes)); compared < 5 {
+	t.Logf("%d of %d states compared", compared, len(hashes))
+	if compared < 5 {
 		t.Errorf("only %d of %d states could be compared", compared, len(hashes))
 	}
 }

@@ -64,7 +64,8 @@ func (c *testCluster) outage(leader, other *testNode, sig syscall.Signal) time.D
 			longest = max(longest, now.Sub(last))
 		}
 		last = now
-		if n++; n == 200 {
+		n++
+		if n == 200 {
 			leader.signal(sig)
 			signalled = n
 		}

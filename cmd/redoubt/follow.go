@@ -65,7 +65,8 @@ func (c *followCommand) run(ctx context.Context, stdout, stderr io.Writer) error
 	if c.Release {
 		return out.exit(ctx, transfer.Release(ctx, o))
 	}
-	if err = transfer.Follow(ctx, o); ctx.Err() != nil && !c.UntilCaughtUp && !c.CutOver {
+	err = transfer.Follow(ctx, o)
+	if ctx.Err() != nil && !c.UntilCaughtUp && !c.CutOver {
 		out.Say("stopped")
 		return nil
 	}

@@ -175,7 +175,8 @@ func TestFollowOnlyOne(t *testing.T) {
 	c.await("all changes", func() bool { return must(t, to, "GET", "n").Str == "3000" })
 	must(t, from, "INCR", "n")
 	c.await("the last change", func() bool { return must(t, to, "GET", "n").Str == "3001" })
-	if first.cmd.Wait(); !strings.Contains(first.log(), "has taken over") {
+	first.cmd.Wait()
+	if !strings.Contains(first.log(), "has taken over") {
 		t.Errorf("the first has said %s", first.log())
 	}
 	t.Logf("%s", time.Since(began))

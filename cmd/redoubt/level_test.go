@@ -223,7 +223,8 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 	c.restartAs(victim, newer)
 	c.awaitReady(victim)
 	decrease2 := victim.client().Decr(ctx, "count").Val()
-	if want -= 2; decrease2 != want {
+	want -= 2
+	if decrease2 != want {
 		t.Errorf("DECR replies %d, want %d", decrease2, want)
 	}
 }

@@ -60,7 +60,8 @@ func (n *testNode) useAllFiles(t *testing.T) {
 	pid := n.cmd.Process.Pid
 	var limit unix.Rlimit
 	err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit)
-	if limit.Cur = limit.Max; err == nil {
+	limit.Cur = limit.Max
+	if err == nil {
 		err = unix.Prlimit(pid, unix.RLIMIT_NOFILE, &limit, nil)
 	}
 	for i := 0; i < 100 && err == nil; i++ {

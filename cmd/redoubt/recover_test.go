@@ -189,7 +189,8 @@ func TestRecoverIsInterruptedAtItsQuestion(t *testing.T) {
 	context.AfterFunc(background(t), func() { cmd.Process.Kill() })
 	for asked, b := "", make([]byte, 4096); !strings.Contains(asked, "Type n1 to continue"); {
 		k, err := out.Read(b)
-		if asked += string(b[:k]); err != nil {
+		asked += string(b[:k])
+		if err != nil {
 			t.Fatalf("%v after:\n%s%s", err, asked, errs.String())
 		}
 	}

@@ -114,7 +114,8 @@ func TestSecretsAreNowhere(t *testing.T) {
 	}
 	for line := ""; !strings.HasSuffix(line, `"ECHO" "end"`); search("MONITOR", line) {
 		v, err := monitor.Receive()
-		if line = v.Str; err != nil {
+		line = v.Str
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

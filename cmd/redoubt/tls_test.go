@@ -119,7 +119,8 @@ func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
 		for _, n := range c.nodes {
 			n.signal(syscall.SIGTERM)
 			c.awaitExit(n)
-			if n.extra = nil; round.mode != tlsconf.No {
+			n.extra = nil
+			if round.mode != tlsconf.No {
 				n.extra = settingsOf(round.mode, a.node)
 			}
 			c.start(n)

@@ -41,7 +41,8 @@ type replaceFlag struct {
 
 func (r *replaceFlag) UnmarshalText(value []byte) error {
 	text := string(value)
-	if r.isSet, r.name = text != "false", text; text == "true" || text == "false" {
+	r.isSet, r.name = text != "false", text
+	if text == "true" || text == "false" {
 		r.name = ""
 	}
 	return nil
@@ -128,7 +129,8 @@ func (o *transferOutput) Say(line string)    { o.write(o.stderr, line) }
 func (o *transferOutput) Result(line string) { o.write(o.stdout, line) }
 
 func (o *transferOutput) write(w io.Writer, line string) {
-	if o.written = time.Now(); o.terminal {
+	o.written = time.Now()
+	if o.terminal {
 		fmt.Fprint(o.stderr, "\r\x1b[K")
 	}
 	fmt.Fprintln(w, line)

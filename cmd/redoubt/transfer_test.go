@@ -60,7 +60,8 @@ func (p *twoServers) begin(args ...string) *running {
 		r.hasEnded.Store(true)
 	}()
 	p.t.Cleanup(func() {
-		if stop(); p.t.Failed() && !r.hasEnded.Load() {
+		stop()
+		if p.t.Failed() && !r.hasEnded.Load() {
 			p.t.Logf("%s:\n%s", args, &r.said)
 		}
 	})

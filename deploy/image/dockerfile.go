@@ -23,7 +23,8 @@ func parseDockerfile(text string) (*stage, error) {
 	}
 	s := new(stage)
 	for line := range strings.Lines(last) {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		if err := s.apply(line); err != nil {

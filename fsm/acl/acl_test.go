@@ -202,7 +202,8 @@ func TestDeletedUsers(t *testing.T) {
 	if n != 1 || u.ByID(id) != nil || u.Default() == nil {
 		t.Errorf("%d deleted, bob is %v", n, u.ByID(id))
 	}
-	if u = modified(t, u, "bob", "on"); u.ByID(id) != nil || u.Named("bob").ID == id {
+	u = modified(t, u, "bob", "on")
+	if u.ByID(id) != nil || u.Named("bob").ID == id {
 		t.Error("connections of the deleted bob have the rights of the new one")
 	}
 }

@@ -39,7 +39,8 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 			refuse("Duplicate user '%s' found", name)
 			continue
 		}
-		if seen[name] = true; len(seen) > maxUsers {
+		seen[name] = true
+		if len(seen) > maxUsers {
 			return u, resp.ErrUsersTooLong
 		}
 		user, errText := e.modify(e.newUser(name, 0), words[2:])
@@ -52,7 +53,8 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 	if len(wrong) > 0 {
 		return u, "ERR " + strings.Join(wrong, "") + resp.ACLNothingLoaded
 	}
-	if all = all.with(users...); all.areTooMany() {
+	all = all.with(users...)
+	if all.areTooMany() {
 		return u, resp.ErrUsersTooLong
 	}
 	all.changes = u.changes + 1
@@ -67,7 +69,8 @@ func (u *Users) identify(user, before *User) *User {
 	}
 	if before != nil {
 		user.ID = before.ID
-		if user.summarize(); user.digest == before.digest {
+		user.summarize()
+		if user.digest == before.digest {
 			return user
 		}
 	}

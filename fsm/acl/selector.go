@@ -118,7 +118,8 @@ func (s *selector) addKeys(rule string) (why string) {
 			}
 			access, text = access|given, text[1:]
 		}
-		if text = strings.TrimPrefix(text, "~"); access == 0 {
+		text = strings.TrimPrefix(text, "~")
+		if access == 0 {
 			return resp.ACLSyntax
 		}
 	}

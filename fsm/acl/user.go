@@ -99,7 +99,8 @@ func (e *editor) joinSelectors(modifiers []string) (joined []string, errText str
 		case open == nil:
 			joined = append(joined, m)
 		default:
-			if open = append(open, m); strings.HasSuffix(m, ")") {
+			open = append(open, m)
+			if strings.HasSuffix(m, ")") {
 				joined = append(joined, strings.Join(open, " "))
 				open = nil
 			}

@@ -125,7 +125,8 @@ func (u *Users) Set(name string, modifiers []string, o Options) (changed *Users,
 		id++
 		user = e.newUser(name, id)
 	}
-	if user, errText = e.modify(user, modifiers); errText != "" {
+	user, errText = e.modify(user, modifiers)
+	if errText != "" {
 		return u, errText
 	}
 	changed = u.with(user)

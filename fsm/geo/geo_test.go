@@ -65,7 +65,8 @@ func TestScoresOfAnArea(t *testing.T) {
 			a.Center.Lon + rapid.Float64Range(-1, 1).Draw(t, "east")*lon,
 			max(-maxLat, min(a.Center.Lat+rapid.Float64Range(-1, 1).Draw(t, "north")*lat, maxLat)),
 		}
-		if p.Lon = math.Remainder(p.Lon, 360); rapid.IntRange(0, 9).Draw(t, "edge") == 0 {
+		p.Lon = math.Remainder(p.Lon, 360)
+		if rapid.IntRange(0, 9).Draw(t, "edge") == 0 {
 			p.Lon = maxLon
 		}
 		score := p.Score()

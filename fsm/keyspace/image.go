@@ -64,7 +64,8 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 		}
 		n := min(len(p.bytes), limit-len(dst))
 		dst = append(dst, p.bytes[:n]...)
-		if p.bytes = p.bytes[n:]; len(p.bytes) == 0 {
+		p.bytes = p.bytes[n:]
+		if len(p.bytes) == 0 {
 			m.todo = m.todo[:len(m.todo)-1]
 		}
 	}

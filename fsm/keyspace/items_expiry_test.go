@@ -43,8 +43,11 @@ func TestSoonestItem(t *testing.T) {
 			}
 			if it.Len() > 0 {
 				s.Put(0, s.Place(r.Key), &r)
-			} else if delete(keys, name); exists {
-				s.Remove(0, s.Place(r.Key), r.Key)
+			} else {
+				delete(keys, name)
+				if exists {
+					s.Remove(0, s.Place(r.Key), r.Key)
+				}
 			}
 
 			want := int64(never)

@@ -105,7 +105,8 @@ func TestOrder(t *testing.T) {
 			}
 			want.compare(t, s, key)
 			before.compare(t, clone, key)
-			if clone.Release(); rng.IntN(4) == 0 {
+			clone.Release()
+			if rng.IntN(4) == 0 {
 				var err error
 				if s, err = Read(bufio.NewReader(bytes.NewReader(imageOf(s.Clone(), 1000))), 1, s.secret); err != nil {
 					t.Fatal(err)

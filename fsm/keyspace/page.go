@@ -348,7 +348,8 @@ func (l *leaf) check() error {
 			return fmt.Errorf("record %d: %w", i, err)
 		}
 		at := layoutOf(b)
-		if used += at.size; distance != used {
+		used += at.size
+		if distance != used {
 			return fmt.Errorf("record %d does not end where the one before begins", i)
 		}
 		if b[0]&headLarge != 0 {

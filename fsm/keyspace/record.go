@@ -190,7 +190,8 @@ const never = math.MaxInt64
 func encodedSize(r *Record) int {
 	key, value := len(r.Key), len(r.Short)
 	if r.isLarge() {
-		if value = 2; key > maxInline {
+		value = 2
+		if key > maxInline {
 			key = 0
 		}
 	}

@@ -62,8 +62,11 @@ func (s *Space) Keep(p *Savepoint) {
 	j := &s.journal
 	if !p.outer.isOpen || p.outer.isCovered {
 		j.cut(p)
-	} else if j.size += p.outer.size; j.isFull() {
-		s.saveAll()
+	} else {
+		j.size += p.outer.size
+		if j.isFull() {
+			s.saveAll()
+		}
 	}
 }
 
@@ -98,14 +101,16 @@ func (t *tree) restore(g *generations, place uint32, r *Record) {
 
 // cut forgets what was saved since p.
 func (j *journal) cut(p *Savepoint) {
-	if j.span = p.outer; len(j.keys)+len(j.values)+len(j.clones) == 0 {
+	j.span = p.outer
+	if len(j.keys)+len(j.values)+len(j.clones) == 0 {
 		return
 	}
 	for _, clone := range j.clones[p.clones:] {
 		clone.Release()
 	}
 	j.keys, j.values, j.clones = truncate(j.keys, p.keys), truncate(j.values, p.values), truncate(j.clones, p.clones)
-	if j.bytes = j.bytes[:p.bytes]; p.bytes == 0 && cap(j.bytes) > maxIdleSaved*savedBytes {
+	j.bytes = j.bytes[:p.bytes]
+	if p.bytes == 0 && cap(j.bytes) > maxIdleSaved*savedBytes {
 		j.bytes = nil
 	}
 }

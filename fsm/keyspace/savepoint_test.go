@@ -44,7 +44,8 @@ func (c changer) edit() (put func()) {
 		}
 	}
 	return func() {
-		if r.Key = key; r.Items == nil || r.Items.Len() > 0 {
+		r.Key = key
+		if r.Items == nil || r.Items.Len() > 0 {
 			c.Put(db, c.Place(key), &r)
 		} else if existed {
 			c.Remove(db, c.Place(key), key)
@@ -92,7 +93,8 @@ func (c changer) nest(t *testing.T, depth int) (isLeftOpen bool) {
 	case !isLeftOpen && c.rng.IntN(3) > 0:
 		c.Keep(&p)
 	default:
-		if c.RollBack(&p); contentOfSpace(t, c.Space) != before {
+		c.RollBack(&p)
+		if contentOfSpace(t, c.Space) != before {
 			t.Fatal("RollBack has not restored the content")
 		}
 	}
@@ -110,7 +112,8 @@ func contentOfSpace(t *testing.T, s *Space) string {
 				again := s.Clone()
 				defer again.Release()
 				own := again.EditItems(&Record{Items: it}, SortedSet)
-				if own.indexMembers(); own.members.totals != it.members.totals {
+				own.indexMembers()
+				if own.members.totals != it.members.totals {
 					t.Fatal("the index of a sorted set differs from its items")
 				}
 			}
@@ -160,7 +163,8 @@ func TestFullJournalDoesNotGrow(t *testing.T) {
 	if n := len(s.journal.values); n > 0 {
 		t.Errorf("the journal has %d values", n)
 	}
-	if s.RollBack(&outer); s.Len(0) != 0 {
+	s.RollBack(&outer)
+	if s.Len(0) != 0 {
 		t.Error("RollBack has not removed the key")
 	}
 }

@@ -50,7 +50,8 @@ func (old *oldValue) restore(s *Space) {
 	case removeElement:
 		it.removeBetween(it.generations(), old.position, old.position+1)
 	}
-	if it.order = old.order; !old.hadIndex {
+	it.order = old.order
+	if !old.hadIndex {
 		it.members = nil
 	}
 }
@@ -88,7 +89,8 @@ func (it *Items) saveItem(t *tree, place uint32, key []byte) {
 		return
 	}
 	old := it.save(restoreItem)
-	if old.place = place; t == it.members {
+	old.place = place
+	if t == it.members {
 		old.undo = restoreMember
 	}
 	t.find(place, key, &old.record)

@@ -77,7 +77,8 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 		return score, true
 	}
 	it.between(0, it.root.count, func(r *Record) bool {
-		if found = bytes.Equal(r.Key[scoreBytes:], member); found {
+		found = bytes.Equal(r.Key[scoreBytes:], member)
+		if found {
 			score, _ = ScoreOf(r)
 		}
 		return !found

@@ -173,7 +173,8 @@ func TestTreeOrder(t *testing.T) {
 		}
 		for key := range want {
 			var r Record
-			if tr.find(uint32(key[0]+key[4])%places, []byte(key), &r); string(r.Short) != key {
+			tr.find(uint32(key[0]+key[4])%places, []byte(key), &r)
+			if string(r.Short) != key {
 				t.Fatalf("%q is not found", key)
 			}
 		}

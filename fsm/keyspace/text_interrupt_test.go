@@ -28,7 +28,8 @@ func TestDigestCanBeInterrupted(t *testing.T) {
 		stops := 0
 		for !isDone.Load() {
 			var stats runtime.MemStats
-			if runtime.ReadMemStats(&stats); hasBegun.Load() { // stops all goroutines
+			runtime.ReadMemStats(&stats)
+			if hasBegun.Load() { // stops all goroutines
 				stops++
 			}
 			runtime.Gosched()

@@ -187,7 +187,8 @@ func (c *child) backwards(from, to int, visit func(r *Record) bool) bool {
 			if !c.node.children[i].backwards(end-n, end, visit) {
 				return false
 			}
-			if to -= n; from == to {
+			to -= n
+			if from == to {
 				return true
 			}
 			i--

@@ -113,7 +113,8 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 	i := w.child(c)
 	k := &n.children[i]
 	count, soonest := k.count, k.soonest
-	if right = w.put(k, place, r); right == nil {
+	right = w.put(k, place, r)
+	if right == nil {
 		c.count += k.count - count
 		c.correct(soonest, k.soonest)
 		return nil
@@ -142,7 +143,8 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	need := encodedSize(r) + entryOf(w.hasPlaces())
 	if n := c.page.count(); n > 1 && c.live()+need > maxPage && c.page.free() < need {
 		right = w.split(c, i, replace)
-		if n = c.page.count(); n > 0 && i >= n {
+		n = c.page.count()
+		if n > 0 && i >= n {
 			w.write(right, i-n, replace, place, r)
 			return right
 		}

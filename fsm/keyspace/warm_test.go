@@ -22,7 +22,8 @@ func TestWarmerFindsKeys(t *testing.T) {
 			w.Add(s, 0, key)
 			hint := w.Add(s, 1, key)
 			w.Run()
-			if s.Expect(hint); i < keys && s.hinted(1, key) == nil {
+			s.Expect(hint)
+			if i < keys && s.hinted(1, key) == nil {
 				missed++
 			}
 		}
@@ -52,7 +53,8 @@ func TestHintsChangeNoResult(t *testing.T) {
 			clone.Release()
 		}
 		for i, key := range keys {
-			if hinted.Expect(hints[i]); random.IntN(4) == 0 {
+			hinted.Expect(hints[i])
+			if random.IntN(4) == 0 {
 				hinted.Expect(hints[random.IntN(WarmKeys)])
 			}
 			var got, want Record

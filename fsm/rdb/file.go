@@ -102,7 +102,8 @@ func (f *File) Next() (*Entry, error) {
 		case opExpiry:
 			e.ExpireAt = littleEndian(f.in.take(4)) * 1000
 		case formLibrary:
-			if e.Library = f.in.text(); f.in.err == nil {
+			e.Library = f.in.text()
+			if f.in.err == nil {
 				return &e, nil
 			}
 		case opAuxiliary:
@@ -120,7 +121,8 @@ func (f *File) Next() (*Entry, error) {
 			if f.skipNote(op) {
 				continue
 			}
-			if f.entry(op, &e); f.in.err == nil {
+			f.entry(op, &e)
+			if f.in.err == nil {
 				return &e, nil
 			}
 		}

@@ -51,7 +51,8 @@ func (r *reader) skipShape(shape string) {
 // closing returns the index of the bracket that closes the one before shape.
 func closing(shape string) int {
 	for i, depth := 0, 1; ; i++ {
-		if depth += strings.Count(shape[i:i+1], "[") - strings.Count(shape[i:i+1], "]"); depth == 0 {
+		depth += strings.Count(shape[i:i+1], "[") - strings.Count(shape[i:i+1], "]")
+		if depth == 0 {
 			return i
 		}
 	}

@@ -172,7 +172,8 @@ func (v *Value) group() Group {
 	}
 	for n := r.number(); n > 0 && r.err == nil; n-- {
 		c := Consumer{Name: r.text(), SeenMs: int64(r.uint64())}
-		if c.ActiveMs = c.SeenMs; v.form >= formStream3 {
+		c.ActiveMs = c.SeenMs
+		if v.form >= formStream3 {
 			c.ActiveMs = int64(r.uint64())
 		}
 		g.Consumers = append(g.Consumers, c)

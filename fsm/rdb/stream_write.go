@@ -40,7 +40,8 @@ func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
 			block.begin(id, int64(min(left, blockEntries)), fields)
 		}
 		block.entry(id, fields)
-		if left--; left == 0 || (s.Entries-left)%blockEntries == 0 {
+		left--
+		if left == 0 || (s.Entries-left)%blockEntries == 0 {
 			w.Text(appendID(nil, block.first))
 			w.Text(block.end())
 			block = streamBlock{}

@@ -78,7 +78,8 @@ func (v *Value) Items(visit func(Item)) error {
 	}
 	texts := make([][]byte, 0, 3)
 	v.items(func(text []byte) {
-		if texts = append(texts, text); len(texts) < size {
+		texts = append(texts, text)
+		if len(texts) < size {
 			return
 		}
 		item := Item{Text: texts[0]}

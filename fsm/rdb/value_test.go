@@ -44,7 +44,8 @@ func showValue(v *Value) string {
 		}
 	default:
 		err = v.Items(func(item Item) {
-			if fmt.Fprintf(&b, " %s", item.Text); item.Value != nil {
+			fmt.Fprintf(&b, " %s", item.Text)
+			if item.Value != nil {
 				fmt.Fprintf(&b, "=%s", item.Value)
 			}
 			if item.ExpireAt != 0 {
@@ -143,7 +144,8 @@ func TestRoundTrip(t *testing.T) {
 		for range n {
 			item := text("item")
 			w.Text(item)
-			switch want += " " + string(item); kind {
+			want += " " + string(item)
+			switch kind {
 			case keyspace.Hash:
 				value := text("value")
 				w.Text(value)

@@ -85,7 +85,8 @@ func (e *environment) setResp(c *lua.Call) {
 		fail(c, "redis.setresp() requires one argument.")
 	}
 	proto, _ := numberArgument(c, 1)
-	if proto = float64(int32(number.ToInt64(proto))); proto != 2 && proto != 3 {
+	proto = float64(int32(number.ToInt64(proto)))
+	if proto != 2 && proto != 3 {
 		fail(c, "RESP version must be 2 or 3.")
 	}
 	e.run.scriptProto = int(proto)

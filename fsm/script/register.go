@@ -59,11 +59,13 @@ func namedArguments(c *lua.Call) (f Function) {
 				fail(c, "function_name argument given to redis.register_function must be a string")
 			}
 		case "description":
-			if f.Description, f.HasDescription = value.ToString(); !f.HasDescription {
+			f.Description, f.HasDescription = value.ToString()
+			if !f.HasDescription {
 				fail(c, "description argument given to redis.register_function must be a string")
 			}
 		case "callback":
-			if f.callback = value; value.AsFunction() == nil {
+			f.callback = value
+			if value.AsFunction() == nil {
 				fail(c, "callback argument given to redis.register_function must be a function")
 			}
 		case "flags":

@@ -89,7 +89,8 @@ func (g *Generator) Command() [][]byte { return g.Make(g.form()) }
 func (g *Generator) form() *Form {
 	n := g.rng.IntN(g.total)
 	for i, w := range g.weights {
-		if n -= w; n < 0 {
+		n -= w
+		if n < 0 {
 			return &g.Forms[i]
 		}
 	}
@@ -211,7 +212,8 @@ func (f *Form) Unmakeable() (names []string) {
 	look = func(all []Argument) {
 		for i := range all {
 			a := &all[i]
-			if look(a.Parts); a.Parts == nil && a.Kind != "pure-token" && makerOf(a) == nil {
+			look(a.Parts)
+			if a.Parts == nil && a.Kind != "pure-token" && makerOf(a) == nil {
 				names = append(names, a.Name+":"+a.Kind)
 			}
 		}

@@ -57,7 +57,8 @@ func (c *Chain) From(offset int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for at := offset; at < c.Len(); {
 			b := c.At(at)
-			if at += len(b); !yield(b) {
+			at += len(b)
+			if !yield(b) {
 				return
 			}
 		}

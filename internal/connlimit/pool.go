@@ -45,7 +45,8 @@ func (p *Pool) Enter(limit int, close func()) *Place {
 	}
 	var oldest *Place
 	if p.kept+p.idle.Len() >= limit {
-		if oldest = p.oldest(); oldest == nil {
+		oldest = p.oldest()
+		if oldest == nil {
 			p.mu.Unlock()
 			return nil
 		}

@@ -28,7 +28,8 @@ func MatchCounting(pattern, s []byte, count func(comparisons int)) bool {
 		}
 		if p < len(pattern) {
 			n, ok := matchOne(pattern[p:], s[i])
-			if compared += n; compared >= together {
+			compared += n
+			if compared >= together {
 				count(compared)
 				compared = 0
 			}

@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path"
@@ -418,4 +419,42 @@ func anchors(text string) []string {
 		}
 	}
 	return out
+}
+
+// One step a line: the head of an if or a switch may declare variables, or assign the error or the ok that
+// its condition tests. Any other statement there is an effect that a reader overlooks.
+func TestNoEffectsInTheHeadOfACondition(t *testing.T) {
+	for _, s := range sources(t) {
+		ast.Inspect(s.tree, func(n ast.Node) bool {
+			var head ast.Stmt
+			var condition ast.Expr
+			switch n := n.(type) {
+			case *ast.IfStmt:
+				head, condition = n.Init, n.Cond
+			case *ast.SwitchStmt:
+				head, condition = n.Init, n.Tag
+			}
+			if head != nil && !prepares(head, condition) {
+				t.Errorf("%s: this statement needs a line of its own", s.at(head.Pos()))
+			}
+			return true
+		})
+	}
+}
+
+func prepares(head ast.Stmt, condition ast.Expr) bool {
+	assign, ok := head.(*ast.AssignStmt)
+	if !ok || assign.Tok == token.DEFINE {
+		return ok
+	}
+	result := types.ExprString(assign.Lhs[len(assign.Lhs)-1])
+	if condition == nil || len(assign.Rhs) > 1 || result != "err" && result != "ok" {
+		return false
+	}
+	for n := range ast.Preorder(condition) {
+		if name, ok := n.(*ast.Ident); ok && name.Name == result {
+			return true
+		}
+	}
+	return false
 }

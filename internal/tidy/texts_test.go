@@ -47,7 +47,8 @@ func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 		}
 		return collect(n)
 	})
-	if slices.Sort(texts); *updateTexts {
+	slices.Sort(texts)
+	if *updateTexts {
 		if err := os.WriteFile(frozenTexts, []byte(strings.Join(slices.Compact(slices.Clone(texts)), "")), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -139,7 +139,8 @@ func TestDialerFallsBackToPlainText(t *testing.T) {
 				return
 			}
 			first := make([]byte, 1)
-			if _, _ = io.ReadFull(conn, first); first[0] == tlsHandshake {
+			_, _ = io.ReadFull(conn, first)
+			if first[0] == tlsHandshake {
 				_, _ = io.WriteString(conn, "-ERR what is this\r\n")
 			} else {
 				_, _ = io.WriteString(conn, "+OK")

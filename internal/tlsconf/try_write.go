@@ -26,7 +26,8 @@ func (c *Conn) TryWrite(b []byte, socket Taker) (n int) {
 	defer func() { s.socket.taker = nil }()
 	for n < len(b) {
 		m, err := s.tls.Write(b[n:min(n+tryBytes, len(b))])
-		if n += m; err != nil {
+		n += m
+		if err != nil {
 			return n // the next Write fails too
 		}
 		if len(s.socket.unsent) > 0 {

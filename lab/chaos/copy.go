@@ -28,7 +28,8 @@ func (k *keyspaceCopy) do(db int, timeMs int64, args ...string) (resp.Value, err
 		c.Args = append(c.Args, []byte(arg))
 	}
 	var errText string
-	if c.Spec, errText = fsm.Resolve(c.Args); errText != "" {
+	c.Spec, errText = fsm.Resolve(c.Args)
+	if errText != "" {
 		return resp.Value{}, fmt.Errorf("%q: %s", args, errText)
 	}
 	var reply []byte

@@ -128,7 +128,8 @@ func server(t *testing.T, answer string) *cluster.Node {
 	t.Cleanup(func() { l.Close() })
 	go func() {
 		c, err := l.Accept()
-		if l.Close(); err != nil {
+		l.Close()
+		if err != nil {
 			return
 		}
 		defer c.Close()

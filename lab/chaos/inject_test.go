@@ -55,7 +55,8 @@ func TestLostLeaderAcknowledgesNothing(t *testing.T) {
 			if v, err := conn.Do("SET", "k", "v"); err != nil || v.Err() != nil {
 				break
 			}
-			if asked = call; first {
+			asked = call
+			if first {
 				close(works)
 			}
 		}

@@ -58,7 +58,8 @@ func (l *load) run(ctx context.Context, all clients) {
 			op = l.draw(c)
 		}
 		out := c.Do(&op)
-		if l.note(op, out); onlyReads {
+		l.note(op, out)
+		if onlyReads {
 			c.At = c.number // a broken connection has moved it
 			return readerPause
 		}

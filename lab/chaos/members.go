@@ -60,7 +60,8 @@ func (x *injector) changeMembers(ctx context.Context, verb string) error {
 	for i := 0; ctx.Err() == nil; i++ {
 		n := x.cluster.Nodes[i%len(x.cluster.Nodes)]
 		if n != x.exchange.leaving && n.Running() {
-			if _, last = ask(n, args...); last == nil {
+			_, last = ask(n, args...)
+			if last == nil {
 				return nil
 			}
 		}

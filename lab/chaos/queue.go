@@ -137,7 +137,8 @@ func (q *queue) search(ctx context.Context, c *caller) (missing int, mistakes []
 		return 0, nil, fmt.Errorf("LRANGE: %w", err)
 	}
 	left, moved := probe.Texts(values[3].Array[0]), probe.Texts(values[3].Array[1])
-	if missing = len(q.jobs.missing(left, moved)); missing > 0 {
+	missing = len(q.jobs.missing(left, moved))
+	if missing > 0 {
 		if _, err := q.follower.catchUp(ctx, c.Nodes); err != nil {
 			return 0, nil, err
 		}

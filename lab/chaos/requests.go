@@ -85,7 +85,8 @@ func (r *requests) judge(ctx context.Context, c *caller, _ []probe.Operation) er
 func misplaced(pushed []string, places map[string]int64) (mistakes []string) {
 	count := map[string]int{}
 	for i, id := range pushed {
-		if count[id]++; count[id] > 1 {
+		count[id]++
+		if count[id] > 1 {
 			mistakes = append(mistakes, fmt.Sprintf("request %s was executed %d times", id, count[id]))
 		} else if places[id] != int64(i+1) {
 			mistakes = append(mistakes, fmt.Sprintf("request %s is at position %d, but its reply was %d", id, i+1, places[id]))

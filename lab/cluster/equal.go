@@ -38,7 +38,8 @@ func (c *Cluster) ask(answers []answer) {
 	for i, n := range c.Nodes {
 		wg.Go(func() {
 			s, err := n.status(statePatience)
-			if answers[i].err = err; err == nil {
+			answers[i].err = err
+			if err == nil {
 				answers[i].status = s
 			}
 			answers[i].node = n.ID

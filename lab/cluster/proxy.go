@@ -78,7 +78,8 @@ func (p *proxy) serve(ctx context.Context, caller net.Conn) {
 	defer node.Close()
 	frames := func() ([]byte, bool, error) {
 		frame := hello
-		if hello = nil; frame != nil {
+		hello = nil
+		if frame != nil {
 			return frame, false, nil
 		}
 		frame, args, err := readFrame(r)
@@ -91,7 +92,8 @@ func (p *proxy) serve(ctx context.Context, caller net.Conn) {
 	}
 	p.wg.Go(func() { end(deliver(open, there, p.receive(open, there, frames), node)) })
 	p.wg.Go(func() { end(deliver(open, back, p.receive(open, back, replies), caller)) })
-	if <-open.Done(); context.Cause(open) != io.EOF {
+	<-open.Done()
+	if context.Cause(open) != io.EOF {
 		reset(caller)
 		reset(node)
 	}
@@ -119,7 +121,8 @@ func (p *proxy) receive(ctx context.Context, l *Link, next func() ([]byte, bool,
 		for ended := false; !ended; {
 			data, mayGetLost, err := next()
 			s := l.State()
-			if ended = err != nil; ended {
+			ended = err != nil
+			if ended {
 				data = nil
 			} else if mayGetLost && s.loses() {
 				continue

@@ -153,7 +153,8 @@ func valueOf(key string) string { return "the value of " + key }
 // write writes the next key, and reports whether that was confirmed.
 func (l *Load) write(w *writer) bool {
 	if w.conn == nil {
-		if w.conn, _ = w.node.Dial(clientTimeout); w.conn == nil {
+		w.conn, _ = w.node.Dial(clientTimeout)
+		if w.conn == nil {
 			return false // no connection, so no write
 		}
 	}

@@ -149,7 +149,8 @@ func (c *client) awaitReplicas() probe.Outcome {
 func (c *client) moveOn(n *node, out probe.Outcome) (redirected bool) {
 	c.writable = false
 	if words := strings.Fields(out.Why); len(words) == 3 && words[0] == "MOVED" {
-		if n.moved = words[2]; n.moved[0] == ':' { // the same host
+		n.moved = words[2]
+		if n.moved[0] == ':' { // the same host
 			host, _, _ := net.SplitHostPort(n.addr)
 			n.moved = net.JoinHostPort(host, n.moved[1:])
 		}

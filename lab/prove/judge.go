@@ -74,7 +74,8 @@ func (r *Report) findTwice(history []probe.Operation, got func(probe.Operation) 
 		if !op.Known || thing == "" {
 			continue
 		}
-		switch times[thing]++; times[thing] {
+		times[thing]++
+		switch times[thing] {
 		case 1:
 			first[thing] = i
 			f.Of++

@@ -44,7 +44,8 @@ type Finding struct {
 }
 
 func (f *Finding) add(example ...string) {
-	if f.Count++; f.Count == 1 {
+	f.Count++
+	if f.Count == 1 {
 		f.Example = example
 	}
 }

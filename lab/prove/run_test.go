@@ -75,7 +75,8 @@ func TestWrongServersAreFoundAndOthersAreNot(t *testing.T) {
 		{"refuses", replies("-READONLY replica\r\n"), 0, "", ""},
 		{"refuses, but executes", executesAndReplies("-CLUSTERDOWN no\r\n"), 0, "", ""},
 		{"executes late", on("SET", registerKey, func(s *store, args []string) string {
-			if late = append(late, args); len(late) > 5 {
+			late = append(late, args)
+			if len(late) > 5 {
 				s.execute(late[len(late)-5])
 			}
 			return "-UNCERTAIN\r\n"
@@ -91,7 +92,8 @@ func TestWrongServersAreFoundAndOthersAreNot(t *testing.T) {
 			t.Parallel()
 			s := newStore()
 			r := runWith(t, s, Config{Wait: tt.wait}, func() error {
-				if s.during(t, tt.quirk); tt.wait > 0 {
+				s.during(t, tt.quirk)
+				if tt.wait > 0 {
 					s.during(t, on("WAIT", "", replies(":0\r\n"))) // also for the last forgotten writes
 				}
 				return nil

@@ -126,7 +126,8 @@ func (c *client) work(ctx context.Context, w workload) {
 			c.Next()
 			c.arrived, c.writable = time.Now(), false
 		}
-		if wait = pause; !c.perform(ctx, w.next(c)) {
+		wait = pause
+		if !c.perform(ctx, w.next(c)) {
 			wait = failedPause
 		}
 		if stays {

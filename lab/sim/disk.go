@@ -86,7 +86,8 @@ func newDisk(rng *rand.Rand) *disk {
 // step runs before every operation.
 func (d *disk) step(op diskOp, name string) error {
 	if d.cutIn > 0 && (!d.cutNames || op == opRename || op == opSyncDir) {
-		if d.cutIn--; d.cutIn == 0 {
+		d.cutIn--
+		if d.cutIn == 0 {
 			panic(powerCut{op, name})
 		}
 	}

@@ -150,7 +150,8 @@ func (p *Plan) chooseFaults(rng *rand.Rand) {
 	for range rng.IntN(pick(rng, 4, 12, 30)) {
 		f := newFault(rng, p, pick(rng, kinds...))
 		if f.Kind.costsDisk() {
-			if disks++; disks > (p.Nodes-1)/2 {
+			disks++
+			if disks > (p.Nodes-1)/2 {
 				continue
 			}
 			f.Node = p.Nodes - disks // another node each time

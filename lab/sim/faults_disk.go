@@ -58,7 +58,8 @@ func (w *World) diskFault(f Fault, n *node) func() {
 		if !slices.Contains(ops, o) {
 			return nil
 		}
-		if left--; left != 0 {
+		left--
+		if left != 0 {
 			return nil
 		}
 		w.Marks.DiskErrorInjected.reach()

@@ -123,7 +123,8 @@ func (c *copied) start() {
 		return
 	}
 	w.tracef("a copy of %s starts", n.id)
-	if w.copied = c; c.replaces {
+	w.copied = c
+	if c.replaces {
 		n.powerOff("for an old copy of its disk")
 		n.lost = true
 	}
@@ -167,7 +168,8 @@ func (n *node) saveRuns(runs *wal.Runs) {
 		durable := false
 		if n.onDisk(func() error {
 			err := n.dir.SaveRuns(runs)
-			if durable = err == nil; wal.IsPassing(err) {
+			durable = err == nil
+			if wal.IsPassing(err) {
 				return nil
 			}
 			return err

@@ -55,7 +55,8 @@ func (l *lastWrites) done(w *World) bool {
 		if c.outcome == outcomeDone || !c.node.up() {
 			continue
 		}
-		if all = false; l.rounds == 3 {
+		all = false
+		if l.rounds == 3 {
 			w.fail("liveness", "%s does not accept a write, although there are no faults", c.node.id)
 			return false
 		}

@@ -52,7 +52,8 @@ func (o *oracle) committedPiece(c *commit) {
 		o.w.fail("at most once", "the piece at index %d does not follow the one before it", c.Index)
 		return
 	}
-	if e.data = append(e.data, p.Data...); !p.IsLast() {
+	e.data = append(e.data, p.Data...)
+	if !p.IsLast() {
 		return
 	}
 	delete(l.begun, origin.Boot)

@@ -210,7 +210,8 @@ func (s *shipment) chunk(offset int64) {
 					return s.received(err)
 				}
 			}
-			if done = offset+size == s.file.Size; done {
+			done = offset+size == s.file.Size
+			if done {
 				_, err := s.receiver.Commit()
 				return s.received(err)
 			}
@@ -228,7 +229,8 @@ func (s *shipment) chunk(offset int64) {
 			to.w.Marks.SnapshotReceived.reach()
 			leads, _ := s.from.leads()
 			to.w.Marks.TransferAcrossLeaders.reachIf(!leads)
-			if to.w.gotSnapshot(to); !to.up() {
+			to.w.gotSnapshot(to)
+			if !to.up() {
 				s.broken()
 				return
 			}

@@ -26,7 +26,8 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte, reference *
 	if index <= q.last {
 		return
 	}
-	if q.last = index; q.put == nil {
+	q.last = index
+	if q.put == nil {
 		q.put, q.given, q.final = map[string]uint64{}, map[string]uint64{}, map[uint64]replica.Served{}
 	}
 	for _, since := range woken {

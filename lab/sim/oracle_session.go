@@ -77,7 +77,8 @@ func (o *oracle) committedOrigin(e *raft.Entry) {
 		return
 	}
 	c.committedAt, c.index = o.w.moment(), e.Index
-	if c.commits++; c.commits > 1 {
+	c.commits++
+	if c.commits > 1 {
 		o.w.fail("at most once", "a batch is committed again at index %d", e.Index)
 	}
 	switch c.outcome {

@@ -133,7 +133,8 @@ func mustInspect(t *testing.T, dir wal.Dir) (wal.Identity, wal.Recovered) {
 func cutShort(f func()) (cut bool) {
 	defer func() {
 		if p := recover(); p != nil {
-			if _, cut = p.(powerCut); !cut {
+			_, cut = p.(powerCut)
+			if !cut {
 				panic(p)
 			}
 		}

@@ -66,7 +66,8 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 			ClusterID: "00112233445566778899aabbccddeeff", NodeID: n.id, Incarnation: uint64(i + 1),
 			Databases: databases, Bootstrap: bootstrap,
 		}
-		if n.joins = i >= p.Nodes; n.joins {
+		n.joins = i >= p.Nodes
+		if n.joins {
 			n.identity.Bootstrap = raft.Configuration{}
 		}
 		fronts[i].node, fronts[i].current = n, nil
@@ -182,7 +183,8 @@ func (w *World) leaderKnown() bool {
 	for _, n := range w.nodes {
 		if n.up() {
 			if leader, _ := n.machine.Core.Leader(); leader != "" {
-				if count[leader]++; count[leader] > voters(&w.oracle.config)/2 {
+				count[leader]++
+				if count[leader] > voters(&w.oracle.config)/2 {
 					return true
 				}
 			}

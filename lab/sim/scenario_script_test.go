@@ -56,7 +56,8 @@ func readScripts(file string) ([]*script, error) {
 	for i, line := range lines {
 		if args, ok := setups[0].pattern().match(line); ok {
 			lines[i] = ""
-			if name, values = args[0], list(args[1]); len(values) == 0 {
+			name, values = args[0], list(args[1])
+			if len(values) == 0 {
 				return nil, fmt.Errorf("%s:%d: %s: nothing to go through", file, i+1, line)
 			}
 		}

@@ -28,10 +28,12 @@ func TestReadDeadlinesUseTheSimulatedClock(t *testing.T) {
 			_, err = s.Read(make([]byte, 1), tt.at(w.now()))
 		})
 		s.run()
-		if w.runUntil(tt.endsUs - 1); err != nil {
+		w.runUntil(tt.endsUs - 1)
+		if err != nil {
 			t.Errorf("%s: the read ends before %d µs", tt.name, tt.endsUs)
 		}
-		if w.runUntil(tt.endsUs); !errors.Is(err, os.ErrDeadlineExceeded) {
+		w.runUntil(tt.endsUs)
+		if !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("%s: after %d µs the read returns %v", tt.name, tt.endsUs, err)
 		}
 		s.stop()

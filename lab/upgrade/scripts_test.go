@@ -28,7 +28,8 @@ func (r *running) runScripts(released string) {
 		c, err := resp.Dial(n.Addr, patience)
 		r.must(err)
 		defer c.Close()
-		if clients = append(clients, c); cmp.Or(n.Program, released) != released {
+		clients = append(clients, c)
+		if cmp.Or(n.Program, released) != released {
 			r.do(c, "CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "nothing")
 		}
 	}

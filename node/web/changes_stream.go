@@ -60,7 +60,8 @@ func (st *changeStream) add(found []fsm.Change) bool {
 			line.Command = append(line.Command, jsonText(arg))
 		}
 		st.addLine("id: "+line.Position, line)
-		if st.request.count--; st.request.count == 0 {
+		st.request.count--
+		if st.request.count == 0 {
 			return false
 		}
 	}

@@ -143,7 +143,8 @@ func (q *keyRequest) commandOf(words ...string) fsm.Command {
 	for _, word := range words {
 		c.Args = append(c.Args, []byte(word))
 	}
-	if c.Spec = fsm.Lookup(c.Args[0]); words[0] == "REDOUBT" {
+	c.Spec = fsm.Lookup(c.Args[0])
+	if words[0] == "REDOUBT" {
 		c.Spec, _ = fsm.Resolve(c.Args) // the subcommand
 	}
 	return c

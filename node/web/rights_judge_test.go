@@ -53,7 +53,8 @@ func newJudge(t *testing.T, redis *resp.Client, name string, selectors []string,
 		if err != nil {
 			t.Fatal(err)
 		}
-		if u.verdicts[r.line] = v.Str == "OK"; v.Err() != nil {
+		u.verdicts[r.line] = v.Str == "OK"
+		if v.Err() != nil {
 			own = append(own, r)
 		}
 	}

@@ -81,7 +81,8 @@ func generatedUsers() (users [][]string) {
 
 func allSpecs() (specs []*fsm.Spec) {
 	for _, s := range fsm.Table() {
-		if specs = append(specs, s.Subcommands...); !s.Container() {
+		specs = append(specs, s.Subcommands...)
+		if !s.Container() {
 			specs = append(specs, s)
 		}
 	}

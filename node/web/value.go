@@ -79,7 +79,8 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 			return p
 		}
 		page.Size, page.TTLMs = v.number(q.command(t.size)), v.ttlMs(q.command("PEXPIRETIME"))
-		if p = t.read(v, &page, query["cursor"]); isTooLarge(p) { // the user can still delete the key
+		p = t.read(v, &page, query["cursor"])
+		if isTooLarge(p) { // the user can still delete the key
 			page.Error, p = p.Message, nil
 		}
 		return p
@@ -87,7 +88,8 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 	if p != nil {
 		return p
 	}
-	if w.Header().Set("ETag", etagOf(version)); q.unchanged(version) {
+	w.Header().Set("ETag", etagOf(version))
+	if q.unchanged(version) {
 		w.WriteHeader(http.StatusNotModified)
 	} else {
 		s.writePage(w, r, page)

@@ -95,7 +95,8 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 		seen, total := map[any]bool{}, 0
 		for cursor, isFirst := "", true; isFirst || cursor != ""; isFirst = false {
 			var found []*preview
-			if found, cursor = names(uri + "&cursor=" + url.QueryEscape(cursor)); len(found) > most {
+			found, cursor = names(uri + "&cursor=" + url.QueryEscape(cursor))
+			if len(found) > most {
 				t.Errorf("%s: a page has %d items", uri, len(found))
 			}
 			for _, name := range found {

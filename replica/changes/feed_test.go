@@ -254,7 +254,8 @@ func TestFilter(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if n += len(found); !isMore {
+			n += len(found)
+			if !isMore {
 				return n
 			}
 		}

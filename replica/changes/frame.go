@@ -110,7 +110,8 @@ func decodeChange(d *wire.Decoder) fsm.Change {
 	if args == 0 {
 		return c
 	}
-	if args--; args > uint64(len(d.Rest)) { // each argument has at least one byte
+	args--
+	if args > uint64(len(d.Rest)) { // each argument has at least one byte
 		d.Failed = true
 		return c
 	}

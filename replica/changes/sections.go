@@ -56,7 +56,8 @@ func (r *Reader) readSection(s *segment, f frame) (changes []byte, end Position,
 	}
 	last := len(sections) - 1
 	n := sort.Search(last, func(i int) bool { return sections[i].last.Compare(r.at) > 0 })
-	if end = sections[n].last; n == last {
+	end = sections[n].last
+	if n == last {
 		end = EndOf(f.to)
 	}
 	changes, err = r.read(f.offset+sections[n].offset, sections[n].bytes, s.bytes)

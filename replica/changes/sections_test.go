@@ -57,7 +57,8 @@ func TestLongEntryIsReadInLinearWork(t *testing.T) {
 					t.Fatalf("after %s: %d changes, %v", at, len(page), err)
 				}
 				for _, c := range page {
-					if at = PositionOf(&c); at != (Position{4, n}) || string(c.Key) != fmt.Sprint("key", n) {
+					at = PositionOf(&c)
+					if at != (Position{4, n}) || string(c.Key) != fmt.Sprint("key", n) {
 						t.Fatalf("change %d is %s", n, text(c))
 					}
 					n++

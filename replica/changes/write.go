@@ -135,7 +135,8 @@ func (f *Feed) written(n int) {
 		}
 	}
 	clear(f.waiting[:n])
-	if f.waiting = f.waiting[n:]; len(f.waiting) == 0 {
+	f.waiting = f.waiting[n:]
+	if len(f.waiting) == 0 {
 		f.waiting = nil
 	}
 	f.moved.Broadcast()

@@ -38,7 +38,8 @@ func failNth(nth int, op, suffix string, err error) func(op, path string) error 
 		if o != op || !strings.HasSuffix(path, suffix) {
 			return nil
 		}
-		if nth--; nth == 0 {
+		nth--
+		if nth == 0 {
 			return err
 		}
 		return nil
@@ -130,7 +131,8 @@ func TestSnapshotsThatTheSenderCannotRead(t *testing.T) {
 		copySnapshot(t, dir, f)
 		opened := 0
 		dir.FS = faultyFS{dir.FS, func(op, path string) error {
-			if opened++; opened > 1 {
+			opened++
+			if opened > 1 {
 				return tt.err
 			}
 			return nil

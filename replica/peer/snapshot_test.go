@@ -121,7 +121,8 @@ func (p *proxy) forward(client net.Conn) {
 			if err != nil {
 				return
 			}
-			if snap = snap || bytes.Contains(buf[:n], []byte("\r\nsnap\r\n")); snap {
+			snap = snap || bytes.Contains(buf[:n], []byte("\r\nsnap\r\n"))
+			if snap {
 				p.mu.Lock()
 				p.pass(buf[:n])
 				p.mu.Unlock()

@@ -131,7 +131,8 @@ func (s *stream) run() {
 		if err == nil {
 			release, _, _ := parseRelease(answer.version)
 			log.Info("peer link up", "addr", k.addr, "version", release)
-			if opened++; opened > 1 {
+			opened++
+			if opened > 1 {
 				p.traffic.reconnects.Add(1)
 			}
 			trouble = ""

@@ -47,7 +47,8 @@ func TestMessagesArriveInOrderPerLane(t *testing.T) {
 		}
 		switch m.Type {
 		case raft.MsgHeartbeat:
-			if ctl++; m.Round != ctl {
+			ctl++
+			if m.Round != ctl {
 				t.Fatalf("heartbeat %d came as number %d", m.Round, ctl)
 			}
 		case raft.MsgAppend:

@@ -44,13 +44,15 @@ func (s *stream) writeNow() {
 		return
 	}
 	defer s.writing.Unlock()
-	if k, _, _ = s.status(); k == nil {
+	k, _, _ = s.status()
+	if k == nil {
 		return
 	}
 	if k.raw != nil && s.encode() {
 		s.wrote(tryWrite(k.raw, s.out.next()))
 	}
-	if _, messages, _ = s.status(); messages > 0 {
+	_, messages, _ = s.status()
+	if messages > 0 {
 		signal(s.wake)
 	}
 }

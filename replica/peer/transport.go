@@ -245,7 +245,8 @@ func (t *Transport) SetMembers(members []raft.Member) {
 	}
 	for id, p := range t.peers {
 		addr, ok := addrs[id]
-		if p.guest = !ok && t.hasCalledLocked(id); ok && addr != p.addr || !ok && !p.guest {
+		p.guest = !ok && t.hasCalledLocked(id)
+		if ok && addr != p.addr || !ok && !p.guest {
 			p.cancel()
 			delete(t.peers, id)
 		}

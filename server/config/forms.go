@@ -30,7 +30,8 @@ var (
 	portNumber = between(0, math.MaxUint16)
 
 	yesOrNo = form{read: func(text string) (string, error) {
-		if text = strings.ToLower(text); text != "yes" && text != "no" {
+		text = strings.ToLower(text)
+		if text != "yes" && text != "no" {
 			return "", errors.New("argument must be 'yes' or 'no'")
 		}
 		return text, nil
@@ -102,7 +103,8 @@ func listOf(check func(words []string) error) form {
 // oneOf takes words with spaces between them.
 func oneOf(words string) form {
 	return form{read: func(text string) (string, error) {
-		if text = strings.ToLower(text); !slices.Contains(strings.Fields(words), text) {
+		text = strings.ToLower(text)
+		if !slices.Contains(strings.Fields(words), text) {
 			return "", errors.New("argument(s) must be one of the following: " + strings.ReplaceAll(words, " ", ", "))
 		}
 		return text, nil

@@ -89,7 +89,8 @@ var parameters = sync.OnceValue(func() map[string]Parameter {
 	for _, f := range Families() {
 		for _, p := range f.Parameters {
 			p.Family = f
-			if all[p.Name] = p; p.Alias != "" {
+			all[p.Name] = p
+			if p.Alias != "" {
 				all[p.Alias] = p
 			}
 		}

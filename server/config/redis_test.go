@@ -99,7 +99,8 @@ client-output-buffer-limit pubsub 2mb 0 0`))
 		t.Errorf("warnings %q, want %q", w, want)
 	}
 	var shown bytes.Buffer
-	if c.Show(&shown); !strings.Contains(strings.Join(strings.Fields(shown.String()), " "), "hz 30 flag") {
+	c.Show(&shown)
+	if !strings.Contains(strings.Join(strings.Fields(shown.String()), " "), "hz 30 flag") {
 		t.Errorf("hz is not shown:\n%s", &shown)
 	}
 }
@@ -110,7 +111,8 @@ func TestLogLevelChangesOnlyWhenItIsPublished(t *testing.T) {
 	if why, _ := changed.SetParameter("loglevel", "debug"); why != "" || level.Level() != slog.LevelWarn {
 		t.Errorf("before: %q, level %v", why, level.Level())
 	}
-	if changed.PublishLogLevel(); level.Level() != slog.LevelDebug {
+	changed.PublishLogLevel()
+	if level.Level() != slog.LevelDebug {
 		t.Errorf("after: level %v", level.Level())
 	}
 }

@@ -62,7 +62,8 @@ var masterName = regexp.MustCompile(`^[A-Za-z0-9._-]+$`)
 func (n *Names) UnmarshalText(text []byte) error {
 	var names Names
 	for name := range strings.SplitSeq(string(text), ",") {
-		if name = strings.TrimSpace(name); !masterName.MatchString(name) {
+		name = strings.TrimSpace(name)
+		if !masterName.MatchString(name) {
 			return fmt.Errorf("%q is not a valid name: use letters, digits, '-', '_' and '.'", name)
 		}
 		names = append(names, name)

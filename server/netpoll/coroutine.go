@@ -27,7 +27,8 @@ func (l *Loop) takeCoroutine(s *Polled) *coroutine {
 	c := &coroutine{socket: s}
 	c.resume, c.stop = iter.Pull(func(yield func(events) bool) {
 		for c.yield = yield; ; {
-			if c.socket.owner(); !yield(0) {
+			c.socket.owner()
+			if !yield(0) {
 				return
 			}
 		}
@@ -38,7 +39,8 @@ func (l *Loop) takeCoroutine(s *Polled) *coroutine {
 // releaseCoroutine keeps a coroutine whose owner has returned. The caller holds l.mu.
 func (l *Loop) releaseCoroutine(c *coroutine) {
 	c.socket = nil
-	if l.spare = append(l.spare, c); l.closed {
+	l.spare = append(l.spare, c)
+	if l.closed {
 		l.stopSpare(0)
 	}
 }

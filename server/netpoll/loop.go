@@ -195,7 +195,8 @@ func (l *Loop) continueReady(runner uint64) bool {
 		s.hasRead = false
 		awaited, _ := s.coroutine.resume()
 		isRunner := l.endStep(runner)
-		if s.settle(awaited); !isRunner {
+		s.settle(awaited)
+		if !isRunner {
 			return false
 		}
 	}

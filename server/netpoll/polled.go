@@ -60,7 +60,8 @@ func (s *Polled) Start(owner func()) {
 
 // note records events, and makes the owner ready if it waits for one of them. The caller holds loop.mu.
 func (s *Polled) note(e events) {
-	if s.events |= e; s.events&s.awaited != 0 {
+	s.events |= e
+	if s.events&s.awaited != 0 {
 		s.awaited = 0
 		s.loop.ready = append(s.loop.ready, s)
 	}
@@ -93,7 +94,8 @@ func (s *Polled) settle(awaited events) {
 	switch awaited {
 	case 0:
 		s.loop.releaseCoroutine(s.coroutine)
-		if s.coroutine, s.hasRested, s.rests = nil, s.rests, false; s.hasRested {
+		s.coroutine, s.hasRested, s.rests = nil, s.rests, false
+		if s.hasRested {
 			awaited = endsRead
 		} else {
 			s.setTimer(time.Time{})
@@ -219,7 +221,8 @@ func (s *Polled) Write(b []byte) (written int, _ error) {
 			return written, os.ErrDeadlineExceeded
 		}
 		n, err := s.socket.write(b[written:])
-		if written += n; written == len(b) || err != nil && err != errWouldBlock {
+		written += n
+		if written == len(b) || err != nil && err != errWouldBlock {
 			return written, err
 		}
 		if err == nil {
@@ -257,7 +260,8 @@ func (s *Polled) discard(d time.Duration, maxBytes int) bool {
 		if err != nil {
 			return err == ErrWoken || err == os.ErrDeadlineExceeded
 		}
-		if maxBytes -= n; n == len(buffer) && n < 64<<10 {
+		maxBytes -= n
+		if n == len(buffer) && n < 64<<10 {
 			buffer = make([]byte, 4*n)
 		}
 	}

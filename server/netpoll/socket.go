@@ -108,7 +108,8 @@ func (s *Socket) NeedsHandshake() bool {
 func (s *Socket) Handshake(until time.Time, progress func(bytes int)) (commonName string, err error) {
 	secured := s.Conn.(*tlsconf.Conn)
 	s.until, secured.Progress = until, progress
-	if _ = s.SetDeadline(until); s.woken.Load() {
+	_ = s.SetDeadline(until)
+	if s.woken.Load() {
 		return "", os.ErrDeadlineExceeded
 	}
 	if err := secured.Handshake(); err != nil {

@@ -179,7 +179,8 @@ func (h *Hub) reportChanges(r *recipient) outcome {
 		names, n := h.describe(rest)
 		result := h.report(r, names)
 		if result == accepted {
-			if rest = rest[n:]; len(rest) == 0 {
+			rest = rest[n:]
+			if len(rest) == 0 {
 				return accepted
 			}
 			continue

@@ -97,7 +97,8 @@ func (c *census) set(k Kind, name string, count int) bool {
 		c.counts[k][name] = count
 	case isKnown:
 		c.bytes -= bytes
-		if delete(c.counts[k], name); k == Pattern {
+		delete(c.counts[k], name)
+		if k == Pattern {
 			c.patterns.remove(prefixOf(name), name)
 		}
 	case count == 0:
@@ -105,7 +106,8 @@ func (c *census) set(k Kind, name string, count int) bool {
 		return false
 	default:
 		c.bytes += bytes
-		if c.counts[k][name] = count; k == Pattern {
+		c.counts[k][name] = count
+		if k == Pattern {
 			c.patterns.add(prefixOf(name), name)
 		}
 	}
@@ -116,7 +118,8 @@ func (c *census) set(k Kind, name string, count int) bool {
 // own budget, and are not counted while it is used up. The caller holds h.mu.
 func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
 	for _, c := range h.others {
-		if n += c.counts[k][string(m.Channel)]; !m.Shard {
+		n += c.counts[k][string(m.Channel)]
+		if !m.Shard {
 			h.othersBudget.eachMatch(&c.patterns, m.Channel, func(pattern string) { n += c.counts[Pattern][pattern] }, func() bool { return false })
 		}
 	}

@@ -80,7 +80,8 @@ func TestReportsThatDoNotFit(t *testing.T) {
 	}
 	whole := report("n2", 9, 0, Channel, 1)
 	for n := range whole {
-		if in.TakeReport(whole[:n]); in.Count(Channel, "c") != 0 {
+		in.TakeReport(whole[:n])
+		if in.Count(Channel, "c") != 0 {
 			t.Errorf("the first %d bytes of a report count", n)
 		}
 	}

@@ -107,7 +107,8 @@ func (h *Hub) Join(list []*Subscription) {
 		a := h.audiences[sub.Kind][sub.Name]
 		if a == nil {
 			a = newAudience(sub.Kind, sub.Name)
-			if h.audiences[sub.Kind][sub.Name] = a; sub.Kind == Pattern {
+			h.audiences[sub.Kind][sub.Name] = a
+			if sub.Kind == Pattern {
 				h.patterns.add(prefixOf(sub.Name), sub.Name)
 			}
 		}
@@ -133,7 +134,8 @@ func (h *Hub) Leave(list []*Subscription) {
 // remove ends a subscription, if it has not ended yet. The caller holds h.mu.
 func (h *Hub) remove(sub *Subscription) {
 	a := sub.audience
-	if sub.audience, sub.left = nil, true; a == nil {
+	sub.audience, sub.left = nil, true
+	if a == nil {
 		return
 	}
 	if a.lent {
@@ -145,7 +147,8 @@ func (h *Hub) remove(sub *Subscription) {
 	a.members[last] = nil
 	a.members = a.members[:last]
 	if last == 0 {
-		if delete(h.audiences[sub.Kind], sub.Name); sub.Kind == Pattern {
+		delete(h.audiences[sub.Kind], sub.Name)
+		if sub.Kind == Pattern {
 			h.patterns.remove(prefixOf(sub.Name), sub.Name)
 		}
 	}
@@ -179,7 +182,8 @@ func (h *Hub) post(a *audience, body []byte) int {
 // unlockAndRelieve releases h.mu, and empties the queue if it is too long.
 func (h *Hub) unlockAndRelieve() {
 	isFull := h.bytes > maxQueuedBytes
-	if h.mu.Unlock(); isFull {
+	h.mu.Unlock()
+	if isFull {
 		h.Deliver()
 	}
 }

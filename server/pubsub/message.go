@@ -22,7 +22,8 @@ const flushesAtOnce = 4
 // So commands of other clients go first.
 func flushAll(list []Receiver) {
 	for i, r := range list {
-		if r.Flush(); i%flushesAtOnce == flushesAtOnce-1 {
+		r.Flush()
+		if i%flushesAtOnce == flushesAtOnce-1 {
 			giveWay()
 		}
 	}

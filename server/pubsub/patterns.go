@@ -80,10 +80,12 @@ func (b *matchBudget) eachMatch(x *prefixIndex[string], channel []byte, visit fu
 		if b.steps > b.limit && began.Sub(b.since) >= time.Second {
 			b.steps, b.since = 0, began
 		}
-		if free -= mostSteps(pattern, channel); free < 0 && b.steps > b.limit && !exceeded() {
+		free -= mostSteps(pattern, channel)
+		if free < 0 && b.steps > b.limit && !exceeded() {
 			break
 		}
-		if b.steps += patternSteps; len(pattern)*len(channel) > maxMatchSteps {
+		b.steps += patternSteps
+		if len(pattern)*len(channel) > maxMatchSteps {
 			continue
 		}
 		b.steps += len(channel) // a short comparison does not report its steps

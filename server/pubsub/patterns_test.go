@@ -33,7 +33,8 @@ func TestIndexFindsAllPatternsThatMatch(t *testing.T) {
 		}
 		(&matchBudget{limit: maxStepsPerSecond}).eachMatch(&x, channel, func(p string) { got = append(got, p) }, nil)
 		slices.Sort(got)
-		if slices.Sort(want); !slices.Equal(got, want) {
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
 			t.Fatalf("got %q, want %q", got, want)
 		}
 	})
@@ -92,7 +93,8 @@ func TestOnlyClientsWithCostlyPatternsAreClosed(t *testing.T) {
 			if n := in.Publish(&fsm.Message{Channel: []byte("room:7:x")}); n != 1 {
 				t.Errorf("%d receivers", n)
 			}
-			if in.Deliver(); plain.received() != want || plain.isDisconnected.Load() {
+			in.Deliver()
+			if plain.received() != want || plain.isDisconnected.Load() {
 				t.Errorf("a client with an ordinary pattern got %d of %d bytes", len(plain.received()), len(want))
 			}
 			if indexed.received() == "" || indexed.isDisconnected.Load() {

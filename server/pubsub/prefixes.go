@@ -27,7 +27,8 @@ func (x *prefixIndex[V]) add(prefix string, v V) {
 
 // remove removes a value, which must be in the index.
 func (x *prefixIndex[V]) remove(prefix string, v V) {
-	if delete(x.byPrefix[prefix], v); len(x.byPrefix[prefix]) == 0 {
+	delete(x.byPrefix[prefix], v)
+	if len(x.byPrefix[prefix]) == 0 {
 		delete(x.byPrefix, prefix)
 		x.lengths[len(prefix)]--
 	}

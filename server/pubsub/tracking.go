@@ -82,7 +82,8 @@ func (t *Tracking) sendPending() (unflushed []Receiver) {
 	pending := t.pending
 	t.pending = nil
 	for _, c := range pending {
-		if c.pending = false; !c.inFlight {
+		c.pending = false
+		if !c.inFlight {
 			t.send(c, &unflushed)
 		}
 	}
@@ -160,7 +161,8 @@ func (t *Tracking) broadcast(c *changedKeys) {
 
 // notify adds an invalidation for a client. It is sent as soon as the rules allow.
 func (t *Tracking) notify(c *Tracker, news invalidation) {
-	if c.bytes += len(news.message.body) + trackedKeyBytes; c.bytes > maxNewsBytes || news.message == everything {
+	c.bytes += len(news.message.body) + trackedKeyBytes
+	if c.bytes > maxNewsBytes || news.message == everything {
 		clear(c.news)
 		c.news, c.bytes, news = c.news[:0], 0, invalidation{everything, 0}
 	}
@@ -187,7 +189,8 @@ func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) {
 	to := c.receiver
 	if c.Redirect != 0 && len(c.news) > 0 {
 		other := t.config.Find(c.Redirect)
-		if c.IsBroken = other == nil; c.IsBroken {
+		c.IsBroken = other == nil
+		if c.IsBroken {
 			add(c.receiver, redirectBroken(c.Redirect))
 			c.news = nil
 		} else {
@@ -232,7 +235,8 @@ func (t *Tracking) limit() {
 	isFull := func() bool { return most > 0 && len(t.readers) > most || t.bytes > t.maxBytes }
 	for isFull() {
 		for key := range t.readers { // the order of a map is random
-			if t.invalidate(key, 0); !isFull() {
+			t.invalidate(key, 0)
+			if !isFull() {
 				return
 			}
 		}

@@ -77,7 +77,8 @@ func (t *Tracking) extendBacklog(changes []changedKeys, bytes int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.changes = append(b.changes, changes...)
-	if b.bytes += bytes; b.bytes > maxBacklogBytes {
+	b.bytes += bytes
+	if b.bytes > maxBacklogBytes {
 		b.changes, b.bytes = []changedKeys{{all: true}}, 0
 	}
 	if b.running {

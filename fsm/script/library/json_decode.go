@@ -81,7 +81,8 @@ func (d *jsonDecoder) value(t token) lua.Value {
 }
 
 func (d *jsonDecoder) descend() {
-	if d.depth++; d.depth > d.maxDepth {
+	d.depth++
+	if d.depth > d.maxDepth {
 		d.c.Errorf("Found too many nested data structures (%d) at character %d", d.depth, d.at)
 	}
 }
@@ -98,7 +99,8 @@ func (d *jsonDecoder) object() lua.Value {
 			d.fail("colon", colon)
 		}
 		object.Set(t.value, d.value(d.next()))
-		if t = d.next(); t.kind == tokenObjectEnd {
+		t = d.next()
+		if t.kind == tokenObjectEnd {
 			break
 		} else if t.kind != tokenComma {
 			d.fail("comma or object end", t)
@@ -115,7 +117,8 @@ func (d *jsonDecoder) array() lua.Value {
 	t := d.next()
 	for i := 1; t.kind != tokenArrayEnd || i > 1; i++ {
 		array.SetInt(i, d.value(t))
-		if t = d.next(); t.kind == tokenArrayEnd {
+		t = d.next()
+		if t.kind == tokenArrayEnd {
 			break
 		} else if t.kind != tokenComma {
 			d.fail("comma or array end", t)

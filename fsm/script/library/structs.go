@@ -48,7 +48,8 @@ func (f *structFormat) next() (letter byte, size int) {
 	case 'c':
 		size = f.number(1)
 	case 'i', 'I':
-		if size = f.number(4); size > maxIntegerBytes {
+		size = f.number(4)
+		if size > maxIntegerBytes {
 			f.c.Errorf("integral size %d is larger than limit of %d", size, maxIntegerBytes)
 		}
 	}
@@ -62,7 +63,8 @@ func (f *structFormat) number(missing int) int {
 	}
 	n := 0
 	for f.rest != "" && '0' <= f.rest[0] && f.rest[0] <= '9' {
-		if n = 10*n + int(f.rest[0]-'0'); n > math.MaxInt32 {
+		n = 10*n + int(f.rest[0]-'0')
+		if n > math.MaxInt32 {
 			f.c.Errorf("integral size overflow")
 		}
 		f.rest = f.rest[1:]

@@ -146,7 +146,8 @@ func (c *Call) WrongType(i int, expected string) {
 func (c *Call) BadArgument(i int, message string) {
 	name, isMethod := c.m.calledAs()
 	if isMethod {
-		if i--; i == 0 {
+		i--
+		if i == 0 {
 			c.Errorf("calling '%s' on bad self (%s)", name, message)
 		}
 	}

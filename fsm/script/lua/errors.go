@@ -102,7 +102,8 @@ func shortSource(source string) string {
 	case strings.HasPrefix(source, "="):
 		return source[1:min(len(source), maxEqual+1)]
 	case strings.HasPrefix(source, "@"):
-		if source = source[1:]; len(source) > maxFile {
+		source = source[1:]
+		if len(source) > maxFile {
 			return "..." + source[len(source)-maxFile:]
 		}
 		return source

@@ -2,7 +2,8 @@ package lua
 
 // loop charges for the instructions that a backward jump repeats; d is negative.
 func (m *Machine) loop(d int) {
-	if m.instructions += int64(d); m.instructions < 0 {
+	m.instructions += int64(d)
+	if m.instructions < 0 {
 		panic(ErrInstructions)
 	}
 }
@@ -113,7 +114,8 @@ func (m *Machine) makeArg(co *thread, base, extra int) {
 func (m *Machine) leave(co *thread, i instruction) (n int, done bool) {
 	fr := &co.frames[len(co.frames)-1]
 	from := int(fr.base) + int(i.a())
-	if n = int(i.b()) - 1; n < 0 {
+	n = int(i.b()) - 1
+	if n < 0 {
 		n = co.top - from
 	}
 	if co.open != nil {

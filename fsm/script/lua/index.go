@@ -11,7 +11,8 @@ func (m *Machine) field(t, key Value, hash uint32) (v Value, ok bool) {
 		meta := m.stringMeta
 		if t.isTable() {
 			v = t.table().getString(key, hash)
-			if meta = t.table().meta; !v.IsNil() || meta == nil {
+			meta = t.table().meta
+			if !v.IsNil() || meta == nil {
 				return v, true
 			}
 		} else if !t.isString() {
@@ -37,11 +38,15 @@ func (m *Machine) index(t, key Value, at int) Value {
 			if !v.IsNil() {
 				return v
 			}
-			if h = t.table().meta.event(eventIndex); h.IsNil() {
+			h = t.table().meta.event(eventIndex)
+			if h.IsNil() {
 				return v
 			}
-		} else if h = m.metamethod(t, eventIndex); h.IsNil() {
-			m.failType("index", t, at)
+		} else {
+			h = m.metamethod(t, eventIndex)
+			if h.IsNil() {
+				m.failType("index", t, at)
+			}
 		}
 		if h.Kind() == KindFunction {
 			return m.callMeta(h, t, key)
@@ -69,8 +74,11 @@ func (m *Machine) setIndex(t, key, v Value, at int) {
 				t.Set(key, v)
 				return
 			}
-		} else if h = m.metamethod(t, eventNewIndex); h.IsNil() {
-			m.failType("index", t, at)
+		} else {
+			h = m.metamethod(t, eventNewIndex)
+			if h.IsNil() {
+				m.failType("index", t, at)
+			}
 		}
 		if h.Kind() == KindFunction {
 			m.callMeta(h, t, key, v)

@@ -27,7 +27,8 @@ func (m *Machine) iterate(co *thread, i instruction) int {
 		for j := 2; j < int(i.c()); j++ {
 			r[4+j] = Nil
 		}
-		if r[4], r[5] = Nil, r[1].table().GetInt(n); !r[5].IsNil() {
+		r[4], r[5] = Nil, r[1].table().GetInt(n)
+		if !r[5].IsNil() {
 			r[4].setNumber(float64(n))
 		}
 		return 0

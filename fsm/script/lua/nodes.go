@@ -37,7 +37,8 @@ func (t *Table) findString(key Value, hash uint32) *node {
 			return n
 		}
 		at = n.next
-		if steps++; steps > freeSteps {
+		steps++
+		if steps > freeSteps {
 			t.m.instructions--
 		}
 	}
@@ -64,7 +65,8 @@ func (t *Table) findNumber(key Value, hash uint32) int {
 			return int(at)
 		}
 		at = n.next
-		if steps++; steps > freeSteps {
+		steps++
+		if steps > freeSteps {
 			t.m.instructions--
 		}
 	}

@@ -67,7 +67,8 @@ func (c *compiler) finish() {
 }
 
 func (c *compiler) enter() {
-	if *c.nesting++; *c.nesting > maxNesting {
+	*c.nesting++
+	if *c.nesting > maxNesting {
 		c.fail("chunk has too many syntax levels", 0)
 	}
 }

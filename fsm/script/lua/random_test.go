@@ -224,7 +224,8 @@ func TestRandomProgramsAgainstRedis(t *testing.T) {
 		}
 		if want := address.ReplaceAllString(redis(source), "0x"); got != want {
 			t.Errorf("seed %d\n%s\n got %s\nwant %s", seed, source, got, want)
-			if failures++; failures == 5 {
+			failures++
+			if failures == 5 {
 				return
 			}
 		}

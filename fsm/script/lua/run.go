@@ -260,7 +260,8 @@ frames:
 					pc += i.d()
 					r[uint8(a)].bits = ^math.Float64bits(index)
 					r[uint8(a+3)].setNumber(index)
-					if m.instructions += int64(i.d()); m.instructions < 0 {
+					m.instructions += int64(i.d())
+					if m.instructions < 0 {
 						panic(ErrInstructions)
 					}
 				}

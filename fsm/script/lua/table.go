@@ -286,7 +286,8 @@ func (t *Table) chargeSkipped(places int) {
 func (t *Table) All(yield func(key, value Value) bool) {
 	for at := 0; ; {
 		var k, v Value
-		if k, v, at = t.after(at); k.IsNil() || !yield(k, v) {
+		k, v, at = t.after(at)
+		if k.IsNil() || !yield(k, v) {
 			return
 		}
 	}

@@ -51,7 +51,8 @@ func (m *Matcher) match(s, p int) int {
 			}
 		}
 		var isDone bool
-		if s, p, isDone = m.item(s, p); isDone {
+		s, p, isDone = m.item(s, p)
+		if isDone {
 			return s
 		}
 	}
@@ -205,7 +206,8 @@ func (m *Matcher) balanced(s, p int) int {
 		m.step(1)
 		switch m.text[i] {
 		case closing:
-			if nested--; nested == 0 {
+			nested--
+			if nested == 0 {
 				return i + 1
 			}
 		case open:

@@ -145,7 +145,8 @@ func (m *Matcher) Capture(i, start, end int) (text string, at int, err error) {
 }
 
 func (m *Matcher) step(n int) {
-	if m.steps += n; m.steps >= stepsAtOnce {
+	m.steps += n
+	if m.steps >= stepsAtOnce {
 		m.Done()
 	}
 }

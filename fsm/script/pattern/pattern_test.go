@@ -10,7 +10,8 @@ import (
 type budget int
 
 func (b *budget) Charge(n int) {
-	if *b -= budget(n); *b < 0 {
+	*b -= budget(n)
+	if *b < 0 {
 		panic("enough")
 	}
 }

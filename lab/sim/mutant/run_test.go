@@ -61,8 +61,10 @@ func find(t *testing.T, m *Mutant) finding {
 	}
 	o := newOverlay(t, m)
 	var f finding
-	if f.oracle, f.seeds = o.simulate(m, *seedsFlag); f.oracle == "" {
-		if f.test = o.test(m); f.test == "" {
+	f.oracle, f.seeds = o.simulate(m, *seedsFlag)
+	if f.oracle == "" {
+		f.test = o.test(m)
+		if f.test == "" {
 			t.Errorf("%s is not found: %s", m.Name(), m.Title)
 		}
 	} else if !slices.Contains(m.Oracles, f.oracle) {
@@ -75,7 +77,8 @@ func find(t *testing.T, m *Mutant) finding {
 	if m.Only != "" {
 		o.silence(m.Only)
 		seeds := 0
-		if f.alone, seeds = o.simulate(m, *aloneFlag); f.alone != "" {
+		f.alone, seeds = o.simulate(m, *aloneFlag)
+		if f.alone != "" {
 			t.Errorf("%s: %q is not the only oracle that finds it: %q does, after %d seeds", m.Name(), m.Only, f.alone, seeds)
 		}
 	}

@@ -89,7 +89,8 @@ func (c *conn) Read(b []byte) (int, error) {
 			b = b[:1+w.rng.IntN(min(len(b), c.out.Len()))]
 		}
 		n, _ := c.out.Read(b)
-		if n = len(c.carry(b[:n], &w.replyBytes)); n > 0 {
+		n = len(c.carry(b[:n], &w.replyBytes))
+		if n > 0 {
 			return n, nil
 		}
 	}
@@ -118,7 +119,8 @@ func (c *conn) serve() {
 			c.w.tracef("%s > %s: %.200q: %.300q", c.p.name, c.node.name, c.waiting, reply)
 		}
 		c.waiting = nil
-		if c.out.Write(reply); c.w.chance(c.w.writeShare / 20) {
+		c.out.Write(reply)
+		if c.w.chance(c.w.writeShare / 20) {
 			c.w.write()
 		}
 	}

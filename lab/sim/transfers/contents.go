@@ -48,7 +48,8 @@ func (s *server) contents() contents {
 		}
 	}
 	for _, k := range s.stale {
-		if delete(s.data, k); !k.isOwn() {
+		delete(s.data, k)
+		if !k.isOwn() {
 			s.read(k)
 		}
 	}

@@ -84,8 +84,11 @@ func TestEveryInterruption(t *testing.T) {
 				if isRequest {
 					movesData[c] = hasData.Match(b) || c.sent >= 0
 					requests.add(b, movesData[c], "*")
-				} else if replies.add(b, movesData[c], "+-:$*"); movesData[c] {
-					streamed += string(b)
+				} else {
+					replies.add(b, movesData[c], "+-:$*")
+					if movesData[c] {
+						streamed += string(b)
+					}
 				}
 			}
 		})

@@ -96,7 +96,8 @@ func (w *world) injectFault() {
 	w.tracef("fault: %s", f.name)
 	w.result.Stats.Faults++
 	f.inject(w)
-	if w.faultsLeft--; w.faultsLeft == 0 {
+	w.faultsLeft--
+	if w.faultsLeft == 0 {
 		w.after(100, w.heal)
 	}
 }
@@ -150,7 +151,8 @@ func (w *world) failover(s *server) {
 		return
 	}
 	w.isHarmed = w.isHarmed || s == w.source && s.previous != "" // Redis remembers only one earlier history
-	if s.restart(len(s.log)); w.chance(0.3) {                    // it has loaded a file, so it has no backlog
+	s.restart(len(s.log))
+	if w.chance(0.3) { // it has loaded a file, so it has no backlog
 		s.backlogFrom = len(s.stream)
 	}
 }
@@ -204,7 +206,8 @@ func (w *world) failCommand(queue []fsm.Command) {
 	k := key{c.DB, string(c.Args[1])}
 	w.failed[k] = w.source.contents()[k]
 	*c = fsm.Command{Literal: errorReply("ERR the simulator refuses this")}
-	if w.isFailing = false; w.chance(0.7) {
+	w.isFailing = false
+	if w.chance(0.7) {
 		w.replyBytes = 0
 	}
 }
@@ -219,7 +222,8 @@ func (w *world) mislead() {
 		return // load cannot know which server the user means
 	}
 	if w.job == export || w.chance(0.6) {
-		if other = w.names["other-"+s.name]; other == nil {
+		other = w.names["other-"+s.name]
+		if other == nil {
 			other = w.newServer("other-"+s.name, s.isRedis)
 			other.do(0, "SET", "a", map[*server]string{w.source: "other", w.target: foreign}[s])
 		}
@@ -234,7 +238,8 @@ func (w *world) mislead() {
 
 // abandon ends all processes for longer than the lease.
 func (w *world) abandon() {
-	if w.killAll(); w.job != follow {
+	w.killAll()
+	if w.job != follow {
 		w.events = slices.DeleteFunc(w.events, func(e event) bool { e.do(); return true })
 		w.pass(lease + time.Second)
 		w.checkNothingIsLeft(w.target)

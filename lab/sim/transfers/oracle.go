@@ -39,7 +39,8 @@ type observed struct {
 }
 
 func (w *world) noteState(s *server) {
-	if s.version++; s.isSource() {
+	s.version++
+	if s.isSource() {
 		w.states[s.contents().digest()] = s.version
 	}
 }
@@ -153,7 +154,8 @@ func (w *world) checkCaughtUp(p *process) {
 // checkSuccess ends the run, but other processes get the time to give up.
 func (w *world) checkSuccess(p *process) {
 	w.winner, w.write, w.faultsLeft = p, func() {}, 0
-	if w.after(300, w.killAll); w.job == export {
+	w.after(300, w.killAll)
+	if w.job == export {
 		if !bytes.Equal(p.exported.Bytes(), p.snapshot) {
 			w.fail("equal contents", "the file is not what the source has sent")
 		}

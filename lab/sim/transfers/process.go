@@ -35,7 +35,8 @@ var errKilled = errors.New("killed")
 // start starts a process after a delay.
 func (w *world) start(delay time.Duration) {
 	if w.isHealed {
-		if w.lastTries++; w.lastTries > 4 {
+		w.lastTries++
+		if w.lastTries > 4 {
 			w.fail("progress", "the transfer fails again and again without any fault")
 		}
 	}
@@ -120,7 +121,8 @@ func (w *world) isCuttingOver() bool {
 func (p *process) Now() time.Time { return p.w.now }
 
 func (p *process) Sleep(d time.Duration) {
-	if p.wakeAt = p.w.now.Add(d); !p.yield(struct{}{}) {
+	p.wakeAt = p.w.now.Add(d)
+	if !p.yield(struct{}{}) {
 		panic(errKilled)
 	}
 }

@@ -91,10 +91,12 @@ func (c *session) sync(args [][]byte) (reply []byte) {
 	}
 	file, mark := s.rdb(), strings.Repeat("e0f", 14)[:40]
 	s.w.noteSnapshot(c.p, s, file)
-	if c.isEnded = !s.isRedis; s.isRedis {
+	c.isEnded = !s.isRedis
+	if s.isRedis {
 		c.sent, s.streamDB = len(s.stream), -1
 	}
-	if c.awaitsAck = !s.isRedis || s.w.chance(0.5); c.awaitsAck {
+	c.awaitsAck = !s.isRedis || s.w.chance(0.5)
+	if c.awaitsAck {
 		return fmt.Appendf(reply, "$EOF:%s\r\n%s%[1]s", mark, file)
 	}
 	return fmt.Appendf(reply, "$%d\r\n%s", len(file), file)

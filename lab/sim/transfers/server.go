@@ -79,7 +79,8 @@ func (s *server) restart(entries int) {
 	}
 	s.data = nil
 	s.apply(parse(0, noEviction))
-	if s.history = s.store.History(); s.isRedis {
+	s.history = s.store.History()
+	if s.isRedis {
 		s.history = strings.Repeat(s.history, 3)[:40]
 	}
 }
@@ -173,7 +174,8 @@ func (s *server) Changed(c *fsm.Change) {
 		kept.Command[i] = bytes.Clone(arg)
 	}
 	s.feed = append(s.feed, kept)
-	if s.stale = append(s.stale, key{c.DB, string(c.Key)}); len(c.Key) == 0 {
+	s.stale = append(s.stale, key{c.DB, string(c.Key)})
+	if len(c.Key) == 0 {
 		s.data = nil
 	}
 }

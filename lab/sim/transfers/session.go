@@ -105,7 +105,8 @@ func (c *session) answer(name string, args [][]byte) []byte {
 	case "config|get":
 		return c.setting(string(args[2]))
 	case "client|pause":
-		if c.node.pausedUntil = w.now.Add(time.Duration(number(args[2])) * time.Millisecond); len(args) == 3 {
+		c.node.pausedUntil = w.now.Add(time.Duration(number(args[2])) * time.Millisecond)
+		if len(args) == 3 {
 			c.node.frozenUntil = c.node.pausedUntil
 		}
 	case "client|unpause":
@@ -162,7 +163,8 @@ func (c *session) exec() []byte {
 	sizes := []int{0}
 	for i, cmd := range queue {
 		sizes = append(sizes, 64*(1+len(cmd.Args))+len(slices.Concat(cmd.Args...)))
-		if queue[i].DB = c.db; cmd.Spec.Class == fsm.Session {
+		queue[i].DB = c.db
+		if cmd.Spec.Class == fsm.Session {
 			queue[i] = fsm.Command{Literal: c.answer(cmd.Spec.Name, cmd.Args)}
 		}
 	}

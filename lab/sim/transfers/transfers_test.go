@@ -33,7 +33,8 @@ func TestSameSeedSameRun(t *testing.T) {
 	for seed := range uint64(15) {
 		var first, second strings.Builder
 		traced := Run(seed, &first)
-		if Run(seed, &second); first.String() != second.String() {
+		Run(seed, &second)
+		if first.String() != second.String() {
 			t.Errorf("seed %d has two different traces", seed)
 		}
 		if plain := Run(seed, nil); plain.Hash != traced.Hash {

@@ -218,7 +218,8 @@ func (w *world) ended(p *process, err error) {
 	case w.handedOver != nil && w.handedOver != p && len(w.processes) > 0: // a rival has given up
 	case w.handedOver != nil && !strings.Contains(err.Error(), "do not move the clients"):
 		// The target belongs to the clients, so a new copy is not what the user wants.
-		if w.write = func() {}; w.job == migrate || w.handedOver.target.mark() == nil {
+		w.write = func() {}
+		if w.job == migrate || w.handedOver.target.mark() == nil {
 			w.checkSuccess(w.handedOver)
 		}
 	default:
