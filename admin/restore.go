@@ -10,7 +10,7 @@ import (
 
 	"redoubt/admin/backup"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -25,7 +25,7 @@ type Restoration struct {
 // Run creates the directory, and lists the next steps on w.
 func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 	replay, err := r.From.Load(ctx)
-	if errors.Is(err, replica.ErrDiverged) {
+	if errors.Is(err, machine.ErrDiverged) {
 		return fmt.Errorf("%w; --ignore-hashes restores the result of the replay", err)
 	} else if err != nil {
 		return err

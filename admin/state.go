@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -74,7 +75,7 @@ func (s *State) catchUp(ctx context.Context, newer *State) error {
 		return nil
 	}
 	defer node.Close()
-	applier := replica.NewApplier(s.Store, s.Meta.Index, s.Meta.Term, 0, replica.ApplierHooks{})
+	applier := machine.NewApplier(s.Store, s.Meta, 0, machine.ApplierHooks{})
 	for ; s.Meta.Index < newer.Meta.Index; s.Meta.Index = applier.Index() {
 		page, err := node.After(ctx, s.Meta.Index)
 		if err != nil || len(page.Pack) == 0 {

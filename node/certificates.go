@@ -8,6 +8,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // certificatesInterval is the time between two checks for new certificate files.
@@ -47,7 +48,7 @@ func (p *process) showExpiry(ctx context.Context, node *replica.Node) {
 	const name = "certificate_expired"
 	for p.config.Certificates != nil && ctx.Err() == nil {
 		if expiry := p.config.Certificates.State().Expiry; time.Now().After(expiry) {
-			node.Raise(replica.Problem{Name: name, Text: fmt.Sprintf("the certificate %s has expired on %s UTC: renew it, or correct the clock",
+			node.Raise(machine.Problem{Name: name, Text: fmt.Sprintf("the certificate %s has expired on %s UTC: renew it, or correct the clock",
 				p.config.TLSCertFile, expiry.UTC().Format(time.DateTime))})
 		} else if node.Recent().Problems.Has(name) {
 			node.Resolve(name)

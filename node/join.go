@@ -14,7 +14,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/server"
@@ -148,14 +148,14 @@ func noAccess(err error) error {
 func (j *joiner) isListed(page *server.StatusPage) (listed bool, err error) {
 	c, self := j.config, j.self
 	if slices.Contains(page.Removed, self.ID) {
-		return false, unfitf("%w: %s was removed from the cluster, and no other node may use its name: choose another --id, or set --lost-data replace", replica.ErrRefused, c.ID)
+		return false, unfitf("%w: %s was removed from the cluster, and no other node may use its name: choose another --id, or set --lost-data replace", machine.ErrRefused, c.ID)
 	}
 	own := page.Member(self.ID) // if it replaces another member, both may have the same addresses
 	for _, m := range page.Members {
 		switch sameAddr := m.Addr == self.Addr || m.PeerAddr == self.PeerAddr; {
 		case m.ID == self.ID && m.Incarnation != "":
 			return false, unfitf("%w: %s is already a member with data, at %s: choose another --id; "+
-				"if that directory is lost, the new node takes its place with --lost-data replace, or with: redoubt member replace %s NEW-ID %s", replica.ErrRefused, c.ID, m.Addr, c.ID, c.Announce)
+				"if that directory is lost, the new node takes its place with --lost-data replace, or with: redoubt member replace %s NEW-ID %s", machine.ErrRefused, c.ID, m.Addr, c.ID, c.Announce)
 		case m.ID == self.ID && (m.Addr != self.Addr || m.PeerAddr != self.PeerAddr):
 			return false, unfitf("the members expect %s at %s, not at %s: set --announce, or use: redoubt member address %s %s", c.ID,
 				config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}), c.Announce, c.ID, c.Announce)
@@ -200,7 +200,7 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 	case errors.Is(err, peer.ErrSecret):
 		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)
 	case errors.Is(err, peer.ErrRemoved), errors.Is(err, peer.ErrIncarnation):
-		return unfitf("%w: %w", replica.ErrRefused, err)
+		return unfitf("%w: %w", machine.ErrRefused, err)
 	case err != nil:
 		return fmt.Errorf("unexpected reply from the port for nodes of %s, %s: %s", page.Node, m.PeerAddr,
 			strings.TrimSpace(err.Error()))

@@ -19,6 +19,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/replica"
 	"redoubt/replica/changes"
+	"redoubt/replica/machine"
 	"redoubt/server"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -92,7 +93,7 @@ func Run(ctx context.Context, c *config.Settings, program Program) error {
 	case <-ctx.Done():
 		p.Log.Info("stopping after a signal or SHUTDOWN", "event", "stop")
 	case <-node.Done():
-		if errors.Is(node.Err(), replica.ErrDiverged) {
+		if errors.Is(node.Err(), machine.ErrDiverged) {
 			p.stopLoading()
 			return node.Close() // waits until the state is saved
 		}

@@ -6,24 +6,26 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
+	"redoubt/wal"
 )
 
 // newApplier connects the applier with the other parts of the node.
-func (n *Node) newApplier(store *fsm.Store) *Applier {
-	var a *Applier
-	former := n.machine.reads.former
-	n.audience.isNew = func() bool { return a.index > former.index || a.term > former.term }
-	n.audience.index = func() uint64 { return a.index }
+func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier {
+	var a *machine.Applier
+	lastIndex, lastTerm := rec.Last()
+	n.audience.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
+	n.audience.index = func() uint64 { return a.Index() }
 	n.audience.join(store)
-	a = NewApplier(store, n.machine.handed, n.machine.handedTerm, n.machine.boot, ApplierHooks{
-		Applied: func(a Applied) {
+	a = machine.NewApplier(store, rec.Snapshot, n.machine.Boot(), machine.ApplierHooks{
+		Applied: func(a machine.Applied) {
 			n.holds(a.MemoryBytes, a.MemoryIsFull)
 			n.post(n.appliedEvents.of(appliedEvent(a)))
 		},
-		Answered: func(b *Batch) {
+		Answered: func(b *machine.Batch) {
 			// The next command of this client must already see the new memory use.
 			n.holds(a.Store().MemoryBytes(), a.Store().MemoryIsFull())
-			waited := b.committed.Sub(b.began)
+			waited := duration(b.Committed - b.Began)
 			n.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
 			n.config.Latency(EventCommit, waited)
 		},
@@ -47,9 +49,8 @@ func (n *Node) newApplier(store *fsm.Store) *Applier {
 		Failed:  n.commandFailed,
 		Start:   n.startSnapshot,
 		Drop:    func() { close(n.dropped) },
-		Beside:  func(read func() ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
+		Beside:  func(read func() machine.ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
 	})
-	a.members = n.machine.snapshot.meta.Config
 	return a
 }
 
@@ -67,7 +68,7 @@ func (n *Node) holds(bytes int64, isFull bool) {
 // that read messages or write the log never run a round, because a slow command would then delay heartbeats.
 
 // hand passes items to the applier, and wakes somebody who runs it.
-func (n *Node) hand(items []ApplyItem) {
+func (n *Node) hand(items []machine.ApplyItem) {
 	waiter := waiterOf(items) // first, because a round changes the items
 	n.applies.add(items...)
 	if waiter != nil {
@@ -78,15 +79,15 @@ func (n *Node) hand(items []ApplyItem) {
 }
 
 // waiterOf returns the Waiter of one of the batches in items, or nil.
-func waiterOf(items []ApplyItem) Waiter {
+func waiterOf(items []machine.ApplyItem) machine.Waiter {
 	for _, item := range items {
-		var b *Batch
+		var b *machine.Batch
 		switch it := item.(type) {
-		case *ApplyEntry:
+		case *machine.ApplyEntry:
 			b = it.Batch
-		case *ConfirmedReads:
+		case *machine.ConfirmedReads:
 			b = it.Batches[0]
-		case LocalRead:
+		case machine.LocalRead:
 			b = it.Batch
 		}
 		if b != nil && b.Waiter != nil {

@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -35,8 +36,8 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 
 // WriteState writes a state in the format of a snapshot file. b is the batch whose View has got
 // it.
-func WriteState(w io.Writer, b *Batch, state *fsm.Store) error {
-	meta := raft.SnapshotMeta{Index: b.Index, Term: b.Term, Config: b.members}
+func WriteState(w io.Writer, b *machine.Batch, state *fsm.Store) error {
+	meta := raft.SnapshotMeta{Index: b.Index, Term: b.Term, Config: b.Members}
 	e, err := wal.EncodeSnapshot(w, meta, rand.Uint64())
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 )
 
@@ -18,7 +19,7 @@ func (n *Node) connect() {
 	n.transport = peer.New(c)
 	n.requirePassword(n.wal.Level())
 	for _, m := range n.others() {
-		n.transport.Send(n.machine.versionsMessage(m.ID)) // for the first handshake
+		n.transport.Send(n.machine.VersionsMessage(m.ID)) // for the first handshake
 	}
 	n.transport.SetMembers(n.others())
 	n.transport.Start()
@@ -58,13 +59,13 @@ const (
 // showSecrets raises and resolves the problems of the cluster secret.
 func (n *Node) showSecrets() {
 	if n.restrictsClients.Load() && n.transport.AcceptsAnybody() {
-		n.machine.Raise(Problem{Name: problemNoSecret, Text: "users restrict the clients, but anybody who can connect to the port for nodes " +
+		n.machine.Raise(machine.Problem{Name: problemNoSecret, Text: "users restrict the clients, but anybody who can connect to the port for nodes " +
 			"can read and change all data: set cluster-secret on all nodes"})
 	} else {
 		n.machine.Resolve(problemNoSecret)
 	}
 	if ids := n.transport.OtherSecrets(); len(ids) > 0 {
-		n.machine.Raise(Problem{Name: problemSecret, Text: fmt.Sprintf("members with another cluster secret or, without one, another password: %v", ids)})
+		n.machine.Raise(machine.Problem{Name: problemSecret, Text: fmt.Sprintf("members with another cluster secret or, without one, another password: %v", ids)})
 	} else {
 		n.machine.Resolve(problemSecret)
 	}
@@ -90,7 +91,7 @@ func (n *Node) peerConfig() peer.Config {
 			Verify:   n.verify,
 			Believes: func(id raft.NodeID) bool { return believes(&n.members.Load().config, c.Identity.NodeID, id) },
 			Refused: func(by raft.NodeID, reason string) {
-				n.fence(fmt.Errorf("%w: %s says: %s", ErrRefused, by, reason))
+				n.fence(fmt.Errorf("%w: %s says: %s", machine.ErrRefused, by, reason))
 			},
 			OtherCluster: func(id raft.NodeID, reason string) {
 				n.post(otherClusterEvent{id, reason == peer.ReasonSuccessor})

@@ -21,14 +21,10 @@ func TestDifferentPasswordsKeepTheLevel(t *testing.T) {
 	for i, n := range g.nodes {
 		await.Until(t, "the problem is shown", func() bool { return i == 0 || n.Recent().Problems.Has(problemSecret) })
 	}
-	leader := g.nodes[0]
-	await.Until(t, "both followers report level 1", func() bool {
-		leader.turns.Lock()
-		defer leader.turns.Unlock()
-		reports := leader.machine.levels.reports
-		return leader.machine.leads() && reports.get("n2").highest == 1 && reports.get("n3").highest == 1
-	})
 	g.want(0, "+OK\r\n", "SET a 1")
+	if level := g.nodes[0].Status().Level; level != 1 {
+		t.Errorf("the level is %d", level)
+	}
 }
 
 func TestOtherSecretIsShown(t *testing.T) {

@@ -53,17 +53,31 @@ func (n *Node) diskSeen(free, ballast uint64) {
 	}
 	n.disk.Store(free)
 	m := n.machine
-	m.ballastBytes = ballast
-	wasFull := m.diskFull
+	m.BallastBytes = ballast
+	wasFull := m.DiskFull()
 	m.Disk(free, n.config.MinFreeBytes)
 	figures := []any{"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", free, "wanted_bytes", n.config.MinFreeBytes}
 	switch {
-	case m.diskFull == wasFull:
-	case !m.diskFull:
+	case m.DiskFull() == wasFull:
+	case !m.DiskFull():
 		n.log.Info("the disk has room again: it takes writes", figures...)
 	case len(n.Members().Members) > 1:
 		n.log.Warn("the disk is almost full: writes are refused unless a majority of the members has room", figures...)
 	default:
 		n.log.Warn("the disk is almost full: writes are refused until there is room", figures...)
 	}
+}
+
+// saveRuns carries out Effects.SaveRuns. It does not use the logger, so that no client waits for it.
+func (n *Node) saveRuns(runs *wal.Runs) {
+	n.wg.Go(func() { n.post(runsSavedEvent(n.writeRuns(runs))) })
+}
+
+// writeRuns reports whether runs is durable. On a full disk the old file stays valid.
+func (n *Node) writeRuns(runs *wal.Runs) bool {
+	err := n.config.DataDir.SaveRuns(runs)
+	if err != nil && !wal.IsPassing(err) {
+		n.fence(err)
+	}
+	return err == nil
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"redoubt/fsm"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -36,21 +37,21 @@ func (n *Node) actOnHashes() {
 	}
 	disputed := n.machine.Disputed()
 	if disputed && !n.divergence.disputed {
-		b := NewBatch()
+		b := machine.NewBatch()
 		b.View = func(state *fsm.Store) { n.saveState(b, state) }
-		n.applies.push(LocalRead{b})
+		n.applies.push(machine.LocalRead{Batch: b})
 	}
 	n.divergence.disputed = disputed
 }
 
 // saveIfDiverged is the last task of the applier's goroutine.
-func (n *Node) saveIfDiverged(a *Applier) {
-	if errors.Is(n.Err(), ErrDiverged) {
-		n.saveState(&Batch{Index: a.index, Term: a.term, members: a.members}, a.store)
+func (n *Node) saveIfDiverged(a *machine.Applier) {
+	if errors.Is(n.Err(), machine.ErrDiverged) {
+		n.saveState(&machine.Batch{Index: a.Index(), Term: a.Term(), Members: a.Members()}, a.Store())
 	}
 }
 
-func (n *Node) saveState(b *Batch, state *fsm.Store) {
+func (n *Node) saveState(b *machine.Batch, state *fsm.Store) {
 	n.divergence.saving.Lock()
 	defer n.divergence.saving.Unlock()
 	id := &n.config.Identity

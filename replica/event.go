@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 )
 
@@ -13,13 +14,13 @@ type event interface{ handle(n *Node) }
 // Each command causes these events, so they must not allocate memory. An interface holds a pointer
 // without an allocation. A batch is one already, and the others come from a pool.
 type (
-	batchEvent   Batch
+	batchEvent   machine.Batch
 	messageEvent peer.Message
 	wroteEvent   uint64 // the number of the newest durable write
-	appliedEvent Applied
+	appliedEvent machine.Applied
 )
 
-func (e *batchEvent) handle(n *Node) { n.machine.Submit((*Batch)(e)) }
+func (e *batchEvent) handle(n *Node) { n.machine.Submit((*machine.Batch)(e)) }
 
 func (e *messageEvent) handle(n *Node) {
 	n.received(&e.Message)
@@ -33,7 +34,7 @@ func (e *wroteEvent) handle(n *Node) {
 }
 
 func (e *appliedEvent) handle(n *Node) {
-	n.machine.AppliedTo(Applied(*e))
+	n.machine.AppliedTo(machine.Applied(*e))
 	n.appliedEvents.put(e)
 }
 
@@ -63,8 +64,10 @@ type (
 	runsSavedEvent      bool   // the file is durable
 	snapshotWantedEvent struct{}
 	statusEvent         chan<- Status
-	raiseEvent          Problem
+	raiseEvent          machine.Problem
 	resolveEvent        string // the name of the problem
+	membershipEvent     struct{ request *machine.Membership }
+	copiedEvent         struct{ entry *machine.EntryCopy }
 	diskEvent           struct{ freeBytes, ballastBytes uint64 }
 
 	fetchedEvent struct {
@@ -77,7 +80,7 @@ type (
 		ok   bool
 	}
 	snapshotSentEvent struct {
-		SnapshotSend
+		machine.SnapshotSend
 		ok bool
 	}
 	transferEvent struct {
@@ -98,9 +101,9 @@ func (e linkDownEvent) handle(n *Node) {
 func (e giveUpEvent) handle(n *Node)       { n.machine.GiveUp(uint64(e)) }
 func (e repliedEvent) handle(n *Node)      { n.machine.Replied(uint64(e)) }
 func (e runsSavedEvent) handle(n *Node)    { n.machine.RunsSaved(bool(e)) }
-func (snapshotWantedEvent) handle(n *Node) { n.machine.snapshot.wanted = true }
+func (snapshotWantedEvent) handle(n *Node) { n.machine.RequestSnapshot() }
 func (e statusEvent) handle(n *Node)       { e <- n.status() }
-func (e raiseEvent) handle(n *Node)        { n.machine.Raise(Problem(e)) }
+func (e raiseEvent) handle(n *Node)        { n.machine.Raise(machine.Problem(e)) }
 func (e resolveEvent) handle(n *Node)      { n.machine.Resolve(string(e)) }
 func (e diskEvent) handle(n *Node)         { n.diskSeen(e.freeBytes, e.ballastBytes) }
 func (e fetchedEvent) handle(n *Node)      { n.machine.Core.Fetched(e.fetch, e.entries) }
@@ -108,5 +111,6 @@ func (e snapshotDoneEvent) handle(n *Node) { n.machine.SnapshotDone(e.run, e.met
 func (e snapshotSentEvent) handle(n *Node) { n.machine.SnapshotSent(e.To, e.Run, e.ok) }
 func (e transferEvent) handle(n *Node)     { e.result <- n.machine.Core.TransferLeadership(e.to) }
 func (e otherClusterEvent) handle(n *Node) { n.machine.OtherCluster(e.at, e.isSuccessor) }
-func (r *Membership) handle(n *Node)       { n.machine.RequestMembership(r) }
+func (e membershipEvent) handle(n *Node)   { n.machine.RequestMembership(e.request) }
+func (e copiedEvent) handle(n *Node)       { n.machine.Copied(e.entry) }
 func (w waiter) handle(n *Node)            { n.waiters = append(n.waiters, w) }

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -25,5 +26,13 @@ func (n *Node) fetch(f raft.Fetch) {
 		default:
 			n.fence(err)
 		}
+	})
+}
+
+// copyEntry copies a long entry outside the turn.
+func (n *Node) copyEntry(c *machine.EntryCopy) {
+	n.wg.Go(func() {
+		c.Run()
+		n.post(copiedEvent{c})
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -53,7 +54,7 @@ func (h *Handle) Recent() *Status {
 	}
 	l := *h.loading.now.Load()
 	l.DoneBytes = h.loading.done.Load()
-	return &Status{Status: raft.Status{ID: h.id}, Loading: &l}
+	return &Status{Status: machine.Status{Status: raft.Status{ID: h.id}}, Loading: &l}
 }
 
 // Status returns the current status, see Node.Status.
@@ -87,12 +88,12 @@ func (h *Handle) MemoryIsFull() bool {
 }
 
 // Execute executes a batch, see Node.Execute.
-func (h *Handle) Execute(b *Batch) error {
+func (h *Handle) Execute(b *machine.Batch) error {
 	if n := h.node.Load(); n != nil && n.Recent().Loading == nil {
 		return n.Execute(b)
 	}
-	b.fail(resp.ErrLoading)
-	<-b.done
+	b.Fail(resp.ErrLoading)
+	<-b.Done()
 	return nil
 }
 
@@ -107,7 +108,7 @@ func (h *Handle) Work() {
 func (h *Handle) Done() <-chan struct{} { return h.done }
 
 // Confirm waits as a read does, see Node.Confirm.
-func (h *Handle) Confirm(reads Consistency) error {
+func (h *Handle) Confirm(reads machine.Consistency) error {
 	if n := h.node.Load(); n != nil && n.Recent().Loading == nil {
 		return n.Confirm(reads)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -32,7 +33,7 @@ func TestHandleAnswersWhileTheNodeLoads(t *testing.T) {
 	if left, ok := l.Left(l.Since.Add(time.Second)); !ok || left != 3*time.Second {
 		t.Errorf("a quarter took 1s, and the rest is said to take %s, %t", left, ok)
 	}
-	b := NewBatch()
+	b := machine.NewBatch()
 	for range 2 { // a batch is reused
 		b.Reset()
 		args := [][]byte{[]byte("GET"), []byte("a")}

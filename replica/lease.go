@@ -1,22 +1,17 @@
 package replica
 
-import "time"
+import (
+	"time"
 
-// MaxPromise is the longest time for which a follower promises not to vote. Every node waits this
-// long after a start before it votes, because it may have had other settings before. No later version
-// may promise more: an operator may go back to this one.
-const MaxPromise = 150 * millisecond
-
-// Promise returns how long a follower with leases promises not to vote. This is less than the election
-// timeout, so it does not delay the election after a leader has become silent.
-func Promise(electionTimeout Micros) Micros { return min(electionTimeout*2/3, MaxPromise) }
+	"redoubt/replica/machine"
+)
 
 // promise returns raft.Config.PromiseMicros.
-func (c *Config) promise() Micros {
+func (c *Config) promise() machine.Micros {
 	if c.LeaseClock == nil {
 		return 0
 	}
-	return Promise(Micros((time.Duration(c.ElectionTicks) * c.Tick).Microseconds()))
+	return machine.Promise(machine.Micros((time.Duration(c.ElectionTicks) * c.Tick).Microseconds()))
 }
 
 func (c *Config) leaseTime() time.Duration {

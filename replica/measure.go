@@ -7,6 +7,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -68,37 +69,41 @@ func (n *Node) forget(old, now []raft.Member) {
 }
 
 // handing records when a batch is committed or a read is confirmed.
-func (n *Node) handing(item ApplyItem) {
+func (n *Node) handing(item machine.ApplyItem) {
+	now := machine.Micros(n.machine.UpMicros)
 	switch it := item.(type) {
-	case *ApplyEntry:
+	case *machine.ApplyEntry:
 		if it.Batch != nil {
-			it.Batch.committed = n.now
+			it.Batch.Committed = now
 		}
-	case *ConfirmedReads:
+	case *machine.ConfirmedReads:
 		path := n.followerReads
-		if it.byLease {
+		if it.ByLease {
 			path = n.leaseReads
-		} else if n.machine.leads() {
+		} else if n.machine.Leads() {
 			path = n.leaderReads
 		}
-		path.Observe(n.now.Sub(it.Batches[0].began).Seconds())
+		path.Observe(duration(now - it.Batches[0].Began).Seconds())
 	}
 }
 
+func duration(t machine.Micros) time.Duration { return time.Duration(t) * time.Microsecond }
+
 // count counts a batch by its outcome. It runs in the goroutine of the connection.
-func (n *Node) count(b *Batch) {
+func (n *Node) count(b *machine.Batch) {
 	m := n.metrics.Raft
-	if b.entry != nil {
+	if b.HasWrites() {
 		m.Proposals.Inc()
 	}
+	failure, hasFailed := b.Failure()
 	switch {
-	case b.refused == "" && !b.unknown:
-	case b.entry != nil:
-		m.ProposalsFailed(n.whyFailed(b)).Inc()
-	case resp.ErrorReply(b.refused).Code() == "CLUSTERDOWN":
+	case !hasFailed:
+	case b.HasWrites():
+		m.ProposalsFailed(n.whyFailed(failure)).Inc()
+	case resp.ErrorReply(failure.Refusal).Code() == "CLUSTERDOWN":
 		m.ReadIndexFailed.Inc()
 	}
-	if b.refused != "" || n.recent.Load().Role == raft.Leader {
+	if failure.Refusal != "" || n.recent.Load().Role == raft.Leader {
 		return
 	}
 	writes, reads := 0, 0
@@ -117,22 +122,22 @@ func (n *Node) count(b *Batch) {
 }
 
 // local reports whether the reads of b need no leader.
-func (n *Node) local(b *Batch) bool {
-	return b.entry == nil && (b.Reads == ReadsLocal || b.Reads == ReadsAsConfigured && n.config.LocalReads)
+func (n *Node) local(b *machine.Batch) bool {
+	return !b.HasWrites() && (b.Reads == machine.ReadsLocal || b.Reads == machine.ReadsAsConfigured && n.config.LocalReads)
 }
 
-func (n *Node) whyFailed(b *Batch) string {
+func (n *Node) whyFailed(f machine.Failure) string {
 	recent := n.recent.Load()
 	switch {
-	case b.unknown && recent.Term != b.term:
+	case f.IsUncertain && recent.Term != f.Term:
 		return metrics.FailedLostLeadership
-	case b.unknown:
+	case f.IsUncertain:
 		return metrics.FailedTimeout
-	case b.refused == resp.ErrMisconf || b.refused == resp.ErrMisconfHere:
+	case f.Refusal == resp.ErrMisconf || f.Refusal == resp.ErrMisconfHere:
 		return metrics.FailedDiskFull
-	case b.refused == resp.ErrEntryTooLarge:
+	case f.Refusal == resp.ErrEntryTooLarge:
 		return metrics.FailedTooLarge
-	case b.busy && recent.Leader != "":
+	case f.WasBusy && recent.Leader != "":
 		return metrics.FailedOverloaded
 	}
 	return metrics.FailedNotLeader

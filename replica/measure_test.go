@@ -12,6 +12,8 @@ import (
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
+	"redoubt/resp"
 )
 
 // measured returns a group and the metrics registry of each node.
@@ -212,8 +214,8 @@ func TestStatusWhileTheApplierIsBusy(t *testing.T) {
 	g := newGroup(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	before := g.nodes[0].Status()
-	busy := make(chan Applied) // no goroutine receives from it, so the applier blocks
-	g.nodes[0].applies.push(askState(busy))
+	busy := make(chan machine.Applied) // no goroutine receives from it, so the applier blocks
+	g.nodes[0].applies.push(machine.StateRequest(busy))
 	s := g.nodes[0].Status()
 	if s.StateHashIndex != before.StateHashIndex || s.StateHash != before.StateHash || s.Store.Keys != 1 {
 		t.Errorf("the status has hash %x at %d with %d keys, want %x at %d", s.StateHash, s.StateHashIndex, s.Store.Keys, before.StateHash, before.StateHashIndex)
@@ -302,7 +304,7 @@ func TestMembersThatLeftHaveNoFigures(t *testing.T) {
 		g.do(leader, "SET a 1")
 	}
 	g.mustChange(leader, raft.MemberChange{Kind: raft.Remove, ID: id})
-	g.stoppedWith(gone, ErrRefused, "removed")
+	g.stoppedWith(gone, machine.ErrRefused, "removed")
 	await.Until(t, "the figures are gone", func() bool { return trips(id) == 0 })
 	g.want(leader, "+OK\r\n", "SET a 2")
 	if trips(id) > 0 {
@@ -340,4 +342,41 @@ func TestLatencyOfWrites(t *testing.T) {
 			t.Errorf("there is no measurement of %s", event)
 		}
 	}
+}
+
+// A follower that loses contact with its leader and finds it again does not count a change of the
+// leader. There is at most one change per term.
+func TestReconnectionIsNoLeaderChange(t *testing.T) {
+	g, regs := measured(t, 3, nil)
+	leader := g.leader()
+	at := (leader + 1) % 3
+	for range 10 {
+		g.nodes[at].inbox.push(linkDownEvent(g.config.Members[leader].ID))
+		g.want(at, "+OK\r\n", "SET a 1")
+	}
+	changes := figure(t, regs[g.config.Members[at].ID], "redoubt_raft_leader_changes_total", "")
+	if term := g.nodes[at].Status().Term; changes == 0 || changes > float64(term) {
+		t.Errorf("%v changes of the leader up to term %d", changes, term)
+	}
+}
+
+// A refusal counts as overload only if it came from the leader.
+func TestReasonOfARefusal(t *testing.T) {
+	for _, test := range []struct {
+		leader raft.NodeID
+		busy   bool
+		want   string
+	}{
+		{"", false, metrics.FailedNotLeader},
+		{"n1", false, metrics.FailedNotLeader}, // the link to it is down
+		{"n1", true, metrics.FailedOverloaded},
+		{"", true, metrics.FailedNotLeader},
+	} {
+		n := &Node{}
+		n.recent.Store(&Status{Status: machine.Status{Status: raft.Status{Leader: test.leader}}})
+		if got := n.whyFailed(machine.Failure{Refusal: resp.ErrClusterDown, WasBusy: test.busy}); got != test.want {
+			t.Errorf("leader %q, busy %v: %q, want %q", test.leader, test.busy, got, test.want)
+		}
+	}
+
 }

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"redoubt/internal/await"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 )
 
 // change requests a change of the members at a node.
@@ -110,9 +112,9 @@ func TestLeaderLeaves(t *testing.T) {
 	next := (leader + 1) % 3
 	g.mustChange(next, raft.MemberChange{Kind: raft.Remove, ID: g.config.Members[leader].ID})
 	g.want(next, "$1\r\n1\r\n", "GET a")
-	g.stoppedWith(leader, ErrRefused, "removed")
+	g.stoppedWith(leader, machine.ErrRefused, "removed")
 	g.open(leader)
-	g.stoppedWith(leader, ErrRefused, "removed")
+	g.stoppedWith(leader, machine.ErrRefused, "removed")
 	if err := g.change(next, g.adds(leader)); err != raft.ErrRemoved {
 		t.Errorf("it may come back: %v", err)
 	}
@@ -134,7 +136,7 @@ func TestDeadNodeIsReplaced(t *testing.T) {
 	g.awaitMembers(3, want)
 	g.want(3, "$1\r\n1\r\n", "GET a")
 	g.open(dead)
-	g.stoppedWith(dead, ErrRefused, "removed")
+	g.stoppedWith(dead, machine.ErrRefused, "removed")
 }
 
 // A member is down while another one is added. Later it learns of the new member from that member
@@ -178,7 +180,42 @@ func TestRefusedChanges(t *testing.T) {
 	}
 	g.close((leader + 1) % 3)
 	g.close((leader + 2) % 3)
-	if err := g.change(leader, raft.MemberChange{Kind: raft.Remove, ID: g.config.Members[(leader+1)%3].ID}); err != ErrNoLeader && err != ErrUnclear && err != raft.ErrNoQuorum {
+	if err := g.change(leader, raft.MemberChange{Kind: raft.Remove, ID: g.config.Members[(leader+1)%3].ID}); err != machine.ErrNoLeader && err != machine.ErrUnclear && err != raft.ErrNoQuorum {
 		t.Errorf("without a majority: %v", err)
+	}
+}
+
+func TestNodesThatHaveReplacedLostDataCanMove(t *testing.T) {
+	g := newGroupWith(t, 0, 2, nil)
+	listed, old := g.config, slices.Clone(g.config.Members)
+	listed.Members = slices.Clone(old)
+	for i := range old {
+		g.config.Members[i].ID += ".2"
+		old[i].ID, old[i].PeerAddr = g.config.Members[i].ID, []string{"127.0.0.1:2", "127.0.0.1:3"}[i]
+		listed.Members[i].Addr = []string{"127.0.0.1:4", "127.0.0.1:5"}[i]
+	}
+	g.options = func(c *Config) { c.Identity.Bootstrap.Members, c.Listed = old, listed }
+	g.open(0)
+	g.open(1)
+	for i, m := range listed.Members {
+		await.Until(t, "the log has the new address", func() bool { return g.nodes[0].Members().Members[i].PeerAddr == m.PeerAddr })
+	}
+}
+
+func TestPeriodEndsHoweverTicksAreCounted(t *testing.T) {
+	const period = 75
+	for step := 1; step <= 6; step++ {
+		for start := range uint64(step) {
+			ends := 0
+			for now := start; now < 10*period; {
+				now += uint64(step)
+				if periodEnded(now, step, period) {
+					ends++
+				}
+			}
+			if ends != 10 {
+				t.Errorf("%d ticks at once from %d on: %d of 10 periods have ended", step, start, ends)
+			}
+		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/changes"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -103,18 +104,18 @@ type Node struct {
 	log     *slog.Logger
 	metrics *metrics.Metrics
 
-	turns     sync.Mutex // held during a turn, see turn.go
-	machine   *Machine   // used only in a turn
-	wal       *wal.Log   // used by the logger
+	turns     sync.Mutex       // held during a turn, see turn.go
+	machine   *machine.Machine // used only in a turn
+	wal       *wal.Log         // used by the logger
 	inbox     *queue[event]
 	writes    *queue[raft.Write]
-	applies   *queue[ApplyItem]
+	applies   *queue[machine.ApplyItem]
 	transport *peer.Transport
-	applying  sync.Mutex    // held during a round of the applier, see apply_loop.go
-	applier   *Applier      // used only in such a round
-	audience  audience      // used by the applier
-	waiters   []waiter      // used only in a turn
-	dropped   chan struct{} // closed to cancel the running snapshot; used by the applier
+	applying  sync.Mutex       // held during a round of the applier, see apply_loop.go
+	applier   *machine.Applier // used only in such a round
+	audience  audience         // used by the applier
+	waiters   []waiter         // used only in a turn
+	dropped   chan struct{}    // closed to cancel the running snapshot; used by the applier
 
 	messageEvents pool[messageEvent]
 	wroteEvents   pool[wroteEvent]
@@ -124,11 +125,11 @@ type Node struct {
 	roomWanted time.Time     // when the logger last reported a full disk
 
 	pauses         snapshotPauses
-	leader         leaderHint
-	logged         Problems   // those whose beginning is in the log
-	isImportLogged bool       // the log says that import-mode is on
-	led            leaderHint // the newest known leader
-	contact        uint64     // tick of the last contact with the leader or, on the leader, with a majority
+	leader         leadership
+	logged         machine.Problems // those whose beginning is in the log
+	isImportLogged bool             // the log says that import-mode is on
+	led            leadership       // the newest known leader
+	contact        uint64           // tick of the last contact with the leader or, on the leader, with a majority
 
 	divergence divergence
 	progress   progressWatch
@@ -142,10 +143,10 @@ type Node struct {
 	probes                                 map[raft.NodeID]*probe
 	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
 
-	newest           atomic.Pointer[snapshotFile] // nil = no snapshot
-	recovered        uint64                       // commit index at the start
-	applierState     atomic.Pointer[Applied]      // the applier's newest answer to Status
-	history          atomic.Value                 // a string, see History
+	newest           atomic.Pointer[snapshotFile]    // nil = no snapshot
+	recovered        uint64                          // commit index at the start
+	applierState     atomic.Pointer[machine.Applied] // the applier's newest answer to Status
+	history          atomic.Value                    // a string, see History
 	members          atomic.Pointer[membership]
 	started          raft.Configuration // the members at the start
 	recent           atomic.Pointer[Status]
@@ -216,7 +217,7 @@ func open(c Config, l *loading) (*Node, error) {
 	n := &Node{
 		audience: audience{listener: c.Listener, feed: c.Changes},
 		config:   c, log: c.Log, metrics: c.Metrics, wal: log,
-		inbox: newQueue[event](), writes: newQueue[raft.Write](), applies: newQueue[ApplyItem](),
+		inbox: newQueue[event](), writes: newQueue[raft.Write](), applies: newQueue[machine.ApplyItem](),
 		quit: make(chan struct{}), dead: make(chan struct{}), began: time.Now(),
 		probes: map[raft.NodeID]*probe{}, pauses: snapshotPauses{last: map[raft.NodeID]time.Duration{}},
 		leaderReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum), followerReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadFollower),
@@ -228,15 +229,12 @@ func open(c Config, l *loading) (*Node, error) {
 	}
 	n.history.Store(store.History())
 	n.recovered = rec.HardState.Commit
-	n.applierState.Store(&Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), stats: store.Stats()})
+	n.applierState.Store(&machine.Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), Stats: store.Stats()})
 	n.holds(store.MemoryBytes(), store.MemoryIsFull())
-	n.machine = n.newMachine(rec)
-	n.machine.BeginRun(runs)
-	n.machine.hashes.now = Checkpoint{rec.Snapshot.Index, store.Hash()}
-	if n.machine.hashes.suspect, err = suspectIndex(c.DataDir, rec.Snapshot.Index); err != nil {
+	if n.machine, err = n.newMachine(&rec, store); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	n.machine.Recovered(store, rec.Entries)
+	n.machine.BeginRun(runs)
 	n.publish()
 	n.started = n.Members()
 	if n.listIsUnknown() {
@@ -244,34 +242,41 @@ func open(c Config, l *loading) (*Node, error) {
 			return nil, errors.Join(err, log.Close())
 		}
 	}
-	n.start(store)
+	n.start(&rec, store)
 	return n, nil
 }
 
-func (n *Node) newMachine(rec wal.Recovered) *Machine {
+func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machine, error) {
 	c := n.config
+	suspect, err := suspectIndex(c.DataDir, rec.Snapshot.Index)
+	if err != nil {
+		return nil, err
+	}
 	rng := newRand(c.Seed)
 	core := raft.New(raft.Config{
 		ID: c.Identity.NodeID, Incarnation: c.Identity.Incarnation,
 		ElectionTicks: c.ElectionTicks, HeartbeatTicks: c.HeartbeatTicks,
 		MaxAppendBytes: maxAppendBytes, MaxInflightBytes: maxInflightBytes, MaxUncommittedBytes: maxUncommittedBytes,
 		CacheBytes: c.CacheBytes, DiskStallTicks: diskStallTicks, Rand: newRand(rng.Uint64()),
-		PromiseMicros: uint64(c.promise()), MaxPromiseMicros: uint64(MaxPromise),
+		PromiseMicros: uint64(c.promise()), MaxPromiseMicros: uint64(machine.MaxPromise),
 	}, rec.State)
-	m := NewMachine(core, rec.Snapshot, rng.Uint64(), time.Now().UnixMilli(), rng, Limits{
+	m := machine.New(core, rec.Snapshot, rng.Uint64(), time.Now().UnixMilli(), rng, machine.Limits{
 		TimeoutMs: c.CommandTimeout.Milliseconds(), LocalReads: c.LocalReads, Databases: c.Store.Databases, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
-		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(), SampleEveryMs: SampleEveryMs,
-		Tick: Micros(c.Tick.Microseconds()), MaxElection: Micros(c.MaxElectionTimeout.Microseconds()),
+		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(), SampleEveryMs: machine.SampleEveryMs,
+		Tick: machine.Micros(c.Tick.Microseconds()), MaxElection: machine.Micros(c.MaxElectionTimeout.Microseconds()),
 		MaxMemoryBytes: uint64(c.MaxMemoryBytes), LongEntryBytes: c.LongEntryBytes, PieceBytes: c.PieceBytes,
 	})
-	m.reads.former.index, m.reads.former.term = rec.Last()
+	restart := machine.Restart{SnapshotHash: store.Hash(), SuspectIndex: suspect}
+	restart.LastIndex, restart.LastTerm = rec.Last()
 	if f := n.newest.Load(); f != nil {
-		m.snapshot.madeMs = -max(0, time.Since(f.at).Milliseconds())
+		restart.SnapshotAgeMs = max(0, time.Since(f.at).Milliseconds())
 	}
-	return m
+	m.Restarted(restart)
+	m.Recovered(store, rec.Entries)
+	return m, nil
 }
 
-func (n *Node) start(store *fsm.Store) {
+func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.turns.Lock() // until everything has started
 	defer n.turns.Unlock()
 	c := n.config
@@ -280,7 +285,7 @@ func (n *Node) start(store *fsm.Store) {
 	if c.Changes != nil {
 		go c.Changes.Run() // ends with Close, after the last change
 	}
-	n.applier = n.newApplier(store)
+	n.applier = n.newApplier(rec, store)
 	n.wg.Go(n.runApplier)
 	n.wg.Go(n.runLogger)
 	n.wg.Go(n.watchDisk)
@@ -323,14 +328,14 @@ func (n *Node) Close() error {
 
 // Execute executes a batch in the cluster, and returns when the batch has its replies. After an
 // error the node has stopped without an answer, and the batch must not be used again.
-func (n *Node) Execute(b *Batch) error {
-	b.began = n.began.Add(time.Since(n.began)) // time.Now would also read the date
+func (n *Node) Execute(b *machine.Batch) error {
+	b.Began = machine.Micros(time.Since(n.began).Microseconds())
 	b.Prepare()
 	n.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {
 		n.takeTurns()
 		select {
-		case <-b.done:
+		case <-b.Done():
 			n.count(b)
 			return nil
 		case <-n.dead:
@@ -368,14 +373,14 @@ func (n *Node) Work() {
 // Confirm returns when the node has applied all entries that a read with this consistency would see. It
 // also works while the nodes have different states, so that an operator can repair them. The error is a
 // resp.ErrorReply.
-func (n *Node) Confirm(reads Consistency) error {
-	b := NewBatch()
-	b.Reads, b.onlyLog = reads, true
+func (n *Node) Confirm(reads machine.Consistency) error {
+	b := machine.NewBatch()
+	b.Reads, b.OnlyLog = reads, true
 	if n.Execute(b) != nil {
 		return resp.ErrorReply(resp.ClusterDown("the node has stopped"))
 	}
-	if b.refused != "" {
-		return resp.ErrorReply(b.refused)
+	if failure, ok := b.Failure(); ok {
+		return resp.ErrorReply(failure.Refusal)
 	}
 	return nil
 }
@@ -414,15 +419,6 @@ func (n *Node) TakeSnapshot(ctx context.Context) error {
 
 var (
 	errStopped  = errors.New("replica: the node has stopped")
-	errReplaced = fmt.Errorf("%w: it knows this node id with another data directory", ErrRefused)
-	errRemoved  = fmt.Errorf("%w: this node was removed from it", ErrRefused)
-)
-
-// Reasons why a node stops although its disk works. It is useless to start it again.
-var (
-	// ErrRefused: the node has the wrong cluster id, or its name was removed or belongs to another
-	// data directory.
-	ErrRefused = errors.New("replica: the cluster refuses this node")
-	// ErrDiverged: the state differs from that of a majority at the same index.
-	ErrDiverged = errors.New("replica: the state diverged")
+	errReplaced = fmt.Errorf("%w: it knows this node id with another data directory", machine.ErrRefused)
+	errRemoved  = fmt.Errorf("%w: this node was removed from it", machine.ErrRefused)
 )

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -17,6 +18,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -111,21 +113,32 @@ func (g *group) close(i int) {
 	}
 }
 
-// do runs commands as one batch on a node and returns the raw replies.
-func (g *group) do(i int, lines ...string) string {
-	g.t.Helper()
-	b := NewBatch()
+// members returns a configuration of the voters n1, n2, … with the incarnations 1, 2, …
+func members(size int) (config raft.Configuration) {
+	for i := range uint64(size) {
+		id := raft.NodeID(fmt.Sprint("n", i+1))
+		config.Members = append(config.Members, raft.Member{ID: id, Role: raft.Voter, Incarnation: i + 1})
+	}
+	return config
+}
+
+func batchOf(lines ...string) *machine.Batch {
+	b := machine.NewBatch()
 	for _, line := range lines {
-		var args [][]byte
-		for _, word := range strings.Fields(line) {
-			args = append(args, []byte(word))
-		}
+		args := bytes.Fields([]byte(line))
 		spec, text := fsm.Resolve(args)
 		if text != "" {
-			g.t.Fatal(text)
+			panic(text)
 		}
 		b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: spec, Args: args})
 	}
+	return b
+}
+
+// do runs commands as one batch on a node and returns the raw replies.
+func (g *group) do(i int, lines ...string) string {
+	g.t.Helper()
+	b := batchOf(lines...)
 	if err := g.nodes[i].Execute(b); err != nil {
 		g.t.Fatal(err)
 	}
@@ -297,7 +310,7 @@ func TestLargeTransactionIsExecuted(t *testing.T) {
 		spec, _ := fsm.Resolve(args)
 		exec.Commands = append(exec.Commands, fsm.Command{Proto: 2, Spec: spec, Args: args})
 	}
-	b := NewBatch()
+	b := machine.NewBatch()
 	b.Commands = append(b.Commands, fsm.Command{Proto: 2, Exec: exec})
 	if err := g.nodes[0].Execute(b); err != nil || string(b.Reply) != "*4\r\n"+strings.Repeat("+OK\r\n", 4) {
 		t.Fatalf("replied %.100q, %v", b.Reply, err)

@@ -1,66 +1,22 @@
 package replica
 
 import (
-	"cmp"
-	"slices"
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/replica/machine"
 )
 
-// Problem is a state of a node that needs a person. The status page, `redoubt status`, INFO and the
-// metric redoubt_problem show it. The log has one line when it begins and one when it ends.
-type Problem struct {
-	// Name is a constant such as "disk_stalled". docs/PROBLEMS.md lists each name under
-	// RedoubtProblem.
-	Name string `json:"name"`
-	// Text says what is wrong. It may change while the problem lasts.
-	Text string `json:"text"`
-	// Unready: the node cannot serve clients while the problem lasts.
-	Unready bool `json:"unready,omitempty"`
-}
-
-// Problems is a list that is sorted by name. It never changes, so goroutines may share it.
-type Problems []Problem
-
-func (ps Problems) find(name string) (int, bool) {
-	return slices.BinarySearchFunc(ps, name, func(p Problem, name string) int { return cmp.Compare(p.Name, name) })
-}
-
-// Has reports whether the list has a problem with this name.
-func (ps Problems) Has(name string) bool {
-	_, found := ps.find(name)
-	return found
-}
-
-// Problems returns the current problems of the node.
-func (m *Machine) Problems() Problems { return m.problems }
-
-// Raise begins a problem, or updates the one with the same name.
-func (m *Machine) Raise(p Problem) {
-	switch i, found := m.problems.find(p.Name); {
-	case !found:
-		m.problems = slices.Concat(m.problems[:i], Problems{p}, m.problems[i:])
-	case m.problems[i] != p:
-		m.problems = slices.Concat(m.problems[:i], Problems{p}, m.problems[i+1:])
-	}
-}
-
-// Resolve ends the problem with this name, if there is one.
-func (m *Machine) Resolve(name string) {
-	if len(m.problems) == 0 {
-		return
-	}
-	if i, found := m.problems.find(name); found {
-		m.problems = slices.Concat(m.problems[:i], m.problems[i+1:])
-	}
-}
-
 // Raise is Machine.Raise for code that runs outside a turn.
-func (n *Node) Raise(p Problem) { n.post(raiseEvent(p)) }
+func (n *Node) Raise(p machine.Problem) { n.post(raiseEvent(p)) }
 
 // Resolve is Machine.Resolve for code that runs outside a turn.
 func (n *Node) Resolve(name string) { n.post(resolveEvent(name)) }
 
 // logProblems logs the problems that have begun or ended.
-func (n *Node) logProblems(old, now Problems) {
+func (n *Node) logProblems(old, now machine.Problems) {
 	for _, p := range now {
 		if !old.Has(p.Name) {
 			n.log.Warn(p.Text, "event", "problem", "problem", p.Name)
@@ -71,4 +27,42 @@ func (n *Node) logProblems(old, now Problems) {
 			n.log.Info("the problem has ended", "event", "problem", "problem", p.Name)
 		}
 	}
+}
+
+// logImport logs the beginning and the end of import-mode. It leaves out those that a start repeats.
+func (n *Node) logImport(s *Status) {
+	if s.Loading != nil || s.ImportMode == n.isImportLogged {
+		return
+	}
+	n.isImportLogged = s.ImportMode
+	if s.ImportMode {
+		n.log.Info("import-mode is on: no key expires or is evicted", "event", "import")
+	} else {
+		n.log.Info("import-mode has ended: keys expire and are evicted again", "event", "import")
+	}
+}
+
+// ProblemCommandFailed means that a command has met a bug, see fsm.Failure.
+const ProblemCommandFailed = "command_failed"
+
+// failureShownFor is how long the problem lasts. A client can repeat the command, so only the first
+// failure in this time is logged.
+const failureShownFor = 10 * time.Minute
+
+// commandFailed is called during the panic of a command.
+func (n *Node) commandFailed(f fsm.Failure) {
+	if !n.showsFailure.CompareAndSwap(false, true) {
+		return
+	}
+	n.log.Error("a command has failed with an internal error; please report this line", "event", "command_failed",
+		"command", f.Command, "index", f.Index, "panic", fmt.Sprint(f.Cause), "stack", string(debug.Stack()))
+	n.Raise(machine.Problem{Name: ProblemCommandFailed, Text: fmt.Sprintf("the command %q has failed with an internal error at index %d and had no effect", f.Command, f.Index)})
+	n.wg.Go(func() {
+		select {
+		case <-n.quit:
+		case <-time.After(failureShownFor):
+			n.Resolve(ProblemCommandFailed)
+			n.showsFailure.Store(false)
+		}
+	})
 }

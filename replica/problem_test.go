@@ -5,22 +5,24 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/replica/machine"
 )
 
 func TestProblemIsLoggedWhenItBeginsAndEnds(t *testing.T) {
 	var log strings.Builder
-	m, n := &Machine{}, &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
-	a, b, newB := Problem{Name: "a", Text: "one"}, Problem{Name: "b", Text: "two"}, Problem{Name: "b", Text: "three"}
+	m, n := &machine.Machine{}, &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
+	a, b, newB := machine.Problem{Name: "a", Text: "one"}, machine.Problem{Name: "b", Text: "two"}, machine.Problem{Name: "b", Text: "three"}
 	for i, step := range []struct {
 		do   func()
-		want Problems
+		want machine.Problems
 		line string
 	}{
-		{func() { m.Raise(b) }, Problems{b}, "two event=problem problem=b"},
-		{func() { m.Raise(a) }, Problems{a, b}, "one event=problem problem=a"},
-		{func() { m.Raise(newB) }, Problems{a, newB}, ""},
-		{func() { m.Resolve("c") }, Problems{a, newB}, ""},
-		{func() { m.Resolve("a") }, Problems{newB}, `"the problem has ended" event=problem problem=a`},
+		{func() { m.Raise(b) }, machine.Problems{b}, "two event=problem problem=b"},
+		{func() { m.Raise(a) }, machine.Problems{a, b}, "one event=problem problem=a"},
+		{func() { m.Raise(newB) }, machine.Problems{a, newB}, ""},
+		{func() { m.Resolve("c") }, machine.Problems{a, newB}, ""},
+		{func() { m.Resolve("a") }, machine.Problems{newB}, `"the problem has ended" event=problem problem=a`},
 	} {
 		old, copied := m.Problems(), slices.Clone(m.Problems())
 		step.do()
@@ -32,6 +34,28 @@ func TestProblemIsLoggedWhenItBeginsAndEnds(t *testing.T) {
 		}
 		if !slices.Equal(old, copied) {
 			t.Errorf("step %d changed a list that was published", i)
+		}
+	}
+}
+
+func TestImportModeIsLoggedWhenItBeginsAndEnds(t *testing.T) {
+	var log strings.Builder
+	n := &Node{log: slog.New(slog.NewTextHandler(&log, nil))}
+	importing := machine.Status{ImportMode: true}
+	for i, step := range []struct {
+		status Status
+		line   string
+	}{
+		{Status{Status: importing, Loading: &Loading{}}, ""},
+		{Status{}, ""},
+		{Status{Status: importing}, "is on"},
+		{Status{Status: importing}, ""},
+		{Status{}, "has ended"},
+	} {
+		log.Reset()
+		n.logImport(&step.status)
+		if !strings.Contains(log.String(), step.line) || step.line == "" && log.Len() > 0 {
+			t.Errorf("step %d: the log has %q, want %q", i, &log, step.line)
 		}
 	}
 }

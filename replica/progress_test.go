@@ -8,7 +8,8 @@ import (
 )
 
 func statusOf(id raft.NodeID, role raft.Role, commit, persisted uint64, peers ...raft.PeerStatus) *Status {
-	s := &Status{Status: raft.Status{ID: id, Role: role, Commit: commit, Persisted: persisted, Peers: peers}}
+	s := &Status{}
+	s.ID, s.Role, s.Commit, s.Persisted, s.Peers = id, role, commit, persisted, peers
 	for _, id := range []raft.NodeID{"a", "b", "c", "d", "e"} {
 		s.Config.Members = append(s.Config.Members, raft.Member{ID: id, Role: raft.Voter})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -15,7 +16,7 @@ import (
 // that elections cannot have reached was forged, and may leave no room for more. Then the new cluster
 // keeps the data, but not the log.
 func Recover(dir wal.Dir, id wal.Identity, seen wal.Recovered, clusterID string, config raft.Configuration) (wal.Identity, error) {
-	if seen.HardState.Term < MaxTermJump {
+	if seen.HardState.Term < machine.MaxTermJump {
 		return dir.Recover(seen, clusterID, config)
 	}
 	log, rec, err := wal.Open(dir, id, wal.Options{HighestLevel: fsm.HighestLevel})
@@ -36,7 +37,7 @@ func applyLog(dir wal.Dir, log *wal.Log, rec *wal.Recovered, c fsm.Config) (stor
 	} else if store, err = LoadSnapshot(dir, rec.Snapshot, c); err != nil {
 		return nil, err
 	}
-	a := NewApplier(store, rec.Snapshot.Index, rec.Snapshot.Term, 0, ApplierHooks{})
+	a := machine.NewApplier(store, rec.Snapshot, 0, machine.ApplierHooks{})
 	for last, _ := rec.Last(); a.Index() < last; {
 		entries := rec.Entries
 		if older := entries[0].Index - 1 - a.Index(); older > 0 {

@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"sync"
+	"syscall"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
+	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 
@@ -34,7 +38,7 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 		if !errors.Is(err, errSnapshotDropped) {
 			n.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
-		n.applies.push(EndView{view})
+		n.applies.push(machine.EndView{View: view})
 		roomMade := false
 		switch {
 		case err == nil:
@@ -131,4 +135,107 @@ func loadSnapshot(dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config, watch func(
 		return nil, fmt.Errorf("replica: %s holds the state at index %d, its header says %d", file.Path, store.Index(), meta.Index)
 	}
 	return store, dir.RemoveOldSnapshots(meta.Index, 1)
+}
+
+// errDoesNotFit: a snapshot was not begun.
+var errDoesNotFit = fmt.Errorf("replica: the snapshot would take the space that the log needs: %w", syscall.ENOSPC)
+
+// RoomForSnapshot returns an error if a snapshot of view does not fit on the disk. If space is
+// short, it first deletes the snapshots before the one with the index newest.
+func RoomForSnapshot(dir wal.Dir, view *fsm.Store, newest, minFree uint64) error {
+	free, err := dir.FreeBytes()
+	if err != nil || free >= minFree+2*uint64(view.MemoryBytes()+view.LongEntryBytes()) {
+		return err
+	}
+	if err := dir.RemoveOldSnapshots(newest, 1); err != nil {
+		return err
+	}
+	if free, err = dir.FreeBytes(); err != nil {
+		return err
+	}
+	free += dir.BallastBytes()
+	// A small snapshot must be possible on a very full disk, because it frees the log.
+	room := int64(free - min(2*machine.ClosedBytes(minFree), free/2))
+	// An estimate that is too high would keep the log forever. So count the bytes.
+	return eachPiece(view, func(piece []byte) error {
+		room -= int64(len(piece))
+		if room < 0 {
+			return errDoesNotFit
+		}
+		return nil
+	})
+}
+
+// newestSnapshot returns the index of the newest durable snapshot, or 0.
+func (n *Node) newestSnapshot() uint64 {
+	if f := n.newest.Load(); f != nil {
+		return f.index
+	}
+	return 0
+}
+
+// A follower that refuses a snapshot usually has a full disk, and would immediately refuse it
+// again. So the next attempt comes after a pause, which doubles each time.
+const (
+	minSnapshotPause = 100 * time.Millisecond
+	maxSnapshotPause = 5 * time.Second
+)
+
+// snapshotPauses has the current pause of each follower that has refused a snapshot.
+type snapshotPauses struct {
+	mu   sync.Mutex
+	last map[raft.NodeID]time.Duration
+}
+
+// after returns how long to wait after a transfer with this result.
+func (p *snapshotPauses) after(to raft.NodeID, ok bool) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if ok {
+		delete(p.last, to)
+		return 0
+	}
+	p.last[to] = min(max(2*p.last[to], minSnapshotPause), maxSnapshotPause)
+	return p.last[to]
+}
+
+var errNoSnapshot = errors.New("replica: there is no snapshot")
+
+// sendSnapshot sends the newest snapshot file to a follower. After a failure the machine is
+// informed when the pause is over, because it starts the next attempt immediately.
+func (n *Node) sendSnapshot(send machine.SnapshotSend) {
+	to, began := send.To, time.Now()
+	done := func(err error) {
+		if !errors.Is(err, peer.ErrGivenUp) {
+			n.metrics.Snapshot.Observe(metrics.SnapshotSend, time.Since(began).Seconds(), err)
+		}
+		tell := func() { n.post(snapshotSentEvent{send, err == nil}) }
+		if pause := n.pauses.after(to, err == nil); pause > 0 {
+			time.AfterFunc(pause, tell)
+			return
+		}
+		tell()
+	}
+	core := n.machine.Core
+	_, term := core.Leader()
+	msg := raft.Message{
+		Type: raft.MsgSnapshot, From: core.ID(), To: to, Term: term,
+		Incarnation: n.config.Identity.Incarnation,
+	}
+	n.wg.Go(func() {
+		file, ok, err := n.config.DataDir.LatestSnapshot()
+		switch {
+		case wal.IsPassing(err):
+			n.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)
+			done(err)
+		case err != nil:
+			n.fence(err)
+			done(err)
+		case !ok:
+			done(errNoSnapshot)
+		default:
+			msg.Snapshot = &file.Meta
+			n.transport.SendSnapshot(msg, file, done)
+		}
+	})
 }

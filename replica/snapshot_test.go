@@ -1,11 +1,18 @@
 package replica
 
 import (
-	"reflect"
+	"context"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
+	"time"
 
 	"redoubt/fsm"
+	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/wal"
 )
@@ -55,98 +62,177 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 	}
 }
 
-// snapshotIn returns the snapshot that is to be made, and the number of its attempt.
-func snapshotIn(fx Effects) (meta *raft.SnapshotMeta, run uint64) {
-	for _, item := range fx.Apply {
-		if it, ok := item.(BeginSnapshot); ok {
-			return &it.Meta, it.Run
-		}
-	}
-	return nil, 0
+// troubledFS is a full disk. full refuses new snapshots until the ballast file is removed, and free
+// limits the space for received ones.
+type troubledFS struct {
+	wal.FS
+	full  atomic.Pointer[error] // the error when a snapshot is created
+	tries atomic.Int64          // attempts to create a snapshot
+	free  atomic.Uint64         // bytes; 0: the real free space
 }
 
-// A snapshot contains the configuration that is in force at its index. The log may already have a
-// later one, which can still be truncated.
-func TestSnapshotHasTheConfigurationAtItsIndex(t *testing.T) {
-	later := members(3)
-	later.Members[2].Role = raft.Learner
-	m := machineOf(raft.State{
-		HardState: raft.HardState{Term: 2, Commit: 11},
-		Snapshot:  raft.SnapshotMeta{Index: 10, Term: 1, Config: members(3)},
-		Entries: []raft.Entry{
-			{Index: 11, Term: 2, Type: raft.EntryCommand, Data: fsm.AppendEntry(nil, nil)},
-			{Index: 12, Term: 2, Type: raft.EntryConfig, Data: later.Append(nil)},
-		},
-	})
-	for _, want := range []struct {
-		index  uint64
-		config raft.Configuration
-	}{{11, members(3)}, {12, later}} {
-		hear(m, "n2", 2, raft.Message{Type: raft.MsgHeartbeat, Commit: want.index, LogTerm: 2})
-		rest(m)
-		m.snapshot.wanted = true
-		meta, run := snapshotIn(rest(m))
-		if meta == nil || meta.Index != want.index || !reflect.DeepEqual(meta.Config, want.config) {
-			t.Fatalf("the snapshot at %d is of %+v", want.index, meta)
+func (f *troubledFS) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, error) {
+	if strings.HasSuffix(path, ".snap.tmp") {
+		f.tries.Add(1)
+		if err := f.full.Load(); err != nil {
+			return nil, &fs.PathError{Op: "open", Path: path, Err: *err}
 		}
-		m.SnapshotDone(run, *meta, true)
 	}
+	return f.FS.OpenFile(path, flag, perm)
 }
 
-// A snapshot is being written when another one is installed. The end of the first then says nothing
-// about the newest snapshot.
-func TestEndOfAnOvertakenSnapshotIsIgnored(t *testing.T) {
-	m := machineOf(raft.State{
-		HardState: raft.HardState{Term: 1, Commit: 11},
-		Snapshot:  raft.SnapshotMeta{Index: 10, Term: 1, Config: members(3)},
-		Entries:   []raft.Entry{{Index: 11, Term: 1, Type: raft.EntryNoOp}},
-	})
-	rest(m)
-	m.snapshot.wanted = true
-	old, oldRun := snapshotIn(rest(m))
-	if old == nil || old.Index != 11 {
-		t.Fatalf("the first snapshot is %+v", old)
+func (f *troubledFS) Remove(path string) error {
+	if filepath.Base(path) == "BALLAST" {
+		f.full.Store(nil)
 	}
-	hear(m, "n2", 1, raft.Message{Type: raft.MsgSnapshot, Snapshot: &raft.SnapshotMeta{Index: 20, Term: 1, Config: members(3)}})
-	rest(m)
-	hear(m, "n2", 1, raft.Message{
-		Type: raft.MsgAppend, LogIndex: 20, LogTerm: 1, Commit: 21, Entries: []raft.Entry{{Index: 21, Term: 1, Type: raft.EntryNoOp}},
-	})
-	rest(m)
-	m.snapshot.wanted = true
-	next, nextRun := snapshotIn(rest(m))
-	if next == nil || next.Index != 21 {
-		t.Fatalf("the snapshot after the installed one is %+v", next)
-	}
+	return f.FS.Remove(path)
+}
 
-	m.SnapshotDone(oldRun, *old, true)
-	if got := m.snapshot.meta.Index; got != 20 {
-		t.Errorf("the newest snapshot is that of %d, want 20", got)
+func (f *troubledFS) FreeBytes(path string) (uint64, error) {
+	if free := f.free.Load(); free > 0 {
+		return free, nil
 	}
-	m.snapshot.wanted = true
-	if another, _ := snapshotIn(rest(m)); another != nil {
-		t.Errorf("a snapshot at %d begins while one is running", another.Index)
-	}
-	m.SnapshotDone(nextRun, *next, true)
-	if got := m.snapshot.meta.Index; got != 21 {
-		t.Errorf("the newest snapshot is that of %d, want 21", got)
+	return f.FS.FreeBytes(path)
+}
+
+// When a snapshot fails for lack of space, the node removes the ballast file and tries again
+// immediately.
+func TestBallastMakesRoomForASnapshot(t *testing.T) {
+	for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT} {
+		disk := &troubledFS{FS: wal.OS()}
+		g := newGroup(t, 1, func(c *Config) { c.DataDir.FS = disk })
+		g.want(0, "+OK\r\n", "SET a 1")
+		disk.full.Store(&full)
+		ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+		if err := g.nodes[0].TakeSnapshot(ctx); err != nil {
+			t.Errorf("%v, then the ballast is released: %v, %v", full, err, g.nodes[0].Err())
+		}
+		cancel()
+		if n := disk.tries.Load(); n != 2 {
+			t.Errorf("%v: made in %d attempts, want 2", full, n)
+		}
 	}
 }
 
-// The larger the last snapshot, the longer the log may grow before the next one.
-func TestSnapshotIsDueByTheSizeOfTheLog(t *testing.T) {
-	for fileBytes, due := range map[int64]int{0: 2000, 3000: 2000, 10_000: 5000} {
-		m := newAlone(t)
-		m.applier.hooks.Start = func(uint64, raft.SnapshotMeta, *fsm.Store) {}
-		m.limits.SnapshotBytes, m.SnapshotFileBytes = 2000, fileBytes
-		written := 0
-		for begun := false; !begun; {
-			m.want("SET a "+strings.Repeat("x", 100), "+OK\r\n")
-			written = m.Core.LogBytes()
-			begun = m.snapshot.running
+// Without a ballast file there is no second attempt. The node continues.
+func TestNodeContinuesWithoutASnapshot(t *testing.T) {
+	for _, trouble := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE} {
+		disk := &troubledFS{FS: wal.OS()}
+		g := newGroup(t, 1, func(c *Config) { c.DataDir.FS = disk })
+		g.want(0, "+OK\r\n", "SET a 1")
+		n := g.nodes[0]
+		if err := n.config.DataDir.ReleaseBallast(); err != nil {
+			t.Fatal(err)
 		}
-		if written <= due || written > due+400 {
-			t.Errorf("after a snapshot of %d bytes the next one is made after %d, want %d", fileBytes, written, due)
+		disk.full.Store(&trouble)
+		n.inbox.push(snapshotWantedEvent{})
+		await.Until(t, "the snapshot has failed", func() bool { return disk.tries.Load() > 0 && !n.Status().SnapshotRunning })
+		g.want(0, "+OK\r\n", "SET a 2")
+		if tries := disk.tries.Load(); tries != 1 || n.Err() != nil {
+			t.Errorf("%v: %d attempts, %v", trouble, tries, n.Err())
 		}
+		if s := n.Status(); !s.SnapshotFailed || s.UnsavedWrites != 2 {
+			t.Errorf("%v: failed: %v, %d writes are in no snapshot", trouble, s.SnapshotFailed, s.UnsavedWrites)
+		}
+		disk.full.Store(nil)
+		if err := n.TakeSnapshot(t.Context()); err != nil {
+			t.Errorf("after %v: %v", trouble, err)
+		}
+		if s := n.Status(); s.SnapshotFailed || s.UnsavedWrites != 0 {
+			t.Errorf("after %v: failed: %v, %d writes are in no snapshot", trouble, s.SnapshotFailed, s.UnsavedWrites)
+		}
+	}
+}
+
+func TestSnapshotPauses(t *testing.T) {
+	p := snapshotPauses{last: map[raft.NodeID]time.Duration{}}
+	const ms = time.Millisecond
+	for i, want := range []time.Duration{100 * ms, 200 * ms, 400 * ms, 800 * ms, 1600 * ms, 3200 * ms, 5000 * ms, 5000 * ms} {
+		if got := p.after("n2", false); got != want {
+			t.Errorf("after %d failures: %v, want %v", i+1, got, want)
+		}
+	}
+	if got := p.after("n3", false); got != 100*ms {
+		t.Errorf("another follower waits for %v", got)
+	}
+	if got := p.after("n2", true); got != 0 {
+		t.Errorf("after a success: %v", got)
+	}
+	if got := p.after("n2", false); got != 100*ms {
+		t.Errorf("after a success and a failure: %v", got)
+	}
+}
+
+// A follower with a full disk is offered the snapshot less and less often. It gets the snapshot
+// when there is space again.
+func TestFollowerWithAFullDiskGetsFewOffers(t *testing.T) {
+	disk := &troubledFS{FS: wal.OS()}
+	g, regs := measured(t, 3, func(c *Config) { c.SnapshotBytes = 20_000 })
+	g.want(0, "+OK\r\n", "SET a 1")
+	down := (g.leader() + 1) % 3
+	up := (down + 1) % 3
+	g.close(down)
+	for g.nodes[g.leader()].Status().FirstIndex < 200 {
+		g.do(up, "SET k "+strings.Repeat("x", 100), "INCR n")
+	}
+	n := g.do(up, "GET n")
+	disk.free.Store(wal.ReserveBytes)
+	g.dirs[down].FS = disk
+	refused := func() (most float64) { // by one leader, because a new leader starts from zero
+		for i, node := range g.nodes {
+			if i != down && node != nil {
+				most = max(most, figure(t, regs[g.config.Members[i].ID], "redoubt_raft_snapshots_total", "send error"))
+			}
+		}
+		return most
+	}
+	before := time.Now()
+	g.open(down)
+	await.Until(t, "four offers are refused", func() bool { return refused() >= 4 })
+	if took := time.Since(before); took < 700*time.Millisecond {
+		t.Errorf("four offers within %v", took)
+	}
+	disk.free.Store(0)
+	g.want(down, n, "GET n")
+}
+
+// The age of a snapshot is the age of its file. Restarts and changes of the wall clock do not
+// matter.
+func TestSnapshotIsDueByItsAge(t *testing.T) {
+	g := newGroup(t, 1, func(c *Config) { c.SnapshotInterval = time.Hour })
+	g.want(0, "+OK\r\n", "SET a 1")
+	if err := g.nodes[0].TakeSnapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	old := g.nodes[0].Status().SnapshotIndex
+	g.close(0)
+	file, _, err := g.dirs[0].LatestSnapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	then := time.Now().Add(-2 * time.Hour)
+	if err := os.Chtimes(file.Path, then, then); err != nil {
+		t.Fatal(err)
+	}
+	g.open(0)
+	g.want(0, "+OK\r\n", "SET a 2")
+	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	defer cancel()
+	if err := g.nodes[0].await(ctx, func(s *Status) bool { return s.SnapshotIndex > old }); err != nil {
+		t.Errorf("no snapshot after one of two hours ago: %v", err)
+	}
+
+}
+
+// A snapshot that was dropped on purpose does not count as a failure.
+func TestDroppedSnapshotIsNoFailure(t *testing.T) {
+	g, regs := measured(t, 1, nil)
+	g.want(0, "+OK\r\n", "SET a 1")
+	n := g.nodes[0]
+	n.startSnapshot(1<<40, raft.SnapshotMeta{Index: 1, Term: 1, Config: g.config}, fsm.New(fsm.Config{}).View())
+	close(n.dropped) // as the applier does
+	g.close(0)
+	if got := figure(t, regs["n1"], "redoubt_raft_snapshots_total", "create error"); got != 0 {
+		t.Errorf("%v failures are counted", got)
 	}
 }

@@ -8,37 +8,21 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 
 // Status describes a node at one moment.
 type Status struct {
-	raft.Status
+	machine.Status
 	ClusterID       string
 	Incarnation     uint64
-	SnapshotIndex   uint64
-	SnapshotRunning bool
-	SnapshotFailed  bool          // the newest attempt failed
-	UnsavedWrites   int           // log entries with writes that the newest snapshot does not cover
-	LastSnapshot    time.Time     // when the newest snapshot was made or received; zero = none
-	SnapshotBytes   int64         // size of the newest snapshot's file
-	ContactTicks    uint64        // since the last contact with the leader or, on the leader, with a majority
-	MemoryPeakBytes int64         // the largest memory use of the keyspace since the start
-	Level           uint64        // the valid command level
-	LogAhead        time.Duration // how far log time is ahead of this node's clock
-	Timeouts        Timeouts
-	ClockOffset     time.Duration // how far this node's clock is ahead of the cluster's
+	LastSnapshot    time.Time // when the newest snapshot was made or received; zero = none
+	SnapshotBytes   int64     // size of the newest snapshot's file
+	ContactTicks    uint64    // since the last contact with the leader or, on the leader, with a majority
+	MemoryPeakBytes int64     // the largest memory use of the keyspace since the start
 	DiskFree        uint64
-	DiskFull        bool          // little free space: this node should not be the leader
-	Pending         int           // batches with writes that have no answer yet
-	Ready           bool          // answers clients now, see Machine.Ready
-	CaughtUp        bool          // linearizable reads end in time
-	Wanted          uint64        // the newest entry that reads are known to need
-	Unready         []raft.NodeID // the members that are known not to be ready
-	Problems        Problems
-	InDoubt         bool // see Machine.InDoubt
-	ImportMode      bool
 	// ClusterAddrs has the addresses for clients of Redis Cluster, of all members that are up. The
 	// map never changes.
 	ClusterAddrs map[raft.NodeID]string
@@ -59,27 +43,13 @@ type Status struct {
 func (s *Status) Opened() bool { return s.ClusterID != "" }
 
 func (n *Node) status() Status {
-	m := n.machine
 	s := Status{
-		Status:          m.Core.Status(),
+		Status:          n.machine.Status(),
 		ClusterID:       n.config.Identity.ClusterID,
 		Incarnation:     n.config.Identity.Incarnation,
-		SnapshotIndex:   m.snapshot.meta.Index,
-		SnapshotRunning: m.snapshot.running,
-		SnapshotFailed:  m.snapshot.failed,
-		UnsavedWrites:   m.snapshot.writes,
 		MemoryPeakBytes: n.memoryPeak.Load(),
-		Level:           m.levels.inForce,
-		InDoubt:         m.InDoubt(),
-		LogAhead:        time.Duration(m.logAheadMs()) * time.Millisecond,
-		ClockOffset:     time.Duration(m.clockOffsetMs()) * time.Millisecond,
-		ContactTicks:    m.ticks - n.contact,
-		Timeouts:        m.Timeouts(),
+		ContactTicks:    n.machine.Ticks() - n.contact,
 		DiskFree:        n.disk.Load(),
-		DiskFull:        m.diskFull,
-		Pending:         m.pendingWrites(),
-		Problems:        m.problems,
-		ImportMode:      m.imports.IsOn,
 	}
 	if f := n.newest.Load(); f != nil {
 		s.LastSnapshot, s.SnapshotBytes = f.at, f.bytes
@@ -89,12 +59,6 @@ func (n *Node) status() Status {
 	}
 	if s.Applied < n.recovered {
 		s.Loading = &Loading{Task: "applies its log", Since: n.began}
-	}
-	s.Ready, s.CaughtUp, s.Wanted = m.Ready(), m.caughtUp(), max(s.Commit, m.readSample.index)
-	for _, member := range s.Config.Members {
-		if !m.MemberReady(member.ID) {
-			s.Unready = append(s.Unready, member.ID)
-		}
 	}
 	return s
 }
@@ -127,8 +91,8 @@ func (n *Node) fenceIfRefused() {
 		n.fence(errRemoved)
 	case s.Replaced:
 		n.fence(errReplaced)
-	case n.machine.refusal != nil:
-		n.fence(n.machine.refusal)
+	case n.machine.Refusal() != nil:
+		n.fence(n.machine.Refusal())
 	}
 }
 
@@ -161,21 +125,21 @@ func (n *Node) Status() Status {
 	}
 	switch {
 	case s.Loading != nil: // the applier is busy
-	case s.Applied < s.SnapshotIndex || s.Problems.Has(ProblemBehind):
+	case s.Applied < s.SnapshotIndex || s.Problems.Has(machine.ProblemBehind):
 		n.askApplier(applierPatience / 10) // or `redoubt status` would call the node unreachable
 	default:
 		n.askApplier(applierPatience)
 	}
 	a := n.applierState.Load()
-	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.stats
+	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.Stats
 	s.History, s.WAL, s.Links = n.History(), n.wal.Stats(), n.transport.Peers()
 	return s
 }
 
 // askApplier updates n.applierState if the applier answers in time.
 func (n *Node) askApplier(patience time.Duration) {
-	answer := make(chan Applied, 1)
-	n.applies.push(askState(answer))
+	answer := make(chan machine.Applied, 1)
+	n.applies.push(machine.StateRequest(answer))
 	select {
 	case a := <-answer:
 		n.applierState.Store(&a)

@@ -1,7 +1,10 @@
 package replica
 
 import (
+	"errors"
 	"net"
+	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -10,6 +13,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
@@ -64,7 +68,7 @@ func TestAddressOfAMemberIsReused(t *testing.T) {
 
 	g.close(1)
 	g.awaitNoLeader(0)
-	await.Until(t, "the problem is shown", func() bool { return g.nodes[0].Status().Problems.Has(ProblemOtherCluster) })
+	await.Until(t, "the problem is shown", func() bool { return g.nodes[0].Status().Problems.Has(machine.ProblemOtherCluster) })
 	g.open(1)
 	g.want(0, "+OK\r\n", "SET a 3")
 }
@@ -94,7 +98,7 @@ func TestForgottenNodeOfAnEarlierCluster(t *testing.T) {
 	}
 	g.open(3)
 	for i, n := range g.nodes[:3] {
-		await.Until(t, "the node has met n4", func() bool { return n.Err() != nil || n.Recent().Problems.Has(ProblemOtherCluster) })
+		await.Until(t, "the node has met n4", func() bool { return n.Err() != nil || n.Recent().Problems.Has(machine.ProblemOtherCluster) })
 		if err := n.Err(); err != nil {
 			t.Fatal(err)
 		}
@@ -102,20 +106,178 @@ func TestForgottenNodeOfAnEarlierCluster(t *testing.T) {
 	}
 }
 
-// Such a node also remembers versions of the earlier directories. If somebody adds it as a member, it
-// must not make the others stale. Only a node that its own log does not record yet believes it.
-func TestVersionsThatAnUnrecordedMemberRemembers(t *testing.T) {
-	for own, stale := range map[uint64]bool{1: false, 0: true} {
-		config := members(3)
-		config.Members[0].Incarnation, config.Members[1].Incarnation = own, 0
-		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
-		m.BeginRun(wal.Runs{Current: version(1, 1, 0).Run})
-		deliver(m, "n2", 1, peer.Message{
-			Replica:  peer.ReplicaMessage{Type: peer.MsgVersions},
-			Versions: peer.Versions{Own: version(2, 7, 50), Seen: version(5, 2, 1)},
+// configBeside returns the settings of a node with another port.
+func (g *group) configBeside(i int) Config {
+	c := g.nodes[i].config
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	g.t.Cleanup(func() { l.Close() })
+	c.PeerListener, c.PeerAddr, c.Metrics = l, l.Addr().String(), metrics.New(prometheus.NewRegistry())
+	return c
+}
+
+// openBeside opens a node that does not belong to the group.
+func (g *group) openBeside(i int, adjust func(*Config)) *Node {
+	c := g.configBeside(i)
+	adjust(&c)
+	n, err := Open(c)
+	if err != nil {
+		g.t.Fatal(err)
+	}
+	g.t.Cleanup(func() { n.Close() })
+	return n
+}
+
+func TestDirectoryOfAnotherClusterThanTheList(t *testing.T) {
+	g := newGroup(t, 3, nil)
+	c := g.configBeside(2)
+	c.DataDir, c.Listed = newDir(t), g.config
+	c.Identity.ClusterID, c.Identity.Bootstrap = strings.Repeat("f", 32), members(3)
+	if err := c.DataDir.CreateIdentity(c.Identity); err != nil {
+		t.Fatal(err)
+	}
+	n, err := Open(c)
+	if err == nil { // the listed nodes were slow
+		await.Until(t, "the node stops", func() bool { return n.Err() != nil })
+		err = n.Close()
+	}
+	if !errors.Is(err, machine.ErrRefused) || !strings.Contains(err.Error(), "--cluster") {
+		t.Errorf("got %v", err)
+	}
+}
+
+func TestRecoverEndsAForgedTerm(t *testing.T) {
+	g := newGroup(t, 1, nil)
+	g.want(0, ":1\r\n", "INCR a")
+	if err := g.nodes[0].TakeSnapshot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 { // more than stays in memory
+		g.want(0, "+OK\r\n", "SET b "+strings.Repeat("x", raft.DefaultCacheBytes/2))
+		g.do(0, "INCR a")
+	}
+	dir, id, config := g.dirs[0], g.nodes[0].config.Identity, g.nodes[0].Status().Config
+	g.close(0)
+	log, rec, err := wal.Open(dir, id, wal.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	last, _ := rec.Last()
+	rec.HardState.Term = 1<<62 - 1
+	_, err = log.Append([]raft.Write{{HardState: rec.HardState, MustSync: true,
+		Entries: []raft.Entry{{Type: raft.EntryNoOp, Index: last + 1, Term: rec.HardState.Term}}}})
+	if err = errors.Join(err, log.Close()); err == nil {
+		id, rec, err = dir.Inspect()
+	}
+	id.Databases = 2
+	if err == nil {
+		id, err = Recover(dir, id, rec, strings.Repeat("f", 32), config)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.options = func(c *Config) { c.Identity = id }
+	g.open(0)
+	g.want(0, ":5\r\n", "INCR a")
+	if term := g.nodes[0].Status().Term; term > 1000 {
+		t.Errorf("the term is %d", term)
+	}
+}
+
+func TestPasswordIsRequiredFromItsLevelOn(t *testing.T) {
+	g := newGroup(t, 2, func(c *Config) {
+		c.Store.HighestLevel, c.Passwords = peer.PasswordLevel, func() []string { return []string{"p"} }
+	})
+	caller := peer.Config{Self: peer.Identity{ClusterID: g.nodes[0].config.Identity.ClusterID, NodeID: "n9", Incarnation: 9}}
+	refused := func() bool { return errors.Is(peer.Probe(caller, "n1", g.config.Members[0].PeerAddr), peer.ErrSecret) }
+	await.Until(t, "the level rises", func() bool { return g.nodes[0].Recent().Level == peer.PasswordLevel })
+	await.Until(t, "a caller without the password is refused", refused)
+	g.close(0)
+	g.open(0)
+	if g.nodes[0].transport.RequirePassword() {
+		t.Error("the node has started without requiring the password")
+	}
+	g.want(0, "+OK\r\n", "SET a 1")
+}
+
+// copyOf stops a node, copies its directory and starts it again. It returns when the others have
+// seen that start.
+func (g *group) copyOf(i int) wal.Dir {
+	for j := range g.nodes {
+		g.want(j, "+OK\r\n", "SET a 1")
+	}
+	g.close(i)
+	old := newDir(g.t)
+	if err := os.CopyFS(old.Path, os.DirFS(g.dirs[i].Path)); err != nil {
+		g.t.Fatal(err)
+	}
+	g.open(i)
+	for j, n := range g.nodes {
+		await.Until(g.t, "the second start is known", func() bool {
+			n.turns.Lock()
+			defer n.turns.Unlock()
+			return j == i || n.machine.RunsToSave().Seen[uint64(i+1)].Run>>32 == 2
 		})
-		if m.Stale() != stale {
-			t.Errorf("with the recorded incarnation %d: stale %t", own, m.Stale())
+	}
+	return old
+}
+
+// n2 and the old copy of n3 are a majority that lacks a confirmed write.
+func TestOldCopyIsRefusedAfterAllHaveRestarted(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, nil)
+	old := g.copyOf(2)
+	g.close(1)
+	g.want(0, "+OK\r\n", "SET a 2")
+	g.close(0)
+	g.close(2)
+	g.dirs[2] = old
+	g.open(1)
+	g.open(2)
+	await.Until(t, "the copy stops", func() bool { return g.nodes[2].Err() != nil })
+	g.stoppedWith(2, machine.ErrStale, "n2 has seen")
+	g.open(0)
+	g.want(1, "$1\r\n2\r\n", "GET a")
+}
+
+// Nobody dials the clone, because the original answers at the member's address.
+func TestCloneStopsAndTheOriginalContinues(t *testing.T) {
+	t.Parallel()
+	g := newGroup(t, 3, nil)
+	clone := g.openBeside(2, func(c *Config) { c.DataDir = g.copyOf(2) })
+	await.Until(t, "the clone stops", func() bool { return errors.Is(clone.Err(), machine.ErrStale) })
+	g.close(1)
+	g.want(2, "+OK\r\n", "SET a 2")
+}
+
+// A node whose data directory was deleted cannot return with its old id. It knows only the first
+// members, and these may all have left.
+func TestWipedNodeIsRefused(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1)) // with more, a short connection is often enough
+	for replaced := range 3 {
+		g := newGroupWith(t, 3, 2, nil)
+		g.want(0, "+OK\r\n", "SET a 1")
+		g.want(1, "+OK\r\n", "SET a 2")
+		for old := range replaced {
+			g.open(3 + old)
+			ch := g.adds(3 + old)
+			ch.Kind, ch.Old = raft.Replace, g.config.Members[old].ID
+			g.mustChange(2, ch)
+			g.stoppedWith(old, machine.ErrRefused, "removed")
 		}
+		g.close(2)
+		g.dirs[2] = newDir(t)
+		id := wal.Identity{ClusterID: strings.Repeat("0", 32), NodeID: "n3", Incarnation: 77}
+		id.Bootstrap.Members = g.config.Members[:3]
+		if err := g.dirs[2].CreateIdentity(id); err != nil {
+			t.Fatal(err)
+		}
+		g.options = func(c *Config) { c.Identity = id }
+		g.open(2)
+		await.Until(t, "the wiped node stops", func() bool { return g.nodes[2].Err() != nil })
+		g.stoppedWith(2, machine.ErrRefused, "incarnation")
+		g.want(g.leader(), "$1\r\n2\r\n", "GET a")
 	}
 }

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"runtime/debug"
 	"time"
+
+	"redoubt/raft"
+	"redoubt/replica/machine"
 )
 
 // Everything that happens to a node is an event for its machine. A turn handles all waiting events
@@ -142,7 +145,7 @@ func (n *Node) handle(events []event) {
 }
 
 // perform passes the effects of a turn to the goroutines that carry them out. It never waits.
-func (n *Node) perform(fx Effects) {
+func (n *Node) perform(fx machine.Effects) {
 	for i := range fx.Sends {
 		n.sending(&fx.Sends[i].Message)
 		if !n.transport.Send(fx.Sends[i]) {
@@ -179,42 +182,48 @@ func (n *Node) perform(fx Effects) {
 	}
 }
 
+// leadership is the leader of a term.
+type leadership struct {
+	id   raft.NodeID
+	term uint64
+}
+
 // afterTurn logs and publishes what has changed.
 func (n *Node) afterTurn(ticks int) {
 	ticked := ticks > 0
 	n.config.Turned(n.now)
 	core := n.machine.Core
 	id, term := core.Leader()
-	changed := n.leader != leaderHint{id, term}
+	changed := n.leader != leadership{id, term}
 	if changed {
 		if id != "" {
-			if n.led != (leaderHint{id, term}) { // the same leader may have been unreachable for a moment
-				n.led = leaderHint{id, term}
+			if n.led != (leadership{id, term}) { // the same leader may have been unreachable for a moment
+				n.led = leadership{id, term}
 				n.metrics.Raft.LeaderChanges.Inc()
 			}
 			n.log.Info("leader", "event", "leader", "leader", id, "term", term)
 		} else {
 			n.log.Info("no leader", "event", "leader", "term", term)
 		}
-		n.leader = leaderHint{id, term}
+		n.leader = leadership{id, term}
 		clear(n.probes)
 	}
 	if ticked && id != "" {
-		n.contact = n.machine.ticks - n.machine.contactTicks()
+		n.contact = n.machine.Ticks() - n.machine.ContactTicks()
 	}
 	if s := n.recent.Load(); ticked || changed || n.machine.Ready() != s.Ready || n.machine.InDoubt() != s.InDoubt {
 		n.showSecrets()
 		n.publish()
 		n.fenceIfRefused()
-		n.requirePassword(n.machine.levels.inForce)
+		n.requirePassword(n.machine.Level())
 	}
 	if changed && id != "" {
 		n.config.NewLeader(n.recent.Load())
 	}
-	if id != "" && n.passed(ticks, recordMovedElections*n.config.ElectionTicks) {
+	if id != "" && periodEnded(n.machine.Ticks(), ticks, recordMovedElections*n.config.ElectionTicks) {
 		n.recordMoved()
 	}
-	if term == 0 && n.passed(ticks, firstElectionEveryTicks) {
+	if term == 0 && periodEnded(n.machine.Ticks(), ticks, firstElectionEveryTicks) {
 		if len(n.Members().Members) == 0 {
 			n.log.Warn("waiting to be added to the cluster", "event", "members")
 		} else {
@@ -225,10 +234,10 @@ func (n *Node) afterTurn(ticks int) {
 	n.wakeWaiters()
 }
 
-// passed reports whether a period has ended within the ticks of this turn. An idle node counts several ticks
+// periodEnded reports whether a period has ended within the ticks of this turn. An idle node counts several ticks
 // at once, so its count may never be a multiple of the period.
-func (n *Node) passed(ticks, periodTicks int) bool {
-	return n.machine.ticks%uint64(periodTicks) < uint64(ticks)
+func periodEnded(nowTicks uint64, ticks, periodTicks int) bool {
+	return nowTicks%uint64(periodTicks) < uint64(ticks)
 }
 
 // firstElectionEveryTicks is the time between two log lines of a new cluster that waits for its

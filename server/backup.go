@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/wal"
 )
@@ -23,9 +24,9 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 	}
 	switch {
 	case isWord(args[2], "state") && len(args) == 3:
-		return c.backupState(dst, args, replica.ReadsLinearizable)
+		return c.backupState(dst, args, machine.ReadsLinearizable)
 	case isWord(args[2], "state") && len(args) == 4 && isWord(args[3], "local"):
-		return c.backupState(dst, args, replica.ReadsLocal)
+		return c.backupState(dst, args, machine.ReadsLocal)
 	case isWord(args[2], "history") && len(args) == 3:
 		return resp.AppendBulkString(dst, c.server.node.History())
 	case isWord(args[2], "done") && len(args) == 3:
@@ -44,12 +45,12 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 // backupState sends a line with the cluster's id, the number of databases, the index of the newest
 // entry in the state, the log's time in ms and the state's hash. Then comes a snapshot file, up to a
 // mark as in SYNC.
-func (c *conn) backupState(dst []byte, args [][]byte, reads replica.Consistency) []byte {
-	head := func(b *replica.Batch, state *fsm.Store) string {
+func (c *conn) backupState(dst []byte, args [][]byte, reads machine.Consistency) []byte {
+	head := func(b *machine.Batch, state *fsm.Store) string {
 		return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n", c.server.node.Recent().ClusterID, c.server.settings.load().Databases,
 			b.Index, state.Date(), state.Hash())
 	}
-	return c.sendFile(dst, args, reads, head, func(b *replica.Batch, state *fsm.Store, send fileWriter) error {
+	return c.sendFile(dst, args, reads, head, func(b *machine.Batch, state *fsm.Store, send fileWriter) error {
 		return replica.WriteState(send, b, state)
 	})
 }
@@ -87,5 +88,5 @@ func (c *conn) backupLog(after uint64, dst []byte) []byte {
 // entries that were committed before the call. If the node cannot guarantee that, newestEntry returns
 // a resp.ErrorReply.
 func (s *Server) newestEntry() (index uint64, err error) {
-	return s.view(replica.ReadsLinearizable, func(*replica.Batch, *fsm.Store) {})
+	return s.view(machine.ReadsLinearizable, func(*machine.Batch, *fsm.Store) {})
 }

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"redoubt/fsm"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -13,7 +13,7 @@ import (
 // get its element, unless the applier has passed it a final reply.
 
 // wake implements replica.Batch.Wake.
-func (c *conn) wake(s *replica.Served) {
+func (c *conn) wake(s *machine.Served) {
 	c.served.Store(s)
 	c.notify(ready)
 }

@@ -14,6 +14,7 @@ import (
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server/config"
 )
 
@@ -92,7 +93,7 @@ type watchedNode struct {
 
 	mu   sync.Mutex
 	ways []string
-	wake func(*replica.Served) // of the newest batch
+	wake func(*machine.Served) // of the newest batch
 }
 
 func (n *watchedNode) Recent() *replica.Status {
@@ -101,12 +102,12 @@ func (n *watchedNode) Recent() *replica.Status {
 	return &s
 }
 
-func (n *watchedNode) Execute(b *replica.Batch) error {
+func (n *watchedNode) Execute(b *machine.Batch) error {
 	err := n.Node.Execute(b)
 	way := "confirmed read"
 	if b.Index > 0 {
 		way = "entry"
-	} else if b.Reads == replica.ReadsLocal {
+	} else if b.Reads == machine.ReadsLocal {
 		way = "local read"
 	}
 	n.mu.Lock()
@@ -178,7 +179,7 @@ func TestReplyToAnEarlierBlockingCommand(t *testing.T) {
 	n, _, worker, pusher := startWatched(t)
 	worker.send(t, "BLMOVE q d LEFT LEFT 0\r\n")
 	n.executed(t, 1)
-	n.wake(&replica.Served{Since: 1 << 40, Reply: []byte("$3\r\nold\r\n")})
+	n.wake(&machine.Served{Since: 1 << 40, Reply: []byte("$3\r\nold\r\n")})
 	n.executed(t, 2)
 	pusher.want(t, "RPUSH q x", ":1\r\n")
 	if got := worker.reply(t); got != "$1\r\nx\r\n" {

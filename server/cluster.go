@@ -10,6 +10,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -59,7 +60,7 @@ func inCluster(handle handler) handler {
 // node can execute the command. If the node does not know an address of the leader for such
 // clients, it executes all commands, as on the main port.
 func (c *conn) moved(spec *fsm.Spec, args [][]byte) string {
-	if !c.forCluster || spec.Class == fsm.Session || spec.Class == fsm.Read && c.reads == replica.ReadsLocal {
+	if !c.forCluster || spec.Class == fsm.Session || spec.Class == fsm.Read && c.reads == machine.ReadsLocal {
 		return ""
 	}
 	st := c.server.node.Recent()
@@ -78,23 +79,23 @@ func (c *conn) moved(spec *fsm.Spec, args [][]byte) string {
 // linearizable on every node.
 func readOnly(on bool) handler {
 	return func(c *conn, _ [][]byte, dst []byte) []byte {
-		c.reads = replica.ReadsLinearizable
+		c.reads = machine.ReadsLinearizable
 		if on && c.forCluster {
-			c.reads = replica.ReadsLocal
+			c.reads = machine.ReadsLocal
 		} else if on {
-			c.reads = replica.ReadsAsConfigured
+			c.reads = machine.ReadsAsConfigured
 		}
 		return resp.AppendOK(dst)
 	}
 }
 
 // consistency returns the consistency of the connection's reads.
-func (c *conn) consistency() replica.Consistency {
+func (c *conn) consistency() machine.Consistency {
 	if c.readsAgain() {
-		return replica.ReadsLocal
+		return machine.ReadsLocal
 	}
-	if c.reads == replica.ReadsLocal && c.server.node.Recent().Role == raft.Leader {
-		return replica.ReadsAsConfigured
+	if c.reads == machine.ReadsLocal && c.server.node.Recent().Role == raft.Leader {
+		return machine.ReadsAsConfigured
 	}
 	return c.reads
 }

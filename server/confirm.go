@@ -8,7 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -47,7 +47,7 @@ func (s *Server) needsLeader(cmd *command, args [][]byte) bool {
 	case "client|tracking": // BCAST shows the names of all changed keys
 		return slices.ContainsFunc(args, func(arg []byte) bool { return isWord(arg, "bcast") })
 	case "redoubt|backup": // an operator who repairs different states has stopped the other nodes
-		return !isWord(args[len(args)-1], "local") || !s.node.Recent().Problems.Has(replica.ProblemDiverged)
+		return !isWord(args[len(args)-1], "local") || !s.node.Recent().Problems.Has(machine.ProblemDiverged)
 	}
 	return cmd.confirmed
 }
@@ -57,7 +57,7 @@ func (s *Server) IsCurrent() bool { return s.node.Recent().CaughtUp && !s.awaits
 
 // Confirm returns when the node knows the users that a read with this consistency would see. It waits
 // for an election as a read does. The error is a resp.ErrorReply.
-func (s *Server) Confirm(reads replica.Consistency) error {
+func (s *Server) Confirm(reads machine.Consistency) error {
 	if s.awaitsUsers() {
 		return resp.ErrorReply(resp.ErrLoading)
 	}
@@ -75,7 +75,7 @@ type confirmation struct {
 	provisional atomic.Pointer[provisionalLogin] // nil: the login is final
 	// The newest failure counts for the rest of its pipeline, so that a pipeline waits only once.
 	failure     error
-	failedReads replica.Consistency
+	failedReads machine.Consistency
 	failedSince time.Time
 }
 
@@ -99,7 +99,7 @@ func (c *conn) noteOpenLogin() {
 // confirmsNow is Confirm, but does not wait for a node that is known to be cut off or slow. Its status
 // is needed most then.
 func (s *Server) confirmsNow() bool {
-	return s.IsCurrent() && s.Confirm(replica.ReadsLinearizable) == nil
+	return s.IsCurrent() && s.Confirm(machine.ReadsLinearizable) == nil
 }
 
 // confirmPassword checks a password again that the known users accept. It returns the user, or nil.
@@ -152,7 +152,7 @@ func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
 		c.enter(closing)
 		return false
 	}
-	if waits && reads == replica.ReadsLinearizable {
+	if waits && reads == machine.ReadsLinearizable {
 		c.confirmation.provisional.Store(nil)
 	}
 	return !waits || cmd.spec.Class != fsm.Session || c.mayRun(cmd, args)
@@ -176,7 +176,7 @@ func (c *conn) mayTryLogin(cmd *command, args [][]byte) bool {
 }
 
 // confirmationFor returns how new the users must be for a command.
-func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) (reads replica.Consistency, waits bool) {
+func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) (reads machine.Consistency, waits bool) {
 	all := []queued{{cmd, args}}
 	switch {
 	case c.multi != nil && cmd.name == "exec":
@@ -187,14 +187,14 @@ func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) 
 	for _, q := range all {
 		class := q.cmd.spec.Class
 		if c.server.needsLeader(q.cmd, q.args) || isProvisional && (class == fsm.Write || class == fsm.Read && c.server.IsCurrent()) {
-			return replica.ReadsLinearizable, true
+			return machine.ReadsLinearizable, true
 		}
 		waits = waits || isProvisional && class == fsm.Read
 	}
 	return c.consistency(), waits
 }
 
-func (c *conn) confirmUsers(reads replica.Consistency) error {
+func (c *conn) confirmUsers(reads machine.Consistency) error {
 	f := &c.confirmation
 	if f.failure == nil || f.failedReads != reads || !f.failedSince.Equal(c.since) {
 		c.carrier.Detach()

@@ -16,6 +16,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -39,9 +40,9 @@ func (n *partedNode) Recent() *replica.Status {
 	return &st
 }
 
-func (n *partedNode) Confirm(reads replica.Consistency) error {
+func (n *partedNode) Confirm(reads machine.Consistency) error {
 	n.confirms.Add(1)
-	if reads == replica.ReadsLocal {
+	if reads == machine.ReadsLocal {
 		return nil
 	}
 	if n.isCut.Load() {

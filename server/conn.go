@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
 )
@@ -46,7 +46,7 @@ type shared struct {
 
 	unblocker chan<- bool // of the CLIENT UNBLOCK that waits for endWait; mu guards it
 
-	served atomic.Pointer[replica.Served] // see wake
+	served atomic.Pointer[machine.Served] // see wake
 
 	followsPauses atomic.Bool // each change of the pause wakes it, see pause_blocked.go
 
@@ -61,7 +61,7 @@ func newConn(s *Server, carries netpoll.Carrier) *conn {
 	c := &conn{server: s, carrier: carries}
 	c.ends, c.began, c.dead = carries.Ends(), time.Now(), make(chan struct{})
 	c.options, c.waitsSince = defaultOptions(), c.began
-	c.pipeline = pipeline{since: c.began, batch: replica.NewBatch(), lit: newLiterals()}
+	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())

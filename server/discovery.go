@@ -6,6 +6,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // Some clients have several addresses of a cluster and search for its leader. They use the commands
@@ -16,8 +17,8 @@ import (
 // sends a client to a leader that has failed. During an election it waits for the new leader, as a
 // write does. Leader is "" if there is still none after the command timeout.
 func (s *Server) settled() replica.Status {
-	b := replica.NewBatch() // without commands, it only waits for the leader
-	b.Reads = replica.ReadsLinearizable
+	b := machine.NewBatch() // without commands, it only waits for the leader
+	b.Reads = machine.ReadsLinearizable
 	_ = s.node.Execute(b) // after an error the status has no leader
 	return s.node.Status()
 }

@@ -3,7 +3,7 @@ package server
 import (
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -25,7 +25,7 @@ func (s *Server) execute(commands ...fsm.Command) (replies []byte) {
 // executeWithin is like execute, but limits the replies to maxBytes; 0 = the default limit. Longer
 // replies are incomplete.
 func (s *Server) executeWithin(maxBytes int, commands []fsm.Command) (replies []byte) {
-	b := replica.NewBatch()
+	b := machine.NewBatch()
 	b.Commands, b.MaxReplyBytes = commands, maxBytes
 	return s.repliesTo(b)
 }
@@ -33,7 +33,7 @@ func (s *Server) executeWithin(maxBytes int, commands []fsm.Command) (replies []
 var errStopped = resp.ErrorReply(resp.Uncertain("the node has stopped"))
 
 // repliesTo executes a batch. If the node has stopped, the only reply is errStopped.
-func (s *Server) repliesTo(b *replica.Batch) []byte {
+func (s *Server) repliesTo(b *machine.Batch) []byte {
 	if s.node.Execute(b) != nil {
 		return resp.AppendError(nil, string(errStopped))
 	}
@@ -42,8 +42,8 @@ func (s *Server) repliesTo(b *replica.Batch) []byte {
 
 // view calls look with one state of the data, and returns the index of its newest entry. The error
 // is a resp.ErrorReply.
-func (s *Server) view(reads replica.Consistency, look func(b *replica.Batch, state *fsm.Store)) (index uint64, err error) {
-	b := replica.NewBatch()
+func (s *Server) view(reads machine.Consistency, look func(b *machine.Batch, state *fsm.Store)) (index uint64, err error) {
+	b := machine.NewBatch()
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
 	b.View = func(state *fsm.Store) { look(b, state) }
 	if err := errorOf(s.repliesTo(b)); err != nil {

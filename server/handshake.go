@@ -8,7 +8,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/metrics"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/netpoll"
@@ -74,7 +74,7 @@ func (c *conn) useCertificate() {
 	}
 	confirmed := c.server.confirmsNow()
 	if !confirmed && c.server.users.Load().Named(name) == nil {
-		confirmed = c.server.Confirm(replica.ReadsLinearizable) == nil
+		confirmed = c.server.Confirm(machine.ReadsLinearizable) == nil
 	}
 	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
 		c.noteLogin(confirmed, func(users *acl.Users) bool { return users.ByID(u.ID) != nil && users.ByID(u.ID).IsOn() })

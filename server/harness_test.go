@@ -22,6 +22,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server/config"
 	"redoubt/server/stats"
 	"redoubt/wal"
@@ -136,7 +137,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 		if in.nodeClosed {
 			return
 		}
-		if err := node.Close(); err != nil && !(in.refused && errors.Is(err, replica.ErrRefused)) {
+		if err := node.Close(); err != nil && !(in.refused && errors.Is(err, machine.ErrRefused)) {
 			t.Errorf("close: %v", err)
 		}
 		if strings.Contains(in.log.String(), "event=panic") {
@@ -151,7 +152,7 @@ func (in *instance) awaitLeader(t testing.TB) {
 	t.Helper()
 	args := [][]byte{[]byte("DBSIZE")}
 	await.Until(t, "a leader", func() bool {
-		b := replica.NewBatch()
+		b := machine.NewBatch()
 		b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: fsm.Lookup(args[0]), Args: args})
 		return in.node.Execute(b) == nil && string(b.Reply) == ":0\r\n" && in.node.Recent().CaughtUp
 	})

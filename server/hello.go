@@ -68,7 +68,7 @@ func hello(c *conn, args [][]byte, dst []byte) []byte {
 
 func (c *conn) appendHello(dst []byte) []byte {
 	role := "replica"
-	if stats.SaysMaster(&c.server.node.Recent().Status, c.forCluster) {
+	if stats.SaysMaster(c.server.node.Recent(), c.forCluster) {
 		role = "master"
 	}
 	return resp.AppendAny(dst, c.proto, resp.Map{

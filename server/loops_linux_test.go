@@ -18,6 +18,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server/config"
 	"redoubt/server/stats"
 )
@@ -28,14 +29,14 @@ type slowNode struct {
 	wait func(call string)
 }
 
-func (n slowNode) Execute(b *replica.Batch) error {
+func (n slowNode) Execute(b *machine.Batch) error {
 	if b.Waiter == nil {
 		n.wait("Execute")
 	}
 	return n.Node.Execute(b)
 }
 
-func (n slowNode) Confirm(reads replica.Consistency) error {
+func (n slowNode) Confirm(reads machine.Consistency) error {
 	n.wait("Confirm")
 	return n.Node.Confirm(reads)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -95,7 +95,7 @@ func appendOutcome(dst []byte, err error) []byte {
 	switch {
 	case err == nil:
 		return resp.AppendOK(dst)
-	case errors.Is(err, replica.ErrNoLeader):
+	case errors.Is(err, machine.ErrNoLeader):
 		return resp.AppendError(dst, resp.ErrClusterDown)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrTransferring), errors.Is(err, raft.ErrChanging):
 		return resp.AppendError(dst, resp.TryAgain(inWords(err)))

@@ -9,6 +9,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -119,12 +120,12 @@ func TestRepliesToMemberChanges(t *testing.T) {
 		want string
 	}{
 		{nil, `^\+OK\r\n$`},
-		{replica.ErrNoLeader, "^-CLUSTERDOWN .*not executed"},
+		{machine.ErrNoLeader, "^-CLUSTERDOWN .*not executed"},
 		{raft.ErrChanging, "^-TRYAGAIN .*not executed"},
 		{raft.ErrTransferring, "^-TRYAGAIN .*not executed"},
 		{raft.ErrNoQuorum, "^-ERR too few .*nothing was changed"},
 		{raft.ErrRemoved, "^-ERR this id was removed and is not used again"},
-		{fmt.Errorf("%w: cut short", replica.ErrUnclear), "^-UNCERTAIN .*may or may not"},
+		{fmt.Errorf("%w: cut short", machine.ErrUnclear), "^-UNCERTAIN .*may or may not"},
 		{fmt.Errorf("something new"), "^-UNCERTAIN "},
 	} {
 		if got := string(appendOutcome(nil, tt.err)); !regexp.MustCompile(tt.want).MatchString(got) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -19,7 +19,7 @@ import (
 //
 // After ErrClosed and after an error of ctx, nothing was executed. After any other error the node
 // has stopped: reads were not executed, writes may have been.
-func (s *Server) Execute(ctx context.Context, b *replica.Batch) error {
+func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
 	if !s.enter() {
 		return ErrClosed
 	}
@@ -64,7 +64,7 @@ func (s *Server) enter() bool {
 }
 
 // commandsOf returns the commands of a batch and all their flags, also those in transactions.
-func (s *Server) commandsOf(b *replica.Batch) (rows []*command, flags fsm.Flags) {
+func (s *Server) commandsOf(b *machine.Batch) (rows []*command, flags fsm.Flags) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		if c.Exec == nil {

@@ -5,7 +5,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/bigbytes"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -20,7 +20,7 @@ const (
 
 // pipeline has the commands that a connection has read together, and their replies.
 type pipeline struct {
-	batch   *replica.Batch
+	batch   *machine.Batch
 	long    *bigbytes.Padded // the argument that has memory of its own, or nil
 	inBatch []*command       // the commands of batch, in the same order
 	lit     []byte           // memory for the literals in the batch
@@ -153,7 +153,7 @@ func (c *conn) failBatch() {
 			c.reply(resp.AppendError(nil, resp.Uncertain("the node has stopped")))
 		}
 	}
-	c.batch, c.stopwatch, c.inBatch, c.lit = replica.NewBatch(), nil, nil, nil // nobody will call Wake
+	c.batch, c.stopwatch, c.inBatch, c.lit = machine.NewBatch(), nil, nil, nil // nobody will call Wake
 	c.enter(closing)
 }
 

@@ -10,6 +10,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/server/config"
 )
@@ -26,10 +27,12 @@ func (n *fixedNode) Status() replica.Status { return n.status }
 
 // The follower n1 and the leader n2 are not ready, and n3 is.
 func TestAllRepliesAgreeWhoIsReady(t *testing.T) {
-	st := replica.Status{
-		Status: raft.Status{ID: "n1", Role: raft.Follower, Leader: "n2"}, ClusterID: "c", CaughtUp: true,
-		Unready: []raft.NodeID{"n1", "n2"}, ClusterAddrs: map[raft.NodeID]string{},
-		Problems: replica.Problems{{Name: "disk_stalled", Text: "slow, very", Unready: true}},
+	st := replica.Status{ClusterID: "c", ClusterAddrs: map[raft.NodeID]string{}}
+	st.Status = machine.Status{
+		Status:   raft.Status{ID: "n1", Role: raft.Follower, Leader: "n2"},
+		CaughtUp: true,
+		Unready:  []raft.NodeID{"n1", "n2"},
+		Problems: machine.Problems{{Name: "disk_stalled", Text: "slow, very", Unready: true}},
 	}
 	for _, id := range []raft.NodeID{"n1", "n2", "n3"} {
 		st.ClusterAddrs[id] = "host-" + string(id) + ":1"

@@ -5,11 +5,11 @@ import (
 	"iter"
 
 	"redoubt/fsm"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // withReplies returns the commands of an executed batch with their replies.
-func withReplies(b *replica.Batch) iter.Seq2[*fsm.Command, []byte] {
+func withReplies(b *machine.Batch) iter.Seq2[*fsm.Command, []byte] {
 	return func(yield func(*fsm.Command, []byte) bool) {
 		replies := b.Reply
 		for i := range b.Commands {

@@ -18,6 +18,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/changes"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/netpoll"
 	"redoubt/server/pubsub"
@@ -27,10 +28,10 @@ import (
 // Node is the replica that a Server serves: a *replica.Handle or *replica.Node, or the simulator's.
 type Node interface {
 	History() string
-	Execute(*replica.Batch) error
+	Execute(*machine.Batch) error
 	Work()
 	Done() <-chan struct{}
-	Confirm(replica.Consistency) error
+	Confirm(machine.Consistency) error
 	Status() replica.Status
 	Recent() *replica.Status
 	MemoryBytes() int64

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server/stats"
 )
 
@@ -48,7 +48,7 @@ func (s *Server) survive() {
 
 // account counts the commands of a batch, also those in transactions. The session commands of a
 // transaction run later, see runSessions.
-func (s *Server) account(b *replica.Batch, commands []*command, elapsed time.Duration) {
+func (s *Server) account(b *machine.Batch, commands []*command, elapsed time.Duration) {
 	s.count(commands, b.Reply, elapsed)
 	if !slices.ContainsFunc(commands, isExec) {
 		return

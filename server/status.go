@@ -8,6 +8,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server/stats"
 )
 
@@ -39,7 +40,7 @@ type StatusPage struct {
 	Ready        bool     `json:"ready"`               // as /readyz
 	NotReady     []string `json:"not_ready,omitempty"` // descriptions of the failed checks
 	// Problems are the states of this node that need a person.
-	Problems replica.Problems `json:"problems,omitempty"`
+	Problems machine.Problems `json:"problems,omitempty"`
 
 	Snapshot        uint64     `json:"snapshot_index"`
 	SnapshotBytes   int64      `json:"snapshot_bytes"`
@@ -94,7 +95,7 @@ func (s *Server) StatusPage() *StatusPage {
 	page := &StatusPage{
 		Version: s.version, ClusterID: st.ClusterID, HistoryID: st.History, Node: st.ID, Incarnation: fmt.Sprintf("%016x", st.Incarnation),
 		RunID: s.runID, StartedAt: s.started.UTC(), UptimeSeconds: int64(now.Sub(s.started).Seconds()),
-		Role: stats.RaftRole(&st.Status), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
+		Role: stats.RaftRole(&st), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
 		First: st.FirstIndex, Last: st.LastIndex, Persisted: st.Persisted,
 		StateHash: fmt.Sprintf("%016x", st.StateHash), StateHashAt: st.StateHashIndex, CommandLevel: st.Level,
 		Pending:  max(st.Pending, s.writesInProgress()), // most batches are in both numbers

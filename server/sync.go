@@ -2,7 +2,7 @@ package server
 
 import (
 	"redoubt/fsm"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -64,13 +64,13 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 	case !c.readsAllKeys(args):
 		return refuse(resp.ErrNoPermChanges)
 	}
-	head := func(*replica.Batch, *fsm.Store) string {
+	head := func(*machine.Batch, *fsm.Store) string {
 		if len(args) > 1 {
 			return "+FULLRESYNC " + c.server.runID + " 0\r\n"
 		}
 		return ""
 	}
-	return c.sendFile(dst, args, replica.ReadsAsConfigured, head, func(_ *replica.Batch, state *fsm.Store, send fileWriter) error {
+	return c.sendFile(dst, args, machine.ReadsAsConfigured, head, func(_ *machine.Batch, state *fsm.Store, send fileWriter) error {
 		return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
 			_, err := send.Write(piece)
 			return err
@@ -81,8 +81,8 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 // sendFile sends the text of head, a line with a random mark, the file that write creates from one
 // state of the data, and the mark again. The mark shows the client where the file ends. Then the
 // connection closes. args is the client's command.
-func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, head func(*replica.Batch, *fsm.Store) string,
-	write func(*replica.Batch, *fsm.Store, fileWriter) error) []byte {
+func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency, head func(*machine.Batch, *fsm.Store) string,
+	write func(*machine.Batch, *fsm.Store, fileWriter) error) []byte {
 	if c.getsMessages() {
 		return resp.AppendError(dst, resp.ErrSyncMessages)
 	}
@@ -93,7 +93,7 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads replica.Consistency, he
 	c.write()
 	defer c.outbox.reserve()() // earlier replies come first
 	mark := newRunID()
-	_, err := c.server.view(reads, func(b *replica.Batch, state *fsm.Store) {
+	_, err := c.server.view(reads, func(b *machine.Batch, state *fsm.Store) {
 		c.enter(closing) // in any case, because the client could not tell a reply from the file
 		c.outbox.close() // no message may follow the file
 		// The client may have delayed the state until its right was gone.

@@ -8,7 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/pubsub"
 )
@@ -111,7 +111,7 @@ func (s *Server) login(name, password []byte) *acl.User {
 		return u
 	}
 	if s.node.Recent().Leader != "" || s.users.Load().Named(string(name)) == nil {
-		_ = s.Confirm(replica.ReadsLinearizable) // after an error, the known users decide
+		_ = s.Confirm(machine.ReadsLinearizable) // after an error, the known users decide
 	}
 	return s.userWith(name, password)
 }

@@ -13,7 +13,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/metrics"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server/config"
 )
 
@@ -23,7 +23,7 @@ type gatedNode struct {
 	arrived, opened chan struct{}
 }
 
-func (n *gatedNode) Execute(b *replica.Batch) error {
+func (n *gatedNode) Execute(b *machine.Batch) error {
 	if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.Class() == fsm.Write }) {
 		select {
 		case n.arrived <- struct{}{}:
@@ -102,7 +102,7 @@ func TestWriteOfAnotherProtocolIsPendingFromTheCheckOfThePause(t *testing.T) {
 	s, addr, arrived, open := startGated(t)
 	operator, done := dial(t, "tcp", addr), make(chan error, 1)
 	del := func(ctx context.Context) error {
-		b := replica.NewBatch()
+		b := machine.NewBatch()
 		b.Commands = []fsm.Command{commandOf(0, "DEL", []byte("k"))}
 		return s.Execute(ctx, b)
 	}

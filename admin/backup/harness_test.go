@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -59,7 +60,7 @@ func (m *memory) String() string            { return "memory" }
 // cluster is a Source that remembers its state after each entry.
 type cluster struct {
 	rng       *rand.Rand
-	applier   *replica.Applier
+	applier   *machine.Applier
 	entries   []raft.Entry // all of them, from index 1
 	past      []moment     // by index
 	term      uint64
@@ -77,7 +78,7 @@ func newCluster(seed uint64) *cluster { return newClusterWith(seed, fsm.DefaultD
 
 func newClusterWith(seed uint64, databases int) *cluster {
 	c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), term: 1, past: []moment{{}}, databases: databases}
-	c.applier = replica.NewApplier(fsm.New(fsm.Config{ClusterID: "c1", Databases: databases}), 0, 0, 0, replica.ApplierHooks{})
+	c.applier = machine.NewApplier(fsm.New(fsm.Config{ClusterID: "c1", Databases: databases}), raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
 	c.append(raft.EntryNoOp, nil)
 	return c
 }
@@ -124,7 +125,7 @@ func (c *cluster) write() {
 
 func (c *cluster) State(context.Context) (*StateStream, error) {
 	var file bytes.Buffer
-	b, state := replica.NewBatch(), c.applier.Store().View()
+	b, state := machine.NewBatch(), c.applier.Store().View()
 	defer c.applier.Store().EndView(state)
 	b.Index, b.Term = c.newest(), c.term
 	if err := replica.WriteState(&file, b, state); err != nil {

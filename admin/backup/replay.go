@@ -9,7 +9,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -46,7 +46,7 @@ func (b *Backup) Cluster() string { return cmp.Or(b.about.Cluster, "unknown") }
 // Replay is a state of the cluster to which the following entries can be applied.
 type Replay struct {
 	backup  *Backup
-	applier *replica.Applier
+	applier *machine.Applier
 	named   Point // the position as a file name has it; at command level 1 only this date goes back
 	state   State // from which it began
 }
@@ -79,7 +79,7 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 		return nil, &wal.CorruptError{File: s.name(), Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
 			r.Meta().Index, store.Date(), store.Hash())}
 	}
-	return &Replay{b, replica.NewApplier(store, s.Index, r.Meta().Term, 0, replica.ApplierHooks{}), s.Point, s}, nil
+	return &Replay{b, machine.NewApplier(store, r.Meta(), 0, machine.ApplierHooks{}), s.Point, s}, nil
 }
 
 // Store returns the state. The caller must not change it.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 func TestRestoreWithAWrongHashInTheLog(t *testing.T) {
@@ -20,7 +20,7 @@ func TestRestoreWithAWrongHashInTheLog(t *testing.T) {
 	c.write()
 	backUp(t, run)
 	b := reopened(t, place)
-	if _, err := b.At(t.Context(), Until{}); !errors.Is(err, replica.ErrDiverged) {
+	if _, err := b.At(t.Context(), Until{}); !errors.Is(err, machine.ErrDiverged) {
 		t.Errorf("the restore returns %v, want ErrDiverged", err)
 	}
 	b.IgnoreHashes = true

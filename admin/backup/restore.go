@@ -12,6 +12,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -111,7 +112,7 @@ func (b *Backup) indexAt(ctx context.Context, until Until) (uint64, error) {
 // its only member.
 func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 	meta := raft.SnapshotMeta{Index: r.applier.Index(), Term: r.applier.Term(), Config: id.Bootstrap}
-	if meta.Term >= replica.MaxTermJump { // see replica.Recover
+	if meta.Term >= machine.MaxTermJump { // see replica.Recover
 		meta.Term = 1
 	}
 	return dir.CreateFrom(id, meta, func(w io.Writer) error { return replica.Encode(w, r.Store()) })

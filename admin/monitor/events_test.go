@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // TestEvents changes a healthy cluster and compares the events. A text that begins with ! is an error, one
@@ -128,10 +128,10 @@ func TestVerdict(t *testing.T) {
 		{func(w *world) { w.dies(2); w.dies(3) }, LevelError, "no quorum: 1 of 3 voters answer; writes and reads are refused"},
 		{func(w *world) { w.dies(1); w.dies(2); w.dies(3) }, LevelError, "no member answers"},
 		{func(w *world) { w.node(3).Ready, w.node(3).NotReady = false, []string{"disk: 5 bytes free"} }, LevelWarn, "n3 is not ready: disk: 5 bytes free"},
-		{func(w *world) { w.node(3).Problems = replica.Problems{{Name: "a", Text: "b"}} }, LevelWarn, "n3 has the problem a: b"},
+		{func(w *world) { w.node(3).Problems = machine.Problems{{Name: "a", Text: "b"}} }, LevelWarn, "n3 has the problem a: b"},
 		{func(w *world) {
 			w.dies(2)
-			w.node(3).Problems = replica.Problems{{Name: "a", Text: "b", Unready: true}}
+			w.node(3).Problems = machine.Problems{{Name: "a", Text: "b", Unready: true}}
 		}, LevelWarn, "degraded: n2 does not answer; n3 has the problem a: b"},
 		// They are only unreachable from here. The cluster itself is healthy.
 		{func(w *world) { w.node(2).err, w.node(3).err = errRefused, errRefused }, LevelWarn, "degraded: n2 and n3 do not answer"},

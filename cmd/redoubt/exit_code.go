@@ -5,7 +5,7 @@ import (
 	"syscall"
 
 	"redoubt/fsm"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -21,7 +21,7 @@ func exitCode(err error) int {
 		return exitFull
 	case errors.Is(err, wal.ErrPoisoned), errors.Is(err, syscall.EIO), errors.Is(err, syscall.EROFS):
 		return exitDisk
-	case errors.Is(err, wal.ErrIdentity), errors.Is(err, replica.ErrRefused), errors.Is(err, replica.ErrDiverged):
+	case errors.Is(err, wal.ErrIdentity), errors.Is(err, machine.ErrRefused), errors.Is(err, machine.ErrDiverged):
 		return exitRefused
 	}
 	return exitError

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -15,7 +15,7 @@ func TestExitCodeOfAnError(t *testing.T) {
 		&wal.CorruptError{}: exitDisk, wal.ErrPoisoned: exitDisk, syscall.EIO: exitDisk, syscall.EROFS: exitDisk,
 		syscall.ENOSPC: exitFull,
 		fsm.ErrLevel:   exitLevel, wal.ErrNewer: exitLevel,
-		wal.ErrIdentity: exitRefused, replica.ErrRefused: exitRefused, replica.ErrDiverged: exitRefused,
+		wal.ErrIdentity: exitRefused, machine.ErrRefused: exitRefused, machine.ErrDiverged: exitRefused,
 		syscall.ECONNREFUSED: exitError,
 	} {
 		if got := exitCode(fmt.Errorf("stopped: %w", cause)); got != want {

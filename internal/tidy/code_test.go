@@ -38,7 +38,7 @@ var layers = strings.Fields(`
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/acl fsm/syntax fsm/geo fsm
 
-	replica/changes replica/peer replica
+	replica/changes replica/peer replica/machine replica
 
 	server/netpoll server/config server/pubsub server/stats server
 
@@ -87,7 +87,8 @@ var pure = strings.Fields(`
 	raft
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
-	fsm/acl fsm/syntax fsm/geo fsm`)
+	fsm/acl fsm/syntax fsm/geo fsm
+	replica/machine`)
 
 // allowedInPure lists the packages of the standard library that pure packages may import.
 // math/rand/v2 is only allowed for its types, because the source of randomness is an argument.
@@ -112,12 +113,6 @@ type source struct {
 }
 
 func (s *source) isTest() bool { return strings.HasSuffix(s.path, "_test.go") }
-
-// isPure also includes the rules of package replica, which are as pure as the Raft core.
-func (s *source) isPure() bool {
-	return slices.Contains(pure, s.dir) || strings.HasPrefix(s.path, "replica/machine") || s.path == "replica/check.go" ||
-		strings.HasPrefix(s.path, "replica/applier")
-}
 
 func (s *source) line(p token.Pos) int { return s.fset.Position(p).Line }
 
@@ -180,7 +175,7 @@ func TestImportsPointDownwards(t *testing.T) {
 					t.Errorf("%s: %s must not import %s, which is above it", s.at(spec.Pos()), s.dir, dir)
 				}
 			case isStd:
-				if s.isPure() && !slices.Contains(allowedInPure, imported) {
+				if slices.Contains(pure, s.dir) && !slices.Contains(allowedInPure, imported) {
 					t.Errorf("%s: %s is pure and must not import %q", s.at(spec.Pos()), s.path, imported)
 				}
 			case !mayUseLibrary(s.dir, imported):
@@ -220,7 +215,7 @@ func mayUseLibrary(dir, imported string) bool {
 func TestRandomnessIsPassedIn(t *testing.T) {
 	allowed := []string{"Rand", "Source"}
 	for _, s := range sources(t) {
-		if s.isTest() || !s.isPure() || !strings.Contains(string(s.text), `"math/rand/v2"`) {
+		if s.isTest() || !slices.Contains(pure, s.dir) || !strings.Contains(string(s.text), `"math/rand/v2"`) {
 			continue
 		}
 		ast.Inspect(s.tree, func(n ast.Node) bool {

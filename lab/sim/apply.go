@@ -6,6 +6,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -18,15 +19,15 @@ type snapshotRun struct {
 	writer *wal.SnapshotWriter
 }
 
-func (n *node) newApplier(store *fsm.Store, index, term uint64) *replica.Applier {
-	var a *replica.Applier
-	a = replica.NewApplier(store, index, term, n.machine.Boot(), replica.ApplierHooks{
-		Applied: func(a replica.Applied) { // several rounds are reported as one
+func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Applier {
+	var a *machine.Applier
+	a = machine.NewApplier(store, at, n.machine.Boot(), machine.ApplierHooks{
+		Applied: func(a machine.Applied) { // several rounds are reported as one
 			a.Unanswered = append(n.report.Unanswered, a.Unanswered...)
 			n.report = a
 		},
 		Failed:   func(f fsm.Failure) { panic(f.Cause) },
-		Answered: func(*replica.Batch) {},
+		Answered: func(*machine.Batch) {},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
 			store, err := replica.LoadSnapshot(n.dir, m, n.storeConfig())
 			if file, ok, _ := n.dir.Snapshot(m.Index, m.Term); ok { // LoadSnapshot reports the same error
@@ -36,7 +37,7 @@ func (n *node) newApplier(store *fsm.Store, index, term uint64) *replica.Applier
 		},
 		Start:  n.startSnapshot,
 		Drop:   n.snapshotDropped,
-		Beside: func(read func() replica.ApplyItem) { a.Round([]replica.ApplyItem{read()}) },
+		Beside: func(read func() machine.ApplyItem) { a.Round([]machine.ApplyItem{read()}) },
 	})
 	a.KeepsReplies = true
 	if n.w.plan.Knobs.LongReads {
@@ -59,7 +60,7 @@ func (n *node) runApplier() {
 func (n *node) apply() {
 	items := n.applies
 	n.applies, n.applied = n.applied[:0], items
-	n.applying, n.report = false, replica.Applied{}
+	n.applying, n.report = false, machine.Applied{}
 	for i := range items {
 		store := n.applier.Store()
 		limit := store.MaxMemoryOfNodes()
@@ -72,7 +73,7 @@ func (n *node) apply() {
 	if report := n.report; report.Index > 0 {
 		n.w.Marks.KeyFellDue.reachIf(report.ExpiryMs > 0 && report.ExpiryMs <= n.nowMs())
 		n.w.Marks.ClockBehind.reachIf(n.applier.Store().Now() > n.nowMs())
-		n.post(func(m *replica.Machine) { m.AppliedTo(report) })
+		n.post(func(m *machine.Machine) { m.AppliedTo(report) })
 	}
 	n.wakeSessions()
 	if n.up() {
@@ -98,7 +99,7 @@ func (n *node) snapshotPiece(s *snapshotRun) {
 // snapshotEnded returns the view to the applier.
 func (n *node) snapshotEnded(s *snapshotRun) {
 	n.snapshot = nil
-	n.applies = append(n.applies, replica.EndView{View: s.view})
+	n.applies = append(n.applies, machine.EndView{View: s.view})
 	n.runApplier()
 }
 
@@ -166,6 +167,6 @@ func (n *node) snapshotDropped() {
 // snapshotDone reports the end of a snapshot to the loop, after the present step.
 func (n *node) snapshotDone(s *snapshotRun, ok bool) {
 	n.after(0, func() {
-		n.post(func(m *replica.Machine) { m.SnapshotDone(s.run, s.meta, ok) })
+		n.post(func(m *machine.Machine) { m.SnapshotDone(s.run, s.meta, ok) })
 	})
 }

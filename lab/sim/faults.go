@@ -7,7 +7,7 @@ import (
 	"sort"
 	"syscall"
 
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // Fault is something that goes wrong for a limited time.
@@ -327,7 +327,7 @@ func (w *World) stop(f Fault, n *node) func() {
 	if n.up() {
 		leads, term := n.leads()
 		if leads {
-			n.post(func(m *replica.Machine) { _ = m.Core.TransferLeadership("") }) // fails if no other voter is available
+			n.post(func(m *machine.Machine) { _ = m.Core.TransferLeadership("") }) // fails if no other voter is available
 		}
 		n.after(f.Arg*1000, func() {
 			if w.healed {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
@@ -66,8 +66,8 @@ func (w *World) answerAsOtherCluster(n *node) {
 	}
 	for _, o := range w.nodes {
 		if o.up() && !o.paused() {
-			w.Marks.OtherClusterShown.reachIf(o.machine.Problems().Has(replica.ProblemOtherCluster))
-			o.post(func(m *replica.Machine) { m.OtherCluster(n.id, false) })
+			w.Marks.OtherClusterShown.reachIf(o.machine.Problems().Has(machine.ProblemOtherCluster))
+			o.post(func(m *machine.Machine) { m.OtherCluster(n.id, false) })
 		}
 	}
 	w.after(400_000, func() { w.answerAsOtherCluster(n) })
@@ -90,7 +90,7 @@ type copied struct {
 	dir      wal.Dir
 	replaces bool // the original is lost
 	runs     wal.Runs
-	machine  *replica.Machine
+	machine  *machine.Machine
 }
 
 func (c *copied) open() {
@@ -151,12 +151,12 @@ func (c *copied) tick() {
 	for _, msg := range fx.Sends {
 		w.net.send(n, &msg)
 	}
-	if !errors.Is(m.Refusal(), replica.ErrStale) {
+	if !errors.Is(m.Refusal(), machine.ErrStale) {
 		w.after(w.plan.Knobs.tickUs(), c.tick)
 		return
 	}
 	w.tracef("the copy of %s stops: %v", n.id, m.Refusal())
-	shown := w.count(func(o *node) bool { return o.up() && o.machine.Problems().Has(replica.ProblemStaleCopy) }) > 0
+	shown := w.count(func(o *node) bool { return o.up() && o.machine.Problems().Has(machine.ProblemStaleCopy) }) > 0
 	w.Marks.OldDiskRefused.reachIf(shown && c.replaces)
 	w.Marks.CloneRefused.reachIf(shown && !c.replaces)
 	w.copied = nil
@@ -177,7 +177,7 @@ func (n *node) saveRuns(runs *wal.Runs) {
 			if durable {
 				n.savedSeen = runs.Seen
 			}
-			n.post(func(m *replica.Machine) { m.RunsSaved(durable) })
+			n.post(func(m *machine.Machine) { m.RunsSaved(durable) })
 		}
 	})
 }

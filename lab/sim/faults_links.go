@@ -1,6 +1,8 @@
 package sim
 
-import "redoubt/replica"
+import (
+	"redoubt/replica/machine"
+)
 
 // cutLinks disconnects nodes.
 func (w *World) cutLinks(f Fault) func() {
@@ -36,7 +38,7 @@ func (w *World) cutLinks(f Fault) func() {
 				l.cuts++
 				links = append(links, l)
 				if from, to := w.nodes[i], w.nodes[j]; f.Resets && to.up() {
-					to.after(0, func() { to.post(func(m *replica.Machine) { m.Core.PeerDown(from.id) }) })
+					to.after(0, func() { to.post(func(m *machine.Machine) { m.Core.PeerDown(from.id) }) })
 				}
 				aroundLeader = aroundLeader || leader != nil && (leader.index == i || leader.index == j)
 			}

@@ -7,7 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // alteration is the effect of FaultAlterState on a process. The node executes one command that is
@@ -37,11 +37,11 @@ func (n *node) alterState() {
 }
 
 // altered returns the round that the applier gets for one item.
-func (n *node) altered(round []replica.ApplyItem) []replica.ApplyItem {
-	if _, ok := round[0].(replica.InstallSnapshot); ok {
+func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
+	if _, ok := round[0].(machine.InstallSnapshot); ok {
 		n.alteration.index = 0
 	}
-	it, ok := round[0].(*replica.ApplyEntry)
+	it, ok := round[0].(*machine.ApplyEntry)
 	if !ok {
 		return round
 	}
@@ -56,7 +56,7 @@ func (n *node) altered(round []replica.ApplyItem) []replica.ApplyItem {
 	e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)
-	return []replica.ApplyItem{&replica.ApplyEntry{Entry: e}}
+	return []machine.ApplyItem{&machine.ApplyEntry{Entry: e}}
 }
 
 // endIfDiverged ends the process as replica.Node does. A replay of the log makes its state right.

@@ -3,7 +3,7 @@ package sim
 import (
 	"math/rand/v2"
 
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // useLeases turns leases on. Broken connections make elections early, so they are likelier now.
@@ -16,9 +16,9 @@ func (p *Plan) useLeases(rng *rand.Rand) {
 }
 
 // promise returns the promise of a new process.
-func (n *node) promise() replica.Micros {
+func (n *node) promise() machine.Micros {
 	p := n.w.plan
-	full := replica.Promise(replica.Micros(int64(p.Knobs.ElectionTicks) * p.Knobs.tickUs()))
+	full := machine.Promise(machine.Micros(int64(p.Knobs.ElectionTicks) * p.Knobs.tickUs()))
 	switch {
 	case !p.Leases:
 		return 0

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -45,7 +45,7 @@ func (n *node) runLogger() {
 				n.w.oracle.wrote(n, batch)
 			}
 			seq := batch[len(batch)-1].Seq
-			n.post(func(m *replica.Machine) { m.Wrote(seq) })
+			n.post(func(m *machine.Machine) { m.Wrote(seq) })
 		}
 		if compact > 0 && n.up() {
 			n.onDisk(func() error { return n.log.Compact(compact) })
@@ -80,7 +80,7 @@ func (n *node) fetch(f raft.Fetch) {
 				entries = nil
 			}
 			n.afterDisk(delay, func() {
-				n.post(func(m *replica.Machine) { m.Core.Fetched(f, entries) })
+				n.post(func(m *machine.Machine) { m.Core.Fetched(f, entries) })
 			})
 		}
 	})
@@ -123,7 +123,7 @@ func (n *node) watchDisk() {
 	}
 	n.w.Marks.DiskFullRefuses.reachIf(free < minFreeBytes)
 	n.w.Marks.DiskFullMajority.reachIf(n.w.count(func(m *node) bool { return m.disk.capacity > 0 && m.disk.capacity-m.disk.used < minFreeBytes }) > len(n.w.nodes)/2)
-	n.post(func(m *replica.Machine) { m.Disk(free, minFreeBytes) })
+	n.post(func(m *machine.Machine) { m.Disk(free, minFreeBytes) })
 	if n.up() {
 		n.w.oracle.bounded(n)
 		n.after(1_000_000, n.watchDisk)

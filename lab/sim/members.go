@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // Changes of the members, as operators request them.
 
 // request is a change that an operator wants.
 type request struct {
-	*replica.Membership
+	*machine.Membership
 	untilUs int64
 	open    bool // the change may still begin
 	again   bool // an earlier attempt may have had an effect
@@ -53,7 +53,7 @@ func (w *World) changeMembers(f Fault, n *node) {
 	if f.Kind != FaultMemberAdd && f.Kind != FaultTransfer && !w.isSafe(ch, n) {
 		return
 	}
-	r := &request{replica.NewMembership(ch, f.Kind == FaultTransfer), w.nowUs + f.ForMs*1000, true, false, len(w.oracle.inForce)}
+	r := &request{machine.NewMembership(ch, f.Kind == FaultTransfer), w.nowUs + f.ForMs*1000, true, false, len(w.oracle.inForce)}
 	w.asked = append(w.asked, r)
 	w.ask(r, f.Peer)
 }
@@ -91,15 +91,15 @@ func (w *World) ask(r *request, at int) {
 		w.after(100_000, again)
 		return
 	}
-	attempt := replica.NewMembership(r.Change, r.Transfer)
-	n.post(func(m *replica.Machine) { m.RequestMembership(attempt) })
+	attempt := machine.NewMembership(r.Change, r.Transfer)
+	n.post(func(m *machine.Machine) { m.RequestMembership(attempt) })
 	w.after(w.plan.Knobs.TimeoutMs*1000+200_000, func() {
 		select {
 		case err := <-attempt.Done():
 			w.tracef("%s answers the request %+v: %v", n.id, r.Change, err)
 			w.oracle.requestAnswered(n, r, err)
-			if err == replica.ErrNoLeader || err == replica.ErrUnclear {
-				r.again = r.again || err == replica.ErrUnclear
+			if err == machine.ErrNoLeader || err == machine.ErrUnclear {
+				r.again = r.again || err == machine.ErrUnclear
 				again()
 			} else {
 				r.open = false

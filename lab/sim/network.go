@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 )
 
@@ -214,7 +214,7 @@ func (net *network) processEnded(gone *node) {
 		}
 		net.w.after(l.delayUs(&net.w.plan.Knobs), func() {
 			if n.up() {
-				n.post(func(m *replica.Machine) { m.Core.PeerDown(gone.id) })
+				n.post(func(m *machine.Machine) { m.Core.PeerDown(gone.id) })
 			}
 		})
 	}

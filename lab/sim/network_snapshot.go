@@ -5,7 +5,7 @@ import (
 	"io"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
@@ -70,7 +70,7 @@ func (s *shipment) finish(ok bool) {
 	n := s.from
 	n.w.tracef("the snapshot from %s to %s has ended, complete: %v", n.id, s.to.id, ok)
 	if n.up() && n.processNo == s.fromProcess {
-		n.after(0, func() { n.post(func(m *replica.Machine) { m.SnapshotSent(s.msg.To, s.run, ok) }) })
+		n.after(0, func() { n.post(func(m *machine.Machine) { m.SnapshotSent(s.msg.To, s.run, ok) }) })
 	}
 }
 

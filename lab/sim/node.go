@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
@@ -57,8 +58,8 @@ type nodeFaults struct {
 // process is the state that a crash destroys. It is nil while the node is down.
 type process struct {
 	log     *wal.Log
-	machine *replica.Machine
-	applier *replica.Applier
+	machine *machine.Machine
+	applier *machine.Applier
 	clock   leaseClock
 
 	reference  reference
@@ -75,10 +76,10 @@ type process struct {
 	compact       uint64       // likewise; 0: none
 	writing       bool
 	readyWatch    readyWatch
-	applies       []replica.ApplyItem
-	applied       []replica.ApplyItem // queue of the last round, kept to reuse its memory
+	applies       []machine.ApplyItem
+	applied       []machine.ApplyItem // queue of the last round, kept to reuse its memory
 	applying      bool
-	report        replica.Applied // of the applier, in this round
+	report        machine.Applied // of the applier, in this round
 	snapshot      *snapshotRun
 	snapshotBytes int64             // size of the newest snapshot file
 	snapshotIndex uint64            // of the newest snapshot that this process has written
@@ -183,7 +184,7 @@ func (n *node) boot() error {
 	n.machine.BeginRun(runs)
 	n.machine.UpMicros = n.w.nowUs
 	n.machine.Recovered(store, rec.Entries)
-	n.applier = n.newApplier(store, rec.Snapshot.Index, rec.Snapshot.Term)
+	n.applier = n.newApplier(store, rec.Snapshot)
 	n.w.oracle.loaded(n, rec.Snapshot.Index)
 	n.w.tracef("%s starts: term %d vote %q snapshot %d entries %d torn %d clean %v", n.id, rec.HardState.Term, rec.HardState.Vote,
 		rec.Snapshot.Index, len(rec.Entries), rec.TornBytes, rec.Clean)
@@ -205,18 +206,18 @@ func (n *node) storeConfig() fsm.Config {
 	return fsm.Config{Databases: databases, HighestLevel: n.level}
 }
 
-func (n *node) newMachine(rec wal.Recovered) *replica.Machine {
+func (n *node) newMachine(rec wal.Recovered) *machine.Machine {
 	k := &n.w.plan.Knobs
 	core := raft.New(raft.Config{
 		ID: n.id, Incarnation: n.identity.Incarnation,
 		ElectionTicks: k.ElectionTicks, HeartbeatTicks: k.HeartbeatTicks,
 		MaxAppendBytes: k.MaxAppendBytes, MaxInflightBytes: k.MaxInflightBytes, MaxUncommittedBytes: k.MaxUncommittedBytes,
 		CacheBytes: cmp.Or(k.CacheBytes, raft.DefaultCacheBytes), DiskStallTicks: 10 * k.ElectionTicks, Rand: newRand(n.rng.Uint64()),
-		PromiseMicros: uint64(n.promise()), MaxPromiseMicros: uint64(replica.MaxPromise),
+		PromiseMicros: uint64(n.promise()), MaxPromiseMicros: uint64(machine.MaxPromise),
 	}, rec.State)
-	return replica.NewMachine(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), replica.Limits{
-		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: replica.SampleEveryMs,
-		Tick: replica.Micros(k.tickUs()), MaxElection: replica.Micros(1000 * k.MaxElectionMs),
+	return machine.New(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), machine.Limits{
+		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: machine.SampleEveryMs,
+		Tick: machine.Micros(k.tickUs()), MaxElection: machine.Micros(1000 * k.MaxElectionMs),
 		MaxMemoryBytes: n.faults.memoryBytes, LongEntryBytes: k.LongEntryBytes, PieceBytes: k.EntryPieceBytes,
 	})
 }
@@ -324,11 +325,11 @@ func (n *node) tick() {
 // inboxItem is an item for the loop: a message or another event.
 type inboxItem struct {
 	msg   peer.Message
-	event func(*replica.Machine) // nil: msg
+	event func(*machine.Machine) // nil: msg
 }
 
 // post adds an event to the inbox of the loop.
-func (n *node) post(event func(*replica.Machine)) {
+func (n *node) post(event func(*machine.Machine)) {
 	n.inbox = append(n.inbox, inboxItem{event: event})
 	n.wakeLoop()
 }
@@ -397,7 +398,7 @@ func (n *node) turn() {
 		}
 		for _, c := range fx.Copy {
 			c.Run()
-			n.after(n.diskUs(), func() { n.post(func(m *replica.Machine) { m.Copied(c) }) })
+			n.after(n.diskUs(), func() { n.post(func(m *machine.Machine) { m.Copied(c) }) })
 		}
 		if fx.SaveRuns != nil {
 			n.saveRuns(fx.SaveRuns)

@@ -10,7 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
@@ -25,7 +25,7 @@ type oracle struct {
 	commits      []commit                 // by index - 1
 	watchTerms   map[watchID]uint64       // the term in which each WATCH was made
 	origins      map[fsm.Origin]*call     // batches proposed for clients
-	calls        map[*replica.Batch]*call // in progress
+	calls        map[*machine.Batch]*call // in progress
 	unknown      []*call                  // with an unknown outcome
 	settled      uint64                   // highest index of any answered command
 	failed       int                      // number of batches that were refused or got -UNCERTAIN
@@ -116,7 +116,7 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 	k := &w.plan.Knobs
 	o := oracle{
 		w: w, leaders: map[uint64]int{}, chains: map[entryID]uint64{}, watchTerms: map[watchID]uint64{},
-		origins: map[fsm.Origin]*call{}, calls: map[*replica.Batch]*call{},
+		origins: map[fsm.Origin]*call{}, calls: map[*machine.Batch]*call{},
 		config: bootstrap, inForce: []raft.Configuration{bootstrap},
 		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 && k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
 	}
@@ -127,7 +127,7 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 }
 
 // turned checks the effects of a turn before they are carried out.
-func (o *oracle) turned(n *node, fx *replica.Effects) {
+func (o *oracle) turned(n *node, fx *machine.Effects) {
 	v := &o.known[n.index]
 	for _, c := range n.calls {
 		o.proposed(c)
@@ -158,9 +158,9 @@ func (o *oracle) turned(n *node, fx *replica.Effects) {
 	o.turnedMarks(n, v, fx)
 	for _, item := range fx.Apply {
 		switch it := item.(type) {
-		case *replica.ApplyEntry:
+		case *machine.ApplyEntry:
 			o.committed(n, v, &it.Entry)
-		case replica.InstallSnapshot:
+		case machine.InstallSnapshot:
 			v.delivered = it.Meta.Index
 		}
 	}

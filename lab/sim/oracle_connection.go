@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -65,7 +65,7 @@ func isError(reply []byte) bool { return reply[0] == '-' || reply[0] == '!' }
 
 // executed records the commands that were executed for the connection. The client must receive
 // exactly these replies in this order.
-func (c *client) executed(s *session, b *replica.Batch) {
+func (c *client) executed(s *session, b *machine.Batch) {
 	if s.number != c.number {
 		return
 	}

@@ -6,7 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
@@ -103,7 +103,7 @@ func (o *oracle) sentMarks(m *peer.Message) {
 	w.Marks.ReadRefused.reachIf(m.Reject && m.Type == raft.MsgReadIndexReply)
 }
 
-func (o *oracle) turnedMarks(n *node, v *knownNode, fx *replica.Effects) {
+func (o *oracle) turnedMarks(n *node, v *knownNode, fx *machine.Effects) {
 	w := o.w
 	if fx.Compact > 0 {
 		w.Marks.LogCompacted.reach()

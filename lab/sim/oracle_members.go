@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // The checks for changes of the members.
@@ -101,7 +101,7 @@ func (o *oracle) requestAnswered(n *node, r *request, err error) {
 		if !slices.ContainsFunc(since, r.holds) && !o.placedOnQuorum(r) {
 			w.fail("changes of members", "%s says that %+v is done, but in force is %v", n.id, r.Change, o.config)
 		}
-	case err != replica.ErrUnclear && err != replica.ErrNoLeader && !r.again:
+	case err != machine.ErrUnclear && err != machine.ErrNoLeader && !r.again:
 		w.Marks.ChangeRefused.reach()
 		o.refused = append(o.refused, r)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // queueOracle follows the elements of queues through the log. Each element must be given to
@@ -15,7 +15,7 @@ import (
 type queueOracle struct {
 	put, given map[string]uint64         // by element: log index
 	last       uint64                    // index of the newest checked entry
-	final      map[uint64]replica.Served // by Since: the replies that a session may use without an entry
+	final      map[uint64]machine.Served // by Since: the replies that a session may use without an entry
 }
 
 var queueElement = regexp.MustCompile(`<[0-9.]+>`)
@@ -28,11 +28,11 @@ func (q *queueOracle) applied(w *World, e *raft.Entry, reply []byte, reference *
 	}
 	q.last = index
 	if q.put == nil {
-		q.put, q.given, q.final = map[string]uint64{}, map[string]uint64{}, map[uint64]replica.Served{}
+		q.put, q.given, q.final = map[string]uint64{}, map[string]uint64{}, map[uint64]machine.Served{}
 	}
 	for _, since := range woken {
 		if reply := reference.FinalReply(since); reply != nil {
-			q.final[since] = replica.Served{Since: since, Index: index, Reply: reply}
+			q.final[since] = machine.Served{Since: since, Index: index, Reply: reply}
 		}
 	}
 	commands := w.oracle.commandsAt(index)

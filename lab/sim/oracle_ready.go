@@ -3,12 +3,12 @@ package sim
 import (
 	"math/rand/v2"
 
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 const (
 	// A ready node has no write to its log that is older than stalledUs, and has applied the entries
-	// that were committed behindUs ago. Both follow from the limits in replica/machine_ready.go.
+	// that were committed behindUs ago. Both follow from the limits in replica/machine/readiness.go.
 	stalledUs = 2_100_000
 	behindUs  = 6_000_000
 	// longHangMs is the duration of a disk stall in which the other nodes must continue.
@@ -30,7 +30,7 @@ func (n *node) checkReady(us int64) {
 	}
 	syncing := len(n.w.oracle.known[n.index].pending) > 0 && n.writing
 	switch {
-	case syncing && r.writingUs > stalledUs && (n.machine.Ready() || !n.machine.Problems().Has(replica.ProblemDiskStalled)):
+	case syncing && r.writingUs > stalledUs && (n.machine.Ready() || !n.machine.Problems().Has(machine.ProblemDiskStalled)):
 		n.w.fail("readiness", "%s does not report that its disk hangs for %d ms", n.id, r.writingUs/1000)
 	case n.applier.Index() < r.due && n.machine.Ready():
 		n.w.fail("readiness", "%s is ready with entry %d, but entry %d was committed long ago", n.id, n.applier.Index(), r.due)
@@ -42,7 +42,7 @@ func (n *node) checkReady(us int64) {
 // delayed reports whether a node says that its disk or its reads are slow.
 func (n *node) delayed() bool {
 	problems := n.machine.Problems()
-	return problems.Has(replica.ProblemBehind) || problems.Has(replica.ProblemDiskStalled)
+	return problems.Has(machine.ProblemBehind) || problems.Has(machine.ProblemDiskStalled)
 }
 
 // hangDisk makes a plan in which one disk hangs for long, and everything else works well.

@@ -7,13 +7,13 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // call is a batch of a session that is processed by the cluster.
 type call struct {
 	session     *session
-	batch       *replica.Batch
+	batch       *machine.Batch
 	floor       uint64 // highest position in the log of all commands that were answered before it began
 	point       uint64 // its own position in the log
 	writes      bool
@@ -28,7 +28,7 @@ type call struct {
 }
 
 // called is called when a session submits a batch.
-func (o *oracle) called(n *node, s *session, b *replica.Batch) *call {
+func (o *oracle) called(n *node, s *session, b *machine.Batch) *call {
 	leads, term := n.leads()
 	c := &call{session: s, batch: b, floor: o.settled, term: term}
 	o.w.Marks.StaleLeaderAsked.reachIf(leads && term < o.newestLed)
@@ -118,7 +118,7 @@ func (o *oracle) answered(n *node, c *call) {
 }
 
 // outcomeOf returns the outcome of a batch, as stated by its replies.
-func (o *oracle) outcomeOf(b *replica.Batch, c *call) outcome {
+func (o *oracle) outcomeOf(b *machine.Batch, c *call) outcome {
 	if c.point > 0 || b.Index > 0 {
 		return outcomeDone
 	}

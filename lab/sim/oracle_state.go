@@ -6,7 +6,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // reference is a second store beside that of a process. It applies the committed entries one by one,
@@ -61,26 +61,26 @@ func (r *reference) apply(e *raft.Entry, batch []fsm.Command) (hasCommands bool)
 }
 
 // applied compares the work of the applier with that of the reference.
-func (o *oracle) applied(n *node, item replica.ApplyItem) {
+func (o *oracle) applied(n *node, item machine.ApplyItem) {
 	if o.w.failure != nil {
 		return // an entry may not be committed
 	}
 	switch it := item.(type) {
-	case *replica.ApplyEntry:
+	case *machine.ApplyEntry:
 		o.appliedEntry(n, &o.commits[it.Entry.Index-1].Entry, it.Batch)
-	case *replica.ConfirmedReads:
+	case *machine.ConfirmedReads:
 		for _, b := range it.Batches {
 			o.read(n, b)
 		}
-	case replica.LocalRead:
+	case machine.LocalRead:
 		o.read(n, it.Batch)
-	case replica.InstallSnapshot:
+	case machine.InstallSnapshot:
 		o.w.Marks.SnapshotInstalled.reach()
 		o.loaded(n, it.Meta.Index)
 	}
 }
 
-func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
+func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 	r := &n.reference
 	if o.commits[e.Index-1].isIdlePiece() {
 		r.apply(e, nil)
@@ -104,7 +104,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *replica.Batch) {
 	o.sameState(n, e.Index)
 }
 
-func (o *oracle) read(n *node, b *replica.Batch) {
+func (o *oracle) read(n *node, b *machine.Batch) {
 	r, index := &n.reference, n.applier.Store().Index()
 	if o.w.tracing() {
 		o.w.tracef("%s reads at index %d:%s -> %.100q", n.id, index, describeCommands(b.Commands), b.Reply)
@@ -115,7 +115,7 @@ func (o *oracle) read(n *node, b *replica.Batch) {
 
 // sameReplies lets the reference execute a client's batch, and compares the replies. index is the
 // position of the batch in the log.
-func (o *oracle) sameReplies(n *node, b *replica.Batch, index uint64, execute func([]fsm.Command)) {
+func (o *oracle) sameReplies(n *node, b *machine.Batch, index uint64, execute func([]fsm.Command)) {
 	var watches []fsm.Watch
 	batch := slices.Clone(b.Commands)
 	for i := range batch {

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // changeMembers asks a node for a change, given as words.
@@ -34,8 +34,8 @@ func (s *scene) changeMembers(at *node, words []string, outcome string) error {
 	if kind == raft.AddVoter || kind == raft.Replace {
 		ch.Addr, ch.PeerAddr = addrs(n.index)
 	}
-	r := replica.NewMembership(ch, words[0] == "transfer")
-	at.post(func(m *replica.Machine) { m.RequestMembership(r) })
+	r := machine.NewMembership(ch, words[0] == "transfer")
+	at.post(func(m *machine.Machine) { m.RequestMembership(r) })
 	if outcome == "pending" {
 		return nil
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // verb is a kind of step.
@@ -108,7 +108,7 @@ var verbs = []verb{
 
 	{syntax: "lead NODE", meaning: "make it the leader; the cluster must be healthy", run: func(s *scene, a []string) error { return s.makeLeader(s.node(a[0])) }},
 	{syntax: "transfer NODE -> NODE", meaning: "the first node, which leads, transfers leadership to the second", run: done(func(s *scene, a []string) {
-		s.node(a[0]).post(func(m *replica.Machine) { _ = m.Core.TransferLeadership(raft.NodeID(a[1])) })
+		s.node(a[0]).post(func(m *machine.Machine) { _ = m.Core.TransferLeadership(raft.NodeID(a[1])) })
 	})},
 	{syntax: "join NODES", meaning: "start these nodes, which wait until they are added (see `joiners`)", run: eachNode(func(_ *scene, n *node) {
 		n.joins = false
@@ -119,14 +119,14 @@ var verbs = []verb{
 		return s.changeMembers(s.node(a[0]), strings.Fields(a[1]), a[2])
 	}},
 	{syntax: "snapshot NODE", meaning: "make this node write a snapshot", run: done(func(s *scene, a []string) {
-		s.node(a[0]).post(func(m *replica.Machine) { // as when the disk is full; the disk has space again immediately
+		s.node(a[0]).post(func(m *machine.Machine) { // as when the disk is full; the disk has space again immediately
 			m.Disk(0, minFreeBytes)
 			m.Disk(1<<40, minFreeBytes)
 		})
 	})},
 	{syntax: "alter NODES", meaning: "its state changes with the next write that another node has received", run: eachNode(func(_ *scene, n *node) { n.alterState() })},
 	{syntax: "timer NODE runs out", meaning: "its election timeout expires now", run: done(func(s *scene, a []string) {
-		s.node(a[0]).post(func(m *replica.Machine) {
+		s.node(a[0]).post(func(m *machine.Machine) {
 			for range 2 * s.plan.Knobs.ElectionTicks {
 				if m.Core.Status().Role == raft.Follower {
 					m.Tick()
@@ -175,7 +175,7 @@ func (s *scene) makeLeader(n *node) error {
 	for range 30 {
 		for _, m := range s.nodes {
 			if leads, _ := m.leads(); leads && m != n {
-				m.post(func(m *replica.Machine) { _ = m.Core.TransferLeadership(n.id) })
+				m.post(func(m *machine.Machine) { _ = m.Core.TransferLeadership(n.id) })
 			}
 		}
 		if s.await(2_000_000, leads) {

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server"
 	"redoubt/server/config"
 )
@@ -161,7 +162,7 @@ func (n *node) wakeSessions() {
 
 // giveUp does what a real connection does if its client disconnects during a batch: it first
 // waits for the answer.
-func (n *node) giveUp(b *replica.Batch) {
+func (n *node) giveUp(b *machine.Batch) {
 	since := uint64(0)
 	if last := b.Commands[len(b.Commands)-1].Waiting; last != nil && b.Index == 0 {
 		since = last.Since
@@ -170,21 +171,21 @@ func (n *node) giveUp(b *replica.Batch) {
 		since = b.Wait.Since
 	}
 	if since != 0 {
-		n.post(func(m *replica.Machine) { m.GiveUp(since) })
+		n.post(func(m *machine.Machine) { m.GiveUp(since) })
 	}
 }
 
 var errGone = errors.New("sim: the process is gone")
 
 // Execute implements server.Node.
-func (f *frontEnd) Execute(b *replica.Batch) error {
+func (f *frontEnd) Execute(b *machine.Batch) error {
 	s := f.current
 	n := s.node
 	b.Prepare()
 	s.answered = false
 	s.call = n.w.oracle.called(n, s, b)
 	n.calls = append(n.calls, s.call)
-	n.post(func(m *replica.Machine) { m.Submit(b) })
+	n.post(func(m *machine.Machine) { m.Submit(b) })
 	for !s.answered {
 		if !s.park() {
 			n.w.oracle.abandoned(s.call)
@@ -198,7 +199,7 @@ func (f *frontEnd) Execute(b *replica.Batch) error {
 }
 
 // Confirm implements server.Node. Nobody changes the users.
-func (f *frontEnd) Confirm(replica.Consistency) error { return nil }
+func (f *frontEnd) Confirm(machine.Consistency) error { return nil }
 
 // Status implements server.Node.
 func (f *frontEnd) Status() replica.Status { return *f.Recent() }
@@ -206,7 +207,7 @@ func (f *frontEnd) Status() replica.Status { return *f.Recent() }
 // Recent implements server.Node.
 func (f *frontEnd) Recent() *replica.Status {
 	m := f.current.node.machine
-	return &replica.Status{Status: m.Core.Status(), InDoubt: m.InDoubt()}
+	return &replica.Status{Status: machine.Status{Status: m.Core.Status(), InDoubt: m.InDoubt()}}
 }
 
 // MemoryBytes implements server.Node.
@@ -220,7 +221,7 @@ func (f *frontEnd) History() string    { return "" }
 // GiveUp implements server.Node.
 func (f *frontEnd) GiveUp(since uint64) {
 	if n := f.current.node; n.up() {
-		n.post(func(m *replica.Machine) { m.GiveUp(since) })
+		n.post(func(m *machine.Machine) { m.GiveUp(since) })
 	}
 }
 
@@ -228,7 +229,7 @@ func (f *frontEnd) GiveUp(since uint64) {
 func (f *frontEnd) Replied(since uint64) {
 	if n := f.current.node; n.up() {
 		n.w.oracle.replied(f.current, since)
-		n.post(func(m *replica.Machine) { m.Replied(since) })
+		n.post(func(m *machine.Machine) { m.Replied(since) })
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // starve lets a process run only for moments, with pauses of up to Arg ms between them.
@@ -66,7 +66,7 @@ func (w *World) watchStarved() {
 		k := &w.plan.Knobs
 		for _, n := range w.nodes {
 			starved, minority := slices.Contains(w.starved, n), 2*len(w.starved) < len(w.nodes)
-			switch shows := n.machine.Problems().Has(replica.ProblemSlow); {
+			switch shows := n.machine.Problems().Has(machine.ProblemSlow); {
 			case starved && !shows, minority && shows && !starved:
 				w.fail("lack of CPU", "%s is starved: %v, but has the problems %v", n.id, starved, n.machine.Problems())
 			case minority && starved && n == w.leader():

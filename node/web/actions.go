@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/resp"
 )
@@ -105,7 +105,7 @@ func failed(err error) *problem {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, replica.ErrNoLeader):
+	case errors.Is(err, machine.ErrNoLeader):
 		return unavailable("CLUSTERDOWN", "no leader accepted the request in time")
 	case errors.Is(err, peer.ErrNotConnected), errors.Is(err, peer.ErrCannotAnswer), errors.Is(err, peer.ErrNoAnswer):
 		return unavailable("UNREACHABLE", "the member cannot be asked: %v", err)

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"redoubt/raft"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 )
 
@@ -28,14 +28,14 @@ func TestOutcomesOfActions(t *testing.T) {
 		err    error
 		status int
 	}{
-		{replica.ErrNoLeader, 503},
+		{machine.ErrNoLeader, 503},
 		{peer.ErrNotConnected, 503},
 		{peer.ErrCannotAnswer, 503},
 		{raft.ErrTransferring, 503},
 		{raft.ErrNoTransferee, 409},
 		{errorReply("NOAUTH Authentication required."), 409},
 		{errorReply("ERR snapshot failed: context canceled"), 502},
-		{fmt.Errorf("%w: cut short", replica.ErrUnclear), 502},
+		{fmt.Errorf("%w: cut short", machine.ErrUnclear), 502},
 		{context.DeadlineExceeded, 502},
 		{io.ErrUnexpectedEOF, 502},
 		{errors.New("something new"), 502},

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/replica"
 	"redoubt/replica/changes"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -36,7 +36,7 @@ type changesRequest struct {
 func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 	user, p := s.admitKey(r)
 	if p == nil {
-		user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
+		user, p = s.admitConfirmed(r, machine.ReadsLinearizable)
 	}
 	if p == nil {
 		p = fromError(s.config.Server.MayReadChanges(user, []int{0}))

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/server"
 )
 
@@ -30,7 +30,7 @@ func (s *Server) admitKey(r *http.Request) (user uint64, p *problem) {
 
 // admitConfirmed repeats the login of a request when the node knows the users that a read with this
 // consistency would see. Rights must be checked afterwards.
-func (s *Server) admitConfirmed(r *http.Request, reads replica.Consistency) (user uint64, p *problem) {
+func (s *Server) admitConfirmed(r *http.Request, reads machine.Consistency) (user uint64, p *problem) {
 	if err := s.config.Server.Confirm(reads); err != nil {
 		return 0, fromError(err)
 	}
@@ -47,7 +47,7 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 	}
 	user, p := s.admitByPassword(r)
 	if p == nil {
-		user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
+		user, p = s.admitConfirmed(r, machine.ReadsLinearizable)
 	}
 	if p == nil {
 		p = fromError(s.config.Server.May(user, command...))

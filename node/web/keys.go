@@ -12,7 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server"
 )
@@ -51,7 +51,7 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
 		reads := q.reads
 		if q.writes() {
-			reads = replica.ReadsLinearizable
+			reads = machine.ReadsLinearizable
 		}
 		user, p = s.admitConfirmed(r, reads)
 	}
@@ -101,7 +101,7 @@ func (s *Server) getKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 	h.Set("ETag", etagOf(version))
 	h.Set("Cache-Control", "no-cache") // a cache must check whether the value is still valid
 	if expireAtMs > 0 && s.config.Server.May(q.user, "TTL", string(q.key)) == nil {
-		logTime := time.Now().Add(s.config.Node.Recent().LogAhead)
+		logTime := time.Now().Add(time.Duration(s.config.Node.Recent().LogAheadMs) * time.Millisecond)
 		left := max(time.UnixMilli(expireAtMs).Sub(logTime), 0)
 		h.Set(ttlHeader, strconv.FormatFloat(left.Seconds(), 'f', 3, 64))
 	}
@@ -171,7 +171,7 @@ func allow(w http.ResponseWriter, deadline time.Time) {
 
 // execute runs the commands as one batch and returns a reply for each.
 func (s *Server) execute(w http.ResponseWriter, r *http.Request, q *keyRequest, commands ...fsm.Command) ([]resp.Value, *problem) {
-	b := replica.NewBatch()
+	b := machine.NewBatch()
 	b.Commands = commands
 	if p := s.submit(w, r, q, b); p != nil {
 		return nil, p
@@ -181,7 +181,7 @@ func (s *Server) execute(w http.ResponseWriter, r *http.Request, q *keyRequest, 
 
 // submit runs a batch. Afterwards the client gets the full time to receive the response, because the
 // batch may have been executed.
-func (s *Server) submit(w http.ResponseWriter, r *http.Request, q *keyRequest, b *replica.Batch) *problem {
+func (s *Server) submit(w http.ResponseWriter, r *http.Request, q *keyRequest, b *machine.Batch) *problem {
 	ctx, cancel := context.WithTimeout(r.Context(), pauseTimeout)
 	defer cancel()
 	// A read deadline that expires meanwhile would cancel the context of r.

@@ -12,7 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server"
 )
@@ -23,7 +23,7 @@ type keyRequest struct {
 	key    []byte
 	db     int
 	method string
-	reads  replica.Consistency
+	reads  machine.Consistency
 	value  *server.Buffers // counts the memory of the value
 	ttl    string          // options of SET: "PX 1500", "KEEPTTL" or ""
 
@@ -56,9 +56,9 @@ func (s *Server) parseKeyRequest(r *http.Request, escapedKey string) (*keyReques
 		case name != "consistency" || q.writes():
 			p = badRequest("%s has no parameter %q", q.method, name)
 		case value == "linearizable":
-			q.reads = replica.ReadsLinearizable
+			q.reads = machine.ReadsLinearizable
 		case value == "local":
-			q.reads = replica.ReadsLocal
+			q.reads = machine.ReadsLocal
 		default:
 			p = badRequest("consistency: %q is neither linearizable nor local", value)
 		}

@@ -14,6 +14,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server"
 	"redoubt/server/config"
@@ -88,7 +89,7 @@ type aheadNode struct{ server.Node }
 
 func (n aheadNode) Recent() *replica.Status {
 	s := *n.Node.Recent()
-	s.LogAhead = time.Hour
+	s.LogAheadMs = time.Hour.Milliseconds()
 	return &s
 }
 
@@ -222,7 +223,7 @@ func (u unsized) Len() {} // hides the length from net/http
 func TestOutcomes(t *testing.T) {
 	full := start(t, options{})
 	full.do("PUT", "/v1/keys/a", "x")
-	limit := replica.NewBatch()
+	limit := machine.NewBatch()
 	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), []byte("maxmemory"), []byte("1")}
 	spec, _ := fsm.Resolve(args)
 	limit.Commands = []fsm.Command{{Proto: 2, Spec: spec, Args: args}}

@@ -7,7 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 // setUser changes a user of the node and of the server.
@@ -18,7 +18,7 @@ func (p *port) setUser(name, rules string) {
 		args = append(args, []byte(rule))
 	}
 	spec, _ := fsm.Resolve(args)
-	b := replica.NewBatch()
+	b := machine.NewBatch()
 	b.Commands = []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 	if err := p.node.Execute(b); err != nil || string(b.Reply) != "+OK\r\n" {
 		p.t.Fatalf("%s, %v", b.Reply, err)

@@ -10,7 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
-	"redoubt/replica"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 )
 
@@ -38,13 +38,13 @@ const (
 func (s *Server) admitQuery(r *http.Request, names ...string) (*keyRequest, map[string]string, *problem) {
 	user, p := s.admitKey(r)
 	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
-		user, p = s.admitConfirmed(r, replica.ReadsLinearizable)
+		user, p = s.admitConfirmed(r, machine.ReadsLinearizable)
 	}
 	if p != nil {
 		return nil, nil, p
 	}
 	query, p := parameters(r)
-	q := &keyRequest{user: user, key: []byte(query["key"]), method: r.Method, reads: replica.ReadsLinearizable}
+	q := &keyRequest{user: user, key: []byte(query["key"]), method: r.Method, reads: machine.ReadsLinearizable}
 	for name, value := range query {
 		switch {
 		case p != nil:
@@ -79,7 +79,7 @@ func (s *Server) withView(w http.ResponseWriter, r *http.Request, q *keyRequest,
 		return unavailable("TOOMANY", "too many pages are read at the same time")
 	}
 	var failure any
-	b := replica.NewBatch()
+	b := machine.NewBatch()
 	b.Commands = []fsm.Command{q.command("TYPE")}
 	b.Commands[0].User = acl.Node
 	b.View = func(store *fsm.Store) {

@@ -9,11 +9,12 @@ import (
 	"redoubt/admin/monitor"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/machine"
 )
 
 func TestChangesBecomeEvents(t *testing.T) {
 	base := func() *replica.Status {
-		s := &replica.Status{ClusterID: "c", Ready: true, SnapshotIndex: 10}
+		s := &replica.Status{ClusterID: "c", Status: machine.Status{Ready: true, SnapshotIndex: 10}}
 		s.ID, s.Role, s.Term, s.Leader, s.Applied, s.Commit = "n1", raft.Follower, 3, "n2", 5, 9
 		s.Config.Members = []raft.Member{{ID: "n1", Role: raft.Voter}, {ID: "n2", Role: raft.Voter}, {ID: "n4", Role: raft.Learner}}
 		return s

@@ -17,12 +17,12 @@ const replidBytes = 40
 // SaysMaster reports whether INFO and HELLO call this node a master. Clients send writes only to a
 // master, and on the main port every node takes them. ROLE names only the leader, because Sentinel
 // clients check with it whether they have found the leader.
-func SaysMaster(s *raft.Status, forCluster bool) bool { return !forCluster || s.Role == raft.Leader }
+func SaysMaster(s *replica.Status, forCluster bool) bool { return !forCluster || s.Role == raft.Leader }
 
 // infoReplication uses Redis's terms. Only the leader has replicas. Offsets are log indexes.
 func infoReplication(p *page) {
 	s := &p.Node
-	if SaysMaster(&s.Status, p.forCluster) {
+	if SaysMaster(s, p.forCluster) {
 		followers := attached(s)
 		p.field("role", "master")
 		p.field("connected_slaves", len(followers))
@@ -65,7 +65,7 @@ func infoRaft(p *page) {
 	p.field("raft_node_id", s.ID)
 	p.field("raft_cluster_id", s.ClusterID)
 	p.field("raft_history_id", s.History)
-	p.field("raft_role", RaftRole(&s.Status))
+	p.field("raft_role", RaftRole(s))
 	p.field("raft_leader_id", s.Leader)
 	p.field("raft_leader_addr", s.Config.Addr(s.Leader))
 	p.field("raft_term", s.Term)
@@ -78,8 +78,8 @@ func infoRaft(p *page) {
 	p.field("raft_delay_ms", s.Timeouts.Delay.Milliseconds())
 	p.field("raft_election_timeout_ms", s.Timeouts.Election.Milliseconds())
 	p.field("raft_command_timeout_ms", s.Timeouts.Command.Milliseconds())
-	p.field("raft_clock_offset_ms", s.ClockOffset.Milliseconds())
-	p.field("raft_log_time_ahead_ms", s.LogAhead.Milliseconds())
+	p.field("raft_clock_offset_ms", s.ClockOffsetMs)
+	p.field("raft_log_time_ahead_ms", s.LogAheadMs)
 	p.field("raft_voters", s.Config.Count(raft.Voter))
 	for i, m := range s.Config.Members {
 		p.field(fmt.Sprintf("raft_member%d", i), fmt.Sprintf("id=%s,role=%s,addr=%s", m.ID, m.Role, m.Addr))
@@ -93,7 +93,7 @@ func infoRaft(p *page) {
 }
 
 // RaftRole returns the role as INFO and the status page show it.
-func RaftRole(s *raft.Status) string {
+func RaftRole(s *replica.Status) string {
 	switch {
 	case s.Learner:
 		return "learner"

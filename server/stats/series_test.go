@@ -14,8 +14,8 @@ import (
 	"redoubt/internal/tlsconf"
 	"redoubt/metrics"
 	"redoubt/raft"
-	"redoubt/replica"
 	"redoubt/replica/changes"
+	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 )
 
@@ -31,7 +31,7 @@ func full() (*Figures, Process) {
 	s := &f.Node
 	s.Role, s.Leader, s.LastIndex, s.LastSnapshot = raft.Leader, "n1", 100, time.UnixMilli(1_700_000_000_500)
 	s.Elections.Won, s.Elections.Lost, s.Elections.PreVoteLost = 1, 2, 3
-	s.Problems = replica.Problems{{Name: "disk_full"}}
+	s.Problems = machine.Problems{{Name: "disk_full"}}
 	s.Peers = []raft.PeerStatus{{ID: "n2", Match: 99}, {ID: "n3", Match: 120}}
 	s.Links = []peer.PeerState{{ID: "n2", Up: true}, {ID: "n3"}}
 	s.Store.Databases = []fsm.DatabaseStats{{DB: 0, Keys: 7, Expires: 2}, {DB: 9, Keys: 1}}

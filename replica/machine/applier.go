@@ -1,0 +1,365 @@
+package machine
+
+import (
+	"fmt"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+)
+
+// Applier owns the keyspace. It applies committed entries and answers reads, in the order in which
+// it gets them, and reports through its hooks. It has no clock, goroutine or file, so tests and the
+// simulator can drive it.
+type Applier struct {
+	// MaxReadSteps limits the work of a batch of reads before it becomes a long read, see
+	// fsm.TryReadBatch.
+	MaxReadSteps int
+	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
+	KeepsReplies bool
+
+	boot        uint64
+	store       *fsm.Store
+	index, term uint64 // of the newest applied entry, also if it changed no data
+	hooks       ApplierHooks
+	reply       []byte             // replies to the newest entry of another node
+	snapshot    *fsm.Store         // the view that is being written to a file, or nil
+	members     raft.Configuration // at index
+	seed        uint64
+	history     string
+	reading     *fsm.Store               // the view of the long read that runs, or nil
+	long        []*Batch                 // long reads that have not started
+	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
+	unanswered  []uint64                 // see Applied
+
+	checkpoints   checkpoints
+	compared      int
+	contradicted  uint64 // see Applied
+	contradiction error
+}
+
+// ApplierHooks are called by the goroutine that calls the Applier.
+type ApplierHooks struct {
+	// Applied is called after a round that has changed the state.
+	Applied func(Applied)
+	// Answered is called for a batch of this node that was in the log, before its client gets the
+	// reply.
+	Answered func(*Batch)
+	// Load reads the keyspace from an installed snapshot.
+	Load func(raft.SnapshotMeta) (*fsm.Store, error)
+	// Start begins to write a view to a snapshot file. run is the number of the attempt. When the
+	// file is written, the view must come back in a Round as EndView. Drop cancels the attempt.
+	Start func(run uint64, meta raft.SnapshotMeta, view *fsm.Store)
+	Drop  func()
+	// Failed is called for a panic in a command, also by the goroutine of a long read. It may be nil.
+	Failed func(fsm.Failure)
+	// History is called with a new history id, before any reply depends on it. It may be nil.
+	History func(id string)
+	// Beside runs a read in another goroutine, and passes its result to a Round.
+	Beside func(read func() ApplyItem)
+}
+
+// Applied describes the state after a round.
+type Applied struct {
+	Index       uint64
+	Hash        uint64
+	Level       uint64 // of commands
+	DateMs      int64  // see fsm.Store.Date
+	DateIndex   uint64 // the newest entry with a time
+	AheadMs     int64  // see fsm.Store.AheadMs
+	ExpiryMs    int64  // date at which the next key expires, 0 = none
+	Import      fsm.ImportStats
+	MemoryBytes int64
+	// MemoryIsFull and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
+	MemoryIsFull     bool
+	MaxMemoryOfNodes int64
+	checkpoints      checkpoints
+	contradicted     uint64 // newest index at which the log has another hash than the state had
+	// WaitingNodes has the Origin.Boot of each process whose clients wait in blocking commands.
+	WaitingNodes []uint64
+	// Unanswered has the waiters of this node whose clients already got an answer, such as a
+	// timeout. They must be removed from the state.
+	Unanswered []uint64
+	Stats      fsm.Stats // only for StateRequest
+}
+
+// NewApplier returns an applier for store, which has the state of the snapshot at. boot is that of the
+// machine.
+func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks ApplierHooks) *Applier {
+	if hooks.Failed == nil {
+		hooks.Failed = func(fsm.Failure) {}
+	}
+	store.OnFailure(hooks.Failed)
+	return &Applier{
+		MaxReadSteps: fsm.MaxReadSteps,
+		boot:         boot,
+		store:        store,
+		index:        at.Index,
+		term:         at.Term,
+		members:      at.Config,
+		hooks:        hooks,
+		waiting:      map[uint64]func(*Served){},
+	}
+}
+
+// Store returns the keyspace. The caller must not change it.
+func (a *Applier) Store() *fsm.Store { return a.store }
+
+// Index returns the index of the newest applied entry.
+func (a *Applier) Index() uint64 { return a.index }
+
+// Term returns the term of that entry.
+func (a *Applier) Term() uint64 { return a.term }
+
+// Members returns the members at that entry.
+func (a *Applier) Members() raft.Configuration { return a.members }
+
+// Compared returns how many hashes in the log were compared with the state's, and are equal.
+func (a *Applier) Compared() int { return a.compared }
+
+// Reply returns the replies to the newest entry of another node, if KeepsReplies is set. It is
+// valid until the next Round.
+func (a *Applier) Reply() []byte { return a.reply }
+
+// Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
+// or the log needs a newer version.
+func (a *Applier) Round(items []ApplyItem) error {
+	moved := false
+	for i, item := range items {
+		a.warmEntries(items, i)
+		var err error
+		switch it := item.(type) {
+		case *ApplyEntry:
+			moved, err = true, a.entry(it.Entry, it.Batch)
+		case *ConfirmedReads:
+			for i, b := range it.Batches {
+				a.warmReads(it.Batches, i)
+				a.read(b)
+			}
+		case LocalRead:
+			a.read(it.Batch)
+		case EndView:
+			a.endView(it.View)
+		case StateRequest:
+			st := a.state()
+			st.Stats = a.store.Stats()
+			it <- st
+		case BeginSnapshot:
+			a.DropSnapshot()
+			a.snapshot = a.store.View()
+			a.hooks.Start(it.Run, it.Meta, a.snapshot)
+		case InstallSnapshot:
+			moved, err = true, a.install(it.Meta)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if moved {
+		a.hooks.Applied(a.state())
+		a.unanswered = nil
+	}
+	return nil
+}
+
+// Replay applies entries for which no client waits. It calls no hook but Failed and History.
+func (a *Applier) Replay(entries ...raft.Entry) error {
+	for _, e := range entries {
+		if err := a.entry(e, nil); err != nil {
+			return err
+		}
+	}
+	a.unanswered = nil
+	return nil
+}
+
+func (a *Applier) install(meta raft.SnapshotMeta) error {
+	a.DropSnapshot()
+	store, err := a.hooks.Load(meta)
+	if err != nil {
+		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
+	}
+	store.OnFailure(a.hooks.Failed)
+	a.store, a.index, a.term = store, meta.Index, meta.Term
+	a.members, a.checkpoints, a.contradicted = meta.Config, nil, 0
+	a.waitingAnew()
+	a.history = ""
+	a.noteHistory()
+	return nil
+}
+
+func (a *Applier) state() Applied {
+	st := Applied{Index: a.index, Hash: a.store.Hash(), Level: a.store.Level(), checkpoints: a.checkpoints, contradicted: a.contradicted,
+		DateMs: a.store.Date(), DateIndex: a.store.Index(), AheadMs: a.store.AheadMs(), Import: a.store.Import(),
+		MemoryBytes: a.store.MemoryBytes(), MemoryIsFull: a.store.MemoryIsFull(), MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
+		WaitingNodes: a.store.WaitingNodes(nil), Unanswered: a.unanswered}
+	if ms, ok := a.store.NextExpiry(); ok {
+		st.ExpiryMs = max(1, ms-st.AheadMs)
+	}
+	return st
+}
+
+func (a *Applier) entry(e raft.Entry, b *Batch) error {
+	a.index, a.term = e.Index, e.Term
+	defer func(beforeMs int64) {
+		if e.Index%checkpointEntries == 0 || a.store.Now()/checkpointMs != beforeMs/checkpointMs {
+			a.checkpoints = a.checkpoints.with(Checkpoint{e.Index, a.store.Hash()})
+		}
+	}(a.store.Now())
+	if e.Type == raft.EntryConfig {
+		var err error
+		a.members, err = raft.DecodeConfiguration(e.Data)
+		return err
+	}
+	if e.Type != raft.EntryCommand {
+		return nil
+	}
+	if claim, ok := decodeCheckpoint(e.Data); ok {
+		a.compare(claim)
+		return nil
+	}
+	if level, ok := fsm.EntryLevel(e.Data); ok {
+		return a.store.RaiseLevel(level)
+	}
+	if b != nil {
+		a.answer(e, b)
+		a.wake()
+		return nil
+	}
+	if cap(a.reply) > maxScratchBytes {
+		a.reply = nil
+	}
+	if a.KeepsReplies {
+		a.reply = a.store.Apply(e.Index, e.Data, a.reply[:0])
+	} else {
+		a.reply = a.store.Replay(e.Index, e.Data, a.reply)
+	}
+	a.noteHistory()
+	a.waitsLate(e.Data)
+	a.wake()
+	return nil
+}
+
+// answer applies the entry of a batch of this node.
+func (a *Applier) answer(e raft.Entry, b *Batch) {
+	a.store.Time(b.Stopwatch)
+	b.Reply = a.store.ApplyBatch(e.Index, e.Data, b.Commands, b.Reply)
+	a.store.Time(nil)
+	a.noteHistory()
+	if text := a.store.Refusal(); text != "" {
+		b.Fail(text)
+		return
+	}
+	b.Index, b.ScriptSteps = e.Index, a.store.ScriptSteps()
+	if len(b.Commands) > 0 { // otherwise it is a piece
+		a.hooks.Answered(b)
+		a.waits(b)
+	}
+	b.finish()
+}
+
+func (a *Applier) noteHistory() {
+	if a.history == "" && a.hooks.History != nil {
+		a.history = a.store.History()
+		a.hooks.History(a.history)
+	}
+}
+
+// maxScratchBytes is the largest reply buffer that is kept for the next entry.
+const maxScratchBytes = 1 << 20
+
+// DropSnapshot cancels a running snapshot. Its state was replaced, or the node stops.
+func (a *Applier) DropSnapshot() {
+	if a.snapshot != nil {
+		a.hooks.Drop()
+		a.snapshot = nil
+	}
+}
+
+// endView releases a view that a snapshot or a long read has used.
+func (a *Applier) endView(view *fsm.Store) {
+	a.store.EndView(view)
+	switch view {
+	case a.snapshot:
+		a.snapshot = nil
+	case a.reading:
+		a.reading = nil
+		a.nextLongRead()
+	}
+}
+
+// ApplyItem is one task of the applier: one of the types in this file. Those that each command causes
+// are or hold only a pointer, so that the interface allocates nothing.
+type ApplyItem interface{ isApplyItem() }
+
+// ApplyEntry applies a committed entry.
+type ApplyEntry struct {
+	Entry raft.Entry
+	Batch *Batch // the batch of this node that the entry came from, or nil
+}
+
+// ConfirmedReads answers read-only batches that have shared a read index.
+type ConfirmedReads struct {
+	Batches    []*Batch
+	needsClock bool
+	index      uint64 // the applier gets them after this entry
+	ByLease    bool   // the leader has asked nobody
+}
+
+// LocalRead answers a read-only batch that needs no leader.
+type LocalRead struct{ Batch *Batch }
+
+// BeginSnapshot begins a snapshot of the current state.
+type BeginSnapshot struct {
+	Meta raft.SnapshotMeta
+	Run  uint64 // number of the attempt
+}
+
+// InstallSnapshot replaces the state by a snapshot of the leader.
+type InstallSnapshot struct{ Meta raft.SnapshotMeta }
+
+// EndView releases the view of a snapshot or a long read.
+type EndView struct{ View *fsm.Store }
+
+// StateRequest receives the state, with its statistics.
+type StateRequest chan<- Applied
+
+func (*ApplyEntry) isApplyItem()     {}
+func (*ConfirmedReads) isApplyItem() {}
+func (LocalRead) isApplyItem()       {}
+func (BeginSnapshot) isApplyItem()   {}
+func (InstallSnapshot) isApplyItem() {}
+func (EndView) isApplyItem()         {}
+func (StateRequest) isApplyItem()    {}
+
+// A round often has many batches of one command. Each would wait for the memory of its key. So the
+// applier lets the store load several keys together. No result depends on that.
+
+// warmEntries is called before item i of a round.
+func (a *Applier) warmEntries(items []ApplyItem, i int) {
+	if next := toWarm(a.store, items, i); next != nil {
+		for _, item := range next {
+			if it, ok := item.(*ApplyEntry); ok {
+				a.store.ForeseeEntry(it.Entry.Data)
+			}
+		}
+		a.store.Warm()
+	}
+}
+
+// warmReads is called before batch i.
+func (a *Applier) warmReads(batches []*Batch, i int) {
+	if next := toWarm(a.store, batches, i); next != nil {
+		for _, b := range next {
+			a.store.Foresee(b.Commands)
+		}
+		a.store.Warm()
+	}
+}
+
+// toWarm returns the group that begins at position i, or nil if there is none or warming gains nothing.
+func toWarm[T any](store *fsm.Store, all []T, i int) []T {
+	if i%fsm.WarmBatches != 0 || i == len(all)-1 || !store.NeedsWarming() {
+		return nil
+	}
+	return all[i:min(i+fsm.WarmBatches, len(all))]
+}

@@ -1,0 +1,200 @@
+package machine
+
+import (
+	"fmt"
+
+	"redoubt/fsm"
+	"redoubt/internal/bigbytes"
+	"redoubt/raft"
+	"redoubt/resp"
+)
+
+// Batch has the commands of one pipeline, in order, and their replies. Each connection has one
+// batch and reuses it.
+//
+// The connection fills Commands and calls Node.Execute. Until Execute returns, the batch and all
+// its data belong to the node.
+type Batch struct {
+	Commands []fsm.Command
+	// Long is an argument of Commands that may become a part of the entry, see fsm.NewEntry. It may be
+	// nil. The log keeps this argument after Execute, so the caller must never change it.
+	Long *bigbytes.Padded
+	// Reads is the consistency of a batch without writes.
+	Reads Consistency
+	// MaxReplyBytes limits the replies of a batch without writes; 0 = fsm.MaxReplyBytes. Longer
+	// replies are cut.
+	MaxReplyBytes int
+	// Wake is called when the client of a blocking command should send the command again, with its
+	// Wait.Since. If it gets a Served, it may use that reply instead. Wake must not block.
+	Wake func(*Served)
+	// IsAbandoned reports whether the connection was closed. A long write then ends before its next
+	// piece, so that it does not overwrite newer data much later. It may be nil, and must not block.
+	IsAbandoned func() bool
+	// Waiter is set if the connection is in an event loop. It must not change.
+	Waiter Waiter
+	// Wait is set if the last command is blocked and has no reply yet. It is valid after Execute.
+	Wait *fsm.Wait
+	// View, if set, gets the state instead of Commands, which must be one read. It runs in its own
+	// goroutine, so it may take long. Only the caller of Execute waits for it.
+	View func(*fsm.Store)
+	// OnlyLog says that the batch reads no keys. So it is also answered while the state is in doubt.
+	OnlyLog bool
+	// Stopwatch finds slow commands. It may be nil.
+	Stopwatch *fsm.Stopwatch
+	// Reply has the replies to all Commands, in order. It is valid after Execute.
+	Reply []byte
+	// Index is the log index of the entry with the writes, or 0. It is valid after Execute. For View,
+	// Index and Term are those of the newest entry in the state.
+	Index, Term uint64
+	// Members has the members at Index. It is set only for View.
+	Members raft.Configuration
+	// Began and Committed are the node's notes for its metrics: when the batch arrived, and when its
+	// entry was committed. They count from the start of the process.
+	Began, Committed Micros
+	// ScriptSteps is how many steps of script-max-steps the scripts of that entry took. It is valid
+	// after Execute.
+	ScriptSteps int64
+
+	entry      []byte     // the writes, encoded as a log entry; nil when there are none
+	copying    *EntryCopy // of entry, for the next proposal
+	needsClock bool
+	seq        uint64 // number of the batch in this process
+	deadlineMs int64
+	proposed   bool   // a leader may have appended these bytes of entry in term
+	term       uint64 // of the leader it was proposed to
+	refused    string // the error reply if the batch was not executed, or ""
+	unknown    bool   // the client got -UNCERTAIN
+	busy       bool   // the leader refused the last attempt
+	done       chan struct{}
+}
+
+// Waiter lets a connection in an event loop wait for its batch, while the loop serves others. The loop
+// must call Node.Work after Await and after Nudge. When the node has stopped, it must end every Await.
+type Waiter interface {
+	// Await returns after Resume, or earlier.
+	Await()
+	// Resume and Nudge are called by any goroutine. They must not block.
+	Resume()
+	Nudge()
+}
+
+// NewBatch returns an empty batch.
+func NewBatch() *Batch { return &Batch{done: make(chan struct{}, 1)} }
+
+// Reset prepares the batch for the next pipeline and keeps its buffers.
+func (b *Batch) Reset() {
+	clear(b.Commands) // release the arguments
+	b.Commands = b.Commands[:0]
+	b.Reply, b.Long, b.copying = b.Reply[:0], nil, nil
+	b.Reads, b.Wait = ReadsAsConfigured, nil
+	b.Index, b.Term, b.ScriptSteps = 0, 0, 0
+	b.entry, b.needsClock = nil, false
+	b.proposed, b.term = false, 0
+	b.refused, b.unknown, b.busy = "", false, false
+}
+
+// Consistency says how new the state must be that a read sees.
+type Consistency uint8
+
+const (
+	// ReadsAsConfigured uses the consistency that Config.LocalReads sets.
+	ReadsAsConfigured Consistency = iota
+	// ReadsLinearizable see every write that was answered before the read began.
+	ReadsLinearizable
+	// ReadsLocal see the state of this node, however old it is. They need no leader.
+	ReadsLocal
+)
+
+// Answered reports whether the batch has its replies. It returns true only once.
+func (b *Batch) Answered() bool {
+	select {
+	case <-b.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// Done returns a channel that receives a value when the batch has its replies. It is the blocking form
+// of Answered.
+func (b *Batch) Done() <-chan struct{} { return b.done }
+
+// HasWrites reports whether the batch needs a log entry. It is valid after Prepare.
+func (b *Batch) HasWrites() bool { return b.entry != nil }
+
+// Failure says why a batch has errors instead of the replies of its commands.
+type Failure struct {
+	Refusal     string // the error reply if the batch was certainly not executed, or ""
+	IsUncertain bool   // the client got -UNCERTAIN
+	WasBusy     bool   // the leader refused the last attempt
+	Term        uint64 // of the leader that got the last proposal
+}
+
+// Failure returns the failure of an answered batch. ok is false if the batch was executed.
+func (b *Batch) Failure() (f Failure, ok bool) {
+	return Failure{b.refused, b.unknown, b.busy, b.term}, b.refused != "" || b.unknown
+}
+
+// Origin identifies the entry with the writes. It is zero without writes, and changes if the writes
+// are proposed again.
+func (b *Batch) Origin() fsm.Origin {
+	o, _ := fsm.EntryOrigin(b.entry)
+	return o
+}
+
+// Prepare encodes the writes. It runs before the turn, because others wait for the turn.
+func (b *Batch) Prepare() {
+	writes := false
+	for i := range b.Commands {
+		if b.Commands[i].Class() == fsm.Write {
+			writes = true
+		}
+		b.needsClock = b.needsClock || b.Commands[i].NeedsClock()
+	}
+	if writes {
+		b.entry = fsm.NewEntry(b.Commands, b.Long)
+	}
+}
+
+// Fail answers all commands that need the keyspace with an error. The caller must be certain that
+// the batch is never executed.
+func (b *Batch) Fail(text string) {
+	b.refused = text
+	for i := range b.Commands {
+		if c := &b.Commands[i]; c.Class() == fsm.Session {
+			b.Reply = append(b.Reply, c.Literal...)
+		} else if c.MayHaveRun() {
+			b.Reply = resp.AppendError(b.Reply, resp.Uncertain("the node could not end the wait"))
+		} else {
+			b.Reply = resp.AppendError(b.Reply, text)
+		}
+	}
+	b.finish()
+}
+
+// uncertain answers a batch whose entry may still be committed. Its reads were not executed.
+func (b *Batch) uncertain(why string) {
+	b.unknown = true
+	for i := range b.Commands {
+		switch c := &b.Commands[i]; c.Class() {
+		case fsm.Session:
+			b.Reply = append(b.Reply, c.Literal...)
+		case fsm.Read:
+			b.Reply = resp.AppendError(b.Reply, resp.ErrTryAgain)
+		default:
+			b.Reply = resp.AppendError(b.Reply, resp.Uncertain(why))
+		}
+	}
+	b.finish()
+}
+
+func (b *Batch) finish() {
+	select {
+	case b.done <- struct{}{}:
+		if b.Waiter != nil {
+			b.Waiter.Resume()
+		}
+	default: // the connection may already reuse the batch
+		panic(fmt.Sprintf("replica: a batch of %d commands is answered twice, now with %.100q", len(b.Commands), b.Reply))
+	}
+}

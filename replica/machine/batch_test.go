@@ -1,0 +1,101 @@
+package machine
+
+import (
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// A connection reuses one batch. The batch must not keep the arguments of the last pipeline in
+// memory, because they may be large.
+func TestResetReleasesTheArguments(t *testing.T) {
+	b := batchOf("SET a 1", "SET b 2")
+	b.Reset()
+	for _, c := range b.Commands[:2] {
+		if c.Args != nil {
+			t.Errorf("%q is kept", c.Args)
+		}
+	}
+}
+
+// After the reply, the batch belongs to its connection again.
+func TestBatchIsAnsweredOnce(t *testing.T) {
+	b := batchOf("INCR k")
+	b.finish()
+	defer func() {
+		if recover() == nil {
+			t.Error("a second answer goes unnoticed")
+		}
+	}()
+	b.finish()
+}
+
+// The node learns of a change before the client gets the reply, so a client can rely on what the
+// node knows.
+func TestAnsweredComesBeforeTheReply(t *testing.T) {
+	b := batchOf("INCR k")
+	heard := false
+	var a *Applier
+	a = NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{
+		Applied: func(Applied) {},
+		Answered: func(answered *Batch) {
+			heard = answered == b && !b.Answered() && a.Store().MemoryBytes() > 0
+		},
+	})
+	entry := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: b.entry}
+	if err := a.Round([]ApplyItem{&ApplyEntry{Entry: entry, Batch: b}}); err != nil {
+		t.Fatal(err)
+	}
+	if !heard || !b.Answered() {
+		t.Error("the batch was given back first")
+	}
+}
+
+// Writes that arrive during a round are appended when it is over, also those of a follower.
+func TestWritesWaitForTheRound(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	_, term := m.Core.Leader()
+	want := func(when string, entries int) {
+		t.Helper()
+		got := 0
+		for _, w := range rest(m).Writes {
+			got += len(w.Entries)
+		}
+		if got != entries {
+			t.Fatalf("%s, %d entries are appended, want %d", when, got, entries)
+		}
+	}
+	m.Submit(batchOf("SET a 1"))
+	want("without a round", 1)
+
+	m.Submit(batchOf("SET b 1"))
+	entry := batchOf("SET c 1").entry
+	fsm.SetOrigin(entry, fsm.Origin{Boot: 7, Seq: 1})
+	deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{entry}}})
+	want("during the round", 0)
+
+	hear(m, "n2", term, raft.Message{Type: raft.MsgAppendReply, Index: m.Core.Status().LastIndex})
+	want("after the round", 2)
+}
+
+func TestTimeoutOfAWriteIgnoresTheWallClock(t *testing.T) {
+	for _, jumpMs := range []int64{-900, 0, 3_600_000} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.NowMs = 1000
+		lead(t, m)
+		b := batchOf("SET a 1")
+		m.Submit(b)
+		rest(m)
+		m.NowMs += jumpMs
+		for _, upMs := range []int64{m.limits.TimeoutMs - 1, m.limits.TimeoutMs} {
+			m.UpMicros = 1000 * upMs
+			m.expire()
+			if want := upMs == m.limits.TimeoutMs; b.Answered() != want {
+				t.Errorf("the clock jumps by %d ms: after %d ms, answered is %v", jumpMs, upMs, b.Answered())
+			}
+		}
+	}
+}

@@ -1,0 +1,196 @@
+package machine
+
+import (
+	"maps"
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// waiters has what the machine knows about clients in blocking commands. The clients wait in the
+// state (see package fsm). If a client disconnects, its node writes an entry that removes it. If a
+// node fails, the leader does this for all its clients.
+type waiters struct {
+	nodes []uint64          // the boot number of each process with waiting clients
+	heard map[uint64]int64  // on the leader: when each process sent its last message, in upMs
+	gone  map[uint64]*Batch // disconnected clients by Waiting.Since, until the state has removed them
+	// later has the commands of gone that got no answer in time, and those of Replied. retry sends all of
+	// them in one entry. With one entry for each, a cluster that is slow would get more entries than it
+	// can commit, for ever.
+	later []fsm.Command
+	retry *Batch
+	// mayWaitUntilMs is the deadline of the newest blocking command. Until then its client may wait
+	// although nodes does not say so yet.
+	mayWaitUntilMs int64
+}
+
+// GiveUp reports that a client has disconnected that waits since this index.
+func (m *Machine) GiveUp(since uint64) {
+	m.waiters.gone[since] = m.submitGone([]fsm.Command{{Gone: &fsm.Gone{Since: since}}})
+}
+
+// Replied reports that a client has got the reply of a Served. Its waiter is removed with the next
+// tick. An entry at once would begin a round, and the client's next command would wait for its end.
+func (m *Machine) Replied(since uint64) {
+	m.waiters.later = append(m.waiters.later, fsm.Command{Gone: &fsm.Gone{Since: since}})
+}
+
+func (m *Machine) submitGone(commands []fsm.Command) *Batch {
+	b := NewBatch()
+	b.Commands = commands
+	b.Prepare()
+	m.Submit(b)
+	return b
+}
+
+// retryGone submits again what was not committed in time, for example because there was no leader.
+func (m *Machine) retryGone() {
+	w := &m.waiters
+	isAnswered := func(b *Batch) bool {
+		if !b.Answered() {
+			return false
+		}
+		if b.Index == 0 {
+			w.later = append(w.later, b.Commands...)
+		}
+		return true
+	}
+	for _, since := range sortedKeys(w.gone) {
+		if isAnswered(w.gone[since]) {
+			delete(w.gone, since)
+		}
+	}
+	if w.retry != nil && isAnswered(w.retry) {
+		w.retry = nil
+	}
+	if w.retry == nil && len(w.later) > 0 {
+		w.retry, w.later = m.submitGone(w.later), nil
+	}
+}
+
+// submitted records a batch that ends with a blocking command.
+func (w *waiters) submitted(b *Batch) {
+	if n := len(b.Commands); n > 0 && b.Commands[n-1].Waiting != nil {
+		w.mayWaitUntilMs = b.deadlineMs
+	}
+}
+
+// waitingBoot returns this process's boot number if clients of it may wait. Each message contains it.
+func (m *Machine) waitingBoot() uint64 {
+	if slices.Contains(m.waiters.nodes, m.boot) || m.upMs() < m.waiters.mayWaitUntilMs || m.HearsChanges {
+		return m.boot
+	}
+	return 0
+}
+
+// heardWaiting records whether clients of the sender wait. Then it needs each commit at once. Otherwise
+// it would learn of a push at another node only with the next heartbeat.
+func (m *Machine) heardWaiting(msg *peer.Message) {
+	if msg.Type == raft.MsgAppendReply {
+		m.Core.SetEager(msg.From, msg.Waiting != 0)
+	}
+	if msg.Waiting != 0 {
+		m.waiters.heard[msg.Waiting] = m.upMs()
+	}
+}
+
+func (m *Machine) tickWaiters() {
+	w := &m.waiters
+	if len(w.nodes)+len(w.heard)+len(w.gone)+len(w.later) == 0 && w.retry == nil {
+		return
+	}
+	m.retryGone()
+	// The time without a message counts from when the clients began to wait or this node became the leader.
+	maps.DeleteFunc(w.heard, func(boot uint64, _ int64) bool { return !m.Leads() || !slices.Contains(w.nodes, boot) })
+	if !m.Leads() {
+		return
+	}
+	for _, boot := range w.nodes {
+		heardMs, known := w.heard[boot]
+		switch {
+		case boot == m.boot:
+		case !known:
+			w.heard[boot] = m.upMs()
+		case m.expiredMs()-heardMs > m.limits.TimeoutMs:
+			if _, err := m.append(fsm.AppendEntry(nil, []fsm.Command{{Gone: &fsm.Gone{Boot: boot}}})); err == nil {
+				w.heard[boot] = m.upMs()
+			}
+		}
+	}
+}
+
+// This file handles batches whose last command is blocked, see fsm.Waiting.
+
+// Served is the final reply to a blocking command, see fsm.Store.FinalReply. A connection that uses
+// it must call Node.Replied.
+type Served struct {
+	Since uint64 // see fsm.Waiting
+	Index uint64 // of the entry that has served the client
+	Reply []byte // belongs to the state; do not change it
+}
+
+// waits records whether the last command of a batch is blocked.
+func (a *Applier) waits(b *Batch) {
+	if last := b.Commands[len(b.Commands)-1].Waiting; last != nil {
+		delete(a.waiting, last.Since)
+	}
+	b.Wait = waitOf(b, a.store)
+	if b.Wait != nil {
+		a.waiting[b.Wait.Since] = b.Wake
+	}
+}
+
+// waitOf returns how the last command of a batch waits, or nil. The store must have executed the
+// batch just before.
+func waitOf(b *Batch, store *fsm.Store) *fsm.Wait {
+	if len(b.Commands) == 0 || b.Commands[len(b.Commands)-1].Waiting == nil {
+		return nil
+	}
+	return store.Wait()
+}
+
+// waitsLate records a client of this node that waits in the state although it already got an
+// answer, because its timeout had ended.
+func (a *Applier) waitsLate(entry []byte) {
+	if w := a.store.Wait(); w != nil {
+		if o, _ := fsm.EntryOrigin(entry); o.Boot == a.boot {
+			a.unanswered = append(a.unanswered, w.Since)
+		}
+	}
+}
+
+// wake wakes clients of this node whose reply is ready.
+func (a *Applier) wake() {
+	for _, since := range a.store.Woken() {
+		if wake := a.waiting[since]; wake != nil {
+			delete(a.waiting, since)
+			wake(a.served(since))
+		}
+	}
+}
+
+// served returns nil if the client must send its command again.
+func (a *Applier) served(since uint64) *Served {
+	reply := a.store.FinalReply(since)
+	if reply == nil {
+		return nil
+	}
+	return &Served{Since: since, Index: a.index, Reply: reply}
+}
+
+// waitingAnew is called when a snapshot has replaced the state. All waiting clients of this node
+// send their commands again. The snapshot may contain other waiters of this node whose clients
+// already got an answer. These are added to unanswered.
+func (a *Applier) waitingAnew() {
+	for _, since := range a.store.WaitingSince(a.boot) {
+		if a.waiting[since] == nil {
+			a.unanswered = append(a.unanswered, since)
+		}
+	}
+	for _, since := range slices.Sorted(maps.Keys(a.waiting)) {
+		a.waiting[since](nil)
+	}
+	clear(a.waiting)
+}

@@ -1,0 +1,58 @@
+package machine
+
+import (
+	"errors"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+)
+
+// The applier notices a hash in the log that is not its own, and continues.
+func TestHashInTheLog(t *testing.T) {
+	for _, tc := range []struct {
+		name    string
+		claim   func(own uint64) Checkpoint
+		differs bool
+	}{
+		{"equal", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries, own} }, false},
+		{"different", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries, own + 1} }, true},
+		{"of an index without a checkpoint", func(own uint64) Checkpoint { return Checkpoint{checkpointEntries - 1, own + 1} }, false},
+		{"from before this node started", func(own uint64) Checkpoint { return Checkpoint{5 * checkpointEntries, own + 1} }, false},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
+			var items []ApplyItem
+			for i := uint64(1); i <= checkpointEntries; i++ {
+				items = append(items, &ApplyEntry{Entry: raft.Entry{Index: i, Term: 1, Type: raft.EntryCommand, Data: fsm.AppendEntry(nil, nil)}})
+			}
+			if err := a.Round(items); err != nil {
+				t.Fatal(err)
+			}
+			claim := tc.claim(a.store.Hash())
+			err := a.Round([]ApplyItem{&ApplyEntry{Entry: raft.Entry{Index: checkpointEntries + 1, Term: 1, Type: raft.EntryCommand, Data: claim.entry()}}})
+			if err != nil || errors.Is(a.Contradiction(), ErrDiverged) != tc.differs || (a.state().contradicted > 0) != tc.differs {
+				t.Fatalf("err = %v, contradiction = %v, want one: %v", err, a.Contradiction(), tc.differs)
+			}
+		})
+	}
+}
+
+// TestGoldenEntries pins the entries that are not commands, see docs/FORMATS.md.
+func TestGoldenEntries(t *testing.T) {
+	checkpoint := Checkpoint{index: 256, hash: 0x0102030405060708}
+	const golden = "\xc0\x00\x01\x00\x00\x00\x00\x00\x00\x08\x07\x06\x05\x04\x03\x02\x01"
+	if got := string(checkpoint.entry()); got != golden {
+		t.Errorf("a checkpoint is %q, want %q", got, golden)
+	}
+	if got, ok := decodeCheckpoint([]byte(golden)); got != checkpoint || !ok {
+		t.Errorf("%q is read as %+v, %t", golden, got, ok)
+	}
+	const level = "\xc1\x02\x00\x00\x00\x00\x00\x00\x00"
+	if got := string(fsm.LevelEntry(2)); got != level {
+		t.Errorf("an entry that raises the level is %q, want %q", got, level)
+	}
+	if got, ok := fsm.EntryLevel([]byte(level)); got != 2 || !ok {
+		t.Errorf("%q raises the level to %d, %t", level, got, ok)
+	}
+}

@@ -1,0 +1,40 @@
+package machine
+
+import (
+	"testing"
+
+	"redoubt/resp"
+)
+
+func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
+	for _, test := range []struct {
+		free, ballast, minFree uint64
+		reply                  string
+	}{
+		{100 << 20, 0, 100 << 30, ""},
+		{0, 16 << 20, 128 << 20, ""},
+		{1 << 20, 0, 128 << 20, "-" + resp.ErrMisconfHere + "\r\n"},
+	} {
+		f, b := newTimedFollower(), batchOf("SET k 1")
+		f.run(100)
+		f.BallastBytes = test.ballast
+		f.Disk(test.free, test.minFree)
+		f.Submit(b)
+		f.run(10)
+		if string(b.Reply) != test.reply || b.proposed != (test.reply == "") || f.Ready() {
+			t.Errorf("%+v: reply %q, forwarded %v, ready %v", test, b.Reply, b.proposed, f.Ready())
+		}
+	}
+}
+
+func TestWritesAreRefusedWhileTheLogWaitsForRoom(t *testing.T) {
+	n, b := newAlone(t), batchOf("SET k 2")
+	n.Submit(batchOf("SET k 1"))
+	n.Flush() // this write never ends
+	n.Disk(0, 1<<20)
+	n.Submit(b)
+	n.Flush()
+	if string(b.Reply) != "-"+resp.ErrMisconf+"\r\n" {
+		t.Errorf("SET replied %q", b.Reply)
+	}
+}

@@ -1,0 +1,45 @@
+// Package machine has the rules of one member around the Raft core: what happens after a batch, a
+// message, a tick, a finished write or an applied entry. It is pure: no clock, no I/O, no goroutine.
+// Events go in, effects come out, and it never waits. Package replica and the simulator drive it.
+//
+//	machine.go     a turn: Submit, Receive, Tick, Flush
+//	batch.go       the commands of one pipeline, and their outcome
+//	round.go       writes that share an fsync
+//	forward.go     a follower passes its writes to the leader
+//	long_write.go  an entry that goes through the log in pieces
+//	read.go        a read waits for its read index, on the leader and on a follower
+//	applier.go     executes entries and reads; long_read.go and blocking.go belong to it
+//	snapshot.go    when a snapshot is due, and how far the log is compacted
+//	members.go     requests to change the members
+//	hashes.go      nodes compare their states; checkpoint.go has the format
+//	admission.go   messages that a node ignores; stale.go finds old copies of a data directory
+//	readiness.go   whether the node answers clients in time
+//	timing.go      timeouts that adapt to a slow machine
+//
+// The other files each watch one thing: clock, disk, memory limit, command level, import-mode.
+//
+// # One outcome for each batch
+//
+// The writes of a batch form one log entry. The entry has an origin: a random number of the process
+// (boot) and a sequence number of the batch. The node that received the batch recognises the entry
+// when it applies it, and answers the client. This works on the leader and on a follower that has
+// forwarded the entry. So no reply crosses the network.
+//
+// A proposal belongs to the term of the leader that received it. The terms in a log never decrease.
+// So when an entry of a later term is applied, and ours was not, ours will never be. The batch was
+// certainly not executed, and the node proposes it again to the new leader. The client does not notice.
+// The same happens to a proposal that a broken connection has lost (forward.go).
+//
+// The client gets -UNCERTAIN only if its timeout ends before the outcome is known, if a snapshot that
+// may contain the entry replaces the state, or if the node stops.
+//
+// A long entry goes through the log in pieces (long_write.go). Only the last one executes the commands,
+// so these rules decide the outcome of that piece. If an earlier one fails, the batch was not executed.
+//
+// # Time
+//
+// The leader adds its time to every entry, and the keyspace knows no other time. If the clock is
+// behind the log, log time continues with the monotonic clock (clock.go). When a key expires
+// and nobody writes, the leader adds an entry without commands, called a tick. A read waits for such a
+// tick if it could see an expired key or if its reply shows a time.
+package machine

@@ -1,0 +1,179 @@
+package machine
+
+import (
+	"errors"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+	"redoubt/resp"
+)
+
+// A follower sends the writes of its clients to the leader in MsgForward, together with the leader's
+// term. The outcome of a write is known when one of these happens:
+//   - Its entry is committed.
+//   - An entry of a later term is committed, and this one is not. Then it never will be.
+//   - A later proposal of this process is committed, and this one is not. Then it never will be,
+//     because a leader appends the proposals of a process only in the order of their numbers.
+//   - It was certainly not sent, or certainly not appended.
+
+// seen has the newest sequence number that the leader has received in its term, for each process of
+// a follower (its boot number). So a proposal that arrives twice is not appended twice, and not
+// refused after it was appended.
+type seen struct {
+	term  uint64
+	seq   map[uint64]uint64
+	asked map[uint64]uint64 // the same for requests to change the members
+}
+
+// in clears the numbers when a new term begins.
+func (s *seen) in(term uint64) {
+	if s.term != term {
+		s.term = term
+		clear(s.seq)
+		clear(s.asked)
+	}
+}
+
+// losses is what a follower needs to find proposals and refusals that a broken connection has lost.
+type losses struct {
+	committed uint64 // number of the newest committed proposal of this process
+	sentTick  uint64 // when the newest proposal was forwarded
+}
+
+// skipped is called when proposal seq is committed. It proposes the open batches with lower numbers
+// again.
+func (m *Machine) skipped(seq uint64) {
+	for l := &m.losses; l.committed < min(seq, m.seq); {
+		l.committed++
+		if lost := m.pending[l.committed]; lost != nil {
+			delete(m.pending, lost.seq)
+			m.waiting = append(m.waiting, lost)
+		}
+	}
+}
+
+// probeForwards proposes an empty entry if proposals are open and none has followed them for an
+// election timeout. Its commit shows which of them were lost. A second copy of a proposal would not
+// do: it may be large, and the leader ignores it if it has refused the first.
+func (m *Machine) probeForwards() {
+	quiet := len(m.forwards) == 0 && m.ticks-m.losses.sentTick >= uint64(m.Core.ConfiguredElectionTicks())
+	if quiet && len(m.pending) > 0 && m.canPropose() && !m.Leads() {
+		m.seq++
+		probe := fsm.AppendEntry(nil, nil)
+		fsm.SetOrigin(probe, fsm.Origin{Boot: m.boot, Seq: m.seq})
+		m.forwards = append(m.forwards, probe)
+	}
+	if len(m.forwards) > 0 {
+		m.losses.sentTick = m.ticks
+	}
+}
+
+func (m *Machine) sendForwards() {
+	leader, _ := m.Core.Leader()
+	for rest := m.forwards; len(rest) > 0; {
+		n, size := 1, len(rest[0])
+		for n < len(rest) && size+len(rest[n]) <= maxForwardBytes {
+			size += len(rest[n])
+			n++
+		}
+		m.sendInTerm(leader, peer.ReplicaMessage{Type: peer.MsgForward, Data: rest[:n:n]})
+		rest = rest[n:]
+	}
+	m.forwards = nil
+}
+
+// takeBack returns the batches of entries that were certainly not sent.
+func (m *Machine) takeBack(entries [][]byte) (batches []*Batch) {
+	for _, entry := range entries {
+		o, _ := fsm.EntryOrigin(entry)
+		if b := m.pending[o.Seq]; b != nil {
+			delete(m.pending, o.Seq)
+			b.proposed = false
+			batches = append(batches, b)
+		}
+	}
+	return batches
+}
+
+// The leader's reason for a refusal, in the Result of a MsgForwardReply.
+const (
+	refusedForNow   = 0 // not the leader any more, or not able to take more
+	refusedDiskFull = 1
+	refusedDiverged = 2
+)
+
+// forwardRefused handles a proposal that was certainly not appended. The node proposes it again
+// with the next tick. An immediate attempt would probably be refused again.
+func (m *Machine) forwardRefused(msg *peer.ReplicaMessage) {
+	b := m.pending[msg.ID] // each attempt has its own number, unique together with boot
+	if b == nil || msg.Boot != m.boot {
+		return
+	}
+	delete(m.pending, msg.ID)
+	switch msg.Result {
+	case refusedDiskFull:
+		b.Fail(resp.ErrMisconf)
+	case refusedDiverged:
+		b.Fail(resp.ErrDiverged)
+	default:
+		b.busy = true
+		m.refused = append(m.refused, b)
+	}
+}
+
+// Unsent reports that a message was not sent: the connection is down, or its queue is full. Raft
+// repeats its own messages, but nobody repeats a proposal. So the machine proposes it again with
+// the next tick.
+func (m *Machine) Unsent(msg *peer.Message) {
+	switch r := &msg.Replica; r.Type {
+	case peer.MsgForward:
+		m.refused = append(m.refused, m.takeBack(r.Data)...)
+	case peer.MsgChange:
+		if request := m.requestOf(r.ID); request != nil {
+			request.answered(r.ID)
+		}
+	}
+}
+
+// forwarded appends the writes of a follower's clients, or replies that they were certainly not
+// appended. It does not reply if it cannot know. This is so for a term that began before this
+// process: the process before it may have appended the entries. The follower then learns the
+// outcome from the entries of a later term.
+func (m *Machine) forwarded(msg *peer.Message) {
+	leader, term := m.Core.Leader()
+	if msg.Term != term || msg.Term <= m.bootTerm {
+		return
+	}
+	m.seen.in(term)
+	appended := false
+	for _, entry := range msg.Replica.Data {
+		o, ok := fsm.EntryOrigin(entry)
+		if !ok || o.Seq <= m.seen.seq[o.Boot] {
+			continue
+		}
+		m.seen.seq[o.Boot] = o.Seq
+		_, isMember := m.Core.Member(msg.From) // a removed node cannot answer its client
+		why := uint64(refusedForNow)
+		if m.Disputed() {
+			why = refusedDiverged
+		}
+		if !m.unconfirmed() && isMember && leader == m.Core.ID() && fsm.CheckEntry(entry, m.limits.Databases) == nil {
+			err := m.appendWrite(entry)
+			if err == nil {
+				appended = true
+				continue
+			}
+			if errors.Is(err, raft.ErrNoRoom) {
+				why = refusedDiskFull
+			}
+		}
+		m.fx.Sends = append(m.fx.Sends, peer.Message{
+			Message: raft.Message{From: m.Core.ID(), To: msg.From},
+			Replica: peer.ReplicaMessage{Type: peer.MsgForwardReply, Boot: o.Boot, ID: o.Seq, Reject: true, Result: why},
+		})
+	}
+	if appended {
+		m.Core.NotifyCommit(msg.From)
+	}
+}

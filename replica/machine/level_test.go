@@ -1,0 +1,137 @@
+package machine
+
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// raisedTo returns the level that the machine writes into the log in its next tick, or 0.
+func raisedTo(m *Machine) (level uint64) {
+	m.Tick()
+	for _, w := range rest(m).Writes {
+		for _, e := range w.Entries {
+			if l, ok := fsm.EntryLevel(e.Data); ok {
+				level = l
+			}
+		}
+	}
+	return level
+}
+
+// The leader raises the level when all members, including learners, have recently reported
+// theirs. The new level is the lowest of them.
+func TestLevelRisesWhenAllMembersHaveIt(t *testing.T) {
+	config := members(3)
+	config.Members[2].Role = raft.Learner
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
+	m.limits.HighestLevel = 4
+	m.levels.inForce = 1
+	deliver(m, "n3", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4}) // before the election timeout, so it does not count
+	lead(t, m)
+	_, term := m.Core.Leader()
+	raisedTo(m)
+	for _, step := range []struct {
+		from       raft.NodeID
+		says, want uint64
+	}{
+		{"n2", 4, 0},
+		{"n3", 1, 0},
+		{"n3", 3, 3},
+		{"n3", 3, 0}, // the log already has this level
+		{"n3", 4, 4},
+	} {
+		deliver(m, step.from, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: step.says})
+		if got := raisedTo(m); got != step.want {
+			t.Errorf("%s says %d: the level is raised to %d, want %d", step.from, step.says, got, step.want)
+		}
+	}
+}
+
+// The level is not raised while a member is down, because it may return with an older version.
+func TestLevelWaitsForMembersThatAreDown(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	m.limits.HighestLevel = 2
+	m.levels.inForce = 1
+	lead(t, m)
+	_, term := m.Core.Leader()
+	tick(m)
+	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 2})
+	for range 10 { // an election timeout
+		tick(m)
+	}
+	deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 2})
+	if got := raisedTo(m); got != 0 {
+		t.Errorf("the level is raised to %d while n3 is down", got)
+	}
+	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 2})
+	if got := raisedTo(m); got != 2 {
+		t.Errorf("the level is raised to %d when n3 is back, want 2", got)
+	}
+}
+
+// A node that does not support a level applies nothing after the entry that raises it.
+func TestApplierStopsAtALevelThatItLacks(t *testing.T) {
+	a := NewApplier(fsm.New(fsm.Config{HighestLevel: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
+	set := fsm.AppendEntry(nil, batchOf("SET a 1").Commands)
+	var items []ApplyItem
+	for i, data := range [][]byte{set, fsm.LevelEntry(2), set} {
+		items = append(items, &ApplyEntry{Entry: raft.Entry{Index: uint64(i + 1), Term: 1, Type: raft.EntryCommand, Data: slices.Clone(data)}})
+	}
+	if err := a.Round(items); !errors.Is(err, fsm.ErrLevel) {
+		t.Errorf("the error is %v", err)
+	}
+	if a.Store().Index() != 1 {
+		t.Errorf("entry %d was applied", a.Store().Index())
+	}
+}
+
+// The votes of the members report their levels. So if all have voted, no write of a client comes
+// before the entry that raises the level, and no tick is needed.
+func TestLevelRisesBeforeTheFirstWrite(t *testing.T) {
+	for _, forwarded := range []bool{false, true} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.limits.HighestLevel, m.levels.inForce = 2, 1
+		for m.Core.Status().Role == raft.Follower {
+			m.Tick()
+		}
+		write := batchOf("SET a 1")
+		if !forwarded {
+			m.Submit(write)
+		}
+		var commands []string
+		for fx := rest(m); len(fx.Sends) > 0; fx = rest(m) {
+			for _, w := range fx.Writes {
+				for _, e := range w.Entries {
+					if _, isLevel := fsm.EntryLevel(e.Data); isLevel {
+						commands = append(commands, "level")
+					} else if e.Type == raft.EntryCommand {
+						commands = append(commands, "write")
+					}
+				}
+			}
+			for _, msg := range fx.Sends {
+				to := msg.To
+				msg.To = "n2"
+				if reply := emptyNode(msg.Message); reply.Type != 0 {
+					if msg.Type == raft.MsgAppend {
+						reply.Index, reply.Reject = msg.LogIndex+uint64(len(msg.Entries)), false
+					}
+					deliver(m, to, reply.Term, peer.Message{Message: reply, Level: 2})
+				}
+			}
+			if _, term := m.Core.Leader(); forwarded && m.Leads() {
+				fsm.SetOrigin(write.entry, fsm.Origin{Boot: 7, Seq: 1})
+				deliver(m, "n2", term, peer.Message{Replica: peer.ReplicaMessage{Type: peer.MsgForward, Data: [][]byte{write.entry}}})
+				forwarded = false
+			}
+		}
+		if want := []string{"level", "write"}; !slices.Equal(commands, want) {
+			t.Errorf("the log has %q, want %q", commands, want)
+		}
+	}
+}

@@ -1,0 +1,585 @@
+package machine
+
+import (
+	"cmp"
+	"errors"
+	"math/rand/v2"
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+	"redoubt/resp"
+	"redoubt/wal"
+)
+
+// Effects is what the node must do after a turn.
+type Effects struct {
+	Writes     []raft.Write
+	Sends      []peer.Message // valid until the next Flush
+	Apply      []ApplyItem    // valid until the next Flush; the items stay valid
+	SnapshotTo []SnapshotSend
+	Fetch      []raft.Fetch // entries to read from the log files
+	Copy       []*EntryCopy
+	Compact    uint64    // entries up to here may be deleted from the log
+	SaveRuns   *wal.Runs // save this and call RunsSaved; nil = nothing
+}
+
+// SnapshotSend asks the node to send the newest snapshot to a member. It replaces a running
+// transfer. Run is the number of the transfer, for SnapshotSent.
+type SnapshotSend struct {
+	To  raft.NodeID
+	Run uint64
+}
+
+// Limits are the settings of the machine.
+type Limits struct {
+	Databases     int
+	HighestLevel  uint64 // highest command level of this version
+	LocalReads    bool   // reads use the local state unless they ask for more
+	TimeoutMs     int64  // a batch gets an answer within this time, unless the applier already has it
+	SnapshotBytes int    // growth of the log after which a snapshot is due, if it is also more than half of the newest one
+	SampleEveryMs int64  // time between two reads that check readiness; 0 = a node with a leader has caught up
+	SnapshotAgeMs int64  // age of the newest snapshot after which the next is due; 0 = no limit
+
+	Tick           Micros
+	MaxElection    Micros // delays lengthen the election timeout up to this
+	MaxMemoryBytes uint64 // memory for data; 0 = no limit
+
+	LongEntryBytes, PieceBytes int // a longer entry is sent in pieces of this size; 0 = the defaults
+}
+
+// Machine has the rules of a member around the Raft core: which batch gets which answer, when a
+// snapshot is due, how members change. It handles one event at a time, and Flush returns the
+// effects. It has no clock and no disk. Before each turn the node sets what the machine must know
+// about them.
+type Machine struct {
+	Core   *raft.Core
+	limits Limits
+	boot   uint64 // random number of this process, part of the origin of its entries
+	rng    *rand.Rand
+	NowMs  int64 // wall clock, for log time; it may jump
+	// UpMicros is the time since the process began, for timeouts. It never jumps.
+	UpMicros int64
+
+	SnapshotFileBytes int64  // size of the newest snapshot's file
+	BallastBytes      uint64 // size of the reserve file
+	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
+	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
+
+	copies    copies
+	admission admission
+	refusal   error
+
+	seq     uint64            // number of the newest proposal of this process
+	round   round             // writes that share an fsync and messages
+	pending map[uint64]*Batch // by seq: batches whose entry may be in a log
+	waiting []*Batch          // not proposed yet: they wait for the next round or for a leader
+	refused []*Batch          // refused by the leader; proposed again after the next tick
+	long    longWrites
+
+	forwards [][]byte // entries of this turn for another leader
+	losses   losses
+	seen     seen
+	bootTerm uint64 // term when this process began
+
+	reads      reads
+	held       []heldMessage
+	persisted  uint64 // number of the newest durable write
+	handed     uint64 // newest entry that the applier got
+	handedTerm uint64 // term of that entry
+
+	stamp    clockStamp
+	logged   clockStamp // the newest time in the log, of any leader
+	reached  logTime    // the highest date of the state
+	aheadMs  int64      // see fsm.Store.AheadMs
+	clocks   clocks
+	applied  uint64
+	expiryMs int64 // when the next key expires; 0 = never
+	ticks    uint64
+	heard    byMember[uint64] // tick of the newest message from each member
+	hashes   hashes
+	imports  importWatch
+
+	readSample  readSample
+	writeSample writeSample
+	applySample applySample
+	peers       byMember[peerReport]
+
+	requests  []*Membership
+	requestID uint64
+
+	snapshot   snapshotState
+	memory     memoryLimits
+	levels     levels
+	waiters    waiters
+	timing     timing
+	problems   Problems
+	diskFull   bool // little free space: this node should not be the leader
+	diskClosed bool // almost no free space: this node also refuses writes from the leader
+	fx         Effects
+	flushed    Effects // result of the last Flush; its memory is reused
+}
+
+// New returns a machine whose state comes from the snapshot newest, which is empty if there
+// is none.
+func New(core *raft.Core, newest raft.SnapshotMeta, boot uint64, nowMs int64, rng *rand.Rand, l Limits) *Machine {
+	_, bootTerm := core.Leader()
+	l.LongEntryBytes, l.PieceBytes = cmp.Or(l.LongEntryBytes, longEntryBytes), cmp.Or(l.PieceBytes, pieceBytes)
+	return &Machine{
+		bootTerm: bootTerm,
+		Core:     core, limits: l, boot: boot, rng: rng, NowMs: nowMs,
+		admission:  admission{foreignAtMs: map[raft.NodeID]int64{}, jumpAtMs: map[raft.NodeID]int64{}},
+		pending:    map[uint64]*Batch{},
+		seen:       seen{seq: map[uint64]uint64{}, asked: map[uint64]uint64{}},
+		reads:      reads{asked: map[uint64]*ConfirmedReads{}},
+		hashes:     hashes{reports: map[raft.NodeID]checkpoints{}, differing: map[raft.NodeID]uint64{}},
+		waiters:    waiters{heard: map[uint64]int64{}, gone: map[uint64]*Batch{}},
+		snapshot:   snapshotState{meta: newest, receiving: map[raft.NodeID]uint64{}, sending: map[raft.NodeID]uint64{}},
+		handed:     newest.Index,
+		handedTerm: newest.Term,
+		applied:    newest.Index,
+	}
+}
+
+// Boot returns the number of this process in the origin of its entries.
+func (m *Machine) Boot() uint64 { return m.boot }
+
+func (m *Machine) upMs() int64 { return m.UpMicros / 1000 }
+
+// Submit accepts a batch from a connection.
+func (m *Machine) Submit(b *Batch) {
+	b.deadlineMs = m.upMs() + m.limits.TimeoutMs
+	if len(b.entry) > m.limits.LongEntryBytes {
+		m.submitLong(b)
+		return
+	}
+	m.waiters.submitted(b)
+	m.start(b)
+}
+
+// start begins the work on a batch, or begins it again.
+func (m *Machine) start(b *Batch) {
+	if m.Stale() {
+		b.Fail(resp.ErrClusterDown)
+		return
+	}
+	if b.entry == nil && (b.Reads == ReadsLocal || b.Reads == ReadsAsConfigured && m.limits.LocalReads) {
+		m.readHere(b)
+		return
+	}
+	if b.entry == nil {
+		m.reads.queue = append(m.reads.queue, b)
+		return
+	}
+	switch {
+	case m.diskClosed && !m.Leads():
+		b.Fail(resp.ErrMisconfHere) // the reply comes from the entry, which this node would not accept
+	case m.diskHangs() && !m.Leads():
+		notExecuted, _ := m.timeoutTexts()
+		b.Fail(notExecuted) // the leader would execute it, and the client would get -UNCERTAIN
+	default:
+		m.waiting = append(m.waiting, b)
+	}
+}
+
+const (
+	expireEveryTicks  = 5
+	compactEveryTicks = 100
+)
+
+// maxForwardBytes limits the entries of one MsgForward. A single larger entry is still sent.
+const maxForwardBytes = 1 << 20
+
+// propose sends the batch's entry to the leader, which may be this node.
+func (m *Machine) propose(b *Batch) {
+	leader, term := m.Core.Leader()
+	if m.Disputed() {
+		b.Fail(resp.ErrDiverged)
+		return
+	}
+	if !m.canPropose() || m.unconfirmed() {
+		m.waiting = append(m.waiting, b)
+		return
+	}
+	if b.proposed && !m.renewEntry(b) {
+		m.waiting = append(m.waiting, b)
+		return
+	}
+	m.seq++
+	fsm.SetOrigin(b.entry, fsm.Origin{Boot: m.boot, Seq: m.seq})
+	b.busy = false
+	if leader == m.Core.ID() {
+		if err := m.appendWrite(b.entry); errors.Is(err, raft.ErrNoRoom) {
+			b.Fail(resp.ErrMisconf)
+			return
+		} else if err != nil {
+			b.busy = true
+			m.waiting = append(m.waiting, b)
+			return
+		}
+	} else {
+		m.forwards = append(m.forwards, b.entry)
+	}
+	b.seq, b.term, b.proposed = m.seq, term, true
+	m.pending[b.seq] = b
+}
+
+// Leads reports whether this node is the leader.
+func (m *Machine) Leads() bool {
+	leader, _ := m.Core.Leader()
+	return leader == m.Core.ID()
+}
+
+// appendWrite appends a client's write, if the disks have room.
+func (m *Machine) appendWrite(entry []byte) error {
+	if err := m.Core.Room(); err != nil {
+		return err
+	}
+	_, err := m.append(entry)
+	return err
+}
+
+// Receive handles a message of another member.
+func (m *Machine) Receive(msg peer.Message) {
+	if !m.admit(&msg) {
+		return
+	}
+	if msg.Replica.Type == peer.MsgHashes {
+		m.heardHashes(&msg)
+		return
+	}
+	m.heard.set(msg.From, m.ticks)
+	m.heardMaxMemory(&msg)
+	m.heardClock(&msg)
+	m.heardLevel(&msg)
+	m.heardWaiting(&msg)
+	m.heardUnready(&msg)
+	m.heardDelay(&msg)
+	switch msg.Replica.Type {
+	case peer.MsgForward:
+		m.round.forwarded = append(m.round.forwarded, msg)
+		return
+	case peer.MsgForwardReply:
+		m.forwardRefused(&msg.Replica)
+		return
+	case peer.MsgChange:
+		m.membershipAsked(&msg)
+		return
+	case peer.MsgChangeReply:
+		m.membershipReplied(&msg.Replica)
+		return
+	}
+	switch msg.Type {
+	case raft.MsgReadIndex:
+		if leader, term := m.Core.Leader(); leader == m.Core.ID() && term == msg.Term {
+			msg.Index = max(msg.Index, m.clockIndex(msg.NeedsClock))
+		}
+	case raft.MsgAppend:
+		if m.diskClosed && slices.ContainsFunc(msg.Entries, isWrite) {
+			return // treat it as lost; the leader sends it again
+		}
+	}
+	m.Core.Receive(msg.Message)
+}
+
+// isWrite reports whether an entry has writes of clients. Other entries are small and always
+// necessary.
+func isWrite(e raft.Entry) bool { return e.Type == raft.EntryCommand && fsm.HasCommands(e.Data) }
+
+// Tick is called once for each Tick of the core.
+func (m *Machine) Tick() {
+	m.Core.Tick()
+	m.ticks++
+	m.tickTiming()
+	m.tickAdmission()
+	m.tickCopies()
+	m.waiting = append(m.waiting, m.refused...)
+	m.refused = nil
+	if m.ticks%expireEveryTicks == 0 {
+		m.expire()
+	}
+	if m.ticks%compactEveryTicks == 0 {
+		m.compactLog()
+	}
+	m.tickDate()
+	m.expireKeys()
+	m.tickMemory()
+	m.tickHashes()
+	m.tickWaiters()
+	m.tickImport()
+	m.tickPeers()
+	m.tickMembership()
+}
+
+// IdleTicks returns how many ticks may be skipped if nothing else happens.
+func (m *Machine) IdleTicks() int {
+	if len(m.pending)+len(m.waiting)+len(m.refused)+len(m.reads.asked)+len(m.requests) > 0 {
+		return 1
+	}
+	return m.Core.IdleTicks()
+}
+
+// Recovered records what the node has found on its disk: a state, and the newest entries after it.
+func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
+	m.levels.inForce, m.memory.inForce = store.Level(), uint64(store.MaxMemoryOfNodes())
+	m.appliedImport(store.Import())
+	m.reachedTime(store.Index(), store.Date())
+	m.loggedTime(entries)
+}
+
+// Restart is what a node knows about the process before it.
+type Restart struct {
+	LastIndex, LastTerm uint64 // of the last entry in the log; clients may have seen all up to it
+	SnapshotHash        uint64 // of the state in the newest snapshot
+	SnapshotAgeMs       int64
+	SuspectIndex        uint64 // where the state differed from that of other nodes; 0 = nowhere
+}
+
+// Restarted is called once, before the first event.
+func (m *Machine) Restarted(r Restart) {
+	m.reads.former.index, m.reads.former.term = r.LastIndex, r.LastTerm
+	m.hashes.now = Checkpoint{m.snapshot.meta.Index, r.SnapshotHash}
+	m.hashes.suspect = r.SuspectIndex
+	m.snapshot.madeMs = -r.SnapshotAgeMs
+}
+
+// AppliedTo records the state of the applier.
+func (m *Machine) AppliedTo(a Applied) {
+	m.applied = a.Index
+	m.expiryMs = a.ExpiryMs
+	m.levels.inForce = a.Level
+	m.memory.inForce, m.memory.used = uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)
+	m.waiters.nodes = a.WaitingNodes
+	for _, since := range a.Unanswered {
+		m.GiveUp(since)
+	}
+	m.aheadMs = a.AheadMs
+	m.appliedImport(a.Import)
+	m.reachedTime(a.DateIndex, a.DateMs)
+	m.Core.Applied(a.Index)
+	m.appliedHashes(&a)
+}
+
+// Wrote reports that write seq and all before it are durable.
+func (m *Machine) Wrote(seq uint64) {
+	m.persisted = max(m.persisted, seq)
+	m.round.durable(seq, m.UpMicros)
+	m.Core.Persisted(seq)
+	kept := m.held[:0]
+	for _, s := range m.held {
+		if s.after > m.persisted {
+			kept = append(kept, s)
+			continue
+		}
+		m.fx.Sends = append(m.fx.Sends, s.msg)
+	}
+	clear(m.held[len(kept):])
+	m.held = kept
+}
+
+// Flush ends a turn and returns its effects.
+func (m *Machine) Flush() Effects {
+	m.raiseLevel()
+	m.sendPieces()
+	m.startRound()
+	m.sampleRead(m.startReads())
+	m.probeForwards()
+	m.sendForwards()
+	out := m.Core.Flush()
+	if out.Write != nil {
+		m.fx.Writes = append(m.fx.Writes, *out.Write)
+		m.loggedTime(out.Write.Entries)
+	}
+	for i := range out.Sends {
+		s := &out.Sends[i]
+		m.send(&peer.Message{
+			Message:    s.Msg,
+			NeedsClock: s.Msg.Type == raft.MsgReadIndex && m.reads.wantClock(s.Msg.ID),
+		}, s.After)
+	}
+	m.Core.Reuse(out.Sends)
+	if out.Install != nil {
+		m.install(*out.Install)
+	}
+	m.handOver(out.Committed)
+	m.sampleApply()
+	m.round.committed(m.handed, m.UpMicros)
+	if out.Write != nil {
+		m.round.written(out.Write, m.UpMicros)
+	}
+	m.confirmed(out.Reads, out.FailedReads)
+	m.sampleConfirmed(out.Reads, out.FailedReads)
+	m.sampleWrite(out.Write)
+	m.reportDelay()
+	m.snapshotIfDue()
+	m.sendSnapshots(out.SnapshotTo)
+	m.fx.Fetch = out.Fetch
+	if m.Core.Removed(m.Core.ID()) {
+		m.tickMembership() // the node will stop
+	}
+	m.addVersions()
+	clear(m.flushed.Sends)
+	clear(m.flushed.Apply)
+	m.flushed, m.fx = m.fx, Effects{Sends: m.flushed.Sends[:0], Apply: m.flushed.Apply[:0]}
+	return m.flushed
+}
+
+// heldMessage waits until write number after is durable.
+type heldMessage struct {
+	msg   peer.Message
+	after uint64
+}
+
+// send sends a message when write number after is durable.
+func (m *Machine) send(msg *peer.Message, after uint64) {
+	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
+	msg.ClockMs = uint64(max(1, m.clockMs()))
+	msg.Unready = m.unreadyFor(msg.Type)
+	if after > m.persisted && len(m.held) >= maxHeld && m.diskHangs() {
+		return
+	}
+	msg.DelayMs = m.delayToSend()
+	if after > m.persisted {
+		m.held = append(m.held, heldMessage{*msg, after})
+		return
+	}
+	m.fx.Sends = append(m.fx.Sends, *msg)
+}
+
+// sendInTerm sends a message of this package with the current term, when the term is durable.
+func (m *Machine) sendInTerm(to raft.NodeID, msg peer.ReplicaMessage) {
+	_, term := m.Core.Leader()
+	m.send(&peer.Message{Message: raft.Message{From: m.Core.ID(), To: to, Term: term}, Replica: msg}, m.Core.TermSeq())
+}
+
+// canPropose reports whether a proposal can leave for the leader now. No message may leave before
+// its term is durable here. So a proposal in a new term would wait for the disk, perhaps until after
+// its client got an answer.
+func (m *Machine) canPropose() bool {
+	leader, _ := m.Core.Leader()
+	return leader != "" && (leader == m.Core.ID() || m.Core.TermSeq() <= m.persisted)
+}
+
+// handOver passes committed entries to the applier, each with the batch that it came from.
+func (m *Machine) handOver(committed []raft.Entry) {
+	items := make([]ApplyEntry, len(committed))
+	for i, e := range committed {
+		item := &items[i]
+		item.Entry = e
+		if e.Type == raft.EntryCommand {
+			if o, ok := fsm.EntryOrigin(e.Data); ok && o.Boot == m.boot {
+				item.Batch = m.pending[o.Seq]
+				delete(m.pending, o.Seq)
+				m.skipped(o.Seq)
+			}
+		}
+		m.fx.Apply = append(m.fx.Apply, item)
+		m.handed = e.Index
+		m.snapshot.bytesSince += len(e.Data) + entryOverheadBytes
+		if isWrite(e) {
+			m.snapshot.writes++
+		}
+		if e.Term > m.handedTerm {
+			m.handedTerm = e.Term
+			m.overtaken(e.Term)
+		}
+	}
+}
+
+// overtaken is called when the first entry of a term is committed. Entries that were proposed in
+// earlier terms and are not committed by now will never be. So their batches are proposed again.
+func (m *Machine) overtaken(term uint64) {
+	for _, seq := range sortedKeys(m.pending) {
+		if b := m.pending[seq]; b.term < term {
+			delete(m.pending, seq)
+			m.waiting = append(m.waiting, b)
+		}
+	}
+}
+
+// expire answers each batch whose timeout has ended.
+func (m *Machine) expire() {
+	notExecuted, unknown := m.timeoutTexts()
+	m.waiting = failLate(m.waiting, m.expiredMs(), notExecuted)
+	for _, seq := range sortedKeys(m.pending) {
+		if b := m.pending[seq]; m.expiredMs() >= b.deadlineMs {
+			delete(m.pending, seq)
+			b.uncertain(unknown)
+		}
+	}
+	m.reads.expire(m.expiredMs(), notExecuted)
+}
+
+// failLate refuses the batches whose timeout has ended at upMs, and returns the others.
+func failLate(batches []*Batch, upMs int64, text string) []*Batch {
+	return slices.DeleteFunc(batches, func(b *Batch) bool {
+		if upMs < b.deadlineMs {
+			return false
+		}
+		b.Fail(text)
+		return true
+	})
+}
+
+// Stop answers all open batches, because the node stops.
+func (m *Machine) Stop() {
+	for _, seq := range sortedKeys(m.pending) {
+		m.pending[seq].uncertain("the node is stopping")
+	}
+	clear(m.pending)
+	for _, b := range slices.Concat(m.waiting, m.refused, m.long.queue) {
+		b.Fail(resp.ErrClusterDown)
+	}
+	m.waiting, m.refused, m.long.queue = nil, nil, nil
+	m.reads.expire(1<<63-1, resp.ErrClusterDown)
+	m.UpMicros = 1<<63 - 1
+	m.tickMembership()
+}
+
+// byMember is a map from members to values. Each message reads and writes several of these. For a
+// few members, a search is faster than a hash. The zero value is empty.
+type byMember[V any] []memberValue[V]
+
+type memberValue[V any] struct {
+	id    raft.NodeID
+	value V
+}
+
+func (b byMember[V]) find(id raft.NodeID) (value V, known bool) {
+	for i := range b {
+		if b[i].id == id {
+			return b[i].value, true
+		}
+	}
+	return value, false
+}
+
+// get returns the zero value for an unknown member.
+func (b byMember[V]) get(id raft.NodeID) V {
+	value, _ := b.find(id)
+	return value
+}
+
+func (b *byMember[V]) set(id raft.NodeID, value V) {
+	for i := range *b {
+		if (*b)[i].id == id {
+			(*b)[i].value = value
+			return
+		}
+	}
+	*b = append(*b, memberValue[V]{id, value})
+}
+
+// sortedKeys makes loops over maps repeatable.
+func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
+	if len(m) == 0 {
+		return nil // each tick comes here, and a loop over an empty map is not free
+	}
+	keys := make([]K, 0, len(m))
+	for k := range m {
+		keys = append(keys, k)
+	}
+	slices.Sort(keys)
+	return keys
+}

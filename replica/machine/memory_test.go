@@ -1,0 +1,66 @@
+package machine
+
+import (
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// The leader writes the lowest limit of all members into the log. While it has not heard from a
+// member, it does not raise the limit: that member may have the lowest one, and must hold all data
+// when it returns. A member does not count if it is too small for the data, or silent for long.
+func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	_, term := m.Core.Leader()
+	m.memory.heard = nil
+	m.limits.MaxMemoryBytes = 100
+	store := fsm.New(fsm.Config{})
+	store.Apply(1, fsm.MaxMemoryEntry(50), nil)
+
+	for _, step := range []struct {
+		from       raft.NodeID
+		says, want int64
+		used       uint64
+		laterMs    int64
+	}{
+		{"n2", 80, 50, 0, 0},
+		{"n3", 70, 70, 0, 0},
+		{"n3", 0, 80, 0, 0},
+		{"n2", 0, 100, 0, 0},
+		{"n3", 30, 100, 40, 0},
+		{"n3", 41, 100, 40, 0},
+		{"n3", 30, 30, 20, 0},
+		{"n2", 0, 30, 31, memoryReportMs},
+		{"n2", 0, 100, 31, 1},
+	} {
+		m.memory.used = step.used
+		m.UpMicros += 1000 * step.laterMs
+		deliver(m, step.from, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, MaxMemory: uint64(step.says)})
+		m.applied, m.memory.inForce = 1000, uint64(store.MaxMemoryOfNodes())
+		m.tickMemory()
+		for _, w := range rest(m).Writes {
+			for _, e := range w.Entries {
+				store.Apply(store.Index()+1, e.Data, nil)
+			}
+		}
+		if got := store.MaxMemoryOfNodes(); got != step.want {
+			t.Errorf("%s says %d: the limit in the log is %d, want %d", step.from, step.says, got, step.want)
+		}
+	}
+}
+
+// A leader that still applies its log does not know how large the data is.
+func TestSmallLeaderKeepsTheLimit(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	m.limits.MaxMemoryBytes, m.memory.inForce = 30, 100
+	lead(t, m)
+	m.tickMemory()
+	m.applied, m.memory.used = 1000, 40
+	m.tickMemory()
+	if m.stamp.index != 0 || !m.Problems().Has(problemMemory) {
+		t.Errorf("wrote entry %d and shows %v, want no entry and a problem", m.stamp.index, m.Problems())
+	}
+}

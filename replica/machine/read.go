@@ -1,0 +1,195 @@
+package machine
+
+import (
+	"slices"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/resp"
+)
+
+// clockSlackMs is the greatest error of a time in a reply.
+const clockSlackMs = 10
+
+// reads has the read-only batches in progress.
+type reads struct {
+	queue     []*Batch // of this turn
+	id        uint64
+	asked     map[uint64]*ConfirmedReads // by the number that the core knows
+	confirmed []*ConfirmedReads          // they wait until the applier has the entries up to their index
+
+	// former is the last entry of the log at the start. Before the restart, clients of this node
+	// may have seen everything up to it.
+	former struct{ index, term uint64 }
+	early  []*Batch // local reads that wait until the state is as new as before the restart
+}
+
+// readHere answers a batch from the local state, but not before the state is as new as before the
+// restart.
+func (m *Machine) readHere(b *Batch) {
+	if m.asNewAsBefore() {
+		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
+		return
+	}
+	m.reads.early = append(m.reads.early, b)
+}
+
+// asNewAsBefore reports whether the applier has everything that clients may have seen before the
+// restart. This was committed, so it comes before every committed entry of a later term.
+func (m *Machine) asNewAsBefore() bool {
+	return m.handed >= m.reads.former.index || m.handedTerm > m.reads.former.term
+}
+
+// startReads asks the core to confirm all reads of this turn together. It returns the number of
+// the request, or 0.
+func (m *Machine) startReads() uint64 {
+	batches := m.reads.queue
+	m.reads.queue = nil
+	if m.unconfirmed() {
+		batches = slices.DeleteFunc(batches, m.holdBack)
+	}
+	if len(batches) == 0 {
+		return 0
+	}
+	g := &ConfirmedReads{Batches: batches, ByLease: m.Core.HasLease()}
+	for _, b := range g.Batches {
+		g.needsClock = g.needsClock || b.needsClock
+	}
+	minIndex := uint64(0)
+	if leader, _ := m.Core.Leader(); leader == m.Core.ID() {
+		minIndex = m.clockIndex(g.needsClock)
+	}
+	m.reads.id++
+	m.reads.asked[m.reads.id] = g
+	if err := m.Core.Read(m.reads.id, minIndex); err != nil {
+		delete(m.reads.asked, m.reads.id)
+		m.waiting = append(m.waiting, g.Batches...)
+		return 0
+	}
+	return m.reads.id
+}
+
+// holdBack refuses a read of a state that is in doubt, or keeps it for the next turn. It returns false if
+// the read does not depend on the state.
+func (m *Machine) holdBack(b *Batch) bool {
+	switch {
+	case b.OnlyLog:
+		return false
+	case m.Disputed():
+		b.Fail(resp.ErrDiverged)
+	default:
+		m.reads.queue = append(m.reads.queue, b)
+	}
+	return true
+}
+
+func (r *reads) wantClock(id uint64) bool {
+	g := r.asked[id]
+	return g != nil && g.needsClock
+}
+
+// lateApplierMs is the time after which the applier is late. Its leader then writes the time this often.
+const lateApplierMs = 100
+
+// applySample is the applier's work on the entries up to index.
+type applySample struct {
+	sample
+	index uint64
+}
+
+func (m *Machine) sampleApply() {
+	s := &m.applySample
+	if s.running && m.applied >= s.index {
+		s.running, s.late = false, m.upMs()-s.beganMs > lateApplierMs
+	}
+	if !s.running && m.handed > m.applied {
+		s.index = m.handed
+		s.begin(m.upMs())
+	}
+}
+
+// missesExpiries reports whether the applier is late. Then keys may expire that this node does not know
+// yet, but that other nodes serve.
+func (m *Machine) missesExpiries() bool {
+	s := &m.applySample
+	return m.applied < m.handed && s.running && (s.late || m.upMs()-s.beganMs > lateApplierMs)
+}
+
+// clockIndex returns the index that a read must wait for to see the current time. If log time is
+// too old, it adds an entry with the time. This is so if a key has expired since, if one may have, or
+// if the reply shows the time. With almost no disk space only the first reason counts, because it adds
+// at most one entry per key.
+func (m *Machine) clockIndex(needsClock bool) uint64 {
+	var wanted int64
+	now := m.logNowMs()
+	switch {
+	case (needsClock || m.missesExpiries()) && !m.diskClosed:
+		wanted = now - clockSlackMs
+	case m.expiryMs != 0 && m.expiryMs <= now:
+		wanted = m.expiryMs
+	default:
+		return 0
+	}
+	_, term := m.Core.Leader()
+	if m.stamp.term != term || m.stamp.ms() < wanted {
+		m.tickClock()
+	}
+	if m.stamp.term != term {
+		return 0
+	}
+	return m.stamp.index
+}
+
+// tickClock adds an entry that contains only the time. If the core accepts no entry now, log time
+// stays as it is. A nearly full disk is no reason to refuse it, because expired keys would then be
+// returned.
+func (m *Machine) tickClock() {
+	_, _ = m.append(fsm.AppendEntry(nil, nil))
+}
+
+// confirmed handles the core's answers to reads.
+func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
+	for _, id := range failed {
+		if g := m.reads.asked[id]; g != nil {
+			delete(m.reads.asked, id)
+			m.waiting = append(m.waiting, g.Batches...)
+		}
+	}
+	for _, s := range states {
+		if g := m.reads.asked[s.ID]; g != nil {
+			delete(m.reads.asked, s.ID)
+			g.index = s.Index
+			m.reads.confirmed = append(m.reads.confirmed, g)
+		}
+	}
+	m.reads.confirmed = slices.DeleteFunc(m.reads.confirmed, func(r *ConfirmedReads) bool {
+		if r.index > m.handed {
+			return false
+		}
+		m.fx.Apply = append(m.fx.Apply, r)
+		return true
+	})
+	if m.asNewAsBefore() {
+		for _, b := range m.reads.early {
+			m.readHere(b)
+		}
+		m.reads.early = nil
+	}
+}
+
+// expire answers reads whose timeout has ended. They were not executed.
+func (r *reads) expire(upMs int64, text string) {
+	r.queue = failLate(r.queue, upMs, text)
+	r.early = failLate(r.early, upMs, text)
+	for _, id := range sortedKeys(r.asked) {
+		g := r.asked[id]
+		g.Batches = failLate(g.Batches, upMs, text)
+		if len(g.Batches) == 0 {
+			delete(r.asked, id)
+		}
+	}
+	r.confirmed = slices.DeleteFunc(r.confirmed, func(g *ConfirmedReads) bool {
+		g.Batches = failLate(g.Batches, upMs, text)
+		return len(g.Batches) == 0
+	})
+}

@@ -1,0 +1,89 @@
+package machine
+
+import (
+	"errors"
+
+	"redoubt/raft"
+	"redoubt/replica/peer"
+)
+
+// A leader writes in rounds. Writes that arrive during a round wait for the next one. So several
+// writes share one fsync, one message to each follower and one wake-up of the applier.
+//
+// A round ends when its entries are committed and on the local disk. If the followers are far away,
+// the disk would be idle for most of that time. Then a round ends when its entries are on the local
+// disk.
+
+// farAway: the followers are far away if a commit takes more than farAway times as long as a write
+// to the local disk.
+const farAway = 4
+
+type round struct {
+	forwarded []peer.Message // from followers, for the next round
+	write     uint64         // the newest write that needs an fsync
+	far       bool           // the followers are far away
+	probe     struct {       // measures the time of one write
+		seq         uint64 // 0 = no measurement
+		last        uint64 // index of its last entry
+		beganMicros int64
+		diskMicros  int64 // time of the disk; 0 = not finished
+	}
+}
+
+// startRound proposes all waiting writes, unless a round is in progress. Waiting reads continue as
+// soon as there is a leader.
+func (m *Machine) startRound() {
+	if m.Leads() && !m.roundOver() {
+		return
+	}
+	forwarded := m.round.forwarded
+	m.round.forwarded = nil
+	for i := range forwarded {
+		m.forwarded(&forwarded[i])
+	}
+	if leader, _ := m.Core.Leader(); len(m.waiting) == 0 || leader == "" {
+		return
+	}
+	waiting := m.waiting
+	m.waiting = nil
+	for _, b := range waiting {
+		if b.entry == nil {
+			m.reads.queue = append(m.reads.queue, b)
+		} else {
+			m.propose(b)
+		}
+	}
+}
+
+func (m *Machine) roundOver() bool {
+	if m.diskFull && errors.Is(m.Core.Room(), raft.ErrNoRoom) {
+		return true // the round may never end, and the next one only refuses writes
+	}
+	r := &m.round
+	return r.write <= m.persisted && (r.far || m.Core.AllCommitted())
+}
+
+// written records that a write was sent to the disk.
+func (r *round) written(w *raft.Write, nowMicros int64) {
+	if w.MustSync {
+		r.write = w.Seq
+	}
+	if n := len(w.Entries); n > 0 && r.probe.seq == 0 {
+		r.probe.seq, r.probe.last, r.probe.beganMicros, r.probe.diskMicros = w.Seq, w.Entries[n-1].Index, nowMicros, 0
+	}
+}
+
+// durable records that write seq and all before it are on the disk.
+func (r *round) durable(seq uint64, nowMicros int64) {
+	if p := &r.probe; p.seq != 0 && p.seq <= seq && p.diskMicros == 0 {
+		p.diskMicros = max(1, nowMicros-p.beganMicros)
+	}
+}
+
+// committed records that the entries up to index are committed and on the disk.
+func (r *round) committed(index uint64, nowMicros int64) {
+	if p := &r.probe; p.seq != 0 && p.diskMicros > 0 && p.last <= index {
+		r.far = nowMicros-p.beganMicros > farAway*p.diskMicros
+		p.seq = 0
+	}
+}

@@ -1,0 +1,153 @@
+package machine
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+)
+
+// snapshotIn returns the snapshot that is to be made, and the number of its attempt.
+func snapshotIn(fx Effects) (meta *raft.SnapshotMeta, run uint64) {
+	for _, item := range fx.Apply {
+		if it, ok := item.(BeginSnapshot); ok {
+			return &it.Meta, it.Run
+		}
+	}
+	return nil, 0
+}
+
+// A snapshot contains the configuration that is in force at its index. The log may already have a
+// later one, which can still be truncated.
+func TestSnapshotHasTheConfigurationAtItsIndex(t *testing.T) {
+	later := members(3)
+	later.Members[2].Role = raft.Learner
+	m := machineOf(raft.State{
+		HardState: raft.HardState{Term: 2, Commit: 11},
+		Snapshot:  raft.SnapshotMeta{Index: 10, Term: 1, Config: members(3)},
+		Entries: []raft.Entry{
+			{Index: 11, Term: 2, Type: raft.EntryCommand, Data: fsm.AppendEntry(nil, nil)},
+			{Index: 12, Term: 2, Type: raft.EntryConfig, Data: later.Append(nil)},
+		},
+	})
+	for _, want := range []struct {
+		index  uint64
+		config raft.Configuration
+	}{{11, members(3)}, {12, later}} {
+		hear(m, "n2", 2, raft.Message{Type: raft.MsgHeartbeat, Commit: want.index, LogTerm: 2})
+		rest(m)
+		m.snapshot.wanted = true
+		meta, run := snapshotIn(rest(m))
+		if meta == nil || meta.Index != want.index || !reflect.DeepEqual(meta.Config, want.config) {
+			t.Fatalf("the snapshot at %d is of %+v", want.index, meta)
+		}
+		m.SnapshotDone(run, *meta, true)
+	}
+}
+
+// A snapshot is being written when another one is installed. The end of the first then says nothing
+// about the newest snapshot.
+func TestEndOfAnOvertakenSnapshotIsIgnored(t *testing.T) {
+	m := machineOf(raft.State{
+		HardState: raft.HardState{Term: 1, Commit: 11},
+		Snapshot:  raft.SnapshotMeta{Index: 10, Term: 1, Config: members(3)},
+		Entries:   []raft.Entry{{Index: 11, Term: 1, Type: raft.EntryNoOp}},
+	})
+	rest(m)
+	m.snapshot.wanted = true
+	old, oldRun := snapshotIn(rest(m))
+	if old == nil || old.Index != 11 {
+		t.Fatalf("the first snapshot is %+v", old)
+	}
+	hear(m, "n2", 1, raft.Message{Type: raft.MsgSnapshot, Snapshot: &raft.SnapshotMeta{Index: 20, Term: 1, Config: members(3)}})
+	rest(m)
+	hear(m, "n2", 1, raft.Message{
+		Type: raft.MsgAppend, LogIndex: 20, LogTerm: 1, Commit: 21, Entries: []raft.Entry{{Index: 21, Term: 1, Type: raft.EntryNoOp}},
+	})
+	rest(m)
+	m.snapshot.wanted = true
+	next, nextRun := snapshotIn(rest(m))
+	if next == nil || next.Index != 21 {
+		t.Fatalf("the snapshot after the installed one is %+v", next)
+	}
+
+	m.SnapshotDone(oldRun, *old, true)
+	if got := m.snapshot.meta.Index; got != 20 {
+		t.Errorf("the newest snapshot is that of %d, want 20", got)
+	}
+	m.snapshot.wanted = true
+	if another, _ := snapshotIn(rest(m)); another != nil {
+		t.Errorf("a snapshot at %d begins while one is running", another.Index)
+	}
+	m.SnapshotDone(nextRun, *next, true)
+	if got := m.snapshot.meta.Index; got != 21 {
+		t.Errorf("the newest snapshot is that of %d, want 21", got)
+	}
+}
+
+// The larger the last snapshot, the longer the log may grow before the next one.
+func TestSnapshotIsDueByTheSizeOfTheLog(t *testing.T) {
+	for fileBytes, due := range map[int64]int{0: 2000, 3000: 2000, 10_000: 5000} {
+		m := newAlone(t)
+		m.applier.hooks.Start = func(uint64, raft.SnapshotMeta, *fsm.Store) {}
+		m.limits.SnapshotBytes, m.SnapshotFileBytes = 2000, fileBytes
+		written := 0
+		for begun := false; !begun; {
+			m.want("SET a "+strings.Repeat("x", 100), "+OK\r\n")
+			written = m.Core.LogBytes()
+			begun = m.snapshot.running
+		}
+		if written <= due || written > due+400 {
+			t.Errorf("after a snapshot of %d bytes the next one is made after %d, want %d", fileBytes, written, due)
+		}
+	}
+}
+
+// The end of a transfer that was replaced by a newer one does not end the newer one.
+func TestEndOfAReplacedTransferIsIgnored(t *testing.T) {
+	snapshot := raft.SnapshotMeta{Index: 10, Term: 1, Config: members(3)}
+	m := machineOf(raft.State{HardState: raft.HardState{Term: 1, Commit: 10}, Snapshot: snapshot})
+	// n2 accepts n1 as leader, but its log is empty.
+	var sends []SnapshotSend
+	for i := 0; i < 100 && len(sends) == 0; i++ {
+		sends = tick(m)
+	}
+	if len(sends) != 1 || sends[0].To != "n2" {
+		t.Fatalf("n2 is to be sent %v, want one snapshot", sends)
+	}
+	state := func() string {
+		for _, p := range m.Core.Status().Peers {
+			if p.ID == "n2" {
+				return p.State
+			}
+		}
+		t.Fatal("n1 does not lead")
+		return ""
+	}
+	m.sendSnapshots([]raft.NodeID{"n2"})
+	newer := m.Flush().SnapshotTo[0]
+	m.SnapshotSent("n2", sends[0].Run, false)
+	if state() != raft.StateSnapshot {
+		t.Error("the end of the replaced transfer was taken for that of the newer one")
+	}
+	m.SnapshotSent("n2", newer.Run, false)
+	if state() == raft.StateSnapshot {
+		t.Error("the end of the newer transfer was not heard")
+	}
+}
+
+func TestAgeOfASnapshotIgnoresTheWallClock(t *testing.T) {
+	m := newAlone(t)
+	m.limits.SnapshotAgeMs = 1000
+	m.want("SET a 1", "+OK\r\n")
+	m.NowMs += 1_000_000 // the wall clock is set
+	if meta, _ := snapshotIn(rest(m.Machine)); meta != nil {
+		t.Error("the wall clock made a snapshot due")
+	}
+	m.UpMicros += 1_000_000
+	if meta, _ := snapshotIn(rest(m.Machine)); meta == nil {
+		t.Error("a second made no snapshot due")
+	}
+}
