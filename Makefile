@@ -109,7 +109,7 @@ tools: ## install the versions of Redis and Valkey that tests compare with, and 
 
 compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), and run the tools of Redis against a node
 	$(GO) test -count=1 -run Compat -v ./fsm -compat.commands $(COMMANDS)
-	$(GO) test -count=1 -run 'Compat|Redis|Quickstart' -v ./resp ./cmd/redoubt
+	$(GO) test -count=1 -run 'Compat|Redis|Quickstart' -v ./resp ./lab/e2e
 
 clients: ## take client libraries through failovers: go-redis, and those of lab/clients/doc.go that are installed
 	$(GO) test -count=1 -run 'Clients|Examples' -v ./lab/clients
@@ -124,7 +124,7 @@ apps: ## run BullMQ, Celery, Sidekiq and others while the leader is killed (APPS
 	lab/apps/run.sh $(APPS)
 
 faults: ## break disks and processes for real (Linux, strace; some need root)
-	$(GO) test -count=1 -run "Kill|Crash|Poisons|Full|Fsync|Paused" -v ./wal ./cmd/redoubt
+	$(GO) test -count=1 -run "Kill|Crash|Poisons|Full|Fsync|Paused" -v ./wal ./lab/e2e
 
 docs: ## write the generated tables of docs/
 	$(GO) generate ./...

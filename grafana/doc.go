@@ -9,5 +9,5 @@
 // the classic model, replace the file, and set "editable" to false again. Each alert needs a rule, a
 // test, and a section in docs/PROBLEMS.md that says what to do.
 //
-// Tests in cmd/redoubt run each query on a Prometheus that scrapes a cluster.
+// Tests in lab/e2e run each query on a Prometheus that scrapes a cluster.
 package grafana

@@ -2,8 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/json"
-	"encoding/xml"
 	"os"
 	"path/filepath"
 	"strings"
@@ -13,7 +11,7 @@ import (
 )
 
 func TestBenchArguments(t *testing.T) {
-	nobody := freePorts(t, 1)[0]
+	nobody := nowhere
 	dir := t.TempDir()
 	page := filepath.Join(dir, "page.md")
 	if err := os.WriteFile(page, []byte("no place\n"), 0o600); err != nil {
@@ -56,46 +54,6 @@ func TestBenchHelpFitsATerminal(t *testing.T) {
 			if n := len([]rune(strings.TrimRight(line, "\n"))); n > 80 {
 				t.Errorf("%d columns: %s", n, line)
 			}
-		}
-	}
-}
-
-func TestBenchAgainstANode(t *testing.T) {
-	slow(t)
-	c := newCluster(t, 1)
-	c.startAll()
-	dir := t.TempDir()
-	base := []string{"--addr", c.nodes[0].addr, "--requests", "2000", "--warmup", "0s", "--keys", "100", "--connections", "5"}
-	// At this rate, the run takes at least two seconds, which is enough for a chart.
-	files := []string{"--rate", "1000", "--csv", filepath.Join(dir, "a.csv"), "--svg", filepath.Join(dir, "a.svg")}
-
-	var out, errs bytes.Buffer
-	if code := runCommand(t.Context(), "bench", append(base, files...), &out, &errs); code != exitOK {
-		t.Fatalf("code %d: %s", code, errs.String())
-	}
-	for _, want := range []string{"sent        2,000", "failed      0", "requests per second", "p99.9"} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("lacks %q:\n%s", want, out.String())
-		}
-	}
-	if strings.ContainsAny(errs.String(), "\r\x1b") {
-		t.Errorf("the progress is for a terminal: %q", errs.String())
-	}
-	if text, err := os.ReadFile(filepath.Join(dir, "a.csv")); err != nil || !strings.HasPrefix(string(text), "seconds,") {
-		t.Errorf("csv: %.100q, %v", text, err)
-	}
-	if text, err := os.ReadFile(filepath.Join(dir, "a.svg")); err != nil || xml.Unmarshal(text, new(struct{ XMLName xml.Name })) != nil {
-		t.Errorf("svg: %.100q, %v", text, err)
-	}
-
-	for _, compat := range []string{"--compat=false", "--compat"} {
-		out.Reset()
-		if code := runCommand(t.Context(), "bench", append(base, compat, "--json", "-"), &out, &errs); code != exitOK {
-			t.Fatalf("code %d: %s", code, errs.String())
-		}
-		var r bench.Result
-		if err := json.Unmarshal(out.Bytes(), &r); err != nil || r.OK != 2000 || r.Options.Compat != (compat == "--compat") {
-			t.Errorf("%v: %d succeeded, %v", err, r.OK, r.Errors)
 		}
 	}
 }

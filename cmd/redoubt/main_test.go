@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"io"
+	"os/exec"
 	"strings"
 	"testing"
 
@@ -86,4 +87,31 @@ func TestFlagsOfAllSubcommands(t *testing.T) {
 			}
 		}
 	}
+}
+
+// say runs a subcommand in this process, and returns its output.
+func say(t *testing.T, wantCode int, args ...string) string {
+	t.Helper()
+	var out bytes.Buffer
+	if code := dispatch(t.Context(), args, &out, &out); code != wantCode {
+		t.Fatalf("redoubt %s: code %d, want %d: %s", strings.Join(args, " "), code, wantCode, &out)
+	}
+	return out.String()
+}
+
+// slow skips a test that takes too long for "make test".
+func slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes long: make check runs it")
+	}
+}
+
+func tool(t *testing.T, name string) string {
+	t.Helper()
+	path, err := exec.LookPath(name)
+	if err != nil {
+		t.Skipf("%s is not installed", name)
+	}
+	return path
 }

@@ -1,73 +1,9 @@
 package main
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
-
-	"redoubt/admin"
-	"redoubt/internal/await"
-	"redoubt/resp"
 )
-
-// awaitLogin returns a connection to a node when it accepts a user and has a leader.
-func (c *testCluster) awaitLogin(n *testNode, user, password string) (client *resp.Client) {
-	c.t.Helper()
-	c.awaitReady(n)
-	c.await(user+" logs in at "+n.id, func() bool {
-		var err error
-		client, err = resp.Login(n.addr, []resp.Credential{{User: user, Password: password}}, await.Patience)
-		return err == nil
-	})
-	c.t.Cleanup(func() { client.Close() })
-	return client
-}
-
-// TestResetUser: an administrator who has locked himself out gets in again, and loses nothing.
-func TestResetUser(t *testing.T) {
-	for _, way := range []struct {
-		nodes   int
-		lockOut string
-	}{{1, "off"}, {1, ">forgotten"}, {3, "-@all"}} {
-		if way.nodes > 1 && testing.Short() {
-			continue
-		}
-		c := newCluster(t, way.nodes)
-		c.startAll()
-		c.awaitSet(c.nodes[0], "k", "v")
-		first := c.awaitLogin(c.nodes[0], "default", "x")
-		must(t, first, "ACL", "SETUSER", "app", "on", ">x", "~k", "+get")
-		must(t, first, "ACL", "SETUSER", "default", way.lockOut)
-
-		n := c.nodes[way.nodes-1]
-		password := strings.Fields(say(t, exitOK, "reset-user", "--data-dir", n.dir, "--user", "rescue"))[3]
-		restart := func() {
-			n.signal(syscall.SIGKILL)
-			c.start(n)
-		}
-		restart()
-		c.await("the request is removed", func() bool {
-			_, err := os.Stat(filepath.Join(n.dir, admin.ResetUserName))
-			return os.IsNotExist(err)
-		})
-		for _, n := range c.nodes {
-			wantReply(t, c.awaitLogin(n, "app", "x"), "GET k", must(t, c.awaitLogin(n, "rescue", password), "ECHO", "v").String())
-		}
-		must(t, c.awaitLogin(n, "rescue", password), "ACL", "SETUSER", "rescue", "resetpass", ">own")
-		restart() // the request has no second effect
-		must(t, c.awaitLogin(n, "rescue", "own"), "ACL", "SETUSER", "default", "on", "nopass", "+@all")
-		c.awaitEqualState()
-		log, err := os.ReadFile(n.log)
-		if err != nil || strings.Count(string(log), "has given a user") != 1 || !strings.Contains(string(log), "redoubt help reset-user") {
-			t.Errorf("%v: the log does not show the way back, or not one reset: %v\n%s", way, err, log)
-		}
-		for _, n := range c.nodes {
-			n.signal(syscall.SIGKILL)
-		}
-	}
-}
 
 func TestResetUserRefusals(t *testing.T) {
 	dir := t.TempDir()

@@ -1,0 +1,228 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// The tests in this file mount small file systems. They are skipped if the user may not do that.
+// "make faults" as root runs them.
+
+// onSmallDisks gives every node a separate small file system.
+func (c *testCluster) onSmallDisks(option string) {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		if err := os.MkdirAll(n.dir, 0o700); err != nil {
+			c.t.Fatal(err)
+		}
+		if err := syscall.Mount("tmpfs", n.dir, "tmpfs", 0, option); errors.Is(err, syscall.EPERM) {
+			c.t.Skip("mounting a file system needs root")
+		} else if err != nil {
+			c.t.Fatal(err)
+		}
+		c.t.Cleanup(func() {
+			n.signal(syscall.SIGKILL)
+			if err := syscall.Unmount(n.dir, syscall.MNT_DETACH); err != nil {
+				c.t.Error(err)
+			}
+		})
+	}
+}
+
+// fill uses all space except about leaveBytes. The returned function frees it again.
+func (n *testNode) fill(t *testing.T, leaveBytes int64) (free func()) {
+	t.Helper()
+	var st syscall.Statfs_t
+	if err := syscall.Statfs(n.dir, &st); err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(n.dir, "filler")
+	f, err := os.Create(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	piece := make([]byte, 64<<10)
+	for left := int64(st.Bavail)*st.Bsize - leaveBytes; left > 0; left -= int64(len(piece)) {
+		if _, err := f.Write(piece[:min(left, int64(len(piece)))]); errors.Is(err, syscall.ENOSPC) {
+			break
+		} else if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return func() {
+		if err := os.Remove(path); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// While the disks are almost full, writes get an error that says so, and reads work. When there is
+// space again, writes work again.
+func TestAlmostFullDisks(t *testing.T) {
+	slow(t)
+	c := newCluster(t, 3, "--min-free-bytes", "16mb", "--snapshot-bytes", "1mb")
+	c.onSmallDisks("size=64m")
+	c.startAll()
+	c.set("a", "1")
+	var free []func()
+	for _, n := range c.nodes {
+		free = append(free, n.fill(t, 4<<20))
+	}
+	client := c.nodes[0].client()
+	defer client.Close()
+	c.await("a refusal", func() bool {
+		err := client.Set(context.Background(), "b", "1", 0).Err()
+		return err != nil && strings.HasPrefix(err.Error(), "MISCONF ")
+	})
+	for _, n := range c.nodes {
+		c.wantGet(n, "a", "1")
+		c.await("a word that the disk is almost full", func() bool {
+			return strings.Contains(n.logText(), "the disk is almost full")
+		})
+	}
+	for _, f := range free {
+		f()
+	}
+	for _, n := range c.nodes {
+		c.await("a word that writes are taken again", func() bool {
+			return strings.Contains(n.logText(), "the disk has room again")
+		})
+	}
+	c.set("a", "2")
+	c.awaitEqualState()
+	for _, n := range c.nodes {
+		if !n.running() {
+			t.Errorf("%s has exited", n.id)
+		}
+	}
+}
+
+// A leader whose disk is almost full transfers leadership to a member with enough space, and does
+// not become the leader again. Writes still work through every node, also through the one with the
+// full disk.
+func TestAlmostFullDiskOfTheLeader(t *testing.T) {
+	slow(t)
+	c := newCluster(t, 3, "--min-free-bytes", "16mb")
+	c.onSmallDisks("size=64m")
+	c.startAll()
+	c.set("a", "1")
+	old := c.leader()
+	free := old.fill(t, 12<<20)
+	c.await("another leader", func() bool {
+		s, ok := old.status()
+		return ok && s.Leader != "" && string(s.Leader) != old.id
+	})
+	for i, n := range c.nodes {
+		client := n.client()
+		defer client.Close()
+		if err := client.Set(context.Background(), "a", i, 0).Err(); err != nil {
+			t.Errorf("SET through %s: %v", n.id, err)
+		}
+	}
+	free()
+	c.await("room again", func() bool { return strings.Contains(old.logText(), "the disk has room again") })
+	c.set("a", "2")
+	if c.leader() == old {
+		t.Errorf("%s has taken the lead back", old.id)
+	}
+}
+
+// The default of min-free-bytes can be more than a small disk has. A node must accept writes there
+// anyway.
+func TestSmallDiskIsNotFull(t *testing.T) {
+	c := newCluster(t, 1)
+	c.onSmallDisks("size=64m")
+	c.startAll()
+	c.set("a", "1")
+	if log := c.nodes[0].logText(); strings.Contains(log, "almost full") {
+		t.Error(log)
+	}
+}
+
+// Keys also expire on a disk that is almost full.
+func TestExpiryOnAnAlmostFullDisk(t *testing.T) {
+	slow(t)
+	c := newCluster(t, 1, "--min-free-bytes", "16mb")
+	c.onSmallDisks("size=64m")
+	c.startAll()
+	client := c.nodes[0].client()
+	defer client.Close()
+	if err := client.Set(context.Background(), "lock", "me", 3*time.Second).Err(); err != nil {
+		t.Fatal(err)
+	}
+	c.nodes[0].fill(t, 0)
+	c.await("a refusal", func() bool {
+		err := client.Set(context.Background(), "b", "1", 0).Err()
+		return err != nil && strings.HasPrefix(err.Error(), "MISCONF ")
+	})
+	c.await("the end of the lock", func() bool {
+		return errors.Is(client.Get(context.Background(), "lock").Err(), redis.Nil)
+	})
+}
+
+// A disk that suddenly becomes full ends neither the node nor the cluster. The node waits for
+// space, and then continues with all acknowledged writes.
+func TestDiskFullWithinAWrite(t *testing.T) {
+	slow(t)
+	c := newCluster(t, 3, "--min-free-bytes", "0")
+	c.onSmallDisks("size=64m")
+	c.startAll()
+	c.set("a", "1")
+	victim := c.leader()
+	client := victim.client()
+	defer client.Close()
+	free := victim.fill(t, 0)
+	acked := map[string]string{}
+	for i := 0; !strings.Contains(victim.logText(), "the disk is full"); i++ {
+		// The last write may be on the other two nodes, so no key is written twice.
+		key, value := "k"+strconv.Itoa(i), strings.Repeat("x", 100_000+i)
+		if client.Set(context.Background(), key, value, 0).Err() == nil {
+			acked[key] = value
+		}
+	}
+	c.set("a", "2")
+	if !victim.running() {
+		t.Fatalf("%s has ended: %s", victim.id, victim.logText())
+	}
+	free()
+	c.awaitReady(victim)
+	for key, want := range acked {
+		c.wantGet(victim, key, want)
+	}
+	c.awaitEqualState()
+}
+
+func TestVolumeWithoutInodesIsFull(t *testing.T) {
+	slow(t)
+	c := newCluster(t, 1)
+	c.onSmallDisks("size=64m,nr_inodes=64")
+	c.startAll()
+	c.set("a", "1")
+	n := c.nodes[0]
+	filler := filepath.Join(n.dir, "filler")
+	for err := os.Mkdir(filler, 0o700); err == nil; {
+		_, err = os.MkdirTemp(filler, "")
+	}
+	client := n.client()
+	defer client.Close()
+	c.await("a refusal by a node that is not ready", func() bool {
+		err := client.Set(context.Background(), "b", "1", 0).Err()
+		s, ok := n.status()
+		return err != nil && strings.HasPrefix(err.Error(), "MISCONF ") && ok && !s.Ready
+	})
+	c.wantGet(n, "a", "1")
+	if err := os.RemoveAll(filler); err != nil {
+		t.Fatal(err)
+	}
+	c.await("a write", func() bool { return client.Set(context.Background(), "b", "1", 0).Err() == nil })
+}

@@ -1,0 +1,230 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"redoubt/resp"
+)
+
+// change is a difference between two versions of a source file.
+type change struct{ file, old, new string }
+
+// anotherVersion builds the program with changes. Each change is made wherever its old text
+// appears.
+func anotherVersion(t *testing.T, changes ...change) (program string) {
+	t.Helper()
+	dir := t.TempDir()
+	texts, replaced := map[string]string{}, map[string]string{}
+	for i, ch := range changes {
+		path, err := filepath.Abs(filepath.Join("../..", ch.file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if texts[path] == "" {
+			texts[path] = readFile(t, path)
+			replaced[path] = filepath.Join(dir, fmt.Sprint(i, ".go"))
+		}
+		if !strings.Contains(texts[path], ch.old) {
+			t.Fatalf("%s does not contain %q", ch.file, ch.old)
+		}
+		texts[path] = strings.ReplaceAll(texts[path], ch.old, ch.new)
+		if err := os.WriteFile(replaced[path], []byte(texts[path]), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	overlay, err := json.Marshal(map[string]any{"Replace": replaced})
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, "overlay.json")
+	if err := os.WriteFile(file, overlay, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	program = filepath.Join(dir, "redoubt")
+	if out, err := exec.Command("go", "build", "-overlay", file, "-o", program, "redoubt/cmd/redoubt").CombinedOutput(); err != nil {
+		t.Fatalf("go build: %v\n%s", err, out)
+	}
+	return program
+}
+
+// Replies are not part of the state, unless a script stores them. With different error texts, commands
+// that fail, alone, in pipelines and in transactions, leave the same state on all nodes.
+func TestVersionsWithOtherErrorTexts(t *testing.T) {
+	c := newCluster(t, 3)
+	c.nodes[1].program = anotherVersion(t, change{"resp/errors.go", `"ERR `, `"ERR (in other words) `})
+	c.startAll()
+	ctx := background(t)
+	texts := map[string]bool{}
+	for i := range 300 { // nodes compare their states every 256 entries
+		client := c.nodes[i%3].client()
+		commands := func(p redis.Pipeliner) error {
+			p.Do(ctx, "SET", "text", "no number")
+			p.Do(ctx, "INCR", "text")
+			p.Do(ctx, "SELECT", "1000")
+			p.Do(ctx, "SET", "text", "x", "EX", "0")
+			p.Do(ctx, "SETRANGE", "text", "-1", "x")
+			p.Do(ctx, "INCR", "count")
+			return nil
+		}
+		run := client.Pipelined
+		if i%2 == 0 {
+			run = client.TxPipelined
+		}
+		replies, _ := run(ctx, commands) // the test wants the errors
+		failed := 0
+		for _, r := range replies {
+			if err := r.Err(); err != nil {
+				texts[err.Error()] = true
+				failed++
+			}
+		}
+		if failed != 4 {
+			t.Fatalf("%d of the commands failed, want 4: %v", failed, replies)
+		}
+		client.Close()
+	}
+	if len(texts) != 2*4 {
+		t.Errorf("the nodes reply %d error texts, want two of each of 4: %v", len(texts), texts)
+	}
+	c.awaitEqualState()
+	if got := c.nodes[0].client().Get(ctx, "count").Val(); got != "300" {
+		t.Errorf("count is %s, want 300", got)
+	}
+}
+
+// newerVersion has a higher command level. From that level on, DECR subtracts 2, and there
+// are APPEND and a new setting. GETDEL has a bug.
+func newerVersion(t *testing.T) string {
+	return anotherVersion(t,
+		change{"fsm/level.go", "const HighestLevel = 3\n", "const HighestLevel = 4\n"},
+		change{"fsm/strings_number.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-2))"},
+		change{"fsm/strings.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
+		change{"fsm/table_string.go", `Name: "append",`, `Name: "append", Level: 4,`},
+		change{"fsm/settings.go", "\tsettingCount ", "\tbrandNew\n\tsettingCount "},
+		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 4},\n\taclPubsubDefault: "})
+}
+
+// A command that panics ends no node, also when they apply the log again. All nodes report it.
+func TestBugInACommandEndsNoNode(t *testing.T) {
+	c, program, ctx := newCluster(t, 3), newerVersion(t), background(t)
+	for _, n := range c.nodes {
+		n.program = program
+	}
+	c.startAll()
+	client := c.nodes[0].client()
+	client.Set(ctx, "key", "kept", 0)
+	if err := client.GetDel(ctx, "key").Err(); err == nil || err.Error() != resp.ErrCommandFailed {
+		t.Errorf("GETDEL replies %v", err)
+	}
+	c.nodes[1].signal(syscall.SIGKILL)
+	c.awaitExit(c.nodes[1])
+	c.start(c.nodes[1])
+	for _, n := range c.nodes {
+		c.awaitReady(n)
+		client := n.client()
+		if got, err := client.Get(ctx, "key").Result(); got != "kept" || !strings.Contains(n.logText(), "fsm.getDel") {
+			t.Errorf("%s has %q, %v, or its log lacks the stack", n.id, got, err)
+		}
+		c.await("the problem in INFO", func() bool { return strings.Contains(client.Info(ctx, "raft").Val(), "command_failed") })
+	}
+	c.awaitEqualState()
+}
+
+// restartAs stops a node and starts it with another version.
+func (c *testCluster) restartAs(n *testNode, program string) {
+	c.t.Helper()
+	n.signal(syscall.SIGTERM)
+	c.awaitExit(n)
+	n.program = program
+	c.start(n)
+}
+
+// During a rolling upgrade, all nodes execute commands as before until the last one is replaced.
+// After that, the old version cannot be used again.
+func TestRollingUpgradeToANewLevel(t *testing.T) {
+	c := newCluster(t, 3)
+	c.startAll()
+	newer, ctx := newerVersion(t), background(t)
+	want := int64(0)
+	decrease := func(by int64) {
+		t.Helper()
+		for _, n := range c.nodes {
+			client := n.client()
+			want -= by
+			if got, err := client.Decr(ctx, "count").Result(); got != want || err != nil {
+				t.Fatalf("DECR at %s replies %d, %v, want %d", n.id, got, err, want)
+			}
+			client.Close()
+		}
+	}
+	for i, n := range c.nodes {
+		decrease(1)
+		if i > 0 {
+			if err := c.nodes[0].client().Append(ctx, "text", "x").Err(); err == nil || !strings.Contains(err.Error(), "newer version") {
+				t.Fatalf("APPEND before the upgrade is complete: %v", err)
+			}
+			if err := c.nodes[0].client().ConfigSet(ctx, "brand-new", "8").Err(); err == nil || !strings.Contains(err.Error(), "newer version") {
+				t.Fatalf("CONFIG SET of a new setting before the upgrade is complete: %v", err)
+			}
+		}
+		c.restartAs(n, newer)
+		c.awaitReady(n)
+	}
+	c.await("level 4 on all nodes", func() bool {
+		for _, n := range c.nodes {
+			if s, ok := n.status(); !ok || s.CommandLevel != 4 {
+				return false
+			}
+		}
+		return true
+	})
+	decrease(2)
+	if err := c.nodes[0].client().Append(ctx, "text", "x").Err(); err != nil {
+		t.Errorf("APPEND after the upgrade: %v", err)
+	}
+	if err := c.nodes[0].client().ConfigSet(ctx, "brand-new", "8").Err(); err != nil {
+		t.Errorf("CONFIG SET of a new setting after the upgrade: %v", err)
+	}
+	c.awaitEqualState()
+
+	tooOld := func(n *testNode) {
+		t.Helper()
+		if code := c.awaitExit(n); code != exitLevel {
+			t.Errorf("%s ended with code %d, want %d", n.id, code, exitLevel)
+		}
+		const text = "a newer version of redoubt is needed: the cluster is at command level 4, and this version has no level above 3\n"
+		if log := n.logText(); !strings.HasSuffix(log, text) {
+			t.Errorf("the last words of %s are not %q", n.id, text)
+		}
+	}
+	old, _ := built()
+	victim := c.nodes[2]
+	c.restartAs(victim, old)
+	tooOld(victim) // it finds the entry in its log
+	c.restartAs(victim, newer)
+	c.awaitReady(victim)
+	if err := victim.client().Save(ctx).Err(); err != nil {
+		t.Fatal(err)
+	}
+	c.restartAs(victim, old)
+	tooOld(victim) // or the level in its snapshot
+	joins := c.joining("n4", c.nodes[0])
+	c.start(joins)
+	tooOld(joins)
+	c.restartAs(victim, newer)
+	c.awaitReady(victim)
+	decrease2 := victim.client().Decr(ctx, "count").Val()
+	want -= 2
+	if decrease2 != want {
+		t.Errorf("DECR replies %d, want %d", decrease2, want)
+	}
+}
