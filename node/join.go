@@ -41,7 +41,6 @@ type joiner struct {
 	id     wal.Identity // for the new data directory
 	self   raft.Member  // with the name that it takes
 	learns bool         // it replaces a learner
-	level  uint64       // command level of the cluster that it has joined
 }
 
 func newJoiner(c *config.Settings, version string, log *slog.Logger) *joiner {
@@ -120,7 +119,6 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	if err := j.probe(addr, page); err != nil {
 		return "", err
 	}
-	j.level = page.CommandLevel
 	if listed {
 		return page.ClusterID, nil
 	}
@@ -193,9 +191,7 @@ func (j *joiner) probe(addr string, page *server.StatusPage) error {
 		return unfitf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
 			page.Node, m.PeerAddr, page.Node)
 	}
-	as := j.peerConfig(page.ClusterID)
-	as.PasswordFirst = page.CommandLevel >= peer.PasswordLevel
-	err := peer.Probe(as, page.Node, m.PeerAddr)
+	err := peer.Probe(j.peerConfig(page.ClusterID), page.Node, m.PeerAddr)
 	switch {
 	case errors.Is(err, peer.ErrSecret):
 		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)

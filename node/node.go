@@ -161,7 +161,7 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync,
 		LocalReads: c.Reads == "local", LeaseClock: clock,
 		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
-		Answer: p.server.Answer, Passwords: p.nodePasswords, JoinedLevel: j.level, Turned: p.pace.turned, Metrics: p.metrics, Log: p.Log,
+		Answer: p.server.Answer, Passwords: p.nodePasswords, Turned: p.pace.turned, Metrics: p.metrics, Log: p.Log,
 	})
 	return node, !found, err
 }

@@ -13,11 +13,7 @@ import (
 
 // connect starts the transport.
 func (n *Node) connect() {
-	c := n.peerConfig()
-	// A member of a new cluster dials all others, so it finds out itself whether one is an older release.
-	c.PasswordFirst = n.Recent().Term == 0 && len(n.Members().Members) > 0 || n.config.JoinedLevel >= peer.PasswordLevel
-	n.transport = peer.New(c)
-	n.requirePassword(n.wal.Level())
+	n.transport = peer.New(n.peerConfig())
 	for _, m := range n.others() {
 		n.transport.Send(n.machine.VersionsMessage(m.ID)) // for the first handshake
 	}
@@ -42,13 +38,6 @@ func (n *Node) answer(ctx context.Context, topic string, body []byte) (answer []
 		return n.config.Answer(ctx, topic, body)
 	}
 	return nil, false
-}
-
-// requirePassword refuses nodes without the password from the level on at which all members prove it.
-func (n *Node) requirePassword(level uint64) {
-	if level >= peer.PasswordLevel && n.transport.RequirePassword() {
-		n.writes.wake() // the logger records the level for the next start
-	}
 }
 
 const (

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"redoubt/internal/await"
@@ -11,19 +12,27 @@ import (
 
 func password(text string) func() []string { return func() []string { return []string{text} } }
 
-// The leader has no password, so only the followers know that the next level would divide the cluster.
-func TestDifferentPasswordsKeepTheLevel(t *testing.T) {
-	g := newGroup(t, 3, func(c *Config) {
-		if id := c.Identity.NodeID; id != "n1" {
-			c.Passwords, c.ElectionTicks = password(string(id)), 1_000_000
+// Each node dials the others and is refused. None of them may then accept less than its password.
+func TestNodeWithAnotherPasswordStaysOutside(t *testing.T) {
+	for _, other := range []string{"wrong", ""} {
+		g := newGroup(t, 3, func(c *Config) {
+			c.Passwords = password("right")
+			if c.Identity.NodeID == "n3" {
+				c.Passwords = password(other)
+			}
+		})
+		for _, n := range g.nodes {
+			await.Until(t, "the problem is shown", func() bool { return n.Recent().Problems.Has(problemSecret) })
 		}
-	})
-	for i, n := range g.nodes {
-		await.Until(t, "the problem is shown", func() bool { return i == 0 || n.Recent().Problems.Has(problemSecret) })
-	}
-	g.want(0, "+OK\r\n", "SET a 1")
-	if level := g.nodes[0].Status().Level; level != 1 {
-		t.Errorf("the level is %d", level)
+		await.Until(t, "n1 and n2 are connected", func() bool { return slices.Equal(g.nodes[0].missing(), []raft.NodeID{"n3"}) })
+		if missing := g.nodes[2].missing(); len(missing) != 2 {
+			t.Errorf("password %q: n3 misses only %v", other, missing)
+		}
+
+		g.close(2)
+		g.options = func(c *Config) { c.Passwords = password("right") }
+		g.open(2)
+		g.want(2, "+OK\r\n", "SET a 1")
 	}
 }
 
@@ -36,20 +45,16 @@ func TestOtherSecretIsShown(t *testing.T) {
 
 func TestNodeWithoutALogRequiresThePassword(t *testing.T) {
 	g := newGroup(t, 1, nil)
-	for _, tt := range []struct {
-		bootstrap raft.Configuration
-		joined    uint64
-		refuses   bool
-	}{{bootstrap: members(3), refuses: true}, {joined: 2, refuses: true}, {joined: 1}} {
+	for _, bootstrap := range []raft.Configuration{members(3), {}} {
 		n := g.openBeside(0, func(c *Config) {
-			c.DataDir, c.Passwords, c.Identity.Bootstrap, c.JoinedLevel = newDir(t), password("p"), tt.bootstrap, tt.joined
+			c.DataDir, c.Passwords, c.Identity.Bootstrap = newDir(t), password("p"), bootstrap
 			if err := c.DataDir.CreateIdentity(c.Identity); err != nil {
 				t.Fatal(err)
 			}
 		})
 		caller := peer.Config{Self: peer.Identity{ClusterID: n.config.Identity.ClusterID, NodeID: "n9", Incarnation: 9}}
-		if err := peer.Probe(caller, "n1", n.config.PeerAddr); errors.Is(err, peer.ErrSecret) != tt.refuses {
-			t.Errorf("%+v: %v", tt, err)
+		if err := peer.Probe(caller, "n1", n.config.PeerAddr); !errors.Is(err, peer.ErrSecret) {
+			t.Errorf("%d members: %v", len(bootstrap.Members), err)
 		}
 	}
 }
@@ -57,7 +62,7 @@ func TestNodeWithoutALogRequiresThePassword(t *testing.T) {
 // Such a node would join, and then refuse all members.
 func TestProbeWithAPasswordThatTheClusterLacks(t *testing.T) {
 	g := newGroup(t, 1, nil)
-	caller := peer.Config{Passwords: password("p"), PasswordFirst: true}
+	caller := peer.Config{Passwords: password("p")}
 	if err := peer.Probe(caller, "n1", g.config.Members[0].PeerAddr); !errors.Is(err, peer.ErrSecret) {
 		t.Errorf("got %v", err)
 	}

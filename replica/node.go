@@ -38,7 +38,6 @@ type Config struct {
 	ClusterAddr    string          // optional, see peer.Identity
 	ClusterSecrets []string        // optional, see peer.Config
 	Passwords      func() []string // optional, see peer.Config
-	JoinedLevel    uint64          // optional: the command level of the cluster that this process has joined
 	// Listed has the members in the settings. If the log has another address of a member, that one
 	// is tried first, and this one afterwards.
 	Listed raft.Configuration

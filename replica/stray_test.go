@@ -14,7 +14,6 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/machine"
-	"redoubt/replica/peer"
 	"redoubt/wal"
 )
 
@@ -184,22 +183,6 @@ func TestRecoverEndsAForgedTerm(t *testing.T) {
 	if term := g.nodes[0].Status().Term; term > 1000 {
 		t.Errorf("the term is %d", term)
 	}
-}
-
-func TestPasswordIsRequiredFromItsLevelOn(t *testing.T) {
-	g := newGroup(t, 2, func(c *Config) {
-		c.Store.HighestLevel, c.Passwords = peer.PasswordLevel, func() []string { return []string{"p"} }
-	})
-	caller := peer.Config{Self: peer.Identity{ClusterID: g.nodes[0].config.Identity.ClusterID, NodeID: "n9", Incarnation: 9}}
-	refused := func() bool { return errors.Is(peer.Probe(caller, "n1", g.config.Members[0].PeerAddr), peer.ErrSecret) }
-	await.Until(t, "the level rises", func() bool { return g.nodes[0].Recent().Level == peer.PasswordLevel })
-	await.Until(t, "a caller without the password is refused", refused)
-	g.close(0)
-	g.open(0)
-	if g.nodes[0].transport.RequirePassword() {
-		t.Error("the node has started without requiring the password")
-	}
-	g.want(0, "+OK\r\n", "SET a 1")
 }
 
 // copyOf stops a node, copies its directory and starts it again. It returns when the others have

@@ -215,7 +215,6 @@ func (n *Node) afterTurn(ticks int) {
 		n.showSecrets()
 		n.publish()
 		n.fenceIfRefused()
-		n.requirePassword(n.machine.Level())
 	}
 	if changed && id != "" {
 		n.config.NewLeader(n.recent.Load())

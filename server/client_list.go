@@ -80,7 +80,7 @@ func clientList(c *conn, args [][]byte, dst []byte) []byte {
 		switch {
 		case r.err == errListTooLong:
 			return resp.AppendError(dst, resp.ClientListTooLong(string(r.id), maxListBytes>>20))
-		case r.err != nil && (sel.node != nil || !c.server.mayLeaveOut(&r)):
+		case r.err != nil && (sel.node != nil || c.server.isReady(r.id)): // the list is needed also while a node is down
 			return resp.AppendError(dst, resp.ClientsUnknown(r.silence()))
 		}
 		text = append(text, r.Lines...)

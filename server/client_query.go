@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/server/stats"
@@ -224,10 +223,3 @@ func (q *clientQuery) encode() []byte {
 }
 
 func (s *Server) isReady(id raft.NodeID) bool { return !slices.Contains(s.node.Recent().Unready, id) }
-
-// mayLeaveOut reports whether CLIENT LIST may reply without a member that has not answered. Applications
-// need the list also while a node is down, and during an upgrade from a version that has no such answer.
-func (s *Server) mayLeaveOut(r *memberResult) bool {
-	isOlder := errors.Is(r.err, peer.ErrCannotAnswer) || errors.Is(r.err, peer.ErrNoAnswer)
-	return !s.isReady(r.id) || isOlder && s.node.Recent().Level < fsm.Level3
-}

@@ -241,8 +241,6 @@ func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
 		{"slow", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: neverAnswers}, time.Millisecond},
 		{"cut off from this node", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: fails(peer.ErrNotConnected)}, time.Millisecond},
 		{"overloaded", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: fails(peer.ErrNoAnswer)}, testTimeout},
-		{"older", "", askedNode{level: fsm.Level2, n3: fails(peer.ErrNoAnswer)}, testTimeout},
-		{"preview", "", askedNode{level: 1, n3: fails(peer.ErrCannotAnswer)}, testTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.node.Node = nodes[0].node

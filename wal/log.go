@@ -283,9 +283,6 @@ func (l *Log) NoteLevel(level uint64) error {
 	return nil
 }
 
-// Level returns the highest level that NoteLevel has recorded.
-func (l *Log) Level() uint64 { return l.level }
-
 // AwaitRoom sets a function that Append calls if the disk has no room for the next frame and
 // the ballast is released already. Nothing of the frame is written at that time. If f returns
 // true, Append tries again; if it returns false, Append fails. f may call Compact.

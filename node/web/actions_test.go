@@ -30,7 +30,6 @@ func TestOutcomesOfActions(t *testing.T) {
 	}{
 		{machine.ErrNoLeader, 503},
 		{peer.ErrNotConnected, 503},
-		{peer.ErrCannotAnswer, 503},
 		{raft.ErrTransferring, 503},
 		{raft.ErrNoTransferee, 409},
 		{errorReply("NOAUTH Authentication required."), 409},

@@ -23,9 +23,6 @@ type levelReport struct {
 	untilTick uint64 // the report counts before this tick
 }
 
-// Level returns the command level of the state, or 0 if it is not known yet.
-func (m *Machine) Level() uint64 { return m.levels.inForce }
-
 // heardLevel records the level that a member reports.
 func (m *Machine) heardLevel(msg *peer.Message) {
 	if msg.Level > 0 && m.levels.inForce < m.limits.HighestLevel {

@@ -17,9 +17,8 @@ const (
 
 // Errors of Ask.
 var (
-	// ErrNotConnected and ErrCannotAnswer mean that the question was not sent.
+	// ErrNotConnected means that the question was not sent.
 	ErrNotConnected = errors.New("no connection")
-	ErrCannotAnswer = errors.New("its version answers no questions of other nodes")
 	// ErrNoAnswer: the other node does not know the question, or has too many.
 	ErrNoAnswer = errors.New("it has refused the question")
 )
@@ -42,9 +41,6 @@ func (t *Transport) Ask(ctx context.Context, to raft.NodeID, topic string, body 
 		delete(t.asked, q)
 		t.mu.Unlock()
 	}()
-	if k := t.controlLink(to); k != nil && k.isPreview {
-		return nil, ErrCannotAnswer
-	}
 	if !t.sendNow(to, ReplicaMessage{Type: MsgQuestion, ID: q.id, Data: [][]byte{[]byte(topic), body}}) {
 		return nil, ErrNotConnected
 	}

@@ -35,13 +35,13 @@
 // identities, so it is valid only for this connection, direction and verdict. B decides about a caller
 // only after the caller has proven itself. While the secret is being changed, a node has two. Then A
 // sends a mac for each, and B answers with one that both have. A cluster without a secret uses its
-// password (secrets.go), or else an empty key. That proves nothing, so such a port must be on a loopback
+// password (secrets.go). Only a node without both accepts an empty key. That proves nothing, so such a port must be on a loopback
 // address or in a trusted network.
 //
 // <version> is the release of redoubt, and after a semicolon the newest MsgVersions (versions.go).
 //
 //	word           final  meaning
-//	protocol       no     another protocol version; without mac
+//	protocol       no     another protocol version, or a node older than 0.1.0; without mac
 //	tls            no     B accepts only TLS; "-" instead of the mac
 //	secret         no     the secrets differ; "-" instead of the mac
 //	wrong-node     no     B is not <to>: an address is wrong
@@ -106,7 +106,7 @@
 //
 // Transport.Ask sends a MsgQuestion with a topic and a body, and the other node sends a MsgAnswer with the
 // same ID. Both are ordinary messages, so they may be lost, and Raft never sees them. Package server has
-// the topics. The preview drops both types. Its handshake shows this, so it is not asked.
+// the topics.
 //
 // # Snapshots
 //

@@ -121,7 +121,8 @@ func (h hello) append(dst []byte) []byte {
 		strconv.FormatUint(h.incarnation, 10), h.addr, h.clusterAddr, h.version, h.lane.String(), h.nonce)
 }
 
-// readHello returns a *refusal if the frame is valid but has another protocol version.
+// readHello returns a *refusal if the frame is valid but comes from a version that this node does not
+// work with.
 func readHello(f frameReader) (hello, error) {
 	args, err := f.command("RAFT.HELLO", 10, maxHelloBytes)
 	if err != nil {
@@ -142,6 +143,9 @@ func readHello(f frameReader) (hello, error) {
 	h.lane = lane(number)
 	if len(h.nonce) != nonceBytes {
 		return h, fmt.Errorf("%w: bad nonce", errProtocol)
+	}
+	if r := checkRelease(h.version); r != nil {
+		return h, r
 	}
 	return h, nil
 }
@@ -185,8 +189,6 @@ func readChallenge(f frameReader) (challenge, error) {
 type proof struct {
 	secret     []byte
 	transcript []byte
-	// provisional: the secret is empty although this node has a password. See RequirePassword.
-	provisional bool
 }
 
 func newProof(secret string, h hello, c challenge) *proof {
@@ -202,16 +204,16 @@ func appendAuth(dst []byte, proofs ...*proof) []byte {
 	return appendCommand(dst, "RAFT.AUTH", string(macs))
 }
 
-// shared returns the best proof for a secret that the dialling side also knows, or nil.
-func shared(proofs []*proof, macs []byte) (best *proof) {
+// shared returns a proof for a secret that the dialling side also knows, or nil.
+func shared(proofs []*proof, macs []byte) *proof {
 	for mac := range slices.Chunk(macs, sha256.Size) {
 		for _, p := range proofs {
-			if hmac.Equal(mac, p.dialer()) && (best == nil || best.provisional) {
-				best = p
+			if hmac.Equal(mac, p.dialer()) {
+				return p
 			}
 		}
 	}
-	return best
+	return nil
 }
 
 func (p *proof) dialer() []byte { return p.sum("redoubt dialer") }
@@ -286,10 +288,10 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 	if err != nil {
 		return f, c, err
 	}
-	proofs := t.proofs(h, c)
-	if _, _, ok := parseRelease(c.version); !ok {
-		proofs = proofs[:min(len(proofs), maxOldSecrets)]
+	if r := checkRelease(c.version); r != nil {
+		return f, c, r
 	}
+	proofs := t.proofs(h, c)
 	if _, err := conn.Write(appendAuth(nil, proofs...)); err != nil {
 		return f, c, err
 	}
@@ -333,14 +335,8 @@ func secureFirst(conn net.Conn) error {
 	return &refusal{word: refusedTLS, text: err.Error()}
 }
 
-// caller is a node that has dialled.
-type caller struct {
-	hello
-	provisional bool // see proof
-}
-
 // welcome runs the accepting side of the handshake.
-func (t *Transport) welcome(conn net.Conn) (h caller, err error) {
+func (t *Transport) welcome(conn net.Conn) (h hello, err error) {
 	f := newFrameReader(conn, helloBufferBytes)
 	if err := conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout)); err != nil {
 		return h, err
@@ -348,7 +344,7 @@ func (t *Transport) welcome(conn net.Conn) (h caller, err error) {
 	if err := secureFirst(conn); err != nil {
 		return h, err
 	}
-	h.hello, err = readHello(f)
+	h, err = readHello(f)
 	refused, ok := errors.AsType[*refusal](err)
 	if ok {
 		conn.Write(appendVerdict(nil, nil, refused)) // errors do not matter: the connection ends here
@@ -365,9 +361,9 @@ func (t *Transport) welcome(conn net.Conn) (h caller, err error) {
 	if err != nil {
 		return h, unexpected(err)
 	}
-	p := shared(t.proofs(h.hello, c), auth[0])
+	p := shared(t.proofs(h, c), auth[0])
 	if p != nil {
-		h.provisional, refused = p.provisional, t.judge(h.hello)
+		refused = t.checkCaller(h)
 	} else {
 		refused = &refusal{word: refusedSecret, text: "the cluster secrets differ; without one, the passwords must be equal"}
 	}
@@ -386,8 +382,8 @@ func (t *Transport) welcome(conn net.Conn) (h caller, err error) {
 	return h, conn.SetDeadline(time.Time{})
 }
 
-// judge decides about a caller that knows the secret. nil means that it may connect.
-func (t *Transport) judge(h hello) *refusal {
+// checkCaller decides about a caller that knows the secret. nil means that it may connect.
+func (t *Transport) checkCaller(h hello) *refusal {
 	self := t.config.Self
 	if h.clusterID != self.ClusterID {
 		if h.clusterID == t.config.RecoveredFrom {

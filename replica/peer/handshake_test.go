@@ -163,7 +163,7 @@ func TestGoldenHandshake(t *testing.T) {
 }
 
 func testHello() hello {
-	return hello{testCluster, "n1", "n2", incarnationOf("n1"), "", "", "test", laneCtl, newNonce()}
+	return hello{testCluster, "n1", "n2", incarnationOf("n1"), "", "", testRelease, laneCtl, newNonce()}
 }
 
 func TestAReplayedHandshakeIsRefused(t *testing.T) {
@@ -224,7 +224,7 @@ func TestAnImpostor(t *testing.T) {
 					done <- err
 					return
 				}
-				conn.Write(challenge{"n2", incarnationOf("n2"), "test", newNonce()}.append(nil))
+				conn.Write(challenge{"n2", incarnationOf("n2"), testRelease, newNonce()}.append(nil))
 				args, err := f.command("RAFT.AUTH", 1, 32)
 				if err == nil {
 					_, err = io.WriteString(conn, tt.verdict(string(args[0])))
@@ -310,3 +310,5 @@ func TestGarbageDoesNotAffectOthers(t *testing.T) {
 	}
 	expectNone(t, "link down", n2.down)
 }
+
+const testRelease = "test;0.0 0.0 0.0 false"

@@ -21,39 +21,52 @@ func knowing(secrets, passwords string) func(*Config) {
 
 func TestPasswordReplacesAMissingSecret(t *testing.T) {
 	for i, tt := range []struct {
-		one, other    func(*Config)
-		before, after bool // RequirePassword
+		one, other func(*Config)
+		connect    bool
 	}{
-		{knowing("", "p"), knowing("", "p"), true, true},
-		{knowing("", "p"), knowing("", ""), true, false},
-		{knowing("", "p"), knowing("", "guess"), true, false},
-		{knowing("", "p"), knowing("", ",p"), true, true},
-		{knowing("", ""), knowing("", ",p"), true, true},
-		{knowing("", "q"), knowing(",s", "p,q"), true, true},
-		{knowing("s", "p"), knowing(",s", "q"), true, true},
-		{knowing("s", "p"), knowing("", "p"), false, false},
+		{knowing("", ""), knowing("", ""), true},
+		{knowing("", "p"), knowing("", "p"), true},
+		{knowing("", "p"), knowing("", ""), false},
+		{knowing("", "p"), knowing("", "guess"), false},
+		{knowing("", "p"), knowing("", ",p"), true},
+		{knowing("", ""), knowing("", ",p"), true},
+		{knowing("", ""), knowing("", "p,"), false},
+		{knowing("", "q"), knowing(",s", "p,q"), true},
+		{knowing("", ""), knowing(",s", "p"), false},
+		{knowing("", ""), knowing(",s", ""), true},
+		{knowing("s", "p"), knowing(",s", "q"), true},
+		{knowing("s", "p"), knowing("", "p"), false},
 	} {
 		n1, n2 := start(t, "n1", "", tt.one), start(t, "n2", "", tt.other)
-		for _, want := range []bool{tt.before, tt.after} {
+		for range 2 { // a refusal must not make a node accept less
 			for from, to := range map[*node]*node{n1: n2, n2: n1} {
-				if _, _, err := from.introduce(rawDial(t, to.addr), to.id(), laneCtl); (err == nil) != want {
-					t.Errorf("case %d: %s calls: %v, want success: %t", i, from.id(), err, want)
+				if _, _, err := from.introduce(rawDial(t, to.addr), to.id(), laneCtl); (err == nil) != tt.connect {
+					t.Errorf("case %d: %s calls: %v, want success: %t", i, from.id(), err, tt.connect)
 				}
 			}
-			n1.RequirePassword()
 		}
 	}
 }
 
-func TestCallerWithoutThePassword(t *testing.T) {
-	n1, n2 := start(t, "n1", "", knowing("", "")), start(t, "n2", "", knowing("", "p"))
-	n1.dials(t, n2)
-	n1.Send(Message{Message: raft.Message{Type: raft.MsgHeartbeat, To: "n2"}, Level: 2})
-	if m := receive(t, n2.messages); m.Level != 1 {
-		t.Errorf("it reports level %d, which would exclude it", m.Level)
+func TestNodeOlderThanTheFirstReleaseIsRefused(t *testing.T) {
+	n2 := start(t, "n2", "", nil)
+	conn := rawDial(t, n2.addr)
+	conn.Write(hello{testCluster, "n1", "n2", 1, "", "", "0.1.0", laneCtl, newNonce()}.append(nil))
+	_, err := readChallenge(newFrameReader(conn, helloBufferBytes))
+	if r := refusalIn(err); r.word != refusedProtocol || !strings.Contains(r.text, "upgrade all nodes to 0.1.0") {
+		t.Errorf("as a caller: %v", err)
 	}
-	n2.RequirePassword()
-	await.Until(t, "its connections are closed", func() bool { return n2.inboundCount() == 0 })
+
+	ours, theirs := net.Pipe()
+	defer ours.Close()
+	go func() {
+		defer theirs.Close()
+		readHello(newFrameReader(theirs, helloBufferBytes))
+		theirs.Write(challenge{"n1", 1, "0.1.0", newNonce()}.append(nil))
+	}()
+	if _, _, err := n2.introduce(ours, "n1", laneCtl); refusalIn(err).word != refusedProtocol {
+		t.Errorf("when it is called: %v", err)
+	}
 }
 
 func TestRefusalByAnotherIncarnationIsNotFinal(t *testing.T) {

@@ -52,10 +52,9 @@ func AskCluster(c Config, m raft.Member) Affiliation {
 	return 0
 }
 
-// Prove returns nil if the node at addr proves a secret of c. The empty secret counts only without
-// passwords. Like AskCluster, it replaces no connection.
+// Prove returns nil if the node at addr proves a secret of c. Like AskCluster, it replaces no
+// connection.
 func Prove(c Config, addr string) error {
-	c.PasswordFirst = true
 	if _, err := probe(c, "", addr); provenRefusal(err) == "" {
 		return err
 	}
@@ -65,7 +64,6 @@ func Prove(c Config, addr string) error {
 func probe(c Config, to raft.NodeID, addr string) (challenge, error) {
 	c.Handler = Handler{Verify: func(raft.NodeID, uint64) error { return nil }, Message: func(Message) {}}
 	t := &Transport{config: c.withDefaults()}
-	t.passwordFirst.Store(c.PasswordFirst)
 	conn, err := c.TLS.Dial(context.Background(), net.Dialer{Timeout: t.config.DialTimeout}, addr, t.config.HandshakeTimeout)
 	if err != nil {
 		return challenge{}, err

@@ -25,7 +25,7 @@ const (
 
 // inbound is an open connection from a peer.
 type inbound struct {
-	caller
+	hello
 	link    *link
 	traffic *traffic
 	// replaced, guarded by Transport.mu: the peer has opened another connection, so the end of this
@@ -88,7 +88,7 @@ func (t *Transport) meet(conn net.Conn, proven func()) {
 	proven()
 	if err != nil {
 		complain(conn, err)
-		t.logRefusal(h.hello, conn, err)
+		t.logRefusal(h, conn, err)
 		return
 	}
 	in := t.register(h, k)
@@ -103,19 +103,16 @@ func (t *Transport) meet(conn net.Conn, proven func()) {
 
 // register records a connection as the one of its peer and lane. It closes an older one, because
 // the peer does not use that any more.
-func (t *Transport) register(h caller, k *link) *inbound {
+func (t *Transport) register(h hello, k *link) *inbound {
 	key := inboundKey{h.from, h.lane}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	in := &inbound{caller: h, link: k, traffic: t.trafficLocked(h.from)}
+	in := &inbound{hello: h, link: k, traffic: t.trafficLocked(h.from)}
 	if old := t.inbound[key]; old != nil {
 		old.replaced = true
 		old.link.cancel()
 	}
 	t.inbound[key] = in
-	if h.provisional && t.strict.Load() { // RequirePassword was called during the handshake
-		k.cancel()
-	}
 	if h.addr != "" {
 		t.elsewhere[h.from] = h.addr
 	}
@@ -167,9 +164,6 @@ func (t *Transport) receive(in *inbound) error {
 		}
 		if in.link.ctx.Err() != nil {
 			return errLinkClosed // buffered messages must not mix with those of a newer connection
-		}
-		if in.provisional {
-			m.Level = min(m.Level, PasswordLevel-1) // that level would exclude this member
 		}
 		m.From, m.To, m.Incarnation = in.from, t.config.Self.NodeID, in.incarnation
 		switch m.Replica.Type {

@@ -120,14 +120,8 @@ func (s *stream) run() {
 	var pause backoff
 	var trouble string // the newest logged error; "" while connected
 	for opened := 0; p.ctx.Err() == nil; {
-		passwordFirst := p.t.passwordFirst.Load()
 		k, answer, err := p.dial(p.ctx, s.lane)
-		isOtherSecret := refusalIn(err).word == refusedSecret
-		if passwordFirst && isOtherSecret {
-			p.t.passwordFirst.Store(false)
-			continue
-		}
-		p.otherSecret.Store(isOtherSecret)
+		p.otherSecret.Store(refusalIn(err).word == refusedSecret)
 		if err == nil {
 			release, _, _ := parseRelease(answer.version)
 			log.Info("peer link up", "addr", k.addr, "version", release)
@@ -228,8 +222,7 @@ func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challeng
 		k.close()
 		return nil, answer, err
 	}
-	_, _, isLater := parseRelease(answer.version)
-	k.reader, k.run, k.isPreview = f, runOf(answer.version), !isLater
+	k.reader, k.run = f, runOf(answer.version)
 	return k, answer, nil
 }
 
@@ -251,8 +244,6 @@ type link struct {
 	cancel context.CancelFunc
 	reader frameReader
 	closed chan struct{}
-
-	isPreview bool // the process that has answered knows no MsgQuestion
 }
 
 func newLink(ctx context.Context, conn net.Conn) *link {

@@ -71,9 +71,6 @@ type Config struct {
 	// Passwords returns one password, or two while it is being changed. They take the place of the
 	// first secret if that is "". Optional.
 	Passwords func() []string
-	// PasswordFirst: the node requires Passwords even before RequirePassword, until it dials a peer
-	// that lacks them. So no caller can make it accept the empty secret.
-	PasswordFirst bool
 	// RecoveredFrom is the id of the cluster from which this one was recovered. Optional.
 	RecoveredFrom string
 
@@ -119,11 +116,9 @@ type Transport struct {
 
 	// membership counts the calls of SetMembers. When it has changed, a connection calls Verify
 	// again before it delivers the next message.
-	membership    atomic.Uint64
-	strict        atomic.Bool   // see RequirePassword
-	passwordFirst atomic.Bool   // see Config
-	questionID    atomic.Uint64 // begins at random, so that answers to an earlier process fit no question
-	answering     atomic.Int64
+	membership atomic.Uint64
+	questionID atomic.Uint64 // begins at random, so that answers to an earlier process fit no question
+	answering  atomic.Int64
 
 	mu       sync.Mutex
 	closed   bool
@@ -192,7 +187,6 @@ func New(c Config) *Transport {
 		versions:  map[raft.NodeID]Message{},
 		elsewhere: map[raft.NodeID]string{},
 	}
-	t.passwordFirst.Store(c.PasswordFirst)
 	t.questionID.Store(rand.Uint64())
 	maps.Copy(t.elsewhere, c.Elsewhere)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
@@ -302,7 +296,6 @@ func (t *Transport) Send(m Message) bool {
 	}
 	t.mu.Lock()
 	p := t.peers[m.To]
-	m.Level = t.levelToSendLocked(m.Level)
 	if m.Replica.Type == MsgVersions {
 		t.versions[m.To] = m
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 // Versions is what two nodes tell each other about their data directories. Package replica has the
-// rules. All fields are zero in the messages of releases that do not know them.
+// rules.
 type Versions struct {
 	Own  wal.Version // of the sender's directory
 	Base wal.Version // an earlier version from which Own descends
@@ -18,7 +18,7 @@ type Versions struct {
 
 // A node sends messages only to the address of a member. So a clone at another address would never
 // learn that it is one. Therefore both sides of a handshake repeat their newest MsgVersions. It
-// follows the release in the same argument, which older releases only log.
+// follows the release in the same argument.
 const versionsFormat = "%x.%x %x.%x %x.%x %t"
 
 // releaseFor returns that argument for a handshake with id.
@@ -31,7 +31,7 @@ func (t *Transport) releaseFor(id raft.NodeID) string {
 		v.Own.Run, v.Own.Writes, v.Base.Run, v.Base.Writes, v.Seen.Run, v.Seen.Writes, m.Replica.Reject)
 }
 
-// parseRelease divides the result of releaseFor. It returns false for an older release.
+// parseRelease divides the result of releaseFor. It returns false for any other text.
 func parseRelease(text string) (release string, m Message, ok bool) {
 	release, rest, _ := strings.Cut(text, ";")
 	m.Replica.Type = MsgVersions
@@ -41,6 +41,15 @@ func parseRelease(text string) (release string, m Message, ok bool) {
 		return release, Message{}, false
 	}
 	return release, m, true
+}
+
+// checkRelease refuses a node from before release 0.1.0, which sends no versions. So every node that
+// takes part supports fsm.LowestLevel.
+func checkRelease(text string) *refusal {
+	if _, _, ok := parseRelease(text); ok {
+		return nil
+	}
+	return &refusal{word: refusedProtocol, text: "a node is older than redoubt 0.1.0: upgrade all nodes to 0.1.0 first"}
 }
 
 // runOf returns the run in the result of releaseFor; 0: unknown.
