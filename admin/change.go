@@ -13,8 +13,8 @@ import (
 	"redoubt/internal/await"
 	"redoubt/raft"
 	"redoubt/resp"
-	"redoubt/server"
 	"redoubt/server/config"
+	"redoubt/server/status"
 )
 
 // memberPoll is the time between two requests.
@@ -79,7 +79,7 @@ func (m *Change) Make(ctx context.Context, c *Cluster, w io.Writer) error {
 
 // describeRemoval tells the operator if the node was already removed, or stays under a newer name. Neither
 // is an error, because it must be safe to repeat a removal.
-func describeRemoval(w io.Writer, page *server.StatusPage, id raft.NodeID) {
+func describeRemoval(w io.Writer, page *status.Page, id raft.NodeID) {
 	if slices.Contains(page.Removed, id) {
 		fmt.Fprintf(w, "%s was already removed\n", id)
 	}
@@ -144,13 +144,13 @@ func (m *Change) request() []string {
 }
 
 // state describes the progress of the change, and reports whether it is complete.
-func (m *Change) state(page *server.StatusPage) (text string, complete bool) {
+func (m *Change) state(page *status.Page) (text string, complete bool) {
 	id := m.subject()
 	s, role := page.Member(id), "not a member"
 	if s != nil {
 		role = s.Role
 	}
-	joint := slices.ContainsFunc(page.Members, func(other server.MemberStatus) bool { return other.Outgoing })
+	joint := slices.ContainsFunc(page.Members, func(other status.Member) bool { return other.Outgoing })
 	text = fmt.Sprintf("%s is %s", id, role)
 	switch m.Verb {
 	case "transfer":

@@ -8,7 +8,7 @@ import (
 
 	"redoubt/admin/monitor"
 	"redoubt/resp"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // memberAnswer is the time limit for a reply. memberAccept is the time limit for the leader to begin a
@@ -27,7 +27,7 @@ type Cluster struct {
 }
 
 // Status returns the status page of the first node that answers.
-func (c *Cluster) Status(ctx context.Context) (page *server.StatusPage, err error) {
+func (c *Cluster) Status(ctx context.Context) (page *status.Page, err error) {
 	for _, addr := range slices.Concat(c.Addrs, c.named) {
 		if page, err = monitor.Ask(addr, c.Credentials, min(memberAnswer, c.Timeout)); err == nil {
 			err = c.sameCluster(page)
@@ -46,7 +46,7 @@ func (c *Cluster) Status(ctx context.Context) (page *server.StatusPage, err erro
 
 // leadingPage returns the status page of the leader, which knows most about the others. If the
 // leader does not answer, it returns the page of another node.
-func (c *Cluster) leadingPage(ctx context.Context) (*server.StatusPage, error) {
+func (c *Cluster) leadingPage(ctx context.Context) (*status.Page, error) {
 	page, err := c.Status(ctx)
 	if err != nil || page.Leader == page.Node {
 		return page, err
@@ -61,8 +61,8 @@ func (c *Cluster) leadingPage(ctx context.Context) (*server.StatusPage, error) {
 
 // learn records the cluster and the addresses of its members, because the node at Addrs may be the one
 // that leaves. Members without a connection are left out: anybody may listen at their addresses.
-func (c *Cluster) learn(page *server.StatusPage) {
-	if !slices.ContainsFunc(page.Members, func(s server.MemberStatus) bool { return s.Up }) {
+func (c *Cluster) learn(page *status.Page) {
+	if !slices.ContainsFunc(page.Members, func(s status.Member) bool { return s.Up }) {
 		return // the node is loading
 	}
 	c.id, c.named = page.ClusterID, nil
@@ -91,7 +91,7 @@ func (c *Cluster) connect(addr string) (*resp.Client, error) {
 	return link, nil
 }
 
-func (c *Cluster) sameCluster(page *server.StatusPage) error {
+func (c *Cluster) sameCluster(page *status.Page) error {
 	if c.id != "" && page.ClusterID != c.id {
 		return fmt.Errorf("the node %s there belongs to another cluster", page.Node)
 	}

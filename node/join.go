@@ -17,8 +17,8 @@ import (
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/resp"
-	"redoubt/server"
 	"redoubt/server/config"
+	"redoubt/server/status"
 	"redoubt/wal"
 )
 
@@ -103,7 +103,7 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	if err := fsm.CheckLevel(page.CommandLevel, fsm.HighestLevel); err != nil {
 		return "", unfit{err}
 	}
-	var lost []*server.MemberStatus
+	var lost []*status.Member
 	if c.LostData == config.ReplaceLost {
 		if lost, err = j.takeName(page); err != nil {
 			return "", err
@@ -143,7 +143,7 @@ func noAccess(err error) error {
 
 // isListed reports whether this node is already a member. It returns unfit if another node has its
 // name or its addresses.
-func (j *joiner) isListed(page *server.StatusPage) (listed bool, err error) {
+func (j *joiner) isListed(page *status.Page) (listed bool, err error) {
 	c, self := j.config, j.self
 	if slices.Contains(page.Removed, self.ID) {
 		return false, unfitf("%w: %s was removed from the cluster, and no other node may use its name: choose another --id, or set --lost-data replace", machine.ErrRefused, c.ID)
@@ -182,7 +182,7 @@ func (j *joiner) checkDatabases(link *resp.Client) error {
 
 // probe checks that the other nodes would accept a connection of this one. They check the cluster
 // secret, which the port for clients does not.
-func (j *joiner) probe(addr string, page *server.StatusPage) error {
+func (j *joiner) probe(addr string, page *status.Page) error {
 	m := page.Member(page.Node)
 	if m == nil {
 		return fmt.Errorf("%s is not a member", page.Node)

@@ -11,8 +11,8 @@ import (
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/resp"
-	"redoubt/server"
 	"redoubt/server/config"
+	"redoubt/server/status"
 )
 
 // A node that has lost its data directory cannot use its name again, because it has forgotten its
@@ -20,7 +20,7 @@ import (
 // next free name: n2, then n2.2, n2.3 and so on. That name is stored in the directory.
 
 // takeName chooses the name with which this node joins, and returns its earlier members.
-func (j *joiner) takeName(page *server.StatusPage) (lost []*server.MemberStatus, err error) {
+func (j *joiner) takeName(page *status.Page) (lost []*status.Member, err error) {
 	for losses := 0; ; losses++ {
 		name := config.NameAfterLosses(j.config.ID, losses)
 		m := page.Member(name)
@@ -37,7 +37,7 @@ func (j *joiner) takeName(page *server.StatusPage) (lost []*server.MemberStatus,
 }
 
 // add asks a node to add this one in place of its earlier members.
-func (j *joiner) add(link *resp.Client, lost []*server.MemberStatus) error {
+func (j *joiner) add(link *resp.Client, lost []*status.Member) error {
 	id, addr := string(j.self.ID), config.AnnouncedForm(j.self)
 	var voter raft.NodeID
 	for _, m := range lost {
@@ -112,7 +112,7 @@ func (j *joiner) knowsLeader(addr string) bool {
 
 // askListed returns the status of a node of --cluster or --join. A node without data cannot prove itself
 // yet, so it is recognised without a login.
-func (j *joiner) askListed(addr string) (*server.StatusPage, error) {
+func (j *joiner) askListed(addr string) (*status.Page, error) {
 	c := j.config
 	link, err := resp.DialTLS(c.ClientDialer(), addr, c.CommandTimeout)
 	if err != nil {
@@ -121,7 +121,7 @@ func (j *joiner) askListed(addr string) (*server.StatusPage, error) {
 	_, err = link.Call("REDOUBT", "READY")
 	_ = link.Close()
 	if err != nil && (strings.HasSuffix(err.Error(), taskJoin) || strings.HasSuffix(err.Error(), taskAsk)) {
-		return &server.StatusPage{Role: server.RoleNew}, nil
+		return &status.Page{Role: status.RoleNew}, nil
 	}
 	if err := j.prove(addr); err != nil {
 		return nil, err
@@ -146,7 +146,7 @@ func (j *joiner) prove(addr string) error {
 
 // isFresh reports whether a node has no data, or has just started a cluster in which self has not
 // appeared yet.
-func isFresh(page *server.StatusPage, self raft.NodeID) bool {
+func isFresh(page *status.Page, self raft.NodeID) bool {
 	m := page.Member(self)
-	return page.Role == server.RoleNew || m != nil && m.Incarnation == ""
+	return page.Role == status.RoleNew || m != nil && m.Incarnation == ""
 }

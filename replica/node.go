@@ -135,7 +135,7 @@ type Node struct {
 
 	clock clock // used only in a turn
 
-	// Used only in a turn, for measure.go:
+	// Used only in a turn, for metrics.go:
 	now                                    time.Time     // of this turn
 	began                                  time.Time     // start of this process, for the monotonic clock
 	leaseBegan                             time.Duration // the same for Config.LeaseClock

@@ -3,7 +3,7 @@
 //
 // # One connection
 //
-// Each connection runs in an event loop (loops.go) or in its own goroutine. Its code is the same in both
+// Each connection runs in an event loop (server.go) or in its own goroutine. Its code is the same in both
 // cases, and "its goroutine" means either. It has one [replica.Batch]:
 //
 //	guard → reader → pipeline of commands → dispatch → batch → Execute → one write
@@ -11,7 +11,7 @@
 // The guard ([resp.Guard]) checks the lengths in untrusted requests.
 // The connection reads the next pipeline when it has answered the last one. So each client has at most
 // one batch in progress, and its size is limited. Further commands wait in the kernel's socket buffer.
-// It does not wait until the client has read the replies (write.go).
+// It does not wait until the client has read the replies (conn_write.go).
 //
 // # Order
 //
@@ -29,19 +29,19 @@
 //
 // # State
 //
-// The session (session.go) is what a connection is: database, protocol, MULTI, watches, subscriptions,
+// The session (conn_session.go) is what a connection is: database, protocol, MULTI, watches, subscriptions,
 // reply mode, and whether it runs, waits or closes. That file has the drawings of its states. The
 // session belongs to the connection's goroutine. Other goroutines see a copy for CLIENT LIST, which is
 // updated once per pipeline.
 //
 // A [netpoll.Carrier] reads, writes and waits. To end a connection, other goroutines close its carrier.
-// For anything else they leave a signal and wake the carrier (park.go). So when the server shuts
+// For anything else they leave a signal and wake the carrier (conn_wait.go). So when the server shuts
 // down, a connection first answers what it has read.
 //
 // # Limits
 //
 // Before AUTH a client may send ten arguments of 16 KiB, gets at most 64 KiB of replies, and has ten
-// seconds. admission.go decides who gets a place, and guesses.go slows down wrong
+// seconds. conn_limit.go decides who gets a place, and login_throttle.go slows down wrong
 // passwords. [config.Settings] has the other limits. After most errors the connection stays open. It is closed if
 // the client does not read its replies in time, or if one batch exceeds client-output-buffer-limit. A subscriber
 // that is too slow is disconnected, so it never misses a message without noticing.
@@ -49,7 +49,7 @@
 // # Differences from Redis
 //
 //   - Offsets in INFO and ROLE are log indexes, not bytes.
-//   - CLIENT LIST, KILL and UNBLOCK ask the other nodes (client_query.go), and say so if one is silent.
+//   - CLIENT LIST, KILL and UNBLOCK ask the other nodes (cmd_client_list.go), and say so if one is silent.
 //   - CLIENT UNPAUSE and the commands before AUTH work during CLIENT PAUSE ALL. A pause ends when the
 //     server shuts down, and the delayed commands are not executed.
 //   - SUBSCRIBE and AUTH within a transaction take effect at the end of the transaction.
@@ -58,13 +58,13 @@
 //   - With CLIENT TRACKING a client may get an unnecessary invalidation, if a write comes just before its
 //     read. It gets one for SWAPDB, and with NOLOOP still follows a key that it has changed itself. Without
 //     a leader, clients must delete all kept values (package pubsub).
-//   - The slow log and the latency monitor have the time in which a command is executed (slow.go).
+//   - The slow log and the latency monitor have the time in which a command is executed (stats.go).
 //
 // # Users
 //
 // The state machine checks what a user may do with keys, see fsm.Denied. This package checks session
-// commands, and commands that MULTI queues, with its own copy of the users (users.go). The leader confirms
-// this copy first (confirm.go).
+// commands, and commands that MULTI queues, with its own copy of the users (login_users.go). The leader confirms
+// this copy first (login_confirm.go).
 //
 // # Other protocols
 //

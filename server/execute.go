@@ -1,10 +1,17 @@
 package server
 
 import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"net"
+	"time"
+
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/replica/machine"
 	"redoubt/resp"
+	"redoubt/server/config"
 )
 
 // The server itself executes some commands, because other commands need them.
@@ -67,3 +74,121 @@ func errorOf(replies []byte) error {
 	}
 	return nil
 }
+
+// Execute executes a batch for a client that does not use RESP, such as the REST interface of
+// package web. The same rules apply: maxmemory, CLIENT PAUSE, the statistics, and Shutdown waits
+// for a batch that has begun.
+//
+// After ErrClosed and after an error of ctx, nothing was executed. After any other error the node
+// has stopped: reads were not executed, writes may have been.
+func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
+	if !s.enter() {
+		return ErrClosed
+	}
+	defer s.work.Done()
+	commands, flags := s.commandsOf(b)
+	var writers int64
+	if flags&fsm.FlagWrite != 0 {
+		writers = 1
+	}
+	if err := s.waitForPause(ctx, writers); err != nil {
+		return err
+	}
+	defer s.writers.Add(-writers)
+	began := time.Now()
+	refused := ""
+	switch {
+	case s.awaitsUsers():
+		refused = resp.ErrLoading
+	case flags&fsm.FlagDenyOOM != 0 && s.node.MemoryIsFull():
+		refused = resp.ErrOOM
+	}
+	if refused != "" {
+		for range b.Commands {
+			b.Reply = resp.AppendError(b.Reply, refused)
+		}
+	} else if err := s.node.Execute(b); err != nil {
+		return err
+	}
+	s.account(b, commands, time.Since(began))
+	return nil
+}
+
+// enter makes Shutdown wait for s.work.Done. It returns false if Shutdown has begun.
+func (s *Server) enter() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isClosing() {
+		return false
+	}
+	s.work.Add(1)
+	return true
+}
+
+// commandsOf returns the commands of a batch and all their flags, also those in transactions.
+func (s *Server) commandsOf(b *machine.Batch) (rows []*command, flags fsm.Flags) {
+	for i := range b.Commands {
+		c := &b.Commands[i]
+		if c.Exec == nil {
+			rows = append(rows, s.commands.of(c.Spec))
+			flags |= c.Spec.Flags
+			continue
+		}
+		rows = append(rows, s.commands.of(fsm.Lookup([]byte("exec"))))
+		for _, q := range c.Exec.Commands {
+			if q.Spec.Name != "redoubt|once" || len(q.Args) > 3 { // an id alone must not stop a DEL when the memory is full
+				flags |= q.Spec.Flags
+			}
+		}
+	}
+	return rows, flags
+}
+
+// waitForPause waits while CLIENT PAUSE stops a batch. writers is 1 for a batch with writes, and 0
+// otherwise. Unless there is an error, it was added to s.writers.
+func (s *Server) waitForPause(ctx context.Context, writers int64) error {
+	for {
+		s.writers.Add(writers)
+		p := s.pause.Load()
+		if p == nil || !p.all && writers == 0 {
+			return nil
+		}
+		left := time.Until(p.until)
+		if left <= 0 {
+			return nil
+		}
+		s.writers.Add(-writers)
+		select {
+		case <-time.After(left):
+		case <-p.over:
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-s.closing:
+			return ErrClosed
+		}
+	}
+}
+
+// Authenticate checks a password of a client that does not use RESP. It returns the ID of the user,
+// for fsm.Command.User, or ErrWrongSecret or ErrTooManyGuesses. It waits if the address has sent many
+// wrong passwords. ctx must end when the client leaves.
+func (s *Server) Authenticate(ctx context.Context, name, pass string, from net.Addr) (user uint64, err error) {
+	err = s.judgePassword(from, []byte(name), []byte(pass), func() bool {
+		u := s.login([]byte(name), []byte(pass))
+		if u != nil {
+			user = u.ID
+		}
+		return u != nil
+	}, func(wait func(context.Context)) { wait(ctx) })
+	return user, err
+}
+
+// CheckToken is like Authenticate, for a secret that belongs to no user.
+func (s *Server) CheckToken(ctx context.Context, given, token string, from net.Addr) error {
+	have, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(token))
+	right := subtle.ConstantTimeCompare(have[:], want[:]) == 1
+	return s.judge(from, secret{isToken: true, text: given}, right, func() bool { return right }, func(wait func(context.Context)) { wait(ctx) })
+}
+
+// Settings returns the current settings.
+func (s *Server) Settings() config.Settings { return s.settings.Current() }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"go.uber.org/goleak"
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
@@ -280,3 +281,5 @@ func awaitField(t testing.TB, w *wire, command string, texts ...string) {
 		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(reply, text) })
 	})
 }
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }

@@ -7,10 +7,12 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/fsm/acl"
 	"redoubt/internal/connlimit"
 	"redoubt/internal/tlsconf"
@@ -86,9 +88,9 @@ type Server struct {
 	aclEvents aclEvents
 	latencies stats.LatencyMonitor
 	pause     atomic.Pointer[pause]
-	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see pause.go
+	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see cmd_pause.go
 
-	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see pause_blocked.go
+	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
 	places      places
 	guesses     *guesses
@@ -103,7 +105,7 @@ type Server struct {
 
 	mu        sync.Mutex
 	conns     map[int64]*conn
-	firstID   int64 // see client_id.go
+	firstID   int64 // see cmd_client.go
 	nextID    int64
 	listeners map[net.Listener]bool // true: for clients of Redis Cluster
 	work      sync.WaitGroup        // connections and background snapshots
@@ -340,4 +342,86 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Unlock()
 	<-done
 	return ctx.Err()
+}
+
+// Event loops serve the connections without TLS. A loop gives the batches of all its connections to one
+// turn, and then runs the applier if nobody else does. So a request wakes no goroutine.
+//
+// Code that waits for anything but its carrier or its batch calls Detach first. If it does not, it delays
+// the other connections of the loop for up to twice netpoll.StallTime.
+
+// startLoops starts the event loops. Without them each connection gets a goroutine. The caller holds s.mu.
+func (s *Server) startLoops() {
+	for range s.settings.load().EventLoops {
+		l, err := netpoll.NewLoop(s.node.Work, s.stallTime)
+		if err != nil {
+			if !errors.Is(err, errors.ErrUnsupported) {
+				s.log.Warn("fewer event loops than event-loops says", "event", "config", "loops", len(s.loops), "err", err)
+			}
+			break
+		}
+		s.loops = append(s.loops, l)
+	}
+	go s.resumeAfterStop()
+}
+
+// endLoops is called once, when all connections have ended.
+func (s *Server) endLoops() {
+	close(s.ended)
+	for _, l := range s.loops {
+		l.Close()
+	}
+}
+
+// resumeAfterStop continues the connections that wait for a batch when the node has stopped. They get no
+// answer any more.
+func (s *Server) resumeAfterStop() {
+	select {
+	case <-s.ended:
+	case <-s.node.Done():
+		for _, l := range s.loops {
+			l.ResumeAll()
+		}
+	}
+}
+
+// adopt moves a connection to the loop that has the fewest. It returns nil if the connection needs a
+// goroutine.
+func (s *Server) adopt(nc net.Conn) *netpoll.Polled {
+	tcp, isPlain := nc.(*net.TCPConn)
+	if !isPlain || len(s.loops) == 0 {
+		return nil
+	}
+	best := slices.MinFunc(s.loops, func(a, b *netpoll.Loop) int { return a.Connections() - b.Connections() })
+	polled, _ := best.Adopt(tcp) // it needs a free descriptor, and a goroutine does not
+	return polled
+}
+
+// The applier tells the server what happens to the data. UsersChanged is in login_users.go.
+
+// Published implements replica.Listener.
+func (s *Server) Published(m *fsm.Message) (receivers int) { return s.subscribers.Publish(m) }
+
+// Changed implements replica.Listener.
+func (s *Server) Changed(c *fsm.Change) {
+	if c.Event == fsm.FunctionEvent {
+		return // clients neither wait for functions nor keep them
+	}
+	s.awaited.changed(c)
+	if s.tracking.IsOn() {
+		s.tracking.Changed(c)
+	}
+}
+
+// ChangesEnd implements replica.Listener.
+func (s *Server) ChangesEnd() { s.tracking.ChangesEnd() }
+
+// HearsChanges implements replica.Listener.
+func (s *Server) HearsChanges() bool { return s.awaited.count.Load() > 0 || s.tracking.IsOn() }
+
+// Missed implements replica.Listener.
+func (s *Server) Missed() {
+	s.awaited.wakeAll()
+	s.tracking.Missed()
+	s.subscribers.Missed()
 }

@@ -3,6 +3,8 @@ package server
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,11 +12,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/redis/go-redis/v9"
 
+	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/metrics"
+	"redoubt/replica"
 	"redoubt/resp"
 	"redoubt/server/config"
+	"redoubt/server/netpoll"
 	"redoubt/server/stats"
 )
 
@@ -491,6 +498,158 @@ func TestMetrics(t *testing.T) {
 	} {
 		if got[name] != want {
 			t.Errorf("%s is %v, want %v", name, got[name], want)
+		}
+	}
+}
+
+func TestEverySessionCommandHasAHandler(t *testing.T) {
+	rows := map[string]bool{}
+	for _, r := range handlers() {
+		if rows[r.name] {
+			t.Errorf("two handlers for %s", r.name)
+		}
+		rows[r.name] = true
+	}
+	for _, top := range fsm.Table() {
+		specs := top.Subcommands
+		if !top.Container() || top.Name == "command" {
+			specs = append([]*fsm.Spec{top}, specs...)
+		}
+		for _, s := range specs {
+			if s.Class == fsm.Session && !rows[s.Name] {
+				t.Errorf("no handler for %s", s.Name)
+			}
+			delete(rows, s.Name)
+		}
+	}
+	for name := range rows {
+		t.Errorf("%s has a handler, but is not in the command table", name)
+	}
+}
+
+func TestReplyLen(t *testing.T) {
+	for _, reply := range []string{
+		"+OK\r\n", "-ERR x\r\n", ":12\r\n", "$-1\r\n", "$0\r\n\r\n", "$4\r\na\r\nb\r\n", "*-1\r\n", "*0\r\n",
+		"*2\r\n$1\r\na\r\n*1\r\n:1\r\n", "_\r\n", "#t\r\n", ",1.5\r\n", "%1\r\n+a\r\n*2\r\n+b\r\n+c\r\n", "~2\r\n:1\r\n:2\r\n",
+		"=7\r\ntxt:a\r\n\r\n", "(123\r\n", "|1\r\n+a\r\n+b\r\n:1\r\n", "%0\r\n", ">2\r\n+a\r\n+b\r\n",
+	} {
+		if got := replyLen([]byte(reply + "+NEXT\r\n")); got != len(reply) {
+			t.Errorf("%q has %d bytes, replyLen returned %d", reply, len(reply), got)
+		}
+	}
+	if got := replyLen(nil); got != 0 {
+		t.Errorf("the length of an empty reply is %d", got)
+	}
+}
+
+// The replies come from the state machine. An error there must not cause an endless loop or a panic here.
+func FuzzReplyLen(f *testing.F) {
+	f.Add([]byte("*2\r\n$1\r\na\r\n*1\r\n:1\r\n"))
+	f.Add([]byte("*9999999999999999999999\r\n"))
+	f.Add([]byte("$99999999999999999999\r\n"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if n := replyLen(b); n < 0 || n > len(b) || n == 0 && len(b) > 0 {
+			t.Fatalf("%d of %d bytes", n, len(b))
+		}
+	})
+}
+
+func TestParseMemory(t *testing.T) {
+	for text, want := range map[string]int64{
+		"0": 0, "17": 17, "1b": 1, "1k": 1000, "1kb": 1024, "1KB": 1024, "3m": 3e6, "3mb": 3 << 20, "1g": 1e9, "1Gb": 1 << 30,
+	} {
+		if got, ok := fsm.ParseMemory(text); !ok || got != want {
+			t.Errorf("%s: %d, %t", text, got, ok)
+		}
+	}
+	for _, text := range []string{"", "k", "-1", "1x", "1bb", "1kk", "1.5g", "x1", "99999999999gb", "1 k"} {
+		if got, ok := fsm.ParseMemory(text); ok {
+			t.Errorf("%q: %d", text, got)
+		}
+	}
+}
+
+func TestPasswords(t *testing.T) {
+	v := NewSettings(config.Settings{RequirePass: "secret"}).load()
+	for pass, want := range map[string]bool{"secret": true, "Secret": false, "": false, "secret\x00": false, "secretsecret": false} {
+		if got := v.accepts([]byte(pass)); got != want {
+			t.Errorf("%q: %t", pass, got)
+		}
+	}
+}
+
+// A killed connection is not in the list, even if its goroutine still runs.
+func TestKilledConnectionIsNotListed(t *testing.T) {
+	in := start(t, nil)
+	_, nc := net.Pipe()
+	c := newConn(in.Server, netpoll.NewSocket(nc))
+	if !in.register(c) || !slices.Contains(in.connections(), c) {
+		t.Fatal("a new connection is not in the list")
+	}
+	c.kill()
+	if slices.Contains(in.connections(), c) {
+		t.Error("a killed connection is in the list")
+	}
+	in.unregister(c)
+}
+
+// While a member has an older version, a client learns why a new command or option is refused.
+func TestNewCommandsBelowTheirLevel(t *testing.T) {
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Store.HighestLevel = fsm.Level2 })[0]
+	w := dial(t, "tcp", in.addr)
+	awaitField(t, w, "INFO raft", "raft_command_level:2")
+	for _, line := range []string{"DELEX k", "DIGEST k", "SET k v IFNE w", "REDOUBT ONCE 1-a SET k v IFNE w"} {
+		w.want(t, line, "-"+resp.ErrLevel+"\r\n")
+	}
+	w.want(t, "SET IFNE IFNE", "+OK\r\n")
+}
+
+// loadingNode is a node that has read a part of its snapshot.
+type loadingNode struct {
+	*replica.Handle
+	at replica.Loading
+}
+
+func (n loadingNode) Recent() *replica.Status { return &replica.Status{Loading: &n.at} }
+
+func (n loadingNode) Status() replica.Status { return *n.Recent() }
+
+// While a node loads, it answers as Redis does: commands that need data get an error, and INFO shows
+// the remaining time.
+func TestLoading(t *testing.T) {
+	began := time.Now().Add(-10 * time.Second)
+	node := loadingNode{replica.NewHandle("n1"), replica.Loading{Task: "loads", Since: began, DoneBytes: 250, TotalBytes: 1000}}
+	v := config.Default()
+	v.RequirePass = "secret"
+	s := New(Config{
+		Node: node, Settings: NewSettings(v), Metrics: metrics.New(prometheus.NewRegistry()).Server,
+		Log: slog.New(slog.DiscardHandler), Version: "test",
+	})
+	clients := listen(t)
+	go s.Serve(clients)
+	defer s.Shutdown(t.Context())
+	w := dial(t, "tcp", clients.Addr().String())
+	loading := "-" + resp.ErrLoading + "\r\n"
+	w.want(t, "GET a", "-"+resp.ErrNoAuth+"\r\n")
+	w.want(t, "AUTH app x", loading)
+	w.want(t, "HELLO 3 AUTH app x", loading)
+	w.want(t, "AUTH secret", "+OK\r\n")
+	for _, line := range []string{"GET a", "SET a 1", "PING", "DBSIZE", "SAVE", "WAIT 1 0", "REDOUBT MEMBER LIST", "REDOUBT TRANSFER",
+		"SHUTDOWN", "CONFIG GET requirepass", "CONFIG SET requirepass evil", "CLIENT PAUSE 1", "MONITOR"} {
+		w.want(t, line, loading)
+	}
+	w.want(t, "SELECT 1", "+OK\r\n")
+	w.want(t, "REDOUBT READY", "-NOTREADY loading: loads, 250 of 1000 bytes\r\n")
+	w.want(t, "MULTI", "+OK\r\n")
+	w.want(t, "GET a", loading)
+	w.want(t, "EXEC", "-"+resp.ErrExecAbort+"\r\n")
+	info := w.do(t, "INFO")
+	for _, want := range []string{
+		"loading:1", fmt.Sprint("loading_start_time:", began.Unix()), "loading_total_bytes:1000", "loading_loaded_bytes:250",
+		"loading_loaded_perc:25.00", "loading_eta_seconds:3",
+	} {
+		if !strings.Contains(info, "\r\n"+want) {
+			t.Errorf("INFO lacks %s: %s", want, info)
 		}
 	}
 }

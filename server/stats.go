@@ -1,10 +1,12 @@
 package server
 
 import (
+	"math"
 	"runtime/debug"
 	"slices"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/replica/machine"
 	"redoubt/server/stats"
 )
@@ -106,4 +108,97 @@ func (s *Server) count(commands []*command, replies []byte, elapsed time.Duratio
 type tally struct {
 	stats         *stats.Command
 	calls, failed int
+}
+
+// The time of a command is the time that this node needs to execute it. It does not include the
+// wait for the disk, for a majority, for other commands or for the client. The latency monitor has
+// separate events for the disk and the majority.
+//
+// Only the node to which a client is connected measures the client's commands. The other nodes also
+// execute its writes, but do not list them.
+
+// timed returns a stopwatch for the current batch, or nil if nobody needs the times.
+func (c *conn) timed() *fsm.Stopwatch {
+	least, monitored := c.server.settings.load().slowFrom(), c.server.isMonitored()
+	if least < 0 {
+		if !monitored {
+			return nil
+		}
+		least = math.MaxInt64
+	}
+	if c.stopwatch == nil {
+		c.stopwatch = &fsm.Stopwatch{NowNs: func() int64 { return int64(time.Since(c.began)) }}
+	}
+	c.stopwatch.LeastNs = int64(least)
+	switch {
+	case !monitored:
+		c.stopwatch.Scripts = nil
+	case c.stopwatch.Scripts == nil:
+		c.stopwatch.Scripts = map[int][]fsm.ScriptedCommand{}
+	}
+	return c.stopwatch
+}
+
+// startClock is called when commands were read and will now run.
+func (c *conn) startClock() { c.since, c.clocked = c.server.now(), 0 }
+
+// readClock records the end of a command, or of a wait.
+func (c *conn) readClock() { c.clocked = c.server.now().Sub(c.since) }
+
+// noteSlow records the slow commands of the batch. A command that waits has not ended yet.
+func (c *conn) noteSlow() {
+	b := c.batch
+	if b.Stopwatch == nil {
+		return
+	}
+	b.Stopwatch.Take(b.Commands, func(f *fsm.Command, tookNs int64) {
+		if b.Wait == nil || f != &b.Commands[len(b.Commands)-1] {
+			c.took(f.Spec, f.Args, time.Duration(tookNs))
+		}
+	})
+}
+
+// took records the duration of a command if it was slow. spec is nil for a refused or queued
+// command.
+func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
+	v := c.server.settings.load()
+	if least := v.slowFrom(); least < 0 || took < least || spec == nil {
+		return
+	}
+	event := stats.EventCommand
+	if spec.Flags&fsm.FlagFast != 0 {
+		event = stats.EventFastCommand
+	}
+	c.server.NoteLatency(event, took)
+	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) && spec.Flags&fsm.FlagSkipSlowlog == 0 {
+		c.server.slowlog.Add(redacted(spec, args), took, c.addr(), string(c.name), v.SlowlogMaxLen)
+	}
+}
+
+// NoteLatency reports the duration of an event. Any goroutine may call it.
+func (s *Server) NoteLatency(event string, took time.Duration) {
+	if least := s.settings.load().LatencyThresholdMs; least > 0 && took.Milliseconds() >= int64(least) {
+		s.latencies.Add(event, time.Now(), took)
+	}
+}
+
+// slowFrom returns the shortest duration that the slow log or the latency monitor records; negative
+// = none.
+func (v *values) slowFrom() time.Duration {
+	log, monitor := span(v.SlowerThanMicros, time.Microsecond), span(v.LatencyThresholdMs, time.Millisecond)
+	if monitor == 0 || log >= 0 && log < monitor {
+		return log
+	}
+	return monitor
+}
+
+// span returns n units, or the longest possible duration.
+func span(n int, unit time.Duration) time.Duration {
+	return min(time.Duration(n), math.MaxInt64/unit) * unit
+}
+
+// monotonic returns a clock for durations and deadlines. It reads one clock of the system, where
+// time.Now reads two.
+func monotonic(began time.Time) func() time.Time {
+	return func() time.Time { return began.Add(time.Since(began)) }
 }

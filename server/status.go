@@ -2,6 +2,8 @@ package server
 
 import (
 	"cmp"
+	"crypto/sha1"
+	"encoding/hex"
 	"fmt"
 	"slices"
 	"time"
@@ -10,89 +12,14 @@ import (
 	"redoubt/replica"
 	"redoubt/replica/machine"
 	"redoubt/server/stats"
+	"redoubt/server/status"
 )
 
-// StatusPage is the JSON of REDOUBT STATUS and /status. It describes one node. New fields may be
-// added. Existing fields never change their meaning.
-type StatusPage struct {
-	Version       string      `json:"version"`
-	ClusterID     string      `json:"cluster_id"`
-	HistoryID     string      `json:"history_id"` // new after a restore or recovery; "" while the cluster is new and empty
-	Node          raft.NodeID `json:"node"`
-	Incarnation   string      `json:"incarnation"`
-	RunID         string      `json:"run_id"`     // changes with each start
-	StartedAt     time.Time   `json:"started_at"` // by the node's clock
-	UptimeSeconds int64       `json:"uptime_seconds"`
-
-	Role        string      `json:"role"` // leader, follower, candidate or learner; before that new or loading
-	Leader      raft.NodeID `json:"leader"`
-	Term        uint64      `json:"term"`
-	Commit      uint64      `json:"commit_index"`
-	Applied     uint64      `json:"applied_index"`
-	First       uint64      `json:"first_index"`
-	Last        uint64      `json:"last_index"`
-	Persisted   uint64      `json:"persisted_index"`
-	StateHash   string      `json:"state_hash"`
-	StateHashAt uint64      `json:"state_hash_index"`
-	Pending     int         `json:"pending"` // batches with writes that have no answer yet
-	// CommandLevel is the valid command level, which all members support.
-	CommandLevel uint64   `json:"command_level"`
-	Ready        bool     `json:"ready"`               // as /readyz
-	NotReady     []string `json:"not_ready,omitempty"` // descriptions of the failed checks
-	// Problems are the states of this node that need a person.
-	Problems machine.Problems `json:"problems,omitempty"`
-
-	Snapshot        uint64     `json:"snapshot_index"`
-	SnapshotBytes   int64      `json:"snapshot_bytes"`
-	SnapshotAt      *time.Time `json:"snapshot_at,omitempty"` // when it was made or received; absent without a snapshot
-	SnapshotRunning bool       `json:"snapshot_running"`
-	WALBytes        int64      `json:"wal_bytes"`
-	WALSegments     int        `json:"wal_segments"`
-	DiskUsedBytes   int64      `json:"disk_used_bytes"` // log and newest snapshot
-	DiskFreeBytes   uint64     `json:"disk_free_bytes"`
-
-	Keys            int   `json:"keys"`
-	MemoryUsedBytes int64 `json:"memory_used_bytes"`
-	MemoryMaxBytes  int64 `json:"memory_max_bytes"` // 0 = no limit
-	// ImportMode: no key expires or is evicted.
-	ImportMode bool `json:"import_mode,omitempty"`
-
-	ConnectedClients int     `json:"connected_clients"`
-	CommandsTotal    uint64  `json:"commands_total"`
-	OpsPerSecond     float64 `json:"ops_per_second"`
-	// Of the reads and writes since the last request, over at least one second; 0 without any.
-	LatencyP50Us int64 `json:"latency_p50_us"`
-	LatencyP99Us int64 `json:"latency_p99_us"`
-
-	Members []MemberStatus `json:"members,omitempty"`
-	Removed []raft.NodeID  `json:"removed,omitempty"` // names of removed members, which are never used again
-}
-
-// RoleNew is the role of a node without data.
-const RoleNew = "new"
-
-// MemberStatus describes a member, as another member sees it.
-type MemberStatus struct {
-	ID       raft.NodeID `json:"id"`
-	Role     string      `json:"role"` // voter, learner, joining, leaving
-	Addr     string      `json:"addr"`
-	PeerAddr string      `json:"peer_addr"`
-	Up       bool        `json:"up"`                  // connected
-	NotReady bool        `json:"not_ready,omitempty"` // as the member or the leader has reported
-	Match    uint64      `json:"match,omitempty"`     // only known to the leader
-	// Incarnation identifies the data directory. It is "" until the member was seen.
-	Incarnation string      `json:"incarnation,omitempty"`
-	Replaces    raft.NodeID `json:"replaces,omitempty"` // the member that leaves when this one has a vote
-	// Outgoing: the member is one of the old voters during a change of voters. A majority of these
-	// must agree as well.
-	Outgoing bool `json:"outgoing,omitempty"`
-}
-
 // StatusPage returns the current status of the node.
-func (s *Server) StatusPage() *StatusPage {
+func (s *Server) StatusPage() *status.Page {
 	st, counts, now := s.node.Status(), s.Stats(), time.Now()
 	recent := s.stats.Recent(now)
-	page := &StatusPage{
+	page := &status.Page{
 		Version: s.version, ClusterID: st.ClusterID, HistoryID: st.History, Node: st.ID, Incarnation: fmt.Sprintf("%016x", st.Incarnation),
 		RunID: s.runID, StartedAt: s.started.UTC(), UptimeSeconds: int64(now.Sub(s.started).Seconds()),
 		Role: stats.RaftRole(&st), Leader: st.Leader, Term: st.Term, Commit: st.Commit, Applied: st.Applied,
@@ -115,7 +42,7 @@ func (s *Server) StatusPage() *StatusPage {
 	if !st.Opened() {
 		page.Role = "loading"
 		if st.Loading.New {
-			page.Role = RoleNew
+			page.Role = status.RoleNew
 		}
 	}
 	page.NotReady, page.Problems = s.failingChecks(), st.Problems
@@ -125,7 +52,7 @@ func (s *Server) StatusPage() *StatusPage {
 }
 
 // members returns all members, as this node sees them.
-func members(st *replica.Status) []MemberStatus {
+func members(st *replica.Status) []status.Member {
 	up := map[raft.NodeID]bool{st.ID: true}
 	for _, l := range st.Links {
 		up[l.ID] = l.Up
@@ -134,9 +61,9 @@ func members(st *replica.Status) []MemberStatus {
 	for _, p := range st.Peers {
 		match[p.ID] = p.Match
 	}
-	var list []MemberStatus
+	var list []status.Member
 	for _, m := range st.Config.Members {
-		s := MemberStatus{
+		s := status.Member{
 			ID: m.ID, Role: m.Role.String(), Addr: m.Addr, PeerAddr: m.PeerAddr, Up: up[m.ID], Match: match[m.ID],
 			Replaces: m.Replaces, Outgoing: m.Outgoing, NotReady: slices.Contains(st.Unready, m.ID),
 		}
@@ -146,13 +73,6 @@ func members(st *replica.Status) []MemberStatus {
 		list = append(list, s)
 	}
 	return list
-}
-
-// Check is one condition for readiness.
-type Check struct {
-	Name   string // leader, caught_up, disk, …; only loading while the node loads
-	OK     bool
-	Detail string // the reason for a failure, or a value
 }
 
 // failingChecks returns why the node is not ready.
@@ -167,10 +87,10 @@ func (s *Server) failingChecks() (reasons []string) {
 
 // Checks returns the conditions of replica.Machine.Ready, and those of the start and the end of the
 // process.
-func (s *Server) Checks() []Check {
+func (s *Server) Checks() []status.Check {
 	st := s.node.Recent()
 	if st.Loading != nil {
-		return []Check{{Name: "loading", Detail: st.Loading.String()}}
+		return []status.Check{{Name: "loading", Detail: st.Loading.String()}}
 	}
 	leader := cmp.Or(string(st.Leader), "none known")
 	applied := fmt.Sprintf("applied %d of %d", st.Applied, st.Wanted)
@@ -183,40 +103,57 @@ func (s *Server) Checks() []Check {
 	if st.DiskFull && st.DiskFree == 0 {
 		free += ", or no inodes or quota left"
 	}
-	checks := []Check{
+	checks := []status.Check{
 		{Name: "leader", OK: st.Leader != "", Detail: fmt.Sprintf("%s in term %d", leader, st.Term)},
 		{Name: "caught_up", OK: st.CaughtUp, Detail: applied},
 		{Name: "disk", OK: !st.DiskFull, Detail: free},
 	}
 	for _, p := range st.Problems {
 		if p.Unready {
-			checks = append(checks, Check{Name: p.Name, Detail: p.Text})
+			checks = append(checks, status.Check{Name: p.Name, Detail: p.Text})
 		}
 	}
 	if s.awaitsUsers() {
-		checks = append(checks, Check{Name: "users", Detail: "the users of aclfile are not in force yet"})
+		checks = append(checks, status.Check{Name: "users", Detail: "the users of aclfile are not in force yet"})
 	}
 	if s.stopping.Load() {
-		return append(checks, Check{Name: "running", Detail: "stopping"})
+		return append(checks, status.Check{Name: "running", Detail: "stopping"})
 	}
-	return append(checks, Check{Name: "running", OK: true})
+	return append(checks, status.Check{Name: "running", OK: true})
 }
 
 // Stopping records that the process will end soon. The node still serves clients, but it is not ready.
 func (s *Server) Stopping() { s.stopping.Store(true) }
 
-// Member returns the member with this id, or nil.
-func (p *StatusPage) Member(id raft.NodeID) *MemberStatus {
-	if i := slices.IndexFunc(p.Members, func(m MemberStatus) bool { return m.ID == id }); i >= 0 {
-		return &p.Members[i]
-	}
-	return nil
+// Some clients have several addresses of a cluster and search for its leader. They use the commands
+// of Redis Sentinel on the main port (cmd_sentinel.go), or those of Redis Cluster on a separate port
+// (cmd_cluster.go). Other clients need neither, because every node accepts every command.
+
+// settled returns the status after a linearizable read, which needs a current leader. So it never
+// sends a client to a leader that has failed. During an election it waits for the new leader, as a
+// write does. Leader is "" if there is still none after the command timeout.
+func (s *Server) settled() replica.Status {
+	b := machine.NewBatch() // without commands, it only waits for the leader
+	b.Reads = machine.ReadsLinearizable
+	_ = s.node.Execute(b) // after an error the status has no leader
+	return s.node.Status()
 }
 
-// WithoutIncarnations removes what only users who have logged in may see.
-func (p *StatusPage) WithoutIncarnations() {
-	p.Incarnation = ""
-	for i := range p.Members {
-		p.Members[i].Incarnation = ""
-	}
+// description returns a reply about the cluster, for resp.AppendAny.
+type description func(st *replica.Status, args [][]byte) any
+
+// ofSettled makes a handler of a description that names the leader.
+func ofSettled(describe description) handler {
+	return replying(func(c *conn, args [][]byte) any { return describe(new(c.server.settled()), args) })
+}
+
+// ofStatus makes a handler of a description that must not wait for a leader.
+func ofStatus(describe description) handler {
+	return replying(func(c *conn, args [][]byte) any { return describe(new(c.server.node.Status()), args) })
+}
+
+// nodeName returns a member's id in the format of Redis: 40 hexadecimal digits. It never changes.
+func nodeName(st *replica.Status, id raft.NodeID) string {
+	sum := sha1.Sum([]byte(st.ClusterID + " " + string(id)))
+	return hex.EncodeToString(sum[:])
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"redoubt/raft"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // start is the time of the first snapshot of every test.
@@ -19,7 +19,7 @@ type world struct {
 }
 
 type node struct {
-	server.StatusPage
+	status.Page
 	addr    string
 	learner bool
 	err     error    // it does not answer
@@ -38,7 +38,7 @@ func three() *world {
 
 func newNode(i int) *node {
 	n := &node{addr: fmt.Sprintf("10.0.0.%d:6379", i), links: []string{"n1", "n2", "n3"}}
-	n.StatusPage = server.StatusPage{
+	n.Page = status.Page{
 		Version: "0.1.0", ClusterID: "63c577dcbc7bee42daada938ee368be8", Node: raft.NodeID(fmt.Sprint("n", i)),
 		RunID: fmt.Sprint("run ", i), UptimeSeconds: int64(i) * 4000,
 		Role: "follower", Leader: "n1", Term: 7, Commit: 1234, Applied: 1234, Last: 1234, Ready: true, CommandLevel: 1,
@@ -50,21 +50,21 @@ func newNode(i int) *node {
 
 // snapshot returns what a Collector would return.
 func (w *world) snapshot() Snapshot {
-	var members []server.MemberStatus
+	var members []status.Member
 	for _, n := range w.nodes {
 		role := "voter"
 		if n.learner {
 			role = "learner"
 		}
-		members = append(members, server.MemberStatus{ID: n.Node, Role: role, Addr: n.addr})
+		members = append(members, status.Member{ID: n.Node, Role: role, Addr: n.addr})
 	}
 	var answers []answer
 	for _, n := range w.nodes {
 		a := answer{addr: n.addr, at: w.at, err: n.err, requests: 1}
 		if n.err == nil {
-			page := n.StatusPage
+			page := n.Page
 			for _, id := range n.links {
-				page.Members = append(page.Members, server.MemberStatus{ID: raft.NodeID(id), Up: true})
+				page.Members = append(page.Members, status.Member{ID: raft.NodeID(id), Up: true})
 			}
 			a.page = &page
 		}

@@ -17,7 +17,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/resp"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // Collector asks the members of one cluster, over connections that it keeps. Only one goroutine at a
@@ -31,12 +31,12 @@ type Collector struct {
 	// Timeout limits connecting to a member and, separately, waiting for its answer.
 	Timeout time.Duration
 
-	clusterID string                // of the first answer
-	members   []server.MemberStatus // the newest list of members
-	silent    bool                  // a member did not answer
-	seedOf    map[string]string     // member ID → the seed where it answered
-	links     map[string]*link      // by address
-	connected []raft.NodeID         // the members to which a node has just had a connection
+	clusterID string            // of the first answer
+	members   []status.Member   // the newest list of members
+	silent    bool              // a member did not answer
+	seedOf    map[string]string // member ID → the seed where it answered
+	links     map[string]*link  // by address
+	connected []raft.NodeID     // the members to which a node has just had a connection
 }
 
 // link is the connection to an address.
@@ -60,7 +60,7 @@ func (c *Collector) Collect() Snapshot {
 	}
 	for range 2 { // the first answers may name more members
 		answers = c.ask(answers, c.direct(), c.isSafe)
-		c.silent = slices.ContainsFunc(c.members, func(m server.MemberStatus) bool { return !hasPage(answers, m.ID) })
+		c.silent = slices.ContainsFunc(c.members, func(m status.Member) bool { return !hasPage(answers, m.ID) })
 	}
 	answers = c.askConnected(c.learn(c.askThrough(answers)))
 	members := slices.Clone(c.members)
@@ -73,13 +73,13 @@ func (c *Collector) Collect() Snapshot {
 	}
 	if len(members) > 0 { // the silence of a seed that is not a member does not matter
 		answers = slices.DeleteFunc(answers, func(a answer) bool {
-			return a.page == nil && !slices.ContainsFunc(members, func(m server.MemberStatus) bool { return m.Addr == a.addr })
+			return a.page == nil && !slices.ContainsFunc(members, func(m status.Member) bool { return m.Addr == a.addr })
 		})
 	}
 	s := assemble(time.Now(), members, answers)
 	s.ClusterID = c.clusterID
 	for _, m := range s.answering() {
-		m.StatusPage.Members = nil // the snapshot already contains this information
+		m.Page.Members = nil // the snapshot already contains this information
 	}
 	return s
 }
@@ -111,7 +111,7 @@ func (c *Collector) learn(answers []answer) []answer {
 	}
 	s := assemble(time.Time{}, nil, answers)
 	if f := s.leading(); f != nil {
-		c.members = f.StatusPage.Members
+		c.members = f.Page.Members
 	}
 	return answers
 }
@@ -130,7 +130,7 @@ func (c *Collector) direct() []string {
 
 // addrOf prefers the seed where the member answered, because the address that the cluster uses may
 // not be reachable from here.
-func (c *Collector) addrOf(m server.MemberStatus) string {
+func (c *Collector) addrOf(m status.Member) string {
 	return cmp.Or(c.seedOf[string(m.ID)], m.Addr)
 }
 
@@ -170,7 +170,7 @@ func (c *Collector) ask(answers []answer, addrs []string, mayConnect func(addr s
 }
 
 // askOne replaces a broken connection once, because the member may have been restarted.
-func (c *Collector) askOne(addr string, l *link, mayConnect bool) (page *server.StatusPage, err error) {
+func (c *Collector) askOne(addr string, l *link, mayConnect bool) (page *status.Page, err error) {
 	if l.client != nil {
 		if page, err = Status(l.client); err == nil {
 			return page, nil
@@ -190,14 +190,14 @@ func (c *Collector) askOne(addr string, l *link, mayConnect bool) (page *server.
 }
 
 // Ask returns the status of one node.
-func Ask(addr string, credentials []resp.Credential, timeout time.Duration) (*server.StatusPage, error) {
+func Ask(addr string, credentials []resp.Credential, timeout time.Duration) (*status.Page, error) {
 	c, l := Collector{Credentials: credentials, Timeout: timeout}, &link{}
 	defer l.close()
 	return c.askOne(addr, l, true)
 }
 
 // Status returns the status of the node at the other end of the connection.
-func Status(link *resp.Client) (*server.StatusPage, error) {
+func Status(link *resp.Client) (*status.Page, error) {
 	v, err := link.Do("REDOUBT", "STATUS")
 	if err != nil {
 		return nil, err
@@ -205,11 +205,11 @@ func Status(link *resp.Client) (*server.StatusPage, error) {
 	return pageIn(v)
 }
 
-func pageIn(v resp.Value) (*server.StatusPage, error) {
+func pageIn(v resp.Value) (*status.Page, error) {
 	if err := v.Err(); err != nil {
 		return nil, err
 	}
-	page := &server.StatusPage{}
+	page := &status.Page{}
 	if err := json.Unmarshal([]byte(v.Str), page); err != nil || !valid(page) {
 		return nil, fmt.Errorf("no status page in the reply: %.80q", v.Str)
 	}
@@ -217,7 +217,7 @@ func pageIn(v resp.Value) (*server.StatusPage, error) {
 }
 
 // valid rejects JSON that is not a status page, and text that could control the terminal.
-func valid(page *server.StatusPage) bool {
+func valid(page *status.Page) bool {
 	texts := append([]string{string(page.Node), page.Role, string(page.Leader), page.Version, page.ClusterID}, page.NotReady...)
 	for _, m := range page.Members {
 		texts = append(texts, string(m.ID), m.Addr)

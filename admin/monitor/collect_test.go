@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"redoubt/resp"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // stub answers each REDOUBT STATUS with the result of reply. With "" it does not answer.
@@ -60,8 +60,8 @@ func (s *stub) hangUp() {
 }
 
 // pageOf is the reply of a node.
-func pageOf(n *node, members ...server.MemberStatus) string {
-	page := n.StatusPage
+func pageOf(n *node, members ...status.Member) string {
+	page := n.Page
 	page.Members = members
 	text, err := json.Marshal(page)
 	if err != nil {
@@ -74,13 +74,13 @@ func pageOf(n *node, members ...server.MemberStatus) string {
 // asked there, even if the cluster lists another address for it.
 func TestCollectFindsTheOthers(t *testing.T) {
 	w := three()
-	var members []server.MemberStatus
+	var members []status.Member
 	var first, second *stub
 	first = listen(t, func() string { return pageOf(w.node(1), members...) })
 	second = listen(t, func() string { return pageOf(w.node(2), members...) })
 	dead := listen(t, nil)
 	dead.Close()
-	members = []server.MemberStatus{
+	members = []status.Member{
 		{ID: "n1", Role: "voter", Addr: "192.0.2.1:6379"}, // unreachable
 		{ID: "n2", Role: "voter", Addr: second.addr()},
 		{ID: "n3", Role: "voter", Addr: dead.addr()},
@@ -111,10 +111,10 @@ func TestCollectFindsTheOthers(t *testing.T) {
 // Seeds are only asked again while a member does not answer at its address.
 func TestCollectSparesTheSeeds(t *testing.T) {
 	w := three()
-	var members []server.MemberStatus
+	var members []status.Member
 	first := listen(t, func() string { return pageOf(w.node(1), members...) })
 	spare := listen(t, func() string { return "-ERR no member\r\n" })
-	members = []server.MemberStatus{{ID: "n1", Role: "voter", Addr: first.addr(), Match: 7}}
+	members = []status.Member{{ID: "n1", Role: "voter", Addr: first.addr(), Match: 7}}
 	c := Collector{Seeds: []string{first.addr(), spare.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	for range 3 {
@@ -129,10 +129,10 @@ func TestCollectStaysInOneCluster(t *testing.T) {
 	foreign := newNode(1)
 	foreign.ClusterID, foreign.Applied = "another", 1e9
 	w := three()
-	var members []server.MemberStatus
+	var members []status.Member
 	first := listen(t, func() string { return pageOf(w.node(1), members...) })
 	second := listen(t, func() string { return pageOf(foreign, members...) })
-	members = []server.MemberStatus{{ID: "n1", Role: "voter", Addr: first.addr()}}
+	members = []status.Member{{ID: "n1", Role: "voter", Addr: first.addr()}}
 	c := Collector{Seeds: []string{first.addr(), second.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	if s := c.Collect(); len(s.Members) != 1 || s.ClusterID != w.node(1).ClusterID || s.Members[0].Addr != first.addr() {
@@ -143,10 +143,10 @@ func TestCollectStaysInOneCluster(t *testing.T) {
 // TestCollectAsksOnce: two members may have the same address for a while, when one replaces the other.
 func TestCollectAsksOnce(t *testing.T) {
 	w := three()
-	var members []server.MemberStatus
+	var members []status.Member
 	first := listen(t, func() string { return pageOf(w.node(1), members...) })
 	second := listen(t, func() string { return pageOf(w.node(3), members...) })
-	members = []server.MemberStatus{
+	members = []status.Member{
 		{ID: "n1", Role: "voter", Addr: first.addr()},
 		{ID: "n2", Role: "voter", Addr: second.addr()},
 		{ID: "n3", Role: "joining", Addr: second.addr()},
@@ -195,7 +195,7 @@ func TestCollectRefuses(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			second := listen(t, func() string { return tt.reply })
-			members := []server.MemberStatus{{ID: "n1", Role: "voter"}, {ID: "n2", Role: "voter", Addr: second.addr()}}
+			members := []status.Member{{ID: "n1", Role: "voter"}, {ID: "n2", Role: "voter", Addr: second.addr()}}
 			first := listen(t, func() string { return pageOf(w.node(1), members...) })
 			members[0].Addr = first.addr()
 			c := Collector{Seeds: []string{first.addr()}, Timeout: time.Second}

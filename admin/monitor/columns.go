@@ -9,7 +9,7 @@ import (
 	"charm.land/lipgloss/v2"
 
 	"redoubt/admin/screen"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 const (
@@ -59,7 +59,7 @@ func cells(m *Member, width int) screen.Row {
 
 // header returns the line with the titles, and the width that remains for the curve of a member.
 func header(width int) (line string, curveWidth int) {
-	line = cells(&Member{Figures: &Figures{StatusPage: &server.StatusPage{}}}, width).Header()
+	line = cells(&Member{Figures: &Figures{Page: &status.Page{}}}, width).Header()
 	if width < curveFrom {
 		return line, 0
 	}

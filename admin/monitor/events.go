@@ -126,7 +126,7 @@ func (d *differ) node(before, m *Figures) {
 	if before.Snapshot < m.Snapshot { // made by the node or received from the leader: the page does not say which
 		d.say("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, screen.Whole(m.Snapshot), size(m.SnapshotBytes))
 	}
-	if m.StatusPage.Role == RoleCandidate && before.StatusPage.Role != RoleCandidate {
+	if m.Page.Role == RoleCandidate && before.Page.Role != RoleCandidate {
 		d.say("election", LevelWarn, "%s does not hear from a leader and is now a candidate", id)
 	}
 	for _, p := range m.Problems {

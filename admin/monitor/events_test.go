@@ -188,7 +188,7 @@ func TestSnapshot(t *testing.T) {
 	t.Run("the address of another member", func(t *testing.T) {
 		w := three()
 		members := w.snapshot()
-		answers := []answer{{addr: members.Members[1].Addr, page: &w.node(3).StatusPage}}
+		answers := []answer{{addr: members.Members[1].Addr, page: &w.node(3).Page}}
 		s := assemble(start, nil, answers)
 		if len(s.Members) != 1 || s.Members[0].ID != "n3" {
 			t.Errorf("members %+v", s.Members)

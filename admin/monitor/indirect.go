@@ -8,7 +8,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/resp"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // Anybody may listen at the address of a member that is down. So a password in plain text goes only to
@@ -22,20 +22,20 @@ func (c *Collector) isSafe(addr string) bool {
 
 // lacks reports whether another way to a member is worth trying. After a timeout it is not, because the
 // user would wait twice.
-func (c *Collector) lacks(answers []answer, m server.MemberStatus) bool {
+func (c *Collector) lacks(answers []answer, m status.Member) bool {
 	timedOut := func(a answer) bool { return a.addr == c.addrOf(m) && errors.Is(a.err, errTimedOut) }
 	return !hasPage(answers, m.ID) && !slices.ContainsFunc(answers, timedOut)
 }
 
-func isConnected(page *server.StatusPage, id raft.NodeID) bool {
-	return page != nil && slices.ContainsFunc(page.Members, func(m server.MemberStatus) bool { return m.ID == id && m.Up })
+func isConnected(page *status.Page, id raft.NodeID) bool {
+	return page != nil && slices.ContainsFunc(page.Members, func(m status.Member) bool { return m.ID == id && m.Up })
 }
 
 // askThrough lets the nodes that have answered ask the missing members.
 func (c *Collector) askThrough(answers []answer) []answer {
 	for i, via := range answers {
 		l := c.linkTo(via.addr)
-		missing := slices.DeleteFunc(slices.Clone(c.members), func(m server.MemberStatus) bool {
+		missing := slices.DeleteFunc(slices.Clone(c.members), func(m status.Member) bool {
 			return !c.lacks(answers, m) || !isConnected(via.page, m.ID)
 		})
 		if l.client == nil || l.cannotAsk || len(missing) == 0 {

@@ -10,7 +10,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/resp"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // guarded is a node with a password. others returns its reply to REDOUBT MEMBER STATUS.
@@ -77,12 +77,12 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 		{"n2 is older", "*2\r\n$2\r\nn2\r\n-ERR its version answers no questions\r\n", 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var list atomic.Pointer[[]server.MemberStatus]
+			var list atomic.Pointer[[]status.Member]
 			page := func(i int) func() string { return func() string { return pageOf(w.node(i), *list.Load()...) } }
 			n1 := listenGuarded(t, page(1), func() string { return cmp.Or(tt.others, "*2\r\n$2\r\nn2\r\n"+page(2)()) })
 			n2 := listenGuarded(t, page(2), func() string { return "*0\r\n" })
 			attacker := listenGuarded(t, page(3), page(3))
-			list.Store(&[]server.MemberStatus{
+			list.Store(&[]status.Member{
 				{ID: "n1", Role: "voter", Addr: n1.addr(), Up: true},
 				{ID: "n2", Role: "voter", Addr: n2.addr(), Up: true},
 				{ID: "n3", Role: "voter", Addr: attacker.addr()},

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
-// Roles of a Member. It also has the other roles of server.StatusPage, and joining and leaving.
+// Roles of a Member. It also has the other roles of status.Page, and joining and leaving.
 const (
 	RoleLeader      = "leader"
 	RoleCandidate   = "candidate"
@@ -63,7 +63,7 @@ type Figures struct {
 	// Lag is the number of committed entries that the member has not applied yet.
 	Lag          uint64  `json:"lag"`
 	OpsPerSecond float64 `json:"ops_per_second"`
-	*server.StatusPage
+	*status.Page
 
 	requests uint64 // how many commands the Collector has sent to the member for this answer
 }
@@ -85,14 +85,14 @@ func (f *Figures) uptime() time.Duration { return time.Duration(f.UptimeSeconds)
 type answer struct {
 	addr string
 	at   time.Time
-	page *server.StatusPage
+	page *status.Page
 	err  error
 
 	requests uint64 // see Figures
 }
 
 // assemble combines the answers. Members without an answer are only included if members lists them.
-func assemble(at time.Time, members []server.MemberStatus, answers []answer) Snapshot {
+func assemble(at time.Time, members []status.Member, answers []answer) Snapshot {
 	s := Snapshot{At: at}
 	for _, m := range members {
 		s.Members = append(s.Members, Member{
@@ -109,7 +109,7 @@ func assemble(at time.Time, members []server.MemberStatus, answers []answer) Sna
 		if m.Role != RoleLeader && (m.Kind == "joining" || m.Kind == "leaving") {
 			m.Role = m.Kind
 		}
-		m.Figures = &Figures{AnsweredAt: a.at, OpsPerSecond: a.page.OpsPerSecond, StatusPage: a.page, requests: a.requests}
+		m.Figures = &Figures{AnsweredAt: a.at, OpsPerSecond: a.page.OpsPerSecond, Page: a.page, requests: a.requests}
 	}
 	for i := range s.Members {
 		m := &s.Members[i]
@@ -168,7 +168,7 @@ func (s *Snapshot) judge() {
 	leaderTerm := uint64(0) // term of s.Leader
 	for _, m := range s.answering() {
 		m.Lag = commit - min(m.Applied, commit)
-		for _, link := range m.StatusPage.Members {
+		for _, link := range m.Page.Members {
 			if other := s.Member(string(link.ID)); link.Up && other != nil && other.Figures == nil {
 				other.SeenBy = append(other.SeenBy, m.ID)
 			}

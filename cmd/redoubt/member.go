@@ -9,7 +9,7 @@ import (
 
 	"redoubt/admin"
 	"redoubt/raft"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 const memberUsage = `Show and change the members of a cluster while clients use it.
@@ -87,11 +87,11 @@ func (m *memberCommand) list(ctx context.Context, cluster *admin.Cluster, out io
 	}
 	if m.JSON {
 		return writeIndented(out, struct {
-			ClusterID string                `json:"cluster_id"`
-			Node      raft.NodeID           `json:"node"` // the node that answered
-			Leader    raft.NodeID           `json:"leader"`
-			Members   []server.MemberStatus `json:"members"`
-			Removed   []raft.NodeID         `json:"removed"`
+			ClusterID string          `json:"cluster_id"`
+			Node      raft.NodeID     `json:"node"` // the node that answered
+			Leader    raft.NodeID     `json:"leader"`
+			Members   []status.Member `json:"members"`
+			Removed   []raft.NodeID   `json:"removed"`
 		}{page.ClusterID, page.Node, page.Leader, page.Members, append([]raft.NodeID{}, page.Removed...)})
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)

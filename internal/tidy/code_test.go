@@ -40,7 +40,7 @@ var layers = strings.Fields(`
 
 	replica/changes replica/peer replica/machine replica
 
-	server/netpoll server/config server/pubsub server/stats server
+	server/netpoll server/config server/pubsub server/stats server/status server
 
 	admin/backup admin/transfer admin/screen admin/monitor admin
 

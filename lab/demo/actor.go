@@ -10,7 +10,7 @@ import (
 	"redoubt/admin/monitor"
 	"redoubt/internal/await"
 	"redoubt/lab/cluster"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 const actTimeout = time.Minute
@@ -70,7 +70,7 @@ func (a *actor) await(what string, isDone func() bool) {
 }
 
 // awaitStatus returns the first status of the node that fulfils the condition.
-func (a *actor) awaitStatus(n *cluster.Node, what string, isDone func(*server.StatusPage) bool) (page *server.StatusPage) {
+func (a *actor) awaitStatus(n *cluster.Node, what string, isDone func(*status.Page) bool) (page *status.Page) {
 	a.await(what, func() bool {
 		page, _ = monitor.Ask(n.Addr, nil, askTimeout) // the node may be starting or busy
 		return page != nil && isDone(page)
@@ -92,7 +92,7 @@ func (a *actor) awaitWrites(after time.Time) {
 	a.await("a confirmed write", func() bool { return a.Load.Counts().LastAck.After(after) })
 }
 
-func (a *actor) status(n *cluster.Node) *server.StatusPage {
+func (a *actor) status(n *cluster.Node) *status.Page {
 	page, err := monitor.Ask(n.Addr, nil, clientTimeout)
 	a.must(err)
 	return page

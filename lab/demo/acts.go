@@ -9,7 +9,7 @@ import (
 	"redoubt/admin/monitor"
 	"redoubt/admin/screen"
 	"redoubt/lab/cluster"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 const (
@@ -110,7 +110,7 @@ func (a *actor) catchUp() {
 func (a *actor) awaitLevel(n *cluster.Node) (behind uint64) {
 	leader, _ := a.leader()
 	goal, reported := uint64(0), time.Time{}
-	a.awaitStatus(n, n.ID+" to catch up", func(p *server.StatusPage) bool {
+	a.awaitStatus(n, n.ID+" to catch up", func(p *status.Page) bool {
 		l, err := monitor.Ask(leader.Addr, nil, askTimeout)
 		if err != nil {
 			return false
@@ -174,10 +174,10 @@ func (a *actor) compact() {
 	a.kill(a.victim)
 	end := a.status(leader).Last // the victim cannot have later entries
 	for _, n := range a.others(a.victim) {
-		a.awaitStatus(n, fmt.Sprintf("%s to apply entry %d", n.ID, end+1), func(p *server.StatusPage) bool { return p.Applied > end })
+		a.awaitStatus(n, fmt.Sprintf("%s to apply entry %d", n.ID, end+1), func(p *status.Page) bool { return p.Applied > end })
 		a.info("%s> BGSAVE   %s", n.ID, a.do(n, "BGSAVE"))
 	}
-	cut := a.awaitStatus(leader, "the log to be cut", func(p *server.StatusPage) bool { return p.First > end+1 })
+	cut := a.awaitStatus(leader, "the log to be cut", func(p *status.Page) bool { return p.First > end+1 })
 	a.conclude("The log of %s, which leads, begins at entry %s now. That of %s, which is down, ends at %s or before. The entries between are only in the snapshot.",
 		leader.ID, screen.Whole(cut.First), a.victim.ID, screen.Whole(end))
 }

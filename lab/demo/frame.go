@@ -10,7 +10,7 @@ import (
 
 	"redoubt/admin/monitor"
 	"redoubt/admin/screen"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // scene is the content of a screen.
@@ -151,7 +151,7 @@ func (l *Look) cells(n NodeLook) screen.Row {
 	m := l.Member(n.ID)
 	answers := m != nil && m.Figures != nil
 	if !answers {
-		m = &monitor.Member{Role: screen.Unknown, Figures: &monitor.Figures{StatusPage: &server.StatusPage{}}}
+		m = &monitor.Member{Role: screen.Unknown, Figures: &monitor.Figures{Page: &status.Page{}}}
 	}
 	figure := func(value uint64) string {
 		if !answers {

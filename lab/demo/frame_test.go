@@ -16,7 +16,7 @@ import (
 
 	"redoubt/admin/monitor"
 	"redoubt/lab/cluster"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 var update = flag.Bool("update", false, "rewrite the screens in testdata")
@@ -31,7 +31,7 @@ func cast(nodes int) Look {
 		id := fmt.Sprint("n", i)
 		l.Nodes = append(l.Nodes, NodeLook{id, fmt.Sprintf("127.0.0.1:%d", 20000+i), Up})
 		l.Members = append(l.Members, monitor.Member{ID: id, Role: "follower", Voter: true, Figures: &monitor.Figures{
-			StatusPage: &server.StatusPage{Term: 3, First: 1, Last: 12345, Commit: 12344, Applied: 12344, Ready: true},
+			Page: &status.Page{Term: 3, First: 1, Last: 12345, Commit: 12344, Applied: 12344, Ready: true},
 		}})
 		l.PerSecond[id] = 40
 	}
@@ -106,8 +106,8 @@ func scenes() map[string]*scene {
 	proof.over = true
 	proof.result = "Proved. 16,706 confirmed writes, read through each of 5 nodes: all are there. 1 refused: none is there. 5 with unknown outcome: 3 took effect. All states have the same hash, 0e4b507b6b09fc1e."
 	for i := range proof.look.Members {
-		proof.look.Members[i].Figures.StatusPage.First = 12001
-		proof.look.Members[i].Figures.StatusPage.Snapshot = 12000
+		proof.look.Members[i].Figures.Page.First = 12001
+		proof.look.Members[i].Figures.Page.Snapshot = 12000
 	}
 	all["proof"] = proof
 
@@ -118,7 +118,7 @@ func scenes() map[string]*scene {
 	failed.look.die(8, Paused)
 	failed.look.Confirmed, failed.look.Refused, failed.look.Unknown, failed.look.LongestGap = 123456789, 123456, 1234, time.Hour
 	for _, m := range failed.look.Members[:8] {
-		m.Term, m.First, m.StatusPage.Last, m.Commit, m.Lag = 123456, 123456789012, 123456789012, 123456789012, 1234567
+		m.Term, m.First, m.Page.Last, m.Commit, m.Lag = 123456, 123456789012, 123456789012, 123456789012, 1234567
 	}
 	said(failed, monitor.LevelInfo, strings.Repeat("a long word ", 30))
 	all["failed"] = failed

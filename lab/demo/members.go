@@ -5,7 +5,7 @@ import (
 
 	"redoubt/admin/screen"
 	"redoubt/lab/cluster"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // exitRemoved is the exit code of a node that was removed from the cluster.
@@ -40,7 +40,7 @@ func (a *actor) startNewcomer() {
 // number of its entries at that time.
 func (a *actor) awaitVoter(leader, n *cluster.Node) (entries uint64) {
 	role := ""
-	a.awaitStatus(leader, n.ID+" to be a voter", func(p *server.StatusPage) bool {
+	a.awaitStatus(leader, n.ID+" to be a voter", func(p *status.Page) bool {
 		a.expect(n.Running(), "%s has ended with exit code %d", n.ID, n.ExitCode())
 		for _, m := range p.Members {
 			if string(m.ID) == n.ID && m.Role != role {

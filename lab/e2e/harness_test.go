@@ -21,7 +21,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/lab/cluster"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // built builds the program once for all tests that start processes.
@@ -256,7 +256,7 @@ func (c *testCluster) awaitReady(nodes ...*testNode) {
 }
 
 // status reads /status of the node. ok is false if the node does not answer.
-func (n *testNode) status() (s server.StatusPage, ok bool) {
+func (n *testNode) status() (s status.Page, ok bool) {
 	res, err := http.Get("http://" + n.web + "/status")
 	if err != nil {
 		return s, false
@@ -287,7 +287,7 @@ func (c *testCluster) leader() (leader *testNode) {
 func (c *testCluster) awaitEqualState() {
 	c.t.Helper()
 	c.await("equal states", func() bool {
-		var first server.StatusPage
+		var first status.Page
 		for i, n := range c.nodes {
 			s, ok := n.status()
 			if !ok || s.StateHashAt != s.Last {

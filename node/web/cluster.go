@@ -10,6 +10,7 @@ import (
 	"redoubt/admin/monitor"
 	"redoubt/raft"
 	"redoubt/server"
+	"redoubt/server/status"
 )
 
 const (
@@ -42,9 +43,9 @@ type clusterMember struct {
 	Error    string      `json:"error,omitempty"`
 	Match    uint64      `json:"match,omitempty"` // according to the leader, if that answers
 	// Status is the newest answer of the member. It is AgeMs old.
-	Status *server.StatusPage `json:"status,omitempty"`
-	AgeMs  int64              `json:"age_ms,omitempty"`
-	Ops    *float64           `json:"ops"` // commands per second; null = unknown
+	Status *status.Page `json:"status,omitempty"`
+	AgeMs  int64        `json:"age_ms,omitempty"`
+	Ops    *float64     `json:"ops"` // commands per second; null = unknown
 }
 
 const (
@@ -85,7 +86,7 @@ func (c *cluster) ask(others bool) clusterPage {
 	own := c.config.Server.StatusPage()
 	list := own.Members
 	if len(list) == 0 { // it is loading and does not know the members yet
-		list = []server.MemberStatus{{ID: own.Node, Role: raft.Joining.String()}}
+		list = []status.Member{{ID: own.Node, Role: raft.Joining.String()}}
 	}
 	answers := []server.MemberPage{{ID: own.Node, Page: own, At: time.Now()}}
 	if others {
@@ -141,18 +142,18 @@ func (m *member) answered(f *monitor.Figures) {
 // fill writes the answer of a member, or the error, into its row.
 func (m *member) fill(row *clusterMember, answer *server.MemberPage, now time.Time) {
 	if answer.Page != nil {
-		m.answered(&monitor.Figures{AnsweredAt: answer.At, StatusPage: answer.Page})
+		m.answered(&monitor.Figures{AnsweredAt: answer.At, Page: answer.Page})
 		row.Answers, row.Ops = answersYes, m.ops
 	} else {
 		row.Answers, row.Error = answersNo, answer.Err.Error()
 	}
 	if m.last != nil {
-		row.Status, row.AgeMs = m.last.StatusPage, now.Sub(m.last.AnsweredAt).Milliseconds()
+		row.Status, row.AgeMs = m.last.Page, now.Sub(m.last.AnsweredAt).Milliseconds()
 	}
 }
 
 // publicStatus prepares a status page for this port, which shows it without a password.
-func publicStatus(s *server.Server, page *server.StatusPage) *server.StatusPage {
+func publicStatus(s *server.Server, page *status.Page) *status.Page {
 	if s.NeedsPassword() {
 		page.WithoutIncarnations()
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"redoubt/admin/monitor"
-	"redoubt/server"
 	"redoubt/server/config"
+	"redoubt/server/status"
 )
 
 // An attacker listens at the address of a member that is down.
@@ -57,7 +57,7 @@ func TestRates(t *testing.T) {
 	began := time.Now()
 	answer := func(after time.Duration, runID string, commands uint64) {
 		m.answered(&monitor.Figures{
-			AnsweredAt: began.Add(after), StatusPage: &server.StatusPage{RunID: runID, CommandsTotal: commands},
+			AnsweredAt: began.Add(after), Page: &status.Page{RunID: runID, CommandsTotal: commands},
 		})
 	}
 	want := func(what string, ops float64) {

@@ -5,9 +5,9 @@ import (
 	"net/http/pprof"
 	"strings"
 
-	"github.com/prometheus/client_golang/prometheus/promhttp"
+	"redoubt/server/status"
 
-	"redoubt/server"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
 // addHealth adds the paths for monitoring tools.
@@ -37,7 +37,7 @@ const plainText = "text/plain; charset=utf-8"
 func alive(w http.ResponseWriter, _ *http.Request) { respond(w, http.StatusOK, plainText, "ok") }
 
 // ready answers 200 or 503. It lists failed checks always, and the others if verbose.
-func ready(w http.ResponseWriter, checks []server.Check, verbose bool) {
+func ready(w http.ResponseWriter, checks []status.Check, verbose bool) {
 	status, verdict := http.StatusOK, "ready"
 	var lines []string
 	for _, c := range checks {

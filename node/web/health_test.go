@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/server"
 	"redoubt/server/config"
+	"redoubt/server/status"
 )
 
 func TestEndpoints(t *testing.T) {
@@ -34,11 +34,11 @@ func TestEndpoints(t *testing.T) {
 }
 
 func TestReadyz(t *testing.T) {
-	good := []server.Check{{Name: "leader", OK: true, Detail: "n1, term 8"}, {Name: "caught_up", OK: true}}
-	bad := []server.Check{{Name: "leader", OK: true}, {Name: "caught_up", Detail: "applied 10 of 90"}, {Name: "disk", Detail: "write failed"}}
+	good := []status.Check{{Name: "leader", OK: true, Detail: "n1, term 8"}, {Name: "caught_up", OK: true}}
+	bad := []status.Check{{Name: "leader", OK: true}, {Name: "caught_up", Detail: "applied 10 of 90"}, {Name: "disk", Detail: "write failed"}}
 	for _, tt := range []struct {
 		name    string
-		checks  []server.Check
+		checks  []status.Check
 		verbose bool
 		code    int
 		body    string

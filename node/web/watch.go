@@ -9,7 +9,7 @@ import (
 	"redoubt/admin/monitor"
 	"redoubt/raft"
 	"redoubt/replica"
-	"redoubt/server"
+	"redoubt/server/status"
 )
 
 const (
@@ -148,7 +148,7 @@ func snapshotOf(st *replica.Status) *monitor.Snapshot {
 	if st.Leader != "" { // without a majority there are several terms a second
 		s.Term = st.Term
 	}
-	self := server.StatusPage{
+	self := status.Page{
 		Node: st.ID, Role: st.Role.String(), Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, Problems: st.Problems,
 		Ready: st.Ready, NotReady: []string{fmt.Sprintf("%d of %d entries applied", st.Applied, max(st.Commit, st.Wanted))},
 	}
@@ -161,7 +161,7 @@ func snapshotOf(st *replica.Status) *monitor.Snapshot {
 	for _, m := range st.Config.Members {
 		row := monitor.Member{ID: string(m.ID), Kind: m.Role.String(), Replaces: string(m.Replaces)}
 		if m.ID == st.ID {
-			row.Figures = &monitor.Figures{StatusPage: &self}
+			row.Figures = &monitor.Figures{Page: &self}
 		}
 		s.Members = append(s.Members, row)
 	}

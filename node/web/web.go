@@ -14,6 +14,7 @@ import (
 	"redoubt/internal/connlimit"
 	"redoubt/replica/changes"
 	"redoubt/server"
+	"redoubt/server/status"
 )
 
 // Config configures the HTTP port. The fields from Changes on are optional.
@@ -21,7 +22,7 @@ type Config struct {
 	Node     server.Node
 	Server   *server.Server // executes requests for keys; its password is valid here, too
 	Gatherer prometheus.Gatherer
-	Ready    func() []server.Check
+	Ready    func() []status.Check
 	Log      *slog.Logger
 
 	Changes  *changes.Feed // nil: /v1/changes is off

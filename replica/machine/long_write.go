@@ -128,7 +128,7 @@ func (m *Machine) pendingWrites() int {
 
 // isUndecided reports whether the machine still waits for the commit of a batch.
 func (m *Machine) isUndecided(b *Batch) bool {
-	for _, pending := range m.pending {
+	for _, pending := range m.pending { // the order does not matter for a search
 		if pending == b {
 			return true
 		}

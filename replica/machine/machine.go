@@ -577,7 +577,7 @@ func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K {
 		return nil // each tick comes here, and a loop over an empty map is not free
 	}
 	keys := make([]K, 0, len(m))
-	for k := range m {
+	for k := range m { // the order is restored below
 		keys = append(keys, k)
 	}
 	slices.Sort(keys)

@@ -3,7 +3,7 @@
 //
 //   - A [Hub] has the subscribers of channels and patterns, and the clients that use MONITOR. Each
 //     client keeps its own list in [Subscriptions].
-//   - The hubs of all nodes tell each other how many subscribers they have (census.go).
+//   - The hubs of all nodes tell each other how many subscribers they have (counts.go).
 //   - [Tracking] tells clients that keys which they have read have changed (CLIENT TRACKING).
 //
 // # Rules

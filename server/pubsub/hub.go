@@ -48,7 +48,7 @@ type Hub struct {
 	patterns prefixIndex[string] // the names of audiences[Pattern]
 	budget   matchBudget
 
-	// See census.go:
+	// See counts.go:
 	recipients   []*recipient
 	repeats      bool // a timer will call repeatReports
 	others       map[raft.NodeID]*census

@@ -1,0 +1,249 @@
+package server
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/internal/glob"
+	"redoubt/raft"
+	"redoubt/resp"
+	"redoubt/server/config"
+)
+
+func adminHandlers() []row {
+	return []row{
+		{name: "bgrewriteaof", handle: bgRewriteAOF, barrier: true},
+		{name: "bgsave", handle: bgSave, barrier: true},
+		{name: "config|get", handle: configGet, barrier: true},
+		{name: "config|set", handle: configSet, barrier: true},
+		{name: "config|resetstat", handle: configResetStat, barrier: true},
+		{name: "config|rewrite", handle: configRewrite},
+		{name: "migrate", handle: migrate, barrier: true},
+		{name: "module|list", handle: moduleList},
+		{name: "monitor", handle: monitor, barrier: true},
+		{name: "save", handle: save, barrier: true},
+		{name: "shutdown", handle: shutdown, barrier: true},
+		{name: "time", handle: timeNow, quick: true},
+		{name: "wait", handle: wait, barrier: true},
+		{name: "waitaof", handle: waitAOF, barrier: true},
+	}
+}
+
+func moduleList(_ *conn, _ [][]byte, dst []byte) []byte { return resp.AppendArray(dst, 0) }
+
+func timeNow(_ *conn, _ [][]byte, dst []byte) []byte {
+	now := time.Now()
+	dst = resp.AppendArray(dst, 2)
+	dst = resp.AppendBulkString(dst, strconv.FormatInt(now.Unix(), 10))
+	return resp.AppendBulkString(dst, strconv.Itoa(now.Nanosecond()/1000))
+}
+
+func save(c *conn, _ [][]byte, dst []byte) []byte {
+	if err := c.server.node.TakeSnapshot(c.server.alive); err != nil {
+		return resp.AppendError(dst, "ERR snapshot failed: "+err.Error())
+	}
+	return resp.AppendOK(dst)
+}
+
+func bgRewriteAOF(c *conn, _ [][]byte, dst []byte) []byte {
+	if c.server.node.Status().SnapshotRunning {
+		return resp.AppendSimple(dst, "Background append only file rewriting scheduled")
+	}
+	c.server.beginSnapshot()
+	return resp.AppendSimple(dst, "Background append only file rewriting started")
+}
+
+func bgSave(c *conn, args [][]byte, dst []byte) []byte {
+	scheduled := len(args) == 2 && isWord(args[1], "schedule")
+	if len(args) > 1 && !scheduled {
+		return resp.AppendError(dst, resp.ErrSyntax)
+	}
+	running := c.server.node.Status().SnapshotRunning
+	if running && !scheduled {
+		return resp.AppendError(dst, "ERR Background save already in progress")
+	}
+	c.server.beginSnapshot()
+	if running {
+		return resp.AppendSimple(dst, "Background saving scheduled")
+	}
+	return resp.AppendSimple(dst, "Background saving started")
+}
+
+// beginSnapshot starts a snapshot in the background. The caller is a connection, so Shutdown waits
+// for it.
+func (s *Server) beginSnapshot() {
+	s.work.Go(func() {
+		if err := s.node.TakeSnapshot(s.alive); err != nil {
+			s.log.Warn("snapshot failed", "event", "snapshot", "err", err)
+		}
+	})
+}
+
+// shutdown is SHUTDOWN. All confirmed writes are already on disk, so there is nothing to save. On
+// success the connection closes without a reply, as in Redis.
+func shutdown(c *conn, args [][]byte, dst []byte) []byte {
+	seen := map[string]bool{}
+	for _, arg := range args[1:] {
+		word := strings.ToLower(string(arg))
+		if !slices.Contains([]string{"save", "nosave", "now", "force", "abort"}, word) {
+			return resp.AppendError(dst, resp.ErrSyntax)
+		}
+		seen[word] = true
+	}
+	switch {
+	case seen["save"] && seen["nosave"], seen["abort"] && len(args) > 2:
+		return resp.AppendError(dst, resp.ErrSyntax)
+	case seen["abort"]:
+		return resp.AppendError(dst, resp.ErrNoShutdown)
+	case c.server.stop == nil:
+		return resp.AppendError(dst, "ERR SHUTDOWN is not available here")
+	}
+	c.server.log.Info("shutdown requested", "event", "shutdown", "client", c.addr())
+	c.enter(closing)
+	c.server.stop()
+	return dst
+}
+
+func configGet(c *conn, args [][]byte, dst []byte) []byte {
+	all := c.server.settings.load().Parameters()
+	c.server.node.Status().Store.Settings.Each(func(name, value string) { all[name] = value }) // of the cluster
+	found := map[string]string{}
+	for _, asked := range args[2:] {
+		pattern := bytes.ToLower(asked)
+		if value, ok := all[string(pattern)]; ok { // as in Redis, the reply spells it as the client did
+			found[string(asked)] = value
+			delete(all, string(pattern))
+		} else if bytes.ContainsAny(pattern, "*?[") && len(pattern) <= maxConfigPatternBytes {
+			for name, value := range all {
+				if glob.Match(pattern, []byte(name)) {
+					found[name] = value
+					delete(all, name)
+				}
+			}
+		}
+	}
+	dst = resp.AppendMap(dst, len(found), c.proto)
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		dst = resp.AppendBulkString(dst, name)
+		dst = resp.AppendBulkString(dst, found[name])
+	}
+	return dst
+}
+
+// maxConfigPatternBytes limits the work for one pattern of CONFIG GET. A longer one matches nothing.
+const maxConfigPatternBytes = 1024
+
+// configSet changes all given parameters or none. Commands that change only settings of the cluster
+// usually do not get here, see fsm.ForLog.
+func configSet(c *conn, args [][]byte, dst []byte) []byte {
+	if len(args)%2 != 0 {
+		return resp.AppendError(dst, resp.ErrSyntax)
+	}
+	var own, ofCluster [][]byte
+	for pair := range slices.Chunk(args[2:], 2) {
+		if fsm.IsSetting(pair[0]) {
+			ofCluster = append(ofCluster, pair...)
+		} else {
+			own = append(own, pair...)
+		}
+	}
+	voters := c.server.node.Recent().Config.Count(raft.Voter)
+	setOwn := func(v *config.Settings) (errText string) {
+		v.Voters = voters
+		return setAll(v, own)
+	}
+	if errText := setOwn(new(c.server.settings.Current())); errText != "" {
+		return resp.AppendError(dst, errText)
+	}
+	if len(ofCluster) > 0 {
+		set := commandOf(0, "REDOUBT", append([][]byte{[]byte("SET")}, ofCluster...)...)
+		if c.server.node.Recent().Level >= fsm.Level2 {
+			set.User = c.user.Load() // the right may be gone at the entry's place in the log
+		}
+		if reply := c.server.execute(set); reply[0] == '-' {
+			return append(dst, reply...)
+		}
+	}
+	c.server.settings.update(func(v *config.Settings) bool { return setOwn(v) == "" })
+	c.server.applyTimeout()
+	c.server.limitClientMemory()
+	c.server.tracking.ApplyLimit()
+	return resp.AppendOK(dst)
+}
+
+// setAll sets parameters. pairs has names and values in turn.
+func setAll(v *config.Settings, pairs [][]byte) (errText string) {
+	seen := map[string]bool{}
+	for pair := range slices.Chunk(pairs, 2) {
+		name := strings.ToLower(string(pair[0]))
+		why, exists := v.SetParameter(name, string(pair[1]))
+		switch most := v.MaxConnections - SpareFiles; {
+		case !exists:
+			return resp.ConfigUnknown(pair[0])
+		case seen[name]:
+			why = "duplicate parameter"
+		case why == "" && name == "maxclients" && v.MaxConnections > 0 && v.MaxClients > most:
+			why = fmt.Sprint("The operating system is not able to handle the specified number of clients, try with ", most)
+		}
+		if why != "" {
+			return resp.ConfigFailed(name, why)
+		}
+		seen[name] = true
+	}
+	return ""
+}
+
+func configResetStat(c *conn, _ [][]byte, dst []byte) []byte {
+	c.server.stats.Reset(c.server.node.Status().Store)
+	return resp.AppendOK(dst)
+}
+
+func configRewrite(_ *conn, _ [][]byte, dst []byte) []byte {
+	return resp.AppendError(dst, "ERR The server is running without a config file")
+}
+
+// commandHandlers are the subcommands of COMMAND. They use the command table.
+func commandHandlers() []row {
+	return []row{
+		{name: "command", handle: commandReply},
+		{name: "command|count", handle: commandReply},
+		{name: "command|docs", handle: commandReply},
+		{name: "command|getkeys", handle: commandReply},
+		{name: "command|getkeysandflags", handle: commandReply},
+		{name: "command|info", handle: commandReply},
+		{name: "command|list", handle: commandReply},
+	}
+}
+
+// maxCommandNames limits the arguments of COMMAND DOCS, because its reply is a hundred times as
+// long as a name. There are fewer commands than this.
+const maxCommandNames = 1024
+
+const errTooManyNames = "ERR too many names of commands"
+
+func commandReply(c *conn, args [][]byte, dst []byte) []byte {
+	if len(args)-2 > maxCommandNames && (isWord(args[1], "docs") || isWord(args[1], "info")) {
+		return resp.AppendError(dst, errTooManyNames)
+	}
+	return fsm.AppendCommandReply(dst, c.proto, args)
+}
+
+// helpHandlers are the HELP subcommands.
+func helpHandlers() (rows []row) {
+	for _, container := range fsm.Table() {
+		for _, s := range container.Subcommands {
+			if s.Name == container.Name+"|help" {
+				rows = append(rows, row{name: s.Name, handle: func(_ *conn, _ [][]byte, dst []byte) []byte {
+					return fsm.AppendHelp(dst, container)
+				}})
+			}
+		}
+	}
+	return rows
+}

@@ -1,0 +1,89 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"runtime"
+	"strings"
+	"testing"
+	"time"
+
+	"redoubt/internal/await"
+	"redoubt/replica"
+	"redoubt/resp"
+	"redoubt/server/config"
+)
+
+// The memory that a command of a transaction allocates does not depend on the length of the
+// transaction. SELECT makes the connection merge its own replies with those of the log.
+func TestLongTransactionTakesLinearWork(t *testing.T) {
+	addr := start(t, nil).addr
+	bytesPerCommand := func(commands int) uint64 {
+		request := []byte("MULTI\r\n")
+		for i := range commands / 2 {
+			request = fmt.Appendf(request, "SELECT %d\r\nSET k%d v\r\n", i%2, i)
+		}
+		request = append(request, "EXEC\r\n"...)
+		replyBytes := len("+OK\r\n") + commands*len("+QUEUED\r\n+OK\r\n") + len(resp.AppendArray(nil, commands))
+		nc, err := net.Dial("tcp", addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer nc.Close()
+		nc.SetDeadline(time.Now().Add(await.Patience))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		go nc.Write(request)
+		if _, err := io.CopyN(io.Discard, nc, int64(replyBytes)); err != nil {
+			t.Fatal(err)
+		}
+		runtime.ReadMemStats(&after)
+		return (after.TotalAlloc - before.TotalAlloc) / uint64(commands)
+	}
+	if short, long := bytesPerCommand(10_000), bytesPerCommand(200_000); long > 2*short {
+		t.Errorf("a command allocates %d bytes in a transaction of 10,000, and %d in one of 200,000", short, long)
+	}
+}
+
+// After an error a WATCH has no effect, so the next EXEC must fail. The client may have sent it without
+// checking the reply to WATCH.
+func TestExecAfterARefusedWatch(t *testing.T) {
+	in := startNodes(t, 1, nil, func(c *replica.Config) { c.MinFreeBytes = 1 << 62 })[0] // more than any disk has
+	w := dial(t, "tcp", in.addr)
+	// WATCH and SET are in one batch. After the node has checked its disk, it refuses both.
+	await.Until(t, "writes are refused", func() bool {
+		w.want(t, "UNWATCH", "+OK\r\n")
+		return strings.HasPrefix(w.do(t, "WATCH k", "SET k 1"), "-MISCONF")
+	})
+	if got := w.do(t, "MULTI", "DBSIZE", "EXEC"); got != "+OK\r\n+QUEUED\r\n*-1\r\n" {
+		t.Errorf("EXEC after a refused WATCH: %q", got)
+	}
+	if got := w.do(t, "MULTI", "ECHO x", "EXEC"); got != "+OK\r\n+QUEUED\r\n*1\r\n$1\r\nx\r\n" {
+		t.Errorf("the next EXEC: %q", got)
+	}
+}
+
+// A refused WATCH stores none of its keys, even if the client repeats it many times.
+func TestRefusedWatchesStoreNothing(t *testing.T) {
+	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
+	w := dial(t, "tcp", in.addr)
+	w.want(t, "WATCH a", "+OK\r\n")
+	before := heapBytes()
+	for i := range 400 {
+		line := "WATCH"
+		for j := range 150 {
+			line += fmt.Sprintf(" %050d:%d", i, j)
+		}
+		w.want(t, line, "-"+errWatchTooLong+"\r\n")
+	}
+	if grown := int64(heapBytes()) - int64(before); grown > 3<<20 {
+		t.Errorf("60,000 keys that are not watched take %d bytes", grown)
+	}
+	if got := w.do(t, "MULTI", "SET a 1", "EXEC"); got != "+OK\r\n+QUEUED\r\n*-1\r\n" {
+		t.Errorf("EXEC after a refused WATCH: %q", got)
+	}
+	if got := w.do(t, "WATCH a", "MULTI", "SET a 1", "EXEC"); got != "+OK\r\n+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n" {
+		t.Errorf("the next transaction: %q", got)
+	}
+}

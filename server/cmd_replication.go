@@ -1,0 +1,313 @@
+package server
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/machine"
+	"redoubt/resp"
+)
+
+// Redis's commands for a change of the leader.
+
+func failoverHandlers() []row {
+	return []row{
+		{name: "failover", handle: failover, barrier: true},
+		{name: "replicaof", handle: replicaOf},
+		{name: "slaveof", handle: replicaOf},
+	}
+}
+
+// handOver asks the leader, wherever it is, to transfer its leadership to a voter, or to any if to
+// is empty. It replies when this is done.
+func (c *conn) handOver(dst []byte, to raft.NodeID) []byte {
+	return appendOutcome(dst, c.server.node.TransferTo(context.Background(), to))
+}
+
+// failover is FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds].
+func failover(c *conn, args [][]byte, dst []byte) []byte {
+	to, ctx := raft.NodeID(""), context.Background()
+	for i := 1; i < len(args); {
+		more := len(args) - 1 - i
+		switch {
+		case isWord(args[i], "abort") && len(args) == 2:
+			return resp.AppendError(dst, resp.ErrNoFailover) // a running FAILOVER would still block this connection
+		case isWord(args[i], "timeout") && more >= 1:
+			ms, ok := resp.ParseInt(args[i+1])
+			switch {
+			case !ok:
+				return resp.AppendError(dst, resp.ErrNotInteger)
+			case ms <= 0:
+				return resp.AppendError(dst, resp.ErrFailoverTimeout)
+			}
+			limited, cancel := context.WithTimeout(ctx, time.Duration(min(ms, maxFailoverMs))*time.Millisecond)
+			defer cancel()
+			ctx = limited
+			i += 2
+		case isWord(args[i], "to") && more >= 2:
+			to = c.follower(net.JoinHostPort(string(args[i+1]), string(args[i+2])))
+			if to == "" {
+				return resp.AppendError(dst, resp.ErrFailoverTarget)
+			}
+			i += 3
+			if i < len(args) && isWord(args[i], "force") {
+				i++
+			}
+		default:
+			return resp.AppendError(dst, resp.ErrSyntax)
+		}
+	}
+	return appendOutcome(dst, c.server.node.TransferTo(ctx, to))
+}
+
+// maxFailoverMs is longer than any transfer takes.
+const maxFailoverMs = 3_600_000
+
+// follower returns the follower with this address for clients, or "".
+func (c *conn) follower(addr string) raft.NodeID {
+	st := c.server.node.Recent()
+	for _, m := range st.Config.Members {
+		if m.ID != st.Leader && (m.Addr == addr || st.ClusterAddrs[m.ID] == addr) {
+			return m.ID
+		}
+	}
+	return ""
+}
+
+// replicaOf is REPLICAOF and SLAVEOF. Only NO ONE is allowed, and has no effect.
+func replicaOf(_ *conn, args [][]byte, dst []byte) []byte {
+	if isWord(args[1], "no") && isWord(args[2], "one") {
+		return resp.AppendOK(dst)
+	}
+	if port, ok := resp.ParseInt(args[2]); !ok || port < 0 || port > 65535 {
+		return resp.AppendError(dst, resp.ErrMasterPort)
+	}
+	return resp.AppendError(dst, "ERR redoubt follows no other server: nodes join a cluster with --join, see redoubt help serve")
+}
+
+// SYNC sends the data as an RDB file, as Redis does for its replicas. The file has one consistent
+// state. The client may read it slowly, because other clients do not wait.
+
+// maxSyncs limits how many clients may read the state at the same time. For each one the node keeps
+// data that was overwritten or deleted since the beginning.
+const maxSyncs = 4
+
+// replicaOptions are the options of REPLCONF.
+type replicaOptions struct {
+	isReplica     bool // the client is a replica that also wants the later changes
+	knowsEOF      bool // the client finds the end of the file by a mark
+	onlyFile      bool
+	onlyFunctions bool
+}
+
+func syncHandlers() []row {
+	return []row{
+		{name: "psync", handle: sendState, barrier: true},
+		{name: "replconf", handle: replconf},
+		{name: "sync", handle: sendState, barrier: true},
+	}
+}
+
+func replconf(c *conn, args [][]byte, dst []byte) []byte {
+	o := c.replica
+	for rest := args[1:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) == 1 {
+			return resp.AppendError(dst, resp.ErrSyntax)
+		}
+		switch name, value := rest[0], rest[1]; {
+		case isWord(name, "listening-port"):
+			o.isReplica = true
+		case isWord(name, "capa"):
+			o.knowsEOF = o.knowsEOF || isWord(value, "eof")
+		case isWord(name, "rdb-only"):
+			o.onlyFile = string(value) != "0"
+		case isWord(name, "rdb-filter-only") && (len(value) == 0 || isWord(value, "functions")):
+			o.onlyFunctions = len(value) > 0
+		case isWord(name, "ip-address"), isWord(name, "version"):
+		default:
+			return resp.AppendError(dst, resp.UnknownReplconf(name))
+		}
+	}
+	c.replica = o
+	return resp.AppendOK(dst)
+}
+
+// sendState is SYNC and PSYNC, whose reply has one more line. Afterwards the connection closes.
+func sendState(c *conn, args [][]byte, dst []byte) []byte {
+	refuse := func(text string) []byte { return resp.AppendError(dst, text) }
+	switch {
+	case c.replica.isReplica && !c.replica.onlyFile:
+		return refuse(resp.ErrNoReplicas)
+	case !c.replica.knowsEOF:
+		return refuse(resp.ErrSyncEOF)
+	case !c.readsAllKeys(args):
+		return refuse(resp.ErrNoPermChanges)
+	}
+	head := func(*machine.Batch, *fsm.Store) string {
+		if len(args) > 1 {
+			return "+FULLRESYNC " + c.server.runID + " 0\r\n"
+		}
+		return ""
+	}
+	return c.sendFile(dst, args, machine.ReadsAsConfigured, head, func(_ *machine.Batch, state *fsm.Store, send fileWriter) error {
+		return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
+			_, err := send.Write(piece)
+			return err
+		})
+	})
+}
+
+// sendFile sends the text of head, a line with a random mark, the file that write creates from one
+// state of the data, and the mark again. The mark shows the client where the file ends. Then the
+// connection closes. args is the client's command.
+func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency, head func(*machine.Batch, *fsm.Store) string,
+	write func(*machine.Batch, *fsm.Store, fileWriter) error) []byte {
+	if c.getsMessages() {
+		return resp.AppendError(dst, resp.ErrSyncMessages)
+	}
+	defer c.server.syncs.Add(-1)
+	if c.server.syncs.Add(1) > maxSyncs {
+		return resp.AppendError(dst, resp.ErrTooManySyncs)
+	}
+	c.write()
+	defer c.outbox.reserve()() // earlier replies come first
+	mark := newRunID()
+	_, err := c.server.view(reads, func(b *machine.Batch, state *fsm.Store) {
+		c.enter(closing) // in any case, because the client could not tell a reply from the file
+		c.outbox.close() // no message may follow the file
+		// The client may have delayed the state until its right was gone.
+		if !c.readsAllKeys(args) {
+			c.send(resp.AppendError(nil, resp.ErrNoPermChanges))
+			return
+		}
+		if !c.send([]byte(head(b, state) + "$EOF:" + mark + "\r\n")) {
+			return
+		}
+		if write(b, state, fileWriter{c}) == nil {
+			c.send([]byte(mark))
+		}
+	})
+	if err != nil {
+		return resp.AppendError(dst, err.Error())
+	}
+	return dst
+}
+
+// fileWriter sends a file to the client of a connection.
+type fileWriter struct{ *conn }
+
+func (w fileWriter) Write(piece []byte) (int, error) {
+	if w.server.isClosing() || !w.send(piece) {
+		return 0, errShuttingDown
+	}
+	return len(piece), nil
+}
+
+// wait is WAIT numreplicas timeout. It returns how many other members have the newest write of this
+// connection on their disks. A confirmed write is always on a majority.
+func wait(c *conn, args [][]byte, dst []byte) []byte {
+	replicas, ok := resp.ParseInt(args[1])
+	if !ok {
+		return resp.AppendError(dst, resp.ErrNotInteger)
+	}
+	ms, errText := parseTimeoutMs(args[2])
+	if errText != "" {
+		return resp.AppendError(dst, errText)
+	}
+	n, errText := c.awaitAcked(replicas, ms)
+	if errText != "" {
+		return resp.AppendError(dst, errText)
+	}
+	return resp.AppendInt(dst, int64(n))
+}
+
+// waitAOF is WAITAOF numlocal numreplicas timeout. Every confirmed write is synced, here and
+// elsewhere.
+func waitAOF(c *conn, args [][]byte, dst []byte) []byte {
+	local, ok := resp.ParseInt(args[1])
+	if !ok || local < 0 || local > 1 {
+		return resp.AppendError(dst, resp.OutOfRange(0, 1))
+	}
+	replicas, ok := resp.ParseInt(args[2])
+	if !ok || replicas < 0 {
+		return resp.AppendError(dst, resp.ErrNotPositive)
+	}
+	ms, errText := parseTimeoutMs(args[3])
+	if errText != "" {
+		return resp.AppendError(dst, errText)
+	}
+	if !c.server.settings.load().Fsync {
+		return resp.AppendError(dst, "ERR WAITAOF cannot be used on a node that runs with fsync no")
+	}
+	n, errText := c.awaitAcked(replicas, ms)
+	if errText != "" {
+		return resp.AppendError(dst, errText)
+	}
+	here := int64(0)
+	if c.server.node.Status().Persisted >= c.lastWrite {
+		here = 1
+	}
+	dst = resp.AppendArray(dst, 2)
+	dst = resp.AppendInt(dst, here)
+	return resp.AppendInt(dst, int64(n))
+}
+
+// awaitAcked waits until enough members have the newest write, for at most ms milliseconds; 0 = no
+// limit. Inside a transaction it never waits.
+func (c *conn) awaitAcked(others, ms int64) (n int, errText string) {
+	withError := c.waitFor(ms, func(ctx context.Context) {
+		n = c.server.node.AwaitAcked(ctx, c.lastWrite, int(min(max(others, 0), int64(maxMembers))))
+	})
+	if withError {
+		return 0, resp.ErrUnblocked
+	}
+	return n, ""
+}
+
+// waitFor runs wait. Its context ends after ms milliseconds (0 = never), or when the connection
+// must stop waiting. In a transaction the context has already ended. withError is true after CLIENT
+// UNBLOCK … ERROR.
+func (c *conn) waitFor(ms int64, wait func(context.Context)) (withError bool) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	if c.phase != running {
+		cancel()
+		wait(ctx)
+		return false
+	}
+	c.beginWait(blocked)
+	why := noSignal
+	defer func() { c.endWait(why) }()
+	over := make(chan struct{})
+	go func() {
+		defer close(over)
+		wait(ctx)
+		c.notify(ready)
+	}()
+	why = c.park(deadline(c.server.now(), ms))
+	c.carrier.Detach()     // park has returned to the event loop
+	if why == bufferFull { // the wait of a login is short, so nobody needs to notice that the client leaves
+		select {
+		case <-over:
+		case <-c.dead:
+		case <-c.server.closing:
+		}
+	}
+	cancel()
+	<-over
+	return why == unblockError
+}
+
+// deadline returns the time ms milliseconds later, or the zero time if ms is 0.
+func deadline(now time.Time, ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return now.Add(time.Duration(min(ms, maxTimeoutMs)) * time.Millisecond)
+}
+
+// maxMembers is larger than any cluster.
+const maxMembers = 1 << 16

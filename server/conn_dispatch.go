@@ -1,0 +1,401 @@
+package server
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/resp"
+	"redoubt/server/stats"
+)
+
+// handler executes one session command and appends the reply to dst. The number of args was
+// checked. It must not flush the batch (see the package comment).
+type handler func(c *conn, args [][]byte, dst []byte) []byte
+
+// command is a row of the command table, with what the server adds.
+type command struct {
+	spec *fsm.Spec
+	row
+	stats     *stats.Command
+	confirmed bool // it needs confirmed users, see login_confirm.go
+}
+
+// row describes how a session command is handled.
+type row struct {
+	name   string
+	handle handler
+	// barrier: all earlier commands are executed first.
+	barrier bool
+	// immediate: the command is executed inside MULTI and not queued.
+	immediate bool
+	// subscribed: clients with subscriptions may send it in RESP2.
+	subscribed bool
+	// quick: the handler is short and never waits, so it may run in an event loop.
+	quick bool
+}
+
+// call calls the handler.
+func (cmd *command) call(c *conn, args [][]byte, dst []byte) []byte {
+	if !cmd.quick {
+		c.carrier.Detach()
+	}
+	return cmd.handle(c, args, dst)
+}
+
+func handlers() []row {
+	return slices.Concat(figureHandlers(), aclHandlers(), connectionHandlers(), transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
+		commandHandlers(), helpHandlers(), redoubtHandlers(),
+		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
+}
+
+func connectionHandlers() []row {
+	return []row{
+		{name: "auth", handle: auth, barrier: true},
+		{name: "echo", handle: echo, quick: true},
+		{name: "hello", handle: hello, barrier: true},
+		{name: "ping", handle: ping, subscribed: true, quick: true},
+		{name: "quit", handle: quit, immediate: true, subscribed: true, quick: true},
+		{name: "reset", handle: reset, barrier: true, immediate: true, subscribed: true},
+		{name: "select", handle: selectDB, quick: true},
+	}
+}
+
+// commandTable has the commands by fsm.Spec.Number.
+type commandTable []*command
+
+// of returns the command of a row, or nil for nil.
+func (t commandTable) of(spec *fsm.Spec) *command {
+	if spec == nil {
+		return nil
+	}
+	return t[spec.Number()]
+}
+
+// newCommands joins the command table with the handlers. A test checks that each session command
+// has a handler.
+func newCommands(counters *stats.Counters) commandTable {
+	rows := map[string]row{}
+	for _, r := range handlers() {
+		rows[r.name] = r
+	}
+	var commands commandTable
+	for _, top := range fsm.Table() {
+		for _, spec := range append([]*fsm.Spec{top}, top.Subcommands...) {
+			c := &command{spec: spec, row: rows[spec.Name]}
+			c.confirmed = spec.Class == fsm.Session && !needsNoLeader(spec.Name)
+			c.stats = counters.NewCommand(spec)
+			commands = append(commands, c)
+		}
+	}
+	return commands
+}
+
+// dispatch handles one command of the pipeline. It adds the command to the batch, answers it, or
+// queues it for EXEC.
+func (c *conn) dispatch(args [][]byte) {
+	c.mayKeep++
+	if c.caching {
+		c.endCaching()
+	}
+	if c.replies != skipsNext {
+		c.run(args)
+		return
+	}
+	c.flush()
+	c.replies.beginCommand()
+	c.run(args)
+	c.flush()
+	c.replies.endCommand()
+}
+
+func (c *conn) run(args [][]byte) {
+	spec, errText := fsm.Resolve(args)
+	if spec == nil {
+		c.reject(c.server.commands.of(fsm.Lookup(args[0])), errText)
+		return
+	}
+	cmd := c.server.commands.of(spec)
+	c.lastCommand = spec
+	if !c.isLoggedIn() {
+		if !c.server.NeedsPassword() {
+			c.noteOpenLogin()
+			c.authenticate()
+		} else if spec.Flags&fsm.FlagNoAuth == 0 {
+			c.reject(cmd, c.authError())
+			return
+		}
+	}
+	if c.access == loggedIn && !c.findPlace(spec, args) {
+		return
+	}
+	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
+		return
+	}
+	spec, args, errText = c.forLog(spec, args)
+	if errText != "" {
+		c.reject(cmd, errText)
+		return
+	}
+	cmd = c.server.commands.of(spec)
+	if text := c.moved(spec, args); text != "" {
+		c.reject(cmd, text)
+		return
+	}
+	if c.loading && spec.Flags&fsm.FlagLoading == 0 {
+		c.reject(cmd, resp.ErrLoading)
+		return
+	}
+	if c.getsOnlyMessages() && !cmd.subscribed {
+		c.reject(cmd, resp.OnlySubscribed(spec.Name))
+		return
+	}
+	if level := spec.LevelOf(args); level > 0 && level > c.server.node.Recent().Level {
+		c.reject(cmd, resp.ErrLevel)
+		return
+	}
+	c.waitWhilePaused(cmd, args)
+	if c.isClosing() || !c.isConfirmed(cmd, args) {
+		return
+	}
+	switch {
+	case c.multi != nil && !cmd.immediate:
+		c.enqueue(cmd, args)
+	case c.oom && needsMemory(spec, args):
+		c.reject(cmd, resp.ErrOOM)
+	case fsm.MayWait(spec, args):
+		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args, Waiting: &fsm.Waiting{}})
+		c.flush() // no other command may follow in the same batch
+	case spec.Class != fsm.Session:
+		c.mayKeep--
+		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args})
+	case spec.Name == "exec":
+		c.exec(cmd)
+		if c.server.isMonitored() {
+			c.flush()
+			c.show(c.db, args)
+		}
+	case cmd.handle == nil:
+		c.reject(cmd, resp.UnknownCommand(args))
+	default:
+		c.answer(cmd, args)
+	}
+	c.flushLongScript()
+}
+
+// needsMemory reports whether a full node refuses a command. For REDOUBT ONCE, the inner command decides.
+// A full node refuses every inner script. Otherwise the id would store the -OOM of the script as its reply.
+func needsMemory(spec *fsm.Spec, args [][]byte) bool {
+	if inner, _ := spec.Inner(args); inner != nil && inner.Group != "scripting" {
+		spec = inner
+	}
+	return spec.Flags&fsm.FlagDenyOOM != 0
+}
+
+// forLog is fsm.ForLog. At level 1 a CONFIG SET in the log would need the right to REDOUBT SET. If the
+// user lacks it, the command stays a session command.
+func (c *conn) forLog(sent *fsm.Spec, args [][]byte) (_ *fsm.Spec, _ [][]byte, errText string) {
+	if inner, _ := sent.Inner(args); c.multi != nil && sent.Name == "acl|dryrun" || inner != nil && inner.Name == "acl|dryrun" {
+		args = redacted(sent, args) // the reply does not depend on a password
+	}
+	spec, logged, errText := fsm.ForLog(sent, args)
+	if spec != sent && c.server.node.Recent().Level < fsm.Level2 && c.denied(spec, logged).Reason != acl.Allowed {
+		return sent, args, ""
+	}
+	return spec, logged, errText
+}
+
+// add adds a command to the batch.
+func (c *conn) add(cmd *command, f fsm.Command) {
+	if f.Spec != nil && f.Spec.Name == "watch" && !c.addWatch(cmd, &f) {
+		return
+	}
+	if c.tracker != nil {
+		c.track(&f)
+	}
+	c.batch.Commands = append(c.batch.Commands, f)
+	c.inBatch = append(c.inBatch, cmd)
+}
+
+// shortScriptSteps is the length of a script that delays other clients by less than half a
+// millisecond. 1024 such scripts, the longest batch, stay far below script-max-steps.
+const shortScriptSteps = 4_000
+
+// flushLongScript executes the batch after a script that may take long, so that commands of other
+// clients come before the next script. Short scripts stay in one batch, which is much faster.
+func (c *conn) flushLongScript() {
+	b := c.batch
+	if last := len(b.Commands) - 1; last >= 0 && !c.scriptsAreShort && b.Commands[last].RunsScripts() {
+		c.flush()
+	}
+}
+
+// noteScripts records whether the scripts of the batch were short.
+func (c *conn) noteScripts() {
+	b := c.batch
+	if b.ScriptSteps > int64(len(b.Commands))*shortScriptSteps {
+		c.scriptsAreShort = false
+	} else if b.Commands[len(b.Commands)-1].RunsScripts() {
+		c.scriptsAreShort = true
+	}
+}
+
+// answer executes a session command.
+func (c *conn) answer(cmd *command, args [][]byte) {
+	monitored := c.server.isMonitored()
+	if cmd.barrier || monitored || strings.HasSuffix(cmd.name, "watch") && c.watch.pending {
+		c.flush()
+		if c.isClosing() || !c.mayRun(cmd, args) { // the batch may take long, or change the user
+			return
+		}
+		c.readClock()
+		if !mayWrite(cmd.spec, args) {
+			c.endWriting()
+		}
+	}
+	start := len(c.lit)
+	c.lit = cmd.call(c, args, c.lit)
+	began, timed := c.clocked, len(c.batch.Commands) == 0
+	c.place(cmd, start)
+	if timed {
+		c.took(cmd.spec, args, c.clocked-began)
+	}
+	if monitored {
+		c.show(c.db, args)
+	}
+}
+
+// place adds the reply c.lit[start:] after the commands in the batch. cmd is nil for a command that
+// was refused or queued. If there are too many bytes of such replies, they are written at once,
+// because the output limit counts only queued replies.
+func (c *conn) place(cmd *command, start int) {
+	reply := c.lit[start:len(c.lit):len(c.lit)]
+	if len(c.batch.Commands) > 0 {
+		c.add(cmd, fsm.Command{Literal: reply})
+		if len(c.lit) > maxBatchBytes {
+			c.flush()
+		}
+		return
+	}
+	c.readClock()
+	c.server.count([]*command{cmd}, reply, c.clocked)
+	c.reply(reply)
+	c.lit = c.lit[:start]
+	c.checkOutput(0)
+}
+
+// placeError answers a command with an error.
+func (c *conn) placeError(cmd *command, text string) {
+	start := len(c.lit)
+	c.lit = resp.AppendError(c.lit, text)
+	c.place(cmd, start)
+}
+
+// reject refuses a command before it is executed. A current transaction will then fail. cmd is nil
+// for an unknown command.
+func (c *conn) reject(cmd *command, text string) {
+	if cmd != nil {
+		cmd.stats.Rejected.Add(1)
+		if cmd.spec.Name == "exec" {
+			c.discard()
+			text = execRefusal(text)
+		}
+	}
+	if c.multi != nil {
+		c.multi.abort()
+	}
+	c.placeError(nil, text)
+}
+
+// execRefusal returns the reply to an EXEC that is refused with this error. EXECABORT means that the
+// transaction is wrong. So an error after which clients try again keeps its code.
+func execRefusal(text string) string {
+	switch resp.ErrorReply(text).Code() {
+	case "CLUSTERDOWN", "TRYAGAIN", "LOADING":
+		return text
+	}
+	return resp.ExecAborted(strings.TrimPrefix(text, "ERR "))
+}
+
+func ok(_ *conn, _ [][]byte, dst []byte) []byte { return resp.AppendOK(dst) }
+
+func echo(_ *conn, args [][]byte, dst []byte) []byte { return resp.AppendBulk(dst, args[1]) }
+
+func ping(c *conn, args [][]byte, dst []byte) []byte {
+	if c.getsOnlyMessages() && len(args) <= 2 {
+		dst = resp.AppendArray(dst, 2)
+		dst = resp.AppendBulkString(dst, "pong")
+		return resp.AppendBulk(dst, bytes.Join(args[1:], nil))
+	}
+	switch len(args) {
+	case 1:
+		return resp.AppendSimple(dst, "PONG")
+	case 2:
+		return resp.AppendBulk(dst, args[1])
+	}
+	return resp.AppendError(dst, resp.WrongArity("ping"))
+}
+
+func quit(c *conn, _ [][]byte, dst []byte) []byte {
+	c.enter(closing)
+	return resp.AppendOK(dst)
+}
+
+// reset is RESET. The session is then that of a new connection.
+func reset(c *conn, _ [][]byte, dst []byte) []byte {
+	c.unsubscribeAll()
+	c.endTracking()
+	c.reset()
+	c.logOut()
+	return resp.AppendSimple(dst, "RESET")
+}
+
+func selectDB(c *conn, args [][]byte, dst []byte) []byte {
+	db, errText := c.parseDB(args[1])
+	if errText != "" {
+		return resp.AppendError(dst, errText)
+	}
+	c.db = db
+	return resp.AppendOK(dst)
+}
+
+func (c *conn) parseDB(arg []byte) (db int, errText string) {
+	n, ok := resp.ParseInt(arg)
+	switch {
+	case !ok:
+		return 0, resp.ErrNotInteger
+	case n != int64(int32(n)):
+		return 0, resp.OutOfRange(math.MinInt32, math.MaxInt32)
+	case n < 0 || n >= int64(c.server.settings.load().Databases):
+		return 0, resp.ErrDBIndex
+	}
+	return int(n), ""
+}
+
+// isWord compares an argument with a lower-case word. It ignores the case of the argument.
+func isWord(arg []byte, word string) bool {
+	return len(arg) == len(word) && strings.EqualFold(string(arg), word)
+}
+
+// maxTimeoutMs is a century. Longer times do not fit into time.Duration.
+const maxTimeoutMs = int64(100 * 365 * 24 * time.Hour / time.Millisecond)
+
+func parseTimeoutMs(arg []byte) (ms int64, errText string) {
+	n, ok := resp.ParseInt(arg)
+	switch {
+	case !ok:
+		return 0, resp.ErrTimeoutNotInteger
+	case n < 0:
+		return 0, resp.ErrTimeoutNegative
+	}
+	return min(n, maxTimeoutMs), ""
+}
+
+// parseOnOff reads ON or OFF.
+func parseOnOff(arg []byte) (on, ok bool) {
+	return isWord(arg, "on"), isWord(arg, "on") || isWord(arg, "off")
+}

@@ -1,0 +1,225 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"redoubt/internal/await"
+	"redoubt/resp"
+	"redoubt/server/config"
+	"redoubt/server/stats"
+)
+
+// unread connects a client that requests a value of this size and does not read the reply.
+func unread(t *testing.T, in *instance, megabytes int64, setup string) *wire {
+	t.Helper()
+	other := dial(t, "tcp", in.addr)
+	key := fmt.Sprint("key", megabytes)
+	other.want(t, fmt.Sprintf("SETRANGE %s %d x", key, megabytes<<20-1), fmt.Sprintf(":%d\r\n", megabytes<<20))
+	w := dial(t, "tcp", in.addr)
+	if setup != "" {
+		w.want(t, setup, "+OK\r\n")
+	}
+	before := in.Stats()
+	w.send(t, "GET "+key+"\r\n")
+	awaitStats(t, in, "the reply waits, or a client is closed because of it", func(st stats.Clients) bool {
+		// The reply counts a little more until it is in the outbox. The next client must not come before.
+		return st.ClientMemoryBytes == before.ClientMemoryBytes+megabytes<<20 || st.EvictedClients > before.EvictedClients
+	})
+	return w
+}
+
+func awaitStats(t *testing.T, in *instance, what string, ok func(stats.Clients) bool) {
+	t.Helper()
+	await.Until(t, what, func() bool { return ok(in.Stats()) })
+}
+
+// There is a limit for the unread replies of all clients together. Above it, the client with the
+// largest replies is closed. The others get their replies.
+func TestClientMemoryClosesTheLargest(t *testing.T) {
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 60 << 20} })
+	kept := []*wire{unread(t, in, 25, "CLIENT NO-EVICT ON"), unread(t, in, 10, "")}
+	largest := unread(t, in, 20, "")
+	kept = append(kept, unread(t, in, 15, ""))
+
+	if got := largest.closed(t); len(got) >= 20<<20 {
+		t.Error("the largest client got all of its reply")
+	}
+	for _, w := range kept {
+		w.reply(t)
+	}
+	info := dial(t, "tcp", in.addr).do(t, "INFO")
+	if !strings.Contains(info, "evicted_clients:1\r\n") || !strings.Contains(info, "mem_clients_normal:") {
+		t.Errorf("INFO after one client was closed:\n%s", info)
+	}
+}
+
+// An incomplete request also counts. A lower limit applies at once.
+func TestClientMemoryOfRequests(t *testing.T) {
+	in := start(t, nil)
+	other := dial(t, "tcp", in.addr)
+	w := dial(t, "tcp", in.addr)
+	w.send(t, fmt.Sprintf("*2\r\n$4\r\nECHO\r\n$%d\r\n%s", 30<<20, strings.Repeat("x", 20<<20)))
+	awaitStats(t, in, "the received bytes are counted", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 20<<20 })
+	other.want(t, "CONFIG SET maxmemory-clients 10mb", "+OK\r\n")
+	w.closed(t)
+	awaitStats(t, in, "the memory is free", func(st stats.Clients) bool { return st.ClientMemoryBytes == 0 })
+}
+
+// A command that was refused because of its length takes no memory.
+func TestClientMemoryOfRefusedCommands(t *testing.T) {
+	in := start(t, func(v *config.Settings) { v.MaxBulkBytes = 1 << 20 })
+	w := dial(t, "tcp", in.addr)
+	w.send(t, fmt.Sprintf("*2\r\n$4\r\nECHO\r\n$%d\r\n%s\r\n", 20<<20, strings.Repeat("x", 20<<20)))
+	w.reply(t)
+	awaitStats(t, in, "the memory is free", func(st stats.Clients) bool { return st.ClientMemoryBytes < 1<<20 })
+}
+
+func TestClientMemoryAsAPartOfMaxmemory(t *testing.T) {
+	for _, c := range []struct {
+		text                string
+		maxMemory, fallback int64
+		want                int64
+	}{
+		{"5%", 1e9, 2e9, 5e7},
+		{"5%", 0, 2e9, 1e8},
+		{"100%", 1, 2e9, minSharedBytes / 100 * 100},
+		{"5%", 0, 0, 0},
+		{"0%", 1e9, 0, 0},
+		{"1kb", 1e9, 0, 1024},
+		{"0", 1e9, 0, 0},
+	} {
+		var v values
+		v.MaxMemoryBytes, v.DefaultMemoryBytes = c.maxMemory, c.fallback
+		err := v.ClientMemory.UnmarshalText([]byte(c.text))
+		if got := v.clientMemoryBytes(); err != nil || got != c.want {
+			t.Errorf("%s with maxmemory %d and default %d: %d, want %d", c.text, c.maxMemory, c.fallback, got, c.want)
+		}
+	}
+	for _, text := range []string{"", "%", "101%", "-1%", "-1", "x"} {
+		var m config.ClientMemory
+		if m.UnmarshalText([]byte(text)) == nil {
+			t.Errorf("%q was accepted as %v", text, m)
+		}
+	}
+}
+
+// If a reply exceeds the limit, the server does not build all of it first.
+func TestRepliesBeyondTheLimitAreNotBuilt(t *testing.T) {
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 4 << 20} })
+	w := dial(t, "tcp", in.addr)
+	w.want(t, fmt.Sprintf("SETRANGE k %d x", 1<<20-1), fmt.Sprintf(":%d\r\n", 1<<20))
+	before := allocatedBytes()
+	w.send(t, "MGET"+strings.Repeat(" k", 200)+"\r\n")
+	if got := w.closed(t); got != "" {
+		t.Errorf("got %d bytes of a reply above the limit", len(got))
+	}
+	if bytes := allocatedBytes() - before; bytes > 50<<20 {
+		t.Errorf("a reply that was not sent took %d bytes", bytes)
+	}
+}
+
+// A long reply after short replies in the same pipeline is not copied.
+func TestLongReplyAfterShortOnes(t *testing.T) {
+	for _, c := range []struct{ name, before, after, replies string }{
+		{"in a pipeline", "PING\r\nCLIENT ID\r\n", "", "+PONG\r\n"},
+		{"in a transaction", "MULTI\r\n", "EXEC\r\n", "+OK\r\n"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			in := start(t, nil)
+			w := dial(t, "tcp", in.addr)
+			w.want(t, fmt.Sprintf("SETRANGE k %d x", 20<<20-1), fmt.Sprintf(":%d\r\n", 20<<20))
+			before := allocatedBytes()
+			w.send(t, c.before+"GET k\r\n"+c.after)
+			awaitStats(t, in, "the reply waits", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 20<<20 })
+			if bytes := allocatedBytes() - before; bytes > 30<<20 {
+				t.Errorf("a reply of 20 MB took %d bytes", bytes)
+			}
+			if got := w.reply(t); got != c.replies {
+				t.Errorf("the first reply is %.80q", got)
+			}
+		})
+	}
+}
+
+// All members have the same data. So the smallest maxmemory of all members applies to the cluster,
+// until a client sets a value. Above this limit all nodes refuse writes, but still execute reads.
+func TestMaxmemoryAppliesToAllNodes(t *testing.T) {
+	started := 0
+	nodes := startCluster(t, 3, func(v *config.Settings) { started++; v.MaxMemoryBytes = int64(started) << 30 })
+	var clients []*wire
+	for _, in := range nodes {
+		clients = append(clients, dial(t, "tcp", in.addr))
+	}
+	shows := func(limit int) {
+		t.Helper()
+		for _, w := range clients {
+			awaitField(t, w, "CONFIG GET maxmemory", fmt.Sprintf("\r\n%d\r\n", limit))
+			awaitField(t, w, "INFO memory", fmt.Sprintf("maxmemory:%d\r\n", limit))
+		}
+	}
+	shows(1 << 30)
+	clients[0].want(t, "SET k "+strings.Repeat("x", 10000), "+OK\r\n")
+	clients[1].want(t, "CONFIG SET maxmemory 5000", "+OK\r\n")
+	shows(5000)
+	for i, w := range clients {
+		if got := w.do(t, "SET other v"); !strings.HasPrefix(got, "-OOM ") {
+			t.Errorf("n%d is full, and SET replies %.80q", i+1, got)
+		}
+		if got := w.do(t, "GET k"); !strings.HasPrefix(got, "$10000\r\n") {
+			t.Errorf("n%d is full, and GET replies %.80q", i+1, got)
+		}
+	}
+	clients[2].want(t, "CONFIG SET maxmemory 0", "+OK\r\n")
+	shows(0)
+	clients[0].want(t, "SET other v", "+OK\r\n")
+	clients[0].want(t, "CONFIG SET maxmemory auto", "+OK\r\n")
+	shows(1 << 30)
+}
+
+// A worker that sends each command with an id must be able to empty the queue that fills the memory.
+func TestFullNodeJudgesTheCommandInsideOnce(t *testing.T) {
+	w := dial(t, "tcp", startCluster(t, 1, nil)[0].addr)
+	once := fmt.Sprint("REDOUBT ONCE ", time.Now().UnixMilli(), "-")
+	w.want(t, "RPUSH q a "+strings.Repeat("x", 10000), ":2\r\n")
+	w.want(t, "CONFIG SET maxmemory 5000", "+OK\r\n")
+	awaitField(t, w, "SET other v", "-OOM ")
+	w.want(t, once+"1 RPUSH q b", "-"+resp.ErrOOM+"\r\n")
+	script := once + `2 EVAL "return redis.call('rpush','q','b')" 0`
+	w.want(t, script, "-"+resp.ErrOOM+"\r\n")
+	for range 2 {
+		w.want(t, once+"3 LPOP q", "$1\r\na\r\n")
+	}
+	w.want(t, once+"4 DEL q", ":1\r\n")
+	awaitField(t, w, "SET other v", "+OK")
+	w.want(t, script, ":1\r\n") // the refusal was not stored as the reply of this id
+}
+
+// With an eviction policy, writes continue to work above maxmemory, and old data is evicted.
+func TestEvictionMakesRoom(t *testing.T) {
+	nodes := startCluster(t, 3, nil)
+	w, other := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
+	for i := range 100 {
+		w.want(t, fmt.Sprintf("SET k%d %s", i, strings.Repeat("x", 1000)), "+OK\r\n")
+	}
+	if got := w.do(t, "CONFIG SET maxmemory-policy allkeys-lru"); !strings.Contains(got, "must be one of") {
+		t.Errorf("allkeys-lru: %s", got)
+	}
+	w.want(t, "CONFIG SET maxmemory 50000 maxmemory-policy allkeys-random", "+OK\r\n")
+	awaitField(t, other, "INFO memory", "maxmemory_policy:allkeys-random\r\n")
+	for i := range 100 {
+		w.want(t, fmt.Sprintf("SET more%d %s", i, strings.Repeat("x", 1000)), "+OK\r\n")
+	}
+	awaitField(t, other, "DBSIZE", ":4") // 40 to 49 keys of about 1,100 bytes
+	if got := other.do(t, "INFO stats"); strings.Contains(got, "evicted_keys:0\r\n") {
+		t.Error("INFO does not count evicted keys")
+	}
+}
+
+// awaitMaxMemory waits until the leader has written the limit of the nodes into the log.
+func awaitMaxMemory(t *testing.T, c *resp.Client) {
+	t.Helper()
+	await.Until(t, "maxmemory is in the log", func() bool { return do(t, c, "CONFIG GET maxmemory").Array[1].Str != "0" })
+}

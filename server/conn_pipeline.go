@@ -1,0 +1,271 @@
+package server
+
+import (
+	"bytes"
+	"iter"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/internal/bigbytes"
+	"redoubt/replica/machine"
+	"redoubt/resp"
+)
+
+const (
+	// maxBatchCommands and maxBatchBytes limit one batch. A single larger command forms a batch of
+	// its own.
+	maxBatchCommands = 1024
+	maxBatchBytes    = 1 << 20
+	// maxIdleBytes is the largest buffer that a connection keeps for the next pipeline.
+	maxIdleBytes = 64 << 10
+)
+
+// pipeline has the commands that a connection has read together, and their replies.
+type pipeline struct {
+	batch   *machine.Batch
+	long    *bigbytes.Padded // the argument that has memory of its own, or nil
+	inBatch []*command       // the commands of batch, in the same order
+	lit     []byte           // memory for the literals in the batch
+	out     []byte           // replies that are not written yet
+	behind  bool             // the last write has left replies in the outbox
+
+	isWriter bool // Server.writers counts the connection
+
+	// mayKeep is the number of commands whose arguments may be in use after the pipeline: all but
+	// those that only a batch has got.
+	mayKeep int
+
+	since     time.Time      // when the commands were read
+	clocked   time.Duration  // from since to the end of the newest finished command
+	stopwatch *fsm.Stopwatch // of batches; nil before the first one
+	// scriptsAreShort: the scripts of the newest batch with scripts were short, so many may share a
+	// batch.
+	scriptsAreShort bool
+
+	// The same for all commands of the pipeline:
+	oom       bool // maxmemory is reached
+	loading   bool // the node is not open yet
+	maxOutput int  // how many bytes of replies may wait
+}
+
+// newLiterals never returns nil, because nil means "no literal".
+func newLiterals() []byte { return make([]byte, 0, 128) }
+
+func (c *conn) beginPipeline() {
+	c.useCertificate()
+	c.long = c.reader.TakeLong()
+	c.batch.Long = c.long
+	c.startClock()
+	if c.tracker != nil {
+		c.server.tracking.CatchUp() // earlier invalidations come before the replies
+	}
+	c.oom = c.server.node.MemoryIsFull()
+	c.maxOutput = c.maxOutputBytes()
+	c.loading = c.server.node.Recent().Loading != nil || c.server.awaitsUsers()
+}
+
+// endPipeline writes the replies. last is the last command.
+func (c *conn) endPipeline(last [][]byte) {
+	c.endWriting()
+	c.answeredBytes = c.guard.BytesRead() - int64(c.guard.Buffered())
+	c.long, c.batch.Long = nil, nil
+	c.publish(last) // after its reply, a client sees itself in CLIENT LIST
+	// A node that has stopped keeps the batch.
+	c.reader.Done(c.mayKeep == 0 && !c.isClosing())
+	c.mayKeep = 0
+	c.write()
+	c.reserved.Idle()
+	c.shrink()
+	c.countMemory()
+}
+
+// flush executes the batch and queues its replies.
+func (c *conn) flush() {
+	b := c.batch
+	if len(b.Commands) == 0 || !c.execute() {
+		return
+	}
+	if !c.replies.mutes() && len(c.out) > 0 && len(b.Reply) > maxIdleBytes { // do not copy a long reply: write what is queued, then the reply
+		c.checkOutput(len(b.Reply))
+		if !c.isClosing() {
+			c.write()
+		}
+	}
+	switch {
+	case c.replies.mutes(): // CLIENT REPLY OFF: the next batch reuses the buffer
+	case len(c.out) == 0:
+		c.out, b.Reply = b.Reply, c.out
+	default:
+		c.reply(b.Reply)
+		if cap(b.Reply) > maxIdleBytes {
+			b.Reply = nil
+		}
+	}
+	wait, last := b.Wait, len(b.Commands)-1
+	cmd, f := c.inBatch[last], b.Commands[last]
+	c.endBatch()
+	c.checkOutput(0)
+	if wait != nil {
+		c.awaitServed(cmd, f, *wait)
+	}
+}
+
+// execute runs the batch. It returns false if the node has stopped; then the connection ends.
+func (c *conn) execute() bool {
+	if len(c.subs.New) > 0 {
+		c.write() // the confirmation of a subscription must come first
+	}
+	b := c.batch
+	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
+	if c.server.node.Execute(b) != nil {
+		c.failBatch()
+		return false
+	}
+	if b.Index > 0 {
+		c.lastWrite = b.Index
+		if c.tracker != nil && c.tracker.NoLoop {
+			c.server.tracking.DropOwn(c.tracker, b.Index)
+		}
+	}
+	c.watch.settle()
+	c.noteScripts()
+	c.readClock()
+	c.noteSlow()
+	answered := c.inBatch
+	if b.Wait != nil || len(b.Reply) == 0 { // a blocking command without an element yet
+		answered = answered[:len(answered)-1]
+	}
+	c.server.account(b, answered, c.clocked)
+	c.noteDeniedInBatch()
+	if c.server.isMonitored() {
+		c.showBatch()
+	}
+	return true
+}
+
+// failBatch replies for a node that has stopped. The node keeps the batch and its memory.
+func (c *conn) failBatch() {
+	for i := range c.batch.Commands {
+		switch cmd := &c.batch.Commands[i]; cmd.Class() {
+		case fsm.Session:
+			c.reply(cmd.Literal)
+		case fsm.Read:
+			c.reply(resp.AppendError(nil, resp.ClusterDown("the node has stopped")))
+		default:
+			c.reply(resp.AppendError(nil, resp.Uncertain("the node has stopped")))
+		}
+	}
+	c.batch, c.stopwatch, c.inBatch, c.lit = machine.NewBatch(), nil, nil, nil // nobody will call Wake
+	c.enter(closing)
+}
+
+func (c *conn) endBatch() {
+	c.batch.Reset()
+	clear(c.inBatch)
+	c.inBatch = c.inBatch[:0]
+	c.lit = c.lit[:0]
+}
+
+// shrink releases large buffers after a large pipeline.
+func (c *conn) shrink() {
+	if cap(c.out) > maxIdleBytes {
+		c.out = nil
+	}
+	if cap(c.batch.Reply) > maxIdleBytes {
+		c.batch.Reply = nil
+	}
+	if cap(c.lit) > maxIdleBytes {
+		c.lit = newLiterals()
+	}
+}
+
+// withReplies returns the commands of an executed batch with their replies.
+func withReplies(b *machine.Batch) iter.Seq2[*fsm.Command, []byte] {
+	return func(yield func(*fsm.Command, []byte) bool) {
+		replies := b.Reply
+		for i := range b.Commands {
+			if !yield(&b.Commands[i], nextReply(&replies)) {
+				return
+			}
+		}
+	}
+}
+
+// executedIn returns the commands that a transaction has executed with their replies, without
+// session commands. There are none if f is no transaction, or has failed.
+func executedIn(f *fsm.Command, reply []byte) iter.Seq2[*fsm.Command, []byte] {
+	return func(yield func(*fsm.Command, []byte) bool) {
+		_, replies, ok := splitExec(reply)
+		if f.Exec == nil || !ok {
+			return
+		}
+		for i := range f.Exec.Commands {
+			if queued := &f.Exec.Commands[i]; queued.Spec != nil && !yield(queued, nextReply(&replies)) {
+				return
+			}
+		}
+	}
+}
+
+// nextReply removes the first reply and returns it.
+func nextReply(replies *[]byte) (first []byte) {
+	n := replyLen(*replies)
+	first, *replies = (*replies)[:n], (*replies)[n:]
+	return first
+}
+
+// splitExec divides the reply of EXEC into its head and the replies of the commands. ok is false if
+// nothing was executed.
+func splitExec(reply []byte) (head, replies []byte, ok bool) {
+	if len(reply) < 2 || reply[0] != '*' || reply[1] == '-' {
+		return nil, nil, false
+	}
+	n := bytes.IndexByte(reply, '\n') + 1
+	return reply[:n], reply[n:], true
+}
+
+// replyLen returns the length of the first reply in b, or 0 if b is empty.
+func replyLen(b []byte) int {
+	at := 0
+	for open := 1; open > 0 && at < len(b); open-- {
+		begin := at
+		for at < len(b) && b[at] != '\n' { // most lines are too short for bytes.IndexByte
+			at++
+		}
+		at++
+		if at > len(b) {
+			return len(b)
+		}
+		line := b[begin:at]
+		switch line[0] {
+		case '$', '=', '!':
+			if n := lineNumber(line); n >= 0 {
+				at += n + 2
+			}
+		case '*', '~', '>':
+			open += max(lineNumber(line), 0)
+		case '%', '|':
+			open += 2 * max(lineNumber(line), 0)
+			if line[0] == '|' {
+				open++ // the reply follows its attribute
+			}
+		}
+	}
+	return min(at, len(b))
+}
+
+// lineNumber reads the number in a head such as "*3\r\n". It returns -1 for a null.
+func lineNumber(line []byte) int {
+	const most = 1 << 40 // no reply is longer
+	n := 0
+	for _, c := range line[1:] {
+		if c < '0' || c > '9' {
+			if c == '-' {
+				return -1
+			}
+			break
+		}
+		n = min(n*10+int(c-'0'), most)
+	}
+	return n
+}

@@ -1,0 +1,234 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"redoubt/internal/await"
+	"redoubt/internal/tlsconf"
+	"redoubt/resp/redistest"
+	"redoubt/server/config"
+	"redoubt/server/stats"
+)
+
+// echoes returns a pipeline and its replies. Each has 16 MB, more than sockets usually buffer.
+func echoes() (pipeline, replies string) {
+	var sent, want strings.Builder
+	for i := range 2 << 10 {
+		word := fmt.Sprintf("%08192d", i)
+		fmt.Fprintf(&sent, "*2\r\n$4\r\nECHO\r\n$8192\r\n%s\r\nGET k\r\n", word)
+		fmt.Fprintf(&want, "$8192\r\n%s\r\n$-1\r\n", word)
+	}
+	return sent.String(), want.String()
+}
+
+// bothProtocols runs a test with and without TLS.
+func bothProtocols(t *testing.T, edit func(*config.Settings), test func(t *testing.T, in *instance, connect func() *wire)) {
+	t.Run("plain", func(t *testing.T) {
+		in := start(t, edit)
+		test(t, in, func() *wire { return dial(t, "tcp", in.addr) })
+	})
+	t.Run("TLS", func(t *testing.T) {
+		p := listenTLS(t, start(t, edit), tlsconf.No)
+		test(t, p.instance, func() *wire { return p.dial(t, "client") })
+	})
+}
+
+// Most client libraries send a whole pipeline before they read the first reply.
+func TestClientSendsEverythingBeforeItReads(t *testing.T) {
+	pipeline, replies := echoes()
+	bothProtocols(t, nil, func(t *testing.T, _ *instance, connect func() *wire) {
+		for _, c := range []struct {
+			before, after string
+			want          string // the beginning of the reply to after
+		}{
+			{"PING", "PING", "+PONG"},
+			{"PING", "QUIT", "+OK"},
+			{"REPLCONF capa eof", "SYNC", "$EOF:"},
+			{"PING", "SUBSCRIBE news", "*3\r\n$9\r\nsubscribe"},
+			{"CLIENT TRACKING ON", "PING", "+PONG"},
+		} {
+			w := connect()
+			w.do(t, c.before)
+			w.send(t, pipeline+c.after+"\r\n")
+			got := make([]byte, len(replies)+len(c.want))
+			if n, err := io.ReadFull(w.r, got); err != nil || string(got) != replies+c.want {
+				t.Fatalf("%s, a pipeline and %s: %d bytes that end with %q, %v", c.before, c.after, n, got[max(n-40, 0):n], err)
+			}
+			w.Close()
+		}
+	})
+}
+
+// A client that reads slowly is not closed, although its pipeline has more replies than may wait.
+func TestPipelineWithMoreRepliesThanMayWait(t *testing.T) {
+	pipeline, replies := echoes()
+	bothProtocols(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 2 << 20 }, func(t *testing.T, _ *instance, connect func() *wire) {
+		w := connect()
+		go io.WriteString(w, pipeline)
+		got := make([]byte, len(replies))
+		if n, err := io.ReadFull(w.r, got); err != nil || string(got) != replies {
+			t.Fatalf("got %d of %d bytes, %v", n, len(replies), err)
+		}
+	})
+}
+
+func TestClientThatOnlySendsIsClosed(t *testing.T) {
+	pipeline, _ := echoes()
+	edit := func(v *config.Settings) { v.Output.Normal.HardBytes, v.WriteTimeout = 2<<20, 200*time.Millisecond }
+	bothProtocols(t, edit, func(t *testing.T, in *instance, connect func() *wire) {
+		w := connect()
+		w.want(t, "PING", "+PONG\r\n")
+		for sent := 0; ; sent++ {
+			if _, err := io.WriteString(w, pipeline); errors.Is(err, os.ErrDeadlineExceeded) {
+				t.Fatal("the connection is still open")
+			} else if err != nil {
+				break
+			}
+			if sent == 16 {
+				t.Fatal("the server reads without a limit")
+			}
+		}
+		awaitStats(t, in, "the client and its memory are gone", func(st stats.Clients) bool { return st.Connected == 0 && st.ClientMemoryBytes == 0 })
+	})
+}
+
+// The client needs the replies to know which commands were executed.
+func TestConnectionEndsWhileTheClientSends(t *testing.T) {
+	pipeline, replies := echoes()
+	for name, c := range map[string]struct {
+		sent, reply string
+		end         func(*instance)
+	}{
+		"QUIT":           {sent: "QUIT\r\n", reply: "+OK\r\n"},
+		"protocol error": {sent: "*1\r\n$x\r\n", reply: "-ERR Protocol error: invalid bulk length\r\n"},
+		"expelled":       {end: func(in *instance) { in.connections()[0].expel() }},
+		"shutdown":       {end: func(in *instance) { go in.Shutdown(t.Context()) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bothProtocols(t, nil, func(t *testing.T, in *instance, connect func() *wire) {
+				w := connect()
+				smallBuffers(t, in, w)
+				w.send(t, pipeline+c.sent)
+				if c.end != nil {
+					conn := in.connections()[0]
+					await.Until(t, "all commands are answered", func() bool { return conn.shown().answeredBytes > int64(len(pipeline)) })
+					c.end(in)
+					await.Until(t, "the connection ends", conn.isLeaving)
+				}
+				w.send(t, pipeline)
+				if got := w.rest(t); got != replies+c.reply {
+					t.Errorf("got %d of %d bytes", len(got), len(replies+c.reply))
+				}
+			})
+		})
+	}
+}
+
+// smallBuffers makes sure that the sockets of the only client cannot take the replies of echoes.
+func smallBuffers(t *testing.T, in *instance, w *wire) {
+	w.want(t, "PING", "+PONG\r\n")
+	err := errors.Join(tlsconf.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
+		syscall.SetsockoptInt(in.connections()[0].ends.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 1<<20))
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// The limits before a login do not apply to the replies from before RESET.
+func TestResetAfterLongReplies(t *testing.T) {
+	pipeline, replies := echoes()
+	in := startLimited(t, "secret", 10, 10)
+	w := dial(t, "tcp", in.addr)
+	w.want(t, "AUTH secret", "+OK\r\n")
+	long := strings.Repeat("x", 2*maxUnauthOutputBytes)
+	w.send(t, fmt.Sprintf("*3\r\n$3\r\nSET\r\n$4\r\nlong\r\n$%d\r\n%s\r\n", len(long), long))
+	w.reply(t)
+	w.do(t, "GET long", "RESET")
+	w.want(t, "AUTH secret", "+OK\r\n")
+
+	w.send(t, pipeline+"RESET\r\n")
+	await.Until(t, "the login has ended", func() bool { return !in.connections()[0].shown().authenticated })
+	w.send(t, "AUTH secret\r\n"+pipeline+"QUIT\r\n")
+	if got, want := w.rest(t), replies+"+RESET\r\n+OK\r\n"+replies+"+OK\r\n"; got != want {
+		t.Errorf("got %d of %d bytes", len(got), len(want))
+	}
+}
+
+// An operator must be able to find the client whose replies take the memory.
+func TestClientListShowsWaitingReplies(t *testing.T) {
+	pipeline, _ := echoes()
+	in := start(t, nil)
+	w := dial(t, "tcp", in.addr)
+	smallBuffers(t, in, w)
+	w.send(t, pipeline)
+	operator, megabytes := dial(t, "tcp", in.addr), regexp.MustCompile(` omem=\d{7}`)
+	await.Until(t, "CLIENT LIST shows them", func() bool { return megabytes.MatchString(operator.do(t, "CLIENT LIST")) })
+	w.Close()
+}
+
+func TestTooManyCommandsBehindOneThatWaits(t *testing.T) {
+	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
+	w := dial(t, "tcp", in.addr)
+	go io.WriteString(w, "BLPOP k 0\r\n"+strings.Repeat("PING\r\n", 16<<10))
+	w.closed(t)
+	w.Close()
+	in.shutDownForLog(t, "client-query-buffer-limit")
+}
+
+// TestRandomPipelinesAgreeWithRedis sends random pipelines to redoubt and to Redis, over two
+// connections each. All replies must be identical.
+func TestRandomPipelinesAgreeWithRedis(t *testing.T) {
+	socket := redistest.Start(t)
+	in := start(t, nil)
+	seed := rand.Uint64()
+	defer func() {
+		if t.Failed() {
+			t.Logf("seed %d", seed)
+		}
+	}()
+	rng := rand.New(rand.NewPCG(seed, 0))
+	commands := strings.Split("SET a 1|SET b x|GET a|GET b|GET c|INCR a|INCR b|DEL a|DEL b c|APPEND c y|EXPIRE a 100|PERSIST a|TYPE a|EXISTS a b c|"+
+		"WATCH a|WATCH b c|UNWATCH|MULTI|MULTI|EXEC|EXEC|EXEC|DISCARD|SELECT 0|SELECT 0|SELECT 1|SELECT x|SELECT 99|PING|PING p|ECHO e|"+
+		"NOSUCH n|GET|SET a|EXEC x|RESET|CLIENT SETNAME n|CLIENT GETNAME|CLIENT NOSUCH|WAIT 0 0|CONFIG GET nosuch|STRLEN c|GETSET a 5|MGET a b c|DBSIZE", "|")
+	type pair struct{ ours, theirs *wire }
+	var conns []pair
+	for range 2 {
+		conns = append(conns, pair{dial(t, "tcp", in.addr), dial(t, "unix", socket)})
+	}
+	var history []string
+	for round := range 1500 {
+		i := rng.IntN(len(conns))
+		var lines []string
+		for range 1 + rng.IntN(8) {
+			line := commands[rng.IntN(len(commands))]
+			// If a key exists only between WATCH and EXEC, Redis counts it as changed, and redoubt
+			// does not. So this test watches only existing keys.
+			if keys, ok := strings.CutPrefix(line, "WATCH "); ok {
+				for key := range strings.FieldsSeq(keys) {
+					lines = append(lines, "SETNX "+key+" 1")
+				}
+			}
+			lines = append(lines, line)
+		}
+		history = append(history, fmt.Sprintf("%d: %s", i, strings.Join(lines, " | ")))
+		ours, theirs := conns[i].ours.do(t, lines...), conns[i].theirs.do(t, lines...)
+		if ours != theirs {
+			t.Fatalf("round %d\n%s\nredoubt %q\nredis   %q", round, strings.Join(history[max(0, len(history)-12):], "\n"), ours, theirs)
+		}
+		if rng.IntN(20) == 0 { // change the protocol, outside MULTI
+			for _, w := range []*wire{conns[i].ours, conns[i].theirs} {
+				w.do(t, "RESET", "HELLO 3")
+			}
+		}
+	}
+}

@@ -1,0 +1,232 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"redoubt/fsm/acl"
+	"redoubt/metrics"
+	"redoubt/replica/machine"
+	"redoubt/resp"
+	"redoubt/server/config"
+	"redoubt/server/netpoll"
+)
+
+// input parses the bytes of a client into commands.
+type input struct {
+	guard         *resp.Guard
+	reader        *resp.Reader
+	framed        *values // the limits that the guard uses; nil = those before AUTH
+	answeredBytes int64   // bytes of all earlier pipelines
+}
+
+func (c *conn) readPipeline() ([][][]byte, error) {
+	maxCommands, maxBytes := maxBatchCommands, maxBatchBytes
+	if !c.isLoggedIn() { // after AUTH the guard uses other limits
+		maxCommands, maxBytes = 1, 1
+	}
+	for {
+		commands, err := c.reader.ReadPipeline(maxCommands, maxBytes)
+		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isClosing() && !c.isExpelled() {
+			c.drain() // a client that still gets replies is not idle
+			continue
+		}
+		if c.needsPlace() && errors.Is(err, os.ErrDeadlineExceeded) {
+			if c.becomeClient() {
+				continue
+			}
+			c.noPlace()
+			c.write()
+		}
+		tooLong, ok := errors.AsType[*resp.TooLongError](err)
+		if !ok {
+			return commands, err
+		}
+		if err := c.refuseTooLong(tooLong.Text); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// refuseTooLong replies to a command that exceeds the limits. It reads the whole command first,
+// because most clients read nothing until they have sent everything.
+func (c *conn) refuseTooLong(text string) error {
+	c.server.log.Warn("command refused: it is too long", "event", "too_long", "client", c.addr(), "err", text)
+	if err := c.reader.Skip(); err != nil {
+		return err
+	}
+	c.startClock()
+	c.replies.beginCommand()
+	c.reject(nil, text)
+	c.replies.endCommand()
+	c.endPipeline(nil)
+	return nil
+}
+
+// followLimits gives the guard the current limits.
+func (c *conn) followLimits() {
+	if v := c.server.settings.load(); c.isLoggedIn() && v != c.framed {
+		c.guard.SetLimits(v.limits())
+		c.framed = v
+	}
+}
+
+// readFailed ends the connection. If the client broke the protocol, it gets an error first.
+func (c *conn) readFailed(err error) {
+	var protocol *resp.ProtocolError
+	var foreign *resp.CrossProtocolError
+	switch {
+	case errors.As(err, &protocol):
+		c.server.log.Debug("protocol error", "event", "protocol", "client", c.addr(), "err", protocol.Text)
+		reply := resp.AppendError(c.lit[:0], protocol.Text)
+		c.server.stats.Error(reply)
+		c.reply(reply)
+		c.write()
+	case errors.As(err, &foreign):
+		c.server.warnRarely("possible security attack: request of another protocol", "event", "protocol",
+			"client", c.addr(), "line", foreign.Line)
+	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, errShuttingDown):
+	default:
+		c.server.log.Debug("read failed", "event", "read", "client", c.addr(), "err", err)
+	}
+}
+
+// requests is the reader from which the guard gets its bytes. It decides how long a read may wait,
+// and counts the bytes.
+type requests struct{ c *conn }
+
+var errShuttingDown = errors.New("server: shutting down")
+
+func (r requests) Read(p []byte) (int, error) {
+	c := r.c
+	if !c.isLoggedIn() && c.guard.BufferBytes() > smallLoginBytes {
+		c.noteLargeLogin()
+	}
+	if c.phase.waits() {
+		return c.read(p, c.until) // park handles the errors
+	}
+	for !c.server.isClosing() && !c.isExpelled() {
+		if n, err := c.read(p, c.readDeadline()); err != netpoll.ErrWoken {
+			return n, err
+		}
+	}
+	return 0, errShuttingDown
+}
+
+func (c *conn) read(p []byte, until time.Time) (int, error) {
+	n, err := c.carrier.Read(p, until)
+	c.server.stats.NetInput.Add(n)
+	c.followLimits() // the limits may have changed meanwhile
+	c.countMemory()
+	return n, err
+}
+
+// readDeadline returns when a silent client has waited too long; zero = never.
+func (c *conn) readDeadline() (deadline time.Time) {
+	v := c.server.settings.load()
+	if v.TimeoutSeconds > 0 && !c.isListening() {
+		deadline = time.Now().Add(time.Duration(v.TimeoutSeconds) * time.Second)
+	}
+	var limit time.Time
+	switch {
+	case !c.isLoggedIn():
+		limit = c.waitsSince.Add(v.AuthTimeout)
+	case c.needsPlace():
+		limit = c.waitsSince.Add(v.PlaceTimeout)
+	default:
+		return deadline
+	}
+	if deadline.IsZero() || limit.Before(deadline) {
+		return limit
+	}
+	return deadline
+}
+
+// applyTimeout applies a changed idle timeout to the connections that wait for a command.
+func (s *Server) applyTimeout() {
+	for _, c := range s.connections() {
+		if v := c.shown(); v.authenticated && v.phase == running { // Wake would end a TLS handshake
+			c.carrier.Wake()
+		}
+	}
+}
+
+// Until its handshake has ended, a TLS connection has the limits of a connection that has not
+// authenticated. The client's certificate can name its user.
+
+// secured returns the carrier of a connection that needs a handshake, or nil.
+func (c *conn) secured() *netpoll.Socket {
+	if socket, ok := c.carrier.(*netpoll.Socket); ok && socket.NeedsHandshake() {
+		return socket
+	}
+	return nil
+}
+
+// handshake does the TLS handshake, if necessary. It returns false if the connection must end.
+func (c *conn) handshake() bool {
+	socket := c.secured()
+	if socket == nil {
+		return true
+	}
+	name, err := socket.Handshake(c.waitsSince.Add(c.server.settings.load().AuthTimeout), func(bytes int) {
+		if bytes > smallHandshakeBytes {
+			c.noteLargeLogin()
+		}
+	})
+	if err != nil {
+		c.handshakeFailed(err)
+		return false
+	}
+	if c.server.settings.load().TLSClientUser == config.UsersByName {
+		c.certified = name
+	}
+	c.useCertificate()
+	if !c.isLoggedIn() && !c.server.NeedsPassword() {
+		c.noteOpenLogin()
+		c.authenticate()
+	}
+	c.publish(nil)
+	return true
+}
+
+func (c *conn) handshakeFailed(err error) {
+	if errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return // for example a port check
+	}
+	c.server.stats.Reject(metrics.RejectedTLS)
+	c.server.warnRarely("TLS handshake failed", "event", "tls", "client", c.addr(), "err", err)
+}
+
+// useCertificate gives the connection the user that its certificate names, as soon as this node knows
+// the users. Without such a user the client must log in like others.
+func (c *conn) useCertificate() {
+	if c.certified == "" || c.server.users.Load() == c.server.starting {
+		return
+	}
+	name := c.certified
+	c.certified = ""
+	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
+		c.holdPlace()
+		defer c.releasePlace()
+	}
+	confirmed := c.server.confirmsNow()
+	if !confirmed && c.server.users.Load().Named(name) == nil {
+		confirmed = c.server.Confirm(machine.ReadsLinearizable) == nil
+	}
+	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
+		c.noteLogin(confirmed, func(users *acl.Users) bool { return users.ByID(u.ID) != nil && users.ByID(u.ID).IsOn() })
+		c.user.Store(u.ID)
+		c.authenticate()
+	}
+}
+
+// authError is the answer to a command that needs a user.
+func (c *conn) authError() string {
+	if c.certified != "" { // its user is not known yet
+		return resp.ErrLoading
+	}
+	return resp.ErrNoAuth
+}

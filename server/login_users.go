@@ -1,0 +1,350 @@
+package server
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/replica/machine"
+	"redoubt/resp"
+	"redoubt/server/config"
+	"redoubt/server/pubsub"
+)
+
+// The users are part of the state (package acl). The state machine checks what a user may do with
+// keys. The server checks session commands, with its own copy of the users.
+
+// UsersChanged implements replica.Listener. It ends the connections of deleted users, and of
+// subscribers whose user has lost the right to a channel.
+func (s *Server) UsersChanged(users *acl.Users) {
+	if users.AreNew() && s.settings.load().ACLFile != "" {
+		return // the users of the file come first
+	}
+	before := s.users.Swap(users)
+	s.logUsers(before, users)
+	s.expelProvisional(users)
+	deleted, changed := false, map[uint64]*acl.User{}
+	for _, u := range before.All() {
+		switch now := users.ByID(u.ID); {
+		case now == nil:
+			deleted = true
+		case now != u && !now.MayAll():
+			changed[u.ID] = now
+		}
+	}
+	if deleted || len(changed) > 0 {
+		for _, c := range s.connections() {
+			if users.ByID(c.user.Load()) == nil {
+				c.expel()
+			}
+			c.recheckBcast()
+		}
+	}
+	if len(changed) > 0 {
+		s.subscribers.Each(func(sub *pubsub.Subscription) {
+			c := sub.Receiver.(*outbox).conn
+			if u := changed[c.user.Load()]; u != nil && !mayHave(users, u, sub) {
+				c.expel()
+			}
+		})
+	}
+}
+
+// setUser gives a connection its user. If this user may not have its subscriptions, the connection ends.
+func (c *conn) setUser(id uint64) {
+	c.user.Store(id)
+	c.recheckBcast()
+	c.recheckSubscriptions(c.subs.All())
+}
+
+// mayHave reports whether a user may have this subscription. As in Redis, the right to the channel is
+// enough. But a provisional login may never have had the right to the command.
+func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
+	if s.Kind == pubsub.Monitor || s.Provisional {
+		name := []string{pubsub.Channel: "subscribe", pubsub.Pattern: "psubscribe", pubsub.ShardChannel: "ssubscribe", pubsub.Monitor: "monitor"}[s.Kind]
+		args := [][]byte{[]byte(name), []byte(s.Name)}
+		return fsm.Denied(users, u.ID, fsm.Lookup(args[0]), args).Reason == acl.Allowed
+	}
+	return u.MayHear([]byte(s.Name), s.Kind == pubsub.Pattern)
+}
+
+// expel ends a connection after its current commands. It gets no more messages. Any goroutine may call it.
+func (c *conn) expel() {
+	c.expelled.Store(true)
+	c.notify(shuttingDown)
+	c.carrier.Wake()
+}
+
+// isExpelled reports whether expel was called.
+func (c *conn) isExpelled() bool {
+	return c.expelled.Load() || c.server.users.Load().ByID(c.user.Load()) == nil
+}
+
+// recheckSubscriptions checks the rights again after subscriptions have become active. If the
+// rights changed shortly before, UsersChanged did not see these subscriptions.
+func (c *conn) recheckSubscriptions(joined []*pubsub.Subscription) {
+	for _, sub := range joined {
+		users := c.server.users.Load()
+		if u := users.ByID(c.user.Load()); u == nil || !mayHave(users, u, sub) {
+			c.expel()
+			return
+		}
+	}
+}
+
+// needsPassword reports whether a new connection must log in first.
+func (s *Server) needsPassword(v *values) bool {
+	main := s.users.Load().Default()
+	return v.RequirePass != "" || !main.IsOn() || !main.NeedsNoPassword()
+}
+
+// NeedsPassword reports whether a client must log in first.
+func (s *Server) NeedsPassword() bool { return s.needsPassword(s.settings.load()) }
+
+// login returns the user with this name and password, or nil. The caller must confirm the user. A refusal
+// is confirmed here, because the user or the password may be new. Without a leader only an unknown name
+// waits for one.
+func (s *Server) login(name, password []byte) *acl.User {
+	if u := s.userWith(name, password); u != nil {
+		return u
+	}
+	if s.node.Recent().Leader != "" || s.users.Load().Named(string(name)) == nil {
+		_ = s.Confirm(machine.ReadsLinearizable) // after an error, the known users decide
+	}
+	return s.userWith(name, password)
+}
+
+// userWith is login with the users that this node knows now. requirepass is one more password of
+// the default user. If it is set, the default user cannot log in without a password.
+func (s *Server) userWith(name, password []byte) *acl.User {
+	u := s.users.Load().Named(string(name))
+	right := u.Accepts(password)
+	if v := s.settings.load(); v.RequirePass != "" && string(name) == acl.DefaultUser && u.IsOn() {
+		right = v.accepts(password) || right && !u.NeedsNoPassword()
+	}
+	if !right {
+		return nil
+	}
+	return u
+}
+
+// accepts compares hashes, so that the duration reveals nothing about the password.
+func (v *values) accepts(password []byte) bool {
+	digest, right := sha256.Sum256(password), 0
+	for i := range v.passDigests {
+		right |= subtle.ConstantTimeCompare(digest[:], v.passDigests[i][:])
+	}
+	return right == 1
+}
+
+// mayRun checks the right to a session command. If it returns false, the client already has the
+// error.
+func (c *conn) mayRun(cmd *command, args [][]byte) bool {
+	if c.denied(cmd.spec, args).Reason == acl.Allowed {
+		return true
+	}
+	// The right may come from an earlier command of the pipeline, or from a change on another node.
+	c.flush()
+	if c.isClosing() {
+		return false
+	}
+	c.carrier.Detach()
+	c.server.confirmsNow()
+	users := c.server.users.Load()
+	d := fsm.Denied(users, c.user.Load(), cmd.spec, args)
+	switch {
+	case d.Reason == acl.Allowed:
+		return true
+	case users == c.server.starting: // the real users may give the right
+		c.reject(cmd, resp.ErrLoading)
+		return false
+	}
+	c.noteDenied(cmd.spec, args, c.multi != nil)
+	c.reject(cmd, fsm.NoPermission(d, cmd.spec))
+	return false
+}
+
+// denied checks a command with the users that this node knows.
+func (c *conn) denied(spec *fsm.Spec, args [][]byte) acl.Denial {
+	return fsm.Denied(c.server.users.Load(), c.user.Load(), spec, args)
+}
+
+// userName returns the name of the connection's user.
+func (c *conn) userName() string {
+	if u := c.server.users.Load().ByID(c.user.Load()); u != nil {
+		return u.Name
+	}
+	return "(deleted)"
+}
+
+// readsAllKeys reports whether the user may run this command and read all keys.
+func (c *conn) readsAllKeys(args [][]byte) bool {
+	spec, _ := fsm.Resolve(args)
+	return fsm.ReadsAllKeys(c.server.users.Load(), c.user.Load(), spec, args)
+}
+
+// May checks whether a user may run a command over another protocol than RESP. The error is a
+// resp.ErrorReply.
+func (s *Server) May(user uint64, args ...string) error {
+	spec, command := resolve(args...)
+	if d := fsm.Denied(s.users.Load(), user, spec, command); d.Reason != acl.Allowed {
+		return resp.ErrorReply(fsm.NoPermission(d, spec))
+	}
+	return nil
+}
+
+// MayUse is May for a request that names its database. Every connection begins in database 0. The
+// others need the right to SELECT.
+func (s *Server) MayUse(user uint64, db int) error {
+	if db == 0 {
+		return nil
+	}
+	return s.May(user, "SELECT", strconv.Itoa(db))
+}
+
+// MayReadChanges is May for the changes in some databases; nil: in all. They may be about any key.
+func (s *Server) MayReadChanges(user uint64, databases []int) error {
+	if u := s.users.Load().ByID(user); u != nil && u.MayAll() {
+		return nil
+	}
+	words := []string{"REDOUBT", "CHANGES", "AFTER", "$"}
+	err := s.May(user, words...)
+	if spec, args := resolve(words...); err == nil && !fsm.ReadsAllKeys(s.users.Load(), user, spec, args) {
+		err = resp.ErrorReply(resp.ErrNoPermChanges)
+	}
+	for db := 0; db < s.settings.load().Databases && err == nil; db++ {
+		if databases == nil || slices.Contains(databases, db) {
+			err = s.MayUse(user, db)
+		}
+	}
+	return err
+}
+
+// resolve returns a command, which must exist.
+func resolve(words ...string) (spec *fsm.Spec, args [][]byte) {
+	for _, word := range words {
+		args = append(args, []byte(word))
+	}
+	spec, errText := fsm.Resolve(args)
+	if errText != "" {
+		panic("server: " + errText)
+	}
+	return spec, args
+}
+
+// usersAtStart returns the users for the time before the node knows those of the cluster. They get only the
+// status of the node, because nobody confirms them. Without a password they get no messages either.
+func usersAtStart(v *values) *acl.Users {
+	users := fsm.NewUsers()
+	if v.RequirePass != "" {
+		return users
+	}
+	rules := "-@all +@connection +@transaction +info +role +time +command +lastsave +redoubt|status"
+	users, errText := users.Set(acl.DefaultUser, strings.Fields(rules), acl.Options{})
+	if errText != "" {
+		panic("server: " + errText)
+	}
+	return users
+}
+
+// awaitsUsers reports whether a new cluster does not have the users of aclfile yet.
+func (s *Server) awaitsUsers() bool {
+	return s.users.Load() == s.starting && s.settings.load().ACLFile != ""
+}
+
+// firstUsersEvery is the time between two attempts to write the first users into the log.
+const firstUsersEvery = 50 * time.Millisecond
+
+// TakeFirstUsers writes the users of aclfile into the log of a new cluster. Clients must wait
+// meanwhile. It returns when the node knows the users, or when ctx ends.
+func (s *Server) TakeFirstUsers(ctx context.Context) {
+	for logged := ""; s.awaitsUsers() && s.sleep(ctx, firstUsersEvery); {
+		if !s.takesWrites() {
+			continue
+		}
+		file := s.settings.load().ACLFile
+		lines, err := config.ReadUsers(file)
+		if err == nil {
+			err = errorOf(s.execute(usersCommand("INIT", lines)))
+		}
+		if errors.Is(err, errStopped) {
+			return
+		}
+		if err != nil && err.Error() != logged {
+			logged = err.Error()
+			s.log.Error("the users of aclfile are not in force: clients have to wait", "event", "acl_file", "file", file, "err", err)
+		}
+	}
+}
+
+// sleep returns false if ctx or the server ends first.
+func (s *Server) sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-s.closing:
+	case <-time.After(d):
+		return true
+	}
+	return false
+}
+
+func (s *Server) takesWrites() bool {
+	recent := s.node.Recent()
+	return recent.Loading == nil && recent.Leader != ""
+}
+
+// A restart or a changed aclfile gives an administrator of Redis his rights back. Here the users are
+// replicated, so he needs `redoubt reset-user`.
+
+// logUsers names the way back, after a start and when the last administrator is gone.
+func (s *Server) logUsers(before, now *acl.Users) {
+	isFirst := before == s.starting || before.AreNew()
+	switch {
+	case !s.hasAdministrator(now) && (isFirst || s.hasAdministrator(before)):
+		s.log.Warn("no user can log in and run ACL SETUSER: see redoubt help reset-user", "event", "users")
+	case isFirst && !now.AreNew():
+		s.log.Info("the cluster stores its users, and a restart does not change them: if you are locked out, see redoubt help reset-user", "event", "users")
+	}
+}
+
+func (s *Server) hasAdministrator(users *acl.Users) bool {
+	spec, args := resolve("ACL", "SETUSER", "name")
+	for _, u := range users.All() {
+		hasPassword := u.NeedsNoPassword() || len(u.Passwords()) > 0 || u == users.Default() && s.settings.load().RequirePass != ""
+		if u.IsOn() && hasPassword && fsm.Denied(users, u.ID, spec, args).Reason == acl.Allowed {
+			return true
+		}
+	}
+	return false
+}
+
+// MakeAdministrator replaces a user by one with all rights and the password of this hash. The clients of
+// the old user are disconnected. It tries until it succeeds, and returns false if the server or ctx ends
+// first.
+func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) bool {
+	var both fsm.Exec
+	for _, words := range [][]string{{"ACL", "DELUSER", name}, {"ACL", "SETUSER", name, "on", "#" + hash, "~*", "&*", "+@all"}} {
+		spec, args := resolve(words...)
+		both.Commands = append(both.Commands, fsm.Command{User: acl.Node, Proto: 2, Spec: spec, Args: args})
+	}
+	for wait := firstUsersEvery; s.sleep(ctx, wait); {
+		if !s.takesWrites() {
+			continue
+		}
+		reply := s.execute(fsm.Command{Proto: 2, Exec: &both})
+		if bytes.HasSuffix(reply, []byte("+OK\r\n")) {
+			return true
+		}
+		s.log.Warn("the user of redoubt reset-user was not created yet", "event", "reset_user", "reply", string(bytes.TrimSpace(reply)))
+		wait = min(2*wait, time.Minute)
+	}
+	return false
+}

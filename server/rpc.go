@@ -1,0 +1,114 @@
+package server
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"sync"
+	"time"
+
+	"redoubt/raft"
+	"redoubt/resp"
+	"redoubt/server/pubsub"
+	"redoubt/server/status"
+)
+
+// Nodes ask each other over their own link, where both sides have proven the cluster secret. A node
+// never logs in at the port for clients of a member: anybody may listen there while the member is down.
+
+// The topics of questions. Nodes of other versions use them too, so their meaning never changes.
+const (
+	topicStatus   = "status"   // the answer is a StatusPage as JSON
+	topicSnapshot = "snapshot" // the answer is empty, or the text of an error
+	topicClients  = "clients"  // see cmd_client_list.go
+)
+
+// Answer answers a question of another node. It is for replica.Config.
+func (s *Server) Answer(ctx context.Context, topic string, body []byte) (answer []byte, ok bool) {
+	switch topic {
+	case topicStatus:
+		text, err := json.Marshal(s.StatusPage())
+		return text, err == nil
+	case topicSnapshot:
+		if err := s.node.TakeSnapshot(ctx); err != nil {
+			return []byte("ERR snapshot failed: " + err.Error()), true
+		}
+		return nil, true
+	case topicClients:
+		return s.answerQuery(body)
+	case pubsub.Topic:
+		return s.subscribers.TakeReport(body)
+	}
+	return nil, false
+}
+
+// MemberPage is the status of another member, or the reason why it is unknown.
+type MemberPage struct {
+	ID   raft.NodeID
+	Page *status.Page // nil after an error
+	At   time.Time
+	Err  error
+	text []byte // Page as the member has sent it. A newer version has more fields.
+}
+
+// MemberPages asks all other members for their status at the same time. It returns when all have
+// answered, or after the timeout. Members without a connection do not delay it.
+func (s *Server) MemberPages(timeout time.Duration) (pages []MemberPage) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	st := s.node.Recent()
+	for _, m := range st.Config.Members {
+		if m.ID != st.ID {
+			pages = append(pages, MemberPage{ID: m.ID})
+		}
+	}
+	var wg sync.WaitGroup
+	for i := range pages {
+		p := &pages[i]
+		wg.Go(func() {
+			p.text, p.Err = s.node.Ask(ctx, p.ID, topicStatus, nil)
+			p.At = time.Now()
+			if errors.Is(p.Err, context.DeadlineExceeded) {
+				p.Err = errTimedOut
+			}
+			if page := new(status.Page); p.Err == nil {
+				p.Err = json.Unmarshal(p.text, page)
+				if p.Err == nil {
+					p.Page = page
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return pages
+}
+
+// SnapshotOn makes another member take a snapshot, and waits for it.
+func (s *Server) SnapshotOn(ctx context.Context, id raft.NodeID) error {
+	answer, err := s.node.Ask(ctx, id, topicSnapshot, nil)
+	if err == nil && len(answer) > 0 {
+		return resp.ErrorReply(answer)
+	}
+	return err
+}
+
+// maxAskMs limits how long a client can make a node wait for the others.
+const maxAskMs = 60_000
+
+// appendMemberPages is REDOUBT MEMBER STATUS. It appends a map from the other members to their status
+// pages or errors.
+func (c *conn) appendMemberPages(dst, timeout []byte) []byte {
+	ms, ok := resp.ParseInt(timeout)
+	if !ok || ms < 1 {
+		return resp.AppendError(dst, resp.ErrNotInteger)
+	}
+	var pages resp.Map
+	for _, p := range c.server.MemberPages(time.Duration(min(ms, maxAskMs)) * time.Millisecond) {
+		if p.text == nil && p.Err != nil {
+			pages = append(pages, p.ID, resp.ErrorReply("ERR "+p.Err.Error()))
+		} else {
+			pages = append(pages, p.ID, p.text)
+		}
+	}
+	return resp.AppendAny(dst, c.proto, pages)
+}
