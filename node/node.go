@@ -77,7 +77,7 @@ func Run(ctx context.Context, c *config.Settings, program Program) error {
 		Node: p.node, Settings: p.settings, Metrics: p.metrics.Server, Log: p.Log,
 		Shutdown: shutdown, Version: p.Version, Changes: p.changes,
 	})
-	p.Disk = wal.Patient(p.Disk, p.short)
+	p.Disk = wal.WithRetry(p.Disk, p.short)
 	stats.Register(p.reg, p.figures)
 	go p.reloadCertificates(ctx, hangUps)
 	failed := make(chan error, 3)
@@ -161,7 +161,7 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync,
 		LocalReads: c.Reads == "local", LeaseClock: clock,
 		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
-		Answer: p.server.Answer, Passwords: p.nodePasswords, Turned: p.pace.turned, Metrics: p.metrics, Log: p.Log,
+		ServeRPC: p.server.ServeRPC, Passwords: p.nodePasswords, Turned: p.pace.turned, Metrics: p.metrics, Log: p.Log,
 	})
 	return node, !found, err
 }

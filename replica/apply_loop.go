@@ -14,17 +14,17 @@ import (
 func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier {
 	var a *machine.Applier
 	lastIndex, lastTerm := rec.Last()
-	n.audience.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
-	n.audience.index = func() uint64 { return a.Index() }
-	n.audience.join(store)
+	n.fanout.isNew = func() bool { return a.Index() > lastIndex || a.Term() > lastTerm }
+	n.fanout.index = func() uint64 { return a.Index() }
+	n.fanout.join(store)
 	a = machine.NewApplier(store, rec.Snapshot, n.machine.Boot(), machine.ApplierHooks{
 		Applied: func(a machine.Applied) {
-			n.holds(a.MemoryBytes, a.MemoryIsFull)
+			n.recordMemory(a.MemoryBytes, a.MemoryIsFull)
 			n.post(n.appliedEvents.of(appliedEvent(a)))
 		},
 		Answered: func(b *machine.Batch) {
 			// The next command of this client must already see the new memory use.
-			n.holds(a.Store().MemoryBytes(), a.Store().MemoryIsFull())
+			n.recordMemory(a.Store().MemoryBytes(), a.Store().MemoryIsFull())
 			waited := duration(b.Committed - b.Began)
 			n.metrics.Raft.CommitSeconds.Observe(waited.Seconds())
 			n.config.Latency(EventCommit, waited)
@@ -40,8 +40,8 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			}
 			if err == nil {
 				n.installed.Store(m.Index)
-				n.audience.missed(s.Index())
-				n.audience.join(s)
+				n.fanout.missed(s.Index())
+				n.fanout.join(s)
 			}
 			return s, err
 		},
@@ -54,8 +54,8 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 	return a
 }
 
-// holds records the memory use of the keyspace. Only the applier calls it.
-func (n *Node) holds(bytes int64, isFull bool) {
+// recordMemory records the memory use of the keyspace. Only the applier calls it.
+func (n *Node) recordMemory(bytes int64, isFull bool) {
 	n.memory.Store(bytes)
 	n.memoryIsFull.Store(isFull)
 	if bytes > n.memoryPeak.Load() {
@@ -67,8 +67,8 @@ func (n *Node) holds(bytes int64, isFull bool) {
 // connections, because it must wake up for the replies anyway. A goroutine runs all others. The goroutines
 // that read messages or write the log never run a round, because a slow command would then delay heartbeats.
 
-// hand passes items to the applier, and wakes somebody who runs it.
-func (n *Node) hand(items []machine.ApplyItem) {
+// enqueueApply passes items to the applier, and wakes somebody who runs it.
+func (n *Node) enqueueApply(items []machine.ApplyItem) {
 	waiter := waiterOf(items) // first, because a round changes the items
 	n.applies.add(items...)
 	if waiter != nil {
@@ -122,7 +122,7 @@ func (n *Node) applyRound() {
 		n.fence(err)
 		return
 	}
-	n.audience.reached(n.applier.Index())
+	n.fanout.reached(n.applier.Index())
 	n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
 }
 

@@ -24,18 +24,18 @@ func (n *Node) connect() {
 	}
 }
 
-// Ask asks another node over the link between them, see peer.Transport.Ask. It needs no leader.
-func (n *Node) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
-	return n.transport.Ask(ctx, to, topic, body)
+// Call asks another node over the link between them, see peer.Transport.Call. It needs no leader.
+func (n *Node) Call(ctx context.Context, to raft.NodeID, method string, body []byte) ([]byte, error) {
+	return n.transport.Call(ctx, to, method, body)
 }
 
-// answer answers a question of another node.
-func (n *Node) answer(ctx context.Context, topic string, body []byte) (answer []byte, ok bool) {
+// serveRPC answers an RPC of another node.
+func (n *Node) serveRPC(ctx context.Context, method string, body []byte) (answer []byte, ok bool) {
 	switch {
-	case topic == topicProgress:
-		return n.answerProgress(ctx, body)
-	case n.config.Answer != nil:
-		return n.config.Answer(ctx, topic, body)
+	case method == methodProgress:
+		return n.serveProgress(ctx, body)
+	case n.config.ServeRPC != nil:
+		return n.config.ServeRPC(ctx, method, body)
 	}
 	return nil, false
 }
@@ -74,11 +74,11 @@ func (n *Node) peerConfig() peer.Config {
 		Secrets: c.ClusterSecrets, Listener: c.PeerListener, TLS: c.PeerTLS, DataDir: c.DataDir, Log: n.log, Elsewhere: n.elsewhere(),
 		Passwords: c.Passwords, RecoveredFrom: recoveredFrom,
 		Handler: peer.Handler{
-			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
-			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },
-			Answer:   n.answer,
-			Verify:   n.verify,
-			Believes: func(id raft.NodeID) bool { return believes(&n.members.Load().config, c.Identity.NodeID, id) },
+			Message:       func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
+			LinkDown:      func(id raft.NodeID) { n.post(linkDownEvent(id)) },
+			ServeRPC:      n.serveRPC,
+			Verify:        n.verify,
+			TrustsRefusal: func(id raft.NodeID) bool { return trustsRefusal(&n.members.Load().config, c.Identity.NodeID, id) },
 			Refused: func(by raft.NodeID, reason string) {
 				n.fence(fmt.Errorf("%w: %s says: %s", machine.ErrRefused, by, reason))
 			},

@@ -37,7 +37,7 @@ func (n *Node) makeRoom() (uint64, error) {
 	if err != nil || free >= wanted && !n.noRoom.Load() {
 		return free, err
 	}
-	if err := dir.RemoveOldSnapshots(n.newestSnapshot(), 1); err != nil && !wal.IsPassing(err) {
+	if err := dir.RemoveOldSnapshots(n.newestSnapshot(), 1); err != nil && !wal.IsTransient(err) {
 		return 0, err
 	}
 	if free, err = dir.FreeBytes(); err == nil && n.config.Changes != nil && free < wanted {
@@ -76,7 +76,7 @@ func (n *Node) saveRuns(runs *wal.Runs) {
 // writeRuns reports whether runs is durable. On a full disk the old file stays valid.
 func (n *Node) writeRuns(runs *wal.Runs) bool {
 	err := n.config.DataDir.SaveRuns(runs)
-	if err != nil && !wal.IsPassing(err) {
+	if err != nil && !wal.IsTransient(err) {
 		n.fence(err)
 	}
 	return err == nil

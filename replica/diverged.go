@@ -62,7 +62,7 @@ func (n *Node) saveState(b *machine.Batch, state *fsm.Store) {
 		return
 	}
 	n.log.Error("the state of this node is not saved", "event", "diverged", "err", err)
-	if !wal.IsPassing(err) {
+	if !wal.IsTransient(err) {
 		n.fence(err)
 	}
 }

@@ -23,7 +23,7 @@ type (
 func (e *batchEvent) handle(n *Node) { n.machine.Submit((*machine.Batch)(e)) }
 
 func (e *messageEvent) handle(n *Node) {
-	n.received(&e.Message)
+	n.observeReceive(&e.Message)
 	n.machine.Receive(peer.Message(*e))
 	n.messageEvents.put(e)
 }
@@ -94,7 +94,7 @@ type (
 )
 
 func (e linkDownEvent) handle(n *Node) {
-	n.dropProbe(raft.NodeID(e))
+	n.dropRoundTrip(raft.NodeID(e))
 	n.machine.Core.PeerDown(raft.NodeID(e))
 }
 

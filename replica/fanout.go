@@ -8,9 +8,9 @@ import (
 	"redoubt/replica/changes"
 )
 
-// audience receives the changes, messages and users that the log brings. Listener and feed are
+// fanout receives the changes, messages and users that the log brings. Listener and feed are
 // optional. Only the applier's goroutine calls it.
-type audience struct {
+type fanout struct {
 	restrictsClients *atomic.Bool // of the Node
 
 	listener Listener
@@ -22,20 +22,20 @@ type audience struct {
 }
 
 // join subscribes to the events of store.
-func (a audience) join(store *fsm.Store) {
+func (a fanout) join(store *fsm.Store) {
 	if a.listener != nil || a.feed != nil {
 		store.Listen(a)
 	}
 }
 
-func (a audience) Published(m *fsm.Message) int {
+func (a fanout) Published(m *fsm.Message) int {
 	if a.listener == nil || !a.isNew() {
 		return 0
 	}
 	return a.listener.Published(m)
 }
 
-func (a audience) Changed(c *fsm.Change) {
+func (a fanout) Changed(c *fsm.Change) {
 	if a.listener != nil {
 		a.listener.Changed(c)
 	}
@@ -44,7 +44,7 @@ func (a audience) Changed(c *fsm.Change) {
 	}
 }
 
-func (a audience) UsersChanged(users *acl.Users) {
+func (a fanout) UsersChanged(users *acl.Users) {
 	anybody := users.Default()
 	a.restrictsClients.Store(!anybody.IsOn() || !anybody.NeedsNoPassword() || !anybody.MayAll())
 	if a.listener != nil {
@@ -52,17 +52,17 @@ func (a audience) UsersChanged(users *acl.Users) {
 	}
 }
 
-func (a audience) ChangesEnd() {
+func (a fanout) ChangesEnd() {
 	if a.listener != nil {
 		a.listener.ChangesEnd()
 	}
 }
 
-func (a audience) HearsChanges() bool {
+func (a fanout) HearsChanges() bool {
 	return a.feed != nil || a.listener != nil && a.listener.HearsChanges()
 }
 
-func (a audience) Missed() {
+func (a fanout) Missed() {
 	if a.listener != nil {
 		a.listener.Missed()
 	}
@@ -72,7 +72,7 @@ func (a audience) Missed() {
 }
 
 // missed reports that a snapshot of the leader has replaced the state. Events up to index are lost.
-func (a audience) missed(index uint64) {
+func (a fanout) missed(index uint64) {
 	if a.listener != nil {
 		a.listener.Missed()
 	}
@@ -82,14 +82,14 @@ func (a audience) missed(index uint64) {
 }
 
 // reached reports that all entries up to index are applied.
-func (a audience) reached(index uint64) {
+func (a fanout) reached(index uint64) {
 	if a.feed != nil {
 		a.feed.Reached(index)
 	}
 }
 
 // keep returns when the feed is durable, so that the log may be cut.
-func (a audience) keep() {
+func (a fanout) keep() {
 	if a.feed != nil {
 		a.feed.Sync()
 	}

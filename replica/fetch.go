@@ -20,7 +20,7 @@ func (n *Node) fetch(f raft.Fetch) {
 		switch {
 		case err == nil:
 			answer()
-		case wal.IsPassing(err):
+		case wal.IsTransient(err):
 			n.log.Warn("log not read", "event", "disk", "err", err)
 			time.AfterFunc(fetchPause, answer)
 		default:

@@ -150,10 +150,10 @@ func (h *Handle) TransferTo(ctx context.Context, to raft.NodeID) error {
 	return errLoading
 }
 
-// Ask asks another node, see Node.Ask.
-func (h *Handle) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
+// Call asks another node, see Node.Call.
+func (h *Handle) Call(ctx context.Context, to raft.NodeID, method string, body []byte) ([]byte, error) {
 	if n := h.node.Load(); n != nil {
-		return n.Ask(ctx, to, topic, body)
+		return n.Call(ctx, to, method, body)
 	}
 	return nil, errLoading
 }

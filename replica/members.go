@@ -48,10 +48,10 @@ func (n *Node) verify(id raft.NodeID, incarnation uint64) error {
 	return nil
 }
 
-// believes reports whether the word of another node may stop the node self. Once the log records the
+// trustsRefusal reports whether the word of another node may stop the node self. Once the log records the
 // incarnation of self, it must record that of the other node, too. A node that it does not record may
 // be left from an earlier cluster with the same settings, and so with the same id.
-func believes(config *raft.Configuration, self, other raft.NodeID) bool {
+func trustsRefusal(config *raft.Configuration, self, other raft.NodeID) bool {
 	own, _ := member(config, self)
 	m, _ := member(config, other)
 	return own.Incarnation == 0 || m.Incarnation != 0

@@ -12,35 +12,35 @@ import (
 	"redoubt/wal"
 )
 
-// probe measures how long an append takes to reach a follower's disk and return. It measures one
+// roundTrip measures how long an append takes to reach a follower's disk and return. It measures one
 // append at a time. Like everything here except count, it belongs to the turn.
-type probe struct {
+type roundTrip struct {
 	index   uint64 // of the last entry of the append; 0 = no measurement
 	began   time.Time
 	seconds interface{ Observe(float64) }
 }
 
-// sending starts a measurement when an append leaves.
-func (n *Node) sending(m *raft.Message) {
+// observeSend starts a measurement when an append leaves.
+func (n *Node) observeSend(m *raft.Message) {
 	if m.Type != raft.MsgAppend || len(m.Entries) == 0 {
 		return
 	}
-	p := n.probes[m.To]
+	p := n.roundTrips[m.To]
 	if p == nil {
-		p = &probe{seconds: n.metrics.Peer.RoundTripSeconds(string(m.To))}
-		n.probes[m.To] = p
+		p = &roundTrip{seconds: n.metrics.Peer.RoundTripSeconds(string(m.To))}
+		n.roundTrips[m.To] = p
 	}
 	if p.index == 0 {
 		p.index, p.began = m.Entries[len(m.Entries)-1].Index, n.now
 	}
 }
 
-// received ends the measurement when the follower confirms the append.
-func (n *Node) received(m *raft.Message) {
+// observeReceive ends the measurement when the follower confirms the append.
+func (n *Node) observeReceive(m *raft.Message) {
 	if m.Type != raft.MsgAppendReply {
 		return
 	}
-	p := n.probes[m.From]
+	p := n.roundTrips[m.From]
 	switch {
 	case p == nil || p.index == 0:
 	case m.Reject:
@@ -51,9 +51,9 @@ func (n *Node) received(m *raft.Message) {
 	}
 }
 
-// dropProbe cancels a measurement that will get no reply.
-func (n *Node) dropProbe(id raft.NodeID) {
-	if p := n.probes[id]; p != nil {
+// dropRoundTrip cancels a measurement that will get no reply.
+func (n *Node) dropRoundTrip(id raft.NodeID) {
+	if p := n.roundTrips[id]; p != nil {
 		p.index = 0
 	}
 }
@@ -62,14 +62,14 @@ func (n *Node) dropProbe(id raft.NodeID) {
 func (n *Node) forget(old, now []raft.Member) {
 	for _, m := range old {
 		if _, ok := member(&raft.Configuration{Members: now}, m.ID); !ok {
-			delete(n.probes, m.ID)
+			delete(n.roundTrips, m.ID)
 			n.metrics.Peer.Forget(string(m.ID))
 		}
 	}
 }
 
-// handing records when a batch is committed or a read is confirmed.
-func (n *Node) handing(item machine.ApplyItem) {
+// observeApply records when a batch is committed or a read is confirmed.
+func (n *Node) observeApply(item machine.ApplyItem) {
 	now := machine.Micros(n.machine.UpMicros)
 	switch it := item.(type) {
 	case *machine.ApplyEntry:

@@ -261,8 +261,8 @@ func TestRoundTrips(t *testing.T) {
 	}
 	refusal := ack(20)
 	refusal.Reject = true
-	sends := func(m raft.Message) func(*Node) { return func(n *Node) { n.sending(&m) } }
-	gets := func(m raft.Message) func(*Node) { return func(n *Node) { n.received(&m) } }
+	sends := func(m raft.Message) func(*Node) { return func(n *Node) { n.observeSend(&m) } }
+	gets := func(m raft.Message) func(*Node) { return func(n *Node) { n.observeReceive(&m) } }
 	for _, tt := range []struct {
 		name  string
 		steps []func(*Node)
@@ -275,11 +275,11 @@ func TestRoundTrips(t *testing.T) {
 		{"nothing was sent", []func(*Node){gets(ack(10))}, 0},
 		{"an append without entries", []func(*Node){sends(raft.Message{Type: raft.MsgAppend, To: "n2"}), gets(ack(10))}, 0},
 		{"refused", []func(*Node){sends(entries(10)), gets(refusal), gets(ack(10))}, 0},
-		{"the link broke", []func(*Node){sends(entries(10)), func(n *Node) { n.dropProbe("n2") }, gets(ack(10))}, 0},
+		{"the link broke", []func(*Node){sends(entries(10)), func(n *Node) { n.dropRoundTrip("n2") }, gets(ack(10))}, 0},
 		{"another peer", []func(*Node){sends(entries(10)), gets(raft.Message{Type: raft.MsgAppendReply, From: "n3", Index: 10})}, 0},
 	} {
 		reg := prometheus.NewRegistry()
-		n := &Node{metrics: metrics.New(reg), probes: map[raft.NodeID]*probe{}, now: time.Now()}
+		n := &Node{metrics: metrics.New(reg), roundTrips: map[raft.NodeID]*roundTrip{}, now: time.Now()}
 		for _, step := range tt.steps {
 			step(n)
 		}
@@ -312,10 +312,10 @@ func TestMembersThatLeftHaveNoFigures(t *testing.T) {
 	}
 
 	reg := prometheus.NewRegistry()
-	n := &Node{metrics: metrics.New(reg), probes: map[raft.NodeID]*probe{}, now: time.Now()}
+	n := &Node{metrics: metrics.New(reg), roundTrips: map[raft.NodeID]*roundTrip{}, now: time.Now()}
 	for _, id := range []raft.NodeID{"n2", "n3"} {
-		n.sending(&raft.Message{Type: raft.MsgAppend, To: id, Entries: []raft.Entry{{Index: 1}}})
-		n.received(&raft.Message{Type: raft.MsgAppendReply, From: id, Index: 1})
+		n.observeSend(&raft.Message{Type: raft.MsgAppend, To: id, Entries: []raft.Entry{{Index: 1}}})
+		n.observeReceive(&raft.Message{Type: raft.MsgAppendReply, From: id, Index: 1})
 	}
 	n.forget([]raft.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}, []raft.Member{{ID: "n1"}, {ID: "n3"}})
 	wantFigures(t, "n1", reg, map[string]float64{"raft_peer_round_trip_seconds n2": 0, "raft_peer_round_trip_seconds n3": 1})

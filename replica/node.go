@@ -70,10 +70,10 @@ type Config struct {
 	NewLeader func(s *Status)
 	// Turned is called in each turn, with its time. It must not block. Optional.
 	Turned func(now time.Time)
-	// Answer answers the questions of other nodes, see peer.Handler. Optional.
-	Answer  func(ctx context.Context, topic string, body []byte) (answer []byte, ok bool)
-	Metrics *metrics.Metrics
-	Log     *slog.Logger
+	// ServeRPC answers the RPCs of other nodes, see peer.Handler. Optional.
+	ServeRPC func(ctx context.Context, method string, body []byte) (answer []byte, ok bool)
+	Metrics  *metrics.Metrics
+	Log      *slog.Logger
 }
 
 // Events that a node waits for. They have Redis's names where Redis has them.
@@ -112,7 +112,7 @@ type Node struct {
 	transport *peer.Transport
 	applying  sync.Mutex       // held during a round of the applier, see apply_loop.go
 	applier   *machine.Applier // used only in such a round
-	audience  audience         // used by the applier
+	fanout    fanout           // used by the applier
 	waiters   []waiter         // used only in a turn
 	dropped   chan struct{}    // closed to cancel the running snapshot; used by the applier
 
@@ -139,7 +139,7 @@ type Node struct {
 	now                                    time.Time     // of this turn
 	began                                  time.Time     // start of this process, for the monotonic clock
 	leaseBegan                             time.Duration // the same for Config.LeaseClock
-	probes                                 map[raft.NodeID]*probe
+	roundTrips                             map[raft.NodeID]*roundTrip
 	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
 
 	newest           atomic.Pointer[snapshotFile]    // nil = no snapshot
@@ -214,22 +214,22 @@ func open(c Config, l *loading) (*Node, error) {
 		}
 	}
 	n := &Node{
-		audience: audience{listener: c.Listener, feed: c.Changes},
-		config:   c, log: c.Log, metrics: c.Metrics, wal: log,
+		fanout: fanout{listener: c.Listener, feed: c.Changes},
+		config: c, log: c.Log, metrics: c.Metrics, wal: log,
 		inbox: newQueue[event](), writes: newQueue[raft.Write](), applies: newQueue[machine.ApplyItem](),
 		quit: make(chan struct{}), dead: make(chan struct{}), began: time.Now(),
-		probes: map[raft.NodeID]*probe{}, pauses: snapshotPauses{last: map[raft.NodeID]time.Duration{}},
+		roundTrips: map[raft.NodeID]*roundTrip{}, pauses: snapshotPauses{last: map[raft.NodeID]time.Duration{}},
 		leaderReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum), followerReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadFollower),
 		leaseReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadLease), leaseBegan: c.leaseTime(),
 	}
-	n.audience.restrictsClients = &n.restrictsClients
+	n.fanout.restrictsClients = &n.restrictsClients
 	if rec.SnapshotFile != nil {
 		n.noteSnapshot(rec.SnapshotFile)
 	}
 	n.history.Store(store.History())
 	n.recovered = rec.HardState.Commit
 	n.applierState.Store(&machine.Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), Stats: store.Stats()})
-	n.holds(store.MemoryBytes(), store.MemoryIsFull())
+	n.recordMemory(store.MemoryBytes(), store.MemoryIsFull())
 	if n.machine, err = n.newMachine(&rec, store); err != nil {
 		return nil, errors.Join(err, log.Close())
 	}

@@ -12,12 +12,12 @@ import (
 )
 
 // WAIT counts the members that have an entry on their disks. Only the leader knows them. So another node
-// asks the leader while it has clients that wait. All of them share one question.
+// asks the leader while it has clients that wait. All of them share one RPC.
 //
-// The question has topicProgress, and its body is the previous answer or null. The answer is a progress
+// The RPC has methodProgress, and its body is the previous answer or null. The answer is a progress
 // as JSON. The leader sends it as soon as it differs from the previous one, or after progressHold.
 
-const topicProgress = "progress"
+const methodProgress = "progress"
 
 const (
 	progressHold    = 250 * time.Millisecond
@@ -82,7 +82,7 @@ type progressWatch struct {
 	mu        sync.Mutex
 	callers   int  // of AwaitAcked
 	isRunning bool // askForProgress
-	hasAsked  bool // the first question has ended, with or without an answer
+	hasAsked  bool // the first RPC has ended, with or without an answer
 	reported  progress
 }
 
@@ -155,15 +155,15 @@ func (n *Node) askLeaderForProgress(known progress) (p progress, ok bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), progressTimeout)
 	defer cancel()
 	body, _ := json.Marshal(known) // numbers and strings cannot fail
-	answer, err := n.Ask(ctx, s.Leader, topicProgress, body)
+	answer, err := n.Call(ctx, s.Leader, methodProgress, body)
 	if err != nil || json.Unmarshal(answer, &p) != nil {
 		return nil, false
 	}
 	return p, true
 }
 
-// answerProgress answers a question with topicProgress. Only the leader can.
-func (n *Node) answerProgress(ctx context.Context, body []byte) (answer []byte, ok bool) {
+// serveProgress answers the RPC methodProgress. Only the leader can.
+func (n *Node) serveProgress(ctx context.Context, body []byte) (answer []byte, ok bool) {
 	var known progress
 	if json.Unmarshal(body, &known) != nil {
 		return nil, false

@@ -29,7 +29,7 @@ var errSnapshotDropped = errors.New("replica: snapshot given up")
 
 // startSnapshot writes a snapshot file in another goroutine.
 func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store) {
-	n.audience.reached(meta.Index)
+	n.fanout.reached(meta.Index)
 	dropped := make(chan struct{})
 	n.dropped = dropped
 	n.wg.Go(func() {
@@ -46,7 +46,7 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 			n.log.Info("snapshot written", "event", "snapshot", "index", meta.Index, "term", meta.Term,
 				"bytes", file.Size, "seconds", time.Since(began).Seconds())
 		case errors.Is(err, errSnapshotDropped):
-		case wal.IsPassing(err):
+		case wal.IsTransient(err):
 			// The log is not affected, and space may become free.
 			n.log.Error("snapshot not written", "event", "snapshot", "index", meta.Index, "err", err)
 			roomMade = wal.IsFull(err) && !errors.Is(err, errDoesNotFit) && n.releaseBallast()
@@ -85,7 +85,7 @@ func (n *Node) writeSnapshot(meta raft.SnapshotMeta, view *fsm.Store, dropped <-
 			}
 		})
 		if err == nil {
-			n.audience.keep() // the next start may begin with this snapshot
+			n.fanout.keep() // the next start may begin with this snapshot
 		}
 		return err
 	})
@@ -225,7 +225,7 @@ func (n *Node) sendSnapshot(send machine.SnapshotSend) {
 	n.wg.Go(func() {
 		file, ok, err := n.config.DataDir.LatestSnapshot()
 		switch {
-		case wal.IsPassing(err):
+		case wal.IsTransient(err):
 			n.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)
 			done(err)
 		case err != nil:

@@ -108,10 +108,10 @@ func (n *Node) MemoryBytes() int64 { return n.memory.Load() }
 // MemoryIsFull reports whether commands that need memory should be refused.
 func (n *Node) MemoryIsFull() bool { return n.memoryIsFull.Load() }
 
-// applierPatience is how long Status waits for the applier, which may load a snapshot or run a long
+// applierTimeout is how long Status waits for the applier, which may load a snapshot or run a long
 // command. Afterwards it returns older values, because operators need the status above all when a
 // node is slow.
-const applierPatience = 2 * time.Second
+const applierTimeout = 2 * time.Second
 
 // Status returns the current status. It includes everything that was answered before the call,
 // unless the applier is busy for too long.
@@ -126,9 +126,9 @@ func (n *Node) Status() Status {
 	switch {
 	case s.Loading != nil: // the applier is busy
 	case s.Applied < s.SnapshotIndex || s.Problems.Has(machine.ProblemBehind):
-		n.askApplier(applierPatience / 10) // or `redoubt status` would call the node unreachable
+		n.askApplier(applierTimeout / 10) // or `redoubt status` would call the node unreachable
 	default:
-		n.askApplier(applierPatience)
+		n.askApplier(applierTimeout)
 	}
 	a := n.applierState.Load()
 	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.Stats

@@ -147,7 +147,7 @@ func (n *Node) handle(events []event) {
 // perform passes the effects of a turn to the goroutines that carry them out. It never waits.
 func (n *Node) perform(fx machine.Effects) {
 	for i := range fx.Sends {
-		n.sending(&fx.Sends[i].Message)
+		n.observeSend(&fx.Sends[i].Message)
 		if !n.transport.Send(fx.Sends[i]) {
 			n.machine.Unsent(&fx.Sends[i])
 		}
@@ -166,10 +166,10 @@ func (n *Node) perform(fx machine.Effects) {
 		n.writes.wake()
 	}
 	for _, item := range fx.Apply {
-		n.handing(item)
+		n.observeApply(item)
 	}
 	if len(fx.Apply) > 0 {
-		n.hand(fx.Apply)
+		n.enqueueApply(fx.Apply)
 	}
 	for _, s := range fx.SnapshotTo {
 		n.sendSnapshot(s)
@@ -206,7 +206,7 @@ func (n *Node) afterTurn(ticks int) {
 			n.log.Info("no leader", "event", "leader", "term", term)
 		}
 		n.leader = leadership{id, term}
-		clear(n.probes)
+		clear(n.roundTrips)
 	}
 	if ticked && id != "" {
 		n.contact = n.machine.Ticks() - n.machine.ContactTicks()

@@ -30,7 +30,7 @@ func (s *Server) connections(ids ...int64) (list []*conn) {
 		list = append(list, s.conns[id])
 	}
 	s.mu.Unlock()
-	list = slices.DeleteFunc(list, func(c *conn) bool { return c == nil || c.isDead() || c.expelled.Load() })
+	list = slices.DeleteFunc(list, func(c *conn) bool { return c == nil || c.isDead() || c.revoked.Load() })
 	slices.SortFunc(list, func(a, b *conn) int { return cmp.Compare(a.id, b.id) })
 	return list
 }
@@ -272,10 +272,10 @@ func clientUnblock(c *conn, args [][]byte, dst []byte) []byte {
 // CLIENT LIST, KILL and UNBLOCK apply to the clients of all nodes. The node that receives the command
 // checks the user's rights, and makes a query of it. Each node runs the query on its own clients.
 //
-// A question with topicClients is a clientQuery, and the answer is a clientResult, both as JSON.
+// The request of the RPC methodClients is a clientQuery, and the answer is a clientResult, both as JSON.
 
 const (
-	// maxPageBytes is the size at which an answer gets no more lines. It also limits a question.
+	// maxPageBytes is the size at which an answer gets no more lines. It also limits an RPC.
 	maxPageBytes = 256 << 10
 	// maxListBytes limits the lines of one other node. That is about 200,000 clients.
 	maxListBytes = 64 << 20
@@ -323,7 +323,7 @@ func (s *Server) runQuery(q *clientQuery, caller *conn) (r clientResult) {
 		switch d := c.describe(); {
 		case !q.Filter.Matches(d):
 		case q.Action != actionList:
-			if c.undergo(q.Action, caller) {
+			if c.applyAction(q.Action, caller) {
 				r.Count++
 			}
 		case caller != nil:
@@ -342,8 +342,8 @@ func (s *Server) runQuery(q *clientQuery, caller *conn) (r clientResult) {
 	return r
 }
 
-// undergo closes or unblocks the connection, and reports whether that had an effect.
-func (c *conn) undergo(action string, caller *conn) bool {
+// applyAction closes or unblocks the connection, and reports whether that had an effect.
+func (c *conn) applyAction(action string, caller *conn) bool {
 	switch {
 	case action == actionUnblock:
 		return c.unblock(unblocked)
@@ -357,9 +357,9 @@ func (c *conn) undergo(action string, caller *conn) bool {
 	return true
 }
 
-// answerQuery answers a question with topicClients. It refuses what only a later version knows. If it
+// serveQuery answers the RPC methodClients. It refuses what only a later version knows. If it
 // ignored a new condition, it would close too many connections.
-func (s *Server) answerQuery(body []byte) (answer []byte, ok bool) {
+func (s *Server) serveQuery(body []byte) (answer []byte, ok bool) {
 	var q clientQuery
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
@@ -434,7 +434,7 @@ func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery)
 		return clientResult{}, ctx.Err()
 	}
 	for lines := []byte(nil); len(lines) <= maxListBytes; {
-		page, err := s.askPage(ctx, id, &q, timeout)
+		page, err := s.callForPage(ctx, id, &q, timeout)
 		if err != nil {
 			return clientResult{}, err
 		}
@@ -448,19 +448,19 @@ func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery)
 	return clientResult{}, errListTooLong
 }
 
-// askPage asks one question. Without a connection it waits until there is one again, or until the cluster
-// has noticed that the member is gone. It never sends a question twice.
-func (s *Server) askPage(ctx context.Context, id raft.NodeID, q *clientQuery, timeout time.Duration) (page clientResult, err error) {
+// callForPage makes one call. Without a connection it waits until there is one again, or until the cluster
+// has noticed that the member is gone. It never sends an RPC twice.
+func (s *Server) callForPage(ctx context.Context, id raft.NodeID, q *clientQuery, timeout time.Duration) (page clientResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body := q.encode()
-	answer, err := s.node.Ask(ctx, id, topicClients, body)
+	answer, err := s.node.Call(ctx, id, methodClients, body)
 	for errors.Is(err, peer.ErrNotConnected) && s.isReady(id) {
 		select {
 		case <-ctx.Done():
 			return page, err
 		case <-time.After(reconnectEvery):
-			answer, err = s.node.Ask(ctx, id, topicClients, body)
+			answer, err = s.node.Call(ctx, id, methodClients, body)
 		}
 	}
 	if errors.Is(err, context.DeadlineExceeded) {

@@ -190,7 +190,7 @@ func TestClientCommandsWhileANodeIsDown(t *testing.T) {
 	a.want(t, "CLIENT KILL ID "+idB, ":0\r\n")
 }
 
-// askedNode is a node whose questions to n3 a test answers.
+// askedNode is a node whose RPCs to n3 a test answers.
 type askedNode struct {
 	Node
 	level uint64
@@ -203,11 +203,11 @@ func (n *askedNode) Recent() *replica.Status {
 	return &st
 }
 
-func (n *askedNode) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
+func (n *askedNode) Call(ctx context.Context, to raft.NodeID, method string, body []byte) ([]byte, error) {
 	if to == "n3" {
 		return n.n3(ctx)
 	}
-	return n.Node.Ask(ctx, to, topic, body)
+	return n.Node.Call(ctx, to, method, body)
 }
 
 // serveAsked starts another server for a node, and returns its address.
@@ -240,7 +240,7 @@ func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
 	}{
 		{"slow", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: neverAnswers}, time.Millisecond},
 		{"cut off from this node", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: fails(peer.ErrNotConnected)}, time.Millisecond},
-		{"overloaded", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: fails(peer.ErrNoAnswer)}, testTimeout},
+		{"overloaded", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: fails(peer.ErrRPCRefused)}, testTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.node.Node = nodes[0].node
@@ -356,7 +356,7 @@ func TestFormatOfQueries(t *testing.T) {
 		{`{"action":"unblock-error","filter":{"ids":[1]}}`, `{}`},
 		{`{"action":"kill","filter":{` + all + `}}`, `{"count":1,"complete":true}`},
 	} {
-		if got, ok := in.Answer(t.Context(), "clients", []byte(tt.question)); string(got) != tt.answer || ok != (tt.answer != "") {
+		if got, ok := in.ServeRPC(t.Context(), "clients", []byte(tt.question)); string(got) != tt.answer || ok != (tt.answer != "") {
 			t.Errorf("%s: %s, %t", tt.question, got, ok)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 // These commands show the figures of package stats.
 
-func figureHandlers() []row {
+func infoHandlers() []row {
 	return []row{
 		{name: "info", handle: replying(info), barrier: true},
 		{name: "lastsave", handle: ofFigures((*stats.Figures).LastSave), barrier: true},

@@ -105,7 +105,7 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 	}
 	start := len(c.lit)
 	c.lit = append(c.lit, "+QUEUED\r\n"...)
-	c.place(nil, start) // it is counted when it runs
+	c.addReply(nil, start) // it is counted when it runs
 }
 
 // cloneArgs copies arguments that are kept for long. The arguments of a pipeline share memory, so
@@ -144,7 +144,7 @@ func (c *conn) exec(cmd *command) {
 	t, w := c.multi, c.watch
 	switch {
 	case t == nil:
-		c.placeError(cmd, resp.ErrExecWithoutMulti)
+		c.addError(cmd, resp.ErrExecWithoutMulti)
 		return
 	case c.oom && t.flags&fsm.FlagDenyOOM != 0:
 		c.reject(cmd, resp.ErrOOM)
@@ -153,12 +153,12 @@ func (c *conn) exec(cmd *command) {
 	c.discard()
 	switch {
 	case t.aborted:
-		c.placeError(cmd, resp.ErrExecAbort)
+		c.addError(cmd, resp.ErrExecAbort)
 		return
 	case w.broken:
 		start := len(c.lit)
 		c.lit = resp.AppendNullArray(c.lit, c.proto)
-		c.place(cmd, start)
+		c.addReply(cmd, start)
 		return
 	case t.bytes+w.bytes > maxBatchBytes, t.sessions:
 		c.flush()
@@ -268,7 +268,7 @@ func (w *watches) settle() {
 // in Redis, the first version of a key counts, however often it is watched.
 func (c *conn) addWatch(cmd *command, f *fsm.Command) (ok bool) {
 	if c.multi != nil {
-		c.placeError(cmd, resp.ErrWatchInsideMulti)
+		c.addError(cmd, resp.ErrWatchInsideMulti)
 		return false
 	}
 	w := c.watch
@@ -284,7 +284,7 @@ func (c *conn) addWatch(cmd *command, f *fsm.Command) (ok bool) {
 			// The watched keys do not matter any more. A WATCH in the current batch keeps its own
 			// list.
 			c.watch = &watches{bytes: w.bytes, broken: true}
-			c.placeError(cmd, errWatchTooLong)
+			c.addError(cmd, errWatchTooLong)
 			return false
 		}
 		if w.names == nil {
@@ -296,7 +296,7 @@ func (c *conn) addWatch(cmd *command, f *fsm.Command) (ok bool) {
 	if len(fresh) == 1 {
 		start := len(c.lit)
 		c.lit = resp.AppendOK(c.lit)
-		c.place(cmd, start)
+		c.addReply(cmd, start)
 		return false
 	}
 	f.Args, f.Watched = fresh, &w.keys

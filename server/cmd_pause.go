@@ -72,7 +72,7 @@ func (s *Server) pauseChanged(old *pause) {
 		close(old.over)
 	}
 	for _, c := range s.conns {
-		if c.shown().phase == paused || c.followsPauses.Load() {
+		if c.loadView().phase == paused || c.followsPauses.Load() {
 			c.notify(ready)
 		}
 	}

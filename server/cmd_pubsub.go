@@ -34,8 +34,8 @@ func (c *conn) subscribe(k pubsub.Kind, name string) {
 // Disconnect implements pubsub.Receiver.
 func (o *outbox) Disconnect() { o.conn.kill() }
 
-// IsExpelled implements pubsub.Receiver.
-func (o *outbox) IsExpelled() bool { return o.conn.expelled.Load() }
+// IsRevoked implements pubsub.Receiver.
+func (o *outbox) IsRevoked() bool { return o.conn.revoked.Load() }
 
 // unsubscribeAll ends all subscriptions without a reply.
 func (c *conn) unsubscribeAll() { c.server.subscribers.Leave(c.subs.RemoveAll()) }

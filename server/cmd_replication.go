@@ -288,7 +288,7 @@ func (c *conn) waitFor(ms int64, wait func(context.Context)) (withError bool) {
 		c.notify(ready)
 	}()
 	why = c.park(deadline(c.server.now(), ms))
-	c.carrier.Detach()     // park has returned to the event loop
+	c.socket.Detach()      // park has returned to the event loop
 	if why == bufferFull { // the wait of a login is short, so nobody needs to notice that the client leaves
 		select {
 		case <-over:

@@ -87,7 +87,7 @@ func (c *conn) endTracking() {
 // them. Any goroutine may call it.
 func (c *conn) recheckBcast() {
 	if c.bcast.Load() && c.server.May(c.user.Load(), "CLIENT", "TRACKING", "ON") != nil {
-		c.expel()
+		c.revoke()
 	}
 }
 

@@ -22,7 +22,7 @@ type conn struct {
 	input    // conn_read.go
 
 	server  *Server
-	carrier netpoll.Carrier
+	socket  netpoll.Conn
 	outbox  *outbox  // conn_write.go
 	buffers *Buffers // counts the memory of input and pipeline
 	shared
@@ -31,19 +31,19 @@ type conn struct {
 // identity never changes after the connection was registered. Any goroutine may read it.
 type identity struct {
 	id         int64
-	ends       netpoll.Ends
+	addrs      netpoll.Addrs
 	began      time.Time
 	forCluster bool // the client uses the port for clients of Redis Cluster
 }
 
 // addr returns the address of the client.
-func (i *identity) addr() string { return i.ends.Remote.String() }
+func (i *identity) addr() string { return i.addrs.Remote.String() }
 
 // shared is the part of a connection that other goroutines use.
 type shared struct {
 	mu     sync.Mutex
-	seen   shown  // copy of the state
-	signal signal // newest signal that was not handled yet
+	seen   clientView // copy of the state
+	signal signal     // newest signal that was not handled yet
 
 	unblocker chan<- bool // of the CLIENT UNBLOCK that waits for endWait; mu guards it
 
@@ -51,16 +51,16 @@ type shared struct {
 
 	followsPauses atomic.Bool // each change of the pause wakes it, see cmd_pause.go
 
-	expelled atomic.Bool // see expel
-	bcast    atomic.Bool // it uses CLIENT TRACKING with BCAST
+	revoked atomic.Bool // see expel
+	bcast   atomic.Bool // it uses CLIENT TRACKING with BCAST
 
 	dead  chan struct{} // closed by kill
 	kills sync.Once
 }
 
-func newConn(s *Server, carries netpoll.Carrier) *conn {
-	c := &conn{server: s, carrier: carries}
-	c.ends, c.began, c.dead = carries.Ends(), time.Now(), make(chan struct{})
+func newConn(s *Server, socket netpoll.Conn) *conn {
+	c := &conn{server: s, socket: socket}
+	c.addrs, c.began, c.dead = socket.Addrs(), time.Now(), make(chan struct{})
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
@@ -68,7 +68,7 @@ func newConn(s *Server, carries netpoll.Carrier) *conn {
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
 	c.reader = resp.NewReader(c.guard)
 	c.reader.UsePool(&s.requests)
-	if c.secured() == nil && !s.NeedsPassword() {
+	if c.tlsConn() == nil && !s.NeedsPassword() {
 		c.noteOpenLogin()
 		c.access = loggedIn
 	}
@@ -80,11 +80,11 @@ func newConn(s *Server, carries netpoll.Carrier) *conn {
 
 func (c *conn) newBuffers() *Buffers {
 	b := c.server.Buffers(c.addr(), c.kill)
-	b.spared = func() bool { return c.shown().NoEvict }
+	b.spared = func() bool { return c.loadView().NoEvict }
 	return b
 }
 
-// serve reads and executes commands until the connection ends or rests. After a rest the carrier calls it
+// serve reads and executes commands until the connection ends or rests. After a rest the socket calls it
 // again.
 func (c *conn) serve() {
 	if rests := c.serveCommands(); !rests {
@@ -106,7 +106,7 @@ func (c *conn) serveCommands() (rests bool) {
 		return false
 	}
 	for !c.isClosing() {
-		if c.mayRest() && c.carrier.Rest(c.readDeadline()) {
+		if c.mayRest() && c.socket.Rest(c.readDeadline()) {
 			return true
 		}
 		commands, err := c.readPipeline()
@@ -129,7 +129,7 @@ func (c *conn) serveCommands() (rests bool) {
 
 // mayRest reports whether the connection would now wait for a new command.
 func (c *conn) mayRest() bool {
-	return c.guard.Buffered() == 0 && !c.server.isClosing() && !c.isExpelled()
+	return c.guard.Buffered() == 0 && !c.server.isClosing() && !c.isRevoked()
 }
 
 // discardFor is the time between two checks whether the last replies are written.
@@ -143,10 +143,10 @@ func (c *conn) close() {
 	c.endTracking()
 	c.unsubscribeAll()
 	// A client in the middle of a pipeline begins to read only when it has sent everything.
-	for c.behind && c.outbox.isWriting() && c.carrier.Discard(discardFor) {
+	for c.behind && c.outbox.isWriting() && c.socket.Discard(discardFor) {
 	}
 	c.drain()
-	c.carrier.Linger()
+	c.socket.Linger()
 	c.kill()
 }
 
@@ -154,7 +154,7 @@ func (c *conn) close() {
 func (c *conn) kill() {
 	c.kills.Do(func() {
 		close(c.dead)
-		c.carrier.Close()
+		c.socket.Close()
 	})
 }
 
@@ -168,10 +168,10 @@ func (c *conn) isDead() bool {
 }
 
 // isLeaving reports whether nothing can be sent to the client any more. Any goroutine may call it.
-func (c *conn) isLeaving() bool { return c.shown().phase == ended || c.isDead() }
+func (c *conn) isLeaving() bool { return c.loadView().phase == ended || c.isDead() }
 
-// shown is a copy of the connection's state for other goroutines.
-type shown struct {
+// clientView is a copy of the connection's state for other goroutines.
+type clientView struct {
 	stats.Session
 	phase         phase
 	authenticated bool
@@ -199,9 +199,9 @@ func (c *conn) publish(last [][]byte) {
 	for _, arg := range last {
 		v.ArgBytes += len(arg)
 	}
-	renew(&v.Name, c.name)
-	renew(&v.LibName, c.libName)
-	renew(&v.LibVersion, c.libVersion)
+	setIfChanged(&v.Name, c.name)
+	setIfChanged(&v.LibName, c.libName)
+	setIfChanged(&v.LibVersion, c.libVersion)
 }
 
 // publishPhase updates only the phase of what is shown.
@@ -211,14 +211,14 @@ func (c *conn) publishPhase() {
 	c.seen.phase = c.phase
 }
 
-// renew sets s to b, and allocates only if they differ.
-func renew(s *string, b []byte) {
+// setIfChanged sets s to b, and allocates only if they differ.
+func setIfChanged(s *string, b []byte) {
 	if *s != string(b) {
 		*s = string(b)
 	}
 }
 
-func (c *conn) shown() shown {
+func (c *conn) loadView() clientView {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.seen
@@ -226,9 +226,9 @@ func (c *conn) shown() shown {
 
 // describe returns the connection as CLIENT LIST shows it. Any goroutine may call it.
 func (c *conn) describe() *stats.Client {
-	v := c.shown()
+	v := c.loadView()
 	d := &stats.Client{
-		Session: v.Session, ID: c.id, Addr: c.addr(), LocalAddr: c.ends.Local.String(), Descriptor: c.ends.Descriptor,
+		Session: v.Session, ID: c.id, Addr: c.addr(), LocalAddr: c.addrs.Local.String(), Descriptor: c.addrs.Descriptor,
 		AgeSeconds: int64(time.Since(c.began).Seconds()), UserID: c.user.Load(), User: "(none)", IsBlocked: v.phase.waits(),
 		Tracking: c.server.tracking.Describe(c.id), QueryBytes: int(c.guard.BytesRead() - v.answeredBytes),
 	}

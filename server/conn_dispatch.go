@@ -42,13 +42,13 @@ type row struct {
 // call calls the handler.
 func (cmd *command) call(c *conn, args [][]byte, dst []byte) []byte {
 	if !cmd.quick {
-		c.carrier.Detach()
+		c.socket.Detach()
 	}
 	return cmd.handle(c, args, dst)
 }
 
 func handlers() []row {
-	return slices.Concat(figureHandlers(), aclHandlers(), connectionHandlers(), transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
+	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(), transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
 		commandHandlers(), helpHandlers(), redoubtHandlers(),
 		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
 }
@@ -130,7 +130,7 @@ func (c *conn) run(args [][]byte) {
 			return
 		}
 	}
-	if c.access == loggedIn && !c.findPlace(spec, args) {
+	if c.access == loggedIn && !c.findSlot(spec, args) {
 		return
 	}
 	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
@@ -260,7 +260,7 @@ func (c *conn) answer(cmd *command, args [][]byte) {
 	start := len(c.lit)
 	c.lit = cmd.call(c, args, c.lit)
 	began, timed := c.clocked, len(c.batch.Commands) == 0
-	c.place(cmd, start)
+	c.addReply(cmd, start)
 	if timed {
 		c.took(cmd.spec, args, c.clocked-began)
 	}
@@ -269,10 +269,10 @@ func (c *conn) answer(cmd *command, args [][]byte) {
 	}
 }
 
-// place adds the reply c.lit[start:] after the commands in the batch. cmd is nil for a command that
+// addReply adds the reply c.lit[start:] after the commands in the batch. cmd is nil for a command that
 // was refused or queued. If there are too many bytes of such replies, they are written at once,
 // because the output limit counts only queued replies.
-func (c *conn) place(cmd *command, start int) {
+func (c *conn) addReply(cmd *command, start int) {
 	reply := c.lit[start:len(c.lit):len(c.lit)]
 	if len(c.batch.Commands) > 0 {
 		c.add(cmd, fsm.Command{Literal: reply})
@@ -288,11 +288,11 @@ func (c *conn) place(cmd *command, start int) {
 	c.checkOutput(0)
 }
 
-// placeError answers a command with an error.
-func (c *conn) placeError(cmd *command, text string) {
+// addError answers a command with an error.
+func (c *conn) addError(cmd *command, text string) {
 	start := len(c.lit)
 	c.lit = resp.AppendError(c.lit, text)
-	c.place(cmd, start)
+	c.addReply(cmd, start)
 }
 
 // reject refuses a command before it is executed. A current transaction will then fail. cmd is nil
@@ -308,7 +308,7 @@ func (c *conn) reject(cmd *command, text string) {
 	if c.multi != nil {
 		c.multi.abort()
 	}
-	c.placeError(nil, text)
+	c.addError(nil, text)
 }
 
 // execRefusal returns the reply to an EXEC that is refused with this error. EXECABORT means that the

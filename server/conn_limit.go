@@ -16,19 +16,19 @@ import (
 	"redoubt/server/netpoll"
 )
 
-// A new connection gets an idle place, which a newer one may take away (package connlimit). After its
-// login it keeps the place, if there are fewer than maxclients such clients. Otherwise it may still
-// send the commands of operators, which have reserved places. Any other command gets Redis's error.
+// A new connection gets an idle slot, which a newer one may take away (package connlimit). After its
+// login it keeps the slot, if there are fewer than maxclients such clients. Otherwise it may still
+// send the commands of operators, which have reserved slots. Any other command gets Redis's error.
 //
 // The command decides, and not the user or the address: most applications use the default user,
 // and a proxy makes all of them come from loopback.
 
 const (
-	// operatorPlaces is the number of reserved places.
-	operatorPlaces = 32
+	// operatorSlots is the number of reserved slots.
+	operatorSlots = 32
 	// SpareFiles is how many more connections than maxclients must be possible: for operators, and
 	// for clients that have not logged in yet.
-	SpareFiles = operatorPlaces + 32
+	SpareFiles = operatorSlots + 32
 
 	// A login needs few bytes. Only maxLargeLogins connections without a login may have a buffer above
 	// smallLoginBytes, or a TLS handshake above smallHandshakeBytes. This limits their memory.
@@ -37,27 +37,27 @@ const (
 	maxLargeLogins      = 256
 )
 
-// places has the places of all connections.
-type places struct {
+// slots has the slots of all connections.
+type slots struct {
 	clients, operators, largeLogins connlimit.Pool
 }
 
-// maxPlaces limits the connections other than those of operators.
-func (v *values) maxPlaces() int {
-	return min(v.MaxClients+v.MaxUnauthenticated, cmp.Or(v.MaxConnections, math.MaxInt)-operatorPlaces)
+// maxSlots limits the connections other than those of operators.
+func (v *values) maxSlots() int {
+	return min(v.MaxClients+v.MaxUnauthenticated, cmp.Or(v.MaxConnections, math.MaxInt)-operatorSlots)
 }
 
 // admit adds a connection to the list. It returns nil if the connection was refused.
-func (s *Server) admit(carries netpoll.Carrier) *conn {
+func (s *Server) admit(socket netpoll.Conn) *conn {
 	v := s.settings.load()
-	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(carries.Ends().Remote) {
-		s.refuse(carries, metrics.RejectedAuth, resp.ErrProtectedMode)
+	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(socket.Addrs().Remote) {
+		s.refuse(socket, metrics.RejectedAuth, resp.ErrProtectedMode)
 		return nil
 	}
-	c := newConn(s, carries)
-	c.ordinary = s.places.clients.Enter(v.maxPlaces(), c.displace)
+	c := newConn(s, socket)
+	c.ordinary = s.slots.clients.Enter(v.maxSlots(), c.displace)
 	if c.ordinary == nil {
-		s.refuse(carries, metrics.RejectedMaxClients, resp.ErrMaxClients)
+		s.refuse(socket, metrics.RejectedMaxClients, resp.ErrMaxClients)
 		return nil
 	}
 	if c.isLoggedIn() {
@@ -65,7 +65,7 @@ func (s *Server) admit(carries netpoll.Carrier) *conn {
 	}
 	if !s.register(c) {
 		c.ordinary.Leave()
-		carries.Close()
+		socket.Close()
 		return nil
 	}
 	s.stats.Connections.Add(1)
@@ -74,24 +74,24 @@ func (s *Server) admit(carries netpoll.Carrier) *conn {
 
 // refuse replies with an error and closes the connection. The socket's send buffer is empty, so the
 // write does not block. With TLS the client gets no error, because there was no handshake yet.
-func (s *Server) refuse(carries netpoll.Carrier, reason, text string) {
-	s.Refused(reason, carries.Ends().Remote)
-	_ = carries.SetWriteDeadline(time.Now().Add(time.Second))
-	_, _ = carries.Write(resp.AppendError(nil, text))
-	carries.Close()
+func (s *Server) refuse(socket netpoll.Conn, reason, text string) {
+	s.Refused(reason, socket.Addrs().Remote)
+	_ = socket.SetWriteDeadline(time.Now().Add(time.Second))
+	_, _ = socket.Write(resp.AppendError(nil, text))
+	socket.Close()
 }
 
-// displace closes a connection whose place a newer one needs.
+// displace closes a connection whose slot a newer one needs.
 func (c *conn) displace() {
-	c.server.Refused(metrics.RejectedIdle, c.ends.Remote)
+	c.server.Refused(metrics.RejectedIdle, c.addrs.Remote)
 	c.kill()
 }
 
-// becomeClient gives an authenticated connection one of the places of maxclients, if one is free.
+// becomeClient gives an authenticated connection one of the slots of maxclients, if one is free.
 func (c *conn) becomeClient() bool {
 	v := c.server.settings.load()
-	if c.reserved != nil && c.server.places.clients.Kept() < v.MaxClients {
-		c.ordinary = c.server.places.clients.Enter(v.maxPlaces(), c.displace)
+	if c.reserved != nil && c.server.slots.clients.Kept() < v.MaxClients {
+		c.ordinary = c.server.slots.clients.Enter(v.maxSlots(), c.displace)
 	}
 	if c.ordinary.Keep(v.MaxClients) {
 		c.access = admitted
@@ -103,47 +103,47 @@ func (c *conn) becomeClient() bool {
 	return c.access == admitted
 }
 
-// holdPlace protects a login that the known users accept, while it waits for the leader.
-func (c *conn) holdPlace() {
+// holdSlot protects a login that the known users accept, while it waits for the leader.
+func (c *conn) holdSlot() {
 	if c.ordinary.Keep(c.server.settings.load().MaxClients) {
 		c.largeLogin.Leave()
 		c.largeLogin = nil
 	}
 }
 
-// releasePlace ends holdPlace, unless the connection is a client now.
-func (c *conn) releasePlace() {
+// releaseSlot ends holdPlace, unless the connection is a client now.
+func (c *conn) releaseSlot() {
 	if c.access != admitted {
 		c.ordinary.Idle()
 	}
 }
 
-// findPlace reports whether an authenticated connection that is no client may run a command. If
+// findSlot reports whether an authenticated connection that is no client may run a command. If
 // not, the connection gets the error and ends.
-func (c *conn) findPlace(spec *fsm.Spec, args [][]byte) bool {
+func (c *conn) findSlot(spec *fsm.Spec, args [][]byte) bool {
 	if c.becomeClient() || isGreeting(spec) {
 		return true
 	}
 	if isForOperators(spec) && c.denied(spec, args).Reason == acl.Allowed {
 		if c.reserved == nil && spec.Name == "info" { // applications send it too, and must not replace operators
-			c.reserved = c.server.places.operators.EnterIfFree(operatorPlaces, c.displace)
+			c.reserved = c.server.slots.operators.EnterIfFree(operatorSlots, c.displace)
 			if c.reserved == nil {
 				return true
 			}
 		}
 		if c.reserved == nil {
-			c.reserved = c.server.places.operators.Enter(operatorPlaces, c.displace)
+			c.reserved = c.server.slots.operators.Enter(operatorSlots, c.displace)
 		}
-		if c.reserved.Keep(operatorPlaces) { // until the pipeline is answered
+		if c.reserved.Keep(operatorSlots) { // until the pipeline is answered
 			c.ordinary.Leave()
 			return true
 		}
-		// Commands that wait for a leader may have all places. The status is needed most then.
+		// Commands that wait for a leader may have all slots. The status is needed most then.
 		if spec.Class == fsm.Session && !c.server.needsLeader(c.server.commands.of(spec), args) {
 			return true
 		}
 	}
-	c.noPlace()
+	c.refuseWithoutSlot()
 	return false
 }
 
@@ -153,33 +153,33 @@ func isGreeting(spec *fsm.Spec) bool {
 		spec.Name == "client|maint_notifications"
 }
 
-// isForOperators reports whether a command may use a reserved place. redis-cli sends COMMAND
+// isForOperators reports whether a command may use a reserved slot. redis-cli sends COMMAND
 // DOCS before it shows its prompt. Applications send SENTINEL.
 func isForOperators(spec *fsm.Spec) bool {
 	return spec.Name == "info" || spec.Name == "command|docs" || spec.Flags&fsm.FlagAdmin != 0 && !strings.HasPrefix(spec.Name, "sentinel")
 }
 
-// noPlace ends the connection with Redis's error.
-func (c *conn) noPlace() {
-	c.server.Refused(metrics.RejectedMaxClients, c.ends.Remote)
+// refuseWithoutSlot ends the connection with Redis's error.
+func (c *conn) refuseWithoutSlot() {
+	c.server.Refused(metrics.RejectedMaxClients, c.addrs.Remote)
 	c.server.mu.Lock()
 	delete(c.server.conns, c.id) // it is no client, even while it waits for the other side to close
 	c.server.mu.Unlock()
-	c.placeError(nil, resp.ErrMaxClients)
+	c.addError(nil, resp.ErrMaxClients)
 	c.enter(closing)
 }
 
-// needsPlace reports whether the connection has logged in, but is neither client nor operator.
-func (c *conn) needsPlace() bool { return c.access == loggedIn && c.reserved == nil }
+// needsSlot reports whether the connection has logged in, but is neither client nor operator.
+func (c *conn) needsSlot() bool { return c.access == loggedIn && c.reserved == nil }
 
 // noteLargeLogin records that a connection without a login has sent many bytes.
 func (c *conn) noteLargeLogin() {
 	if c.largeLogin == nil {
-		c.largeLogin = c.server.places.largeLogins.Enter(maxLargeLogins, c.displace)
+		c.largeLogin = c.server.slots.largeLogins.Enter(maxLargeLogins, c.displace)
 	}
 }
 
-func (c *conn) leavePlaces() {
+func (c *conn) leaveSlots() {
 	c.ordinary.Leave()
 	c.reserved.Leave()
 	c.largeLogin.Leave()
@@ -191,17 +191,17 @@ const freedFiles = 8
 // CannotOpen reports that the node waits for a file. If descriptors are short, it closes some
 // connections: those without a login first, then the newest ones.
 func (s *Server) CannotOpen(err error, outOfFiles bool) {
-	s.warnRarely("a file cannot be opened now: the node waits and tries again", "event", "shortage", "err", err)
+	s.warnRateLimited("a file cannot be opened now: the node waits and tries again", "event", "shortage", "err", err)
 	if !outOfFiles {
 		return
 	}
 	n := freedFiles
-	for n > 0 && s.places.clients.CloseOldest() {
+	for n > 0 && s.slots.clients.CloseOldest() {
 		n--
 	}
 	open := s.connections()
 	for _, c := range open[max(len(open)-n, 0):] {
-		s.Refused(metrics.RejectedOpenFiles, c.ends.Remote)
+		s.Refused(metrics.RejectedOpenFiles, c.addrs.Remote)
 		c.kill()
 	}
 }
@@ -223,17 +223,17 @@ func (s *Server) Refused(reason string, client net.Addr) {
 	default:
 		return
 	}
-	s.warnRarely(text, "event", "refused", "reason", reason, "client", client.String(), "maxclients", s.settings.load().MaxClients)
+	s.warnRateLimited(text, "event", "refused", "reason", reason, "client", client.String(), "maxclients", s.settings.load().MaxClients)
 }
 
-// rareWarning is the state of a warning that anybody can cause without a login.
-type rareWarning struct{ nextUnix, count atomic.Int64 }
+// rateLimitedWarning is the state of a warning that anybody can cause without a login.
+type rateLimitedWarning struct{ nextUnix, count atomic.Int64 }
 
-// warnRarely logs a text at most once a minute, with the number of times since its last line. The text
+// warnRateLimited logs a text at most once a minute, with the number of times since its last line. The text
 // must be a constant.
-func (s *Server) warnRarely(text string, args ...any) {
-	stored, _ := s.warnings.LoadOrStore(text, &rareWarning{})
-	w := stored.(*rareWarning)
+func (s *Server) warnRateLimited(text string, args ...any) {
+	stored, _ := s.warnings.LoadOrStore(text, &rateLimitedWarning{})
+	w := stored.(*rateLimitedWarning)
 	w.count.Add(1)
 	if next, now := w.nextUnix.Load(), time.Now().Unix(); now >= next && w.nextUnix.CompareAndSwap(next, now+60) {
 		s.log.Warn(text, append(args, "times", w.count.Swap(0))...)

@@ -127,7 +127,7 @@ func TestOperatorsHaveReservedPlaces(t *testing.T) {
 			w.Close()
 		}
 		var operators []*wire
-		for i := range operatorPlaces + 1 {
+		for i := range operatorSlots + 1 {
 			w := login(admin)
 			command := []string{"REDOUBT STATUS", "REDOUBT MEMBER LIST", "REDOUBT BACKUP HISTORY", "INFO", "CONFIG GET databases", "CLIENT LIST"}[i%6]
 			if got := w.do(t, command); got[0] == '-' {
@@ -135,14 +135,14 @@ func TestOperatorsHaveReservedPlaces(t *testing.T) {
 			}
 			operators = append(operators, w)
 		}
-		awaitStats(t, in, "one operator has lost its place", func(st stats.Clients) bool { return st.Connected == 2+operatorPlaces })
-		last := operators[operatorPlaces]
+		awaitStats(t, in, "one operator has lost its place", func(st stats.Clients) bool { return st.Connected == 2+operatorSlots })
+		last := operators[operatorSlots]
 		dialMany(t, in.addr, 20)
 		login(admin).want(t, "CONFIG SET maxclients 3", "+OK\r\n")
 		last.want(t, "PING", "+PONG\r\n")
 		login(admin).want(t, "PING", tooMany)
 		first.Close()
-		awaitStats(t, in, "a client that has left has no place", func(stats.Clients) bool { return in.places.clients.Kept() == 2 })
+		awaitStats(t, in, "a client that has left has no place", func(stats.Clients) bool { return in.slots.clients.Kept() == 2 })
 		login(admin).want(t, "PING", "+PONG\r\n")
 	}
 }
@@ -155,7 +155,7 @@ func TestMaxClientsFitsTheOpenFiles(t *testing.T) {
 	w.want(t, "CONFIG SET timeout 0 MaxClients 11", "-ERR CONFIG SET failed (possibly related to argument 'maxclients') - "+
 		"The operating system is not able to handle the specified number of clients, try with 10\r\n")
 	w.want(t, "CONFIG SET maxclients 10 requirepass secret", "+OK\r\n")
-	const places = 10 + SpareFiles - operatorPlaces
+	const places = 10 + SpareFiles - operatorSlots
 	dialMany(t, in.addr, 100)
 	awaitStats(t, in, "idle connections leave files for the node", func(st stats.Clients) bool { return st.Connections.SinceReset() == 101 && st.Connected == places })
 }
@@ -187,7 +187,7 @@ func TestLoginKeepsItsPlaceWhileItIsConfirmed(t *testing.T) {
 		return true
 	})
 	flood := func() {
-		for p.places.clients.CloseOldest() || p.places.largeLogins.CloseOldest() {
+		for p.slots.clients.CloseOldest() || p.slots.largeLogins.CloseOldest() {
 		}
 	}
 	long := strings.Repeat("x", 2*smallLoginBytes)
@@ -198,12 +198,12 @@ func TestLoginKeepsItsPlaceWhileItIsConfirmed(t *testing.T) {
 		w.want(t, login, "+OK\r\n")
 		w.Close()
 	}
-	await.Until(t, "the clients have left", func() bool { return p.places.clients.Kept() == 0 })
+	await.Until(t, "the clients have left", func() bool { return p.slots.clients.Kept() == 0 })
 
 	off := func() { p.set("eve", "off") }
 	p.node.news.Store(&off)
 	dial(t, "tcp", p.addr).want(t, "AUTH eve e", "-"+resp.ErrWrongPass+"\r\n")
-	if p.places.clients.Kept() > 0 {
+	if p.slots.clients.Kept() > 0 {
 		t.Error("a login that has failed keeps its place")
 	}
 }
@@ -214,7 +214,7 @@ func TestApplicationsDoNotReplaceOperators(t *testing.T) {
 	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
 	operator := dial(t, "tcp", in.addr)
 	operator.do(t, "CLIENT LIST")
-	for _, w := range dialMany(t, in.addr, 2*operatorPlaces) {
+	for _, w := range dialMany(t, in.addr, 2*operatorSlots) {
 		if got := w.do(t, "INFO server"); got[0] == '-' {
 			t.Fatal(got)
 		}
@@ -226,8 +226,8 @@ func TestApplicationsDoNotReplaceOperators(t *testing.T) {
 func TestStatusWhileAllReservedPlacesAreBusy(t *testing.T) {
 	in := startLimited(t, "", 1, 100)
 	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
-	for range operatorPlaces {
-		in.places.operators.Enter(operatorPlaces, func() {}).Keep(operatorPlaces)
+	for range operatorSlots {
+		in.slots.operators.Enter(operatorSlots, func() {}).Keep(operatorSlots)
 	}
 	for _, command := range []string{"REDOUBT STATUS", "REDOUBT MEMBER LIST", "INFO"} {
 		if got := dial(t, "tcp", in.addr).do(t, command); got[0] == '-' {
@@ -684,7 +684,7 @@ func TestNewIdleTimeoutSparesBlockedClients(t *testing.T) {
 	blocked.send(t, "BLPOP k 0\r\n")
 	await.Until(t, "the client waits", func() bool {
 		return slices.ContainsFunc(in.connections(), func(c *conn) bool {
-			return c.shown().phase.waits()
+			return c.loadView().phase.waits()
 		})
 	})
 	operator.want(t, "CONFIG SET timeout 1", "+OK\r\n")

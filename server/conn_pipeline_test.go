@@ -111,7 +111,7 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 	}{
 		"QUIT":           {sent: "QUIT\r\n", reply: "+OK\r\n"},
 		"protocol error": {sent: "*1\r\n$x\r\n", reply: "-ERR Protocol error: invalid bulk length\r\n"},
-		"expelled":       {end: func(in *instance) { in.connections()[0].expel() }},
+		"expelled":       {end: func(in *instance) { in.connections()[0].revoke() }},
 		"shutdown":       {end: func(in *instance) { go in.Shutdown(t.Context()) }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 				w.send(t, pipeline+c.sent)
 				if c.end != nil {
 					conn := in.connections()[0]
-					await.Until(t, "all commands are answered", func() bool { return conn.shown().answeredBytes > int64(len(pipeline)) })
+					await.Until(t, "all commands are answered", func() bool { return conn.loadView().answeredBytes > int64(len(pipeline)) })
 					c.end(in)
 					await.Until(t, "the connection ends", conn.isLeaving)
 				}
@@ -138,7 +138,7 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 func smallBuffers(t *testing.T, in *instance, w *wire) {
 	w.want(t, "PING", "+PONG\r\n")
 	err := errors.Join(tlsconf.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
-		syscall.SetsockoptInt(in.connections()[0].ends.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 1<<20))
+		syscall.SetsockoptInt(in.connections()[0].addrs.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 1<<20))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -157,7 +157,7 @@ func TestResetAfterLongReplies(t *testing.T) {
 	w.want(t, "AUTH secret", "+OK\r\n")
 
 	w.send(t, pipeline+"RESET\r\n")
-	await.Until(t, "the login has ended", func() bool { return !in.connections()[0].shown().authenticated })
+	await.Until(t, "the login has ended", func() bool { return !in.connections()[0].loadView().authenticated })
 	w.send(t, "AUTH secret\r\n"+pipeline+"QUIT\r\n")
 	if got, want := w.rest(t), replies+"+RESET\r\n+OK\r\n"+replies+"+OK\r\n"; got != want {
 		t.Errorf("got %d of %d bytes", len(got), len(want))

@@ -30,15 +30,15 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 	}
 	for {
 		commands, err := c.reader.ReadPipeline(maxCommands, maxBytes)
-		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isClosing() && !c.isExpelled() {
+		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isClosing() && !c.isRevoked() {
 			c.drain() // a client that still gets replies is not idle
 			continue
 		}
-		if c.needsPlace() && errors.Is(err, os.ErrDeadlineExceeded) {
+		if c.needsSlot() && errors.Is(err, os.ErrDeadlineExceeded) {
 			if c.becomeClient() {
 				continue
 			}
-			c.noPlace()
+			c.refuseWithoutSlot()
 			c.write()
 		}
 		tooLong, ok := errors.AsType[*resp.TooLongError](err)
@@ -86,7 +86,7 @@ func (c *conn) readFailed(err error) {
 		c.reply(reply)
 		c.write()
 	case errors.As(err, &foreign):
-		c.server.warnRarely("possible security attack: request of another protocol", "event", "protocol",
+		c.server.warnRateLimited("possible security attack: request of another protocol", "event", "protocol",
 			"client", c.addr(), "line", foreign.Line)
 	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, errShuttingDown):
 	default:
@@ -108,7 +108,7 @@ func (r requests) Read(p []byte) (int, error) {
 	if c.phase.waits() {
 		return c.read(p, c.until) // park handles the errors
 	}
-	for !c.server.isClosing() && !c.isExpelled() {
+	for !c.server.isClosing() && !c.isRevoked() {
 		if n, err := c.read(p, c.readDeadline()); err != netpoll.ErrWoken {
 			return n, err
 		}
@@ -117,7 +117,7 @@ func (r requests) Read(p []byte) (int, error) {
 }
 
 func (c *conn) read(p []byte, until time.Time) (int, error) {
-	n, err := c.carrier.Read(p, until)
+	n, err := c.socket.Read(p, until)
 	c.server.stats.NetInput.Add(n)
 	c.followLimits() // the limits may have changed meanwhile
 	c.countMemory()
@@ -134,7 +134,7 @@ func (c *conn) readDeadline() (deadline time.Time) {
 	switch {
 	case !c.isLoggedIn():
 		limit = c.waitsSince.Add(v.AuthTimeout)
-	case c.needsPlace():
+	case c.needsSlot():
 		limit = c.waitsSince.Add(v.PlaceTimeout)
 	default:
 		return deadline
@@ -148,8 +148,8 @@ func (c *conn) readDeadline() (deadline time.Time) {
 // applyTimeout applies a changed idle timeout to the connections that wait for a command.
 func (s *Server) applyTimeout() {
 	for _, c := range s.connections() {
-		if v := c.shown(); v.authenticated && v.phase == running { // Wake would end a TLS handshake
-			c.carrier.Wake()
+		if v := c.loadView(); v.authenticated && v.phase == running { // Wake would end a TLS handshake
+			c.socket.Wake()
 		}
 	}
 }
@@ -157,9 +157,9 @@ func (s *Server) applyTimeout() {
 // Until its handshake has ended, a TLS connection has the limits of a connection that has not
 // authenticated. The client's certificate can name its user.
 
-// secured returns the carrier of a connection that needs a handshake, or nil.
-func (c *conn) secured() *netpoll.Socket {
-	if socket, ok := c.carrier.(*netpoll.Socket); ok && socket.NeedsHandshake() {
+// tlsConn returns the socket of a connection that needs a handshake, or nil.
+func (c *conn) tlsConn() *netpoll.BlockingConn {
+	if socket, ok := c.socket.(*netpoll.BlockingConn); ok && socket.NeedsHandshake() {
 		return socket
 	}
 	return nil
@@ -167,7 +167,7 @@ func (c *conn) secured() *netpoll.Socket {
 
 // handshake does the TLS handshake, if necessary. It returns false if the connection must end.
 func (c *conn) handshake() bool {
-	socket := c.secured()
+	socket := c.tlsConn()
 	if socket == nil {
 		return true
 	}
@@ -197,7 +197,7 @@ func (c *conn) handshakeFailed(err error) {
 		return // for example a port check
 	}
 	c.server.stats.Reject(metrics.RejectedTLS)
-	c.server.warnRarely("TLS handshake failed", "event", "tls", "client", c.addr(), "err", err)
+	c.server.warnRateLimited("TLS handshake failed", "event", "tls", "client", c.addr(), "err", err)
 }
 
 // useCertificate gives the connection the user that its certificate names, as soon as this node knows
@@ -209,8 +209,8 @@ func (c *conn) useCertificate() {
 	name := c.certified
 	c.certified = ""
 	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
-		c.holdPlace()
-		defer c.releasePlace()
+		c.holdSlot()
+		defer c.releaseSlot()
 	}
 	confirmed := c.server.confirmsNow()
 	if !confirmed && c.server.users.Load().Named(name) == nil {

@@ -91,9 +91,9 @@ func (s *session) enter(next phase) {
 
 func (s *session) isClosing() bool { return s.phase >= closing }
 
-// access says which commands a connection may send. conn_limit.go has the rules for places.
+// access says which commands a connection may send. conn_limit.go has the rules for slots.
 //
-//	anonymous ─ a login ─► loggedIn ─ a free place ─► admitted
+//	anonymous ─ a login ─► loggedIn ─ a free slot ─► admitted
 //	    ▲                     │                          │
 //	    └────────── RESET, if a password is needed ──────┘
 type access uint8

@@ -60,7 +60,7 @@ func (c *conn) notify(s signal) {
 	defer c.mu.Unlock()
 	c.signal = max(c.signal, s)
 	if c.seen.phase.waits() {
-		c.carrier.Wake()
+		c.socket.Wake()
 	}
 }
 
@@ -72,7 +72,7 @@ func (c *conn) unblock(s signal) bool {
 	isFirst := c.seen.phase == blocked && c.unblocker == nil
 	if isFirst {
 		c.unblocker, c.signal = outcome, max(c.signal, s)
-		c.carrier.Wake()
+		c.socket.Wake()
 	}
 	c.mu.Unlock()
 	return isFirst && <-outcome
@@ -92,7 +92,7 @@ func (c *conn) park(until time.Time) signal {
 		switch {
 		case err == nil, err == netpoll.ErrWoken:
 		case errors.Is(err, resp.ErrQueryTooLong):
-			c.server.warnRarely("a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
+			c.server.warnRateLimited("a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
 				"event", "too_long", "client", c.addr())
 			return clientGone
 		case !errors.Is(err, os.ErrDeadlineExceeded):

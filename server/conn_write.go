@@ -108,8 +108,8 @@ func (c *conn) send(b []byte) bool {
 	v := c.server.settings.load()
 	var slow time.Time
 	for len(b) > 0 {
-		_ = c.carrier.SetWriteDeadline(time.Now().Add(v.WriteTimeout)) // if this fails, the write fails too
-		n, err := c.carrier.Write(b[:min(len(b), writeChunkBytes)])
+		_ = c.socket.SetWriteDeadline(time.Now().Add(v.WriteTimeout)) // if this fails, the write fails too
+		n, err := c.socket.Write(b[:min(len(b), writeChunkBytes)])
 		c.server.stats.NetOutput.Add(n)
 		b = b[n:]
 		if err != nil {
@@ -125,7 +125,7 @@ func (c *conn) send(b []byte) bool {
 			return false
 		}
 	}
-	_ = c.carrier.SetWriteDeadline(time.Time{}) // a deadline in the past would also stop the next TryWrite
+	_ = c.socket.SetWriteDeadline(time.Time{}) // a deadline in the past would also stop the next TryWrite
 	return true
 }
 
@@ -166,7 +166,7 @@ func (o *outbox) Add(m *pubsub.Message) (unflushed bool) {
 	}
 	limits := &o.conn.server.settings.load().Output
 	o.mu.Lock()
-	if o.ended || o.conn.expelled.Load() { // the client can delay the end of its connection
+	if o.ended || o.conn.revoked.Load() { // the client can delay the end of its connection
 		o.mu.Unlock()
 		return false
 	}
@@ -219,7 +219,7 @@ func (o *outbox) pushReplies(replies []byte) {
 	}
 }
 
-// writeReplies queues the connection's own replies, and writes what the carrier accepts at once.
+// writeReplies queues the connection's own replies, and writes what the socket accepts at once.
 // The caller can pass end to await. If waits is true, the outbox keeps the slice, and the caller must
 // not reuse it.
 //
@@ -244,7 +244,7 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 	if c.subs.IsChanged {
 		o.held = true
 		o.mu.Unlock()
-		c.carrier.Detach()
+		c.socket.Detach()
 		c.server.subscribers.AwaitReports()
 		o.mu.Lock()
 		o.held, c.subs.IsChanged = false, false
@@ -264,7 +264,7 @@ func (o *outbox) await(end int64, mayWait int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for o.writing && end-o.written() > int64(mayWait) {
-		o.conn.carrier.Detach()
+		o.conn.socket.Detach()
 		o.progress.Wait()
 	}
 	return o.writing && o.written() < end
@@ -299,7 +299,7 @@ func (o *outbox) limitReplies(limitBytes int64) {
 	if o.waiting > limitBytes {
 		timeout = min(timeout, fullTimeout)
 	}
-	_ = o.conn.carrier.SetWriteDeadline(time.Now().Add(timeout))
+	_ = o.conn.socket.SetWriteDeadline(time.Now().Add(timeout))
 	soft.HardBytes = 0 // at the hard limit the connection waits
 	bytes, tooMuch := o.waiting, !o.pubsub && soft.Exceeds(o.waiting, &o.softSince)
 	o.memory.note(int(o.waiting))
@@ -320,7 +320,7 @@ func (o *outbox) isWriting() bool {
 // add messages as fast as flush writes.
 const maxFlushes = 16
 
-// Flush writes what the carrier accepts at once.
+// Flush writes what the socket accepts at once.
 func (o *outbox) Flush() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -338,7 +338,7 @@ func (o *outbox) flushLocked(byOwner bool) {
 		n := 0
 		if i < maxFlushes {
 			o.mu.Unlock()
-			n = o.conn.carrier.TryWrite(chunk, byOwner)
+			n = o.conn.socket.TryWrite(chunk, byOwner)
 			o.conn.server.stats.NetOutput.Add(n)
 			o.mu.Lock()
 		}
@@ -350,7 +350,7 @@ func (o *outbox) flushLocked(byOwner bool) {
 	}
 }
 
-// finish writes the rest of chunk, of which the carrier has accepted some bytes, and then the rest of
+// finish writes the rest of chunk, of which the socket has accepted some bytes, and then the rest of
 // the queue. It waits for the client.
 func (o *outbox) finish(chunk []byte, taken int) {
 	for ; chunk != nil; taken = 0 {

@@ -1,6 +1,9 @@
 // Package server serves clients. It accepts connections, turns commands into batches for the replica,
 // and writes the replies in order.
 //
+// The prefix of a file says what it has: conn_ the path of a request through its connection, login_ who a
+// client is, and cmd_ the handlers of the commands that do not need the keyspace. Package fsm has the others.
+//
 // # One connection
 //
 // Each connection runs in an event loop (server.go) or in its own goroutine. Its code is the same in both
@@ -34,14 +37,14 @@
 // session belongs to the connection's goroutine. Other goroutines see a copy for CLIENT LIST, which is
 // updated once per pipeline.
 //
-// A [netpoll.Carrier] reads, writes and waits. To end a connection, other goroutines close its carrier.
-// For anything else they leave a signal and wake the carrier (conn_wait.go). So when the server shuts
+// A [netpoll.Conn] reads, writes and waits. To end a connection, other goroutines close its socket.
+// For anything else they leave a signal and wake the socket (conn_wait.go). So when the server shuts
 // down, a connection first answers what it has read.
 //
 // # Limits
 //
 // Before AUTH a client may send ten arguments of 16 KiB, gets at most 64 KiB of replies, and has ten
-// seconds. conn_limit.go decides who gets a place, and login_throttle.go slows down wrong
+// seconds. conn_limit.go decides who gets a slot, and login_throttle.go slows down wrong
 // passwords. [config.Settings] has the other limits. After most errors the connection stays open. It is closed if
 // the client does not read its replies in time, or if one batch exceeds client-output-buffer-limit. A subscriber
 // that is too slow is disconnected, so it never misses a message without noticing.

@@ -173,7 +173,7 @@ func (s *Server) waitForPause(ctx context.Context, writers int64) error {
 // for fsm.Command.User, or ErrWrongSecret or ErrTooManyGuesses. It waits if the address has sent many
 // wrong passwords. ctx must end when the client leaves.
 func (s *Server) Authenticate(ctx context.Context, name, pass string, from net.Addr) (user uint64, err error) {
-	err = s.judgePassword(from, []byte(name), []byte(pass), func() bool {
+	err = s.checkPassword(from, []byte(name), []byte(pass), func() bool {
 		u := s.login([]byte(name), []byte(pass))
 		if u != nil {
 			user = u.ID
@@ -187,7 +187,7 @@ func (s *Server) Authenticate(ctx context.Context, name, pass string, from net.A
 func (s *Server) CheckToken(ctx context.Context, given, token string, from net.Addr) error {
 	have, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(token))
 	right := subtle.ConstantTimeCompare(have[:], want[:]) == 1
-	return s.judge(from, secret{isToken: true, text: given}, right, func() bool { return right }, func(wait func(context.Context)) { wait(ctx) })
+	return s.throttleLogin(from, secret{isToken: true, text: given}, right, func() bool { return right }, func(wait func(context.Context)) { wait(ctx) })
 }
 
 // Settings returns the current settings.

@@ -118,7 +118,7 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 		Version: "test", Shutdown: func() { close(in.stopped) }, Changes: c.Changes,
 	})
 	stats.Register(in.registry, func() (*stats.Figures, stats.Process) { return in.Figures(), stats.Process{} })
-	c.Listener, c.NewLeader, c.Answer = in.Server, in.Server.NewLeader, in.Server.Answer
+	c.Listener, c.NewLeader, c.ServeRPC = in.Server, in.Server.NewLeader, in.Server.ServeRPC
 	node, err := handle.Open(c)
 	if err != nil {
 		t.Fatal(err)

@@ -15,15 +15,15 @@ import (
 	"redoubt/server/stats"
 )
 
-// login says who the client is, and which place it has.
+// login says who the client is, and which slot it has.
 type login struct {
 	user         atomic.Uint64 // acl.User.ID; others may read it
 	certified    string        // user in the client's certificate, until the connection has this user; "" = none
 	confirmation confirmation
 
-	// See conn_limit.go. A connection has either an ordinary or a reserved place.
-	ordinary, reserved, largeLogin *connlimit.Place
-	waitsSince                     time.Time // for a login, or after it for a place
+	// See conn_limit.go. A connection has either an ordinary or a reserved slot.
+	ordinary, reserved, largeLogin *connlimit.Slot
+	waitsSince                     time.Time // for a login, or after it for a slot
 	unauthBytes                    int       // bytes of replies before AUTH
 }
 
@@ -48,7 +48,7 @@ func auth(c *conn, args [][]byte, dst []byte) []byte {
 // logIn checks a name and a password. If they are right, the connection gets the user.
 func (c *conn) logIn(command, name, pass []byte) (errText string) {
 	var u *acl.User
-	err := c.server.judgePassword(c.ends.Remote, name, pass, func() bool {
+	err := c.server.checkPassword(c.addrs.Remote, name, pass, func() bool {
 		u = c.server.login(name, pass)
 		if u != nil {
 			u = c.confirmPassword(name, pass)
@@ -60,23 +60,23 @@ func (c *conn) logIn(command, name, pass []byte) (errText string) {
 		c.setUser(u.ID)
 		c.authenticate()
 		return ""
-	case ErrTooManyGuesses:
+	case ErrLoginThrottled:
 		return resp.ErrTooManyGuesses
 	}
 	c.note("auth", string(command), string(name), c.multi != nil || c.phase == inExec)
 	return resp.ErrWrongPass
 }
 
-// judgePassword is judge for the password of a user.
-func (s *Server) judgePassword(from net.Addr, name, pass []byte, confirm func() bool, await waiter) error {
-	return s.judge(from, secret{user: string(name), text: string(pass)}, s.userWith(name, pass) != nil, confirm, await)
+// checkPassword is judge for the password of a user.
+func (s *Server) checkPassword(from net.Addr, name, pass []byte, confirm func() bool, await waiter) error {
+	return s.throttleLogin(from, secret{user: string(name), text: string(pass)}, s.userWith(name, pass) != nil, confirm, await)
 }
 
 // expectsLogin reports whether a queued login will succeed. The client learns the result, so this counts
 // as a guess.
 func (c *conn) expectsLogin(name, pass []byte) bool {
-	g := c.server.guesses
-	a := g.attempt(c.ends.Remote, secret{user: string(name), text: string(pass)}, c.server.userWith(name, pass) != nil)
+	g := c.server.throttle
+	a := g.attempt(c.addrs.Remote, secret{user: string(name), text: string(pass)}, c.server.userWith(name, pass) != nil)
 	return g.tryNow(a) && a.right
 }
 

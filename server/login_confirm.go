@@ -104,11 +104,11 @@ func (s *Server) confirmsNow() bool {
 
 // confirmPassword checks a password again that the known users accept. It returns the user, or nil.
 func (c *conn) confirmPassword(name, password []byte) *acl.User {
-	c.holdPlace()
+	c.holdSlot()
 	confirmed := c.server.confirmsNow()
 	u := c.server.userWith(name, password)
 	if u == nil {
-		c.releasePlace()
+		c.releaseSlot()
 		return nil
 	}
 	id, password := u.ID, slices.Clone(password)
@@ -119,11 +119,11 @@ func (c *conn) confirmPassword(name, password []byte) *acl.User {
 	return u
 }
 
-// expelProvisional ends the listeners whose provisional login these users refuse.
-func (s *Server) expelProvisional(users *acl.Users) {
+// revokeProvisional ends the listeners whose provisional login these users refuse.
+func (s *Server) revokeProvisional(users *acl.Users) {
 	for _, c := range s.connections() {
 		if p := c.confirmation.provisional.Load(); p != nil && p.listens.Load() && !p.holds(users) {
-			c.expel()
+			c.revoke()
 		}
 	}
 }
@@ -197,7 +197,7 @@ func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) 
 func (c *conn) confirmUsers(reads machine.Consistency) error {
 	f := &c.confirmation
 	if f.failure == nil || f.failedReads != reads || !f.failedSince.Equal(c.since) {
-		c.carrier.Detach()
+		c.socket.Detach()
 		f.failure, f.failedReads, f.failedSince = c.server.Confirm(reads), reads, c.since
 		c.readClock()
 	}

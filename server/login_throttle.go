@@ -12,7 +12,8 @@ import (
 	"time"
 )
 
-// Guessing passwords must be slow. A delay of the wrong answers is not enough: a guesser opens many
+// Logins are throttled: a rate limit for each address makes guessing passwords slow.
+// A delay of the wrong answers is not enough: a guesser opens many
 // connections, and takes a short silence for a no. So after some wrong passwords, all logins of an
 // address wait for their turn, right or wrong. Each wrong one delays the next turn.
 //
@@ -22,8 +23,8 @@ import (
 const (
 	// An address may send guessBurst different wrong passwords at once, and then one per
 	// guessInterval.
-	guessBurst    = 16
-	guessInterval = 100 * time.Millisecond
+	loginBurst    = 16
+	loginInterval = 100 * time.Millisecond
 	// maxTurnWait limits the wait for a turn.
 	maxTurnWait = 8 * time.Second
 	// After guessBurst failed logins, repeated or not, a connection gets one per failureInterval.
@@ -37,26 +38,26 @@ const (
 // The errors of a login.
 var (
 	ErrWrongSecret    = errors.New("server: wrong password")
-	ErrTooManyGuesses = errors.New("server: too many wrong passwords from this address")
+	ErrLoginThrottled = errors.New("server: too many wrong passwords from this address")
 )
 
-// guesses has the addresses that have sent wrong passwords.
-type guesses struct {
+// loginThrottle has the addresses that have sent wrong passwords.
+type loginThrottle struct {
 	seed   maphash.Seed
 	mu     sync.Mutex
-	byAddr map[netip.Addr]*guesser
+	byAddr map[netip.Addr]*addrThrottle
 }
 
-type guesser struct {
+type addrThrottle struct {
 	turn    chan struct{} // full while a login has the turn; a channel serves its senders in order
 	waiting int           // logins that have the turn or wait for it
 	wrong   []uint64      // hashes of the newest wrong passwords
 	// The times until which the guesses and failures would last if they had come evenly.
-	guessed, failed time.Time
+	wrongUntil, failedUntil time.Time
 }
 
-func newGuesses() *guesses {
-	return &guesses{seed: maphash.MakeSeed(), byAddr: map[netip.Addr]*guesser{}}
+func newLoginThrottle() *loginThrottle {
+	return &loginThrottle{seed: maphash.MakeSeed(), byAddr: map[netip.Addr]*addrThrottle{}}
 }
 
 // secret is what a client logs in with.
@@ -72,7 +73,7 @@ type attempt struct {
 	right bool
 }
 
-func (g *guesses) attempt(from net.Addr, given secret, right bool) attempt {
+func (g *loginThrottle) attempt(from net.Addr, given secret, right bool) attempt {
 	ip := addrOf(from)
 	if ip.Is6() { // one machine has a whole network
 		network, _ := ip.Prefix(64)
@@ -82,7 +83,7 @@ func (g *guesses) attempt(from net.Addr, given secret, right bool) attempt {
 }
 
 // tryNow reports whether the client may learn the result at once.
-func (g *guesses) tryNow(a attempt) bool {
+func (g *loginThrottle) tryNow(a attempt) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if a.right && g.byAddr[a.from] == nil {
@@ -94,7 +95,7 @@ func (g *guesses) tryNow(a attempt) bool {
 
 // awaitTurn returns true when the client may learn the result, and false when ctx ends. A client that
 // leaves has learnt nothing, so it does not use up a turn.
-func (g *guesses) awaitTurn(ctx context.Context, a attempt) bool {
+func (g *loginThrottle) awaitTurn(ctx context.Context, a attempt) bool {
 	ctx, cancel := context.WithTimeout(ctx, maxTurnWait)
 	defer cancel()
 	g.mu.Lock()
@@ -124,47 +125,47 @@ func (g *guesses) awaitTurn(ctx context.Context, a attempt) bool {
 }
 
 // try returns how long an attempt must wait. If it need not wait, try records it.
-func (who *guesser) try(a attempt) time.Duration {
+func (who *addrThrottle) try(a attempt) time.Duration {
 	if slices.Contains(who.wrong, a.hash) {
 		return 0
 	}
 	now := time.Now()
-	wait := who.guessed.Sub(now.Add((guessBurst - 1) * guessInterval))
+	wait := who.wrongUntil.Sub(now.Add((loginBurst - 1) * loginInterval))
 	if wait <= 0 && !a.right {
-		who.guessed = now.Add(max(who.guessed.Sub(now), 0) + guessInterval)
+		who.wrongUntil = now.Add(max(who.wrongUntil.Sub(now), 0) + loginInterval)
 		who.wrong = append(who.wrong[max(len(who.wrong)+1-maxWrong, 0):], a.hash)
 	}
 	return wait
 }
 
 // failed records a failed login. It returns how long the reply must wait.
-func (g *guesses) failed(from netip.Addr) time.Duration {
+func (g *loginThrottle) failed(from netip.Addr) time.Duration {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	who, now := g.get(from), time.Now()
-	ahead := min(max(who.failed.Sub(now), 0), guessBurst*failureInterval) + failureInterval
-	who.failed = now.Add(ahead)
-	return ahead - guessBurst*failureInterval
+	ahead := min(max(who.failedUntil.Sub(now), 0), loginBurst*failureInterval) + failureInterval
+	who.failedUntil = now.Add(ahead)
+	return ahead - loginBurst*failureInterval
 }
 
-func (g *guesses) get(ip netip.Addr) *guesser {
+func (g *loginThrottle) get(ip netip.Addr) *addrThrottle {
 	who := g.byAddr[ip]
 	if who == nil {
 		if len(g.byAddr) >= maxAddrs {
-			g.forget()
+			g.evict()
 		}
-		who = &guesser{turn: make(chan struct{}, 1)}
+		who = &addrThrottle{turn: make(chan struct{}, 1)}
 		g.byAddr[ip] = who
 	}
 	return who
 }
 
-// forget makes room. It removes the addresses without recent failures, or all if that is too little.
-func (g *guesses) forget() {
+// evict makes room. It removes the addresses without recent failures, or all if that is too little.
+func (g *loginThrottle) evict() {
 	now := time.Now()
-	maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *guesser) bool { return who.waiting == 0 && who.failed.Before(now) })
+	maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *addrThrottle) bool { return who.waiting == 0 && who.failedUntil.Before(now) })
 	if len(g.byAddr) > maxAddrs/2 {
-		maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *guesser) bool { return who.waiting == 0 })
+		maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *addrThrottle) bool { return who.waiting == 0 })
 	}
 }
 
@@ -180,23 +181,23 @@ func sleep(ctx context.Context, d time.Duration) {
 // waiter runs wait with a context that ends when the client leaves.
 type waiter func(wait func(context.Context))
 
-// judge returns the result of a login when the client may learn it. Before that, nothing that others
+// throttleLogin returns the result of a login when the client may learn it. Before that, nothing that others
 // can see may depend on the password, not even a metric. confirm has the last word.
-func (s *Server) judge(from net.Addr, given secret, seemsRight bool, confirm func() bool, await waiter) error {
-	a := s.guesses.attempt(from, given, seemsRight)
-	hasTurn := s.guesses.tryNow(a)
+func (s *Server) throttleLogin(from net.Addr, given secret, seemsRight bool, confirm func() bool, await waiter) error {
+	a := s.throttle.attempt(from, given, seemsRight)
+	hasTurn := s.throttle.tryNow(a)
 	if !hasTurn {
-		await(func(ctx context.Context) { hasTurn = s.guesses.awaitTurn(ctx, a) })
+		await(func(ctx context.Context) { hasTurn = s.throttle.awaitTurn(ctx, a) })
 	}
 	if hasTurn && confirm() {
 		return nil
 	}
 	s.metrics.FailedLogins.Inc()
-	s.warnRarely("authentication failed", "event", "auth", "client", from.String())
+	s.warnRateLimited("authentication failed", "event", "auth", "client", from.String())
 	if !hasTurn {
-		return ErrTooManyGuesses
+		return ErrLoginThrottled
 	}
-	if wait := s.guesses.failed(a.from); wait > 0 {
+	if wait := s.throttle.failed(a.from); wait > 0 {
 		await(func(ctx context.Context) { sleep(ctx, wait) })
 	}
 	return ErrWrongSecret

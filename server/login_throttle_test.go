@@ -25,7 +25,7 @@ import (
 // and leaves if there is no answer within patience.
 func withBrake(t *testing.T, test func(t *testing.T, try func(from, password string, patience time.Duration) error)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &Server{guesses: newGuesses(), metrics: metrics.New(prometheus.NewRegistry()).Server, log: slog.New(slog.DiscardHandler)}
+		s := &Server{throttle: newLoginThrottle(), metrics: metrics.New(prometheus.NewRegistry()).Server, log: slog.New(slog.DiscardHandler)}
 		test(t, func(from, password string, patience time.Duration) error {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
@@ -67,7 +67,7 @@ func TestGuessingIsSlow(t *testing.T) {
 				t.Errorf("%s: a patient neighbour gets %v", c.name, err)
 			}
 			guessers.Wait()
-			if n := answered.Load(); n > guessBurst+seconds*c.perSecond {
+			if n := answered.Load(); n > loginBurst+seconds*c.perSecond {
 				t.Errorf("%s: %d passwords were tried in %d s", c.name, n, seconds)
 			}
 		})
@@ -77,11 +77,11 @@ func TestGuessingIsSlow(t *testing.T) {
 // Otherwise a guesser would take a short silence for a no.
 func TestTheRightGuessIsNotFaster(t *testing.T) {
 	withBrake(t, func(t *testing.T, try func(string, string, time.Duration) error) {
-		for i := range guessBurst {
+		for i := range loginBurst {
 			try("192.0.2.1", fmt.Sprint(i), 0)
 		}
 		for _, password := range []string{"wrong", "right"} {
-			if err := try("192.0.2.1", password, time.Millisecond); err != ErrTooManyGuesses {
+			if err := try("192.0.2.1", password, time.Millisecond); err != ErrLoginThrottled {
 				t.Errorf("the %s password gets %v", password, err)
 			}
 		}
@@ -102,15 +102,15 @@ func TestOldPasswordsDoNotDelayTheNewOne(t *testing.T) {
 }
 
 func TestMemoryOfGuessesIsBounded(t *testing.T) {
-	g := newGuesses()
+	g := newLoginThrottle()
 	for i := range 3 * maxAddrs {
 		a := g.attempt(&net.TCPAddr{IP: net.IPv4(10, byte(i>>16), byte(i>>8), byte(i)), Port: 1}, secret{}, false)
 		g.tryNow(a)
 		g.failed(a.from)
 	}
-	var who guesser
+	var who addrThrottle
 	for i := range 3 * maxWrong {
-		who.guessed = time.Time{}
+		who.wrongUntil = time.Time{}
 		who.try(attempt{hash: uint64(i)})
 	}
 	if len(g.byAddr) > maxAddrs || len(who.wrong) != maxWrong {
@@ -140,9 +140,9 @@ func TestApplicationWithAnOldPassword(t *testing.T) {
 // AUTH and HELLO wait for the turn of their address, and notice when the client leaves.
 func TestLoginsWaitForTheirTurn(t *testing.T) {
 	in := startLimited(t, "secret", 100, 100)
-	in.guesses.mu.Lock()
-	in.guesses.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})).guessed = time.Now().Add(time.Hour)
-	in.guesses.mu.Unlock()
+	in.throttle.mu.Lock()
+	in.throttle.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})).wrongUntil = time.Now().Add(time.Hour)
+	in.throttle.mu.Unlock()
 	for _, login := range []string{"AUTH secret", "AUTH wrong", "HELLO 2 AUTH default secret"} {
 		w := dial(t, "tcp", in.addr)
 		w.send(t, login+"\r\n")
@@ -163,9 +163,9 @@ func TestNoGuessingInATransaction(t *testing.T) {
 	if got := dial(t, "tcp", in.addr).do(t, transaction...); !strings.HasSuffix(got, "_\r\n") {
 		t.Errorf("with a turn: %q", got)
 	}
-	in.guesses.mu.Lock()
-	in.guesses.get(addrOf(w.LocalAddr())).guessed = time.Now().Add(time.Hour)
-	in.guesses.mu.Unlock()
+	in.throttle.mu.Lock()
+	in.throttle.get(addrOf(w.LocalAddr())).wrongUntil = time.Now().Add(time.Hour)
+	in.throttle.mu.Unlock()
 	if got := w.do(t, transaction...); !strings.HasSuffix(got, resp.ErrTooManyGuesses+"\r\n$-1\r\n") {
 		t.Errorf("without a turn: %q", got)
 	}
@@ -174,11 +174,11 @@ func TestNoGuessingInATransaction(t *testing.T) {
 // Many libraries send their queued commands right behind AUTH.
 func TestPipelineBehindALoginThatWaits(t *testing.T) {
 	in := startLimited(t, "secret", 1000, 1000)
-	in.guesses.mu.Lock()
-	who := in.guesses.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
+	in.throttle.mu.Lock()
+	who := in.throttle.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))
 	who.turn <- struct{}{} // a guesser has the turn
 	who.waiting++
-	in.guesses.mu.Unlock()
+	in.throttle.mu.Unlock()
 	clients, word := dialMany(t, in.addr, maxLargeLogins+10), strings.Repeat("x", 1000)
 	for _, w := range clients {
 		go io.WriteString(w, "AUTH secret\r\n"+strings.Repeat("ECHO "+word+"\r\n", 100)+"QUIT\r\n")

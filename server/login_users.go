@@ -30,7 +30,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 	}
 	before := s.users.Swap(users)
 	s.logUsers(before, users)
-	s.expelProvisional(users)
+	s.revokeProvisional(users)
 	deleted, changed := false, map[uint64]*acl.User{}
 	for _, u := range before.All() {
 		switch now := users.ByID(u.ID); {
@@ -43,7 +43,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 	if deleted || len(changed) > 0 {
 		for _, c := range s.connections() {
 			if users.ByID(c.user.Load()) == nil {
-				c.expel()
+				c.revoke()
 			}
 			c.recheckBcast()
 		}
@@ -52,7 +52,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 		s.subscribers.Each(func(sub *pubsub.Subscription) {
 			c := sub.Receiver.(*outbox).conn
 			if u := changed[c.user.Load()]; u != nil && !mayHave(users, u, sub) {
-				c.expel()
+				c.revoke()
 			}
 		})
 	}
@@ -76,16 +76,16 @@ func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
 	return u.MayHear([]byte(s.Name), s.Kind == pubsub.Pattern)
 }
 
-// expel ends a connection after its current commands. It gets no more messages. Any goroutine may call it.
-func (c *conn) expel() {
-	c.expelled.Store(true)
+// revoke ends a connection after its current commands. It gets no more messages. Any goroutine may call it.
+func (c *conn) revoke() {
+	c.revoked.Store(true)
 	c.notify(shuttingDown)
-	c.carrier.Wake()
+	c.socket.Wake()
 }
 
-// isExpelled reports whether expel was called.
-func (c *conn) isExpelled() bool {
-	return c.expelled.Load() || c.server.users.Load().ByID(c.user.Load()) == nil
+// isRevoked reports whether expel was called.
+func (c *conn) isRevoked() bool {
+	return c.revoked.Load() || c.server.users.Load().ByID(c.user.Load()) == nil
 }
 
 // recheckSubscriptions checks the rights again after subscriptions have become active. If the
@@ -94,7 +94,7 @@ func (c *conn) recheckSubscriptions(joined []*pubsub.Subscription) {
 	for _, sub := range joined {
 		users := c.server.users.Load()
 		if u := users.ByID(c.user.Load()); u == nil || !mayHave(users, u, sub) {
-			c.expel()
+			c.revoke()
 			return
 		}
 	}
@@ -156,7 +156,7 @@ func (c *conn) mayRun(cmd *command, args [][]byte) bool {
 	if c.isClosing() {
 		return false
 	}
-	c.carrier.Detach()
+	c.socket.Detach()
 	c.server.confirmsNow()
 	users := c.server.users.Load()
 	d := fsm.Denied(users, c.user.Load(), cmd.spec, args)

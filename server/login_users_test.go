@@ -461,7 +461,7 @@ func TestSubscriptionIsCheckedAgain(t *testing.T) {
 			p.set("default", "-get")
 			w.do(t, "PING")
 			p.set("default", "-"+name)
-			if got := p.connections(); (len(got) == 0 || got[0].isExpelled()) != isCut {
+			if got := p.connections(); (len(got) == 0 || got[0].isRevoked()) != isCut {
 				t.Errorf("%s, without a leader %v: wrong state of the connection", name, isCut)
 			}
 		}

@@ -46,9 +46,9 @@ func (n slowNode) Status() replica.Status {
 	return n.Node.Status()
 }
 
-func (n slowNode) Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error) {
+func (n slowNode) Call(ctx context.Context, to raft.NodeID, method string, body []byte) ([]byte, error) {
 	n.wait("Ask")
-	return n.Node.Ask(ctx, to, topic, body)
+	return n.Node.Call(ctx, to, method, body)
 }
 
 // The watchdog is off here. So a command that waits without Detach stops the loop, and the PING of another

@@ -16,27 +16,27 @@ import (
 // Nodes ask each other over their own link, where both sides have proven the cluster secret. A node
 // never logs in at the port for clients of a member: anybody may listen there while the member is down.
 
-// The topics of questions. Nodes of other versions use them too, so their meaning never changes.
+// The methods of RPCs. Nodes of other versions use them too, so their meaning never changes.
 const (
-	topicStatus   = "status"   // the answer is a StatusPage as JSON
-	topicSnapshot = "snapshot" // the answer is empty, or the text of an error
-	topicClients  = "clients"  // see cmd_client_list.go
+	methodStatus   = "status"   // the answer is a StatusPage as JSON
+	methodSnapshot = "snapshot" // the answer is empty, or the text of an error
+	methodClients  = "clients"  // see cmd_client_list.go
 )
 
-// Answer answers a question of another node. It is for replica.Config.
-func (s *Server) Answer(ctx context.Context, topic string, body []byte) (answer []byte, ok bool) {
-	switch topic {
-	case topicStatus:
+// ServeRPC answers an RPC of another node. It is for replica.Config.
+func (s *Server) ServeRPC(ctx context.Context, method string, body []byte) (answer []byte, ok bool) {
+	switch method {
+	case methodStatus:
 		text, err := json.Marshal(s.StatusPage())
 		return text, err == nil
-	case topicSnapshot:
+	case methodSnapshot:
 		if err := s.node.TakeSnapshot(ctx); err != nil {
 			return []byte("ERR snapshot failed: " + err.Error()), true
 		}
 		return nil, true
-	case topicClients:
-		return s.answerQuery(body)
-	case pubsub.Topic:
+	case methodClients:
+		return s.serveQuery(body)
+	case pubsub.RPCMethod:
 		return s.subscribers.TakeReport(body)
 	}
 	return nil, false
@@ -66,7 +66,7 @@ func (s *Server) MemberPages(timeout time.Duration) (pages []MemberPage) {
 	for i := range pages {
 		p := &pages[i]
 		wg.Go(func() {
-			p.text, p.Err = s.node.Ask(ctx, p.ID, topicStatus, nil)
+			p.text, p.Err = s.node.Call(ctx, p.ID, methodStatus, nil)
 			p.At = time.Now()
 			if errors.Is(p.Err, context.DeadlineExceeded) {
 				p.Err = errTimedOut
@@ -85,15 +85,15 @@ func (s *Server) MemberPages(timeout time.Duration) (pages []MemberPage) {
 
 // SnapshotOn makes another member take a snapshot, and waits for it.
 func (s *Server) SnapshotOn(ctx context.Context, id raft.NodeID) error {
-	answer, err := s.node.Ask(ctx, id, topicSnapshot, nil)
+	answer, err := s.node.Call(ctx, id, methodSnapshot, nil)
 	if err == nil && len(answer) > 0 {
 		return resp.ErrorReply(answer)
 	}
 	return err
 }
 
-// maxAskMs limits how long a client can make a node wait for the others.
-const maxAskMs = 60_000
+// maxRPCTimeoutMs limits how long a client can make a node wait for the others.
+const maxRPCTimeoutMs = 60_000
 
 // appendMemberPages is REDOUBT MEMBER STATUS. It appends a map from the other members to their status
 // pages or errors.
@@ -103,7 +103,7 @@ func (c *conn) appendMemberPages(dst, timeout []byte) []byte {
 		return resp.AppendError(dst, resp.ErrNotInteger)
 	}
 	var pages resp.Map
-	for _, p := range c.server.MemberPages(time.Duration(min(ms, maxAskMs)) * time.Millisecond) {
+	for _, p := range c.server.MemberPages(time.Duration(min(ms, maxRPCTimeoutMs)) * time.Millisecond) {
 		if p.text == nil && p.Err != nil {
 			pages = append(pages, p.ID, resp.ErrorReply("ERR "+p.Err.Error()))
 		} else {

@@ -42,7 +42,7 @@ type Node interface {
 	ChangeMembers(context.Context, raft.MemberChange) error
 	TransferTo(ctx context.Context, to raft.NodeID) error
 	AwaitAcked(ctx context.Context, index uint64, others int) int
-	Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error)
+	Call(ctx context.Context, to raft.NodeID, method string, body []byte) ([]byte, error)
 	GiveUp(since uint64) // see replica.Node
 	Replied(since uint64)
 	Committed(after, upTo uint64) ([]raft.Entry, error)
@@ -92,8 +92,8 @@ type Server struct {
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
-	places      places
-	guesses     *guesses
+	slots       slots
+	throttle    *loginThrottle
 	warnings    sync.Map // text → *rareWarning
 	openQueries sync.Map // member → a channel with one element for each query, see queryMember
 	subscribers *pubsub.Hub
@@ -133,7 +133,7 @@ func New(c Config) *Server {
 		stallTime: netpoll.StallTime,
 		ended:     make(chan struct{}),
 		runID:     newRunID(),
-		guesses:   newGuesses(),
+		throttle:  newLoginThrottle(),
 		conns:     map[int64]*conn{},
 		listeners: map[net.Listener]bool{},
 		buffers:   clientMemory{held: map[*Buffers]int64{}},
@@ -145,7 +145,7 @@ func New(c Config) *Server {
 	if s.now == nil {
 		s.now = monotonic(time.Now())
 	}
-	s.places.clients.Grace, s.places.operators.Grace = connlimit.Grace, connlimit.Grace
+	s.slots.clients.Grace, s.slots.operators.Grace = connlimit.Grace, connlimit.Grace
 	s.starting = usersAtStart(c.Settings.load())
 	s.users.Store(s.starting)
 	s.subscribers = pubsub.NewHub(pubsub.Config{
@@ -202,7 +202,7 @@ func (s *Server) serveAll(l net.Listener, forCluster bool) error {
 		// Probably there are no free file descriptors until other connections end. Without a delay
 		// the loop would use a whole core.
 		delay = min(max(2*delay, minAcceptDelay), maxAcceptDelay)
-		s.warnRarely("accept failed", "err", err)
+		s.warnRateLimited("accept failed", "err", err)
 		select {
 		case <-time.After(delay):
 		case <-s.closing:
@@ -260,15 +260,15 @@ func (s *Server) accept(nc net.Conn, forCluster bool) {
 			c.forCluster, c.batch.Waiter = forCluster, polled
 			polled.Start(c.serve)
 		}
-	} else if c := s.admit(netpoll.NewSocket(nc)); c != nil {
+	} else if c := s.admit(netpoll.NewBlockingConn(nc)); c != nil {
 		c.forCluster = forCluster
 		go c.serve()
 	}
 }
 
 // ServeConn serves one connection in the goroutine of the caller.
-func (s *Server) ServeConn(carries netpoll.Carrier) {
-	if c := s.admit(carries); c != nil {
+func (s *Server) ServeConn(socket netpoll.Conn) {
+	if c := s.admit(socket); c != nil {
 		c.serve()
 	}
 }
@@ -300,7 +300,7 @@ func (s *Server) register(c *conn) bool {
 
 func (s *Server) unregister(c *conn) {
 	defer s.work.Done()
-	c.leavePlaces()
+	c.leaveSlots()
 	c.buffers.Hold(0)
 	c.outbox.close()
 	s.mu.Lock()
@@ -321,7 +321,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		_ = l.Close()
 	}
 	for _, c := range s.conns {
-		c.carrier.Wake()
+		c.socket.Wake()
 	}
 	s.mu.Unlock()
 
@@ -347,7 +347,7 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // Event loops serve the connections without TLS. A loop gives the batches of all its connections to one
 // turn, and then runs the applier if nobody else does. So a request wakes no goroutine.
 //
-// Code that waits for anything but its carrier or its batch calls Detach first. If it does not, it delays
+// Code that waits for anything but its socket or its batch calls Detach first. If it does not, it delays
 // the other connections of the loop for up to twice netpoll.StallTime.
 
 // startLoops starts the event loops. Without them each connection gets a goroutine. The caller holds s.mu.
@@ -387,7 +387,7 @@ func (s *Server) resumeAfterStop() {
 
 // adopt moves a connection to the loop that has the fewest. It returns nil if the connection needs a
 // goroutine.
-func (s *Server) adopt(nc net.Conn) *netpoll.Polled {
+func (s *Server) adopt(nc net.Conn) *netpoll.PolledConn {
 	tcp, isPlain := nc.(*net.TCPConn)
 	if !isPlain || len(s.loops) == 0 {
 		return nil

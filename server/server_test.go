@@ -582,7 +582,7 @@ func TestPasswords(t *testing.T) {
 func TestKilledConnectionIsNotListed(t *testing.T) {
 	in := start(t, nil)
 	_, nc := net.Pipe()
-	c := newConn(in.Server, netpoll.NewSocket(nc))
+	c := newConn(in.Server, netpoll.NewBlockingConn(nc))
 	if !in.register(c) || !slices.Contains(in.connections(), c) {
 		t.Fatal("a new connection is not in the list")
 	}

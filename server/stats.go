@@ -38,9 +38,9 @@ func (s *Server) Figures() *stats.Figures {
 	}
 }
 
-// survive ends a panic while commands are counted. They have been executed, so their client must
+// recoverFromStatsPanic ends a panic while commands are counted. They have been executed, so their client must
 // get the replies. It logs only the first panic, because a client could repeat it.
-func (s *Server) survive() {
+func (s *Server) recoverFromStatsPanic() {
 	if p := recover(); p != nil {
 		s.uncounted.Do(func() {
 			s.log.Error("commands were not counted", "event", "statistics_failed", "panic", p, "stack", string(debug.Stack()))
@@ -72,7 +72,7 @@ func isExec(cmd *command) bool { return cmd != nil && cmd.name == "exec" }
 // time, and the whole time as its latency. A nil command was refused or queued, so only its error
 // counts.
 func (s *Server) count(commands []*command, replies []byte, elapsed time.Duration) {
-	defer s.survive()
+	defer s.recoverFromStatsPanic()
 	share := elapsed / time.Duration(max(len(commands), 1))
 	// All connections share the counters. So each counter changes once for a pipeline, unless the
 	// pipeline has many different commands.

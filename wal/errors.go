@@ -36,9 +36,9 @@ func IsFull(err error) bool {
 	return errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT)
 }
 
-// IsPassing reports whether the error is temporary and not a failure of the disk: the disk is
+// IsTransient reports whether the error is temporary and not a failure of the disk: the disk is
 // full, the process has no file descriptors left, or the file was removed.
-func IsPassing(err error) bool {
+func IsTransient(err error) bool {
 	return IsFull(err) || IsOutOfFiles(err) || errors.Is(err, fs.ErrNotExist)
 }
 

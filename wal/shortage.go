@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Patient returns a file system that waits when it cannot open a file because descriptors or memory
+// WithRetry returns a file system that waits when it cannot open a file because descriptors or memory
 // are short. Such an error says nothing about the disk, and nothing was written yet. Any other error
 // is returned, and a write or an fsync is never repeated.
 //
 // short is called before each wait. It may free descriptors.
-func Patient(files FS, short func(err error)) FS { return patientFS{files, short} }
+func WithRetry(files FS, short func(err error)) FS { return retryFS{files, short} }
 
-type patientFS struct {
+type retryFS struct {
 	FS
 	short func(error)
 }
@@ -31,7 +31,7 @@ func IsShortage(err error) bool {
 	return ok && failed.Op == "open" && (IsOutOfFiles(failed) || errors.Is(failed, unix.ENOMEM))
 }
 
-func (p patientFS) retry(try func() error) error {
+func (p retryFS) retry(try func() error) error {
 	for delay := time.Millisecond; ; delay = min(2*delay, time.Second) {
 		err := try()
 		if !IsShortage(err) {
@@ -42,7 +42,7 @@ func (p patientFS) retry(try func() error) error {
 	}
 }
 
-func (p patientFS) OpenFile(path string, flag int, perm fs.FileMode) (f File, err error) {
+func (p retryFS) OpenFile(path string, flag int, perm fs.FileMode) (f File, err error) {
 	err = p.retry(func() error {
 		f, err = p.FS.OpenFile(path, flag, perm)
 		if flag&os.O_EXCL != 0 && errors.Is(err, unix.ENOMEM) {
@@ -55,7 +55,7 @@ func (p patientFS) OpenFile(path string, flag int, perm fs.FileMode) (f File, er
 	return f, err
 }
 
-func (p patientFS) ReadDir(path string) (names []string, err error) {
+func (p retryFS) ReadDir(path string) (names []string, err error) {
 	err = p.retry(func() error {
 		names, err = p.FS.ReadDir(path)
 		return err
@@ -63,11 +63,11 @@ func (p patientFS) ReadDir(path string) (names []string, err error) {
 	return names, err
 }
 
-func (p patientFS) SyncDir(path string) error {
+func (p retryFS) SyncDir(path string) error {
 	return p.retry(func() error { return p.FS.SyncDir(path) })
 }
 
-func (p patientFS) Lock(path string) (lock io.Closer, err error) {
+func (p retryFS) Lock(path string) (lock io.Closer, err error) {
 	err = p.retry(func() error {
 		lock, err = p.FS.Lock(path)
 		return err

@@ -55,7 +55,7 @@ func (s scarceFS) SyncDir(path string) error {
 func TestShortageIsNoDiskError(t *testing.T) {
 	for _, errno := range []unix.Errno{unix.EMFILE, unix.ENFILE, unix.ENOMEM} {
 		dir, told := newDir(t), 0
-		dir.FS = Patient(scarceFS{dir.FS, "open", errno, new(int)}, func(error) { told++ })
+		dir.FS = WithRetry(scarceFS{dir.FS, "open", errno, new(int)}, func(error) { told++ })
 		l, _ := mustOpen(t, dir, small)
 		atStart := told
 		for i := uint64(1); i <= 50; i++ {
@@ -74,7 +74,7 @@ func TestShortageIsNoDiskError(t *testing.T) {
 // After a failed fsync, a successful one proves nothing.
 func TestOnlyAShortageAtOpenIsRepeated(t *testing.T) {
 	for _, s := range []scarceFS{{OS(), "sync", unix.ENOMEM, new(int)}, {OS(), "open", unix.EIO, new(int)}} {
-		if err := Patient(s, func(error) {}).SyncDir(t.TempDir()); !errors.Is(err, s.errno) {
+		if err := WithRetry(s, func(error) {}).SyncDir(t.TempDir()); !errors.Is(err, s.errno) {
 			t.Errorf("%s with %v: %v", s.op, s.errno, err)
 		}
 	}

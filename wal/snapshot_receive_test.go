@@ -445,7 +445,7 @@ func TestReceivedSnapshotThatIsGone(t *testing.T) {
 	if err := dir.RemoveOldSnapshots(70, 2); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := r.Commit(); !errors.Is(err, fs.ErrNotExist) || !IsPassing(err) {
+	if _, err := r.Commit(); !errors.Is(err, fs.ErrNotExist) || !IsTransient(err) {
 		t.Errorf("Commit: %v", err)
 	}
 }

@@ -10,32 +10,32 @@ import (
 // delay all others for longer.
 const Grace = 100 * time.Millisecond
 
-// Pool has the places of one port. It is safe for concurrent use.
+// Pool has the slots of one port. It is safe for concurrent use.
 type Pool struct {
 	// Grace is how long an idle connection is safe. It is also the longest wait of Enter.
 	Grace time.Duration
 
 	mu   sync.Mutex
 	kept int
-	idle list.List // of *Place, the oldest first
+	idle list.List // of *Slot, the oldest first
 }
 
-// Place is the place of one connection. Its methods are safe for concurrent use. They do nothing
-// if the place is nil or lost.
-type Place struct {
+// Slot is the slot of one connection. Its methods are safe for concurrent use. They do nothing
+// if the slot is nil or lost.
+type Slot struct {
 	pool  *Pool
 	close func()
 
 	// Guarded by pool.mu:
 	kept  bool
-	idle  *list.Element // nil if the place is kept or lost
+	idle  *list.Element // nil if the slot is kept or lost
 	since time.Time
 }
 
-// Enter returns an idle place. If there are limit places already, it closes the oldest idle
+// Enter returns an idle slot. If there are limit slots already, it closes the oldest idle
 // connection. It returns nil if none is idle. close ends the new connection when another one needs
-// its place; it must not wait for the goroutine of the connection.
-func (p *Pool) Enter(limit int, close func()) *Place {
+// its slot; it must not wait for the goroutine of the connection.
+func (p *Pool) Enter(limit int, close func()) *Slot {
 	p.mu.Lock()
 	if oldest := p.oldest(); oldest != nil && p.kept+p.idle.Len() >= limit {
 		wait := p.Grace - time.Since(oldest.since)
@@ -43,7 +43,7 @@ func (p *Pool) Enter(limit int, close func()) *Place {
 		time.Sleep(wait)
 		p.mu.Lock()
 	}
-	var oldest *Place
+	var oldest *Slot
 	if p.kept+p.idle.Len() >= limit {
 		oldest = p.oldest()
 		if oldest == nil {
@@ -52,25 +52,25 @@ func (p *Pool) Enter(limit int, close func()) *Place {
 		}
 		oldest.remove()
 	}
-	place := &Place{pool: p, close: close}
-	place.queue()
+	slot := &Slot{pool: p, close: close}
+	slot.queue()
 	p.mu.Unlock()
 	if oldest != nil {
 		oldest.close()
 	}
-	return place
+	return slot
 }
 
-// EnterIfFree is like Enter, but it closes no connection. It returns nil if there are limit places.
-func (p *Pool) EnterIfFree(limit int, close func()) *Place {
+// EnterIfFree is like Enter, but it closes no connection. It returns nil if there are limit slots.
+func (p *Pool) EnterIfFree(limit int, close func()) *Slot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.kept+p.idle.Len() >= limit {
 		return nil
 	}
-	place := &Place{pool: p, close: close}
-	place.queue()
-	return place
+	slot := &Slot{pool: p, close: close}
+	slot.queue()
+	return slot
 }
 
 // CloseOldest closes the oldest idle connection. It returns false if none is idle.
@@ -87,70 +87,70 @@ func (p *Pool) CloseOldest() bool {
 	return oldest != nil
 }
 
-// Kept returns the number of kept places.
+// Kept returns the number of kept slots.
 func (p *Pool) Kept() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.kept
 }
 
-func (p *Pool) oldest() *Place {
+func (p *Pool) oldest() *Slot {
 	if e := p.idle.Front(); e != nil {
-		return e.Value.(*Place)
+		return e.Value.(*Slot)
 	}
 	return nil
 }
 
-// Keep protects the connection until Idle or Leave. It returns false if limit other places are kept
-// already, or if the place is lost.
-func (pl *Place) Keep(limit int) bool {
-	if pl == nil {
+// Keep protects the connection until Idle or Leave. It returns false if limit other slots are kept
+// already, or if the slot is lost.
+func (s *Slot) Keep(limit int) bool {
+	if s == nil {
 		return false
 	}
-	pl.pool.mu.Lock()
-	defer pl.pool.mu.Unlock()
-	if pl.idle != nil && pl.pool.kept < limit {
-		pl.remove()
-		pl.kept = true
-		pl.pool.kept++
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	if s.idle != nil && s.pool.kept < limit {
+		s.remove()
+		s.kept = true
+		s.pool.kept++
 	}
-	return pl.kept
+	return s.kept
 }
 
 // Idle makes the connection the youngest idle one.
-func (pl *Place) Idle() {
-	if pl == nil {
+func (s *Slot) Idle() {
+	if s == nil {
 		return
 	}
-	pl.pool.mu.Lock()
-	defer pl.pool.mu.Unlock()
-	if pl.remove() {
-		pl.queue()
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	if s.remove() {
+		s.queue()
 	}
 }
 
-// Leave gives the place up.
-func (pl *Place) Leave() {
-	if pl == nil {
+// Leave gives the slot up.
+func (s *Slot) Leave() {
+	if s == nil {
 		return
 	}
-	pl.pool.mu.Lock()
-	defer pl.pool.mu.Unlock()
-	pl.remove()
+	s.pool.mu.Lock()
+	defer s.pool.mu.Unlock()
+	s.remove()
 }
 
-func (pl *Place) queue() { pl.idle, pl.since = pl.pool.idle.PushBack(pl), time.Now() }
+func (s *Slot) queue() { s.idle, s.since = s.pool.idle.PushBack(s), time.Now() }
 
-// remove returns false if the place was lost already.
-func (pl *Place) remove() bool {
+// remove returns false if the slot was lost already.
+func (s *Slot) remove() bool {
 	switch {
-	case pl.kept:
-		pl.pool.kept--
-	case pl.idle != nil:
-		pl.pool.idle.Remove(pl.idle)
+	case s.kept:
+		s.pool.kept--
+	case s.idle != nil:
+		s.pool.idle.Remove(s.idle)
 	default:
 		return false
 	}
-	pl.kept, pl.idle = false, nil
+	s.kept, s.idle = false, nil
 	return true
 }

@@ -9,7 +9,7 @@ import (
 func TestTheOldestIdleConnectionGoesFirst(t *testing.T) {
 	var p Pool
 	closed := ""
-	enter := func(name string) *Place { return p.Enter(3, func() { closed += name }) }
+	enter := func(name string) *Slot { return p.Enter(3, func() { closed += name }) }
 	want := func(names string) {
 		t.Helper()
 		if closed != names {

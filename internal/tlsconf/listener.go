@@ -108,9 +108,9 @@ type replay struct {
 	progress  func(bytes int) // set during the handshake
 	bytesRead int
 
-	writing sync.Mutex // TLS also writes while it reads
-	taker   Taker      // set during TryWrite
-	unsent  []byte     // what the taker has not accepted
+	writing sync.Mutex        // TLS also writes while it reads
+	writer  NonblockingWriter // set during TryWrite
+	unsent  []byte            // what the writer has not accepted
 }
 
 // SetWriteDeadline shortens the deadline for the last message. Package tls would wait for 5

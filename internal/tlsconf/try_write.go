@@ -1,9 +1,9 @@
 package tlsconf
 
-// Taker writes to a socket without waiting.
-type Taker interface {
-	// Take returns how many bytes the socket has accepted.
-	Take(b []byte) int
+// NonblockingWriter writes to a socket without waiting.
+type NonblockingWriter interface {
+	// TryWrite returns how many bytes the socket has accepted.
+	TryWrite(b []byte) int
 }
 
 // tryBytes is how much TryWrite encrypts before it looks whether the socket is full.
@@ -14,16 +14,16 @@ const tryBytes = 16 << 10
 // goroutine that reads may call it.
 //
 // A deadline cannot do this, because TLS cannot continue after one.
-func (c *Conn) TryWrite(b []byte, socket Taker) (n int) {
+func (c *Conn) TryWrite(b []byte, socket NonblockingWriter) (n int) {
 	s := c.stream.Load()
 	switch {
 	case s == nil:
 		return 0
 	case s.tls == nil:
-		return socket.Take(b)
+		return socket.TryWrite(b)
 	}
-	s.socket.taker = socket
-	defer func() { s.socket.taker = nil }()
+	s.socket.writer = socket
+	defer func() { s.socket.writer = nil }()
 	for n < len(b) {
 		m, err := s.tls.Write(b[n:min(n+tryBytes, len(b))])
 		n += m
@@ -54,10 +54,10 @@ func (s *stream) Write(b []byte) (int, error) {
 func (r *replay) Write(b []byte) (int, error) {
 	r.writing.Lock()
 	defer r.writing.Unlock()
-	if r.taker != nil {
+	if r.writer != nil {
 		taken := 0
 		if len(r.unsent) == 0 {
-			taken = r.taker.Take(b)
+			taken = r.writer.TryWrite(b)
 		}
 		r.unsent = append(r.unsent, b[taken:]...)
 		return len(b), nil

@@ -9,11 +9,11 @@ import (
 	"redoubt/server/netpoll"
 )
 
-// These methods make a session a netpoll.Carrier. The simulated client takes all bytes at once.
+// These methods make a session a netpoll.Conn. The simulated client takes all bytes at once.
 
-func (s *session) Ends() netpoll.Ends {
+func (s *session) Addrs() netpoll.Addrs {
 	loopback := &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1}
-	return netpoll.Ends{Remote: loopback, Local: loopback, Descriptor: -1}
+	return netpoll.Addrs{Remote: loopback, Local: loopback, Descriptor: -1}
 }
 
 // Read waits on the simulated clock.

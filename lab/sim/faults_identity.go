@@ -169,7 +169,7 @@ func (n *node) saveRuns(runs *wal.Runs) {
 		if n.onDisk(func() error {
 			err := n.dir.SaveRuns(runs)
 			durable = err == nil
-			if wal.IsPassing(err) {
+			if wal.IsTransient(err) {
 				return nil
 			}
 			return err

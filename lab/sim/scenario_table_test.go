@@ -86,7 +86,7 @@ var scenarios = []scenario{
 	{"S37", "messages of another cluster, or from an address that was used by another node", "dragonboat, RedisRaft",
 		at("replica/peer.TestRefusals", "raft.TestOtherIncarnationIsIgnored", "raft.TestNonMembersMayLeadAndAskForVotes"), "", ""},
 	{"S38", "limits are off by one, or entries are larger than all limits", "RedisRaft#109",
-		at("s38_least_limits.txt", "raft.TestLimitsAreExact", "raft.TestOversizedEntryPassesAlone", "wal.TestBigBatchIsSplit", "replica.TestTooLargeTransactionIsRefused"), "", ""},
+		at("s38_least_limits.txt", "raft.TestLimitsAreExact", "raft.TestOversizedEntryPassesAlone", "wal.TestBigBatchIsSplit", "replica/machine.TestTooLargeTransactionIsRefused"), "", ""},
 
 	// Commit, reads, transfer of leadership.
 	{"S39", "a new leader reads before its no-op is committed", "etcd#7331, RedisRaft#18, RedisRaft#19, d-engine#381", at("raft.TestReadOfANewLeaderCoversItsNoOp"), "", ""},
@@ -108,10 +108,10 @@ var scenarios = []scenario{
 	{"S51", "a follower's read waits for a reply that never arrives", "etcd/raft", at("s51_read_of_a_follower.txt", "s51_read_while_a_voter_leaves.txt", "raft.TestFollowersReads"), "", ""},
 	{"S52", "a forwarded command is executed by the leader and by the node that forwarded it", "RedisRaft#13", at("s52_forwarded_twice.txt", "s52_every_message_twice.txt"), "", ""},
 	{"S53", "a command in progress is reported as not executed, but is committed later", "RedisRaft#23, uhaha", at("s53_unknown_outcome.txt", "s53_behind_a_snapshot.txt"), "", ""},
-	{"S54", "the states of nodes differ, or are lost, without being noticed", "RedisRaft#14, RedisRaft#28, RedisRaft#44", at("s54_states_are_compared.txt", "s54_minority_ends.txt", "s54_no_majority_of_hashes.txt", "s54_no_copy_of_a_disputed_state.txt", "replica.TestMajorityOfHashes"), "", ""},
+	{"S54", "the states of nodes differ, or are lost, without being noticed", "RedisRaft#14, RedisRaft#28, RedisRaft#44", at("s54_states_are_compared.txt", "s54_minority_ends.txt", "s54_no_majority_of_hashes.txt", "s54_no_copy_of_a_disputed_state.txt", "replica/machine.TestMajorityOfHashes"), "", ""},
 	{"S55", "commands depend on the node's clock, on random numbers or on the order of a map", "RedisRaft", at("s55_time_of_the_log.txt", "fsm.TestEveryNodeAgrees"), "", ""},
 	{"S55b", "a fast clock is set back, and no key expires until it has the old time again", "redoubt",
-		at("s55_clock_forth_and_back.txt", "replica.TestKeysExpireWhileTheClockIsBehind"), "", ""},
+		at("s55_clock_forth_and_back.txt", "replica/machine.TestKeysExpireWhileTheClockIsBehind"), "", ""},
 
 	// Snapshots.
 	{"S56", "a snapshot is installed while older entries are being applied", "openraft eed681d5, etcd#10219",

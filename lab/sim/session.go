@@ -20,7 +20,7 @@ import (
 
 // session is the server's side of a client connection. It runs the code of package server,
 // which blocks while it waits for bytes or for the replica. Therefore it is a coroutine: when
-// it blocks, control returns to the world. It is the connection's carrier, see conn.go.
+// it blocks, control returns to the world. It is the connection's socket, see conn.go.
 type session struct {
 	node      *node
 	processNo uint64

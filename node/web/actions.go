@@ -107,7 +107,7 @@ func failed(err error) *problem {
 		return nil
 	case errors.Is(err, machine.ErrNoLeader):
 		return unavailable("CLUSTERDOWN", "no leader accepted the request in time")
-	case errors.Is(err, peer.ErrNotConnected), errors.Is(err, peer.ErrNoAnswer):
+	case errors.Is(err, peer.ErrNotConnected), errors.Is(err, peer.ErrRPCRefused):
 		return unavailable("UNREACHABLE", "the member cannot be asked: %v", err)
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrTransferring):
 		return unavailable("TRYAGAIN", "%v", err)

@@ -23,7 +23,7 @@ const (
 
 // connection is the state of one connection. Its requests have it in their context.
 type connection struct {
-	place *connlimit.Place
+	place *connlimit.Slot
 	from  net.Addr
 	end   context.CancelFunc
 }

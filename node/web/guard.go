@@ -107,7 +107,7 @@ func (s *Server) admitted(r *http.Request, wrong string, err error) *problem {
 	switch err {
 	case nil:
 		return s.keep(r)
-	case server.ErrTooManyGuesses:
+	case server.ErrLoginThrottled:
 		return newProblem(http.StatusTooManyRequests, "TOOMANY", "too many wrong passwords or tokens from this address")
 	}
 	return unauthorized(wrong)

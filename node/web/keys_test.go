@@ -302,7 +302,7 @@ func TestRulesOfTheServerApply(t *testing.T) {
 // admin is a RESP connection to the node.
 func (p *port) admin() *resp.Client {
 	near, far := net.Pipe()
-	go p.clients.ServeConn(netpoll.NewSocket(far))
+	go p.clients.ServeConn(netpoll.NewBlockingConn(far))
 	return resp.NewClient(near, patience)
 }
 

@@ -27,8 +27,8 @@ var ErrRefused = errors.New("replica: the cluster refuses this node")
 const MaxTermJump = 1 << 24
 
 const (
-	// astrayMs: a node that has found no leader in this time after its start may be in the wrong cluster.
-	astrayMs = 3000
+	// wrongClusterAfterMs: a node that has found no leader in this time after its start may be in the wrong cluster.
+	wrongClusterAfterMs = 3000
 	// otherClusterMs is how long a report of OtherCluster is valid. The transport repeats it.
 	otherClusterMs = 5000
 	// termJumpShownMs is how long a refused term is shown. An alert needs this time.
@@ -74,7 +74,7 @@ func (m *Machine) admit(msg *peer.Message) bool {
 func (m *Machine) OtherCluster(at raft.NodeID, successor bool) {
 	a := &m.admission
 	a.foreignAtMs[at] = m.upMs()
-	if a.ledTick > 0 || m.ticks == 0 || m.upMs()-a.aloneMs < astrayMs {
+	if a.ledTick > 0 || m.ticks == 0 || m.upMs()-a.aloneMs < wrongClusterAfterMs {
 		return
 	}
 	config := m.Core.Config()

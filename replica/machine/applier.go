@@ -125,14 +125,14 @@ func (a *Applier) Reply() []byte { return a.reply }
 func (a *Applier) Round(items []ApplyItem) error {
 	moved := false
 	for i, item := range items {
-		a.warmEntries(items, i)
+		a.prefetchEntries(items, i)
 		var err error
 		switch it := item.(type) {
 		case *ApplyEntry:
 			moved, err = true, a.entry(it.Entry, it.Batch)
 		case *ConfirmedReads:
 			for i, b := range it.Batches {
-				a.warmReads(it.Batches, i)
+				a.prefetchReads(it.Batches, i)
 				a.read(b)
 			}
 		case LocalRead:
@@ -181,7 +181,7 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	store.OnFailure(a.hooks.Failed)
 	a.store, a.index, a.term = store, meta.Index, meta.Term
 	a.members, a.checkpoints, a.contradicted = meta.Config, nil, 0
-	a.waitingAnew()
+	a.wakeAllAfterSnapshot()
 	a.history = ""
 	a.noteHistory()
 	return nil
@@ -334,9 +334,9 @@ func (StateRequest) isApplyItem()    {}
 // A round often has many batches of one command. Each would wait for the memory of its key. So the
 // applier lets the store load several keys together. No result depends on that.
 
-// warmEntries is called before item i of a round.
-func (a *Applier) warmEntries(items []ApplyItem, i int) {
-	if next := toWarm(a.store, items, i); next != nil {
+// prefetchEntries is called before item i of a round.
+func (a *Applier) prefetchEntries(items []ApplyItem, i int) {
+	if next := toPrefetch(a.store, items, i); next != nil {
 		for _, item := range next {
 			if it, ok := item.(*ApplyEntry); ok {
 				a.store.ForeseeEntry(it.Entry.Data)
@@ -346,9 +346,9 @@ func (a *Applier) warmEntries(items []ApplyItem, i int) {
 	}
 }
 
-// warmReads is called before batch i.
-func (a *Applier) warmReads(batches []*Batch, i int) {
-	if next := toWarm(a.store, batches, i); next != nil {
+// prefetchReads is called before batch i.
+func (a *Applier) prefetchReads(batches []*Batch, i int) {
+	if next := toPrefetch(a.store, batches, i); next != nil {
 		for _, b := range next {
 			a.store.Foresee(b.Commands)
 		}
@@ -356,8 +356,8 @@ func (a *Applier) warmReads(batches []*Batch, i int) {
 	}
 }
 
-// toWarm returns the group that begins at position i, or nil if there is none or warming gains nothing.
-func toWarm[T any](store *fsm.Store, all []T, i int) []T {
+// toPrefetch returns the group that begins at position i, or nil if there is none or warming gains nothing.
+func toPrefetch[T any](store *fsm.Store, all []T, i int) []T {
 	if i%fsm.WarmBatches != 0 || i == len(all)-1 || !store.NeedsWarming() {
 		return nil
 	}

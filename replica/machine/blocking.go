@@ -180,10 +180,10 @@ func (a *Applier) served(since uint64) *Served {
 	return &Served{Since: since, Index: a.index, Reply: reply}
 }
 
-// waitingAnew is called when a snapshot has replaced the state. All waiting clients of this node
+// wakeAllAfterSnapshot is called when a snapshot has replaced the state. All waiting clients of this node
 // send their commands again. The snapshot may contain other waiters of this node whose clients
 // already got an answer. These are added to unanswered.
-func (a *Applier) waitingAnew() {
+func (a *Applier) wakeAllAfterSnapshot() {
 	for _, since := range a.store.WaitingSince(a.boot) {
 		if a.waiting[since] == nil {
 			a.unanswered = append(a.unanswered, since)

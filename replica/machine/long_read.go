@@ -14,7 +14,7 @@ import (
 // read answers a batch of reads from the current state.
 func (a *Applier) read(b *Batch) {
 	if b.View != nil {
-		a.show(b)
+		a.readView(b)
 		return
 	}
 	a.seed++
@@ -30,8 +30,8 @@ func (a *Applier) read(b *Batch) {
 	b.finish()
 }
 
-// show passes a view of the state to a batch.
-func (a *Applier) show(b *Batch) {
+// readView passes a view of the state to a batch.
+func (a *Applier) readView(b *Batch) {
 	view := a.store.View()
 	b.Index, b.Term, b.Members = a.index, a.term, a.members
 	a.hooks.Beside(func() ApplyItem {

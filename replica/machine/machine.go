@@ -67,7 +67,7 @@ type Machine struct {
 	DurableFrames     uint64 // number of the newest frame of the log that survives a power failure
 	HearsChanges      bool   // clients wait for changes outside the state, such as in XREAD
 
-	copies    copies
+	stale     staleCheck
 	admission admission
 	refusal   error
 
@@ -165,7 +165,7 @@ func (m *Machine) start(b *Batch) {
 		return
 	}
 	if b.entry == nil && (b.Reads == ReadsLocal || b.Reads == ReadsAsConfigured && m.limits.LocalReads) {
-		m.readHere(b)
+		m.readLocally(b)
 		return
 	}
 	if b.entry == nil {
@@ -293,7 +293,7 @@ func (m *Machine) Tick() {
 	m.ticks++
 	m.tickTiming()
 	m.tickAdmission()
-	m.tickCopies()
+	m.tickStaleCheck()
 	m.waiting = append(m.waiting, m.refused...)
 	m.refused = nil
 	if m.ticks%expireEveryTicks == 0 {
@@ -482,14 +482,14 @@ func (m *Machine) handOver(committed []raft.Entry) {
 		}
 		if e.Term > m.handedTerm {
 			m.handedTerm = e.Term
-			m.overtaken(e.Term)
+			m.retryOlderTerms(e.Term)
 		}
 	}
 }
 
-// overtaken is called when the first entry of a term is committed. Entries that were proposed in
+// retryOlderTerms is called when the first entry of a term is committed. Entries that were proposed in
 // earlier terms and are not committed by now will never be. So their batches are proposed again.
-func (m *Machine) overtaken(term uint64) {
+func (m *Machine) retryOlderTerms(term uint64) {
 	for _, seq := range sortedKeys(m.pending) {
 		if b := m.pending[seq]; b.term < term {
 			delete(m.pending, seq)

@@ -94,7 +94,7 @@ func (m *Machine) membershipAnswered(r *Membership, index uint64, err error) {
 		r.index = 1
 	case err == nil:
 		r.index = max(index, 1)
-	case slices.Contains(passingRefusals, err) || len(r.open) > 0:
+	case slices.Contains(transientRefusals, err) || len(r.open) > 0:
 		r.refusal = err
 	default:
 		m.settle(r, err)
@@ -122,8 +122,8 @@ var refusals = []error{
 	raft.ErrNoQuorum, raft.ErrMember, raft.ErrNoMember, raft.ErrNotVoter, raft.ErrRemoved, raft.ErrLast, raft.ErrNoTransferee,
 }
 
-// passingRefusals are reasons that may disappear soon.
-var passingRefusals = []error{raft.ErrNotLeader, raft.ErrTransferring, raft.ErrChanging, raft.ErrNoQuorum}
+// transientRefusals are reasons that may disappear soon.
+var transientRefusals = []error{raft.ErrNotLeader, raft.ErrTransferring, raft.ErrChanging, raft.ErrNoQuorum}
 
 // membershipAsked replies to the request of another member.
 func (m *Machine) membershipAsked(msg *peer.Message) {

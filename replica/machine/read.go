@@ -24,9 +24,9 @@ type reads struct {
 	early  []*Batch // local reads that wait until the state is as new as before the restart
 }
 
-// readHere answers a batch from the local state, but not before the state is as new as before the
+// readLocally answers a batch from the local state, but not before the state is as new as before the
 // restart.
-func (m *Machine) readHere(b *Batch) {
+func (m *Machine) readLocally(b *Batch) {
 	if m.asNewAsBefore() {
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 		return
@@ -171,7 +171,7 @@ func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 	})
 	if m.asNewAsBefore() {
 		for _, b := range m.reads.early {
-			m.readHere(b)
+			m.readLocally(b)
 		}
 		m.reads.early = nil
 	}

@@ -34,7 +34,7 @@ func (s *sample) begin(upMs int64) { s.running, s.beganMs = true, upMs }
 // late.
 func (m *Machine) updateSample(s *sample, done bool) {
 	if s.running {
-		s.late = m.upMs()-s.beganMs > m.patienceMs() || s.late && !done
+		s.late = m.upMs()-s.beganMs > m.readyLimitMs() || s.late && !done
 		s.running = !done
 	}
 }
@@ -67,8 +67,8 @@ func (m *Machine) caughtUp() bool {
 	return leader != "" && (m.limits.SampleEveryMs == 0 || m.readSample.served && !m.readSample.late)
 }
 
-// patienceMs returns how long a read or a write of a ready node may take.
-func (m *Machine) patienceMs() int64 {
+// readyLimitMs returns how long a read or a write of a ready node may take.
+func (m *Machine) readyLimitMs() int64 {
 	return min(max(m.Timeouts().Command.Milliseconds()/2, 1000), 2000)
 }
 
@@ -270,7 +270,7 @@ func (m *Machine) tickPeers() {
 		return
 	}
 	for _, p := range m.Core.Status().Peers {
-		if !p.Active && m.upMs()-m.peers.get(p.ID).atMs > m.patienceMs() {
+		if !p.Active && m.upMs()-m.peers.get(p.ID).atMs > m.readyLimitMs() {
 			m.peers.set(p.ID, peerReport{unready: true})
 		}
 	}

@@ -33,8 +33,8 @@ const (
 // ErrStale: the data directory is an old copy, or another copy of it has run.
 var ErrStale = fmt.Errorf("%w: its data directory is an old copy or a clone", ErrRefused)
 
-// copies is the state for these rules. They are off until BeginRun.
-type copies struct {
+// staleCheck is the state for these rules. They are off until BeginRun.
+type staleCheck struct {
 	runs      wal.Runs // Saves counts only the saves that are durable
 	saving    bool
 	saveMs    int64                       // when the next save is due
@@ -47,23 +47,23 @@ type copies struct {
 
 // BeginRun gives the machine the result of wal.Log.BeginRun.
 func (m *Machine) BeginRun(runs wal.Runs) {
-	m.copies = copies{runs: runs, bases: map[raft.NodeID]wal.Version{}, staleAtMs: map[raft.NodeID]int64{}}
+	m.stale = staleCheck{runs: runs, bases: map[raft.NodeID]wal.Version{}, staleAtMs: map[raft.NodeID]int64{}}
 	if runs.Stale != "" {
 		m.becomeStale(runs.Stale)
 	}
 }
 
 // Stale reports whether this node knows that its data directory is a copy.
-func (m *Machine) Stale() bool { return m.copies.runs.Stale != "" }
+func (m *Machine) Stale() bool { return m.stale.runs.Stale != "" }
 
 // Version returns the version of this node's data directory.
 func (m *Machine) Version() wal.Version {
-	return wal.Version{Run: m.copies.runs.Current, Writes: m.copies.runs.Saves + m.DurableFrames}
+	return wal.Version{Run: m.stale.runs.Current, Writes: m.stale.runs.Saves + m.DurableFrames}
 }
 
 // admitVersions applies rules 2 and 3, and reports whether the message may be processed.
 func (m *Machine) admitVersions(msg *peer.Message) bool {
-	c, v := &m.copies, &msg.Versions
+	c, v := &m.stale, &msg.Versions
 	if m.Stale() {
 		return false
 	}
@@ -112,7 +112,7 @@ func (m *Machine) hasVersion(id raft.NodeID, seen wal.Version) bool {
 	if seen.Run == 0 || m.Version().Includes(seen) {
 		return true
 	}
-	c := &m.copies
+	c := &m.stale
 	end, ok := c.runs.End(seen)
 	if ok && c.bases[id] != end {
 		c.bases[id] = end
@@ -121,21 +121,21 @@ func (m *Machine) hasVersion(id raft.NodeID, seen wal.Version) bool {
 	return ok
 }
 
-func (c *copies) tell(id raft.NodeID) {
+func (c *staleCheck) tell(id raft.NodeID) {
 	if !slices.Contains(c.due, id) {
 		c.due = append(c.due, id)
 	}
 }
 
 func (m *Machine) becomeStale(witness string) {
-	c := &m.copies
+	c := &m.stale
 	c.runs.Stale, c.saveMs, c.stopMs = witness, 0, m.upMs()+staleStopMs
 	m.Raise(Problem{Name: ProblemStaleCopy, Text: "the data directory of this node is an old copy or a clone", Unready: true})
 }
 
-// tickCopies saves and sends the versions when they are due.
-func (m *Machine) tickCopies() {
-	c := &m.copies
+// tickStaleCheck saves and sends the versions when they are due.
+func (m *Machine) tickStaleCheck() {
+	c := &m.stale
 	if c.runs.Current == 0 {
 		return
 	}
@@ -164,7 +164,7 @@ func (m *Machine) tickCopies() {
 
 // RunsToSave returns the next content of the file.
 func (m *Machine) RunsToSave() *wal.Runs {
-	runs := m.copies.runs
+	runs := m.stale.runs
 	runs.Saves++
 	runs.Seen = maps.Clone(runs.Seen)
 	return &runs
@@ -173,7 +173,7 @@ func (m *Machine) RunsToSave() *wal.Runs {
 // RunsSaved reports the end of Effects.SaveRuns. All members get the new version, because followers
 // send each other nothing else.
 func (m *Machine) RunsSaved(durable bool) {
-	c := &m.copies
+	c := &m.stale
 	c.saving = false
 	if durable {
 		c.runs.Saves++
@@ -194,7 +194,7 @@ func (m *Machine) VersionsMessage(to raft.NodeID) peer.Message {
 }
 
 func (m *Machine) versionsFor(id raft.NodeID) peer.Versions {
-	c := &m.copies
+	c := &m.stale
 	base, known := c.bases[id]
 	if n := len(c.runs.Ended); !known && n > 0 {
 		base = c.runs.Ended[n-1] // most members remember the previous run
@@ -206,7 +206,7 @@ func (m *Machine) versionsFor(id raft.NodeID) peer.Versions {
 // addVersions completes the messages of a turn. It runs last, so that the version in an
 // acknowledgement includes the acknowledged write.
 func (m *Machine) addVersions() {
-	if m.copies.runs.Current == 0 {
+	if m.stale.runs.Current == 0 {
 		return
 	}
 	if m.Stale() {

@@ -149,7 +149,7 @@ func (m *Machine) tickTiming() {
 	}
 	m.Core.SetExtraTicks(int(m.electionExtra(t.cluster) / max(m.limits.Tick, 1)))
 	if now-t.period >= starvedPeriod {
-		if t.lost >= starvedPeriod/3 && now >= t.nextYield && m.yield() {
+		if t.lost >= starvedPeriod/3 && now >= t.nextYield && m.transferIfStarved() {
 			t.yieldPause = min(max(2*t.yieldPause, firstYieldPause), 3600*second)
 			t.nextYield = now + t.yieldPause
 		}
@@ -185,9 +185,9 @@ func (m *Machine) majorityDelay() Micros {
 	return least
 }
 
-// yield transfers the leadership of a starved node, if a majority is much faster. Stalls that are
+// transferIfStarved transfers the leadership of a starved node, if a majority is much faster. Stalls that are
 // too short for an election still delay the clients of all nodes.
-func (m *Machine) yield() bool {
+func (m *Machine) transferIfStarved() bool {
 	fast := m.majorityDelay()
 	if delaysPerElection*fast > m.timing.timer || m.electionExtra(m.timing.timer) == 0 {
 		return false

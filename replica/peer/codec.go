@@ -167,7 +167,7 @@ func (m *Message) typeNumber() byte {
 // setType sets the type, and the fields for the two flags whose meaning depends on it.
 func (m *Message) setType(number byte, reject, force bool) {
 	switch t := ReplicaMessageType(number); t {
-	case MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgHashes, MsgVersions, MsgQuestion, MsgAnswer:
+	case MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgHashes, MsgVersions, MsgRPCRequest, MsgRPCResponse:
 		m.Replica.Type, m.Replica.Reject = t, reject
 		return
 	}

@@ -58,7 +58,7 @@
 // its own address, it is also dialled at the address of its last call or at that of Config.Elsewhere.
 //
 // A final refusal counts only with B's mac, because anybody can answer on a port. It does not count
-// if A knows B's name with another incarnation, or if Handler.Believes says no. A then calls
+// if A knows B's name with another incarnation, or if Handler.TrustsRefusal says no. A then calls
 // Handler.Refused, or Handler.OtherCluster if B belongs to another cluster. A checks B's id and
 // incarnation in the same way. Both sides call Handler.Verify. When the membership has changed, B calls
 // it again, and closes the connection if A may no longer take part. If A finds that B has another
@@ -102,11 +102,11 @@
 // connection. A later release may add types and flags: a node drops messages with unknown types, and skips
 // the numbers of unknown flags. MsgSnapshot is never sent this way.
 //
-// # Questions
+// # RPCs
 //
-// Transport.Ask sends a MsgQuestion with a topic and a body, and the other node sends a MsgAnswer with the
+// Transport.Call sends a MsgRPCRequest with a method and a body, and the other node sends a MsgRPCResponse with the
 // same ID. Both are ordinary messages, so they may be lost, and Raft never sees them. Package server has
-// the topics.
+// the methods.
 //
 // # Snapshots
 //

@@ -38,9 +38,9 @@ func (t *Transport) hasCalledLocked(id raft.NodeID) bool {
 	return false
 }
 
-// expel closes the connections of callers that may no longer take part. They dial again and get the
+// closeInbound closes the connections of callers that may no longer take part. They dial again and get the
 // reason.
-func (t *Transport) expel() {
+func (t *Transport) closeInbound() {
 	t.mu.Lock()
 	callers := slices.Collect(maps.Values(t.inbound))
 	t.mu.Unlock()

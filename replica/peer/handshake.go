@@ -272,8 +272,8 @@ func newNonce() string {
 	return string(b)
 }
 
-// introduce runs the dialling side of the handshake. It returns the identity of the other side.
-func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReader, challenge, error) {
+// dialHandshake runs the dialling side of the handshake. It returns the identity of the other side.
+func (t *Transport) dialHandshake(conn net.Conn, to raft.NodeID, l lane) (frameReader, challenge, error) {
 	// Big enough for what comes back on every lane: verdicts and offsets.
 	f := newFrameReader(conn, helloBufferBytes)
 	self := t.config.Self
@@ -296,7 +296,7 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 		return f, c, err
 	}
 	verdict := readVerdict(f, proofs...)
-	if refusalIn(verdict).final() && !t.believes(to, c.incarnation) {
+	if refusalIn(verdict).final() && !t.trustsRefusal(to, c.incarnation) {
 		// Two clusters that began with the same list have the same id.
 		return f, c, &refusal{refusedWrongCluster, "the node belongs to another cluster with the same id", true}
 	}
@@ -313,17 +313,17 @@ func (t *Transport) introduce(conn net.Conn, to raft.NodeID, l lane) (frameReade
 	return f, c, cmp.Or(verdict, conn.SetDeadline(time.Time{}))
 }
 
-// believes reports whether a final refusal of a node counts.
-func (t *Transport) believes(id raft.NodeID, incarnation uint64) bool {
+// trustsRefusal reports whether a final refusal of a node counts.
+func (t *Transport) trustsRefusal(id raft.NodeID, incarnation uint64) bool {
 	h := &t.config.Handler
-	return !errors.Is(h.Verify(id, incarnation), ErrIncarnation) && (h.Believes == nil || h.Believes(id))
+	return !errors.Is(h.Verify(id, incarnation), ErrIncarnation) && (h.TrustsRefusal == nil || h.TrustsRefusal(id))
 }
 
 // PlainRefusal is the answer of a TLS port to a node that sends plain text.
 const PlainRefusal = "-REFUSED " + refusedTLS + " - this node talks to others over TLS only, see tls-replication\r\n"
 
-// secureFirst makes the TLS handshake, if the port uses TLS.
-func secureFirst(conn net.Conn) error {
+// handshakeTLS makes the TLS handshake, if the port uses TLS.
+func handshakeTLS(conn net.Conn) error {
 	tls, ok := conn.(*tlsconf.Conn)
 	if !ok {
 		return nil
@@ -335,13 +335,13 @@ func secureFirst(conn net.Conn) error {
 	return &refusal{word: refusedTLS, text: err.Error()}
 }
 
-// welcome runs the accepting side of the handshake.
-func (t *Transport) welcome(conn net.Conn) (h hello, err error) {
+// acceptHandshake runs the accepting side of the handshake.
+func (t *Transport) acceptHandshake(conn net.Conn) (h hello, err error) {
 	f := newFrameReader(conn, helloBufferBytes)
 	if err := conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout)); err != nil {
 		return h, err
 	}
-	if err := secureFirst(conn); err != nil {
+	if err := handshakeTLS(conn); err != nil {
 		return h, err
 	}
 	h, err = readHello(f)
@@ -410,8 +410,8 @@ func (t *Transport) checkCaller(h hello) *refusal {
 	return &refusal{refusedUnknown, err.Error(), true}
 }
 
-// complain tells another kind of client which port this is, if it uses RESP. Errors do not matter.
-func complain(conn net.Conn, err error) {
+// replyProtocolError tells another kind of client which port this is, if it uses RESP. Errors do not matter.
+func replyProtocolError(conn net.Conn, err error) {
 	if errors.Is(err, errProtocol) {
 		conn.Write(resp.AppendError(nil, "ERR Protocol error: "+strings.TrimPrefix(err.Error(), errProtocol.Error()+": ")))
 	}

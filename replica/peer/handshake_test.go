@@ -39,7 +39,7 @@ func TestRefusals(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			n1, n2 := start(t, "n1", "", tt.caller), start(t, "n2", "", nil)
 			n2.setVerify("n1", tt.verify)
-			_, _, err := n1.introduce(rawDial(t, n2.addr), tt.to, laneCtl)
+			_, _, err := n1.dialHandshake(rawDial(t, n2.addr), tt.to, laneCtl)
 			var r *refusal
 			if tt.word == "" {
 				if err != nil {
@@ -92,7 +92,7 @@ func TestCommonSecrets(t *testing.T) {
 	} {
 		for _, pair := range [][2]string{{tt.one, tt.other}, {tt.other, tt.one}} {
 			caller, called := start(t, "n1", "", with(pair[0])), start(t, "n2", "", with(pair[1]))
-			if _, _, err := caller.introduce(rawDial(t, called.addr), "n2", laneCtl); (err == nil) != tt.welcome {
+			if _, _, err := caller.dialHandshake(rawDial(t, called.addr), "n2", laneCtl); (err == nil) != tt.welcome {
 				t.Errorf("%q calls %q: %v", pair[0], pair[1], err)
 			}
 		}
@@ -102,7 +102,7 @@ func TestCommonSecrets(t *testing.T) {
 func TestTheDiallingSideChecksTheOther(t *testing.T) {
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.setVerify("n2", ErrIncarnation)
-	if _, _, err := n1.introduce(rawDial(t, n2.addr), "n2", laneCtl); !errors.Is(err, ErrIncarnation) {
+	if _, _, err := n1.dialHandshake(rawDial(t, n2.addr), "n2", laneCtl); !errors.Is(err, ErrIncarnation) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -231,7 +231,7 @@ func TestAnImpostor(t *testing.T) {
 				}
 				done <- err
 			}()
-			_, _, err := n1.introduce(rawDial(t, l.Addr().String()), "n2", laneCtl)
+			_, _, err := n1.dialHandshake(rawDial(t, l.Addr().String()), "n2", laneCtl)
 			if e := receive(t, done); e != nil {
 				t.Fatal(e)
 			}

@@ -40,7 +40,7 @@ func TestPasswordReplacesAMissingSecret(t *testing.T) {
 		n1, n2 := start(t, "n1", "", tt.one), start(t, "n2", "", tt.other)
 		for range 2 { // a refusal must not make a node accept less
 			for from, to := range map[*node]*node{n1: n2, n2: n1} {
-				if _, _, err := from.introduce(rawDial(t, to.addr), to.id(), laneCtl); (err == nil) != tt.connect {
+				if _, _, err := from.dialHandshake(rawDial(t, to.addr), to.id(), laneCtl); (err == nil) != tt.connect {
 					t.Errorf("case %d: %s calls: %v, want success: %t", i, from.id(), err, tt.connect)
 				}
 			}
@@ -64,7 +64,7 @@ func TestNodeOlderThanTheFirstReleaseIsRefused(t *testing.T) {
 		readHello(newFrameReader(theirs, helloBufferBytes))
 		theirs.Write(challenge{"n1", 1, "0.1.0", newNonce()}.append(nil))
 	}()
-	if _, _, err := n2.introduce(ours, "n1", laneCtl); refusalIn(err).word != refusedProtocol {
+	if _, _, err := n2.dialHandshake(ours, "n1", laneCtl); refusalIn(err).word != refusedProtocol {
 		t.Errorf("when it is called: %v", err)
 	}
 }
@@ -74,7 +74,7 @@ func TestRefusalByAnotherIncarnationIsNotFinal(t *testing.T) {
 	n1.setVerify("n2", ErrIncarnation)
 	for _, verdict := range []error{ErrIncarnation, ErrRemoved} {
 		n2.setVerify("n1", verdict)
-		if _, _, err := n1.introduce(rawDial(t, n2.addr), "n2", laneCtl); provenRefusal(err) != refusedWrongCluster {
+		if _, _, err := n1.dialHandshake(rawDial(t, n2.addr), "n2", laneCtl); provenRefusal(err) != refusedWrongCluster {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -100,7 +100,7 @@ func TestWipedNodeHasTimeToCallBack(t *testing.T) {
 	defer conn.Close()
 	before := calls.Load()
 	await.Until(t, "n1 calls again", func() bool { return calls.Load() >= before+6 })
-	if _, err := n1.welcome(conn); provenRefusal(err) != refusedIncarnation {
+	if _, err := n1.acceptHandshake(conn); provenRefusal(err) != refusedIncarnation {
 		t.Fatalf("n2 has not waited for the refusal: %v", err)
 	}
 	if got := receive(t, wiped.refused); !strings.HasPrefix(got, "n1 incarnation: ") {
@@ -125,7 +125,7 @@ func TestSecondProcessOfAMemberIsRefused(t *testing.T) {
 		t.Errorf("the format has changed: %q", got)
 	}
 	n1.dials(t, n2)
-	if _, _, err := clone.introduce(rawDial(t, n1.addr), "n1", laneCtl); provenRefusal(err) != refusedDuplicate {
+	if _, _, err := clone.dialHandshake(rawDial(t, n1.addr), "n1", laneCtl); provenRefusal(err) != refusedDuplicate {
 		t.Fatalf("got %v", err)
 	}
 	if m := receive(t, clone.messages); m.From != "n1" || m.Versions != want {

@@ -54,6 +54,6 @@ const (
 	MsgChangeReply  ReplicaMessageType = 17
 	MsgHashes       ReplicaMessageType = 18 // hashes of the state; any member sends them to any other
 	MsgVersions     ReplicaMessageType = 20 // only Message.Versions; Reject: the sender's directory is a copy
-	MsgQuestion     ReplicaMessageType = 21 // of Transport.Ask; Data has the topic and the body
-	MsgAnswer       ReplicaMessageType = 22 // ID is that of the question; Reject: there is no answer
+	MsgRPCRequest   ReplicaMessageType = 21 // of Transport.Call; Data has the method and the body
+	MsgRPCResponse  ReplicaMessageType = 22 // ID is that of the RPC; Reject: there is no answer
 )

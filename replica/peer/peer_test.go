@@ -172,7 +172,7 @@ func rawLink(t *testing.T, n *node, id raft.NodeID, l lane) net.Conn {
 	conn := rawDial(t, n.addr)
 	caller := &Transport{config: n.config}
 	caller.config.Self.NodeID, caller.config.Self.Incarnation = id, incarnationOf(id)
-	if _, _, err := caller.introduce(conn, n.id(), l); err != nil {
+	if _, _, err := caller.dialHandshake(conn, n.id(), l); err != nil {
 		t.Fatal(err)
 	}
 	conn.SetDeadline(time.Now().Add(patience))

@@ -69,6 +69,6 @@ func probe(c Config, to raft.NodeID, addr string) (challenge, error) {
 		return challenge{}, err
 	}
 	defer conn.Close()
-	_, answer, err := t.introduce(conn, to, laneCtl)
+	_, answer, err := t.dialHandshake(conn, to, laneCtl)
 	return answer, err
 }

@@ -69,25 +69,25 @@ func (t *Transport) accept() {
 			continue
 		}
 		pause = backoff{}
-		place := handshakes.Enter(maxHandshakes, func() { tlsconf.Socket(conn).Close() })
-		if !t.spawn(func() { t.meet(conn, place.Leave) }) {
+		slot := handshakes.Enter(maxHandshakes, func() { tlsconf.Socket(conn).Close() })
+		if !t.spawn(func() { t.serveInbound(conn, slot.Leave) }) {
 			conn.Close()
 		}
 	}
 }
 
-// meet handles one inbound connection. It calls proven when the handshake has ended.
-func (t *Transport) meet(conn net.Conn, proven func()) {
+// serveInbound handles one inbound connection. It calls proven when the handshake has ended.
+func (t *Transport) serveInbound(conn net.Conn, proven func()) {
 	k := newLink(t.ctx, conn)
 	defer k.close()
 	if tcp, ok := tlsconf.Socket(conn).(*net.TCPConn); ok {
 		tcp.SetKeepAliveConfig(keepAlive())
 	}
 	setUserTimeout(conn, t.config.WriteTimeout)
-	h, err := t.welcome(conn)
+	h, err := t.acceptHandshake(conn)
 	proven()
 	if err != nil {
-		complain(conn, err)
+		replyProtocolError(conn, err)
 		t.logRefusal(h, conn, err)
 		return
 	}
@@ -167,10 +167,10 @@ func (t *Transport) receive(in *inbound) error {
 		}
 		m.From, m.To, m.Incarnation = in.from, t.config.Self.NodeID, in.incarnation
 		switch m.Replica.Type {
-		case MsgQuestion:
-			t.answer(in.from, m.Replica)
-		case MsgAnswer:
-			t.answered(in.from, m.Replica)
+		case MsgRPCRequest:
+			t.serveCall(in.from, m.Replica)
+		case MsgRPCResponse:
+			t.finishCall(in.from, m.Replica)
 		default:
 			t.config.Handler.Message(m)
 		}

@@ -9,20 +9,20 @@ import (
 	"testing"
 )
 
-// echoes answers the topic "echo". The topic "wait" gets its answer when the node stops.
+// echoes answers the method "echo". The method "wait" gets its answer when the node stops.
 func echoes(waits chan<- struct{}) func(*Config) {
 	return func(c *Config) {
-		c.Handler.Answer = func(ctx context.Context, topic string, body []byte) ([]byte, bool) {
-			if topic == "wait" {
+		c.Handler.ServeRPC = func(ctx context.Context, method string, body []byte) ([]byte, bool) {
+			if method == "wait" {
 				waits <- struct{}{}
 				<-ctx.Done()
 			}
-			return body, topic == "echo"
+			return body, method == "echo"
 		}
 	}
 }
 
-func TestEachQuestionGetsItsAnswer(t *testing.T) {
+func TestEachRPCGetsItsResponse(t *testing.T) {
 	waits := make(chan struct{}, 1)
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", echoes(waits))
 	n1.dials(t, n2)
@@ -31,7 +31,7 @@ func TestEachQuestionGetsItsAnswer(t *testing.T) {
 	defer cancel()
 	var slow, quick sync.WaitGroup
 	slow.Go(func() {
-		if _, err := n1.Ask(ctx, "n2", "wait", nil); !errors.Is(err, context.Canceled) {
+		if _, err := n1.Call(ctx, "n2", "wait", nil); !errors.Is(err, context.Canceled) {
 			t.Errorf("a question without an answer: %v", err)
 		}
 	})
@@ -39,19 +39,19 @@ func TestEachQuestionGetsItsAnswer(t *testing.T) {
 	for i := range 20 {
 		quick.Go(func() {
 			body := bytes.Repeat(fmt.Append(nil, i), i*maxSmallBytes/10)
-			if got, err := n1.Ask(ctx, "n2", "echo", body); err != nil || !bytes.Equal(got, body) {
+			if got, err := n1.Call(ctx, "n2", "echo", body); err != nil || !bytes.Equal(got, body) {
 				t.Errorf("question %d: %.20q, %v", i, got, err)
 			}
 		})
 	}
 	quick.Wait()
-	if _, err := n1.Ask(ctx, "n2", "something new", nil); err != ErrNoAnswer {
+	if _, err := n1.Call(ctx, "n2", "something new", nil); err != ErrRPCRefused {
 		t.Errorf("an unknown topic: %v", err)
 	}
-	if _, err := n2.Ask(ctx, "n1", "echo", nil); err != ErrNoAnswer {
+	if _, err := n2.Call(ctx, "n1", "echo", nil); err != ErrRPCRefused {
 		t.Errorf("a node without a handler: %v", err)
 	}
-	if _, err := n1.Ask(ctx, "n3", "echo", nil); err != ErrNotConnected {
+	if _, err := n1.Call(ctx, "n3", "echo", nil); err != ErrNotConnected {
 		t.Errorf("an unknown node: %v", err)
 	}
 	cancel()
@@ -62,8 +62,8 @@ func TestEachQuestionGetsItsAnswer(t *testing.T) {
 
 func TestOnlyTheAskedNodeAnswers(t *testing.T) {
 	n1, answer := start(t, "n1", "", nil), make(chan ReplicaMessage, 1)
-	n1.asked[question{"n2", 7}] = answer
-	n1.answered("n3", ReplicaMessage{ID: 7})
-	n1.answered("n2", ReplicaMessage{ID: 8})
+	n1.calls[callKey{"n2", 7}] = answer
+	n1.finishCall("n3", ReplicaMessage{ID: 7})
+	n1.finishCall("n2", ReplicaMessage{ID: 8})
 	expectNone(t, "a wrong answer", answer)
 }

@@ -20,8 +20,8 @@ const (
 	maxOfferBytes = 1 << 20
 )
 
-// receipt is a snapshot that is being received. A node receives one at a time.
-type receipt struct {
+// incomingSnapshot is a snapshot that is being received. A node receives one at a time.
+type incomingSnapshot struct {
 	from     raft.NodeID
 	term     uint64
 	link     *link
@@ -65,7 +65,7 @@ func (t *Transport) receiveSnapshot(in *inbound) error {
 	if err != nil {
 		return err
 	}
-	r := &receipt{in.from, o.message.Term, in.link, make(chan struct{})}
+	r := &incomingSnapshot{in.from, o.message.Term, in.link, make(chan struct{})}
 	if err := t.takeTurn(r); err != nil {
 		return t.reject(in, err)
 	}
@@ -85,7 +85,7 @@ func (t *Transport) receiveSnapshot(in *inbound) error {
 
 // takeTurn makes r the only receipt. It ends an earlier one, which is a broken connection of the
 // same sender, or comes from a leader of an earlier term.
-func (t *Transport) takeTurn(r *receipt) error {
+func (t *Transport) takeTurn(r *incomingSnapshot) error {
 	for {
 		t.mu.Lock()
 		current := t.receipt
@@ -142,7 +142,7 @@ func (t *Transport) store(in *inbound, o offer) (err error) {
 
 // notStored distinguishes a failing disk from a full disk and from a damaged file.
 func (t *Transport) notStored(in *inbound, err error) error {
-	if _, ofSystem := errors.AsType[syscall.Errno](err); ofSystem && !wal.IsPassing(err) {
+	if _, ofSystem := errors.AsType[syscall.Errno](err); ofSystem && !wal.IsTransient(err) {
 		t.config.Handler.DiskFailed(fmt.Errorf("peer: snapshot from %s: %w", in.from, err))
 	}
 	return t.reject(in, err)

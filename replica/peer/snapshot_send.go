@@ -115,7 +115,7 @@ func (s *snapshotSend) run(ctx context.Context) error {
 // check reads the node's own file, because it could not be read, or because a receiver has refused
 // the complete file. With a damaged file this node could not start again.
 func (s *snapshotSend) check() {
-	if err := s.file.Check(); err != nil && !wal.IsPassing(err) {
+	if err := s.file.Check(); err != nil && !wal.IsTransient(err) {
 		s.peer.t.config.Handler.DiskFailed(fmt.Errorf("peer: snapshot for %s: %w", s.peer.id, err))
 	}
 }

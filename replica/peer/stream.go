@@ -214,7 +214,7 @@ func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challeng
 		patience = c.SnapshotTimeout // a receiver may be busy with an fsync for this long
 	}
 	setUserTimeout(conn, patience)
-	f, answer, err := p.t.introduce(conn, p.id, l)
+	f, answer, err := p.t.dialHandshake(conn, p.id, l)
 	if errors.Is(err, ErrIncarnation) && p.t.spawn(func() { awaitCallBack(k, f) }) {
 		return nil, answer, err
 	}

@@ -89,7 +89,7 @@ func TestLanes(t *testing.T) {
 			}
 		}
 		got := laneOf(&Message{Replica: ReplicaMessage{Type: typ, Data: [][]byte{[]byte("data")}}})
-		if (got == laneCtl) != (typ == MsgQuestion || typ == MsgAnswer) {
+		if (got == laneCtl) != (typ == MsgRPCRequest || typ == MsgRPCResponse) {
 			t.Errorf("type %d of package replica with a short entry goes to %s", typ, got)
 		}
 	}

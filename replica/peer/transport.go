@@ -35,9 +35,9 @@ type Handler struct {
 	// Message receives a message, which then belongs to the node. The connection has proven From,
 	// To and Incarnation.
 	Message func(m Message)
-	// Answer answers the Ask of another node. Each call has its own goroutine and may wait until ctx
-	// ends. ok is false for an unknown topic. Optional.
-	Answer func(ctx context.Context, topic string, body []byte) (answer []byte, ok bool)
+	// ServeRPC answers the Ask of another node. Each call has its own goroutine and may wait until ctx
+	// ends. ok is false for an unknown method. Optional.
+	ServeRPC func(ctx context.Context, method string, body []byte) (answer []byte, ok bool)
 	// LinkDown reports that the peer broke its control connection to this node. Probably its
 	// process has ended.
 	LinkDown func(id raft.NodeID)
@@ -45,9 +45,9 @@ type Handler struct {
 	// which may be wrapped. It is called when a connection opens in either direction, and for open
 	// inbound connections after each SetMembers.
 	Verify func(id raft.NodeID, incarnation uint64) error
-	// Believes reports whether a final refusal of a node counts. If not, the node belongs to another
+	// TrustsRefusal reports whether a final refusal of a node counts. If not, the node belongs to another
 	// cluster. Optional.
-	Believes func(id raft.NodeID) bool
+	TrustsRefusal func(id raft.NodeID) bool
 	// Refused reports that a peer has refused this node for good: the node was removed, or has
 	// another disk. The reason begins with the word of the refusal.
 	Refused func(by raft.NodeID, reason string)
@@ -55,7 +55,7 @@ type Handler struct {
 	// address. Either that node or this one has the wrong address.
 	OtherCluster func(id raft.NodeID, reason string)
 	// DiskFailed reports a disk error while a snapshot was received, or damage in the snapshot that
-	// is sent. A full disk is not such an error (wal.IsPassing). The node must stop.
+	// is sent. A full disk is not such an error (wal.IsTransient). The node must stop.
 	DiskFailed func(err error)
 	// SnapshotReceived reports how long it took to receive a snapshot. After an error the received
 	// part is kept and not sent again.
@@ -107,7 +107,7 @@ func (c Config) withDefaults() Config {
 }
 
 // Transport has the connections to and from all other members. All methods are safe for concurrent
-// use. None of them blocks, except Ask and Close.
+// use. None of them blocks, except Call and Close.
 type Transport struct {
 	config Config
 	ctx    context.Context // ends with Close and then closes all connections
@@ -117,8 +117,8 @@ type Transport struct {
 	// membership counts the calls of SetMembers. When it has changed, a connection calls Verify
 	// again before it delivers the next message.
 	membership atomic.Uint64
-	questionID atomic.Uint64 // begins at random, so that answers to an earlier process fit no question
-	answering  atomic.Int64
+	callID     atomic.Uint64 // begins at random, so that answers to an earlier process fit no RPC
+	serving    atomic.Int64
 
 	mu       sync.Mutex
 	closed   bool
@@ -126,9 +126,9 @@ type Transport struct {
 	sent     []*stream                // streams with messages for Flush
 	traffic  map[raft.NodeID]*traffic // stays when a peer's address changes
 	inbound  map[inboundKey]*inbound
-	receipt  *receipt // the snapshot that is being received
+	receipt  *incomingSnapshot // the snapshot that is being received
 	refusals map[refusalKey]time.Time
-	asked    map[question]chan ReplicaMessage
+	calls    map[callKey]chan ReplicaMessage
 	versions map[raft.NodeID]Message // the newest MsgVersions for each node
 	// elsewhere has other addresses of peers. At first these come from Config, later from the
 	// peers' own handshakes.
@@ -183,11 +183,11 @@ func New(c Config) *Transport {
 		traffic:   map[raft.NodeID]*traffic{},
 		inbound:   map[inboundKey]*inbound{},
 		refusals:  map[refusalKey]time.Time{},
-		asked:     map[question]chan ReplicaMessage{},
+		calls:     map[callKey]chan ReplicaMessage{},
 		versions:  map[raft.NodeID]Message{},
 		elsewhere: map[raft.NodeID]string{},
 	}
-	t.questionID.Store(rand.Uint64())
+	t.callID.Store(rand.Uint64())
 	maps.Copy(t.elsewhere, c.Elsewhere)
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
@@ -225,7 +225,7 @@ func (t *Transport) spawnLocked(f func()) bool {
 // in it are no longer dialled, unless they hold a connection to this node, and their queues are
 // dropped. Connections of nodes that may no longer take part are closed.
 func (t *Transport) SetMembers(members []raft.Member) {
-	t.expel()
+	t.closeInbound()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
@@ -330,7 +330,7 @@ func (t *Transport) Flush() {
 // laneOf returns the lane of a message. Large messages never use the control lane. Appends never
 // use it either, also if they are empty, because they must not overtake an earlier append.
 func laneOf(m *Message) lane {
-	if t := m.Replica.Type; (t == MsgQuestion || t == MsgAnswer) && messageSize(m) <= maxSmallBytes {
+	if t := m.Replica.Type; (t == MsgRPCRequest || t == MsgRPCResponse) && messageSize(m) <= maxSmallBytes {
 		return laneCtl
 	}
 	if m.Type == raft.MsgAppend || m.entryCount() > 0 {

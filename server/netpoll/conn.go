@@ -6,17 +6,17 @@ import (
 	"time"
 )
 
-// Carrier reads and writes the bytes of one connection. One goroutine, the owner, reads. Only one
+// Conn reads and writes the bytes of one connection. One goroutine, the owner, reads. Only one
 // goroutine writes at a time.
-// Any goroutine may call Ends, Wake, SetWriteDeadline and Close.
-type Carrier interface {
-	Ends() Ends
+// Any goroutine may call Addrs, Wake, SetWriteDeadline and Close.
+type Conn interface {
+	Addrs() Addrs
 
 	// Read waits for bytes until a time; the zero time means without end. Then it returns
 	// os.ErrDeadlineExceeded. It can be called again after this error and after ErrWoken.
 	Read(p []byte, until time.Time) (int, error)
 	// Rest asks whether the owner may return instead of waiting in Read, and so free its stack. If so, the
-	// carrier calls the owner again when a Read with this deadline would end. Then Rest returns false,
+	// Conn calls the owner again when a Read with this deadline would end. Then Rest returns false,
 	// and the next Read keeps the deadline.
 	Rest(until time.Time) bool
 	// Detach says that the owner will now wait for something else, or work for long. If it shares a
@@ -41,11 +41,11 @@ type Carrier interface {
 	Close()
 }
 
-// Ends describes both ends of a connection.
-type Ends struct {
+// Addrs describes both ends of a connection.
+type Addrs struct {
 	Remote, Local net.Addr
 	Descriptor    int // of the socket; -1 = none
 }
 
 // ErrWoken means that the owner must check again what it waits for. Perhaps nothing has changed.
-var ErrWoken = errors.New("carrier: woken")
+var ErrWoken = errors.New("netpoll: woken")

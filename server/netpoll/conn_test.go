@@ -14,10 +14,10 @@ import (
 	"redoubt/internal/await"
 )
 
-// eachCarrier runs owner as the owner of a connection, with each kind of carrier. It may be a coroutine,
+// eachKindOfConn runs owner as the owner of a connection, with each kind of Conn. It may be a coroutine,
 // so it must not call t.Fatal.
-func eachCarrier(t *testing.T, owner func(t *testing.T, c Carrier, client *net.TCPConn)) {
-	run := func(t *testing.T, c Carrier, client *net.TCPConn, start func(func())) {
+func eachKindOfConn(t *testing.T, owner func(t *testing.T, c Conn, client *net.TCPConn)) {
+	run := func(t *testing.T, c Conn, client *net.TCPConn, start func(func())) {
 		ended := make(chan struct{})
 		defer c.Close()
 		start(func() {
@@ -28,7 +28,7 @@ func eachCarrier(t *testing.T, owner func(t *testing.T, c Carrier, client *net.T
 	}
 	t.Run("goroutine", func(t *testing.T) {
 		accepted, client := connect(t)
-		run(t, NewSocket(accepted), client, func(owner func()) { go owner() })
+		run(t, NewBlockingConn(accepted), client, func(owner func()) { go owner() })
 	})
 	t.Run("event loop", func(t *testing.T) {
 		s, client := adopt(t, newLoop(t, func() {}, never))
@@ -36,13 +36,13 @@ func eachCarrier(t *testing.T, owner func(t *testing.T, c Carrier, client *net.T
 	})
 }
 
-// reader reads from a carrier without a deadline.
-type reader struct{ Carrier }
+// reader reads from a Conn without a deadline.
+type reader struct{ Conn }
 
-func (r reader) Read(p []byte) (int, error) { return r.Carrier.Read(p, time.Time{}) }
+func (r reader) Read(p []byte) (int, error) { return r.Conn.Read(p, time.Time{}) }
 
 func TestReadContinuesAfterWakeAndDeadline(t *testing.T) {
-	eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 		for _, until := range []time.Time{{}, time.Now().Add(time.Hour), {}} {
 			p := make([]byte, 8)
 			c.Wake()
@@ -62,7 +62,7 @@ func TestReadContinuesAfterWakeAndDeadline(t *testing.T) {
 
 // A client that sends without end cannot delay a deadline, and loses no byte because of it.
 func TestDeadlineComesBeforeInput(t *testing.T) {
-	eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 		send(t, client, "ab")
 		p := make([]byte, 1)
 		_, first := c.Read(p, time.Time{})
@@ -77,7 +77,7 @@ func TestDeadlineComesBeforeInput(t *testing.T) {
 
 // Another goroutine changes a number and calls Wake, just when the owner begins to read.
 func TestNoWakeIsLost(t *testing.T) {
-	eachCarrier(t, func(t *testing.T, c Carrier, _ *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, _ *net.TCPConn) {
 		const rounds = 20_000
 		var changed atomic.Int64
 		next := make(chan struct{}, 1)
@@ -106,7 +106,7 @@ func TestNoWakeIsLost(t *testing.T) {
 func TestAllInputArrivesAndThenItsEnd(t *testing.T) {
 	for _, size := range []int{0, 1, 511, 512, 513, 100_000, 5 << 20} {
 		want := randomBytes(size)
-		eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+		eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 			sendAll := func() {
 				send(t, client, string(want))
 				_ = client.CloseWrite()
@@ -130,7 +130,7 @@ func randomBytes(n int) []byte {
 }
 
 // fill writes until the socket accepts no more, and returns the number of bytes.
-func fill(c Carrier) (taken int) {
+func fill(c Conn) (taken int) {
 	chunk := make([]byte, 1<<20)
 	for n := len(chunk); n == len(chunk); taken += n {
 		n = c.TryWrite(chunk, false)
@@ -139,7 +139,7 @@ func fill(c Carrier) (taken int) {
 }
 
 func TestTryWriteDoesNotWait(t *testing.T) {
-	eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 		taken := fill(c)
 		c.Close()
 		if got, err := io.Copy(io.Discard, client); err != nil || got != int64(taken) {
@@ -150,7 +150,7 @@ func TestTryWriteDoesNotWait(t *testing.T) {
 
 func TestWriteWaitsForTheClient(t *testing.T) {
 	want := randomBytes(16 << 20)
-	eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 		c.Detach()
 		go func() {
 			defer c.Close()
@@ -166,11 +166,11 @@ func TestWriteWaitsForTheClient(t *testing.T) {
 
 func TestOthersEndAWriteThatWaits(t *testing.T) {
 	long := make([]byte, 64<<20)
-	for want, end := range map[error]func(Carrier){
-		net.ErrClosed:          Carrier.Close,
-		os.ErrDeadlineExceeded: func(c Carrier) { _ = c.SetWriteDeadline(time.Now().Add(time.Millisecond)) },
+	for want, end := range map[error]func(Conn){
+		net.ErrClosed:          Conn.Close,
+		os.ErrDeadlineExceeded: func(c Conn) { _ = c.SetWriteDeadline(time.Now().Add(time.Millisecond)) },
 	} {
-		eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+		eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 			c.Detach()
 			go func() {
 				_, _ = client.Read(make([]byte, 1)) // the write has begun
@@ -184,7 +184,7 @@ func TestOthersEndAWriteThatWaits(t *testing.T) {
 }
 
 func TestCloseEndsARead(t *testing.T) {
-	eachCarrier(t, func(t *testing.T, c Carrier, _ *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, _ *net.TCPConn) {
 		go c.Close()
 		if _, err := c.Read(make([]byte, 1), time.Time{}); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("got %v", err)
@@ -194,7 +194,7 @@ func TestCloseEndsARead(t *testing.T) {
 }
 
 func TestDiscardReportsTheEndOfTheInput(t *testing.T) {
-	eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 		send(t, client, "dropped")
 		if !c.Discard(time.Millisecond) {
 			t.Error("the input has not ended yet")
@@ -208,7 +208,7 @@ func TestDiscardReportsTheEndOfTheInput(t *testing.T) {
 
 // Without this, the kernel would reset the connection, and the client would lose its last replies.
 func TestLingerReadsOnAfterAnEarlierWake(t *testing.T) {
-	eachCarrier(t, func(t *testing.T, c Carrier, client *net.TCPConn) {
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
 		send(t, client, "unread")
 		_ = client.CloseWrite()
 		c.Wake()

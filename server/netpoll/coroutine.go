@@ -8,7 +8,7 @@ import (
 // coroutine runs the owner of a connection, and gives it a stack while it waits in the middle of a
 // command. A connection that rests has none. So a few coroutines serve many connections.
 type coroutine struct {
-	socket *Polled
+	socket *PolledConn
 	resume func() (awaited events, _ bool) // no events: the owner has returned
 	yield  func(awaited events) bool
 	stop   func()
@@ -18,7 +18,7 @@ type coroutine struct {
 const maxIdleCoroutines = 64
 
 // takeCoroutine returns a coroutine that will call the owner of s. The caller holds l.mu.
-func (l *Loop) takeCoroutine(s *Polled) *coroutine {
+func (l *Loop) takeCoroutine(s *PolledConn) *coroutine {
 	if last := len(l.spare) - 1; last >= 0 {
 		c := l.spare[last]
 		l.spare, c.socket = slices.Delete(l.spare, last, last+1), s

@@ -1,12 +1,12 @@
 // Package netpoll moves the bytes of a client's connection, and waits for them. It knows nothing
 // about commands.
 //
-// The code of a connection in package server is its owner. It calls a [Carrier] whenever it must wait.
-// There are three carriers:
+// The code of a connection in package server is its owner. It calls a [Conn] whenever it must wait.
+// There are three kinds:
 //
-//   - [Polled] lets a [Loop] continue with other connections. It serves plain connections on Linux.
-//   - [Socket] blocks the goroutine of the connection. It serves TLS, and other systems.
-//   - The carrier of the simulator lets other simulated events run.
+//   - [PolledConn] lets a [Loop] continue with other connections. It serves plain connections on Linux.
+//   - [BlockingConn] blocks the goroutine of the connection. It serves TLS, and other systems.
+//   - The Conn of the simulator lets other simulated events run.
 //
 // # The event loop
 //

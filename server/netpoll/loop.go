@@ -20,9 +20,9 @@ type Loop struct {
 	stall  time.Duration
 
 	mu      sync.Mutex
-	sockets map[int]*Polled      // by descriptor
-	owners  map[*Polled]struct{} // the connections whose owners have started and not ended
-	ready   []*Polled            // ready[first:] may continue, oldest first
+	sockets map[int]*PolledConn      // by descriptor
+	owners  map[*PolledConn]struct{} // the connections whose owners have started and not ended
+	ready   []*PolledConn            // ready[first:] may continue, oldest first
 	first   int
 	hasWork bool // work must be called
 	asleep  bool // the runner waits in the kernel, and nobody has woken it yet
@@ -33,7 +33,7 @@ type Loop struct {
 	runner  uint64 // number of the goroutine that runs the loop
 	steps   uint64
 	inStep  bool
-	current *Polled // the connection of this step, or nil
+	current *PolledConn // the connection of this step, or nil
 
 	watchdog  *time.Timer
 	isWatched bool   // the timer runs
@@ -52,9 +52,9 @@ const StallTime = 5 * time.Millisecond
 func NewLoop(work func(), stall time.Duration) (*Loop, error) {
 	p, err := newPoller()
 	if err != nil {
-		return nil, fmt.Errorf("carrier: event loop: %w", err)
+		return nil, fmt.Errorf("netpoll: event loop: %w", err)
 	}
-	l := &Loop{poller: p, work: work, stall: stall, sockets: map[int]*Polled{}, owners: map[*Polled]struct{}{}}
+	l := &Loop{poller: p, work: work, stall: stall, sockets: map[int]*PolledConn{}, owners: map[*PolledConn]struct{}{}}
 	l.watchdog = time.AfterFunc(time.Hour, l.watch)
 	l.watchdog.Stop()
 	go l.run(l.runner)
@@ -62,20 +62,20 @@ func NewLoop(work func(), stall time.Duration) (*Loop, error) {
 }
 
 // Adopt moves a connection to the loop and closes tcp. After an error tcp is unchanged.
-func (l *Loop) Adopt(tcp *net.TCPConn) (*Polled, error) {
-	s := &Polled{loop: l, ends: Ends{Remote: tcp.RemoteAddr(), Local: tcp.LocalAddr()}}
+func (l *Loop) Adopt(tcp *net.TCPConn) (*PolledConn, error) {
+	s := &PolledConn{loop: l, ends: Addrs{Remote: tcp.RemoteAddr(), Local: tcp.LocalAddr()}}
 	// Go's own poller must forget the socket, or each request would wake a second thread. That needs a
 	// new descriptor.
 	var err error
 	if s.ends.Descriptor, err = s.socket.duplicate(tcp); err != nil {
-		return nil, fmt.Errorf("carrier: %w", err)
+		return nil, fmt.Errorf("netpoll: %w", err)
 	}
 	l.mu.Lock()
 	l.sockets[s.ends.Descriptor] = s
 	l.mu.Unlock()
 	if err := l.poller.add(s.ends.Descriptor); err != nil {
 		s.Close()
-		return nil, fmt.Errorf("carrier: %w", err)
+		return nil, fmt.Errorf("netpoll: %w", err)
 	}
 	_ = tcp.Close() // the socket stays open
 	return s, nil
@@ -215,7 +215,7 @@ func (l *Loop) doWork(runner uint64) bool {
 }
 
 // beginStep unlocks l.mu.
-func (l *Loop) beginStep(s *Polled) {
+func (l *Loop) beginStep(s *PolledConn) {
 	l.steps++
 	l.inStep, l.current = true, s
 	if !l.isWatched {

@@ -16,7 +16,7 @@ import (
 )
 
 // echo starts an owner that sends its input back, and rests in between.
-func echo(s *Polled) {
+func echo(s *PolledConn) {
 	p := make([]byte, 64)
 	s.Start(func() {
 		for !s.Rest(time.Time{}) {
@@ -48,7 +48,7 @@ func read(t *testing.T, client net.Conn, p []byte) bool {
 
 func TestOneCallOfWorkServesAllThatWait(t *testing.T) {
 	const connections = 20
-	var waiting []*Polled
+	var waiting []*PolledConn
 	first := make(chan int, connections)
 	l := newLoop(t, func() {
 		first <- len(waiting)
@@ -56,7 +56,7 @@ func TestOneCallOfWorkServesAllThatWait(t *testing.T) {
 			s.Resume()
 		}
 	}, never)
-	var all []*Polled
+	var all []*PolledConn
 	for range connections {
 		s, _ := adopt(t, l)
 		all = append(all, s)
@@ -78,11 +78,11 @@ func TestOneCallOfWorkServesAllThatWait(t *testing.T) {
 func TestOthersContinueWhileOneIsSlow(t *testing.T) {
 	for name, c := range map[string]struct {
 		stall time.Duration
-		owner func(s *Polled, slow func())
+		owner func(s *PolledConn, slow func())
 	}{
-		"it has detached": {never, func(s *Polled, slow func()) { s.Detach(); slow() }},
-		"it has not":      {StallTime, func(_ *Polled, slow func()) { slow() }},
-		"work is slow":    {StallTime, func(s *Polled, _ func()) { s.Nudge() }},
+		"it has detached": {never, func(s *PolledConn, slow func()) { s.Detach(); slow() }},
+		"it has not":      {StallTime, func(_ *PolledConn, slow func()) { slow() }},
+		"work is slow":    {StallTime, func(s *PolledConn, _ func()) { s.Nudge() }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			began, release := make(chan struct{}), make(chan struct{})
@@ -115,7 +115,7 @@ func TestWorkIsCalledWhileConnectionsDetach(t *testing.T) {
 	var detached atomic.Int64
 	result := make(chan int64, 1)
 	l := newLoop(t, func() { result <- detached.Load() }, never)
-	all := make([]*Polled, 20)
+	all := make([]*PolledConn, 20)
 	for i := range all {
 		all[i], _ = adopt(t, l)
 	}
@@ -166,7 +166,7 @@ func TestGreedyClientGetsItsShare(t *testing.T) {
 }
 
 // awaitInput returns when the kernel has bytes for s.
-func awaitInput(t *testing.T, s *Polled) {
+func awaitInput(t *testing.T, s *PolledConn) {
 	await.Until(t, "input", func() bool {
 		n, _, _ := syscall.Recvfrom(s.ends.Descriptor, make([]byte, 1), syscall.MSG_PEEK)
 		return n > 0
@@ -215,14 +215,14 @@ func TestIdleLoopEndsUnusedCoroutines(t *testing.T) {
 func TestWhatEndsARest(t *testing.T) {
 	for name, c := range map[string]struct {
 		deadline time.Duration
-		event    func(s *Polled, client net.Conn)
+		event    func(s *PolledConn, client net.Conn)
 		want     error
 	}{
-		"input":      {time.Hour, func(_ *Polled, client net.Conn) { send(t, client, "x") }, nil},
-		"disconnect": {time.Hour, func(_ *Polled, client net.Conn) { client.Close() }, io.EOF},
-		"Wake":       {time.Hour, func(s *Polled, _ net.Conn) { s.Wake() }, ErrWoken},
-		"Close":      {time.Hour, func(s *Polled, _ net.Conn) { s.Close() }, net.ErrClosed},
-		"deadline":   {time.Millisecond, func(*Polled, net.Conn) {}, os.ErrDeadlineExceeded},
+		"input":      {time.Hour, func(_ *PolledConn, client net.Conn) { send(t, client, "x") }, nil},
+		"disconnect": {time.Hour, func(_ *PolledConn, client net.Conn) { client.Close() }, io.EOF},
+		"Wake":       {time.Hour, func(s *PolledConn, _ net.Conn) { s.Wake() }, ErrWoken},
+		"Close":      {time.Hour, func(s *PolledConn, _ net.Conn) { s.Close() }, net.ErrClosed},
+		"deadline":   {time.Millisecond, func(*PolledConn, net.Conn) {}, os.ErrDeadlineExceeded},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, client := adopt(t, newLoop(t, func() {}, never))
@@ -262,7 +262,7 @@ func TestUrgentDataHidesNoInput(t *testing.T) {
 	}
 }
 
-func TestClosedCarrierNeverUsesItsDescriptor(t *testing.T) {
+func TestClosedConnNeverUsesItsDescriptor(t *testing.T) {
 	l := newLoop(t, func() {}, never)
 	old, _ := adopt(t, l)
 	other, client := adopt(t, l)

@@ -48,7 +48,7 @@ func newLoop(t *testing.T, work func(), stall time.Duration) *Loop {
 }
 
 // adopt adds a new connection to a loop. At the end of the test it closes it, and waits for its owner.
-func adopt(t *testing.T, l *Loop) (s *Polled, client *net.TCPConn) {
+func adopt(t *testing.T, l *Loop) (s *PolledConn, client *net.TCPConn) {
 	t.Helper()
 	accepted, client := connect(t)
 	s, err := l.Adopt(accepted)

@@ -2,11 +2,11 @@
 
 package netpoll
 
-// taker accepts no bytes on this system, so a goroutine writes everything.
-type taker struct{}
+// nonblockingWriter accepts no bytes on this system, so a goroutine writes everything.
+type nonblockingWriter struct{}
 
-func newTaker(any) taker { return taker{} }
+func newNonblockingWriter(any) nonblockingWriter { return nonblockingWriter{} }
 
-func (*taker) Take([]byte) int { return 0 }
+func (*nonblockingWriter) TryWrite([]byte) int { return 0 }
 
-func (*taker) descriptor() int { return -1 }
+func (*nonblockingWriter) descriptor() int { return -1 }

@@ -4,24 +4,24 @@ package netpoll
 
 import "syscall"
 
-// taker writes to a socket without waiting. Only one goroutine may use it at a time.
-type taker struct {
-	raw   syscall.RawConn // nil if the connection has no socket; then Take accepts nothing
+// nonblockingWriter writes to a socket without waiting. Only one goroutine may use it at a time.
+type nonblockingWriter struct {
+	raw   syscall.RawConn // nil if the connection has no socket; then TryWrite accepts nothing
 	write func(fd uintptr) (done bool)
 	bytes []byte
 	n     int
 }
 
-func newTaker(nc any) taker {
-	var t taker
+func newNonblockingWriter(nc any) nonblockingWriter {
+	var t nonblockingWriter
 	if socket, ok := nc.(syscall.Conn); ok {
 		t.raw, _ = socket.SyscallConn()
 	}
 	return t
 }
 
-// Take returns how many bytes the socket has accepted. The next normal write returns any error.
-func (t *taker) Take(b []byte) int {
+// TryWrite returns how many bytes the socket has accepted. The next normal write returns any error.
+func (t *nonblockingWriter) TryWrite(b []byte) int {
 	if t.raw == nil {
 		return 0
 	}
@@ -37,7 +37,7 @@ func (t *taker) Take(b []byte) int {
 	return max(t.n, 0)
 }
 
-func (t *taker) descriptor() int {
+func (t *nonblockingWriter) descriptor() int {
 	fd := -1
 	if t.raw != nil {
 		_ = t.raw.Control(func(n uintptr) { fd = int(n) })

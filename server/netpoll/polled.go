@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// Polled is the Carrier of a connection in a Loop. Its owner runs as a coroutine: where it would wait, it
+// PolledConn is the Conn of a connection in a Loop. Its owner runs as a coroutine: where it would wait, it
 // lets the loop continue with other connections.
-type Polled struct {
+type PolledConn struct {
 	loop   *Loop
-	ends   Ends
+	ends   Addrs
 	socket descriptor
 	owner  func()
 
@@ -50,7 +50,7 @@ const (
 
 // Start lets the loop call owner. If owner returns after Rest has returned true, the loop calls it
 // again later.
-func (s *Polled) Start(owner func()) {
+func (s *PolledConn) Start(owner func()) {
 	s.owner = owner
 	s.loop.mu.Lock()
 	s.loop.owners[s] = struct{}{}
@@ -59,7 +59,7 @@ func (s *Polled) Start(owner func()) {
 }
 
 // note records events, and makes the owner ready if it waits for one of them. The caller holds loop.mu.
-func (s *Polled) note(e events) {
+func (s *PolledConn) note(e events) {
 	s.events |= e
 	if s.events&s.awaited != 0 {
 		s.awaited = 0
@@ -73,14 +73,14 @@ func (s *Polled) note(e events) {
 	}
 }
 
-func (s *Polled) signal(e events) {
+func (s *PolledConn) signal(e events) {
 	s.loop.mu.Lock()
 	s.note(e)
 	s.loop.unlockAndWake()
 }
 
 // take clears the events in cleared, and returns all events from before.
-func (s *Polled) take(cleared events) events {
+func (s *PolledConn) take(cleared events) events {
 	s.loop.mu.Lock()
 	defer s.loop.mu.Unlock()
 	before := s.events
@@ -90,7 +90,7 @@ func (s *Polled) take(cleared events) events {
 
 // settle records what the owner waits for, after it has given control back. If that were done earlier,
 // two goroutines could resume the coroutine at the same time. The caller holds loop.mu.
-func (s *Polled) settle(awaited events) {
+func (s *PolledConn) settle(awaited events) {
 	switch awaited {
 	case 0:
 		s.loop.releaseCoroutine(s.coroutine)
@@ -108,14 +108,14 @@ func (s *Polled) settle(awaited events) {
 	s.note(0)
 }
 
-// Ends implements Carrier.
-func (s *Polled) Ends() Ends { return s.ends }
+// Addrs implements Conn.
+func (s *PolledConn) Addrs() Addrs { return s.ends }
 
-// Wake implements Carrier.
-func (s *Polled) Wake() { s.signal(woken) }
+// Wake implements Conn.
+func (s *PolledConn) Wake() { s.signal(woken) }
 
-// Rest implements Carrier.
-func (s *Polled) Rest(until time.Time) bool {
+// Rest implements Conn.
+func (s *PolledConn) Rest(until time.Time) bool {
 	if !s.hasRested {
 		s.rests = true
 		s.setTimer(until)
@@ -123,9 +123,9 @@ func (s *Polled) Rest(until time.Time) bool {
 	return s.rests
 }
 
-// Read implements Carrier. It reads once in each step, so that a client that sends without end gets no
+// Read implements Conn. It reads once in each step, so that a client that sends without end gets no
 // more of the loop than others.
-func (s *Polled) Read(p []byte, until time.Time) (int, error) {
+func (s *PolledConn) Read(p []byte, until time.Time) (int, error) {
 	if s.hasRested {
 		s.hasRested, until = false, s.until
 	}
@@ -162,11 +162,11 @@ func (s *Polled) Read(p []byte, until time.Time) (int, error) {
 }
 
 // errWouldBlock means that a socket has no input, or no room for output.
-var errWouldBlock = errors.New("carrier: the socket is not ready")
+var errWouldBlock = errors.New("netpoll: the socket is not ready")
 
 // setTimer makes timeIsUp happen at a time; zero = never. An earlier timer may still cause the event, so
 // Read checks the clock.
-func (s *Polled) setTimer(until time.Time) {
+func (s *PolledConn) setTimer(until time.Time) {
 	switch {
 	case until.Equal(s.until):
 	case until.IsZero():
@@ -179,8 +179,8 @@ func (s *Polled) setTimer(until time.Time) {
 	s.until = until
 }
 
-// Detach implements Carrier.
-func (s *Polled) Detach() {
+// Detach implements Conn.
+func (s *PolledConn) Detach() {
 	s.loop.mu.Lock()
 	defer s.loop.mu.Unlock()
 	if s.loop.current == s {
@@ -190,25 +190,25 @@ func (s *Polled) Detach() {
 
 // Await makes the loop call its work, and returns after Resume. It may also return earlier. Only the owner
 // may call it.
-func (s *Polled) Await() {
+func (s *PolledConn) Await() {
 	s.coroutine.yield(resumed)
 	s.take(resumed)
 }
 
 // Resume ends the current or the next Await. Any goroutine may call it. It does not block.
-func (s *Polled) Resume() { s.signal(resumed) }
+func (s *PolledConn) Resume() { s.signal(resumed) }
 
 // Nudge makes the connection's loop call its work soon.
-func (s *Polled) Nudge() { s.loop.Nudge() }
+func (s *PolledConn) Nudge() { s.loop.Nudge() }
 
-// TryWrite implements Carrier.
-func (s *Polled) TryWrite(b []byte, _ bool) int {
+// TryWrite implements Conn.
+func (s *PolledConn) TryWrite(b []byte, _ bool) int {
 	n, _ := s.socket.write(b)
 	return n
 }
 
-// Write implements Carrier. It blocks its goroutine.
-func (s *Polled) Write(b []byte) (written int, _ error) {
+// Write implements Conn. It blocks its goroutine.
+func (s *PolledConn) Write(b []byte) (written int, _ error) {
 	for {
 		s.loop.mu.Lock()
 		if s.writable == nil {
@@ -238,8 +238,8 @@ func (s *Polled) Write(b []byte) (written int, _ error) {
 	}
 }
 
-// SetWriteDeadline implements Carrier.
-func (s *Polled) SetWriteDeadline(until time.Time) error {
+// SetWriteDeadline implements Conn.
+func (s *PolledConn) SetWriteDeadline(until time.Time) error {
 	s.loop.mu.Lock()
 	defer s.loop.mu.Unlock()
 	s.writeUntil = until
@@ -247,12 +247,12 @@ func (s *Polled) SetWriteDeadline(until time.Time) error {
 	return nil
 }
 
-// Discard implements Carrier.
-func (s *Polled) Discard(d time.Duration) bool { return s.discard(d, math.MaxInt) }
+// Discard implements Conn.
+func (s *PolledConn) Discard(d time.Duration) bool { return s.discard(d, math.MaxInt) }
 
 // discard drops input for some time, but not more than about maxBytes. It returns false if the input has
 // ended.
-func (s *Polled) discard(d time.Duration, maxBytes int) bool {
+func (s *PolledConn) discard(d time.Duration, maxBytes int) bool {
 	s.hasRested = false
 	until, buffer := time.Now().Add(d), make([]byte, 512)
 	for maxBytes > 0 {
@@ -268,16 +268,16 @@ func (s *Polled) discard(d time.Duration, maxBytes int) bool {
 	return true
 }
 
-// Linger implements Carrier.
-func (s *Polled) Linger() {
+// Linger implements Conn.
+func (s *PolledConn) Linger() {
 	if s.socket.endOutput() == nil {
 		s.take(woken) // only a later Wake ends the wait
 		s.discard(lingerTimeout, maxLingerBytes)
 	}
 }
 
-// Close implements Carrier.
-func (s *Polled) Close() {
+// Close implements Conn.
+func (s *PolledConn) Close() {
 	l := s.loop
 	l.mu.Lock()
 	isOpen := s.events&closed == 0

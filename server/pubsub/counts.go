@@ -19,7 +19,7 @@ import (
 // subscribers it has for each name, and the commands only read memory. This file sends the reports, and
 // counts.go receives them. The log knows nothing about them.
 //
-// A report is a question with Topic:
+// A report is a call of RPCMethod:
 //
 //	series  uvarint  random; a new series replaces everything that the node has reported
 //	number  uvarint  of the report in its series, from 0
@@ -28,8 +28,8 @@ import (
 //
 // The answer is empty, or unknownSeries.
 
-// Topic is the topic of reports. Nodes of other versions use it too.
-const Topic = "subscribers"
+// RPCMethod is the method of reports. Nodes of other versions use it too.
+const RPCMethod = "subscribers"
 
 const unknownSeries = "unknown series"
 
@@ -63,7 +63,7 @@ type recipient struct {
 
 // noteChange records that the number of subscribers of a name has changed. The caller holds h.mu.
 func (h *Hub) noteChange(k Kind, name string) {
-	h.isMonitored.Store(len(h.audiences[Monitor]) > 0)
+	h.isMonitored.Store(len(h.subscribers[Monitor]) > 0)
 	for _, r := range h.recipients {
 		if r.changed != nil && k != Monitor {
 			r.changed[subject{k, name}] = struct{}{}
@@ -125,7 +125,7 @@ func (h *Hub) startReports() (rounds []chan struct{}) {
 func (h *Hub) repeatReports() {
 	h.mu.Lock()
 	h.repeats = false
-	again := len(h.audiences[Channel])+len(h.audiences[Pattern])+len(h.audiences[ShardChannel]) > 0 ||
+	again := len(h.subscribers[Channel])+len(h.subscribers[Pattern])+len(h.subscribers[ShardChannel]) > 0 ||
 		slices.ContainsFunc(h.recipients, func(r *recipient) bool { return r.running || r.isSilent || len(r.changed) > 0 })
 	h.mu.Unlock()
 	select {
@@ -164,7 +164,7 @@ func (h *Hub) beginSeries(r *recipient) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r.changed = map[subject]struct{}{}
-	for k, all := range h.audiences[:Monitor] {
+	for k, all := range h.subscribers[:Monitor] {
 		for name := range all {
 			r.changed[subject{Kind(k), name}] = struct{}{}
 		}
@@ -229,7 +229,7 @@ func (h *Hub) report(r *recipient, names []byte) outcome {
 	r.number++
 	ctx, cancel := context.WithTimeout(context.Background(), h.config.ReportTimeout())
 	defer cancel()
-	answer, err := h.config.Node.Ask(ctx, r.id, Topic, body)
+	answer, err := h.config.Node.Call(ctx, r.id, RPCMethod, body)
 	h.mu.Lock()
 	r.isSilent = err != nil && ctx.Err() != nil
 	h.mu.Unlock()
@@ -254,8 +254,8 @@ const (
 	censusNameBytes, censusPatternBytes = 64, 384
 )
 
-// census has the numbers of subscribers that another node has reported. The lock of the hub guards it.
-type census struct {
+// remoteCounts has the numbers of subscribers that another node has reported. The lock of the hub guards it.
+type remoteCounts struct {
 	series, number uint64 // of the newest report
 	counts         [Monitor]map[string]int
 	patterns       prefixIndex[string]
@@ -268,7 +268,7 @@ func isOtherMember(st *replica.Status, id raft.NodeID) bool {
 	return id != st.ID && slices.ContainsFunc(st.Config.Members, func(m raft.Member) bool { return m.ID == id })
 }
 
-// TakeReport answers a question with Topic. counts.go has the format.
+// TakeReport serves a call of RPCMethod.
 func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 	r := wire.Decoder{Rest: body}
 	series, number, from := r.Uvarint(), r.Uvarint(), raft.NodeID(r.Sized())
@@ -280,7 +280,7 @@ func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 	c := h.others[from]
 	switch {
 	case number == 0:
-		c = h.newCensus(from, series)
+		c = h.newRemoteCounts(from, series)
 	case c == nil || c.series != series:
 		return []byte(unknownSeries), true
 	case number <= c.number: // a later report has overtaken it, and has its names too
@@ -301,9 +301,9 @@ func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 	return nil, true
 }
 
-// newCensus replaces what a node has reported. The caller holds the lock of the hub.
-func (h *Hub) newCensus(from raft.NodeID, series uint64) *census {
-	c := &census{series: series}
+// newRemoteCounts replaces what a node has reported. The caller holds the lock of the hub.
+func (h *Hub) newRemoteCounts(from raft.NodeID, series uint64) *remoteCounts {
+	c := &remoteCounts{series: series}
 	for k := range c.counts {
 		c.counts[k] = map[string]int{}
 	}
@@ -322,7 +322,7 @@ func (h *Hub) newCensus(from raft.NodeID, series uint64) *census {
 }
 
 // set returns false if there is no room for the name.
-func (c *census) set(k Kind, name string, count int) bool {
+func (c *remoteCounts) set(k Kind, name string, count int) bool {
 	bytes := len(name) + censusNameBytes
 	if k == Pattern {
 		bytes = len(name) + censusPatternBytes
@@ -364,7 +364,7 @@ func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
 // Names returns the names of a kind with at least one subscriber in the cluster.
 func (h *Hub) Names(k Kind) []string {
 	h.mu.Lock()
-	names := slices.Collect(maps.Keys(h.audiences[k]))
+	names := slices.Collect(maps.Keys(h.subscribers[k]))
 	for _, c := range h.others {
 		names = slices.AppendSeq(names, maps.Keys(c.counts[k]))
 	}

@@ -17,7 +17,7 @@ import (
 // Node is the member of the cluster to which a hub belongs.
 type Node interface {
 	Recent() *replica.Status
-	Ask(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error)
+	Call(ctx context.Context, to raft.NodeID, topic string, body []byte) ([]byte, error)
 }
 
 // Config has the dependencies of a Hub. Settings are functions, because they may change.
@@ -38,12 +38,12 @@ type Config struct {
 type Hub struct {
 	config Config
 
-	mu        sync.Mutex
-	audiences [kinds]map[string]*audience
-	queue     []*Message
-	bytes     int        // size of queue
-	unflushed []Receiver // those with messages that no goroutine is writing
-	running   bool       // the goroutine is running
+	mu          sync.Mutex
+	subscribers [kinds]map[string]*subscriberSet
+	queue       []*Message
+	bytes       int        // size of queue
+	unflushed   []Receiver // those with messages that no goroutine is writing
+	running     bool       // the goroutine is running
 
 	patterns prefixIndex[string] // the names of audiences[Pattern]
 	budget   matchBudget
@@ -51,7 +51,7 @@ type Hub struct {
 	// See counts.go:
 	recipients   []*recipient
 	repeats      bool // a timer will call repeatReports
-	others       map[raft.NodeID]*census
+	others       map[raft.NodeID]*remoteCounts
 	othersBudget matchBudget
 
 	isMonitored atomic.Bool
@@ -61,23 +61,23 @@ type Hub struct {
 
 // NewHub returns a hub without subscribers.
 func NewHub(c Config) *Hub {
-	h := &Hub{config: c, others: map[raft.NodeID]*census{}}
+	h := &Hub{config: c, others: map[raft.NodeID]*remoteCounts{}}
 	h.budget.limit, h.othersBudget.limit = maxStepsPerSecond, maxStepsPerSecond
-	for k := range h.audiences {
-		h.audiences[k] = map[string]*audience{}
+	for k := range h.subscribers {
+		h.subscribers[k] = map[string]*subscriberSet{}
 	}
 	return h
 }
 
-// audience has the subscribers of one name.
-type audience struct {
+// subscriberSet has the subscribers of one name.
+type subscriberSet struct {
 	heads   [2][]byte // the beginning of each message, in RESP2 and RESP3
 	members []*Subscription
 	lent    bool // a queued message uses members, so they must not change
 }
 
-func newAudience(k Kind, name string) *audience {
-	a := &audience{}
+func newSubscriberSet(k Kind, name string) *subscriberSet {
+	a := &subscriberSet{}
 	for i := range a.heads {
 		proto := 2 + i
 		switch k {
@@ -104,10 +104,10 @@ func (h *Hub) Join(list []*Subscription) {
 		if sub.left {
 			continue
 		}
-		a := h.audiences[sub.Kind][sub.Name]
+		a := h.subscribers[sub.Kind][sub.Name]
 		if a == nil {
-			a = newAudience(sub.Kind, sub.Name)
-			h.audiences[sub.Kind][sub.Name] = a
+			a = newSubscriberSet(sub.Kind, sub.Name)
+			h.subscribers[sub.Kind][sub.Name] = a
 			if sub.Kind == Pattern {
 				h.patterns.add(prefixOf(sub.Name), sub.Name)
 			}
@@ -147,7 +147,7 @@ func (h *Hub) remove(sub *Subscription) {
 	a.members[last] = nil
 	a.members = a.members[:last]
 	if last == 0 {
-		delete(h.audiences[sub.Kind], sub.Name)
+		delete(h.subscribers[sub.Kind], sub.Name)
 		if sub.Kind == Pattern {
 			h.patterns.remove(prefixOf(sub.Name), sub.Name)
 		}
@@ -168,7 +168,7 @@ const (
 )
 
 // post queues a message for an audience and returns the number of receivers. The caller holds h.mu.
-func (h *Hub) post(a *audience, body []byte) int {
+func (h *Hub) post(a *subscriberSet, body []byte) int {
 	a.lent = true
 	h.bytes += len(body) + queuedMessageBytes
 	if n := len(h.queue); n == 0 || !h.queue[n-1].join(a, body) {
@@ -179,8 +179,8 @@ func (h *Hub) post(a *audience, body []byte) int {
 	return len(a.members)
 }
 
-// unlockAndRelieve releases h.mu, and empties the queue if it is too long.
-func (h *Hub) unlockAndRelieve() {
+// unlockAndDrain releases h.mu, and empties the queue if it is too long.
+func (h *Hub) unlockAndDrain() {
 	isFull := h.bytes > maxQueuedBytes
 	h.mu.Unlock()
 	if isFull {
@@ -243,9 +243,9 @@ func (h *Hub) flushSoon(unflushed []Receiver) {
 // Publish queues a message and returns the number of its receivers.
 func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 	h.mu.Lock()
-	defer h.unlockAndRelieve()
+	defer h.unlockAndDrain()
 	var body []byte
-	post := func(a *audience) {
+	post := func(a *subscriberSet) {
 		if a == nil {
 			return
 		}
@@ -259,9 +259,9 @@ func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 	if m.Shard {
 		kind = ShardChannel
 	}
-	post(h.audiences[kind][string(m.Channel)])
+	post(h.subscribers[kind][string(m.Channel)])
 	if !m.Shard {
-		h.budget.eachMatch(&h.patterns, m.Channel, func(pattern string) { post(h.audiences[Pattern][pattern]) }, func() bool {
+		h.budget.eachMatch(&h.patterns, m.Channel, func(pattern string) { post(h.subscribers[Pattern][pattern]) }, func() bool {
 			h.dropCostlyPatterns(m.Channel)
 			return true
 		})
@@ -274,7 +274,7 @@ func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 
 // countOwn returns the number of subscribers of a name on this node. The caller holds h.mu.
 func (h *Hub) countOwn(k Kind, name string) int {
-	if a := h.audiences[k][name]; a != nil {
+	if a := h.subscribers[k][name]; a != nil {
 		return len(a.members)
 	}
 	return 0
@@ -284,7 +284,7 @@ func (h *Hub) countOwn(k Kind, name string) int {
 func (h *Hub) OwnNames() (n Counts) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for k, all := range h.audiences {
+	for k, all := range h.subscribers {
 		n[k] = len(all)
 	}
 	return n
@@ -294,7 +294,7 @@ func (h *Hub) OwnNames() (n Counts) {
 func (h *Hub) Each(visit func(*Subscription)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	for _, all := range h.audiences {
+	for _, all := range h.subscribers {
 		for _, a := range all {
 			for _, sub := range a.members {
 				visit(sub)

@@ -17,7 +17,7 @@ import (
 	"redoubt/replica"
 )
 
-// member is a node whose questions go directly to the other hubs. They get no answer while isMute is set.
+// member is a node whose RPCs go directly to the other hubs. They get no answer while isMute is set.
 type member struct {
 	status replica.Status
 	hubs   map[raft.NodeID]*Hub
@@ -26,7 +26,7 @@ type member struct {
 
 func (m *member) Recent() *replica.Status { return &m.status }
 
-func (m *member) Ask(ctx context.Context, to raft.NodeID, _ string, body []byte) ([]byte, error) {
+func (m *member) Call(ctx context.Context, to raft.NodeID, _ string, body []byte) ([]byte, error) {
 	if m.isMute.Load() {
 		<-ctx.Done()
 		return nil, ctx.Err()
@@ -67,7 +67,7 @@ type client struct {
 func (c *client) Flush()                       {}
 func (c *client) Disconnect()                  { c.isDisconnected.Store(true) }
 func (c *client) TakesInvalidations(bool) bool { return true }
-func (c *client) IsExpelled() bool             { return false }
+func (c *client) IsRevoked() bool              { return false }
 
 func (c *client) Add(m *Message) bool {
 	c.mu.Lock()
@@ -98,7 +98,7 @@ func subscribe(h *Hub, k Kind, names ...string) *client {
 // the number of messages times receivers. So the size of the queue counts both.
 func TestQueueIsBoundedInMessagesTimesReceivers(t *testing.T) {
 	subs := &Hub{running: true} // no goroutine empties the queue
-	a, b := newAudience(Channel, "c"), newAudience(Pattern, "*")
+	a, b := newSubscriberSet(Channel, "c"), newSubscriberSet(Pattern, "*")
 	a.members, b.members = make([]*Subscription, 1000), make([]*Subscription, 1000)
 	for range 500 {
 		subs.post(a, []byte("short"))

@@ -11,8 +11,8 @@ type Receiver interface {
 	Disconnect()
 	// TakesInvalidations reports whether the client can tell invalidations from replies.
 	TakesInvalidations(redirected bool) bool
-	// IsExpelled reports whether the client has lost its right to messages.
-	IsExpelled() bool
+	// IsRevoked reports whether the client has lost its right to messages.
+	IsRevoked() bool
 }
 
 // flushesAtOnce is how many receivers are flushed before other goroutines may run.
@@ -24,7 +24,7 @@ func flushAll(list []Receiver) {
 	for i, r := range list {
 		r.Flush()
 		if i%flushesAtOnce == flushesAtOnce-1 {
-			giveWay()
+			yield()
 		}
 	}
 }
@@ -48,7 +48,7 @@ const maxCopiedBytes = 1 << 10
 const maxJoinedBytes = 64 << 10
 
 // join adds a message for an audience to m if both can be combined.
-func (m *Message) join(a *audience, body []byte) bool {
+func (m *Message) join(a *subscriberSet, body []byte) bool {
 	size := len(a.heads[0]) + len(body)
 	if m.heads != &a.heads || len(m.to) != len(a.members) || &m.to[0] != &a.members[0] ||
 		len(m.body) > maxCopiedBytes || len(body) > maxCopiedBytes || m.bytes+size > maxJoinedBytes {

@@ -19,8 +19,8 @@ func (h *Hub) Show(origin string, db int, args [][]byte) {
 	}
 	line = append(line, "\r\n"...)
 	h.mu.Lock()
-	defer h.unlockAndRelieve()
-	if a := h.audiences[Monitor][""]; a != nil {
+	defer h.unlockAndDrain()
+	if a := h.subscribers[Monitor][""]; a != nil {
 		h.post(a, line)
 	}
 }

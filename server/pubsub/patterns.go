@@ -108,7 +108,7 @@ func (h *Hub) dropCostlyPatterns(channel []byte) {
 	for pattern := range candidates(&h.patterns, channel) {
 		n := mostSteps(pattern, channel)
 		total += n
-		for _, sub := range h.audiences[Pattern][pattern].members {
+		for _, sub := range h.subscribers[Pattern][pattern].members {
 			all = append(all, sub)
 			steps[sub.Receiver] += n
 		}

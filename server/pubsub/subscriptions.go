@@ -32,8 +32,8 @@ type Subscription struct {
 	Provisional bool
 
 	// Guarded by Hub.mu:
-	audience *audience // nil unless the subscription is active
-	at       int       // position in audience.members
+	audience *subscriberSet // nil unless the subscription is active
+	at       int            // position in audience.members
 	left     bool
 }
 

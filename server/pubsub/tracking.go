@@ -197,7 +197,7 @@ func (t *Tracking) send(c *Tracker, unflushed *[]Receiver) {
 			to = other
 		}
 	}
-	if to.TakesInvalidations(c.Redirect != 0) && !c.receiver.IsExpelled() {
+	if to.TakesInvalidations(c.Redirect != 0) && !c.receiver.IsRevoked() {
 		for _, news := range c.news {
 			add(to, news.message)
 		}

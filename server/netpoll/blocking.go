@@ -11,32 +11,36 @@ import (
 	"redoubt/internal/tlsconf"
 )
 
-// Socket is the Carrier of a connection that has a goroutine of its own.
-type Socket struct {
+// BlockingConn is the Conn of a connection that has a goroutine of its own.
+type BlockingConn struct {
 	net.Conn // with TLS, if the listener uses it
-	taker    taker
+	writer   nonblockingWriter
 	until    time.Time // the read deadline that the owner has set
 	woken    atomic.Bool
 }
 
-// NewSocket returns a carrier that owns nc.
-func NewSocket(nc net.Conn) *Socket { return &Socket{Conn: nc, taker: newTaker(tlsconf.Socket(nc))} }
+// NewBlockingConn returns a Conn that owns nc.
+func NewBlockingConn(nc net.Conn) *BlockingConn {
+	return &BlockingConn{Conn: nc, writer: newNonblockingWriter(tlsconf.Socket(nc))}
+}
 
-// Ends implements Carrier.
-func (s *Socket) Ends() Ends { return Ends{s.RemoteAddr(), s.LocalAddr(), s.taker.descriptor()} }
+// Addrs implements Conn.
+func (s *BlockingConn) Addrs() Addrs {
+	return Addrs{s.RemoteAddr(), s.LocalAddr(), s.writer.descriptor()}
+}
 
 // past is a deadline that has ended.
 func past() time.Time { return time.Unix(1, 0) }
 
-// Wake implements Carrier. Read sets its deadline before it checks the flag. So it either sees the
+// Wake implements Conn. Read sets its deadline before it checks the flag. So it either sees the
 // flag, or gets this deadline.
-func (s *Socket) Wake() {
+func (s *BlockingConn) Wake() {
 	s.woken.Store(true)
 	_ = s.SetReadDeadline(past())
 }
 
-// Read implements Carrier.
-func (s *Socket) Read(p []byte, until time.Time) (int, error) {
+// Read implements Conn.
+func (s *BlockingConn) Read(p []byte, until time.Time) (int, error) {
 	if !until.Equal(s.until) {
 		s.until = until
 		_ = s.SetReadDeadline(until) // if this fails, the read fails too
@@ -54,25 +58,25 @@ func (s *Socket) Read(p []byte, until time.Time) (int, error) {
 	return n, err
 }
 
-// Rest implements Carrier.
-func (*Socket) Rest(time.Time) bool { return false }
+// Rest implements Conn.
+func (*BlockingConn) Rest(time.Time) bool { return false }
 
-// Detach implements Carrier.
-func (*Socket) Detach() {}
+// Detach implements Conn.
+func (*BlockingConn) Detach() {}
 
-// TryWrite implements Carrier.
-func (s *Socket) TryWrite(b []byte, byOwner bool) int {
+// TryWrite implements Conn.
+func (s *BlockingConn) TryWrite(b []byte, byOwner bool) int {
 	switch secured, ok := s.Conn.(*tlsconf.Conn); {
 	case !ok:
-		return s.taker.Take(b)
+		return s.writer.TryWrite(b)
 	case byOwner: // another goroutine could block on a lock of TLS that the owner holds
-		return secured.TryWrite(b, &s.taker)
+		return secured.TryWrite(b, &s.writer)
 	}
 	return 0
 }
 
-// Discard implements Carrier.
-func (s *Socket) Discard(d time.Duration) bool {
+// Discard implements Conn.
+func (s *BlockingConn) Discard(d time.Duration) bool {
 	s.until = time.Now().Add(d)
 	_ = s.SetReadDeadline(s.until)
 	_, err := io.Copy(io.Discard, tlsconf.Socket(s.Conn))
@@ -86,26 +90,26 @@ const (
 	maxLingerBytes = 1 << 20
 )
 
-// Linger implements Carrier.
-func (s *Socket) Linger() {
+// Linger implements Conn.
+func (s *BlockingConn) Linger() {
 	if half, ok := s.Conn.(interface{ CloseWrite() error }); ok && half.CloseWrite() == nil {
 		_ = s.SetReadDeadline(time.Now().Add(lingerTimeout))
 		_, _ = io.CopyN(io.Discard, tlsconf.Socket(s.Conn), maxLingerBytes)
 	}
 }
 
-// Close implements Carrier.
-func (s *Socket) Close() { _ = tlsconf.Socket(s.Conn).Close() }
+// Close implements Conn.
+func (s *BlockingConn) Close() { _ = tlsconf.Socket(s.Conn).Close() }
 
 // NeedsHandshake reports whether the listener uses TLS.
-func (s *Socket) NeedsHandshake() bool {
+func (s *BlockingConn) NeedsHandshake() bool {
 	_, ok := s.Conn.(*tlsconf.Conn)
 	return ok
 }
 
 // Handshake makes the TLS handshake, and returns the name in the client's certificate, or "".
 // progress gets the number of bytes that were read so far. A handshake cannot continue after Wake.
-func (s *Socket) Handshake(until time.Time, progress func(bytes int)) (commonName string, err error) {
+func (s *BlockingConn) Handshake(until time.Time, progress func(bytes int)) (commonName string, err error) {
 	secured := s.Conn.(*tlsconf.Conn)
 	s.until, secured.Progress = until, progress
 	_ = s.SetDeadline(until)

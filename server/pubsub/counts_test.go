@@ -88,7 +88,7 @@ func TestReportsThatDoNotFit(t *testing.T) {
 }
 
 func TestCensusIsBounded(t *testing.T) {
-	c := census{counts: [Monitor]map[string]int{{}, {}, {}}, bytes: maxCensusBytes - 10*(censusPatternBytes+1)}
+	c := remoteCounts{counts: [Monitor]map[string]int{{}, {}, {}}, bytes: maxCensusBytes - 10*(censusPatternBytes+1)}
 	for i := range 20 {
 		if fits := c.set(Pattern, string(rune('a'+i)), 1); fits != (i < 10) {
 			t.Errorf("name %d fits: %t", i, fits)
