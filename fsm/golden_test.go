@@ -12,22 +12,20 @@ import (
 	"testing"
 )
 
-// The files in testdata/level1 were written by the preview: a log with commands of every
-// kind, hashes of the state at regular intervals, and a snapshot of the last state. They are never
-// rewritten. If a test fails here, nodes of this version and of a released version would have
-// different data. A change that affects the data needs a new command level, see docs/FORMATS.md.
+// Release 0.1.0 wrote the files in testdata/level3 and testdata/preview. They are never rewritten. If a
+// test fails here, nodes of this version and of a released version would have different data. A change
+// that affects the data needs a new command level, see docs/FORMATS.md.
 const (
-	goldenLog      = "testdata/level1/log.gz"
-	goldenHashes   = "testdata/level1/hashes.txt"
-	goldenSnapshot = "testdata/level1/snapshot.gz"
-	goldenCommands = "testdata/level1/commands.txt"
+	goldenLog      = "testdata/level3/every_command.gz"
+	goldenHashes   = "testdata/level3/hashes.txt"  // of the state, at regular intervals of goldenLog
+	goldenSnapshot = "testdata/level3/snapshot.gz" // of its last state
+	goldenCommands = "testdata/level3/commands.txt"
 	goldenInterval = 10 // entries between two hashes
 )
 
-// TestGoldenLog applies the log of the preview. Every later version must reach the same
-// state.
+// TestGoldenLog applies a log with commands of every kind. Every later version must reach the same state.
 func TestGoldenLog(t *testing.T) {
-	s, log := New(Config{}), goldenEntries(t, goldenLog)
+	s, log := storeAt(3, Config{}), goldenEntries(t, goldenLog)
 	var hashes strings.Builder
 	for i, entry := range log {
 		s.Apply(uint64(i+1), entry, nil)
@@ -42,11 +40,11 @@ func TestGoldenLog(t *testing.T) {
 	got := strings.Split(hashes.String(), "\n")
 	for i, line := range strings.Split(string(want), "\n") {
 		if i >= len(got) || got[i] != line {
-			t.Fatalf("the state after entry %s is not that of the preview: a command before it has changed its effect", line)
+			t.Fatalf("the state after entry %s is not that of 0.1.0: a command before it has changed its effect", line)
 		}
 	}
 	if !bytes.Equal(snapshotOf(s), unpackFile(t, goldenSnapshot)) {
-		t.Error("a snapshot of the same state has other bytes than in the preview")
+		t.Error("a snapshot of the same state has other bytes than in 0.1.0")
 	}
 }
 
@@ -65,7 +63,7 @@ func TestGoldenEntries(t *testing.T) {
 	}
 }
 
-// TestGoldenSnapshot loads the snapshot of the preview.
+// TestGoldenSnapshot loads the snapshot of 0.1.0.
 func TestGoldenSnapshot(t *testing.T) {
 	s, err := Restore(bytes.NewReader(unpackFile(t, goldenSnapshot)), Config{})
 	if err != nil {
@@ -81,15 +79,15 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 }
 
-// TestGoldenCommands: every command that is newer than the preview has a Level, because older
-// nodes can neither apply it nor use it in the rules of users. The first commands keep their class
-// and categories.
+// TestGoldenCommands: every command that is newer than 0.1.0 has a Level, because older nodes can
+// neither apply it nor use it in the rules of users. The commands of 0.1.0 keep their class, categories
+// and level.
 func TestGoldenCommands(t *testing.T) {
 	var list strings.Builder
 	for _, s := range Table() {
 		for _, s := range append([]*Spec{s}, s.Subcommands...) {
-			if s.Level <= firstLevel {
-				fmt.Fprintf(&list, "%s class %d categories %06x\n", s.Name, s.Class, s.Categories)
+			if s.Level <= 3 {
+				fmt.Fprintf(&list, "%s class %d categories %06x level %d\n", s.Name, s.Class, s.Categories, s.Level)
 			}
 		}
 	}
@@ -100,12 +98,12 @@ func TestGoldenCommands(t *testing.T) {
 	now, then := strings.Split(list.String(), "\n"), strings.Split(string(text), "\n")
 	for _, line := range then {
 		if !slices.Contains(now, line) {
-			t.Errorf("the first level has: %s", line)
+			t.Errorf("0.1.0 has: %s", line)
 		}
 	}
 	for _, line := range now {
 		if !slices.Contains(then, line) {
-			t.Errorf("the first level does not have: %s", line)
+			t.Errorf("0.1.0 does not have: %s", line)
 		}
 	}
 }

@@ -49,8 +49,10 @@ func TestLevelAboveTheHighest(t *testing.T) {
 }
 
 // newest returns an empty store at the highest level.
-func newest(c Config) *Store {
+func newest(c Config) *Store { return storeAt(HighestLevel, c) }
+
+func storeAt(level uint64, c Config) *Store {
 	s := New(c)
-	s.level = HighestLevel
+	s.level = level
 	return s
 }
