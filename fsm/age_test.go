@@ -23,7 +23,7 @@ func TestRepliesThatShowAnAge(t *testing.T) {
 	for _, key := range keys {
 		writes = append(writes, command(0, "EXPIRE", key, "9000"))
 	}
-	later := New(Config{})
+	later := newest(Config{})
 	later.Apply(1, entryOf(1000, 1, writes...), nil)
 	earlier := later.View()
 	later.Apply(2, entryOf(3_000_000, 1), nil)

@@ -63,3 +63,11 @@ func (c *call) oneOf(arg []byte, errText string, words ...string) int {
 func wordAmong(arg []byte, words []string) int {
 	return slices.IndexFunc(words, func(word string) bool { return optionIs(arg, word) })
 }
+
+// anyWordFrom returns a function that reports whether one of the words is among the arguments from a
+// position on.
+func anyWordFrom(position int, words ...string) func(args [][]byte) bool {
+	return func(args [][]byte) bool {
+		return slices.ContainsFunc(args[min(position, len(args)):], func(arg []byte) bool { return wordAmong(arg, words) >= 0 })
+	}
+}

@@ -61,7 +61,7 @@ func (c *call) bitField(readOnly bool) {
 	}
 	// Redis does not log a BITFIELD in which every operation fails. So a target would lose the growth at
 	// its restart. The limit of reports still counts the longer arguments, so the effect of entries stays.
-	if grows && !changed && c.level() >= Level2 {
+	if grows && !changed {
 		c.store.observer.outcome("SETBIT", c.args[1], int64(length)*8-1, "0")
 	}
 	if writes {

@@ -17,7 +17,7 @@ type bitOperation struct {
 
 var (
 	oldBitOperations = []string{"AND", "OR", "XOR", "NOT"}
-	newBitOperations = []string{"DIFF", "DIFF1", "ANDOR", "ONE"}
+	newBitOperations = []string{"DIFF", "DIFF1", "ANDOR", "ONE"} // since Redis 8.2
 )
 
 var bitOperations = map[string]bitOperation{
@@ -41,8 +41,7 @@ func isNewBitOperation(args [][]byte) bool {
 
 // bitOp combines strings bit by bit. Shorter strings are extended with zeros.
 func bitOp(c *call) {
-	isKnown := wordAmong(c.args[1], oldBitOperations) >= 0 || c.level() >= Level3 && isNewBitOperation(c.args)
-	c.refuseIf(!isKnown, resp.ErrSyntax)
+	c.refuseIf(wordAmong(c.args[1], oldBitOperations) < 0 && !isNewBitOperation(c.args), resp.ErrSyntax)
 	name := strings.ToUpper(string(c.args[1]))
 	switch name {
 	case "NOT":

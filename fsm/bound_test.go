@@ -4,10 +4,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/resp"
 )
 
-// Even if a large value is requested many times, the reply stays bounded and is detected as
-// truncated. The node that made the entry and the other nodes have the same hash.
+// Even if a large value is requested many times, the reply stays bounded. That of a read is detected as
+// truncated, and a write is refused. The node that made the entry and the other nodes have the same
+// hash.
 func TestRepliesAreBounded(t *testing.T) {
 	const limit, valueBytes, times = 1 << 20, 48 << 10, 60
 	value := make([]byte, valueBytes)
@@ -18,7 +21,7 @@ func TestRepliesAreBounded(t *testing.T) {
 		}
 		return Command{Proto: 2, Spec: spec, Args: args}
 	}
-	origin, follower := New(Config{}), New(Config{})
+	origin, follower := newest(Config{}), newest(Config{})
 	origin.maxReplyBytes, follower.maxReplyBytes = limit, limit
 	set := AppendEntry(nil, []Command{command([]byte("set"), []byte("k"), value)})
 	origin.Apply(1, set, nil)
@@ -30,13 +33,15 @@ func TestRepliesAreBounded(t *testing.T) {
 		mget = append(mget, []byte("k"))
 		writes = append(writes, command([]byte("getex"), []byte("k"), []byte("persist")))
 	}
+	if n := len(origin.ReadBatch([]Command{command(mget...)}, 0, nil)); n <= limit || n > limit+2*valueBytes {
+		t.Errorf("MGET: %d bytes for a limit of %d", n, limit)
+	}
 	check := func(what string, reply []byte) {
 		t.Helper()
-		if len(reply) <= limit || len(reply) > limit+2*valueBytes {
-			t.Errorf("%s: %d bytes for a limit of %d", what, len(reply), limit)
+		if len(reply) > limit || !strings.Contains(string(reply), resp.ErrReplyTooLong) {
+			t.Errorf("%s: %d bytes for a limit of %d, or no refusal", what, len(reply), limit)
 		}
 	}
-	check("MGET", origin.ReadBatch([]Command{command(mget...)}, 0, nil))
 	entry := AppendEntry(nil, writes)
 	check("GETEX in a pipeline", origin.ApplyBatch(2, entry, writes, nil))
 	check("GETEX on a follower", follower.Apply(2, entry, nil))

@@ -23,7 +23,7 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 		"FUNCTION LOAD without effect": func(name string) Command { return command(0, "FUNCTION", "LOAD", library(name, loop+"error('no')")) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := New(Config{})
+			s := newest(Config{})
 			s.settings[scriptMaxSteps] = maxSteps
 			var commands []Command
 			for i := range 100 {
@@ -36,7 +36,7 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 		})
 	}
 	t.Run("FUNCTION RESTORE", func(t *testing.T) {
-		s := New(Config{})
+		s := newest(Config{})
 		for i := range 100 {
 			executeAlone(s, command(0, "FUNCTION", "LOAD", library("l"+strconv.Itoa(i), loop)))
 		}
@@ -55,7 +55,7 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 // one script may, the remaining scripts are refused. The client can send them again. Other commands
 // are executed.
 func TestScriptsOfEntryAreOverdue(t *testing.T) {
-	s, other := New(Config{}), New(Config{})
+	s, other := newest(Config{}), newest(Config{})
 	s.settings[scriptMaxSteps], other.settings[scriptMaxSteps] = 1_000_000, 1_000_000
 	script := command(0, "EVAL", "for i = 1, 8000000 do end return redis.call('INCR', 'n')", "0")
 	again := "-" + resp.ErrScriptsTookLong + "\r\n"
@@ -109,7 +109,7 @@ func TestScriptsOfTransactionShareTheirLimit(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := New(Config{})
+			s := newest(Config{})
 			s.settings[scriptMaxSteps] = 1_000_000
 			for _, c := range of.before {
 				executeAlone(s, c)

@@ -21,10 +21,7 @@ type dated struct {
 }
 
 func newDated(t *testing.T, shifts ...int64) *dated {
-	d := &dated{New(Config{}), t}
-	if err := d.RaiseLevel(Level2); err != nil {
-		t.Fatal(err)
-	}
+	d := &dated{newest(Config{}), t}
 	for _, ms := range shifts {
 		d.Apply(d.Index()+1, entryOf(someDateMs+ms, 1), nil)
 	}
@@ -95,20 +92,12 @@ func TestDatesAfterAClockWasAhead(t *testing.T) {
 }
 
 func TestClockThatWasBehindExpiresNothing(t *testing.T) {
-	for _, d := range []*dated{newDated(t), newDated(t, 7_200_000)} {
-		d.want(0, "SET k v PX 9000", "OK")
-		d.want(-oneYearMs, "PTTL k", ":9000")
-		d.want(-oneYearMs+1000, "PTTL k", ":8000")
-		d.want(1000, "PTTL k", ":8000")
-		d.want(1000, "PEXPIRETIME k", ":1800000009000")
-	}
-}
-
-func TestDateDoesNotGoBackAtLevel1(t *testing.T) {
-	d := &dated{New(Config{}), t}
-	d.want(oneYearMs, "SET k v", "OK")
-	d.want(0, "EXPIREAT k 1800000100", ":1")
-	d.want(0, "EXISTS k", ":0")
+	d := newDated(t)
+	d.want(0, "SET k v PX 9000", "OK")
+	d.want(-oneYearMs, "PTTL k", ":9000")
+	d.want(-oneYearMs+1000, "PTTL k", ":8000")
+	d.want(1000, "PTTL k", ":8000")
+	d.want(1000, "PEXPIRETIME k", ":1800000009000")
 }
 
 func TestOnceWhileTheClockJumps(t *testing.T) {
@@ -136,11 +125,10 @@ func TestLimitOfNodesStaysAboveTheData(t *testing.T) {
 	}
 }
 
-// An entry whose time is a little earlier does not set the date back, at any level.
+// An entry whose time is a little earlier does not set the date back.
 func TestSmallStepBackKeepsTheTime(t *testing.T) {
-	for _, d := range []*dated{newDated(t), {New(Config{}), t}} {
-		d.want(0, "SET k v PX 9000", "OK")
-		d.want(-ClockStepMs, "PTTL k", ":9000")
-		d.want(1000, "PTTL k", ":8000")
-	}
+	d := newDated(t)
+	d.want(0, "SET k v PX 9000", "OK")
+	d.want(-ClockStepMs, "PTTL k", ":9000")
+	d.want(1000, "PTTL k", ":8000")
 }

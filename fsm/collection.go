@@ -74,20 +74,6 @@ func (c *call) storeItems(key []byte, r *keyspace.Record, event string) {
 	e.done(event)
 }
 
-// between calls visit for the items at positions from ≤ i < to, until it returns false. Use it
-// for commands that may read many items.
-func (c *call) between(items *keyspace.Items, from, to int, visit func(r *keyspace.Record) bool) {
-	items.Between(from, to, c.spending(visit))
-}
-
-// spending returns visit with a call of spend for each item.
-func (c *call) spending(visit func(r *keyspace.Record) bool) func(r *keyspace.Record) bool {
-	if c.store.meter.isOn {
-		return visit // the keyspace counts
-	}
-	return func(r *keyspace.Record) bool { return c.spend(1+r.Len()/stepBytes) && visit(r) }
-}
-
 // positionSteps is the cost of finding an item by its position.
 const positionSteps = 5
 
@@ -122,14 +108,16 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 		c.array(n)
 	}
 	if count < 0 {
-		for i := 0; i < n && !c.isFull() && c.spend(positionSteps); i++ {
+		for i := 0; i < n && !c.isFull(); i++ {
+			c.count(positionSteps)
 			one(c.randomBelow(items.Len()))
 		}
 		return
 	}
 	// Floyd's algorithm for n different random numbers.
 	drawn := map[int]bool{}
-	for i := items.Len() - n; i < items.Len() && c.spend(positionSteps); i++ {
+	for i := items.Len() - n; i < items.Len(); i++ {
+		c.count(positionSteps)
 		position := c.randomBelow(i + 1)
 		if drawn[position] {
 			position = i
@@ -184,7 +172,10 @@ func (c *call) scanItems(collection *keyspace.Record, kind keyspace.Kind, parts 
 	}
 	var found []keyspace.Record
 	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
-		items.Walk(from, func(place uint32, r *keyspace.Record) bool { return c.spend(1) && visit(place, r) })
+		items.Walk(from, func(place uint32, r *keyspace.Record) bool {
+			c.count(1)
+			return visit(place, r)
+		})
 	}, func(r *keyspace.Record) {
 		if options.pattern == nil || c.match(options.pattern, key(r)) {
 			found = append(found, *r)

@@ -30,9 +30,9 @@ func (w way) reversed() way { return forwards + backwards - w }
 // walkItems is between in either direction.
 func (c *call) walkItems(items *keyspace.Items, from, to int, way way, visit func(r *keyspace.Record) bool) {
 	if way == backwards {
-		items.Backwards(from, to, c.spending(visit))
+		items.Backwards(from, to, visit)
 	} else {
-		items.Between(from, to, c.spending(visit))
+		items.Between(from, to, visit)
 	}
 }
 
@@ -93,7 +93,7 @@ func (c *call) popOrWait(timeout []byte, keys [][]byte, kind keyspace.Kind, pop 
 			pop(&e)
 			return
 		}
-		c.refuseIf(e.existed && !(c.isServed() && c.store.isRedis70()), resp.ErrWrongType)
+		c.refuseIf(e.existed, resp.ErrWrongType)
 	}
 	c.orWait(kind, keys, timeoutMs, c.nullArray)
 }

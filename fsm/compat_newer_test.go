@@ -173,7 +173,7 @@ func TestCompatNewerTable(t *testing.T) {
 		case s.Name == "delifeq":
 			compareRow(t, valkey, s)
 		case s.Name == "xadd": // Redis 8.6 also has IDMP
-		case s.hasNewOption != nil || s.Level == Level3 && s.Class != Session:
+		case newOptions[s.Name] != nil || s.Level == 3 && s.Class != Session:
 			compareRow(t, redis, s)
 		}
 	})
@@ -194,5 +194,50 @@ func versionOfTranscript(path string) redistest.Version {
 // isNewer reports whether a command has a name or an option that the compared Redis does not know.
 func isNewer(args [][]byte) bool {
 	s := lookupArgs(args)
-	return s != nil && (s.Since > comparedVersion || s.hasNewOption != nil && s.hasNewOption(args))
+	return s != nil && (s.Since > comparedVersion || newOptions[s.Name] != nil && newOptions[s.Name](args))
+}
+
+// newOptions has the old commands with options that the compared Redis does not know. Each function
+// reports whether the arguments have such an option.
+var newOptions = map[string]func(args [][]byte) bool{
+	"bitop":      isNewBitOperation,
+	"hscan":      hasNoValues,
+	"set":        anyWordFrom(3, conditionWords...),
+	"xadd":       hasReferenceOption,
+	"xread":      hasNewReadOption,
+	"xreadgroup": hasNewReadOption,
+	"xtrim":      anyWordFrom(2, referenceWords...),
+}
+
+// hasReferenceOption reports whether an XADD has one of referenceWords before its id.
+func hasReferenceOption(args [][]byte) bool {
+	for rest := arguments(args[min(2, len(args)):]); len(rest) > 0; {
+		switch {
+		case rest.option("MAXLEN", 1), rest.option("MINID", 1):
+			_ = rest.option("~", 1) || rest.option("=", 1)
+			rest.next()
+		case rest.option("LIMIT", 1):
+			rest.next()
+		case !rest.option("NOMKSTREAM", 0):
+			return wordAmong(rest[0], referenceWords) >= 0
+		}
+	}
+	return false
+}
+
+// hasNewReadOption reports whether an XREAD or XREADGROUP has the option CLAIM or the id +.
+func hasNewReadOption(args [][]byte) bool {
+	for rest := arguments(args[1:]); len(rest) > 0; {
+		switch {
+		case rest.option("CLAIM", 1):
+			return true
+		case rest.option("STREAMS", 1):
+			return slices.ContainsFunc(rest[len(rest)/2:], func(id []byte) bool { return string(id) == "+" })
+		case rest.option("GROUP", 2):
+			rest = rest[2:]
+		default: // NOACK, or COUNT, BLOCK or their number
+			rest.next()
+		}
+	}
+	return false
 }

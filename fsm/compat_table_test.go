@@ -14,7 +14,7 @@ import (
 func TestCompatTable(t *testing.T) {
 	redis := startRedis(t)(2)
 	eachSpec(func(s *Spec) {
-		if s.Since > comparedVersion || s.hasNewOption != nil {
+		if s.Since > comparedVersion || newOptions[s.Name] != nil {
 			return // newer than the Redis version that is compared
 		}
 		if s.Group == "sentinel" {

@@ -8,7 +8,7 @@ import (
 
 func TestDiff(t *testing.T) {
 	stateAfter := func(lines string) *Store {
-		s := New(Config{})
+		s := newest(Config{})
 		for i, line := range strings.Split(lines, ";") {
 			c := Command{Proto: 2, Args: bytes.Fields([]byte(line))}
 			c.Spec, _ = Resolve(c.Args)

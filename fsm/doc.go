@@ -60,12 +60,12 @@
 //	4  waiting      since n, stop 1, then a command of kind 1 (see Waiting)
 //	5  gone         since n, boot n (see Gone)
 //	6  piece        id n, offset n, total n, then bytes until the end; the only content of its
-//	                entry, from level 3 on (long_entry.go)
+//	                entry (long_entry.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //
 // An entry with the version 0xC1 raises the command level (level.go). Its content is the level,
-// 8 bytes.
+// 8 bytes. Every log begins at level 1. Below LowestLevel it has only entries that nodes write on their own.
 //
 // # Snapshot
 //

@@ -43,13 +43,9 @@ func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
 }
 
 // outcomeValue is outcome for a key that gets a new value. The plain command is RESTORE with
-// that value, so another server need not compute it. Below level 3, a value may be longer than the
-// longest reply. Then the payload is truncated, and the other server refuses it.
+// that value, so another server need not compute it.
 func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
 	c.countValue(key, r)
-	if c.store.countsReports() && c.isScripted() {
-		c.payload(r)
-	}
 	c.store.observer.computeOutcome(func(c *call) {
 		c.outcome("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
 	})
@@ -63,7 +59,7 @@ func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
 	} else {
 		w.Collection(r.Kind, items.Len())
 	}
-	c.between(&items, 0, items.Len(), func(item *keyspace.Record) bool {
+	items.Between(0, items.Len(), func(item *keyspace.Record) bool {
 		switch r.Kind {
 		case keyspace.List:
 			w.Text(item.Bytes())
@@ -99,7 +95,8 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 			group.Pending = append(group.Pending, rdb.Pending{
 				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)], DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
 			})
-			return c.spend(1)
+			c.count(1)
+			return true
 		})
 		out.Groups = append(out.Groups, group)
 	}
@@ -109,7 +106,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 // entriesOf iterates over all entries.
 func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 	return func(yield func(rdb.StreamID, [][]byte) bool) {
-		c.between(s.items, s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
+		s.items.Between(s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
 			fields := entryFields(r)
 			c.count(len(fields) / 2)
 			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
@@ -134,9 +131,7 @@ func restore(c *call) {
 	r, ok := c.restored(v)
 	c.refuseIf(!ok, resp.ErrBadDataFormat)
 	if expiry > 0 && !isAbsolute {
-		if !c.store.isRedis70() { // there the sum overflows, and the key has expired
-			expiry = min(expiry, math.MaxInt64-c.store.Date())
-		}
+		expiry = min(expiry, math.MaxInt64-c.store.Date())
 		expiry += c.store.Date()
 	}
 	e.setRecord(&r)
@@ -224,9 +219,6 @@ func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
 		return r, false
 	}
 	if in.Entries != uint64(s.entries) { // Redis loads such streams, so its files can contain them
-		if c.level() < Level2 {
-			return r, false
-		}
 		in.Added = max(in.Added, uint64(s.entries))
 	}
 	s.last, s.deleted, s.added = streamID(in.Last), streamID(in.Deleted), in.Added

@@ -9,15 +9,12 @@ import (
 	"redoubt/fsm/rdb"
 )
 
-// Old versions of Redis have written streams with a wrong length, and Redis loads them. From level 2
-// on, RESTORE counts the entries that are there.
+// Old versions of Redis have written streams with a wrong length, and Redis loads them. RESTORE counts
+// the entries that are there.
 func TestRestoreStreamWithWrongLength(t *testing.T) {
 	for entries := range uint64(4) {
 		for length := range uint64(5) {
 			restore := command(0, "RESTORE", "s", "0", streamPayload(entries, length))
-			if reply := executeAlone(New(Config{}), restore); (reply[0] == '+') != (length == entries) {
-				t.Errorf("level 1, %d entries, length %d: %s", entries, length, reply)
-			}
 			s := newest(Config{})
 			got := fmt.Sprintf("%s%s%s", executeAlone(s, restore), executeAlone(s, command(0, "XLEN", "s")),
 				executeAlone(s, command(0, "EVAL", "return redis.call('XINFO', 'STREAM', 's')[12]", "0")))

@@ -13,16 +13,16 @@ import (
 //	EncodingListed   listpack: in the order of insertion
 //	EncodingNumeric  intset: sorted
 //	EncodingRaw      hashtable: no order; the collection keeps this encoding when it shrinks
-//	EncodingAuto     a listpack or an intset without order, from before Level3; the next new item
+//	EncodingAuto     a listpack or an intset without order, from before level 3; the next new item
 //	                 gives it one of the other encodings
 
-// maxOrdered bounds the settings for the number of items from Level3 on. A search in a listpack
+// maxOrdered bounds the settings for the number of items. A search in a listpack
 // reads all its keys, and a change of the encoding moves all items.
 const maxOrdered = 1024
 
 // fits reports whether a setting allows a compact encoding for this number of items.
 func (c *call) fits(items, setting int) bool {
-	return items <= c.store.limit(setting) && (items <= maxOrdered || c.level() < Level3)
+	return items <= c.store.limit(setting) && items <= maxOrdered
 }
 
 func hashEncoding(r *keyspace.Record) string {
@@ -48,9 +48,6 @@ func setEncoding(r *keyspace.Record) string {
 // listEncoding depends only on the present elements. Redis also remembers that a list was larger,
 // until it has shrunk to half of the limit.
 func (c *call) listEncoding(r *keyspace.Record) string {
-	if c.level() < Level3 {
-		return "quicklist"
-	}
 	const headBytes, elementBytes = 7, 2 // of a listpack, in addition to the texts
 	maxCount, maxBytes := math.MaxInt, 8<<10
 	if size := c.store.limit(listMaxSize); size >= 0 {
@@ -59,7 +56,7 @@ func (c *call) listEncoding(r *keyspace.Record) string {
 		maxBytes = 2 << 10 << min(-size, 5) // -1 means 4 KB, and -5 means 64 KB
 	}
 	items, bytes := c.store.space.Items(r), headBytes
-	c.between(&items, 0, items.Len(), func(element *keyspace.Record) bool {
+	items.Between(0, items.Len(), func(element *keyspace.Record) bool {
 		bytes += elementBytes + element.Len()
 		return bytes <= maxBytes
 	})
@@ -71,7 +68,7 @@ func (c *call) listEncoding(r *keyspace.Record) string {
 
 // setFieldUntil sets a field that expires at a log time in ms; 0 means never.
 func (c *call) setFieldUntil(r *keyspace.Record, name, value []byte, expireAt int64) {
-	if r.Encoding == keyspace.EncodingAuto && c.level() >= Level3 && c.fits(r.Items.Len(), hashMaxEntries) {
+	if r.Encoding == keyspace.EncodingAuto && c.fits(r.Items.Len(), hashMaxEntries) {
 		r.SetEncoding(keyspace.EncodingListed)
 	}
 	r.Items.Put(&keyspace.Record{Kind: keyspace.String, Key: name, Short: value, ExpireAt: expireAt})
@@ -82,15 +79,12 @@ func (c *call) setFieldUntil(r *keyspace.Record, name, value []byte, expireAt in
 
 // addMember adds a member to a set.
 func (c *call) addMember(r *keyspace.Record, member []byte) {
-	if c.level() >= Level3 && r.Encoding != keyspace.EncodingRaw {
+	if r.Encoding != keyspace.EncodingRaw {
 		if next := c.encodingWith(r, member); next != r.Encoding && !hasItem(r.Items, member) {
 			r.SetEncoding(next)
 		}
 	}
 	r.Items.Put(&keyspace.Record{Kind: keyspace.String, Key: member})
-	if c.level() < Level3 && (!isInteger(member) || !c.fits(r.Items.Len(), setMaxIntegers)) {
-		r.SetEncoding(keyspace.EncodingRaw)
-	}
 }
 
 // encodingWith returns the encoding of a small set with one more member.
@@ -108,7 +102,7 @@ func (c *call) encodingWith(r *keyspace.Record, member []byte) keyspace.Encoding
 // prepareSet chooses the encoding of a set for the arguments of SADD. Like Redis, it looks only at
 // their number and at the first one.
 func (c *call) prepareSet(r *keyspace.Record, members [][]byte) {
-	if c.level() < Level3 || r.Encoding == keyspace.EncodingRaw {
+	if r.Encoding == keyspace.EncodingRaw {
 		return
 	}
 	if r.Items.Len() == 0 && !(isInteger(members[0]) && c.fits(len(members), setMaxIntegers)) {
@@ -136,11 +130,11 @@ func (c *call) appendMember(r *keyspace.Record, member []byte) {
 
 // preferIntset makes a set an intset if it can be one.
 func (c *call) preferIntset(r *keyspace.Record) {
-	if c.level() < Level3 || !c.fits(r.Items.Len(), setMaxIntegers) {
+	if !c.fits(r.Items.Len(), setMaxIntegers) {
 		return
 	}
 	hasText := false
-	c.between(r.Items, 0, r.Items.Len(), func(member *keyspace.Record) bool {
+	r.Items.Between(0, r.Items.Len(), func(member *keyspace.Record) bool {
 		hasText = !isInteger(member.Key)
 		return !hasText
 	})

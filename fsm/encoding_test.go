@@ -18,11 +18,7 @@ func expectReplies(t *testing.T, s *session, lines string) {
 	}
 }
 
-func sessionAt(level uint64) *session {
-	s := newSession(2, func() int64 { return transcriptAt })
-	s.origin.level, s.replica.level = level, level
-	return s
-}
+func fixedSession() *session { return newSession(2, func() int64 { return transcriptAt }) }
 
 // numbered returns n words, which a format makes of the numbers from n down to 1.
 func numbered(format string, n int) string {
@@ -34,7 +30,7 @@ func numbered(format string, n int) string {
 }
 
 func TestEncodingOfSets(t *testing.T) {
-	expectReplies(t, sessionAt(Level3), `
+	expectReplies(t, fixedSession(), `
 SADD a 1 2
 OBJECT ENCODING a -> "intset"
 SADD a x
@@ -67,7 +63,7 @@ OBJECT ENCODING f -> "hashtable"`)
 }
 
 func TestEncodingOfLists(t *testing.T) {
-	expectReplies(t, sessionAt(Level3), `
+	expectReplies(t, fixedSession(), `
 RPUSH l a b c
 OBJECT ENCODING l -> "listpack"
 RPUSH l `+strings.Repeat("x", 8192)+`
@@ -84,12 +80,4 @@ OBJECT ENCODING l -> "quicklist"
 REDOUBT SET list-max-listpack-size 0
 LTRIM l 0 0
 OBJECT ENCODING l -> "listpack"`)
-}
-
-func TestEncodingsBeforeLevel3(t *testing.T) {
-	expectReplies(t, sessionAt(Level2), `
-RPUSH l a
-OBJECT ENCODING l -> "quicklist"
-SADD s a
-OBJECT ENCODING s -> "hashtable"`)
 }

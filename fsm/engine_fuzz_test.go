@@ -32,7 +32,7 @@ func FuzzEntry(f *testing.F) {
 		if !bytes.Equal(again, third) {
 			t.Fatal("encoding is not a function")
 		}
-		a, b := New(propertyConfig), New(propertyConfig)
+		a, b := newest(propertyConfig), newest(propertyConfig)
 		replies := a.Apply(1, again, nil)
 		if !bytes.Equal(replies, b.ApplyBatch(1, again, cmds, nil)) || a.Hash() != b.Hash() {
 			t.Fatal("Apply and ApplyBatch differ")
@@ -66,7 +66,7 @@ func decodeAll(t *testing.T, entry []byte) (cmds []Command, ok bool) {
 // FuzzRestore: for any bytes, Restore either fails or returns a valid store. A snapshot of this
 // store restores to the same state.
 func FuzzRestore(f *testing.F) {
-	s := New(propertyConfig)
+	s := newest(propertyConfig)
 	s.Apply(1, entryOf(1000, 2,
 		command(0, "SET", "k", "v", "PX", "100"),
 		command(1, "MSET", "a", "1", "b", "2", "{a}c", "3"),
@@ -76,7 +76,7 @@ func FuzzRestore(f *testing.F) {
 	), nil)
 	image := snapshotOf(s)
 	f.Add(image)
-	f.Add(snapshotOf(New(propertyConfig)))
+	f.Add(snapshotOf(newest(propertyConfig)))
 	f.Add(image[:len(image)-1])
 	f.Add([]byte(snapshotMagic))
 	f.Fuzz(func(t *testing.T, image []byte) {
@@ -121,7 +121,7 @@ func TestRestoreRefusesDamage(t *testing.T) {
 // swapped returns a store with a key in database 5.
 func swapped(t *testing.T) *Store {
 	t.Helper()
-	s := New(Config{})
+	s := newest(Config{})
 	s.Apply(1, entryOf(1, 1, command(0, "SET", "k", "v"), command(0, "SWAPDB", "0", "5")), nil)
 	return s
 }

@@ -29,7 +29,7 @@ func scriptOf(commands [][][]byte) Command {
 // TestOldScriptsAreRemoved: if there are too many scripts, the least recently used ones are
 // removed. Scripts of SCRIPT LOAD stay.
 func TestOldScriptsAreRemoved(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	loaded, hot, first := "return 'loaded'", "return 'hot'", "return 0"
 	executeAlone(s, command(0, "SCRIPT", "LOAD", loaded))
 	executeAlone(s, command(0, "EVAL", hot, "0"))
@@ -56,7 +56,7 @@ func TestStoppedScriptsAreUndone(t *testing.T) {
 	for range 50 {
 		seed := rand.Uint64()
 		rng := rand.New(rand.NewPCG(seed, 1))
-		s, want := New(Config{}), New(Config{})
+		s, want := newest(Config{}), newest(Config{})
 		heard := &heard{}
 		s.Listen(heard)
 		run := func(s *Store, c Command, steps uint64) (reply string) {
@@ -88,11 +88,7 @@ func TestStoppedScriptsAreUndone(t *testing.T) {
 
 // A script may ask for the rights of any command with any number of arguments.
 func TestRightsOfIncompleteCommands(t *testing.T) {
-	askForAllRights(t, New(Config{}))
-	askForAllRights(t, newest(Config{}))
-}
-
-func askForAllRights(t *testing.T, s *Store) {
+	s := newest(Config{})
 	executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "resetchannels", "~app:*"))
 	eachSpec(func(spec *Spec) {
 		args := append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, strings.Split(spec.Name, "|")...)
@@ -107,7 +103,7 @@ func askForAllRights(t *testing.T, s *Store) {
 
 // A read that takes long runs again on a view. The node must keep the scripts of the whole batch.
 func TestScriptsOfLongReadsAreKept(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	scripts := []string{"for i = 1, 1e6 do end return 7", "return 7"}
 	batch := []Command{command(0, "EVAL_RO", scripts[0], "0"), command(0, "EVAL_RO", scripts[1], "0")}
 	if _, ok := s.TryReadBatch(batch, 1, MaxReadSteps, nil); ok {
@@ -144,7 +140,7 @@ func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 
 // Only one node knows a script of EVAL_RO. So a log entry must not find it.
 func TestEntriesDoNotFindScriptsOfReads(t *testing.T) {
-	s, id := New(Config{}), string(scriptID([]byte("return 7")))
+	s, id := newest(Config{}), string(scriptID([]byte("return 7")))
 	again := command(0, "EVALSHA_RO", id, "0")
 	if replies := s.ReadBatch([]Command{command(0, "EVAL_RO", "return 7", "0"), again}, 1, nil); string(replies) != ":7\r\n:7\r\n" {
 		t.Errorf("the reads reply %q", replies)

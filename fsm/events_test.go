@@ -262,7 +262,7 @@ func compareEvents(redis, ours []string) *difference {
 // client that had waited, are not its own.
 func TestOwnChanges(t *testing.T) {
 	h := &heard{}
-	q := &queueWorld{t: t, store: New(Config{}), waiting: map[string]waitingClient{}}
+	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 	q.store.Listen(h)
 	for _, step := range []struct{ command, heard string }{
 		{"GET k", ""},

@@ -29,7 +29,7 @@ func TestEviction(t *testing.T) {
 		{"volatile-random", false, false},
 		{"allkeys-random", true, false},
 	} {
-		s := New(Config{})
+		s := newest(Config{})
 		s.Apply(1, entryOf(1, 1, command(0, "REDOUBT", "SET", "maxmemory", fmt.Sprint(limit), "maxmemory-policy", c.policy)), nil)
 		twin := restored(t, s)
 		for entry := range uint64(100) {
@@ -69,7 +69,7 @@ func TestEviction(t *testing.T) {
 // TestEvictionIsBounded: after the limit was lowered, the evictions take several entries.
 // NextExpiry asks for the next entry immediately, until there is nothing left to evict.
 func TestEvictionIsBounded(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	const keys = 3 * maxEvictedPerEntry
 	var cmds []Command
 	for i := range keys {
@@ -94,7 +94,7 @@ func TestEvictionIsBounded(t *testing.T) {
 // TestEvictedKeysAreReported: a key is reported as one change, and so is a field of a hash with
 // expiring fields.
 func TestEvictedKeysAreReported(t *testing.T) {
-	s, h := New(Config{}), &heard{}
+	s, h := newest(Config{}), &heard{}
 	s.Listen(h)
 	s.Apply(1, entryOf(1, 1, command(0, "SET", "k", "v", "PX", "10"), command(0, "HSET", "h", "f", "1", "g", "2"),
 		command(0, "HPEXPIRE", "h", "20", "FIELDS", "1", "f")), nil)
@@ -120,7 +120,7 @@ func showWords(words [][]byte) string {
 // TestMaxMemory: the limit is the value of CONFIG SET or, if there is none, the value with
 // which the nodes were started.
 func TestMaxMemory(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	want := func(bytes int64) {
 		t.Helper()
 		if got := s.settings.MaxMemoryBytes(); got != bytes {
@@ -145,7 +145,7 @@ func TestMaxMemory(t *testing.T) {
 func BenchmarkEvict(b *testing.B) {
 	for _, policy := range policyNames[1:] {
 		b.Run(policy, func(b *testing.B) {
-			s := New(Config{})
+			s := newest(Config{})
 			var cmds []Command
 			for i := range 500_000 {
 				cmds = append(cmds, command(0, "SET", fmt.Sprint("key:", i), value16, "PX", fmt.Sprint(1_000_000+i*7919%1_000_000)))

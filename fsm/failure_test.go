@@ -61,31 +61,29 @@ func TestPanicIsUndone(t *testing.T) {
 	for _, name := range []string{"ltrim", "lmove", "flushall", "llen", "blpop"} {
 		plantPanic(t, name)
 	}
-	for _, level := range []uint64{firstLevel, Level2} {
-		s, l, failures := (&shape{fill: "for i=1,n do r('rpush','k',i) end"}).store(level, 2000), &tally{hears: true}, 0
-		prepareWaysIn(s)
-		s.Listen(l)
-		s.OnFailure(func(Failure) { failures++ })
-		for _, line := range []string{"LTRIM k 5 500", "LMOVE k l LEFT RIGHT", "FLUSHALL"} {
-			for _, c := range waysIn("a", strings.Fields(line)...) {
-				before := s.Hash()
-				failures = 0
-				if applyAlone(s, c, command(0, "EXISTS", "k")) != failed+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
-					t.Errorf("level %d: %s: same state %v, %d reports, %d failures", level, describeBatch([]Command{c}), s.Hash() == before, l.reports, failures)
-				}
+	s, l, failures := (&shape{fill: "for i=1,n do r('rpush','k',i) end"}).store(HighestLevel, 2000), &tally{hears: true}, 0
+	prepareWaysIn(s)
+	s.Listen(l)
+	s.OnFailure(func(Failure) { failures++ })
+	for _, line := range []string{"LTRIM k 5 500", "LMOVE k l LEFT RIGHT", "FLUSHALL"} {
+		for _, c := range waysIn("a", strings.Fields(line)...) {
+			before := s.Hash()
+			failures = 0
+			if applyAlone(s, c, command(0, "EXISTS", "k")) != failed+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
+				t.Errorf("%s: same state %v, %d reports, %d failures", describeBatch([]Command{c}), s.Hash() == before, l.reports, failures)
 			}
 		}
-		if got := string(s.View().ReadBatch(commandsOf("LLEN k", "EXISTS k"), 1, nil)); got != failed+":1\r\n" {
-			t.Errorf("level %d: reads reply %q", level, got)
-		}
-		waits := command(0, "BLPOP", "jobs", "0")
-		waits.Waiting = &Waiting{}
-		applyAlone(s, waits)
-		if got := applyAlone(s, commandsOf("FCALL calls 0 RPUSH jobs a", "LINDEX jobs 0")...); got != ":1\r\n$1\r\na\r\n" || len(s.Woken()) != 1 {
-			t.Errorf("level %d: with a waiter that panics the replies are %q", level, got)
-		}
-		checkStore(t, s)
 	}
+	if got := string(s.View().ReadBatch(commandsOf("LLEN k", "EXISTS k"), 1, nil)); got != failed+":1\r\n" {
+		t.Errorf("reads reply %q", got)
+	}
+	waits := command(0, "BLPOP", "jobs", "0")
+	waits.Waiting = &Waiting{}
+	applyAlone(s, waits)
+	if got := applyAlone(s, commandsOf("FCALL calls 0 RPUSH jobs a", "LINDEX jobs 0")...); got != ":1\r\n$1\r\na\r\n" || len(s.Woken()) != 1 {
+		t.Errorf("with a waiter that panics the replies are %q", got)
+	}
+	checkStore(t, s)
 }
 
 var hostileTries = flag.Int("hostile.tries", 12, "how many forms of each command TestHostileArguments sends")

@@ -41,11 +41,7 @@ func fcall(c *call) {
 	f := &l.Functions[i]
 	c.count(i / 8)
 	c.countPreparation(int(l.LoadInstructions / stepInstructions))
-	memory := int64(0)
-	if c.level() >= Level2 {
-		memory = l.MemoryBytes
-	}
-	c.store.budget.uses(r.Bytes(), l.LoadInstructions/stepInstructions, memory)
+	c.store.budget.uses(r.Bytes(), l.LoadInstructions/stepInstructions, l.MemoryBytes)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})
@@ -190,7 +186,7 @@ func functionRestore(c *call) {
 func (c *call) load(code []byte) *script.Library {
 	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
 	m := c.store.compiler.machine()
-	l, err := m.LoadNew(bytes.Clone(code), c.store.meter.isOn)
+	l, err := m.LoadNew(bytes.Clone(code))
 	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
 	c.refuseOn(err)
 	return l
@@ -234,9 +230,7 @@ func functionList(c *call) {
 	})
 	c.array(len(names))
 	for _, name := range names {
-		if !c.spend(loadSteps) {
-			return
-		}
+		c.count(loadSteps)
 		l, err := s.library(name)
 		if err != nil {
 			c.err(err.Error()) // the error is an element of the reply

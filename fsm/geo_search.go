@@ -172,12 +172,13 @@ const areaSteps = 50
 func (s *placeSearch) find(c *call, items *keyspace.Items) (found []foundPlace) {
 	enough := func() bool { return s.any && int64(len(found)) == s.count }
 	for _, scores := range s.area.Scores() {
-		c.spend(areaSteps)
+		c.count(areaSteps)
 		from, to := items.Rank(keyspace.AppendScore(nil, scores.Min)), items.Rank(keyspace.AppendScore(nil, scores.Max))
 		items.Between(from, to, func(r *keyspace.Record) bool {
-			if enough() || !c.spend(memberSteps) {
+			if enough() {
 				return false
 			}
+			c.count(memberSteps)
 			score, member := keyspace.ScoreOf(r)
 			place := geo.At(score)
 			if distance, ok := s.area.Contains(place); ok {

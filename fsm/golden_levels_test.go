@@ -46,7 +46,7 @@ func TestGoldenLevels(t *testing.T) {
 		writeLevelLog(t)
 		writeFile(t, levelFile(HighestLevel, "results.txt"), []byte(resultsAt(t, HighestLevel)))
 	}
-	for level := uint64(3); level <= HighestLevel; level++ {
+	for level := uint64(LowestLevel); level <= HighestLevel; level++ {
 		expectResults(t, levelFile(level, "results.txt"), resultsAt(t, level))
 	}
 }

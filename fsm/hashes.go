@@ -58,7 +58,7 @@ func (c *call) wholeHash(names, values bool) {
 	} else {
 		c.array(items.Len())
 	}
-	c.between(&items, 0, items.Len(), func(r *keyspace.Record) bool {
+	items.Between(0, items.Len(), func(r *keyspace.Record) bool {
 		if names {
 			c.bulk(r.Key)
 		}
@@ -160,6 +160,16 @@ func hrandfield(c *call) {
 	})
 }
 
+// hasNoValues reports whether an HSCAN has the option NOVALUES. Each other option has one value.
+func hasNoValues(args [][]byte) bool {
+	for i := 3; i < len(args); i += 2 {
+		if optionIs(args[i], "NOVALUES") {
+			return true
+		}
+	}
+	return false
+}
+
 func hscan(c *call) {
 	hash := c.lookup(c.args[1])
 	withValues := !hasNoValues(c.args)
@@ -169,14 +179,4 @@ func hscan(c *call) {
 			c.string(r)
 		}
 	})
-}
-
-// hasNoValues reports whether an HSCAN has the option NOVALUES. Each other option has one value.
-func hasNoValues(args [][]byte) bool {
-	for i := 3; i < len(args); i += 2 {
-		if optionIs(args[i], "NOVALUES") {
-			return true
-		}
-	}
-	return false
 }

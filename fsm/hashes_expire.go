@@ -20,7 +20,8 @@ func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 		if !item.Expired(c.store.due()) {
 			items.Put(item)
 		}
-		return c.spend(1)
+		c.count(1)
+		return true
 	})
 	if items.Len() == 0 {
 		return keyspace.Record{}

@@ -7,7 +7,7 @@ import (
 
 func TestHistory(t *testing.T) {
 	begun := func(cluster string, seed uint64) *Store {
-		s := New(Config{ClusterID: cluster})
+		s := newest(Config{ClusterID: cluster})
 		if got := s.History(); got != "" {
 			t.Fatalf("an empty state has the history %q", got)
 		}

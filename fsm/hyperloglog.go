@@ -78,7 +78,7 @@ func (h hll) raiseSteps() int {
 func (c *call) mergeHLLs(keys [][]byte) (merged *registers, dense bool) {
 	merged = new(registers)
 	for _, key := range keys {
-		c.spend(hllSteps)
+		c.count(hllSteps)
 		if r := c.lookupString(key); r.Exists() {
 			h := c.hll(&r)
 			c.refuseIf(!merged.merge(h), resp.ErrHLLDamaged)

@@ -9,7 +9,7 @@ import (
 // An import copies a running server, which decides what expires. So the setting import-mode stops
 // expiry and eviction. An import can die, so it sets the mode only for a time and renews it.
 
-// importState is the replicated state of an import, from Level2 on. It is zero without import-mode.
+// importState is the replicated state of an import. It is zero without import-mode.
 type importState struct {
 	renewedMs uint64 // log time at which the mode was last set or renewed
 	untilMs   uint64 // log time after which the mode ends; 0: never
@@ -38,9 +38,7 @@ func (s *executor) endImportStep() {
 // setImportMode turns the mode on until a log time; 0 means without a limit.
 func (s *executor) setImportMode(untilMs int64) {
 	s.settings[importMode] = 1
-	if s.level >= Level2 {
-		s.imports.renewedMs, s.imports.untilMs = uint64(s.now), uint64(untilMs)
-	}
+	s.imports.renewedMs, s.imports.untilMs = uint64(s.now), uint64(untilMs)
 }
 
 func (s *executor) endImportMode() {
@@ -55,8 +53,6 @@ func (s *state) importEnd() (ms int64, ok bool) {
 // importCommand implements REDOUBT IMPORT RENEW milliseconds and REDOUBT IMPORT FLUSH.
 func importCommand(c *call) {
 	switch {
-	case c.level() < Level2:
-		c.refuse(resp.ErrLevel)
 	case len(c.args) == 4 && optionIs(c.args[2], "renew"):
 		c.renewImport()
 	case len(c.args) == 3 && optionIs(c.args[2], "flush"):

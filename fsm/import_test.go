@@ -116,17 +116,3 @@ func TestRightsOfImport(t *testing.T) {
 		}
 	}
 }
-
-// A script can store what it learns about a command. So at level 1 it must learn what older
-// versions say.
-func TestScriptsDoNotKnowCommandsOfHigherLevels(t *testing.T) {
-	for _, function := range []string{"pcall", "acl_check_cmd"} {
-		replyTo := func(name string) string {
-			code := "return {pcall(redis." + function + ", 'redoubt', ARGV[1], 'flush')}"
-			return string(New(Config{}).Apply(1, entryOf(1, 1, command(0, "EVAL", code, "0", name)), nil))
-		}
-		if got, want := replyTo("import"), replyTo("unknown"); got != want {
-			t.Errorf("%s: %q, want %q", function, got, want)
-		}
-	}
-}

@@ -16,7 +16,8 @@ import (
 func (c *call) walk(from keyspace.Place, visit func(keyspace.Place, *keyspace.Record) bool) {
 	c.store.space.Walk(c.db, from, func(p keyspace.Place, r *keyspace.Record) bool {
 		c.countBytes(len(r.Key))
-		return c.spend(1) && visit(p, r)
+		c.count(1)
+		return visit(p, r)
 	})
 }
 
@@ -109,7 +110,7 @@ func (c *call) scanOptions(args arguments) (s scanOptions) {
 			}
 		case args.option("type", 1):
 			s.kind = args.next()
-		case c.newOption(&args, "novalues", 0):
+		case args.option("novalues", 0):
 			c.refuseIf(c.spec.Name != "hscan", resp.ErrNoValues)
 		default:
 			c.refuse(resp.ErrSyntax)

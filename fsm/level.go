@@ -4,6 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
+
+	"redoubt/fsm/acl"
 )
 
 // HighestLevel is the highest command level that this version supports. The level defines what
@@ -15,15 +18,15 @@ import (
 // its row of the table.
 const HighestLevel = 3
 
-// Level2 is the level from which on nothing that only one node knows counts for an entry.
-// docs/FORMATS.md lists what it changes.
-const Level2 = 2
-
-// Level3 is the level from which on commands behave as in Redis 7.2, and not as in 7.0.
-const Level3 = 3
+// LowestLevel is the lowest command level at which this version executes the writes of clients. Below it,
+// a log may only have the entries that nodes write on their own, see CheckEntryLevel.
+const LowestLevel = 3
 
 // firstLevel is the level of every new cluster, independent of the version that creates it.
 const firstLevel = 1
+
+// Level2 is the level from which on the date can go back. Its state has more numbers than that of firstLevel.
+const Level2 = 2
 
 // ErrLevel means that the data require a newer version of redoubt.
 var ErrLevel = errors.New("a newer version of redoubt is needed")
@@ -33,6 +36,58 @@ var ErrLevel = errors.New("a newer version of redoubt is needed")
 func CheckLevel(level, highest uint64) error {
 	if level > highest {
 		return fmt.Errorf("%w: the cluster is at command level %d, and this version has no level above %d", ErrLevel, level, highest)
+	}
+	return nil
+}
+
+// ErrOldLevel means that clients have written the data below LowestLevel.
+var ErrOldLevel = errors.New("the data have writes below command level 3, which this version does not execute: " +
+	"run redoubt 0.1.0 on all nodes until the cluster is at level 3, send SAVE to each node, and then upgrade")
+
+// CheckEntryLevel returns ErrOldLevel if an entry must not be applied at a level, because it has a client's
+// write and the level is below LowestLevel. Apply does not check this. Data that are no entry with
+// commands, such as a LevelEntry, pass.
+func CheckEntryLevel(entry []byte, level uint64) error {
+	if _, isEntry := EntryTime(entry); level >= LowestLevel || !isEntry {
+		return nil
+	}
+	_, commands, err := DecodeEntry(entry, 1) // a piece or another database is an error: only clients use them
+	if err != nil || !areOfNodes(commands) {
+		return ErrOldLevel
+	}
+	return nil
+}
+
+// areOfNodes reports whether all commands are among those that a node writes on its own: the memory limit,
+// the users of aclfile and of redoubt reset-user, and the end of a process.
+func areOfNodes(commands []Command) bool {
+	return !slices.ContainsFunc(commands, func(c Command) bool { return !isOfNode(&c) })
+}
+
+func isOfNode(c *Command) bool {
+	switch {
+	case c.Gone != nil:
+		return true
+	case c.Exec != nil:
+		return len(c.Exec.Watches) == 0 && areOfNodes(c.Exec.Commands)
+	case c.Spec == nil || c.User != acl.Node:
+		return false
+	}
+	switch c.Spec.Name {
+	case "redoubt|set":
+		return len(c.Args) == 4 && string(c.Args[2]) == settingRows[maxMemoryOfNodes].name
+	case "redoubt|users", "acl|setuser", "acl|deluser":
+		return true
+	}
+	return false
+}
+
+// checkStateLevel is CheckEntryLevel for the state of a snapshot. Settings and users are no obstacle: they
+// have the same meaning at every level.
+func (s *state) checkStateLevel() error {
+	hasData := s.space.Bytes()+s.code.Bytes()+s.requests.Bytes() > 0 || len(s.waiters.all) > 0
+	if s.level < LowestLevel && hasData {
+		return ErrOldLevel
 	}
 	return nil
 }
@@ -68,5 +123,19 @@ func (s *Store) RaiseLevel(level uint64) error {
 	return nil
 }
 
-// level returns the current command level. The effect of a command may depend on it.
-func (c *call) level() uint64 { return c.store.level }
+// level returns the level that the effect of a command may depend on. Below LowestLevel, reads behave
+// as they do at that level.
+func (c *call) level() uint64 { return max(c.store.level, LowestLevel) }
+
+// LevelOf returns the first command level that has the command with these arguments. It returns 0 if
+// LowestLevel has it.
+func (s *Spec) LevelOf(args [][]byte) uint64 {
+	level := s.Level
+	if inner, _ := s.Inner(args); inner != nil {
+		level = max(level, inner.Level)
+	}
+	if level <= LowestLevel {
+		return 0
+	}
+	return level
+}

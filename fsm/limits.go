@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"math"
-	"slices"
 
 	"redoubt/resp"
 )
@@ -35,11 +34,7 @@ func (s *executor) newMeter() meter {
 		limit = min(max(limit, s.settings.MaxMemoryOfNodes()), math.MaxInt64/2)
 		spare := max(limit/2, minSpareBytes)
 		m.maxBytes, m.replyBytes = limit+spare, min(m.replyBytes, spare)
-	}
-	if s.level < Level3 {
-		return m
-	}
-	if limit > 0 { // a node closes a client with a longer reply
+		// A node closes a client with a longer reply.
 		m.maxPartBytes = max(limit, minSpareBytes)
 		m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
 	}
@@ -55,10 +50,7 @@ func noMeter() meter { return meter{steps: math.MaxInt64} }
 
 // resetMeters gives a new entry its limits.
 func (s *executor) resetMeters() {
-	m := noMeter()
-	if s.level >= Level2 {
-		m = s.newMeter()
-	}
+	m := s.newMeter()
 	s.meters = meters{m, m}
 	s.meters.waiters.replyBytes -= int64(s.waiters.replyBytes)
 }
@@ -137,9 +129,3 @@ func (c *Command) trims() bool {
 // isLocalRead reports whether a command of a transaction has no influence on the others. A script
 // that only reads has: it shares its limit with the other scripts.
 func (c *Command) isLocalRead() bool { return c.Class() == Read && !c.RunsScripts() }
-
-// hasLocalReads reports whether the reads of a logged transaction concern only the node of its
-// client. At level 1, what SORT stores depends on the length of the replies before it.
-func (s *executor) hasLocalReads(x *Exec) bool {
-	return s.level >= Level2 || !slices.ContainsFunc(x.Commands, func(c Command) bool { return c.Spec != nil && c.Spec.Name == "sort" })
-}

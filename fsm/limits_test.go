@@ -27,7 +27,7 @@ func (l *limited) Missed() { panic("the listener has missed reports") }
 
 func newLimited(t *testing.T, shapeName string) *limited {
 	sh := shapes[slices.IndexFunc(shapes, func(sh shape) bool { return sh.name == shapeName })]
-	l := &limited{t: t, origin: sh.store(Level2, 1000)}
+	l := &limited{t: t, origin: sh.store(HighestLevel, 1000)}
 	l.other = restored(t, l.origin)
 	l.origin.Listen(l)
 	l.set(commandMaxSteps, 100_000)
@@ -140,7 +140,7 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 		if sh.name == "waiters" {
 			continue
 		}
-		s := sh.store(Level2, 100)
+		s := sh.store(HighestLevel, 100)
 		for _, c := range sh.commands(100, 1) {
 			if c.Class() != Write || c.RunsScripts() {
 				continue
@@ -162,18 +162,15 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 
 func TestLongRepliesInEntries(t *testing.T) {
 	const endless = "SRANDMEMBER k -1000000000"
-	for _, level := range []uint64{firstLevel, Level2} {
-		l := newLimited(t, "long members")
-		l.origin.level, l.other.level = level, level
-		c, before := transactionOf(1, "SET a 1", endless), l.other.observer.commands
-		if got, want := l.apply(c, c), strings.Repeat("*2\r\n+OK\r\n-"+resp.ErrReplyTooLong+"\r\n", 2); got != want {
-			t.Errorf("level %d: the replies are %.200q, want %q", level, got, want)
-		}
-		if n := l.other.observer.commands - before; n != 2 {
-			t.Errorf("level %d: the other node has executed %d commands, want only the writes", level, n)
-		}
-	}
 	l := newLimited(t, "long members")
+	c, before := transactionOf(1, "SET a 1", endless), l.other.observer.commands
+	if got, want := l.apply(c, c), strings.Repeat("*2\r\n+OK\r\n-"+resp.ErrReplyTooLong+"\r\n", 2); got != want {
+		t.Errorf("the replies are %.200q, want %q", got, want)
+	}
+	if n := l.other.observer.commands - before; n != 2 {
+		t.Errorf("the other node has executed %d commands, want only the writes", n)
+	}
+	l = newLimited(t, "long members")
 	l.refuses(commandsOf("REDOUBT ONCE 1000-a " + endless)[0], resp.ErrReplyTooLong)
 	l.refuses(transactionOf(100, "REDOUBT ONCE 1000-a SRANDMEMBER k"), resp.ErrReplyTooLong)
 	l.refuses(transactionOf(20, "EVAL return('x'):rep(1e5) 0"), resp.ErrReplyTooLong)
@@ -221,19 +218,22 @@ func TestRepliesOfWaitersAreBounded(t *testing.T) {
 	}
 }
 
-// Lua's slow conversions and comparisons count from level 2 on.
-func TestSurchargesBeginAtLevel2(t *testing.T) {
-	for _, code := range []string{"tonumber('1e-310')", "cjson.decode('1e-310')", "('%.99e'):format(1e-308)", "rawequal(ARGV[1], ARGV[2])",
-		"loadstring('return 1e-310,2e-310')", "redis.acl_check_cmd('get', ARGV[1])"} {
-		steps := func(level uint64) int64 {
-			s, long := New(Config{}), strings.Repeat("x", 20_000)
-			s.level = level
-			executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
-			executeAlone(s, command(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", long, long))
-			return s.ScriptSteps()
-		}
-		if before, now := steps(firstLevel), steps(Level2); now < 5*before {
-			t.Errorf("%s: %d steps at level 1 and %d at level 2", code, before, now)
+// Lua's slow conversions and comparisons count as many instructions.
+func TestSlowWorkOfScriptsCounts(t *testing.T) {
+	steps := func(code, argument string) int64 {
+		s := newest(Config{})
+		executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
+		executeAlone(s, command(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", argument, argument))
+		return s.ScriptSteps()
+	}
+	quickNumbers := strings.NewReplacer("e-310", "e-1", "e-308", "e-1")
+	for _, code := range []string{
+		"tonumber('1e-310')", "cjson.decode('1e-310')", "('%.99e'):format(1e-308)", "rawequal(ARGV[1], ARGV[2])",
+		"loadstring('return 1e-310,2e-310')", "redis.acl_check_cmd('get', ARGV[1])",
+	} {
+		quick, slow := steps(quickNumbers.Replace(code), "x"), steps(code, strings.Repeat("x", 20_000))
+		if slow < 5*quick {
+			t.Errorf("%s: %d steps, and %d with simple arguments", code, slow, quick)
 		}
 	}
 }

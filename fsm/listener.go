@@ -19,8 +19,8 @@ type Listener interface {
 	// ChangesEnd is called after all changes of an entry, if there were any, and before any
 	// client gets the replies.
 	ChangesEnd()
-	// Missed is called instead of Changed and Published if a command has made more reports than
-	// the node keeps in memory. From level 3 on, such a command is refused instead.
+	// Missed is called instead of Changed and Published if the description of a command's
+	// changes has failed.
 	Missed()
 }
 
@@ -69,9 +69,9 @@ type Failure struct {
 // panic, so it can record the stack. Without OnFailure the panic continues, so that tests see it.
 func (s *Store) OnFailure(report func(Failure)) { s.observer.onFailure = report }
 
-func (s *Store) beginReports(entryBytes int) {
+func (s *Store) beginReports() {
 	o := s.observer
-	o.hearsChanges, o.entryBytes, o.change.Number = o.listener != nil && o.listener.HearsChanges(), entryBytes, -1
+	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
 }
 
 // report passes to the listener what has happened since the last call. For replies see

@@ -60,7 +60,6 @@ func (c *call) givesBackElements(e *edit, side way, count int64) {
 // parseTimeout reads a timeout in seconds; 0 means none.
 func (c *call) parseTimeout(arg []byte) int64 {
 	ms := math.Ceil(1000 * c.floatOr(arg, resp.ErrTimeoutNotFloat))
-	c.refuseIf(ms >= 1<<62 && c.store.isRedis70(), resp.ErrTimeoutNotFloat)
 	c.refuseIf(ms >= 1<<63, resp.ErrTimeoutRange)
 	return c.checkedTimeout(int64(max(ms, -1)))
 }
@@ -68,6 +67,6 @@ func (c *call) parseTimeout(arg []byte) int64 {
 // checkedTimeout refuses a timeout that is negative, or whose end is no date.
 func (c *call) checkedTimeout(ms int64) int64 {
 	c.refuseIf(ms < 0, resp.ErrTimeoutNegative)
-	c.refuseIf(ms > math.MaxInt64-c.store.Date() && !c.store.isRedis70(), resp.ErrTimeoutRange)
+	c.refuseIf(ms > math.MaxInt64-c.store.Date(), resp.ErrTimeoutRange)
 	return ms
 }

@@ -28,7 +28,7 @@ func lock(c *call) {
 			c.null()
 		}
 	case e.existed:
-		if c.isServed() && c.level() >= Level2 { // an old request must not end the lock earlier
+		if c.isServed() { // an old request must not end the lock earlier
 			forMs = max(forMs, e.ExpireAt-c.now)
 		}
 		e.lastUntil(c.now + forMs)
@@ -58,7 +58,7 @@ func tokenReply(r *keyspace.Record) string {
 // hasLostLock reports whether the lock that a waiter got has ended. Its owner may have acquired
 // the lock again since then, with another token.
 func (s *executor) hasLostLock(w *waiter) bool {
-	if !w.releasesLock() || s.level < Level2 {
+	if !w.releasesLock() {
 		return false
 	}
 	var r keyspace.Record
@@ -93,7 +93,7 @@ func (e *edit) isOwnedBy(owner []byte) bool { return e.Equals(owner) }
 // lastUntil changes the end of the lock. The token stays the same. The owner now knows that it has
 // the lock. So a waiter that got the lock for this owner must not release it any more.
 func (e *edit) lastUntil(ms int64) {
-	if ws := e.call.store.waiters; len(ws.locks) > 0 && e.call.level() >= Level2 {
+	if ws := e.call.store.waiters; len(ws.locks) > 0 {
 		ws.keepLock(tokenReply(&e.Record))
 	}
 	e.ExpireAt = ms

@@ -9,7 +9,7 @@ import (
 // TestLockExpires: when a lock expires, the next waiting client gets it, with a higher token.
 // This happens in an entry without a command.
 func TestLockExpires(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	reply := func(timeMs int64, cmds ...Command) string {
 		return string(s.Apply(s.Index()+1, entryOf(timeMs, s.Index(), cmds...), nil))
 	}
@@ -60,8 +60,7 @@ func TestLostWaiterReleasesOnlyItsOwnLock(t *testing.T) {
 		"has a shorter request": {[]string{again, "REDOUBT LOCK k me 1 BLOCK 0", other, free}, "me"},
 	} {
 		for _, restarts := range []bool{false, true} {
-			q := &queueWorld{t: t, store: New(Config{HighestLevel: Level2}), waiting: map[string]waitingClient{}}
-			q.store.level = Level2
+			q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 			send := func(node uint64, line string) {
 				q.send(line, node, q.command(command(0, strings.Fields(line)...).Args))
 				if restarts {

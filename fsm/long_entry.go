@@ -12,7 +12,7 @@ import (
 	"redoubt/resp"
 )
 
-// From Level3 on, a long entry may go through the log in pieces. Each piece is a short entry, and other
+// A long entry may go through the log in pieces. Each piece is a short entry, and other
 // entries may lie between them. The state collects the bytes. The last piece has none: it executes the
 // long entry, with its own index, time, seed and origin. No other piece changes a key.
 //
@@ -78,9 +78,6 @@ func (s *executor) Refusal() string { return s.refusal }
 
 // takePiece applies a piece. It returns the long entry if that must be executed now.
 func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
-	if s.level < Level3 {
-		return nil, resp.ErrLevel
-	}
 	e := s.removeLongEntry(s.entry.origin.Boot)
 	if p.Offset == 0 {
 		if s.space.Bytes()+s.LongEntryBytes()+int64(p.Total) > s.newMeter().maxBytes {
@@ -155,7 +152,7 @@ func (e *longEntry) numbers() [5]uint64 {
 
 // longEntriesImage returns the long entries as a snapshot has them. It does not copy their bytes.
 func (s *state) longEntriesImage() [][]byte {
-	if s.level < Level3 {
+	if s.level < LowestLevel {
 		return nil
 	}
 	parts := [][]byte{binary.LittleEndian.AppendUint64(nil, uint64(len(s.longEntries)))}
@@ -172,7 +169,7 @@ func (s *state) longEntriesImage() [][]byte {
 // readLongEntries reads the format of longEntriesImage.
 func (s *state) readLongEntries(in io.Reader) (err error) {
 	var count uint64
-	if s.level >= Level3 {
+	if s.level >= LowestLevel {
 		err = binary.Read(in, binary.LittleEndian, &count)
 	}
 	for ; count > 0 && err == nil; count-- {

@@ -9,7 +9,7 @@ import (
 	"redoubt/resp"
 )
 
-// collector is a store at Level3 that gets pieces.
+// collector is a store that gets pieces.
 type collector struct {
 	*Store
 	t     *testing.T
@@ -17,10 +17,7 @@ type collector struct {
 }
 
 func newCollector(t *testing.T) *collector {
-	c := &collector{Store: New(Config{}), t: t, nowMs: 1000}
-	if err := c.RaiseLevel(Level3); err != nil {
-		t.Fatal(err)
-	}
+	c := &collector{Store: newest(Config{}), t: t, nowMs: 1000}
 	c.do("SET k old")
 	return c
 }
@@ -173,8 +170,6 @@ func TestInvalidPieces(t *testing.T) {
 		c := newCollector(t)
 		c.want(c.send(1, Piece{Total: len(whole), Data: whole}, Piece{Offset: len(whole), Total: len(whole)}), resp.ErrCommandFailed)
 	}
-	old := &collector{Store: New(Config{}), t: t}
-	old.want(old.send(1, piecesOf(1, "SET k new")[0]), resp.ErrLevel)
 }
 
 func TestSnapshotWithDamagedPiecesIsRefused(t *testing.T) {

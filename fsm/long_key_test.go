@@ -20,7 +20,7 @@ func TestValuesMoveBetweenShortAndLongKeys(t *testing.T) {
 	long := strings.Repeat("k", 1500)
 	for _, v := range values {
 		for _, way := range []string{"COPY", "RENAME", "RENAMENX", "RESTORE"} {
-			s := New(Config{Databases: 1})
+			s := newest(Config{Databases: 1})
 			s.OnFailure(func(f Failure) { t.Errorf("%s after %s: %v", way, v.write, f.Cause) })
 			run := func(format string, args ...any) string {
 				return applyAlone(s, commandsOf(fmt.Sprintf(format, args...))...)

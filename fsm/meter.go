@@ -16,7 +16,7 @@ import (
 // TestStepsCoverTheWork measures all commands.
 //
 // Invariant: the counts of logged commands depend only on the log. They belong to the command
-// level. At level 1 the meter is off for these commands, and only spend counts.
+// level. The meter is off only for work that no client has asked for, such as expiry.
 type meter struct {
 	isOn       bool
 	onlyCounts bool  // the current command runs to its end, see Command.trims
@@ -57,6 +57,7 @@ const (
 	copiedBytes = 256 // the bytes that one step copies or compares
 	hashedBytes = 32  // the bytes of a key for which one step computes the slot and the hash
 	keySteps    = 2   // the cost of finding a key
+	changeSteps = 5   // the cost of writing a record and of undoing the write
 	doubleSteps = 4   // the cost of printing a floating-point number
 )
 

@@ -5,8 +5,8 @@ import (
 	"redoubt/resp"
 )
 
-// reportMeter bounds the memory that the reports of an entry take on a node with a listener. From level 3
-// on, a command that passes the limit is refused. So a listener gets all changes of the other commands.
+// reportMeter bounds the memory that the reports of an entry take on a node with a listener.
+// A command that passes the limit is refused. So a listener gets all changes of the other commands.
 //
 // Invariant: every node counts the same, with or without a listener. So the count is an estimate from the
 // lengths of keys and values. TestReportsAreCounted compares it with the real reports.

@@ -74,7 +74,7 @@ func TestReportsAreCounted(t *testing.T) {
 // A short request can make very long reports. Then the listener gets all of them, or all nodes refuse the
 // request.
 func TestChangesAreReportedOrRefused(t *testing.T) {
-	const ofLevel2MB, limitMB = 70, 80
+	const allowedMB, limitMB = 72, 80
 	key := strings.Repeat("k", 1<<19) // a report has it twice
 	const pending = "for i=1,n do r('xadd',KEYS[1],i,'a','b') end " +
 		"r('xgroup','create',KEYS[1],'g',0) r('xreadgroup','group','g','c','streams',KEYS[1],'>')"
@@ -94,7 +94,7 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 		{"script", "r('set','s',mb) r('set','n',n)", single("EVAL",
 			"local v=redis.call('get','s') for i=1,redis.call('get','n') do redis.pcall('set','t',v) end", "0"), resp.ErrScriptMemory},
 	} {
-		for _, mb := range []int{ofLevel2MB + 2, limitMB + 20} {
+		for _, mb := range []int{allowedMB, limitMB + 20} {
 			if testing.Short() && tc.name != "XTRIM" {
 				continue
 			}

@@ -24,7 +24,7 @@ func outerCommand(flags Flags, inner ...Command) Command {
 func executeAlone(s *Store, c Command) string {
 	s.index++
 	s.budget.entrySteps = 0
-	s.beginReports(0)
+	s.beginReports()
 	s.resetReads()
 	s.resetMeters()
 	seeds := seeds{s.index}
@@ -34,7 +34,7 @@ func executeAlone(s *Store, c Command) string {
 // TestNested: a nested command has its own database, protocol and reply. The outer command then
 // continues unchanged.
 func TestNested(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	inRESP3 := command(2, "HGETALL", "h")
 	inRESP3.Proto = 3
 	reply := executeAlone(s, outerCommand(FlagWrite,
@@ -49,7 +49,7 @@ func TestNested(t *testing.T) {
 
 // TestNestedVersions: nested commands get versions and seeds as if they were separate commands.
 func TestNestedVersions(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	executeAlone(s, outerCommand(FlagWrite, command(0, "SET", "a", "1"), command(0, "SET", "b", "1")))
 	if a, b := s.watchVersion(0, []byte("a")), s.watchVersion(0, []byte("b")); a == 0 || a >= b {
 		t.Errorf("the first has version %d, the second %d", a, b)
@@ -68,7 +68,7 @@ func TestNestedVersions(t *testing.T) {
 // TestNestedDoesNotWait: a nested blocking command replies immediately. Clients that wait for
 // changes of the outer command are served after it has ended.
 func TestNestedDoesNotWait(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	if reply := executeAlone(s, outerCommand(FlagWrite, command(0, "BLPOP", "l", "0"))); reply != "*-1\r\n:7\r\n" || s.Wait() != nil {
 		t.Errorf("BLPOP replied %q, Wait is %v", reply, s.Wait())
 	}

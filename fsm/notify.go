@@ -94,7 +94,6 @@ func (o *observer) notify(db int, event string, key []byte) {
 	}
 	for i, class := range [...]eventClasses{classKeyspace, classKeyevent} {
 		if o.state.notifies(class) {
-			o.countAtLevel1(len("__keyspace@__:") + len(strconv.Itoa(db)) + len(event) + len(key))
 			o.record(keyspaceNotification+reportKind(i), db, event, key, nil)
 		}
 	}

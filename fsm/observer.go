@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"math"
-
 	"redoubt/fsm/keyspace"
 )
 
@@ -18,13 +16,11 @@ type observer struct {
 
 	listener     Listener // nil: none
 	hearsChanges bool     // see Listener.HearsChanges
-	entryBytes   int      // the length of the current entry
 	reports      reports
 	marks        []reportsMark // one for each open savepoint
 	effect       [][]byte      // Change.Command of the next change, see call.outcome
 	plain        plainCommand
 	change       Change // the last one that the listener got
-	level1Bytes  int    // see countedAtLevel1
 }
 
 type counters struct{ hits, misses, commands uint64 }
@@ -58,7 +54,7 @@ func (o *observer) rollBack(depth int) { o.reports.cut(o.marks[depth]) }
 // wantsChanges reports whether changes must be described. Without that they cost nothing.
 func (o *observer) wantsChanges() bool {
 	isHeard := o.hearsChanges || o.listener != nil && o.state.settings[notifyEvents] != 0
-	return isHeard && !o.reports.areLost || o.state.countsReports()
+	return isHeard && !o.reports.areLost
 }
 
 // outcome implements call.outcome.
@@ -108,7 +104,6 @@ func (o *observer) changedBy(command [][]byte, db int, event string, key []byte,
 	if !o.wantsChanges() {
 		return
 	}
-	o.countAtLevel1(len(key) + bytesOf(command) - sliceBytes*len(command))
 	kind := otherChange
 	if own {
 		kind = ownChange
@@ -123,37 +118,9 @@ func (o *observer) published(kind reportKind, channelAndText [][]byte, replyEnd 
 	o.record(kind, replyEnd, "", nil, channelAndText)
 }
 
-// spareReportBytes is how much more memory than a script the reports of one command may take below
-// level 3.
-const spareReportBytes = 64 << 20
-
-// record adds a report. From level 3 on, reportMeter bounds them. Below it, the listener misses all
-// reports of a command that has too many.
+// record adds a report. reportMeter bounds their memory.
 func (o *observer) record(kind reportKind, number int, event string, key []byte, words [][]byte) {
-	maxBytes := spareReportBytes + 2*o.entryBytes + min(o.state.limit(scriptMaxMemory), math.MaxInt/2)
-	switch {
-	case o.listener == nil || o.reports.areLost:
-	case o.state.level < Level3 && o.reports.bytes > maxBytes:
-		o.reports.areLost = true
-	default:
+	if o.listener != nil && !o.reports.areLost {
 		o.reports.add(kind, number, event, key, words)
 	}
-}
-
-// countsReports reports whether the reports of changes count for the limits of a script. The
-// versions of level 1 counted them on each node that made them. With keyspace notifications these
-// are all nodes, so their logs need the same count.
-func (s *state) countsReports() bool { return s.level < Level2 && s.settings[notifyEvents] != 0 }
-
-func (o *observer) countAtLevel1(bytes int) {
-	if o.state.countsReports() {
-		o.level1Bytes += bytes
-	}
-}
-
-// countedAtLevel1 returns the bytes that were counted since the last call. They depend only on the
-// log, so this is the one method whose result the executor may use.
-func (o *observer) countedAtLevel1() (bytes int) {
-	bytes, o.level1Bytes = o.level1Bytes, 0
-	return bytes
 }

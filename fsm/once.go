@@ -73,7 +73,7 @@ func once(c *call) {
 	c.refuseIf(text != "", text)
 	c.refuseIf(inner.Spec.run == nil || inner.Spec.inner > 0 || inner.Spec.Level > c.level(), resp.ErrOnceCommand)
 	if d := c.store.denied(&inner); d.Reason != acl.Allowed {
-		c.refuse(c.store.noPermission(d, inner.Spec))
+		c.refuse(NoPermission(d, inner.Spec))
 	}
 	r := newRequest(c.args[2], c.user)
 	r.add(&inner)
@@ -106,7 +106,7 @@ func (s *executor) onceOnly(r *request, proto int, dst []byte, execute func(dst 
 	if s.requests.Get(0, place, r.id, &known) && !known.Expired(s.Date()) {
 		s.meter.reply(known.Len())
 		value := known.Bytes()
-		if binary.LittleEndian.Uint64(value) != r.sum || known.Version != 0 && known.Version != s.ownerOf(r) {
+		if binary.LittleEndian.Uint64(value) != r.sum || known.Version != 0 && known.Version != r.owner() {
 			return resp.AppendError(dst, resp.ErrOnceOther)
 		}
 		return appendOnceReply(dst, value[8:], proto)
@@ -125,17 +125,14 @@ func (s *executor) onceOnly(r *request, proto int, dst []byte, execute func(dst 
 		return dst
 	}
 	value := appendKeptReply(binary.LittleEndian.AppendUint64(nil, r.sum), reply)
-	s.requests.Put(0, place, &keyspace.Record{Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs, Version: s.ownerOf(r)})
+	s.requests.Put(0, place, &keyspace.Record{Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs, Version: r.owner()})
 	s.forgetRequests(maxOnceBytes)
 	return appendOnceReply(dst[:start], reply, proto)
 }
 
-// ownerOf returns the Version of a request's record, so that no other user gets the reply. It is 0 at
-// level 1.
-func (s *executor) ownerOf(r *request) uint64 {
-	if s.level < Level2 {
-		return 0
-	}
+// owner returns the Version of a request's record, so that no other user gets the reply. A record from
+// level 1 has the Version 0, and belongs to every user.
+func (r *request) owner() uint64 {
 	return r.user + 1
 }
 
@@ -208,9 +205,7 @@ func (s *executor) forgetRequests(maxBytes int64) {
 		if s.requests.SoonestMs() >= s.Date() {
 			break
 		}
-		if ms := s.forgetRequest(); s.level >= Level2 { // the date may go back
-			s.forgotten = max(s.forgotten, uint64(ms))
-		}
+		s.forgotten = max(s.forgotten, uint64(s.forgetRequest())) // the date may go back
 	}
 	for s.requests.Bytes() > maxBytes {
 		s.forgotten = max(s.forgotten, uint64(s.forgetRequest()))

@@ -14,7 +14,7 @@ import (
 // TestOnce: a request is executed once, even if it is sent again to a node that was restored
 // from a snapshot.
 func TestOnce(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	s.Apply(1, entryOf(1_000_000, 1), nil)
 	for _, line := range strings.Split(strings.TrimSpace(`
 REDOUBT ONCE 1000000-a INCR n -> :1
@@ -53,7 +53,7 @@ EXISTS n -> :0
 // TestOnceForTransactions: a transaction can be a request, too. If a watched key has changed,
 // it does not count as executed.
 func TestOnceForTransactions(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	s.Apply(1, entryOf(1_000_000, 1, command(0, "SET", "k", "v")), nil)
 	transaction := func(watched uint64) Command {
 		return Command{Proto: 3, Exec: &Exec{Watches: []Watch{{Key: []byte("k"), Version: watched}}, Commands: []Command{
@@ -75,7 +75,7 @@ func TestOnceForTransactions(t *testing.T) {
 func TestOnceUnderPressure(t *testing.T) {
 	seed := rand.Uint64()
 	rng := rand.New(rand.NewPCG(seed, 0))
-	s, nowMs := New(Config{}), int64(1_700_000_000_000)
+	s, nowMs := newest(Config{}), int64(1_700_000_000_000)
 	const maxBytes = 20_000
 	var ids []string
 	executed, refused := 0, 0

@@ -43,7 +43,7 @@ func TestOrderSurvivesCopies(t *testing.T) {
 		{`EVAL "redis.call('sadd','k','x',3,1,2) redis.call('srem','k','x')" 0`, "3 1 2"},
 		{`EVAL "redis.call('sadd','k','x',3,1,'y') redis.call('srem','k','x')" 0`, "3 1 y"},
 	} {
-		s, long := sessionAt(Level3), strings.Repeat("k", 2000)
+		s, long := fixedSession(), strings.Repeat("k", 2000)
 		expectReplies(t, s, tc.write+`
 COPY k copy
 COPY k `+long+`
@@ -67,7 +67,7 @@ EVAL "return redis.call('restore','restored',0,redis.call('dump','k'))" 0`)
 
 // A script that is undone leaves the order and the encoding as they were.
 func TestOrderSurvivesAnUndoneScript(t *testing.T) {
-	s := sessionAt(Level3)
+	s := fixedSession()
 	expectReplies(t, s, `
 REDOUBT SET script-max-steps 100000
 HSET h `+numbered("f%d "+strings.Repeat("v", 50), 40)+`
@@ -83,7 +83,7 @@ SADD s `+numbered("%d", 300))
 
 // Fields keep their order when others expire, also before the expired ones are removed.
 func TestOrderSurvivesExpiry(t *testing.T) {
-	s := sessionAt(Level3)
+	s := fixedSession()
 	expectReplies(t, s, `
 HSET h `+numbered("f%d v", 400)+`
 HPEXPIRE h 10 FIELDS 300 `+numbered("f%d", 300)+`
@@ -98,15 +98,12 @@ HPERSIST h FIELDS 1 f350`)
 }
 
 // Collections from level 2 stay as they are. With the next new item they get an order.
-func TestOrderBeginsAtLevel3(t *testing.T) {
-	s := sessionAt(Level2)
+// The snapshot has a hash h of 40 fields, the sets n (300 integers) and texts, and the compact hash large
+// and set many with more than maxOrdered items.
+func TestOldCollectionsGetAnOrder(t *testing.T) {
+	s := fixedSession()
+	s.continueFrom(t, "order")
 	expectReplies(t, s, `
-HSET h `+numbered("f%d "+strings.Repeat("v", 50), 40)+`
-SADD n `+numbered("%d", 300)+`
-SADD texts a b c
-REDOUBT SET hash-max-listpack-entries 5000 set-max-intset-entries 5000
-HSET large `+numbered("f%d v", maxOrdered+1)+`
-SADD many `+numbered("%d", maxOrdered+1)+`
 OBJECT ENCODING large -> "listpack"
 OBJECT ENCODING many -> "intset"`)
 	var old string
@@ -116,8 +113,6 @@ OBJECT ENCODING many -> "intset"`)
 	if strings.TrimSpace(old) == numbered("f%d", 40) {
 		t.Error("a hash has the order of insertion at level 2")
 	}
-	s.origin = restored(t, s.origin)
-	s.origin.level, s.replica.level = Level3, Level3
 	expectOrder(t, s.origin, "h", old)
 	expectReplies(t, s, `
 HSET h z 1 y 1 x 1 f1 1 -> :3
@@ -134,7 +129,7 @@ OBJECT ENCODING many -> "hashtable"`)
 
 // A scan that is under way when a hash gets an order still returns all fields.
 func TestScanOfAnOrderedHashIsComplete(t *testing.T) {
-	s := sessionAt(Level3)
+	s := fixedSession()
 	expectReplies(t, s, "HSET h "+numbered("f%d v", 200))
 	for _, cursor := range []string{"0", "4000000000"} {
 		reply := decodeReply(s.run(t, [][][]byte{words("HSCAN", "h", cursor, "COUNT", "1")})[0]).([]any)

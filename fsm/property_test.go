@@ -114,8 +114,8 @@ type appliedEntry struct {
 // write. All have the same state and give the same replies.
 func TestEveryNodeAgrees(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		origin, follower := New(propertyConfig), New(propertyConfig)
-		silent, level := New(propertyConfig), rapid.Uint64Range(firstLevel, HighestLevel).Draw(t, "level")
+		origin, follower := newest(propertyConfig), newest(propertyConfig)
+		silent, level := newest(propertyConfig), rapid.Uint64Range(LowestLevel, HighestLevel).Draw(t, "level")
 		origin.level, follower.level, silent.level = level, level, level
 		batches := batchGenerator(origin)
 		var log []appliedEntry
@@ -238,7 +238,7 @@ func TestScanReturnsWhatStays(t *testing.T) {
 }
 
 func scanWhileOthersWrite(t *rapid.T, scan, add, remove string) {
-	s := New(Config{})
+	s := newest(Config{})
 	name := func(kind string, i int) string {
 		if i%2 == 0 {
 			return fmt.Sprintf("{one}%s%d", kind, i)

@@ -38,7 +38,7 @@ func TestMessagesReachEveryNode(t *testing.T) {
 	const want = "[news: one false news: two true other:  false]"
 	var hash uint64
 	for receivers := range 3 {
-		s, l := New(Config{}), &messageLog{receivers: receivers}
+		s, l := newest(Config{}), &messageLog{receivers: receivers}
 		s.Listen(l)
 		reply := string(s.Apply(1, entry, nil))
 		if expected := fmt.Sprintf(":%d\r\n*2\r\n:%[1]d\r\n:%[1]d\r\n", receivers); reply != expected {

@@ -8,7 +8,7 @@ import (
 
 // tagged returns a store whose n keys are in one slot.
 func tagged(n int) *Store {
-	s := New(Config{})
+	s := newest(Config{})
 	for i := range n {
 		s.Apply(s.Index()+1, entryOf(1, 1, command(0, "SET", fmt.Sprintf("{t}%d", i), "v")), nil)
 	}

@@ -14,7 +14,7 @@ import (
 type reports struct {
 	blocks  [][]byte
 	bytes   int
-	areLost bool     // there were too many
+	areLost bool     // their description has failed
 	events  []string // a report has the position of its event in this list
 	words   [][]byte // memory that each reuses
 }

@@ -55,9 +55,9 @@ func (s *executor) setUsers(users *acl.Users) {
 // Denied returns why a user may not run a command as a client has sent it. Resolve has accepted
 // the command. The user also needs the right to a command within it.
 func Denied(users *acl.Users, user uint64, s *Spec, args [][]byte) acl.Denial {
-	d, _ := check(users, user, s, args, HighestLevel)
+	d, _ := check(users, user, s, args)
 	if inner, innerArgs := s.Inner(args); d.Reason == acl.Allowed && inner != nil {
-		d, _ = check(users, user, inner, innerArgs, HighestLevel)
+		d, _ = check(users, user, inner, innerArgs)
 		if d.Reason != acl.Allowed {
 			d.At, d.Needed = d.At+s.inner, cmp.Or(d.Needed, inner.Name)
 		}
@@ -66,20 +66,20 @@ func Denied(users *acl.Users, user uint64, s *Spec, args [][]byte) acl.Denial {
 }
 
 // NeedsCheckWhenSent reports whether the client's node must call Denied, because the execution
-// checks less. Level 1 does not know what a command stands for, and see executor.deniedInBatch.
+// checks less, see executor.deniedInBatch.
 func (s *Spec) NeedsCheckWhenSent(args [][]byte) bool {
 	inner, _ := s.Inner(args)
 	return s.Class == Session || s.standsFor != nil || inner != nil && inner.standsFor != nil
 }
 
-// check checks the right to a command and, from Level2 on, to those that it stands for.
-func check(users *acl.Users, user uint64, s *Spec, args [][]byte, level uint64) (_ acl.Denial, comparisons int) {
+// check checks the right to a command and to those that it stands for.
+func check(users *acl.Users, user uint64, s *Spec, args [][]byte) (_ acl.Denial, comparisons int) {
 	u := users.ByID(user)
 	if u != nil && u.MayAll() {
 		return acl.Denial{}, 0
 	}
 	d, comparisons := users.CheckCounting(u, s.request(args))
-	if d.Reason != acl.Allowed || s.standsFor == nil || level < Level2 {
+	if d.Reason != acl.Allowed || s.standsFor == nil {
 		return d, comparisons
 	}
 	for _, name := range s.standsFor(args) {
@@ -99,7 +99,7 @@ func (s *executor) denied(c *Command) acl.Denial {
 	if c.User == 0 && !s.checksDefault || c.User == acl.Node || c.Spec == nil {
 		return acl.Denial{}
 	}
-	d, comparisons := check(s.users, c.User, c.Spec, c.Args, s.level)
+	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
 	if s.meter.isOn {
 		s.meter.steps -= int64(comparisons / 4) // the next count notices the end
 	}
@@ -109,7 +109,7 @@ func (s *executor) denied(c *Command) acl.Denial {
 // deniedInBatch is denied for a command that ForLog has returned. A REDOUBT SET may be a CONFIG SET,
 // so only the right to that command counts here.
 func (s *executor) deniedInBatch(c *Command) acl.Denial {
-	if c.Spec == nil || c.Spec.Name != "redoubt|set" || s.level < Level2 {
+	if c.Spec == nil || c.Spec.Name != "redoubt|set" {
 		return s.denied(c)
 	}
 	d := s.denied(&Command{User: c.User, Spec: lookupFullName([]byte("config|set"))})

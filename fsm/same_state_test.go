@@ -167,30 +167,23 @@ func describeBatch(batch []Command) (text string) {
 	return text
 }
 
-// Scripts at their limits have the same effect with and without a listener, at each level. Reports
-// that are too large are lost for the listener only.
+// Scripts at their limits have the same effect with and without a listener. The listener misses nothing.
 func TestListenersDoNotCount(t *testing.T) {
-	for _, tc := range []struct {
-		script string
-		missed int // without notifications
-	}{
-		{"redis.call('rpush','l',3,1,2) redis.call('sort','l','store','m') redis.call('set','t',os.clock())", 0},
-		{"for i=1,20 do redis.call('set','a',string.rep('x',1e5)) end", 0},
-		{"redis.call('set','a',1) for i=1,20 do redis.call('publish','a',string.rep('x',1e5)) end", 0},
-		{"redis.call('set','a',string.rep('x',4e5)) for i=1,180 do redis.call('copy','a','a','db',1,'replace') end", 1},
+	for _, script := range []string{
+		"redis.call('rpush','l',3,1,2) redis.call('sort','l','store','m') redis.call('set','t',os.clock())",
+		"for i=1,20 do redis.call('set','a',string.rep('x',1e5)) end",
+		"redis.call('set','a',1) for i=1,20 do redis.call('publish','a',string.rep('x',1e5)) end",
+		"redis.call('set','a',string.rep('x',4e5)) for i=1,180 do redis.call('copy','a','a','db',1,'replace') end",
 	} {
-		for _, level := range []uint64{firstLevel, Level2} {
-			for _, events := range []string{"", "KEA"} {
-				l, with, without := &tally{hears: true}, New(Config{}), New(Config{})
-				with.level, without.level = level, level
-				with.Listen(l)
-				entry := entryOf(1, 1, command(0, "REDOUBT", "SET", "script-max-memory", "1mb", "notify-keyspace-events", events), command(0, "EVAL", tc.script, "0"))
-				if a, b := with.Apply(1, entry, nil), without.Apply(1, entry, nil); !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
-					t.Errorf("level %d, events %q: the listener changes %s: %q, %q", level, events, tc.script, a, b)
-				}
-				if events == "" && l.missed != tc.missed {
-					t.Errorf("level %d: the listener misses %d times, want %d: %s", level, l.missed, tc.missed, tc.script)
-				}
+		for _, events := range []string{"", "KEA"} {
+			l, with, without := &tally{hears: true}, newest(Config{}), newest(Config{})
+			with.Listen(l)
+			entry := entryOf(1, 1, command(0, "REDOUBT", "SET", "script-max-memory", "1mb", "notify-keyspace-events", events), command(0, "EVAL", script, "0"))
+			if a, b := with.Apply(1, entry, nil), without.Apply(1, entry, nil); !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
+				t.Errorf("events %q: the listener changes %s: %q, %q", events, script, a, b)
+			}
+			if l.missed > 0 {
+				t.Errorf("the listener misses %d times: %s", l.missed, script)
 			}
 		}
 	}

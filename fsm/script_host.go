@@ -16,7 +16,7 @@ type scriptHost struct {
 	isOutOfMemory bool  // the first write must not need memory
 	bytesBefore   int64 // of the keyspace
 	changesBefore int64 // of the keyspace
-	reportBytes   int   // of its messages, see also countsReports
+	reportBytes   int   // of its messages
 	isFull        bool  // the script has added too much data
 	reply         []byte
 	meter         meter // of the command that the script calls
@@ -25,13 +25,8 @@ type scriptHost struct {
 // maxIdleReply bounds the memory that is kept for the next reply.
 const maxIdleReply = 64 << 10
 
-// stepInstructions is the number of Lua instructions that take as long as one step, see spend.
+// stepInstructions is the number of Lua instructions that take as long as one step.
 const stepInstructions = 20
-
-const (
-	commandSteps = 2 // the minimum cost of a command
-	changeSteps  = 5 // the cost of writing a record and of undoing the write
-)
 
 // Call implements script.Host.
 func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, instructions int64) {
@@ -47,7 +42,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 	c := Command{User: h.call.user, DB: h.db, Proto: proto, Spec: spec, Args: args}
 	d, instructions := h.denied(&c)
 	if d.Reason != acl.Allowed {
-		h.reply = resp.AppendError(h.reply, h.call.store.noPermissionInScript(d, spec))
+		h.reply = resp.AppendError(h.reply, resp.NoPermInScript(NoPermission(d, spec)))
 		return h.reply, instructions
 	}
 	if spec.run != nil {
@@ -61,16 +56,10 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 
 func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	s := h.call.store
-	changes := s.space.Changes()
-	s.observer.countedAtLevel1()
 	s.meter.steps = left / stepInstructions
-	if !s.meter.isOn {
-		h.reply = h.call.nested(c, h.reply)
-		s.meter.steps -= commandSteps + (s.space.Changes()-changes)*changeSteps
-	} else if !h.runMetered(c) {
+	if !h.runMetered(c) {
 		return left + 1
 	}
-	h.reportBytes += s.observer.countedAtLevel1()
 	if added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes); added > int64(s.settings[scriptMaxMemory]) {
 		h.isFull = true
 		return left + 1
@@ -102,9 +91,9 @@ func (h *scriptHost) resolve(args [][]byte) (spec *Spec, errText string) {
 	switch {
 	case spec == nil || spec.Level > h.call.level(): // older versions do not know it
 		return nil, resp.ErrScriptCommand
-	case !h.call.store.arityFits(spec, len(args)):
+	case !spec.arityFits(len(args)):
 		return nil, resp.ErrScriptArity
-	case h.call.store.isNoScript(spec):
+	case spec.Flags&FlagNoScript != 0:
 		return nil, resp.ErrNotInScript
 	case h.readsOnly && spec.Class == Write:
 		return nil, resp.ErrReadOnlyWrite
@@ -191,9 +180,6 @@ func (h *scriptHost) denied(c *Command) (d acl.Denial, instructions int64) {
 // Log implements script.Host. It writes nothing: otherwise a script could fill the log files of
 // all nodes.
 func (h *scriptHost) Log(int, string) {}
-
-// IsRedis70 implements script.Host.
-func (h *scriptHost) IsRedis70() bool { return h.call.store.isRedis70() }
 
 // Seed implements script.Host.
 func (h *scriptHost) Seed() uint32 { return uint32(h.call.random()) }

@@ -100,7 +100,7 @@ func smembers(c *call) {
 // members replies all members of a set.
 func (c *call) members(items *keyspace.Items) {
 	c.setHeader(items.Len())
-	c.between(items, 0, items.Len(), func(r *keyspace.Record) bool {
+	items.Between(0, items.Len(), func(r *keyspace.Record) bool {
 		c.bulk(r.Key)
 		return true
 	})

@@ -60,7 +60,7 @@ func (c *call) intersectToStore(sets []keyspace.Items, result *keyspace.Record) 
 // common calls visit for the members that all sets contain, until it returns false.
 func (c *call) common(sets []keyspace.Items, visit func(member []byte) bool) {
 	slices.SortFunc(sets, func(a, b keyspace.Items) int { return cmp.Compare(a.Len(), b.Len()) })
-	c.between(&sets[0], 0, sets[0].Len(), func(r *keyspace.Record) bool {
+	sets[0].Between(0, sets[0].Len(), func(r *keyspace.Record) bool {
 		return c.find(sets[1:], r.Key, false) || visit(r.Key)
 	})
 }
@@ -69,7 +69,8 @@ func (c *call) common(sets []keyspace.Items, visit func(member []byte) bool) {
 // least one set does not contain it.
 func (c *call) find(sets []keyspace.Items, member []byte, has bool) bool {
 	for i := range sets {
-		if c.spend(1) && hasItem(&sets[i], member) == has {
+		c.count(1)
+		if hasItem(&sets[i], member) == has {
 			return true
 		}
 	}
@@ -78,7 +79,7 @@ func (c *call) find(sets []keyspace.Items, member []byte, has bool) bool {
 
 func (c *call) unite(sets []keyspace.Items, result *keyspace.Record) {
 	for i := range sets {
-		c.between(&sets[i], 0, sets[i].Len(), func(r *keyspace.Record) bool {
+		sets[i].Between(0, sets[i].Len(), func(r *keyspace.Record) bool {
 			c.addMember(result, r.Key)
 			return true
 		})
@@ -96,7 +97,7 @@ func (c *call) subtract(sets []keyspace.Items, result *keyspace.Record) {
 		members += sets[i].Len()
 	}
 	if first.Len()*existing/2 <= members {
-		c.between(first, 0, first.Len(), func(r *keyspace.Record) bool {
+		first.Between(0, first.Len(), func(r *keyspace.Record) bool {
 			if !c.find(others, r.Key, true) {
 				c.addMember(result, r.Key)
 			}
@@ -106,7 +107,7 @@ func (c *call) subtract(sets []keyspace.Items, result *keyspace.Record) {
 	}
 	c.unite(sets[:1], result)
 	for i := range others {
-		c.between(&others[i], 0, others[i].Len(), func(r *keyspace.Record) bool {
+		others[i].Between(0, others[i].Len(), func(r *keyspace.Record) bool {
 			result.Items.Remove(r.Key)
 			return true
 		})

@@ -79,9 +79,9 @@ var settingRows = [settingCount]struct {
 	maxMemoryPolicy:   {"maxmemory-policy", "", int64(noEviction), policy, 0, math.MaxInt64, 0},
 	aclPubsubDefault:  {"acl-pubsub-default", "", 0, channels, 0, 1, 0},
 	importMode:        {"import-mode", "", 0, yesOrNo, 0, 1, 0},
-	commandMaxSteps:   {"command-max-steps", "", 50_000_000, number, 100_000, 1e12, Level2},
-	setMaxEntries:     {"set-max-listpack-entries", "", 128, number, 0, math.MaxInt64, Level3},
-	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64, Level3},
+	commandMaxSteps:   {"command-max-steps", "", 50_000_000, number, 100_000, 1e12, 2},
+	setMaxEntries:     {"set-max-listpack-entries", "", 128, number, 0, math.MaxInt64, 3},
+	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64, 3},
 }
 
 // settingWords are the values of settings that have a few, by number.
@@ -169,7 +169,7 @@ func setSettings(c *call) {
 		}
 		changed[i], seen[name], pairs = uint64(n), true, pairs[2:]
 	}
-	if c.user == acl.Node && c.level() >= Level2 && c.store.dropsBelowData(changed.MaxMemoryOfNodes()) {
+	if c.user == acl.Node && c.store.level >= Level2 && c.store.dropsBelowData(changed.MaxMemoryOfNodes()) {
 		changed[maxMemoryOfNodes] = c.store.settings[maxMemoryOfNodes]
 	}
 	c.store.settings = changed

@@ -136,7 +136,7 @@ func (s *Store) restore(in *bufio.Reader) error {
 	if _, err = in.ReadByte(); err != io.EOF {
 		return errors.New("something follows the end")
 	}
-	return nil
+	return s.checkStateLevel()
 }
 
 // snapshotStart is the first part of a snapshot of any level.

@@ -126,7 +126,8 @@ func (c *call) elementsToSort(r *keyspace.Record, s *sorting) (elements [][]byte
 		default:
 			elements = append(elements, memberOf(item))
 		}
-		return c.spend(memberSteps)
+		c.count(memberSteps)
+		return true
 	})
 	return elements
 }
@@ -194,9 +195,10 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 // for them.
 func (s *sorting) each(c *call, elements [][]byte, visit func(value []byte, found bool)) {
 	for _, element := range elements {
-		if c.isFull() || !c.spend(memberSteps) {
+		if c.isFull() {
 			return
 		}
+		c.count(memberSteps)
 		if len(s.get) == 0 {
 			visit(element, true)
 		}

@@ -87,10 +87,9 @@ type Spec struct {
 	Tips        []string // for clients and proxies
 	Subcommands []*Spec  // sorted by name
 
-	// Level is the first command level that has the command. 0 means all levels.
+	// Level is the first command level that has the command. 0 means all levels. Up to LowestLevel,
+	// it only decides which names the first users of a cluster may have in their rules.
 	Level uint64
-	// hasNewOption reports whether args have an option that begins at Level3. Arguments may be missing.
-	hasNewOption func(args [][]byte) bool
 	// NeedsClock marks commands whose reply contains a time, such as TTL.
 	NeedsClock bool
 

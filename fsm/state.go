@@ -36,7 +36,7 @@ type state struct {
 	forgottenAhead uint64 // see setRequestsBack
 	imports        importState
 
-	longEntries []longEntry // from Level3 on, in the order of their newest pieces
+	longEntries []longEntry // in the order of their newest pieces
 }
 
 func newState(databases int) state {

@@ -17,22 +17,23 @@ func TestStopwatch(t *testing.T) {
 	}{
 		{"GET k", "get 10ms"},
 		{"SET k v", "set 10ms"},
-		{"SET k v, SET k w", "set 10ms, set 10ms"},
-		// Fast reads share the time, so none of them is slow.
+		{"FLUSHALL, FLUSHDB", "flushall 10ms, flushdb 10ms"},
+		// Fast commands share the time, so none of them is slow.
 		{"GET k, GET k", ""},
+		{"SET k v, SET k w", ""},
 		// The time of a slow command does not count for the fast reads before it.
 		{"GET k, KEYS *, GET k", "keys 10ms, get 10ms"},
 		{"GET k, " + many, "mget 10ms"},
 		{"GET k, GET long", "get 10ms"},
 		// Each command of a transaction has its own time.
-		{"GET k, exec SET k v; GET k; INCR n, GET k", "set 10ms, incr 10ms, get 10ms"},
+		{"GET k, exec FLUSHALL; GET k; FLUSHDB, GET k", "flushall 10ms, flushdb 10ms, get 10ms"},
 		{"GET k, changed SET k v; INCR n, SET k v", "get 10ms, set 10ms"},
 		{"literal, SET k v", "set 10ms"},
 	} {
 		const lookNs = 10e6
 		nowNs := int64(0)
 		w := &Stopwatch{LeastNs: lookNs, NowNs: func() int64 { nowNs += lookNs; return nowNs }}
-		s := New(Config{})
+		s := newest(Config{})
 		s.Apply(1, entryOf(1, 1, command(0, "SET", "long", strings.Repeat("x", 2*quickReplyBytes))), nil)
 		s.Time(w)
 		batch := timedBatch(test.commands)
@@ -53,12 +54,9 @@ func TestStopwatch(t *testing.T) {
 	}
 }
 
-// From level 2 on, the meter shows which writes have done little work.
+// The meter shows which writes have done little work.
 func TestStopwatchNamesTheSlowWrite(t *testing.T) {
-	s := New(Config{})
-	if err := s.RaiseLevel(Level2); err != nil {
-		t.Fatal(err)
-	}
+	s := newest(Config{})
 	s.Apply(1, entryOf(1, 1, command(0, strings.Fields("RPUSH list"+strings.Repeat(" x", 1000))...)), nil)
 	dump := string(s.ReadBatch([]Command{command(0, "DUMP", "list")}, 1, nil))
 	_, dump, _ = strings.Cut(strings.TrimSuffix(dump, "\r\n"), "\r\n")
@@ -121,7 +119,7 @@ func hasWrites(batch []Command) bool {
 func TestStopwatchReadsTheClockRarely(t *testing.T) {
 	looks := 0
 	w := &Stopwatch{LeastNs: 1, NowNs: func() int64 { looks++; return 0 }}
-	s := New(Config{})
+	s := newest(Config{})
 	s.Time(w)
 	s.ReadBatch(timedBatch(strings.Repeat("GET k, ", 159)+"GET k"), 1, nil)
 	if looks != 11 {
@@ -136,7 +134,7 @@ func TestScriptedCommandsAreBounded(t *testing.T) {
 		"many arguments": {command(0, "EVAL_RO", "local t = {} for i = 1, 1000 do t[i] = '' end for i = 1, 90 do redis.call('exists', unpack(t)) end", "0")},
 		"many scripts":   slices.Repeat([]Command{command(0, "EVAL_RO", "redis.call('exists', string.rep('x', 100000))", "0")}, 40),
 	} {
-		s, w := New(Config{}), &Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}}
+		s, w := newest(Config{}), &Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}}
 		s.Time(w)
 		for range 2 {
 			s.ReadBatch(batch, 1, nil)

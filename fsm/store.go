@@ -65,7 +65,8 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 // Apply executes the commands of a committed entry and appends their replies to dst, up to
 // about MaxReplyBytes. The index must increase from call to call; gaps are allowed. Only
 // AppendEntry creates entries, so an entry that cannot be decoded breaks an invariant, and
-// Apply panics. The store does not keep references to entry.
+// Apply panics. The entry must have passed CheckEntryLevel. The store does not keep
+// references to entry.
 func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 	entry = s.beginEntry(index, entry)
 	first, seeds := len(dst), seeds{s.entry.seed}
@@ -128,9 +129,8 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 }
 
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
-	s.beginReports(len(entry))
+	s.beginReports()
 	executed = s.begin(index, entry)
-	s.observer.entryBytes = len(executed)
 	s.resetReads()
 	s.report(nil)
 	return executed

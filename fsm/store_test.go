@@ -11,7 +11,7 @@ import (
 // TestExpiryOrder: keys are removed in the order of their expiry, at most maxExpiredPerEntry in
 // one entry. NextExpiry returns the time of the next removal.
 func TestExpiryOrder(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	random := rand.New(rand.NewPCG(1, 2))
 	const keys = 5 * maxExpiredPerEntry
 	var cmds []Command
@@ -55,7 +55,7 @@ func TestExpiryOrder(t *testing.T) {
 // TestExpiredKeysBeforeRemoval: no command can see expired keys that were not removed yet. Their
 // removal is not a change for WATCH.
 func TestExpiredKeysBeforeRemoval(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	var cmds []Command
 	for i := range maxExpiredPerEntry {
 		cmds = append(cmds, command(0, "SET", fmt.Sprint("first", i), "v", "PXAT", "1000"))
@@ -87,7 +87,7 @@ func TestExpiredKeysBeforeRemoval(t *testing.T) {
 
 // TestHugeSlot: a snapshot and a scan return a slot with many keys in parts.
 func TestHugeSlot(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	const keys = 20_000
 	var cmds []Command
 	for i := range keys {
@@ -133,7 +133,7 @@ func TestSnapshotExcludesLaterChanges(t *testing.T) {
 		"SWAPDB 0 1|FLUSHDB|SET k1 v", "FLUSHALL|SET k1 v|DEL k1", "TICK",
 	} {
 		for sent := range 6 {
-			s := New(propertyConfig)
+			s := newest(propertyConfig)
 			s.Apply(1, entryOf(1000, 1, command(0, "MSET", "k1", "abcdef", "k2", "b", "k3", "c", "n1", "1"),
 				command(0, "SET", "t1", "v", "PX", "50"), command(1, "MSET", "k1", "other", "x1", "x")), nil)
 			hash := s.Hash()
@@ -168,7 +168,7 @@ func TestSnapshotExcludesLaterChanges(t *testing.T) {
 // TestCommandsOfABlockSeeEarlierChanges: a command sees the changes of the earlier commands of
 // its block.
 func TestCommandsOfABlockSeeEarlierChanges(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	var batch []Command
 	var want bytes.Buffer
 	for i := range 3 * blockCommands {
@@ -186,7 +186,7 @@ func TestCommandsOfABlockSeeEarlierChanges(t *testing.T) {
 
 // TestValuesAreCopies: the caller may overwrite entries and batches after the call.
 func TestValuesAreCopies(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	batch := []Command{command(0, "SET", "key", "value"), command(0, "APPEND", "key", "more")}
 	entry := entryOf(1, 1, batch...)
 	s.ApplyBatch(1, entry, batch, nil)
@@ -247,7 +247,7 @@ func TestBrokenInvariantsPanic(t *testing.T) {
 					t.Error("no panic")
 				}
 			}()
-			f(New(Config{}))
+			f(newest(Config{}))
 		})
 	}
 }

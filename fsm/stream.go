@@ -14,10 +14,10 @@ import (
 //
 //	head      last id 16, highest deleted id 16, entries ever added 8
 //	entry     key: id 16; value: its fields and values, each with its length in front
-//	group     key: name; value: last id delivered 16, entries read 8 (or -1: unknown); from
-//	          Level3 on, the byte 1 if the group has an index by time (stream_idle.go)
-//	consumer  key: group, name; value: time of its last command 8; from Level3 on, time of its
-//	          last new pending entry 8 (or -1: never)
+//	group     key: name; value: last id delivered 16, entries read 8 (or -1: unknown);
+//	          the byte 1 if the group has an index by time (stream_idle.go)
+//	consumer  key: group, name; value: time of its last command 8; time of its last new pending
+//	          entry 8 (or -1: never), which a record from before level 3 lacks
 //	pending   key: group, id 16; value: time of delivery 8, deliveries 8, consumer
 //	owned     key: group, consumer, id 16: the pending entries of a consumer
 //	delivery  key: group, time of delivery 8, id 16: the index by time
@@ -204,7 +204,7 @@ func entryFields(r *keyspace.Record) [][]byte {
 // entriesBetween replies the entries at positions from ≤ i < to.
 func (c *call) entriesBetween(s *stream, from, to int) {
 	c.array(to - from)
-	c.between(s.items, s.entriesAt+from, s.entriesAt+to, func(r *keyspace.Record) bool {
+	s.items.Between(s.entriesAt+from, s.entriesAt+to, func(r *keyspace.Record) bool {
 		c.entry(r)
 		return true
 	})

@@ -35,7 +35,7 @@ func xclaim(c *call) {
 	if o.deliveredMs < 0 || o.deliveredMs > c.now {
 		o.deliveredMs = c.now
 	}
-	g.reportAttempt(&e, c.args[3])
+	g.reportSeen(&e, c.args[3], false)
 	var claimed []streamID
 	for _, id := range ids {
 		if c.claim(&e, g, id, minIdleMs, &o) {
@@ -63,7 +63,7 @@ func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *x
 	case isPending && minIdleMs > 0 && c.now-p.deliveredMs < minIdleMs:
 		return false
 	}
-	if !isPending && c.level() >= Level2 {
+	if !isPending {
 		p.deliveries = 1 // Redis creates a pending entry with one delivery, and then claims it
 	}
 	g.reportSeen(e, c.args[3], true)
@@ -141,7 +141,7 @@ func xautoclaim(c *call) {
 	}
 	e, s := c.editStream(c.args[1])
 	g := c.groupOf(s)
-	g.reportAttempt(&e, c.args[3])
+	g.reportSeen(&e, c.args[3], false)
 	var candidates []pendingEntry
 	attempts := count * attemptsPerCount
 	next := streamID{}

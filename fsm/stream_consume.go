@@ -176,13 +176,12 @@ func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
-		c.refuseIf(c.isServed() && c.store.isRedis70() && c.lookup(key).Kind != keyspace.Stream, resp.ErrStreamGone70)
 		g, ok := c.lookupStream(key).group(o.group)
 		if !ok {
 			c.refuse(resp.NoGroupForRead(key, o.group))
 		}
 		c.refuseIf(string(o.ids[i]) == "$", resp.ErrXReadGroupDollar)
-		c.refuseIf(string(o.ids[i]) == "+" && c.level() >= Level3, resp.ErrXReadGroupPlus)
+		c.refuseIf(string(o.ids[i]) == "+", resp.ErrXReadGroupPlus)
 		read := groupRead{g: g, history: string(o.ids[i]) != ">"}
 		if read.history {
 			read.after = c.streamID(o.ids[i])
@@ -208,7 +207,7 @@ func xreadgroup(c *call) {
 		if reads[i].g != nil {
 			c.streamHeader(key)
 			c.readForGroup(key, &o, reads[i])
-		} else if !c.store.isRedis70() {
+		} else {
 			e, s := c.editStream(key)
 			g, _ := s.group(o.group)
 			g.reportSeen(&e, o.consumer, false)
@@ -263,7 +262,7 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 		r := g.s.items.At(g.s.entriesAt + i)
 		c.entryWith(&r, history...)
 		id := readStreamID(r.Key[1:])
-		g.delivered(id, c.store.isRedis70())
+		g.delivered(id)
 		if !o.noAck {
 			g.reportPending(e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
 		}
@@ -279,16 +278,15 @@ func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from st
 	ids := g.pendingIDs(from, o.consumer, o.count)
 	c.array(len(ids))
 	for _, id := range ids {
-		switch {
-		case !c.entryOf(g.s, id):
+		if !c.entryOf(g.s, id) {
 			c.array(2)
 			c.id(id)
 			c.nullArray()
-		case c.level() >= Level2:
-			p, _ := g.pending(id)
-			p.deliveredMs, p.deliveries = c.now, p.deliveries+1
-			g.reportPending(e, p)
+			continue
 		}
+		p, _ := g.pending(id)
+		p.deliveredMs, p.deliveries = c.now, p.deliveries+1
+		g.reportPending(e, p)
 	}
 }
 
@@ -328,7 +326,8 @@ func xpending(c *call) {
 		if minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs {
 			found = append(found, p)
 		}
-		return c.spend(1)
+		c.count(1)
+		return true
 	})
 	c.array(len(found))
 	for _, p := range found {

@@ -20,7 +20,7 @@ func (g *streamGroup) consumerKey(name []byte) []byte { return append(g.consumer
 
 func (g *streamGroup) hasConsumer(name []byte) bool { return hasItem(g.s.items, g.consumerKey(name)) }
 
-// readConsumer reads a record. A consumer from before Level3 has only one time, which counts for both.
+// readConsumer reads a record. A consumer from before level 3 has only one time, which counts for both.
 func readConsumer(name []byte, r *keyspace.Record) consumer {
 	value := r.Bytes()
 	return consumer{name, int64(binary.BigEndian.Uint64(value)), int64(binary.BigEndian.Uint64(value[len(value)-8:]))}
@@ -28,9 +28,7 @@ func readConsumer(name []byte, r *keyspace.Record) consumer {
 
 func (c *call) writeConsumer(g *streamGroup, who consumer) {
 	value := binary.BigEndian.AppendUint64(nil, uint64(who.seenMs))
-	if !c.store.isRedis70() {
-		value = binary.BigEndian.AppendUint64(value, uint64(who.activeMs))
-	}
+	value = binary.BigEndian.AppendUint64(value, uint64(who.activeMs))
 	g.s.put(g.consumerKey(who.name), value)
 }
 
@@ -54,13 +52,6 @@ func (g *streamGroup) reportSeen(e *edit, name []byte, isActive bool) {
 	if e.call.seen(g, name, isActive) {
 		e.call.outcome("XGROUP", "CREATECONSUMER", e.Key, g.name, name)
 		e.report("xgroup-createconsumer")
-	}
-}
-
-// reportAttempt is reportSeen for a command that may find nothing. In Redis 7.0 that leaves no trace.
-func (g *streamGroup) reportAttempt(e *edit, name []byte) {
-	if !e.call.store.isRedis70() {
-		g.reportSeen(e, name, false)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // TestTimesOfConsumers runs a command each second, and checks the ms since the consumer was seen and
-// since it was active. The cluster reaches level 3 after the consumer "old" has read.
+// since it was active. The consumer "old" has read the entry 1 at level 2.
 func TestTimesOfConsumers(t *testing.T) {
 	now := int64(1_000_000)
 	s := newSession(2, func() int64 { return now })
@@ -17,12 +17,7 @@ func TestTimesOfConsumers(t *testing.T) {
 		}
 		return text
 	}
-	s.origin.level, s.replica.level = Level2, Level2
-	s.run(t, parseTranscript(t, "XADD s 1 a b\nXGROUP CREATE s g 0\nXREADGROUP GROUP g old STREAMS s >"))
-	if got := times("s"); got != "old 0 <nil>. " {
-		t.Errorf("at level 2: %s", got)
-	}
-	s.origin.level, s.replica.level = Level3, Level3
+	s.continueFrom(t, "consumer")
 	for _, step := range []struct{ commands, want string }{
 		{"XLEN s", "old 1000 1000. "},
 		{"XREADGROUP GROUP g old STREAMS s >", "old 0 2000. "},

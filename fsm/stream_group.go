@@ -176,11 +176,11 @@ func (s *stream) removeAll(prefix []byte) {
 func (g *streamGroup) hasUnread() bool { return g.s.entries > 0 && g.last.less(g.s.at(g.s.entries-1)) }
 
 // delivered updates the group after it has read an entry.
-func (g *streamGroup) delivered(id streamID, isRedis70 bool) {
+func (g *streamGroup) delivered(id streamID) {
 	if !g.last.less(id) {
 		return
 	}
-	if g.read != unknownRead && !g.mayHaveMissed(id, isRedis70) {
+	if g.read != unknownRead && !g.mayHaveMissed() {
 		g.read++
 	} else if g.s.added > 0 {
 		g.read = g.s.readUpTo(id)
@@ -188,12 +188,9 @@ func (g *streamGroup) delivered(id streamID, isRedis70 bool) {
 	g.last = id
 }
 
-// mayHaveMissed reports whether the count of read entries may be wrong when the group reads next,
-// because entries were trimmed or deleted.
-func (g *streamGroup) mayHaveMissed(next streamID, isRedis70 bool) bool {
-	if isRedis70 {
-		return g.s.deletedSince(next)
-	}
+// mayHaveMissed reports whether the count of read entries may be wrong after the next read, because
+// entries were trimmed or deleted.
+func (g *streamGroup) mayHaveMissed() bool {
 	return g.last.less(g.s.first()) || g.s.deletedSince(g.last)
 }
 
@@ -225,12 +222,12 @@ func (s *stream) readUpTo(id streamID) int64 {
 
 // lag returns the number of entries that the group has not read; ok is false if this is not
 // known.
-func (g *streamGroup) lag(isRedis70 bool) (lag int64, ok bool) {
+func (g *streamGroup) lag() (lag int64, ok bool) {
 	read := g.read
 	switch {
 	case g.s.added == 0:
 		return 0, true
-	case !isRedis70 && (g.s.entries == 0 || g.last.less(g.s.first()) && g.s.deleted.less(g.s.first())):
+	case g.s.entries == 0 || g.last.less(g.s.first()) && g.s.deleted.less(g.s.first()):
 		return int64(g.s.entries), true // all entries are unread
 	case read == unknownRead || g.s.deletedSince(g.last):
 		read = g.s.readUpTo(g.last)

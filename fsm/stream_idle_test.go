@@ -43,7 +43,8 @@ func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
 	}
 }
 
-// After random commands, CLAIM gets the entries that XPENDING shows as idle. The group begins at level 2.
+// After random commands, CLAIM gets the entries that XPENDING shows as idle. The group is from level 2,
+// where the consumer c0 has read the entry 0-1.
 func TestClaimAgreesWithPendingEntries(t *testing.T) {
 	commands := []string{
 		"XADD s NEW a 1", "XADD s NEW a 1", "XADD s NEW a 1", "XDEL s OLD", "XACK s g OLD", "XTRIM s MAXLEN 6",
@@ -59,9 +60,7 @@ func TestClaimAgreesWithPendingEntries(t *testing.T) {
 			found, _ := decodeReply(s.run(t, parseTranscript(t, line))[0]).([]any)
 			return found
 		}
-		s.origin.level, s.replica.level = Level2, Level2
-		list("XADD s 0-1 a 1\nXGROUP CREATE s g 0\nXREADGROUP GROUP g c0 STREAMS s >")
-		s.origin.level, s.replica.level = Level3, Level3
+		s.continueFrom(t, "claim")
 		for i := range 60 {
 			now += rng.Int64N(3)
 			fill := strings.NewReplacer("NEW", strconv.Itoa(i+1), "OLD", strconv.Itoa(i-rng.IntN(min(i+1, 15))), "WHO", "c"+strconv.Itoa(rng.IntN(2)))

@@ -46,7 +46,7 @@ func xinfoGroups(c *call) {
 // groupProgress replies the number of entries that a group has read, and its lag.
 func (c *call) groupProgress(g *streamGroup) {
 	c.named("entries-read").intOrNull(g.read, g.read != unknownRead)
-	c.named("lag").intOrNull(g.lag(c.store.isRedis70()))
+	c.named("lag").intOrNull(g.lag())
 }
 
 func xinfoConsumers(c *call) {
@@ -54,15 +54,12 @@ func xinfoConsumers(c *call) {
 	g := c.groupOfSubcommand(s)
 	c.array(s.countOf(g.consumersKey()))
 	since := func(ms int64) int64 { return max(c.now-ms, 0) }
-	showsActive := !c.store.isRedis70()
 	g.consumers(func(who consumer) {
-		c.mapHeader(3 + countPresent(showsActive))
+		c.mapHeader(4)
 		c.named("name").bulk(who.name)
 		c.named("pending").int(int64(s.countOf(g.ownedKey(who.name))))
 		c.named("idle").int(since(who.seenMs))
-		if showsActive {
-			c.named("inactive").int(unlessNever(who.activeMs, since))
-		}
+		c.named("inactive").int(unlessNever(who.activeMs, since))
 	})
 }
 
@@ -110,7 +107,7 @@ func (c *call) entryAt(s *stream, i int) {
 
 // fullGroups replies all data of all groups. It replies only the first count pending entries.
 func (c *call) fullGroups(s *stream, count int64) {
-	groups, showsActive := s.groups(), !c.store.isRedis70()
+	groups := s.groups()
 	c.named("groups").array(len(groups))
 	for _, g := range groups {
 		c.mapHeader(7)
@@ -121,12 +118,10 @@ func (c *call) fullGroups(s *stream, count int64) {
 		c.named("pending").firstPending(g, nil, count)
 		c.named("consumers").array(s.countOf(g.consumersKey()))
 		g.consumers(func(who consumer) {
-			c.mapHeader(4 + countPresent(showsActive))
+			c.mapHeader(5)
 			c.named("name").bulk(who.name)
 			c.named("seen-time").int(c.store.dateOf(who.seenMs))
-			if showsActive {
-				c.named("active-time").int(unlessNever(who.activeMs, c.store.dateOf))
-			}
+			c.named("active-time").int(unlessNever(who.activeMs, c.store.dateOf))
 			c.named("pel-count").int(int64(s.countOf(g.ownedKey(who.name))))
 			c.named("pending").firstPending(g, append([]byte{}, who.name...), count)
 		})

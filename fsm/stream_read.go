@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"math"
-	"slices"
 
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
@@ -39,7 +38,8 @@ func (c *call) xrange(start, end []byte, reverse bool) {
 		return
 	}
 	c.array(n)
-	for i := to - 1; i >= to-n && c.spend(1); i-- {
+	for i := to - 1; i >= to-n; i-- {
+		c.count(1)
 		c.entryAt(s, i)
 	}
 }
@@ -75,7 +75,7 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 		case args.option("NOACK", 0):
 			c.refuseIf(!forGroup, resp.ErrXReadNoAck)
 			o.noAck = true
-		case c.newOption(&args, "CLAIM", 1):
+		case args.option("CLAIM", 1):
 			c.refuseIf(!forGroup, resp.ErrXReadClaim)
 			o.claim = claim{isOn: true, minIdleMs: c.integerOr(args.next(), resp.ErrIdleNotInteger)}
 			c.refuseIf(o.claim.minIdleMs < 0, resp.ErrIdleNegative)
@@ -85,28 +85,11 @@ func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
 	}
 	if len(args)%2 != 0 {
 		newest := map[bool]string{false: "$", true: ">"}[forGroup]
-		c.refuse(c.store.textOr70(resp.XReadUnbalanced(c.spec.Name, newest), resp.ErrXReadUnbalanced70))
+		c.refuse(resp.XReadUnbalanced(c.spec.Name, newest))
 	}
 	c.refuseIf(forGroup && o.group == nil, resp.ErrXReadGroupMissing)
 	o.keys, o.ids = args[:len(args)/2], args[len(args)/2:]
 	return o
-}
-
-// hasNewReadOption reports whether an XREAD or XREADGROUP has the option CLAIM or the id +.
-func hasNewReadOption(args [][]byte) bool {
-	for rest := arguments(args[1:]); len(rest) > 0; {
-		switch {
-		case rest.option("CLAIM", 1):
-			return true
-		case rest.option("STREAMS", 1):
-			return slices.ContainsFunc(rest[len(rest)/2:], func(id []byte) bool { return string(id) == "+" })
-		case rest.option("GROUP", 2):
-			rest = rest[2:]
-		default: // NOACK, or COUNT, BLOCK or their number
-			rest.next()
-		}
-	}
-	return false
 }
 
 // streamRange is the part of a reply of XREAD that belongs to one stream.
@@ -127,9 +110,9 @@ func xread(c *call) {
 		s := c.lookupStream(key)
 		var after streamID
 		switch id := string(o.ids[i]); {
-		case id == "+" && c.level() >= Level3 && s.entries > 0:
+		case id == "+" && s.entries > 0:
 			after, _ = s.at(s.entries - 1).previous()
-		case id == "$", id == "+" && c.level() >= Level3: // a client that waits must not miss an entry
+		case id == "$", id == "+": // a client that waits must not miss an entry
 			after = s.last
 			o.ids[i] = []byte(after.String()) // needed if the command waits and runs again
 		case id == ">":

@@ -21,9 +21,9 @@ const (
 var referenceWords = []string{"KEEPREF", "DELREF", "ACKED"}
 
 // option reads one of referenceWords. It returns false for other words, and for a second one.
-func (refs *references) option(c *call, args *arguments) bool {
+func (refs *references) option(args *arguments) bool {
 	for i, word := range referenceWords {
-		if *refs == unsaidRefs && c.newOption(args, word, 0) {
+		if *refs == unsaidRefs && args.option(word, 0) {
 			*refs = keepRefs + references(i)
 			return true
 		}
@@ -162,7 +162,7 @@ func (c *call) noneFound(ids int) {
 func (c *call) deletionOptions(args arguments) (refs references, ids [][]byte) {
 	for len(args) > 0 {
 		if !args.option("IDS", 1) {
-			c.refuseIf(!refs.option(c, &args), resp.ErrSyntax)
+			c.refuseIf(!refs.option(&args), resp.ErrSyntax)
 			continue
 		}
 		n := c.atLeast(1, args.next(), resp.ErrIDsCount)
@@ -213,20 +213,4 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimming) (removed int, gap
 		}
 	}
 	return len(ids), gap
-}
-
-// hasReferenceOption reports whether an XADD has one of referenceWords before its id.
-func hasReferenceOption(args [][]byte) bool {
-	for rest := arguments(args[min(2, len(args)):]); len(rest) > 0; {
-		switch {
-		case rest.option("MAXLEN", 1), rest.option("MINID", 1):
-			_ = rest.option("~", 1) || rest.option("=", 1)
-			rest.next()
-		case rest.option("LIMIT", 1):
-			rest.next()
-		case !rest.option("NOMKSTREAM", 0):
-			return wordAmong(rest[0], referenceWords) >= 0
-		}
-	}
-	return false
 }

@@ -45,7 +45,7 @@ func (t *trimming) option(c *call, args *arguments) bool {
 		t.minID = c.streamID(t.threshold(c, args))
 		t.byID = true
 	default:
-		return t.refs.option(c, args)
+		return t.refs.option(args)
 	}
 	return true
 }
@@ -255,7 +255,7 @@ func xsetid(c *call) {
 	}
 	e, s := c.editStream(c.args[1])
 	c.refuseIf(!e.existed, resp.ErrNoSuchKey)
-	c.refuseIf(id.less(s.deleted) && !c.store.isRedis70(), resp.ErrStreamBelowOwnDeleted)
+	c.refuseIf(id.less(s.deleted), resp.ErrStreamBelowOwnDeleted)
 	c.refuseIf(s.entries > 0 && id.less(s.at(s.entries-1)), resp.ErrStreamBelowTop)
 	c.refuseIf(added >= 0 && added < int64(s.entries), resp.ErrStreamAddedSmall)
 	s.last = id

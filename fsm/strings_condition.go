@@ -23,9 +23,9 @@ type stringCondition struct {
 
 // option reads a condition. It returns false if args begin with something else. As in Redis, only
 // the same word may be repeated.
-func (o *stringCondition) option(c *call, args *arguments) bool {
+func (o *stringCondition) option(args *arguments) bool {
 	for _, word := range conditionWords {
-		if (o.word == "" || o.word == word) && c.newOption(args, word, 1) {
+		if (o.word == "" || o.word == word) && args.option(word, 1) {
 			o.word, o.with = word, args.next()
 			return true
 		}
@@ -71,7 +71,7 @@ func delEx(c *call) {
 	var o stringCondition
 	if args := c.from(2); e.existed && len(args) > 0 { // for a missing key, Redis does not check the condition
 		c.refuseIf(e.Kind != keyspace.String, resp.ErrConditionType)
-		c.refuseIf(!o.option(c, &args), resp.ErrCondition)
+		c.refuseIf(!o.option(&args), resp.ErrCondition)
 	}
 	c.deleteIf(&e, o)
 }

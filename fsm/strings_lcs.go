@@ -39,9 +39,7 @@ func lcs(c *call) {
 	opts := c.lcsOptions(c.from(3))
 	// 4 bytes per cell, as Redis counts. The limit bounds time and memory.
 	c.refuseIf(int64(a.Len()+1)*int64(b.Len()+1) > int64(c.store.maxBulkBytes)/4, resp.ErrLCSMemory)
-	if !c.spend(a.Len() * b.Len() / 64) {
-		return
-	}
+	c.count(a.Len() * b.Len() / 64)
 	c.countMemory(4 * (a.Len() + 1) * (b.Len() + 1))
 	t := newLCSTable(a.Bytes(), b.Bytes())
 	switch {

@@ -39,7 +39,7 @@ func (c *call) stringOptions(args arguments, set optionSet) (o stringOptions) {
 			o.keepTTL = true
 		case set == getExOptions && o.expire == nil && args.option("PERSIST", 0):
 			o.persist = true
-		case set == setOptions && !o.nx && !o.xx && o.condition.option(c, &args):
+		case set == setOptions && !o.nx && !o.xx && o.condition.option(&args):
 		default:
 			form, ok := args.expiryOption()
 			conflicts := o.keepTTL || o.persist || o.form.option != "" && o.form != form

@@ -23,7 +23,7 @@ var bitmapCommands = []*Spec{
 		Summary: "Reads integers of any width in a string.",
 	},
 	{
-		Name: "bitop", Arity: -4, Flags: FlagWrite | FlagDenyOOM, run: bitOp, hasNewOption: isNewBitOperation,
+		Name: "bitop", Arity: -4, Flags: FlagWrite | FlagDenyOOM, run: bitOp,
 		KeySpecs: []KeySpec{{Flags: "OW update", Index: 2, Step: 1}, {Flags: "RO access", Index: 3, Last: -1, Step: 1}},
 		Since:    "2.6.0", Complexity: "O(N), N being the length of the longest string", Syntax: "<AND | OR | XOR | NOT | DIFF | DIFF1 | ANDOR | ONE> destkey:key key ...",
 		Summary: "Stores the bitwise AND, OR, XOR or NOT of strings. DIFF keeps the bits that only the first string has, DIFF1 those that only " +

@@ -38,7 +38,7 @@ var hashCommands = []*Spec{
 		Summary: "Returns random fields of a hash.",
 	},
 	{
-		Name: "hscan", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: hscan, hasNewOption: hasNoValues,
+		Name: "hscan", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: hscan,
 		Since: "2.8.0", Complexity: "O(1) for every call", Syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]",
 		Tips:    varyingOutput,
 		Summary: "Iterates over the fields and values of a hash in steps.",

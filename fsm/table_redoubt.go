@@ -29,7 +29,7 @@ var redoubtCommand = container("redoubt", "redoubt 0.1.0", "Contains the command
 		Summary: "Changes settings of the cluster, which apply to all nodes. CONFIG SET does the same, and the user needs the right to it.",
 	},
 	{
-		Name: "import", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: importCommand, logged: true, Level: Level2,
+		Name: "import", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: importCommand, logged: true, Level: 2,
 		standsFor: importStandsFor,
 		Since:     "redoubt 0.1.0", Complexity: "O(1)", Syntax: "<RENEW milliseconds | FLUSH>",
 		Summary: "RENEW sets import-mode for some time; 0 ends it. FLUSH deletes all keys and functions if the import has written them all: a RENEW has found the cluster empty, and every change since was in a transaction with a RENEW. RENEW also needs the right to CONFIG SET, and FLUSH to FLUSHALL and FUNCTION FLUSH.",

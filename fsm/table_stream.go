@@ -12,7 +12,7 @@ const (
 
 var streamCommands = []*Spec{
 	{
-		Name: "xadd", Arity: -5, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xadd, hasNewOption: hasReferenceOption,
+		Name: "xadd", Arity: -5, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xadd,
 		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed",
 		Syntax: "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...", Tips: varyingOutput,
 		Summary:     "Adds an entry to a stream and returns its id.",
@@ -24,7 +24,7 @@ var streamCommands = []*Spec{
 		Summary: "Removes entries from a stream and returns their number.",
 	},
 	{
-		Name: "xdelex", Arity: -5, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdelEx, Level: Level3,
+		Name: "xdelex", Arity: -5, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdelEx, Level: 3,
 		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key " + referenceSyntax + " " + idsSyntax,
 		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. With ACKED an entry stays until all groups have read and acknowledged it.",
 	},
@@ -39,7 +39,7 @@ var streamCommands = []*Spec{
 		Summary: "Returns the entries of a stream within a range of ids.",
 	},
 	{
-		Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues), hasNewOption: hasNewReadOption,
+		Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues),
 		Since: "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
 		Syntax:      "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
 		Summary:     "Returns the entries of several streams after given ids. The id + means the newest entry. With BLOCK, waits for entries if there are none.",
@@ -56,7 +56,7 @@ var streamCommands = []*Spec{
 		Summary: "Sets the last id of a stream. Tools that copy streams need it.",
 	},
 	{
-		Name: "xtrim", Arity: -4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: xtrim, hasNewOption: anyWordFrom(2, referenceWords...),
+		Name: "xtrim", Arity: -4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: xtrim,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed", Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
 		Summary:     "Removes the oldest entries of a stream and returns their number. For DELREF and ACKED see XDELEX.",
 		Differences: ofTrimming,
@@ -68,7 +68,7 @@ var streamCommands = []*Spec{
 		Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
 	},
 	{
-		Name: "xackdel", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"), run: xackDel, Level: Level3,
+		Name: "xackdel", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"), run: xackDel, Level: 3,
 		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key group " + referenceSyntax + " " + idsSyntax,
 		Summary: "Acknowledges pending entries, and removes them from the stream like XDELEX.",
 	},
@@ -94,7 +94,7 @@ var streamCommands = []*Spec{
 		Summary: "Lists pending entries and their consumers.",
 	},
 	{
-		Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues), hasNewOption: hasNewReadOption,
+		Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues),
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
 		Syntax:      "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary:     "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",

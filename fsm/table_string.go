@@ -18,7 +18,7 @@ var stringCommands = []*Spec{
 		Summary: "Returns the string at a key.",
 	},
 	{
-		Name: "digest", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: digest, Level: Level3,
+		Name: "digest", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: digest, Level: 3,
 		Since: "8.4.0", Complexity: "O(N), N being the length of the string", Syntax: "key",
 		Summary: "Returns the XXH3 hash of the string at a key, for the conditions IFDEQ and IFDNE.",
 	},
@@ -59,12 +59,12 @@ var stringCommands = []*Spec{
 		Differences: ofAnyLength,
 	},
 	{
-		Name: "delex", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete variable_flags"), run: delEx, keyFlags: delExKeyFlags, Level: Level3,
+		Name: "delex", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete variable_flags"), run: delEx, keyFlags: delExKeyFlags, Level: 3,
 		Since: "8.4.0", Complexity: "O(N), N being the length of the string that is compared", Syntax: "key [" + conditionSyntax + "]",
 		Summary: "Deletes a key if its string, or the digest of its string, is equal or unequal to an argument.",
 	},
 	{
-		Name: "delifeq", Arity: 3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RM delete"), run: delIfEq, Level: Level3,
+		Name: "delifeq", Arity: 3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RM delete"), run: delIfEq, Level: 3,
 		Since: "9.0.0", Complexity: "O(N), N being the length of the value", Syntax: "key value",
 		Summary: "Deletes a key if its string is equal to a value. This is a command of Valkey; Redis has DELEX.",
 	},
@@ -91,7 +91,7 @@ var stringCommands = []*Spec{
 		Summary: "Sets the strings at several keys at once.",
 	},
 	{
-		Name: "msetex", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}}, run: msetEx, Level: Level3,
+		Name: "msetex", Arity: -4, Flags: FlagWrite | FlagDenyOOM, KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}}, run: msetEx, Level: 3,
 		Since: "8.4.0", Complexity: "O(N), N being the number of keys", Syntax: "numkeys:integer <key value> ... [NX | XX] [" + expiryWords + " | KEEPTTL]",
 		Tips:        []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Summary:     "Sets the strings at several keys and their expiration. With NX or XX, sets all of them or none.",
@@ -110,8 +110,7 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "set", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW access update variable_flags"), run: set, keyFlags: setKeyFlags,
-		hasNewOption: anyWordFrom(3, conditionWords...),
-		Since:        "1.0.0", Complexity: "O(1)", Syntax: "key value [NX | XX | " + conditionSyntax + "] [GET] [" + expiryWords + " | KEEPTTL]",
+		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value [NX | XX | " + conditionSyntax + "] [GET] [" + expiryWords + " | KEEPTTL]",
 		Summary: "Sets the string at a key, independent of its old type. A condition such as IFEQ compares the old string first.",
 	},
 	{

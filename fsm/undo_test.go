@@ -27,7 +27,7 @@ func TestUndo(t *testing.T) {
 	for range 50 {
 		seed := rand.Uint64()
 		rng := rand.New(rand.NewPCG(seed, 1))
-		s, want := New(Config{}), New(Config{})
+		s, want := newest(Config{}), newest(Config{})
 		heard := &heard{}
 		s.Listen(heard)
 		both := func(c Command) {
@@ -72,7 +72,7 @@ func TestUndo(t *testing.T) {
 
 // TestUndoManyChanges: after very many changes, undo keeps a clone instead of single keys.
 func TestUndoManyChanges(t *testing.T) {
-	s, want := New(Config{}), New(Config{})
+	s, want := newest(Config{}), newest(Config{})
 	var inner []Command
 	for i := range 40 {
 		key := fmt.Sprint("key", i)

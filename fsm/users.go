@@ -12,7 +12,7 @@ import (
 // connection.
 
 func (c *call) userOptions() acl.Options {
-	return acl.Options{Level: c.level(), AllChannels: c.store.settings[aclPubsubDefault] != 0}
+	return acl.Options{Level: c.store.level, AllChannels: c.store.settings[aclPubsubDefault] != 0}
 }
 
 // changeUsers replaces the users, or refuses if errText is not empty.
@@ -76,7 +76,7 @@ func listUsers(c *call) {
 	all := c.store.users.All()
 	c.array(len(all))
 	for _, u := range all {
-		c.bulkString(c.store.shownUser(u).String())
+		c.bulkString(u.WithDefaultFlags().String())
 	}
 }
 
@@ -87,7 +87,7 @@ func getUser(c *call) {
 		return
 	}
 	c.mapHeader(6)
-	c.named("flags").bulkStrings(c.setHeader, c.store.shownUser(u).Flags())
+	c.named("flags").bulkStrings(c.setHeader, u.WithDefaultFlags().Flags())
 	c.named("passwords").bulkStrings(c.array, u.Passwords())
 	rights := u.Rights()
 	c.rights(rights[0])
@@ -112,16 +112,13 @@ func dryRun(c *call) {
 	switch {
 	case user == nil:
 		c.refuse(resp.UserNotFound(c.args[2]))
-	case spec == nil || spec.Level > max(c.level(), Level2): // older versions do not know it
+	case spec == nil || spec.Level > c.level(): // older versions do not know it
 		c.refuse(resp.CommandNotFound(command[0]))
-	case !c.store.arityFits(spec, len(command)):
+	case !spec.arityFits(len(command)):
 		c.refuse(resp.WrongArity(spec.Name))
 	}
-	d, _ := check(c.store.users, user.ID, spec, command, c.level())
-	if c.level() >= Level2 {
-		d = Denied(c.store.users, user.ID, spec, command)
-	}
-	denied := c.store.textOr70("User "+user.Name, "This user") + " has no permissions to "
+	d := Denied(c.store.users, user.ID, spec, command)
+	denied := "User " + user.Name + " has no permissions to "
 	switch d.Reason {
 	case acl.Allowed:
 		c.ok()
@@ -132,6 +129,6 @@ func dryRun(c *call) {
 	case acl.NoCommand:
 		c.bulkString(denied + "run the '" + cmp.Or(d.Needed, spec.Name) + "' command")
 	default:
-		c.refuse(c.store.noPermission(d, spec))
+		c.refuse(NoPermission(d, spec))
 	}
 }

@@ -104,7 +104,7 @@ func TestPermissionsWhileWaiting(t *testing.T) {
 
 // A blocking read that is refused does not get the wait of an earlier client.
 func TestRefusedReadDoesNotWait(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	pop, read := command(0, "BLPOP", "a", "0"), command(0, "XREAD", "BLOCK", "0", "STREAMS", "s", "0")
 	pop.Waiting = &Waiting{}
 	s.Apply(1, entryOf(1, 1, command(0, "ACL", "SETUSER", "ann", "on"), pop), nil)
@@ -116,7 +116,7 @@ func TestRefusedReadDoesNotWait(t *testing.T) {
 
 // TestUsersInSnapshots: a snapshot contains the users.
 func TestUsersInSnapshots(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	before := s.Hash()
 	s.Apply(1, entryOf(0, 1, command(0, "ACL", "SETUSER", "ann", "on", ">x", "~a*", "+@read", "(+set %W~b)"),
 		command(0, "REDOUBT", "SET", "acl-pubsub-default", "allchannels")), nil)
@@ -145,27 +145,23 @@ func TestRulesForUnknownCommands(t *testing.T) {
 }
 
 // TestRightsOfOtherNames: at its place in the log, a command needs the right to what it stands for.
-// Level 1 checks only its name.
 func TestRightsOfOtherNames(t *testing.T) {
 	const once = "REDOUBT ONCE 1-a "
-	for _, c := range []struct{ rules, line, level1, level2 string }{
-		{"+@write", "REDOUBT SET maxmemory 1", "", "config|set"},
-		{"+config", "REDOUBT SET maxmemory 1", "redoubt|set", ""}, // it was a CONFIG SET
-		{"+@write", once + "REDOUBT SET maxmemory 1", "", "config|set"},
-		{"+config +redoubt|once", once + "REDOUBT SET maxmemory 1", "redoubt|set", "redoubt|set"},
-		{"+@all -acl", "REDOUBT USERS INIT", "", "acl|setuser"},
-		{"+@all -acl|deluser", once + "REDOUBT USERS INIT", "", "acl|deluser"},
+	for _, c := range []struct{ rules, line, missing string }{
+		{"+@write", "REDOUBT SET maxmemory 1", "config|set"},
+		{"+config", "REDOUBT SET maxmemory 1", ""}, // it was a CONFIG SET
+		{"+@write", once + "REDOUBT SET maxmemory 1", "config|set"},
+		{"+config +redoubt|once", once + "REDOUBT SET maxmemory 1", "redoubt|set"},
+		{"+@all -acl", "REDOUBT USERS INIT", "acl|setuser"},
+		{"+@all -acl|deluser", once + "REDOUBT USERS INIT", "acl|deluser"},
 	} {
-		for level, missing := range map[uint64]string{1: c.level1, Level2: c.level2} {
-			s := New(Config{})
-			s.level = level
-			s.Apply(1, entryOf(1, 1, command(0, strings.Fields("ACL SETUSER ann on "+c.rules)...)), nil)
-			sent := command(0, strings.Fields(c.line)...)
-			sent.User = s.users.Named("ann").ID
-			reply := string(s.Apply(2, entryOf(1, 1, sent), nil))
-			if missing == "" && strings.Contains(reply, "NOPERM") || missing != "" && reply != "-"+resp.NoPermCommand70(missing)+"\r\n" {
-				t.Errorf("level %d, %s: %s replies %q, want the missing right %q", level, c.rules, c.line, reply, missing)
-			}
+		s := newest(Config{})
+		s.Apply(1, entryOf(1, 1, command(0, strings.Fields("ACL SETUSER ann on "+c.rules)...)), nil)
+		sent := command(0, strings.Fields(c.line)...)
+		sent.User = s.users.Named("ann").ID
+		reply := string(s.Apply(2, entryOf(1, 1, sent), nil))
+		if c.missing == "" && strings.Contains(reply, "NOPERM") || c.missing != "" && reply != "-"+resp.NoPermCommand("ann", c.missing)+"\r\n" {
+			t.Errorf("%s: %s replies %q, want the missing right %q", c.rules, c.line, reply, c.missing)
 		}
 	}
 }

@@ -13,17 +13,6 @@ const stepBytes = 1 << 10
 // one millisecond.
 const MaxReadSteps = 10_000
 
-// spend is count for work that also counts at level 1. There it returns false if a script has no
-// steps left, and the command should end soon.
-func (c *call) spend(steps int) bool {
-	if c.store.meter.isOn {
-		c.count(steps)
-		return true
-	}
-	c.store.meter.steps -= int64(steps)
-	return c.store.meter.steps >= 0
-}
-
 // TryReadBatch is ReadBatch for reads that must be short. If ok is false, they need more than
 // maxSteps, and nothing was replied. Run them with ReadBatch on a View then.
 func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []byte) (replies []byte, ok bool) {

@@ -10,7 +10,7 @@ import (
 // TestLongReadsAreAborted: reads that take more steps than allowed reply nothing. This applies
 // to reads of many keys, of a long value, and to the comparison of two strings.
 func TestLongReadsAreAborted(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	s.Apply(1, entryOf(1, 1, command(0, "SET", "long", strings.Repeat("x", 200<<10)),
 		command(0, "MSET", "a", strings.Repeat("a", 900), "b", strings.Repeat("b", 900))), nil)
 	for i := range 300 {
@@ -44,7 +44,7 @@ func TestLongReadsAreAborted(t *testing.T) {
 // TestAbortedReadsCountOnce: an aborted read runs again. So its statistics and its WATCH
 // must be recorded only once.
 func TestAbortedReadsCountOnce(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	s.Apply(1, entryOf(1, 1, command(0, "SET", "long", strings.Repeat("x", 200<<10))), nil)
 	noted := []Watch{{Key: []byte("before")}}
 	batch := []Command{
@@ -63,7 +63,7 @@ func TestAbortedReadsCountOnce(t *testing.T) {
 // TestViewIsReadWhileTheStoreChanges: a view returns the state of the time of its creation. The
 // race detector checks the accesses.
 func TestViewIsReadWhileTheStoreChanges(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	long := strings.Repeat("0123456789", 10_000)
 	write := func(words ...string) {
 		s.Apply(s.Index()+1, entryOf(1, 1, command(0, words...)), nil)

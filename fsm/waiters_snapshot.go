@@ -11,8 +11,8 @@ import (
 )
 
 // The format of the waiters in a snapshot. Each waiter has: since, boot, timeout, kind and
-// command; whether it was served and, if so, reply and undo; its keys and group. From Level3 on,
-// the kind may have the bit hasClaim. Then the idle time and the due time follow at the end.
+// command; whether it was served and, if so, reply and undo; its keys and group. The kind
+// may have the bit hasClaim. Then the idle time and the due time follow at the end.
 
 const hasClaim = 0x80
 

@@ -187,7 +187,7 @@ func cloneAll(args [][]byte) [][]byte {
 // serveWaiters runs the commands of clients that wait for changed keys, in the order in which
 // they began to wait. These commands can change other keys, whose waiters are served, too.
 func (s *executor) serveWaiters(seeds *seeds) {
-	if len(s.waiters.changed) > 1 && s.level >= Level2 {
+	if len(s.waiters.changed) > 1 {
 		s.waiters.dropRepeatedChanges()
 	}
 	for len(s.waiters.changed) > 0 {
@@ -221,7 +221,7 @@ func (s *executor) serve(w *waiter, seeds *seeds) bool {
 	served.waits, served.undo = false, nil
 	var reply []byte
 	if d := s.denied(&served.command); d.Reason != acl.Allowed { // the permissions have changed
-		reply = resp.AppendError(reply, s.noPermission(d, served.command.Spec))
+		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
 	} else {
 		var errText string
 		reply, errText = s.withinLimits(&s.meters.waiters, &w.command, func() []byte {

@@ -14,7 +14,7 @@ import (
 func TestFirstComeFirstServed(t *testing.T) {
 	for range 300 {
 		seed := uint64(time.Now().UnixNano())
-		w := waitingWorld{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), store: New(Config{}), lists: map[string][]string{}}
+		w := waitingWorld{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), store: newest(Config{}), lists: map[string][]string{}}
 		for w.step = range 200 {
 			w.next()
 		}

@@ -21,7 +21,6 @@ import (
 //	stop     the timeout of the named clients is over
 //	hangup   the named clients have disconnected
 //	gone     the process of a node has ended
-//	level    raises the command level
 //	tick     some ms pass, and an entry without commands follows; shows when the next one is needed
 //
 // After each directive, a snapshot must restore the same state.
@@ -32,7 +31,7 @@ func TestWaiting(t *testing.T) {
 	}
 	for _, path := range paths {
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
-			q := &queueWorld{t: t, store: New(Config{}), waiting: map[string]waitingClient{}}
+			q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 				q.t, q.out = t, strings.Builder{}
 				q.run(d)
@@ -96,8 +95,6 @@ func (q *queueWorld) run(d *datadriven.TestData) {
 			fmt.Fprintf(&q.out, "it is %d\n", q.passedMs)
 			q.apply(AppendEntry(nil, nil))
 			q.take()
-		case "level":
-			q.store.level = uint64(name[0] - '0')
 		default:
 			d.Fatalf(q.t, "unknown directive %s", d.Cmd)
 		}
@@ -186,7 +183,7 @@ func (q *queueWorld) take() {
 // With any number of waiting clients, one command executes only a few other commands.
 func TestManyWaitingClients(t *testing.T) {
 	const clients = 3000
-	q := &queueWorld{t: t, store: New(Config{}), waiting: map[string]waitingClient{}}
+	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 	send := func(name, line string) { q.send(name, 1, q.command(parseTranscript(t, line)[0])) }
 
 	send("many keys", "BLPOP"+strings.Repeat(" k", 200_000)+" 0")
@@ -210,7 +207,7 @@ func TestManyWaitingClients(t *testing.T) {
 // The data of waiting clients takes memory on every node. This memory is bounded, and it is
 // released when the clients leave.
 func TestMemoryOfWaiters(t *testing.T) {
-	q := &queueWorld{t: t, store: New(Config{}), waiting: map[string]waitingClient{}}
+	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 	long := strings.Repeat("k", 1<<20)
 	refused := "-" + resp.ErrWaitersMemory
 	names := 0

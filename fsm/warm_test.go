@@ -15,7 +15,7 @@ func TestWarmingChangesNoReply(t *testing.T) {
 			command(0, "APPEND", fmt.Sprint("key", i/2), "x"), command(0, "COPY", key, fmt.Sprint("copy", i%9), "REPLACE"),
 			command(0, "DEL", fmt.Sprint("key", i*i)), command(0, "EXISTS", key, "copy1"))
 	}
-	warmed, plain := New(Config{}), New(Config{})
+	warmed, plain := newest(Config{}), newest(Config{})
 	got, want := warmed.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil), []byte(nil)
 	for i := range batch {
 		want = plain.ApplyBatch(uint64(1+i), entryOf(1, 1, batch[i]), batch[i:i+1], want)
@@ -26,7 +26,7 @@ func TestWarmingChangesNoReply(t *testing.T) {
 }
 
 func TestForeseeAcceptsAnyEntry(t *testing.T) {
-	s := New(Config{})
+	s := newest(Config{})
 	entry := entryOf(1, 1, command(3, "SET", "key", "value"))
 	for at := range entry {
 		for b := range 256 {
@@ -37,7 +37,7 @@ func TestForeseeAcceptsAnyEntry(t *testing.T) {
 			s.Warm()
 		}
 	}
-	if s.Hash() != New(Config{}).Hash() {
+	if s.Hash() != newest(Config{}).Hash() {
 		t.Error("the state has changed")
 	}
 }

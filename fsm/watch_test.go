@@ -31,7 +31,7 @@ func TestWatch(t *testing.T) {
 		{"9 DEL none", "0 SET k x; 0 DEL k", false},
 		{"1 SET k y; 0 SET k x; 0 DEL k", "0 SWAPDB 0 1; 0 SWAPDB 0 1", false},
 	} {
-		s := New(Config{})
+		s := newest(Config{})
 		now := int64(1000)
 		run := func(script string) {
 			for _, step := range strings.Split(script, "; ") {

@@ -63,7 +63,7 @@ var shapes = []shape{
 
 // store returns a store with this shape. Its collections have n items, and its texts 20×n bytes.
 func (sh *shape) store(level uint64, n int) *Store {
-	s := New(Config{})
+	s := newest(Config{})
 	s.level = level
 	apply := func(c Command) {
 		if reply := s.Apply(s.Index()+1, entryOf(1000, 1, c), nil); len(reply) > 0 && reply[0] == '-' {

@@ -220,7 +220,7 @@ func (c *call) scannedScore(score float64, inSkiplist bool) {
 		c.bulkString(strconv.FormatInt(int64(score), 10))
 	default:
 		c.count(doubleSteps)
-		c.out = c.store.appendDouble(c.out, score, 2)
+		c.out = resp.AppendDouble(c.out, score, 2)
 	}
 }
 

@@ -172,7 +172,8 @@ func (s *scoredSet) each(c *call, visit func(member []byte, score float64) bool)
 		if s.kind == keyspace.SortedSet {
 			score, member = keyspace.ScoreOf(r)
 		}
-		return c.spend(memberSteps) && visit(member, score)
+		c.count(memberSteps)
+		return visit(member, score)
 	})
 }
 

@@ -95,18 +95,18 @@ func AppendPush(dst []byte, n, proto int) []byte { return appendAggregate(dst, '
 // AppendDouble appends a floating-point number, see AppendFloat.
 func AppendDouble(dst []byte, f float64, proto int) []byte {
 	var number [32]byte
-	return AppendDoubleText(dst, AppendFloat(number[:0], f), proto)
+	return appendDoubleText(dst, AppendFloat(number[:0], f), proto)
 }
 
 // AppendDouble17 appends a floating-point number with 17 significant digits, like Redis 7.0: 0.1
 // becomes 0.10000000000000001.
 func AppendDouble17(dst []byte, f float64, proto int) []byte {
 	var number [32]byte
-	return AppendDoubleText(dst, appendG17(number[:0], f), proto)
+	return appendDoubleText(dst, appendG17(number[:0], f), proto)
 }
 
-// AppendDoubleText appends a floating-point number that is already printed.
-func AppendDoubleText(dst, text []byte, proto int) []byte {
+// appendDoubleText appends a floating-point number that is already printed.
+func appendDoubleText(dst, text []byte, proto int) []byte {
 	if proto == 2 {
 		return appendBulk(dst, text)
 	}

@@ -238,9 +238,9 @@ func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
 		node       askedNode
 		timeout    time.Duration
 	}{
-		{"slow", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: neverAnswers}, time.Millisecond},
-		{"cut off from this node", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: fails(peer.ErrNotConnected)}, time.Millisecond},
-		{"overloaded", "-TRYAGAIN", askedNode{level: fsm.Level3, n3: fails(peer.ErrRPCRefused)}, testTimeout},
+		{"slow", "-TRYAGAIN", askedNode{level: fsm.LowestLevel, n3: neverAnswers}, time.Millisecond},
+		{"cut off from this node", "-TRYAGAIN", askedNode{level: fsm.LowestLevel, n3: fails(peer.ErrNotConnected)}, time.Millisecond},
+		{"overloaded", "-TRYAGAIN", askedNode{level: fsm.LowestLevel, n3: fails(peer.ErrRPCRefused)}, testTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.node.Node = nodes[0].node
@@ -254,7 +254,7 @@ func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
 			w.want(t, "CLIENT UNBLOCK "+w.id(t), ":0\r\n")
 		})
 	}
-	w := dial(t, "tcp", serveAsked(t, &askedNode{nodes[0].node, fsm.Level3, neverAnswers}, time.Hour))
+	w := dial(t, "tcp", serveAsked(t, &askedNode{nodes[0].node, fsm.LowestLevel, neverAnswers}, time.Hour))
 	w.want(t, "CLIENT KILL ID "+b.id(t), ":1\r\n") // does not wait for n3
 }
 
@@ -263,14 +263,14 @@ func TestEndlessListOfAnotherNode(t *testing.T) {
 		t.Skip("reads more than 64 MB")
 	}
 	page := fmt.Appendf(nil, `{"next":1,"lines":"%s"}`, strings.Repeat("A", 1<<20))
-	node := &askedNode{startConnected(t, nil)[0].node, fsm.Level3, func(ctx context.Context) ([]byte, error) { return page, ctx.Err() }}
+	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) { return page, ctx.Err() }}
 	dial(t, "tcp", serveAsked(t, node, testTimeout)).wantError(t, "CLIENT LIST", "-ERR The list of n3")
 }
 
 // A busy node needs long for many clients. It is not silent as long as pages arrive.
 func TestEachPageHasItsOwnTimeout(t *testing.T) {
 	var deadlines []time.Time
-	node := &askedNode{startConnected(t, nil)[0].node, fsm.Level3, func(ctx context.Context) ([]byte, error) {
+	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) {
 		deadline, _ := ctx.Deadline()
 		deadlines = append(deadlines, deadline)
 		if len(deadlines) == 1 {
@@ -289,7 +289,7 @@ func TestOpenQueriesAreLimited(t *testing.T) {
 	var open, most atomic.Int64
 	var mu sync.Mutex
 	release := make(chan struct{})
-	node := &askedNode{startConnected(t, waitsForReports)[0].node, fsm.Level3, func(ctx context.Context) ([]byte, error) {
+	node := &askedNode{startConnected(t, waitsForReports)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) {
 		mu.Lock()
 		most.Store(max(most.Load(), open.Add(1)))
 		mu.Unlock()

@@ -593,15 +593,17 @@ func TestKilledConnectionIsNotListed(t *testing.T) {
 	in.unregister(c)
 }
 
-// While a member has an older version, a client learns why a new command or option is refused.
+// While a member has an older version, a client learns why a new command is refused.
 func TestNewCommandsBelowTheirLevel(t *testing.T) {
-	in := startNodes(t, 1, nil, func(c *replica.Config) { c.Store.HighestLevel = fsm.Level2 })[0]
-	w := dial(t, "tcp", in.addr)
-	awaitField(t, w, "INFO raft", "raft_command_level:2")
-	for _, line := range []string{"DELEX k", "DIGEST k", "SET k v IFNE w", "REDOUBT ONCE 1-a SET k v IFNE w"} {
+	spec := fsm.Lookup([]byte("digest"))
+	level := spec.Level
+	t.Cleanup(func() { spec.Level = level })
+	spec.Level = fsm.HighestLevel + 1
+	w := dial(t, "tcp", startNodes(t, 1, nil, func(*replica.Config) {})[0].addr)
+	for _, line := range []string{"DIGEST k", "REDOUBT ONCE 1-a DIGEST k"} {
 		w.want(t, line, "-"+resp.ErrLevel+"\r\n")
 	}
-	w.want(t, "SET IFNE IFNE", "+OK\r\n")
+	w.want(t, "SET DIGEST DIGEST", "+OK\r\n")
 }
 
 // loadingNode is a node that has read a part of its snapshot.

@@ -16,7 +16,6 @@ const (
 func TestRestoreAroundAWrongClock(t *testing.T) {
 	for seed := range uint64(60) {
 		c, place := newCluster(seed), &memory{files: map[string][]byte{}}
-		c.append(raft.EntryCommand, fsm.LevelEntry(fsm.Level2))
 		run, want := newRun(c, place), map[int64]uint64{}
 		for i := range int64(12) {
 			ms := 50*yearMs + i*10_000

@@ -78,7 +78,11 @@ func newCluster(seed uint64) *cluster { return newClusterWith(seed, fsm.DefaultD
 
 func newClusterWith(seed uint64, databases int) *cluster {
 	c := &cluster{rng: rand.New(rand.NewPCG(seed, 1)), term: 1, past: []moment{{}}, databases: databases}
-	c.applier = machine.NewApplier(fsm.New(fsm.Config{ClusterID: "c1", Databases: databases}), raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
+	store := fsm.New(fsm.Config{ClusterID: "c1", Databases: databases})
+	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
+		panic(err)
+	}
+	c.applier = machine.NewApplier(store, raft.SnapshotMeta{}, 0, machine.ApplierHooks{})
 	c.append(raft.EntryNoOp, nil)
 	return c
 }

@@ -273,7 +273,7 @@ func words(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(spaces, r) })
 }
 
-// split is words from command level 2 on.
+// split is words, except at command level 1. The first users of a cluster may be loaded at that level.
 func (e *editor) split(text string) []string {
 	if e.level < 2 {
 		return strings.Fields(text)

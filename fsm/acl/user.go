@@ -90,6 +90,7 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 
 // joinSelectors combines selectors that were passed in several arguments. Below command level 3, a
 // selector that begins inside another one replaces it. From then on it is a wrong rule of the first.
+// The first users of a cluster may be loaded below level 3.
 func (e *editor) joinSelectors(modifiers []string) (joined []string, errText string) {
 	var open []string
 	for _, m := range modifiers {

@@ -182,7 +182,7 @@ func (e *environment) commandArguments(c *lua.Call) (args [][]byte, errText stri
 // appendArgument appends a number as an argument of a command.
 func (e *environment) appendArgument(dst []byte, f float64) []byte {
 	switch {
-	case e.run.host.IsRedis70() || math.IsNaN(f): // NaN keeps its sign
+	case math.IsNaN(f): // NaN keeps its sign
 		return number.AppendExact(dst, f)
 	case f == 0: // -0 loses its sign
 		return append(dst, '0')

@@ -46,10 +46,10 @@ func (l *Library) function(name string) *Function {
 // meant for the client. The library keeps code, so the caller must not change it.
 func (m *Machine) Load(code []byte) (*Library, error) { return m.newLibrary(code, false) }
 
-// LoadNew is Load for a library that may still be refused. For surcharges see Limits. The result does
+// LoadNew is Load for a library that may still be refused. It has surcharges, see Limits. The result does
 // not stay loaded and has no descriptions, so the caller may keep many.
-func (m *Machine) LoadNew(code []byte, surcharges bool) (*Library, error) {
-	l, err := m.newLibrary(code, surcharges)
+func (m *Machine) LoadNew(code []byte) (*Library, error) {
+	l, err := m.newLibrary(code, true)
 	if err != nil {
 		return nil, err
 	}

@@ -28,10 +28,6 @@ type Host interface {
 	// Seed returns the seed of math.random. It is called when a script first needs a random
 	// number, and must return the same value on all nodes.
 	Seed() uint32
-
-	// IsRedis70 reports whether scripts must get the numbers and texts of Redis 7.0, and not
-	// those of 7.2.
-	IsRedis70() bool
 }
 
 // The levels of Host.Log.

@@ -128,9 +128,7 @@ const replicateAll = 3
 
 // setRepl checks its argument and has no effect: all nodes always have the same data.
 func (e *environment) setRepl(c *lua.Call) {
-	if c.Count() != 1 && e.run.host.IsRedis70() {
-		fail(c, "redis.set_repl() requires two arguments.")
-	} else if c.Count() != 1 {
+	if c.Count() != 1 {
 		fail(c, "redis.set_repl() requires one argument.")
 	}
 	if flags, _ := numberArgument(c, 1); number.ToInt64(flags)&^replicateAll != 0 {

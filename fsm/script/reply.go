@@ -69,7 +69,7 @@ func (w *replyWriter) table(t *lua.Table, depth int) {
 		w.spend(len(text))
 		w.dst = resp.AppendSimple(w.dst, text)
 	} else if f, ok := t.GetString("double").AsNumber(); ok {
-		w.double(f)
+		w.dst = resp.AppendDouble(w.dst, f, w.proto)
 	} else if digits, ok := t.GetString("big_number").AsString(); ok {
 		w.spend(len(digits))
 		w.dst = resp.AppendBigNumber(w.dst, strings.NewReplacer("\r", " ", "\n", " ").Replace(digits), w.proto)
@@ -107,14 +107,6 @@ func (w *replyWriter) array(t *lua.Table, depth int) {
 	w.dst = resp.AppendArray(w.dst, n)
 	for i := range n {
 		w.value(t.GetInt(i+1), depth)
-	}
-}
-
-func (w *replyWriter) double(f float64) {
-	if w.host.IsRedis70() {
-		w.dst = resp.AppendDoubleText(w.dst, number.AppendExact(nil, f), w.proto)
-	} else {
-		w.dst = resp.AppendDouble(w.dst, f, w.proto)
 	}
 }
 

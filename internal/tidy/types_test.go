@@ -173,7 +173,7 @@ func TestEntriesCannotReadLocalState(t *testing.T) {
 				}
 				method, ok := p.info.Uses[use.Sel].(*types.Func)
 				if !ok || name(use.X) == "Store" ||
-					method.Signature().Results().Len() > 0 && name(use.X) != "compiler" && method.Name() != "countedAtLevel1" {
+					method.Signature().Results().Len() > 0 && name(use.X) != "compiler" {
 					t.Errorf("%s: code of log entries reads %s.%s", p.at(n), name(use.X), use.Sel)
 				}
 				return true

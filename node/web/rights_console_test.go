@@ -11,7 +11,7 @@ import (
 
 // tryConsole is tryHTTP for the paths that the console uses.
 func (u *judge) tryConsole(t *testing.T, at place, login string) {
-	if at.port.node.Recent().Level < fsm.Level3 {
+	if at.port.node.Recent().Level < fsm.LowestLevel {
 		return // the pages of a hash need newer commands
 	}
 	allows := func(lines ...string) bool {

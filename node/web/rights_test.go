@@ -20,7 +20,7 @@ func TestRights(t *testing.T) {
 	requests := allRequests()
 	byLevel := map[uint64][][]string{fsm.HighestLevel: chosenUsers()}
 	if !testing.Short() {
-		byLevel = map[uint64][][]string{1: chosenUsers(), fsm.HighestLevel: append(chosenUsers(), generatedUsers()...)}
+		byLevel = map[uint64][][]string{fsm.HighestLevel: append(chosenUsers(), generatedUsers()...)}
 	}
 	for level, users := range byLevel {
 		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
@@ -189,9 +189,9 @@ type way struct {
 }
 
 func allWays(level uint64) []way {
-	isOld := level < fsm.Level3
+	isOld := level < fsm.LowestLevel
 	waiting := []string{"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin", "wait"}
-	exists := func(s *fsm.Spec) bool { return !isOld || s.Level < fsm.Level3 }
+	exists := func(s *fsm.Spec) bool { return !isOld || s.Level < fsm.LowestLevel }
 	inScript := func(s *fsm.Spec) bool {
 		return exists(s) && s.Flags&fsm.FlagNoScript == 0 && !(isOld && slices.Contains(waiting, s.Name))
 	}

@@ -43,7 +43,7 @@ func (m *Machine) submitLong(b *Batch) {
 	switch {
 	case len(b.entry) > fsm.MaxLongEntryBytes:
 		b.Fail(resp.ErrEntryTooLarge)
-	case m.levels.inForce >= fsm.Level3:
+	case m.levels.inForce >= fsm.LowestLevel:
 		m.long.queue = append(m.long.queue, b)
 	case len(b.entry) > maxEntryBytes:
 		b.Fail(resp.ErrLevel)

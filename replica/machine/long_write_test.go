@@ -158,7 +158,7 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 	} {
 		for done := range longSetPieces {
 			t.Run(fmt.Sprint(name, " after ", done), func(t *testing.T) {
-				s, unknown := newLongSender(t, fsm.Level3), "-CLUSTERDOWN"
+				s, unknown := newLongSender(t, fsm.LowestLevel), "-CLUSTERDOWN"
 				b := s.submit(longSet)
 				s.commitSent(done)
 				s.wantLength(0)
@@ -176,7 +176,7 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 
 // Long writes take turns, each piece has the full timeout, and a short write waits for one piece at most.
 func TestLongWritesShareTheLog(t *testing.T) {
-	s := newLongSender(t, fsm.Level3)
+	s := newLongSender(t, fsm.LowestLevel)
 	first, second, short := s.submit(longSet), s.submit(longSet), s.submit("INCR n")
 	s.commitSent(2)
 	s.wantReply(short, ":1")
@@ -205,7 +205,7 @@ func TestNoPiecesBeforeLevel3(t *testing.T) {
 }
 
 func TestTooLargeTransactionIsRefused(t *testing.T) {
-	s, b := newLongSender(t, fsm.Level3), batchOf("SET k v")
+	s, b := newLongSender(t, fsm.LowestLevel), batchOf("SET k v")
 	b.entry = make([]byte, fsm.MaxLongEntryBytes+1) // nothing touches this memory
 	s.Submit(b)
 	s.wantReply(b, "-"+resp.ErrEntryTooLarge)
@@ -213,7 +213,7 @@ func TestTooLargeTransactionIsRefused(t *testing.T) {
 
 // A cut-over ends when no write is pending. So a long write must count between its pieces, too.
 func TestLongWriteIsPendingUntilItsAnswer(t *testing.T) {
-	s := newLongSender(t, fsm.Level3)
+	s := newLongSender(t, fsm.LowestLevel)
 	b := batchOf(longSet)
 	s.Submit(b)
 	for range longSetPieces {
@@ -231,7 +231,7 @@ func TestLongWriteIsPendingUntilItsAnswer(t *testing.T) {
 
 func TestLongWriteOfAClosedConnectionEnds(t *testing.T) {
 	for pieces := range longSetPieces - 1 {
-		s, isClosed := newLongSender(t, fsm.Level3), false
+		s, isClosed := newLongSender(t, fsm.LowestLevel), false
 		b := batchOf(longSet)
 		b.IsAbandoned = func() bool { return isClosed }
 		s.Submit(b)

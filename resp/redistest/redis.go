@@ -25,7 +25,7 @@ const (
 	Valkey9 Version = "valkey-9.1" // for commands that only Valkey has
 )
 
-// Redis70 is the Redis of Debian 12. Command levels 1 and 2 behave as this one.
+// Redis70 is the Redis of Debian 12.
 const Redis70 Version = "redis-7.0"
 
 // Program returns the path of the server. The tools are in the directory $REDIS_TOOLS, by default in

@@ -95,8 +95,8 @@ func (m *Machine) Charge(n int) {
 	}
 }
 
-// Surcharge is Charge for work that the first version did not count. It has an effect only with
-// Limits.Surcharges, because scripts in old logs must end as they did then.
+// Surcharge is Charge for work that does not count when a stored library is loaded again. Such a
+// library may be older than the charge, and must still load. It has an effect only with Limits.Surcharges.
 func (m *Machine) Surcharge(n int) {
 	if m.surcharges {
 		m.Charge(n)

@@ -66,14 +66,8 @@ func checkVersion(t *testing.T, is70 bool, run func(pipeline [][][]byte) (replie
 	}
 }
 
-func TestRedis72BeginsAtLevel3(t *testing.T) {
-	for _, level := range []uint64{firstLevel, Level2, Level3} {
-		checkVersion(t, level < Level3, func(pipeline [][][]byte) [][]byte {
-			s := newSession(2, wallClock)
-			s.origin.level, s.replica.level = level, level
-			return s.run(t, pipeline)
-		})
-	}
+func TestCommandsBehaveAsInRedis72(t *testing.T) {
+	checkVersion(t, false, func(pipeline [][][]byte) [][]byte { return newSession(2, wallClock).run(t, pipeline) })
 }
 
 func TestCompatVersions(t *testing.T) {
@@ -88,31 +82,26 @@ func TestCompatVersions(t *testing.T) {
 	}
 }
 
-// TestWaitersFromLevel2: clients that began to wait at level 2 get the errors of the level at which
-// their wait ends.
-func TestWaitersFromLevel2(t *testing.T) {
+// A client that has waited gets the errors of a new command.
+func TestErrorsAfterWaiting(t *testing.T) {
 	const group = "XGROUP CREATE s g $ MKSTREAM; XREADGROUP GROUP g c BLOCK 0 STREAMS s >"
-	for _, c := range []struct{ before, then, at2, at3 string }{
-		{group, "DEL s", "a: -UNBLOCKED", "a: -NOGROUP"},
-		{group, "SET s x", "a: -UNBLOCKED", "a: -WRONGTYPE"},
-		{"DEL k; BLPOP k l 0", "SET k x; RPUSH l e", `a: ["l" "e"]`, "a: -WRONGTYPE"},
-		{group, "XGROUP DELCONSUMER s g c; XGROUP CREATECONSUMER s g c", "p: :1", "p: :1"}, // no change of the stream creates the consumer
+	for _, c := range []struct{ before, then, want string }{
+		{group, "DEL s", "a: -NOGROUP"},
+		{group, "SET s x", "a: -WRONGTYPE"},
+		{"DEL k; BLPOP k l 0", "SET k x; RPUSH l e", "a: -WRONGTYPE"},
+		{group, "XGROUP DELCONSUMER s g c; XGROUP CREATECONSUMER s g c", "p: :1"}, // no change of the stream creates the consumer
 	} {
-		for level, want := range map[uint64]string{Level2: c.at2, Level3: c.at3} {
-			q := &queueWorld{t: t, store: New(Config{}), waiting: map[string]waitingClient{}}
-			send := func(client, commands string) {
-				for _, args := range parseTranscript(t, strings.ReplaceAll(commands, "; ", "\n")) {
-					q.send(client, 1, q.command(args))
-					q.take()
-				}
+		q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+		send := func(client, commands string) {
+			for _, args := range parseTranscript(t, strings.ReplaceAll(commands, "; ", "\n")) {
+				q.send(client, 1, q.command(args))
+				q.take()
 			}
-			q.store.level = Level2
-			send("a", c.before)
-			q.store.level = level
-			send("p", c.then)
-			if !strings.Contains(q.out.String(), want) {
-				t.Errorf("level %d: %s; %s\n got %s\nwant %s", level, c.before, c.then, &q.out, want)
-			}
+		}
+		send("a", c.before)
+		send("p", c.then)
+		if !strings.Contains(q.out.String(), c.want) {
+			t.Errorf("%s; %s\n got %s\nwant %s", c.before, c.then, &q.out, c.want)
 		}
 	}
 }
