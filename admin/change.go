@@ -85,7 +85,9 @@ func describeRemoval(w io.Writer, page *status.Page, id raft.NodeID) {
 	}
 	for _, s := range page.Members {
 		if s.ID != id && config.IsNameOf(s.ID, string(id)) {
-			fmt.Fprintf(w, "WARNING: %s stays a member. A node gets such a name after it has lost its data. To remove it, run: redoubt member remove %[1]s\n", s.ID)
+			fmt.Fprintf(w,
+				"WARNING: %s stays a member. A node gets such a name after it has lost its data. "+
+					"To remove it, run: redoubt member remove %[1]s\n", s.ID)
 		}
 	}
 }
@@ -154,7 +156,8 @@ func (m *Change) state(page *status.Page) (text string, complete bool) {
 	text = fmt.Sprintf("%s is %s", id, role)
 	switch m.Verb {
 	case "transfer":
-		return fmt.Sprintf("%s leads", cmp.Or(page.Leader, "nobody")), page.Leader != "" && (id == "" || id == page.Leader)
+		isDone := page.Leader != "" && (id == "" || id == page.Leader)
+		return fmt.Sprintf("%s leads", cmp.Or(page.Leader, "nobody")), isDone
 	case "remove":
 		return text, s == nil && slices.Contains(page.Removed, id)
 	case "demote":

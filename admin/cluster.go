@@ -52,7 +52,8 @@ func (c *Cluster) leadingPage(ctx context.Context) (*status.Page, error) {
 		return page, err
 	}
 	if leader := page.Member(page.Leader); leader != nil && leader.Up {
-		if led, err := monitor.Ask(leader.Addr, c.Credentials, min(memberAnswer, c.Timeout)); err == nil && led.ClusterID == page.ClusterID {
+		led, err := monitor.Ask(leader.Addr, c.Credentials, min(memberAnswer, c.Timeout))
+		if err == nil && led.ClusterID == page.ClusterID {
 			return led, nil
 		}
 	}

@@ -125,7 +125,8 @@ func refuse(all []*survivor) error {
 		return nil
 	}
 	if len(all) == 1 {
-		return fmt.Errorf("%s alone is a majority of the voters: start it, there is nothing to recover", chosen.id.NodeID)
+		return fmt.Errorf("%s alone is a majority of the voters: start it, there is nothing to recover",
+			chosen.id.NodeID)
 	}
 	return errors.New("these nodes are a majority of the voters: start them, and no data is lost")
 }
@@ -134,7 +135,8 @@ func refuse(all []*survivor) error {
 func sameCluster(all []*survivor) error {
 	for i, s := range all {
 		if s.id.ClusterID != all[0].id.ClusterID {
-			return fmt.Errorf("%s belongs to cluster %s, but %s to cluster %s", s.dir.Path, s.id.ClusterID, all[0].dir.Path, all[0].id.ClusterID)
+			return fmt.Errorf("%s belongs to cluster %s, but %s to cluster %s",
+				s.dir.Path, s.id.ClusterID, all[0].dir.Path, all[0].id.ClusterID)
 		}
 		for _, other := range all[:i] {
 			if s.id.NodeID == other.id.NodeID {

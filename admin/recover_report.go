@@ -19,7 +19,8 @@ func (s *survivor) describe(w io.Writer) {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintf(w, "Node %s of cluster %s\n", s.id.NodeID, s.id.ClusterID)
 	fmt.Fprintf(t, "  data\t%s\n", s.dir.Path)
-	fmt.Fprintf(t, "  log written\t%s, %s ago\n", s.written.Format(time.DateTime), time.Since(s.written).Round(time.Second))
+	fmt.Fprintf(t, "  log written\t%s, %s ago\n",
+		s.written.Format(time.DateTime), time.Since(s.written).Round(time.Second))
 	fmt.Fprintf(t, "  term\t%d\n", h.Term)
 	fmt.Fprintf(t, "  last entry\tindex %d, term %d\n", s.index, s.term)
 	fmt.Fprintf(t, "  committed\tat least up to index %d\n", s.commit)
@@ -51,7 +52,8 @@ func describeLogs(w io.Writer, all []*survivor) {
 	t := tabwriter.NewWriter(w, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, "The logs, the best first")
 	for _, s := range slices.SortedStableFunc(slices.Values(all), compareLogs) {
-		fmt.Fprintf(t, "  %s\tterm %d, index %d\twritten %s\t%s\n", s.id.NodeID, s.term, s.index, s.written.Format(time.DateTime), s.dir.Path)
+		fmt.Fprintf(t, "  %s\tterm %d, index %d\twritten %s\t%s\n",
+			s.id.NodeID, s.term, s.index, s.written.Format(time.DateTime), s.dir.Path)
 	}
 	t.Flush()
 	fmt.Fprintln(w)

@@ -34,7 +34,12 @@ func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 		fmt.Fprintf(w, "WARNING: %v. Some keys may differ from what clients saw.\n", err)
 	}
 	id := wal.NewIdentity(raft.NodeID(r.ID), replay.Databases())
-	id.Bootstrap, err = (&raft.Configuration{}).Alone(raft.Member{ID: id.NodeID, Addr: r.Addr, PeerAddr: r.PeerAddr, Incarnation: id.Incarnation})
+	id.Bootstrap, err = (&raft.Configuration{}).Alone(raft.Member{
+		ID:          id.NodeID,
+		Addr:        r.Addr,
+		PeerAddr:    r.PeerAddr,
+		Incarnation: id.Incarnation,
+	})
 	if err != nil {
 		return err
 	}

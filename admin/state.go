@@ -51,7 +51,11 @@ func LoadState(ctx context.Context, login resp.Servers, name string) (s *State, 
 		if err != nil {
 			return nil, err
 		}
-		file, about = stream, wal.DivergedState{Hash: stream.State.Hash, ClusterID: stream.Cluster, Databases: stream.Databases}
+		file, about = stream, wal.DivergedState{
+			Hash:      stream.State.Hash,
+			ClusterID: stream.Cluster,
+			Databases: stream.Databases,
+		}
 	}
 	defer file.Close()
 	r, err := wal.ReadSnapshot(file, name)
@@ -145,9 +149,11 @@ func CopyState(ctx context.Context, login resp.Servers, from, dataDir string, w 
 	if s.cluster != to.id.ClusterID || !slices.ContainsFunc(s.Meta.Config.Members, isKnown) {
 		return fmt.Errorf("%s has no state of the cluster that %s belongs to", from, dataDir)
 	}
-	if err := to.dir.ReplaceState(s.Meta, rand.Uint64(), func(w io.Writer) error { return replica.Encode(w, s.Store) }); err != nil {
+	write := func(w io.Writer) error { return replica.Encode(w, s.Store) }
+	if err := to.dir.ReplaceState(s.Meta, rand.Uint64(), write); err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "Node %s has the state of %s: index %d, hash %016x. Start it.\n", to.id.NodeID, from, s.Meta.Index, s.Store.Hash())
+	fmt.Fprintf(w, "Node %s has the state of %s: index %d, hash %016x. Start it.\n",
+		to.id.NodeID, from, s.Meta.Index, s.Store.Hash())
 	return nil
 }

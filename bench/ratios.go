@@ -27,7 +27,9 @@ func (r SuiteRun) latency(measured float64) float64 {
 
 // runs returns the runs of a workload on a system, one for each round.
 func (s *Suite) runs(workload, system string) []SuiteRun {
-	return slices.DeleteFunc(slices.Clone(s.Runs), func(r SuiteRun) bool { return r.Workload != workload || r.System != system })
+	return slices.DeleteFunc(slices.Clone(s.Runs), func(r SuiteRun) bool {
+		return r.Workload != workload || r.System != system
+	})
 }
 
 // values returns the figure for all rounds.
@@ -119,22 +121,29 @@ func pairs() []pair {
 func (s *Suite) aims() (all []aim) {
 	for _, p := range pairs() {
 		for i, w := range []string{set1, set16, get1, get16} {
-			all = append(all, aim{w + ": throughput of " + p.ours + " to " + p.theirs, s.compare(throughput, w, p.ours, p.theirs), p.aims[i], false})
+			all = append(all, aim{
+				w + ": throughput of " + p.ours + " to " + p.theirs,
+				s.compare(throughput, w, p.ours, p.theirs), p.aims[i], false,
+			})
 		}
 	}
 	atMost := func(value float64, what string, c comparison) { all = append(all, aim{what, c, value, true}) }
-	for _, p := range []pair{{redoubtThree, redisOne, [4]float64{2, 1.4, 1.5, 1.5}}, {redoubtOne, redisOne, [4]float64{1.6, 1.1, 1.2, 1.1}}} {
+	for _, p := range []pair{
+		{redoubtThree, redisOne, [4]float64{2, 1.4, 1.5, 1.5}}, {redoubtOne, redisOne, [4]float64{1.6, 1.1, 1.2, 1.1}},
+	} {
 		for i, w := range []string{set1, set16, get1, get16} {
 			atMost(p.aims[i], w+": CPU per command of "+p.ours+" to "+p.theirs, s.compare(cpu, w, p.ours, p.theirs))
 		}
 	}
-	atMost(1.6, setAlone+": median latency of "+redoubtThree+" to "+redisOne, s.compare(p50, setAlone, redoubtThree, redisOne))
+	atMost(1.6, setAlone+": median latency of "+redoubtThree+" to "+redisOne,
+		s.compare(p50, setAlone, redoubtThree, redisOne))
 	for _, w := range []string{setHalf, getHalf} {
 		atMost(3, w+": p99 to p50 of "+redoubtThree, comparison{s.values(w, redoubtThree, tail), []float64{1}})
 	}
 	// There are two memory aims, because neither measure is exact. The servers' own numbers count
 	// different things, and the memory of the processes includes garbage.
-	atMost(1.3, "memory per small key: estimate of "+redoubtOne+" to allocated memory of "+redisOne, s.compareMemory(ownMemory))
+	atMost(1.3, "memory per small key: estimate of "+redoubtOne+" to allocated memory of "+redisOne,
+		s.compareMemory(ownMemory))
 	atMost(1.3, "resident memory per small key: "+redoubtOne+" to "+redisOne, s.compareMemory(residentMemory))
 	return all
 }

@@ -48,13 +48,15 @@ func (s *Suite) writeCircumstances(m *markdown) {
 		fmt.Fprintf(m, "**%s**\n", s.Note)
 	}
 	if on.FileSystem == "tmpfs" || on.FileSystem == "ramfs" {
-		fmt.Fprintf(m, "**The data was on %s, which is in memory. So fsync took no time, and no result is valid for durable writes.**\n", on.FileSystem)
+		fmt.Fprintf(m,
+			"**The data was on %s, which is in memory. So fsync took no time, and no result is valid for durable writes.**\n", on.FileSystem)
 	}
 	m.table(2, "", "")
 	m.row("Processor", fmt.Sprintf("%s, %d cores, used by the servers and the load generator", on.CPU, on.Cores))
 	m.row("Memory", cmp.Or(on.Memory, "unknown"))
 	m.row("System", strings.TrimSpace(on.OS+", kernel "+on.Kernel))
-	m.row("Disk", fmt.Sprintf("%s; writing 256 bytes with fsync takes %s (median of 100)", on.FileSystem, us(on.SyncUs)))
+	m.row("Disk", fmt.Sprintf("%s; writing 256 bytes with fsync takes %s (median of 100)",
+		on.FileSystem, us(on.SyncUs)))
 	m.row("Load average before", cmp.Or(on.Load, "unknown"))
 	m.row("Versions", strings.Join(s.Versions, "<br>"))
 }
@@ -98,7 +100,9 @@ func (s *Suite) writeMedians(m *markdown) {
 		}
 	}
 	m.text("### Medians of %d rounds", s.rounds())
-	table("Successful requests per second", func(w, sys string) string { return number(median(s.values(w, sys, throughput))) })
+	table("Successful requests per second", func(w, sys string) string {
+		return number(median(s.values(w, sys, throughput)))
+	})
 	table("CPU time per command in µs, of the servers to which clients are connected", func(w, sys string) string {
 		return ratioText(median(s.values(w, sys, cpu)))
 	})
@@ -110,7 +114,8 @@ func (s *Suite) writeMedians(m *markdown) {
 func (s *Suite) writeMemory(m *markdown) {
 	m.text("### Memory")
 	m.text("Bytes per key, for keys of 16 bytes with values of %d bytes. Each system was newly started and stored %s keys:", memoryValueBytes, number(memoryKeys))
-	m.table(1, "System", "`used_memory` in INFO (redoubt: estimated size of the data; Redis: allocated memory)", "Resident memory of the process")
+	m.table(1, "System", "`used_memory` in INFO (redoubt: estimated size of the data; Redis: allocated memory)",
+		"Resident memory of the process")
 	for _, of := range s.Memory {
 		m.row(of.System, number(of.Own), number(of.Resident))
 	}
@@ -150,7 +155,8 @@ func (s *Suite) writeLosses(m *markdown) {
 	}
 	switch memory := s.compareMemory(residentMemory); {
 	case memory.measured() && memory.ratio(median) >= 1.005:
-		m.text("Memory: a small key needs %.2f times as much resident memory in %s as in %s.", memory.ratio(median), redoubtOne, redisOne)
+		m.text("Memory: a small key needs %.2f times as much resident memory in %s as in %s.",
+			memory.ratio(median), redoubtOne, redisOne)
 	case slices.Contains(s.Skipped, redisOne):
 		m.text("Redis was not measured.")
 	case len(rows) == 0:
@@ -242,7 +248,8 @@ func ReplaceReport(page, report string) (string, error) {
 	head, rest, ok := strings.Cut(page, reportBegin)
 	_, tail, ok2 := strings.Cut(rest, reportEnd)
 	if !ok || !ok2 {
-		return "", fmt.Errorf("no place for the report: the page needs the lines %q and %q", strings.TrimSpace(reportBegin), strings.TrimSpace(reportEnd))
+		return "", fmt.Errorf("no place for the report: the page needs the lines %q and %q",
+			strings.TrimSpace(reportBegin), strings.TrimSpace(reportEnd))
 	}
 	return head + reportBegin + "\n" + report + "\n" + reportEnd + tail, nil
 }

@@ -18,19 +18,20 @@ type Result struct {
 	Seconds     float64   `json:"seconds"` // planned duration, or time until the last outcome if that is longer
 	Interrupted bool      `json:"interrupted"`
 
-	Sent         int64            `json:"sent"` // = OK + Uncertain + the sum of Errors
-	OK           int64            `json:"ok"`
-	Misses       int64            `json:"misses"`      // requests in OK whose reply was null
-	Uncertain    int64            `json:"uncertain"`   // replies -UNCERTAIN: the command may have been executed
-	Errors       map[string]int64 `json:"errors"`      // by error code, or by the reason why there was no reply
-	DialErrors   map[string]int64 `json:"dial_errors"` // failed attempts to reconnect; these are not requests
-	Unsent       int64            `json:"unsent"`      // due, but not sent within Timeout after the end
-	OKPerSecond  float64          `json:"ok_per_second"`
-	Latency      Latency          `json:"latency"` // of the requests in OK
-	Commands     []CommandResult  `json:"commands"`
-	GeneratorLag Latency          `json:"generator_lag"` // how late the generator woke up to send; included in the latencies of an open loop
-	Distribution []Bracket        `json:"distribution"`
-	Series       []Point          `json:"series"`
+	Sent        int64            `json:"sent"` // = OK + Uncertain + the sum of Errors
+	OK          int64            `json:"ok"`
+	Misses      int64            `json:"misses"`      // requests in OK whose reply was null
+	Uncertain   int64            `json:"uncertain"`   // replies -UNCERTAIN: the command may have been executed
+	Errors      map[string]int64 `json:"errors"`      // by error code, or by the reason why there was no reply
+	DialErrors  map[string]int64 `json:"dial_errors"` // failed attempts to reconnect; these are not requests
+	Unsent      int64            `json:"unsent"`      // due, but not sent within Timeout after the end
+	OKPerSecond float64          `json:"ok_per_second"`
+	Latency     Latency          `json:"latency"` // of the requests in OK
+	Commands    []CommandResult  `json:"commands"`
+	// GeneratorLag: how late the generator woke up to send; included in the latencies of an open loop.
+	GeneratorLag Latency   `json:"generator_lag"`
+	Distribution []Bracket `json:"distribution"`
+	Series       []Point   `json:"series"`
 }
 
 // Latency summarises a distribution, in microseconds.
@@ -61,7 +62,8 @@ type Bracket struct {
 
 // Point is one interval of a run. If no request succeeded, it has no latencies.
 type Point struct {
-	Seconds     float64 `json:"seconds"` // end of the interval, counted from the end of the warm-up; negative during the warm-up
+	// Seconds: end of the interval, counted from the end of the warm-up; negative during the warm-up.
+	Seconds     float64 `json:"seconds"`
 	OKPerSecond float64 `json:"ok_per_second"`
 	Errors      int64   `json:"errors"`
 	Uncertain   int64   `json:"uncertain"`

@@ -24,7 +24,8 @@ type svgLine struct {
 // WriteSVG draws throughput and latency over time.
 func (r *Result) WriteSVG(w io.Writer) error {
 	var b strings.Builder
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12" fill="%s">`+"\n", svgWidth, 2*svgPanel, svgInk)
+	fmt.Fprintf(&b,
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" font-family="sans-serif" font-size="12" fill="%s">`+"\n", svgWidth, 2*svgPanel, svgInk)
 	fmt.Fprintf(&b, `<rect width="100%%" height="100%%" fill="white"/>`+"\n")
 	always := func(Point) bool { return true }
 	r.svgPanel(&b, 0, "requests per second", number[float64],
@@ -57,9 +58,12 @@ func (r *Result) svgPanel(b *strings.Builder, y int, title string, label func(fl
 	fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end">%.1f s</text>`+"\n", svgPlotW, svgPlotH+16, end)
 	for i, l := range lines {
 		for _, points := range l.strokes(r.Series, end, top) {
-			fmt.Fprintf(b, `<polyline fill="none" stroke="%s" stroke-width="1.5" stroke-linecap="round" points="%s"/>`+"\n", l.colour, strings.Join(points, " "))
+			fmt.Fprintf(b,
+				`<polyline fill="none" stroke="%s" stroke-width="1.5" stroke-linecap="round" points="%s"/>`+"\n",
+				l.colour, strings.Join(points, " "))
 		}
-		fmt.Fprintf(b, `<text x="%d" y="-14" text-anchor="end" fill="%s">%s</text>`+"\n", svgPlotW-70*i, l.colour, l.name)
+		fmt.Fprintf(b, `<text x="%d" y="-14" text-anchor="end" fill="%s">%s</text>`+"\n",
+			svgPlotW-70*i, l.colour, l.name)
 	}
 	b.WriteString("</g>\n")
 }

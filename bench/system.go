@@ -57,20 +57,29 @@ func startRedoubt(ctx context.Context, program, dir string, nodes int) ([]system
 		return []string{leader.Addr}, nil
 	}}
 	if nodes == 1 {
-		atLeader.SystemReport = SystemReport{redoubtOne, "confirmed writes are fsynced; reads are linearizable", []string{"redoubt serve --data-dir DIR"}}
+		atLeader.SystemReport = SystemReport{
+			redoubtOne, "confirmed writes are fsynced; reads are linearizable",
+			[]string{"redoubt serve --data-dir DIR"},
+		}
 		return []system{atLeader}, nil
 	}
 	atLeader.Name, atLeader.Promise = redoubtThree, "confirmed writes are fsynced on two of three nodes; reads are linearizable. Clients connect to the leader"
-	atLeader.Commands = []string{"redoubt serve --id n1 --data-dir DIR/n1 --cluster n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT   # the same for n2 and n3"}
-	spread := system{first: c.Nodes[0], stop: c.Close, addrs: func(ctx context.Context) (followers []string, err error) {
-		leader, err := atLeader.addrs(ctx)
-		for _, n := range c.Nodes {
-			if !slices.Contains(leader, n.Addr) {
-				followers = append(followers, n.Addr)
+	atLeader.Commands = []string{
+		"redoubt serve --id n1 --data-dir DIR/n1 --cluster n1=HOST:PORT,n2=HOST:PORT,n3=HOST:PORT   # the same for n2 and n3",
+	}
+	spread := system{
+		first: c.Nodes[0],
+		stop:  c.Close,
+		addrs: func(ctx context.Context) (followers []string, err error) {
+			leader, err := atLeader.addrs(ctx)
+			for _, n := range c.Nodes {
+				if !slices.Contains(leader, n.Addr) {
+					followers = append(followers, n.Addr)
+				}
 			}
-		}
-		return append(followers, leader...), err // last, so that a single client connects to a follower
-	}}
+			return append(followers, leader...), err // last, so that a single client connects to a follower
+		},
+	}
 	spread.Name, spread.Promise = redoubtAny, "the same nodes, but clients are distributed to all three, and followers forward to the leader. A single client connects to a follower"
 	return []system{atLeader, spread}, nil
 }
@@ -95,7 +104,10 @@ func startRedis(ctx context.Context, program, dir string, nodes int) ([]system, 
 		n := &cluster.Node{ID: "redis-server", Addr: "127.0.0.1:" + port, LogFile: filepath.Join(data, "log")}
 		running = append(running, n)
 		// Redis is as durable as possible. Snapshots would only add load: the append-only file has all data.
-		args := []string{"--port", port, "--bind", "127.0.0.1", "--dir", data, "--appendonly", "yes", "--appendfsync", "always", "--save", ""}
+		args := []string{
+			"--port", port, "--bind", "127.0.0.1", "--dir", data,
+			"--appendonly", "yes", "--appendfsync", "always", "--save", "",
+		}
 		field, ready := "role", "master"
 		if i > 0 {
 			args = append(args, "--replicaof", "127.0.0.1", strconv.Itoa(ports[0]))
@@ -114,7 +126,11 @@ func startRedis(ctx context.Context, program, dir string, nodes int) ([]system, 
 			return nil, errors.Join(err, stop())
 		}
 	}
-	s := system{first: running[0], stop: stop, addrs: func(context.Context) ([]string, error) { return []string{running[0].Addr}, nil }}
+	s := system{
+		first: running[0],
+		stop:  stop,
+		addrs: func(context.Context) ([]string, error) { return []string{running[0].Addr}, nil },
+	}
 	s.Name, s.Promise = redisOne, "confirmed writes are fsynced; reads see the last write, because there is only one node"
 	s.Commands = []string{`redis-server --appendonly yes --appendfsync always --save ""`}
 	if nodes > 1 {

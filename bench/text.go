@@ -20,7 +20,8 @@ func (o *Options) Describe() string {
 	} else {
 		b.WriteString("closed loop")
 	}
-	fmt.Fprintf(&b, ", %s connections to %s, pipeline %d, commands %v, %s keys", number(o.Connections), strings.Join(o.Addrs, ","), o.Pipeline, o.Commands, number(o.Keys))
+	fmt.Fprintf(&b, ", %s connections to %s, pipeline %d, commands %v, %s keys",
+		number(o.Connections), strings.Join(o.Addrs, ","), o.Pipeline, o.Commands, number(o.Keys))
 	if o.Zipf != 0 {
 		fmt.Fprintf(&b, " by zipf %v", o.Zipf)
 	}
@@ -48,7 +49,8 @@ func (r *Result) WriteText(w io.Writer) {
 		fmt.Fprintf(w, "  unreachable %s\n", countsText(r.DialErrors))
 	}
 	if r.Unsent > 0 {
-		fmt.Fprintf(w, "  never sent  %s: the server was too slow, and the run ended before they could be sent\n", number(r.Unsent))
+		fmt.Fprintf(w, "  never sent  %s: the server was too slow, and the run ended before they could be sent\n",
+			number(r.Unsent))
 	}
 	r.writeLatencies(w)
 	if r.OK > 0 {
@@ -57,9 +59,11 @@ func (r *Result) WriteText(w io.Writer) {
 }
 
 func (r *Result) writeLatencies(w io.Writer) {
-	fmt.Fprintf(w, "\n  %-10s %12s %9s %9s %9s %9s %9s %9s\n", "latency", "count", "mean", "p50", "p90", "p99", "p99.9", "max")
+	fmt.Fprintf(w, "\n  %-10s %12s %9s %9s %9s %9s %9s %9s\n",
+		"latency", "count", "mean", "p50", "p90", "p99", "p99.9", "max")
 	row := func(name string, l Latency) {
-		fmt.Fprintf(w, "  %-10s %12s %9s %9s %9s %9s %9s %9s\n", name, number(l.Count), us(l.Mean), us(l.P50), us(l.P90), us(l.P99), us(l.P999), us(l.Max))
+		fmt.Fprintf(w, "  %-10s %12s %9s %9s %9s %9s %9s %9s\n",
+			name, number(l.Count), us(l.Mean), us(l.P50), us(l.P90), us(l.P99), us(l.P999), us(l.Max))
 	}
 	if len(r.Commands) > 1 {
 		for _, c := range r.Commands {
@@ -88,7 +92,10 @@ func (r *Result) WriteCSV(w io.Writer) error {
 	rows := [][]string{{"seconds", "ok_per_second", "errors", "uncertain", "p50_us", "p99_us", "max_us"}}
 	for _, p := range r.Series {
 		f := func(v float64) string { return strconv.FormatFloat(v, 'f', 3, 64) }
-		row := []string{f(p.Seconds), f(p.OKPerSecond), strconv.FormatInt(p.Errors, 10), strconv.FormatInt(p.Uncertain, 10), "", "", ""}
+		row := []string{
+			f(p.Seconds), f(p.OKPerSecond), strconv.FormatInt(p.Errors, 10),
+			strconv.FormatInt(p.Uncertain, 10), "", "", "",
+		}
 		if p.HasLatency() {
 			row = append(row[:4], f(p.P50), f(p.P99), f(p.Max))
 		}

@@ -114,7 +114,9 @@ func (h *Histogram) scrape(desc *prometheus.Desc, labels ...string) prometheus.M
 		}
 	}
 	sum, zeroBound := math.Float64frombits(h.sum.Load()), math.Exp2(firstNumber/perDouble)
-	return withClassic{prometheus.MustNewConstNativeHistogram(desc, total, sum, native, nil, zero, schema, zeroBound, h.created, labels...), classic}
+	metric := prometheus.MustNewConstNativeHistogram(
+		desc, total, sum, native, nil, zero, schema, zeroBound, h.created, labels...)
+	return withClassic{metric, classic}
 }
 
 // withClassic adds classic buckets to a native histogram.

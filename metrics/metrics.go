@@ -90,7 +90,12 @@ func (b *builder) histogramVec(name, help string, buckets []float64, label strin
 }
 
 func (b *builder) histograms(name, help string, buckets []float64, labels ...string) *histograms {
-	h := &histograms{desc: prometheus.NewDesc(name, help, labels, nil), labels: len(labels), classic: buckets, byLabel: map[string]*Histogram{}}
+	h := &histograms{
+		desc:    prometheus.NewDesc(name, help, labels, nil),
+		labels:  len(labels),
+		classic: buckets,
+		byLabel: map[string]*Histogram{},
+	}
 	b.add(h, "histogram", name, help, labels...)
 	return h
 }

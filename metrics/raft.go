@@ -4,9 +4,11 @@ import "github.com/prometheus/client_golang/prometheus"
 
 // Values of the reason label of redoubt_raft_proposals_failed_total.
 const (
-	FailedNotLeader      = "not_leader"      // certainly not executed: there was no leader, or it could not be reached
-	FailedOverloaded     = "overloaded"      // certainly not executed: the leader is overloaded or is transferring leadership
-	FailedDiskFull       = "disk_full"       // certainly not executed: the disk of this node or of the leader is almost full
+	FailedNotLeader = "not_leader" // certainly not executed: there was no leader, or it could not be reached
+	// FailedOverloaded: certainly not executed: the leader is overloaded or is transferring leadership.
+	FailedOverloaded = "overloaded"
+	// FailedDiskFull: certainly not executed: the disk of this node or of the leader is almost full.
+	FailedDiskFull       = "disk_full"
 	FailedTooLarge       = "too_large"       // certainly not executed: the transaction is larger than the maximum entry
 	FailedLostLeadership = "lost_leadership" // outcome unknown: the leader that received it is no longer the leader
 	FailedTimeout        = "timeout"         // outcome unknown: no majority confirmed it within the command timeout
@@ -41,16 +43,24 @@ func newRaft(b *builder) *Raft {
 	r := &Raft{
 		LeaderChanges: b.counter("redoubt_raft_leader_changes_total", "Leader changes seen by this node."),
 		Proposals:     b.counter("redoubt_raft_proposals_total", "Batches of writes from clients of this node."),
-		proposalsFailed: b.counterVec("redoubt_raft_proposals_failed_total", "Batches of writes that were refused, or whose outcome is unknown.",
-			"reason", FailedNotLeader, FailedOverloaded, FailedDiskFull, FailedTooLarge, FailedLostLeadership, FailedTimeout),
-		CommitSeconds: b.histogram("redoubt_raft_commit_duration_seconds", "Time from a batch of writes of a client of this node to its commit.", fastSeconds()),
-		ApplySeconds:  b.histogram("redoubt_raft_apply_duration_seconds", "Time to apply all newly committed entries.", fastSeconds()),
-		BatchEntries:  b.histogram("redoubt_raft_batch_entries", "Entries per fsync of the log.", prometheus.ExponentialBuckets(1, 2, 12)),
-		readIndex: b.histogramVec("redoubt_raft_read_index_duration_seconds", "Time until a majority or a lease has confirmed the index of a linearizable read and this node has applied it.",
+		proposalsFailed: b.counterVec("redoubt_raft_proposals_failed_total",
+			"Batches of writes that were refused, or whose outcome is unknown.",
+			"reason", FailedNotLeader, FailedOverloaded, FailedDiskFull,
+			FailedTooLarge, FailedLostLeadership, FailedTimeout),
+		CommitSeconds: b.histogram("redoubt_raft_commit_duration_seconds",
+			"Time from a batch of writes of a client of this node to its commit.", fastSeconds()),
+		ApplySeconds: b.histogram("redoubt_raft_apply_duration_seconds", "Time to apply all newly committed entries.",
+			fastSeconds()),
+		BatchEntries: b.histogram("redoubt_raft_batch_entries", "Entries per fsync of the log.",
+			prometheus.ExponentialBuckets(1, 2, 12)),
+		readIndex: b.histogramVec("redoubt_raft_read_index_duration_seconds",
+			"Time until a majority or a lease has confirmed the index of a linearizable read and this node has applied it.",
 			fastSeconds(), "path", ReadQuorum, ReadFollower, ReadLease),
-		ReadIndexFailed: b.counter("redoubt_raft_read_index_failed_total", "Batches of reads refused because no leader could be confirmed."),
+		ReadIndexFailed: b.counter("redoubt_raft_read_index_failed_total",
+			"Batches of reads refused because no leader could be confirmed."),
 	}
-	forwarded := b.counterVec("redoubt_forwarded_commands_total", "Commands for which a follower needed the leader: forwarded writes, and reads whose index it requested.",
+	forwarded := b.counterVec("redoubt_forwarded_commands_total",
+		"Commands for which a follower needed the leader: forwarded writes, and reads whose index it requested.",
 		"kind", "write", "read")
 	r.ForwardedWrites, r.ForwardedReads = forwarded.WithLabelValues("write"), forwarded.WithLabelValues("read")
 	return r
@@ -74,7 +84,9 @@ type Peers struct {
 
 func newPeers(b *builder) *Peers {
 	return &Peers{
-		roundTrip: b.histogramVec("redoubt_raft_peer_round_trip_seconds", "Time from sending entries to the reply that they are on the follower's disk, leader only.", fastSeconds(), "peer"),
+		roundTrip: b.histogramVec("redoubt_raft_peer_round_trip_seconds",
+			"Time from sending entries to the reply that they are on the follower's disk, leader only.",
+			fastSeconds(), "peer"),
 	}
 }
 

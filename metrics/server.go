@@ -31,10 +31,13 @@ func newServer(b *builder) *Server {
 	s := &Server{
 		rejected: b.counterVec("redoubt_rejected_connections_total", "Refused client connections.",
 			"reason", RejectedMaxClients, RejectedAuth, RejectedTLS, RejectedIdle, RejectedHTTP, RejectedOpenFiles),
-		FailedLogins: b.counter("redoubt_failed_logins_total", "Wrong passwords and tokens, and logins that did not get their turn."),
-		errors:       b.counterVec("redoubt_errors_total", "Error replies by RESP error code. Codes that scripts invent count as other.", "code"),
+		FailedLogins: b.counter("redoubt_failed_logins_total",
+			"Wrong passwords and tokens, and logins that did not get their turn."),
+		errors: b.counterVec("redoubt_errors_total",
+			"Error replies by RESP error code. Codes that scripts invent count as other.", "code"),
 	}
-	latency := b.histogramVec("redoubt_command_latency_seconds", "Time in the node from the parsed command to the queued reply.",
+	latency := b.histogramVec("redoubt_command_latency_seconds",
+		"Time in the node from the parsed command to the queued reply.",
 		fastSeconds(), "class")
 	s.ReadSeconds = latency.with("read")
 	s.WriteSeconds = latency.with("write")

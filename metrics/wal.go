@@ -12,10 +12,13 @@ type WAL struct {
 
 func newWAL(b *builder) *WAL {
 	return &WAL{
-		FsyncSeconds: b.histogram("redoubt_wal_fsync_duration_seconds", "Duration of an fsync of the write-ahead log.", fastSeconds()),
-		WriteSeconds: b.histogram("redoubt_wal_write_duration_seconds", "Duration of the write to the write-ahead log before each fsync.", fastSeconds()),
+		FsyncSeconds: b.histogram("redoubt_wal_fsync_duration_seconds", "Duration of an fsync of the write-ahead log.",
+			fastSeconds()),
+		WriteSeconds: b.histogram("redoubt_wal_write_duration_seconds",
+			"Duration of the write to the write-ahead log before each fsync.", fastSeconds()),
 		WrittenBytes: b.counter("redoubt_wal_written_bytes_total", "Bytes appended to the write-ahead log."),
-		TornRecords:  b.counter("redoubt_wal_truncated_records_total", "Unfinished records after a crash that were cut off from the log at the start."),
+		TornRecords: b.counter("redoubt_wal_truncated_records_total",
+			"Unfinished records after a crash that were cut off from the log at the start."),
 	}
 }
 
@@ -39,7 +42,8 @@ func newSnapshot(b *builder) *Snapshot {
 		done: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "redoubt_raft_snapshots_total", Help: "Snapshot operations.",
 		}, []string{"op", "result"}),
-		seconds: b.histogramVec("redoubt_raft_snapshot_duration_seconds", "Duration of snapshot operations.", slowSeconds(), "op", ops...),
+		seconds: b.histogramVec("redoubt_raft_snapshot_duration_seconds", "Duration of snapshot operations.",
+			slowSeconds(), "op", ops...),
 	}
 	b.add(s.done, "counter", "redoubt_raft_snapshots_total", "Snapshot operations.", "op", "result")
 	for _, op := range ops {

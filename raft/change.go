@@ -164,7 +164,8 @@ func (c *Configuration) add(ch *MemberChange) error {
 
 // isAlready reports whether member m already is, or is becoming, what want asks for.
 func (m *Member) isAlready(want *Member, oldIsMember bool) bool {
-	if m.Addr != want.Addr || m.PeerAddr != want.PeerAddr || want.Incarnation != 0 && want.Incarnation != m.Incarnation {
+	if m.Addr != want.Addr || m.PeerAddr != want.PeerAddr ||
+		want.Incarnation != 0 && want.Incarnation != m.Incarnation {
 		return false
 	}
 	return m.Role == want.Role && m.Replaces == want.Replaces || m.Role == Voter && want.Role == Joining && !oldIsMember

@@ -149,7 +149,8 @@ func (cfg *Config) check() error {
 	case cfg.ID == "" || cfg.Incarnation == 0 || cfg.Rand == nil:
 		return errors.New("raft: Config without ID, Incarnation or Rand")
 	case cfg.HeartbeatTicks < 1 || cfg.ElectionTicks <= cfg.HeartbeatTicks:
-		return fmt.Errorf("raft: Config with election after %d and heartbeat after %d ticks", cfg.ElectionTicks, cfg.HeartbeatTicks)
+		return fmt.Errorf("raft: Config with election after %d and heartbeat after %d ticks",
+			cfg.ElectionTicks, cfg.HeartbeatTicks)
 	case cfg.MaxAppendBytes < 1 || cfg.MaxInflightBytes < 1 || cfg.MaxUncommittedBytes < 1 || cfg.CacheBytes < 1:
 		return errors.New("raft: Config without a bound on bytes")
 	case cfg.PromiseMicros > cfg.MaxPromiseMicros:

@@ -225,7 +225,8 @@ func (c *Core) replicate(id NodeID, p *progress) {
 		return
 	}
 	for p.next <= c.log.last() {
-		entries, bytes := chunk(c.entriesAfter(p.next-1, id, &p.fetchBuffer), min(c.cfg.MaxAppendBytes, c.cfg.MaxInflightBytes-p.windowBytes))
+		maxBytes := min(c.cfg.MaxAppendBytes, c.cfg.MaxInflightBytes-p.windowBytes)
+		entries, bytes := chunk(c.entriesAfter(p.next-1, id, &p.fetchBuffer), maxBytes)
 		if len(entries) == 0 || len(p.window) > 0 && p.windowBytes+bytes > c.cfg.MaxInflightBytes {
 			break // the entries are being fetched, or the window is full
 		}

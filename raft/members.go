@@ -108,7 +108,8 @@ func (c *Core) recordIncarnations() {
 	if !fresh && !c.settled() || ld.transferee != "" {
 		return
 	}
-	if !slices.ContainsFunc(c.config().Members, func(m Member) bool { return m.Incarnation == 0 && c.learned(m.ID) != 0 }) {
+	isUnrecorded := func(m Member) bool { return m.Incarnation == 0 && c.learned(m.ID) != 0 }
+	if !slices.ContainsFunc(c.config().Members, isUnrecorded) {
 		return
 	}
 	next := c.config().clone()

@@ -90,11 +90,23 @@ func (c *Core) Reuse(sends []Send) {
 func (c *Core) Status() Status {
 	member, _ := c.config().member(c.cfg.ID)
 	s := Status{
-		ID: c.cfg.ID, Role: c.role, Learner: member.Role == Learner || member.Role == Joining, Replaced: c.replaced(), Removed: c.Removed(c.cfg.ID),
-		Term: c.term, TermSeq: c.hardSeq, Vote: c.vote, Leader: c.leader,
-		Commit: c.log.commit, Applied: c.log.applied,
-		FirstIndex: c.log.base() + 1, LastIndex: c.log.last(), Persisted: c.log.durable,
-		LogBytes: c.log.size(), Config: c.config().clone(), Elections: c.elections,
+		ID:         c.cfg.ID,
+		Role:       c.role,
+		Learner:    member.Role == Learner || member.Role == Joining,
+		Replaced:   c.replaced(),
+		Removed:    c.Removed(c.cfg.ID),
+		Term:       c.term,
+		TermSeq:    c.hardSeq,
+		Vote:       c.vote,
+		Leader:     c.leader,
+		Commit:     c.log.commit,
+		Applied:    c.log.applied,
+		FirstIndex: c.log.base() + 1,
+		LastIndex:  c.log.last(),
+		Persisted:  c.log.durable,
+		LogBytes:   c.log.size(),
+		Config:     c.config().clone(),
+		Elections:  c.elections,
 	}
 	if c.lead == nil {
 		return s

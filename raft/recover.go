@@ -46,7 +46,8 @@ func (c *Configuration) Alone(m Member) (Configuration, error) {
 		return Configuration{}, fmt.Errorf("%w: %s", ErrRemoved, m.ID)
 	}
 	if old, ok := c.member(m.ID); ok && old.Incarnation != 0 && old.Incarnation != m.Incarnation {
-		return Configuration{}, fmt.Errorf("raft: %s is recorded with incarnation %x, not %x", m.ID, old.Incarnation, m.Incarnation)
+		return Configuration{}, fmt.Errorf("raft: %s is recorded with incarnation %x, not %x",
+			m.ID, old.Incarnation, m.Incarnation)
 	}
 	m.Role, m.Outgoing, m.Replaces = Voter, false, ""
 	alone := Configuration{Members: []Member{m}, Removed: slices.Clone(c.Removed)}

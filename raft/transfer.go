@@ -34,7 +34,8 @@ func (c *Core) bestTransferee(atLeast uint64) NodeID {
 		if p == nil || m.Role != Voter || p.match < atLeast || !p.up(c.ticks, c.ElectionTicks()) {
 			continue
 		}
-		if q := c.lead.progress[best]; q == nil || q.lowDisk && !p.lowDisk || q.lowDisk == p.lowDisk && p.match > q.match {
+		q := c.lead.progress[best]
+		if q == nil || q.lowDisk && !p.lowDisk || q.lowDisk == p.lowDisk && p.match > q.match {
 			best = m.ID
 		}
 	}

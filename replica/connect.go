@@ -48,13 +48,19 @@ const (
 // showSecrets raises and resolves the problems of the cluster secret.
 func (n *Node) showSecrets() {
 	if n.restrictsClients.Load() && n.transport.AcceptsAnybody() {
-		n.machine.Raise(machine.Problem{Name: problemNoSecret, Text: "users restrict the clients, but anybody who can connect to the port for nodes " +
-			"can read and change all data: set cluster-secret on all nodes"})
+		n.machine.Raise(machine.Problem{
+			Name: problemNoSecret,
+			Text: "users restrict the clients, but anybody who can connect to the port for nodes " +
+				"can read and change all data: set cluster-secret on all nodes",
+		})
 	} else {
 		n.machine.Resolve(problemNoSecret)
 	}
 	if ids := n.transport.OtherSecrets(); len(ids) > 0 {
-		n.machine.Raise(machine.Problem{Name: problemSecret, Text: fmt.Sprintf("members with another cluster secret or, without one, another password: %v", ids)})
+		n.machine.Raise(machine.Problem{
+			Name: problemSecret,
+			Text: fmt.Sprintf("members with another cluster secret or, without one, another password: %v", ids),
+		})
 	} else {
 		n.machine.Resolve(problemSecret)
 	}
@@ -71,14 +77,22 @@ func (n *Node) peerConfig() peer.Config {
 			ClusterID: c.Identity.ClusterID, NodeID: c.Identity.NodeID,
 			Incarnation: c.Identity.Incarnation, Addr: c.PeerAddr, ClusterAddr: c.ClusterAddr, Version: c.Version,
 		},
-		Secrets: c.ClusterSecrets, Listener: c.PeerListener, TLS: c.PeerTLS, DataDir: c.DataDir, Log: n.log, Elsewhere: n.elsewhere(),
-		Passwords: c.Passwords, RecoveredFrom: recoveredFrom,
+		Secrets:       c.ClusterSecrets,
+		Listener:      c.PeerListener,
+		TLS:           c.PeerTLS,
+		DataDir:       c.DataDir,
+		Log:           n.log,
+		Elsewhere:     n.elsewhere(),
+		Passwords:     c.Passwords,
+		RecoveredFrom: recoveredFrom,
 		Handler: peer.Handler{
-			Message:       func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
-			LinkDown:      func(id raft.NodeID) { n.post(linkDownEvent(id)) },
-			ServeRPC:      n.serveRPC,
-			Verify:        n.verify,
-			TrustsRefusal: func(id raft.NodeID) bool { return trustsRefusal(&n.members.Load().config, c.Identity.NodeID, id) },
+			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
+			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },
+			ServeRPC: n.serveRPC,
+			Verify:   n.verify,
+			TrustsRefusal: func(id raft.NodeID) bool {
+				return trustsRefusal(&n.members.Load().config, c.Identity.NodeID, id)
+			},
 			Refused: func(by raft.NodeID, reason string) {
 				n.fence(fmt.Errorf("%w: %s says: %s", machine.ErrRefused, by, reason))
 			},

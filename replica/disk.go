@@ -56,7 +56,9 @@ func (n *Node) diskSeen(free, ballast uint64) {
 	m.BallastBytes = ballast
 	wasFull := m.DiskFull()
 	m.Disk(free, n.config.MinFreeBytes)
-	figures := []any{"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", free, "wanted_bytes", n.config.MinFreeBytes}
+	figures := []any{
+		"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", free, "wanted_bytes", n.config.MinFreeBytes,
+	}
 	switch {
 	case m.DiskFull() == wasFull:
 	case !m.DiskFull():

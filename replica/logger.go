@@ -58,7 +58,8 @@ func (n *Node) awaitRoom() bool {
 	}
 	if time.Since(n.roomWanted) > time.Minute {
 		n.roomWanted = time.Now()
-		n.log.Error("the disk is full: nothing can be written until there is room", "event", "disk", "dir", n.config.DataDir.Path)
+		n.log.Error("the disk is full: nothing can be written until there is room",
+			"event", "disk", "dir", n.config.DataDir.Path)
 	}
 	select {
 	case <-n.quit:

@@ -139,7 +139,11 @@ func (n *Node) askListed() (bool, error) {
 // watchListed asks until a listed node answers.
 func (n *Node) watchListed() {
 	const name = "unknown_list"
-	n.Raise(machine.Problem{Name: name, Text: "no member of --cluster has the same address in the log: all nodes have moved, or the data directory belongs to another cluster"})
+	n.Raise(machine.Problem{
+		Name: name,
+		Text: "no member of --cluster has the same address in the log: " +
+			"all nodes have moved, or the data directory belongs to another cluster",
+	})
 	defer n.Resolve(name)
 	for n.listIsUnknown() {
 		if same, err := n.askListed(); same {
@@ -192,7 +196,8 @@ func (n *Node) recordMoved() {
 		m, listed := n.listed(l.ID)
 		old, known := member(&now, l.ID)
 		atStart, _ := member(&n.started, l.ID)
-		if !l.Up || !listed || !known || m.PeerAddr != l.Addr || old.PeerAddr == l.Addr || old.PeerAddr != atStart.PeerAddr {
+		if !l.Up || !listed || !known || m.PeerAddr != l.Addr ||
+			old.PeerAddr == l.Addr || old.PeerAddr != atStart.PeerAddr {
 			continue
 		}
 		n.log.Info("a member has moved", "event", "members", "member", m.ID, "from", old.PeerAddr, "to", m.PeerAddr)

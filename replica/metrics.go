@@ -123,7 +123,8 @@ func (n *Node) count(b *machine.Batch) {
 
 // local reports whether the reads of b need no leader.
 func (n *Node) local(b *machine.Batch) bool {
-	return !b.HasWrites() && (b.Reads == machine.ReadsLocal || b.Reads == machine.ReadsAsConfigured && n.config.LocalReads)
+	return !b.HasWrites() &&
+		(b.Reads == machine.ReadsLocal || b.Reads == machine.ReadsAsConfigured && n.config.LocalReads)
 }
 
 func (n *Node) whyFailed(f machine.Failure) string {

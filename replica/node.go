@@ -170,23 +170,18 @@ func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 
 func open(c Config, l *loading) (*Node, error) {
 	l.begin("reads the log", 0)
-	c.CacheBytes = cmp.Or(c.CacheBytes, raft.DefaultCacheBytes)
-	c.Store.ClusterID = c.Identity.ClusterID
-	if c.Latency == nil {
-		c.Latency = func(string, time.Duration) {}
-	}
-	if c.Turned == nil {
-		c.Turned = func(time.Time) {}
-	}
-	if c.NewLeader == nil {
-		c.NewLeader = func(*Status) {}
-	}
-	log, rec, err := wal.Open(c.DataDir, c.Identity, wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)})
+	c.setDefaults()
+	log, rec, err := wal.Open(c.DataDir, c.Identity, wal.Options{
+		NoSync:       c.NoSync,
+		CacheBytes:   c.CacheBytes,
+		HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
+	})
 	if err != nil {
 		return nil, err
 	}
 	if rec.TornBytes > 0 {
-		c.Log.Warn("torn tail cut off the log; it was never acknowledged", "event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
+		c.Log.Warn("torn tail cut off the log; it was never acknowledged",
+			"event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
 		c.Metrics.WAL.TornRecords.Inc()
 	}
 	if rec.Snapshot.Index == 0 {
@@ -213,16 +208,7 @@ func open(c Config, l *loading) (*Node, error) {
 			return nil, errors.Join(err, log.Close())
 		}
 	}
-	n := &Node{
-		fanout: fanout{listener: c.Listener, feed: c.Changes},
-		config: c, log: c.Log, metrics: c.Metrics, wal: log,
-		inbox: newQueue[event](), writes: newQueue[raft.Write](), applies: newQueue[machine.ApplyItem](),
-		quit: make(chan struct{}), dead: make(chan struct{}), began: time.Now(),
-		roundTrips: map[raft.NodeID]*roundTrip{}, pauses: snapshotPauses{last: map[raft.NodeID]time.Duration{}},
-		leaderReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum), followerReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadFollower),
-		leaseReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadLease), leaseBegan: c.leaseTime(),
-	}
-	n.fanout.restrictsClients = &n.restrictsClients
+	n := newNode(c, log)
 	if rec.SnapshotFile != nil {
 		n.noteSnapshot(rec.SnapshotFile)
 	}
@@ -245,6 +231,44 @@ func open(c Config, l *loading) (*Node, error) {
 	return n, nil
 }
 
+func (c *Config) setDefaults() {
+	c.CacheBytes = cmp.Or(c.CacheBytes, raft.DefaultCacheBytes)
+	c.Store.ClusterID = c.Identity.ClusterID
+	if c.Latency == nil {
+		c.Latency = func(string, time.Duration) {}
+	}
+	if c.Turned == nil {
+		c.Turned = func(time.Time) {}
+	}
+	if c.NewLeader == nil {
+		c.NewLeader = func(*Status) {}
+	}
+}
+
+func newNode(c Config, log *wal.Log) *Node {
+	n := &Node{
+		fanout:        fanout{listener: c.Listener, feed: c.Changes},
+		config:        c,
+		log:           c.Log,
+		metrics:       c.Metrics,
+		wal:           log,
+		inbox:         newQueue[event](),
+		writes:        newQueue[raft.Write](),
+		applies:       newQueue[machine.ApplyItem](),
+		quit:          make(chan struct{}),
+		dead:          make(chan struct{}),
+		began:         time.Now(),
+		roundTrips:    map[raft.NodeID]*roundTrip{},
+		pauses:        snapshotPauses{last: map[raft.NodeID]time.Duration{}},
+		leaderReads:   c.Metrics.Raft.ReadIndexSeconds(metrics.ReadQuorum),
+		followerReads: c.Metrics.Raft.ReadIndexSeconds(metrics.ReadFollower),
+		leaseReads:    c.Metrics.Raft.ReadIndexSeconds(metrics.ReadLease),
+		leaseBegan:    c.leaseTime(),
+	}
+	n.fanout.restrictsClients = &n.restrictsClients
+	return n
+}
+
 func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machine, error) {
 	c := n.config
 	suspect, err := suspectIndex(c.DataDir, rec.Snapshot.Index)
@@ -260,10 +284,18 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		PromiseMicros: uint64(c.promise()), MaxPromiseMicros: uint64(machine.MaxPromise),
 	}, rec.State)
 	m := machine.New(core, rec.Snapshot, rng.Uint64(), time.Now().UnixMilli(), rng, machine.Limits{
-		TimeoutMs: c.CommandTimeout.Milliseconds(), LocalReads: c.LocalReads, Databases: c.Store.Databases, HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
-		SnapshotBytes: c.SnapshotBytes, SnapshotAgeMs: c.SnapshotInterval.Milliseconds(), SampleEveryMs: machine.SampleEveryMs,
-		Tick: machine.Micros(c.Tick.Microseconds()), MaxElection: machine.Micros(c.MaxElectionTimeout.Microseconds()),
-		MaxMemoryBytes: uint64(c.MaxMemoryBytes), LongEntryBytes: c.LongEntryBytes, PieceBytes: c.PieceBytes,
+		TimeoutMs:      c.CommandTimeout.Milliseconds(),
+		LocalReads:     c.LocalReads,
+		Databases:      c.Store.Databases,
+		HighestLevel:   cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
+		SnapshotBytes:  c.SnapshotBytes,
+		SnapshotAgeMs:  c.SnapshotInterval.Milliseconds(),
+		SampleEveryMs:  machine.SampleEveryMs,
+		Tick:           machine.Micros(c.Tick.Microseconds()),
+		MaxElection:    machine.Micros(c.MaxElectionTimeout.Microseconds()),
+		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
+		LongEntryBytes: c.LongEntryBytes,
+		PieceBytes:     c.PieceBytes,
 	})
 	restart := machine.Restart{SnapshotHash: store.Hash(), SuspectIndex: suspect}
 	restart.LastIndex, restart.LastTerm = rec.Last()

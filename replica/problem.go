@@ -56,7 +56,11 @@ func (n *Node) commandFailed(f fsm.Failure) {
 	}
 	n.log.Error("a command has failed with an internal error; please report this line", "event", "command_failed",
 		"command", f.Command, "index", f.Index, "panic", fmt.Sprint(f.Cause), "stack", string(debug.Stack()))
-	n.Raise(machine.Problem{Name: ProblemCommandFailed, Text: fmt.Sprintf("the command %q has failed with an internal error at index %d and had no effect", f.Command, f.Index)})
+	n.Raise(machine.Problem{
+		Name: ProblemCommandFailed,
+		Text: fmt.Sprintf("the command %q has failed with an internal error at index %d and had no effect",
+			f.Command, f.Index),
+	})
 	n.wg.Go(func() {
 		select {
 		case <-n.quit:

@@ -15,7 +15,9 @@ import (
 // Recover makes a new cluster from the data directory of a stopped node, see wal.Dir.Recover. A term
 // that elections cannot have reached was forged, and may leave no room for more. Then the new cluster
 // keeps the data, but not the log.
-func Recover(dir wal.Dir, id wal.Identity, seen wal.Recovered, clusterID string, config raft.Configuration) (wal.Identity, error) {
+func Recover(
+	dir wal.Dir, id wal.Identity, seen wal.Recovered, clusterID string, config raft.Configuration,
+) (wal.Identity, error) {
 	if seen.HardState.Term < machine.MaxTermJump {
 		return dir.Recover(seen, clusterID, config)
 	}

@@ -70,7 +70,9 @@ func (n *Node) releaseBallast() bool {
 	return had
 }
 
-func (n *Node) writeSnapshot(meta raft.SnapshotMeta, view *fsm.Store, dropped <-chan struct{}) (wal.SnapshotFile, error) {
+func (n *Node) writeSnapshot(
+	meta raft.SnapshotMeta, view *fsm.Store, dropped <-chan struct{},
+) (wal.SnapshotFile, error) {
 	if err := RoomForSnapshot(n.config.DataDir, view, n.newestSnapshot(), n.config.MinFreeBytes); err != nil {
 		return wal.SnapshotFile{}, err
 	}
@@ -113,7 +115,9 @@ func LoadSnapshot(dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config) (*fsm.Store
 }
 
 // loadSnapshot is LoadSnapshot with a reader that can watch the progress.
-func loadSnapshot(dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config, watch func(io.Reader) io.Reader) (*fsm.Store, error) {
+func loadSnapshot(
+	dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config, watch func(io.Reader) io.Reader,
+) (*fsm.Store, error) {
 	// This may not be the newest file, because the node may already have received the next one.
 	file, ok, err := dir.Snapshot(meta.Index, meta.Term)
 	if err != nil {
@@ -132,7 +136,8 @@ func loadSnapshot(dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config, watch func(
 		return nil, fmt.Errorf("replica: %s: %w", file.Path, err)
 	}
 	if store.Index() > meta.Index {
-		return nil, fmt.Errorf("replica: %s holds the state at index %d, its header says %d", file.Path, store.Index(), meta.Index)
+		return nil, fmt.Errorf("replica: %s holds the state at index %d, its header says %d",
+			file.Path, store.Index(), meta.Index)
 	}
 	return store, dir.RemoveOldSnapshots(meta.Index, 1)
 }

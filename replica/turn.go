@@ -226,7 +226,8 @@ func (n *Node) afterTurn(ticks int) {
 		if len(n.Members().Members) == 0 {
 			n.log.Warn("waiting to be added to the cluster", "event", "members")
 		} else {
-			n.log.Warn("a new cluster elects its first leader when all its members are there", "event", "leader", "missing", n.missing())
+			n.log.Warn("a new cluster elects its first leader when all its members are there",
+				"event", "leader", "missing", n.missing())
 		}
 	}
 	n.actOnHashes()

@@ -189,7 +189,8 @@ func setAll(v *config.Settings, pairs [][]byte) (errText string) {
 		case seen[name]:
 			why = "duplicate parameter"
 		case why == "" && name == "maxclients" && v.MaxConnections > 0 && v.MaxClients > most:
-			why = fmt.Sprint("The operating system is not able to handle the specified number of clients, try with ", most)
+			why = fmt.Sprint("The operating system is not able to handle the specified number of clients, try with ",
+				most)
 		}
 		if why != "" {
 			return resp.ConfigFailed(name, why)

@@ -86,7 +86,8 @@ func clientList(c *conn, args [][]byte, dst []byte) []byte {
 		switch {
 		case r.err == errListTooLong:
 			return resp.AppendError(dst, resp.ClientListTooLong(string(r.id), maxListBytes>>20))
-		case r.err != nil && (sel.node != nil || c.server.isReady(r.id)): // the list is needed also while a node is down
+		case r.err != nil && (sel.node != nil || c.server.isReady(r.id)):
+			// The list is needed also while a node is down.
 			return resp.AppendError(dst, resp.ClientsUnknown(r.silence()))
 		}
 		text = append(text, r.Lines...)
@@ -363,7 +364,8 @@ func (s *Server) serveQuery(body []byte) (answer []byte, ok bool) {
 	var q clientQuery
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
-	if d.Decode(&q) != nil || !slices.Contains([]string{actionList, actionKill, actionUnblock, actionUnblockError}, q.Action) {
+	if d.Decode(&q) != nil ||
+		!slices.Contains([]string{actionList, actionKill, actionUnblock, actionUnblockError}, q.Action) {
 		return nil, false
 	}
 	answer, err := json.Marshal(s.runQuery(&q, nil))
@@ -450,7 +452,9 @@ func (s *Server) queryMember(ctx context.Context, id raft.NodeID, q clientQuery)
 
 // callForPage makes one call. Without a connection it waits until there is one again, or until the cluster
 // has noticed that the member is gone. It never sends an RPC twice.
-func (s *Server) callForPage(ctx context.Context, id raft.NodeID, q *clientQuery, timeout time.Duration) (page clientResult, err error) {
+func (s *Server) callForPage(
+	ctx context.Context, id raft.NodeID, q *clientQuery, timeout time.Duration,
+) (page clientResult, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	body := q.encode()

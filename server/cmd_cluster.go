@@ -38,8 +38,10 @@ func clusterHandlers() []row {
 		{name: "cluster|slaves", handle: inCluster(ofSettled(clusterReplicas)), barrier: true},
 		{name: "cluster|slots", handle: inCluster(ofSettled(clusterSlots)), barrier: true},
 	}
-	for _, change := range []string{"addslots", "addslotsrange", "bumpepoch", "delslots", "delslotsrange", "flushslots", "forget",
-		"meet", "replicate", "reset", "saveconfig", "set-config-epoch", "setslot"} {
+	for _, change := range []string{
+		"addslots", "addslotsrange", "bumpepoch", "delslots", "delslotsrange", "flushslots", "forget",
+		"meet", "replicate", "reset", "saveconfig", "set-config-epoch", "setslot",
+	} {
 		rows = append(rows, row{name: "cluster|" + change, handle: inCluster(clusterChange)})
 	}
 	return rows
@@ -174,7 +176,8 @@ func nodeLines(st *replica.Status) (lines []string) {
 			flags += ",fail"
 		}
 		_, bus := stats.SplitAddr(m.PeerAddr)
-		lines = append(lines, fmt.Sprintf("%s %s:%d@%s %s %s 0 0 %d connected%s", m.name, m.host, m.port, bus, flags, master, st.Term, slots))
+		lines = append(lines, fmt.Sprintf("%s %s:%d@%s %s %s 0 0 %d connected%s",
+			m.name, m.host, m.port, bus, flags, master, st.Term, slots))
 	}
 	return lines
 }

@@ -90,7 +90,8 @@ func (m *migration) run() (errText string) {
 		return errorText(exist)
 	}
 	var err error
-	if m.target, err = resp.DialTLS(m.server.settings.load().ClientDialer(), m.addr, m.timeout); errors.Is(err, syscall.ECONNREFUSED) {
+	m.target, err = resp.DialTLS(m.server.settings.load().ClientDialer(), m.addr, m.timeout)
+	if errors.Is(err, syscall.ECONNREFUSED) {
 		return resp.ErrMigrateRefused
 	} else if err != nil {
 		return resp.ErrMigrateConnect
@@ -147,7 +148,13 @@ func (m *migration) move(keys [][]byte) (errText string) {
 }
 
 func (c *conn) parseMigration(args [][]byte) (m migration, errText string) {
-	m = migration{server: c.server, db: c.db, keys: args[3:4], addr: net.JoinHostPort(string(args[1]), string(args[2])), targetDB: string(args[4])}
+	m = migration{
+		server:   c.server,
+		db:       c.db,
+		keys:     args[3:4],
+		addr:     net.JoinHostPort(string(args[1]), string(args[2])),
+		targetDB: string(args[4]),
+	}
 	timeoutMs, ok1 := resp.ParseInt(args[5])
 	_, ok2 := resp.ParseInt(args[4])
 	if !ok1 || !ok2 {
@@ -238,7 +245,9 @@ func restoreTTL(reply []byte) []byte {
 // send restores the values on the target, and returns those that it has accepted. As in Redis, a
 // refused key does not stop the others. With mayConvert, it returns the values whose format the target
 // does not know, in another format.
-func (m *migration) send(values []movedValue, mayConvert bool) (accepted []fsm.Watch, converted []movedValue, errText string) {
+func (m *migration) send(
+	values []movedValue, mayConvert bool,
+) (accepted []fsm.Watch, converted []movedValue, errText string) {
 	var err error
 	unsent := 0
 	for i, v := range values {
@@ -309,7 +318,10 @@ func (m *migration) delete(accepted []fsm.Watch) (errText string) {
 	accepted = slices.CompactFunc(accepted, func(a, b fsm.Watch) bool { return bytes.Equal(a.Key, b.Key) })
 	commands := make([]fsm.Command, len(accepted))
 	for i, w := range accepted {
-		commands[i] = fsm.Command{Proto: 2, Exec: &fsm.Exec{Watches: accepted[i : i+1], Commands: []fsm.Command{commandOf(m.db, "DEL", w.Key)}}}
+		commands[i] = fsm.Command{
+			Proto: 2,
+			Exec:  &fsm.Exec{Watches: accepted[i : i+1], Commands: []fsm.Command{commandOf(m.db, "DEL", w.Key)}},
+		}
 	}
 	replies := m.server.execute(commands...)
 	for _, w := range accepted {

@@ -32,7 +32,8 @@ func (c *conn) showBatch() {
 		case isDenial(reply):
 		case f.Exec == nil && f.Literal == nil:
 			c.showScript(f.DB, f.Args, number)
-		case f.Exec != nil && !slices.ContainsFunc(f.Exec.Commands, isLiteral): // with session commands, runSessions shows it
+		case f.Exec != nil && !slices.ContainsFunc(f.Exec.Commands, isLiteral):
+			// With session commands, runSessions shows it.
 			if _, _, ok := splitExec(reply); ok {
 				for j, queued := range f.Exec.Commands {
 					c.showScript(queued.DB, queued.Args, number+j)
@@ -66,7 +67,8 @@ func (c *conn) show(db int, args [][]byte) { c.showFrom(c.addr(), db, args) }
 // showFrom leaves out commands for administrators, and passwords, as Redis does.
 func (c *conn) showFrom(origin string, db int, args [][]byte) {
 	spec, _ := fsm.Resolve(args)
-	if spec == nil || spec.Flags&fsm.FlagAdmin != 0 || spec.Flags&fsm.FlagSkipMonitor != 0 && spec.Group != "scripting" {
+	if spec == nil || spec.Flags&fsm.FlagAdmin != 0 ||
+		spec.Flags&fsm.FlagSkipMonitor != 0 && spec.Group != "scripting" {
 		return
 	}
 	c.server.subscribers.Show(origin, db, redacted(spec, args))

@@ -28,7 +28,12 @@ func pubsubHandlers() []row {
 const errSubscriptionsTooLong = "ERR subscriptions are longer than client-query-buffer-limit"
 
 func (c *conn) subscribe(k pubsub.Kind, name string) {
-	c.subs.Add(&pubsub.Subscription{Receiver: c.outbox, Kind: k, Name: name, Provisional: c.confirmation.provisional.Load() != nil})
+	c.subs.Add(&pubsub.Subscription{
+		Receiver:    c.outbox,
+		Kind:        k,
+		Name:        name,
+		Provisional: c.confirmation.provisional.Load() != nil,
+	})
 }
 
 // Disconnect implements pubsub.Receiver.

@@ -145,7 +145,8 @@ func appendOutcome(dst []byte, err error) []byte {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrTransferring), errors.Is(err, raft.ErrChanging):
 		return resp.AppendError(dst, resp.TryAgain(inWords(err)))
 	case errors.Is(err, raft.ErrNoQuorum):
-		return resp.AppendError(dst, "ERR too few of the voters that would be left are up and caught up; nothing was changed")
+		return resp.AppendError(dst,
+			"ERR too few of the voters that would be left are up and caught up; nothing was changed")
 	case errors.Is(err, raft.ErrMember), errors.Is(err, raft.ErrNoMember), errors.Is(err, raft.ErrNotVoter),
 		errors.Is(err, raft.ErrRemoved), errors.Is(err, raft.ErrLast), errors.Is(err, raft.ErrNoTransferee):
 		return resp.AppendError(dst, "ERR "+inWords(err))
@@ -203,7 +204,8 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 // mark as in SYNC.
 func (c *conn) backupState(dst []byte, args [][]byte, reads machine.Consistency) []byte {
 	head := func(b *machine.Batch, state *fsm.Store) string {
-		return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n", c.server.node.Recent().ClusterID, c.server.settings.load().Databases,
+		return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n",
+			c.server.node.Recent().ClusterID, c.server.settings.load().Databases,
 			b.Index, state.Date(), state.Hash())
 	}
 	return c.sendFile(dst, args, reads, head, func(b *machine.Batch, state *fsm.Store, send fileWriter) error {

@@ -85,7 +85,8 @@ func replicaOf(_ *conn, args [][]byte, dst []byte) []byte {
 	if port, ok := resp.ParseInt(args[2]); !ok || port < 0 || port > 65535 {
 		return resp.AppendError(dst, resp.ErrMasterPort)
 	}
-	return resp.AppendError(dst, "ERR redoubt follows no other server: nodes join a cluster with --join, see redoubt help serve")
+	return resp.AppendError(dst,
+		"ERR redoubt follows no other server: nodes join a cluster with --join, see redoubt help serve")
 }
 
 // SYNC sends the data as an RDB file, as Redis does for its replicas. The file has one consistent
@@ -152,18 +153,20 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		}
 		return ""
 	}
-	return c.sendFile(dst, args, machine.ReadsAsConfigured, head, func(_ *machine.Batch, state *fsm.Store, send fileWriter) error {
-		return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
-			_, err := send.Write(piece)
-			return err
+	return c.sendFile(dst, args, machine.ReadsAsConfigured, head,
+		func(_ *machine.Batch, state *fsm.Store, send fileWriter) error {
+			return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
+				_, err := send.Write(piece)
+				return err
+			})
 		})
-	})
 }
 
 // sendFile sends the text of head, a line with a random mark, the file that write creates from one
 // state of the data, and the mark again. The mark shows the client where the file ends. Then the
 // connection closes. args is the client's command.
-func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency, head func(*machine.Batch, *fsm.Store) string,
+func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency,
+	head func(*machine.Batch, *fsm.Store) string,
 	write func(*machine.Batch, *fsm.Store, fileWriter) error) []byte {
 	if c.getsMessages() {
 		return resp.AppendError(dst, resp.ErrSyncMessages)

@@ -112,7 +112,8 @@ func sentinelReplicas(st *replica.Status, _ [][]byte) any {
 			flags, link = "s_down,slave", "err"
 		}
 		list = append(list, append(instanceFields(st, m.ID, m.Addr, flags),
-			"role-reported", "slave", "role-reported-time", "0", "master-link-down-time", "0", "master-link-status", link,
+			"role-reported", "slave", "role-reported-time", "0",
+			"master-link-down-time", "0", "master-link-status", link,
 			"master-host", masterHost, "master-port", masterPort, "slave-priority", "100",
 			"slave-repl-offset", strconv.FormatUint(m.Match, 10), "replica-announced", "1"))
 	}
@@ -143,7 +144,8 @@ func sentinelQuorum(st *replica.Status, _ [][]byte) any {
 		}
 	}
 	if st.Leader == "" {
-		return resp.ErrorReply(fmt.Sprintf("NOQUORUM %d usable Sentinels. Not enough available Sentinels to reach the majority and authorize a failover", up))
+		return resp.ErrorReply(fmt.Sprintf("NOQUORUM %d usable Sentinels. "+
+			"Not enough available Sentinels to reach the majority and authorize a failover", up))
 	}
 	return resp.Simple(fmt.Sprintf("OK %d usable Sentinels. Quorum and failover authorization can be reached", up))
 }
@@ -180,7 +182,8 @@ func (s *Server) publishLeader(st *replica.Status) {
 		for _, m := range st.Config.Members {
 			if m.ID != st.Leader {
 				h, p := stats.SplitAddr(m.Addr)
-				s.publishAsSentinel("+slave", fmt.Sprintf("slave %s %s %s @ %s %s %s", net.JoinHostPort(h, p), h, p, name, host, port))
+				s.publishAsSentinel("+slave", fmt.Sprintf("slave %s %s %s @ %s %s %s",
+					net.JoinHostPort(h, p), h, p, name, host, port))
 			}
 		}
 	}

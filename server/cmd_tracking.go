@@ -176,7 +176,9 @@ func clientTrackingInfo(c *conn, _ [][]byte, dst []byte) []byte {
 	flag("caching-no", state.OptOut && c.caching)
 	flag("noloop", state.NoLoop)
 	flag("broken_redirect", state.IsBroken)
-	return resp.AppendAny(dst, c.proto, resp.Map{"flags", flags, "redirect", state.Redirect, "prefixes", state.Prefixes})
+	return resp.AppendAny(dst, c.proto, resp.Map{
+		"flags", flags, "redirect", state.Redirect, "prefixes", state.Prefixes,
+	})
 }
 
 // receiver returns the outbox of a connection, for REDIRECT.

@@ -99,7 +99,8 @@ func (c *conn) serveCommands() (rests bool) {
 	// are not covered.
 	defer func() {
 		if p := recover(); p != nil {
-			c.server.log.Error("connection failed", "event", "panic", "client", c.id, "panic", p, "stack", string(debug.Stack()))
+			c.server.log.Error("connection failed",
+				"event", "panic", "client", c.id, "panic", p, "stack", string(debug.Stack()))
 		}
 	}()
 	if !c.handshake() {
@@ -228,9 +229,17 @@ func (c *conn) loadView() clientView {
 func (c *conn) describe() *stats.Client {
 	v := c.loadView()
 	d := &stats.Client{
-		Session: v.Session, ID: c.id, Addr: c.addr(), LocalAddr: c.addrs.Local.String(), Descriptor: c.addrs.Descriptor,
-		AgeSeconds: int64(time.Since(c.began).Seconds()), UserID: c.user.Load(), User: "(none)", IsBlocked: v.phase.waits(),
-		Tracking: c.server.tracking.Describe(c.id), QueryBytes: int(c.guard.BytesRead() - v.answeredBytes),
+		Session:    v.Session,
+		ID:         c.id,
+		Addr:       c.addr(),
+		LocalAddr:  c.addrs.Local.String(),
+		Descriptor: c.addrs.Descriptor,
+		AgeSeconds: int64(time.Since(c.began).Seconds()),
+		UserID:     c.user.Load(),
+		User:       "(none)",
+		IsBlocked:  v.phase.waits(),
+		Tracking:   c.server.tracking.Describe(c.id),
+		QueryBytes: int(c.guard.BytesRead() - v.answeredBytes),
 	}
 	d.Messages, d.OutputBytes = c.outbox.figures()
 	if v.authenticated {

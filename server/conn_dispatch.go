@@ -48,7 +48,8 @@ func (cmd *command) call(c *conn, args [][]byte, dst []byte) []byte {
 }
 
 func handlers() []row {
-	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(), transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
+	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(),
+		transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
 		commandHandlers(), helpHandlers(), redoubtHandlers(),
 		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
 }
@@ -168,7 +169,14 @@ func (c *conn) run(args [][]byte) {
 	case c.oom && needsMemory(spec, args):
 		c.reject(cmd, resp.ErrOOM)
 	case fsm.MayWait(spec, args):
-		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args, Waiting: &fsm.Waiting{}})
+		c.add(cmd, fsm.Command{
+			User:    c.user.Load(),
+			DB:      c.db,
+			Proto:   c.proto,
+			Spec:    spec,
+			Args:    args,
+			Waiting: &fsm.Waiting{},
+		})
 		c.flush() // no other command may follow in the same batch
 	case spec.Class != fsm.Session:
 		c.mayKeep--
@@ -199,7 +207,8 @@ func needsMemory(spec *fsm.Spec, args [][]byte) bool {
 // forLog is fsm.ForLog. At level 1 a CONFIG SET in the log would need the right to REDOUBT SET. If the
 // user lacks it, the command stays a session command.
 func (c *conn) forLog(sent *fsm.Spec, args [][]byte) (_ *fsm.Spec, _ [][]byte, errText string) {
-	if inner, _ := sent.Inner(args); c.multi != nil && sent.Name == "acl|dryrun" || inner != nil && inner.Name == "acl|dryrun" {
+	if inner, _ := sent.Inner(args); c.multi != nil && sent.Name == "acl|dryrun" ||
+		inner != nil && inner.Name == "acl|dryrun" {
 		args = redacted(sent, args) // the reply does not depend on a password
 	}
 	spec, logged, errText := fsm.ForLog(sent, args)

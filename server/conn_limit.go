@@ -149,14 +149,16 @@ func (c *conn) findSlot(spec *fsm.Spec, args [][]byte) bool {
 
 // isGreeting reports whether libraries send this command by themselves when they connect.
 func isGreeting(spec *fsm.Spec) bool {
-	return spec.Flags&fsm.FlagNoAuth != 0 || spec.Name == "select" || spec.Name == "client|setname" || spec.Name == "client|setinfo" ||
+	return spec.Flags&fsm.FlagNoAuth != 0 || spec.Name == "select" ||
+		spec.Name == "client|setname" || spec.Name == "client|setinfo" ||
 		spec.Name == "client|maint_notifications"
 }
 
 // isForOperators reports whether a command may use a reserved slot. redis-cli sends COMMAND
 // DOCS before it shows its prompt. Applications send SENTINEL.
 func isForOperators(spec *fsm.Spec) bool {
-	return spec.Name == "info" || spec.Name == "command|docs" || spec.Flags&fsm.FlagAdmin != 0 && !strings.HasPrefix(spec.Name, "sentinel")
+	return spec.Name == "info" || spec.Name == "command|docs" ||
+		spec.Flags&fsm.FlagAdmin != 0 && !strings.HasPrefix(spec.Name, "sentinel")
 }
 
 // refuseWithoutSlot ends the connection with Redis's error.
@@ -223,7 +225,8 @@ func (s *Server) Refused(reason string, client net.Addr) {
 	default:
 		return
 	}
-	s.warnRateLimited(text, "event", "refused", "reason", reason, "client", client.String(), "maxclients", s.settings.load().MaxClients)
+	s.warnRateLimited(text, "event", "refused", "reason", reason,
+		"client", client.String(), "maxclients", s.settings.load().MaxClients)
 }
 
 // rateLimitedWarning is the state of a warning that anybody can cause without a login.

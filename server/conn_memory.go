@@ -114,7 +114,8 @@ func (s *Server) limitClientMemory() {
 		if largest == nil {
 			return
 		}
-		s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients", "event", "client_memory",
+		s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients",
+			"event", "client_memory",
 			"client", largest.client, "bytes", m.held[largest], "all_bytes", m.bytes, "limit_bytes", limit)
 		m.set(largest, 0)
 		m.evicted++

@@ -85,7 +85,8 @@ func (c *conn) flush() {
 	if len(b.Commands) == 0 || !c.execute() {
 		return
 	}
-	if !c.replies.mutes() && len(c.out) > 0 && len(b.Reply) > maxIdleBytes { // do not copy a long reply: write what is queued, then the reply
+	if !c.replies.mutes() && len(c.out) > 0 && len(b.Reply) > maxIdleBytes {
+		// Do not copy a long reply: write what is queued, then the reply.
 		c.checkOutput(len(b.Reply))
 		if !c.isClosing() {
 			c.write()

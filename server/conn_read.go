@@ -88,7 +88,8 @@ func (c *conn) readFailed(err error) {
 	case errors.As(err, &foreign):
 		c.server.warnRateLimited("possible security attack: request of another protocol", "event", "protocol",
 			"client", c.addr(), "line", foreign.Line)
-	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, io.EOF), errors.Is(err, net.ErrClosed), errors.Is(err, errShuttingDown):
+	case errors.Is(err, os.ErrDeadlineExceeded), errors.Is(err, io.EOF),
+		errors.Is(err, net.ErrClosed), errors.Is(err, errShuttingDown):
 	default:
 		c.server.log.Debug("read failed", "event", "read", "client", c.addr(), "err", err)
 	}
@@ -217,7 +218,9 @@ func (c *conn) useCertificate() {
 		confirmed = c.server.Confirm(machine.ReadsLinearizable) == nil
 	}
 	if u := c.server.users.Load().Named(name); u != nil && u.IsOn() {
-		c.noteLogin(confirmed, func(users *acl.Users) bool { return users.ByID(u.ID) != nil && users.ByID(u.ID).IsOn() })
+		c.noteLogin(confirmed, func(users *acl.Users) bool {
+			return users.ByID(u.ID) != nil && users.ByID(u.ID).IsOn()
+		})
 		c.user.Store(u.ID)
 		c.authenticate()
 	}

@@ -92,7 +92,8 @@ func (c *conn) park(until time.Time) signal {
 		switch {
 		case err == nil, err == netpoll.ErrWoken:
 		case errors.Is(err, resp.ErrQueryTooLong):
-			c.server.warnRateLimited("a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
+			c.server.warnRateLimited(
+				"a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
 				"event", "too_long", "client", c.addr())
 			return clientGone
 		case !errors.Is(err, os.ErrDeadlineExceeded):
@@ -213,7 +214,8 @@ func (c *conn) replyServed(cmd *command, since uint64) bool {
 // readsAgain reports whether the batch repeats a read that was woken. It need not ask other nodes. The
 // first attempt has seen all writes from before the command, and this node's state only gets newer.
 func (c *conn) readsAgain() bool {
-	return c.phase == blocked && len(c.batch.Commands) == 1 && !c.batch.Commands[0].Waiting.Stop && !c.server.node.Recent().InDoubt
+	return c.phase == blocked && len(c.batch.Commands) == 1 &&
+		!c.batch.Commands[0].Waiting.Stop && !c.server.node.Recent().InDoubt
 }
 
 // endWaiting queues the reply to a blocking command when the wait has ended without an element.

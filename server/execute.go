@@ -49,7 +49,9 @@ func (s *Server) repliesTo(b *machine.Batch) []byte {
 
 // view calls look with one state of the data, and returns the index of its newest entry. The error
 // is a resp.ErrorReply.
-func (s *Server) view(reads machine.Consistency, look func(b *machine.Batch, state *fsm.Store)) (index uint64, err error) {
+func (s *Server) view(
+	reads machine.Consistency, look func(b *machine.Batch, state *fsm.Store),
+) (index uint64, err error) {
 	b := machine.NewBatch()
 	b.Commands, b.Reads = []fsm.Command{commandOf(0, "DBSIZE")}, reads
 	b.View = func(state *fsm.Store) { look(b, state) }
@@ -136,7 +138,8 @@ func (s *Server) commandsOf(b *machine.Batch) (rows []*command, flags fsm.Flags)
 		}
 		rows = append(rows, s.commands.of(fsm.Lookup([]byte("exec"))))
 		for _, q := range c.Exec.Commands {
-			if q.Spec.Name != "redoubt|once" || len(q.Args) > 3 { // an id alone must not stop a DEL when the memory is full
+			if q.Spec.Name != "redoubt|once" || len(q.Args) > 3 {
+				// An id alone must not stop a DEL when the memory is full.
 				flags |= q.Spec.Flags
 			}
 		}
@@ -187,7 +190,9 @@ func (s *Server) Authenticate(ctx context.Context, name, pass string, from net.A
 func (s *Server) CheckToken(ctx context.Context, given, token string, from net.Addr) error {
 	have, want := sha256.Sum256([]byte(given)), sha256.Sum256([]byte(token))
 	right := subtle.ConstantTimeCompare(have[:], want[:]) == 1
-	return s.throttleLogin(from, secret{isToken: true, text: given}, right, func() bool { return right }, func(wait func(context.Context)) { wait(ctx) })
+	confirm := func() bool { return right }
+	await := func(wait func(context.Context)) { wait(ctx) }
+	return s.throttleLogin(from, secret{isToken: true, text: given}, right, confirm, await)
 }
 
 // Settings returns the current settings.

@@ -69,7 +69,8 @@ func (c *conn) logIn(command, name, pass []byte) (errText string) {
 
 // checkPassword is judge for the password of a user.
 func (s *Server) checkPassword(from net.Addr, name, pass []byte, confirm func() bool, await waiter) error {
-	return s.throttleLogin(from, secret{user: string(name), text: string(pass)}, s.userWith(name, pass) != nil, confirm, await)
+	given := secret{user: string(name), text: string(pass)}
+	return s.throttleLogin(from, given, s.userWith(name, pass) != nil, confirm, await)
 }
 
 // expectsLogin reports whether a queued login will succeed. The client learns the result, so this counts

@@ -176,7 +176,9 @@ func (c *conn) mayTryLogin(cmd *command, args [][]byte) bool {
 }
 
 // confirmationFor returns how new the users must be for a command.
-func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) (reads machine.Consistency, waits bool) {
+func (c *conn) confirmationFor(
+	cmd *command, args [][]byte, isProvisional bool,
+) (reads machine.Consistency, waits bool) {
 	all := []queued{{cmd, args}}
 	switch {
 	case c.multi != nil && cmd.name == "exec":
@@ -186,7 +188,8 @@ func (c *conn) confirmationFor(cmd *command, args [][]byte, isProvisional bool) 
 	}
 	for _, q := range all {
 		class := q.cmd.spec.Class
-		if c.server.needsLeader(q.cmd, q.args) || isProvisional && (class == fsm.Write || class == fsm.Read && c.server.IsCurrent()) {
+		if c.server.needsLeader(q.cmd, q.args) ||
+			isProvisional && (class == fsm.Write || class == fsm.Read && c.server.IsCurrent()) {
 			return machine.ReadsLinearizable, true
 		}
 		waits = waits || isProvisional && class == fsm.Read

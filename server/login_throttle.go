@@ -163,7 +163,9 @@ func (g *loginThrottle) get(ip netip.Addr) *addrThrottle {
 // evict makes room. It removes the addresses without recent failures, or all if that is too little.
 func (g *loginThrottle) evict() {
 	now := time.Now()
-	maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *addrThrottle) bool { return who.waiting == 0 && who.failedUntil.Before(now) })
+	maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *addrThrottle) bool {
+		return who.waiting == 0 && who.failedUntil.Before(now)
+	})
 	if len(g.byAddr) > maxAddrs/2 {
 		maps.DeleteFunc(g.byAddr, func(_ netip.Addr, who *addrThrottle) bool { return who.waiting == 0 })
 	}

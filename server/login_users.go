@@ -69,7 +69,12 @@ func (c *conn) setUser(id uint64) {
 // enough. But a provisional login may never have had the right to the command.
 func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
 	if s.Kind == pubsub.Monitor || s.Provisional {
-		name := []string{pubsub.Channel: "subscribe", pubsub.Pattern: "psubscribe", pubsub.ShardChannel: "ssubscribe", pubsub.Monitor: "monitor"}[s.Kind]
+		name := []string{
+			pubsub.Channel:      "subscribe",
+			pubsub.Pattern:      "psubscribe",
+			pubsub.ShardChannel: "ssubscribe",
+			pubsub.Monitor:      "monitor",
+		}[s.Kind]
 		args := [][]byte{[]byte(name), []byte(s.Name)}
 		return fsm.Denied(users, u.ID, fsm.Lookup(args[0]), args).Reason == acl.Allowed
 	}
@@ -280,7 +285,8 @@ func (s *Server) TakeFirstUsers(ctx context.Context) {
 		}
 		if err != nil && err.Error() != logged {
 			logged = err.Error()
-			s.log.Error("the users of aclfile are not in force: clients have to wait", "event", "acl_file", "file", file, "err", err)
+			s.log.Error("the users of aclfile are not in force: clients have to wait",
+				"event", "acl_file", "file", file, "err", err)
 		}
 	}
 }
@@ -311,14 +317,16 @@ func (s *Server) logUsers(before, now *acl.Users) {
 	case !s.hasAdministrator(now) && (isFirst || s.hasAdministrator(before)):
 		s.log.Warn("no user can log in and run ACL SETUSER: see redoubt help reset-user", "event", "users")
 	case isFirst && !now.AreNew():
-		s.log.Info("the cluster stores its users, and a restart does not change them: if you are locked out, see redoubt help reset-user", "event", "users")
+		s.log.Info("the cluster stores its users, and a restart does not change them: "+
+			"if you are locked out, see redoubt help reset-user", "event", "users")
 	}
 }
 
 func (s *Server) hasAdministrator(users *acl.Users) bool {
 	spec, args := resolve("ACL", "SETUSER", "name")
 	for _, u := range users.All() {
-		hasPassword := u.NeedsNoPassword() || len(u.Passwords()) > 0 || u == users.Default() && s.settings.load().RequirePass != ""
+		hasPassword := u.NeedsNoPassword() || len(u.Passwords()) > 0 ||
+			u == users.Default() && s.settings.load().RequirePass != ""
 		if u.IsOn() && hasPassword && fsm.Denied(users, u.ID, spec, args).Reason == acl.Allowed {
 			return true
 		}
@@ -331,7 +339,9 @@ func (s *Server) hasAdministrator(users *acl.Users) bool {
 // first.
 func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) bool {
 	var both fsm.Exec
-	for _, words := range [][]string{{"ACL", "DELUSER", name}, {"ACL", "SETUSER", name, "on", "#" + hash, "~*", "&*", "+@all"}} {
+	for _, words := range [][]string{
+		{"ACL", "DELUSER", name}, {"ACL", "SETUSER", name, "on", "#" + hash, "~*", "&*", "+@all"},
+	} {
 		spec, args := resolve(words...)
 		both.Commands = append(both.Commands, fsm.Command{User: acl.Node, Proto: 2, Spec: spec, Args: args})
 	}
@@ -343,7 +353,8 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) bool 
 		if bytes.HasSuffix(reply, []byte("+OK\r\n")) {
 			return true
 		}
-		s.log.Warn("the user of redoubt reset-user was not created yet", "event", "reset_user", "reply", string(bytes.TrimSpace(reply)))
+		s.log.Warn("the user of redoubt reset-user was not created yet",
+			"event", "reset_user", "reply", string(bytes.TrimSpace(reply)))
 		wait = min(2*wait, time.Minute)
 	}
 	return false

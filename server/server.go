@@ -356,7 +356,8 @@ func (s *Server) startLoops() {
 		l, err := netpoll.NewLoop(s.node.Work, s.stallTime)
 		if err != nil {
 			if !errors.Is(err, errors.ErrUnsupported) {
-				s.log.Warn("fewer event loops than event-loops says", "event", "config", "loops", len(s.loops), "err", err)
+				s.log.Warn("fewer event loops than event-loops says",
+					"event", "config", "loops", len(s.loops), "err", err)
 			}
 			break
 		}

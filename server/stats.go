@@ -33,8 +33,15 @@ func (s *Server) Stats() stats.Clients {
 // Figures describes the node. It may wait a moment for the applier.
 func (s *Server) Figures() *stats.Figures {
 	return &stats.Figures{
-		Node: s.node.Status(), Clients: s.Stats(), Tracking: s.tracking, MemoryBytes: s.node.MemoryBytes(),
-		Version: s.version, RunID: s.runID, ConfigFile: s.settings.load().ConfigFile, Started: s.started, Port: s.port(),
+		Node:        s.node.Status(),
+		Clients:     s.Stats(),
+		Tracking:    s.tracking,
+		MemoryBytes: s.node.MemoryBytes(),
+		Version:     s.version,
+		RunID:       s.runID,
+		ConfigFile:  s.settings.load().ConfigFile,
+		Started:     s.started,
+		Port:        s.port(),
 	}
 }
 
@@ -43,7 +50,8 @@ func (s *Server) Figures() *stats.Figures {
 func (s *Server) recoverFromStatsPanic() {
 	if p := recover(); p != nil {
 		s.uncounted.Do(func() {
-			s.log.Error("commands were not counted", "event", "statistics_failed", "panic", p, "stack", string(debug.Stack()))
+			s.log.Error("commands were not counted",
+				"event", "statistics_failed", "panic", p, "stack", string(debug.Stack()))
 		})
 	}
 }
@@ -170,7 +178,8 @@ func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
 		event = stats.EventFastCommand
 	}
 	c.server.NoteLatency(event, took)
-	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) && spec.Flags&fsm.FlagSkipSlowlog == 0 {
+	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) &&
+		spec.Flags&fsm.FlagSkipSlowlog == 0 {
 		c.server.slowlog.Add(redacted(spec, args), took, c.addr(), string(c.name), v.SlowlogMaxLen)
 	}
 }

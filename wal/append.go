@@ -126,7 +126,8 @@ func (l *Log) addMark(m *raft.SnapshotMeta) error {
 		return l.poison(err)
 	}
 	if newest.Meta.Index < m.Index || m.Index == 0 {
-		panic(fmt.Sprintf("wal: reset of the log to snapshot %d, but the newest durable one is %d", m.Index, newest.Meta.Index))
+		panic(fmt.Sprintf("wal: reset of the log to snapshot %d, but the newest durable one is %d",
+			m.Index, newest.Meta.Index))
 	}
 	l.frame.Own = appendMark(l.frame.Own, m)
 	l.added.sawMark(m.Index)

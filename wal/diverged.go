@@ -91,7 +91,8 @@ func (d Dir) ReplaceState(meta raft.SnapshotMeta, random uint64, write func(io.W
 	}
 	for _, name := range slices.Backward(old) {
 		if index, _, _, _ := parseSnapshotID(strings.TrimSuffix(name, snapshotSuffix)); index > meta.Index {
-			return fmt.Errorf("wal: the state at index %d is too old: %s has a snapshot at index %d", meta.Index, d.Path, index)
+			return fmt.Errorf("wal: the state at index %d is too old: %s has a snapshot at index %d",
+				meta.Index, d.Path, index)
 		}
 	}
 	file, err := d.WriteSnapshot(meta, random, write)

@@ -41,9 +41,11 @@ func (h highWater) check(d Dir, exists bool, s *scan) error {
 		if s.torn != nil {
 			reason = s.torn.reason
 		}
-		return corrupt(end, tail.bytes, "frame %d was durable, but the log ends before frame %d: %s", h.Seq, tail.next(), reason)
+		return corrupt(end, tail.bytes, "frame %d was durable, but the log ends before frame %d: %s",
+			h.Seq, tail.next(), reason)
 	case s.replay.hardState.Term < h.Term:
-		return corrupt(end, tail.bytes, "term %d was durable, but the log ends in term %d", h.Term, s.replay.hardState.Term)
+		return corrupt(end, tail.bytes, "term %d was durable, but the log ends in term %d",
+			h.Term, s.replay.hardState.Term)
 	}
 	return nil
 }

@@ -47,7 +47,12 @@ type Identity struct {
 func NewIdentity(node raft.NodeID, databases int) Identity {
 	var incarnation [8]byte
 	rand.Read(incarnation[:])
-	return Identity{ClusterID: NewClusterID(), NodeID: node, Incarnation: binary.LittleEndian.Uint64(incarnation[:]) | 1, Databases: databases}
+	return Identity{
+		ClusterID:   NewClusterID(),
+		NodeID:      node,
+		Incarnation: binary.LittleEndian.Uint64(incarnation[:]) | 1,
+		Databases:   databases,
+	}
 }
 
 // NewClusterID returns a random id.
@@ -95,7 +100,8 @@ func (d Dir) LoadIdentity() (Identity, bool, error) {
 		return Identity{}, false, nil
 	}
 	if id.FormatVersion != FormatVersion {
-		return Identity{}, false, newer(path, "format version %d, this program reads %d", id.FormatVersion, FormatVersion)
+		return Identity{}, false, newer(path, "format version %d, this program reads %d",
+			id.FormatVersion, FormatVersion)
 	}
 	return id, true, id.validate()
 }
@@ -149,7 +155,8 @@ func (d Dir) create(id Identity, prepare func() error) error {
 // check returns an error if id is not the identity that the caller expects.
 func (id Identity) check(dir string, want Identity) error {
 	if id.ClusterID != want.ClusterID || id.NodeID != want.NodeID || id.Incarnation != want.Incarnation {
-		return fmt.Errorf("%w: %s belongs to node %s (incarnation %x) of cluster %s, not to node %s (incarnation %x) of cluster %s",
+		return fmt.Errorf(
+			"%w: %s belongs to node %s (incarnation %x) of cluster %s, not to node %s (incarnation %x) of cluster %s",
 			ErrIdentity, dir, id.NodeID, id.Incarnation, id.ClusterID, want.NodeID, want.Incarnation, want.ClusterID)
 	}
 	return nil

@@ -47,7 +47,8 @@ func (o Options) withDefaults() (Options, error) {
 	o.CacheBytes = cmp.Or(o.CacheBytes, raft.DefaultCacheBytes)
 	o.BallastBytes = max(cmp.Or(o.BallastBytes, defaultBallastBytes), 0)
 	if o.SegmentBytes < minSegmentBytes || o.SegmentBytes > maxSegmentBytes {
-		return o, fmt.Errorf("wal: segments of %d bytes: allowed are %d to %d", o.SegmentBytes, minSegmentBytes, maxSegmentBytes)
+		return o, fmt.Errorf("wal: segments of %d bytes: allowed are %d to %d",
+			o.SegmentBytes, minSegmentBytes, maxSegmentBytes)
 	}
 	return o, nil
 }
@@ -208,7 +209,9 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	}
 	l.level = high.Level
 	if l.o.HighestLevel > 0 && l.level > l.o.HighestLevel {
-		return nil, rec, false, fmt.Errorf("wal: %w: the cluster is at command level %d, and this version has no level above %d", ErrNewer, l.level, l.o.HighestLevel)
+		return nil, rec, false, fmt.Errorf(
+			"wal: %w: the cluster is at command level %d, and this version has no level above %d",
+			ErrNewer, l.level, l.o.HighestLevel)
 	}
 	s, err = scanSegments(l.dir, l.seed, l.o)
 	if err != nil {

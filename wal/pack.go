@@ -54,7 +54,8 @@ func unpack(entries []raft.Entry, first uint64, payload []byte) (_ []raft.Entry,
 			return nil, fmt.Sprintf("entry %d is not where it belongs", want)
 		}
 		if n := len(entries); n > 0 && (entries[n-1].Index+1 != want || entries[n-1].Term > r.entry.Term) {
-			return nil, fmt.Sprintf("entry %d of term %d does not follow entry %d of term %d", want, r.entry.Term, entries[n-1].Index, entries[n-1].Term)
+			return nil, fmt.Sprintf("entry %d of term %d does not follow entry %d of term %d",
+				want, r.entry.Term, entries[n-1].Index, entries[n-1].Term)
 		}
 		entries, payload = append(entries, r.entry), payload[size:]
 	}

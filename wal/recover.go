@@ -93,7 +93,8 @@ func (d Dir) recover(seen Recovered, clusterID string, r Recovery) (Identity, er
 	}
 	l, _, err := Open(d, id, Options{})
 	if err != nil {
-		return id, fmt.Errorf("the new identity is written, but its first entry is not; the next start writes it: %w", err)
+		return id, fmt.Errorf("the new identity is written, but its first entry is not; the next start writes it: %w",
+			err)
 	}
 	return id, l.Close()
 }
@@ -126,7 +127,12 @@ func (r *replay) recover(id *Identity) *raft.Write {
 	if id.Recovery == nil || r.hardState.Term >= id.Recovery.Term {
 		return nil
 	}
-	e := raft.Entry{Index: r.log.Last() + 1, Term: id.Recovery.Term, Type: raft.EntryConfig, Data: id.Recovery.Config.Append(nil)}
+	e := raft.Entry{
+		Index: r.log.Last() + 1,
+		Term:  id.Recovery.Term,
+		Type:  raft.EntryConfig,
+		Data:  id.Recovery.Config.Append(nil),
+	}
 	r.hardState = raft.HardState{Term: e.Term, Vote: id.NodeID, Commit: e.Index}
 	r.log.Add(e)
 	return &raft.Write{HardState: r.hardState, Entries: []raft.Entry{e}, MustSync: true}

@@ -15,7 +15,9 @@ var errUnfinished = errors.New("wal: the directory is already recovered: start t
 //
 // Here, too, the rename of IDENTITY decides. Until then the snapshot waits in a directory with the name
 // of the new cluster. Afterwards Open deletes the old log and moves the snapshot to its place.
-func (d Dir) RecoverFrom(seen Recovered, clusterID string, config raft.Configuration, write func(io.Writer) error) (Identity, error) {
+func (d Dir) RecoverFrom(
+	seen Recovered, clusterID string, config raft.Configuration, write func(io.Writer) error,
+) (Identity, error) {
 	last, _ := seen.Last()
 	meta := raft.SnapshotMeta{Index: last + 1, Term: 1, Config: config}
 	if _, err := d.staging(clusterID).WriteSnapshot(meta, 0, write); err != nil {

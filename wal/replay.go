@@ -52,7 +52,8 @@ func (r *replay) frame(payload []byte) (offset int, reason string) {
 	case r.log == nil:
 		return 0, ""
 	case r.log.Term(r.log.Last()) > r.hardState.Term:
-		return 0, fmt.Sprintf("entry of term %d under hard state of term %d", r.log.Term(r.log.Last()), r.hardState.Term)
+		return 0, fmt.Sprintf("entry of term %d under hard state of term %d",
+			r.log.Term(r.log.Last()), r.hardState.Term)
 	case r.hardState.Commit > r.log.Last():
 		return 0, fmt.Sprintf("commit index %d is beyond the last entry %d", r.hardState.Commit, r.log.Last())
 	}
@@ -96,7 +97,8 @@ func (r *replay) reconcile(snap raft.SnapshotMeta, firstSeq uint64) (needMark bo
 		return false, fmt.Sprintf("the frames before %d are missing and there is no snapshot", firstSeq)
 	}
 	if r.log != nil && r.log.Base() > snap.Index {
-		return false, fmt.Sprintf("the log starts after entry %d, but the newest snapshot ends at %d", r.log.Base(), snap.Index)
+		return false, fmt.Sprintf("the log starts after entry %d, but the newest snapshot ends at %d",
+			r.log.Base(), snap.Index)
 	}
 	switch {
 	case snap.Index == 0:
@@ -105,7 +107,8 @@ func (r *replay) reconcile(snap raft.SnapshotMeta, firstSeq uint64) (needMark bo
 		needMark = true
 	case r.log.Base() == snap.Index:
 		if term := r.log.Term(snap.Index); term != 0 && term != snap.Term {
-			return false, fmt.Sprintf("entry %d has term %d in the log and %d in the snapshot", snap.Index, term, snap.Term)
+			return false, fmt.Sprintf("entry %d has term %d in the log and %d in the snapshot",
+				snap.Index, term, snap.Term)
 		}
 		if term := r.log.Term(snap.Index + 1); term != 0 && term < snap.Term {
 			return false, fmt.Sprintf("entry %d has term %d after a snapshot of term %d", snap.Index+1, term, snap.Term)

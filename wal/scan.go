@@ -124,7 +124,8 @@ func (s *scan) segment(following uint64) error {
 			break
 		}
 		if header := data[offset:]; header[12] != frameVersion || header[13] != 0 {
-			return newer(path, "a frame of version %d, flags %d, at offset %d; this program reads version %d", header[12], header[13], offset, frameVersion)
+			return newer(path, "a frame of version %d, flags %d, at offset %d; this program reads version %d",
+				header[12], header[13], offset, frameVersion)
 		}
 		if seq != seg.next() {
 			return corrupt(path, int64(offset), "frame %d instead of frame %d", seq, seg.next())
@@ -163,7 +164,8 @@ func (s *scan) end(path string, data []byte, reason string, following uint64) er
 		return nil
 	}
 	if at, found, ok := findFrame(rest, s.seed, next); ok {
-		return corrupt(path, seg.bytes, "frame %d: %s, yet frame %d is intact at offset %d", next, reason, found, seg.bytes+int64(at))
+		return corrupt(path, seg.bytes, "frame %d: %s, yet frame %d is intact at offset %d",
+			next, reason, found, seg.bytes+int64(at))
 	}
 	s.torn = &tornTail{offset: seg.bytes, bytes: dirty, reason: reason}
 	return nil

@@ -244,7 +244,8 @@ func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 		reason = "the trailer is that of another snapshot"
 	}
 	if reason == "" && uint64(at-h.size) != t.chunks*chunkHeaderBytes+t.payload {
-		reason = fmt.Sprintf("%d bytes of chunks, the trailer counts %d", at-h.size, t.chunks*chunkHeaderBytes+t.payload)
+		reason = fmt.Sprintf("%d bytes of chunks, the trailer counts %d",
+			at-h.size, t.chunks*chunkHeaderBytes+t.payload)
 	}
 	if reason != "" {
 		return SnapshotFile{}, corrupt(path, at, "%s", reason)

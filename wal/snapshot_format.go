@@ -20,7 +20,8 @@ type SnapshotEncoder struct {
 
 // EncodeSnapshot writes the header to w. Write the state with Write, then call End.
 func EncodeSnapshot(w io.Writer, meta raft.SnapshotMeta, random uint64) (*SnapshotEncoder, error) {
-	e := &SnapshotEncoder{w: w, chunk: make([]byte, chunkHeaderBytes, 4<<10)} // most snapshots are small; the buffer grows if necessary
+	// Most snapshots are small; the buffer grows if necessary.
+	e := &SnapshotEncoder{w: w, chunk: make([]byte, chunkHeaderBytes, 4<<10)}
 	header := appendSnapshotHeader(nil, random, meta)
 	if _, err := readSnapshotHeader(bytes.NewReader(header), "snapshot"); err != nil {
 		return nil, err

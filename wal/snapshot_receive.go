@@ -36,10 +36,13 @@ type SnapshotReceiver struct {
 // snapshotID and meta are untrusted input. Only one unfinished snapshot is kept; those with
 // other ids are removed. ErrLocked: the same snapshot is being received already. ErrNoSpace:
 // the disk has not enough space.
-func (d Dir) ReceiveSnapshot(snapshotID string, meta raft.SnapshotMeta, size int64) (r *SnapshotReceiver, offset int64, err error) {
+func (d Dir) ReceiveSnapshot(
+	snapshotID string, meta raft.SnapshotMeta, size int64,
+) (r *SnapshotReceiver, offset int64, err error) {
 	index, term, random, ok := parseSnapshotID(snapshotID)
 	if !ok || index != meta.Index || term != meta.Term || index == 0 {
-		return nil, 0, fmt.Errorf("wal: snapshot id %.80q does not match index %d, term %d", snapshotID, meta.Index, meta.Term)
+		return nil, 0, fmt.Errorf("wal: snapshot id %.80q does not match index %d, term %d",
+			snapshotID, meta.Index, meta.Term)
 	}
 	if size < snapshotFixedBytes+4+snapshotTrailerBytes {
 		return nil, 0, fmt.Errorf("wal: snapshot of %d bytes", size)
@@ -49,8 +52,14 @@ func (d Dir) ReceiveSnapshot(snapshotID string, meta raft.SnapshotMeta, size int
 		return nil, 0, wrapSnapshot(err)
 	}
 	r = &SnapshotReceiver{
-		path:   filepath.Join(snaps, snapshotID+receivedSuffix),
-		file:   SnapshotFile{Path: filepath.Join(snaps, snapshotID+snapshotSuffix), ID: snapshotID, Meta: meta, Size: size, fs: d.FS},
+		path: filepath.Join(snaps, snapshotID+receivedSuffix),
+		file: SnapshotFile{
+			Path: filepath.Join(snaps, snapshotID+snapshotSuffix),
+			ID:   snapshotID,
+			Meta: meta,
+			Size: size,
+			fs:   d.FS,
+		},
 		random: random,
 	}
 	if file, err := d.statSnapshot(r.file.Path); err == nil && file.Size == size {
@@ -135,7 +144,8 @@ func intactPrefix(f File, path string, size int64) (int64, error) {
 // is ErrSnapshotOffset, nothing has changed.
 func (r *SnapshotReceiver) Append(chunk []byte, offset int64) error {
 	if offset != r.offset || int64(len(chunk)) > r.file.Size-r.offset {
-		return fmt.Errorf("%w: %d bytes at %d, stored are %d of %d", ErrSnapshotOffset, len(chunk), offset, r.offset, r.file.Size)
+		return fmt.Errorf("%w: %d bytes at %d, stored are %d of %d",
+			ErrSnapshotOffset, len(chunk), offset, r.offset, r.file.Size)
 	}
 	if len(chunk) == 0 {
 		return nil
@@ -164,7 +174,8 @@ func (r *SnapshotReceiver) Append(chunk []byte, offset int64) error {
 //     ones.
 func (r *SnapshotReceiver) Commit() (SnapshotFile, error) {
 	if r.offset != r.file.Size {
-		return SnapshotFile{}, fmt.Errorf("%w: incomplete, %d of %d bytes are stored", ErrSnapshotOffset, r.offset, r.file.Size)
+		return SnapshotFile{}, fmt.Errorf("%w: incomplete, %d of %d bytes are stored",
+			ErrSnapshotOffset, r.offset, r.file.Size)
 	}
 	if r.f == nil {
 		return r.file, errors.Join(r.verify(r.file.Path), r.file.syncName())

@@ -39,10 +39,12 @@ func readAbout(ctx context.Context, p Place) (a about, err error) {
 		return a, err
 	}
 	if err := wal.Unseal(aboutName, text, &a); err != nil {
-		return a, fmt.Errorf("%w; delete this file: a restore does not need it, and the next backup writes it again", err)
+		return a, fmt.Errorf("%w; delete this file: a restore does not need it, and the next backup writes it again",
+			err)
 	}
 	if a.Version != formatVersion {
-		return a, fmt.Errorf("%w: %s has a backup of format version %d, this version reads %d", wal.ErrNewer, p, a.Version, formatVersion)
+		return a, fmt.Errorf("%w: %s has a backup of format version %d, this version reads %d",
+			wal.ErrNewer, p, a.Version, formatVersion)
 	}
 	return a, nil
 }

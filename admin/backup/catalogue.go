@@ -60,7 +60,8 @@ func newCatalogue(names []string) *Catalogue {
 		var l logFile
 		if _, err := fmt.Sscanf(name, "%d-%d-%d"+logSuffix, &l.First, &l.Index, &l.Ms); err == nil && l.name() == name {
 			c.logs = append(c.logs, l)
-		} else if _, err := fmt.Sscanf(name, "%d-%d-%x"+stateSuffix, &s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
+		} else if _, err := fmt.Sscanf(name, "%d-%d-%x"+stateSuffix,
+			&s.Index, &s.Ms, &s.Hash); err == nil && s.name() == name {
 			c.States = append(c.States, s)
 		}
 	}
@@ -70,7 +71,9 @@ func newCatalogue(names []string) *Catalogue {
 
 func (c *Catalogue) sort() {
 	slices.SortFunc(c.States, func(a, b State) int { return cmp.Compare(a.Index, b.Index) })
-	slices.SortFunc(c.logs, func(a, b logFile) int { return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Index, b.Index)) })
+	slices.SortFunc(c.logs, func(a, b logFile) int {
+		return cmp.Or(cmp.Compare(a.First, b.First), cmp.Compare(a.Index, b.Index))
+	})
 }
 
 // Range is a period without gaps. Every moment from its first state to End can be restored.

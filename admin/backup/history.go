@@ -20,16 +20,19 @@ var ErrForeign = errors.New("the backup has another history than this cluster")
 var ErrMixed = errors.New("the place has files of two histories")
 
 func mixed(one, other string) error {
-	return fmt.Errorf("%w: %s and %s do not belong together; move the files of one history to another place", ErrMixed, one, other)
+	return fmt.Errorf("%w: %s and %s do not belong together; move the files of one history to another place",
+		ErrMixed, one, other)
 }
 
 func (r *Run) foreign(format string, args ...any) error {
-	return fmt.Errorf("%w: %s. Keep %s for restores, and give this cluster a place of its own", ErrForeign, fmt.Sprintf(format, args...), r.Place)
+	return fmt.Errorf("%w: %s. Keep %s for restores, and give this cluster a place of its own",
+		ErrForeign, fmt.Sprintf(format, args...), r.Place)
 }
 
 // olderCopy is the error for a cluster that lacks a stored entry.
 func (r *Run) olderCopy(index uint64) error {
-	return r.foreign("the cluster lacks the stored entry %d, so it is another cluster or runs on an older copy of its data", index)
+	return r.foreign(
+		"the cluster lacks the stored entry %d, so it is another cluster or runs on an older copy of its data", index)
 }
 
 // stateHead is the beginning of the file of a state.

@@ -71,7 +71,9 @@ func (s *Nodes) askState(ctx context.Context, options ...string) (*StateStream, 
 		if err != nil {
 			return err
 		}
-		if _, err := fmt.Sscanf(head.Str, "STATE %s %d %d %d %x", &out.Cluster, &out.Databases, &out.State.Index, &out.State.Ms, &out.State.Hash); err != nil {
+		_, err = fmt.Sscanf(head.Str, "STATE %s %d %d %d %x",
+			&out.Cluster, &out.Databases, &out.State.Index, &out.State.Ms, &out.State.Hash)
+		if err != nil {
 			return fmt.Errorf("%.100q is not a reply to REDOUBT BACKUP STATE", head.Str)
 		}
 		file, err := client.ReceiveFile()

@@ -76,8 +76,11 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 		return nil, fmt.Errorf("%s: %w", s.name(), err)
 	}
 	if r.Meta().Index != s.Index || store.Date() != s.Ms || store.Hash() != s.Hash {
-		return nil, &wal.CorruptError{File: s.name(), Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
-			r.Meta().Index, store.Date(), store.Hash())}
+		return nil, &wal.CorruptError{
+			File: s.name(),
+			Reason: fmt.Sprintf("the file has another state: index %d, time %d, hash %016x",
+				r.Meta().Index, store.Date(), store.Hash()),
+		}
 	}
 	return &Replay{b, machine.NewApplier(store, r.Meta(), 0, machine.ApplierHooks{}), s.Point, s}, nil
 }
@@ -168,7 +171,10 @@ func readLog(ctx context.Context, p Place, file logFile) ([]raft.Entry, error) {
 		return nil, err
 	}
 	if first, last := entries[0].Index, entries[len(entries)-1].Index; first != file.First || last != file.Index {
-		return nil, &wal.CorruptError{File: file.name(), Reason: fmt.Sprintf("the file has the entries %d to %d", first, last)}
+		return nil, &wal.CorruptError{
+			File:   file.name(),
+			Reason: fmt.Sprintf("the file has the entries %d to %d", first, last),
+		}
 	}
 	return entries, nil
 }

@@ -96,7 +96,8 @@ func (r *Run) Once(ctx context.Context) (err error) {
 	end := r.known.end().Index
 	hasLost := end < max(r.restorable, r.known.lastIndex())
 	if hasLost {
-		r.Say("LOST: files are missing in %s, so its newest moments cannot be restored. A new full state follows.", r.Place)
+		r.Say("LOST: files are missing in %s, so its newest moments cannot be restored. A new full state follows.",
+			r.Place)
 	}
 	if hasLost || end == 0 {
 		if err := r.takeState(ctx); err != nil {
@@ -162,7 +163,8 @@ func (r *Run) look(ctx context.Context) (err error) {
 		r.heads = heads{}
 	}
 	maps.DeleteFunc(r.heads, func(s State, _ stateHead) bool { return !slices.Contains(r.known.States, s) })
-	if n := len(r.tail); n > 0 && !slices.ContainsFunc(r.known.logs, func(l logFile) bool { return l.Index == r.tail[n-1].Index }) {
+	if n := len(r.tail); n > 0 &&
+		!slices.ContainsFunc(r.known.logs, func(l logFile) bool { return l.Index == r.tail[n-1].Index }) {
 		r.tail = nil
 	}
 	r.unlisted = 0
@@ -225,7 +227,8 @@ func (r *Run) after(ctx context.Context, index uint64) (entries []raft.Entry, ne
 func (r *Run) copyLog(ctx context.Context, from Point) error {
 	t, err := r.storedTail(ctx, from.Index)
 	isNew := false
-	if i := slices.IndexFunc(r.known.States, func(s State) bool { return s.Point == from }); t == nil && err == nil && i >= 0 {
+	isFrom := func(s State) bool { return s.Point == from }
+	if i := slices.IndexFunc(r.known.States, isFrom); t == nil && err == nil && i >= 0 {
 		t, err = r.fetch(ctx, cmp.Or(r.heads[r.known.States[i]].Index, from.Index), from.Index)
 		isNew = t != nil
 	}
@@ -250,7 +253,8 @@ func (r *Run) copyLog(ctx context.Context, from Point) error {
 		}
 		upTo = cmp.Or(upTo, newest)
 		isLast = len(entries) == 0 || from.Index >= upTo
-		if err := r.describe(ctx, cmp.Or(r.about.Databases, r.heads.newest(r.known.States).Databases), false); err != nil {
+		databases := cmp.Or(r.about.Databases, r.heads.newest(r.known.States).Databases)
+		if err := r.describe(ctx, databases, false); err != nil {
 			return err
 		}
 		if isNew && (isLast || len(packs) >= maxLogBytes) {

@@ -18,7 +18,10 @@ type Verified struct {
 // names file and offset.
 func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 	if l, isLost := b.lost(); isLost {
-		return done, &wal.CorruptError{File: l.name(), Reason: "the entries before this file are missing, though they were there once"}
+		return done, &wal.CorruptError{
+			File:   l.name(),
+			Reason: "the entries before this file are missing, though they were there once",
+		}
 	}
 	b.readsAll = true
 	defer func() { b.readsAll = false }()
@@ -55,7 +58,8 @@ func (r *Replay) reaches(ctx context.Context, s State) error {
 		return fmt.Errorf("the log up to this state ends at %v, and not at %v", now, s.Point)
 	}
 	if hash := r.Store().Hash(); s.Hash != 0 && hash != s.Hash {
-		return fmt.Errorf("after a replay of the log the state has hash %016x, but %s has %016x", hash, s.name(), s.Hash)
+		return fmt.Errorf("after a replay of the log the state has hash %016x, but %s has %016x",
+			hash, s.name(), s.Hash)
 	}
 	return nil
 }

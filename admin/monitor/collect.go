@@ -105,7 +105,8 @@ func (c *Collector) learn(answers []answer) []answer {
 	}
 	for _, a := range answers {
 		if a.page != nil && slices.Contains(c.Seeds, a.addr) {
-			maps.DeleteFunc(c.seedOf, func(_, addr string) bool { return addr == a.addr }) // another node may have had it
+			// Another node may have had it.
+			maps.DeleteFunc(c.seedOf, func(_, addr string) bool { return addr == a.addr })
 			c.seedOf[string(a.page.Node)] = a.addr
 		}
 	}

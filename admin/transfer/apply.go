@@ -157,7 +157,8 @@ func (r *live) execute(commands []command, next mark) error {
 		case isBuiltIn: // it changes ordinary keys, and a comparison would not know which
 			h, failed := r.target.survey(false)
 			return cmp.Or(failed, refuse("%v. This is no command of a module, so it cannot be left out. "+
-				"Change the clients that send it, and copy everything again with --replace=%s", err, r.target.nameOf(h)))
+				"Change the clients that send it, and copy everything again with --replace=%s",
+				err, r.target.nameOf(h)))
 		case !r.SkipModules:
 			return fmt.Errorf("%w. --skip-modules leaves such commands out", err)
 		}

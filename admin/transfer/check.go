@@ -16,7 +16,8 @@ import (
 const (
 	readRights = "SELECT 0, SCAN 0, TIME, EXISTS k, TYPE k, DUMP k, PTTL k, PEXPIRETIME k, FUNCTION LIST, GETRANGE k 0 0, " +
 		"LRANGE k 0 0, SSCAN k 0, HSCAN k 0, ZSCAN k 0, XRANGE k - +, XINFO STREAM k, XINFO GROUPS k, XPENDING k g"
-	loadRights = readRights + ", GET k, SET k v, DEL k, RESTORE k 0 v, APPEND k v, RPUSH k v, SADD k v, ZADD k 0 v, HSET k f v, " +
+	loadRights = readRights +
+		", GET k, SET k v, DEL k, RESTORE k 0 v, APPEND k v, RPUSH k v, SADD k v, ZADD k 0 v, HSET k f v, " +
 		"XADD k 0-1 f v, PEXPIRE k 1, PEXPIREAT k 1, PERSIST k, RENAME k k, RENAMENX k k"
 	pauseRights = "CLIENT PAUSE 0, CLIENT UNPAUSE"
 )
@@ -54,7 +55,8 @@ func (l *link) checkRights(rights, ownKey string) error {
 			if resp.ErrorCode(v.Err()) == "NOPERM" && !slices.Contains(missing, commands[i][0]) {
 				missing, reason = append(missing, commands[i][0]), v.Str
 			}
-			if isUnknown(v.Err()) && slices.Contains([]string{"CLIENT", "EVAL", "RESTORE", "SCAN"}, commands[i][0]) { // every version has these
+			if isUnknown(v.Err()) && slices.Contains([]string{"CLIENT", "EVAL", "RESTORE", "SCAN"}, commands[i][0]) {
+				// Every version has these commands.
 				unknown = commands[i][0]
 			}
 		}
@@ -64,7 +66,8 @@ func (l *link) checkRights(rights, ownKey string) error {
 	case err != nil:
 		return err
 	case missing != nil:
-		return refuse("%s: the user lacks the right to %s (%s): add it with ACL SETUSER, or use another user", l.addr, strings.Join(missing, ", "), reason)
+		return refuse("%s: the user lacks the right to %s (%s): add it with ACL SETUSER, or use another user",
+			l.addr, strings.Join(missing, ", "), reason)
 	case unknown == "CLIENT":
 		return refuse("%s does not know CLIENT, so it cannot hold back writes: use --pause 0, and stop the clients that write before the cut-over", l.addr)
 	case unknown != "":
@@ -85,7 +88,8 @@ func (l *link) isBuiltIn(name string) (bool, error) {
 		return false, err
 	}
 	flags := at(at(replies[0], 0), 2).Array
-	return len(flags) > 0 && !slices.ContainsFunc(flags, func(v resp.Value) bool { return v.Str == "module" || v.Str == "admin" }), nil
+	return len(flags) > 0 &&
+		!slices.ContainsFunc(flags, func(v resp.Value) bool { return v.Str == "module" || v.Str == "admin" }), nil
 }
 
 // settings returns the settings with these names that the server shows. Some servers forbid CONFIG.
@@ -123,15 +127,19 @@ func (t *target) check(rights string) error {
 	policy := t.info["maxmemory_policy"]
 	switch {
 	case !t.info.isAtLeast(7, 0):
-		return refuse("%s is Redis %s: the target must be Redis 7.0 or newer, Valkey or redoubt", t.addr, t.info["redis_version"])
+		return refuse("%s is Redis %s: the target must be Redis 7.0 or newer, Valkey or redoubt",
+			t.addr, t.info["redis_version"])
 	case !t.info.isRedoubt() && t.info["cluster_enabled"] == "1":
-		return refuse("%s is a node of a Redis Cluster: the target must have all keys, so use a Redis without cluster mode", t.addr)
+		return refuse(
+			"%s is a node of a Redis Cluster: the target must have all keys, so use a Redis without cluster mode",
+			t.addr)
 	case !t.info.isRedoubt() && t.info["role"] == "slave":
 		return refuse("%s is a replica: name its master", t.addr)
 	case t.usesImportMode && number(t.info["raft_command_level"]) < fsm.Level2:
 		return refuse("%s is not a cluster of this version of redoubt: check --addr, or upgrade all nodes", t.addr)
 	case t.isStandby && number(t.info["maxmemory"]) > 0 && policy != "noeviction":
-		return refuse("%s would evict keys that the cluster has: set its maxmemory-policy to noeviction, which is %s", t.addr, policy)
+		return refuse("%s would evict keys that the cluster has: set its maxmemory-policy to noeviction, which is %s",
+			t.addr, policy)
 	}
 	return t.checkRights(rights, t.key)
 }
@@ -148,8 +156,10 @@ func checkLoop(source, target *link) error {
 		"end the import with its cut-over first, or stop it and delete the key " + MigrateKey,
 	} {
 		m := parseMark(replies[i+1].Str)
-		if m.history != "" && m.state != ended && (m.history == target.info.history() || relationOf(target.info, m.position) != isOther) {
-			return refuse("%s is a copy of %s, so each change would go round in a loop: %s", source.addr, target.addr, remedy)
+		if m.history != "" && m.state != ended &&
+			(m.history == target.info.history() || relationOf(target.info, m.position) != isOther) {
+			return refuse("%s is a copy of %s, so each change would go round in a loop: %s",
+				source.addr, target.addr, remedy)
 		}
 	}
 	return nil
@@ -166,7 +176,8 @@ func (t *target) checkRoom(s *snapshot) error {
 		least = min(least, s.file.Size())
 	}
 	if limit := number(now["maxmemory"]); err == nil && limit > 0 && least > limit {
-		return refuse("the data needs more than %s, but maxmemory of %s is %s: give the target more memory", megabytes(least), t.addr, megabytes(limit))
+		return refuse("the data needs more than %s, but maxmemory of %s is %s: give the target more memory",
+			megabytes(least), t.addr, megabytes(limit))
 	}
 	return err
 }
@@ -191,13 +202,15 @@ func nameWhatStays(source, target *link) (lines []string, err error) {
 	if !source.info.isRedoubt() && source.info["cluster_enabled"] == "1" {
 		lines = append(lines, "The source is a node of a Redis Cluster: the target gets only the keys of this shard.")
 	}
-	lacking := slices.DeleteFunc(slices.Clone(users[0]), func(user string) bool { return slices.Contains(users[1], user) })
+	isAtTarget := func(user string) bool { return slices.Contains(users[1], user) }
+	lacking := slices.DeleteFunc(slices.Clone(users[0]), isAtTarget)
 	if len(users[0]) > 0 && len(users[1]) > 0 && len(lacking) > 0 {
 		lines = append(lines, fmt.Sprintf("The target lacks the users %q: create them with ACL SETUSER.", lacking))
 	}
 	for _, name := range slices.Sorted(maps.Keys(values[0])) {
 		if there, ok := values[1][name]; ok && there != values[0][name] {
-			lines = append(lines, fmt.Sprintf("The setting %s is %q at the source and %q at the target.", name, values[0][name], there))
+			lines = append(lines, fmt.Sprintf("The setting %s is %q at the source and %q at the target.",
+				name, values[0][name], there))
 		}
 	}
 	return lines, nil

@@ -19,7 +19,8 @@ func (h holdings) isEmpty() bool { return h.keys == 0 && h.libraries == 0 }
 // come or go, and when one of the keys that were read changes. So a flag that stays in a script does
 // not delete other data.
 func (t *target) nameOf(h holdings) string {
-	return fmt.Sprintf("%08x", uint32(hashOf(h.sum+uint64(h.keys), []byte(t.mark.history), []byte(decimal(t.mark.offset)))))
+	hash := hashOf(h.sum+uint64(h.keys), []byte(t.mark.history), []byte(decimal(t.mark.offset)))
+	return fmt.Sprintf("%08x", uint32(hash))
 }
 
 // survey reads the libraries and all keys, or only the first page of each database. Of that
@@ -122,7 +123,8 @@ func (t *target) clearing(why string, isOurs bool) ([]command, error) {
 		}
 		why += ", and its keys were changed since"
 	}
-	if t.Confirm != nil && t.Confirm(fmt.Sprintf("%s: %s. Delete its %d keys and %d libraries?", t.addr, why, h.keys, h.libraries)) {
+	if t.Confirm != nil &&
+		t.Confirm(fmt.Sprintf("%s: %s. Delete its %d keys and %d libraries?", t.addr, why, h.keys, h.libraries)) {
 		t.Replace = t.nameOf(h)
 		return flush, nil
 	}

@@ -120,7 +120,8 @@ func (r *live) catchUpNow() error {
 // compareSuspects compares the keys of transactions whose replies were lost. It gives up on keys
 // that change all the time: the replies to these changes show whether the target accepts them.
 func (r *live) compareSuspects() (err error) {
-	first := slices.Clone(r.suspects.order[:min(r.suspects.len(), pageKeys)]) // they stay suspects until they are compared
+	// They stay suspects until they are compared.
+	first := slices.Clone(r.suspects.order[:min(r.suspects.len(), pageKeys)])
 	keys := first
 	for attempt := 0; attempt < 3 && err == nil; attempt++ {
 		keys, err = r.compareKeys(keys)

@@ -206,5 +206,6 @@ func registersOf(text []byte) []byte {
 	if registers, ok := fsm.RegistersOfHLL(text); ok {
 		return registers
 	}
-	return slices.Concat(text[:8], text[headBytes:]) // a client has damaged it, but Redis may have stored a count before
+	// A client has damaged it, but Redis may have stored a count before.
+	return slices.Concat(text[:8], text[headBytes:])
 }

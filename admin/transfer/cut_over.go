@@ -132,12 +132,14 @@ func (r *live) finish(began time.Time, unread int) error {
 	if r.target.isStandby {
 		keys-- // the mark
 	}
-	text := fmt.Sprintf("All data is copied, %d keys, and the contents of both sides are equal: the clients can move.", keys)
+	text := fmt.Sprintf("All data is copied, %d keys, and the contents of both sides are equal: the clients can move.",
+		keys)
 	if r.differences.count > 0 {
 		text = fmt.Sprintf("%d keys are copied: the clients can move. %s.", keys, r.describeDifferences())
 	}
 	if unread > 0 {
-		text += fmt.Sprintf(" The last changes of %d keys were not compared, because Redis before 6.2 also holds back reads.", unread)
+		text += fmt.Sprintf(
+			" The last changes of %d keys were not compared, because Redis before 6.2 also holds back reads.", unread)
 	}
 	if r.Pause != 0 {
 		text += fmt.Sprintf(" Writes have waited for %d ms so far. The source holds them back until %s.\nWrites that it accepts after that are lost: stop it before then.",
@@ -150,7 +152,8 @@ func (r *live) finish(began time.Time, unread int) error {
 	}
 	if r.target.isStandby {
 		if err := r.target.release(); err != nil {
-			return refuse("the target has all data, but its keys do not expire yet: run redoubt follow --release (%v)", err)
+			return refuse("the target has all data, but its keys do not expire yet: run redoubt follow --release (%v)",
+				err)
 		}
 	}
 	return errDone

@@ -70,7 +70,9 @@ func (i info) members() (addrs []string) {
 func (i info) sameCluster(before info) error {
 	switch {
 	case i.isRedoubt() && i.history() == "":
-		return temporary{errors.New("the cluster has no history id yet: all its nodes must run this version of redoubt")}
+		return temporary{
+			errors.New("the cluster has no history id yet: all its nodes must run this version of redoubt"),
+		}
 	case before != nil && i.history() != before.history():
 		return temporary{errors.New("another cluster answers at this address now, or the cluster was restored")}
 	}

@@ -39,8 +39,10 @@ func isTemporary(err error) bool { return errors.As(err, new(temporary)) }
 func mayPass(err error) bool {
 	text := strings.TrimPrefix(err.Error(), "EXECABORT Transaction discarded because of: ")
 	first, _, _ := strings.Cut(text, " ")
-	passing := strings.Fields("BUSY CLUSTERDOWN LOADING MASTERDOWN MISCONF NOMASTERLINK NOREPLICAS OOM READONLY TRYAGAIN UNCERTAIN")
-	return slices.Contains(passing, first) || strings.HasPrefix(text, "ERR max number of clients") || text == resp.ErrTooManySyncs
+	passing := strings.Fields(
+		"BUSY CLUSTERDOWN LOADING MASTERDOWN MISCONF NOMASTERLINK NOREPLICAS OOM READONLY TRYAGAIN UNCERTAIN")
+	return slices.Contains(passing, first) ||
+		strings.HasPrefix(text, "ERR max number of clients") || text == resp.ErrTooManySyncs
 }
 
 // classify marks errors of the network, and error replies that may pass, as temporary.

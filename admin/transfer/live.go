@@ -25,8 +25,9 @@ func Migrate(ctx context.Context, o Options) error {
 	switch {
 	case errors.As(err, &redoubt) && redoubt.history == t.info.history() && t.mark.owner == t.owner:
 		// The name of the Redis was moved, so the clients are here and their keys must expire.
-		return errors.Join(t.end(0), refuse("the address of the source leads to this cluster now, so the import has ended. "+
-			"The cluster keeps its data. It was not compared, and may lack the last writes of the Redis"))
+		return errors.Join(t.end(0),
+			refuse("the address of the source leads to this cluster now, so the import has ended. "+
+				"The cluster keeps its data. It was not compared, and may lack the last writes of the Redis"))
 	case err != nil && t.mark.owner == t.owner:
 		p.say("The import is not complete. No key of the cluster expires for %s: in this time, the same command continues. "+
 			"To use the cluster as it is: CONFIG SET import-mode no", leaseTime)
@@ -88,7 +89,8 @@ func (r *live) run() error {
 			err = r.ctx.Err()
 		}
 	}
-	if r.IgnoreDifferences && r.differences.count > 0 && (r.compare == nil || err != errDone) { // a cut-over has said it
+	if r.IgnoreDifferences && r.differences.count > 0 && (r.compare == nil || err != errDone) {
+		// A cut-over has said this already.
 		r.Output.Result(r.describeDifferences())
 	}
 	if r.leftOut > 0 {
@@ -126,7 +128,8 @@ func (r *live) check() error {
 			return err
 		}
 	}
-	if used, limit := number(from.info["used_memory_dataset"]), number(to.info["maxmemory"]); limit > 0 && used > limit {
+	used, limit := number(from.info["used_memory_dataset"]), number(to.info["maxmemory"])
+	if limit > 0 && used > limit {
 		r.say("The source uses %s, and maxmemory of the target is only %s.", megabytes(used), megabytes(limit))
 	}
 	var err error
@@ -165,7 +168,9 @@ func (r *live) begin() error {
 	case relation == isOlder:
 		return r.copy("the target has newer data than the source. The source has lost writes", false)
 	case t.mark.state == releasing:
-		return r.copy("the target is being released: run redoubt follow --release to complete that, unless you want a new copy", false)
+		return r.copy(
+			"the target is being released: run redoubt follow --release to complete that, unless you want a new copy",
+			false)
 	case !modeHolds || t.mark.state == ended:
 		return r.copy("the import was ended", false)
 	}
@@ -195,7 +200,8 @@ func (r *live) begin() error {
 func (r *live) relation() (relation, error) {
 	m := r.target.mark
 	if m.state == partial {
-		if found, err := r.source.relation(position{history: m.history, offset: m.reach}); err != nil || found >= isOlder {
+		reached := position{history: m.history, offset: m.reach}
+		if found, err := r.source.relation(reached); err != nil || found >= isOlder {
 			return found, err
 		}
 	}
@@ -207,7 +213,8 @@ func (r *live) beginWithoutMark() error {
 		return r.copy("the target has other data", false)
 	}
 	if r.target.usesImportMode {
-		return refuse("%s no longer has the key %s: the import was ended, or the cluster was emptied", r.target.addr, MigrateKey)
+		return refuse("%s no longer has the key %s: the import was ended, or the cluster was emptied",
+			r.target.addr, MigrateKey)
 	}
 	r.say("%s has lost its position: it was released, emptied, or restarted without its data", r.target.addr)
 	return r.copy("the target has data, but no position any more", false)

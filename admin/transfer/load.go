@@ -49,7 +49,12 @@ func Load(ctx context.Context, o Options, file io.Reader) error {
 	if err != nil {
 		return err
 	}
-	l := &loader{target: t, snapshot: s, next: mark{position: position{history: "file"}, state: copying}, isShared: true}
+	l := &loader{
+		target:   t,
+		snapshot: s,
+		next:     mark{position: position{history: "file"}, state: copying},
+		isShared: true,
+	}
 	err = l.run("imported")
 	if t.mark != (mark{}) && (err == nil || ctx.Err() != nil) {
 		err = errors.Join(err, t.end(l.tempDB))
@@ -134,7 +139,8 @@ func (l *loader) run(verb string) error {
 	began := l.World.Now()
 	progress := func() string {
 		seconds := max(l.since(began), time.Millisecond).Seconds()
-		return fmt.Sprintf("%d keys, %s, %.1f s, %.0f keys/s", l.keys, megabytes(l.snapshot.file.Size()), seconds, float64(l.keys)/seconds)
+		return fmt.Sprintf("%d keys, %s, %.1f s, %.0f keys/s",
+			l.keys, megabytes(l.snapshot.file.Size()), seconds, float64(l.keys)/seconds)
 	}
 	err := l.snapshot.each(func(f *rdb.File, e *rdb.Entry) error {
 		if e == nil {
@@ -252,7 +258,8 @@ func (l *loader) verify(batch []shortValue, replies []resp.Value) error {
 	var keys []key
 	for i, v := range batch {
 		switch {
-		case replies != nil && l.isShared && resp.ErrorCode(replies[i].Err()) == "BUSYKEY": // a client has just created it
+		case replies != nil && l.isShared && resp.ErrorCode(replies[i].Err()) == "BUSYKEY":
+			// A client has just created it.
 			l.existing.add("%s", v.key)
 		case replies != nil && replies[i].Err() != nil:
 			l.differences.add("%s (%v)", v.key, describeRefusal([]string{"RESTORE"}, replies[i].Err()))

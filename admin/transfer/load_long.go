@@ -193,7 +193,8 @@ func (b *builder) stream(v *rdb.Value, pending []rdb.StreamID) error {
 	for _, id := range deleted {
 		b.more("XDEL", streamID(id))
 	}
-	b.add("XSETID", name, streamID(s.Last), "ENTRIESADDED", strconv.FormatUint(s.Added, 10), "MAXDELETEDID", streamID(s.Deleted))
+	b.add("XSETID", name, streamID(s.Last), "ENTRIESADDED", strconv.FormatUint(s.Added, 10),
+		"MAXDELETEDID", streamID(s.Deleted))
 	return nil
 }
 

@@ -49,7 +49,8 @@ const (
 const markFormat = "%s %d %d %d %s %d %x %d %d"
 
 func (m mark) String() string {
-	return fmt.Sprintf(markFormat+" %s", m.history, m.offset, m.db, m.number, m.state, m.done, m.sum, m.timeMs, m.reach, m.owner)
+	return fmt.Sprintf(markFormat+" %s", m.history, m.offset, m.db,
+		m.number, m.state, m.done, m.sum, m.timeMs, m.reach, m.owner)
 }
 
 // parseMark reads a mark. The owner is the last word, because a process takes over by appending
@@ -59,7 +60,9 @@ func parseMark(text string) (m mark) {
 	if len(words) < 3 {
 		return mark{}
 	}
-	if _, err := fmt.Sscanf(text, markFormat, &m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum, &m.timeMs, &m.reach); err != nil {
+	_, err := fmt.Sscanf(text, markFormat,
+		&m.history, &m.offset, &m.db, &m.number, &m.state, &m.done, &m.sum, &m.timeMs, &m.reach)
+	if err != nil {
 		// Earlier versions wrote "CLUSTER POSITION OWNER". Such a target can still be released.
 		m = (mark{position: position{history: words[0]}, state: following})
 		if words[1] == string(copying) {

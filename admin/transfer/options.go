@@ -109,7 +109,13 @@ type process struct {
 }
 
 func newProcess(ctx context.Context, o Options, patience time.Duration) *process {
-	return &process{Options: o, ctx: ctx, patience: patience, receive: func() {}, keepAlive: func() error { return nil }}
+	return &process{
+		Options:   o,
+		ctx:       ctx,
+		patience:  patience,
+		receive:   func() {},
+		keepAlive: func() error { return nil },
+	}
 }
 
 func (p *process) since(t time.Time) time.Duration { return p.World.Now().Sub(t) }

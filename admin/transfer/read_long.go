@@ -149,20 +149,24 @@ func (r *longReader) withExpiries(fields []rdb.Item) (live []rdb.Item) {
 func (r *longReader) stream() {
 	name, c := r.key.name, &r.found
 	c.kind = keyspace.Stream
-	r.eachByID(func(from, count string) []string { return []string{"XRANGE", name, from, "+", "COUNT", count} }, func(entry resp.Value) {
-		var fields [][]byte
-		for _, text := range at(entry, 1).Array {
-			fields = append(fields, []byte(text.Str))
-		}
-		c.addOfStream(streamEntry, at(entry, 0).Str, fields...)
-	})
+	entries := func(from, count string) []string { return []string{"XRANGE", name, from, "+", "COUNT", count} }
+	r.eachByID(entries,
+		func(entry resp.Value) {
+			var fields [][]byte
+			for _, text := range at(entry, 1).Array {
+				fields = append(fields, []byte(text.Str))
+			}
+			c.addOfStream(streamEntry, at(entry, 0).Str, fields...)
+		})
 	c.addOfStream(streamLastID, field(r.get("XINFO", "STREAM", name), "last-generated-id").Str)
 	for _, g := range r.get("XINFO", "GROUPS", name).Array {
 		group := field(g, "name").Str
 		c.addOfStream(streamGroup, field(g, "last-delivered-id").Str, []byte(group))
-		r.eachByID(func(from, count string) []string { return []string{"XPENDING", name, group, from, "+", count} }, func(p resp.Value) {
-			c.addOfStream(streamPending, at(p, 0).Str, []byte(group), []byte(at(p, 1).Str))
-		})
+		pending := func(from, count string) []string { return []string{"XPENDING", name, group, from, "+", count} }
+		r.eachByID(pending,
+			func(p resp.Value) {
+				c.addOfStream(streamPending, at(p, 0).Str, []byte(group), []byte(at(p, 1).Str))
+			})
 	}
 }
 

@@ -87,7 +87,8 @@ func (t *target) release() error {
 		}
 		for _, db := range now.databases() {
 			counts := now[fmt.Sprint("db", db)] + ","
-			withFields := now.letsFieldsExpire() && !strings.Contains(counts, "subexpiry=0,") && !strings.Contains(counts, "volatile_items=0,")
+			withFields := now.letsFieldsExpire() && !strings.Contains(counts, "subexpiry=0,") &&
+				!strings.Contains(counts, "volatile_items=0,")
 			if strings.Contains(counts, "expires=0,") && !withFields {
 				continue
 			}
@@ -145,7 +146,8 @@ func (t *target) releaseHashes(keys []key, released *int64) error {
 	for i, c := range contents {
 		fields := int64(0)
 		for cursor := ""; cursor != "0" && len(c.expiring) > 0; {
-			v, err := t.askIn(hashes[i].db, "EVAL", releaseFieldsScript, "1", hashes[i].name, decimal(delayMs), max(cursor, "0"))
+			v, err := t.askIn(hashes[i].db, "EVAL", releaseFieldsScript,
+				"1", hashes[i].name, decimal(delayMs), max(cursor, "0"))
 			if err != nil {
 				return err
 			}

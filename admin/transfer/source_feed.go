@@ -43,7 +43,9 @@ func newFeedSource(p *process) *feedSource {
 		}
 		err := found.sameCluster(s.info)
 		if err == nil {
-			others := slices.DeleteFunc(found.members(), func(addr string) bool { return slices.Contains(p.Source.Addrs, addr) })
+			others := slices.DeleteFunc(found.members(), func(addr string) bool {
+				return slices.Contains(p.Source.Addrs, addr)
+			})
 			s.Addrs = slices.Concat(p.Source.Addrs, others)
 		}
 		return err
@@ -264,7 +266,11 @@ func (s *feedSource) eachNode(visit func(*link) error) error {
 		return err
 	}
 	for _, addr := range now.members() {
-		node := link{process: s.process, Server: s.Server, accept: func(found info) error { return found.sameCluster(now) }}
+		node := link{
+			process: s.process,
+			Server:  s.Server,
+			accept:  func(found info) error { return found.sameCluster(now) },
+		}
 		node.Addrs = []string{addr}
 		err = errors.Join(err, node.tryThrice(visit))
 		node.close()

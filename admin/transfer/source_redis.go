@@ -45,7 +45,11 @@ func (errSourceIsRedoubt) Error() string {
 }
 
 func newRedisSource(p *process) (*redisSource, error) {
-	s := &redisSource{link: link{process: p, Server: p.Source}, replica: link{process: p, Server: p.Source}, buffer: make([]byte, 256<<10)}
+	s := &redisSource{
+		link:    link{process: p, Server: p.Source},
+		replica: link{process: p, Server: p.Source},
+		buffer:  make([]byte, 256<<10),
+	}
 	s.accept, s.replica.accept = s.accepts, s.accepts
 	p.receive = s.receiveSome
 	var err error
@@ -97,7 +101,8 @@ func (s *redisSource) check() error {
 	case err != nil:
 		return err
 	case !s.info.isAtLeast(5, 0):
-		return refuse("%s is Redis %s: the source must be Redis 5 or newer. Import an RDB file instead", s.addr, s.info["redis_version"])
+		return refuse("%s is Redis %s: the source must be Redis 5 or newer. Import an RDB file instead",
+			s.addr, s.info["redis_version"])
 	case replies[1].Int > 0:
 		return refuse("%s is the target of redoubt follow, and its keys do not have their real expiry: run redoubt follow --release first", s.addr)
 	case s.info["role"] == "slave" && s.Pause != 0:
@@ -144,7 +149,8 @@ func (s *redisSource) psync(id, next string) ([]string, error) {
 	}
 	line, err := s.replica.conn.ReceiveLine()
 	if resp.ErrorCode(err) != "" && !mayPass(err) {
-		err = refuse("PSYNC: %v. The user needs PSYNC and REPLCONF. If the provider forbids them, import an RDB file", err)
+		err = refuse("PSYNC: %v. The user needs PSYNC and REPLCONF. If the provider forbids them, import an RDB file",
+			err)
 	}
 	return append(strings.Fields(line), "", "", ""), classify(err)
 }
@@ -267,7 +273,8 @@ func (s *redisSource) drain(wait time.Duration) error {
 				return err
 			}
 		}
-		if errors.Is(err, os.ErrDeadlineExceeded) && s.since(s.heardAt) < s.Timeout { // a master sends PING every ten seconds
+		if errors.Is(err, os.ErrDeadlineExceeded) && s.since(s.heardAt) < s.Timeout {
+			// A master sends PING every ten seconds.
 			return nil
 		}
 		if err != nil || n < 4<<10 {

@@ -39,7 +39,9 @@ func (System) TempFile() (File, error) {
 // ExportFile is like Export. The file appears at path only when it is complete and on the disk.
 func ExportFile(ctx context.Context, o Options, path string) error {
 	if old, err := os.Lstat(path); err == nil && !old.Mode().IsRegular() {
-		return refuse("%s is not a regular file, and the export would replace it: name a file, or use --to - for standard output", path)
+		return refuse(
+			"%s is not a regular file, and the export would replace it: name a file, or use --to - for standard output",
+			path)
 	}
 	file, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".part-")
 	if err != nil {

@@ -43,7 +43,8 @@ func newTarget(p *process, key string) *target {
 	t := &target{link: link{process: p, Server: p.Target}, key: key, owner: p.World.NewID()}
 	t.accept = func(found info) error {
 		// A release does not depend on the mark, so only this check keeps it from another server.
-		if t.mark.state == releasing && t.mark.owner == t.owner && !found.isRedoubt() && found["run_id"] != t.info["run_id"] {
+		if t.mark.state == releasing && t.mark.owner == t.owner &&
+			!found.isRedoubt() && found["run_id"] != t.info["run_id"] {
 			return refuse("another Redis process answers now, and the release is not complete: run redoubt follow --release at the Redis that has the data")
 		}
 		return found.sameCluster(t.info)
@@ -98,7 +99,8 @@ func (t *target) takeOver() error {
 	if t.lease > 0 {
 		commands = append(commands, []string{"PEXPIRE", t.key, decimal(t.lease.Milliseconds())})
 	}
-	commands = slices.Concat(commands, t.renew(t.lease), [][]string{{"EXEC"}}) // the cluster knows our writes by the renewal
+	// The cluster knows our writes by the renewal.
+	commands = slices.Concat(commands, t.renew(t.lease), [][]string{{"EXEC"}})
 	if _, err := t.require(commands...); err != nil {
 		return err
 	}
@@ -258,7 +260,8 @@ func (t *target) execute(all [][]string, places []int) ([]resp.Value, error) {
 func describeRefusal(args []string, why error) error {
 	hint := ""
 	switch name := strings.ToUpper(args[0]); {
-	case name == "HSETEX", name == "HPEXPIREAT", name == "HPERSIST", name == "RESTORE" && strings.Contains(why.Error(), "version"):
+	case name == "HSETEX", name == "HPEXPIREAT", name == "HPERSIST",
+		name == "RESTORE" && strings.Contains(why.Error(), "version"):
 		hint = ". Fields of hashes that expire need Redis 8.0, Valkey 9.0 or redoubt"
 	}
 	return fmt.Errorf("the target refuses %.100q: %w%s", args[:min(len(args), 2)], why, hint)

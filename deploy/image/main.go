@@ -72,7 +72,11 @@ func (s *stage) image(arch, programPath string, created time.Time) (v1.Image, er
 	}
 	image := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err = mutate.ConfigFile(image, &v1.ConfigFile{
-		OS: "linux", Architecture: arch, Created: v1.Time{Time: created}, Config: s.config, RootFS: v1.RootFS{Type: "layers"},
+		OS:           "linux",
+		Architecture: arch,
+		Created:      v1.Time{Time: created},
+		Config:       s.config,
+		RootFS:       v1.RootFS{Type: "layers"},
 	})
 	if err != nil {
 		return nil, err

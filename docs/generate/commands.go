@@ -85,7 +85,8 @@ func writeGroup(b *bytes.Buffer, group, title string) {
 		}
 		text := s.Summary
 		if s.DeprecatedSince != "" {
-			text += fmt.Sprintf(" Deprecated since %s, use %s.", s.DeprecatedSince, strings.NewReplacer("`", "", "!", "").Replace(s.ReplacedBy))
+			text += fmt.Sprintf(" Deprecated since %s, use %s.",
+				s.DeprecatedSince, strings.NewReplacer("`", "", "!", "").Replace(s.ReplacedBy))
 		}
 		if s.Differences != "" {
 			text += " **Difference:** " + s.Differences
@@ -96,7 +97,8 @@ func writeGroup(b *bytes.Buffer, group, title string) {
 	if rows.Len() == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n## %s\n\n| Command | Class | Since | Complexity | |\n|---|---|---|---|---|\n%s", title, rows.Bytes())
+	fmt.Fprintf(b, "\n## %s\n\n| Command | Class | Since | Complexity | |\n|---|---|---|---|---|\n%s",
+		title, rows.Bytes())
 }
 
 // eachCommand visits all commands. A container comes before its subcommands.

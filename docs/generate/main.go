@@ -12,7 +12,8 @@ var pages = map[string]func() ([]byte, error){
 	"../COMMANDS.md":   commandsPage,
 	"../OPERATIONS.md": written("../OPERATIONS.md"),
 	"../PROBLEMS.md":   written("../PROBLEMS.md"),
-	"../SETTINGS.md":   written("../SETTINGS.md", table{"settings", settingsTable}, table{"parameters", parametersTable}, table{"metrics", metricsTable}),
+	"../SETTINGS.md": written("../SETTINGS.md", table{"settings", settingsTable},
+		table{"parameters", parametersTable}, table{"metrics", metricsTable}),
 }
 
 func main() {

@@ -85,11 +85,13 @@ func compare(ctx context.Context, original, copied keyspace) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	keys, copies := probe.Texts(a[0]), slices.DeleteFunc(probe.Texts(b[0]), func(key string) bool { return key == "redoubt:follow" })
+	isMark := func(key string) bool { return key == "redoubt:follow" }
+	keys, copies := probe.Texts(a[0]), slices.DeleteFunc(probe.Texts(b[0]), isMark)
 	slices.Sort(keys)
 	slices.Sort(copies)
 	if !slices.Equal(keys, copies) {
-		return 0, fmt.Errorf("%w: the cluster has %d keys, but the copy has %d%s", errDifferent, len(keys), len(copies), firstDifference(keys, copies))
+		return 0, fmt.Errorf("%w: the cluster has %d keys, but the copy has %d%s",
+			errDifferent, len(keys), len(copies), firstDifference(keys, copies))
 	}
 	for some := range slices.Chunk(keys, batchKeys) {
 		var dumps [][]string

@@ -48,7 +48,12 @@ const (
 const seenChanges, moves, gapsTold = "seen", "moves to another node", "gaps told"
 
 func newFollower(seed uint64) *follower {
-	f := &follower{notes: newNotes("changes", WrongChanges), rng: rand.New(rand.NewPCG(seed, 1)), after: "0", copied: newCopy()}
+	f := &follower{
+		notes:  newNotes("changes", WrongChanges),
+		rng:    rand.New(rand.NewPCG(seed, 1)),
+		after:  "0",
+		copied: newCopy(),
+	}
 	f.counts = map[string]int{seenChanges: 0, moves: 0, gapsTold: 0}
 	f.forget()
 	return f

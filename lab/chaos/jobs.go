@@ -81,7 +81,8 @@ func (j *jobs) lost(missing []string, atOnce map[string]bool) (mistakes []string
 			replies = replies[:n-1]
 			continue
 		}
-		mistakes = append(mistakes, fmt.Sprintf("%s was pushed, but is lost; %d replies of BLPOP and BRPOP were lost", element, len(j.unanswered)))
+		mistakes = append(mistakes, fmt.Sprintf("%s was pushed, but is lost; %d replies of BLPOP and BRPOP were lost",
+			element, len(j.unanswered)))
 	}
 	return mistakes
 }

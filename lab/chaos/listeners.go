@@ -32,7 +32,9 @@ func listenersOf(n *cluster.Node, key string) []listener {
 		{"MONITOR", [][]string{{"MONITOR"}}},
 	}
 	if !lacksFeed(n) {
-		kinds = append(kinds, listener{"CHANGES", slices.Repeat([][]string{{"REDOUBT", "CHANGES", "AFTER", "$", "BLOCK", "1000"}}, 50)})
+		kinds = append(kinds, listener{
+			"CHANGES", slices.Repeat([][]string{{"REDOUBT", "CHANGES", "AFTER", "$", "BLOCK", "1000"}}, 50),
+		})
 	}
 	return kinds
 }

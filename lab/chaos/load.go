@@ -92,7 +92,11 @@ func (l *load) draw(c *client) probe.Operation {
 		if verb.Reads() && c.rng.IntN(4) == 0 {
 			generation = c.rng.IntN(generation + 1)
 		}
-		return probe.Operation{Verb: verb, Key: fmt.Sprintf("%s:%d:%d:%d", family, l.round, generation, c.rng.IntN(keys)), Arg: arg}
+		return probe.Operation{
+			Verb: verb,
+			Key:  fmt.Sprintf("%s:%d:%d:%d", family, l.round, generation, c.rng.IntN(keys)),
+			Arg:  arg,
+		}
 	}
 	switch p := c.rng.IntN(100); {
 	case p < 20:
@@ -137,7 +141,8 @@ func (l *load) note(op probe.Operation, out probe.Outcome) {
 	case probe.UnknownOutcome:
 		l.report.Operations.Unknown++
 	case probe.UnexpectedReply:
-		l.unexpectedReplies = append(l.unexpectedReplies, fmt.Sprintf("%s %s on %s: %s", op.Verb, op.Key, op.Node, out.Why))
+		l.unexpectedReplies = append(l.unexpectedReplies, fmt.Sprintf("%s %s on %s: %s",
+			op.Verb, op.Key, op.Node, out.Why))
 	}
 	if out.Result != probe.Acknowledged && out.Result != probe.Aborted {
 		l.report.Errors[out.Why]++

@@ -44,7 +44,8 @@ func (k Kind) exchanges() bool { return k == ReplaceLeader || k == ReplaceDead }
 // Kinds returns all kinds.
 func Kinds() []Kind {
 	return []Kind{KillLeader, KillOne, KillSeveral, KillAll, KillAgain, PauseLeader, PauseOne, StopLeader, RestartAll,
-		Partition, CutOffLeader, MuteLeader, DeafenLeader, OneWay, Slow, Lossy, LowDisk, FullDisk, SlowDisk, ReplaceLeader, ReplaceDead, None}
+		Partition, CutOffLeader, MuteLeader, DeafenLeader, OneWay, Slow, Lossy,
+		LowDisk, FullDisk, SlowDisk, ReplaceLeader, ReplaceDead, None}
 }
 
 // ParseKinds parses a list that is separated by commas.

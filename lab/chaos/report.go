@@ -176,19 +176,22 @@ func (r *Report) Write(w io.Writer) {
 	}
 	row("faults", "%s", tally(r.Faults))
 	o := r.Operations
-	row("operations", "%d confirmed, %d refused (surely not executed), %d of unknown outcome", o.Acknowledged, o.Refused, o.Unknown)
+	row("operations", "%d confirmed, %d refused (surely not executed), %d of unknown outcome",
+		o.Acknowledged, o.Refused, o.Unknown)
 	row("errors", "%s", tally(r.Errors))
 	row("histories", "%d operations on %d keys", r.HistoryOperations, r.HistoryKeys)
 	row("ledger", "%d confirmed writes, read back", r.Ledger)
 	for _, name := range slices.Sorted(maps.Keys(r.Workloads)) {
 		row(name, "%s", tally(r.Workloads[name]))
 	}
-	row("availability", "%.1f %% of %d slices of %v had a confirmed write", 100*r.Availability.Share, r.Availability.Slices, sliceLength)
+	row("availability", "%.1f %% of %d slices of %v had a confirmed write",
+		100*r.Availability.Share, r.Availability.Slices, sliceLength)
 	row("failover", "process dies: %s", &r.Failover)
 	row("", "machine dies: %s", &r.FailoverSilent)
 	row("recovery", "%s", &r.Recovery)
 	e := &r.Elections
-	row("elections", "%d, of which no fault caused %d; %.0f s were without faults", e.Total, len(e.Uncaused), e.QuietSeconds)
+	row("elections", "%d, of which no fault caused %d; %.0f s were without faults",
+		e.Total, len(e.Uncaused), e.QuietSeconds)
 	if len(e.Uncaused) > 0 {
 		row("", "terms %v", e.Uncaused)
 	}

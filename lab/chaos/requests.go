@@ -89,7 +89,8 @@ func misplaced(pushed []string, places map[string]int64) (mistakes []string) {
 		if count[id] > 1 {
 			mistakes = append(mistakes, fmt.Sprintf("request %s was executed %d times", id, count[id]))
 		} else if places[id] != int64(i+1) {
-			mistakes = append(mistakes, fmt.Sprintf("request %s is at position %d, but its reply was %d", id, i+1, places[id]))
+			mistakes = append(mistakes, fmt.Sprintf("request %s is at position %d, but its reply was %d",
+				id, i+1, places[id]))
 		}
 	}
 	for id := range places {

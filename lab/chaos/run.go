@@ -109,12 +109,25 @@ func newRun(config Config, c *cluster.Cluster) *run {
 	recorder := probe.NewRecorder()
 	x := newInjector(c, recorder.Now)
 	report := &Report{
-		Seed: config.Seed, Nodes: config.Nodes, Namespaces: config.Namespaces, Canary: config.Canary, Verdict: NoViolation,
-		Faults: x.counts, Errors: map[string]int{}, Workloads: map[string]map[string]int{}, Violations: []Violation{}, Undecided: []string{},
+		Seed:       config.Seed,
+		Nodes:      config.Nodes,
+		Namespaces: config.Namespaces,
+		Canary:     config.Canary,
+		Verdict:    NoViolation,
+		Faults:     x.counts,
+		Errors:     map[string]int{},
+		Workloads:  map[string]map[string]int{},
+		Violations: []Violation{},
+		Undecided:  []string{},
 	}
 	return &run{
-		config: config, cluster: c, load: &load{recorder: recorder, report: report}, others: newWorkloads(config.Seed, recorder.Now),
-		inject: x, report: report, everyNode: slices.Clone(c.Nodes),
+		config:    config,
+		cluster:   c,
+		load:      &load{recorder: recorder, report: report},
+		others:    newWorkloads(config.Seed, recorder.Now),
+		inject:    x,
+		report:    report,
+		everyNode: slices.Clone(c.Nodes),
 	}
 }
 
@@ -122,8 +135,14 @@ func newRun(config Config, c *cluster.Cluster) *run {
 // report. An error means that the run itself failed.
 func Run(ctx context.Context, config Config) (report *Report, err error) {
 	c, err := cluster.New(cluster.Config{
-		Program: config.Program, Command: []string{"chaos", "node"}, Nodes: config.Nodes, Dir: config.Dir, Args: config.args(),
-		Links: !config.Namespaces, Namespaces: config.Namespaces, TLS: config.TLS,
+		Program:    config.Program,
+		Command:    []string{"chaos", "node"},
+		Nodes:      config.Nodes,
+		Dir:        config.Dir,
+		Args:       config.args(),
+		Links:      !config.Namespaces,
+		Namespaces: config.Namespaces,
+		TLS:        config.TLS,
 	})
 	if err != nil {
 		return nil, err
@@ -195,7 +214,13 @@ func (r *run) rounds(ctx context.Context) error {
 
 func (r *run) reportProgress(round Round, done bool) {
 	if r.config.Progress != nil {
-		r.config.Progress(Progress{Round: r.number, Rounds: r.config.Rounds, Faults: round.String(), Done: done, Report: r.report})
+		r.config.Progress(Progress{
+			Round:  r.number,
+			Rounds: r.config.Rounds,
+			Faults: round.String(),
+			Done:   done,
+			Report: r.report,
+		})
 	}
 }
 

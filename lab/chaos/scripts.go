@@ -59,7 +59,8 @@ func (s *scripts) run(ctx context.Context, all clients) {
 		case p < 60:
 			c.Next()
 		}
-		v, out := c.Command(probe.ReplyTimeout, "EVAL", countingScript, "1", s.key, strconv.Itoa(loops), strconv.Itoa(values), []string{"1", "100"}[c.rng.IntN(2)])
+		v, out := c.Command(probe.ReplyTimeout, "EVAL", countingScript, "1", s.key,
+			strconv.Itoa(loops), strconv.Itoa(values), []string{"1", "100"}[c.rng.IntN(2)])
 		s.note(v.Int, out)
 		return between(c.rng, 0, 40*time.Millisecond)
 	})

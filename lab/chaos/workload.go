@@ -73,7 +73,11 @@ type client struct {
 func (all clients) run(ctx context.Context, count int, step func(*client) time.Duration) {
 	var wg sync.WaitGroup
 	for i := range count {
-		c := &client{caller: caller{Nodes: all.nodes, At: i}, number: i, rng: rand.New(rand.NewPCG(all.seed, uint64(all.round)<<16|uint64(i)))}
+		c := &client{
+			caller: caller{Nodes: all.nodes, At: i},
+			number: i,
+			rng:    rand.New(rand.NewPCG(all.seed, uint64(all.round)<<16|uint64(i))),
+		}
 		wg.Go(func() {
 			defer c.Disconnect()
 			for ; ctx.Err() == nil; c.steps++ {

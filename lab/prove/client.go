@@ -137,7 +137,8 @@ func (c *client) awaitReplicas() probe.Outcome {
 	if c.config.Wait == 0 {
 		return probe.Outcome{}
 	}
-	v, out := c.Command(probe.ReplyTimeout, "WAIT", strconv.Itoa(c.config.Wait), strconv.FormatInt(waitTimeout.Milliseconds(), 10))
+	v, out := c.Command(probe.ReplyTimeout, "WAIT", strconv.Itoa(c.config.Wait),
+		strconv.FormatInt(waitTimeout.Milliseconds(), 10))
 	if out.Result == probe.Acknowledged && v.Int < int64(c.config.Wait) {
 		return probe.Outcome{Result: probe.UnknownOutcome, Why: "too few replicas for WAIT"}
 	}

@@ -21,10 +21,13 @@ const (
 // judge fills in the findings. end is nil if the data could not be read back.
 func (r *Report) judge(ctx context.Context, history []probe.Operation, end *ending) {
 	r.judgeEnding(history, end)
-	history = slices.SortedStableFunc(slices.Values(history), func(a, b probe.Operation) int { return cmp.Compare(a.Call, b.Call) })
+	history = slices.SortedStableFunc(slices.Values(history), func(a, b probe.Operation) int {
+		return cmp.Compare(a.Call, b.Call)
+	})
 	r.judgeLocks(history)
 	r.judgeDeliveries(history)
-	r.judgeRegisters(ctx, slices.DeleteFunc(history, func(op probe.Operation) bool { return !strings.HasPrefix(op.Key, r.Prefix+registerKey) }))
+	isOther := func(op probe.Operation) bool { return !strings.HasPrefix(op.Key, r.Prefix+registerKey) }
+	r.judgeRegisters(ctx, slices.DeleteFunc(history, isOther))
 }
 
 func (r *Report) judgeEnding(history []probe.Operation, end *ending) {
@@ -41,9 +44,11 @@ func (r *Report) judgeEnding(history []probe.Operation, end *ending) {
 	for _, i := range end.gone {
 		op := history[i]
 		if op.Verb == push {
-			r.LostJobs.add(r.describe(op), fmt.Sprintf("%s  no worker has got this job, and %s does not have it", seconds(end.at), end.node))
+			r.LostJobs.add(r.describe(op), fmt.Sprintf("%s  no worker has got this job, and %s does not have it",
+				seconds(end.at), end.node))
 		} else {
-			r.LostWrites.add(r.describe(op), fmt.Sprintf("%s  %s does not have this value; nobody has changed or deleted the key", seconds(end.at), end.node))
+			r.LostWrites.add(r.describe(op), fmt.Sprintf(
+				"%s  %s does not have this value; nobody has changed or deleted the key", seconds(end.at), end.node))
 		}
 	}
 }
@@ -67,7 +72,9 @@ func (r *Report) judgeDeliveries(history []probe.Operation) {
 }
 
 // findTwice counts the things that two confirmed operations have got. got returns "" for nothing.
-func (r *Report) findTwice(history []probe.Operation, got func(probe.Operation) string, explanation string) (f Finding) {
+func (r *Report) findTwice(
+	history []probe.Operation, got func(probe.Operation) string, explanation string,
+) (f Finding) {
 	first, times := map[string]int{}, map[string]int{}
 	for i, op := range history {
 		thing := got(op)
@@ -98,10 +105,12 @@ func (r *Report) judgeRegisters(ctx context.Context, history []probe.Operation) 
 		r.StaleReads.Of++
 		if proof := staleness(op, byKey[op.Key]); proof != nil {
 			stale[op.Key] = true
-			r.StaleReads.add(append(r.describeAll(proof), indent+"the read began after the write above it was confirmed, but does not show it")...)
+			r.StaleReads.add(append(r.describeAll(proof),
+				indent+"the read began after the write above it was confirmed, but does not show it")...)
 		}
 	}
-	j := probe.Check(ctx, slices.DeleteFunc(history, func(op probe.Operation) bool { return stale[op.Key] }), checkTimeout)
+	isStale := func(op probe.Operation) bool { return stale[op.Key] }
+	j := probe.Check(ctx, slices.DeleteFunc(history, isStale), checkTimeout)
 	r.Contradictions.Of, r.Unchecked = j.Keys, len(j.Undecided)
 	for _, key := range j.NotLinearizable {
 		lines := r.describeAll(byKey[key])
@@ -139,7 +148,8 @@ func (r *Report) describe(op probe.Operation) string {
 	command := strings.ReplaceAll(strings.TrimSpace(fmt.Sprint(op.Verb, " ", op.Key, " ", op.Arg)), r.Prefix, "")
 	outcome := "it is not confirmed"
 	if op.Known {
-		outcome = fmt.Sprintf("the reply at %s is %.40s", strings.TrimSpace(seconds(op.Return)), cmp.Or(op.Reply, "nil"))
+		outcome = fmt.Sprintf("the reply at %s is %.40s",
+			strings.TrimSpace(seconds(op.Return)), cmp.Or(op.Reply, "nil"))
 	}
 	return fmt.Sprintf("%s  client %d sends %s to %s; %s", seconds(op.Call), op.Client, command, op.Node, outcome)
 }

@@ -47,7 +47,8 @@ func (c *client) checkMajority() error {
 	}
 	v, err := c.wait(nodes / 2)
 	if err == nil && int(v.Int) < nodes/2 {
-		return fmt.Errorf("the writes of %s reach only %d of %d nodes, so another node may be the primary", c.Node().Name(), 1+v.Int, nodes)
+		return fmt.Errorf("the writes of %s reach only %d of %d nodes, so another node may be the primary",
+			c.Node().Name(), 1+v.Int, nodes)
 	}
 	return err
 }

@@ -24,10 +24,11 @@ type Report struct {
 	ConfirmedWrites int            `json:"confirmed_writes"` // of all workloads
 	Failures        map[string]int `json:"failures"`         // operations that were not confirmed, by reason
 	FaultNoticed    bool           `json:"fault_noticed"`
-	Faults          int            `json:"faults"`                     // of Config.Faults
-	FaultsDone      int            `json:"faults_done"`                // those after which the clients have worked again
-	Unchecked       int            `json:"unchecked,omitempty"`        // registers that could not be checked in time
-	ReplicasUnknown bool           `json:"replicas_unknown,omitempty"` // neither INFO nor WAIT has counted them
+	Faults          int            `json:"faults"` // of Config.Faults
+	// FaultsDone: those after which the clients have worked again.
+	FaultsDone      int  `json:"faults_done"`
+	Unchecked       int  `json:"unchecked,omitempty"`        // registers that could not be checked in time
+	ReplicasUnknown bool `json:"replicas_unknown,omitempty"` // neither INFO nor WAIT has counted them
 
 	// What went wrong; "" = nothing.
 	Aborted      string `json:"aborted,omitempty"` // a node is full, or may be
@@ -96,7 +97,9 @@ func (r *Report) decide() (Verdict, string) {
 	case r.FailedFault != "":
 		return Undecided, "The run proves nothing, because the command of a fault has failed."
 	case r.FaultsDone < r.Faults:
-		return Undecided, fmt.Sprintf("The run has ended early: the clients have worked again after only %d of %d faults.", r.FaultsDone, r.Faults)
+		return Undecided, fmt.Sprintf(
+			"The run has ended early: the clients have worked again after only %d of %d faults.",
+			r.FaultsDone, r.Faults)
 	case r.Unchecked > 0:
 		return Undecided, fmt.Sprintf("The histories of %d keys could not be checked in time.", r.Unchecked)
 	case !r.FaultNoticed:

@@ -58,8 +58,13 @@ type run struct {
 // An error means that the run could not begin.
 func Run(ctx context.Context, config Config) (*Report, error) {
 	r := &run{
-		config: config, prefix: "{redoubt-prove-" + strings.ToLower(rand.Text()[:12]) + "}:", recorder: probe.NewRecorder(),
-		writing: map[string]bool{}, watched: map[string]bool{}, evicted: map[string]float64{}, replicas: map[string]int{},
+		config:   config,
+		prefix:   "{redoubt-prove-" + strings.ToLower(rand.Text()[:12]) + "}:",
+		recorder: probe.NewRecorder(),
+		writing:  map[string]bool{},
+		watched:  map[string]bool{},
+		evicted:  map[string]float64{},
+		replicas: map[string]int{},
 	}
 	r.report = Report{Prefix: r.prefix, Failures: map[string]int{}, Faults: len(config.Faults)}
 	if err := r.checkServers(); err != nil {
@@ -107,7 +112,8 @@ func (r *run) checkServers() (err error) {
 			continue
 		}
 		if v.Int <= count {
-			err = fmt.Errorf("%s does not have the data of the nodes before it; give the nodes of one cluster", c.Node().Name())
+			err = fmt.Errorf("%s does not have the data of the nodes before it; give the nodes of one cluster",
+				c.Node().Name())
 		} else if err == nil {
 			c.learnReplicas()
 			err = c.checkMajority()
@@ -163,7 +169,9 @@ func (r *run) awaitCalm(ctx context.Context) bool {
 	before := confirmed()
 	patient, cancel := context.WithTimeout(ctx, r.config.Patience)
 	defer cancel()
-	if await.Done(patient, "a write is confirmed", func() (bool, error) { return confirmed() > before, nil }) != nil && ctx.Err() == nil {
+	isConfirmed := func() (bool, error) { return confirmed() > before, nil }
+	if await.Done(patient, "a write is confirmed", isConfirmed) != nil &&
+		ctx.Err() == nil {
 		r.tell("no write was confirmed for %s; the run ends early", r.config.Patience)
 		return false
 	}

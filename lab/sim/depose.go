@@ -8,7 +8,14 @@ const deposeEveryMs = 2500
 // depose makes a plan in which one leader after the other is replaced, while some nodes do not notice
 // it and still get reads. Random faults seldom cause this.
 func (p *Plan) depose(rng *rand.Rand) {
-	*p = Plan{Seed: p.Seed, Nodes: pick(rng, 3, 3, 5), Joiners: 2, DurationMs: 6 * deposeEveryMs, Registers: true, Knobs: plainKnobs()}
+	*p = Plan{
+		Seed:       p.Seed,
+		Nodes:      pick(rng, 3, 3, 5),
+		Joiners:    2,
+		DurationMs: 6 * deposeEveryMs,
+		Registers:  true,
+		Knobs:      plainKnobs(),
+	}
 	k := &p.Knobs
 	k.TickMs, k.ElectionTicks, k.HeartbeatTicks, k.ThinkUs = 10, pick(rng, 15, 25), 3, 200_000
 	k.NetUs, k.Reorder, k.ReplayPermille = pick[int64](rng, 20, 200, 2000), rng.IntN(2) == 0, pick[int64](rng, 0, 0, 50)
@@ -49,7 +56,16 @@ func (p *Plan) deposeEarly(rng *rand.Rand, atMs int64) {
 	const everyMs = 500
 	if atMs == deposeEveryMs { // the leader and a new voter are a majority of only the new configuration
 		p.add(Fault{Kind: FaultMemberReplace, AtMs: atMs, ForMs: 1000, Node: rng.IntN(p.Nodes)})
-		p.add(Fault{Kind: FaultPair, AtMs: atMs, AtJoint: true, ForMs: 1000, Leader: true, Peer: p.Nodes + 1, Arg: 1, SlowTimer: true})
+		p.add(Fault{
+			Kind:      FaultPair,
+			AtMs:      atMs,
+			AtJoint:   true,
+			ForMs:     1000,
+			Leader:    true,
+			Peer:      p.Nodes + 1,
+			Arg:       1,
+			SlowTimer: true,
+		})
 		return
 	}
 	for at := atMs; at < atMs+deposeEveryMs; at += everyMs {

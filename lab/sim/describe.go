@@ -14,16 +14,28 @@ import (
 )
 
 var messageNames = map[raft.MessageType]string{
-	raft.MsgPreVote: "PreVote", raft.MsgPreVoteReply: "PreVoteReply", raft.MsgVote: "Vote", raft.MsgVoteReply: "VoteReply",
-	raft.MsgAppend: "Append", raft.MsgAppendReply: "AppendReply", raft.MsgHeartbeat: "Heartbeat", raft.MsgHeartbeatReply: "HeartbeatReply",
-	raft.MsgTimeoutNow: "TimeoutNow", raft.MsgReadIndex: "ReadIndex", raft.MsgReadIndexReply: "ReadIndexReply",
-	raft.MsgSnapshot: "Snapshot", raft.MsgRemoved: "Removed",
+	raft.MsgPreVote:        "PreVote",
+	raft.MsgPreVoteReply:   "PreVoteReply",
+	raft.MsgVote:           "Vote",
+	raft.MsgVoteReply:      "VoteReply",
+	raft.MsgAppend:         "Append",
+	raft.MsgAppendReply:    "AppendReply",
+	raft.MsgHeartbeat:      "Heartbeat",
+	raft.MsgHeartbeatReply: "HeartbeatReply",
+	raft.MsgTimeoutNow:     "TimeoutNow",
+	raft.MsgReadIndex:      "ReadIndex",
+	raft.MsgReadIndexReply: "ReadIndexReply",
+	raft.MsgSnapshot:       "Snapshot",
+	raft.MsgRemoved:        "Removed",
 }
 
 var replicaMessageNames = map[peer.ReplicaMessageType]string{
-	peer.MsgForward: "Forward", peer.MsgForwardReply: "ForwardReply", peer.MsgChange: "Change", peer.MsgChangeReply: "ChangeReply",
-	peer.MsgVersions: "Versions",
-	peer.MsgHashes:   "Hashes",
+	peer.MsgForward:      "Forward",
+	peer.MsgForwardReply: "ForwardReply",
+	peer.MsgChange:       "Change",
+	peer.MsgChangeReply:  "ChangeReply",
+	peer.MsgVersions:     "Versions",
+	peer.MsgHashes:       "Hashes",
 }
 
 func messageName(m *peer.Message) string {

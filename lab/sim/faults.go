@@ -50,49 +50,56 @@ const (
 	FaultCutInStep                      // power cut at operation number Arg of Node's disk
 	FaultCutAtName                      // power cut at rename or directory fsync number Arg
 	FaultCutAtSnapshot                  // power cut of each node that has just written or received a snapshot
-	FaultHunt                           // each new leader is killed Arg ms after its election, and down for up to a second
-	FaultCrashLoop                      // Node crashes Arg ms after each start
-	FaultStop                           // SIGTERM: a leader transfers leadership, and the process ends cleanly after Arg ms
-	FaultPause                          // SIGSTOP
-	FaultSuspend                        // the machine is suspended: its clock stops, too
-	FaultStarve                         // the machine is short of CPU: the process waits up to Arg ms, again and again
-	FaultClockJump                      // the wall clock jumps by Arg ms and stays there
-	FaultClockRate                      // the timer runs at Arg percent
-	FaultDiskStall                      // fsync does not return
-	FaultDiskSlow                       // fsync takes Arg times as long
-	FaultReadError                      // EIO at read number Arg
-	FaultWriteError                     // EIO at write number Arg, which is written partly
-	FaultSyncError                      // EIO at fsync number Arg, whose pages are lost
-	FaultMetaError                      // EIO at open, rename or removal number Arg
-	FaultDiskFull                       // the disk is full after Arg more bytes
-	FaultSlowApply                      // the state machine needs Arg µs more per round
-	FaultHangUp                         // all client connections of Node close
-	FaultRot                            // power cut, then a byte of a file changes
-	FaultLoseFile                       // power cut, then a file is missing
-	FaultMisdirect                      // power cut, then a sector has the content of another one
-	FaultWipe                           // the disk is replaced by an empty one
-	FaultOldDisk                        // the disk is copied (Arg 0: while Node is stopped), and the copy replaces it at the end
-	FaultClone                          // the same, but the copy runs beside Node
-	FaultForeign                        // Node is down, and another cluster answers at its address
-	FaultForgedTerm                     // Node gets a heartbeat with the highest term
-	FaultAlterState                     // Node executes a command that is not in the log
-	FaultClockWrong                     // the wall clock is wrong by Arg ms, and then right again
-	FaultClocksWrong                    // the same on all nodes
-	FaultMemoryLimit                    // Node restarts with memory for Arg bytes of data
-	FaultPair                           // Peer has a slow timer and is connected only with Node; Arg 1: Node only with Peer, too
-	FaultMemberAdd                      // a new node becomes a member
-	FaultMemberReplace                  // a new node replaces Node
-	FaultMemberRemove                   // Node is removed
-	FaultMemberDemote                   // Node becomes a learner
-	FaultMemberPromote                  // the learner Node becomes a voter
-	FaultTransfer                       // leadership is transferred to Node
+	// Each new leader is killed Arg ms after its election, and down for up to a second.
+	FaultHunt
+	FaultCrashLoop // Node crashes Arg ms after each start
+	// SIGTERM: a leader transfers leadership, and the process ends cleanly after Arg ms.
+	FaultStop
+	FaultPause      // SIGSTOP
+	FaultSuspend    // the machine is suspended: its clock stops, too
+	FaultStarve     // the machine is short of CPU: the process waits up to Arg ms, again and again
+	FaultClockJump  // the wall clock jumps by Arg ms and stays there
+	FaultClockRate  // the timer runs at Arg percent
+	FaultDiskStall  // fsync does not return
+	FaultDiskSlow   // fsync takes Arg times as long
+	FaultReadError  // EIO at read number Arg
+	FaultWriteError // EIO at write number Arg, which is written partly
+	FaultSyncError  // EIO at fsync number Arg, whose pages are lost
+	FaultMetaError  // EIO at open, rename or removal number Arg
+	FaultDiskFull   // the disk is full after Arg more bytes
+	FaultSlowApply  // the state machine needs Arg µs more per round
+	FaultHangUp     // all client connections of Node close
+	FaultRot        // power cut, then a byte of a file changes
+	FaultLoseFile   // power cut, then a file is missing
+	FaultMisdirect  // power cut, then a sector has the content of another one
+	FaultWipe       // the disk is replaced by an empty one
+	// The disk is copied (Arg 0: while Node is stopped), and the copy replaces it at the end.
+	FaultOldDisk
+	FaultClone       // the same, but the copy runs beside Node
+	FaultForeign     // Node is down, and another cluster answers at its address
+	FaultForgedTerm  // Node gets a heartbeat with the highest term
+	FaultAlterState  // Node executes a command that is not in the log
+	FaultClockWrong  // the wall clock is wrong by Arg ms, and then right again
+	FaultClocksWrong // the same on all nodes
+	FaultMemoryLimit // Node restarts with memory for Arg bytes of data
+	// Peer has a slow timer and is connected only with Node; Arg 1: Node only with Peer, too.
+	FaultPair
+	FaultMemberAdd     // a new node becomes a member
+	FaultMemberReplace // a new node replaces Node
+	FaultMemberRemove  // Node is removed
+	FaultMemberDemote  // Node becomes a learner
+	FaultMemberPromote // the learner Node becomes a voter
+	FaultTransfer      // leadership is transferred to Node
 	faultKinds
 )
 
 var faultNames = [faultKinds]string{
-	"isolate", "split", "one-way", "deaf", "mute", "bridge", "chain", "slow-link", "loss", "kill", "power", "power-all", "kill-all",
-	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause", "suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
-	"write-error", "sync-error", "meta-error", "disk-full", "slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
+	"isolate", "split", "one-way", "deaf", "mute", "bridge", "chain",
+	"slow-link", "loss", "kill", "power", "power-all", "kill-all",
+	"cut-in-step", "cut-at-name", "cut-at-snapshot", "hunt", "crash-loop", "stop", "pause",
+	"suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
+	"write-error", "sync-error", "meta-error", "disk-full",
+	"slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
 	"old-disk", "clone", "foreign", "forged-term",
 	"alter-state", "clock-wrong", "clocks-wrong", "memory-limit", "pair",
 	"member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
@@ -327,7 +334,8 @@ func (w *World) stop(f Fault, n *node) func() {
 	if n.up() {
 		leads, term := n.leads()
 		if leads {
-			n.post(func(m *machine.Machine) { _ = m.Core.TransferLeadership("") }) // fails if no other voter is available
+			// Fails if no other voter is available.
+			n.post(func(m *machine.Machine) { _ = m.Core.TransferLeadership("") })
 		}
 		n.after(f.Arg*1000, func() {
 			if w.healed {

@@ -12,7 +12,12 @@ const yearMs = 365 * 24 * 3_600_000
 func (p *Plan) misconfigure(rng *rand.Rand) {
 	node := rng.IntN(p.Nodes)
 	for range 1 + rng.IntN(4) {
-		f := Fault{Kind: FaultClockWrong, Node: node, AtMs: rng.Int64N(p.DurationMs), ForMs: pick[int64](rng, 300, 2000, 10_000)}
+		f := Fault{
+			Kind:  FaultClockWrong,
+			Node:  node,
+			AtMs:  rng.Int64N(p.DurationMs),
+			ForMs: pick[int64](rng, 300, 2000, 10_000),
+		}
 		f.Arg = pick[int64](rng, yearMs, yearMs, 7_200_000, -yearMs)
 		switch rng.IntN(6) {
 		case 0:
@@ -63,6 +68,7 @@ func (o *oracle) rightTime(n *node, ms int64) {
 func (o *oracle) limited(n *node, store *fsm.Store, before int64) {
 	limit := store.MaxMemoryOfNodes()
 	if limit > 0 && (before == 0 || limit < before) && limit < store.MemoryBytes() && store.Level() >= fsm.Level2 {
-		o.w.fail("one small node", "%s lowers the limit to %d bytes, but the data takes %d", n.id, limit, store.MemoryBytes())
+		o.w.fail("one small node", "%s lowers the limit to %d bytes, but the data takes %d",
+			n.id, limit, store.MemoryBytes())
 	}
 }

@@ -26,7 +26,8 @@ func (w *World) mayLose(n *node) bool {
 			return false // a change is in progress
 		}
 	}
-	if slices.ContainsFunc(w.oracle.configs, func(p placedConfig) bool { return p.index > uint64(len(w.oracle.commits)) }) {
+	isUncommitted := func(p placedConfig) bool { return p.index > uint64(len(w.oracle.commits)) }
+	if slices.ContainsFunc(w.oracle.configs, isUncommitted) {
 		return false // a change may continue when more nodes are up
 	}
 	me, _ := member(&config, n.id)
@@ -51,7 +52,10 @@ func (w *World) diskFault(f Fault, n *node) func() {
 		return func() { n.disk.capacity = 0; n.start() }
 	}
 	ops := map[FaultKind][]diskOp{
-		FaultReadError: {opRead}, FaultWriteError: {opWrite}, FaultSyncError: {opSync, opSyncDir}, FaultMetaError: {opMeta, opRename},
+		FaultReadError:  {opRead},
+		FaultWriteError: {opWrite},
+		FaultSyncError:  {opSync, opSyncDir},
+		FaultMetaError:  {opMeta, opRename},
 	}[f.Kind]
 	left := f.Arg
 	n.disk.failOp = func(o diskOp, _ string) error {

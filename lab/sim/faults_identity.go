@@ -18,7 +18,8 @@ import (
 // if members change or lose data: a member that never knew the original cannot recognise a copy.
 func (p *Plan) confuseIdentities(rng *rand.Rand) {
 	p.Versions = true
-	if p.Joiners > 0 || len(p.Faults) == 0 || slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind.costsDisk() }) {
+	if p.Joiners > 0 || len(p.Faults) == 0 ||
+		slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind.costsDisk() }) {
 		return
 	}
 	for _, kind := range []FaultKind{pick(rng, FaultOldDisk, FaultClone), FaultForeign, FaultForgedTerm} {

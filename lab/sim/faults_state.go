@@ -49,7 +49,8 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 	if _, isPiece := fsm.EntryPiece(e.Data); isPiece {
 		return round
 	}
-	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand || it.Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
+	if !n.alteration.wanted || n.w.healed || e.Type != raft.EntryCommand ||
+		it.Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
 		return round
 	}
 	c := command("EVAL", fmt.Sprint("return 1 --", n.id), "0")

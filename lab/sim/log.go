@@ -122,7 +122,8 @@ func (n *node) watchDisk() {
 		return
 	}
 	n.w.Marks.DiskFullRefuses.reachIf(free < minFreeBytes)
-	n.w.Marks.DiskFullMajority.reachIf(n.w.count(func(m *node) bool { return m.disk.capacity > 0 && m.disk.capacity-m.disk.used < minFreeBytes }) > len(n.w.nodes)/2)
+	isFull := func(m *node) bool { return m.disk.capacity > 0 && m.disk.capacity-m.disk.used < minFreeBytes }
+	n.w.Marks.DiskFullMajority.reachIf(n.w.count(isFull) > len(n.w.nodes)/2)
 	n.post(func(m *machine.Machine) { m.Disk(free, minFreeBytes) })
 	if n.up() {
 		n.w.oracle.bounded(n)
@@ -133,7 +134,8 @@ func (n *node) watchDisk() {
 // wholeLog returns all entries after the snapshot. It reads those that Open has not returned,
 // as a core would do.
 func wholeLog(log *wal.Log, rec *wal.Recovered) (all []raft.Entry, err error) {
-	for next := rec.Snapshot.Index + 1; len(rec.Entries) > 0 && next < rec.Entries[0].Index; next = all[len(all)-1].Index + 1 {
+	next := rec.Snapshot.Index + 1
+	for ; len(rec.Entries) > 0 && next < rec.Entries[0].Index; next = all[len(all)-1].Index + 1 {
 		part, err := log.Entries(next - 1)
 		if err != nil || len(part) == 0 {
 			return nil, fmt.Errorf("entry %d is not found again: %w", next, err)

@@ -35,7 +35,11 @@ func (o *oracle) committedPiece(c *commit) {
 		return
 	}
 	if l.store == nil {
-		l.store, l.begun = fsm.New(fsm.Config{Databases: databases, HighestLevel: fsm.HighestLevel + 1}), map[uint64]*begunEntry{}
+		l.begun = map[uint64]*begunEntry{}
+		l.store = fsm.New(fsm.Config{
+			Databases:    databases,
+			HighestLevel: fsm.HighestLevel + 1,
+		})
 	}
 	(&reference{store: l.store}).apply(&c.Entry, nil)
 	p, ok := fsm.EntryPiece(c.Data)

@@ -53,7 +53,9 @@ func (w *World) changeMembers(f Fault, n *node) {
 	if f.Kind != FaultMemberAdd && f.Kind != FaultTransfer && !w.isSafe(ch, n) {
 		return
 	}
-	r := &request{machine.NewMembership(ch, f.Kind == FaultTransfer), w.nowUs + f.ForMs*1000, true, false, len(w.oracle.inForce)}
+	r := &request{
+		machine.NewMembership(ch, f.Kind == FaultTransfer), w.nowUs + f.ForMs*1000, true, false, len(w.oracle.inForce),
+	}
 	w.asked = append(w.asked, r)
 	w.ask(r, f.Peer)
 }
@@ -145,9 +147,10 @@ func (w *World) belongs(n *node) bool {
 	if w.isMember(n.id) {
 		return true
 	}
-	return n.up() && slices.Contains(w.oracle.config.Removed, n.id) && slices.ContainsFunc(n.machine.Core.Status().Config.Members, func(m raft.Member) bool {
-		return w.isMember(m.ID) && m.ID != n.id && !w.node(m.ID).away() // a member that can tell it
-	})
+	return n.up() && slices.Contains(w.oracle.config.Removed, n.id) &&
+		slices.ContainsFunc(n.machine.Core.Status().Config.Members, func(m raft.Member) bool {
+			return w.isMember(m.ID) && m.ID != n.id && !w.node(m.ID).away() // a member that can tell it
+		})
 }
 
 // changeComplete reports whether no change is in progress, except changes that need a lost

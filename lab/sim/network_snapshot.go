@@ -46,7 +46,14 @@ func (n *node) sendSnapshot(id raft.NodeID, run uint64) {
 	if !ok {
 		return
 	}
-	s.msg.Message = raft.Message{Type: raft.MsgSnapshot, From: n.id, To: id, Term: term, Incarnation: n.identity.Incarnation, Snapshot: &s.file.Meta}
+	s.msg.Message = raft.Message{
+		Type:        raft.MsgSnapshot,
+		From:        n.id,
+		To:          id,
+		Term:        term,
+		Incarnation: n.identity.Incarnation,
+		Snapshot:    &s.file.Meta,
+	}
 	if s.raw == nil {
 		s.finish(false)
 		return
@@ -83,7 +90,8 @@ func (s *shipment) hop(from, to *node, step func()) {
 			s.release()
 			return
 		}
-		alive := s.from.up() && s.from.processNo == s.fromProcess && s.to.up() && (s.toProcess == 0 || s.to.processNo == s.toProcess)
+		alive := s.from.up() && s.from.processNo == s.fromProcess &&
+			s.to.up() && (s.toProcess == 0 || s.to.processNo == s.toProcess)
 		if !alive || l.lost(&w.plan.Knobs) || s.to.paused() {
 			s.broken()
 			return
@@ -177,8 +185,10 @@ func (s *shipment) misplace(offset int64) {
 		return
 	}
 	w.Marks.ChunkMisplaced.reach()
-	if err := s.receiver.Append(s.raw[at:min(s.file.Size, at+int64(w.plan.Knobs.ChunkBytes))], at); !errors.Is(err, wal.ErrSnapshotOffset) {
-		w.fail("order of chunks", "%s accepts bytes at offset %d of a snapshot instead of %d: %v", s.to.id, at, offset, err)
+	chunk := s.raw[at:min(s.file.Size, at+int64(w.plan.Knobs.ChunkBytes))]
+	if err := s.receiver.Append(chunk, at); !errors.Is(err, wal.ErrSnapshotOffset) {
+		w.fail("order of chunks", "%s accepts bytes at offset %d of a snapshot instead of %d: %v",
+			s.to.id, at, offset, err)
 	}
 }
 

@@ -176,7 +176,14 @@ func (n *node) boot() error {
 			return err
 		}
 	}
-	n.process = &process{log: log, clock: n.newLeaseClock(), onTick: n.tick, onTurn: n.turn, onApply: n.apply, sending: map[int]*shipment{}}
+	n.process = &process{
+		log:     log,
+		clock:   n.newLeaseClock(),
+		onTick:  n.tick,
+		onTurn:  n.turn,
+		onApply: n.apply,
+		sending: map[int]*shipment{},
+	}
 	if rec.SnapshotFile != nil {
 		n.snapshotBytes = rec.SnapshotFile.Size
 	}
@@ -186,7 +193,8 @@ func (n *node) boot() error {
 	n.machine.Recovered(store, rec.Entries)
 	n.applier = n.newApplier(store, rec.Snapshot)
 	n.w.oracle.loaded(n, rec.Snapshot.Index)
-	n.w.tracef("%s starts: term %d vote %q snapshot %d entries %d torn %d clean %v", n.id, rec.HardState.Term, rec.HardState.Vote,
+	n.w.tracef("%s starts: term %d vote %q snapshot %d entries %d torn %d clean %v",
+		n.id, rec.HardState.Term, rec.HardState.Vote,
 		rec.Snapshot.Index, len(rec.Entries), rec.TornBytes, rec.Clean)
 	n.after(n.rng.Int64N(n.w.plan.Knobs.tickUs())+1, n.tick)
 	n.after(1_000_000, n.watchDisk)
@@ -209,16 +217,30 @@ func (n *node) storeConfig() fsm.Config {
 func (n *node) newMachine(rec wal.Recovered) *machine.Machine {
 	k := &n.w.plan.Knobs
 	core := raft.New(raft.Config{
-		ID: n.id, Incarnation: n.identity.Incarnation,
-		ElectionTicks: k.ElectionTicks, HeartbeatTicks: k.HeartbeatTicks,
-		MaxAppendBytes: k.MaxAppendBytes, MaxInflightBytes: k.MaxInflightBytes, MaxUncommittedBytes: k.MaxUncommittedBytes,
-		CacheBytes: cmp.Or(k.CacheBytes, raft.DefaultCacheBytes), DiskStallTicks: 10 * k.ElectionTicks, Rand: newRand(n.rng.Uint64()),
-		PromiseMicros: uint64(n.promise()), MaxPromiseMicros: uint64(machine.MaxPromise),
+		ID:                  n.id,
+		Incarnation:         n.identity.Incarnation,
+		ElectionTicks:       k.ElectionTicks,
+		HeartbeatTicks:      k.HeartbeatTicks,
+		MaxAppendBytes:      k.MaxAppendBytes,
+		MaxInflightBytes:    k.MaxInflightBytes,
+		MaxUncommittedBytes: k.MaxUncommittedBytes,
+		CacheBytes:          cmp.Or(k.CacheBytes, raft.DefaultCacheBytes),
+		DiskStallTicks:      10 * k.ElectionTicks,
+		Rand:                newRand(n.rng.Uint64()),
+		PromiseMicros:       uint64(n.promise()),
+		MaxPromiseMicros:    uint64(machine.MaxPromise),
 	}, rec.State)
 	return machine.New(core, rec.Snapshot, n.rng.Uint64(), n.nowMs(), newRand(n.rng.Uint64()), machine.Limits{
-		TimeoutMs: k.TimeoutMs, Databases: databases, HighestLevel: n.level, SnapshotBytes: k.SnapshotBytes, SampleEveryMs: machine.SampleEveryMs,
-		Tick: machine.Micros(k.tickUs()), MaxElection: machine.Micros(1000 * k.MaxElectionMs),
-		MaxMemoryBytes: n.faults.memoryBytes, LongEntryBytes: k.LongEntryBytes, PieceBytes: k.EntryPieceBytes,
+		TimeoutMs:      k.TimeoutMs,
+		Databases:      databases,
+		HighestLevel:   n.level,
+		SnapshotBytes:  k.SnapshotBytes,
+		SampleEveryMs:  machine.SampleEveryMs,
+		Tick:           machine.Micros(k.tickUs()),
+		MaxElection:    machine.Micros(1000 * k.MaxElectionMs),
+		MaxMemoryBytes: n.faults.memoryBytes,
+		LongEntryBytes: k.LongEntryBytes,
+		PieceBytes:     k.EntryPieceBytes,
 	})
 }
 

@@ -106,7 +106,8 @@ func (o *oracle) write(v *knownLog, w *raft.Write) {
 // commitsUpTo returns the entries that a snapshot at index contains.
 func (o *oracle) commitsUpTo(index uint64) []commit {
 	if uint64(len(o.commits)) < index {
-		o.w.fail("state machine safety", "a snapshot at index %d, but only %d entries are committed", index, len(o.commits))
+		o.w.fail("state machine safety",
+			"a snapshot at index %d, but only %d entries are committed", index, len(o.commits))
 		return nil
 	}
 	return o.commits[:index]
@@ -118,7 +119,8 @@ func newOracle(w *World, bootstrap raft.Configuration) oracle {
 		w: w, leaders: map[uint64]int{}, chains: map[entryID]uint64{}, watchTerms: map[watchID]uint64{},
 		origins: map[fsm.Origin]*call{}, calls: map[*machine.Batch]*call{},
 		config: bootstrap, inForce: []raft.Configuration{bootstrap},
-		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 && k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
+		undisturbed: len(w.plan.Faults) == 0 && !k.Reorder && k.LossPermille == 0 &&
+			k.LoopUs <= 1000 && k.NetUs <= 2000 && k.DiskUs <= 300,
 	}
 	for range w.nodes {
 		o.known = append(o.known, knownNode{votes: map[uint64]raft.NodeID{}})
@@ -188,7 +190,8 @@ func (o *oracle) written(n *node, v *knownNode, w *raft.Write, leads bool) {
 			o.w.fail("state machine safety", "log matching: %s writes entry %d after %d", n.id, first, last)
 			return
 		case leads && v.term == w.HardState.Term && first <= v.now.last():
-			o.w.fail("leader append-only", "%s leads term %d and overrides entry %d of %d", n.id, v.term, first, v.now.last())
+			o.w.fail("leader append-only", "%s leads term %d and overrides entry %d of %d",
+				n.id, v.term, first, v.now.last())
 		case first <= v.now.last():
 			o.overridden(v, first)
 		}
@@ -207,7 +210,8 @@ func (o *oracle) match(n *node, id entryID, chain uint64) {
 	if known, ok := o.chains[id]; !ok {
 		o.chains[id] = chain
 	} else if known != chain {
-		o.w.fail("state machine safety", "log matching: %s has another history behind entry %d of term %d", n.id, id.index, id.term)
+		o.w.fail("state machine safety",
+			"log matching: %s has another history behind entry %d of term %d", n.id, id.index, id.term)
 	}
 }
 
@@ -228,7 +232,9 @@ func (o *oracle) elected(n *node, v *knownNode, term uint64) {
 	for i := len(o.commits); i > 0; i-- {
 		if c := o.commits[i-1]; c.Term < term {
 			if v.now.at(uint64(i)) != c.chain {
-				o.w.fail("state machine safety", "leader completeness: %s leads term %d without the committed entry %d of term %d", n.id, term, i, c.Term)
+				o.w.fail("state machine safety",
+					"leader completeness: %s leads term %d without the committed entry %d of term %d",
+					n.id, term, i, c.Term)
 			}
 			break
 		}
@@ -239,19 +245,22 @@ func (o *oracle) elected(n *node, v *knownNode, term uint64) {
 func (o *oracle) sent(n *node, v *knownNode, m *peer.Message) {
 	hard := v.durable.hard
 	if m.Type != raft.MsgPreVote && !(m.Type == raft.MsgPreVoteReply && !m.Reject) && m.Term > hard.Term {
-		o.w.fail("durable promises", "%s sends %s of term %d, but term %d is durable", n.id, describe(m), m.Term, hard.Term)
+		o.w.fail("durable promises", "%s sends %s of term %d, but term %d is durable",
+			n.id, describe(m), m.Term, hard.Term)
 	}
 	switch m.Type {
 	case raft.MsgVote:
 		if m.Term == hard.Term && hard.Vote != n.id {
-			o.w.fail("durable promises", "%s asks for votes in term %d, its durable vote is %q", n.id, m.Term, hard.Vote)
+			o.w.fail("durable promises",
+				"%s asks for votes in term %d, its durable vote is %q", n.id, m.Term, hard.Vote)
 		}
 	case raft.MsgVoteReply:
 		// A vote may be overtaken by a later term before it is written. It needs no record
 		// then, because the node cannot vote in the old term again.
 		vote := v.votes[m.Term]
 		if !m.Reject && vote != m.To && (vote != "" || m.Term >= hard.Term) {
-			o.w.fail("durable promises", "%s grants %s term %d, its durable vote is %q, in term %d %q", n.id, m.To, m.Term, vote, hard.Term, hard.Vote)
+			o.w.fail("durable promises", "%s grants %s term %d, its durable vote is %q, in term %d %q",
+				n.id, m.To, m.Term, vote, hard.Term, hard.Vote)
 		}
 		if !m.Reject {
 			v.votes[m.Term] = m.To
@@ -265,7 +274,8 @@ func (o *oracle) sent(n *node, v *knownNode, m *peer.Message) {
 		}
 		if leader, ok := o.leaders[m.Term]; ok && m.Index > 0 {
 			if l := &o.known[leader]; l.term == m.Term && l.now.at(m.Index) != v.durable.at(m.Index) {
-				o.w.fail("state machine safety", "log matching: %s acknowledges entry %d, which is not the leader's", n.id, m.Index)
+				o.w.fail("state machine safety",
+					"log matching: %s acknowledges entry %d, which is not the leader's", n.id, m.Index)
 			}
 		}
 	}
@@ -280,11 +290,13 @@ func (o *oracle) committed(n *node, v *knownNode, e *raft.Entry) {
 	v.delivered = e.Index
 	chain := v.now.at(e.Index)
 	if v.durable.at(e.Index) != chain {
-		o.w.fail("applied is durable here", "%s applies entry %d of term %d, its disk has %d entries", n.id, e.Index, e.Term, v.durable.last())
+		o.w.fail("applied is durable here", "%s applies entry %d of term %d, its disk has %d entries",
+			n.id, e.Index, e.Term, v.durable.last())
 	}
 	if e.Index <= uint64(len(o.commits)) {
 		if c := o.commits[e.Index-1]; c.chain != chain {
-			o.w.fail("state machine safety", "%s applies entry %d of term %d, committed was one of term %d", n.id, e.Index, e.Term, c.Term)
+			o.w.fail("state machine safety", "%s applies entry %d of term %d, committed was one of term %d",
+				n.id, e.Index, e.Term, c.Term)
 		}
 		return
 	}
@@ -296,11 +308,13 @@ func (o *oracle) committed(n *node, v *knownNode, e *raft.Entry) {
 	o.commits[e.Index-1].Data = bytes.Clone(e.Data)
 	o.committedPiece(&o.commits[e.Index-1])
 	if o.w.tracing() {
-		o.w.tracef("%s is the first to apply entry %d of term %d:%s", n.id, e.Index, e.Term, describeCommands(o.commandsAt(e.Index)))
+		o.w.tracef("%s is the first to apply entry %d of term %d:%s",
+			n.id, e.Index, e.Term, describeCommands(o.commandsAt(e.Index)))
 	}
 	copies := o.w.count(func(m *node) bool { return o.known[m.index].durable.at(e.Index) == chain && !m.lost })
 	if !o.onQuorum(e.Index, chain) {
-		o.w.fail("durable commits", "%s applies entry %d, which is on %d disks, and these are no majority of %v", n.id, e.Index, copies, o.deciding(e.Index))
+		o.w.fail("durable commits", "%s applies entry %d, which is on %d disks, and these are no majority of %v",
+			n.id, e.Index, copies, o.deciding(e.Index))
 	}
 	if e.Type == raft.EntryConfig {
 		o.committedConfig(e)
@@ -350,7 +364,8 @@ func (o *oracle) stopped(n *node, err error) {
 // recordedEverywhere reports whether the incarnations are recorded on the disks of all nodes.
 // Before that, the first election needs all of them.
 func (o *oracle) recordedEverywhere() bool {
-	return o.recorded > 0 && !slices.ContainsFunc(o.known[:o.w.plan.Nodes], func(v knownNode) bool { return v.durable.last() < o.recorded })
+	return o.recorded > 0 &&
+		!slices.ContainsFunc(o.known[:o.w.plan.Nodes], func(v knownNode) bool { return v.durable.last() < o.recorded })
 }
 
 // wiped records that a node has an empty disk.
@@ -365,14 +380,16 @@ func (o *oracle) bounded(n *node) {
 	st := n.machine.Core.Status()
 	for _, p := range st.Peers {
 		if p.InflightBytes > max(k.MaxInflightBytes, o.largestBytes) { // one entry may always be sent
-			o.w.fail("bounds", "%s has %d bytes on their way to %s, allowed are %d", n.id, p.InflightBytes, p.ID, k.MaxInflightBytes)
+			o.w.fail("bounds", "%s has %d bytes on their way to %s, allowed are %d",
+				n.id, p.InflightBytes, p.ID, k.MaxInflightBytes)
 		}
 	}
 	// Some snapshots may not be loaded yet. A power cut may restore unfinished ones whose
 	// removal was not durable.
 	snapshots, unfinished := n.snapshotFiles()
 	if snapshots > keepSnapshots+3 || unfinished > max(2, o.known[n.index].unfinished+1) {
-		o.w.fail("bounds", "%s has %d snapshots and %d unfinished ones: %q", n.id, snapshots, unfinished, n.disk.files(dataDir+"/snap/"))
+		o.w.fail("bounds", "%s has %d snapshots and %d unfinished ones: %q",
+			n.id, snapshots, unfinished, n.disk.files(dataDir+"/snap/"))
 	}
 }
 

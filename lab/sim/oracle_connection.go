@@ -90,7 +90,8 @@ func (c *client) executed(s *session, b *machine.Batch) {
 				if cmd.Watched != nil {
 					e.watched = watched{}
 					for _, w := range *cmd.Watched {
-						if slices.ContainsFunc(cmd.Args[1:], func(key []byte) bool { return w.DB == cmd.DB && bytes.Equal(key, w.Key) }) {
+						isWatchedKey := func(key []byte) bool { return w.DB == cmd.DB && bytes.Equal(key, w.Key) }
+						if slices.ContainsFunc(cmd.Args[1:], isWatchedKey) {
 							e.watched[watchedKey{w.DB, string(w.Key)}] = w.Version
 						}
 					}
@@ -122,7 +123,8 @@ func (e *execution) transaction(x *fsm.Exec) {
 // on its connection.
 func (c *client) session(ok bool, op *operation, rule string) {
 	if !ok {
-		c.w.fail("session", "client %d gets the reply %.100q to %.100q: %s", c.index, op.reply, bytes.Join(op.args, []byte(" ")), rule)
+		c.w.fail("session", "client %d gets the reply %.100q to %.100q: %s",
+			c.index, op.reply, bytes.Join(op.args, []byte(" ")), rule)
 	}
 }
 
@@ -145,7 +147,8 @@ func (c *client) compare(op *operation) {
 		c.session(failed, op, "WATCH inside MULTI is refused")
 	case s.multi:
 		queued := string(op.reply) == "+QUEUED\r\n"
-		c.session((queued || failed) && !(queued && malformed(op.args)), op, "within MULTI a command is queued or refused")
+		c.session((queued || failed) && !(queued && malformed(op.args)),
+			op, "within MULTI a command is queued or refused")
 		s.queue = append(s.queue, op.args)
 		s.aborted = s.aborted || !queued
 	case malformed(op.args):
@@ -189,7 +192,9 @@ func needsLevel(args [][]byte) bool {
 // hide the arguments of ACL DRYRUN, because they may contain a password.
 func sameCommand(executed, sent [][]byte) bool {
 	mayHide := slices.ContainsFunc(sent, func(arg []byte) bool { return strings.EqualFold(string(arg), "DRYRUN") })
-	return slices.EqualFunc(executed, sent, func(e, s []byte) bool { return bytes.Equal(e, s) || mayHide && string(e) == "(redacted)" })
+	return slices.EqualFunc(executed, sent, func(e, s []byte) bool {
+		return bytes.Equal(e, s) || mayHide && string(e) == "(redacted)"
+	})
 }
 
 func sessionCommand(name string) bool {
@@ -214,7 +219,8 @@ func (s *connection) alone(name string, op *operation) {
 // took removes the next execution, which must be that of op.
 func (c *client) took(op *operation, fits func(*execution) bool) *execution {
 	if len(c.ran) == 0 || !fits(&c.ran[0]) || !c.ran[0].gives(op.reply) {
-		c.w.fail("session", "client %d gets the reply %.100q to %.100q in database %d; executed was %.200q", c.index, op.reply,
+		c.w.fail("session", "client %d gets the reply %.100q to %.100q in database %d; executed was %.200q",
+			c.index, op.reply,
 			bytes.Join(op.args, []byte(" ")), c.conn.db, fmt.Sprint(c.ran))
 		return nil
 	}
@@ -291,7 +297,8 @@ func (c *client) compareExec(op *operation) {
 			c.session(slices.EqualFunc(e.commands, want, func(a, b queued) bool {
 				return a.db == b.db && sameCommand(a.args, b.args)
 			}), op, fmt.Sprintf("queued was %.200q, executed %.200q", fmt.Sprint(want), fmt.Sprint(e.commands)))
-			c.session(maps.Equal(e.watched, s.watched), op, fmt.Sprintf("watched was %v, carried %v", s.watched, e.watched))
+			c.session(maps.Equal(e.watched, s.watched), op,
+				fmt.Sprintf("watched was %v, carried %v", s.watched, e.watched))
 		}
 		if op.reply[0] == '*' && !isNullArray(op.reply) {
 			c.w.Marks.ExecSelects.reachIf(db != s.db)

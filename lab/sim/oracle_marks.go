@@ -32,9 +32,12 @@ func (o *oracle) electedMarks(n *node, v *knownNode, term uint64) {
 	w.Marks.ElectedWhilePaused.reachIf(w.count((*node).paused) > 0)
 	config := n.machine.Core.Config()
 	w.Marks.ElectedInJoint.reachIf(config.Joint())
-	w.Marks.ElectedMidSnapshot.reachIf(w.count(func(m *node) bool { return m.up() && (m.snapshot != nil || m.receipt != nil) }) > 0)
-	w.Marks.ElectedSomeoneLagging.reachIf(w.count(func(m *node) bool { return o.known[m.index].durable.last()+20 < uint64(len(o.commits)) }) > 0)
-	w.Marks.TwoLeaders.reachIf(w.count(func(m *node) bool { return m != n && m.up() && o.known[m.index].term != 0 }) > 0)
+	isInSnapshot := func(m *node) bool { return m.up() && (m.snapshot != nil || m.receipt != nil) }
+	w.Marks.ElectedMidSnapshot.reachIf(w.count(isInSnapshot) > 0)
+	lags := func(m *node) bool { return o.known[m.index].durable.last()+20 < uint64(len(o.commits)) }
+	w.Marks.ElectedSomeoneLagging.reachIf(w.count(lags) > 0)
+	alsoLeads := func(m *node) bool { return m != n && m.up() && o.known[m.index].term != 0 }
+	w.Marks.TwoLeaders.reachIf(w.count(alsoLeads) > 0)
 }
 
 func (w *World) count(what func(*node) bool) (n int) {
@@ -107,7 +110,8 @@ func (o *oracle) turnedMarks(n *node, v *knownNode, fx *machine.Effects) {
 	w := o.w
 	if fx.Compact > 0 {
 		w.Marks.LogCompacted.reach()
-		w.Marks.CompactedUnderLagging.reachIf(v.term != 0 && w.count(func(m *node) bool { return o.known[m.index].durable.last() < fx.Compact }) > 0)
+		isBehindCut := func(m *node) bool { return o.known[m.index].durable.last() < fx.Compact }
+		w.Marks.CompactedUnderLagging.reachIf(v.term != 0 && w.count(isBehindCut) > 0)
 	}
 }
 
@@ -115,7 +119,8 @@ func (o *oracle) snapshotMarks(n *node) {
 	leads, _ := n.leads()
 	o.w.Marks.SnapshotOnLeader.reachIf(leads)
 	o.w.Marks.SnapshotOnFollower.reachIf(!leads)
-	o.w.Marks.SnapshotsSideBySide.reachIf(o.w.count(func(m *node) bool { return m != n && m.up() && m.snapshot != nil }) > 0)
+	alsoWrites := func(m *node) bool { return m != n && m.up() && m.snapshot != nil }
+	o.w.Marks.SnapshotsSideBySide.reachIf(o.w.count(alsoWrites) > 0)
 }
 
 func (o *oracle) recoveredMarks(v *knownNode, found *knownLog, rec *wal.Recovered) {
@@ -129,7 +134,8 @@ func (o *oracle) recoveredMarks(v *knownNode, found *knownLog, rec *wal.Recovere
 	w.Marks.RecoveredVote.reachIf(found.hard.Vote != "")
 	if len(v.pending) > 0 {
 		w.Marks.CrashWhileWriting.reach()
-		same := found.last() == v.durable.last() && found.at(found.last()) == v.durable.at(found.last()) && found.hard.Term == v.durable.hard.Term
+		same := found.last() == v.durable.last() &&
+			found.at(found.last()) == v.durable.at(found.last()) && found.hard.Term == v.durable.hard.Term
 		w.Marks.RecoveredWithoutInflight.reachIf(same)
 		w.Marks.RecoveredInflight.reachIf(!same)
 	}
@@ -192,5 +198,6 @@ func (w *World) marksAtEnd() {
 func (w *World) cutMarks(n *node, cut powerCut) {
 	w.Marks.CutInStep.reach()
 	w.Marks.CutInRecovery.reachIf(!n.up())
-	w.Marks.CutInSnapshot.reachIf(cut.op == opRename && strings.HasSuffix(cut.name, ".snap") || cut.op == opSyncDir && strings.HasSuffix(cut.name, "/snap"))
+	w.Marks.CutInSnapshot.reachIf(cut.op == opRename && strings.HasSuffix(cut.name, ".snap") ||
+		cut.op == opSyncDir && strings.HasSuffix(cut.name, "/snap"))
 }

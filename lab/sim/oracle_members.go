@@ -17,7 +17,8 @@ type placedConfig struct {
 
 // noteConfig records a configuration that a node writes.
 func (o *oracle) noteConfig(e *raft.Entry) {
-	if e.Type != raft.EntryConfig || slices.ContainsFunc(o.configs, func(p placedConfig) bool { return p.index == e.Index && p.term == e.Term }) {
+	if e.Type != raft.EntryConfig ||
+		slices.ContainsFunc(o.configs, func(p placedConfig) bool { return p.index == e.Index && p.term == e.Term }) {
 		return
 	}
 	config, err := raft.DecodeConfiguration(e.Data)
@@ -83,7 +84,8 @@ func (o *oracle) committedConfig(e *raft.Entry) {
 			w.Marks.LeaderLeft.reachIf(led && w.nodes[leader].id == m.ID)
 		}
 	}
-	if j := slices.IndexFunc(o.configs, func(p placedConfig) bool { return p.index < e.Index && p.config.Joint() && p.term < e.Term }); j >= 0 {
+	isOlderJoint := func(p placedConfig) bool { return p.index < e.Index && p.config.Joint() && p.term < e.Term }
+	if j := slices.IndexFunc(o.configs, isOlderJoint); j >= 0 {
 		w.Marks.JointLeftByNextLeader.reachIf(before.Joint() && !now.Joint())
 	}
 }
@@ -111,7 +113,8 @@ func (o *oracle) requestAnswered(n *node, r *request, err error) {
 // applied it yet.
 func (o *oracle) placedOnQuorum(r *request) bool {
 	return slices.ContainsFunc(o.configs, func(p placedConfig) bool {
-		return r.holds(p.config) && p.index > uint64(len(o.commits)) && o.onQuorum(p.index, o.chains[entryID{p.index, p.term}])
+		return r.holds(p.config) && p.index > uint64(len(o.commits)) &&
+			o.onQuorum(p.index, o.chains[entryID{p.index, p.term}])
 	})
 }
 
@@ -135,7 +138,9 @@ func (r *request) holds(c raft.Configuration) bool {
 // other requests.
 func (o *oracle) refusalsHold(before, now *raft.Configuration) {
 	for _, r := range o.refused {
-		alone := !slices.ContainsFunc(o.w.asked, func(other *request) bool { return other != r && !other.Transfer && other.concerns(r) })
+		alone := !slices.ContainsFunc(o.w.asked, func(other *request) bool {
+			return other != r && !other.Transfer && other.concerns(r)
+		})
 		if alone && r.holds(*now) && !r.holds(*before) {
 			o.w.fail("changes of members", "%+v was refused, but %v has become %v", r.Change, *before, *now)
 		}

@@ -70,7 +70,8 @@ func (q *queueOracle) give(w *World, c *fsm.Command, reply []byte, index uint64)
 func (o *oracle) replied(s *session, since uint64) {
 	served, ok := o.queues.final[since]
 	if !ok {
-		o.w.fail("queues", "%s answers the client that waits since index %d, but the log has no final reply for it", s.node.id, since)
+		o.w.fail("queues", "%s answers the client that waits since index %d, but the log has no final reply for it",
+			s.node.id, since)
 		return
 	}
 	o.w.Marks.ServedWithOneCommit.reach()

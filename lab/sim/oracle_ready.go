@@ -30,10 +30,12 @@ func (n *node) checkReady(us int64) {
 	}
 	syncing := len(n.w.oracle.known[n.index].pending) > 0 && n.writing
 	switch {
-	case syncing && r.writingUs > stalledUs && (n.machine.Ready() || !n.machine.Problems().Has(machine.ProblemDiskStalled)):
+	case syncing && r.writingUs > stalledUs &&
+		(n.machine.Ready() || !n.machine.Problems().Has(machine.ProblemDiskStalled)):
 		n.w.fail("readiness", "%s does not report that its disk hangs for %d ms", n.id, r.writingUs/1000)
 	case n.applier.Index() < r.due && n.machine.Ready():
-		n.w.fail("readiness", "%s is ready with entry %d, but entry %d was committed long ago", n.id, n.applier.Index(), r.due)
+		n.w.fail("readiness", "%s is ready with entry %d, but entry %d was committed long ago",
+			n.id, n.applier.Index(), r.due)
 	}
 	r.markUs += us
 	r.writingUs += us
@@ -52,7 +54,10 @@ func (p *Plan) hangDisk(rng *rand.Rand) {
 	k.NetUs, k.DiskUs, k.ChunkBytes = min(k.NetUs, 200), min(k.DiskUs, 300), 64<<10
 	k.CacheBytes = 0 // some reads of the log take longer than a client waits; see node.fetch
 	p.DurationMs, p.Joiners = 30_000, 0
-	p.Faults = []Fault{{Kind: FaultDiskStall, AtMs: 3000 + rng.Int64N(5000), ForMs: longHangMs, Node: rng.IntN(p.Nodes), Leader: rng.IntN(2) == 0}}
+	p.Faults = []Fault{
+		{Kind: FaultDiskStall, AtMs: 3000 + rng.Int64N(5000), ForMs: longHangMs,
+			Node: rng.IntN(p.Nodes), Leader: rng.IntN(2) == 0},
+	}
 }
 
 // othersContinue checks that the other nodes accept writes while the disk of one node hangs, and
@@ -70,7 +75,8 @@ func (w *World) othersContinue(hung *node) {
 				switch m := n.machine; {
 				case w.healed:
 				case c.outcome != outcomeDone || !m.Ready():
-					w.fail("liveness", "%s does not serve clients while the disk of %s hangs: %s", n.id, hung.id, w.describeNodes())
+					w.fail("liveness", "%s does not serve clients while the disk of %s hangs: %s",
+						n.id, hung.id, w.describeNodes())
 				case m.MemberReady(hung.id):
 					w.fail("readiness", "%s says that %s is ready, whose disk hangs", n.id, hung.id)
 				}

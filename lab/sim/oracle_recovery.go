@@ -18,8 +18,10 @@ func (o *oracle) recovered(n *node, rec wal.Recovered, entries []raft.Entry) {
 		o.match(n, entryID{e.Index, e.Term}, found.at(e.Index))
 	}
 	if !o.mayBeFound(v, &found, rec.Snapshot.Index) {
-		o.w.fail("exact recovery", "%s finds term %d vote %q and %d entries; durable were term %d vote %q and %d entries; being written: %d writes",
-			n.id, found.hard.Term, found.hard.Vote, found.last(), v.durable.hard.Term, v.durable.hard.Vote, v.durable.last(), len(v.pending))
+		o.w.fail("exact recovery",
+			"%s finds term %d vote %q and %d entries; durable were term %d vote %q and %d entries; being written: %d writes",
+			n.id, found.hard.Term, found.hard.Vote, found.last(), v.durable.hard.Term,
+			v.durable.hard.Vote, v.durable.last(), len(v.pending))
 	}
 	commit := min(v.durable.hard.Commit, found.last())
 	for i := range v.pending {

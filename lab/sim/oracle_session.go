@@ -102,7 +102,8 @@ func (o *oracle) answered(n *node, c *call) {
 	switch c.outcome {
 	case outcomeDone:
 		if c.point < c.floor || c.writes && c.point == c.floor && c.floor > 0 {
-			o.w.fail("linearizable", "%s answers a batch (writes: %v) at index %d, though index %d was answered before it began",
+			o.w.fail("linearizable",
+				"%s answers a batch (writes: %v) at index %d, though index %d was answered before it began",
 				n.id, c.writes, c.point, c.floor)
 		}
 		o.settled = max(o.settled, c.point)

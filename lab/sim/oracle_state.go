@@ -94,7 +94,8 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 			reply = bytes.TrimSuffix(reply, []byte(alteredReply))
 		}
 		if !bytes.Equal(reply, r.reply) {
-			o.w.fail("equal states", "%s entry %d%s: replies %.200q, the reference %.200q", n.id, e.Index, describeCommands(o.commandsAt(e.Index)), reply, r.reply)
+			o.w.fail("equal states", "%s entry %d%s: replies %.200q, the reference %.200q",
+				n.id, e.Index, describeCommands(o.commandsAt(e.Index)), reply, r.reply)
 		}
 		o.queues.applied(o.w, e, reply, r.store)
 	} else {
@@ -122,13 +123,15 @@ func (o *oracle) sameReplies(n *node, b *machine.Batch, index uint64, execute fu
 		if batch[i].Watched != nil {
 			batch[i].Watched = &watches // the original list belongs to the connection
 		}
-		if exec := batch[i].Exec; exec != nil && slices.ContainsFunc(exec.Watches, func(w fsm.Watch) bool { return !o.isWatched(w) }) {
+		if exec := batch[i].Exec; exec != nil &&
+			slices.ContainsFunc(exec.Watches, func(w fsm.Watch) bool { return !o.isWatched(w) }) {
 			o.w.fail("equal states", "%s executes an EXEC with watches that no WATCH has given: %v", n.id, exec.Watches)
 		}
 	}
 	execute(batch)
 	if want := n.reference.reply; !bytes.Equal(b.Reply, want) {
-		o.w.fail("equal states", "%s at index %d%s: replies %.200q, the reference %.200q", n.id, index, describeCommands(batch), b.Reply, want)
+		o.w.fail("equal states", "%s at index %d%s: replies %.200q, the reference %.200q",
+			n.id, index, describeCommands(batch), b.Reply, want)
 	}
 	for _, w := range watches {
 		if !o.isWatched(w) {
@@ -177,7 +180,8 @@ func (o *oracle) raised(n *node, w *raft.Write, term uint64) {
 		config := n.machine.Core.ConfigAt(w.Entries[i].Index) // nodes that join later see the level and stop
 		for _, m := range config.Members {
 			if member := o.w.node(m.ID); member.level < level {
-				o.w.fail("command level", "%s raises the level to %d, but the highest level of %s is %d", n.id, level, m.ID, member.level)
+				o.w.fail("command level", "%s raises the level to %d, but the highest level of %s is %d",
+					n.id, level, m.ID, member.level)
 			}
 		}
 	}
@@ -202,7 +206,8 @@ func (o *oracle) stamped(n *node, v *knownNode, w *raft.Write, term uint64) {
 		o.rightTime(n, ms)
 		setsBack := now.nowMs == last.nowMs && ms < last.logMs-fsm.ClockStepMs // the state adds the difference
 		if least := last.logMs + (now.nowMs-last.nowMs)*9/10; last.term == term && now.logMs < least-1 && !setsBack {
-			o.w.fail("log time goes on", "%s leads term %d and moves log time by %d ms in %d ms", n.id, term, now.logMs-last.logMs, now.nowMs-last.nowMs)
+			o.w.fail("log time goes on", "%s leads term %d and moves log time by %d ms in %d ms",
+				n.id, term, now.logMs-last.logMs, now.nowMs-last.nowMs)
 		}
 		v.stamp = now
 	}

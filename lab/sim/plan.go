@@ -15,10 +15,11 @@ type Plan struct {
 	Joiners    int   `json:",omitempty"` // additional nodes that may be added to the cluster
 	DurationMs int64 // after this time all faults end
 	UpgradeMs  int64 `json:",omitempty"` // processes that start after this time have a higher command level; 0: never
-	Versions   bool  `json:",omitempty"` // nodes report the versions of their data directories, which older releases do not
-	Registers  bool  // clients use only single keys, and porcupine judges the history
-	Queues     bool  `json:",omitempty"` // clients wait for elements of queues
-	Starved    bool  `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
+	// Versions: nodes report the versions of their data directories, which older releases do not.
+	Versions  bool `json:",omitempty"`
+	Registers bool // clients use only single keys, and porcupine judges the history
+	Queues    bool `json:",omitempty"` // clients wait for elements of queues
+	Starved   bool `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
 	Pieces, OddSessions bool `json:",omitempty"`
@@ -73,7 +74,12 @@ type Timer struct{ TickMs, ElectionTicks, HeartbeatTicks int }
 func (k *Knobs) tickUs() int64 { return int64(k.TickMs) * 1000 }
 
 func (k *Knobs) walOptions() wal.Options {
-	return wal.Options{SegmentBytes: k.SegmentBytes, FrameBytes: k.FrameBytes, CacheBytes: k.CacheBytes, BallastBytes: -1}
+	return wal.Options{
+		SegmentBytes: k.SegmentBytes,
+		FrameBytes:   k.FrameBytes,
+		CacheBytes:   k.CacheBytes,
+		BallastBytes: -1,
+	}
 }
 
 // electionUs returns the longest election timeout.
@@ -95,7 +101,11 @@ func NewPlan(seed uint64) *Plan {
 	}
 	p.Knobs.ThinkUs = max(1, p.DurationMs*1000*int64(clients)/int64(operations)/2)
 	for i := range clients {
-		p.Clients = append(p.Clients, ClientPlan{Index: i, Operations: operations / clients, Pipeline: pick(rng, 1, 1, 2, 3)})
+		p.Clients = append(p.Clients, ClientPlan{
+			Index:      i,
+			Operations: operations / clients,
+			Pipeline:   pick(rng, 1, 1, 2, 3),
+		})
 	}
 	p.Pieces, p.OddSessions = rng.IntN(2) == 0, rng.IntN(2) == 0
 	p.chooseFaults(rng)
@@ -150,8 +160,12 @@ func (p *Plan) changeMembers(rng *rand.Rand) {
 	}
 	for range 1 + rng.IntN(pick(rng, 3, 10, 20)) {
 		p.add(Fault{
-			Kind: FaultMemberAdd + FaultKind(rng.IntN(int(faultKinds-FaultMemberAdd))), AtMs: rng.Int64N(p.DurationMs),
-			ForMs: pick[int64](rng, 1000, 10_000), Node: rng.IntN(p.Nodes + p.Joiners), Peer: rng.IntN(p.Nodes + p.Joiners), Leader: rng.IntN(3) == 0,
+			Kind:   FaultMemberAdd + FaultKind(rng.IntN(int(faultKinds-FaultMemberAdd))),
+			AtMs:   rng.Int64N(p.DurationMs),
+			ForMs:  pick[int64](rng, 1000, 10_000),
+			Node:   rng.IntN(p.Nodes + p.Joiners),
+			Peer:   rng.IntN(p.Nodes + p.Joiners),
+			Leader: rng.IntN(3) == 0,
 		})
 	}
 	if rng.IntN(3) == 0 && !slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind.costsDisk() }) {

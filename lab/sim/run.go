@@ -41,7 +41,14 @@ func (r *Runner) Run(p *Plan) (res Result) {
 			w.fail("no panic", "%v\n%s", v, debug.Stack())
 		}
 		w.cleanUp()
-		res = Result{Plan: p, Violation: w.failure, Hash: w.trace.hash, Stats: w.Stats, Marks: w.Marks, picture: w.picture}
+		res = Result{
+			Plan:      p,
+			Violation: w.failure,
+			Hash:      w.trace.hash,
+			Stats:     w.Stats,
+			Marks:     w.Marks,
+			picture:   w.picture,
+		}
 		res.Stats.SimulatedUs = w.nowUs
 	}()
 	w.play()
@@ -60,7 +67,14 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		bootstrap.Members = append(bootstrap.Members, m)
 	}
 	for i := range p.size() {
-		n := &node{w: w, id: raft.NodeID(fmt.Sprint("n", i+1)), index: i, level: fsm.HighestLevel, rng: p.stream(streamNode, i, 0), disk: newDisk(p.stream(streamDisk, i, 0))}
+		n := &node{
+			w:     w,
+			id:    raft.NodeID(fmt.Sprint("n", i+1)),
+			index: i,
+			level: fsm.HighestLevel,
+			rng:   p.stream(streamNode, i, 0),
+			disk:  newDisk(p.stream(streamDisk, i, 0)),
+		}
 		n.dir = wal.Dir{Path: dataDir, FS: n.disk}
 		n.identity = wal.Identity{
 			ClusterID: "00112233445566778899aabbccddeeff", NodeID: n.id, Incarnation: uint64(i + 1),
@@ -130,7 +144,8 @@ func (w *World) heal() {
 	k := &w.plan.Knobs
 	k.LossPermille, k.DuplicatePermille, k.ReplayPermille, k.LoopUs, k.PieceUs = 0, 0, 0, 0, 0
 	k.NetUs = min(k.NetUs, k.electionUs()/100)
-	k.ChunkBytes, k.PieceBytes = max(k.ChunkBytes, 64<<10), max(k.PieceBytes, 64<<10) // otherwise a large snapshot takes too long
+	// Otherwise a large snapshot takes too long.
+	k.ChunkBytes, k.PieceBytes = max(k.ChunkBytes, 64<<10), max(k.PieceBytes, 64<<10)
 	k.DiskUs = min(k.DiskUs, k.electionUs()/100)
 	for _, n := range w.nodes {
 		n.faults = nodeFaults{clockMs: n.faults.clockMs}
@@ -196,7 +211,8 @@ func (w *World) leaderKnown() bool {
 // settled reports whether all nodes that have their disks know the leader and have applied the
 // whole log, and no client waits.
 func (w *World) settled() bool {
-	if slices.ContainsFunc(w.users, func(c *client) bool { return len(c.waiting) > 0 }) || !w.changeComplete() || w.copied != nil {
+	if slices.ContainsFunc(w.users, func(c *client) bool { return len(c.waiting) > 0 }) ||
+		!w.changeComplete() || w.copied != nil {
 		return false
 	}
 	var leader raft.NodeID
@@ -234,8 +250,10 @@ func (w *World) describeNodes() string {
 			s += fmt.Sprintf("\n%s down", n.id)
 		default:
 			st := n.machine.Core.Status()
-			s += fmt.Sprintf("\n%s %s term %d leader %q last %d persisted %d commit %d applied %d snapshot %v writing %v",
-				n.id, st.Role, st.Term, st.Leader, st.LastIndex, st.Persisted, st.Commit, st.Applied, n.snapshot != nil, n.writing)
+			s += fmt.Sprintf(
+				"\n%s %s term %d leader %q last %d persisted %d commit %d applied %d snapshot %v writing %v",
+				n.id, st.Role, st.Term, st.Leader, st.LastIndex, st.Persisted,
+				st.Commit, st.Applied, n.snapshot != nil, n.writing)
 		}
 	}
 	for _, c := range w.users {

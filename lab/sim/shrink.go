@@ -13,8 +13,10 @@ func (r *Runner) Shrink(failed Result, more func() bool) Result {
 	for before := (*Plan)(nil); before != s.best.Plan && more(); {
 		before = s.best.Plan
 		s.shorten()
-		s.list(func(p *Plan) int { return len(p.Faults) }, func(p *Plan, lo, hi int) { p.Faults = slices.Delete(p.Faults, lo, hi) })
-		s.list(func(p *Plan) int { return len(p.Clients) }, func(p *Plan, lo, hi int) { p.Clients = slices.Delete(p.Clients, lo, hi) })
+		faults := func(p *Plan) int { return len(p.Faults) }
+		s.list(faults, func(p *Plan, lo, hi int) { p.Faults = slices.Delete(p.Faults, lo, hi) })
+		clients := func(p *Plan) int { return len(p.Clients) }
+		s.list(clients, func(p *Plan, lo, hi int) { p.Clients = slices.Delete(p.Clients, lo, hi) })
 		s.operations()
 		s.knobs()
 	}

@@ -125,7 +125,8 @@ func (f *Feed) Open(index, lastIndex uint64) error {
 	opened, err := openFiles(f.config.Dir, f.segmentBytes)
 	if err == nil && opened.to > lastIndex {
 		// Without fsync the log may have lost its end. Other entries will take these indexes.
-		f.config.Log.Warn("the feed of changes begins anew: it has more than the log", "event", "changes", "index", opened.to, "log", lastIndex)
+		f.config.Log.Warn("the feed of changes begins anew: it has more than the log",
+			"event", "changes", "index", opened.to, "log", lastIndex)
 		if err = errors.Join(opened.log.Close(), os.RemoveAll(f.config.Dir)); err == nil {
 			opened, err = openFiles(f.config.Dir, f.segmentBytes)
 		}
@@ -252,7 +253,8 @@ func (f *Feed) push(frame []byte, changes int, to uint64) {
 	if f.failing && f.waitingBytes > f.maxWaiting {
 		if !f.losing {
 			f.losing = true
-			f.config.Log.Error("the feed of changes loses what the disk does not take", "event", "changes", "after", h.after)
+			f.config.Log.Error("the feed of changes loses what the disk does not take",
+				"event", "changes", "after", h.after)
 		}
 		return // the next frame begins later, so readers see a gap
 	}

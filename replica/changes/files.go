@@ -86,7 +86,12 @@ func openFiles(dir string, segmentBytes int) (*files, error) {
 		return nil, err
 	}
 	log, err := tidwall.Open(dir, &tidwall.Options{
-		NoSync: true, AllowEmpty: true, SegmentSize: segmentBytes, SegmentCacheSize: 1, DirPerms: dirPerm, FilePerms: filePerm,
+		NoSync:           true,
+		AllowEmpty:       true,
+		SegmentSize:      segmentBytes,
+		SegmentCacheSize: 1,
+		DirPerms:         dirPerm,
+		FilePerms:        filePerm,
 	})
 	if err != nil {
 		return nil, err

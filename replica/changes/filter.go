@@ -14,5 +14,6 @@ type Filter struct {
 }
 
 func (f *Filter) passes(c *fsm.Change) bool {
-	return (f.Databases == nil || slices.Contains(f.Databases, c.DB)) && (f.Key == nil || c.Key == nil || glob.Match(f.Key, c.Key))
+	return (f.Databases == nil || slices.Contains(f.Databases, c.DB)) &&
+		(f.Key == nil || c.Key == nil || glob.Match(f.Key, c.Key))
 }

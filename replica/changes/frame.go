@@ -102,7 +102,13 @@ func readChanges(encoded []byte, after Position, f Filter) ([]fsm.Change, error)
 }
 
 func decodeChange(d *wire.Decoder) fsm.Change {
-	c := fsm.Change{Index: d.Uvarint(), Number: int(d.Uvarint()), TimeMs: d.Varint(), DB: int(d.Uvarint()), Event: string(d.Sized())}
+	c := fsm.Change{
+		Index:  d.Uvarint(),
+		Number: int(d.Uvarint()),
+		TimeMs: d.Varint(),
+		DB:     int(d.Uvarint()),
+		Event:  string(d.Sized()),
+	}
 	if d.Uvarint() > 0 {
 		c.Key = d.Sized()
 	}

@@ -33,7 +33,8 @@ func divide(frame []byte) (sections []section, err error) {
 			return nil, errDamaged
 		}
 		if end := len(frame) - len(d.Rest); end-start >= sectionBytes || end == len(frame) {
-			sections = append(sections, section{int64(start), int64(end - start), crc32.Checksum(frame[start:end], castagnoli), PositionOf(&c)})
+			checksum := crc32.Checksum(frame[start:end], castagnoli)
+			sections = append(sections, section{int64(start), int64(end - start), checksum, PositionOf(&c)})
 			start = end
 		}
 	}
@@ -97,7 +98,9 @@ func (r *Reader) remember(f frame, sections []section) {
 	r.feed.mu.Lock()
 	defer r.feed.mu.Unlock()
 	segments := r.feed.files.segments
-	i, found := slices.BinarySearchFunc(segments, r.segment, func(s segment, n uint64) int { return cmp.Compare(s.number, n) })
+	i, found := slices.BinarySearchFunc(segments, r.segment, func(s segment, n uint64) int {
+		return cmp.Compare(s.number, n)
+	})
 	if !found || r.opening != r.feed.opening {
 		return
 	}

@@ -188,10 +188,22 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 }
 
 func (a *Applier) state() Applied {
-	st := Applied{Index: a.index, Hash: a.store.Hash(), Level: a.store.Level(), checkpoints: a.checkpoints, contradicted: a.contradicted,
-		DateMs: a.store.Date(), DateIndex: a.store.Index(), AheadMs: a.store.AheadMs(), Import: a.store.Import(),
-		MemoryBytes: a.store.MemoryBytes(), MemoryIsFull: a.store.MemoryIsFull(), MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
-		WaitingNodes: a.store.WaitingNodes(nil), Unanswered: a.unanswered}
+	st := Applied{
+		Index:            a.index,
+		Hash:             a.store.Hash(),
+		Level:            a.store.Level(),
+		checkpoints:      a.checkpoints,
+		contradicted:     a.contradicted,
+		DateMs:           a.store.Date(),
+		DateIndex:        a.store.Index(),
+		AheadMs:          a.store.AheadMs(),
+		Import:           a.store.Import(),
+		MemoryBytes:      a.store.MemoryBytes(),
+		MemoryIsFull:     a.store.MemoryIsFull(),
+		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
+		WaitingNodes:     a.store.WaitingNodes(nil),
+		Unanswered:       a.unanswered,
+	}
 	if ms, ok := a.store.NextExpiry(); ok {
 		st.ExpiryMs = max(1, ms-st.AheadMs)
 	}

@@ -195,6 +195,7 @@ func (b *Batch) finish() {
 			b.Waiter.Resume()
 		}
 	default: // the connection may already reuse the batch
-		panic(fmt.Sprintf("replica: a batch of %d commands is answered twice, now with %.100q", len(b.Commands), b.Reply))
+		panic(fmt.Sprintf("replica: a batch of %d commands is answered twice, now with %.100q",
+			len(b.Commands), b.Reply))
 	}
 }

@@ -61,7 +61,9 @@ func (c checkpoints) with(p Checkpoint) checkpoints {
 }
 
 func (c checkpoints) at(index uint64) (hash uint64, ok bool) {
-	i, ok := slices.BinarySearchFunc(c, index, func(p Checkpoint, index uint64) int { return cmp.Compare(p.index, index) })
+	i, ok := slices.BinarySearchFunc(c, index, func(p Checkpoint, index uint64) int {
+		return cmp.Compare(p.index, index)
+	})
 	if !ok {
 		return 0, false
 	}
@@ -96,7 +98,8 @@ func (a *Applier) compare(claim Checkpoint) {
 	default:
 		a.contradicted = claim.index
 		a.contradiction = cmp.Or(a.contradiction,
-			fmt.Errorf("%w: at index %d the log has hash %016x, the replay %016x", ErrDiverged, claim.index, claim.hash, own))
+			fmt.Errorf("%w: at index %d the log has hash %016x, the replay %016x",
+				ErrDiverged, claim.index, claim.hash, own))
 	}
 }
 

@@ -239,7 +239,8 @@ func (m *Machine) reportClock() {
 		m.Resolve(problemClock)
 	} else if m.upMs()-c.rightUpMs >= clockWrongMs {
 		m.Raise(Problem{Name: problemClock, Text: fmt.Sprintf(
-			"the clock of this node differs from the cluster's by %.0f s: check the time service of the machines", float64(offset)/1000)})
+			"the clock of this node differs from the cluster's by %.0f s: check the time service of the machines",
+			float64(offset)/1000)})
 	}
 	if m.upMs()-c.backUpMs > setBackShownMs {
 		m.Resolve(problemSetBack)

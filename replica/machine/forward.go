@@ -170,7 +170,13 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		}
 		m.fx.Sends = append(m.fx.Sends, peer.Message{
 			Message: raft.Message{From: m.Core.ID(), To: msg.From},
-			Replica: peer.ReplicaMessage{Type: peer.MsgForwardReply, Boot: o.Boot, ID: o.Seq, Reject: true, Result: why},
+			Replica: peer.ReplicaMessage{
+				Type:   peer.MsgForwardReply,
+				Boot:   o.Boot,
+				ID:     o.Seq,
+				Reject: true,
+				Result: why,
+			},
 		})
 	}
 	if appended {

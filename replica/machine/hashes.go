@@ -142,7 +142,8 @@ func (m *Machine) compareHashes() {
 			}
 			differsAt = own.index
 			if m.majorityHas(&config, own, hash) {
-				h.outvoted = fmt.Errorf("%w: at index %d a majority has hash %016x, this node %016x", ErrDiverged, own.index, hash, own.hash)
+				h.outvoted = fmt.Errorf("%w: at index %d a majority has hash %016x, this node %016x",
+					ErrDiverged, own.index, hash, own.hash)
 			}
 		}
 	}
@@ -247,10 +248,13 @@ func (m *Machine) showHashes() {
 	}
 	others := sortedKeys(h.differing)
 	show(ProblemDiverged, m.Disputed(), true,
-		"no majority has the state of this node at index %d, so reads and writes are refused; members with another state: %v", h.disputed, others)
+		"no majority has the state of this node at index %d, so reads and writes are refused; "+
+			"members with another state: %v", h.disputed, others)
 	show("state_unconfirmed", m.likelyWrong() && h.disputed == 0, true,
 		"the state of this node differed at index %d, and no majority has confirmed it since", h.suspect)
-	show("member_diverged", len(others) > 0 && !m.unconfirmed(), false, "members with another state than the majority: %v", others)
+	show("member_diverged", len(others) > 0 && !m.unconfirmed(), false,
+		"members with another state than the majority: %v", others)
 	show("replay_diverged", h.contradicted > m.snapshot.meta.Index, false,
-		"the log has another hash than this node had at index %d; some keys may differ from what clients saw", h.contradicted)
+		"the log has another hash than this node had at index %d; some keys may differ from what clients saw",
+		h.contradicted)
 }

@@ -27,6 +27,9 @@ func (m *Machine) tickImport() {
 		m.Resolve(ProblemImportStalled)
 		return
 	}
-	m.Raise(Problem{Name: ProblemImportStalled, Text: "import-mode is on, and no import has renewed it for five minutes: " +
-		"no key expires or is evicted. If no import runs, send CONFIG SET import-mode no"})
+	m.Raise(Problem{
+		Name: ProblemImportStalled,
+		Text: "import-mode is on, and no import has renewed it for five minutes: " +
+			"no key expires or is evicted. If no import runs, send CONFIG SET import-mode no",
+	})
 }

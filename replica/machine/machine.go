@@ -34,13 +34,14 @@ type SnapshotSend struct {
 
 // Limits are the settings of the machine.
 type Limits struct {
-	Databases     int
-	HighestLevel  uint64 // highest command level of this version
-	LocalReads    bool   // reads use the local state unless they ask for more
-	TimeoutMs     int64  // a batch gets an answer within this time, unless the applier already has it
-	SnapshotBytes int    // growth of the log after which a snapshot is due, if it is also more than half of the newest one
-	SampleEveryMs int64  // time between two reads that check readiness; 0 = a node with a leader has caught up
-	SnapshotAgeMs int64  // age of the newest snapshot after which the next is due; 0 = no limit
+	Databases    int
+	HighestLevel uint64 // highest command level of this version
+	LocalReads   bool   // reads use the local state unless they ask for more
+	TimeoutMs    int64  // a batch gets an answer within this time, unless the applier already has it
+	// SnapshotBytes: growth of the log after which a snapshot is due, if it is also more than half of the newest one.
+	SnapshotBytes int
+	SampleEveryMs int64 // time between two reads that check readiness; 0 = a node with a leader has caught up
+	SnapshotAgeMs int64 // age of the newest snapshot after which the next is due; 0 = no limit
 
 	Tick           Micros
 	MaxElection    Micros // delays lengthen the election timeout up to this

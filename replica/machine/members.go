@@ -70,7 +70,12 @@ func (m *Machine) ask(r *Membership) {
 	m.requestID++
 	r.waitTicks *= 2
 	r.open = append(r.open, m.requestID)
-	m.sendInTerm(leader, peer.ReplicaMessage{Type: peer.MsgChange, Boot: m.boot, ID: m.requestID, Data: [][]byte{r.encode()}})
+	m.sendInTerm(leader, peer.ReplicaMessage{
+		Type: peer.MsgChange,
+		Boot: m.boot,
+		ID:   m.requestID,
+		Data: [][]byte{r.encode()},
+	})
 }
 
 // decideMembership makes the leader's decision about a request. It returns the index of the new
@@ -119,7 +124,8 @@ func (r *Membership) answered(attempt uint64) {
 var refusals = []error{
 	errors.New("replica: the leader does not know this request"),
 	raft.ErrNotLeader, raft.ErrTransferring, raft.ErrChanging,
-	raft.ErrNoQuorum, raft.ErrMember, raft.ErrNoMember, raft.ErrNotVoter, raft.ErrRemoved, raft.ErrLast, raft.ErrNoTransferee,
+	raft.ErrNoQuorum, raft.ErrMember, raft.ErrNoMember, raft.ErrNotVoter,
+	raft.ErrRemoved, raft.ErrLast, raft.ErrNoTransferee,
 }
 
 // transientRefusals are reasons that may disappear soon.
@@ -130,7 +136,8 @@ func (m *Machine) membershipAsked(msg *peer.Message) {
 	_, term := m.Core.Leader()
 	m.seen.in(term)
 	request := &msg.Replica
-	if msg.Term != term || msg.Term <= m.bootTerm || len(request.Data) != 1 || request.ID <= m.seen.asked[request.Boot] {
+	if msg.Term != term || msg.Term <= m.bootTerm ||
+		len(request.Data) != 1 || request.ID <= m.seen.asked[request.Boot] {
 		return // a repeated request must not undo later changes; see also forwarded
 	}
 	m.seen.asked[request.Boot] = request.ID

@@ -100,5 +100,6 @@ func (m *Machine) reportMemory() {
 		return
 	}
 	m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
-		"maxmemory of this node is %d bytes and the data takes %d, so the cluster keeps its limit: give the node more memory", own, m.memory.used)})
+		"maxmemory of this node is %d bytes and the data takes %d, so the cluster keeps its limit: "+
+			"give the node more memory", own, m.memory.used)})
 }

@@ -130,7 +130,11 @@ func (c *staleCheck) tell(id raft.NodeID) {
 func (m *Machine) becomeStale(witness string) {
 	c := &m.stale
 	c.runs.Stale, c.saveMs, c.stopMs = witness, 0, m.upMs()+staleStopMs
-	m.Raise(Problem{Name: ProblemStaleCopy, Text: "the data directory of this node is an old copy or a clone", Unready: true})
+	m.Raise(Problem{
+		Name:    ProblemStaleCopy,
+		Text:    "the data directory of this node is an old copy or a clone",
+		Unready: true,
+	})
 }
 
 // tickStaleCheck saves and sends the versions when they are due.
@@ -158,7 +162,8 @@ func (m *Machine) tickStaleCheck() {
 		}
 		m.showMembers(ProblemStaleCopy, text, c.staleAtMs)
 	} else if m.upMs() >= c.stopMs {
-		m.refusal = fmt.Errorf("%w: %s has seen a later state of it; replace this node unless the original still runs", ErrStale, c.runs.Stale)
+		m.refusal = fmt.Errorf("%w: %s has seen a later state of it; replace this node unless the original still runs",
+			ErrStale, c.runs.Stale)
 	}
 }
 
@@ -210,7 +215,9 @@ func (m *Machine) addVersions() {
 		return
 	}
 	if m.Stale() {
-		m.fx.Sends = slices.DeleteFunc(m.fx.Sends, func(msg peer.Message) bool { return msg.Replica.Type != peer.MsgVersions })
+		m.fx.Sends = slices.DeleteFunc(m.fx.Sends, func(msg peer.Message) bool {
+			return msg.Replica.Type != peer.MsgVersions
+		})
 	}
 	for i := range m.fx.Sends {
 		m.fx.Sends[i].Versions = m.versionsFor(m.fx.Sends[i].To)

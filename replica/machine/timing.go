@@ -165,7 +165,8 @@ func (m *Machine) majorityDelay() Micros {
 		if id == m.Core.ID() {
 			return m.timing.own()
 		}
-		if d, ok := m.timing.reported.find(id); ok && m.ticksTake(int(m.ticks-m.heard.get(id))) <= m.limits.MaxElection {
+		silence := m.ticksTake(int(m.ticks - m.heard.get(id)))
+		if d, ok := m.timing.reported.find(id); ok && silence <= m.limits.MaxElection {
 			return d
 		}
 		return unknown
@@ -193,7 +194,8 @@ func (m *Machine) transferIfStarved() bool {
 		return false
 	}
 	for _, p := range m.Core.Status().Peers {
-		if p.Active && p.State == raft.StateReplicate && m.timing.reported.get(p.ID) <= fast && m.Core.TransferLeadership(p.ID) == nil {
+		isFit := p.Active && p.State == raft.StateReplicate && m.timing.reported.get(p.ID) <= fast
+		if isFit && m.Core.TransferLeadership(p.ID) == nil {
 			return true
 		}
 	}
@@ -209,7 +211,8 @@ func (m *Machine) showDelay() {
 	case t.own() > election/2 || m.problems.Has(ProblemSlow):
 		now := m.Timeouts()
 		m.Raise(Problem{Name: ProblemSlow, Text: fmt.Sprintf(
-			"the machine is short of CPU, or the network is slow: timers are %d ms late and replies %d ms; the election timeout is %d ms, the command timeout %d ms",
+			"the machine is short of CPU, or the network is slow: timers are %d ms late and replies %d ms; "+
+				"the election timeout is %d ms, the command timeout %d ms",
 			t.timer.Milliseconds(), t.replies.Milliseconds(), now.Election.Milliseconds(), now.Command.Milliseconds())})
 	}
 }

@@ -32,11 +32,11 @@
 // "redoubt acceptor " word 0x00 T), in hexadecimal; word is that of the refusal, or OK.
 //
 // So each side proves that it knows the secret. The proof covers the other side's nonce and both
-// identities, so it is valid only for this connection, direction and verdict. B decides about a caller
-// only after the caller has proven itself. While the secret is being changed, a node has two. Then A
-// sends a mac for each, and B answers with one that both have. A cluster without a secret uses its
-// password (secrets.go). Only a node without both accepts an empty key. That proves nothing, so such a port must be on a loopback
-// address or in a trusted network.
+// identities, so it is valid only for this connection, direction and verdict. B decides about a caller only
+// after the caller has proven itself. While the secret is being changed, a node has two. Then A sends a mac
+// for each, and B answers with one that both have. A cluster without a secret uses its password
+// (secrets.go). Only a node without both accepts an empty key. That proves nothing, so such a port must be
+// on a loopback address or in a trusted network.
 //
 // <version> is the release of redoubt, and after a semicolon the newest MsgVersions (versions.go).
 //

@@ -250,7 +250,8 @@ func readVerdict(f frameReader, proofs ...*proof) error {
 	line := string(b)
 	proven := func(word, mac string) bool {
 		sum, err := hex.DecodeString(mac)
-		return err == nil && slices.ContainsFunc(proofs, func(p *proof) bool { return hmac.Equal(sum, p.acceptor(word)) })
+		return err == nil &&
+			slices.ContainsFunc(proofs, func(p *proof) bool { return hmac.Equal(sum, p.acceptor(word)) })
 	}
 	if mac, ok := strings.CutPrefix(line, "+OK "); ok {
 		if !proven("OK", mac) {
@@ -277,7 +278,17 @@ func (t *Transport) dialHandshake(conn net.Conn, to raft.NodeID, l lane) (frameR
 	// Big enough for what comes back on every lane: verdicts and offsets.
 	f := newFrameReader(conn, helloBufferBytes)
 	self := t.config.Self
-	h := hello{self.ClusterID, self.NodeID, to, self.Incarnation, self.Addr, self.ClusterAddr, t.releaseFor(to), l, newNonce()}
+	h := hello{
+		clusterID:   self.ClusterID,
+		from:        self.NodeID,
+		to:          to,
+		incarnation: self.Incarnation,
+		addr:        self.Addr,
+		clusterAddr: self.ClusterAddr,
+		version:     t.releaseFor(to),
+		lane:        l,
+		nonce:       newNonce(),
+	}
 	if err := conn.SetDeadline(time.Now().Add(t.config.HandshakeTimeout)); err != nil {
 		return f, challenge{}, err
 	}
@@ -365,7 +376,10 @@ func (t *Transport) acceptHandshake(conn net.Conn) (h hello, err error) {
 	if p != nil {
 		refused = t.checkCaller(h)
 	} else {
-		refused = &refusal{word: refusedSecret, text: "the cluster secrets differ; without one, the passwords must be equal"}
+		refused = &refusal{
+			word: refusedSecret,
+			text: "the cluster secrets differ; without one, the passwords must be equal",
+		}
 	}
 	if f.r.Buffered() > 0 {
 		return h, fmt.Errorf("%w: data before the verdict", errProtocol)
@@ -397,7 +411,8 @@ func (t *Transport) checkCaller(h hello) *refusal {
 	err := t.config.Handler.Verify(h.from, h.incarnation)
 	switch {
 	case err == nil && !t.hasRoomFor(h.from):
-		return &refusal{refusedUnknown, fmt.Sprintf("this node knows neither %s nor %d others that have called", h.from, maxGuests), true}
+		text := fmt.Sprintf("this node knows neither %s nor %d others that have called", h.from, maxGuests)
+		return &refusal{refusedUnknown, text, true}
 	case err == nil && t.isDuplicate(h):
 		return &refusal{refusedDuplicate, "another process runs as " + string(h.from), true}
 	case err == nil:
@@ -413,6 +428,7 @@ func (t *Transport) checkCaller(h hello) *refusal {
 // replyProtocolError tells another kind of client which port this is, if it uses RESP. Errors do not matter.
 func replyProtocolError(conn net.Conn, err error) {
 	if errors.Is(err, errProtocol) {
-		conn.Write(resp.AppendError(nil, "ERR Protocol error: "+strings.TrimPrefix(err.Error(), errProtocol.Error()+": ")))
+		reason := strings.TrimPrefix(err.Error(), errProtocol.Error()+": ")
+		conn.Write(resp.AppendError(nil, "ERR Protocol error: "+reason))
 	}
 }

@@ -64,7 +64,8 @@ func Prove(c Config, addr string) error {
 func probe(c Config, to raft.NodeID, addr string) (challenge, error) {
 	c.Handler = Handler{Verify: func(raft.NodeID, uint64) error { return nil }, Message: func(Message) {}}
 	t := &Transport{config: c.withDefaults()}
-	conn, err := c.TLS.Dial(context.Background(), net.Dialer{Timeout: t.config.DialTimeout}, addr, t.config.HandshakeTimeout)
+	dialer := net.Dialer{Timeout: t.config.DialTimeout}
+	conn, err := c.TLS.Dial(context.Background(), dialer, addr, t.config.HandshakeTimeout)
 	if err != nil {
 		return challenge{}, err
 	}

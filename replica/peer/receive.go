@@ -225,6 +225,7 @@ func (t *Transport) logRefusal(h hello, conn net.Conn, err error) {
 	}
 	t.mu.Unlock()
 	if !quiet {
-		t.config.Log.Warn("peer connection refused", "from", fmt.Sprintf("%.128q", h.from), "remote", conn.RemoteAddr().String(), "err", err)
+		t.config.Log.Warn("peer connection refused",
+			"from", fmt.Sprintf("%.128q", h.from), "remote", conn.RemoteAddr().String(), "err", err)
 	}
 }

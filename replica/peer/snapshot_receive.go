@@ -179,7 +179,8 @@ func ack(in *inbound, offset int64) error {
 
 // reject tells the sender to give this snapshot up.
 func (t *Transport) reject(in *inbound, err error) error {
-	in.link.Write(resp.AppendError(nil, fmt.Sprintf("ERR %.256s", err.Error()))) // errors do not matter: the connection ends here
+	// Errors do not matter: the connection ends here.
+	in.link.Write(resp.AppendError(nil, fmt.Sprintf("ERR %.256s", err.Error())))
 	return errors.Join(errNoSnapshot, err)
 }
 

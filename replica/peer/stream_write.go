@@ -39,7 +39,8 @@ func (s *stream) writeNow() {
 	switch {
 	case k == nil || messages == 0:
 		return
-	case bytes > flushBytes || !s.writing.TryLock(): // the goroutine that is writing may not have seen the newest message
+	case bytes > flushBytes || !s.writing.TryLock():
+		// The goroutine that is writing may not have seen the newest message.
 		signal(s.wake)
 		return
 	}

@@ -36,8 +36,10 @@ func parseRelease(text string) (release string, m Message, ok bool) {
 	release, rest, _ := strings.Cut(text, ";")
 	m.Replica.Type = MsgVersions
 	v := &m.Versions
-	if _, err := fmt.Sscanf(rest, versionsFormat,
-		&v.Own.Run, &v.Own.Writes, &v.Base.Run, &v.Base.Writes, &v.Seen.Run, &v.Seen.Writes, &m.Replica.Reject); err != nil {
+	_, err := fmt.Sscanf(rest, versionsFormat,
+		&v.Own.Run, &v.Own.Writes, &v.Base.Run, &v.Base.Writes,
+		&v.Seen.Run, &v.Seen.Writes, &m.Replica.Reject)
+	if err != nil {
 		return release, Message{}, false
 	}
 	return release, m, true

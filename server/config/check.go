@@ -19,7 +19,8 @@ func (s *Settings) check() error {
 	s.checkTLS(refuse)
 	s.checkParameters(refuse)
 	if s.ElectionTimeout < 3*s.Heartbeat {
-		refuse("--election-timeout %s is less than three times --heartbeat %s: one late heartbeat would depose the leader",
+		refuse(
+			"--election-timeout %s is less than three times --heartbeat %s: one late heartbeat would depose the leader",
 			formatDuration(s.ElectionTimeout), formatDuration(s.Heartbeat))
 	}
 	if s.CommandTimeout < 2*s.ElectionTimeout {
@@ -27,7 +28,8 @@ func (s *Settings) check() error {
 			formatDuration(s.CommandTimeout), formatDuration(s.ElectionTimeout))
 	}
 	if s.MaxBulkBytes > s.MaxQueryBytes {
-		refuse("--proto-max-bulk-len %s is more than --client-query-buffer-limit %s: such an argument could never arrive",
+		refuse(
+			"--proto-max-bulk-len %s is more than --client-query-buffer-limit %s: such an argument could never arrive",
 			formatBytes(int64(s.MaxBulkBytes)), formatBytes(int64(s.MaxQueryBytes)))
 	}
 	if s.DataDir == "" {
@@ -48,14 +50,19 @@ func (s *Settings) checkExposure(refuse func(string, ...any)) {
 		{"--addr", s.Addr}, {"--http-addr", s.HTTPAddr}, {"--cluster-addr", s.ClusterAddr},
 	} {
 		if port.addr != "" && !IsLoopback(port.addr) && !s.needsLogin() {
-			refuse("%s %s can be reached from other machines and there is no password: set --requirepass or --aclfile, or --protected-mode no if the network itself is protected", port.flag, port.addr)
+			refuse("%s %s can be reached from other machines and there is no password: "+
+				"set --requirepass or --aclfile, or --protected-mode no if the network itself is protected",
+				port.flag, port.addr)
 		}
 	}
 	if !IsLoopback(s.PeerAddr) && s.ClusterSecret == "" {
-		refuse("--peer-addr %s can be reached from other machines and there is no secret: set --cluster-secret-file, --peer-addr on 127.0.0.1, or --protected-mode no if the network itself is protected", s.PeerAddr)
+		refuse("--peer-addr %s can be reached from other machines and there is no secret: "+
+			"set --cluster-secret-file, --peer-addr on 127.0.0.1, or --protected-mode no "+
+			"if the network itself is protected", s.PeerAddr)
 	}
 	if s.Pprof && !IsLoopback(s.HTTPAddr) && s.HTTPAddr != "" {
-		refuse("--pprof on --http-addr %s would show memory contents to other machines: use a loopback address, or --protected-mode no", s.HTTPAddr)
+		refuse("--pprof on --http-addr %s would show memory contents to other machines: "+
+			"use a loopback address, or --protected-mode no", s.HTTPAddr)
 	}
 }
 
@@ -85,7 +92,8 @@ func (s *Settings) Warnings() []string {
 		out = append(out, "reads are local: they may return old values")
 	}
 	if s.Reads == "lease" {
-		out = append(out, "reads rely on leases: they may return old values if a clock stops, or is more than 10 % fast or slow")
+		out = append(out,
+			"reads rely on leases: they may return old values if a clock stops, or is more than 10 % fast or slow")
 	}
 	if s.IsOpenToAll() {
 		out = append(out, OpenToAllWarning+"; set --requirepass unless the network is protected")
@@ -93,18 +101,23 @@ func (s *Settings) Warnings() []string {
 	switch hasPassword := s.RequirePass != "" || s.MasterAuth != ""; {
 	case s.ClusterSecret != "":
 	case hasPassword && !IsLoopback(s.PeerAddr):
-		out = append(out, "no cluster secret: anyone who knows the password can act as a node; set --cluster-secret-file")
+		out = append(out,
+			"no cluster secret: anyone who knows the password can act as a node; set --cluster-secret-file")
 	case !hasPassword && (s.ACLFile != "" || !IsLoopback(s.PeerAddr)):
-		out = append(out, "no cluster secret: anyone who can connect to "+s.PeerAddr+" can act as a node; set --cluster-secret-file unless the network is protected")
+		out = append(out, "no cluster secret: anyone who can connect to "+s.PeerAddr+
+			" can act as a node; set --cluster-secret-file unless the network is protected")
 	}
 	if info, err := os.Stat(s.DataDir); err == nil && info.Mode()&0o002 != 0 {
-		out = append(out, "all users can write the data directory, so they can replace the data; run: chmod o-w "+s.DataDir)
+		out = append(out,
+			"all users can write the data directory, so they can replace the data; run: chmod o-w "+s.DataDir)
 	}
 	if s.RequirePassSecond != "" {
-		out = append(out, "two passwords are accepted: remove --requirepass-second when all clients use the new password")
+		out = append(out,
+			"two passwords are accepted: remove --requirepass-second when all clients use the new password")
 	}
 	if s.ClusterSecretSecond != "" {
-		out = append(out, "two cluster secrets are accepted: remove --cluster-secret-second when all nodes use the new secret")
+		out = append(out,
+			"two cluster secrets are accepted: remove --cluster-secret-second when all nodes use the new secret")
 	}
 	if n := s.Bootstrap.Count(raft.Voter); n > 0 && n%2 == 0 {
 		out = append(out, fmt.Sprintf("%d voters tolerate no more failures than %d", n, n-1))
@@ -127,5 +140,8 @@ func (s *Settings) needsLogin() bool { return s.RequirePass != "" || s.ACLFile !
 
 // IsOpenToAll reports whether other machines can use the keys without a password.
 func (s *Settings) IsOpenToAll() bool {
-	return !s.ProtectedMode && !s.needsLogin() && (!IsLoopback(s.Addr) || s.HTTPAddr != "" && !IsLoopback(s.HTTPAddr) || s.ClusterAddr != "" && !IsLoopback(s.ClusterAddr))
+	isExposed := !IsLoopback(s.Addr) ||
+		s.HTTPAddr != "" && !IsLoopback(s.HTTPAddr) ||
+		s.ClusterAddr != "" && !IsLoopback(s.ClusterAddr)
+	return isExposed && !s.ProtectedMode && !s.needsLogin()
 }

@@ -11,7 +11,13 @@ import (
 )
 
 // logLevels has the log-level for each loglevel of Redis.
-var logLevels = map[string]string{"debug": "debug", "verbose": "info", "notice": "info", "warning": "warn", "nothing": "error"}
+var logLevels = map[string]string{
+	"debug":   "debug",
+	"verbose": "info",
+	"notice":  "info",
+	"warning": "warn",
+	"nothing": "error",
+}
 
 func redisLogLevel(s *Settings) string {
 	for _, level := range []string{s.ofRedis["loglevel"], "debug", "notice", "warning"} {

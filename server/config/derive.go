@@ -15,7 +15,8 @@ import (
 // derive sets the values that follow from others.
 func (s *Settings) derive() error {
 	if !ValidID(s.ID) {
-		return fmt.Errorf("--id: %q is not a valid name for a node: use letters, digits, '-', '_' and '.', at most 64", s.ID)
+		return fmt.Errorf("--id: %q is not a valid name for a node: use letters, digits, '-', '_' and '.', at most 64",
+			s.ID)
 	}
 	if err := s.readSecret("cluster-secret", &s.ClusterSecret, s.ClusterSecretFile); err != nil {
 		return err
@@ -72,7 +73,8 @@ func (s *Settings) deriveJoin() error {
 		case port == 0:
 			return fmt.Errorf("--join: %s has no port", addr)
 		case IsLoopback(s.Self.PeerAddr) && !IsLoopback(addr):
-			return fmt.Errorf("--join %s: the nodes there cannot reach this one at %s: set --announce and --peer-addr", addr, s.Self.PeerAddr)
+			return fmt.Errorf("--join %s: the nodes there cannot reach this one at %s: set --announce and --peer-addr",
+				addr, s.Self.PeerAddr)
 		}
 	}
 	return nil
@@ -118,7 +120,8 @@ func (s *Settings) deriveCluster() (*raft.Member, error) {
 	}
 	if !s.Given("id") && len(ids) > 1 {
 		// With the default, all members would be the same node.
-		return nil, fmt.Errorf("--cluster needs --id, to say which of the members this node is: %s", strings.Join(ids, ", "))
+		return nil, fmt.Errorf("--cluster needs --id, to say which of the members this node is: %s",
+			strings.Join(ids, ", "))
 	}
 	if own != nil {
 		return own, nil
@@ -126,7 +129,8 @@ func (s *Settings) deriveCluster() (*raft.Member, error) {
 	if s.Join != "" {
 		return nil, nil
 	}
-	return nil, fmt.Errorf("--id %s is not in --cluster, which has %s; --join adds it to a running cluster", s.ID, strings.Join(ids, ", "))
+	return nil, fmt.Errorf("--id %s is not in --cluster, which has %s; --join adds it to a running cluster",
+		s.ID, strings.Join(ids, ", "))
 }
 
 // useListedAddr sets addr to the address of this node in --cluster. --bind and --port still change it.

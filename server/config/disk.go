@@ -39,5 +39,6 @@ func (s *Settings) DiskWarning(disk wal.FS) string {
 	if err != nil || free >= uint64(s.MinFreeBytes) {
 		return "" // the node reports the error when it opens the disk
 	}
-	return fmt.Sprintf("the disk has %d MB free, less than min-free-bytes, %d MB: writes may be refused", free>>20, s.MinFreeBytes>>20)
+	return fmt.Sprintf("the disk has %d MB free, less than min-free-bytes, %d MB: writes may be refused",
+		free>>20, s.MinFreeBytes>>20)
 }

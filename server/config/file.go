@@ -24,7 +24,8 @@ func (s *Settings) ApplyFile(path, text string) error {
 		name := strings.ToLower(words[0])
 		switch {
 		case strings.ContainsAny(name, "=:"): // the value may be a secret
-			return fmt.Errorf("%s: %s: write a space between name and value", where, name[:strings.IndexAny(name, "=:")])
+			return fmt.Errorf("%s: %s: write a space between name and value",
+				where, name[:strings.IndexAny(name, "=:")])
 		case !exists(name):
 			return noSuchSetting(where+": "+words[0], name)
 		case name == "config":
@@ -32,12 +33,15 @@ func (s *Settings) ApplyFile(path, text string) error {
 		case takesList(name) && len(words) > 1:
 			words[1] = strings.Join(words[1:], " ")
 		case len(words) != 2:
-			return fmt.Errorf("%s: %s takes one value, not %d (values with spaces need quotes, comments need a separate line)", where, name, len(words)-1)
+			return fmt.Errorf(
+				"%s: %s takes one value, not %d (values with spaces need quotes, comments need a separate line)",
+				where, name, len(words)-1)
 		case seen[name] != 0:
 			return fmt.Errorf("%s: %s is already set in line %d", where, name, seen[name])
 		}
 		seen[name] = i + 1
-		if err := s.assign(assignment{name: name, value: words[1], origin: "file " + where, label: where + ": " + name}); err != nil {
+		line := assignment{name: name, value: words[1], origin: "file " + where, label: where + ": " + name}
+		if err := s.assign(line); err != nil {
 			return err
 		}
 	}

@@ -140,17 +140,24 @@ func EnvName(name string) string {
 
 // kubernetesVariable matches variables that Kubernetes sets in every container if the name of a
 // Service begins with redoubt.
-var kubernetesVariable = regexp.MustCompile(`^REDOUBT(_\w+)?_(SERVICE_HOST|SERVICE_PORT\w*|PORT_\d+_(TCP|UDP)\w*)=|^REDOUBT(_\w+)?_PORT=(tcp|udp)://`)
+var kubernetesVariable = regexp.MustCompile(
+	`^REDOUBT(_\w+)?_(SERVICE_HOST|SERVICE_PORT\w*|PORT_\d+_(TCP|UDP)\w*)=|^REDOUBT(_\w+)?_PORT=(tcp|udp)://`)
 
 func parseEnvironment(environ []string) (all []assignment) {
 	for _, variable := range environ {
 		key, value, _ := strings.Cut(variable, "=")
 		rest, ok := strings.CutPrefix(key, EnvPrefix)
-		if !ok || rest == "PASSWORD" || kubernetesVariable.MatchString(variable) { // the password is for other subcommands
+		if !ok || rest == "PASSWORD" || kubernetesVariable.MatchString(variable) {
+			// The password is for other subcommands.
 			continue
 		}
 		name := strings.ToLower(strings.ReplaceAll(rest, "_", "-"))
-		all = append(all, assignment{name: name, value: value, origin: "environment", label: "environment variable " + key})
+		all = append(all, assignment{
+			name:   name,
+			value:  value,
+			origin: "environment",
+			label:  "environment variable " + key,
+		})
 	}
 	return all
 }

@@ -77,7 +77,8 @@ func (f *Family) applying(apply func(*Settings, string)) *Family {
 }
 
 var families = sync.OnceValue(func() []*Family {
-	return slices.Concat(counterparts(), ignoredForData(), ignoredForReplication(), ignoredForProcess(), limited(), fixed())
+	return slices.Concat(counterparts(), ignoredForData(),
+		ignoredForReplication(), ignoredForProcess(), limited(), fixed())
 })
 
 // Families returns all parameters. The caller must not change them.
@@ -105,16 +106,22 @@ func counterparts() []*Family {
 		).showing(redisLogLevel).applying(func(s *Settings, value string) { s.LogLevel = logLevels[value] }),
 		family(TakesEffect, "It sets the port of addr. It can be 0 only with tls yes.",
 			atStart("port", "", portNumber),
-		).showing(plainPort).applying(setPort).refusing(func(s *Settings, value string) bool { return value == "0" && s.TLS != tlsconf.Yes }),
-		family(TakesEffect, "It sets the host of addr. A node listens on one host, so all others must be optional, as in 127.0.0.1 -::1.",
+		).showing(plainPort).applying(setPort).refusing(func(s *Settings, value string) bool {
+			return value == "0" && s.TLS != tlsconf.Yes
+		}),
+		family(TakesEffect,
+			"It sets the host of addr. A node listens on one host, so all others must be optional, as in 127.0.0.1 -::1.",
 			atStart("bind", "", hosts),
-		).showing(boundHost).applying(setHost).refusing(func(_ *Settings, value string) bool { return len(requiredHosts(value)) != 1 }),
+		).showing(boundHost).applying(setHost).refusing(func(_ *Settings, value string) bool {
+			return len(requiredHosts(value)) != 1
+		}),
 	}
 }
 
 func ignoredForData() []*Family {
 	return []*Family{
-		family(NoEffect, "Every write is in the log. Snapshots follow snapshot-bytes and snapshot-interval. An error of the disk stops the node.",
+		family(NoEffect,
+			"Every write is in the log. Snapshots follow snapshot-bytes and snapshot-interval. An error of the disk stops the node.",
 			parameter("save", "", savePoints),
 			parameter("stop-writes-on-bgsave-error", "yes", yesOrNo),
 			parameter("rdbcompression", "yes", yesOrNo),
@@ -130,7 +137,8 @@ func ignoredForData() []*Family {
 			parameter("aof-timestamp-enabled", "no", yesOrNo),
 			parameter("shutdown-on-sigint", "default", shutdownOptions),
 			parameter("shutdown-on-sigterm", "default", shutdownOptions)),
-		family(NoEffect, "A node neither reads nor writes these files. redoubt import and redoubt export do that for RDB files.",
+		family(NoEffect,
+			"A node neither reads nor writes these files. redoubt import and redoubt export do that for RDB files.",
 			atStart("dbfilename", "dump.rdb", anyText),
 			atStart("appendfilename", "appendonly.aof", anyText),
 			atStart("appenddirname", "appendonlydir", anyText)),
@@ -158,21 +166,25 @@ func ignoredForData() []*Family {
 			parameter("lfu-log-factor", "10", count),
 			parameter("lfu-decay-time", "1", count),
 			parameter("replica-ignore-maxmemory slave-ignore-maxmemory", "yes", yesOrNo)),
-		family(NoEffect, "redoubt has its own data structures. It always checks the value of RESTORE, and SORT compares bytes.",
+		family(NoEffect,
+			"redoubt has its own data structures. It always checks the value of RESTORE, and SORT compares bytes.",
 			parameter("activerehashing", "yes", yesOrNo),
 			parameter("stream-node-max-bytes", "4096", size(0)),
 			parameter("sanitize-dump-payload", "no", oneOf("no yes clients")),
 			parameter("locale-collate", "", anyText)),
-		family(NoEffect, "Scripts are limited by script-max-steps, because all nodes must stop a script at the same place.",
+		family(NoEffect,
+			"Scripts are limited by script-max-steps, because all nodes must stop a script at the same place.",
 			parameter("busy-reply-threshold lua-time-limit", "5000", longCount)),
 	}
 }
 
 func ignoredForReplication() []*Family {
 	return []*Family{
-		family(NoEffect, "A write is confirmed when a majority of the voters has it, never earlier or later. WAIT can ask for more nodes.",
+		family(NoEffect,
+			"A write is confirmed when a majority of the voters has it, never earlier or later. WAIT can ask for more nodes.",
 			parameter("min-replicas-max-lag min-slaves-max-lag", "10", count)),
-		family(NoEffect, "The nodes replicate with Raft, and a follower passes writes to the leader. See heartbeat and election-timeout.",
+		family(NoEffect,
+			"The nodes replicate with Raft, and a follower passes writes to the leader. See heartbeat and election-timeout.",
 			parameter("repl-backlog-size", "1048576", size(1).clamped(16<<10, math.MaxInt64)),
 			parameter("repl-backlog-ttl", "3600", longCount),
 			parameter("repl-timeout", "60", positive),
@@ -222,7 +234,8 @@ func ignoredForProcess() []*Family {
 			parameter("ignore-warnings", "", anyText),
 			parameter("crash-log-enabled", "yes", yesOrNo),
 			parameter("crash-memcheck-enabled", "yes", yesOrNo)),
-		family(NoEffect, "A node leaves these to the system and to the program that starts it. For threads, see event-loops.",
+		family(NoEffect,
+			"A node leaves these to the system and to the program that starts it. For threads, see event-loops.",
 			atStart("pidfile", "", anyText),
 			atStart("set-proc-title", "yes", yesOrNo),
 			parameter("proc-title-template", "{title} {listen-addr} {server-mode}", anyText),
@@ -262,8 +275,9 @@ func limited() []*Family {
 		family(Limited, "Every voter can become the leader, so 0 is not accepted.",
 			parameter("replica-priority slave-priority", "100", count),
 		).refusing(func(_ *Settings, value string) bool { return value == "0" }),
-		family(Limited, "A write is confirmed when a majority of the voters has it. So the highest value is the number of followers in a "+
-			"majority: 0 with one voter, 1 with three, 2 with five. WAIT can ask for more nodes.",
+		family(Limited,
+			"A write is confirmed when a majority of the voters has it. So the highest value is the number of followers in a "+
+				"majority: 0 with one voter, 1 with three, 2 with five. WAIT can ask for more nodes.",
 			parameter("min-replicas-to-write min-slaves-to-write", "0", count),
 		).refusing(exceedsMajority),
 		family(Limited, "A node does not tell a supervisor that it is ready, so only no and auto are accepted.",
@@ -280,9 +294,11 @@ func exceedsMajority(s *Settings, value string) bool {
 
 func fixed() []*Family {
 	return []*Family{
-		family(Fixed, "Every write goes to the log, because the nodes replicate the log. fsync no makes writes faster and less safe.",
+		family(Fixed,
+			"Every write goes to the log, because the nodes replicate the log. fsync no makes writes faster and less safe.",
 			parameter("appendonly", "yes", yesOrNo)),
-		family(Fixed, "The data is in data-dir, and a node does not load the files of Redis. Use redoubt import for them.",
+		family(Fixed,
+			"The data is in data-dir, and a node does not load the files of Redis. Use redoubt import for them.",
 			parameter("dir", "", anyText),
 		).showing(func(s *Settings) string { return s.DataDir }),
 		family(Fixed, "Nodes form a cluster with cluster or join. To copy the data of a Redis, use redoubt import.",

@@ -105,7 +105,10 @@ func (r Row) parse(text string) (int64, error) {
 		if n, ok := fsm.ParseMemory(text); ok {
 			return n, nil
 		}
-		return 0, invalid{fmt.Sprintf("%q is not a size, or it is too large: write 1048576, 1024kb or 1mb", text), "argument must be a memory value"}
+		return 0, invalid{
+			fmt.Sprintf("%q is not a size, or it is too large: write 1048576, 1024kb or 1mb", text),
+			"argument must be a memory value",
+		}
 	case inTime:
 		if n, err := strconv.ParseInt(text, 10, 32); err == nil && r.Tag.Has("seconds") {
 			return n * int64(time.Second), nil

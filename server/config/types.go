@@ -128,7 +128,12 @@ func (l *OutputLimits) UnmarshalText(text []byte) error {
 		return refuse("Wrong number of arguments in buffer limit configuration.")
 	}
 	changed := *l
-	classes := map[string]*OutputLimit{"normal": &changed.Normal, "slave": &changed.Replica, "replica": &changed.Replica, "pubsub": &changed.Pubsub}
+	classes := map[string]*OutputLimit{
+		"normal":  &changed.Normal,
+		"slave":   &changed.Replica,
+		"replica": &changed.Replica,
+		"pubsub":  &changed.Pubsub,
+	}
 	for ; len(words) > 0; words = words[4:] {
 		class := classes[strings.ToLower(words[0])]
 		if class == nil {

@@ -24,7 +24,10 @@ func (d *descriptor) duplicate(tcp *net.TCPConn) (number int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if closed := conn.Control(func(fd uintptr) { d.number, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0) }); closed != nil {
+	closed := conn.Control(func(fd uintptr) {
+		d.number, err = unix.FcntlInt(fd, unix.F_DUPFD_CLOEXEC, 0)
+	})
+	if closed != nil {
 		return 0, closed
 	}
 	return d.number, os.NewSyscallError("fcntl", err)

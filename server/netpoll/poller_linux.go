@@ -46,7 +46,8 @@ func (p *poller) control(operation, descriptor int, events uint32) error {
 // add watches a socket. The kernel reports only changes. Otherwise it would report a client that sends
 // more in every pass, while its connection waits for a batch.
 func (p *poller) add(descriptor int) error {
-	return p.control(unix.EPOLL_CTL_ADD, descriptor, unix.EPOLLIN|unix.EPOLLOUT|unix.EPOLLRDHUP|unix.EPOLLPRI|unix.EPOLLET)
+	return p.control(unix.EPOLL_CTL_ADD, descriptor,
+		unix.EPOLLIN|unix.EPOLLOUT|unix.EPOLLRDHUP|unix.EPOLLPRI|unix.EPOLLET)
 }
 
 // remove is necessary before a socket is closed, because it may have another descriptor.

@@ -126,7 +126,9 @@ func (h *Hub) repeatReports() {
 	h.mu.Lock()
 	h.repeats = false
 	again := len(h.subscribers[Channel])+len(h.subscribers[Pattern])+len(h.subscribers[ShardChannel]) > 0 ||
-		slices.ContainsFunc(h.recipients, func(r *recipient) bool { return r.running || r.isSilent || len(r.changed) > 0 })
+		slices.ContainsFunc(h.recipients, func(r *recipient) bool {
+			return r.running || r.isSilent || len(r.changed) > 0
+		})
 	h.mu.Unlock()
 	select {
 	case <-h.config.Closing:
@@ -295,7 +297,8 @@ func (h *Hub) TakeReport(body []byte) (answer []byte, ok bool) {
 		}
 		if !c.set(Kind(k), name, int(count)) && !c.wasFull {
 			c.wasFull = true
-			h.config.Log.Warn("some subscribers of another node are not counted: it has too many channels", "event", "too_many_channels", "peer", from)
+			h.config.Log.Warn("some subscribers of another node are not counted: it has too many channels",
+				"event", "too_many_channels", "peer", from)
 		}
 	}
 	return nil, true
@@ -355,7 +358,8 @@ func (h *Hub) receiversElsewhere(k Kind, m *fsm.Message) (n int) {
 	for _, c := range h.others {
 		n += c.counts[k][string(m.Channel)]
 		if !m.Shard {
-			h.othersBudget.eachMatch(&c.patterns, m.Channel, func(pattern string) { n += c.counts[Pattern][pattern] }, func() bool { return false })
+			count := func(pattern string) { n += c.counts[Pattern][pattern] }
+			h.othersBudget.eachMatch(&c.patterns, m.Channel, count, func() bool { return false })
 		}
 	}
 	return n

@@ -172,7 +172,12 @@ func (h *Hub) post(a *subscriberSet, body []byte) int {
 	a.lent = true
 	h.bytes += len(body) + queuedMessageBytes
 	if n := len(h.queue); n == 0 || !h.queue[n-1].join(a, body) {
-		h.queue = append(h.queue, &Message{to: a.members, heads: &a.heads, body: body, bytes: len(a.heads[0]) + len(body)})
+		h.queue = append(h.queue, &Message{
+			to:    a.members,
+			heads: &a.heads,
+			body:  body,
+			bytes: len(a.heads[0]) + len(body),
+		})
 		h.bytes += len(a.members) * receiverBytes
 	}
 	h.run()
@@ -261,7 +266,8 @@ func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 	}
 	post(h.subscribers[kind][string(m.Channel)])
 	if !m.Shard {
-		h.budget.eachMatch(&h.patterns, m.Channel, func(pattern string) { post(h.subscribers[Pattern][pattern]) }, func() bool {
+		postTo := func(pattern string) { post(h.subscribers[Pattern][pattern]) }
+		h.budget.eachMatch(&h.patterns, m.Channel, postTo, func() bool {
 			h.dropCostlyPatterns(m.Channel)
 			return true
 		})
@@ -312,7 +318,8 @@ func (h *Hub) Missed() {
 		}
 	})
 	if len(clients) > 0 {
-		h.config.Log.Warn("subscribers are disconnected: this node has missed messages for them", "event", "missed_messages", "clients", len(clients))
+		h.config.Log.Warn("subscribers are disconnected: this node has missed messages for them",
+			"event", "missed_messages", "clients", len(clients))
 	}
 	for c := range clients {
 		c.Disconnect()

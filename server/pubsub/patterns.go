@@ -69,7 +69,9 @@ type matchBudget struct {
 // eachMatch calls visit for the patterns that match a channel. While the budget is used up, it calls
 // exceeded before each comparison that may need more than the free steps, and stops if that returns
 // false. So a channel with a few ordinary patterns does not pay for the patterns of another one.
-func (b *matchBudget) eachMatch(x *prefixIndex[string], channel []byte, visit func(pattern string), exceeded func() bool) {
+func (b *matchBudget) eachMatch(
+	x *prefixIndex[string], channel []byte, visit func(pattern string), exceeded func() bool,
+) {
 	if len(x.byPrefix) == 0 {
 		return
 	}
@@ -124,6 +126,7 @@ func (h *Hub) dropCostlyPatterns(channel []byte) {
 		}
 	}
 	if len(steps) > 0 {
-		h.config.Log.Warn("subscribers are disconnected: their patterns take too much time", "event", "costly_patterns", "clients", len(steps))
+		h.config.Log.Warn("subscribers are disconnected: their patterns take too much time",
+			"event", "costly_patterns", "clients", len(steps))
 	}
 }

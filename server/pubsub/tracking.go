@@ -65,7 +65,13 @@ type TrackingConfig struct {
 
 // NewTracking returns a Tracking without clients. The goroutine of the hub flushes its receivers.
 func NewTracking(h *Hub, c TrackingConfig) *Tracking {
-	return &Tracking{hub: h, config: c, maxBytes: maxTrackedBytes, clients: map[int64]*Tracker{}, readers: map[string][]int64{}}
+	return &Tracking{
+		hub:      h,
+		config:   c,
+		maxBytes: maxTrackedBytes,
+		clients:  map[int64]*Tracker{},
+		readers:  map[string][]int64{},
+	}
 }
 
 // IsOn reports whether any client uses tracking.

@@ -54,7 +54,8 @@ func (c *Client) Line() string {
 	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d "+
 		"multi=%d qbuf=%d qbuf-free=%d argv-mem=%d multi-mem=%d rbs=%d rbp=%d obl=0 oll=%d omem=%d tot-mem=%d "+
 		"events=r cmd=%s user=%s redir=%d resp=%d lib-name=%s lib-ver=%s watch=%d",
-		c.ID, c.Addr, c.LocalAddr, c.Descriptor, c.Name, c.AgeSeconds, int64(time.Since(c.Last).Seconds()), c.flags(), c.DB,
+		c.ID, c.Addr, c.LocalAddr, c.Descriptor, c.Name, c.AgeSeconds,
+		int64(time.Since(c.Last).Seconds()), c.flags(), c.DB,
 		c.Subscriptions[pubsub.Channel], c.Subscriptions[pubsub.Pattern], c.Subscriptions[pubsub.ShardChannel],
 		c.Multi, c.QueryBytes, queryFree, c.ArgBytes, c.MultiBytes, c.OutputCap, c.OutputCap, c.Messages, c.OutputBytes,
 		int64(c.QueryBytes+queryFree+c.ArgBytes+c.MultiBytes+c.OutputCap+connBytes)+c.OutputBytes,

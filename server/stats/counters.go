@@ -93,7 +93,9 @@ func (c *Counters) NewCommand(spec *fsm.Spec) *Command {
 	case fsm.Write:
 		cmd.metric = c.metrics.WriteSeconds
 	}
-	at, _ := slices.BinarySearchFunc(c.commands, spec.Name, func(other *Command, name string) int { return strings.Compare(other.spec.Name, name) })
+	at, _ := slices.BinarySearchFunc(c.commands, spec.Name, func(other *Command, name string) int {
+		return strings.Compare(other.spec.Name, name)
+	})
 	c.commands = slices.Insert(c.commands, at, cmd)
 	return cmd
 }
@@ -145,7 +147,12 @@ func (c *Counters) Recent(now time.Time) Recent {
 	if now.Sub(before.at) < minWindow {
 		return before.Recent
 	}
-	w := window{at: now, commands: c.Commands(), inputBytes: c.NetInput.SinceReset(), outputBytes: c.NetOutput.SinceReset()}
+	w := window{
+		at:          now,
+		commands:    c.Commands(),
+		inputBytes:  c.NetInput.SinceReset(),
+		outputBytes: c.NetOutput.SinceReset(),
+	}
 	if !before.at.IsZero() {
 		seconds := now.Sub(before.at).Seconds()
 		w.OpsPerSecond = float64(w.commands-before.commands) / seconds

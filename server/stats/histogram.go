@@ -64,7 +64,8 @@ func (d *distribution) quantile(q float64) time.Duration {
 func (c *Counters) Histograms(names [][]byte) (reply resp.Map) {
 	for _, cmd := range c.commands {
 		container, _, _ := strings.Cut(cmd.spec.Name, "|")
-		if cmd.calls.SinceReset() > 0 && (len(names) == 0 || isAmong(names, cmd.spec.Name) || isAmong(names, container)) {
+		if cmd.calls.SinceReset() > 0 &&
+			(len(names) == 0 || isAmong(names, cmd.spec.Name) || isAmong(names, container)) {
 			reply = append(reply, cmd.spec.Name, cmd.latencies.reply())
 		}
 	}
@@ -73,7 +74,9 @@ func (c *Counters) Histograms(names [][]byte) (reply resp.Map) {
 
 // isAmong ignores the case.
 func isAmong(names [][]byte, name string) bool {
-	return slices.ContainsFunc(names, func(n []byte) bool { return len(n) == len(name) && strings.EqualFold(string(n), name) })
+	return slices.ContainsFunc(names, func(n []byte) bool {
+		return len(n) == len(name) && strings.EqualFold(string(n), name)
+	})
 }
 
 // reply has one bucket for each power of two.

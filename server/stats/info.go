@@ -235,8 +235,9 @@ func infoCommandStats(p *page) {
 		if calls == 0 && rejected == 0 {
 			continue
 		}
-		p.field("cmdstat_"+c.spec.Name, fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
-			calls, usec, float64(usec)/float64(max(calls, 1)), rejected, c.failed.SinceReset()))
+		p.field("cmdstat_"+c.spec.Name,
+			fmt.Sprintf("calls=%d,usec=%d,usec_per_call=%.2f,rejected_calls=%d,failed_calls=%d",
+				calls, usec, float64(usec)/float64(max(calls, 1)), rejected, c.failed.SinceReset()))
 	}
 }
 
@@ -247,7 +248,8 @@ func infoLatencyStats(p *page) {
 			continue
 		}
 		usec := func(q float64) float64 { return float64(c.latencies.quantile(q)) / 1000 }
-		p.field("latency_percentiles_usec_"+c.spec.Name, fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f", usec(0.5), usec(0.99), usec(0.999)))
+		p.field("latency_percentiles_usec_"+c.spec.Name, fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f",
+			usec(0.5), usec(0.99), usec(0.999)))
 	}
 }
 
@@ -261,6 +263,7 @@ func infoErrorStats(p *page) {
 
 func infoKeyspace(p *page) {
 	for _, d := range p.Node.Store.Databases {
-		p.field(fmt.Sprintf("db%d", d.DB), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", d.Keys, d.Expires, d.AverageTTLMs))
+		p.field(fmt.Sprintf("db%d", d.DB), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d",
+			d.Keys, d.Expires, d.AverageTTLMs))
 	}
 }

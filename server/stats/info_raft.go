@@ -27,7 +27,8 @@ func infoReplication(p *page) {
 		p.field("role", "master")
 		p.field("connected_slaves", len(followers))
 		for i, f := range followers {
-			p.field(fmt.Sprintf("slave%d", i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=0", f.host, f.port, f.state, f.match))
+			p.field(fmt.Sprintf("slave%d", i), fmt.Sprintf("ip=%s,port=%d,state=%s,offset=%d,lag=0",
+				f.host, f.port, f.state, f.match))
 		}
 	} else {
 		host, port := HostPort(s.Config.Addr(s.Leader))
@@ -88,7 +89,8 @@ func infoRaft(p *page) {
 	// Clients split INFO at these characters.
 	plain := strings.NewReplacer("\r", " ", "\n", " ", ",", ";", "=", " ")
 	for i, problem := range s.Problems {
-		p.field(fmt.Sprintf("raft_problem%d", i), fmt.Sprintf("name=%s,text=%s", problem.Name, plain.Replace(problem.Text)))
+		p.field(fmt.Sprintf("raft_problem%d", i), fmt.Sprintf("name=%s,text=%s",
+			problem.Name, plain.Replace(problem.Text)))
 	}
 }
 

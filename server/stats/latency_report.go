@@ -88,11 +88,12 @@ func age(seconds int64) string {
 
 // latencyAdvice explains each event and what to do about it.
 var latencyAdvice = map[string]string{
-	EventCommand:              "Commands took long to execute. SLOWLOG GET shows which.",
-	EventFastCommand:          "Commands that are quick by nature took long. Their values or argument lists are long, or the machine had no processor to spare.",
-	replica.EventWrite:        "The log took long to write. The disk is slow, or busy with something else.",
-	replica.EventFsync:        "The disk took long to store writes, which every write waits for. Give the data directory a faster disk, or one of its own.",
-	replica.EventCommit:       "Writes waited long for a majority of the nodes. Look at " + replica.EventFsync + " on each node, and at the network between them.",
+	EventCommand:       "Commands took long to execute. SLOWLOG GET shows which.",
+	EventFastCommand:   "Commands that are quick by nature took long. Their values or argument lists are long, or the machine had no processor to spare.",
+	replica.EventWrite: "The log took long to write. The disk is slow, or busy with something else.",
+	replica.EventFsync: "The disk took long to store writes, which every write waits for. Give the data directory a faster disk, or one of its own.",
+	replica.EventCommit: "Writes waited long for a majority of the nodes. Look at " +
+		replica.EventFsync + " on each node, and at the network between them.",
 	replica.EventLoadSnapshot: "This node was so far behind that it had to load a snapshot of the leader. It executed nothing meanwhile.",
 }
 
@@ -118,7 +119,8 @@ func (m *LatencyMonitor) Doctor(thresholdMs int, now int64) resp.Text {
 			deviation += max(sample.ms-average, average-sample.ms)
 		}
 		period := float64(max(now-s.samples[0].at, 1)) / float64(count)
-		fmt.Fprintf(&out, "%d. %s: %d samples (average %d ms, mean deviation %d ms, every %.2f s), at worst %d ms.\n   %s\n",
+		fmt.Fprintf(&out,
+			"%d. %s: %d samples (average %d ms, mean deviation %d ms, every %.2f s), at worst %d ms.\n   %s\n",
 			i+1, event, count, average, deviation/count, period, s.maxMs, latencyAdvice[event])
 	}
 	return resp.Text(out.String())

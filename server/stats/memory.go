@@ -26,8 +26,12 @@ func (f *Figures) memory() memoryFigures {
 		{Name: "/memory/classes/heap/unused:bytes"}}
 	metrics.Read(heap)
 	m := memoryFigures{
-		used: uint64(f.MemoryBytes), peak: uint64(max(f.MemoryBytes, f.Node.MemoryPeakBytes)), limit: uint64(f.Node.Store.Settings.MaxMemoryBytes()),
-		allocated: heap[0].Value.Uint64(), heap: heap[1].Value.Uint64(), resident: residentBytes(),
+		used:      uint64(f.MemoryBytes),
+		peak:      uint64(max(f.MemoryBytes, f.Node.MemoryPeakBytes)),
+		limit:     uint64(f.Node.Store.Settings.MaxMemoryBytes()),
+		allocated: heap[0].Value.Uint64(),
+		heap:      heap[1].Value.Uint64(),
+		resident:  residentBytes(),
 	}
 	m.active = m.allocated + heap[2].Value.Uint64()
 	m.ratio, m.beyond = excess(m.resident, m.allocated)
@@ -105,15 +109,19 @@ func (f *Figures) MemoryDoctor() resp.Text {
 	m := f.memory()
 	var advice strings.Builder
 	if m.limit > 0 && m.used > m.limit/10*9 {
-		fmt.Fprintf(&advice, "The data takes %s of %s (maxmemory). Beyond it writes are refused or keys evicted: see maxmemory-policy.\n",
+		fmt.Fprintf(&advice,
+			"The data takes %s of %s (maxmemory). Beyond it writes are refused or keys evicted: see maxmemory-policy.\n",
 			humanBytes(m.used), humanBytes(m.limit))
 	}
 	if m.ratio > 2 && m.beyond > 256<<20 {
-		fmt.Fprintf(&advice, "The process takes %s and uses %s. MEMORY PURGE returns the rest now; by itself that takes some minutes.\n",
+		fmt.Fprintf(&advice,
+			"The process takes %s and uses %s. MEMORY PURGE returns the rest now; by itself that takes some minutes.\n",
 			humanBytes(m.resident), humanBytes(m.allocated))
 	}
 	if clients := uint64(f.ClientMemoryBytes); clients > 64<<20 && clients > m.used {
-		fmt.Fprintf(&advice, "Clients that do not read their replies, or send large requests, take %s. CLIENT LIST shows who.\n", humanBytes(clients))
+		fmt.Fprintf(&advice,
+			"Clients that do not read their replies, or send large requests, take %s. CLIENT LIST shows who.\n",
+			humanBytes(clients))
 	}
 	if advice.Len() == 0 {
 		advice.WriteString("Nothing is wrong with the memory of this node.\n")
@@ -125,7 +133,8 @@ func (f *Figures) MemoryDoctor() resp.Text {
 func MallocStats() resp.Text {
 	var samples []metrics.Sample
 	for _, d := range metrics.All() {
-		if d.Kind == metrics.KindUint64 && (strings.HasPrefix(d.Name, "/memory/") || strings.HasPrefix(d.Name, "/gc/")) {
+		if d.Kind == metrics.KindUint64 &&
+			(strings.HasPrefix(d.Name, "/memory/") || strings.HasPrefix(d.Name, "/gc/")) {
 			samples = append(samples, metrics.Sample{Name: d.Name})
 		}
 	}

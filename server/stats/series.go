@@ -79,18 +79,23 @@ func (t *table) timestamp(name, help string, at time.Time) {
 }
 
 func (t *table) process(f *Figures, p *Process) {
-	t.series("redoubt_build_info", "Build information, value is always 1.", "version", "revision", "goversion").Add(1, f.Version, p.Revision, runtime.Version())
+	build := t.series("redoubt_build_info", "Build information, value is always 1.", "version", "revision", "goversion")
+	build.Add(1, f.Version, p.Revision, runtime.Version())
 	problems := t.series("redoubt_problem",
-		"1 for each state of this node that needs a person. The series ends with the problem. A node without problems has one series with 0 and no name.", "problem")
+		"1 for each state of this node that needs a person. The series ends with the problem. "+
+			"A node without problems has one series with 0 and no name.", "problem")
 	if len(f.Node.Problems) == 0 {
 		problems.Add(0, "")
 	}
 	for _, problem := range f.Node.Problems {
 		problems.Add(1, problem.Name)
 	}
-	one(t, "redoubt_log_lines_dropped_total", "Log lines that could not be written to standard error, or not in time.", p.LogLinesDropped)
-	t.timestamp("redoubt_tls_certificate_expiry_timestamp_seconds", "Unix time at which the certificate in use expires.", p.Certificate.Expiry)
-	one(t, "redoubt_tls_certificate_reload_failed", "1 when the certificate files have changed and are not valid. The old certificate is still in use.",
+	one(t, "redoubt_log_lines_dropped_total", "Log lines that could not be written to standard error, or not in time.",
+		p.LogLinesDropped)
+	t.timestamp("redoubt_tls_certificate_expiry_timestamp_seconds",
+		"Unix time at which the certificate in use expires.", p.Certificate.Expiry)
+	one(t, "redoubt_tls_certificate_reload_failed",
+		"1 when the certificate files have changed and are not valid. The old certificate is still in use.",
 		Flag(p.Certificate.Failed)).OnlyIf(!p.Certificate.Expiry.IsZero())
 }
 
@@ -107,17 +112,22 @@ func (t *table) clients(c *Clients) {
 		failed.Add(float64(cmd.failed.total.Load()), cmd.spec.Name)
 	}
 	one(t, "redoubt_connected_clients", "Client connections, excluding node-to-node links.", c.Connected)
-	one(t, "redoubt_blocked_clients", "Clients that wait in a blocking command, in WAIT or for the end of CLIENT PAUSE.", c.Blocked.Load())
+	one(t, "redoubt_blocked_clients",
+		"Clients that wait in a blocking command, in WAIT or for the end of CLIENT PAUSE.", c.Blocked.Load())
 	one(t, "redoubt_max_clients", "Configured connection limit.", c.MaxClients)
-	one(t, "redoubt_client_memory_bytes", "Bytes in the buffers of all clients: requests and waiting replies.", c.ClientMemoryBytes)
+	one(t, "redoubt_client_memory_bytes", "Bytes in the buffers of all clients: requests and waiting replies.",
+		c.ClientMemoryBytes)
 	one(t, "redoubt_client_memory_max_bytes", "The limit of maxmemory-clients, 0 for none.", c.MaxClientMemoryBytes)
 	one(t, "redoubt_evicted_clients_total", "Clients closed because of maxmemory-clients.", c.EvictedClients)
 	backupMs := c.LastBackupMs.Load()
 	one(t, "redoubt_backup_timestamp_seconds", "Unix time of the last complete backup that was reported to this node.",
 		float64(backupMs)/1000).OnlyIf(backupMs > 0)
-	one(t, "redoubt_pubsub_channels", "Channels with at least one subscriber on this node.", c.Subscribed[pubsub.Channel])
-	one(t, "redoubt_pubsub_patterns", "Patterns with at least one subscriber on this node.", c.Subscribed[pubsub.Pattern])
-	one(t, "redoubt_pubsubshard_channels", "Shard channels with at least one subscriber on this node.", c.Subscribed[pubsub.ShardChannel])
+	one(t, "redoubt_pubsub_channels", "Channels with at least one subscriber on this node.",
+		c.Subscribed[pubsub.Channel])
+	one(t, "redoubt_pubsub_patterns", "Patterns with at least one subscriber on this node.",
+		c.Subscribed[pubsub.Pattern])
+	one(t, "redoubt_pubsubshard_channels", "Shard channels with at least one subscriber on this node.",
+		c.Subscribed[pubsub.ShardChannel])
 }
 
 func (t *table) keyspace(s *fsm.Stats) {
@@ -158,22 +168,30 @@ func (t *table) raft(s *replica.Status, tick time.Duration) {
 	one(t, "redoubt_raft_first_index", "First index still in the log.", s.FirstIndex)
 	one(t, "redoubt_raft_last_index", "Last index in the log.", s.LastIndex)
 	one(t, "redoubt_raft_commit_index", "Highest committed index known.", s.Commit)
-	one(t, "redoubt_clock_offset_seconds", "How far this node's clock is ahead of the cluster's; negative if it is behind.", float64(s.ClockOffsetMs)/1000)
-	one(t, "redoubt_log_time_ahead_seconds", "How far log time is ahead of this node's clock. It grows when a clock is set back.", float64(s.LogAheadMs)/1000)
+	one(t, "redoubt_clock_offset_seconds",
+		"How far this node's clock is ahead of the cluster's; negative if it is behind.", float64(s.ClockOffsetMs)/1000)
+	one(t, "redoubt_log_time_ahead_seconds",
+		"How far log time is ahead of this node's clock. It grows when a clock is set back.",
+		float64(s.LogAheadMs)/1000)
 	one(t, "redoubt_raft_applied_index", "Highest index applied to the state machine.", s.Applied)
 	one(t, "redoubt_raft_snapshot_index", "Index of the newest snapshot.", s.SnapshotIndex)
-	one(t, "redoubt_raft_proposals_pending", "Batches of writes from clients of this node that wait for commit.", s.Pending)
-	one(t, "redoubt_raft_leader_last_contact_seconds", "Seconds since a follower heard from a leader, or the leader from a majority; since the start if never.",
+	one(t, "redoubt_raft_proposals_pending", "Batches of writes from clients of this node that wait for commit.",
+		s.Pending)
+	one(t, "redoubt_raft_leader_last_contact_seconds",
+		"Seconds since a follower heard from a leader, or the leader from a majority; since the start if never.",
 		(time.Duration(s.ContactTicks) * tick).Seconds())
 }
 
 func (t *table) peers(s *replica.Status) {
 	up := t.series("redoubt_raft_peer_up", "1 when the connections to the other member are open.", "peer")
-	match := t.series("redoubt_raft_peer_match_index", "Highest index that the follower is known to have, leader only.", "peer")
-	lag := t.series("redoubt_raft_peer_lag_entries", "Entries that the follower is behind the leader, leader only.", "peer")
+	match := t.series("redoubt_raft_peer_match_index", "Highest index that the follower is known to have, leader only.",
+		"peer")
+	lag := t.series("redoubt_raft_peer_lag_entries", "Entries that the follower is behind the leader, leader only.",
+		"peer")
 	sent := t.series("redoubt_raft_peer_sent_bytes_total", "Bytes sent to the other member.", "peer")
 	received := t.series("redoubt_raft_peer_received_bytes_total", "Bytes received from the other member.", "peer")
-	dropped := t.series("redoubt_raft_peer_send_failures_total", "Messages to the other member that were dropped: it cannot be reached, or is too slow.", "peer")
+	dropped := t.series("redoubt_raft_peer_send_failures_total",
+		"Messages to the other member that were dropped: it cannot be reached, or is too slow.", "peer")
 	for _, l := range s.Links {
 		up.Add(float64(Flag(l.Up)), string(l.ID))
 		sent.Add(float64(l.BytesOut), string(l.ID))
@@ -189,7 +207,8 @@ func (t *table) peers(s *replica.Status) {
 }
 
 func (t *table) disk(s *replica.Status, p *Process) {
-	one(t, "redoubt_raft_snapshot_size_bytes", "Size of the newest snapshot.", s.SnapshotBytes).OnlyIf(!s.LastSnapshot.IsZero())
+	one(t, "redoubt_raft_snapshot_size_bytes", "Size of the newest snapshot.",
+		s.SnapshotBytes).OnlyIf(!s.LastSnapshot.IsZero())
 	t.timestamp("redoubt_raft_snapshot_timestamp_seconds", "Unix time of the newest snapshot.", s.LastSnapshot)
 	one(t, "redoubt_wal_size_bytes", "Bytes of log segments on disk.", s.WAL.Bytes)
 	one(t, "redoubt_wal_segments", "Log segments on disk.", s.WAL.Segments)

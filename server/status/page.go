@@ -11,9 +11,10 @@ import (
 // Page is the JSON of REDOUBT STATUS and /status. It describes one node. New fields may be
 // added. Existing fields never change their meaning.
 type Page struct {
-	Version       string      `json:"version"`
-	ClusterID     string      `json:"cluster_id"`
-	HistoryID     string      `json:"history_id"` // new after a restore or recovery; "" while the cluster is new and empty
+	Version   string `json:"version"`
+	ClusterID string `json:"cluster_id"`
+	// HistoryID: new after a restore or recovery; "" while the cluster is new and empty.
+	HistoryID     string      `json:"history_id"`
 	Node          raft.NodeID `json:"node"`
 	Incarnation   string      `json:"incarnation"`
 	RunID         string      `json:"run_id"`     // changes with each start

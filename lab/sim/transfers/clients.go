@@ -58,7 +58,9 @@ func (w *world) startClients() {
 
 // isLeftOut reports whether the clients do not use a command.
 func (w *world) isLeftOut(f syntax.Form) bool {
-	spec, _ := fsm.Resolve(words(append(strings.Split(f.Name, "|"), make([]string, max(f.Arity, -f.Arity)-1-strings.Count(f.Name, "|"))...)...))
+	name := strings.Split(f.Name, "|")
+	arguments := make([]string, max(f.Arity, -f.Arity)-len(name))
+	spec, _ := fsm.Resolve(words(append(name, arguments...)...))
 	expiresFields := f.Group == "hash" && (strings.Contains(f.Name, "expire") || strings.HasSuffix(f.Name, "etex"))
 	return spec.Class != fsm.Write || strings.HasPrefix(f.Name, "redoubt") || strings.HasPrefix(f.Name, "acl") ||
 		w.oldRedis != "" && (expiresFields || strings.HasPrefix(f.Name, "function"))

@@ -91,7 +91,8 @@ func (s *server) read(k key) {
 		parts = texts(ask("ZRANGE", "0", "-1", "WITHSCORES"))
 	case "hash":
 		for _, field := range slices.Sorted(slices.Values(texts(ask("HKEYS")))) {
-			parts = append(parts, field, ask("HGET", field).Str, fmt.Sprint(ask("HPEXPIRETIME", "FIELDS", "1", field).Array[0].Int%followDelay))
+			parts = append(parts, field, ask("HGET", field).Str,
+				fmt.Sprint(ask("HPEXPIRETIME", "FIELDS", "1", field).Array[0].Int%followDelay))
 		}
 	case "stream":
 		about := texts(s.do(k.db, "XINFO", "STREAM", k.name))

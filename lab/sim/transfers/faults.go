@@ -176,7 +176,8 @@ const noEviction = "REDOUBT SET maxmemory-policy noeviction maxmemory 0"
 func (w *world) evict(s *server) {
 	if s == w.source && w.acceptsWrite() || s == w.target && w.mayChangeTarget() {
 		w.isEvicted = true
-		s.apply(parse(0, fmt.Sprint("REDOUBT SET maxmemory-policy allkeys-random maxmemory ", 1+s.store.MemoryBytes()*3/4)))
+		s.apply(parse(0, fmt.Sprint("REDOUBT SET maxmemory-policy allkeys-random maxmemory ",
+			1+s.store.MemoryBytes()*3/4)))
 		s.apply(parse(0, noEviction))
 	}
 }

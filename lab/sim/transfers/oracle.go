@@ -82,14 +82,16 @@ func (w *world) checkWrite(p *process, s *server, write func() []byte) []byte {
 	case mark != nil && mark.state == "copying":
 		for _, k := range sortedKeys(before, nil) {
 			if _, ok := after[k]; !ok && !w.mayDelete(p, k, before[k], markBefore) {
-				w.fail("nothing is deleted", "a new copy has deleted %v = %q at %s, with the mark %v", k, before[k].text, s.name, markBefore)
+				w.fail("nothing is deleted", "a new copy has deleted %v = %q at %s, with the mark %v",
+					k, before[k].text, s.name, markBefore)
 			}
 		}
 	case mark != nil && mark.state == "following":
 		if _, ok := w.states[after.digest()]; !ok && !w.isChanged && len(w.failed) == 0 {
 			w.fail("states of the source", "the source never had this state: %v", after)
 		}
-	case markBefore != nil && markBefore.state == "following" && mark != nil && (mark.state == "ended" || mark.state == "releasing") && p.isCuttingOver && !p.isMisled:
+	case markBefore != nil && markBefore.state == "following" && mark != nil &&
+		(mark.state == "ended" || mark.state == "releasing") && p.isCuttingOver && !p.isMisled:
 		w.handedOver = p
 	}
 	return reply

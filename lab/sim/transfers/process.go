@@ -42,7 +42,13 @@ func (w *world) start(delay time.Duration) {
 	}
 	w.result.Stats.Processes++
 	w.isTurningPoint = true
-	p := &process{w: w, name: fmt.Sprint("p", w.result.Stats.Processes), wakeAt: w.now.Add(delay), cutOverAt: w.steps + w.cutOverSteps, err: errKilled}
+	p := &process{
+		w:         w,
+		name:      fmt.Sprint("p", w.result.Stats.Processes),
+		wakeAt:    w.now.Add(delay),
+		cutOverAt: w.steps + w.cutOverSteps,
+		err:       errKilled,
+	}
 	p.untilCaughtUp = w.job == follow && !w.isHealed && w.chance(w.catchUpShare)
 	p.firstState, p.replace = w.source.version, w.replace
 	p.next, p.stop = iter.Pull(func(yield func(struct{}) bool) {

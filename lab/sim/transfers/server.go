@@ -154,9 +154,11 @@ func (s *server) info(n *node) string {
 	fmt.Fprintf(&b, "redis_version:%s\r\nrun_id:%s-%d\r\nrole:master\r\n", version, n.name, n.boot)
 	if s.isRedis {
 		fmt.Fprintf(&b, "master_replid:%s\r\nmaster_replid2:%s\r\nmaster_repl_offset:%d\r\nsecond_repl_offset:%d\r\n"+
-			"repl_backlog_active:1\r\nrepl_backlog_first_byte_offset:%d\r\n", s.history, s.previous, len(s.stream), s.past[s.previous]+1, s.backlogStart()+1)
+			"repl_backlog_active:1\r\nrepl_backlog_first_byte_offset:%d\r\n", s.history,
+			s.previous, len(s.stream), s.past[s.previous]+1, s.backlogStart()+1)
 	} else {
-		fmt.Fprintf(&b, "redoubt_version:0\r\nraft_history_id:%s\r\nraft_command_level:%d\r\nraft_node_id:%s\r\n", s.history, s.store.Level(), n.name)
+		fmt.Fprintf(&b, "redoubt_version:0\r\nraft_history_id:%s\r\nraft_command_level:%d\r\nraft_node_id:%s\r\n",
+			s.history, s.store.Level(), n.name)
 		for i, addr := range s.addrs() {
 			fmt.Fprintf(&b, "raft_member%d:addr=%s\r\n", i, addr)
 		}

@@ -115,7 +115,13 @@ type event struct {
 }
 
 func newWorld(p plan, rng *rand.Rand, trace io.Writer) *world {
-	w := &world{plan: p, rng: rng, now: time.UnixMilli(1_800_000_000_000).UTC(), trace: trace, names: map[string]*server{}}
+	w := &world{
+		plan:  p,
+		rng:   rng,
+		now:   time.UnixMilli(1_800_000_000_000).UTC(),
+		trace: trace,
+		names: map[string]*server{},
+	}
 	w.states, w.failed, w.faults = map[uint64]int{}, contents{}, noFaults()
 	w.carried = func(_ *conn, b []byte, _ bool) {
 		w.result.Hash = w.result.Hash*1099511628211 + uint64(crc32.ChecksumIEEE(b))
@@ -134,7 +140,11 @@ func (w *world) tracef(format string, args ...any) {
 
 func (w *world) fail(oracle, format string, args ...any) {
 	if w.result.Violation == nil {
-		w.result.Violation = &sim.Violation{Oracle: oracle, Text: fmt.Sprintf(format, args...), At: fmt.Sprint("step ", w.steps)}
+		w.result.Violation = &sim.Violation{
+			Oracle: oracle,
+			Text:   fmt.Sprintf(format, args...),
+			At:     fmt.Sprint("step ", w.steps),
+		}
 		w.tracef("violation: %v", w.result.Violation)
 	}
 }
