@@ -35,15 +35,16 @@ type Config struct {
 // Cluster is a set of processes that form one cluster.
 type Cluster struct {
 	Nodes []*Node // only for the goroutine that calls Add and Forget
-	Dir   string
+	// Founders are the first members, which --cluster lists. Forget does not change them.
+	Founders []*Node
+	Dir      string
 	// ClientFiles are the certificate files for clients, if Config.TLS is set.
 	ClientFiles tlsconf.Files
 
-	config   Config
-	placed   int    // number of nodes ever placed; names are not used again
-	founders string // value of --cluster
-	keep     bool
-	tls      *tlsconf.Dialer // nil = plain text
+	config Config
+	placed int // number of nodes ever placed; names are not used again
+	keep   bool
+	tls    *tlsconf.Dialer // nil = plain text
 
 	networks *namespaces  // nil without Config.Namespaces
 	claim    net.Listener // reserves the block of ports, see FreePorts; may be nil
@@ -145,16 +146,23 @@ func (c *Cluster) layOut() (err error) {
 		return err
 	}
 	c.claim = claim
-	var members []string
 	for _, p := range ports {
 		n, err := c.place(p)
 		if err != nil {
 			return err
 		}
+		c.Founders = append(c.Founders, n)
+	}
+	return nil
+}
+
+// FounderList returns the value of --cluster: the founders with their present addresses.
+func (c *Cluster) FounderList() string {
+	var members []string
+	for _, n := range c.Founders {
 		members = append(members, n.ID+"="+n.Announced())
 	}
-	c.founders = strings.Join(members, ",")
-	return nil
+	return strings.Join(members, ",")
 }
 
 // Start starts all nodes that do not run, and waits until all nodes are ready.

@@ -25,10 +25,10 @@ func (c *Cluster) place(p nodePorts) (n *Node, err error) {
 	n = &Node{
 		ID: id, Addr: on(p.client), PeerAddr: on(p.peer), HTTPAddr: on(p.http),
 		DataDir: filepath.Join(c.Dir, id), LogFile: filepath.Join(c.Dir, id+".log"),
-		cluster: c, tls: c.tls, announced: on(p.peer), namespace: ns,
+		cluster: c, tls: c.tls, namespace: ns,
 	}
 	if c.config.Links && c.networks == nil {
-		n.announced = loopback(p.link)
+		n.proxyAddr = loopback(p.link)
 		if n.proxy, err = listen(n, c.link); err != nil {
 			return nil, err
 		}
@@ -82,7 +82,7 @@ func (c *Cluster) Add() (*Node, error) {
 		return nil, err
 	}
 	n.claim = claim
-	n.join = strings.Join(seeds, ",")
+	n.Join = strings.Join(seeds, ",")
 	return n, nil
 }
 

@@ -29,13 +29,14 @@ type Node struct {
 	LogFile  string
 	Program  string   // program for its next starts; "" = Config.Program
 	Args     []string // more flags for its next starts
+	Join     string   // value of --join for its next starts; "" = the node is a founder
+	Output   *os.File // gets the output of its next starts; nil = LogFile
 
 	cluster   *Cluster
 	tls       *tlsconf.Dialer // nil = plain text
-	announced string          // address for the other nodes: PeerAddr or a proxy
+	proxyAddr string          // address for the other nodes; "" = PeerAddr
 	proxy     *proxy          // nil without Config.Links
 	namespace namespace
-	join      string       // value of --join; "" = the node is one of the first members
 	claim     net.Listener // reserves its block of ports; nil = Cluster.claim does
 
 	run    atomic.Pointer[run] // the newest one
@@ -54,10 +55,10 @@ func (n *Node) Start() error {
 	args := append(slices.Clone(c.config.Command), "--id", n.ID, "--addr", n.Addr, "--peer-addr", n.PeerAddr, "--http-addr", n.HTTPAddr,
 		"--data-dir", n.DataDir, "--log-format", "json")
 	switch {
-	case n.join != "":
-		args = append(args, "--join", n.join, "--announce", n.Announced())
-	case c.config.Nodes > 1:
-		args = append(args, "--cluster", c.founders)
+	case n.Join != "":
+		args = append(args, "--join", n.Join, "--announce", n.Announced())
+	case len(c.Founders) > 1:
+		args = append(args, "--cluster", c.FounderList())
 	}
 	args = slices.Concat(args, c.config.Args, n.Args)
 	program := cmp.Or(n.Program, c.config.Program)
@@ -79,7 +80,8 @@ func (n *Node) Exec(program string, args ...string) error {
 	}
 	defer log.Close()
 	r := &run{cmd: exec.Command(program, args...), exited: make(chan struct{})}
-	r.cmd.Stdout, r.cmd.Stderr = log, log
+	output := cmp.Or(n.Output, log)
+	r.cmd.Stdout, r.cmd.Stderr = output, output
 	r.cmd.SysProcAttr = processAttributes()
 	started := make(chan error)
 	go func() {
@@ -102,7 +104,7 @@ func (n *Node) Exec(program string, args ...string) error {
 // Announced returns the addresses of the node for clients and other nodes, in the format of
 // --cluster.
 func (n *Node) Announced() string {
-	_, bus, _ := net.SplitHostPort(n.announced)
+	_, bus, _ := net.SplitHostPort(cmp.Or(n.proxyAddr, n.PeerAddr))
 	return n.Addr + "@" + bus
 }
 
@@ -140,19 +142,19 @@ func (n *Node) Pid() int {
 // Kill sends SIGKILL to the process and waits until it has ended.
 func (n *Node) Kill() {
 	if n.Running() {
-		_ = n.signal(syscall.SIGKILL) // the process may already have ended
+		_ = n.Signal(syscall.SIGKILL) // the process may already have ended
 		<-n.run.Load().exited
 	}
 }
 
 // Terminate sends SIGTERM to the process. It does not wait.
-func (n *Node) Terminate() error { return n.signal(syscall.SIGTERM) }
+func (n *Node) Terminate() error { return n.Signal(syscall.SIGTERM) }
 
 // Pause stops the process until Continue. It waits until all threads have stopped, because on a
 // busy machine that takes some time after the signal.
 func (n *Node) Pause() error {
 	n.paused.Store(true)
-	if err := n.signal(syscall.SIGSTOP); err != nil {
+	if err := n.Signal(syscall.SIGSTOP); err != nil {
 		return err
 	}
 	if pid := n.Pid(); pid != 0 {
@@ -164,10 +166,11 @@ func (n *Node) Pause() error {
 // Continue resumes a paused process.
 func (n *Node) Continue() error {
 	n.paused.Store(false)
-	return n.signal(syscall.SIGCONT)
+	return n.Signal(syscall.SIGCONT)
 }
 
-func (n *Node) signal(sig syscall.Signal) error {
+// Signal sends a signal to the process, if there is one. It does not wait.
+func (n *Node) Signal(sig syscall.Signal) error {
 	r := n.run.Load()
 	if r == nil {
 		return nil
@@ -192,18 +195,26 @@ func (n *Node) AwaitExit(ctx context.Context) error {
 	}
 }
 
+// ProcessState tells how the newest process has ended. It is nil if the process runs or never ran.
+func (n *Node) ProcessState() *os.ProcessState {
+	if !n.Started() || n.Running() {
+		return nil
+	}
+	return n.run.Load().cmd.ProcessState
+}
+
 // ExitCode returns the exit code of the newest process, or -1 if it runs, was killed or never ran.
 // If a process has just begun and does not handle signals yet, SIGTERM ends it immediately. This
 // also counts as 0.
 func (n *Node) ExitCode() int {
-	r := n.run.Load()
-	if r == nil || n.Running() {
+	state := n.ProcessState()
+	if state == nil {
 		return -1
 	}
-	if s, ok := r.cmd.ProcessState.Sys().(syscall.WaitStatus); ok && s.Signaled() && s.Signal() == syscall.SIGTERM {
+	if s, ok := state.Sys().(syscall.WaitStatus); ok && s.Signaled() && s.Signal() == syscall.SIGTERM {
 		return 0
 	}
-	return r.cmd.ProcessState.ExitCode()
+	return state.ExitCode()
 }
 
 // Restart kills the process if it is running, starts it again and waits until it is ready.
@@ -240,7 +251,7 @@ func (n *Node) Await(ctx context.Context, what string, condition func() bool) er
 // write. If the process ends, it returns an *ExitError.
 func (n *Node) AwaitReady(ctx context.Context) error {
 	return n.Await(ctx, "to be ready", func() bool {
-		_, err := n.get("/readyz", httpTimeout)
+		_, err := n.Page("/readyz", httpTimeout)
 		return err == nil
 	})
 }

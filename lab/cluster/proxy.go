@@ -30,7 +30,7 @@ const (
 )
 
 func listen(n *Node, link func(from, to string) *Link) (*proxy, error) {
-	l, err := net.Listen("tcp", n.announced)
+	l, err := net.Listen("tcp", n.proxyAddr)
 	if err != nil {
 		return nil, err
 	}

@@ -32,7 +32,7 @@ type Status struct {
 func (n *Node) Status() (Status, error) { return n.status(httpTimeout) }
 
 func (n *Node) status(patience time.Duration) (s Status, err error) {
-	page, err := n.get("/status", patience)
+	page, err := n.Page("/status", patience)
 	if err == nil {
 		err = json.Unmarshal(page, &s)
 	}
@@ -42,8 +42,8 @@ func (n *Node) status(patience time.Duration) (s Status, err error) {
 // httpTimeout limits a request to a node. A paused node does not reply.
 const httpTimeout = 500 * time.Millisecond
 
-// get returns a page of the node, or an error if its status is not 200.
-func (n *Node) get(path string, patience time.Duration) ([]byte, error) {
+// Page returns a page of the node, or an error if its status is not 200.
+func (n *Node) Page(path string, patience time.Duration) ([]byte, error) {
 	dial := func(ctx context.Context, _, addr string) (net.Conn, error) {
 		return n.tls.Dial(ctx, net.Dialer{}, addr, patience)
 	}

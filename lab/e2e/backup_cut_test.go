@@ -52,7 +52,7 @@ func TestBackupWhoseConnectionBreaks(t *testing.T) {
 	c.startAtHighestLevel(n)
 	c.set("k", "v")
 	var left atomic.Int64
-	link, dir, step := breakingLink(t, n.addr, &left), t.TempDir(), 1
+	link, dir, step := breakingLink(t, n.Addr, &left), t.TempDir(), 1
 	if testing.Short() {
 		step = 23
 	}
@@ -64,7 +64,7 @@ func TestBackupWhoseConnectionBreaks(t *testing.T) {
 		if code != exitOK && code != exitError {
 			t.Fatalf("after %d bytes: code %d: %s", length, code, &out)
 		}
-		if text := say(t, exitOK, "backup", "--to", place, "--addr", n.addr); strings.Contains(text, "LOST") {
+		if text := say(t, exitOK, "backup", "--to", place, "--addr", n.Addr); strings.Contains(text, "LOST") {
 			t.Fatalf("after %d bytes: %s", length, text)
 		}
 		say(t, exitOK, "backup", "verify", place)

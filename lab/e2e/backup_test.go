@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -57,16 +56,16 @@ func TestBackupOfRestartingNodes(t *testing.T) {
 		writer.Close()
 		if rng.IntN(3) > 0 {
 			first := rng.IntN(3)
-			say(t, exitOK, "backup", "--to", place, "--addr", c.nodes[first].addr+","+c.nodes[(first+1)%3].addr)
+			say(t, exitOK, "backup", "--to", place, "--addr", c.nodes[first].Addr+","+c.nodes[(first+1)%3].Addr)
 		}
 		if round%4 == 3 {
 			n := c.nodes[rng.IntN(3)]
-			n.signal(syscall.SIGKILL)
+			n.Kill()
 			c.start(n)
 			c.awaitReady(c.nodes...)
 		}
 	}
-	say(t, exitOK, "backup", "--to", place, "--addr", c.nodes[0].addr)
+	say(t, exitOK, "backup", "--to", place, "--addr", c.nodes[0].Addr)
 	t.Log(say(t, exitOK, "backup", "verify", place))
 	p, err := backup.OpenPlace(place, backup.S3Options{})
 	if err != nil {

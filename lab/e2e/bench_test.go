@@ -17,7 +17,7 @@ func TestBenchAgainstANode(t *testing.T) {
 	c := newCluster(t, 1)
 	c.startAll()
 	dir := t.TempDir()
-	base := []string{"--addr", c.nodes[0].addr, "--requests", "2000", "--warmup", "0s", "--keys", "100", "--connections", "5"}
+	base := []string{"--addr", c.nodes[0].Addr, "--requests", "2000", "--warmup", "0s", "--keys", "100", "--connections", "5"}
 	// At this rate, the run takes at least two seconds, which is enough for a chart.
 	files := []string{"--rate", "1000", "--csv", filepath.Join(dir, "a.csv"), "--svg", filepath.Join(dir, "a.svg")}
 

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 )
 
@@ -33,7 +32,7 @@ func (f *follower) run(ctx context.Context) {
 
 // follow reads one stream until it ends, and returns the last position.
 func (f *follower) follow(ctx context.Context, n *testNode, after string) string {
-	url := fmt.Sprintf("http://%s/v1/changes?key=%s&after=%s", n.web, url.QueryEscape(f.key), after)
+	url := fmt.Sprintf("http://%s/v1/changes?key=%s&after=%s", n.HTTPAddr, url.QueryEscape(f.key), after)
 	r, err := http.NewRequestWithContext(ctx, "GET", url, nil)
 	if err != nil {
 		panic(err)
@@ -86,8 +85,7 @@ func TestChangesSurviveKills(t *testing.T) {
 		seen := f.seen.Load()
 		c.await("changes to come", func() bool { return f.seen.Load() > seen+20 })
 		victim := c.nodes[rng.IntN(3)]
-		victim.cmd.Process.Signal(syscall.SIGKILL)
-		<-victim.exited
+		victim.Kill()
 		c.start(victim)
 		c.awaitReady(victim)
 	}

@@ -15,14 +15,10 @@ import (
 // With --json, standard output has only the report as JSON.
 func TestChaosJSON(t *testing.T) {
 	slow(t)
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	var stdout, stderr bytes.Buffer
-	run := exec.Command(path, strings.Fields("chaos --json --rounds 1 --round 1s --nodes 3 --seed 1 --faults kill-leader --out "+t.TempDir())...)
+	run := exec.Command(program, strings.Fields("chaos --json --rounds 1 --round 1s --nodes 3 --seed 1 --faults kill-leader --out "+t.TempDir())...)
 	run.Stdout, run.Stderr = &stdout, &stderr
-	err = run.Run()
+	err := run.Run()
 	var report chaos.Report
 	if jsonErr := json.Unmarshal(stdout.Bytes(), &report); err != nil || jsonErr != nil {
 		t.Fatalf("%v, %v\n%s%s", err, jsonErr, &stdout, &stderr)
@@ -38,12 +34,8 @@ func TestChaosJSON(t *testing.T) {
 // After Ctrl-C, the run prints a report of the rounds so far and deletes its files.
 func TestChaosInterrupted(t *testing.T) {
 	slow(t)
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	temp := t.TempDir()
-	run := exec.Command(path, strings.Fields("chaos --rounds 1000 --round 500ms --nodes 3 --faults kill-leader,pause-one")...)
+	run := exec.Command(program, strings.Fields("chaos --rounds 1000 --round 500ms --nodes 3 --faults kill-leader,pause-one")...)
 	run.Env = append(os.Environ(), "TMPDIR="+temp)
 	var stdout bytes.Buffer
 	run.Stdout = &stdout

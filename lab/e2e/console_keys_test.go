@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/chromedp/chromedp"
@@ -108,7 +107,7 @@ func TestConsoleKeys(t *testing.T) {
 
 	// The outcome is unknown.
 	p.click("#value-delete")
-	n.signal(syscall.SIGKILL)
+	n.Kill()
 	p.click("#editor-ok")
 	p.awaitText("#editor-error", "UNCERTAIN")
 	p.await("no second try", `document.querySelector("#editor-ok").disabled`)

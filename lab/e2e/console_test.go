@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -64,7 +63,7 @@ func openConsole(c *testCluster, n *testNode) *console {
 			page.mu.Unlock()
 		}
 	}()
-	page.do(chromedp.Navigate("http://" + n.web + "/"))
+	page.do(chromedp.Navigate("http://" + n.HTTPAddr + "/"))
 	return page
 }
 
@@ -146,9 +145,9 @@ func TestConsole(t *testing.T) {
 	page := openConsole(c, host)
 
 	// the current state
-	page.awaitCard(leader.id, "leader")
-	page.awaitCard(host.id, "follower")
-	page.awaitCard(next.id, "follower")
+	page.awaitCard(leader.ID, "leader")
+	page.awaitCard(host.ID, "follower")
+	page.awaitCard(next.ID, "follower")
 	page.await("three cards", `document.querySelectorAll(".card").length === 3`)
 	page.await("three answers", `document.querySelector("[data-key=answering]").textContent === "3 of 3"`)
 	page.await("operations drawn", fmt.Sprintf(drawn, "ops"))
@@ -158,29 +157,29 @@ func TestConsole(t *testing.T) {
 	page.portraits()
 
 	// a new leader, by a button
-	page.do(chromedp.Click(chromedp.CSS("#member-"+next.id+" .transfer")), chromedp.WaitVisible(chromedp.CSS("#dialog-ok")))
+	page.do(chromedp.Click(chromedp.CSS("#member-"+next.ID+" .transfer")), chromedp.WaitVisible(chromedp.CSS("#dialog-ok")))
 	page.shoot("dialog")
 	page.do(chromedp.Click(chromedp.CSS("#dialog-ok")))
-	page.awaitCard(next.id, "leader")
-	page.awaitCard(leader.id, "follower")
-	page.await("the change in the log", fmt.Sprintf(`/%s leads.*, elected in term/.test(document.querySelector("#log").textContent)`, next.id))
+	page.awaitCard(next.ID, "leader")
+	page.awaitCard(leader.ID, "follower")
+	page.await("the change in the log", fmt.Sprintf(`/%s leads.*, elected in term/.test(document.querySelector("#log").textContent)`, next.ID))
 	if got := c.leader(); got != next {
-		t.Errorf("%s leads, not %s", got.id, next.id)
+		t.Errorf("%s leads, not %s", got.ID, next.ID)
 	}
 
 	// a snapshot, by a button
-	page.do(chromedp.Click(chromedp.CSS("#member-"+leader.id+" .snapshot")), chromedp.WaitVisible(chromedp.CSS("#dialog-ok")),
+	page.do(chromedp.Click(chromedp.CSS("#member-"+leader.ID+" .snapshot")), chromedp.WaitVisible(chromedp.CSS("#dialog-ok")),
 		chromedp.Click(chromedp.CSS("#dialog-ok")))
-	c.await("a snapshot on "+leader.id, func() bool { s, ok := leader.status(); return ok && s.Snapshot > 0 })
+	c.await("a snapshot on "+leader.ID, func() bool { s, ok := leader.status(); return ok && s.Snapshot > 0 })
 	page.await("the dialog is gone", `!document.querySelector("#dialog").open`)
 
 	// a node dies
-	next.signal(syscall.SIGKILL)
-	page.awaitCard(next.id, "down")
-	page.await("a banner", fmt.Sprintf(`document.querySelector("#banner").textContent.includes("%s is down")`, next.id))
+	next.Kill()
+	page.awaitCard(next.ID, "down")
+	page.await("a banner", fmt.Sprintf(`document.querySelector("#banner").textContent.includes("%s is down")`, next.ID))
 	page.await("another leader", `document.querySelector(".card[data-state=leader]") !== null`)
 	page.shoot("node-down")
-	leader.signal(syscall.SIGKILL)
+	leader.Kill()
 	page.await("no leader", `document.querySelector("[data-key=leader]").textContent === "none"`)
 	page.await("no majority", `document.querySelector("#banner").textContent.includes("There is no majority")`)
 	page.shoot("no-leader")
@@ -190,7 +189,7 @@ func TestConsole(t *testing.T) {
 	page.shoot("recovered")
 
 	// the node that serves the page dies
-	host.signal(syscall.SIGKILL)
+	host.Kill()
 	page.await("the page says so", `document.querySelector("#banner").textContent.includes("does not answer") && document.querySelector("main").classList.contains("stale")`)
 	page.shoot("lost")
 	c.start(host)

@@ -26,12 +26,8 @@ type demoProcess struct {
 
 func startDemo(t *testing.T, speed string) *demoProcess {
 	t.Helper()
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	d := &demoProcess{t: t, tmp: t.TempDir()}
-	d.cmd = exec.Command(path, "demo", "--auto", "--nodes", "3", "--speed", speed)
+	d.cmd = exec.Command(program, "demo", "--auto", "--nodes", "3", "--speed", speed)
 	d.cmd.Env = append(os.Environ(), "TMPDIR="+d.tmp)
 	out, err := d.cmd.StdoutPipe()
 	if err != nil {
@@ -192,10 +188,6 @@ func TestDemoInterrupted(t *testing.T) {
 func TestDemoInATerminal(t *testing.T) {
 	slow(t)
 	tool(t, "tmux")
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	tmp, seen := t.TempDir(), ""
 	term := &terminal{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
 	t.Cleanup(func() {
@@ -204,7 +196,7 @@ func TestDemoInATerminal(t *testing.T) {
 		}
 		term.tmux("kill-server")
 	})
-	term.tmux("new-session", "-d", "-x", "80", "-y", "24", "NO_COLOR=1 TMPDIR="+tmp+" "+path+" demo; echo exit code $?; exec cat")
+	term.tmux("new-session", "-d", "-x", "80", "-y", "24", "NO_COLOR=1 TMPDIR="+tmp+" "+program+" demo; echo exit code $?; exec cat")
 	await := func(what string, patterns ...string) {
 		t.Helper()
 		await.Until(t, what, func() bool {

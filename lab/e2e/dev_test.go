@@ -19,6 +19,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"redoubt/internal/await"
+	"redoubt/lab/cluster"
 )
 
 // devProcess is a running `redoubt dev`.
@@ -31,12 +32,8 @@ type devProcess struct {
 // startDevProcess starts `redoubt dev` and reads its output up to the hint about Ctrl-C.
 func startDevProcess(t *testing.T, nodes int, more ...string) *devProcess {
 	t.Helper()
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	d := &devProcess{port: portWithOthersAbove(t, nodes)}
-	d.cmd = exec.Command(path, "dev", "--nodes", fmt.Sprint(nodes), "--port", fmt.Sprint(d.port))
+	d.cmd = exec.Command(program, "dev", "--nodes", fmt.Sprint(nodes), "--port", fmt.Sprint(d.port))
 	d.cmd.Args = append(d.cmd.Args, more...)
 	d.cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // because a killed process cannot delete its data
 	out, err := d.cmd.StdoutPipe()
@@ -115,7 +112,7 @@ func TestDev(t *testing.T) {
 	d := startDevProcess(t, 3)
 	clients := make([]*redis.Client, 3)
 	for i := range clients {
-		n := &testNode{addr: fmt.Sprintf("127.0.0.1:%d", d.port+i)}
+		n := &testNode{&cluster.Node{Addr: fmt.Sprintf("127.0.0.1:%d", d.port+i)}}
 		clients[i] = n.client()
 		defer clients[i].Close()
 		if err := clients[i].Set(background(t), "a", i, 0).Err(); err != nil {
@@ -168,11 +165,7 @@ func TestDevAtAnotherPort(t *testing.T) {
 // dev must not show processes that already use these ports as its own cluster.
 func TestDevWherePortsAreTaken(t *testing.T) {
 	d := startDevProcess(t, 1)
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := exec.CommandContext(background(t), path, d.cmd.Args[1:]...).CombinedOutput()
+	out, err := exec.CommandContext(background(t), program, d.cmd.Args[1:]...).CombinedOutput()
 	if exit := (*exec.ExitError)(nil); !errors.As(err, &exit) || exit.ExitCode() != exitError {
 		t.Errorf("%v, want exit code %d", err, exitError)
 	}

@@ -13,7 +13,7 @@ func TestRedisCLIInACluster(t *testing.T) {
 	c := newCluster(t, 3)
 	addrs := freePorts(t, 3)
 	for i, n := range c.nodes {
-		n.extra = []string{"--cluster-addr", addrs[i]}
+		n.Args = []string{"--cluster-addr", addrs[i]}
 	}
 	c.startAll()
 	for i, addr := range addrs {

@@ -77,11 +77,11 @@ func (c *testCluster) outage(leader, other *testNode, sig syscall.Signal) time.D
 func TestReadWriteEndsLocalReads(t *testing.T) {
 	c := newCluster(t, 3, "--reads", "local")
 	c.startAll()
-	client := c.dialled(c.nodes[0].addr)
+	client := c.dialled(c.nodes[0].Addr)
 	must(t, client, "SET", "a", "1")
 	must(t, client, "GET", "a")
 	for _, n := range c.nodes[1:] {
-		n.signal(syscall.SIGKILL)
+		n.Kill()
 	}
 	wantReply(t, client, "GET a", `"1"`)
 	must(t, client, "READWRITE")

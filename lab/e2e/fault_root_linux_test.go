@@ -21,17 +21,17 @@ import (
 func (c *testCluster) onSmallDisks(option string) {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		if err := os.MkdirAll(n.dir, 0o700); err != nil {
+		if err := os.MkdirAll(n.DataDir, 0o700); err != nil {
 			c.t.Fatal(err)
 		}
-		if err := syscall.Mount("tmpfs", n.dir, "tmpfs", 0, option); errors.Is(err, syscall.EPERM) {
+		if err := syscall.Mount("tmpfs", n.DataDir, "tmpfs", 0, option); errors.Is(err, syscall.EPERM) {
 			c.t.Skip("mounting a file system needs root")
 		} else if err != nil {
 			c.t.Fatal(err)
 		}
 		c.t.Cleanup(func() {
-			n.signal(syscall.SIGKILL)
-			if err := syscall.Unmount(n.dir, syscall.MNT_DETACH); err != nil {
+			n.Kill()
+			if err := syscall.Unmount(n.DataDir, syscall.MNT_DETACH); err != nil {
 				c.t.Error(err)
 			}
 		})
@@ -42,10 +42,10 @@ func (c *testCluster) onSmallDisks(option string) {
 func (n *testNode) fill(t *testing.T, leaveBytes int64) (free func()) {
 	t.Helper()
 	var st syscall.Statfs_t
-	if err := syscall.Statfs(n.dir, &st); err != nil {
+	if err := syscall.Statfs(n.DataDir, &st); err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(n.dir, "filler")
+	path := filepath.Join(n.DataDir, "filler")
 	f, err := os.Create(path)
 	if err != nil {
 		t.Fatal(err)
@@ -101,8 +101,8 @@ func TestAlmostFullDisks(t *testing.T) {
 	c.set("a", "2")
 	c.awaitEqualState()
 	for _, n := range c.nodes {
-		if !n.running() {
-			t.Errorf("%s has exited", n.id)
+		if !n.Running() {
+			t.Errorf("%s has exited", n.ID)
 		}
 	}
 }
@@ -120,20 +120,20 @@ func TestAlmostFullDiskOfTheLeader(t *testing.T) {
 	free := old.fill(t, 12<<20)
 	c.await("another leader", func() bool {
 		s, ok := old.status()
-		return ok && s.Leader != "" && string(s.Leader) != old.id
+		return ok && s.Leader != "" && string(s.Leader) != old.ID
 	})
 	for i, n := range c.nodes {
 		client := n.client()
 		defer client.Close()
 		if err := client.Set(context.Background(), "a", i, 0).Err(); err != nil {
-			t.Errorf("SET through %s: %v", n.id, err)
+			t.Errorf("SET through %s: %v", n.ID, err)
 		}
 	}
 	free()
 	c.await("room again", func() bool { return strings.Contains(old.logText(), "the disk has room again") })
 	c.set("a", "2")
 	if c.leader() == old {
-		t.Errorf("%s has taken the lead back", old.id)
+		t.Errorf("%s has taken the lead back", old.ID)
 	}
 }
 
@@ -191,8 +191,8 @@ func TestDiskFullWithinAWrite(t *testing.T) {
 		}
 	}
 	c.set("a", "2")
-	if !victim.running() {
-		t.Fatalf("%s has ended: %s", victim.id, victim.logText())
+	if !victim.Running() {
+		t.Fatalf("%s has ended: %s", victim.ID, victim.logText())
 	}
 	free()
 	c.awaitReady(victim)
@@ -209,7 +209,7 @@ func TestVolumeWithoutInodesIsFull(t *testing.T) {
 	c.startAll()
 	c.set("a", "1")
 	n := c.nodes[0]
-	filler := filepath.Join(n.dir, "filler")
+	filler := filepath.Join(n.DataDir, "filler")
 	for err := os.Mkdir(filler, 0o700); err == nil; {
 		_, err = os.MkdirTemp(filler, "")
 	}

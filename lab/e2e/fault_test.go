@@ -21,7 +21,7 @@ func (c *testCluster) set(key, value string) {
 	c.t.Helper()
 	c.await("a write of "+key, func() bool {
 		for _, n := range c.nodes {
-			if !n.running() {
+			if !n.Running() {
 				continue
 			}
 			client := n.client()
@@ -40,12 +40,12 @@ func (c *testCluster) wantGet(n *testNode, key, want string) {
 	client := n.client()
 	defer client.Close()
 	if got, err := client.Get(background(c.t), key).Result(); err != nil || got != want {
-		c.t.Fatalf("%s: GET %s = %q, %v; want %q", n.id, key, got, err, want)
+		c.t.Fatalf("%s: GET %s = %q, %v; want %q", n.ID, key, got, err, want)
 	}
 }
 
 func (n *testNode) logText() string {
-	text, _ := os.ReadFile(n.log)
+	text, _ := os.ReadFile(n.LogFile)
 	return string(text)
 }
 
@@ -56,7 +56,7 @@ func TestPausedLeader(t *testing.T) {
 	c.startAll()
 	c.set("a", "before")
 	old := c.leader()
-	old.signal(syscall.SIGSTOP)
+	check(t, old.Pause())
 
 	// These commands reach only the socket of the paused process.
 	late := old.client()
@@ -80,10 +80,10 @@ func TestPausedLeader(t *testing.T) {
 	}
 	client := other.client()
 	defer client.Close()
-	c.await("a write through "+other.id, func() bool {
+	c.await("a write through "+other.ID, func() bool {
 		return client.Set(context.Background(), "a", "during", 0).Err() == nil
 	})
-	old.signal(syscall.SIGCONT)
+	check(t, old.Continue())
 	if got := <-read; got.err == nil && got.value != "during" {
 		t.Errorf("the resumed leader read %q", got.value)
 	}
@@ -149,8 +149,8 @@ func TestWipedNodeIsRefused(t *testing.T) {
 	c.set("a", "1")
 	wiped := c.nodes[2]
 	c.awaitEqualState()
-	wiped.signal(syscall.SIGKILL)
-	if err := os.RemoveAll(wiped.dir); err != nil {
+	wiped.Kill()
+	if err := os.RemoveAll(wiped.DataDir); err != nil {
 		t.Fatal(err)
 	}
 	c.start(wiped)
@@ -177,7 +177,7 @@ func TestFollowerComesBackBySnapshotUnderLoad(t *testing.T) {
 		}
 	}
 	at, _ := down.status()
-	down.signal(syscall.SIGKILL)
+	down.Kill()
 
 	ctx, stop := context.WithCancel(background(t))
 	defer stop()
@@ -202,7 +202,7 @@ func TestFollowerComesBackBySnapshotUnderLoad(t *testing.T) {
 	wg.Wait()
 	c.awaitEqualState()
 	if s, _ := down.status(); s.First <= at.Last+1 {
-		t.Errorf("%s has its log from index %d on: it did not need a snapshot", down.id, s.First)
+		t.Errorf("%s has its log from index %d on: it did not need a snapshot", down.ID, s.First)
 	}
 }
 
@@ -214,7 +214,7 @@ func TestFullDiskRefusesWrites(t *testing.T) {
 	c.set("a", "1")
 	n.signal(syscall.SIGTERM)
 	c.awaitExit(n)
-	n.extra = []string{"--min-free-bytes", "1000000gb"}
+	n.Args = []string{"--min-free-bytes", "1000000gb"}
 	c.start(n)
 	client := n.client()
 	defer client.Close()
@@ -251,21 +251,21 @@ func TestFailingFsyncStopsTheNode(t *testing.T) {
 	c.set("a", "1")
 	victim := c.leader()
 	tracer := exec.Command(strace, "-f", "-o", os.DevNull, "-e", "trace=fsync,fdatasync",
-		"-e", "inject=fsync,fdatasync:error=EIO:when=1+", "-p", fmt.Sprint(victim.cmd.Process.Pid))
+		"-e", "inject=fsync,fdatasync:error=EIO:when=1+", "-p", fmt.Sprint(victim.Pid()))
 	if err := tracer.Start(); err != nil {
 		t.Fatal(err)
 	}
 	client := victim.client()
 	defer client.Close()
 	acked := map[string]string{}
-	for i := 0; victim.running(); i++ {
+	for i := 0; victim.Running(); i++ {
 		key, value := fmt.Sprintf("k%d", i), fmt.Sprint(i)
 		if err := client.Set(context.Background(), key, value, 0).Err(); err == nil {
 			acked[key] = value
 		}
 	}
 	_ = tracer.Wait() // it ends together with the traced process
-	if code := victim.cmd.ProcessState.ExitCode(); code != exitDisk {
+	if code := c.awaitExit(victim); code != exitDisk {
 		t.Errorf("exit code %d, want %d", code, exitDisk)
 	}
 	c.set("a", "2")
@@ -286,7 +286,7 @@ func TestLostMajorityIsAnswered(t *testing.T) {
 	last := c.leader()
 	for _, n := range c.nodes {
 		if n != last {
-			n.signal(syscall.SIGKILL)
+			n.Kill()
 		}
 	}
 	client := last.client()
@@ -322,7 +322,7 @@ func TestStopWithoutMajority(t *testing.T) {
 	c := newCluster(t, 3, "--command-timeout", "1h", "--shutdown-timeout", "200ms")
 	c.startAll()
 	n := c.nodes[0]
-	waiting, err := net.Dial("tcp", n.addr)
+	waiting, err := net.Dial("tcp", n.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}

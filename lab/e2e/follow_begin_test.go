@@ -13,7 +13,7 @@ import (
 	"redoubt/admin/transfer"
 )
 
-// followTo runs redoubt follow --until-caught-up in this process.
+// followTo runs redoubt follow --until-caught-up.
 func followTo(t *testing.T, from *testCluster, addr string, more ...string) (said string, code int) {
 	t.Helper()
 	var stderr bytes.Buffer
@@ -39,9 +39,9 @@ func replaceFlagIn(t *testing.T, said string) string {
 func TestFollowBegins(t *testing.T) {
 	c := newCluster(t, 1, "--changes-retention", "100mb")
 	c.startAll()
-	from := c.dialled(c.nodes[0].addr)
+	from := c.dialled(c.nodes[0].Addr)
 	must(t, from, "HSET", "h", "f", "v")
-	_, addr := newTarget(t, c)
+	_, addr := newTarget(t)
 	to := c.dialled(addr)
 	want := func(code int, text string, more ...string) string {
 		t.Helper()
@@ -93,16 +93,16 @@ func TestFollowBegins(t *testing.T) {
 
 	// redoubt supports expiry for hash fields, so another cluster of redoubt can be the target.
 	must(t, from, "HSETEX", "h2", "PX", "100000000", "FIELDS", "1", "f", "v")
-	if said, code := followTo(t, c, another.nodes[0].addr); code != exitOK {
+	if said, code := followTo(t, c, another.nodes[0].Addr); code != exitOK {
 		t.Fatalf("to a redoubt: exit code %d, %s", code, said)
 	}
 	must(t, from, "HSETEX", "h3", "PX", "100000000", "FIELDS", "1", "f", "v")
 	for _, last := range [][]string{nil, {"--release"}} {
-		if said, code := followTo(t, c, another.nodes[0].addr, last...); code != exitOK {
+		if said, code := followTo(t, c, another.nodes[0].Addr, last...); code != exitOK {
 			t.Fatalf("to a redoubt %q: exit code %d, %s", last, code, said)
 		}
 	}
-	to = c.dialled(another.nodes[0].addr)
+	to = c.dialled(another.nodes[0].Addr)
 	for _, question := range []string{"HPEXPIRETIME h2 FIELDS 1 f", "HPEXPIRETIME h3 FIELDS 1 f", "PEXPIRETIME k", "DBSIZE"} {
 		args := strings.Fields(question)
 		wantTarget(must(t, from, args...).String(), args...)
@@ -113,7 +113,7 @@ func TestFollowBegins(t *testing.T) {
 func TestFollowWithoutChanges(t *testing.T) {
 	c := newCluster(t, 1)
 	c.startAll()
-	_, addr := newTarget(t, c)
+	_, addr := newTarget(t)
 	to := c.dialled(addr)
 	if said, code := followTo(t, c, addr); code != exitError || !strings.Contains(said, "changes-retention") {
 		t.Errorf("exit code %d, %s", code, said)
@@ -127,8 +127,8 @@ func TestFollowWithoutChanges(t *testing.T) {
 func TestFollowAfterAGap(t *testing.T) {
 	c := newCluster(t, 1, "--changes-retention", "1mb")
 	c.startAll()
-	from := c.dialled(c.nodes[0].addr)
-	_, addr := newTarget(t, c)
+	from := c.dialled(c.nodes[0].Addr)
+	_, addr := newTarget(t)
 	to := c.dialled(addr)
 	must(t, from, "SET", "k", "1")
 	if said, code := followTo(t, c, addr); code != exitOK {
@@ -158,10 +158,10 @@ func TestFollowAfterAGap(t *testing.T) {
 func TestFollowOnlyOne(t *testing.T) {
 	c := newCluster(t, 1, "--changes-retention", "100mb")
 	c.startAll()
-	_, addr := newTarget(t, c)
+	_, addr := newTarget(t)
 	to := c.dialled(addr)
 	first := newFollow(t, c, "redis://"+addr)
-	from := c.dialled(c.nodes[0].addr)
+	from := c.dialled(c.nodes[0].Addr)
 	const count = 3000
 	began := time.Now()
 	for i := range count {
@@ -169,15 +169,15 @@ func TestFollowOnlyOne(t *testing.T) {
 		if i == count/2 {
 			c.await("the first to begin", func() bool { return must(t, to, "GET", "n").Str != "" })
 			second := newFollow(t, c, "redis://"+addr)
-			defer second.kill()
+			defer second.Kill()
 		}
 	}
 	c.await("all changes", func() bool { return must(t, to, "GET", "n").Str == "3000" })
 	must(t, from, "INCR", "n")
 	c.await("the last change", func() bool { return must(t, to, "GET", "n").Str == "3001" })
-	first.cmd.Wait()
-	if !strings.Contains(first.log(), "has taken over") {
-		t.Errorf("the first has said %s", first.log())
+	check(t, first.AwaitExit(patience(t)))
+	if log := readFile(t, first.LogFile); !strings.Contains(log, "has taken over") {
+		t.Errorf("the first has said %s", log)
 	}
 	t.Logf("%s", time.Since(began))
 }
@@ -192,17 +192,17 @@ func TestGoingBackToRedis(t *testing.T) {
 func goBackToRedis(t *testing.T, cutsOver bool) {
 	c := newCluster(t, 3, "--changes-retention", "100mb")
 	c.startAll()
-	_, addr := newTarget(t, c)
+	_, addr := newTarget(t)
 	to := c.dialled(addr)
 	follow := newFollow(t, c, "redis://"+addr)
 	var writers sync.WaitGroup
 	answered := make([]int64, len(c.nodes))
 	for i, n := range c.nodes {
-		client := c.dialled(n.addr)
+		client := c.dialled(n.Addr)
 		client.SetTimeout(10 * time.Second)
 		writers.Go(func() { // until a write times out, because of the pause
 			for {
-				v, err := client.Do("INCR", n.id)
+				v, err := client.Do("INCR", n.ID)
 				if err != nil {
 					return
 				}
@@ -215,7 +215,7 @@ func goBackToRedis(t *testing.T, cutsOver bool) {
 	if !cutsOver {
 		steps = [][]string{nil, {"--release"}}
 		for _, n := range c.nodes {
-			must(t, c.dialled(n.addr), "CLIENT", "PAUSE", "600000", "WRITE")
+			must(t, c.dialled(n.Addr), "CLIENT", "PAUSE", "600000", "WRITE")
 		}
 	}
 	for _, step := range steps {
@@ -223,14 +223,14 @@ func goBackToRedis(t *testing.T, cutsOver bool) {
 			t.Fatal(said)
 		}
 	}
-	follow.kill()
+	follow.Kill()
 	for _, n := range c.nodes {
 		n.signal(syscall.SIGTERM)
 	}
 	writers.Wait()
 	for i, n := range c.nodes {
-		if got := must(t, to, "GET", n.id).Str; got != strconv.FormatInt(answered[i], 10) {
-			t.Errorf("%s was answered %d writes, and the target has %s", n.id, answered[i], got)
+		if got := must(t, to, "GET", n.ID).Str; got != strconv.FormatInt(answered[i], 10) {
+			t.Errorf("%s was answered %d writes, and the target has %s", n.ID, answered[i], got)
 		}
 	}
 }

@@ -10,14 +10,12 @@ import (
 func TestTargetKeepsAStringThatBitfieldHasOnlyGrown(t *testing.T) {
 	c := newCluster(t, 1, "--changes-retention", "1gb")
 	c.startAll()
-	source := c.dialled(c.nodes[0].addr)
-	target, addr := newTarget(t, c)
+	source := c.dialled(c.nodes[0].Addr)
+	target, addr := newTarget(t)
 	c.dialled(addr)
 	catchUp := func() {
 		t.Helper()
-		if err := newFollow(t, c, "redis://"+addr, "--until-caught-up").cmd.Wait(); err != nil {
-			t.Fatal(err)
-		}
+		newFollow(t, c, "redis://"+addr, "--until-caught-up").wantSuccess()
 	}
 	must(t, source, "MSET", "short", "a", "long", "abcdefghi", "written", "a")
 	catchUp()
@@ -26,7 +24,7 @@ func TestTargetKeepsAStringThatBitfieldHasOnlyGrown(t *testing.T) {
 	}
 	must(t, source, strings.Fields("BITFIELD written OVERFLOW FAIL SET u4 57 99 SET u8 8 1")...)
 	catchUp()
-	target.kill()
+	target.Kill()
 	target.start()
 	get := strings.Fields("MGET new short long written")
 	if want, got := must(t, source, get...).String(), must(t, c.dialled(addr), get...).String(); got != want {

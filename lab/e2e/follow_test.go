@@ -4,91 +4,77 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
 	"redoubt/admin/transfer"
 	"redoubt/fsm"
 	"redoubt/fsm/syntax"
+	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
 
 // victim is a process that a test kills and restarts: a Redis, or redoubt follow.
 type victim struct {
-	c       *testCluster
-	name    string
-	program string
-	args    []string
-	cmd     *exec.Cmd
+	cluster.Node
+	t    *testing.T
+	args []string
+}
+
+// startVictim starts a program that runs until the end of the test.
+func startVictim(t *testing.T, path string, args ...string) *victim {
+	t.Helper()
+	p := &victim{t: t, args: args}
+	p.ID, p.Program = filepath.Base(path), path
+	p.LogFile = filepath.Join(t.TempDir(), "log")
+	t.Cleanup(func() {
+		p.Kill()
+		logEndIfFailed(t, &p.Node)
+	})
+	p.start()
+	return p
 }
 
 func (p *victim) start() {
-	p.c.t.Helper()
-	log, err := os.OpenFile(filepath.Join(filepath.Dir(p.c.nodes[0].dir), p.name+".log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		p.c.t.Fatal(err)
-	}
-	defer log.Close()
-	p.cmd = exec.Command(p.program, p.args...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	if err := p.cmd.Start(); err != nil {
-		p.c.t.Fatal(err)
-	}
+	p.t.Helper()
+	check(p.t, p.Exec(p.Program, p.args...))
 }
 
-func (p *victim) kill() {
-	_ = p.cmd.Process.Signal(syscall.SIGKILL)
-	_ = p.cmd.Wait()
-}
-
-func (p *victim) log() string {
-	text, _ := os.ReadFile(filepath.Join(filepath.Dir(p.c.nodes[0].dir), p.name+".log"))
-	return string(text[max(0, len(text)-3000):])
+// wantSuccess waits until the process has ended with exit code 0.
+func (p *victim) wantSuccess() {
+	p.t.Helper()
+	check(p.t, p.AwaitExit(patience(p.t)))
+	if state := p.ProcessState(); !state.Success() {
+		p.t.Fatalf("%s: %v", p.args, state)
+	}
 }
 
 // newTarget starts a Redis that loses no data when it is killed.
-func newTarget(t *testing.T, c *testCluster) (p *victim, addr string) {
+func newTarget(t *testing.T) (p *victim, addr string) {
 	t.Helper()
 	addr = freePorts(t, 1)[0]
 	_, port, _ := strings.Cut(addr, ":")
-	p = &victim{c: c, name: "target", program: tool(t, "redis-server"), args: []string{
-		"--port", port, "--dir", t.TempDir(), "--save", "", "--appendonly", "yes", "--appendfsync", "always", "--enable-debug-command", "yes",
-	}}
-	p.start()
-	t.Cleanup(func() { p.kill() })
+	p = startVictim(t, tool(t, "redis-server"), "--port", port, "--dir", t.TempDir(), "--save", "",
+		"--appendonly", "yes", "--appendfsync", "always", "--enable-debug-command", "yes")
 	return p, addr
 }
 
 // newFollow starts redoubt follow.
 func newFollow(t *testing.T, c *testCluster, to string, more ...string) *victim {
 	t.Helper()
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
-	p := &victim{c: c, name: "follow", program: path, args: append([]string{"follow", "--to", to, "--addr", c.addrs(), "--timeout", "2s"}, more...)}
-	p.start()
-	t.Cleanup(func() {
-		p.kill()
-		if t.Failed() {
-			t.Logf("redoubt follow:\n%s", p.log())
-		}
-	})
-	return p
+	args := []string{"follow", "--to", to, "--addr", c.addrs(), "--timeout", "2s"}
+	return startVictim(t, program, append(args, more...)...)
 }
 
 func (c *testCluster) addrs() string {
 	var addrs []string
 	for _, n := range c.nodes {
-		addrs = append(addrs, n.addr)
+		addrs = append(addrs, n.Addr)
 	}
 	return strings.Join(addrs, ",")
 }
@@ -135,7 +121,7 @@ func scribble(ctx context.Context, nodes []*testNode, seed uint64) {
 	pause := time.NewTicker(10 * time.Millisecond)
 	defer pause.Stop()
 	for ctx.Err() == nil {
-		client, err := resp.Dial(nodes[rng.IntN(len(nodes))].addr, 2*time.Second)
+		client, err := resp.Dial(nodes[rng.IntN(len(nodes))].Addr, 2*time.Second)
 		for err == nil && ctx.Err() == nil {
 			<-pause.C
 			count := 1 + rng.IntN(30)
@@ -165,7 +151,7 @@ func scribble(ctx context.Context, nodes []*testNode, seed uint64) {
 func wantEqual(t *testing.T, c *testCluster, target *resp.Client) {
 	t.Helper()
 	dir := t.TempDir()
-	if text, code := c.run("export", "--to", filepath.Join(dir, "dump.rdb"), "--addr", c.nodes[0].addr); code != exitOK {
+	if text, code := c.run("export", "--to", filepath.Join(dir, "dump.rdb"), "--addr", c.nodes[0].Addr); code != exitOK {
 		t.Fatalf("export: exit code %d, %s", code, text)
 	}
 	source := startRedis(t, dir)
@@ -219,10 +205,10 @@ func TestFollowSurvivesKills(t *testing.T) {
 	fill(t, old, seed)
 	c := newCluster(t, 3, "--snapshot-bytes", "1mb", "--changes-retention", "1gb")
 	c.startAll()
-	if text, code := c.run("import", filepath.Join(in, "dump.rdb"), "--addr", c.nodes[0].addr); code != exitOK {
+	if text, code := c.run("import", filepath.Join(in, "dump.rdb"), "--addr", c.nodes[0].Addr); code != exitOK {
 		t.Fatalf("import: exit code %d, %s", code, text)
 	}
-	target, addr := newTarget(t, c)
+	target, addr := newTarget(t)
 	c.dialled(addr)
 	follow := newFollow(t, c, "redis://"+addr)
 
@@ -249,14 +235,14 @@ func TestFollowSurvivesKills(t *testing.T) {
 		})
 		switch which := rng.IntN(5); which {
 		case 0:
-			target.kill()
+			target.Kill()
 			target.start()
 		case 1:
-			follow.kill()
+			follow.Kill()
 			follow.start()
 		default:
 			n := c.nodes[which-2]
-			n.signal(syscall.SIGKILL)
+			n.Kill()
 			c.start(n)
 			c.awaitReady(n)
 		}
@@ -265,15 +251,9 @@ func TestFollowSurvivesKills(t *testing.T) {
 	writers.Wait()
 	stopped := time.Now()
 	c.await("keys with a short life to expire", func() bool { return time.Since(stopped) > 2*time.Second })
-	follow.kill()
+	follow.Kill()
 	for _, last := range []string{"--until-caught-up", "--release"} {
-		end := newFollow(t, c, "redis://"+addr, last)
-		exited := make(chan error, 1)
-		go func() { exited <- end.cmd.Wait() }()
-		c.await("the end of redoubt follow "+last, func() bool { return len(exited) > 0 })
-		if err := <-exited; err != nil {
-			t.Fatalf("%s: %v", last, err)
-		}
+		newFollow(t, c, "redis://"+addr, last).wantSuccess()
 	}
 	wantEqual(t, c, c.dialled(addr))
 }

@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -69,9 +68,9 @@ func TestGrafanaShowsACluster(t *testing.T) {
 	shows("HEALTHY", 2)
 	leader := c.leader()
 	followers := slices.DeleteFunc(slices.Clone(c.nodes), func(n *testNode) bool { return n == leader })
-	followers[0].signal(syscall.SIGKILL)
+	followers[0].Kill()
 	shows("DEGRADED", 1)
-	leader.signal(syscall.SIGKILL)
+	leader.Kill()
 	shows("DOWN", 0)
 	c.await("RedoubtNoLeader fires", func() bool {
 		return len(prom.query(`ALERTS{alertname="RedoubtNoLeader",alertstate="firing"}`)) == 1
@@ -138,7 +137,7 @@ func (c *testCluster) startPrometheus(path string) *scraper {
 	dir := t.TempDir()
 	var targets strings.Builder
 	for _, n := range c.nodes {
-		fmt.Fprintf(&targets, "- targets: [%q]\n  labels: {instance: %s}\n", n.web, n.id)
+		fmt.Fprintf(&targets, "- targets: [%q]\n  labels: {instance: %s}\n", n.HTTPAddr, n.ID)
 	}
 	files := map[string]string{"targets.yml": targets.String()}
 	for _, name := range []string{"prometheus.yml", "alerts.yml"} {
@@ -278,7 +277,7 @@ func TestMetricsPageIsSound(t *testing.T) {
 	c := newCluster(t, 1)
 	c.startAll()
 	c.set("a", "1")
-	res, err := http.Get("http://" + c.nodes[0].web + "/metrics")
+	res, err := http.Get("http://" + c.nodes[0].HTTPAddr + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

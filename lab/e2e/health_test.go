@@ -35,7 +35,7 @@ func TestHealthFindsTheNode(t *testing.T) {
 				t.Fatal(err)
 			}
 			t.Setenv(config.EnvName("config"), file)
-			t.Setenv(config.EnvName("data-dir"), n.dir)
+			t.Setenv(config.EnvName("data-dir"), n.DataDir)
 			t.Setenv(config.EnvName("addr"), freePorts(t, 1)[0]) // the arguments have another address
 			c.start(n)
 			c.await("health says that the node is ready", func() bool {
@@ -62,7 +62,7 @@ func TestHealthOfANodeThatIsNotReady(t *testing.T) {
 	c := newCluster(t, 3)
 	n := c.nodes[0]
 	c.start(n)
-	for _, args := range [][]string{{"health", "--data-dir", n.dir}, {"health", "--addr", n.addr}} {
+	for _, args := range [][]string{{"health", "--data-dir", n.DataDir}, {"health", "--addr", n.Addr}} {
 		out := ""
 		c.await("an answer to "+strings.Join(args, " "), func() bool {
 			var code int

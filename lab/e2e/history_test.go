@@ -6,18 +6,18 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
 
 // reply sends one command on a new connection.
 func (n *testNode) reply(t *testing.T, args ...string) resp.Value {
 	t.Helper()
-	client, err := resp.Login(n.addr, nil, time.Minute)
+	client, err := resp.Login(n.Addr, nil, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,13 +42,23 @@ func (c *testCluster) startAtHighestLevel(nodes ...*testNode) {
 
 func (c *testCluster) killAll() {
 	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
+		n.Kill()
 	}
+}
+
+// keepOnly makes n the only node and the only founder.
+func (c *testCluster) keepOnly(n *testNode) {
+	for _, other := range c.nodes {
+		if other != n {
+			c.forget(other)
+		}
+	}
+	c.Founders = []*cluster.Node{n.Node}
 }
 
 func removeData(t *testing.T, nodes ...*testNode) {
 	for _, n := range nodes {
-		if err := os.RemoveAll(n.dir); err != nil {
+		if err := os.RemoveAll(n.DataDir); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -66,13 +76,13 @@ func TestNewHistory(t *testing.T) {
 		"restored": func(t *testing.T, c *testCluster, place string) []*testNode {
 			n := c.nodes[0]
 			removeData(t, n)
-			say(t, exitOK, "restore", "--from", place, "--data-dir", n.dir, "--id", n.id, "--announce", n.announced())
-			c.nodes = c.nodes[:1]
+			say(t, exitOK, "restore", "--from", place, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced())
+			c.keepOnly(c.nodes[0])
 			return c.nodes
 		},
 		"recovered": func(t *testing.T, c *testCluster, _ string) []*testNode {
 			mustRecover(t, c.nodes[0], "--yes")
-			c.nodes = c.nodes[:1]
+			c.keepOnly(c.nodes[0])
 			return c.nodes
 		},
 	} {
@@ -87,7 +97,7 @@ func TestNewHistory(t *testing.T) {
 				c.wantGet(n, "k", "v")
 			}
 			write(5)
-			say(t, exitOK, "backup", "--to", place, "--addr", n.addr)
+			say(t, exitOK, "backup", "--to", place, "--addr", n.Addr)
 			write(10)
 			old := n.reply(t, "REDOUBT", "CHANGES", "AFTER", "$").Array[0].Str
 			c.killAll()
@@ -100,7 +110,7 @@ func TestNewHistory(t *testing.T) {
 				if code, body := changesOverHTTP(t, n, old); code != http.StatusGone {
 					t.Errorf("after %s over HTTP: %d %s", old, code, body)
 				}
-				if text := say(t, exitError, "backup", "--to", place, "--addr", n.addr); !strings.Contains(text, "place of its own") {
+				if text := say(t, exitError, "backup", "--to", place, "--addr", n.Addr); !strings.Contains(text, "place of its own") {
 					t.Errorf("the backup says: %s", text)
 				}
 			}
@@ -115,7 +125,7 @@ func TestNewHistory(t *testing.T) {
 }
 
 func changesOverHTTP(t *testing.T, n *testNode, after string) (int, string) {
-	res, err := http.Get("http://" + n.web + "/v1/changes?count=1&after=" + after)
+	res, err := http.Get("http://" + n.HTTPAddr + "/v1/changes?count=1&after=" + after)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -135,15 +145,15 @@ func TestNodeOfAnEarlierHistory(t *testing.T) {
 	c.awaitEqualState()
 	c.killAll()
 	n := c.nodes[2]
-	if err := os.Rename(n.dir, n.dir+".old"); err != nil {
+	if err := os.Rename(n.DataDir, n.DataDir+".old"); err != nil {
 		t.Fatal(err)
 	}
 	removeData(t, c.nodes...)
 	c.startAll()
 	c.set("k", "new")
 	c.awaitEqualState()
-	n.signal(syscall.SIGKILL)
-	n.dir += ".old"
+	n.Kill()
+	n.DataDir += ".old"
 	c.start(n)
 	if code := c.awaitExit(n); code != exitRefused {
 		t.Errorf("the node of the earlier cluster ends with code %d", code)

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -32,7 +31,7 @@ func TestRESTOutcomesAreTrue(t *testing.T) {
 		outcomes[i] = map[string]outcome{}
 		w := appender{name: fmt.Sprint("w", i), urls: []string{}, rng: rand.New(rand.NewPCG(uint64(seed), uint64(i)))}
 		for _, n := range c.nodes {
-			w.urls = append(w.urls, "http://"+n.web+"/v1/keys/words")
+			w.urls = append(w.urls, "http://"+n.HTTPAddr+"/v1/keys/words")
 		}
 		wg.Go(func() { w.run(stop, outcomes[i]) })
 	}
@@ -40,7 +39,7 @@ func TestRESTOutcomesAreTrue(t *testing.T) {
 		before := countWords(t, c)
 		c.await("twenty more words", func() bool { return countWords(t, c) >= before+20 })
 		leader := c.leader()
-		leader.signal(syscall.SIGKILL)
+		leader.Kill()
 		c.leader()
 		c.start(leader)
 		c.awaitReady(leader)
@@ -73,7 +72,7 @@ func TestRESTOutcomesAreTrue(t *testing.T) {
 // countWords asks any node that can answer. It returns 0 if none can.
 func countWords(t *testing.T, c *testCluster) int {
 	for _, n := range c.nodes {
-		if !n.running() {
+		if !n.Running() {
 			continue
 		}
 		if code, value, _ := n.ask(t, "GET", "/v1/keys/words", ""); code == http.StatusOK {

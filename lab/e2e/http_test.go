@@ -15,7 +15,7 @@ import (
 // ask sends a request to a node. headers have the format "Name: value".
 func (n *testNode) ask(t testing.TB, method, path, body string, headers ...string) (code int, answer string, header http.Header) {
 	t.Helper()
-	r, err := http.NewRequestWithContext(background(t), method, "http://"+n.web+path, strings.NewReader(body))
+	r, err := http.NewRequestWithContext(background(t), method, "http://"+n.HTTPAddr+path, strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,12 +25,12 @@ func (n *testNode) ask(t testing.TB, method, path, body string, headers ...strin
 	}
 	res, err := http.DefaultClient.Do(r)
 	if err != nil {
-		t.Fatalf("%s: %s %s: %v", n.id, method, path, err)
+		t.Fatalf("%s: %s %s: %v", n.ID, method, path, err)
 	}
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)
 	if err != nil {
-		t.Fatalf("%s: %s %s: %v", n.id, method, path, err)
+		t.Fatalf("%s: %s %s: %v", n.ID, method, path, err)
 	}
 	return res.StatusCode, string(text), res.Header
 }
@@ -39,7 +39,7 @@ func (n *testNode) want(t testing.TB, code int, answer, method, path, body strin
 	t.Helper()
 	gotCode, got, header := n.ask(t, method, path, body, headers...)
 	if gotCode != code || got != answer {
-		t.Fatalf("%s: %s %s: %d %q, want %d %q", n.id, method, path, gotCode, got, code, answer)
+		t.Fatalf("%s: %s %s: %d %q, want %d %q", n.ID, method, path, gotCode, got, code, answer)
 	}
 	return header
 }
@@ -67,14 +67,14 @@ func TestRESTOnEveryNode(t *testing.T) {
 	// member
 	leader := c.leader()
 	etag := leader.want(t, 200, "second", "GET", key(0), "").Get("ETag")
-	leader.signal(syscall.SIGKILL)
+	leader.Kill()
 	for _, n := range c.nodes {
 		if n == leader {
 			continue
 		}
 		n.want(t, 304, "", "GET", key(0), "", "If-None-Match: "+etag)
-		c.await(leader.id+" to be missed by "+n.id, func() bool {
-			return answers(t, n)[leader.id] == "no"
+		c.await(leader.ID+" to be missed by "+n.ID, func() bool {
+			return answers(t, n)[leader.ID] == "no"
 		})
 	}
 	c.start(leader)
@@ -82,7 +82,7 @@ func TestRESTOnEveryNode(t *testing.T) {
 	leader.want(t, 204, "", "DELETE", key(0), "", "If-Match: "+etag)
 	for _, n := range c.nodes {
 		n.want(t, 404, `{"code":"NOTFOUND","message":"there is no such key"}`+"\n", "GET", key(0), "")
-		c.await("all answers at "+n.id, func() bool {
+		c.await("all answers at "+n.ID, func() bool {
 			a := answers(t, n)
 			return a["n1"] == "yes" && a["n2"] == "yes" && a["n3"] == "yes"
 		})
@@ -122,7 +122,7 @@ func TestRESTWithoutMajority(t *testing.T) {
 	last.want(t, 201, "", "PUT", "/v1/keys/a", "1")
 	for _, n := range c.nodes {
 		if n != last {
-			n.signal(syscall.SIGKILL)
+			n.Kill()
 		}
 	}
 	code, text, header := last.ask(t, "PUT", "/v1/keys/a", "2")
@@ -161,23 +161,23 @@ func TestRESTWithPassword(t *testing.T) {
 		return a["n1"] == "yes" && a["n2"] == "yes" && a["n3"] == "yes"
 	})
 	const act, to = "Redoubt-Action: transfer", "/v1/actions/transfer"
-	body := fmt.Sprintf(`{"to": %q}`, follower.id)
+	body := fmt.Sprintf(`{"to": %q}`, follower.ID)
 	if code, _, _ := follower.ask(t, "POST", to, body, act, "Authorization: Bearer geheim"); code != 401 {
 		t.Errorf("the password in place of the token: %d, want 401", code)
 	}
 	if code, text, _ := follower.ask(t, "POST", to, body, act, "Authorization: Bearer t0ken"); code != 200 {
 		t.Fatalf("transfer: %d %s", code, text)
 	}
-	c.await(follower.id+" leads", func() bool {
+	c.await(follower.ID+" leads", func() bool {
 		s, ok := follower.status()
 		return ok && s.Role == "leader"
 	})
-	snapshot := fmt.Sprintf(`{"node": %q}`, leader.id)
+	snapshot := fmt.Sprintf(`{"node": %q}`, leader.ID)
 	if code, text, _ := follower.ask(t, "POST", "/v1/actions/snapshot", snapshot, "Redoubt-Action: snapshot", "Authorization: Bearer t0ken"); code != 200 {
 		t.Fatalf("snapshot: %d %s", code, text)
 	}
 	if s, ok := leader.status(); !ok || s.Snapshot == 0 {
-		t.Errorf("%s has no snapshot", leader.id)
+		t.Errorf("%s has no snapshot", leader.ID)
 	}
 }
 
@@ -203,7 +203,7 @@ func TestNodeThatStopsIsNotReady(t *testing.T) {
 	n := c.nodes[0]
 	n.want(t, 200, "ready\n", "GET", "/readyz", "")
 	n.want(t, 201, "", "PUT", "/v1/keys/big", strings.Repeat("x", 1<<20))
-	slow, err := net.Dial("tcp", n.addr) // it requests much data and reads nothing
+	slow, err := net.Dial("tcp", n.Addr) // it requests much data and reads nothing
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -28,15 +27,8 @@ func runRedis(t *testing.T, dir string, settings ...string) (addr string) {
 	t.Helper()
 	addr = freePorts(t, 1)[0]
 	_, port, _ := strings.Cut(addr, ":")
-	cmd := exec.Command(tool(t, "redis-server"), "--port", port, "--dir", dir, "--save", "", "--rdbcompression", "no", "--enable-debug-command", "yes")
-	cmd.Args = append(cmd.Args, settings...)
-	if err := cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
+	args := []string{"--port", port, "--dir", dir, "--save", "", "--rdbcompression", "no", "--enable-debug-command", "yes"}
+	startVictim(t, tool(t, "redis-server"), append(args, settings...)...)
 	return addr
 }
 
@@ -146,10 +138,10 @@ func TestImportAndExport(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	file := filepath.Join(in, "dump.rdb")
-	if text, code := c.run("import", file, "--addr", c.nodes[1].addr); code != exitOK || text != "" {
+	if text, code := c.run("import", file, "--addr", c.nodes[1].Addr); code != exitOK || text != "" {
 		t.Fatalf("import: exit code %d, %s", code, text)
 	}
-	if text, code := c.run("export", "--to", filepath.Join(out, "dump.rdb"), "--addr", c.nodes[2].addr); code != exitOK {
+	if text, code := c.run("export", "--to", filepath.Join(out, "dump.rdb"), "--addr", c.nodes[2].Addr); code != exitOK {
 		t.Fatalf("export: exit code %d, %s", code, text)
 	}
 	moved := startRedis(t, out)
@@ -197,7 +189,7 @@ func TestImportAndExport(t *testing.T) {
 		{"", "2 keys existed and were not changed; --replace overwrites them: \"new\" of database 0, \"other\" of database 0\n"},
 		{"--replace", "2 keys existed and were replaced: \"new\" of database 0, \"other\" of database 0\n"},
 	} {
-		args := append([]string{"import", small, "--addr", c.nodes[0].addr}, strings.Fields(step.args)...)
+		args := append([]string{"import", small, "--addr", c.nodes[0].Addr}, strings.Fields(step.args)...)
 		if text, code := c.run(args...); code != exitOK || text != step.want {
 			t.Errorf("import %s: exit code %d, got %q, want %q", step.args, code, text, step.want)
 		}

@@ -59,10 +59,10 @@ func TestKillsLoseNothing(t *testing.T) {
 			victims = c.nodes
 		}
 		for _, n := range victims {
-			n.cmd.Process.Signal(syscall.SIGKILL)
+			n.signal(syscall.SIGKILL)
 		}
 		for _, n := range victims {
-			<-n.exited
+			c.awaitExit(n)
 			c.start(n)
 		}
 		c.awaitReady(victims...)
@@ -186,7 +186,7 @@ func checkLedgers(t *testing.T, c *testCluster, writers []*writer) {
 		for _, w := range writers {
 			for key, want := range w.acked {
 				if got, err := client.Get(ctx, key).Result(); err != nil || got != want {
-					t.Fatalf("%s: GET %s = %q, %v; SET of %q was acknowledged", n.id, key, got, err, want)
+					t.Fatalf("%s: GET %s = %q, %v; SET of %q was acknowledged", n.ID, key, got, err, want)
 				}
 				keys++
 			}

@@ -60,7 +60,7 @@ func anotherVersion(t *testing.T, changes ...change) (program string) {
 // that fail, alone, in pipelines and in transactions, leave the same state on all nodes.
 func TestVersionsWithOtherErrorTexts(t *testing.T) {
 	c := newCluster(t, 3)
-	c.nodes[1].program = anotherVersion(t, change{"resp/errors.go", `"ERR `, `"ERR (in other words) `})
+	c.nodes[1].Program = anotherVersion(t, change{"resp/errors.go", `"ERR `, `"ERR (in other words) `})
 	c.startAll()
 	ctx := background(t)
 	texts := map[string]bool{}
@@ -115,9 +115,9 @@ func newerVersion(t *testing.T) string {
 
 // A command that panics ends no node, also when they apply the log again. All nodes report it.
 func TestBugInACommandEndsNoNode(t *testing.T) {
-	c, program, ctx := newCluster(t, 3), newerVersion(t), background(t)
+	c, newer, ctx := newCluster(t, 3), newerVersion(t), background(t)
 	for _, n := range c.nodes {
-		n.program = program
+		n.Program = newer
 	}
 	c.startAll()
 	client := c.nodes[0].client()
@@ -125,14 +125,14 @@ func TestBugInACommandEndsNoNode(t *testing.T) {
 	if err := client.GetDel(ctx, "key").Err(); err == nil || err.Error() != resp.ErrCommandFailed {
 		t.Errorf("GETDEL replies %v", err)
 	}
-	c.nodes[1].signal(syscall.SIGKILL)
+	c.nodes[1].Kill()
 	c.awaitExit(c.nodes[1])
 	c.start(c.nodes[1])
 	for _, n := range c.nodes {
 		c.awaitReady(n)
 		client := n.client()
 		if got, err := client.Get(ctx, "key").Result(); got != "kept" || !strings.Contains(n.logText(), "fsm.getDel") {
-			t.Errorf("%s has %q, %v, or its log lacks the stack", n.id, got, err)
+			t.Errorf("%s has %q, %v, or its log lacks the stack", n.ID, got, err)
 		}
 		c.await("the problem in INFO", func() bool { return strings.Contains(client.Info(ctx, "raft").Val(), "command_failed") })
 	}
@@ -144,7 +144,7 @@ func (c *testCluster) restartAs(n *testNode, program string) {
 	c.t.Helper()
 	n.signal(syscall.SIGTERM)
 	c.awaitExit(n)
-	n.program = program
+	n.Program = program
 	c.start(n)
 }
 
@@ -161,7 +161,7 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 			client := n.client()
 			want -= by
 			if got, err := client.Decr(ctx, "count").Result(); got != want || err != nil {
-				t.Fatalf("DECR at %s replies %d, %v, want %d", n.id, got, err, want)
+				t.Fatalf("DECR at %s replies %d, %v, want %d", n.ID, got, err, want)
 			}
 			client.Close()
 		}
@@ -199,14 +199,14 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 	tooOld := func(n *testNode) {
 		t.Helper()
 		if code := c.awaitExit(n); code != exitLevel {
-			t.Errorf("%s ended with code %d, want %d", n.id, code, exitLevel)
+			t.Errorf("%s ended with code %d, want %d", n.ID, code, exitLevel)
 		}
 		const text = "a newer version of redoubt is needed: the cluster is at command level 4, and this version has no level above 3\n"
 		if log := n.logText(); !strings.HasSuffix(log, text) {
-			t.Errorf("the last words of %s are not %q", n.id, text)
+			t.Errorf("the last words of %s are not %q", n.ID, text)
 		}
 	}
-	old, _ := built()
+	old := program
 	victim := c.nodes[2]
 	c.restartAs(victim, old)
 	tooOld(victim) // it finds the entry in its log

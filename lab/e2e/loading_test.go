@@ -14,7 +14,7 @@ import (
 // slowDisk makes the next start of a node wait for its data until release is called.
 func (c *testCluster) slowDisk(n *testNode) (release func()) {
 	c.t.Helper()
-	path := filepath.Join(n.dir, "IDENTITY")
+	path := filepath.Join(n.DataDir, "IDENTITY")
 	kept := path + ".kept"
 	if err := os.Rename(path, kept); err != nil {
 		c.t.Fatal(err)
@@ -53,7 +53,7 @@ func (n *testNode) wantLoading(t *testing.T, role, task string) {
 	if info, err := client.Info(background(t), "persistence").Result(); err != nil || !strings.Contains(info, "\r\nloading:1\r\n") {
 		t.Errorf("INFO: %s, %v", info, err)
 	}
-	if s, ok := n.status(); !ok || string(s.Node) != n.id || s.Role != role || s.Ready {
+	if s, ok := n.status(); !ok || string(s.Node) != n.ID || s.Role != role || s.Ready {
 		t.Errorf("status: %+v, %t", s, ok)
 	}
 }
@@ -91,7 +91,7 @@ func TestPortsAnswerWhileJoining(t *testing.T) {
 	c := newCluster(t, 1) // it does not run yet
 	n := c.joining("n2", c.nodes[0])
 	c.start(n)
-	c.await("n2 asks to join", func() bool { return strings.Contains(readFile(t, n.log), "not added yet") })
+	c.await("n2 asks to join", func() bool { return strings.Contains(readFile(t, n.LogFile), "not added yet") })
 	n.wantLoading(t, "new", "joins the cluster")
 	c.start(c.nodes[0])
 	c.awaitReady(c.nodes...)

@@ -4,7 +4,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 )
 
@@ -19,7 +18,7 @@ func TestValueThatIsSentInPieces(t *testing.T) {
 	c.await("level 3", func() bool {
 		return strings.Contains(follower.client().Info(ctx, "raft").Val(), "raft_command_level:3")
 	})
-	late.signal(syscall.SIGKILL)
+	late.Kill()
 
 	value := make([]byte, 66<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value)

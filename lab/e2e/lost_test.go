@@ -10,8 +10,8 @@ import (
 // loseData kills a node and deletes its data.
 func (c *testCluster) loseData(n *testNode) {
 	c.t.Helper()
-	n.signal(syscall.SIGKILL)
-	if err := os.RemoveAll(n.dir); err != nil {
+	n.Kill()
+	if err := os.RemoveAll(n.DataDir); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -58,7 +58,7 @@ func TestLostDataAndAllNodesAreStartedAgain(t *testing.T) {
 	c.startAll()
 	c.set("a", "1")
 	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
+		n.Kill()
 	}
 	lost := c.nodes[0]
 	c.loseData(lost)
@@ -89,7 +89,7 @@ func TestLostDataOfAllFirstMembers(t *testing.T) {
 	later := c.nodes[2]
 	for _, n := range first {
 		c.loseData(n)
-		n.extra = []string{"--join", later.addr}
+		n.Args = []string{"--join", later.Addr}
 	}
 	c.await("the others have a leader", func() bool { s, ok := later.status(); return ok && s.Leader >= "n3" })
 	for _, n := range first {
@@ -125,7 +125,6 @@ func TestRunningNodeIsNotReplaced(t *testing.T) {
 	c := newCluster(t, 2, "--lost-data", "replace")
 	c.startAll()
 	twin := c.joining("n2", c.nodes[0])
-	twin.dir += "-twin"
 	c.start(twin)
 	c.await("the twin is not let in", func() bool { return strings.Contains(twin.logText(), "n2 already runs") })
 	c.awaitMembers(c.nodes[0], "n1 n2")

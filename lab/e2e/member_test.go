@@ -44,12 +44,12 @@ func (l *steadyLoad) run(n *testNode, key string) {
 		default:
 		}
 		if got, err := client.Incr(ctx, key).Result(); err != nil || got != want {
-			l.t.Errorf("INCR %s at %s: %d, %v, want %d", key, n.id, got, err, want)
+			l.t.Errorf("INCR %s at %s: %d, %v, want %d", key, n.ID, got, err, want)
 			return
 		}
 		l.writes.Add(1)
 		if got, err := client.Get(ctx, key).Int64(); err != nil || got != want {
-			l.t.Errorf("GET %s at %s: %d, %v, want %d", key, n.id, got, err, want)
+			l.t.Errorf("GET %s at %s: %d, %v, want %d", key, n.ID, got, err, want)
 			return
 		}
 		l.reads.Add(1)
@@ -75,7 +75,7 @@ func (c *testCluster) member(at []*testNode, args ...string) (code int, out stri
 	c.t.Helper()
 	var addrs []string
 	for _, n := range at {
-		addrs = append(addrs, n.addr)
+		addrs = append(addrs, n.Addr)
 	}
 	var stdout, stderr bytes.Buffer
 	code = runCommand(background(c.t), "member", append(args, "--addr", strings.Join(addrs, ","), "--timeout", "1m"), &stdout, &stderr)
@@ -94,7 +94,7 @@ func (c *testCluster) mustMember(at []*testNode, args ...string) string {
 // awaitMembers waits until a node has exactly these members with these roles.
 func (c *testCluster) awaitMembers(at *testNode, want string) {
 	c.t.Helper()
-	c.await(at.id+" knows "+want, func() bool {
+	c.await(at.ID+" knows "+want, func() bool {
 		s, ok := at.status()
 		var got []string
 		for _, m := range s.Members {
@@ -108,30 +108,20 @@ func (c *testCluster) awaitMembers(at *testNode, want string) {
 	})
 }
 
-// forget removes a node from those that the test checks.
-func (c *testCluster) forget(n *testNode) {
-	for i, other := range c.nodes {
-		if other == n {
-			c.nodes = append(c.nodes[:i:i], c.nodes[i+1:]...)
-			return
-		}
-	}
-}
-
 // refusedAgain checks that a removed node ends with code 3, and again when it is restarted.
 func (c *testCluster) refusedAgain(n *testNode) {
 	c.t.Helper()
 	for range 2 {
 		if code := c.awaitExit(n); code != exitRefused {
-			c.t.Errorf("%s ended with code %d, want %d", n.id, code, exitRefused)
+			c.t.Errorf("%s ended with code %d, want %d", n.ID, code, exitRefused)
 		}
 		c.start(n)
 	}
 	if code := c.awaitExit(n); code != exitRefused {
-		c.t.Errorf("%s ended with code %d, want %d", n.id, code, exitRefused)
+		c.t.Errorf("%s ended with code %d, want %d", n.ID, code, exitRefused)
 	}
-	if text := readFile(c.t, n.log); !strings.Contains(text, "removed") {
-		c.t.Errorf("%s does not say that it was removed: %s", n.id, text)
+	if text := readFile(c.t, n.LogFile); !strings.Contains(text, "removed") {
+		c.t.Errorf("%s does not say that it was removed: %s", n.ID, text)
 	}
 }
 
@@ -157,20 +147,20 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 	c.awaitReady(sixth)
 	l.goesOn(c, 200)
 
-	c.mustMember(stay, "remove", leader.id)
+	c.mustMember(stay, "remove", leader.ID)
 	c.refusedAgain(leader)
 	c.forget(leader)
 	l.goesOn(c, 200)
 
-	dead.signal(syscall.SIGKILL)
+	dead.Kill()
 	l.goesOn(c, 200)
 	seventh := c.joining("n7", stay...)
-	out := c.mustMember(stay, "replace", dead.id, "n7", seventh.announced(), "--no-wait")
+	out := c.mustMember(stay, "replace", dead.ID, "n7", seventh.Announced(), "--no-wait")
 	if out != "begun\n" {
 		t.Errorf("replace --no-wait printed %q", out)
 	}
 	c.start(seventh)
-	out = c.mustMember(stay, "replace", dead.id, "n7", seventh.announced())
+	out = c.mustMember(stay, "replace", dead.ID, "n7", seventh.Announced())
 	if !strings.HasSuffix(out, "n7 is voter\n") {
 		t.Errorf("replace printed %q", out)
 	}
@@ -206,7 +196,7 @@ func TestOneNodeBecomesThree(t *testing.T) {
 		c.start(n)
 	}
 	c.awaitReady(c.nodes...)
-	first.signal(syscall.SIGKILL) // the others are a majority
+	first.Kill() // the others are a majority
 	c.awaitReady(c.nodes[1:]...)
 	if err := c.nodes[1].client().Set(background(t), "k", "v", 0).Err(); err != nil {
 		t.Error(err)
@@ -220,7 +210,7 @@ func TestLearner(t *testing.T) {
 	first := c.nodes[0]
 	at := []*testNode{first}
 	n2 := c.joining("n2", first)
-	if out := c.mustMember(at, "add", "n2", n2.announced(), "--learner"); out != "n2 is learner\n" {
+	if out := c.mustMember(at, "add", "n2", n2.Announced(), "--learner"); out != "n2 is learner\n" {
 		t.Errorf("add printed %q", out)
 	}
 	c.start(n2) // finds itself among the members
@@ -255,7 +245,7 @@ func TestJoinIsRefused(t *testing.T) {
 	c.startAll()
 	first := c.nodes[0]
 	t.Setenv(envPassword, "p")
-	dials := func(n *testNode) { n.join = first.addr }
+	dials := func(n *testNode) { n.Join = first.Addr }
 	for _, tt := range []struct {
 		name, id string
 		edit     func(n *testNode)
@@ -263,25 +253,24 @@ func TestJoinIsRefused(t *testing.T) {
 		want     string
 	}{
 		{"the id of another", "n1", dials, exitRefused, "n1 is already a member with data"},
-		{"wrong secret", "n2", func(n *testNode) { n.extra = []string{"--cluster-secret", "x"} }, exitError, "the cluster secrets differ"},
-		{"wrong password", "n2", func(n *testNode) { n.extra = []string{"--requirepass", "x"} }, exitError, "the password is wrong"},
-		{"other databases", "n2", func(n *testNode) { n.extra = []string{"--databases", "3"} }, exitError, "the cluster has --databases 16, but this node has 3"},
-		{"the address of another", "n2", func(n *testNode) { n.extra = []string{"--announce", first.announced()} }, exitError, "n1 is already a member at " + first.announced()},
+		{"wrong secret", "n2", func(n *testNode) { n.Args = []string{"--cluster-secret", "x"} }, exitError, "the cluster secrets differ"},
+		{"wrong password", "n2", func(n *testNode) { n.Args = []string{"--requirepass", "x"} }, exitError, "the password is wrong"},
+		{"other databases", "n2", func(n *testNode) { n.Args = []string{"--databases", "3"} }, exitError, "the cluster has --databases 16, but this node has 3"},
+		{"the address of another", "n2", func(n *testNode) { n.Args = []string{"--announce", first.Announced()} }, exitError, "n1 is already a member at " + first.Announced()},
 		{"an id that has left", "n9", func(n *testNode) {
-			c.mustMember([]*testNode{first}, "add", "n9", n.announced(), "--learner")
+			c.mustMember([]*testNode{first}, "add", "n9", n.Announced(), "--learner")
 			c.mustMember([]*testNode{first}, "remove", "n9")
 		}, exitRefused, "n9 was removed from the cluster"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n := c.joining(tt.id, first)
-			n.dir, n.log = t.TempDir(), n.log+"."+strings.ReplaceAll(tt.name, " ", "-")
 			tt.edit(n)
 			c.start(n)
 			code := c.awaitExit(n)
-			if text := readFile(t, n.log); code != tt.code || !strings.Contains(text, tt.want) {
+			if text := readFile(t, n.LogFile); code != tt.code || !strings.Contains(text, tt.want) {
 				t.Errorf("code %d, want %d; it says %s", code, tt.code, text)
 			}
-			if _, err := os.Stat(n.dir + "/IDENTITY"); err == nil {
+			if _, err := os.Stat(n.DataDir + "/IDENTITY"); err == nil {
 				t.Error("it has created a data directory")
 			}
 			c.forget(n)
@@ -290,7 +279,7 @@ func TestJoinIsRefused(t *testing.T) {
 	// After all these refusals, and after an attempt that ended before it created a directory, the
 	// node can join.
 	n := c.joining("n2", first)
-	c.mustMember([]*testNode{first}, "add", "n2", n.announced(), "--no-wait")
+	c.mustMember([]*testNode{first}, "add", "n2", n.Announced(), "--no-wait")
 	c.start(n)
 	c.awaitMembers(first, "n1 n2")
 }
@@ -305,14 +294,14 @@ func TestNodeIsRemovedThroughItself(t *testing.T) {
 		if n == leader {
 			continue
 		}
-		if out := c.mustMember([]*testNode{n}, "remove", n.id); !strings.HasSuffix(out, n.id+" is not a member\n") {
+		if out := c.mustMember([]*testNode{n}, "remove", n.ID); !strings.HasSuffix(out, n.ID+" is not a member\n") {
 			t.Errorf("remove printed %q", out)
 		}
 		if code := c.awaitExit(n); code != exitRefused {
-			t.Errorf("%s ended with code %d, want %d", n.id, code, exitRefused)
+			t.Errorf("%s ended with code %d, want %d", n.ID, code, exitRefused)
 		}
 	}
-	c.awaitMembers(leader, leader.id)
+	c.awaitMembers(leader, leader.ID)
 }
 
 // TestRemovalThatWouldStopTheCluster: if one of three nodes is down, the other two cannot be
@@ -329,20 +318,20 @@ func TestRemovalThatWouldStopTheCluster(t *testing.T) {
 		}
 	}
 	dead, alive := others[0], others[1]
-	dead.signal(syscall.SIGKILL)
+	dead.Kill()
 	at := []*testNode{dead, alive} // the first one does not answer
 	c.await("the leader misses the dead node", func() bool {
 		info, err := leader.client().Info(background(t), "replication").Result()
 		return err == nil && strings.Contains(info, "connected_slaves:1\r\n")
 	})
-	if code, out := c.member(at, "remove", alive.id); code != exitError || !strings.Contains(out, "nothing was changed: ERR too few of the voters that would be left are up") {
+	if code, out := c.member(at, "remove", alive.ID); code != exitError || !strings.Contains(out, "nothing was changed: ERR too few of the voters that would be left are up") {
 		t.Errorf("remove: code %d, %s", code, out)
 	}
-	if out := c.mustMember(at, "remove", dead.id); out != dead.id+" is not a member\n" {
+	if out := c.mustMember(at, "remove", dead.ID); out != dead.ID+" is not a member\n" {
 		t.Errorf("remove printed %q", out)
 	}
 	out := c.mustMember(at, "list")
-	if !strings.Contains(out, "These names were removed and cannot be used again: "+dead.id+".\n") || strings.Contains(out, dead.id+"    ") {
+	if !strings.Contains(out, "These names were removed and cannot be used again: "+dead.ID+".\n") || strings.Contains(out, dead.ID+"    ") {
 		t.Errorf("list printed %s", out)
 	}
 	if err := alive.client().Set(background(t), "k", "v", 0).Err(); err != nil {

@@ -60,7 +60,7 @@ func TestMigration(t *testing.T) {
 			}
 		default:
 			n := c.nodes[rng.IntN(3)]
-			n.signal(9)
+			n.Kill()
 			c.start(n)
 		}
 		m.goesOn()
@@ -79,7 +79,7 @@ func TestMigration(t *testing.T) {
 	m.cmd = nil
 	stop()
 	c.awaitReady(c.nodes...)
-	moved := dialRedis(t, c.nodes[0].addr)
+	moved := dialRedis(t, c.nodes[0].Addr)
 	var difference string
 	defer func() {
 		if difference != "" {
@@ -156,16 +156,12 @@ type migrating struct {
 
 func (m *migrating) start(args ...string) {
 	m.t.Helper()
-	path, err := built()
-	if err != nil {
-		m.t.Fatal(err)
-	}
 	var addrs []string
 	for _, n := range m.nodes {
-		addrs = append(addrs, n.addr)
+		addrs = append(addrs, n.Addr)
 	}
 	args = append([]string{"import", "--from", "redis://" + m.source, "--addr", strings.Join(addrs, ",")}, args...)
-	m.cmd = exec.Command(path, append(args, m.flags...)...)
+	m.cmd = exec.Command(program, append(args, m.flags...)...)
 	m.cmd.Stdout, m.cmd.Stderr = &m.log, &m.log
 	if err := m.cmd.Start(); err != nil {
 		m.t.Fatal(err)

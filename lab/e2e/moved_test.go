@@ -9,7 +9,7 @@ import (
 // move gives new addresses to a stopped node.
 func (c *testCluster) move(n *testNode) {
 	ports := freePorts(c.t, 3)
-	n.addr, n.peer, n.web = ports[0], ports[1], ports[2]
+	n.Addr, n.PeerAddr, n.HTTPAddr = ports[0], ports[1], ports[2]
 }
 
 func (c *testCluster) stopAll() {
@@ -25,10 +25,10 @@ func (c *testCluster) stopAll() {
 // awaitAddresses waits until a node has recorded the current addresses of the others.
 func (c *testCluster) awaitAddresses(at *testNode) {
 	c.t.Helper()
-	c.await("the addresses of now at "+at.id, func() bool {
+	c.await("the addresses of now at "+at.ID, func() bool {
 		s, ok := at.status()
 		for i, m := range s.Members {
-			ok = ok && m.Addr == c.nodes[i].addr && m.PeerAddr == c.nodes[i].peer
+			ok = ok && m.Addr == c.nodes[i].Addr && m.PeerAddr == c.nodes[i].PeerAddr
 		}
 		return ok
 	})
@@ -67,7 +67,7 @@ func TestOneMemberHasMoved(t *testing.T) {
 	c.move(n)
 	c.start(n)
 	c.awaitReady(n)
-	c.mustMember([]*testNode{other}, "address", n.id, n.announced())
+	c.mustMember([]*testNode{other}, "address", n.ID, n.Announced())
 	c.awaitAddresses(other)
 	for round := range 3 { // from the second round on, the others know it
 		c.set("a", fmt.Sprint(round))

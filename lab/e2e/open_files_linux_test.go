@@ -40,7 +40,7 @@ func TestPortsWithoutFreeFiles(t *testing.T) {
 	c := newCluster(t, 1)
 	c.startAll()
 	n := c.nodes[0]
-	for _, addr := range []string{n.web, n.peer, n.addr} {
+	for _, addr := range []string{n.HTTPAddr, n.PeerAddr, n.Addr} {
 		n.useAllFiles(t)
 		nc, err := net.Dial("tcp", addr)
 		if err != nil {
@@ -57,7 +57,7 @@ func TestPortsWithoutFreeFiles(t *testing.T) {
 
 // useAllFiles connects clients, and then lowers the node's limit below the descriptors that are in use.
 func (n *testNode) useAllFiles(t *testing.T) {
-	pid := n.cmd.Process.Pid
+	pid := n.Pid()
 	var limit unix.Rlimit
 	err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit)
 	limit.Cur = limit.Max
@@ -66,7 +66,7 @@ func (n *testNode) useAllFiles(t *testing.T) {
 	}
 	for i := 0; i < 100 && err == nil; i++ {
 		var nc net.Conn
-		if nc, err = net.Dial("tcp", n.addr); err == nil {
+		if nc, err = net.Dial("tcp", n.Addr); err == nil {
 			t.Cleanup(func() { nc.Close() })
 			io.WriteString(nc, "PING\r\n")
 			_, err = nc.Read(make([]byte, 16))

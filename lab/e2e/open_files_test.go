@@ -10,10 +10,6 @@ import (
 
 // The limit is checked before any file is opened.
 func TestServeWithTooFewOpenFiles(t *testing.T) {
-	program, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	dir := t.TempDir() + "/data"
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

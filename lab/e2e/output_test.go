@@ -33,12 +33,12 @@ func TestServeWithoutAReader(t *testing.T) {
 			prepare(t, read, write)
 			c := newCluster(t, 3)
 			n := c.nodes[0]
-			n.output = write
+			n.Output = write
 			c.startAll()
 			c.set("a", "1")
 			c.wantGet(n, "a", "1")
 			other := c.nodes[1]
-			other.signal(syscall.SIGKILL) // streams to it break and are opened again
+			other.Kill() // streams to it break and are opened again
 			c.start(other)
 			c.awaitReady(c.nodes...)
 			n.signal(syscall.SIGTERM)

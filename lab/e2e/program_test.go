@@ -7,7 +7,33 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"redoubt/internal/await"
+	"redoubt/lab/cluster/testprogram"
+
+	"github.com/redis/go-redis/v9"
 )
+
+// program is the path of redoubt.
+var program string
+
+func TestMain(m *testing.M) {
+	redis.SetLogger(quiet{}) // broken connections are normal, because nodes are killed
+	os.Exit(testprogram.Run(m, &program))
+}
+
+// quiet suppresses the messages of go-redis about broken connections.
+type quiet struct{}
+
+func (quiet) Printf(context.Context, string, ...any) {}
+
+// slow skips a test that takes too long for "make test".
+func slow(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("takes long: make check runs it")
+	}
+}
 
 // The exit codes that docs/PROBLEMS.md promises.
 const (
@@ -23,14 +49,10 @@ const envPassword = "REDOUBT_PASSWORD"
 
 // runProgram runs redoubt and returns its exit code. The end of ctx is like Ctrl-C.
 func runProgram(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	path, err := built()
-	if err != nil {
-		fmt.Fprintln(stderr, err)
-		return -1
-	}
-	cmd := exec.CommandContext(ctx, path, args...)
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Stdout, cmd.Stderr = stdout, stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = await.Patience
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		fmt.Fprintln(stderr, err)
 	}

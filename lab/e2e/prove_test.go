@@ -19,10 +19,6 @@ func TestProveFindsTheLossesOfRedisAndNoneOfRedoubt(t *testing.T) {
 		"sh", "-c", "ip link add switch type bridge && redis-cli --version").CombinedOutput(); err != nil {
 		t.Skipf("no namespaces, ip or redis-cli: %v: %s", err, out)
 	}
-	binary, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	for setup, wantCode := range map[string]int{"redoubt": exitOK, string(redistest.Redis72): 5} {
 		t.Run(setup, func(t *testing.T) {
 			if _, err := os.Stat(redistest.Redis72.Program()); err != nil && setup != "redoubt" {
@@ -30,7 +26,7 @@ func TestProveFindsTheLossesOfRedisAndNoneOfRedoubt(t *testing.T) {
 			}
 			var log bytes.Buffer
 			cmd := exec.Command("../../lab/prove.sh", setup, "cut")
-			cmd.Env, cmd.Stderr = append(os.Environ(), "REDOUBT="+binary, "PROVEFLAGS=--json --calm 2s"), &log
+			cmd.Env, cmd.Stderr = append(os.Environ(), "REDOUBT="+program, "PROVEFLAGS=--json --calm 2s"), &log
 			out, err := cmd.Output()
 			var r prove.Report
 			if json.Unmarshal(out, &r) != nil || cmd.ProcessState.ExitCode() != wantCode || r.NotCleanedUp != "" ||

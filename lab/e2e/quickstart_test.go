@@ -36,10 +36,6 @@ func runText(t *testing.T, page string) {
 			t.Skipf("needs %s", tool)
 		}
 	}
-	program, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	if strings.Contains(page, "```sh\n") {
 		t.Error("commands in a block of sh, which is not run: make it one of console")
 	}

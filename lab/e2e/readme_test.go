@@ -63,10 +63,6 @@ type reader struct {
 
 func newReader(t *testing.T) *reader {
 	tool(t, "tmux")
-	program, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	r := &reader{t: t, dir: t.TempDir(), base: freePortRange(t), nodes: map[string]int{}}
 	r.setup = fmt.Sprintf("BASE=%d\nPATH=%s:$PATH\n", r.base, filepath.Dir(program)) + redisCLI + `
 go() { # runs what is built already

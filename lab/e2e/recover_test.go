@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"redoubt/lab/cluster"
 	"redoubt/raft"
 	"redoubt/wal"
 )
@@ -31,27 +32,27 @@ func TestRecoverAfterALostMajority(t *testing.T) {
 	left, stale, lost := c.nodes[2], c.nodes[1], c.nodes[0]
 	refusedBy(t, left, exitError, "in use")
 	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
+		n.Kill()
 	}
-	if err := os.RemoveAll(lost.dir); err != nil {
+	if err := os.RemoveAll(lost.DataDir); err != nil {
 		t.Fatal(err)
 	}
 
-	before := tree(t, left.dir)
-	refusedBy(t, left, exitError, "are a majority of the voters", "--compare", stale.dir)
+	before := tree(t, left.DataDir)
+	refusedBy(t, left, exitError, "are a majority of the voters", "--compare", stale.DataDir)
 	text := mustRecover(t, left, "--dry-run")
-	for _, want := range []string{"Node n3 of cluster", "What may be lost", "What may appear", "n1 " + lost.addr, "snapshot", "dry run"} {
+	for _, want := range []string{"Node n3 of cluster", "What may be lost", "What may appear", "n1 " + lost.Addr, "snapshot", "dry run"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the report does not say %q:\n%s", want, text)
 		}
 	}
 	refusedBy(t, left, exitError, "nothing was changed") // because standard input is empty
-	if !maps.Equal(tree(t, left.dir), before) {
+	if !maps.Equal(tree(t, left.DataDir), before) {
 		t.Fatal("the directory was changed without a confirmation")
 	}
 
 	text = mustRecover(t, left, "--yes")
-	if want := "redoubt serve --id n3 --data-dir " + left.dir + " --addr " + left.addr + " --peer-addr " + left.peer; !strings.Contains(text, want) {
+	if want := "redoubt serve --id n3 --data-dir " + left.DataDir + " --addr " + left.Addr + " --peer-addr " + left.PeerAddr; !strings.Contains(text, want) {
 		t.Errorf("no %q in:\n%s", want, text)
 	}
 	refusedBy(t, left, exitError, "nothing to recover")
@@ -71,14 +72,14 @@ func TestRecoverAfterALostMajority(t *testing.T) {
 	for _, n := range []*testNode{stale, lost} {
 		c.start(n)
 		if code := c.awaitExit(n); code != exitRefused || !strings.Contains(n.logText(), "another cluster") {
-			t.Errorf("%s of the old cluster: exit code %d", n.id, code)
+			t.Errorf("%s of the old cluster: exit code %d", n.ID, code)
 		}
 	}
 	c.wantGet(left, "after", "1")
 	if s, ok := left.status(); !ok || s.Role != "leader" || len(s.Members) != 1 {
 		t.Errorf("status: %+v", s)
 	}
-	if res, err := http.Get("http://" + left.web + "/readyz"); err != nil || res.StatusCode != http.StatusOK {
+	if res, err := http.Get("http://" + left.HTTPAddr + "/readyz"); err != nil || res.StatusCode != http.StatusOK {
 		t.Errorf("readyz: %v, %v", res, err)
 	}
 }
@@ -169,8 +170,8 @@ func TestRecoverIsInterruptedAtItsQuestion(t *testing.T) {
 	voters := raft.Configuration{Members: []raft.Member{
 		{ID: "n1", Role: raft.Voter, Addr: "h1:1", PeerAddr: "h1:2"}, {ID: "n2", Role: raft.Voter, Addr: "h2:1", PeerAddr: "h2:2"},
 	}}
-	n := &testNode{id: "n1", dir: dirOf(t, "n1", voters, 1, 3, nil)}
-	before := tree(t, n.dir)
+	n := &testNode{&cluster.Node{ID: "n1", DataDir: dirOf(t, "n1", voters, 1, 3, nil)}}
+	before := tree(t, n.DataDir)
 	cmd := recoverProcess(t, n, nil)
 	typed, err := cmd.StdinPipe() // stays open
 	if err != nil {
@@ -201,7 +202,7 @@ func TestRecoverIsInterruptedAtItsQuestion(t *testing.T) {
 	if code := cmd.ProcessState.ExitCode(); code != exitError || errs.String() != "redoubt: nothing was changed\n" {
 		t.Errorf("exit code %d, standard error %q", code, errs.String())
 	}
-	if !maps.Equal(tree(t, n.dir), before) {
+	if !maps.Equal(tree(t, n.DataDir), before) {
 		t.Error("something was changed")
 	}
 }
@@ -240,11 +241,7 @@ func dirOf(t *testing.T, id raft.NodeID, bootstrap raft.Configuration, term, las
 // recoverProcess returns the command redoubt recover for the node, with an empty standard input.
 func recoverProcess(t *testing.T, n *testNode, args []string) *exec.Cmd {
 	t.Helper()
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return exec.Command(path, append([]string{"recover", "--data-dir", n.dir, "--id", n.id}, args...)...)
+	return exec.Command(program, append([]string{"recover", "--data-dir", n.DataDir, "--id", n.ID}, args...)...)
 }
 
 func mustRecover(t *testing.T, n *testNode, args ...string) string {

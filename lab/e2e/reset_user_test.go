@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 
 	"redoubt/admin"
@@ -16,9 +15,9 @@ import (
 func (c *testCluster) awaitLogin(n *testNode, user, password string) (client *resp.Client) {
 	c.t.Helper()
 	c.awaitReady(n)
-	c.await(user+" logs in at "+n.id, func() bool {
+	c.await(user+" logs in at "+n.ID, func() bool {
 		var err error
-		client, err = resp.Login(n.addr, []resp.Credential{{User: user, Password: password}}, await.Patience)
+		client, err = resp.Login(n.Addr, []resp.Credential{{User: user, Password: password}}, await.Patience)
 		return err == nil
 	})
 	c.t.Cleanup(func() { client.Close() })
@@ -42,14 +41,14 @@ func TestResetUser(t *testing.T) {
 		must(t, first, "ACL", "SETUSER", "default", way.lockOut)
 
 		n := c.nodes[way.nodes-1]
-		password := strings.Fields(say(t, exitOK, "reset-user", "--data-dir", n.dir, "--user", "rescue"))[3]
+		password := strings.Fields(say(t, exitOK, "reset-user", "--data-dir", n.DataDir, "--user", "rescue"))[3]
 		restart := func() {
-			n.signal(syscall.SIGKILL)
+			n.Kill()
 			c.start(n)
 		}
 		restart()
 		c.await("the request is removed", func() bool {
-			_, err := os.Stat(filepath.Join(n.dir, admin.ResetUserName))
+			_, err := os.Stat(filepath.Join(n.DataDir, admin.ResetUserName))
 			return os.IsNotExist(err)
 		})
 		for _, n := range c.nodes {
@@ -59,12 +58,12 @@ func TestResetUser(t *testing.T) {
 		restart() // the request has no second effect
 		must(t, c.awaitLogin(n, "rescue", "own"), "ACL", "SETUSER", "default", "on", "nopass", "+@all")
 		c.awaitEqualState()
-		log, err := os.ReadFile(n.log)
+		log, err := os.ReadFile(n.LogFile)
 		if err != nil || strings.Count(string(log), "has given a user") != 1 || !strings.Contains(string(log), "redoubt help reset-user") {
 			t.Errorf("%v: the log does not show the way back, or not one reset: %v\n%s", way, err, log)
 		}
 		for _, n := range c.nodes {
-			n.signal(syscall.SIGKILL)
+			n.Kill()
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 // seesAll reports whether /v1/cluster of a node has an answer from every member.
 func (n *testNode) seesAll() bool {
-	res, err := http.Get("http://" + n.web + "/v1/cluster")
+	res, err := http.Get("http://" + n.HTTPAddr + "/v1/cluster")
 	if err != nil {
 		return false
 	}
@@ -48,12 +48,12 @@ func TestSecretsChangeWithoutAnOutage(t *testing.T) {
 		for _, n := range c.nodes {
 			n.signal(syscall.SIGTERM)
 			c.awaitExit(n)
-			n.extra = round.settings
+			n.Args = round.settings
 			c.start(n)
 			c.awaitReady(c.nodes...)
 			for _, other := range c.nodes {
-				c.await(other.id+" sees all members after the start of "+n.id, other.seesAll)
-				c.await(other.id+" is connected with all", func() bool {
+				c.await(other.ID+" sees all members after the start of "+n.ID, other.seesAll)
+				c.await(other.ID+" is connected with all", func() bool {
 					s, ok := other.status()
 					for _, m := range s.Members {
 						ok = ok && m.Up
@@ -61,8 +61,8 @@ func TestSecretsChangeWithoutAnOutage(t *testing.T) {
 					return ok
 				})
 			}
-			if out, code := c.run("status", "--addr", n.addr, "--password", round.password); code != exitOK {
-				t.Errorf("%q, after the start of %s: exit code %d\n%s", round.settings, n.id, code, out)
+			if out, code := c.run("status", "--addr", n.Addr, "--password", round.password); code != exitOK {
+				t.Errorf("%q, after the start of %s: exit code %d\n%s", round.settings, n.ID, code, out)
 			}
 		}
 	}
@@ -75,7 +75,7 @@ func TestSecretsChangeWithoutAnOutage(t *testing.T) {
 func TestPasswordIsChangedLive(t *testing.T) {
 	c := newCluster(t, 1, "--requirepass", "p1")
 	c.startAll()
-	admin, err := resp.Login(c.nodes[0].addr, []resp.Credential{{Password: "p1"}}, 10*time.Second)
+	admin, err := resp.Login(c.nodes[0].Addr, []resp.Credential{{Password: "p1"}}, 10*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestPasswordIsChangedLive(t *testing.T) {
 
 func expectLogin(t *testing.T, n *testNode, password string, want bool) {
 	t.Helper()
-	link, err := resp.Login(n.addr, []resp.Credential{{Password: password}}, 10*time.Second)
+	link, err := resp.Login(n.Addr, []resp.Credential{{Password: password}}, 10*time.Second)
 	if (err == nil) != want {
 		t.Errorf("login with %s: %v", password, err)
 	}

@@ -106,7 +106,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 		}
 	}
 	must(t, admin, "AUTH", "default", password)
-	if _, err := resp.Login(n.addr, []resp.Credential{{User: "ann", Password: marker + "?"}}, time.Minute); err == nil {
+	if _, err := resp.Login(n.Addr, []resp.Credential{{User: "ann", Password: marker + "?"}}, time.Minute); err == nil {
 		t.Error("a wrong password is accepted")
 	}
 	for _, line := range []string{"SLOWLOG GET -1", "ACL LOG 1000", "ACL LIST", "CLIENT LIST", "INFO everything", "REDOUBT STATUS", "REDOUBT CHANGES AFTER 0 COUNT 10000", "ECHO end"} {
@@ -120,7 +120,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"/status", "/metrics", "/v1/cluster", "/readyz?verbose", "/debug/pprof/cmdline"} {
-		res, err := http.Get("http://" + n.web + path)
+		res, err := http.Get("http://" + n.HTTPAddr + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -128,14 +128,14 @@ func TestSecretsAreNowhere(t *testing.T) {
 		res.Body.Close()
 		search(path, string(body))
 	}
-	if commandLine, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.cmd.Process.Pid)); err == nil {
+	if commandLine, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", n.Pid())); err == nil {
 		search("the list of processes", string(commandLine))
 	}
 	backup := filepath.Join(t.TempDir(), "backup")
-	searchFiles(t, search, n.dir) // before a snapshot cuts the log
-	search("the output of backup", say(t, exitOK, "backup", "--to", backup, "--addr", n.addr, "--password", password))
+	searchFiles(t, search, n.DataDir) // before a snapshot cuts the log
+	search("the output of backup", say(t, exitOK, "backup", "--to", backup, "--addr", n.Addr, "--password", password))
 	must(t, admin, "SAVE")
-	searchFiles(t, search, n.dir, n.log, backup)
+	searchFiles(t, search, n.DataDir, n.LogFile, backup)
 }
 
 func searchFiles(t *testing.T, search func(where, text string), roots ...string) {

@@ -18,7 +18,7 @@ func TestServeLogsWhatItStartsWith(t *testing.T) {
 	t.Setenv("GOMEMLIMIT", "123456789")
 	c := newCluster(t, 1, "--fsync", "no")
 	c.startAll()
-	text := readFile(t, c.nodes[0].log)
+	text := readFile(t, c.nodes[0].LogFile)
 	for _, want := range []string{`"level":"WARN","msg":"fsync is off`, `"event":"memory","bytes":123456789`} {
 		if !strings.Contains(text, want) {
 			t.Errorf("the log lacks %s: %s", want, text)
@@ -31,16 +31,17 @@ func TestServeLogsWhatItStartsWith(t *testing.T) {
 func TestSingleNodeWarnsThatClusterAddsNoMembers(t *testing.T) {
 	c := newCluster(t, 2)
 	first, second := c.nodes[0], c.nodes[1]
-	list := []string{"--cluster", c.members()}
-	second.join = first.addr
+	list := []string{"--cluster", c.FounderList()}
+	c.Founders = c.Founders[:1]
+	second.Join = first.Addr
 	restart := func(extra ...string) string {
-		first.signal(syscall.SIGKILL)
-		first.log, first.extra = filepath.Join(t.TempDir(), "log"), extra
+		first.Kill()
+		first.LogFile, first.Args = filepath.Join(t.TempDir(), "log"), extra
 		c.start(first)
-		c.await("the greeting", func() bool { return strings.Contains(readFile(t, first.log), "  clients  ") })
+		c.await("the greeting", func() bool { return strings.Contains(readFile(t, first.LogFile), "  clients  ") })
 		first.signal(syscall.SIGTERM)
 		c.awaitExit(first)
-		return readFile(t, first.log)
+		return readFile(t, first.LogFile)
 	}
 	const warning = "--cluster adds no members"
 	if text := restart(); strings.Contains(text, warning) {
@@ -63,19 +64,19 @@ func TestSingleNodeWarnsThatClusterAddsNoMembers(t *testing.T) {
 func TestPortInUse(t *testing.T) {
 	c := newCluster(t, 1)
 	n := c.nodes[0]
-	other, err := net.Listen("tcp", n.addr)
+	other, err := net.Listen("tcp", n.Addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer other.Close()
 	for flags, want := range map[string]int{"": exitError, "--strict-ports": exitUsage} {
-		n.extra = strings.Fields(flags)
+		n.Args = strings.Fields(flags)
 		c.start(n)
 		if code := c.awaitExit(n); code != want {
 			t.Errorf("%q: code %d, want %d", flags, code, want)
 		}
 	}
-	if got := strings.Count(readFile(t, n.log), "\nredoubt: listen tcp "+n.addr); got != 2 {
+	if got := strings.Count(readFile(t, n.LogFile), "\nredoubt: listen tcp "+n.Addr); got != 2 {
 		t.Errorf("%d of 2 starts name the port", got)
 	}
 }
@@ -88,16 +89,16 @@ func TestLinksInTheDataDirectoryAreNotFollowed(t *testing.T) {
 		c.startAll()
 		n.signal(syscall.SIGTERM)
 		c.awaitExit(n)
-		link := filepath.Join(n.dir, name)
-		if err := errors.Join(os.WriteFile(other, []byte("data"), 0o600), os.Remove(link), os.Symlink(other, link), os.Chmod(n.dir, 0o777)); err != nil {
+		link := filepath.Join(n.DataDir, name)
+		if err := errors.Join(os.WriteFile(other, []byte("data"), 0o600), os.Remove(link), os.Symlink(other, link), os.Chmod(n.DataDir, 0o777)); err != nil {
 			t.Fatal(err)
 		}
 		c.start(n)
-		c.await("the log names the link "+name, func() bool { return strings.Contains(readFile(t, n.log), link+" is a symbolic link") })
+		c.await("the log names the link "+name, func() bool { return strings.Contains(readFile(t, n.LogFile), link+" is a symbolic link") })
 		if got := readFile(t, other); got != "data" {
 			t.Errorf("%s: the other file has %d bytes", name, len(got))
 		}
-		if !strings.Contains(readFile(t, n.log), "all users can write the data directory") {
+		if !strings.Contains(readFile(t, n.LogFile), "all users can write the data directory") {
 			t.Error("the log has no warning about the directory")
 		}
 	}
@@ -109,7 +110,7 @@ func TestHangUpIsIgnored(t *testing.T) {
 	c.startAll()
 	n := c.nodes[0]
 	n.signal(syscall.SIGHUP)
-	c.await("the signal in the log", func() bool { return strings.Contains(readFile(t, n.log), "SIGHUP ignored") })
+	c.await("the signal in the log", func() bool { return strings.Contains(readFile(t, n.LogFile), "SIGHUP ignored") })
 	client := n.client()
 	defer client.Close()
 	if err := client.Ping(background(t)).Err(); err != nil {
@@ -122,10 +123,10 @@ func TestStopWhileJoining(t *testing.T) {
 	c := newCluster(t, 1) // it does not run
 	n := c.joining("n2", c.nodes[0])
 	c.start(n)
-	c.await("n2 asks to join", func() bool { return strings.Contains(readFile(t, n.log), "not added yet") })
+	c.await("n2 asks to join", func() bool { return strings.Contains(readFile(t, n.LogFile), "not added yet") })
 	n.signal(syscall.SIGTERM)
-	if code := c.awaitExit(n); code != exitOK || !strings.Contains(readFile(t, n.log), `"event":"stop"`) {
-		t.Errorf("code %d, and %s", code, readFile(t, n.log))
+	if code := c.awaitExit(n); code != exitOK || !strings.Contains(readFile(t, n.LogFile), `"event":"stop"`) {
+		t.Errorf("code %d, and %s", code, readFile(t, n.LogFile))
 	}
 }
 
@@ -151,7 +152,7 @@ func TestJoinGoesOnToTheNextAddress(t *testing.T) {
 			}
 		}()
 		n := c.joining(fmt.Sprintf("n%d", i+2), c.nodes[0])
-		n.join = l.Addr().String() + "," + n.join
+		n.Join = l.Addr().String() + "," + n.Join
 		c.start(n)
 		c.awaitReady(n)
 	}
@@ -170,25 +171,25 @@ func TestNodeIsAddedWhileItAsks(t *testing.T) {
 	}
 	defer l.Close()
 	n := c.joining("n2", first)
-	added := sync.OnceFunc(func() { c.mustMember([]*testNode{first}, "add", "n2", n.announced(), "--learner") })
+	added := sync.OnceFunc(func() { c.mustMember([]*testNode{first}, "add", "n2", n.Announced(), "--learner") })
 	go func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
 				return
 			}
-			go forward(conn, first.addr, func(request string) {
+			go forward(conn, first.Addr, func(request string) {
 				if strings.Contains(request, "ADD") {
 					added()
 				}
 			})
 		}
 	}()
-	n.join = l.Addr().String()
+	n.Join = l.Addr().String()
 	c.start(n)
 	c.awaitReady(n)
 	c.awaitMembers(first, "n1 n2:learner")
-	if text := readFile(t, n.log); !strings.Contains(text, "there is a member of this id") {
+	if text := readFile(t, n.LogFile); !strings.Contains(text, "there is a member of this id") {
 		t.Errorf("its request was not refused: %s", text)
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"math"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -21,7 +20,7 @@ import (
 func (c *testCluster) diverge(n *testNode) {
 	c.t.Helper()
 	state := func() *admin.State {
-		s, err := admin.LoadState(c.t.Context(), resp.Servers{Timeout: time.Minute}, n.addr)
+		s, err := admin.LoadState(c.t.Context(), resp.Servers{Timeout: time.Minute}, n.Addr)
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -36,11 +35,11 @@ func (c *testCluster) diverge(n *testNode) {
 		return after.Meta.Index == before.Meta.Index+1
 	})
 	store, meta := before.Store, after.Meta
-	n.signal(syscall.SIGKILL)
+	n.Kill()
 	set := fsm.Command{Proto: 2, Args: bytes.Fields([]byte("SET k wrong"))}
 	set.Spec, _ = fsm.Resolve(set.Args)
 	store.Apply(meta.Index, fsm.AppendEntry(nil, []fsm.Command{set}), nil)
-	dir := wal.Dir{Path: n.dir, FS: wal.OS()}
+	dir := wal.Dir{Path: n.DataDir, FS: wal.OS()}
 	// Of two snapshots at one index, a node would load this one.
 	if err := dir.ReplaceState(meta, math.MaxUint64, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
 		c.t.Fatal(err)
@@ -52,17 +51,17 @@ func (c *testCluster) awaitSet(n *testNode, key, value string) {
 	c.t.Helper()
 	client := n.client()
 	defer client.Close()
-	c.await("a write at "+n.id, func() bool { return client.Set(c.t.Context(), key, value, 0).Err() == nil })
+	c.await("a write at "+n.ID, func() bool { return client.Set(c.t.Context(), key, value, 0).Err() == nil })
 }
 
 // wantAfterRestart checks that all nodes accept writes and have this value of k, also after a crash.
 func (c *testCluster) wantAfterRestart(value string) {
 	c.t.Helper()
 	for _, n := range c.nodes {
-		c.awaitSet(n, "after", n.id)
+		c.awaitSet(n, "after", n.ID)
 	}
 	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
+		n.Kill()
 	}
 	c.startAll()
 	c.awaitEqualState()
@@ -74,8 +73,8 @@ func (c *testCluster) wantAfterRestart(value string) {
 func (c *testCluster) savedState(n *testNode) string {
 	c.t.Helper()
 	var files []string
-	c.await("a saved state of "+n.id, func() bool {
-		files, _ = filepath.Glob(filepath.Join(n.dir, "diverged", "*"))
+	c.await("a saved state of "+n.ID, func() bool {
+		files, _ = filepath.Glob(filepath.Join(n.DataDir, "diverged", "*"))
 		return len(files) > 0
 	})
 	return files[0]
@@ -100,9 +99,9 @@ func TestDivergedNodeEndsAndGetsTheRightState(t *testing.T) {
 	}
 	c.awaitSet(right, "later", "1")
 	saved := c.savedState(wrong)
-	wantDifference(t, right.addr, saved)
-	say(t, exitOK, "state", "copy", right.addr, wrong.dir)
-	if got := say(t, exitError, "state", "copy", saved, wrong.dir); !strings.Contains(got, "too old") {
+	wantDifference(t, right.Addr, saved)
+	say(t, exitOK, "state", "copy", right.Addr, wrong.DataDir)
+	if got := say(t, exitError, "state", "copy", saved, wrong.DataDir); !strings.Contains(got, "too old") {
 		t.Errorf("a copy of an older state: %s", got)
 	}
 	c.start(wrong)
@@ -116,21 +115,21 @@ func TestOperatorChoosesBetweenTwoStates(t *testing.T) {
 	other, chosen := c.nodes[0], c.nodes[1]
 	c.diverge(chosen)
 	for _, n := range c.nodes {
-		c.await("the problem of "+n.id, func() bool {
+		c.await("the problem of "+n.ID, func() bool {
 			s, _ := n.status()
 			return s.Problems.Has("state_diverged")
 		})
 		client := n.client()
 		defer client.Close()
 		if err := client.Set(t.Context(), "k", "new", 0).Err(); err == nil {
-			t.Errorf("%s accepts a write", n.id)
+			t.Errorf("%s accepts a write", n.ID)
 		}
 	}
-	wantDifference(t, other.addr, chosen.addr)
+	wantDifference(t, other.Addr, chosen.Addr)
 	wantDifference(t, c.savedState(other), c.savedState(chosen))
-	say(t, exitError, "state", "copy", chosen.addr, other.dir) // it still runs
-	other.signal(syscall.SIGKILL)
-	say(t, exitOK, "state", "copy", chosen.addr, other.dir)
+	say(t, exitError, "state", "copy", chosen.Addr, other.DataDir) // it still runs
+	other.Kill()
+	say(t, exitOK, "state", "copy", chosen.Addr, other.DataDir)
 	c.start(other)
 	c.wantAfterRestart("wrong")
 }

@@ -65,7 +65,7 @@ func runRedisCLI(t *testing.T, n *testNode, args ...string) string {
 	if err != nil {
 		t.Skip("redis-cli is not installed")
 	}
-	_, port, _ := strings.Cut(n.addr, ":")
+	_, port, _ := strings.Cut(n.Addr, ":")
 	out, _ := exec.Command(path, append([]string{"-p", port}, args...)...).CombinedOutput() // some calls must fail
 	return strings.TrimSpace(string(out))
 }
@@ -90,17 +90,17 @@ func TestClusterOverTLS(t *testing.T) {
 		t.Errorf("a client with plain text got %s", got)
 	}
 	c.await("the console sees all members", c.nodes[1].seesAll)
-	if out, code := c.run(append([]string{"status", "--addr", c.nodes[1].addr}, access...)...); code != exitOK || !strings.Contains(out, "3 of 3 members up") {
+	if out, code := c.run(append([]string{"status", "--addr", c.nodes[1].Addr}, access...)...); code != exitOK || !strings.Contains(out, "3 of 3 members up") {
 		t.Errorf("status: exit code %d\n%s", code, out)
 	}
 	refused, other := c.nodes[2], newTestAuthority(t)
-	refused.signal(syscall.SIGKILL)
+	refused.Kill()
 	foreign := other.node
 	foreign.CA = a.node.CA
-	refused.extra = settingsOf(tlsconf.Yes, foreign)
+	refused.Args = settingsOf(tlsconf.Yes, foreign)
 	c.start(refused)
 	c.await("a node of another authority to be refused", func() bool {
-		text, _ := os.ReadFile(c.nodes[0].log)
+		text, _ := os.ReadFile(c.nodes[0].LogFile)
 		return strings.Contains(string(text), "peer connection refused") && strings.Contains(string(text), "unknown authority")
 	})
 }
@@ -119,20 +119,20 @@ func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
 		for _, n := range c.nodes {
 			n.signal(syscall.SIGTERM)
 			c.awaitExit(n)
-			n.extra = nil
+			n.Args = nil
 			if round.mode != tlsconf.No {
-				n.extra = settingsOf(round.mode, a.node)
+				n.Args = settingsOf(round.mode, a.node)
 			}
 			c.start(n)
 			c.awaitReady(c.nodes...)
 			for _, other := range c.nodes {
-				c.await(other.id+" sees all members after the start of "+n.id+" with "+round.mode, other.seesAll)
+				c.await(other.ID+" sees all members after the start of "+n.ID+" with "+round.mode, other.seesAll)
 			}
 		}
 		for _, n := range c.nodes {
 			for dialer, want := range map[*tlsconf.Dialer]bool{nil: round.plain, a.dialer(t): round.tls} {
 				if err := setOnce(dialer, n); (err == nil) != want {
-					t.Errorf("%s, with %s and TLS %v: %v", n.id, round.mode, dialer != nil, err)
+					t.Errorf("%s, with %s and TLS %v: %v", n.ID, round.mode, dialer != nil, err)
 				}
 			}
 		}
@@ -140,7 +140,7 @@ func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
 }
 
 func setOnce(d *tlsconf.Dialer, n *testNode) error {
-	link, err := resp.DialTLS(d, n.addr, 10*time.Second)
+	link, err := resp.DialTLS(d, n.Addr, 10*time.Second)
 	if err != nil {
 		return err
 	}
@@ -178,11 +178,11 @@ func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 	renew := func(what, inLog string, change func()) {
 		t.Helper()
 		change()
-		if err := n.cmd.Process.Signal(syscall.SIGHUP); err != nil {
+		if err := n.Signal(syscall.SIGHUP); err != nil {
 			t.Fatal(err)
 		}
 		c.await(what, func() bool {
-			text, _ := os.ReadFile(n.log)
+			text, _ := os.ReadFile(n.LogFile)
 			return strings.Contains(string(text), inLog)
 		})
 		before := done.Load()
@@ -213,7 +213,7 @@ func TestWrongProtocolsDoNotFloodTheLog(t *testing.T) {
 	n := c.nodes[0]
 	const requests = 50
 	for range requests {
-		for _, addr := range []string{n.addr, n.web} {
+		for _, addr := range []string{n.Addr, n.HTTPAddr} {
 			for _, request := range []string{"POST / HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n", "\x16\x03\x01\x00\x01\x00rubbish"} {
 				conn, err := net.Dial("tcp", addr)
 				if err != nil {
@@ -228,7 +228,7 @@ func TestWrongProtocolsDoNotFloodTheLog(t *testing.T) {
 	}
 	n.signal(syscall.SIGTERM)
 	c.awaitExit(n)
-	log := readFile(t, n.log)
+	log := readFile(t, n.LogFile)
 	if !strings.Contains(log, "another protocol") || !strings.Contains(log, "TLS handshake failed") || strings.Count(log, `"WARN"`) >= requests/2 {
 		t.Errorf("each kind should be in the log once a minute: %s", log)
 	}
@@ -276,7 +276,7 @@ func TestTLSSettingsThatAreWrong(t *testing.T) {
 // metrics returns the text after a name on the node's metrics page.
 func (n *testNode) metrics(t *testing.T, name string) string {
 	t.Helper()
-	res, err := http.Get("http://" + n.web + "/metrics")
+	res, err := http.Get("http://" + n.HTTPAddr + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}

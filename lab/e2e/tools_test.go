@@ -34,7 +34,7 @@ func run(t *testing.T, path string, args ...string) string {
 }
 
 func (n *testNode) hostPort() (host, port string) {
-	host, port, _ = strings.Cut(n.addr, ":")
+	host, port, _ = strings.Cut(n.Addr, ":")
 	return host, port
 }
 
@@ -52,7 +52,7 @@ func TestRedisBenchmarkRunsWithoutError(t *testing.T) {
 			}
 			out := run(t, benchmark, args...)
 			if !strings.Contains(out, `"SET"`) || !strings.Contains(out, `"GET"`) || strings.Contains(strings.ToLower(out), "err") || strings.Contains(out, "WARN") {
-				t.Errorf("%s: redis-benchmark printed:\n%s", n.id, out)
+				t.Errorf("%s: redis-benchmark printed:\n%s", n.ID, out)
 			}
 		}
 	}
@@ -94,7 +94,7 @@ func TestRedisExporter(t *testing.T) {
 	c.startAll()
 	c.set("a", "1")
 	addr := freePorts(t, 1)[0]
-	cmd := exec.Command(exporter, "-redis.addr", c.nodes[0].addr, "-web.listen-address", addr)
+	cmd := exec.Command(exporter, "-redis.addr", c.nodes[0].Addr, "-web.listen-address", addr)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -28,7 +28,7 @@ func TestLoopsAreRefused(t *testing.T) {
 	p := newTwoServers(t)
 	other := newCluster(t, 1, "--changes-retention", "1gb")
 	other.startAll()
-	back := &twoServers{testCluster: other, nodeAddr: other.nodes[0].addr}
+	back := &twoServers{testCluster: other, nodeAddr: other.nodes[0].Addr}
 	p.begin("follow", "--to", "redis://"+back.nodeAddr, "--until-caught-up").ends(exitOK)
 	back.begin("follow", "--to", "redis://"+p.nodeAddr, "--until-caught-up").ends(exitError, "loop", "--release")
 	p.begin("follow", "--to", "redis://"+back.nodeAddr, "--release").ends(exitOK)
@@ -50,7 +50,7 @@ func TestNameDeletesOnlyOnce(t *testing.T) {
 	createAnew := func() {
 		p.testCluster = newCluster(t, 1, "--changes-retention", "1gb")
 		p.startAll()
-		p.nodeAddr = p.nodes[0].addr
+		p.nodeAddr = p.nodes[0].Addr
 	}
 	must(t, p.node, "EVAL", fill, "0")
 	p.begin(follow...).ends(exitOK)
@@ -168,14 +168,14 @@ func TestSourceRunsOnAnOlderCopy(t *testing.T) {
 			}
 		}
 		push("first", 1)
-		restart(n.dir, saved)
+		restart(n.DataDir, saved)
 		if c.lost == "in the feed" {
 			p.begin(follow...).ends(exitOK)
 		}
 		push("lost", 10)
 		idle(c.idleEntries)
 		p.begin(follow...).ends(exitOK)
-		restart(saved, n.dir)
+		restart(saved, n.DataDir)
 		push("new", c.newWrites)
 		idle(60)
 		p.begin(follow...).ends(exitError, "The source has lost writes")

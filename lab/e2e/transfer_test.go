@@ -30,7 +30,7 @@ func newTwoServers(t *testing.T, settings ...string) *twoServers {
 	p.redisAddr, p.redis = quickRedis(t, p.dir)
 	p.testCluster = newCluster(t, 1, append(settings, "--changes-retention", "1gb")...)
 	p.startAll()
-	p.nodeAddr = p.nodes[0].addr
+	p.nodeAddr = p.nodes[0].Addr
 	p.node = p.dialled(p.nodeAddr)
 	return p
 }
@@ -60,10 +60,11 @@ func (p *twoServers) begin(args ...string) *running {
 		r.hasEnded.Store(true)
 	}()
 	p.t.Cleanup(func() {
-		stop()
 		if p.t.Failed() && !r.hasEnded.Load() {
 			p.t.Logf("%s:\n%s", args, &r.said)
 		}
+		stop()
+		r.await("the end of the command", r.hasEnded.Load)
 	})
 	return r
 }
@@ -290,14 +291,14 @@ func TestLongTransactionsPass(t *testing.T) {
 	next.startAll()
 	must(t, p.redis, "SET", "a", "1")
 	p.migrate().interrupted()
-	follow := []string{"follow", "--to", "redis://" + next.nodes[0].addr}
+	follow := []string{"follow", "--to", "redis://" + next.nodes[0].Addr}
 	p.begin(append(follow, "--until-caught-up")...).ends(exitOK)
 	const script = "for i = 1, 10000 do redis.call('RPUSH', 'l', i) end"
 	must(t, p.redis, "EVAL", script, "0")
 	p.migrate("--cut-over").ends(exitOK, "10000 changes followed")
 	must(t, p.node, "EVAL", script, "0")
 	p.begin(append(follow, "--cut-over")...).ends(exitOK, "2 keys, and the contents of both sides are equal", "released")
-	wantReply(t, p.dialled(next.nodes[0].addr), "LLEN l", "20000")
+	wantReply(t, p.dialled(next.nodes[0].Addr), "LLEN l", "20000")
 }
 
 // TestRightsOfTheDocumentation gives users the rules of docs/MIGRATION.md. With all of them the
@@ -393,7 +394,7 @@ func TestRefusalsBeforeTheCopy(t *testing.T) {
 	for url, text := range map[string]string{
 		"redis://ADDR": "a rediss:// URL", "rediss://ADDR": "with cacert", "rediss://ADDR?cacert=" + authority.client.CA: "with cert and key",
 	} {
-		p.begin("follow", "--to", strings.Replace(url, "ADDR", secured.nodes[0].addr, 1)).ends(exitError, text)
+		p.begin("follow", "--to", strings.Replace(url, "ADDR", secured.nodes[0].Addr, 1)).ends(exitError, text)
 	}
 
 	must(t, p.redis, "ACL", "SETUSER", "app")
@@ -450,8 +451,8 @@ func TestFieldsOfAStandbyWaitForTheCluster(t *testing.T) {
 	p := newTwoServers(t)
 	next := newCluster(t, 1)
 	next.startAll()
-	standby := p.dialled(next.nodes[0].addr)
-	follow := func(flag string) { p.begin("follow", "--to", "redis://"+next.nodes[0].addr, flag).ends(exitOK) }
+	standby := p.dialled(next.nodes[0].Addr)
+	follow := func(flag string) { p.begin("follow", "--to", "redis://"+next.nodes[0].Addr, flag).ends(exitOK) }
 	const at = "4102444800000"
 	must(t, p.node, "HSETEX", "copied", "PXAT", at, "FIELDS", "1", "f", "v")
 	must(t, p.node, "EVAL", "for i = 1, 600 do redis.call('HSETEX', 'long', 'PXAT', ARGV[1], 'FIELDS', 1, i == 1 and 'f' or i, string.rep('x', 2000)) end", "0", at)

@@ -21,14 +21,10 @@ import (
 // run runs a subcommand of the program and returns its standard output.
 func (c *testCluster) run(args ...string) (stdout string, code int) {
 	c.t.Helper()
-	path, err := built()
-	if err != nil {
-		c.t.Fatal(err)
-	}
 	if slices.Contains([]string{"status", "health", "watch"}, args[0]) {
 		args = append(args, "--timeout", "1m") // the default is too short for a busy machine
 	}
-	cmd := exec.CommandContext(background(c.t), path, args...)
+	cmd := exec.CommandContext(background(c.t), program, args...)
 	var out bytes.Buffer
 	cmd.Stdout = &out
 	if err := cmd.Run(); cmd.ProcessState == nil {
@@ -66,7 +62,7 @@ func TestStatusHealthAndWatch(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	c.await("status says that all is well and what is committed", func() bool {
-		m, code := c.statusJSON(c.nodes[0].addr)
+		m, code := c.statusJSON(c.nodes[0].Addr)
 		for _, got := range m.Members {
 			if got.Commit == 0 {
 				return false
@@ -76,31 +72,31 @@ func TestStatusHealthAndWatch(t *testing.T) {
 	})
 	t.Run("all well", func(t *testing.T) {
 		for _, n := range c.nodes {
-			m, code := c.statusJSON(n.addr)
+			m, code := c.statusJSON(n.Addr)
 			if code != exitOK || m.Leader == "" || !m.Quorum || len(m.Members) != 3 {
 				t.Errorf("exit code %d, %+v", code, m)
 			}
 			for i, got := range m.Members {
 				want := c.nodes[i]
 				role := "follower"
-				if want.id == m.Leader {
+				if want.ID == m.Leader {
 					role = "leader"
 				}
-				if got.ID != want.id || got.Addr != want.addr || got.Role != role || got.Term == 0 || got.Commit == 0 || got.Lag == nil {
-					t.Errorf("asked at %s: %+v, want %s %s at %s", n.id, got, role, want.id, want.addr)
+				if got.ID != want.ID || got.Addr != want.Addr || got.Role != role || got.Term == 0 || got.Commit == 0 || got.Lag == nil {
+					t.Errorf("asked at %s: %+v, want %s %s at %s", n.ID, got, role, want.ID, want.Addr)
 				}
 			}
-			if out, code := c.run("health", "--addr", n.addr); code != exitOK || out != "ready: "+n.addr+"\n" {
-				t.Errorf("health of %s: exit code %d, %q", n.id, code, out)
+			if out, code := c.run("health", "--addr", n.Addr); code != exitOK || out != "ready: "+n.Addr+"\n" {
+				t.Errorf("health of %s: exit code %d, %q", n.ID, code, out)
 			}
 		}
-		out, _ := c.run("status", "--addr", c.nodes[1].addr)
+		out, _ := c.run("status", "--addr", c.nodes[1].Addr)
 		if !strings.Contains(out, "healthy; 3 of 3 members up, leader n") {
 			t.Errorf("status printed\n%s", out)
 		}
 	})
 	t.Run("watch once", func(t *testing.T) {
-		out, code := c.run("watch", "--once", "--interval", "200ms", "--addr", c.nodes[0].addr)
+		out, code := c.run("watch", "--once", "--interval", "200ms", "--addr", c.nodes[0].Addr)
 		if code != exitOK || !strings.Contains(out, "● healthy") || !regexp.MustCompile(`(?m)^ n\d +leader `).MatchString(out) {
 			t.Errorf("exit code %d\n%s", code, out)
 		}
@@ -111,9 +107,9 @@ func TestStatusHealthAndWatch(t *testing.T) {
 		}
 	})
 	leader := c.leader()
-	leader.signal(syscall.SIGKILL)
+	leader.Kill()
 	c.leader()
-	others := strings.Join([]string{leader.addr, c.nodes[0].addr, c.nodes[1].addr}, ",")
+	others := strings.Join([]string{leader.Addr, c.nodes[0].Addr, c.nodes[1].Addr}, ",")
 	t.Run("one down", func(t *testing.T) {
 		c.await("a new leader in status", func() bool {
 			m, code := c.statusJSON(others)
@@ -121,20 +117,20 @@ func TestStatusHealthAndWatch(t *testing.T) {
 				t.Fatalf("exit code %d with a dead node, want %d", code, exitError)
 			}
 			for _, got := range m.Members {
-				if dead := got.ID == leader.id; dead != (got.Role == "unreachable") || dead != (got.Error != "") {
-					t.Fatalf("%+v, and %s is dead", got, leader.id)
+				if dead := got.ID == leader.ID; dead != (got.Role == "unreachable") || dead != (got.Error != "") {
+					t.Fatalf("%+v, and %s is dead", got, leader.ID)
 				}
 			}
-			return m.Quorum && m.Leader != "" && m.Leader != leader.id
+			return m.Quorum && m.Leader != "" && m.Leader != leader.ID
 		})
 		out, code := c.run("status", "--addr", others)
-		if want := fmt.Sprintf("%s: connection refused\n", leader.id); code != exitError || !strings.Contains(out, want) {
+		if want := fmt.Sprintf("%s: connection refused\n", leader.ID); code != exitError || !strings.Contains(out, want) {
 			t.Errorf("exit code %d, without %q\n%s", code, want, out)
 		}
-		if out, code := c.run("health", "--addr", leader.addr); code != exitError || !strings.Contains(out, "connection refused") {
+		if out, code := c.run("health", "--addr", leader.Addr); code != exitError || !strings.Contains(out, "connection refused") {
 			t.Errorf("health of a dead node: exit code %d, %q", code, out)
 		}
-		if out, code := c.run("status", "--addr", leader.addr); code != exitError || !strings.Contains(out, "no member answers") {
+		if out, code := c.run("status", "--addr", leader.Addr); code != exitError || !strings.Contains(out, "no member answers") {
 			t.Errorf("status at a dead node: exit code %d\n%s", code, out)
 		}
 	})
@@ -142,14 +138,14 @@ func TestStatusHealthAndWatch(t *testing.T) {
 		last := c.leader()
 		for _, n := range c.nodes {
 			if n != last {
-				n.signal(syscall.SIGKILL)
+				n.Kill()
 			}
 		}
 		c.await("health says that the node is not ready", func() bool {
-			out, code := c.run("health", "--addr", last.addr)
+			out, code := c.run("health", "--addr", last.Addr)
 			return code == exitError && strings.Contains(out, "leader: none known")
 		})
-		m, code := c.statusJSON(last.addr)
+		m, code := c.statusJSON(last.Addr)
 		if code != exitError || m.Quorum || m.Leader != "" {
 			t.Errorf("exit code %d, %+v", code, m)
 		}
@@ -159,7 +155,7 @@ func TestStatusHealthAndWatch(t *testing.T) {
 func TestToolsGiveThePassword(t *testing.T) {
 	c := newCluster(t, 1, "--requirepass", "secret")
 	c.startAll()
-	addr := c.nodes[0].addr
+	addr := c.nodes[0].Addr
 	if out, code := c.run("status", "--addr", addr); code != exitError || !strings.Contains(out, "REDOUBT_PASSWORD") {
 		t.Errorf("without a password: exit code %d, %q", code, out)
 	}
@@ -184,11 +180,7 @@ func TestWatchWritesJSON(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	dead := c.nodes[0]
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
-	cmd := exec.CommandContext(background(t), path, "watch", "--json", "--interval", "100ms", "--timeout", "1m", "--addr", dead.addr)
+	cmd := exec.CommandContext(background(t), program, "watch", "--json", "--interval", "100ms", "--timeout", "1m", "--addr", dead.Addr)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -209,10 +201,10 @@ func TestWatchWritesJSON(t *testing.T) {
 			t.Fatalf("%d members", len(line.Members))
 		}
 		if !killed {
-			dead.signal(syscall.SIGKILL)
+			dead.Kill()
 			killed = true
 		}
-		if slices.ContainsFunc(line.Events, func(e monitor.Event) bool { return e.Text == dead.id+" does not answer: connection refused" }) {
+		if slices.ContainsFunc(line.Events, func(e monitor.Event) bool { return e.Text == dead.ID+" does not answer: connection refused" }) {
 			break
 		}
 	}
@@ -245,10 +237,6 @@ func (tt *terminal) screen() string { return tt.tmux("capture-pane", "-p") }
 func TestWatchInATerminal(t *testing.T) {
 	slow(t)
 	tool(t, "tmux")
-	path, err := built()
-	if err != nil {
-		t.Fatal(err)
-	}
 	c := newCluster(t, 3)
 	c.startAll()
 	seen := ""
@@ -260,7 +248,7 @@ func TestWatchInATerminal(t *testing.T) {
 		term.tmux("kill-server")
 	})
 	term.tmux("new-session", "-d", "-x", "80", "-y", "24",
-		path+" watch --interval 200ms --addr "+c.nodes[0].addr+"; echo exit code $?; exec cat")
+		program+" watch --interval 200ms --addr "+c.nodes[0].Addr+"; echo exit code $?; exec cat")
 	await := func(what string, patterns ...string) {
 		t.Helper()
 		c.await(what, func() bool {
@@ -275,11 +263,11 @@ func TestWatchInATerminal(t *testing.T) {
 	}
 	await("the healthy cluster", `● healthy`, `members 3 of 3 up`, `leader n\d `, `(?m)^ n\d +leader `, `q quit`)
 	leader := c.leader()
-	leader.signal(syscall.SIGKILL)
-	await("the dead leader, and a new one", `▲ degraded: `+leader.id+` does not answer`,
-		`(?m)^ `+leader.id+` +no answer for \d+s: connection refused$`, leader.id+` does not answer: connection refused`, `quorum yes`, `n\d leads`)
+	leader.Kill()
+	await("the dead leader, and a new one", `▲ degraded: `+leader.ID+` does not answer`,
+		`(?m)^ `+leader.ID+` +no answer for \d+s: connection refused$`, leader.ID+` does not answer: connection refused`, `quorum yes`, `n\d leads`)
 	for _, n := range c.nodes {
-		n.signal(syscall.SIGKILL)
+		n.Kill()
 	}
 	await("the end of all", `✖ no member answers since \d\d:\d\d:\d\d`, `members 0 of 3 up`)
 	for _, n := range c.nodes {
