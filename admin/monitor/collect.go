@@ -111,7 +111,7 @@ func (c *Collector) learn(answers []answer) []answer {
 		}
 	}
 	s := assemble(time.Time{}, nil, answers)
-	if f := s.leading(); f != nil {
+	if f := s.leading(); f != nil && len(f.Page.Members) > 0 { // a node that is loading knows none
 		c.members = f.Page.Members
 	}
 	return answers

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -105,6 +106,27 @@ func TestCollectFindsTheOthers(t *testing.T) {
 	first.hangUp()
 	if s := c.Collect(); s.MembersUp != 1 || s.Member("n2").Figures == nil || s.ClusterID == "" {
 		t.Errorf("without the seed: %+v", s)
+	}
+}
+
+// After a restart of all nodes, the first answer may come from one that still loads its data.
+func TestCollectKeepsTheMembersWhileANodeLoads(t *testing.T) {
+	w := three()
+	var reply atomic.Value
+	first := listen(t, func() string { return reply.Load().(string) })
+	dead := listen(t, nil)
+	dead.Close()
+	reply.Store(pageOf(w.node(1),
+		status.Member{ID: "n1", Role: "voter", Addr: first.addr()},
+		status.Member{ID: "n2", Role: "voter", Addr: dead.addr()}))
+	c := Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
+	defer c.Close()
+	c.Collect()
+	loading := newNode(1)
+	loading.ClusterID, loading.Role = "", "loading"
+	reply.Store(pageOf(loading))
+	if s := c.Collect(); s.Member("n2") == nil {
+		t.Errorf("n2 is no longer a member: %+v", s)
 	}
 }
 
