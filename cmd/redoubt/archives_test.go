@@ -15,7 +15,7 @@ import (
 
 // The same commit always gives the same archives, package, image and chart.
 func TestArchivesAreReproducible(t *testing.T) {
-	slow(t)
+	nightly(t)
 	for _, tool := range []string{"bash", "git", "gzip", "sha256sum", "dpkg-deb"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed", tool)

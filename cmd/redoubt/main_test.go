@@ -99,11 +99,11 @@ func say(t *testing.T, wantCode int, args ...string) string {
 	return out.String()
 }
 
-// slow skips a test that takes too long for "make test".
-func slow(t *testing.T) {
+// nightly leaves a test to "make nightly", because it takes long or needs a large tool.
+func nightly(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes long: make check runs it")
+		t.Skip("make nightly runs it")
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // The linker ignores -X for a variable that does not exist, so the test looks for the value in the
 // binary.
 func TestLinkerSetsWhatTheMakefileSays(t *testing.T) {
-	slow(t)
+	nightly(t)
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {
 		t.Fatal(err)

@@ -295,7 +295,7 @@ func (l *lab) term() uint64 {
 // the test.
 func TestClients(t *testing.T) {
 	if testing.Short() {
-		t.Skip("takes a minute: make check runs it")
+		t.Skip("takes a minute: make nightly runs it")
 	}
 	l := start(t)
 	l.await("start", time.Time{}, settledWrites)

@@ -22,7 +22,7 @@ import (
 // the numbers from 1 to 100, whatever happens to its replies.
 func TestExamples(t *testing.T) {
 	if testing.Short() {
-		t.Skip("starts a cluster for each language: make check runs it")
+		t.Skip("starts a cluster for each language: make nightly runs it")
 	}
 	page, err := os.ReadFile("../../docs/CLIENTS.md")
 	if err != nil {

@@ -47,6 +47,7 @@ func breakingLink(t *testing.T, addr string, left *atomic.Int64) string {
 
 // The connection to the node breaks after each byte. This is no damage, and the next backup is complete.
 func TestBackupWhoseConnectionBreaks(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	c.startAtHighestLevel(n)

@@ -26,7 +26,7 @@ func say(t *testing.T, wantCode int, args ...string) string {
 // backups are made through different nodes. It then restores every state that a node has shown, by
 // its index.
 func TestBackupOfRestartingNodes(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))

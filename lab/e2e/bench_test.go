@@ -13,7 +13,7 @@ import (
 )
 
 func TestBenchAgainstANode(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	dir := t.TempDir()

@@ -62,10 +62,8 @@ func (f *follower) follow(ctx context.Context, n *testNode, after string) string
 
 // A client sees each change of a key exactly once, even if nodes are killed.
 func TestChangesSurviveKills(t *testing.T) {
+	t.Parallel()
 	rounds, seed := 20, rand.Uint64()
-	if testing.Short() {
-		rounds = 4
-	}
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	c := newCluster(t, 3, "--snapshot-bytes", "64kb", "--changes-retention", "1gb")

@@ -14,7 +14,7 @@ import (
 
 // With --json, standard output has only the report as JSON.
 func TestChaosJSON(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	var stdout, stderr bytes.Buffer
 	run := exec.Command(program, strings.Fields("chaos --json --rounds 1 --round 1s --nodes 3 --seed 1 --faults kill-leader --out "+t.TempDir())...)
 	run.Stdout, run.Stderr = &stdout, &stderr
@@ -33,7 +33,7 @@ func TestChaosJSON(t *testing.T) {
 
 // After Ctrl-C, the run prints a report of the rounds so far and deletes its files.
 func TestChaosInterrupted(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	temp := t.TempDir()
 	run := exec.Command(program, strings.Fields("chaos --rounds 1000 --round 500ms --nodes 3 --faults kill-leader,pause-one")...)
 	run.Env = append(os.Environ(), "TMPDIR="+temp)

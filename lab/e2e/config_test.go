@@ -9,6 +9,7 @@ import (
 
 // CONFIG GET shows every setting under its name, and CONFIG SET can change exactly those with Live.
 func TestConfigGetAndSetFollowTheTable(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	client, ctx := c.nodes[0].client(), background(t)

@@ -75,7 +75,8 @@ func (p keysTab) confirm() {
 }
 
 func TestConsoleKeys(t *testing.T) {
-	slow(t)
+	t.Parallel()
+	nightly(t)
 	c := newCluster(t, 1)
 	c.startAll()
 	n := c.leader()

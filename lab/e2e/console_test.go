@@ -130,7 +130,8 @@ const drawn = `(() => {
 })()`
 
 func TestConsole(t *testing.T) {
-	slow(t)
+	t.Parallel()
+	nightly(t)
 	c := newCluster(t, 3)
 	c.startAll()
 	leader := c.leader()

@@ -96,7 +96,7 @@ func nothingLeft(t *testing.T, dir string, pids []int) {
 
 // The tour runs to its end, and each step has its effect.
 func TestDemo(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	d := startDemo(t, "100")
 	d.read("2 of 7")
 	code := d.end()
@@ -137,7 +137,8 @@ func TestDemo(t *testing.T) {
 
 // The demo fails if the final check finds missing data. Here all data is deleted before it.
 func TestDemoProofFails(t *testing.T) {
-	slow(t)
+	t.Parallel()
+	nightly(t)
 	d := startDemo(t, "100")
 	address := regexp.MustCompile(`redis-cli -p (\d+)`)
 	if !d.read("redis-cli -p") {
@@ -163,7 +164,8 @@ func TestDemoProofFails(t *testing.T) {
 // TestDemoInterrupted checks that a signal ends the demo immediately, with an exit code other than
 // 0.
 func TestDemoInterrupted(t *testing.T) {
-	slow(t)
+	t.Parallel()
+	nightly(t)
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP} {
 		t.Run(sig.String(), func(t *testing.T) {
 			d := startDemo(t, "5")
@@ -186,7 +188,8 @@ func TestDemoInterrupted(t *testing.T) {
 
 // TestDemoInATerminal checks the screen, some keys, and Ctrl-C in the middle of a step.
 func TestDemoInATerminal(t *testing.T) {
-	slow(t)
+	t.Parallel()
+	nightly(t)
 	tool(t, "tmux")
 	tmp, seen := t.TempDir(), ""
 	term := &terminal{t: t, socket: filepath.Join(t.TempDir(), "tmux")}

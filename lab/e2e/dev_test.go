@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"regexp"
@@ -32,7 +31,7 @@ type devProcess struct {
 // startDevProcess starts `redoubt dev` and reads its output up to the hint about Ctrl-C.
 func startDevProcess(t *testing.T, nodes int, more ...string) *devProcess {
 	t.Helper()
-	d := &devProcess{port: portWithOthersAbove(t, nodes)}
+	d := &devProcess{port: freePortRange(t)}
 	d.cmd = exec.Command(program, "dev", "--nodes", fmt.Sprint(nodes), "--port", fmt.Sprint(d.port))
 	d.cmd.Args = append(d.cmd.Args, more...)
 	d.cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir()) // because a killed process cannot delete its data
@@ -70,29 +69,6 @@ func startDevProcess(t *testing.T, nodes int, more ...string) *devProcess {
 	return d
 }
 
-// portWithOthersAbove returns a port such that all ports of the nodes are free.
-func portWithOthersAbove(t *testing.T, nodes int) int {
-	t.Helper()
-	for port := 21000; port < 32000; port += 100 {
-		free := true
-		for i := range nodes {
-			for _, offset := range []int{0, 1000, 10000} {
-				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port+i+offset))
-				if err != nil {
-					free = false
-					continue
-				}
-				l.Close()
-			}
-		}
-		if free {
-			return port
-		}
-	}
-	t.Fatal("no free ports")
-	return 0
-}
-
 func (d *devProcess) awaitNodesGone(t *testing.T) {
 	t.Helper()
 	await.Until(t, "the end of the nodes", func() bool {
@@ -108,7 +84,7 @@ func (d *devProcess) awaitNodesGone(t *testing.T) {
 // When dev has printed its greeting, clients can use every node. A killed node restarts. After
 // Ctrl-C, nothing is left.
 func TestDev(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	d := startDevProcess(t, 3)
 	clients := make([]*redis.Client, 3)
 	for i := range clients {
@@ -137,7 +113,7 @@ func TestDev(t *testing.T) {
 
 // The nodes end when dev is killed.
 func TestDevKilled(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	d := startDevProcess(t, 3)
 	if err := d.cmd.Process.Kill(); err != nil {
 		t.Fatal(err)
@@ -147,6 +123,7 @@ func TestDevKilled(t *testing.T) {
 
 // The data directory contains the ports of the nodes, so the cluster cannot move to other ports.
 func TestDevAtAnotherPort(t *testing.T) {
+	t.Parallel()
 	d := startDevProcess(t, 1, "--data-dir", t.TempDir())
 	if err := d.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)
@@ -164,6 +141,7 @@ func TestDevAtAnotherPort(t *testing.T) {
 
 // dev must not show processes that already use these ports as its own cluster.
 func TestDevWherePortsAreTaken(t *testing.T) {
+	t.Parallel()
 	d := startDevProcess(t, 1)
 	out, err := exec.CommandContext(background(t), program, d.cmd.Args[1:]...).CombinedOutput()
 	if exit := (*exec.ExitError)(nil); !errors.As(err, &exit) || exit.ExitCode() != exitError {

@@ -9,6 +9,7 @@ import (
 // TestRedisCLIInACluster checks that redis-cli accepts the ports of --cluster-addr as a Redis
 // Cluster without errors.
 func TestRedisCLIInACluster(t *testing.T) {
+	t.Parallel()
 	cli := tool(t, "redis-cli")
 	c := newCluster(t, 3)
 	addrs := freePorts(t, 3)

@@ -16,7 +16,7 @@ var killsFlag = flag.Int("kills", 3, "leaders that TestFailover kills")
 // TestFailover kills one leader after the other, and prints for how long a client of another node
 // could not write. It does not check these times, because the machine may be busy.
 func TestFailover(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	var killed, stopped []time.Duration
@@ -75,6 +75,7 @@ func (c *testCluster) outage(leader, other *testNode, sig syscall.Signal) time.D
 
 // TestReadWriteEndsLocalReads checks that a connection can ask for more than the setting of its node.
 func TestReadWriteEndsLocalReads(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "--reads", "local")
 	c.startAll()
 	client := c.dialled(c.nodes[0].Addr)

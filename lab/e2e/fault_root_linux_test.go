@@ -69,7 +69,7 @@ func (n *testNode) fill(t *testing.T, leaveBytes int64) (free func()) {
 // While the disks are almost full, writes get an error that says so, and reads work. When there is
 // space again, writes work again.
 func TestAlmostFullDisks(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, "--min-free-bytes", "16mb", "--snapshot-bytes", "1mb")
 	c.onSmallDisks("size=64m")
 	c.startAll()
@@ -111,7 +111,7 @@ func TestAlmostFullDisks(t *testing.T) {
 // not become the leader again. Writes still work through every node, also through the one with the
 // full disk.
 func TestAlmostFullDiskOfTheLeader(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, "--min-free-bytes", "16mb")
 	c.onSmallDisks("size=64m")
 	c.startAll()
@@ -140,6 +140,7 @@ func TestAlmostFullDiskOfTheLeader(t *testing.T) {
 // The default of min-free-bytes can be more than a small disk has. A node must accept writes there
 // anyway.
 func TestSmallDiskIsNotFull(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.onSmallDisks("size=64m")
 	c.startAll()
@@ -151,7 +152,7 @@ func TestSmallDiskIsNotFull(t *testing.T) {
 
 // Keys also expire on a disk that is almost full.
 func TestExpiryOnAnAlmostFullDisk(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 1, "--min-free-bytes", "16mb")
 	c.onSmallDisks("size=64m")
 	c.startAll()
@@ -173,7 +174,7 @@ func TestExpiryOnAnAlmostFullDisk(t *testing.T) {
 // A disk that suddenly becomes full ends neither the node nor the cluster. The node waits for
 // space, and then continues with all acknowledged writes.
 func TestDiskFullWithinAWrite(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, "--min-free-bytes", "0")
 	c.onSmallDisks("size=64m")
 	c.startAll()
@@ -203,7 +204,7 @@ func TestDiskFullWithinAWrite(t *testing.T) {
 }
 
 func TestVolumeWithoutInodesIsFull(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.onSmallDisks("size=64m,nr_inodes=64")
 	c.startAll()

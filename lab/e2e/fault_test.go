@@ -52,6 +52,7 @@ func (n *testNode) logText() string {
 // A paused leader does not block the others. When it continues, it does not acknowledge writes that
 // it received during the pause.
 func TestPausedLeader(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.set("a", "before")
@@ -97,6 +98,7 @@ func TestPausedLeader(t *testing.T) {
 
 // A leader that is stopped transfers leadership first, so clients of the other nodes see no error.
 func TestGracefulStopLosesNoWrite(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.set("n", "0")
@@ -144,6 +146,7 @@ func TestGracefulStopLosesNoWrite(t *testing.T) {
 // A node that has lost its data directory has forgotten its votes and acknowledged entries. It must
 // not use its old name again.
 func TestWipedNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.set("a", "1")
@@ -167,6 +170,7 @@ func TestWipedNodeIsRefused(t *testing.T) {
 // A follower that missed entries which were cut from the log catches up by snapshot, while clients
 // write.
 func TestFollowerComesBackBySnapshotUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "--snapshot-bytes", "100kb")
 	c.startAll()
 	c.set("a", "1")
@@ -208,6 +212,7 @@ func TestFollowerComesBackBySnapshotUnderLoad(t *testing.T) {
 
 // With too little free space, writes are refused and reads work.
 func TestFullDiskRefusesWrites(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	c.startAll()
@@ -239,6 +244,7 @@ func TestFullDiskRefusesWrites(t *testing.T) {
 // If fsync fails, the node ends with the exit code of a disk error and does not reply to the write.
 // All acknowledged writes are still there afterwards.
 func TestFailingFsyncStopsTheNode(t *testing.T) {
+	t.Parallel()
 	strace, err := exec.LookPath("strace")
 	if err != nil {
 		t.Skip("strace is not installed")
@@ -279,7 +285,7 @@ func TestFailingFsyncStopsTheNode(t *testing.T) {
 
 // Without a majority, every command gets an error that says whether it may still be executed.
 func TestLostMajorityIsAnswered(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, "--command-timeout", "1s")
 	c.startAll()
 	c.set("a", "1")
@@ -319,6 +325,7 @@ func TestLostMajorityIsAnswered(t *testing.T) {
 // A node can be stopped in time with exit code 0, even if a client waits for a majority that does
 // not exist.
 func TestStopWithoutMajority(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "--command-timeout", "1h", "--shutdown-timeout", "200ms")
 	c.startAll()
 	n := c.nodes[0]

@@ -37,6 +37,7 @@ func replaceFlagIn(t *testing.T, said string) string {
 
 // TestFollowBegins checks which servers can be a target, and the errors for the others.
 func TestFollowBegins(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--changes-retention", "100mb")
 	c.startAll()
 	from := c.dialled(c.nodes[0].Addr)
@@ -111,6 +112,7 @@ func TestFollowBegins(t *testing.T) {
 
 // TestFollowWithoutChanges checks that the error names the missing setting of the nodes.
 func TestFollowWithoutChanges(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	_, addr := newTarget(t)
@@ -125,6 +127,7 @@ func TestFollowWithoutChanges(t *testing.T) {
 
 // TestFollowAfterAGap checks that only --replace works if no node has the next changes.
 func TestFollowAfterAGap(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--changes-retention", "1mb")
 	c.startAll()
 	from := c.dialled(c.nodes[0].Addr)
@@ -156,6 +159,7 @@ func TestFollowAfterAGap(t *testing.T) {
 // TestFollowOnlyOne checks that each change arrives once, even if two processes follow the same
 // target.
 func TestFollowOnlyOne(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--changes-retention", "100mb")
 	c.startAll()
 	_, addr := newTarget(t)
@@ -185,6 +189,7 @@ func TestFollowOnlyOne(t *testing.T) {
 // TestGoingBackToRedis follows the steps in docs/MIGRATION.md while clients write. The new Redis
 // has every acknowledged write.
 func TestGoingBackToRedis(t *testing.T) {
+	t.Parallel()
 	t.Run("by hand", func(t *testing.T) { goBackToRedis(t, false) })
 	t.Run("with a cut-over", func(t *testing.T) { goBackToRedis(t, true) })
 }

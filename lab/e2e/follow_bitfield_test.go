@@ -8,6 +8,7 @@ import (
 // BITFIELD grows its string even if every operation fails. Redis does not write such a command to its log.
 // The target must still have the string after a restart.
 func TestTargetKeepsAStringThatBitfieldHasOnlyGrown(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--changes-retention", "1gb")
 	c.startAll()
 	source := c.dialled(c.nodes[0].Addr)

@@ -194,6 +194,7 @@ func wantEqual(t *testing.T, c *testCluster, target *resp.Client) {
 // TestFollowSurvivesKills kills the target, nodes and the command itself while clients write. At
 // the end, the target has the same data as the cluster.
 func TestFollowSurvivesKills(t *testing.T) {
+	t.Parallel()
 	rounds, seed := 12, rand.Uint64()
 	if testing.Short() {
 		rounds = 4

@@ -24,7 +24,8 @@ import (
 // themselves and the annotations have no data then. The first panel shows what happens to the
 // cluster.
 func TestGrafanaShowsACluster(t *testing.T) {
-	slow(t)
+	t.Parallel()
+	nightly(t)
 	path := tool(t, "prometheus")
 	settings := append(settingsOf(tlsconf.Optional, newTestAuthority(t).node), "--changes-retention", "10mb")
 	c := newCluster(t, 3, settings...)
@@ -273,6 +274,8 @@ func readDashboard(t *testing.T) (d dashboard) {
 
 // promtool accepts the metrics page of a node after some traffic.
 func TestMetricsPageIsSound(t *testing.T) {
+	t.Parallel()
+	nightly(t)
 	promtool := tool(t, "promtool")
 	c := newCluster(t, 1)
 	c.startAll()

@@ -13,7 +13,6 @@ import (
 // The health check of a container has the environment of the node, but not its arguments. It must
 // give the result of /readyz for any address and password of the node.
 func TestHealthFindsTheNode(t *testing.T) {
-	slow(t)
 	for _, tt := range []struct {
 		name      string
 		args      []string
@@ -59,6 +58,7 @@ func TestHealthFindsTheNode(t *testing.T) {
 
 // Without a majority, both ports say why the node is not ready.
 func TestHealthOfANodeThatIsNotReady(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	n := c.nodes[0]
 	c.start(n)

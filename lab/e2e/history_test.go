@@ -67,7 +67,7 @@ func removeData(t *testing.T, nodes ...*testNode) {
 // Each way to a new history ends the positions of the feed, and the backup, of the old one. This holds
 // while the new log is shorter than the old one, and afterwards.
 func TestNewHistory(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	for name, begin := range map[string]func(t *testing.T, c *testCluster, place string) []*testNode{
 		"created anew": func(t *testing.T, c *testCluster, _ string) []*testNode {
 			removeData(t, c.nodes...)
@@ -136,7 +136,7 @@ func changesOverHTTP(t *testing.T, n *testNode, after string) (int, string) {
 
 // A node of an earlier cluster with the same flags stops, and the new cluster continues.
 func TestNodeOfAnEarlierHistory(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	for range 20 { // its log is longer

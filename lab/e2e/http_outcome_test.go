@@ -16,7 +16,7 @@ import (
 // PUT has the ETag of the value that the writer has read. A word whose PUT returned 204 is in the
 // value once. A refused word is not there. A word with an uncertain outcome is there at most once.
 func TestRESTOutcomesAreTrue(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	const writers, kills = 4, 4
 	c := newCluster(t, 3, "--command-timeout", "700ms")
 	c.startAll()

@@ -46,6 +46,7 @@ func (n *testNode) want(t testing.TB, code int, answer, method, path, body strin
 
 // The REST API works for all keys on every node, and an ETag of one node is valid on the others.
 func TestRESTOnEveryNode(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	key := func(i int) string { return fmt.Sprint("/v1/keys/", i) }
@@ -116,6 +117,7 @@ func answers(t testing.TB, n *testNode) map[string]string {
 // Without a majority, no write is acknowledged, and a write that may still happen gets the outcome
 // "uncertain".
 func TestRESTWithoutMajority(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "--command-timeout", "500ms")
 	c.startAll()
 	last := c.leader()
@@ -145,6 +147,7 @@ func TestRESTWithoutMajority(t *testing.T) {
 // The REST API needs the password of the cluster. The nodes use it for requests to each other, and
 // any node forwards an action to the leader.
 func TestRESTWithPassword(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "--requirepass", "geheim", "--http-token", "t0ken")
 	c.startAll()
 	leader := c.leader()
@@ -183,6 +186,7 @@ func TestRESTWithPassword(t *testing.T) {
 
 // A large value is accepted, and one above the limit is refused.
 func TestRESTLimits(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--proto-max-bulk-len", "20mb")
 	c.startAll()
 	n := c.nodes[0]
@@ -198,6 +202,7 @@ func TestRESTLimits(t *testing.T) {
 
 // A node that is stopping reports this while it still answers its clients.
 func TestNodeThatStopsIsNotReady(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--shutdown-timeout", "30s")
 	c.startAll()
 	n := c.nodes[0]

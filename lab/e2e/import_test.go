@@ -130,6 +130,7 @@ func fillLong(t *testing.T, c *resp.Client) {
 // TestImportAndExport imports the file of a Redis into a cluster, and the export of the cluster into
 // another Redis. Both servers then have the same data.
 func TestImportAndExport(t *testing.T) {
+	t.Parallel()
 	in, out := t.TempDir(), t.TempDir()
 	old := startRedis(t, in)
 	seed := rand.Uint64()
@@ -201,6 +202,7 @@ func TestImportAndExport(t *testing.T) {
 
 // The default address may be that of the Redis whose file this is. Its keys must not become older.
 func TestImportOfAFileRefusesRedis(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	addr := runRedis(t, dir)
 	redis := dialRedis(t, addr)

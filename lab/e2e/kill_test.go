@@ -19,10 +19,8 @@ import (
 // while nodes are killed, one or all together, and restarted. At the end, every acknowledged write
 // is there, no INCR was counted twice, and all three nodes have the same state.
 func TestKillsLoseNothing(t *testing.T) {
+	t.Parallel()
 	rounds, seed := 50, rand.Uint64()
-	if testing.Short() {
-		rounds = 5
-	}
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	c := newCluster(t, 3, "--snapshot-bytes", "200kb") // small, so that snapshots are taken and the log is cut

@@ -6,6 +6,7 @@ import (
 )
 
 func TestLeaderWithTheSettingReadsByALease(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "--reads", "lease")
 	c.startAll()
 	c.set("a", "1")

@@ -22,6 +22,7 @@ type change struct{ file, old, new string }
 // appears.
 func anotherVersion(t *testing.T, changes ...change) (program string) {
 	t.Helper()
+	nightly(t)
 	dir := t.TempDir()
 	texts, replaced := map[string]string{}, map[string]string{}
 	for i, ch := range changes {
@@ -59,6 +60,7 @@ func anotherVersion(t *testing.T, changes ...change) (program string) {
 // Replies are not part of the state, unless a script stores them. With different error texts, commands
 // that fail, alone, in pipelines and in transactions, leave the same state on all nodes.
 func TestVersionsWithOtherErrorTexts(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.nodes[1].Program = anotherVersion(t, change{"resp/errors.go", `"ERR `, `"ERR (in other words) `})
 	c.startAll()
@@ -115,6 +117,7 @@ func newerVersion(t *testing.T) string {
 
 // A command that panics ends no node, also when they apply the log again. All nodes report it.
 func TestBugInACommandEndsNoNode(t *testing.T) {
+	t.Parallel()
 	c, newer, ctx := newCluster(t, 3), newerVersion(t), background(t)
 	for _, n := range c.nodes {
 		n.Program = newer
@@ -151,6 +154,7 @@ func (c *testCluster) restartAs(n *testNode, program string) {
 // During a rolling upgrade, all nodes execute commands as before until the last one is replaced.
 // After that, the old version cannot be used again.
 func TestRollingUpgradeToANewLevel(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	newer, ctx := newerVersion(t), background(t)

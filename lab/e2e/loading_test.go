@@ -60,6 +60,7 @@ func (n *testNode) wantLoading(t *testing.T, role, task string) {
 
 // A node replies to requests immediately, even while it loads its data.
 func TestPortsAnswerWhileLoading(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	n := c.nodes[0]
@@ -88,6 +89,7 @@ func TestPortsAnswerWhileLoading(t *testing.T) {
 
 // A node that waits to join a cluster also replies.
 func TestPortsAnswerWhileJoining(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1) // it does not run yet
 	n := c.joining("n2", c.nodes[0])
 	c.start(n)

@@ -9,7 +9,7 @@ import (
 
 // The value is longer than an entry of the log may be. Only the node of the client allows it.
 func TestValueThatIsSentInPieces(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, "--command-timeout", "20s")
 	c.startAll()
 	leader, ctx := c.leader(), background(t)

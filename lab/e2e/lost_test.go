@@ -19,6 +19,7 @@ func (c *testCluster) loseData(n *testNode) {
 // A node with fixed settings, such as a pod, returns after each loss of its data. It never uses a
 // name that has voted or acknowledged entries.
 func TestLostDataIsReplaced(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, "--lost-data", "replace")
 	c.startAll()
 	c.set("a", "1")
@@ -53,7 +54,7 @@ func TestLostDataIsReplaced(t *testing.T) {
 // A node without data asks the other members whether the cluster is new. It waits while they are
 // down or have no majority.
 func TestLostDataAndAllNodesAreStartedAgain(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, "--lost-data", "replace")
 	c.startAll()
 	c.set("a", "1")
@@ -76,7 +77,7 @@ func TestLostDataAndAllNodesAreStartedAgain(t *testing.T) {
 // The members of --cluster may be a minority by now. If all of them lose their data, --join leads them to
 // the others. They must not begin a second cluster.
 func TestLostDataOfAllFirstMembers(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 2, "--lost-data", "replace")
 	c.startAll()
 	c.set("a", "1")
@@ -85,6 +86,9 @@ func TestLostDataOfAllFirstMembers(t *testing.T) {
 		c.start(c.joining(id, first[0]))
 		members += " " + id
 		c.awaitMembers(first[0], members)
+	}
+	for _, n := range c.nodes { // the later members are a majority only when they know it
+		c.awaitMembers(n, members)
 	}
 	later := c.nodes[2]
 	for _, n := range first {
@@ -103,6 +107,7 @@ func TestLostDataOfAllFirstMembers(t *testing.T) {
 // A node that joined later and a node that was removed return in the same way. A learner stays a
 // learner.
 func TestLostDataOfOtherMembers(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--lost-data", "replace")
 	c.startAll()
 	first := c.nodes[0]
@@ -122,6 +127,7 @@ func TestLostDataOfOtherMembers(t *testing.T) {
 
 // If two nodes have the same name by mistake, the one with the data stays.
 func TestRunningNodeIsNotReplaced(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2, "--lost-data", "replace")
 	c.startAll()
 	twin := c.joining("n2", c.nodes[0])

@@ -91,7 +91,8 @@ func (c *testCluster) mustMember(at []*testNode, args ...string) string {
 	return out
 }
 
-// awaitMembers waits until a node has exactly these members with these roles.
+// awaitMembers waits until a node has exactly these members with these roles, and no change of
+// the voters is under way.
 func (c *testCluster) awaitMembers(at *testNode, want string) {
 	c.t.Helper()
 	c.await(at.ID+" knows "+want, func() bool {
@@ -101,6 +102,9 @@ func (c *testCluster) awaitMembers(at *testNode, want string) {
 			text := string(m.ID)
 			if m.Role != "voter" {
 				text += ":" + m.Role
+			}
+			if m.Outgoing {
+				text += ":outgoing"
 			}
 			got = append(got, text)
 		}
@@ -127,6 +131,7 @@ func (c *testCluster) refusedAgain(n *testNode) {
 
 // TestMembersChangeUnderLoad checks that clients of the remaining nodes see no error.
 func TestMembersChangeUnderLoad(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 5)
 	c.startAll()
 	leader := c.leader()
@@ -175,6 +180,7 @@ func TestMembersChangeUnderLoad(t *testing.T) {
 // TestOneNodeBecomesThree adds two nodes to a running one without a restart. All three can later be
 // restarted with the same flags.
 func TestOneNodeBecomesThree(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	first := c.nodes[0]
@@ -205,6 +211,7 @@ func TestOneNodeBecomesThree(t *testing.T) {
 
 // TestLearner checks that a learner has the data but no vote until it is promoted.
 func TestLearner(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	first := c.nodes[0]
@@ -287,6 +294,7 @@ func TestJoinIsRefused(t *testing.T) {
 // TestNodeIsRemovedThroughItself: the node may end before or after its reply. The other members
 // know the outcome.
 func TestNodeIsRemovedThroughItself(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	leader := c.leader()
@@ -307,7 +315,7 @@ func TestNodeIsRemovedThroughItself(t *testing.T) {
 // TestRemovalThatWouldStopTheCluster: if one of three nodes is down, the other two cannot be
 // removed, but the dead one can.
 func TestRemovalThatWouldStopTheCluster(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	leader := c.leader()

@@ -21,7 +21,7 @@ import (
 // die, and the import is killed and restarted. Once, the source no longer has the missed changes.
 // At the end, both sides have the same data.
 func TestMigration(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	addr := runRedis(t, t.TempDir())
 	old := dialRedis(t, addr)
 	seed := rand.Uint64()
@@ -96,6 +96,7 @@ func TestMigration(t *testing.T) {
 // TestMigrationRefuses checks that an import does not overwrite data or ignore unknown commands
 // without the option for it.
 func TestMigrationRefuses(t *testing.T) {
+	t.Parallel()
 	addr := runRedis(t, t.TempDir())
 	old := dialRedis(t, addr)
 	must(t, old, "CONFIG", "SET", "repl-diskless-sync-delay", "0")

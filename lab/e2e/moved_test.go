@@ -37,7 +37,7 @@ func (c *testCluster) awaitAddresses(at *testNode) {
 // If all machines get new addresses, the cluster forms again with the addresses in --cluster, and
 // records them. So a node that joins later needs no --cluster.
 func TestAllMembersHaveMoved(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.set("a", "1")
@@ -59,6 +59,7 @@ func TestAllMembersHaveMoved(t *testing.T) {
 // A single node with a new address connects to the others, which then learn the address. An address
 // that an operator has recorded later has priority over the older list in --cluster.
 func TestOneMemberHasMoved(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	n, other := c.nodes[2], c.nodes[0]

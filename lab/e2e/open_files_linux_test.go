@@ -17,7 +17,7 @@ import (
 
 // Clients have all descriptors when the node needs one for a snapshot or a segment of its log.
 func TestNodeWithoutFreeFiles(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 1, "--snapshot-bytes", "1mb")
 	c.startAll()
 	n := c.nodes[0]
@@ -36,7 +36,7 @@ func TestNodeWithoutFreeFiles(t *testing.T) {
 
 // Probes, operators and other nodes get in, although the node needs no file by itself.
 func TestPortsWithoutFreeFiles(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	n := c.nodes[0]

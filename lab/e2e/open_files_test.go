@@ -10,6 +10,7 @@ import (
 
 // The limit is checked before any file is opened.
 func TestServeWithTooFewOpenFiles(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir() + "/data"
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

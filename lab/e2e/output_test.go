@@ -11,7 +11,7 @@ import (
 // A node works and stops normally if nobody reads its output. The pipe may be full from the
 // beginning, or the reader may have ended.
 func TestServeWithoutAReader(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	for name, prepare := range map[string]func(t *testing.T, read, write *os.File){
 		"full pipe": func(t *testing.T, _, write *os.File) {
 			if err := write.SetWriteDeadline(time.Now().Add(100 * time.Millisecond)); err != nil {

@@ -27,11 +27,11 @@ type quiet struct{}
 
 func (quiet) Printf(context.Context, string, ...any) {}
 
-// slow skips a test that takes too long for "make test".
-func slow(t *testing.T) {
+// nightly leaves a test to "make nightly", because it takes long or needs a large tool.
+func nightly(t *testing.T) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("takes long: make check runs it")
+		t.Skip("make nightly runs it")
 	}
 }
 

@@ -14,7 +14,8 @@ import (
 // The primary is cut off until Sentinel has replaced it. That takes at least three seconds, in which the
 // old primary confirms writes that cannot reach a replica. So their loss is certain.
 func TestProveFindsTheLossesOfRedisAndNoneOfRedoubt(t *testing.T) {
-	slow(t)
+	t.Parallel()
+	nightly(t)
 	if out, err := exec.Command("unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--mount-proc",
 		"sh", "-c", "ip link add switch type bridge && redis-cli --version").CombinedOutput(); err != nil {
 		t.Skipf("no namespaces, ip or redis-cli: %v: %s", err, out)

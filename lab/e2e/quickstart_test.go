@@ -16,13 +16,20 @@ import (
 
 // TestQuickstart runs the console blocks of docs/QUICKSTART.md and compares the output. It uses
 // other ports, because those of the page may be in use.
-func TestQuickstart(t *testing.T) { runPage(t, "../../docs/QUICKSTART.md") }
+func TestQuickstart(t *testing.T) {
+	t.Parallel()
+	runPage(t, "../../docs/QUICKSTART.md")
+}
 
 // TestHTTPPage does the same with docs/HTTP.md.
-func TestHTTPPage(t *testing.T) { runPage(t, "../../docs/HTTP.md") }
+func TestHTTPPage(t *testing.T) {
+	t.Parallel()
+	runPage(t, "../../docs/HTTP.md")
+}
 
 // TestRecoveryDrill loses a cluster and restores it with the steps in docs/OPERATIONS.md.
 func TestRecoveryDrill(t *testing.T) {
+	t.Parallel()
 	_, drill, _ := strings.Cut(readFile(t, "../../docs/OPERATIONS.md"), "### Recovery drill\n")
 	drill, _, _ = strings.Cut(drill, "\n### ")
 	runText(t, drill)
@@ -183,25 +190,34 @@ func movePorts(text string, base int) string {
 
 // freePortRange returns a multiple of ten, followed by free ports for a single node (+0) and four
 // nodes of a cluster (+1 to +4). Their ports for HTTP and for nodes are free too. All are below the
-// range of cluster.FreePorts.
+// range of cluster.FreePorts. A listener (+9) keeps other tests away until this one ends.
 func freePortRange(t *testing.T) int {
 	t.Helper()
-	for base := 5010 + os.Getpid()%400*10; base+config.PeerPortOffset < 20000; base += 10 {
-		free := true
-		for i := range 5 {
-			for _, offset := range []int{0, config.HTTPPortOffset, config.PeerPortOffset} {
-				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+i+offset))
-				if err != nil {
-					free = false
-					continue
-				}
-				l.Close()
-			}
+	const first = 5010
+	for base := first; base < first+config.HTTPPortOffset; base += 10 {
+		claim, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+9))
+		if err != nil {
+			continue
 		}
-		if free {
+		if isRangeFree(base) {
+			t.Cleanup(func() { claim.Close() })
 			return base
 		}
+		claim.Close()
 	}
 	t.Fatal("no free ports")
 	return 0
+}
+
+func isRangeFree(base int) bool {
+	for i := range 5 {
+		for _, offset := range []int{0, config.HTTPPortOffset, config.PeerPortOffset} {
+			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+i+offset))
+			if err != nil {
+				return false
+			}
+			l.Close()
+		}
+	}
+	return true
 }

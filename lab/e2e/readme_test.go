@@ -18,7 +18,7 @@ const readme = "../../README.md"
 // TestReadme runs each block of commands of README.md in a separate terminal. It uses other ports,
 // because those of the page may be in use.
 func TestReadme(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	tool(t, "redis-cli")
 	tool(t, "curl")
 	page, err := os.ReadFile(readme)
@@ -133,6 +133,7 @@ func (r *reader) awaitSuccess(name string) {
 
 // README.md repeats the commands that install redoubt. They must be those of docs/INSTALL.md.
 func TestReadmeInstallsAsTheInstallPage(t *testing.T) {
+	t.Parallel()
 	_, section, _ := strings.Cut(readFile(t, readme), "\n## Install\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	install := readFile(t, "../../docs/INSTALL.md")
@@ -148,6 +149,7 @@ func TestReadmeInstallsAsTheInstallPage(t *testing.T) {
 }
 
 func TestReadmeNamesTheGoVersion(t *testing.T) {
+	t.Parallel()
 	module, err := os.ReadFile("../../go.mod")
 	if err != nil {
 		t.Fatal(err)

@@ -21,6 +21,7 @@ var pair = raft.Configuration{Members: []raft.Member{
 
 // If root recovers a node, the user of the node can still read all files.
 func TestRecoverAsRootLeavesTheOwner(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("giving files to another user needs root")
 	}
@@ -60,6 +61,7 @@ func TestRecoverAsRootLeavesTheOwner(t *testing.T) {
 // The commands of docs/OPERATIONS.md also work if the directory is a link, as systemd makes it for
 // a unit with DynamicUser=.
 func TestBackupOfALinkedDirectory(t *testing.T) {
+	t.Parallel()
 	commands := regexp.MustCompile(`(?m)^.*cp -a .*$`).FindAllString(readFile(t, "../../docs/OPERATIONS.md"), -1)
 	if len(commands) != 2 {
 		t.Fatalf("a backup and a restore should be %q", commands)

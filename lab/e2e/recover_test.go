@@ -22,7 +22,7 @@ import (
 // The disks of a majority are lost. The remaining node becomes a new cluster with all acknowledged
 // writes on its disk. Nodes of the old cluster are refused.
 func TestRecoverAfterALostMajority(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3, "--snapshot-bytes", "64kb")
 	c.startAll()
 	for i := range 100 {
@@ -86,6 +86,7 @@ func TestRecoverAfterALostMajority(t *testing.T) {
 
 // These directories are written by the test, without a running cluster.
 func TestRecoverChoosesTheBestLog(t *testing.T) {
+	t.Parallel()
 	voters := raft.Configuration{Members: []raft.Member{
 		{ID: "n1", Role: raft.Voter, Addr: "h1:1", PeerAddr: "h1:2"}, {ID: "n2", Role: raft.Voter, Addr: "h2:1", PeerAddr: "h2:2"},
 		{ID: "n3", Role: raft.Voter, Addr: "h3:1", PeerAddr: "h3:2"}, {ID: "n4", Role: raft.Voter, Addr: "h4:1", PeerAddr: "h4:2"},
@@ -140,6 +141,7 @@ func TestRecoverChoosesTheBestLog(t *testing.T) {
 // If a change of the voters was not complete, the joint configuration has no effect after the
 // recovery.
 func TestRecoverFromAJointConfiguration(t *testing.T) {
+	t.Parallel()
 	joint := raft.Configuration{Members: []raft.Member{
 		{ID: "n1", Role: raft.Leaving, Addr: "h1:1", PeerAddr: "h1:2", Incarnation: 1, Outgoing: true},
 		{ID: "n2", Role: raft.Voter, Addr: "h2:1", PeerAddr: "h2:2", Incarnation: 2, Outgoing: true},
@@ -167,6 +169,7 @@ func TestRecoverFromAJointConfiguration(t *testing.T) {
 
 // Ctrl-C at the question changes nothing, and the command says so.
 func TestRecoverIsInterruptedAtItsQuestion(t *testing.T) {
+	t.Parallel()
 	voters := raft.Configuration{Members: []raft.Member{
 		{ID: "n1", Role: raft.Voter, Addr: "h1:1", PeerAddr: "h1:2"}, {ID: "n2", Role: raft.Voter, Addr: "h2:1", PeerAddr: "h2:2"},
 	}}

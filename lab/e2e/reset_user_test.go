@@ -26,6 +26,7 @@ func (c *testCluster) awaitLogin(n *testNode, user, password string) (client *re
 
 // TestResetUser: an administrator who has locked himself out gets in again, and loses nothing.
 func TestResetUser(t *testing.T) {
+	t.Parallel()
 	for _, way := range []struct {
 		nodes   int
 		lockOut string

@@ -33,7 +33,7 @@ func (n *testNode) seesAll() bool {
 // set in the same way. After each step, all nodes are connected and can send requests to each
 // other, and all accept the password of that round.
 func TestSecretsChangeWithoutAnOutage(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	for _, round := range []struct {
@@ -73,6 +73,7 @@ func TestSecretsChangeWithoutAnOutage(t *testing.T) {
 
 // The password can also be changed without a restart.
 func TestPasswordIsChangedLive(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1, "--requirepass", "p1")
 	c.startAll()
 	admin, err := resp.Login(c.nodes[0].Addr, []resp.Credential{{Password: "p1"}}, 10*time.Second)

@@ -76,6 +76,7 @@ func wrapped(line string, id func() string) (all [][][]string) {
 // TestSecretsAreNowhere sends a password through every command that takes one, in every wrapper, with
 // and without the right. Then it searches everything that a node shows or stores.
 func TestSecretsAreNowhere(t *testing.T) {
+	t.Parallel()
 	const password = marker + "0"
 	c := newCluster(t, 1, "--requirepass", password, "--cluster-secret="+marker+"-of-the-cluster", "--http-token", marker+"-of-the-actions", "--masterauth", marker,
 		"--pprof", "--fsync", "no", "--changes-retention", "1h", "--slowlog-log-slower-than", "0", "--slowlog-max-len", "100000", "--log-level", "debug")

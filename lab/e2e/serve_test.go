@@ -29,6 +29,7 @@ func TestServeLogsWhatItStartsWith(t *testing.T) {
 // --cluster does not change the members of a directory with data. The node must not refuse to start,
 // because a restored node has such settings until the others have joined.
 func TestSingleNodeWarnsThatClusterAddsNoMembers(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 2)
 	first, second := c.nodes[0], c.nodes[1]
 	list := []string{"--cluster", c.FounderList()}
@@ -62,6 +63,7 @@ func TestSingleNodeWarnsThatClusterAddsNoMembers(t *testing.T) {
 
 // systemd restarts a node after code 1. That node would take the port as soon as its owner restarts.
 func TestPortInUse(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	other, err := net.Listen("tcp", n.Addr)
@@ -83,6 +85,7 @@ func TestPortInUse(t *testing.T) {
 
 // Another user who can write the data directory must not make a node write to a file elsewhere.
 func TestLinksInTheDataDirectoryAreNotFollowed(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"ADDRESSES", "BALLAST", "LOCK"} {
 		c := newCluster(t, 1)
 		n, other := c.nodes[0], filepath.Join(t.TempDir(), "other")
@@ -106,6 +109,7 @@ func TestLinksInTheDataDirectoryAreNotFollowed(t *testing.T) {
 
 // A terminal that is closed must not end a node without TLS. With TLS, SIGHUP reloads certificates.
 func TestHangUpIsIgnored(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	n := c.nodes[0]
@@ -120,6 +124,7 @@ func TestHangUpIsIgnored(t *testing.T) {
 
 // A node that is stopped while it waits to join ends with code 0.
 func TestStopWhileJoining(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1) // it does not run
 	n := c.joining("n2", c.nodes[0])
 	c.start(n)
@@ -132,6 +137,7 @@ func TestStopWhileJoining(t *testing.T) {
 
 // If one node cannot add the new one, the node asks the next address of --join.
 func TestJoinGoesOnToTheNextAddress(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	for i, reply := range []string{"ERR max number of clients reached", "LOADING Redis is loading the dataset in memory"} {
@@ -162,6 +168,7 @@ func TestJoinGoesOnToTheNextAddress(t *testing.T) {
 // An operator may add or replace a node before the node's own request, which is then refused. The
 // node must join anyway.
 func TestNodeIsAddedWhileItAsks(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	c.startAll()
 	first := c.nodes[0]

@@ -89,7 +89,7 @@ func wantDifference(t *testing.T, right, wrong string) {
 }
 
 func TestDivergedNodeEndsAndGetsTheRightState(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	right, wrong := c.nodes[0], c.nodes[2]
@@ -109,7 +109,7 @@ func TestDivergedNodeEndsAndGetsTheRightState(t *testing.T) {
 }
 
 func TestOperatorChoosesBetweenTwoStates(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	c := newCluster(t, 2)
 	c.startAll()
 	other, chosen := c.nodes[0], c.nodes[1]

@@ -73,6 +73,7 @@ func runRedisCLI(t *testing.T, n *testNode, args ...string) string {
 // Three nodes use TLS with each other and with redis-cli. A node with a certificate of another
 // authority is refused, and so is a client without a certificate.
 func TestClusterOverTLS(t *testing.T) {
+	t.Parallel()
 	a := newTestAuthority(t)
 	c := newCluster(t, 3, settingsOf(tlsconf.Yes, a.node)...)
 	c.startAll()
@@ -108,7 +109,7 @@ func TestClusterOverTLS(t *testing.T) {
 // A rolling restart changes a cluster from plain text to TLS and back. Clients of each kind work as
 // long as their kind is allowed.
 func TestClusterMovesToTLSWithoutAnOutage(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	a := newTestAuthority(t)
 	c := newCluster(t, 3)
 	c.startAll()
@@ -154,6 +155,7 @@ func setOnce(d *tlsconf.Dialer, n *testNode) error {
 
 // A node uses new certificates while clients work. It does not use invalid ones, and reports them.
 func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
+	t.Parallel()
 	a := newTestAuthority(t)
 	c := newCluster(t, 1, settingsOf(tlsconf.Yes, a.node)...)
 	c.startAll()
@@ -207,6 +209,7 @@ func TestCertificatesAreRenewedUnderLoad(t *testing.T) {
 }
 
 func TestWrongProtocolsDoNotFloodTheLog(t *testing.T) {
+	t.Parallel()
 	a := newTestAuthority(t)
 	c := newCluster(t, 1, append(settingsOf(tlsconf.Optional, a.node), "--tls-http", tlsconf.Optional)...)
 	c.startAll()
@@ -235,6 +238,7 @@ func TestWrongProtocolsDoNotFloodTheLog(t *testing.T) {
 }
 
 func TestStartWithAnExpiredCertificate(t *testing.T) {
+	t.Parallel()
 	a := newTestAuthority(t)
 	c := newCluster(t, 1, settingsOf(tlsconf.Yes, a.issue("node", -time.Minute))...)
 	c.startAll()
@@ -248,6 +252,7 @@ func TestStartWithAnExpiredCertificate(t *testing.T) {
 }
 
 func TestTLSSettingsThatAreWrong(t *testing.T) {
+	t.Parallel()
 	a := newTestAuthority(t)
 	f := a.node
 	for _, test := range []struct {

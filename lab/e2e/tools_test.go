@@ -39,7 +39,7 @@ func (n *testNode) hostPort() (host, port string) {
 }
 
 func TestRedisBenchmarkRunsWithoutError(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	benchmark := tool(t, "redis-benchmark")
 	c := newCluster(t, 3)
 	c.startAll()
@@ -60,6 +60,7 @@ func TestRedisBenchmarkRunsWithoutError(t *testing.T) {
 }
 
 func TestRedisCLI(t *testing.T) {
+	t.Parallel()
 	cli := tool(t, "redis-cli")
 	c := newCluster(t, 3)
 	c.startAll()
@@ -89,6 +90,8 @@ func TestRedisCLI(t *testing.T) {
 
 // redis_exporter reads the figures of a node as those of a Redis.
 func TestRedisExporter(t *testing.T) {
+	t.Parallel()
+	nightly(t)
 	exporter := tool(t, "prometheus-redis-exporter")
 	c := newCluster(t, 1)
 	c.startAll()

@@ -11,6 +11,7 @@ import (
 
 // TestImportIsNoReplicaForFailover: FAILOVER takes the first replica that has confirmed all changes.
 func TestImportIsNoReplicaForFailover(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.redis, "CONFIG", "SET", "repl-ping-replica-period", "3600")
 	r := p.migrate().says("in step")
@@ -25,6 +26,7 @@ func TestImportIsNoReplicaForFailover(t *testing.T) {
 
 // TestLoopsAreRefused: each change would return to its source, and be executed for ever.
 func TestLoopsAreRefused(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	other := newCluster(t, 1, "--changes-retention", "1gb")
 	other.startAll()
@@ -44,6 +46,7 @@ func TestLoopsAreRefused(t *testing.T) {
 // TestNameDeletesOnlyOnce leaves --replace=NAME in a service. The new copy has the same keys as the
 // data that was named.
 func TestNameDeletesOnlyOnce(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	follow := []string{"follow", "--to", "redis://" + p.redisAddr, "--until-caught-up"}
 	const fill = "for i = 1, 20000 do redis.call('SET', i, 1) end"
@@ -64,6 +67,7 @@ func TestNameDeletesOnlyOnce(t *testing.T) {
 }
 
 func TestIgnoredDifferencesAreNamed(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	follow := []string{"follow", "--to", "redis://" + p.redisAddr, "--ignore-differences"}
 	must(t, p.node, "HSETEX", "in the copy", "EX", "1000", "FIELDS", "1", "f", "v")
@@ -81,6 +85,7 @@ func TestIgnoredDifferencesAreNamed(t *testing.T) {
 
 // TestFileOfAStandby: the file has the delayed expiries and the mark of follow.
 func TestFileOfAStandby(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.node, "SET", "short", "v", "PXAT", "4000000000000")
 	must(t, p.node, "SET", "long", strings.Repeat("v", 2<<20), "PXAT", "4000000000000")
@@ -95,6 +100,7 @@ func TestFileOfAStandby(t *testing.T) {
 
 // TestCommandsThatAServerLacks: providers remove commands, and newer versions add some.
 func TestCommandsThatAServerLacks(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.node, "SET", "a", "1")
 	addr, redis := quickRedis(t, t.TempDir(), "--rename-command", "EVAL", "")
@@ -116,6 +122,7 @@ func TestCommandsThatAServerLacks(t *testing.T) {
 
 // TestSourceIsAShard: the Redis refuses to read the name of the marks, whose slots it does not have.
 func TestSourceIsAShard(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	shard := func(from, to string) (bus string) {
 		_, bus, _ = net.SplitHostPort(freePorts(t, 1)[0])
@@ -135,6 +142,7 @@ func TestSourceIsAShard(t *testing.T) {
 // TestSourceRunsOnAnOlderCopy sets the data directory back. The history id stays, and new writes get
 // the indexes of the lost ones.
 func TestSourceRunsOnAnOlderCopy(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		lost        string
 		idleEntries int // after the lost writes
@@ -184,6 +192,7 @@ func TestSourceRunsOnAnOlderCopy(t *testing.T) {
 }
 
 func TestImportSaysWhatWasEvicted(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	const fill = "for i = 1, ARGV[2] do redis.call('SET', ARGV[1] .. i, string.rep('x', 1000)) end"
 	must(t, p.node, "CONFIG", "SET", "maxmemory", "4mb", "maxmemory-policy", "volatile-random")
@@ -195,6 +204,7 @@ func TestImportSaysWhatWasEvicted(t *testing.T) {
 
 // TestExportReplacesOnlyFiles: as root, --to /dev/null or /dev/stdout would replace the device or the link.
 func TestExportReplacesOnlyFiles(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	link := p.dir + "/link"
 	if err := os.Symlink(os.DevNull, link); err != nil {

@@ -137,6 +137,7 @@ func newName(t *testing.T, first string) (addr string, leadsTo *atomic.Value) {
 }
 
 func TestSourceChangesUnderItsName(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	first := p.redisAddr
 	name, leadsTo := newName(t, first)
@@ -170,6 +171,7 @@ func TestSourceChangesUnderItsName(t *testing.T) {
 // TestNewCopyKeepsWritesOfOthers lets the backlog overflow twice. The second time, a client has
 // written to the cluster.
 func TestNewCopyKeepsWritesOfOthers(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	overflow := func() {
 		must(t, p.redis, "EVAL", "for i = 1, 30000 do redis.call('INCR', 'n') redis.call('SET', 'long', string.rep('y', 99)) end", "0")
@@ -188,6 +190,7 @@ func TestNewCopyKeepsWritesOfOthers(t *testing.T) {
 }
 
 func TestSourceIsAReplica(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	masterAddr, master := quickRedis(t, t.TempDir())
 	host, port, _ := net.SplitHostPort(masterAddr)
@@ -232,6 +235,7 @@ end`
 // TestComparisonFindsEveryDifference changes the copy in each way that leaves the number of keys as
 // it is. The cut-over names exactly these keys.
 func TestComparisonFindsEveryDifference(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.redis, "EVAL", fillBothSizes, "0")
 	must(t, p.redis, "MSET", "same", "1", "gone", "1", "type", "1", "expiry", "1")
@@ -286,6 +290,7 @@ func TestComparisonFindsEveryDifference(t *testing.T) {
 // TestLongTransactionsPass sends one script through a migration, the feed and follow. No target
 // accepts its effects as one transaction.
 func TestLongTransactionsPass(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t, "--client-query-buffer-limit", "1mb", "--proto-max-bulk-len", "1mb")
 	next := newCluster(t, 1, "--client-query-buffer-limit", "1mb", "--proto-max-bulk-len", "1mb")
 	next.startAll()
@@ -304,6 +309,7 @@ func TestLongTransactionsPass(t *testing.T) {
 // TestRightsOfTheDocumentation gives users the rules of docs/MIGRATION.md. With all of them the
 // transfers succeed. If one is missing, they succeed too or stop before the target changes.
 func TestRightsOfTheDocumentation(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/MIGRATION.md")
 	if err != nil {
 		t.Fatal(err)
@@ -356,6 +362,7 @@ func TestRightsOfTheDocumentation(t *testing.T) {
 
 // TestRefusalsBeforeTheCopy checks that the target stays empty, and that the text says what to do.
 func TestRefusalsBeforeTheCopy(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t, "--databases", "4")
 	file := filepath.Join(p.dir, "dump.rdb")
 	both := func(text string) {
@@ -403,6 +410,7 @@ func TestRefusalsBeforeTheCopy(t *testing.T) {
 }
 
 func TestTwoImportsAtOnce(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.redis, "EVAL", "for i = 1, 60000 do redis.call('RPUSH', 'jobs', i .. string.rep('x', 28)) end", "0")
 	must(t, p.redis, "SAVE")
@@ -416,6 +424,7 @@ func TestTwoImportsAtOnce(t *testing.T) {
 }
 
 func TestImportNamesWhatIsRefused(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.redis, "FUNCTION", "LOAD", "#!lua name=billing\nredis.register_function('total', function() return 1 end)")
 	must(t, p.node, "FUNCTION", "LOAD", "#!lua name=stats\nredis.register_function('total', function() return 2 end)")
@@ -435,6 +444,7 @@ func TestImportNamesWhatIsRefused(t *testing.T) {
 }
 
 func TestImportOfABackup(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.node, "MSET", "kept", "old", "deleted", "old")
 	place := filepath.Join(t.TempDir(), "backup")
@@ -448,6 +458,7 @@ func TestImportOfABackup(t *testing.T) {
 // TestFieldsOfAStandbyWaitForTheCluster sets expiries of hash fields in each way. They are delayed
 // until the release, so a standby that is behind does not delete a field that a client has kept.
 func TestFieldsOfAStandbyWaitForTheCluster(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	next := newCluster(t, 1)
 	next.startAll()
@@ -475,6 +486,7 @@ func TestFieldsOfAStandbyWaitForTheCluster(t *testing.T) {
 }
 
 func TestReleaseOfAFullStandby(t *testing.T) {
+	t.Parallel()
 	p := newTwoServers(t)
 	must(t, p.node, "SET", "k", "v", "PXAT", "4102444800000")
 	p.begin("follow", "--to", "redis://"+p.redisAddr, "--until-caught-up").ends(exitOK)

@@ -59,6 +59,7 @@ func (c *testCluster) statusJSON(addr string) (m members, code int) {
 }
 
 func TestStatusHealthAndWatch(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.await("status says that all is well and what is committed", func() bool {
@@ -177,6 +178,7 @@ func TestToolsGiveThePassword(t *testing.T) {
 
 // TestWatchWritesJSON checks that there is one line per interval, with its events.
 func TestWatchWritesJSON(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	dead := c.nodes[0]
@@ -235,7 +237,7 @@ func (tt *terminal) screen() string { return tt.tmux("capture-pane", "-p") }
 
 // TestWatchInATerminal checks the screen while nodes die and return.
 func TestWatchInATerminal(t *testing.T) {
-	slow(t)
+	t.Parallel()
 	tool(t, "tmux")
 	c := newCluster(t, 3)
 	c.startAll()

@@ -116,7 +116,7 @@ func (r *running) awaitLevel(level uint64) {
 // After that, the older version must refuse to start and must not change any data.
 func TestUpgrade(t *testing.T) {
 	if testing.Short() {
-		t.Skip("builds releases: make check and make upgrade run it")
+		t.Skip("builds releases: make nightly and make upgrade run it")
 	}
 	all := releases(t)
 	if !*allReleases && len(all) > 2 {
