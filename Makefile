@@ -5,11 +5,28 @@ STATICCHECK ?= $(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 FUZZTIME    ?= 30s
 SEED        ?= 1
 SEEDS       ?= 10000
+TRANSFERS   ?= 3000
+SIMFLAGS    ?= --require-marks
 ROUNDS      ?= 20
 COMMANDS    ?= 300000
 VIA         ?= leader
 ADDR        ?= 127.0.0.1:7001
 GOTESTFLAGS ?=
+
+# "make nightly" changes these three.
+SHORT    = -short
+TIMEOUT  = 20m
+RACE_E2E = KillsLoseNothing|ChangesSurviveKills|MembersChangeUnderLoad|ComesBackBySnapshot|GracefulStop|PausedLeader|RESTOnEveryNode|CertificatesAreRenewed
+
+# Most parallel tests wait. With more than four of them on two cores, elections begin to starve.
+GOTEST = $(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(SHORT) $(GOTESTFLAGS)
+
+# The imports of a package decide where it is tested, so no list can forget one. Goroutines need
+# package sync; node leaves that to the packages below it.
+TEST_IMPORTS  = $(GO) list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./...
+E2E_PACKAGES  = $$($(TEST_IMPORTS) | awk '/testprogram/ { print $$1 }')
+UNIT_PACKAGES = $$($(TEST_IMPORTS) | awk '!/testprogram/ { print $$1 }')
+RACE_PACKAGES = $$($(GO) list -f '{{.ImportPath}} {{join .Imports " "}}' $(UNIT_PACKAGES) | awk '/ sync|^redoubt\/node/ { print $$1 }')
 
 # Of the release, and of the commit ("-dirty" when files differ from it).
 VERSION  = $(shell sed -n 's/^const version = "\(.*\)"/\1/p' cmd/redoubt/version.go)
@@ -19,7 +36,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check lint race packaging sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly safety e2e race race-unit race-e2e lint packaging seeds sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -55,16 +72,33 @@ release: ## make dist/, if the commit has the tag of its version and no file dif
 	@test -z "$$(git status --porcelain)" || { echo "files differ from the commit:"; git status --short; exit 1; }
 	@$(MAKE) --no-print-directory dist
 
-# Without the tools around the product. Some tests build the program: when it is built
-# before them, nothing is compiled twice at the same time.
-test: ## the tests that tell most, in less than three minutes; they need Go alone
+# Some tests read compiled packages. If those are built first, nothing is compiled twice at the same time.
+test: ## the quick tests, which start no redoubt process; they need Go alone
 	$(GO) build ./...
-	$(GO) test -short -vet=off -timeout 30m $(GOTESTFLAGS) $$($(GO) list ./... | grep -vE '/(bench|grafana|lab)(/|$$)')
+	$(GOTEST) $(UNIT_PACKAGES)
 
-check: lint race packaging ## everything a change must pass: lint, and all tests with the race detector
+# .ci/run has the same steps.
+check: test lint safety e2e race seeds ## everything a change must pass
 
-race: ## all tests with the race detector, the long ones too
-	$(GO) test -race -vet=off -timeout 30m $(GOTESTFLAGS) ./...
+nightly: ## all tests in their long forms, also against nodes with the race detector, and 10,000 seeds
+	$(MAKE) --no-print-directory --keep-going SHORT= TIMEOUT=3h RACE_E2E=. test e2e race packaging sim
+
+safety: SHORT =
+safety: ## the long forms of the tests of Raft and of the log
+	$(GOTEST) ./raft ./wal
+
+e2e: ## the tests that start redoubt processes
+	$(GO) build -o bin/e2e/redoubt ./cmd/redoubt
+	TEST_PROGRAM='$(CURDIR)/bin/e2e/redoubt' $(GOTEST) -count=1 $(E2E_PACKAGES)
+
+race: race-unit race-e2e ## the race detector, in packages with goroutines and in real nodes (needs a C compiler)
+
+race-unit:
+	$(GOTEST) -race -parallel 2 $(RACE_PACKAGES)
+
+race-e2e:
+	$(GO) build -race -o bin/race/redoubt ./cmd/redoubt
+	TEST_PROGRAM='$(CURDIR)/bin/race/redoubt' $(GOTEST) -count=1 -parallel 2 -run '$(RACE_E2E)' ./lab/e2e
 
 # deploy/ is a module of its own, so that the program does not depend on Kubernetes. Its types take long
 # to compile. The race detector, and staticcheck on the tests, would each do that again.
@@ -77,9 +111,13 @@ lint: ## gofmt, go vet, staticcheck
 	$(GO) vet ./...
 	$(STATICCHECK) ./...
 
+# So few seeds do not reach every mark.
+seeds: ## run 1,000 simulated clusters and 300 transfers
+	$(MAKE) --no-print-directory sim SEEDS=1000 TRANSFERS=300 SIMFLAGS=
+
 sim: ## run 10,000 simulated clusters and 3,000 transfers through every kind of fault (SEED, SEEDS)
-	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds $(SEEDS) --require-marks
-	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds 3000 --transfers
+	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds $(SEEDS) $(SIMFLAGS)
+	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds $(TRANSFERS) --transfers
 
 chaos: ## break a cluster of real processes for ROUNDS (20) and judge it; CHAOSFLAGS='--seed 7' for more settings
 	$(GO) run ./cmd/redoubt chaos --rounds $(ROUNDS) $(CHAOSFLAGS)

@@ -24,5 +24,6 @@ install redis 8.6.2
 install valkey 9.1.0
 
 # For the tests of the chart (deploy).
+[ "${1:-}" != --without-helm ] || exit 0
 [ -x "$tools/helm/bin/helm" ] ||
 	micromamba create --yes --quiet --prefix "$tools/helm" --override-channels --channel conda-forge kubernetes-helm=4.2.0
