@@ -29,7 +29,7 @@ UNIT_PACKAGES = $$($(TEST_IMPORTS) | awk '!/testprogram/ { print $$1 }')
 RACE_PACKAGES = $$($(GO) list -f '{{.ImportPath}} {{join .Imports " "}}' $(UNIT_PACKAGES) | awk '/ sync|^redoubt\/node/ { print $$1 }')
 
 # Of the release, and of the commit ("-dirty" when files differ from it).
-VERSION  = $(shell sed -n 's/^const version = "\(.*\)"/\1/p' cmd/redoubt/version.go)
+VERSION  = $(shell sed -n 's/^const Version = "\(.*\)"/\1/p' node/version.go)
 REVISION = $(shell git describe --always --dirty --abbrev=12 --exclude '*' 2>/dev/null)
 TAG      = $(shell git describe --tags --exact-match 2>/dev/null)
 LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)

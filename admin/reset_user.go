@@ -7,12 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-)
 
-// ResetUserName is a file in the data directory. It has the name of a user and the hash of a password.
-// The node turns it into an ordinary log entry. A change of the log or of a snapshot would make the
-// state of this node differ from the others.
-const ResetUserName = "RESET-USER"
+	"redoubt/wal"
+)
 
 // RequestUser leaves the request for an administrator in a data directory.
 func RequestUser(dataDir, user, password string) error {
@@ -20,7 +17,7 @@ func RequestUser(dataDir, user, password string) error {
 	if err != nil {
 		return err
 	}
-	path := filepath.Join(dataDir, ResetUserName)
+	path := filepath.Join(dataDir, wal.ResetUserName)
 	if err := dir.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

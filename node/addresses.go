@@ -16,15 +16,15 @@ import (
 const addressesName = "ADDRESSES"
 
 // writeAddresses does not write the file if it is already correct, because the disk may be full.
-func (p *process) writeAddresses() error {
-	text := fmt.Sprintf("addr %s\n", config.Reachable(p.clients.Addr().String()))
-	if p.http != nil {
-		text += fmt.Sprintf("http-addr %s\n", config.Reachable(p.http.Addr().String()))
+func (n *Node) writeAddresses() error {
+	text := fmt.Sprintf("addr %s\n", n.Addr())
+	if n.http != nil {
+		text += fmt.Sprintf("http-addr %s\n", n.HTTPAddr())
 	}
-	if c := p.config; c.SpeaksTLS() {
+	if c := n.config; c.SpeaksTLS() {
 		text += fmt.Sprintf("tls %s\ntls-http %s\n", c.TLS, c.TLSHTTP)
 	}
-	path := filepath.Join(p.config.DataDir, addressesName)
+	path := filepath.Join(n.config.DataDir, addressesName)
 	if old, err := os.ReadFile(path); err == nil && string(old) == text {
 		return nil
 	}

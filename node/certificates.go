@@ -3,11 +3,9 @@ package node
 import (
 	"context"
 	"fmt"
-	"os"
 	"time"
 
 	"redoubt/internal/await"
-	"redoubt/replica"
 	"redoubt/replica/machine"
 )
 
@@ -17,8 +15,8 @@ const certificatesInterval = 5 * time.Second
 // reloadCertificates reads the certificates again when their files have changed, and immediately
 // after a SIGHUP. Without TLS it only logs the signal, because Redis ignores it too. It returns
 // when ctx ends.
-func (p *process) reloadCertificates(ctx context.Context, hangUps <-chan os.Signal) {
-	certificates := p.config.Certificates
+func (n *Node) reloadCertificates(ctx context.Context) {
+	certificates := n.config.Certificates
 	var tick <-chan time.Time
 	if certificates != nil {
 		tick = time.Tick(certificatesInterval)
@@ -27,31 +25,32 @@ func (p *process) reloadCertificates(ctx context.Context, hangUps <-chan os.Sign
 		select {
 		case <-ctx.Done():
 			return
-		case <-hangUps:
+		case <-n.program.Reload:
 			if certificates == nil {
-				p.Log.Info("SIGHUP ignored: there are no certificates to reload", "event", "certificate")
+				n.program.Log.Info("SIGHUP ignored: there are no certificates to reload", "event", "certificate")
 				continue
 			}
 		case <-tick:
 		}
 		switch changed, err := certificates.Reload(); {
 		case err != nil && changed:
-			p.Log.Error("the new certificate is invalid: the old one stays in use", "event", "certificate", "err", err)
+			n.program.Log.Error("the new certificate is invalid: the old one stays in use", "event", "certificate", "err", err)
 		case changed:
-			p.Log.Info("new certificate in use", "event", "certificate", "expires", certificates.State().Expiry)
+			n.program.Log.Info("new certificate in use", "event", "certificate", "expires", certificates.State().Expiry)
 		}
 	}
 }
 
 // showExpiry shows an expired certificate as a problem of the node. It returns when ctx ends.
-func (p *process) showExpiry(ctx context.Context, node *replica.Node) {
+func (n *Node) showExpiry(ctx context.Context) {
 	const name = "certificate_expired"
-	for p.config.Certificates != nil && ctx.Err() == nil {
-		if expiry := p.config.Certificates.State().Expiry; time.Now().After(expiry) {
-			node.Raise(machine.Problem{Name: name, Text: fmt.Sprintf("the certificate %s has expired on %s UTC: renew it, or correct the clock",
-				p.config.TLSCertFile, expiry.UTC().Format(time.DateTime))})
-		} else if node.Recent().Problems.Has(name) {
-			node.Resolve(name)
+	for n.config.Certificates != nil && ctx.Err() == nil {
+		if expiry := n.config.Certificates.State().Expiry; time.Now().After(expiry) {
+			text := fmt.Sprintf("the certificate %s has expired on %s UTC: renew it, or correct the clock",
+				n.config.TLSCertFile, expiry.UTC().Format(time.DateTime))
+			n.replica.Raise(machine.Problem{Name: name, Text: text})
+		} else if n.replica.Recent().Problems.Has(name) {
+			n.replica.Resolve(name)
 		}
 		_ = await.Time(ctx, time.Second)
 	}

@@ -1,13 +1,21 @@
-// Package node connects the parts of a node and runs them: the ports, the server for clients, the HTTP
-// port and the replica. [Fit] adapts the settings to the machine, and [Run] runs the node.
+// Package node runs a node of redoubt inside a Go program. [Start] returns a node that is ready for any
+// client of Redis, and [Node.Close] stops it. Package nodetest does both for a test.
 //
-//	node.go          the order of the start and of the shutdown
+// A node does not change its process. It handles no signals, never exits, and leaves the garbage
+// collector, GOMAXPROCS, the limits, the default logger and the default registry of Prometheus alone.
+// So a process can run many nodes. A broken invariant is the exception: it panics.
+//
+// Later versions keep Start, [Config] and [Node]. [Run], [Program] and [ReadAddresses] are for the
+// program redoubt, and may change.
+//
+// # Files
+//
+//	start.go         Start, and what the owner of a node can do
+//	node.go          Run: the order of the start and of the shutdown
 //	ports.go         opens the ports and serves them
 //	identity.go      reads or creates the identity of the data directory
 //	join.go          adds a node without data to a running cluster
 //	lost.go          replaces a member that has lost its data
-//	limits.go        memory, open files and the garbage collector
-//	sysmon.go        keeps Go's monitor thread from waking up all the time
 //	lease_clock.go   the clock of lease reads
 //	certificates.go  reads new certificates, and reports an expired one
 //	status.go        the greeting, and the figures for Prometheus

@@ -6,10 +6,10 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -28,124 +28,158 @@ import (
 
 // Program has what a node gets from the program that runs it.
 type Program struct {
-	Version, Revision string
-	Disk              wal.FS    // has the data directory
-	Greeting          io.Writer // gets a description of the node when it has loaded its data
-	Log               *slog.Logger
-	LinesDropped      func() int64 // of the log, since the start
+	Revision     string
+	Disk         wal.FS    // has the data directory
+	Greeting     io.Writer // gets a description of the node when it has loaded its data
+	Log          *slog.Logger
+	LinesDropped func() int64 // of the log, since the start
+
+	Reload <-chan os.Signal    // optional: asks the node to read its certificates again
+	Turned func(now time.Time) // optional, see replica.Config
+	Pprof  http.Handler        // optional: serves /debug/pprof/
 }
 
-// process has the parts of one running node.
-type process struct {
-	Program
-	config   *config.Settings
-	node     *replica.Handle
-	settings *server.Settings
-	changes  *changes.Feed // nil: off
-	server   *server.Server
-	metrics  *metrics.Metrics
-	reg      *prometheus.Registry
-	pace     pace
+// Node is a running node. Its methods are safe for concurrent use.
+type Node struct {
+	program   Program
+	config    *config.Settings
+	noBallast bool
+	openPort  func(network, addr string) (net.Listener, error)
 
 	clients, peers net.Listener
 	http, cluster  net.Listener // nil: off
+
+	settings *server.Settings
+	registry *prometheus.Registry
+	metrics  *metrics.Metrics
+	changes  *changes.Feed // nil: off
+	handle   *replica.Handle
+	server   *server.Server
+
+	loaded       chan struct{} // closed when load has returned
+	replica      *replica.Node // set before that; nil after an error
+	closeReplica func() error  // may be called again
+
+	cancel context.CancelCauseFunc // asks the node to stop
+	tasks  sync.WaitGroup          // the goroutines of this package, for release
+	done   chan struct{}           // closed after release
+	err    error                   // of run; set before that
 }
 
-// Run runs a node until ctx ends or the node stops by itself. It opens the ports first, and then loads
-// the data. So clients get a reply while the node loads.
+// Run is the life of a process that has one node. It returns when ctx ends or the node stops by itself. The
+// process must end then: Run does not wait for a disk that has failed, or for a node that still loads.
 func Run(ctx context.Context, c *config.Settings, program Program) error {
-	ctx, shutdown := context.WithCancel(ctx)
-	defer shutdown()
-	hangUps := make(chan os.Signal, 1) // without this, SIGHUP would end the process
-	signal.Notify(hangUps, syscall.SIGHUP)
-	defer signal.Stop(hangUps)
-	go keepReserve(ctx)
-	p := &process{Program: program, config: c, settings: server.NewSettings(*c), reg: prometheus.NewRegistry()}
-	p.metrics = metrics.New(p.reg)
-	p.pace.busy = make(chan struct{}, 1)
-	go calmSysmon(ctx, p.pace.busy)
+	n := newNode(c, program)
+	if err := n.listen(); err != nil {
+		return err
+	}
+	ctx = n.begin(ctx)
+	defer n.cancel(nil)
+	return n.run(ctx)
+}
+
+func newNode(c *config.Settings, program Program) *Node {
+	n := &Node{program: program, config: c, openPort: net.Listen}
+	n.loaded, n.done = make(chan struct{}), make(chan struct{})
+	n.closeReplica = sync.OnceValue(func() error { return n.replica.Close() })
+	return n
+}
+
+// begin makes the parts of a node. The returned context ends when the node must stop.
+func (n *Node) begin(ctx context.Context) context.Context {
+	c, log := n.config, n.program.Log
+	ctx, n.cancel = context.WithCancelCause(ctx)
+	n.settings = server.NewSettings(*c)
+	n.registry = prometheus.NewRegistry()
+	n.metrics = metrics.New(n.registry)
 	if c.ChangesRetention != (config.Retention{}) {
-		p.changes = changes.New(changes.Config{
-			Dir: filepath.Join(c.DataDir, "changes"), Retention: changes.Retention(c.ChangesRetention), Log: p.Log, Short: p.short,
+		n.changes = changes.New(changes.Config{
+			Dir: filepath.Join(c.DataDir, "changes"), Retention: changes.Retention(c.ChangesRetention),
+			Log: log, Short: n.noteShortage,
 		})
 	}
-	if err := p.listen(ctx); err != nil {
-		return err
-	}
-	p.node = replica.NewHandle(c.Self.ID)
-	p.server = server.New(server.Config{
-		Node: p.node, Settings: p.settings, Metrics: p.metrics.Server, Log: p.Log,
-		Shutdown: shutdown, Version: p.Version, Changes: p.changes,
+	n.handle = replica.NewHandle(c.Self.ID)
+	n.server = server.New(server.Config{
+		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
+		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes,
 	})
-	p.Disk = wal.WithRetry(p.Disk, p.short)
-	stats.Register(p.reg, p.figures)
-	go p.reloadCertificates(ctx, hangUps)
-	failed := make(chan error, 3)
-	defer p.startPorts(ctx, failed)()
-
-	node, err := p.open(ctx, failed)
-	if node == nil {
-		p.stopLoading()
-		return err
-	}
-	go p.showExpiry(ctx, node)
-	select {
-	case <-ctx.Done():
-		p.Log.Info("stopping after a signal or SHUTDOWN", "event", "stop")
-	case <-node.Done():
-		if errors.Is(node.Err(), machine.ErrDiverged) {
-			p.stopLoading()
-			return node.Close() // waits until the state is saved
-		}
-		return node.Err() // no more replies, not even to running commands
-	case err = <-failed:
-	}
-	return errors.Join(err, p.shutdown(node))
+	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
+	stats.Register(n.registry, n.figures)
+	return ctx
 }
 
-// open loads the node and prints the greeting. The node is nil after an error, or if the process
-// must end first. In that case, loading continues until the process ends. For the data directory
+// run serves the ports first, and then loads the data. So clients get a reply while the node loads.
+func (n *Node) run(ctx context.Context) error {
+	n.tasks.Go(func() { n.reloadCertificates(ctx) })
+	failed := make(chan error, 3)
+	closeHTTP := n.startPorts(ctx, failed)
+	defer closeHTTP()
+
+	isOpen, err := n.open(ctx, failed)
+	if !isOpen {
+		n.stopLoading()
+		return err
+	}
+	n.tasks.Go(func() { n.showExpiry(ctx) })
+	select {
+	case <-ctx.Done():
+		if errors.Is(context.Cause(ctx), errKilled) {
+			return nil
+		}
+		n.program.Log.Info("stopping after a signal or SHUTDOWN", "event", "stop")
+	case <-n.replica.Done():
+		if errors.Is(n.replica.Err(), machine.ErrDiverged) {
+			n.stopLoading()
+			return n.closeReplica() // waits until the state is saved
+		}
+		return n.replica.Err() // no more replies, not even to running commands
+	case err = <-failed:
+	}
+	return errors.Join(err, n.shutdown())
+}
+
+// open loads the node and prints the greeting. It returns false after an error, or if the node must
+// stop first. In that case, loading continues, and the process may end meanwhile. For the data directory
 // this is like a crash, which it can handle.
-func (p *process) open(ctx context.Context, failed <-chan error) (*replica.Node, error) {
-	var node *replica.Node
+func (n *Node) open(ctx context.Context, failed <-chan error) (bool, error) {
 	var created bool
-	loaded := make(chan error, 1)
+	var loadErr error
 	go func() {
-		var err error
-		node, created, err = p.load(ctx)
-		loaded <- err
+		defer close(n.loaded)
+		n.replica, created, loadErr = n.load(ctx)
 	}()
 	select {
-	case err := <-loaded:
-		if err == nil {
-			if err := p.writeAddresses(); err != nil {
-				p.Log.Warn("redoubt health may not find this node", "event", "start", "err", err)
+	case <-n.loaded:
+		if loadErr == nil {
+			if err := n.writeAddresses(); err != nil {
+				n.program.Log.Warn("redoubt health may not find this node", "event", "start", "err", err)
 			}
-			p.greet(created)
+			n.greet(created)
+			return true, nil
 		}
-		if !errors.Is(err, context.Canceled) {
-			return node, err
+		if !errors.Is(loadErr, context.Canceled) {
+			return false, loadErr
 		}
 	case err := <-failed:
-		return nil, err
+		return false, err
 	case <-ctx.Done():
 	}
-	p.Log.Info("stopping after a signal or SHUTDOWN, before the node was ready", "event", "stop")
-	return nil, nil
+	n.program.Log.Info("stopping after a signal or SHUTDOWN, before the node was ready", "event", "stop")
+	return false, nil
 }
 
 // load reads or creates the identity of this node, and opens the node.
-func (p *process) load(ctx context.Context) (node *replica.Node, created bool, err error) {
-	c := p.config
+func (n *Node) load(ctx context.Context) (opened *replica.Node, created bool, err error) {
+	c := n.config
 	clock, err := leaseClock(c)
 	if err != nil {
 		return nil, false, err
 	}
-	dir := wal.Dir{Path: c.DataDir, FS: p.Disk}
+	dir := wal.Dir{Path: c.DataDir, FS: n.program.Disk}
 	id, found, err := ownIdentity(c, dir)
-	j := newJoiner(c, p.Version, p.Log)
+	j := newJoiner(c, Version, n.program.Log)
 	if err == nil && !found {
-		p.node.WaitForData(j.task())
+		n.handle.WaitForData(j.task())
 		if id, err = j.identity(ctx); err == nil {
 			err = dir.CreateIdentity(id)
 		}
@@ -153,69 +187,79 @@ func (p *process) load(ctx context.Context) (node *replica.Node, created bool, e
 	if err != nil {
 		return nil, false, err
 	}
-	node, err = p.node.Open(replica.Config{
-		DataDir: dir, Identity: id, Version: p.Version, Seed: randomUint64(),
-		PeerListener: p.peers, PeerTLS: c.Dialer(c.TLSReplication), PeerAddr: c.Self.PeerAddr, ClusterAddr: c.ClusterAnnounce, ClusterSecrets: c.ClusterSecrets(), Listed: c.Listed,
-		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: config.HeartbeatTicks, MaxElectionTimeout: c.MaxElectionTimeout,
-		CommandTimeout: c.CommandTimeout, SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
-		MinFreeBytes: uint64(c.MinFreeBytes), MaxMemoryBytes: c.MaxMemoryBytes, NoSync: !c.Fsync,
+	opened, err = n.handle.Open(replica.Config{
+		DataDir: dir, Identity: id, Version: Version, Seed: randomUint64(),
+
+		PeerListener: n.peers, PeerTLS: c.Dialer(c.TLSReplication), PeerAddr: c.Self.PeerAddr,
+		ClusterAddr: c.ClusterAnnounce, Listed: c.Listed,
+		ClusterSecrets: c.ClusterSecrets(), Passwords: n.nodePasswords,
+
+		Tick: c.Tick(), ElectionTicks: c.ElectionTicks(), HeartbeatTicks: config.HeartbeatTicks,
+		MaxElectionTimeout: c.MaxElectionTimeout, CommandTimeout: c.CommandTimeout,
 		LocalReads: c.Reads == "local", LeaseClock: clock,
-		Store: fsm.Config{Databases: c.Databases}, Listener: p.server, Latency: p.server.NoteLatency, NewLeader: p.server.NewLeader, Changes: p.changes,
-		ServeRPC: p.server.ServeRPC, Passwords: p.nodePasswords, Turned: p.pace.turned, Metrics: p.metrics, Log: p.Log,
+
+		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
+		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
+		Store: fsm.Config{Databases: c.Databases}, MaxMemoryBytes: c.MaxMemoryBytes,
+
+		Listener: n.server, Latency: n.server.NoteLatency, NewLeader: n.server.NewLeader,
+		ServeRPC: n.server.ServeRPC, Changes: n.changes, Turned: n.program.Turned,
+		Metrics: n.metrics, Log: n.program.Log,
 	})
-	return node, !found, err
+	return opened, !found, err
 }
 
 // nodePasswords follows CONFIG SET.
-func (p *process) nodePasswords() []string {
-	now := p.settings.Current()
+func (n *Node) nodePasswords() []string {
+	now := n.settings.Current()
 	return now.NodePasswords()
 }
 
 // shutdown transfers leadership before this node stops accepting commands, so the cluster stays
 // available. Running commands get their replies.
-func (p *process) shutdown(node *replica.Node) error {
-	p.server.Stopping()
-	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Current().ShutdownTimeout)
+func (n *Node) shutdown() error {
+	n.server.Stopping()
+	timeout := n.settings.Current().ShutdownTimeout
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	if s := node.Recent(); s.ID == s.Leader && len(s.Config.Members) > 1 {
-		handover, stop := context.WithTimeout(ctx, max(p.settings.Current().ShutdownTimeout/4, 2*p.config.ElectionTimeout))
-		if err := node.Transfer(handover, ""); err != nil {
-			p.Log.Warn("leadership not transferred", "event", "stop", "err", err)
-		} else if p.server.Stats().Connected > 0 {
-			_ = await.Time(ctx, leaveTaking) // the shutdown goes on in any case
+	if s := n.replica.Recent(); s.ID == s.Leader && len(s.Config.Members) > 1 {
+		handover, stop := context.WithTimeout(ctx, max(timeout/4, 2*n.config.ElectionTimeout))
+		if err := n.replica.Transfer(handover, ""); err != nil {
+			n.program.Log.Warn("leadership not transferred", "event", "stop", "err", err)
+		} else if n.server.Stats().Connected > 0 {
+			_ = await.Time(ctx, redirectGrace) // the shutdown goes on in any case
 		}
 		stop()
 	}
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		p.stopClients(ctx)
+		n.stopClients(ctx)
 	}()
 	select {
 	case <-ended:
 	case <-ctx.Done(): // commands that wait for a majority end with the node
 	}
-	err := node.Close()
+	err := n.closeReplica()
 	<-ended
 	return err
 }
 
-// leaveTaking is the time in which a former leader still redirects clients to the new leader.
+// redirectGrace is the time in which a former leader still redirects clients to the new leader.
 // Otherwise they would find a closed port when they look for the leader, and some clients would
 // keep trying there.
-const leaveTaking = 200 * time.Millisecond
+const redirectGrace = 200 * time.Millisecond
 
-func (p *process) stopClients(ctx context.Context) {
-	if err := p.server.Shutdown(ctx); err != nil {
-		p.Log.Warn("connections closed before all replies were sent", "event", "stop", "err", err)
+func (n *Node) stopClients(ctx context.Context) {
+	if err := n.server.Shutdown(ctx); err != nil {
+		n.program.Log.Warn("connections closed before all replies were sent", "event", "stop", "err", err)
 	}
 }
 
-// stopLoading stops a process whose node does not run.
-func (p *process) stopLoading() {
-	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Current().ShutdownTimeout)
+// stopLoading closes the ports of a node whose replica does not run.
+func (n *Node) stopLoading() {
+	ctx, cancel := context.WithTimeout(context.Background(), n.settings.Current().ShutdownTimeout)
 	defer cancel()
-	p.stopClients(ctx)
-	p.peers.Close()
+	n.stopClients(ctx)
+	n.peers.Close()
 }

@@ -23,8 +23,8 @@ const (
 )
 
 // listen opens all listeners, or none. It adds TLS as the settings say.
-func (p *process) listen(ctx context.Context) error {
-	c, plainRESP := p.config, string(resp.AppendError(nil, plainClient))
+func (n *Node) listen() error {
+	c, plainRESP := n.config, string(resp.AppendError(nil, plainClient))
 	var opened []net.Listener
 	for _, port := range []struct {
 		listener      *net.Listener
@@ -33,15 +33,15 @@ func (p *process) listen(ctx context.Context) error {
 		clients       string // whether clients need a certificate
 		refusal       string
 	}{
-		{&p.clients, "addr", c.Addr, c.TLS, c.TLSAuthClients, plainRESP},
-		{&p.peers, "peer-addr", c.PeerAddr, c.TLSReplication, tlsconf.Yes, peer.PlainRefusal},
-		{&p.cluster, "cluster-addr", c.ClusterAddr, c.TLS, c.TLSAuthClients, plainRESP},
-		{&p.http, "http-addr", c.HTTPAddr, c.TLSHTTP, tlsconf.No, plainHTTP},
+		{&n.clients, "addr", c.Addr, c.TLS, c.TLSAuthClients, plainRESP},
+		{&n.peers, "peer-addr", c.PeerAddr, c.TLSReplication, tlsconf.Yes, peer.PlainRefusal},
+		{&n.cluster, "cluster-addr", c.ClusterAddr, c.TLS, c.TLSAuthClients, plainRESP},
+		{&n.http, "http-addr", c.HTTPAddr, c.TLSHTTP, tlsconf.No, plainHTTP},
 	} {
 		if port.addr == "" {
 			continue
 		}
-		l, err := new(net.ListenConfig).Listen(ctx, "tcp", port.addr)
+		l, err := n.openPort("tcp", port.addr)
 		if err != nil {
 			for _, l := range opened {
 				l.Close()
@@ -51,7 +51,7 @@ func (p *process) listen(ctx context.Context) error {
 			}
 			return fmt.Errorf("--%s: %w", port.setting, err)
 		}
-		opened, *port.listener = append(opened, l), &patientListener{l, p.short}
+		opened, *port.listener = append(opened, l), &shortageListener{l, n.noteShortage}
 		if port.tls != tlsconf.No {
 			secured := c.Certificates.Listen(*port.listener, c.Protocols(), port.clients, port.tls == tlsconf.Optional)
 			secured.Refusal, *port.listener = port.refusal, secured
@@ -62,29 +62,30 @@ func (p *process) listen(ctx context.Context) error {
 
 // startPorts serves clients and HTTP. An error of a port is sent to failed. The returned function
 // closes the HTTP port. The server closes the port for clients.
-func (p *process) startPorts(ctx context.Context, failed chan<- error) (stop func()) {
-	go func() { failed <- p.server.Serve(p.clients) }()
-	if p.cluster != nil {
-		go func() { failed <- p.server.ServeCluster(p.cluster) }()
+func (n *Node) startPorts(ctx context.Context, failed chan<- error) (stop func()) {
+	n.tasks.Go(func() { failed <- n.server.Serve(n.clients) })
+	if n.cluster != nil {
+		n.tasks.Go(func() { failed <- n.server.ServeCluster(n.cluster) })
 	}
-	go func() {
-		p.server.TakeFirstUsers(ctx)
-		p.resetUser(ctx)
-	}()
-	if p.http == nil {
+	n.tasks.Go(func() {
+		n.server.TakeFirstUsers(ctx)
+		n.resetUser(ctx)
+	})
+	if n.http == nil {
 		return func() {}
 	}
 	port := web.New(web.Config{
-		Node: p.node, Server: p.server, Gatherer: p.reg, Ready: p.server.Checks, Log: p.Log, Changes: p.changes,
-		Token: p.config.HTTPToken, Hosts: hosts(p.config), Warnings: p.config.Warnings(), Pprof: p.config.Pprof,
+		Node: n.handle, Server: n.server, Gatherer: n.registry, Ready: n.server.Checks,
+		Log: n.program.Log, Changes: n.changes,
+		Token: n.config.HTTPToken, Hosts: hosts(n.config), Warnings: n.config.Warnings(), Pprof: n.program.Pprof,
 	})
 	watching, stopWatching := context.WithCancel(context.WithoutCancel(ctx)) // until the end of the shutdown
-	go port.Run(watching)
-	go func() {
-		if err := port.Serve(p.http); !errors.Is(err, http.ErrServerClosed) {
+	n.tasks.Go(func() { port.Run(watching) })
+	n.tasks.Go(func() {
+		if err := port.Serve(n.http); !errors.Is(err, http.ErrServerClosed) {
 			failed <- err
 		}
-	}()
+	})
 	return func() {
 		stopWatching()
 		port.Close()
@@ -100,21 +101,21 @@ func hosts(c *config.Settings) (list []string) {
 	return list
 }
 
-// short makes the node survive a shortage of descriptors or memory. The limit of open files
+// noteShortage makes the node survive a shortage of descriptors or memory. The limit of open files
 // may be lowered while the node runs, and other processes may use up those of the system.
-func (p *process) short(err error) { p.server.CannotOpen(err, wal.IsOutOfFiles(err)) }
+func (n *Node) noteShortage(err error) { n.server.CannotOpen(err, wal.IsOutOfFiles(err)) }
 
-// patientListener reports a shortage of descriptors, so that the next Accept finds one. Otherwise clients
+// shortageListener reports a shortage of descriptors, so that the next Accept finds one. Otherwise clients
 // could keep probes, operators and other nodes out.
-type patientListener struct {
+type shortageListener struct {
 	net.Listener
-	short func(error)
+	report func(error)
 }
 
-func (l *patientListener) Accept() (net.Conn, error) {
+func (l *shortageListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
 	if wal.IsOutOfFiles(err) {
-		l.short(err)
+		l.report(err)
 	}
 	return nc, err
 }

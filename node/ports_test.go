@@ -36,7 +36,7 @@ func TestPortInUseNamesItsSetting(t *testing.T) {
 		}
 		*addrs[setting] = taken.Addr().String()
 		want := "choose another with --" + []string{"addr", "peer-addr", "cluster-addr", "http-addr"}[setting]
-		if err := (&process{config: c}).listen(t.Context()); err == nil || !strings.HasSuffix(err.Error(), want) {
+		if err := newNode(c, Program{}).listen(); err == nil || !strings.HasSuffix(err.Error(), want) {
 			t.Errorf("%v, want %q at its end", err, want)
 		}
 	}

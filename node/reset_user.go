@@ -10,13 +10,13 @@ import (
 	"path/filepath"
 	"strings"
 
-	"redoubt/admin"
 	"redoubt/fsm/acl"
+	"redoubt/wal"
 )
 
 // resetUser executes the request of `redoubt reset-user`, if there is one.
-func (p *process) resetUser(ctx context.Context) {
-	path := filepath.Join(p.config.DataDir, admin.ResetUserName)
+func (n *Node) resetUser(ctx context.Context) {
+	path := filepath.Join(n.config.DataDir, wal.ResetUserName)
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
@@ -26,13 +26,13 @@ func (p *process) resetUser(ctx context.Context) {
 		err = errors.New("the file is damaged: run redoubt reset-user again")
 	}
 	if err == nil {
-		if !p.server.MakeAdministrator(ctx, user, hash) {
+		if !n.server.MakeAdministrator(ctx, user, hash) {
 			return
 		}
-		p.Log.Warn("redoubt reset-user has given a user a new password and all rights", "event", "reset_user", "user", user)
-		err = errors.Join(os.Remove(path), p.Disk.SyncDir(p.config.DataDir))
+		n.program.Log.Warn("redoubt reset-user has given a user a new password and all rights", "event", "reset_user", "user", user)
+		err = errors.Join(os.Remove(path), n.program.Disk.SyncDir(n.config.DataDir))
 	}
 	if err != nil {
-		p.Log.Error("the request of redoubt reset-user stays in the data directory", "event", "reset_user", "file", path, "err", err)
+		n.program.Log.Error("the request of redoubt reset-user stays in the data directory", "event", "reset_user", "file", path, "err", err)
 	}
 }

@@ -16,44 +16,44 @@ const aloneWarning = "--cluster adds no members to existing data: this node is t
 	"Add the others with --join, or start a new cluster with an empty data directory"
 
 // greet describes this node and what to try next.
-func (p *process) greet(created bool) {
-	c, w := p.config, p.Greeting
-	s := p.node.Recent()
-	host, port, _ := net.SplitHostPort(config.Reachable(p.clients.Addr().String()))
+func (n *Node) greet(created bool) {
+	c, w := n.config, n.program.Greeting
+	s := n.handle.Recent()
+	host, port, _ := net.SplitHostPort(n.Addr())
 	how := fmt.Sprintf("recovered up to index %d", s.LastIndex)
 	if created {
 		how = "new"
 	}
-	fmt.Fprintf(w, "redoubt %s, node %s, cluster %s\n", p.Version, s.ID, s.ClusterID)
+	fmt.Fprintf(w, "redoubt %s, node %s, cluster %s\n", Version, s.ID, s.ClusterID)
 	fmt.Fprintf(w, "  data       %s (%s)\n", c.DataDir, how)
-	try, diskWarning := "set a 1", c.DiskWarning(p.Disk)
+	try, diskWarning := "set a 1", c.DiskWarning(n.program.Disk)
 	if diskWarning != "" {
 		try = "get a"
 	}
 	if c.TLS == tlsconf.Yes {
 		try = "--tls … " + try
 	}
-	fmt.Fprintf(w, "  clients    %s   try: redis-cli -h %s -p %s %s\n", p.clients.Addr(), host, port, try)
-	if p.cluster != nil {
+	fmt.Fprintf(w, "  clients    %s   try: redis-cli -h %s -p %s %s\n", n.clients.Addr(), host, port, try)
+	if n.cluster != nil {
 		fmt.Fprintf(w, "  discovery  clients of Redis Cluster connect to %s\n", c.ClusterAnnounce)
 	}
-	if p.http != nil {
+	if n.http != nil {
 		scheme := "http"
 		if c.TLSHTTP == tlsconf.Yes {
 			scheme = "https"
 		}
-		fmt.Fprintf(w, "  console    %s://%s/   metrics: /metrics   health: /readyz\n", scheme, config.Reachable(p.http.Addr().String()))
+		fmt.Fprintf(w, "  console    %s://%s/   metrics: /metrics   health: /readyz\n", scheme, n.HTTPAddr())
 	}
-	switch n := s.Config.Count(raft.Voter); {
-	case n == 0:
+	switch voters := s.Config.Count(raft.Voter); {
+	case voters == 0:
 		fmt.Fprintf(w, "  joining    this node was added to a cluster; it becomes a voter when it has caught up\n")
-	case n > 1:
-		fmt.Fprintf(w, "  cluster    %d members; a write is confirmed when it is on %d disks\n", len(s.Config.Members), n/2+1)
+	case voters > 1:
+		fmt.Fprintf(w, "  cluster    %d members; a write is confirmed when it is on %d disks\n", len(s.Config.Members), voters/2+1)
 	default:
 		fmt.Fprintf(w, "  single     a write is confirmed when it is on disk; add other nodes with --join, see redoubt help serve\n")
 	}
 	if len(s.Config.Members) == 1 && len(c.Listed.Members) > 1 {
-		p.Log.Warn(aloneWarning, "event", "config")
+		n.program.Log.Warn(aloneWarning, "event", "config")
 		fmt.Fprintf(w, "  WARNING    %s\n", aloneWarning)
 	}
 	if c.IsOpenToAll() {
@@ -69,13 +69,13 @@ func (p *process) greet(created bool) {
 }
 
 // figures returns the state of the process for one scrape.
-func (p *process) figures() (*stats.Figures, stats.Process) {
+func (n *Node) figures() (*stats.Figures, stats.Process) {
 	own := stats.Process{
-		Revision: p.Revision, LogLinesDropped: uint64(p.LinesDropped()), Certificate: p.config.Certificates.State(),
-		Tick: p.config.Tick(), MinFreeBytes: int64(p.config.MinFreeBytes),
+		Revision: n.program.Revision, LogLinesDropped: uint64(n.program.LinesDropped()), Certificate: n.config.Certificates.State(),
+		Tick: n.config.Tick(), MinFreeBytes: int64(n.config.MinFreeBytes),
 	}
-	if p.changes != nil {
-		own.Changes = new(p.changes.Stats())
+	if n.changes != nil {
+		own.Changes = new(n.changes.Stats())
 	}
-	return p.server.Figures(), own
+	return n.server.Figures(), own
 }

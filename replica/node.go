@@ -52,6 +52,7 @@ type Config struct {
 	MinFreeBytes     uint64        // optional: with less free space, writes are refused
 	MaxMemoryBytes   int64         // optional: memory for data; 0 = no limit
 	NoSync           bool          // do not sync the log: confirmed writes may be lost
+	NoBallast        bool          // set no disk space aside for the time when the disk is full
 	LocalReads       bool          // serve reads from the local state, however old it is
 	CacheBytes       int           // optional: how much of the log stays in memory, about; default 8 MB
 
@@ -171,11 +172,12 @@ func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 func open(c Config, l *loading) (*Node, error) {
 	l.begin("reads the log", 0)
 	c.setDefaults()
-	log, rec, err := wal.Open(c.DataDir, c.Identity, wal.Options{
-		NoSync:       c.NoSync,
-		CacheBytes:   c.CacheBytes,
-		HighestLevel: cmp.Or(c.Store.HighestLevel, fsm.HighestLevel),
-	})
+	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
+	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
+	if c.NoBallast {
+		options.BallastBytes = -1
+	}
+	log, rec, err := wal.Open(c.DataDir, c.Identity, options)
 	if err != nil {
 		return nil, err
 	}

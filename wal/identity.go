@@ -25,6 +25,11 @@ const (
 	tornName      = "torn"
 )
 
+// ResetUserName is a file in the data directory. It has the name of a user and the hash of a password.
+// The node turns it into an ordinary log entry. A change of the log or of a snapshot would make the
+// state of this node differ from the others.
+const ResetUserName = "RESET-USER"
+
 // Identity says which node and cluster a data directory belongs to. It is written when the
 // directory is created, and by every Recover.
 type Identity struct {

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/node"
 )
 
 // The same commit always gives the same archives, package, image and chart.
@@ -37,7 +39,7 @@ func TestArchivesAreReproducible(t *testing.T) {
 	var dirs []string
 	for _, source := range []string{"../..", copied} {
 		dir := t.TempDir()
-		build := exec.Command("deploy/dist.sh", dir, version, "feedc0ffee00", "linux/amd64")
+		build := exec.Command("deploy/dist.sh", dir, node.Version, "feedc0ffee00", "linux/amd64")
 		build.Dir, build.Env = source, append(os.Environ(), "SOURCE_DATE_EPOCH=1700000000")
 		if out, err := build.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)
@@ -47,9 +49,9 @@ func TestArchivesAreReproducible(t *testing.T) {
 	if sums[0] != sums[1] {
 		t.Errorf("the checksums differ:\n%s%s", sums[0], sums[1])
 	}
-	name := "redoubt-" + version + "-linux-amd64"
-	deb := "redoubt_" + version + "_amd64.deb"
-	for _, file := range []string{name + ".tar.gz", deb, "redoubt-" + version + "-image.tar", "redoubt-" + version + "-chart.tgz"} {
+	name := "redoubt-" + node.Version + "-linux-amd64"
+	deb := "redoubt_" + node.Version + "_amd64.deb"
+	for _, file := range []string{name + ".tar.gz", deb, "redoubt-" + node.Version + "-image.tar", "redoubt-" + node.Version + "-chart.tgz"} {
 		if !strings.Contains(sums[0], "  "+file+"\n") {
 			t.Errorf("SHA256SUMS lacks %s:\n%s", file, sums[0])
 		}

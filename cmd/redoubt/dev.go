@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"redoubt/lab/cluster"
+	"redoubt/node"
 	"redoubt/server/config"
 )
 
@@ -100,7 +101,7 @@ func (d *dev) greet() {
 	if d.config.Dir != "" {
 		where = "kept"
 	}
-	fmt.Fprintf(d.out, "redoubt %s, %d nodes; data and logs in %s (%s)\n\n", version, len(c.Nodes), c.Dir, where)
+	fmt.Fprintf(d.out, "redoubt %s, %d nodes; data and logs in %s (%s)\n\n", node.Version, len(c.Nodes), c.Dir, where)
 	leader := c.Leader()
 	cli, scheme := "redis-cli", "http"
 	if d.config.TLS {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"redoubt/internal/cli"
+	"redoubt/node"
 )
 
 func TestDispatch(t *testing.T) {
@@ -26,9 +27,9 @@ func TestDispatch(t *testing.T) {
 		{"help config", exitOK, "config check", ""},
 		{"config --help", exitOK, "config check", ""},
 		{"config check --help", exitOK, "config check", ""},
-		{"help version", exitOK, "redoubt " + version, ""},
-		{"version", exitOK, "redoubt " + version, ""},
-		{"--version", exitOK, "redoubt " + version, ""},
+		{"help version", exitOK, "redoubt " + node.Version, ""},
+		{"version", exitOK, "redoubt " + node.Version, ""},
+		{"--version", exitOK, "redoubt " + node.Version, ""},
 		{"version 1", exitUsage, "", `takes no argument "1"`},
 		{"help watch", exitOK, "--once", ""},
 		{"watch", exitUsage, "", "watch needs a terminal"},

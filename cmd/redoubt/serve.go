@@ -5,10 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	_ "net/http/pprof" // adds its paths to http.DefaultServeMux
+	"os"
 	"os/signal"
 	"syscall"
 
 	"redoubt/node"
+	"redoubt/node/tuning"
 	"redoubt/server/config"
 	"redoubt/wal"
 )
@@ -45,13 +49,27 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 	for _, w := range c.Warnings() {
 		log.Warn(w, "event", "config")
 	}
-	if err := node.Fit(c, log); err != nil {
+	if err := tuning.Fit(c, log); err != nil {
 		return usageError(logOutput, err, "redoubt help serve")
 	}
-	err := node.Run(ctx, c, node.Program{
-		Version: version, Revision: revision(), Disk: disk(c.DataDir),
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	hangUps := make(chan os.Signal, 1) // without this, SIGHUP would end the process
+	signal.Notify(hangUps, syscall.SIGHUP)
+	defer signal.Stop(hangUps)
+	sysmon := tuning.NewSysmonThrottle()
+	go sysmon.Run(ctx)
+	go tuning.PaceGC(ctx)
+
+	program := node.Program{
+		Revision: revision(), Disk: disk(c.DataDir),
 		Greeting: greeting, Log: log, LinesDropped: logOutput.dropped.Load,
-	})
+		Reload: hangUps, Turned: sysmon.Turned,
+	}
+	if c.Pprof {
+		program.Pprof = http.DefaultServeMux
+	}
+	err := node.Run(ctx, c, program)
 	if err != nil {
 		log.Error("stopped", "event", "stop", "err", err)
 		fmt.Fprintf(logOutput, "redoubt: %v\n", err)

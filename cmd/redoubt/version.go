@@ -6,10 +6,9 @@ import (
 	"io"
 	"runtime"
 	"runtime/debug"
-)
 
-// version is the version of the next release. In the tagged commit it is the release itself.
-const version = "0.1.0"
+	"redoubt/node"
+)
 
 // linkedRevision is set by the linker (Makefile, LDFLAGS). It is empty in a binary that was built
 // without make.
@@ -37,7 +36,8 @@ func revision() string {
 }
 
 func versionLine() string {
-	return fmt.Sprintf("redoubt %s (revision %s, %s, %s/%s)\n", version, revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return fmt.Sprintf("redoubt %s (revision %s, %s, %s/%s)\n",
+		node.Version, revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 type versionCommand struct{}

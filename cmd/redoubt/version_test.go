@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"redoubt/node"
 )
 
 // The linker ignores -X for a variable that does not exist, so the test looks for the value in the
@@ -27,10 +29,10 @@ func TestLinkerSetsWhatTheMakefileSays(t *testing.T) {
 		t.Fatalf("%v: %v\n%s", build, err, out)
 	}
 	out, err := exec.Command(binary, "version").Output()
-	if err != nil || !strings.Contains(string(out), "redoubt "+version+" (revision feedc0ffee00-dirty, ") {
+	if err != nil || !strings.Contains(string(out), "redoubt "+node.Version+" (revision feedc0ffee00-dirty, ") {
 		t.Errorf("version says %q, %v", out, err)
 	}
-	if !strings.Contains(string(makefile), `s/^const version = "`) || regexp.MustCompile(`(?m)^const version = "[0-9.a-z-]+"$`).FindString(readFile(t, "version.go")) == "" {
-		t.Error("the Makefile cannot find the version in version.go")
+	if !strings.Contains(string(makefile), `s/^const Version = "`) || regexp.MustCompile(`(?m)^const Version = "[0-9.a-z-]+"$`).FindString(readFile(t, "../../node/version.go")) == "" {
+		t.Error("the Makefile cannot find the version in node/version.go")
 	}
 }

@@ -44,7 +44,7 @@ var layers = strings.Fields(`
 
 	admin/backup admin/transfer admin/screen admin/monitor admin
 
-	node/web node
+	node/web node/tuning node
 
 	lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
 	lab/cluster lab/cluster/testprogram
@@ -60,7 +60,7 @@ var libraryUsers = map[string][]string{
 	"charm.land/bubbletea":                   {"admin/screen"},
 	"charm.land/lipgloss":                    {"admin/screen", "admin/monitor", "lab/demo"},
 	"github.com/HdrHistogram":                {"bench"},
-	"github.com/KimMachineGun":               {"node"},
+	"github.com/KimMachineGun":               {"node/tuning"},
 	"github.com/alecthomas/kong":             {"internal/cli"},
 	"github.com/anishathalye":                {"lab/sim", "lab/probe"},
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "lab/sim", "admin/transfer"},
@@ -76,7 +76,7 @@ var libraryUsers = map[string][]string{
 	"go.uber.org/goleak":                     {"lab/cluster/testprogram"},
 	"golang.org/x/crypto/x509roots":          {},
 	"golang.org/x/sys": {
-		"wal", "server/netpoll", "server/config", "replica/peer", "node", "lab/cluster", "bench",
+		"wal", "server/netpoll", "server/config", "replica/peer", "node", "node/tuning", "lab/cluster", "bench",
 	},
 }
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/admin"
 	"redoubt/internal/await"
 	"redoubt/resp"
+	"redoubt/wal"
 )
 
 // awaitLogin returns a connection to a node when it accepts a user and has a leader.
@@ -49,7 +49,7 @@ func TestResetUser(t *testing.T) {
 		}
 		restart()
 		c.await("the request is removed", func() bool {
-			_, err := os.Stat(filepath.Join(n.DataDir, admin.ResetUserName))
+			_, err := os.Stat(filepath.Join(n.DataDir, wal.ResetUserName))
 			return os.IsNotExist(err)
 		})
 		for _, n := range c.nodes {

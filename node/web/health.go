@@ -2,7 +2,6 @@ package web
 
 import (
 	"net/http"
-	"net/http/pprof"
 	"strings"
 
 	"redoubt/server/status"
@@ -23,12 +22,8 @@ func (s *Server) addHealth(mux *http.ServeMux) {
 	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, publicStatus(s.config.Server, s.config.Server.StatusPage()))
 	})
-	if s.config.Pprof {
-		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
-		mux.HandleFunc("GET /debug/pprof/cmdline", pprof.Cmdline)
-		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
-		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
-		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	if s.config.Pprof != nil {
+		mux.Handle("GET /debug/pprof/", s.config.Pprof)
 	}
 }
 

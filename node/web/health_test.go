@@ -2,7 +2,9 @@ package web
 
 import (
 	"io/fs"
+	"net/http"
 	"net/http/httptest"
+	_ "net/http/pprof"
 	"strings"
 	"testing"
 
@@ -26,7 +28,7 @@ func TestEndpoints(t *testing.T) {
 		{request: "GET /console/", code: 404, want: "~not found"},
 		{request: "GET /debug/pprof/", code: 404, want: "~not found"},
 	})
-	profiled := start(t, options{config: func(c *Config) { c.Pprof = true }})
+	profiled := start(t, options{config: func(c *Config) { c.Pprof = http.DefaultServeMux }})
 	profiled.run([]step{
 		{request: "GET /debug/pprof/", code: 200, want: "~goroutine"},
 		{request: "GET /debug/pprof/cmdline", code: 200, want: "~web.test"},

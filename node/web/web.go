@@ -29,7 +29,7 @@ type Config struct {
 	Token    string        // allows actions; "": only on loopback
 	Hosts    []string      // valid host names of this port, besides IP addresses and localhost
 	Warnings []string      // about risky settings; sent as events
-	Pprof    bool          // serve /debug/pprof/
+	Pprof    http.Handler  // serves /debug/pprof/
 }
 
 // Server is the HTTP port of one node.

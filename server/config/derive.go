@@ -212,6 +212,23 @@ func (s *Settings) deriveAnnounce(own *raft.Member) error {
 	return nil
 }
 
+// UseListeners replaces port 0 by the ports on which the node listens, so that it tells clients and other nodes
+// its real addresses.
+func (s *Settings) UseListeners(clients, peers net.Addr) {
+	s.Addr, s.PeerAddr = boundAddr(s.Addr, clients), boundAddr(s.PeerAddr, peers)
+	if s.Cluster == "" && s.Join == "" && !s.Given("announce") {
+		_ = s.deriveAnnounce(nil) // only a given address can be wrong
+	}
+}
+
+func boundAddr(addr string, listener net.Addr) string {
+	host, port, _ := net.SplitHostPort(addr)
+	if port == "0" {
+		_, port, _ = net.SplitHostPort(listener.String())
+	}
+	return net.JoinHostPort(host, port)
+}
+
 // ClusterAddrAuto means the host of --addr and its port plus ClusterPortOffset.
 const ClusterAddrAuto = "auto"
 

@@ -1,4 +1,4 @@
-package node
+package tuning
 
 import (
 	"context"
@@ -25,30 +25,33 @@ const (
 	naps  = 10 // longer than busyWindow, so there is no gap while the node is busy
 )
 
-// pace finds out whether a node is busy.
-type pace struct {
+// SysmonThrottle slows sysmon down while a node is busy.
+type SysmonThrottle struct {
 	since time.Time
 	turns int
 	busy  chan struct{} // capacity 1
 }
 
-// turned counts a turn. It never blocks, and is not safe for concurrent use.
-func (p *pace) turned(now time.Time) {
-	if now.Sub(p.since) > busyWindow {
-		p.since, p.turns = now, 0
+// NewSysmonThrottle returns a throttle. The caller must start Run, and call Turned in each turn of the node.
+func NewSysmonThrottle() *SysmonThrottle { return &SysmonThrottle{busy: make(chan struct{}, 1)} }
+
+// Turned counts a turn. It never blocks, and is not safe for concurrent use.
+func (s *SysmonThrottle) Turned(now time.Time) {
+	if now.Sub(s.since) > busyWindow {
+		s.since, s.turns = now, 0
 	}
-	p.turns++
-	if p.turns == busyTurns {
+	s.turns++
+	if s.turns == busyTurns {
 		select {
-		case p.busy <- struct{}{}:
+		case s.busy <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// calmSysmon runs until ctx ends. It needs a processor of its own, so it does nothing if the environment
+// Run returns when ctx ends. It needs a processor of its own, so it does nothing if the environment
 // sets their number.
-func calmSysmon(ctx context.Context, busy <-chan struct{}) {
+func (s *SysmonThrottle) Run(ctx context.Context) {
 	if os.Getenv("GOMAXPROCS") != "" {
 		return
 	}
@@ -57,7 +60,7 @@ func calmSysmon(ctx context.Context, busy <-chan struct{}) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-busy:
+		case <-s.busy:
 		}
 		for range naps {
 			_, _ = unix.Poll(nil, napMs) // a signal only shortens the nap

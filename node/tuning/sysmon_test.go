@@ -1,4 +1,4 @@
-package node
+package tuning
 
 import (
 	"testing"
@@ -17,13 +17,13 @@ func TestOnlyManyTurnsMakeANodeBusy(t *testing.T) {
 		{"a hundred writes a second", 10 * time.Millisecond, 4, false},
 		{"a thousand rounds a second", time.Millisecond, 1, true},
 	} {
-		p := pace{busy: make(chan struct{}, 1)}
+		p := NewSysmonThrottle()
 		now := time.Unix(1, 0)
 		for second := range 2 {
 			for range time.Second / c.pause {
 				now = now.Add(c.pause)
 				for range c.group {
-					p.turned(now)
+					p.Turned(now)
 				}
 			}
 			if busy := len(p.busy) > 0; busy != c.busy {

@@ -1,4 +1,4 @@
-package node
+package tuning
 
 import (
 	"context"
@@ -118,15 +118,15 @@ func fitMemory(c *config.Settings) {
 }
 
 const (
-	minReserveBytes   = 8 << 20
-	reserveFraction   = 8 // of the heap
-	reserveCheckEvery = time.Second
+	minHeadroomBytes   = 8 << 20
+	headroomFraction   = 8 // of the heap
+	gcCheckInterval = time.Second
 )
 
-// keepReserve makes the garbage collector run when the garbage reaches an eighth of the heap, or 8
+// PaceGC makes the garbage collector run when the garbage reaches an eighth of the heap, or 8
 // MB. By default Go waits until the heap has doubled. Collections are cheap here, because most of
-// the heap has no pointers. GOGC in the environment has priority.
-func keepReserve(ctx context.Context) {
+// the heap has no pointers. GOGC in the environment has priority. It returns when ctx ends.
+func PaceGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -138,12 +138,12 @@ func keepReserve(ctx context.Context) {
 			debug.SetGCPercent(percent)
 			set = percent
 		}
-		_ = await.Time(ctx, reserveCheckEvery)
+		_ = await.Time(ctx, gcCheckInterval)
 	}
 }
 
 // gcPercent returns by how much a heap with this many live bytes may grow until the next
 // collection.
 func gcPercent(liveBytes uint64) int {
-	return int(100 * max(minReserveBytes, liveBytes/reserveFraction) / max(liveBytes, minReserveBytes/4))
+	return int(100 * max(minHeadroomBytes, liveBytes/headroomFraction) / max(liveBytes, minHeadroomBytes/4))
 }

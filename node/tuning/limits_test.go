@@ -1,4 +1,4 @@
-package node
+package tuning
 
 import (
 	"log/slog"
@@ -6,7 +6,18 @@ import (
 	"runtime/debug"
 	"strings"
 	"testing"
+
+	"redoubt/server/config"
 )
+
+func load(t *testing.T, args ...string) *config.Settings {
+	t.Helper()
+	c, err := config.Load(args, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
 
 // The heap has a limit, unless the environment sets another one.
 func TestHeapHasALimit(t *testing.T) {
@@ -52,7 +63,7 @@ func TestMaxmemoryFitsTheMemory(t *testing.T) {
 	}
 }
 
-func TestReserveFollowsTheHeap(t *testing.T) {
+func TestHeadroomFollowsTheHeap(t *testing.T) {
 	for liveMB, wantMB := range map[uint64]uint64{8: 8, 60: 8, 400: 50, 8000: 1000} {
 		if got := liveMB * uint64(gcPercent(liveMB<<20)) / 100; got < wantMB*9/10 || got > wantMB {
 			t.Errorf("a heap of %d MB may grow by %d MB, want %d", liveMB, got, wantMB)

@@ -1,0 +1,6 @@
+// Package tuning adapts a process to the one node that it runs, and the node to its machine. It changes
+// settings of the Go runtime. So only `redoubt serve` uses it, and package node does not import it.
+//
+//	limits.go  processors, open files, memory and the garbage collector
+//	sysmon.go  keeps Go's monitor thread from waking up all the time
+package tuning
