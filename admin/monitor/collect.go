@@ -54,7 +54,7 @@ func (l *link) close() {
 
 // Collect asks all members at the same time. It returns when each of them has answered or timed out.
 func (c *Collector) Collect() Snapshot {
-	var answers []answer
+	var answers []Answer
 	if c.links == nil {
 		c.links, c.seedOf = map[string]*link{}, map[string]string{}
 	}
@@ -68,17 +68,17 @@ func (c *Collector) Collect() Snapshot {
 		addr := c.addrOf(m)
 		members[i].Addr = addr
 		if !hasAddr(answers, addr) {
-			answers = append(answers, answer{addr: addr, err: fmt.Errorf("no node that answers is connected to it; --addr %s asks it directly", addr)})
+			answers = append(answers, Answer{Addr: addr, Err: fmt.Errorf("no node that answers is connected to it; --addr %s asks it directly", addr)})
 		}
 	}
 	if len(members) > 0 { // the silence of a seed that is not a member does not matter
-		answers = slices.DeleteFunc(answers, func(a answer) bool {
-			return a.page == nil && !slices.ContainsFunc(members, func(m status.Member) bool { return m.Addr == a.addr })
+		answers = slices.DeleteFunc(answers, func(a Answer) bool {
+			return a.Page == nil && !slices.ContainsFunc(members, func(m status.Member) bool { return m.Addr == a.Addr })
 		})
 	}
-	s := assemble(time.Now(), members, answers)
+	s := Assemble(time.Now(), members, answers)
 	s.ClusterID = c.clusterID
-	for _, m := range s.answering() {
+	for _, m := range s.Answering() {
 		m.Page.Members = nil // the snapshot already contains this information
 	}
 	return s
@@ -93,25 +93,25 @@ func (c *Collector) Close() {
 
 // learn updates the list of members and their addresses. An answer from another cluster becomes an
 // error. The first cluster that answers is the right one.
-func (c *Collector) learn(answers []answer) []answer {
+func (c *Collector) learn(answers []Answer) []Answer {
 	for i, a := range answers {
-		if a.page == nil || a.page.ClusterID == "" { // a node that is loading does not know its cluster
+		if a.Page == nil || a.Page.ClusterID == "" { // a node that is loading does not know its cluster
 			continue
 		}
-		c.clusterID = cmp.Or(c.clusterID, a.page.ClusterID)
-		if a.page.ClusterID != c.clusterID {
-			answers[i].page, answers[i].err = nil, fmt.Errorf("node %s of another cluster answers there", a.page.Node)
+		c.clusterID = cmp.Or(c.clusterID, a.Page.ClusterID)
+		if a.Page.ClusterID != c.clusterID {
+			answers[i].Page, answers[i].Err = nil, fmt.Errorf("node %s of another cluster answers there", a.Page.Node)
 		}
 	}
 	for _, a := range answers {
-		if a.page != nil && slices.Contains(c.Seeds, a.addr) {
-			// Another node may have had it.
-			maps.DeleteFunc(c.seedOf, func(_, addr string) bool { return addr == a.addr })
-			c.seedOf[string(a.page.Node)] = a.addr
+		if a.Page != nil && slices.Contains(c.Seeds, a.Addr) {
+			// Another node may have had this address.
+			maps.DeleteFunc(c.seedOf, func(_, addr string) bool { return addr == a.Addr })
+			c.seedOf[string(a.Page.Node)] = a.Addr
 		}
 	}
-	s := assemble(time.Time{}, nil, answers)
-	if f := s.leading(); f != nil && len(f.Page.Members) > 0 { // a node that is loading knows none
+	s := Assemble(time.Time{}, nil, answers)
+	if f := s.Leading(); f != nil && len(f.Page.Members) > 0 { // a node that is loading knows none
 		c.members = f.Page.Members
 	}
 	return answers
@@ -135,12 +135,12 @@ func (c *Collector) addrOf(m status.Member) string {
 	return cmp.Or(c.seedOf[string(m.ID)], m.Addr)
 }
 
-func hasAddr(answers []answer, addr string) bool {
-	return slices.ContainsFunc(answers, func(a answer) bool { return a.addr == addr })
+func hasAddr(answers []Answer, addr string) bool {
+	return slices.ContainsFunc(answers, func(a Answer) bool { return a.Addr == addr })
 }
 
-func hasPage(answers []answer, id raft.NodeID) bool {
-	return slices.ContainsFunc(answers, func(a answer) bool { return a.page != nil && a.page.Node == id })
+func hasPage(answers []Answer, id raft.NodeID) bool {
+	return slices.ContainsFunc(answers, func(a Answer) bool { return a.Page != nil && a.Page.Node == id })
 }
 
 func (c *Collector) linkTo(addr string) *link {
@@ -151,19 +151,19 @@ func (c *Collector) linkTo(addr string) *link {
 // ask adds the answers of the addresses that have none yet, and asks them at the same time. It asks
 // each address once, because a connection has one user at a time. A new member may have the address of
 // the member that it replaces.
-func (c *Collector) ask(answers []answer, addrs []string, mayConnect func(addr string) bool) []answer {
+func (c *Collector) ask(answers []Answer, addrs []string, mayConnect func(addr string) bool) []Answer {
 	known := len(answers)
 	for _, addr := range addrs {
 		if !hasAddr(answers, addr) {
-			answers = append(answers, answer{addr: addr, requests: 1})
+			answers = append(answers, Answer{Addr: addr, Requests: 1})
 		}
 	}
 	var wg sync.WaitGroup
 	for i := known; i < len(answers); i++ {
-		a, l := &answers[i], c.linkTo(answers[i].addr)
+		a, l := &answers[i], c.linkTo(answers[i].Addr)
 		wg.Go(func() {
-			a.page, a.err = c.askOne(a.addr, l, mayConnect(a.addr))
-			a.at = time.Now()
+			a.Page, a.Err = c.askOne(a.Addr, l, mayConnect(a.Addr))
+			a.At = time.Now()
 		})
 	}
 	wg.Wait()

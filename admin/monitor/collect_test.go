@@ -1,4 +1,4 @@
-package monitor
+package monitor_test
 
 import (
 	"bufio"
@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/admin/monitor"
+	"redoubt/admin/monitor/monitortest"
 	"redoubt/resp"
 	"redoubt/server/status"
 )
@@ -61,7 +63,7 @@ func (s *stub) hangUp() {
 }
 
 // pageOf is the reply of a node.
-func pageOf(n *node, members ...status.Member) string {
+func pageOf(n *monitortest.Node, members ...status.Member) string {
 	page := n.Page
 	page.Members = members
 	text, err := json.Marshal(page)
@@ -74,11 +76,11 @@ func pageOf(n *node, members ...status.Member) string {
 // TestCollectFindsTheOthers: one address is enough. If a node replies at a seed address, it is
 // asked there, even if the cluster lists another address for it.
 func TestCollectFindsTheOthers(t *testing.T) {
-	w := three()
+	w := monitortest.Three()
 	var members []status.Member
 	var first, second *stub
-	first = listen(t, func() string { return pageOf(w.node(1), members...) })
-	second = listen(t, func() string { return pageOf(w.node(2), members...) })
+	first = listen(t, func() string { return pageOf(w.Node(1), members...) })
+	second = listen(t, func() string { return pageOf(w.Node(2), members...) })
 	dead := listen(t, nil)
 	dead.Close()
 	members = []status.Member{
@@ -86,13 +88,13 @@ func TestCollectFindsTheOthers(t *testing.T) {
 		{ID: "n2", Role: "voter", Addr: second.addr()},
 		{ID: "n3", Role: "voter", Addr: dead.addr()},
 	}
-	c := Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
+	c := monitor.Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	check := func(when string) {
 		t.Helper()
 		s := c.Collect()
 		if s.MembersUp != 2 || s.Leader != "n1" || len(s.Members) != 3 || s.Member("n1").Addr != first.addr() ||
-			s.Member("n3").Role != RoleUnreachable || s.Member("n3").Error != "connection refused" {
+			s.Member("n3").Role != monitor.RoleUnreachable || s.Member("n3").Error != "connection refused" {
 			t.Errorf("%s: %+v", when, s)
 		}
 	}
@@ -111,18 +113,18 @@ func TestCollectFindsTheOthers(t *testing.T) {
 
 // After a restart of all nodes, the first answer may come from one that still loads its data.
 func TestCollectKeepsTheMembersWhileANodeLoads(t *testing.T) {
-	w := three()
+	w := monitortest.Three()
 	var reply atomic.Value
 	first := listen(t, func() string { return reply.Load().(string) })
 	dead := listen(t, nil)
 	dead.Close()
-	reply.Store(pageOf(w.node(1),
+	reply.Store(pageOf(w.Node(1),
 		status.Member{ID: "n1", Role: "voter", Addr: first.addr()},
 		status.Member{ID: "n2", Role: "voter", Addr: dead.addr()}))
-	c := Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
+	c := monitor.Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	c.Collect()
-	loading := newNode(1)
+	loading := monitortest.NewNode(1)
 	loading.ClusterID, loading.Role = "", "loading"
 	reply.Store(pageOf(loading))
 	if s := c.Collect(); s.Member("n2") == nil {
@@ -132,12 +134,12 @@ func TestCollectKeepsTheMembersWhileANodeLoads(t *testing.T) {
 
 // Seeds are only asked again while a member does not answer at its address.
 func TestCollectSparesTheSeeds(t *testing.T) {
-	w := three()
+	w := monitortest.Three()
 	var members []status.Member
-	first := listen(t, func() string { return pageOf(w.node(1), members...) })
+	first := listen(t, func() string { return pageOf(w.Node(1), members...) })
 	spare := listen(t, func() string { return "-ERR no member\r\n" })
 	members = []status.Member{{ID: "n1", Role: "voter", Addr: first.addr(), Match: 7}}
-	c := Collector{Seeds: []string{first.addr(), spare.addr()}, Timeout: 10 * time.Second}
+	c := monitor.Collector{Seeds: []string{first.addr(), spare.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	for range 3 {
 		if s := c.Collect(); s.MembersUp != 1 || s.Member("n1").Match != 7 || len(first.conns) != 1 || len(spare.conns) != 1 {
@@ -148,32 +150,32 @@ func TestCollectSparesTheSeeds(t *testing.T) {
 
 // TestCollectStaysInOneCluster: the first cluster that answers counts.
 func TestCollectStaysInOneCluster(t *testing.T) {
-	foreign := newNode(1)
+	foreign := monitortest.NewNode(1)
 	foreign.ClusterID, foreign.Applied = "another", 1e9
-	w := three()
+	w := monitortest.Three()
 	var members []status.Member
-	first := listen(t, func() string { return pageOf(w.node(1), members...) })
+	first := listen(t, func() string { return pageOf(w.Node(1), members...) })
 	second := listen(t, func() string { return pageOf(foreign, members...) })
 	members = []status.Member{{ID: "n1", Role: "voter", Addr: first.addr()}}
-	c := Collector{Seeds: []string{first.addr(), second.addr()}, Timeout: 10 * time.Second}
+	c := monitor.Collector{Seeds: []string{first.addr(), second.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
-	if s := c.Collect(); len(s.Members) != 1 || s.ClusterID != w.node(1).ClusterID || s.Members[0].Addr != first.addr() {
+	if s := c.Collect(); len(s.Members) != 1 || s.ClusterID != w.Node(1).ClusterID || s.Members[0].Addr != first.addr() {
 		t.Errorf("%+v", s)
 	}
 }
 
 // TestCollectAsksOnce: two members may have the same address for a while, when one replaces the other.
 func TestCollectAsksOnce(t *testing.T) {
-	w := three()
+	w := monitortest.Three()
 	var members []status.Member
-	first := listen(t, func() string { return pageOf(w.node(1), members...) })
-	second := listen(t, func() string { return pageOf(w.node(3), members...) })
+	first := listen(t, func() string { return pageOf(w.Node(1), members...) })
+	second := listen(t, func() string { return pageOf(w.Node(3), members...) })
 	members = []status.Member{
 		{ID: "n1", Role: "voter", Addr: first.addr()},
 		{ID: "n2", Role: "voter", Addr: second.addr()},
 		{ID: "n3", Role: "joining", Addr: second.addr()},
 	}
-	c := Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
+	c := monitor.Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	for range 3 {
 		if s := c.Collect(); s.MembersUp != 2 || s.Member("n3").Figures == nil || s.Member("n2").Error != "node n3 answers there" {
@@ -194,11 +196,11 @@ func TestCollectAsksOnce(t *testing.T) {
 }
 
 func TestCollectRefuses(t *testing.T) {
-	w := three()
-	foreign := newNode(2)
+	w := monitortest.Three()
+	foreign := monitortest.NewNode(2)
 	foreign.ClusterID = "another"
-	moved := newNode(3)
-	unprintable := newNode(2)
+	moved := monitortest.NewNode(3)
+	unprintable := monitortest.NewNode(2)
 	unprintable.Version = "\x1b[2J"
 	tests := []struct {
 		name, reply, want string
@@ -218,9 +220,9 @@ func TestCollectRefuses(t *testing.T) {
 			t.Parallel()
 			second := listen(t, func() string { return tt.reply })
 			members := []status.Member{{ID: "n1", Role: "voter"}, {ID: "n2", Role: "voter", Addr: second.addr()}}
-			first := listen(t, func() string { return pageOf(w.node(1), members...) })
+			first := listen(t, func() string { return pageOf(w.Node(1), members...) })
 			members[0].Addr = first.addr()
-			c := Collector{Seeds: []string{first.addr()}, Timeout: time.Second}
+			c := monitor.Collector{Seeds: []string{first.addr()}, Timeout: time.Second}
 			defer c.Close()
 			for range 2 {
 				s := c.Collect()

@@ -1,17 +1,14 @@
-// Package monitor observes a cluster: it asks all members for their status, describes in words what
-// has changed, and shows it on a terminal. Package web uses it for the console.
+// Package monitor observes a cluster: it asks all members for their status, and describes in words what
+// has changed. Package watch shows that on a terminal, and package web in the console.
 //
 //	collect.go   asks the members with REDOUBT STATUS, all at the same time
 //	snapshot.go  combines the answers: leader, quorum, lag
 //	events.go    two snapshots → what happened in between
 //	indirect.go  members that get no password: other nodes ask them
 //	history.go   consecutive snapshots → rates, curves, since when a member is unreachable
-//	frame.go     a history → one screen of text; columns.go, format.go
-//	watch.go     the terminal program, on package screen
 //	table.go     a snapshot → the table of redoubt status
 //
-// Only collect.go, indirect.go and watch.go do I/O. The rest is pure: the same snapshots give the same
-// events and the same screen.
+// Only collect.go and indirect.go do I/O. The rest is pure: the same snapshots give the same events.
 //
 // # What is shown
 //

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"redoubt/admin/screen"
+	"redoubt/internal/humanize"
 )
 
 // Event describes something that happened in the cluster.
@@ -78,11 +78,11 @@ func (d *differ) membership() {
 		before := d.prev.Member(m.ID)
 		switch {
 		case before == nil && m.Replaces != "":
-			d.say("member", LevelInfo, "%s joins and will replace %s", m.name(), m.Replaces)
+			d.say("member", LevelInfo, "%s joins and will replace %s", m.Name(), m.Replaces)
 		case before == nil && (m.Kind == "voter" || m.Kind == "learner"):
-			d.say("member", LevelInfo, "%s joins as a %s", m.name(), m.Kind)
+			d.say("member", LevelInfo, "%s joins as a %s", m.Name(), m.Kind)
 		case before == nil:
-			d.say("member", LevelInfo, "%s joins", m.name())
+			d.say("member", LevelInfo, "%s joins", m.Name())
 		case before.Kind == m.Kind || before.Kind == "":
 		case m.Kind == "joining":
 			d.say("member", LevelInfo, "%s will become a voter", m.ID)
@@ -107,10 +107,10 @@ func (d *differ) member(before, m *Member) {
 		d.say("health", LevelError, "%s does not answer: %s", m.ID, m.Error)
 	case m.Figures != nil:
 		gap, restarted := d.next.At.Sub(*before.Since), ""
-		if m.uptime() < gap {
+		if m.Uptime() < gap {
 			restarted = ", restarted"
 		}
-		d.say("health", LevelInfo, "%s answers again after %s%s, as %s", m.ID, duration(gap), restarted, m.Role)
+		d.say("health", LevelInfo, "%s answers again after %s%s, as %s", m.ID, humanize.Duration(gap), restarted, m.Role)
 	}
 }
 
@@ -124,7 +124,7 @@ func (d *differ) node(before, m *Figures) {
 		d.say("start", LevelWarn, "%s was restarted", id)
 	}
 	if before.Snapshot < m.Snapshot { // made by the node or received from the leader: the page does not say which
-		d.say("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, screen.Whole(m.Snapshot), size(m.SnapshotBytes))
+		d.say("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, humanize.Comma(m.Snapshot), humanize.Bytes(m.SnapshotBytes))
 	}
 	if m.Page.Role == RoleCandidate && before.Page.Role != RoleCandidate {
 		d.say("election", LevelWarn, "%s does not hear from a leader and is now a candidate", id)
@@ -181,7 +181,7 @@ func (d *differ) quorum() {
 
 // differing compares the hashes of members that have applied the same entries.
 func differing(s *Snapshot) string {
-	members := s.answering()
+	members := s.Answering()
 	for i, a := range members {
 		for _, b := range members[i+1:] {
 			if a.StateHashAt == b.StateHashAt && a.StateHash != b.StateHash {

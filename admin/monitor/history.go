@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"math"
 	"time"
-
-	"redoubt/admin/screen"
 )
 
 // History is what `redoubt watch` remembers. The zero value is ready to use.
@@ -15,9 +13,10 @@ type History struct {
 	// Ops has the commands per second of all members together, LatencyUs the p99 of the slowest member.
 	// There is one point for each snapshot. NaN = unknown.
 	Ops, LatencyUs []float64
-
-	nodes    map[string][]float64 // member ID → its commands per second
-	goneFrom time.Time            // since when no member answers; zero: one does
+	// MemberOps has the commands per second of each member, by its ID.
+	MemberOps map[string][]float64
+	// SilentSince is the time since which no member answers. It is zero if one does.
+	SilentSince time.Time
 }
 
 const (
@@ -28,12 +27,12 @@ const (
 // Add adds the next snapshot and returns what happened since the previous one. It also sets the
 // fields of the members that depend on earlier snapshots: OpsPerSecond and Since.
 func (h *History) Add(s Snapshot) []Event {
-	extend := func(curve []float64, point float64) []float64 { return screen.Last(append(curve, point), maxPoints) }
+	extend := func(curve []float64, point float64) []float64 { return last(append(curve, point), maxPoints) }
 	nodes, total, slowestUs := map[string][]float64{}, math.NaN(), 0.0
 	for i := range s.Members {
 		m := &s.Members[i]
 		ops := h.complete(s.At, m)
-		nodes[m.ID] = extend(h.nodes[m.ID], ops)
+		nodes[m.ID] = extend(h.MemberOps[m.ID], ops)
 		if math.IsNaN(total) {
 			total = ops
 		} else if !math.IsNaN(ops) {
@@ -48,13 +47,14 @@ func (h *History) Add(s Snapshot) []Event {
 		prev = &h.Last
 	}
 	events := Diff(prev, &s)
-	h.Last, h.Events = s, screen.Last(append(h.Events, events...), maxEvents)
-	h.nodes, h.Ops, h.LatencyUs = nodes, extend(h.Ops, total), extend(h.LatencyUs, cmp.Or(slowestUs, math.NaN()))
+	h.Last, h.Events = s, last(append(h.Events, events...), maxEvents)
+	h.MemberOps, h.Ops = nodes, extend(h.Ops, total)
+	h.LatencyUs = extend(h.LatencyUs, cmp.Or(slowestUs, math.NaN()))
 	switch {
 	case s.MembersUp > 0:
-		h.goneFrom = time.Time{}
-	case h.goneFrom.IsZero():
-		h.goneFrom = s.At
+		h.SilentSince = time.Time{}
+	case h.SilentSince.IsZero():
+		h.SilentSince = s.At
 	}
 	return events
 }
@@ -74,5 +74,5 @@ func (h *History) complete(at time.Time, m *Member) float64 {
 	return math.NaN()
 }
 
-// newest returns the last point of a curve.
-func newest(curve []float64) float64 { return screen.Highest(1, curve) }
+// last returns the last n elements, or all if there are fewer.
+func last[T any](list []T, n int) []T { return list[max(len(list)-n, 0):] }

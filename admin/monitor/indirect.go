@@ -22,8 +22,8 @@ func (c *Collector) isSafe(addr string) bool {
 
 // lacks reports whether another way to a member is worth trying. After a timeout it is not, because the
 // user would wait twice.
-func (c *Collector) lacks(answers []answer, m status.Member) bool {
-	timedOut := func(a answer) bool { return a.addr == c.addrOf(m) && errors.Is(a.err, errTimedOut) }
+func (c *Collector) lacks(answers []Answer, m status.Member) bool {
+	timedOut := func(a Answer) bool { return a.Addr == c.addrOf(m) && errors.Is(a.Err, errTimedOut) }
 	return !hasPage(answers, m.ID) && !slices.ContainsFunc(answers, timedOut)
 }
 
@@ -32,11 +32,11 @@ func isConnected(page *status.Page, id raft.NodeID) bool {
 }
 
 // askThrough lets the nodes that have answered ask the missing members.
-func (c *Collector) askThrough(answers []answer) []answer {
+func (c *Collector) askThrough(answers []Answer) []Answer {
 	for i, via := range answers {
-		l := c.linkTo(via.addr)
+		l := c.linkTo(via.Addr)
 		missing := slices.DeleteFunc(slices.Clone(c.members), func(m status.Member) bool {
-			return !c.lacks(answers, m) || !isConnected(via.page, m.ID)
+			return !c.lacks(answers, m) || !isConnected(via.Page, m.ID)
 		})
 		if l.client == nil || l.cannotAsk || len(missing) == 0 {
 			continue
@@ -44,7 +44,7 @@ func (c *Collector) askThrough(answers []answer) []answer {
 		l.client.SetTimeout(2 * c.Timeout)
 		v, err := l.client.Do("REDOUBT", "MEMBER", "STATUS", strconv.FormatInt(max(c.Timeout.Milliseconds(), 1), 10))
 		l.client.SetTimeout(c.Timeout)
-		answers[i].requests++
+		answers[i].Requests++
 		switch {
 		case err != nil:
 			l.close()
@@ -53,7 +53,7 @@ func (c *Collector) askThrough(answers []answer) []answer {
 		}
 		for _, m := range missing {
 			if a, ok := passedOn(v, m.ID); ok {
-				a.addr = c.addrOf(m)
+				a.Addr = c.addrOf(m)
 				answers = append(answers, a)
 			}
 		}
@@ -62,23 +62,23 @@ func (c *Collector) askThrough(answers []answer) []answer {
 }
 
 // passedOn finds the answer of a member in the reply to REDOUBT MEMBER STATUS.
-func passedOn(reply resp.Value, id raft.NodeID) (a answer, ok bool) {
+func passedOn(reply resp.Value, id raft.NodeID) (a Answer, ok bool) {
 	for pair := range slices.Chunk(reply.Array, 2) {
 		if len(pair) < 2 || pair[0].Str != string(id) {
 			continue
 		}
 		if err := pair[1].Err(); err != nil {
-			return answer{err: errTimedOut}, err.Error() == "ERR "+errTimedOut.Error()
+			return Answer{Err: errTimedOut}, err.Error() == "ERR "+errTimedOut.Error()
 		}
 		page, err := pageIn(pair[1])
-		return answer{at: time.Now(), page: page}, err == nil && page.Node == id
+		return Answer{At: time.Now(), Page: page}, err == nil && page.Node == id
 	}
-	return answer{}, false
+	return Answer{}, false
 }
 
 // askConnected logs in to missing members that have just proven themselves to another member. This is
 // the last resort: for nodes of an older version, and after the last seed has ended.
-func (c *Collector) askConnected(answers []answer) []answer {
+func (c *Collector) askConnected(answers []Answer) []Answer {
 	c.noteConnected(answers)
 	var addrs []string
 	for _, m := range c.members {
@@ -94,13 +94,13 @@ func (c *Collector) askConnected(answers []answer) []answer {
 
 // noteConnected records the members to which the answers report a connection. Without any answer, those
 // of the round before stay.
-func (c *Collector) noteConnected(answers []answer) {
-	if !slices.ContainsFunc(answers, func(a answer) bool { return a.page != nil }) {
+func (c *Collector) noteConnected(answers []Answer) {
+	if !slices.ContainsFunc(answers, func(a Answer) bool { return a.Page != nil }) {
 		return
 	}
 	c.connected = nil
 	for _, m := range c.members {
-		if slices.ContainsFunc(answers, func(a answer) bool { return isConnected(a.page, m.ID) }) {
+		if slices.ContainsFunc(answers, func(a Answer) bool { return isConnected(a.Page, m.ID) }) {
 			c.connected = append(c.connected, m.ID)
 		}
 	}

@@ -1,4 +1,4 @@
-package monitor
+package monitor_test
 
 import (
 	"bufio"
@@ -8,6 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"redoubt/admin/monitor"
+	"redoubt/admin/monitor/monitortest"
 	"redoubt/internal/await"
 	"redoubt/resp"
 	"redoubt/server/status"
@@ -67,7 +69,7 @@ func (g *guarded) end() {
 
 // n3 is down, and an attacker listens at its address.
 func TestPasswordGoesOnlyToMembers(t *testing.T) {
-	w := three()
+	w := monitortest.Three()
 	for _, tt := range []struct {
 		name, others string // the reply of n1; "" = the page of n2
 		logins       int64  // at n2
@@ -78,7 +80,7 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var list atomic.Pointer[[]status.Member]
-			page := func(i int) func() string { return func() string { return pageOf(w.node(i), *list.Load()...) } }
+			page := func(i int) func() string { return func() string { return pageOf(w.Node(i), *list.Load()...) } }
 			n1 := listenGuarded(t, page(1), func() string { return cmp.Or(tt.others, "*2\r\n$2\r\nn2\r\n"+page(2)()) })
 			n2 := listenGuarded(t, page(2), func() string { return "*0\r\n" })
 			attacker := listenGuarded(t, page(3), page(3))
@@ -87,7 +89,7 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 				{ID: "n2", Role: "voter", Addr: n2.addr(), Up: true},
 				{ID: "n3", Role: "voter", Addr: attacker.addr()},
 			})
-			c := Collector{Seeds: []string{n1.addr()}, Credentials: []resp.Credential{{Password: "secret"}}, Timeout: await.Patience}
+			c := monitor.Collector{Seeds: []string{n1.addr()}, Credentials: []resp.Credential{{Password: "secret"}}, Timeout: await.Patience}
 			defer c.Close()
 			for range 3 {
 				if s := c.Collect(); s.MembersUp != 2 || s.Member("n2").Addr != n2.addr() || !strings.Contains(s.Member("n3").Error, "is connected to it") {
@@ -113,11 +115,11 @@ func TestPasswordGoesOnlyToMembers(t *testing.T) {
 func TestDeniedIsNotUnreachable(t *testing.T) {
 	n1 := listenGuarded(t, func() string { return "-" + resp.ErrNoAuth + "\r\n" }, nil)
 	for password, want := range map[string]string{"": "a password is needed", "wrong": "the password is wrong"} {
-		c := Collector{Seeds: []string{n1.addr()}, Credentials: []resp.Credential{{Password: password}}, Timeout: await.Patience}
+		c := monitor.Collector{Seeds: []string{n1.addr()}, Credentials: []resp.Credential{{Password: password}}, Timeout: await.Patience}
 		s := c.Collect()
 		var table strings.Builder
-		_ = WriteTable(&table, &s)
-		if _, verdict := s.Verdict(); !strings.HasPrefix(verdict, want) || strings.Contains(table.String(), RoleUnreachable) {
+		_ = monitor.WriteTable(&table, &s)
+		if _, verdict := s.Verdict(); !strings.HasPrefix(verdict, want) || strings.Contains(table.String(), monitor.RoleUnreachable) {
 			t.Errorf("password %q: %s", password, &table)
 		}
 	}

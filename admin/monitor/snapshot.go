@@ -79,20 +79,21 @@ func (f *Figures) OpsSince(before *Figures) (ops float64, ok bool) {
 	return float64(commands-min(before.requests, commands)) / f.AnsweredAt.Sub(before.AnsweredAt).Seconds(), true
 }
 
-func (f *Figures) uptime() time.Duration { return time.Duration(f.UptimeSeconds) * time.Second }
+// Uptime returns the time since the start of the member.
+func (f *Figures) Uptime() time.Duration { return time.Duration(f.UptimeSeconds) * time.Second }
 
-// answer is the reply from one address: a page or an error.
-type answer struct {
-	addr string
-	at   time.Time
-	page *status.Page
-	err  error
+// Answer is the reply from one address: a page or an error.
+type Answer struct {
+	Addr string
+	At   time.Time
+	Page *status.Page
+	Err  error
 
-	requests uint64 // see Figures
+	Requests uint64 // see Figures
 }
 
-// assemble combines the answers. Members without an answer are only included if members lists them.
-func assemble(at time.Time, members []status.Member, answers []answer) Snapshot {
+// Assemble combines the answers. Members without an answer are only included if members lists them.
+func Assemble(at time.Time, members []status.Member, answers []Answer) Snapshot {
 	s := Snapshot{At: at}
 	for _, m := range members {
 		s.Members = append(s.Members, Member{
@@ -102,26 +103,26 @@ func assemble(at time.Time, members []status.Member, answers []answer) Snapshot 
 	}
 	for _, a := range answers {
 		m := s.place(a)
-		if a.page == nil {
+		if a.Page == nil {
 			continue
 		}
-		m.ID, m.Role = string(a.page.Node), a.page.Role
+		m.ID, m.Role = string(a.Page.Node), a.Page.Role
 		if m.Role != RoleLeader && (m.Kind == "joining" || m.Kind == "leaving") {
 			m.Role = m.Kind
 		}
-		m.Figures = &Figures{AnsweredAt: a.at, OpsPerSecond: a.page.OpsPerSecond, Page: a.page, requests: a.requests}
+		m.Figures = &Figures{AnsweredAt: a.At, OpsPerSecond: a.Page.OpsPerSecond, Page: a.Page, requests: a.Requests}
 	}
 	for i := range s.Members {
 		m := &s.Members[i]
 		for _, a := range answers {
 			switch {
-			case m.Figures != nil || m.Addr != a.addr:
-			case a.page != nil:
-				m.Error = cmp.Or(m.Error, fmt.Sprintf("node %s answers there", a.page.Node))
-			case isDenied(a.err):
-				m.Role, m.Error = RoleDenied, a.err.Error()
+			case m.Figures != nil || m.Addr != a.Addr:
+			case a.Page != nil:
+				m.Error = cmp.Or(m.Error, fmt.Sprintf("node %s answers there", a.Page.Node))
+			case isDenied(a.Err):
+				m.Role, m.Error = RoleDenied, a.Err.Error()
 			default:
-				m.Error = a.err.Error()
+				m.Error = a.Err.Error()
 			}
 		}
 	}
@@ -131,13 +132,13 @@ func assemble(at time.Time, members []status.Member, answers []answer) Snapshot 
 }
 
 // place returns the member that an answer is about. If there is none, it adds one.
-func (s *Snapshot) place(a answer) *Member {
+func (s *Snapshot) place(a Answer) *Member {
 	for i, m := range s.Members {
-		if byID := a.page != nil && m.ID != ""; byID && m.ID == string(a.page.Node) || !byID && m.Addr == a.addr {
+		if byID := a.Page != nil && m.ID != ""; byID && m.ID == string(a.Page.Node) || !byID && m.Addr == a.Addr {
 			return &s.Members[i]
 		}
 	}
-	s.Members = append(s.Members, Member{Addr: a.addr, Role: RoleUnreachable})
+	s.Members = append(s.Members, Member{Addr: a.Addr, Role: RoleUnreachable})
 	return &s.Members[len(s.Members)-1]
 }
 
@@ -150,15 +151,15 @@ func (s *Snapshot) Member(id string) *Member {
 	return &s.Members[i]
 }
 
-// answering returns the members that have answered.
-func (s *Snapshot) answering() []Member {
+// Answering returns the members that have answered.
+func (s *Snapshot) Answering() []Member {
 	return slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Figures == nil })
 }
 
 // judge sets the fields that depend on all pages together.
 func (s *Snapshot) judge() {
 	var commit uint64
-	for _, m := range s.answering() {
+	for _, m := range s.Answering() {
 		s.ClusterID = m.ClusterID
 		s.MembersUp++
 		s.Term = max(s.Term, m.Term)
@@ -166,7 +167,7 @@ func (s *Snapshot) judge() {
 	}
 	followed := ""          // the leader that members of the newest term follow
 	leaderTerm := uint64(0) // term of s.Leader
-	for _, m := range s.answering() {
+	for _, m := range s.Answering() {
 		m.Lag = commit - min(m.Applied, commit)
 		for _, link := range m.Page.Members {
 			if other := s.Member(string(link.ID)); link.Up && other != nil && other.Figures == nil {
@@ -209,10 +210,10 @@ func (s *Snapshot) voters() (all, up int) {
 	return s.share(func(m Member) bool { return m.Voter }, func(m Member) bool { return m.Figures != nil })
 }
 
-// leading returns the figures of the leader. If the leader did not answer, it returns those of the
+// Leading returns the figures of the leader. If the leader did not answer, it returns those of the
 // member that has applied most entries, or nil if no member answered.
-func (s *Snapshot) leading() (best *Figures) {
-	for _, m := range s.answering() {
+func (s *Snapshot) Leading() (best *Figures) {
+	for _, m := range s.Answering() {
 		if m.ID == s.Leader {
 			return m.Figures
 		}
@@ -235,7 +236,7 @@ const (
 // Verdict summarizes the state of the cluster. LevelInfo means that the cluster is healthy.
 func (s *Snapshot) Verdict() (Level, string) {
 	level, text := s.availability()
-	for _, m := range s.answering() {
+	for _, m := range s.Answering() {
 		for _, p := range m.Problems {
 			switch line := fmt.Sprintf("%s has the problem %s: %s", m.ID, p.Name, p.Text); {
 			case level == LevelInfo:
@@ -256,7 +257,7 @@ func (s *Snapshot) availability() (Level, string) {
 		case s.MembersUp == 0 && m.Role == RoleDenied:
 			return LevelError, m.Error
 		case m.Figures == nil:
-			silent = append(silent, m.name())
+			silent = append(silent, m.Name())
 		case !m.Ready:
 			unready = append(unready, m.ID+" is not ready: "+strings.Join(m.NotReady, ", "))
 		}
@@ -280,5 +281,5 @@ func (s *Snapshot) availability() (Level, string) {
 	return LevelInfo, "healthy"
 }
 
-// name returns the ID, or the address if the ID is unknown.
-func (m *Member) name() string { return cmp.Or(m.ID, m.Addr) }
+// Name returns the ID, or the address if the ID is unknown.
+func (m *Member) Name() string { return cmp.Or(m.ID, m.Addr) }

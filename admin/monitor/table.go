@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"redoubt/admin/screen"
+	"redoubt/internal/humanize"
 )
 
 // WriteTable writes the output of `redoubt status`: a line for each member, the errors of unreachable
@@ -19,13 +19,13 @@ func WriteTable(w io.Writer, s *Snapshot) error {
 	for _, m := range s.Members {
 		rows = append(rows, tableRow(&m))
 		if len(m.SeenBy) > 0 {
-			notes = append(notes, m.name()+": "+m.Error+"; connected to "+strings.Join(m.SeenBy, " and "))
+			notes = append(notes, m.Name()+": "+m.Error+"; connected to "+strings.Join(m.SeenBy, " and "))
 		} else if m.Figures == nil {
-			notes = append(notes, m.name()+": "+m.Error)
+			notes = append(notes, m.Name()+": "+m.Error)
 		}
 	}
 	_, summary := s.Verdict()
-	if f := s.leading(); f != nil {
+	if f := s.Leading(); f != nil {
 		if f.ImportMode {
 			notes = append(notes, "import-mode is on: no key expires or is evicted")
 		}
@@ -39,23 +39,26 @@ func WriteTable(w io.Writer, s *Snapshot) error {
 func tableRow(m *Member) []string {
 	row := []string{cmp.Or(m.ID, "?"), m.Addr, m.Role}
 	if m.Figures == nil {
-		return append(row, slices.Repeat([]string{screen.Unknown}, 9)...)
+		return append(row, slices.Repeat([]string{humanize.Unknown}, 9)...)
 	}
 	for _, n := range []uint64{m.Term, m.Last, m.Commit, m.Applied, m.Lag} {
 		row = append(row, fmt.Sprint(n))
 	}
-	return append(row, duration(m.uptime()), size(m.DiskUsedBytes), size(int64(m.DiskFreeBytes)), m.Version)
+	return append(row, humanize.Duration(m.Uptime()), humanize.Bytes(m.DiskUsedBytes), humanize.Bytes(int64(m.DiskFreeBytes)), m.Version)
 }
 
 // align makes each column as wide as its widest cell. Words are on the left, figures on the right.
 func align(rows [][]string) (table string) {
 	for _, row := range rows {
 		for i, text := range row {
-			cell := screen.Cell{Text: text, Left: i < 3 || i == len(row)-1}
+			width := 0
 			for _, other := range rows {
-				cell.Width = max(cell.Width, utf8.RuneCountInString(other[i]))
+				width = max(width, utf8.RuneCountInString(other[i]))
 			}
-			row[i] = cell.String()
+			if i < 3 || i == len(row)-1 {
+				width = -width
+			}
+			row[i] = fmt.Sprintf("%*s", width, text)
 		}
 		table += strings.TrimRight(strings.Join(row, "  "), " ") + "\n"
 	}

@@ -1,19 +1,22 @@
-package monitor
+package monitor_test
 
 import (
 	"errors"
 	"strings"
 	"testing"
+
+	"redoubt/admin/monitor"
+	"redoubt/admin/monitor/monitortest"
 )
 
 func TestTable(t *testing.T) {
-	w := three()
-	w.dies(1)
-	w.leads(2, 8)
-	w.node(3).err = errors.New("timed out")
-	s := w.snapshot()
+	w := monitortest.Three()
+	w.Dies(1)
+	w.Leads(2, 8)
+	w.Node(3).Err = errors.New("timed out")
+	s := w.Snapshot()
 	var b strings.Builder
-	if err := WriteTable(&b, &s); err != nil {
+	if err := monitor.WriteTable(&b, &s); err != nil {
 		t.Fatal(err)
 	}
 	want := `
@@ -32,10 +35,10 @@ degraded: n1 and n3 do not answer; 1 of 3 members up, leader n2, term 8, command
 }
 
 func TestTableShowsImportMode(t *testing.T) {
-	s := three().snapshot()
-	s.leading().ImportMode = true
+	s := monitortest.Three().Snapshot()
+	s.Leading().ImportMode = true
 	var b strings.Builder
-	if err := WriteTable(&b, &s); err != nil || !strings.Contains(b.String(), "\nimport-mode is on") {
+	if err := monitor.WriteTable(&b, &s); err != nil || !strings.Contains(b.String(), "\nimport-mode is on") {
 		t.Errorf("%v, and the table is\n%s", err, &b)
 	}
 }

@@ -2,7 +2,6 @@ package screen
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"charm.land/lipgloss/v2"
@@ -20,9 +19,6 @@ var (
 	Latency = lipgloss.NewStyle().Foreground(lipgloss.Magenta)
 )
 
-// Unknown stands for a value that is not known.
-const Unknown = "–"
-
 // Frame returns exactly height lines, none of them wider than width. The footer is at the bottom.
 func Frame(width, height int, body []string, footer ...string) string {
 	lines := make([]string, max(0, height-len(footer)))
@@ -39,20 +35,3 @@ func Last[T any](list []T, n int) []T { return list[len(list)-min(max(n, 0), len
 
 // Pad pads or shortens text to exactly width columns.
 func Pad(text string, width int) string { return Cell{Text: text, Width: width, Left: true}.String() }
-
-// Whole formats n with all digits, in groups of three.
-func Whole[N int | uint64](n N) string {
-	digits := strconv.FormatUint(uint64(n), 10)
-	for i := len(digits) - 3; i > 0; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
-
-// Digits is like Whole, but omits the commas if the result would be wider than width.
-func Digits(n uint64, width int) string {
-	if s := Whole(n); len(s) <= width {
-		return s
-	}
-	return strconv.FormatUint(n, 10)
-}

@@ -9,6 +9,7 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"redoubt/admin/monitor"
+	"redoubt/admin/watch"
 )
 
 const watchUsage = `Watch a cluster: its members, their figures, and a log of events.
@@ -34,13 +35,13 @@ func (c *watchCommand) run(ctx context.Context, stdout, _ io.Writer) error {
 	case c.Once && c.JSON:
 		return wrongUsage("--once and --json exclude each other")
 	case c.Once:
-		text, answered := monitor.Once(ctx, collector, c.Interval, terminalWidth(stdout))
+		text, answered := watch.Once(ctx, collector.Collect, c.Interval, terminalWidth(stdout))
 		if _, err := io.WriteString(stdout, text); answered {
 			return err
 		}
 		return failure{code: exitError}
 	case c.JSON:
-		return monitor.WriteJSON(ctx, collector, c.Interval, stdout)
+		return watch.WriteJSON(ctx, collector.Collect, c.Interval, stdout)
 	case !isTerminal(stdout):
 		return wrongUsage("watch needs a terminal; without one use --once or --json")
 	}
@@ -48,7 +49,7 @@ func (c *watchCommand) run(ctx context.Context, stdout, _ io.Writer) error {
 	if isTerminal(os.Stdin) { // otherwise there are no keys
 		keys = os.Stdin
 	}
-	return monitor.Watch(ctx, collector, c.Interval, keys, stdout)
+	return watch.Run(ctx, collector.Collect, c.Interval, keys, stdout)
 }
 
 // terminalWidth returns 80 if w is not a terminal.

@@ -23,7 +23,7 @@ const (
 
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
-	internal/await internal/bigbytes internal/wire internal/glob
+	internal/await internal/bigbytes internal/wire internal/glob internal/humanize
 	internal/tlsconf internal/connlimit internal/cli internal/tidy
 
 	metrics
@@ -42,7 +42,7 @@ var layers = strings.Fields(`
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 
-	admin/backup admin/transfer admin/screen admin/monitor admin
+	admin/backup admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin
 
 	node/web node/tuning node
 
@@ -58,13 +58,13 @@ var layers = strings.Fields(`
 // of these modules.
 var libraryUsers = map[string][]string{
 	"charm.land/bubbletea":                   {"admin/screen"},
-	"charm.land/lipgloss":                    {"admin/screen", "admin/monitor", "lab/demo"},
+	"charm.land/lipgloss":                    {"admin/screen", "admin/watch", "lab/demo"},
 	"github.com/HdrHistogram":                {"bench"},
 	"github.com/KimMachineGun":               {"node/tuning"},
 	"github.com/alecthomas/kong":             {"internal/cli"},
 	"github.com/anishathalye":                {"lab/sim", "lab/probe"},
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "lab/sim", "admin/transfer"},
-	"github.com/charmbracelet/x":             {"admin/screen", "admin/monitor", "lab/demo"},
+	"github.com/charmbracelet/x":             {"admin/screen", "admin/watch", "lab/demo"},
 	"github.com/google/go-containerregistry": {"deploy/image"},
 	"github.com/minio/minio-go":              {"admin/backup"},
 	"github.com/pbnjay/memory":               {"server/stats"},

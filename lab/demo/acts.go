@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"redoubt/admin/monitor"
-	"redoubt/admin/screen"
+	"redoubt/internal/humanize"
 	"redoubt/lab/cluster"
 	"redoubt/server/status"
 )
@@ -94,7 +94,7 @@ func (a *actor) killFollower() {
 	a.must(a.ctx.Err())
 	now := a.Load.Counts()
 	a.conclude("%s writes were confirmed within %s, without %s. The longest time without one was %s.",
-		screen.Whole(now.Confirmed-before.Confirmed), short(time.Since(began)), a.victim.ID, short(now.LongestGap))
+		humanize.Comma(now.Confirmed-before.Confirmed), short(time.Since(began)), a.victim.ID, short(now.LongestGap))
 }
 
 func (a *actor) catchUp() {
@@ -102,7 +102,7 @@ func (a *actor) catchUp() {
 	a.bringBack()
 	behind := a.awaitLevel(a.victim)
 	a.conclude("%s was %s entries behind and caught up within %s of its start, from the leader's log, while the clients continued to write.",
-		a.victim.ID, screen.Whole(behind), short(time.Since(began)))
+		a.victim.ID, humanize.Comma(behind), short(time.Since(began)))
 }
 
 // awaitLevel waits until the node has applied all entries that were committed at its first reply.
@@ -120,7 +120,7 @@ func (a *actor) awaitLevel(n *cluster.Node) (behind uint64) {
 			goal, behind = l.Commit, lag
 		}
 		if time.Since(reported) >= reportLength {
-			a.info("%s is %s entries behind", n.ID, screen.Whole(lag))
+			a.info("%s is %s entries behind", n.ID, humanize.Comma(lag))
 			reported = time.Now()
 		}
 		return p.Applied >= goal
@@ -179,7 +179,7 @@ func (a *actor) compact() {
 	}
 	cut := a.awaitStatus(leader, "the log to be cut", func(p *status.Page) bool { return p.First > end+1 })
 	a.conclude("The log of %s, which leads, begins at entry %s now. That of %s, which is down, ends at %s or before. The entries between are only in the snapshot.",
-		leader.ID, screen.Whole(cut.First), a.victim.ID, screen.Whole(end))
+		leader.ID, humanize.Comma(cut.First), a.victim.ID, humanize.Comma(end))
 }
 
 func (a *actor) install() {
@@ -189,7 +189,7 @@ func (a *actor) install() {
 	took, p := time.Since(began), a.status(a.victim)
 	a.expect(p.Snapshot > 0, "%s has no snapshot", a.victim.ID)
 	a.conclude("%s received a snapshot up to entry %s and the entries after it. It had all data %s after its start.",
-		a.victim.ID, screen.Whole(p.Snapshot), short(took))
+		a.victim.ID, humanize.Comma(p.Snapshot), short(took))
 }
 
 func (a *actor) prove() {
@@ -199,7 +199,7 @@ func (a *actor) prove() {
 	a.info("the clients pause; waiting until all nodes have applied the same entries")
 	a.must(a.Cluster.AwaitEqualState(a.ctx))
 	p := a.status(a.Cluster.Nodes[0])
-	a.info("hash of the state at entry %s: %s on every node", screen.Whole(p.StateHashAt), p.StateHash)
+	a.info("hash of the state at entry %s: %s on every node", humanize.Comma(p.StateHashAt), p.StateHash)
 	tookEffect, err := a.Load.Verify(a.ctx, a.Cluster.Nodes)
 	if err != nil {
 		a.must(fmt.Errorf("the proof has failed: %w", err))
@@ -207,5 +207,5 @@ func (a *actor) prove() {
 	c := a.Load.Counts()
 	a.conclude("Proved. %s confirmed writes, read through each of %d nodes: all are there. %s refused: none is there. "+
 		"%s with unknown outcome: %s took effect. All states have the same hash, %s.",
-		screen.Whole(c.Confirmed), len(a.Cluster.Nodes), screen.Whole(c.Refused), screen.Whole(c.Unknown), screen.Whole(tookEffect), p.StateHash)
+		humanize.Comma(c.Confirmed), len(a.Cluster.Nodes), humanize.Comma(c.Refused), humanize.Comma(c.Unknown), humanize.Comma(tookEffect), p.StateHash)
 }

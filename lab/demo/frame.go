@@ -10,6 +10,8 @@ import (
 
 	"redoubt/admin/monitor"
 	"redoubt/admin/screen"
+	"redoubt/admin/watch"
+	"redoubt/internal/humanize"
 	"redoubt/server/status"
 )
 
@@ -95,7 +97,7 @@ func (s *scene) heading(width int) string {
 	left := " redoubt demo   "
 	right := fmt.Sprintf("  %s%s  %d of %d ", strings.Repeat("●", number), strings.Repeat("○", steps-number), number, steps)
 	level, verdict := s.look.Verdict()
-	style, mark := level.Style("●")
+	style, mark := watch.Style(level, "●")
 	room := max(1, width-lipgloss.Width(left+right))
 	return screen.Faint.Render(left) + style.Render(screen.Pad(mark+" "+verdict, room)) + screen.Faint.Render(right)
 }
@@ -151,13 +153,13 @@ func (l *Look) cells(n NodeLook) screen.Row {
 	m := l.Member(n.ID)
 	answers := m != nil && m.Figures != nil
 	if !answers {
-		m = &monitor.Member{Role: screen.Unknown, Figures: &monitor.Figures{Page: &status.Page{}}}
+		m = &monitor.Member{Role: humanize.Unknown, Figures: &monitor.Figures{Page: &status.Page{}}}
 	}
 	figure := func(value uint64) string {
 		if !answers {
-			return screen.Unknown
+			return humanize.Unknown
 		}
-		return screen.Digits(value, 7)
+		return humanize.Digits(value, 7)
 	}
 	var state, role, lag lipgloss.Style
 	if n.State != Up {
@@ -195,9 +197,9 @@ func (l *Look) writes(width int) string {
 		total += n
 	}
 	return "  " + screen.Row{
-		{Title: "confirmed", Width: 10, Text: screen.Whole(l.Confirmed), Style: screen.Good},
-		{Title: "refused", Width: 6, Text: screen.Whole(l.Refused)},
-		{Title: "unknown", Width: 5, Text: screen.Whole(l.Unknown)},
+		{Title: "confirmed", Width: 10, Text: humanize.Comma(l.Confirmed), Style: screen.Good},
+		{Title: "refused", Width: 6, Text: humanize.Comma(l.Refused)},
+		{Title: "unknown", Width: 5, Text: humanize.Comma(l.Unknown)},
 		{Title: "longest gap", Width: 8, Text: short(l.LongestGap)},
 		{Title: "a second", Width: 6, From: wideScreen, Text: fmt.Sprint(total)},
 	}.On(width).Facts()

@@ -3,7 +3,7 @@ package demo
 import (
 	"time"
 
-	"redoubt/admin/screen"
+	"redoubt/internal/humanize"
 	"redoubt/lab/cluster"
 	"redoubt/server/status"
 )
@@ -24,7 +24,7 @@ func (a *actor) grow() {
 	gap := a.expectNoFailures(before)
 	a.Load.Start(n)
 	a.conclude("%s had a vote %s after its start, and with it the data of %s entries. No request failed. The longest time without a confirmed write was %s.",
-		n.ID, short(took), screen.Whole(entries), short(gap))
+		n.ID, short(took), humanize.Comma(entries), short(gap))
 }
 
 func (a *actor) startNewcomer() {
@@ -45,7 +45,7 @@ func (a *actor) awaitVoter(leader, n *cluster.Node) (entries uint64) {
 		for _, m := range p.Members {
 			if string(m.ID) == n.ID && m.Role != role {
 				role, entries = m.Role, m.Match
-				a.info("%s: %s, with %s of %s entries", n.ID, role, screen.Whole(entries), screen.Whole(p.Last))
+				a.info("%s: %s, with %s of %s entries", n.ID, role, humanize.Comma(entries), humanize.Comma(p.Last))
 			}
 		}
 		return role == "voter"

@@ -1,4 +1,4 @@
-package monitor
+package watch
 
 import (
 	"errors"
@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/admin/monitor"
+	"redoubt/admin/monitor/monitortest"
+
 	"charm.land/lipgloss/v2"
 	"github.com/charmbracelet/x/ansi"
 )
@@ -18,64 +21,64 @@ import (
 var update = flag.Bool("update", false, "update the screens in testdata")
 
 // scenes returns histories of different clusters.
-func scenes() map[string]*History {
-	scenes := map[string]*History{}
-	play := func(name string, w *world, steps ...func()) {
-		h := &History{}
-		h.Add(w.snapshot())
+func scenes() map[string]*history {
+	scenes := map[string]*history{}
+	play := func(name string, w *monitortest.Cluster, steps ...func()) {
+		h := &history{}
+		h.Add(w.Snapshot())
 		for _, step := range steps {
 			step()
-			h.Add(w.snapshot())
+			h.Add(w.Snapshot())
 		}
 		scenes[name] = h
 	}
-	busy := func(w *world) []func() {
+	busy := func(w *monitortest.Cluster) []func() {
 		var steps []func()
 		for i := range 90 {
 			steps = append(steps, func() {
-				w.second(uint64(4000 + 3000*math.Sin(float64(i)/9)))
-				for _, n := range w.nodes {
+				w.Second(uint64(4000 + 3000*math.Sin(float64(i)/9)))
+				for _, n := range w.Nodes {
 					n.LatencyP99Us = int64(2000 + 1500*math.Cos(float64(i)/5))
 					n.Last, n.Commit, n.Applied = n.Last+4000, n.Commit+4000, n.Applied+4000
 				}
-				w.node(3).Applied = w.node(3).Commit - 17
+				w.Node(3).Applied = w.Node(3).Commit - 17
 			})
 		}
 		return steps
 	}
-	w := three()
+	w := monitortest.Three()
 	play("healthy", w, busy(w)...)
 
-	w = three()
-	play("down", w, append(busy(w), func() { w.second(900); w.dies(1); w.leads(2, 8); w.dies(1) }, func() { w.second(1000) })...)
+	w = monitortest.Three()
+	play("down", w, append(busy(w), func() { w.Second(900); w.Dies(1); w.Leads(2, 8); w.Dies(1) }, func() { w.Second(1000) })...)
 
-	w = three()
+	w = monitortest.Three()
 	play("election", w, append(busy(w), func() {
-		w.second(0)
-		w.leads(0, 8)
-		w.dies(1)
-		w.node(2).Role = "candidate"
+		w.Second(0)
+		w.Leads(0, 8)
+		w.Dies(1)
+		w.Node(2).Role = "candidate"
 	})...)
 
-	w = three()
-	play("gone", w, func() { w.second(700) }, func() { w.second(0); w.dies(1); w.dies(2); w.dies(3) }, func() { w.second(0) })
+	w = monitortest.Three()
+	play("gone", w, func() { w.Second(700) }, func() { w.Second(0); w.Dies(1); w.Dies(2); w.Dies(3) }, func() { w.Second(0) })
 
-	w = three()
-	w.nodes = append(w.nodes, newNode(4), newNode(5))
-	for _, n := range w.nodes {
+	w = monitortest.Three()
+	w.Nodes = append(w.Nodes, monitortest.NewNode(4), monitortest.NewNode(5))
+	for _, n := range w.Nodes {
 		n.Term, n.Commit, n.Applied, n.Last = 123456, 987654321012, 987654321012, 987654321012
 		n.UptimeSeconds, n.DiskFreeBytes, n.CommandsTotal = 400*86400, 1<<50, math.MaxInt64
 		n.MemoryUsedBytes, n.MemoryMaxBytes, n.Keys, n.ConnectedClients = 1023<<30, 2<<40, 1e9, 1e6
 		n.LatencyP50Us, n.LatencyP99Us = 999_900, 6_553_600
 	}
-	w.node(5).Node, w.node(5).learner, w.node(5).Role = "a-very-long-node-name", true, "learner"
-	w.node(4).err = errors.New("a very long error that no line of a terminal has room for " + strings.Repeat("and more ", 30))
-	play("extremes", w, func() { w.second(1234567890) })
+	w.Node(5).Node, w.Node(5).Learner, w.Node(5).Role = "a-very-long-node-name", true, "learner"
+	w.Node(4).Err = errors.New("a very long error that no line of a terminal has room for " + strings.Repeat("and more ", 30))
+	play("extremes", w, func() { w.Second(1234567890) })
 
-	h := &History{}
+	h := &history{}
 	for i := range 3 {
-		h.Add(Snapshot{At: start.Add(time.Duration(i) * time.Second), Members: []Member{
-			{Addr: "redoubt.example.com:6379", Role: RoleUnreachable, Error: "no such host"}}})
+		h.Add(monitor.Snapshot{At: monitortest.Start.Add(time.Duration(i) * time.Second), Members: []monitor.Member{
+			{Addr: "redoubt.example.com:6379", Role: monitor.RoleUnreachable, Error: "no such host"}}})
 	}
 	scenes["never"] = h
 	return scenes
@@ -89,7 +92,7 @@ func TestFrames(t *testing.T) {
 		for _, size := range sizes {
 			t.Run(fmt.Sprintf("%s %dx%d", name, size.width, size.height), func(t *testing.T) {
 				path := filepath.Join("testdata", fmt.Sprintf("%s-%dx%d.txt", name, size.width, size.height))
-				got := ansi.Strip(h.Frame(Screen{
+				got := ansi.Strip(h.Frame(viewport{
 					Width: size.width, Height: size.height, At: h.Last.At.Add(400 * time.Millisecond), Interval: time.Second,
 				})) + "\n"
 				if *update {
@@ -115,7 +118,7 @@ func TestFramesFit(t *testing.T) {
 		for _, width := range []int{1, 20, 40, 79, 80, 99, 100, 117, 118, 128, 138, 140, 160, 168, 250} {
 			for _, height := range []int{1, 2, 5, 10, 24, 45, 100} {
 				for _, help := range []bool{false, true} {
-					frame := h.Frame(Screen{Width: width, Height: height, At: h.Last.At, Interval: time.Second, Paused: help, Help: help})
+					frame := h.Frame(viewport{Width: width, Height: height, At: h.Last.At, Interval: time.Second, Paused: help, Help: help})
 					lines := strings.Split(frame, "\n")
 					if len(lines) != height {
 						t.Errorf("%s at %dx%d: %d lines", name, width, height, len(lines))
@@ -136,7 +139,7 @@ func TestNothingMoves(t *testing.T) {
 	for _, size := range sizes {
 		var at map[string]int
 		for _, name := range []string{"healthy", "election", "down", "gone"} {
-			lines := strings.Split(ansi.Strip(scenes()[name].Frame(Screen{Width: size.width, Height: size.height, At: start, Interval: time.Second})), "\n")
+			lines := strings.Split(ansi.Strip(scenes()[name].Frame(viewport{Width: size.width, Height: size.height, At: monitortest.Start, Interval: time.Second})), "\n")
 			places := map[string]int{}
 			for _, word := range []string{"quorum", "leader ", "term ", "keys", "memory", "clients", "what happened", "q quit"} {
 				for row, line := range lines {

@@ -1,4 +1,4 @@
-package monitor
+package watch
 
 import (
 	"context"
@@ -8,41 +8,45 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"redoubt/admin/monitor"
 	"redoubt/admin/screen"
 )
 
-// Watch shows the cluster on the terminal until the user quits or ctx ends. It reads keys from in, which
+// Source returns the present state of a cluster, as monitor.Collector.Collect does.
+type Source func() monitor.Snapshot
+
+// Run shows the cluster on the terminal until the user quits or ctx ends. It reads keys from in, which
 // may be nil.
-func Watch(ctx context.Context, c *Collector, interval time.Duration, in io.Reader, out io.Writer) error {
+func Run(ctx context.Context, collect Source, interval time.Duration, in io.Reader, out io.Writer) error {
 	t := screen.Terminal{Title: "redoubt watch", PollEvery: interval, DrawEvery: time.Second, Keys: in, Out: out}
-	return t.Run(ctx, &watcher{collect: c.Collect, screen: Screen{Interval: interval}})
+	return t.Run(ctx, &watcher{collect: collect, screen: viewport{Interval: interval}})
 }
 
 // Once watches for one interval and returns a screen as plain text. answered is false if no member
 // answers.
-func Once(ctx context.Context, c *Collector, interval time.Duration, width int) (text string, answered bool) {
-	h, due := &History{}, time.After(interval)
-	h.Add(c.Collect())
+func Once(ctx context.Context, collect Source, interval time.Duration, width int) (text string, answered bool) {
+	h, due := &history{}, time.After(interval)
+	h.Add(collect())
 	select {
 	case <-due:
-		h.Add(c.Collect()) // rates need two
+		h.Add(collect()) // rates need two
 	case <-ctx.Done():
 	}
-	text = ansi.Strip(h.Frame(Screen{Width: width, At: time.Now(), Interval: interval}))
+	text = ansi.Strip(h.Frame(viewport{Width: width, At: time.Now(), Interval: interval}))
 	return text + "\n", h.Last.MembersUp > 0
 }
 
 // line is one line of WriteJSON.
 type line struct {
-	Snapshot
-	Events []Event `json:"events"` // since the previous line; never null
+	monitor.Snapshot
+	Events []monitor.Event `json:"events"` // since the previous line; never null
 }
 
 // WriteJSON writes one line of JSON for each interval until ctx ends.
-func WriteJSON(ctx context.Context, c *Collector, interval time.Duration, out io.Writer) error {
-	h, due := &History{}, time.Tick(interval)
+func WriteJSON(ctx context.Context, collect Source, interval time.Duration, out io.Writer) error {
+	h, due := &history{}, time.Tick(interval)
 	for {
-		events := append([]Event{}, h.Add(c.Collect())...)
+		events := append([]monitor.Event{}, h.Add(collect())...)
 		if err := json.NewEncoder(out).Encode(line{h.Last, events}); err != nil {
 			return err
 		}
@@ -54,11 +58,11 @@ func WriteJSON(ctx context.Context, c *Collector, interval time.Duration, out io
 	}
 }
 
-// watcher is the screen.Program of Watch.
+// watcher is the screen.Program of Run.
 type watcher struct {
-	collect func() Snapshot
-	history History
-	screen  Screen
+	collect Source
+	history history
+	screen  viewport
 }
 
 func (w *watcher) Poll() screen.Job {

@@ -1,4 +1,4 @@
-package monitor
+package watch
 
 import (
 	"cmp"
@@ -10,11 +10,16 @@ import (
 
 	"charm.land/lipgloss/v2"
 
+	"redoubt/admin/monitor"
 	"redoubt/admin/screen"
+	"redoubt/internal/humanize"
 )
 
-// Screen has the size and the settings for a frame.
-type Screen struct {
+// history draws what it remembers.
+type history struct{ monitor.History }
+
+// viewport has the size and the settings for a frame.
+type viewport struct {
 	Width    int
 	Height   int // 0 = as many lines as necessary
 	At       time.Time
@@ -30,7 +35,7 @@ const (
 )
 
 // Frame draws the history with Height lines that are at most Width columns wide.
-func (h *History) Frame(s Screen) string {
+func (h *history) Frame(s viewport) string {
 	lines := slices.Concat(h.overview(s), []string{""}, h.memberLines(s), []string{""})
 	free := s.Height - len(lines) - 3 // blank, heading, keys
 	lines = append(append(lines, h.charts(s.Width, free-minEvents)...), "")
@@ -46,7 +51,7 @@ func (h *History) Frame(s Screen) string {
 }
 
 // overview returns the lines about the whole cluster.
-func (h *History) overview(s Screen) []string {
+func (h *history) overview(s viewport) []string {
 	last := &h.Last
 	title := " redoubt   cluster " + screen.Pad(cmp.Or(last.ClusterID, "unknown"), min(32, max(8, s.Width-48)))
 	right := fmt.Sprintf("every %s   %s ", s.Interval, s.At.Format(time.TimeOnly))
@@ -56,26 +61,26 @@ func (h *History) overview(s Screen) []string {
 	title += strings.Repeat(" ", max(1, s.Width-lipgloss.Width(title)-lipgloss.Width(right))) + right
 
 	level, verdict := last.Verdict()
-	if !h.goneFrom.IsZero() {
+	if !h.SilentSince.IsZero() {
 		verdict = fmt.Sprintf("no member answers since %s (%s); trying again",
-			h.goneFrom.Format(time.TimeOnly), duration(s.At.Sub(h.goneFrom)))
+			h.SilentSince.Format(time.TimeOnly), humanize.Duration(s.At.Sub(h.SilentSince)))
 	}
-	style, mark := level.Style("●")
+	style, mark := Style(level, "●")
 
-	quorum, term, keys, memory, clients := "unknown", screen.Unknown, screen.Unknown, screen.Unknown, screen.Unknown
-	if f := last.leading(); f != nil {
-		quorum, term, keys, memory = "no", fit(last.Term, 8), fit(uint64(f.Keys), 9), size(f.MemoryUsedBytes)
+	quorum, term, keys, memory, clients := "unknown", humanize.Unknown, humanize.Unknown, humanize.Unknown, humanize.Unknown
+	if f := last.Leading(); f != nil {
+		quorum, term, keys, memory = "no", humanize.Fit(last.Term, 8), humanize.Fit(uint64(f.Keys), 9), humanize.Bytes(f.MemoryUsedBytes)
 		if last.Quorum {
 			quorum = "yes"
 		}
 		if f.MemoryMaxBytes > 0 {
-			memory += " of " + size(f.MemoryMaxBytes)
+			memory += " of " + humanize.Bytes(f.MemoryMaxBytes)
 		}
 		total := 0
-		for _, m := range last.answering() {
+		for _, m := range last.Answering() {
 			total += m.ConnectedClients
 		}
-		clients = fit(uint64(total), 5)
+		clients = humanize.Fit(uint64(total), 5)
 	}
 	raft := screen.Row{
 		{Title: "members", Width: 11, Text: fmt.Sprintf("%d of %d up", last.MembersUp, len(last.Members))},
@@ -84,8 +89,8 @@ func (h *History) overview(s Screen) []string {
 		{Title: "term", Width: 8, Text: term},
 	}
 	load := screen.Row{
-		{Title: "ops/s", Width: 9, Text: rate(newest(h.Ops))},
-		{Title: "p99", Width: 5, Text: latency(newest(h.LatencyUs))},
+		{Title: "ops/s", Width: 9, Text: humanize.Rate(newest(h.Ops))},
+		{Title: "p99", Width: 5, Text: humanize.Latency(newest(h.LatencyUs))},
 		{Title: "keys", Width: 9, Text: keys},
 		{Title: "memory", Width: 12, Text: memory},
 		{Title: "clients", Width: 5, Text: clients},
@@ -95,9 +100,9 @@ func (h *History) overview(s Screen) []string {
 
 // charts draws operations and latency side by side on a wide screen, otherwise one above the other. free
 // is the number of lines for charts.
-func (h *History) charts(width, free int) []string {
-	ops := chart{name: "ops/s", points: h.Ops, heights: h.Ops, format: rate, style: screen.Rate}
-	p99 := chart{name: "p99 (log)", points: h.LatencyUs, format: latency, style: screen.Latency}
+func (h *history) charts(width, free int) []string {
+	ops := chart{name: "ops/s", points: h.Ops, heights: h.Ops, format: humanize.Rate, style: screen.Rate}
+	p99 := chart{name: "p99 (log)", points: h.LatencyUs, format: humanize.Latency, style: screen.Latency}
 	// The scale is logarithmic, so that one slow second does not flatten all others. It starts at the
 	// shortest latency that a node can measure.
 	for _, us := range h.LatencyUs {
@@ -151,13 +156,13 @@ func (c *chart) line(width int) string {
 }
 
 // eventLines returns a heading and the newest events, newest first.
-func (h *History) eventLines(room int) []string {
+func (h *history) eventLines(room int) []string {
 	lines := []string{screen.Faint.Render(" what happened")}
 	if room <= 0 {
 		room = minEvents
 	}
 	for _, e := range slices.Backward(screen.Last(h.Events, room)) {
-		style, mark := e.Level.Style(" ")
+		style, mark := Style(e.Level, " ")
 		lines = append(lines, " "+e.At.Format(time.TimeOnly)+" "+style.Render(mark+" "+e.Text))
 	}
 	return lines
@@ -176,14 +181,17 @@ func help() []string {
 	}
 }
 
-// Style returns the colour of the level, and its mark for terminals without colour. The caller chooses
+// Style returns the colour of a level, and its mark for terminals without colour. The caller chooses
 // the mark of LevelInfo.
-func (l Level) Style(infoMark string) (style lipgloss.Style, mark string) {
+func Style(l monitor.Level, infoMark string) (style lipgloss.Style, mark string) {
 	switch l {
-	case LevelWarn:
+	case monitor.LevelWarn:
 		return screen.Warning, "▲"
-	case LevelError:
+	case monitor.LevelError:
 		return screen.Bad, "✖"
 	}
 	return screen.Good, infoMark
 }
+
+// newest returns the last point of a curve.
+func newest(curve []float64) float64 { return screen.Highest(1, curve) }

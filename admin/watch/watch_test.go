@@ -1,4 +1,4 @@
-package monitor
+package watch
 
 import (
 	"bytes"
@@ -7,12 +7,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"redoubt/admin/monitor"
+	"redoubt/admin/monitor/monitortest"
 )
 
 // TestKeys presses keys and checks the screen.
 func TestKeys(t *testing.T) {
-	w := three()
-	m := &watcher{collect: w.snapshot, screen: Screen{Interval: time.Second}}
+	w := monitortest.Three()
+	m := &watcher{collect: w.Snapshot, screen: viewport{Interval: time.Second}}
 	screen := func() string { return m.Frame(80, 24) }
 	press := m.Press
 	poll := func() {
@@ -37,9 +40,9 @@ func TestKeys(t *testing.T) {
 	}
 
 	press("p")
-	m.screen.At = start
+	m.screen.At = monitortest.Start
 	paused := screen()
-	w.dies(3)
+	w.Dies(3)
 	poll()
 	if !strings.Contains(paused, "PAUSED   every 1s   12:00:0") || screen() != paused {
 		t.Errorf("p does not stop the screen: %q, then %q", paused, screen())
@@ -54,21 +57,21 @@ func TestKeys(t *testing.T) {
 // TestWatchEnds: the end of the context ends the program without an error.
 func TestWatchEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	first := listen(t, func() string { cancel(); return pageOf(three().node(1)) })
-	c := &Collector{Seeds: []string{first.addr()}, Timeout: time.Second}
+	collect := func() monitor.Snapshot {
+		cancel()
+		return monitortest.Three().Snapshot()
+	}
 	in, _ := io.Pipe()
 	var out bytes.Buffer
-	if err := Watch(ctx, c, 100*time.Millisecond, in, &out); err != nil {
+	if err := Run(ctx, collect, 100*time.Millisecond, in, &out); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestWriteJSONEndsWithItsReader(t *testing.T) {
-	first := listen(t, func() string { return pageOf(three().node(1)) })
-	c := &Collector{Seeds: []string{first.addr()}, Timeout: time.Second}
 	out, in := io.Pipe()
 	out.Close()
-	if err := WriteJSON(context.Background(), c, time.Millisecond, in); err != io.ErrClosedPipe {
+	if err := WriteJSON(context.Background(), monitortest.Three().Snapshot, time.Millisecond, in); err != io.ErrClosedPipe {
 		t.Errorf("writing to a closed pipe: %v", err)
 	}
 }

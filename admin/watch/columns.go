@@ -1,4 +1,4 @@
-package monitor
+package watch
 
 import (
 	"maps"
@@ -8,7 +8,9 @@ import (
 
 	"charm.land/lipgloss/v2"
 
+	"redoubt/admin/monitor"
 	"redoubt/admin/screen"
+	"redoubt/internal/humanize"
 	"redoubt/server/status"
 )
 
@@ -18,26 +20,26 @@ const (
 )
 
 // names returns the cells that also a member without an answer has.
-func names(m *Member, width int) screen.Row {
+func names(m *monitor.Member, width int) screen.Row {
 	return screen.Row{
-		{Title: "node", Width: 8, Left: true, Text: m.name()},
+		{Title: "node", Width: 8, Left: true, Text: m.Name()},
 		{Title: "address", Width: 21, From: 118, Left: true, Text: m.Addr},
 	}.On(width)
 }
 
 // cells returns the row of a member that answers. The narrowest row needs 79 columns.
-func cells(m *Member, width int) screen.Row {
+func cells(m *monitor.Member, width int) screen.Row {
 	number := func(title string, n uint64, narrow, wide int) screen.Cell {
 		if width < wideColumns {
 			wide = narrow
 		}
-		return screen.Cell{Title: title, Width: wide, Text: fit(n, wide)}
+		return screen.Cell{Title: title, Width: wide, Text: humanize.Fit(n, wide)}
 	}
 	role := screen.Cell{Title: "role", Width: 9, Left: true, Text: m.Role}
 	switch {
-	case m.Role == RoleLeader:
+	case m.Role == monitor.RoleLeader:
 		role.Style = screen.Good.Bold(true)
-	case m.Role == RoleCandidate || !m.Ready || len(m.Problems) > 0:
+	case m.Role == monitor.RoleCandidate || !m.Ready || len(m.Problems) > 0:
 		role.Style = screen.Warning.Bold(true)
 	}
 	return append(names(m, width),
@@ -48,18 +50,18 @@ func cells(m *Member, width int) screen.Row {
 		number("applied", m.Applied, 7, 11),
 		number("lag", m.Lag, 4, 7),
 		number("ops/s", uint64(m.OpsPerSecond+0.5), 6, 6),
-		screen.Cell{Title: "p50", Width: 6, From: 160, Text: latency(float64(m.LatencyP50Us))},
-		screen.Cell{Title: "p99", Width: 6, Text: latency(float64(m.LatencyP99Us))},
-		screen.Cell{Title: "clients", Width: 7, From: 168, Text: fit(uint64(m.ConnectedClients), 7)},
-		screen.Cell{Title: "up", Width: 6, Text: duration(m.uptime())},
-		screen.Cell{Title: "used", Width: 5, From: 128, Text: size(m.DiskUsedBytes)},
-		screen.Cell{Title: "free", Width: 4, Text: size(int64(m.DiskFreeBytes))},
+		screen.Cell{Title: "p50", Width: 6, From: 160, Text: humanize.Latency(float64(m.LatencyP50Us))},
+		screen.Cell{Title: "p99", Width: 6, Text: humanize.Latency(float64(m.LatencyP99Us))},
+		screen.Cell{Title: "clients", Width: 7, From: 168, Text: humanize.Fit(uint64(m.ConnectedClients), 7)},
+		screen.Cell{Title: "up", Width: 6, Text: humanize.Duration(m.Uptime())},
+		screen.Cell{Title: "used", Width: 5, From: 128, Text: humanize.Bytes(m.DiskUsedBytes)},
+		screen.Cell{Title: "free", Width: 4, Text: humanize.Bytes(int64(m.DiskFreeBytes))},
 	).On(width)
 }
 
 // header returns the line with the titles, and the width that remains for the curve of a member.
 func header(width int) (line string, curveWidth int) {
-	line = cells(&Member{Figures: &Figures{Page: &status.Page{}}}, width).Header()
+	line = cells(&monitor.Member{Figures: &monitor.Figures{Page: &status.Page{}}}, width).Header()
 	if width < curveFrom {
 		return line, 0
 	}
@@ -68,9 +70,9 @@ func header(width int) (line string, curveWidth int) {
 }
 
 // memberLines returns the table of the members. Their curves have the same scale.
-func (h *History) memberLines(s Screen) []string {
+func (h *history) memberLines(s viewport) []string {
 	titles, curveWidth := header(s.Width)
-	busiest := screen.Highest(curveWidth, slices.Collect(maps.Values(h.nodes))...)
+	busiest := screen.Highest(curveWidth, slices.Collect(maps.Values(h.MemberOps))...)
 	lines := []string{screen.Faint.Render(titles)}
 	for _, m := range h.Last.Members {
 		switch {
@@ -79,7 +81,7 @@ func (h *History) memberLines(s Screen) []string {
 		case m.Figures == nil:
 			lines = append(lines, names(&m, s.Width).Line()+" "+silence(&m, s.At))
 		case curveWidth > 0:
-			curve := screen.Bars(h.nodes[m.ID], busiest, curveWidth, 1, zeroBar)
+			curve := screen.Bars(h.MemberOps[m.ID], busiest, curveWidth, 1, zeroBar)
 			lines = append(lines, cells(&m, s.Width).Line()+"  "+curve[0])
 		default:
 			lines = append(lines, cells(&m, s.Width).Line())
@@ -89,8 +91,8 @@ func (h *History) memberLines(s Screen) []string {
 }
 
 // silence describes a member that does not answer.
-func silence(m *Member, at time.Time) string {
-	text := "no answer for " + duration(at.Sub(*m.Since)) + ": " + m.Error
+func silence(m *monitor.Member, at time.Time) string {
+	text := "no answer for " + humanize.Duration(at.Sub(*m.Since)) + ": " + m.Error
 	if len(m.SeenBy) > 0 {
 		text += " (connected to " + strings.Join(m.SeenBy, ", ") + ")"
 	}

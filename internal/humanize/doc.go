@@ -1,0 +1,2 @@
+// Package humanize formats numbers, sizes and times for people, in few columns.
+package humanize
