@@ -172,12 +172,7 @@ func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 func open(c Config, l *loading) (*Node, error) {
 	l.begin("reads the log", 0)
 	c.setDefaults()
-	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
-	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
-	if c.NoBallast {
-		options.BallastBytes = -1
-	}
-	log, rec, err := wal.Open(c.DataDir, c.Identity, options)
+	log, rec, err := wal.Open(c.DataDir, c.Identity, c.logOptions())
 	if err != nil {
 		return nil, err
 	}
@@ -269,6 +264,15 @@ func newNode(c Config, log *wal.Log) *Node {
 	}
 	n.fanout.restrictsClients = &n.restrictsClients
 	return n
+}
+
+func (c *Config) logOptions() wal.Options {
+	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
+	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
+	if c.NoBallast {
+		options.BallastBytes = -1
+	}
+	return options
 }
 
 func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machine, error) {
