@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -31,12 +32,18 @@ type Client struct {
 // maxKeptPushes limits the pushes that Do keeps, in case nobody calls Receive.
 const maxKeptPushes = 1 << 16
 
+// TLSDialer says how a client uses TLS. A nil TLSDialer means plain text.
+type TLSDialer = tlsconf.Dialer
+
+// NewTLSDialer returns a dialer that uses config. Without a ServerName, it expects the host of the address.
+func NewTLSDialer(config *tls.Config) *TLSDialer { return tlsconf.NewDialer(config) }
+
 // Dial connects to addr. timeout applies to the connection attempt, and later to each Flush and
 // Receive; 0 means no limit.
 func Dial(addr string, timeout time.Duration) (*Client, error) { return DialTLS(nil, addr, timeout) }
 
 // DialTLS is like Dial, but uses TLS if d is not nil.
-func DialTLS(d *tlsconf.Dialer, addr string, timeout time.Duration) (*Client, error) {
+func DialTLS(d *TLSDialer, addr string, timeout time.Duration) (*Client, error) {
 	conn, err := d.Dial(context.Background(), net.Dialer{Timeout: timeout}, addr, timeout)
 	if err != nil {
 		return nil, err
@@ -48,18 +55,18 @@ func DialTLS(d *tlsconf.Dialer, addr string, timeout time.Duration) (*Client, er
 // empty too, the client does not send AUTH.
 type Credential struct {
 	User, Password string
-	TLS            *tlsconf.Dialer // nil: plain text
+	TLS            *TLSDialer // nil: plain text
 }
 
 // Login connects like Dial and logs in with the first credential that the server accepts. If any
 // credential has TLS, the connection uses it. If the server has no password, Login succeeds with
 // any credential.
 func Login(addr string, credentials []Credential, timeout time.Duration) (*Client, error) {
-	var tls *tlsconf.Dialer
+	var dialer *TLSDialer
 	for _, own := range credentials {
-		tls = cmp.Or(tls, own.TLS)
+		dialer = cmp.Or(dialer, own.TLS)
 	}
-	c, err := DialTLS(tls, addr, timeout)
+	c, err := DialTLS(dialer, addr, timeout)
 	if err != nil {
 		return nil, err
 	}

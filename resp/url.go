@@ -55,7 +55,7 @@ func ParseURL(s string) (URL, error) {
 var errURLParameters = errors.New("the parameters of a rediss:// URL are cacert, cacertdir, cert, key and insecure")
 
 // dialerOf returns a dialer with the certificates of a URL.
-func dialerOf(query string) (*tlsconf.Dialer, error) {
+func dialerOf(query string) (*TLSDialer, error) {
 	values, err := url.ParseQuery(query)
 	if err != nil {
 		return nil, errURLParameters

@@ -1,6 +1,7 @@
 package tlsconf
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -13,9 +14,8 @@ import (
 
 // Dialer opens TLS connections. A nil Dialer opens plain ones.
 type Dialer struct {
-	certificates *Certificates
-	protocols    Protocols
-	plainToo     bool
+	config   func(host string, trustsAll bool) *tls.Config
+	plainToo bool
 	// TrustsAll accepts any certificate. The other side may then be anybody.
 	TrustsAll bool
 }
@@ -23,7 +23,20 @@ type Dialer struct {
 // Dialer returns a dialer that shows the own certificate if a server asks for it. With plainToo it
 // uses plain text for servers without TLS.
 func (c *Certificates) Dialer(p Protocols, plainToo bool) *Dialer {
-	return &Dialer{certificates: c, protocols: p, plainToo: plainToo}
+	config := func(host string, trustsAll bool) *tls.Config { return c.client(p, host, trustsAll) }
+	return &Dialer{config: config, plainToo: plainToo}
+}
+
+// NewDialer returns a dialer that uses a copy of given, which may be nil. The default of its ServerName is the
+// dialled host.
+func NewDialer(given *tls.Config) *Dialer {
+	given = cmp.Or(given.Clone(), &tls.Config{})
+	config := func(host string, trustsAll bool) *tls.Config {
+		own := given.Clone()
+		own.ServerName, own.InsecureSkipVerify = cmp.Or(own.ServerName, host), trustsAll
+		return own
+	}
+	return &Dialer{config: config, TrustsAll: given.InsecureSkipVerify}
 }
 
 // Dial connects and makes the handshake within handshakeTimeout; 0 = no limit.
@@ -33,7 +46,7 @@ func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeT
 		return socket, err
 	}
 	host, _, _ := net.SplitHostPort(addr) // addr is valid, because it was dialled
-	conn := tls.Client(socket, s.Config(host))
+	conn := tls.Client(socket, s.config(host, s.TrustsAll))
 	if handshakeTimeout > 0 {
 		_ = socket.SetDeadline(time.Now().Add(handshakeTimeout))
 	}
@@ -52,11 +65,6 @@ func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeT
 
 // Verifies reports whether each connection leads to a server with a certificate of the authority.
 func (s *Dialer) Verifies() bool { return s != nil && !s.plainToo && !s.TrustsAll }
-
-// Config is for libraries that open connections themselves.
-func (s *Dialer) Config(host string) *tls.Config {
-	return s.certificates.client(s.protocols, host, s.TrustsAll)
-}
 
 // isPlain reports whether a handshake failed because the server uses plain text: it answers in
 // plain text or disconnects.
