@@ -44,7 +44,7 @@ var layers = strings.Fields(`
 
 	admin/backup admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin
 
-	node/web node/tuning node
+	node/web node/tuning node node/nodetest
 
 	lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
 	lab/cluster lab/cluster/testprogram
@@ -97,7 +97,8 @@ var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 cr
 
 // mayStartGoroutines lists the directories that may contain go statements.
 var mayStartGoroutines = strings.Fields(`
-	replica replica/peer server server/netpoll server/pubsub node lab/sim/sweep lab/cluster bench cmd/redoubt`)
+	replica replica/peer server server/netpoll server/pubsub node node/nodetest
+	lab/sim/sweep lab/cluster bench cmd/redoubt`)
 
 // mayBeLong lists functions that may be longer than the limit, with the reason.
 var mayBeLong = map[string]string{
@@ -381,7 +382,7 @@ func TestLinksHaveTargets(t *testing.T) {
 
 func TestPagesNameTestsThatExist(t *testing.T) {
 	defined := map[string]bool{}
-	for _, name := range files(t, "_test.go") {
+	for _, name := range files(t, "_test.go", ".md") { // a page may show a whole test
 		text, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)
