@@ -2,7 +2,6 @@ package resp
 
 import (
 	"errors"
-	"slices"
 	"time"
 )
 
@@ -21,5 +20,6 @@ func ErrorCode(err error) string {
 
 // IsUnavailable reports whether a node has replied that it cannot serve a request at the moment.
 func IsUnavailable(err error) bool {
-	return slices.Contains([]string{"CLUSTERDOWN", "LOADING", "TRYAGAIN", "UNCERTAIN"}, ErrorCode(err))
+	reply, _ := errors.AsType[ErrorReply](err)
+	return reply.IsTemporary() || reply.Code() == "UNCERTAIN"
 }

@@ -44,6 +44,19 @@ func (e ErrorReply) Code() string {
 	return code
 }
 
+// IsTemporary reports whether a node has refused a command because it cannot serve any at the moment.
+// Another attempt may succeed.
+func (e ErrorReply) IsTemporary() bool {
+	code := e.Code()
+	return code == "CLUSTERDOWN" || code == "TRYAGAIN" || code == "LOADING"
+}
+
+// NotExecuted reports whether the error guarantees that a valid command was not executed: it is temporary,
+// or the disks or the memory are full.
+func (e ErrorReply) NotExecuted() bool {
+	return e.IsTemporary() || e.Code() == "MISCONF" || e.Code() == "OOM"
+}
+
 // Err returns an ErrorReply if v is an error, and nil otherwise. It does not look for errors inside
 // an array, such as the reply of EXEC.
 func (v Value) Err() error {

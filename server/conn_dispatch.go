@@ -323,8 +323,7 @@ func (c *conn) reject(cmd *command, text string) {
 // execRefusal returns the reply to an EXEC that is refused with this error. EXECABORT means that the
 // transaction is wrong. So an error after which clients try again keeps its code.
 func execRefusal(text string) string {
-	switch resp.ErrorReply(text).Code() {
-	case "CLUSTERDOWN", "TRYAGAIN", "LOADING":
+	if resp.ErrorReply(text).IsTemporary() {
 		return text
 	}
 	return resp.ExecAborted(strings.TrimPrefix(text, "ERR "))

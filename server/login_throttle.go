@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"redoubt/internal/await"
 )
 
 // Logins are throttled: a rate limit for each address makes guessing passwords slow.
@@ -119,7 +121,7 @@ func (g *loginThrottle) awaitTurn(ctx context.Context, a attempt) bool {
 		if wait <= 0 {
 			return true
 		}
-		sleep(ctx, wait)
+		_ = await.Time(ctx, wait)
 	}
 	return false
 }
@@ -171,25 +173,16 @@ func (g *loginThrottle) evict() {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
 // waiter runs wait with a context that ends when the client leaves.
 type waiter func(wait func(context.Context))
 
 // throttleLogin returns the result of a login when the client may learn it. Before that, nothing that others
 // can see may depend on the password, not even a metric. confirm has the last word.
-func (s *Server) throttleLogin(from net.Addr, given secret, seemsRight bool, confirm func() bool, await waiter) error {
+func (s *Server) throttleLogin(from net.Addr, given secret, seemsRight bool, confirm func() bool, park waiter) error {
 	a := s.throttle.attempt(from, given, seemsRight)
 	hasTurn := s.throttle.tryNow(a)
 	if !hasTurn {
-		await(func(ctx context.Context) { hasTurn = s.throttle.awaitTurn(ctx, a) })
+		park(func(ctx context.Context) { hasTurn = s.throttle.awaitTurn(ctx, a) })
 	}
 	if hasTurn && confirm() {
 		return nil
@@ -200,7 +193,7 @@ func (s *Server) throttleLogin(from net.Addr, given secret, seemsRight bool, con
 		return ErrLoginThrottled
 	}
 	if wait := s.throttle.failed(a.from); wait > 0 {
-		await(func(ctx context.Context) { sleep(ctx, wait) })
+		park(func(ctx context.Context) { _ = await.Time(ctx, wait) })
 	}
 	return ErrWrongSecret
 }

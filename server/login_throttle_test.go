@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
+	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/resp"
 	"redoubt/server/stats"
@@ -59,7 +60,7 @@ func TestGuessingIsSlow(t *testing.T) {
 					}
 				})
 			}
-			sleep(t.Context(), seconds*time.Second/2)
+			_ = await.Time(t.Context(), seconds*time.Second/2)
 			if err := try("2001:db8:1::1", "right", 0); err != nil {
 				t.Errorf("%s: another network gets %v", c.name, err)
 			}

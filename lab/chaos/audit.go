@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
 	"redoubt/replica/changes"
@@ -48,7 +49,7 @@ func (f *follower) audit(ctx context.Context, n *cluster.Node) error {
 			if ctx.Err() != nil {
 				return fmt.Errorf("%s does not return its changes: %s", n.ID, out.Why)
 			}
-			sleep(ctx, probe.RefusedPause)
+			_ = await.Time(ctx, probe.RefusedPause)
 			continue
 		}
 		found := v.Array[1].Array

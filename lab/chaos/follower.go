@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
 	"redoubt/replica/changes"
@@ -75,7 +76,7 @@ func (f *follower) run(ctx context.Context, all clients) {
 			f.counts[moves]++
 		}
 		if !f.read() {
-			sleep(ctx, probe.RefusedPause)
+			_ = await.Time(ctx, probe.RefusedPause)
 		}
 	}
 }

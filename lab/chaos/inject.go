@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 )
 
@@ -54,7 +55,7 @@ func (x *injector) run(ctx context.Context, r Round) {
 	var wg sync.WaitGroup
 	for _, f := range r.Faults {
 		wg.Go(func() {
-			sleep(ctx, f.At)
+			_ = await.Time(ctx, f.At)
 			if ctx.Err() != nil {
 				return
 			}
@@ -103,9 +104,9 @@ func (x *injector) fault(ctx context.Context, f Fault) error {
 		}
 		return errors.Join(errs...)
 	case LowDisk:
-		return DiskLow.during(x.pick(f, f.Count), func() { sleep(ctx, f.Length) })
+		return DiskLow.during(x.pick(f, f.Count), func() { _ = await.Time(ctx, f.Length) })
 	case SlowDisk:
-		return DiskSlow.during(x.pick(f, f.Count), func() { sleep(ctx, f.Length) })
+		return DiskSlow.during(x.pick(f, f.Count), func() { _ = await.Time(ctx, f.Length) })
 	case FullDisk:
 		return x.fillDisks(ctx, f.Length, x.pick(f, f.Count))
 	case ReplaceLeader, ReplaceDead:
@@ -137,13 +138,13 @@ func (x *injector) killFor(ctx context.Context, f Fault, length time.Duration, n
 	var err error
 	if f.BusyDisks { // so that a majority is probably syncing when the power is cut
 		err = DiskSlow.during(x.pick(f, len(f.Nodes)/2+1), func() {
-			sleep(ctx, slowBefore)
+			_ = await.Time(ctx, slowBefore)
 			x.kill(silence, nodes)
 		})
 	} else {
 		x.kill(silence, nodes)
 	}
-	sleep(ctx, length)
+	_ = await.Time(ctx, length)
 	x.remove(silence)
 	return errors.Join(err, x.start(nodes...))
 }
@@ -208,7 +209,7 @@ func (x *injector) killAgain(ctx context.Context, f Fault, n *cluster.Node) erro
 		if err := x.killFor(ctx, f, f.Length/12, n); err != nil {
 			return err
 		}
-		sleep(ctx, f.Length/4)
+		_ = await.Time(ctx, f.Length/4)
 	}
 	return nil
 }
@@ -217,7 +218,7 @@ func (x *injector) pauseFor(ctx context.Context, length time.Duration, n *cluste
 	if err := n.Pause(); err != nil {
 		return err
 	}
-	sleep(ctx, length)
+	_ = await.Time(ctx, length)
 	return n.Continue()
 }
 
@@ -231,7 +232,7 @@ func (x *injector) restart(ctx context.Context, n *cluster.Node, away time.Durat
 	if err := n.AwaitExit(waiting); err != nil {
 		return err
 	}
-	sleep(ctx, away)
+	_ = await.Time(ctx, away)
 	return x.start(n)
 }
 
@@ -255,7 +256,7 @@ func (x *injector) fillDisks(ctx context.Context, length time.Duration, nodes []
 		x.exits[n] = append(x.exits[n], exitFull)
 	}
 	x.mu.Unlock()
-	if err := DiskFull.during(nodes, func() { sleep(ctx, length) }); err != nil {
+	if err := DiskFull.during(nodes, func() { _ = await.Time(ctx, length) }); err != nil {
 		return err
 	}
 	return x.start(nodes...)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 )
 
@@ -38,7 +39,7 @@ func (x *injector) bendLinks(ctx context.Context, f Fault) {
 	x.effects = append(x.effects, e)
 	x.setLinks()
 	x.mu.Unlock()
-	sleep(ctx, f.Length)
+	_ = await.Time(ctx, f.Length)
 	x.remove(e)
 }
 

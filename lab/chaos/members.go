@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
 )
@@ -65,7 +66,7 @@ func (x *injector) changeMembers(ctx context.Context, verb string) error {
 				return nil
 			}
 		}
-		sleep(ctx, probe.RefusedPause)
+		_ = await.Time(ctx, probe.RefusedPause)
 	}
 	return fmt.Errorf("%v: %w; the last error was: %w", args, context.Cause(ctx), last)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 )
 
@@ -125,7 +126,7 @@ func (q *queue) judge(ctx context.Context, c *caller, _ []probe.Operation) error
 			q.mistakes = append(q.mistakes, mistakes...)
 			return err
 		}
-		sleep(ctx, 10*probe.RefusedPause)
+		_ = await.Time(ctx, 10*probe.RefusedPause)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/probe"
 )
 
@@ -41,7 +42,7 @@ func (r *requests) send(ctx context.Context, c *caller, id string) bool {
 		if r.note(id, v.Int, out) {
 			return true
 		}
-		sleep(ctx, probe.RefusedPause)
+		_ = await.Time(ctx, probe.RefusedPause)
 	}
 	return false
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
 )
@@ -244,7 +245,7 @@ func (r *run) round(ctx context.Context, round Round) error {
 	}
 	began, from := time.Now(), r.load.recorder.Now()
 	r.inject.run(ctx, round)
-	sleep(ctx, r.config.Length-time.Since(began))
+	_ = await.Time(ctx, r.config.Length-time.Since(began))
 	healed := time.Now()
 	whole, err := r.heal(ctx)
 	r.noteDisturbance(round, began, all.nodes)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
 )
@@ -42,7 +43,7 @@ func (s *standby) run(ctx context.Context, all clients) {
 		following, kill := context.WithCancel(ctx)
 		cmd := s.follow(following, all.nodes, "--timeout", "2s")
 		if cmd.Start() == nil {
-			sleep(ctx, between(c.rng, 0, longestFollow))
+			_ = await.Time(ctx, between(c.rng, 0, longestFollow))
 			if c.rng.IntN(3) == 0 {
 				target.Kill()
 				s.counts["kills of the target"]++
@@ -75,6 +76,6 @@ func (s *standby) judge(ctx context.Context, c *caller, _ []probe.Operation) err
 		if err == nil || tries == 10 { // keys can expire during the comparison
 			return err
 		}
-		sleep(ctx, probe.RefusedPause)
+		_ = await.Time(ctx, probe.RefusedPause)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/lab/probe"
 )
@@ -81,7 +82,7 @@ func (all clients) run(ctx context.Context, count int, step func(*client) time.D
 		wg.Go(func() {
 			defer c.Disconnect()
 			for ; ctx.Err() == nil; c.steps++ {
-				sleep(ctx, step(c))
+				_ = await.Time(ctx, step(c))
 			}
 		})
 	}
@@ -94,14 +95,6 @@ func retry(ctx context.Context, try func() error) error {
 		if err := try(); err == nil || ctx.Err() != nil {
 			return err
 		}
-		sleep(ctx, probe.RefusedPause)
-	}
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		_ = await.Time(ctx, probe.RefusedPause)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
@@ -29,9 +30,6 @@ const (
 	refused           // certainly not executed
 	unknown           // may or may not have been executed
 )
-
-// refusals are the error codes which guarantee that the command was not executed.
-var refusals = []string{"CLUSTERDOWN", "TRYAGAIN", "LOADING", "MISCONF", "OOM"}
 
 // Load is the clients that write, with the outcome of each write. One goroutine at a time may start and
 // stop clients, and any may read the results.
@@ -120,9 +118,9 @@ func (l *Load) work(ctx context.Context, w *writer) {
 	defer w.disconnect()
 	for ctx.Err() == nil {
 		if l.write(w) {
-			sleep(ctx, writePause)
+			_ = await.Time(ctx, writePause)
 		} else {
-			sleep(ctx, refusedPause)
+			_ = await.Time(ctx, refusedPause)
 		}
 	}
 }
@@ -172,7 +170,7 @@ func judge(v resp.Value) outcome {
 	switch reply, failed := errors.AsType[resp.ErrorReply](v.Err()); {
 	case !failed:
 		return confirmed
-	case slices.Contains(refusals, reply.Code()):
+	case reply.NotExecuted():
 		return refused
 	}
 	return unknown
@@ -242,12 +240,4 @@ func (l *Load) Rates(now time.Time) (curve []float64, perSecond map[string]int) 
 		}
 	}
 	return curve, perSecond
-}
-
-// sleep waits for d or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
-	}
 }

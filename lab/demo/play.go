@@ -12,6 +12,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 
 	"redoubt/admin/monitor"
+	"redoubt/internal/await"
 	"redoubt/internal/humanize"
 )
 
@@ -33,7 +34,7 @@ func Play(ctx context.Context, config Config, speed float64, w io.Writer) (err e
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	tell := func(text string) { out.Printf("%s\n\n", strings.Join(paragraphs(text, textWidth), "\n")) }
-	pause := func(d time.Duration) { sleep(ctx, time.Duration(float64(d)/speed)) }
+	pause := func(d time.Duration) { _ = await.Time(ctx, time.Duration(float64(d)/speed)) }
 	story := s.Story()
 	for i, step := range story {
 		out.Printf("\n── %d of %d: %s ──\n\n", i+1, len(story), step.Title)

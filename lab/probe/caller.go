@@ -69,9 +69,6 @@ func (o Outcome) Err() error {
 // ConnectionLost: the other side has closed the connection.
 const ConnectionLost = "connection lost"
 
-// notExecuted are the error codes which guarantee that the command was not executed.
-var notExecuted = []string{"CLUSTERDOWN", "TRYAGAIN", "MISCONF", "OOM", "LOADING"}
-
 // Node returns the node that gets the next command.
 func (c *Caller[N]) Node() N { return c.Nodes[c.At%len(c.Nodes)] }
 
@@ -266,7 +263,7 @@ func judge(values []resp.Value) Outcome {
 	switch {
 	case code == "UNCERTAIN":
 		return Outcome{UnknownOutcome, code}
-	case slices.Contains(notExecuted, code):
+	case resp.ErrorReply(code).NotExecuted():
 		return Outcome{Refused, code}
 	}
 	return Outcome{UnexpectedReply, last.Error()}

@@ -216,8 +216,7 @@ func judge(reply []byte) outcome {
 	switch {
 	case bytes.HasPrefix(reply, []byte("-UNCERTAIN")):
 		return outcomeUnknown
-	case bytes.HasPrefix(reply, []byte("-CLUSTERDOWN")), bytes.HasPrefix(reply, []byte("-TRYAGAIN")),
-		bytes.HasPrefix(reply, []byte("-MISCONF")), bytes.HasPrefix(reply, []byte("-OOM")):
+	case bytes.HasPrefix(reply, []byte("-")) && resp.ErrorReply(reply[1:]).NotExecuted():
 		return outcomeNever
 	}
 	return outcomeDone

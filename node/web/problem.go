@@ -70,8 +70,11 @@ func noSuchKey() *problem { return newProblem(http.StatusNotFound, "NOTFOUND", "
 // statusOf returns the HTTP status for the code of an error reply. Codes that are not listed mean
 // that the request was invalid.
 func statusOf(code string) int {
+	if resp.ErrorReply(code).IsTemporary() {
+		return http.StatusServiceUnavailable
+	}
 	switch code {
-	case "CLUSTERDOWN", "TRYAGAIN", "LOADING", "BUSY", "READONLY", "MOVED":
+	case "BUSY", "READONLY", "MOVED":
 		return http.StatusServiceUnavailable
 	case "UNCERTAIN", "FORGOTTEN":
 		return http.StatusGatewayTimeout
