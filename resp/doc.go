@@ -1,6 +1,6 @@
 // Package resp implements the Redis protocol. It encodes replies (append.go), finds the commands in
 // what untrusted clients send (guard.go, inline.go, reader.go), has the texts of all error replies
-// (errors*.go), and a small blocking client (client.go, value.go).
+// (errors*.go), finds the end of an encoded reply (cut.go), and has a small blocking client (client.go, value.go).
 //
 // # Requests
 //

@@ -224,9 +224,7 @@ func (c *conn) runSessions(t *transaction, replies []byte) {
 			c.reply(c.lit)
 			db = c.db
 		} else {
-			n := replyLen(rest)
-			c.reply(rest[:n])
-			rest = rest[n:]
+			c.reply(nextReply(&rest))
 		}
 		if monitored {
 			c.showScript(db, q.args, i)

@@ -210,8 +210,7 @@ func executedIn(f *fsm.Command, reply []byte) iter.Seq2[*fsm.Command, []byte] {
 
 // nextReply removes the first reply and returns it.
 func nextReply(replies *[]byte) (first []byte) {
-	n := replyLen(*replies)
-	first, *replies = (*replies)[:n], (*replies)[n:]
+	first, *replies, _ = resp.CutReply(*replies)
 	return first
 }
 
@@ -223,50 +222,4 @@ func splitExec(reply []byte) (head, replies []byte, ok bool) {
 	}
 	n := bytes.IndexByte(reply, '\n') + 1
 	return reply[:n], reply[n:], true
-}
-
-// replyLen returns the length of the first reply in b, or 0 if b is empty.
-func replyLen(b []byte) int {
-	at := 0
-	for open := 1; open > 0 && at < len(b); open-- {
-		begin := at
-		for at < len(b) && b[at] != '\n' { // most lines are too short for bytes.IndexByte
-			at++
-		}
-		at++
-		if at > len(b) {
-			return len(b)
-		}
-		line := b[begin:at]
-		switch line[0] {
-		case '$', '=', '!':
-			if n := lineNumber(line); n >= 0 {
-				at += n + 2
-			}
-		case '*', '~', '>':
-			open += max(lineNumber(line), 0)
-		case '%', '|':
-			open += 2 * max(lineNumber(line), 0)
-			if line[0] == '|' {
-				open++ // the reply follows its attribute
-			}
-		}
-	}
-	return min(at, len(b))
-}
-
-// lineNumber reads the number in a head such as "*3\r\n". It returns -1 for a null.
-func lineNumber(line []byte) int {
-	const most = 1 << 40 // no reply is longer
-	n := 0
-	for _, c := range line[1:] {
-		if c < '0' || c > '9' {
-			if c == '-' {
-				return -1
-			}
-			break
-		}
-		n = min(n*10+int(c-'0'), most)
-	}
-	return n
 }

@@ -66,7 +66,8 @@ func errorText(replies []byte) string {
 	if len(replies) == 0 || replies[0] != '-' {
 		return ""
 	}
-	return string(replies[1 : replyLen(replies)-2])
+	first, _, _ := resp.CutReply(replies)
+	return string(first[1 : len(first)-2])
 }
 
 // errorOf is errorText as a resp.ErrorReply, or nil.

@@ -527,33 +527,6 @@ func TestEverySessionCommandHasAHandler(t *testing.T) {
 	}
 }
 
-func TestReplyLen(t *testing.T) {
-	for _, reply := range []string{
-		"+OK\r\n", "-ERR x\r\n", ":12\r\n", "$-1\r\n", "$0\r\n\r\n", "$4\r\na\r\nb\r\n", "*-1\r\n", "*0\r\n",
-		"*2\r\n$1\r\na\r\n*1\r\n:1\r\n", "_\r\n", "#t\r\n", ",1.5\r\n", "%1\r\n+a\r\n*2\r\n+b\r\n+c\r\n", "~2\r\n:1\r\n:2\r\n",
-		"=7\r\ntxt:a\r\n\r\n", "(123\r\n", "|1\r\n+a\r\n+b\r\n:1\r\n", "%0\r\n", ">2\r\n+a\r\n+b\r\n",
-	} {
-		if got := replyLen([]byte(reply + "+NEXT\r\n")); got != len(reply) {
-			t.Errorf("%q has %d bytes, replyLen returned %d", reply, len(reply), got)
-		}
-	}
-	if got := replyLen(nil); got != 0 {
-		t.Errorf("the length of an empty reply is %d", got)
-	}
-}
-
-// The replies come from the state machine. An error there must not cause an endless loop or a panic here.
-func FuzzReplyLen(f *testing.F) {
-	f.Add([]byte("*2\r\n$1\r\na\r\n*1\r\n:1\r\n"))
-	f.Add([]byte("*9999999999999999999999\r\n"))
-	f.Add([]byte("$99999999999999999999\r\n"))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		if n := replyLen(b); n < 0 || n > len(b) || n == 0 && len(b) > 0 {
-			t.Fatalf("%d of %d bytes", n, len(b))
-		}
-	})
-}
-
 func TestParseMemory(t *testing.T) {
 	for text, want := range map[string]int64{
 		"0": 0, "17": 17, "1b": 1, "1k": 1000, "1kb": 1024, "1KB": 1024, "3m": 3e6, "3mb": 3 << 20, "1g": 1e9, "1Gb": 1 << 30,

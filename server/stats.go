@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/replica/machine"
+	"redoubt/resp"
 	"redoubt/server/stats"
 )
 
@@ -92,7 +93,7 @@ func (s *Server) count(commands []*command, replies []byte, elapsed time.Duratio
 			s.stats.Error(replies)
 			failed = 1
 		}
-		replies = replies[replyLen(replies):]
+		_, replies, _ = resp.CutReply(replies)
 		if cmd == nil {
 			continue
 		}

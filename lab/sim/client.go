@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"math/rand/v2"
+	"slices"
 
 	"redoubt/resp"
 )
@@ -181,15 +182,15 @@ func (c *client) receiveLater(s *session, b []byte) {
 func (c *client) receive(b []byte) {
 	c.replies = append(c.replies, b...)
 	for len(c.waiting) > 0 {
-		n := replyLen(c.replies)
-		if n == 0 {
+		reply, rest, complete := resp.CutReply(c.replies)
+		if !complete {
 			return
 		}
 		op := c.waiting[0]
 		c.waiting = c.waiting[1:]
-		op.reply = c.replies[:n:n]
+		op.reply = slices.Clip(reply)
 		c.compare(op)
-		c.replies = c.replies[n:]
+		c.replies = rest
 		c.settle(op, judge(op.reply))
 	}
 	if len(c.replies) > 0 {

@@ -72,17 +72,17 @@ func (c *client) executed(s *session, b *machine.Batch) {
 	rest := b.Reply
 	for i := range b.Commands {
 		cmd := &b.Commands[i]
-		n := replyLen(rest)
+		reply, after, _ := resp.CutReply(rest)
 		if len(rest) == 0 { // the command waits, or its waiting time is over
 			break
 		}
 		if cmd.Literal == nil {
-			e := execution{db: cmd.DB, reply: bytes.Clone(rest[:n])}
+			e := execution{db: cmd.DB, reply: bytes.Clone(reply)}
 			switch {
 			case cmd.Exec != nil:
 				e.transaction(cmd.Exec)
 				if e.sessions {
-					n = len(rest) // such a transaction is alone in its batch, and its array lacks some elements
+					after = nil // such a transaction is alone in its batch, and its array lacks some elements
 					e.reply = bytes.Clone(rest)
 				}
 			default:
@@ -99,7 +99,7 @@ func (c *client) executed(s *session, b *machine.Batch) {
 			}
 			c.ran = append(c.ran, e)
 		}
-		rest = rest[n:]
+		rest = after
 	}
 }
 

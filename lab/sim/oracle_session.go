@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/machine"
+	"redoubt/resp"
 )
 
 // call is a batch of a session that is processed by the cluster.
@@ -134,7 +135,7 @@ func (o *oracle) outcomeOf(b *machine.Batch, c *call) outcome {
 		case class == fsm.Write: // with any error, for example because the entry is too large
 			return outcomeNever
 		}
-		rest = rest[replyLen(rest):]
+		_, rest, _ = resp.CutReply(rest)
 	}
 	return outcomeDone // a read before the first entry of the log
 }
