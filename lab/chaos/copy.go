@@ -13,6 +13,9 @@ import (
 	"redoubt/resp"
 )
 
+// batchKeys is the number of keys that are read together.
+const batchKeys = 500
+
 // keyspaceCopy executes the commands of all changes again.
 type keyspaceCopy struct {
 	store *fsm.Store

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"redoubt/lab/cluster"
@@ -103,29 +102,20 @@ func (r *run) readBack(ctx context.Context, history []probe.Operation) []probe.O
 	return r.load.recorder.Take()
 }
 
-// batchKeys is the number of keys that are read together.
-const batchKeys = 500
-
 // checkLedger reads each confirmed write of the run. Each round uses another node. It returns an
 // error if that node does not reply in time.
 func (r *run) checkLedger(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	n := r.cluster.Nodes[r.number%len(r.cluster.Nodes)]
-	for keys := range slices.Chunk(r.load.ledger, batchKeys) {
-		values, err := askUntilDone(ctx, n, append([]string{"MGET"}, keys...)...)
-		if err = cmp.Or(err, ctx.Err()); err != nil {
-			return fmt.Errorf("%s does not reply to reads of the ledger: %w", n.ID, err)
-		}
-		if len(values.Array) != len(keys) {
-			return fmt.Errorf("%s: MGET of %d keys: %d values", n.ID, len(keys), len(values.Array))
-		}
-		for i, v := range values.Array {
-			if v.Null || v.Str != ledgerValue(keys[i]) {
-				r.violate(LostWrite, "%s: SET %s was confirmed, but GET returns %v", n.ID, keys[i], v)
-				return nil // one example is enough
-			}
-		}
+	audit, err := r.load.ledger.Audit(func(args ...string) (resp.Value, error) {
+		values, err := askUntilDone(ctx, n, args...)
+		return values, cmp.Or(err, ctx.Err())
+	})
+	if len(audit.Violations) > 0 {
+		r.violate(LostWrite, "%s: %s", n.ID, audit.Violations[0]) // one example is enough
+	} else if err != nil {
+		return fmt.Errorf("%s does not reply to reads of the ledger: %w", n.ID, err)
 	}
 	return nil
 }

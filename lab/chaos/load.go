@@ -35,9 +35,9 @@ type load struct {
 
 	mu                sync.Mutex // held while the clients run
 	report            *Report
-	ledger            []string // keys whose only write was acknowledged; their value is ledgerValue
-	acks              []ack    // acknowledged writes of this round
-	unexpectedReplies []string // replies that are never allowed
+	ledger            probe.Ledger // has only acknowledged writes
+	acks              []ack        // acknowledged writes of this round
+	unexpectedReplies []string     // replies that are never allowed
 }
 
 // Operations counts the outcomes of operations.
@@ -101,7 +101,7 @@ func (l *load) draw(c *client) probe.Operation {
 	switch p := c.rng.IntN(100); {
 	case p < 20:
 		key := ledger + ":" + value
-		return probe.Operation{Verb: probe.Set, Key: key, Arg: ledgerValue(key)}
+		return probe.Operation{Verb: probe.Set, Key: key, Arg: probe.LedgerValue(key)}
 	case p < 35:
 		return on(register, 3, probe.Set, value)
 	case p < 42:
@@ -123,8 +123,6 @@ func (l *load) draw(c *client) probe.Operation {
 	}
 	return on(pair, 1, probe.Both, "")
 }
-
-func ledgerValue(key string) string { return "value of " + key }
 
 // note counts an operation, and adds it to the history or the ledger.
 func (l *load) note(op probe.Operation, out probe.Outcome) {
@@ -149,7 +147,7 @@ func (l *load) note(op probe.Operation, out probe.Outcome) {
 	}
 	switch inLedger := strings.HasPrefix(op.Key, ledger); {
 	case inLedger && out.Result == probe.Acknowledged:
-		l.ledger = append(l.ledger, op.Key)
+		l.ledger = append(l.ledger, probe.Write{Key: op.Key, Result: out.Result})
 		l.report.Ledger++
 	case !inLedger && (out.Result == probe.Acknowledged || out.Result == probe.UnknownOutcome):
 		l.recorder.Add(op)

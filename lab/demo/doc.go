@@ -7,8 +7,7 @@
 //	keys.go     more acts: what the keys do with the selected node
 //	actor.go    executes an act: the steps that acts consist of, and how they fail
 //	stage.go    the cluster, its clients and their current state
-//	load.go     the clients that write all the time, and the ledger of their writes
-//	proof.go    checks on each node that all confirmed writes exist
+//	load.go     the clients that write all the time, and the check of their writes on each node
 //	frame.go    the content of the screen
 //	tour.go     the terminal program, on package screen: the keys and the place in the story
 //	play.go     the same story as plain text, without a terminal and without keys

@@ -1,15 +1,18 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"redoubt/internal/await"
 	"redoubt/lab/cluster"
+	"redoubt/lab/probe"
 	"redoubt/resp"
 )
 
@@ -20,15 +23,6 @@ const (
 	pointLength   = 100 * time.Millisecond // of a point of the curve
 	maxPoints     = 1024
 	bulkClients   = 64
-)
-
-// outcome is the outcome of a write.
-type outcome byte
-
-const (
-	confirmed outcome = iota
-	refused           // certainly not executed
-	unknown           // may or may not have been executed
 )
 
 // Load is the clients that write, with the outcome of each write. One goroutine at a time may start and
@@ -55,13 +49,10 @@ type writer struct {
 	node   *cluster.Node
 	steady bool   // writes all the time; gap, curve and rate count only these clients
 	stop   func() // stops it and waits for its last reply; nil = it is stopped
-	conn   *resp.Client
-	ledger []write // of key number i
-}
+	caller probe.Caller[*cluster.Node]
 
-type write struct {
-	outcome outcome
-	at      time.Duration // of its reply, since Load.began
+	ledger    probe.Ledger
+	confirmed []time.Duration // when the writes of a steady client were confirmed, since Load.began
 }
 
 // writer returns the client with this name. It adds one if there is none.
@@ -72,6 +63,7 @@ func (l *Load) writer(name string, n *cluster.Node, steady bool) *writer {
 		return l.writers[i]
 	}
 	w := &writer{name: name, node: n, steady: steady}
+	w.caller.Nodes = []*cluster.Node{n}
 	l.writers = append(l.writers, w)
 	return w
 }
@@ -115,7 +107,7 @@ func (l *Load) addRunning(n int) {
 }
 
 func (l *Load) work(ctx context.Context, w *writer) {
-	defer w.disconnect()
+	defer w.caller.Disconnect()
 	for ctx.Err() == nil {
 		if l.write(w) {
 			_ = await.Time(ctx, writePause)
@@ -133,7 +125,7 @@ func (l *Load) Bulk(ctx context.Context, n *cluster.Node, count int) {
 	for i := range bulkClients {
 		w := l.writer(fmt.Sprintf("bulk%d.%d", run, i), n, false)
 		wg.Go(func() {
-			defer w.disconnect()
+			defer w.caller.Disconnect()
 			for range count / bulkClients {
 				if ctx.Err() != nil || !l.write(w) {
 					return
@@ -144,60 +136,33 @@ func (l *Load) Bulk(ctx context.Context, n *cluster.Node, count int) {
 	wg.Wait()
 }
 
-func (w *writer) key(number int) string { return fmt.Sprintf("demo:%s:%07d", w.name, number) }
-
-func valueOf(key string) string { return "the value of " + key }
-
 // write writes the next key, and reports whether that was confirmed.
 func (l *Load) write(w *writer) bool {
-	if w.conn == nil {
-		w.conn, _ = w.node.Dial(clientTimeout)
-		if w.conn == nil {
-			return false // no connection, so no write
-		}
+	if w.caller.Connect().Err() != nil {
+		return false // no connection, so no write
 	}
-	key, out := w.key(len(w.ledger)), unknown
-	if v, err := w.conn.Do("SET", key, valueOf(key)); err == nil {
-		out = judge(v)
-	} else {
-		w.disconnect()
-	}
-	l.note(w, out, time.Now())
-	return out == confirmed
+	key := fmt.Sprintf("demo:%s:%07d", w.name, len(w.ledger))
+	_, outcome := w.caller.Command(clientTimeout, "SET", key, probe.LedgerValue(key))
+	l.note(w, probe.Write{Key: key, Result: outcome.Result}, time.Now())
+	return outcome.Result == probe.Acknowledged
 }
 
-func judge(v resp.Value) outcome {
-	switch reply, failed := errors.AsType[resp.ErrorReply](v.Err()); {
-	case !failed:
-		return confirmed
-	case reply.NotExecuted():
-		return refused
-	}
-	return unknown
-}
-
-func (w *writer) disconnect() {
-	if w.conn != nil {
-		_ = w.conn.Close() // all replies were read, or the outcome counts as unknown
-		w.conn = nil
-	}
-}
-
-// note records the outcome of a write.
-func (l *Load) note(w *writer, out outcome, now time.Time) {
+// note records a write.
+func (l *Load) note(w *writer, write probe.Write, now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	w.ledger = append(w.ledger, write{out, now.Sub(l.began)})
-	switch c := &l.counts; out {
-	case refused:
-		c.Refused++
-	case unknown:
-		c.Unknown++
-	case confirmed:
+	w.ledger = append(w.ledger, write)
+	switch c := &l.counts; write.Result {
+	case probe.Acknowledged:
 		c.Confirmed++
 		if w.steady {
+			w.confirmed = append(w.confirmed, now.Sub(l.began))
 			c.LongestGap, c.LastAck = max(c.LongestGap, now.Sub(c.LastAck)), now
 		}
+	case probe.Refused:
+		c.Refused++
+	default:
+		c.Unknown++
 	}
 }
 
@@ -229,15 +194,57 @@ func (l *Load) Rates(now time.Time) (curve []float64, perSecond map[string]int) 
 	start := max(0, end-maxPoints*pointLength)
 	curve, perSecond = make([]float64, (end-start)/pointLength), map[string]int{}
 	for _, w := range l.writers {
-		for i := len(w.ledger) - 1; w.steady && i >= 0 && w.ledger[i].at >= start; i-- {
-			done := w.ledger[i]
-			if done.outcome == confirmed && done.at < end {
-				curve[(done.at-start)/pointLength]++
+		for _, at := range slices.Backward(w.confirmed) {
+			if at < start {
+				break
 			}
-			if done.outcome == confirmed && age-done.at <= time.Second {
+			if at < end {
+				curve[(at-start)/pointLength]++
+			}
+			if age-at <= time.Second {
 				perSecond[w.node.ID]++
 			}
 		}
 	}
 	return curve, perSecond
+}
+
+// Verify reads all writes through each node. No client may write during that time. It returns how many
+// writes of unknown outcome were executed. The error lists wrong values, or says what could not be read.
+func (l *Load) Verify(ctx context.Context, nodes []*cluster.Node) (tookEffect int, err error) {
+	var all probe.Ledger
+	for _, w := range l.writers {
+		all = append(all, w.ledger...)
+	}
+	audits, errs := make([]probe.Audit, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, n := range nodes {
+		wg.Go(func() { audits[i], errs[i] = auditThrough(ctx, n, all) })
+	}
+	wg.Wait()
+	var violations []string
+	for i, n := range nodes {
+		if errs[i] != nil {
+			return 0, fmt.Errorf("reading through %s: %w", n.ID, errs[i])
+		}
+		for _, text := range audits[i].Violations {
+			violations = append(violations, text+", read through "+n.ID)
+		}
+	}
+	if len(violations) > 0 {
+		return 0, errors.New(strings.Join(violations, "; "))
+	}
+	return audits[0].TookEffect, nil
+}
+
+func auditThrough(ctx context.Context, n *cluster.Node, ledger probe.Ledger) (probe.Audit, error) {
+	conn, err := n.Dial(clientTimeout)
+	if err != nil {
+		return probe.Audit{}, err
+	}
+	defer conn.Close()
+	return ledger.Audit(func(args ...string) (resp.Value, error) {
+		v, err := conn.Call(args...)
+		return v, cmp.Or(context.Cause(ctx), err)
+	})
 }

@@ -6,29 +6,14 @@ import (
 	"time"
 
 	"redoubt/lab/cluster"
-	"redoubt/resp"
+	"redoubt/lab/probe"
 )
 
-func TestJudge(t *testing.T) {
-	for _, tt := range []struct {
-		reply string
-		want  outcome
-	}{
-		{"", confirmed},
-		{resp.ErrClusterDown, refused},
-		{"TRYAGAIN the leader changes", refused},
-		{"UNCERTAIN leadership was lost", unknown},
-		{"ERR something unexpected", unknown},
-	} {
-		v := resp.Value{Type: '-', Str: tt.reply}
-		if tt.reply == "" {
-			v = resp.Value{Type: '+', Str: "OK"}
-		}
-		if got := judge(v); got != tt.want {
-			t.Errorf("%q is %d, want %d", tt.reply, got, tt.want)
-		}
-	}
-}
+var (
+	confirmed = probe.Write{Result: probe.Acknowledged}
+	refused   = probe.Write{Result: probe.Refused}
+	unknown   = probe.Write{Result: probe.UnknownOutcome}
+)
 
 // loadAtNoon returns a load with the client of n1.
 func loadAtNoon() (*Load, *writer) {

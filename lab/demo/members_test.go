@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"redoubt/lab/probe"
 )
 
 // A node joins and the leader is removed, repeatedly. If an act is repeated, it must accept the
@@ -49,7 +51,7 @@ func TestMembersChange(t *testing.T) {
 
 // The demo says that no request failed. If one fails, the act must return an error.
 func TestFailedRequestIsReported(t *testing.T) {
-	for _, out := range []outcome{refused, unknown} {
+	for _, out := range []probe.Write{refused, unknown, {Result: probe.UnexpectedReply}} {
 		s := &Stage{Load: &Load{}}
 		before := s.Load.Counts()
 		check := func(a *actor) { a.expectNoFailures(before) }
@@ -59,7 +61,7 @@ func TestFailedRequestIsReported(t *testing.T) {
 		}
 		s.Load.note(&writer{}, out, noon)
 		if _, err := s.perform(t.Context(), check); !errors.Is(err, errUnexpected) {
-			t.Errorf("outcome %d: %v", out, err)
+			t.Errorf("outcome %d: %v", out.Result, err)
 		}
 	}
 }

@@ -212,7 +212,7 @@ func TestKeys(t *testing.T) {
 		t.Fatalf("%q, %v", result, err)
 	}
 	k.await("the clients to write again", func(l Look) bool { return l.PerSecond["n3"] > 0 })
-	if _, err := do(s.Cluster.Nodes[0], "DEL", s.Load.writers[2].key(0)); err != nil {
+	if _, err := do(s.Cluster.Nodes[0], "DEL", s.Load.writers[2].ledger[0].Key); err != nil {
 		t.Fatal(err)
 	}
 	want := "demo:n3:0000000 was confirmed and is not there, read through n1"

@@ -109,3 +109,24 @@ func TestClientRetiresAfterAnUnknownOutcome(t *testing.T) {
 		t.Errorf("no server: %+v", out)
 	}
 }
+
+func TestOutcomeOfAReply(t *testing.T) {
+	for _, tt := range []struct {
+		reply string
+		want  Result
+	}{
+		{"", Acknowledged},
+		{resp.ErrClusterDown, Refused},
+		{"TRYAGAIN the leader changes", Refused},
+		{"UNCERTAIN leadership was lost", UnknownOutcome},
+		{"ERR something unexpected", UnexpectedReply},
+	} {
+		v := resp.Value{Type: '-', Str: tt.reply}
+		if tt.reply == "" {
+			v = resp.Value{Type: '+', Str: "OK"}
+		}
+		if got := judge([]resp.Value{v}).Result; got != tt.want {
+			t.Errorf("%q is %d, want %d", tt.reply, got, tt.want)
+		}
+	}
+}

@@ -1,5 +1,5 @@
 // Package probe sends operations to servers, records what each client saw, and checks whether one order
-// of the operations explains all replies. Packages chaos and prove use it.
+// of the operations explains all replies. Packages chaos, prove and demo use it.
 //
 // # Outcomes
 //
