@@ -20,6 +20,10 @@ type Histogram struct {
 	sum     atomic.Uint64 // the bits of a float64
 	buckets [nativeBuckets]bucket
 	created time.Time
+	classic []float64 // upper bounds
+
+	mu    sync.Mutex
+	parts []*Histogram
 }
 
 // bucket is a native bucket. It has two counts, because a classic bucket may end within it. So both
@@ -63,7 +67,7 @@ func position(value float64) int {
 }
 
 func newHistogram(classic []float64) *Histogram {
-	h := &Histogram{created: time.Now()}
+	h := &Histogram{created: time.Now(), classic: classic}
 	for i := range h.buckets {
 		h.buckets[i].cut = math.Inf(1)
 	}
@@ -75,6 +79,21 @@ func newHistogram(classic []float64) *Histogram {
 		b.cut = bound
 	}
 	return h
+}
+
+// NewPart returns a histogram whose values also count for h. The scrape adds them.
+func (h *Histogram) NewPart() *Histogram {
+	part := newHistogram(h.classic)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.parts = append(h.parts, part)
+	return part
+}
+
+func (h *Histogram) withParts() []*Histogram {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return append([]*Histogram{h}, h.parts...)
 }
 
 // Observe counts a value.
@@ -97,12 +116,17 @@ func (h *Histogram) ObserveMany(value float64, times int) {
 
 // scrape returns the current counts.
 func (h *Histogram) scrape(desc *prometheus.Desc, labels ...string) prometheus.Metric {
+	all := h.withParts()
 	var total, zero uint64
 	var classic []*dto.Bucket
 	native := map[int]int64{}
 	for i := range h.buckets {
 		b := &h.buckets[i]
-		below, above := b.below.Load(), b.above.Load()
+		var below, above uint64
+		for _, part := range all {
+			below += part.buckets[i].below.Load()
+			above += part.buckets[i].above.Load()
+		}
 		if !math.IsInf(b.cut, 1) {
 			classic = append(classic, &dto.Bucket{UpperBound: new(b.cut), CumulativeCount: new(total + below)})
 		}
@@ -113,10 +137,64 @@ func (h *Histogram) scrape(desc *prometheus.Desc, labels ...string) prometheus.M
 			native[firstNumber+i] = int64(below + above)
 		}
 	}
-	sum, zeroBound := math.Float64frombits(h.sum.Load()), math.Exp2(firstNumber/perDouble)
-	metric := prometheus.MustNewConstNativeHistogram(
-		desc, total, sum, native, nil, zero, schema, zeroBound, h.created, labels...)
+	sum := 0.0
+	for _, part := range all {
+		sum += math.Float64frombits(part.sum.Load())
+	}
+	metric := prometheus.MustNewConstNativeHistogram(desc, total, sum, native, nil, zero, schema, upperBound(0),
+		h.created, labels...)
 	return withClassic{metric, classic}
+}
+
+func upperBound(position int) float64 { return math.Exp2(float64(firstNumber+position) / perDouble) }
+
+// Counts is a copy of the native buckets of a histogram, or the sum or the difference of such copies.
+type Counts [nativeBuckets]uint64
+
+// Counts returns the values that h itself has counted, without those of its parts.
+func (h *Histogram) Counts() (c Counts) {
+	for i := range c {
+		c[i] = h.buckets[i].below.Load() + h.buckets[i].above.Load()
+	}
+	return c
+}
+
+// Add adds other counts.
+func (c *Counts) Add(other *Counts) {
+	for i, n := range other {
+		c[i] += n
+	}
+}
+
+// Subtract removes earlier counts of the same histograms.
+func (c *Counts) Subtract(earlier *Counts) {
+	for i, n := range earlier {
+		c[i] -= n
+	}
+}
+
+// UpTo returns the number of values up to the end of the bucket that has value.
+func (c *Counts) UpTo(value float64) (total uint64) {
+	for _, n := range c[:position(value)+1] {
+		total += n
+	}
+	return total
+}
+
+// Total returns the number of all values.
+func (c *Counts) Total() uint64 { return c.UpTo(upperBound(nativeBuckets)) }
+
+// Quantile returns the value that a share q of the values does not exceed, or 0 without values. It is the
+// upper bound of a bucket, so it may be 9 % too high.
+func (c *Counts) Quantile(q float64) float64 {
+	rank := q * float64(c.Total())
+	for i, n := range c {
+		if n > 0 && float64(n) >= rank {
+			return upperBound(i)
+		}
+		rank -= float64(n)
+	}
+	return 0
 }
 
 // withClassic adds classic buckets to a native histogram.

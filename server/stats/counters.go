@@ -80,18 +80,17 @@ type Command struct {
 
 	spec                 *fsm.Spec
 	calls, nanos, failed Count
-	latencies            histogram
-	metric               *metrics.Histogram
+	latencies            latencies
 }
 
 // NewCommand adds the counters of a command. It must be called before anything is counted.
 func (c *Counters) NewCommand(spec *fsm.Spec) *Command {
-	cmd := &Command{spec: spec, metric: c.metrics.AdminSeconds}
+	cmd := &Command{spec: spec, latencies: latencies{class: c.metrics.AdminSeconds}}
 	switch spec.Class {
 	case fsm.Read:
-		cmd.metric = c.metrics.ReadSeconds
+		cmd.latencies.class = c.metrics.ReadSeconds
 	case fsm.Write:
-		cmd.metric = c.metrics.WriteSeconds
+		cmd.latencies.class = c.metrics.WriteSeconds
 	}
 	at, _ := slices.BinarySearchFunc(c.commands, spec.Name, func(other *Command, name string) int {
 		return strings.Compare(other.spec.Name, name)
@@ -103,7 +102,6 @@ func (c *Counters) NewCommand(spec *fsm.Spec) *Command {
 // Add counts calls, of which some have failed. Each took share of the server's time, and its client
 // has waited for latency.
 func (c *Command) Add(calls, failed int, share, latency time.Duration) {
-	c.metric.ObserveMany(latency.Seconds(), calls)
 	c.calls.Add(calls)
 	c.nanos.total.Add(uint64(calls) * uint64(share))
 	c.latencies.add(latency, calls)
@@ -133,7 +131,7 @@ type window struct {
 	at                      time.Time
 	commands                uint64
 	inputBytes, outputBytes uint64
-	latencies               distribution
+	latencies               metrics.Counts
 }
 
 // minWindow is a little less than a second, for tools that ask every second.
@@ -165,10 +163,8 @@ func (c *Counters) Recent(now time.Time) Recent {
 		}
 	}
 	recent := w.latencies
-	for i, n := range before.latencies {
-		recent[i] -= n
-	}
-	w.P50, w.P99 = recent.quantile(0.5), recent.quantile(0.99)
+	recent.Subtract(&before.latencies)
+	w.P50, w.P99 = quantile(&recent, 0.5), quantile(&recent, 0.99)
 	c.window = w
 	return w.Recent
 }

@@ -1,63 +1,70 @@
 package stats
 
 import (
-	"math/bits"
+	"math"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
+	"redoubt/metrics"
 	"redoubt/resp"
 )
 
-// histogram counts the durations of commands. Each power of two has four buckets. A quantile is the
-// upper end of its bucket, so it may be a quarter too high.
-type histogram [histogramBuckets]atomic.Uint64
+// latencies counts how long the clients of one command have waited. Its histogram is a part of the series
+// of the command's class, so INFO and Prometheus show the same counts.
+type latencies struct {
+	class *metrics.Histogram
+	own   atomic.Pointer[metrics.Histogram] // nil until the first call: most commands have none
 
-const (
-	histogramBuckets = 4 * 28
-	// firstBits is the number of bits of the nanoseconds in the first four buckets. These also
-	// count everything below a microsecond.
-	firstBits = 10
-)
-
-func (h *histogram) add(took time.Duration, times int) {
-	ns := uint64(max(took, 1<<(firstBits-1)))
-	length := bits.Len64(ns)
-	quarter := int(ns>>(length-3)) & 3
-	h[min(4*(length-firstBits)+quarter, histogramBuckets-1)].Add(uint64(times))
+	mu      sync.Mutex
+	atReset *metrics.Counts // nil without a reset
 }
 
-// upper returns the upper end of bucket i.
-func upper(i int) time.Duration { return time.Duration(4+i%4+1) << (i/4 + firstBits - 3) }
+func (l *latencies) add(took time.Duration, times int) {
+	own := l.own.Load()
+	if own == nil {
+		own = l.begin()
+	}
+	own.ObserveMany(took.Seconds(), times)
+}
 
-// distribution is a copy of a histogram, or the sum of several.
-type distribution [histogramBuckets]uint64
+func (l *latencies) begin() *metrics.Histogram {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.own.Load() == nil {
+		l.own.Store(l.class.NewPart())
+	}
+	return l.own.Load()
+}
 
-// addTo adds h to sum, and returns sum.
-func (h *histogram) addTo(sum *distribution) *distribution {
-	for i := range h {
-		sum[i] += h[i].Load()
+// reset does not change the series, because a counter of Prometheus only grows.
+func (l *latencies) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if own := l.own.Load(); own != nil {
+		l.atReset = new(own.Counts())
+	}
+}
+
+// addTo adds the counts since the last reset to sum, and returns sum.
+func (l *latencies) addTo(sum *metrics.Counts) *metrics.Counts {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if own := l.own.Load(); own != nil {
+		sum.Add(new(own.Counts()))
+	}
+	if l.atReset != nil {
+		sum.Subtract(l.atReset)
 	}
 	return sum
 }
 
-func (h *histogram) quantile(q float64) time.Duration { return h.addTo(new(distribution)).quantile(q) }
+func (l *latencies) sinceReset() *metrics.Counts { return l.addTo(new(metrics.Counts)) }
 
-// quantile returns the time within which a share q of the commands finished, or 0 without commands.
-func (d *distribution) quantile(q float64) time.Duration {
-	total := uint64(0)
-	for _, n := range d {
-		total += n
-	}
-	rank := q * float64(total)
-	for i, n := range d {
-		if n > 0 && float64(n) >= rank {
-			return upper(i)
-		}
-		rank -= float64(n)
-	}
-	return 0
+func quantile(counts *metrics.Counts, q float64) time.Duration {
+	return time.Duration(math.Ceil(counts.Quantile(q) * float64(time.Second)))
 }
 
 // Histograms is LATENCY HISTOGRAM for the commands or containers with these names; none: for all.
@@ -79,22 +86,17 @@ func isAmong(names [][]byte, name string) bool {
 	})
 }
 
-// reply has one bucket for each power of two.
-func (h *histogram) reply() resp.Map {
+// reply has Redis's buckets, which end at powers of two of nanoseconds. A bucket of the histogram ends 1.6 %
+// after each of them.
+func (l *latencies) reply() resp.Map {
 	var buckets resp.Map // microseconds, and the number of commands within them
-	total, before := uint64(0), uint64(0)
-	for i := range h {
-		total += h[i].Load()
-		if i%4 == 3 && total > before {
-			buckets = append(buckets, upper(i).Microseconds(), total)
-			before = total
+	counts := l.sinceReset()
+	total, before := counts.Total(), uint64(0)
+	for end := 1024 * time.Nanosecond; before < total; end *= 2 {
+		if within := counts.UpTo(end.Seconds()); within > before {
+			buckets = append(buckets, end.Microseconds(), within)
+			before = within
 		}
 	}
 	return resp.Map{"calls", total, "histogram_usec", buckets}
-}
-
-func (h *histogram) reset() {
-	for i := range h {
-		h[i].Store(0)
-	}
 }

@@ -247,7 +247,8 @@ func infoLatencyStats(p *page) {
 		if c.calls.SinceReset() == 0 {
 			continue
 		}
-		usec := func(q float64) float64 { return float64(c.latencies.quantile(q)) / 1000 }
+		counts := c.latencies.sinceReset()
+		usec := func(q float64) float64 { return float64(quantile(counts, q)) / 1000 }
 		p.field("latency_percentiles_usec_"+c.spec.Name, fmt.Sprintf("p50=%.3f,p99=%.3f,p99.9=%.3f",
 			usec(0.5), usec(0.99), usec(0.999)))
 	}
