@@ -170,29 +170,10 @@ type Node struct {
 func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 
 func open(c Config, l *loading) (*Node, error) {
-	l.begin("reads the log", 0)
 	c.setDefaults()
-	log, rec, err := wal.Open(c.DataDir, c.Identity, c.logOptions())
+	log, rec, store, err := c.load(l)
 	if err != nil {
 		return nil, err
-	}
-	if rec.TornBytes > 0 {
-		c.Log.Warn("torn tail cut off the log; it was never acknowledged",
-			"event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
-		c.Metrics.WAL.TornRecords.Inc()
-	}
-	if rec.Snapshot.Index == 0 {
-		rec.Snapshot.Config = c.Identity.Bootstrap
-	}
-	store := fsm.New(c.Store)
-	if rec.Snapshot.Index > 0 {
-		began := time.Now()
-		l.begin("loads the snapshot", rec.SnapshotFile.Size)
-		store, err = loadSnapshot(c.DataDir, rec.Snapshot, c.Store, l.counted)
-		c.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
-		if err != nil {
-			return nil, errors.Join(err, log.Close())
-		}
 	}
 	runs, err := log.BeginRun(c.Identity.ClusterID, rand.Uint32())
 	if err != nil {
@@ -264,15 +245,6 @@ func newNode(c Config, log *wal.Log) *Node {
 	}
 	n.fanout.restrictsClients = &n.restrictsClients
 	return n
-}
-
-func (c *Config) logOptions() wal.Options {
-	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
-	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
-	if c.NoBallast {
-		options.BallastBytes = -1
-	}
-	return options
 }
 
 func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machine, error) {

@@ -111,13 +111,6 @@ func eachPiece(state *fsm.Store, use func(piece []byte) error) (err error) {
 // LoadSnapshot loads the keyspace from the snapshot file of an index. It deletes older files.
 // Otherwise a node that often restarts or often receives snapshots would keep them all.
 func LoadSnapshot(dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config) (*fsm.Store, error) {
-	return loadSnapshot(dir, meta, c, func(r io.Reader) io.Reader { return r })
-}
-
-// loadSnapshot is LoadSnapshot with a reader that can watch the progress.
-func loadSnapshot(
-	dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config, watch func(io.Reader) io.Reader,
-) (*fsm.Store, error) {
 	// This may not be the newest file, because the node may already have received the next one.
 	file, ok, err := dir.Snapshot(meta.Index, meta.Term)
 	if err != nil {
@@ -126,6 +119,15 @@ func loadSnapshot(
 	if !ok {
 		return nil, fmt.Errorf("replica: there is no snapshot of entry %d of term %d", meta.Index, meta.Term)
 	}
+	store, err := readSnapshot(&file, c, func(r io.Reader) io.Reader { return r })
+	if err != nil {
+		return nil, err
+	}
+	return store, dir.RemoveOldSnapshots(meta.Index, 1)
+}
+
+// readSnapshot returns the state in a file. The reader that watch returns can show the progress.
+func readSnapshot(file *wal.SnapshotFile, c fsm.Config, watch func(io.Reader) io.Reader) (*fsm.Store, error) {
 	r, err := file.Open()
 	if err != nil {
 		return nil, err
@@ -135,11 +137,11 @@ func loadSnapshot(
 	if err != nil {
 		return nil, fmt.Errorf("replica: %s: %w", file.Path, err)
 	}
-	if store.Index() > meta.Index {
+	if store.Index() > file.Meta.Index {
 		return nil, fmt.Errorf("replica: %s holds the state at index %d, its header says %d",
-			file.Path, store.Index(), meta.Index)
+			file.Path, store.Index(), file.Meta.Index)
 	}
-	return store, dir.RemoveOldSnapshots(meta.Index, 1)
+	return store, nil
 }
 
 // errDoesNotFit: a snapshot was not begun.

@@ -163,9 +163,7 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 	}
 	if len(ofCluster) > 0 {
 		set := commandOf(0, "REDOUBT", append([][]byte{[]byte("SET")}, ofCluster...)...)
-		if c.server.node.Recent().Level >= fsm.Level2 {
-			set.User = c.user.Load() // the right may be gone at the entry's place in the log
-		}
+		set.User = c.user.Load() // the right may be gone at the entry's place in the log
 		if reply := c.server.execute(set); reply[0] == '-' {
 			return append(dst, reply...)
 		}

@@ -193,14 +193,8 @@ func appendBulkOrNull(dst, b []byte, proto int) []byte {
 	return resp.AppendBulk(dst, b)
 }
 
-// PositionHistory returns the history id for the positions that consumers get. It is "" below level 2,
-// because a consumer may continue at a member that cannot parse it.
-func (s *Server) PositionHistory() string {
-	if s.node.Recent().Level < fsm.Level2 {
-		return ""
-	}
-	return s.node.History()
-}
+// PositionHistory returns the history id for the positions that consumers get.
+func (s *Server) PositionHistory() string { return s.node.History() }
 
 // CheckPosition returns a *changes.GapError if a position is not in the history of this cluster. The
 // position's history is "" if the consumer has not named it. If this node cannot decide, because it

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/fsm/acl"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -204,18 +203,13 @@ func needsMemory(spec *fsm.Spec, args [][]byte) bool {
 	return spec.Flags&fsm.FlagDenyOOM != 0
 }
 
-// forLog is fsm.ForLog. At level 1 a CONFIG SET in the log would need the right to REDOUBT SET. If the
-// user lacks it, the command stays a session command.
+// forLog is fsm.ForLog, but keeps the passwords of ACL DRYRUN out of the log.
 func (c *conn) forLog(sent *fsm.Spec, args [][]byte) (_ *fsm.Spec, _ [][]byte, errText string) {
 	if inner, _ := sent.Inner(args); c.multi != nil && sent.Name == "acl|dryrun" ||
 		inner != nil && inner.Name == "acl|dryrun" {
 		args = redacted(sent, args) // the reply does not depend on a password
 	}
-	spec, logged, errText := fsm.ForLog(sent, args)
-	if spec != sent && c.server.node.Recent().Level < fsm.Level2 && c.denied(spec, logged).Reason != acl.Allowed {
-		return sent, args, ""
-	}
-	return spec, logged, errText
+	return fsm.ForLog(sent, args)
 }
 
 // add adds a command to the batch.

@@ -37,6 +37,9 @@ type Options struct {
 	// HighestLevel is the highest command level that the owner supports, see NoteLevel; 0: it
 	// applies no entries.
 	HighestLevel uint64
+	// Accept is called by Open when it has read the log, and before it changes any file. An error ends
+	// Open. Accept may call only Entries of the log. Optional.
+	Accept func(log *Log, snapshot *SnapshotFile) error
 	// BallastBytes is the size of the ballast file; 0: 16 MB, negative: no ballast.
 	BallastBytes int64
 }
@@ -166,6 +169,12 @@ func (l *Log) open(want Identity) (Recovered, error) {
 	if err != nil {
 		return Recovered{}, err
 	}
+	l.index = s.index
+	if l.o.Accept != nil {
+		if err := l.o.Accept(l, rec.SnapshotFile); err != nil {
+			return Recovered{}, err
+		}
+	}
 	// Nothing was changed so far. From here on the directory is known to be undamaged.
 	if err := l.repair(s, &rec); err != nil {
 		return Recovered{}, fmt.Errorf("wal: repair: %w", err)
@@ -237,7 +246,7 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 
 // start opens the repaired log for writing.
 func (l *Log) start(s *scan) error {
-	l.segments, l.index = s.segments, s.index
+	l.segments = s.segments
 	flag := 0
 	if len(l.segments) == 0 {
 		l.segments, flag = segments{{first: 1}}, os.O_CREATE|os.O_EXCL

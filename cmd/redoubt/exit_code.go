@@ -10,12 +10,12 @@ import (
 )
 
 // exitCode returns separate codes for a failed disk, a full disk, a refused node and a version that
-// is too old.
+// does not fit the data.
 func exitCode(err error) int {
 	switch {
 	case errors.As(err, new(*wal.CorruptError)):
 		return exitDisk
-	case errors.Is(err, fsm.ErrLevel), errors.Is(err, wal.ErrNewer):
+	case errors.Is(err, fsm.ErrLevel), errors.Is(err, fsm.ErrOldLevel), errors.Is(err, wal.ErrNewer):
 		return exitLevel
 	case wal.IsFull(err):
 		return exitFull

@@ -14,7 +14,7 @@ func TestExitCodeOfAnError(t *testing.T) {
 	for cause, want := range map[error]int{
 		&wal.CorruptError{}: exitDisk, wal.ErrPoisoned: exitDisk, syscall.EIO: exitDisk, syscall.EROFS: exitDisk,
 		syscall.ENOSPC: exitFull,
-		fsm.ErrLevel:   exitLevel, wal.ErrNewer: exitLevel,
+		fsm.ErrLevel:   exitLevel, wal.ErrNewer: exitLevel, fsm.ErrOldLevel: exitLevel,
 		wal.ErrIdentity: exitRefused, machine.ErrRefused: exitRefused, machine.ErrDiverged: exitRefused,
 		syscall.ECONNREFUSED: exitError,
 	} {

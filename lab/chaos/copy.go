@@ -22,7 +22,11 @@ type keyspaceCopy struct {
 	index uint64
 }
 
-func newCopy() *keyspaceCopy { return &keyspaceCopy{store: fsm.New(fsm.Config{})} }
+func newCopy() *keyspaceCopy {
+	store := fsm.New(fsm.Config{})
+	_ = store.RaiseLevel(fsm.HighestLevel) // every store has this level
+	return &keyspaceCopy{store: store}
+}
 
 // do executes a command with the given log time. It returns an error reply as an error.
 func (k *keyspaceCopy) do(db int, timeMs int64, args ...string) (resp.Value, error) {

@@ -67,7 +67,7 @@ func (o *oracle) rightTime(n *node, ms int64) {
 // limited checks that an entry does not lower the members' memory limit to less than the data.
 func (o *oracle) limited(n *node, store *fsm.Store, before int64) {
 	limit := store.MaxMemoryOfNodes()
-	if limit > 0 && (before == 0 || limit < before) && limit < store.MemoryBytes() && store.Level() >= fsm.Level2 {
+	if limit > 0 && (before == 0 || limit < before) && limit < store.MemoryBytes() {
 		o.w.fail("one small node", "%s lowers the limit to %d bytes, but the data takes %d",
 			n.id, limit, store.MemoryBytes())
 	}

@@ -19,8 +19,8 @@ var scripts = []string{
 }
 
 // runScripts runs the scripts below and above their limits on all nodes, with and without keyspace
-// notifications. The nodes that do not run the program released have a listener. In the preview a
-// listener changes what a script does.
+// notifications. The nodes that do not run the program released have a listener. It must not
+// change what a script does.
 func (r *running) runScripts(released string) {
 	r.Helper()
 	var clients []*resp.Client

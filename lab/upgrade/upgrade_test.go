@@ -144,29 +144,51 @@ func TestUpgrade(t *testing.T) {
 			clients.end(t)
 			r.must(r.cluster.AwaitEqualState(r.ctx))
 			for _, older := range []string{present, released} {
-				r.refuses(r.cluster.Nodes[2], older, later)
+				r.refuses(r.cluster.Nodes[2], older, later, "a newer version of redoubt is needed")
 			}
 		})
 	}
 }
 
-// refuses starts a node with a version that is too old for its data, and then with the right
+// The preview is no release. Its clusters upgrade only through the first one.
+var preview = release{"0.1.0-preview", "05ada24c1722a19c4db264ef1dff4675203bd087"}
+
+// TestDataOfThePreview follows the way out that the refusal names.
+func TestDataOfThePreview(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds releases: make nightly and make upgrade run it")
+	}
+	const wayOut = "run redoubt 0.1.0 on all nodes until the cluster is at level 3, send SAVE to each node"
+	old, first := preview.build(t), releases(t)[0].build(t)
+	r := start(t, old)
+	r.refuses(r.cluster.Nodes[2], present, old, wayOut)
+	r.replaceAll(first, func() {})
+	r.awaitLevel(3)
+	r.refuses(r.cluster.Nodes[2], present, first, wayOut)
+	for _, n := range r.cluster.Nodes {
+		ask(t, n.Addr, "SAVE")
+	}
+	r.replaceAll(present, func() {})
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+}
+
+// refuses starts a node with a version that does not fit its data, and then with the right
 // version.
-func (r *running) refuses(n *cluster.Node, older, right string) {
+func (r *running) refuses(n *cluster.Node, wrong, right, message string) {
 	r.Helper()
 	r.stop(n)
 	before := files(r.T, n.DataDir)
-	n.Program = older
+	n.Program = wrong
 	r.must(n.Start())
 	r.must(n.AwaitExit(r.ctx))
 	text, err := os.ReadFile(n.LogFile)
 	r.must(err)
 	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if last := lines[len(lines)-1]; n.ExitCode() != exitLevel || !strings.Contains(last, "a newer version of redoubt is needed") {
-		r.Errorf("an older version exits with code %d and the message: %s", n.ExitCode(), last)
+	if last := lines[len(lines)-1]; n.ExitCode() != exitLevel || !strings.Contains(last, message) {
+		r.Errorf("the wrong version exits with code %d and the message: %s", n.ExitCode(), last)
 	}
 	if after := files(r.T, n.DataDir); !slices.Equal(after, before) {
-		r.Errorf("an older version has changed the data directory:\n%s\nbefore:\n%s", strings.Join(after, "\n"), strings.Join(before, "\n"))
+		r.Errorf("the wrong version has changed the data directory:\n%s\nbefore:\n%s", strings.Join(after, "\n"), strings.Join(before, "\n"))
 	}
 	n.Program = right
 	r.must(n.Start())

@@ -5,15 +5,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"redoubt/fsm"
 )
 
 // tryConsole is tryHTTP for the paths that the console uses.
 func (u *judge) tryConsole(t *testing.T, at place, login string) {
-	if at.port.node.Recent().Level < fsm.LowestLevel {
-		return // the pages of a hash need newer commands
-	}
 	allows := func(lines ...string) bool {
 		return !slices.ContainsFunc(lines, func(line string) bool { return !u.allows(line) })
 	}

@@ -139,8 +139,8 @@ func (p place) login(t *testing.T, user string) *resp.Client {
 	return c
 }
 
-// startPlaces starts a leader and a follower at a command level. Each has two ports for clients.
-func startPlaces(t *testing.T, level uint64) (places []place) {
+// startPlaces starts a leader and a follower. Each has two ports for clients.
+func startPlaces(t *testing.T) (places []place) {
 	var members raft.Configuration
 	var listeners [2][3]net.Listener // for clients, for clients of Redis Cluster, for nodes
 	for i := range listeners {
@@ -157,16 +157,16 @@ func startPlaces(t *testing.T, level uint64) (places []place) {
 	}
 	for i, l := range listeners {
 		id := wal.Identity{ClusterID: strings.Repeat("0", 32), NodeID: members.Members[i].ID, Incarnation: uint64(i + 1), Bootstrap: members}
-		p := startMember(t, id, l, level)
+		p := startMember(t, id, l)
 		places = append(places, place{string(id.NodeID), l[0].Addr().String(), p}, place{string(id.NodeID) + " for Redis Cluster", l[1].Addr().String(), p})
 	}
 	for _, p := range places {
-		await.Until(t, "the node is ready at its level", func() bool { return p.port.node.Recent().Ready && p.port.node.Recent().Level == level })
+		await.Until(t, "the node is ready", func() bool { return p.port.node.Recent().Ready })
 	}
 	return places
 }
 
-func startMember(t *testing.T, id wal.Identity, l [3]net.Listener, level uint64) *port {
+func startMember(t *testing.T, id wal.Identity, l [3]net.Listener) *port {
 	dir := wal.Dir{Path: t.TempDir(), FS: wal.OS()}
 	if err := dir.CreateIdentity(id); err != nil {
 		t.Fatal(err)
@@ -179,7 +179,7 @@ func startMember(t *testing.T, id wal.Identity, l [3]net.Listener, level uint64)
 	node, err := handle.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: "test", Seed: id.Incarnation, PeerListener: l[2], PeerAddr: l[2].Addr().String(), ClusterAddr: l[1].Addr().String(),
 		Tick: 10 * time.Millisecond, ElectionTicks: 100, HeartbeatTicks: 3, CommandTimeout: patience, SnapshotBytes: 64 << 20, NoSync: true,
-		Store: fsm.Config{Databases: v.Databases, HighestLevel: level}, Metrics: m, Log: log, Listener: clients, NewLeader: clients.NewLeader, Changes: feed,
+		Store: fsm.Config{Databases: v.Databases}, Metrics: m, Log: log, Listener: clients, NewLeader: clients.NewLeader, Changes: feed,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -18,24 +18,20 @@ import (
 func TestRights(t *testing.T) {
 	redis := resp.NewClient(redistest.Dial(t, redistest.Start(t)), patience)
 	requests := allRequests()
-	byLevel := map[uint64][][]string{fsm.HighestLevel: chosenUsers()}
+	users := chosenUsers()
 	if !testing.Short() {
-		byLevel = map[uint64][][]string{fsm.HighestLevel: append(chosenUsers(), generatedUsers()...)}
+		users = append(users, generatedUsers()...)
 	}
-	for level, users := range byLevel {
-		t.Run(fmt.Sprint("level ", level), func(t *testing.T) {
-			places := startPlaces(t, level)
-			admin := places[0].login(t, "default")
-			mustDo(t, admin, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(_, args) return redis.pcall(unpack(args)) end)")
-			for i, selectors := range users {
-				u := newJudge(t, redis, fmt.Sprint("u", i), selectors, requests)
-				mustDo(t, admin, u.setUser(func(string) bool { return true })...)
-				for j, w := range allWays(level) {
-					u.try(t, w, places[(i+j)%len(places)], requests)
-				}
-				u.tryHTTP(t, places[i%len(places)])
-			}
-		})
+	places := startPlaces(t)
+	admin := places[0].login(t, "default")
+	mustDo(t, admin, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(_, args) return redis.pcall(unpack(args)) end)")
+	for i, selectors := range users {
+		u := newJudge(t, redis, fmt.Sprint("u", i), selectors, requests)
+		mustDo(t, admin, u.setUser(func(string) bool { return true })...)
+		for j, w := range allWays() {
+			u.try(t, w, places[(i+j)%len(places)], requests)
+		}
+		u.tryHTTP(t, places[i%len(places)])
 	}
 }
 
@@ -188,19 +184,15 @@ type way struct {
 	can    func(*fsm.Spec) bool // false: the command is refused in this way, whatever the rights are
 }
 
-func allWays(level uint64) []way {
-	isOld := level < fsm.LowestLevel
-	waiting := []string{"blmove", "blpop", "brpop", "brpoplpush", "bzpopmax", "bzpopmin", "wait"}
-	exists := func(s *fsm.Spec) bool { return !isOld || s.Level < fsm.LowestLevel }
-	inScript := func(s *fsm.Spec) bool {
-		return exists(s) && s.Flags&fsm.FlagNoScript == 0 && !(isOld && slices.Contains(waiting, s.Name))
-	}
-	inOnce := func(s *fsm.Spec) bool { return exists(s) && s.Class != fsm.Session && s.Name != "redoubt|once" }
+func allWays() []way {
+	always := func(*fsm.Spec) bool { return true }
+	inScript := func(s *fsm.Spec) bool { return s.Flags&fsm.FlagNoScript == 0 }
+	inOnce := func(s *fsm.Spec) bool { return s.Class != fsm.Session && s.Name != "redoubt|once" }
 	return []way{
-		{can: exists},
+		{can: always},
 		{prefix: []string{"eval", "return redis.pcall(unpack(ARGV))", "0"}, can: inScript},
 		{prefix: []string{"fcall", "f", "0"}, can: inScript},
-		{before: []string{"multi"}, after: []string{"exec"}, can: exists},
+		{before: []string{"multi"}, after: []string{"exec"}, can: always},
 		{prefix: []string{"redoubt", "once", "1-old"}, can: inOnce},
 		{before: []string{"multi"}, prefix: []string{"redoubt", "once", "1-old"}, after: []string{"exec"}, can: inOnce},
 	}
@@ -252,8 +244,7 @@ func (u *judge) pipeline(t *testing.T, w way, at place, requests []request) {
 				}
 				reply += errorsOf(v)
 			}
-			isDenied := strings.Contains(reply, "NOPERM") || strings.Contains(reply, "ACL failure in script") ||
-				strings.Contains(reply, "The user executing the script") // below level 3
+			isDenied := strings.Contains(reply, "NOPERM") || strings.Contains(reply, "ACL failure in script")
 			isRefused := reply != "" && !w.can(r.spec) || strings.HasPrefix(reply, "MOVED") || strings.HasPrefix(reply, resp.ErrNotAllowedInMulti)
 			if want := u.allows(r.line); want && isDenied && w.can(r.spec) || !want && !isDenied && !isRefused {
 				t.Errorf("%.100q at %s: %s %s %s: allowed is %v, the errors are %q", u.selectors, at.name, w.before, w.prefix, r.line, want, reply)

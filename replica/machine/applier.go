@@ -121,7 +121,7 @@ func (a *Applier) Compared() int { return a.compared }
 func (a *Applier) Reply() []byte { return a.reply }
 
 // Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
-// or the log needs a newer version.
+// or the log needs another version.
 func (a *Applier) Round(items []ApplyItem) error {
 	moved := false
 	for i, item := range items {
@@ -231,6 +231,9 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	}
 	if level, ok := fsm.EntryLevel(e.Data); ok {
 		return a.store.RaiseLevel(level)
+	}
+	if err := fsm.CheckEntryLevel(e.Data, a.store.Level()); err != nil {
+		return fmt.Errorf("replica: entry %d: %w", e.Index, err)
 	}
 	if b != nil {
 		a.answer(e, b)

@@ -38,7 +38,7 @@ func TestAnsweredComesBeforeTheReply(t *testing.T) {
 	b := batchOf("INCR k")
 	heard := false
 	var a *Applier
-	a = NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{
+	a = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
 		Applied: func(Applied) {},
 		Answered: func(answered *Batch) {
 			heard = answered == b && !b.Answered() && a.Store().MemoryBytes() > 0

@@ -21,7 +21,7 @@ func TestHashInTheLog(t *testing.T) {
 		{"from before this node started", func(own uint64) Checkpoint { return Checkpoint{5 * checkpointEntries, own + 1} }, false},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
+			a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
 			var items []ApplyItem
 			for i := uint64(1); i <= checkpointEntries; i++ {
 				items = append(items, &ApplyEntry{Entry: raft.Entry{Index: i, Term: 1, Type: raft.EntryCommand, Data: fsm.AppendEntry(nil, nil)}})

@@ -40,12 +40,6 @@ func (s *clockStamp) ms() int64 { return s.tenths / 10 }
 // key would expire meanwhile. For a large difference see followClock.
 func (m *Machine) logClock() logTime {
 	least := m.logged.at(m.upMs())
-	if m.levels.inForce < fsm.Level2 { // the highest time counts, and not the newest
-		least = m.reached.at(m.upMs())
-		if _, term := m.Core.Leader(); m.stamp.term == term { // entries of an earlier term may be lost
-			least = max(least, m.stamp.at(m.upMs()))
-		}
-	}
 	return logTime{max(10*m.clockMs(), least), m.upMs()}
 }
 
@@ -72,7 +66,7 @@ func (m *Machine) appendAt(entry []byte, now logTime) (uint64, error) {
 // first, so that the time since the last entry counts for the expiry of keys.
 func (m *Machine) followClock() error {
 	old, now := m.logged.clockMs(m.upMs()), m.clockMs()
-	if m.levels.inForce < fsm.Level2 || fsm.DateAfter(old, now) >= old {
+	if fsm.DateAfter(old, now) >= old {
 		return nil
 	}
 	for _, ms := range [...]int64{old, now} {
@@ -116,9 +110,6 @@ func (m *Machine) loggedTime(entries []raft.Entry) {
 func (m *Machine) reachedTime(index uint64, ms int64) {
 	if index > m.logged.index { // from a snapshot
 		m.logged = clockStamp{index: index, logTime: logTime{10 * ms, m.upMs()}}
-	}
-	if 10*ms > m.reached.at(m.upMs()) {
-		m.reached = logTime{10 * ms, m.upMs()}
 	}
 }
 

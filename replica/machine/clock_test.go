@@ -38,7 +38,7 @@ func TestIdleLeaderRemovesKeys(t *testing.T) {
 func TestKeysExpireWhileTheLeadersApplierHangs(t *testing.T) {
 	for _, reads := range []bool{true, false} {
 		n := newAlone(t)
-		follower := NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 0, ApplierHooks{Applied: func(Applied) {}, Answered: func(*Batch) {}})
+		follower := NewApplier(newStore(), raft.SnapshotMeta{}, 0, ApplierHooks{Applied: func(Applied) {}, Answered: func(*Batch) {}})
 		do := func(line string) string {
 			b := batchOf(line)
 			n.Submit(b)
@@ -205,7 +205,7 @@ func TestMessagesFromBeforeAPauseDoNotSetTheClockBack(t *testing.T) {
 func TestSingleNodeFollowsItsClock(t *testing.T) {
 	for _, jumpMs := range []int64{8000, yearMs} {
 		n := newAlone(t)
-		n.NowMs, n.limits.HighestLevel = rightMs, fsm.Level2
+		n.NowMs = rightMs
 		n.pass(0)
 		n.NowMs += jumpMs
 		n.want("SET before v EX 100", "+OK\r\n")
@@ -231,12 +231,10 @@ func TestSingleNodeFollowsItsClock(t *testing.T) {
 }
 
 func TestNewLeaderContinuesFromTheLog(t *testing.T) {
-	for _, level := range []uint64{1, fsm.Level2} {
-		n := newAlone(t)
-		n.AppliedTo(Applied{Index: n.applied, Level: level, DateIndex: n.applied, DateMs: n.NowMs + 2000})
-		n.UpMicros += 1e6
-		if got := n.logAheadMs(); got != 2900 {
-			t.Errorf("level %d: the next entry is %d ms ahead of the clock, want 2900", level, got)
-		}
+	n := newAlone(t)
+	n.AppliedTo(Applied{Index: n.applied, Level: fsm.LowestLevel, DateIndex: n.applied, DateMs: n.NowMs + 2000})
+	n.UpMicros += 1e6
+	if got := n.logAheadMs(); got != 2900 {
+		t.Errorf("the next entry is %d ms ahead of the clock, want 2900", got)
 	}
 }

@@ -158,7 +158,8 @@ func (m *Machine) forwarded(msg *peer.Message) {
 		if m.Disputed() {
 			why = refusedDiverged
 		}
-		if !m.unconfirmed() && isMember && leader == m.Core.ID() && fsm.CheckEntry(entry, m.limits.Databases) == nil {
+		isOpen := leader == m.Core.ID() && !m.unconfirmed() && m.takesWrites()
+		if isOpen && isMember && fsm.CheckEntry(entry, m.limits.Databases) == nil {
 			err := m.appendWrite(entry)
 			if err == nil {
 				appended = true

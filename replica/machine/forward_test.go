@@ -300,6 +300,7 @@ func newTwoMachines() *twoMachines {
 			MaxUncommittedBytes: 1, // so the leader refuses some proposals
 		}, disk)
 		p.nodes[i] = New(core, disk.Snapshot, uint64(i+1), 1000, rng, Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
+		p.nodes[i].levels.inForce = fsm.LowestLevel
 	}
 	p.run(60)
 	return p

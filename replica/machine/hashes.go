@@ -67,11 +67,10 @@ func (m *Machine) unconfirmed() bool { return m.hashes.disputed > 0 || m.likelyW
 // InDoubt reports whether this node holds back or refuses commands, because its state may be wrong.
 func (m *Machine) InDoubt() bool { return m.unconfirmed() || m.Stale() }
 
-// likelyWrong reports whether the state has differed, and no majority has confirmed it since. At level
-// 1 the others may have a version that confirms nothing.
+// likelyWrong reports whether the state has differed, and no majority has confirmed it since.
 func (m *Machine) likelyWrong() bool {
 	h := &m.hashes
-	return h.outvoted != nil || h.confirmed < h.suspect && m.levels.inForce > 1
+	return h.outvoted != nil || h.confirmed < h.suspect
 }
 
 // appliedHashes records the checkpoints of the applier.

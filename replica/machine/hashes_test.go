@@ -54,7 +54,7 @@ func TestMajorityOfHashes(t *testing.T) {
 			}
 		}
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
-		m.hashes.suspect, m.levels.inForce = tc.suspect, 2
+		m.hashes.suspect = tc.suspect
 		reachCheckpoint(m, tc.contradicted)
 		for i, member := range config.Members {
 			if i > 0 && lower[i] != '-' {

@@ -34,7 +34,7 @@ func TestImportModeWithoutRenewalIsAProblem(t *testing.T) {
 
 // A node may start from a snapshot and then get no entry for a long time.
 func TestImportModeOfASnapshotIsKnown(t *testing.T) {
-	store, args := fsm.New(fsm.Config{}), bytes.Fields([]byte("REDOUBT SET import-mode yes"))
+	store, args := newStore(), bytes.Fields([]byte("REDOUBT SET import-mode yes"))
 	spec, _ := fsm.Resolve(args)
 	store.Apply(1, fsm.AppendEntry(nil, []fsm.Command{{Proto: 2, Spec: spec, Args: args}}), nil)
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})

@@ -9,7 +9,7 @@ import (
 // highest level in its messages. When all members support a higher level, the leader writes it into
 // the log.
 type levels struct {
-	inForce uint64 // of the state; 0 = not known yet
+	inForce uint64 // of the state
 
 	reports byMember[levelReport] // the newest of each other member
 
@@ -30,34 +30,51 @@ func (m *Machine) heardLevel(msg *peer.Message) {
 	}
 }
 
-// raiseLevel raises the level if this node is the leader, and all members have reported within an
-// election timeout that they support it. A silent member may return with an older version.
-//
-// Each turn calls it before it appends writes. The first election of a cluster needs all members. So
-// if they have one version, clients never write at the first level.
+// raiseLevel writes a higher level into the log, if this node is the leader. Each turn calls it before
+// it appends writes.
 func (m *Machine) raiseLevel() {
 	l := &m.levels
-	if l.inForce == 0 || l.inForce >= m.limits.HighestLevel || !m.Leads() {
+	if l.inForce >= m.limits.HighestLevel || !m.Leads() {
 		return
 	}
-	if _, term := m.Core.Leader(); l.term != term { // the entry of an earlier term may be lost
-		l.term, l.raised = term, 0
+	next := m.commonLevel()
+	if next <= m.logLevel() {
+		return
 	}
-	next := m.limits.HighestLevel
+	if _, err := m.Core.Propose(fsm.LevelEntry(next)); err == nil {
+		_, l.term = m.Core.Leader()
+		l.raised = next
+	}
+}
+
+// commonLevel returns the highest level that all members are known to support. A report counts for an
+// election timeout, because a silent member may return with an older version. But every version that
+// passes the handshake has fsm.LowestLevel.
+func (m *Machine) commonLevel() uint64 {
+	level := m.limits.HighestLevel
 	for _, member := range m.Core.Members() {
 		if member.ID == m.Core.ID() {
 			continue
 		}
-		report := l.reports.get(member.ID)
+		report := m.levels.reports.get(member.ID)
 		if m.ticks >= report.untilTick {
-			return
+			return fsm.LowestLevel
 		}
-		next = min(next, report.highest)
+		level = min(level, report.highest)
 	}
-	if next <= max(l.inForce, l.raised) {
-		return
+	return max(level, fsm.LowestLevel)
+}
+
+// logLevel returns a level that an entry has at least, if it is appended now.
+func (m *Machine) logLevel() uint64 {
+	l := &m.levels
+	if _, term := m.Core.Leader(); l.term == term { // the entry of an earlier term may be lost
+		return max(l.inForce, l.raised)
 	}
-	if _, err := m.Core.Propose(fsm.LevelEntry(next)); err == nil {
-		l.raised = next
-	}
+	return l.inForce
+}
+
+// takesWrites reports whether a write may go to the log. No node would apply it below fsm.LowestLevel.
+func (m *Machine) takesWrites() bool {
+	return m.logLevel() >= fsm.LowestLevel
 }

@@ -29,9 +29,8 @@ func TestLevelRisesWhenAllMembersHaveIt(t *testing.T) {
 	config := members(3)
 	config.Members[2].Role = raft.Learner
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: config}})
-	m.limits.HighestLevel = 4
-	m.levels.inForce = 1
-	deliver(m, "n3", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4}) // before the election timeout, so it does not count
+	m.limits.HighestLevel = 6
+	deliver(m, "n3", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 6}) // before the election timeout, so it does not count
 	lead(t, m)
 	_, term := m.Core.Leader()
 	raisedTo(m)
@@ -39,11 +38,11 @@ func TestLevelRisesWhenAllMembersHaveIt(t *testing.T) {
 		from       raft.NodeID
 		says, want uint64
 	}{
-		{"n2", 4, 0},
-		{"n3", 1, 0},
-		{"n3", 3, 3},
-		{"n3", 3, 0}, // the log already has this level
-		{"n3", 4, 4},
+		{"n2", 6, 0},
+		{"n3", 3, 0},
+		{"n3", 5, 5},
+		{"n3", 5, 0}, // the log already has this level
+		{"n3", 6, 6},
 	} {
 		deliver(m, step.from, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: step.says})
 		if got := raisedTo(m); got != step.want {
@@ -55,37 +54,36 @@ func TestLevelRisesWhenAllMembersHaveIt(t *testing.T) {
 // The level is not raised while a member is down, because it may return with an older version.
 func TestLevelWaitsForMembersThatAreDown(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-	m.limits.HighestLevel = 2
-	m.levels.inForce = 1
+	m.limits.HighestLevel = 4
 	lead(t, m)
 	_, term := m.Core.Leader()
 	tick(m)
-	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 2})
+	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4})
 	for range 10 { // an election timeout
 		tick(m)
 	}
-	deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 2})
+	deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4})
 	if got := raisedTo(m); got != 0 {
 		t.Errorf("the level is raised to %d while n3 is down", got)
 	}
-	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 2})
-	if got := raisedTo(m); got != 2 {
-		t.Errorf("the level is raised to %d when n3 is back, want 2", got)
+	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4})
+	if got := raisedTo(m); got != 4 {
+		t.Errorf("the level is raised to %d when n3 is back, want 4", got)
 	}
 }
 
 // A node that does not support a level applies nothing after the entry that raises it.
 func TestApplierStopsAtALevelThatItLacks(t *testing.T) {
-	a := NewApplier(fsm.New(fsm.Config{HighestLevel: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
+	a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: func(Applied) {}})
 	set := fsm.AppendEntry(nil, batchOf("SET a 1").Commands)
 	var items []ApplyItem
-	for i, data := range [][]byte{set, fsm.LevelEntry(2), set} {
+	for i, data := range [][]byte{fsm.LevelEntry(fsm.HighestLevel), set, fsm.LevelEntry(fsm.HighestLevel + 1), set} {
 		items = append(items, &ApplyEntry{Entry: raft.Entry{Index: uint64(i + 1), Term: 1, Type: raft.EntryCommand, Data: slices.Clone(data)}})
 	}
 	if err := a.Round(items); !errors.Is(err, fsm.ErrLevel) {
 		t.Errorf("the error is %v", err)
 	}
-	if a.Store().Index() != 1 {
+	if a.Store().Index() != 2 {
 		t.Errorf("entry %d was applied", a.Store().Index())
 	}
 }
@@ -95,7 +93,7 @@ func TestApplierStopsAtALevelThatItLacks(t *testing.T) {
 func TestLevelRisesBeforeTheFirstWrite(t *testing.T) {
 	for _, forwarded := range []bool{false, true} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-		m.limits.HighestLevel, m.levels.inForce = 2, 1
+		m.limits.HighestLevel, m.levels.inForce = 4, 1
 		for m.Core.Status().Role == raft.Follower {
 			m.Tick()
 		}
@@ -121,7 +119,7 @@ func TestLevelRisesBeforeTheFirstWrite(t *testing.T) {
 					if msg.Type == raft.MsgAppend {
 						reply.Index, reply.Reject = msg.LogIndex+uint64(len(msg.Entries)), false
 					}
-					deliver(m, to, reply.Term, peer.Message{Message: reply, Level: 2})
+					deliver(m, to, reply.Term, peer.Message{Message: reply, Level: 4})
 				}
 			}
 			if _, term := m.Core.Leader(); forwarded && m.Leads() {
@@ -133,5 +131,39 @@ func TestLevelRisesBeforeTheFirstWrite(t *testing.T) {
 		if want := []string{"level", "write"}; !slices.Equal(commands, want) {
 			t.Errorf("the log has %q, want %q", commands, want)
 		}
+	}
+}
+
+// A member that has voted may be silent when the leader begins. The writes of clients must not wait for it,
+// and must not enter the log at the first level.
+func TestLowestLevelNeedsNoReports(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	m.limits.HighestLevel, m.levels.inForce = fsm.LowestLevel+1, 1
+	if got := raisedTo(m); got != fsm.LowestLevel {
+		t.Errorf("the level is raised to %d", got)
+	}
+}
+
+// The leader may be a node of 0.1.0, which would append the write at any level.
+func TestFollowerKeepsWritesUntilTheLowestLevel(t *testing.T) {
+	m := machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	m.levels.inForce = 1
+	hear(m, "n2", 5, raft.Message{Type: raft.MsgHeartbeat})
+	m.Submit(batchOf("SET a 1"))
+	if sent := forwardsOf(rest(m).Sends); len(sent) != 0 {
+		t.Errorf("%d writes are forwarded at level 1", len(sent))
+	}
+	m.AppliedTo(Applied{Level: fsm.LowestLevel})
+	if sent := forwardsOf(rest(m).Sends); len(sent) != 1 {
+		t.Errorf("%d writes are forwarded at the lowest level, want 1", len(sent))
+	}
+}
+
+func TestApplierStopsAtAWriteBelowTheLowestLevel(t *testing.T) {
+	a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{})
+	set := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: batchOf("SET a 1").entry}
+	if err := a.Replay(set); !errors.Is(err, fsm.ErrOldLevel) || a.Store().Index() != 0 {
+		t.Errorf("the error is %v, and the state has entry %d", err, a.Store().Index())
 	}
 }

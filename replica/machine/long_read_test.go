@@ -14,7 +14,7 @@ import (
 // entries and short reads. The next long read sees the writes made in between.
 func TestLongReadsRunBesideTheApplier(t *testing.T) {
 	var beside []func() ApplyItem
-	a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
 		Applied:  func(Applied) {},
 		Answered: func(*Batch) {},
 		Beside:   func(read func() ApplyItem) { beside = append(beside, read) },
@@ -66,7 +66,7 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 // The measured time of a long read is the time that it runs beside the applier.
 func TestLongReadsAreTimed(t *testing.T) {
 	nowNs := int64(0)
-	a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(read func() ApplyItem) { nowNs = 1e9; read() }})
+	a := NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Beside: func(read func() ApplyItem) { nowNs = 1e9; read() }})
 	a.MaxReadSteps = 0
 	b := batchOf("GET k", "KEYS *")
 	b.Stopwatch = &fsm.Stopwatch{NowNs: func() int64 { nowNs++; return nowNs }}

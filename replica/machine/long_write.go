@@ -21,8 +21,6 @@ const (
 	longEntryBytes = 48 << 20
 	// pieceBytes is the default of Limits.PieceBytes.
 	pieceBytes = 4 << 20
-	// maxEntryBytes limits an entry to what the log and the streams accept.
-	maxEntryBytes = 60 << 20
 )
 
 // longWrites has the batches with long entries. They take turns, so the state keeps at most one long entry
@@ -40,17 +38,11 @@ type longWrites struct {
 
 // submitLong accepts a batch with a long entry.
 func (m *Machine) submitLong(b *Batch) {
-	switch {
-	case len(b.entry) > fsm.MaxLongEntryBytes:
+	if len(b.entry) > fsm.MaxLongEntryBytes {
 		b.Fail(resp.ErrEntryTooLarge)
-	case m.levels.inForce >= fsm.LowestLevel:
-		m.long.queue = append(m.long.queue, b)
-	case len(b.entry) > maxEntryBytes:
-		b.Fail(resp.ErrLevel)
-	default:
-		m.waiters.submitted(b)
-		m.start(b)
+		return
 	}
+	m.long.queue = append(m.long.queue, b)
 }
 
 // sendPieces continues the long writes as far as it can.

@@ -30,12 +30,12 @@ var longSet = "APPEND k " + strings.Repeat("v", 60)
 
 const longSetPieces = 5
 
-func newLongSender(t *testing.T, level uint64) *longSender {
+func newLongSender(t *testing.T) *longSender {
 	s := &longSender{t: t, leader: "n2", term: 6}
 	s.Machine = machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	s.limits.LongEntryBytes, s.limits.PieceBytes = 60, 30
-	s.applier = NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: s.AppliedTo, Answered: func(*Batch) {}})
-	s.commit(fsm.LevelEntry(level))
+	s.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: s.AppliedTo, Answered: func(*Batch) {}})
+	s.commit(fsm.LevelEntry(fsm.LowestLevel))
 	return s
 }
 
@@ -158,7 +158,7 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 	} {
 		for done := range longSetPieces {
 			t.Run(fmt.Sprint(name, " after ", done), func(t *testing.T) {
-				s, unknown := newLongSender(t, fsm.LowestLevel), "-CLUSTERDOWN"
+				s, unknown := newLongSender(t), "-CLUSTERDOWN"
 				b := s.submit(longSet)
 				s.commitSent(done)
 				s.wantLength(0)
@@ -176,7 +176,7 @@ func TestLongWriteIsInterruptedAtEachPiece(t *testing.T) {
 
 // Long writes take turns, each piece has the full timeout, and a short write waits for one piece at most.
 func TestLongWritesShareTheLog(t *testing.T) {
-	s := newLongSender(t, fsm.LowestLevel)
+	s := newLongSender(t)
 	first, second, short := s.submit(longSet), s.submit(longSet), s.submit("INCR n")
 	s.commitSent(2)
 	s.wantReply(short, ":1")
@@ -191,21 +191,8 @@ func TestLongWritesShareTheLog(t *testing.T) {
 	s.wantReply(second, ":120")
 }
 
-// An older member could not apply a piece.
-func TestNoPiecesBeforeLevel3(t *testing.T) {
-	s := newLongSender(t, fsm.Level2)
-	b := s.submit(longSet)
-	s.commitSent(1)
-	s.wantReply(b, ":60")
-
-	b = batchOf("SET k v")
-	b.entry = make([]byte, maxEntryBytes+1)
-	s.Submit(b)
-	s.wantReply(b, "-"+resp.ErrLevel)
-}
-
 func TestTooLargeTransactionIsRefused(t *testing.T) {
-	s, b := newLongSender(t, fsm.LowestLevel), batchOf("SET k v")
+	s, b := newLongSender(t), batchOf("SET k v")
 	b.entry = make([]byte, fsm.MaxLongEntryBytes+1) // nothing touches this memory
 	s.Submit(b)
 	s.wantReply(b, "-"+resp.ErrEntryTooLarge)
@@ -213,7 +200,7 @@ func TestTooLargeTransactionIsRefused(t *testing.T) {
 
 // A cut-over ends when no write is pending. So a long write must count between its pieces, too.
 func TestLongWriteIsPendingUntilItsAnswer(t *testing.T) {
-	s := newLongSender(t, fsm.LowestLevel)
+	s := newLongSender(t)
 	b := batchOf(longSet)
 	s.Submit(b)
 	for range longSetPieces {
@@ -231,7 +218,7 @@ func TestLongWriteIsPendingUntilItsAnswer(t *testing.T) {
 
 func TestLongWriteOfAClosedConnectionEnds(t *testing.T) {
 	for pieces := range longSetPieces - 1 {
-		s, isClosed := newLongSender(t, fsm.LowestLevel), false
+		s, isClosed := newLongSender(t), false
 		b := batchOf(longSet)
 		b.IsAbandoned = func() bool { return isClosed }
 		s.Submit(b)

@@ -92,7 +92,6 @@ type Machine struct {
 
 	stamp    clockStamp
 	logged   clockStamp // the newest time in the log, of any leader
-	reached  logTime    // the highest date of the state
 	aheadMs  int64      // see fsm.Store.AheadMs
 	clocks   clocks
 	applied  uint64
@@ -199,7 +198,7 @@ func (m *Machine) propose(b *Batch) {
 		b.Fail(resp.ErrDiverged)
 		return
 	}
-	if !m.canPropose() || m.unconfirmed() {
+	if !m.canPropose() || m.unconfirmed() || !m.takesWrites() {
 		m.waiting = append(m.waiting, b)
 		return
 	}

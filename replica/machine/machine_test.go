@@ -26,7 +26,18 @@ func machineOf(disk raft.State) *Machine {
 		ID: "n1", Incarnation: 1, ElectionTicks: 10, HeartbeatTicks: 2,
 		MaxAppendBytes: 1 << 20, MaxInflightBytes: 1 << 20, MaxUncommittedBytes: 1 << 20, CacheBytes: 1 << 20, Rand: rand.New(rand.NewPCG(1, 1)),
 	}, disk)
-	return New(core, disk.Snapshot, 1, 1000, rand.New(rand.NewPCG(1, 2)), Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
+	m := New(core, disk.Snapshot, 1, 1000, rand.New(rand.NewPCG(1, 2)), Limits{Databases: 1, TimeoutMs: 1000, SnapshotBytes: 64 << 20})
+	m.levels.inForce = fsm.LowestLevel
+	return m
+}
+
+// newStore returns an empty state that takes writes.
+func newStore() *fsm.Store {
+	store := fsm.New(fsm.Config{Databases: 1})
+	if err := store.RaiseLevel(fsm.LowestLevel); err != nil {
+		panic(err)
+	}
+	return store
 }
 
 // rest flushes m until it has no more effects, and returns all of them. Writes complete
@@ -141,7 +152,7 @@ type alone struct {
 
 func newAlone(t *testing.T) *alone {
 	n := &alone{Machine: machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}}), t: t}
-	n.applier = NewApplier(fsm.New(fsm.Config{Databases: 1}), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: n.AppliedTo, Answered: func(*Batch) {}})
+	n.applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{Applied: n.AppliedTo, Answered: func(*Batch) {}})
 	for leader := raft.NodeID(""); leader == ""; leader, _ = n.Core.Leader() {
 		n.Tick()
 		n.rest()

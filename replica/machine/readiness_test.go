@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -52,7 +53,7 @@ func (f *timedFollower) run(ms int) {
 			f.Wrote(f.written)
 		}
 		if !f.applierHangs {
-			f.AppliedTo(Applied{Index: f.handed})
+			f.AppliedTo(Applied{Index: f.handed, Level: fsm.LowestLevel})
 		}
 	}
 }

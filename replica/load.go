@@ -1,0 +1,82 @@
+package replica
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/metrics"
+	"redoubt/raft"
+	"redoubt/wal"
+)
+
+// load opens the log, and returns the state of the newest snapshot. If this version must not apply the
+// data, load changes no file. So the version that has written them can still start.
+func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store *fsm.Store, err error) {
+	options := c.logOptions()
+	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
+		if snapshot == nil {
+			store = fsm.New(c.Store)
+			return checkLevels(log, 0, store.Level())
+		}
+		began := time.Now()
+		progress.begin("loads the snapshot", snapshot.Size)
+		store, err = readSnapshot(snapshot, c.Store, progress.counted)
+		c.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
+		if err != nil {
+			return err
+		}
+		return checkLevels(log, snapshot.Meta.Index, store.Level())
+	}
+	progress.begin("reads the log", 0)
+	log, rec, err = wal.Open(c.DataDir, c.Identity, options)
+	if err != nil {
+		return nil, rec, nil, err
+	}
+	if rec.TornBytes > 0 {
+		c.Log.Warn("torn tail cut off the log; it was never acknowledged",
+			"event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
+		c.Metrics.WAL.TornRecords.Inc()
+	}
+	if rec.Snapshot.Index == 0 {
+		rec.Snapshot.Config = c.Identity.Bootstrap
+	} else if err := c.DataDir.RemoveOldSnapshots(rec.Snapshot.Index, 1); err != nil { // see LoadSnapshot
+		return nil, rec, nil, errors.Join(err, log.Close())
+	}
+	return log, rec, store, nil
+}
+
+
+func (c *Config) logOptions() wal.Options {
+	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
+	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
+	if c.NoBallast {
+		options.BallastBytes = -1
+	}
+	return options
+}
+
+// checkLevels returns an fsm.ErrOldLevel if the log has a client's write below fsm.LowestLevel. level is
+// that of the state at index after. Usually one of the first entries raises it, and ends the search.
+func checkLevels(log *wal.Log, after, level uint64) error {
+	for level < fsm.LowestLevel {
+		entries, err := log.Entries(after)
+		if len(entries) == 0 {
+			return err
+		}
+		for _, e := range entries {
+			if e.Type != raft.EntryCommand {
+				continue
+			}
+			if raised, ok := fsm.EntryLevel(e.Data); ok {
+				level = max(level, raised)
+			} else if err := fsm.CheckEntryLevel(e.Data, level); err != nil {
+				return fmt.Errorf("replica: entry %d: %w", e.Index, err)
+			}
+		}
+		after = entries[len(entries)-1].Index
+	}
+	return nil
+}
