@@ -3,6 +3,7 @@ package fsm
 import (
 	"slices"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -64,10 +65,5 @@ func wordAmong(arg []byte, words []string) int {
 	return slices.IndexFunc(words, func(word string) bool { return optionIs(arg, word) })
 }
 
-// anyWordFrom returns a function that reports whether one of the words is among the arguments from a
-// position on.
-func anyWordFrom(position int, words ...string) func(args [][]byte) bool {
-	return func(args [][]byte) bool {
-		return slices.ContainsFunc(args[min(position, len(args)):], func(arg []byte) bool { return wordAmong(arg, words) >= 0 })
-	}
-}
+// optionIs reports whether an argument is the option with this name, ignoring case.
+func optionIs(arg []byte, name string) bool { return command.OptionIs(arg, name) }

@@ -7,14 +7,16 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
-func command(db int, words ...string) Command {
+func commandIn(db int, words ...string) Command {
 	args := make([][]byte, len(words))
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	spec, text := Resolve(args)
+	spec, text := command.Resolve(args)
 	if text != "" {
 		panic(text)
 	}
@@ -41,7 +43,7 @@ func filledWith(n int, value string) *Store {
 	for i := 0; i < n; i += perEntry {
 		var cmds []Command
 		for j := i; j < min(i+perEntry, n); j++ {
-			cmds = append(cmds, command(0, "SET", fmt.Sprintf("key:%012d", j), value))
+			cmds = append(cmds, commandIn(0, "SET", fmt.Sprintf("key:%012d", j), value))
 		}
 		out = s.Apply(s.Index()+1, entryOf(1, 1, cmds...), out[:0])
 	}
@@ -90,7 +92,7 @@ func BenchmarkBatch(b *testing.B) {
 func benchmarkBatch(b *testing.B, s *Store, keys, size int, words []string) {
 	var batch []Command
 	for range size {
-		batch = append(batch, command(0, words...))
+		batch = append(batch, commandIn(0, words...))
 	}
 	entry := entryOf(1, 1, batch...)
 	var numbers [][]byte // the digits of the keys in the batch and in the entry
@@ -102,7 +104,7 @@ func benchmarkBatch(b *testing.B, s *Store, keys, size int, words []string) {
 	for i := range batch {
 		numbers = append(numbers, batch[i].Args[1])
 	}
-	isRead := batch[0].Class() == Read
+	isRead := batch[0].Class() == command.Read
 	if isRead {
 		numbers = numbers[len(numbers)-size:]
 	} else {

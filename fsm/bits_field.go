@@ -206,19 +206,3 @@ func (op *fieldOp) store(e *edit, v int64) {
 	}
 	e.write(at, b[:(end+7)>>3])
 }
-
-// bitFieldKeyFlags returns how BITFIELD uses its key, for COMMAND GETKEYSANDFLAGS. Invalid
-// arguments count as a write.
-func bitFieldKeyFlags(args [][]byte) string {
-	for rest := args[2:]; len(rest) > 0; {
-		switch {
-		case optionIs(rest[0], "GET") && len(rest) >= 3:
-			rest = rest[3:]
-		case optionIs(rest[0], "OVERFLOW") && len(rest) >= 2:
-			rest = rest[2:]
-		default:
-			return "RW access update"
-		}
-	}
-	return "RO access"
-}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -14,8 +15,8 @@ import (
 func TestRepliesAreBounded(t *testing.T) {
 	const limit, valueBytes, times = 1 << 20, 48 << 10, 60
 	value := make([]byte, valueBytes)
-	command := func(args ...[]byte) Command {
-		spec, text := Resolve(args)
+	resolved := func(args ...[]byte) Command {
+		spec, text := command.Resolve(args)
 		if text != "" {
 			t.Fatal(text)
 		}
@@ -23,7 +24,7 @@ func TestRepliesAreBounded(t *testing.T) {
 	}
 	origin, follower := newest(Config{}), newest(Config{})
 	origin.maxReplyBytes, follower.maxReplyBytes = limit, limit
-	set := AppendEntry(nil, []Command{command([]byte("set"), []byte("k"), value)})
+	set := AppendEntry(nil, []Command{resolved([]byte("set"), []byte("k"), value)})
 	origin.Apply(1, set, nil)
 	follower.Apply(1, set, nil)
 
@@ -31,9 +32,9 @@ func TestRepliesAreBounded(t *testing.T) {
 	var writes []Command
 	for range times {
 		mget = append(mget, []byte("k"))
-		writes = append(writes, command([]byte("getex"), []byte("k"), []byte("persist")))
+		writes = append(writes, resolved([]byte("getex"), []byte("k"), []byte("persist")))
 	}
-	if n := len(origin.ReadBatch([]Command{command(mget...)}, 0, nil)); n <= limit || n > limit+2*valueBytes {
+	if n := len(origin.ReadBatch([]Command{resolved(mget...)}, 0, nil)); n <= limit || n > limit+2*valueBytes {
 		t.Errorf("MGET: %d bytes for a limit of %d", n, limit)
 	}
 	check := func(what string, reply []byte) {
@@ -55,7 +56,7 @@ func TestRepliesAreBounded(t *testing.T) {
 func TestEntryHasNoUnusedCapacity(t *testing.T) {
 	for _, length := range []int{0, 1, 60, 127, 128, 20_000} {
 		for _, count := range []int{1, 2, 17, 300} {
-			set := command(0, "set", strings.Repeat("k", length), "value")
+			set := commandIn(0, "set", strings.Repeat("k", length), "value")
 			exec := Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{set}, count), Watches: []Watch{{Key: set.Args[1]}}}}
 			for what, commands := range map[string][]Command{"commands": slices.Repeat([]Command{set}, count), "a transaction": {exec}} {
 				entry := AppendEntry(nil, commands)

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"redoubt/fsm/command"
 	"redoubt/fsm/script/lua"
 	"redoubt/resp"
 )
@@ -54,9 +55,9 @@ func (c *Command) RunsScripts() bool {
 		return false
 	}
 	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
-		return inner.Categories&CategoryScripting != 0
+		return inner.Categories&command.CategoryScripting != 0
 	}
-	return c.Spec.Categories&CategoryScripting != 0
+	return c.Spec.Categories&command.CategoryScripting != 0
 }
 
 // ScriptSteps returns how many of the script-max-steps the scripts of the newest entry have taken.

@@ -17,10 +17,10 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 	lines := strings.Repeat(" ", maxSteps/5)
 	const loop = "for i = 1, 800000 do end "
 	for name, commandOf := range map[string]func(name string) Command{
-		"SCRIPT LOAD":                  func(name string) Command { return command(0, "SCRIPT", "LOAD", "--"+name+lines) },
-		"EVAL of what is no Lua":       func(name string) Command { return command(0, "EVAL", "x x--"+name+lines, "0") },
-		"FUNCTION LOAD":                func(name string) Command { return command(0, "FUNCTION", "LOAD", library(name, loop)) },
-		"FUNCTION LOAD without effect": func(name string) Command { return command(0, "FUNCTION", "LOAD", library(name, loop+"error('no')")) },
+		"SCRIPT LOAD":                  func(name string) Command { return commandIn(0, "SCRIPT", "LOAD", "--"+name+lines) },
+		"EVAL of what is no Lua":       func(name string) Command { return commandIn(0, "EVAL", "x x--"+name+lines, "0") },
+		"FUNCTION LOAD":                func(name string) Command { return commandIn(0, "FUNCTION", "LOAD", library(name, loop)) },
+		"FUNCTION LOAD without effect": func(name string) Command { return commandIn(0, "FUNCTION", "LOAD", library(name, loop+"error('no')")) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newest(Config{})
@@ -38,14 +38,14 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 	t.Run("FUNCTION RESTORE", func(t *testing.T) {
 		s := newest(Config{})
 		for i := range 100 {
-			executeAlone(s, command(0, "FUNCTION", "LOAD", library("l"+strconv.Itoa(i), loop)))
+			executeAlone(s, commandIn(0, "FUNCTION", "LOAD", library("l"+strconv.Itoa(i), loop)))
 		}
-		dump, err := resp.ReadValue(bufio.NewReader(strings.NewReader(executeAlone(s, command(0, "FUNCTION", "DUMP")))))
+		dump, err := resp.ReadValue(bufio.NewReader(strings.NewReader(executeAlone(s, commandIn(0, "FUNCTION", "DUMP")))))
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.settings[scriptMaxSteps] = maxSteps
-		if reply := executeAlone(s, command(0, "FUNCTION", "RESTORE", dump.Str, "REPLACE")); reply != "-"+resp.ScriptEnded(lua.ErrInstructions)+"\r\n" {
+		if reply := executeAlone(s, commandIn(0, "FUNCTION", "RESTORE", dump.Str, "REPLACE")); reply != "-"+resp.ScriptEnded(lua.ErrInstructions)+"\r\n" {
 			t.Errorf("the reply is %q", reply)
 		}
 	})
@@ -57,12 +57,12 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 func TestScriptsOfEntryAreOverdue(t *testing.T) {
 	s, other := newest(Config{}), newest(Config{})
 	s.settings[scriptMaxSteps], other.settings[scriptMaxSteps] = 1_000_000, 1_000_000
-	script := command(0, "EVAL", "for i = 1, 8000000 do end return redis.call('INCR', 'n')", "0")
+	script := commandIn(0, "EVAL", "for i = 1, 8000000 do end return redis.call('INCR', 'n')", "0")
 	again := "-" + resp.ErrScriptsTookLong + "\r\n"
 	batch := []Command{
-		script, command(0, "EVAL_RO", "for i = 1, 15000000 do end return 1", "0"), script, script, script, command(0, "INCR", "n"),
-		{Proto: 2, Exec: &Exec{Commands: []Command{command(0, "INCR", "n"), script}}},
-		command(0, append([]string{"REDOUBT", "ONCE", "4102445900000-a"}, texts(script.Args)...)...),
+		script, commandIn(0, "EVAL_RO", "for i = 1, 15000000 do end return 1", "0"), script, script, script, commandIn(0, "INCR", "n"),
+		{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "INCR", "n"), script}}},
+		commandIn(0, append([]string{"REDOUBT", "ONCE", "4102445900000-a"}, texts(script.Args)...)...),
 	}
 	entry := entryOf(1, 1, batch...)
 	if reply, want := string(s.ApplyBatch(1, entry, batch, nil)), ":1\r\n:1\r\n:2\r\n:3\r\n"+again+":4\r\n"+again+again; reply != want {
@@ -92,17 +92,17 @@ func TestScriptsOfTransactionShareTheirLimit(t *testing.T) {
 		calls  []Command
 	}{
 		"scripts": {
-			calls: []Command{command(0, "EVAL", "local x = 0 "+loop+"return 1", "0")},
+			calls: []Command{commandIn(0, "EVAL", "local x = 0 "+loop+"return 1", "0")},
 		},
 		"a library that is loaded anew because a call changes it": {
-			before: []Command{command(0, "FUNCTION", "LOAD", "#!lua name=l\nlocal x = 0 "+loop+
+			before: []Command{commandIn(0, "FUNCTION", "LOAD", "#!lua name=l\nlocal x = 0 "+loop+
 				"redis.register_function('f', function() x = x + 1 return 1 end)")},
-			calls: []Command{command(0, "FCALL", "f", "0")},
+			calls: []Command{commandIn(0, "FCALL", "f", "0")},
 		},
 		"long scripts, more than are kept compiled": {
 			calls: func() (calls []Command) {
 				for i := range 26 {
-					calls = append(calls, command(0, "EVAL", long(string(rune('a'+i))), "0"))
+					calls = append(calls, commandIn(0, "EVAL", long(string(rune('a'+i))), "0"))
 				}
 				return calls
 			}(),

@@ -30,7 +30,7 @@ func newDated(t *testing.T, shifts ...int64) *dated {
 
 func (d *dated) at(ms int64, args ...string) []byte {
 	d.Store = restored(d.t, d.View())
-	c := command(0, args...)
+	c := commandIn(0, args...)
 	return d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil)
 }
 
@@ -65,7 +65,7 @@ func TestDatesAfterAClockWasAhead(t *testing.T) {
 		var seen [2]datedChanges
 		for i, d := range []*dated{right, wrong} {
 			d.Listen(&seen[i])
-			c := command(0, args...)
+			c := commandIn(0, args...)
 			reply = d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil)
 			seen[i].text = append(seen[i].text, reply...)
 			_ = d.WriteRDB(false, func(piece []byte) error { seen[i].text = append(seen[i].text, piece...); return nil })

@@ -1,21 +1,8 @@
 package fsm
 
-// Class says where a command is executed.
-type Class uint8
-
-const (
-	// Session commands are answered by the node of the connection alone.
-	Session Class = iota + 1
-	// Read commands read the keyspace and change nothing.
-	Read
-	// Write commands go through the log.
-	Write
+import (
+	"redoubt/fsm/command"
 )
-
-// String returns the name of the class, as docs/COMMANDS.md uses it.
-func (c Class) String() string {
-	return [...]string{"none", "session", "read", "write"}[c]
-}
 
 // Command is one command from a connection. Exactly one of these is set: Args with Spec, Exec,
 // Literal, or Gone.
@@ -23,7 +10,7 @@ type Command struct {
 	User  uint64 // the user who runs it, see acl.User.ID
 	DB    int
 	Proto int // RESP version of the reply, 2 or 3
-	Spec  *Spec
+	Spec  *command.Spec
 	Args  [][]byte
 	// Exec holds the queued commands of an EXEC.
 	Exec *Exec
@@ -53,19 +40,19 @@ type Watch struct {
 
 // Class returns Write if any part of the command must go through the log. A Literal is a
 // Session command.
-func (c *Command) Class() Class {
+func (c *Command) Class() command.Class {
 	switch {
 	case c.Exec != nil:
 		for i := range c.Exec.Commands {
-			if c.Exec.Commands[i].Class() == Write {
-				return Write
+			if c.Exec.Commands[i].Class() == command.Write {
+				return command.Write
 			}
 		}
-		return Read
+		return command.Read
 	case c.Literal != nil:
-		return Session
+		return command.Session
 	case c.Gone != nil:
-		return Write
+		return command.Write
 	}
 	return c.Spec.Class
 }

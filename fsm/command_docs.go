@@ -3,16 +3,17 @@ package fsm
 import (
 	"strings"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
 // commandDocs replies the map of COMMAND DOCS. redis-cli crashes if a description has another
 // structure than Redis's.
-func (c *call) commandDocs(specs []*Spec) {
+func (c *call) commandDocs(specs []*command.Spec) {
 	c.mapHeader(len(specs))
 	for _, s := range specs {
 		isDeprecated := s.DeprecatedSince != ""
-		c.named(s.Name).mapHeader(4 + 3*countPresent(isDeprecated) + countPresent(len(s.arguments) > 0, s.Container()))
+		c.named(s.Name).mapHeader(4 + 3*countPresent(isDeprecated) + countPresent(len(s.Arguments) > 0, s.Container()))
 		c.named("summary").bulkString(s.Summary)
 		c.named("since").bulkString(s.Since)
 		c.named("group").bulkString(s.Group)
@@ -22,8 +23,8 @@ func (c *call) commandDocs(specs []*Spec) {
 			c.named("deprecated_since").bulkString(s.DeprecatedSince)
 			c.named("replaced_by").bulkString(s.ReplacedBy)
 		}
-		if len(s.arguments) > 0 {
-			c.named("arguments").argumentDocs(s, s.arguments, 0)
+		if len(s.Arguments) > 0 {
+			c.named("arguments").argumentDocs(s, s.Arguments, 0)
 		}
 		if s.Container() {
 			c.named("subcommands").commandDocs(s.Subcommands)
@@ -33,7 +34,7 @@ func (c *call) commandDocs(specs []*Spec) {
 
 // argumentDocs replies a part of the syntax of a command. It counts the keys, because each key refers
 // to its key spec. keys is their number before this part, and the result their number after it.
-func (c *call) argumentDocs(s *Spec, args []syntax.Argument, keys int) int {
+func (c *call) argumentDocs(s *command.Spec, args []syntax.Argument, keys int) int {
 	c.array(len(args))
 	for _, a := range args {
 		isKey := a.Kind == "key"

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/fsm/command"
 	"redoubt/internal/glob"
 	"redoubt/resp"
 )
@@ -24,15 +25,15 @@ func describeCommands(c *call) {
 	case len(args) == 0, args.option("info", 0):
 		c.commandInfos(specsNamed(args))
 	case args.option("count", 0):
-		c.int(int64(len(table)))
+		c.int(int64(len(command.Table())))
 	case args.option("docs", 0):
-		c.commandDocs(slices.DeleteFunc(specsNamed(args), func(s *Spec) bool { return s == nil }))
+		c.commandDocs(slices.DeleteFunc(specsNamed(args), func(s *command.Spec) bool { return s == nil }))
 	case args.option("getkeys", 0):
 		c.commandKeys(args, false)
 	case args.option("getkeysandflags", 0):
 		c.commandKeys(args, true)
 	case args.option("help", 0):
-		c.out = AppendHelp(c.out, Lookup(c.args[0]))
+		c.out = AppendHelp(c.out, command.Lookup(c.args[0]))
 	case args.option("list", 0):
 		c.commandList(args)
 	default:
@@ -42,18 +43,18 @@ func describeCommands(c *call) {
 
 // specsNamed returns the row of each name, or nil for an unknown name. Without names it returns all
 // rows.
-func specsNamed(names [][]byte) (specs []*Spec) {
+func specsNamed(names [][]byte) (specs []*command.Spec) {
 	if len(names) == 0 {
-		return slices.Clone(table)
+		return slices.Clone(command.Table())
 	}
 	for _, name := range names {
-		specs = append(specs, lookupFullName(name))
+		specs = append(specs, command.LookupFullName(name))
 	}
 	return specs
 }
 
 // AppendHelp appends the reply to the HELP subcommand of a container.
-func AppendHelp(dst []byte, container *Spec) []byte {
+func AppendHelp(dst []byte, container *command.Spec) []byte {
 	dst = resp.AppendArray(dst, 1+2*len(container.Subcommands))
 	dst = resp.AppendSimple(dst, strings.ToUpper(container.Name)+" <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
 	for _, sub := range container.Subcommands {
@@ -64,7 +65,7 @@ func AppendHelp(dst []byte, container *Spec) []byte {
 	return dst
 }
 
-func (c *call) commandInfos(specs []*Spec) {
+func (c *call) commandInfos(specs []*command.Spec) {
 	c.array(len(specs))
 	for _, s := range specs {
 		c.commandInfo(s)
@@ -72,7 +73,7 @@ func (c *call) commandInfos(specs []*Spec) {
 }
 
 // commandInfo replies the ten elements that describe a command, or null if s is nil.
-func (c *call) commandInfo(s *Spec) {
+func (c *call) commandInfo(s *command.Spec) {
 	if s == nil {
 		c.null()
 		return
@@ -81,8 +82,8 @@ func (c *call) commandInfo(s *Spec) {
 	c.bulkString(s.Name)
 	c.int(int64(s.Arity))
 	flags := s.Flags
-	if !s.Container() && !s.scriptsMayCall() {
-		flags |= FlagNoScript
+	if !s.Container() && !scriptsMayCall(s) {
+		flags |= command.FlagNoScript
 	}
 	c.flags("", flags.Names())
 	c.int(int64(s.FirstKey))
@@ -101,11 +102,11 @@ func (c *call) commandInfo(s *Spec) {
 	}
 }
 
-func (c *call) keySpec(k *KeySpec) {
+func (c *call) keySpec(k *command.KeySpec) {
 	c.mapHeader(3)
 	c.named("flags").flags("", strings.Fields(k.Flags))
 	switch {
-	case k.isUnknown():
+	case k.IsUnknown():
 		c.keySpecPart("begin_search", "unknown", 0)
 		c.keySpecPart("find_keys", "unknown", 0)
 		return
@@ -143,46 +144,26 @@ func (c *call) commandList(args arguments) {
 	var names []string
 	switch {
 	case len(args) == 0:
-		names = namesOf(func(*Spec) bool { return true })
+		names = command.Names(func(*command.Spec) bool { return true })
 	case args.option("MODULE", 1): // modules do not exist here
 	case args.option("ACLCAT", 1):
-		names = CommandsOf(string(args[0]))
+		names = command.CommandsOf(string(args[0]))
 	case args.option("PATTERN", 1):
-		pattern := lowerASCII(nil, args[0])
-		names = namesOf(func(s *Spec) bool { return glob.Match(pattern, []byte(s.Name)) })
+		pattern := command.LowerASCII(nil, args[0])
+		names = command.Names(func(s *command.Spec) bool { return glob.Match(pattern, []byte(s.Name)) })
 	default:
 		c.refuse(resp.ErrSyntax)
 	}
 	c.bulkStrings(c.array, names)
 }
 
-// namesOf lists the wanted commands and subcommands.
-func namesOf(wanted func(*Spec) bool) (names []string) {
-	eachSpec(func(s *Spec) {
-		if wanted(s) {
-			names = append(names, s.Name)
-		}
-	})
-	return names
-}
-
-// eachSpec visits all commands. A container comes before its subcommands.
-func eachSpec(visit func(*Spec)) {
-	for _, s := range table {
-		visit(s)
-		for _, sub := range s.Subcommands {
-			visit(sub)
-		}
-	}
-}
-
-func (c *call) commandKeys(command [][]byte, withFlags bool) {
-	s := lookupArgs(command)
+func (c *call) commandKeys(args [][]byte, withFlags bool) {
+	s := command.LookupArgs(args)
 	c.refuseIf(s == nil, resp.ErrInvalidCommand)
-	c.refuseIf(!s.hasKeys(), resp.ErrNoKeyArguments)
-	c.refuseIf(!s.arityFits(len(command)), resp.ErrInvalidCommandArgs)
-	found, err := s.findKeys(command)
-	if s.Flags&FlagNoMandatoryKeys == 0 {
+	c.refuseIf(!s.HasKeys(), resp.ErrNoKeyArguments)
+	c.refuseIf(!s.ArityFits(len(args)), resp.ErrInvalidCommandArgs)
+	found, err := s.FindKeys(args)
+	if s.Flags&command.FlagNoMandatoryKeys == 0 {
 		c.refuseOn(err)
 	}
 	c.array(len(found))
@@ -190,9 +171,9 @@ func (c *call) commandKeys(command [][]byte, withFlags bool) {
 		if withFlags {
 			c.array(2)
 		}
-		c.bulk(command[f.at])
+		c.bulk(args[f.At])
 		if withFlags {
-			c.flags("", strings.Fields(f.flags))
+			c.flags("", strings.Fields(f.Flags))
 		}
 	}
 }

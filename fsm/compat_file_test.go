@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
 	"redoubt/resp/redistest"
 )
@@ -85,7 +86,7 @@ func load(t *testing.T, file []byte) *Store {
 		if e.Library == nil {
 			args = words("RESTORE", string(e.Key), strconv.FormatInt(e.ExpireAt, 10), string(e.Payload), "ABSTTL")
 		}
-		spec, _ := Resolve(args)
+		spec, _ := command.Resolve(args)
 		index++
 		entry := AppendEntry(nil, []Command{{DB: e.DB, Proto: 2, Spec: spec, Args: args}})
 		if reply := s.Apply(index, entry, nil); reply[0] == '-' {

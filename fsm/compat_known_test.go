@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -197,7 +198,7 @@ func (c *comparer) sameReply(args [][]byte, redis, ours []byte) bool {
 	if bytes.Equal(redis, ours) {
 		return true
 	}
-	s := lookupArgs(args)
+	s := command.LookupArgs(args)
 	if s != nil && strings.HasPrefix(s.Name, "sort") && string(redis) == "-"+resp.ErrSortNotFloat+"\r\n" {
 		return true // it may have used the errno of an earlier command
 	}

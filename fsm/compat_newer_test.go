@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -117,7 +118,7 @@ func TestNewerChangesAreOldCommands(t *testing.T) {
 func (f *newerFamily) pipelines(t *testing.T, seed uint64) (pipelines [][][][]byte) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	g := syntax.NewGenerator(rng, syntax.Config{
-		Forms: slices.DeleteFunc(Forms(), func(form syntax.Form) bool { return !slices.Contains(strings.Fields(f.forms), form.Name) }),
+		Forms: slices.DeleteFunc(command.Forms(), func(form syntax.Form) bool { return !slices.Contains(strings.Fields(f.forms), form.Name) }),
 		Keys:  []string{"a", "b"}, Databases: 1, OddShare: 0.6,
 		Value:      func() string { return randomValue(rng) },
 		DurationMs: func() int64 { return 1_000_000 },
@@ -168,12 +169,12 @@ func fillTemplate(rng *rand.Rand, template string) (line string) {
 // TestCompatNewerTable is TestCompatTable for the newer commands.
 func TestCompatNewerTable(t *testing.T) {
 	redis, valkey := startRedisVersion(t, redistest.Redis8)(2), startRedisVersion(t, redistest.Valkey9)(2)
-	eachSpec(func(s *Spec) {
+	command.Each(func(s *command.Spec) {
 		switch {
 		case s.Name == "delifeq":
 			compareRow(t, valkey, s)
 		case s.Name == "xadd": // Redis 8.6 also has IDMP
-		case newOptions[s.Name] != nil || s.Level == 3 && s.Class != Session:
+		case newOptions[s.Name] != nil || s.Level == 3 && s.Class != command.Session:
 			compareRow(t, redis, s)
 		}
 	})
@@ -193,7 +194,7 @@ func versionOfTranscript(path string) redistest.Version {
 
 // isNewer reports whether a command has a name or an option that the compared Redis does not know.
 func isNewer(args [][]byte) bool {
-	s := lookupArgs(args)
+	s := command.LookupArgs(args)
 	return s != nil && (s.Since > comparedVersion || newOptions[s.Name] != nil && newOptions[s.Name](args))
 }
 
@@ -202,7 +203,7 @@ func isNewer(args [][]byte) bool {
 var newOptions = map[string]func(args [][]byte) bool{
 	"bitop":      isNewBitOperation,
 	"hscan":      hasNoValues,
-	"set":        anyWordFrom(3, conditionWords...),
+	"set":        anyWordFrom(3, command.ConditionWords...),
 	"xadd":       hasReferenceOption,
 	"xread":      hasNewReadOption,
 	"xreadgroup": hasNewReadOption,
@@ -240,4 +241,12 @@ func hasNewReadOption(args [][]byte) bool {
 		}
 	}
 	return false
+}
+
+// anyWordFrom returns a function that reports whether one of the words is among the arguments from a
+// position on.
+func anyWordFrom(position int, words ...string) func(args [][]byte) bool {
+	return func(args [][]byte) bool {
+		return slices.ContainsFunc(args[min(position, len(args)):], func(arg []byte) bool { return wordAmong(arg, words) >= 0 })
+	}
 }

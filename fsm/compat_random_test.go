@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
@@ -61,7 +62,7 @@ func randomPipelines(seed uint64, isLeftOut func(args [][]byte, s *compatSession
 		return (1000 + 100*deadlines) * 1000
 	}
 	g := syntax.NewGenerator(rng, syntax.Config{
-		Forms: Forms(), Databases: compatDatabases, OddShare: 0.25,
+		Forms: command.Forms(), Databases: compatDatabases, OddShare: 0.25,
 		Keys:       []string{"a", "b", "c", "d", "e", "f{z}", "g", "h", "", "\x00\xff", "\r\n i"},
 		Value:      func() string { return randomValue(rng) },
 		DurationMs: duration,
@@ -145,7 +146,7 @@ func (s *compatSession) next(rng *rand.Rand, g *syntax.Generator) [][]byte {
 				args = words("EXEC")
 			}
 		}
-		_, errText := Resolve(args)
+		_, errText := command.Resolve(args)
 		if s.isLeftOut(args, s) || s.multi && errText != "" && rng.IntN(10) > 0 { // it would abort the transaction
 			continue
 		}
@@ -170,7 +171,7 @@ func (s *compatSession) next(rng *rand.Rand, g *syntax.Generator) [][]byte {
 
 // blocks reports whether a command may wait.
 func blocks(args [][]byte) bool {
-	spec, _ := Resolve(args)
+	spec, _ := command.Resolve(args)
 	return spec != nil && MayWait(spec, args)
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -65,7 +66,7 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 	entry := AppendEntry(nil, batch)
 	Stamp(entry, s.now(), s.seed)
 	var replies []byte
-	if slices.ContainsFunc(batch, func(c Command) bool { return c.Class() == Write }) {
+	if slices.ContainsFunc(batch, func(c Command) bool { return c.Class() == command.Write }) {
 		replies = s.origin.ApplyBatch(s.index, entry, batch, nil)
 	} else {
 		s.origin.ApplyBatch(s.index, entry, nil, nil)
@@ -98,12 +99,12 @@ func (s *session) literal(reply []byte) Command { return Command{Literal: reply}
 
 // command processes a command as a connection does before the execution.
 func (s *session) command(args [][]byte) Command {
-	spec, errText := Resolve(args)
+	spec, errText := command.Resolve(args)
 	if errText != "" {
 		s.refused = s.queue != nil
 		return s.literal(resp.AppendError(nil, errText))
 	}
-	if spec.Class == Session {
+	if spec.Class == command.Session {
 		return s.sessionCommand(spec, args)
 	}
 	db := s.db
@@ -125,7 +126,7 @@ func (s *session) command(args [][]byte) Command {
 	return c
 }
 
-func (s *session) sessionCommand(spec *Spec, args [][]byte) Command {
+func (s *session) sessionCommand(spec *command.Spec, args [][]byte) Command {
 	reply := resp.AppendOK(nil)
 	switch name := spec.Name; {
 	case name == "multi" && s.queue != nil:
@@ -148,7 +149,7 @@ func (s *session) sessionCommand(spec *Spec, args [][]byte) Command {
 	return s.literal(reply)
 }
 
-func (s *session) plainSessionCommand(spec *Spec, args [][]byte) []byte {
+func (s *session) plainSessionCommand(spec *command.Spec, args [][]byte) []byte {
 	switch name := spec.Name; {
 	case name == "unwatch":
 		if s.queue == nil {

@@ -7,13 +7,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
 // TestCompatTable compares every row of the table with Redis's description of the command:
 // arity, flags, categories, tips, keys, group, release and arguments.
 func TestCompatTable(t *testing.T) {
 	redis := startRedis(t)(2)
-	eachSpec(func(s *Spec) {
+	command.Each(func(s *command.Spec) {
 		if s.Since > comparedVersion || newOptions[s.Name] != nil {
 			return // newer than the Redis version that is compared
 		}
@@ -24,7 +26,7 @@ func TestCompatTable(t *testing.T) {
 	})
 }
 
-func compareRow(t *testing.T, redis *redisConn, s *Spec) {
+func compareRow(t *testing.T, redis *redisConn, s *command.Spec) {
 	// Redis describes these arguments in another way: with a group around a single argument,
 	// without a group around several, not at all, as required although they are optional, or
 	// with names that only programs see. It has no complexity for XREAD.
@@ -37,7 +39,7 @@ func compareRow(t *testing.T, redis *redisConn, s *Spec) {
 		describe := describeInfo
 		if about == "DOCS" {
 			describe = describeDocs
-		} else if !s.Container() && !s.scriptsMayCall() { // see TestFlagNoScriptSaysWhatScriptsCannotCall
+		} else if !s.Container() && !scriptsMayCall(s) { // see TestFlagNoScriptSaysWhatScriptsCannotCall
 			info := theirs.([]any)[0].([]any)
 			if flags := info[2].([]any); !slices.Contains(flags, any("noscript")) {
 				info[2] = append(flags, "noscript")
@@ -132,19 +134,11 @@ func describeArguments(v any) string {
 	return strings.Join(all, " ")
 }
 
-// TestCompatKeySpecs checks the reply of COMMAND INFO for kinds of key specs that no row uses.
+// TestCompatKeySpecs checks the reply of COMMAND INFO for each kind of key spec.
 func TestCompatKeySpecs(t *testing.T) {
 	redis := startRedis(t)(2)
-	for _, s := range []*Spec{
-		{Name: "xread", KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Keyword: "STREAMS", Last: -1, Step: 1, Limit: 2}}},
-		{Name: "zunion", KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Counted: true, Step: 1}}},
-		{Name: "zunionstore", KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Step: 1}, {Flags: "RO access", Index: 2, Counted: true, Step: 1}}},
-		{Name: "sintercard", KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Counted: true, Step: 1}}},
-		{Name: "blpop", KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Last: -2, Step: 1}}},
-		{Name: "smove", KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Step: 1}, {Flags: "RW insert", Index: 2, Step: 1}}},
-		{Name: "pfmerge", KeySpecs: []KeySpec{{Flags: "RW access insert", Index: 1, Step: 1}, {Flags: "RO access", Index: 2, Last: -1, Step: 1}}},
-	} {
-		s.complete("made up")
+	for _, name := range []string{"xread", "zunion", "zunionstore", "sintercard", "blpop", "smove", "pfmerge"} {
+		s := command.Lookup([]byte(name))
 		reply := redis.pipeline(t, [][][]byte{words("COMMAND", "INFO", s.Name)})[0]
 		theirs := decodeReply(reply).([]any)[0].([]any)
 		ours := decodeReply(infoOf(s)).([]any)

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
@@ -72,8 +73,8 @@ func compareUser(t *testing.T, redis, ours []byte) {
 }
 
 // comparedSpecs are the commands that both servers have.
-func comparedSpecs() (specs []*Spec) {
-	eachSpec(func(s *Spec) {
+func comparedSpecs() (specs []*command.Spec) {
+	command.Each(func(s *command.Spec) {
 		if s.Since <= comparedVersion && s.Group != "sentinel" {
 			specs = append(specs, s)
 		}
@@ -88,7 +89,7 @@ func randomRule(rng *rand.Rand) string {
 	pattern := pick("a*", "b", "*", "[ab]*", "news", "x y", "")
 	switch rng.IntN(12) {
 	case 0, 1:
-		return pick("+", "-") + "@" + pick(categoryNames[:]...)
+		return pick("+", "-") + "@" + pick(command.Categories()...)
 	case 2, 3:
 		return pick("+", "-") + name
 	case 4:
@@ -114,7 +115,7 @@ func randomRule(rng *rand.Rand) string {
 // randomRequests returns a function that generates commands, including Session commands.
 func randomRequests(rng *rand.Rand) func() [][]byte {
 	g := syntax.NewGenerator(rng, syntax.Config{
-		Forms: Forms(), Keys: []string{"a", "a1", "b", "b1", "c"}, Databases: 3, OddShare: 0.1,
+		Forms: command.Forms(), Keys: []string{"a", "a1", "b", "b1", "c"}, Databases: 3, OddShare: 0.1,
 		Value: func() string { return "value" }, DurationMs: func() int64 { return 1000 }, MomentMs: func() int64 { return 1000 },
 	})
 	specs := comparedSpecs()
@@ -128,7 +129,7 @@ func randomRequests(rng *rand.Rand) func() [][]byte {
 					args = append(args, []byte([]string{"a", "news", "b", "1"}[rng.IntN(4)]))
 				}
 			}
-			s := lookupArgs(args)
+			s := command.LookupArgs(args)
 			if s != nil && !isNewer(args) && !isUnsentRequest(s, args) {
 				return args
 			}
@@ -137,10 +138,15 @@ func randomRequests(rng *rand.Rand) func() [][]byte {
 }
 
 // isUnsentRequest: Redis does not find all keys of some commands. redoubt does, see optionKeys.
-func isUnsentRequest(s *Spec, args [][]byte) bool {
-	if s.findsKeys != nil {
-		found, err := s.findKeys(args)
-		return err != nil || !slices.Equal(found, s.findsKeys(args))
+func isUnsentRequest(s *command.Spec, args [][]byte) bool {
+	if findsOwnKeys(s) {
+		found, err := s.FindKeys(args)
+		return err != nil || !slices.Equal(found, s.AccessedKeys(args))
 	}
 	return s.Name == "pfmerge" && len(args) == 2
+}
+
+// findsOwnKeys reports whether the row has keys that only the options of the command show.
+func findsOwnKeys(s *command.Spec) bool {
+	return slices.Contains([]string{"georadius", "georadiusbymember", "migrate", "sort", "xread", "xreadgroup"}, s.Name)
 }

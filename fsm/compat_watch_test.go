@@ -144,11 +144,11 @@ func TestCompatTime(t *testing.T) {
 			theirs := redis.pipeline(t, [][][]byte{words(name, "k")})[0]
 			after := wallClock()
 			s := newest(Config{})
-			s.Apply(1, entryOf(1, 1, command(0, "SET", "k", "v", "PXAT", deadline)), nil)
+			s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v", "PXAT", deadline)), nil)
 			var ours []byte
 			for ms := before; ms <= after && !bytes.Equal(ours, theirs); ms++ {
 				s.Apply(s.Index()+1, entryOf(ms, 1), nil)
-				ours = s.ReadBatch([]Command{command(0, name, "k")}, 1, nil)
+				ours = s.ReadBatch([]Command{commandIn(0, name, "k")}, 1, nil)
 			}
 			if !bytes.Equal(ours, theirs) {
 				t.Fatalf("%s with the deadline %s between %d and %d: Redis %q, redoubt %q", name, deadline, before, after, theirs, ours)

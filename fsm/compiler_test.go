@@ -33,13 +33,13 @@ func TestMemoryOfCompiledCode(t *testing.T) {
 	}{
 		"EVAL": {16 << 20, func(s *Store) any {
 			for i := range 5 * maxScripts {
-				s.Apply(s.index+1, entryOf(1, 1, command(0, "EVAL", fmt.Sprint("return ", i), "0")), nil)
+				s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "EVAL", fmt.Sprint("return ", i), "0")), nil)
 			}
 			return s
 		}},
 		"FCALL": {72 << 20, func(s *Store) any {
 			for i := range libraries {
-				s.Apply(s.index+1, entryOf(1, 1, command(0, "FUNCTION", "LOAD", heavyLibrary(i)), command(0, "FCALL", fmt.Sprint("f", i), "0")), nil)
+				s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "FUNCTION", "LOAD", heavyLibrary(i)), commandIn(0, "FCALL", fmt.Sprint("f", i), "0")), nil)
 			}
 			return s
 		}},
@@ -70,12 +70,12 @@ func TestLibrariesThatDisplaceEachOtherCount(t *testing.T) {
 	for libraries, wantEnd := range map[int]bool{10: false, 20: true} {
 		s, calls := newest(Config{}), &Exec{}
 		for i := range libraries {
-			s.Apply(s.index+1, entryOf(1, 1, command(0, "FUNCTION", "LOAD", heavyLibrary(i))), nil)
+			s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "FUNCTION", "LOAD", heavyLibrary(i))), nil)
 		}
 		for i := range 10 * libraries {
-			calls.Commands = append(calls.Commands, command(0, "FCALL", fmt.Sprint("f", i%libraries), "0"))
+			calls.Commands = append(calls.Commands, commandIn(0, "FCALL", fmt.Sprint("f", i%libraries), "0"))
 		}
-		reply := s.Apply(s.index+1, entryOf(1, 1, command(0, "REDOUBT", "SET", "script-max-steps", "600000"), Command{Proto: 2, Exec: calls}), nil)
+		reply := s.Apply(s.index+1, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-steps", "600000"), Command{Proto: 2, Exec: calls}), nil)
 		if ended := strings.Contains(string(reply), resp.ScriptEnded(lua.ErrInstructions)); ended != wantEnd {
 			t.Errorf("%d libraries: the transaction passes the limit: %v, want %v", libraries, ended, wantEnd)
 		}

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
 func TestDiff(t *testing.T) {
@@ -11,7 +13,7 @@ func TestDiff(t *testing.T) {
 		s := newest(Config{})
 		for i, line := range strings.Split(lines, ";") {
 			c := Command{Proto: 2, Args: bytes.Fields([]byte(line))}
-			c.Spec, _ = Resolve(c.Args)
+			c.Spec, _ = command.Resolve(c.Args)
 			entry := AppendEntry(nil, []Command{c})
 			Stamp(entry, 1000, 1)
 			s.Apply(uint64(i+1), entry, nil)

@@ -14,10 +14,10 @@ import (
 func TestRestoreStreamWithWrongLength(t *testing.T) {
 	for entries := range uint64(4) {
 		for length := range uint64(5) {
-			restore := command(0, "RESTORE", "s", "0", streamPayload(entries, length))
+			restore := commandIn(0, "RESTORE", "s", "0", streamPayload(entries, length))
 			s := newest(Config{})
-			got := fmt.Sprintf("%s%s%s", executeAlone(s, restore), executeAlone(s, command(0, "XLEN", "s")),
-				executeAlone(s, command(0, "EVAL", "return redis.call('XINFO', 'STREAM', 's')[12]", "0")))
+			got := fmt.Sprintf("%s%s%s", executeAlone(s, restore), executeAlone(s, commandIn(0, "XLEN", "s")),
+				executeAlone(s, commandIn(0, "EVAL", "return redis.call('XINFO', 'STREAM', 's')[12]", "0")))
 			if want := fmt.Sprintf("+OK\r\n:%d\r\n:%d\r\n", entries, max(entries, length)); got != want {
 				t.Errorf("%d entries, length %d: RESTORE, XLEN and entries-added are %q, want %q", entries, length, got, want)
 			}

@@ -3,15 +3,17 @@ package fsm
 import (
 	"bytes"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
 // FuzzEntry: for any bytes, the decoder either fails or returns commands that a store can
 // execute. If they are encoded again, the entry contains the same commands.
 func FuzzEntry(f *testing.F) {
-	f.Add(entryOf(1, 2, command(0, "SET", "k", "v", "PX", "100"), command(1, "DEL", "k", "j")))
+	f.Add(entryOf(1, 2, commandIn(0, "SET", "k", "v", "PX", "100"), commandIn(1, "DEL", "k", "j")))
 	f.Add(entryOf(1, 2, Command{Proto: 3, Exec: &Exec{
 		Watches:  []Watch{{DB: 2, Key: []byte("w"), Version: 7}},
-		Commands: []Command{command(0, "GET", "k"), {Literal: []byte("+PONG\r\n")}, command(0, "INCR", "k")},
+		Commands: []Command{commandIn(0, "GET", "k"), {Literal: []byte("+PONG\r\n")}, commandIn(0, "INCR", "k")},
 	}}))
 	f.Add(entryOf(0, 0))
 	f.Add([]byte{entryVersion})
@@ -56,7 +58,7 @@ func decodeAll(t *testing.T, entry []byte) (cmds []Command, ok bool) {
 		if !more {
 			return cmds, true
 		}
-		if c.Class() != Write {
+		if c.Class() != command.Write {
 			t.Fatal("a command that does not write")
 		}
 		cmds = append(cmds, c)
@@ -68,11 +70,11 @@ func decodeAll(t *testing.T, entry []byte) (cmds []Command, ok bool) {
 func FuzzRestore(f *testing.F) {
 	s := newest(propertyConfig)
 	s.Apply(1, entryOf(1000, 2,
-		command(0, "SET", "k", "v", "PX", "100"),
-		command(1, "MSET", "a", "1", "b", "2", "{a}c", "3"),
-		command(1, "APPEND", "b", "more"),
-		command(2, "SET", "x", "y"),
-		command(2, "DEL", "x"),
+		commandIn(0, "SET", "k", "v", "PX", "100"),
+		commandIn(1, "MSET", "a", "1", "b", "2", "{a}c", "3"),
+		commandIn(1, "APPEND", "b", "more"),
+		commandIn(2, "SET", "x", "y"),
+		commandIn(2, "DEL", "x"),
 	), nil)
 	image := snapshotOf(s)
 	f.Add(image)
@@ -122,6 +124,6 @@ func TestRestoreRefusesDamage(t *testing.T) {
 func swapped(t *testing.T) *Store {
 	t.Helper()
 	s := newest(Config{})
-	s.Apply(1, entryOf(1, 1, command(0, "SET", "k", "v"), command(0, "SWAPDB", "0", "5")), nil)
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v"), commandIn(0, "SWAPDB", "0", "5")), nil)
 	return s
 }

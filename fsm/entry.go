@@ -6,6 +6,7 @@ import (
 	"errors"
 	"math/bits"
 
+	"redoubt/fsm/command"
 	"redoubt/internal/bigbytes"
 	"redoubt/internal/wire"
 )
@@ -40,7 +41,7 @@ type Origin struct{ Boot, Seq uint64 }
 func AppendEntry(dst []byte, cmds []Command) []byte {
 	n := headerLength
 	for i := range cmds {
-		if cmds[i].Class() == Write {
+		if cmds[i].Class() == command.Write {
 			n += commandBytes(&cmds[i])
 		}
 	}
@@ -87,7 +88,7 @@ func appendWrites(dst []byte, cmds []Command, g *gap) []byte {
 	header[0] = entryVersion
 	dst = append(dst, header[:]...)
 	for i := range cmds {
-		if cmds[i].Class() == Write {
+		if cmds[i].Class() == command.Write {
 			dst = appendCommand(dst, &cmds[i], g)
 		}
 	}
@@ -259,7 +260,7 @@ func (r *entryReader) next(c *Command) (bool, error) {
 	default:
 		r.failIf(true, errEntryTag)
 	}
-	if r.failIf(r.Failed || c.Class() != Write, errEntryNoWrite) {
+	if r.failIf(r.Failed || c.Class() != command.Write, errEntryNoWrite) {
 		return false, r.err()
 	}
 	return true, nil
@@ -283,9 +284,9 @@ func (r *entryReader) single(c *Command) {
 	r.args = r.strings(r.args)
 	c.Args = r.args[start:len(r.args):len(r.args)]
 	if len(c.Args) > 0 {
-		c.Spec, _ = Resolve(c.Args)
+		c.Spec, _ = command.Resolve(c.Args)
 	}
-	r.failIf(c.Spec == nil || c.Spec.run == nil, errEntryCommand)
+	r.failIf(c.Spec == nil || c.Spec.Class == command.Session, errEntryCommand)
 }
 
 func (r *entryReader) transaction(c *Command) {

@@ -15,7 +15,7 @@ func BenchmarkEval(b *testing.B) {
 	} {
 		b.Run(test.name, func(b *testing.B) {
 			s := filled(10_000)
-			entry := entryOf(1, 1, command(0, test.words...))
+			entry := entryOf(1, 1, commandIn(0, test.words...))
 			var out []byte
 			b.ReportAllocs()
 			for b.Loop() {

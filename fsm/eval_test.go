@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -23,7 +24,7 @@ func scriptOf(commands [][][]byte) Command {
 	for _, command := range commands {
 		args = append(append(args, []byte(strconv.Itoa(len(command)))), command...)
 	}
-	return Command{Proto: 2, Spec: Lookup(args[0]), Args: args}
+	return Command{Proto: 2, Spec: command.Lookup(args[0]), Args: args}
 }
 
 // TestOldScriptsAreRemoved: if there are too many scripts, the least recently used ones are
@@ -31,16 +32,16 @@ func scriptOf(commands [][][]byte) Command {
 func TestOldScriptsAreRemoved(t *testing.T) {
 	s := newest(Config{})
 	loaded, hot, first := "return 'loaded'", "return 'hot'", "return 0"
-	executeAlone(s, command(0, "SCRIPT", "LOAD", loaded))
-	executeAlone(s, command(0, "EVAL", hot, "0"))
+	executeAlone(s, commandIn(0, "SCRIPT", "LOAD", loaded))
+	executeAlone(s, commandIn(0, "EVAL", hot, "0"))
 	for i := range maxScripts + 500 {
-		executeAlone(s, command(0, "EVAL", "return "+strconv.Itoa(i), "0"))
+		executeAlone(s, commandIn(0, "EVAL", "return "+strconv.Itoa(i), "0"))
 		if i%1000 == 0 {
-			executeAlone(s, command(0, "EVALSHA", string(scriptID([]byte(hot))), "0"))
+			executeAlone(s, commandIn(0, "EVALSHA", string(scriptID([]byte(hot))), "0"))
 		}
 	}
 	for script, want := range map[string]string{loaded: ":1\r\n", hot: ":1\r\n", first: ":0\r\n"} {
-		if reply := executeAlone(s, command(0, "SCRIPT", "EXISTS", string(scriptID([]byte(script))))); reply != "*1\r\n"+want {
+		if reply := executeAlone(s, commandIn(0, "SCRIPT", "EXISTS", string(scriptID([]byte(script))))); reply != "*1\r\n"+want {
 			t.Errorf("SCRIPT EXISTS of %s: %q", script, reply)
 		}
 	}
@@ -89,11 +90,11 @@ func TestStoppedScriptsAreUndone(t *testing.T) {
 // A script may ask for the rights of any command with any number of arguments.
 func TestRightsOfIncompleteCommands(t *testing.T) {
 	s := newest(Config{})
-	executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "resetchannels", "~app:*"))
-	eachSpec(func(spec *Spec) {
+	executeAlone(s, commandIn(0, "ACL", "SETUSER", "default", "resetkeys", "resetchannels", "~app:*"))
+	command.Each(func(spec *command.Spec) {
 		args := append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, strings.Split(spec.Name, "|")...)
 		for range 8 {
-			if reply := executeAlone(s, command(0, args...)); reply[0] == '-' && !spec.Container() && spec.Level <= s.level {
+			if reply := executeAlone(s, commandIn(0, args...)); reply[0] == '-' && !spec.Container() && spec.Level <= s.level {
 				t.Errorf("%q: %s", args[3:], reply)
 			}
 			args = append(args, "1")
@@ -105,12 +106,12 @@ func TestRightsOfIncompleteCommands(t *testing.T) {
 func TestScriptsOfLongReadsAreKept(t *testing.T) {
 	s := newest(Config{})
 	scripts := []string{"for i = 1, 1e6 do end return 7", "return 7"}
-	batch := []Command{command(0, "EVAL_RO", scripts[0], "0"), command(0, "EVAL_RO", scripts[1], "0")}
+	batch := []Command{commandIn(0, "EVAL_RO", scripts[0], "0"), commandIn(0, "EVAL_RO", scripts[1], "0")}
 	if _, ok := s.TryReadBatch(batch, 1, MaxReadSteps, nil); ok {
 		t.Fatal("the batch is short")
 	}
 	for _, text := range scripts {
-		again := []Command{command(0, "EVALSHA_RO", string(scriptID([]byte(text))), "0")}
+		again := []Command{commandIn(0, "EVALSHA_RO", string(scriptID([]byte(text))), "0")}
 		view := s.View()
 		for _, store := range []*Store{s, view} {
 			if reply := store.ReadBatch(again, 1, nil); string(reply) != ":7\r\n" {
@@ -123,7 +124,7 @@ func TestScriptsOfLongReadsAreKept(t *testing.T) {
 
 func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 	s := newest(Config{})
-	eachSpec(func(spec *Spec) {
+	command.Each(func(spec *command.Spec) {
 		if spec.Container() || spec.Level > s.level {
 			return
 		}
@@ -131,7 +132,7 @@ func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 		for len(args) < max(spec.Arity, -spec.Arity) {
 			args = append(args, "1")
 		}
-		reply := executeAlone(s, command(0, append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, args...)...))
+		reply := executeAlone(s, commandIn(0, append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "0"}, args...)...))
 		if hasFlag := strings.Contains(string(infoOf(spec)), "+noscript"); hasFlag != strings.Contains(reply, resp.ErrNotInScript) {
 			t.Errorf("%s: noscript is %t, and a script gets %q", spec.Name, hasFlag, reply)
 		}
@@ -141,13 +142,13 @@ func TestFlagNoScriptSaysWhatScriptsCannotCall(t *testing.T) {
 // Only one node knows a script of EVAL_RO. So a log entry must not find it.
 func TestEntriesDoNotFindScriptsOfReads(t *testing.T) {
 	s, id := newest(Config{}), string(scriptID([]byte("return 7")))
-	again := command(0, "EVALSHA_RO", id, "0")
-	if replies := s.ReadBatch([]Command{command(0, "EVAL_RO", "return 7", "0"), again}, 1, nil); string(replies) != ":7\r\n:7\r\n" {
+	again := commandIn(0, "EVALSHA_RO", id, "0")
+	if replies := s.ReadBatch([]Command{commandIn(0, "EVAL_RO", "return 7", "0"), again}, 1, nil); string(replies) != ":7\r\n:7\r\n" {
 		t.Errorf("the reads reply %q", replies)
 	}
 	for _, c := range []Command{
-		command(0, "REDOUBT", "ONCE", "1-x", "EVALSHA_RO", id, "0"),
-		{Proto: 2, Exec: &Exec{Commands: []Command{again, command(0, "SET", "a", "1")}}},
+		commandIn(0, "REDOUBT", "ONCE", "1-x", "EVALSHA_RO", id, "0"),
+		{Proto: 2, Exec: &Exec{Commands: []Command{again, commandIn(0, "SET", "a", "1")}}},
 	} {
 		if reply := executeAlone(s, c); !strings.Contains(reply, "-NOSCRIPT") {
 			t.Errorf("an entry replies %q", reply)

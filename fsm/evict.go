@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 )
 
@@ -50,7 +51,7 @@ func (s *executor) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes
 // MaxMemoryEntry returns the log entry that sets what MaxMemoryOfNodes returns.
 func MaxMemoryEntry(bytes int64) []byte {
 	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), []byte("maxmemory-nodes"), strconv.AppendInt(nil, bytes, 10)}
-	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: lookupArgs(args), Args: args}})
+	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: command.LookupArgs(args), Args: args}})
 }
 
 // dropsBelowData reports whether a MaxMemoryEntry would lower the limit to less than the data. The

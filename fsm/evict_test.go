@@ -10,7 +10,7 @@ import (
 
 // keysWith returns the number of keys whose name begins with prefix.
 func keysWith(s *Store, prefix string) int {
-	reply := string(s.ReadBatch([]Command{command(0, "KEYS", prefix+"*")}, 1, nil))
+	reply := string(s.ReadBatch([]Command{commandIn(0, "KEYS", prefix+"*")}, 1, nil))
 	var n int
 	_, _ = fmt.Sscanf(reply, "*%d", &n)
 	return n
@@ -30,15 +30,15 @@ func TestEviction(t *testing.T) {
 		{"allkeys-random", true, false},
 	} {
 		s := newest(Config{})
-		s.Apply(1, entryOf(1, 1, command(0, "REDOUBT", "SET", "maxmemory", fmt.Sprint(limit), "maxmemory-policy", c.policy)), nil)
+		s.Apply(1, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "maxmemory", fmt.Sprint(limit), "maxmemory-policy", c.policy)), nil)
 		twin := restored(t, s)
 		for entry := range uint64(100) {
 			var cmds []Command
 			for i := range perEntry {
 				name := fmt.Sprint(entry, ":", i)
-				cmds = append(cmds, command(int(entry%3), "SET", "t"+name, value16, "PX", fmt.Sprint(1_000_000+entry*perEntry-uint64(i))))
+				cmds = append(cmds, commandIn(int(entry%3), "SET", "t"+name, value16, "PX", fmt.Sprint(1_000_000+entry*perEntry-uint64(i))))
 				if entry < 10 {
-					cmds = append(cmds, command(0, "SET", "lasting"+name, value16))
+					cmds = append(cmds, commandIn(0, "SET", "lasting"+name, value16))
 				}
 			}
 			for _, node := range []*Store{s, twin} {
@@ -73,9 +73,9 @@ func TestEvictionIsBounded(t *testing.T) {
 	const keys = 3 * maxEvictedPerEntry
 	var cmds []Command
 	for i := range keys {
-		cmds = append(cmds, command(0, "SET", fmt.Sprint(i), "v", "PX", "1000000"))
+		cmds = append(cmds, commandIn(0, "SET", fmt.Sprint(i), "v", "PX", "1000000"))
 	}
-	cmds = append(cmds, command(0, "SET", "lasting", "v"), command(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-ttl"))
+	cmds = append(cmds, commandIn(0, "SET", "lasting", "v"), commandIn(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-ttl"))
 	s.Apply(1, entryOf(1, 1, cmds...), nil)
 	for left := keys - maxEvictedPerEntry; left > 0; left -= maxEvictedPerEntry {
 		if ms, ok := s.NextExpiry(); !ok || ms != s.Now() || s.MemoryIsFull() {
@@ -96,10 +96,10 @@ func TestEvictionIsBounded(t *testing.T) {
 func TestEvictedKeysAreReported(t *testing.T) {
 	s, h := newest(Config{}), &heard{}
 	s.Listen(h)
-	s.Apply(1, entryOf(1, 1, command(0, "SET", "k", "v", "PX", "10"), command(0, "HSET", "h", "f", "1", "g", "2"),
-		command(0, "HPEXPIRE", "h", "20", "FIELDS", "1", "f")), nil)
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v", "PX", "10"), commandIn(0, "HSET", "h", "f", "1", "g", "2"),
+		commandIn(0, "HPEXPIRE", "h", "20", "FIELDS", "1", "f")), nil)
 	h.changes = nil
-	s.Apply(2, entryOf(1, 1, command(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-random")), nil)
+	s.Apply(2, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-random")), nil)
 	var got []string
 	for _, c := range h.changes {
 		got = append(got, fmt.Sprintf("%s %s", c.Event, showWords(c.Command)))
@@ -129,7 +129,7 @@ func TestMaxMemory(t *testing.T) {
 	}
 	set := func(value string) {
 		t.Helper()
-		executeAlone(s, command(0, "REDOUBT", "SET", "maxmemory", value))
+		executeAlone(s, commandIn(0, "REDOUBT", "SET", "maxmemory", value))
 	}
 	want(0)
 	s.Apply(1, MaxMemoryEntry(5000), nil)
@@ -148,7 +148,7 @@ func BenchmarkEvict(b *testing.B) {
 			s := newest(Config{})
 			var cmds []Command
 			for i := range 500_000 {
-				cmds = append(cmds, command(0, "SET", fmt.Sprint("key:", i), value16, "PX", fmt.Sprint(1_000_000+i*7919%1_000_000)))
+				cmds = append(cmds, commandIn(0, "SET", fmt.Sprint("key:", i), value16, "PX", fmt.Sprint(1_000_000+i*7919%1_000_000)))
 			}
 			s.Apply(1, entryOf(1, 1, cmds...), nil)
 			s.settings[maxMemory], s.settings[maxMemoryPolicy] = 1, uint64(policyIndex(policy))

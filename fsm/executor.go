@@ -13,6 +13,9 @@ import (
 // this.
 type executor struct {
 	state
+	// handlers is handlerByNumber. Go does not allow that handlers refer to the variable that lists them.
+	handlers []handler
+
 	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
 	maxReplyBytes int // MaxReplyBytes, except in tests
 

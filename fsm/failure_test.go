@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -18,14 +19,14 @@ const callsArgs = "return redis.pcall(unpack(ARGV))"
 func waysIn(id string, args ...string) []Command {
 	once := []string{"REDOUBT", "ONCE", "1000-" + id}
 	all := []Command{
-		command(0, append([]string{"EVAL", callsArgs, "0"}, args...)...),
-		command(0, append([]string{"FCALL", "calls", "0"}, args...)...),
-		command(0, append(once, args...)...),
+		commandIn(0, append([]string{"EVAL", callsArgs, "0"}, args...)...),
+		commandIn(0, append([]string{"FCALL", "calls", "0"}, args...)...),
+		commandIn(0, append(once, args...)...),
 	}
-	if spec, _ := Resolve(words(args...)); spec != nil && spec.run != nil {
-		c := command(0, args...)
-		all = append(all, Command{Proto: 3, Exec: &Exec{Commands: []Command{command(0, "PUBLISH", "a", "b"), c}}},
-			Command{Proto: 2, Exec: &Exec{Commands: []Command{command(0, "REDOUBT", "ONCE", "999-"+id), c}}})
+	if spec, _ := command.Resolve(words(args...)); spec != nil && spec.Class != command.Session {
+		c := commandIn(0, args...)
+		all = append(all, Command{Proto: 3, Exec: &Exec{Commands: []Command{commandIn(0, "PUBLISH", "a", "b"), c}}},
+			Command{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "REDOUBT", "ONCE", "999-"+id), c}}})
 		if MayWait(spec, c.Args) {
 			c.Waiting = &Waiting{}
 		}
@@ -35,7 +36,7 @@ func waysIn(id string, args ...string) []Command {
 }
 
 func prepareWaysIn(s *Store) {
-	applyAlone(s, command(0, "FUNCTION", "LOAD", "#!lua name=ways\nredis.register_function('calls', function(_, ARGV) "+callsArgs+" end)"))
+	applyAlone(s, commandIn(0, "FUNCTION", "LOAD", "#!lua name=ways\nredis.register_function('calls', function(_, ARGV) "+callsArgs+" end)"))
 }
 
 func applyAlone(s *Store, batch ...Command) string {
@@ -44,15 +45,15 @@ func applyAlone(s *Store, batch ...Command) string {
 
 // plantPanic makes a command panic after its work.
 func plantPanic(t *testing.T, name string) {
-	spec := Lookup([]byte(name))
-	run := spec.run
-	spec.run = func(c *call) {
+	number := command.Lookup([]byte(name)).Number()
+	run := handlerByNumber[number]
+	handlerByNumber[number] = func(c *call) {
 		run(c)
 		if c.waiter == nil || !c.waiter.waits {
 			panic("planted")
 		}
 	}
-	t.Cleanup(func() { spec.run = run })
+	t.Cleanup(func() { handlerByNumber[number] = run })
 }
 
 // A command that panics has no effect, gets an error, and is reported. Later commands work.
@@ -69,7 +70,7 @@ func TestPanicIsUndone(t *testing.T) {
 		for _, c := range waysIn("a", strings.Fields(line)...) {
 			before := s.Hash()
 			failures = 0
-			if applyAlone(s, c, command(0, "EXISTS", "k")) != failed+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
+			if applyAlone(s, c, commandIn(0, "EXISTS", "k")) != failed+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
 				t.Errorf("%s: same state %v, %d reports, %d failures", describeBatch([]Command{c}), s.Hash() == before, l.reports, failures)
 			}
 		}
@@ -77,7 +78,7 @@ func TestPanicIsUndone(t *testing.T) {
 	if got := string(s.View().ReadBatch(commandsOf("LLEN k", "EXISTS k"), 1, nil)); got != failed+":1\r\n" {
 		t.Errorf("reads reply %q", got)
 	}
-	waits := command(0, "BLPOP", "jobs", "0")
+	waits := commandIn(0, "BLPOP", "jobs", "0")
 	waits.Waiting = &Waiting{}
 	applyAlone(s, waits)
 	if got := applyAlone(s, commandsOf("FCALL calls 0 RPUSH jobs a", "LINDEX jobs 0")...); got != ":1\r\n$1\r\na\r\n" || len(s.Woken()) != 1 {
@@ -97,7 +98,7 @@ var extremeArguments = append(strings.Fields(`0 1 -1 2 64 -2147483649 2147483647
 // type of value, and for a user whose rights must be checked.
 func TestHostileArguments(t *testing.T) {
 	seed := rand.Uint64()
-	c, forms := newTraffic(seed), Forms()
+	c, forms := newTraffic(seed), command.Forms()
 	c.g = generatorOfShapes(c.rng)
 	stores := map[string][]*Store{} // by group of commands
 	for _, sh := range shapes {
@@ -109,7 +110,7 @@ func TestHostileArguments(t *testing.T) {
 			stores[group] = append(stores[group], s)
 		}
 	}
-	eachSpec(func(spec *Spec) {
+	command.Each(func(spec *command.Spec) {
 		for range *hostileTries {
 			args := strings.Split(spec.Name, "|")
 			name := len(args)
@@ -123,7 +124,7 @@ func TestHostileArguments(t *testing.T) {
 			}
 			args = spoil(c.rng, args, name)
 			from := pickOf(c.rng, append(slices.Clip(stores[spec.Group]), pickOf(c.rng, stores[""]...))...)
-			asks := command(0, append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, args...)...)
+			asks := commandIn(0, append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, args...)...)
 			s := from.View()
 			s.Listen(&tally{hears: true})
 			s.OnFailure(func(f Failure) { t.Errorf("seed %d: %.60q: %v\n%s", seed, args, f.Cause, debug.Stack()) })

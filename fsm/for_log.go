@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -12,7 +13,7 @@ import (
 //
 // No password may enter the log. So the rules of users get hashes instead. A command that is sure to
 // fail, and that may contain a password, is refused here with errText.
-func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
+func ForLog(s *command.Spec, args [][]byte) (_ *command.Spec, _ [][]byte, errText string) {
 	if bytesOf(args) > DefaultMaxBulkBytes && hasTooLongValue(s, args) {
 		return s, args, resp.ErrStringTooLong
 	}
@@ -27,7 +28,7 @@ func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
 	case "config|set":
 		if _, found := unknownSetting(args); !found && len(args)%2 == 0 {
 			args = append([][]byte{[]byte("REDOUBT"), []byte("SET")}, args[2:]...)
-			return lookupArgs(args), args, ""
+			return command.LookupArgs(args), args, ""
 		}
 	case "redoubt|set":
 		if len(args)%2 != 0 {
@@ -37,10 +38,10 @@ func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
 			return s, args, resp.ConfigUnknown(name)
 		}
 	case "redoubt|once":
-		if len(args) > s.inner {
-			inner, errText := innerForLog(args[s.inner:])
+		if len(args) > s.InnerAt {
+			inner, errText := innerForLog(args[s.InnerAt:])
 			if errText == "" {
-				args = append(args[:s.inner:s.inner], inner...)
+				args = append(args[:s.InnerAt:s.InnerAt], inner...)
 			}
 			return s, args, errText
 		}
@@ -51,8 +52,8 @@ func ForLog(s *Spec, args [][]byte) (_ *Spec, _ [][]byte, errText string) {
 // hasTooLongValue reports whether a command could store a value that no reply has room for. A dump may be
 // a little longer than its value. All fields of a stream entry are replied together, and the feed
 // replies with a whole command.
-func hasTooLongValue(s *Spec, args [][]byte) bool {
-	if s.Name == "restore" || s.inner > 0 {
+func hasTooLongValue(s *command.Spec, args [][]byte) bool {
+	if s.Name == "restore" || s.InnerAt > 0 {
 		return false
 	}
 	return s.Name == "xadd" || bytesOf(args) > MaxReplyBytes ||
@@ -61,11 +62,11 @@ func hasTooLongValue(s *Spec, args [][]byte) bool {
 
 // innerForLog is ForLog for the command within REDOUBT ONCE.
 func innerForLog(args [][]byte) (_ [][]byte, errText string) {
-	s, errText := Resolve(args)
+	s, errText := command.Resolve(args)
 	switch {
 	case s == nil:
 		return nil, errText
-	case s.run == nil || s.inner > 0:
+	case s.Class == command.Session || s.InnerAt > 0:
 		return nil, resp.ErrOnceCommand
 	}
 	_, args, errText = ForLog(s, args)

@@ -7,13 +7,14 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
 // TestFormsMatchTheTable generates commands from every row. A command without special cases must
 // match the arity, and its keys must be where the KeySpecs say.
 func TestFormsMatchTheTable(t *testing.T) {
-	forms := Forms()
+	forms := command.Forms()
 	g := syntax.NewGenerator(rand.New(rand.NewPCG(1, 1)), syntax.Config{
 		Forms: forms, Keys: []string{"key 1", "key 2", "key 3"}, Databases: 16,
 		Value:      func() string { return "text" },
@@ -29,7 +30,7 @@ func TestFormsMatchTheTable(t *testing.T) {
 		}
 		for range 200 {
 			args := g.Make(f)
-			s, errText := Resolve(args)
+			s, errText := command.Resolve(args)
 			if errText != "" {
 				t.Errorf("%s does not fit the arity: %s", quoteCommand(args), errText)
 				break
@@ -37,10 +38,10 @@ func TestFormsMatchTheTable(t *testing.T) {
 			if commands, _ := syntax.Scripted(args); commands != nil {
 				continue // keys of nested commands are not keys of this command
 			}
-			if s.inner > 0 {
+			if s.InnerAt > 0 {
 				break
 			}
-			if slices.ContainsFunc(s.KeySpecs, func(k KeySpec) bool { return strings.Contains(k.Flags, "incomplete") }) {
+			if slices.ContainsFunc(s.KeySpecs, func(k command.KeySpec) bool { return strings.Contains(k.Flags, "incomplete") }) {
 				break
 			}
 			keys, err := s.Keys(args)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/script"
@@ -31,7 +32,7 @@ func (s *executor) library(name []byte) (*script.Library, error) {
 
 // fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
 func fcall(c *call) {
-	r, ok := c.store.codeNamed(functionNames, lowerASCII(nil, c.args[1]))
+	r, ok := c.store.codeNamed(functionNames, command.LowerASCII(nil, c.args[1]))
 	c.refuseIf(!ok, resp.ErrNoSuchFunction)
 	keys, args := c.scriptArguments(resp.ErrFunctionNumKeys)
 	c.needSteps()
@@ -75,7 +76,7 @@ func (s *executor) tryLibraries(libraries []*script.Library, replace bool) (errT
 		}
 		s.putCode(libraryCode, name, l.Code, 0)
 		for _, f := range l.Functions {
-			function := lowerASCII(nil, []byte(f.Name)) // FCALL ignores the case of the name
+			function := command.LowerASCII(nil, []byte(f.Name)) // FCALL ignores the case of the name
 			if _, taken := s.codeNamed(functionNames, function); taken {
 				return resp.FunctionExists(f.Name)
 			}
@@ -224,7 +225,7 @@ func functionList(c *call) {
 	s := c.store
 	var names [][]byte
 	s.eachCode(libraryCode, func(r *keyspace.Record) {
-		if !hasPattern || c.match(lowerASCII(nil, pattern), lowerASCII(nil, r.Key)) {
+		if !hasPattern || c.match(command.LowerASCII(nil, pattern), command.LowerASCII(nil, r.Key)) {
 			names = append(names, bytes.Clone(r.Key))
 		}
 	})

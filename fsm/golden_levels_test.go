@@ -156,7 +156,7 @@ func resultsOfStart(t *testing.T) (results string) {
 func entriesOfNodes() [][]byte {
 	const ms = 1_800_000_000_000
 	own := func(words ...string) Command {
-		c := command(0, words...)
+		c := commandIn(0, words...)
 		c.User = acl.Node
 		return c
 	}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
 // Release 0.1.0 wrote the files in testdata/level3 and testdata/preview. They are never rewritten. If a
@@ -84,8 +86,8 @@ func TestGoldenSnapshot(t *testing.T) {
 // and level.
 func TestGoldenCommands(t *testing.T) {
 	var list strings.Builder
-	for _, s := range Table() {
-		for _, s := range append([]*Spec{s}, s.Subcommands...) {
+	for _, s := range command.Table() {
+		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
 			if s.Level <= 3 {
 				fmt.Fprintf(&list, "%s class %d categories %06x level %d\n", s.Name, s.Class, s.Categories, s.Level)
 			}

@@ -22,7 +22,7 @@ func TestHistory(t *testing.T) {
 	if begun("a", 2).History() == id || begun("b", 1).History() == id {
 		t.Error("another cluster has the same history")
 	}
-	s.Apply(2, entryOf(2000, 7, command(0, "FLUSHALL")), nil)
+	s.Apply(2, entryOf(2000, 7, commandIn(0, "FLUSHALL")), nil)
 	var file []byte
 	for snapshot, last := s.Snapshot(), false; !last; {
 		file, last, _ = snapshot.Next(file, 1<<20)

@@ -3,32 +3,10 @@ package fsm
 import (
 	"bytes"
 	"fmt"
-	"math"
 	"testing"
-)
 
-// TestHyperLogLogEstimates: the error is about 1.04/√16384, both with sparse and with dense
-// registers.
-func TestHyperLogLogEstimates(t *testing.T) {
-	h := newHLL()
-	next := 1
-	for n := range 200_001 {
-		if n == next {
-			var r registers
-			if !r.merge(h) {
-				t.Fatalf("damaged after %d elements", n)
-			}
-			if got := float64(r.estimate()); math.Abs(got-float64(n)) > max(1, 0.03*float64(n)) {
-				t.Errorf("%v elements were estimated, there are %d", got, n)
-			}
-			next *= 3
-		}
-		h, _, _ = h.add(fmt.Appendf(nil, "element %d", n), 3000)
-	}
-	if !h.isDense() {
-		t.Error("the registers are still sparse")
-	}
-}
+	"redoubt/fsm/hll"
+)
 
 // TestCompatHyperLogLog adds the same elements in Redis and in redoubt until the registers are
 // dense. The values must be equal byte by byte.
@@ -59,16 +37,16 @@ func TestCompatHyperLogLog(t *testing.T) {
 // FuzzHyperLogLog: even if a client changes a HyperLogLog with SET or SETRANGE, the commands
 // reply and do not panic.
 func FuzzHyperLogLog(f *testing.F) {
-	h := newHLL()
+	h := hll.New()
 	for n := range 100 {
 		if n%10 == 0 {
 			f.Add([]byte(h), "element")
 			f.Add([]byte(h[:len(h)-1]), "element")
 		}
-		h, _, _ = h.add(fmt.Appendf(nil, "element %d", n), 3000)
+		h, _, _ = h.Add(fmt.Appendf(nil, "element %d", n), 3000)
 	}
 	f.Fuzz(func(t *testing.T, value []byte, element string) {
-		if len(value) < hllHeadBytes {
+		if len(value) < hll.HeadBytes {
 			return
 		}
 		copy(value, "HYLL")

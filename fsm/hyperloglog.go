@@ -3,21 +3,22 @@ package fsm
 import (
 	"slices"
 
+	"redoubt/fsm/hll"
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 
-// The commands on HyperLogLogs, which are stored as strings, see hll.
+// The commands on HyperLogLogs, which are stored as strings, see package hll.
 
 func pfadd(c *call) {
 	e := c.editString(c.args[1])
-	h, changed := newHLL(), true
+	h, changed := hll.New(), true
 	if e.existed {
-		h, changed = slices.Clone(c.hll(&e.Record)), false
+		h, changed = slices.Clone(c.sketch(&e.Record)), false
 	}
 	for _, element := range c.args[2:] {
-		c.count(h.raiseSteps())
-		next, raised, ok := h.add(element, c.store.limit(hllMaxSparseBytes))
+		c.count(raiseSteps(h))
+		next, raised, ok := h.Add(element, c.store.limit(hllMaxSparseBytes))
 		c.refuseIf(!ok, resp.ErrHLLDamaged)
 		h, changed = next, changed || raised
 	}
@@ -32,29 +33,29 @@ func pfadd(c *call) {
 func pfcount(c *call) {
 	if len(c.args) == 2 {
 		if r := c.lookupString(c.args[1]); r.Exists() {
-			if n, ok := c.hll(&r).cached(); ok {
+			if n, ok := c.sketch(&r).Cached(); ok {
 				c.int(int64(n))
 				return
 			}
 		}
 	}
 	merged, _ := c.mergeHLLs(c.args[1:])
-	c.int(merged.estimate())
+	c.int(merged.Estimate())
 }
 
 func pfmerge(c *call) {
 	merged, dense := c.mergeHLLs(c.args[1:])
-	e, h := c.edit(c.args[1]), newHLL()
+	e, h := c.edit(c.args[1]), hll.New()
 	if e.existed {
-		h = slices.Clone(hll(e.Bytes()))
+		h = slices.Clone(hll.Sketch(e.Bytes()))
 	}
 	if dense {
-		h = merged.dense(h)
+		h = merged.Dense(h)
 	} else {
 		for i, value := range merged {
 			if value > 0 {
-				c.count(h.raiseSteps())
-				h, _, _ = h.raise(i, value, c.store.limit(hllMaxSparseBytes))
+				c.count(raiseSteps(h))
+				h, _, _ = h.Raise(i, value, c.store.limit(hllMaxSparseBytes))
 			}
 		}
 	}
@@ -66,8 +67,8 @@ func pfmerge(c *call) {
 const hllSteps = 300
 
 // raiseSteps is the cost of raising a register. In the sparse form it must be searched.
-func (h hll) raiseSteps() int {
-	if h.isDense() {
+func raiseSteps(h hll.Sketch) int {
+	if h.IsDense() {
 		return 1
 	}
 	return 1 + len(h)/32
@@ -75,31 +76,31 @@ func (h hll) raiseSteps() int {
 
 // mergeHLLs returns the maximum of each register over several keys, and whether one of the
 // HyperLogLogs is dense.
-func (c *call) mergeHLLs(keys [][]byte) (merged *registers, dense bool) {
-	merged = new(registers)
+func (c *call) mergeHLLs(keys [][]byte) (merged *hll.Registers, dense bool) {
+	merged = new(hll.Registers)
 	for _, key := range keys {
 		c.count(hllSteps)
 		if r := c.lookupString(key); r.Exists() {
-			h := c.hll(&r)
-			c.refuseIf(!merged.merge(h), resp.ErrHLLDamaged)
-			dense = dense || h.isDense()
+			h := c.sketch(&r)
+			c.refuseIf(!merged.Merge(h), resp.ErrHLLDamaged)
+			dense = dense || h.IsDense()
 		}
 	}
 	return merged, dense
 }
 
-// hll returns the HyperLogLog in a string. It refuses other strings.
-func (c *call) hll(r *keyspace.Record) hll {
-	var head [hllHeadBytes]byte
+// sketch returns the HyperLogLog in a string. It refuses other strings.
+func (c *call) sketch(r *keyspace.Record) hll.Sketch {
+	var head [hll.HeadBytes]byte
 	r.ReadAt(head[:], 0)
-	c.refuseIf(!isHLL(head[:], r.Len()), resp.ErrNotHLL)
-	c.refuseIf(r.Len() > hllMaxBytes, resp.ErrHLLDamaged)
+	c.refuseIf(!hll.HasValidHead(head[:], r.Len()), resp.ErrNotHLL)
+	c.refuseIf(r.Len() > hll.MaxBytes, resp.ErrHLLDamaged)
 	c.countBytes(r.Len())
 	return r.Bytes()
 }
 
-func (e *edit) setHLL(h hll) {
-	h.outdate()
+func (e *edit) setHLL(h hll.Sketch) {
+	h.Outdate()
 	e.setString(h, keyspace.EncodingRaw)
 	e.done("pfadd")
 }

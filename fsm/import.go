@@ -3,6 +3,7 @@ package fsm
 import (
 	"math"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -62,13 +63,6 @@ func importCommand(c *call) {
 	}
 }
 
-func importStandsFor(args [][]byte) []string {
-	if len(args) > 2 && optionIs(args[2], "flush") {
-		return []string{"flushall", "function|flush"}
-	}
-	return []string{"config|set"}
-}
-
 func (c *call) renewImport() {
 	s, ms := c.store, c.atLeast(0, c.args[3], resp.ErrImportTime)
 	c.refuseIf(ms >= math.MaxInt64-s.now, resp.ErrImportTime)
@@ -90,7 +84,7 @@ func (s *state) isEmpty() bool { return s.space.Bytes() == 0 && s.code.Len(libra
 func (c *call) flushImport() {
 	keys := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FLUSHALL")}}
 	functions := Command{User: c.user, DB: c.db, Proto: c.proto, Args: [][]byte{[]byte("FUNCTION"), []byte("FLUSH")}}
-	keys.Spec, functions.Spec = lookupArgs(keys.Args), lookupArgs(functions.Args)
+	keys.Spec, functions.Spec = command.LookupArgs(keys.Args), command.LookupArgs(functions.Args)
 	c.refuseIf(c.store.importStep.ownsData == 0, resp.ErrImportNotOwner)
 	c.nested(&keys, nil)
 	c.nested(&functions, nil)

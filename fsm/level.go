@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 )
 
 // HighestLevel is the highest command level that this version supports. The level defines what
@@ -129,7 +130,7 @@ func (c *call) level() uint64 { return max(c.store.level, LowestLevel) }
 
 // LevelOf returns the first command level that has the command with these arguments. It returns 0 if
 // LowestLevel has it.
-func (s *Spec) LevelOf(args [][]byte) uint64 {
+func LevelOf(s *command.Spec, args [][]byte) uint64 {
 	level := s.Level
 	if inner, _ := s.Inner(args); inner != nil {
 		level = max(level, inner.Level)

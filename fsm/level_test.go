@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -33,7 +34,7 @@ func TestLevelIsPartOfTheState(t *testing.T) {
 	if r, v := restored(t, s), s.View(); r.Level() != 4 || v.Level() != 4 {
 		t.Errorf("a restored node has level %d, a view %d", r.Level(), v.Level())
 	}
-	if _, ok := EntryLevel(entryOf(1, 1, command(0, "SET", "a", "1"))); ok {
+	if _, ok := EntryLevel(entryOf(1, 1, commandIn(0, "SET", "a", "1"))); ok {
 		t.Error("a SET raises the level")
 	}
 }
@@ -55,7 +56,7 @@ func TestLevelAboveTheHighest(t *testing.T) {
 // A command of a higher level is unknown to scripts, to ACL DRYRUN and to REDOUBT ONCE. They can store their
 // replies, so these must be those of older versions.
 func TestCommandOfAHigherLevel(t *testing.T) {
-	spec := Lookup([]byte("digest"))
+	spec := command.Lookup([]byte("digest"))
 	defer func(level uint64) { spec.Level = level }(spec.Level)
 	spec.Level = 4
 	for line, unknown := range map[string]string{
@@ -73,8 +74,8 @@ func TestCommandOfAHigherLevel(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]uint64{"DIGEST k": 4, "REDOUBT ONCE 1-a DIGEST k": 4, "DELEX k": 0, "GET k": 0} {
-		if c := commandsOf(line)[0]; c.Spec.LevelOf(c.Args) != want {
-			t.Errorf("%s has the level %d, want %d", line, c.Spec.LevelOf(c.Args), want)
+		if c := commandsOf(line)[0]; LevelOf(c.Spec, c.Args) != want {
+			t.Errorf("%s has the level %d, want %d", line, LevelOf(c.Spec, c.Args), want)
 		}
 	}
 }
@@ -91,10 +92,10 @@ func TestOnlyNodesWriteBelowTheLowestLevel(t *testing.T) {
 		return c
 	}
 	for _, entry := range [][]byte{
-		entryOf(1, 1, command(0, "SET", "k", "v")),
-		entryOf(1, 1, command(1, "SET", "k", "v")),
-		entryOf(1, 1, command(0, "ACL", "SETUSER", "ann")),
-		entryOf(1, 1, command(0, "PUBLISH", "channel", "text")),
+		entryOf(1, 1, commandIn(0, "SET", "k", "v")),
+		entryOf(1, 1, commandIn(1, "SET", "k", "v")),
+		entryOf(1, 1, commandIn(0, "ACL", "SETUSER", "ann")),
+		entryOf(1, 1, commandIn(0, "PUBLISH", "channel", "text")),
 		entryOf(1, 1, transactionOf(1, "SET k v")),
 		entryOf(1, 1, asNode("ACL SETUSER ann"), asNode("DEL k")),
 		entryOf(1, 1, asNode("REDOUBT SET import-mode yes")),
@@ -110,7 +111,7 @@ func TestOnlyNodesWriteBelowTheLowestLevel(t *testing.T) {
 }
 
 func TestSnapshotWithDataBelowTheLowestLevelIsRefused(t *testing.T) {
-	waits := command(0, "BLPOP", "k", "0")
+	waits := commandIn(0, "BLPOP", "k", "0")
 	waits.Waiting = &Waiting{}
 	for _, c := range append(commandsOf("SET k v", "SCRIPT LOAD return", "REDOUBT ONCE 1-a DEL k"), waits) {
 		s, entry := newest(Config{}), entryOf(1, 1, c)

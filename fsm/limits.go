@@ -3,6 +3,7 @@ package fsm
 import (
 	"math"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -108,24 +109,11 @@ func (s *executor) withinLimits(m *meter, c *Command, execute func() []byte) (ou
 	case m.isUsedUp():
 		return nil, resp.ErrPipelineOverLimit
 	}
-	m.onlyCounts = c.trims()
+	m.onlyCounts = c.Spec != nil && c.Spec.Trims
 	errText = s.atomically(m, func() { out = execute() })
 	return out, errText
 }
 
-// trims reports whether a command removes a part of one collection. Such a command runs to its end,
-// so that a collection of any size can shrink. The list belongs to the command level.
-func (c *Command) trims() bool {
-	if c.Spec == nil {
-		return false
-	}
-	switch c.Spec.Name {
-	case "ltrim", "lrem", "xtrim", "xadd", "zremrangebyscore", "zremrangebyrank", "zremrangebylex":
-		return true
-	}
-	return false
-}
-
 // isLocalRead reports whether a command of a transaction has no influence on the others. A script
 // that only reads has: it shares its limit with the other scripts.
-func (c *Command) isLocalRead() bool { return c.Class() == Read && !c.RunsScripts() }
+func (c *Command) isLocalRead() bool { return c.Class() == command.Read && !c.RunsScripts() }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -64,7 +65,7 @@ func (l *limited) refuses(c Command, errText string) {
 
 func commandsOf(lines ...string) (all []Command) {
 	for _, line := range lines {
-		all = append(all, command(0, strings.Fields(line)...))
+		all = append(all, commandIn(0, strings.Fields(line)...))
 	}
 	return all
 }
@@ -92,14 +93,14 @@ func TestRepeatedWorkIsLimited(t *testing.T) {
 			const times = 200
 			l, c := newLimited(t, tc[0]), commandsOf(tc[1])[0]
 			script := []string{"EVAL", fmt.Sprint("for i=1,", times, " do redis.pcall(unpack(ARGV)) end"), "0"}
-			if reply := l.apply(command(0, append(script, texts(c.Args)...)...)); !strings.Contains(reply, "too many") {
+			if reply := l.apply(commandIn(0, append(script, texts(c.Args)...)...)); !strings.Contains(reply, "too many") {
 				t.Errorf("a script replies %q", reply)
 			}
 			once := transactionOf(times, tc[1])
-			once.Exec.Commands[0] = command(0, "REDOUBT", "ONCE", "1000-a")
+			once.Exec.Commands[0] = commandIn(0, "REDOUBT", "ONCE", "1000-a")
 			l.refuses(once, resp.ErrTooManySteps)
 			last := resp.ErrTooManySteps
-			if c.Class() == Write {
+			if c.Class() == command.Write {
 				l.refuses(transactionOf(times, tc[1]), resp.ErrTooManySteps)
 				last = resp.ErrPipelineOverLimit
 			}
@@ -117,7 +118,7 @@ func TestTransactionIsUndoneAtEveryStep(t *testing.T) {
 		"XAUTOCLAIM k g1 c2 0 0 COUNT 3", "XADD k * a b", "XREADGROUP GROUP g1 c3 STREAMS k >", "RENAME l m", "RPUSH l 2 1", "SORT l STORE o",
 		"GET n", "EVAL redis.call('xdel','k',5) 0", "COPY o o DB 1", "SWAPDB 0 1", "PUBLISH a b", "FLUSHDB")
 	l.set(scriptMaxSteps, 100)
-	c.Exec.Commands = slices.Insert(c.Exec.Commands, 0, command(0, "GETSET", "first", strings.Repeat("x", 20_000)))
+	c.Exec.Commands = slices.Insert(c.Exec.Commands, 0, commandIn(0, "GETSET", "first", strings.Repeat("x", 20_000)))
 	for steps := uint64(200); ; steps++ {
 		l.set(commandMaxSteps, steps)
 		before := l.origin.Hash()
@@ -142,12 +143,12 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 		}
 		s := sh.store(HighestLevel, 100)
 		for _, c := range sh.commands(100, 1) {
-			if c.Class() != Write || c.RunsScripts() {
+			if c.Class() != command.Write || c.RunsScripts() {
 				continue
 			}
 			l := &limited{t: t, origin: fork(s), other: fork(s)}
 			l.origin.Listen(l)
-			if !c.trims() {
+			if !c.Spec.Trims {
 				l.set(scriptMaxSteps, 0)
 				l.set(commandMaxSteps, uint64(measure(fork(s), c).steps*3/4))
 				if c.Spec.Name != "restore" { // it gets more steps
@@ -207,7 +208,7 @@ func TestRepliesOfWaitersAreBounded(t *testing.T) {
 		clients = append(clients, c)
 	}
 	value := strings.Repeat("x", 100_000)
-	l.apply(command(0, "XADD", "k", "*", "a", value))
+	l.apply(commandIn(0, "XADD", "k", "*", "a", value))
 	if woken, kept := len(l.origin.Woken()), l.origin.waiters.replyBytes; woken != len(clients) || kept > l.origin.maxReplyBytes {
 		t.Errorf("%d clients are woken, and their replies take %d bytes", woken, kept)
 	}
@@ -222,8 +223,8 @@ func TestRepliesOfWaitersAreBounded(t *testing.T) {
 func TestSlowWorkOfScriptsCounts(t *testing.T) {
 	steps := func(code, argument string) int64 {
 		s := newest(Config{})
-		executeAlone(s, command(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
-		executeAlone(s, command(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", argument, argument))
+		executeAlone(s, commandIn(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
+		executeAlone(s, commandIn(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", argument, argument))
 		return s.ScriptSteps()
 	}
 	quickNumbers := strings.NewReplacer("e-310", "e-1", "e-308", "e-1")
@@ -250,7 +251,7 @@ func nearlyFull(t *testing.T) *limited {
 // A copy shares the memory of its source only until a node loads a snapshot.
 func TestCopiesCountWithTheirFullSize(t *testing.T) {
 	l := nearlyFull(t)
-	l.apply(command(0, "HSET", "h", "f", strings.Repeat("x", 700_000)))
+	l.apply(commandIn(0, "HSET", "h", "f", strings.Repeat("x", 700_000)))
 	l.refuses(commandsOf("COPY h m")[0], resp.ErrTooMuchMemory)
 }
 

@@ -13,8 +13,8 @@ func TestLockExpires(t *testing.T) {
 	reply := func(timeMs int64, cmds ...Command) string {
 		return string(s.Apply(s.Index()+1, entryOf(timeMs, s.Index(), cmds...), nil))
 	}
-	first := reply(1000, command(0, "REDOUBT", "LOCK", "l", "anna", "500"))
-	waiting := command(0, "REDOUBT", "LOCK", "l", "bob", "500", "BLOCK", "0")
+	first := reply(1000, commandIn(0, "REDOUBT", "LOCK", "l", "anna", "500"))
+	waiting := commandIn(0, "REDOUBT", "LOCK", "l", "bob", "500", "BLOCK", "0")
 	waiting.Waiting = &Waiting{}
 	reply(1000, waiting)
 	since := s.Index()
@@ -35,7 +35,7 @@ func TestLockExpires(t *testing.T) {
 	if second := reply(1600, waiting); len(first) != len(second) || second <= first {
 		t.Errorf("the tokens are %q and then %q", first, second)
 	}
-	if got := s.ReadBatch([]Command{command(0, "GET", "l"), command(0, "PEXPIRETIME", "l")}, 1, nil); !bytes.Equal(got, []byte("$3\r\nbob\r\n:2001\r\n")) {
+	if got := s.ReadBatch([]Command{commandIn(0, "GET", "l"), commandIn(0, "PEXPIRETIME", "l")}, 1, nil); !bytes.Equal(got, []byte("$3\r\nbob\r\n:2001\r\n")) {
 		t.Errorf("the lock is %q", got)
 	}
 }
@@ -62,7 +62,7 @@ func TestLostWaiterReleasesOnlyItsOwnLock(t *testing.T) {
 		for _, restarts := range []bool{false, true} {
 			q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
 			send := func(node uint64, line string) {
-				q.send(line, node, q.command(command(0, strings.Fields(line)...).Args))
+				q.send(line, node, q.command(commandIn(0, strings.Fields(line)...).Args))
 				if restarts {
 					q.store = restored(t, q.store)
 				}
@@ -73,7 +73,7 @@ func TestLostWaiterReleasesOnlyItsOwnLock(t *testing.T) {
 				send(2, line)
 			}
 			q.apply(AppendEntry(nil, []Command{{Gone: &Gone{Boot: 3}}}))
-			got := q.store.ReadBatch([]Command{command(0, "GET", "k"), command(0, "PTTL", "k")}, 1, nil)
+			got := q.store.ReadBatch([]Command{commandIn(0, "GET", "k"), commandIn(0, "PTTL", "k")}, 1, nil)
 			if !strings.HasSuffix(string(got), tc.owner+"\r\n:60000\r\n") {
 				t.Errorf("the client %s (restarts: %v): the lock is %q, want %s\n%s", name, restarts, got, tc.owner, &q.out)
 			}

@@ -46,20 +46,20 @@ func (m *counterModel) next(rng *rand.Rand, key string) (c Command, reply string
 	switch ms := 1 + rng.Int64N(20); rng.IntN(6) {
 	case 0:
 		m.put(key, 7, m.nowMs+ms)
-		return command(0, "SET", key, "7", "PX", strconv.FormatInt(ms, 10)), "+OK\r\n"
+		return commandIn(0, "SET", key, "7", "PX", strconv.FormatInt(ms, 10)), "+OK\r\n"
 	case 1:
-		return command(0, "INCR", key), m.incr(key)
+		return commandIn(0, "INCR", key), m.incr(key)
 	case 2:
 		id := fmt.Sprint(transcriptAt, "-", key, rng.IntN(20))
 		if m.answered[id] == "" {
 			m.answered[id] = m.incr(key)
 		}
-		return command(0, "REDOUBT", "ONCE", id, "INCR", key), m.answered[id]
+		return commandIn(0, "REDOUBT", "ONCE", id, "INCR", key), m.answered[id]
 	case 3:
 		delete(m.counters, key)
-		return command(0, "DEL", key), map[bool]string{false: ":0\r\n", true: ":1\r\n"}[exists]
+		return commandIn(0, "DEL", key), map[bool]string{false: ":0\r\n", true: ":1\r\n"}[exists]
 	case 4:
-		return command(0, "DBSIZE"), fmt.Sprintf(":%d\r\n", len(m.counters))
+		return commandIn(0, "DBSIZE"), fmt.Sprintf(":%d\r\n", len(m.counters))
 	}
 	leftMs := old.deadlineMs - m.nowMs
 	if !exists {
@@ -67,7 +67,7 @@ func (m *counterModel) next(rng *rand.Rand, key string) (c Command, reply string
 	} else if old.deadlineMs == 0 {
 		leftMs = -1
 	}
-	return command(0, "PTTL", key), fmt.Sprintf(":%d\r\n", leftMs)
+	return commandIn(0, "PTTL", key), fmt.Sprintf(":%d\r\n", leftMs)
 }
 
 // The times of the entries go forth and a little back. They are far from the clock of this computer.
@@ -88,7 +88,7 @@ func TestLogTimeAndRequestsFollowTheModel(t *testing.T) {
 			case rng.IntN(4) > 0:
 				c, want = m.next(rng, string(rune('a'+rng.IntN(3))))
 			case watches == nil:
-				c, want = command(0, "WATCH", "a"), "+OK\r\n"
+				c, want = commandIn(0, "WATCH", "a"), "+OK\r\n"
 				c.Watched, watched = &watches, m.counters["a"].written
 			default:
 				c, want, watches = Command{Proto: 2, Exec: &Exec{Watches: watches}}, "*0\r\n", nil

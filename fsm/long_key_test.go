@@ -30,7 +30,7 @@ func TestValuesMoveBetweenShortAndLongKeys(t *testing.T) {
 			for _, to := range []string{long, long + "2", "last"} {
 				if way == "RESTORE" {
 					_, dump, _ := strings.Cut(run("DUMP %s", from), "\r\n")
-					applyAlone(s, command(0, way, to, "0", strings.TrimSuffix(dump, "\r\n")))
+					applyAlone(s, commandIn(0, way, to, "0", strings.TrimSuffix(dump, "\r\n")))
 				} else {
 					run("%s %s %s", way, from, to)
 				}

@@ -26,8 +26,8 @@ func TestLongValuesCanBePopped(t *testing.T) {
 		{[]string{"XADD", "k", "1", "a", half, "b", half}, "XREADGROUP GROUP g c STREAMS k >"},
 	} {
 		s := newest(Config{})
-		executeAlone(s, command(0, tc.fill...))
-		executeAlone(s, command(0, "XGROUP", "CREATE", "k", "g", "0"))
+		executeAlone(s, commandIn(0, tc.fill...))
+		executeAlone(s, commandIn(0, "XGROUP", "CREATE", "k", "g", "0"))
 		s.settings[maxMemory], s.settings[scriptMaxMemory] = 100<<20, 1<<20
 		for _, c := range commandsOf(strings.Split(tc.lines, ",")...) {
 			f := fork(s)
@@ -46,10 +46,10 @@ func TestLongValuesCanBePopped(t *testing.T) {
 func TestOneLongValueInAReply(t *testing.T) {
 	s := newest(Config{})
 	s.settings[maxMemory] = 100 << 20
-	executeAlone(s, command(0, "SETRANGE", "k", "68000000", "x"))
+	executeAlone(s, commandIn(0, "SETRANGE", "k", "68000000", "x"))
 	for want, c := range map[string]Command{
 		resp.ErrReplyTooLong: transactionOf(2, "GETEX k PERSIST"),
-		resp.ErrScriptMemory: command(0, "EVAL", "redis.call('getex','k','persist')", "0"),
+		resp.ErrScriptMemory: commandIn(0, "EVAL", "redis.call('getex','k','persist')", "0"),
 	} {
 		if reply := executeAlone(s, c); reply != "-"+want+"\r\n" {
 			t.Errorf("the reply is %.100q, want %q", reply, want)
@@ -60,9 +60,9 @@ func TestOneLongValueInAReply(t *testing.T) {
 // No command makes a value that is longer than maxmemory, although the data may exceed that limit.
 func TestValueIsNoLongerThanMaxmemory(t *testing.T) {
 	source := newest(Config{})
-	executeAlone(source, command(0, "RPUSH", "k", strings.Repeat("x", longValueBytes)))
-	_, payload, _ := strings.Cut(strings.TrimSuffix(executeAlone(source, command(0, "DUMP", "k")), "\r\n"), "\r\n")
-	for _, c := range []Command{command(0, "RESTORE", "k", "0", payload), command(0, "SETRANGE", "k", "69000000", "x")} {
+	executeAlone(source, commandIn(0, "RPUSH", "k", strings.Repeat("x", longValueBytes)))
+	_, payload, _ := strings.Cut(strings.TrimSuffix(executeAlone(source, commandIn(0, "DUMP", "k")), "\r\n"), "\r\n")
+	for _, c := range []Command{commandIn(0, "RESTORE", "k", "0", payload), commandIn(0, "SETRANGE", "k", "69000000", "x")} {
 		for limit, fits := range map[uint64]bool{65 << 20: false, 67 << 20: true} {
 			s := newest(Config{})
 			s.settings[maxMemory] = limit

@@ -3,6 +3,7 @@ package fsm
 import (
 	"math"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	luanumber "redoubt/fsm/script/number"
 	"redoubt/resp"
@@ -19,7 +20,7 @@ import (
 // level. The meter is off only for work that no client has asked for, such as expiry.
 type meter struct {
 	isOn       bool
-	onlyCounts bool  // the current command runs to its end, see Command.trims
+	onlyCounts bool  // the current command runs to its end, see Spec.Trims
 	steps      int64 // that may still be taken
 	lentSteps  int64 // the sum of all lendSteps
 	replyBytes int64 // that may still be replied
@@ -120,7 +121,7 @@ func (c *call) countArguments() {
 		return // WATCH must not fail, or the transaction would run without it
 	}
 	c.count(len(c.args) + bytesOf(c.args)/copiedBytes)
-	if c.spec.Categories&(CategoryGeo|CategoryBlocking) != 0 {
+	if c.spec.Categories&(command.CategoryGeo|command.CategoryBlocking) != 0 {
 		for _, arg := range c.args[1:] {
 			c.countNumber(arg)
 		}

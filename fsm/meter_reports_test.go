@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -51,9 +52,9 @@ func TestReportsAreCounted(t *testing.T) {
 			continue
 		}
 		s := sh.store(HighestLevel, n)
-		executeAlone(s, command(0, "COPY", "k", "k"+long))
+		executeAlone(s, commandIn(0, "COPY", "k", "k"+long))
 		for _, c := range append(sh.commands(n, 1), more...) {
-			if c.Class() != Write {
+			if c.Class() != command.Write {
 				continue
 			}
 			for events, c := range map[string]Command{"": c, "KEAn": withLongKeys(c)} {
@@ -79,7 +80,7 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 	const pending = "for i=1,n do r('xadd',KEYS[1],i,'a','b') end " +
 		"r('xgroup','create',KEYS[1],'g',0) r('xreadgroup','group','g','c','streams',KEYS[1],'>')"
 	repeated := func(line string) func(int) Command { return func(n int) Command { return transactionOf(n, line) } }
-	single := func(words ...string) func(int) Command { return func(int) Command { return command(0, words...) } }
+	single := func(words ...string) func(int) Command { return func(int) Command { return commandIn(0, words...) } }
 	for _, tc := range []struct {
 		name, fill string
 		request    func(mb int) Command
@@ -100,7 +101,7 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 			}
 			t.Run(fmt.Sprint(tc.name, mb), func(t *testing.T) {
 				w := newWeigher(t, newest(Config{}))
-				w.apply(command(0, "EVAL", fmt.Sprint("local r,mb,n=redis.call,string.rep('x',2^20),", mb, " ", tc.fill), "1", key))
+				w.apply(commandIn(0, "EVAL", fmt.Sprint("local r,mb,n=redis.call,string.rep('x',2^20),", mb, " ", tc.fill), "1", key))
 				w.set(scriptMaxMemory, 4<<20)
 				w.origin.maxReplyBytes, w.other.maxReplyBytes, w.bytes = limitMB<<20, limitMB<<20, 0
 				before := w.origin.space.Digest()

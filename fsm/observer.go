@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 )
 
@@ -35,13 +36,13 @@ func (o *observer) begins(args [][]byte) {
 }
 
 // failed is called during a panic.
-func (o *observer) failed(command *Spec, cause any) {
+func (o *observer) failed(spec *command.Spec, cause any) {
 	if o.onFailure == nil {
 		panic(cause)
 	}
 	f := Failure{Index: o.state.index, Cause: cause}
-	if command != nil {
-		f.Command = command.Name
+	if spec != nil {
+		f.Command = spec.Name
 	}
 	o.onFailure(f)
 }

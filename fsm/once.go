@@ -6,6 +6,7 @@ import (
 	"hash/crc64"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
@@ -69,9 +70,9 @@ func once(c *call) {
 	c.refuseIf(len(c.args) == 3, resp.ErrOnceAlone)
 	inner := Command{User: c.user, DB: c.db, Proto: 2, Args: c.args[3:]}
 	var text string
-	inner.Spec, text = Resolve(inner.Args)
+	inner.Spec, text = command.Resolve(inner.Args)
 	c.refuseIf(text != "", text)
-	c.refuseIf(inner.Spec.run == nil || inner.Spec.inner > 0 || inner.Spec.Level > c.level(), resp.ErrOnceCommand)
+	c.refuseIf(inner.Spec.Class == command.Session || inner.Spec.InnerAt > 0 || inner.Spec.Level > c.level(), resp.ErrOnceCommand)
 	if d := c.store.denied(&inner); d.Reason != acl.Allowed {
 		c.refuse(NoPermission(d, inner.Spec))
 	}
@@ -85,7 +86,7 @@ func (x *Exec) onceRequest() (r request, ok bool) {
 	if len(x.Commands) == 0 {
 		return r, false
 	}
-	if first := &x.Commands[0]; first.Spec == nil || first.Spec.Name != "redoubt|once" || len(first.Args) != 3 {
+	if first := &x.Commands[0]; first.Spec == nil || first.Spec.InnerAt == 0 || len(first.Args) != 3 {
 		return r, false
 	}
 	r = newRequest(x.Commands[0].Args[2], x.Commands[0].User)

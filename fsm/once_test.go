@@ -44,7 +44,7 @@ EXISTS n -> :0
 `), "\n") {
 		request, want, _ := strings.Cut(line, " -> ")
 		s = restored(t, s)
-		if got := showReply([]byte(executeAlone(s, command(0, strings.Fields(request)...)))); got != want {
+		if got := showReply([]byte(executeAlone(s, commandIn(0, strings.Fields(request)...)))); got != want {
 			t.Errorf("%s replied %s, want %s", request, got, want)
 		}
 	}
@@ -54,10 +54,10 @@ EXISTS n -> :0
 // it does not count as executed.
 func TestOnceForTransactions(t *testing.T) {
 	s := newest(Config{})
-	s.Apply(1, entryOf(1_000_000, 1, command(0, "SET", "k", "v")), nil)
+	s.Apply(1, entryOf(1_000_000, 1, commandIn(0, "SET", "k", "v")), nil)
 	transaction := func(watched uint64) Command {
 		return Command{Proto: 3, Exec: &Exec{Watches: []Watch{{Key: []byte("k"), Version: watched}}, Commands: []Command{
-			command(0, "REDOUBT", "ONCE", "1000000-a"), command(0, "INCR", "n"), command(0, "APPEND", "k", "x")}}}
+			commandIn(0, "REDOUBT", "ONCE", "1000000-a"), commandIn(0, "INCR", "n"), commandIn(0, "APPEND", "k", "x")}}}
 	}
 	version := s.watchVersion(0, []byte("k"))
 	for i, want := range []string{"_\r\n", "*3\r\n+OK\r\n:1\r\n:2\r\n", "*3\r\n+OK\r\n:1\r\n:2\r\n"} {
@@ -88,7 +88,7 @@ func TestOnceUnderPressure(t *testing.T) {
 			id = fmt.Sprintf("%d-%d", nowMs+rng.Int64N(2*onceAheadMs)-onceAheadMs, len(ids))
 			ids = append(ids, id)
 		}
-		reply := string(s.Apply(s.Index()+1, entryOf(nowMs, rng.Uint64(), command(0, "REDOUBT", "ONCE", id, "HINCRBY", "h", id, "1")), nil))
+		reply := string(s.Apply(s.Index()+1, entryOf(nowMs, rng.Uint64(), commandIn(0, "REDOUBT", "ONCE", id, "HINCRBY", "h", id, "1")), nil))
 		switch {
 		case reply == ":1\r\n":
 			executed++
@@ -116,12 +116,12 @@ func TestOnceOfAnotherUser(t *testing.T) {
 		s.expect(t, "default", "ACL SETUSER eve on ~eve:* +@all", "OK")
 		id := fmt.Sprint(s.origin.Date(), "-a")
 		get := func(user uint64, key string) Command {
-			c := command(0, "GET", key)
+			c := commandIn(0, "GET", key)
 			c.User = user
 			return c
 		}
 		once := func(c Command) string {
-			first := command(0, "REDOUBT", "ONCE", id)
+			first := commandIn(0, "REDOUBT", "ONCE", id)
 			first.User = c.User
 			if inTransaction {
 				first = Command{Proto: 2, Exec: &Exec{Commands: []Command{first, c}}}

@@ -11,11 +11,11 @@ import (
 func expectOrder(t *testing.T, s *Store, key, want string) {
 	t.Helper()
 	read := "SMEMBERS"
-	if string(s.ReadBatch([]Command{command(0, "TYPE", key)}, 1, nil)) == "+hash\r\n" {
+	if string(s.ReadBatch([]Command{commandIn(0, "TYPE", key)}, 1, nil)) == "+hash\r\n" {
 		read = "HKEYS"
 	}
 	var got []string
-	for _, word := range decodeReply(s.ReadBatch([]Command{command(0, read, key)}, 1, nil)).([]any) {
+	for _, word := range decodeReply(s.ReadBatch([]Command{commandIn(0, read, key)}, 1, nil)).([]any) {
 		got = append(got, word.(string))
 	}
 	if !slices.Equal(got, strings.Fields(want)) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
+
 	"pgregory.net/rapid"
 )
 
@@ -22,15 +24,15 @@ var vocabulary = []string{
 var propertyConfig = Config{Databases: 3, MaxBulkBytes: 1 << 20}
 
 // executable are the rows that run in the store.
-func executable() []*Spec {
-	var specs []*Spec
-	for _, s := range Table() {
+func executable() []*command.Spec {
+	var specs []*command.Spec
+	for _, s := range command.Table() {
 		for _, sub := range s.Subcommands {
-			if sub.run != nil {
+			if sub.Class != command.Session {
 				specs = append(specs, sub)
 			}
 		}
-		if s.run != nil {
+		if s.Class != command.Session {
 			specs = append(specs, s)
 		}
 	}
@@ -43,7 +45,7 @@ func commandGenerator() *rapid.Generator[Command] {
 	return rapid.Custom(func(t *rapid.T) Command {
 		spec := rapid.SampledFrom(specs).Draw(t, "spec")
 		if rapid.Bool().Draw(t, "common") {
-			spec = Lookup([]byte(rapid.SampledFrom(common).Draw(t, "name")))
+			spec = command.Lookup([]byte(rapid.SampledFrom(common).Draw(t, "name")))
 		}
 		args := bytes.Split([]byte(spec.Name), []byte("|"))
 		n := spec.Arity
@@ -191,7 +193,7 @@ func applyBoth(t *rapid.T, origin, follower *Store, batch []Command, now int64, 
 
 	var reads []Command
 	for _, c := range batch {
-		if c.Class() != Write {
+		if c.Class() != command.Write {
 			reads = append(reads, c)
 		}
 	}
@@ -246,7 +248,7 @@ func scanWhileOthersWrite(t *rapid.T, scan, add, remove string) {
 		return fmt.Sprintf("%s%d", kind, i)
 	}
 	write := func(format, name string) {
-		s.Apply(s.Index()+1, entryOf(1, 1, command(0, strings.Fields(fmt.Sprintf(format, name))...)), nil)
+		s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, strings.Fields(fmt.Sprintf(format, name))...)), nil)
 	}
 	stays := map[string]bool{}
 	for i := range rapid.IntRange(0, 400).Draw(t, "stay") {
@@ -260,7 +262,7 @@ func scanWhileOthersWrite(t *rapid.T, scan, add, remove string) {
 			t.Fatal("the scan does not end")
 		}
 		args := append(strings.Fields(scan), cursor, "COUNT", fmt.Sprint(count))
-		replies := parseScan(s.ReadBatch([]Command{command(0, args...)}, 1, nil))
+		replies := parseScan(s.ReadBatch([]Command{commandIn(0, args...)}, 1, nil))
 		for _, key := range replies[1:] {
 			delete(stays, key)
 		}

@@ -30,8 +30,8 @@ func (h *messageLog) Missed() { panic("the listener has missed reports") }
 // with the number of its own subscribers.
 func TestMessagesReachEveryNode(t *testing.T) {
 	batch := []Command{
-		command(0, "PUBLISH", "news", "one"),
-		{Proto: 2, Exec: &Exec{Commands: []Command{command(0, "SPUBLISH", "news", "two"), command(0, "PUBLISH", "other", "")}}},
+		commandIn(0, "PUBLISH", "news", "one"),
+		{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "SPUBLISH", "news", "two"), commandIn(0, "PUBLISH", "other", "")}}},
 	}
 	entry := AppendEntry(nil, batch)
 	Stamp(entry, 1, 1)

@@ -10,7 +10,7 @@ import (
 func tagged(n int) *Store {
 	s := newest(Config{})
 	for i := range n {
-		s.Apply(s.Index()+1, entryOf(1, 1, command(0, "SET", fmt.Sprintf("{t}%d", i), "v")), nil)
+		s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, "SET", fmt.Sprintf("{t}%d", i), "v")), nil)
 	}
 	return s
 }
@@ -28,7 +28,7 @@ func TestRandomKeyIsFair(t *testing.T) {
 		seen := map[string]int{}
 		const each = 60
 		for i := range each * test.keys {
-			_, key, _ := strings.Cut(string(test.store.ReadBatch([]Command{command(0, "RANDOMKEY")}, uint64(i), nil)), "\r\n")
+			_, key, _ := strings.Cut(string(test.store.ReadBatch([]Command{commandIn(0, "RANDOMKEY")}, uint64(i), nil)), "\r\n")
 			seen[key]++
 		}
 		for key, n := range seen {
@@ -49,10 +49,10 @@ func TestRandomKeyDoesNotDependOnHistory(t *testing.T) {
 	for _, keys := range []int{4, 40, 300} {
 		a := tagged(keys)
 		for i := range keys / 2 {
-			a.Apply(a.Index()+1, entryOf(1, 1, command(0, "DEL", fmt.Sprintf("{t}%d", i))), nil)
+			a.Apply(a.Index()+1, entryOf(1, 1, commandIn(0, "DEL", fmt.Sprintf("{t}%d", i))), nil)
 		}
 		b := restored(t, a)
-		draw := Command{Proto: 2, Exec: &Exec{Commands: []Command{command(0, "SET", "x", "1"), command(0, "RANDOMKEY")}}}
+		draw := Command{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "SET", "x", "1"), commandIn(0, "RANDOMKEY")}}}
 		for seed := range uint64(50) {
 			entry := entryOf(1, seed, draw)
 			one, other := a.Apply(a.Index()+1, entry, nil), b.Apply(b.Index()+1, entry, nil)

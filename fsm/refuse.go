@@ -20,14 +20,14 @@ func (c *call) refuse(errText string) {
 }
 
 // run calls the function of a command, and returns when it has replied or refused.
-func (c *call) run(command func(*call)) {
+func (c *call) run(handle handler) {
 	defer func() {
 		if c.isRefused { // other panics keep their stack, see executor.metered
 			c.isRefused = false
 			_ = recover()
 		}
 	}()
-	command(c)
+	handle(c)
 }
 
 func (c *call) refuseIf(isWrong bool, errText string) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -18,9 +19,9 @@ var catalog = newCatalog()
 func newCatalog() *acl.Catalog {
 	var commands []acl.Command
 	known := map[string]bool{}
-	eachSpec(func(s *Spec) {
+	command.Each(func(s *command.Spec) {
 		known[s.Name] = true
-		c := acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: s.Flags&FlagNoAuth != 0, Level: s.Level}
+		c := acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: s.Flags&command.FlagNoAuth != 0, Level: s.Level}
 		if slices.Contains(unknownCommands, s.Name) {
 			c.Level = 0 // older versions know the name, too
 		}
@@ -31,17 +32,7 @@ func newCatalog() *acl.Catalog {
 			commands = append(commands, acl.Command{Name: name})
 		}
 	}
-	return acl.NewCatalog(categoryNames[:], commands)
-}
-
-// Categories lists the names of the command categories. The caller must not change the list.
-func Categories() []string { return categoryNames[:] }
-
-// CommandsOf lists the commands and subcommands of a category. It returns nil for an unknown
-// category.
-func CommandsOf(category string) []string {
-	bit, _ := categoryNamed(category)
-	return namesOf(func(s *Spec) bool { return s.Categories&bit != 0 })
+	return acl.NewCatalog(command.Categories(), commands)
 }
 
 // NewUsers returns the users of a new cluster.
@@ -54,36 +45,29 @@ func (s *executor) setUsers(users *acl.Users) {
 
 // Denied returns why a user may not run a command as a client has sent it. Resolve has accepted
 // the command. The user also needs the right to a command within it.
-func Denied(users *acl.Users, user uint64, s *Spec, args [][]byte) acl.Denial {
+func Denied(users *acl.Users, user uint64, s *command.Spec, args [][]byte) acl.Denial {
 	d, _ := check(users, user, s, args)
 	if inner, innerArgs := s.Inner(args); d.Reason == acl.Allowed && inner != nil {
 		d, _ = check(users, user, inner, innerArgs)
 		if d.Reason != acl.Allowed {
-			d.At, d.Needed = d.At+s.inner, cmp.Or(d.Needed, inner.Name)
+			d.At, d.Needed = d.At+s.InnerAt, cmp.Or(d.Needed, inner.Name)
 		}
 	}
 	return d
 }
 
-// NeedsCheckWhenSent reports whether the client's node must call Denied, because the execution
-// checks less, see executor.deniedInBatch.
-func (s *Spec) NeedsCheckWhenSent(args [][]byte) bool {
-	inner, _ := s.Inner(args)
-	return s.Class == Session || s.standsFor != nil || inner != nil && inner.standsFor != nil
-}
-
 // check checks the right to a command and to those that it stands for.
-func check(users *acl.Users, user uint64, s *Spec, args [][]byte) (_ acl.Denial, comparisons int) {
+func check(users *acl.Users, user uint64, s *command.Spec, args [][]byte) (_ acl.Denial, comparisons int) {
 	u := users.ByID(user)
 	if u != nil && u.MayAll() {
 		return acl.Denial{}, 0
 	}
-	d, comparisons := users.CheckCounting(u, s.request(args))
-	if d.Reason != acl.Allowed || s.standsFor == nil {
+	d, comparisons := users.CheckCounting(u, aclRequest(s, args))
+	if d.Reason != acl.Allowed || s.StandsFor == nil {
 		return d, comparisons
 	}
-	for _, name := range s.standsFor(args) {
-		d = users.Check(u, &acl.Request{Command: lookupFullName([]byte(name)).number})
+	for _, name := range s.StandsFor(args) {
+		d = users.Check(u, &acl.Request{Command: command.LookupFullName([]byte(name)).Number()})
 		if d.Reason != acl.Allowed {
 			d.Needed = name
 			break
@@ -109,11 +93,11 @@ func (s *executor) denied(c *Command) acl.Denial {
 // deniedInBatch is denied for a command that ForLog has returned. A REDOUBT SET may be a CONFIG SET,
 // so only the right to that command counts here.
 func (s *executor) deniedInBatch(c *Command) acl.Denial {
-	if c.Spec == nil || c.Spec.Name != "redoubt|set" {
+	if c.Spec == nil || c.Spec.LoggedFor == "" {
 		return s.denied(c)
 	}
-	d := s.denied(&Command{User: c.User, Spec: lookupFullName([]byte("config|set"))})
-	d.Needed = "config|set"
+	d := s.denied(&Command{User: c.User, Spec: command.LookupFullName([]byte(c.Spec.LoggedFor))})
+	d.Needed = c.Spec.LoggedFor
 	return d
 }
 
@@ -123,27 +107,21 @@ func (c *call) readsAllKeys() bool {
 }
 
 // ReadsAllKeys reports whether a user may run a command that reads keys it does not name.
-func ReadsAllKeys(users *acl.Users, user uint64, s *Spec, args [][]byte) bool {
-	return users.ReadsAllKeys(users.ByID(user), s.request(args))
+func ReadsAllKeys(users *acl.Users, user uint64, s *command.Spec, args [][]byte) bool {
+	return users.ReadsAllKeys(users.ByID(user), aclRequest(s, args))
 }
 
-// request describes a command call to package acl. Arguments may be missing, because a script can
+// aclRequest describes a command call to package acl. Arguments may be missing, because a script can
 // ask for the rights of any words.
-func (s *Spec) request(args [][]byte) *acl.Request {
-	r := &acl.Request{Command: s.number, Args: args}
-	var found []foundKey
-	if s.findsKeys != nil {
-		found = s.findsKeys(args)
-	} else if s.hasKeys() {
-		found, _ = s.findKeys(args) // after an error the command has no effect
-	}
-	for _, f := range found {
-		if f.flags != "not_key" && f.at < len(args) {
-			r.Keys = append(r.Keys, acl.Key{At: f.at, Access: accessOf(f.flags)})
+func aclRequest(s *command.Spec, args [][]byte) *acl.Request {
+	r := &acl.Request{Command: s.Number(), Args: args}
+	for _, f := range s.AccessedKeys(args) {
+		if f.Flags != "not_key" && f.At < len(args) {
+			r.Keys = append(r.Keys, acl.Key{At: f.At, Access: accessOf(f.Flags)})
 		}
 	}
-	if s.Flags&FlagPubSub != 0 && len(args) > 1 {
-		r.Channels = channelsOf(s.Name, args)
+	if len(args) > 1 {
+		r.Channels = channelsOf(s.Channels, args)
 	}
 	return r
 }
@@ -162,20 +140,20 @@ func accessOf(flags string) (access acl.Access) {
 	return access
 }
 
-func channelsOf(name string, args [][]byte) (channels []acl.Channel) {
-	switch name {
-	case "publish", "spublish":
+func channelsOf(which command.Channels, args [][]byte) (channels []acl.Channel) {
+	switch which {
+	case command.OneChannel:
 		return []acl.Channel{{At: 1}}
-	case "subscribe", "ssubscribe", "psubscribe":
+	case command.AllChannels, command.AllPatterns:
 		for i := range args[1:] {
-			channels = append(channels, acl.Channel{At: 1 + i, Pattern: name == "psubscribe"})
+			channels = append(channels, acl.Channel{At: 1 + i, Pattern: which == command.AllPatterns})
 		}
 	}
 	return channels
 }
 
 // NoPermission returns the reply to a command that was denied.
-func NoPermission(d acl.Denial, s *Spec) string {
+func NoPermission(d acl.Denial, s *command.Spec) string {
 	switch d.Reason {
 	case acl.NoCommand:
 		return resp.NoPermCommand(d.User, cmp.Or(d.Needed, s.Name))

@@ -12,6 +12,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 )
 
 var (
@@ -94,7 +95,7 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 	for _, c := range batch {
 		if c.Gone == nil && len(rest) > 0 {
 			_, next := renderReply(rest)
-			if c.Class() == Write {
+			if c.Class() == command.Write {
 				replies = append(replies, rest[:len(rest)-len(next)]...)
 			}
 			rest = next
@@ -140,7 +141,7 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 			t.Fatalf("the stores differ:\nquiet  %+v\nbusy   %+v\nreplay %+v\nquiet %.2000q\nbusy  %.2000q", f, a, b, want, got)
 		}
 		sum = mix(sum ^ f.hash ^ uint64(f.steps) ^ xxhash.Sum64(want))
-		commands += len(singleCommands(slices.DeleteFunc(batch, func(c Command) bool { return c.Class() != Write })))
+		commands += len(singleCommands(slices.DeleteFunc(batch, func(c Command) bool { return c.Class() != command.Write })))
 	}
 	batch = batch[:0]
 	checkStore(t, busy.Store)
@@ -178,7 +179,7 @@ func TestListenersDoNotCount(t *testing.T) {
 		for _, events := range []string{"", "KEA"} {
 			l, with, without := &tally{hears: true}, newest(Config{}), newest(Config{})
 			with.Listen(l)
-			entry := entryOf(1, 1, command(0, "REDOUBT", "SET", "script-max-memory", "1mb", "notify-keyspace-events", events), command(0, "EVAL", script, "0"))
+			entry := entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-memory", "1mb", "notify-keyspace-events", events), commandIn(0, "EVAL", script, "0"))
 			if a, b := with.Apply(1, entry, nil), without.Apply(1, entry, nil); !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
 				t.Errorf("events %q: the listener changes %s: %q, %q", events, script, a, b)
 			}
@@ -192,8 +193,8 @@ func TestListenersDoNotCount(t *testing.T) {
 // A sorted set that has shrunk has an index until it is loaded from a snapshot. No script sees it.
 func TestIndexOfASortedSetIsInvisible(t *testing.T) {
 	s := newest(Config{})
-	s.Apply(1, entryOf(1, 1, command(0, "EVAL", "for i=1,99 do redis.call('zadd','z',i,string.rep('m',30)..i) end redis.call('zpopmin','z',50)", "0")), nil)
-	entry := entryOf(1, 1, command(0, "EVAL", "return {redis.call('zadd','z',0,'a'), redis.call('zscan','z',0), os.clock()*1e9}", "0"))
+	s.Apply(1, entryOf(1, 1, commandIn(0, "EVAL", "for i=1,99 do redis.call('zadd','z',i,string.rep('m',30)..i) end redis.call('zpopmin','z',50)", "0")), nil)
+	entry := entryOf(1, 1, commandIn(0, "EVAL", "return {redis.call('zadd','z',0,'a'), redis.call('zscan','z',0), os.clock()*1e9}", "0"))
 	if a, b := restored(t, s).Apply(2, entry, nil), s.Apply(2, entry, nil); !bytes.Equal(a, b) {
 		t.Errorf("after a restart the reply is %.200q, otherwise %.200q", a, b)
 	}

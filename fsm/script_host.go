@@ -1,10 +1,10 @@
 package fsm
 
 import (
-	"slices"
 	"strconv"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -45,7 +45,7 @@ func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, i
 		h.reply = resp.AppendError(h.reply, resp.NoPermInScript(NoPermission(d, spec)))
 		return h.reply, instructions
 	}
-	if spec.run != nil {
+	if spec.Class != command.Session {
 		instructions += h.run(&c, left)
 	} else if !h.answer(spec, args) {
 		h.reply = resp.AppendError(h.reply, resp.ErrNotInScript)
@@ -86,18 +86,18 @@ func (h *scriptHost) runMetered(c *Command) bool {
 }
 
 // resolve finds a command that a script may call, or returns the text of an error.
-func (h *scriptHost) resolve(args [][]byte) (spec *Spec, errText string) {
-	spec = lookupArgs(args)
+func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string) {
+	spec = command.LookupArgs(args)
 	switch {
 	case spec == nil || spec.Level > h.call.level(): // older versions do not know it
 		return nil, resp.ErrScriptCommand
-	case !spec.arityFits(len(args)):
+	case !spec.ArityFits(len(args)):
 		return nil, resp.ErrScriptArity
-	case spec.Flags&FlagNoScript != 0:
+	case spec.Flags&command.FlagNoScript != 0:
 		return nil, resp.ErrNotInScript
-	case h.readsOnly && spec.Class == Write:
+	case h.readsOnly && spec.Class == command.Write:
 		return nil, resp.ErrReadOnlyWrite
-	case h.isOutOfMemory && spec.Flags&FlagDenyOOM != 0 && h.call.store.space.Changes() == h.changesBefore:
+	case h.isOutOfMemory && spec.Flags&command.FlagDenyOOM != 0 && h.call.store.space.Changes() == h.changesBefore:
 		return nil, resp.ErrOOM
 	case spec.Group == "stream" && MayWait(spec, args):
 		return nil, resp.BlocksInScript(args[0])
@@ -106,13 +106,13 @@ func (h *scriptHost) resolve(args [][]byte) (spec *Spec, errText string) {
 }
 
 // scriptsMayCall reports whether resolve and answer accept the command.
-func (s *Spec) scriptsMayCall() bool {
-	return s.Flags&FlagNoScript == 0 && (s.run != nil || slices.Contains([]string{"echo", "ping", "select", "time", "wait"}, s.Name))
+func scriptsMayCall(s *command.Spec) bool {
+	return s.Flags&command.FlagNoScript == 0 && (s.Class != command.Session || s.InScripts)
 }
 
 // answer replies to a Session command. It returns false if scripts must not call the command,
 // because its reply can differ between nodes.
-func (h *scriptHost) answer(spec *Spec, args [][]byte) (ok bool) {
+func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
 	switch spec.Name {
 	case "echo":
 		h.reply = resp.AppendBulk(h.reply, args[1])
@@ -161,7 +161,7 @@ func appendWaitInScript(dst []byte, args [][]byte) []byte {
 
 // MayCall implements script.Host.
 func (h *scriptHost) MayCall(args [][]byte) (allowed, exists bool, instructions int64) {
-	spec := lookupArgs(args)
+	spec := command.LookupArgs(args)
 	if spec == nil || spec.Level > h.call.level() {
 		return false, false, 0
 	}

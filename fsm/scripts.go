@@ -4,6 +4,7 @@ import (
 	"crypto/sha1" // for names of scripts, not for security
 	"encoding/hex"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
@@ -39,7 +40,7 @@ func scriptLoad(c *call) {
 func scriptExists(c *call) {
 	c.array(len(c.args) - 2)
 	for _, id := range c.args[2:] {
-		_, ok := c.store.codeNamed(scriptCode, lowerASCII(nil, id))
+		_, ok := c.store.codeNamed(scriptCode, command.LowerASCII(nil, id))
 		c.bool(ok)
 	}
 }

@@ -1,5 +1,9 @@
 package fsm
 
+import (
+	"redoubt/fsm/command"
+)
+
 // Stopwatch finds the slow commands of a batch. It measures only the execution, not the time in
 // which a command waits for the log, for other nodes or for other commands.
 //
@@ -76,7 +80,7 @@ const (
 // The meter counts the work on keys. Scripts and commands without keys may do more than that.
 func (c *Command) wasQuick(steps int64, replyBytes int) bool {
 	return steps <= quickSteps && replyBytes <= quickReplyBytes && len(c.Args) <= quickArgs &&
-		c.Spec.FirstKey > 0 && c.Spec.Flags&FlagMovableKeys == 0
+		c.Spec.FirstKey > 0 && c.Spec.Flags&command.FlagMovableKeys == 0
 }
 
 // Time makes w measure all later batches; nil stops the measurement.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"redoubt/fsm/command"
 )
 
 // The clock of this test advances by 10 ms with each reading. So the list of slow commands
@@ -34,7 +36,7 @@ func TestStopwatch(t *testing.T) {
 		nowNs := int64(0)
 		w := &Stopwatch{LeastNs: lookNs, NowNs: func() int64 { nowNs += lookNs; return nowNs }}
 		s := newest(Config{})
-		s.Apply(1, entryOf(1, 1, command(0, "SET", "long", strings.Repeat("x", 2*quickReplyBytes))), nil)
+		s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "long", strings.Repeat("x", 2*quickReplyBytes))), nil)
 		s.Time(w)
 		batch := timedBatch(test.commands)
 		if hasWrites(batch) {
@@ -57,15 +59,15 @@ func TestStopwatch(t *testing.T) {
 // The meter shows which writes have done little work.
 func TestStopwatchNamesTheSlowWrite(t *testing.T) {
 	s := newest(Config{})
-	s.Apply(1, entryOf(1, 1, command(0, strings.Fields("RPUSH list"+strings.Repeat(" x", 1000))...)), nil)
-	dump := string(s.ReadBatch([]Command{command(0, "DUMP", "list")}, 1, nil))
+	s.Apply(1, entryOf(1, 1, commandIn(0, strings.Fields("RPUSH list"+strings.Repeat(" x", 1000))...)), nil)
+	dump := string(s.ReadBatch([]Command{commandIn(0, "DUMP", "list")}, 1, nil))
 	_, dump, _ = strings.Cut(strings.TrimSuffix(dump, "\r\n"), "\r\n")
 	for i, slow := range []Command{
-		command(0, "LREM", "list", "0", "y"),
-		command(0, "RESTORE", "copy", "0", dump),
-		command(0, "SET", "k", strings.Repeat("x", 100_000)),
-		command(0, "EVAL", "return 1", "1", "k"),
-		command(0, "FLUSHALL"),
+		commandIn(0, "LREM", "list", "0", "y"),
+		commandIn(0, "RESTORE", "copy", "0", dump),
+		commandIn(0, "SET", "k", strings.Repeat("x", 100_000)),
+		commandIn(0, "EVAL", "return 1", "1", "k"),
+		commandIn(0, "FLUSHALL"),
 	} {
 		const lookNs = 10e6
 		nowNs := int64(0)
@@ -95,11 +97,11 @@ func timedBatch(text string) (batch []Command) {
 			exec.Watches = []Watch{{Key: []byte("long"), Version: 1}}
 		case "exec":
 		default:
-			batch = append(batch, command(0, strings.Fields(words)...))
+			batch = append(batch, commandIn(0, strings.Fields(words)...))
 			continue
 		}
 		for _, queued := range strings.Split(queue, "; ") {
-			exec.Commands = append(exec.Commands, command(0, strings.Fields(queued)...))
+			exec.Commands = append(exec.Commands, commandIn(0, strings.Fields(queued)...))
 		}
 		batch = append(batch, Command{Proto: 2, Exec: exec})
 	}
@@ -108,7 +110,7 @@ func timedBatch(text string) (batch []Command) {
 
 func hasWrites(batch []Command) bool {
 	for i := range batch {
-		if batch[i].Class() == Write {
+		if batch[i].Class() == command.Write {
 			return true
 		}
 	}
@@ -130,9 +132,9 @@ func TestStopwatchReadsTheClockRarely(t *testing.T) {
 // The commands that a batch records for MONITOR take bounded memory.
 func TestScriptedCommandsAreBounded(t *testing.T) {
 	for name, batch := range map[string][]Command{
-		"long arguments": {command(0, "EVAL_RO", "local s = string.rep('x', 100000) for i = 1, 40 do redis.call('exists', s) end", "0")},
-		"many arguments": {command(0, "EVAL_RO", "local t = {} for i = 1, 1000 do t[i] = '' end for i = 1, 90 do redis.call('exists', unpack(t)) end", "0")},
-		"many scripts":   slices.Repeat([]Command{command(0, "EVAL_RO", "redis.call('exists', string.rep('x', 100000))", "0")}, 40),
+		"long arguments": {commandIn(0, "EVAL_RO", "local s = string.rep('x', 100000) for i = 1, 40 do redis.call('exists', s) end", "0")},
+		"many arguments": {commandIn(0, "EVAL_RO", "local t = {} for i = 1, 1000 do t[i] = '' end for i = 1, 90 do redis.call('exists', unpack(t)) end", "0")},
+		"many scripts":   slices.Repeat([]Command{commandIn(0, "EVAL_RO", "redis.call('exists', string.rep('x', 100000))", "0")}, 40),
 	} {
 		s, w := newest(Config{}), &Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}}
 		s.Time(w)

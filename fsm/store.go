@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/internal/bigbytes"
 	"redoubt/resp"
@@ -56,7 +57,8 @@ func New(c Config) *Store {
 func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	s := &Store{config: c}
 	s.executor = executor{
-		state: st, maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
+		state: st, handlers: handlerByNumber,
+		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts}, readQueued: s.readInTransaction,
 	}
 	return s
@@ -109,7 +111,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 		for i := range block {
 			s.expect(i)
 			c := &block[i]
-			if c.Class() != Write {
+			if c.Class() != command.Write {
 				dst = s.read(c, dst, func() []byte { return s.execute(c, &own, false, first, dst) })
 				continue
 			}
@@ -195,7 +197,7 @@ func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed ui
 		s.warm(block)
 		for i := range block {
 			s.expect(i)
-			if block[i].Class() == Write {
+			if block[i].Class() == command.Write {
 				panic("fsm: a write in a batch of reads")
 			}
 			dst = s.read(&block[i], dst, func() []byte { return s.execute(&block[i], &seeds, false, first, dst) })
@@ -219,7 +221,7 @@ func (s *Store) nextWrites() []Command {
 func (s *Store) withWrites(part []Command) []Command {
 	s.entry.forget()
 	for i := range part {
-		if part[i].Class() != Write {
+		if part[i].Class() != command.Write {
 			s.block[i] = part[i]
 		} else if !s.nextWrite(&s.block[i]) {
 			panic(fmt.Sprintf("fsm: entry %d has fewer writes than its batch", s.index))

@@ -17,7 +17,7 @@ func TestExpiryOrder(t *testing.T) {
 	var cmds []Command
 	for i := range keys {
 		at := fmt.Sprint(1000 + random.IntN(keys/2))
-		cmds = append(cmds, command(i%3, "SET", fmt.Sprint("key", i), "v", "PXAT", at))
+		cmds = append(cmds, commandIn(i%3, "SET", fmt.Sprint("key", i), "v", "PXAT", at))
 	}
 	s.Apply(1, entryOf(1, 1, cmds...), nil)
 	twin := restored(t, s) // its index was built in another order
@@ -58,17 +58,17 @@ func TestExpiredKeysBeforeRemoval(t *testing.T) {
 	s := newest(Config{})
 	var cmds []Command
 	for i := range maxExpiredPerEntry {
-		cmds = append(cmds, command(0, "SET", fmt.Sprint("first", i), "v", "PXAT", "1000"))
+		cmds = append(cmds, commandIn(0, "SET", fmt.Sprint("first", i), "v", "PXAT", "1000"))
 	}
-	cmds = append(cmds, command(0, "SET", "last", "v", "PXAT", "1001"))
+	cmds = append(cmds, commandIn(0, "SET", "last", "v", "PXAT", "1001"))
 	s.Apply(1, entryOf(1, 1, cmds...), nil)
 
 	var watches []Watch
-	watch := command(0, "WATCH", "last")
+	watch := commandIn(0, "WATCH", "last")
 	watch.Watched = &watches
 	batch := []Command{
-		command(0, "DBSIZE"), command(0, "GET", "last"), command(0, "EXISTS", "last"),
-		command(0, "KEYS", "*"), command(0, "RANDOMKEY"), command(0, "TTL", "last"), watch,
+		commandIn(0, "DBSIZE"), commandIn(0, "GET", "last"), commandIn(0, "EXISTS", "last"),
+		commandIn(0, "KEYS", "*"), commandIn(0, "RANDOMKEY"), commandIn(0, "TTL", "last"), watch,
 	}
 	s.Apply(2, entryOf(2000, 1), nil)
 	got := s.ReadBatch(batch, 1, nil)
@@ -76,7 +76,7 @@ func TestExpiredKeysBeforeRemoval(t *testing.T) {
 		t.Fatalf("replies %q, want %q", got, want)
 	}
 	s.Apply(3, entryOf(2000, 1), nil) // removes it
-	exec := Command{Proto: 2, Exec: &Exec{Watches: watches, Commands: []Command{command(0, "DBSIZE")}}}
+	exec := Command{Proto: 2, Exec: &Exec{Watches: watches, Commands: []Command{commandIn(0, "DBSIZE")}}}
 	if got := s.ReadBatch([]Command{exec}, 1, nil); string(got) != "*1\r\n:0\r\n" {
 		t.Fatalf("EXEC replied %q", got)
 	}
@@ -91,9 +91,9 @@ func TestHugeSlot(t *testing.T) {
 	const keys = 20_000
 	var cmds []Command
 	for i := range keys {
-		cmds = append(cmds, command(0, "SET", fmt.Sprintf("{t}%d", i), strings.Repeat("v", 50)))
+		cmds = append(cmds, commandIn(0, "SET", fmt.Sprintf("{t}%d", i), strings.Repeat("v", 50)))
 	}
-	cmds = append(cmds, command(1, "MSET", "{t}other", "1", "{t}another", "2"))
+	cmds = append(cmds, commandIn(1, "MSET", "{t}other", "1", "{t}another", "2"))
 	s.Apply(1, entryOf(1, 1, cmds...), nil)
 	hash := s.Hash()
 	view := s.View()
@@ -108,9 +108,9 @@ func TestHugeSlot(t *testing.T) {
 		}
 		switch i {
 		case 20: // the same slot of another database
-			s.Apply(2, entryOf(1, 1, command(1, "APPEND", "{t}other", "1")), nil)
+			s.Apply(2, entryOf(1, 1, commandIn(1, "APPEND", "{t}other", "1")), nil)
 		case 50:
-			s.Apply(3, entryOf(1, 1, command(0, "DEL", "{t}5", "{t}6"), command(0, "FLUSHALL")), nil)
+			s.Apply(3, entryOf(1, 1, commandIn(0, "DEL", "{t}5", "{t}6"), commandIn(0, "FLUSHALL")), nil)
 		}
 	}
 	r, err := Restore(bytes.NewReader(image), Config{})
@@ -134,15 +134,15 @@ func TestSnapshotExcludesLaterChanges(t *testing.T) {
 	} {
 		for sent := range 6 {
 			s := newest(propertyConfig)
-			s.Apply(1, entryOf(1000, 1, command(0, "MSET", "k1", "abcdef", "k2", "b", "k3", "c", "n1", "1"),
-				command(0, "SET", "t1", "v", "PX", "50"), command(1, "MSET", "k1", "other", "x1", "x")), nil)
+			s.Apply(1, entryOf(1000, 1, commandIn(0, "MSET", "k1", "abcdef", "k2", "b", "k3", "c", "n1", "1"),
+				commandIn(0, "SET", "t1", "v", "PX", "50"), commandIn(1, "MSET", "k1", "other", "x1", "x")), nil)
 			hash := s.Hash()
 			snapshot := s.View().Snapshot()
 			image, done := next(snapshot, nil, 1+sent*(len(s.appendHead(nil))+120)/4)
 			var cmds []Command
 			for _, text := range strings.Split(line, "|") {
 				if text != "TICK" {
-					cmds = append(cmds, command(0, strings.Fields(text)...))
+					cmds = append(cmds, commandIn(0, strings.Fields(text)...))
 				}
 			}
 			s.Apply(2, entryOf(5000, 1, cmds...), nil)
@@ -174,8 +174,8 @@ func TestCommandsOfABlockSeeEarlierChanges(t *testing.T) {
 	for i := range 3 * blockCommands {
 		key, value := fmt.Sprint("k", i%5), fmt.Sprint(i)
 		batch = append(batch,
-			command(0, "SET", key, value), command(0, "GET", key), command(0, "RENAME", key, "other"),
-			command(0, "GET", key), command(0, "SWAPDB", "0", "1"), command(1, "GETDEL", "other"))
+			commandIn(0, "SET", key, value), commandIn(0, "GET", key), commandIn(0, "RENAME", key, "other"),
+			commandIn(0, "GET", key), commandIn(0, "SWAPDB", "0", "1"), commandIn(1, "GETDEL", "other"))
 		fmt.Fprintf(&want, "+OK\r\n$%d\r\n%s\r\n+OK\r\n$-1\r\n+OK\r\n$%d\r\n%s\r\n", len(value), value, len(value), value)
 	}
 	if got := s.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil); !bytes.Equal(got, want.Bytes()) {
@@ -187,7 +187,7 @@ func TestCommandsOfABlockSeeEarlierChanges(t *testing.T) {
 // TestValuesAreCopies: the caller may overwrite entries and batches after the call.
 func TestValuesAreCopies(t *testing.T) {
 	s := newest(Config{})
-	batch := []Command{command(0, "SET", "key", "value"), command(0, "APPEND", "key", "more")}
+	batch := []Command{commandIn(0, "SET", "key", "value"), commandIn(0, "APPEND", "key", "more")}
 	entry := entryOf(1, 1, batch...)
 	s.ApplyBatch(1, entry, batch, nil)
 	clear(entry)
@@ -196,7 +196,7 @@ func TestValuesAreCopies(t *testing.T) {
 			clear(arg)
 		}
 	}
-	if got := s.ReadBatch([]Command{command(0, "GET", "key")}, 1, nil); string(got) != "$9\r\nvaluemore\r\n" {
+	if got := s.ReadBatch([]Command{commandIn(0, "GET", "key")}, 1, nil); string(got) != "$9\r\nvaluemore\r\n" {
 		t.Fatalf("GET replied %q", got)
 	}
 }
@@ -204,8 +204,8 @@ func TestValuesAreCopies(t *testing.T) {
 // TestOverwritingAllocatesNothing: overwriting and reading a value allocate no memory.
 func TestOverwritingAllocatesNothing(t *testing.T) {
 	s := filledWith(1000, value64)
-	set := entryOf(1, 1, command(0, "SET", "key:000000000007", value64))
-	reads := []Command{command(0, "GET", "key:000000000007"), command(0, "MGET", "key:000000000007", "other")}
+	set := entryOf(1, 1, commandIn(0, "SET", "key:000000000007", value64))
+	reads := []Command{commandIn(0, "GET", "key:000000000007"), commandIn(0, "MGET", "key:000000000007", "other")}
 	out := make([]byte, 0, 1<<10)
 	if n := testing.AllocsPerRun(100, func() {
 		s.Apply(s.Index()+1, set, out)
@@ -231,12 +231,12 @@ func TestOrigin(t *testing.T) {
 
 // TestBrokenInvariantsPanic: a state that only a bug can cause stops the node.
 func TestBrokenInvariantsPanic(t *testing.T) {
-	set := command(0, "SET", "k", "v")
+	set := commandIn(0, "SET", "k", "v")
 	for name, f := range map[string]func(s *Store){
 		"index goes back":   func(s *Store) { s.Apply(5, entryOf(1, 1), nil); s.Apply(5, entryOf(1, 1), nil) },
 		"not an entry":      func(s *Store) { s.Apply(1, []byte("junk"), nil) },
 		"cut short":         func(s *Store) { e := entryOf(1, 1, set); s.Apply(1, e[:len(e)-1], nil) },
-		"no such database":  func(s *Store) { s.Apply(1, entryOf(1, 1, command(16, "SET", "k", "v")), nil) },
+		"no such database":  func(s *Store) { s.Apply(1, entryOf(1, 1, commandIn(16, "SET", "k", "v")), nil) },
 		"fewer writes":      func(s *Store) { s.ApplyBatch(1, entryOf(1, 1), []Command{set}, nil) },
 		"more writes":       func(s *Store) { s.ApplyBatch(1, entryOf(1, 1, set), nil, nil) },
 		"a write as a read": func(s *Store) { s.ReadBatch([]Command{set}, 1, nil) },

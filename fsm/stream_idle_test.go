@@ -23,7 +23,7 @@ func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
 			var steps []int64
 			for _, n := range []int{300, 900} {
 				s, run := streamWith(addEntries+readAll+backlog, n)
-				waiter := command(0, strings.Fields(claim+"500 BLOCK 0 STREAMS k >")...)
+				waiter := commandIn(0, strings.Fields(claim+"500 BLOCK 0 STREAMS k >")...)
 				waiter.Waiting = &Waiting{}
 				s.Apply(s.Index()+1, entryOf(1000, 1, waiter), nil)
 				if s.Wait() == nil {
@@ -31,7 +31,7 @@ func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
 				}
 				twin := restored(t, s)
 				run(line)
-				twin.Apply(twin.Index()+1, entryOf(1000, 1, command(0, strings.Fields(line)...)), nil)
+				twin.Apply(twin.Index()+1, entryOf(1000, 1, commandIn(0, strings.Fields(line)...)), nil)
 				for _, s := range []*Store{s, twin} {
 					steps = append(steps, 2*s.newMeter().steps-s.meters.writes.steps-s.meters.waiters.steps)
 				}

@@ -12,7 +12,7 @@ import (
 func streamWith(fill string, n int) (*Store, func(line string) string) {
 	s := (&shape{fill: fill}).store(HighestLevel, n)
 	return s, func(line string) string {
-		c := command(0, strings.Fields(line)...)
+		c := commandIn(0, strings.Fields(line)...)
 		return showReply(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, c), []Command{c}, nil))
 	}
 }

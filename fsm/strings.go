@@ -78,18 +78,6 @@ func (e *edit) replace(value []byte, expireAt int64, keepTTL bool) {
 	}
 }
 
-// setKeyFlags returns how SET uses its key, for COMMAND GETKEYSANDFLAGS. As in Redis, a condition
-// needs no right to read.
-func setKeyFlags(args [][]byte) string {
-	switch {
-	case anyWordFrom(3, "GET")(args):
-		return "RW access update"
-	case anyWordFrom(3, conditionWords...)(args):
-		return "RW update"
-	}
-	return "OW update"
-}
-
 func setNX(c *call) {
 	e := c.edit(c.args[1])
 	if e.existed {

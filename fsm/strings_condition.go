@@ -6,14 +6,12 @@ import (
 
 	"github.com/zeebo/xxh3"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 
 // Commands that compare a string, or its digest, before they change it.
-
-// conditionWords are the options of SET and DELEX that compare.
-var conditionWords = []string{"IFEQ", "IFNE", "IFDEQ", "IFDNE"}
 
 // stringCondition is one of conditionWords with its argument. The zero value is no condition.
 type stringCondition struct {
@@ -24,7 +22,7 @@ type stringCondition struct {
 // option reads a condition. It returns false if args begin with something else. As in Redis, only
 // the same word may be repeated.
 func (o *stringCondition) option(args *arguments) bool {
-	for _, word := range conditionWords {
+	for _, word := range command.ConditionWords {
 		if (o.word == "" || o.word == word) && args.option(word, 1) {
 			o.word, o.with = word, args.next()
 			return true
@@ -74,14 +72,6 @@ func delEx(c *call) {
 		c.refuseIf(!o.option(&args), resp.ErrCondition)
 	}
 	c.deleteIf(&e, o)
-}
-
-// delExKeyFlags returns how DELEX uses its key, for COMMAND GETKEYSANDFLAGS.
-func delExKeyFlags(args [][]byte) string {
-	if anyWordFrom(2, conditionWords...)(args) {
-		return "RW delete"
-	}
-	return "RM delete"
 }
 
 func delIfEq(c *call) {

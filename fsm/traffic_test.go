@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
 	"redoubt/fsm/syntax"
 )
@@ -36,7 +37,7 @@ func newTraffic(seed uint64) *traffic {
 	c := &traffic{rng: rng, ms: 1_000_000_000}
 	c.statements, c.lines = strings.Split(strings.TrimSpace(randomStatements), "\n"), strings.Split(strings.TrimSpace(randomCommands), "\n")
 	c.g = syntax.NewGenerator(rng, syntax.Config{
-		Forms: Forms(), Databases: propertyConfig.Databases, OddShare: 0.1,
+		Forms: command.Forms(), Databases: propertyConfig.Databases, OddShare: 0.1,
 		Keys:       []string{"a", "b", "c", "d", "e", "f{z}", "g", "h", "", "\x00\xff"},
 		Value:      func() string { return randomValue(rng) },
 		DurationMs: func() int64 { return int64(pickOf(rng, 1, 5, 50, 500, 5000)) },
@@ -165,7 +166,7 @@ func (c *traffic) args() (args [][]byte) {
 func (c *traffic) single(s *Store, args func() [][]byte) Command {
 	for {
 		cmd := Command{DB: pickOf(c.rng, 0, 0, 0, 1, 2), Proto: 2 + c.rng.IntN(2), Args: args()}
-		if spec, _ := Resolve(cmd.Args); spec != nil && spec.run != nil && spec.Class != Session {
+		if spec, _ := command.Resolve(cmd.Args); spec != nil && spec.Class != command.Session {
 			cmd.Spec, cmd.Args, _ = ForLog(spec, cmd.Args)
 			if u := s.users.Named(pickOf(c.rng, "", "", "", "", "", "", "ann", "bob")); u != nil {
 				cmd.User = u.ID
@@ -198,7 +199,7 @@ func (c *traffic) command(s *Store) Command {
 		return again
 	}
 	cmd := c.single(s, c.args)
-	if MayWait(cmd.Spec, cmd.Args) && cmd.Class() == Write {
+	if MayWait(cmd.Spec, cmd.Args) && cmd.Class() == command.Write {
 		cmd.Waiting = &Waiting{}
 	}
 	return cmd
@@ -223,7 +224,7 @@ func (c *traffic) entry(s *Store) (batch []Command, entry []byte) {
 
 func (c *traffic) reads(s *Store) (batch []Command) {
 	for _, cmd := range []Command{c.single(s, c.scripted), c.command(s), c.command(s), c.command(s)} {
-		if cmd.Class() == Read {
+		if cmd.Class() == command.Read {
 			batch = append(batch, cmd)
 		}
 	}

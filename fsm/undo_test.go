@@ -4,12 +4,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"redoubt/fsm/command"
 )
 
 // undone returns a command that executes other commands and then undoes all their changes.
-func undone(inner []Command) Command {
-	c := outerCommand(FlagWrite)
-	c.Spec.run = func(c *call) {
+func undone(s *Store, inner []Command) Command {
+	return madeUp(s, command.Write, func(c *call) {
 		var before savepoint
 		c.store.save(&before)
 		for i := range inner {
@@ -17,8 +18,7 @@ func undone(inner []Command) Command {
 		}
 		c.store.rollBack(&before)
 		c.int(0)
-	}
-	return c
+	})
 }
 
 // TestUndo: when the changes of commands are undone, the state is the same as before, and the
@@ -36,24 +36,24 @@ func TestUndo(t *testing.T) {
 		}
 		for i := range 300 {
 			n := fmt.Sprintf("member %d", i)
-			both(command(0, "RPUSH", "a", n))
-			both(command(0, "HSET", "b", n, n))
-			both(command(0, "SADD", "c", n))
-			both(command(0, "ZADD", "d", fmt.Sprint(i), n))
-			both(command(0, "XADD", "e", fmt.Sprintf("%d-1", i+1), n, n))
-			both(command(0, "APPEND", "g", n+n+n+n))
+			both(commandIn(0, "RPUSH", "a", n))
+			both(commandIn(0, "HSET", "b", n, n))
+			both(commandIn(0, "SADD", "c", n))
+			both(commandIn(0, "ZADD", "d", fmt.Sprint(i), n))
+			both(commandIn(0, "XADD", "e", fmt.Sprintf("%d-1", i+1), n, n))
+			both(commandIn(0, "APPEND", "g", n+n+n+n))
 		}
 		for _, pipeline := range randomPipelines(seed, func([][]byte, *compatSession) bool { return false }) {
 			var inner []Command
 			for _, args := range pipeline {
-				if spec, _ := Resolve(args); spec != nil && spec.Class == Write && spec.run != nil && spec.Flags&FlagNoScript == 0 {
+				if spec, _ := command.Resolve(args); spec != nil && spec.Class == command.Write && spec.Flags&command.FlagNoScript == 0 {
 					inner = append(inner, Command{DB: rng.IntN(2), Proto: 2, Spec: spec, Args: args})
 				}
 			}
 			heard.changes, heard.messages = nil, nil
 			view, hash := s.View(), s.Hash()
-			executeAlone(s, undone(inner))
-			executeAlone(want, undone(nil))
+			executeAlone(s, undone(s, inner))
+			executeAlone(want, undone(want, nil))
 			if s.Hash() != want.Hash() || len(heard.changes)+len(heard.messages) > 0 {
 				t.Fatalf("seed %d: state %x, want %x, after %d commands were undone; the listener got %d changes and %d messages",
 					seed, s.Hash(), want.Hash(), len(inner), len(heard.changes), len(heard.messages))
@@ -76,13 +76,13 @@ func TestUndoManyChanges(t *testing.T) {
 	var inner []Command
 	for i := range 40 {
 		key := fmt.Sprint("key", i)
-		executeAlone(s, command(0, "SETRANGE", key, "1000000", "x"))
-		executeAlone(want, command(0, "SETRANGE", key, "1000000", "x"))
-		inner = append(inner, command(0, "APPEND", key, "more"), command(0, "SET", key, "other"))
+		executeAlone(s, commandIn(0, "SETRANGE", key, "1000000", "x"))
+		executeAlone(want, commandIn(0, "SETRANGE", key, "1000000", "x"))
+		inner = append(inner, commandIn(0, "APPEND", key, "more"), commandIn(0, "SET", key, "other"))
 	}
-	inner = append(inner, command(0, "SWAPDB", "0", "1"))
-	executeAlone(s, undone(inner))
-	executeAlone(want, undone(nil))
+	inner = append(inner, commandIn(0, "SWAPDB", "0", "1"))
+	executeAlone(s, undone(s, inner))
+	executeAlone(want, undone(want, nil))
 	if s.Hash() != want.Hash() {
 		t.Error("something is left")
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -107,25 +108,25 @@ func (c *call) rights(r acl.Rights) {
 
 // dryRun implements ACL DRYRUN: it replies whether a user may run a command.
 func dryRun(c *call) {
-	user, command := c.store.users.Named(string(c.args[2])), c.args[3:]
-	spec := lookupArgs(command)
+	user, args := c.store.users.Named(string(c.args[2])), c.args[3:]
+	spec := command.LookupArgs(args)
 	switch {
 	case user == nil:
 		c.refuse(resp.UserNotFound(c.args[2]))
 	case spec == nil || spec.Level > c.level(): // older versions do not know it
-		c.refuse(resp.CommandNotFound(command[0]))
-	case !spec.arityFits(len(command)):
+		c.refuse(resp.CommandNotFound(args[0]))
+	case !spec.ArityFits(len(args)):
 		c.refuse(resp.WrongArity(spec.Name))
 	}
-	d := Denied(c.store.users, user.ID, spec, command)
+	d := Denied(c.store.users, user.ID, spec, args)
 	denied := "User " + user.Name + " has no permissions to "
 	switch d.Reason {
 	case acl.Allowed:
 		c.ok()
 	case acl.NoKey:
-		c.bulkString(denied + "access the '" + string(command[d.At]) + "' key")
+		c.bulkString(denied + "access the '" + string(args[d.At]) + "' key")
 	case acl.NoChannel:
-		c.bulkString(denied + "access the '" + string(command[d.At]) + "' channel")
+		c.bulkString(denied + "access the '" + string(args[d.At]) + "' channel")
 	case acl.NoCommand:
 		c.bulkString(denied + "run the '" + cmp.Or(d.Needed, spec.Name) + "' command")
 	default:

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
@@ -37,7 +38,7 @@ func TestPermissionsFollowLogOrder(t *testing.T) {
 	s.expect(t, "default", "ACL SETUSER ann on ~a* +set", "OK")
 	ann := s.origin.users.Named("ann").ID
 	as := func(user uint64, line string) Command {
-		spec, _ := Resolve(parseTranscript(t, line)[0])
+		spec, _ := command.Resolve(parseTranscript(t, line)[0])
 		return Command{User: user, Proto: 2, Spec: spec, Args: parseTranscript(t, line)[0]}
 	}
 	replies := s.apply(t, []Command{
@@ -77,7 +78,7 @@ func TestPermissionsInTransactions(t *testing.T) {
 	for _, line := range []string{"MULTI", "SET a 1", "SET b 1", "PUBLISH x y", "GET a"} {
 		s.say(t, "ann", line)
 	}
-	s.apply(t, []Command{command(0, "ACL", "SETUSER", "ann", "-get")}) // from another connection
+	s.apply(t, []Command{commandIn(0, "ACL", "SETUSER", "ann", "-get")}) // from another connection
 	s.expect(t, "ann", "EXEC", "[OK -"+resp.NoPermInExec("no permission to touch the specified keys")+
 		" -"+resp.NoPermInExec("no permission to access one of the channels used as arguments")+
 		" -"+resp.NoPermInExec("no permission to execute the command or subcommand")+"]")
@@ -87,17 +88,17 @@ func TestPermissionsInTransactions(t *testing.T) {
 // nothing from the key.
 func TestPermissionsWhileWaiting(t *testing.T) {
 	s := newest(Config{})
-	s.Apply(1, entryOf(1, 1, command(0, "ACL", "SETUSER", "ann", "on", "~a", "+blpop")), nil)
-	wait := command(0, "BLPOP", "a", "0")
+	s.Apply(1, entryOf(1, 1, commandIn(0, "ACL", "SETUSER", "ann", "on", "~a", "+blpop")), nil)
+	wait := commandIn(0, "BLPOP", "a", "0")
 	wait.User, wait.Waiting = s.users.Named("ann").ID, &Waiting{}
 	s.Apply(2, entryOf(1, 1, wait), nil)
 	s = restored(t, s) // a waiter contains its user
 	wait.Waiting = &Waiting{Since: 2}
-	reply := s.Apply(3, entryOf(1, 1, command(0, "ACL", "SETUSER", "ann", "resetkeys"), command(0, "RPUSH", "a", "1"), wait), nil)
+	reply := s.Apply(3, entryOf(1, 1, commandIn(0, "ACL", "SETUSER", "ann", "resetkeys"), commandIn(0, "RPUSH", "a", "1"), wait), nil)
 	if want := "+OK\r\n:1\r\n-" + resp.ErrNoPermKey + "\r\n"; string(reply) != want {
 		t.Errorf("got %q, want %q", reply, want)
 	}
-	if reply := s.Apply(4, entryOf(1, 1, command(0, "RPUSH", "a", "2")), nil); string(reply) != ":2\r\n" {
+	if reply := s.Apply(4, entryOf(1, 1, commandIn(0, "RPUSH", "a", "2")), nil); string(reply) != ":2\r\n" {
 		t.Errorf("the element is gone: %q", reply)
 	}
 }
@@ -105,9 +106,9 @@ func TestPermissionsWhileWaiting(t *testing.T) {
 // A blocking read that is refused does not get the wait of an earlier client.
 func TestRefusedReadDoesNotWait(t *testing.T) {
 	s := newest(Config{})
-	pop, read := command(0, "BLPOP", "a", "0"), command(0, "XREAD", "BLOCK", "0", "STREAMS", "s", "0")
+	pop, read := commandIn(0, "BLPOP", "a", "0"), commandIn(0, "XREAD", "BLOCK", "0", "STREAMS", "s", "0")
 	pop.Waiting = &Waiting{}
-	s.Apply(1, entryOf(1, 1, command(0, "ACL", "SETUSER", "ann", "on"), pop), nil)
+	s.Apply(1, entryOf(1, 1, commandIn(0, "ACL", "SETUSER", "ann", "on"), pop), nil)
 	read.User, read.Waiting = s.users.Named("ann").ID, &Waiting{Since: 1}
 	if reply := s.ReadBatch([]Command{read}, 1, nil); s.Wait() != nil {
 		t.Errorf("the read replies %q and waits: %+v", reply, s.Wait())
@@ -118,14 +119,14 @@ func TestRefusedReadDoesNotWait(t *testing.T) {
 func TestUsersInSnapshots(t *testing.T) {
 	s := newest(Config{})
 	before := s.Hash()
-	s.Apply(1, entryOf(0, 1, command(0, "ACL", "SETUSER", "ann", "on", ">x", "~a*", "+@read", "(+set %W~b)"),
-		command(0, "REDOUBT", "SET", "acl-pubsub-default", "allchannels")), nil)
+	s.Apply(1, entryOf(0, 1, commandIn(0, "ACL", "SETUSER", "ann", "on", ">x", "~a*", "+@read", "(+set %W~b)"),
+		commandIn(0, "REDOUBT", "SET", "acl-pubsub-default", "allchannels")), nil)
 	twin := restored(t, s)
 	if s.Hash() == before || twin.Hash() != s.Hash() || twin.users.File() != s.users.File() {
 		t.Errorf("got\n%swant\n%s", twin.users.File(), s.users.File())
 	}
 	for _, store := range []*Store{s, twin, s.View()} {
-		if got := store.ReadBatch([]Command{command(0, "ACL", "LIST")}, 1, nil); !bytes.Contains(got, []byte("~a*")) {
+		if got := store.ReadBatch([]Command{commandIn(0, "ACL", "LIST")}, 1, nil); !bytes.Contains(got, []byte("~a*")) {
 			t.Errorf("ACL LIST: %q", got)
 		}
 	}
@@ -156,8 +157,8 @@ func TestRightsOfOtherNames(t *testing.T) {
 		{"+@all -acl|deluser", once + "REDOUBT USERS INIT", "acl|deluser"},
 	} {
 		s := newest(Config{})
-		s.Apply(1, entryOf(1, 1, command(0, strings.Fields("ACL SETUSER ann on "+c.rules)...)), nil)
-		sent := command(0, strings.Fields(c.line)...)
+		s.Apply(1, entryOf(1, 1, commandIn(0, strings.Fields("ACL SETUSER ann on "+c.rules)...)), nil)
+		sent := commandIn(0, strings.Fields(c.line)...)
 		sent.User = s.users.Named("ann").ID
 		reply := string(s.Apply(2, entryOf(1, 1, sent), nil))
 		if c.missing == "" && strings.Contains(reply, "NOPERM") || c.missing != "" && reply != "-"+resp.NoPermCommand("ann", c.missing)+"\r\n" {
@@ -216,14 +217,14 @@ func TestPermissionsHideData(t *testing.T) {
 		now := func() int64 { return transcriptAt }
 		worlds := []*session{newSession(2, now), newSession(2, now)}
 		config := syntax.Config{
-			Forms: Forms(), Keys: []string{"a", "a1", "r", "secret", "STORE"}, Databases: 1, OddShare: 0.3,
+			Forms: command.Forms(), Keys: []string{"a", "a1", "r", "secret", "STORE"}, Databases: 1, OddShare: 0.3,
 			Value: func() string { return "7" }, DurationMs: func() int64 { return 1e6 }, MomentMs: func() int64 { return transcriptAt + 1e6 },
 		}
 		g := syntax.NewGenerator(rng, config)
 		config.Keys = []string{"secret", "STORE"}
 		owner := syntax.NewGenerator(rng, config)
 		for range 300 {
-			if args := owner.Command(); rng.IntN(3) == 0 && isHarmless(args) && Lookup(args[0]).Group != "scripting" {
+			if args := owner.Command(); rng.IntN(3) == 0 && isHarmless(args) && command.Lookup(args[0]).Group != "scripting" {
 				worlds[0].run(t, [][][]byte{args})
 			}
 			args := withOptionTwice(rng, g.Command())
@@ -263,8 +264,8 @@ func isHarmless(args [][]byte) bool {
 	if commands, _ := syntax.Scripted(args); commands != nil {
 		return !slices.ContainsFunc(commands, func(c [][]byte) bool { return !isHarmless(c) })
 	}
-	s, errText := Resolve(args)
-	return errText == "" && s.Class != Session && s.hasKeys() && !blocks(args) && s.Name != "xadd" && s.Name != "redoubt|lock" && s.Name != "redoubt|extend"
+	s, errText := command.Resolve(args)
+	return errText == "" && s.Class != command.Session && s.HasKeys() && !blocks(args) && s.Name != "xadd" && s.Name != "redoubt|lock" && s.Name != "redoubt|extend"
 }
 
 // withOptionTwice sometimes adds an option that names a key.

@@ -37,7 +37,7 @@ func (s *Store) keepScriptsOf(batch []Command) {
 		switch c := &batch[i]; {
 		case c.Exec != nil:
 			s.keepScriptsOf(c.Exec.Commands)
-		case c.Spec != nil && c.Spec.Name == "eval_ro" && s.denied(c).Reason == acl.Allowed:
+		case c.Spec != nil && c.Spec.HasScript && s.denied(c).Reason == acl.Allowed:
 			keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
 		}
 	}

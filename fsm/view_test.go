@@ -11,10 +11,10 @@ import (
 // to reads of many keys, of a long value, and to the comparison of two strings.
 func TestLongReadsAreAborted(t *testing.T) {
 	s := newest(Config{})
-	s.Apply(1, entryOf(1, 1, command(0, "SET", "long", strings.Repeat("x", 200<<10)),
-		command(0, "MSET", "a", strings.Repeat("a", 900), "b", strings.Repeat("b", 900))), nil)
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "long", strings.Repeat("x", 200<<10)),
+		commandIn(0, "MSET", "a", strings.Repeat("a", 900), "b", strings.Repeat("b", 900))), nil)
 	for i := range 300 {
-		s.Apply(uint64(i+2), entryOf(1, 1, command(0, "SET", fmt.Sprint("key", i), "v")), nil)
+		s.Apply(uint64(i+2), entryOf(1, 1, commandIn(0, "SET", fmt.Sprint("key", i), "v")), nil)
 	}
 	for _, test := range []struct {
 		text  string
@@ -29,7 +29,7 @@ func TestLongReadsAreAborted(t *testing.T) {
 		{"BITCOUNT long", false},
 		{"LCS a b", false},
 	} {
-		batch := []Command{command(0, "GET", "key2"), command(0, strings.Fields(test.text)...)}
+		batch := []Command{commandIn(0, "GET", "key2"), commandIn(0, strings.Fields(test.text)...)}
 		got, ok := s.TryReadBatch(batch, 1, 100, []byte("before"))
 		want := []byte("before")
 		if ok {
@@ -45,10 +45,10 @@ func TestLongReadsAreAborted(t *testing.T) {
 // must be recorded only once.
 func TestAbortedReadsCountOnce(t *testing.T) {
 	s := newest(Config{})
-	s.Apply(1, entryOf(1, 1, command(0, "SET", "long", strings.Repeat("x", 200<<10))), nil)
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "long", strings.Repeat("x", 200<<10))), nil)
 	noted := []Watch{{Key: []byte("before")}}
 	batch := []Command{
-		command(0, "GET", "missing"), command(0, "WATCH", "a", "b"), command(0, "GET", "long"), command(0, "WATCH", "c"),
+		commandIn(0, "GET", "missing"), commandIn(0, "WATCH", "a", "b"), commandIn(0, "GET", "long"), commandIn(0, "WATCH", "c"),
 	}
 	batch[1].Watched, batch[3].Watched = &noted, &noted
 	before := s.Stats()
@@ -66,13 +66,13 @@ func TestViewIsReadWhileTheStoreChanges(t *testing.T) {
 	s := newest(Config{})
 	long := strings.Repeat("0123456789", 10_000)
 	write := func(words ...string) {
-		s.Apply(s.Index()+1, entryOf(1, 1, command(0, words...)), nil)
+		s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, words...)), nil)
 	}
 	write("SET", "long", long)
 	for i := range 2000 {
 		write("SET", fmt.Sprint("key", i), "value")
 	}
-	reads := []Command{command(0, "KEYS", "*"), command(0, "GET", "long"), command(0, "DBSIZE")}
+	reads := []Command{commandIn(0, "KEYS", "*"), commandIn(0, "GET", "long"), commandIn(0, "DBSIZE")}
 	for round := range 20 {
 		view := s.View()
 		want := s.ReadBatch(reads, 1, nil)

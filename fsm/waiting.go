@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
@@ -33,8 +34,8 @@ type Waiting struct {
 }
 
 // MayWait reports whether a command waits if it finds nothing.
-func MayWait(s *Spec, args [][]byte) bool {
-	return s.Class != Session && s.Flags&FlagBlocking != 0 &&
+func MayWait(s *command.Spec, args [][]byte) bool {
+	return s.Class != command.Session && s.Flags&command.FlagBlocking != 0 &&
 		(!strings.Contains(s.Syntax, "[BLOCK") || slices.ContainsFunc(args, func(arg []byte) bool { return optionIs(arg, "BLOCK") }))
 }
 
@@ -44,7 +45,7 @@ func (c *Command) MayHaveRun() bool {
 	if c.Waiting == nil || c.Waiting.Since == 0 {
 		return false
 	}
-	return c.Spec.Name == "blmove" || c.Spec.Name == "brpoplpush" || c.Spec.Name == "xreadgroup"
+	return c.Spec.ServedForGood
 }
 
 // Gone names clients that do not wait any more, because nobody would receive their reply.
@@ -244,7 +245,7 @@ func (s *executor) serve(w *waiter, seeds *seeds) bool {
 // giveBack returns the items that the command of a waiter has popped.
 func (s *executor) giveBack(w *waiter, seeds *seeds) {
 	if w.undo != nil && !s.hasLostLock(w) {
-		spec, _ := Resolve(w.undo)
+		spec, _ := command.Resolve(w.undo)
 		undo := Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}
 		s.withoutLimits(func() { s.run(&undo, nil, seeds, true, 0, nil) })
 	}

@@ -56,7 +56,7 @@ func (w *waitingWorld) next() {
 			list = append(list, element)
 		}
 		w.lists[keys[0]] = list
-		w.run(command(0, name, keys[0], element))
+		w.run(commandIn(0, name, keys[0], element))
 		w.serve(keys[0])
 	case choice < 8:
 		w.pop(keys)
@@ -64,7 +64,7 @@ func (w *waitingWorld) next() {
 		w.end(w.rng.IntN(len(w.clients)), choice == 8)
 	}
 	for _, key := range []string{"a", "b", "c"} {
-		reply := showReply(w.store.ReadBatch([]Command{command(0, "LRANGE", key, "0", "-1")}, 1, nil))
+		reply := showReply(w.store.ReadBatch([]Command{commandIn(0, "LRANGE", key, "0", "-1")}, 1, nil))
 		if want := fmt.Sprintf("%q", w.lists[key]); reply != want {
 			w.t.Fatalf("seed %d, step %d: %s is %s, want %s", w.seed, w.step, key, reply, want)
 		}
@@ -89,7 +89,7 @@ func (w *waitingWorld) pop(keys []string) {
 	if u.right {
 		name = "BRPOP"
 	}
-	u.command = command(0, append(append([]string{name}, keys...), "0")...)
+	u.command = commandIn(0, append(append([]string{name}, keys...), "0")...)
 	u.command.Waiting = &Waiting{}
 	reply := w.run(u.command)
 	w.give(u)

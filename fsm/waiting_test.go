@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -115,12 +116,12 @@ func (q *queueWorld) command(args [][]byte) Command {
 		}
 		return Command{Proto: 2, Exec: exec}
 	}
-	spec, errText := Resolve(args)
+	spec, errText := command.Resolve(args)
 	if spec == nil {
 		q.t.Fatalf("%q: %s", args, errText)
 	}
 	c := Command{Proto: 2, Spec: spec, Args: args}
-	if spec.Flags&FlagBlocking != 0 {
+	if spec.Flags&command.FlagBlocking != 0 {
 		c.Waiting = &Waiting{}
 	}
 	return c
@@ -128,7 +129,7 @@ func (q *queueWorld) command(args [][]byte) Command {
 
 // send executes a command and records the result.
 func (q *queueWorld) send(name string, node uint64, c Command) {
-	if c.Class() == Read {
+	if c.Class() == command.Read {
 		fmt.Fprintf(&q.out, "%s: %s\n", name, showReply(q.store.ReadBatch([]Command{c}, 1, nil)))
 		return
 	}

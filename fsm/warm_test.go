@@ -11,9 +11,9 @@ func TestWarmingChangesNoReply(t *testing.T) {
 	var batch []Command
 	for i := range 3 * warmBytes / 900 {
 		key := fmt.Sprint("key", i*7%(2*warmBytes/900))
-		batch = append(batch, command(0, "SET", key, strings.Repeat("v", 900+i%50)), command(i%2, "STRLEN", key),
-			command(0, "APPEND", fmt.Sprint("key", i/2), "x"), command(0, "COPY", key, fmt.Sprint("copy", i%9), "REPLACE"),
-			command(0, "DEL", fmt.Sprint("key", i*i)), command(0, "EXISTS", key, "copy1"))
+		batch = append(batch, commandIn(0, "SET", key, strings.Repeat("v", 900+i%50)), commandIn(i%2, "STRLEN", key),
+			commandIn(0, "APPEND", fmt.Sprint("key", i/2), "x"), commandIn(0, "COPY", key, fmt.Sprint("copy", i%9), "REPLACE"),
+			commandIn(0, "DEL", fmt.Sprint("key", i*i)), commandIn(0, "EXISTS", key, "copy1"))
 	}
 	warmed, plain := newest(Config{}), newest(Config{})
 	got, want := warmed.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil), []byte(nil)
@@ -27,7 +27,7 @@ func TestWarmingChangesNoReply(t *testing.T) {
 
 func TestForeseeAcceptsAnyEntry(t *testing.T) {
 	s := newest(Config{})
-	entry := entryOf(1, 1, command(3, "SET", "key", "value"))
+	entry := entryOf(1, 1, commandIn(3, "SET", "key", "value"))
 	for at := range entry {
 		for b := range 256 {
 			changed := append([]byte(nil), entry...)

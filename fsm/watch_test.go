@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -40,7 +41,7 @@ func TestWatch(t *testing.T) {
 					step = "9 DEL none"
 				}
 				args := words(strings.Fields(step)[1:]...)
-				spec, _ := Resolve(args)
+				spec, _ := command.Resolve(args)
 				c := Command{DB: int(step[0] - '0'), Proto: 2, Spec: spec, Args: args}
 				entry := AppendEntry(nil, []Command{c})
 				Stamp(entry, now, 1)
@@ -62,11 +63,11 @@ func TestWatch(t *testing.T) {
 func TestWatchOfTheNodeNoticesEveryChange(t *testing.T) {
 	for between, changed := range map[string]bool{"XLEN s": false, "XGROUP CREATE s g 0": true, "XSETID s 9": true, "DEL s": true} {
 		s := newest(Config{})
-		executeAlone(s, command(0, "XADD", "s", "1", "f", "v"))
-		watch, exec := command(0, "WATCH", "s"), &Exec{Commands: []Command{command(0, "DEL", "s")}}
+		executeAlone(s, commandIn(0, "XADD", "s", "1", "f", "v"))
+		watch, exec := commandIn(0, "WATCH", "s"), &Exec{Commands: []Command{commandIn(0, "DEL", "s")}}
 		watch.User, watch.Watched = acl.Node, &exec.Watches
 		s.ReadBatch([]Command{watch}, 1, nil)
-		executeAlone(s, command(0, strings.Fields(between)...))
+		executeAlone(s, commandIn(0, strings.Fields(between)...))
 		if reply := executeAlone(s, Command{Proto: 2, Exec: exec}); (reply == "*-1\r\n") != changed {
 			t.Errorf("after %s, EXEC replies %q", between, reply)
 		}

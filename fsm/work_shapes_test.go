@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
@@ -70,7 +71,7 @@ func (sh *shape) store(level uint64, n int) *Store {
 			panic(sh.name + ": " + string(reply))
 		}
 	}
-	apply(command(0, "EVAL", fmt.Sprintf("local r,n,long=redis.call,%d,string.rep('a',%d) %s r('copy','k','l')", n, 20*n, sh.fill), "0"))
+	apply(commandIn(0, "EVAL", fmt.Sprintf("local r,n,long=redis.call,%d,string.rep('a',%d) %s r('copy','k','l')", n, 20*n, sh.fill), "0"))
 	for i := range n / 100 {
 		switch sh.name {
 		case "waiters":
@@ -78,12 +79,12 @@ func (sh *shape) store(level uint64, n int) *Store {
 			for j := range 100 {
 				words = append(words, fmt.Sprint(i, " ", j))
 			}
-			c := command(0, append(words, "0")...)
+			c := commandIn(0, append(words, "0")...)
 			c.Waiting = &Waiting{}
 			apply(c)
 		case "functions":
 			name := "l" + strconv.Itoa(i)
-			apply(command(0, "FUNCTION", "LOAD", library(name, "for i=1,100 do redis.register_function('"+name+"_'..i, function() end) end ")))
+			apply(commandIn(0, "FUNCTION", "LOAD", library(name, "for i=1,100 do redis.register_function('"+name+"_'..i, function() end) end ")))
 		}
 	}
 	return s
@@ -95,7 +96,7 @@ func (sh *shape) commands(n, tries int) (all []Command) {
 	random := rand.New(rand.NewPCG(1, 1))
 	g := generatorOfShapes(random)
 	extremes := []string{strconv.Itoa(n), strconv.Itoa(-n / 100), strings.Repeat("1", 900), "*" + strings.Repeat("a", 30) + "b", "1e-310"}
-	for _, form := range Forms() {
+	for _, form := range command.Forms() {
 		if form.Group != "generic" && sh.groups != "all" && !slices.Contains(strings.Fields(sh.groups), form.Group) {
 			continue
 		}
@@ -107,20 +108,20 @@ func (sh *shape) commands(n, tries int) (all []Command) {
 			case 3:
 				args = append(args, slices.Repeat(args[max(0, len(args)-1-random.IntN(4)):], 20)...)
 			}
-			if spec, text := Resolve(args); text == "" && spec.run != nil {
+			if spec, text := command.Resolve(args); text == "" && spec.Class != command.Session {
 				all = append(all, Command{Proto: 2, Spec: spec, Args: args})
 			}
 		}
 	}
 	for line := range strings.FieldsFuncSeq(sh.lines, func(r rune) bool { return r == ',' }) {
-		all = append(all, command(0, strings.Fields(line)...))
+		all = append(all, commandIn(0, strings.Fields(line)...))
 	}
 	return all
 }
 
 func generatorOfShapes(random *rand.Rand) *syntax.Generator {
 	return syntax.NewGenerator(random, syntax.Config{
-		Forms: Forms(), Keys: []string{"k", "l"}, Databases: 2,
+		Forms: command.Forms(), Keys: []string{"k", "l"}, Databases: 2,
 		Value: func() string { return "a" }, DurationMs: func() int64 { return 9000 }, MomentMs: func() int64 { return 9000 },
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
@@ -40,7 +41,7 @@ func TestCompatLargeSortedSet(t *testing.T) {
 	redis, subscriber := dial(2), dial(2)
 	subscriber.subscribe(t)
 	var forms []syntax.Form
-	for _, f := range Forms() {
+	for _, f := range command.Forms() {
 		if f.Group == "sorted-set" {
 			forms = append(forms, f)
 		}

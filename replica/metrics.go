@@ -4,7 +4,7 @@ import (
 	"os"
 	"time"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/machine"
@@ -109,9 +109,9 @@ func (n *Node) count(b *machine.Batch) {
 	writes, reads := 0, 0
 	for i := range b.Commands {
 		switch b.Commands[i].Class() {
-		case fsm.Write:
+		case command.Write:
 			writes++
-		case fsm.Read:
+		case command.Read:
 			reads++
 		}
 	}

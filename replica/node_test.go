@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -126,7 +127,7 @@ func batchOf(lines ...string) *machine.Batch {
 	b := machine.NewBatch()
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
-		spec, text := fsm.Resolve(args)
+		spec, text := command.Resolve(args)
 		if text != "" {
 			panic(text)
 		}
@@ -307,7 +308,7 @@ func TestLargeTransactionIsExecuted(t *testing.T) {
 	exec := &fsm.Exec{}
 	for range 4 {
 		args := [][]byte{[]byte("SET"), []byte("a"), value}
-		spec, _ := fsm.Resolve(args)
+		spec, _ := command.Resolve(args)
 		exec.Commands = append(exec.Commands, fsm.Command{Proto: 2, Spec: spec, Args: args})
 	}
 	b := machine.NewBatch()

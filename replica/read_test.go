@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/replica/machine"
 )
@@ -28,7 +29,7 @@ func TestReadsAreAsFreshAsTheirBatchSays(t *testing.T) {
 			{machine.ReadsAsConfigured, map[bool]string{true: "$1\r\n1\r\n", false: "-CLUSTERDOWN "}[local]},
 		} {
 			args := [][]byte{[]byte("GET"), []byte("a")}
-			spec, _ := fsm.Resolve(args)
+			spec, _ := command.Resolve(args)
 			b := machine.NewBatch()
 			b.Reads, b.Commands = tt.reads, []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 			if err := g.nodes[last].Execute(b); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -35,9 +36,9 @@ func aclCat(c *conn, args [][]byte, dst []byte) []byte {
 	if len(args) > 3 {
 		return resp.AppendError(dst, resp.SubcommandSyntax("acl", args[1]))
 	}
-	names := fsm.Categories()
+	names := command.Categories()
 	if len(args) == 3 {
-		names = fsm.CommandsOf(string(args[2]))
+		names = command.CommandsOf(string(args[2]))
 		if names == nil {
 			return resp.AppendError(dst, resp.UnknownCategory(args[2]))
 		}
@@ -174,7 +175,7 @@ func (c *conn) note(reason, object, user string, queued bool) {
 
 // noteDenied records a denied command. If the user has got the right meanwhile, the event has the
 // name of the command.
-func (c *conn) noteDenied(spec *fsm.Spec, args [][]byte, queued bool) {
+func (c *conn) noteDenied(spec *command.Spec, args [][]byte, queued bool) {
 	if spec.Name == "client|maint_notifications" {
 		return // libraries send it with each connection, it has no effect, and Redis logs nothing for it
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/glob"
 	"redoubt/raft"
 	"redoubt/resp"
@@ -235,7 +236,7 @@ func commandReply(c *conn, args [][]byte, dst []byte) []byte {
 
 // helpHandlers are the HELP subcommands.
 func helpHandlers() (rows []row) {
-	for _, container := range fsm.Table() {
+	for _, container := range command.Table() {
 		for _, s := range container.Subcommands {
 			if s.Name == container.Name+"|help" {
 				rows = append(rows, row{name: s.Name, handle: func(_ *conn, _ [][]byte, dst []byte) []byte {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -62,8 +62,8 @@ func inCluster(handle handler) handler {
 // moved returns the error that sends a client of Redis Cluster to the leader. It returns "" if this
 // node can execute the command. If the node does not know an address of the leader for such
 // clients, it executes all commands, as on the main port.
-func (c *conn) moved(spec *fsm.Spec, args [][]byte) string {
-	if !c.forCluster || spec.Class == fsm.Session || spec.Class == fsm.Read && c.reads == machine.ReadsLocal {
+func (c *conn) moved(spec *command.Spec, args [][]byte) string {
+	if !c.forCluster || spec.Class == command.Session || spec.Class == command.Read && c.reads == machine.ReadsLocal {
 		return ""
 	}
 	st := c.server.node.Recent()

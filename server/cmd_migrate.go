@@ -13,6 +13,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
@@ -63,7 +64,7 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendError(dst, errText)
 	}
 	m.denial = func() string {
-		spec := fsm.Lookup(args[0])
+		spec := command.Lookup(args[0])
 		if d := c.denied(spec, args); d.Reason != acl.Allowed {
 			return fsm.NoPermission(d, spec)
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 	"redoubt/server/config"
 	"redoubt/server/pubsub"
@@ -66,9 +67,9 @@ func (c *conn) show(db int, args [][]byte) { c.showFrom(c.addr(), db, args) }
 
 // showFrom leaves out commands for administrators, and passwords, as Redis does.
 func (c *conn) showFrom(origin string, db int, args [][]byte) {
-	spec, _ := fsm.Resolve(args)
-	if spec == nil || spec.Flags&fsm.FlagAdmin != 0 ||
-		spec.Flags&fsm.FlagSkipMonitor != 0 && spec.Group != "scripting" {
+	spec, _ := command.Resolve(args)
+	if spec == nil || spec.Flags&command.FlagAdmin != 0 ||
+		spec.Flags&command.FlagSkipMonitor != 0 && spec.Group != "scripting" {
 		return
 	}
 	c.server.subscribers.Show(origin, db, redacted(spec, args))
@@ -76,11 +77,11 @@ func (c *conn) showFrom(origin string, db int, args [][]byte) {
 
 // redacted returns the arguments of a command without passwords, for MONITOR, SLOWLOG and the log. The
 // command may be malformed, or the argument of another one. It does not change args.
-func redacted(spec *fsm.Spec, args [][]byte) [][]byte {
+func redacted(spec *command.Spec, args [][]byte) [][]byte {
 	start := 0
 	for spec != nil && commandAt(spec) > 0 && start+commandAt(spec) < len(args) {
 		start += commandAt(spec)
-		spec, _ = fsm.Resolve(args[start:])
+		spec, _ = command.Resolve(args[start:])
 	}
 	var shown [][]byte // nil while nothing is hidden
 	eachSecret(spec, args[start:], func(from, n int) {
@@ -99,9 +100,9 @@ func redacted(spec *fsm.Spec, args [][]byte) [][]byte {
 
 // eachSecret calls hide for each n arguments that may contain passwords. Some may be missing. spec is
 // nil for a malformed command.
-func eachSecret(spec *fsm.Spec, args [][]byte, hide func(from, n int)) {
+func eachSecret(spec *command.Spec, args [][]byte, hide func(from, n int)) {
 	if spec == nil {
-		top := fsm.Lookup(args[0])
+		top := command.Lookup(args[0])
 		if top != nil && top.Container() {
 			hide(2, len(args))
 		} else {
@@ -143,7 +144,7 @@ func eachSecret(spec *fsm.Spec, args [][]byte, hide func(from, n int)) {
 }
 
 // commandAt returns the position of the command among the arguments of a command; 0: there is none.
-func commandAt(spec *fsm.Spec) int {
+func commandAt(spec *command.Spec) int {
 	switch spec.Name {
 	case "redoubt|once", "acl|dryrun":
 		return 3

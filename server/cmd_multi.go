@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/internal/bigbytes"
 	"redoubt/resp"
 )
@@ -16,14 +17,14 @@ type transaction struct {
 	queue    []queued
 	long     *bigbytes.Padded // an argument in the queue, for Batch.Long
 	bytes    int
-	flags    fsm.Flags // of all queued commands
-	writes   bool      // a queued command may write, perhaps in a script
-	sessions bool      // there is a queued session command
-	aborted  bool      // EXEC will fail
+	flags    command.Flags // of all queued commands
+	writes   bool          // a queued command may write, perhaps in a script
+	sessions bool          // there is a queued session command
+	aborted  bool          // EXEC will fail
 }
 
 type queued struct {
-	cmd  *command
+	cmd  *servedCommand
 	args [][]byte
 }
 
@@ -72,13 +73,13 @@ func unwatch(c *conn, _ [][]byte, dst []byte) []byte {
 }
 
 // enqueue stores a command for EXEC.
-func (c *conn) enqueue(cmd *command, args [][]byte) {
+func (c *conn) enqueue(cmd *servedCommand, args [][]byte) {
 	t := c.multi
 	switch {
-	case cmd.spec.Flags&fsm.FlagNoMulti != 0:
+	case cmd.spec.Flags&command.FlagNoMulti != 0:
 		c.reject(cmd, resp.ErrNotAllowedInMulti)
 		return
-	case cmd.spec.Class == fsm.Session && cmd.handle == nil:
+	case cmd.spec.Class == command.Session && cmd.handle == nil:
 		c.reject(cmd, resp.UnknownCommand(args))
 		return
 	case c.oom:
@@ -101,7 +102,7 @@ func (c *conn) enqueue(cmd *command, args [][]byte) {
 		t.bytes += size
 		t.flags |= cmd.spec.Flags
 		t.writes = t.writes || mayWrite(cmd.spec, args)
-		t.sessions = t.sessions || cmd.spec.Class == fsm.Session
+		t.sessions = t.sessions || cmd.spec.Class == command.Session
 	}
 	start := len(c.lit)
 	c.lit = append(c.lit, "+QUEUED\r\n"...)
@@ -134,7 +135,7 @@ const (
 )
 
 // exec is EXEC.
-func (c *conn) exec(cmd *command) {
+func (c *conn) exec(cmd *servedCommand) {
 	if c.watch.pending {
 		c.flush()
 		if c.isClosing() {
@@ -146,7 +147,7 @@ func (c *conn) exec(cmd *command) {
 	case t == nil:
 		c.addError(cmd, resp.ErrExecWithoutMulti)
 		return
-	case c.oom && t.flags&fsm.FlagDenyOOM != 0:
+	case c.oom && t.flags&command.FlagDenyOOM != 0:
 		c.reject(cmd, resp.ErrOOM)
 		return
 	}
@@ -180,7 +181,7 @@ func (c *conn) transactionCommands(t *transaction) []fsm.Command {
 	commands := make([]fsm.Command, len(t.queue))
 	db, proto := c.db, c.proto
 	for i, q := range t.queue {
-		if q.cmd.spec.Class != fsm.Session {
+		if q.cmd.spec.Class != command.Session {
 			commands[i] = fsm.Command{User: c.user.Load(), DB: db, Proto: proto, Spec: q.cmd.spec, Args: q.args}
 			continue
 		}
@@ -215,12 +216,12 @@ func (c *conn) runSessions(t *transaction, replies []byte) {
 	monitored := c.server.isMonitored()
 	for i, q := range t.queue {
 		db := c.batch.Commands[0].Exec.Commands[i].DB
-		if q.cmd.spec.Class == fsm.Session {
+		if q.cmd.spec.Class == command.Session {
 			c.lit = c.runQueued(&q)
 			began := c.clocked
 			c.readClock()
 			c.took(q.cmd.spec, q.args, c.clocked-began)
-			c.server.count([]*command{q.cmd}, c.lit, c.clocked)
+			c.server.count([]*servedCommand{q.cmd}, c.lit, c.clocked)
 			c.reply(c.lit)
 			db = c.db
 		} else {
@@ -264,7 +265,7 @@ func (w *watches) settle() {
 
 // addWatch prepares a WATCH for the batch. It returns false if the WATCH already has its reply. As
 // in Redis, the first version of a key counts, however often it is watched.
-func (c *conn) addWatch(cmd *command, f *fsm.Command) (ok bool) {
+func (c *conn) addWatch(cmd *servedCommand, f *fsm.Command) (ok bool) {
 	if c.multi != nil {
 		c.addError(cmd, resp.ErrWatchInsideMulti)
 		return false

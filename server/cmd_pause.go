@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -81,7 +82,7 @@ func (s *Server) pauseChanged(old *pause) {
 // waitWhilePaused waits if cmd must not run now. Earlier commands are answered first. If the client
 // disconnects or the node shuts down, cmd never runs, because the data may have moved to another
 // server during the pause.
-func (c *conn) waitWhilePaused(cmd *command, args [][]byte) {
+func (c *conn) waitWhilePaused(cmd *servedCommand, args [][]byte) {
 	if c.pauseOf(cmd, args) == nil {
 		return
 	}
@@ -102,7 +103,7 @@ func (c *conn) waitWhilePaused(cmd *command, args [][]byte) {
 }
 
 // pauseOf returns the pause that delays cmd, or nil. If cmd may write, it counts the connection as a writer.
-func (c *conn) pauseOf(cmd *command, args [][]byte) *pause {
+func (c *conn) pauseOf(cmd *servedCommand, args [][]byte) *pause {
 	writes := c.wouldWrite(cmd, args)
 	if writes {
 		c.beginWriting()
@@ -120,15 +121,15 @@ func (c *conn) pauseOf(cmd *command, args [][]byte) *pause {
 
 // stops reports whether p delays cmd. CLIENT UNPAUSE always runs, and also the AUTH that may
 // have to come before it. Redis delays both, so nobody can end a pause of all commands there.
-func (p *pause) stops(cmd *command, writes bool) bool {
+func (p *pause) stops(cmd *servedCommand, writes bool) bool {
 	if p.all {
-		return cmd.name != "client|unpause" && cmd.spec.Flags&fsm.FlagNoAuth == 0
+		return cmd.name != "client|unpause" && cmd.spec.Flags&command.FlagNoAuth == 0
 	}
 	return writes
 }
 
 // wouldWrite reports whether cmd may write if it runs now. Inside MULTI, only EXEC does.
-func (c *conn) wouldWrite(cmd *command, args [][]byte) bool {
+func (c *conn) wouldWrite(cmd *servedCommand, args [][]byte) bool {
 	if c.multi != nil {
 		return cmd.spec.Name == "exec" && c.multi.writes
 	}
@@ -136,8 +137,8 @@ func (c *conn) wouldWrite(cmd *command, args [][]byte) bool {
 }
 
 // mayWrite is fsm.MayWrite, and includes MIGRATE. That is a session command which deletes keys.
-func mayWrite(spec *fsm.Spec, args [][]byte) bool {
-	return fsm.MayWrite(spec, args) || spec.Class == fsm.Session && spec.Flags&fsm.FlagWrite != 0
+func mayWrite(spec *command.Spec, args [][]byte) bool {
+	return fsm.MayWrite(spec, args) || spec.Class == command.Session && spec.Flags&command.FlagWrite != 0
 }
 
 // beginWriting counts the connection as a writer. All writes of a pipeline share this cost.
@@ -185,7 +186,7 @@ func (s *Server) writesInProgress() int {
 
 // awaitEndOfPause is park for a blocked client that has left the state. It returns ready if cmd may run
 // again. until is the timeout of cmd.
-func (c *conn) awaitEndOfPause(cmd *command, args [][]byte, until time.Time) signal {
+func (c *conn) awaitEndOfPause(cmd *servedCommand, args [][]byte, until time.Time) signal {
 	if isTimed := c.followsPauses.Swap(true); isTimed {
 		c.server.timedWaiters.Add(-1)
 		defer c.server.timedWaiters.Add(1)

@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica/machine"
@@ -186,7 +187,7 @@ type gatedNode struct {
 }
 
 func (n *gatedNode) Execute(b *machine.Batch) error {
-	if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.Class() == fsm.Write }) {
+	if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.Class() == command.Write }) {
 		select {
 		case n.arrived <- struct{}{}:
 		case <-n.opened:

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 	"redoubt/server/pubsub"
 )
@@ -140,7 +141,7 @@ func (c *conn) keeps() bool {
 
 // keysRead returns the keys that a command reads. A script counts as a reader of all its keys.
 func keysRead(f *fsm.Command) [][]byte {
-	if f.Spec == nil || f.Spec.Flags&fsm.FlagReadonly == 0 && f.Spec.Group != "scripting" {
+	if f.Spec == nil || f.Spec.Flags&command.FlagReadonly == 0 && f.Spec.Group != "scripting" {
 		return nil
 	}
 	keys, _ := f.Spec.Keys(f.Args) // the command itself reports wrong arguments

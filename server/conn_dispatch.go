@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -16,9 +17,9 @@ import (
 // checked. It must not flush the batch (see the package comment).
 type handler func(c *conn, args [][]byte, dst []byte) []byte
 
-// command is a row of the command table, with what the server adds.
-type command struct {
-	spec *fsm.Spec
+// servedCommand is a row of the command table, with what the server adds.
+type servedCommand struct {
+	spec *command.Spec
 	row
 	stats     *stats.Command
 	confirmed bool // it needs confirmed users, see login_confirm.go
@@ -39,7 +40,7 @@ type row struct {
 }
 
 // call calls the handler.
-func (cmd *command) call(c *conn, args [][]byte, dst []byte) []byte {
+func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
 	if !cmd.quick {
 		c.socket.Detach()
 	}
@@ -65,11 +66,11 @@ func connectionHandlers() []row {
 	}
 }
 
-// commandTable has the commands by fsm.Spec.Number.
-type commandTable []*command
+// commandTable has the commands by command.Spec.Number.
+type commandTable []*servedCommand
 
 // of returns the command of a row, or nil for nil.
-func (t commandTable) of(spec *fsm.Spec) *command {
+func (t commandTable) of(spec *command.Spec) *servedCommand {
 	if spec == nil {
 		return nil
 	}
@@ -84,10 +85,10 @@ func newCommands(counters *stats.Counters) commandTable {
 		rows[r.name] = r
 	}
 	var commands commandTable
-	for _, top := range fsm.Table() {
-		for _, spec := range append([]*fsm.Spec{top}, top.Subcommands...) {
-			c := &command{spec: spec, row: rows[spec.Name]}
-			c.confirmed = spec.Class == fsm.Session && !needsNoLeader(spec.Name)
+	for _, top := range command.Table() {
+		for _, spec := range append([]*command.Spec{top}, top.Subcommands...) {
+			c := &servedCommand{spec: spec, row: rows[spec.Name]}
+			c.confirmed = spec.Class == command.Session && !needsNoLeader(spec.Name)
 			c.stats = counters.NewCommand(spec)
 			commands = append(commands, c)
 		}
@@ -114,9 +115,9 @@ func (c *conn) dispatch(args [][]byte) {
 }
 
 func (c *conn) run(args [][]byte) {
-	spec, errText := fsm.Resolve(args)
+	spec, errText := command.Resolve(args)
 	if spec == nil {
-		c.reject(c.server.commands.of(fsm.Lookup(args[0])), errText)
+		c.reject(c.server.commands.of(command.Lookup(args[0])), errText)
 		return
 	}
 	cmd := c.server.commands.of(spec)
@@ -125,7 +126,7 @@ func (c *conn) run(args [][]byte) {
 		if !c.server.NeedsPassword() {
 			c.noteOpenLogin()
 			c.authenticate()
-		} else if spec.Flags&fsm.FlagNoAuth == 0 {
+		} else if spec.Flags&command.FlagNoAuth == 0 {
 			c.reject(cmd, c.authError())
 			return
 		}
@@ -146,7 +147,7 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, text)
 		return
 	}
-	if c.loading && spec.Flags&fsm.FlagLoading == 0 {
+	if c.loading && spec.Flags&command.FlagLoading == 0 {
 		c.reject(cmd, resp.ErrLoading)
 		return
 	}
@@ -154,7 +155,7 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.OnlySubscribed(spec.Name))
 		return
 	}
-	if level := spec.LevelOf(args); level > 0 && level > c.server.node.Recent().Level {
+	if level := fsm.LevelOf(spec, args); level > 0 && level > c.server.node.Recent().Level {
 		c.reject(cmd, resp.ErrLevel)
 		return
 	}
@@ -177,7 +178,7 @@ func (c *conn) run(args [][]byte) {
 			Waiting: &fsm.Waiting{},
 		})
 		c.flush() // no other command may follow in the same batch
-	case spec.Class != fsm.Session:
+	case spec.Class != command.Session:
 		c.mayKeep--
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args})
 	case spec.Name == "exec":
@@ -196,15 +197,15 @@ func (c *conn) run(args [][]byte) {
 
 // needsMemory reports whether a full node refuses a command. For REDOUBT ONCE, the inner command decides.
 // A full node refuses every inner script. Otherwise the id would store the -OOM of the script as its reply.
-func needsMemory(spec *fsm.Spec, args [][]byte) bool {
+func needsMemory(spec *command.Spec, args [][]byte) bool {
 	if inner, _ := spec.Inner(args); inner != nil && inner.Group != "scripting" {
 		spec = inner
 	}
-	return spec.Flags&fsm.FlagDenyOOM != 0
+	return spec.Flags&command.FlagDenyOOM != 0
 }
 
 // forLog is fsm.ForLog, but keeps the passwords of ACL DRYRUN out of the log.
-func (c *conn) forLog(sent *fsm.Spec, args [][]byte) (_ *fsm.Spec, _ [][]byte, errText string) {
+func (c *conn) forLog(sent *command.Spec, args [][]byte) (_ *command.Spec, _ [][]byte, errText string) {
 	if inner, _ := sent.Inner(args); c.multi != nil && sent.Name == "acl|dryrun" ||
 		inner != nil && inner.Name == "acl|dryrun" {
 		args = redacted(sent, args) // the reply does not depend on a password
@@ -213,7 +214,7 @@ func (c *conn) forLog(sent *fsm.Spec, args [][]byte) (_ *fsm.Spec, _ [][]byte, e
 }
 
 // add adds a command to the batch.
-func (c *conn) add(cmd *command, f fsm.Command) {
+func (c *conn) add(cmd *servedCommand, f fsm.Command) {
 	if f.Spec != nil && f.Spec.Name == "watch" && !c.addWatch(cmd, &f) {
 		return
 	}
@@ -248,7 +249,7 @@ func (c *conn) noteScripts() {
 }
 
 // answer executes a session command.
-func (c *conn) answer(cmd *command, args [][]byte) {
+func (c *conn) answer(cmd *servedCommand, args [][]byte) {
 	monitored := c.server.isMonitored()
 	if cmd.barrier || monitored || strings.HasSuffix(cmd.name, "watch") && c.watch.pending {
 		c.flush()
@@ -275,7 +276,7 @@ func (c *conn) answer(cmd *command, args [][]byte) {
 // addReply adds the reply c.lit[start:] after the commands in the batch. cmd is nil for a command that
 // was refused or queued. If there are too many bytes of such replies, they are written at once,
 // because the output limit counts only queued replies.
-func (c *conn) addReply(cmd *command, start int) {
+func (c *conn) addReply(cmd *servedCommand, start int) {
 	reply := c.lit[start:len(c.lit):len(c.lit)]
 	if len(c.batch.Commands) > 0 {
 		c.add(cmd, fsm.Command{Literal: reply})
@@ -285,14 +286,14 @@ func (c *conn) addReply(cmd *command, start int) {
 		return
 	}
 	c.readClock()
-	c.server.count([]*command{cmd}, reply, c.clocked)
+	c.server.count([]*servedCommand{cmd}, reply, c.clocked)
 	c.reply(reply)
 	c.lit = c.lit[:start]
 	c.checkOutput(0)
 }
 
 // addError answers a command with an error.
-func (c *conn) addError(cmd *command, text string) {
+func (c *conn) addError(cmd *servedCommand, text string) {
 	start := len(c.lit)
 	c.lit = resp.AppendError(c.lit, text)
 	c.addReply(cmd, start)
@@ -300,7 +301,7 @@ func (c *conn) addError(cmd *command, text string) {
 
 // reject refuses a command before it is executed. A current transaction will then fail. cmd is nil
 // for an unknown command.
-func (c *conn) reject(cmd *command, text string) {
+func (c *conn) reject(cmd *servedCommand, text string) {
 	if cmd != nil {
 		cmd.stats.Rejected.Add(1)
 		if cmd.spec.Name == "exec" {

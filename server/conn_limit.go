@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/internal/connlimit"
 	"redoubt/metrics"
 	"redoubt/resp"
@@ -120,7 +120,7 @@ func (c *conn) releaseSlot() {
 
 // findSlot reports whether an authenticated connection that is no client may run a command. If
 // not, the connection gets the error and ends.
-func (c *conn) findSlot(spec *fsm.Spec, args [][]byte) bool {
+func (c *conn) findSlot(spec *command.Spec, args [][]byte) bool {
 	if c.becomeClient() || isGreeting(spec) {
 		return true
 	}
@@ -139,7 +139,7 @@ func (c *conn) findSlot(spec *fsm.Spec, args [][]byte) bool {
 			return true
 		}
 		// Commands that wait for a leader may have all slots. The status is needed most then.
-		if spec.Class == fsm.Session && !c.server.needsLeader(c.server.commands.of(spec), args) {
+		if spec.Class == command.Session && !c.server.needsLeader(c.server.commands.of(spec), args) {
 			return true
 		}
 	}
@@ -148,17 +148,17 @@ func (c *conn) findSlot(spec *fsm.Spec, args [][]byte) bool {
 }
 
 // isGreeting reports whether libraries send this command by themselves when they connect.
-func isGreeting(spec *fsm.Spec) bool {
-	return spec.Flags&fsm.FlagNoAuth != 0 || spec.Name == "select" ||
+func isGreeting(spec *command.Spec) bool {
+	return spec.Flags&command.FlagNoAuth != 0 || spec.Name == "select" ||
 		spec.Name == "client|setname" || spec.Name == "client|setinfo" ||
 		spec.Name == "client|maint_notifications"
 }
 
 // isForOperators reports whether a command may use a reserved slot. redis-cli sends COMMAND
 // DOCS before it shows its prompt. Applications send SENTINEL.
-func isForOperators(spec *fsm.Spec) bool {
+func isForOperators(spec *command.Spec) bool {
 	return spec.Name == "info" || spec.Name == "command|docs" ||
-		spec.Flags&fsm.FlagAdmin != 0 && !strings.HasPrefix(spec.Name, "sentinel")
+		spec.Flags&command.FlagAdmin != 0 && !strings.HasPrefix(spec.Name, "sentinel")
 }
 
 // refuseWithoutSlot ends the connection with Redis's error.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/bigbytes"
 	"redoubt/replica/machine"
 	"redoubt/resp"
@@ -24,7 +25,7 @@ const (
 type pipeline struct {
 	batch   *machine.Batch
 	long    *bigbytes.Padded // the argument that has memory of its own, or nil
-	inBatch []*command       // the commands of batch, in the same order
+	inBatch []*servedCommand // the commands of batch, in the same order
 	lit     []byte           // memory for the literals in the batch
 	out     []byte           // replies that are not written yet
 	behind  bool             // the last write has left replies in the outbox
@@ -148,9 +149,9 @@ func (c *conn) execute() bool {
 func (c *conn) failBatch() {
 	for i := range c.batch.Commands {
 		switch cmd := &c.batch.Commands[i]; cmd.Class() {
-		case fsm.Session:
+		case command.Session:
 			c.reply(cmd.Literal)
-		case fsm.Read:
+		case command.Read:
 			c.reply(resp.AppendError(nil, resp.ClusterDown("the node has stopped")))
 		default:
 			c.reply(resp.AppendError(nil, resp.Uncertain("the node has stopped")))

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/server/pubsub"
 )
@@ -20,7 +20,7 @@ type session struct {
 
 	libName, libVersion []byte // RESET keeps them, because the library stays the same
 
-	lastCommand *fsm.Spec
+	lastCommand *command.Spec
 	lastWrite   uint64 // log index of the newest write, for WAIT
 }
 

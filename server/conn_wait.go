@@ -127,7 +127,7 @@ func (c *conn) wake(s *machine.Served) {
 }
 
 // awaitServed waits until a blocking command has its reply.
-func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
+func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 	until := deadline(c.since, w.TimeoutMs)
 	c.write()
 	c.beginWait(blocked)
@@ -191,7 +191,7 @@ func (c *conn) awaitServed(cmd *command, f fsm.Command, w fsm.Wait) {
 
 // replyServed queues the final reply that the applier has passed. It returns false if the command must
 // be sent again.
-func (c *conn) replyServed(cmd *command, since uint64) bool {
+func (c *conn) replyServed(cmd *servedCommand, since uint64) bool {
 	s := c.served.Swap(nil)
 	switch {
 	case s == nil:
@@ -205,7 +205,7 @@ func (c *conn) replyServed(cmd *command, since uint64) bool {
 	}
 	c.server.node.Replied(since)
 	c.lastWrite = s.Index
-	c.server.count([]*command{cmd}, s.Reply, c.clocked)
+	c.server.count([]*servedCommand{cmd}, s.Reply, c.clocked)
 	c.reply(s.Reply)
 	c.checkOutput(0)
 	return true
@@ -219,7 +219,7 @@ func (c *conn) readsAgain() bool {
 }
 
 // endWaiting queues the reply to a blocking command when the wait has ended without an element.
-func (c *conn) endWaiting(cmd *command, why signal) {
+func (c *conn) endWaiting(cmd *servedCommand, why signal) {
 	reply := c.batch.Reply
 	if len(reply) == 0 {
 		if why == unblockError {
@@ -227,7 +227,7 @@ func (c *conn) endWaiting(cmd *command, why signal) {
 		} else {
 			reply = resp.AppendNullArray(reply, c.proto)
 		}
-		c.server.count([]*command{cmd}, reply, c.clocked)
+		c.server.count([]*servedCommand{cmd}, reply, c.clocked)
 	}
 	c.reply(reply)
 	c.endBatch()

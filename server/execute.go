@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -20,7 +21,7 @@ import (
 // right to the command that needs this one.
 func commandOf(db int, name string, args ...[]byte) fsm.Command {
 	args = append([][]byte{[]byte(name)}, args...)
-	spec, _ := fsm.Resolve(args)
+	spec, _ := command.Resolve(args)
 	return fsm.Command{User: acl.Node, DB: db, Proto: 2, Spec: spec, Args: args}
 }
 
@@ -91,7 +92,7 @@ func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
 	defer s.work.Done()
 	commands, flags := s.commandsOf(b)
 	var writers int64
-	if flags&fsm.FlagWrite != 0 {
+	if flags&command.FlagWrite != 0 {
 		writers = 1
 	}
 	if err := s.waitForPause(ctx, writers); err != nil {
@@ -103,7 +104,7 @@ func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
 	switch {
 	case s.awaitsUsers():
 		refused = resp.ErrLoading
-	case flags&fsm.FlagDenyOOM != 0 && s.node.MemoryIsFull():
+	case flags&command.FlagDenyOOM != 0 && s.node.MemoryIsFull():
 		refused = resp.ErrOOM
 	}
 	if refused != "" {
@@ -129,7 +130,7 @@ func (s *Server) enter() bool {
 }
 
 // commandsOf returns the commands of a batch and all their flags, also those in transactions.
-func (s *Server) commandsOf(b *machine.Batch) (rows []*command, flags fsm.Flags) {
+func (s *Server) commandsOf(b *machine.Batch) (rows []*servedCommand, flags command.Flags) {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		if c.Exec == nil {
@@ -137,7 +138,7 @@ func (s *Server) commandsOf(b *machine.Batch) (rows []*command, flags fsm.Flags)
 			flags |= c.Spec.Flags
 			continue
 		}
-		rows = append(rows, s.commands.of(fsm.Lookup([]byte("exec"))))
+		rows = append(rows, s.commands.of(command.Lookup([]byte("exec"))))
 		for _, q := range c.Exec.Commands {
 			if q.Spec.Name != "redoubt|once" || len(q.Args) > 3 {
 				// An id alone must not stop a DEL when the memory is full.

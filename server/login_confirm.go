@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -40,7 +40,7 @@ func listens(name string) bool {
 }
 
 // needsLeader reports whether rule 1 applies to a command with these arguments.
-func (s *Server) needsLeader(cmd *command, args [][]byte) bool {
+func (s *Server) needsLeader(cmd *servedCommand, args [][]byte) bool {
 	switch cmd.spec.Name {
 	case "redoubt|member":
 		return !isWord(args[2], "list") && !isWord(args[2], "status")
@@ -129,8 +129,8 @@ func (s *Server) revokeProvisional(users *acl.Users) {
 }
 
 // isConfirmed applies both rules. If it returns false, the client already has the error.
-func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
-	if cmd.spec.Flags&fsm.FlagNoAuth != 0 {
+func (c *conn) isConfirmed(cmd *servedCommand, args [][]byte) bool {
+	if cmd.spec.Flags&command.FlagNoAuth != 0 {
 		return c.mayTryLogin(cmd, args)
 	}
 	p := c.confirmation.provisional.Load()
@@ -155,12 +155,12 @@ func (c *conn) isConfirmed(cmd *command, args [][]byte) bool {
 	if waits && reads == machine.ReadsLinearizable {
 		c.confirmation.provisional.Store(nil)
 	}
-	return !waits || cmd.spec.Class != fsm.Session || c.mayRun(cmd, args)
+	return !waits || cmd.spec.Class != command.Session || c.mayRun(cmd, args)
 }
 
 // mayTryLogin replies LOADING to other users than default until the node has read any users. After
 // WRONGPASS a client would give up.
-func (c *conn) mayTryLogin(cmd *command, args [][]byte) bool {
+func (c *conn) mayTryLogin(cmd *servedCommand, args [][]byte) bool {
 	var name []byte
 	if cmd.name == "auth" && len(args) == 3 {
 		name = args[1]
@@ -177,7 +177,7 @@ func (c *conn) mayTryLogin(cmd *command, args [][]byte) bool {
 
 // confirmationFor returns how new the users must be for a command.
 func (c *conn) confirmationFor(
-	cmd *command, args [][]byte, isProvisional bool,
+	cmd *servedCommand, args [][]byte, isProvisional bool,
 ) (reads machine.Consistency, waits bool) {
 	all := []queued{{cmd, args}}
 	switch {
@@ -189,10 +189,10 @@ func (c *conn) confirmationFor(
 	for _, q := range all {
 		class := q.cmd.spec.Class
 		if c.server.needsLeader(q.cmd, q.args) ||
-			isProvisional && (class == fsm.Write || class == fsm.Read && c.server.IsCurrent()) {
+			isProvisional && (class == command.Write || class == command.Read && c.server.IsCurrent()) {
 			return machine.ReadsLinearizable, true
 		}
-		waits = waits || isProvisional && class == fsm.Read
+		waits = waits || isProvisional && class == command.Read
 	}
 	return c.consistency(), waits
 }

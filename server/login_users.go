@@ -13,6 +13,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
@@ -76,7 +77,7 @@ func mayHave(users *acl.Users, u *acl.User, s *pubsub.Subscription) bool {
 			pubsub.Monitor:      "monitor",
 		}[s.Kind]
 		args := [][]byte{[]byte(name), []byte(s.Name)}
-		return fsm.Denied(users, u.ID, fsm.Lookup(args[0]), args).Reason == acl.Allowed
+		return fsm.Denied(users, u.ID, command.Lookup(args[0]), args).Reason == acl.Allowed
 	}
 	return u.MayHear([]byte(s.Name), s.Kind == pubsub.Pattern)
 }
@@ -152,7 +153,7 @@ func (v *values) accepts(password []byte) bool {
 
 // mayRun checks the right to a session command. If it returns false, the client already has the
 // error.
-func (c *conn) mayRun(cmd *command, args [][]byte) bool {
+func (c *conn) mayRun(cmd *servedCommand, args [][]byte) bool {
 	if c.denied(cmd.spec, args).Reason == acl.Allowed {
 		return true
 	}
@@ -178,7 +179,7 @@ func (c *conn) mayRun(cmd *command, args [][]byte) bool {
 }
 
 // denied checks a command with the users that this node knows.
-func (c *conn) denied(spec *fsm.Spec, args [][]byte) acl.Denial {
+func (c *conn) denied(spec *command.Spec, args [][]byte) acl.Denial {
 	return fsm.Denied(c.server.users.Load(), c.user.Load(), spec, args)
 }
 
@@ -192,7 +193,7 @@ func (c *conn) userName() string {
 
 // readsAllKeys reports whether the user may run this command and read all keys.
 func (c *conn) readsAllKeys(args [][]byte) bool {
-	spec, _ := fsm.Resolve(args)
+	spec, _ := command.Resolve(args)
 	return fsm.ReadsAllKeys(c.server.users.Load(), c.user.Load(), spec, args)
 }
 
@@ -234,11 +235,11 @@ func (s *Server) MayReadChanges(user uint64, databases []int) error {
 }
 
 // resolve returns a command, which must exist.
-func resolve(words ...string) (spec *fsm.Spec, args [][]byte) {
+func resolve(words ...string) (spec *command.Spec, args [][]byte) {
 	for _, word := range words {
 		args = append(args, []byte(word))
 	}
-	spec, errText := fsm.Resolve(args)
+	spec, errText := command.Resolve(args)
 	if errText != "" {
 		panic("server: " + errText)
 	}

@@ -16,6 +16,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -582,7 +583,7 @@ func (p *parted) set(name, rules string) {
 }
 
 // anyCall returns a command with enough arguments.
-func anyCall(spec *fsm.Spec) string {
+func anyCall(spec *command.Spec) string {
 	if call, ok := map[string]string{
 		"redoubt|set": "redoubt set maxmemory 1", "redoubt|backup": "redoubt backup state local", "redoubt|member": "redoubt member remove n1",
 	}[spec.Name]; ok {
@@ -607,9 +608,9 @@ func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
 		p := startParted(t, "Strong")
 		for _, cmd := range p.commands {
 			spec := cmd.spec
-			isDangerous := spec.Categories&(fsm.CategoryAdmin|fsm.CategoryDangerous) != 0 && !strings.Contains(shown, " "+spec.Name+" ")
-			refused := isDangerous || cmd.confirmed || spec.Class != fsm.Session
-			if spec.Container() || !refused || spec.Class != fsm.Session && when == "login before the cut" { // the state machine checks these
+			isDangerous := spec.Categories&(command.CategoryAdmin|command.CategoryDangerous) != 0 && !strings.Contains(shown, " "+spec.Name+" ")
+			refused := isDangerous || cmd.confirmed || spec.Class != command.Session
+			if spec.Container() || !refused || spec.Class != command.Session && when == "login before the cut" { // the state machine checks these
 				continue
 			}
 			p.node.cut(when == "login after the cut")

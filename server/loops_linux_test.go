@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -109,7 +110,7 @@ func sessionCommands() (lines []string) {
 		switch spec := cmd.spec; spec.Name {
 		case "client|pause", "client|kill", "failover", "redoubt|transfer", "sentinel|failover", "cluster|failover", "wait", "waitaof":
 		default:
-			if words := strings.Count(spec.Name, "|") + 1; spec.Class == fsm.Session {
+			if words := strings.Count(spec.Name, "|") + 1; spec.Class == command.Session {
 				lines = append(lines, strings.ReplaceAll(spec.Name, "|", " ")+strings.Repeat(" 1", max(spec.Arity, -spec.Arity)-words))
 			}
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/replica"
@@ -510,13 +511,13 @@ func TestEverySessionCommandHasAHandler(t *testing.T) {
 		}
 		rows[r.name] = true
 	}
-	for _, top := range fsm.Table() {
+	for _, top := range command.Table() {
 		specs := top.Subcommands
 		if !top.Container() || top.Name == "command" {
-			specs = append([]*fsm.Spec{top}, specs...)
+			specs = append([]*command.Spec{top}, specs...)
 		}
 		for _, s := range specs {
-			if s.Class == fsm.Session && !rows[s.Name] {
+			if s.Class == command.Session && !rows[s.Name] {
 				t.Errorf("no handler for %s", s.Name)
 			}
 			delete(rows, s.Name)
@@ -568,7 +569,7 @@ func TestKilledConnectionIsNotListed(t *testing.T) {
 
 // While a member has an older version, a client learns why a new command is refused.
 func TestNewCommandsBelowTheirLevel(t *testing.T) {
-	spec := fsm.Lookup([]byte("digest"))
+	spec := command.Lookup([]byte("digest"))
 	level := spec.Level
 	t.Cleanup(func() { spec.Level = level })
 	spec.Level = fsm.HighestLevel + 1

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/stats"
@@ -59,13 +60,13 @@ func (s *Server) recoverFromStatsPanic() {
 
 // account counts the commands of a batch, also those in transactions. The session commands of a
 // transaction run later, see runSessions.
-func (s *Server) account(b *machine.Batch, commands []*command, elapsed time.Duration) {
+func (s *Server) account(b *machine.Batch, commands []*servedCommand, elapsed time.Duration) {
 	s.count(commands, b.Reply, elapsed)
 	if !slices.ContainsFunc(commands, isExec) {
 		return
 	}
 	for f, reply := range withReplies(b) {
-		var ran []*command
+		var ran []*servedCommand
 		for queued := range executedIn(f, reply) {
 			ran = append(ran, s.commands.of(queued.Spec))
 		}
@@ -75,12 +76,12 @@ func (s *Server) account(b *machine.Batch, commands []*command, elapsed time.Dur
 	}
 }
 
-func isExec(cmd *command) bool { return cmd != nil && cmd.name == "exec" }
+func isExec(cmd *servedCommand) bool { return cmd != nil && cmd.name == "exec" }
 
 // count counts commands that were answered together after elapsed. Each one gets its share of the
 // time, and the whole time as its latency. A nil command was refused or queued, so only its error
 // counts.
-func (s *Server) count(commands []*command, replies []byte, elapsed time.Duration) {
+func (s *Server) count(commands []*servedCommand, replies []byte, elapsed time.Duration) {
 	defer s.recoverFromStatsPanic()
 	share := elapsed / time.Duration(max(len(commands), 1))
 	// All connections share the counters. So each counter changes once for a pipeline, unless the
@@ -169,18 +170,18 @@ func (c *conn) noteSlow() {
 
 // took records the duration of a command if it was slow. spec is nil for a refused or queued
 // command.
-func (c *conn) took(spec *fsm.Spec, args [][]byte, took time.Duration) {
+func (c *conn) took(spec *command.Spec, args [][]byte, took time.Duration) {
 	v := c.server.settings.load()
 	if least := v.slowFrom(); least < 0 || took < least || spec == nil {
 		return
 	}
 	event := stats.EventCommand
-	if spec.Flags&fsm.FlagFast != 0 {
+	if spec.Flags&command.FlagFast != 0 {
 		event = stats.EventFastCommand
 	}
 	c.server.NoteLatency(event, took)
 	if v.SlowerThanMicros >= 0 && took.Microseconds() >= int64(v.SlowerThanMicros) &&
-		spec.Flags&fsm.FlagSkipSlowlog == 0 {
+		spec.Flags&command.FlagSkipSlowlog == 0 {
 		c.server.slowlog.Add(redacted(spec, args), took, c.addr(), string(c.name), v.SlowlogMaxLen)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -117,7 +118,7 @@ func (c *cluster) write() {
 	for _, arg := range line {
 		args = append(args, []byte(arg))
 	}
-	spec, _ := fsm.Resolve(args)
+	spec, _ := command.Resolve(args)
 	command := fsm.Command{Proto: 2, Spec: spec, Args: args}
 	if line[0] == "BLPOP" {
 		command.Waiting = &fsm.Waiting{}

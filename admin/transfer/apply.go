@@ -132,7 +132,7 @@ func (r *live) apply(u update) error {
 }
 
 // fitting returns how many of the commands fit into one transaction. It is at least 1.
-func (t *target) fitting(commands []command) int {
+func (t *target) fitting(commands []dbCommand) int {
 	bytes, db := 0, 0
 	for i, c := range commands {
 		bytes += c.bytes()
@@ -146,7 +146,7 @@ func (t *target) fitting(commands []command) int {
 	return len(commands)
 }
 
-func (r *live) execute(commands []command, next mark) error {
+func (r *live) execute(commands []dbCommand, next mark) error {
 	replies, err := r.target.commit(commands, next)
 	var refused refusedError
 	for !r.target.isStandby && errors.As(err, &refused) && isUnknown(err) {
@@ -162,7 +162,7 @@ func (r *live) execute(commands []command, next mark) error {
 		case !r.SkipModules:
 			return fmt.Errorf("%w. --skip-modules leaves such commands out", err)
 		}
-		commands = slices.DeleteFunc(slices.Clone(commands), func(c command) bool { return c.name() == name })
+		commands = slices.DeleteFunc(slices.Clone(commands), func(c dbCommand) bool { return c.name() == name })
 		r.leftOut += int64(before - len(commands))
 		replies, err = r.target.commit(commands, next)
 	}
@@ -185,7 +185,7 @@ func (r *live) execute(commands []command, next mark) error {
 }
 
 // suspect notes that commands were executed, but may have failed.
-func (r *live) suspect(commands []command) {
+func (r *live) suspect(commands []dbCommand) {
 	for _, c := range commands {
 		for _, k := range c.keys() {
 			r.suspects.add(k)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -25,8 +26,8 @@ const (
 // writeRights returns all commands that a source may send.
 func writeRights() string {
 	rights := loadRights + ", PUBLISH k v, FUNCTION LOAD v, FUNCTION DELETE v, FUNCTION RESTORE v, FUNCTION FLUSH"
-	for _, spec := range fsm.Table() {
-		if spec.Flags&fsm.FlagWrite != 0 && spec.Group != "server" && spec.Name != "migrate" && spec.Name[0] != 'b' {
+	for _, spec := range command.Table() {
+		if spec.Flags&command.FlagWrite != 0 && spec.Group != "server" && spec.Name != "migrate" && spec.Name[0] != 'b' {
 			rights += ", " + strings.ToUpper(spec.Name) + strings.Repeat(" 1", max(spec.Arity, -spec.Arity)-1)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 type holdings struct {
 	keys      int64
 	libraries int
-	sum       uint64    // of the libraries, and of the keys that were read
-	temporary []command // delete what an unfinished copy has left
+	sum       uint64      // of the libraries, and of the keys that were read
+	temporary []dbCommand // delete what an unfinished copy has left
 }
 
 func (h holdings) isEmpty() bool { return h.keys == 0 && h.libraries == 0 }
@@ -100,8 +100,8 @@ func (t *target) surveyDatabase(h *holdings, db int, readsAll bool) error {
 // isOurs means that the target has a mark of this source, and that the source has a newer state.
 // Then the data may go if nobody else has written: a cluster in import mode knows that, and an
 // unfinished copy has the sum of its contents in the mark.
-func (t *target) clearing(why string, isOurs bool) ([]command, error) {
-	flush := []command{in(0, "FLUSHALL", "ASYNC"), in(0, "FUNCTION", "FLUSH")}
+func (t *target) clearing(why string, isOurs bool) ([]dbCommand, error) {
+	flush := []dbCommand{in(0, "FLUSHALL", "ASYNC"), in(0, "FUNCTION", "FLUSH")}
 	h, err := t.survey(false)
 	switch {
 	case err != nil:
@@ -111,7 +111,7 @@ func (t *target) clearing(why string, isOurs bool) ([]command, error) {
 	case t.nameOf(h) == t.Replace:
 		return flush, nil
 	case isOurs && t.usesImportMode:
-		return []command{in(0, "REDOUBT", "IMPORT", "FLUSH")}, nil
+		return []dbCommand{in(0, "REDOUBT", "IMPORT", "FLUSH")}, nil
 	case isOurs && t.mark.state == copying:
 		all, err := t.survey(true)
 		before := h.keys
@@ -146,7 +146,7 @@ func (t *target) isNamed() (bool, error) {
 }
 
 // clear executes the commands of clearing, and marks the target as an unfinished copy.
-func (t *target) clear(commands []command, at position) error {
+func (t *target) clear(commands []dbCommand, at position) error {
 	if _, err := t.commit(commands, mark{position: at, state: copying}); err != nil {
 		return err
 	}

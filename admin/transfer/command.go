@@ -5,22 +5,22 @@ import (
 	"strconv"
 	"strings"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/fsm/rdb"
 )
 
-// command is a command for one database.
-type command struct {
+// dbCommand is a command for one database.
+type dbCommand struct {
 	db   int
 	args []string
 }
 
-func in(db int, args ...string) command { return command{db, args} }
+func in(db int, args ...string) dbCommand { return dbCommand{db, args} }
 
-func (c command) name() string { return strings.ToUpper(c.args[0]) }
+func (c dbCommand) name() string { return strings.ToUpper(c.args[0]) }
 
 // bytes is about the memory that a server needs to queue the command.
-func (c command) bytes() int {
+func (c dbCommand) bytes() int {
 	const overhead = 64
 	n := overhead
 	for _, arg := range c.args {
@@ -30,12 +30,12 @@ func (c command) bytes() int {
 }
 
 // keys returns the keys that the command may change. Unknown commands have none.
-func (c command) keys() (keys []key) {
+func (c dbCommand) keys() (keys []key) {
 	args := make([][]byte, len(c.args))
 	for i, arg := range c.args {
 		args[i] = []byte(arg)
 	}
-	spec, _ := fsm.Resolve(args)
+	spec, _ := command.Resolve(args)
 	if spec == nil || spec.Name == "spublish" {
 		return nil
 	}

@@ -32,7 +32,7 @@ type scan struct {
 }
 
 // noteChanges tells the comparisons about commands that the target is about to execute.
-func (r *live) noteChanges(commands []command) {
+func (r *live) noteChanges(commands []dbCommand) {
 	if r.window == nil && r.compare == nil {
 		return
 	}

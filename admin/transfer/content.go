@@ -10,7 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"redoubt/fsm"
+	"redoubt/fsm/hll"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 )
@@ -203,7 +203,7 @@ func registersOf(text []byte) []byte {
 	if len(text) <= headBytes || !bytes.HasPrefix(text, []byte("HYLL")) {
 		return text
 	}
-	if registers, ok := fsm.RegistersOfHLL(text); ok {
+	if registers, ok := hll.RegistersOf(text); ok {
 		return registers
 	}
 	// A client has damaged it, but Redis may have stored a count before.

@@ -166,7 +166,7 @@ func (l *loader) entry(e *rdb.Entry) error {
 	case e.Library != nil:
 		return l.library(string(e.Library))
 	case e.Script != nil:
-		_, err := l.commit([]command{in(0, "SCRIPT", "LOAD", string(e.Script))}, l.next)
+		_, err := l.commit([]dbCommand{in(0, "SCRIPT", "LOAD", string(e.Script))}, l.next)
 		return err
 	case e.Module != "":
 		l.modules++
@@ -187,7 +187,7 @@ func (l *loader) entry(e *rdb.Entry) error {
 // send restores the keys of the batch.
 func (l *loader) send() error {
 	var batch []shortValue
-	var commands []command
+	var commands []dbCommand
 	keys := make([]key, len(l.batch))
 	for i := range l.batch {
 		keys[i] = l.batch[i].key
@@ -294,7 +294,7 @@ func (l *loader) library(code string) error {
 	}
 	before := l.next.sum
 	l.next.sum += hashOf(0, []byte(code))
-	replies, err := l.commit([]command{load}, l.next)
+	replies, err := l.commit([]dbCommand{load}, l.next)
 	if err != nil {
 		return err
 	}

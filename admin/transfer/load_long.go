@@ -35,7 +35,7 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 	drop := in(k.db, "DEL", temp.name)
 	if how := difference(&known.content, &found[0], nowMs); how != "" {
 		l.differences.add("%s (%s%s)", k, how, b.refusal)
-		_, err := l.commit([]command{drop}, l.next)
+		_, err := l.commit([]dbCommand{drop}, l.next)
 		return err
 	}
 	expire, rename := in(k.db, "PERSIST", temp.name), in(k.db, "RENAMENX", temp.name, k.name)
@@ -47,7 +47,7 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 	}
 	known.content.expireAt = withoutDelay(e.ExpireAt)
 	l.next.sum += l.share(k, func() content { return known.content })
-	replies, err := l.commit([]command{in(k.db, "EXISTS", temp.name), expire, rename, drop}, l.next)
+	replies, err := l.commit([]dbCommand{in(k.db, "EXISTS", temp.name), expire, rename, drop}, l.next)
 	switch {
 	case replies != nil && replies[0].Int == 0 && known.content.digest(nowMs) != 0:
 		l.differences.add("%s (the target has evicted it)", k)
@@ -63,7 +63,7 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 type builder struct {
 	*loader
 	temp     key
-	commands []command
+	commands []dbCommand
 	items    int
 	bytes    int
 	refusal  string // the first error reply, for a message
@@ -72,7 +72,7 @@ type builder struct {
 
 // add adds a command. It sends the commands when there are enough.
 func (b *builder) add(args ...string) {
-	b.commands = append(b.commands, command{b.temp.db, args})
+	b.commands = append(b.commands, dbCommand{b.temp.db, args})
 	b.count(args)
 }
 
@@ -109,7 +109,7 @@ func (b *builder) flush() {
 	}
 }
 
-func (b *builder) send(commands []command) {
+func (b *builder) send(commands []dbCommand) {
 	if b.lease > 0 {
 		commands = append(commands, in(b.temp.db, "PEXPIRE", b.temp.name, decimal(b.lease.Milliseconds())))
 	}

@@ -38,7 +38,7 @@ type source interface {
 
 // update is some changes of a source. It has only complete transactions.
 type update struct {
-	commands []command
+	commands []dbCommand
 	end      position
 }
 

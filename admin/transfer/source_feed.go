@@ -20,7 +20,7 @@ type feedSource struct {
 	link
 	taken   position         // after the last update
 	reading changes.Position // may be inside a log entry
-	open    []command        // the changes of that entry so far
+	open    []dbCommand      // the changes of that entry so far
 	openMs  int64            // the time of that entry; 0 if there is none
 
 	// lacking has the nodes that miss some of the next changes, since a time.
@@ -241,7 +241,7 @@ func (s *feedSource) take(page resp.Value) (u update, err error) {
 		} else {
 			s.taken.timeMs = at(change, 1).Int
 		}
-		c := command{db: int(at(change, 2).Int)}
+		c := dbCommand{db: int(at(change, 2).Int)}
 		for _, arg := range at(change, 5).Array {
 			c.args = append(c.args, arg.Str)
 		}

@@ -31,7 +31,7 @@ type redisSource struct {
 	base   int64    // offset of the first byte of guard
 	taken  position // after the last update
 	db     int      // selected at the reader
-	open   []command
+	open   []dbCommand
 	inside bool // of a transaction, whose commands so far are in open
 
 	receivedAt, heardAt, ackedAt, failedAt, retryAt time.Time
@@ -326,7 +326,7 @@ func (s *redisSource) parse() (update, error) {
 		case "SELECT":
 			s.db = int(number(args[len(args)-1]))
 		default:
-			s.open = append(s.open, command{s.db, withPortablePayload(withoutLimit(args))})
+			s.open = append(s.open, dbCommand{s.db, withPortablePayload(withoutLimit(args))})
 		}
 		if !s.inside {
 			u.commands, s.open = append(u.commands, s.open...), nil

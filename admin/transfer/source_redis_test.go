@@ -23,7 +23,7 @@ func TestUpdatesEndOutsideTransactions(t *testing.T) {
 	}
 	defer s.close()
 	for cut := range len(stream) + 1 {
-		var got []command
+		var got []dbCommand
 		at := position{"h", start, 3, 0}
 		for _, end := range []int{cut, len(stream)} {
 			if err := s.start(at); err != nil {

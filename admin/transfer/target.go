@@ -129,7 +129,7 @@ func (e refusedError) Unwrap() error { return e.error }
 
 // commit executes commands and stores the next mark, in one transaction. It returns the replies to
 // the commands, or nil if the connection broke after the transaction was executed.
-func (t *target) commit(commands []command, next mark) ([]resp.Value, error) {
+func (t *target) commit(commands []dbCommand, next mark) ([]resp.Value, error) {
 	next.number, next.owner = t.mark.number+1, t.owner
 	store := []string{"SET", t.key, next.String()}
 	if t.lease > 0 {
@@ -143,7 +143,7 @@ func (t *target) commit(commands []command, next mark) ([]resp.Value, error) {
 func (t *target) end(db int) error {
 	last := mark{position: t.mark.position, number: t.mark.number + 1, state: ended, owner: t.owner}
 	store := []string{"SET", t.key, last.String(), "PX", decimal(leaseTime.Milliseconds())}
-	if _, err := t.transact([]command{in(db, "DEL", t.tempKey())}, last, append(t.renew(0), store)); err != nil {
+	if _, err := t.transact([]dbCommand{in(db, "DEL", t.tempKey())}, last, append(t.renew(0), store)); err != nil {
 		return err
 	}
 	t.mark = mark{}
@@ -159,7 +159,7 @@ func (t *target) renew(lease time.Duration) [][]string {
 }
 
 // transact executes commands and then last, which must change the mark to next.
-func (t *target) transact(commands []command, next mark, last [][]string) (replies []resp.Value, err error) {
+func (t *target) transact(commands []dbCommand, next mark, last [][]string) (replies []resp.Value, err error) {
 	all := [][]string{{"DEL", t.key}} // otherwise SWAPDB would move the mark
 	places := make([]int, len(commands))
 	db := 0
@@ -189,7 +189,7 @@ func (t *target) transact(commands []command, next mark, last [][]string) (repli
 }
 
 // adapt returns a command as this target needs it.
-func (t *target) adapt(c command) []string {
+func (t *target) adapt(c dbCommand) []string {
 	args := c.args
 	if t.isStandby {
 		args = delayExpiry(args)
@@ -268,7 +268,7 @@ func describeRefusal(args []string, why error) error {
 }
 
 // admit returns an error if the target cannot execute a command as it is meant.
-func (t *target) admit(c command) error {
+func (t *target) admit(c dbCommand) error {
 	for _, arg := range c.args {
 		if len(arg) > t.limits.argumentBytes {
 			return refuse("%.100q has an argument of %d bytes: raise proto-max-bulk-len at the target, and run this command again", c.args[:2], len(arg))

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 )
 
 var groups = []struct{ group, title string }{
@@ -32,7 +32,7 @@ var groups = []struct{ group, title string }{
 func commandsPage() ([]byte, error) {
 	var b bytes.Buffer
 	count := 0
-	eachCommand(func(s *fsm.Spec) {
+	eachCommand(func(s *command.Spec) {
 		if !s.Container() {
 			count++
 		}
@@ -79,7 +79,7 @@ In the syntax, capitals are literal, [ ] may be left out, < > groups, | separate
 
 func writeGroup(b *bytes.Buffer, group, title string) {
 	var rows bytes.Buffer
-	eachCommand(func(s *fsm.Spec) {
+	eachCommand(func(s *command.Spec) {
 		if s.Group != group || s.Container() && s.Arity != -1 { // COMMAND alone is a command, too
 			return
 		}
@@ -102,8 +102,8 @@ func writeGroup(b *bytes.Buffer, group, title string) {
 }
 
 // eachCommand visits all commands. A container comes before its subcommands.
-func eachCommand(visit func(*fsm.Spec)) {
-	for _, s := range fsm.Table() {
+func eachCommand(visit func(*command.Spec)) {
+	for _, s := range command.Table() {
 		visit(s)
 		for _, sub := range s.Subcommands {
 			visit(sub)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 )
 
 func TestPagesAreGenerated(t *testing.T) {
@@ -22,7 +22,7 @@ func TestPagesAreGenerated(t *testing.T) {
 }
 
 func TestEveryGroupIsDocumented(t *testing.T) {
-	eachCommand(func(s *fsm.Spec) {
+	eachCommand(func(s *command.Spec) {
 		for _, g := range groups {
 			if g.group == s.Group {
 				return
@@ -45,7 +45,7 @@ func redisCommands(t *testing.T) []string {
 // it is missing.
 func TestEveryRedisCommandIsAccountedFor(t *testing.T) {
 	has, reasons := map[string]bool{}, map[string]string{}
-	eachCommand(func(s *fsm.Spec) { has[s.Name] = true })
+	eachCommand(func(s *command.Spec) { has[s.Name] = true })
 	for _, row := range missing {
 		for _, name := range strings.Fields(row.commands) {
 			if has[name] {

@@ -20,7 +20,7 @@ var updateTexts = flag.Bool("update", false, "write "+frozenTexts+" anew, before
 // level: a later level may use another text, but the old one must stay for the old levels.
 func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
 	used := map[string]bool{} // names of package resp
-	for _, pattern := range []string{"fsm/*.go", "fsm/script/*.go"} {
+	for _, pattern := range []string{"fsm/*.go", "fsm/command/*.go", "fsm/script/*.go"} {
 		inspectFiles(t, pattern, func(n ast.Node) bool {
 			if use, ok := n.(*ast.SelectorExpr); ok && isName(use.X, "resp") {
 				used[use.Sel.Name] = true

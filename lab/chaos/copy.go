@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/lab/probe"
 	"redoubt/resp"
 )
@@ -35,12 +36,12 @@ func (k *keyspaceCopy) do(db int, timeMs int64, args ...string) (resp.Value, err
 		c.Args = append(c.Args, []byte(arg))
 	}
 	var errText string
-	c.Spec, errText = fsm.Resolve(c.Args)
+	c.Spec, errText = command.Resolve(c.Args)
 	if errText != "" {
 		return resp.Value{}, fmt.Errorf("%q: %s", args, errText)
 	}
 	var reply []byte
-	if c.Class() == fsm.Write {
+	if c.Class() == command.Write {
 		entry := fsm.AppendEntry(nil, []fsm.Command{c})
 		fsm.Stamp(entry, timeMs, 0)
 		k.index++

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/await"
 	"redoubt/resp"
@@ -74,7 +74,7 @@ func fill(t *testing.T, c *resp.Client, seed uint64) {
 
 // newTraffic generates commands on keys of all types.
 func newTraffic(rng *rand.Rand, momentMs, durationMs func() int64) *syntax.Generator {
-	forms := slices.DeleteFunc(fsm.Forms(), func(f syntax.Form) bool {
+	forms := slices.DeleteFunc(command.Forms(), func(f syntax.Form) bool {
 		mayWait := f.Name[0] == 'b' || strings.HasPrefix(f.Name, "xread")
 		return mayWait || f.Sweeping || !slices.Contains(strings.Fields("string list hash set sorted-set stream geo hyperloglog"), f.Group)
 	})

@@ -53,7 +53,7 @@ func (n *node) altered(round []machine.ApplyItem) []machine.ApplyItem {
 		it.Batch != nil || fsm.CheckEntry(e.Data, databases) != nil {
 		return round
 	}
-	c := command("EVAL", fmt.Sprint("return 1 --", n.id), "0")
+	c := ownCommand("EVAL", fmt.Sprint("return 1 --", n.id), "0")
 	e.Data = slices.Concat(e.Data, fsm.AppendEntry(nil, []fsm.Command{c})[len(fsm.AppendEntry(nil, nil)):])
 	n.alteration = alteration{index: e.Index}
 	n.w.tracef("%s alters its state at index %d", n.id, e.Index)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 )
@@ -174,7 +175,7 @@ func malformed(args [][]byte) bool {
 
 // notForLog reports whether a command is refused before the log, because it may contain a password.
 func notForLog(args [][]byte) bool {
-	spec, _ := fsm.Resolve(args)
+	spec, _ := command.Resolve(args)
 	if spec == nil {
 		return false
 	}
@@ -184,8 +185,8 @@ func notForLog(args [][]byte) bool {
 
 // needsLevel reports whether the first command levels do not have a command.
 func needsLevel(args [][]byte) bool {
-	spec, _ := fsm.Resolve(args)
-	return spec != nil && spec.LevelOf(args) > 0
+	spec, _ := command.Resolve(args)
+	return spec != nil && fsm.LevelOf(spec, args) > 0
 }
 
 // sameCommand reports whether a node has executed the command that the client has sent. The node may

@@ -92,7 +92,7 @@ func (q *queueOracle) atEnd(w *World) {
 	}
 	store, left := w.nodes[i].applier.Store(), map[string]bool{}
 	for _, key := range []string{"q0", "q1"} {
-		reply := store.ReadBatch([]fsm.Command{command("LRANGE", key, "0", "-1")}, 1, nil)
+		reply := store.ReadBatch([]fsm.Command{ownCommand("LRANGE", key, "0", "-1")}, 1, nil)
 		for _, element := range queueElement.FindAllString(string(reply), -1) {
 			if left[element] || q.given[element] != 0 {
 				w.fail("queues", "element %s is there twice, or was given at index %d", element, q.given[element])

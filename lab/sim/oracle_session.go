@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/resp"
@@ -37,7 +38,7 @@ func (o *oracle) called(n *node, s *session, b *machine.Batch) *call {
 		if o.w.plan.Registers {
 			c.commands = append(c.commands, cloneArgs(b.Commands[i].Args))
 		}
-		c.writes = c.writes || b.Commands[i].Class() == fsm.Write
+		c.writes = c.writes || b.Commands[i].Class() == command.Write
 	}
 	o.calls[b] = c
 	return c
@@ -127,12 +128,12 @@ func (o *oracle) outcomeOf(b *machine.Batch, c *call) outcome {
 	rest := b.Reply
 	for i := range b.Commands {
 		switch class := b.Commands[i].Class(); {
-		case class == fsm.Session:
+		case class == command.Session:
 		case judge(rest) == outcomeUnknown:
 			return outcomeUnknown
 		case judge(rest) == outcomeNever && !c.writes:
 			return outcomeNever
-		case class == fsm.Write: // with any error, for example because the entry is too large
+		case class == command.Write: // with any error, for example because the entry is too large
 			return outcomeNever
 		}
 		_, rest, _ = resp.CutReply(rest)

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 )
 
 // workload creates the commands of one client, one pipeline at a time.
@@ -50,10 +51,10 @@ func (r *registers) next(rng *rand.Rand) [][][]byte {
 	return out
 }
 
-// command returns a command that the simulator itself executes.
-func command(args ...string) fsm.Command {
+// ownCommand returns a command that the simulator itself executes.
+func ownCommand(args ...string) fsm.Command {
 	c := fsm.Command{Proto: 2, Args: words(args...)}
-	c.Spec, _ = fsm.Resolve(c.Args)
+	c.Spec, _ = command.Resolve(c.Args)
 	return c
 }
 

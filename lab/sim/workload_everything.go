@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 )
 
 // everything is a client that uses all commands, databases, transactions and both protocol
@@ -92,7 +93,7 @@ func (e *everything) pipeline(rng *rand.Rand) [][][]byte {
 }
 
 func mayWait(args [][]byte) bool {
-	spec, _ := fsm.Resolve(args)
+	spec, _ := command.Resolve(args)
 	return spec != nil && fsm.MayWait(spec, args)
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server"
@@ -143,9 +144,9 @@ func (q *keyRequest) commandOf(words ...string) fsm.Command {
 	for _, word := range words {
 		c.Args = append(c.Args, []byte(word))
 	}
-	c.Spec = fsm.Lookup(c.Args[0])
+	c.Spec = command.Lookup(c.Args[0])
 	if words[0] == "REDOUBT" {
-		c.Spec, _ = fsm.Resolve(c.Args) // the subcommand
+		c.Spec, _ = command.Resolve(c.Args) // the subcommand
 	}
 	return c
 }

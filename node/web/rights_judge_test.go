@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -90,7 +91,7 @@ func (u *judge) allows(line string) bool {
 // selectorAllows reads rules whose patterns are * or one key. The command has at most one key.
 func selectorAllows(selector string, r request) (allowed bool) {
 	rules := strings.Fields(selector)
-	container := fsm.Lookup([]byte(r.args()[0])) // as in Redis, its categories count for its subcommands
+	container := command.Lookup([]byte(r.args()[0])) // as in Redis, its categories count for its subcommands
 	for _, rule := range rules {
 		if name := rule[1:]; name == "@all" || name == r.spec.Name || name == container.Name ||
 			name[0] == '@' && slices.Contains((r.spec.Categories|container.Categories).Names(), name[1:]) {
@@ -111,7 +112,7 @@ func selectorAllows(selector string, r request) (allowed bool) {
 		}
 		allowed = allowed && may(access, string(keys[0]))
 	}
-	return r.spec.Flags&fsm.FlagNoAuth != 0 || allowed && (!r.readsAll || may("R", "*"))
+	return r.spec.Flags&command.FlagNoAuth != 0 || allowed && (!r.readsAll || may("R", "*"))
 }
 
 func mustDo(t *testing.T, c *resp.Client, args ...string) resp.Value {

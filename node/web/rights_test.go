@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -59,7 +59,7 @@ func chosenUsers() (users [][]string) {
 // generatedUsers have rules for all categories and commands. For any two commands there is a user who
 // may run the first and not the second. So no command can have the right of another one.
 func generatedUsers() (users [][]string) {
-	for i, category := range fsm.Categories() {
+	for i, category := range command.Categories() {
 		users = append(users, []string{"~* &* " + []string{"+@all -@", "-@all +@"}[i%2] + category + wrappers})
 	}
 	specs := allSpecs()
@@ -75,8 +75,8 @@ func generatedUsers() (users [][]string) {
 	return users
 }
 
-func allSpecs() (specs []*fsm.Spec) {
-	for _, s := range fsm.Table() {
+func allSpecs() (specs []*command.Spec) {
+	for _, s := range command.Table() {
 		specs = append(specs, s.Subcommands...)
 		if !s.Container() {
 			specs = append(specs, s)
@@ -88,7 +88,7 @@ func allSpecs() (specs []*fsm.Spec) {
 // request is a command. Its keys and channels are a and b.
 type request struct {
 	line string
-	spec *fsm.Spec
+	spec *command.Spec
 	// needs are commands of Redis with the same effect, whose rights the user needs, too.
 	needs []string
 	// readsAll: the user needs the right to read all keys.
@@ -135,7 +135,7 @@ func allRequests() []request {
 
 // linesOf returns a command with a for all arguments, and with b for each key or channel. Most of them
 // fail after the check of rights, so they neither wait nor do harm.
-func linesOf(s *fsm.Spec) []string {
+func linesOf(s *command.Spec) []string {
 	args := strings.Split(s.Name, "|")
 	first := len(args)
 	for len(args) < s.Arity || len(args) <= -s.Arity {
@@ -146,7 +146,7 @@ func linesOf(s *fsm.Spec) []string {
 			args[k.Index] = "1"
 		}
 	}
-	if s.Flags&fsm.FlagPubSub != 0 && strings.HasSuffix(s.Name, "subscribe") {
+	if s.Flags&command.FlagPubSub != 0 && strings.HasSuffix(s.Name, "subscribe") {
 		args = args[:2] // each channel has its own reply
 	}
 	lines := []string{strings.Join(args, " ")}
@@ -154,7 +154,7 @@ func linesOf(s *fsm.Spec) []string {
 		other := slices.Clone(args)
 		other[i] = "b"
 		keys, _ := s.Keys(bytesOf(other))
-		if slices.ContainsFunc(keys, func(k []byte) bool { return string(k) == "b" }) || s.Flags&fsm.FlagPubSub != 0 {
+		if slices.ContainsFunc(keys, func(k []byte) bool { return string(k) == "b" }) || s.Flags&command.FlagPubSub != 0 {
 			lines = append(lines, strings.Join(other, " "))
 		}
 	}
@@ -168,8 +168,8 @@ func bytesOf(words []string) (args [][]byte) {
 	return args
 }
 
-func specOf(args []string) *fsm.Spec {
-	s, errText := fsm.Resolve(bytesOf(args))
+func specOf(args []string) *command.Spec {
+	s, errText := command.Resolve(bytesOf(args))
 	if s == nil {
 		panic(errText)
 	}
@@ -181,13 +181,13 @@ type way struct {
 	before []string // commands
 	prefix []string // arguments before the command
 	after  []string
-	can    func(*fsm.Spec) bool // false: the command is refused in this way, whatever the rights are
+	can    func(*command.Spec) bool // false: the command is refused in this way, whatever the rights are
 }
 
 func allWays() []way {
-	always := func(*fsm.Spec) bool { return true }
-	inScript := func(s *fsm.Spec) bool { return s.Flags&fsm.FlagNoScript == 0 }
-	inOnce := func(s *fsm.Spec) bool { return s.Class != fsm.Session && s.Name != "redoubt|once" }
+	always := func(*command.Spec) bool { return true }
+	inScript := func(s *command.Spec) bool { return s.Flags&command.FlagNoScript == 0 }
+	inOnce := func(s *command.Spec) bool { return s.Class != command.Session && s.Name != "redoubt|once" }
 	return []way{
 		{can: always},
 		{prefix: []string{"eval", "return redis.pcall(unpack(ARGV))", "0"}, can: inScript},
@@ -199,7 +199,7 @@ func allWays() []way {
 }
 
 // changesConnection reports whether later commands need another connection.
-func changesConnection(s *fsm.Spec) bool {
+func changesConnection(s *command.Spec) bool {
 	return slices.Contains([]string{"subscribe", "psubscribe", "ssubscribe", "monitor", "reset", "quit", "multi", "exec", "discard", "watch"}, s.Name)
 }
 

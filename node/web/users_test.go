@@ -7,6 +7,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 )
 
@@ -17,7 +18,7 @@ func (p *port) setUser(name, rules string) {
 	for rule := range strings.FieldsSeq(rules) {
 		args = append(args, []byte(rule))
 	}
-	spec, _ := fsm.Resolve(args)
+	spec, _ := command.Resolve(args)
 	b := machine.NewBatch()
 	b.Commands = []fsm.Command{{Proto: 2, Spec: spec, Args: args}}
 	if err := p.node.Execute(b); err != nil || string(b.Reply) != "+OK\r\n" {

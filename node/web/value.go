@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -69,7 +70,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 		t := valueTypeOf(page.Type)
 		for _, name := range t.needs { // 304 needs the rights, too
 			words := []string{name, string(q.key), "0", "0"}
-			arity := fsm.Lookup([]byte(name)).Arity
+			arity := command.Lookup([]byte(name)).Arity
 			if err := s.config.Server.May(q.user, words[:max(arity, -arity)]...); err != nil {
 				return fromError(err)
 			}

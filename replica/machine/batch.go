@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/internal/bigbytes"
 	"redoubt/raft"
 	"redoubt/resp"
@@ -146,7 +147,7 @@ func (b *Batch) Origin() fsm.Origin {
 func (b *Batch) Prepare() {
 	writes := false
 	for i := range b.Commands {
-		if b.Commands[i].Class() == fsm.Write {
+		if b.Commands[i].Class() == command.Write {
 			writes = true
 		}
 		b.needsClock = b.needsClock || b.Commands[i].NeedsClock()
@@ -161,7 +162,7 @@ func (b *Batch) Prepare() {
 func (b *Batch) Fail(text string) {
 	b.refused = text
 	for i := range b.Commands {
-		if c := &b.Commands[i]; c.Class() == fsm.Session {
+		if c := &b.Commands[i]; c.Class() == command.Session {
 			b.Reply = append(b.Reply, c.Literal...)
 		} else if c.MayHaveRun() {
 			b.Reply = resp.AppendError(b.Reply, resp.Uncertain("the node could not end the wait"))
@@ -177,9 +178,9 @@ func (b *Batch) uncertain(why string) {
 	b.unknown = true
 	for i := range b.Commands {
 		switch c := &b.Commands[i]; c.Class() {
-		case fsm.Session:
+		case command.Session:
 			b.Reply = append(b.Reply, c.Literal...)
-		case fsm.Read:
+		case command.Read:
 			b.Reply = resp.AppendError(b.Reply, resp.ErrTryAgain)
 		default:
 			b.Reply = resp.AppendError(b.Reply, resp.Uncertain(why))

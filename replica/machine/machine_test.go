@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 )
@@ -133,7 +134,7 @@ func batchOf(lines ...string) *Batch {
 		for _, word := range strings.Fields(line) {
 			args = append(args, []byte(word))
 		}
-		spec, text := fsm.Resolve(args)
+		spec, text := command.Resolve(args)
 		if text != "" {
 			panic(text)
 		}

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/server/pubsub"
 )
 
@@ -20,7 +20,7 @@ type Session struct {
 	QueryCap, OutputCap       int // sizes of the buffers for requests and replies
 	ArgBytes                  int // size of the last command's arguments
 	Last                      time.Time
-	Command                   *fsm.Spec
+	Command                   *command.Spec
 	Subscriptions             pubsub.Counts
 }
 

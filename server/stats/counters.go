@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/metrics"
 )
 
@@ -78,18 +79,18 @@ func (c *Counters) Reset(keyspace fsm.Stats) {
 type Command struct {
 	Rejected Count // refused before it was executed
 
-	spec                 *fsm.Spec
+	spec                 *command.Spec
 	calls, nanos, failed Count
 	latencies            latencies
 }
 
 // NewCommand adds the counters of a command. It must be called before anything is counted.
-func (c *Counters) NewCommand(spec *fsm.Spec) *Command {
+func (c *Counters) NewCommand(spec *command.Spec) *Command {
 	cmd := &Command{spec: spec, latencies: latencies{class: c.metrics.AdminSeconds}}
 	switch spec.Class {
-	case fsm.Read:
+	case command.Read:
 		cmd.latencies.class = c.metrics.ReadSeconds
-	case fsm.Write:
+	case command.Write:
 		cmd.latencies.class = c.metrics.WriteSeconds
 	}
 	at, _ := slices.BinarySearchFunc(c.commands, spec.Name, func(other *Command, name string) int {
@@ -158,7 +159,7 @@ func (c *Counters) Recent(now time.Time) Recent {
 		w.OutputBytesPerSecond = float64(w.outputBytes-before.outputBytes) / seconds
 	}
 	for _, cmd := range c.commands {
-		if cmd.spec.Class == fsm.Read || cmd.spec.Class == fsm.Write {
+		if cmd.spec.Class == command.Read || cmd.spec.Class == command.Write {
 			cmd.latencies.addTo(&w.latencies)
 		}
 	}

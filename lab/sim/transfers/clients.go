@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 )
 
@@ -14,7 +15,7 @@ func (w *world) startClients() {
 	duration := func() int64 { return pick[int64](w.rng, 5, 100, 1500, 5000, 3_600_000, 3_600_000) }
 	keys := strings.Split("a b c d e f g h i j k l", " ")[:3+w.rng.IntN(10)]
 	g := syntax.NewGenerator(w.rng, syntax.Config{
-		Forms: slices.DeleteFunc(fsm.Forms(), w.isLeftOut), Keys: keys, Databases: databases,
+		Forms: slices.DeleteFunc(command.Forms(), w.isLeftOut), Keys: keys, Databases: databases,
 		Value: func() string {
 			return pick(w.rng, fmt.Sprint(w.rng.IntN(100)), fmt.Sprint("v", w.rng.IntN(1000)), "", "\r\n\x00\xff")
 		},
@@ -26,7 +27,7 @@ func (w *world) startClients() {
 		if w.chance(0.3) { // the effect of this command shows how often it was executed
 			args = words("RPUSH", pick(w.rng, "list", "queue"), fmt.Sprint(w.rng.IntN(1000)))
 		}
-		return command(pick(w.rng, 0, 0, w.rng.IntN(databases)), args)
+		return commandIn(pick(w.rng, 0, 0, w.rng.IntN(databases)), args)
 	}
 	var first []fsm.Command
 	for range w.rng.IntN(60) {
@@ -60,9 +61,9 @@ func (w *world) startClients() {
 func (w *world) isLeftOut(f syntax.Form) bool {
 	name := strings.Split(f.Name, "|")
 	arguments := make([]string, max(f.Arity, -f.Arity)-len(name))
-	spec, _ := fsm.Resolve(words(append(name, arguments...)...))
+	spec, _ := command.Resolve(words(append(name, arguments...)...))
 	expiresFields := f.Group == "hash" && (strings.Contains(f.Name, "expire") || strings.HasSuffix(f.Name, "etex"))
-	return spec.Class != fsm.Write || strings.HasPrefix(f.Name, "redoubt") || strings.HasPrefix(f.Name, "acl") ||
+	return spec.Class != command.Write || strings.HasPrefix(f.Name, "redoubt") || strings.HasPrefix(f.Name, "acl") ||
 		w.oldRedis != "" && (expiresFields || strings.HasPrefix(f.Name, "function"))
 }
 
@@ -90,7 +91,7 @@ func (t transaction) String() (text string) {
 	return text
 }
 
-func parse(db int, line string) fsm.Command { return command(db, words(strings.Fields(line)...)) }
+func parse(db int, line string) fsm.Command { return commandIn(db, words(strings.Fields(line)...)) }
 
 // longValue returns the commands that make a value of more than a megabyte.
 func (w *world) longValue(name string) (commands []fsm.Command) {

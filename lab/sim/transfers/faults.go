@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 )
 
 // faults has the faults that are still to come.
@@ -200,7 +201,7 @@ func (w *world) failCommand(queue []fsm.Command) {
 		return
 	}
 	c := &queue[w.rng.IntN(len(queue))]
-	if c.Spec == nil || c.Spec.FirstKey != 1 || c.Spec.Class != fsm.Write || (key{name: string(c.Args[1])}).isOwn() {
+	if c.Spec == nil || c.Spec.FirstKey != 1 || c.Spec.Class != command.Write || (key{name: string(c.Args[1])}).isOwn() {
 		return
 	}
 	w.tracef("this command fails: %v", transaction{*c})

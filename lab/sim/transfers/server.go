@@ -10,6 +10,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -100,7 +101,7 @@ func (s *server) apply(commands ...fsm.Command) []byte {
 }
 
 func (s *server) execute(c fsm.Command) []byte {
-	if c.Class() == fsm.Write {
+	if c.Class() == command.Write {
 		return s.apply(c)
 	}
 	return s.store.ReadBatch([]fsm.Command{c}, 0, nil)
@@ -113,8 +114,8 @@ func (s *server) tick() {
 	s.ping()
 }
 
-func command(db int, args [][]byte) fsm.Command {
-	spec, errText := fsm.Resolve(args)
+func commandIn(db int, args [][]byte) fsm.Command {
+	spec, errText := command.Resolve(args)
 	if spec == nil {
 		panic(errText)
 	}
@@ -130,7 +131,7 @@ func words(texts ...string) (args [][]byte) {
 
 // do executes a command of a client that is no transfer.
 func (s *server) do(db int, args ...string) resp.Value {
-	v, err := resp.ReadValue(bufio.NewReaderSize(bytes.NewReader(s.execute(command(db, words(args...)))), 64))
+	v, err := resp.ReadValue(bufio.NewReaderSize(bytes.NewReader(s.execute(commandIn(db, words(args...)))), 64))
 	if err != nil {
 		panic(err)
 	}

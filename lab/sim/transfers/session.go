@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/fsm"
+	"redoubt/fsm/command"
 	"redoubt/resp"
 )
 
@@ -42,12 +43,12 @@ func errorReply(text string) []byte { return resp.AppendError(nil, text) }
 
 func (c *session) execute(args [][]byte) (reply []byte, isAnswered bool) {
 	s, w := c.s, c.s.w
-	cmd := command(c.db, args)
+	cmd := commandIn(c.db, args)
 	name := cmd.Spec.Name
 	switch {
 	case w.now.Before(c.node.frozenUntil) && c.sent < 0:
 		return nil, false
-	case w.now.Before(s.refusesUntil) && (cmd.Spec.Class != fsm.Session || name == "psync" || name == "sync"):
+	case w.now.Before(s.refusesUntil) && (cmd.Spec.Class != command.Session || name == "psync" || name == "sync"):
 		c.isAborted = c.queue != nil
 		if s.isRedis {
 			return errorReply(resp.ErrLoading), true
@@ -71,7 +72,7 @@ func (c *session) execute(args [][]byte) (reply []byte, isAnswered bool) {
 		w.noteSurvey(c.p, s)
 	case name == "watch":
 		cmd.Watched = &c.watches
-	case cmd.Spec.Class == fsm.Session || name == "time":
+	case cmd.Spec.Class == command.Session || name == "time":
 		return c.answer(name, args), true
 	}
 	return c.submit(cmd), true
@@ -164,7 +165,7 @@ func (c *session) exec() []byte {
 	for i, cmd := range queue {
 		sizes = append(sizes, 64*(1+len(cmd.Args))+len(slices.Concat(cmd.Args...)))
 		queue[i].DB = c.db
-		if cmd.Spec.Class == fsm.Session {
+		if cmd.Spec.Class == command.Session {
 			queue[i] = fsm.Command{Literal: c.answer(cmd.Spec.Name, cmd.Args)}
 		}
 	}
@@ -184,7 +185,7 @@ func (c *session) exec() []byte {
 // submit executes a command of a transfer, and shows the oracles what it has changed.
 func (c *session) submit(cmd fsm.Command) []byte {
 	s, w := c.s, c.s.w
-	if cmd.Class() != fsm.Write {
+	if cmd.Class() != command.Write {
 		return s.execute(cmd)
 	}
 	apply := func() []byte { return w.checkWrite(c.p, s, func() []byte { return s.apply(cmd) }) }

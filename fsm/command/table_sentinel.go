@@ -1,4 +1,4 @@
-package fsm
+package command
 
 const replicationFlags = FlagAdmin | FlagNoScript | FlagStale
 const followsNoOther = "A cluster cannot follow another server. Only NO ONE is accepted, and it has no effect."

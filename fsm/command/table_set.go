@@ -1,4 +1,4 @@
-package fsm
+package command
 
 import "slices"
 
@@ -13,33 +13,33 @@ func storeKeys(flags string) []KeySpec {
 
 var setCommands = []*Spec{
 	{
-		Name: "scard", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: scard,
+		Name: "scard", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the number of members of a set.",
 	},
 	{
-		Name: "sismember", Arity: 3, Flags: fastRead, KeySpecs: oneKey("RO"), run: sismember,
+		Name: "sismember", Arity: 3, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
 		Since: "1.0.0", Complexity: "O(log(N)), N being the size of the set", Syntax: "key member",
 		Summary: "Returns whether a set has a member.",
 	},
 	{
-		Name: "smembers", Arity: 2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: smembers,
+		Name: "smembers", Arity: 2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
 		Since: "1.0.0", Complexity: "O(N), N being the size of the set", Syntax: "key", Tips: varyingOrder,
 		Summary: "Returns all members of a set.",
 	},
 	{
-		Name: "smismember", Arity: -3, Flags: fastRead, KeySpecs: oneKey("RO access"), run: smismember,
+		Name: "smismember", Arity: -3, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
 		Since: "6.2.0", Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set", Syntax: "key member ...",
 		Summary: "Returns for several members whether a set has them.",
 	},
 	{
-		Name: "srandmember", Arity: -2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: srandmember,
+		Name: "srandmember", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
 		Since: "1.0.0", Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set", Syntax: "key [count:integer]",
 		Tips:    varyingOutput,
 		Summary: "Returns random members of a set. With a negative count, members may repeat.",
 	},
 	{
-		Name: "sscan", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: sscan,
+		Name: "sscan", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
 		Since: "2.8.0", Complexity: "O(1) for every call, O(N) for a complete iteration, N being the size of the set",
 		Syntax:  "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
 		Tips:    varyingOutput,
@@ -47,61 +47,61 @@ var setCommands = []*Spec{
 	},
 
 	{
-		Name: "sadd", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW insert"), run: sadd,
+		Name: "sadd", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW insert"),
 		Since: "1.0.0", Complexity: "O(log(N)) for each member, N being the size of the set", Syntax: "key member ...",
 		Summary: "Adds members to a set. Creates the set if necessary.",
 	},
 	{
-		Name: "smove", Arity: 4, Flags: FlagWrite | FlagFast, run: smove,
+		Name: "smove", Arity: 4, Class: Write, Flags: FlagWrite | FlagFast,
 		KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "RW insert")),
 		Since:    "1.0.0", Complexity: "O(log(N)), N being the size of the larger set", Syntax: "source:key destination:key member",
 		Summary: "Moves a member from one set to another.",
 	},
 	{
-		Name: "spop", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"), run: spop,
+		Name: "spop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
 		Since: "1.0.0", Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set", Syntax: "key [count:integer]",
 		Tips:    varyingOutput,
 		Summary: "Removes random members from a set and returns them.",
 	},
 	{
-		Name: "srem", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: srem,
+		Name: "srem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
 		Since: "1.0.0", Complexity: "O(log(N)) for each member, N being the size of the set", Syntax: "key member ...",
 		Summary: "Removes members from a set.",
 	},
 
 	{
-		Name: "sdiff", Arity: -2, Flags: FlagReadonly, KeySpecs: keysEvery(1, "RO access"), run: sdiff,
+		Name: "sdiff", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: keysEvery(1, "RO access"),
 		Since: "1.0.0", Complexity: ofAllSets, Syntax: "key ...", Tips: varyingOrder,
 		Summary: "Returns the members of a set that are in none of the others.",
 	},
 	{
-		Name: "sdiffstore", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: storeKeys("OW update"), run: sdiffstore,
+		Name: "sdiffstore", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: storeKeys("OW update"),
 		Since: "1.0.0", Complexity: ofAllSets, Syntax: "destination:key key ...",
 		Summary: "Stores the members of a set that are in none of the others.",
 	},
 	{
-		Name: "sinter", Arity: -2, Flags: FlagReadonly, KeySpecs: keysEvery(1, "RO access"), run: sinter,
+		Name: "sinter", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: keysEvery(1, "RO access"),
 		Since: "1.0.0", Complexity: ofSmallestSet, Syntax: "key ...", Tips: varyingOrder,
 		Summary: "Returns the members that several sets have in common.",
 	},
 	{
-		Name: "sintercard", Arity: -3, Flags: FlagReadonly, run: sintercard,
+		Name: "sintercard", Arity: -3, Class: Read, Flags: FlagReadonly,
 		KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Counted: true, Step: 1}},
 		Since:    "7.0.0", Complexity: ofSmallestSet, Syntax: "numkeys:integer key ... [LIMIT limit:integer]",
 		Summary: "Counts the members that several sets have in common, up to a limit.",
 	},
 	{
-		Name: "sinterstore", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: storeKeys("RW update"), run: sinterstore,
+		Name: "sinterstore", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: storeKeys("RW update"),
 		Since: "1.0.0", Complexity: ofSmallestSet, Syntax: "destination:key key ...",
 		Summary: "Stores the members that several sets have in common.",
 	},
 	{
-		Name: "sunion", Arity: -2, Flags: FlagReadonly, KeySpecs: keysEvery(1, "RO access"), run: sunion,
+		Name: "sunion", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: keysEvery(1, "RO access"),
 		Since: "1.0.0", Complexity: ofAllSets, Syntax: "key ...", Tips: varyingOrder,
 		Summary: "Returns the members of several sets.",
 	},
 	{
-		Name: "sunionstore", Arity: -3, Flags: FlagWrite | FlagDenyOOM, KeySpecs: storeKeys("OW update"), run: sunionstore,
+		Name: "sunionstore", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: storeKeys("OW update"),
 		Since: "1.0.0", Complexity: ofAllSets, Syntax: "destination:key key ...",
 		Summary: "Stores the members of several sets.",
 	},

@@ -1,4 +1,4 @@
-package fsm
+package hll
 
 import (
 	"bytes"
@@ -8,9 +8,7 @@ import (
 	"slices"
 )
 
-// hll is a HyperLogLog: it estimates the number of different elements that were added. It has
-// 16384 registers. The hash of an element selects a register and a value. The register keeps
-// the highest value. The format is that of Redis:
+// Sketch is a HyperLogLog in the format of Redis:
 //
 //	offset  size
 //	     0     4  "HYLL"
@@ -25,62 +23,66 @@ import (
 //	00nnnnnn           n+1 zeros
 //	01nnnnnn nnnnnnnn  n+1 zeros
 //	1vvvvvnn           n+1 registers that are v+1
-type hll []byte
+type Sketch []byte
 
 const (
-	hllHeadBytes = 16
-	hllIndexBits = 14
-	hllRegisters = 1 << hllIndexBits
-	hllMaxValue  = 64 - hllIndexBits + 1
+	// HeadBytes is the length of the header.
+	HeadBytes     = 16
+	indexBits     = 14
+	registerCount = 1 << indexBits
+	maxValue      = 64 - indexBits + 1
 
-	hllDenseBytes = hllHeadBytes + hllRegisters/4*3
-	// hllMaxBytes is the maximum size of sparse registers, with one run for each register.
-	hllMaxBytes = hllHeadBytes + 2*hllRegisters
+	denseBytes = HeadBytes + registerCount/4*3
+	// MaxBytes is the maximum size of sparse registers, with one run for each register.
+	MaxBytes = HeadBytes + 2*registerCount
 
 	// Redis changes to dense registers if the sparse format cannot store a value, or if it
 	// takes more than hll-sparse-max-bytes.
-	hllMaxSparseValue = 32
-	hllMaxRun         = 4 // of registers that are not zero
+	maxSparseValue = 32
+	maxRun         = 4 // of registers that are not zero
 )
 
-func newHLL() hll {
-	h := make(hll, hllHeadBytes)
+// New returns an empty, sparse Sketch.
+func New() Sketch {
+	h := make(Sketch, HeadBytes)
 	copy(h, "HYLL")
 	h[4] = 1
-	return appendRun(h, 0, hllRegisters)
+	return appendRun(h, 0, registerCount)
 }
 
-// isHLL reports whether a string of this length has a valid HyperLogLog header.
-func isHLL(head []byte, length int) bool {
-	return bytes.HasPrefix(head, []byte("HYLL")) && hllHeadBytes <= length &&
-		(head[4] == 0 && length == hllDenseBytes || head[4] == 1)
+// HasValidHead reports whether a string of this length has a valid HyperLogLog header.
+func HasValidHead(head []byte, length int) bool {
+	return bytes.HasPrefix(head, []byte("HYLL")) && HeadBytes <= length &&
+		(head[4] == 0 && length == denseBytes || head[4] == 1)
 }
 
-func (h hll) isDense() bool { return h[4] == 0 }
+// IsDense reports whether the registers are dense, and not sparse.
+func (h Sketch) IsDense() bool { return h[4] == 0 }
 
-// cached returns the estimate in the header; ok is false if it is outdated.
-func (h hll) cached() (n uint64, ok bool) {
+// Cached returns the estimate in the header; ok is false if it is outdated.
+func (h Sketch) Cached() (n uint64, ok bool) {
 	n = binary.LittleEndian.Uint64(h[8:])
 	return n, n>>63 == 0
 }
 
-func (h hll) outdate() { h[15] |= 1 << 7 }
+// Outdate marks the estimate in the header as outdated.
+func (h Sketch) Outdate() { h[15] |= 1 << 7 }
 
-// add adds an element to h and returns the result. The result stays sparse up to maxSparse
+// Add adds an element to h and returns the result. The result stays sparse up to maxSparse
 // bytes. If ok is false, h is damaged.
-func (h hll) add(element []byte, maxSparse int) (result hll, changed, ok bool) {
+func (h Sketch) Add(element []byte, maxSparse int) (result Sketch, changed, ok bool) {
 	const seed = 0xadc83b19
 	hash := murmur64(element, seed)
-	value := bits.TrailingZeros64(hash>>hllIndexBits|1<<(hllMaxValue-1)) + 1
-	return h.raise(int(hash%hllRegisters), uint8(value), maxSparse)
+	value := bits.TrailingZeros64(hash>>indexBits|1<<(maxValue-1)) + 1
+	return h.Raise(int(hash%registerCount), uint8(value), maxSparse)
 }
 
-// raise sets a register to value, unless its value is already at least as high.
-func (h hll) raise(index int, value uint8, maxSparse int) (result hll, changed, ok bool) {
-	if !h.isDense() {
+// Raise sets a register to value, unless its value is already at least as high.
+func (h Sketch) Raise(index int, value uint8, maxSparse int) (result Sketch, changed, ok bool) {
+	if !h.IsDense() {
 		return h.raiseSparse(index, value, maxSparse)
 	}
-	four, shift := h[hllHeadBytes+index/4*3:], index%4*6
+	four, shift := h[HeadBytes+index/4*3:], index%4*6
 	word := uint32(four[0]) | uint32(four[1])<<8 | uint32(four[2])<<16
 	if uint8(word>>shift&63) >= value {
 		return h, false, true
@@ -90,8 +92,8 @@ func (h hll) raise(index int, value uint8, maxSparse int) (result hll, changed, 
 	return h, true, true
 }
 
-func (h hll) raiseSparse(index int, value uint8, maxSparse int) (result hll, changed, ok bool) {
-	before, at, first := hllHeadBytes, hllHeadBytes, 0 // the previous run, the run of the register, and the first register of that run
+func (h Sketch) raiseSparse(index int, value uint8, maxSparse int) (result Sketch, changed, ok bool) {
+	before, at, first := HeadBytes, HeadBytes, 0 // the previous run, the run of the register, and the first register of that run
 	old, n, size := h.run(at)
 	for first+n <= index {
 		before, at, first = at, at+size, first+n
@@ -107,24 +109,24 @@ func (h hll) raiseSparse(index int, value uint8, maxSparse int) (result hll, cha
 	runs := appendRun(room[:0], old, index-first)
 	runs = appendRun(runs, value, 1)
 	runs = appendRun(runs, old, first+n-1-index)
-	if value > hllMaxSparseValue || len(runs) > size && len(h)-size+len(runs) > maxSparse {
-		var r registers
-		if !r.merge(h) {
+	if value > maxSparseValue || len(runs) > size && len(h)-size+len(runs) > maxSparse {
+		var r Registers
+		if !r.Merge(h) {
 			return h, false, false
 		}
 		r[index] = value
-		return r.dense(h), true, true
+		return r.Dense(h), true, true
 	}
 	h = slices.Replace(h, at, at+size, runs...)
 	return h.joinRuns(before), true, true
 }
 
 // joinRuns joins equal adjacent runs among the few runs from an offset on, as Redis does.
-func (h hll) joinRuns(at int) hll {
+func (h Sketch) joinRuns(at int) Sketch {
 	for range 5 {
 		value, n, size := h.run(at)
 		next, more, _ := h.run(at + size)
-		if value == 0 || value != next || n+more > hllMaxRun {
+		if value == 0 || value != next || n+more > maxRun {
 			at += size
 			continue
 		}
@@ -136,7 +138,7 @@ func (h hll) joinRuns(at int) hll {
 
 // run reads the run of sparse registers at an offset: n registers with the same value, in size
 // bytes. n is 0 at the end, and if the run is truncated.
-func (h hll) run(at int) (value uint8, n, size int) {
+func (h Sketch) run(at int) (value uint8, n, size int) {
 	switch {
 	case at >= len(h):
 		return 0, 0, 0
@@ -162,22 +164,22 @@ func appendRun(dst []byte, value uint8, n int) []byte {
 	return append(dst, 1<<6|uint8((n-1)>>8), uint8(n-1))
 }
 
-// registers are the registers of a HyperLogLog, one byte each.
-type registers [hllRegisters]uint8
+// Registers are the registers of a HyperLogLog, one byte each.
+type Registers [registerCount]uint8
 
-// RegistersOfHLL returns the registers of a HyperLogLog, one in each byte. It returns false if text is
+// RegistersOf returns the registers of a HyperLogLog, one in each byte. It returns false if text is
 // none, or is damaged.
-func RegistersOfHLL(text []byte) ([]byte, bool) {
-	var r registers
-	ok := isHLL(text, len(text)) && r.merge(text)
+func RegistersOf(text []byte) ([]byte, bool) {
+	var r Registers
+	ok := HasValidHead(text, len(text)) && r.Merge(text)
 	return r[:], ok
 }
 
-// merge raises all registers at least to the values of h. It returns false if h is damaged.
-func (r *registers) merge(h hll) (ok bool) {
-	if h.isDense() {
-		for i := range hllRegisters / 4 {
-			four := h[hllHeadBytes+3*i:]
+// Merge raises all registers at least to the values of h. It returns false if h is damaged.
+func (r *Registers) Merge(h Sketch) (ok bool) {
+	if h.IsDense() {
+		for i := range registerCount / 4 {
+			four := h[HeadBytes+3*i:]
 			word := uint32(four[0]) | uint32(four[1])<<8 | uint32(four[2])<<16
 			for j := range 4 {
 				r[4*i+j] = max(r[4*i+j], uint8(word>>(6*j)&63))
@@ -186,7 +188,7 @@ func (r *registers) merge(h hll) (ok bool) {
 		return true
 	}
 	first := 0
-	for at := hllHeadBytes; at < len(h); {
+	for at := HeadBytes; at < len(h); {
 		value, n, size := h.run(at)
 		if n == 0 || first+n > len(r) {
 			return false
@@ -199,9 +201,9 @@ func (r *registers) merge(h hll) (ok bool) {
 	return first == len(r)
 }
 
-// dense returns a dense HyperLogLog with these registers and the header of another one.
-func (r *registers) dense(head hll) hll {
-	h := append(make(hll, 0, hllDenseBytes), head[:hllHeadBytes]...)
+// Dense returns a dense HyperLogLog with these registers and the header of another one.
+func (r *Registers) Dense(head Sketch) Sketch {
+	h := append(make(Sketch, 0, denseBytes), head[:HeadBytes]...)
 	h[4] = 0
 	for i := 0; i < len(r); i += 4 {
 		word := uint32(r[i]) | uint32(r[i+1])<<6 | uint32(r[i+2])<<12 | uint32(r[i+3])<<18
@@ -210,17 +212,17 @@ func (r *registers) dense(head hll) hll {
 	return h
 }
 
-// estimate returns the probable number of different elements. It uses the improved raw
+// Estimate returns the probable number of different elements. It uses the improved raw
 // estimator of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches",
 // 2017. The conversions to float64 force the same rounding on all processors.
-func (r *registers) estimate() int64 {
+func (r *Registers) Estimate() int64 {
 	var count [64]int // of registers by value
 	for _, value := range r {
 		count[value]++
 	}
-	const m = float64(hllRegisters)
-	z := m * tau(1-float64(float64(count[hllMaxValue])/m))
-	for value := hllMaxValue - 1; value > 0; value-- {
+	const m = float64(registerCount)
+	z := m * tau(1-float64(float64(count[maxValue])/m))
+	for value := maxValue - 1; value > 0; value-- {
 		z = (z + float64(count[value])) / 2
 	}
 	z += float64(m * sigma(float64(count[0])/m))

@@ -1,38 +1,38 @@
-package fsm
+package command
 
 // aclCommand contains the commands on users. Commands that change users run in the state
 // machine, so that all nodes have the same users.
 var aclCommand = container("acl", "6.0.0", "Contains the commands on users and their permissions.", []*Spec{
 	{
-		Name: "deluser", Arity: -3, Flags: adminFlags, Tips: allNodesSucceeded, run: deleteUser, logged: true,
+		Name: "deluser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "6.0.0", Complexity: "O(N), N being the number of users", Syntax: "username ...",
 		Summary: "Deletes users and closes their connections, on all nodes.",
 	},
 	{
-		Name: "dryrun", Arity: -4, Flags: adminFlags, run: dryRun,
+		Name: "dryrun", Arity: -4, Class: Read, Flags: adminFlags,
 		Since: "7.0.0", Complexity: "O(N), N being the number of rules of the user", Syntax: "username command [arg ...]",
 		Summary: "Replies whether a user may run a command. The command is not executed.",
 	},
 	{
-		Name: "getuser", Arity: 3, Flags: adminFlags, run: getUser,
+		Name: "getuser", Arity: 3, Class: Read, Flags: adminFlags,
 		Since: "6.0.0", Complexity: "O(N), N being the number of rules of the user", Syntax: "username",
 		Summary:     "Describes a user.",
 		Differences: "Returns the rules about commands as they were entered, as Redis does since 7.2.",
 	},
 	{
-		Name: "list", Arity: 2, Flags: adminFlags, run: listUsers,
+		Name: "list", Arity: 2, Class: Read, Flags: adminFlags,
 		Since: "6.0.0", Complexity: "O(N), N being the number of users",
 		Summary:     "Lists the users with their rules, in the syntax of ACL SETUSER.",
 		Differences: "`requirepass` is a setting of the node. Its password is not in the list.",
 	},
 	{
-		Name: "setuser", Arity: -3, Flags: adminFlags, Tips: allNodesSucceeded, run: setUser, logged: true,
+		Name: "setuser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "6.0.0", Complexity: "O(N), N being the number of rules", Syntax: "username [rule ...]",
 		Summary:     "Creates or changes a user, on all nodes.",
 		Differences: "A user has at most 1,024 rules. Error texts contain the hash of a password instead of the password.",
 	},
 	{
-		Name: "users", Arity: 2, Flags: adminFlags, run: userNames,
+		Name: "users", Arity: 2, Class: Read, Flags: adminFlags,
 		Since: "6.0.0", Complexity: "O(N), N being the number of users",
 		Summary: "Lists the names of the users.",
 	},

@@ -1,4 +1,4 @@
-package fsm
+package command
 
 // The flags of most commands that concern only the connection.
 const (
@@ -15,7 +15,7 @@ var connectionCommands = []*Spec{
 		Summary: "Authenticates the connection.",
 	},
 	{
-		Name: "echo", Arity: 2, Flags: sessionFastFlags,
+		Name: "echo", Arity: 2, Flags: sessionFastFlags, InScripts: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "message",
 		Summary: "Returns the given string.",
 	},
@@ -25,7 +25,7 @@ var connectionCommands = []*Spec{
 		Summary: "Selects the protocol version, authenticates, names the connection and describes the server.",
 	},
 	{
-		Name: "ping", Arity: -1, Flags: FlagFast,
+		Name: "ping", Arity: -1, Flags: FlagFast, InScripts: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[message]",
 		Tips:    []string{"request_policy:all_shards", "response_policy:all_succeeded"},
 		Summary: "Returns PONG or the given string.",
@@ -42,7 +42,7 @@ var connectionCommands = []*Spec{
 		Summary: "Resets the connection to its initial state.",
 	},
 	{
-		Name: "select", Arity: 2, Flags: sessionFastFlags,
+		Name: "select", Arity: 2, Flags: sessionFastFlags, InScripts: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "index:integer",
 		Summary: "Selects the database of the connection.",
 	},

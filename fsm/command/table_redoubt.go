@@ -1,4 +1,4 @@
-package fsm
+package command
 
 // redoubtCommand contains the commands that Redis does not have: those on the cluster and its
 // nodes. Their Since is a release of redoubt.
@@ -23,25 +23,25 @@ var redoubtCommand = container("redoubt", "redoubt 0.1.0", "Contains the command
 		Summary: "Lists or changes the members. Any node accepts the command. STATUS asks the other members for their status, and waits at most so long. A new member becomes a voter automatically when it has all data.",
 	},
 	{
-		Name: "set", Arity: -4, Flags: FlagWrite | FlagAdmin | FlagNoScript, run: setSettings,
-		standsFor: func([][]byte) []string { return []string{"config|set"} },
+		Name: "set", Arity: -4, Class: Write, Flags: FlagWrite | FlagAdmin | FlagNoScript, LoggedFor: "config|set",
+		StandsFor: func([][]byte) []string { return []string{"config|set"} },
 		Since:     "redoubt 0.1.0", Complexity: "O(N), N being the number of settings", Syntax: "<parameter value> ...",
 		Summary: "Changes settings of the cluster, which apply to all nodes. CONFIG SET does the same, and the user needs the right to it.",
 	},
 	{
-		Name: "import", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: importCommand, logged: true, Level: 2,
-		standsFor: importStandsFor,
+		Name: "import", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript, Level: 2,
+		StandsFor: importStandsFor,
 		Since:     "redoubt 0.1.0", Complexity: "O(1)", Syntax: "<RENEW milliseconds | FLUSH>",
 		Summary: "RENEW sets import-mode for some time; 0 ends it. FLUSH deletes all keys and functions if the import has written them all: a RENEW has found the cluster empty, and every change since was in a transaction with a RENEW. RENEW also needs the right to CONFIG SET, and FLUSH to FLUSHALL and FUNCTION FLUSH.",
 	},
 	{
-		Name: "users", Arity: -3, Flags: FlagAdmin | FlagNoScript, run: loadUsers, logged: true,
-		standsFor: func([][]byte) []string { return []string{"acl|setuser", "acl|deluser"} },
+		Name: "users", Arity: -3, Class: Write, Flags: FlagAdmin | FlagNoScript,
+		StandsFor: func([][]byte) []string { return []string{"acl|setuser", "acl|deluser"} },
 		Since:     "redoubt 0.1.0", Complexity: "O(N), N being the number of users", Syntax: "<LOAD | INIT> [line ...]",
 		Summary: "Replaces all users. Each argument describes a user in the format of ACL LIST. INIT has an effect only if nobody has changed the users yet. ACL LOAD does the same with a file. The user also needs the right to ACL SETUSER and ACL DELUSER.",
 	},
 	{
-		Name: "once", Arity: -3, Flags: FlagWrite | FlagDenyOOM | FlagNoScript, run: once, inner: 3,
+		Name: "once", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagNoScript, InnerAt: 3,
 		KeySpecs: []KeySpec{{Flags: "RW access update"}},
 		Since:    "redoubt 0.1.0", Complexity: "That of the command", Syntax: "request-id [command] [argument ...]",
 		Summary: "Executes a command only once for each id, even if it is sent several times, and always returns the first reply. Without a command, at the beginning of a transaction, it applies to the whole transaction.",
@@ -67,20 +67,27 @@ var redoubtCommand = container("redoubt", "redoubt 0.1.0", "Contains the command
 	},
 	helpCommand("redoubt 0.1.0"),
 	{
-		Name: "lock", Arity: -5, Flags: FlagWrite | FlagDenyOOM | FlagBlocking | FlagFast, run: lock,
+		Name: "lock", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking | FlagFast,
 		KeySpecs: keyAt(2, "RW access update"),
 		Since:    "redoubt 0.1.0", Complexity: "O(1)",
 		Syntax:  "key owner milliseconds [BLOCK milliseconds]",
 		Summary: "Gives a lock to an owner for some time, and returns its fencing token, which is higher than all earlier ones. Returns null if another owner has the lock; with BLOCK it waits.",
 	},
 	{
-		Name: "extend", Arity: 5, Flags: FlagWrite | FlagFast, run: extendLock, KeySpecs: keyAt(2, "RW access update"),
+		Name: "extend", Arity: 5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: keyAt(2, "RW access update"),
 		Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner milliseconds",
 		Summary: "Sets the remaining time of a lock, if the owner has it. The fencing token stays the same.",
 	},
 	{
-		Name: "unlock", Arity: 4, Flags: FlagWrite | FlagFast, run: unlock, KeySpecs: keyAt(2, "RW access delete"),
+		Name: "unlock", Arity: 4, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: keyAt(2, "RW access delete"),
 		Since: "redoubt 0.1.0", Complexity: "O(1)", Syntax: "key owner",
 		Summary: "Releases a lock, if the owner has it.",
 	},
 })
+
+func importStandsFor(args [][]byte) []string {
+	if len(args) > 2 && OptionIs(args[2], "flush") {
+		return []string{"flushall", "function|flush"}
+	}
+	return []string{"config|set"}
+}

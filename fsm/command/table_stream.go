@@ -1,4 +1,4 @@
-package fsm
+package command
 
 // trimWords are the options that trim a stream.
 const trimWords = "<MAXLEN | MINID> [= | ~] threshold [LIMIT count:integer]"
@@ -12,74 +12,74 @@ const (
 
 var streamCommands = []*Spec{
 	{
-		Name: "xadd", Arity: -5, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xadd,
+		Name: "xadd", Arity: -5, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"), Trims: true,
 		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed",
 		Syntax: "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...", Tips: varyingOutput,
 		Summary:     "Adds an entry to a stream and returns its id.",
 		Differences: "* uses log time, not the clock of the node. For ACKED see XTRIM.",
 	},
 	{
-		Name: "xdel", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdel,
+		Name: "xdel", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key id ...",
 		Summary: "Removes entries from a stream and returns their number.",
 	},
 	{
-		Name: "xdelex", Arity: -5, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xdelEx, Level: 3,
+		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), Level: 3,
 		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key " + referenceSyntax + " " + idsSyntax,
 		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. With ACKED an entry stays until all groups have read and acknowledged it.",
 	},
 	{
-		Name: "xlen", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: xlen,
+		Name: "xlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
 		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key",
 		Summary: "Returns the number of entries in a stream.",
 	},
 	{
-		Name: "xrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrange,
+		Name: "xrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
 		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key start end [COUNT count:integer]",
 		Summary: "Returns the entries of a stream within a range of ids.",
 	},
 	{
-		Name: "xread", Arity: -4, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, run: xread, findsKeys: optionKeys(1, xreadValues),
+		Name: "xread", Arity: -4, Class: Read, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, findsKeys: optionKeys(1, xreadValues),
 		Since: "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
 		Syntax:      "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
 		Summary:     "Returns the entries of several streams after given ids. The id + means the newest entry. With BLOCK, waits for entries if there are none.",
 		Differences: "A client that waits with the id + gets all entries that were added since, not only one of them.",
 	},
 	{
-		Name: "xrevrange", Arity: -4, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xrevrange,
+		Name: "xrevrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
 		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key end start [COUNT count:integer]",
 		Summary: "Returns the entries of a stream within a range of ids, starting with the highest id.",
 	},
 	{
-		Name: "xsetid", Arity: -3, Flags: fastWrite, KeySpecs: oneKey("RW update"), run: xsetid,
+		Name: "xsetid", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"),
 		Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
 		Summary: "Sets the last id of a stream. Tools that copy streams need it.",
 	},
 	{
-		Name: "xtrim", Arity: -4, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), run: xtrim,
+		Name: "xtrim", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed", Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
 		Summary:     "Removes the oldest entries of a stream and returns their number. For DELREF and ACKED see XDELEX.",
 		Differences: ofTrimming,
 	},
 
 	{
-		Name: "xack", Arity: -4, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xack,
+		Name: "xack", Arity: -4, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "5.0.0", Complexity: "O(log N) for each entry", Syntax: "key group id ...",
 		Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
 	},
 	{
-		Name: "xackdel", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"), run: xackDel, Level: 3,
+		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"), Level: 3,
 		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key group " + referenceSyntax + " " + idsSyntax,
 		Summary: "Acknowledges pending entries, and removes them from the stream like XDELEX.",
 	},
 	{
-		Name: "xautoclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), run: xautoclaim,
+		Name: "xautoclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
 		Since: "6.2.0", Complexity: "O(log N + M), M being the number of entries looked at",
 		Syntax: "key group consumer min-idle-time start [COUNT count:integer] [JUSTID]", Tips: varyingOutput,
 		Summary: "Assigns entries that have been pending for a long time to another consumer.",
 	},
 	{
-		Name: "xclaim", Arity: -6, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: xclaim,
+		Name: "xclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "5.0.0", Complexity: "O(log N) for each entry",
 		Syntax:  "key group consumer min-idle-time id ... [IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid]",
 		Tips:    varyingOutput,
@@ -88,13 +88,13 @@ var streamCommands = []*Spec{
 	xgroupCommand,
 	xinfoCommand,
 	{
-		Name: "xpending", Arity: -3, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: xpending, NeedsClock: true,
+		Name: "xpending", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), NeedsClock: true,
 		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries looked at",
 		Syntax: "key group [[IDLE min-idle-time:integer] start end count:integer [consumer]]", Tips: varyingOutput,
 		Summary: "Lists pending entries and their consumers.",
 	},
 	{
-		Name: "xreadgroup", Arity: -7, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, run: xreadgroup, findsKeys: optionKeys(1, xreadValues),
+		Name: "xreadgroup", Arity: -7, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, findsKeys: optionKeys(1, xreadValues), ServedForGood: true,
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
 		Syntax:      "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary:     "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
@@ -104,28 +104,28 @@ var streamCommands = []*Spec{
 
 var xgroupCommand = container("xgroup", "5.0.0", "Contains the commands that manage consumer groups.", []*Spec{
 	{
-		Name: "create", Arity: -5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreate,
+		Name: "create", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"),
 		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]",
 		Summary: "Creates a consumer group.",
 	},
 	{
-		Name: "createconsumer", Arity: 5, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"), run: xgroupCreateConsumer,
+		Name: "createconsumer", Arity: 5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"),
 		Since: "6.2.0", Complexity: "O(log N)", Syntax: "key group consumer",
 		Summary: "Creates a consumer in a group.",
 	},
 	{
-		Name: "delconsumer", Arity: 5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDelConsumer,
+		Name: "delconsumer", Arity: 5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"),
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries", Syntax: "key group consumer",
 		Summary: "Deletes a consumer, and returns the number of its pending entries.",
 	},
 	{
-		Name: "destroy", Arity: 4, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"), run: xgroupDestroy,
+		Name: "destroy", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"),
 		Since: "5.0.0", Complexity: "O(M log N), M being the number of pending entries", Syntax: "key group",
 		Summary: "Deletes a consumer group.",
 	},
 	helpCommand("5.0.0"),
 	{
-		Name: "setid", Arity: -5, Flags: FlagWrite, KeySpecs: keyAt(2, "RW update"), run: xgroupSetID,
+		Name: "setid", Arity: -5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW update"),
 		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key group <id | $> [ENTRIESREAD entries-read:integer]",
 		Summary: "Sets the id after which a group reads.",
 	},
@@ -135,18 +135,18 @@ var xinfoKey = keyAt(2, "RO access")
 
 var xinfoCommand = container("xinfo", "5.0.0", "Contains the commands that describe streams.", []*Spec{
 	{
-		Name: "consumers", Arity: 4, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoConsumers, NeedsClock: true, Tips: varyingOutput,
+		Name: "consumers", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey, NeedsClock: true, Tips: varyingOutput,
 		Since: "5.0.0", Complexity: "O(N), N being the number of consumers", Syntax: "key group",
 		Summary: "Lists the consumers of a group.",
 	},
 	{
-		Name: "groups", Arity: 3, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoGroups,
+		Name: "groups", Arity: 3, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey,
 		Since: "5.0.0", Complexity: "O(N), N being the number of groups", Syntax: "key",
 		Summary: "Lists the consumer groups of a stream. As in Redis 7.2, the lag is negative if ENTRIESREAD was above the number of entries added.",
 	},
 	helpCommand("5.0.0"),
 	{
-		Name: "stream", Arity: -3, Flags: FlagReadonly, KeySpecs: xinfoKey, run: xinfoStream,
+		Name: "stream", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey,
 		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key [FULL [COUNT count:integer]]",
 		Summary:     "Describes a stream.",
 		Differences: "The numbers about Redis's radix tree are estimates.",

@@ -1,4 +1,4 @@
-package fsm
+package command
 
 import (
 	"cmp"
@@ -19,13 +19,43 @@ var (
 // must not change the list.
 func Table() []*Spec { return table }
 
+// Names lists the wanted commands and subcommands.
+func Names(wanted func(*Spec) bool) (names []string) {
+	Each(func(s *Spec) {
+		if wanted(s) {
+			names = append(names, s.Name)
+		}
+	})
+	return names
+}
+
+// Each visits all commands. A container comes before its subcommands.
+func Each(visit func(*Spec)) {
+	for _, s := range table {
+		visit(s)
+		for _, sub := range s.Subcommands {
+			visit(sub)
+		}
+	}
+}
+
+// Categories lists the names of the command categories. The caller must not change the list.
+func Categories() []string { return categoryNames[:] }
+
+// CommandsOf lists the commands and subcommands of a category. It returns nil for an unknown
+// category.
+func CommandsOf(category string) []string {
+	bit, _ := categoryNamed(category)
+	return Names(func(s *Spec) bool { return s.Categories&bit != 0 })
+}
+
 // Forms describes the commands on the keyspace for generators of random commands
 // (syntax.Generator).
 func Forms() (forms []syntax.Form) {
-	eachSpec(func(s *Spec) {
+	Each(func(s *Spec) {
 		if s.Class != Session {
 			forms = append(forms, syntax.Form{
-				Name: s.Name, Group: s.Group, Arity: s.Arity, Arguments: s.arguments,
+				Name: s.Name, Group: s.Group, Arity: s.Arity, Arguments: s.Arguments,
 				Sweeping: s.Flags&FlagWrite != 0 && len(s.KeySpecs) == 0,
 			})
 		}
@@ -97,12 +127,12 @@ func sortByName(rows []*Spec) {
 func indexByName(rows []*Spec) *nameIndex {
 	x := new(nameIndex)
 	if len(rows) > len(x)/2 {
-		panic("fsm: the index of names is too small")
+		panic("command: the index of names is too small")
 	}
 	for _, s := range rows {
 		slot := x.slot([]byte(s.Name))
 		if *slot != nil {
-			panic("fsm: two rows for command " + s.Name)
+			panic("command: two rows for command " + s.Name)
 		}
 		*slot = s
 	}
@@ -110,22 +140,15 @@ func indexByName(rows []*Spec) *nameIndex {
 }
 
 func (s *Spec) complete(group string) {
-	s.Group, s.arguments = group, syntax.Parse(s.Syntax)
-	switch {
-	case s.run == nil:
-		s.Class = Session
-	case s.Flags&FlagWrite != 0 || s.logged:
-		s.Class = Write
-	default:
-		s.Class = Read
-	}
+	s.Group, s.Arguments = group, syntax.Parse(s.Syntax)
+	s.Class = cmp.Or(s.Class, Session)
 	s.Categories |= impliedCategories(s.Flags)
 	if group == "scripting" { // as in Redis: the effect of a script depends on its commands
 		s.Categories &^= CategoryRead
 	}
 	s.FirstKey, s.LastKey, s.Step = legacyRange(s.KeySpecs)
 	for _, k := range s.KeySpecs {
-		if k.Keyword != "" || k.Counted || k.isUnknown() || strings.Contains(k.Flags, "incomplete") {
+		if k.Keyword != "" || k.Counted || k.IsUnknown() || strings.Contains(k.Flags, "incomplete") {
 			s.Flags |= FlagMovableKeys
 		}
 	}
@@ -159,7 +182,7 @@ func impliedCategories(f Flags) Category {
 // can only combine ranges at fixed positions.
 func legacyRange(specs []KeySpec) (first, last, step int) {
 	for _, k := range specs {
-		if k.Keyword != "" || k.Counted || k.isUnknown() {
+		if k.Keyword != "" || k.Counted || k.IsUnknown() {
 			continue
 		}
 		end := k.Last

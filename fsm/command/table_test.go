@@ -1,4 +1,4 @@
-package fsm
+package command
 
 import (
 	"cmp"
@@ -14,7 +14,7 @@ func TestTable(t *testing.T) {
 	if !slices.IsSortedFunc(Table(), byName) {
 		t.Error("the table is not sorted")
 	}
-	eachSpec(func(s *Spec) {
+	Each(func(s *Spec) {
 		if !slices.IsSortedFunc(s.Subcommands, byName) {
 			t.Errorf("%s: the subcommands are not sorted", s.Name)
 		}
@@ -29,8 +29,8 @@ func TestTable(t *testing.T) {
 		if s.Summary[len(s.Summary)-1] != '.' || s.Differences != "" && s.Differences[len(s.Differences)-1] != '.' {
 			t.Errorf("%s: a sentence does not end with a stop", s.Name)
 		}
-		if (s.Flags&FlagWrite != 0 || s.logged) != (s.Class == Write) && s.Name != "migrate" { // it sends commands that write
-			t.Errorf("%s writes by its flags or by its class but not by both", s.Name)
+		if s.Flags&FlagWrite != 0 && s.Class != Write && s.Name != "migrate" { // it sends commands that write
+			t.Errorf("%s writes by its flags but not by its class", s.Name)
 		}
 		if s.Flags&FlagReadonly != 0 && s.Class != Read {
 			t.Errorf("%s reads the keyspace by its flags but cannot be run", s.Name)
@@ -41,11 +41,11 @@ func TestTable(t *testing.T) {
 // TestSyntaxAgreesWithArity compares the number of required arguments in the syntax with the
 // arity.
 func TestSyntaxAgreesWithArity(t *testing.T) {
-	eachSpec(func(s *Spec) {
+	Each(func(s *Spec) {
 		if s.Container() || s.Name == "quit" { // quit ignores its arguments
 			return
 		}
-		least, open := countArguments(s.arguments)
+		least, open := countArguments(s.Arguments)
 		arity := least + 1 + strings.Count(s.Name, "|")
 		if open {
 			arity = -arity
@@ -89,13 +89,6 @@ func countArgument(a syntax.Argument) (least int, open bool) {
 	return least, open
 }
 
-// infoOf returns what COMMAND INFO says about a row, which need not be in the table.
-func infoOf(s *Spec) []byte {
-	c := call{store: &executor{maxReplyBytes: MaxReplyBytes, meter: unmetered()}, proto: 2}
-	c.commandInfo(s)
-	return c.out
-}
-
 func TestUsage(t *testing.T) {
 	for name, want := range map[string]string{
 		"get":            "GET key",
@@ -109,7 +102,7 @@ func TestUsage(t *testing.T) {
 		"memory|usage":   "MEMORY USAGE key [SAMPLES count]",
 		"client|caching": "CLIENT CACHING <YES | NO>",
 	} {
-		if got := lookupFullName([]byte(name)).Usage(); got != want {
+		if got := LookupFullName([]byte(name)).Usage(); got != want {
 			t.Errorf("%s is used as %q, want %q", name, got, want)
 		}
 	}
@@ -126,37 +119,5 @@ func TestCategoriesAndFlagsHaveNames(t *testing.T) {
 	}
 	if _, ok := categoryNamed("nosuch"); ok {
 		t.Error("a category was found that does not exist")
-	}
-}
-
-// TestRepliesOfCommandAreWhole splits the replies, which detects every wrong length.
-func TestRepliesOfCommandAreWhole(t *testing.T) {
-	for _, proto := range []int{2, 3} {
-		for _, line := range []string{
-			"command", "command info", "command info get nosuch", "command docs", "command docs set nosuch client|kill",
-			"command count", "command list", "command list filterby aclcat write", "command help",
-			"command getkeysandflags mset a 1 b 2",
-		} {
-			reply := AppendCommandReply([]byte("+before\r\n"), proto, words(strings.Fields(line)...))
-			splitReplies(t, reply, 2)
-		}
-		eachSpec(func(s *Spec) {
-			if s.Container() {
-				splitReplies(t, AppendHelp(nil, s), 1)
-			}
-		})
-	}
-}
-
-// Commands whose reply changes without a write need the current time.
-func TestRepliesThatDependOnTheTime(t *testing.T) {
-	var names []string
-	for _, line := range []string{"TTL k", "PTTL k", "OBJECT IDLETIME k", "GET k", "EXPIRETIME k", "OBJECT FREQ k", "EXISTS k"} {
-		if c := command(0, strings.Fields(line)...); c.NeedsClock() {
-			names = append(names, line)
-		}
-	}
-	if want := []string{"TTL k", "PTTL k", "OBJECT IDLETIME k"}; !slices.Equal(names, want) {
-		t.Errorf("got %q, want %q", names, want)
 	}
 }

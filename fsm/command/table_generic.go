@@ -1,4 +1,4 @@
-package fsm
+package command
 
 import "slices"
 
@@ -6,88 +6,88 @@ var sumOverShards = []string{"request_policy:multi_shard", "response_policy:agg_
 
 var genericCommands = []*Spec{
 	{
-		Name: "copy", Arity: -3, Flags: FlagWrite | FlagDenyOOM, run: copyKey,
+		Name: "copy", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM,
 		KeySpecs: slices.Concat(keyAt(1, "RO access"), keyAt(2, "OW update")),
 		Since:    "6.2.0", Complexity: "O(1) for strings", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
 		Summary: "Copies a key with its expiration.",
 	},
 	{
-		Name: "del", Arity: -2, Flags: FlagWrite, KeySpecs: keysEvery(1, "RM delete"), run: del,
+		Name: "del", Arity: -2, Class: Write, Flags: FlagWrite, KeySpecs: keysEvery(1, "RM delete"),
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
 		Summary: "Deletes keys.",
 	},
 	{
-		Name: "dump", Arity: 2, Flags: FlagReadonly, KeySpecs: oneKey("RO access"), run: dump,
+		Name: "dump", Arity: 2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
 		Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
 		Tips:        varyingOutput,
 		Summary:     "Returns the value of a key in Redis's serialization format.",
 		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats. The payload names the oldest version that can read it, so Redis 7.0 reads most payloads, too. A stream with consumers usually needs Redis 7.2, and a hash whose fields expire needs Redis 7.4.",
 	},
 	{
-		Name: "exists", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,
+		Name: "exists", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"),
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
 		Summary: "Counts how many of the keys exist. A repeated key counts several times.",
 	},
 	{
-		Name: "move", Arity: 3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"), run: move,
+		Name: "move", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key db:integer",
 		Summary: "Moves a key to another database.",
 	},
 	{
-		Name: "rename", Arity: 3, Flags: FlagWrite, run: rename,
+		Name: "rename", Arity: 3, Class: Write, Flags: FlagWrite,
 		KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "OW update")),
 		Since:    "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 		Summary: "Renames a key. Replaces the key that has the new name, if it exists.",
 	},
 	{
-		Name: "renamenx", Arity: 3, Flags: FlagWrite | FlagFast, run: renameNX,
+		Name: "renamenx", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast,
 		KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "OW insert")),
 		Since:    "1.0.0", Complexity: "O(1)", Syntax: "key newkey:key",
 		Summary: "Renames a key unless the new name exists.",
 	},
 	{
-		Name: "restore", Arity: -4, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous, KeySpecs: oneKey("OW update"), run: restore,
+		Name: "restore", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous, KeySpecs: oneKey("OW update"),
 		Since: "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
 		Syntax:      "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
 		Summary:     "Creates a key from the result of DUMP, from this server or from Redis.",
 		Differences: "`IDLETIME` and `FREQ` are accepted and ignored. A ttl that ends after the highest date ends at that date; in Redis it overflows.",
 	},
 	{
-		Name: "touch", Arity: -2, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), run: exists,
+		Name: "touch", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"),
 		Since: "3.2.1", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:        sumOverShards,
 		Summary:     "Counts how many of the keys exist.",
 		Differences: "It changes nothing, because access times are not stored.",
 	},
 	{
-		Name: "type", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO"), run: typeOf,
+		Name: "type", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the type of the value at a key.",
 	},
 	{
-		Name: "unlink", Arity: -2, Flags: FlagWrite | FlagFast, KeySpecs: keysEvery(1, "RM delete"), run: del,
+		Name: "unlink", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: keysEvery(1, "RM delete"),
 		Since: "4.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
 		Summary: "Deletes keys, like DEL.",
 	},
 
 	{
-		Name: "keys", Arity: 2, Flags: FlagReadonly, Categories: CategoryDangerous, run: keys,
+		Name: "keys", Arity: 2, Class: Read, Flags: FlagReadonly, Categories: CategoryDangerous,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "pattern:pattern",
 		Tips:        []string{"request_policy:all_shards", "nondeterministic_output_order"},
 		Summary:     "Lists the keys whose names match a glob pattern.",
 		Differences: "The order is the same on every node.",
 	},
 	{
-		Name: "randomkey", Arity: 1, Flags: FlagReadonly, run: randomKey,
+		Name: "randomkey", Arity: 1, Class: Read, Flags: FlagReadonly,
 		Since: "1.0.0", Complexity: "O(1)",
 		Tips:    []string{"request_policy:all_shards", "response_policy:special", "nondeterministic_output"},
 		Summary: "Returns the name of a random key of the database.",
 	},
 	{
-		Name: "scan", Arity: -2, Flags: FlagReadonly, run: scan,
+		Name: "scan", Arity: -2, Class: Read, Flags: FlagReadonly,
 		Since: "2.8.0", Complexity: "O(1) for every call, O(N) for a complete iteration, N being the number of keys",
 		Syntax:      "cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [TYPE type]",
 		Tips:        []string{"nondeterministic_output", "request_policy:special", "response_policy:special"},
@@ -96,49 +96,49 @@ var genericCommands = []*Spec{
 	},
 
 	{
-		Name: "expire", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: expire,
+		Name: "expire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key seconds:integer" + expireSyntax,
 		Summary: "Sets the time to live of a key in seconds.",
 	},
 	{
-		Name: "expireat", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: expireAt,
+		Name: "expireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "1.2.0", Complexity: "O(1)", Syntax: "key unix-time-seconds:unix-time" + expireSyntax,
 		Summary: "Sets the Unix time in seconds at which a key expires.",
 	},
 	{
-		Name: "persist", Arity: 2, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: persist,
+		Name: "persist", Arity: 2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Removes the expiration of a key.",
 	},
 	{
-		Name: "pexpire", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: pexpire,
+		Name: "pexpire", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key milliseconds:integer" + expireSyntax,
 		Summary: "Sets the time to live of a key in milliseconds.",
 	},
 	{
-		Name: "pexpireat", Arity: -3, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"), run: pexpireAt,
+		Name: "pexpireat", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key unix-time-milliseconds:unix-time" + expireSyntax,
 		Summary: "Sets the Unix time in milliseconds at which a key expires.",
 	},
 
 	{
-		Name: "expiretime", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: expireTime,
+		Name: "expiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
 		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the Unix time in seconds at which a key expires.",
 	},
 	{
-		Name: "pexpiretime", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: pexpireTime,
+		Name: "pexpiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
 		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the Unix time in milliseconds at which a key expires.",
 	},
 	{
-		Name: "pttl", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: pttl, NeedsClock: true,
+		Name: "pttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NeedsClock: true,
 		Since: "2.6.0", Complexity: "O(1)", Syntax: "key",
 		Tips:    varyingOutput,
 		Summary: "Returns the time to live of a key in milliseconds.",
 	},
 	{
-		Name: "ttl", Arity: 2, Flags: fastRead, KeySpecs: oneKey("RO access"), run: ttl, NeedsClock: true,
+		Name: "ttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NeedsClock: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Tips:    varyingOutput,
 		Summary: "Returns the time to live of a key in seconds.",
@@ -156,13 +156,13 @@ var sortKeys = append(oneKey("RO access"), KeySpec{Flags: "RO access"}) // those
 
 var sortCommands = []*Spec{
 	{
-		Name: "sort", Arity: -2, Flags: FlagWrite | FlagDenyOOM, Categories: sortCategories, run: sortRW, findsKeys: optionKeys(2, sortValues),
+		Name: "sort", Arity: -2, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: sortCategories, findsKeys: optionKeys(2, sortValues),
 		KeySpecs: slices.Concat(sortKeys, []KeySpec{{Flags: "OW update", Keyword: "STORE", Index: -2, Step: 1}}),
 		Since:    "1.0.0", Complexity: ofSorting, Syntax: sortWords + " [STORE destination:key]",
 		Summary: "Returns or stores the sorted elements of a list, a set or a sorted set.",
 	},
 	{
-		Name: "sort_ro", Arity: -2, Flags: FlagReadonly, Categories: sortCategories, KeySpecs: sortKeys, run: sortRO,
+		Name: "sort_ro", Arity: -2, Class: Read, Flags: FlagReadonly, Categories: sortCategories, KeySpecs: sortKeys,
 		Since: "7.0.0", Complexity: ofSorting, Syntax: sortWords,
 		Summary: "Returns the sorted elements of a list, a set or a sorted set.",
 	},
@@ -178,29 +178,29 @@ func objectSubcommand(s Spec) *Spec {
 
 var objectCommand = container("object", "2.2.3", "Contains the commands on the internal representation of a value.", []*Spec{
 	objectSubcommand(Spec{
-		Name: "encoding", run: objectEncoding, Since: "2.2.3",
+		Name: "encoding", Class: Read, Since: "2.2.3",
 		Summary:     "Returns the encoding that Redis would use for the value at a key.",
 		Differences: "redoubt itself stores all strings in the same way, and all lists. A list is a `listpack` whenever it is within `list-max-listpack-size`; Redis waits until a list has shrunk to half of that.",
 	}),
 	objectSubcommand(Spec{
-		Name: "freq", run: objectFreq, Since: "4.0.0",
+		Name: "freq", Class: Read, Since: "4.0.0",
 		Summary:     "Returns the access frequency of a key.",
 		Differences: "Always returns the error of a server without an LFU policy, because access frequencies are not stored.",
 	}),
 	objectSubcommand(Spec{
-		Name: "idletime", run: objectIdleTime, Since: "2.2.3", NeedsClock: true,
+		Name: "idletime", Class: Read, Since: "2.2.3", NeedsClock: true,
 		Summary:     "Returns the number of seconds since the last access to a key.",
 		Differences: "Returns the time since the last change, because reads are not recorded.",
 	}),
 	objectSubcommand(Spec{
-		Name: "refcount", run: objectRefCount, Since: "2.2.3",
+		Name: "refcount", Class: Read, Since: "2.2.3",
 		Summary:     "Returns the number of references to the value at a key.",
 		Differences: "Returns 1, or for a small integer the number that Redis uses for a shared object.",
 	}),
 	helpCommand("6.2.0"),
 })
 
-// helpCommand is the row of a container's HELP, which AppendHelp answers.
+// helpCommand is the row of a container's HELP, which fsm.AppendHelp answers.
 func helpCommand(since string) *Spec {
 	return &Spec{
 		Name: "help", Arity: 2, Flags: FlagLoading | FlagStale,
@@ -224,7 +224,7 @@ var waitCommands = []*Spec{
 		Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved. If the target does not know the format of a value, MIGRATE sends a stream again in the format of Redis 7.0, without the times at which its consumers were active, and a hash whose fields expire in the format of Valkey 9.",
 	},
 	{
-		Name: "wait", Arity: 3, Categories: CategoryConnection,
+		Name: "wait", Arity: 3, Categories: CategoryConnection, InScripts: true,
 		Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer",
 		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
 		Summary:     "Waits until the connection's writes are stored on a number of other nodes.",

@@ -1,10 +1,10 @@
-package fsm
+package command
 
 const subscribeFlags = FlagPubSub | sessionFlags
 
 var pubsubCommands = []*Spec{
 	{
-		Name: "psubscribe", Arity: -2, Flags: subscribeFlags, Syntax: "pattern:pattern ...",
+		Name: "psubscribe", Arity: -2, Flags: subscribeFlags, Syntax: "pattern:pattern ...", Channels: AllPatterns,
 		Since: "2.0.0", Complexity: "O(N), N being the number of patterns",
 		Summary:     "Subscribes to the channels that match glob patterns.",
 		Differences: "A pattern never matches a channel if the product of their lengths is above 262,144. A client whose patterns take too much time is disconnected.",
@@ -15,12 +15,12 @@ var pubsubCommands = []*Spec{
 		Summary: "Ends subscriptions to patterns. Without arguments, ends all of them.",
 	},
 	{
-		Name: "ssubscribe", Arity: -2, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"), Syntax: "shardchannel ...",
+		Name: "ssubscribe", Arity: -2, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"), Syntax: "shardchannel ...", Channels: AllChannels,
 		Since: "7.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Subscribes to shard channels.",
 	},
 	{
-		Name: "subscribe", Arity: -2, Flags: subscribeFlags, Syntax: "channel ...",
+		Name: "subscribe", Arity: -2, Flags: subscribeFlags, Syntax: "channel ...", Channels: AllChannels,
 		Since: "2.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Subscribes to channels.",
 	},
@@ -41,8 +41,9 @@ var pubsubCommands = []*Spec{
 
 func publishCommand(name, channel, since string, keys []KeySpec) *Spec {
 	return &Spec{
-		Name: name, Arity: 3, Flags: FlagPubSub | FlagLoading | FlagStale | FlagFast, KeySpecs: keys, run: publish, logged: true,
-		Since: since, Complexity: "O(N), N being the number of patterns that begin like the channel", Syntax: channel + " message",
+		Name: name, Arity: 3, Class: Write, Flags: FlagPubSub | FlagLoading | FlagStale | FlagFast, KeySpecs: keys,
+		Channels: OneChannel,
+		Since:    since, Complexity: "O(N), N being the number of patterns that begin like the channel", Syntax: channel + " message",
 		Summary:     "Sends a message to the subscribers of a channel, on all nodes.",
 		Differences: "Goes through the log like a write. Counts the subscribers of all nodes that this node can reach. In a script it returns 0.",
 	}

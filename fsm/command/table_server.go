@@ -1,4 +1,4 @@
-package fsm
+package command
 
 // Tips that several rows use.
 var (
@@ -31,7 +31,7 @@ var transactionCommands = []*Spec{
 		Summary: "Ends the watching of all keys.",
 	},
 	{
-		Name: "watch", Arity: -2, Flags: sessionFlags | FlagFast | FlagAllowBusy, KeySpecs: keysEvery(1, "RO"), run: watch,
+		Name: "watch", Arity: -2, Class: Read, Flags: sessionFlags | FlagFast | FlagAllowBusy, KeySpecs: keysEvery(1, "RO"),
 		Since: "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Summary:     "Watches keys: the next EXEC executes nothing if one of them has changed.",
 		Differences: "A key that was missing and is missing again has not changed, even if it existed in between.",
@@ -41,22 +41,22 @@ var transactionCommands = []*Spec{
 // serverCommands are the commands of Redis's server group that work on the keyspace.
 var serverCommands = []*Spec{
 	{
-		Name: "dbsize", Arity: 1, Flags: fastRead, Categories: CategoryKeyspace, run: dbSize,
+		Name: "dbsize", Arity: 1, Class: Read, Flags: fastRead, Categories: CategoryKeyspace,
 		Since: "1.0.0", Complexity: "O(1)", Tips: allShardsSum,
 		Summary: "Counts the keys of the database.",
 	},
 	{
-		Name: "flushall", Arity: -1, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous, run: flushAll,
+		Name: "flushall", Arity: -1, Class: Write, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases", Syntax: "[ASYNC | SYNC]",
 		Tips: allShardsSucceeded, Summary: "Deletes all keys of all databases.",
 	},
 	{
-		Name: "flushdb", Arity: -1, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous, run: flushDB,
+		Name: "flushdb", Arity: -1, Class: Write, Flags: FlagWrite, Categories: CategoryKeyspace | CategoryDangerous,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in the database", Syntax: "[ASYNC | SYNC]",
 		Tips: allShardsSucceeded, Summary: "Deletes all keys of the database.",
 	},
 	{
-		Name: "swapdb", Arity: 3, Flags: FlagWrite | FlagFast, Categories: CategoryKeyspace | CategoryDangerous, run: swapDB,
+		Name: "swapdb", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, Categories: CategoryKeyspace | CategoryDangerous,
 		Since: "4.0.0", Complexity: "O(1)", Syntax: "index1:integer index2:integer",
 		Summary: "Exchanges two databases.",
 	},
@@ -85,7 +85,7 @@ var introspectionCommands = []*Spec{
 		Differences: "The same as BGSAVE. This also happens automatically.",
 	},
 	{
-		Name: "lolwut", Arity: -1, Flags: FlagReadonly | FlagFast, run: lolwut,
+		Name: "lolwut", Arity: -1, Class: Read, Flags: FlagReadonly | FlagFast,
 		Since: "5.0.0", Complexity: "O(1)", Syntax: "[VERSION version:integer]",
 		Summary: "Draws a redoubt as seen from above.",
 	},
@@ -125,7 +125,7 @@ var introspectionCommands = []*Spec{
 		Differences: "Every confirmed write is stored in all cases.",
 	},
 	{
-		Name: "time", Arity: 1, Flags: sessionFastFlags,
+		Name: "time", Arity: 1, Flags: sessionFastFlags, InScripts: true,
 		Since: "2.6.0", Complexity: "O(1)",
 		Tips:    varyingOutput,
 		Summary: "Returns the time of the node's clock.",
@@ -206,7 +206,7 @@ var memoryTips = []string{"nondeterministic_output", "request_policy:all_shards"
 
 var memoryCommand = container("memory", "4.0.0", "Contains the commands on memory.", []*Spec{
 	{
-		Name: "usage", Arity: -3, Flags: FlagReadonly, KeySpecs: keyAt(2, "RO"), run: memoryUsage,
+		Name: "usage", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: keyAt(2, "RO"),
 		Since: "4.0.0", Complexity: "O(1)", Syntax: "key [SAMPLES count:integer]",
 		Summary:     "Estimates the memory of a key in bytes.",
 		Differences: "The estimate differs from Redis's. There is no sampling.",

@@ -1,4 +1,4 @@
-package fsm
+package command
 
 const onlyOnClusterPort = "Has an effect only on `--cluster-addr`. On other addresses, every node serves linearizable reads."
 
@@ -28,7 +28,7 @@ const onlyMembers = "Lists the members that are up and have a `--cluster-addr`."
 
 var clusterCommand = container("cluster", "3.0.0", "Contains the cluster commands of Redis Cluster.", append([]*Spec{
 	{
-		Name: "countkeysinslot", Arity: 3, Flags: FlagStale, run: countKeysInSlot,
+		Name: "countkeysinslot", Arity: 3, Class: Read, Flags: FlagStale,
 		Since: "3.0.0", Complexity: "O(N), N being the number of keys in the slot", Syntax: "slot:integer",
 		Summary: "Counts the keys in a hash slot.",
 	},
@@ -39,7 +39,7 @@ var clusterCommand = container("cluster", "3.0.0", "Contains the cluster command
 		Differences: "FORCE and TAKEOVER have no effect: only a majority can elect a leader.",
 	},
 	{
-		Name: "getkeysinslot", Arity: 4, Flags: FlagStale, run: getKeysInSlot,
+		Name: "getkeysinslot", Arity: 4, Class: Read, Flags: FlagStale,
 		Since: "3.0.0", Complexity: "O(N), N being the number of keys asked for", Syntax: "slot:integer count:integer",
 		Tips:    varyingOutput,
 		Summary: "Returns keys of a hash slot.",

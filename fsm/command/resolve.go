@@ -1,7 +1,8 @@
-package fsm
+package command
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 
 	"redoubt/resp"
@@ -16,7 +17,7 @@ func Lookup(name []byte) *Spec {
 	if len(name) > maxNameBytes {
 		return nil
 	}
-	return *rows.byName().slot(name)
+	return *tableByName.slot(name)
 }
 
 // nameIndex is a hash table of rows. A map would need the name in lower case first, and a slower
@@ -52,16 +53,6 @@ func equalsLower(name []byte, lower string) bool {
 	return true
 }
 
-// rows gives access to the rows of the table. Some commands use the table themselves, and Go
-// does not allow a table whose rows refer to the table. A call through an interface avoids
-// this. So the initialization of a global variable must not use Lookup: the table may not exist
-// yet.
-var rows interface{ byName() *nameIndex } = tableRows{}
-
-type tableRows struct{}
-
-func (tableRows) byName() *nameIndex { return tableByName }
-
 // Subcommand finds a subcommand by its own name, ignoring case.
 func (s *Spec) Subcommand(name []byte) *Spec {
 	for _, sub := range s.Subcommands {
@@ -72,8 +63,8 @@ func (s *Spec) Subcommand(name []byte) *Spec {
 	return nil
 }
 
-// lookupFullName finds a command, or a subcommand by its full name "container|sub".
-func lookupFullName(name []byte) *Spec {
+// LookupFullName finds a command, or a subcommand by its full name "container|sub".
+func LookupFullName(name []byte) *Spec {
 	container, sub, isSub := bytes.Cut(name, []byte("|"))
 	s := Lookup(container)
 	if s == nil || !isSub {
@@ -82,9 +73,9 @@ func lookupFullName(name []byte) *Spec {
 	return s.Subcommand(sub)
 }
 
-// lookupArgs finds the command or the subcommand that args call. It does not check the number
+// LookupArgs finds the command or the subcommand that args call. It does not check the number
 // of arguments.
-func lookupArgs(args [][]byte) *Spec {
+func LookupArgs(args [][]byte) *Spec {
 	s := Lookup(args[0])
 	if s != nil && s.Container() && len(args) > 1 {
 		return s.Subcommand(args[1])
@@ -95,9 +86,9 @@ func lookupArgs(args [][]byte) *Spec {
 // Resolve finds the row of a complete command and checks the number of its arguments. If it
 // returns nil, errText is the error to reply.
 func Resolve(args [][]byte) (s *Spec, errText string) {
-	s = lookupArgs(args)
+	s = LookupArgs(args)
 	switch {
-	case s != nil && s.arityFits(len(args)):
+	case s != nil && s.ArityFits(len(args)):
 		return s, ""
 	case s != nil:
 		return nil, resp.WrongArity(s.Name)
@@ -107,17 +98,18 @@ func Resolve(args [][]byte) (s *Spec, errText string) {
 	return nil, resp.UnknownCommand(args)
 }
 
-func (s *Spec) arityFits(n int) bool {
+// ArityFits reports whether the command takes n arguments, with its name.
+func (s *Spec) ArityFits(n int) bool {
 	return n == s.Arity || s.Arity < 0 && n >= -s.Arity
 }
 
-// optionIs reports whether an argument is the option with this name, ignoring case.
-func optionIs(arg []byte, name string) bool {
+// OptionIs reports whether an argument is the option with this name, ignoring case.
+func OptionIs(arg []byte, name string) bool {
 	return len(arg) == len(name) && strings.EqualFold(string(arg), name)
 }
 
-// lowerASCII appends name to dst in lower case.
-func lowerASCII(dst, name []byte) []byte {
+// LowerASCII appends name to dst in lower case.
+func LowerASCII(dst, name []byte) []byte {
 	for _, b := range name {
 		if 'A' <= b && b <= 'Z' {
 			b += 'a' - 'A'
@@ -125,4 +117,11 @@ func lowerASCII(dst, name []byte) []byte {
 		dst = append(dst, b)
 	}
 	return dst
+}
+
+// hasWordFrom reports whether one of the words is among the arguments from a position on.
+func hasWordFrom(args [][]byte, position int, words ...string) bool {
+	return slices.ContainsFunc(args[min(position, len(args)):], func(arg []byte) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return OptionIs(arg, word) })
+	})
 }

@@ -1,4 +1,4 @@
-package fsm
+package command
 
 import (
 	"slices"
@@ -6,6 +6,23 @@ import (
 
 	"redoubt/fsm/syntax"
 )
+
+// Class says where a command is executed.
+type Class uint8
+
+const (
+	// Session commands are answered by the node of the connection alone.
+	Session Class = iota + 1
+	// Read commands read the keyspace and change nothing.
+	Read
+	// Write commands go through the log.
+	Write
+)
+
+// String returns the name of the class, as docs/COMMANDS.md uses it.
+func (c Class) String() string {
+	return [...]string{"none", "session", "read", "write"}[c]
+}
 
 // Flags are Redis's command flags (https://redis.io/docs/latest/commands/command/),
 // in the order in which COMMAND INFO names them.
@@ -60,12 +77,12 @@ const (
 	CategoryScripting
 )
 
-// Spec is a row of the command table. It contains everything about a command, for its
-// execution, for COMMAND and for the documentation.
+// Spec is a row of the command table. It describes a command for its execution, for
+// COMMAND and for the documentation.
 type Spec struct {
 	Name  string // lower case; subcommands as "container|sub"
 	Arity int    // with the name; negative: at least
-	Class Class  // derived: Session without run, Write with FlagWrite or logged, else Read
+	Class Class  // Session if the row has none
 	Flags Flags
 	// KeySpecs define the positions of the keys among the arguments.
 	KeySpecs []KeySpec
@@ -87,34 +104,54 @@ type Spec struct {
 	Tips        []string // for clients and proxies
 	Subcommands []*Spec  // sorted by name
 
-	// Level is the first command level that has the command. 0 means all levels. Up to LowestLevel,
-	// it only decides which names the first users of a cluster may have in their rules.
+	// Level is the first command level that has the command. 0 means all levels. Up to
+	// fsm.LowestLevel, it only decides which names the first users of a cluster may have in their rules.
 	Level uint64
 	// NeedsClock marks commands whose reply contains a time, such as TTL.
 	NeedsClock bool
 
-	// run executes a Read or Write command. Arity has been checked.
-	run func(*call)
-	// logged commands go through the log although they change no key.
-	logged bool
+	// Trims marks commands that remove a part of one collection. They run to their end whatever the limits
+	// are, so that a collection of any size can shrink. The mark belongs to the command level.
+	Trims bool
+	// ServedForGood marks blocking commands whose effect is not undone if their client is gone.
+	ServedForGood bool
+	// HasScript marks commands whose first argument is the source of a script.
+	HasScript bool
+	// InScripts marks the Session commands that scripts may call, because all nodes reply the same.
+	InScripts bool
+	// Channels says which arguments are channels, for the rights of users.
+	Channels Channels
 
-	number int // in the catalog of package acl
-	// inner is the position of the argument at which another command begins; 0: none.
-	inner int
-
-	// standsFor returns the commands of Redis that have the same effect. A user needs the right to
+	// InnerAt is the position of the argument at which another command begins; 0: none.
+	InnerAt int
+	// LoggedFor names a command of clients that the log has as this one. There only the right to that
+	// command counts.
+	LoggedFor string
+	// StandsFor returns the commands of Redis that have the same effect. A user needs the right to
 	// them, too. Otherwise this command would be a way around a rule such as -config.
-	standsFor func(args [][]byte) []string
+	StandsFor func(args [][]byte) []string
 
-	// arguments is Syntax as a tree.
-	arguments []syntax.Argument
+	// Arguments is Syntax as a tree. It is derived.
+	Arguments []syntax.Argument
+
+	number int
 	// keyFlags returns the flags of the key for these arguments. It is set if the KeySpec has
 	// variable_flags.
 	keyFlags func(args [][]byte) string
 	// findsKeys replaces KeySpecs if these could find a wrong key. A key may have the name of
 	// an option, and an option may be repeated.
-	findsKeys func(args [][]byte) []foundKey
+	findsKeys func(args [][]byte) []Key
 }
+
+// Channels says which arguments of a command are channels.
+type Channels uint8
+
+const (
+	NoChannels  Channels = iota
+	OneChannel           // the first argument
+	AllChannels          // all arguments
+	AllPatterns          // all arguments, which are patterns
+)
 
 // KeySpec finds keys among the arguments. The first key is at Index, or directly after Keyword.
 // A range or a count defines the others. A KeySpec without both means that the command uses
@@ -135,7 +172,8 @@ type KeySpec struct {
 	Counted bool
 }
 
-func (k *KeySpec) isUnknown() bool { return k.Index == 0 && k.Keyword == "" }
+// IsUnknown reports whether the keys are not among the arguments.
+func (k *KeySpec) IsUnknown() bool { return k.Index == 0 && k.Keyword == "" }
 
 // Number returns the position of the row in Table, if each container is followed by its
 // subcommands.
@@ -144,9 +182,9 @@ func (s *Spec) Number() int { return s.number }
 // Container reports whether the command only groups subcommands.
 func (s *Spec) Container() bool { return len(s.Subcommands) > 0 }
 
-// hasKeys reports whether any of KeySpecs describes keys. A shard channel has a slot like a
+// HasKeys reports whether any of KeySpecs describes keys. A shard channel has a slot like a
 // key, but is not a key.
-func (s *Spec) hasKeys() bool {
+func (s *Spec) HasKeys() bool {
 	return slices.ContainsFunc(s.KeySpecs, func(k KeySpec) bool { return k.Flags != "not_key" })
 }
 
@@ -192,4 +230,11 @@ func bitNames(set uint32, names []string) []string {
 		}
 	}
 	return out
+}
+
+// NeedsCheckWhenSent reports whether the client's node must check the rights to a command,
+// because the execution checks less, see LoggedFor.
+func (s *Spec) NeedsCheckWhenSent(args [][]byte) bool {
+	inner, _ := s.Inner(args)
+	return s.Class == Session || s.StandsFor != nil || inner != nil && inner.StandsFor != nil
 }

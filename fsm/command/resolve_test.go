@@ -1,4 +1,4 @@
-package fsm
+package command
 
 import (
 	"strings"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestLookupIgnoresCase(t *testing.T) {
-	eachSpec(func(s *Spec) {
+	Each(func(s *Spec) {
 		container, sub, isSub := strings.Cut(s.Name, "|")
 		args := words(container)
 		if isSub {
@@ -23,7 +23,7 @@ func TestLookupIgnoresCase(t *testing.T) {
 				t.Errorf("%s is not found as %s", s.Name, change(s.Name))
 			}
 		}
-		if lookupArgs(args) != s {
+		if LookupArgs(args) != s {
 			t.Errorf("%s is not found by its arguments", s.Name)
 		}
 	})
@@ -130,4 +130,11 @@ func FuzzResolve(f *testing.F) {
 			}
 		}
 	})
+}
+
+func words(texts ...string) (args [][]byte) {
+	for _, text := range texts {
+		args = append(args, []byte(text))
+	}
+	return args
 }

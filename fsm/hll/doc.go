@@ -1,0 +1,7 @@
+// Package hll implements HyperLogLogs, with the same bytes as Redis.
+//
+// A HyperLogLog estimates the number of different elements that were added. It has 16384 registers. The
+// hash of an element selects a register and a value. The register keeps the highest value.
+//
+// Invariant: the results are the same on every processor.
+package hll
