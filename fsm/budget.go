@@ -63,10 +63,10 @@ func (c *Command) RunsScripts() bool {
 // ScriptSteps returns how many of the script-max-steps the scripts of the newest entry have taken.
 func (s *executor) ScriptSteps() int64 { return s.budget.entrySteps }
 
-// isOverdue reports whether a command must wait for another entry, because the scripts before it
+// isOverScriptBudget reports whether a command must wait for another entry, because the scripts before it
 // have taken as many steps as one script may. So other clients are served between the scripts of a
 // pipeline.
-func (s *executor) isOverdue(c *Command) bool {
+func (s *executor) isOverScriptBudget(c *Command) bool {
 	return s.budget.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
 }
 

@@ -158,7 +158,10 @@ const maxWholeScan = 128
 // scanItems implements HSCAN, SSCAN and ZSCAN. parts is the number of parts of each item. key
 // returns the text that MATCH is compared with. An item that exists during the whole scan is
 // always replied.
-func (c *call) scanItems(collection *keyspace.Record, kind keyspace.Kind, parts int, key func(r *keyspace.Record) []byte, reply func(r *keyspace.Record)) {
+func (c *call) scanItems(
+	collection *keyspace.Record, kind keyspace.Kind, parts int,
+	key func(r *keyspace.Record) []byte, reply func(r *keyspace.Record),
+) {
 	cursor := c.cursor(c.args[2])
 	c.checkKind(collection, kind)
 	items := c.store.space.Items(collection)
@@ -188,3 +191,5 @@ func (c *call) scanItems(collection *keyspace.Record, kind keyspace.Kind, parts 
 		reply(&found[i])
 	}
 }
+
+func keyOf(r *keyspace.Record) []byte { return r.Key }

@@ -7,17 +7,17 @@ import (
 
 // Common code of commands on lists and on sorted sets, the ordered collections.
 
-// way is the direction in which items are visited.
-type way int
+// direction is the direction in which items are visited.
+type direction int
 
 const (
-	forwards way = iota
+	forwards direction = iota
 	backwards
 )
 
 // first returns the positions from ≤ i < to of the first count items, in the direction w, of a
 // collection with length items.
-func (w way) first(count int64, length int) (from, to int) {
+func (w direction) first(count int64, length int) (from, to int) {
 	n := int(min(count, int64(length)))
 	if w == backwards {
 		return length - n, length
@@ -25,11 +25,11 @@ func (w way) first(count int64, length int) (from, to int) {
 	return 0, n
 }
 
-func (w way) reversed() way { return forwards + backwards - w }
+func (w direction) reversed() direction { return forwards + backwards - w }
 
 // walkItems is between in either direction.
-func (c *call) walkItems(items *keyspace.Items, from, to int, way way, visit func(r *keyspace.Record) bool) {
-	if way == backwards {
+func (c *call) walkItems(items *keyspace.Items, from, to int, dir direction, visit func(r *keyspace.Record) bool) {
+	if dir == backwards {
 		items.Backwards(from, to, visit)
 	} else {
 		items.Between(from, to, visit)
@@ -59,13 +59,16 @@ func (r indexRange) of(length int) (from, to int) {
 }
 
 // popFromFirst implements LMPOP and ZMPOP: it pops items from the first key that exists.
-// parseWay reads the word for the end from which it pops. For BLMPOP and BZMPOP, timeout is the
+// parseEnd reads the word for the end from which it pops. For BLMPOP and BZMPOP, timeout is the
 // timeout argument; otherwise it is nil.
-func (c *call) popFromFirst(timeout []byte, args arguments, kind keyspace.Kind, parseWay func(arg []byte) way, pop func(e *edit, way way, count int64)) {
+func (c *call) popFromFirst(
+	timeout []byte, args arguments, kind keyspace.Kind,
+	parseEnd func(arg []byte) direction, pop func(e *edit, dir direction, count int64),
+) {
 	n := c.atLeast(1, args.next(), resp.ErrNumKeys)
 	c.refuseIf(n >= int64(len(args)), resp.ErrSyntax)
 	keys, args := args[:n], args[n:]
-	way, count := parseWay(args.next()), int64(1)
+	dir, count := parseEnd(args.next()), int64(1)
 	if args.option("count", 1) {
 		count = c.atLeast(1, args.next(), resp.ErrCountNotPositive)
 	}
@@ -73,7 +76,7 @@ func (c *call) popFromFirst(timeout []byte, args arguments, kind keyspace.Kind, 
 	c.popOrWait(timeout, keys, kind, func(e *edit) {
 		c.array(2)
 		c.bulk(e.Key)
-		pop(e, way, count)
+		pop(e, dir, count)
 	})
 }
 

@@ -15,7 +15,8 @@ import (
 // AppendCommandReply appends the reply to COMMAND or one of its subcommands. args is the whole
 // command, checked by Resolve.
 func AppendCommandReply(dst []byte, proto int, args [][]byte) []byte {
-	c := &call{store: &executor{maxReplyBytes: math.MaxInt, meter: unmetered()}, proto: proto, args: args, out: dst} // no data, no limits
+	empty := &executor{maxReplyBytes: math.MaxInt, meter: unmetered()} // no data, no limits
+	c := &call{store: empty, proto: proto, args: args, out: dst}
 	c.run(describeCommands)
 	return c.out
 }
@@ -56,7 +57,8 @@ func specsNamed(names [][]byte) (specs []*command.Spec) {
 // AppendHelp appends the reply to the HELP subcommand of a container.
 func AppendHelp(dst []byte, container *command.Spec) []byte {
 	dst = resp.AppendArray(dst, 1+2*len(container.Subcommands))
-	dst = resp.AppendSimple(dst, strings.ToUpper(container.Name)+" <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
+	name := strings.ToUpper(container.Name)
+	dst = resp.AppendSimple(dst, name+" <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")
 	for _, sub := range container.Subcommands {
 		_, usage, _ := strings.Cut(sub.Usage(), " ")
 		dst = resp.AppendSimple(dst, usage)

@@ -22,7 +22,8 @@ func Diff(a, b *Store, report func(line string)) {
 			case inA.SameValue(inB) && inA.ExpireAt == inB.ExpireAt:
 				versions++
 			default:
-				report(fmt.Sprintf("db %d key %q: %s | %s%s", db, key, describeRecord(a.space, inA), describeRecord(b.space, inB),
+				report(fmt.Sprintf("db %d key %q: %s | %s%s", db, key,
+					describeRecord(a.space, inA), describeRecord(b.space, inB),
 					firstOtherItem(a.space, b.space, inA, inB)))
 			}
 		})

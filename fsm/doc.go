@@ -17,7 +17,7 @@
 //  1. Time is log time: the highest time of all entries applied so far. A key with an expiry
 //     does not exist any more, for reads and for writes, when log time is above the expiry. It
 //     does not matter whether the key was removed yet. With the setting import-mode, keys do not
-//     expire by themselves (state.due). Clients send and see dates, which differ from log time
+//     expire by themselves (state.expiryCutoff). Clients send and see dates, which differ from log time
 //     after a clock was set back (clock.go).
 //  2. A read changes nothing: it does not remove expired keys and does not store an access
 //     time. Hits and misses are counted outside the replicated state.

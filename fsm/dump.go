@@ -81,7 +81,10 @@ func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
 }
 
 func (c *call) dumpStream(w *rdb.Writer, s *stream) {
-	out := rdb.Stream{Entries: uint64(s.entries), Last: rdb.StreamID(s.last), Deleted: rdb.StreamID(s.deleted), Added: s.added}
+	out := rdb.Stream{
+		Entries: uint64(s.entries), Added: s.added,
+		Last: rdb.StreamID(s.last), Deleted: rdb.StreamID(s.deleted),
+	}
 	for _, g := range s.groups() {
 		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
 		positions := map[string]int{}
@@ -93,7 +96,8 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		})
 		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
 			group.Pending = append(group.Pending, rdb.Pending{
-				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)], DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
+				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)],
+				DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
 			})
 			c.count(1)
 			return true
@@ -136,7 +140,7 @@ func restore(c *call) {
 	}
 	e.setRecord(&r)
 	e.ExpireAt = c.store.logTime(expiry)
-	if e.Expired(c.store.due()) {
+	if e.Expired(c.store.expiryCutoff()) {
 		e.remove()
 	} else {
 		e.existed = false // for Redis it is a new key
@@ -240,6 +244,7 @@ func (c *call) restoreGroup(s *stream, in *rdb.Group) {
 		c.writeConsumer(g, consumer{who.Name, c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)})
 	}
 	for _, p := range in.Pending {
-		g.setPending(pendingEntry{streamID(p.ID), in.Consumers[p.Consumer].Name, c.store.logTime(p.DeliveredMs), p.Deliveries})
+		consumer := in.Consumers[p.Consumer].Name
+		g.setPending(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
 	}
 }

@@ -41,11 +41,11 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int) {
 	w.Database(db, s.space.Len(db), expiring)
 	c := call{store: &s.executor, db: db, now: s.now}
 	s.space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
-		if r.Expired(s.due()) {
+		if r.Expired(s.expiryCutoff()) {
 			return true
 		}
 		live := *r
-		if r.Items != nil && r.Items.SoonestMs() < s.due() {
+		if r.Items != nil && r.Items.SoonestMs() < s.expiryCutoff() {
 			live = c.withoutExpired(r)
 		}
 		if live.Exists() {

@@ -33,12 +33,13 @@ func (c *call) editIn(db int, key []byte) (e edit) {
 	space := c.store.space
 	e.call, e.db = c, db
 	e.place, e.existed = space.Find(db, key, &e.Record)
-	if e.existed && e.Expired(c.store.due()) {
+	if e.existed && e.Expired(c.store.expiryCutoff()) {
 		c.store.expireKey(db, e.place, key)
 		e.Record = keyspace.Record{}
 	}
-	if e.Items != nil && e.Items.SoonestMs() < c.store.due() { // more fields had expired than one entry removes
-		c.store.expireFields(db, e.place, &e.Record, c.store.due(), math.MaxInt)
+	// More fields may have expired than one entry removes.
+	if e.Items != nil && e.Items.SoonestMs() < c.store.expiryCutoff() {
+		c.store.expireFields(db, e.place, &e.Record, c.store.expiryCutoff(), math.MaxInt)
 		e.Record = keyspace.Record{}
 		space.Get(db, e.place, key, &e.Record)
 	}

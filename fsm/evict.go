@@ -23,7 +23,10 @@ const (
 )
 
 var policyNames = []string{
-	noEviction: "noeviction", volatileTTL: "volatile-ttl", volatileRandom: "volatile-random", allKeysRandom: "allkeys-random",
+	noEviction:     "noeviction",
+	volatileTTL:    "volatile-ttl",
+	volatileRandom: "volatile-random",
+	allKeysRandom:  "allkeys-random",
 }
 
 // limitOfNodes is the value of maxmemory if no client has set it.
@@ -113,11 +116,11 @@ func (s *executor) evictExcess() {
 func (s *executor) evictOne(seeds *seeds) {
 	switch s.settings[maxMemoryPolicy] {
 	case allKeysRandom:
-		s.evictKey(s.drawKey(seeds))
+		s.evictKey(s.sampleKey(seeds))
 		return
 	case volatileRandom:
 		for range volatileTries {
-			if db, r := s.drawKey(seeds); r.ExpireAt != 0 {
+			if db, r := s.sampleKey(seeds); r.ExpireAt != 0 {
 				s.evictKey(db, r)
 				return
 			}
@@ -136,8 +139,8 @@ func (s *executor) evictKey(db int, r keyspace.Record) {
 	s.dropKey(db, s.space.Place(r.Key), r.Key, "evicted")
 }
 
-// drawKey returns a random key of all databases. All keys have the same probability.
-func (s *executor) drawKey(seeds *seeds) (db int, r keyspace.Record) {
+// sampleKey returns a random key of all databases. All keys have the same probability.
+func (s *executor) sampleKey(seeds *seeds) (db int, r keyspace.Record) {
 	keys := 0
 	for db := range s.space.Databases() {
 		keys += s.space.Len(db)

@@ -66,7 +66,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	}
 	s.wait = nil
 	s.resetMeters()
-	if s.space.SoonestMs() < s.due() {
+	if s.space.SoonestMs() < s.expiryCutoff() {
 		s.withoutLimits(s.expireDue)
 	}
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
@@ -106,7 +106,7 @@ func (s *executor) serveFreed() {
 // executeLogged executes a write, and then serves the clients that were waiting for its
 // changes.
 func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
-	if s.isOverdue(c) {
+	if s.isOverScriptBudget(c) {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrScriptsTookLong)
 	}

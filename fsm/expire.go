@@ -12,9 +12,9 @@ import (
 // of them remain.
 const maxExpiredPerEntry = 256
 
-// due returns the log time up to which keys and fields have expired. With the setting import-mode
+// expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
 // another server decides what expires, so nothing expires here.
-func (s *state) due() int64 {
+func (s *state) expiryCutoff() int64 {
 	if s.settings[importMode] != 0 {
 		return 0
 	}
@@ -23,7 +23,7 @@ func (s *state) due() int64 {
 
 // expireDue removes expired keys and expired fields of hashes, in the order of their expiry.
 func (s *executor) expireDue() {
-	due := s.due()
+	due := s.expiryCutoff()
 	for left := maxExpiredPerEntry; left > 0 && s.space.SoonestMs() < due; {
 		db, place, r, _ := s.space.Soonest()
 		if r.Expired(due) {
@@ -65,7 +65,9 @@ func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event strin
 // expireFields removes up to most fields of a hash that expire before beforeMs. With the last
 // field, it removes the key. It returns the number of removed fields. After the call, the
 // record is invalid.
-func (s *executor) expireFields(db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, most int) (removed int) {
+func (s *executor) expireFields(
+	db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, most int,
+) (removed int) {
 	items, command := s.space.EditItems(r, keyspace.Hash), [][]byte{[]byte("HDEL"), r.Key}
 	for ; removed < most && items.SoonestMs() < beforeMs; removed++ {
 		first := items.Soonest()

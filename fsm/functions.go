@@ -178,7 +178,9 @@ func functionRestore(c *call) {
 	c.countMemory(int(c.store.code.Bytes())) // for the report
 	c.countOutcome(c.store.code.Bytes())
 	// The payload itself may be of a version that others do not read.
-	c.store.observer.computeOutcome(func(c *call) { c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH") })
+	c.store.observer.computeOutcome(func(c *call) {
+		c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH")
+	})
 	c.functionsChanged()
 	c.ok()
 }

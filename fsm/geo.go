@@ -18,12 +18,12 @@ func geoadd(c *call) {
 	c.refuseIf(len(rest) == 0 || len(rest)%3 != 0 || o.nx && o.xx || o.gt || o.lt || o.incr, resp.ErrSyntax)
 	members := make([]scoredMember, len(rest)/3)
 	for i := range members {
-		members[i] = scoredMember{c.parsePlace(rest[3*i], rest[3*i+1]).Score(), rest[3*i+2]}
+		members[i] = scoredMember{c.parsePoint(rest[3*i], rest[3*i+1]).Score(), rest[3*i+2]}
 	}
 	c.addMembers(&o, members)
 }
 
-func (c *call) parsePlace(longitude, latitude []byte) geo.Point {
+func (c *call) parsePoint(longitude, latitude []byte) geo.Point {
 	p := geo.Point{Lon: c.floatOr(longitude, resp.ErrNotFloat), Lat: c.floatOr(latitude, resp.ErrNotFloat)}
 	if !p.OnMap() {
 		c.refuse(resp.InvalidPlace(p.Lon, p.Lat))

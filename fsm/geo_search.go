@@ -13,11 +13,11 @@ import (
 // by arguments at fixed positions, without names.
 
 func geosearch(c *call) {
-	c.searchPlaces(c.args[1], c.args[2:], takesArea, &placeSearch{})
+	c.searchGeo(c.args[1], c.args[2:], takesArea, &geoSearch{})
 }
 
 func geosearchstore(c *call) {
-	c.searchPlaces(c.args[2], c.args[3:], takesArea|takesDistance, &placeSearch{destination: c.args[1]})
+	c.searchGeo(c.args[2], c.args[3:], takesArea|takesDistance, &geoSearch{destination: c.args[1]})
 }
 
 func georadius(c *call)           { c.searchRadius("fromlonlat", 2, takesDestination) }
@@ -26,22 +26,23 @@ func georadiusbymember(c *call)   { c.searchRadius("frommember", 1, takesDestina
 func georadiusbymemberRO(c *call) { c.searchRadius("frommember", 1, 0) }
 
 // searchRadius implements GEORADIUS. The center takes the given number of arguments.
-func (c *call) searchRadius(center string, words int, options placeOptions) {
-	area := slices.Concat([][]byte{[]byte(center)}, c.args[2:2+words], [][]byte{[]byte("byradius")}, c.args[2+words:4+words])
-	c.searchPlaces(c.args[1], c.args[4+words:], options, &placeSearch{fixed: area})
+func (c *call) searchRadius(center string, words int, options geoOptions) {
+	place, radius := c.args[2:2+words], c.args[2+words:4+words]
+	area := slices.Concat([][]byte{[]byte(center)}, place, [][]byte{[]byte("byradius")}, radius)
+	c.searchGeo(c.args[1], c.args[4+words:], options, &geoSearch{fixed: area})
 }
 
-// placeOptions is the set of options that only some of the commands accept.
-type placeOptions int
+// geoOptions is the set of options that only some of the commands accept.
+type geoOptions int
 
 const (
-	takesArea        placeOptions = 1 << iota // FROMMEMBER, FROMLONLAT, BYRADIUS, BYBOX
-	takesDestination                          // STORE key, STOREDIST key
-	takesDistance                             // STOREDIST
+	takesArea        geoOptions = 1 << iota // FROMMEMBER, FROMLONLAT, BYRADIUS, BYBOX
+	takesDestination                        // STORE key, STOREDIST key
+	takesDistance                           // STOREDIST
 )
 
-// placeSearch contains the arguments of these commands.
-type placeSearch struct {
+// geoSearch contains the arguments of these commands.
+type geoSearch struct {
 	fixed         [][]byte // options for the area that come from fixed positions
 	center, shape string   // the names of the options that defined the area
 	area          geo.Area
@@ -57,8 +58,8 @@ type placeSearch struct {
 	storeDistance bool   // store the distance as the score, not the position
 }
 
-// searchPlaces finds the members of a sorted set in an area.
-func (c *call) searchPlaces(key []byte, options [][]byte, allowed placeOptions, s *placeSearch) {
+// searchGeo finds the members of a sorted set in an area.
+func (c *call) searchGeo(key []byte, options [][]byte, allowed geoOptions, s *geoSearch) {
 	items := c.lookupItems(key, keyspace.SortedSet)
 	s.parse(c, &items, s.fixed, takesArea)
 	s.parse(c, &items, options, allowed)
@@ -85,7 +86,7 @@ func (c *call) searchPlaces(key []byte, options [][]byte, allowed placeOptions, 
 }
 
 // parse reads options.
-func (s *placeSearch) parse(c *call, items *keyspace.Items, args arguments, allowed placeOptions) {
+func (s *geoSearch) parse(c *call, items *keyspace.Items, args arguments, allowed geoOptions) {
 	for len(args) > 0 {
 		switch {
 		case args.option("withdist", 0):
@@ -119,14 +120,14 @@ func (s *placeSearch) parse(c *call, items *keyspace.Items, args arguments, allo
 
 // areaOption reads the center or the shape of the area. There are two options for each of them,
 // and a command must have exactly one.
-func (s *placeSearch) areaOption(c *call, items *keyspace.Items, args *arguments) {
+func (s *geoSearch) areaOption(c *call, items *keyspace.Items, args *arguments) {
 	switch {
 	case s.center != "fromlonlat" && args.option("frommember", 1):
 		score, found := items.Score(args.next())
 		c.refuseIf(!found && items.Len() > 0, resp.ErrNoCenterMember)
 		s.center, s.area.Center = "frommember", geo.At(score)
 	case s.center != "frommember" && args.option("fromlonlat", 2):
-		s.center, s.area.Center = "fromlonlat", c.parsePlace(args.next(), args.next())
+		s.center, s.area.Center = "fromlonlat", c.parsePoint(args.next(), args.next())
 	case s.shape != "bybox" && args.option("byradius", 2):
 		radius := c.floatOr(args.next(), resp.ErrRadiusNotFloat)
 		c.refuseIf(radius < 0, resp.ErrRadiusNegative)
@@ -143,7 +144,7 @@ func (s *placeSearch) areaOption(c *call, items *keyspace.Items, args *arguments
 }
 
 // check refuses the command if required options are missing or options exclude each other.
-func (s *placeSearch) check(c *call) {
+func (s *geoSearch) check(c *call) {
 	switch {
 	case s.destination != nil && (s.withDistance || s.withHash || s.withPlace):
 		if s.fixed != nil {
@@ -159,8 +160,8 @@ func (s *placeSearch) check(c *call) {
 	}
 }
 
-// foundPlace is a member in the area.
-type foundPlace struct {
+// geoMatch is a member in the area.
+type geoMatch struct {
 	scoredMember
 	place    geo.Point
 	distance float64 // from the center, in metres
@@ -169,7 +170,7 @@ type foundPlace struct {
 // areaSteps is the cost of finding the beginning and the end of an area.
 const areaSteps = 50
 
-func (s *placeSearch) find(c *call, items *keyspace.Items) (found []foundPlace) {
+func (s *geoSearch) find(c *call, items *keyspace.Items) (found []geoMatch) {
 	enough := func() bool { return s.any && int64(len(found)) == s.count }
 	for _, scores := range s.area.Scores() {
 		c.count(areaSteps)
@@ -182,15 +183,15 @@ func (s *placeSearch) find(c *call, items *keyspace.Items) (found []foundPlace) 
 			score, member := keyspace.ScoreOf(r)
 			place := geo.At(score)
 			if distance, ok := s.area.Contains(place); ok {
-				found = append(found, foundPlace{scoredMember{score, member}, place, distance})
+				found = append(found, geoMatch{scoredMember{score, member}, place, distance})
 			}
 			return true
 		})
 	}
-	near := func(a, b foundPlace) int { return cmp.Compare(a.distance, b.distance) }
+	near := func(a, b geoMatch) int { return cmp.Compare(a.distance, b.distance) }
 	switch {
 	case s.farthestFirst:
-		slices.SortStableFunc(found, func(a, b foundPlace) int { return near(b, a) })
+		slices.SortStableFunc(found, func(a, b geoMatch) int { return near(b, a) })
 	case s.nearestFirst || s.count > 0 && !s.any:
 		slices.SortStableFunc(found, near)
 	}
@@ -200,7 +201,7 @@ func (s *placeSearch) find(c *call, items *keyspace.Items) (found []foundPlace) 
 	return found
 }
 
-func (s *placeSearch) reply(c *call, found []foundPlace) {
+func (s *geoSearch) reply(c *call, found []geoMatch) {
 	parts := 1 + countPresent(s.withDistance, s.withHash, s.withPlace)
 	c.array(len(found))
 	for i := 0; i < len(found) && !c.isFull(); i++ {

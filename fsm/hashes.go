@@ -173,7 +173,7 @@ func hasNoValues(args [][]byte) bool {
 func hscan(c *call) {
 	hash := c.lookup(c.args[1])
 	withValues := !hasNoValues(c.args)
-	c.scanItems(&hash, keyspace.Hash, 1+countPresent(withValues), func(r *keyspace.Record) []byte { return r.Key }, func(r *keyspace.Record) {
+	c.scanItems(&hash, keyspace.Hash, 1+countPresent(withValues), keyOf, func(r *keyspace.Record) {
 		c.bulk(r.Key)
 		if withValues {
 			c.string(r)

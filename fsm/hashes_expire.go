@@ -17,7 +17,7 @@ func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 	items := c.store.space.EditItems(&live, keyspace.Hash)
 	all := c.store.space.Items(r)
 	all.Between(0, all.Len(), func(item *keyspace.Record) bool {
-		if !item.Expired(c.store.due()) {
+		if !item.Expired(c.store.expiryCutoff()) {
 			items.Put(item)
 		}
 		c.count(1)
@@ -71,7 +71,7 @@ func (e *edit) doneExpiry(fields [][]byte, at int64) {
 	case at == 0:
 		event = "hpersist"
 		e.call.outcome("HPERSIST", e.Key, "FIELDS", len(fields), fields)
-	case at <= e.call.store.due():
+	case at <= e.call.store.expiryCutoff():
 		event = "hdel"
 		e.call.outcome("HDEL", e.Key, fields)
 	default:
@@ -88,7 +88,7 @@ func (c *call) expireField(e *edit, name []byte, at int64, when condition) (resu
 		return noField
 	case !when.allows(r.ExpireAt, at):
 		return notPermitted
-	case at <= c.store.due():
+	case at <= c.store.expiryCutoff():
 		e.Items.Remove(name)
 		return fieldIsExpired
 	}
@@ -190,7 +190,7 @@ func hgetex(c *call) {
 			continue
 		}
 		r.ExpireAt = at
-		if at == 0 || at > c.store.due() {
+		if at == 0 || at > c.store.expiryCutoff() {
 			e.Items.Put(&r)
 		} else {
 			e.Items.Remove(name)
@@ -225,7 +225,7 @@ func hsetex(c *call) {
 		if s.keepExpiry && e.Items.Get(name, &r) {
 			at = r.ExpireAt
 		}
-		if s.hasExpiry && at <= c.store.due() {
+		if s.hasExpiry && at <= c.store.expiryCutoff() {
 			e.Items.Remove(name)
 		} else {
 			c.setFieldUntil(&e.Record, name, s.fields[i+1], at)
@@ -240,7 +240,7 @@ func hsetex(c *call) {
 func (s *fieldSetting) done(e *edit) {
 	c := e.call
 	switch {
-	case s.hasExpiry && s.expireAt <= c.store.due():
+	case s.hasExpiry && s.expireAt <= c.store.expiryCutoff():
 		names := make([][]byte, 0, len(s.fields)/2)
 		for i := 0; i < len(s.fields); i += 2 {
 			names = append(names, s.fields[i])

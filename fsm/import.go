@@ -102,5 +102,10 @@ type ImportStats struct {
 // Import describes import-mode.
 func (s *state) Import() ImportStats {
 	i := s.imports
-	return ImportStats{s.settings[importMode] != 0, s.dateOf(int64(i.renewedMs)), s.dateOf(int64(i.untilMs)), i.ownsData != 0}
+	return ImportStats{
+		IsOn:      s.settings[importMode] != 0,
+		RenewedMs: s.dateOf(int64(i.renewedMs)),
+		UntilMs:   s.dateOf(int64(i.untilMs)),
+		OwnsData:  i.ownsData != 0,
+	}
 }

@@ -72,7 +72,7 @@ func (c *call) expire(form expiryForm) {
 // expire sets the expiry of the key, in ms of log time. If it is in the past, it removes the
 // key.
 func (e *edit) expire(at int64) {
-	if at <= e.call.store.due() {
+	if at <= e.call.store.expiryCutoff() {
 		e.remove()
 		return
 	}

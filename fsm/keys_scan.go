@@ -28,7 +28,7 @@ func keys(c *call) {
 	all := optionIs(pattern, "*")
 	matching := func(visit func(key []byte)) {
 		c.walk(0, func(_ keyspace.Place, r *keyspace.Record) bool {
-			if !r.Expired(c.store.due()) && (all || c.match(pattern, r.Key)) {
+			if !r.Expired(c.store.expiryCutoff()) && (all || c.match(pattern, r.Key)) {
 				visit(r.Key)
 			}
 			return true
@@ -56,7 +56,7 @@ func scan(c *call) {
 	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
 		c.walk(keyspace.Place(from), func(p keyspace.Place, r *keyspace.Record) bool { return visit(uint32(p), r) })
 	}, func(r *keyspace.Record) {
-		if !r.Expired(c.store.due()) && options.takes(c, r) {
+		if !r.Expired(c.store.expiryCutoff()) && options.takes(c, r) {
 			found = append(found, r.Key)
 		}
 	})
@@ -68,7 +68,10 @@ func scan(c *call) {
 // scanFrom calls take for at least count records from the place in a cursor on, in the order of
 // walk. It returns the next cursor, or 0 at the end. It never splits the records of one place, so
 // the place is enough to continue.
-func scanFrom(cursor uint64, count int64, walk func(from uint32, visit func(uint32, *keyspace.Record) bool), take func(*keyspace.Record)) (next uint64) {
+func scanFrom(
+	cursor uint64, count int64,
+	walk func(from uint32, visit func(uint32, *keyspace.Record) bool), take func(*keyspace.Record),
+) (next uint64) {
 	seen, last := int64(0), uint32(cursor)
 	if cursor <= math.MaxUint32 { // larger cursors are never returned
 		walk(last, func(place uint32, r *keyspace.Record) bool {
@@ -157,14 +160,14 @@ func randomKey(c *call) {
 	if keys := uint64(space.Len(c.db)); keys > 0 {
 		for try := 0; try < randomTries && !found.Exists(); try++ {
 			c.count(positionSteps)
-			if r := space.At(c.db, int(c.random()%keys)); !r.Expired(c.store.due()) {
+			if r := space.At(c.db, int(c.random()%keys)); !r.Expired(c.store.expiryCutoff()) {
 				found = r
 			}
 		}
 	}
 	if !found.Exists() {
 		c.walk(0, func(_ keyspace.Place, r *keyspace.Record) bool {
-			if !r.Expired(c.store.due()) {
+			if !r.Expired(c.store.expiryCutoff()) {
 				found = *r
 			}
 			return !found.Exists()

@@ -10,7 +10,7 @@ import (
 
 func (c *call) walkSlot(slot int, visit func(key []byte) bool) {
 	c.walk(keyspace.FirstPlace(slot), func(p keyspace.Place, r *keyspace.Record) bool {
-		return p.Slot() == slot && (r.Expired(c.store.due()) || visit(r.Key))
+		return p.Slot() == slot && (r.Expired(c.store.expiryCutoff()) || visit(r.Key))
 	})
 }
 

@@ -36,7 +36,8 @@ var ErrLevel = errors.New("a newer version of redoubt is needed")
 // supports.
 func CheckLevel(level, highest uint64) error {
 	if level > highest {
-		return fmt.Errorf("%w: the cluster is at command level %d, and this version has no level above %d", ErrLevel, level, highest)
+		return fmt.Errorf("%w: the cluster is at command level %d, and this version has no level above %d",
+			ErrLevel, level, highest)
 	}
 	return nil
 }

@@ -27,8 +27,9 @@ const (
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
 	m := meter{
-		isOn: true, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64, replyBytes: int64(s.maxReplyBytes),
-		steps: int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
+		isOn: true, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64,
+		replyBytes: int64(s.maxReplyBytes),
+		steps:      int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
 	}
 	limit := s.settings.MaxMemoryBytes()
 	if limit > 0 {
@@ -104,7 +105,7 @@ func (s *executor) withoutLimits(work func()) {
 // fails or passes a limit of m, it has no effect, and withinLimits returns the text of an error.
 func (s *executor) withinLimits(m *meter, c *Command, execute func() []byte) (out []byte, errText string) {
 	switch {
-	case c.Gone != nil: // see giveBack
+	case c.Gone != nil: // see undoServed
 		return execute(), ""
 	case m.isUsedUp():
 		return nil, resp.ErrPipelineOverLimit

@@ -27,8 +27,8 @@ func lrange(c *call) {
 }
 
 // elements replies the elements at positions from ≤ i < to.
-func (c *call) elements(items *keyspace.Items, from, to int, way way) {
-	c.walkItems(items, from, to, way, func(r *keyspace.Record) bool {
+func (c *call) elements(items *keyspace.Items, from, to int, dir direction) {
+	c.walkItems(items, from, to, dir, func(r *keyspace.Record) bool {
 		c.string(r)
 		return true
 	})
@@ -76,7 +76,7 @@ func lpushx(c *call) { c.push(left, false) }
 func rpushx(c *call) { c.push(right, false) }
 
 // push adds elements one by one. It creates a missing key only if create is true.
-func (c *call) push(side way, create bool) {
+func (c *call) push(side direction, create bool) {
 	e := c.editItems(c.args[1], keyspace.List)
 	if e.existed || create {
 		for _, value := range c.args[2:] {
@@ -89,10 +89,10 @@ func (c *call) push(side way, create bool) {
 
 // The events of a push and of a pop have the names of the commands.
 
-func (w way) pushEvent() string { return [...]string{left: "lpush", right: "rpush"}[w] }
-func (w way) popEvent() string  { return [...]string{left: "lpop", right: "rpop"}[w] }
+func (w direction) pushEvent() string { return [...]string{left: "lpush", right: "rpush"}[w] }
+func (w direction) popEvent() string  { return [...]string{left: "lpop", right: "rpop"}[w] }
 
-func addElement(items *keyspace.Items, side way, r *keyspace.Record) {
+func addElement(items *keyspace.Items, side direction, r *keyspace.Record) {
 	position := 0
 	if side == right {
 		position = items.Len()
@@ -104,7 +104,7 @@ func lpop(c *call) { c.pop(left) }
 func rpop(c *call) { c.pop(right) }
 
 // pop replies one element or, with a count, an array.
-func (c *call) pop(side way) {
+func (c *call) pop(side direction) {
 	c.refuseArityIf(len(c.args) > 3)
 	count, isCounted := c.popCount()
 	switch e := c.editItems(c.args[1], keyspace.List); {
@@ -123,7 +123,7 @@ func (c *call) pop(side way) {
 }
 
 // popElements replies and removes up to count elements.
-func (c *call) popElements(e *edit, side way, count int64) {
+func (c *call) popElements(e *edit, side direction, count int64) {
 	from, to := side.first(count, e.Items.Len())
 	c.array(to - from)
 	c.elements(e.Items, from, to, side)
@@ -151,11 +151,13 @@ func rpoplpush(c *call) { c.moveElement(right, left, 0) }
 func lmove(c *call) { c.moveElement(c.parseSide(c.args[3]), c.parseSide(c.args[4]), 0) }
 
 // parseSide reads LEFT or RIGHT.
-func (c *call) parseSide(arg []byte) way { return way(c.oneOf(arg, resp.ErrSyntax, "left", "right")) }
+func (c *call) parseSide(arg []byte) direction {
+	return direction(c.oneOf(arg, resp.ErrSyntax, "left", "right"))
+}
 
 // moveElement moves an element from one end of a list to an end of another list, or of the same
 // list.
-func (c *call) moveElement(from, to way, timeoutMs int64) {
+func (c *call) moveElement(from, to direction, timeoutMs int64) {
 	source := c.editItems(c.args[1], keyspace.List)
 	if !source.existed {
 		c.orWait(keyspace.List, c.args[1:2], timeoutMs, c.null)

@@ -12,10 +12,10 @@ import (
 func blpop(c *call) { c.popElementOrWait(left) }
 func brpop(c *call) { c.popElementOrWait(right) }
 
-func (c *call) popElementOrWait(side way) {
+func (c *call) popElementOrWait(side direction) {
 	last := len(c.args) - 1
 	c.popOrWait(c.args[last], c.args[1:last], keyspace.List, func(e *edit) {
-		c.givesBackElements(e, side, 1)
+		c.setUndoOfElements(e, side, 1)
 		c.array(2)
 		c.bulk(e.Key)
 		from, to := side.first(1, e.Items.Len())
@@ -27,8 +27,8 @@ func (c *call) popElementOrWait(side way) {
 }
 
 func blmpop(c *call) {
-	c.popFromFirst(c.args[1], c.args[2:], keyspace.List, c.parseSide, func(e *edit, side way, count int64) {
-		c.givesBackElements(e, side, count)
+	c.popFromFirst(c.args[1], c.args[2:], keyspace.List, c.parseSide, func(e *edit, side direction, count int64) {
+		c.setUndoOfElements(e, side, count)
 		c.popElements(e, side, count)
 	})
 }
@@ -39,8 +39,8 @@ func blmove(c *call) {
 	c.moveElement(c.parseSide(c.args[3]), c.parseSide(c.args[4]), c.parseTimeout(c.args[5]))
 }
 
-// givesBackElements is givesBack for elements that are popped next.
-func (c *call) givesBackElements(e *edit, side way, count int64) {
+// setUndoOfElements is setUndo for elements that are popped next.
+func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
 	if !c.isServed() {
 		return
 	}
@@ -54,7 +54,7 @@ func (c *call) givesBackElements(e *edit, side way, count int64) {
 		args = append(args, r.Bytes())
 		return true
 	})
-	c.givesBack(args...)
+	c.setUndo(args...)
 }
 
 // parseTimeout reads a timeout in seconds; 0 means none.

@@ -11,12 +11,14 @@ import (
 
 // search calls visit for each position from ≤ i < to that has an equal element, until it
 // returns false.
-func (c *call) search(items *keyspace.Items, element []byte, from, to int, way way, visit func(position int) bool) {
+func (c *call) search(
+	items *keyspace.Items, element []byte, from, to int, dir direction, visit func(position int) bool,
+) {
 	position, step := from, 1
-	if way == backwards {
+	if dir == backwards {
 		position, step = to-1, -1
 	}
-	c.walkItems(items, from, to, way, func(r *keyspace.Record) bool {
+	c.walkItems(items, from, to, dir, func(r *keyspace.Record) bool {
 		at := position
 		position += step
 		return !r.Equals(element) || visit(at)
@@ -50,16 +52,16 @@ func linsert(c *call) {
 func lrem(c *call) {
 	count := c.integer(c.args[2])
 	e := c.editItems(c.args[1], keyspace.List)
-	way := forwards
+	dir := forwards
 	if count < 0 {
-		way, count = backwards, -count
+		dir, count = backwards, -count
 	}
 	var found []int
-	c.search(e.Items, c.args[3], 0, e.Items.Len(), way, func(at int) bool {
+	c.search(e.Items, c.args[3], 0, e.Items.Len(), dir, func(at int) bool {
 		found = append(found, at)
 		return int64(len(found)) != count
 	})
-	if way == forwards {
+	if dir == forwards {
 		slices.Reverse(found)
 	}
 	for _, at := range found { // from the end, so that the other positions stay valid
@@ -72,16 +74,16 @@ func lrem(c *call) {
 func lpos(c *call) {
 	o := c.parseLposOptions(c.args[3:])
 	items := c.lookupItems(c.args[1], keyspace.List)
-	way, rank := forwards, o.rank
+	dir, rank := forwards, o.rank
 	if rank < 0 {
-		way, rank = backwards, -rank
+		dir, rank = backwards, -rank
 	}
 	from, to := 0, items.Len()
 	if o.maxLen > 0 {
-		from, to = way.first(o.maxLen, items.Len())
+		from, to = dir.first(o.maxLen, items.Len())
 	}
 	var found []int
-	c.search(&items, c.args[2], from, to, way, func(at int) bool {
+	c.search(&items, c.args[2], from, to, dir, func(at int) bool {
 		rank--
 		if rank <= 0 {
 			found = append(found, at)

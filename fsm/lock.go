@@ -34,7 +34,7 @@ func lock(c *call) {
 		e.lastUntil(c.now + forMs)
 		c.token(&e)
 	default:
-		c.givesBack([]byte("REDOUBT"), []byte("UNLOCK"), key, owner)
+		c.setUndo([]byte("REDOUBT"), []byte("UNLOCK"), key, owner)
 		e.ExpireAt = c.now + forMs
 		e.setString(owner, keyspace.EncodingAuto)
 		e.doneSet("set")

@@ -116,5 +116,5 @@ func (e *edit) notifyNew() {
 // has reports whether a key exists and has not expired.
 func (s *executor) has(db int, place keyspace.Place, key []byte) bool {
 	var r keyspace.Record
-	return s.space.Get(db, place, key, &r) && !r.Expired(s.due())
+	return s.space.Get(db, place, key, &r) && !r.Expired(s.expiryCutoff())
 }

@@ -29,8 +29,8 @@ const (
 	maxOnceIDBytes    = 200
 )
 
-// request is a request that must be executed only once.
-type request struct {
+// onceRequest is a request that must be executed only once.
+type onceRequest struct {
 	id   []byte
 	sum  uint64 // of the commands; a client can choose commands with any sum
 	user uint64
@@ -38,17 +38,17 @@ type request struct {
 	text string // the error text if the id is invalid
 }
 
-func newRequest(id []byte, user uint64) request {
+func newOnceRequest(id []byte, user uint64) onceRequest {
 	time, unique, _ := bytes.Cut(id, []byte("-"))
 	ms, ok := resp.ParseInt(time)
 	if !ok || ms <= 0 || ms > maxVersionTimeMs || len(unique) == 0 || len(id) > maxOnceIDBytes {
-		return request{text: resp.ErrOnceID}
+		return onceRequest{text: resp.ErrOnceID}
 	}
-	return request{id: id, ms: ms, user: user}
+	return onceRequest{id: id, ms: ms, user: user}
 }
 
 // add adds a command to the checksum of the request.
-func (r *request) add(c *Command) {
+func (r *onceRequest) add(c *Command) {
 	h := crc64.New(crc64.MakeTable(crc64.ECMA))
 	var number [8]byte
 	write := func(n uint64) {
@@ -72,24 +72,25 @@ func once(c *call) {
 	var text string
 	inner.Spec, text = command.Resolve(inner.Args)
 	c.refuseIf(text != "", text)
-	c.refuseIf(inner.Spec.Class == command.Session || inner.Spec.InnerAt > 0 || inner.Spec.Level > c.level(), resp.ErrOnceCommand)
+	c.refuseIf(inner.Spec.Class == command.Session || inner.Spec.InnerAt > 0, resp.ErrOnceCommand)
+	c.refuseIf(inner.Spec.Level > c.level(), resp.ErrOnceCommand)
 	if d := c.store.denied(&inner); d.Reason != acl.Allowed {
 		c.refuse(NoPermission(d, inner.Spec))
 	}
-	r := newRequest(c.args[2], c.user)
+	r := newOnceRequest(c.args[2], c.user)
 	r.add(&inner)
 	c.out = c.store.onceOnly(&r, c.proto, c.out, func(dst []byte) []byte { return c.nested(&inner, dst) })
 }
 
 // onceRequest returns the request of a transaction that begins with REDOUBT ONCE id.
-func (x *Exec) onceRequest() (r request, ok bool) {
+func (x *Exec) onceRequest() (r onceRequest, ok bool) {
 	if len(x.Commands) == 0 {
 		return r, false
 	}
 	if first := &x.Commands[0]; first.Spec == nil || first.Spec.InnerAt == 0 || len(first.Args) != 3 {
 		return r, false
 	}
-	r = newRequest(x.Commands[0].Args[2], x.Commands[0].User)
+	r = newOnceRequest(x.Commands[0].Args[2], x.Commands[0].User)
 	for i := range x.Commands[1:] {
 		r.add(&x.Commands[1+i])
 	}
@@ -98,7 +99,7 @@ func (x *Exec) onceRequest() (r request, ok bool) {
 
 // onceOnly appends the stored reply of a request. For a new request it calls execute, which
 // appends the reply, and stores this reply. An execution without a reply does not count.
-func (s *executor) onceOnly(r *request, proto int, dst []byte, execute func(dst []byte) []byte) []byte {
+func (s *executor) onceOnly(r *onceRequest, proto int, dst []byte, execute func(dst []byte) []byte) []byte {
 	if r.text != "" {
 		return resp.AppendError(dst, r.text)
 	}
@@ -126,20 +127,22 @@ func (s *executor) onceOnly(r *request, proto int, dst []byte, execute func(dst 
 		return dst
 	}
 	value := appendKeptReply(binary.LittleEndian.AppendUint64(nil, r.sum), reply)
-	s.requests.Put(0, place, &keyspace.Record{Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs, Version: r.owner()})
+	s.requests.Put(0, place, &keyspace.Record{
+		Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs, Version: r.owner(),
+	})
 	s.forgetRequests(maxOnceBytes)
 	return appendOnceReply(dst[:start], reply, proto)
 }
 
 // owner returns the Version of a request's record, so that no other user gets the reply. A record from
 // level 1 has the Version 0, and belongs to every user.
-func (r *request) owner() uint64 {
+func (r *onceRequest) owner() uint64 {
 	return r.user + 1
 }
 
 // executeAllOnce runs a transaction that begins with REDOUBT ONCE id. If a watched key has
 // changed, the transaction does not count as executed.
-func (s *executor) executeAllOnce(r *request, c *Command, seeds *seeds, base int, dst []byte) []byte {
+func (s *executor) executeAllOnce(r *onceRequest, c *Command, seeds *seeds, base int, dst []byte) []byte {
 	commands, isOld, hasChanged := c.Exec.Commands, true, false
 	dst = s.onceOnly(r, c.Proto, dst, func(dst []byte) []byte {
 		hasChanged = s.haveChanged(c.Exec.Watches)

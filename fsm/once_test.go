@@ -144,7 +144,7 @@ func TestOnceOfAnotherUser(t *testing.T) {
 // withChecksumOf finds the bits for which build returns a command with the checksum of c.
 func withChecksumOf(c Command, build func(bits uint64) Command) Command {
 	sum := func(c Command) uint64 {
-		var r request
+		var r onceRequest
 		r.add(&c)
 		return r.sum
 	}

@@ -144,7 +144,9 @@ func (o *observer) pass(r *report, isCounted bool) (receivers int) {
 	case keyeventNotification:
 		o.listener.Published(notification("__keyevent@", r.number, []byte(r.event), r.key))
 	default:
-		return o.listener.Published(&Message{Channel: r.words[0], Text: r.words[1], Shard: r.kind == shardMessage, IsCounted: isCounted})
+		return o.listener.Published(&Message{
+			Channel: r.words[0], Text: r.words[1], Shard: r.kind == shardMessage, IsCounted: isCounted,
+		})
 	}
 	return 0
 }

@@ -21,7 +21,8 @@ func newCatalog() *acl.Catalog {
 	known := map[string]bool{}
 	command.Each(func(s *command.Spec) {
 		known[s.Name] = true
-		c := acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: s.Flags&command.FlagNoAuth != 0, Level: s.Level}
+		isOpen := s.Flags&command.FlagNoAuth != 0
+		c := acl.Command{Name: s.Name, Categories: uint64(s.Categories), Open: isOpen, Level: s.Level}
 		if slices.Contains(unknownCommands, s.Name) {
 			c.Level = 0 // older versions know the name, too
 		}

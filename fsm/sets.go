@@ -113,5 +113,5 @@ func srandmember(c *call) {
 
 func sscan(c *call) {
 	set := c.lookup(c.args[1])
-	c.scanItems(&set, keyspace.Set, 1, func(r *keyspace.Record) []byte { return r.Key }, func(r *keyspace.Record) { c.bulk(r.Key) })
+	c.scanItems(&set, keyspace.Set, 1, keyOf, func(r *keyspace.Record) { c.bulk(r.Key) })
 }

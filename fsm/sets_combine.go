@@ -18,17 +18,17 @@ func sunionstore(c *call) { c.storeCombined((*call).unite) }
 func sdiff(c *call)       { c.replyCombined((*call).subtract) }
 func sdiffstore(c *call)  { c.storeCombined((*call).subtract) }
 
-// combination combines sets and adds the members to result. It may change the order of sets.
-type combination func(c *call, sets []keyspace.Items, result *keyspace.Record)
+// setOperation combines sets and adds the members to result. It may change the order of sets.
+type setOperation func(c *call, sets []keyspace.Items, result *keyspace.Record)
 
-func (c *call) replyCombined(combine combination) { c.members(c.combined(c.args[1:], combine).Items) }
+func (c *call) replyCombined(combine setOperation) { c.members(c.combined(c.args[1:], combine).Items) }
 
-func (c *call) storeCombined(combine combination) {
+func (c *call) storeCombined(combine setOperation) {
 	result := c.combined(c.args[2:], combine)
 	c.storeItems(c.args[1], &result, c.spec.Name)
 }
 
-func (c *call) combined(keys [][]byte, combine combination) (result keyspace.Record) {
+func (c *call) combined(keys [][]byte, combine setOperation) (result keyspace.Record) {
 	sets := c.lookupSets(keys)
 	c.store.space.EditItems(&result, keyspace.Set)
 	combine(c, sets, &result)

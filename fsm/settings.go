@@ -57,7 +57,7 @@ const (
 // setting in older versions of Redis.
 var settingRows = [settingCount]struct {
 	name, alias     string
-	usual           int64
+	initial         int64
 	form            settingForm
 	lowest, highest int64
 	level           uint64 // from which on there is the setting; 0: there always was
@@ -91,9 +91,9 @@ var settingWords = map[settingForm][]string{
 	yesOrNo:  {"no", "yes"},
 }
 
-func usualSettings() (s Settings) {
+func defaultSettings() (s Settings) {
 	for i := range s {
-		s[i] = uint64(settingRows[i].usual)
+		s[i] = uint64(settingRows[i].initial)
 	}
 	return s
 }
@@ -141,11 +141,11 @@ func IsSetting(name []byte) bool {
 	return ok
 }
 
-// IsUsualSetting reports whether text is the value that a setting has in a new cluster.
-func IsUsualSetting(name, text string) bool {
+// IsDefaultSetting reports whether text is the value that a setting has in a new cluster.
+func IsDefaultSetting(name, text string) bool {
 	i, ok := settingNamed([]byte(name))
 	n, why := parseSetting(i, text)
-	return ok && why == "" && n == settingRows[i].usual
+	return ok && why == "" && n == settingRows[i].initial
 }
 
 // setSettings changes either all given settings or none.

@@ -25,7 +25,8 @@ type Snapshot struct {
 // entries are applied at the same time.
 func (s *Store) Snapshot() *Snapshot {
 	head := append([][]byte{s.appendHead(nil)}, s.longEntriesImage()...)
-	return &Snapshot{head, []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}}
+	images := []*keyspace.Image{keyspace.NewImage(s.code), keyspace.NewImage(s.requests), keyspace.NewImage(s.space)}
+	return &Snapshot{head, images}
 }
 
 // Next appends the next piece to dst, about maxBytes, and reports whether it was the last. An
@@ -49,7 +50,9 @@ func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err 
 
 // fields returns the numbers of the replicated state.
 func (s *Store) fields() []*uint64 {
-	fields := []*uint64{&s.index, &s.version, &s.expired, &s.evicted, &s.scripts, &s.forgotten, &s.secret.K0, &s.secret.K1}
+	fields := []*uint64{
+		&s.index, &s.version, &s.expired, &s.evicted, &s.scripts, &s.forgotten, &s.secret.K0, &s.secret.K1,
+	}
 	for i := range settingsAt(s.level) {
 		fields = append(fields, &s.settings[i])
 	}
@@ -57,7 +60,8 @@ func (s *Store) fields() []*uint64 {
 		fields = append(fields, &s.swapped[db])
 	}
 	if s.level >= Level2 {
-		fields = append(fields, &s.aheadMs, &s.forgottenAhead, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
+		fields = append(fields, &s.aheadMs, &s.forgottenAhead)
+		fields = append(fields, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 	}
 	return fields
 }
@@ -100,7 +104,8 @@ func (s *Store) restore(in *bufio.Reader) error {
 		return err
 	}
 	if start.Databases != uint32(len(s.swapped)) {
-		return fmt.Errorf("the snapshot has %d databases, this node %d: is --databases the same on every node?", start.Databases, len(s.swapped))
+		return fmt.Errorf("the snapshot has %d databases, this node %d: is --databases the same on every node?",
+			start.Databases, len(s.swapped))
 	}
 	if s.now < 0 {
 		return errors.New("log time is negative")

@@ -13,8 +13,8 @@ import (
 func sortRW(c *call) { c.sort(true) }
 func sortRO(c *call) { c.sort(false) }
 
-// sorting contains the arguments of SORT.
-type sorting struct {
+// sortOptions contains the arguments of SORT.
+type sortOptions struct {
 	descending  bool
 	alpha       bool // compare as texts, not as numbers
 	skip        int64
@@ -28,10 +28,11 @@ type sorting struct {
 
 // sort replies or stores the sorted elements of a list, a set or a sorted set.
 func (c *call) sort(mayStore bool) {
-	s := sorting{count: -1, readsAll: c.readsAllKeys()}
+	s := sortOptions{count: -1, readsAll: c.readsAllKeys()}
 	s.parse(c, c.from(2), mayStore)
 	r := c.lookup(c.args[1])
-	c.refuseIf(r.Exists() && r.Kind != keyspace.List && r.Kind != keyspace.Set && r.Kind != keyspace.SortedSet, resp.ErrWrongType)
+	isSortable := r.Kind == keyspace.List || r.Kind == keyspace.Set || r.Kind == keyspace.SortedSet
+	c.refuseIf(r.Exists() && !isSortable, resp.ErrWrongType)
 	if r.Kind == keyspace.Set && s.unsorted && (s.destination != nil || c.isScripted()) {
 		s.unsorted, s.alpha, s.by = false, true, nil // makes the order deterministic, as Redis does for its replicas
 	}
@@ -60,7 +61,7 @@ func (c *call) sort(mayStore bool) {
 }
 
 // parse reads the options.
-func (s *sorting) parse(c *call, args arguments, mayStore bool) {
+func (s *sortOptions) parse(c *call, args arguments, mayStore bool) {
 	for len(args) > 0 {
 		switch {
 		case args.option("asc", 0):
@@ -88,7 +89,7 @@ func (s *sorting) parse(c *call, args arguments, mayStore bool) {
 }
 
 // sort sorts the elements. If numbers are compared, it refuses a value that is not a number.
-func (s *sorting) sort(c *call, elements [][]byte) {
+func (s *sortOptions) sort(c *call, elements [][]byte) {
 	items := make([]sortItem, len(elements))
 	for i, element := range elements {
 		it := sortItem{element: element, text: element, found: true}
@@ -112,12 +113,12 @@ func (s *sorting) sort(c *call, elements [][]byte) {
 
 // elementsToSort returns the elements in their stored order. If the reply keeps this order but
 // starts at the end, it returns them in reverse.
-func (c *call) elementsToSort(r *keyspace.Record, s *sorting) (elements [][]byte) {
-	items, way := c.store.space.Items(r), forwards
+func (c *call) elementsToSort(r *keyspace.Record, s *sortOptions) (elements [][]byte) {
+	items, dir := c.store.space.Items(r), forwards
 	if s.unsorted && s.descending && r.Kind != keyspace.Set {
-		way = backwards
+		dir = backwards
 	}
-	c.walkItems(&items, 0, items.Len(), way, func(item *keyspace.Record) bool {
+	c.walkItems(&items, 0, items.Len(), dir, func(item *keyspace.Record) bool {
 		switch r.Kind {
 		case keyspace.List:
 			elements = append(elements, c.bytes(item))
@@ -143,7 +144,7 @@ type sortItem struct {
 // compare puts elements without a text before the others. Elements without a number count as 0.
 // If the values are equal, the elements themselves are compared: the order must be the same on
 // all nodes.
-func (s *sorting) compare(a, b sortItem) int {
+func (s *sortOptions) compare(a, b sortItem) int {
 	order := cmp.Compare(a.number, b.number)
 	if s.alpha {
 		order = bytes.Compare(a.text, b.text)
@@ -193,7 +194,7 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 
 // each calls visit for every value of the result: the elements, or the values that GET finds
 // for them.
-func (s *sorting) each(c *call, elements [][]byte, visit func(value []byte, found bool)) {
+func (s *sortOptions) each(c *call, elements [][]byte, visit func(value []byte, found bool)) {
 	for _, element := range elements {
 		if c.isFull() {
 			return
@@ -209,7 +210,7 @@ func (s *sorting) each(c *call, elements [][]byte, visit func(value []byte, foun
 }
 
 // store stores the result as a list. A value that GET did not find becomes an empty string.
-func (s *sorting) store(c *call, elements [][]byte) {
+func (s *sortOptions) store(c *call, elements [][]byte) {
 	var result keyspace.Record
 	list := c.store.space.EditItems(&result, keyspace.List)
 	s.each(c, elements, func(value []byte, _ bool) { addElement(list, right, element(value)) })

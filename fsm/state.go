@@ -40,14 +40,19 @@ type state struct {
 }
 
 func newState(databases int) state {
-	s := state{level: firstLevel, settings: usualSettings(), users: NewUsers(), waiters: &waiters{}, swapped: make([]uint64, databases)}
+	s := state{
+		level: firstLevel, settings: defaultSettings(), users: NewUsers(),
+		waiters: &waiters{}, swapped: make([]uint64, databases),
+	}
 	s.createSpaces()
 	return s
 }
 
 // createSpaces creates the empty keyspaces, with the current secret.
 func (s *state) createSpaces() {
-	s.space, s.code, s.requests = keyspace.New(s.databases(), s.secret), keyspace.New(codeDatabases, s.secret), keyspace.New(1, s.secret)
+	s.space = keyspace.New(s.databases(), s.secret)
+	s.code = keyspace.New(codeDatabases, s.secret)
+	s.requests = keyspace.New(1, s.secret)
 }
 
 func (s *state) spaces() [3]*keyspace.Space { return [...]*keyspace.Space{s.space, s.code, s.requests} }
@@ -73,14 +78,18 @@ func (s *state) Now() int64 { return s.now }
 // the same log. Replies do not influence it.
 func (s *state) Hash() uint64 {
 	h := s.space.Digest()
-	for _, n := range [...]uint64{uint64(s.now), s.level, s.version, s.expired, s.evicted, s.secret.K0, s.secret.K1, s.code.Digest(), s.scripts, s.requests.Digest(), s.forgotten} {
+	for _, n := range [...]uint64{
+		uint64(s.now), s.level, s.version, s.expired, s.evicted, s.secret.K0, s.secret.K1,
+		s.code.Digest(), s.scripts, s.requests.Digest(), s.forgotten,
+	} {
 		h = mix(h ^ n)
 	}
 	for _, setting := range s.settings[:settingsAt(s.level)] {
 		h = mix(h ^ setting)
 	}
 	if s.level >= Level2 {
-		for _, n := range [...]uint64{s.aheadMs, s.forgottenAhead, s.imports.renewedMs, s.imports.untilMs, s.imports.ownsData} {
+		i := s.imports
+		for _, n := range [...]uint64{s.aheadMs, s.forgottenAhead, i.renewedMs, i.untilMs, i.ownsData} {
 			h = mix(h ^ n)
 		}
 	}

@@ -96,7 +96,7 @@ func (w *Stopwatch) start() {
 
 func (w *Stopwatch) stop() {
 	if w != nil && w.done > w.timed {
-		w.look(w.timed)
+		w.readClock(w.timed)
 	}
 }
 
@@ -108,9 +108,9 @@ func (w *Stopwatch) executed(wasQuick bool) {
 	w.done++
 	switch {
 	case !wasQuick:
-		w.look(w.done - 1) // the earlier ones took almost no time
+		w.readClock(w.done - 1) // the earlier ones took almost no time
 	case w.done-w.timed == quickTogether:
-		w.look(w.timed)
+		w.readClock(w.timed)
 	}
 }
 
@@ -132,7 +132,7 @@ func (w *Stopwatch) ended(c *Command) {
 	}
 	if w.done < end {
 		w.done++
-		w.look(w.done - 1)
+		w.readClock(w.done - 1)
 		w.skip(end - w.done)
 	}
 }
@@ -146,9 +146,9 @@ func (w *Stopwatch) skip(commands int) {
 	}
 }
 
-// look reads the clock. It divides the time since the last look among the commands from number
+// readClock reads the clock. It divides the time since the last look among the commands from number
 // first on.
-func (w *Stopwatch) look(first int) {
+func (w *Stopwatch) readClock(first int) {
 	nowNs := w.NowNs()
 	tookNs := nowNs - w.lookedNs
 	if tookNs >= w.LeastNs {

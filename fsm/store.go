@@ -37,14 +37,14 @@ type Store struct {
 	reportedUsers *acl.Users // the listener knows them
 
 	// Memory that every entry reuses.
-	block    [blockCommands]Command // decoded commands that are executed next
-	warmer   keyspace.Warmer
-	foreseen entryReader                   // see ForeseeEntry
-	hints    [blockCommands]*keyspace.Hint // for the commands of the block
+	block          [blockCommands]Command // decoded commands that are executed next
+	prefetcher     keyspace.Prefetcher
+	prefetchReader entryReader                   // see QueueEntryPrefetch
+	hints          [blockCommands]*keyspace.Hint // for the commands of the block
 }
 
 // blockCommands is the number of commands that are decoded and executed together.
-const blockCommands = keyspace.WarmKeys
+const blockCommands = keyspace.PrefetchKeys
 
 // New returns an empty Store, to which no entry was applied yet.
 func New(c Config) *Store {
@@ -73,9 +73,9 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 	entry = s.beginEntry(index, entry)
 	first, seeds := len(dst), seeds{s.entry.seed}
 	for block := s.nextWrites(); len(block) > 0; block = s.nextWrites() {
-		s.warm(block)
+		s.prefetchBlock(block)
 		for i := range block {
-			s.expect(i)
+			s.useHint(i)
 			start := len(dst)
 			dst = s.report(s.executeLogged(&block[i], &seeds, dst))
 			if s.isReplaying || start-first > s.maxReplyBytes {
@@ -107,9 +107,9 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	s.stopwatch.start()
 	for part := range slices.Chunk(batch, blockCommands) {
 		block := s.withWrites(part)
-		s.warm(block)
+		s.prefetchBlock(block)
 		for i := range block {
-			s.expect(i)
+			s.useHint(i)
 			c := &block[i]
 			if c.Class() != command.Write {
 				dst = s.read(c, dst, func() []byte { return s.execute(c, &own, false, first, dst) })
@@ -143,7 +143,7 @@ func (s *Store) endEntry(entry []byte) {
 	s.report(nil)
 	s.endReports()
 	if bigbytes.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
-		s.entry, s.call, s.block, s.warmer = entryReader{}, call{}, [blockCommands]Command{}, keyspace.Warmer{}
+		s.entry, s.call, s.block, s.prefetcher = entryReader{}, call{}, [blockCommands]Command{}, keyspace.Prefetcher{}
 		s.observer.effect = nil
 	}
 }
@@ -194,9 +194,9 @@ func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed ui
 	first, seeds := len(dst)-(s.maxReplyBytes-maxBytes), seeds{seed}
 	s.stopwatch.start()
 	for block := range slices.Chunk(batch, blockCommands) {
-		s.warm(block)
+		s.prefetchBlock(block)
 		for i := range block {
-			s.expect(i)
+			s.useHint(i)
 			if block[i].Class() == command.Write {
 				panic("fsm: a write in a batch of reads")
 			}

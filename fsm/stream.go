@@ -87,7 +87,8 @@ func streamOf(items *keyspace.Items) *stream {
 	s := &stream{items: items}
 	var r keyspace.Record
 	if items.Len() > 0 && items.Get([]byte{tagHead}, &r) {
-		s.last, s.deleted, s.added = readStreamID(r.Short), readStreamID(r.Short[16:]), binary.BigEndian.Uint64(r.Short[32:])
+		s.last, s.deleted = readStreamID(r.Short), readStreamID(r.Short[16:])
+		s.added = binary.BigEndian.Uint64(r.Short[32:])
 	}
 	s.count()
 	return s

@@ -179,7 +179,7 @@ const maxKeptEntries = 10_000
 // trimReferenced is stream.trim for DELREF and ACKED. As in Redis, ~ then only limits the work, and
 // MAXLEN removes newer entries in place of those that must stay. gap contains all removed entries if an
 // older one has stayed.
-func (c *call) trimReferenced(e *edit, s *stream, t *trimming) (removed int, gap []streamID) {
+func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, gap []streamID) {
 	c.store.meter.onlyCounts = false // the work grows with entries × groups
 	most, end := s.excess(t), s.entries
 	if most == 0 {

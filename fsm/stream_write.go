@@ -14,11 +14,11 @@ import (
 // removes only whole nodes. If the number of entries is not limited, Redis limits the bytes of
 // a node; streamNode returns the default number then.
 func (s *executor) streamNode() int {
-	return cmp.Or(min(s.limit(streamNodeEntries), math.MaxInt32), int(settingRows[streamNodeEntries].usual))
+	return cmp.Or(min(s.limit(streamNodeEntries), math.MaxInt32), int(settingRows[streamNodeEntries].initial))
 }
 
-// trimming describes which entries XADD and XTRIM remove.
-type trimming struct {
+// trimOptions describes which entries XADD and XTRIM remove.
+type trimOptions struct {
 	maxLen   int64    // with byLen
 	minID    streamID // with byID
 	byLen    bool
@@ -29,10 +29,10 @@ type trimming struct {
 	refs     references
 }
 
-func (t *trimming) wanted() bool { return t.byLen || t.byID }
+func (t *trimOptions) wanted() bool { return t.byLen || t.byID }
 
 // option reads an option for trimming. It returns false if args begin with something else.
-func (t *trimming) option(c *call, args *arguments) bool {
+func (t *trimOptions) option(c *call, args *arguments) bool {
 	switch {
 	case args.option("LIMIT", 1):
 		t.hasLimit, t.limit = true, c.integer(args.next())
@@ -51,7 +51,7 @@ func (t *trimming) option(c *call, args *arguments) bool {
 }
 
 // threshold reads "[= | ~] threshold".
-func (t *trimming) threshold(c *call, args *arguments) []byte {
+func (t *trimOptions) threshold(c *call, args *arguments) []byte {
 	c.refuseIf(t.wanted(), resp.ErrStreamTrimTwice)
 	t.roughly = args.option("~", 1)
 	if !t.roughly {
@@ -61,14 +61,14 @@ func (t *trimming) threshold(c *call, args *arguments) []byte {
 }
 
 // check checks the combination of options.
-func (t *trimming) check(c *call, must bool) {
+func (t *trimOptions) check(c *call, must bool) {
 	c.refuseIf(t.hasLimit && !t.wanted(), resp.ErrStreamLimitAlone)
 	c.refuseIf(must && !t.wanted(), resp.ErrStreamTrimNothing)
 	c.refuseIf(t.hasLimit && !t.roughly, resp.ErrStreamLimitExact)
 }
 
 // excess returns the number of entries beyond the threshold.
-func (s *stream) excess(t *trimming) (n int) {
+func (s *stream) excess(t *trimOptions) (n int) {
 	switch {
 	case t.byLen:
 		n = max(s.entries-int(min(t.maxLen, math.MaxInt32)), 0)
@@ -80,7 +80,7 @@ func (s *stream) excess(t *trimming) (n int) {
 }
 
 // limited returns how many of n entries one command may remove.
-func (t *trimming) limited(n, node int) int {
+func (t *trimOptions) limited(n, node int) int {
 	limit := int64(min(100*node, 1e6))
 	if t.hasLimit {
 		limit = t.limit
@@ -92,7 +92,7 @@ func (t *trimming) limited(n, node int) int {
 }
 
 // trim removes entries and returns their number. For gap see trimReferenced.
-func (c *call) trim(e *edit, s *stream, t *trimming) (removed int, gap []streamID) {
+func (c *call) trim(e *edit, s *stream, t *trimOptions) (removed int, gap []streamID) {
 	if t.refs > keepRefs {
 		return c.trimReferenced(e, s, t)
 	}
@@ -101,7 +101,7 @@ func (c *call) trim(e *edit, s *stream, t *trimming) (removed int, gap []streamI
 
 // trim removes the oldest entries and returns their number. With the option ~, it removes only
 // complete nodes.
-func (s *stream) trim(t *trimming, node int) int {
+func (s *stream) trim(t *trimOptions, node int) int {
 	n := t.limited(s.excess(t), node)
 	if t.roughly {
 		if n < s.entries || t.byID && !s.deleted.less(t.minID) {
@@ -130,7 +130,7 @@ type newID struct {
 }
 
 func xadd(c *call) {
-	var t trimming
+	var t trimOptions
 	var id newID
 	args, onlyExisting := c.from(2), false
 	for len(args) > 0 {
@@ -201,7 +201,7 @@ func (s *stream) idFor(id newID, nowMs int64) (_ streamID, ok bool) {
 }
 
 func xtrim(c *call) {
-	var t trimming
+	var t trimOptions
 	for args := c.from(2); len(args) > 0; {
 		c.refuseIf(!t.option(c, &args), resp.ErrSyntax)
 	}

@@ -11,8 +11,8 @@ import (
 // waiters are the waiting clients of all nodes, in the order in which they began to wait. They
 // are part of the replicated state.
 type waiters struct {
-	all   []*waiter            // ordered by since
-	byKey map[waitedKey][]line // for each key, ordered by group
+	all   []*waiter                 // ordered by since
+	byKey map[waitedKey][]waitQueue // for each key, ordered by group
 	nodes []waitingNode
 	locks map[string]uint64 // reply → since, for the waiters that would release a lock
 
@@ -53,9 +53,9 @@ type waitedKey struct {
 	name string
 }
 
-// line contains the clients that wait for the same kind of value at a key, ordered by since. If
+// waitQueue contains the clients that wait for the same kind of value at a key, ordered by since. If
 // the key has nothing for the first client, it has nothing for the others, except for a claim.
-type line struct {
+type waitQueue struct {
 	name    string // of the key; all records in waiters.changed share it
 	group   []byte
 	waiters []*waiter
@@ -160,15 +160,15 @@ func (ws *waiters) add(w *waiter) {
 		ws.addClaim(w)
 	}
 	if ws.byKey == nil {
-		ws.byKey = map[waitedKey][]line{}
+		ws.byKey = map[waitedKey][]waitQueue{}
 	}
 	for _, key := range w.keys {
 		k := w.waitedKey(key)
 		lines := ws.byKey[k]
-		i, known := findLine(lines, w)
+		i, known := findQueue(lines, w)
 		if !known {
 			ws.countKey(k, -1)
-			lines = slices.Insert(lines, i, line{name: k.name, group: w.group})
+			lines = slices.Insert(lines, i, waitQueue{name: k.name, group: w.group})
 			ws.byKey[k] = lines
 			ws.countKey(k, 1)
 		}
@@ -176,16 +176,22 @@ func (ws *waiters) add(w *waiter) {
 	}
 }
 
-func findLine(lines []line, w *waiter) (i int, ok bool) {
-	return slices.BinarySearchFunc(lines, w.group, func(l line, group []byte) int { return bytes.Compare(l.group, group) })
+func findQueue(lines []waitQueue, w *waiter) (i int, ok bool) {
+	return slices.BinarySearchFunc(lines, w.group, func(l waitQueue, group []byte) int {
+		return bytes.Compare(l.group, group)
+	})
 }
 
 func (ws *waiters) node(boot uint64) (i int, ok bool) {
-	return slices.BinarySearchFunc(ws.nodes, boot, func(n waitingNode, boot uint64) int { return cmp.Compare(n.boot, boot) })
+	return slices.BinarySearchFunc(ws.nodes, boot, func(n waitingNode, boot uint64) int {
+		return cmp.Compare(n.boot, boot)
+	})
 }
 
 func search(list []*waiter, since uint64) (i int, ok bool) {
-	return slices.BinarySearchFunc(list, since, func(w *waiter, since uint64) int { return cmp.Compare(w.since, since) })
+	return slices.BinarySearchFunc(list, since, func(w *waiter, since uint64) int {
+		return cmp.Compare(w.since, since)
+	})
 }
 
 // find returns nil if there is no such waiter.
@@ -253,7 +259,7 @@ func (ws *waiters) leaveKeys(w *waiter) {
 	for _, key := range w.keys {
 		k := w.waitedKey(key)
 		lines := ws.byKey[k]
-		i, _ := findLine(lines, w)
+		i, _ := findQueue(lines, w)
 		at, _ := search(lines[i].waiters, w.since)
 		lines[i].waiters = slices.Delete(lines[i].waiters, at, at+1)
 		if len(lines[i].waiters) > 0 {

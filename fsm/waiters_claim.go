@@ -59,7 +59,7 @@ func (ws *waiters) setDue(w *waiter, dueMs int64) {
 	ws.all[i] = &changed
 	for _, key := range w.keys {
 		lines := ws.byKey[w.waitedKey(key)]
-		i, _ := findLine(lines, w)
+		i, _ := findQueue(lines, w)
 		at, _ := search(lines[i].waiters, w.since)
 		lines[i].waiters[at] = &changed
 	}

@@ -35,8 +35,11 @@ type Waiting struct {
 
 // MayWait reports whether a command waits if it finds nothing.
 func MayWait(s *command.Spec, args [][]byte) bool {
-	return s.Class != command.Session && s.Flags&command.FlagBlocking != 0 &&
-		(!strings.Contains(s.Syntax, "[BLOCK") || slices.ContainsFunc(args, func(arg []byte) bool { return optionIs(arg, "BLOCK") }))
+	if s.Class == command.Session || s.Flags&command.FlagBlocking == 0 {
+		return false
+	}
+	isBlock := func(arg []byte) bool { return optionIs(arg, "BLOCK") }
+	return !strings.Contains(s.Syntax, "[BLOCK") || slices.ContainsFunc(args, isBlock)
 }
 
 // MayHaveRun reports whether a command that is sent again may have an effect even if it is refused now.
@@ -63,7 +66,8 @@ type Wait struct {
 }
 
 func (w *waiter) wait(since uint64) *Wait {
-	return &Wait{Since: since, TimeoutMs: w.timeoutMs, Entries: w.entries, IsTimed: w.claim.isOn || w.kind == keyspace.String}
+	isTimed := w.claim.isOn || w.kind == keyspace.String
+	return &Wait{Since: since, TimeoutMs: w.timeoutMs, Entries: w.entries, IsTimed: isTimed}
 }
 
 // AwaitedEntry means the next entry of a stream after an id.
@@ -108,9 +112,9 @@ func (c *call) orWait(kind keyspace.Kind, keys [][]byte, timeoutMs int64, reply 
 	w.waits, w.kind, w.keys, w.timeoutMs = true, kind, keys, timeoutMs
 }
 
-// givesBack stores the command that undoes a pop. It is needed if the command runs for a
+// setUndo stores the command that undoes a pop. It is needed if the command runs for a
 // waiting client.
-func (c *call) givesBack(args ...[]byte) {
+func (c *call) setUndo(args ...[]byte) {
 	if c.isServed() {
 		c.waiter.undo = cloneAll(args)
 	}
@@ -140,7 +144,8 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 			return dst
 		}
 	}
-	w := &waiter{since: c.Waiting.Since, command: Command{User: c.User, DB: c.DB, Proto: c.Proto, Spec: c.Spec, Args: c.Args}}
+	w := &waiter{since: c.Waiting.Since}
+	w.command = Command{User: c.User, DB: c.DB, Proto: c.Proto, Spec: c.Spec, Args: c.Args}
 	dst = s.run(&w.command, w, seeds, logged, base, dst)
 	if !w.waits {
 		return dst
@@ -212,7 +217,7 @@ func (s *executor) mayServe(key waitedKey) bool {
 	var r keyspace.Record
 	name := []byte(key.name)
 	return key.kind == keyspace.Stream || key.kind == keyspace.String ||
-		s.space.Get(key.db, s.space.Place(name), name, &r) && !r.Expired(s.due()) && r.Kind == key.kind
+		s.space.Get(key.db, s.space.Place(name), name, &r) && !r.Expired(s.expiryCutoff()) && r.Kind == key.kind
 }
 
 // serve runs the command of a waiter again. It returns false if the client must continue to
@@ -229,7 +234,7 @@ func (s *executor) serve(w *waiter, seeds *seeds) bool {
 			return s.run(&served.command, &served, seeds, true, 0, nil)
 		})
 		if errText != "" { // the client's node sends the command again, in an entry of its own
-			s.giveUp(&Gone{Since: w.since}, seeds)
+			s.cancelWaiters(&Gone{Since: w.since}, seeds)
 			return true
 		}
 	}
@@ -242,8 +247,8 @@ func (s *executor) serve(w *waiter, seeds *seeds) bool {
 	return true
 }
 
-// giveBack returns the items that the command of a waiter has popped.
-func (s *executor) giveBack(w *waiter, seeds *seeds) {
+// undoServed returns the items that the command of a waiter has popped.
+func (s *executor) undoServed(w *waiter, seeds *seeds) {
 	if w.undo != nil && !s.hasLostLock(w) {
 		spec, _ := command.Resolve(w.undo)
 		undo := Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}
@@ -251,8 +256,8 @@ func (s *executor) giveBack(w *waiter, seeds *seeds) {
 	}
 }
 
-// giveUp removes clients that no longer exist.
-func (s *executor) giveUp(g *Gone, seeds *seeds) {
+// cancelWaiters removes clients that no longer exist.
+func (s *executor) cancelWaiters(g *Gone, seeds *seeds) {
 	var gone []*waiter
 	if w := s.waiters.find(g.Since); w != nil {
 		gone = append(gone, w)
@@ -269,6 +274,6 @@ func (s *executor) giveUp(g *Gone, seeds *seeds) {
 		s.waiters.woken = append(s.waiters.woken, w.since) // if the client still exists, it starts to wait again
 	}
 	for _, w := range slices.Backward(gone) { // in reverse, so that the elements get their old order
-		s.giveBack(w, seeds)
+		s.undoServed(w, seeds)
 	}
 }

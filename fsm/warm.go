@@ -2,64 +2,65 @@ package fsm
 
 import "redoubt/fsm/keyspace"
 
-// warmBytes is the size below which the keyspace is in the processor's cache anyway.
-const warmBytes = 1 << 20
+// minPrefetchBytes is the size below which the keyspace is in the processor's cache anyway.
+const minPrefetchBytes = 1 << 20
 
-// warm finds the first keys of a block of commands together (keyspace.Warmer). Without it, GETs of
+// prefetchBlock finds the first keys of a block of commands together (keyspace.Prefetcher). Without it, GETs of
 // random keys among a million in batches of 16 take several times as long. It changes no result.
-func (s *Store) warm(block []Command) {
+func (s *Store) prefetchBlock(block []Command) {
 	clear(s.hints[:len(block)])
-	if len(block) == 1 || !s.NeedsWarming() {
+	if len(block) == 1 || !s.NeedsPrefetch() {
 		return
 	}
 	for i := range block {
-		s.hints[i] = s.foresee(&block[i])
+		s.hints[i] = s.queueKey(&block[i])
 	}
-	s.warmer.Run()
+	s.prefetcher.Run()
 }
 
-// foresee gives the first key of a command to the warmer.
-func (s *Store) foresee(c *Command) *keyspace.Hint {
+// queueKey gives the first key of a command to the prefetcher.
+func (s *Store) queueKey(c *Command) *keyspace.Hint {
 	if c.Spec == nil || c.Spec.FirstKey == 0 || c.Spec.FirstKey >= len(c.Args) {
 		return nil
 	}
-	return s.warmer.Add(s.space, c.DB, c.Args[c.Spec.FirstKey])
+	return s.prefetcher.Add(s.space, c.DB, c.Args[c.Spec.FirstKey])
 }
 
-// expect tells the keyspace where warm has found the key of command i of the block.
-func (s *Store) expect(i int) { s.space.Expect(s.hints[i]) }
+// useHint tells the keyspace where prefetchBlock has found the key of command i of the block.
+func (s *Store) useHint(i int) { s.space.UseHint(s.hints[i]) }
 
 // Clients without pipelines send batches of one command. The following methods load the keys of several
-// such batches together. Call Foresee or ForeseeEntry for at most WarmBatches batches, and then Warm.
+// such batches together. Call QueuePrefetch or QueueEntryPrefetch for at most PrefetchBatches batches, and
+// then Prefetch.
 
-// WarmBatches is the number of batches whose keys are loaded together.
-const WarmBatches = keyspace.WarmKeys
+// PrefetchBatches is the number of batches whose keys are loaded together.
+const PrefetchBatches = keyspace.PrefetchKeys
 
-// NeedsWarming reports whether the keyspace is too large for the processor's cache.
-func (s *Store) NeedsWarming() bool { return s.space.Bytes() >= warmBytes }
+// NeedsPrefetch reports whether the keyspace is too large for the processor's cache.
+func (s *Store) NeedsPrefetch() bool { return s.space.Bytes() >= minPrefetchBytes }
 
-// Foresee announces a batch.
-func (s *Store) Foresee(batch []Command) {
+// QueuePrefetch announces a batch.
+func (s *Store) QueuePrefetch(batch []Command) {
 	if len(batch) == 1 {
-		s.foresee(&batch[0])
+		s.queueKey(&batch[0])
 	}
 }
 
-// maxForeseenBytes bounds the entries that are decoded twice.
-const maxForeseenBytes = 512
+// maxPrefetchEntryBytes bounds the entries that are decoded twice.
+const maxPrefetchEntryBytes = 512
 
-// ForeseeEntry announces an entry. It ignores data of any other kind.
-func (s *Store) ForeseeEntry(entry []byte) {
-	r, c := &s.foreseen, Command{}
-	if len(entry) > maxForeseenBytes || r.reset(entry, s.databases()) != nil || r.Byte() != tagCommand {
+// QueueEntryPrefetch announces an entry. It ignores data of any other kind.
+func (s *Store) QueueEntryPrefetch(entry []byte) {
+	r, c := &s.prefetchReader, Command{}
+	if len(entry) > maxPrefetchEntryBytes || r.reset(entry, s.databases()) != nil || r.Byte() != tagCommand {
 		return
 	}
 	r.forget()
 	r.single(&c)
 	if !r.Failed && len(r.Rest) == 0 {
-		s.foresee(&c)
+		s.queueKey(&c)
 	}
 }
 
-// Warm loads the keys of the announced batches into the processor's cache.
-func (s *Store) Warm() { s.warmer.Run() }
+// Prefetch loads the keys of the announced batches into the processor's cache.
+func (s *Store) Prefetch() { s.prefetcher.Run() }

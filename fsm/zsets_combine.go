@@ -21,7 +21,7 @@ func zinterstore(c *call) { c.storeScored(scoredIntersection, takesWeights) }
 func zdiffstore(c *call)  { c.storeScored(scoredDifference, 0) }
 
 // combineScored combines several sets and adds the members to result.
-type combineScored func(c *call, o *scoredCombination, result *keyspace.Record)
+type combineScored func(c *call, o *zsetOperation, result *keyspace.Record)
 
 func (c *call) replyScored(combine combineScored, options combinationOptions) {
 	o := c.parseCombination(c.args[1:], options)
@@ -41,14 +41,14 @@ func (c *call) storeScored(combine combineScored, options combinationOptions) {
 }
 
 // combinedScores returns the result in the form that is a skiplist in Redis.
-func (c *call) combinedScores(combine combineScored, o *scoredCombination) keyspace.Record {
+func (c *call) combinedScores(combine combineScored, o *zsetOperation) keyspace.Record {
 	result := c.newSortedSet()
 	result.Encoding = keyspace.EncodingRaw
 	combine(c, o, &result)
 	return result
 }
 
-func scoredUnion(c *call, o *scoredCombination, result *keyspace.Record) {
+func scoredUnion(c *call, o *zsetOperation, result *keyspace.Record) {
 	inputs := o.sorted()
 	for i := range inputs {
 		in := &inputs[i]
@@ -63,7 +63,7 @@ func scoredUnion(c *call, o *scoredCombination, result *keyspace.Record) {
 	}
 }
 
-func scoredIntersection(c *call, o *scoredCombination, result *keyspace.Record) {
+func scoredIntersection(c *call, o *zsetOperation, result *keyspace.Record) {
 	o.eachCommon(c, func(member []byte, score float64) bool {
 		c.setScore(result, member, score)
 		return true
@@ -71,7 +71,7 @@ func scoredIntersection(c *call, o *scoredCombination, result *keyspace.Record) 
 }
 
 // eachCommon calls visit for the members that all inputs contain, until it returns false.
-func (o *scoredCombination) eachCommon(c *call, visit func(member []byte, score float64) bool) {
+func (o *zsetOperation) eachCommon(c *call, visit func(member []byte, score float64) bool) {
 	inputs := o.sorted()
 	inputs[0].each(c, func(member []byte, score float64) bool {
 		score = orZero(inputs[0].weighted(score))
@@ -87,7 +87,7 @@ func (o *scoredCombination) eachCommon(c *call, visit func(member []byte, score 
 	})
 }
 
-func scoredDifference(c *call, o *scoredCombination, result *keyspace.Record) {
+func scoredDifference(c *call, o *zsetOperation, result *keyspace.Record) {
 	o.inputs[0].each(c, func(member []byte, score float64) bool {
 		for i := range o.inputs[1:] {
 			if _, found := o.inputs[1+i].score(member); found {
@@ -109,8 +109,8 @@ func zintercard(c *call) {
 	c.int(n)
 }
 
-// scoredCombination contains the arguments of these commands.
-type scoredCombination struct {
+// zsetOperation contains the arguments of these commands.
+type zsetOperation struct {
 	inputs []scoredSet
 	aggregation
 	withScores bool
@@ -138,7 +138,7 @@ func (a aggregation) aggregate(sum, score float64) float64 {
 }
 
 // sorted returns the inputs from the smallest to the largest. Scores are added in this order.
-func (o *scoredCombination) sorted() []scoredSet {
+func (o *zsetOperation) sorted() []scoredSet {
 	slices.SortStableFunc(o.inputs, func(a, b scoredSet) int { return cmp.Compare(a.Len(), b.Len()) })
 	return o.inputs
 }
@@ -178,7 +178,7 @@ func (s *scoredSet) each(c *call, visit func(member []byte, score float64) bool)
 }
 
 // parseCombination reads the number of keys, the keys and the options.
-func (c *call) parseCombination(args arguments, allowed combinationOptions) (o scoredCombination) {
+func (c *call) parseCombination(args arguments, allowed combinationOptions) (o zsetOperation) {
 	n := c.integer(args.next())
 	if n < 1 {
 		c.refuse(resp.NoInputKeys(c.spec.Name))

@@ -18,7 +18,7 @@ const (
 func zpopmin(c *call) { c.popMembers(lowest) }
 func zpopmax(c *call) { c.popMembers(highest) }
 
-func (c *call) popMembers(end way) {
+func (c *call) popMembers(end direction) {
 	count, isCounted := c.popCount()
 	scores := flatScores
 	if isCounted {
@@ -29,7 +29,7 @@ func (c *call) popMembers(end way) {
 }
 
 // popScored replies and removes up to count members.
-func (c *call) popScored(e *edit, end way, count int64, scores scoreLayout) {
+func (c *call) popScored(e *edit, end direction, count int64, scores scoreLayout) {
 	from, to := end.first(count, e.Items.Len())
 	c.scoredMembers(e.Items, from, to, end, scores)
 	e.Items.RemoveBetween(from, to)
@@ -38,7 +38,9 @@ func (c *call) popScored(e *edit, end way, count int64, scores scoreLayout) {
 }
 
 // popScoredEvent returns the name of the event, which is that of the command.
-func (w way) popScoredEvent() string { return [...]string{lowest: "zpopmin", highest: "zpopmax"}[w] }
+func (w direction) popScoredEvent() string {
+	return [...]string{lowest: "zpopmin", highest: "zpopmax"}[w]
+}
 
 func zmpop(c *call) { c.popFromFirst(nil, c.from(1), keyspace.SortedSet, c.parseEnd, c.popPairs) }
 
@@ -47,20 +49,22 @@ func bzmpop(c *call) {
 }
 
 // parseEnd reads MIN or MAX.
-func (c *call) parseEnd(arg []byte) way { return way(c.oneOf(arg, resp.ErrSyntax, "min", "max")) }
+func (c *call) parseEnd(arg []byte) direction {
+	return direction(c.oneOf(arg, resp.ErrSyntax, "min", "max"))
+}
 
-func (c *call) popPairs(e *edit, end way, count int64) {
-	c.givesBackMembers(e, end, count)
+func (c *call) popPairs(e *edit, end direction, count int64) {
+	c.setUndoOfMembers(e, end, count)
 	c.popScored(e, end, count, pairedScores)
 }
 
 func bzpopmin(c *call) { c.popMemberOrWait(lowest) }
 func bzpopmax(c *call) { c.popMemberOrWait(highest) }
 
-func (c *call) popMemberOrWait(end way) {
+func (c *call) popMemberOrWait(end direction) {
 	last := len(c.args) - 1
 	c.popOrWait(c.args[last], c.args[1:last], keyspace.SortedSet, func(e *edit) {
-		c.givesBackMembers(e, end, 1)
+		c.setUndoOfMembers(e, end, 1)
 		from, to := end.first(1, e.Items.Len())
 		r := e.Items.At(from)
 		score, member := keyspace.ScoreOf(&r)
@@ -74,9 +78,9 @@ func (c *call) popMemberOrWait(end way) {
 	})
 }
 
-// givesBackMembers is givesBack for members that are popped next. If a member was added again
+// setUndoOfMembers is setUndo for members that are popped next. If a member was added again
 // in the meantime, it keeps its new score.
-func (c *call) givesBackMembers(e *edit, end way, count int64) {
+func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 	if !c.isServed() {
 		return
 	}
@@ -87,5 +91,5 @@ func (c *call) givesBackMembers(e *edit, end way, count int64) {
 		args = append(args, strconv.AppendFloat(nil, score, 'g', -1, 64), member)
 		return true
 	})
-	c.givesBack(args...)
+	c.setUndo(args...)
 }

@@ -24,14 +24,14 @@ func zremrangebylex(c *call)   { c.removeRange(byLex) }
 // memberRange contains the range and the options of ZRANGE and similar commands.
 type memberRange struct {
 	span
-	way         way
+	dir         direction
 	withScores  bool
 	skip, count int64 // LIMIT; a negative count means no limit
 }
 
 // parseRange reads the two ends of a range and the options from args. by and way depend on the
 // command.
-func (c *call) parseRange(args arguments, by rangeBy, way way, mayHaveScores bool) (r memberRange) {
+func (c *call) parseRange(args arguments, by rangeBy, dir direction, mayHaveScores bool) (r memberRange) {
 	first, last, mayReverse := args.next(), args.next(), by == byAny
 	for r.count = -1; len(args) > 0; {
 		switch {
@@ -40,7 +40,7 @@ func (c *call) parseRange(args arguments, by rangeBy, way way, mayHaveScores boo
 		case args.option("limit", 2):
 			r.skip, r.count = c.integer(args.next()), c.integer(args.next())
 		case mayReverse && args.option("rev", 0):
-			way, mayReverse = backwards, false
+			dir, mayReverse = backwards, false
 		case by == byAny && args.option("bylex", 0):
 			by = byLex
 		case by == byAny && args.option("byscore", 0):
@@ -54,10 +54,10 @@ func (c *call) parseRange(args arguments, by rangeBy, way way, mayHaveScores boo
 	}
 	c.refuseIf(by == byRank && r.count != -1, resp.ErrZrangeLimit)
 	c.refuseIf(by == byLex && r.withScores, resp.ErrZrangeScores)
-	if way == backwards && by != byRank {
+	if dir == backwards && by != byRank {
 		first, last = last, first
 	}
-	r.way, r.span = way, c.parseSpan(by, first, last)
+	r.dir, r.span = dir, c.parseSpan(by, first, last)
 	return r
 }
 
@@ -68,21 +68,21 @@ func (r *memberRange) find(items *keyspace.Items) (from, to int) {
 	if 0 <= r.skip && r.skip < int64(n) {
 		skip = int(r.skip)
 	}
-	from, to = r.span.find(items, r.way == backwards, skip)
+	from, to = r.span.find(items, r.dir == backwards, skip)
 	if 0 <= r.count && r.count < int64(to-from) {
 		to = from + int(r.count)
 	}
-	if r.way == backwards {
+	if r.dir == backwards {
 		return n - to, n - from
 	}
 	return from, to
 }
 
-func (c *call) replyRange(by rangeBy, way way) {
-	r := c.parseRange(c.args[2:], by, way, true)
+func (c *call) replyRange(by rangeBy, dir direction) {
+	r := c.parseRange(c.args[2:], by, dir, true)
 	items := c.lookupItems(c.args[1], keyspace.SortedSet)
 	from, to := r.find(&items)
-	c.scoredMembers(&items, from, to, r.way, c.scores(r.withScores))
+	c.scoredMembers(&items, from, to, r.dir, c.scores(r.withScores))
 }
 
 // scoreLayout is the format of members with their scores in a reply.
@@ -107,13 +107,13 @@ func (c *call) scores(asked bool) scoreLayout {
 }
 
 // scoredMembers replies the members at positions from ≤ i < to.
-func (c *call) scoredMembers(items *keyspace.Items, from, to int, way way, scores scoreLayout) {
+func (c *call) scoredMembers(items *keyspace.Items, from, to int, dir direction, scores scoreLayout) {
 	if scores == flatScores {
 		c.array(2 * (to - from))
 	} else {
 		c.array(to - from)
 	}
-	c.walkItems(items, from, to, way, func(r *keyspace.Record) bool {
+	c.walkItems(items, from, to, dir, func(r *keyspace.Record) bool {
 		if scores == pairedScores {
 			c.array(2)
 		}

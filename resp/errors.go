@@ -217,19 +217,22 @@ func UnknownCommand(args [][]byte) string {
 
 // UnknownSubcommand is the reply if the container command exists and the subcommand does not.
 func UnknownSubcommand(container string, subcommand []byte) string {
-	return "ERR unknown subcommand '" + quote(subcommand, quotedBytes) + "'. Try " + strings.ToUpper(container) + " HELP."
+	return "ERR unknown subcommand '" + quote(subcommand, quotedBytes) + "'. Try " + strings.ToUpper(container) +
+		" HELP."
 }
 
 // OnlySubscribed is the reply to a RESP2 client that has subscriptions and sends a command that is
 // not allowed then. name is its name in the command table.
 func OnlySubscribed(name string) string {
-	return "ERR Can't execute '" + name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
+	return "ERR Can't execute '" + name +
+		"': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context"
 }
 
 // SubcommandSyntax is the reply to a subcommand with the wrong number or kind of arguments, for
 // those containers where Redis checks the arguments after the lookup.
 func SubcommandSyntax(container string, subcommand []byte) string {
-	return "ERR unknown subcommand or wrong number of arguments for '" + quote(subcommand, quotedBytes) + "'. Try " + strings.ToUpper(container) + " HELP."
+	return "ERR unknown subcommand or wrong number of arguments for '" + quote(subcommand, quotedBytes) +
+		"'. Try " + strings.ToUpper(container) + " HELP."
 }
 
 // WrongArity is the reply to a wrong number of arguments. name is the full name of the command in
@@ -317,7 +320,8 @@ func NoLatencySamples(event []byte) string {
 // XReadUnbalanced is the reply of XREAD and XREADGROUP if a key has no id. newest is the command's sign
 // for new entries.
 func XReadUnbalanced(command, newest string) string {
-	return "ERR Unbalanced '" + command + "' list of streams: for each stream key an ID or '" + newest + "' must be specified."
+	return "ERR Unbalanced '" + command + "' list of streams: for each stream key an ID or '" + newest +
+		"' must be specified."
 }
 
 // NoPermCommand is the reply if the user may not run the command.
@@ -390,11 +394,13 @@ func (e *TooLongError) Error() string { return e.Text }
 
 // ArgumentTooLong and CommandTooLong name the setting whose limit was reached.
 func ArgumentTooLong(length int64, limit int) string {
-	return fmt.Sprintf("ERR An argument has %d bytes, proto-max-bulk-len allows %d: raise this setting", length, limit) + notExecutedTail
+	return fmt.Sprintf("ERR An argument has %d bytes, proto-max-bulk-len allows %d: raise this setting",
+		length, limit) + notExecutedTail
 }
 
 func CommandTooLong(limit int) string {
-	return fmt.Sprintf("ERR The command is longer than the %d bytes of client-query-buffer-limit: raise this setting", limit) + notExecutedTail
+	return fmt.Sprintf("ERR The command is longer than the %d bytes of client-query-buffer-limit: raise this setting",
+		limit) + notExecutedTail
 }
 
 // CrossProtocolError means that the bytes belong to another protocol. A typical case is a malicious
@@ -428,7 +434,8 @@ func NoGroupForKey(group, key []byte) string {
 
 // NoGroupForRead is the reply of XREADGROUP if the group or the stream does not exist.
 func NoGroupForRead(key, group []byte) string {
-	return "NOGROUP No such key '" + cString(key) + "' or consumer group '" + cString(group) + "' in XREADGROUP with GROUP option"
+	return "NOGROUP No such key '" + cString(key) + "' or consumer group '" + cString(group) +
+		"' in XREADGROUP with GROUP option"
 }
 
 // NoKeyOrGroup is the reply of XPENDING, XCLAIM and XAUTOCLAIM if the group or the stream does not

@@ -52,7 +52,8 @@ func NoSuchNode(id string) string { return fmt.Sprintf("ERR The cluster has no m
 
 // ClientsUnknown is the reply to a CLIENT LIST that would lack the clients of a member.
 func ClientsUnknown(member string) string {
-	return "TRYAGAIN No answer from " + member + ", so its clients are unknown. The option NODE lists the clients of one node"
+	return "TRYAGAIN No answer from " + member +
+		", so its clients are unknown. The option NODE lists the clients of one node"
 }
 
 // ClientListTooLong is the reply to a CLIENT LIST for which another member has too many lines.
@@ -62,12 +63,14 @@ func ClientListTooLong(member string, maxMB int) string {
 
 // ClientsUncertain is the reply to a CLIENT KILL or CLIENT UNBLOCK that some members have not answered.
 func ClientsUncertain(members string, count int64) string {
-	return fmt.Sprintf("UNCERTAIN No answer from %s%s there. Clients affected at other nodes: %d", members, uncertainTail, count)
+	return fmt.Sprintf("UNCERTAIN No answer from %s%s there. Clients affected at other nodes: %d",
+		members, uncertainTail, count)
 }
 
 // RedirectElsewhere is the reply to a REDIRECT to a client that the node has never had.
 func RedirectElsewhere(node string) string {
-	return ErrRedirectMissing + " at node " + node + ". Both connections must use the same node. Or use RESP3 without REDIRECT"
+	return ErrRedirectMissing + " at node " + node +
+		". Both connections must use the same node. Or use RESP3 without REDIRECT"
 }
 
 // MigrateChanged is the reply to a MIGRATE during which other clients have changed keys.

@@ -125,7 +125,8 @@ func (e *editor) apply(u *User, m string) (why string) {
 	case "clearselectors":
 		u.selectors = u.selectors[:1]
 	case "reset":
-		*u = User{Name: u.Name, ID: u.ID, sanitize: "sanitize-payload", selectors: []*selector{newSelector(e.catalog, e.allChannels)}}
+		selectors := []*selector{newSelector(e.catalog, e.allChannels)}
+		*u = User{Name: u.Name, ID: u.ID, sanitize: "sanitize-payload", selectors: selectors}
 	default:
 		switch {
 		case strings.ContainsRune("><#!", rune(m[0])):

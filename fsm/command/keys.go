@@ -50,7 +50,8 @@ func (s *Spec) AccessedKeys(args [][]byte) (found []Key) {
 // FindKeys returns the keys that KeySpecs find, as COMMAND GETKEYS shows them.
 func (s *Spec) FindKeys(args [][]byte) ([]Key, error) {
 	start := 0
-	for inner, innerArgs := s.Inner(args); inner != nil; inner, innerArgs = s.Inner(args) { // a client chooses the depth
+	// A client chooses the depth, so this is no recursion.
+	for inner, innerArgs := s.Inner(args); inner != nil; inner, innerArgs = s.Inner(args) {
 		start, s, args = start+s.InnerAt, inner, innerArgs
 	}
 	var found []Key

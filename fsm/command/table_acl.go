@@ -10,7 +10,8 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 	},
 	{
 		Name: "dryrun", Arity: -4, Class: Read, Flags: adminFlags,
-		Since: "7.0.0", Complexity: "O(N), N being the number of rules of the user", Syntax: "username command [arg ...]",
+		Since: "7.0.0", Complexity: "O(N), N being the number of rules of the user",
+		Syntax:  "username command [arg ...]",
 		Summary: "Replies whether a user may run a command. The command is not executed.",
 	},
 	{
@@ -28,8 +29,9 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 	{
 		Name: "setuser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "6.0.0", Complexity: "O(N), N being the number of rules", Syntax: "username [rule ...]",
-		Summary:     "Creates or changes a user, on all nodes.",
-		Differences: "A user has at most 1,024 rules. Error texts contain the hash of a password instead of the password.",
+		Summary: "Creates or changes a user, on all nodes.",
+		Differences: "A user has at most 1,024 rules. Error texts contain the hash of a password instead of the " +
+			"password.",
 	},
 	{
 		Name: "users", Arity: 2, Class: Read, Flags: adminFlags,

@@ -1,6 +1,7 @@
 package command
 
-const onlyOnClusterPort = "Has an effect only on `--cluster-addr`. On other addresses, every node serves linearizable reads."
+const onlyOnClusterPort = "Has an effect only on `--cluster-addr`. " +
+	"On other addresses, every node serves linearizable reads."
 
 // clusterCommands are the commands of clients and tools of Redis Cluster. For them, redoubt is
 // a cluster with one shard.
@@ -13,12 +14,14 @@ var clusterCommands = []*Spec{
 	{
 		Name: "readonly", Arity: 1, Flags: sessionFastFlags, Categories: CategoryConnection,
 		Since: "3.0.0", Complexity: "O(1)",
-		Summary: "Allows a follower to answer reads from its own state, which may be old.", Differences: onlyOnClusterPort,
+		Summary:     "Allows a follower to answer reads from its own state, which may be old.",
+		Differences: onlyOnClusterPort,
 	},
 	{
 		Name: "readwrite", Arity: 1, Flags: sessionFastFlags, Categories: CategoryConnection,
 		Since: "3.0.0", Complexity: "O(1)",
-		Summary: "Cancels READONLY.", Differences: "Makes the reads of the connection linearizable, also on a node with `--reads local`.",
+		Summary:     "Cancels READONLY.",
+		Differences: "Makes the reads of the connection linearizable, also on a node with `--reads local`.",
 	},
 	clusterCommand,
 }
@@ -73,8 +76,9 @@ var clusterCommand = container("cluster", "3.0.0", "Contains the cluster command
 
 	// The commands that list members.
 	{
-		Name: "count-failure-reports", Arity: 3, Flags: clusterAdminFlags, Tips: varyingOutput, Syntax: "node-id:string",
-		Since: "3.0.0", Complexity: "O(N), N being the number of members",
+		Name: "count-failure-reports", Arity: 3, Flags: clusterAdminFlags, Tips: varyingOutput,
+		Syntax: "node-id:string",
+		Since:  "3.0.0", Complexity: "O(N), N being the number of members",
 		Summary: "Returns 0: there are no failure reports, because the majority elects a leader that it can reach.",
 	},
 	{
@@ -102,7 +106,8 @@ var clusterCommand = container("cluster", "3.0.0", "Contains the cluster command
 		Name: "slots", Arity: 2, Flags: FlagLoading | FlagStale, Tips: varyingOutput,
 		Since: "3.0.0", Complexity: "O(N), N being the number of members",
 		DeprecatedSince: "7.0.0", ReplacedBy: "`CLUSTER SHARDS`",
-		Summary: "Lists the members for each range of slots. Every member has all slots. The leader comes first.", Differences: onlyMembers,
+		Summary:     "Lists the members for each range of slots. Every member has all slots. The leader comes first.",
+		Differences: onlyMembers,
 	},
 }, clusterChanges()...))
 
@@ -125,7 +130,8 @@ func clusterChanges() (rows []*Spec) {
 		{"reset", "3.0.0", "[HARD | SOFT]", -2},
 		{"saveconfig", "3.0.0", "", 2},
 		{"set-config-epoch", "3.0.0", "config-epoch:integer", 3},
-		{"setslot", "3.0.0", "slot:integer <IMPORTING node-id:string | MIGRATING node-id:string | NODE node-id:string | STABLE>", -4},
+		{"setslot", "3.0.0", "slot:integer <IMPORTING node-id:string | MIGRATING node-id:string | " +
+			"NODE node-id:string | STABLE>", -4},
 	} {
 		flags := FlagAdmin | FlagStale | FlagNoAsyncLoading
 		if c.name == "reset" {
@@ -136,7 +142,8 @@ func clusterChanges() (rows []*Spec) {
 			tips = varyingOutput
 		}
 		rows = append(rows, &Spec{
-			Name: c.name, Arity: c.arity, Flags: flags, Syntax: c.syntax, Since: c.since, Complexity: "O(1)", Tips: tips,
+			Name: c.name, Arity: c.arity, Flags: flags, Syntax: c.syntax, Since: c.since, Complexity: "O(1)",
+			Tips:        tips,
 			Summary:     "Returns an error: there is only one shard, and `REDOUBT MEMBER` changes its members.",
 			Differences: "In Redis, it configures the cluster.",
 		})

@@ -51,7 +51,8 @@ var connectionCommands = []*Spec{
 
 const (
 	ofThisNode       = "Applies only to the connections of the node that receives the command."
-	ofAllConnections = "Applies to the connections of all nodes, or with NODE to those of one. On the port for Redis Cluster, it needs ID or NODE to reach other nodes."
+	ofAllConnections = "Applies to the connections of all nodes, or with NODE to those of one. " +
+		"On the port for Redis Cluster, it needs ID or NODE to reach other nodes."
 )
 
 var clientCommand = container("client", "2.4.0", "Contains the commands on connections.", []*Spec{
@@ -64,8 +65,9 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 	{
 		Name: "id", Arity: 2, Flags: sessionFlags,
 		Since: "5.0.0", Complexity: "O(1)",
-		Summary:     "Returns the id of the connection.",
-		Differences: "The id is unique in the cluster, and has 16 digits. A higher id means a later connection only within one run of one node.",
+		Summary: "Returns the id of the connection.",
+		Differences: "The id is unique in the cluster, and has 16 digits. " +
+			"A higher id means a later connection only within one run of one node.",
 	},
 	{
 		Name: "info", Arity: 2, Flags: sessionFlags,
@@ -76,8 +78,10 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 	{
 		Name: "maint_notifications", Arity: -3, Flags: sessionFlags, Level: 3,
 		Since: "8.0.0", Complexity: "O(1)", Syntax: "<ON | OFF> [MOVING-ENDPOINT-TYPE type]",
-		Summary:     "Asks for messages about planned maintenance. Client libraries send it when they connect.",
-		Differences: "Only the commercial editions of Redis have it. redoubt replies OK and never sends such a message. A user without the right gets NOPERM, but ACL LOG does not list that.",
+		Summary: "Asks for messages about planned maintenance. Client libraries send it when they connect.",
+		Differences: "Only the commercial editions of Redis have it. " +
+			"redoubt replies OK and never sends such a message. " +
+			"A user without the right gets NOPERM, but ACL LOG does not list that.",
 	},
 	{
 		Name: "no-evict", Arity: 3, Flags: adminFlags,
@@ -110,17 +114,21 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 	{
 		Name: "kill", Arity: -3, Flags: adminFlags,
 		Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-		Syntax:      "<ip:port | <[ID client-id:integer] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] | [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] | [MAXAGE seconds:integer] | [NODE node-id]> ...>",
-		Summary:     "Closes connections.",
-		Differences: ofAllConnections + " If a node does not answer, the reply is UNCERTAIN, unless another node has had the given ID.",
+		Syntax: "<ip:port | <[ID client-id:integer] | [TYPE <NORMAL | MASTER | SLAVE | REPLICA | PUBSUB>] " +
+			"| [USER username] | [ADDR ip:port] | [LADDR ip:port] | [SKIPME <YES | NO>] | [MAXAGE seconds:integer] " +
+			"| [NODE node-id]> ...>",
+		Summary: "Closes connections.",
+		Differences: ofAllConnections + " If a node does not answer, the reply is UNCERTAIN, " +
+			"unless another node has had the given ID.",
 	},
 	{
 		Name: "list", Arity: -2, Flags: adminFlags,
 		Since: "2.4.0", Complexity: "O(N), N being the number of connections",
-		Syntax:      "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID <client-id:integer ...>] [NODE node-id]",
-		Tips:        varyingOutput,
-		Summary:     "Describes connections.",
-		Differences: ofAllConnections + " Leaves out a node that does not answer and is known to be down or not ready. If another node does not answer, the reply is TRYAGAIN.",
+		Syntax:  "[TYPE <NORMAL | MASTER | REPLICA | PUBSUB>] [ID <client-id:integer ...>] [NODE node-id]",
+		Tips:    varyingOutput,
+		Summary: "Describes connections.",
+		Differences: ofAllConnections + " Leaves out a node that does not answer and is known to be down or not " +
+			"ready. If another node does not answer, the reply is TRYAGAIN.",
 	},
 	{
 		Name: "pause", Arity: -3, Flags: adminFlags,
@@ -131,8 +139,9 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 	{
 		Name: "unblock", Arity: -3, Flags: adminFlags,
 		Since: "5.0.0", Complexity: "O(1)", Syntax: "client-id:integer [TIMEOUT | ERROR]",
-		Summary:     "Ends the waiting of a connection in a blocking command.",
-		Differences: "Finds the connection at any node. If the node that may have it does not answer, the reply is UNCERTAIN.",
+		Summary: "Ends the waiting of a connection in a blocking command.",
+		Differences: "Finds the connection at any node. If the node that may have it does not answer, " +
+			"the reply is UNCERTAIN.",
 	},
 	{
 		Name: "unpause", Arity: 2, Flags: adminFlags,
@@ -157,7 +166,8 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 		Since: "6.0.0", Complexity: "O(1), O(N) with N prefixes",
 		Syntax:  "<ON | OFF> [REDIRECT client-id:integer] [PREFIX prefix ...] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]",
 		Summary: "Turns the tracking of keys for client-side caching on or off.",
-		Differences: "A client may get an invalidation for a key that changed just before the client read it. It also gets invalidations after SWAPDB, " +
+		Differences: "A client may get an invalidation for a key that changed just before the client read it. " +
+			"It also gets invalidations after SWAPDB, " +
 			"and when its node has no connection to the other nodes. REDIRECT refuses a connection of another node.",
 	},
 	{

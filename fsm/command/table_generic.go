@@ -8,7 +8,8 @@ var genericCommands = []*Spec{
 	{
 		Name: "copy", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM,
 		KeySpecs: slices.Concat(keyAt(1, "RO access"), keyAt(2, "OW update")),
-		Since:    "6.2.0", Complexity: "O(1) for strings", Syntax: "source:key destination:key [DB destination-db:integer] [REPLACE]",
+		Since:    "6.2.0", Complexity: "O(1) for strings",
+		Syntax:  "source:key destination:key [DB destination-db:integer] [REPLACE]",
 		Summary: "Copies a key with its expiration.",
 	},
 	{
@@ -20,9 +21,11 @@ var genericCommands = []*Spec{
 	{
 		Name: "dump", Arity: 2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
 		Since: "2.6.0", Complexity: "O(N), N being the size of the value", Syntax: "key",
-		Tips:        varyingOutput,
-		Summary:     "Returns the value of a key in Redis's serialization format.",
-		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats. The payload names the oldest version that can read it, so Redis 7.0 reads most payloads, too. A stream with consumers usually needs Redis 7.2, and a hash whose fields expire needs Redis 7.4.",
+		Tips:    varyingOutput,
+		Summary: "Returns the value of a key in Redis's serialization format.",
+		Differences: "The bytes for a value differ from those of Redis. Both servers can read both formats. " +
+			"The payload names the oldest version that can read it, so Redis 7.0 reads most payloads, too. " +
+			"A stream with consumers usually needs Redis 7.2, and a hash whose fields expire needs Redis 7.4.",
 	},
 	{
 		Name: "exists", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"),
@@ -48,11 +51,14 @@ var genericCommands = []*Spec{
 		Summary: "Renames a key unless the new name exists.",
 	},
 	{
-		Name: "restore", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous, KeySpecs: oneKey("OW update"),
-		Since: "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
-		Syntax:      "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] [FREQ frequency:integer]",
-		Summary:     "Creates a key from the result of DUMP, from this server or from Redis.",
-		Differences: "`IDLETIME` and `FREQ` are accepted and ignored. A ttl that ends after the highest date ends at that date; in Redis it overflows.",
+		Name: "restore", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous,
+		KeySpecs: oneKey("OW update"),
+		Since:    "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
+		Syntax: "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] " +
+			"[FREQ frequency:integer]",
+		Summary: "Creates a key from the result of DUMP, from this server or from Redis.",
+		Differences: "`IDLETIME` and `FREQ` are accepted and ignored. " +
+			"A ttl that ends after the highest date ends at that date; in Redis it overflows.",
 	},
 	{
 		Name: "touch", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"),
@@ -147,7 +153,8 @@ var genericCommands = []*Spec{
 }
 
 const (
-	sortWords      = "key [BY by:pattern] [LIMIT offset:integer count:integer] [GET get:pattern ...] [ASC | DESC] [ALPHA]"
+	sortWords = "key [BY by:pattern] [LIMIT offset:integer count:integer] [GET get:pattern ...] " +
+		"[ASC | DESC] [ALPHA]"
 	ofSorting      = "O(N*log(N)), N being the number of elements"
 	sortCategories = CategoryList | CategorySet | CategorySortedSet | CategoryDangerous
 )
@@ -156,9 +163,10 @@ var sortKeys = append(oneKey("RO access"), KeySpec{Flags: "RO access"}) // those
 
 var sortCommands = []*Spec{
 	{
-		Name: "sort", Arity: -2, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: sortCategories, findsKeys: optionKeys(2, sortValues),
-		KeySpecs: slices.Concat(sortKeys, []KeySpec{{Flags: "OW update", Keyword: "STORE", Index: -2, Step: 1}}),
-		Since:    "1.0.0", Complexity: ofSorting, Syntax: sortWords + " [STORE destination:key]",
+		Name: "sort", Arity: -2, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: sortCategories,
+		findsKeys: optionKeys(2, sortValues),
+		KeySpecs:  slices.Concat(sortKeys, []KeySpec{{Flags: "OW update", Keyword: "STORE", Index: -2, Step: 1}}),
+		Since:     "1.0.0", Complexity: ofSorting, Syntax: sortWords + " [STORE destination:key]",
 		Summary: "Returns or stores the sorted elements of a list, a set or a sorted set.",
 	},
 	{
@@ -176,16 +184,22 @@ func objectSubcommand(s Spec) *Spec {
 	return &s
 }
 
-var objectCommand = container("object", "2.2.3", "Contains the commands on the internal representation of a value.", []*Spec{
+var objectCommand = container("object", "2.2.3",
+	"Contains the commands on the internal representation of a value.", objectSubcommands)
+
+var objectSubcommands = []*Spec{
 	objectSubcommand(Spec{
 		Name: "encoding", Class: Read, Since: "2.2.3",
-		Summary:     "Returns the encoding that Redis would use for the value at a key.",
-		Differences: "redoubt itself stores all strings in the same way, and all lists. A list is a `listpack` whenever it is within `list-max-listpack-size`; Redis waits until a list has shrunk to half of that.",
+		Summary: "Returns the encoding that Redis would use for the value at a key.",
+		Differences: "redoubt itself stores all strings in the same way, and all lists. " +
+			"A list is a `listpack` whenever it is within `list-max-listpack-size`; " +
+			"Redis waits until a list has shrunk to half of that.",
 	}),
 	objectSubcommand(Spec{
 		Name: "freq", Class: Read, Since: "4.0.0",
-		Summary:     "Returns the access frequency of a key.",
-		Differences: "Always returns the error of a server without an LFU policy, because access frequencies are not stored.",
+		Summary: "Returns the access frequency of a key.",
+		Differences: "Always returns the error of a server without an LFU policy, " +
+			"because access frequencies are not stored.",
 	}),
 	objectSubcommand(Spec{
 		Name: "idletime", Class: Read, Since: "2.2.3", NeedsClock: true,
@@ -198,7 +212,7 @@ var objectCommand = container("object", "2.2.3", "Contains the commands on the i
 		Differences: "Returns 1, or for a small integer the number that Redis uses for a shared object.",
 	}),
 	helpCommand("6.2.0"),
-})
+}
 
 // helpCommand is the row of a container's HELP, which fsm.AppendHelp answers.
 func helpCommand(since string) *Spec {
@@ -218,23 +232,34 @@ var waitCommands = []*Spec{
 			{Flags: "RW access delete incomplete", Index: -2, Keyword: "KEYS", Last: -1, Step: 1},
 		},
 		findsKeys: migrateKeys,
-		Since:     "2.6.0", Complexity: "That of DUMP, RESTORE and DEL, and O(N) for the transfer of N bytes", Tips: varyingOutput,
-		Syntax:      "host port:integer <key | \"\"> destination-db:integer timeout:integer [COPY] [REPLACE] [AUTH password | AUTH2 <username password>] [KEYS key ...]",
-		Summary:     "Moves keys to another server.",
-		Differences: "Other commands continue during the transfer. If they change a key after it was read, MIGRATE replies an error that names it: this server keeps the change, and the target has the older value. The other keys are moved. If the target does not know the format of a value, MIGRATE sends a stream again in the format of Redis 7.0, without the times at which its consumers were active, and a hash whose fields expire in the format of Valkey 9.",
+		Since:     "2.6.0", Complexity: "That of DUMP, RESTORE and DEL, and O(N) for the transfer of N bytes",
+		Tips: varyingOutput,
+		Syntax: "host port:integer <key | \"\"> destination-db:integer timeout:integer [COPY] [REPLACE] " +
+			"[AUTH password | AUTH2 <username password>] [KEYS key ...]",
+		Summary: "Moves keys to another server.",
+		Differences: "Other commands continue during the transfer. " +
+			"If they change a key after it was read, MIGRATE replies an error that names it: " +
+			"this server keeps the change, and the target has the older value. The other keys are moved. " +
+			"If the target does not know the format of a value, " +
+			"MIGRATE sends a stream again in the format of Redis 7.0, " +
+			"without the times at which its consumers were active, " +
+			"and a hash whose fields expire in the format of Valkey 9.",
 	},
 	{
 		Name: "wait", Arity: 3, Categories: CategoryConnection, InScripts: true,
 		Since: "3.0.0", Complexity: "O(1)", Syntax: "numreplicas:integer timeout:integer",
-		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
-		Summary:     "Waits until the connection's writes are stored on a number of other nodes.",
-		Differences: "When a write is answered, a majority has stored it already. So WAIT for a majority does not wait for a disk. Learners count too. A follower asks the leader for the number. In a script it replies 0.",
+		Tips:    []string{"request_policy:all_shards", "response_policy:agg_min"},
+		Summary: "Waits until the connection's writes are stored on a number of other nodes.",
+		Differences: "When a write is answered, a majority has stored it already. " +
+			"So WAIT for a majority does not wait for a disk. Learners count too. " +
+			"A follower asks the leader for the number. In a script it replies 0.",
 	},
 	{
 		Name: "waitaof", Arity: 4, Flags: FlagNoScript, Categories: CategoryConnection,
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "numlocal:integer numreplicas:integer timeout:integer",
-		Tips:        []string{"request_policy:all_shards", "response_policy:agg_min"},
-		Summary:     "Waits until the connection's writes are fsynced here and on a number of other nodes.",
-		Differences: "When a write is answered, a majority has fsynced it already, and so has the node of the connection. A node with fsync no replies an error.",
+		Tips:    []string{"request_policy:all_shards", "response_policy:agg_min"},
+		Summary: "Waits until the connection's writes are fsynced here and on a number of other nodes.",
+		Differences: "When a write is answered, a majority has fsynced it already, " +
+			"and so has the node of the connection. A node with fsync no replies an error.",
 	},
 }

@@ -1,9 +1,10 @@
 package command
 
 const (
-	inArea       = "O(N+log(M)), N being the number of members near the area and M that of all members"
-	unitWords    = "<M | KM | FT | MI>"
-	areaWords    = "<FROMMEMBER member | FROMLONLAT <longitude:double latitude:double>> <BYRADIUS radius:double " + unitWords + " | BYBOX width:double height:double " + unitWords + ">"
+	inArea    = "O(N+log(M)), N being the number of members near the area and M that of all members"
+	unitWords = "<M | KM | FT | MI>"
+	areaWords = "<FROMMEMBER member | FROMLONLAT <longitude:double latitude:double>> " +
+		"<BYRADIUS radius:double " + unitWords + " | BYBOX width:double height:double " + unitWords + ">"
 	orderWords   = " [ASC | DESC]"
 	countWords   = " [COUNT count:integer [ANY]]"
 	withWords    = " [WITHCOORD] [WITHDIST] [WITHHASH]"
@@ -11,7 +12,10 @@ const (
 	allAreasNote = "It also finds members that Redis misses in areas around a pole or across the 180th meridian."
 )
 
-const placeWords, memberWords = "key longitude:double latitude:double radius:double " + unitWords, "key member radius:double " + unitWords
+const (
+	placeWords  = "key longitude:double latitude:double radius:double " + unitWords
+	memberWords = "key member radius:double " + unitWords
+)
 
 func radiusKeys(from int) []KeySpec {
 	return append(oneKey("RO access"),
@@ -33,12 +37,14 @@ var geoCommands = []*Spec{
 	},
 	{
 		Name: "geohash", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set", Syntax: "key [member ...]",
+		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set",
+		Syntax:  "key [member ...]",
 		Summary: "Returns the positions of members as geohashes, a common format.",
 	},
 	{
 		Name: "geopos", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set", Syntax: "key [member ...]",
+		Since: "3.2.0", Complexity: "O(log(N)) for every member, N being the size of the sorted set",
+		Syntax:  "key [member ...]",
 		Summary: "Returns the longitudes and latitudes of members.",
 	},
 
@@ -50,14 +56,16 @@ var geoCommands = []*Spec{
 	{
 		Name: "geosearchstore", Arity: -8, Class: Write, Flags: FlagWrite | FlagDenyOOM,
 		KeySpecs: append(oneKey("OW update"), keyAt(2, "RO access")...),
-		Since:    "6.2.0", Complexity: inArea, Syntax: "destination:key source:key " + areaWords + orderWords + countWords + " [STOREDIST]",
+		Since:    "6.2.0", Complexity: inArea,
+		Syntax:  "destination:key source:key " + areaWords + orderWords + countWords + " [STOREDIST]",
 		Summary: "Stores the members in a circle or a box in another key.", Differences: allAreasNote,
 	},
 
 	// The older forms of GEOSEARCH.
 	{
-		Name: "georadius", Arity: -6, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(6), findsKeys: optionKeys(6, geoValues),
-		Since: "3.2.0", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords + storeWords,
+		Name: "georadius", Arity: -6, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(6),
+		findsKeys: optionKeys(6, geoValues),
+		Since:     "3.2.0", Complexity: inArea, Syntax: placeWords + withWords + countWords + orderWords + storeWords,
 		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` argument",
 		Summary: "Returns or stores the members in a circle.", Differences: allAreasNote,
 	},
@@ -68,10 +76,12 @@ var geoCommands = []*Spec{
 		Summary: "Returns the members in a circle.", Differences: allAreasNote,
 	},
 	{
-		Name: "georadiusbymember", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(5), findsKeys: optionKeys(5, geoValues),
-		Since: "3.2.0", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords + storeWords,
-		DeprecatedSince: "6.2.0", ReplacedBy: "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
-		Summary: "Returns or stores the members in a circle around a member.", Differences: allAreasNote,
+		Name: "georadiusbymember", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: radiusKeys(5),
+		findsKeys: optionKeys(5, geoValues),
+		Since:     "3.2.0", Complexity: inArea, Syntax: memberWords + withWords + countWords + orderWords + storeWords,
+		DeprecatedSince: "6.2.0",
+		ReplacedBy:      "`GEOSEARCH` and `GEOSEARCHSTORE` with the `BYRADIUS` and `FROMMEMBER` arguments",
+		Summary:         "Returns or stores the members in a circle around a member.", Differences: allAreasNote,
 	},
 	{
 		Name: "georadiusbymember_ro", Arity: -5, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),

@@ -33,13 +33,15 @@ var hashCommands = []*Spec{
 	},
 	{
 		Name: "hrandfield", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "6.2.0", Complexity: "O(N), N being the number of fields returned", Syntax: "key [count:integer [WITHVALUES]]",
+		Since: "6.2.0", Complexity: "O(N), N being the number of fields returned",
+		Syntax:  "key [count:integer [WITHVALUES]]",
 		Tips:    varyingOutput,
 		Summary: "Returns random fields of a hash.",
 	},
 	{
 		Name: "hscan", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "2.8.0", Complexity: "O(1) for every call", Syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]",
+		Since: "2.8.0", Complexity: "O(1) for every call",
+		Syntax:  "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer] [NOVALUES]",
 		Tips:    varyingOutput,
 		Summary: "Iterates over the fields and values of a hash in steps.",
 	},
@@ -114,8 +116,10 @@ func withClock(s *Spec) *Spec {
 var hashExpiryCommands = []*Spec{
 	fieldExpiryWrite("hexpire", "seconds:integer", "Sets the time to live of fields of a hash in seconds."),
 	fieldExpiryWrite("hpexpire", "milliseconds:integer", "Sets the time to live of fields of a hash in milliseconds."),
-	fieldExpiryWrite("hexpireat", "unix-time-seconds:unix-time", "Sets the Unix time in seconds at which fields of a hash expire."),
-	fieldExpiryWrite("hpexpireat", "unix-time-milliseconds:unix-time", "Sets the Unix time in milliseconds at which fields of a hash expire."),
+	fieldExpiryWrite("hexpireat", "unix-time-seconds:unix-time",
+		"Sets the Unix time in seconds at which fields of a hash expire."),
+	fieldExpiryWrite("hpexpireat", "unix-time-milliseconds:unix-time",
+		"Sets the Unix time in milliseconds at which fields of a hash expire."),
 	{
 		Name: "hpersist", Arity: -5, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"),
 		Since: "7.4.0", Complexity: eachField, Syntax: "key" + fieldWords,

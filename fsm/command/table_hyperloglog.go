@@ -16,8 +16,9 @@ var hyperLogLogCommands = []*Spec{
 	},
 	{
 		Name: "pfmerge", Arity: -2, Class: Write, Flags: FlagWrite | FlagDenyOOM,
-		KeySpecs: slices.Concat(keyAt(1, "RW access insert"), []KeySpec{{Flags: "RO access", Index: 2, Last: -1, Step: 1}}),
-		Since:    "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "destkey:key [sourcekey:key ...]",
+		KeySpecs: slices.Concat(keyAt(1, "RW access insert"),
+			[]KeySpec{{Flags: "RO access", Index: 2, Last: -1, Step: 1}}),
+		Since: "2.8.9", Complexity: "O(N), N being the number of keys", Syntax: "destkey:key [sourcekey:key ...]",
 		Summary: "Combines several HyperLogLogs into one.",
 	},
 }

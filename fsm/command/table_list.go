@@ -27,28 +27,34 @@ var listCommands = []*Spec{
 
 	// The commands that wait for an element.
 	{
-		Name: "blmove", Arity: 6, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking, KeySpecs: moveKeys(), ServedForGood: true,
-		Since: "6.2.0", Complexity: "O(1)", Syntax: "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
+		Name: "blmove", Arity: 6, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking, KeySpecs: moveKeys(),
+		ServedForGood: true,
+		Since:         "6.2.0", Complexity: "O(1)",
+		Syntax:  "source:key destination:key <LEFT | RIGHT> <LEFT | RIGHT> timeout:double",
 		Summary: "Like LMOVE, but waits for an element if there is none.",
 	},
 	{
-		Name: "blmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}},
-		Since: "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
+		Name: "blmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking,
+		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}},
+		Since:    "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
 		Syntax:  "timeout:double numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
 		Summary: "Like LMPOP, but waits for an element if there is none.",
 	},
 	{
 		Name: "blpop", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(),
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
-		Summary: "Removes the first element of the first list that exists and returns it. Waits for one if there is none.",
+		Summary: "Removes the first element of the first list that exists and returns it. " +
+			"Waits for one if there is none.",
 	},
 	{
 		Name: "brpop", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: keysBeforeTimeout(),
 		Since: "2.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ... timeout:double",
-		Summary: "Removes the last element of the first list that exists and returns it. Waits for one if there is none.",
+		Summary: "Removes the last element of the first list that exists and returns it. " +
+			"Waits for one if there is none.",
 	},
 	{
-		Name: "brpoplpush", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking, KeySpecs: moveKeys(), ServedForGood: true,
+		Name: "brpoplpush", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM | FlagBlocking,
+		KeySpecs: moveKeys(), ServedForGood: true,
 		Since: "2.2.0", Complexity: "O(1)", Syntax: "source:key destination:key timeout:double",
 		DeprecatedSince: "6.2.0", ReplacedBy: "`BLMOVE` with the `RIGHT` and `LEFT` arguments",
 		Summary: "Like RPOPLPUSH, but waits for an element if there is none.",
@@ -56,7 +62,8 @@ var listCommands = []*Spec{
 
 	{
 		Name: "linsert", Arity: 5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW insert"),
-		Since: "2.2.0", Complexity: "O(N), N being the number of elements before the pivot", Syntax: "key <BEFORE | AFTER> pivot element",
+		Since: "2.2.0", Complexity: "O(N), N being the number of elements before the pivot",
+		Syntax:  "key <BEFORE | AFTER> pivot element",
 		Summary: "Inserts an element before or after another one.",
 	},
 	{
@@ -65,8 +72,9 @@ var listCommands = []*Spec{
 		Summary: "Moves an element from one end of a list to an end of another list and returns it.",
 	},
 	{
-		Name: "lmpop", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}},
-		Since: "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
+		Name: "lmpop", Arity: -4, Class: Write, Flags: FlagWrite,
+		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}},
+		Since:    "7.0.0", Complexity: "O(N+M), N being the number of keys and M the number of elements returned",
 		Syntax:  "numkeys:integer key ... <LEFT | RIGHT> [COUNT count:integer]",
 		Summary: "Removes and returns elements from one end of the first list that exists.",
 	},
@@ -87,8 +95,9 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "lrem", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Since: "1.0.0", Complexity: "O(N+M*log(N)), N being the length of the list and M the number of removed elements",
-		Syntax: "key count:integer element", Summary: "Removes elements that are equal to the given one.",
+		Since:      "1.0.0",
+		Complexity: "O(N+M*log(N)), N being the length of the list and M the number of removed elements",
+		Syntax:     "key count:integer element", Summary: "Removes elements that are equal to the given one.",
 	},
 	{
 		Name: "lset", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"),
@@ -98,7 +107,8 @@ var listCommands = []*Spec{
 	},
 	{
 		Name: "ltrim", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Since: "1.0.0", Complexity: "O(N), N being the number of removed elements", Syntax: "key start:integer stop:integer",
+		Since: "1.0.0", Complexity: "O(N), N being the number of removed elements",
+		Syntax:  "key start:integer stop:integer",
 		Summary: "Removes all elements outside of a range.",
 	},
 	{

@@ -6,8 +6,9 @@ var pubsubCommands = []*Spec{
 	{
 		Name: "psubscribe", Arity: -2, Flags: subscribeFlags, Syntax: "pattern:pattern ...", Channels: AllPatterns,
 		Since: "2.0.0", Complexity: "O(N), N being the number of patterns",
-		Summary:     "Subscribes to the channels that match glob patterns.",
-		Differences: "A pattern never matches a channel if the product of their lengths is above 262,144. A client whose patterns take too much time is disconnected.",
+		Summary: "Subscribes to the channels that match glob patterns.",
+		Differences: "A pattern never matches a channel if the product of their lengths is above 262,144. " +
+			"A client whose patterns take too much time is disconnected.",
 	},
 	{
 		Name: "punsubscribe", Arity: -1, Flags: subscribeFlags, Syntax: "[pattern:pattern ...]",
@@ -15,7 +16,8 @@ var pubsubCommands = []*Spec{
 		Summary: "Ends subscriptions to patterns. Without arguments, ends all of them.",
 	},
 	{
-		Name: "ssubscribe", Arity: -2, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"), Syntax: "shardchannel ...", Channels: AllChannels,
+		Name: "ssubscribe", Arity: -2, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"),
+		Syntax: "shardchannel ...", Channels: AllChannels,
 		Since: "7.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Subscribes to shard channels.",
 	},
@@ -25,8 +27,9 @@ var pubsubCommands = []*Spec{
 		Summary: "Subscribes to channels.",
 	},
 	{
-		Name: "sunsubscribe", Arity: -1, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"), Syntax: "[shardchannel ...]",
-		Since: "7.0.0", Complexity: "O(N), N being the number of channels",
+		Name: "sunsubscribe", Arity: -1, Flags: subscribeFlags, KeySpecs: keysEvery(1, "not_key"),
+		Syntax: "[shardchannel ...]",
+		Since:  "7.0.0", Complexity: "O(N), N being the number of channels",
 		Summary: "Ends subscriptions to shard channels. Without arguments, ends all of them.",
 	},
 	{
@@ -43,9 +46,11 @@ func publishCommand(name, channel, since string, keys []KeySpec) *Spec {
 	return &Spec{
 		Name: name, Arity: 3, Class: Write, Flags: FlagPubSub | FlagLoading | FlagStale | FlagFast, KeySpecs: keys,
 		Channels: OneChannel,
-		Since:    since, Complexity: "O(N), N being the number of patterns that begin like the channel", Syntax: channel + " message",
-		Summary:     "Sends a message to the subscribers of a channel, on all nodes.",
-		Differences: "Goes through the log like a write. Counts the subscribers of all nodes that this node can reach. In a script it returns 0.",
+		Since:    since, Complexity: "O(N), N being the number of patterns that begin like the channel",
+		Syntax:  channel + " message",
+		Summary: "Sends a message to the subscribers of a channel, on all nodes.",
+		Differences: "Goes through the log like a write. Counts the subscribers of all nodes that this node can " +
+			"reach. In a script it returns 0.",
 	}
 }
 
@@ -61,8 +66,9 @@ var pubsubCommand = container("pubsub", "2.8.0", "Contains the commands on chann
 		Summary: "Lists the channels that have subscribers.", Differences: ofAllNodes,
 	},
 	{
-		Name: "numpat", Arity: 2, Flags: pubsubFlags, Since: "2.8.0", Complexity: "O(N), N being the number of patterns",
-		Summary: "Counts the patterns that have subscribers.", Differences: ofAllNodes,
+		Name: "numpat", Arity: 2, Flags: pubsubFlags, Since: "2.8.0",
+		Complexity: "O(N), N being the number of patterns",
+		Summary:    "Counts the patterns that have subscribers.", Differences: ofAllNodes,
 	},
 	{
 		Name: "numsub", Arity: -2, Flags: pubsubFlags, Syntax: "[channel ...]",

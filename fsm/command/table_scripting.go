@@ -9,20 +9,26 @@ func scriptedKeys(flags string) []KeySpec {
 const (
 	scriptFlags = FlagNoScript | FlagStale | FlagSkipMonitor | FlagNoMandatoryKeys
 	ofTheScript = "That of the script"
-	boundedWork = "If it passes script-max-steps or script-max-memory, it ends with an error, and all its changes are undone. redis.log writes nothing, and PUBLISH returns 0."
+	boundedWork = "If it passes script-max-steps or script-max-memory, it ends with an error, " +
+		"and all its changes are undone. redis.log writes nothing, and PUBLISH returns 0."
 	noOneIsBusy = "Always returns that no script is running. Scripts cannot be stopped, but their work is limited."
 )
 
 var scriptingCommands = []*Spec{
 	{
-		Name: "eval", Arity: -3, Class: Write, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"), HasScript: true,
-		Since: "2.6.0", Complexity: ofTheScript, Syntax: "script numkeys:integer [key ...] [arg ...]",
+		Name: "eval", Arity: -3, Class: Write, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"),
+		HasScript: true,
+		Since:     "2.6.0", Complexity: ofTheScript, Syntax: "script numkeys:integer [key ...] [arg ...]",
 		Summary: "Runs a Lua script on the server.", Differences: boundedWork,
 	},
 	{
-		Name: "eval_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly, KeySpecs: scriptedKeys("RO access"), NeedsClock: true, HasScript: true,
+		Name: "eval_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly,
+		KeySpecs: scriptedKeys("RO access"), NeedsClock: true, HasScript: true,
 		Since: "7.0.0", Complexity: ofTheScript, Syntax: "script numkeys:integer [key ...] [arg ...]",
-		Summary: "Runs a Lua script that only reads.", Differences: "Only the node that receives the command stores the script, and only for EVALSHA_RO outside of REDOUBT ONCE and of transactions that write. SCRIPT LOAD stores it on all nodes.",
+		Summary: "Runs a Lua script that only reads.",
+		Differences: "Only the node that receives the command stores the script, " +
+			"and only for EVALSHA_RO outside of REDOUBT ONCE and of transactions that write. " +
+			"SCRIPT LOAD stores it on all nodes.",
 	},
 	{
 		Name: "evalsha", Arity: -3, Class: Write, Flags: scriptFlags, KeySpecs: scriptedKeys("RW access update"),
@@ -30,7 +36,8 @@ var scriptingCommands = []*Spec{
 		Summary: "Runs a Lua script that EVAL or SCRIPT LOAD has stored.",
 	},
 	{
-		Name: "evalsha_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly, KeySpecs: scriptedKeys("RO access"), NeedsClock: true,
+		Name: "evalsha_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly,
+		KeySpecs: scriptedKeys("RO access"), NeedsClock: true,
 		Since: "7.0.0", Complexity: ofTheScript, Syntax: "sha1 numkeys:integer [key ...] [arg ...]",
 		Summary: "Runs a stored Lua script that only reads.",
 	},
@@ -40,7 +47,8 @@ var scriptingCommands = []*Spec{
 		Summary: "Calls a function of a library.", Differences: boundedWork,
 	},
 	{
-		Name: "fcall_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly, KeySpecs: scriptedKeys("RO access"), NeedsClock: true,
+		Name: "fcall_ro", Arity: -3, Class: Read, Flags: scriptFlags | FlagReadonly,
+		KeySpecs: scriptedKeys("RO access"), NeedsClock: true,
 		Since: "7.0.0", Complexity: "That of the function", Syntax: "function numkeys:integer [key ...] [arg ...]",
 		Summary: "Calls a function that only reads.",
 	},
@@ -107,8 +115,9 @@ var functionCommand = container("function", "7.0.0", "Contains the commands on l
 		Summary: "Stops a function.", Differences: noOneIsBusy,
 	},
 	{
-		Name: "list", Arity: -2, Class: Read, Flags: FlagNoScript, Syntax: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
-		Since: "7.0.0", Complexity: "O(N), N being the number of functions",
+		Name: "list", Arity: -2, Class: Read, Flags: FlagNoScript,
+		Syntax: "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+		Since:  "7.0.0", Complexity: "O(N), N being the number of functions",
 		Tips:    varyingOrder,
 		Summary: "Describes the libraries and their functions.",
 	},
@@ -118,14 +127,16 @@ var functionCommand = container("function", "7.0.0", "Contains the commands on l
 		Summary: "Adds a library of functions, on all nodes.",
 	},
 	{
-		Name: "restore", Arity: -3, Class: Write, Flags: changesFunctions | FlagDenyOOM, Syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
-		Since: "7.0.0", Complexity: "O(N), N being the number of functions", Tips: allShardsSucceeded,
+		Name: "restore", Arity: -3, Class: Write, Flags: changesFunctions | FlagDenyOOM,
+		Syntax: "serialized-value [FLUSH | APPEND | REPLACE]",
+		Since:  "7.0.0", Complexity: "O(N), N being the number of functions", Tips: allShardsSucceeded,
 		Summary: "Adds the libraries from a result of FUNCTION DUMP.",
 	},
 	{
 		Name: "stats", Arity: 2, Class: Read, Flags: FlagNoScript | FlagAllowBusy,
 		Since: "7.0.0", Complexity: "O(1)",
-		Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
-		Summary: "Returns the number of libraries and functions, and the running script.", Differences: "No script is ever running.",
+		Tips:        []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+		Summary:     "Returns the number of libraries and functions, and the running script.",
+		Differences: "No script is ever running.",
 	},
 })

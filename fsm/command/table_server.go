@@ -31,8 +31,9 @@ var transactionCommands = []*Spec{
 		Summary: "Ends the watching of all keys.",
 	},
 	{
-		Name: "watch", Arity: -2, Class: Read, Flags: sessionFlags | FlagFast | FlagAllowBusy, KeySpecs: keysEvery(1, "RO"),
-		Since: "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		Name: "watch", Arity: -2, Class: Read, Flags: sessionFlags | FlagFast | FlagAllowBusy,
+		KeySpecs: keysEvery(1, "RO"),
+		Since:    "2.2.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Summary:     "Watches keys: the next EXEC executes nothing if one of them has changed.",
 		Differences: "A key that was missing and is missing again has not changed, even if it existed in between.",
 	},
@@ -56,8 +57,9 @@ var serverCommands = []*Spec{
 		Tips: allShardsSucceeded, Summary: "Deletes all keys of the database.",
 	},
 	{
-		Name: "swapdb", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast, Categories: CategoryKeyspace | CategoryDangerous,
-		Since: "4.0.0", Complexity: "O(1)", Syntax: "index1:integer index2:integer",
+		Name: "swapdb", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast,
+		Categories: CategoryKeyspace | CategoryDangerous,
+		Since:      "4.0.0", Complexity: "O(1)", Syntax: "index1:integer index2:integer",
 		Summary: "Exchanges two databases.",
 	},
 }
@@ -73,9 +75,13 @@ var introspectionCommands = []*Spec{
 	{
 		Name: "info", Arity: -1, Flags: FlagLoading | FlagStale, Categories: CategoryDangerous,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[section ...]",
-		Tips:        []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
-		Summary:     "Returns information and statistics about the node.",
-		Differences: "Has a Raft section. Every node says role:master, except on the port for clients of Redis Cluster. The figures are those of one node, except for those about keys, such as total_blocking_keys. Fields about work that redoubt never does, such as forks, are 0. Fields about the inner parts of Redis, such as its event loop, are left out.",
+		Tips:    []string{"nondeterministic_output", "request_policy:all_shards", "response_policy:special"},
+		Summary: "Returns information and statistics about the node.",
+		Differences: "Has a Raft section. Every node says role:master, " +
+			"except on the port for clients of Redis Cluster. " +
+			"The figures are those of one node, except for those about keys, such as total_blocking_keys. " +
+			"Fields about work that redoubt never does, such as forks, are 0. " +
+			"Fields about the inner parts of Redis, such as its event loop, are left out.",
 	},
 	moduleCommand,
 	{
@@ -104,8 +110,9 @@ var introspectionCommands = []*Spec{
 	{
 		Name: "monitor", Arity: 1, Flags: adminFlags,
 		Since: "1.0.0", Complexity: "O(1) for each command of the node",
-		Summary:     "Shows the commands of all clients as they are executed.",
-		Differences: "Shows the clients of the node that receives the command, without commands over HTTP. Of the commands that scripts call, it shows up to 1,000 per script and 1 MB per pipeline.",
+		Summary: "Shows the commands of all clients as they are executed.",
+		Differences: "Shows the clients of the node that receives the command, without commands over HTTP. " +
+			"Of the commands that scripts call, it shows up to 1,000 per script and 1 MB per pipeline.",
 	},
 	{
 		Name: "role", Arity: 1, Flags: sessionFlags | FlagFast, Categories: CategoryAdmin | CategoryDangerous,
@@ -115,8 +122,9 @@ var introspectionCommands = []*Spec{
 	{
 		Name: "save", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading | FlagNoMulti,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases",
-		Summary:     "Makes a snapshot and waits for it.",
-		Differences: "Writes a snapshot of the node that receives the command, not an RDB file. Other connections do not wait.",
+		Summary: "Makes a snapshot and waits for it.",
+		Differences: "Writes a snapshot of the node that receives the command, not an RDB file. " +
+			"Other connections do not wait.",
 	},
 	{
 		Name: "shutdown", Arity: -1, Flags: adminFlags | FlagNoMulti | FlagAllowBusy,
@@ -151,8 +159,11 @@ var configCommand = container("config", "2.0.0", "Contains the commands on the n
 	{
 		Name: "set", Arity: -4, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "2.0.0", Complexity: "O(N), N being the number of parameters", Syntax: "<parameter value> ...",
-		Summary:     "Changes parameters of the running node.",
-		Differences: "`maxmemory`, `hash-max-listpack-entries` and similar parameters are settings of the cluster: they change on all nodes. `list-compress-depth` and the class `m` of `notify-keyspace-events` have no effect. [Many parameters of Redis](SETTINGS.md#parameters-of-redis) are accepted and have no effect.",
+		Summary: "Changes parameters of the running node.",
+		Differences: "`maxmemory`, `hash-max-listpack-entries` and similar parameters are settings of the " +
+			"cluster: they change on all nodes. `list-compress-depth` and the class `m` of `notify-keyspace-events` " +
+			"have no effect. [Many parameters of Redis](SETTINGS.md#parameters-of-redis) are accepted and have no " +
+			"effect.",
 	},
 	helpCommand("5.0.0"),
 })
@@ -186,7 +197,8 @@ var latencyCommand = container("latency", "2.8.13", "Contains the commands on la
 		Summary: "Returns the newest latency of each kind of event.",
 	},
 	{
-		Name: "reset", Arity: -2, Flags: adminFlags, Tips: []string{"request_policy:all_nodes", "response_policy:agg_sum"},
+		Name: "reset", Arity: -2, Flags: adminFlags,
+		Tips:  []string{"request_policy:all_nodes", "response_policy:agg_sum"},
 		Since: "2.8.13", Complexity: "O(1)", Syntax: "[event ...]",
 		Summary: "Deletes the recorded latencies.",
 	},
@@ -220,14 +232,16 @@ var memoryCommand = container("memory", "4.0.0", "Contains the commands on memor
 		Summary: "Returns the statistics of the memory allocator, which is that of Go.",
 	},
 	{
-		Name: "purge", Arity: 2, Tips: allShardsSucceeded, Since: "4.0.0", Complexity: "O(N), N being the memory in use",
+		Name: "purge", Arity: 2, Tips: allShardsSucceeded, Since: "4.0.0",
+		Complexity:  "O(N), N being the memory in use",
 		Summary:     "Runs the garbage collector and returns free memory to the operating system.",
 		Differences: "Both also happen automatically.",
 	},
 	{
 		Name: "stats", Arity: 2, Tips: memoryTips, Since: "4.0.0", Complexity: "O(1)",
-		Summary:     "Returns how the node uses its memory.",
-		Differences: "`total.allocated` counts only data, so the fields for buffers and overhead are 0. `lua.caches` includes functions. There are no fields for each database.",
+		Summary: "Returns how the node uses its memory.",
+		Differences: "`total.allocated` counts only data, so the fields for buffers and overhead are 0. " +
+			"`lua.caches` includes functions. There are no fields for each database.",
 	},
 	helpCommand("4.0.0"),
 })
@@ -238,9 +252,10 @@ var slowlogCommand = container("slowlog", "2.2.12", "Contains the commands on th
 	{
 		Name: "get", Arity: -2, Flags: slowlogFlags,
 		Since: "2.2.12", Complexity: "O(N), N being the number of entries", Syntax: "[count:integer]",
-		Tips:        []string{"request_policy:all_nodes", "nondeterministic_output"},
-		Summary:     "Returns the most recent slow commands.",
-		Differences: "Lists commands of clients of the node that receives the command. The time is only that of the execution, without the waiting time for the disk and for a majority.",
+		Tips:    []string{"request_policy:all_nodes", "nondeterministic_output"},
+		Summary: "Returns the most recent slow commands.",
+		Differences: "Lists commands of clients of the node that receives the command. " +
+			"The time is only that of the execution, without the waiting time for the disk and for a majority.",
 	},
 	{
 		Name: "len", Arity: 2, Flags: slowlogFlags,

@@ -4,7 +4,8 @@ import "slices"
 
 const (
 	ofAllSets     = "O(N*log(N)), N being the number of members of all sets"
-	ofSmallestSet = "O(N*M*log(L)), N being the size of the smallest set, M the number of sets and L the size of the largest"
+	ofSmallestSet = "O(N*M*log(L)), N being the size of the smallest set, " +
+		"M the number of sets and L the size of the largest"
 )
 
 func storeKeys(flags string) []KeySpec {
@@ -29,14 +30,18 @@ var setCommands = []*Spec{
 	},
 	{
 		Name: "smismember", Arity: -3, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
-		Since: "6.2.0", Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set", Syntax: "key member ...",
-		Summary: "Returns for several members whether a set has them.",
+		Since:      "6.2.0",
+		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
+		Syntax:     "key member ...",
+		Summary:    "Returns for several members whether a set has them.",
 	},
 	{
 		Name: "srandmember", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "1.0.0", Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set", Syntax: "key [count:integer]",
-		Tips:    varyingOutput,
-		Summary: "Returns random members of a set. With a negative count, members may repeat.",
+		Since:      "1.0.0",
+		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
+		Syntax:     "key [count:integer]",
+		Tips:       varyingOutput,
+		Summary:    "Returns random members of a set. With a negative count, members may repeat.",
 	},
 	{
 		Name: "sscan", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
@@ -54,14 +59,17 @@ var setCommands = []*Spec{
 	{
 		Name: "smove", Arity: 4, Class: Write, Flags: FlagWrite | FlagFast,
 		KeySpecs: slices.Concat(keyAt(1, "RW access delete"), keyAt(2, "RW insert")),
-		Since:    "1.0.0", Complexity: "O(log(N)), N being the size of the larger set", Syntax: "source:key destination:key member",
+		Since:    "1.0.0", Complexity: "O(log(N)), N being the size of the larger set",
+		Syntax:  "source:key destination:key member",
 		Summary: "Moves a member from one set to another.",
 	},
 	{
 		Name: "spop", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Since: "1.0.0", Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set", Syntax: "key [count:integer]",
-		Tips:    varyingOutput,
-		Summary: "Removes random members from a set and returns them.",
+		Since:      "1.0.0",
+		Complexity: "O(M*log(N)), M being the number of members asked for and N the size of the set",
+		Syntax:     "key [count:integer]",
+		Tips:       varyingOutput,
+		Summary:    "Removes random members from a set and returns them.",
 	},
 	{
 		Name: "srem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),

@@ -6,7 +6,8 @@ const trimWords = "<MAXLEN | MINID> [= | ~] threshold [LIMIT count:integer]"
 const (
 	referenceSyntax = "[KEEPREF | DELREF | ACKED]"
 	idsSyntax       = "IDS <numids:integer id ...>"
-	ofTrimming      = "With MAXLEN and ACKED, it removes newer entries in place of pending ones; Redis does this only within one node of its radix tree. " +
+	ofTrimming      = "With MAXLEN and ACKED, it removes newer entries in place of pending ones; " +
+		"Redis does this only within one node of its radix tree. " +
 		"Then max-deleted-entry-id changes, as with XDEL. With ~ and ACKED, it passes at most 10,000 pending entries."
 )
 
@@ -14,7 +15,8 @@ var streamCommands = []*Spec{
 	{
 		Name: "xadd", Arity: -5, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"), Trims: true,
 		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed",
-		Syntax: "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...", Tips: varyingOutput,
+		Syntax:      "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...",
+		Tips:        varyingOutput,
 		Summary:     "Adds an entry to a stream and returns its id.",
 		Differences: "* uses log time, not the clock of the node. For ACKED see XTRIM.",
 	},
@@ -25,8 +27,10 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), Level: 3,
-		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key " + referenceSyntax + " " + idsSyntax,
-		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. With ACKED an entry stays until all groups have read and acknowledged it.",
+		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group",
+		Syntax: "key " + referenceSyntax + " " + idsSyntax,
+		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. " +
+			"With ACKED an entry stays until all groups have read and acknowledged it.",
 	},
 	{
 		Name: "xlen", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
@@ -35,30 +39,38 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key start end [COUNT count:integer]",
+		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned",
+		Syntax:  "key start end [COUNT count:integer]",
 		Summary: "Returns the entries of a stream within a range of ids.",
 	},
 	{
-		Name: "xread", Arity: -4, Class: Read, Flags: FlagReadonly | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}}, findsKeys: optionKeys(1, xreadValues),
-		Since: "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
-		Syntax:      "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
-		Summary:     "Returns the entries of several streams after given ids. The id + means the newest entry. With BLOCK, waits for entries if there are none.",
+		Name: "xread", Arity: -4, Class: Read, Flags: FlagReadonly | FlagBlocking,
+		KeySpecs:  []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 1, Last: -1, Step: 1, Limit: 2}},
+		findsKeys: optionKeys(1, xreadValues),
+		Since:     "5.0.0", Complexity: "O(log N + M) for each stream, M being the number of entries returned",
+		Syntax: "[COUNT count:integer] [BLOCK milliseconds:integer] STREAMS <key ... id ...>",
+		Summary: "Returns the entries of several streams after given ids. The id + means the newest entry. " +
+			"With BLOCK, waits for entries if there are none.",
 		Differences: "A client that waits with the id + gets all entries that were added since, not only one of them.",
 	},
 	{
 		Name: "xrevrange", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned", Syntax: "key end start [COUNT count:integer]",
+		Since: "5.0.0", Complexity: "O(log N + M), M being the number of entries returned",
+		Syntax:  "key end start [COUNT count:integer]",
 		Summary: "Returns the entries of a stream within a range of ids, starting with the highest id.",
 	},
 	{
 		Name: "xsetid", Arity: -3, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"),
-		Since: "5.0.0", Complexity: "O(1)", Syntax: "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
+		Since: "5.0.0", Complexity: "O(1)",
+		Syntax:  "key last-id [ENTRIESADDED entries-added:integer] [MAXDELETEDID max-deleted-id]",
 		Summary: "Sets the last id of a stream. Tools that copy streams need it.",
 	},
 	{
 		Name: "xtrim", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed", Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
-		Summary:     "Removes the oldest entries of a stream and returns their number. For DELREF and ACKED see XDELEX.",
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed",
+		Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
+		Summary: "Removes the oldest entries of a stream and returns their number. " +
+			"For DELREF and ACKED see XDELEX.",
 		Differences: ofTrimming,
 	},
 
@@ -68,8 +80,10 @@ var streamCommands = []*Spec{
 		Summary: "Acknowledges entries that a consumer has processed, and returns how many of them were pending.",
 	},
 	{
-		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"), Level: 3,
-		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group", Syntax: "key group " + referenceSyntax + " " + idsSyntax,
+		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"),
+		Level: 3,
+		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group",
+		Syntax:  "key group " + referenceSyntax + " " + idsSyntax,
 		Summary: "Acknowledges pending entries, and removes them from the stream like XDELEX.",
 	},
 	{
@@ -81,7 +95,9 @@ var streamCommands = []*Spec{
 	{
 		Name: "xclaim", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update"),
 		Since: "5.0.0", Complexity: "O(log N) for each entry",
-		Syntax:  "key group consumer min-idle-time id ... [IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] [LASTID lastid]",
+		Syntax: "key group consumer min-idle-time id ... " +
+			"[IDLE ms:integer] [TIME unix-time-milliseconds:unix-time] [RETRYCOUNT count:integer] [FORCE] [JUSTID] " +
+			"[LASTID lastid]",
 		Tips:    varyingOutput,
 		Summary: "Assigns pending entries to another consumer.",
 	},
@@ -94,18 +110,25 @@ var streamCommands = []*Spec{
 		Summary: "Lists pending entries and their consumers.",
 	},
 	{
-		Name: "xreadgroup", Arity: -7, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}}, findsKeys: optionKeys(1, xreadValues), ServedForGood: true,
+		Name: "xreadgroup", Arity: -7, Class: Write, Flags: FlagWrite | FlagBlocking,
+		KeySpecs:  []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}},
+		findsKeys: optionKeys(1, xreadValues), ServedForGood: true,
 		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
-		Syntax:      "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] [CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
-		Summary:     "Returns new entries of several streams to a consumer, or its pending ones. With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
-		Differences: "The first CLAIM in a group builds an index of all its pending entries. CLAIM may ignore a pending entry that was deleted, even if XSETID and XADD use its id again. A client that waits with CLAIM loses its place in the line during CLIENT PAUSE.",
+		Syntax: "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] " +
+			"[CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
+		Summary: "Returns new entries of several streams to a consumer, or its pending ones. " +
+			"With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
+		Differences: "The first CLAIM in a group builds an index of all its pending entries. " +
+			"CLAIM may ignore a pending entry that was deleted, even if XSETID and XADD use its id again. " +
+			"A client that waits with CLAIM loses its place in the line during CLIENT PAUSE.",
 	},
 }
 
 var xgroupCommand = container("xgroup", "5.0.0", "Contains the commands that manage consumer groups.", []*Spec{
 	{
 		Name: "create", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: keyAt(2, "RW insert"),
-		Since: "5.0.0", Complexity: "O(log N)", Syntax: "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]",
+		Since: "5.0.0", Complexity: "O(log N)",
+		Syntax:  "key group <id | $> [MKSTREAM] [ENTRIESREAD entries-read:integer]",
 		Summary: "Creates a consumer group.",
 	},
 	{
@@ -115,7 +138,8 @@ var xgroupCommand = container("xgroup", "5.0.0", "Contains the commands that man
 	},
 	{
 		Name: "delconsumer", Arity: 5, Class: Write, Flags: FlagWrite, KeySpecs: keyAt(2, "RW delete"),
-		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries", Syntax: "key group consumer",
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of its pending entries",
+		Syntax:  "key group consumer",
 		Summary: "Deletes a consumer, and returns the number of its pending entries.",
 	},
 	{
@@ -135,14 +159,16 @@ var xinfoKey = keyAt(2, "RO access")
 
 var xinfoCommand = container("xinfo", "5.0.0", "Contains the commands that describe streams.", []*Spec{
 	{
-		Name: "consumers", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey, NeedsClock: true, Tips: varyingOutput,
+		Name: "consumers", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey, NeedsClock: true,
+		Tips:  varyingOutput,
 		Since: "5.0.0", Complexity: "O(N), N being the number of consumers", Syntax: "key group",
 		Summary: "Lists the consumers of a group.",
 	},
 	{
 		Name: "groups", Arity: 3, Class: Read, Flags: FlagReadonly, KeySpecs: xinfoKey,
 		Since: "5.0.0", Complexity: "O(N), N being the number of groups", Syntax: "key",
-		Summary: "Lists the consumer groups of a stream. As in Redis 7.2, the lag is negative if ENTRIESREAD was above the number of entries added.",
+		Summary: "Lists the consumer groups of a stream. " +
+			"As in Redis 7.2, the lag is negative if ENTRIESREAD was above the number of entries added.",
 	},
 	helpCommand("5.0.0"),
 	{

@@ -1,9 +1,10 @@
 package command
 
 const (
-	fastWrite       = FlagWrite | FlagDenyOOM | FlagFast
-	fastRead        = FlagReadonly | FlagFast
-	expiryWords     = "EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT unix-time-milliseconds:unix-time"
+	fastWrite   = FlagWrite | FlagDenyOOM | FlagFast
+	fastRead    = FlagReadonly | FlagFast
+	expiryWords = "EX seconds:integer | PX milliseconds:integer | EXAT unix-time-seconds:unix-time | PXAT " +
+		"unix-time-milliseconds:unix-time"
 	conditionSyntax = "IFEQ ifeq-value | IFNE ifne-value | IFDEQ ifdeq-digest:integer | IFDNE ifdne-digest:integer"
 )
 
@@ -24,18 +25,21 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "getrange", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "2.4.0", Complexity: "O(N), N being the length of the returned part", Syntax: "key start:integer end:integer",
+		Since: "2.4.0", Complexity: "O(N), N being the length of the returned part",
+		Syntax:  "key start:integer end:integer",
 		Summary: "Returns a part of the string at a key.",
 	},
 	{
 		Name: "substr", Arity: 4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "1.0.0", Complexity: "O(N), N being the length of the returned part", Syntax: "key start:integer end:integer",
+		Since: "1.0.0", Complexity: "O(N), N being the length of the returned part",
+		Syntax:          "key start:integer end:integer",
 		DeprecatedSince: "2.0.0", ReplacedBy: "`GETRANGE`",
 		Summary: "Returns a part of the string at a key. This is the old name of GETRANGE.",
 	},
 	{
-		Name: "lcs", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Last: 1, Step: 1}},
-		Since: "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
+		Name: "lcs", Arity: -3, Class: Read, Flags: FlagReadonly,
+		KeySpecs: []KeySpec{{Flags: "RO access", Index: 1, Last: 1, Step: 1}},
+		Since:    "7.0.0", Complexity: "O(N*M), N and M being the lengths of the strings",
 		Syntax:      "key1:key key2:key [LEN] [IDX] [MINMATCHLEN min-match-len:integer] [WITHMATCHLEN]",
 		Summary:     "Finds the longest common subsequence of two strings.",
 		Differences: "Its internal table may have 512 MB, independent of proto-max-bulk-len.",
@@ -59,8 +63,10 @@ var stringCommands = []*Spec{
 		Differences: ofAnyLength,
 	},
 	{
-		Name: "delex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete variable_flags"), keyFlags: delExKeyFlags, Level: 3,
-		Since: "8.4.0", Complexity: "O(N), N being the length of the string that is compared", Syntax: "key [" + conditionSyntax + "]",
+		Name: "delex", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast,
+		KeySpecs: oneKey("RW delete variable_flags"), keyFlags: delExKeyFlags, Level: 3,
+		Since: "8.4.0", Complexity: "O(N), N being the length of the string that is compared",
+		Syntax:  "key [" + conditionSyntax + "]",
 		Summary: "Deletes a key if its string, or the digest of its string, is equal or unequal to an argument.",
 	},
 	{
@@ -91,8 +97,10 @@ var stringCommands = []*Spec{
 		Summary: "Sets the strings at several keys at once.",
 	},
 	{
-		Name: "msetex", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}}, Level: 3,
-		Since: "8.4.0", Complexity: "O(N), N being the number of keys", Syntax: "numkeys:integer <key value> ... [NX | XX] [" + expiryWords + " | KEEPTTL]",
+		Name: "msetex", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM,
+		KeySpecs: []KeySpec{{Flags: "OW update", Index: 1, Counted: true, Step: 2}}, Level: 3,
+		Since: "8.4.0", Complexity: "O(N), N being the number of keys",
+		Syntax:      "numkeys:integer <key value> ... [NX | XX] [" + expiryWords + " | KEEPTTL]",
 		Tips:        []string{"request_policy:multi_shard", "response_policy:all_succeeded"},
 		Summary:     "Sets the strings at several keys and their expiration. With NX or XX, sets all of them or none.",
 		Differences: "The event set comes before the event expire, as with SET. In Redis 8.6 it comes after it.",
@@ -109,9 +117,12 @@ var stringCommands = []*Spec{
 		Summary: "Sets the string at a key and its time to live in milliseconds.",
 	},
 	{
-		Name: "set", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW access update variable_flags"), keyFlags: setKeyFlags,
-		Since: "1.0.0", Complexity: "O(1)", Syntax: "key value [NX | XX | " + conditionSyntax + "] [GET] [" + expiryWords + " | KEEPTTL]",
-		Summary: "Sets the string at a key, independent of its old type. A condition such as IFEQ compares the old string first.",
+		Name: "set", Arity: -3, Class: Write, Flags: FlagWrite | FlagDenyOOM,
+		KeySpecs: oneKey("RW access update variable_flags"), keyFlags: setKeyFlags,
+		Since: "1.0.0", Complexity: "O(1)",
+		Syntax: "key value [NX | XX | " + conditionSyntax + "] [GET] [" + expiryWords + " | KEEPTTL]",
+		Summary: "Sets the string at a key, independent of its old type. " +
+			"A condition such as IFEQ compares the old string first.",
 	},
 	{
 		Name: "setex", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("OW update"),
@@ -127,8 +138,10 @@ var stringCommands = []*Spec{
 	},
 	{
 		Name: "setrange", Arity: 4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: oneKey("RW update"),
-		Since: "2.2.0", Complexity: "O(M), M being the length of the value and of the padding before it", Syntax: "key offset:integer value",
-		Summary:     "Overwrites the string at a key from an offset on. Extends the string with zero bytes if necessary.",
+		Since: "2.2.0", Complexity: "O(M), M being the length of the value and of the padding before it",
+		Syntax: "key offset:integer value",
+		Summary: "Overwrites the string at a key from an offset on. " +
+			"Extends the string with zero bytes if necessary.",
 		Differences: ofAnyLength,
 	},
 

@@ -11,7 +11,10 @@ const (
 const ofAllInputs = "O(N*log(N)), N being the number of members in all sets"
 
 var inputKeys = KeySpec{Flags: "RO access", Index: 1, Counted: true, Step: 1}
-var destinationAndInputKeys = []KeySpec{{Flags: "OW update", Index: 1, Step: 1}, {Flags: "RO access", Index: 2, Counted: true, Step: 1}}
+var destinationAndInputKeys = []KeySpec{
+	{Flags: "OW update", Index: 1, Step: 1},
+	{Flags: "RO access", Index: 2, Counted: true, Step: 1},
+}
 
 var zsetCommands = []*Spec{
 	{
@@ -36,7 +39,8 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zrandmember", Arity: -2, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "6.2.0", Complexity: "O(N), N being the number of members returned", Syntax: "key [<count:integer [WITHSCORES]>]",
+		Since: "6.2.0", Complexity: "O(N), N being the number of members returned",
+		Syntax:  "key [<count:integer [WITHSCORES]>]",
 		Tips:    varyingOutput,
 		Summary: "Returns random members of a sorted set.",
 	},
@@ -52,7 +56,8 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zscan", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "2.8.0", Complexity: "O(1) for every call", Syntax: "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
+		Since: "2.8.0", Complexity: "O(1) for every call",
+		Syntax:  "key cursor:integer [MATCH pattern:pattern] [COUNT count:integer]",
 		Tips:    varyingOutput,
 		Summary: "Iterates over the members and scores of a sorted set in steps.",
 	},
@@ -75,7 +80,8 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zrangebyscore", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "1.0.5", Complexity: toLogNAndM + "returned", Syntax: "key min:double max:double [WITHSCORES]" + limitWords,
+		Since: "1.0.5", Complexity: toLogNAndM + "returned",
+		Syntax:          "key min:double max:double [WITHSCORES]" + limitWords,
 		DeprecatedSince: "6.2.0", ReplacedBy: "`ZRANGE` with the `BYSCORE` argument",
 		Summary: "Returns members whose scores are in a range.",
 	},
@@ -93,7 +99,8 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zrevrangebyscore", Arity: -4, Class: Read, Flags: FlagReadonly, KeySpecs: oneKey("RO access"),
-		Since: "2.2.0", Complexity: toLogNAndM + "returned", Syntax: "key max:double min:double [WITHSCORES]" + limitWords,
+		Since: "2.2.0", Complexity: toLogNAndM + "returned",
+		Syntax:          "key max:double min:double [WITHSCORES]" + limitWords,
 		DeprecatedSince: "6.2.0", ReplacedBy: "`ZRANGE` with the `REV` and `BYSCORE` arguments",
 		Summary: "Returns members whose scores are in a range, from the highest down.",
 	},
@@ -111,32 +118,43 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zrangestore", Arity: -5, Class: Write, Flags: FlagWrite | FlagDenyOOM,
-		KeySpecs: append(oneKey("OW update"), keyAt(2, "RO access")...),
-		Since:    "6.2.0", Complexity: "O(log(N)+M*log(M)), N being the size of the sorted set and M the number of members stored",
-		Syntax:  "dst:key src:key min max" + rangeWords,
-		Summary: "Stores members in a range of a sorted set in another key.",
+		KeySpecs:   append(oneKey("OW update"), keyAt(2, "RO access")...),
+		Since:      "6.2.0",
+		Complexity: "O(log(N)+M*log(M)), N being the size of the sorted set and M the number of members stored",
+		Syntax:     "dst:key src:key min max" + rangeWords,
+		Summary:    "Stores members in a range of a sorted set in another key.",
 	},
 
 	{
-		Name: "zmpop", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}},
-		Since: "7.0.0", Complexity: "O(K)+O(M*log(N)), K being the number of keys, N the size of the sorted set and M the number of members removed",
-		Syntax:  "numkeys:integer key ... <MIN | MAX> [COUNT count:integer]",
-		Summary: "Removes and returns members with the lowest or highest scores from the first sorted set that is not empty.",
+		Name: "zmpop", Arity: -4, Class: Write, Flags: FlagWrite,
+		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 1, Counted: true, Step: 1}},
+		Since:    "7.0.0",
+		Complexity: "O(K)+O(M*log(N)), K being the number of keys, " +
+			"N the size of the sorted set and M the number of members removed",
+		Syntax: "numkeys:integer key ... <MIN | MAX> [COUNT count:integer]",
+		Summary: "Removes and returns members with the lowest or highest scores from the first sorted set that " +
+			"is not empty.",
 	},
 	{
 		Name: "zpopmax", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Since: "5.0.0", Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed", Syntax: "key [count:integer]",
-		Summary: "Removes and returns the members with the highest scores.",
+		Since:      "5.0.0",
+		Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed",
+		Syntax:     "key [count:integer]",
+		Summary:    "Removes and returns the members with the highest scores.",
 	},
 	{
 		Name: "zpopmin", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW access delete"),
-		Since: "5.0.0", Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed", Syntax: "key [count:integer]",
-		Summary: "Removes and returns the members with the lowest scores.",
+		Since:      "5.0.0",
+		Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed",
+		Syntax:     "key [count:integer]",
+		Summary:    "Removes and returns the members with the lowest scores.",
 	},
 	{
 		Name: "zrem", Arity: -3, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"),
-		Since: "1.2.0", Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed", Syntax: "key member ...",
-		Summary: "Removes members from a sorted set.",
+		Since:      "1.2.0",
+		Complexity: "O(M*log(N)), N being the size of the sorted set and M the number of members removed",
+		Syntax:     "key member ...",
+		Summary:    "Removes members from a sorted set.",
 	},
 	{
 		Name: "zremrangebylex", Arity: 4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
@@ -171,9 +189,10 @@ var zsetCommands = []*Spec{
 	},
 	{
 		Name: "zintercard", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: []KeySpec{inputKeys},
-		Since: "7.0.0", Complexity: "O(N*K), N being the size of the smallest sorted set and K the number of sorted sets",
-		Syntax:  "numkeys:integer key ... [LIMIT limit:integer]",
-		Summary: "Returns the number of members that all of several sorted sets have.",
+		Since:      "7.0.0",
+		Complexity: "O(N*K), N being the size of the smallest sorted set and K the number of sorted sets",
+		Syntax:     "numkeys:integer key ... [LIMIT limit:integer]",
+		Summary:    "Returns the number of members that all of several sorted sets have.",
 	},
 	{
 		Name: "zinterstore", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, KeySpecs: destinationAndInputKeys,
@@ -193,19 +212,26 @@ var zsetCommands = []*Spec{
 
 	// The commands that wait for a member.
 	{
-		Name: "bzmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking, KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}},
-		Since: "7.0.0", Complexity: "O(K)+O(M*log(N)), K being the number of keys, N the size of the sorted set and M the number of members removed",
+		Name: "bzmpop", Arity: -5, Class: Write, Flags: FlagWrite | FlagBlocking,
+		KeySpecs: []KeySpec{{Flags: "RW access delete", Index: 2, Counted: true, Step: 1}},
+		Since:    "7.0.0",
+		Complexity: "O(K)+O(M*log(N)), K being the number of keys, " +
+			"N the size of the sorted set and M the number of members removed",
 		Syntax:  "timeout:double numkeys:integer key ... <MIN | MAX> [COUNT count:integer]",
 		Summary: "Does what ZMPOP does, and waits for a member if there is none.",
 	},
 	{
-		Name: "bzpopmax", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast, KeySpecs: keysBeforeTimeout(),
-		Since: "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
-		Summary: "Removes the member with the highest score from the first sorted set that exists. Waits for one if there is none.",
+		Name: "bzpopmax", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast,
+		KeySpecs: keysBeforeTimeout(),
+		Since:    "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
+		Summary: "Removes the member with the highest score from the first sorted set that exists. " +
+			"Waits for one if there is none.",
 	},
 	{
-		Name: "bzpopmin", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast, KeySpecs: keysBeforeTimeout(),
-		Since: "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
-		Summary: "Removes the member with the lowest score from the first sorted set that exists. Waits for one if there is none.",
+		Name: "bzpopmin", Arity: -3, Class: Write, Flags: FlagWrite | FlagBlocking | FlagFast,
+		KeySpecs: keysBeforeTimeout(),
+		Since:    "5.0.0", Complexity: toLogN, Syntax: "key ... timeout:double",
+		Summary: "Removes the member with the lowest score from the first sorted set that exists. " +
+			"Waits for one if there is none.",
 	},
 }

@@ -40,12 +40,14 @@ func (a *Area) Scores() []Scores {
 	south, north := max(a.Center.Lat-lat, -maxLat), min(a.Center.Lat+lat, maxLat)
 	level := steps
 	c := cellOf(a.Center, level)
-	for level > 1 && (west < c.west-c.width || c.west+2*c.width < east || south < c.south-c.height || c.south+2*c.height < north) {
+	for level > 1 && (west < c.west-c.width || c.west+2*c.width < east ||
+		south < c.south-c.height || c.south+2*c.height < north) {
 		level--
 		c = cellOf(a.Center, level)
 	}
 	var all []Scores
-	for _, way := range [...]struct{ x, y int }{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}} {
+	neighbors := [...]struct{ x, y int }{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
+	for _, way := range neighbors {
 		if way.x < 0 && c.west <= west || way.x > 0 && east <= c.west+c.width ||
 			way.y < 0 && c.south <= south || way.y > 0 && north <= c.south+c.height {
 			continue

@@ -93,7 +93,8 @@ func (h Sketch) Raise(index int, value uint8, maxSparse int) (result Sketch, cha
 }
 
 func (h Sketch) raiseSparse(index int, value uint8, maxSparse int) (result Sketch, changed, ok bool) {
-	before, at, first := HeadBytes, HeadBytes, 0 // the previous run, the run of the register, and the first register of that run
+	// The previous run, the run of the register, and the first register of that run.
+	before, at, first := HeadBytes, HeadBytes, 0
 	old, n, size := h.run(at)
 	for first+n <= index {
 		before, at, first = at, at+size, first+n

@@ -98,7 +98,8 @@ func (c *checker) record(place uint32, r *Record) error {
 		return errors.New("is out of order")
 	case r.Kind == String && r.Items == nil:
 		return nil
-	case r.Kind == String || r.Long != nil || c.of.kind != Missing || r.Items != nil && r.Items.form != formOf(r.Kind, r.Encoding):
+	case r.Kind == String || r.Long != nil || c.of.kind != Missing,
+		r.Items != nil && r.Items.form != formOf(r.Kind, r.Encoding):
 		return fmt.Errorf("holds a %v in a wrong form", r.Kind)
 	}
 	inner := checker{space: c.space, of: formOf(r.Kind, r.Encoding), deep: c.deep}
@@ -129,7 +130,8 @@ func (c *child) checkSum() error {
 	is := *c
 	is.sum()
 	if is.count != c.count || is.soonest != c.soonest {
-		return fmt.Errorf("%d keys with earliest expiry %d, but %d and %d are stored", is.count, is.soonest, c.count, c.soonest)
+		return fmt.Errorf("%d keys with earliest expiry %d, but %d and %d are stored",
+			is.count, is.soonest, c.count, c.soonest)
 	}
 	return nil
 }

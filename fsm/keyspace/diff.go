@@ -24,7 +24,8 @@ func Diff(a, b *Space, db int, visit func(key []byte, inA, inB *Record)) {
 // SameValue reports whether two records have the same value in the same form. It compares large
 // values by their digests.
 func (r *Record) SameValue(o *Record) bool {
-	return r.Kind == o.Kind && r.Encoding == o.Encoding && bytes.Equal(r.Short, o.Short) && r.largeDigest() == o.largeDigest()
+	return r.Kind == o.Kind && r.Encoding == o.Encoding &&
+		bytes.Equal(r.Short, o.Short) && r.largeDigest() == o.largeDigest()
 }
 
 func (r *Record) largeDigest() uint64 {

@@ -24,7 +24,7 @@
 // own (items.go). The encoding of a hash or a set can ask for the order of insertion, or for the
 // order of numbers (ordered.go).
 //
-// A Warmer searches several keys together. It gives a Hint for each, which saves the hash and the
+// A Prefetcher searches several keys together. It gives a Hint for each, which saves the hash and the
 // search when the key is used. A hint is checked before use, so no result depends on it (route.go).
 //
 // # Clones

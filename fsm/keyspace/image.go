@@ -77,7 +77,8 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 func (m *Image) nextDatabase() error {
 	if m.db > 0 {
 		if want := m.space.databases[m.db-1].totals; m.found != want {
-			return fmt.Errorf("keyspace: database %d is damaged in memory: its pages have totals %+v, expected %+v", m.db-1, m.found, want)
+			return fmt.Errorf("keyspace: database %d is damaged in memory: its pages have totals %+v, expected %+v",
+				m.db-1, m.found, want)
 		}
 		m.found = totals{}
 	}
@@ -87,7 +88,8 @@ func (m *Image) nextDatabase() error {
 		return nil
 	}
 	if root := &m.space.databases[m.db].root; root.count > 0 {
-		m.todo = append(m.todo, task{tree: root}, task{bytes: binary.AppendUvarint([]byte{imageDatabase}, uint64(m.db))})
+		head := binary.AppendUvarint([]byte{imageDatabase}, uint64(m.db))
+		m.todo = append(m.todo, task{tree: root}, task{bytes: head})
 	}
 	m.db++
 	return nil

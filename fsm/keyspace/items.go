@@ -53,7 +53,9 @@ func (s *Space) EditItems(r *Record, kind Kind) *Items {
 	switch it := r.Items; {
 	case it == nil:
 		r.Kind = kind
-		it = &Items{tree: newTree(), form: formOf(kind, r.Encoding), space: s, made: s.current, savedIn: s.journal.epoch}
+		it = &Items{
+			tree: newTree(), form: formOf(kind, r.Encoding), space: s, made: s.current, savedIn: s.journal.epoch,
+		}
 		if len(r.Short) > 0 {
 			const spare = 64 // room for items to be added
 			it.root.leaf = leaf{page: s.unpack(it.form, r.Short, spare), made: s.current}

@@ -363,7 +363,8 @@ func (l *leaf) check() error {
 		}
 	}
 	if refs != len(l.larges()) || used != p.used() {
-		return fmt.Errorf("%d records refer to %d large values and take %d of %d bytes", refs, len(l.larges()), used, p.used())
+		return fmt.Errorf("%d records refer to %d large values and take %d of %d bytes",
+			refs, len(l.larges()), used, p.used())
 	}
 	return nil
 }

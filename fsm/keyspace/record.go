@@ -300,7 +300,8 @@ func largeTotals(b []byte, l *large) totals {
 		if l.items.kind == SortedSet && l.items.root.count > maxSearched {
 			t.bytes += l.items.totals.bytes // the index members is as large
 		}
-		t.digest += (l.items.totals.digest ^ l.items.order ^ digestFactor) * digestFactor // differs from the digest of keys with the same content
+		// This differs from the digest of keys with the same content.
+		t.digest += (l.items.totals.digest ^ l.items.order ^ digestFactor) * digestFactor
 	} else {
 		t.bytes += l.text.bytes()
 		t.digest += l.text.digest()
@@ -313,7 +314,8 @@ var errRecord = errors.New("not the encoding of a record")
 // checkRecord returns an error if b does not begin with a valid encoded record. b is untrusted
 // input.
 func checkRecord(b []byte) error {
-	if len(b) == 0 || Kind(b[0]&7) == Missing || Kind(b[0]&7) >= kinds || Encoding(b[0]>>3&3) > EncodingRaw && Kind(b[0]&7) != Set {
+	if len(b) == 0 || Kind(b[0]&7) == Missing || Kind(b[0]&7) >= kinds ||
+		Encoding(b[0]>>3&3) > EncodingRaw && Kind(b[0]&7) != Set {
 		return errRecord
 	}
 	if _, _, _, err := checkLengths(b[1:]); err != nil {

@@ -126,7 +126,8 @@ func (j *journal) saveBytes(t *Text, at, n int) {
 	for chunk := range t.Chunks(at, min(at+n, t.length)) {
 		j.bytes = append(j.bytes, chunk...)
 	}
-	j.values = append(j.values, oldValue{undo: restoreBytes, position: at, length: t.length, record: Record{Long: t, Short: j.bytes[start:]}})
+	old := Record{Long: t, Short: j.bytes[start:]}
+	j.values = append(j.values, oldValue{undo: restoreBytes, position: at, length: t.length, record: old})
 	j.size += savedBytes + len(j.bytes) - start
 }
 

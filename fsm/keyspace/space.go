@@ -14,7 +14,7 @@ type Space struct {
 	origin  *Space // the Space that a clone was made from
 	meter   Meter
 	journal journal
-	hint    *Hint // see Expect
+	hint    *Hint // see UseHint
 }
 
 // New returns a Space with empty databases.

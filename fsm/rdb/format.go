@@ -38,10 +38,13 @@ const (
 
 var kinds = map[byte]keyspace.Kind{
 	formString: keyspace.String,
-	formList:   keyspace.List, formListZiplist: keyspace.List, formQuicklist: keyspace.List, formQuicklist2: keyspace.List,
+	formList:   keyspace.List, formListZiplist: keyspace.List,
+	formQuicklist: keyspace.List, formQuicklist2: keyspace.List,
 	formSet: keyspace.Set, formSetIntset: keyspace.Set, formSetListpack: keyspace.Set,
-	formSortedSet: keyspace.SortedSet, formSortedSet2: keyspace.SortedSet, formZsetZiplist: keyspace.SortedSet, formZsetListpack: keyspace.SortedSet,
-	formHash: keyspace.Hash, formHashZipmap: keyspace.Hash, formHashZiplist: keyspace.Hash, formHashListpack: keyspace.Hash,
+	formSortedSet: keyspace.SortedSet, formSortedSet2: keyspace.SortedSet,
+	formZsetZiplist: keyspace.SortedSet, formZsetListpack: keyspace.SortedSet,
+	formHash: keyspace.Hash, formHashZipmap: keyspace.Hash,
+	formHashZiplist: keyspace.Hash, formHashListpack: keyspace.Hash,
 	formHashExpiring: keyspace.Hash, formHashTriples: keyspace.Hash, formHashValkey: keyspace.Hash,
 	formStream: keyspace.Stream, formStream2: keyspace.Stream, formStream3: keyspace.Stream,
 }

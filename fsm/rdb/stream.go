@@ -197,7 +197,9 @@ func (v *Value) group() Group {
 // pendingOf reads the IDs of the pending entries of a consumer, and reports whether there are any.
 func (r *reader) pendingOf(g *Group, consumer int) (hasAny bool) {
 	for n := r.number(); n > 0 && r.err == nil; n-- {
-		i, found := slices.BinarySearchFunc(g.Pending, r.plainID(), func(p Pending, id StreamID) int { return CompareIDs(p.ID, id) })
+		i, found := slices.BinarySearchFunc(g.Pending, r.plainID(), func(p Pending, id StreamID) int {
+			return CompareIDs(p.ID, id)
+		})
 		if !found || g.Pending[i].Consumer >= 0 {
 			r.fail("a consumer has an entry that is not pending, or another consumer's")
 			break

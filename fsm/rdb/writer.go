@@ -33,7 +33,11 @@ func (w *Writer) String(n int, pieces iter.Seq[[]byte]) {
 // Collection begins a list, set, sorted set or hash with n items. An item is one Text; for a hash,
 // two Texts; for a sorted set, a Text and a Score.
 func (w *Writer) Collection(kind keyspace.Kind, n int) {
-	w.form(map[keyspace.Kind]byte{keyspace.List: formList, keyspace.Set: formSet, keyspace.SortedSet: formSortedSet2, keyspace.Hash: formHash}[kind])
+	forms := map[keyspace.Kind]byte{
+		keyspace.List: formList, keyspace.Set: formSet,
+		keyspace.SortedSet: formSortedSet2, keyspace.Hash: formHash,
+	}
+	w.form(forms[kind])
 	w.number(uint64(n))
 }
 

@@ -40,7 +40,7 @@ func newEnvironment() *environment {
 	e.addRandom(e.lua.Globals().GetString("math").AsTable())
 	e.addClock()
 	e.convert = e.lua.NewFunction(func(c *lua.Call) {
-		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto, host: e.run.host}
+		w := replyWriter{m: e.lua, dst: e.run.reply, proto: e.run.proto, scriptProto: e.run.scriptProto}
 		w.value(c.Arg(1), 0)
 		e.run.reply = w.dst
 	})

@@ -155,7 +155,9 @@ func (m *Machine) load(l *Library, source []byte, surcharges bool) error {
 }
 
 // CallFunction calls a function of a library. It works like Run. The function must exist.
-func (m *Machine) CallFunction(l *Library, name string, keys, args [][]byte, host Host, proto int, dst []byte) ([]byte, error) {
+func (m *Machine) CallFunction(
+	l *Library, name string, keys, args [][]byte, host Host, proto int, dst []byte,
+) ([]byte, error) {
 	if l.loaded == nil {
 		_, source, _ := libraryHead(l.Code)
 		if err := m.load(l, source, false); err != nil {

@@ -14,7 +14,6 @@ const maxReplyDepth = 7995
 // replyWriter converts Lua values to a reply.
 type replyWriter struct {
 	m           *lua.Machine
-	host        Host
 	dst         []byte
 	proto       int // of the client
 	scriptProto int // the version that the script selected with redis.setresp

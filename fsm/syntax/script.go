@@ -22,13 +22,15 @@ return replies`
 	runReads = "-- reads\n" + runCommands
 	// runLibrary contains the functions run and read, and one that returns its arguments.
 	runLibrary = "#!lua name=lib\nlocal function run(KEYS, ARGV) " + runCommands + " end\n" +
-		"redis.register_function('run', run)\nredis.register_function{function_name='read', callback=run, flags={'no-writes'}}\n" +
+		"redis.register_function('run', run)\n" +
+		"redis.register_function{function_name='read', callback=run, flags={'no-writes'}}\n" +
 		"redis.register_function('words', function(KEYS, ARGV) return ARGV end)"
 )
 
 // runners contains the first argument of each command that runs such a script.
 var runners = map[string]string{
-	"eval": runCommands, "eval_ro": runReads, "evalsha": nameOf(runCommands), "evalsha_ro": nameOf(runCommands), "fcall": "run", "fcall_ro": "read",
+	"eval": runCommands, "eval_ro": runReads, "evalsha": nameOf(runCommands), "evalsha_ro": nameOf(runCommands),
+	"fcall": "run", "fcall_ro": "read",
 }
 
 func nameOf(script string) string {

@@ -124,7 +124,9 @@ func endsSequence(word string) bool {
 
 // argumentNames contains the names that Redis uses for literal signs, and for literal words
 // whose name differs from the word.
-var argumentNames = map[string]string{"=": "equal", "~": "approximately", "*": "auto-id", "$": "new-id", "CH": "change", "INCR": "increment"}
+var argumentNames = map[string]string{
+	"=": "equal", "~": "approximately", "*": "auto-id", "$": "new-id", "CH": "change", "INCR": "increment",
+}
 
 func isToken(word string) bool {
 	return argumentNames[word] != "" || word != "" && 'A' <= word[0] && word[0] <= 'Z'

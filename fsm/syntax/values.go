@@ -21,8 +21,10 @@ func makerOf(a *Argument) maker {
 var makers = map[string]maker{
 	":key":     (*Generator).anyKey,
 	":integer": either(small, oddIntegers),
-	":double":  either(oneOf("0.5", "-0.25", "1e2", "3", "0.1", "-3.0e-3", "1e20", "-1e-20", "0", "-7", "1.5"), oddFloats),
-	":pattern": oneOf("*", "*1", "?*", "[a-m]*", "[^s]*", "s*", "*i*", "", `\s*`, "[s", "**", "[z-a]*", `\`, "[]", "*}"),
+	":double": either(oneOf("0.5", "-0.25", "1e2", "3", "0.1", "-3.0e-3", "1e20", "-1e-20", "0", "-7", "1.5"),
+		oddFloats),
+	":pattern": oneOf("*", "*1", "?*", "[a-m]*", "[^s]*", "s*", "*i*", "", `\s*`,
+		"[s", "**", "[z-a]*", `\`, "[]", "*}"),
 
 	"value": stored, "arg": stored, "numkeys": repeats, "numfields": repeats, "numids": repeats,
 	"ifeq-value": stored, "ifne-value": stored, "ifdeq-digest": digest, "ifdne-digest": digest,
@@ -35,8 +37,10 @@ var makers = map[string]maker{
 	"min:string": oneOf(bounds...), "max:string": oneOf(bounds...),
 	"min:double": oneOf("-inf", "-3", "(1", "0", "1"), "max:double": oneOf("inf", "+inf", "3", "(1", "1"),
 	"weight": either(oneOf("1", "2", "-1", "0.5", "0"), oddFloats),
-	"id":     oneOf("0", "1", "1-1", "2-0", "3-*", "5"), "last-id": oneOf("5", "7-1"), "max-deleted-id": oneOf("0", "1-1", "6"), "threshold": between(0, 5),
-	"owner": oneOf("anna", "bob"), "command": oneOf("INCR", "INCR", "INCR", "GET", "DEL"), "argument": (*Generator).anyKey,
+	"id":     oneOf("0", "1", "1-1", "2-0", "3-*", "5"), "last-id": oneOf("5", "7-1"),
+	"max-deleted-id": oneOf("0", "1-1", "6"), "threshold": between(0, 5),
+	"owner": oneOf("anna", "bob"), "command": oneOf("INCR", "INCR", "INCR", "GET", "DEL"),
+	"argument": (*Generator).anyKey,
 	"request-id": func(g *Generator) string { // few different ids, so that requests are repeated
 		return strconv.FormatInt(g.MomentMs()/10_000*10_000, 10) + "-" + pick(g.rng, "a", "b", "c", "d", "e", "f")
 	},
@@ -51,16 +55,19 @@ var makers = map[string]maker{
 	"height":    either(oneOf("400", "150", "0.5", "0"), []string{"-1", "x", ""}),
 
 	"username": oneOf("ann", "bob"), "line": oneOf("user ann on ~a* +@read", "user bob nopass", "user"),
-	"rule": oneOf("on", "off", "nopass", "resetpass", "~a*", "%R~b*", "allkeys", "resetkeys", "&news", "+@all", "-@all", "+@read", "-@string", "+get", "-set", "+config|get", "(~c +get)", "reset", "+nosuch"),
+	"rule": oneOf("on", "off", "nopass", "resetpass", "~a*", "%R~b*", "allkeys", "resetkeys", "&news",
+		"+@all", "-@all", "+@read", "-@string", "+get", "-set", "+config|get", "(~c +get)", "reset", "+nosuch"),
 
-	"parameter": oneOf("hash-max-listpack-entries", "zset-max-listpack-value", "set-max-intset-entries", "list-compress-depth"),
+	"parameter": oneOf("hash-max-listpack-entries", "zset-max-listpack-value",
+		"set-max-intset-entries", "list-compress-depth"),
 
 	"serialized-value": either(oneOf(dumped...), []string{"", "x", dumped[0] + "x"}),
 
 	"script": oneOf("return ARGV", "return redis.call('INCR', KEYS[1])", "error('no')", "return (", ""),
 	"sha1":   oneOf(nameOf("return ARGV"), nameOf("unknown"), "x"), "function": oneOf("words", "WORDS", "nosuch"),
-	"function-code": oneOf(runLibrary, runLibrary, "#!lua name=other\nredis.register_function('f', redis.log)", "#!lua name=lib\nlocal x", "return 1"),
-	"library-name":  oneOf("lib", "other", "nosuch"), "library-name-pattern": oneOf("lib", "l*", "o?her", ""),
+	"function-code": oneOf(runLibrary, runLibrary,
+		"#!lua name=other\nredis.register_function('f', redis.log)", "#!lua name=lib\nlocal x", "return 1"),
+	"library-name": oneOf("lib", "other", "nosuch"), "library-name-pattern": oneOf("lib", "l*", "o?her", ""),
 
 	"seconds":                func(g *Generator) string { return g.time(1+g.DurationMs()/1000, oddTimes) },
 	"milliseconds":           func(g *Generator) string { return g.time(g.DurationMs(), oddTimes) },
@@ -71,7 +78,8 @@ var makers = map[string]maker{
 
 	"db": database, "destination-db": database, "index1": database, "index2": database,
 
-	"offset":        either(between(0, 40), []string{"-1", "x", "", "4294967296", "9223372036854775807", "#1", "#", "#-1", "#9223372036854775807", "300"}),
+	"offset": either(between(0, 40),
+		[]string{"-1", "x", "", "4294967296", "9223372036854775807", "#1", "#", "#-1", "#9223372036854775807", "300"}),
 	"slot":          either(between(0, 16383), []string{"-1", "16384", "x", ""}),
 	"count":         either(between(1, 20), []string{"0", "-1", "-3", "x", "", "1.5", "9223372036854775808"}),
 	"rank":          either(between(-3, 3), oddIntegers),
@@ -153,13 +161,17 @@ var bounds = []string{"-", "+", "0", "1", "-1", "2", "(1", "[a", "(c", "[d", "1-
 var (
 	oddIntegers = []string{
 		"0", "-0", "+1", "01", " 1", "1 ", "", "x", "1.5", "1e3", "0x10", "16", "4294967296", "-2147483649",
-		"9223372036854775807", "9223372036854775806", "-9223372036854775808", "9223372036854775808", "-9223372036854775809",
+		"9223372036854775807", "9223372036854775806", "-9223372036854775808",
+		"9223372036854775808", "-9223372036854775809",
 		"4611686018427387904", "99999999999999999999", "9223372036854775807000",
 	}
 	oddFloats = []string{
-		"-0", "123456789.123456789", "0.3333333333333333333", "1e17", "1e308", "1e4931", "1.1e4932", "1e4933", "1e-4940", "1e-5000",
-		"inf", "-inf", "+Infinity", "infinit", "nan", "-nan", "0x1p4", "0x.1", "0x", "1p5", "0b1", "1e", ".5", "5.", "1e400",
-		"1.7976931348623157e308", "18446744073709551617", "9223372036854775807", "1_0", " 1", "1 ", "", "x", "--1", "1e-17", "5e-18",
+		"-0", "123456789.123456789", "0.3333333333333333333", "1e17",
+		"1e308", "1e4931", "1.1e4932", "1e4933", "1e-4940", "1e-5000",
+		"inf", "-inf", "+Infinity", "infinit", "nan", "-nan",
+		"0x1p4", "0x.1", "0x", "1p5", "0b1", "1e", ".5", "5.", "1e400",
+		"1.7976931348623157e308", "18446744073709551617", "9223372036854775807",
+		"1_0", " 1", "1 ", "", "x", "--1", "1e-17", "5e-18",
 		"0.00000000000000000049", "99999999999999999.99999999999999999",
 	}
 	// oddTimes are never in the near future.

@@ -354,10 +354,10 @@ func (a *Applier) prefetchEntries(items []ApplyItem, i int) {
 	if next := toPrefetch(a.store, items, i); next != nil {
 		for _, item := range next {
 			if it, ok := item.(*ApplyEntry); ok {
-				a.store.ForeseeEntry(it.Entry.Data)
+				a.store.QueueEntryPrefetch(it.Entry.Data)
 			}
 		}
-		a.store.Warm()
+		a.store.Prefetch()
 	}
 }
 
@@ -365,16 +365,16 @@ func (a *Applier) prefetchEntries(items []ApplyItem, i int) {
 func (a *Applier) prefetchReads(batches []*Batch, i int) {
 	if next := toPrefetch(a.store, batches, i); next != nil {
 		for _, b := range next {
-			a.store.Foresee(b.Commands)
+			a.store.QueuePrefetch(b.Commands)
 		}
-		a.store.Warm()
+		a.store.Prefetch()
 	}
 }
 
-// toPrefetch returns the group that begins at position i, or nil if there is none or warming gains nothing.
+// toPrefetch returns the group that begins at position i, or nil if there is none or a prefetch gains nothing.
 func toPrefetch[T any](store *fsm.Store, all []T, i int) []T {
-	if i%fsm.WarmBatches != 0 || i == len(all)-1 || !store.NeedsWarming() {
+	if i%fsm.PrefetchBatches != 0 || i == len(all)-1 || !store.NeedsPrefetch() {
 		return nil
 	}
-	return all[i:min(i+fsm.WarmBatches, len(all))]
+	return all[i:min(i+fsm.PrefetchBatches, len(all))]
 }

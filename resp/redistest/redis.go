@@ -70,7 +70,8 @@ func StartVersion(t testing.TB, v Version, flags ...string) (socket string) {
 		t.Fatal(err)
 	}
 	socket = filepath.Join(dir, "s")
-	cmd := exec.Command(program, append([]string{"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", ""}, flags...)...)
+	args := append([]string{"--port", "0", "--unixsocket", socket, "--dir", dir, "--save", ""}, flags...)
+	cmd := exec.Command(program, args...)
 	var log bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &log, &log
 	if err := cmd.Start(); err != nil {

@@ -144,7 +144,7 @@ func (s *Settings) assignOfRedis(a assignment) error {
 		s.origins[p.Name] = a.origin
 	case !fsm.IsSetting([]byte(a.name)):
 		return noSuchSetting(a.label, a.name)
-	case !fsm.IsUsualSetting(a.name, a.value):
+	case !fsm.IsDefaultSetting(a.name, a.value):
 		return fmt.Errorf("%s: it is a setting of the cluster: run CONFIG SET %s once, on any node", a.label, a.name)
 	default:
 		s.origins[a.name] = a.origin

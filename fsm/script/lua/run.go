@@ -98,7 +98,8 @@ frames:
 				if t := r[i.a()]; t.isTable() && t.table().guard == 0 {
 					if key, t := r[i.b()], t.table(); key.isNumber() {
 						f := key.float()
-						if n := int(f); float64(n) == f && uint(n-1) < uint(len(t.array)) && (t.meta == nil || !t.array[n-1].IsNil()) {
+						if n := int(f); float64(n) == f && uint(n-1) < uint(len(t.array)) &&
+							(t.meta == nil || !t.array[n-1].IsNil()) {
 							t.array[n-1] = r[i.c()]
 							continue
 						} else if n == len(t.array)+1 && t.meta == nil && float64(n) == f {

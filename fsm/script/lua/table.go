@@ -164,7 +164,8 @@ func (t *Table) thin() {
 			t.setHashed(Number(f), hashNumber(f), v)
 		}
 	}
-	kept := make([]Value, first) // the capacity counts as memory, and the capacity that append chooses depends on the version of Go
+	// The capacity counts as memory, and the capacity that append chooses depends on the version of Go.
+	kept := make([]Value, first)
 	copy(kept, t.array)
 	t.array = kept
 }

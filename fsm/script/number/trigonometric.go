@@ -35,7 +35,8 @@ func reduceLarge(x float64) (r double, q int) {
 	quarter.SetMantExp(quarter, -1299)
 	angle := new(big.Float).SetPrec(precision).SetFloat64(x)
 	n, _ := new(big.Float).Quo(angle, quarter).Int(nil)
-	rest := angle.Sub(angle, new(big.Float).SetPrec(precision).Mul(quarter, new(big.Float).SetPrec(precision).SetInt(n)))
+	quarters := new(big.Float).SetPrec(precision).SetInt(n)
+	rest := angle.Sub(angle, new(big.Float).SetPrec(precision).Mul(quarter, quarters))
 	r.hi, _ = rest.Float64()
 	r.lo, _ = rest.Sub(rest, big.NewFloat(r.hi)).Float64()
 	more, q := reduce(r.hi) // n is rounded towards 0, so the rest may be up to π/2

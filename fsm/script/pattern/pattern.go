@@ -63,7 +63,8 @@ func New(text, pattern string, budget Budget) Matcher {
 // firstCharacter returns the first character of every match, or -1 if there are several
 // possible ones.
 func firstCharacter(pattern string) int {
-	if pattern == "" || strings.IndexByte("^$*+?.([%-)", pattern[0]) >= 0 || len(pattern) > 1 && strings.IndexByte("*?-", pattern[1]) >= 0 {
+	if pattern == "" || strings.IndexByte("^$*+?.([%-)", pattern[0]) >= 0 ||
+		len(pattern) > 1 && strings.IndexByte("*?-", pattern[1]) >= 0 {
 		return -1
 	}
 	return int(pattern[0])

@@ -2,18 +2,18 @@ package keyspace
 
 import "encoding/binary"
 
-// WarmKeys is the maximum number of keys of a Warmer.
-const WarmKeys = 16
+// PrefetchKeys is the maximum number of keys of a Prefetcher.
+const PrefetchKeys = 16
 
-// Warmer finds several keys together, and loads their records into the processor's cache. Finding
-// one key takes several cache misses, one after the other: nodes, page, record. The Warmer makes
+// Prefetcher finds several keys together, and loads their records into the processor's cache. Finding
+// one key takes several cache misses, one after the other: nodes, page, record. The Prefetcher makes
 // each step for all keys together, so the processor waits for all of them at the same time. For
 // that, no branch may depend on memory that is still being loaded: after a wrong prediction the
 // processor drops the loads behind it.
-type Warmer struct {
+type Prefetcher struct {
 	n     int
-	hints [WarmKeys]Hint
-	at    [WarmKeys]*child
+	hints [PrefetchKeys]Hint
+	at    [PrefetchKeys]*child
 	// sum uses a byte of everything that was read. Otherwise the compiler would remove the
 	// reads.
 	sum byte
@@ -25,12 +25,12 @@ type Hint struct {
 	place uint32
 }
 
-// Expect gives a hint for the key that will be used next; nil: there is none.
-func (s *Space) Expect(h *Hint) { s.hint = h }
+// UseHint gives a hint for the key that will be used next; nil: there is none.
+func (s *Space) UseHint(h *Hint) { s.hint = h }
 
-// Add adds a key. There must be less than WarmKeys. After Run, the result says where the key is,
+// Add adds a key. There must be less than PrefetchKeys. After Run, the result says where the key is,
 // until the next Add. It is nil for a long key, whose hash takes longer than its search.
-func (w *Warmer) Add(s *Space, db int, key []byte) *Hint {
+func (w *Prefetcher) Add(s *Space, db int, key []byte) *Hint {
 	if len(key) > maxInline {
 		return nil
 	}
@@ -42,7 +42,7 @@ func (w *Warmer) Add(s *Space, db int, key []byte) *Hint {
 }
 
 // Run reads the nodes, pages and records on the way to the keys, and removes the keys.
-func (w *Warmer) Run() {
+func (w *Prefetcher) Run() {
 	at, hints, sum := w.at[:w.n], w.hints[:w.n], w.sum
 	for shift, moved := uint(0), true; moved; shift += 8 {
 		moved = false
@@ -62,7 +62,7 @@ func (w *Warmer) Run() {
 			sum += c.page[0] + c.page[end/3] + c.page[end-end/3] + c.page[end]
 		}
 	}
-	var records [WarmKeys][]byte
+	var records [PrefetchKeys][]byte
 	for k, c := range at {
 		if c.count > 0 {
 			hints[k].record = c.page.lastFrom(hints[k].place, c.count)

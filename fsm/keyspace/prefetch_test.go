@@ -8,21 +8,21 @@ import (
 	"testing"
 )
 
-func TestWarmerFindsKeys(t *testing.T) {
+func TestPrefetcherFindsKeys(t *testing.T) {
 	for _, keys := range []int{0, 1, 30, 3000, 30_000} { // no node, one level of nodes, two levels
 		s := New(2, Secret{1, 2})
 		for i := range keys {
 			key := fmt.Append(nil, "key", i)
 			s.Put(1, s.Place(key), &Record{Kind: String, Key: key, Short: make([]byte, i%200)})
 		}
-		var w Warmer
+		var w Prefetcher
 		missed := 0
 		for i := 0; i <= keys; i += 2 {
 			key := fmt.Append(nil, "key", i)
 			w.Add(s, 0, key)
 			hint := w.Add(s, 1, key)
 			w.Run()
-			s.Expect(hint)
+			s.UseHint(hint)
 			if i < keys && s.hinted(1, key) == nil {
 				missed++
 			}
@@ -38,10 +38,10 @@ func TestWarmerFindsKeys(t *testing.T) {
 func TestHintsChangeNoResult(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	plain, hinted := New(2, Secret{1, 2}), New(2, Secret{1, 2})
-	var w Warmer
+	var w Prefetcher
 	for round := range 4000 {
-		var keys [WarmKeys][]byte
-		var hints [WarmKeys]*Hint
+		var keys [PrefetchKeys][]byte
+		var hints [PrefetchKeys]*Hint
 		for i := range keys {
 			n := random.IntN(1 + round*round%3000)
 			keys[i] = fmt.Append(nil, n, strings.Repeat("k", n%100/99*maxInline))
@@ -53,9 +53,9 @@ func TestHintsChangeNoResult(t *testing.T) {
 			clone.Release()
 		}
 		for i, key := range keys {
-			hinted.Expect(hints[i])
+			hinted.UseHint(hints[i])
 			if random.IntN(4) == 0 {
-				hinted.Expect(hints[random.IntN(WarmKeys)])
+				hinted.UseHint(hints[random.IntN(PrefetchKeys)])
 			}
 			var got, want Record
 			place, found := hinted.Find(1, key, &got)
