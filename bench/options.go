@@ -18,7 +18,7 @@ type Options struct {
 	User     string          `json:"-" placeholder:"NAME" env:"REDOUBT_USER" shown:"default" help:"Or REDOUBT_USER in the environment."`
 	Password string          `json:"-" placeholder:"TEXT" env:"REDOUBT_PASSWORD" help:"Or REDOUBT_PASSWORD in the environment, which other users of the machine cannot see."`
 	DB       int             `json:"db" placeholder:"N" default:"0" help:"Number of the database."`
-	Dialer   *tlsconf.Dialer `json:"-" kong:"-"` // nil = plain text
+	Dialer   *tlsconf.Dialer `json:"-" name:"-"` // nil = plain text
 
 	Connections int     `json:"connections" group:"Load" placeholder:"N" help:"Number of connections."`
 	Pipeline    int     `json:"pipeline" placeholder:"N" help:"Requests that a connection sends together."`

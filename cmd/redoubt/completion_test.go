@@ -95,7 +95,7 @@ func TestCompletionKnowsEveryFlag(t *testing.T) {
 	for _, s := range config.Rows() {
 		found := false
 		for _, f := range byPath["serve"].Flags {
-			found = found || f.Name == s.Name && f.PlaceHolder == s.PlaceHolder && f.Help != ""
+			found = found || f.Name == s.Name && f.Placeholder == s.Placeholder && f.Help != ""
 		}
 		if !found {
 			t.Errorf("--%s of serve is missing or has another form", s.Name)

@@ -12,16 +12,16 @@ import (
 func settingsTable() string {
 	var b strings.Builder
 	for _, s := range config.Rows() {
-		if s.Group != nil {
+		if s.Group != "" {
 			fmt.Fprintf(&b, "\n### %s\n\n| Setting | Value | Default | Live | Meaning |\n|---|---|---|---|---|\n",
-				s.Group.Title)
+				s.Group)
 		}
 		live := ""
 		if s.Live {
 			live = "yes"
 		}
 		fmt.Fprintf(&b, "| `%s` | `%s` | %s | %s | %s |\n", s.Name,
-			strings.ReplaceAll(s.PlaceHolder, "|", `\|`), cli.DefaultText(s.Flag),
+			strings.ReplaceAll(s.Placeholder, "|", `\|`), cli.DefaultText(s.Flag),
 			live, strings.ReplaceAll(s.Help, "|", `\|`))
 	}
 	return b.String()

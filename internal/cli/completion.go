@@ -16,13 +16,13 @@ type Completion struct {
 
 // choices returns the words that the value can be, or "" if any value is possible.
 func choices(f *Flag) string {
-	if f.Enum == "" && f.PlaceHolder != "yes|no" {
+	if f.Enum == nil && f.Placeholder != "yes|no" {
 		return ""
 	}
-	return strings.ReplaceAll(f.PlaceHolder, "|", " ")
+	return strings.ReplaceAll(f.Placeholder, "|", " ")
 }
 
-func isFile(f *Flag) bool { return f.PlaceHolder == "FILE" || f.PlaceHolder == "DIR" }
+func isFile(f *Flag) bool { return f.Placeholder == "FILE" || f.Placeholder == "DIR" }
 
 // topLevel returns the paths of one word.
 func topLevel(all []Completion) (names []string) {
@@ -50,7 +50,7 @@ func BashScript(all []Completion) string {
 				fmt.Fprintf(&values, "\t%s) COMPREPLY=($(compgen -W \"%s\" -- \"$cur\")); return ;;\n", label, choices(f))
 			case isFile(f):
 				fmt.Fprintf(&values, "\t%s) type compopt >/dev/null 2>&1 && compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -f -- \"$cur\")); return ;;\n", label)
-			case f.PlaceHolder != "":
+			case f.Placeholder != "":
 				fmt.Fprintf(&values, "\t%s) return ;;\n", label)
 			}
 		}
@@ -118,7 +118,7 @@ func FishScript(all []Completion) string {
 				more = " -x -a " + quote(choices(f))
 			case isFile(f):
 				more = " -r -F"
-			case f.PlaceHolder != "":
+			case f.Placeholder != "":
 				more = " -x"
 			}
 			fmt.Fprintf(&b, "complete -c redoubt -n %s -l %s%s -d %s\n", quote(when), f.Name, more, quote(f.Help))

@@ -1,8 +1,9 @@
 // Package cli reads a command line into a struct, and writes help and completion for its flags.
 //
-// The library kong does the reading. Each exported field is a flag, and its tag says the rest:
+// Each exported field is a flag, also in an embedded struct, and its tag says the rest:
 //
-//	name         the flag without its dashes; the default is the field's name in lower case, with hyphens
+//	name         the flag without its dashes; the default is the field's name in lower case, with hyphens.
+//	             A field with the name "-" is no flag
 //	placeholder  the form of the value, such as HOST:PORT. A flag without one is a switch
 //	enum         the words that the value can be, with commas; it replaces the placeholder
 //	default      the value without the flag. A field that is not zero keeps its value instead

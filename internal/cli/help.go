@@ -11,12 +11,12 @@ import (
 // WriteFlags writes the part of a help text that lists the flags.
 func WriteFlags(w io.Writer, flags []*Flag) {
 	for i, flag := range flags {
-		if flag.Group != nil {
-			fmt.Fprintf(w, "\n%s\n", flag.Group.Title)
+		if flag.Group != "" {
+			fmt.Fprintf(w, "\n%s\n", flag.Group)
 		} else if i == 0 {
 			fmt.Fprintln(w)
 		}
-		fmt.Fprintf(w, "  --%s\n", strings.TrimSpace(flag.Name+" "+flag.PlaceHolder))
+		fmt.Fprintf(w, "  --%s\n", strings.TrimSpace(flag.Name+" "+flag.Placeholder))
 		text := flag.Help
 		if shown := DefaultText(flag); shown != "" {
 			text += " [" + shown + "]"
@@ -30,8 +30,8 @@ func WriteFlags(w io.Writer, flags []*Flag) {
 // DefaultText describes the value that a field has without its flag, or returns "".
 func DefaultText(flag *Flag) string {
 	preset := ""
-	if !flag.Target.IsZero() {
-		preset = fmt.Sprint(flag.Target.Interface())
+	if !flag.field.IsZero() {
+		preset = fmt.Sprint(flag.field.Interface())
 	}
 	return cmp.Or(flag.Tag.Get("shown"), preset, flag.Default)
 }

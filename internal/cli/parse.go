@@ -3,20 +3,11 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
-
-	"github.com/alecthomas/kong"
 )
-
-// Flag describes one field of a struct.
-type Flag = kong.Flag
-
-// Flags returns the flags of the struct to which command points, in the order of its fields.
-func Flags(command any) []*Flag {
-	return slices.DeleteFunc(newParser(command).Model.Flags, func(f *Flag) bool { return f.Hidden })
-}
 
 // ErrHelp says that --help or -h is among the arguments.
 var ErrHelp = errors.New("help requested")
@@ -32,126 +23,142 @@ func (e *UnknownError) Error() string { return fmt.Sprintf("takes no argument %q
 // Parse reads args into the struct to which command points. If a flag appears twice, the last one
 // counts, unless its tag has the key repeats.
 func Parse(command any, args []string) error {
-	parser := newParser(command)
-	if operands := parser.Model.Positional; len(operands) == 1 && operands[0].IsSlice() {
-		// kong ends a list of operands at the first flag. With copies, the list continues after each flag.
-		parser.Model.Positional = slices.Repeat(operands, len(args))
+	flags, operands := describe(command)
+	for _, f := range flags {
+		text, ok := os.LookupEnv(f.Tag.Get("env"))
+		if !ok {
+			text, ok = f.Tag.Lookup("default")
+		}
+		if ok && f.field.IsZero() {
+			if err := f.set(text); err != nil {
+				return err
+			}
+		}
 	}
-	ctx, err := trace(parser, args)
-	if err != nil {
-		return err
-	}
-	if err := ctx.ApplyDefaults(); err != nil {
-		return err
-	}
-	_, err = ctx.Apply()
-	return err
+	return scan(args, flags, operands, (*Flag).set)
 }
 
-// Each reads args like Parse. It gives the name and the value of each flag to take, and does not
+// Each reads the flags in args like Parse. It gives the name and the value of each flag to take, and does not
 // change the struct.
 func Each(command any, args []string, take func(name, value string)) error {
-	parser := newParser(command)
-	for _, flag := range parser.Model.Flags {
-		flag.Mapper = kong.MapperFunc(func(ctx *kong.DecodeContext, _ reflect.Value) error {
-			value, err := nextValue(flag, ctx.Scan)
-			take(flag.Name, value)
-			return err
-		})
+	flags, _ := describe(command)
+	return scan(args, flags, reflect.Value{}, func(f *Flag, value string) error {
+		take(f.Name, value)
+		return nil
+	})
+}
+
+// scan gives the values of flags to take, and stores the other arguments in operands.
+func scan(args []string, flags []*Flag, operands reflect.Value, take func(*Flag, string) error) error {
+	onlyOperands := false
+	for len(args) > 0 {
+		arg := args[0]
+		args = args[1:]
+		name, value, hasValue := strings.Cut(arg, "=")
+		switch flag := find(flags, name); {
+		case onlyOperands || arg == "-" || !strings.HasPrefix(arg, "-"):
+			switch operands.Kind() {
+			case reflect.Slice:
+				operands.Set(reflect.Append(operands, reflect.ValueOf(arg)))
+			case reflect.String:
+				operands.SetString(arg)
+				operands = reflect.Value{} // it takes only one
+			default:
+				return unknown(flags, name)
+			}
+		case arg == "--":
+			onlyOperands = true
+		case flag == nil:
+			return unknown(flags, name)
+		default:
+			var err error
+			if !hasValue {
+				value, args, err = nextValue(flag, args)
+			}
+			if err == nil {
+				err = take(flag, value)
+			}
+			if err != nil {
+				return err
+			}
+		}
 	}
-	_, err := trace(parser, args)
-	return err
+	return nil
+}
+
+// find returns the flag for an argument such as --name, or nil.
+func find(flags []*Flag, arg string) *Flag {
+	if i := slices.IndexFunc(flags, func(f *Flag) bool { return "--"+f.Name == arg }); i >= 0 {
+		return flags[i]
+	}
+	return nil
+}
+
+// nextValue returns the value of a flag without "=". It may begin with one dash, as -1 or a password does.
+func nextValue(f *Flag, args []string) (value string, rest []string, err error) {
+	switch {
+	case f.Placeholder == "":
+		return "true", args, nil
+	case len(args) > 0 && !strings.HasPrefix(args[0], "--"):
+		return args[0], args[1:], nil
+	case f.Placeholder == "yes|no":
+		return "yes", args, nil
+	}
+	return "", nil, fmt.Errorf("--%s needs a value: --%[1]s %s", f.Name, f.Placeholder)
+}
+
+// unknown returns the error for an argument that is no flag and no operand.
+func unknown(flags []*Flag, arg string) error {
+	switch {
+	case arg == "--help" || arg == "-h":
+		return ErrHelp
+	case find(flags, "-"+arg) != nil:
+		return &UnknownError{arg, "; flags have two dashes: did you mean -" + arg + "?"}
+	case strings.HasPrefix(arg, "--") && find(flags, arg) == nil:
+		return &UnknownError{arg, suggest(flags, arg[2:], "--")}
+	}
+	return &UnknownError{Arg: arg}
 }
 
 // Suggest returns a question about the flags that are similar to an unknown name, or "". The
 // question begins with "; " and has no dashes before the names.
 func Suggest(command any, name string) string {
-	var unknown *UnknownError
-	if !errors.As(Parse(command, []string{"--" + name}), &unknown) {
-		return ""
-	}
-	return strings.ReplaceAll(unknown.Hint, "--", "")
+	flags, _ := describe(command)
+	return suggest(flags, name, "")
 }
 
-func newParser(command any) *kong.Kong {
-	// kong's own mapper passes text through JSON, which changes bytes that are not UTF-8.
-	verbatim := kong.MapperFunc(func(ctx *kong.DecodeContext, field reflect.Value) error {
-		field.SetString(ctx.Scan.Pop().String())
-		return nil
-	})
-	parser := kong.Must(command, kong.NoDefaultHelp(), kong.KindMapper(reflect.String, verbatim))
-	for _, flag := range parser.Model.Flags {
-		if flag.Enum != "" {
-			flag.PlaceHolder = strings.Join(flag.EnumSlice(), "|")
+func suggest(flags []*Flag, name, dashes string) string {
+	var similar []string
+	for _, f := range flags {
+		if strings.HasPrefix(f.Name, name) || editDistance(f.Name, name) <= 2 {
+			similar = append(similar, dashes+f.Name)
 		}
-		convert := flag.Mapper
-		flag.Mapper = kong.MapperFunc(func(ctx *kong.DecodeContext, field reflect.Value) error {
-			value, err := nextValue(flag, ctx.Scan)
-			if err != nil {
-				return err
-			}
-			if value == "" && flag.Tag.Has("nonempty") {
-				return errors.New("the value is empty")
-			}
-			repeats := flag.Tag.Has("repeats")
-			if !repeats {
-				field.SetZero()
-			}
-			if list, ok := field.Addr().Interface().(*[]string); ok && (repeats || value != "") {
-				// kong would drop an empty last element, such as a variable that the shell does not know.
-				*list = append(*list, strings.Split(value, ",")...)
-				return nil
-			}
-			return convert.Decode(ctx.WithScanner(kong.ScanAsType(kong.FlagValueToken, value)), field)
-		})
 	}
-	return parser
+	switch len(similar) {
+	case 0:
+		return ""
+	case 1:
+		return "; did you mean " + similar[0] + "?"
+	}
+	return "; did you mean one of " + strings.Join(similar, ", ") + "?"
 }
 
-// missingValue is the error of a flag that needs a value.
-type missingValue struct{ flag *Flag }
-
-func (m missingValue) Error() string {
-	return fmt.Sprintf("--%s needs a value: --%[1]s %s", m.flag.Name, m.flag.PlaceHolder)
-}
-
-// nextValue takes the value of a flag. kong alone would refuse "--fsync no", "--timeout -1" and a
-// password that begins with a dash.
-func nextValue(flag *Flag, args *kong.Scanner) (string, error) {
-	switch next := args.Peek(); {
-	case next.Type == kong.FlagValueToken:
-		return args.Pop().String(), nil
-	case flag.PlaceHolder == "":
-		return "true", nil
-	case !next.IsEOL() && next.InferredType() != kong.FlagToken:
-		return args.Pop().String(), nil
-	case flag.PlaceHolder == "yes|no":
-		return "yes", nil
+// editDistance returns the Levenshtein distance: how many bytes must be inserted, deleted or replaced.
+func editDistance(a, b string) int {
+	row := make([]int, len(b)+1) // row[j] is the distance between a prefix of a and b[:j]
+	for j := range row {
+		row[j] = j
 	}
-	return "", missingValue{flag}
-}
-
-// trace matches the arguments with the flags and operands.
-func trace(parser *kong.Kong, args []string) (*kong.Context, error) {
-	ctx, err := kong.Trace(parser, args)
-	if err != nil || ctx.Error == nil {
-		return ctx, err
+	for i := range len(a) {
+		above := slices.Clone(row)
+		row[0] = i + 1
+		for j := range len(b) {
+			replace := above[j]
+			if a[i] != b[j] {
+				replace++
+			}
+			row[j+1] = min(replace, above[j+1]+1, row[j]+1)
+		}
 	}
-	if missing, ok := errors.AsType[missingValue](ctx.Error); ok {
-		return nil, missing
-	}
-	arg, _, _ := strings.Cut(ctx.Path[len(ctx.Path)-1].Remainder()[0], "=")
-	isKnown := slices.ContainsFunc(parser.Model.Flags, func(f *Flag) bool { return f.Name == strings.TrimLeft(arg, "-") })
-	_, similar, hasSimilar := strings.Cut(ctx.Error.Error(), ", did you mean ")
-	switch {
-	case arg == "--help" || arg == "-h":
-		return nil, ErrHelp
-	case isKnown && strings.HasPrefix(arg, "--"): // its value is wrong
-		return nil, ctx.Error
-	case isKnown && strings.HasPrefix(arg, "-"):
-		return nil, &UnknownError{arg, "; flags have two dashes: did you mean -" + arg + "?"}
-	case hasSimilar && strings.HasPrefix(arg, "--"):
-		return nil, &UnknownError{arg, "; did you mean " + strings.ReplaceAll(similar, `"`, "")}
-	}
-	return nil, &UnknownError{Arg: arg}
+	return row[len(b)]
 }

@@ -35,6 +35,11 @@ func TestParse(t *testing.T) {
 		"--number x":                    `--number: expected a valid 64 bit int but got "x"`,
 		"--txet=secret":                 `takes no argument "--txet"; did you mean --text?`,
 		"a -text=secret":                `takes no argument "-text"; flags have two dashes: did you mean --text?`,
+		"--timeuot=1s --tex":            `takes no argument "--timeuot"; did you mean --timeout?`,
+		"--t":                           `takes no argument "--t"; did you mean one of --text, --timeout?`,
+		"--nothing":                     `takes no argument "--nothing"`,
+		"--quiet=maybe":                 `--quiet: bool value must be true, 1, yes, false, 0 or no but got "maybe"`,
+		"--timeout 5":                   `--timeout: expected duration but got "5": time: missing unit in duration "5"`,
 		"--quiet -h":                    ErrHelp.Error(),
 		"a --help --unknown":            ErrHelp.Error(),
 	} {

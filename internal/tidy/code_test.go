@@ -61,7 +61,6 @@ var libraryUsers = map[string][]string{
 	"charm.land/lipgloss":                    {"admin/screen", "admin/watch", "lab/demo"},
 	"github.com/HdrHistogram":                {"bench"},
 	"github.com/KimMachineGun":               {"node/tuning"},
-	"github.com/alecthomas/kong":             {"internal/cli"},
 	"github.com/anishathalye":                {"lab/sim", "lab/probe"},
 	"github.com/cespare/xxhash":              {"fsm/keyspace", "lab/sim", "admin/transfer"},
 	"github.com/charmbracelet/x":             {"admin/screen", "admin/watch", "lab/demo"},

@@ -60,7 +60,7 @@ func (s *Settings) redisText(row Row) string {
 	case int, int64:
 		return fmt.Sprint(value)
 	case time.Duration:
-		if row.Tag.Has("seconds") && value%time.Second == 0 {
+		if row.Has("seconds") && value%time.Second == 0 {
 			return fmt.Sprint(int64(value / time.Second))
 		}
 	case ClientMemory:
@@ -179,7 +179,7 @@ func (s *Settings) ignoredWarning() string {
 // also be in several lines of a file.
 func takesList(name string) bool {
 	row, isRow := Find(name)
-	return isRow && row.Tag.Has("list") || parameters()[name].form.isList
+	return isRow && row.Has("list") || parameters()[name].form.isList
 }
 
 // exists reports whether a user may give this name at the start.

@@ -93,7 +93,7 @@ type Settings struct {
 	LogLevel    string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
 	Pprof       bool   `name:"pprof" placeholder:"yes|no" default:"no" help:"Serve /debug/pprof/ on --http-addr."`
 
-	Derived `kong:"-"` // must be the last field
+	Derived `name:"-"` // must be the last field
 }
 
 // Derived has the values that no user sets. They follow from the settings or from the machine, or

@@ -25,7 +25,7 @@ type Row struct {
 
 var rows = sync.OnceValue(func() (all []Row) {
 	for i, flag := range cli.Flags(new(Settings)) {
-		all = append(all, Row{Flag: flag, Live: flag.Tag.Has("live"), Secret: flag.Tag.Has("secret"), field: i})
+		all = append(all, Row{Flag: flag, Live: flag.Has("live"), Secret: flag.Has("secret"), field: i})
 	}
 	return all
 })
@@ -64,8 +64,8 @@ func (s *Settings) Set(row Row, text string) error {
 	case encoding.TextUnmarshaler:
 		return p.UnmarshalText([]byte(text))
 	case *string:
-		if words := row.EnumSlice(); row.Enum != "" && !slices.Contains(words, text) {
-			return fmt.Errorf("%q is none of %s", text, strings.Join(words, ", "))
+		if row.Enum != nil && !slices.Contains(row.Enum, text) {
+			return fmt.Errorf("%q is none of %s", text, strings.Join(row.Enum, ", "))
 		}
 		*p = text
 	case *bool:
@@ -100,7 +100,7 @@ const (
 
 // parse reads a number, a size or a duration.
 func (r Row) parse(text string) (int64, error) {
-	switch r.PlaceHolder {
+	switch r.Placeholder {
 	case inBytes:
 		if n, ok := fsm.ParseMemory(text); ok {
 			return n, nil
@@ -110,7 +110,7 @@ func (r Row) parse(text string) (int64, error) {
 			"argument must be a memory value",
 		}
 	case inTime:
-		if n, err := strconv.ParseInt(text, 10, 32); err == nil && r.Tag.Has("seconds") {
+		if n, err := strconv.ParseInt(text, 10, 32); err == nil && r.Has("seconds") {
 			return n * int64(time.Second), nil
 		}
 		if d, err := time.ParseDuration(text); err == nil {
@@ -125,7 +125,7 @@ func (r Row) parse(text string) (int64, error) {
 }
 
 func (r Row) format(n int64) string {
-	switch r.PlaceHolder {
+	switch r.Placeholder {
 	case inBytes:
 		return formatBytes(n)
 	case inTime:
@@ -141,16 +141,16 @@ func (r Row) checkLimits(n int64, text string) error {
 		return nil
 	}
 	why := fmt.Sprintf("%s is not between %s and %s", text, r.format(low), r.format(high))
-	if r.PlaceHolder == inBytes && n < low {
+	if r.Placeholder == inBytes && n < low {
 		why = fmt.Sprintf("%s is less than the minimum of %s", text, r.format(low))
-	} else if r.PlaceHolder == inBytes {
+	} else if r.Placeholder == inBytes {
 		why = fmt.Sprintf("%s is more than the maximum of %s", text, r.format(high))
 	}
 	return invalid{why, fmt.Sprintf("argument must be between %d and %d inclusive", low, high)}
 }
 
 func (r Row) limit(key string, otherwise int64) int64 {
-	if !r.Tag.Has(key) {
+	if !r.Has(key) {
 		return otherwise
 	}
 	n, err := r.parse(r.Tag.Get(key))

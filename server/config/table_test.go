@@ -30,8 +30,8 @@ func TestRowsMatchTheFields(t *testing.T) {
 		t.Errorf("%d rows for %d fields besides Derived", len(Rows()), fields.NumField()-1)
 	}
 	for _, row := range Rows() {
-		if name := fields.Field(row.field).Tag.Get("name"); name != row.Name || row.PlaceHolder == "" || row.Help == "" {
-			t.Errorf("%s has the field of %q, the placeholder %q and the help %q", row.Name, name, row.PlaceHolder, row.Help)
+		if name := fields.Field(row.field).Tag.Get("name"); name != row.Name || row.Placeholder == "" || row.Help == "" {
+			t.Errorf("%s has the field of %q, the placeholder %q and the help %q", row.Name, name, row.Placeholder, row.Help)
 		}
 		if low, high := row.limit("min", 0), row.limit("max", math.MaxInt64); low >= high {
 			t.Errorf("%s is between %d and %d", row.Name, low, high)
