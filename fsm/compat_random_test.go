@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
+	"redoubt/resp"
 )
 
 var (
@@ -418,4 +420,302 @@ func (c *comparer) compare(t *testing.T, pipeline [][][]byte, redis, ours [][]by
 		}
 	}
 	return found
+}
+
+// TestCompatGroups compares the pending entries and the lag of a consumer group after each command. The
+// commands of TestCompatRandom are too varied for this: they seldom find a pending entry.
+func TestCompatGroups(t *testing.T) {
+	commands := []string{
+		"XADD s NEW a 1", "XADD s NEW a 1", "XDEL s OLD", "XACK s g OLD",
+		"XREADGROUP GROUP g WHO COUNT 2 STREAMS s >", "XREADGROUP GROUP g WHO COUNT 1 NOACK STREAMS s >",
+		"XREADGROUP GROUP g WHO STREAMS s 0", "XREADGROUP GROUP g WHO COUNT 1 NOACK STREAMS s OLD", "XREADGROUP GROUP g WHO STREAMS s s OLD 0",
+		"XCLAIM s g WHO 0 OLD", "XCLAIM s g WHO 0 OLD JUSTID", "XCLAIM s g WHO 0 OLD RETRYCOUNT 7 IDLE 500000", "XCLAIM s g WHO 0 OLD FORCE",
+		"XAUTOCLAIM s g WHO 0 OLD COUNT 2", "XAUTOCLAIM s g WHO 0 OLD COUNT 1 JUSTID", "XAUTOCLAIM s g WHO 400000 0",
+		"XGROUP SETID s g OLD", "XGROUP SETID s g OLD ENTRIESREAD 1", "XTRIM s MINID OLD", "XGROUP DELCONSUMER s g WHO",
+		"XGROUP SETID s g OLD ENTRIESREAD 99", // the lag is negative; Redis 8.2 would lower the number
+	}
+	redis := startRedis(t)(2)
+	for seed := range uint64(50) {
+		rng, ours := rand.New(rand.NewPCG(seed, 0)), newSession(2, wallClock)
+		text := "DEL s\nXGROUP CREATE s g 0 MKSTREAM\nXGROUP CREATECONSUMER s g c0\nXGROUP CREATECONSUMER s g c1\n"
+		for i := range 40 {
+			fill := strings.NewReplacer("NEW", strconv.Itoa(i+1), "OLD", strconv.Itoa(rng.IntN(i+1)), "WHO", "c"+strconv.Itoa(rng.IntN(2)))
+			text += fill.Replace(commands[rng.IntN(len(commands))]) + "\nXPENDING s g - + 100\nXINFO GROUPS s\n"
+		}
+		pipeline := parseTranscript(t, text+"DEL s")
+		if found := new(comparer).compare(t, pipeline, redis.pipeline(t, pipeline), ours.run(t, pipeline)); len(found) > 0 {
+			t.Fatalf("seed %d, command %d: %s\nafter %q", seed, found[0].index, found[0].text, pipeline[:found[0].index])
+		}
+	}
+}
+
+// orderedCommands have a definite order in Redis if no hash or set is a hash table.
+var orderedCommands = []string{
+	"hgetall", "hkeys", "hvals", "hscan", "hrandfield",
+	"smembers", "sinter", "sunion", "sdiff", "sscan", "srandmember", "sort", "sort_ro",
+}
+
+// needsOrder reports whether our reply must have the order of Redis's reply.
+func (c *comparer) needsOrder(name string, args [][]byte, redis []byte) bool {
+	if !slices.Contains(c.ordered, name) {
+		return false
+	}
+	switch name {
+	case "hscan", "sscan":
+		return string(args[2]) == "0"
+	case "hrandfield", "srandmember": // only a reply with all items is not random
+		if len(args) == 2 {
+			return false
+		}
+		count, _ := resp.ParseInt(args[2])
+		replied, _ := resp.ParseInt(redis[1:bytes.IndexByte(redis, '\r')])
+		return replied < count
+	case "sort", "sort_ro": // BY without a pattern keeps the stored order
+		by := slices.IndexFunc(args[2:], func(arg []byte) bool { return optionIs(arg, "by") })
+		return by >= 0 && by+3 < len(args) && !bytes.Contains(args[by+3], []byte("*"))
+	}
+	return true
+}
+
+// setUpOrder sets the longest value of a listpack on both servers. It returns the commands whose
+// order can be compared.
+func (r *comparison) setUpOrder(ours *session) (ordered []string) {
+	longest := "64"
+	if r.isOrdered {
+		longest, ordered = "10000000", orderedCommands
+	}
+	settings := words("SET", "hash-max-listpack-value", longest, "set-max-listpack-value", longest)
+	theirs := r.redis.pipeline(r.t, [][][]byte{append(words("CONFIG"), settings...)})[0]
+	own := ours.run(r.t, [][][]byte{append(words("REDOUBT"), settings...)})[0]
+	if theirs[0] != '+' || own[0] != '+' {
+		r.t.Fatalf("the settings for the order: Redis replies %q, redoubt %q", theirs, own)
+	}
+	return ordered
+}
+
+// TestCompatWrongType runs every string command on a key of a type that only Redis has.
+func TestCompatWrongType(t *testing.T) {
+	const foreign keyspace.Kind = 7
+	redis, ours := startRedis(t)(2), newSession(2, wallClock)
+	for _, command := range parseTranscript(t, `
+GET list
+GETRANGE list 0 -1
+GETRANGE list x 0
+SUBSTR list 0 -1
+LCS list s
+LCS s list LEN
+LCS list s nonsense
+MGET list s
+STRLEN list
+APPEND list x
+GETDEL list
+GETEX list
+GETEX list EX x
+GETEX list nonsense
+GETSET list x
+SETRANGE list 0 x
+SETRANGE list 0 ""
+SETRANGE list -1 x
+SETRANGE list 999999999999 x
+SETNX list x
+MSETNX s2 x list x
+SET list x NX
+SET list x NX GET
+SET list x XX GET
+SET list x GET
+SET list x GET EX x
+INCR list
+DECR list
+INCRBY list x
+INCRBY list 1
+DECRBY list -9223372036854775808
+INCRBYFLOAT list 1
+INCRBYFLOAT list x
+GETBIT list 0
+GETBIT list x
+SETBIT list 0 1
+SETBIT list 0 2
+BITCOUNT list
+BITCOUNT list 0 x
+BITPOS list 1
+BITPOS list 2
+BITPOS list 1 x
+BITOP AND d s list
+BITOP NOT d list
+BITOP NOT d list s
+BITFIELD list
+BITFIELD list GET u8 0
+BITFIELD list SET u8 0 1
+BITFIELD list SET u8 0 x
+BITFIELD_RO list GET u8 0
+BITFIELD_RO list SET u8 0 1
+EXISTS list
+EXISTS d s2
+SET list x XX
+SETEX list 100 x
+PSETEX list 100000 x
+MSET list x
+BITOP OR list s s
+`) {
+		redis.pipeline(t, [][][]byte{words("DEL", "list"), words("RPUSH", "list", "x"), words("SET", "s", "text")})
+		ours.run(t, [][][]byte{words("SET", "list", "x"), words("SET", "s", "text")})
+		for _, store := range []*Store{ours.origin, ours.replica} {
+			r := keyspace.Record{Kind: foreign, Key: []byte("list")}
+			store.space.Put(0, store.space.Place(r.Key), &r)
+		}
+		theirs := redis.pipeline(t, [][][]byte{command})[0]
+		if reply := ours.run(t, [][][]byte{command})[0]; !bytes.Equal(reply, theirs) {
+			t.Errorf("%s\nredis   %s\nredoubt %s", quoteCommand(command), showReply(theirs), showReply(reply))
+		}
+	}
+}
+
+// verdict says what an EXEC does.
+type verdict string
+
+const (
+	runs   verdict = "runs"
+	aborts verdict = "aborts"
+	// The key was missing and is missing again, but existed in between.
+	abortsInRedis verdict = "aborts only in Redis"
+)
+
+// watchCases: one client runs stage, and another one then runs between. GONE waits until a key has
+// expired.
+var watchCases = []struct {
+	stage, between string
+	want           verdict
+}{
+	{"WATCH k", "GET k", runs},
+	{"WATCH k", "SET k 1", aborts},
+	{"SET k 1; WATCH k", "SET k 1", aborts},
+	{"SET k 1; WATCH k", "SET k 2 NX", runs},
+	{"SET k 1; WATCH k", "SET k 2 NX GET", runs},
+	{"SET k 1; WATCH k", "GET k; STRLEN k; TOUCH k; COPY k other", runs},
+	{"SET k 1; WATCH k", "GETEX k", runs},
+	{"SET k 1; WATCH k", "GETEX k PERSIST; PERSIST k", runs},
+	{"SET k 1; WATCH k", "GETEX k EX 100", aborts},
+	{"SET k 1 EX 100; WATCH k", "GETEX k PERSIST", aborts},
+	{"SET k 1 EX 100; WATCH k", "PERSIST k", aborts},
+	{"SET k 1; WATCH k", "EXPIRE k 100 XX", runs},
+	{"SET k 1; WATCH k", "EXPIRE k 100 NX", aborts},
+	{"SET k 1; WATCH k", "EXPIRE k -1", aborts},
+	{"SET k 1; WATCH k", `APPEND k ""`, aborts},
+	{"SET k 1; WATCH k", `SETRANGE k 5 ""`, runs},
+	{"SET k 1; WATCH k", "SETRANGE k 0 1", aborts},
+	{"SET k 1; WATCH k", "SETBIT k 7 1", runs},
+	{"SET k 1; WATCH k", "SETBIT k 6 1", aborts},
+	{"SET k 1; WATCH k", "SETBIT k 8 0", aborts},
+	{"WATCH k", "SETBIT k 0 0", aborts},
+	{"SET k 1; WATCH k", "INCRBY k 0", aborts},
+	{"SET k x; WATCH k", "INCR k", runs},
+	{"SET k 1; WATCH k", "INCRBYFLOAT k 0", aborts},
+	{"SET k 1; WATCH k", "MSETNX k 2 other 2", runs},
+	{"SET k 1; WATCH k", "MSET other 2", runs},
+	{"SET k 1; WATCH k", "RENAME k k", runs},
+	{"SET k 1; WATCH k", "RENAME k other; RENAME other k", aborts},
+	{"SET k 1; SET other 2; WATCH k", "RENAME other k", aborts},
+	{"SET k 1; SET other 2; WATCH k", "RENAMENX other k", runs},
+	{"SET k 1; SET other 2; WATCH k", "COPY other k", runs},
+	{"SET k 1; SET other 2; WATCH k", "COPY other k REPLACE", aborts},
+	{"SET k 1; WATCH k", "MOVE k 1", aborts},
+	{"SET k 1; WATCH k", "MOVE k 1; SELECT 1; MOVE k 0", aborts},
+	{"WATCH k", "DEL k", runs},
+	{"WATCH k", "SET k 1; DEL k", abortsInRedis},
+	{"SET k 1; WATCH k", "DEL k; SET k 1", aborts},
+	{"SET k 1; WATCH k", "GETDEL k", aborts},
+	{"WATCH k", "SET {k}2 1", runs},
+	{"SET {k}2 1; WATCH k", "DEL {k}2", runs},
+	{"SET k 1; SET {k}2 1; WATCH k", "DEL {k}2", runs},
+	{"SET other 1; WATCH k", "FLUSHALL", runs},
+	{"SET {k}2 1; WATCH k", "FLUSHALL", runs},
+	{"SET k 1; WATCH k", "FLUSHDB", aborts},
+	{"SET k 1; WATCH k", "SELECT 1; FLUSHDB", runs},
+	{"SET k 1; WATCH k", "SWAPDB 0 0; SWAPDB 1 2", runs},
+	{"SET k 1; WATCH k", "SWAPDB 0 1", aborts},
+	{"SET k 1; WATCH k", "SWAPDB 0 1; SWAPDB 0 1", aborts},
+	{"SELECT 1; SET k 1; SELECT 0; WATCH k", "SWAPDB 0 1", aborts},
+	{"SELECT 1; SET k 1; SELECT 0; WATCH k", "SWAPDB 0 1; SWAPDB 0 1", abortsInRedis},
+	{"SELECT 1; SET k 1; SELECT 0; SET k 1; DEL k; WATCH k", "SWAPDB 0 1; FLUSHALL", abortsInRedis},
+	{"SELECT 1; SET {k}2 1; SELECT 0; WATCH k", "SWAPDB 0 1", runs},
+	{"SET k 1 PXAT 1000; WATCH k", "GET k", runs},
+	{"SET k 1 PXAT 1000; WATCH k", "SET k 2 PXAT 1000", abortsInRedis},
+	{"SET k 1; WATCH k", "SET k 2 PXAT 1000", aborts},
+	{"SET k 1 PXAT 1000; WATCH k", "SET k 2", aborts},
+	{"SET k 1 PXAT 1000; SET {k}2 1 PXAT 1000; WATCH k", "DEL k", runs},
+	{"SET k 1 PX 3; WATCH k", "GONE k", aborts},
+	{"SET k 1 PX 3; WATCH k", "GONE k; SET k 1", aborts},
+	{"SET k 1 PXAT 1000; WATCH k", "DEL k", runs},
+	{"SET {k}2 1 PX 3; WATCH k", "GONE {k}2", runs},
+	{"SET other 1 PX 3; WATCH k", "GONE other", runs},
+}
+
+// TestWhatAbortsATransaction needs no Redis. TestCompatWatch shows that the cases are right.
+func TestWhatAbortsATransaction(t *testing.T) {
+	for _, test := range watchCases {
+		nowMs := int64(transcriptAt)
+		s := newSession(2, func() int64 { return nowMs })
+		send := func(args ...string) []byte { return s.run(t, [][][]byte{words(args...)})[0] }
+		aborted := playWatchCase(test.stage, test.between, send, func() { nowMs++ })
+		if aborted != (test.want == aborts) {
+			t.Errorf("%s | %s: aborted is %v, but the transaction %s", test.stage, test.between, aborted, test.want)
+		}
+	}
+}
+
+func TestCompatWatch(t *testing.T) {
+	dial := startRedis(t)
+	for _, test := range watchCases {
+		redis := dial(2)
+		send := func(args ...string) []byte { return redis.pipeline(t, [][][]byte{words(args...)})[0] }
+		send("DEBUG", "SET-ACTIVE-EXPIRE", "0")
+		// The key must not expire before the WATCH, also on a busy machine.
+		stage := strings.ReplaceAll(test.stage, "PX 3", "PX 300")
+		if aborted := playWatchCase(stage, test.between, send, func() {}); aborted != (test.want != runs) {
+			t.Errorf("%s | %s: Redis aborts: %v, but the transaction %s", test.stage, test.between, aborted, test.want)
+		}
+	}
+}
+
+// playWatchCase reports whether the EXEC aborts. For a WATCH it does not matter which client writes.
+func playWatchCase(stage, between string, send func(args ...string) []byte, wait func()) (aborted bool) {
+	for text := range strings.SplitSeq(stage+";"+between+"; MULTI", ";") {
+		args := strings.Fields(text)
+		for i := range args {
+			args[i] = strings.Trim(args[i], `"`)
+		}
+		if args[0] != "GONE" {
+			send(args...)
+			continue
+		}
+		for string(send("EXISTS", args[1])) != ":0\r\n" {
+			wait()
+		}
+	}
+	return string(send("EXEC")) == "*-1\r\n"
+}
+
+// TestCompatTime compares when a key expires, and how TTL is rounded. Redis runs a command at some
+// time between two readings of the clock. A store must agree for at least one time between them.
+func TestCompatTime(t *testing.T) {
+	redis := startRedis(t)(2)
+	for i := range int64(200) {
+		deadline := strconv.FormatInt(wallClock()+i*37%1000*(i%2)+i%3, 10) // now, or within a second
+		redis.pipeline(t, [][][]byte{words("SET", "k", "v", "PXAT", deadline)})
+		for _, name := range []string{"TTL", "PTTL", "GET", "EXPIRETIME"} {
+			before := wallClock()
+			theirs := redis.pipeline(t, [][][]byte{words(name, "k")})[0]
+			after := wallClock()
+			s := newest(Config{})
+			s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v", "PXAT", deadline)), nil)
+			var ours []byte
+			for ms := before; ms <= after && !bytes.Equal(ours, theirs); ms++ {
+				s.Apply(s.Index()+1, entryOf(ms, 1), nil)
+				ours = s.ReadBatch([]Command{commandIn(0, name, "k")}, 1, nil)
+			}
+			if !bytes.Equal(ours, theirs) {
+				t.Fatalf("%s with the deadline %s between %d and %d: Redis %q, redoubt %q", name, deadline, before, after, theirs, ours)
+			}
+		}
+	}
 }

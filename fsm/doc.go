@@ -12,31 +12,63 @@
 //	observer  the counters and reports of this node. The executor can only write to it
 //	Store     all of these, and the reads of this node
 //
+// # Files
+//
+// Package command has the table of commands. handlers.go names the function of each command.
+//
+// The engine:
+//
+//	store.go       Store: applies entries, executes reads, makes views, prefetches keys
+//	state.go       the replicated state, its hash, its two times and its history id
+//	executor.go    runs commands and transactions, and undoes them
+//	call.go        what a command uses: keys, arguments, numbers, replies, refuse and edit
+//	entry.go       the format of log entries
+//	long_entry.go  entries that come in pieces
+//	snapshot.go    the format of snapshots
+//	level.go       command levels
+//	settings.go    the settings of the cluster
+//	limits.go      the limits of steps and memory
+//	expire.go      expiry and eviction
+//	blocking.go    clients that wait
+//	acl.go         the check of rights, and the commands on users
+//	events.go      what this node learns about changes, and keyspace notifications
+//	stopwatch.go   finds the slow commands of a batch
+//
+// Each file type_*.go has the commands of one data type. type_collection.go has what lists, hashes, sets
+// and sorted sets share. The other commands:
+//
+//	cmd_keys.go     commands on keys of every type, and on databases
+//	cmd_dump.go     DUMP, RESTORE and RDB files
+//	cmd_sort.go     SORT
+//	cmd_script.go   scripts and functions
+//	cmd_server.go   COMMAND, PUBLISH and LOLWUT
+//	cmd_redoubt.go  REDOUBT ONCE, locks and imports
+//
 // # Rules
 //
 //  1. Time is log time: the highest time of all entries applied so far. A key with an expiry
 //     does not exist any more, for reads and for writes, when log time is above the expiry. It
 //     does not matter whether the key was removed yet. With the setting import-mode, keys do not
 //     expire by themselves (state.expiryCutoff). Clients send and see dates, which differ from log time
-//     after a clock was set back (clock.go).
+//     after a clock was set back (state.go).
 //  2. A read changes nothing: it does not remove expired keys and does not store an access
 //     time. Hits and misses are counted outside the replicated state.
 //  3. Every entry first removes up to maxExpiredPerEntry expired keys and fields, in the order
 //     of (expiry, database, key).
-//  4. A command changes a key only through edit and done (edit.go).
+//  4. A command changes a key only through edit and done (call.go).
 //  5. Every change of a key gives it a new version (state.nextVersion). SWAPDB gives a new
 //     version to both databases. WATCH compares versions (executor.watchVersion).
 //  6. The order of keys is that of keyspace.Place. It depends on a secret, which is the seed of
 //     the first entry. So clients cannot choose the order.
 //  7. Every change of a key is reported to the listener, if there is one (events.go). The state
 //     does not depend on the listener. So all nodes count the reports for their limit, also those
-//     without a listener (meter_reports.go).
+//     without a listener (limits.go).
 //  8. Hash covers the state and not the replies. But a script can store a reply. So the replies
 //     and error texts of commands belong to the command level.
-//  9. If a command passes its limits or panics, its changes are undone (savepoint.go). So its
+//  9. If a command passes its limits or panics, its changes are undone (executor.go). So its
 //     changes are reported only after it has ended.
 //  10. A command that finds a wrong argument or value calls refuse, which replies the error and ends
-//     the command (refuse.go). It must do so before it replies or changes anything.
+//     the command (call.go). It must do so before it replies or changes anything.
 //
 // # Log entry
 //
@@ -78,10 +110,10 @@
 //	           version of its last SWAPDB 8; from level 2 on: aheadMs 8, forgottenAhead 8,
 //	           and the three numbers of importState, 8 each
 //	users      their length in bytes 8, then the format of acl.Users.AppendTo
-//	waiters    their length in bytes 8, then the format in waiters_snapshot.go
+//	waiters    their length in bytes 8, then the format in blocking.go
 //	long       from level 3 on: the number of unfinished long entries 8; for each: boot, id,
 //	           total, time of its newest piece, CRC-32 and length of its bytes, 8 each; its bytes
-//	code       scripts and functions (code.go), see keyspace.Image
+//	code       scripts and functions (cmd_script.go), see keyspace.Image
 //	requests   those executed by REDOUBT ONCE, see keyspace.Image
 //	keyspace   see keyspace.Image
 //

@@ -1,10 +1,115 @@
 package fsm
 
 import (
+	"encoding/binary"
+	"slices"
 	"strconv"
+	"strings"
 
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
+	"redoubt/internal/bigbytes"
+	"redoubt/internal/wire"
+	"redoubt/resp"
 )
+
+// Listener receives messages and changes on this node, in the order of the log. It does not
+// influence the replicated state. Apply calls it. So its methods must not block, and must copy
+// the data that they keep.
+type Listener interface {
+	// Published is called for every message. It returns the number of clients that receive the
+	// message. Only the reply to the client shows this number, never the state.
+	Published(m *Message) int
+	// Changed is called for every change of a key.
+	Changed(c *Change)
+	// HearsChanges is called before each entry. If it returns false, Changed may be omitted for
+	// this entry. Changes are cheaper if they need not be reported.
+	HearsChanges() bool
+	// UsersChanged is called with the new users after each change. Listen calls it, too.
+	UsersChanged(*acl.Users)
+	// ChangesEnd is called after all changes of an entry, if there were any, and before any
+	// client gets the replies.
+	ChangesEnd()
+	// Missed is called instead of Changed and Published if the description of a command's
+	// changes has failed.
+	Missed()
+}
+
+// Message is a message of PUBLISH or SPUBLISH, or a keyspace notification.
+type Message struct {
+	Channel, Text []byte
+	Shard         bool // from SPUBLISH: only for subscribers of SSUBSCRIBE
+	IsCounted     bool // a client of this node gets the number of receivers
+}
+
+// FunctionEvent is the event of a change that concerns no key, but the libraries of functions.
+const FunctionEvent = "function"
+
+// Change is one change of one key, or of a whole database, or of the functions.
+type Change struct {
+	Index  uint64 // of the log entry
+	Number int    // within the entry, from 0
+	TimeMs int64  // see Store.Date
+	DB     int
+	Event  string // the name in keyspace notifications, such as set, lpush or expired; see classOfEvent
+	Key    []byte // nil: all keys, for flushdb or swapdb, or none, for function
+	// Own means that a command of the entry made the change. Otherwise the reason is the time,
+	// or the command of a client that has waited.
+	Own bool
+	// Command has the same effect in this database of another server, at any later time, if
+	// that server has all earlier changes. It is nil if the command of an earlier change
+	// already includes this one.
+	Command [][]byte
+}
+
+// Listen sets the listener for all later messages and changes; nil means none.
+func (s *Store) Listen(l Listener) {
+	s.observer.listener, s.reportedUsers = l, nil
+	s.report(nil)
+}
+
+// Failure is a panic in a command, which is a bug. The command had no effect, and its client got an
+// error. A logged command fails on all nodes alike.
+type Failure struct {
+	Index   uint64 // of the newest entry
+	Command string // its name; empty if the panic was outside a command
+	Cause   any
+}
+
+// OnFailure makes the store and its views survive panics in commands. They call report during the
+// panic, so it can record the stack. Without OnFailure the panic continues, so that tests see it.
+func (s *Store) OnFailure(report func(Failure)) { s.observer.onFailure = report }
+
+func (s *Store) beginReports() {
+	o := s.observer
+	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
+}
+
+// report passes to the listener what has happened since the last call. For replies see
+// observer.deliver.
+func (s *Store) report(replies []byte) []byte {
+	o := s.observer
+	if o.listener == nil {
+		return replies
+	}
+	if s.reportedUsers != s.users {
+		s.reportedUsers = s.users
+		o.listener.UsersChanged(s.users)
+	}
+	if o.reports.mark() == (reportsMark{}) {
+		return replies
+	}
+	return o.deliver(replies, !s.isReplaying)
+}
+
+// endReports tells the listener that all changes of the entry were reported.
+func (s *Store) endReports() {
+	if o := s.observer; o.change.Number >= 0 {
+		o.change = Change{} // it refers to the memory of the reports
+		o.listener.ChangesEnd()
+	}
+}
 
 // How changes are reported to the listener. A command names the event when it completes a
 // change (edit.done). Each change is also reported as a plain command. This is the command of
@@ -85,4 +190,379 @@ func (e *edit) report(event string) { e.call.changed(e.db, event, e.Key) }
 func (c *call) changed(db int, event string, key []byte) {
 	c.countChange(key)
 	c.store.observer.changed(db, event, key, !c.isServed())
+}
+
+// observer is what this node records about the commands: counters, and reports for its listener.
+// The executor only calls methods that return nothing. So it cannot find out whether somebody
+// listens. The reports wait until the command has ended, because it may be undone.
+type observer struct {
+	state *state
+	counters
+	onFailure func(Failure) // see Store.OnFailure
+	// readScripts are the scripts of EVAL_RO, which cannot store them in the state.
+	readScripts *keyspace.Space
+
+	listener     Listener // nil: none
+	hearsChanges bool     // see Listener.HearsChanges
+	reports      reports
+	marks        []reportsMark // one for each open savepoint
+	effect       [][]byte      // Change.Command of the next change, see call.outcome
+	plain        plainCommand
+	change       Change // the last one that the listener got
+}
+
+type counters struct{ hits, misses, commands uint64 }
+
+func (o *observer) hit()  { o.hits++ }
+func (o *observer) miss() { o.misses++ }
+
+// begins is called before each command.
+func (o *observer) begins(args [][]byte) {
+	o.commands++
+	o.effect = args
+}
+
+// failed is called during a panic.
+func (o *observer) failed(spec *command.Spec, cause any) {
+	if o.onFailure == nil {
+		panic(cause)
+	}
+	f := Failure{Index: o.state.index, Cause: cause}
+	if spec != nil {
+		f.Command = spec.Name
+	}
+	o.onFailure(f)
+}
+
+func (o *observer) scriptsFlushed() { o.readScripts.Flush(0) }
+
+func (o *observer) save(depth int)     { o.marks = append(o.marks[:depth], o.reports.mark()) }
+func (o *observer) rollBack(depth int) { o.reports.cut(o.marks[depth]) }
+
+// wantsChanges reports whether changes must be described. Without that they cost nothing.
+func (o *observer) wantsChanges() bool {
+	isHeard := o.hearsChanges || o.listener != nil && o.state.settings[notifyEvents] != 0
+	return isHeard && !o.reports.areLost
+}
+
+// outcome implements call.outcome.
+func (o *observer) outcome(name string, args ...any) {
+	if o.wantsChanges() {
+		o.effect = o.plain.of(name, args...)
+	}
+}
+
+// extendOutcome appends a copy of a word to the command of the last outcome.
+func (o *observer) extendOutcome(word []byte) {
+	if o.wantsChanges() {
+		o.plain.add(string(word))
+		o.effect = o.plain.words
+	}
+}
+
+// computeOutcome calls compute, which reads the state and calls outcome, if changes are wanted.
+// compute gets an executor of its own. So its work does not count for the command, and its failure
+// does not end the command.
+func (o *observer) computeOutcome(compute func(c *call)) {
+	if !o.wantsChanges() {
+		return
+	}
+	beside := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
+	beside.space = o.state.space.Unmetered()
+	defer func() {
+		if cause := recover(); cause != nil {
+			o.reports.areLost = true
+			o.failed(nil, cause)
+		}
+	}()
+	compute(&call{store: beside, now: beside.now})
+}
+
+// changed records a change that a command has made. Only its first change carries the plain
+// command, which repeats all of them.
+func (o *observer) changed(db int, event string, key []byte, own bool) {
+	if o.wantsChanges() {
+		o.changedBy(o.effect, db, event, key, own)
+		o.effect = nil
+	}
+}
+
+// changedBy records a change together with its plain command.
+func (o *observer) changedBy(command [][]byte, db int, event string, key []byte, own bool) {
+	if !o.wantsChanges() {
+		return
+	}
+	kind := otherChange
+	if own {
+		kind = ownChange
+	}
+	o.record(kind, db, event, key, command)
+	o.notify(db, event, key)
+}
+
+// published records a message. If replyEnd is not 0, the reply that ends there must show the
+// number of receivers.
+func (o *observer) published(kind reportKind, channelAndText [][]byte, replyEnd int) {
+	o.record(kind, replyEnd, "", nil, channelAndText)
+}
+
+// record adds a report. reportMeter bounds their memory.
+func (o *observer) record(kind reportKind, number int, event string, key []byte, words [][]byte) {
+	if o.listener != nil && !o.reports.areLost {
+		o.reports.add(kind, number, event, key, words)
+	}
+}
+
+// reports are the changes and messages of one command that wait for the listener. A script can
+// make millions, so they are packed into blocks.
+type reports struct {
+	blocks  [][]byte
+	bytes   int
+	areLost bool     // their description has failed
+	events  []string // a report has the position of its event in this list
+	words   [][]byte // memory that each reuses
+}
+
+type reportKind uint8
+
+const (
+	ownChange reportKind = iota // see Change.Own
+	otherChange
+	keyspaceNotification
+	keyeventNotification
+	plainMessage
+	shardMessage
+)
+
+type report struct {
+	kind   reportKind
+	number int // the database; for a message see observer.published
+	event  string
+	key    []byte
+	words  [][]byte // Change.Command, or the channel and the text of a message
+}
+
+const reportBlockBytes = 64 << 10
+
+func (rs *reports) add(kind reportKind, number int, event string, key []byte, words [][]byte) {
+	at := slices.Index(rs.events, event)
+	if at < 0 {
+		at, rs.events = len(rs.events), append(rs.events, event)
+	}
+	last, need := len(rs.blocks)-1, 5*binary.MaxVarintLen64+len(key)+bytesOf(words)
+	if last < 0 || cap(rs.blocks[last])-len(rs.blocks[last]) < need {
+		last, rs.blocks = last+1, append(rs.blocks, make([]byte, 0, max(need, reportBlockBytes)))
+	}
+	b := appendFlag(rs.blocks[last], key != nil)
+	for _, n := range [...]int{int(kind), number, at, len(words)} {
+		b = binary.AppendUvarint(b, uint64(n))
+	}
+	b = wire.AppendSized(b, key)
+	for _, word := range words {
+		b = wire.AppendSized(b, word)
+	}
+	rs.bytes += len(b) - len(rs.blocks[last])
+	rs.blocks[last] = b
+}
+
+// each calls visit for all reports, in order.
+func (rs *reports) each(visit func(r report)) {
+	for _, b := range rs.blocks {
+		for d := (wire.Decoder{Rest: b}); len(d.Rest) > 0; {
+			hasKey := d.Byte() == 1
+			r := report{kind: reportKind(d.Uvarint()), number: int(d.Uvarint()), event: rs.events[d.Uvarint()]}
+			words, key := int(d.Uvarint()), d.Sized()
+			if hasKey {
+				r.key = key
+			}
+			for rs.words = rs.words[:0]; len(rs.words) < words; r.words = rs.words {
+				rs.words = append(rs.words, d.Sized())
+			}
+			visit(r)
+			clear(rs.words)
+		}
+	}
+	if cap(rs.words) > maxIdleWords {
+		rs.words = nil
+	}
+}
+
+// reportsMark is a position to which cut returns.
+type reportsMark struct {
+	bytes   int
+	areLost bool
+}
+
+func (rs *reports) mark() reportsMark { return reportsMark{rs.bytes, rs.areLost} }
+
+// cut drops the reports after a mark. It keeps one block for the next ones.
+func (rs *reports) cut(m reportsMark) {
+	for rs.areLost = m.areLost; rs.bytes > m.bytes; {
+		last := len(rs.blocks) - 1
+		b := rs.blocks[last]
+		n := min(len(b), rs.bytes-m.bytes)
+		rs.blocks[last], rs.bytes = b[:len(b)-n], rs.bytes-n
+		if n == len(b) && (last > 0 || cap(b) > reportBlockBytes) {
+			rs.blocks = slices.Delete(rs.blocks, last, last+1)
+		}
+	}
+}
+
+// deliver passes the reports to the listener. Only now the numbers of receivers are known. deliver
+// returns replies with these numbers in place of the 0 that PUBLISH has replied. areRead is
+// false if no client gets the replies.
+func (o *observer) deliver(replies []byte, areRead bool) []byte {
+	defer o.reports.cut(reportsMark{})
+	if o.reports.areLost {
+		o.listener.Missed()
+		return replies
+	}
+	var corrected []byte // replaces replies[start:done]
+	start, done := 0, 0
+	o.reports.each(func(r report) {
+		if n := o.pass(&r, areRead && r.number > 0); n > 0 && r.number > 0 {
+			zero := r.number - len(":0\r\n")
+			if done == 0 {
+				start, done = zero, zero
+			}
+			corrected, done = resp.AppendInt(bigbytes.Append(corrected, replies[done:zero]), int64(n)), r.number
+		}
+	})
+	if done == 0 {
+		return replies
+	}
+	return bigbytes.Append(replies[:start], bigbytes.Append(corrected, replies[done:]))
+}
+
+// pass passes one report to the listener. For PUBLISH it returns the number of receivers.
+func (o *observer) pass(r *report, isCounted bool) (receivers int) {
+	switch r.kind {
+	case ownChange, otherChange:
+		o.change = Change{
+			Index: o.state.index, Number: o.change.Number + 1, TimeMs: o.state.Date(),
+			DB: r.number, Event: r.event, Key: r.key, Own: r.kind == ownChange, Command: r.words,
+		}
+		o.listener.Changed(&o.change)
+	case keyspaceNotification:
+		o.listener.Published(notification("__keyspace@", r.number, r.key, []byte(r.event)))
+	case keyeventNotification:
+		o.listener.Published(notification("__keyevent@", r.number, []byte(r.event), r.key))
+	default:
+		return o.listener.Published(&Message{
+			Channel: r.words[0], Text: r.words[1], Shard: r.kind == shardMessage, IsCounted: isCounted,
+		})
+	}
+	return 0
+}
+
+// Keyspace notifications: messages to clients about events of keys.
+
+// eventClasses is a set of letters of notify-keyspace-events. They select the events and the
+// channels of notifications. Bit i means classLetters[i].
+type eventClasses uint64
+
+// classLetters are in the order that CONFIG GET uses.
+const classLetters = "g$lshzxetdnKEm"
+
+// The letters with a special meaning.
+const (
+	classAll      eventClasses = 1<<10 - 1 // A: the first ten
+	classNew      eventClasses = 1 << 10   // n
+	classKeyspace eventClasses = 1 << 11   // K: a channel for each key
+	classKeyevent eventClasses = 1 << 12   // E: a channel for each event
+)
+
+// classOfEvent contains all events that Redis has. There are more, but clients get no
+// notifications for them: flushdb, swapdb and function, and the events of pending entries xack,
+// xreadgroup, xclaim and xautoclaim.
+var classOfEvent = indexEvents([][2]string{
+	{"g", "del expire persist rename_from rename_to move_from move_to copy_to restore"},
+	{"$", "set setrange append incrby incrbyfloat setbit pfadd"},
+	{"l", "lpush rpush lpop rpop linsert lset lrem ltrim sortstore"},
+	{"s", "sadd srem spop sinterstore sunionstore sdiffstore"},
+	{"h", "hset hdel hincrby hincrbyfloat hexpire hpersist hexpired"},
+	{"z", "zadd zincr zrem zremrangebyrank zremrangebyscore zremrangebylex zpopmin zpopmax"},
+	{"z", "zrangestore zinterstore zunionstore zdiffstore geosearchstore georadiusstore"},
+	{"x", "expired"},
+	{"e", "evicted"},
+	{"t", "xadd xtrim xdel xsetid"},
+	{"t", "xgroup-create xgroup-setid xgroup-destroy xgroup-createconsumer xgroup-delconsumer"},
+	{"n", "new"},
+})
+
+func indexEvents(rows [][2]string) map[string]eventClasses {
+	classes := map[string]eventClasses{}
+	for _, row := range rows {
+		class, _ := parseEventClasses(row[0])
+		for _, event := range strings.Fields(row[1]) {
+			classes[event] = class
+		}
+	}
+	return classes
+}
+
+// parseEventClasses also accepts A, which means most of the letters.
+func parseEventClasses(text string) (classes eventClasses, ok bool) {
+	for _, letter := range text {
+		at := strings.IndexRune(classLetters, letter)
+		switch {
+		case letter == 'A':
+			classes |= classAll
+		case at < 0:
+			return 0, false
+		default:
+			classes |= 1 << at
+		}
+	}
+	return classes, true
+}
+
+func (classes eventClasses) String() string {
+	text := ""
+	if classes&classAll == classAll {
+		text, classes = "A", classes&^classAll
+	}
+	for i, letter := range classLetters {
+		if classes&(1<<i) != 0 {
+			text += string(letter)
+		}
+	}
+	return text
+}
+
+// notifies reports whether clients may get notifications for a class of events.
+func (s *state) notifies(class eventClasses) bool {
+	return eventClasses(s.settings[notifyEvents])&class != 0
+}
+
+// notify records the notifications for an event of a key if its class is enabled.
+func (o *observer) notify(db int, event string, key []byte) {
+	if o.state.settings[notifyEvents] == 0 || !o.state.notifies(classOfEvent[event]) {
+		return
+	}
+	for i, class := range [...]eventClasses{classKeyspace, classKeyevent} {
+		if o.state.notifies(class) {
+			o.record(keyspaceNotification+reportKind(i), db, event, key, nil)
+		}
+	}
+}
+
+func notification(prefix string, db int, name, text []byte) *Message {
+	channel := strconv.AppendInt([]byte(prefix), int64(db), 10)
+	return &Message{Channel: append(append(channel, "__:"...), name...), Text: text}
+}
+
+// notifyNew publishes the event "new" for a key that did not exist before. It is not reported
+// as a separate change.
+func (e *edit) notifyNew() {
+	if !e.existed && e.call.store.notifies(classNew) {
+		e.call.countChange(e.Key)
+		e.call.store.observer.notify(e.db, "new", e.Key)
+	}
+}
+
+// has reports whether a key exists and has not expired.
+func (s *executor) has(db int, place keyspace.Place, key []byte) bool {
+	var r keyspace.Record
+	return s.space.Get(db, place, key, &r) && !r.Expired(s.expiryCutoff())
 }

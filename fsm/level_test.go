@@ -2,9 +2,18 @@ package fsm
 
 import (
 	"bytes"
+	"compress/gzip"
+	"encoding/binary"
 	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/cespare/xxhash/v2"
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
@@ -149,4 +158,312 @@ func storeAt(level uint64, c Config) *Store {
 	s := New(c)
 	s.level = level
 	return s
+}
+
+// Release 0.1.0 wrote the files in testdata/level3 and testdata/preview. They are never rewritten. If a
+// test fails here, nodes of this version and of a released version would have different data. A change
+// that affects the data needs a new command level, see docs/FORMATS.md.
+const (
+	goldenLog      = "testdata/level3/every_command.gz"
+	goldenHashes   = "testdata/level3/hashes.txt"  // of the state, at regular intervals of goldenLog
+	goldenSnapshot = "testdata/level3/snapshot.gz" // of its last state
+	goldenCommands = "testdata/level3/commands.txt"
+	goldenInterval = 10 // entries between two hashes
+)
+
+// TestGoldenLog applies a log with commands of every kind. Every later version must reach the same state.
+func TestGoldenLog(t *testing.T) {
+	s, log := storeAt(3, Config{}), goldenEntries(t, goldenLog)
+	var hashes strings.Builder
+	for i, entry := range log {
+		s.Apply(uint64(i+1), entry, nil)
+		if (i+1)%goldenInterval == 0 || i+1 == len(log) {
+			fmt.Fprintf(&hashes, "%d %016x\n", i+1, s.Hash())
+		}
+	}
+	want, err := os.ReadFile(goldenHashes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := strings.Split(hashes.String(), "\n")
+	for i, line := range strings.Split(string(want), "\n") {
+		if i >= len(got) || got[i] != line {
+			t.Fatalf("the state after entry %s is not that of 0.1.0: a command before it has changed its effect", line)
+		}
+	}
+	if !bytes.Equal(snapshotOf(s), unpackFile(t, goldenSnapshot)) {
+		t.Error("a snapshot of the same state has other bytes than in 0.1.0")
+	}
+}
+
+// TestGoldenEntries: a decoded entry is encoded to the same bytes.
+func TestGoldenEntries(t *testing.T) {
+	for i, entry := range goldenEntries(t, goldenLog) {
+		timeMs, commands, err := DecodeEntry(entry, New(Config{}).config.Databases)
+		if err != nil {
+			t.Fatalf("entry %d: %v", i+1, err)
+		}
+		again := AppendEntry(nil, commands)
+		Stamp(again, timeMs, binary.LittleEndian.Uint64(entry[seedOffset:]))
+		if !bytes.Equal(again, entry) {
+			t.Fatalf("entry %d is written as %x, and was %x", i+1, again, entry)
+		}
+	}
+}
+
+// TestGoldenSnapshot loads the snapshot of 0.1.0.
+func TestGoldenSnapshot(t *testing.T) {
+	s, err := Restore(bytes.NewReader(unpackFile(t, goldenSnapshot)), Config{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkStore(t, s)
+	hashes, err := os.ReadFile(goldenHashes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := fmt.Sprintf("%d %016x\n", s.Index(), s.Hash()); !strings.HasSuffix(string(hashes), "\n"+want) {
+		t.Errorf("the state of the snapshot is %s", want)
+	}
+}
+
+// TestGoldenCommands: every command that is newer than 0.1.0 has a Level, because older nodes can
+// neither apply it nor use it in the rules of users. The commands of 0.1.0 keep their class, categories
+// and level.
+func TestGoldenCommands(t *testing.T) {
+	var list strings.Builder
+	for _, s := range command.Table() {
+		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
+			if s.Level <= 3 {
+				fmt.Fprintf(&list, "%s class %d categories %06x level %d\n", s.Name, s.Class, s.Categories, s.Level)
+			}
+		}
+	}
+	text, err := os.ReadFile(goldenCommands)
+	if err != nil {
+		t.Fatal(err)
+	}
+	now, then := strings.Split(list.String(), "\n"), strings.Split(string(text), "\n")
+	for _, line := range then {
+		if !slices.Contains(now, line) {
+			t.Errorf("0.1.0 has: %s", line)
+		}
+	}
+	for _, line := range now {
+		if !slices.Contains(then, line) {
+			t.Errorf("0.1.0 does not have: %s", line)
+		}
+	}
+}
+
+func goldenEntries(t *testing.T, path string) (log [][]byte) {
+	t.Helper()
+	for rest := unpackFile(t, path); len(rest) > 0; {
+		length, n := binary.Uvarint(rest)
+		log = append(log, rest[n:n+int(length)])
+		rest = rest[n+int(length):]
+	}
+	return log
+}
+
+func unpackFile(t *testing.T, path string) []byte {
+	t.Helper()
+	file, err := os.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	r, err := gzip.NewReader(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	b, err := io.ReadAll(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+// Each level has logs, and a file of results. The results also record replies and budgets, because a
+// script can store both.
+var levelLogs = []struct {
+	level  uint64
+	name   string
+	config Config
+}{
+	{3, "every_command", Config{}},
+	{3, "traffic_1", propertyConfig},
+	{3, "traffic_2", propertyConfig},
+}
+
+func levelFile(level uint64, name string) string {
+	return fmt.Sprintf("testdata/level%d/%s", level, name)
+}
+
+// releasedLevel is the HighestLevel of the newest release.
+const releasedLevel = 3
+
+var updateLevel = flag.Bool("update", false, "write the golden files of the highest level anew, before it is released")
+
+// TestGoldenLevels applies at each level its own log and those of all lower levels. Every later version
+// must get the same results, on every processor.
+func TestGoldenLevels(t *testing.T) {
+	if *updateLevel {
+		if HighestLevel <= releasedLevel {
+			t.Fatalf("level %d is released, so its files never change: raise HighestLevel", HighestLevel)
+		}
+		writeLevelLog(t)
+		writeFile(t, levelFile(HighestLevel, "results.txt"), []byte(resultsAt(t, HighestLevel)))
+	}
+	for level := uint64(LowestLevel); level <= HighestLevel; level++ {
+		expectResults(t, levelFile(level, "results.txt"), resultsAt(t, level))
+	}
+}
+
+func resultsAt(t *testing.T, level uint64) (results string) {
+	for _, log := range levelLogs {
+		if log.level <= level {
+			entries := goldenEntries(t, levelFile(log.level, log.name+".gz"))
+			results += resultsOf(log.name, storeAt(level, log.config), entries)
+		}
+	}
+	return results
+}
+
+// resultsOf applies a log. It returns lines with a checksum of all states, replies and budgets so far.
+func resultsOf(name string, s *Store, log [][]byte) (results string) {
+	sum := xxhash.New()
+	for i, entry := range log {
+		sum.Write(s.Apply(s.Index()+1, entry, nil))
+		fmt.Fprint(sum, s.Hash(), s.ScriptSteps(), s.meters.writes.steps)
+		if (i+1)%(5*goldenInterval) == 0 {
+			results += fmt.Sprintf("%s %d %016x\n", name, i+1, sum.Sum64())
+		}
+	}
+	return results + fmt.Sprintf("%s end %016x snapshot %016x\n", name, sum.Sum64(), xxhash.Sum64(s.appendHead(nil)))
+}
+
+func expectResults(t *testing.T, path, results string) {
+	t.Helper()
+	want, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(results) {
+		if !bytes.Contains(want, []byte(line)) {
+			t.Fatalf("%s: a state, reply or budget has changed before this entry: %s", path, line)
+		}
+	}
+	if len(results) != len(want) {
+		t.Errorf("%s has results that the test did not compute", path)
+	}
+}
+
+// TestGoldenFormerPreview loads snapshots of clusters that got their data at levels 1 and 2, and have just
+// reached level 3. They hold old encodings. The entries after them must do what they do in 0.1.0.
+func TestGoldenFormerPreview(t *testing.T) {
+	expectResults(t, "testdata/preview/results.txt", resultsAfterPreview(t))
+}
+
+func resultsAfterPreview(t *testing.T) string {
+	s := loadedFrom(t, unpackFile(t, "testdata/preview/every_command.gz"), Config{})
+	results := resultsOf("every_command", s, goldenEntries(t, goldenLog))
+	log := goldenEntries(t, levelFile(3, "traffic_1.gz"))
+	for _, snapshot := range goldenEntries(t, "testdata/preview/traffic_1.gz") {
+		s := loadedFrom(t, snapshot, propertyConfig)
+		results += resultsOf(fmt.Sprint("traffic_1 after ", s.Index()), s, log[s.Index():][:50])
+	}
+	return results
+}
+
+// loadedFrom restores a snapshot, and checks that the store would write the same bytes.
+func loadedFrom(t *testing.T, snapshot []byte, c Config) *Store {
+	t.Helper()
+	s, err := Restore(bytes.NewReader(snapshot), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkStore(t, s)
+	if !bytes.Equal(snapshotOf(s), snapshot) {
+		t.Error("a snapshot of the same state has other bytes than in 0.1.0")
+	}
+	return s
+}
+
+// continueFrom gives a session the state of a cluster that has just left the preview.
+func (s *session) continueFrom(t *testing.T, name string) {
+	snapshot := unpackFile(t, "testdata/preview/"+name+".gz")
+	s.origin, s.replica = loadedFrom(t, snapshot, Config{}), loadedFrom(t, snapshot, Config{})
+	s.index = s.origin.Index()
+}
+
+// TestGoldenStart applies all kinds of entries that nodes of 0.1.0 write on their own, at each level up to
+// 3. After each entry the hash and the snapshot must be those of 0.1.0, and the snapshot must load.
+func TestGoldenStart(t *testing.T) {
+	expectResults(t, "testdata/preview/start.txt", resultsOfStart(t))
+}
+
+func resultsOfStart(t *testing.T) (results string) {
+	for _, levels := range [][]uint64{{1, 3}, {1, 2, 3}, {2}} {
+		s := New(Config{})
+		for _, level := range levels {
+			if err := s.RaiseLevel(level); err != nil {
+				t.Fatal(err)
+			}
+			for _, entry := range entriesOfNodes() {
+				s.Apply(s.Index()+1, entry, nil)
+				snapshot := snapshotOf(s)
+				results += fmt.Sprintf("%v %d %016x %016x\n", levels, s.Index(), s.Hash(), xxhash.Sum64(snapshot))
+				s = loadedFrom(t, snapshot, Config{})
+			}
+		}
+	}
+	return results
+}
+
+// entriesOfNodes returns the entries that a node can write without a client.
+func entriesOfNodes() [][]byte {
+	const ms = 1_800_000_000_000
+	own := func(words ...string) Command {
+		c := commandIn(0, words...)
+		c.User = acl.Node
+		return c
+	}
+	limit := func(bytes int64) []byte {
+		entry := MaxMemoryEntry(bytes)
+		Stamp(entry, ms, 3)
+		return entry
+	}
+	resetUser := &Exec{Commands: []Command{own("ACL", "DELUSER", "ann"), own("ACL", "SETUSER", "ann", "on", "+@all")}}
+	return [][]byte{
+		entryOf(ms, 1),
+		limit(1 << 30), limit(1), limit(0),
+		entryOf(ms+1, 4, own("REDOUBT", "USERS", "INIT", "user ann on +delex")),
+		entryOf(ms+2, 5, own("REDOUBT", "USERS", "INIT", "user bob on ~* +@read")),
+		entryOf(ms+3, 6, own("REDOUBT", "USERS", "LOAD", "user ann on +redoubt|import")),
+		entryOf(ms+4, 7, own("REDOUBT", "USERS", "LOAD", "user ann on (+get ~a\u00a0~*)")),
+		entryOf(ms+5, 8, own("REDOUBT", "USERS", "LOAD", "user ann on (~a (+get )")),
+		entryOf(ms+6, 9, Command{Proto: 2, Exec: resetUser}),
+		entryOf(ms+7, 10, Command{Gone: &Gone{Boot: 7}}),
+		entryOf(10*ms, 11), entryOf(ms+8, 12), // a clock that was far ahead
+	}
+}
+
+// writeLevelLog writes the log of a new level. It needs a row in levelLogs.
+func writeLevelLog(t *testing.T) {
+	var file bytes.Buffer
+	w, s, c := gzip.NewWriter(&file), newest(propertyConfig), newTraffic(1)
+	for index := range uint64(1000) {
+		_, entry := c.entry(s)
+		s.Apply(index+1, entry, nil)
+		w.Write(append(binary.AppendUvarint(nil, uint64(len(entry))), entry...))
+	}
+	w.Close()
+	writeFile(t, levelFile(HighestLevel, "traffic.gz"), file.Bytes())
+}
+
+func writeFile(t *testing.T, path string, content []byte) {
+	if err := os.WriteFile(path, content, 0o644); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -4,6 +4,9 @@ import (
 	"math"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/script/lua"
+	luanumber "redoubt/fsm/script/number"
 	"redoubt/resp"
 )
 
@@ -118,3 +121,320 @@ func (s *executor) withinLimits(m *meter, c *Command, execute func() []byte) (ou
 // isLocalRead reports whether a command of a transaction has no influence on the others. A script
 // that only reads has: it shares its limit with the other scripts.
 func (c *Command) isLocalRead() bool { return c.Class() == command.Read && !c.RunsScripts() }
+
+// meter counts the work and the memory of commands. It ends a command that passes a limit: it
+// panics with an overLimit. So no loop has to check for the end.
+//
+// Most work is counted in a few places: arguments in run, keys in lookup and edit, items in
+// package keyspace, and replies in call.go. A command counts only what it computes beyond that.
+// TestStepsCoverTheWork measures all commands.
+//
+// Invariant: the counts of logged commands depend only on the log. They belong to the command
+// level. The meter is off only for work that no client has asked for, such as expiry.
+type meter struct {
+	isOn       bool
+	onlyCounts bool  // the current command runs to its end, see Spec.Trims
+	steps      int64 // that may still be taken
+	lentSteps  int64 // the sum of all lendSteps
+	replyBytes int64 // that may still be replied
+	longReply  longest
+	reports    reportMeter
+
+	space        *keyspace.Space
+	maxBytes     int64 // for the data and commandBytes together
+	maxPartBytes int64 // for one allocation, so that no value is longer than a reply
+	commandBytes int64 // the memory that the current command has taken
+	freeBytes    int64 // the memory that commands may still take before maxBytes applies
+}
+
+// longest is the longest value of replies or reports. It does not count for their limit. So a command
+// can pop or move any one value.
+type longest struct{ bytes, maxBytes int64 }
+
+// grow notes a value, and returns by how much the limit rises.
+func (l *longest) grow(bytes int64) (more int64) {
+	more = max(0, min(bytes, l.maxBytes)-l.bytes)
+	l.bytes += more
+	return more
+}
+
+// currentMeter is the meter that counts at the moment.
+type currentMeter struct{ *meter }
+
+// unmetered is the current meter of a new executor.
+func unmetered() currentMeter { return currentMeter{new(noMeter())} }
+
+// overLimit is the error reply for a command that has passed a limit.
+type overLimit string
+
+const (
+	copiedBytes = 256 // the bytes that one step copies or compares
+	hashedBytes = 32  // the bytes of a key for which one step computes the slot and the hash
+	keySteps    = 2   // the cost of finding a key
+	changeSteps = 5   // the cost of writing a record and of undoing the write
+	doubleSteps = 4   // the cost of printing a floating-point number
+)
+
+// Count implements keyspace.Meter.
+func (m *meter) Count(steps, bytes int) {
+	if !m.isOn {
+		return
+	}
+	m.steps -= int64(steps)
+	if m.steps < 0 && !m.onlyCounts {
+		panic(overLimit(resp.ErrTooManySteps))
+	}
+	if bytes > 0 && !m.onlyCounts {
+		m.take(bytes)
+	}
+}
+
+func (m *meter) take(bytes int) {
+	if int64(bytes) > m.freeBytes && bytes > m.room() {
+		panic(overLimit(resp.ErrTooMuchMemory))
+	}
+	m.freeBytes -= int64(bytes)
+	m.commandBytes += int64(bytes)
+}
+
+// room returns how much more memory the current command may take.
+func (m *meter) room() int {
+	if !m.isOn {
+		return math.MaxInt
+	}
+	return int(min(max(0, m.freeBytes, m.maxBytes-m.space.Bytes()-m.commandBytes), m.maxPartBytes, math.MaxInt))
+}
+
+// progress returns a number that grows with the work. It counts lent steps as taken.
+func (m *meter) progress() int64 { return m.lentSteps - m.steps }
+
+// isUsedUp reports whether a command has passed the limit of steps, of replies or of reports.
+func (m *meter) isUsedUp() bool {
+	return m.isOn && (m.steps < 0 || m.replyBytes < 0 || m.reports.bytes < 0)
+}
+
+// count counts steps that the command is about to take.
+func (c *call) count(steps int) { c.store.meter.Count(steps, 0) }
+
+// countBytes counts bytes that the command is about to read.
+func (c *call) countBytes(n int) { c.count(n / copiedBytes) }
+
+// countMemory counts memory that the command is about to allocate and fill.
+func (c *call) countMemory(bytes int) { c.store.meter.Count(2*bytes/copiedBytes, bytes) }
+
+// countKey counts the search for a key.
+func (c *call) countKey(key []byte) { c.count(keySteps + len(key)/hashedBytes) }
+
+// countNumber counts the parsing of a text that may be a floating-point number.
+func (c *call) countNumber(text []byte) { c.count(luanumber.ParseCost(text) / stepInstructions) }
+
+// countArguments begins the count for a command.
+func (c *call) countArguments() {
+	if c.watched != nil {
+		return // WATCH must not fail, or the transaction would run without it
+	}
+	c.count(len(c.args) + bytesOf(c.args)/copiedBytes)
+	if c.spec.Categories&(command.CategoryGeo|command.CategoryBlocking) != 0 {
+		for _, arg := range c.args[1:] {
+			c.countNumber(arg)
+		}
+	}
+}
+
+// countReply counts a part of the reply with a content of this length.
+func (c *call) countReply(length int) { c.store.meter.reply(length) }
+
+// frameBytes is about what a part of a reply takes besides its content.
+const frameBytes = 8
+
+// expectReply notes a value of this length that is about to be replied, see longest.
+func (m *meter) expectReply(length int) { m.replyBytes += m.longReply.grow(int64(length)) }
+
+func (m *meter) reply(length int) {
+	if m.isOn {
+		m.expectReply(length)
+		m.replyBytes -= int64(length + frameBytes)
+		if m.replyBytes < 0 && !m.onlyCounts {
+			panic(overLimit(resp.ErrReplyTooLong))
+		}
+		m.Count(2*length/copiedBytes, 0)
+	}
+}
+
+// bytes is Record.Bytes, and counts the copy of a long string.
+func (c *call) bytes(r *keyspace.Record) []byte {
+	if r.Long != nil {
+		c.countMemory(r.Len())
+	}
+	return r.Bytes()
+}
+
+// countPreparation counts the steps for compiling a script or loading a library. A node keeps
+// small ones prepared. Large ones can displace each other, so every use counts.
+func (c *call) countPreparation(steps int) { c.count(max(0, steps-maxProgramBytes/maxLoaded)) }
+
+// lendSteps allows more steps until takeBack is called. A script gets none, because it could
+// repeat the command without end.
+func (c *call) lendSteps(steps int) (takeBack func()) {
+	m := c.store.meter
+	before := m.steps
+	if m.isOn && !c.isScripted() {
+		m.steps += int64(steps)
+		m.lentSteps += int64(steps)
+	}
+	return func() { m.steps = min(m.steps, before) }
+}
+
+// reportMeter bounds the memory that the reports of an entry take on a node with a listener.
+// A command that passes the limit is refused. So a listener gets all changes of the other commands.
+//
+// Invariant: every node counts the same, with or without a listener. So the count is an estimate from the
+// lengths of keys and values. TestReportsAreCounted compares it with the real reports.
+//
+// Expiry and eviction are not counted, because no client could get the error. Their reports have only
+// the names of what they remove.
+type reportMeter struct {
+	isOn  bool
+	bytes int64 // that may still be reported
+	long  longest
+}
+
+func (m *reportMeter) count(bytes int64) {
+	if !m.isOn {
+		return
+	}
+	m.bytes += m.long.grow(bytes) - bytes
+	if m.bytes < 0 {
+		panic(overLimit(resp.ErrTooManyChanges))
+	}
+}
+
+// countOutcome counts a plain command, or a part of it, before it is built.
+func (c *call) countOutcome(bytes int64) {
+	c.hasOutcome = true
+	c.store.meter.reports.count(bytes)
+}
+
+// countChange counts a report and its notifications. Without an outcome, the first report of a command
+// has its arguments.
+func (c *call) countChange(key []byte) {
+	const headBytes = 8
+	if !c.hasOutcome {
+		c.countOutcome(wordBytes(c.args...))
+	}
+	reports := 1 + countPresent(c.store.notifies(classKeyspace), c.store.notifies(classKeyevent))
+	c.store.meter.reports.count(int64(reports) * (headBytes + wordBytes(key)))
+}
+
+// countValue counts the plain command of outcomeValue. The feed must be able to reply with it. Only a
+// very large collection is serialized to check this.
+func (c *call) countValue(key []byte, r *keyspace.Record) {
+	c.countOutcome(plainBytes("RESTORE", []any{key, 0, "REPLACE", "ABSTTL"}) + r.ValueBytes())
+	most := c.store.maxReplyBytes
+	if c.store.meter.reports.isOn && r.Items != nil && r.ValueBytes() > int64(most/2) && len(c.payload(r)) > most {
+		panic(overLimit(resp.ErrTooManyChanges))
+	}
+}
+
+// plainBytes returns about the length of the command that plainCommand.of builds.
+func plainBytes(name string, args []any) int64 {
+	const numberBytes, idBytes = 12, 24
+	n := int64(len(name))
+	for _, arg := range args {
+		switch arg := arg.(type) {
+		case []byte:
+			n += wordBytes(arg)
+		case [][]byte:
+			n += wordBytes(arg...)
+		case *keyspace.Record:
+			n += int64(arg.Len())
+		case []streamID:
+			n += idBytes * int64(len(arg))
+		case streamID:
+			n += idBytes
+		default: // a number or the name of an option
+			n += numberBytes
+		}
+	}
+	return n
+}
+
+// wordBytes returns about the length of words in a report.
+func wordBytes(words ...[]byte) (n int64) {
+	for _, word := range words {
+		n += 1 + int64(len(word))
+	}
+	return n
+}
+
+// budget counts the work of all scripts of one command or transaction. Together they may take
+// only as many steps as a single script. So a transaction with many scripts does not delay
+// other clients longer.
+type budget struct {
+	stepsTaken int64
+	ready      map[string]struct{} // scripts and libraries whose preparation was charged already
+	readyBytes int64               // the memory of these libraries
+	entrySteps int64               // steps of all finished commands of the entry
+}
+
+func (b *budget) begin() {
+	b.stepsTaken, b.readyBytes = 0, 0
+	if len(b.ready) > 0 { // clear is a call even for an empty map
+		clear(b.ready)
+	}
+}
+
+// uses charges for preparing a script or a library. It charges even if this node still has it
+// prepared, because other nodes may not. The first one is free: so a single call has the full
+// limit.
+func (b *budget) uses(name []byte, steps, libraryBytes int64) {
+	if _, paid := b.ready[string(name)]; paid {
+		return
+	}
+	if len(b.ready) == 0 {
+		steps = 0
+	}
+	b.readyBytes += libraryBytes
+	if b.ready == nil || len(b.ready) == maxLoaded || b.readyBytes > maxLibraryBytes { // more may not be kept prepared
+		b.ready, b.readyBytes = map[string]struct{}{}, libraryBytes
+	}
+	b.ready[string(name)] = struct{}{}
+	b.stepsTaken += steps
+}
+
+// RunsScripts reports whether the command runs or compiles scripts or functions, or may do so.
+func (c *Command) RunsScripts() bool {
+	if c.Exec != nil {
+		for i := range c.Exec.Commands {
+			if c.Exec.Commands[i].RunsScripts() {
+				return true
+			}
+		}
+		return false
+	}
+	if c.Spec == nil {
+		return false
+	}
+	if inner, _ := c.Spec.Inner(c.Args); inner != nil {
+		return inner.Categories&command.CategoryScripting != 0
+	}
+	return c.Spec.Categories&command.CategoryScripting != 0
+}
+
+// ScriptSteps returns how many of the script-max-steps the scripts of the newest entry have taken.
+func (s *executor) ScriptSteps() int64 { return s.budget.entrySteps }
+
+// isOverScriptBudget reports whether a command must wait for another entry, because the scripts before it
+// have taken as many steps as one script may. So other clients are served between the scripts of a
+// pipeline.
+func (s *executor) isOverScriptBudget(c *Command) bool {
+	return s.budget.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
+}
+
+// needSteps refuses the command if the scripts of this command or transaction have no steps left.
+// Call it before compiling or loading anything.
+func (c *call) needSteps() {
+	if c.store.budget.stepsTaken >= int64(c.store.settings[scriptMaxSteps]) {
+		c.refuse(resp.ScriptEnded(lua.ErrInstructions))
+	}
+}

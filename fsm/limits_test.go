@@ -1,13 +1,24 @@
 package fsm
 
 import (
+	"bufio"
+	"cmp"
+	"flag"
 	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/script/lua"
+	"redoubt/fsm/syntax"
 	"redoubt/resp"
 )
 
@@ -288,4 +299,439 @@ func TestMembersAreNotCountedAsNumbers(t *testing.T) {
 			t.Errorf("%s takes %d steps", line, steps)
 		}
 	}
+}
+
+// weigher is a listener that adds up the memory of the reports of an entry.
+type weigher struct {
+	limited
+	bytes int64
+}
+
+func (w *weigher) Changed(c *Change) {
+	w.reports++
+	w.bytes += wordBytes(c.Key) + wordBytes(c.Command...)
+}
+
+func (w *weigher) Published(m *Message) int {
+	w.bytes += int64(max(len(m.Channel), len(m.Text)))
+	return 0
+}
+
+// newWeigher returns two copies of s. The first one has the listener.
+func newWeigher(t *testing.T, s *Store) *weigher {
+	w := &weigher{limited: limited{t: t, origin: fork(s), other: fork(s)}}
+	w.origin.Listen(w)
+	return w
+}
+
+// For every write on every shape, the count covers the real reports. It is the same without a listener.
+func TestReportsAreCounted(t *testing.T) {
+	const n, shortBytes = 100, 200
+	long := strings.Repeat("k", 2000)
+	withLongKeys := func(c Command) Command {
+		c.Args = slices.Clone(c.Args)
+		for i, arg := range c.Args {
+			if string(arg) == "k" || string(arg) == "m" {
+				c.Args[i] = []byte(string(arg) + long)
+			}
+		}
+		return c
+	}
+	more := commandsOf("COPY k m DB 1", "LMOVE k m LEFT LEFT", "SPOP k 3", "SPOP k 90", "PUBLISH k k", "XTRIM k MAXLEN 0 DELREF")
+	for _, sh := range shapes {
+		if sh.name == "waiters" {
+			continue
+		}
+		s := sh.store(HighestLevel, n)
+		executeAlone(s, commandIn(0, "COPY", "k", "k"+long))
+		for _, c := range append(sh.commands(n, 1), more...) {
+			if c.Class() != command.Write {
+				continue
+			}
+			for events, c := range map[string]Command{"": c, "KEAn": withLongKeys(c)} {
+				w := newWeigher(t, s)
+				classes, _ := parseEventClasses(events)
+				w.set(notifyEvents, uint64(classes))
+				limit := w.origin.newMeter().reports.bytes + 2*int64(len(entryOf(1000, 1, c)))
+				w.apply(c)
+				m := w.origin.meters.writes.reports
+				if counted := limit - m.bytes + m.long.bytes; w.bytes > shortBytes+2*counted {
+					t.Errorf("%.12q on %s: %d bytes are counted, and %d reported", c.Args, sh.name, counted, w.bytes)
+				}
+			}
+		}
+	}
+}
+
+// A short request can make very long reports. Then the listener gets all of them, or all nodes refuse the
+// request.
+func TestChangesAreReportedOrRefused(t *testing.T) {
+	const allowedMB, limitMB = 72, 80
+	key := strings.Repeat("k", 1<<19) // a report has it twice
+	const pending = "for i=1,n do r('xadd',KEYS[1],i,'a','b') end " +
+		"r('xgroup','create',KEYS[1],'g',0) r('xreadgroup','group','g','c','streams',KEYS[1],'>')"
+	repeated := func(line string) func(int) Command { return func(n int) Command { return transactionOf(n, line) } }
+	single := func(words ...string) func(int) Command { return func(int) Command { return commandIn(0, words...) } }
+	for _, tc := range []struct {
+		name, fill string
+		request    func(mb int) Command
+		errText    string
+	}{
+		{"LMOVE", "r('rpush','l',mb)", repeated("LMOVE l l LEFT LEFT"), resp.ErrReplyTooLong},
+		{"SORT", "r('rpush','l',mb)", repeated("SORT l ALPHA STORE m"), resp.ErrTooManyChanges},
+		{"COPY", "r('set','s',mb)", repeated("COPY s s DB 1 REPLACE"), resp.ErrTooManyChanges},
+		{"GEOSEARCHSTORE", "r('geoadd','z',1,1,mb)", repeated("GEOSEARCHSTORE m z FROMLONLAT 1 1 BYRADIUS 1 km"), resp.ErrTooManyChanges},
+		{"XTRIM", pending, single("XTRIM", key, "MAXLEN", "0", "DELREF"), resp.ErrTooManyChanges},
+		{"XAUTOCLAIM", pending, single("XAUTOCLAIM", key, "g", "d", "0", "0", "COUNT", "1000", "JUSTID"), resp.ErrTooManyChanges},
+		{"script", "r('set','s',mb) r('set','n',n)", single("EVAL",
+			"local v=redis.call('get','s') for i=1,redis.call('get','n') do redis.pcall('set','t',v) end", "0"), resp.ErrScriptMemory},
+	} {
+		for _, mb := range []int{allowedMB, limitMB + 20} {
+			if testing.Short() && tc.name != "XTRIM" {
+				continue
+			}
+			t.Run(fmt.Sprint(tc.name, mb), func(t *testing.T) {
+				w := newWeigher(t, newest(Config{}))
+				w.apply(commandIn(0, "EVAL", fmt.Sprint("local r,mb,n=redis.call,string.rep('x',2^20),", mb, " ", tc.fill), "1", key))
+				w.set(scriptMaxMemory, 4<<20)
+				w.origin.maxReplyBytes, w.other.maxReplyBytes, w.bytes = limitMB<<20, limitMB<<20, 0
+				before := w.origin.space.Digest()
+				reply := w.apply(tc.request(mb))
+				if mb < limitMB && w.bytes < int64(mb)<<20 {
+					t.Errorf("the listener gets %d bytes; the reply is %.100q", w.bytes, reply)
+				}
+				if mb > limitMB && (reply != "-"+tc.errText+"\r\n" || w.bytes > 0 || w.origin.space.Digest() != before) {
+					t.Errorf("the listener gets %d bytes; the reply is %.100q, want %q and no effect", w.bytes, reply, tc.errText)
+				}
+			})
+		}
+	}
+}
+
+// The limit holds for a whole pipeline, because the feed keeps the changes of an entry together. One
+// change must fit into a reply of the feed.
+func TestLimitsOfReports(t *testing.T) {
+	l := &limited{t: t, origin: newest(Config{}), other: newest(Config{})}
+	l.origin.Listen(l)
+	l.apply(commandsOf("SETRANGE s 900000 x", "EVAL redis.call('rpush','l',('x'):rep(6e5),('y'):rep(6e5)) 0")...)
+	l.set(scriptMaxMemory, 1<<20)
+	l.origin.maxReplyBytes, l.other.maxReplyBytes = 1<<20, 1<<20
+	want := ":1\r\n:1\r\n:1\r\n-" + resp.ErrTooManyChanges + "\r\n-" + resp.ErrPipelineOverLimit + "\r\n"
+	if got := l.apply(slices.Repeat(commandsOf("COPY s s DB 1 REPLACE"), 5)...); got != want {
+		t.Errorf("the replies are %q, want %q", got, want)
+	}
+	l.refuses(commandsOf("COPY l l DB 1")[0], resp.ErrTooManyChanges)
+}
+
+// TestCompilingCountsAsScripts: a transaction that only loads scripts and libraries, even if
+// loading fails, may take no more steps than one script.
+func TestCompilingCountsAsScripts(t *testing.T) {
+	const maxSteps = 200_000
+	lines := strings.Repeat(" ", maxSteps/5)
+	const loop = "for i = 1, 800000 do end "
+	for name, commandOf := range map[string]func(name string) Command{
+		"SCRIPT LOAD":                  func(name string) Command { return commandIn(0, "SCRIPT", "LOAD", "--"+name+lines) },
+		"EVAL of what is no Lua":       func(name string) Command { return commandIn(0, "EVAL", "x x--"+name+lines, "0") },
+		"FUNCTION LOAD":                func(name string) Command { return commandIn(0, "FUNCTION", "LOAD", library(name, loop)) },
+		"FUNCTION LOAD without effect": func(name string) Command { return commandIn(0, "FUNCTION", "LOAD", library(name, loop+"error('no')")) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newest(Config{})
+			s.settings[scriptMaxSteps] = maxSteps
+			var commands []Command
+			for i := range 100 {
+				commands = append(commands, commandOf("l"+strconv.Itoa(i)))
+			}
+			reply := executeAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
+			if refused := strings.Count(reply, resp.ScriptEnded(lua.ErrInstructions)); refused < 90 || refused == 100 {
+				t.Errorf("%d of 100 commands were refused: %.300q", refused, reply)
+			}
+		})
+	}
+	t.Run("FUNCTION RESTORE", func(t *testing.T) {
+		s := newest(Config{})
+		for i := range 100 {
+			executeAlone(s, commandIn(0, "FUNCTION", "LOAD", library("l"+strconv.Itoa(i), loop)))
+		}
+		dump, err := resp.ReadValue(bufio.NewReader(strings.NewReader(executeAlone(s, commandIn(0, "FUNCTION", "DUMP")))))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.settings[scriptMaxSteps] = maxSteps
+		if reply := executeAlone(s, commandIn(0, "FUNCTION", "RESTORE", dump.Str, "REPLACE")); reply != "-"+resp.ScriptEnded(lua.ErrInstructions)+"\r\n" {
+			t.Errorf("the reply is %q", reply)
+		}
+	})
+}
+
+// TestScriptsOfEntryAreOverdue: when the scripts of a pipeline have together taken as many steps as
+// one script may, the remaining scripts are refused. The client can send them again. Other commands
+// are executed.
+func TestScriptsOfEntryAreOverdue(t *testing.T) {
+	s, other := newest(Config{}), newest(Config{})
+	s.settings[scriptMaxSteps], other.settings[scriptMaxSteps] = 1_000_000, 1_000_000
+	script := commandIn(0, "EVAL", "for i = 1, 8000000 do end return redis.call('INCR', 'n')", "0")
+	again := "-" + resp.ErrScriptsTookLong + "\r\n"
+	batch := []Command{
+		script, commandIn(0, "EVAL_RO", "for i = 1, 15000000 do end return 1", "0"), script, script, script, commandIn(0, "INCR", "n"),
+		{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "INCR", "n"), script}}},
+		commandIn(0, append([]string{"REDOUBT", "ONCE", "4102445900000-a"}, texts(script.Args)...)...),
+	}
+	entry := entryOf(1, 1, batch...)
+	if reply, want := string(s.ApplyBatch(1, entry, batch, nil)), ":1\r\n:1\r\n:2\r\n:3\r\n"+again+":4\r\n"+again+again; reply != want {
+		t.Errorf("the replies are %q, want %q", reply, want)
+	}
+	other.Apply(1, entry, nil)
+	if other.Hash() != s.Hash() {
+		t.Error("the other node has another state")
+	}
+	if reply := string(s.ApplyBatch(2, entryOf(1, 2, script), []Command{script}, nil)); reply != ":5\r\n" {
+		t.Errorf("in the next entry the reply is %q", reply)
+	}
+}
+
+// library returns a library with one function. It runs code when it is loaded.
+func library(name, code string) string {
+	return "#!lua name=" + name + "\n" + code + "redis.register_function('" + name + "', function() return 1 end)"
+}
+
+// TestScriptsOfTransactionShareTheirLimit: the limit of steps for one script applies to all scripts
+// and functions of a transaction together.
+func TestScriptsOfTransactionShareTheirLimit(t *testing.T) {
+	const loop = "for i = 1, 500000 do x = x + 1 end "
+	long := func(name string) string { return "--" + name + strings.Repeat(" ", 400_000) + "\nreturn 1" }
+	for name, of := range map[string]struct {
+		before []Command
+		calls  []Command
+	}{
+		"scripts": {
+			calls: []Command{commandIn(0, "EVAL", "local x = 0 "+loop+"return 1", "0")},
+		},
+		"a library that is loaded anew because a call changes it": {
+			before: []Command{commandIn(0, "FUNCTION", "LOAD", "#!lua name=l\nlocal x = 0 "+loop+
+				"redis.register_function('f', function() x = x + 1 return 1 end)")},
+			calls: []Command{commandIn(0, "FCALL", "f", "0")},
+		},
+		"long scripts, more than are kept compiled": {
+			calls: func() (calls []Command) {
+				for i := range 26 {
+					calls = append(calls, commandIn(0, "EVAL", long(string(rune('a'+i))), "0"))
+				}
+				return calls
+			}(),
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newest(Config{})
+			s.settings[scriptMaxSteps] = 1_000_000
+			for _, c := range of.before {
+				executeAlone(s, c)
+			}
+			var commands []Command
+			for i := range 100 {
+				commands = append(commands, of.calls[i%len(of.calls)], Command{Literal: []byte("+OK\r\n")})
+			}
+			reply := executeAlone(s, Command{Proto: 2, Exec: &Exec{Commands: commands}})
+			if done := strings.Count(reply, ":1\r\n"); done == 0 || done > 50 {
+				t.Errorf("%d of 100 calls were executed: %.300q", done, reply)
+			}
+			for _, c := range of.calls {
+				if reply := executeAlone(s, c); reply != ":1\r\n" {
+					t.Errorf("a call by itself: %q", reply)
+				}
+			}
+		})
+	}
+}
+
+var timeSteps = flag.Bool("time-steps", false, "TestStepsCoverTheWork uses larger values and prints the time per step of every command")
+
+// cost is what one execution of a command took.
+type cost struct {
+	steps, allocated, ns int64
+}
+
+// measure executes a command on s as a part of an entry.
+func measure(s *Store, c Command) (k cost) {
+	var before, after runtime.MemStats
+	m := s.newMeter()
+	k.steps = m.steps
+	runtime.ReadMemStats(&before)
+	start := time.Now()
+	s.metered(&m, func() { s.execute(&c, &seeds{}, true, 0, nil) })
+	k.ns = int64(time.Since(start))
+	runtime.ReadMemStats(&after)
+	k.steps, k.allocated = k.steps-m.steps, int64(after.TotalAlloc-before.TotalAlloc)
+	return k
+}
+
+// TestStepsCoverTheWork runs every command on large values of every shape. Its steps must be the
+// same on a node with other pages, and they must cover the memory that it allocates. A test cannot
+// check times. To see them, run
+//
+//	go test ./fsm -run StepsCoverTheWork -time-steps -v
+func TestStepsCoverTheWork(t *testing.T) {
+	// The first change of a key copies the pages that a view shares.
+	const firstBytes, firstNs, bytesPerStep = 150 << 10, 50_000, 2 << 10
+	n, tries := 500, 1
+	if *timeSteps {
+		n, tries = 10_000, 8
+	}
+	type timing struct {
+		nsPerStep int64
+		what      string
+	}
+	worst := map[string]timing{}
+	for _, sh := range shapes {
+		s := sh.store(HighestLevel, n)
+		twin := restored(t, s)
+		for _, c := range sh.commands(n, tries) {
+			what := fmt.Sprintf("%.12q on %s", c.Args[:min(len(c.Args), 9)], sh.name)
+			k := measure(fork(s), c)
+			if other := measure(fork(twin), c); other.steps != k.steps {
+				t.Errorf("%s: %d steps, but %d after a restart", what, k.steps, other.steps)
+			}
+			if k.allocated > firstBytes+k.steps*bytesPerStep {
+				t.Errorf("%s: %d steps allocate %d bytes", what, k.steps, k.allocated)
+			}
+			if !*timeSteps {
+				continue
+			}
+			best := int64(math.MaxInt64) // of some tries, because the machine has other work, too
+			for try := 0; try < 4 && best > max(200, worst[c.Spec.Name].nsPerStep); try++ {
+				f := fork(s)
+				first, second := measure(f, c), measure(f, c)
+				best = min(best, max((first.ns-firstNs)/first.steps, second.ns/second.steps))
+			}
+			if best > worst[c.Spec.Name].nsPerStep {
+				worst[c.Spec.Name] = timing{best, what}
+			}
+		}
+	}
+	for _, w := range slices.SortedFunc(maps.Values(worst), func(a, b timing) int { return cmp.Compare(b.nsPerStep, a.nsPerStep) }) {
+		t.Logf("%d ns per step: %s", w.nsPerStep, w.what)
+	}
+}
+
+// fork returns a copy of s that a command may change. The command must not serve waiters.
+func fork(s *Store) *Store {
+	v := s.View()
+	v.waiters = s.waiters
+	v.waiters.changed = nil
+	return v
+}
+
+// shape is a state in which some commands have much work. Its value is under the keys k and l.
+type shape struct {
+	name, groups string // groups: of the commands that are tried, besides the generic ones
+	fill         string // Lua. It may use n, the text long, and r for redis.call
+	lines        string // commands that the generator does not find, separated by commas
+}
+
+const (
+	addEntries = "for i=1,n do r('xadd','k',i,'a','b') end r('xgroup','create','k','g1',0) "
+	readAll    = "r('xreadgroup','group','g1','c1','streams','k','>') "
+	ofStreams  = "XAUTOCLAIM k g1 c2 3600000 0 COUNT 1000000,XAUTOCLAIM k g1 c2 0 0 COUNT 1000000,XREADGROUP GROUP g1 c1 STREAMS k 0," +
+		"XREADGROUP GROUP g1 c1 STREAMS k >,XPENDING k g1,XPENDING k g1 - + 1000000,XINFO STREAM k FULL COUNT 0,XRANGE k - +,XREVRANGE k + -," +
+		"XGROUP DELCONSUMER k g1 c1,XGROUP DESTROY k g1,XTRIM k MINID ~ 999999 LIMIT 0,XTRIM k MAXLEN 0 ACKED,XTRIM k MAXLEN 0 DELREF," +
+		"XDELEX k DELREF IDS 3 1 2 3,XREADGROUP GROUP g1 c2 CLAIM 0 STREAMS k >,XREADGROUP GROUP g1 c2 COUNT 1 CLAIM 3600000 STREAMS k >"
+	ofLists = "LRANGE k 0 -1,SORT k ALPHA,SORT k BY * GET * GET x STORE m,LREM k 0 a"
+	ofZsets = "ZRANGE k 0 -1 WITHSCORES,ZRANGESTORE m k 0 -1,ZREMRANGEBYRANK k 1 -2,ZLEXCOUNT k [a [b,GEOSEARCH k FROMLONLAT 13 38 BYRADIUS 9000 km ASC WITHCOORD WITHDIST"
+)
+
+var shapes = []shape{
+	{"nothing", "all", "", "SETRANGE k 500000000 x,SETBIT k 4000000000 1"},
+	{"long string", "string bitmap hyperloglog server", "r('set','k',string.rep(long,8))", ""},
+	{"zeros", "string bitmap", "r('setrange','k',#long*30,'x')", ""},
+	{"string", "string", "r('set','k',string.rep('ab',n/20))", ""},
+	{"huge number", "string", "r('set','k','1e4900')", "INCRBYFLOAT k 1e-4900,INCRBYFLOAT m 1e-4900"},
+	{"sparse HyperLogLog", "hyperloglog", "for i=1,1000 do r('pfadd','k',i) end", "PFMERGE m k"},
+	{"dense HyperLogLog", "hyperloglog", "for i=1,3000 do r('pfadd','k',i) end", ""},
+	{"many keys", "server cluster", "for i=1,n do r('set','{k}'..i,i) end", "CLUSTER COUNTKEYSINSLOT 7629"},
+	{"long keys", "server cluster", "for i=1,4 do r('set',long..i,i) end", ""},
+	{"packed list", "list", "for i=1,300 do r('rpush','k','a') end", ofLists},
+	{"many elements", "list", "for i=1,n do r('rpush','k',i%2==0 and 'a' or i) end", ofLists},
+	{"long elements", "list", "for i=1,4 do r('rpush','k',long) end", ofLists},
+	{"packed hash", "hash", "for i=1,150 do r('hset','k',i,1) end", ""},
+	{"many fields", "hash", "for i=1,n do r('hset','k',i,i) r('hexpire','k',9000,'fields',1,i) end", ""},
+	{"long fields", "hash", "for i=1,3 do r('hset','k',long..i,1,i,long) end", ""},
+	{"packed set", "set sorted-set", "for i=1,200 do r('sadd','k',i) end", ""},
+	{"many members", "set sorted-set", "for i=1,n do r('sadd','k',i) end", ""},
+	{"long members", "set sorted-set", "for i=1,4 do r('sadd','k',long..i) end", ""},
+	{"packed scores", "sorted-set geo", "for i=1,60 do r('zadd','k',i/7*1e-300,i) end", ofZsets},
+	{"many scores", "sorted-set geo", "for i=1,n do r('geoadd','k',13+i/n,38,i) end", ofZsets},
+	{"long scored members", "sorted-set geo", "for i=1,8 do r('geoadd','k',13,38,long..i) end", ofZsets},
+	{"many entries", "stream", addEntries, ofStreams},
+	{"many pending entries", "stream", addEntries + readAll, ofStreams},
+	{"many consumers", "stream", addEntries + "for i=1,n do r('xreadgroup','group','g1','c'..i,'count',1,'streams','k','>') end", ofStreams},
+	{"many groups", "stream", "for i=1,n do r('xgroup','create','k','g'..i,0,'mkstream') end", ofStreams},
+	{"many entries and groups", "", addEntries + "for i=2,n/10 do r('xgroup','create','k','g'..i,'$') end" + " " + readAll, ofStreams},
+	{"long consumer", "stream", "n=4 " + addEntries + "r('xreadgroup','group','g1',long,'streams','k','>')", ofStreams},
+	{"wide entries", "stream", "local t={} for i=1,4000 do t[i]='' end for i=1,4 do r('xadd','k',i,unpack(t)) end r('xgroup','create','k','g1',0)" + readAll, ofStreams},
+	{"waiters", "server", "", "SWAPDB 0 1"},
+	{"functions", "scripting", "", "FUNCTION DELETE l1"},
+}
+
+// store returns a store with this shape. Its collections have n items, and its texts 20×n bytes.
+func (sh *shape) store(level uint64, n int) *Store {
+	s := newest(Config{})
+	s.level = level
+	apply := func(c Command) {
+		if reply := s.Apply(s.Index()+1, entryOf(1000, 1, c), nil); len(reply) > 0 && reply[0] == '-' {
+			panic(sh.name + ": " + string(reply))
+		}
+	}
+	apply(commandIn(0, "EVAL", fmt.Sprintf("local r,n,long=redis.call,%d,string.rep('a',%d) %s r('copy','k','l')", n, 20*n, sh.fill), "0"))
+	for i := range n / 100 {
+		switch sh.name {
+		case "waiters":
+			words := []string{"BLPOP"}
+			for j := range 100 {
+				words = append(words, fmt.Sprint(i, " ", j))
+			}
+			c := commandIn(0, append(words, "0")...)
+			c.Waiting = &Waiting{}
+			apply(c)
+		case "functions":
+			name := "l" + strconv.Itoa(i)
+			apply(commandIn(0, "FUNCTION", "LOAD", library(name, "for i=1,100 do redis.register_function('"+name+"_'..i, function() end) end ")))
+		}
+	}
+	return s
+}
+
+// commands generates tries commands of each form for this shape. In most of them, one argument is
+// extreme, or the last arguments are repeated many times.
+func (sh *shape) commands(n, tries int) (all []Command) {
+	random := rand.New(rand.NewPCG(1, 1))
+	g := generatorOfShapes(random)
+	extremes := []string{strconv.Itoa(n), strconv.Itoa(-n / 100), strings.Repeat("1", 900), "*" + strings.Repeat("a", 30) + "b", "1e-310"}
+	for _, form := range command.Forms() {
+		if form.Group != "generic" && sh.groups != "all" && !slices.Contains(strings.Fields(sh.groups), form.Group) {
+			continue
+		}
+		for try := range tries {
+			args := g.Make(&form)
+			switch try % 4 {
+			case 1, 2:
+				args[random.IntN(len(args))] = []byte(extremes[random.IntN(len(extremes))])
+			case 3:
+				args = append(args, slices.Repeat(args[max(0, len(args)-1-random.IntN(4)):], 20)...)
+			}
+			if spec, text := command.Resolve(args); text == "" && spec.Class != command.Session {
+				all = append(all, Command{Proto: 2, Spec: spec, Args: args})
+			}
+		}
+	}
+	for line := range strings.FieldsFuncSeq(sh.lines, func(r rune) bool { return r == ',' }) {
+		all = append(all, commandIn(0, strings.Fields(line)...))
+	}
+	return all
+}
+
+func generatorOfShapes(random *rand.Rand) *syntax.Generator {
+	return syntax.NewGenerator(random, syntax.Config{
+		Forms: command.Forms(), Keys: []string{"k", "l"}, Databases: 2,
+		Value: func() string { return "a" }, DurationMs: func() int64 { return 9000 }, MomentMs: func() int64 { return 9000 },
+	})
 }

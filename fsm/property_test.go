@@ -2,13 +2,23 @@ package fsm
 
 import (
 	"bytes"
+	_ "embed"
+	"flag"
 	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
-	"redoubt/fsm/command"
-
+	"github.com/cespare/xxhash/v2"
 	"pgregory.net/rapid"
+
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/syntax"
 )
 
 // vocabulary contains useful arguments for most commands: few keys in few slots, so that
@@ -289,4 +299,572 @@ func parseScan(raw []byte) (out []string) {
 		out = append(out, string(lines[i]))
 	}
 	return out
+}
+
+var (
+	// One Lua statement per line. @ is a small random number, and & a random command.
+	//go:embed testdata/random/statements.txt
+	randomStatements string
+	// Commands that the generator rarely combines. A word may have alternatives, separated by |.
+	//go:embed testdata/random/commands.txt
+	randomCommands string
+)
+
+// traffic makes random batches with everything that clients send: commands of the table, scripts,
+// functions, transactions, REDOUBT ONCE, blocking commands, users and settings.
+type traffic struct {
+	rng                                    *rand.Rand
+	g                                      *syntax.Generator
+	ms                                     int64
+	statements, lines, programs, libraries []string
+}
+
+func pickOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
+
+func newTraffic(seed uint64) *traffic {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	c := &traffic{rng: rng, ms: 1_000_000_000}
+	c.statements, c.lines = strings.Split(strings.TrimSpace(randomStatements), "\n"), strings.Split(strings.TrimSpace(randomCommands), "\n")
+	c.g = syntax.NewGenerator(rng, syntax.Config{
+		Forms: command.Forms(), Databases: propertyConfig.Databases, OddShare: 0.1,
+		Keys:       []string{"a", "b", "c", "d", "e", "f{z}", "g", "h", "", "\x00\xff"},
+		Value:      func() string { return randomValue(rng) },
+		DurationMs: func() int64 { return int64(pickOf(rng, 1, 5, 50, 500, 5000)) },
+		MomentMs:   func() int64 { return c.ms + int64(pickOf(rng, -100, 1, 5, 50, 500, 5000)) },
+	})
+	for range 12 {
+		c.programs = append(c.programs, c.program())
+	}
+	for i := range 5 {
+		c.libraries = append(c.libraries, c.library(i%3))
+	}
+	return c
+}
+
+func (c *traffic) statement() string {
+	s := pickOf(c.rng, c.statements...)
+	var b strings.Builder
+	for _, letter := range []byte(s) {
+		switch letter {
+		case '@':
+			b.WriteString(strconv.Itoa(1 + c.rng.IntN(12)))
+		case '&':
+			for i, arg := range c.g.Command() {
+				if i > 0 {
+					b.WriteByte(',')
+				}
+				b.WriteString(quoteLua(arg))
+			}
+		default:
+			b.WriteByte(letter)
+		}
+	}
+	return b.String()
+}
+
+func quoteLua(arg []byte) string {
+	text := []byte{'"'}
+	for _, b := range arg {
+		if b < ' ' || b > '~' || b == '"' || b == '\\' {
+			text = fmt.Appendf(text, "\\%03d", b)
+		} else {
+			text = append(text, b)
+		}
+	}
+	return string(text) + `"`
+}
+
+// preamble defines pick, and o, which adds a value to the output of a script.
+const preamble = "local function pick(...) return select(math.random(select('#',...)),...) end local out={} local function o(x) if type(x)=='table' then for k,v in pairs(x) do if type(v)~='table' then out[#out+1]=tostring(k)..'='..tostring(v) end end else out[#out+1]=tostring(x) end end\n"
+
+func (c *traffic) program() string {
+	var b strings.Builder
+	b.WriteString(pickOf(c.rng, "", "", "", "#!lua\n", "#!lua flags=no-writes\n", "#!lua flags=allow-oom\n"))
+	b.WriteString(preamble)
+	for range 1 + c.rng.IntN(6) {
+		b.WriteString("do " + c.statement() + " end\n")
+	}
+	b.WriteString(pickOf(c.rng, "return out", "redis.call('SET','out',table.concat(out,',')) return out", "redis.pcall('SET','out',table.concat(out,',')) return #out", "return redis.error_reply('E '..#out)"))
+	return b.String()
+}
+
+func (c *traffic) library(i int) string {
+	var b strings.Builder
+	fmt.Fprintf(&b, "#!lua name=lib%d\nlocal count,seen=0,{}\n", i)
+	if c.rng.IntN(2) == 0 {
+		fmt.Fprintf(&b, "for i=1,%d do seen[i]=i end\n", pickOf(c.rng, 1, 100, 10_000))
+	}
+	for f := range 1 + c.rng.IntN(3) {
+		fmt.Fprintf(&b, "local function f%d(KEYS,ARGV) %s", f, preamble)
+		b.WriteString(pickOf(c.rng, "", "count=count+1 o(count)", "seen[#seen+1]=count o(#seen)", "o(#seen) o(count)"))
+		for range 1 + c.rng.IntN(3) {
+			b.WriteString(" do " + c.statement() + " end\n")
+		}
+		b.WriteString(" return out end\n")
+		if c.rng.IntN(2) == 0 {
+			fmt.Fprintf(&b, "redis.register_function('f%d_%d',f%d)\n", i, f, f)
+		} else {
+			fmt.Fprintf(&b, "redis.register_function{function_name='f%d_%d',callback=f%d,flags={'no-writes'}}\n", i, f, f)
+		}
+	}
+	return b.String()
+}
+
+// scripted returns a command that runs a script or a function.
+func (c *traffic) scripted() [][]byte {
+	p, suffix := pickOf(c.rng, c.programs...), pickOf(c.rng, "", "", "_RO")
+	switch c.rng.IntN(7) {
+	case 0:
+		return words("EVAL"+suffix, c.program(), "1", "a", "x")
+	case 1, 2:
+		return words("EVAL"+suffix, p, "1", "a", "x")
+	case 3, 4:
+		return words("EVALSHA"+suffix, string(scriptID([]byte(p))), "1", "a", "x")
+	}
+	return words("FCALL"+suffix, fmt.Sprintf("f%d_%d", c.rng.IntN(3), c.rng.IntN(3)), "1", "a", "x")
+}
+
+func (c *traffic) once() [][]byte {
+	return words("REDOUBT", "ONCE", fmt.Sprint(c.ms, "-", c.rng.IntN(100)))
+}
+
+func (c *traffic) args() (args [][]byte) {
+	switch n := c.rng.IntN(400); {
+	case n == 0:
+		return words("SCRIPT", "LOAD", pickOf(c.rng, c.programs...))
+	case n == 1:
+		return words("FUNCTION", "LOAD", "REPLACE", pickOf(c.rng, c.libraries...))
+	case n == 2:
+		var w rdb.Writer
+		w.Library([]byte(pickOf(c.rng, c.libraries...)[c.rng.IntN(2):]))
+		return words("FUNCTION", "RESTORE", string(w.Payload()), pickOf(c.rng, "REPLACE", "APPEND", "FLUSH"))
+	case n < 25:
+		return c.scripted()
+	case n < 60:
+		return append(c.once(), c.args()...)
+	case n < 160:
+		for word := range strings.FieldsSeq(pickOf(c.rng, c.lines...)) {
+			args = append(args, []byte(pickOf(c.rng, strings.Split(word, "|")...)))
+		}
+		return args
+	}
+	return c.g.Command()
+}
+
+// single returns a command that the store executes. s has the users.
+func (c *traffic) single(s *Store, args func() [][]byte) Command {
+	for {
+		cmd := Command{DB: pickOf(c.rng, 0, 0, 0, 1, 2), Proto: 2 + c.rng.IntN(2), Args: args()}
+		if spec, _ := command.Resolve(cmd.Args); spec != nil && spec.Class != command.Session {
+			cmd.Spec, cmd.Args, _ = ForLog(spec, cmd.Args)
+			if u := s.users.Named(pickOf(c.rng, "", "", "", "", "", "", "ann", "bob")); u != nil {
+				cmd.User = u.ID
+			}
+			return cmd
+		}
+	}
+}
+
+func (c *traffic) command(s *Store) Command {
+	switch n := c.rng.IntN(40); {
+	case n < 6:
+		x := &Exec{}
+		if n == 0 {
+			x.Commands = append(x.Commands, c.single(s, c.once))
+		}
+		for range 1 + c.rng.IntN(5) {
+			x.Commands = append(x.Commands, c.single(s, c.args))
+		}
+		if key := []byte("a"); c.rng.IntN(3) == 0 {
+			x.Watches = []Watch{{Key: key, Version: s.watchVersion(0, key)}}
+		}
+		return Command{Proto: 2 + c.rng.IntN(2), Exec: x}
+	case n == 6 && len(s.waiters.all) > 0:
+		return Command{Gone: &Gone{Since: pickOf(c.rng, s.waiters.all...).since}}
+	case n < 9 && len(s.waiters.all) > 0:
+		w := pickOf(c.rng, s.waiters.all...)
+		again := w.command
+		again.Waiting = &Waiting{Since: w.since, Stop: n == 7}
+		return again
+	}
+	cmd := c.single(s, c.args)
+	if MayWait(cmd.Spec, cmd.Args) && cmd.Class() == command.Write {
+		cmd.Waiting = &Waiting{}
+	}
+	return cmd
+}
+
+// entry returns the next batch for the state s, and its log entry. The clock may go back.
+func (c *traffic) entry(s *Store) (batch []Command, entry []byte) {
+	c.ms += pickOf[int64](c.rng, 0, 0, 1, 1, 5, 50, 500, 5000)
+	if c.rng.IntN(200) == 0 {
+		c.ms -= 20_000
+	}
+	for range 1 + c.rng.IntN(10) {
+		batch = append(batch, c.command(s))
+		if batch[len(batch)-1].Waiting != nil {
+			break // it must be the last one
+		}
+	}
+	entry = entryOf(c.ms, c.rng.Uint64(), batch...)
+	SetOrigin(entry, Origin{7, s.Index()})
+	return batch, entry
+}
+
+func (c *traffic) reads(s *Store) (batch []Command) {
+	for _, cmd := range []Command{c.single(s, c.scripted), c.command(s), c.command(s), c.command(s)} {
+		if cmd.Class() == command.Read {
+			batch = append(batch, cmd)
+		}
+	}
+	return batch
+}
+
+var (
+	sameSeed     = flag.Uint64("same.seed", 0, "the first seed of TestSameLogSameState; 0: a random one")
+	sameCommands = flag.Int("same.commands", 20_000, "how many logged commands TestSameLogSameState runs")
+)
+
+// tally is a listener that counts.
+type tally struct {
+	hears           bool
+	reports, missed int
+}
+
+func (l *tally) Published(*Message) int  { l.reports++; return 0 }
+func (l *tally) Changed(*Change)         { l.reports++ }
+func (l *tally) HearsChanges() bool      { return l.hears }
+func (l *tally) UsersChanged(*acl.Users) {}
+func (l *tally) ChangesEnd()             {}
+func (l *tally) Missed()                 { l.missed++ }
+
+// figures must be equal on all nodes after each entry.
+type figures struct {
+	hash, woken                         uint64
+	memory, code, requests, nextExpiry  int64
+	scriptSteps, steps, waiterSteps     int64
+	replyBytes, freeBytes, waitersBytes int64
+}
+
+func figuresOf(s *Store) figures {
+	next, _ := s.NextExpiry()
+	m, woken := &s.meters.writes, uint64(0)
+	for _, since := range s.Woken() {
+		woken = mix(woken ^ since)
+	}
+	return figures{s.Hash(), woken, s.MemoryBytes(), s.code.Bytes(), s.requests.Bytes(), next,
+		s.ScriptSteps(), m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
+}
+
+// busyNode does between the entries everything that only one node does.
+type busyNode struct {
+	*Store
+	view    *Store
+	reading sync.WaitGroup
+}
+
+func (n *busyNode) endView() {
+	n.reading.Wait()
+	if n.view != nil {
+		n.EndView(n.view)
+		n.view = nil
+	}
+}
+
+func (n *busyNode) work(t *testing.T, c *traffic) {
+	switch r := c.rng.IntN(100); {
+	case r < 20:
+		n.TryReadBatch(c.reads(n.Store), c.rng.Uint64(), pickOf(c.rng, 1, 50, 1000, 1_000_000), nil)
+	case r < 22:
+		n.endView()
+		n.view = n.View()
+		batch := c.reads(n.view)
+		n.reading.Go(func() {
+			n.view.ReadBatch(batch, 1, nil)
+			snapshotOf(n.view)
+		})
+	case r < 26:
+		n.endView()
+	case r < 34:
+		n.Listen(pickOf[Listener](c.rng, nil, &tally{}, &tally{hears: true}, &tally{hears: true}))
+	case r == 34:
+		n.endView()
+		n.Store = restored(t, n.Store)
+	}
+}
+
+// apply applies an entry as the node of its client, and returns the replies of the writes.
+func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
+	n.Time(&Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}})
+	rest := n.ApplyBatch(n.Index()+1, entry, batch, nil)
+	for _, c := range batch {
+		if c.Gone == nil && len(rest) > 0 {
+			_, next := renderReply(rest)
+			if c.Class() == command.Write {
+				replies = append(replies, rest[:len(rest)-len(next)]...)
+			}
+			rest = next
+		}
+	}
+	return replies
+}
+
+// What only one node does or knows does not change what a log entry does. One store only applies
+// the entries. One also serves reads, views and listeners, and restarts. One replays the log as a
+// restore does. With the same flags, all processors print the same sum.
+func TestSameLogSameState(t *testing.T) {
+	seed, commands, sum := *sameSeed, 0, uint64(0)
+	if seed == 0 {
+		seed = rand.Uint64()
+	}
+	for ; commands < *sameCommands; seed++ {
+		n, hash := compareStores(t, seed)
+		commands, sum = commands+n, mix(sum^hash)
+	}
+	t.Logf("%d logged commands; sum of states, budgets and replies %016x", commands, sum)
+}
+
+func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
+	c := newTraffic(seed)
+	quiet, replay, busy := newest(propertyConfig), newest(propertyConfig), &busyNode{Store: newest(propertyConfig)}
+	quiet.Listen(&tally{})
+	var batch []Command
+	var entry []byte
+	defer func() {
+		busy.endView()
+		if batch != nil {
+			t.Logf("-same.seed %d, entry %d:\n%s", seed, quiet.Index(), describeBatch(batch))
+		}
+	}()
+	for index := uint64(1); index <= 500; index++ {
+		busy.work(t, c)
+		batch, entry = c.entry(quiet)
+		want, got := quiet.Apply(index, entry, nil), busy.apply(entry, batch)
+		replay.Replay(index, entry, nil)
+		f := figuresOf(quiet)
+		if a, b := figuresOf(busy.Store), figuresOf(replay); a != f || b != f || !bytes.Equal(got, want) {
+			t.Fatalf("the stores differ:\nquiet  %+v\nbusy   %+v\nreplay %+v\nquiet %.2000q\nbusy  %.2000q", f, a, b, want, got)
+		}
+		sum = mix(sum ^ f.hash ^ uint64(f.steps) ^ xxhash.Sum64(want))
+		commands += len(singleCommands(slices.DeleteFunc(batch, func(c Command) bool { return c.Class() != command.Write })))
+	}
+	batch = batch[:0]
+	checkStore(t, busy.Store)
+	batch = nil
+	return commands, sum
+}
+
+// singleCommands replaces transactions by their commands.
+func singleCommands(batch []Command) (all []Command) {
+	for _, c := range batch {
+		if c.Exec != nil {
+			all = append(all, c.Exec.Commands...)
+		} else {
+			all = append(all, c)
+		}
+	}
+	return all
+}
+
+func describeBatch(batch []Command) (text string) {
+	for _, c := range singleCommands(batch) {
+		text += fmt.Sprintf("user %d, db %d: %.1500q\n", c.User, c.DB, c.Args)
+	}
+	return text
+}
+
+// Scripts at their limits have the same effect with and without a listener. The listener misses nothing.
+func TestListenersDoNotCount(t *testing.T) {
+	for _, script := range []string{
+		"redis.call('rpush','l',3,1,2) redis.call('sort','l','store','m') redis.call('set','t',os.clock())",
+		"for i=1,20 do redis.call('set','a',string.rep('x',1e5)) end",
+		"redis.call('set','a',1) for i=1,20 do redis.call('publish','a',string.rep('x',1e5)) end",
+		"redis.call('set','a',string.rep('x',4e5)) for i=1,180 do redis.call('copy','a','a','db',1,'replace') end",
+	} {
+		for _, events := range []string{"", "KEA"} {
+			l, with, without := &tally{hears: true}, newest(Config{}), newest(Config{})
+			with.Listen(l)
+			entry := entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-memory", "1mb", "notify-keyspace-events", events), commandIn(0, "EVAL", script, "0"))
+			if a, b := with.Apply(1, entry, nil), without.Apply(1, entry, nil); !bytes.Equal(a, b) || figuresOf(with) != figuresOf(without) {
+				t.Errorf("events %q: the listener changes %s: %q, %q", events, script, a, b)
+			}
+			if l.missed > 0 {
+				t.Errorf("the listener misses %d times: %s", l.missed, script)
+			}
+		}
+	}
+}
+
+// A sorted set that has shrunk has an index until it is loaded from a snapshot. No script sees it.
+func TestIndexOfASortedSetIsInvisible(t *testing.T) {
+	s := newest(Config{})
+	s.Apply(1, entryOf(1, 1, commandIn(0, "EVAL", "for i=1,99 do redis.call('zadd','z',i,string.rep('m',30)..i) end redis.call('zpopmin','z',50)", "0")), nil)
+	entry := entryOf(1, 1, commandIn(0, "EVAL", "return {redis.call('zadd','z',0,'a'), redis.call('zscan','z',0), os.clock()*1e9}", "0"))
+	if a, b := restored(t, s).Apply(2, entry, nil), s.Apply(2, entry, nil); !bytes.Equal(a, b) {
+		t.Errorf("after a restart the reply is %.200q, otherwise %.200q", a, b)
+	}
+}
+
+// TestFormsMatchTheTable generates commands from every row. A command without special cases must
+// match the arity, and its keys must be where the KeySpecs say.
+func TestFormsMatchTheTable(t *testing.T) {
+	forms := command.Forms()
+	g := syntax.NewGenerator(rand.New(rand.NewPCG(1, 1)), syntax.Config{
+		Forms: forms, Keys: []string{"key 1", "key 2", "key 3"}, Databases: 16,
+		Value:      func() string { return "text" },
+		DurationMs: func() int64 { return 1000 },
+		MomentMs:   func() int64 { return 1000 },
+	})
+	for i := range forms {
+		f := &forms[i]
+		if names := f.Unmakeable(); names != nil {
+			t.Errorf("%s: nobody knows what values the arguments %q take. Give them the names that Redis gives them "+
+				"(COMMAND DOCS), or add a line to makers in fsm/syntax/values.go", f.Name, names)
+			continue
+		}
+		for range 200 {
+			args := g.Make(f)
+			s, errText := command.Resolve(args)
+			if errText != "" {
+				t.Errorf("%s does not fit the arity: %s", quoteCommand(args), errText)
+				break
+			}
+			if commands, _ := syntax.Scripted(args); commands != nil {
+				continue // keys of nested commands are not keys of this command
+			}
+			if s.InnerAt > 0 {
+				break
+			}
+			if slices.ContainsFunc(s.KeySpecs, func(k command.KeySpec) bool { return strings.Contains(k.Flags, "incomplete") }) {
+				break
+			}
+			keys, err := s.Keys(args)
+			made := slices.DeleteFunc(slices.Clone(args), func(arg []byte) bool { return !bytes.HasPrefix(arg, []byte("key ")) })
+			if err != nil || !slices.EqualFunc(keys, made, bytes.Equal) {
+				t.Errorf("%s: the syntax and the KeySpecs disagree about the keys: %q, %v", quoteCommand(args), keys, err)
+				break
+			}
+		}
+	}
+}
+
+// FuzzEntry: for any bytes, the decoder either fails or returns commands that a store can
+// execute. If they are encoded again, the entry contains the same commands.
+func FuzzEntry(f *testing.F) {
+	f.Add(entryOf(1, 2, commandIn(0, "SET", "k", "v", "PX", "100"), commandIn(1, "DEL", "k", "j")))
+	f.Add(entryOf(1, 2, Command{Proto: 3, Exec: &Exec{
+		Watches:  []Watch{{DB: 2, Key: []byte("w"), Version: 7}},
+		Commands: []Command{commandIn(0, "GET", "k"), {Literal: []byte("+PONG\r\n")}, commandIn(0, "INCR", "k")},
+	}}))
+	f.Add(entryOf(0, 0))
+	f.Add([]byte{entryVersion})
+	f.Fuzz(func(t *testing.T, entry []byte) {
+		cmds, ok := decodeAll(t, entry)
+		EntryOrigin(entry)
+		if !ok {
+			return
+		}
+		again := AppendEntry(nil, cmds)
+		copy(again, entry[:headerLength])
+		if _, ok := decodeAll(t, again); !ok {
+			t.Fatal("what was decoded and encoded cannot be decoded")
+		}
+		// The bytes may differ once, if the fuzzer has used a longer encoding of a number.
+		third := AppendEntry(nil, cmds)
+		copy(third, entry[:headerLength])
+		if !bytes.Equal(again, third) {
+			t.Fatal("encoding is not a function")
+		}
+		a, b := newest(propertyConfig), newest(propertyConfig)
+		replies := a.Apply(1, again, nil)
+		if !bytes.Equal(replies, b.ApplyBatch(1, again, cmds, nil)) || a.Hash() != b.Hash() {
+			t.Fatal("Apply and ApplyBatch differ")
+		}
+		checkStore(t, a)
+	})
+}
+
+// decodeAll decodes an entry into commands that do not refer to its memory.
+func decodeAll(t *testing.T, entry []byte) (cmds []Command, ok bool) {
+	var r entryReader
+	if r.reset(entry, propertyConfig.Databases) != nil {
+		return nil, false
+	}
+	for {
+		var c Command
+		more, err := r.next(&c)
+		if err != nil {
+			return nil, false
+		}
+		if !more {
+			return cmds, true
+		}
+		if c.Class() != command.Write {
+			t.Fatal("a command that does not write")
+		}
+		cmds = append(cmds, c)
+	}
+}
+
+// FuzzRestore: for any bytes, Restore either fails or returns a valid store. A snapshot of this
+// store restores to the same state.
+func FuzzRestore(f *testing.F) {
+	s := newest(propertyConfig)
+	s.Apply(1, entryOf(1000, 2,
+		commandIn(0, "SET", "k", "v", "PX", "100"),
+		commandIn(1, "MSET", "a", "1", "b", "2", "{a}c", "3"),
+		commandIn(1, "APPEND", "b", "more"),
+		commandIn(2, "SET", "x", "y"),
+		commandIn(2, "DEL", "x"),
+	), nil)
+	image := snapshotOf(s)
+	f.Add(image)
+	f.Add(snapshotOf(newest(propertyConfig)))
+	f.Add(image[:len(image)-1])
+	f.Add([]byte(snapshotMagic))
+	f.Fuzz(func(t *testing.T, image []byte) {
+		s, err := Restore(bytes.NewReader(image), propertyConfig)
+		if err != nil {
+			return
+		}
+		checkStore(t, s)
+		restored(t, s)
+	})
+}
+
+// TestRestoreRefusesDamage: Restore refuses a snapshot with a missing byte, an extra byte, or a
+// changed bit in its keys.
+func TestRestoreRefusesDamage(t *testing.T) {
+	s := filled(10)
+	image := snapshotOf(s)
+	if _, err := Restore(bytes.NewReader(image), Config{}); err != nil {
+		t.Fatal(err)
+	}
+	for n := range image {
+		if _, err := Restore(bytes.NewReader(image[:n]), Config{}); err == nil {
+			t.Fatalf("cut at %d of %d: taken", n, len(image))
+		}
+	}
+	if _, err := Restore(bytes.NewReader(append(bytes.Clone(image), 0)), Config{}); err == nil {
+		t.Fatal("with one byte more: taken")
+	}
+	head := len(s.appendHead(nil))
+	for n := head; n < len(image); n++ {
+		damaged := bytes.Clone(image)
+		damaged[n] ^= 1 << (n % 8)
+		if _, err := Restore(bytes.NewReader(damaged), Config{}); err == nil {
+			t.Fatalf("byte %d of %d damaged: taken", n, len(image))
+		}
+	}
+	if _, err := Restore(bytes.NewReader(snapshotOf(swapped(t))), Config{Databases: 2}); err == nil {
+		t.Fatal("a key in a database that does not exist: taken")
+	}
+}
+
+// swapped returns a store with a key in database 5.
+func swapped(t *testing.T) *Store {
+	t.Helper()
+	s := newest(Config{})
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v"), commandIn(0, "SWAPDB", "0", "5")), nil)
+	return s
 }

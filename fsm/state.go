@@ -1,6 +1,12 @@
 package fsm
 
 import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"math"
 	"slices"
 
 	"redoubt/fsm/acl"
@@ -22,13 +28,13 @@ type state struct {
 
 	settings Settings
 	waiters  *waiters
-	code     *keyspace.Space // of scripts and functions, see code.go
+	code     *keyspace.Space // of scripts and functions, see cmd_script.go
 	scripts  uint64          // number of scripts that EVAL has ever received
 	users    *acl.Users
 
 	checksDefault bool // the default user does not have all permissions
 
-	requests  *keyspace.Space // executed by REDOUBT ONCE, with their replies, see once.go
+	requests  *keyspace.Space // executed by REDOUBT ONCE, with their replies, see cmd_redoubt.go
 	forgotten uint64          // time of the newest request that was forgotten early
 
 	// From Level2 on.
@@ -121,3 +127,192 @@ const (
 
 // versionTime returns the log time in ms at which a version was created.
 func versionTime(version uint64) int64 { return int64(version >> versionTimeShift) }
+
+// The state has two times. Log time never goes back. It measures how long keys live, and all stored
+// times are log times. The date follows the leader's clock, also when this is set back. Clients send
+// and see dates. Both times are equal until a clock is set back.
+
+// ClockStepMs: an entry whose time is more than this before the date sets the date back.
+const ClockStepMs = 5000
+
+// DateAfter returns the date after an entry with the time entryMs, from Level2 on.
+func DateAfter(dateMs, entryMs int64) int64 {
+	if entryMs > 0 && entryMs < dateMs-ClockStepMs {
+		return entryMs
+	}
+	return max(dateMs, entryMs)
+}
+
+// advance moves both times to the time of an entry.
+func (s *executor) advance(entryMs int64) {
+	before := s.Date()
+	switch date := DateAfter(before, entryMs); {
+	case s.level < Level2:
+	case date < before:
+		s.aheadMs = uint64(s.now - date)
+		s.setRequestsBack()
+	case date-before > s.AheadMs()/2:
+		// Probably the clock was behind and is right again. Keys must not expire because of that.
+		s.aheadMs = uint64(max(0, s.now-date))
+	}
+	s.now = max(s.now, s.logTime(entryMs))
+}
+
+// Date returns the date in ms.
+func (s *state) Date() int64 { return s.now - s.AheadMs() }
+
+// AheadMs returns how far log time is ahead of the date. If the date advances by more than half of
+// this in one entry, the difference shrinks instead. So a leader writes entries more often.
+func (s *state) AheadMs() int64 { return int64(s.aheadMs) }
+
+// logTime converts a date. Numbers below 1 are no dates and stay as they are.
+func (s *state) logTime(dateMs int64) int64 {
+	if dateMs <= 0 {
+		return dateMs
+	}
+	return min(dateMs, math.MaxInt64-s.AheadMs()) + s.AheadMs()
+}
+
+// dateOf is the inverse of logTime.
+func (s *state) dateOf(logMs int64) int64 {
+	if logMs <= 0 {
+		return logMs
+	}
+	return max(logMs-s.AheadMs(), 1)
+}
+
+// HistoryBytes is the length of a history id, which consists of hexadecimal digits.
+const HistoryBytes = 16
+
+// History returns the history id. It says whose data this is. It is the same on all nodes, and new
+// after a cluster was created, restored or recovered. It is "" before the first entry with a time, so
+// only while the state is empty.
+//
+// It needs no entry of its own, and so no command level. The secret is random and comes from the first
+// entry. A restore and a recovery keep the secret, and choose a random cluster id.
+func (s *Store) History() string { return historyID(s.config.ClusterID, s.secret) }
+
+func historyID(clusterID string, secret keyspace.Secret) string {
+	if secret == (keyspace.Secret{}) {
+		return ""
+	}
+	text := binary.LittleEndian.AppendUint64([]byte(clusterID), secret.K0)
+	sum := sha256.Sum256(binary.LittleEndian.AppendUint64(text, secret.K1))
+	return hex.EncodeToString(sum[:HistoryBytes/2])
+}
+
+// Head is the beginning of a snapshot.
+type Head struct {
+	Databases int
+	Index     uint64 // of the last entry with a time
+	secret    keyspace.Secret
+}
+
+// ReadHead reads the beginning of a snapshot of any level.
+func ReadHead(r io.Reader) (Head, error) {
+	start, err := readStart(r)
+	if err != nil {
+		return Head{}, err
+	}
+	var fields struct { // the first of Store.fields
+		Index    uint64
+		Counters [5]uint64
+		Secret   keyspace.Secret
+	}
+	err = binary.Read(r, binary.LittleEndian, &fields)
+	return Head{int(start.Databases), fields.Index, fields.Secret}, err
+}
+
+// History returns the history id that the state has in a cluster.
+func (h Head) History(clusterID string) string { return historyID(clusterID, h.secret) }
+
+// Diff describes how two states differ, with one call of report for each key or other part. If one
+// state is newer, Diff leaves out the keys that were written or have expired since the other. It
+// cannot tell whether a key was deleted since.
+func Diff(a, b *Store, report func(line string)) {
+	isLater := func(r *keyspace.Record) bool {
+		return a.index != b.index && (r.Version > min(a.version, b.version) || r.Expired(max(a.now, b.now)))
+	}
+	versions := 0
+	for db := range a.space.Databases() {
+		keyspace.Diff(a.space, b.space, db, func(key []byte, inA, inB *keyspace.Record) {
+			switch {
+			case isLater(inA) || isLater(inB):
+			case inA.SameValue(inB) && inA.ExpireAt == inB.ExpireAt:
+				versions++
+			default:
+				report(fmt.Sprintf("db %d key %q: %s | %s%s", db, key,
+					describeRecord(a.space, inA), describeRecord(b.space, inB),
+					firstOtherItem(a.space, b.space, inA, inB)))
+			}
+		})
+	}
+	keyspace.Diff(a.requests, b.requests, 0, func(id []byte, inA, inB *keyspace.Record) {
+		if !inA.SameValue(inB) && (a.index == b.index || inA.Exists() && inB.Exists()) {
+			report(fmt.Sprintf("the reply to REDOUBT ONCE %q", id))
+		}
+	})
+	for _, part := range []struct {
+		name    string
+		differs bool
+	}{
+		{fmt.Sprintf("the versions of %d keys with equal values", versions), versions > 0},
+		{"scripts or functions", a.code.Digest() != b.code.Digest()},
+		{"users", a.users.Digest() != b.users.Digest()},
+		{"settings", a.settings != b.settings},
+		{"the state of the import", a.index == b.index && a.imports != b.imports},
+		{"the pieces of long entries", a.index == b.index && !slices.EqualFunc(a.longEntries, b.longEntries,
+			func(x, y longEntry) bool { return x.numbers() == y.numbers() })},
+		{"waiting clients", a.index == b.index && a.waiters.digest != b.waiters.digest},
+	} {
+		if part.differs {
+			report(part.name)
+		}
+	}
+}
+
+// firstOtherItem describes the first position at which two collections have different items.
+func firstOtherItem(a, b *keyspace.Space, inA, inB *keyspace.Record) string {
+	if inA.Kind != inB.Kind || inA.Kind == keyspace.String || inA.Kind == keyspace.Stream {
+		return ""
+	}
+	itemsA, itemsB := a.Items(inA), b.Items(inB)
+	for i := range min(itemsA.Len(), itemsB.Len()) {
+		x, y := itemsA.At(i), itemsB.At(i)
+		if textA, textB := describeItem(inA.Kind, &x), describeItem(inA.Kind, &y); textA != textB {
+			return fmt.Sprintf(", first in %.80s | %.80s", textA, textB)
+		}
+	}
+	return ""
+}
+
+func describeItem(kind keyspace.Kind, item *keyspace.Record) string {
+	switch kind {
+	case keyspace.List:
+		return fmt.Sprintf("%q", item.Bytes())
+	case keyspace.Hash:
+		return fmt.Sprintf("%q %q", item.Key, item.Bytes())
+	case keyspace.SortedSet:
+		score, member := keyspace.ScoreOf(item)
+		return fmt.Sprintf("%v %q", score, member)
+	}
+	return fmt.Sprintf("%q", item.Key)
+}
+
+func describeRecord(space *keyspace.Space, r *keyspace.Record) (text string) {
+	switch r.Kind {
+	case keyspace.Missing:
+		return "missing"
+	case keyspace.String:
+		text = fmt.Sprintf("string of %d bytes %.40q", r.Len(), r.Bytes())
+	case keyspace.Stream:
+		text = "stream"
+	default:
+		items := space.Items(r)
+		text = fmt.Sprintf("%s of %d", r.Kind, items.Len())
+	}
+	if r.ExpireAt != 0 {
+		text += fmt.Sprintf(", expires at %d", r.ExpireAt)
+	}
+	return text
+}

@@ -238,3 +238,262 @@ func (s *Store) nextWrite(c *Command) bool {
 	}
 	return more
 }
+
+// Command is one command from a connection. Exactly one of these is set: Args with Spec, Exec,
+// Literal, or Gone.
+type Command struct {
+	User  uint64 // the user who runs it, see acl.User.ID
+	DB    int
+	Proto int // RESP version of the reply, 2 or 3
+	Spec  *command.Spec
+	Args  [][]byte
+	// Exec holds the queued commands of an EXEC.
+	Exec *Exec
+	// Literal is a reply that is known already. It only keeps its position among the replies of
+	// the batch.
+	Literal []byte
+	// Waiting allows a blocking command to wait.
+	Waiting *Waiting
+	Gone    *Gone
+	// Watched receives the versions of the keys of a WATCH.
+	Watched *[]Watch
+}
+
+// Exec is a transaction. It executes all of its commands or, if a watched key has changed,
+// none.
+type Exec struct {
+	Watches  []Watch
+	Commands []Command // never nested
+}
+
+// Watch is a key with its version at the time of the WATCH command.
+type Watch struct {
+	DB      int
+	Key     []byte
+	Version uint64
+}
+
+// Class returns Write if any part of the command must go through the log. A Literal is a
+// Session command.
+func (c *Command) Class() command.Class {
+	switch {
+	case c.Exec != nil:
+		for i := range c.Exec.Commands {
+			if c.Exec.Commands[i].Class() == command.Write {
+				return command.Write
+			}
+		}
+		return command.Read
+	case c.Literal != nil:
+		return command.Session
+	case c.Gone != nil:
+		return command.Write
+	}
+	return c.Spec.Class
+}
+
+// NeedsClock reports whether the reply contains a time. It is false if the reply depends on
+// time only because keys expire.
+func (c *Command) NeedsClock() bool {
+	if c.Exec != nil {
+		for i := range c.Exec.Commands {
+			if c.Exec.Commands[i].NeedsClock() {
+				return true
+			}
+		}
+		return false
+	}
+	return c.Spec != nil && c.Spec.NeedsClock
+}
+
+// A command that reads much data must not delay the commands after it. The amount of work is
+// not known before the execution. So the command starts normally and counts its steps. If it
+// passes a limit, it is aborted and runs again in another goroutine, on a view.
+
+// A step is about 100 ns of work: one visited key, or stepBytes of a value.
+const stepBytes = 1 << 10
+
+// MaxReadSteps is the maximum number of steps of a batch of reads in the main goroutine: about
+// one millisecond.
+const MaxReadSteps = 10_000
+
+// TryReadBatch is ReadBatch for reads that must be short. If ok is false, they need more than
+// maxSteps, and nothing was replied. Run them with ReadBatch on a View then.
+func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []byte) (replies []byte, ok bool) {
+	before := s.observer.counters
+	replies = s.readBatch(int64(maxSteps), s.maxReplyBytes, batch, seed, dst)
+	if s.reads.steps >= 0 {
+		return replies, true
+	}
+	s.observer.counters = before
+	for i := range batch {
+		if c := &batch[i]; c.Watched != nil && s.denied(c).Reason == acl.Allowed { // WATCH will record its keys again
+			*c.Watched = (*c.Watched)[:len(*c.Watched)-len(c.Args[1:])]
+		}
+	}
+	s.keepScriptsOf(batch)
+	return dst, false
+}
+
+// keepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view.
+func (s *Store) keepScriptsOf(batch []Command) {
+	for i := range batch {
+		switch c := &batch[i]; {
+		case c.Exec != nil:
+			s.keepScriptsOf(c.Exec.Commands)
+		case c.Spec != nil && c.Spec.HasScript && s.denied(c).Reason == acl.Allowed:
+			keepReadScript(s.observer.readScripts, scriptID(c.Args[1]), c.Args[1])
+		}
+	}
+}
+
+// View returns a Store with the current state. It takes the same short time for any size. Use
+// it for ReadBatch and Snapshot in another goroutine, and call EndView at the end.
+func (s *Store) View() *Store {
+	v := newStore(s.config, s.clone(), s.observer.readScripts.Clone())
+	v.maxReplyBytes, v.observer.onFailure = s.maxReplyBytes, s.observer.onFailure
+	return v
+}
+
+// EndView releases a View that is not used any more.
+func (s *Store) EndView(v *Store) {
+	for _, space := range v.spaces() {
+		space.Release()
+	}
+	v.observer.readScripts.Release()
+	s.observer.hits += v.observer.hits
+	s.observer.misses += v.observer.misses
+	s.observer.commands += v.observer.commands
+}
+
+// Stats contains numbers for INFO and for metrics.
+type Stats struct {
+	Databases   []DatabaseStats // only those with keys, by number
+	Keys        int             // of all databases, including expired keys that were not removed yet
+	Expires     int             // keys with an expiry
+	MemoryBytes int64           // see Store.MemoryBytes
+	Settings    Settings
+	Import      ImportStats
+	Scripts     int    // that EVALSHA can find
+	Libraries   int    // of functions
+	Functions   int    // in them
+	CodeBytes   int64  // estimated memory for the text of scripts and libraries
+	WaitedKeys  int    // for which a client of any node waits
+	GroupKeys   int    // those of them for which a consumer of a group waits
+	ExpiredKeys uint64 // removed because they had expired, since the start of the log
+	EvictedKeys uint64 // removed to free memory, since the start of the log
+
+	// Since the start of the process, on this node only.
+	KeyspaceHits, KeyspaceMisses uint64
+	Commands                     uint64 // executed, including those within a transaction
+}
+
+// DatabaseStats contains the numbers of one database.
+type DatabaseStats struct {
+	DB, Keys, Expires int
+	AverageTTLMs      int64
+}
+
+// Stats returns the current numbers. It visits each database.
+func (s *Store) Stats() Stats {
+	st := Stats{
+		Settings:       s.settings,
+		Import:         s.Import(),
+		Scripts:        s.code.Len(scriptCode),
+		Libraries:      s.code.Len(libraryCode),
+		Functions:      s.code.Len(functionNames),
+		CodeBytes:      s.code.Bytes(),
+		WaitedKeys:     s.waiters.keys,
+		GroupKeys:      s.waiters.groupKeys,
+		ExpiredKeys:    s.expired,
+		EvictedKeys:    s.evicted,
+		KeyspaceHits:   s.observer.hits,
+		KeyspaceMisses: s.observer.misses,
+		Commands:       s.observer.commands,
+		MemoryBytes:    s.MemoryBytes(),
+	}
+	for db := range s.space.Databases() {
+		keys := s.space.Len(db)
+		if keys == 0 {
+			continue
+		}
+		expires, average := s.space.Expires(db)
+		if expires > 0 {
+			average = max(average-s.now, 0)
+		}
+		st.Databases = append(st.Databases, DatabaseStats{db, keys, expires, average})
+		st.Keys += keys
+		st.Expires += expires
+	}
+	return st
+}
+
+// emptyBytes is the approximate size of an empty store. So even the lowest maxmemory refuses
+// writes, as in Redis.
+const emptyBytes = 1 << 10
+
+// MemoryBytes estimates the memory of the data, as in Stats. It is the same on all nodes.
+func (s *state) MemoryBytes() int64 { return emptyBytes + s.space.Bytes() }
+
+// minPrefetchBytes is the size below which the keyspace is in the processor's cache anyway.
+const minPrefetchBytes = 1 << 20
+
+// prefetchBlock finds the first keys of a block of commands together (keyspace.Prefetcher). Without it, GETs of
+// random keys among a million in batches of 16 take several times as long. It changes no result.
+func (s *Store) prefetchBlock(block []Command) {
+	clear(s.hints[:len(block)])
+	if len(block) == 1 || !s.NeedsPrefetch() {
+		return
+	}
+	for i := range block {
+		s.hints[i] = s.queueKey(&block[i])
+	}
+	s.prefetcher.Run()
+}
+
+// queueKey gives the first key of a command to the prefetcher.
+func (s *Store) queueKey(c *Command) *keyspace.Hint {
+	if c.Spec == nil || c.Spec.FirstKey == 0 || c.Spec.FirstKey >= len(c.Args) {
+		return nil
+	}
+	return s.prefetcher.Add(s.space, c.DB, c.Args[c.Spec.FirstKey])
+}
+
+// useHint tells the keyspace where prefetchBlock has found the key of command i of the block.
+func (s *Store) useHint(i int) { s.space.UseHint(s.hints[i]) }
+
+// Clients without pipelines send batches of one command. The following methods load the keys of several
+// such batches together. Call QueuePrefetch or QueueEntryPrefetch for at most PrefetchBatches batches, and
+// then Prefetch.
+
+// PrefetchBatches is the number of batches whose keys are loaded together.
+const PrefetchBatches = keyspace.PrefetchKeys
+
+// NeedsPrefetch reports whether the keyspace is too large for the processor's cache.
+func (s *Store) NeedsPrefetch() bool { return s.space.Bytes() >= minPrefetchBytes }
+
+// QueuePrefetch announces a batch.
+func (s *Store) QueuePrefetch(batch []Command) {
+	if len(batch) == 1 {
+		s.queueKey(&batch[0])
+	}
+}
+
+// maxPrefetchEntryBytes bounds the entries that are decoded twice.
+const maxPrefetchEntryBytes = 512
+
+// QueueEntryPrefetch announces an entry. It ignores data of any other kind.
+func (s *Store) QueueEntryPrefetch(entry []byte) {
+	r, c := &s.prefetchReader, Command{}
+	if len(entry) > maxPrefetchEntryBytes || r.reset(entry, s.databases()) != nil || r.Byte() != tagCommand {
+		return
+	}
+	r.forget()
+	r.single(&c)
+	if !r.Failed && len(r.Rest) == 0 {
+		s.queueKey(&c)
+	}
+}
+
+// Prefetch loads the keys of the announced batches into the processor's cache.
+func (s *Store) Prefetch() { s.prefetcher.Run() }

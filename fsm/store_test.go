@@ -4,8 +4,13 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"redoubt/fsm/command"
+	"redoubt/resp"
 )
 
 // TestExpiryOrder: keys are removed in the order of their expiry, at most maxExpiredPerEntry in
@@ -249,5 +254,341 @@ func TestBrokenInvariantsPanic(t *testing.T) {
 			}()
 			f(newest(Config{}))
 		})
+	}
+}
+
+// Even if a large value is requested many times, the reply stays bounded. That of a read is detected as
+// truncated, and a write is refused. The node that made the entry and the other nodes have the same
+// hash.
+func TestRepliesAreBounded(t *testing.T) {
+	const limit, valueBytes, times = 1 << 20, 48 << 10, 60
+	value := make([]byte, valueBytes)
+	resolved := func(args ...[]byte) Command {
+		spec, text := command.Resolve(args)
+		if text != "" {
+			t.Fatal(text)
+		}
+		return Command{Proto: 2, Spec: spec, Args: args}
+	}
+	origin, follower := newest(Config{}), newest(Config{})
+	origin.maxReplyBytes, follower.maxReplyBytes = limit, limit
+	set := AppendEntry(nil, []Command{resolved([]byte("set"), []byte("k"), value)})
+	origin.Apply(1, set, nil)
+	follower.Apply(1, set, nil)
+
+	mget := [][]byte{[]byte("mget")}
+	var writes []Command
+	for range times {
+		mget = append(mget, []byte("k"))
+		writes = append(writes, resolved([]byte("getex"), []byte("k"), []byte("persist")))
+	}
+	if n := len(origin.ReadBatch([]Command{resolved(mget...)}, 0, nil)); n <= limit || n > limit+2*valueBytes {
+		t.Errorf("MGET: %d bytes for a limit of %d", n, limit)
+	}
+	check := func(what string, reply []byte) {
+		t.Helper()
+		if len(reply) > limit || !strings.Contains(string(reply), resp.ErrReplyTooLong) {
+			t.Errorf("%s: %d bytes for a limit of %d, or no refusal", what, len(reply), limit)
+		}
+	}
+	entry := AppendEntry(nil, writes)
+	check("GETEX in a pipeline", origin.ApplyBatch(2, entry, writes, nil))
+	check("GETEX on a follower", follower.Apply(2, entry, nil))
+	if origin.Hash() != follower.Hash() {
+		t.Error("the hashes of origin and follower differ")
+	}
+}
+
+// TestEntryHasNoUnusedCapacity: the log keeps entries in memory, so unused capacity would be
+// wasted.
+func TestEntryHasNoUnusedCapacity(t *testing.T) {
+	for _, length := range []int{0, 1, 60, 127, 128, 20_000} {
+		for _, count := range []int{1, 2, 17, 300} {
+			set := commandIn(0, "set", strings.Repeat("k", length), "value")
+			exec := Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat([]Command{set}, count), Watches: []Watch{{Key: set.Args[1]}}}}
+			for what, commands := range map[string][]Command{"commands": slices.Repeat([]Command{set}, count), "a transaction": {exec}} {
+				entry := AppendEntry(nil, commands)
+				if spare := cap(entry) - len(entry); spare > 64+len(entry)/4 {
+					t.Errorf("%s: %d with keys of %d bytes: %d unused bytes after an entry of %d", what, count, length, spare, len(entry))
+				}
+			}
+		}
+	}
+}
+
+// TestLongReadsAreAborted: reads that take more steps than allowed reply nothing. This applies
+// to reads of many keys, of a long value, and to the comparison of two strings.
+func TestLongReadsAreAborted(t *testing.T) {
+	s := newest(Config{})
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "long", strings.Repeat("x", 200<<10)),
+		commandIn(0, "MSET", "a", strings.Repeat("a", 900), "b", strings.Repeat("b", 900))), nil)
+	for i := range 300 {
+		s.Apply(uint64(i+2), entryOf(1, 1, commandIn(0, "SET", fmt.Sprint("key", i), "v")), nil)
+	}
+	for _, test := range []struct {
+		text  string
+		short bool
+	}{
+		{"GET key1", true},
+		{"GET a", true},
+		{"SCAN 0 COUNT 50", true},
+		{"SCAN 0 COUNT 250", false},
+		{"KEYS nothing", false},
+		{"GET long", false},
+		{"BITCOUNT long", false},
+		{"LCS a b", false},
+	} {
+		batch := []Command{commandIn(0, "GET", "key2"), commandIn(0, strings.Fields(test.text)...)}
+		got, ok := s.TryReadBatch(batch, 1, 100, []byte("before"))
+		want := []byte("before")
+		if ok {
+			want = s.ReadBatch(batch, 1, want)
+		}
+		if ok != test.short || !bytes.Equal(got, want) {
+			t.Errorf("%s: done %v, want %v; replies %.100q", test.text, ok, test.short, got)
+		}
+	}
+}
+
+// TestAbortedReadsCountOnce: an aborted read runs again. So its statistics and its WATCH
+// must be recorded only once.
+func TestAbortedReadsCountOnce(t *testing.T) {
+	s := newest(Config{})
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "long", strings.Repeat("x", 200<<10))), nil)
+	noted := []Watch{{Key: []byte("before")}}
+	batch := []Command{
+		commandIn(0, "GET", "missing"), commandIn(0, "WATCH", "a", "b"), commandIn(0, "GET", "long"), commandIn(0, "WATCH", "c"),
+	}
+	batch[1].Watched, batch[3].Watched = &noted, &noted
+	before := s.Stats()
+	if _, ok := s.TryReadBatch(batch, 1, 100, nil); ok {
+		t.Fatal("the batch was not given up")
+	}
+	if len(noted) != 1 || fmt.Sprint(s.Stats()) != fmt.Sprint(before) {
+		t.Errorf("watched are %v, counted is %+v, before it was %+v", noted, s.Stats(), before)
+	}
+}
+
+// TestViewIsReadWhileTheStoreChanges: a view returns the state of the time of its creation. The
+// race detector checks the accesses.
+func TestViewIsReadWhileTheStoreChanges(t *testing.T) {
+	s := newest(Config{})
+	long := strings.Repeat("0123456789", 10_000)
+	write := func(words ...string) {
+		s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, words...)), nil)
+	}
+	write("SET", "long", long)
+	for i := range 2000 {
+		write("SET", fmt.Sprint("key", i), "value")
+	}
+	reads := []Command{commandIn(0, "KEYS", "*"), commandIn(0, "GET", "long"), commandIn(0, "DBSIZE")}
+	for round := range 20 {
+		view := s.View()
+		want := s.ReadBatch(reads, 1, nil)
+		done := make(chan []byte)
+		go func() { done <- view.ReadBatch(reads, 1, nil) }()
+		for i := range 200 {
+			write("SET", fmt.Sprint("key", i*7), fmt.Sprint(round))
+			write("SETRANGE", "long", fmt.Sprint(i*400), "changed")
+			write("DEL", fmt.Sprint("key", round*100+i%100))
+		}
+		if got := <-done; !bytes.Equal(got, want) {
+			t.Fatal("a view replies with another state")
+		}
+		s.EndView(view)
+		checkStore(t, s)
+	}
+}
+
+// A batch that is too long takes back only the keys that its WATCH commands have recorded.
+func TestLongReadWithRefusedWatch(t *testing.T) {
+	l := newLimited(t, "many elements")
+	l.apply(commandsOf("ACL SETUSER default resetkeys ~k")...)
+	for earlier := range 2 {
+		watched := make([]Watch, earlier)
+		batch := commandsOf("WATCH k", "WATCH secret", "LRANGE k 0 -1")
+		batch[0].Watched, batch[1].Watched = &watched, &watched
+		if _, ok := l.origin.TryReadBatch(batch, 1, 100, nil); ok || len(watched) != earlier {
+			t.Errorf("answered: %v; %d keys are watched, want %d", ok, len(watched), earlier)
+		}
+	}
+}
+
+// One store gets blocks of commands, and prefetches their keys. The other gets one command at a time.
+func TestPrefetchChangesNoReply(t *testing.T) {
+	var batch []Command
+	for i := range 3 * minPrefetchBytes / 900 {
+		key := fmt.Sprint("key", i*7%(2*minPrefetchBytes/900))
+		batch = append(batch, commandIn(0, "SET", key, strings.Repeat("v", 900+i%50)), commandIn(i%2, "STRLEN", key),
+			commandIn(0, "APPEND", fmt.Sprint("key", i/2), "x"), commandIn(0, "COPY", key, fmt.Sprint("copy", i%9), "REPLACE"),
+			commandIn(0, "DEL", fmt.Sprint("key", i*i)), commandIn(0, "EXISTS", key, "copy1"))
+	}
+	inBlocks, plain := newest(Config{}), newest(Config{})
+	got, want := inBlocks.ApplyBatch(1, entryOf(1, 1, batch...), batch, nil), []byte(nil)
+	for i := range batch {
+		want = plain.ApplyBatch(uint64(1+i), entryOf(1, 1, batch[i]), batch[i:i+1], want)
+	}
+	if !inBlocks.NeedsPrefetch() || string(got) != string(want) || inBlocks.space.Digest() != plain.space.Digest() {
+		t.Errorf("with %d bytes of keys, the replies or the keys differ", inBlocks.space.Bytes())
+	}
+}
+
+func TestPrefetchAcceptsAnyEntry(t *testing.T) {
+	s := newest(Config{})
+	entry := entryOf(1, 1, commandIn(3, "SET", "key", "value"))
+	for at := range entry {
+		for b := range 256 {
+			changed := append([]byte(nil), entry...)
+			changed[at] = byte(b)
+			s.QueueEntryPrefetch(changed)
+			s.QueueEntryPrefetch(changed[:at])
+			s.Prefetch()
+		}
+	}
+	if s.Hash() != newest(Config{}).Hash() {
+		t.Error("the state has changed")
+	}
+}
+
+// The clock of this test advances by 10 ms with each reading. So the list of slow commands
+// shows when the stopwatch has read the clock.
+func TestStopwatch(t *testing.T) {
+	many := "MGET" + strings.Repeat(" k", 10)
+	for _, test := range []struct {
+		commands, want string
+	}{
+		{"GET k", "get 10ms"},
+		{"SET k v", "set 10ms"},
+		{"FLUSHALL, FLUSHDB", "flushall 10ms, flushdb 10ms"},
+		// Fast commands share the time, so none of them is slow.
+		{"GET k, GET k", ""},
+		{"SET k v, SET k w", ""},
+		// The time of a slow command does not count for the fast reads before it.
+		{"GET k, KEYS *, GET k", "keys 10ms, get 10ms"},
+		{"GET k, " + many, "mget 10ms"},
+		{"GET k, GET long", "get 10ms"},
+		// Each command of a transaction has its own time.
+		{"GET k, exec FLUSHALL; GET k; FLUSHDB, GET k", "flushall 10ms, flushdb 10ms, get 10ms"},
+		{"GET k, changed SET k v; INCR n, SET k v", "get 10ms, set 10ms"},
+		{"literal, SET k v", "set 10ms"},
+	} {
+		const lookNs = 10e6
+		nowNs := int64(0)
+		w := &Stopwatch{LeastNs: lookNs, NowNs: func() int64 { nowNs += lookNs; return nowNs }}
+		s := newest(Config{})
+		s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "long", strings.Repeat("x", 2*quickReplyBytes))), nil)
+		s.Time(w)
+		batch := timedBatch(test.commands)
+		if hasWrites(batch) {
+			s.ApplyBatch(2, entryOf(1, 1, batch...), batch, nil)
+		} else {
+			s.ReadBatch(batch, 1, nil)
+		}
+		var got []string
+		w.Take(batch, func(c *Command, tookNs int64) {
+			if c.Spec != nil {
+				got = append(got, fmt.Sprint(c.Spec.Name, " ", time.Duration(tookNs)))
+			}
+		})
+		if got := strings.Join(got, ", "); got != test.want {
+			t.Errorf("%s: slow were %q, want %q", test.commands, got, test.want)
+		}
+	}
+}
+
+// The meter shows which writes have done little work.
+func TestStopwatchNamesTheSlowWrite(t *testing.T) {
+	s := newest(Config{})
+	s.Apply(1, entryOf(1, 1, commandIn(0, strings.Fields("RPUSH list"+strings.Repeat(" x", 1000))...)), nil)
+	dump := string(s.ReadBatch([]Command{commandIn(0, "DUMP", "list")}, 1, nil))
+	_, dump, _ = strings.Cut(strings.TrimSuffix(dump, "\r\n"), "\r\n")
+	for i, slow := range []Command{
+		commandIn(0, "LREM", "list", "0", "y"),
+		commandIn(0, "RESTORE", "copy", "0", dump),
+		commandIn(0, "SET", "k", strings.Repeat("x", 100_000)),
+		commandIn(0, "EVAL", "return 1", "1", "k"),
+		commandIn(0, "FLUSHALL"),
+	} {
+		const lookNs = 10e6
+		nowNs := int64(0)
+		w := &Stopwatch{LeastNs: lookNs, NowNs: func() int64 { nowNs += lookNs; return nowNs }}
+		s.Time(w)
+		quick := timedBatch("SET a b, INCR n, HSET h f v, GET a")
+		batch := slices.Concat(quick, []Command{slow}, quick)
+		s.ApplyBatch(uint64(2+i), entryOf(1, 1, batch...), batch, nil)
+		var got []string
+		w.Take(batch, func(c *Command, _ int64) { got = append(got, c.Spec.Name) })
+		if !slices.Equal(got, []string{slow.Spec.Name}) || nowNs != 3*lookNs {
+			t.Errorf("slow were %q after %d readings of the clock, want %s after 3", got, nowNs/lookNs, slow.Spec.Name)
+		}
+	}
+}
+
+// timedBatch reads commands between commas; those of a transaction are between semicolons.
+func timedBatch(text string) (batch []Command) {
+	for _, words := range strings.Split(text, ", ") {
+		kind, queue, _ := strings.Cut(words, " ")
+		exec := &Exec{}
+		switch kind {
+		case "literal":
+			batch = append(batch, Command{Literal: []byte("+PONG\r\n")})
+			continue
+		case "changed":
+			exec.Watches = []Watch{{Key: []byte("long"), Version: 1}}
+		case "exec":
+		default:
+			batch = append(batch, commandIn(0, strings.Fields(words)...))
+			continue
+		}
+		for _, queued := range strings.Split(queue, "; ") {
+			exec.Commands = append(exec.Commands, commandIn(0, strings.Fields(queued)...))
+		}
+		batch = append(batch, Command{Proto: 2, Exec: exec})
+	}
+	return batch
+}
+
+func hasWrites(batch []Command) bool {
+	for i := range batch {
+		if batch[i].Class() == command.Write {
+			return true
+		}
+	}
+	return false
+}
+
+// In a pipeline of fast reads, the clock is read only once for 16 of them.
+func TestStopwatchReadsTheClockRarely(t *testing.T) {
+	looks := 0
+	w := &Stopwatch{LeastNs: 1, NowNs: func() int64 { looks++; return 0 }}
+	s := newest(Config{})
+	s.Time(w)
+	s.ReadBatch(timedBatch(strings.Repeat("GET k, ", 159)+"GET k"), 1, nil)
+	if looks != 11 {
+		t.Errorf("160 GETs have read the clock %d times, want 11", looks)
+	}
+}
+
+// The commands that a batch records for MONITOR take bounded memory.
+func TestScriptedCommandsAreBounded(t *testing.T) {
+	for name, batch := range map[string][]Command{
+		"long arguments": {commandIn(0, "EVAL_RO", "local s = string.rep('x', 100000) for i = 1, 40 do redis.call('exists', s) end", "0")},
+		"many arguments": {commandIn(0, "EVAL_RO", "local t = {} for i = 1, 1000 do t[i] = '' end for i = 1, 90 do redis.call('exists', unpack(t)) end", "0")},
+		"many scripts":   slices.Repeat([]Command{commandIn(0, "EVAL_RO", "redis.call('exists', string.rep('x', 100000))", "0")}, 40),
+	} {
+		s, w := newest(Config{}), &Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}}
+		s.Time(w)
+		for range 2 {
+			s.ReadBatch(batch, 1, nil)
+			recorded := 0
+			for _, commands := range w.Scripts {
+				for _, c := range commands {
+					recorded += bytesOf(c.Args)
+				}
+			}
+			if recorded == 0 || recorded > maxScriptedBytes {
+				t.Errorf("%s: %d bytes are recorded", name, recorded)
+			}
+		}
 	}
 }

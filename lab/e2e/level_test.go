@@ -108,8 +108,8 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
 		change{"fsm/level.go", "const HighestLevel = 3\n", "const HighestLevel = 4\n"},
-		change{"fsm/strings_number.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-2))"},
-		change{"fsm/strings.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
+		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-2))"},
+		change{"fsm/type_string.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
 		change{"fsm/command/table_string.go", `Name: "append",`, `Name: "append", Level: 4,`},
 		change{"fsm/settings.go", "\tsettingCount ", "\tbrandNew\n\tsettingCount "},
 		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 4},\n\taclPubsubDefault: "})

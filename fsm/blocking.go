@@ -1,0 +1,799 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
+	"redoubt/internal/wire"
+	"redoubt/resp"
+)
+
+// A blocking command that finds nothing adds a waiter to the replicated state. So clients are
+// served in the order of the log, independent of the nodes to which they are connected:
+//
+//  1. When a later command adds what the client waits for, the client's command runs again,
+//     within the same entry. The waiter stores the reply.
+//  2. The client's node then sends the command again, with Waiting.Since, and gets the reply.
+//  3. If the client or its node no longer exists, the popped items are returned to their key.
+//
+// Commands such as BLMOVE leave their items in the state, so step 3 returns nothing. Their reply is
+// final after step 1, and the node may skip step 2: see Store.FinalReply.
+
+// Waiting allows a blocking command to wait. The command must be the last one of its batch. If
+// it waits, it replies nothing, and Store.Wait describes it. Without Waiting, a blocking
+// command replies immediately, as in a transaction.
+type Waiting struct {
+	// Since is the log index at which the client began to wait; 0 means that it begins now.
+	// Reads do not wait in the replicated state: for them, any other number means that the
+	// client has waited.
+	Since uint64
+	// Stop ends the waiting. The reply is the stored one. If there is none, nothing is replied.
+	Stop bool
+}
+
+// MayWait reports whether a command waits if it finds nothing.
+func MayWait(s *command.Spec, args [][]byte) bool {
+	if s.Class == command.Session || s.Flags&command.FlagBlocking == 0 {
+		return false
+	}
+	isBlock := func(arg []byte) bool { return optionIs(arg, "BLOCK") }
+	return !strings.Contains(s.Syntax, "[BLOCK") || slices.ContainsFunc(args, isBlock)
+}
+
+// MayHaveRun reports whether a command that is sent again may have an effect even if it is refused now.
+// A push may have served it, and nothing undoes these commands.
+func (c *Command) MayHaveRun() bool {
+	if c.Waiting == nil || c.Waiting.Since == 0 {
+		return false
+	}
+	return c.Spec.ServedForGood
+}
+
+// Gone names clients that do not wait any more, because nobody would receive their reply.
+type Gone struct {
+	Since uint64 // one client, see Waiting
+	Boot  uint64 // or all clients of this process, see Origin
+}
+
+// Wait describes a waiting client.
+type Wait struct {
+	Since     uint64         // see Waiting; 0 for a read, which does not wait in the state
+	TimeoutMs int64          // from the command; 0 = none
+	Entries   []AwaitedEntry // the entries for which a read waits; repeat the read when one of them may exist
+	IsTimed   bool           // time alone can serve the client: an entry becomes idle, or a lock expires
+}
+
+func (w *waiter) wait(since uint64) *Wait {
+	isTimed := w.claim.isOn || w.kind == keyspace.String
+	return &Wait{Since: since, TimeoutMs: w.timeoutMs, Entries: w.entries, IsTimed: isTimed}
+}
+
+// AwaitedEntry means the next entry of a stream after an id.
+type AwaitedEntry struct {
+	Key   []byte // in the arguments of the command
+	after streamID
+}
+
+// MayCome reports whether a change of the key may add the entry. Very many clients may wait for
+// one key, and most of its changes add nothing for them.
+func (a *AwaitedEntry) MayCome(c *Change) bool {
+	switch c.Event {
+	case "xadd":
+		return c.Command == nil || a.after.less(c.addedEntry())
+	case "rename_to", "move_to", "copy_to", "restore": // a whole stream may appear
+		return true
+	}
+	return false
+}
+
+// addedEntry returns the id of the entry that XADD has added.
+func (c *Change) addedEntry() streamID {
+	at := 2
+	if string(c.Command[at]) == "MAXLEN" {
+		at = 4
+	}
+	id, _ := parseStreamID(c.Command[at], 0)
+	return id
+}
+
+// Wait describes the last executed command if it waits; nil: it was answered.
+func (s *executor) Wait() *Wait { return s.wait }
+
+// orWait ends a blocking command that has found nothing under its keys. The client then waits
+// until one of the keys has a value of this kind. If it cannot wait, orWait calls reply.
+func (c *call) orWait(kind keyspace.Kind, keys [][]byte, timeoutMs int64, reply func()) {
+	if c.waiter == nil {
+		reply()
+		return
+	}
+	w := c.waiter
+	w.waits, w.kind, w.keys, w.timeoutMs = true, kind, keys, timeoutMs
+}
+
+// setUndo stores the command that undoes a pop. It is needed if the command runs for a
+// waiting client.
+func (c *call) setUndo(args ...[]byte) {
+	if c.isServed() {
+		c.waiter.undo = cloneAll(args)
+	}
+}
+
+// isServed reports whether the command runs again for a client that has waited.
+func (c *call) isServed() bool { return c.waiter != nil && c.waiter.since != 0 }
+
+// executeWaiting executes a blocking command that may wait. If the command was sent again, it
+// replies the stored result.
+func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base int, dst []byte) []byte {
+	s.wait = nil
+	if since := c.Waiting.Since; since != 0 && logged {
+		w := s.waiters.find(since)
+		switch {
+		case w == nil && c.Waiting.Stop:
+			return dst
+		case w == nil: // it was removed while its node was not reachable
+		case w.isServed():
+			s.waiters.remove(w)
+			return append(dst, w.reply...)
+		case c.Waiting.Stop:
+			s.waiters.remove(w)
+			return dst
+		default:
+			s.wait = w.wait(since)
+			return dst
+		}
+	}
+	w := &waiter{since: c.Waiting.Since}
+	w.command = Command{User: c.User, DB: c.DB, Proto: c.Proto, Spec: c.Spec, Args: c.Args}
+	dst = s.run(&w.command, w, seeds, logged, base, dst)
+	if !w.waits {
+		return dst
+	}
+	if w.bytes() > maxWaiterBytes {
+		return resp.AppendError(dst, resp.ErrWaiterTooLarge)
+	}
+	if logged && s.waiters.bytes+w.bytes() > maxWaitersBytes {
+		return resp.AppendError(dst, resp.ErrWaitersMemory)
+	}
+	s.wait = w.wait(0)
+	if logged {
+		w.since, w.boot = s.index, s.entry.origin.Boot
+		w.copyArguments()
+		s.waiters.add(w)
+		s.wait.Since = w.since
+	}
+	return dst
+}
+
+// copyArguments copies the arguments, which are in the memory of the entry. It removes
+// duplicate keys.
+func (w *waiter) copyArguments() {
+	w.command.Args = cloneAll(w.command.Args)
+	w.group = slices.Clone(w.group)
+	known := make(map[string]struct{}, len(w.keys))
+	var keys [][]byte
+	for _, key := range w.keys {
+		if _, twice := known[string(key)]; !twice {
+			known[string(key)] = struct{}{}
+			keys = append(keys, slices.Clone(key))
+		}
+	}
+	w.keys = keys
+}
+
+func cloneAll(args [][]byte) [][]byte {
+	clone := make([][]byte, len(args))
+	for i, arg := range args {
+		clone[i] = append([]byte{}, arg...)
+	}
+	return clone
+}
+
+// serveWaiters runs the commands of clients that wait for changed keys, in the order in which
+// they began to wait. These commands can change other keys, whose waiters are served, too.
+func (s *executor) serveWaiters(seeds *seeds) {
+	if len(s.waiters.changed) > 1 {
+		s.waiters.dropRepeatedChanges()
+	}
+	for len(s.waiters.changed) > 0 {
+		key := s.waiters.changed[0]
+		s.waiters.changed = s.waiters.changed[1:]
+		for _, kind := range waitedKinds {
+			key.kind = kind
+			for i := 0; i < len(s.waiters.byKey[key]) && s.mayServe(key); {
+				queue := s.waiters.byKey[key][i].waiters
+				if !s.serve(queue[0], seeds) && !s.serveClaim(queue, seeds) {
+					i++ // there is nothing for the others in this queue either
+				}
+			}
+		}
+	}
+}
+
+// mayServe reports whether the clients that wait for a key must be examined. Clients of a
+// consumer group also get a reply if their stream is deleted. Clients that wait for a lock wait
+// until its key is deleted.
+func (s *executor) mayServe(key waitedKey) bool {
+	var r keyspace.Record
+	name := []byte(key.name)
+	return key.kind == keyspace.Stream || key.kind == keyspace.String ||
+		s.space.Get(key.db, s.space.Place(name), name, &r) && !r.Expired(s.expiryCutoff()) && r.Kind == key.kind
+}
+
+// serve runs the command of a waiter again. It returns false if the client must continue to
+// wait.
+func (s *executor) serve(w *waiter, seeds *seeds) bool {
+	served := *w // a copy, because views may be reading w
+	served.waits, served.undo = false, nil
+	var reply []byte
+	if d := s.denied(&served.command); d.Reason != acl.Allowed { // the permissions have changed
+		reply = resp.AppendError(reply, NoPermission(d, served.command.Spec))
+	} else {
+		var errText string
+		reply, errText = s.withinLimits(&s.meters.waiters, &w.command, func() []byte {
+			return s.run(&served.command, &served, seeds, true, 0, nil)
+		})
+		if errText != "" { // the client's node sends the command again, in an entry of its own
+			s.cancelWaiters(&Gone{Since: w.since}, seeds)
+			return true
+		}
+	}
+	if served.waits {
+		s.waiters.setDue(w, served.claim.dueMs)
+		return false
+	}
+	served.reply = reply
+	s.waiters.serve(w, &served)
+	return true
+}
+
+// undoServed returns the items that the command of a waiter has popped.
+func (s *executor) undoServed(w *waiter, seeds *seeds) {
+	if w.undo != nil && !s.hasLostLock(w) {
+		spec, _ := command.Resolve(w.undo)
+		undo := Command{DB: w.command.DB, Proto: w.command.Proto, Spec: spec, Args: w.undo}
+		s.withoutLimits(func() { s.run(&undo, nil, seeds, true, 0, nil) })
+	}
+}
+
+// cancelWaiters removes clients that no longer exist.
+func (s *executor) cancelWaiters(g *Gone, seeds *seeds) {
+	var gone []*waiter
+	if w := s.waiters.find(g.Since); w != nil {
+		gone = append(gone, w)
+	}
+	if g.Boot != 0 {
+		for _, w := range s.waiters.all {
+			if w.boot == g.Boot {
+				gone = append(gone, w)
+			}
+		}
+	}
+	for _, w := range gone {
+		s.waiters.remove(w)
+		s.waiters.woken = append(s.waiters.woken, w.since) // if the client still exists, it starts to wait again
+	}
+	for _, w := range slices.Backward(gone) { // in reverse, so that the elements get their old order
+		s.undoServed(w, seeds)
+	}
+}
+
+// waiters are the waiting clients of all nodes, in the order in which they began to wait. They
+// are part of the replicated state.
+type waiters struct {
+	all   []*waiter                 // ordered by since
+	byKey map[waitedKey][]waitQueue // for each key, ordered by group
+	nodes []waitingNode
+	locks map[string]uint64 // reply → since, for the waiters that would release a lock
+
+	claiming int         // the number of waiters in lines that have a claim
+	due      []dueWaiter // those of them with a due time, the earliest first
+
+	keys       int         // for which a client waits
+	groupKeys  int         // those of them for which a consumer of a group waits
+	bytes      int         // approximate memory
+	replyBytes int         // of the stored replies
+	digest     uint64      // the sum of their hashes; part of Store.Hash
+	changed    []waitedKey // changed keys whose waiters were not served yet; kind is not set
+	woken      []uint64    // see Store.Woken
+}
+
+// waiter is a waiting client. Views share it, so it never changes after it was added: a new
+// waiter replaces it.
+type waiter struct {
+	since     uint64 // log index
+	boot      uint64 // Origin.Boot of the client's node
+	command   Command
+	kind      keyspace.Kind
+	keys      [][]byte // each once
+	group     []byte   // consumer group of a stream, or empty
+	timeoutMs int64
+	entries   []AwaitedEntry // the entries for which XREAD waits
+	claim     claim
+
+	reply []byte   // the reply that the client will get; nil: none yet
+	undo  [][]byte // the command that returns the popped items; nil: there is none
+
+	waits bool // the command has found nothing, see orWait
+}
+
+type waitedKey struct {
+	db   int
+	kind keyspace.Kind
+	name string
+}
+
+// waitQueue contains the clients that wait for the same kind of value at a key, ordered by since. If
+// the key has nothing for the first client, it has nothing for the others, except for a claim.
+type waitQueue struct {
+	name    string // of the key; all records in waiters.changed share it
+	group   []byte
+	waiters []*waiter
+}
+
+// waitingNode counts the waiters of one process of a node.
+type waitingNode struct {
+	boot  uint64
+	count int
+}
+
+// Woken returns the clients that need not wait any more, because they were served or removed.
+// It identifies each by its Waiting.Since. The list contains all such clients since the last
+// call. It is valid until the next entry.
+func (s *Store) Woken() []uint64 {
+	woken := s.waiters.woken
+	s.waiters.woken = woken[:0]
+	return woken
+}
+
+// FinalReply returns the reply of a served client if no later entry can undo its command. Otherwise
+// it returns nil. The reply never changes. The waiter stays in the state until a Gone removes it,
+// so a node that has missed the entry finds the reply in a snapshot.
+func (s *Store) FinalReply(since uint64) []byte {
+	if w := s.waiters.find(since); w != nil && w.undo == nil {
+		return w.reply
+	}
+	return nil
+}
+
+// WaitingNodes appends the Origin.Boot of every process that has waiting clients, in a fixed
+// order.
+func (s *Store) WaitingNodes(dst []uint64) []uint64 {
+	for _, n := range s.waiters.nodes {
+		dst = append(dst, n.boot)
+	}
+	return dst
+}
+
+// WaitingSince returns Waiting.Since of all waiting clients of a process.
+func (s *Store) WaitingSince(boot uint64) (since []uint64) {
+	for _, w := range s.waiters.all {
+		if w.boot == boot {
+			since = append(since, w.since)
+		}
+	}
+	return since
+}
+
+func (w *waiter) isServed() bool { return w.reply != nil }
+
+const (
+	// maxWaitersBytes bounds the memory of all waiters, on every node. This is enough for
+	// 30,000 clients that wait for 50 keys each.
+	maxWaitersBytes = 512 << 20
+	// maxWaiterBytes bounds the memory of one waiter. This also bounds the time of an entry,
+	// because each key is added to a table and removed again. It is enough for 16,000 short
+	// keys.
+	maxWaiterBytes = 4 << 20
+	// waitedKeyBytes is the memory for one key of a waiter, without its name.
+	waitedKeyBytes = 256
+	// waitedKeySteps is the cost of examining the waiters of a key.
+	waitedKeySteps = 16
+)
+
+// bytes estimates the memory of w while it waits.
+func (w *waiter) bytes() int {
+	n := len(w.keys) * waitedKeyBytes
+	for _, key := range w.keys {
+		n += 2 * len(key)
+	}
+	for _, arg := range w.command.Args {
+		n += len(arg)
+	}
+	return n
+}
+
+func (w *waiter) waitedKey(key []byte) waitedKey {
+	return waitedKey{w.command.DB, w.kind, string(key)}
+}
+
+func (w *waiter) hash() uint64 {
+	return mix(w.since^mix(w.boot^uint64(w.kind)<<32^uint64(len(w.reply)))) + uint64(w.claim.dueMs)
+}
+
+// add adds a waiter that is newer than all others.
+func (ws *waiters) add(w *waiter) {
+	ws.all = append(ws.all, w)
+	ws.digest += w.hash()
+	ws.bytes += w.bytes()
+	ws.replyBytes += len(w.reply)
+	i, known := ws.node(w.boot)
+	if !known {
+		ws.nodes = slices.Insert(ws.nodes, i, waitingNode{boot: w.boot})
+	}
+	ws.nodes[i].count++
+	if w.isServed() {
+		ws.noteLock(w)
+		return
+	}
+	if w.claim.isOn {
+		ws.addClaim(w)
+	}
+	if ws.byKey == nil {
+		ws.byKey = map[waitedKey][]waitQueue{}
+	}
+	for _, key := range w.keys {
+		k := w.waitedKey(key)
+		lines := ws.byKey[k]
+		i, known := findQueue(lines, w)
+		if !known {
+			ws.countKey(k, -1)
+			lines = slices.Insert(lines, i, waitQueue{name: k.name, group: w.group})
+			ws.byKey[k] = lines
+			ws.countKey(k, 1)
+		}
+		lines[i].waiters = append(lines[i].waiters, w)
+	}
+}
+
+func findQueue(lines []waitQueue, w *waiter) (i int, ok bool) {
+	return slices.BinarySearchFunc(lines, w.group, func(l waitQueue, group []byte) int {
+		return bytes.Compare(l.group, group)
+	})
+}
+
+func (ws *waiters) node(boot uint64) (i int, ok bool) {
+	return slices.BinarySearchFunc(ws.nodes, boot, func(n waitingNode, boot uint64) int {
+		return cmp.Compare(n.boot, boot)
+	})
+}
+
+func search(list []*waiter, since uint64) (i int, ok bool) {
+	return slices.BinarySearchFunc(list, since, func(w *waiter, since uint64) int {
+		return cmp.Compare(w.since, since)
+	})
+}
+
+// find returns nil if there is no such waiter.
+func (ws *waiters) find(since uint64) *waiter {
+	if i, ok := search(ws.all, since); ok {
+		return ws.all[i]
+	}
+	return nil
+}
+
+// remove removes a waiter.
+func (ws *waiters) remove(w *waiter) {
+	if !w.isServed() {
+		ws.leaveKeys(w)
+	}
+	if w.releasesLock() {
+		delete(ws.locks, string(w.reply))
+	}
+	ws.digest -= w.hash()
+	ws.bytes -= w.bytes()
+	ws.replyBytes -= len(w.reply)
+	i, _ := search(ws.all, w.since)
+	ws.all = slices.Delete(ws.all, i, i+1)
+	i, _ = ws.node(w.boot)
+	ws.nodes[i].count--
+	if ws.nodes[i].count == 0 {
+		ws.nodes = slices.Delete(ws.nodes, i, i+1)
+	}
+}
+
+// serve replaces w by served, which has a reply.
+func (ws *waiters) serve(w, served *waiter) {
+	ws.leaveKeys(w)
+	i, _ := search(ws.all, w.since)
+	ws.all[i] = served
+	ws.replyBytes += len(served.reply)
+	ws.digest += served.hash() - w.hash()
+	ws.woken = append(ws.woken, w.since)
+	ws.noteLock(served)
+}
+
+// releasesLock reports whether w got a lock, and releases it if its client is gone.
+func (w *waiter) releasesLock() bool { return w.kind == keyspace.String && w.undo != nil }
+
+func (ws *waiters) noteLock(w *waiter) {
+	if !w.releasesLock() {
+		return
+	}
+	if ws.locks == nil {
+		ws.locks = map[string]uint64{}
+	}
+	ws.locks[string(w.reply)] = w.since
+}
+
+// keepLock ensures that the waiter with this reply does not release its lock.
+func (ws *waiters) keepLock(reply string) {
+	if i, ok := search(ws.all, ws.locks[reply]); ok {
+		kept := *ws.all[i] // a copy, because views may be reading the waiter
+		kept.undo, ws.all[i] = nil, &kept
+		delete(ws.locks, reply)
+	}
+}
+
+func (ws *waiters) leaveKeys(w *waiter) {
+	for _, key := range w.keys {
+		k := w.waitedKey(key)
+		lines := ws.byKey[k]
+		i, _ := findQueue(lines, w)
+		at, _ := search(lines[i].waiters, w.since)
+		lines[i].waiters = slices.Delete(lines[i].waiters, at, at+1)
+		if len(lines[i].waiters) > 0 {
+			continue
+		}
+		ws.countKey(k, -1)
+		lines = slices.Delete(lines, i, i+1)
+		if len(lines) == 0 {
+			delete(ws.byKey, k)
+		} else {
+			ws.byKey[k] = lines
+		}
+		ws.countKey(k, 1)
+	}
+	if w.claim.isOn {
+		ws.removeClaim(w)
+		ws.keysChanged(w) // another waiter may have the shortest idle time now
+	}
+}
+
+// countKey adds n to each counter of keys in which this key counts now.
+func (ws *waiters) countKey(k waitedKey, n int) {
+	isWaited := false
+	for _, k.kind = range waitedKinds {
+		lines := ws.byKey[k]
+		isWaited = isWaited || len(lines) > 0
+		if len(lines) > 0 && len(lines[len(lines)-1].group) > 0 {
+			ws.groupKeys += n
+		}
+	}
+	if isWaited {
+		ws.keys += n
+	}
+}
+
+// waitedKinds are the types of values that clients can wait for. Strings are locks.
+var waitedKinds = [...]keyspace.Kind{keyspace.List, keyspace.SortedSet, keyspace.Stream, keyspace.String}
+
+// keyChanged records a key for serveWaiters if a client waits for it.
+func (ws *waiters) keyChanged(db int, key []byte) {
+	if len(ws.byKey) == 0 {
+		return
+	}
+	for _, kind := range waitedKinds {
+		if lines, waited := ws.byKey[waitedKey{db, kind, string(key)}]; waited {
+			ws.changed = append(ws.changed, waitedKey{db: db, name: lines[0].name})
+			return
+		}
+	}
+}
+
+// dropRepeatedChanges keeps only the first change of each key.
+func (ws *waiters) dropRepeatedChanges() {
+	seen := map[waitedKey]bool{}
+	ws.changed = slices.DeleteFunc(ws.changed, func(key waitedKey) bool {
+		was := seen[key]
+		seen[key] = true
+		return was
+	})
+}
+
+// databaseChanged records all keys of a database that clients wait for. The order is that of
+// the first waiter of each key.
+func (ws *waiters) databaseChanged(db int) {
+	for _, w := range ws.all {
+		if w.command.DB == db && !w.isServed() {
+			for _, key := range w.keys {
+				if ws.byKey[w.waitedKey(key)][0].waiters[0] == w {
+					ws.keyChanged(db, key)
+				}
+			}
+		}
+	}
+}
+
+// A client that waits in XREADGROUP with CLAIM must be served when a pending entry has been idle long
+// enough, although no command changes the key then. So its waiter has a due time. The leader writes an
+// entry at that time, as for a key that expires, and the entry runs the command again.
+//
+// Invariant: in each queue, the waiter with the shortest idle time has the right due time. The others
+// cannot be served before it. So after a change only this waiter must look at the pending entries.
+
+// claim is the option CLAIM of XREADGROUP.
+type claim struct {
+	isOn      bool
+	minIdleMs int64
+	dueMs     int64 // the log time at which a pending entry may be claimed; 0: there is none
+}
+
+// dueWaiter is an element of waiters.due.
+type dueWaiter struct {
+	ms    int64
+	since uint64
+}
+
+func (ws *waiters) findDue(w *waiter) (i int, ok bool) {
+	return slices.BinarySearchFunc(ws.due, w, func(d dueWaiter, w *waiter) int {
+		return cmp.Or(cmp.Compare(d.ms, w.claim.dueMs), cmp.Compare(d.since, w.since))
+	})
+}
+
+// addClaim and removeClaim are called when a waiter enters or leaves its queues.
+
+func (ws *waiters) addClaim(w *waiter) {
+	ws.claiming++
+	if w.claim.dueMs != 0 {
+		i, _ := ws.findDue(w)
+		ws.due = slices.Insert(ws.due, i, dueWaiter{w.claim.dueMs, w.since})
+	}
+}
+
+func (ws *waiters) removeClaim(w *waiter) {
+	ws.claiming--
+	if i, ok := ws.findDue(w); ok {
+		ws.due = slices.Delete(ws.due, i, i+1)
+	}
+}
+
+// setDue replaces w by a waiter with another due time.
+func (ws *waiters) setDue(w *waiter, dueMs int64) {
+	if dueMs == w.claim.dueMs {
+		return
+	}
+	changed := *w // a copy, because views may be reading w
+	changed.claim.dueMs = dueMs
+	i, _ := search(ws.all, w.since)
+	ws.all[i] = &changed
+	for _, key := range w.keys {
+		lines := ws.byKey[w.waitedKey(key)]
+		i, _ := findQueue(lines, w)
+		at, _ := search(lines[i].waiters, w.since)
+		lines[i].waiters[at] = &changed
+	}
+	ws.digest += changed.hash() - w.hash()
+	ws.removeClaim(w)
+	ws.addClaim(&changed)
+}
+
+// nextDueMs returns the earliest due time; 0: there is none.
+func (ws *waiters) nextDueMs() int64 {
+	if len(ws.due) == 0 {
+		return 0
+	}
+	return ws.due[0].ms
+}
+
+// noteDue records the keys of all waiters that are due for serveWaiters.
+func (ws *waiters) noteDue(nowMs int64) {
+	for len(ws.due) > 0 && ws.due[0].ms <= nowMs {
+		w := ws.find(ws.due[0].since)
+		ws.setDue(w, 0)
+		ws.keysChanged(w)
+	}
+}
+
+func (ws *waiters) keysChanged(w *waiter) {
+	for _, key := range w.keys {
+		ws.keyChanged(w.command.DB, key)
+	}
+}
+
+// serveClaim is called if the first client of a queue must continue to wait. It tries the client with
+// the shortest idle time, and reports whether that one was served.
+func (s *executor) serveClaim(queue []*waiter, seeds *seeds) bool {
+	if s.waiters.claiming == 0 {
+		return false
+	}
+	s.meters.waiters.steps -= int64(len(queue) / 8) // the next count notices the end
+	shortest := queue[0]
+	for _, w := range queue {
+		if w.claim.isOn && (!shortest.claim.isOn || w.claim.minIdleMs < shortest.claim.minIdleMs) {
+			shortest = w
+		}
+	}
+	return shortest != queue[0] && s.serve(shortest, seeds)
+}
+
+// The format of the waiters in a snapshot. Each waiter has: since, boot, timeout, kind and
+// command; whether it was served and, if so, reply and undo; its keys and group. The kind
+// may have the bit hasClaim. Then the idle time and the due time follow at the end.
+
+const hasClaim = 0x80
+
+// appendTo appends the total length and then the waiters.
+func (ws *waiters) appendTo(dst []byte) []byte {
+	start := len(dst)
+	dst = append(dst, make([]byte, 8)...)
+	for _, w := range ws.all {
+		dst = binary.AppendUvarint(dst, w.since)
+		dst = binary.AppendUvarint(dst, w.boot)
+		dst = binary.AppendUvarint(dst, uint64(w.timeoutMs))
+		dst = append(dst, byte(w.kind)|hasClaim*byte(countPresent(w.claim.isOn)))
+		dst = appendCommand(dst, &w.command, nil)
+		dst = appendStrings(dst, w.keys)
+		dst = wire.AppendSized(dst, w.group)
+		dst = wire.AppendSized(dst, w.reply)
+		dst = appendStrings(dst, w.undo)
+		if w.claim.isOn {
+			dst = binary.AppendUvarint(dst, uint64(w.claim.minIdleMs))
+			dst = binary.AppendUvarint(dst, uint64(w.claim.dueMs))
+		}
+	}
+	binary.LittleEndian.PutUint64(dst[start:], uint64(len(dst)-start-8))
+	return dst
+}
+
+func appendStrings(dst []byte, list [][]byte) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(list)))
+	for _, b := range list {
+		dst = wire.AppendSized(dst, b)
+	}
+	return dst
+}
+
+// readWaiters reads the format of appendTo.
+func (s *Store) readWaiters(in io.Reader) error {
+	all, err := readSized(in)
+	if err != nil {
+		return err
+	}
+	r := entryReader{Decoder: wire.Decoder{Rest: all}, databases: s.config.Databases}
+	for last := uint64(0); len(r.Rest) > 0; {
+		w := r.waiter()
+		if r.Failed {
+			return r.err()
+		}
+		if w.since <= last || w.since > s.index {
+			return errors.New("the clients that wait are not in order")
+		}
+		last = w.since
+		s.waiters.add(w)
+	}
+	return nil
+}
+
+// readSized reads a length of 8 bytes and then that many bytes.
+func readSized(in io.Reader) ([]byte, error) {
+	var length uint64
+	if err := binary.Read(in, binary.LittleEndian, &length); err != nil {
+		return nil, err
+	}
+	var part bytes.Buffer // grows with the data that was read, so a wrong length cannot waste memory
+	_, err := io.CopyN(&part, in, int64(min(length, 1<<62)))
+	return part.Bytes(), err
+}
+
+func (r *entryReader) waiter() *waiter {
+	w := &waiter{since: r.Uvarint(), boot: r.Uvarint(), timeoutMs: int64(r.Uvarint())}
+	kind := r.Byte()
+	w.kind, w.command = keyspace.Kind(kind&^hasClaim), r.queued()
+	w.keys, w.group = r.strings(nil), r.Sized()
+	if reply := r.Sized(); len(reply) > 0 {
+		w.reply = reply
+	}
+	w.undo = r.strings(nil)
+	if kind&hasClaim != 0 {
+		w.claim = claim{isOn: true, minIdleMs: int64(r.Uvarint()), dueMs: int64(r.Uvarint())}
+	}
+	return w
+}

@@ -1,0 +1,423 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"redoubt/fsm/command"
+	"redoubt/resp"
+)
+
+// TestWaiting runs transcripts with waiting clients. Each line is one entry: a client, the
+// number of its node, a command. Directives:
+//
+//	run      runs the commands; served clients read their replies immediately
+//	hold     like run, but served clients do not read their replies yet
+//	take     served clients read their replies now
+//	stop     the timeout of the named clients is over
+//	hangup   the named clients have disconnected
+//	gone     the process of a node has ended
+//	tick     some ms pass, and an entry without commands follows; shows when the next one is needed
+//
+// After each directive, a snapshot must restore the same state.
+func TestWaiting(t *testing.T) {
+	paths, err := filepath.Glob("testdata/waiting/*.txt")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("no transcripts: %v", err)
+	}
+	for _, path := range paths {
+		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
+			q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+			datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+				q.t, q.out = t, strings.Builder{}
+				q.run(d)
+				view := q.store.View()
+				if view.Hash() != q.store.Hash() {
+					t.Error("a view has another hash than the state")
+				}
+				q.store.EndView(view)
+				q.store = restored(t, q.store)
+				checkStore(t, q.store)
+				return q.out.String()
+			})
+		})
+	}
+}
+
+// queueWorld is a store and the clients that wait in it.
+type queueWorld struct {
+	t        *testing.T
+	store    *Store
+	out      strings.Builder
+	waiting  map[string]waitingClient
+	woken    []string
+	passedMs int64 // since waitingAt
+}
+
+const waitingAt = 1_000_000 // ms
+
+type waitingClient struct {
+	node    uint64
+	command Command
+}
+
+func (q *queueWorld) run(d *datadriven.TestData) {
+	for line := range strings.Lines(d.Input) {
+		words := parseTranscript(q.t, line)[0]
+		name := string(words[0])
+		switch d.Cmd {
+		case "run", "hold":
+			node := uint64(words[1][0] - '0')
+			q.send(name, node, q.command(words[2:]))
+			if d.Cmd == "run" {
+				q.take()
+			}
+		case "stop":
+			q.resume(name, true)
+		case "hangup":
+			q.apply(AppendEntry(nil, []Command{{Gone: &Gone{Since: q.waiting[name].command.Waiting.Since}}}))
+			delete(q.waiting, name)
+			q.woken = slices.DeleteFunc(q.woken, func(woken string) bool { return woken == name })
+			fmt.Fprintf(&q.out, "%s is gone\n", name)
+		case "gone":
+			q.apply(AppendEntry(nil, []Command{{Gone: &Gone{Boot: uint64(name[0] - '0')}}}))
+			fmt.Fprintf(&q.out, "node %s is gone\n", name)
+		case "tick":
+			ms, _ := resp.ParseInt(words[0])
+			q.passedMs += ms
+			if due, ok := q.store.NextExpiry(); ok {
+				fmt.Fprintf(&q.out, "due at %d, ", due-waitingAt)
+			}
+			fmt.Fprintf(&q.out, "it is %d\n", q.passedMs)
+			q.apply(AppendEntry(nil, nil))
+			q.take()
+		default:
+			d.Fatalf(q.t, "unknown directive %s", d.Cmd)
+		}
+	}
+	if d.Cmd == "take" {
+		q.take()
+	}
+}
+
+// command creates a command from its words, or a transaction from MULTI and commands in quotes.
+func (q *queueWorld) command(args [][]byte) Command {
+	if string(args[0]) == "MULTI" {
+		exec := &Exec{}
+		for _, line := range args[1:] {
+			c := q.command(parseTranscript(q.t, string(line))[0])
+			c.Waiting = nil
+			exec.Commands = append(exec.Commands, c)
+		}
+		return Command{Proto: 2, Exec: exec}
+	}
+	spec, errText := command.Resolve(args)
+	if spec == nil {
+		q.t.Fatalf("%q: %s", args, errText)
+	}
+	c := Command{Proto: 2, Spec: spec, Args: args}
+	if spec.Flags&command.FlagBlocking != 0 {
+		c.Waiting = &Waiting{}
+	}
+	return c
+}
+
+// send executes a command and records the result.
+func (q *queueWorld) send(name string, node uint64, c Command) {
+	if c.Class() == command.Read {
+		fmt.Fprintf(&q.out, "%s: %s\n", name, showReply(q.store.ReadBatch([]Command{c}, 1, nil)))
+		return
+	}
+	q.woken = slices.DeleteFunc(q.woken, func(woken string) bool { return woken == name })
+	entry := AppendEntry(nil, []Command{c})
+	SetOrigin(entry, Origin{Boot: node, Seq: 1})
+	reply := q.apply(entry)
+	if wait := q.store.Wait(); c.Waiting != nil && wait != nil {
+		c.Waiting = &Waiting{Since: wait.Since}
+		q.waiting[name] = waitingClient{node, c}
+		fmt.Fprintf(&q.out, "%s waits\n", name)
+		return
+	}
+	delete(q.waiting, name)
+	if len(reply) == 0 {
+		fmt.Fprintf(&q.out, "%s has got nothing\n", name)
+	} else {
+		fmt.Fprintf(&q.out, "%s: %s\n", name, showReply(reply))
+	}
+}
+
+func (q *queueWorld) resume(name string, stop bool) {
+	w, ok := q.waiting[name]
+	if !ok {
+		q.t.Fatalf("%s does not wait", name)
+	}
+	w.command.Waiting = &Waiting{Since: w.command.Waiting.Since, Stop: stop}
+	q.send(name, w.node, w.command)
+}
+
+func (q *queueWorld) apply(entry []byte) []byte {
+	Stamp(entry, waitingAt+q.passedMs, 1)
+	reply := q.store.Apply(q.store.Index()+1, entry, nil)
+	for _, woken := range q.store.Woken() {
+		for name, w := range q.waiting {
+			if w.command.Waiting.Since == woken {
+				q.woken = append(q.woken, name)
+			}
+		}
+	}
+	return reply
+}
+
+func (q *queueWorld) take() {
+	for len(q.woken) > 0 {
+		name := q.woken[0]
+		q.woken = slices.Delete(q.woken, 0, 1)
+		q.resume(name, false)
+	}
+}
+
+// With any number of waiting clients, one command executes only a few other commands.
+func TestManyWaitingClients(t *testing.T) {
+	const clients = 3000
+	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+	send := func(name, line string) { q.send(name, 1, q.command(parseTranscript(t, line)[0])) }
+
+	send("many keys", "BLPOP"+strings.Repeat(" k", 200_000)+" 0")
+	if got := q.out.String(); !strings.Contains(got, resp.ErrWaiterTooLarge) {
+		t.Errorf("a client that waits for 200,000 keys: %.200q", got)
+	}
+	send("p", "XGROUP CREATE s g $ MKSTREAM")
+	send("p", "COPY s s DB 1")
+	for i := range clients {
+		send(fmt.Sprint("c", i), fmt.Sprintf("XREADGROUP GROUP g c%d BLOCK 0 STREAMS s >", i))
+	}
+	for _, line := range []string{"XADD s 1-1 a 1", "SWAPDB 0 1", "SWAPDB 0 1"} {
+		before := q.store.Stats().Commands
+		send("p", line)
+		if n := q.store.Stats().Commands - before; n > 10 {
+			t.Errorf("%s executed %d commands for %d waiting clients", line, n, clients)
+		}
+	}
+}
+
+// The data of waiting clients takes memory on every node. This memory is bounded, and it is
+// released when the clients leave.
+func TestMemoryOfWaiters(t *testing.T) {
+	q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+	long := strings.Repeat("k", 1<<20)
+	refused := "-" + resp.ErrWaitersMemory
+	names := 0
+	for !strings.Contains(q.out.String(), refused) {
+		names++
+		if names > 400 {
+			t.Fatalf("%d clients wait for a key of %d bytes each", names, len(long))
+		}
+		q.send(fmt.Sprint("c", names), 1, q.command([][]byte{[]byte("BLPOP"), []byte(long), []byte("0")}))
+	}
+	q.resume("c1", true)
+	q.out.Reset()
+	q.send("large", 1, q.command([][]byte{[]byte("BLPOP"), []byte(long + long), []byte("0")}))
+	if got := q.out.String(); !strings.Contains(got, resp.ErrWaiterTooLarge) {
+		t.Errorf("a client that waits for a key of 2 MB: %.200q", got)
+	}
+	q.out.Reset()
+	q.send("again", 1, q.command([][]byte{[]byte("BLPOP"), []byte(long), []byte("0")}))
+	if got := q.out.String(); got != "again waits\n" {
+		t.Errorf("when one has left, the next: %q", got)
+	}
+}
+
+// A client that waits for an entry after 5-0 reads again only if such an entry may exist.
+func TestMayCome(t *testing.T) {
+	for _, step := range []struct {
+		before, command string
+		mayCome         bool
+	}{
+		{"", "XADD s 5-0 k v", false},
+		{"", "XADD s 4-7 k v", false},
+		{"", "XADD s 5-1 k v", true},
+		{"XADD s 1-1 k v", "XADD s MAXLEN 1 5-0 k v", false},
+		{"XADD s 1-1 k v", "XADD s MAXLEN 1 5-1 k v", true},
+		{"XADD s 1-1 k v", "XADD s MAXLEN ~ 1 * k v", true},
+		{"XADD s 1-1 k v", "XDEL s 1-1", false},
+		{"XADD s 1-1 k v", "XTRIM s MAXLEN 0", false},
+		{"XADD s 1-1 k v", "XSETID s 9-9", false},
+		{"XADD s 1-1 k v", "XGROUP CREATE s g 0", false},
+		{"XADD s 1-1 k v", "EXPIRE s 100", false},
+		{"XADD s 1-1 k v", "DEL s", false},
+		{"", "SET s x", false},
+		{"XADD other 6-0 k v", "RENAME other s", true},
+		{"XADD other 6-0 k v", "COPY other s", true},
+	} {
+		h := &heard{}
+		s := newSession(2, func() int64 { return transcriptAt })
+		read := func() bool {
+			reply := s.run(t, [][][]byte{words("XREAD", "STREAMS", "s", "5-0")})[0]
+			return !bytes.HasPrefix(reply, []byte("*-1")) && !bytes.HasPrefix(reply, []byte("-"))
+		}
+		if step.before != "" {
+			s.run(t, [][][]byte{words(strings.Fields(step.before)...)})
+		}
+		s.origin.Listen(h)
+		s.run(t, [][][]byte{words(strings.Fields(step.command)...)})
+		awaited := AwaitedEntry{[]byte("s"), streamID{5, 0}}
+		mayCome := slices.ContainsFunc(h.changes, func(c Change) bool { return string(c.Key) == "s" && awaited.MayCome(&c) })
+		if len(h.changes) == 0 || mayCome != step.mayCome || read() && !mayCome {
+			t.Errorf("%q, %q: an entry may come: %v, and one is there: %v", step.before, step.command, mayCome, read())
+		}
+	}
+}
+
+// TestFirstComeFirstServed sends random pushes, pops and disconnections of clients to a store
+// and to a simple model. The client that has waited longest must get an element, for any of its
+// keys. If a client has disconnected, its element must return to its end of the list.
+func TestFirstComeFirstServed(t *testing.T) {
+	for range 300 {
+		seed := uint64(time.Now().UnixNano())
+		w := waitingWorld{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), store: newest(Config{}), lists: map[string][]string{}}
+		for w.step = range 200 {
+			w.next()
+		}
+	}
+}
+
+type waitingWorld struct {
+	t       *testing.T
+	seed    uint64
+	step    int
+	rng     *rand.Rand
+	store   *Store
+	lists   map[string][]string // the queues of the model
+	clients []*waitingUser      // in the order in which they began to wait
+	made    int
+}
+
+type waitingUser struct {
+	since   uint64
+	command Command
+	keys    []string
+	right   bool
+	got     string // the element that it got; "": none yet
+	from    string // the key of this element
+}
+
+func (w *waitingWorld) next() {
+	keys := []string{"a", "b", "c"}
+	w.rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	keys = keys[:1+w.rng.IntN(len(keys))]
+	switch choice := w.rng.IntN(10); {
+	case choice < 4:
+		w.made++
+		element := fmt.Sprint(w.made)
+		list, name := w.lists[keys[0]], "RPUSH"
+		if w.rng.IntN(2) == 0 {
+			name, list = "LPUSH", append([]string{element}, list...)
+		} else {
+			list = append(list, element)
+		}
+		w.lists[keys[0]] = list
+		w.run(commandIn(0, name, keys[0], element))
+		w.serve(keys[0])
+	case choice < 8:
+		w.pop(keys)
+	case len(w.clients) > 0:
+		w.end(w.rng.IntN(len(w.clients)), choice == 8)
+	}
+	for _, key := range []string{"a", "b", "c"} {
+		reply := showReply(w.store.ReadBatch([]Command{commandIn(0, "LRANGE", key, "0", "-1")}, 1, nil))
+		if want := fmt.Sprintf("%q", w.lists[key]); reply != want {
+			w.t.Fatalf("seed %d, step %d: %s is %s, want %s", w.seed, w.step, key, reply, want)
+		}
+	}
+}
+
+func (w *waitingWorld) run(c Command) string {
+	entry := AppendEntry(nil, []Command{c})
+	Stamp(entry, 1, 1)
+	SetOrigin(entry, Origin{Boot: 1, Seq: 1})
+	reply := w.store.Apply(w.store.Index()+1, entry, nil)
+	if len(reply) == 0 {
+		return ""
+	}
+	return showReply(reply)
+}
+
+// pop adds a client that pops an element or waits.
+func (w *waitingWorld) pop(keys []string) {
+	u := &waitingUser{keys: keys, right: w.rng.IntN(2) == 0}
+	name := "BLPOP"
+	if u.right {
+		name = "BRPOP"
+	}
+	u.command = commandIn(0, append(append([]string{name}, keys...), "0")...)
+	u.command.Waiting = &Waiting{}
+	reply := w.run(u.command)
+	w.give(u)
+	if want := u.reply(); reply != want {
+		w.t.Fatalf("seed %d, step %d: %s %q: %s, want %s", w.seed, w.step, name, keys, reply, want)
+	}
+	if u.got == "" {
+		u.since = w.store.Index()
+		w.clients = append(w.clients, u)
+	}
+}
+
+// give pops an element from the first list that has one.
+func (w *waitingWorld) give(u *waitingUser) {
+	for _, key := range u.keys {
+		if list := w.lists[key]; len(list) > 0 {
+			at := 0
+			if u.right {
+				at = len(list) - 1
+			}
+			u.got, u.from, w.lists[key] = list[at], key, slices.Delete(slices.Clone(list), at, at+1)
+			return
+		}
+	}
+}
+
+func (u *waitingUser) reply() string {
+	if u.got == "" {
+		return ""
+	}
+	return fmt.Sprintf("[%q %q]", u.from, u.got)
+}
+
+func (w *waitingWorld) serve(key string) {
+	for _, u := range w.clients {
+		if u.got == "" && slices.Contains(u.keys, key) {
+			w.give(u)
+		}
+	}
+}
+
+// end makes a client read its element or, if it has disconnected, return the element.
+func (w *waitingWorld) end(i int, gone bool) {
+	u := w.clients[i]
+	w.clients = slices.Delete(w.clients, i, i+1)
+	if !gone {
+		u.command.Waiting = &Waiting{Since: u.since, Stop: true}
+		if got, want := w.run(u.command), u.reply(); got != want {
+			w.t.Fatalf("seed %d, step %d: the client that waited for %q since %d gets %s, want %s", w.seed, w.step, u.keys, u.since, got, want)
+		}
+		return
+	}
+	w.run(Command{Gone: &Gone{Since: u.since}})
+	if u.got == "" {
+		return
+	}
+	if list := w.lists[u.from]; u.right {
+		w.lists[u.from] = append(slices.Clone(list), u.got)
+	} else {
+		w.lists[u.from] = append([]string{u.got}, list...)
+	}
+	w.serve(u.from)
+}

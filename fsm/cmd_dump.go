@@ -1,0 +1,299 @@
+package fsm
+
+import (
+	"iter"
+	"math"
+	"strconv"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/script"
+	"redoubt/resp"
+)
+
+// DUMP and RESTORE, in Redis's own format (package rdb).
+
+func dump(c *call) {
+	r := c.lookup(c.args[1])
+	if !r.Exists() {
+		c.null()
+		return
+	}
+	size := int(c.store.space.RecordBytes(c.db, c.store.space.Place(c.args[1]), c.args[1]))
+	c.countMemory(size)
+	c.bulk(c.payload(&r))
+}
+
+// payload returns a value in Redis's serialization format.
+func (c *call) payload(r *keyspace.Record) []byte {
+	var w rdb.Writer
+	c.dumpValue(&w, r)
+	return w.Payload()
+}
+
+func (c *call) dumpValue(w *rdb.Writer, r *keyspace.Record) {
+	switch r.Kind {
+	case keyspace.String:
+		w.String(r.Len(), r.Chunks(0, r.Len()))
+	case keyspace.Stream:
+		items := c.store.space.Items(r)
+		c.dumpStream(w, streamOf(&items))
+	default:
+		c.dumpItems(w, r)
+	}
+}
+
+// outcomeValue is outcome for a key that gets a new value. The plain command is RESTORE with
+// that value, so another server need not compute it.
+func (c *call) outcomeValue(key []byte, r *keyspace.Record) {
+	c.countValue(key, r)
+	c.store.observer.computeOutcome(func(c *call) {
+		c.outcome("RESTORE", key, c.store.dateOf(r.ExpireAt), c.payload(r), "REPLACE", "ABSTTL")
+	})
+}
+
+func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
+	items := c.store.space.Items(r)
+	isExpiring := items.SoonestMs() != math.MaxInt64
+	if isExpiring {
+		w.ExpiringHash(items.Len(), c.store.dateOf(items.SoonestMs()))
+	} else {
+		w.Collection(r.Kind, items.Len())
+	}
+	items.Between(0, items.Len(), func(item *keyspace.Record) bool {
+		switch r.Kind {
+		case keyspace.List:
+			w.Text(item.Bytes())
+		case keyspace.Set:
+			w.Text(item.Key)
+		case keyspace.Hash:
+			if isExpiring {
+				w.Expiry(c.store.dateOf(item.ExpireAt))
+			}
+			w.Text(item.Key)
+			w.Text(item.Bytes())
+		case keyspace.SortedSet:
+			score, member := keyspace.ScoreOf(item)
+			w.Text(member)
+			w.Score(score)
+		}
+		return w.Len() <= c.store.maxReplyBytes && w.Err() == nil // a longer value is not replied
+	})
+}
+
+func (c *call) dumpStream(w *rdb.Writer, s *stream) {
+	out := rdb.Stream{
+		Entries: uint64(s.entries), Added: s.added,
+		Last: rdb.StreamID(s.last), Deleted: rdb.StreamID(s.deleted),
+	}
+	for _, g := range s.groups() {
+		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
+		positions := map[string]int{}
+		g.consumers(func(who consumer) {
+			positions[string(who.name)] = len(group.Consumers)
+			group.Consumers = append(group.Consumers, rdb.Consumer{
+				Name: who.name, SeenMs: c.store.dateOf(who.seenMs), ActiveMs: unlessNever(who.activeMs, c.store.dateOf),
+			})
+		})
+		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
+			group.Pending = append(group.Pending, rdb.Pending{
+				ID: rdb.StreamID(p.id), Consumer: positions[string(p.consumer)],
+				DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
+			})
+			c.count(1)
+			return true
+		})
+		out.Groups = append(out.Groups, group)
+	}
+	w.Stream(&out, c.entriesOf(s))
+}
+
+// entriesOf iterates over all entries.
+func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
+	return func(yield func(rdb.StreamID, [][]byte) bool) {
+		s.items.Between(s.entriesAt, s.entriesAt+s.entries, func(r *keyspace.Record) bool {
+			fields := entryFields(r)
+			c.count(len(fields) / 2)
+			return yield(rdb.StreamID(readStreamID(r.Key[1:])), fields)
+		})
+	}
+}
+
+// restoreSteps is what RESTORE may take for each byte of its payload, in addition to the limit of
+// its entry. So a value of any size can be imported.
+const restoreSteps = 8
+
+func restore(c *call) {
+	replace, isAbsolute := c.restoreOptions(c.from(4))
+	e := c.edit(c.args[1])
+	c.refuseIf(e.existed && !replace, resp.ErrBusyKey)
+	expiry := c.integer(c.args[2])
+	c.refuseIf(expiry < 0, resp.ErrRestoreTTL)
+	defer c.lendSteps(restoreSteps * len(c.args[3]))()
+	c.count(len(c.args[3]) / 4)
+	v, ok := rdb.Open(c.args[3], min(c.store.maxBulkBytes, c.store.meter.room()))
+	c.refuseIf(!ok, resp.ErrDumpPayload)
+	r, ok := c.restored(v)
+	c.refuseIf(!ok, resp.ErrBadDataFormat)
+	if expiry > 0 && !isAbsolute {
+		expiry = min(expiry, math.MaxInt64-c.store.Date())
+		expiry += c.store.Date()
+	}
+	e.setRecord(&r)
+	e.ExpireAt = c.store.logTime(expiry)
+	if e.Expired(c.store.expiryCutoff()) {
+		e.remove()
+	} else {
+		e.existed = false // for Redis it is a new key
+		c.outcomeValue(e.Key, &e.Record)
+		e.done("restore")
+	}
+	c.ok()
+}
+
+// restoreOptions accepts IDLETIME and FREQ and ignores them.
+func (c *call) restoreOptions(args arguments) (replace, isAbsolute bool) {
+	for hasIdle, hasFreq := false, false; len(args) > 0; {
+		switch {
+		case args.option("replace", 0):
+			replace = true
+		case args.option("absttl", 0):
+			isAbsolute = true
+		case !hasFreq && args.option("idletime", 1):
+			hasIdle = true
+			c.refuseIf(c.integer(args.next()) < 0, resp.ErrRestoreIdleTime)
+		case !hasIdle && args.option("freq", 1):
+			hasFreq = true
+			n := c.integer(args.next())
+			c.refuseIf(n < 0 || n > 255, resp.ErrRestoreFreq)
+		default:
+			c.refuse(resp.ErrSyntax)
+		}
+	}
+	return replace, isAbsolute
+}
+
+// restored converts the value of a payload to a record. ok is false if the payload is damaged,
+// or if Redis would refuse it: an empty collection, or duplicate elements.
+func (c *call) restored(v *rdb.Value) (r keyspace.Record, ok bool) {
+	switch v.Kind {
+	case keyspace.Missing:
+		return r, false
+	case keyspace.String:
+		text, err := v.Text()
+		r.Kind, r.Short = keyspace.String, text
+		return r, err == nil
+	case keyspace.Stream:
+		return c.restoredStream(v)
+	}
+	items, n := c.store.space.EditItems(&r, v.Kind), 0
+	ok = true
+	err := v.Items(func(item rdb.Item) {
+		n++
+		switch v.Kind {
+		case keyspace.List:
+			addElement(items, right, element(item.Text))
+		case keyspace.Set:
+			c.appendMember(&r, item.Text)
+		case keyspace.Hash:
+			c.setFieldUntil(&r, item.Text, item.Value, c.store.logTime(item.ExpireAt))
+		case keyspace.SortedSet:
+			c.countNumber(item.Value)
+			score, err := strconv.ParseFloat(string(item.Value), 64)
+			if ok = ok && err == nil && !math.IsNaN(score); ok {
+				c.setScore(&r, item.Text, score)
+			}
+		}
+	})
+	if v.Kind == keyspace.Set && r.Encoding == keyspace.EncodingRaw {
+		c.preferIntset(&r)
+	}
+	return r, ok && err == nil && n > 0 && n == items.Len()
+}
+
+func (c *call) restoredStream(v *rdb.Value) (r keyspace.Record, ok bool) {
+	s := streamOf(c.store.space.EditItems(&r, keyspace.Stream))
+	ok = true
+	in, err := v.Stream(func(id rdb.StreamID, fields [][]byte) {
+		c.count(len(fields))
+		if ok = ok && (s.entries == 0 || s.last.less(streamID(id))); ok {
+			s.add(streamID(id), fields)
+		}
+	})
+	if !ok || err != nil || streamID(in.Last).less(s.last) {
+		return r, false
+	}
+	if in.Entries != uint64(s.entries) { // Redis loads such streams, so its files can contain them
+		in.Added = max(in.Added, uint64(s.entries))
+	}
+	s.last, s.deleted, s.added = streamID(in.Last), streamID(in.Deleted), in.Added
+	s.writeHead()
+	s.count()
+	for i := range in.Groups {
+		if !in.SaysRead {
+			in.Groups[i].Read = s.readUpTo(streamID(in.Groups[i].Last))
+		}
+		c.restoreGroup(s, &in.Groups[i])
+	}
+	return r, true
+}
+
+func (c *call) restoreGroup(s *stream, in *rdb.Group) {
+	g := &streamGroup{s: s, name: in.Name, last: streamID(in.Last), read: in.Read}
+	g.write()
+	for _, who := range in.Consumers {
+		c.writeConsumer(g, consumer{who.Name, c.store.logTime(who.SeenMs), unlessNever(who.ActiveMs, c.store.logTime)})
+	}
+	for _, p := range in.Pending {
+		consumer := in.Consumers[p.Consumer].Name
+		g.setPending(pendingEntry{streamID(p.ID), consumer, c.store.logTime(p.DeliveredMs), p.Deliveries})
+	}
+}
+
+// PositionInfo is the name of a field in an RDB file. Its value is the last log entry that the file
+// contains. The file lacks the changes after it.
+const PositionInfo = "redoubt-position"
+
+// HistoryInfo is the name of the field with the history id, see Store.History. The position is valid
+// only in this history.
+const HistoryInfo = "redoubt-history"
+
+// WriteRDB writes the state as an RDB file that Redis 7.0 can load. It passes the file to send
+// in pieces. The file contains the function libraries and, unless onlyFunctions is set, all
+// keys. WriteRDB returns the first error of send. Use a View if entries are applied at the same
+// time.
+func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) error {
+	w := rdb.NewFileWriter(send)
+	w.Info("redis-ver", script.RedisVersion)
+	w.Info("redis-bits", "64")
+	w.Info("ctime", strconv.FormatInt(s.Date()/1000, 10))
+	w.Info(PositionInfo, strconv.FormatUint(s.index, 10))
+	w.Info(HistoryInfo, s.History())
+	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
+	for db := 0; db < s.space.Databases() && !onlyFunctions; db++ {
+		if s.space.Len(db) > 0 {
+			s.writeDatabase(w, db)
+		}
+	}
+	return w.End()
+}
+
+func (s *Store) writeDatabase(w *rdb.Writer, db int) {
+	expiring, _ := s.space.Expires(db)
+	w.Database(db, s.space.Len(db), expiring)
+	c := call{store: &s.executor, db: db, now: s.now}
+	s.space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+		if r.Expired(s.expiryCutoff()) {
+			return true
+		}
+		live := *r
+		if r.Items != nil && r.Items.SoonestMs() < s.expiryCutoff() {
+			live = c.withoutExpired(r)
+		}
+		if live.Exists() {
+			w.Key(live.Key, s.dateOf(live.ExpireAt))
+			c.dumpValue(w, &live)
+		}
+		return w.Err() == nil
+	})
+}

@@ -1,0 +1,780 @@
+package fsm
+
+import (
+	"bytes"
+	"crypto/sha1"
+	"encoding/hex"
+	"slices"
+	"strconv"
+
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+	"redoubt/fsm/script"
+	"redoubt/resp"
+)
+
+// eval implements EVAL and EVAL_RO script numkeys [key ...] [arg ...].
+func eval(c *call) {
+	keys, args := c.scriptArguments(resp.ErrNotInteger)
+	id := scriptID(c.args[1])
+	text := keyspace.Record{Kind: keyspace.String, Key: id, Short: c.args[1]}
+	if own := c.store.readScripts; own != nil {
+		keepReadScript(own, id, c.args[1])
+	}
+	c.runScript(id, &text, keys, args)
+}
+
+func keepReadScript(own *keyspace.Space, id, text []byte) {
+	if own.Get(0, own.Place(id), id, &keyspace.Record{}) {
+		return
+	}
+	if own.Bytes() > maxProgramBytes {
+		own.Flush(0)
+	}
+	own.Put(0, own.Place(id), &keyspace.Record{Kind: keyspace.String, Key: id, Short: text})
+}
+
+// evalSHA implements EVALSHA and EVALSHA_RO sha1 numkeys [key ...] [arg ...].
+func evalSHA(c *call) {
+	c.refuseIf(len(c.args[1]) != scriptIDBytes, resp.ErrNoScript)
+	keys, args := c.scriptArguments(resp.ErrNotInteger)
+	id := command.LowerASCII(nil, c.args[1])
+	r, known := c.store.codeNamed(scriptCode, id)
+	own := c.store.readScripts
+	c.refuseIf(!known && (own == nil || !own.Get(0, own.Place(id), id, &r)), resp.ErrNoScript)
+	c.runScript(id, &r, keys, args)
+}
+
+// scriptArguments returns the keys and the other arguments.
+func (c *call) scriptArguments(errNotInteger string) (keys, args [][]byte) {
+	n, rest := c.integerOr(c.args[2], errNotInteger), c.args[3:]
+	c.refuseIf(n > int64(len(rest)), resp.ErrNumKeysTooMany)
+	c.refuseIf(n < 0, resp.ErrNumKeysNegative)
+	return rest[:n], rest[n:]
+}
+
+// runScript runs a script whose text is the string of a record. It avoids a copy of the text:
+// for a long text, the copy would take longer than many scripts run.
+func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) {
+	s := c.store
+	s.budget.uses(id, int64(text.Len()), 0)
+	c.needSteps()
+	c.countPreparation(text.Len())
+	p, err := s.compiler.program(id, text)
+	c.refuseOn(err)
+	if c.version != 0 {
+		s.noteScript(id, text)
+	}
+	c.runIn(p.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
+		return m.Run(p, keys, args, h, c.proto, c.out)
+	})
+}
+
+// MayWrite reports whether a command may change something. For EVALSHA it returns true, because
+// the flags of the script are not known here.
+func MayWrite(s *command.Spec, args [][]byte) bool {
+	return s.Class == command.Write && (!s.HasScript || !script.SaysNoWrites(args[1]))
+}
+
+// isScripted reports whether a script has called the command.
+func (c *call) isScripted() bool { return c.store.host.call != nil }
+
+// runIn calls run, which executes a script or a function with these flags, and replies its
+// result. If it passes a limit, runIn undoes all its changes.
+func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) ([]byte, error)) {
+	s, m, reads := c.store, c.store.compiler.machine(), c.spec.Class == command.Read
+	c.refuseIf(reads && flags&(script.NoWrites|script.Unflagged) == 0, resp.ErrScriptWrites)
+	isOutOfMemory := flags&(script.AllowOOM|script.NoWrites) == 0 && s.MemoryIsFull()
+	c.refuseIf(isOutOfMemory && flags&script.Unflagged == 0, resp.ErrOOM)
+	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
+	limits := script.Limits{
+		Instructions: max(0, min(most, steps)) * stepInstructions,
+		MemoryBytes:  int64(s.settings[scriptMaxMemory]),
+		Surcharges:   true,
+	}
+	m.SetLimits(limits)
+	h := &s.host
+	*h = scriptHost{
+		call: c, db: c.db, readsOnly: reads || flags&script.NoWrites != 0, isOutOfMemory: isOutOfMemory,
+		bytesBefore: s.space.Bytes(), changesBefore: s.space.Changes(), reply: h.reply,
+	}
+	var before savepoint
+	if !reads {
+		s.save(&before)
+	}
+	start := len(c.out)
+	out, err := run(m, h)
+	h.call = nil
+	taken := (limits.Instructions - m.InstructionsLeft()) / stepInstructions
+	s.meter.steps, s.budget.stepsTaken = steps-taken, s.budget.stepsTaken+taken
+	switch {
+	case err == nil:
+		c.out = out
+	case h.isFull:
+		c.err(resp.ErrScriptMemory)
+	default:
+		c.err(resp.ScriptEnded(err))
+		if steps < most { // it is a read that took too long for the main goroutine, see TryReadBatch
+			s.meter.steps = -1
+		}
+	}
+	switch {
+	case reads:
+	case err == nil:
+		s.keep(&before)
+	default:
+		s.rollBack(&before)
+	}
+	c.countReply(len(c.out) - start)
+}
+
+// scriptHost implements script.Host: it is the server as a script sees it.
+type scriptHost struct {
+	call          *call
+	db            int // SELECT within a script ends with the script
+	readsOnly     bool
+	isOutOfMemory bool  // the first write must not need memory
+	bytesBefore   int64 // of the keyspace
+	changesBefore int64 // of the keyspace
+	reportBytes   int   // of its messages
+	isFull        bool  // the script has added too much data
+	reply         []byte
+	meter         meter // of the command that the script calls
+}
+
+// maxIdleReply bounds the memory that is kept for the next reply.
+const maxIdleReply = 64 << 10
+
+// stepInstructions is the number of Lua instructions that take as long as one step.
+const stepInstructions = 20
+
+// Call implements script.Host.
+func (h *scriptHost) Call(args [][]byte, proto int, left int64) (reply []byte, instructions int64) {
+	h.reply = h.reply[:0]
+	if cap(h.reply) > maxIdleReply {
+		h.reply = nil
+	}
+	spec, errText := h.resolve(args)
+	if errText != "" {
+		h.reply = resp.AppendError(h.reply, errText)
+		return h.reply, 0
+	}
+	c := Command{User: h.call.user, DB: h.db, Proto: proto, Spec: spec, Args: args}
+	d, instructions := h.denied(&c)
+	if d.Reason != acl.Allowed {
+		h.reply = resp.AppendError(h.reply, resp.NoPermInScript(NoPermission(d, spec)))
+		return h.reply, instructions
+	}
+	if spec.Class != command.Session {
+		instructions += h.run(&c, left)
+	} else if !h.answer(spec, args) {
+		h.reply = resp.AppendError(h.reply, resp.ErrNotInScript)
+	}
+	h.call.store.stopwatch.called(h.db, args)
+	return h.reply, instructions
+}
+
+func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
+	s := h.call.store
+	s.meter.steps = left / stepInstructions
+	if !h.runMetered(c) {
+		return left + 1
+	}
+	if added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes); added > int64(s.settings[scriptMaxMemory]) {
+		h.isFull = true
+		return left + 1
+	}
+	return left - s.meter.steps*stepInstructions
+}
+
+// runMetered runs a command within the limits of the script. It returns false if the command has
+// passed one of them.
+func (h *scriptHost) runMetered(c *Command) bool {
+	s, outer := h.call.store, *h.call
+	m := &h.meter
+	*m = *s.meter.meter
+	m.onlyCounts, m.replyBytes, m.longReply = false, int64(s.settings[scriptMaxMemory]), longest{}
+	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
+	if errText == resp.ErrCommandFailed {
+		panic(overLimit(errText)) // the script must not continue
+	}
+	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
+	if errText != "" {
+		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps
+	}
+	return errText == ""
+}
+
+// resolve finds a command that a script may call, or returns the text of an error.
+func (h *scriptHost) resolve(args [][]byte) (spec *command.Spec, errText string) {
+	spec = command.LookupArgs(args)
+	switch {
+	case spec == nil || spec.Level > h.call.level(): // older versions do not know it
+		return nil, resp.ErrScriptCommand
+	case !spec.ArityFits(len(args)):
+		return nil, resp.ErrScriptArity
+	case spec.Flags&command.FlagNoScript != 0:
+		return nil, resp.ErrNotInScript
+	case h.readsOnly && spec.Class == command.Write:
+		return nil, resp.ErrReadOnlyWrite
+	case h.isOutOfMemory && spec.Flags&command.FlagDenyOOM != 0 && h.call.store.space.Changes() == h.changesBefore:
+		return nil, resp.ErrOOM
+	case spec.Group == "stream" && MayWait(spec, args):
+		return nil, resp.BlocksInScript(args[0])
+	}
+	return spec, ""
+}
+
+// scriptsMayCall reports whether resolve and answer accept the command.
+func scriptsMayCall(s *command.Spec) bool {
+	return s.Flags&command.FlagNoScript == 0 && (s.Class != command.Session || s.InScripts)
+}
+
+// answer replies to a Session command. It returns false if scripts must not call the command,
+// because its reply can differ between nodes.
+func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
+	switch spec.Name {
+	case "echo":
+		h.reply = resp.AppendBulk(h.reply, args[1])
+	case "ping":
+		if len(args) == 1 {
+			h.reply = resp.AppendSimple(h.reply, "PONG")
+		} else {
+			h.reply = resp.AppendBulk(h.reply, args[1])
+		}
+	case "select":
+		db, ok := resp.ParseInt(args[1])
+		switch {
+		case !ok:
+			h.reply = resp.AppendError(h.reply, resp.ErrNotInteger)
+		case !h.call.isDatabase(db):
+			h.reply = resp.AppendError(h.reply, resp.ErrDBIndex)
+		default:
+			h.db, h.reply = int(db), resp.AppendOK(h.reply)
+		}
+	case "time":
+		h.reply = resp.AppendArray(h.reply, 2)
+		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.store.Date()/1000, 10))
+		h.reply = resp.AppendBulk(h.reply, strconv.AppendInt(nil, h.call.store.Date()%1000*1000, 10))
+	case "wait":
+		h.reply = appendWaitInScript(h.reply, args)
+	default:
+		return false
+	}
+	return true
+}
+
+// appendWaitInScript appends the reply of WAIT. It does not wait. The number of replicas is 0, because
+// the log does not say how many nodes have an entry.
+func appendWaitInScript(dst []byte, args [][]byte) []byte {
+	_, isNumber := resp.ParseInt(args[1])
+	switch timeoutMs, ok := resp.ParseInt(args[2]); {
+	case !isNumber:
+		return resp.AppendError(dst, resp.ErrNotInteger)
+	case !ok:
+		return resp.AppendError(dst, resp.ErrTimeoutNotInteger)
+	case timeoutMs < 0:
+		return resp.AppendError(dst, resp.ErrTimeoutNegative)
+	}
+	return resp.AppendInt(dst, 0)
+}
+
+// MayCall implements script.Host.
+func (h *scriptHost) MayCall(args [][]byte) (allowed, exists bool, instructions int64) {
+	spec := command.LookupArgs(args)
+	if spec == nil || spec.Level > h.call.level() {
+		return false, false, 0
+	}
+	d, instructions := h.denied(&Command{User: h.call.user, Spec: spec, Args: args})
+	return d.Reason == acl.Allowed, true, instructions
+}
+
+// denied checks the rights for a command, and returns the cost of the check.
+func (h *scriptHost) denied(c *Command) (d acl.Denial, instructions int64) {
+	s := h.call.store
+	before := s.meter.steps
+	d = s.denied(c)
+	return d, (before - s.meter.steps) * stepInstructions
+}
+
+// Log implements script.Host. It writes nothing: otherwise a script could fill the log files of
+// all nodes.
+func (h *scriptHost) Log(int, string) {}
+
+// Seed implements script.Host.
+func (h *scriptHost) Seed() uint32 { return uint32(h.call.random()) }
+
+// scriptIDBytes is the length of a SHA1 in hex.
+const scriptIDBytes = 2 * sha1.Size
+
+// scriptID returns the SHA1 name of a script, as EVALSHA expects it.
+func scriptID(body []byte) []byte {
+	sum := sha1.Sum(body)
+	return hex.AppendEncode(make([]byte, 0, scriptIDBytes), sum[:])
+}
+
+// compileSteps is the cost of compiling an empty script.
+const compileSteps = 100
+
+func scriptLoad(c *call) {
+	s, body := c.store, c.args[2]
+	c.count(compileSteps + len(body))
+	id := scriptID(body)
+	s.budget.uses(id, int64(len(body)), 0)
+	c.needSteps()
+	_, err := s.compiler.program(id, &keyspace.Record{Short: body})
+	c.refuseOn(err)
+	s.putCode(scriptCode, id, body, 0)
+	if !s.limitCode() {
+		s.removeCode(scriptCode, id)
+		c.refuse(resp.ErrTooMuchCode)
+	}
+	c.bulk(id)
+}
+
+func scriptExists(c *call) {
+	c.array(len(c.args) - 2)
+	for _, id := range c.args[2:] {
+		_, ok := c.store.codeNamed(scriptCode, command.LowerASCII(nil, id))
+		c.bool(ok)
+	}
+}
+
+func scriptFlush(c *call) {
+	c.flushOption(c.from(2), resp.ErrScriptFlush)
+	c.store.code.Flush(scriptCode)
+	c.store.observer.scriptsFlushed()
+	c.ok()
+}
+
+// notBusy implements SCRIPT KILL and FUNCTION KILL. It always runs between two scripts, so no
+// script is running.
+func notBusy(c *call) { c.refuse(resp.ErrNotBusy) }
+
+// scriptDebug accepts only the mode that disables the debugger: there is no debugger.
+func scriptDebug(c *call) {
+	c.refuseIf(c.oneOf(c.args[2], resp.ErrScriptDebug, "no", "yes", "sync") > 0, resp.ErrNoDebugger)
+	c.ok()
+}
+
+// Functions belong to libraries. The replicated state contains the source code of the
+// libraries. The compiler has the compiled code.
+
+// maxLibraries bounds the number of libraries: each has its own globals.
+const maxLibraries = 1000
+
+// maxLoaded is the maximum number of libraries that stay loaded. loadSteps is the approximate
+// cost of loading one, see spend.
+const (
+	maxLoaded = 100
+	loadSteps = 1000
+)
+
+// library returns a library of the state in its loaded form.
+func (s *executor) library(name []byte) (*script.Library, error) {
+	code, _ := s.codeNamed(libraryCode, name)
+	return s.compiler.library(&code)
+}
+
+// fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
+func fcall(c *call) {
+	r, ok := c.store.codeNamed(functionNames, command.LowerASCII(nil, c.args[1]))
+	c.refuseIf(!ok, resp.ErrNoSuchFunction)
+	keys, args := c.scriptArguments(resp.ErrFunctionNumKeys)
+	c.needSteps()
+	l, err := c.store.library(r.Bytes())
+	c.refuseOn(err)
+	i := slices.IndexFunc(l.Functions, func(f script.Function) bool { return optionIs(c.args[1], f.Name) })
+	f := &l.Functions[i]
+	c.count(i / 8)
+	c.countPreparation(int(l.LoadInstructions / stepInstructions))
+	c.store.budget.uses(r.Bytes(), l.LoadInstructions/stepInstructions, l.MemoryBytes)
+	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
+		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
+	})
+}
+
+// addLibraries adds either all libraries or none. With flush they replace all others.
+func (c *call) addLibraries(libraries []*script.Library, replace, flush bool) {
+	s := c.store
+	var before keyspace.Savepoint
+	s.code.Savepoint(&before)
+	if flush {
+		s.flushLibraries()
+	}
+	if errText := s.tryLibraries(libraries, replace); errText != "" {
+		s.code.RollBack(&before)
+		c.refuse(errText)
+	}
+	s.code.Keep(&before)
+}
+
+func (s *executor) tryLibraries(libraries []*script.Library, replace bool) (errText string) {
+	for _, l := range libraries {
+		if s.deleteLibrary([]byte(l.Name)) && !replace {
+			return resp.LibraryExists(l.Name)
+		}
+	}
+	for _, l := range libraries {
+		name := []byte(l.Name)
+		if _, twice := s.codeNamed(libraryCode, name); twice {
+			return resp.LibraryExists(l.Name)
+		}
+		s.putCode(libraryCode, name, l.Code, 0)
+		for _, f := range l.Functions {
+			function := command.LowerASCII(nil, []byte(f.Name)) // FCALL ignores the case of the name
+			if _, taken := s.codeNamed(functionNames, function); taken {
+				return resp.FunctionExists(f.Name)
+			}
+			s.putCode(functionNames, function, name, 0)
+		}
+	}
+	if !s.limitCode() || s.code.Len(libraryCode) > maxLibraries {
+		return resp.ErrTooMuchCode
+	}
+	return ""
+}
+
+// deleteLibrary deletes a library with its functions, and reports whether it existed.
+func (s *executor) deleteLibrary(name []byte) bool {
+	if _, ok := s.codeNamed(libraryCode, name); !ok {
+		return false
+	}
+	var functions [][]byte
+	s.eachCode(functionNames, func(r *keyspace.Record) {
+		if string(r.Bytes()) == string(name) {
+			functions = append(functions, bytes.Clone(r.Key))
+		}
+	})
+	for _, f := range functions {
+		s.removeCode(functionNames, f)
+	}
+	s.removeCode(libraryCode, name)
+	return true
+}
+
+func functionLoad(c *call) {
+	options, code := c.args[2:len(c.args)-1], c.args[len(c.args)-1]
+	for _, option := range options {
+		if !optionIs(option, "REPLACE") {
+			c.refuse(resp.UnknownOption("Unknown option given:", option))
+		}
+	}
+	name, err := script.LibraryName(code)
+	c.refuseOn(err)
+	replace := len(options) > 0
+	if _, known := c.store.codeNamed(libraryCode, []byte(name)); known && !replace {
+		c.refuse(resp.LibraryExists("'" + name + "'"))
+	}
+	c.needSteps()
+	l := c.load(code)
+	c.addLibraries([]*script.Library{l}, replace, false)
+	c.functionsChanged()
+	c.bulkString(l.Name)
+}
+
+// functionsChanged reports what was done to the libraries.
+func (c *call) functionsChanged() {
+	c.store.dataChanged()
+	c.changed(c.db, FunctionEvent, nil)
+}
+
+func functionDelete(c *call) {
+	c.refuseIf(!c.store.deleteLibrary(c.args[2]), resp.ErrNoSuchLibrary)
+	c.functionsChanged()
+	c.ok()
+}
+
+func functionFlush(c *call) {
+	if len(c.args) > 3 {
+		c.refuse(resp.SubcommandSyntax("function", c.args[1]))
+	}
+	c.flushOption(c.from(2), resp.ErrFunctionFlush)
+	c.store.flushLibraries()
+	c.functionsChanged()
+	c.ok()
+}
+
+func (s *executor) flushLibraries() {
+	s.code.Flush(libraryCode)
+	s.code.Flush(functionNames)
+}
+
+func functionDump(c *call) { c.bulk(c.store.dumpLibraries()) }
+
+func (s *executor) dumpLibraries() []byte {
+	var w rdb.Writer
+	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
+	return w.Payload()
+}
+
+// functionRestore implements FUNCTION RESTORE payload [FLUSH | APPEND | REPLACE].
+func functionRestore(c *call) {
+	if len(c.args) > 4 {
+		c.refuse(resp.SubcommandSyntax("function", c.args[1]))
+	}
+	const add, replace, flush = 0, 1, 2
+	policy := add
+	if len(c.args) == 4 {
+		policy = c.oneOf(c.args[3], resp.ErrFunctionPolicy, "append", "replace", "flush")
+	}
+	payload, ok := rdb.OpenLibraries(c.args[2], maxCodeBytes)
+	c.refuseIf(!ok, resp.ErrDumpPayload)
+	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
+	c.countMemory(int(c.store.code.Bytes())) // for the report
+	c.countOutcome(c.store.code.Bytes())
+	// The payload itself may be of a version that others do not read.
+	c.store.observer.computeOutcome(func(c *call) {
+		c.outcome("FUNCTION", "RESTORE", c.store.dumpLibraries(), "FLUSH")
+	})
+	c.functionsChanged()
+	c.ok()
+}
+
+// load loads a library for the first time. This counts like a script, because it runs one.
+func (c *call) load(code []byte) *script.Library {
+	c.count(loadSteps + c.store.code.Len(functionNames)) // it may replace a library
+	m := c.store.compiler.machine()
+	l, err := m.LoadNew(bytes.Clone(code))
+	c.store.budget.stepsTaken += m.LoadInstructions() / stepInstructions
+	c.refuseOn(err)
+	return l
+}
+
+// loadAll loads the libraries of a payload.
+func (c *call) loadAll(payload *rdb.Libraries) (all []*script.Library) {
+	for {
+		c.needSteps()
+		code, err := payload.Next()
+		c.refuseIf(err != nil, resp.ErrFunctionPayload)
+		if code == nil {
+			return all
+		}
+		c.refuseIf(len(all) == maxLibraries, resp.ErrTooMuchCode)
+		all = append(all, c.load(code))
+	}
+}
+
+// functionList implements FUNCTION LIST [LIBRARYNAME pattern] [WITHCODE].
+func functionList(c *call) {
+	var pattern []byte
+	hasPattern, withCode := false, false
+	for args := c.from(2); len(args) > 0; {
+		switch {
+		case !withCode && args.option("WITHCODE", 0):
+			withCode = true
+		case !hasPattern && args.option("LIBRARYNAME", 0):
+			c.refuseIf(len(args) == 0, resp.ErrLibraryNameGiven)
+			pattern, hasPattern = args.next(), true
+		default:
+			c.refuse(resp.UnknownOption("Unknown argument", args[0]))
+		}
+	}
+	s := c.store
+	var names [][]byte
+	s.eachCode(libraryCode, func(r *keyspace.Record) {
+		if !hasPattern || c.match(command.LowerASCII(nil, pattern), command.LowerASCII(nil, r.Key)) {
+			names = append(names, bytes.Clone(r.Key))
+		}
+	})
+	c.array(len(names))
+	for _, name := range names {
+		c.count(loadSteps)
+		l, err := s.library(name)
+		if err != nil {
+			c.err(err.Error()) // the error is an element of the reply
+			continue
+		}
+		c.count(int(l.LoadInstructions / stepInstructions))
+		c.describe(l, withCode)
+	}
+}
+
+func (c *call) describe(l *script.Library, withCode bool) {
+	c.mapHeader(3 + countPresent(withCode))
+	c.named("library_name").bulkString(l.Name)
+	c.named("engine").bulkString(l.Engine)
+	c.named("functions").array(len(l.Functions))
+	for _, f := range l.Functions {
+		c.mapHeader(3)
+		c.named("name").bulkString(f.Name)
+		if f.HasDescription {
+			c.named("description").bulkString(f.Description)
+		} else {
+			c.named("description").null()
+		}
+		c.named("flags").flags("", f.Flags.Names())
+	}
+	if withCode {
+		c.named("library_code").bulk(l.Code)
+	}
+}
+
+func functionStats(c *call) {
+	c.mapHeader(2)
+	c.named("running_script").null() // no script is running: this command runs between two scripts
+	c.named("engines").mapHeader(1)
+	c.named("LUA").mapHeader(2)
+	c.named("libraries_count").int(int64(c.store.code.Len(libraryCode)))
+	c.named("functions_count").int(int64(c.store.code.Len(functionNames)))
+}
+
+// The scripts and libraries that clients have loaded are part of the state. They are stored in
+// a separate keyspace, state.code. So clones, hashes and snapshots work as for keys. These are
+// its databases.
+const (
+	scriptCode    = iota // SHA1 in hex → script
+	libraryCode          // name of a library → its code
+	functionNames        // name of a function → name of its library
+	codeDatabases
+)
+
+// Redis keeps all scripts until SCRIPT FLUSH. But some clients create a new script for every
+// call. So the number of scripts and the memory of all code are bounded.
+const (
+	maxScripts   = 10_000
+	maxCodeBytes = 128 << 20
+)
+
+// codeNamed returns the record with a name; ok is false if there is none.
+func (s *executor) codeNamed(kind int, name []byte) (r keyspace.Record, ok bool) {
+	ok = s.code.Get(kind, s.code.Place(name), name, &r)
+	return r, ok
+}
+
+func (s *executor) putCode(kind int, name, text []byte, expireAt int64) {
+	s.code.Put(kind, s.code.Place(name), &keyspace.Record{
+		Kind: keyspace.String, Encoding: keyspace.EncodingRaw, Key: name, Short: text, ExpireAt: expireAt,
+	})
+}
+
+func (s *executor) removeCode(kind int, name []byte) {
+	s.code.Remove(kind, s.code.Place(name), name)
+}
+
+// eachCode calls visit for all records of a kind.
+func (s *executor) eachCode(kind int, visit func(r *keyspace.Record)) {
+	s.code.Walk(kind, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+		s.meter.Count(1+(len(r.Key)+r.Len())/copiedBytes, 0)
+		visit(r)
+		return true
+	})
+}
+
+// noteScript stores a script that EVAL received, so that all nodes know it, and records its
+// use.
+//
+// ExpireAt of the record is the total number of scripts at the time of the last use. So the
+// script with the oldest use is removed first. To avoid a change for every use, noteScript
+// updates ExpireAt only after many new scripts.
+func (s *executor) noteScript(id []byte, text *keyspace.Record) {
+	r, known := s.codeNamed(scriptCode, id)
+	if known && (r.ExpireAt == 0 || int64(s.scripts)-r.ExpireAt < maxScripts/4) {
+		return
+	}
+	s.scripts++
+	s.putCode(scriptCode, id, text.Bytes(), int64(s.scripts))
+	s.limitCode()
+}
+
+// limitCode removes scripts of EVAL until the code is within its limits. It returns false if
+// this is impossible because the rest was loaded explicitly.
+func (s *executor) limitCode() bool {
+	for s.code.Len(scriptCode) > maxScripts || s.code.Bytes() > maxCodeBytes {
+		_, _, oldest, ok := s.code.Soonest()
+		if !ok {
+			return false
+		}
+		s.removeCode(scriptCode, oldest.Key)
+	}
+	return true
+}
+
+// compiler compiles scripts and loads libraries. It keeps the results to save time.
+//
+// Invariant: a result depends only on the text, not on what this node has kept. So the compiler
+// compares the text on each use. A name is not enough: a library can be replaced, and two scripts
+// can have the same SHA1.
+type compiler struct {
+	lua          *script.Machine
+	programs     map[string]*compiled[*script.Program] // by their SHA1 in hex
+	programBytes int                                   // length of their text
+	libraries    map[string]*compiled[*script.Library] // by their name
+	libraryBytes int64
+}
+
+const (
+	// maxProgramBytes bounds the total text length of the scripts that stay compiled.
+	maxProgramBytes = 8 << 20
+	// minProgramBytes is the least that a script counts. A short one takes far more memory than its text.
+	minProgramBytes = maxProgramBytes / maxScripts
+	// maxLibraryBytes bounds the memory of the libraries that stay loaded.
+	maxLibraryBytes = 64 << 20
+)
+
+type compiled[T any] struct {
+	result T
+	text   []byte
+	stored *keyspace.Text // equals text; stored code never changes in place
+}
+
+// isOf reports whether c was made from a text.
+func (c *compiled[T]) isOf(text *keyspace.Record) bool {
+	if c == nil || (text.Long == nil || text.Long != c.stored) && !text.Equals(c.text) {
+		return false
+	}
+	c.stored = text.Long
+	return true
+}
+
+// machine returns the machine that runs scripts. A script leaves nothing in it.
+func (c *compiler) machine() *script.Machine {
+	if c.lua == nil {
+		c.lua = script.New(script.Limits{})
+		c.programs, c.libraries = map[string]*compiled[*script.Program]{}, map[string]*compiled[*script.Library]{}
+	}
+	return c.lua
+}
+
+// reset forgets everything. After a panic, the state of the machine is unknown.
+func (c *compiler) reset() { *c = compiler{} }
+
+// program returns a compiled script. The text of the error is a reply.
+func (c *compiler) program(id []byte, text *keyspace.Record) (*script.Program, error) {
+	if kept := c.programs[string(id)]; kept.isOf(text) {
+		return kept.result, nil
+	}
+	body := bytes.Clone(text.Bytes())
+	p, err := c.machine().Compile(string(id), body)
+	if err != nil {
+		return nil, err
+	}
+	size := max(len(body), minProgramBytes)
+	c.programBytes += size
+	if c.programBytes > maxProgramBytes {
+		clear(c.programs)
+		c.programBytes = size
+	}
+	c.programs[string(id)] = &compiled[*script.Program]{result: p, text: body}
+	return p, nil
+}
+
+// library returns a loaded library. The text of the error is a reply.
+func (c *compiler) library(code *keyspace.Record) (*script.Library, error) {
+	if kept := c.libraries[string(code.Key)]; kept.isOf(code) {
+		return kept.result, nil
+	}
+	l, err := c.machine().Load(bytes.Clone(code.Bytes()))
+	if err != nil {
+		return nil, err
+	}
+	c.libraryBytes += l.MemoryBytes
+	if len(c.libraries) == maxLoaded || c.libraryBytes > maxLibraryBytes {
+		clear(c.libraries)
+		c.libraryBytes = l.MemoryBytes
+	}
+	c.libraries[string(code.Key)] = &compiled[*script.Library]{result: l, text: l.Code}
+	return l, nil
+}

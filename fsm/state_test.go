@@ -1,0 +1,344 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"testing"
+
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/syntax"
+)
+
+const (
+	someDateMs = 1_800_000_000_000
+	oneYearMs  = 365 * 24 * 3_600_000
+)
+
+// dated is a store that is restored from a snapshot before each entry.
+type dated struct {
+	*Store
+	t *testing.T
+}
+
+func newDated(t *testing.T, shifts ...int64) *dated {
+	d := &dated{newest(Config{}), t}
+	for _, ms := range shifts {
+		d.Apply(d.Index()+1, entryOf(someDateMs+ms, 1), nil)
+	}
+	return d
+}
+
+func (d *dated) at(ms int64, args ...string) []byte {
+	d.Store = restored(d.t, d.View())
+	c := commandIn(0, args...)
+	return d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil)
+}
+
+func (d *dated) want(ms int64, line, reply string) {
+	d.t.Helper()
+	if got := showReply(d.at(ms, strings.Fields(line)...)); !strings.HasPrefix(got, reply) {
+		d.t.Errorf("at %d ms, %s replied %s, want %s", ms, line, got, reply)
+	}
+}
+
+// datedChanges writes down the changes with their times.
+type datedChanges struct {
+	Listener
+	text []byte
+}
+
+func (l *datedChanges) Changed(c *Change) {
+	l.text = fmt.Appendf(l.text, "%d %q\n", c.TimeMs, c.Command)
+}
+func (l *datedChanges) ChangesEnd() {}
+
+func (l *datedChanges) Missed()                 { panic("the listener has missed reports") }
+func (l *datedChanges) HearsChanges() bool      { return true }
+func (l *datedChanges) UsersChanged(*acl.Users) {}
+
+// Replies, changes and RDB files do not show that the clock was ahead before.
+func TestDatesAfterAClockWasAhead(t *testing.T) {
+	right, wrong := newDated(t, 0, 0, 0), newDated(t, 0, oneYearMs, 0)
+	ms := int64(0)
+	both := func(args ...string) (reply []byte) {
+		ms += 10
+		var seen [2]datedChanges
+		for i, d := range []*dated{right, wrong} {
+			d.Listen(&seen[i])
+			c := commandIn(0, args...)
+			reply = d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil)
+			seen[i].text = append(seen[i].text, reply...)
+			_ = d.WriteRDB(false, func(piece []byte) error { seen[i].text = append(seen[i].text, piece...); return nil })
+		}
+		if reply[0] == '-' || !bytes.Equal(seen[0].text, seen[1].text) {
+			t.Fatalf("%q:\n got %q\nwant %q", args, seen[1].text, seen[0].text)
+		}
+		return reply
+	}
+	for line := range strings.SplitSeq(`SET k v EXAT 1800000100; TTL k; EXPIRETIME k; SET k v EX 9; GETEX k PXAT 1800000200000;
+		EXPIREAT k 1800000300 GT; PEXPIRE k 5000; PEXPIRETIME k; SET old v; EXPIREAT old 1799999999; SET soon v PXAT 1800000000200;
+		HSETEX h EXAT 1800000100 FIELDS 2 a 1 b 2; HEXPIREAT h 1800000200 FIELDS 1 a; HGETEX h EX 50 FIELDS 1 b;
+		HPEXPIRE h 7000 FIELDS 1 b; HTTL h FIELDS 2 a b; HPEXPIRETIME h FIELDS 2 a b; HEXPIRETIME h FIELDS 1 a;
+		XADD s * f v; XADD s 1900000000000-0 f v; XGROUP CREATE s g 0; XREADGROUP GROUP g c STREAMS s >;
+		XCLAIM s g d 0 1900000000000-0 TIME 1799999990000; XPENDING s g - + 9; XINFO STREAM s FULL; XINFO CONSUMERS s g;
+		COPY h h2; RENAME h2 h3; EVAL return(redis.call('time')) 0; REDOUBT ONCE 1800000000000-a INCR n`, ";") {
+		both(strings.Fields(line)...)
+	}
+	for _, key := range []string{"k", "h", "s"} {
+		_, payload, _ := strings.Cut(strings.TrimSuffix(string(both("DUMP", key)), "\r\n"), "\r\n")
+		both("RESTORE", key, "1800000400000", payload, "REPLACE", "ABSTTL")
+		both("RESTORE", key, "4000", payload, "REPLACE")
+	}
+}
+
+func TestClockThatWasBehindExpiresNothing(t *testing.T) {
+	d := newDated(t)
+	d.want(0, "SET k v PX 9000", "OK")
+	d.want(-oneYearMs, "PTTL k", ":9000")
+	d.want(-oneYearMs+1000, "PTTL k", ":8000")
+	d.want(1000, "PTTL k", ":8000")
+	d.want(1000, "PEXPIRETIME k", ":1800000009000")
+}
+
+func TestOnceWhileTheClockJumps(t *testing.T) {
+	once := func(ms int64) string { return fmt.Sprintf("REDOUBT ONCE %d-a INCR n", someDateMs+ms) }
+	d := newDated(t)
+	d.want(0, once(0), ":1")
+	d.want(oneYearMs, once(oneYearMs), ":2")
+	d.want(1000, once(0), "-FORGOTTEN")
+	d.want(1000, once(900), ":3")
+	d.want(1000, once(900), ":3")
+	d.want(oneYearMs+2*onceMs, once(oneYearMs), "-FORGOTTEN")
+	d.want(2000, once(900), "-FORGOTTEN")
+	d.want(3000, once(3000), ":4")
+	d.want(oneYearMs, once(oneYearMs), "-FORGOTTEN")
+}
+
+func TestLimitOfNodesStaysAboveTheData(t *testing.T) {
+	d := newDated(t)
+	d.want(0, "SETRANGE k 9999 v", ":10000")
+	for _, step := range []struct{ says, want int64 }{{100, 0}, {1e6, 1e6}, {100, 1e6}, {1e5, 1e5}, {0, 0}} {
+		d.Apply(d.Index()+1, MaxMemoryEntry(step.says), nil)
+		if got := d.MaxMemoryOfNodes(); got != step.want {
+			t.Errorf("after an entry with %d the limit is %d, want %d", step.says, got, step.want)
+		}
+	}
+}
+
+// An entry whose time is a little earlier does not set the date back.
+func TestSmallStepBackKeepsTheTime(t *testing.T) {
+	d := newDated(t)
+	d.want(0, "SET k v PX 9000", "OK")
+	d.want(-ClockStepMs, "PTTL k", ":9000")
+	d.want(1000, "PTTL k", ":8000")
+}
+
+// counterModel describes what a Redis cannot show, for counters in one database: log time, and
+// requests that are executed once.
+type counterModel struct {
+	nowMs    int64 // the highest time of all entries
+	writes   int
+	counters map[string]modelCounter
+	answered map[string]string // replies by request id
+}
+
+type modelCounter struct {
+	value      int
+	deadlineMs int64 // 0: none
+	written    int   // number of its last write
+}
+
+// advance begins an entry. A key is expired when log time is higher than its deadline.
+func (m *counterModel) advance(entryMs int64) {
+	m.nowMs = max(m.nowMs, entryMs)
+	maps.DeleteFunc(m.counters, func(_ string, c modelCounter) bool { return c.deadlineMs != 0 && m.nowMs > c.deadlineMs })
+}
+
+func (m *counterModel) put(key string, value int, deadlineMs int64) {
+	m.writes++
+	m.counters[key] = modelCounter{value, deadlineMs, m.writes}
+}
+
+func (m *counterModel) incr(key string) string {
+	c := m.counters[key]
+	m.put(key, c.value+1, c.deadlineMs)
+	return fmt.Sprintf(":%d\r\n", c.value+1)
+}
+
+// next executes a random command on a key, and returns it with its reply.
+func (m *counterModel) next(rng *rand.Rand, key string) (c Command, reply string) {
+	old, exists := m.counters[key]
+	switch ms := 1 + rng.Int64N(20); rng.IntN(6) {
+	case 0:
+		m.put(key, 7, m.nowMs+ms)
+		return commandIn(0, "SET", key, "7", "PX", strconv.FormatInt(ms, 10)), "+OK\r\n"
+	case 1:
+		return commandIn(0, "INCR", key), m.incr(key)
+	case 2:
+		id := fmt.Sprint(transcriptAt, "-", key, rng.IntN(20))
+		if m.answered[id] == "" {
+			m.answered[id] = m.incr(key)
+		}
+		return commandIn(0, "REDOUBT", "ONCE", id, "INCR", key), m.answered[id]
+	case 3:
+		delete(m.counters, key)
+		return commandIn(0, "DEL", key), map[bool]string{false: ":0\r\n", true: ":1\r\n"}[exists]
+	case 4:
+		return commandIn(0, "DBSIZE"), fmt.Sprintf(":%d\r\n", len(m.counters))
+	}
+	leftMs := old.deadlineMs - m.nowMs
+	if !exists {
+		leftMs = -2
+	} else if old.deadlineMs == 0 {
+		leftMs = -1
+	}
+	return commandIn(0, "PTTL", key), fmt.Sprintf(":%d\r\n", leftMs)
+}
+
+// The times of the entries go forth and a little back. They are far from the clock of this computer.
+func TestLogTimeAndRequestsFollowTheModel(t *testing.T) {
+	for range 50 {
+		seed := rand.Uint64()
+		rng := rand.New(rand.NewPCG(seed, 0))
+		m := &counterModel{counters: map[string]modelCounter{}, answered: map[string]string{}}
+		s, clockMs := newest(Config{}), int64(transcriptAt)
+		var watches []Watch
+		watched := 0 // the last write of key a at the WATCH; 0: it was missing
+		for range 500 {
+			clockMs += [...]int64{0, 0, 1, 1, 2, 10, -5}[rng.IntN(7)]
+			m.advance(clockMs)
+			var c Command
+			var want string
+			switch {
+			case rng.IntN(4) > 0:
+				c, want = m.next(rng, string(rune('a'+rng.IntN(3))))
+			case watches == nil:
+				c, want = commandIn(0, "WATCH", "a"), "+OK\r\n"
+				c.Watched, watched = &watches, m.counters["a"].written
+			default:
+				c, want, watches = Command{Proto: 2, Exec: &Exec{Watches: watches}}, "*0\r\n", nil
+				if watched != m.counters["a"].written {
+					want = "*-1\r\n"
+				}
+			}
+			got := s.ApplyBatch(s.Index()+1, entryOf(clockMs, rng.Uint64(), c), []Command{c}, nil)
+			if string(got) != want || s.Now() != m.nowMs {
+				t.Fatalf("seed %d, entry %d, %q: reply %q at %d, want %q at %d", seed, s.Index(), c.Args, got, s.Now(), want, m.nowMs)
+			}
+			if rng.IntN(50) == 0 {
+				s = restored(t, s)
+			}
+		}
+	}
+}
+
+// TestRepliesThatShowAnAge runs every read before and after log time has advanced. Nothing
+// expires in between. If the replies differ, the command needs the clock. Otherwise its reply
+// would stay the same for as long as nobody writes.
+func TestRepliesThatShowAnAge(t *testing.T) {
+	keys := []string{"string", "list", "hash", "set", "zset", "stream"}
+	var writes []Command
+	for _, line := range []string{
+		"SET string 1", "RPUSH list a", "HSET hash a 1 b 2", "HEXPIRE hash 9000 FIELDS 2 a b", "SADD set a", "ZADD zset 1 a",
+		"XADD stream 1-1 a b", "XGROUP CREATE stream g1 0", "XREADGROUP GROUP g1 c1 STREAMS stream >",
+	} {
+		writes = append(writes, commandIn(0, strings.Fields(line)...))
+	}
+	for _, key := range keys {
+		writes = append(writes, commandIn(0, "EXPIRE", key, "9000"))
+	}
+	later := newest(Config{})
+	later.Apply(1, entryOf(1000, 1, writes...), nil)
+	earlier := later.View()
+	later.Apply(2, entryOf(3_000_000, 1), nil)
+
+	for _, form := range command.Forms() {
+		var c Command
+		var aging [][]byte
+		for _, key := range keys {
+			g := syntax.NewGenerator(rand.New(rand.NewPCG(1, 1)), syntax.Config{
+				Forms: command.Forms(), Keys: []string{key}, Databases: 1,
+				Value: func() string { return "a" }, DurationMs: func() int64 { return 1 }, MomentMs: func() int64 { return 1 },
+			})
+			for range 100 {
+				c = commandIn(0, texts(g.Make(&form))...)
+				if c.Class() != command.Read {
+					break
+				}
+				if batch := []Command{c}; string(earlier.ReadBatch(batch, 1, nil)) != string(later.ReadBatch(batch, 1, nil)) {
+					aging = c.Args
+				}
+			}
+		}
+		if aging != nil && !c.NeedsClock() {
+			t.Errorf("the reply to %q changes with time, but the command does not have NeedsClock", aging)
+		}
+		if aging == nil && c.NeedsClock() && !c.RunsScripts() {
+			t.Errorf("%s has NeedsClock, but no reply has changed with time", form.Name)
+		}
+	}
+}
+
+func TestHistory(t *testing.T) {
+	begun := func(cluster string, seed uint64) *Store {
+		s := newest(Config{ClusterID: cluster})
+		if got := s.History(); got != "" {
+			t.Fatalf("an empty state has the history %q", got)
+		}
+		s.Apply(1, entryOf(1000, seed), nil)
+		return s
+	}
+	s := begun("a", 1)
+	id := s.History()
+	if want := "53fc547e495f4f4f"; id != want { // clients and backups store it
+		t.Errorf("got %s, want %s", id, want)
+	}
+	if begun("a", 2).History() == id || begun("b", 1).History() == id {
+		t.Error("another cluster has the same history")
+	}
+	s.Apply(2, entryOf(2000, 7, commandIn(0, "FLUSHALL")), nil)
+	var file []byte
+	for snapshot, last := s.Snapshot(), false; !last; {
+		file, last, _ = snapshot.Next(file, 1<<20)
+	}
+	loaded, err := Restore(bytes.NewReader(file), Config{ClusterID: "a"})
+	if err != nil || loaded.History() != id || s.View().History() != id {
+		t.Errorf("a later state has another history: %v", err)
+	}
+}
+
+func TestDiff(t *testing.T) {
+	stateAfter := func(lines string) *Store {
+		s := newest(Config{})
+		for i, line := range strings.Split(lines, ";") {
+			c := Command{Proto: 2, Args: bytes.Fields([]byte(line))}
+			c.Spec, _ = command.Resolve(c.Args)
+			entry := AppendEntry(nil, []Command{c})
+			Stamp(entry, 1000, 1)
+			s.Apply(uint64(i+1), entry, nil)
+		}
+		return s
+	}
+	long := strings.Repeat("x", 5000)
+	for _, tc := range [][3]string{
+		{"RPUSH l a " + long, "RPUSH l a " + long, ""},
+		{"RPUSH l a b " + long, "RPUSH l b a " + long, `db 0 key "l": list of 3 | list of 3, first in "a" | "b"`},
+		{"ZADD z 1 a", "ZADD z 2 a", `db 0 key "z": zset of 1 | zset of 1, first in 1 "a" | 2 "a"`},
+		{"SADD a 1", "HSET b f v", `db 0 key "a": set of 1 | missing;db 0 key "b": missing | hash of 1`},
+		{"SET a 1", "SET a 1 PX 5", `db 0 key "a": string of 1 bytes "1" | string of 1 bytes "1", expires at 1005`},
+		{"SET a 1;SET b 1", "SET b 1;SET a 1", "the versions of 2 keys with equal values"},
+		{"SADD a 1", "SADD a 2;SET later 1", `db 0 key "a": set of 1 | set of 1, first in "1" | "2"`},
+		{"EVAL return 0", "EVAL return(1) 0", "scripts or functions"},
+	} {
+		var got []string
+		Diff(stateAfter(tc[0]), stateAfter(tc[1]), func(line string) { got = append(got, line) })
+		if strings.Join(got, ";") != tc[2] {
+			t.Errorf("%.30s and %.30s: got %q, want %q", tc[0], tc[1], got, tc[2])
+		}
+	}
+}

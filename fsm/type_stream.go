@@ -1,0 +1,932 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+	"strconv"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/internal/wire"
+	"redoubt/resp"
+)
+
+// A stream is an ordered collection of records of several kinds. The first byte of a record's
+// key is its kind. The rest of the key defines the order.
+//
+//	head      last id 16, highest deleted id 16, entries ever added 8
+//	entry     key: id 16; value: its fields and values, each with its length in front
+//	group     key: name; value: last id delivered 16, entries read 8 (or -1: unknown);
+//	          the byte 1 if the group has an index by time (type_stream_claim.go)
+//	consumer  key: group, name; value: time of its last command 8; time of its last new pending
+//	          entry 8 (or -1: never), which a record from before level 3 lacks
+//	pending   key: group, id 16; value: time of delivery 8, deliveries 8, consumer
+//	owned     key: group, consumer, id 16: the pending entries of a consumer
+//	delivery  key: group, time of delivery 8, id 16: the index by time
+//
+// The names of groups and consumers in keys are preceded by their length.
+const (
+	tagHead = iota
+	tagEntry
+	tagGroup
+	tagConsumer
+	tagPending
+	tagOwned
+	tagDelivery
+)
+
+// streamID is the id of an entry.
+type streamID struct{ Ms, Seq uint64 }
+
+var maxStreamID = streamID{math.MaxUint64, math.MaxUint64}
+
+func (id streamID) less(other streamID) bool {
+	return id.Ms < other.Ms || id.Ms == other.Ms && id.Seq < other.Seq
+}
+
+// next returns the id after id; ok is false if there is none.
+func (id streamID) next() (_ streamID, ok bool) {
+	id.Seq++
+	if id.Seq == 0 {
+		id.Ms++
+	}
+	return id, id != streamID{}
+}
+
+// previous returns the id before id; ok is false if there is none.
+func (id streamID) previous() (_ streamID, ok bool) {
+	if id == (streamID{}) {
+		return id, false
+	}
+	id.Seq--
+	if id.Seq == math.MaxUint64 {
+		id.Ms--
+	}
+	return id, true
+}
+
+func (id streamID) append(dst []byte) []byte {
+	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Ms), id.Seq)
+}
+
+func readStreamID(b []byte) streamID {
+	return streamID{binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])}
+}
+
+func (id streamID) String() string {
+	return strconv.FormatUint(id.Ms, 10) + "-" + strconv.FormatUint(id.Seq, 10)
+}
+
+// stream is a stream that a command reads or changes.
+type stream struct {
+	items              *keyspace.Items
+	last, deleted      streamID // the highest id ever added, and the highest deleted id
+	added              uint64   // the number of entries ever added
+	entriesAt, entries int      // the position of the first entry, and the number of entries
+}
+
+func streamOf(items *keyspace.Items) *stream {
+	s := &stream{items: items}
+	var r keyspace.Record
+	if items.Len() > 0 && items.Get([]byte{tagHead}, &r) {
+		s.last, s.deleted = readStreamID(r.Short), readStreamID(r.Short[16:])
+		s.added = binary.BigEndian.Uint64(r.Short[32:])
+	}
+	s.count()
+	return s
+}
+
+func (s *stream) count() {
+	if s.items.Len() == 0 {
+		return
+	}
+	s.entriesAt = s.items.Rank([]byte{tagEntry})
+	s.entries = s.items.Rank([]byte{tagGroup}) - s.entriesAt
+}
+
+// writeHead stores the head after a change.
+func (s *stream) writeHead() {
+	b := s.deleted.append(s.last.append(nil))
+	s.put([]byte{tagHead}, binary.BigEndian.AppendUint64(b, s.added))
+}
+
+func (s *stream) put(key, value []byte) {
+	s.items.Put(&keyspace.Record{Kind: keyspace.String, Key: key, Short: value})
+}
+
+func entryKey(id streamID) []byte { return id.append([]byte{tagEntry}) }
+
+// at returns the id of entry number i.
+func (s *stream) at(i int) streamID {
+	r := s.items.At(s.entriesAt + i)
+	return readStreamID(r.Key[1:])
+}
+
+// first returns the lowest id, or 0-0 for an empty stream.
+func (s *stream) first() streamID {
+	if s.entries == 0 {
+		return streamID{}
+	}
+	return s.at(0)
+}
+
+// between returns the positions of the entries with low ≤ id ≤ high.
+func (s *stream) between(low, high streamID) (from, to int) {
+	if s.entries == 0 || high.less(low) {
+		return 0, 0
+	}
+	from = s.items.Rank(entryKey(low)) - s.entriesAt
+	if after, ok := high.next(); ok {
+		return from, s.items.Rank(entryKey(after)) - s.entriesAt
+	}
+	return from, s.entries
+}
+
+// has reports whether an entry exists.
+func (s *stream) has(id streamID) bool { return hasItem(s.items, entryKey(id)) }
+
+// add adds an entry. Its id must be higher than the last one.
+func (s *stream) add(id streamID, fields [][]byte) {
+	size := 0
+	for _, b := range fields {
+		size += len(b) + 2
+	}
+	s.put(entryKey(id), appendStrings(make([]byte, 0, size), fields))
+	s.last = id
+	s.added++
+	s.entries++
+}
+
+// remove removes an entry and reports whether it existed.
+func (s *stream) remove(id streamID) bool {
+	if !s.items.Remove(entryKey(id)) {
+		return false
+	}
+	s.entries--
+	return true
+}
+
+// delete is remove for an entry that may not be the oldest.
+func (s *stream) delete(id streamID) bool {
+	existed := s.remove(id)
+	if existed && s.deleted.less(id) {
+		s.deleted = id
+	}
+	return existed
+}
+
+// entry replies an entry: its id, and its fields and values.
+func (c *call) entry(r *keyspace.Record) { c.entryWith(r) }
+
+// entryWith is entry with numbers at the end.
+func (c *call) entryWith(r *keyspace.Record, numbers ...int64) {
+	c.array(2 + len(numbers))
+	c.bulkString(readStreamID(r.Key[1:]).String())
+	fields := entryFields(r)
+	c.count(1 + len(fields)/4)
+	c.store.meter.expectReply(r.Len() + frameBytes*len(fields))
+	c.array(len(fields))
+	for _, b := range fields {
+		c.bulk(b)
+	}
+	for _, n := range numbers {
+		c.int(n)
+	}
+}
+
+// entryFields returns the fields and values of an entry, alternately.
+func entryFields(r *keyspace.Record) [][]byte {
+	d := wire.Decoder{Rest: r.Bytes()}
+	fields := make([][]byte, d.Uvarint())
+	for i := range fields {
+		fields[i] = d.Sized()
+	}
+	return fields
+}
+
+// entriesBetween replies the entries at positions from ≤ i < to.
+func (c *call) entriesBetween(s *stream, from, to int) {
+	c.array(to - from)
+	s.items.Between(s.entriesAt+from, s.entriesAt+to, func(r *keyspace.Record) bool {
+		c.entry(r)
+		return true
+	})
+}
+
+// The text format of stream ids in commands: "ms-seq", or only "ms".
+
+// parseStreamID reads an id. If the sequence number is missing, it is seq.
+func parseStreamID(b []byte, seq uint64) (id streamID, ok bool) {
+	const maxLength = 127
+	if len(b) > maxLength {
+		return id, false
+	}
+	b, _, _ = bytes.Cut(b, []byte{0}) // Redis reads it as a C string
+	ms, rest, hasSeq := bytes.Cut(b, []byte("-"))
+	if id.Ms, ok = parseCursor(ms); !ok || len(ms) == 0 {
+		return id, false
+	}
+	if !hasSeq {
+		id.Seq = seq
+		return id, true
+	}
+	id.Seq, ok = parseCursor(rest)
+	return id, ok && len(rest) > 0
+}
+
+// parseStreamEnd is parseStreamID, but also accepts - for the lowest id and + for the highest.
+func parseStreamEnd(b []byte, seq uint64) (id streamID, ok bool) {
+	switch string(b) {
+	case "-":
+		return streamID{}, true
+	case "+":
+		return maxStreamID, true
+	}
+	return parseStreamID(b, seq)
+}
+
+// streamID reads an id.
+func (c *call) streamID(arg []byte) streamID {
+	id, ok := parseStreamID(arg, 0)
+	c.refuseIf(!ok, resp.ErrStreamID)
+	return id
+}
+
+// streamIDs reads several ids.
+func (c *call) streamIDs(args [][]byte) (ids []streamID) {
+	for _, arg := range args {
+		ids = append(ids, c.streamID(arg))
+	}
+	return ids
+}
+
+// streamBound reads one end of a range: an id, - or +. A "(" before the id excludes the id. If the
+// sequence number is missing, it is seq.
+func (c *call) streamBound(arg []byte, seq uint64) streamID {
+	if len(arg) < 2 || arg[0] != '(' {
+		id, ok := parseStreamEnd(arg, seq)
+		c.refuseIf(!ok, resp.ErrStreamID)
+		return id
+	}
+	id, ok := parseStreamID(arg[1:], seq)
+	c.refuseIf(!ok, resp.ErrStreamID)
+	if seq == 0 {
+		id, ok = id.next()
+		c.refuseIf(!ok, resp.ErrStreamStart)
+	} else {
+		id, ok = id.previous()
+		c.refuseIf(!ok, resp.ErrStreamEnd)
+	}
+	return id
+}
+
+func (c *call) streamRange(start, end []byte) (low, high streamID) {
+	return c.streamBound(start, 0), c.streamBound(end, math.MaxUint64)
+}
+
+// Commands that change the entries of a stream.
+
+// streamNode returns the number of entries that Redis stores in one node. Trimming with ~
+// removes only whole nodes. If the number of entries is not limited, Redis limits the bytes of
+// a node; streamNode returns the default number then.
+func (s *executor) streamNode() int {
+	return cmp.Or(min(s.limit(streamNodeEntries), math.MaxInt32), int(settingRows[streamNodeEntries].initial))
+}
+
+// trimOptions describes which entries XADD and XTRIM remove.
+type trimOptions struct {
+	maxLen   int64    // with byLen
+	minID    streamID // with byID
+	byLen    bool
+	byID     bool
+	roughly  bool
+	limit    int64
+	hasLimit bool
+	refs     references
+}
+
+func (t *trimOptions) wanted() bool { return t.byLen || t.byID }
+
+// option reads an option for trimming. It returns false if args begin with something else.
+func (t *trimOptions) option(c *call, args *arguments) bool {
+	switch {
+	case args.option("LIMIT", 1):
+		t.hasLimit, t.limit = true, c.integer(args.next())
+		c.refuseIf(t.limit < 0, resp.ErrStreamLimit)
+	case args.option("MAXLEN", 1):
+		t.maxLen = c.integer(t.threshold(c, args))
+		c.refuseIf(t.maxLen < 0, resp.ErrStreamMaxLen)
+		t.byLen = true
+	case args.option("MINID", 1):
+		t.minID = c.streamID(t.threshold(c, args))
+		t.byID = true
+	default:
+		return t.refs.option(args)
+	}
+	return true
+}
+
+// threshold reads "[= | ~] threshold".
+func (t *trimOptions) threshold(c *call, args *arguments) []byte {
+	c.refuseIf(t.wanted(), resp.ErrStreamTrimTwice)
+	t.roughly = args.option("~", 1)
+	if !t.roughly {
+		args.option("=", 1)
+	}
+	return args.next()
+}
+
+// check checks the combination of options.
+func (t *trimOptions) check(c *call, must bool) {
+	c.refuseIf(t.hasLimit && !t.wanted(), resp.ErrStreamLimitAlone)
+	c.refuseIf(must && !t.wanted(), resp.ErrStreamTrimNothing)
+	c.refuseIf(t.hasLimit && !t.roughly, resp.ErrStreamLimitExact)
+}
+
+// excess returns the number of entries beyond the threshold.
+func (s *stream) excess(t *trimOptions) (n int) {
+	switch {
+	case t.byLen:
+		n = max(s.entries-int(min(t.maxLen, math.MaxInt32)), 0)
+	case t.byID && t.minID != streamID{}:
+		before, _ := t.minID.previous()
+		_, n = s.between(streamID{}, before)
+	}
+	return n
+}
+
+// limited returns how many of n entries one command may remove.
+func (t *trimOptions) limited(n, node int) int {
+	limit := int64(min(100*node, 1e6))
+	if t.hasLimit {
+		limit = t.limit
+	}
+	if t.roughly && limit > 0 {
+		return int(min(int64(n), limit))
+	}
+	return n
+}
+
+// trim removes entries and returns their number. For gap see trimReferenced.
+func (c *call) trim(e *edit, s *stream, t *trimOptions) (removed int, gap []streamID) {
+	if t.refs > keepRefs {
+		return c.trimReferenced(e, s, t)
+	}
+	return s.trim(t, c.store.streamNode()), nil
+}
+
+// trim removes the oldest entries and returns their number. With the option ~, it removes only
+// complete nodes.
+func (s *stream) trim(t *trimOptions, node int) int {
+	n := t.limited(s.excess(t), node)
+	if t.roughly {
+		if n < s.entries || t.byID && !s.deleted.less(t.minID) {
+			// Nodes begin at multiples of their size, counted from the first entry ever.
+			first, node := s.added-uint64(s.entries), uint64(node)
+			end := (first + uint64(n)) / node * node
+			n = max(int(end-first), 0)
+		}
+	}
+	for range n {
+		s.remove(s.first())
+	}
+	return n
+}
+
+// editStream is editItems for streams.
+func (c *call) editStream(key []byte) (e edit, s *stream) {
+	e = c.editItems(key, keyspace.Stream)
+	return e, streamOf(e.Items)
+}
+
+// newID is the id argument of XADD.
+type newID struct {
+	streamID
+	auto, autoSeq bool
+}
+
+func xadd(c *call) {
+	var t trimOptions
+	var id newID
+	args, onlyExisting := c.from(2), false
+	for len(args) > 0 {
+		if args.option("NOMKSTREAM", 0) {
+			onlyExisting = true
+		} else if !t.option(c, &args) {
+			id = c.parseNewID(args.next())
+			break
+		}
+	}
+	t.check(c, false)
+	fields := [][]byte(args)
+	c.refuseArityIf(len(fields) < 2 || len(fields)%2 != 0)
+	c.refuseIf(id == newID{}, resp.ErrStreamZeroID)
+	if onlyExisting && !c.lookup(c.args[1]).Exists() {
+		c.null()
+		return
+	}
+	e, s := c.editStream(c.args[1])
+	c.refuseIf(s.last == maxStreamID, resp.ErrStreamExhausted)
+	given, ok := s.idFor(id, c.store.Date())
+	c.refuseIf(!ok, resp.ErrStreamSmallID)
+	s.add(given, fields)
+	trimmed, gap := c.trim(&e, s, &t)
+	s.writeHead()
+	if trimmed == 0 || gap != nil {
+		c.outcome("XADD", e.Key, given, fields)
+	} else {
+		c.outcome("XADD", e.Key, "MAXLEN", s.entries, given, fields)
+	}
+	e.done("xadd")
+	if gap != nil {
+		c.outcome("XDEL", e.Key, gap)
+	}
+	if trimmed > 0 {
+		e.report("xtrim")
+	}
+	c.id(given)
+}
+
+// parseNewID reads *, ms-* or an id.
+func (c *call) parseNewID(b []byte) newID {
+	if string(b) == "*" {
+		return newID{auto: true}
+	}
+	if n := len(b); n > 2 && string(b[n-2:]) == "-*" {
+		ms, ok := parseCursor(b[:n-2])
+		c.refuseIf(!ok, resp.ErrStreamID)
+		return newID{streamID: streamID{Ms: ms}, autoSeq: true}
+	}
+	return newID{streamID: c.streamID(b)}
+}
+
+// idFor returns the id of a new entry; ok is false if it would not be higher than the last id.
+func (s *stream) idFor(id newID, nowMs int64) (_ streamID, ok bool) {
+	switch {
+	case id.auto && uint64(nowMs) > s.last.Ms:
+		return streamID{Ms: uint64(nowMs)}, true
+	case id.auto:
+		return s.last.next()
+	case id.autoSeq && id.Ms == s.last.Ms:
+		if s.last.Seq == math.MaxUint64 {
+			return s.last, false
+		}
+		return streamID{id.Ms, s.last.Seq + 1}, true
+	}
+	return id.streamID, s.last.less(id.streamID) || id.autoSeq && id.Ms > s.last.Ms
+}
+
+func xtrim(c *call) {
+	var t trimOptions
+	for args := c.from(2); len(args) > 0; {
+		c.refuseIf(!t.option(c, &args), resp.ErrSyntax)
+	}
+	t.check(c, true)
+	e, s := c.editStream(c.args[1])
+	n, gap := c.trim(&e, s, &t)
+	if n > 0 {
+		s.writeHead()
+		if gap != nil {
+			c.outcome("XDEL", e.Key, gap)
+		} else {
+			c.outcome("XTRIM", e.Key, "MAXLEN", s.entries)
+		}
+		e.done("xtrim")
+	}
+	c.int(int64(n))
+}
+
+func xdel(c *call) {
+	e, s := c.editStream(c.args[1])
+	if !e.existed {
+		c.int(0)
+		return
+	}
+	n := int64(0)
+	for _, id := range c.streamIDs(c.args[2:]) {
+		if s.delete(id) {
+			n++
+		}
+	}
+	if n > 0 {
+		s.writeHead()
+		e.done("xdel")
+	}
+	c.int(n)
+}
+
+func xsetid(c *call) {
+	id, added, deleted := c.streamID(c.args[2]), int64(-1), streamID{}
+	for args := c.from(3); len(args) > 0; {
+		switch {
+		case args.option("ENTRIESADDED", 1):
+			added = c.integer(args.next())
+			c.refuseIf(added < 0, resp.ErrStreamAddedNegative)
+		case args.option("MAXDELETEDID", 1):
+			deleted = c.streamID(args.next())
+			c.refuseIf(id.less(deleted), resp.ErrStreamBelowDeleted)
+		default:
+			c.refuse(resp.ErrSyntax)
+		}
+	}
+	e, s := c.editStream(c.args[1])
+	c.refuseIf(!e.existed, resp.ErrNoSuchKey)
+	c.refuseIf(id.less(s.deleted), resp.ErrStreamBelowOwnDeleted)
+	c.refuseIf(s.entries > 0 && id.less(s.at(s.entries-1)), resp.ErrStreamBelowTop)
+	c.refuseIf(added >= 0 && added < int64(s.entries), resp.ErrStreamAddedSmall)
+	s.last = id
+	if added >= 0 {
+		s.added = uint64(added)
+	}
+	if deleted != (streamID{}) {
+		s.deleted = deleted
+	}
+	s.writeHead()
+	e.doneUnwatched("xsetid") // as in Redis
+	c.ok()
+}
+
+// Commands that delete entries, and that know which groups still refer to them.
+
+// references says what a deletion does if groups refer to the entry.
+type references uint8
+
+const (
+	unsaidRefs references = iota // as keepRefs
+	keepRefs                     // the entry stays pending
+	deleteRefs                   // the entry is pending in no group any more
+	onlyAcked                    // the entry stays if a group has not read or not acknowledged it
+)
+
+var referenceWords = []string{"KEEPREF", "DELREF", "ACKED"}
+
+// option reads one of referenceWords. It returns false for other words, and for a second one.
+func (refs *references) option(args *arguments) bool {
+	for i, word := range referenceWords {
+		if *refs == unsaidRefs && args.option(word, 0) {
+			*refs = keepRefs + references(i)
+			return true
+		}
+	}
+	return false
+}
+
+// deletion deletes entries of a stream in one command.
+type deletion struct {
+	e      *edit
+	s      *stream
+	refs   references
+	groups []*streamGroup // that must be examined
+	ids    []streamID     // of the deleted entries
+}
+
+func newDeletion(e *edit, s *stream, refs references) *deletion {
+	d := &deletion{e: e, s: s, refs: refs}
+	if refs > keepRefs && e.existed {
+		d.groups = s.groups()
+	}
+	return d
+}
+
+// isUnread reports whether an entry must stay because a group has not read it.
+func (d *deletion) isUnread(id streamID) bool {
+	d.e.call.count(len(d.groups) / 16)
+	return d.refs == onlyAcked && slices.ContainsFunc(d.groups, func(g *streamGroup) bool { return g.last.less(id) })
+}
+
+// release does what the references need before an entry is deleted. It returns false if the entry
+// must stay.
+func (d *deletion) release(id streamID) bool {
+	for _, g := range d.groups {
+		d.e.call.countKey(g.name)
+		if d.refs == deleteRefs {
+			g.reportAcknowledged(d.e, id)
+		} else if g.last.less(id) || hasItem(d.s.items, id.append(g.pendingKey())) {
+			return false
+		}
+	}
+	return true
+}
+
+// delete deletes an entry like XDEL, and reports whether it existed.
+func (d *deletion) delete(id streamID) bool {
+	existed := d.s.delete(id)
+	if existed {
+		d.ids = append(d.ids, id)
+	}
+	return existed
+}
+
+// done stores the stream. The listener gets an XDEL, which older servers know.
+func (d *deletion) done() {
+	if len(d.ids) == 0 {
+		d.e.put(false)
+		return
+	}
+	d.s.writeHead()
+	d.e.call.outcome("XDEL", d.e.Key, d.ids)
+	d.e.done("xdel")
+}
+
+// reportAcknowledged is acknowledge, and also reports the change to the listener.
+func (g *streamGroup) reportAcknowledged(e *edit, id streamID) bool {
+	wasPending := g.acknowledge(id)
+	if wasPending {
+		e.call.outcome("XACK", e.Key, g.name, id)
+		e.report("xack")
+	}
+	return wasPending
+}
+
+// The replies of XDELEX and XACKDEL for one id.
+const (
+	entryNotFound = -1
+	entryDeleted  = 1
+	entryKept     = 2
+)
+
+func xdelEx(c *call) {
+	e, s := c.editStream(c.args[1])
+	refs, words := c.deletionOptions(c.from(2))
+	if !e.existed {
+		c.noneFound(len(words))
+		return
+	}
+	ids, d := c.streamIDs(words), newDeletion(&e, s, refs)
+	c.array(len(ids))
+	for _, id := range ids {
+		switch {
+		case !d.release(id):
+			c.int(entryKept)
+		case d.delete(id):
+			c.int(entryDeleted)
+		default:
+			c.int(entryNotFound)
+		}
+	}
+	d.done()
+}
+
+func xackDel(c *call) {
+	e, s := c.editStream(c.args[1])
+	refs, words := c.deletionOptions(c.from(3))
+	g, ok := s.group(c.args[2])
+	if !ok {
+		c.noneFound(len(words))
+		return
+	}
+	ids, d := c.streamIDs(words), newDeletion(&e, s, refs)
+	c.array(len(ids))
+	for _, id := range ids {
+		switch {
+		case !g.reportAcknowledged(&e, id):
+			c.int(entryNotFound)
+		case !d.release(id):
+			c.int(entryKept)
+		default:
+			d.delete(id)
+			c.int(entryDeleted) // also if only the reference was left
+		}
+	}
+	d.done()
+}
+
+func (c *call) noneFound(ids int) {
+	c.array(ids)
+	for range ids {
+		c.int(entryNotFound)
+	}
+}
+
+// deletionOptions reads "[KEEPREF | DELREF | ACKED] IDS numids id ...", in any order.
+func (c *call) deletionOptions(args arguments) (refs references, ids [][]byte) {
+	for len(args) > 0 {
+		if !args.option("IDS", 1) {
+			c.refuseIf(!refs.option(&args), resp.ErrSyntax)
+			continue
+		}
+		n := c.atLeast(1, args.next(), resp.ErrIDsCount)
+		c.refuseIf(n > int64(len(args)), resp.ErrIDsMissing)
+		ids, args = args[:n], args[n:]
+	}
+	return refs, ids
+}
+
+// maxKeptEntries is how many pending entries trimming with ~ and ACKED passes. Otherwise a stalled
+// consumer would make each XADD slow.
+const maxKeptEntries = 10_000
+
+// trimReferenced is stream.trim for DELREF and ACKED. As in Redis, ~ then only limits the work, and
+// MAXLEN removes newer entries in place of those that must stay. gap contains all removed entries if an
+// older one has stayed.
+func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, gap []streamID) {
+	c.store.meter.onlyCounts = false // the work grows with entries × groups
+	most, end := s.excess(t), s.entries
+	if most == 0 {
+		return 0, nil
+	}
+	if t.byID {
+		end = most
+	}
+	most = t.limited(most, c.store.streamNode())
+	d, kept := newDeletion(e, s, t.refs), 0
+	var ids []streamID
+	for i := 0; i < end && len(ids) < most && (!t.roughly || kept < maxKeptEntries); i++ {
+		id := s.at(i)
+		if d.isUnread(id) { // and so are all later ones
+			break
+		}
+		if !d.release(id) {
+			kept++
+		} else {
+			ids = append(ids, id)
+			if kept > 0 {
+				gap = ids
+			}
+		}
+	}
+	for _, id := range ids {
+		if gap != nil {
+			s.delete(id) // otherwise the lag of groups would be wrong
+		} else {
+			s.remove(id)
+		}
+	}
+	return len(ids), gap
+}
+
+// Commands that read the entries of a stream.
+
+func (c *call) lookupStream(key []byte) *stream {
+	items := c.lookupItems(key, keyspace.Stream)
+	return streamOf(&items)
+}
+
+func xlen(c *call) { c.int(int64(c.lookupStream(c.args[1]).entries)) }
+
+func xrange(c *call)    { c.xrange(c.args[2], c.args[3], false) }
+func xrevrange(c *call) { c.xrange(c.args[3], c.args[2], true) }
+
+func (c *call) xrange(start, end []byte, reverse bool) {
+	low, high := c.streamRange(start, end)
+	count := int64(math.MaxInt64)
+	for args := c.from(4); len(args) > 0; {
+		c.refuseIf(!args.option("COUNT", 1), resp.ErrSyntax)
+		count = c.integer(args.next())
+	}
+	s := c.lookupStream(c.args[1])
+	if s.items.Len() > 0 && count <= 0 {
+		c.nullArray()
+		return
+	}
+	from, to := s.between(low, high)
+	n := int(max(min(int64(to-from), count), 0))
+	if !reverse {
+		c.entriesBetween(s, from, from+n)
+		return
+	}
+	c.array(n)
+	for i := to - 1; i >= to-n; i-- {
+		c.count(1)
+		c.entryAt(s, i)
+	}
+}
+
+// xreadOptions are the options of XREAD and XREADGROUP.
+type xreadOptions struct {
+	count           int64 // 0: all
+	block           bool  // wait if there are no new entries, at most blockMs
+	blockMs         int64 // 0: no limit
+	noAck           bool
+	claim           claim
+	group, consumer []byte
+	keys, ids       [][]byte
+}
+
+// parseBlock reads a timeout in ms; 0 means none.
+func (c *call) parseBlock(arg []byte) (ms int64) {
+	return c.checkedTimeout(c.integerOr(arg, resp.ErrTimeoutNotInteger))
+}
+
+// xreadOptions reads the arguments.
+func (c *call) xreadOptions(forGroup bool) (o xreadOptions) {
+	args := c.from(1)
+	for !args.option("STREAMS", 1) {
+		switch {
+		case args.option("BLOCK", 1):
+			o.block, o.blockMs = true, c.parseBlock(args.next())
+		case args.option("COUNT", 1):
+			o.count = max(c.integer(args.next()), 0)
+		case args.option("GROUP", 2):
+			c.refuseIf(!forGroup, resp.ErrXReadGroupOption)
+			o.group, o.consumer = args.next(), args.next()
+		case args.option("NOACK", 0):
+			c.refuseIf(!forGroup, resp.ErrXReadNoAck)
+			o.noAck = true
+		case args.option("CLAIM", 1):
+			c.refuseIf(!forGroup, resp.ErrXReadClaim)
+			o.claim = claim{isOn: true, minIdleMs: c.integerOr(args.next(), resp.ErrIdleNotInteger)}
+			c.refuseIf(o.claim.minIdleMs < 0, resp.ErrIdleNegative)
+		default:
+			c.refuse(resp.ErrSyntax)
+		}
+	}
+	if len(args)%2 != 0 {
+		newest := map[bool]string{false: "$", true: ">"}[forGroup]
+		c.refuse(resp.XReadUnbalanced(c.spec.Name, newest))
+	}
+	c.refuseIf(forGroup && o.group == nil, resp.ErrXReadGroupMissing)
+	o.keys, o.ids = args[:len(args)/2], args[len(args)/2:]
+	return o
+}
+
+// streamRange is the part of a reply of XREAD that belongs to one stream.
+type streamRange struct {
+	key      []byte
+	s        *stream
+	from, to int
+}
+
+func xread(c *call) {
+	o := c.xreadOptions(false)
+	var ranges []streamRange
+	awaited := make([]AwaitedEntry, len(o.keys))
+	for i, key := range o.keys {
+		if c.isServed() && c.lookup(key).Kind != keyspace.Stream { // treat the key as missing
+			continue
+		}
+		s := c.lookupStream(key)
+		var after streamID
+		switch id := string(o.ids[i]); {
+		case id == "+" && s.entries > 0:
+			after, _ = s.at(s.entries - 1).previous()
+		case id == "$", id == "+": // a client that waits must not miss an entry
+			after = s.last
+			o.ids[i] = []byte(after.String()) // needed if the command waits and runs again
+		case id == ">":
+			c.refuse(resp.ErrXReadNewOnly)
+		default:
+			after = c.streamID(o.ids[i])
+		}
+		awaited[i] = AwaitedEntry{key, after}
+		if next, ok := after.next(); ok {
+			if from, to := s.between(next, maxStreamID); from < to {
+				ranges = append(ranges, streamRange{key, s, from, c.upTo(from, to, o.count)})
+			}
+		}
+	}
+	if len(ranges) == 0 {
+		c.noEntries(&o)
+		if c.waiter != nil {
+			c.waiter.entries = awaited
+		}
+		return
+	}
+	c.streamsHeader(len(ranges))
+	for i := range ranges {
+		p := &ranges[i]
+		c.streamHeader(p.key)
+		c.entriesBetween(p.s, p.from, p.to)
+	}
+}
+
+// noEntries ends XREAD and XREADGROUP if there are no new entries.
+func (c *call) noEntries(o *xreadOptions) {
+	if o.block {
+		c.orWait(keyspace.Stream, o.keys, o.blockMs, c.nullArray)
+		if c.waiter != nil {
+			c.waiter.group, c.waiter.claim = o.group, o.claim
+		}
+	} else {
+		c.nullArray()
+	}
+}
+
+// upTo returns the end of a range that starts at from and has at most count positions; 0 means
+// no limit.
+func (c *call) upTo(from, to int, count int64) int {
+	if count > 0 {
+		return from + int(min(int64(to-from), count))
+	}
+	return to
+}
+
+// streamsHeader and streamHeader append the headers in the replies of XREAD and XREADGROUP. The
+// reply is a map from keys to entries; in RESP2 it is an array of pairs.
+
+func (c *call) streamsHeader(n int) {
+	if c.proto == 3 {
+		c.mapHeader(n)
+	} else {
+		c.array(n)
+	}
+}
+
+func (c *call) streamHeader(key []byte) {
+	if c.proto == 2 {
+		c.array(2)
+	}
+	c.bulk(key)
+}

@@ -1,0 +1,281 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"strings"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/resp"
+)
+
+// Commands that assign pending entries to another consumer.
+
+// xclaimOptions are those of XCLAIM.
+type xclaimOptions struct {
+	deliveredMs, retryCount int64 // -1: not given
+	force, justID           bool
+	last                    streamID
+}
+
+func xclaim(c *call) {
+	e, s := c.editStream(c.args[1])
+	g, minIdleMs, args := c.groupOf(s), c.claimNumber(c.args[4], "min-idle-time argument"), c.from(5)
+	var ids []streamID
+	for ; len(args) > 0; args.next() {
+		id, ok := parseStreamID(args[0], 0)
+		if !ok {
+			break
+		}
+		ids = append(ids, id)
+	}
+	o := c.xclaimOptions(args)
+	if g.last.less(o.last) {
+		g.last = o.last
+		g.reportRead(&e)
+	}
+	if o.deliveredMs < 0 || o.deliveredMs > c.now {
+		o.deliveredMs = c.now
+	}
+	g.reportSeen(&e, c.args[3], false)
+	var claimed []streamID
+	for _, id := range ids {
+		if c.claim(&e, g, id, minIdleMs, &o) {
+			claimed = append(claimed, id)
+		}
+	}
+	g.write()
+	e.put(false)
+	c.claimed(s, claimed, o.justID)
+}
+
+// claim assigns an entry to the consumer of the command, if the options allow it.
+func (c *call) claim(e *edit, g *streamGroup, id streamID, minIdleMs int64, o *xclaimOptions) bool {
+	p, isPending := g.pending(id)
+	switch {
+	case !g.s.has(id): // the entry was deleted
+		if g.acknowledge(id) {
+			c.countMemory(len(e.Key)) // for the report
+			c.outcome("XACK", e.Key, g.name, id)
+			e.report(c.spec.Name)
+		}
+		return false
+	case !isPending && !o.force:
+		return false
+	case isPending && minIdleMs > 0 && c.now-p.deliveredMs < minIdleMs:
+		return false
+	}
+	if !isPending {
+		p.deliveries = 1 // Redis creates a pending entry with one delivery, and then claims it
+	}
+	g.reportSeen(e, c.args[3], true)
+	p.consumer, p.deliveredMs = c.args[3], o.deliveredMs
+	switch {
+	case o.retryCount >= 0:
+		p.deliveries = uint64(o.retryCount)
+	case !o.justID:
+		p.deliveries++
+	}
+	g.reportPending(e, p)
+	return true
+}
+
+// claimed replies with the entries, or only with their ids.
+func (c *call) claimed(s *stream, ids []streamID, justID bool) {
+	c.array(len(ids))
+	for _, id := range ids {
+		if justID {
+			c.id(id)
+		} else {
+			c.entryOf(s, id)
+		}
+	}
+}
+
+func (c *call) xclaimOptions(args arguments) (o xclaimOptions) {
+	for o.deliveredMs, o.retryCount = -1, -1; len(args) > 0; {
+		switch {
+		case args.option("FORCE", 0):
+			o.force = true
+		case args.option("JUSTID", 0):
+			o.justID = true
+		case args.option("IDLE", 1):
+			o.deliveredMs = c.now - c.claimNumber(args.next(), "IDLE option argument")
+		case args.option("TIME", 1):
+			o.deliveredMs = c.store.logTime(c.claimNumber(args.next(), "TIME option argument"))
+		case args.option("RETRYCOUNT", 1):
+			o.retryCount = c.claimNumber(args.next(), "RETRYCOUNT option argument")
+		case args.option("LASTID", 1):
+			o.last = c.streamID(args.next())
+		default:
+			c.refuse(resp.UnrecognizedXClaim(args[0]))
+		}
+	}
+	return o
+}
+
+// claimNumber is integer with the error of XCLAIM and XAUTOCLAIM, which names the argument.
+func (c *call) claimNumber(arg []byte, what string) int64 {
+	n, ok := resp.ParseInt(arg)
+	if !ok {
+		c.refuse(resp.InvalidXClaim(what, strings.ToUpper(c.spec.Name)))
+	}
+	return n
+}
+
+func xautoclaim(c *call) {
+	minIdleMs, low := c.claimNumber(c.args[4], "min-idle-time argument"), c.streamBound(c.args[5], 0)
+	const (
+		attemptsPerCount = 10
+		maxCount         = math.MaxInt64 / 16
+	)
+	count, o := int64(100), xclaimOptions{deliveredMs: c.now, retryCount: -1}
+	for args := c.from(6); len(args) > 0; {
+		switch {
+		case args.option("COUNT", 1):
+			count = c.atLeast(1, args.next(), resp.ErrCountBelowOne)
+			c.refuseIf(count > maxCount, resp.ErrCountBelowOne)
+		case args.option("JUSTID", 0):
+			o.justID = true
+		default:
+			c.refuse(resp.ErrSyntax)
+		}
+	}
+	e, s := c.editStream(c.args[1])
+	g := c.groupOf(s)
+	g.reportSeen(&e, c.args[3], false)
+	var candidates []pendingEntry
+	attempts := count * attemptsPerCount
+	next := streamID{}
+	g.pendingFrom(low, nil, func(p pendingEntry) bool {
+		isOld := minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs
+		if attempts == 0 || count == 0 {
+			next = p.id
+			return false
+		}
+		attempts--
+		if isOld || !s.has(p.id) {
+			candidates = append(candidates, p)
+			count--
+		}
+		return true
+	})
+	var claimed, deleted []streamID
+	for _, p := range candidates {
+		if c.claim(&e, g, p.id, 0, &o) {
+			claimed = append(claimed, p.id)
+		} else {
+			deleted = append(deleted, p.id)
+		}
+	}
+	g.write()
+	e.put(false)
+	c.array(3)
+	c.id(next)
+	c.claimed(s, claimed, o.justID)
+	c.claimed(s, deleted, true)
+}
+
+// The option CLAIM of XREADGROUP: a consumer first gets the pending entries of its group that have
+// been idle for some time.
+//
+// The first CLAIM gives the group an index of its pending entries by time of delivery. Other groups
+// do not pay for it. The index is part of the stream, so all nodes count the same steps.
+
+// delivery is an element of the index.
+type delivery struct {
+	ms int64
+	id streamID
+}
+
+const (
+	deliveryBytes = 24
+	// longestMs is a time that never comes. The sum of two such times does not overflow.
+	longestMs = math.MaxInt64 / 2
+	// signBit is flipped in the index, so that negative times come first.
+	signBit = 1 << 63
+)
+
+func (g *streamGroup) indexKey() []byte { return withName([]byte{tagDelivery}, g.name) }
+
+func (g *streamGroup) deliveryKey(d delivery) []byte {
+	return d.id.append(binary.BigEndian.AppendUint64(g.indexKey(), uint64(d.ms)^signBit))
+}
+
+func readDelivery(r *keyspace.Record) delivery {
+	b := r.Key[len(r.Key)-deliveryBytes:]
+	return delivery{int64(binary.BigEndian.Uint64(b) ^ signBit), readStreamID(b[8:])}
+}
+
+func (c *call) buildIndex(g *streamGroup) {
+	var all []delivery
+	g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
+		c.countMemory(deliveryBytes)
+		all = append(all, delivery{p.deliveredMs, p.id})
+		return true
+	})
+	for _, d := range all {
+		g.s.put(g.deliveryKey(d), nil)
+	}
+	g.hasIndex = true
+	g.write()
+}
+
+// idleEntries returns up to count entries that may be claimed, the longest idle first; 0 means all. If
+// there is none, dueMs is the log time at which there will be one, or 0. It may change the index.
+func (c *call) idleEntries(g *streamGroup, minIdleMs, count int64) (found []streamID, dueMs int64) {
+	if !g.hasIndex {
+		c.buildIndex(g)
+	}
+	var deleted []delivery
+	from, to := g.s.span(g.indexKey())
+	g.s.items.Between(from, to, func(r *keyspace.Record) bool {
+		c.countMemory(deliveryBytes)
+		d := readDelivery(r)
+		switch fromMs := min(d.ms, longestMs) + min(minIdleMs, longestMs); {
+		case !g.s.has(d.id):
+			deleted = append(deleted, d)
+		case fromMs <= c.now:
+			found = append(found, d.id)
+		default:
+			dueMs = fromMs
+		}
+		return dueMs == 0 && (count == 0 || int64(len(found)) < count)
+	})
+	for _, d := range deleted { // they stay pending, but the next search need not pass them
+		g.s.items.Remove(g.deliveryKey(d))
+	}
+	return found, dueMs
+}
+
+// earliest returns the earlier of two times; 0 means never.
+func earliest(aMs, bMs int64) int64 { return min(cmp.Or(aMs, bMs), cmp.Or(bMs, aMs)) }
+
+// hasEntries reports whether a group has unread entries, or idle ones that the command claims. If not,
+// it notes in o when one will be idle.
+func (c *call) hasEntries(key []byte, g *streamGroup, o *xreadOptions) bool {
+	if !o.claim.isOn {
+		return g.hasUnread()
+	}
+	e, s := c.editStream(key)
+	g, _ = s.group(o.group)
+	hadIndex, items := g.hasIndex, s.items.Len()
+	found, dueMs := c.idleEntries(g, o.claim.minIdleMs, 1)
+	o.claim.dueMs = earliest(o.claim.dueMs, dueMs)
+	has := len(found) > 0 || g.hasUnread()
+	if !hadIndex || s.items.Len() != items { // each put runs the commands of waiting clients again
+		e.put(false)
+	}
+	return has
+}
+
+// claimIdle replies an idle entry, and assigns it to a consumer.
+func (c *call) claimIdle(e *edit, g *streamGroup, id streamID, consumer []byte) {
+	p, _ := g.pending(id)
+	var r keyspace.Record
+	g.s.items.Get(entryKey(id), &r)
+	c.entryWith(&r, c.now-p.deliveredMs, int64(p.deliveries))
+	p.consumer, p.deliveredMs, p.deliveries = consumer, c.now, p.deliveries+1
+	g.reportPending(e, p)
+}

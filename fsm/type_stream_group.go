@@ -1,0 +1,820 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"strconv"
+
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+	"redoubt/resp"
+)
+
+// streamGroup is a consumer group. It stores the last delivered id. For each entry that was
+// delivered but not acknowledged, it also stores the consumer.
+type streamGroup struct {
+	s    *stream
+	name []byte
+	last streamID // delivered
+	read int64    // the number of entries from the beginning up to last, or unknownRead
+
+	hasIndex bool // by time of delivery, see type_stream_claim.go
+}
+
+const unknownRead = -1
+
+// pendingEntry is an entry that was delivered but not acknowledged.
+type pendingEntry struct {
+	id          streamID
+	consumer    []byte
+	deliveredMs int64 // log time
+	deliveries  uint64
+}
+
+// withName appends a name, preceded by its length.
+func withName(key, name []byte) []byte {
+	return append(binary.AppendUvarint(key, uint64(len(name))), name...)
+}
+
+func groupKey(name []byte) []byte { return append([]byte{tagGroup}, name...) }
+
+func (g *streamGroup) consumersKey() []byte { return withName([]byte{tagConsumer}, g.name) }
+func (g *streamGroup) pendingKey() []byte   { return withName([]byte{tagPending}, g.name) }
+
+func (g *streamGroup) ownedKey(consumer []byte) []byte {
+	return withName(withName([]byte{tagOwned}, g.name), consumer)
+}
+
+// group returns a group; ok is false if there is none.
+func (s *stream) group(name []byte) (g *streamGroup, ok bool) {
+	var r keyspace.Record
+	if s.items.Len() == 0 || !s.items.Get(groupKey(name), &r) {
+		return nil, false
+	}
+	value := r.Bytes()
+	return &streamGroup{s, name, readStreamID(value), int64(binary.BigEndian.Uint64(value[16:])), len(value) > 24}, true
+}
+
+func (g *streamGroup) write() {
+	value := binary.BigEndian.AppendUint64(g.last.append(nil), uint64(g.read))
+	if g.hasIndex {
+		value = append(value, 1)
+	}
+	g.s.put(groupKey(g.name), value)
+}
+
+// span returns the positions of the items whose keys begin with prefix.
+func (s *stream) span(prefix []byte) (from, to int) {
+	end := append([]byte(nil), prefix...)
+	for end[len(end)-1] == 0xff {
+		end = end[:len(end)-1]
+	}
+	end[len(end)-1]++
+	return s.items.Rank(prefix), s.items.Rank(end)
+}
+
+// countOf returns the number of items whose keys begin with prefix.
+func (s *stream) countOf(prefix []byte) int {
+	from, to := s.span(prefix)
+	return to - from
+}
+
+// reportBytes is the memory of one report. A node with a listener keeps it until the command has ended.
+const reportBytes = 256
+
+// reportPending is setPending, and also reports the change to the listener.
+func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
+	e.call.countMemory(reportBytes + len(e.Key))
+	g.setPending(p)
+	e.call.outcome("XCLAIM", e.Key, g.name, p.consumer, 0, p.id,
+		"TIME", e.call.store.dateOf(p.deliveredMs), "RETRYCOUNT", int64(p.deliveries), "FORCE", "JUSTID")
+	e.report(e.call.spec.Name)
+}
+
+// reportRead reports the last delivered id of the group to the listener.
+func (g *streamGroup) reportRead(e *edit) {
+	e.call.outcome("XGROUP", "SETID", e.Key, g.name, g.last, "ENTRIESREAD", g.read)
+	e.report(e.call.spec.Name)
+}
+
+func readPending(r *keyspace.Record) pendingEntry {
+	value := r.Bytes()
+	return pendingEntry{
+		id:          readStreamID(r.Key[len(r.Key)-16:]),
+		deliveredMs: int64(binary.BigEndian.Uint64(value)),
+		deliveries:  binary.BigEndian.Uint64(value[8:]),
+		consumer:    append([]byte(nil), value[16:]...),
+	}
+}
+
+// pending returns the pending entry with an id; ok is false if there is none.
+func (g *streamGroup) pending(id streamID) (p pendingEntry, ok bool) {
+	var r keyspace.Record
+	if !g.s.items.Get(id.append(g.pendingKey()), &r) {
+		return pendingEntry{id: id}, false
+	}
+	return readPending(&r), true
+}
+
+// setPending stores an entry as pending for its consumer. If another consumer had the entry, it
+// loses the entry.
+func (g *streamGroup) setPending(p pendingEntry) {
+	g.acknowledge(p.id)
+	value := binary.BigEndian.AppendUint64(nil, uint64(p.deliveredMs))
+	value = append(binary.BigEndian.AppendUint64(value, p.deliveries), p.consumer...)
+	g.s.put(p.id.append(g.pendingKey()), value)
+	g.s.put(p.id.append(g.ownedKey(p.consumer)), nil)
+	if g.hasIndex {
+		g.s.put(g.deliveryKey(delivery{p.deliveredMs, p.id}), nil)
+	}
+}
+
+// acknowledge removes a pending entry and reports whether it existed.
+func (g *streamGroup) acknowledge(id streamID) bool {
+	p, ok := g.pending(id)
+	if ok {
+		g.s.items.Remove(id.append(g.pendingKey()))
+		g.s.items.Remove(id.append(g.ownedKey(p.consumer)))
+	}
+	if ok && g.hasIndex {
+		g.s.items.Remove(g.deliveryKey(delivery{p.deliveredMs, id}))
+	}
+	return ok
+}
+
+// pendingFrom calls visit for the pending entries from an id on, until it returns false. If
+// consumer is not nil, it visits only the entries of this consumer.
+func (g *streamGroup) pendingFrom(low streamID, consumer []byte, visit func(pendingEntry) bool) {
+	prefix := g.pendingKey()
+	if consumer != nil {
+		prefix = g.ownedKey(consumer)
+	}
+	_, to := g.s.span(prefix)
+	g.s.items.Between(g.s.items.Rank(low.append(prefix)), to, func(r *keyspace.Record) bool {
+		if consumer == nil {
+			return visit(readPending(r))
+		}
+		p, _ := g.pending(readStreamID(r.Key[len(r.Key)-16:]))
+		return visit(p)
+	})
+}
+
+// pendingIDs returns the ids of the first count entries that pendingFrom visits; 0 means all.
+func (g *streamGroup) pendingIDs(low streamID, consumer []byte, count int64) (ids []streamID) {
+	g.pendingFrom(low, consumer, func(p pendingEntry) bool {
+		ids = append(ids, p.id)
+		return int64(len(ids)) != count
+	})
+	return ids
+}
+
+// removeAll removes all items whose keys begin with prefix.
+func (s *stream) removeAll(prefix []byte) {
+	for from, to := s.span(prefix); from < to; to-- {
+		r := s.items.At(from)
+		s.items.Remove(append([]byte(nil), r.Key...))
+	}
+}
+
+// hasUnread reports whether the stream has entries that the group has not read.
+func (g *streamGroup) hasUnread() bool { return g.s.entries > 0 && g.last.less(g.s.at(g.s.entries-1)) }
+
+// delivered updates the group after it has read an entry.
+func (g *streamGroup) delivered(id streamID) {
+	if !g.last.less(id) {
+		return
+	}
+	if g.read != unknownRead && !g.mayHaveMissed() {
+		g.read++
+	} else if g.s.added > 0 {
+		g.read = g.s.readUpTo(id)
+	}
+	g.last = id
+}
+
+// mayHaveMissed reports whether the count of read entries may be wrong after the next read, because
+// entries were trimmed or deleted.
+func (g *streamGroup) mayHaveMissed() bool {
+	return g.last.less(g.s.first()) || g.s.deletedSince(g.last)
+}
+
+// deletedSince reports whether an entry with this id or a higher one may have been deleted.
+func (s *stream) deletedSince(id streamID) bool {
+	return s.entries > 0 && s.deleted != (streamID{}) && !s.deleted.less(id) && !s.deleted.less(s.first())
+}
+
+// readUpTo returns the number of entries ever added up to an id, or unknownRead if this is not
+// known.
+func (s *stream) readUpTo(id streamID) int64 {
+	first := s.first()
+	switch {
+	case s.added == 0:
+		return 0
+	case s.entries == 0 && !s.last.less(id), id == s.last:
+		return int64(s.added)
+	case s.last.less(id):
+		return unknownRead
+	case s.deleted != (streamID{}) && !s.deleted.less(first):
+		return unknownRead
+	case id.less(first):
+		return int64(s.added) - int64(s.entries)
+	case id == first:
+		return int64(s.added) - int64(s.entries) + 1
+	}
+	return unknownRead
+}
+
+// lag returns the number of entries that the group has not read; ok is false if this is not
+// known.
+func (g *streamGroup) lag() (lag int64, ok bool) {
+	read := g.read
+	switch {
+	case g.s.added == 0:
+		return 0, true
+	case g.s.entries == 0 || g.last.less(g.s.first()) && g.s.deleted.less(g.s.first()):
+		return int64(g.s.entries), true // all entries are unread
+	case read == unknownRead || g.s.deletedSince(g.last):
+		read = g.s.readUpTo(g.last)
+	}
+	return int64(g.s.added) - read, read != unknownRead
+}
+
+// consumer is a member of a consumer group. Its times are log time.
+type consumer struct {
+	name     []byte
+	seenMs   int64 // when it last tried to read or claim
+	activeMs int64 // when it last got a pending entry, or neverActive
+}
+
+const neverActive = rdb.NeverActive
+
+func (g *streamGroup) consumerKey(name []byte) []byte { return append(g.consumersKey(), name...) }
+
+func (g *streamGroup) hasConsumer(name []byte) bool { return hasItem(g.s.items, g.consumerKey(name)) }
+
+// readConsumer reads a record. A consumer from before level 3 has only one time, which counts for both.
+func readConsumer(name []byte, r *keyspace.Record) consumer {
+	value := r.Bytes()
+	return consumer{name, int64(binary.BigEndian.Uint64(value)), int64(binary.BigEndian.Uint64(value[len(value)-8:]))}
+}
+
+func (c *call) writeConsumer(g *streamGroup, who consumer) {
+	value := binary.BigEndian.AppendUint64(nil, uint64(who.seenMs))
+	value = binary.BigEndian.AppendUint64(value, uint64(who.activeMs))
+	g.s.put(g.consumerKey(who.name), value)
+}
+
+// seen notes that a consumer tries to read or claim now, and whether it gets a pending entry. It
+// creates the consumer if necessary, and reports whether it did.
+func (c *call) seen(g *streamGroup, name []byte, isActive bool) (created bool) {
+	var r keyspace.Record
+	who := consumer{name, c.now, neverActive}
+	existed := g.s.items.Get(g.consumerKey(name), &r)
+	if isActive {
+		who.activeMs = c.now
+	} else if existed {
+		who.activeMs = readConsumer(name, &r).activeMs
+	}
+	c.writeConsumer(g, who)
+	return !existed
+}
+
+// reportSeen is seen, and also reports a new consumer to the listener.
+func (g *streamGroup) reportSeen(e *edit, name []byte, isActive bool) {
+	if e.call.seen(g, name, isActive) {
+		e.call.outcome("XGROUP", "CREATECONSUMER", e.Key, g.name, name)
+		e.report("xgroup-createconsumer")
+	}
+}
+
+// consumers calls visit for all consumers, ordered by name.
+func (g *streamGroup) consumers(visit func(consumer)) {
+	prefix := g.consumersKey()
+	from, to := g.s.span(prefix)
+	for i := from; i < to; i++ {
+		r := g.s.items.At(i)
+		visit(readConsumer(r.Key[len(prefix):], &r))
+	}
+}
+
+// unlessNever converts the time at which a consumer was active.
+func unlessNever(activeMs int64, convert func(ms int64) int64) int64 {
+	if activeMs == neverActive {
+		return neverActive
+	}
+	return convert(activeMs)
+}
+
+// Commands of consumer groups. As in Redis, WATCH ignores their changes, so they call
+// doneUnwatched.
+
+func xgroupCreate(c *call) {
+	makeStream, read := c.xgroupOptions(true)
+	e, s := c.editStream(c.args[2])
+	c.refuseIf(!e.existed && !makeStream, resp.ErrXGroupNoKey)
+	if len(c.args) > 8 { // an option is repeated
+		c.refuse(resp.SubcommandSyntax("xgroup", c.args[1]))
+	}
+	id := c.xgroupID(s, parseStreamID)
+	if !e.existed {
+		s.writeHead() // Redis keeps the empty stream even after an error
+	}
+	_, exists := s.group(c.args[3])
+	c.refuseIf(exists, resp.ErrBusyGroup)
+	g := streamGroup{s: s, name: c.args[3], last: id, read: read}
+	g.write()
+	if e.existed {
+		e.doneUnwatched("xgroup-create")
+	} else {
+		e.done("xgroup-create")
+	}
+	c.ok()
+}
+
+// xgroupOptions reads the arguments after the id.
+func (c *call) xgroupOptions(create bool) (makeStream bool, read int64) {
+	read = unknownRead
+	for args := c.from(5); len(args) > 0; {
+		switch {
+		case create && args.option("MKSTREAM", 0):
+			makeStream = true
+		case args.option("ENTRIESREAD", 1):
+			read = c.integer(args.next())
+			c.refuseIf(read < 0 && read != unknownRead, resp.ErrEntriesRead)
+		default:
+			c.refuse(resp.SubcommandSyntax("xgroup", c.args[1]))
+		}
+	}
+	return makeStream, read
+}
+
+// xgroupID reads the id from which a group starts to read. $ means the last id; parse reads all
+// other forms.
+func (c *call) xgroupID(s *stream, parse func([]byte, uint64) (streamID, bool)) streamID {
+	if string(c.args[4]) == "$" {
+		return s.last
+	}
+	id, ok := parse(c.args[4], 0)
+	c.refuseIf(!ok, resp.ErrStreamID)
+	return id
+}
+
+// editGroup is editStream for XGROUP commands that need an existing group.
+func (c *call) editGroup() (edit, *streamGroup) {
+	e, s := c.editStream(c.args[2])
+	c.refuseIf(!e.existed, resp.ErrXGroupNoKey)
+	return e, c.groupOfSubcommand(s)
+}
+
+// groupOf finds the group that a command names after its key.
+func (c *call) groupOf(s *stream) *streamGroup {
+	g, ok := s.group(c.args[2])
+	if !ok {
+		c.refuse(resp.NoKeyOrGroup(c.args[1], c.args[2]))
+	}
+	return g
+}
+
+// groupOfSubcommand is groupOf for XGROUP and XINFO.
+func (c *call) groupOfSubcommand(s *stream) *streamGroup {
+	g, ok := s.group(c.args[3])
+	if !ok {
+		c.refuse(resp.NoGroupForKey(c.args[3], c.args[2]))
+	}
+	return g
+}
+
+func xgroupSetID(c *call) {
+	_, read := c.xgroupOptions(false)
+	e, g := c.editGroup()
+	if len(c.args) > 7 {
+		c.refuse(resp.SubcommandSyntax("xgroup", c.args[1]))
+	}
+	id := c.xgroupID(g.s, parseStreamEnd)
+	g.last, g.read = id, read
+	g.write()
+	e.doneUnwatched("xgroup-setid")
+	c.ok()
+}
+
+func xgroupDestroy(c *call) {
+	e, s := c.editStream(c.args[2])
+	c.refuseIf(!e.existed, resp.ErrXGroupNoKey)
+	g, ok := s.group(c.args[3])
+	if !ok {
+		c.int(0)
+		return
+	}
+	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), withName([]byte{tagOwned}, g.name)} {
+		s.removeAll(prefix)
+	}
+	if g.hasIndex {
+		s.removeAll(g.indexKey())
+	}
+	s.items.Remove(groupKey(g.name))
+	e.doneUnwatched("xgroup-destroy")
+	c.int(1)
+}
+
+func xgroupCreateConsumer(c *call) {
+	e, g := c.editGroup()
+	if g.hasConsumer(c.args[4]) {
+		c.int(0)
+		return
+	}
+	c.seen(g, c.args[4], false)
+	e.doneUnwatched("xgroup-createconsumer")
+	c.int(1)
+}
+
+func xgroupDelConsumer(c *call) {
+	e, g := c.editGroup()
+	if !g.hasConsumer(c.args[4]) {
+		c.int(0)
+		return
+	}
+	ids := g.pendingIDs(streamID{}, c.args[4], 0)
+	for _, id := range ids {
+		g.acknowledge(id)
+	}
+	g.s.items.Remove(g.consumerKey(c.args[4]))
+	e.doneUnwatched("xgroup-delconsumer")
+	c.int(int64(len(ids)))
+}
+
+func xack(c *call) {
+	e, s := c.editStream(c.args[1])
+	g, ok := s.group(c.args[2])
+	if !ok {
+		c.int(0)
+		return
+	}
+	ids := c.streamIDs(c.args[3:])
+	n := int64(0)
+	for _, id := range ids {
+		if g.acknowledge(id) {
+			n++
+		}
+	}
+	e.put(false)
+	if n > 0 {
+		e.report("xack")
+	}
+	c.int(n)
+}
+
+// groupRead describes what XREADGROUP reads from one stream.
+type groupRead struct {
+	g       *streamGroup
+	after   streamID
+	history bool // read the pending entries of the consumer, not new ones
+}
+
+func xreadgroup(c *call) {
+	o := c.xreadOptions(true)
+	reads := make([]groupRead, 0, len(o.keys))
+	for i, key := range o.keys {
+		g, ok := c.lookupStream(key).group(o.group)
+		if !ok {
+			c.refuse(resp.NoGroupForRead(key, o.group))
+		}
+		c.refuseIf(string(o.ids[i]) == "$", resp.ErrXReadGroupDollar)
+		c.refuseIf(string(o.ids[i]) == "+", resp.ErrXReadGroupPlus)
+		read := groupRead{g: g, history: string(o.ids[i]) != ">"}
+		if read.history {
+			read.after = c.streamID(o.ids[i])
+		}
+		reads = append(reads, read)
+	}
+	served := 0
+	for i := range reads {
+		if r := &reads[i]; r.history || c.hasEntries(o.keys[i], r.g, &o) {
+			served++
+		} else {
+			r.g = nil
+		}
+	}
+	if served == 0 && c.isServed() { // any change of the stream runs the command again, also DELCONSUMER
+		c.noEntries(&o)
+		return
+	}
+	if served > 0 {
+		c.streamsHeader(served)
+	}
+	for i, key := range o.keys {
+		if reads[i].g != nil {
+			c.streamHeader(key)
+			c.readForGroup(key, &o, reads[i])
+		} else {
+			e, s := c.editStream(key)
+			g, _ := s.group(o.group)
+			g.reportSeen(&e, o.consumer, false)
+			e.put(false)
+		}
+	}
+	if served == 0 {
+		c.noEntries(&o)
+	}
+}
+
+// readForGroup replies the entries of one stream for a consumer, and marks them as pending.
+func (c *call) readForGroup(key []byte, o *xreadOptions, read groupRead) {
+	e, s := c.editStream(key) // open the edit again, because a key may be named twice
+	g, _ := s.group(o.group)
+	g.reportSeen(&e, o.consumer, !read.history && !o.noAck)
+	defer func() {
+		g.write()
+		e.put(false)
+	}()
+	switch next, ok := read.after.next(); {
+	case !read.history:
+		c.deliver(&e, g, o)
+	case ok:
+		c.consumerHistory(&e, g, o, next)
+	default:
+		c.array(0)
+	}
+}
+
+// deliver replies the idle entries that the command claims, and then those that the group has not read.
+func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
+	var idle []streamID
+	var history []int64 // of a new entry: its idle time and its earlier deliveries
+	if o.claim.isOn {
+		idle, _ = c.idleEntries(g, o.claim.minIdleMs, o.count)
+		history = []int64{0, 0}
+	}
+	if len(idle) > 0 {
+		g.reportSeen(e, o.consumer, true)
+	}
+	from, to := 0, 0
+	if next, ok := g.last.next(); ok {
+		from, to = g.s.between(next, maxStreamID)
+		to = c.upTo(from-len(idle), to, o.count) // COUNT includes the idle entries
+	}
+	c.array(len(idle) + to - from)
+	for _, id := range idle {
+		c.claimIdle(e, g, id, o.consumer)
+	}
+	for i := from; i < to; i++ {
+		r := g.s.items.At(g.s.entriesAt + i)
+		c.entryWith(&r, history...)
+		id := readStreamID(r.Key[1:])
+		g.delivered(id)
+		if !o.noAck {
+			g.reportPending(e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
+		}
+	}
+	if from < to {
+		g.reportRead(e)
+	}
+}
+
+// consumerHistory replies the pending entries of a consumer. That counts as a delivery, unless the
+// entry was deleted.
+func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from streamID) {
+	ids := g.pendingIDs(from, o.consumer, o.count)
+	c.array(len(ids))
+	for _, id := range ids {
+		if !c.entryOf(g.s, id) {
+			c.array(2)
+			c.id(id)
+			c.nullArray()
+			continue
+		}
+		p, _ := g.pending(id)
+		p.deliveredMs, p.deliveries = c.now, p.deliveries+1
+		g.reportPending(e, p)
+	}
+}
+
+// entryOf replies an entry by its id. If there is none, it replies nothing and returns false.
+func (c *call) entryOf(s *stream, id streamID) bool {
+	var r keyspace.Record
+	if !s.items.Get(entryKey(id), &r) {
+		return false
+	}
+	c.entry(&r)
+	return true
+}
+
+func xpending(c *call) {
+	if len(c.args) == 3 {
+		c.pendingSummary(c.groupOf(c.lookupStream(c.args[1])))
+		return
+	}
+	c.refuseIf(len(c.args) < 6 || len(c.args) > 9, resp.ErrSyntax)
+	args, minIdleMs := c.from(3), int64(0)
+	if args.option("IDLE", 1) {
+		minIdleMs = c.integer(args.next())
+		c.refuseIf(len(args) < 3, resp.ErrSyntax)
+	}
+	count := c.integer(args[2])
+	low, high := c.streamRange(args[0], args[1])
+	g := c.groupOf(c.lookupStream(c.args[1]))
+	var consumer []byte
+	if len(args) > 3 {
+		consumer = append([]byte{}, args[3]...)
+	}
+	var found []pendingEntry
+	g.pendingFrom(low, consumer, func(p pendingEntry) bool {
+		if high.less(p.id) || int64(len(found)) >= count {
+			return false
+		}
+		if minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs {
+			found = append(found, p)
+		}
+		c.count(1)
+		return true
+	})
+	c.array(len(found))
+	for _, p := range found {
+		c.array(4)
+		c.id(p.id)
+		c.bulk(p.consumer)
+		c.int(max(c.now-p.deliveredMs, 0))
+		c.int(int64(p.deliveries))
+	}
+}
+
+// pendingSummary replies the number of pending entries, the first and the last id, and the
+// number for each consumer.
+func (c *call) pendingSummary(g *streamGroup) {
+	from, to := g.s.span(g.pendingKey())
+	c.array(4)
+	c.int(int64(to - from))
+	if from == to {
+		c.null()
+		c.null()
+		c.nullArray()
+		return
+	}
+	for _, position := range []int{from, to - 1} {
+		r := g.s.items.At(position)
+		c.bulkString(readStreamID(r.Key[len(r.Key)-16:]).String())
+	}
+	type owner struct {
+		name  []byte
+		count int
+	}
+	var owners []owner
+	g.consumers(func(who consumer) {
+		if n := g.s.countOf(g.ownedKey(who.name)); n > 0 {
+			owners = append(owners, owner{who.name, n})
+		}
+	})
+	c.array(len(owners))
+	for _, o := range owners {
+		c.array(2)
+		c.bulk(o.name)
+		c.bulkString(strconv.Itoa(o.count))
+	}
+}
+
+func (c *call) id(id streamID) { c.bulkString(id.String()) }
+func (c *call) intOrNull(n int64, ok bool) {
+	if ok {
+		c.int(n)
+	} else {
+		c.null()
+	}
+}
+
+// infoStream finds the stream of XINFO.
+func (c *call) infoStream() *stream {
+	s := c.lookupStream(c.args[2])
+	c.refuseIf(s.items.Len() == 0, resp.ErrNoSuchKey)
+	return s
+}
+
+// groups returns all groups, ordered by name.
+func (s *stream) groups() (groups []*streamGroup) {
+	from, to := s.span([]byte{tagGroup})
+	for i := from; i < to; i++ {
+		r := s.items.At(i)
+		g, _ := s.group(append([]byte(nil), r.Key[1:]...))
+		groups = append(groups, g)
+	}
+	return groups
+}
+
+func xinfoGroups(c *call) {
+	s := c.infoStream()
+	groups := s.groups()
+	c.array(len(groups))
+	for _, g := range groups {
+		c.mapHeader(6)
+		c.named("name").bulk(g.name)
+		c.named("consumers").int(int64(s.countOf(g.consumersKey())))
+		c.named("pending").int(int64(s.countOf(g.pendingKey())))
+		c.named("last-delivered-id").id(g.last)
+		c.groupProgress(g)
+	}
+}
+
+// groupProgress replies the number of entries that a group has read, and its lag.
+func (c *call) groupProgress(g *streamGroup) {
+	c.named("entries-read").intOrNull(g.read, g.read != unknownRead)
+	c.named("lag").intOrNull(g.lag())
+}
+
+func xinfoConsumers(c *call) {
+	s := c.infoStream()
+	g := c.groupOfSubcommand(s)
+	c.array(s.countOf(g.consumersKey()))
+	since := func(ms int64) int64 { return max(c.now-ms, 0) }
+	g.consumers(func(who consumer) {
+		c.mapHeader(4)
+		c.named("name").bulk(who.name)
+		c.named("pending").int(int64(s.countOf(g.ownedKey(who.name))))
+		c.named("idle").int(since(who.seenMs))
+		c.named("inactive").int(unlessNever(who.activeMs, since))
+	})
+}
+
+func xinfoStream(c *call) {
+	s := c.infoStream()
+	args, count := c.from(3), int64(10)
+	full := args.option("FULL", 0)
+	if full && len(args) == 2 && args.option("COUNT", 1) {
+		if n := c.integer(args.next()); n >= 0 {
+			count = n
+		}
+	}
+	if len(args) > 0 {
+		c.refuse(resp.SubcommandSyntax("xinfo", c.args[1]))
+	}
+	node := c.store.streamNode()
+	nodes := int64((s.entries + node - 1) / node)
+	c.mapHeader(9 + countPresent(!full))
+	c.named("length").int(int64(s.entries))
+	c.named("radix-tree-keys").int(nodes)
+	c.named("radix-tree-nodes").int(nodes + 1)
+	c.named("last-generated-id").id(s.last)
+	c.named("max-deleted-entry-id").id(s.deleted)
+	c.named("entries-added").int(int64(s.added))
+	c.named("recorded-first-entry-id").id(s.first())
+	if full {
+		c.named("entries").entriesBetween(s, 0, c.upTo(0, s.entries, count))
+		c.fullGroups(s, count)
+		return
+	}
+	c.named("groups").int(int64(s.countOf([]byte{tagGroup})))
+	c.named("first-entry").entryAt(s, 0)
+	c.named("last-entry").entryAt(s, s.entries-1)
+}
+
+// entryAt replies entry number i, or null for an empty stream.
+func (c *call) entryAt(s *stream, i int) {
+	if s.entries == 0 {
+		c.null()
+		return
+	}
+	r := s.items.At(s.entriesAt + i)
+	c.entry(&r)
+}
+
+// fullGroups replies all data of all groups. It replies only the first count pending entries.
+func (c *call) fullGroups(s *stream, count int64) {
+	groups := s.groups()
+	c.named("groups").array(len(groups))
+	for _, g := range groups {
+		c.mapHeader(7)
+		c.named("name").bulk(g.name)
+		c.named("last-delivered-id").id(g.last)
+		c.groupProgress(g)
+		c.named("pel-count").int(int64(s.countOf(g.pendingKey())))
+		c.named("pending").firstPending(g, nil, count)
+		c.named("consumers").array(s.countOf(g.consumersKey()))
+		g.consumers(func(who consumer) {
+			c.mapHeader(5)
+			c.named("name").bulk(who.name)
+			c.named("seen-time").int(c.store.dateOf(who.seenMs))
+			c.named("active-time").int(unlessNever(who.activeMs, c.store.dateOf))
+			c.named("pel-count").int(int64(s.countOf(g.ownedKey(who.name))))
+			c.named("pending").firstPending(g, append([]byte{}, who.name...), count)
+		})
+	}
+}
+
+// firstPending replies the first pending entries of a consumer. If consumer is nil, it replies
+// those of all consumers, with their names.
+func (c *call) firstPending(g *streamGroup, consumer []byte, count int64) {
+	var first []pendingEntry
+	g.pendingFrom(streamID{}, consumer, func(p pendingEntry) bool {
+		first = append(first, p)
+		return count == 0 || int64(len(first)) < count
+	})
+	c.array(len(first))
+	for _, p := range first {
+		if consumer == nil {
+			c.array(4)
+			c.id(p.id)
+			c.bulk(p.consumer)
+		} else {
+			c.array(3)
+			c.id(p.id)
+		}
+		c.int(c.store.dateOf(p.deliveredMs))
+		c.int(int64(p.deliveries))
+	}
+}

@@ -1,0 +1,201 @@
+package fsm
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"redoubt/resp"
+)
+
+// TestTimesOfConsumers runs a command each second, and checks the ms since the consumer was seen and
+// since it was active. The consumer "old" has read the entry 1 at level 2.
+func TestTimesOfConsumers(t *testing.T) {
+	now := int64(1_000_000)
+	s := newSession(2, func() int64 { return now })
+	do := func(args [][]byte) any { return decodeReply(s.run(t, [][][]byte{args})[0]) }
+	times := func(key string) (text string) {
+		for _, c := range do(words("XINFO", "CONSUMERS", key, "g")).([]any) {
+			text += fmt.Sprintf("%v %v %v. ", pairs(c)["name"], pairs(c)["idle"], pairs(c)["inactive"])
+		}
+		return text
+	}
+	s.continueFrom(t, "consumer")
+	for _, step := range []struct{ commands, want string }{
+		{"XLEN s", "old 1000 1000. "},
+		{"XREADGROUP GROUP g old STREAMS s >", "old 0 2000. "},
+		{"XREADGROUP GROUP g old STREAMS s 0", "old 0 3000. "},
+		{"XGROUP CREATECONSUMER s g new", "new 0 -1. old 1000 4000. "},
+		{"XREADGROUP GROUP g new BLOCK 1 STREAMS s >", "new 0 -1. old 2000 5000. "},
+		{"XADD s 2 a b\nXREADGROUP GROUP g new NOACK STREAMS s >", "new 0 -1. old 3000 6000. "},
+		{"XCLAIM s g new 99000 1", "new 0 -1. old 4000 7000. "},
+		{"XCLAIM s g new 0 1", "new 0 0. old 5000 8000. "},
+		{"XAUTOCLAIM s g old 99000 0", "new 1000 1000. old 0 9000. "},
+		{"XAUTOCLAIM s g old 0 0", "new 2000 2000. old 0 0. "},
+		{"XADD s 3 a b\nXREADGROUP GROUP g new STREAMS s >", "new 0 0. old 1000 1000. "},
+	} {
+		now += 1000
+		s.run(t, parseTranscript(t, step.commands))
+		s.origin, s.replica = restored(t, s.origin), restored(t, s.replica)
+		do(words("RESTORE", "copy", "0", do(words("DUMP", "s")).(string), "REPLACE"))
+		if got, copied := times("s"), times("copy"); got != step.want || copied != step.want {
+			t.Errorf("after %s: got %q, after RESTORE %q, want %q", step.commands, got, copied, step.want)
+		}
+	}
+}
+
+// With a client that waits in CLAIM, no command takes more steps because more entries are pending. A
+// node that has loaded a snapshot counts the same steps.
+func TestClaimCostsTheSameWithAnyBacklog(t *testing.T) {
+	const claim = "XREADGROUP GROUP g1 c2 COUNT 2 CLAIM "
+	lines := []string{
+		"XACK k g1 200", "XDEL k 201", "XACKDEL k g1 IDS 1 202", "XCLAIM k g1 c3 0 203 IDLE 5", "XGROUP CREATECONSUMER k g1 c4",
+		"EXPIRE k 9000", claim + "3600000 STREAMS k >", claim + "0 STREAMS k >", "XCLAIM k g1 c3 0 204 TIME 1", "XADD k * a b",
+	}
+	for name, backlog := range map[string]string{"entries": "", "deleted entries": "r('xtrim','k','maxlen',0) r('xadd','k',n+1,'a','b')" + readAll} {
+		for _, line := range lines {
+			var steps []int64
+			for _, n := range []int{300, 900} {
+				s, run := streamWith(addEntries+readAll+backlog, n)
+				waiter := commandIn(0, strings.Fields(claim+"500 BLOCK 0 STREAMS k >")...)
+				waiter.Waiting = &Waiting{}
+				s.Apply(s.Index()+1, entryOf(1000, 1, waiter), nil)
+				if s.Wait() == nil {
+					t.Fatal("the client does not wait")
+				}
+				twin := restored(t, s)
+				run(line)
+				twin.Apply(twin.Index()+1, entryOf(1000, 1, commandIn(0, strings.Fields(line)...)), nil)
+				for _, s := range []*Store{s, twin} {
+					steps = append(steps, 2*s.newMeter().steps-s.meters.writes.steps-s.meters.waiters.steps)
+				}
+			}
+			if slices.Min(steps) != slices.Max(steps) {
+				t.Errorf("%s with a backlog of %s: %d steps", line, name, steps)
+			}
+		}
+	}
+}
+
+// After random commands, CLAIM gets the entries that XPENDING shows as idle. The group is from level 2,
+// where the consumer c0 has read the entry 0-1.
+func TestClaimAgreesWithPendingEntries(t *testing.T) {
+	commands := []string{
+		"XADD s NEW a 1", "XADD s NEW a 1", "XADD s NEW a 1", "XDEL s OLD", "XACK s g OLD", "XTRIM s MAXLEN 6",
+		"XREADGROUP GROUP g WHO STREAMS s >", "XREADGROUP GROUP g WHO COUNT 1 STREAMS s OLD", "XGROUP SETID s g OLD",
+		"XCLAIM s g WHO 0 OLD FORCE", "XCLAIM s g WHO 0 OLD IDLE 7", "XAUTOCLAIM s g WHO 3 OLD COUNT 2", "XGROUP DELCONSUMER s g WHO",
+		"XACKDEL s g IDS 1 OLD", "XDELEX s DELREF IDS 1 OLD", "XGROUP DESTROY s g\nXGROUP CREATE s g 0", "COPY s t REPLACE\nRENAME t s",
+		"XREADGROUP GROUP g WHO COUNT 1 CLAIM 4 STREAMS s s > >",
+	}
+	for seed := range uint64(100) {
+		rng, now := rand.New(rand.NewPCG(seed, 0)), int64(1_000_000)
+		s := newSession(2, func() int64 { return now })
+		list := func(line string) []any {
+			found, _ := decodeReply(s.run(t, parseTranscript(t, line))[0]).([]any)
+			return found
+		}
+		s.continueFrom(t, "claim")
+		for i := range 60 {
+			now += rng.Int64N(3)
+			fill := strings.NewReplacer("NEW", strconv.Itoa(i+1), "OLD", strconv.Itoa(i-rng.IntN(min(i+1, 15))), "WHO", "c"+strconv.Itoa(rng.IntN(2)))
+			list(fill.Replace(commands[rng.IntN(len(commands))]))
+			if rng.IntN(4) > 0 {
+				continue
+			}
+			list("XREADGROUP GROUP g c0 STREAMS s >")
+			minIdleMs, count := rng.IntN(9), 1+rng.IntN(4)
+			idle := list(fmt.Sprint("XPENDING s g IDLE ", minIdleMs, " - + 100"))
+			slices.SortStableFunc(idle, func(a, b any) int { return cmp.Compare(b.([]any)[2].(int64), a.([]any)[2].(int64)) })
+			var got, want []any
+			for _, p := range idle {
+				if id := p.([]any)[0]; len(want) < count && len(list(fmt.Sprintf("XRANGE s %s %[1]s", id))) > 0 {
+					want = append(want, id)
+				}
+			}
+			for _, stream := range list(fmt.Sprint("XREADGROUP GROUP g c1 COUNT ", count, " CLAIM ", minIdleMs, " STREAMS s >")) {
+				for _, entry := range stream.([]any)[1].([]any) {
+					got = append(got, entry.([]any)[0])
+				}
+			}
+			if !slices.Equal(got, want) {
+				t.Fatalf("seed %d, step %d: CLAIM gets %v, want %v", seed, i, got, want)
+			}
+		}
+	}
+}
+
+// streamWith returns a store after a script of a shape, and a function that runs a command on it.
+func streamWith(fill string, n int) (*Store, func(line string) string) {
+	s := (&shape{fill: fill}).store(HighestLevel, n)
+	return s, func(line string) string {
+		c := commandIn(0, strings.Fields(line)...)
+		return showReply(s.ApplyBatch(s.Index()+1, entryOf(1000, 1, c), []Command{c}, nil))
+	}
+}
+
+// Other trimming runs to its end. That would be too long here, because each entry needs all groups.
+func TestTrimmingWithReferencesIsLimited(t *testing.T) {
+	s, run := streamWith(addEntries+"for i=2,n do r('xgroup','create','k','g'..i,'$') end r('xgroup','setid','k','g1','$')", 500)
+	s.settings[commandMaxSteps], s.settings[scriptMaxSteps] = 100_000, 1000
+	for _, line := range []string{"XTRIM k MAXLEN 0 DELREF", "XTRIM k MAXLEN 0 ACKED", "XADD k ACKED MAXLEN 0 * a b"} {
+		if got := run(line); got != "-"+resp.ErrTooManySteps || run("XLEN k") != ":500" {
+			t.Errorf("%s: %s, and the length is %s", line, got, run("XLEN k"))
+		}
+	}
+	if got := run("XTRIM k MAXLEN ~ 0 LIMIT 3 ACKED"); got != ":3" {
+		t.Errorf("with LIMIT: %s", got)
+	}
+}
+
+func TestRoughTrimmingPassesFewPendingEntries(t *testing.T) {
+	_, run := streamWith(addEntries+readAll+"r('xack','k','g1',1,n)", maxKeptEntries+2)
+	if rough, exact := run("XTRIM k MAXLEN ~ 0 ACKED"), run("XTRIM k MAXLEN 0 ACKED"); rough != ":1" || exact != ":1" {
+		t.Errorf("with ~ it removes %s, then without it %s", rough, exact)
+	}
+	if got, last := run("XINFO STREAM k"), strconv.Itoa(maxKeptEntries+2); !strings.Contains(got, `"max-deleted-entry-id" "`+last+`-0"`) {
+		t.Errorf("the gap is not noted: %s", got)
+	}
+}
+
+// TestCompatStreamTrimming: ~ removes the same entries as in Redis, for every node size and
+// after any earlier removals. There is one exception: in a stream that was empty in between,
+// the nodes begin elsewhere.
+func TestCompatStreamTrimming(t *testing.T) {
+	redis, ours := startRedis(t)(2), newSession(2, wallClock)
+	seed := rand.Uint64()
+	random := rand.New(rand.NewPCG(seed, 0))
+	t.Log("seed", seed)
+	for _, node := range []string{"100", "7", "1"} {
+		redis.pipeline(t, [][][]byte{words("FLUSHALL"), words("CONFIG", "SET", "stream-node-max-entries", node)})
+		ours.run(t, [][][]byte{words("FLUSHALL"), words("REDOUBT", "SET", "stream-node-max-entries", node)})
+		last := 0
+		for range 300 {
+			var commands [][][]byte
+			for range random.IntN(150) {
+				last++
+				commands = append(commands, words("XADD", "s", fmt.Sprint(last, "-0"), "a", "1"))
+			}
+			trim := words("XTRIM", "s", "MAXLEN", "~", fmt.Sprint(1+random.IntN(300)))
+			switch random.IntN(4) {
+			case 0:
+				trim[3] = []byte("=")
+			case 1:
+				trim[2], trim[4] = []byte("MINID"), fmt.Append(nil, last-random.IntN(300))
+			case 2:
+				trim = append(trim, words("LIMIT", fmt.Sprint(random.IntN(300)))...)
+			}
+			commands = append(commands, trim, words("XLEN", "s"))
+			theirs, replies := redis.pipeline(t, commands), ours.run(t, commands)
+			for i, args := range commands {
+				if !bytes.Equal(theirs[i], replies[i]) {
+					t.Fatalf("nodes of %s, up to entry %d: to %s Redis replies %q, redoubt %q", node, last, quoteCommand(args), theirs[i], replies[i])
+				}
+			}
+		}
+	}
+}
