@@ -99,7 +99,7 @@ func (m *Change) ask(ctx context.Context, c *Cluster) (again bool, err error) {
 	for _, addr := range slices.Concat(c.Addrs, c.named) {
 		link, refused := c.connect(addr)
 		if refused != nil {
-			err = fmt.Errorf("%s: %w", addr, monitor.InWords(refused))
+			err = fmt.Errorf("%s: %w", addr, monitor.Explain(refused))
 			continue
 		}
 		interrupt := context.AfterFunc(ctx, func() { _ = link.Close() })
@@ -115,7 +115,7 @@ func (m *Change) ask(ctx context.Context, c *Cluster) (again bool, err error) {
 		if ctx.Err() != nil {
 			return true, fmt.Errorf("%s: no answer yet", addr)
 		}
-		err = fmt.Errorf("%s: %w", addr, monitor.InWords(broken))
+		err = fmt.Errorf("%s: %w", addr, monitor.Explain(broken))
 	}
 	return m.unclear, err
 }

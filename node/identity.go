@@ -40,7 +40,7 @@ func (j *joiner) identity(ctx context.Context) (id wal.Identity, err error) {
 		id.ClusterID, id.Bootstrap = clusterID(c), c.Bootstrap
 		return id, nil
 	}
-	id.ClusterID, err = j.join(ctx, joinPatience)
+	id.ClusterID, err = j.join(ctx, joinTimeout)
 	id.NodeID = j.self.ID
 	return id, err
 }

@@ -22,10 +22,10 @@ import (
 	"redoubt/wal"
 )
 
-// joinPatience is how long a node tries to join. joinRetry is the time between two attempts.
+// joinTimeout is how long a node tries to join. joinRetryInterval is the time between two attempts.
 const (
-	joinPatience = time.Minute
-	joinRetry    = time.Second
+	joinTimeout       = time.Minute
+	joinRetryInterval = time.Second
 )
 
 // joiner adds a node with an empty data directory to a running cluster.
@@ -38,27 +38,27 @@ type joiner struct {
 	version string
 	log     *slog.Logger
 
-	id     wal.Identity // for the new data directory
-	self   raft.Member  // with the name that it takes
-	learns bool         // it replaces a learner
+	id        wal.Identity // for the new data directory
+	self      raft.Member  // with the name that it takes
+	asLearner bool         // it replaces a learner
 }
 
 func newJoiner(c *config.Settings, version string, log *slog.Logger) *joiner {
 	return &joiner{config: c, version: version, log: log, id: wal.NewIdentity(raft.NodeID(c.ID), c.Databases), self: c.Self}
 }
 
-// unfit is an error that another attempt cannot solve.
-type unfit struct{ error }
+// permanentError is an error that another attempt cannot solve.
+type permanentError struct{ error }
 
-func (u unfit) Unwrap() error { return u.error }
+func (u permanentError) Unwrap() error { return u.error }
 
-func unfitf(format string, args ...any) error { return unfit{fmt.Errorf(format, args...)} }
+func permanentf(format string, args ...any) error { return permanentError{fmt.Errorf(format, args...)} }
 
 // join asks the seeds in turn until one adds this node, and returns the id of the cluster.
-func (j *joiner) join(ctx context.Context, patience time.Duration) (clusterID string, err error) {
-	for deadline := time.Now().Add(patience); ; {
+func (j *joiner) join(ctx context.Context, timeout time.Duration) (clusterID string, err error) {
+	for deadline := time.Now().Add(timeout); ; {
 		for _, addr := range j.config.Seeds() {
-			if clusterID, err = j.ask(ctx, addr); err == nil {
+			if clusterID, err = j.requestJoin(ctx, addr); err == nil {
 				j.log.Info("joined the cluster", "event", "join", "by", addr, "cluster", clusterID)
 				return clusterID, nil
 			}
@@ -66,42 +66,42 @@ func (j *joiner) join(ctx context.Context, patience time.Duration) (clusterID st
 				return "", ctx.Err()
 			}
 			err = fmt.Errorf("--join %s: %w", addr, err)
-			if errors.As(err, new(unfit)) {
+			if errors.As(err, new(permanentError)) {
 				return "", err
 			}
 			j.log.Warn("not added yet", "event", "join", "by", addr, "err", err)
 		}
 		if time.Now().After(deadline) {
-			return "", fmt.Errorf("not added within %s: %w", patience, err)
+			return "", fmt.Errorf("not added within %s: %w", timeout, err)
 		}
-		if err := await.Time(ctx, joinRetry); err != nil {
+		if err := await.Time(ctx, joinRetryInterval); err != nil {
 			return "", err
 		}
 	}
 }
 
-// ask asks one node to add this one. Errors other than unfit may be temporary, or concern only that
-// node.
-func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err error) {
+// requestJoin asks one node to add this one. Errors other than a permanentError may be temporary, or concern
+// only that node.
+func (j *joiner) requestJoin(ctx context.Context, addr string) (clusterID string, err error) {
 	c := j.config
-	if err := j.prove(addr); err != nil {
+	if err := j.authenticate(addr); err != nil {
 		return "", err
 	}
 	link, err := resp.Login(addr, c.Credentials(), c.CommandTimeout+time.Second)
 	if err != nil {
-		return "", noAccess(err)
+		return "", loginError(err)
 	}
 	defer link.Close()
 	defer context.AfterFunc(ctx, func() { _ = link.Close() })()
 	page, err := monitor.Status(link)
 	if err != nil {
-		return "", noAccess(err)
+		return "", loginError(err)
 	}
 	if page.Leader == "" {
 		return "", fmt.Errorf("%s knows no leader", page.Node)
 	}
 	if err := fsm.CheckLevel(page.CommandLevel, fsm.HighestLevel); err != nil {
-		return "", unfit{err}
+		return "", permanentError{err}
 	}
 	var lost []*status.Member
 	if c.LostData == config.ReplaceLost {
@@ -129,39 +129,39 @@ func (j *joiner) ask(ctx context.Context, addr string) (clusterID string, err er
 	case strings.HasSuffix(err.Error(), strings.TrimPrefix(raft.ErrMember.Error(), "raft: ")):
 		return "", err // this node, or another one with its name, was just added: isListed will find out
 	}
-	return "", unfit{monitor.InWords(err)}
+	return "", permanentError{monitor.Explain(err)}
 }
 
-// noAccess makes a missing or wrong password a permanent error, because all nodes have the same
+// loginError makes a missing or wrong password a permanent error, because all nodes have the same
 // password.
-func noAccess(err error) error {
+func loginError(err error) error {
 	if code := resp.ErrorCode(err); code == "NOAUTH" || code == "WRONGPASS" {
-		return unfit{monitor.InWords(err)}
+		return permanentError{monitor.Explain(err)}
 	}
-	return monitor.InWords(err)
+	return monitor.Explain(err)
 }
 
-// isListed reports whether this node is already a member. It returns unfit if another node has its
+// isListed reports whether this node is already a member. It returns a permanentError if another node has its
 // name or its addresses.
 func (j *joiner) isListed(page *status.Page) (listed bool, err error) {
 	c, self := j.config, j.self
 	if slices.Contains(page.Removed, self.ID) {
-		return false, unfitf("%w: %s was removed from the cluster, and no other node may use its name: choose another --id, or set --lost-data replace", machine.ErrRefused, c.ID)
+		return false, permanentf("%w: %s was removed from the cluster, and no other node may use its name: choose another --id, or set --lost-data replace", machine.ErrRefused, c.ID)
 	}
 	own := page.Member(self.ID) // if it replaces another member, both may have the same addresses
 	for _, m := range page.Members {
 		switch sameAddr := m.Addr == self.Addr || m.PeerAddr == self.PeerAddr; {
 		case m.ID == self.ID && m.Incarnation != "":
-			return false, unfitf("%w: %s is already a member with data, at %s: choose another --id; "+
+			return false, permanentf("%w: %s is already a member with data, at %s: choose another --id; "+
 				"if that directory is lost, the new node takes its place with --lost-data replace, or with: redoubt member replace %s NEW-ID %s", machine.ErrRefused, c.ID, m.Addr, c.ID, c.Announce)
 		case m.ID == self.ID && (m.Addr != self.Addr || m.PeerAddr != self.PeerAddr):
-			return false, unfitf("the members expect %s at %s, not at %s: set --announce, or use: redoubt member address %s %s", c.ID,
+			return false, permanentf("the members expect %s at %s, not at %s: set --announce, or use: redoubt member address %s %s", c.ID,
 				config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}), c.Announce, c.ID, c.Announce)
 		case m.ID == self.ID:
 			listed = true
 		case c.LostData == config.ReplaceLost && config.IsNameOf(m.ID, c.ID): // an earlier name of this node
 		case sameAddr && m.Replaces != self.ID && (own == nil || own.Replaces != m.ID):
-			return false, unfitf("%s is already a member at %s: set --announce to an address that only this node has", m.ID, config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
+			return false, permanentf("%s is already a member at %s: set --announce to an address that only this node has", m.ID, config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
 		}
 	}
 	return listed, nil
@@ -172,10 +172,10 @@ func (j *joiner) isListed(page *status.Page) (listed bool, err error) {
 func (j *joiner) checkDatabases(link *resp.Client) error {
 	v, err := link.Call("CONFIG", "GET", "databases")
 	if err != nil {
-		return noAccess(err)
+		return loginError(err)
 	}
 	if want := strconv.Itoa(j.config.Databases); len(v.Array) == 2 && v.Array[1].Str != want {
-		return unfitf("the cluster has --databases %s, but this node has %s", v.Array[1].Str, want)
+		return permanentf("the cluster has --databases %s, but this node has %s", v.Array[1].Str, want)
 	}
 	return nil
 }
@@ -188,15 +188,15 @@ func (j *joiner) probe(addr string, page *status.Page) error {
 		return fmt.Errorf("%s is not a member", page.Node)
 	}
 	if config.IsLoopback(m.PeerAddr) && !config.IsLoopback(addr) {
-		return unfitf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
+		return permanentf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
 			page.Node, m.PeerAddr, page.Node)
 	}
 	err := peer.Probe(j.peerConfig(page.ClusterID), page.Node, m.PeerAddr)
 	switch {
 	case errors.Is(err, peer.ErrSecret):
-		return unfitf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)
+		return permanentf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)
 	case errors.Is(err, peer.ErrRemoved), errors.Is(err, peer.ErrIncarnation):
-		return unfitf("%w: %w", machine.ErrRefused, err)
+		return permanentf("%w: %w", machine.ErrRefused, err)
 	case err != nil:
 		return fmt.Errorf("unexpected reply from the port for nodes of %s, %s: %s", page.Node, m.PeerAddr,
 			strings.TrimSpace(err.Error()))

@@ -34,7 +34,7 @@ func TestStopDuringAJoinRequest(t *testing.T) {
 		<-t.Context().Done()
 	}()
 	c := load(t, "--id", "n4", "--join", l.Addr().String(), "--command-timeout", "10m")
-	_, err = newJoiner(c, "", slog.New(slog.DiscardHandler)).join(ctx, joinPatience)
+	_, err = newJoiner(c, "", slog.New(slog.DiscardHandler)).join(ctx, joinTimeout)
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("join: %v", err)
 	}

@@ -45,21 +45,21 @@ func (j *joiner) add(link *resp.Client, lost []*status.Member) error {
 			voter = m.ID
 			continue
 		}
-		j.learns = j.learns || m.Role == raft.Learner.String()
-		if err := member(link, "REMOVE", string(m.ID)); err != nil {
+		j.asLearner = j.asLearner || m.Role == raft.Learner.String()
+		if err := changeMember(link, "REMOVE", string(m.ID)); err != nil {
 			return err
 		}
 	}
 	switch {
 	case voter != "":
-		return member(link, "REPLACE", string(voter), id, addr)
-	case j.learns:
-		return member(link, "ADD", id, addr, "LEARNER")
+		return changeMember(link, "REPLACE", string(voter), id, addr)
+	case j.asLearner:
+		return changeMember(link, "ADD", id, addr, "LEARNER")
 	}
-	return member(link, "ADD", id, addr)
+	return changeMember(link, "ADD", id, addr)
 }
 
-func member(link *resp.Client, args ...string) error {
+func changeMember(link *resp.Client, args ...string) error {
 	_, err := link.Call(append([]string{"REDOUBT", "MEMBER"}, args...)...)
 	return err
 }
@@ -80,7 +80,7 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 			if m.ID == j.self.ID {
 				continue
 			}
-			page, err := j.askListed(m.Addr)
+			page, err := j.statusOf(m.Addr)
 			switch {
 			case err != nil:
 				missing = append(missing, fmt.Sprintf("%s: %v", m.ID, err))
@@ -97,7 +97,7 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 			j.log.Warn("waiting for other members, to find out whether this node has lost its data", "event", "join", "missing", text)
 			said = text
 		}
-		if err := await.Time(ctx, joinRetry); err != nil {
+		if err := await.Time(ctx, joinRetryInterval); err != nil {
 			return false, err
 		}
 	}
@@ -106,32 +106,32 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 // knowsLeader reports whether the node at addr knows a leader. An error means false, because an address of
 // --join does not answer before a new cluster is ready.
 func (j *joiner) knowsLeader(addr string) bool {
-	page, err := j.askListed(addr)
+	page, err := j.statusOf(addr)
 	return err == nil && page.Leader != ""
 }
 
-// askListed returns the status of a node of --cluster or --join. A node without data cannot prove itself
+// statusOf returns the status of a node of --cluster or --join. A node without data cannot prove itself
 // yet, so it is recognised without a login.
-func (j *joiner) askListed(addr string) (*status.Page, error) {
+func (j *joiner) statusOf(addr string) (*status.Page, error) {
 	c := j.config
 	link, err := resp.DialTLS(c.ClientDialer(), addr, c.CommandTimeout)
 	if err != nil {
-		return nil, monitor.InWords(err)
+		return nil, monitor.Explain(err)
 	}
 	_, err = link.Call("REDOUBT", "READY")
 	_ = link.Close()
 	if err != nil && (strings.HasSuffix(err.Error(), taskJoin) || strings.HasSuffix(err.Error(), taskAsk)) {
 		return &status.Page{Role: status.RoleNew}, nil
 	}
-	if err := j.prove(addr); err != nil {
+	if err := j.authenticate(addr); err != nil {
 		return nil, err
 	}
 	return monitor.Ask(addr, c.Credentials(), c.CommandTimeout)
 }
 
-// prove returns an error if the password must not go to addr. Anybody may listen at the address of a
+// authenticate returns an error if the password must not go to addr. Anybody may listen at the address of a
 // member of --cluster, so the member first proves itself at its port for nodes.
-func (j *joiner) prove(addr string) error {
+func (j *joiner) authenticate(addr string) error {
 	c := j.config
 	i := slices.IndexFunc(c.Bootstrap.Members, func(m raft.Member) bool { return m.Addr == addr })
 	if i < 0 || c.NodePasswords()[0] == "" {
@@ -139,7 +139,7 @@ func (j *joiner) prove(addr string) error {
 	}
 	err := peer.Prove(j.peerConfig(clusterID(c)), c.Bootstrap.Members[i].PeerAddr)
 	if err != nil {
-		return fmt.Errorf("no proof of the cluster secret at its port for nodes: %w", monitor.InWords(err))
+		return fmt.Errorf("no proof of the cluster secret at its port for nodes: %w", monitor.Explain(err))
 	}
 	return nil
 }

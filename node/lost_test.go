@@ -41,8 +41,8 @@ func TestNodeWithoutDataSendsThePasswordOnlyToMembers(t *testing.T) {
 	m := &c.Bootstrap.Members[1]
 	m.Addr, m.PeerAddr = at, at
 	j := newJoiner(c, "", slog.New(slog.DiscardHandler))
-	_, errStatus := j.askListed(m.Addr)
-	_, errJoin := j.ask(t.Context(), at)
+	_, errStatus := j.statusOf(m.Addr)
+	_, errJoin := j.requestJoin(t.Context(), at)
 	if text := fmt.Sprint(errStatus, errJoin); strings.Count(text, "no proof") != 2 {
 		t.Errorf("errors: %s", text)
 	}

@@ -73,7 +73,7 @@ func Run(ctx context.Context, c *config.Settings, program Program) error {
 	if err := n.listen(); err != nil {
 		return err
 	}
-	ctx = n.begin(ctx)
+	ctx = n.build(ctx)
 	defer n.cancel(nil)
 	return n.run(ctx)
 }
@@ -85,8 +85,8 @@ func newNode(c *config.Settings, program Program) *Node {
 	return n
 }
 
-// begin makes the parts of a node. The returned context ends when the node must stop.
-func (n *Node) begin(ctx context.Context) context.Context {
+// build makes the parts of a node. The returned context ends when the node must stop.
+func (n *Node) build(ctx context.Context) context.Context {
 	c, log := n.config, n.program.Log
 	ctx, n.cancel = context.WithCancelCause(ctx)
 	n.settings = server.NewSettings(*c)

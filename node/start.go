@@ -64,7 +64,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	for _, warning := range settings.Warnings() {
 		n.program.Log.Warn(warning, "event", "config")
 	}
-	running := n.begin(context.Background())
+	running := n.build(context.Background())
 	go func() {
 		defer close(n.done)
 		n.err = n.run(running)

@@ -147,7 +147,7 @@ func (g *Guard) grown() (size, padding int) {
 	case need <= size+size/2:
 		return 2 * size, 0
 	case need > 3*size:
-		return bigbytes.Toward(need, 3*size, 3), 0
+		return bigbytes.NextCapacity(need, 3*size, 3), 0
 	}
 	return need, paddingBytes
 }

@@ -61,7 +61,7 @@ func dialerOf(query string) (*TLSDialer, error) {
 		return nil, errURLParameters
 	}
 	var files tlsconf.Files
-	trustsAll := false
+	insecure := false
 	for name, value := range values {
 		switch name {
 		case "cacert":
@@ -73,7 +73,7 @@ func dialerOf(query string) (*TLSDialer, error) {
 		case "key":
 			files.Key = value[0]
 		case "insecure":
-			trustsAll = value[0] != "false"
+			insecure = value[0] != "false"
 		default:
 			return nil, errURLParameters
 		}
@@ -86,7 +86,7 @@ func dialerOf(query string) (*TLSDialer, error) {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
 	d := certificates.Dialer(tlsconf.Protocols{}, false)
-	d.TrustsAll = trustsAll
+	d.Insecure = insecure
 	return d, nil
 }
 

@@ -18,7 +18,7 @@ func TestRedisURL(t *testing.T) {
 			t.Errorf("%s: got %+v, %v, want %+v", text, got, err, want)
 		}
 	}
-	if got, err := ParseURL("rediss://[::1]:7000?insecure"); err != nil || got.Addr != "[::1]:7000" || got.TLS == nil || !got.TLS.TrustsAll {
+	if got, err := ParseURL("rediss://[::1]:7000?insecure"); err != nil || got.Addr != "[::1]:7000" || got.TLS == nil || !got.TLS.Insecure {
 		t.Errorf("with TLS: got %+v, %v", got, err)
 	}
 	for _, text := range []string{

@@ -62,7 +62,7 @@ func (c *Collector) Collect() Snapshot {
 		answers = c.ask(answers, c.direct(), c.isSafe)
 		c.silent = slices.ContainsFunc(c.members, func(m status.Member) bool { return !hasPage(answers, m.ID) })
 	}
-	answers = c.askConnected(c.learn(c.askThrough(answers)))
+	answers = c.askConnected(c.learn(c.askViaRelay(answers)))
 	members := slices.Clone(c.members)
 	for i, m := range members {
 		addr := c.addrOf(m)
@@ -178,7 +178,7 @@ func (c *Collector) askOne(addr string, l *link, mayConnect bool) (page *status.
 		}
 		l.close()
 		if errors.Is(err, os.ErrDeadlineExceeded) || !mayConnect {
-			return nil, InWords(err)
+			return nil, Explain(err)
 		}
 	}
 	if l.client, err = resp.Login(addr, c.Credentials, c.Timeout); err == nil {
@@ -187,7 +187,7 @@ func (c *Collector) askOne(addr string, l *link, mayConnect bool) (page *status.
 	if err != nil {
 		l.close()
 	}
-	return page, InWords(err)
+	return page, Explain(err)
 }
 
 // Ask returns the status of one node.
@@ -241,8 +241,8 @@ func isDenied(err error) bool {
 	return errors.Is(err, errNoPassword) || errors.Is(err, errWrongPassword) || strings.HasPrefix(err.Error(), "NOPERM")
 }
 
-// InWords shortens errors of the network and of servers so that they fit into the row of a table.
-func InWords(err error) error {
+// Explain shortens errors of the network and of servers so that they fit into the row of a table.
+func Explain(err error) error {
 	var op *net.OpError
 	var syscallErr *os.SyscallError
 	switch {

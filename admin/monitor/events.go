@@ -22,7 +22,7 @@ type differ struct {
 	events     []Event
 }
 
-func (d *differ) say(kind string, level Level, format string, args ...any) {
+func (d *differ) emit(kind string, level Level, format string, args ...any) {
 	d.events = append(d.events, Event{At: d.next.At, Kind: kind, Level: level, Text: fmt.Sprintf(format, args...)})
 }
 
@@ -45,7 +45,7 @@ func Diff(prev, next *Snapshot) []Event {
 	d.leadership()
 	d.quorum()
 	if text := differing(next); text != "" && differing(prev) == "" {
-		d.say("health", LevelError, "%s", text)
+		d.emit("health", LevelError, "%s", text)
 	}
 	return d.events
 }
@@ -54,7 +54,7 @@ func (d *differ) first() {
 	s := d.next
 	if s.MembersUp == 0 {
 		for _, m := range s.Members {
-			d.say("health", LevelError, "no answer from %s: %s", m.Addr, m.Error)
+			d.emit("health", LevelError, "no answer from %s: %s", m.Addr, m.Error)
 		}
 		return
 	}
@@ -63,7 +63,7 @@ func (d *differ) first() {
 		leads = s.Leader + " leads, "
 	}
 	level, verdict := s.Verdict()
-	d.say("start", level, "watching %s: %sterm %d, %s", count(len(s.Members), "member"), leads, s.Term, verdict)
+	d.emit("start", level, "watching %s: %sterm %d, %s", count(len(s.Members), "member"), leads, s.Term, verdict)
 }
 
 func count(n int, noun string) string {
@@ -78,23 +78,23 @@ func (d *differ) membership() {
 		before := d.prev.Member(m.ID)
 		switch {
 		case before == nil && m.Replaces != "":
-			d.say("member", LevelInfo, "%s joins and will replace %s", m.Name(), m.Replaces)
+			d.emit("member", LevelInfo, "%s joins and will replace %s", m.Name(), m.Replaces)
 		case before == nil && (m.Kind == "voter" || m.Kind == "learner"):
-			d.say("member", LevelInfo, "%s joins as a %s", m.Name(), m.Kind)
+			d.emit("member", LevelInfo, "%s joins as a %s", m.Name(), m.Kind)
 		case before == nil:
-			d.say("member", LevelInfo, "%s joins", m.Name())
+			d.emit("member", LevelInfo, "%s joins", m.Name())
 		case before.Kind == m.Kind || before.Kind == "":
 		case m.Kind == "joining":
-			d.say("member", LevelInfo, "%s will become a voter", m.ID)
+			d.emit("member", LevelInfo, "%s will become a voter", m.ID)
 		case m.Kind == "leaving":
-			d.say("member", LevelInfo, "%s is leaving", m.ID)
+			d.emit("member", LevelInfo, "%s is leaving", m.ID)
 		default:
-			d.say("member", LevelInfo, "%s is now a %s", m.ID, m.Kind)
+			d.emit("member", LevelInfo, "%s is now a %s", m.ID, m.Kind)
 		}
 	}
 	for _, m := range d.prev.Members {
 		if m.ID != "" && d.next.Member(m.ID) == nil {
-			d.say("member", LevelWarn, "%s is no longer a member", m.ID)
+			d.emit("member", LevelWarn, "%s is no longer a member", m.ID)
 		}
 	}
 }
@@ -104,13 +104,13 @@ func (d *differ) member(before, m *Member) {
 	case before.Figures != nil && m.Figures != nil:
 		d.node(before.Figures, m.Figures)
 	case before.Figures != nil:
-		d.say("health", LevelError, "%s does not answer: %s", m.ID, m.Error)
+		d.emit("health", LevelError, "%s does not answer: %s", m.ID, m.Error)
 	case m.Figures != nil:
 		gap, restarted := d.next.At.Sub(*before.Since), ""
 		if m.Uptime() < gap {
 			restarted = ", restarted"
 		}
-		d.say("health", LevelInfo, "%s answers again after %s%s, as %s", m.ID, humanize.Duration(gap), restarted, m.Role)
+		d.emit("health", LevelInfo, "%s answers again after %s%s, as %s", m.ID, humanize.Duration(gap), restarted, m.Role)
 	}
 }
 
@@ -119,32 +119,32 @@ func (d *differ) node(before, m *Figures) {
 	id := m.Node
 	switch {
 	case before.RunID != m.RunID && before.Version != m.Version:
-		d.say("start", LevelInfo, "%s was restarted with version %s, before it was %s", id, m.Version, before.Version)
+		d.emit("start", LevelInfo, "%s was restarted with version %s, before it was %s", id, m.Version, before.Version)
 	case before.RunID != m.RunID:
-		d.say("start", LevelWarn, "%s was restarted", id)
+		d.emit("start", LevelWarn, "%s was restarted", id)
 	}
 	if before.Snapshot < m.Snapshot { // made by the node or received from the leader: the page does not say which
-		d.say("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, humanize.Comma(m.Snapshot), humanize.Bytes(m.SnapshotBytes))
+		d.emit("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, humanize.Comma(m.Snapshot), humanize.Bytes(m.SnapshotBytes))
 	}
 	if m.Page.Role == RoleCandidate && before.Page.Role != RoleCandidate {
-		d.say("election", LevelWarn, "%s does not hear from a leader and is now a candidate", id)
+		d.emit("election", LevelWarn, "%s does not hear from a leader and is now a candidate", id)
 	}
 	for _, p := range m.Problems {
 		if !before.Problems.Has(p.Name) {
-			d.say("health", LevelWarn, "%s has the problem %s: %s", id, p.Name, p.Text)
+			d.emit("health", LevelWarn, "%s has the problem %s: %s", id, p.Name, p.Text)
 		}
 	}
 	for _, p := range before.Problems {
 		if !m.Problems.Has(p.Name) {
-			d.say("health", LevelInfo, "%s no longer has the problem %s", id, p.Name)
+			d.emit("health", LevelInfo, "%s no longer has the problem %s", id, p.Name)
 		}
 	}
 	// Without a leader no node is ready. The events about the election say enough.
 	if before.Ready != m.Ready && d.next.Leader != "" && d.prev.Leader != "" {
 		if m.Ready {
-			d.say("health", LevelInfo, "%s is ready", id)
+			d.emit("health", LevelInfo, "%s is ready", id)
 		} else {
-			d.say("health", LevelWarn, "%s is not ready: %s", id, strings.Join(m.NotReady, ", "))
+			d.emit("health", LevelWarn, "%s is not ready: %s", id, strings.Join(m.NotReady, ", "))
 		}
 	}
 }
@@ -154,16 +154,16 @@ func (d *differ) leadership() {
 	switch {
 	case d.next.MembersUp == 0: // quorum reports this
 	case is == "" && was != "":
-		d.say("leader", LevelWarn, "%s is no longer the leader", was)
+		d.emit("leader", LevelWarn, "%s is no longer the leader", was)
 	case is == "" && d.next.Term > d.prev.Term:
-		d.say("election", LevelWarn, "the election continues in term %d", d.next.Term)
+		d.emit("election", LevelWarn, "the election continues in term %d", d.next.Term)
 	case is == "":
 	case was == "":
-		d.say("leader", LevelInfo, "%s leads, elected in term %d", is, d.next.Term)
+		d.emit("leader", LevelInfo, "%s leads, elected in term %d", is, d.next.Term)
 	case is != was:
-		d.say("leader", LevelInfo, "%s leads instead of %s, elected in term %d", is, was, d.next.Term)
+		d.emit("leader", LevelInfo, "%s leads instead of %s, elected in term %d", is, was, d.next.Term)
 	case d.next.Term > d.prev.Term:
-		d.say("leader", LevelInfo, "%s leads again, elected in term %d", is, d.next.Term)
+		d.emit("leader", LevelInfo, "%s leads again, elected in term %d", is, d.next.Term)
 	}
 }
 
@@ -171,11 +171,11 @@ func (d *differ) quorum() {
 	all, up := d.next.voters()
 	switch {
 	case d.next.MembersUp == 0 && d.prev.MembersUp > 0:
-		d.say("health", LevelError, "no member answers any longer")
+		d.emit("health", LevelError, "no member answers any longer")
 	case d.prev.Quorum && !d.next.Quorum && d.next.MembersUp > 0:
-		d.say("health", LevelError, "quorum lost: %d of %d voters answer", up, all)
+		d.emit("health", LevelError, "quorum lost: %d of %d voters answer", up, all)
 	case !d.prev.Quorum && d.next.Quorum:
-		d.say("health", LevelInfo, "quorum restored: %d of %d voters answer", up, all)
+		d.emit("health", LevelInfo, "quorum restored: %d of %d voters answer", up, all)
 	}
 }
 

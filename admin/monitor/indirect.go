@@ -20,9 +20,9 @@ func (c *Collector) isSafe(addr string) bool {
 		!slices.ContainsFunc(c.Credentials, func(own resp.Credential) bool { return own.Password != "" })
 }
 
-// lacks reports whether another way to a member is worth trying. After a timeout it is not, because the
+// needsFallback reports whether another way to a member is worth trying. After a timeout it is not, because the
 // user would wait twice.
-func (c *Collector) lacks(answers []Answer, m status.Member) bool {
+func (c *Collector) needsFallback(answers []Answer, m status.Member) bool {
 	timedOut := func(a Answer) bool { return a.Addr == c.addrOf(m) && errors.Is(a.Err, errTimedOut) }
 	return !hasPage(answers, m.ID) && !slices.ContainsFunc(answers, timedOut)
 }
@@ -31,12 +31,12 @@ func isConnected(page *status.Page, id raft.NodeID) bool {
 	return page != nil && slices.ContainsFunc(page.Members, func(m status.Member) bool { return m.ID == id && m.Up })
 }
 
-// askThrough lets the nodes that have answered ask the missing members.
-func (c *Collector) askThrough(answers []Answer) []Answer {
+// askViaRelay lets the nodes that have answered ask the missing members.
+func (c *Collector) askViaRelay(answers []Answer) []Answer {
 	for i, via := range answers {
 		l := c.linkTo(via.Addr)
 		missing := slices.DeleteFunc(slices.Clone(c.members), func(m status.Member) bool {
-			return !c.lacks(answers, m) || !isConnected(via.Page, m.ID)
+			return !c.needsFallback(answers, m) || !isConnected(via.Page, m.ID)
 		})
 		if l.client == nil || l.cannotAsk || len(missing) == 0 {
 			continue
@@ -52,7 +52,7 @@ func (c *Collector) askThrough(answers []Answer) []Answer {
 			l.cannotAsk = true
 		}
 		for _, m := range missing {
-			if a, ok := passedOn(v, m.ID); ok {
+			if a, ok := relayedAnswer(v, m.ID); ok {
 				a.Addr = c.addrOf(m)
 				answers = append(answers, a)
 			}
@@ -61,8 +61,8 @@ func (c *Collector) askThrough(answers []Answer) []Answer {
 	return answers
 }
 
-// passedOn finds the answer of a member in the reply to REDOUBT MEMBER STATUS.
-func passedOn(reply resp.Value, id raft.NodeID) (a Answer, ok bool) {
+// relayedAnswer finds the answer of a member in the reply to REDOUBT MEMBER STATUS.
+func relayedAnswer(reply resp.Value, id raft.NodeID) (a Answer, ok bool) {
 	for pair := range slices.Chunk(reply.Array, 2) {
 		if len(pair) < 2 || pair[0].Str != string(id) {
 			continue
@@ -82,7 +82,7 @@ func (c *Collector) askConnected(answers []Answer) []Answer {
 	c.noteConnected(answers)
 	var addrs []string
 	for _, m := range c.members {
-		if slices.Contains(c.connected, m.ID) && c.lacks(answers, m) {
+		if slices.Contains(c.connected, m.ID) && c.needsFallback(answers, m) {
 			addrs = append(addrs, c.addrOf(m))
 		}
 	}

@@ -102,7 +102,7 @@ func Assemble(at time.Time, members []status.Member, answers []Answer) Snapshot 
 		})
 	}
 	for _, a := range answers {
-		m := s.place(a)
+		m := s.memberFor(a)
 		if a.Page == nil {
 			continue
 		}
@@ -127,12 +127,12 @@ func Assemble(at time.Time, members []status.Member, answers []Answer) Snapshot 
 		}
 	}
 	slices.SortFunc(s.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Addr, b.Addr)) })
-	s.judge()
+	s.summarize()
 	return s
 }
 
-// place returns the member that an answer is about. If there is none, it adds one.
-func (s *Snapshot) place(a Answer) *Member {
+// memberFor returns the member that an answer is about. If there is none, it adds one.
+func (s *Snapshot) memberFor(a Answer) *Member {
 	for i, m := range s.Members {
 		if byID := a.Page != nil && m.ID != ""; byID && m.ID == string(a.Page.Node) || !byID && m.Addr == a.Addr {
 			return &s.Members[i]
@@ -156,8 +156,8 @@ func (s *Snapshot) Answering() []Member {
 	return slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.Figures == nil })
 }
 
-// judge sets the fields that depend on all pages together.
-func (s *Snapshot) judge() {
+// summarize sets the fields that depend on all pages together.
+func (s *Snapshot) summarize() {
 	var commit uint64
 	for _, m := range s.Answering() {
 		s.ClusterID = m.ClusterID
@@ -184,16 +184,16 @@ func (s *Snapshot) judge() {
 	// Connections alone prove nothing: a process that was stopped keeps them. Its followers lose
 	// their leader, however.
 	isReached := func(m Member) bool { return m.Figures != nil || len(m.SeenBy) > 0 && followed != "" }
-	all, reached := s.share(func(m Member) bool { return m.Voter }, isReached)
-	old, oldReached := s.share(func(m Member) bool { return m.Outgoing }, isReached)
+	all, reached := s.countIn(func(m Member) bool { return m.Voter }, isReached)
+	old, oldReached := s.countIn(func(m Member) bool { return m.Outgoing }, isReached)
 	s.Quorum = 2*reached > all && (old == 0 || 2*oldReached > old)
 	if m := s.Member(followed); s.Leader == "" && m != nil && len(m.SeenBy) > 0 {
 		s.Leader = followed
 	}
 }
 
-// share counts the members of a group, and those of them that have a property.
-func (s *Snapshot) share(inGroup, has func(Member) bool) (all, part int) {
+// countIn counts the members of a group, and those of them that have a property.
+func (s *Snapshot) countIn(inGroup, has func(Member) bool) (all, part int) {
 	for _, m := range s.Members {
 		if inGroup(m) {
 			all++
@@ -207,7 +207,7 @@ func (s *Snapshot) share(inGroup, has func(Member) bool) (all, part int) {
 
 // voters counts the voters, and how many of them answered.
 func (s *Snapshot) voters() (all, up int) {
-	return s.share(func(m Member) bool { return m.Voter }, func(m Member) bool { return m.Figures != nil })
+	return s.countIn(func(m Member) bool { return m.Voter }, func(m Member) bool { return m.Figures != nil })
 }
 
 // Leading returns the figures of the leader. If the leader did not answer, it returns those of the

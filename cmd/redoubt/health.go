@@ -56,7 +56,7 @@ func (c *healthCommand) run(_ context.Context, stdout, _ io.Writer) error {
 		err = ask(tls, where, c.Timeout)
 	}
 	if err != nil {
-		fmt.Fprintf(stdout, "not ready: %s: %v\n", where, monitor.InWords(err))
+		fmt.Fprintf(stdout, "not ready: %s: %v\n", where, monitor.Explain(err))
 		return failure{code: exitError}
 	}
 	fmt.Fprintf(stdout, "ready: %s\n", where)

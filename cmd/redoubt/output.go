@@ -11,8 +11,8 @@ import (
 const (
 	// maxWaitingBytes limits the text that waits for a slow reader: some thousand lines.
 	maxWaitingBytes = 1 << 20
-	// lastWordsTimeout is how long a node that ends waits until its last lines are written.
-	lastWordsTimeout = time.Second
+	// flushTimeout is how long a node that ends waits until its last lines are written.
+	flushTimeout = time.Second
 )
 
 // output writes lines to standard error or standard output in its own goroutine, because such a

@@ -81,8 +81,8 @@ func TestCloseWithoutAReader(t *testing.T) {
 		log, out := openLog(load(t), write)
 		log.Info("the last words")
 		began := time.Now()
-		out.close(lastWordsTimeout)
-		if took := time.Since(began); took != lastWordsTimeout {
+		out.close(flushTimeout)
+		if took := time.Since(began); took != flushTimeout {
 			t.Errorf("closed after %s", took)
 		}
 		read.Close()

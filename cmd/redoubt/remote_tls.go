@@ -42,6 +42,6 @@ func (o *tlsOptions) dialerFor(node *config.Settings) (*tlsconf.Dialer, error) {
 		return nil, fmt.Errorf("TLS: %w", err)
 	}
 	d := certificates.Dialer(tlsconf.Protocols{}, !o.TLS && node.TLS == tlsconf.Optional)
-	d.TrustsAll = o.Insecure
+	d.Insecure = o.Insecure
 	return d, nil
 }

@@ -43,9 +43,9 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 	// Without this, the process would end when the reader of its output ends.
 	signal.Ignore(syscall.SIGPIPE)
 	log, logOutput := openLog(c, stderr)
-	defer logOutput.close(lastWordsTimeout)
+	defer logOutput.close(flushTimeout)
 	greeting := newOutput(stdout, func(int) error { return nil })
-	defer greeting.close(lastWordsTimeout)
+	defer greeting.close(flushTimeout)
 	for _, w := range c.Warnings() {
 		log.Warn(w, "event", "config")
 	}

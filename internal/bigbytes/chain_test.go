@@ -57,7 +57,7 @@ func TestTowardAllocatesLittleBeforeTheLastBuffer(t *testing.T) {
 		for need := first + 1; need < 1<<30; need += need/7 + 1 {
 			earlier := 0
 			for size := first; size != need; {
-				next := Toward(need, factor*size, factor)
+				next := NextCapacity(need, factor*size, factor)
 				if next <= size || next > factor*size || next > need {
 					t.Fatalf("%d bytes follow %d on the way to %d", next, size, need)
 				}

@@ -59,10 +59,10 @@ func Grow(dst []byte, n int) []byte {
 	return grown
 }
 
-// Toward returns the next size of a buffer that must reach need bytes, but may have at most limit
+// NextCapacity returns the next size of a buffer that must reach need bytes, but may have at most limit
 // bytes now. If the limit grows by factor with each step, the last step uses all of that factor. So
 // the earlier buffers are as small as possible: together about need/(factor-1).
-func Toward(need, limit, factor int) int {
+func NextCapacity(need, limit, factor int) int {
 	for need > limit {
 		need = (need + factor - 1) / factor
 	}

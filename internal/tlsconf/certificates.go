@@ -28,14 +28,14 @@ type Files struct {
 // Certificates has the content of Files. It is safe for concurrent use.
 type Certificates struct {
 	files   Files
-	current atomic.Pointer[material]
+	current atomic.Pointer[keyMaterial]
 
 	mu     sync.Mutex
 	tried  [sha256.Size]byte // hash of the files at the last check
 	failed error             // why they are not in use; nil = in use
 }
 
-type material struct {
+type keyMaterial struct {
 	own         *tls.Certificate // nil = none
 	authorities *x509.CertPool   // nil = authorities of the system
 	expiry      time.Time        // the earliest expiry in own
@@ -87,7 +87,7 @@ func (c *Certificates) State() State {
 }
 
 // read reads the files. It returns the hash of their content also if they are not valid.
-func (f Files) read() (m *material, sum [sha256.Size]byte, err error) {
+func (f Files) read() (m *keyMaterial, sum [sha256.Size]byte, err error) {
 	all := sha256.New()
 	read := func(path string) []byte {
 		text, fault := os.ReadFile(path)
@@ -98,7 +98,7 @@ func (f Files) read() (m *material, sum [sha256.Size]byte, err error) {
 		all.Write(text)
 		return text
 	}
-	m = &material{}
+	m = &keyMaterial{}
 	var cert, key []byte
 	if f.Cert != "" {
 		cert, key = read(f.Cert), read(f.Key)
@@ -131,7 +131,7 @@ func (f Files) read() (m *material, sum [sha256.Size]byte, err error) {
 }
 
 // take adds a certificate and its key.
-func (m *material) take(f Files, cert, key []byte) error {
+func (m *keyMaterial) take(f Files, cert, key []byte) error {
 	if block, _ := pem.Decode(key); block == nil {
 		return fmt.Errorf("%s contains no key in PEM format", f.Key)
 	} else if block.Type == "ENCRYPTED PRIVATE KEY" || bytes.Contains(key, []byte("Proc-Type: 4,ENCRYPTED")) {
@@ -156,7 +156,7 @@ func (m *material) take(f Files, cert, key []byte) error {
 
 // verify checks the certificates of the other side. name must match only if the authorities of the
 // system are used.
-func (m *material) verify(shown []*x509.Certificate, name string) error {
+func (m *keyMaterial) verify(shown []*x509.Certificate, name string) error {
 	if len(shown) == 0 {
 		return errors.New("the other side sent no certificate")
 	}

@@ -66,7 +66,7 @@ func (c *Certificates) server(p Protocols, clients string) *tls.Config {
 }
 
 // client returns the configuration for the side that dials host.
-func (c *Certificates) client(p Protocols, host string, trustsAll bool) *tls.Config {
+func (c *Certificates) client(p Protocols, host string, insecure bool) *tls.Config {
 	return &tls.Config{
 		MinVersion: p.Min, MaxVersion: p.Max, ServerName: host,
 		DynamicRecordSizingDisabled: true,
@@ -78,7 +78,7 @@ func (c *Certificates) client(p Protocols, host string, trustsAll bool) *tls.Con
 		},
 		InsecureSkipVerify: true, // VerifyConnection checks the certificate
 		VerifyConnection: func(s tls.ConnectionState) error {
-			if trustsAll {
+			if insecure {
 				return nil
 			}
 			return c.current.Load().verify(s.PeerCertificates, host)

@@ -14,29 +14,29 @@ import (
 
 // Dialer opens TLS connections. A nil Dialer opens plain ones.
 type Dialer struct {
-	config   func(host string, trustsAll bool) *tls.Config
-	plainToo bool
-	// TrustsAll accepts any certificate. The other side may then be anybody.
-	TrustsAll bool
+	config     func(host string, insecure bool) *tls.Config
+	allowPlain bool
+	// Insecure accepts any certificate. The other side may then be anybody.
+	Insecure bool
 }
 
-// Dialer returns a dialer that shows the own certificate if a server asks for it. With plainToo it
+// Dialer returns a dialer that shows the own certificate if a server asks for it. With allowPlain it
 // uses plain text for servers without TLS.
-func (c *Certificates) Dialer(p Protocols, plainToo bool) *Dialer {
-	config := func(host string, trustsAll bool) *tls.Config { return c.client(p, host, trustsAll) }
-	return &Dialer{config: config, plainToo: plainToo}
+func (c *Certificates) Dialer(p Protocols, allowPlain bool) *Dialer {
+	config := func(host string, insecure bool) *tls.Config { return c.client(p, host, insecure) }
+	return &Dialer{config: config, allowPlain: allowPlain}
 }
 
 // NewDialer returns a dialer that uses a copy of given, which may be nil. The default of its ServerName is the
 // dialled host.
 func NewDialer(given *tls.Config) *Dialer {
 	given = cmp.Or(given.Clone(), &tls.Config{})
-	config := func(host string, trustsAll bool) *tls.Config {
+	config := func(host string, insecure bool) *tls.Config {
 		own := given.Clone()
-		own.ServerName, own.InsecureSkipVerify = cmp.Or(own.ServerName, host), trustsAll
+		own.ServerName, own.InsecureSkipVerify = cmp.Or(own.ServerName, host), insecure
 		return own
 	}
-	return &Dialer{config: config, TrustsAll: given.InsecureSkipVerify}
+	return &Dialer{config: config, Insecure: given.InsecureSkipVerify}
 }
 
 // Dial connects and makes the handshake within handshakeTimeout; 0 = no limit.
@@ -46,7 +46,7 @@ func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeT
 		return socket, err
 	}
 	host, _, _ := net.SplitHostPort(addr) // addr is valid, because it was dialled
-	conn := tls.Client(socket, s.config(host, s.TrustsAll))
+	conn := tls.Client(socket, s.config(host, s.Insecure))
 	if handshakeTimeout > 0 {
 		_ = socket.SetDeadline(time.Now().Add(handshakeTimeout))
 	}
@@ -55,7 +55,7 @@ func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeT
 	}
 	_ = socket.Close()
 	if isPlain(err) {
-		if s.plainToo {
+		if s.allowPlain {
 			return d.DialContext(ctx, "tcp", addr)
 		}
 		return nil, fmt.Errorf("%s does not speak TLS: %w", addr, err)
@@ -64,7 +64,7 @@ func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeT
 }
 
 // Verifies reports whether each connection leads to a server with a certificate of the authority.
-func (s *Dialer) Verifies() bool { return s != nil && !s.plainToo && !s.TrustsAll }
+func (s *Dialer) Verifies() bool { return s != nil && !s.allowPlain && !s.Insecure }
 
 // isPlain reports whether a handshake failed because the server uses plain text: it answers in
 // plain text or disconnects.

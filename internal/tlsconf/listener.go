@@ -15,14 +15,14 @@ type Listener struct {
 	// Refusal is sent to a client that uses plain text. It must be valid in the client's protocol.
 	Refusal string
 
-	config   *tls.Config
-	plainToo bool
+	config     *tls.Config
+	allowPlain bool
 }
 
 // Listen returns a listener that uses TLS on the connections of l. clients says whether they need a
-// certificate: No, Optional or Yes. With plainToo each connection may also use plain text.
-func (c *Certificates) Listen(l net.Listener, p Protocols, clients string, plainToo bool) *Listener {
-	return &Listener{Listener: l, config: c.server(p, clients), plainToo: plainToo}
+// certificate: No, Optional or Yes. With allowPlain each connection may also use plain text.
+func (c *Certificates) Listen(l net.Listener, p Protocols, clients string, allowPlain bool) *Listener {
+	return &Listener{Listener: l, config: c.server(p, clients), allowPlain: allowPlain}
 }
 
 // Accept returns a *Conn. It does not wait for the handshake.
@@ -89,7 +89,7 @@ func (c *Conn) Handshake() error {
 		c.stream.Store(&stream{Conn: t, socket: replay, tls: t})
 		return nil
 	}
-	if !c.listener.plainToo {
+	if !c.listener.allowPlain {
 		_, _ = c.Conn.Write([]byte(c.listener.Refusal)) // does not block: the socket's buffer is empty
 		// With unread input the kernel would reset the connection, and the refusal could be lost.
 		_, _ = c.Conn.Read(make([]byte, 4<<10))

@@ -41,13 +41,13 @@ func load(t *testing.T, files Files) *Certificates {
 
 // echo serves connections until the test ends. It replies with the client's name, and then with
 // what the client sends.
-func echo(t *testing.T, c *Certificates, clients string, plainToo bool) (addr string) {
+func echo(t *testing.T, c *Certificates, clients string, allowPlain bool) (addr string) {
 	t.Helper()
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := c.Listen(socket, Protocols{}, clients, plainToo)
+	l := c.Listen(socket, Protocols{}, clients, allowPlain)
 	l.Refusal = "speak TLS"
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -96,11 +96,11 @@ func TestClientsAndServersAreVerified(t *testing.T) {
 	foreign.CA = filepath.Join(ours.dir, AuthorityFile)
 	mallory, system := load(t, foreign), load(t, Files{})
 	for _, test := range []struct {
-		name     string
-		clients  string
-		plainToo bool
-		dialer   *Dialer
-		want     string // reply, or part of the error
+		name       string
+		clients    string
+		allowPlain bool
+		dialer     *Dialer
+		want       string // reply, or part of the error
 	}{
 		{"a client with a certificate", Yes, false, alice.Dialer(Protocols{}, false), "hello alice;ping"},
 		{"a client without a certificate", Yes, false, nobody.Dialer(Protocols{}, false), "certificate"},
@@ -114,7 +114,7 @@ func TestClientsAndServersAreVerified(t *testing.T) {
 		{"TLS where plain text is allowed", Yes, true, alice.Dialer(Protocols{}, false), "hello alice;ping"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			heard, err := exchange(test.dialer, echo(t, server, test.clients, test.plainToo))
+			heard, err := exchange(test.dialer, echo(t, server, test.clients, test.allowPlain))
 			if err != nil {
 				heard += err.Error()
 			}

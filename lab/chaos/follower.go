@@ -209,7 +209,7 @@ func (f *follower) judgeCopy(ctx context.Context, nodes []*cluster.Node) {
 	err := retry(ctx, func() error {
 		before, err := f.catchUp(ctx, nodes)
 		if err == nil {
-			_, err = compare(ctx, f.Insist, f.copied.read)
+			_, err = compare(ctx, f.Retry, f.copied.read)
 		}
 		if errors.Is(err, errDifferent) {
 			if after, failed := f.now(ctx); failed == nil && after == before {

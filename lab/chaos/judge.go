@@ -177,7 +177,7 @@ func writeHistory(ctx context.Context, dir string, round int, history []probe.Op
 	byKey := probe.Split(history)
 	for _, key := range keys[:min(pictures, len(keys))] {
 		name := fmt.Sprintf("round-%d-%s.html", round, strings.ReplaceAll(key, ":", "-"))
-		if err := probe.Picture(ctx, filepath.Join(dir, name), byKey[key], checkTimeout); err != nil {
+		if err := probe.Visualize(ctx, filepath.Join(dir, name), byKey[key], checkTimeout); err != nil {
 			return err
 		}
 	}

@@ -133,7 +133,7 @@ func (q *queue) judge(ctx context.Context, c *caller, _ []probe.Operation) error
 // search returns the number of missing elements, and all mistakes. It reads the queue and the
 // destination of BLMOVE at the same moment.
 func (q *queue) search(ctx context.Context, c *caller) (missing int, mistakes []string, err error) {
-	values, err := c.Insist(ctx, probe.Multi([]string{"LRANGE", q.key, "0", "-1"},
+	values, err := c.Retry(ctx, probe.Multi([]string{"LRANGE", q.key, "0", "-1"},
 		[]string{"LRANGE", q.movedTo(), "0", "-1"})...)
 	if err != nil {
 		return 0, nil, fmt.Errorf("LRANGE: %w", err)

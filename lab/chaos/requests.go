@@ -74,7 +74,7 @@ func (r *requests) judge(ctx context.Context, c *caller, _ []probe.Operation) er
 	for _, id := range r.open {
 		r.send(ctx, c, id)
 	}
-	lists, err := c.Insist(ctx, []string{"LRANGE", r.key, "0", "-1"})
+	lists, err := c.Retry(ctx, []string{"LRANGE", r.key, "0", "-1"})
 	if err != nil {
 		return fmt.Errorf("LRANGE: %w", err)
 	}

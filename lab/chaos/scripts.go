@@ -43,7 +43,7 @@ func (s *scripts) run(ctx context.Context, all clients) {
 	s.key, s.last, s.done, s.unknown = scriptsKey(all.round), 0, 0, 0
 	all.run(ctx, 1, func(c *client) time.Duration {
 		if c.steps == 0 {
-			_, err := c.Insist(ctx, []string{"CONFIG", "SET", "script-max-steps", "30000", "script-max-memory", "1mb",
+			_, err := c.Retry(ctx, []string{"CONFIG", "SET", "script-max-steps", "30000", "script-max-memory", "1mb",
 				"notify-keyspace-events", []string{"KEA", "", ""}[all.round%3]})
 			if err != nil && ctx.Err() == nil {
 				s.mistake("CONFIG SET: %v", err)
@@ -86,7 +86,7 @@ func (s *scripts) note(number int64, out probe.Outcome) {
 
 // judge checks that each script was executed completely and once, or not at all.
 func (s *scripts) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
-	values, err := c.Insist(ctx, probe.Multi([]string{"GET", s.key + ":count"}, []string{"XLEN", s.key})...)
+	values, err := c.Retry(ctx, probe.Multi([]string{"GET", s.key + ":count"}, []string{"XLEN", s.key})...)
 	if err != nil {
 		return fmt.Errorf("XLEN: %w", err)
 	}

@@ -71,7 +71,7 @@ func (s *standby) judge(ctx context.Context, c *caller, _ []probe.Operation) err
 		if err != nil {
 			return fmt.Errorf("redoubt follow: %w\n%s", err, out)
 		}
-		keys, err := compare(ctx, c.Insist, copied.Insist)
+		keys, err := compare(ctx, c.Retry, copied.Retry)
 		s.counts["compared"] += keys
 		if err == nil || tries == 10 { // keys can expire during the comparison
 			return err

@@ -140,7 +140,7 @@ func (a *actor) lastExcept(leader *cluster.Node) *cluster.Node {
 func (a *actor) begin() (*cluster.Node, uint64) {
 	a.mend()
 	leader, term := a.leader()
-	a.Load.Mark()
+	a.Load.ResetGap()
 	return leader, term
 }
 

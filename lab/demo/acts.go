@@ -59,11 +59,11 @@ func (a *actor) killLeader() {
 	a.awaitWrites(next.at)
 	now := a.Load.Counts()
 	a.conclude("%s led %s after %s was killed. The longest time without a confirmed write was %s. %s",
-		next.node, short(next.at.Sub(began)), leader.ID, short(now.LongestGap), unclear(now.Unknown-before.Unknown))
+		next.node, short(next.at.Sub(began)), leader.ID, short(now.LongestGap), describeUnknown(now.Unknown-before.Unknown))
 }
 
-// unclear describes the writes of unknown outcome.
-func unclear(n int) string {
+// describeUnknown describes the writes of unknown outcome.
+func describeUnknown(n int) string {
 	switch n {
 	case 0:
 		return "All writes got a reply."

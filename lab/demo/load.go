@@ -40,7 +40,7 @@ type Load struct {
 type Counts struct {
 	Confirmed, Refused, Unknown int
 	LastAck                     time.Time
-	LongestGap                  time.Duration // longest time between two confirmed writes of all clients since Mark
+	LongestGap                  time.Duration // between two confirmed writes of all clients, since ResetGap
 }
 
 // writer is a client. It writes through only one node.
@@ -166,8 +166,8 @@ func (l *Load) note(w *writer, write probe.Write, now time.Time) {
 	}
 }
 
-// Mark resets the longest gap.
-func (l *Load) Mark() {
+// ResetGap resets the longest gap.
+func (l *Load) ResetGap() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.counts.LongestGap = 0

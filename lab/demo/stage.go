@@ -65,7 +65,7 @@ func Open(ctx context.Context, config Config, say func(monitor.Event)) (*Stage, 
 	}
 	following, cancel := context.WithCancel(context.Background())
 	s.unfollow = cancel
-	c.Follow(following, s.hear)
+	c.Follow(following, s.onEvent)
 	starting, cancel := context.WithTimeout(ctx, actTimeout)
 	defer cancel()
 	if err := c.Start(starting); err != nil {
@@ -91,8 +91,8 @@ func (s *Stage) Close() error {
 	return s.Cluster.Close()
 }
 
-// hear handles a line of a node's log.
-func (s *Stage) hear(r cluster.Record) {
+// onEvent handles a line of a node's log.
+func (s *Stage) onEvent(r cluster.Record) {
 	switch {
 	case r.Event == "leader" && r.Rest["leader"] == r.Node:
 		var term uint64

@@ -20,8 +20,8 @@ const (
 	ReplyTimeout = 5 * time.Second
 	// RefusedPause is the time that a client waits after a refused operation.
 	RefusedPause = 10 * time.Millisecond
-	// insistTimeout limits one attempt of Insist.
-	insistTimeout = time.Minute
+	// retryTimeout limits one attempt of Retry.
+	retryTimeout = time.Minute
 )
 
 // Node is a server that a Caller can use.
@@ -156,7 +156,7 @@ func (c *Caller[N]) transaction(op *Operation, name string) Outcome {
 func (c *Caller[N]) swap(op *Operation) Outcome {
 	values, out := c.Exchange(ReplyTimeout, []string{"WATCH", op.Key}, []string{"GET", op.Key})
 	if out.Result == Acknowledged && values[0].Err() != nil {
-		out = judge(values[:1])
+		out = classify(values[:1])
 	}
 	if out.Result != Acknowledged {
 		c.Disconnect() // this also ends WATCH
@@ -183,23 +183,23 @@ func Multi(commands ...[]string) [][]string {
 	return slices.Concat([][]string{{"MULTI"}}, commands, [][]string{{"EXEC"}})
 }
 
-// Command executes one command. It waits for the reply at most for patience.
-func (c *Caller[N]) Command(patience time.Duration, args ...string) (resp.Value, Outcome) {
-	values, out := c.Exchange(patience, args)
+// Command executes one command. It waits for the reply at most for timeout.
+func (c *Caller[N]) Command(timeout time.Duration, args ...string) (resp.Value, Outcome) {
+	values, out := c.Exchange(timeout, args)
 	if len(values) == 0 {
 		return resp.Value{}, out
 	}
 	return values[0], out
 }
 
-// Insist repeats commands until all of them have a result, or ctx ends. On a busy machine any
+// Retry repeats commands until all of them have a result, or ctx ends. On a busy machine any
 // command may fail without a fault. A second execution of the commands must do no harm.
-func (c *Caller[N]) Insist(ctx context.Context, commands ...[]string) ([]resp.Value, error) {
+func (c *Caller[N]) Retry(ctx context.Context, commands ...[]string) ([]resp.Value, error) {
 	for {
 		at := c.At
-		values, out := c.Exchange(insistTimeout, commands...)
+		values, out := c.Exchange(retryTimeout, commands...)
 		for i := 0; i < len(values) && out.Result == Acknowledged; i++ {
-			out = judge(values[:i+1])
+			out = classify(values[:i+1])
 		}
 		if out.Result == Acknowledged || out.Result == UnexpectedReply || ctx.Err() != nil {
 			return values, out.Err()
@@ -218,11 +218,11 @@ func (c *Caller[N]) Leave(at int) {
 
 // Exchange sends all commands together and reads all replies. The last reply determines the
 // outcome.
-func (c *Caller[N]) Exchange(patience time.Duration, commands ...[]string) ([]resp.Value, Outcome) {
+func (c *Caller[N]) Exchange(timeout time.Duration, commands ...[]string) ([]resp.Value, Outcome) {
 	if out := c.Connect(); out.Result != Acknowledged {
 		return nil, out
 	}
-	c.conn.SetTimeout(patience)
+	c.conn.SetTimeout(timeout)
 	for _, args := range commands {
 		c.conn.Send(args...)
 	}
@@ -241,12 +241,12 @@ func (c *Caller[N]) Exchange(patience time.Duration, commands ...[]string) ([]re
 		}
 		return nil, Outcome{UnknownOutcome, ConnectionLost}
 	}
-	return values, judge(values)
+	return values, classify(values)
 }
 
-// judge returns the outcome that the last reply means. For EXECABORT, the first error before it
+// classify returns the outcome that the last reply means. For EXECABORT, the first error before it
 // counts.
-func judge(values []resp.Value) Outcome {
+func classify(values []resp.Value) Outcome {
 	last := values[len(values)-1].Err()
 	if last == nil {
 		return Outcome{Acknowledged, ""}

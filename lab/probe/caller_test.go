@@ -37,7 +37,7 @@ func TestJudge(t *testing.T) {
 			}
 			values = append(values, v)
 		}
-		if got := judge(values); got.Result != c.want || got.Why != c.why {
+		if got := classify(values); got.Result != c.want || got.Why != c.why {
 			t.Errorf("%q: %+v", c.replies, got)
 		}
 	}
@@ -125,7 +125,7 @@ func TestOutcomeOfAReply(t *testing.T) {
 		if tt.reply == "" {
 			v = resp.Value{Type: '+', Str: "OK"}
 		}
-		if got := judge([]resp.Value{v}).Result; got != tt.want {
+		if got := classify([]resp.Value{v}).Result; got != tt.want {
 			t.Errorf("%q is %d, want %d", tt.reply, got, tt.want)
 		}
 	}

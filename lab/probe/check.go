@@ -13,8 +13,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// Judgement is the result of checking a history.
-type Judgement struct {
+// CheckResult is the result of checking a history.
+type CheckResult struct {
 	Keys            int      // number of checked keys
 	NotLinearizable []string // keys whose operations are not linearizable
 	Undecided       []string // keys for which the time was not sufficient
@@ -23,8 +23,8 @@ type Judgement struct {
 // Check looks, for each key, for an order of the operations that explains all replies and agrees
 // with the times. timeout limits the time for one key. If ctx ends, the remaining keys are not
 // checked.
-func Check(ctx context.Context, history []Operation, timeout time.Duration) Judgement {
-	var j Judgement
+func Check(ctx context.Context, history []Operation, timeout time.Duration) CheckResult {
+	var j CheckResult
 	for key, ops := range Split(history) {
 		result := porcupine.CheckOperationsTimeout(model(ctx), porcupineOperations(ops), timeout)
 		if ctx.Err() != nil {
@@ -43,8 +43,8 @@ func Check(ctx context.Context, history []Operation, timeout time.Duration) Judg
 	return j
 }
 
-// Picture writes the history of a key as an HTML page, unless ctx ends before.
-func Picture(ctx context.Context, path string, ops []Operation, timeout time.Duration) error {
+// Visualize writes the history of a key as an HTML page, unless ctx ends before.
+func Visualize(ctx context.Context, path string, ops []Operation, timeout time.Duration) error {
 	_, info := porcupine.CheckOperationsVerbose(model(ctx), porcupineOperations(ops), timeout)
 	if ctx.Err() != nil {
 		return nil

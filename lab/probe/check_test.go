@@ -112,7 +112,7 @@ func TestCheckEndsWithItsContext(t *testing.T) {
 		t.Errorf("result %+v, want an empty one", j)
 	}
 	path := filepath.Join(t.TempDir(), "k.html")
-	if err := Picture(ctx, path, ops, time.Minute); err != nil {
+	if err := Visualize(ctx, path, ops, time.Minute); err != nil {
 		t.Error(err)
 	}
 	if _, err := os.Stat(path); err == nil {

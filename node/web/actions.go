@@ -54,7 +54,7 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request) *problem {
 	if !ok {
 		return newProblem(http.StatusNotFound, "NOTFOUND", "there is no action %s", name)
 	}
-	if p := s.admitAction(r, name, action.command...); p != nil {
+	if p := s.authorizeAction(r, name, action.command...); p != nil {
 		return p
 	}
 	var body actionBody
@@ -69,7 +69,7 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request) *problem {
 	if p := action.act(ctx, body); p != nil {
 		return p
 	}
-	writeJSON(w, s.look(true))
+	writeJSON(w, s.clusterState(true))
 	return nil
 }
 
@@ -83,24 +83,24 @@ func (s *Server) transfer(ctx context.Context, body actionBody) *problem {
 	if recent.Leader == "" {
 		return unavailable("CLUSTERDOWN", "no leader is known")
 	}
-	return failed(s.config.Node.TransferTo(ctx, body.To))
+	return actionProblem(s.config.Node.TransferTo(ctx, body.To))
 }
 
 // snapshot takes a snapshot and waits for it.
 func (s *Server) snapshot(ctx context.Context, body actionBody) *problem {
 	recent := s.config.Node.Recent()
 	if body.Node == "" || body.Node == recent.ID {
-		return failed(s.config.Node.TakeSnapshot(ctx))
+		return actionProblem(s.config.Node.TakeSnapshot(ctx))
 	}
 	if !slices.ContainsFunc(recent.Config.Members, func(m raft.Member) bool { return m.ID == body.Node }) {
 		return badRequest("%s is not a member", body.Node)
 	}
-	return failed(s.config.Server.SnapshotOn(ctx, body.Node))
+	return actionProblem(s.config.Server.SnapshotOn(ctx, body.Node))
 }
 
-// failed describes an action that did not succeed. Unless the error is known to be a refusal, the
+// actionProblem describes an action that did not succeed. Unless the error is known to be a refusal, the
 // action may have had an effect or may still have one.
-func failed(err error) *problem {
+func actionProblem(err error) *problem {
 	var reply resp.ErrorReply
 	switch {
 	case err == nil:

@@ -39,7 +39,7 @@ func TestOutcomesOfActions(t *testing.T) {
 		{io.ErrUnexpectedEOF, 502},
 		{errors.New("something new"), 502},
 	} {
-		p := failed(tt.err)
+		p := actionProblem(tt.err)
 		unknown := tt.status == 502
 		if p.status != tt.status || (p.Executed == executedUnknown) != unknown || strings.TrimSpace(p.Message) == "" {
 			t.Errorf("%v: %+v, want %d", tt.err, p, tt.status)

@@ -34,9 +34,9 @@ type changesRequest struct {
 
 // serveChanges sends changes from a position on, until the reader disconnects.
 func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
-	user, p := s.admitKey(r)
+	user, p := s.authorizeKey(r)
 	if p == nil {
-		user, p = s.admitConfirmed(r, machine.ReadsLinearizable)
+		user, p = s.authorizeConfirmed(r, machine.ReadsLinearizable)
 	}
 	if p == nil {
 		p = fromError(s.config.Server.MayReadChanges(user, []int{0}))
@@ -56,12 +56,12 @@ func (s *Server) serveChanges(w http.ResponseWriter, r *http.Request) *problem {
 		return unavailable("TOOMANY", "too many readers of /v1/changes")
 	}
 	if err := s.config.Server.CheckPosition(q.after, q.history); err != nil {
-		return unreadable(err, s.config.Server.PositionHistory())
+		return feedProblem(err, s.config.Server.PositionHistory())
 	}
 	reader := s.config.Changes.Read(q.after, q.filter)
 	found, _, err := reader.Next() // an error can still be the whole response
 	if err != nil {
-		return unreadable(err, s.config.Server.PositionHistory())
+		return feedProblem(err, s.config.Server.PositionHistory())
 	}
 	st := s.newChangeStream(w, q)
 	if r.Method == http.MethodHead {
@@ -85,7 +85,7 @@ func (s *Server) nextChanges(ctx context.Context, reader *changes.Reader, st *ch
 	for {
 		found, isMore, err := reader.Next()
 		if err != nil {
-			st.addLine("event: gap", unreadable(err, st.history()))
+			st.addLine("event: gap", feedProblem(err, st.history()))
 			return nil, errors.Join(err, st.send())
 		}
 		if len(found) > 0 {
@@ -106,12 +106,12 @@ func (s *Server) nextChanges(ctx context.Context, reader *changes.Reader, st *ch
 
 func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
 	if s.config.Changes == nil {
-		p := unreadable(resp.ErrorReply(resp.ErrNoChanges), "")
+		p := feedProblem(resp.ErrorReply(resp.ErrNoChanges), "")
 		p.status = http.StatusNotFound
 		return nil, p
 	}
 	if s.config.Node.Recent().Loading != nil {
-		return nil, unreadable(resp.ErrorReply(resp.ErrLoading), "")
+		return nil, feedProblem(resp.ErrorReply(resp.ErrLoading), "")
 	}
 	q := &changesRequest{
 		after: s.config.Changes.Now(), count: math.MaxInt, events: strings.Contains(r.Header.Get("Accept"), eventStream),
@@ -149,8 +149,8 @@ func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
 	return q, nil
 }
 
-// unreadable says why changes cannot be read: the node refuses it, or there is a gap.
-func unreadable(err error, history string) *problem {
+// feedProblem says why changes cannot be read: the node refuses it, or there is a gap.
+func feedProblem(err error, history string) *problem {
 	if reply, ok := errors.AsType[resp.ErrorReply](err); ok {
 		p := fromError(reply)
 		p.Executed = ""

@@ -69,20 +69,20 @@ func newCluster(c Config) *cluster {
 	return &cluster{config: c, members: map[raft.NodeID]*member{}}
 }
 
-// look returns the current state of the cluster. Without others, only this node reports. Callers
+// state returns the current state of the cluster. Without others, only this node reports. Callers
 // that wait for the same answers share them.
-func (c *cluster) look(others bool) clusterPage {
+func (c *cluster) state(others bool) clusterPage {
 	called := time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.began.Before(called) || others && !c.complete {
 		c.began, c.complete = time.Now(), others
-		c.page = c.ask(others)
+		c.page = c.poll(others)
 	}
 	return c.page
 }
 
-func (c *cluster) ask(others bool) clusterPage {
+func (c *cluster) poll(others bool) clusterPage {
 	own := c.config.Server.StatusPage()
 	list := own.Members
 	if len(list) == 0 { // it is loading and does not know the members yet
@@ -160,24 +160,24 @@ func publicStatus(s *server.Server, page *status.Page) *status.Page {
 	return page
 }
 
-// look returns the cluster for a client of this port.
-func (s *Server) look(others bool) *clusterPage {
-	page := s.cluster.look(others)
+// clusterState returns the cluster for a client of this port.
+func (s *Server) clusterState(others bool) *clusterPage {
+	page := s.cluster.state(others)
 	page.Actions = s.actions()
 	return &page
 }
 
 func (s *Server) serveCluster(w http.ResponseWriter, _ *http.Request) {
-	writeJSON(w, s.look(true))
+	writeJSON(w, s.clusterState(true))
 }
 
 // sample is one second of the charts.
 type sample struct {
-	At      int64                    `json:"t"` // Unix time in ms
-	Members map[raft.NodeID]*figures `json:"m"`
+	At      int64                         `json:"t"` // Unix time in ms
+	Members map[raft.NodeID]*memberSample `json:"m"`
 }
 
-type figures struct {
+type memberSample struct {
 	Ops   *float64 `json:"ops"`
 	P50Us int64    `json:"p50"`
 	P99Us int64    `json:"p99"`
@@ -185,10 +185,10 @@ type figures struct {
 
 // sampleOf has the members that answered.
 func sampleOf(page *clusterPage) *sample {
-	s := &sample{At: page.At.UnixMilli(), Members: map[raft.NodeID]*figures{}}
+	s := &sample{At: page.At.UnixMilli(), Members: map[raft.NodeID]*memberSample{}}
 	for _, m := range page.Members {
 		if m.Answers == answersYes {
-			s.Members[m.ID] = &figures{Ops: m.Ops, P50Us: m.Status.LatencyP50Us, P99Us: m.Status.LatencyP99Us}
+			s.Members[m.ID] = &memberSample{Ops: m.Ops, P50Us: m.Status.LatencyP50Us, P99Us: m.Status.LatencyP99Us}
 		}
 	}
 	return s

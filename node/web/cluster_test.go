@@ -95,7 +95,7 @@ func TestSilentMember(t *testing.T) {
 		others bool
 		want   string
 	}{{true, answersNo}, {false, notAsked}, {true, answersNo}} {
-		page := p.cluster.look(tt.others)
+		page := p.cluster.state(tt.others)
 		own, other := page.Members[0], page.Members[1]
 		if own.Answers != answersYes || own.Status == nil || own.Status.Node != "n1" || !own.Link {
 			t.Errorf("this node: %+v", own)
@@ -115,7 +115,7 @@ func TestAnswersAreShared(t *testing.T) {
 	}
 	for _, tt := range []struct{ have, want, shared bool }{{true, true, true}, {true, false, true}, {false, false, true}, {false, true, false}} {
 		share(tt.have)
-		if page := p.cluster.look(tt.want); (page.Node == "shared") != tt.shared {
+		if page := p.cluster.state(tt.want); (page.Node == "shared") != tt.shared {
 			t.Errorf("others asked: %t, others wanted: %t: the page of %s", tt.have, tt.want, page.Node)
 		}
 	}

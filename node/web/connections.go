@@ -16,9 +16,9 @@ import (
 const (
 	// MaxConns limits the connections of a port.
 	MaxConns = 512
-	// maxAdmitted limits the admitted requests that run at the same time. The other places are for
+	// maxAuthorized limits the admitted requests that run at the same time. The other places are for
 	// probes.
-	maxAdmitted = MaxConns - 32
+	maxAuthorized = MaxConns - 32
 )
 
 // connection is the state of one connection. Its requests have it in their context.
@@ -55,12 +55,12 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 	}
 }
 
-// keep protects the connection until the request is answered.
-func (s *Server) keep(r *http.Request) *problem {
+// keepOpen protects the connection until the request is answered.
+func (s *Server) keepOpen(r *http.Request) *problem {
 	c, ok := r.Context().Value(connectionKey{}).(*connection)
-	if !ok || c.place.Keep(maxAdmitted) {
+	if !ok || c.place.Keep(maxAuthorized) {
 		return nil
 	}
 	s.config.Server.Refused(metrics.RejectedHTTP, c.from)
-	return unavailable("TOOMANY", "this port serves at most %d requests at the same time", maxAdmitted)
+	return unavailable("TOOMANY", "this port serves at most %d requests at the same time", maxAuthorized)
 }

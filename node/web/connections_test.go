@@ -84,10 +84,10 @@ func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
 	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	send := p.connector()
 	var slow []net.Conn
-	for range maxAdmitted {
+	for range maxAuthorized {
 		slow = append(slow, send(slowPut))
 	}
-	await.Until(t, "the requests are admitted", func() bool { return p.places.Kept() == maxAdmitted })
+	await.Until(t, "the requests are admitted", func() bool { return p.places.Kept() == maxAuthorized })
 	wantStatus(t, send(slowPut+"v"), http.StatusServiceUnavailable)
 	wantStatus(t, send(probe), http.StatusOK)
 	for _, c := range slow {

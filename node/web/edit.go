@@ -71,10 +71,10 @@ func (e *edit) commands() ([][]string, *problem) {
 // serveEdit changes a key if it still has the version that the user has seen. It is an action, and also a
 // request for a key: the token alone gives no right to keys.
 func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
-	if p := s.admitOperator(r, "edit", r.Header.Get(tokenHeader)); p != nil {
+	if p := s.authorizeOperator(r, "edit", r.Header.Get(tokenHeader)); p != nil {
 		return p
 	}
-	q, _, p := s.admitQuery(r, "key")
+	q, _, p := s.authorizeQuery(r, "key")
 	if p == nil {
 		p = q.parseConditions(r.Header)
 	}

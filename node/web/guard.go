@@ -20,34 +20,34 @@ import (
 // a known name, because an attacker can let another name resolve to 127.0.0.1, and the origin that
 // the browser reports must be this port.
 
-// admitKey decides whether a request may read or change keys. It returns the ID of the user.
-func (s *Server) admitKey(r *http.Request) (user uint64, p *problem) {
+// authorizeKey decides whether a request may read or change keys. It returns the ID of the user.
+func (s *Server) authorizeKey(r *http.Request) (user uint64, p *problem) {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return 0, crossOrigin(err)
 	}
-	return s.admitByPassword(r)
+	return s.authorizeByPassword(r)
 }
 
-// admitConfirmed repeats the login of a request when the node knows the users that a read with this
+// authorizeConfirmed repeats the login of a request when the node knows the users that a read with this
 // consistency would see. Rights must be checked afterwards.
-func (s *Server) admitConfirmed(r *http.Request, reads machine.Consistency) (user uint64, p *problem) {
+func (s *Server) authorizeConfirmed(r *http.Request, reads machine.Consistency) (user uint64, p *problem) {
 	if err := s.config.Server.Confirm(reads); err != nil {
 		return 0, fromError(err)
 	}
-	return s.admitByPassword(r)
+	return s.authorizeByPassword(r)
 }
 
-// admitAction decides whether a request may run the action with this name. A header must repeat the
+// authorizeAction decides whether a request may run the action with this name. A header must repeat the
 // name, because a browser does not send such a header to another origin without permission. Without a
 // token the user must be allowed to run command, which has the same effect.
-func (s *Server) admitAction(r *http.Request, name string, command ...string) *problem {
+func (s *Server) authorizeAction(r *http.Request, name string, command ...string) *problem {
 	token, _ := bearer(r)
-	if p := s.admitOperator(r, name, token); p != nil || s.config.Token != "" {
+	if p := s.authorizeOperator(r, name, token); p != nil || s.config.Token != "" {
 		return p
 	}
-	user, p := s.admitByPassword(r)
+	user, p := s.authorizeByPassword(r)
 	if p == nil {
-		user, p = s.admitConfirmed(r, machine.ReadsLinearizable)
+		user, p = s.authorizeConfirmed(r, machine.ReadsLinearizable)
 	}
 	if p == nil {
 		p = fromError(s.config.Server.May(user, command...))
@@ -55,8 +55,8 @@ func (s *Server) admitAction(r *http.Request, name string, command ...string) *p
 	return p
 }
 
-// admitOperator has the checks of an action that do not depend on the user.
-func (s *Server) admitOperator(r *http.Request, name, token string) *problem {
+// authorizeOperator has the checks of an action that do not depend on the user.
+func (s *Server) authorizeOperator(r *http.Request, name, token string) *problem {
 	if err := http.NewCrossOriginProtection().Check(r); err != nil {
 		return crossOrigin(err)
 	}
@@ -71,7 +71,7 @@ func (s *Server) admitOperator(r *http.Request, name, token string) *problem {
 	case token == "":
 		return unauthorized("the token of --http-token is needed")
 	}
-	return s.admitted(r, "the token is wrong", s.config.Server.CheckToken(r.Context(), token, s.config.Token, remoteAddr(r)))
+	return s.loginResult(r, "the token is wrong", s.config.Server.CheckToken(r.Context(), token, s.config.Token, remoteAddr(r)))
 }
 
 const (
@@ -80,9 +80,9 @@ const (
 	tokenHeader = "Redoubt-Token"
 )
 
-// admitByPassword checks the password, which is the same as for RESP clients. A request without one
+// authorizeByPassword checks the password, which is the same as for RESP clients. A request without one
 // has the rights of the default user, if that user needs no password.
-func (s *Server) admitByPassword(r *http.Request) (user uint64, p *problem) {
+func (s *Server) authorizeByPassword(r *http.Request) (user uint64, p *problem) {
 	from := remoteAddr(r)
 	name, pass, ok := credentials(r)
 	if !s.config.Server.NeedsPassword() {
@@ -92,21 +92,21 @@ func (s *Server) admitByPassword(r *http.Request) (user uint64, p *problem) {
 		case !s.knownHost(r.Host):
 			return 0, misdirected(r.Host)
 		case !ok || name == acl.DefaultUser:
-			return 0, s.keep(r)
+			return 0, s.keepOpen(r)
 		}
 	}
 	if !ok {
 		return 0, unauthorized("a password is needed")
 	}
 	user, err := s.config.Server.Authenticate(r.Context(), name, pass, from)
-	return user, s.admitted(r, "the password is wrong", err)
+	return user, s.loginResult(r, "the password is wrong", err)
 }
 
-// admitted converts the result of a login.
-func (s *Server) admitted(r *http.Request, wrong string, err error) *problem {
+// loginResult converts the result of a login.
+func (s *Server) loginResult(r *http.Request, wrong string, err error) *problem {
 	switch err {
 	case nil:
-		return s.keep(r)
+		return s.keepOpen(r)
 	case server.ErrLoginThrottled:
 		return newProblem(http.StatusTooManyRequests, "TOOMANY", "too many wrong passwords or tokens from this address")
 	}

@@ -37,7 +37,7 @@ func (s *Server) serveEvents(w http.ResponseWriter, r *http.Request) *problem {
 		return unavailable("TOOMANY", "too many readers of /events")
 	}
 	defer s.hub.leave(q)
-	_ = s.keep(r) // without protection the stream works too
+	_ = s.keepOpen(r) // without protection the stream works too
 	for message, isOpen := retryDelay, true; isOpen; {
 		st.WriteString(message)
 		if st.send() != nil {
@@ -83,7 +83,7 @@ func (h *hub) join(lastID string) queue {
 		missed = lastOf(missed, int(h.seq-min(seen, h.seq)))
 	}
 	q := make(queue, maxQueued)
-	q <- wire("history", h.samples) + h.state + strings.Join(missed, "")
+	q <- formatSSE("history", h.samples) + h.state + strings.Join(missed, "")
 	h.queues[q] = true
 	return q
 }
@@ -106,7 +106,7 @@ func (h *hub) addEvent(e event) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.seq++
-	message := fmt.Sprintf("id: %s-%d\n%s", h.runID, h.seq, wire("event", e))
+	message := fmt.Sprintf("id: %s-%d\n%s", h.runID, h.seq, formatSSE("event", e))
 	h.events = lastOf(append(h.events, message), maxEvents)
 	h.send(message)
 }
@@ -116,8 +116,8 @@ func (h *hub) addState(page *clusterPage, sample any) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.samples = lastOf(append(h.samples, sample), maxSamples)
-	h.state = wire("state", page)
-	h.send(wire("sample", sample) + h.state)
+	h.state = formatSSE("state", page)
+	h.send(formatSSE("sample", sample) + h.state)
 }
 
 // send disconnects readers that are too slow. They may connect again and get what they missed.
@@ -135,7 +135,7 @@ func (h *hub) send(message string) {
 // lastOf returns the last n elements.
 func lastOf[T any](list []T, n int) []T { return list[max(0, len(list)-n):] }
 
-// wire formats a message as a Server-Sent Event.
-func wire(kind string, v any) string {
+// formatSSE formats a message as a Server-Sent Event.
+func formatSSE(kind string, v any) string {
 	return fmt.Sprintf("event: %s\ndata: %s\n\n", kind, encoded(json.Marshal(v)))
 }

@@ -30,7 +30,7 @@ const (
 
 // serveKey handles a request for a key. One request is one batch, in which at most one command writes.
 func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey string) *problem {
-	user, p := s.admitKey(r)
+	user, p := s.authorizeKey(r)
 	if p != nil {
 		return p
 	}
@@ -53,11 +53,11 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 		if q.writes() {
 			reads = machine.ReadsLinearizable
 		}
-		user, p = s.admitConfirmed(r, reads)
+		user, p = s.authorizeConfirmed(r, reads)
 	}
 	if p == nil {
 		q.user = user
-		p = s.mayBegin(q)
+		p = s.checkRights(q)
 	}
 	if p != nil {
 		return p
@@ -68,9 +68,9 @@ func (s *Server) serveKey(w http.ResponseWriter, r *http.Request, escapedKey str
 	return serve(w, r, q)
 }
 
-// mayBegin checks the rights that the execution does not check, or checks too late: a failed
+// checkRights checks the rights that the execution does not check, or checks too late: a failed
 // condition would tell a user without the right something about the key.
-func (s *Server) mayBegin(q *keyRequest) *problem {
+func (s *Server) checkRights(q *keyRequest) *problem {
 	err := s.config.Server.MayUse(q.user, q.db)
 	switch {
 	case err != nil || q.match == 0:
@@ -123,7 +123,7 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 		return tooLarge(limit)
 	}
 	var body bytes.Buffer
-	_, err := body.ReadFrom(&arriving{Reader: http.MaxBytesReader(w, r.Body, int64(limit)), buffers: q.value})
+	_, err := body.ReadFrom(&countingBody{Reader: http.MaxBytesReader(w, r.Body, int64(limit)), buffers: q.value})
 	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {
 		return tooLarge(limit)
 	} else if err != nil {

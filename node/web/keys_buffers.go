@@ -15,14 +15,14 @@ func (s *Server) buffersOf(w http.ResponseWriter, r *http.Request) *server.Buffe
 	return s.config.Server.Buffers(r.RemoteAddr, func() { allow(w, past) })
 }
 
-// arriving counts the received bytes of a body.
-type arriving struct {
+// countingBody counts the received bytes of a body.
+type countingBody struct {
 	io.Reader
 	buffers *server.Buffers
 	bytes   int
 }
 
-func (a *arriving) Read(p []byte) (int, error) {
+func (a *countingBody) Read(p []byte) (int, error) {
 	n, err := a.Reader.Read(p)
 	a.bytes += n
 	a.buffers.Hold(a.bytes)

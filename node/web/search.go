@@ -31,7 +31,7 @@ type foundKey struct {
 
 // serveSearch handles GET /v1/search.
 func (s *Server) serveSearch(w http.ResponseWriter, r *http.Request) *problem {
-	q, query, p := s.admitQuery(r, "match", "cursor")
+	q, query, p := s.authorizeQuery(r, "match", "cursor")
 	if p != nil {
 		return p
 	}

@@ -52,7 +52,7 @@ func valueTypeOf(name string) valueType {
 
 // serveValue handles GET /v1/value. A missing key has the type none, so that a reader can wait for it.
 func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
-	q, query, p := s.admitQuery(r, "key", "cursor")
+	q, query, p := s.authorizeQuery(r, "key", "cursor")
 	if p == nil {
 		p = q.parseConditions(r.Header)
 	}
@@ -104,13 +104,13 @@ func (v *view) readString(page *valuePage, _ string) *problem {
 	return p
 }
 
-// unread stands for a name or a value that is too long to be read.
-func unread() *preview { return &preview{Data: "", Cut: true} }
+// omittedPreview stands for a name or a value that is too long to be read.
+func omittedPreview() *preview { return &preview{Data: "", Cut: true} }
 
 func (v *view) readList(page *valuePage, cursor string) *problem {
 	return v.readByIndex(page, cursor, []string{"LRANGE"}, func(index string, reply []resp.Value) item {
 		if reply == nil {
-			return item{Name: &preview{Data: index}, Value: unread()}
+			return item{Name: &preview{Data: index}, Value: omittedPreview()}
 		}
 		return item{Name: &preview{Data: index}, Value: v.preview(reply[0].Str, previewBytes)}
 	})
@@ -119,7 +119,7 @@ func (v *view) readList(page *valuePage, cursor string) *problem {
 func (v *view) readSortedSet(page *valuePage, cursor string) *problem {
 	return v.readByIndex(page, cursor, []string{"ZRANGE", "WITHSCORES"}, func(_ string, reply []resp.Value) item {
 		if reply == nil {
-			return item{Name: unread(), Value: unread()}
+			return item{Name: omittedPreview(), Value: omittedPreview()}
 		}
 		return item{Name: v.preview(reply[0].Str, previewBytes), Value: &preview{Data: reply[1].Str}}
 	})
@@ -153,7 +153,7 @@ func (v *view) readHash(page *valuePage, cursor string) *problem {
 	}
 	page.Next = nextCursor(reply.Array[0].Str)
 	for _, field := range reply.Array[1].Array {
-		it := item{Name: v.preview(field.Str, previewBytes), Value: unread()}
+		it := item{Name: v.preview(field.Str, previewBytes), Value: omittedPreview()}
 		if value, p := v.read(maxItemSteps, v.command("HGET", field.Str)); p == nil {
 			it.Value = v.preview(value.Str, previewBytes)
 		}

@@ -33,12 +33,12 @@ const (
 	previewBytes = 16 << 10
 )
 
-// admitQuery admits a request that has its key in a parameter. Browsers change a path with "..", even
+// authorizeQuery admits a request that has its key in a parameter. Browsers change a path with "..", even
 // if it is encoded. names are the allowed parameters besides db.
-func (s *Server) admitQuery(r *http.Request, names ...string) (*keyRequest, map[string]string, *problem) {
-	user, p := s.admitKey(r)
+func (s *Server) authorizeQuery(r *http.Request, names ...string) (*keyRequest, map[string]string, *problem) {
+	user, p := s.authorizeKey(r)
 	if p == nil && (user != 0 || !s.config.Server.IsCurrent()) {
-		user, p = s.admitConfirmed(r, machine.ReadsLinearizable)
+		user, p = s.authorizeConfirmed(r, machine.ReadsLinearizable)
 	}
 	if p != nil {
 		return nil, nil, p

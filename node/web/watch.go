@@ -38,7 +38,7 @@ func (s *Server) Run(ctx context.Context) {
 func (s *Server) sendStates(ctx context.Context) {
 	links := map[raft.NodeID]bool{}
 	every(ctx, stateInterval, func() {
-		page := s.look(s.hub.watched())
+		page := s.clusterState(s.hub.watched())
 		s.send(s.config.Node.Recent(), linkEvents(links, page))
 		s.hub.addState(page, sampleOf(page))
 	})

@@ -84,12 +84,12 @@ func (f frameReader) bulkInto(buf []byte, maxBytes int) ([]byte, error) {
 	}
 	n := int(size)
 	if cap(buf) < n {
-		buf = make([]byte, 0, bigbytes.Toward(n, eagerBytes, growth))
+		buf = make([]byte, 0, bigbytes.NextCapacity(n, eagerBytes, growth))
 	}
 	buf = buf[:0]
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
-			grown := make([]byte, len(buf), bigbytes.Toward(n, growth*len(buf), growth))
+			grown := make([]byte, len(buf), bigbytes.NextCapacity(n, growth*len(buf), growth))
 			bigbytes.Copy(grown, buf)
 			buf = grown
 		}
