@@ -162,7 +162,7 @@ func storeAt(level uint64, c Config) *Store {
 
 // Release 0.1.0 wrote the files in testdata/level3 and testdata/preview. They are never rewritten. If a
 // test fails here, nodes of this version and of a released version would have different data. A change
-// that affects the data needs a new command level, see docs/FORMATS.md.
+// that affects the data needs a new command level, see docs/dev/FORMATS.md.
 const (
 	goldenLog      = "testdata/level3/every_command.gz"
 	goldenHashes   = "testdata/level3/hashes.txt"  // of the state, at regular intervals of goldenLog

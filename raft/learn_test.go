@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestLearnPage compares docs/LEARN_RAFT.md with the code. The traces on the page must be parts of
+// TestLearnPage compares docs/dev/LEARN_RAFT.md with the code. The traces on the page must be parts of
 // those in testdata, and its functions must be in the files that it names.
 func TestLearnPage(t *testing.T) {
 	read := func(path string) string {
@@ -18,7 +18,7 @@ func TestLearnPage(t *testing.T) {
 		}
 		return string(b)
 	}
-	page := read("../docs/LEARN_RAFT.md")
+	page := read("../docs/dev/LEARN_RAFT.md")
 	traces := regexp.MustCompile("(?s)```text ([^\n]+)\n(.*?)```").FindAllStringSubmatch(page, -1)
 	functions := regexp.MustCompile("\\| \\[([a-z]+\\.go)\\]\\([^)]+\\) \\| `(\\w+)` \\|").FindAllStringSubmatch(page, -1)
 	if len(traces) < 5 || len(functions) < 5 {

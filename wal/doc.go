@@ -140,7 +140,7 @@
 //
 // A file or a frame with an unknown version is not damage. Open returns ErrNewer, and also if the
 // log needs a command level that its owner does not support (Log.NoteLevel). It finds this before
-// it changes anything. docs/FORMATS.md says how the formats may change.
+// it changes anything. docs/dev/FORMATS.md says how the formats may change.
 //
 // # Unfinished or damaged
 //

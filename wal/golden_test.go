@@ -13,7 +13,7 @@ import (
 
 // testdata/format1 is a data directory written by the preview. It is never rewritten. Every
 // later version must read it, and must write the same bytes as long as the version of the format
-// does not change, see docs/FORMATS.md.
+// does not change, see docs/dev/FORMATS.md.
 const golden = "testdata/format1"
 
 var updateGolden = flag.Bool("update", false, "write testdata/format1 anew; never do this after a release")

@@ -45,15 +45,15 @@ func TestSimGivesTheSameRunEverywhere(t *testing.T) {
 	}
 }
 
-// The output is as in the first example of docs/SIMULATION.md, except for the speed.
+// The output is as in the first example of docs/dev/TESTING.md, except for the speed.
 func TestSimulationExample(t *testing.T) {
-	page, err := os.ReadFile("../../docs/SIMULATION.md")
+	page, err := os.ReadFile("../../docs/dev/TESTING.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	example := regexp.MustCompile(`(?m)^\$ redoubt sim (.*)\n(seeds .*)$`).FindStringSubmatch(string(page))
 	if example == nil {
-		t.Fatal("docs/SIMULATION.md has no example")
+		t.Fatal("docs/dev/TESTING.md has no example")
 	}
 	t.Chdir(t.TempDir()) // a violation writes its trace here
 	var out, errs bytes.Buffer

@@ -3,6 +3,7 @@ package tidy
 import (
 	"os"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -11,10 +12,10 @@ import (
 
 // Help texts, errors, comments, alerts and the console send people to a page or to a section of it.
 func TestReferencesToPagesHaveTargets(t *testing.T) {
-	reference := regexp.MustCompile(`((?:docs/)?\b[A-Z_]+\.md)(?:#([\w-]+))?`)
+	reference := regexp.MustCompile(`((?:docs/(?:dev/)?)?\b[A-Z_]+\.md)(?:#([\w-]+))?`)
 	for _, name := range files(t, ".go", ".yml", ".yaml", ".json", ".js", ".html", ".py", ".sh", ".service", ".conf", ".tpl", "NOTES.txt", "Makefile", "Dockerfile") {
 		for _, m := range reference.FindAllStringSubmatch(read(t, name), -1) {
-			places := []string{path.Join(path.Dir(name), m[1]), m[1], "docs/" + m[1]}
+			places := []string{path.Join(path.Dir(name), m[1]), m[1], "docs/" + m[1], "docs/dev/" + m[1]}
 			at := slices.IndexFunc(places, func(p string) bool { _, err := os.Stat(p); return err == nil })
 			if at < 0 {
 				t.Errorf("%s: %s does not exist", name, m[1])
@@ -25,9 +26,8 @@ func TestReferencesToPagesHaveTargets(t *testing.T) {
 	}
 }
 
-// forDevelopers lists the pages that may use the words of the Raft paper and of the code.
-var forDevelopers = strings.Fields(`CONTRIBUTING.md BUGS.md DECISIONS.md DESIGN.md FORMATS.md LEARN_RAFT.md
-	MUTANTS.md SCENARIOS.md SIMULATION.md STRUCTURE.md`)
+// forDevelopers lists the pages, and the directories of pages, that may use the words of the Raft paper and of the code.
+var forDevelopers = strings.Fields(`CONTRIBUTING.md docs/dev lab/sim lab/sim/mutant`)
 
 // The pages for users have one word for one thing. Only a reader can tell whether a server or a
 // replica is ours, so this test has the words that need no such decision.
@@ -45,7 +45,8 @@ func TestPagesUseTheWordsOfTheGlossary(t *testing.T) {
 	// Code, the targets of links, and the labels of metrics have names that programs read.
 	names := regexp.MustCompile("(?s)```.*?```|`[^`]*`|\\]\\([^)]*\\)|\\| (counter|gauge|histogram) \\|[^|]*")
 	for _, name := range files(t, ".md", "llms.txt") {
-		if name == "docs/GLOSSARY.md" || slices.Contains(forDevelopers, path.Base(name)) {
+		if name == "docs/GLOSSARY.md" || slices.Contains(forDevelopers, name) ||
+			slices.Contains(forDevelopers, path.Dir(name)) {
 			continue
 		}
 		text := read(t, name)
@@ -57,6 +58,15 @@ func TestPagesUseTheWordsOfTheGlossary(t *testing.T) {
 					t.Errorf("%s:%d: docs/GLOSSARY.md says %s, not %s", name, n+1, w.ours, prose[at[0]:at[1]])
 				}
 			}
+		}
+	}
+}
+
+// A reader must be able to survey the pages.
+func TestFewPages(t *testing.T) {
+	for dir, most := range map[string]int{"docs": 13, "docs/dev": 4} {
+		if pages, _ := filepath.Glob(dir + "/*.md"); len(pages) > most {
+			t.Errorf("%s has %d pages, more than %d", dir, len(pages), most)
 		}
 	}
 }

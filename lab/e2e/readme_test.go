@@ -21,6 +21,7 @@ func TestReadme(t *testing.T) {
 	t.Parallel()
 	tool(t, "redis-cli")
 	tool(t, "curl")
+	tool(t, "make")
 	page, err := os.ReadFile(readme)
 	if err != nil {
 		t.Fatal(err)
@@ -64,7 +65,9 @@ type reader struct {
 func newReader(t *testing.T) *reader {
 	tool(t, "tmux")
 	r := &reader{t: t, dir: t.TempDir(), base: freePortRange(t), nodes: map[string]int{}}
-	r.setup = fmt.Sprintf("BASE=%d\nPATH=%s:$PATH\n", r.base, filepath.Dir(program)) + redisCLI + `
+	root, err := filepath.Abs("../..")
+	check(t, err)
+	r.setup = fmt.Sprintf("BASE=%d\nPATH=%s:$PATH\nROOT=%q\n", r.base, filepath.Dir(program), root) + redisCLI + `
 go() { # runs what is built already
 	local what="$1 $2"
 	shift 2
@@ -72,6 +75,7 @@ go() { # runs what is built already
 	[ "$what" = "run ./cmd/redoubt" ] && redoubt "$@"
 }
 curl() { command curl --fail "$@"; }
+make() { command make --dry-run -C "$ROOT" "$@"; } # only finds the target, which every change must pass
 `
 	r.term = &terminal{t: t, socket: filepath.Join(t.TempDir(), "tmux")}
 	t.Cleanup(func() { r.term.tmux("kill-server") })

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// BenchmarkSeed measures the run for which docs/SIMULATION.md gives figures: 5 nodes, 60 simulated
+// BenchmarkSeed measures the run for which docs/dev/TESTING.md gives figures: 5 nodes, 60 simulated
 // seconds, 300 operations, 12 faults and all oracles. The garbage collector has the same setting
 // as in redoubt sim. GOMAXPROCS=1 limits the run to one core.
 func BenchmarkSeed(b *testing.B) {

@@ -184,11 +184,11 @@ func identifier(t *testing.T, dir string, names *regexp.Regexp) (found string) {
 // page itself.
 //
 //go:generate go test -count=1 -run ^TestGeneratedScenarios$ . -update
-var updatePage = flag.Bool("update", false, "write the generated parts of docs/SCENARIOS.md")
+var updatePage = flag.Bool("update", false, "write the generated parts of README.md")
 
-const scenarioPage = "../../docs/SCENARIOS.md"
+const scenarioPage = "README.md"
 
-// TestGeneratedScenarios compares the tables of docs/SCENARIOS.md with the code.
+// TestGeneratedScenarios compares the tables of README.md with the code.
 func TestGeneratedScenarios(t *testing.T) {
 	text, err := os.ReadFile(scenarioPage)
 	if err != nil {
@@ -264,7 +264,7 @@ func scenarioTable() string {
 		var tests []string
 		for _, test := range s.tests {
 			if strings.HasPrefix(test, "s") && strings.HasSuffix(test, ".txt") {
-				test = "[" + strings.TrimSuffix(test, ".txt") + "](../lab/sim/" + scenarioDir + "/" + test + ")"
+				test = "[" + strings.TrimSuffix(test, ".txt") + "](" + scenarioDir + "/" + test + ")"
 			} else {
 				test = "`" + test + "`"
 			}

@@ -13,7 +13,7 @@ import (
 )
 
 // script is a scenario of testdata/scenarios with one step per line. verbs and troubles define
-// the steps; docs/SCENARIOS.md describes them.
+// the steps; README.md describes them.
 type script struct {
 	name  string // of the file, without directory and extension
 	title string // its first line, without the #

@@ -18,7 +18,7 @@ var (
 
 const defaultScenarioSeeds = 2
 
-// TestScenarios runs the scenarios of testdata/scenarios. docs/SCENARIOS.md describes their
+// TestScenarios runs the scenarios of testdata/scenarios. README.md describes their
 // syntax.
 //
 //	go test ./lab/sim -run TestScenarios/s79 -scenario-seed 1 -v

@@ -103,7 +103,7 @@ func TestFaultsHaveNames(t *testing.T) {
 }
 
 // TestPlansThatFailed runs the plans in testdata/plans. Each one once revealed a bug, nearly
-// always in redoubt (docs/BUGS.md).
+// always in redoubt.
 func TestPlansThatFailed(t *testing.T) {
 	files, err := filepath.Glob("testdata/plans/*.json")
 	if err != nil || len(files) == 0 {

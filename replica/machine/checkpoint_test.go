@@ -38,7 +38,7 @@ func TestHashInTheLog(t *testing.T) {
 	}
 }
 
-// TestGoldenEntries pins the entries that are not commands, see docs/FORMATS.md.
+// TestGoldenEntries pins the entries that are not commands, see docs/dev/FORMATS.md.
 func TestGoldenEntries(t *testing.T) {
 	checkpoint := Checkpoint{index: 256, hash: 0x0102030405060708}
 	const golden = "\xc0\x00\x01\x00\x00\x00\x00\x00\x00\x08\x07\x06\x05\x04\x03\x02\x01"

@@ -20,7 +20,7 @@
 //
 // "make mutants" builds redoubt with each mutant in turn (go build -overlay, without changing
 // the source). It runs seeds until an oracle reports a violation. If none does, it runs the
-// tests of the package. Then it writes the table of docs/MUTANTS.md.
+// tests of the package. Then it writes the table of README.md.
 //
 // Numbers up to 64 come from a general list for Raft systems. Later ones are about redoubt's
 // own rules. A number is never used again.

@@ -94,7 +94,7 @@ func oracles(t *testing.T, dir string) []string {
 	return slices.Compact(names)
 }
 
-// The results in docs/MUTANTS.md must belong to the present mutants.
+// The results in README.md must belong to the present mutants.
 func TestPageIsAboutTheseMutants(t *testing.T) {
 	p := readPage(t)
 	rows := len(p.rows)
@@ -104,7 +104,7 @@ func TestPageIsAboutTheseMutants(t *testing.T) {
 		}
 	}
 	if rows > 0 {
-		t.Errorf("docs/MUTANTS.md has %d rows for mutants that do not exist", rows)
+		t.Errorf("README.md has %d rows for mutants that do not exist", rows)
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 	"testing"
 )
 
-const pageFile = root + "/docs/MUTANTS.md"
+const pageFile = "README.md"
 
-// page is docs/MUTANTS.md: text with a table between two marks. The table keeps the results, so
+// page is README.md: text with a table between two marks. The table keeps the results, so
 // that a run with some mutants does not change those of the others.
 type page struct {
 	head, tail string

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	runFlag   = flag.Bool("mutants", false, "run all mutants and write the table of docs/MUTANTS.md")
+	runFlag   = flag.Bool("mutants", false, "run all mutants and write the table of README.md")
 	onlyFlag  = flag.String("only", "", "mutants to run, separated by commas (default: all)")
 	seedsFlag = flag.Int("seeds", 20_000, "maximum number of seeds to find a mutant")
 	aloneFlag = flag.Int("alone", 2000, "number of seeds in which no other oracle may find it")
@@ -42,7 +42,7 @@ func TestMutants(t *testing.T) {
 	p := readPage(t)
 	for _, m := range load(t) {
 		if p.row(&m) == "" {
-			t.Errorf("docs/MUTANTS.md has no result for %s: make mutants ONLY=%s", m.Name(), m.Name())
+			t.Errorf("README.md has no result for %s: make mutants ONLY=%s", m.Name(), m.Name())
 		}
 	}
 }
