@@ -34,7 +34,8 @@ func (n *Node) reloadCertificates(ctx context.Context) {
 		}
 		switch changed, err := certificates.Reload(); {
 		case err != nil && changed:
-			n.program.Log.Error("the new certificate is invalid: the old one stays in use", "event", "certificate", "err", err)
+			n.program.Log.Error("the new certificate is invalid: the old one stays in use",
+				"event", "certificate", "err", err)
 		case changed:
 			n.program.Log.Info("new certificate in use", "event", "certificate", "expires", certificates.State().Expiry)
 		}

@@ -16,10 +16,12 @@ import (
 func ownIdentity(c *config.Settings, dir wal.Dir) (id wal.Identity, found bool, err error) {
 	if id, found, err = dir.LoadIdentity(); found && err == nil {
 		if !config.IsNameOf(id.NodeID, c.ID) {
-			return id, false, fmt.Errorf("%w: %s belongs to node %s, not to %s", wal.ErrIdentity, c.DataDir, id.NodeID, c.ID)
+			return id, false, fmt.Errorf("%w: %s belongs to node %s, not to %s",
+				wal.ErrIdentity, c.DataDir, id.NodeID, c.ID)
 		}
 		if id.Databases != c.Databases {
-			return id, false, fmt.Errorf("%w: %s was created with --databases %d, which cannot be changed to %d", wal.ErrIdentity, c.DataDir, id.Databases, c.Databases)
+			return id, false, fmt.Errorf("%w: %s was created with --databases %d, which cannot be changed to %d",
+				wal.ErrIdentity, c.DataDir, id.Databases, c.Databases)
 		}
 	}
 	return id, found, err

@@ -44,7 +44,8 @@ type joiner struct {
 }
 
 func newJoiner(c *config.Settings, version string, log *slog.Logger) *joiner {
-	return &joiner{config: c, version: version, log: log, id: wal.NewIdentity(raft.NodeID(c.ID), c.Databases), self: c.Self}
+	id := wal.NewIdentity(raft.NodeID(c.ID), c.Databases)
+	return &joiner{config: c, version: version, log: log, id: id, self: c.Self}
 }
 
 // permanentError is an error that another attempt cannot solve.
@@ -146,22 +147,28 @@ func loginError(err error) error {
 func (j *joiner) isListed(page *status.Page) (listed bool, err error) {
 	c, self := j.config, j.self
 	if slices.Contains(page.Removed, self.ID) {
-		return false, permanentf("%w: %s was removed from the cluster, and no other node may use its name: choose another --id, or set --lost-data replace", machine.ErrRefused, c.ID)
+		return false, permanentf("%w: %s was removed from the cluster, and no other node may use its name: "+
+			"choose another --id, or set --lost-data replace", machine.ErrRefused, c.ID)
 	}
 	own := page.Member(self.ID) // if it replaces another member, both may have the same addresses
 	for _, m := range page.Members {
 		switch sameAddr := m.Addr == self.Addr || m.PeerAddr == self.PeerAddr; {
 		case m.ID == self.ID && m.Incarnation != "":
 			return false, permanentf("%w: %s is already a member with data, at %s: choose another --id; "+
-				"if that directory is lost, the new node takes its place with --lost-data replace, or with: redoubt member replace %s NEW-ID %s", machine.ErrRefused, c.ID, m.Addr, c.ID, c.Announce)
+				"if that directory is lost, the new node takes its place with --lost-data replace, "+
+				"or with: redoubt member replace %s NEW-ID %s",
+				machine.ErrRefused, c.ID, m.Addr, c.ID, c.Announce)
 		case m.ID == self.ID && (m.Addr != self.Addr || m.PeerAddr != self.PeerAddr):
-			return false, permanentf("the members expect %s at %s, not at %s: set --announce, or use: redoubt member address %s %s", c.ID,
+			return false, permanentf("the members expect %s at %s, not at %s: "+
+				"set --announce, or use: redoubt member address %s %s", c.ID,
 				config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}), c.Announce, c.ID, c.Announce)
 		case m.ID == self.ID:
 			listed = true
 		case c.LostData == config.ReplaceLost && config.IsNameOf(m.ID, c.ID): // an earlier name of this node
 		case sameAddr && m.Replaces != self.ID && (own == nil || own.Replaces != m.ID):
-			return false, permanentf("%s is already a member at %s: set --announce to an address that only this node has", m.ID, config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
+			return false, permanentf("%s is already a member at %s: "+
+				"set --announce to an address that only this node has",
+				m.ID, config.AnnouncedForm(raft.Member{Addr: m.Addr, PeerAddr: m.PeerAddr}))
 		}
 	}
 	return listed, nil
@@ -188,13 +195,15 @@ func (j *joiner) probe(addr string, page *status.Page) error {
 		return fmt.Errorf("%s is not a member", page.Node)
 	}
 	if config.IsLoopback(m.PeerAddr) && !config.IsLoopback(addr) {
-		return permanentf("other nodes know %s by the address %s, which this node cannot reach: start it with a reachable address, then use: redoubt member address %s ADDRESS",
+		return permanentf("other nodes know %s by the address %s, which this node cannot reach: "+
+			"start it with a reachable address, then use: redoubt member address %s ADDRESS",
 			page.Node, m.PeerAddr, page.Node)
 	}
 	err := peer.Probe(j.peerConfig(page.ClusterID), page.Node, m.PeerAddr)
 	switch {
 	case errors.Is(err, peer.ErrSecret):
-		return permanentf("%w: use the same --cluster-secret or --cluster-secret-file as the members; without one, the same --requirepass or --masterauth", err)
+		return permanentf("%w: use the same --cluster-secret or --cluster-secret-file as the members; "+
+			"without one, the same --requirepass or --masterauth", err)
 	case errors.Is(err, peer.ErrRemoved), errors.Is(err, peer.ErrIncarnation):
 		return permanentf("%w: %w", machine.ErrRefused, err)
 	case err != nil:
@@ -208,7 +217,10 @@ func (j *joiner) probe(addr string, page *status.Page) error {
 func (j *joiner) peerConfig(clusterID string) peer.Config {
 	c := j.config
 	return peer.Config{
-		Self:    peer.Identity{ClusterID: clusterID, NodeID: j.self.ID, Incarnation: j.id.Incarnation, Addr: j.self.PeerAddr, Version: j.version},
+		Self: peer.Identity{
+			ClusterID: clusterID, NodeID: j.self.ID, Incarnation: j.id.Incarnation,
+			Addr: j.self.PeerAddr, Version: j.version,
+		},
 		Secrets: c.ClusterSecrets(), TLS: c.Dialer(c.TLSReplication), Passwords: c.NodePasswords,
 	}
 }

@@ -94,7 +94,8 @@ func (j *joiner) isNewCluster(ctx context.Context) (bool, error) {
 			return true, nil
 		}
 		if text := strings.Join(missing, "; "); text != said {
-			j.log.Warn("waiting for other members, to find out whether this node has lost its data", "event", "join", "missing", text)
+			j.log.Warn("waiting for other members, to find out whether this node has lost its data",
+				"event", "join", "missing", text)
 			said = text
 		}
 		if err := await.Time(ctx, joinRetryInterval); err != nil {

@@ -47,7 +47,8 @@ func (n *Node) listen() error {
 				l.Close()
 			}
 			if errors.Is(err, syscall.EADDRINUSE) {
-				return fmt.Errorf("%w. Stop the program that uses this port, or choose another with --%s", err, port.setting)
+				return fmt.Errorf("%w. Stop the program that uses this port, or choose another with --%s",
+					err, port.setting)
 			}
 			return fmt.Errorf("--%s: %w", port.setting, err)
 		}

@@ -29,10 +29,12 @@ func (n *Node) resetUser(ctx context.Context) {
 		if !n.server.MakeAdministrator(ctx, user, hash) {
 			return
 		}
-		n.program.Log.Warn("redoubt reset-user has given a user a new password and all rights", "event", "reset_user", "user", user)
+		n.program.Log.Warn("redoubt reset-user has given a user a new password and all rights",
+			"event", "reset_user", "user", user)
 		err = errors.Join(os.Remove(path), n.program.Disk.SyncDir(n.config.DataDir))
 	}
 	if err != nil {
-		n.program.Log.Error("the request of redoubt reset-user stays in the data directory", "event", "reset_user", "file", path, "err", err)
+		n.program.Log.Error("the request of redoubt reset-user stays in the data directory",
+			"event", "reset_user", "file", path, "err", err)
 	}
 }

@@ -12,7 +12,8 @@ import (
 
 // aloneWarning is for a node that is the only member although --cluster lists several. The node still
 // starts, because a restored or recovered node has such settings until the others have joined.
-const aloneWarning = "--cluster adds no members to existing data: this node is the only member, so there is only one copy. " +
+const aloneWarning = "--cluster adds no members to existing data: " +
+	"this node is the only member, so there is only one copy. " +
 	"Add the others with --join, or start a new cluster with an empty data directory"
 
 // greet describes this node and what to try next.
@@ -48,9 +49,11 @@ func (n *Node) greet(created bool) {
 	case voters == 0:
 		fmt.Fprintf(w, "  joining    this node was added to a cluster; it becomes a voter when it has caught up\n")
 	case voters > 1:
-		fmt.Fprintf(w, "  cluster    %d members; a write is confirmed when it is on %d disks\n", len(s.Config.Members), voters/2+1)
+		fmt.Fprintf(w, "  cluster    %d members; a write is confirmed when it is on %d disks\n",
+			len(s.Config.Members), voters/2+1)
 	default:
-		fmt.Fprintf(w, "  single     a write is confirmed when it is on disk; add other nodes with --join, see redoubt help serve\n")
+		fmt.Fprintf(w, "  single     a write is confirmed when it is on disk; "+
+			"add other nodes with --join, see redoubt help serve\n")
 	}
 	if len(s.Config.Members) == 1 && len(c.Listed.Members) > 1 {
 		n.program.Log.Warn(aloneWarning, "event", "config")
@@ -58,7 +61,8 @@ func (n *Node) greet(created bool) {
 	}
 	if c.IsOpenToAll() {
 		fmt.Fprintf(w, "  WARNING    %s\n", config.OpenToAllWarning)
-		fmt.Fprintf(w, "             (ports of a container are only reachable if they are published, for example with docker run -p)\n")
+		fmt.Fprintf(w, "             (ports of a container are only reachable if they are published, "+
+			"for example with docker run -p)\n")
 	}
 	if diskWarning != "" {
 		fmt.Fprintf(w, "  WARNING    %s\n", diskWarning)
@@ -71,8 +75,9 @@ func (n *Node) greet(created bool) {
 // figures returns the state of the process for one scrape.
 func (n *Node) figures() (*stats.Figures, stats.Process) {
 	own := stats.Process{
-		Revision: n.program.Revision, LogLinesDropped: uint64(n.program.LinesDropped()), Certificate: n.config.Certificates.State(),
-		Tick: n.config.Tick(), MinFreeBytes: int64(n.config.MinFreeBytes),
+		Revision: n.program.Revision, LogLinesDropped: uint64(n.program.LinesDropped()),
+		Certificate: n.config.Certificates.State(),
+		Tick:        n.config.Tick(), MinFreeBytes: int64(n.config.MinFreeBytes),
 	}
 	if n.changes != nil {
 		own.Changes = new(n.changes.Stats())

@@ -68,12 +68,14 @@ func (c *Collector) Collect() Snapshot {
 		addr := c.addrOf(m)
 		members[i].Addr = addr
 		if !hasAddr(answers, addr) {
-			answers = append(answers, Answer{Addr: addr, Err: fmt.Errorf("no node that answers is connected to it; --addr %s asks it directly", addr)})
+			err := fmt.Errorf("no node that answers is connected to it; --addr %s asks it directly", addr)
+			answers = append(answers, Answer{Addr: addr, Err: err})
 		}
 	}
 	if len(members) > 0 { // the silence of a seed that is not a member does not matter
 		answers = slices.DeleteFunc(answers, func(a Answer) bool {
-			return a.Page == nil && !slices.ContainsFunc(members, func(m status.Member) bool { return m.Addr == a.Addr })
+			isThere := func(m status.Member) bool { return m.Addr == a.Addr }
+			return a.Page == nil && !slices.ContainsFunc(members, isThere)
 		})
 	}
 	s := Assemble(time.Now(), members, answers)
@@ -219,7 +221,8 @@ func pageIn(v resp.Value) (*status.Page, error) {
 
 // valid rejects JSON that is not a status page, and text that could control the terminal.
 func valid(page *status.Page) bool {
-	texts := append([]string{string(page.Node), page.Role, string(page.Leader), page.Version, page.ClusterID}, page.NotReady...)
+	texts := []string{string(page.Node), page.Role, string(page.Leader), page.Version, page.ClusterID}
+	texts = append(texts, page.NotReady...)
 	for _, m := range page.Members {
 		texts = append(texts, string(m.ID), m.Addr)
 	}

@@ -110,7 +110,8 @@ func (d *differ) member(before, m *Member) {
 		if m.Uptime() < gap {
 			restarted = ", restarted"
 		}
-		d.emit("health", LevelInfo, "%s answers again after %s%s, as %s", m.ID, humanize.Duration(gap), restarted, m.Role)
+		d.emit("health", LevelInfo, "%s answers again after %s%s, as %s",
+			m.ID, humanize.Duration(gap), restarted, m.Role)
 	}
 }
 
@@ -124,7 +125,8 @@ func (d *differ) node(before, m *Figures) {
 		d.emit("start", LevelWarn, "%s was restarted", id)
 	}
 	if before.Snapshot < m.Snapshot { // made by the node or received from the leader: the page does not say which
-		d.emit("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s", id, humanize.Comma(m.Snapshot), humanize.Bytes(m.SnapshotBytes))
+		d.emit("snapshot", LevelInfo, "%s has a snapshot up to index %s, %s",
+			id, humanize.Comma(m.Snapshot), humanize.Bytes(m.SnapshotBytes))
 	}
 	if m.Page.Role == RoleCandidate && before.Page.Role != RoleCandidate {
 		d.emit("election", LevelWarn, "%s does not hear from a leader and is now a candidate", id)

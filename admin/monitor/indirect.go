@@ -16,7 +16,8 @@ import (
 
 // isSafe reports whether a login at this address reveals no password to an unknown program.
 func (c *Collector) isSafe(addr string) bool {
-	return slices.Contains(c.Seeds, addr) || slices.ContainsFunc(c.Credentials, func(own resp.Credential) bool { return own.TLS.Verifies() }) ||
+	verifies := func(own resp.Credential) bool { return own.TLS.Verifies() }
+	return slices.Contains(c.Seeds, addr) || slices.ContainsFunc(c.Credentials, verifies) ||
 		!slices.ContainsFunc(c.Credentials, func(own resp.Credential) bool { return own.Password != "" })
 }
 

@@ -126,7 +126,9 @@ func Assemble(at time.Time, members []status.Member, answers []Answer) Snapshot 
 			}
 		}
 	}
-	slices.SortFunc(s.Members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Addr, b.Addr)) })
+	slices.SortFunc(s.Members, func(a, b Member) int {
+		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.Addr, b.Addr))
+	})
 	s.summarize()
 	return s
 }

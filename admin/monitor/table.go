@@ -14,7 +14,9 @@ import (
 // WriteTable writes the output of `redoubt status`: a line for each member, the errors of unreachable
 // members, and a summary.
 func WriteTable(w io.Writer, s *Snapshot) error {
-	rows := [][]string{{"ID", "ADDRESS", "ROLE", "TERM", "LAST", "COMMIT", "APPLIED", "LAG", "UPTIME", "USED", "FREE", "VERSION"}}
+	rows := [][]string{
+		{"ID", "ADDRESS", "ROLE", "TERM", "LAST", "COMMIT", "APPLIED", "LAG", "UPTIME", "USED", "FREE", "VERSION"},
+	}
 	var notes []string
 	for _, m := range s.Members {
 		rows = append(rows, tableRow(&m))
@@ -44,7 +46,8 @@ func tableRow(m *Member) []string {
 	for _, n := range []uint64{m.Term, m.Last, m.Commit, m.Applied, m.Lag} {
 		row = append(row, fmt.Sprint(n))
 	}
-	return append(row, humanize.Duration(m.Uptime()), humanize.Bytes(m.DiskUsedBytes), humanize.Bytes(int64(m.DiskFreeBytes)), m.Version)
+	used, free := humanize.Bytes(m.DiskUsedBytes), humanize.Bytes(int64(m.DiskFreeBytes))
+	return append(row, humanize.Duration(m.Uptime()), used, free, m.Version)
 }
 
 // align makes each column as wide as its widest cell. Words are on the left, figures on the right.

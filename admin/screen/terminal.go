@@ -33,7 +33,9 @@ type Terminal struct {
 // Run returns when the user quits or ctx ends. It does not wait for jobs.
 func (t Terminal) Run(ctx context.Context, p Program) error {
 	m := &model{Terminal: t, program: p}
-	_, err := tea.NewProgram(m, tea.WithContext(ctx), tea.WithInput(t.Keys), tea.WithOutput(t.Out), tea.WithoutSignalHandler()).Run()
+	program := tea.NewProgram(m,
+		tea.WithContext(ctx), tea.WithInput(t.Keys), tea.WithOutput(t.Out), tea.WithoutSignalHandler())
+	_, err := program.Run()
 	if errors.Is(err, tea.ErrProgramKilled) && ctx.Err() != nil {
 		return nil
 	}

@@ -67,9 +67,11 @@ func (h *history) overview(s viewport) []string {
 	}
 	style, mark := Style(level, "●")
 
-	quorum, term, keys, memory, clients := "unknown", humanize.Unknown, humanize.Unknown, humanize.Unknown, humanize.Unknown
+	quorum, term := "unknown", humanize.Unknown
+	keys, memory, clients := humanize.Unknown, humanize.Unknown, humanize.Unknown
 	if f := last.Leading(); f != nil {
-		quorum, term, keys, memory = "no", humanize.Fit(last.Term, 8), humanize.Fit(uint64(f.Keys), 9), humanize.Bytes(f.MemoryUsedBytes)
+		quorum, term = "no", humanize.Fit(last.Term, 8)
+		keys, memory = humanize.Fit(uint64(f.Keys), 9), humanize.Bytes(f.MemoryUsedBytes)
 		if last.Quorum {
 			quorum = "yes"
 		}
@@ -95,7 +97,12 @@ func (h *history) overview(s viewport) []string {
 		{Title: "memory", Width: 12, Text: memory},
 		{Title: "clients", Width: 5, Text: clients},
 	}
-	return []string{screen.Bold.Render(title), style.Bold(true).Render(" " + mark + " " + verdict), " " + raft.Facts() + " ", " " + load.Facts() + " "}
+	return []string{
+		screen.Bold.Render(title),
+		style.Bold(true).Render(" " + mark + " " + verdict),
+		" " + raft.Facts() + " ",
+		" " + load.Facts() + " ",
+	}
 }
 
 // charts draws operations and latency side by side on a wide screen, otherwise one above the other. free
@@ -152,7 +159,8 @@ func (c *chart) draw(width, height int) []string {
 func (c *chart) line(width int) string {
 	const name, scale = 10, 19
 	bars, highest := c.bars(width-name-scale, 1)
-	return " " + screen.Faint.Render(screen.Pad(c.name, name)) + c.style.Render(bars[0]) + screen.Faint.Render(screen.Pad("  "+highest, scale))
+	return " " + screen.Faint.Render(screen.Pad(c.name, name)) + c.style.Render(bars[0]) +
+		screen.Faint.Render(screen.Pad("  "+highest, scale))
 }
 
 // eventLines returns a heading and the newest events, newest first.

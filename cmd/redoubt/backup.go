@@ -114,7 +114,8 @@ func describeBackup(ctx context.Context, place backup.Place, verifies bool, w io
 		return err
 	}
 	describeRanges(w, b)
-	fmt.Fprintf(w, "All files are intact. Replayed entries: %d. Hashes of the state that were compared: %d.\n", done.Entries, done.Compared)
+	fmt.Fprintf(w, "All files are intact. Replayed entries: %d. Hashes of the state that were compared: %d.\n",
+		done.Entries, done.Compared)
 	return nil
 }
 

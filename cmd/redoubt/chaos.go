@@ -130,7 +130,8 @@ func showChaosProgress(w io.Writer, p chaos.Progress) {
 			fmt.Fprintln(w)
 		}
 	case p.Done:
-		fmt.Fprintf(w, "round %d/%d  %s  %d confirmed, %d unknown, available %.1f %%, %d violations\n", p.Round, p.Rounds, p.Faults,
+		fmt.Fprintf(w, "round %d/%d  %s  %d confirmed, %d unknown, available %.1f %%, %d violations\n",
+			p.Round, p.Rounds, p.Faults,
 			r.Operations.Acknowledged, r.Operations.Unknown, 100*r.Availability.Share, len(r.Violations))
 	}
 }

@@ -21,7 +21,9 @@ type completionCommand struct {
 }
 
 func (c *completionCommand) run(_ context.Context, stdout, _ io.Writer) error {
-	scripts := map[string]func([]cli.Completion) string{"bash": cli.BashScript, "zsh": cli.ZshScript, "fish": cli.FishScript}
+	scripts := map[string]func([]cli.Completion) string{
+		"bash": cli.BashScript, "zsh": cli.ZshScript, "fish": cli.FishScript,
+	}
 	script := scripts[strings.Join(c.Shell, " ")]
 	if script == nil {
 		return wrongUsage("completion needs bash, zsh or fish")

@@ -55,7 +55,10 @@ func (c *devCommand) run(ctx context.Context, stdout, _ io.Writer) (err error) {
 	case c.Port < 0 || c.Port+c.Nodes-1+config.PeerPortOffset > 65535:
 		return wrongUsage("--port %d: the highest port that follows from it must be at most 65535", c.Port)
 	}
-	plan := cluster.Config{Nodes: c.Nodes, Port: c.Port, Dir: c.DataDir, TLS: c.TLS, Args: []string{"--shutdown-timeout", "2s"}}
+	plan := cluster.Config{
+		Nodes: c.Nodes, Port: c.Port, Dir: c.DataDir, TLS: c.TLS,
+		Args: []string{"--shutdown-timeout", "2s"},
+	}
 	if c.ClusterPorts {
 		plan.Args = append(plan.Args, "--cluster-addr", config.ClusterAddrAuto)
 	}
@@ -123,7 +126,10 @@ func (d *dev) greet() {
 	for _, try := range [][2]string{
 		{cli + " -p " + first + " set a 1", "write through any node"},
 		{cli + " -p " + last + " get a", "read it through another"},
-		{fmt.Sprintf("kill -9 %d", victim.Pid()), fmt.Sprintf("kill the leader; it starts again after %v", devRestartDelay)},
+		{
+			fmt.Sprintf("kill -9 %d", victim.Pid()),
+			fmt.Sprintf("kill the leader; it starts again after %v", devRestartDelay),
+		},
 	} {
 		fmt.Fprintf(d.out, "  %-*s %s\n", len(cli)+21, try[0], try[1])
 	}

@@ -11,14 +11,20 @@ type example struct{ purpose, line string }
 // examples returns the examples of each subcommand. Each verb of a subcommand has one.
 func examples() map[string][]example {
 	check := example{"Check a file of settings", "redoubt config check --config redoubt.conf"}
-	show := example{"Show the settings that follow from these flags", "redoubt config show --id n2 --addr 127.0.0.1:7002"}
+	show := example{
+		"Show the settings that follow from these flags",
+		"redoubt config show --id n2 --addr 127.0.0.1:7002",
+	}
 	suite := example{"Compare redoubt with Redis in one short round", "redoubt bench suite --rounds 1 --duration 500ms"}
 	node := example{"Run a node that loses unsynced data when it is killed", "redoubt chaos node --data-dir scratch"}
 	return map[string][]example{
 		"serve": {
 			{"Run a single node on another port", "redoubt serve --addr 127.0.0.1:6380 --data-dir data"},
-			{"Run the first of three nodes on this machine", "redoubt serve --id n1 --data-dir n1 \\\n      --cluster n1=127.0.0.1:7001,n2=127.0.0.1:7002,n3=127.0.0.1:7003"},
-			{"Add a fourth node to them", "redoubt serve --id n4 --data-dir n4 --addr 127.0.0.1:7004 \\\n      --join 127.0.0.1:7001"},
+			{"Run the first of three nodes on this machine",
+				"redoubt serve --id n1 --data-dir n1 \\\n" +
+					"      --cluster n1=127.0.0.1:7001,n2=127.0.0.1:7002,n3=127.0.0.1:7003"},
+			{"Add a fourth node to them",
+				"redoubt serve --id n4 --data-dir n4 --addr 127.0.0.1:7004 \\\n      --join 127.0.0.1:7001"},
 		},
 		"watch":  {{`Watch the cluster of "redoubt dev"`, "redoubt watch --addr 127.0.0.1:7001"}},
 		"status": {{"Ask whichever of two nodes answers", "redoubt status --addr 10.0.0.1:6379,10.0.0.2:6379"}},
@@ -38,18 +44,29 @@ func examples() map[string][]example {
 		"config show":  {show},
 		"import": {
 			{"Load a file of Redis", "redoubt import dump.rdb --addr 10.0.0.1:6379"},
-			{"Copy a running Redis and follow its changes", "redoubt import --from redis://10.0.0.9:6379 --addr 10.0.0.1:6379"},
+			{"Copy a running Redis and follow its changes",
+				"redoubt import --from redis://10.0.0.9:6379 --addr 10.0.0.1:6379"},
 		},
 		"export": {{"Save all data", "redoubt export --to exported.rdb --addr 10.0.0.1:6379"}},
-		"follow": {{"Keep a Redis up to date, so that you can go back to it", "redoubt follow --to redis://10.0.0.9:6379 --addr 10.0.0.1:6379"}},
+		"follow": {
+			{"Keep a Redis up to date, so that you can go back to it",
+				"redoubt follow --to redis://10.0.0.9:6379 --addr 10.0.0.1:6379"},
+		},
 		"backup": {
-			{"Back up every minute into the directory backups, and keep a week", "redoubt backup --to backups --every 1m --keep 7d --addr 10.0.0.1:6379"},
+			{"Back up every minute into the directory backups, and keep a week",
+				"redoubt backup --to backups --every 1m --keep 7d --addr 10.0.0.1:6379"},
 			{"Show which moments can be restored", "redoubt backup list backups"},
 			{"Check that the backup is intact", "redoubt backup verify backups"},
 		},
-		"restore": {{"Go back to the moment before a mistake", "redoubt restore --from backups --until 2026-03-01T14:05:09Z \\\n      --data-dir restored --id r1 --announce 10.0.0.1:6379"}},
-		"dev":     {{"Run three nodes on the ports 7001 to 7003, and keep their data", "redoubt dev --data-dir dev-data"}},
-		"demo":    {{"Watch the tour without pressing a key", "redoubt demo --auto"}},
+		"restore": {
+			{"Go back to the moment before a mistake",
+				"redoubt restore --from backups --until 2026-03-01T14:05:09Z \\\n" +
+					"      --data-dir restored --id r1 --announce 10.0.0.1:6379"},
+		},
+		"dev": {
+			{"Run three nodes on the ports 7001 to 7003, and keep their data", "redoubt dev --data-dir dev-data"},
+		},
+		"demo": {{"Watch the tour without pressing a key", "redoubt demo --auto"}},
 		"bench": {
 			{"Measure writes in pipelines of 16", "redoubt bench --addr 127.0.0.1:7001 --commands set --pipeline 16"},
 			suite,
@@ -58,11 +75,18 @@ func examples() map[string][]example {
 		"sim":         {{"Test a thousand clusters", "redoubt sim --seed 1 --seeds 1000"}},
 		"chaos":       {{"Break a cluster of three nodes in ten rounds", "redoubt chaos --nodes 3 --rounds 10"}, node},
 		"chaos node":  {node},
-		"recover":     {{"See what would happen, and change nothing", "redoubt recover --data-dir redoubt-data --id n1 --dry-run"}},
-		"reset-user":  {{"Give the user admin a new password and all rights", "redoubt reset-user --data-dir redoubt-data --user admin"}},
+		"recover": {
+			{"See what would happen, and change nothing", "redoubt recover --data-dir redoubt-data --id n1 --dry-run"},
+		},
+		"reset-user": {
+			{"Give the user admin a new password and all rights",
+				"redoubt reset-user --data-dir redoubt-data --user admin"},
+		},
 		"prove": {
-			{"Test Redis through its Sentinels, while you kill nodes by hand", "redoubt prove --sentinel mymaster 10.0.0.1:26379 10.0.0.2:26379"},
-			{"Test three nodes, and kill one of them", "redoubt prove 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379 \\\n      --fault ./kill-and-restart-n1.sh"},
+			{"Test Redis through its Sentinels, while you kill nodes by hand",
+				"redoubt prove --sentinel mymaster 10.0.0.1:26379 10.0.0.2:26379"},
+			{"Test three nodes, and kill one of them",
+				"redoubt prove 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379 \\\n      --fault ./kill-and-restart-n1.sh"},
 		},
 		"state": {
 			{"List the keys in which two nodes differ", "redoubt state diff 10.0.0.1:6379 10.0.0.2:6379"},

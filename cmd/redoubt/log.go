@@ -17,7 +17,8 @@ func openLog(c *config.Settings, stderr io.Writer) (*slog.Logger, *output) {
 	asText := c.LogFormat == "text" || c.LogFormat == "auto" && isTerminal(stderr)
 	direct := newLogger(c, stderr, asText)
 	out := newOutput(stderr, func(lines int) error {
-		r := slog.NewRecord(time.Now(), slog.LevelWarn, "lines of the log are missing here: standard error did not take them", 0)
+		const text = "lines of the log are missing here: standard error did not take them"
+		r := slog.NewRecord(time.Now(), slog.LevelWarn, text, 0)
 		r.Add("event", "log", "lines", lines)
 		return direct.Handler().Handle(context.Background(), r)
 	})

@@ -52,29 +52,40 @@ type runner interface {
 func commands() []command {
 	return []command{
 		{"serve", "run a node (the default)", serveUsage, &serveCommand{disk: func(string) wal.FS { return wal.OS() }}},
-		{"watch", "watch a cluster live in the terminal", watchUsage, &watchCommand{remote: remote{Timeout: time.Second}}},
-		{"status", "show all members of a cluster", statusUsage, &statusCommand{remote: remote{Timeout: 2 * time.Second}}},
-		{"member", "show and change the members of a cluster", memberUsage, &memberCommand{remote: remote{Timeout: 2 * time.Minute}}},
+		{"watch", "watch a cluster live in the terminal", watchUsage,
+			&watchCommand{remote: remote{Timeout: time.Second}}},
+		{"status", "show all members of a cluster", statusUsage,
+			&statusCommand{remote: remote{Timeout: 2 * time.Second}}},
+		{"member", "show and change the members of a cluster", memberUsage,
+			&memberCommand{remote: remote{Timeout: 2 * time.Minute}}},
 		{"health", "check whether a node is ready", healthUsage, &healthCommand{}},
 		{"config", "check or show the settings of a node without starting it", configUsage, &configCommand{}},
 		{"config check", "", configUsage, &configCheckCommand{}},
 		{"config show", "", configUsage, &configShowCommand{}},
-		{"import", "load an RDB file into a cluster, or migrate a running Redis", importUsage, &importCommand{remote: remote{Timeout: time.Minute}}},
-		{"export", "save all data as an RDB file for Redis", exportUsage, &exportCommand{remote: remote{Timeout: 30 * time.Second}}},
-		{"follow", "keep another Redis up to date with a cluster", followUsage, &followCommand{remote: remote{Timeout: followTimeout}}},
-		{"backup", "back up a running cluster, and check backups", backupUsage, &backupCommand{remote: remote{Timeout: 30 * time.Second}}},
+		{"import", "load an RDB file into a cluster, or migrate a running Redis", importUsage,
+			&importCommand{remote: remote{Timeout: time.Minute}}},
+		{"export", "save all data as an RDB file for Redis", exportUsage,
+			&exportCommand{remote: remote{Timeout: 30 * time.Second}}},
+		{"follow", "keep another Redis up to date with a cluster", followUsage,
+			&followCommand{remote: remote{Timeout: followTimeout}}},
+		{"backup", "back up a running cluster, and check backups", backupUsage,
+			&backupCommand{remote: remote{Timeout: 30 * time.Second}}},
 		{"restore", "create a new cluster from any moment of a backup", restoreUsage, &restoreCommand{}},
 		{"dev", "run a cluster on this machine, for development", devUsage, &devCommand{}},
 		{"demo", "take a tour: a local cluster whose nodes fail", demoUsage, &demoCommand{}},
-		{"bench", "measure redoubt or Redis, or compare them", benchUsage(), &benchCommand{Options: bench.DefaultOptions()}},
+		{"bench", "measure redoubt or Redis, or compare them", benchUsage(),
+			&benchCommand{Options: bench.DefaultOptions()}},
 		{"bench suite", "", benchSuiteUsage, &suiteCommand{}},
-		{"sim", "test simulated clusters with every kind of fault", simUsage, &simCommand{Workers: runtime.GOMAXPROCS(0)}},
-		{"chaos", "test a real cluster with every kind of fault while clients use it", chaosUsage, &chaosCommand{Seed: uint64(rand.Uint32())}},
+		{"sim", "test simulated clusters with every kind of fault", simUsage,
+			&simCommand{Workers: runtime.GOMAXPROCS(0)}},
+		{"chaos", "test a real cluster with every kind of fault while clients use it", chaosUsage,
+			&chaosCommand{Seed: uint64(rand.Uint32())}},
 		{"chaos node", "", serveUsage, &serveCommand{disk: chaos.NewDisk}},
 		{"prove", "count what redoubt, Redis or any such server loses when nodes fail", proveUsage, &proveCommand{}},
 		{"recover", "create a new cluster from one surviving node", recoverUsage, &recoverCommand{}},
 		{"reset-user", "create an administrator, if nobody can log in any more", resetUserUsage, &resetUserCommand{}},
-		{"state", "compare the states of nodes that differ, and choose one", stateUsage, &stateCommand{remote: remote{Timeout: 30 * time.Second}}},
+		{"state", "compare the states of nodes that differ, and choose one", stateUsage,
+			&stateCommand{remote: remote{Timeout: 30 * time.Second}}},
 		{"completion", "print a script for completion in the shell", completionUsage, &completionCommand{}},
 		{"version", "print the version", versionLine(), &versionCommand{}},
 		{"help", "show help for a subcommand", "", &helpCommand{}},
@@ -116,7 +127,8 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 	}
 	c, rest, ok := findCommand(args)
 	if !ok && strings.ContainsAny(args[0], "./") { // redis-server takes its settings in this way
-		return usageError(stderr, "to start a node with a file of settings, run: redoubt --config "+args[0], "redoubt help serve")
+		hint := "to start a node with a file of settings, run: redoubt --config " + args[0]
+		return usageError(stderr, hint, "redoubt help serve")
 	}
 	if !ok {
 		return usageError(stderr, fmt.Sprintf("unknown subcommand %q", args[0]), "redoubt help")
@@ -197,11 +209,13 @@ func (c command) writeHelp(w io.Writer) {
 }
 
 func writeOverview(w io.Writer) {
-	io.WriteString(w, "redoubt is a Redis-protocol-compatible replicated datastore.\n\nUsage: redoubt [subcommand] [--name value]…\n\n")
+	io.WriteString(w, "redoubt is a Redis-protocol-compatible replicated datastore.\n\n"+
+		"Usage: redoubt [subcommand] [--name value]…\n\n")
 	for _, c := range listedCommands() {
 		fmt.Fprintf(w, "  %-11s%s\n", c.name, c.summary)
 	}
-	io.WriteString(w, "\nWithout a subcommand it runs a node: \"redoubt\" is \"redoubt serve\".\n\"redoubt help serve\" lists the settings.\n")
+	io.WriteString(w, "\nWithout a subcommand it runs a node: \"redoubt\" is \"redoubt serve\".\n"+
+		"\"redoubt help serve\" lists the settings.\n")
 }
 
 type helpCommand struct {

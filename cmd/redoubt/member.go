@@ -55,7 +55,8 @@ type memberCommand struct {
 // memberVerbs returns the verbs with their minimum and maximum number of operands.
 func memberVerbs() map[string][2]int {
 	return map[string][2]int{
-		"list": {0, 0}, "add": {2, 2}, "remove": {1, 1}, "replace": {3, 3}, "promote": {1, 1}, "demote": {1, 1}, "address": {2, 2}, "transfer": {0, 1},
+		"list": {0, 0}, "add": {2, 2}, "remove": {1, 1}, "replace": {3, 3},
+		"promote": {1, 1}, "demote": {1, 1}, "address": {2, 2}, "transfer": {0, 1},
 	}
 }
 
@@ -117,7 +118,8 @@ func (m *memberCommand) list(ctx context.Context, cluster *admin.Cluster, out io
 	}
 	fmt.Fprintf(out, "\nThis is the view of %s. A link is up if %s is connected to that node.\n", page.Node, page.Node)
 	if len(page.Removed) > 0 {
-		fmt.Fprintf(out, "These names were removed and cannot be used again: %s.\n", strings.Join(names(page.Removed), ", "))
+		fmt.Fprintf(out, "These names were removed and cannot be used again: %s.\n",
+			strings.Join(names(page.Removed), ", "))
 	}
 	return nil
 }

@@ -75,8 +75,10 @@ func remoteAddr(c *config.Settings) (string, error) {
 // only those that a command needs, because the others may be wrong.
 func nodeOfEnvironment() (*config.Settings, error) {
 	var environ []string
-	for _, name := range []string{"config", "addr", "port", "bind", "id", "cluster", "requirepass", "requirepass-second", "tls", "tls-http",
-		"tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir"} {
+	for _, name := range []string{
+		"config", "addr", "port", "bind", "id", "cluster", "requirepass", "requirepass-second",
+		"tls", "tls-http", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir",
+	} {
 		if value := os.Getenv(config.EnvName(name)); value != "" {
 			environ = append(environ, config.EnvName(name)+"="+value)
 		}

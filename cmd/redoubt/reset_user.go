@@ -32,12 +32,15 @@ func (c *resetUserCommand) run(_ context.Context, stdout, _ io.Writer) error {
 	case c.DataDir == "" || c.User == "" || acl.HasSpace(c.User):
 		return wrongUsage("reset-user needs --data-dir, and --user with a name without spaces")
 	case c.User == acl.DefaultUser:
-		return wrongUsage("all connections of default would get all rights: choose another name, and repair default with ACL SETUSER")
+		return wrongUsage("all connections of default would get all rights: " +
+			"choose another name, and repair default with ACL SETUSER")
 	}
 	password := rand.Text()
 	if err := admin.RequestUser(c.DataDir, c.User, password); err != nil {
 		return err
 	}
-	fmt.Fprintf(stdout, "user      %s\npassword  %s\n\nRestart the node of %s. The user exists as soon as the cluster has a leader.\n", c.User, password, c.DataDir)
+	fmt.Fprintf(stdout, "user      %s\npassword  %s\n\n"+
+		"Restart the node of %s. The user exists as soon as the cluster has a leader.\n",
+		c.User, password, c.DataDir)
 	return nil
 }

@@ -89,7 +89,8 @@ func runSeeds(ctx context.Context, o *simCommand, stdout, stderr io.Writer) int 
 	defer runtime.KeepAlive(make([]byte, 64<<20))
 	debug.SetGCPercent(300)
 	began := time.Now()
-	total := sweep.Seeds{First: o.Seed, Count: o.Seeds, Workers: o.Workers}.Run(ctx, func(r *sim.Runner, seed uint64) sim.Result {
+	seeds := sweep.Seeds{First: o.Seed, Count: o.Seeds, Workers: o.Workers}
+	total := seeds.Run(ctx, func(r *sim.Runner, seed uint64) sim.Result {
 		if o.Transfers {
 			return transfers.Run(seed, o.traceTo(stdout))
 		}
@@ -99,7 +100,8 @@ func runSeeds(ctx context.Context, o *simCommand, stdout, stderr io.Writer) int 
 	printTotal(o, total, time.Since(began), stdout)
 	switch {
 	case total.Failed != nil && o.Transfers:
-		fmt.Fprintf(stdout, "violation: %v\nreplay: redoubt sim --transfers --seed %d --trace\n", total.Failed.Violation, total.FailedSeed)
+		fmt.Fprintf(stdout, "violation: %v\nreplay: redoubt sim --transfers --seed %d --trace\n",
+			total.Failed.Violation, total.FailedSeed)
 		return exitError
 	case total.Failed != nil:
 		return reportViolation(o, total.Failed, stdout, stderr)

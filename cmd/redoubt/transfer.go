@@ -22,7 +22,8 @@ type liveFlags struct {
 }
 
 // redisURLUsage explains the URL in help texts.
-const redisURLUsage = `With rediss:// the URL can name files, as in rediss://HOST?cacert=ca.crt&cert=own.crt&key=own.key.
+const redisURLUsage = "" +
+	`With rediss:// the URL can name files, as in rediss://HOST?cacert=ca.crt&cert=own.crt&key=own.key.
 Without cacert, the authorities of the system are used.
 `
 
@@ -50,10 +51,13 @@ func (r *replaceFlag) UnmarshalText(value []byte) error {
 
 // options returns the options without the servers. With enterCutsOver, the Enter key of a terminal
 // begins the cut-over.
-func (l *liveFlags) options(ctx context.Context, enterCutsOver bool, stdout, stderr io.Writer) (transfer.Options, *transferOutput) {
+func (l *liveFlags) options(
+	ctx context.Context, enterCutsOver bool, stdout, stderr io.Writer,
+) (transfer.Options, *transferOutput) {
 	out := &transferOutput{stdout: stdout, stderr: stderr, terminal: isTerminal(stderr), written: time.Now()}
 	o := transfer.Options{
-		World: transfer.System{}, Output: out, Pause: l.Pause, Replace: l.Replace.name, IgnoreDifferences: l.IgnoreDifferences,
+		World: transfer.System{}, Output: out,
+		Pause: l.Pause, Replace: l.Replace.name, IgnoreDifferences: l.IgnoreDifferences,
 	}
 	var typed <-chan string
 	if isTerminal(os.Stdin) && (enterCutsOver || l.Replace.isSet) {

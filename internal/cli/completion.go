@@ -47,9 +47,11 @@ func BashScript(all []Completion) string {
 			label := "\"" + c.Path + " --" + f.Name + "\""
 			switch {
 			case choices(f) != "":
-				fmt.Fprintf(&values, "\t%s) COMPREPLY=($(compgen -W \"%s\" -- \"$cur\")); return ;;\n", label, choices(f))
+				fmt.Fprintf(&values, "\t%s) COMPREPLY=($(compgen -W \"%s\" -- \"$cur\")); return ;;\n",
+					label, choices(f))
 			case isFile(f):
-				fmt.Fprintf(&values, "\t%s) type compopt >/dev/null 2>&1 && compopt -o filenames 2>/dev/null; COMPREPLY=($(compgen -f -- \"$cur\")); return ;;\n", label)
+				fmt.Fprintf(&values, "\t%s) type compopt >/dev/null 2>&1 && compopt -o filenames 2>/dev/null; "+
+					"COMPREPLY=($(compgen -f -- \"$cur\")); return ;;\n", label)
 			case f.Placeholder != "":
 				fmt.Fprintf(&values, "\t%s) return ;;\n", label)
 			}
@@ -103,7 +105,8 @@ func FishScript(all []Completion) string {
 		if isBelow {
 			when += "; and __fish_seen_subcommand_from " + second
 		} else {
-			fmt.Fprintf(&b, "complete -c redoubt -n %s -a %s -d %s\n", quote("not __fish_seen_subcommand_from "+names), first, quote(c.Summary))
+			fmt.Fprintf(&b, "complete -c redoubt -n %s -a %s -d %s\n",
+				quote("not __fish_seen_subcommand_from "+names), first, quote(c.Summary))
 		}
 		if len(c.Words) > 0 {
 			if c.Path != "help" {

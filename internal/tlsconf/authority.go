@@ -55,7 +55,11 @@ func (a *Authority) Issue(name string, lifetime time.Duration, hosts ...string) 
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
-	files := Files{Cert: filepath.Join(a.dir, name+".crt"), Key: filepath.Join(a.dir, name+".key"), CA: filepath.Join(a.dir, AuthorityFile)}
+	files := Files{
+		Cert: filepath.Join(a.dir, name+".crt"),
+		Key:  filepath.Join(a.dir, name+".key"),
+		CA:   filepath.Join(a.dir, AuthorityFile),
+	}
 	der, key, err := a.sign(template)
 	if err != nil {
 		return files, err

@@ -40,7 +40,9 @@ func NewDialer(given *tls.Config) *Dialer {
 }
 
 // Dial connects and makes the handshake within handshakeTimeout; 0 = no limit.
-func (s *Dialer) Dial(ctx context.Context, d net.Dialer, addr string, handshakeTimeout time.Duration) (net.Conn, error) {
+func (s *Dialer) Dial(
+	ctx context.Context, d net.Dialer, addr string, handshakeTimeout time.Duration,
+) (net.Conn, error) {
 	socket, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil || s == nil {
 		return socket, err
@@ -69,6 +71,7 @@ func (s *Dialer) Verifies() bool { return s != nil && !s.allowPlain && !s.Insecu
 // isPlain reports whether a handshake failed because the server uses plain text: it answers in
 // plain text or disconnects.
 func isPlain(err error) bool {
-	return errors.As(err, new(tls.RecordHeaderError)) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+	return errors.As(err, new(tls.RecordHeaderError)) ||
+		errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }

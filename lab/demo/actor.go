@@ -127,7 +127,8 @@ func (a *actor) leader() (*cluster.Node, uint64) {
 
 // others returns all nodes except those in without.
 func (a *actor) others(without ...*cluster.Node) []*cluster.Node {
-	return slices.DeleteFunc(slices.Clone(a.Cluster.Nodes), func(n *cluster.Node) bool { return slices.Contains(without, n) })
+	isLeftOut := func(n *cluster.Node) bool { return slices.Contains(without, n) }
+	return slices.DeleteFunc(slices.Clone(a.Cluster.Nodes), isLeftOut)
 }
 
 // lastExcept returns the last node that is not the leader.

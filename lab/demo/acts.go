@@ -47,7 +47,8 @@ func (a *actor) useAnyNode() {
 		a.info("%s> %-20s %s   %s", e.node.ID, e.command, reply, short(time.Since(began)))
 		a.expect(e.want == "" || reply == e.want, "%s replies %s", e.node.ID, reply)
 	}
-	a.conclude("%s read what %s was given, immediately. OK means that a write is on the disks of a majority.", examples[1].node.ID, examples[0].node.ID)
+	a.conclude("%s read what %s was given, immediately. OK means that a write is on the disks of a majority.",
+		examples[1].node.ID, examples[0].node.ID)
 }
 
 func (a *actor) killLeader() {
@@ -59,7 +60,8 @@ func (a *actor) killLeader() {
 	a.awaitWrites(next.at)
 	now := a.Load.Counts()
 	a.conclude("%s led %s after %s was killed. The longest time without a confirmed write was %s. %s",
-		next.node, short(next.at.Sub(began)), leader.ID, short(now.LongestGap), describeUnknown(now.Unknown-before.Unknown))
+		next.node, short(next.at.Sub(began)), leader.ID, short(now.LongestGap),
+		describeUnknown(now.Unknown-before.Unknown))
 }
 
 // describeUnknown describes the writes of unknown outcome.
@@ -80,7 +82,8 @@ func (a *actor) revive() {
 	took := time.Since(began)
 	a.awaitLevel(a.victim)
 	p := a.status(a.victim)
-	a.conclude("%s was ready %s after its start. It is a %s in term %d, and %s leads.", a.victim.ID, short(took), p.Role, p.Term, p.Leader)
+	a.conclude("%s was ready %s after its start. It is a %s in term %d, and %s leads.",
+		a.victim.ID, short(took), p.Role, p.Term, p.Leader)
 }
 
 func (a *actor) killFollower() {
@@ -101,7 +104,8 @@ func (a *actor) catchUp() {
 	began := time.Now()
 	a.bringBack()
 	behind := a.awaitLevel(a.victim)
-	a.conclude("%s was %s entries behind and caught up within %s of its start, from the leader's log, while the clients continued to write.",
+	a.conclude("%s was %s entries behind and caught up within %s of its start, "+
+		"from the leader's log, while the clients continued to write.",
 		a.victim.ID, humanize.Comma(behind), short(time.Since(began)))
 }
 
@@ -144,7 +148,8 @@ func (a *actor) split() {
 	reply := a.awaitReply(majority[0], "OK", "SET", "side", "majority")
 	a.warn("%s> SET side minority   %s", leader.ID, refusal)
 	a.info("%s> SET side majority   %s", majority[0].ID, reply)
-	a.conclude("%s leads the majority. The longest time without a confirmed write was %s. %s, the old leader, replies CLUSTERDOWN: the write was not executed.",
+	a.conclude("%s leads the majority. The longest time without a confirmed write was %s. "+
+		"%s, the old leader, replies CLUSTERDOWN: the write was not executed.",
 		next.node, short(gap), leader.ID)
 }
 
@@ -165,7 +170,9 @@ func (a *actor) reunite() {
 	reply := a.do(a.victim, "GET", "side")
 	a.info("%s> GET side            %s", a.victim.ID, reply)
 	a.expect(reply == `"majority"`, "%s replies %s", a.victim.ID, reply)
-	a.conclude("All nodes were ready %s after healing. %s now has the value that the majority wrote. The write that it refused does not exist.", short(took), a.victim.ID)
+	a.conclude("All nodes were ready %s after healing. %s now has the value that the majority wrote. "+
+		"The write that it refused does not exist.",
+		short(took), a.victim.ID)
 }
 
 func (a *actor) compact() {
@@ -174,11 +181,13 @@ func (a *actor) compact() {
 	a.kill(a.victim)
 	end := a.status(leader).Last // the victim cannot have later entries
 	for _, n := range a.others(a.victim) {
-		a.awaitStatus(n, fmt.Sprintf("%s to apply entry %d", n.ID, end+1), func(p *status.Page) bool { return p.Applied > end })
+		what := fmt.Sprintf("%s to apply entry %d", n.ID, end+1)
+		a.awaitStatus(n, what, func(p *status.Page) bool { return p.Applied > end })
 		a.info("%s> BGSAVE   %s", n.ID, a.do(n, "BGSAVE"))
 	}
 	cut := a.awaitStatus(leader, "the log to be cut", func(p *status.Page) bool { return p.First > end+1 })
-	a.conclude("The log of %s, which leads, begins at entry %s now. That of %s, which is down, ends at %s or before. The entries between are only in the snapshot.",
+	a.conclude("The log of %s, which leads, begins at entry %s now. "+
+		"That of %s, which is down, ends at %s or before. The entries between are only in the snapshot.",
 		leader.ID, humanize.Comma(cut.First), a.victim.ID, humanize.Comma(end))
 }
 
@@ -207,5 +216,6 @@ func (a *actor) prove() {
 	c := a.Load.Counts()
 	a.conclude("Proved. %s confirmed writes, read through each of %d nodes: all are there. %s refused: none is there. "+
 		"%s with unknown outcome: %s took effect. All states have the same hash, %s.",
-		humanize.Comma(c.Confirmed), len(a.Cluster.Nodes), humanize.Comma(c.Refused), humanize.Comma(c.Unknown), humanize.Comma(tookEffect), p.StateHash)
+		humanize.Comma(c.Confirmed), len(a.Cluster.Nodes), humanize.Comma(c.Refused),
+		humanize.Comma(c.Unknown), humanize.Comma(tookEffect), p.StateHash)
 }

@@ -95,7 +95,8 @@ func (s *scene) frame(width, height int) string {
 func (s *scene) heading(width int) string {
 	number, steps := s.step+1, len(s.story)
 	left := " redoubt demo   "
-	right := fmt.Sprintf("  %s%s  %d of %d ", strings.Repeat("●", number), strings.Repeat("○", steps-number), number, steps)
+	dots := strings.Repeat("●", number) + strings.Repeat("○", steps-number)
+	right := fmt.Sprintf("  %s  %d of %d ", dots, number, steps)
 	level, verdict := s.look.Verdict()
 	style, mark := watch.Style(level, "●")
 	room := max(1, width-lipgloss.Width(left+right))
@@ -129,7 +130,8 @@ func (s *scene) text(width int) (lines []string) {
 func (s *scene) prompt() string {
 	if s.running != "" {
 		spinner := []rune("⠋⠙⠹⠸⠼⠴⠦⠧⠇⠏")
-		return " " + screen.Warning.Render(fmt.Sprintf("%c %s …", spinner[int(s.runningFor/spinLength)%len(spinner)], s.running))
+		spin := spinner[int(s.runningFor/spinLength)%len(spinner)]
+		return " " + screen.Warning.Render(fmt.Sprintf("%c %s …", spin, s.running))
 	}
 	_, button := s.next()
 	return " " + lipgloss.NewStyle().Reverse(true).Render(" enter ") + " " + screen.Bold.Render(button)

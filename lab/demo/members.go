@@ -23,7 +23,8 @@ func (a *actor) grow() {
 	a.must(n.AwaitReady(a.ctx))
 	gap := a.expectNoFailures(before)
 	a.Load.Start(n)
-	a.conclude("%s had a vote %s after its start, and with it the data of %s entries. No request failed. The longest time without a confirmed write was %s.",
+	a.conclude("%s had a vote %s after its start, and with it the data of %s entries. "+
+		"No request failed. The longest time without a confirmed write was %s.",
 		n.ID, short(took), humanize.Comma(entries), short(gap))
 }
 
@@ -76,7 +77,8 @@ func (a *actor) removeLeader() {
 	a.info("%s has ended by itself: exit code %d", leader.ID, exitRemoved)
 	a.awaitWrites(time.Now())
 	gap := a.expectNoFailures(before)
-	a.conclude("%s had left after %s, its process ended with exit code %d, and %s leads. No request of the others failed. The longest time without a confirmed write was %s.",
+	a.conclude("%s had left after %s, its process ended with exit code %d, and %s leads. "+
+		"No request of the others failed. The longest time without a confirmed write was %s.",
 		leader.ID, short(took), exitRemoved, next.node, short(gap))
 }
 

@@ -69,5 +69,6 @@ func plainEvent(e monitor.Event) string {
 // plainLook has the table of nodes and the results of the clients, without colours.
 func plainLook(l Look) string {
 	return fmt.Sprintf("%s\n  writes: %s confirmed, %s refused, %s of unknown outcome; longest gap %s",
-		ansi.Strip(strings.Join(l.table(80, ""), "\n")), humanize.Comma(l.Confirmed), humanize.Comma(l.Refused), humanize.Comma(l.Unknown), short(l.LongestGap))
+		ansi.Strip(strings.Join(l.table(80, ""), "\n")),
+		humanize.Comma(l.Confirmed), humanize.Comma(l.Refused), humanize.Comma(l.Unknown), short(l.LongestGap))
 }

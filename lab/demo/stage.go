@@ -59,7 +59,8 @@ func Open(ctx context.Context, config Config, say func(monitor.Event)) (*Stage, 
 	if err != nil {
 		return nil, err
 	}
-	s := &Stage{Cluster: c, Load: &Load{}, say: say, size: config.Nodes, collector: monitor.Collector{Timeout: askTimeout}}
+	s := &Stage{Cluster: c, Load: &Load{}, say: say, size: config.Nodes}
+	s.collector.Timeout = askTimeout
 	for _, n := range c.Nodes {
 		s.collector.Seeds = append(s.collector.Seeds, n.Addr)
 	}

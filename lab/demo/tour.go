@@ -38,7 +38,8 @@ func Run(ctx context.Context, config Config, in io.Reader, out io.Writer) (err e
 		err = errors.Join(err, t.stage.Close())
 	}()
 	t.story, t.selected = t.stage.Story(), t.stage.Cluster.Nodes[0].ID
-	err = screen.Terminal{Title: "redoubt demo", PollEvery: lookLength, DrawEvery: spinLength, Keys: in, Out: out}.Run(ctx, t)
+	terminal := screen.Terminal{Title: "redoubt demo", PollEvery: lookLength, DrawEvery: spinLength, Keys: in, Out: out}
+	err = terminal.Run(ctx, t)
 	return errors.Join(err, t.failure)
 }
 

@@ -140,7 +140,8 @@ func (c *Caller[N]) send(op *Operation) Outcome {
 
 // transaction executes the command for both keys of a pair, in a MULTI.
 func (c *Caller[N]) transaction(op *Operation, name string) Outcome {
-	values, out := c.Exchange(ReplyTimeout, Multi([]string{name, op.Key + ":left"}, []string{name, op.Key + ":right"})...)
+	left, right := []string{name, op.Key + ":left"}, []string{name, op.Key + ":right"}
+	values, out := c.Exchange(ReplyTimeout, Multi(left, right)...)
 	if out.Result != Acknowledged {
 		return out
 	}

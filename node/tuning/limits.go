@@ -78,7 +78,8 @@ func fitClients(c *config.Settings, limit uint64, log *slog.Logger) error {
 		own += web.MaxConns
 	}
 	if limit <= own {
-		return fmt.Errorf("the limit of %d open files (ulimit -n) is too low: the node itself needs %d, and one more for each client", limit, own)
+		return fmt.Errorf("the limit of %d open files (ulimit -n) is too low: "+
+			"the node itself needs %d, and one more for each client", limit, own)
 	}
 	left := min(limit-own, math.MaxInt-server.SpareFiles)
 	c.MaxConnections = int(left) + server.SpareFiles
@@ -118,9 +119,9 @@ func fitMemory(c *config.Settings) {
 }
 
 const (
-	minHeadroomBytes   = 8 << 20
-	headroomFraction   = 8 // of the heap
-	gcCheckInterval = time.Second
+	minHeadroomBytes = 8 << 20
+	headroomFraction = 8 // of the heap
+	gcCheckInterval  = time.Second
 )
 
 // PaceGC makes the garbage collector run when the garbage reaches an eighth of the heap, or 8

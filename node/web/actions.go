@@ -65,7 +65,8 @@ func (s *Server) serveAction(w http.ResponseWriter, r *http.Request) *problem {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
-	s.config.Log.Info("action requested over HTTP", "event", "action", "action", name, "to", body.To, "on", body.Node, "client", r.RemoteAddr)
+	s.config.Log.Info("action requested over HTTP",
+		"event", "action", "action", name, "to", body.To, "on", body.Node, "client", r.RemoteAddr)
 	if p := action.act(ctx, body); p != nil {
 		return p
 	}

@@ -114,7 +114,8 @@ func (s *Server) parseChanges(r *http.Request) (*changesRequest, *problem) {
 		return nil, feedProblem(resp.ErrorReply(resp.ErrLoading), "")
 	}
 	q := &changesRequest{
-		after: s.config.Changes.Now(), count: math.MaxInt, events: strings.Contains(r.Header.Get("Accept"), eventStream),
+		after: s.config.Changes.Now(), count: math.MaxInt,
+		events: strings.Contains(r.Header.Get("Accept"), eventStream),
 	}
 	query, p := parameters(r)
 	if p != nil {

@@ -55,7 +55,10 @@ func jsonText(b []byte) any {
 func (st *changeStream) add(found []fsm.Change) bool {
 	for i := range found {
 		c := &found[i]
-		line := changeLine{Position: changes.PositionOf(c).In(st.history()), TimeMs: c.TimeMs, DB: c.DB, Event: c.Event, Key: jsonText(c.Key)}
+		line := changeLine{
+			Position: changes.PositionOf(c).In(st.history()), TimeMs: c.TimeMs,
+			DB: c.DB, Event: c.Event, Key: jsonText(c.Key),
+		}
 		for _, arg := range c.Command {
 			line.Command = append(line.Command, jsonText(arg))
 		}

@@ -109,7 +109,10 @@ func (c *cluster) poll(others bool) clusterPage {
 	before := c.members
 	c.members = map[raft.NodeID]*member{}
 	for _, m := range list {
-		row := clusterMember{ID: m.ID, Kind: m.Role, Addr: m.Addr, PeerAddr: m.PeerAddr, Link: m.Up, Match: match[m.ID], Answers: notAsked}
+		row := clusterMember{
+			ID: m.ID, Kind: m.Role, Addr: m.Addr, PeerAddr: m.PeerAddr,
+			Link: m.Up, Match: match[m.ID], Answers: notAsked,
+		}
 		c.members[m.ID] = cmp.Or(before[m.ID], &member{})
 		if i := slices.IndexFunc(answers, func(a server.MemberPage) bool { return a.ID == m.ID }); i >= 0 {
 			c.members[m.ID].fill(&row, &answers[i], now)

@@ -110,7 +110,8 @@ func readEdit(w http.ResponseWriter, r *http.Request) (*edit, *problem) {
 	d.DisallowUnknownFields()
 	err := d.Decode(&e)
 	if _, isLong := errors.AsType[*http.MaxBytesError](err); isLong {
-		return nil, newProblem(http.StatusRequestEntityTooLarge, codeTooLarge, "an edit has at most %d bytes", maxEditBytes)
+		return nil, newProblem(http.StatusRequestEntityTooLarge, codeTooLarge,
+			"an edit has at most %d bytes", maxEditBytes)
 	} else if err != nil {
 		return nil, badRequest("the body is invalid: %v", err)
 	}
@@ -140,7 +141,8 @@ func (s *Server) transactionOf(q *keyRequest, e *edit) (*fsm.Exec, *problem) {
 	case q.match != 0:
 		x.Watches = []fsm.Watch{{DB: q.db, Key: q.key, Version: q.match}}
 	case !q.mustExist || e.Do != "delete": // a key that changes all the time could never be deleted otherwise
-		return nil, newProblem(http.StatusPreconditionRequired, "PRECONDITION", "an edit needs If-Match with the ETag of the key")
+		return nil, newProblem(http.StatusPreconditionRequired, "PRECONDITION",
+			"an edit needs If-Match with the ETag of the key")
 	}
 	return &x, nil
 }
@@ -193,7 +195,10 @@ func (e *edit) outcome(reply resp.Value) *problem {
 		return noSuchKey()
 	}
 	if err := reply.Array[len(reply.Array)-1].Err(); err != nil { // the user has lost a right since the check
-		return &problem{status: http.StatusBadGateway, Code: "FAILED", Message: "only a part was executed: " + err.Error(), Executed: executedUnknown}
+		return &problem{
+			status: http.StatusBadGateway, Code: "FAILED",
+			Message: "only a part was executed: " + err.Error(), Executed: executedUnknown,
+		}
 	}
 	return nil
 }

@@ -61,17 +61,20 @@ func (s *Server) authorizeOperator(r *http.Request, name, token string) *problem
 		return crossOrigin(err)
 	}
 	if got := r.Header.Get(actionHeader); got != name {
-		return newProblem(http.StatusForbidden, "FORBIDDEN", "the header %s must repeat the name of the action", actionHeader)
+		return newProblem(http.StatusForbidden, "FORBIDDEN",
+			"the header %s must repeat the name of the action", actionHeader)
 	}
 	switch {
 	case s.config.Token == "" && s.loopback.Load():
 		return nil
 	case s.config.Token == "":
-		return newProblem(http.StatusForbidden, "FORBIDDEN", "actions are off: other machines can reach this port and --http-token is not set")
+		return newProblem(http.StatusForbidden, "FORBIDDEN",
+			"actions are off: other machines can reach this port and --http-token is not set")
 	case token == "":
 		return unauthorized("the token of --http-token is needed")
 	}
-	return s.loginResult(r, "the token is wrong", s.config.Server.CheckToken(r.Context(), token, s.config.Token, remoteAddr(r)))
+	err := s.config.Server.CheckToken(r.Context(), token, s.config.Token, remoteAddr(r))
+	return s.loginResult(r, "the token is wrong", err)
 }
 
 const (
@@ -88,7 +91,8 @@ func (s *Server) authorizeByPassword(r *http.Request) (user uint64, p *problem) 
 	if !s.config.Server.NeedsPassword() {
 		switch {
 		case s.config.Server.Settings().ProtectedMode && !from.IP.IsLoopback():
-			return 0, newProblem(http.StatusForbidden, "DENIED", "protected mode: without a password, only this machine may access keys")
+			return 0, newProblem(http.StatusForbidden, "DENIED",
+				"protected mode: without a password, only this machine may access keys")
 		case !s.knownHost(r.Host):
 			return 0, misdirected(r.Host)
 		case !ok || name == acl.DefaultUser:
@@ -140,7 +144,8 @@ func crossOrigin(err error) *problem {
 }
 
 func misdirected(host string) *problem {
-	return newProblem(http.StatusMisdirectedRequest, "WRONGHOST", "%q is not a name of this port: use an IP address or localhost", host)
+	return newProblem(http.StatusMisdirectedRequest, "WRONGHOST",
+		"%q is not a name of this port: use an IP address or localhost", host)
 }
 
 // knownHost reports whether the host is a name of this port. Every IP address is accepted, because an

@@ -147,7 +147,8 @@ func (s *Server) putKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *
 }
 
 func tooLarge(limit int) *problem {
-	return newProblem(http.StatusRequestEntityTooLarge, "TOOLARGE", "the value is longer than proto-max-bulk-len, %d bytes", limit)
+	return newProblem(http.StatusRequestEntityTooLarge, "TOOLARGE",
+		"the value is longer than proto-max-bulk-len, %d bytes", limit)
 }
 
 func (s *Server) deleteKey(w http.ResponseWriter, r *http.Request, q *keyRequest) *problem {
@@ -170,7 +171,9 @@ func allow(w http.ResponseWriter, deadline time.Time) {
 }
 
 // execute runs the commands as one batch and returns a reply for each.
-func (s *Server) execute(w http.ResponseWriter, r *http.Request, q *keyRequest, commands ...fsm.Command) ([]resp.Value, *problem) {
+func (s *Server) execute(
+	w http.ResponseWriter, r *http.Request, q *keyRequest, commands ...fsm.Command,
+) ([]resp.Value, *problem) {
 	b := machine.NewBatch()
 	b.Commands = commands
 	if p := s.submit(w, r, q, b); p != nil {

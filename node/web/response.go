@@ -61,7 +61,8 @@ func (st *stream) send() error {
 	_ = rc.SetReadDeadline(time.Time{}) // the reader sends nothing more
 	for {
 		_ = rc.SetWriteDeadline(time.Now().Add(st.timeout)) // unsupported without a socket
-		if st.buffers != nil && st.buffers.IsClosed() {     // the line above may have replaced the deadline that ends the connection
+		// The line above may have replaced the deadline that ends the connection.
+		if st.buffers != nil && st.buffers.IsClosed() {
 			return net.ErrClosed
 		}
 		if _, err := st.w.Write(st.Next(pieceBytes)); err != nil {

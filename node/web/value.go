@@ -127,7 +127,9 @@ func (v *view) readSortedSet(page *valuePage, cursor string) *problem {
 
 // readByIndex reads each item with its own command, so that a long one does not hide the others. convert
 // gets nil for such an item.
-func (v *view) readByIndex(page *valuePage, cursor string, command []string, convert func(string, []resp.Value) item) *problem {
+func (v *view) readByIndex(
+	page *valuePage, cursor string, command []string, convert func(string, []resp.Value) item,
+) *problem {
 	from, err := strconv.ParseUint(cmp.Or(cursor, "0"), 10, 62)
 	if err != nil {
 		return badRequest("cursor: %q is not an index", cursor)
@@ -185,7 +187,8 @@ func (v *view) readStream(page *valuePage, cursor string) *problem {
 		id, fields := entry.Array[0].Str, entry.Array[1].Array
 		it := item{Name: &preview{Data: id}}
 		for i := 0; i < min(len(fields), 2*pageItems) && !v.isFull(); i += 2 {
-			it.Fields = append(it.Fields, v.preview(fields[i].Str, previewBytes), v.preview(fields[i+1].Str, previewBytes))
+			name, value := v.preview(fields[i].Str, previewBytes), v.preview(fields[i+1].Str, previewBytes)
+			it.Fields = append(it.Fields, name, value)
 		}
 		it.Cut = len(it.Fields) < len(fields)
 		page.Items, page.Next = append(page.Items, it), "("+id
@@ -193,7 +196,8 @@ func (v *view) readStream(page *valuePage, cursor string) *problem {
 			break
 		}
 	}
-	if older, p := v.read(maxItemSteps, v.command("XREVRANGE", page.Next, "-", "COUNT", "1")); p == nil && len(older.Array) == 0 {
+	nextOlder := v.command("XREVRANGE", page.Next, "-", "COUNT", "1")
+	if older, p := v.read(maxItemSteps, nextOlder); p == nil && len(older.Array) == 0 {
 		page.Next = ""
 	}
 	return nil

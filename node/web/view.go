@@ -71,7 +71,9 @@ type view struct {
 }
 
 // withView calls read with the current state.
-func (s *Server) withView(w http.ResponseWriter, r *http.Request, q *keyRequest, read func(*view) *problem) (p *problem) {
+func (s *Server) withView(
+	w http.ResponseWriter, r *http.Request, q *keyRequest, read func(*view) *problem,
+) (p *problem) {
 	select {
 	case s.views <- struct{}{}:
 		defer func() { <-s.views }()
@@ -113,7 +115,8 @@ const codeTooLarge = "TOOLARGE"
 func (v *view) read(maxSteps int, c fsm.Command) (resp.Value, *problem) {
 	reply, ok := v.store.TryReadBatch([]fsm.Command{c}, 0, maxSteps, nil)
 	if !ok {
-		return resp.Value{}, newProblem(http.StatusUnprocessableEntity, codeTooLarge, "the next part is too large for a page: read it with %s", c.Args[0])
+		return resp.Value{}, newProblem(http.StatusUnprocessableEntity, codeTooLarge,
+			"the next part is too large for a page: read it with %s", c.Args[0])
 	}
 	value := decode(reply, 1)[0]
 	p := fromError(value.Err())

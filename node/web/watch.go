@@ -134,8 +134,10 @@ func differences(old, now *replica.Status) []monitor.Event {
 		}
 	}
 	add(now.Elections.Lost > old.Elections.Lost, "election", monitor.LevelWarn, "%s lost an election", now.ID)
-	add(now.Elections.PreVoteLost > old.Elections.PreVoteLost, "election", monitor.LevelWarn, "%s would not win an election now", now.ID)
-	add(now.Transferee != "" && now.Transferee != old.Transferee, "leader", monitor.LevelInfo, "%s transfers leadership to %s", now.ID, now.Transferee)
+	add(now.Elections.PreVoteLost > old.Elections.PreVoteLost,
+		"election", monitor.LevelWarn, "%s would not win an election now", now.ID)
+	add(now.Transferee != "" && now.Transferee != old.Transferee,
+		"leader", monitor.LevelInfo, "%s transfers leadership to %s", now.ID, now.Transferee)
 	add(now.SnapshotRunning && !old.SnapshotRunning, "snapshot", monitor.LevelInfo, "%s starts a snapshot", now.ID)
 	add(now.DiskFull && !old.DiskFull, "disk", monitor.LevelWarn, "the disk of %s is almost full", now.ID)
 	add(!now.DiskFull && old.DiskFull, "disk", monitor.LevelInfo, "the disk of %s has free space again", now.ID)
@@ -149,8 +151,10 @@ func snapshotOf(st *replica.Status) *monitor.Snapshot {
 		s.Term = st.Term
 	}
 	self := status.Page{
-		Node: st.ID, Role: st.Role.String(), Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, Problems: st.Problems,
-		Ready: st.Ready, NotReady: []string{fmt.Sprintf("%d of %d entries applied", st.Applied, max(st.Commit, st.Wanted))},
+		Node: st.ID, Role: st.Role.String(),
+		Snapshot: st.SnapshotIndex, SnapshotBytes: st.SnapshotBytes, Problems: st.Problems,
+		Ready:    st.Ready,
+		NotReady: []string{fmt.Sprintf("%d of %d entries applied", st.Applied, max(st.Commit, st.Wanted))},
 	}
 	if st.CaughtUp { // the disk and the problems have their own events
 		self.NotReady = []string{"it has a problem or a full disk"}
@@ -177,9 +181,11 @@ func linkEvents(links map[raft.NodeID]bool, page *clusterPage) (events []monitor
 		switch {
 		case m.ID == page.Node || !known || was == m.Link:
 		case m.Link:
-			events = append(events, monitor.Event{Kind: "link", Level: monitor.LevelInfo, Text: fmt.Sprintf("%s is connected to %s", page.Node, m.ID)})
+			text := fmt.Sprintf("%s is connected to %s", page.Node, m.ID)
+			events = append(events, monitor.Event{Kind: "link", Level: monitor.LevelInfo, Text: text})
 		default:
-			events = append(events, monitor.Event{Kind: "link", Level: monitor.LevelWarn, Text: fmt.Sprintf("%s has lost its connection to %s", page.Node, m.ID)})
+			text := fmt.Sprintf("%s has lost its connection to %s", page.Node, m.ID)
+			events = append(events, monitor.Event{Kind: "link", Level: monitor.LevelWarn, Text: text})
 		}
 	}
 	return events

@@ -54,7 +54,10 @@ const maxHeaderBytes = 64 << 10
 
 // New returns the HTTP port. The caller must start Run and Serve.
 func New(c Config) *Server {
-	s := &Server{config: c, hub: newHub(), cluster: newCluster(c), places: connlimit.Pool{Grace: connlimit.Grace}, progressEvery: progressEvery}
+	s := &Server{
+		config: c, hub: newHub(), cluster: newCluster(c),
+		places: connlimit.Pool{Grace: connlimit.Grace}, progressEvery: progressEvery,
+	}
 	s.views = make(chan struct{}, maxViews)
 	s.http = &http.Server{
 		Handler:           s.handler(),

@@ -46,7 +46,8 @@ func NewNode(i int) *Node {
 		RunID: fmt.Sprint("run ", i), UptimeSeconds: int64(i) * 4000,
 		Role: "follower", Leader: "n1", Term: 7, Commit: 1234, Applied: 1234, Last: 1234, Ready: true, CommandLevel: 1,
 		StateHash: "00000000000000aa", StateHashAt: 1234, DiskUsedBytes: 3 << 20, DiskFreeBytes: 80 << 30,
-		Keys: 1204, MemoryUsedBytes: 3 << 20, ConnectedClients: 2, CommandsTotal: 100, LatencyP50Us: 400, LatencyP99Us: 1200,
+		Keys: 1204, MemoryUsedBytes: 3 << 20, ConnectedClients: 2, CommandsTotal: 100,
+		LatencyP50Us: 400, LatencyP99Us: 1200,
 	}
 	return n
 }
