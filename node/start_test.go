@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -100,7 +101,8 @@ func TestEveryStopFreesEverythingAndKeepsTheData(t *testing.T) {
 	} {
 		c := onFreePorts(dir, "--changes-retention", "1mb", "--event-loops", "1")
 		listen, checkClosed := watchListeners(t)
-		c.Listen = listen
+		var log strings.Builder
+		c.Listen, c.Log = listen, slog.New(slog.NewTextHandler(&log, nil))
 		n := mustStart(t, c)
 		runs++
 		if got := call(t, n, "INCR", "runs").Int; got != runs {
@@ -109,6 +111,9 @@ func TestEveryStopFreesEverythingAndKeepsTheData(t *testing.T) {
 		stop(n)
 		<-n.Done()
 		checkClosed()
+		if orderly := strings.Contains(log.String(), "event=stop"); orderly == (name == "Kill") {
+			t.Errorf("after %s: an orderly shutdown: %t\n%s", name, orderly, &log)
+		}
 		if err := errors.Join(n.Close(), n.Close()); err != nil || n.IsLeader() {
 			t.Errorf("after %s: Close returns %v, IsLeader %t", name, err, n.IsLeader())
 		}
