@@ -183,9 +183,8 @@ func appendKeptReply(dst, reply []byte) []byte {
 			code, _, _ := bytes.Cut(reply[1:size-2], []byte(" "))
 			dst = resp.AppendError(dst, resp.OnceFailed(code))
 		case '$':
-			if length, _ := resp.ParseInt(reply[1 : size-2]); length >= 0 {
-				size += int(length) + 2
-			}
+			bulk, _, _ := resp.CutReply(reply)
+			size = len(bulk)
 			fallthrough
 		default:
 			dst = append(dst, reply[:size]...)
