@@ -17,6 +17,7 @@ var killsFlag = flag.Int("kills", 3, "leaders that TestFailover kills")
 // could not write. It does not check these times, because the machine may be busy.
 func TestFailover(t *testing.T) {
 	t.Parallel()
+	nightly(t)
 	c := newCluster(t, 3)
 	c.startAll()
 	var killed, stopped []time.Duration

@@ -195,10 +195,8 @@ func wantEqual(t *testing.T, c *testCluster, target *resp.Client) {
 // the end, the target has the same data as the cluster.
 func TestFollowSurvivesKills(t *testing.T) {
 	t.Parallel()
+	nightly(t)
 	rounds, seed := 12, rand.Uint64()
-	if testing.Short() {
-		rounds = 4
-	}
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	in := t.TempDir()

@@ -22,6 +22,7 @@ import (
 // At the end, both sides have the same data.
 func TestMigration(t *testing.T) {
 	t.Parallel()
+	nightly(t)
 	addr := runRedis(t, t.TempDir())
 	old := dialRedis(t, addr)
 	seed := rand.Uint64()
