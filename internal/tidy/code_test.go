@@ -118,8 +118,14 @@ func (s *source) line(p token.Pos) int { return s.fset.Position(p).Line }
 
 func (s *source) at(p token.Pos) string { return s.path + ":" + strconv.Itoa(s.line(p)) }
 
+// parsed is the cache of sources. No test changes a source.
+var parsed []*source
+
 func sources(t *testing.T) []*source {
 	t.Helper()
+	if parsed != nil {
+		return parsed
+	}
 	var out []*source
 	for _, name := range files(t, ".go") {
 		text, err := os.ReadFile(name)
@@ -133,6 +139,7 @@ func sources(t *testing.T) []*source {
 		}
 		out = append(out, &source{path: name, dir: path.Dir(name), text: text, tree: tree, fset: fset})
 	}
+	parsed = out
 	return out
 }
 

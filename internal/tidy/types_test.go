@@ -27,10 +27,16 @@ type typedPackage struct {
 
 func (p *typedPackage) at(n ast.Node) token.Position { return p.fset.Position(n.Pos()) }
 
+// typed is the cache of loadTypes, by directory.
+var typed = map[string]*typedPackage{}
+
 // loadTypes type-checks the package in dir. The types of imported packages come from the export
 // data of the compiler.
 func loadTypes(t *testing.T, dir string) *typedPackage {
 	t.Helper()
+	if p := typed[dir]; p != nil {
+		return p
+	}
 	list := exec.Command("go", "list", "-deps", "-export", "-f", "{{.ImportPath}} {{.Export}}", "./"+dir)
 	var stderr bytes.Buffer
 	list.Stderr = &stderr
@@ -71,6 +77,7 @@ func loadTypes(t *testing.T, dir string) *typedPackage {
 	if _, err := conf.Check("redoubt/"+dir, p.fset, p.files, &p.info); err != nil {
 		t.Fatal(err)
 	}
+	typed[dir] = p
 	return p
 }
 
