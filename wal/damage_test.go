@@ -109,6 +109,14 @@ func (s *sample) wantRefused(t *testing.T, dir Dir, file string, offset int) {
 	}
 }
 
+// stride is the distance between two places where a test causes a fault. "make safety" tries every place.
+func stride() int {
+	if testing.Short() {
+		return 5
+	}
+	return 1
+}
+
 // Damage every byte of the log in several ways. Everything before the last frame was durable,
 // so Open must refuse damage there. The last frame and the bytes after it may be the result of
 // a crash, so Open must cut them off.
@@ -126,7 +134,7 @@ func TestEveryOffsetDamaged(t *testing.T) {
 	s.files.write(t, dir)
 	for _, file := range s.names {
 		path := dir.path(file)
-		for at := range len(s.files[file]) {
+		for at := 0; at < len(s.files[file]); at += stride() {
 			for _, d := range damages {
 				b := []byte(s.files[file])
 				d.damage(b, at)
@@ -168,7 +176,7 @@ func TestEveryBitFlipped(t *testing.T) {
 	seed := frameSeed(testIdentity.Incarnation)
 	for _, file := range s.names {
 		path := dir.path(file)
-		for bit := range 8 * len(s.files[file]) {
+		for bit := 0; bit < 8*len(s.files[file]); bit += stride() {
 			b := []byte(s.files[file])
 			b[bit/8] ^= 1 << (bit % 8)
 			if err := os.WriteFile(path, b, filePerm); err != nil {
@@ -192,7 +200,7 @@ func TestEveryOffsetCut(t *testing.T) {
 	s := newSample(t)
 	dir := dataDir(fastDir(t))
 	for _, file := range s.names {
-		for at := range len(s.files[file]) {
+		for at := 0; at < len(s.files[file]); at += stride() {
 			fs := s.files.clone()
 			fs[file] = fs[file][:at]
 			fs.write(t, dir)

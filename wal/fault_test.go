@@ -188,7 +188,7 @@ func failEveryOperation(t *testing.T, prepared files, found []state, run func(*p
 	} {
 		t.Run(fault.name, func(t *testing.T) {
 			dir := dataDir(fastDir(t))
-			for nth := 1; ; nth++ {
+			for nth := 1; ; nth += stride() {
 				prepared.write(t, dir)
 				l := &process{source: file, raw: raw, found: slices.Clone(found)}
 				n, failed, where := 0, "", ""
@@ -214,7 +214,7 @@ func failEveryOperation(t *testing.T, prepared files, found []state, run func(*p
 					if err != nil {
 						t.Fatal(err)
 					}
-					if nth < 5 {
+					if n < 4 {
 						t.Errorf("only %d operations", n)
 					}
 					return

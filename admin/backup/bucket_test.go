@@ -19,6 +19,9 @@ import (
 // objectStorage starts a real S3 server with the bucket "backups".
 func objectStorage(t *testing.T) S3Options {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
 	program, err := exec.LookPath("versitygw")
 	if err != nil {
 		t.Skip("needs versitygw: go install github.com/versity/versitygw/cmd/versitygw@v1.8.0")

@@ -97,6 +97,9 @@ func damageEverywhere(t *testing.T, damage func(text []byte, at int) []byte) {
 	}
 	for name, text := range intact {
 		for at := range text {
+			if testing.Short() && at%7 != 0 {
+				continue
+			}
 			files := map[string][]byte{}
 			for n, text := range intact {
 				files[n] = text

@@ -45,7 +45,10 @@ func runSmall(j job, trace io.Writer, inject func(*world)) *world {
 // each injects a fault at each of the places. The transfer must succeed at its next try.
 func each(t *testing.T, j job, places []int, inject func(w *world, place int)) {
 	t.Logf("%d places", len(places))
-	for _, place := range places {
+	for i, place := range places {
+		if testing.Short() && i%13 != 0 {
+			continue
+		}
 		faulty := func(w *world) { inject(w, place) }
 		if r := runSmall(j, nil, faulty).result; r.Violation != nil || r.Stats.Processes > 2 {
 			var trace strings.Builder
