@@ -14,6 +14,7 @@ func password(text string) func() []string { return func() []string { return []s
 
 // Each node dials the others and is refused. None of them may then accept less than its password.
 func TestNodeWithAnotherPasswordStaysOutside(t *testing.T) {
+	t.Parallel()
 	for _, other := range []string{"wrong", ""} {
 		g := newGroup(t, 3, func(c *Config) {
 			c.Passwords = password("right")
@@ -37,6 +38,7 @@ func TestNodeWithAnotherPasswordStaysOutside(t *testing.T) {
 }
 
 func TestOtherSecretIsShown(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 2, func(c *Config) { c.ClusterSecrets = []string{string(c.Identity.NodeID)} })
 	await.Until(t, "the problem is shown", func() bool { return g.nodes[0].Recent().Problems.Has(problemSecret) })
 	g.close(1)
@@ -44,6 +46,7 @@ func TestOtherSecretIsShown(t *testing.T) {
 }
 
 func TestNodeWithoutALogRequiresThePassword(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	for _, bootstrap := range []raft.Configuration{members(3), {}} {
 		n := g.openBeside(0, func(c *Config) {
@@ -61,6 +64,7 @@ func TestNodeWithoutALogRequiresThePassword(t *testing.T) {
 
 // Such a node would join, and then refuse all members.
 func TestProbeWithAPasswordThatTheClusterLacks(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	caller := peer.Config{Passwords: password("p")}
 	if err := peer.Probe(caller, "n1", g.config.Members[0].PeerAddr); !errors.Is(err, peer.ErrSecret) {

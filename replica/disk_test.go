@@ -11,6 +11,7 @@ import (
 )
 
 func TestNearlyFullDiskKeepsItsSpaceForTheLog(t *testing.T) {
+	t.Parallel()
 	disk := &troubledFS{FS: wal.OS()}
 	g := newGroup(t, 1, func(c *Config) { c.DataDir.FS, c.MinFreeBytes = disk, 1<<20 })
 	n := g.nodes[0]

@@ -46,6 +46,7 @@ func readFeed(t *testing.T, feed *changes.Feed, after changes.Position, last str
 
 // A feed contains every change exactly once, even if the node restarts and truncates its log.
 func TestFeedSurvivesRestarts(t *testing.T) {
+	t.Parallel()
 	g, feed := newGroupWithFeeds(t, 1, 5_000)
 	const rounds = 12
 	for range rounds {
@@ -66,6 +67,7 @@ func TestFeedSurvivesRestarts(t *testing.T) {
 }
 
 func TestFeedsOfAllNodesAreEqual(t *testing.T) {
+	t.Parallel()
 	g, feed := newGroupWithFeeds(t, 3, 64<<20)
 	for round := range 6 {
 		for i := range 10 {
@@ -89,6 +91,7 @@ func TestFeedsOfAllNodesAreEqual(t *testing.T) {
 // A node that caught up by a snapshot has a gap in its feed and reports it. The feeds of the other
 // nodes contain the missing changes.
 func TestFeedHasAGapAfterASnapshot(t *testing.T) {
+	t.Parallel()
 	g, feed := newGroupWithFeeds(t, 3, 20_000)
 	g.want(0, "+OK\r\n", "SET a 1")
 	down := (g.leader() + 1) % 3

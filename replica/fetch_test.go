@@ -25,6 +25,7 @@ func behindTheCache(t *testing.T) (g *group, down int) {
 }
 
 func TestFollowerCatchesUpFromTheFiles(t *testing.T) {
+	t.Parallel()
 	g, down := behindTheCache(t)
 	g.open(down)
 	g.want(down, "$3\r\n200\r\n", "GET n")
@@ -35,6 +36,7 @@ func TestFollowerCatchesUpFromTheFiles(t *testing.T) {
 
 // A leader that must read a damaged part of its log stops.
 func TestDamagedLogStopsItsReader(t *testing.T) {
+	t.Parallel()
 	g, down := behindTheCache(t)
 	damaged := map[*Node]string{}
 	for i, n := range g.nodes {

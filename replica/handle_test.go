@@ -18,6 +18,7 @@ import (
 // While the node loads, every command gets Redis's LOADING error, and the status shows the
 // progress.
 func TestHandleAnswersWhileTheNodeLoads(t *testing.T) {
+	t.Parallel()
 	h := NewHandle("n1")
 	h.WaitForData("joins the cluster")
 	if s := h.Status(); s.ID != "n1" || s.Opened() || s.Loading.String() != "joins the cluster" {
@@ -50,6 +51,7 @@ func TestHandleAnswersWhileTheNodeLoads(t *testing.T) {
 
 // After a restart, a node is loaded when it has applied all entries that it knew to be committed.
 func TestNodeLoadsUntilItsLogIsApplied(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	for range 100 {
 		g.do(0, slices.Repeat([]string{"INCR a", "GETRANGE a 0 0"}, 500)...)

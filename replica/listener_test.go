@@ -37,6 +37,7 @@ func (h *hearer) String() string {
 
 // Messages that were published before a node started are not delivered to its clients.
 func TestOldMessagesAreNotDelivered(t *testing.T) {
+	t.Parallel()
 	h := &hearer{}
 	g := newGroup(t, 1, func(c *Config) { c.Listener = h })
 	g.want(0, ":1\r\n", "PUBLISH c one")
@@ -50,6 +51,7 @@ func TestOldMessagesAreNotDelivered(t *testing.T) {
 
 // A node that gets a snapshot reports that it may have missed messages.
 func TestSnapshotInsteadOfMessages(t *testing.T) {
+	t.Parallel()
 	hearers := []*hearer{{}, {}, {}}
 	g := newGroup(t, 3, func(c *Config) { c.Listener, c.SnapshotBytes = hearers[c.Seed-1], 20_000 })
 	g.want(0, ":1\r\n", "PUBLISH c one")

@@ -79,6 +79,7 @@ func (g *group) stoppedWith(i int, want error, text string) {
 // A node with an empty directory becomes a voter. Any member accepts the request. The new node gets
 // all data, and its vote counts.
 func TestNodeJoins(t *testing.T) {
+	t.Parallel()
 	g := newGroupWith(t, 3, 2, func(c *Config) { c.SnapshotBytes = 20_000 })
 	for i := range 300 { // more than the log keeps
 		g.do(0, fmt.Sprintf("SET k%d %s", i, strings.Repeat("x", 100)), "INCR n")
@@ -106,6 +107,7 @@ func TestNodeJoins(t *testing.T) {
 // The leader is removed. Another node takes over, and clients of the other nodes notice nothing.
 // The removed node stops and does not start again.
 func TestLeaderLeaves(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	leader := g.leader()
@@ -123,6 +125,7 @@ func TestLeaderLeaves(t *testing.T) {
 
 // A dead node is replaced. The new node has a vote, and the dead one has none.
 func TestDeadNodeIsReplaced(t *testing.T) {
+	t.Parallel()
 	g := newGroupWith(t, 3, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	dead := (g.leader() + 1) % 3
@@ -142,6 +145,7 @@ func TestDeadNodeIsReplaced(t *testing.T) {
 // A member is down while another one is added. Later it learns of the new member from that member
 // itself, which may be the leader by then.
 func TestNodeLearnsOfANewMember(t *testing.T) {
+	t.Parallel()
 	g := newGroupWith(t, 3, 1, patient)
 	g.want(0, "+OK\r\n", "SET a 1")
 	down := (g.leader() + 1) % 3
@@ -167,6 +171,7 @@ func TestNodeLearnsOfANewMember(t *testing.T) {
 }
 
 func TestRefusedChanges(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, func(c *Config) { c.CommandTimeout = 5 * time.Second })
 	g.want(0, "+OK\r\n", "SET a 1")
 	leader := g.leader()
@@ -186,6 +191,7 @@ func TestRefusedChanges(t *testing.T) {
 }
 
 func TestNodesThatHaveReplacedLostDataCanMove(t *testing.T) {
+	t.Parallel()
 	g := newGroupWith(t, 0, 2, nil)
 	listed, old := g.config, slices.Clone(g.config.Members)
 	listed.Members = slices.Clone(old)
@@ -203,6 +209,7 @@ func TestNodesThatHaveReplacedLostDataCanMove(t *testing.T) {
 }
 
 func TestPeriodEndsHoweverTicksAreCounted(t *testing.T) {
+	t.Parallel()
 	const period = 75
 	for step := 1; step <= 6; step++ {
 		for start := range uint64(step) {

@@ -88,6 +88,7 @@ func steady(t *testing.T, f func(g *group, regs map[raft.NodeID]*prometheus.Regi
 }
 
 func TestFiguresOfLeaderAndFollower(t *testing.T) {
+	t.Parallel()
 	steady(t, func(g *group, regs map[raft.NodeID]*prometheus.Registry, leader int) func() {
 		follower := (leader + 1) % 3
 		other := (leader + 2) % 3
@@ -127,6 +128,7 @@ func TestFiguresOfLeaderAndFollower(t *testing.T) {
 
 // Every batch that fails is counted once. The reason in the metric matches the reply of the client.
 func TestFiguresOfFailures(t *testing.T) {
+	t.Parallel()
 	g, regs := measured(t, 3, func(c *Config) { c.CommandTimeout = 500 * time.Millisecond })
 	last := g.loseMajority()
 	reg := regs[g.config.Members[last].ID]
@@ -159,6 +161,7 @@ func TestFiguresOfFailures(t *testing.T) {
 }
 
 func TestFiguresOfDiskFull(t *testing.T) {
+	t.Parallel()
 	g, regs := measured(t, 1, func(c *Config) { c.MinFreeBytes = 1 << 62 })
 	await.Until(t, "the disk is full", func() bool { return g.nodes[0].Status().DiskFull })
 	g.do(0, "SET a 1")
@@ -169,6 +172,7 @@ func TestFiguresOfDiskFull(t *testing.T) {
 
 // The size and time of a snapshot are known in all cases: made here, received, or found at startup.
 func TestFiguresOfSnapshots(t *testing.T) {
+	t.Parallel()
 	g, regs := measured(t, 3, func(c *Config) { c.SnapshotBytes = 20_000 })
 	g.want(0, "+OK\r\n", "SET a 1")
 	down := (g.leader() + 1) % 3
@@ -211,6 +215,7 @@ func TestFiguresOfSnapshots(t *testing.T) {
 
 // A request for the status gets a reply while the applier is busy.
 func TestStatusWhileTheApplierIsBusy(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	before := g.nodes[0].Status()
@@ -226,6 +231,7 @@ func TestStatusWhileTheApplierIsBusy(t *testing.T) {
 
 // A snapshot that has already been replaced does not change the status.
 func TestReplacedSnapshotIsNotNoted(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	n := g.nodes[0]
@@ -253,6 +259,7 @@ func TestReplacedSnapshotIsNotNoted(t *testing.T) {
 // One append at a time is measured, until the follower acknowledges its last entry. The measurement
 // is dropped if no reply can come. Otherwise a much later acknowledgement would end it.
 func TestRoundTrips(t *testing.T) {
+	t.Parallel()
 	entries := func(last uint64) raft.Message {
 		return raft.Message{Type: raft.MsgAppend, To: "n2", Entries: []raft.Entry{{Index: last - 1}, {Index: last}}}
 	}
@@ -290,6 +297,7 @@ func TestRoundTrips(t *testing.T) {
 }
 
 func TestMembersThatLeftHaveNoFigures(t *testing.T) {
+	t.Parallel()
 	g, regs := measured(t, 3, nil)
 	leader := g.leader()
 	gone := (leader + 1) % 3
@@ -323,6 +331,7 @@ func TestMembersThatLeftHaveNoFigures(t *testing.T) {
 
 // A write waits for the log, the disk and a majority. The node measures each of these times.
 func TestLatencyOfWrites(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	heard := map[string]int{}
 	g := newGroup(t, 1, func(c *Config) {
@@ -347,6 +356,7 @@ func TestLatencyOfWrites(t *testing.T) {
 // A follower that loses contact with its leader and finds it again does not count a change of the
 // leader. There is at most one change per term.
 func TestReconnectionIsNoLeaderChange(t *testing.T) {
+	t.Parallel()
 	g, regs := measured(t, 3, nil)
 	leader := g.leader()
 	at := (leader + 1) % 3
@@ -362,6 +372,7 @@ func TestReconnectionIsNoLeaderChange(t *testing.T) {
 
 // A refusal counts as overload only if it came from the leader.
 func TestReasonOfARefusal(t *testing.T) {
+	t.Parallel()
 	for _, test := range []struct {
 		leader raft.NodeID
 		busy   bool

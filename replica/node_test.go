@@ -190,6 +190,7 @@ func (g *group) awaitNoLeader(i int) {
 }
 
 func TestSingleNodeKeepsAcknowledgedWrites(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	g.want(0, "+OK\r\n:2\r\n$1\r\n2\r\n", "SET a 1", "INCR a", "GET a")
 	g.close(0)
@@ -198,6 +199,7 @@ func TestSingleNodeKeepsAcknowledgedWrites(t *testing.T) {
 }
 
 func TestAnyNodeAcceptsAnyCommand(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, nil)
 	for round := range 3 {
 		for i := range g.nodes {
@@ -213,6 +215,7 @@ func TestAnyNodeAcceptsAnyCommand(t *testing.T) {
 // A write that arrives while there is no connection to the leader is sent when there is one. The
 // client does not get an UNCERTAIN error after a timeout.
 func TestProposalWaitsForTheLink(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, func(c *Config) {
 		c.PeerAddr = "" // otherwise the leader would find the node there
 		if c.Identity.NodeID != "n1" {
@@ -245,6 +248,7 @@ func TestProposalWaitsForTheLink(t *testing.T) {
 }
 
 func TestLeadershipIsTransferred(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, patient)
 	g.want(0, "+OK\r\n", "SET a 1")
 	old := g.leader()
@@ -260,6 +264,7 @@ func TestLeadershipIsTransferred(t *testing.T) {
 }
 
 func TestFollowerComesBackBySnapshot(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, func(c *Config) { c.SnapshotBytes = 20_000 })
 	g.want(0, "+OK\r\n", "SET a 1")
 	down := (g.leader() + 1) % 3
@@ -287,6 +292,7 @@ func TestFollowerComesBackBySnapshot(t *testing.T) {
 // When the majority is lost, clients get a reply within the command timeout, and it names the
 // cause.
 func TestLostMajorityIsReported(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, func(c *Config) { c.CommandTimeout = 500 * time.Millisecond })
 	last := g.loseMajority()
 	if got := g.do(last, "SET a 2"); !strings.HasPrefix(got, "-UNCERTAIN ") && !strings.HasPrefix(got, "-CLUSTERDOWN ") {
@@ -302,6 +308,7 @@ func TestLostMajorityIsReported(t *testing.T) {
 
 // A transaction that is too large for a log entry is sent in pieces, and the node continues.
 func TestLargeTransactionIsExecuted(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	await.Until(t, "level 3", func() bool { return g.nodes[0].Status().Level >= fsm.LowestLevel })
 	value := []byte(strings.Repeat("x", 16<<20))

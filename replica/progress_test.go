@@ -17,6 +17,7 @@ func statusOf(id raft.NodeID, role raft.Role, commit, persisted uint64, peers ..
 }
 
 func TestAckedAtAFollower(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		name     string
 		reported string // as the leader sends it
@@ -39,6 +40,7 @@ func TestAckedAtAFollower(t *testing.T) {
 }
 
 func TestAckedWhileMembersAreSilent(t *testing.T) {
+	t.Parallel()
 	leader := statusOf("a", raft.Leader, 10, 10,
 		raft.PeerStatus{ID: "b", Match: 10, Active: true}, raft.PeerStatus{ID: "c", Match: 10, Active: true},
 		raft.PeerStatus{ID: "d", Match: 10, Active: true}, raft.PeerStatus{ID: "e", Match: 10})
@@ -65,6 +67,7 @@ func TestAckedWhileMembersAreSilent(t *testing.T) {
 
 // The leader a has sent its own entry 10 to b. The other three have committed another entry 10.
 func TestReplacedLeaderDoesNotCountItsOwnEntries(t *testing.T) {
+	t.Parallel()
 	replaced := statusOf("a", raft.Leader, 9, 10, raft.PeerStatus{ID: "b", Match: 10, Active: true})
 	if got := progressOf(replaced); got["a"] != 9 || got["b"] != 9 {
 		t.Errorf("it reports %v", got)

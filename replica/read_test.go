@@ -14,6 +14,7 @@ import (
 
 // The consistency that a batch asks for takes priority over the node's configuration.
 func TestReadsAreAsFreshAsTheirBatchSays(t *testing.T) {
+	t.Parallel()
 	for _, local := range []bool{false, true} {
 		g := newGroup(t, 3, func(c *Config) {
 			c.CommandTimeout = 500 * time.Millisecond
@@ -45,6 +46,7 @@ func TestReadsAreAsFreshAsTheirBatchSays(t *testing.T) {
 // A node that was stopped normally knows the last committed entry that it has shown. So its local
 // reads do not wait for other nodes after a restart.
 func TestLocalReadsDoNotGoBackAfterARestart(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, func(c *Config) { c.LocalReads = true })
 	for range 20 {
 		g.want(0, "+OK\r\n:1\r\n", "SET a 0", "INCR a")
@@ -79,6 +81,7 @@ func (c *pausingClock) read() time.Duration {
 }
 
 func TestReadThatArrivesInAPauseUsesNoOldLease(t *testing.T) {
+	t.Parallel()
 	var clocks []*pausingClock
 	g, regs := measured(t, 3, func(c *Config) {
 		patient(c)

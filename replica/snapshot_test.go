@@ -21,6 +21,7 @@ import (
 // A new snapshot may arrive while an earlier one waits to be loaded. The earlier one must still be
 // loaded, because the entries between the two follow it in the queue.
 func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
+	t.Parallel()
 	dir := wal.Dir{Path: t.TempDir(), FS: wal.OS()}
 	config := raft.Configuration{Members: []raft.Member{{ID: "n1", Role: raft.Voter}}}
 	store := fsm.New(fsm.Config{})
@@ -102,6 +103,7 @@ func (f *troubledFS) FreeBytes(path string) (uint64, error) {
 // When a snapshot fails for lack of space, the node removes the ballast file and tries again
 // immediately.
 func TestBallastMakesRoomForASnapshot(t *testing.T) {
+	t.Parallel()
 	for _, full := range []error{syscall.ENOSPC, syscall.EDQUOT} {
 		disk := &troubledFS{FS: wal.OS()}
 		g := newGroup(t, 1, func(c *Config) { c.DataDir.FS = disk })
@@ -120,6 +122,7 @@ func TestBallastMakesRoomForASnapshot(t *testing.T) {
 
 // Without a ballast file there is no second attempt. The node continues.
 func TestNodeContinuesWithoutASnapshot(t *testing.T) {
+	t.Parallel()
 	for _, trouble := range []error{syscall.ENOSPC, syscall.EDQUOT, syscall.EMFILE} {
 		disk := &troubledFS{FS: wal.OS()}
 		g := newGroup(t, 1, func(c *Config) { c.DataDir.FS = disk })
@@ -149,6 +152,7 @@ func TestNodeContinuesWithoutASnapshot(t *testing.T) {
 }
 
 func TestSnapshotPauses(t *testing.T) {
+	t.Parallel()
 	p := snapshotPauses{last: map[raft.NodeID]time.Duration{}}
 	const ms = time.Millisecond
 	for i, want := range []time.Duration{100 * ms, 200 * ms, 400 * ms, 800 * ms, 1600 * ms, 3200 * ms, 5000 * ms, 5000 * ms} {
@@ -170,6 +174,7 @@ func TestSnapshotPauses(t *testing.T) {
 // A follower with a full disk is offered the snapshot less and less often. It gets the snapshot
 // when there is space again.
 func TestFollowerWithAFullDiskGetsFewOffers(t *testing.T) {
+	t.Parallel()
 	disk := &troubledFS{FS: wal.OS()}
 	g, regs := measured(t, 3, func(c *Config) { c.SnapshotBytes = 20_000 })
 	g.want(0, "+OK\r\n", "SET a 1")
@@ -203,6 +208,7 @@ func TestFollowerWithAFullDiskGetsFewOffers(t *testing.T) {
 // The age of a snapshot is the age of its file. Restarts and changes of the wall clock do not
 // matter.
 func TestSnapshotIsDueByItsAge(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, func(c *Config) { c.SnapshotInterval = time.Hour })
 	g.want(0, "+OK\r\n", "SET a 1")
 	if err := g.nodes[0].TakeSnapshot(t.Context()); err != nil {
@@ -230,6 +236,7 @@ func TestSnapshotIsDueByItsAge(t *testing.T) {
 
 // A snapshot that was dropped on purpose does not count as a failure.
 func TestDroppedSnapshotIsNoFailure(t *testing.T) {
+	t.Parallel()
 	g, regs := measured(t, 1, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	n := g.nodes[0]

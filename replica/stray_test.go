@@ -34,6 +34,7 @@ func (l countedListener) Accept() (net.Conn, error) {
 // Another cluster now uses the address of a member that is down. The remaining majority continues.
 // It also survives a time without a leader.
 func TestAddressOfAMemberIsReused(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, nil)
 	g.want(0, "+OK\r\n", "SET a 1")
 	g.close(2)
@@ -75,6 +76,7 @@ func TestAddressOfAMemberIsReused(t *testing.T) {
 // A cluster is deleted and created again with the same settings, so it has the same id. A node that had
 // joined the old one still runs. It takes the new nodes for members that have lost their disks.
 func TestForgottenNodeOfAnEarlierCluster(t *testing.T) {
+	t.Parallel()
 	g := newGroupWith(t, 3, 1, func(c *Config) { c.Identity, _, _ = c.DataDir.LoadIdentity() })
 	g.open(3)
 	g.mustChange(0, g.adds(3))
@@ -130,6 +132,7 @@ func (g *group) openBeside(i int, adjust func(*Config)) *Node {
 }
 
 func TestDirectoryOfAnotherClusterThanTheList(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 3, nil)
 	c := g.configBeside(2)
 	c.DataDir, c.Listed = newDir(t), g.config
@@ -148,6 +151,7 @@ func TestDirectoryOfAnotherClusterThanTheList(t *testing.T) {
 }
 
 func TestRecoverEndsAForgedTerm(t *testing.T) {
+	t.Parallel()
 	g := newGroup(t, 1, nil)
 	g.want(0, ":1\r\n", "INCR a")
 	if err := g.nodes[0].TakeSnapshot(t.Context()); err != nil {

@@ -78,6 +78,7 @@ func TestCostOfAPipeline(t *testing.T) {
 }
 
 func TestEachCommandOfAMixedPipelineIsCounted(t *testing.T) {
+	t.Parallel()
 	w := dial(t, "tcp", start(t, nil).addr)
 	w.do(t, "SET k v")
 	fail := []string{"HLEN", "LLEN", "SCARD", "ZCARD", "XLEN", "INCR"}
@@ -103,6 +104,7 @@ func TestEachCommandOfAMixedPipelineIsCounted(t *testing.T) {
 
 // Later pipelines overwrite the memory of earlier ones. That must not change what a node has kept.
 func TestArgumentsOutliveTheirPipeline(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w, waits, other := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	waits.send(t, "GET k\r\nXREAD BLOCK 0 STREAMS stream 0\r\n")

@@ -12,6 +12,7 @@ import (
 )
 
 func TestParametersOfRedis(t *testing.T) {
+	t.Parallel()
 	var level slog.Leveler
 	in := start(t, func(v *config.Settings) { level = v.Leveler() })
 	w := dial(t, "tcp", in.addr)
@@ -45,6 +46,7 @@ func TestParametersOfRedis(t *testing.T) {
 }
 
 func TestMinReplicasToWriteIsLimitedByTheMajority(t *testing.T) {
+	t.Parallel()
 	for voters, most := range map[int]int{1: 0, 3: 1} {
 		w := dial(t, "tcp", startCluster(t, voters, nil)[0].addr)
 		w.want(t, fmt.Sprint("CONFIG SET min-replicas-to-write ", most), "+OK\r\n")
@@ -56,6 +58,7 @@ func TestMinReplicasToWriteIsLimitedByTheMajority(t *testing.T) {
 // redoubt knows every parameter of Redis. Those without effect have the same defaults, accept the same
 // values, and show them in the same way.
 func TestParametersAreThoseOfRedis(t *testing.T) {
+	t.Parallel()
 	theirs := dial(t, "unix", redistest.StartVersion(t, redistest.Redis72))
 	ours := dial(t, "tcp", start(t, nil).addr)
 	for i, name := range strings.Split(theirs.do(t, "CONFIG GET *"), "\r\n") {

@@ -62,6 +62,7 @@ func (w *wire) wantError(t *testing.T, command string, texts ...string) {
 }
 
 func TestClientIDsDifferBetweenProcesses(t *testing.T) {
+	t.Parallel()
 	seen := map[int64]bool{}
 	for range 3 { // the same node, and each time its first client
 		id, _ := strconv.ParseInt(dial(t, "tcp", start(t, nil).addr).id(t), 10, 64)
@@ -76,6 +77,7 @@ func TestClientIDsDifferBetweenProcesses(t *testing.T) {
 }
 
 func TestEveryNodeListsAllClients(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	a, b, c := named(t, nodes[0], "a"), named(t, nodes[1], "b"), named(t, nodes[2], "c")
 	named(t, nodes[1], "sub").do(t, "SUBSCRIBE x")
@@ -97,6 +99,7 @@ func TestEveryNodeListsAllClients(t *testing.T) {
 }
 
 func TestClientsOfRedisClusterSeeOneNode(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	l := listen(t)
 	go nodes[0].ServeCluster(l)
@@ -109,6 +112,7 @@ func TestClientsOfRedisClusterSeeOneNode(t *testing.T) {
 }
 
 func TestKillThroughAnotherNode(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	operator := named(t, nodes[0], "operator")
 	operator.want(t, "ACL SETUSER ann on nopass +@all -client|kill -client|list -client|unblock", "+OK\r\n")
@@ -148,6 +152,7 @@ func TestKillThroughAnotherNode(t *testing.T) {
 }
 
 func TestUnblockThroughAnotherNode(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	operator, waiter := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
 	id := waiter.id(t)
@@ -163,6 +168,7 @@ func TestUnblockThroughAnotherNode(t *testing.T) {
 }
 
 func TestRedirectToAnotherNodeIsRefused(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	named(t, nodes[0], "first")
 	news, w := dial(t, "tcp", nodes[1].addr), dial(t, "tcp", nodes[0].addr)
@@ -172,9 +178,14 @@ func TestRedirectToAnotherNodeIsRefused(t *testing.T) {
 
 // Nobody knows whether a node is down or cut off. In the second case it still has its clients.
 func TestClientCommandsWhileANodeIsDown(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	a, b, c := named(t, nodes[0], "a"), named(t, nodes[1], "b"), named(t, nodes[2], "c")
 	idB, idC := b.id(t), c.id(t)
+	// Just after its start, n3 is not ready either. A report that it has become ready must not be on its way.
+	await.Until(t, "n3 is known to be ready", func() bool {
+		return !slices.ContainsFunc(nodes, func(in *instance) bool { return !in.isReady("n3") })
+	})
 	nodes[2].nodeClosed = true
 	_ = nodes[2].replica.Close()
 	await.Until(t, "n3 is known to be down", func() bool { return !nodes[0].isReady("n3") && a.do(t, "DBSIZE") == ":0\r\n" })
@@ -228,6 +239,7 @@ func neverAnswers(ctx context.Context) ([]byte, error) {
 }
 
 func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	b := named(t, nodes[1], "b")
 	fails := func(err error) func(context.Context) ([]byte, error) {
@@ -259,6 +271,7 @@ func TestMemberThatServesClientsButDoesNotAnswer(t *testing.T) {
 }
 
 func TestEndlessListOfAnotherNode(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("reads more than 64 MB")
 	}
@@ -269,6 +282,7 @@ func TestEndlessListOfAnotherNode(t *testing.T) {
 
 // A busy node needs long for many clients. It is not silent as long as pages arrive.
 func TestEachPageHasItsOwnTimeout(t *testing.T) {
+	t.Parallel()
 	var deadlines []time.Time
 	node := &askedNode{startConnected(t, nil)[0].node, fsm.LowestLevel, func(ctx context.Context) ([]byte, error) {
 		deadline, _ := ctx.Deadline()
@@ -286,6 +300,7 @@ func TestEachPageHasItsOwnTimeout(t *testing.T) {
 }
 
 func TestOpenQueriesAreLimited(t *testing.T) {
+	t.Parallel()
 	var open, most atomic.Int64
 	var mu sync.Mutex
 	release := make(chan struct{})
@@ -323,6 +338,7 @@ func TestOpenQueriesAreLimited(t *testing.T) {
 }
 
 func TestLongListComesInPages(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	var names []string
 	for i := range 3 * maxPageBytes / maxSentNameBytes {
@@ -342,6 +358,7 @@ func TestLongListComesInPages(t *testing.T) {
 
 // Nodes of other versions send and read these bytes.
 func TestFormatOfQueries(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	id := w.id(t)

@@ -21,6 +21,7 @@ import (
 
 // TestMigrate moves keys from one cluster to another.
 func TestMigrate(t *testing.T) {
+	t.Parallel()
 	source := dial(t, "tcp", start(t, nil).addr)
 	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	target := dial(t, "tcp", in.addr)
@@ -64,6 +65,7 @@ func TestMigrate(t *testing.T) {
 
 // Each server gets the values that it can store, in a format that it reads. The others stay.
 func TestMigrateToOtherVersions(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	awaitField(t, dial(t, "tcp", in.addr), "INFO raft", "raft_command_level:3")
 	for version, expiresFields := range map[redistest.Version]bool{
@@ -94,6 +96,7 @@ func TestMigrateToOtherVersions(t *testing.T) {
 
 // If a key changes while it is moved, it is not deleted.
 func TestMigrateKeepsChangedKeys(t *testing.T) {
+	t.Parallel()
 	from, to := start(t, nil), start(t, nil)
 	source, other, target := dial(t, "tcp", from.addr), dial(t, "tcp", from.addr), dial(t, "tcp", to.addr)
 	host, port, _ := net.SplitHostPort(to.addr)
@@ -132,6 +135,7 @@ func TestMigrateKeepsChangedKeys(t *testing.T) {
 
 // TestLargeMigrate moves more keys, and longer values, than one read may return.
 func TestLargeMigrate(t *testing.T) {
+	t.Parallel()
 	from, to := start(t, nil), start(t, nil)
 	source, target := connect(t, from.addr), connect(t, to.addr)
 	host, port, _ := net.SplitHostPort(to.addr)
@@ -167,6 +171,7 @@ func TestLargeMigrate(t *testing.T) {
 // If the target sends invalid replies, the client gets an error and the key stays. The node does not
 // read without limit.
 func TestMigrateToHostileTarget(t *testing.T) {
+	t.Parallel()
 	source := connect(t, start(t, nil).addr)
 	do(t, source, "SET k v")
 	for name, chunk := range map[string]string{
@@ -203,6 +208,7 @@ func TestMigrateToHostileTarget(t *testing.T) {
 
 // The commands about memory succeed, and their values are consistent.
 func TestMemoryCommands(t *testing.T) {
+	t.Parallel()
 	c := connect(t, start(t, nil).addr)
 	do(t, c, "SET k v")
 	for _, line := range []string{"MEMORY DOCTOR", "MEMORY MALLOC-STATS", "MEMORY PURGE", "LOLWUT", "BGREWRITEAOF", "MODULE LIST"} {
@@ -427,6 +433,7 @@ func eachMigration(visit func(r race)) {
 
 // Other clients write at the source, at the target, or at both, between any two steps of a MIGRATE.
 func TestMigrateWhileOthersWrite(t *testing.T) {
+	t.Parallel()
 	from, to := startUnsynced(t), startUnsynced(t)
 	writes, count := []string{"", "SET a new", "DEL a", "EXPIRE a 100000", "APPEND a x"}, 0
 	eachMigration(func(r race) {
@@ -466,6 +473,7 @@ func (r *race) run(t *testing.T, source *wire, others [2]*wire, targetAddr strin
 
 // The link breaks after every byte. No key is lost, and none is overwritten without REPLACE.
 func TestMigrateOverBrokenLink(t *testing.T) {
+	t.Parallel()
 	from, to := startUnsynced(t), startUnsynced(t)
 	eachMigration(func(r race) {
 		source, target := dial(t, "tcp", from.addr), dial(t, "tcp", to.addr)
@@ -494,6 +502,7 @@ func TestMigrateOverBrokenLink(t *testing.T) {
 
 // WATCH ignores some changes. MIGRATE must not delete them with the key.
 func TestMigrateKeepsChangesThatWatchIgnores(t *testing.T) {
+	t.Parallel()
 	from, to := start(t, nil), start(t, nil)
 	source, other := dial(t, "tcp", from.addr), dial(t, "tcp", from.addr)
 	source.do(t, "XADD s 1 f v", "XADD s 2 f v", "XGROUP CREATE s g 0", "REDOUBT LOCK lock ann 1000000")
@@ -515,6 +524,7 @@ func TestMigrateKeepsChangesThatWatchIgnores(t *testing.T) {
 
 // A key without time left must not become one that never expires.
 func TestMigrateKeyWithoutTimeLeft(t *testing.T) {
+	t.Parallel()
 	from, to := start(t, nil), start(t, nil)
 	source, target := dial(t, "tcp", from.addr), dial(t, "tcp", to.addr)
 	source.do(t, "CONFIG SET import-mode yes", "SET a v PXAT 1")
@@ -526,6 +536,7 @@ func TestMigrateKeyWithoutTimeLeft(t *testing.T) {
 
 // A key that cannot be read is not a missing key.
 func TestMigrateKeyThatCannotBeRead(t *testing.T) {
+	t.Parallel()
 	from, to := start(t, nil), start(t, nil)
 	source := dial(t, "tcp", from.addr)
 	source.do(t, "SETRANGE a 70000000 x", "SET b v", "CONFIG SET maxmemory 1")

@@ -49,6 +49,7 @@ func TestLongTransactionTakesLinearWork(t *testing.T) {
 // After an error a WATCH has no effect, so the next EXEC must fail. The client may have sent it without
 // checking the reply to WATCH.
 func TestExecAfterARefusedWatch(t *testing.T) {
+	t.Parallel()
 	in := startNodes(t, 1, nil, func(c *replica.Config) { c.MinFreeBytes = 1 << 62 })[0] // more than any disk has
 	w := dial(t, "tcp", in.addr)
 	// WATCH and SET are in one batch. After the node has checked its disk, it refuses both.

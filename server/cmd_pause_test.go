@@ -25,6 +25,7 @@ import (
 // If a client disconnects during a pause, it no longer counts for maxclients, and its delayed commands
 // are not executed.
 func TestDisconnectDuringPause(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.MaxClients = 4 })
 	operator := dial(t, "tcp", in.addr)
 	operator.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n")
@@ -41,6 +42,7 @@ func TestDisconnectDuringPause(t *testing.T) {
 
 // AUTH works during a pause, because a client may need it before CLIENT UNPAUSE.
 func TestPauseDoesNotDelayAuth(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	for _, login := range []string{"AUTH secret", "HELLO 2 AUTH default secret"} {
 		paused := dial(t, "tcp", in.addr)
@@ -58,6 +60,7 @@ func TestPauseDoesNotDelayAuth(t *testing.T) {
 
 // A client can wait longer than its read deadlines. The connection stays open.
 func TestWaitOutlastsDeadlines(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name  string
 		edit  func(v *config.Settings)
@@ -90,6 +93,7 @@ func TestWaitOutlastsDeadlines(t *testing.T) {
 
 // A paused client is shown as blocked. CLIENT UNBLOCK does not end the pause.
 func TestPausedClientsAreBlocked(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	operator, paused := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	id := strings.Trim(paused.do(t, "CLIENT ID"), ":\r\n")
@@ -108,6 +112,7 @@ func TestPausedClientsAreBlocked(t *testing.T) {
 
 // A pause of writes delays scripts, except those with the flag no-writes.
 func TestPauseDelaysScriptsInTransactions(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	operator, paused := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	paused.want(t, "MULTI", "+OK\r\n")
@@ -125,6 +130,7 @@ func TestPauseDelaysScriptsInTransactions(t *testing.T) {
 // Time alone can serve some blocked clients. This does not happen while their node is paused. The other
 // node is not paused, and makes the time come.
 func TestPauseStopsClientsThatWaitForATime(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	operator, other := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
 	awaitField(t, operator, "INFO raft", "raft_command_level:3")
@@ -160,6 +166,7 @@ func TestPauseStopsClientsThatWaitForATime(t *testing.T) {
 
 // A client that waits for a time notices its timeout in a pause, and the end of the pause.
 func TestWaitingForATimeEndsDuringAndAfterAPause(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	w.do(t, "REDOUBT LOCK l dead 3600000")
@@ -233,6 +240,7 @@ func (w *wire) wantPending(t *testing.T, when string, want int) {
 
 // A cut-over believes that no write can follow when the status shows none during a pause.
 func TestWriteIsPendingFromTheCheckOfThePause(t *testing.T) {
+	t.Parallel()
 	target := strings.Replace(start(t, nil).addr, ":", " ", 1)
 	for name, lines := range map[string][]string{
 		"command":          {"SET k 2"},
@@ -262,6 +270,7 @@ func TestWriteIsPendingFromTheCheckOfThePause(t *testing.T) {
 }
 
 func TestWriteOfAnotherProtocolIsPendingFromTheCheckOfThePause(t *testing.T) {
+	t.Parallel()
 	s, addr, arrived, open := startGated(t)
 	operator, done := dial(t, "tcp", addr), make(chan error, 1)
 	del := func(ctx context.Context) error {
@@ -289,6 +298,7 @@ func TestWriteOfAnotherProtocolIsPendingFromTheCheckOfThePause(t *testing.T) {
 
 // Otherwise a cut-over would never find a moment without writes.
 func TestClientsThatWaitAreNotPending(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	operator := dial(t, "tcp", in.addr)
 	if got := pendingIn(t, operator.do(t, "SET k 1", "REDOUBT STATUS")); got != 0 {

@@ -34,6 +34,7 @@ func messageText(t testing.TB, w *wire) string {
 
 // All subscribers get all messages in the same order. They and the publishers may use any node.
 func TestMessagesHaveOneOrderOnAllNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	const publishers, messages = 4, 50
 	var subscribers []*wire
@@ -76,6 +77,7 @@ func TestMessagesHaveOneOrderOnAllNodes(t *testing.T) {
 // While another client publishes all the time, the first message comes after the confirmation of
 // SUBSCRIBE, and the last one before that of UNSUBSCRIBE. No message in between is missing.
 func TestSubscribeWhileOthersPublish(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	publisher, stop := dial(t, "tcp", in.addr), make(chan struct{})
 	var work sync.WaitGroup
@@ -121,6 +123,7 @@ func TestSubscribeWhileOthersPublish(t *testing.T) {
 
 // In RESP3, replies and messages share a connection. A message never comes in the middle of a reply.
 func TestRepliesBetweenMessages(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w, other := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	long := strings.Repeat("x", 300_000)
@@ -162,6 +165,7 @@ func TestRepliesBetweenMessages(t *testing.T) {
 // If a subscriber does not read, it is closed when it reaches its limit. The others get all messages,
 // and do not wait for it.
 func TestSlowSubscriberIsClosed(t *testing.T) {
+	t.Parallel()
 	for _, limit := range []string{"pubsub 5mb 0 0", "pubsub 0 1mb 1"} {
 		t.Run(limit, func(t *testing.T) {
 			in := start(t, nil)
@@ -185,6 +189,7 @@ func TestSlowSubscriberIsClosed(t *testing.T) {
 
 // Messages that wait for subscribers count for maxmemory-clients.
 func TestClientMemoryOfMessages(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 10 << 20} })
 	slow, publisher := subscriber(t, in, "c"), dial(t, "tcp", in.addr)
 	for publisher.do(t, "PUBLISH c "+strings.Repeat("x", 50_000)) != ":0\r\n" {
@@ -195,6 +200,7 @@ func TestClientMemoryOfMessages(t *testing.T) {
 
 // Subscribers come and go, and are killed, while others publish.
 func TestKillSubscribersWhilePublishing(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	stop := make(chan struct{})
 	var work sync.WaitGroup
@@ -227,6 +233,7 @@ func TestKillSubscribersWhilePublishing(t *testing.T) {
 }
 
 func TestSubscribersInClientList(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.TimeoutSeconds = 1 })
 	idle := dial(t, "tcp", in.addr)
 	w := subscriber(t, in, "c")
@@ -247,6 +254,7 @@ func TestSubscribersInClientList(t *testing.T) {
 }
 
 func TestSubscriptionsAreBounded(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
 	w := subscriber(t, in, "first")
 	refused := "-" + errSubscriptionsTooLong + "\r\n"
@@ -271,6 +279,7 @@ func (w *wire) count(t testing.TB, in *instance) int {
 // A node that got a snapshot has missed messages, so it disconnects its subscribers. Clients that only
 // use MONITOR stay connected.
 func TestMissedMessagesDisconnectSubscribers(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b, monitor := subscriber(t, in, "c"), dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	b.do(t, "HELLO 3", "PSUBSCRIBE *")
@@ -286,6 +295,7 @@ func TestMissedMessagesDisconnectSubscribers(t *testing.T) {
 
 // A subscriber that was slow for some time still gets all messages, also later ones.
 func TestSlowSubscriberCatchesUp(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w, publisher := subscriber(t, in, "c"), dial(t, "tcp", in.addr)
 	text := strings.Repeat("x", 50_000)
@@ -306,6 +316,7 @@ func TestSlowSubscriberCatchesUp(t *testing.T) {
 
 // After the reply to PUBLISH, a subscriber gets the message before the replies to its later commands.
 func TestMessageComesBeforeLaterReplies(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w, publisher := subscriber(t, in, "c"), dial(t, "tcp", in.addr)
 	for i := range 2000 {
@@ -323,6 +334,7 @@ func TestMessageComesBeforeLaterReplies(t *testing.T) {
 
 // A client gets its messages before QUIT closes the connection.
 func TestQuitAfterMessages(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w, publisher := subscriber(t, in, "c"), dial(t, "tcp", in.addr)
 	text := strings.Repeat("x", 50_000)
@@ -375,6 +387,7 @@ func numSub(name string, n int) string {
 }
 
 func TestAllNodesCountAllSubscribers(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	a, b := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
 	wantAll := func(want string) {
@@ -409,6 +422,7 @@ func TestAllNodesCountAllSubscribers(t *testing.T) {
 
 // Messages arrive all the time. They must not carry a confirmation to the client before it is true.
 func TestConfirmedSubscriptionCountsAtOnce(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, waitsForReports)
 	var work sync.WaitGroup
 	for i := range 6 {
@@ -430,6 +444,7 @@ func TestConfirmedSubscriptionCountsAtOnce(t *testing.T) {
 }
 
 func TestSubscribersOfADeadNodeAreForgotten(t *testing.T) {
+	t.Parallel()
 	nodes := startConnected(t, nil)
 	subscriber(t, nodes[0], "c")
 	subscriber(t, nodes[1], "c")
@@ -446,6 +461,7 @@ func TestSubscribersOfADeadNodeAreForgotten(t *testing.T) {
 
 // MONITOR shows the executed commands in order, without passwords. Redis shows the same.
 func TestMonitor(t *testing.T) {
+	t.Parallel()
 	t.Run("redoubt", func(t *testing.T) { checkMonitor(t, "tcp", start(t, nil).addr) })
 	t.Run("redis", func(t *testing.T) { checkMonitor(t, "unix", redistest.Start(t)) })
 }

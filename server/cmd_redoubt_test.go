@@ -55,6 +55,7 @@ func allUp(s *status.Page) bool {
 }
 
 func TestStatusOfACluster(t *testing.T) {
+	t.Parallel()
 	cluster := startCluster(t, 3, nil)
 	w := dial(t, "tcp", cluster[0].addr)
 	w.want(t, "SET k v", "+OK\r\n")
@@ -86,6 +87,7 @@ func TestStatusOfACluster(t *testing.T) {
 }
 
 func TestStatusHasLatencies(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	dial(t, "tcp", in.addr).want(t, "SET k v", "+OK\r\n")
 	if s := statusOf(t, in); s.LatencyP50Us == 0 || s.LatencyP99Us < s.LatencyP50Us {
@@ -94,6 +96,7 @@ func TestStatusHasLatencies(t *testing.T) {
 }
 
 func TestStatusNeedsThePassword(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "REDOUBT STATUS", "-"+resp.ErrNoAuth+"\r\n")
@@ -105,6 +108,7 @@ func TestStatusNeedsThePassword(t *testing.T) {
 
 // Load balancers ask whether a node is ready. They have no password.
 func TestReadyNeedsNoPassword(t *testing.T) {
+	t.Parallel()
 	cluster := startCluster(t, 2, func(v *config.Settings) { v.RequirePass = "secret" })
 	w := dial(t, "tcp", cluster[0].addr)
 	w.want(t, "REDOUBT READY", "+READY\r\n")
@@ -116,6 +120,7 @@ func TestReadyNeedsNoPassword(t *testing.T) {
 }
 
 func TestRedoubtHelp(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	if got := dial(t, "tcp", in.addr).do(t, "REDOUBT HELP"); !strings.Contains(got, "+STATUS\r\n") {
 		t.Errorf("REDOUBT HELP replied %q", got)
@@ -123,6 +128,7 @@ func TestRedoubtHelp(t *testing.T) {
 }
 
 func TestTransfer(t *testing.T) {
+	t.Parallel()
 	cluster := startNodes(t, 3, nil, patient)
 	old := leaderOf(t, cluster)
 	to := (old + 1) % len(cluster)
@@ -176,6 +182,7 @@ func awaitMembers(t *testing.T, in *instance, want string) {
 }
 
 func TestMembersChange(t *testing.T) {
+	t.Parallel()
 	cluster := startCluster(t, 3, nil)
 	at := dial(t, "tcp", cluster[0].addr)
 	at.want(t, "SET k v", "+OK\r\n")
@@ -210,6 +217,7 @@ func TestMembersChange(t *testing.T) {
 }
 
 func TestMemberIsReplaced(t *testing.T) {
+	t.Parallel()
 	cluster := startCluster(t, 3, nil)
 	fourth, addr := startNewNode(t, "n4")
 	dial(t, "tcp", cluster[1].addr).want(t, "REDOUBT MEMBER REPLACE n1 n4 "+addr, "+OK\r\n")
@@ -219,6 +227,7 @@ func TestMemberIsReplaced(t *testing.T) {
 }
 
 func TestMemberRefusals(t *testing.T) {
+	t.Parallel()
 	cluster := startCluster(t, 3, nil)
 	w := dial(t, "tcp", cluster[1].addr)
 	for _, tt := range []struct{ line, reply string }{
@@ -241,12 +250,14 @@ func TestMemberRefusals(t *testing.T) {
 }
 
 func TestLastVoterStays(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	dial(t, "tcp", in.addr).want(t, "REDOUBT MEMBER REMOVE n1", "-ERR no voter would be left\r\n")
 }
 
 // The reply shows whether the change was made, was not made, or may have been made.
 func TestRepliesToMemberChanges(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		err  error
 		want string
@@ -268,6 +279,7 @@ func TestRepliesToMemberChanges(t *testing.T) {
 
 // TestBackup reads the state and the log of a cluster from different nodes.
 func TestBackup(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	clients := make([]*wire, len(nodes))
 	for i, in := range nodes {
@@ -341,6 +353,7 @@ func addChanges(feed *changes.Feed, index uint64, keys ...string) {
 }
 
 func TestChanges(t *testing.T) {
+	t.Parallel()
 	in, feed := startWithChanges(t)
 	addChanges(feed, 1000, "a", "b")
 	addChanges(feed, 1001, "c")
@@ -390,6 +403,7 @@ func TestChanges(t *testing.T) {
 
 // With other changes before it, the reply with a string of 512 MB would be too long, and close the connection.
 func TestLongChangeHasItsOwnReply(t *testing.T) {
+	t.Parallel()
 	in, feed := startWithChanges(t)
 	addChanges(feed, 1000, "a", strings.Repeat("k", maxChangesBytes), "b")
 	c := connect(t, in.addr)
@@ -402,6 +416,7 @@ func TestLongChangeHasItsOwnReply(t *testing.T) {
 }
 
 func TestWaitForChanges(t *testing.T) {
+	t.Parallel()
 	in, feed := startWithChanges(t)
 	addChanges(feed, 1000, "a")
 	w, other := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
@@ -426,12 +441,14 @@ func TestWaitForChanges(t *testing.T) {
 }
 
 func TestChangesAreOffByDefault(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	dial(t, "tcp", in.addr).want(t, "REDOUBT CHANGES AFTER 0", "-"+resp.ErrNoChanges+"\r\n")
 }
 
 // A node that has not applied the entry of a position yet must not call it unknown.
 func TestPositionOfANodeThatIsAhead(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, nil, func(c *replica.Config) {
 		patient(c)
 		c.Changes = changes.New(changes.Config{Dir: t.TempDir() + "/changes", Log: slog.New(slog.DiscardHandler)})
@@ -449,6 +466,7 @@ func TestPositionOfANodeThatIsAhead(t *testing.T) {
 
 // Members answer each other without a login, so also if all places for clients are taken.
 func TestMembersAnswerOverTheirLink(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, func(v *config.Settings) { v.RequirePass = "secret" }, patient)
 	await.Until(t, "all links are up", func() bool {
 		up := 0
@@ -488,6 +506,7 @@ func TestMembersAnswerOverTheirLink(t *testing.T) {
 
 // Users protect only the port for clients.
 func TestOpenPortForNodesIsAProblem(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		rules, secret, password string
 		want                    bool

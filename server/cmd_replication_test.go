@@ -47,6 +47,7 @@ func keysOf(t *testing.T, r io.Reader) (keys map[string]bool, libraries int) {
 // SYNC sends the state at the time of the command, even if the client reads slowly and others write
 // meanwhile.
 func TestSync(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	for i := range 20 {
@@ -85,6 +86,7 @@ func TestSync(t *testing.T) {
 
 // The client finds the end of the file by its mark, so no message may come in the file or after it.
 func TestSyncSendsNoMessages(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	for i := range 20 {
@@ -111,6 +113,7 @@ func TestSyncSendsNoMessages(t *testing.T) {
 
 // TestRedisCLI gets the file from each node with redis-cli.
 func TestRedisCLI(t *testing.T) {
+	t.Parallel()
 	cli, err := exec.LookPath("redis-cli")
 	if err != nil {
 		t.Skip("redis-cli is not installed")
@@ -142,6 +145,7 @@ func TestRedisCLI(t *testing.T) {
 
 // All test clusters have the same cluster id, as clusters with equal flags have.
 func TestHistoryID(t *testing.T) {
+	t.Parallel()
 	seen := map[string]bool{}
 	for seed := range uint64(2) {
 		nodes := startNodes(t, 3, nil, func(c *replica.Config) { c.Seed += 10 * seed })
@@ -212,6 +216,7 @@ func startWithHeldDisks(t *testing.T) (nodes []*instance, disks []*heldDisk, lea
 }
 
 func TestWaitCountsTheSameAtEveryNode(t *testing.T) {
+	t.Parallel()
 	nodes, disks, leader := startWithHeldDisks(t)
 	for _, in := range nodes {
 		w := dial(t, "tcp", in.addr)
@@ -241,6 +246,7 @@ func TestWaitCountsTheSameAtEveryNode(t *testing.T) {
 }
 
 func TestWaitOutlastsTheLeader(t *testing.T) {
+	t.Parallel()
 	nodes, disks, leader := startWithHeldDisks(t)
 	follower, slow := nodes[(leader+1)%3], (leader+2)%3
 	w := dial(t, "tcp", follower.addr)
@@ -259,6 +265,7 @@ func TestWaitOutlastsTheLeader(t *testing.T) {
 
 // A connection without writes waits for no entry, but only nodes that run count.
 func TestWaitDoesNotCountAStoppedNode(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, nil, patient)
 	leader := leaderOf(t, nodes)
 	stopped := nodes[(leader+2)%3]
@@ -274,6 +281,7 @@ func TestWaitDoesNotCountAStoppedNode(t *testing.T) {
 }
 
 func TestWaitAOFNeedsFsync(t *testing.T) {
+	t.Parallel()
 	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.Fsync = false }).addr)
 	w.want(t, "WAITAOF 1 0 0", "-ERR WAITAOF cannot be used on a node that runs with fsync no\r\n")
 }

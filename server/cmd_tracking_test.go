@@ -111,6 +111,7 @@ func (c *cachingClient) listen() {
 // Clients on all nodes keep the values that they have read, while others write through all nodes. After
 // the last write, all kept values must be equal to those in the store.
 func TestNoClientKeepsAnOldValue(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, func(v *config.Settings) { v.TrackingMaxKeys = 40 })
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -244,6 +245,7 @@ func (w *wire) wantMessage(t *testing.T, message string) {
 // Clients get invalidations for writes through any node. If their node loses the leader, they must
 // delete all kept values.
 func TestTrackingOnAllNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, nil, patient)
 	leader := leaderOf(t, nodes)
 	a, b := tracking3(t, nodes[leader], ""), tracking3(t, nodes[(leader+1)%3], "")
@@ -266,6 +268,7 @@ func TestTrackingOnAllNodes(t *testing.T) {
 }
 
 func TestTrackingOffCostsNothing(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	if in.HearsChanges() {
 		t.Error("changes are reported before a client uses tracking")
@@ -286,6 +289,7 @@ func TestTrackingOffCostsNothing(t *testing.T) {
 // A client can redirect its invalidations to another connection. It gets a message when that connection
 // ends.
 func TestTrackingRedirected(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	to, writer := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	to.do(t, "HELLO 3")
@@ -312,6 +316,7 @@ func TestTrackingRedirected(t *testing.T) {
 
 // After a snapshot from the leader, the node does not know which keys have changed.
 func TestTrackingAfterMissedChanges(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := tracking3(t, in, ""), tracking3(t, in, "BCAST PREFIX x")
 	in.Missed()
@@ -322,6 +327,7 @@ func TestTrackingAfterMissedChanges(t *testing.T) {
 // If a transaction turns tracking on, its reads were not recorded. So the client gets an invalidation
 // of all keys.
 func TestTrackingInATransaction(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a := dial(t, "tcp", in.addr)
 	a.do(t, "HELLO 3", "MULTI", "CLIENT TRACKING ON OPTIN", "GET k", "EXEC")
@@ -332,6 +338,7 @@ func TestTrackingInATransaction(t *testing.T) {
 }
 
 func TestPrefixesAreBounded(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	prefixes := "CLIENT TRACKING ON BCAST"
 	for i := range 2000 {

@@ -40,6 +40,7 @@ func dialMany(t *testing.T, addr string, n int) (all []*wire) {
 
 // After a failover, all clients connect before the first one logs in.
 func TestAllClientsComeAtOnce(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "secret", 200, 4)
 	l := listen(t)
 	var served sync.WaitGroup
@@ -54,6 +55,7 @@ func TestAllClientsComeAtOnce(t *testing.T) {
 }
 
 func TestIdleConnectionsKeepNobodyOut(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "secret", 20, 20)
 	known := dial(t, "tcp", in.addr)
 	known.want(t, "AUTH secret", "+OK\r\n")
@@ -87,6 +89,7 @@ func (in *instance) shutDownForLog(t *testing.T, text string) {
 
 // Few connections without a login may have large buffers, in a command or in a TLS handshake.
 func TestMemoryWithoutALoginIsBounded(t *testing.T) {
+	t.Parallel()
 	record := "\x16\x03\x01\x40\x00" + "\x01\x00\xff\x00" + strings.Repeat("x", 16<<10-4)
 	for name, sent := range map[string]string{"command": "*2\r\n$16000\r\n" + strings.Repeat("x", 9000), "handshake": record + "\x16"} {
 		t.Run(name, func(t *testing.T) {
@@ -106,6 +109,7 @@ func TestMemoryWithoutALoginIsBounded(t *testing.T) {
 }
 
 func TestOperatorsHaveReservedPlaces(t *testing.T) {
+	t.Parallel()
 	for _, password := range []string{"", "secret"} {
 		in := startLimited(t, password, 2, 8)
 		login := func(as string) *wire {
@@ -148,6 +152,7 @@ func TestOperatorsHaveReservedPlaces(t *testing.T) {
 }
 
 func TestMaxClientsFitsTheOpenFiles(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) {
 		v.MaxClients, v.MaxConnections, v.AuthTimeout = 5, 10+SpareFiles, 2*testTimeout
 	})
@@ -161,6 +166,7 @@ func TestMaxClientsFitsTheOpenFiles(t *testing.T) {
 }
 
 func TestConnectionsAreClosedForAFile(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "secret", 100, 100)
 	all := dialMany(t, in.addr, 12)
 	for _, w := range all[2:] {
@@ -181,6 +187,7 @@ func TestConnectionsAreClosedForAFile(t *testing.T) {
 
 // The confirmation of a login takes long if the leader is far away or has just failed.
 func TestLoginKeepsItsPlaceWhileItIsConfirmed(t *testing.T) {
+	t.Parallel()
 	p := startParted(t, "secret")
 	p.settings.update(func(v *config.Settings) bool {
 		v.MaxClients, v.MaxUnauthenticated = 2, 2
@@ -210,6 +217,7 @@ func TestLoginKeepsItsPlaceWhileItIsConfirmed(t *testing.T) {
 
 // Libraries such as ioredis send INFO whenever they connect.
 func TestApplicationsDoNotReplaceOperators(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "", 1, 100)
 	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
 	operator := dial(t, "tcp", in.addr)
@@ -224,6 +232,7 @@ func TestApplicationsDoNotReplaceOperators(t *testing.T) {
 
 // Some libraries send CONFIG GET when they connect. Without a leader, each keeps its place for seconds.
 func TestStatusWhileAllReservedPlacesAreBusy(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "", 1, 100)
 	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")
 	for range operatorSlots {
@@ -331,6 +340,7 @@ func heapBytes() uint64 {
 }
 
 func TestUnauthenticatedOutputIsBounded(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	w := dial(t, "tcp", in.addr)
 	go func() { // until the server closes the connection
@@ -346,6 +356,7 @@ func TestUnauthenticatedOutputIsBounded(t *testing.T) {
 }
 
 func TestSilentUnauthenticatedConnectionsAreClosed(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	known := dial(t, "tcp", in.addr)
 	known.want(t, "AUTH secret", "+OK\r\n")
@@ -359,6 +370,7 @@ func TestSilentUnauthenticatedConnectionsAreClosed(t *testing.T) {
 }
 
 func TestMaxClients(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.MaxClients = 2 })
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	a.want(t, "PING", "+PONG\r\n")
@@ -374,6 +386,7 @@ func TestMaxClients(t *testing.T) {
 }
 
 func TestIdleTimeout(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	idle, busy := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	idle.want(t, "PING", "+PONG\r\n")
@@ -385,6 +398,7 @@ func TestIdleTimeout(t *testing.T) {
 }
 
 func TestOutputLimit(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 1 << 20 })
 	w := dial(t, "tcp", in.addr)
 	value := strings.Repeat("x", 300<<10)
@@ -402,6 +416,7 @@ func TestOutputLimit(t *testing.T) {
 
 // SETRANGE builds such a string with a short command. If its reply closed the connection, GETDEL would lose it.
 func TestLongestStringIsReadWithDefaultSettings(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("takes 512 MB")
 	}
@@ -442,6 +457,7 @@ func TestOutputLimitOfSessionCommands(t *testing.T) {
 
 // A transaction runs completely, even if its replies exceed the limit.
 func TestTransactionAboveTheOutputLimit(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 100 << 10 })
 	w := dial(t, "tcp", in.addr)
 	w.send(t, "MULTI\r\nSET k v\r\n"+strings.Repeat("COMMAND DOCS\r\n", 20)+"CONFIG SET timeout 77\r\nEXEC\r\nSET k after\r\n")
@@ -467,6 +483,7 @@ func TestOutputLimitOfMutedReplies(t *testing.T) {
 
 // Repeated arguments do not make a reply longer without limit.
 func TestRepeatedArgumentsOfSessionCommands(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	id := w.id(t)
@@ -489,6 +506,7 @@ func allocatedBytes() uint64 {
 }
 
 func TestClientThatDoesNotReadIsClosed(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.WriteTimeout = 50 * time.Millisecond })
 	w := dial(t, "tcp", in.addr)
 	value := strings.Repeat("x", 16<<20) // more than the kernel buffers
@@ -500,6 +518,7 @@ func TestClientThatDoesNotReadIsClosed(t *testing.T) {
 
 // CONFIG SET also changes the limits of open connections.
 func TestQueryLimitsAreLive(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	w, operator := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	w.want(t, "AUTH secret", "+OK\r\n")
@@ -517,6 +536,7 @@ func TestQueryLimitsAreLive(t *testing.T) {
 }
 
 func TestTransactionsAreBounded(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "MULTI", "+OK\r\n")
@@ -572,6 +592,7 @@ func TestTransactionKeepsOnlyItsCommands(t *testing.T) {
 
 // A transaction that is longer than a batch forms its own batch, and keeps its place in the order.
 func TestLongTransaction(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	value := strings.Repeat("x", 2*maxBatchBytes)
@@ -600,6 +621,7 @@ func (l remote) Accept() (net.Conn, error) {
 func (remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1000} }
 
 func TestProtectedMode(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	l := listen(t)
 	served := make(chan error, 1)
@@ -633,6 +655,7 @@ func (l *brokenListener) Accept() (net.Conn, error) {
 }
 
 func TestServeContinuesAfterAcceptErrors(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	l := &brokenListener{listen(t), 3}
 	served := make(chan error, 1)
@@ -643,6 +666,7 @@ func TestServeContinuesAfterAcceptErrors(t *testing.T) {
 }
 
 func TestShutdownAnswersCommandsInProgress(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	paused, idle, waiting := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	idle.want(t, "PING", "+PONG\r\n")
@@ -679,6 +703,7 @@ func TestShutdownAnswersCommandsInProgress(t *testing.T) {
 
 // A command that waits has its own timeout.
 func TestNewIdleTimeoutSparesBlockedClients(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	blocked, operator := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	blocked.send(t, "BLPOP k 0\r\n")

@@ -39,6 +39,7 @@ func awaitStats(t *testing.T, in *instance, what string, ok func(stats.Clients) 
 // There is a limit for the unread replies of all clients together. Above it, the client with the
 // largest replies is closed. The others get their replies.
 func TestClientMemoryClosesTheLargest(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 60 << 20} })
 	kept := []*wire{unread(t, in, 25, "CLIENT NO-EVICT ON"), unread(t, in, 10, "")}
 	largest := unread(t, in, 20, "")
@@ -58,6 +59,7 @@ func TestClientMemoryClosesTheLargest(t *testing.T) {
 
 // An incomplete request also counts. A lower limit applies at once.
 func TestClientMemoryOfRequests(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	other := dial(t, "tcp", in.addr)
 	w := dial(t, "tcp", in.addr)
@@ -70,6 +72,7 @@ func TestClientMemoryOfRequests(t *testing.T) {
 
 // A command that was refused because of its length takes no memory.
 func TestClientMemoryOfRefusedCommands(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.MaxBulkBytes = 1 << 20 })
 	w := dial(t, "tcp", in.addr)
 	w.send(t, fmt.Sprintf("*2\r\n$4\r\nECHO\r\n$%d\r\n%s\r\n", 20<<20, strings.Repeat("x", 20<<20)))
@@ -78,6 +81,7 @@ func TestClientMemoryOfRefusedCommands(t *testing.T) {
 }
 
 func TestClientMemoryAsAPartOfMaxmemory(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		text                string
 		maxMemory, fallback int64
@@ -147,6 +151,7 @@ func TestLongReplyAfterShortOnes(t *testing.T) {
 // All members have the same data. So the smallest maxmemory of all members applies to the cluster,
 // until a client sets a value. Above this limit all nodes refuse writes, but still execute reads.
 func TestMaxmemoryAppliesToAllNodes(t *testing.T) {
+	t.Parallel()
 	started := 0
 	nodes := startCluster(t, 3, func(v *config.Settings) { started++; v.MaxMemoryBytes = int64(started) << 30 })
 	var clients []*wire
@@ -181,6 +186,7 @@ func TestMaxmemoryAppliesToAllNodes(t *testing.T) {
 
 // A worker that sends each command with an id must be able to empty the queue that fills the memory.
 func TestFullNodeJudgesTheCommandInsideOnce(t *testing.T) {
+	t.Parallel()
 	w := dial(t, "tcp", startCluster(t, 1, nil)[0].addr)
 	once := fmt.Sprint("REDOUBT ONCE ", time.Now().UnixMilli(), "-")
 	w.want(t, "RPUSH q a "+strings.Repeat("x", 10000), ":2\r\n")
@@ -199,6 +205,7 @@ func TestFullNodeJudgesTheCommandInsideOnce(t *testing.T) {
 
 // With an eviction policy, writes continue to work above maxmemory, and old data is evicted.
 func TestEvictionMakesRoom(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	w, other := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
 	for i := range 100 {

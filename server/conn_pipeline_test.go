@@ -45,6 +45,7 @@ func bothProtocols(t *testing.T, edit func(*config.Settings), test func(t *testi
 
 // Most client libraries send a whole pipeline before they read the first reply.
 func TestClientSendsEverythingBeforeItReads(t *testing.T) {
+	t.Parallel()
 	pipeline, replies := echoes()
 	bothProtocols(t, nil, func(t *testing.T, _ *instance, connect func() *wire) {
 		for _, c := range []struct {
@@ -71,6 +72,7 @@ func TestClientSendsEverythingBeforeItReads(t *testing.T) {
 
 // A client that reads slowly is not closed, although its pipeline has more replies than may wait.
 func TestPipelineWithMoreRepliesThanMayWait(t *testing.T) {
+	t.Parallel()
 	pipeline, replies := echoes()
 	bothProtocols(t, func(v *config.Settings) { v.Output.Normal.HardBytes = 2 << 20 }, func(t *testing.T, _ *instance, connect func() *wire) {
 		w := connect()
@@ -83,6 +85,7 @@ func TestPipelineWithMoreRepliesThanMayWait(t *testing.T) {
 }
 
 func TestClientThatOnlySendsIsClosed(t *testing.T) {
+	t.Parallel()
 	pipeline, _ := echoes()
 	edit := func(v *config.Settings) { v.Output.Normal.HardBytes, v.WriteTimeout = 2<<20, 200*time.Millisecond }
 	bothProtocols(t, edit, func(t *testing.T, in *instance, connect func() *wire) {
@@ -104,6 +107,7 @@ func TestClientThatOnlySendsIsClosed(t *testing.T) {
 
 // The client needs the replies to know which commands were executed.
 func TestConnectionEndsWhileTheClientSends(t *testing.T) {
+	t.Parallel()
 	pipeline, replies := echoes()
 	for name, c := range map[string]struct {
 		sent, reply string
@@ -146,6 +150,7 @@ func smallBuffers(t *testing.T, in *instance, w *wire) {
 
 // The limits before a login do not apply to the replies from before RESET.
 func TestResetAfterLongReplies(t *testing.T) {
+	t.Parallel()
 	pipeline, replies := echoes()
 	in := startLimited(t, "secret", 10, 10)
 	w := dial(t, "tcp", in.addr)
@@ -166,6 +171,7 @@ func TestResetAfterLongReplies(t *testing.T) {
 
 // An operator must be able to find the client whose replies take the memory.
 func TestClientListShowsWaitingReplies(t *testing.T) {
+	t.Parallel()
 	pipeline, _ := echoes()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
@@ -177,6 +183,7 @@ func TestClientListShowsWaitingReplies(t *testing.T) {
 }
 
 func TestTooManyCommandsBehindOneThatWaits(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
 	w := dial(t, "tcp", in.addr)
 	go io.WriteString(w, "BLPOP k 0\r\n"+strings.Repeat("PING\r\n", 16<<10))
@@ -188,6 +195,7 @@ func TestTooManyCommandsBehindOneThatWaits(t *testing.T) {
 // TestRandomPipelinesAgreeWithRedis sends random pipelines to redoubt and to Redis, over two
 // connections each. All replies must be identical.
 func TestRandomPipelinesAgreeWithRedis(t *testing.T) {
+	t.Parallel()
 	socket := redistest.Start(t)
 	in := start(t, nil)
 	seed := rand.Uint64()

@@ -78,6 +78,7 @@ func (p *tlsPort) dial(t *testing.T, name string) *wire {
 }
 
 func TestCommandsOverTLS(t *testing.T) {
+	t.Parallel()
 	p := listenTLS(t, start(t, nil), tlsconf.Yes)
 	w, other := p.dial(t, "a"), p.dial(t, "b")
 	w.want(t, "SET k v", "+OK\r\n")
@@ -106,6 +107,7 @@ func TestCommandsOverTLS(t *testing.T) {
 }
 
 func TestConnectionsWithoutAHandshakeAreUnauthenticated(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.MaxClients, v.MaxUnauthenticated, v.AuthTimeout = 1, 2, 2*testTimeout })
 	p := listenTLS(t, in, tlsconf.No)
 	silent := []*wire{dial(t, "tcp", p.addr), dial(t, "tcp", p.addr), dial(t, "tcp", p.addr)}
@@ -116,6 +118,7 @@ func TestConnectionsWithoutAHandshakeAreUnauthenticated(t *testing.T) {
 }
 
 func TestSlowHandshakesAreClosed(t *testing.T) {
+	t.Parallel()
 	p := listenTLS(t, start(t, func(v *config.Settings) { v.AuthTimeout = 50 * time.Millisecond }), tlsconf.No)
 	for _, beginning := range []string{"", "\x16", "\x16\x03\x01\x02\x00\x01"} {
 		w := dial(t, "tcp", p.addr)
@@ -125,6 +128,7 @@ func TestSlowHandshakesAreClosed(t *testing.T) {
 }
 
 func TestPlainTextOnATLSPort(t *testing.T) {
+	t.Parallel()
 	p := listenTLS(t, start(t, nil), tlsconf.No)
 	w := dial(t, "tcp", p.addr)
 	w.send(t, "PING\r\n")
@@ -145,6 +149,7 @@ func (in *instance) shutDown(t *testing.T) {
 }
 
 func TestCertificatesNameUsers(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass, v.TLSClientUser = "secret", config.UsersByName })
 	p := listenTLS(t, in, tlsconf.Optional)
 	admin := p.dial(t, "nobody")
@@ -168,6 +173,7 @@ func TestCertificatesNameUsers(t *testing.T) {
 // A client that sends a command that is too long gets an error, even if it reads only after it has sent
 // everything. Then it can continue.
 func TestTooLongCommandsAreAnswered(t *testing.T) {
+	t.Parallel()
 	var in *instance
 	t.Cleanup(func() { // after Shutdown, when the log can be read
 		if n := strings.Count(in.log.String(), "level=WARN msg=\"command refused: it is too long\""); n != 6 {
@@ -277,6 +283,7 @@ func TestAllocationsOfALongSet(t *testing.T) {
 // The entries share memory with the buffers of the connection. Later commands reuse the connection, and
 // change the values in place.
 func TestLongValuesStayIntact(t *testing.T) {
+	t.Parallel()
 	const size = 400_000
 	clients, _ := startForLongValues(t, 1<<30)
 	for i, w := range clients {
@@ -376,6 +383,7 @@ func (c *inPieces) awaitEnd() {
 }
 
 func TestKillEndsALongWrite(t *testing.T) {
+	t.Parallel()
 	c := startInPieces(t)
 	c.release()
 	c.operator.want(t, "SET first new", "+OK\r\n")
@@ -388,6 +396,7 @@ func TestKillEndsALongWrite(t *testing.T) {
 
 // A node cannot tell a client that has given up from one that has nothing more to send.
 func TestLongWriteOutlivesItsClient(t *testing.T) {
+	t.Parallel()
 	c := startInPieces(t)
 	halfClosed := c.begin("SET a " + oldValue)
 	if err := halfClosed.Conn.(*net.TCPConn).CloseWrite(); err != nil {
@@ -406,6 +415,7 @@ func TestLongWriteOutlivesItsClient(t *testing.T) {
 }
 
 func TestWatchProtectsNewerDataFromALongWrite(t *testing.T) {
+	t.Parallel()
 	c := startInPieces(t)
 	w := dial(t, "tcp", c.follower.addr)
 	w.do(t, "WATCH k", "MULTI", "SET k "+oldValue)
@@ -445,6 +455,7 @@ func startOtherCluster(t *testing.T) *instance {
 }
 
 func TestCutOverWaitsForALongWrite(t *testing.T) {
+	t.Parallel()
 	target, c := startOtherCluster(t), startInPieces(t)
 	writer, hasWaited := c.begin("SET k "+oldValue), false
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)

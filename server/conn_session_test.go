@@ -6,6 +6,7 @@ import (
 )
 
 func TestPhases(t *testing.T) {
+	t.Parallel()
 	const panics = phase(255)
 	// One row for each phase, one column for each phase that is entered.
 	for from, row := range [][]phase{
@@ -35,6 +36,7 @@ func TestPhases(t *testing.T) {
 
 // A command with a minus gets no reply.
 func TestReplyModes(t *testing.T) {
+	t.Parallel()
 	for _, commands := range []string{
 		"get skip -get get",
 		"skip -skip -get get",
@@ -66,6 +68,7 @@ func TestReplyModes(t *testing.T) {
 }
 
 func TestResetKeepsTheLibrary(t *testing.T) {
+	t.Parallel()
 	w := dial(t, "tcp", start(t, nil).addr)
 	w.do(t, "CLIENT SETINFO LIB-NAME lib", "CLIENT SETINFO LIB-VER 1.2", "CLIENT SETNAME joe", "CLIENT NO-EVICT ON", "CLIENT NO-TOUCH ON", "RESET")
 	awaitField(t, w, "CLIENT INFO", " name= ", " flags=N ", " lib-name=lib lib-ver=1.2")

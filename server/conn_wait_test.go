@@ -30,6 +30,7 @@ func awaitBlocked(t *testing.T, in *instance, n int) {
 
 // Clients get elements in the order in which they began to wait, also across nodes.
 func TestBlockedClientsAreServedInOrder(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	var clients []*wire
 	for i := range 9 {
@@ -51,6 +52,7 @@ func TestBlockedClientsAreServedInOrder(t *testing.T) {
 
 // Commands after a blocking command run when it is answered. They may arrive with it or later.
 func TestPipelineWithABlockingCommand(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	a.send(t, "SET k 1\r\nBLPOP queue 0\r\nINCR k\r\n")
@@ -69,6 +71,7 @@ func TestPipelineWithABlockingCommand(t *testing.T) {
 
 // A wait can end without an element: after its timeout, or by CLIENT UNBLOCK.
 func TestBlockedWithoutResult(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	a.want(t, "BLPOP queue 0.01", "*-1\r\n")
@@ -90,6 +93,7 @@ func TestBlockedWithoutResult(t *testing.T) {
 // CLIENT UNBLOCK replies 1 only if it has ended the wait. The rounds give it many chances to arrive while
 // the wait is about to end for another reason.
 func TestUnblockCountsOnlyWhatItEnds(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	unblock := "CLIENT UNBLOCK " + a.id(t)
@@ -115,6 +119,7 @@ func TestUnblockCountsOnlyWhatItEnds(t *testing.T) {
 
 // If a blocked client disconnects, the next client gets the element.
 func TestBlockedClientDisconnects(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b, pusher := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	a.send(t, "BLPOP queue 0\r\n")
@@ -131,6 +136,7 @@ func TestBlockedClientDisconnects(t *testing.T) {
 // A client that loses its permission while it waits gets an error. It does not take an element with
 // it, neither one that was popped for it nor a later one.
 func TestBlockedClientLosesItsPermission(t *testing.T) {
+	t.Parallel()
 	for name, commands := range map[string][]string{
 		"served":    {"RPUSH queue x", "ACL SETUSER ann -blpop"},
 		"unblocked": {"ACL SETUSER ann -blpop", "CLIENT UNBLOCK ID"},
@@ -162,6 +168,7 @@ func TestBlockedClientLosesItsPermission(t *testing.T) {
 
 // If the node of a blocked client has stopped, the next client gets the element.
 func TestNodeOfABlockedClientStops(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, nil, func(c *replica.Config) { c.CommandTimeout = 3 * time.Second })
 	leader := leaderOf(t, nodes)
 	lost, other := nodes[(leader+1)%3], nodes[(leader+2)%3]
@@ -178,6 +185,7 @@ func TestNodeOfABlockedClientStops(t *testing.T) {
 
 // Shutdown does not wait for blocked clients.
 func TestShutdownWithBlockedClients(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a := dial(t, "tcp", in.addr)
 	a.send(t, "BLPOP queue 0\r\n")
@@ -194,6 +202,7 @@ func TestShutdownWithBlockedClients(t *testing.T) {
 
 // XREAD waits on one node, and gets entries that are written through any node.
 func TestXReadWaits(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	a, b := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[1].addr)
 	b.want(t, "XADD s 1-1 k old", "$3\r\n1-1\r\n")
@@ -219,6 +228,7 @@ func TestXReadWaits(t *testing.T) {
 
 // Nobody writes while the client waits. The leader must begin an entry when the pending entry is due.
 func TestXReadGroupWaitsForAnIdleEntry(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	follower := nodes[(leaderOf(t, nodes)+1)%len(nodes)]
 	a, b := dial(t, "tcp", follower.addr), dial(t, "tcp", nodes[0].addr)
@@ -234,6 +244,7 @@ func TestXReadGroupWaitsForAnIdleEntry(t *testing.T) {
 
 // A client that continues after the newest id of the reply misses no entry.
 func TestWaitingForTheNewestEntryMissesNone(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w, reader := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	awaitField(t, w, "INFO raft", "raft_command_level:3")
@@ -267,6 +278,7 @@ func commandEntries(t *testing.T, in *instance, after uint64) (commands, removal
 
 // A client has its reply with the commit of the push, if nothing goes back when the client is gone.
 func TestCommitsFromPushToReply(t *testing.T) {
+	t.Parallel()
 	const streamReply = "*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n1-1\r\n*2\r\n$1\r\nk\r\n$1\r\nx\r\n"
 	const group = "XGROUP CREATE s g $ MKSTREAM"
 	nodes := startNodes(t, 3, nil, patient)
@@ -374,6 +386,7 @@ func startWatched(t *testing.T) (n *watchedNode, s *Server, worker, pusher *wire
 // A node that doubts its state gives no reply from it. It sends the command again, and that waits until
 // the doubt has ended. A read that ends without an entry asks the others, too.
 func TestWaysOfBlockedCommands(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		wait, push string
 		inDoubt    bool
@@ -403,6 +416,7 @@ func TestWaysOfBlockedCommands(t *testing.T) {
 // A command can end with an error while its waiter is still in the state. The reply of that waiter
 // is not the reply to the client's next command.
 func TestReplyToAnEarlierBlockingCommand(t *testing.T) {
+	t.Parallel()
 	n, _, worker, pusher := startWatched(t)
 	worker.send(t, "BLMOVE q d LEFT LEFT 0\r\n")
 	n.executed(t, 1)
@@ -416,6 +430,7 @@ func TestReplyToAnEarlierBlockingCommand(t *testing.T) {
 
 // The statistics count a command that was answered without a second entry.
 func TestServedCommandIsCounted(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	worker, pusher := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	worker.send(t, "BLMOVE q d LEFT LEFT 0\r\n")

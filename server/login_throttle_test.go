@@ -36,6 +36,7 @@ func withBrake(t *testing.T, test func(t *testing.T, try func(from, password str
 }
 
 func TestGuessingIsSlow(t *testing.T) {
+	t.Parallel()
 	const seconds = 20
 	for _, c := range []struct {
 		name        string
@@ -77,6 +78,7 @@ func TestGuessingIsSlow(t *testing.T) {
 
 // Otherwise a guesser would take a short silence for a no.
 func TestTheRightGuessIsNotFaster(t *testing.T) {
+	t.Parallel()
 	withBrake(t, func(t *testing.T, try func(string, string, time.Duration) error) {
 		for i := range loginBurst {
 			try("192.0.2.1", fmt.Sprint(i), 0)
@@ -90,6 +92,7 @@ func TestTheRightGuessIsNotFaster(t *testing.T) {
 }
 
 func TestOldPasswordsDoNotDelayTheNewOne(t *testing.T) {
+	t.Parallel()
 	withBrake(t, func(t *testing.T, try func(string, string, time.Duration) error) {
 		for i := range 10_000 {
 			if err := try("192.0.2.1", fmt.Sprint("old", i%3), time.Millisecond); err != ErrWrongSecret {
@@ -103,6 +106,7 @@ func TestOldPasswordsDoNotDelayTheNewOne(t *testing.T) {
 }
 
 func TestMemoryOfGuessesIsBounded(t *testing.T) {
+	t.Parallel()
 	g := newLoginThrottle()
 	for i := range 3 * maxAddrs {
 		a := g.attempt(&net.TCPAddr{IP: net.IPv4(10, byte(i>>16), byte(i>>8), byte(i)), Port: 1}, secret{}, false)
@@ -121,6 +125,7 @@ func TestMemoryOfGuessesIsBounded(t *testing.T) {
 
 // A pool still has the old password. Its connections give up before they get their replies.
 func TestApplicationWithAnOldPassword(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "new", 100, 100)
 	for round := range 4 {
 		for _, w := range dialMany(t, in.addr, 50) {
@@ -140,6 +145,7 @@ func TestApplicationWithAnOldPassword(t *testing.T) {
 
 // AUTH and HELLO wait for the turn of their address, and notice when the client leaves.
 func TestLoginsWaitForTheirTurn(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "secret", 100, 100)
 	in.throttle.mu.Lock()
 	in.throttle.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})).wrongUntil = time.Now().Add(time.Hour)
@@ -157,6 +163,7 @@ func TestLoginsWaitForTheirTurn(t *testing.T) {
 // In a transaction, HELLO changes the protocol of the later replies. This must not reveal the result of
 // a login that has no turn.
 func TestNoGuessingInATransaction(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "ACL SETUSER ann on >right ~* +@all", "+OK\r\n")
@@ -174,6 +181,7 @@ func TestNoGuessingInATransaction(t *testing.T) {
 
 // Many libraries send their queued commands right behind AUTH.
 func TestPipelineBehindALoginThatWaits(t *testing.T) {
+	t.Parallel()
 	in := startLimited(t, "secret", 1000, 1000)
 	in.throttle.mu.Lock()
 	who := in.throttle.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}))

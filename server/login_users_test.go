@@ -28,6 +28,7 @@ import (
 
 // After the reply to ACL SETUSER, the change is valid on all nodes.
 func TestUsersOnAllNodes(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	admin := dial(t, "tcp", nodes[0].addr)
 	for i, in := range nodes {
@@ -48,6 +49,7 @@ func TestUsersOnAllNodes(t *testing.T) {
 
 // A blocked command ends when its user is deleted.
 func TestDeletedUserWithABlockedCommand(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	admin.want(t, "ACL SETUSER ann on nopass ~* +@all", "+OK\r\n")
@@ -64,6 +66,7 @@ func TestDeletedUserWithABlockedCommand(t *testing.T) {
 
 // Passwords are not visible in MONITOR, in the slow log, or in the replies about users and clients.
 func TestPasswordsAreNotShown(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.SlowerThanMicros = 0 })
 	w, m := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	m.want(t, "MONITOR", "+OK\r\n")
@@ -84,6 +87,7 @@ func TestPasswordsAreNotShown(t *testing.T) {
 }
 
 func TestACLLog(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	admin.want(t, "ACL SETUSER ann on >x ~a* &news +get +set +multi +exec +publish", "+OK\r\n")
@@ -110,6 +114,7 @@ func TestACLLog(t *testing.T) {
 }
 
 func TestACLLogShowsTheDeniedCommandOfTheClient(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	admin.want(t, "ACL SETUSER ann on >secret +get", "+OK\r\n")
@@ -119,6 +124,7 @@ func TestACLLogShowsTheDeniedCommandOfTheClient(t *testing.T) {
 }
 
 func TestACLLogLeavesOutMaintNotifications(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	awaitField(t, admin, "INFO raft", "raft_command_level:3")
@@ -132,6 +138,7 @@ func TestACLLogLeavesOutMaintNotifications(t *testing.T) {
 
 // REDOUBT CHANGES needs the right to all keys, because the feed has the values of all keys.
 func TestChangesNeedTheRightToAllKeys(t *testing.T) {
+	t.Parallel()
 	in, feed := startWithChanges(t)
 	addChanges(feed, 1000, "a")
 	w := dial(t, "tcp", in.addr)
@@ -146,6 +153,7 @@ func TestChangesNeedTheRightToAllKeys(t *testing.T) {
 // A new cluster first loads the users of aclfile. Until then clients get an error. Later changes of the
 // file apply only after ACL LOAD.
 func TestFirstUsers(t *testing.T) {
+	t.Parallel()
 	file := filepath.Join(t.TempDir(), "users.acl")
 	write := func(text string) {
 		t.Helper()
@@ -198,6 +206,7 @@ func TestFirstUsers(t *testing.T) {
 
 // requirepass is one more password of the default user, valid on this node only.
 func TestRequirePass(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "own" })
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "AUTH any", "-WRONGPASS invalid username-password pair or user is disabled.\r\n")
@@ -213,6 +222,7 @@ func TestRequirePass(t *testing.T) {
 
 // Without a leader, a node still checks passwords and answers INFO.
 func TestUsersWithoutLeader(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 2, nil)
 	dial(t, "tcp", nodes[0].addr).want(t, "ACL SETUSER ann on >x +info", "+OK\r\n")
 	w := dial(t, "tcp", nodes[1].addr)
@@ -233,6 +243,7 @@ func TestUsersWithoutLeader(t *testing.T) {
 
 // A client subscribes while its user loses the right to the channel. The subscription must end.
 func TestSubscribeWhileTheRightIsRemoved(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin := dial(t, "tcp", in.addr)
 	for range 20 {
@@ -253,6 +264,7 @@ func TestSubscribeWhileTheRightIsRemoved(t *testing.T) {
 
 // A SELECT whose right is removed before EXEC does not move the commands after it.
 func TestQueuedSelectWithoutTheRight(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	admin.want(t, "ACL SETUSER ann on nopass ~* +@all", "+OK\r\n")
@@ -266,6 +278,7 @@ func TestQueuedSelectWithoutTheRight(t *testing.T) {
 
 // The log gets ACL DRYRUN without passwords. Its reply must stay the same.
 func TestDryRunInTheLog(t *testing.T) {
+	t.Parallel()
 	w := dial(t, "tcp", start(t, nil).addr)
 	w.want(t, "ACL SETUSER ann ~a +migrate +config|set +acl|dryrun +redoubt|once", "+OK\r\n")
 	for _, asked := range []string{
@@ -294,6 +307,7 @@ func loginAnn(t *testing.T, admin *wire, addr string) *wire {
 // A client can delay the end of its connection, here with a MIGRATE to a target that does not answer.
 // Meanwhile it must get nothing that has happened after the loss of its right.
 func TestBusyListenerLosesItsRight(t *testing.T) {
+	t.Parallel()
 	in, to := start(t, nil), start(t, nil)
 	admin := dial(t, "tcp", in.addr)
 	for _, revoke := range revocations {
@@ -318,6 +332,7 @@ func TestBusyListenerLosesItsRight(t *testing.T) {
 
 // Subscriptions stay after AUTH only if the new user may have them.
 func TestListenerChangesItsUser(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin := dial(t, "tcp", in.addr)
 	admin.want(t, "ACL SETUSER bob on nopass &a +ping", "+OK\r\n")
@@ -334,6 +349,7 @@ func TestListenerChangesItsUser(t *testing.T) {
 
 // The target decides how long MIGRATE takes. The user loses the right at each step of it.
 func TestMigrateLosesItsRight(t *testing.T) {
+	t.Parallel()
 	in, to := start(t, nil), start(t, nil)
 	admin, target := dial(t, "tcp", in.addr), dial(t, "tcp", to.addr)
 	for _, revoke := range revocations {
@@ -357,6 +373,7 @@ func TestMigrateLosesItsRight(t *testing.T) {
 
 // A client delays the state of SYNC, because it does not read an earlier reply.
 func TestStateAfterTheRightIsLost(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin := dial(t, "tcp", in.addr)
 	admin.do(t, "SETRANGE long 16000000 x")
@@ -381,6 +398,7 @@ func TestStateAfterTheRightIsLost(t *testing.T) {
 
 // The node checks some commands itself. It must know the changes of the same pipeline.
 func TestRightsChangeWithinAPipeline(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := loginAnn(t, dial(t, "tcp", in.addr), in.addr)
 	for _, tt := range []struct{ pipeline, last string }{
@@ -402,6 +420,7 @@ func TestRightsChangeWithinAPipeline(t *testing.T) {
 
 // Another node has confirmed a new right, and this one does not know it yet.
 func TestNewRightOnANodeThatIsBehind(t *testing.T) {
+	t.Parallel()
 	p := startParted(t, "Strong")
 	for _, calls := range [][]string{{"CONFIG GET timeout"}, {"SELECT 1"}, {"SUBSCRIBE a"}, {"MULTI", "SET a 1"}} {
 		w := dial(t, "tcp", p.addr)
@@ -418,6 +437,7 @@ func TestNewRightOnANodeThatIsBehind(t *testing.T) {
 
 // A node without a leader accepts SELECT with the users that it knows. This must not outlive them.
 func TestDatabaseIsCheckedAgain(t *testing.T) {
+	t.Parallel()
 	for rules, want := range map[string]string{"-select +select|0": "-" + resp.ErrNoAuth + "\r\n", "-select +select|1": "$-1\r\n"} {
 		p := startParted(t, "Strong")
 		p.node.cut(true)
@@ -433,6 +453,7 @@ func TestDatabaseIsCheckedAgain(t *testing.T) {
 
 // BCAST shows the names of all changed keys. It ends with the right to CLIENT TRACKING, as MONITOR does.
 func TestBroadcastLosesItsRight(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin := dial(t, "tcp", in.addr)
 	admin.want(t, "ACL SETUSER bob on nopass +ping", "+OK\r\n")
@@ -453,6 +474,7 @@ func TestBroadcastLosesItsRight(t *testing.T) {
 
 // The same holds for the right to subscribe. As in Redis, a confirmed client keeps its subscription.
 func TestSubscriptionIsCheckedAgain(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"subscribe", "psubscribe", "ssubscribe"} {
 		for _, isCut := range []bool{false, true} {
 			p := startParted(t, "Strong")
@@ -471,6 +493,7 @@ func TestSubscriptionIsCheckedAgain(t *testing.T) {
 
 // The login becomes final in the same pipeline, before the subscription is active.
 func TestSubscriptionBeforeAConfirmation(t *testing.T) {
+	t.Parallel()
 	p := startParted(t, "Strong")
 	p.node.knows.Store(true)
 	w := dial(t, "tcp", p.addr)
@@ -483,6 +506,7 @@ func TestSubscriptionBeforeAConfirmation(t *testing.T) {
 
 // A busy client has redirected its invalidations to the connection of another user.
 func TestRedirectLosesItsRight(t *testing.T) {
+	t.Parallel()
 	in, to := start(t, nil), start(t, nil)
 	admin := dial(t, "tcp", in.addr)
 	for _, revoke := range revocations {
@@ -600,6 +624,7 @@ const clusterDown = "-" + resp.ErrClusterDown + "\r\n"
 
 // All commands of the table are sent to a node that cannot confirm its users.
 func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
+	t.Parallel()
 	// Administrators may look at these. Each other command in @admin or @dangerous must be refused.
 	const shown = " info role lastsave replconf redoubt|status module|list slowlog|len cluster|count-failure-reports cluster|replicas " +
 		"cluster|slaves latency|doctor latency|graph latency|histogram latency|history latency|latest sentinel|ckquorum " +
@@ -638,6 +663,7 @@ func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
 }
 
 func TestClientsReconnectWithoutALeader(t *testing.T) {
+	t.Parallel()
 	p := startParted(t, "Strong")
 	p.node.cut(true)
 	w := dial(t, "tcp", p.addr)
@@ -664,6 +690,7 @@ func TestClientsReconnectWithoutALeader(t *testing.T) {
 
 // The cluster has changed the user. The node learns it while a command waits.
 func TestLoginIsCheckedAgain(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct{ requirePass, login, user, rules string }{
 		{"", "PING", "default", ">new"},
 		{"", "RESET", "default", "off"},
@@ -696,6 +723,7 @@ func TestLoginIsCheckedAgain(t *testing.T) {
 
 // A leader does not know yet that another one has changed the users.
 func TestDeposedLeaderLearnsFirst(t *testing.T) {
+	t.Parallel()
 	p := startParted(t, "Strong")
 	w := dial(t, "tcp", p.addr)
 	w.want(t, "AUTH eve e", "+OK\r\n")
@@ -713,6 +741,7 @@ func TestDeposedLeaderLearnsFirst(t *testing.T) {
 }
 
 func TestLocalReadsNeedNoConfirmation(t *testing.T) {
+	t.Parallel()
 	p := startParted(t, "Strong")
 	p.node.cut(true)
 	w := dial(t, "tcp", p.clusterAddr)
@@ -724,6 +753,7 @@ func TestLocalReadsNeedNoConfirmation(t *testing.T) {
 
 // The same with a real partition: the majority ends.
 func TestLastNodeAcceptsNothing(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 2, nil, func(c *replica.Config) { c.CommandTimeout = 300 * time.Millisecond })
 	w := dial(t, "tcp", nodes[0].addr)
 	nodes[1].nodeClosed = true

@@ -55,6 +55,7 @@ func (n slowNode) Call(ctx context.Context, to raft.NodeID, method string, body 
 // The watchdog is off here. So a command that waits without Detach stops the loop, and the PING of another
 // client gets no reply.
 func TestNoCommandWaitsInTheLoop(t *testing.T) {
+	t.Parallel()
 	nodes := startNodes(t, 3, nil, patient)
 	var pinging sync.Mutex
 	var other *wire
@@ -120,6 +121,7 @@ func sessionCommands() (lines []string) {
 
 // The loop runs the applier, so a long script holds its goroutine.
 func TestLoopContinuesWhileTheApplierIsHeld(t *testing.T) {
+	t.Parallel()
 	held, release := make(chan struct{}), make(chan struct{})
 	var holds atomic.Bool
 	in := startNodes(t, 1, nil, func(c *replica.Config) {
@@ -145,6 +147,7 @@ func TestLoopContinuesWhileTheApplierIsHeld(t *testing.T) {
 
 // Clients on several loops, and on none, count together. Each one sees its own increments in order.
 func TestAnyNumberOfLoops(t *testing.T) {
+	t.Parallel()
 	for _, loops := range []int{0, 1, 4} {
 		t.Run(fmt.Sprint(loops), func(t *testing.T) {
 			const clients, increments = 12, 50

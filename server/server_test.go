@@ -136,6 +136,7 @@ func TestInfo(t *testing.T) {
 
 // INFO also shows values from before the first INFO command, such as the peak of memory.
 func TestInfoOfEarlierCommands(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	c := connect(t, in.addr)
 	do(t, c, "SETRANGE big 1000000 x")
@@ -162,6 +163,7 @@ func TestInfoOfEarlierCommands(t *testing.T) {
 }
 
 func TestClientListAndKill(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := connect(t, in.addr), connect(t, in.addr)
 	do(t, a, "CLIENT SETNAME first")
@@ -210,6 +212,7 @@ func TestClientListAndKill(t *testing.T) {
 // CONFIG SET accepts all values of CONFIG GET, because tools restore saved settings, one by one or all
 // together.
 func TestConfigSetAcceptsAllValuesOfConfigGet(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.Addr = "127.0.0.1:7001" })
 	c := connect(t, in.addr)
 	shown := do(t, c, "CONFIG GET *").Array
@@ -234,6 +237,7 @@ func TestConfigSetAcceptsAllValuesOfConfigGet(t *testing.T) {
 // The query buffer has all bytes that were not answered yet: current commands, later ones, and the
 // beginning of an incomplete one.
 func TestClientListShowsTheQueryBuffer(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	id := b.id(t)
@@ -246,6 +250,7 @@ func TestClientListShowsTheQueryBuffer(t *testing.T) {
 }
 
 func TestUnblock(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	waiter, other := dial(t, "tcp", in.addr), connect(t, in.addr)
 	id := strings.Trim(waiter.do(t, "CLIENT ID"), ":\r\n")
@@ -267,6 +272,7 @@ func TestUnblock(t *testing.T) {
 }
 
 func TestPause(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	a, b := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	a.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n")
@@ -284,6 +290,7 @@ func TestPause(t *testing.T) {
 }
 
 func TestSnapshotCommands(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	c := connect(t, in.addr)
 	started := do(t, c, "LASTSAVE").Int
@@ -310,6 +317,7 @@ func TestSnapshotCommands(t *testing.T) {
 }
 
 func TestShutdownCommand(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	w.send(t, "SET k v\r\nSHUTDOWN NOSAVE\r\nSET k w\r\n")
@@ -320,6 +328,7 @@ func TestShutdownCommand(t *testing.T) {
 }
 
 func TestFollower(t *testing.T) {
+	t.Parallel()
 	list := startNodes(t, 3, nil, patient)
 	leader := leaderOf(t, list)
 	l, f := connect(t, list[leader].addr), connect(t, list[(leader+1)%3].addr)
@@ -364,6 +373,7 @@ func TestFollower(t *testing.T) {
 
 // The log entry of EXEC contains the versions from WATCH. So WATCH also works if the leader changes.
 func TestWatchSurvivesALeaderChange(t *testing.T) {
+	t.Parallel()
 	list := startNodes(t, 3, nil, patient)
 	watching := connect(t, list[0].addr)
 	other := connect(t, list[1].addr)
@@ -388,6 +398,7 @@ func TestWatchSurvivesALeaderChange(t *testing.T) {
 
 // A reply must never go to another connection. Each value contains the number of its connection.
 func TestRepliesReachTheRightConnection(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	var wg sync.WaitGroup
 	for i := range 32 {
@@ -417,6 +428,7 @@ func TestRepliesReachTheRightConnection(t *testing.T) {
 }
 
 func TestGoRedis(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "secret" })
 	ctx := context.Background()
 	for _, proto := range []int{2, 3} {
@@ -470,6 +482,7 @@ func TestGoRedis(t *testing.T) {
 }
 
 func TestMetrics(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	w.do(t, "SET k v", "GET k", "GET k", "INCR k", "PING", "NOSUCH")
@@ -504,6 +517,7 @@ func TestMetrics(t *testing.T) {
 }
 
 func TestEverySessionCommandHasAHandler(t *testing.T) {
+	t.Parallel()
 	rows := map[string]bool{}
 	for _, r := range handlers() {
 		if rows[r.name] {
@@ -529,6 +543,7 @@ func TestEverySessionCommandHasAHandler(t *testing.T) {
 }
 
 func TestParseMemory(t *testing.T) {
+	t.Parallel()
 	for text, want := range map[string]int64{
 		"0": 0, "17": 17, "1b": 1, "1k": 1000, "1kb": 1024, "1KB": 1024, "3m": 3e6, "3mb": 3 << 20, "1g": 1e9, "1Gb": 1 << 30,
 	} {
@@ -544,6 +559,7 @@ func TestParseMemory(t *testing.T) {
 }
 
 func TestPasswords(t *testing.T) {
+	t.Parallel()
 	v := NewSettings(config.Settings{RequirePass: "secret"}).load()
 	for pass, want := range map[string]bool{"secret": true, "Secret": false, "": false, "secret\x00": false, "secretsecret": false} {
 		if got := v.accepts([]byte(pass)); got != want {
@@ -554,6 +570,7 @@ func TestPasswords(t *testing.T) {
 
 // A killed connection is not in the list, even if its goroutine still runs.
 func TestKilledConnectionIsNotListed(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	_, nc := net.Pipe()
 	c := newConn(in.Server, netpoll.NewBlockingConn(nc))
@@ -567,7 +584,8 @@ func TestKilledConnectionIsNotListed(t *testing.T) {
 	in.unregister(c)
 }
 
-// While a member has an older version, a client learns why a new command is refused.
+// While a member has an older version, a client learns why a new command is refused. The test changes the
+// table of commands, so it runs alone.
 func TestNewCommandsBelowTheirLevel(t *testing.T) {
 	spec := command.Lookup([]byte("digest"))
 	level := spec.Level
@@ -593,6 +611,7 @@ func (n loadingNode) Status() replica.Status { return *n.Recent() }
 // While a node loads, it answers as Redis does: commands that need data get an error, and INFO shows
 // the remaining time.
 func TestLoading(t *testing.T) {
+	t.Parallel()
 	began := time.Now().Add(-10 * time.Second)
 	node := loadingNode{replica.NewHandle("n1"), replica.Loading{Task: "loads", Since: began, DoneBytes: 250, TotalBytes: 1000}}
 	v := config.Default()

@@ -36,6 +36,7 @@ func errorSeries(t *testing.T, in *instance) map[string]float64 {
 }
 
 func TestErrorOfAScriptMayHaveAnyCode(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	codes := []string{`\xff`, `A\x00`, `A:count=1,B`, `#`, `\xc3\xa4`, strings.Repeat("A", 5000)}
@@ -52,6 +53,7 @@ func TestErrorOfAScriptMayHaveAnyCode(t *testing.T) {
 
 // Scripts neither add series, nor take the place of the server's own codes.
 func TestSeriesOfErrorsAreBounded(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w := dial(t, "tcp", in.addr)
 	const codesInInfo = 128
@@ -68,6 +70,7 @@ func TestSeriesOfErrorsAreBounded(t *testing.T) {
 }
 
 func TestEachOwnErrorCodeHasItsSeries(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	files, _ := filepath.Glob("../resp/errors*.go")
 	files = slices.DeleteFunc(files, func(file string) bool { return strings.HasSuffix(file, "_test.go") })
@@ -90,6 +93,7 @@ func TestEachOwnErrorCodeHasItsSeries(t *testing.T) {
 }
 
 func TestPanicInAMetricLosesNoReply(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	for _, cmd := range in.commands {
 		cmd.stats = &stats.Command{} // its metric is nil
@@ -121,6 +125,7 @@ func slowCommands(t *testing.T, w *wire) string {
 
 // The time of a command does not include the wait for the end of a pause or for other nodes.
 func TestWaitingIsNotSlow(t *testing.T) {
+	t.Parallel()
 	const waitMs = 1000
 	in := start(t, func(v *config.Settings) { v.SlowerThanMicros, v.LatencyThresholdMs = waitMs*1000, waitMs })
 	w := dial(t, "tcp", in.addr)
@@ -134,6 +139,7 @@ func TestWaitingIsNotSlow(t *testing.T) {
 
 // A command is recorded if it is slow for the slow log or for the latency monitor.
 func TestSlowFrom(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		micros, ms int
 		want       time.Duration
@@ -156,6 +162,7 @@ func TestSlowFrom(t *testing.T) {
 
 // The monitor records events at or above the threshold, with the names of Redis.
 func TestLatencyEvents(t *testing.T) {
+	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.LatencyThresholdMs = 10 })
 	for event, took := range map[string]time.Duration{"command": 10 * time.Millisecond, "fast-command": 9 * time.Millisecond} {
 		in.NoteLatency(event, took)
@@ -169,6 +176,7 @@ func TestLatencyEvents(t *testing.T) {
 // Each long script of a pipeline forms its own batch. So commands of other clients can run between them,
 // and no script is refused because of the steps of earlier ones.
 func TestPipelineOfLongScripts(t *testing.T) {
+	t.Parallel()
 	c := connect(t, start(t, nil).addr)
 	do(t, c, "CONFIG SET script-max-steps 100000")
 	for range 10 {
@@ -187,6 +195,7 @@ func TestPipelineOfLongScripts(t *testing.T) {
 // LATENCY HISTOGRAM shows the given commands, or all. The buckets of each command add up to its number
 // of calls.
 func TestLatencyHistogram(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	c := connect(t, in.addr)
 	do(t, c, "HELLO 3")
@@ -219,6 +228,7 @@ func TestLatencyHistogram(t *testing.T) {
 }
 
 func TestSlowLogHasABlockingCommandWhenItHasEnded(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	w, waits := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	w.want(t, "CONFIG SET slowlog-log-slower-than 0", "+OK\r\n")
@@ -247,6 +257,7 @@ func infoNames(t *testing.T, w *wire) (names []string) {
 
 // INFO has each field of Redis once, unless redoubt would have to invent its value.
 func TestInfoHasTheFieldsOfRedis(t *testing.T) {
+	t.Parallel()
 	leftOut := regexp.MustCompile(`^(` + strings.Join([]string{
 		// How Redis was built and started, and its event loop.
 		`redis_build_id|monotonic_clock|multiplexing_api|atomicvar_api|gcc_version|(configured_)?hz|lru_clock|listener.`,
@@ -273,6 +284,7 @@ func TestInfoHasTheFieldsOfRedis(t *testing.T) {
 
 // The keys for which clients wait are counted once, and alike on all nodes.
 func TestInfoCountsBlockingKeys(t *testing.T) {
+	t.Parallel()
 	nodes := startCluster(t, 3, nil)
 	w := dial(t, "tcp", nodes[2].addr)
 	want := func(keys, ofGroups string) {
@@ -292,6 +304,7 @@ func TestInfoCountsBlockingKeys(t *testing.T) {
 }
 
 func TestInfoCountsDeniedAccess(t *testing.T) {
+	t.Parallel()
 	in := start(t, nil)
 	admin, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
 	admin.want(t, "ACL SETUSER ann on >secret ~a +get +publish", "+OK\r\n")

@@ -33,6 +33,7 @@ func (n *fixedNode) Status() replica.Status { return n.status }
 
 // The follower n1 and the leader n2 are not ready, and n3 is.
 func TestAllRepliesAgreeWhoIsReady(t *testing.T) {
+	t.Parallel()
 	st := replica.Status{ClusterID: "c", ClusterAddrs: map[raft.NodeID]string{}}
 	st.Status = machine.Status{
 		Status:   raft.Status{ID: "n1", Role: raft.Follower, Leader: "n2"},
@@ -142,6 +143,7 @@ func (d *discoverable) lead(t *testing.T, i int) {
 //	run        steps as in TestTranscripts
 //	lead n2    n2 becomes the leader
 func TestDiscovery(t *testing.T) {
+	t.Parallel()
 	datadriven.Walk(t, "testdata/discovery", func(t *testing.T, path string) {
 		d := startDiscoverable(t)
 		d.lead(t, 0)
@@ -179,6 +181,7 @@ func (d *discoverable) addr(name string) string {
 
 // After READONLY, reads work even if a majority of the nodes has stopped.
 func TestReadOnlyNeedsNoLeader(t *testing.T) {
+	t.Parallel()
 	d := startDiscoverable(t)
 	d.lead(t, 0)
 	dial(t, "tcp", d.nodes[0].addr).want(t, "SET a 1", "+OK\r\n")

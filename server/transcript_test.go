@@ -29,11 +29,13 @@ import (
 //	counts                          the numbers of commands and errors in INFO
 //	slowlog                         the commands of SLOWLOG GET, oldest first
 func TestTranscripts(t *testing.T) {
+	t.Parallel()
 	playAll(t, func(in *instance) string { return in.addr })
 }
 
 // The replies do not depend on how the requests are divided into packets.
 func TestTranscriptsByteByByte(t *testing.T) {
+	t.Parallel()
 	playAll(t, func(in *instance) string {
 		l := listen(t)
 		in.work.Go(func() { _ = in.Serve(slowly{l}) })
@@ -75,6 +77,7 @@ func playAll(t *testing.T, serve func(in *instance) (addr string)) {
 }
 
 func TestRedisAgrees(t *testing.T) {
+	t.Parallel()
 	datadriven.Walk(t, "testdata/redis", func(t *testing.T, path string) {
 		play(t, path, func(t *testing.T, args []datadriven.CmdArg) (network, addr string) {
 			flags := []string{"--slowlog-log-slower-than", "-1"}

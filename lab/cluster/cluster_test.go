@@ -73,6 +73,7 @@ func others(c *Cluster, n *Node) (rest []*Node) {
 // For each kind of fault that isolates a leader, the others must elect a new one. After the fault,
 // all nodes must have the same state.
 func TestLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	t.Run("behind proxies", func(t *testing.T) { replaceLeaders(t, Config{Nodes: 3, Links: true}) })
 	t.Run("in namespaces", func(t *testing.T) { replaceLeaders(t, Config{Nodes: 3, Namespaces: true}) })
 }
@@ -161,6 +162,7 @@ func TestKeptDirectory(t *testing.T) {
 }
 
 func TestKeptDirectoryOfAnotherClusterIsRefused(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	for i := range 3 {
 		if err := os.Mkdir(filepath.Join(dir, nodeID(i)), 0o700); err != nil {
@@ -191,6 +193,7 @@ func TestKeptDirectoryOfAnotherClusterIsRefused(t *testing.T) {
 }
 
 func TestTemporaryDirectoryIsRemoved(t *testing.T) {
+	t.Parallel()
 	c := start(t, Config{Nodes: 1})
 	pid := c.Nodes[0].Pid()
 	if err := c.Close(); err != nil {
@@ -205,6 +208,7 @@ func TestTemporaryDirectoryIsRemoved(t *testing.T) {
 }
 
 func TestFailedStartReportsTheReason(t *testing.T) {
+	t.Parallel()
 	c, err := New(Config{Program: program, Nodes: 1, Args: []string{"--no-such-setting", "1"}})
 	if err != nil {
 		t.Fatal(err)
@@ -218,6 +222,7 @@ func TestFailedStartReportsTheReason(t *testing.T) {
 
 // A node can be asked to end at any time, even before it handles signals.
 func TestNodeEndsProperlyAfterStart(t *testing.T) {
+	t.Parallel()
 	n := layOut(t, Config{Nodes: 1}).Nodes[0]
 	if err := n.Start(); err != nil {
 		t.Fatal(err)
@@ -232,6 +237,7 @@ func TestNodeEndsProperlyAfterStart(t *testing.T) {
 
 // With TLS, each way to reach a node must use it, for the first nodes and for those that are added.
 func TestNodesAreReachedWithTLS(t *testing.T) {
+	t.Parallel()
 	c := start(t, Config{Nodes: 1, TLS: true})
 	if _, err := c.Add(); err != nil {
 		t.Fatal(err)

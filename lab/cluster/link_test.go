@@ -123,6 +123,7 @@ func (p *pair) connect() (n1, n2 *end) {
 }
 
 func TestGoodLinkCarriesBothWays(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	n1, n2 := p.connect()
 	n2.send("reply")
@@ -142,6 +143,7 @@ func TestGoodLinkCarriesBothWays(t *testing.T) {
 }
 
 func TestCutLinkBreaksAndRefuses(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	n1, n2 := p.connect()
 	p.back.Set(LinkState{Cut: true}) // affects only connections opened by n2
@@ -161,6 +163,7 @@ func TestCutLinkBreaksAndRefuses(t *testing.T) {
 }
 
 func TestStalledLinkHoldsOneDirection(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	n1, n2 := p.connect()
 	p.there.Set(LinkState{Stalled: true})
@@ -179,6 +182,7 @@ func TestStalledLinkHoldsOneDirection(t *testing.T) {
 }
 
 func TestStalledLinkDoesNotAcceptConnections(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.there.Set(LinkState{Stalled: true})
 	n1 := p.dial(hello...)
@@ -195,6 +199,7 @@ func TestStalledLinkDoesNotAcceptConnections(t *testing.T) {
 // A machine that has lost its network does not break connections. The other side must notice
 // neither its end nor that it no longer reads.
 func TestStalledLinkHidesTheEnd(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	n1, n2 := p.connect()
 	p.back.Set(LinkState{Stalled: true})
@@ -216,6 +221,7 @@ func TestStalledLinkHidesTheEnd(t *testing.T) {
 }
 
 func TestStalledLinkBreaksWhenItIsCut(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	n1, n2 := p.connect()
 	p.there.Set(LinkState{Stalled: true})
@@ -226,6 +232,7 @@ func TestStalledLinkBreaksWhenItIsCut(t *testing.T) {
 }
 
 func TestDelayedLinkKeepsTheOrder(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	n1, n2 := p.connect()
 	p.there.Set(LinkState{Delay: 20 * time.Millisecond, Jitter: 20 * time.Millisecond})
@@ -242,6 +249,7 @@ func TestDelayedLinkKeepsTheOrder(t *testing.T) {
 }
 
 func TestLossDropsMessagesOnly(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	n1, n2 := p.connect()
 	p.there.Set(LinkState{Loss: 1})
@@ -256,6 +264,7 @@ func TestLossDropsMessagesOnly(t *testing.T) {
 }
 
 func TestProxyRefusesOtherCallers(t *testing.T) {
+	t.Parallel()
 	p := newPair(t)
 	p.dial("RAFT.HELLO", "1", "cluster", "n3", "n2").wantEnd()
 	p.dial("PING").wantEnd()
@@ -264,6 +273,7 @@ func TestProxyRefusesOtherCallers(t *testing.T) {
 }
 
 func TestReadFrame(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		in   string
 		args int // 0 = an error

@@ -35,6 +35,7 @@ func ask(t *testing.T, n *Node, want string, args ...string) {
 // Nodes can be added and removed without limit, because a removed node releases its ports and its
 // data.
 func TestForgottenNodesLeaveNothingButLogs(t *testing.T) {
+	t.Parallel()
 	for name, links := range map[string]bool{"without links": false, "behind proxies": true} {
 		t.Run(name, func(t *testing.T) {
 			c := layOut(t, Config{Nodes: 1, Links: links})
@@ -60,6 +61,7 @@ func TestForgottenNodesLeaveNothingButLogs(t *testing.T) {
 // The addresses of namespaces are used again after the last one. A new node at an old address gets
 // its own links.
 func TestAddressesOfNamespacesAreUsedAgain(t *testing.T) {
+	t.Parallel()
 	testprogram.NeedNamespaces(t)
 	c := layOut(t, Config{Nodes: 2, Namespaces: true})
 	for _, want := range []int{bridgeHost - 1, 3} {
@@ -93,6 +95,7 @@ func TestAddressesOfNamespacesAreUsedAgain(t *testing.T) {
 // A node joins through its own links, and another one leaves. The remaining cluster must work like
 // any other.
 func TestNodesJoinAndLeave(t *testing.T) {
+	t.Parallel()
 	for name, config := range map[string]Config{
 		"without links":  {Nodes: 3},
 		"behind proxies": {Nodes: 3, Links: true},

@@ -10,6 +10,7 @@ import (
 
 // The state of a link decides which packets arrive between two namespaces.
 func TestLinkBetweenNamespaces(t *testing.T) {
+	t.Parallel()
 	c := start(t, Config{Nodes: 3, Namespaces: true})
 	n1, n2 := c.Nodes[0], c.Nodes[1]
 	for name, s := range map[string]LinkState{"stalled": {Stalled: true}, "cut": {Cut: true}, "lossy": {Loss: 1}} {
@@ -44,6 +45,7 @@ func dialBetween(from, to *Node) error {
 
 // Close must remove all networks of a cluster.
 func TestNamespacesAreRemoved(t *testing.T) {
+	t.Parallel()
 	c := start(t, Config{Nodes: 2, Namespaces: true})
 	bridge := c.networks.bridge
 	if err := c.Close(); err != nil {

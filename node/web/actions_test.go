@@ -16,6 +16,7 @@ import (
 
 // An error says that nothing was done only if that is certain.
 func TestOutcomesOfActions(t *testing.T) {
+	t.Parallel()
 	const transfer, snapshot = "Redoubt-Action: transfer", "Redoubt-Action: snapshot"
 	start(t, options{}).run([]step{
 		{request: "POST /v1/actions/transfer", headers: []string{transfer}, code: 409, want: `~"executed":"no"`},

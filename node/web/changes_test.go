@@ -38,6 +38,7 @@ func changeJSON(index, db int, key, value string) string {
 }
 
 func TestChanges(t *testing.T) {
+	t.Parallel()
 	p, feed := startWithChanges(t, options{})
 	addSet(feed, 1000, 0, "a<b", "1")
 	addSet(feed, 1001, 1, "ü\x00\n", "\xff\x00")
@@ -79,10 +80,12 @@ func TestChanges(t *testing.T) {
 }
 
 func TestChangesAreOffByDefault(t *testing.T) {
+	t.Parallel()
 	start(t, options{}).run([]step{{request: "GET /v1/changes", code: 404, want: `~` + strings.TrimPrefix(resp.ErrNoChanges, "ERR ")}})
 }
 
 func TestChangesNeedThePassword(t *testing.T) {
+	t.Parallel()
 	p, _ := startWithChanges(t, options{values: func(v *config.Settings) { v.RequirePass = "secret" }})
 	p.run([]step{
 		{request: "GET /v1/changes?after=0", code: 401, want: "~"},
@@ -124,6 +127,7 @@ func wantLines(t *testing.T, r *bufio.Reader, want string) {
 }
 
 func TestChangesStreamOn(t *testing.T) {
+	t.Parallel()
 	p, feed := startWithChanges(t, options{})
 	p.progressEvery = 20 * time.Millisecond
 	url := p.serve() + "/v1/changes"
@@ -162,6 +166,7 @@ func TestChangesStreamOn(t *testing.T) {
 }
 
 func TestReadersOfChangesAreBounded(t *testing.T) {
+	t.Parallel()
 	p, _ := startWithChanges(t, options{})
 	p.changeReaders.Store(maxChangeReaders)
 	p.run([]step{{request: "GET /v1/changes", code: 503, want: "~too many readers"}})

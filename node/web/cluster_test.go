@@ -13,6 +13,7 @@ import (
 
 // An attacker listens at the address of a member that is down.
 func TestAddressOfAMemberIsNeverDialled(t *testing.T) {
+	t.Parallel()
 	attacker, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -42,6 +43,7 @@ func TestAddressOfAMemberIsNeverDialled(t *testing.T) {
 }
 
 func TestNoIncarnationWithoutThePassword(t *testing.T) {
+	t.Parallel()
 	for password, want := range map[string]bool{"": true, "secret": false} {
 		p := start(t, options{values: func(v *config.Settings) { v.RequirePass = password }})
 		for _, path := range []string{"/status", "/v1/cluster"} {
@@ -53,6 +55,7 @@ func TestNoIncarnationWithoutThePassword(t *testing.T) {
 }
 
 func TestRates(t *testing.T) {
+	t.Parallel()
 	m := &member{}
 	began := time.Now()
 	answer := func(after time.Duration, runID string, commands uint64) {
@@ -90,6 +93,7 @@ func TestRates(t *testing.T) {
 
 // A member that does not answer has an error. Without readers it is not asked.
 func TestSilentMember(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{absent: 1})
 	for _, tt := range []struct {
 		others bool
@@ -108,6 +112,7 @@ func TestSilentMember(t *testing.T) {
 
 // A caller that waited for a round gets its answers if that round began after the call.
 func TestAnswersAreShared(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{absent: 1})
 	share := func(others bool) {
 		p.cluster.began, p.cluster.complete = time.Now().Add(time.Hour), others

@@ -11,6 +11,7 @@ import (
 
 // All paths of the port, on a node that cannot confirm its users.
 func TestWithoutALeaderOnlyTheStatus(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{absent: 1, timeout: 20 * time.Millisecond})
 	users, _ := fsm.NewUsers().Set("eve", []string{"on", ">e", "~*", "+@all"}, acl.Options{})
 	p.clients.UsersChanged(users)

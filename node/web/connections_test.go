@@ -58,6 +58,7 @@ const (
 )
 
 func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
+	t.Parallel()
 	for name, sent := range map[string]string{
 		"nothing": "", "half a header": "GET /livez HT", "a request": probe,
 		"no body": "GET /livez HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\n",
@@ -81,6 +82,7 @@ func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
 }
 
 func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	send := p.connector()
 	var slow []net.Conn
@@ -98,6 +100,7 @@ func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
 
 // Passwords and tokens share the brake of package server. The clock of this test stands still.
 func TestGuessesAreSlow(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{
 		values: func(v *config.Settings) { v.RequirePass = "geheim" },
 		config: func(c *Config) { c.Token = "t0ken" },

@@ -20,6 +20,7 @@ func flat(v resp.Value) string {
 
 // Each edit needs the current version, changes only its part, and keeps all expiries.
 func TestEdits(t *testing.T) {
+	t.Parallel()
 	p := startAtLevel(t, options{})
 	const (
 		expiry                = 4_000_000_000
@@ -79,6 +80,7 @@ func TestEdits(t *testing.T) {
 }
 
 func TestEditsOfTheWholeKey(t *testing.T) {
+	t.Parallel()
 	p := startAtLevel(t, options{values: func(v *config.Settings) { v.MaxBulkBytes = 1000 }})
 	post := func(do, value string) string { return "POST /v1/actions/edit?key=k " + editBody(do, "", value) }
 	look, anyVersion := "GET /v1/value?key=k", []string{editAction, "If-Match: *"}
@@ -110,6 +112,7 @@ func TestEditsOfTheWholeKey(t *testing.T) {
 
 // A browser repeats a request by itself if the connection breaks before the response.
 func TestARepeatedEditGetsTheFirstAnswer(t *testing.T) {
+	t.Parallel()
 	p := startAtLevel(t, options{})
 	p.setUser("editor", "on >pw ~k +@all -redoubt -@transaction -@read")
 	const login = "Authorization: Basic ZWRpdG9yOnB3"
@@ -161,6 +164,7 @@ func TestARepeatedEditGetsTheFirstAnswer(t *testing.T) {
 
 // An edit passes the guard of actions and that of keys.
 func TestGuardOfTheConsole(t *testing.T) {
+	t.Parallel()
 	const remove, password, token = `POST /v1/actions/edit?key=k {"do":"delete"}`, "Authorization: Bearer secret", tokenHeader + ": token"
 	with := func(headers ...string) []string { return append(headers, editAction, "If-Match: *") }
 	p := startAtLevel(t, options{values: func(v *config.Settings) { v.RequirePass = "secret" }, config: func(c *Config) { c.Token = "token" }})

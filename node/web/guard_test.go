@@ -10,6 +10,7 @@ import (
 func errorReply(s string) resp.ErrorReply { return resp.ErrorReply(s) }
 
 func TestPassword(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	p.run([]step{
 		{request: "PUT /v1/keys/a x", code: 401, want: `{"code":"NOAUTH","message":"a password is needed","executed":"no"}` + "\n",
@@ -26,6 +27,7 @@ func TestPassword(t *testing.T) {
 
 // Without a password only this machine may access keys, even if others can connect to the port.
 func TestProtectedMode(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	p.loopback.Store(false)
 	p.run([]step{
@@ -38,6 +40,7 @@ func TestProtectedMode(t *testing.T) {
 
 // A page in a browser on this machine has fewer rights than a program on it.
 func TestForeignPages(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{config: func(c *Config) { c.Hosts = []string{"db1.example"} }})
 	const rebound = "Host: evil.example:7379"
 	act := "Redoubt-Action: snapshot"
@@ -72,6 +75,7 @@ func TestForeignPages(t *testing.T) {
 }
 
 func TestActionToken(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{config: func(c *Config) { c.Token = "t0ken" }})
 	p.loopback.Store(false)
 	act := "Redoubt-Action: snapshot"
@@ -90,6 +94,7 @@ func TestActionToken(t *testing.T) {
 
 // On loopback without a token, actions need the password of the clients.
 func TestActionPassword(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 	act := "Redoubt-Action: snapshot"
 	p.run([]step{

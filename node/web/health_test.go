@@ -13,6 +13,7 @@ import (
 )
 
 func TestEndpoints(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	p.run([]step{
 		{request: "GET /healthz", code: 200, want: "ok\n", answers: []string{"Cache-Control: no-store"}},
@@ -36,6 +37,7 @@ func TestEndpoints(t *testing.T) {
 }
 
 func TestReadyz(t *testing.T) {
+	t.Parallel()
 	good := []status.Check{{Name: "leader", OK: true, Detail: "n1, term 8"}, {Name: "caught_up", OK: true}}
 	bad := []status.Check{{Name: "leader", OK: true}, {Name: "caught_up", Detail: "applied 10 of 90"}, {Name: "disk", Detail: "write failed"}}
 	for _, tt := range []struct {
@@ -60,6 +62,7 @@ func TestReadyz(t *testing.T) {
 
 // The console may load and run files from this port, but no inline code.
 func TestConsoleFiles(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	page := p.do("GET", "/", "")
 	policy := page.Header().Get("Content-Security-Policy")
@@ -105,6 +108,7 @@ func TestConsoleFiles(t *testing.T) {
 
 // Slow and silent clients are disconnected.
 func TestServerBoundsSlowClients(t *testing.T) {
+	t.Parallel()
 	h := start(t, options{values: func(*config.Settings) {}}).http
 	if h.ReadHeaderTimeout <= 0 || h.ReadTimeout <= 0 || h.WriteTimeout <= 0 || h.IdleTimeout <= 0 || h.MaxHeaderBytes <= 0 {
 		t.Errorf("a bound is missing: %+v", h)

@@ -32,6 +32,7 @@ func received(st queue) string {
 }
 
 func TestNewReadersGetTheHistory(t *testing.T) {
+	t.Parallel()
 	h := newHub()
 	h.runID = "b"
 	for i := 1; i <= 3; i++ {
@@ -56,6 +57,7 @@ func TestNewReadersGetTheHistory(t *testing.T) {
 }
 
 func TestHistoryIsBounded(t *testing.T) {
+	t.Parallel()
 	h := newHub()
 	for i := range 3 * maxEvents {
 		h.addEvent(event{Event: monitor.Event{Text: fmt.Sprint(i)}})
@@ -72,6 +74,7 @@ func TestHistoryIsBounded(t *testing.T) {
 // A reader that does not read is disconnected when its queue is full. This affects neither the other
 // readers nor the sender.
 func TestSlowReaderIsDropped(t *testing.T) {
+	t.Parallel()
 	h := newHub()
 	slow, good := h.join(""), h.join("")
 	for i := range maxQueued + 10 {
@@ -91,6 +94,7 @@ func TestSlowReaderIsDropped(t *testing.T) {
 }
 
 func TestReadersAreBounded(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	for range maxStreams {
 		p.hub.join("")
@@ -100,6 +104,7 @@ func TestReadersAreBounded(t *testing.T) {
 
 // HEAD is answered with the headers alone, and does not count as a reader.
 func TestHeadOfEvents(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	for range maxStreams {
 		p.hub.join("")
@@ -117,6 +122,7 @@ func TestHeadOfEvents(t *testing.T) {
 
 // The write timeout of other responses does not end a stream.
 func TestEventsOverHTTP(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{config: func(c *Config) { c.Warnings = []string{"fsync is off"} }})
 	p.http.WriteTimeout = 50 * time.Millisecond
 	url := p.serve()
@@ -153,6 +159,7 @@ func TestEventsOverHTTP(t *testing.T) {
 // A client that requests events and never reads them is disconnected when the buffers of the kernel and
 // the queue are full.
 func TestStalledSocketIsDropped(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	url := p.serve()
 	nc, err := net.Dial("tcp", strings.TrimPrefix(url, "http://"))

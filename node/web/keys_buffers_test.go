@@ -14,6 +14,7 @@ import (
 
 // Values that clients receive or send slowly count for maxmemory-clients.
 func TestValuesCountAsBuffersOfClients(t *testing.T) {
+	t.Parallel()
 	const size = 20 << 20 // more than the kernel buffers for a connection
 	value := strings.Repeat("x", size)
 	p := start(t, options{values: func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: size * 3 / 2} }})
@@ -52,6 +53,7 @@ func TestValuesCountAsBuffersOfClients(t *testing.T) {
 // A reader of changes that needs too much memory is closed like any other client. One that has read
 // everything needs none.
 func TestReadersOfChangesCountAsClients(t *testing.T) {
+	t.Parallel()
 	const limit = 1 << 20
 	p, feed := startWithChanges(t, options{values: func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: limit} }})
 	r := p.follow(p.serve() + "/v1/changes")

@@ -23,6 +23,7 @@ import (
 )
 
 func TestKeys(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	p.run([]step{
 		{request: "GET /v1/keys/a", code: 404, want: `{"code":"NOTFOUND","message":"there is no such key"}` + "\n"},
@@ -47,6 +48,7 @@ func TestKeys(t *testing.T) {
 
 // A key may contain any bytes. They are never interpreted as a path.
 func TestKeysAreBinary(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	for _, key := range []string{"", "%00", "%FF%FE", "a/b", "a//b", "%2e%2e", "../x", "./", "%2F", "k%20x", "%25", "ü", "a+b", "%3F%23"} {
 		p.run([]step{
@@ -69,6 +71,7 @@ func TestKeysAreBinary(t *testing.T) {
 }
 
 func TestTTL(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	p.run([]step{
 		{request: "PUT /v1/keys/a?ttl=1000 x", code: 201},
@@ -95,6 +98,7 @@ func (n aheadNode) Recent() *replica.Status {
 }
 
 func TestTTLWhileTheClockIsBehind(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{config: func(c *Config) { c.Node = aheadNode{c.Node} }})
 	p.do("PUT", "/v1/keys/a?ttl=3700", "x")
 	ttl := p.do("GET", "/v1/keys/a", "").Header().Get(ttlHeader)
@@ -104,6 +108,7 @@ func TestTTLWhileTheClockIsBehind(t *testing.T) {
 }
 
 func TestConditions(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	p.run([]step{
 		{request: "PUT /v1/keys/a 1", headers: []string{"If-Match: *"}, code: 412, want: `{"code":"PRECONDITION","message":"there is no such key","executed":"no"}` + "\n"},
@@ -136,6 +141,7 @@ func TestConditions(t *testing.T) {
 
 // A missing key has a version for WATCH, but this is not a valid ETag.
 func TestNoETagNamesAMissingKey(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	for _, version := range []string{"0", "2", "fffffffffffffffe", "1", "00", "+1", " 1", "1x", ""} {
 		p.run([]step{{
@@ -146,6 +152,7 @@ func TestNoETagNamesAMissingKey(t *testing.T) {
 
 // No update is lost when many writers read a number and write it back, plus one, with If-Match.
 func TestIfMatchIsAtomic(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	p.do("PUT", "/v1/keys/n", "")
 	const writers, rounds = 4, 8
@@ -178,6 +185,7 @@ func TestIfMatchIsAtomic(t *testing.T) {
 }
 
 func TestBadRequests(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{values: func(v *config.Settings) { v.MaxBulkBytes = 1000 }})
 	p.run([]step{
 		{request: "POST /v1/keys/a x", code: 405, want: "~BADMETHOD", answers: []string{"Allow: GET, HEAD, PUT, DELETE"}},
@@ -252,6 +260,7 @@ func TestOutcomes(t *testing.T) {
 }
 
 func TestStatusOfErrorReplies(t *testing.T) {
+	t.Parallel()
 	for reply, want := range map[string]int{
 		"CLUSTERDOWN x": 503, "TRYAGAIN x": 503, "LOADING x": 503, "UNCERTAIN x": 504, "MISCONF x": 507, "OOM x": 507,
 		"WRONGTYPE x": 409, "ERR invalid expire time in 'set' command": 400,
@@ -272,6 +281,7 @@ func TestStatusOfErrorReplies(t *testing.T) {
 
 // The statistics and CLIENT PAUSE apply here as they do to RESP clients.
 func TestRulesOfTheServerApply(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{values: func(v *config.Settings) { v.ProtectedMode = false }})
 	before := p.clients.Stats().Commands()
 	p.run([]step{{request: "PUT /v1/keys/a x", code: 201}, {request: "GET /v1/keys/a", code: 200, want: "x"}})
@@ -310,6 +320,7 @@ func (p *port) admin() *resp.Client {
 // A request that CLIENT PAUSE delays for too long is not executed. After the execution the client gets the
 // full time for the response.
 func TestHeldRequestsAreAnswered(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{values: func(v *config.Settings) { v.ProtectedMode = false }})
 	admin := p.admin()
 	defer admin.Close()

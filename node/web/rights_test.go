@@ -16,6 +16,7 @@ import (
 // refused if the rules forbid it, and only then. The test is here because this package can reach all
 // ports.
 func TestRights(t *testing.T) {
+	t.Parallel()
 	redis := resp.NewClient(redistest.Dial(t, redistest.Start(t)), patience)
 	requests := allRequests()
 	users := chosenUsers()

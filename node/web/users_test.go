@@ -33,6 +33,7 @@ func (p *port) setUser(name, rules string) {
 
 // TestUsers: a user has the same rights as over RESP.
 func TestUsers(t *testing.T) {
+	t.Parallel()
 	p := start(t, options{})
 	p.setUser("ann", "on >x ~a* +get +set")
 	ann := []string{"Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("ann:x"))}

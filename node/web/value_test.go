@@ -52,6 +52,7 @@ func getPage[T any](p *port, uri string) (page T) {
 }
 
 func TestValueOfEachType(t *testing.T) {
+	t.Parallel()
 	p := startAtLevel(t, options{})
 	p.lines("SET string <b> EX 4900", "RPUSH list a \xff", "HSET hash f 1 g 2", "HEXPIRE hash 6900 FIELDS 1 g", "SADD set m", "ZADD zset 1.5 m -inf n",
 		"XADD stream 1-1 f a", "XADD stream 2-1 f b g c")
@@ -85,6 +86,7 @@ func TestValueOfEachType(t *testing.T) {
 }
 
 func TestPagesHaveEachItemOnce(t *testing.T) {
+	t.Parallel()
 	p := startAtLevel(t, options{})
 	const items = 1200
 	p.command("EVAL", `for i = 1, ARGV[1] do
@@ -129,6 +131,7 @@ func TestPagesHaveEachItemOnce(t *testing.T) {
 }
 
 func TestKeysAreBytes(t *testing.T) {
+	t.Parallel()
 	p := startAtLevel(t, options{})
 	for _, key := range []string{"", "..", "a/../b", "a b+c&d=%", "\r\n", "\x00", "\xff\xfe", "<script>", "é"} {
 		p.command("SET", key, key)

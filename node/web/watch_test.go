@@ -13,6 +13,7 @@ import (
 )
 
 func TestChangesBecomeEvents(t *testing.T) {
+	t.Parallel()
 	base := func() *replica.Status {
 		s := &replica.Status{ClusterID: "c", Status: machine.Status{Ready: true, SnapshotIndex: 10}}
 		s.ID, s.Role, s.Term, s.Leader, s.Applied, s.Commit = "n1", raft.Follower, 3, "n2", 5, 9
@@ -78,6 +79,7 @@ func inWords(events []monitor.Event) string {
 
 // A cluster without a majority may hold several elections per second, for hours.
 func TestElectionsAreReportedOnce(t *testing.T) {
+	t.Parallel()
 	var q elections
 	candidate := monitor.Event{Kind: "election", Level: monitor.LevelInfo, Text: "n1 is a candidate"}
 	lost := monitor.Event{Kind: "election", Level: monitor.LevelWarn, Text: "n1 lost"}
@@ -106,6 +108,7 @@ func TestElectionsAreReportedOnce(t *testing.T) {
 }
 
 func TestLinksBecomeEvents(t *testing.T) {
+	t.Parallel()
 	links := map[raft.NodeID]bool{}
 	for i, tt := range []struct {
 		link bool

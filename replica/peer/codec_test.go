@@ -89,6 +89,7 @@ func testConfiguration() raft.Configuration {
 }
 
 func TestCodecRoundTrip(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawMessage(t)
 		b := appendMessage([]byte("before"), &m)
@@ -107,6 +108,7 @@ func TestCodecRoundTrip(t *testing.T) {
 }
 
 func TestDecodeFindsEveryDamage(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := drawMessage(t)
 		b := appendMessage(nil, &m)
@@ -128,6 +130,7 @@ func TestDecodeFindsEveryDamage(t *testing.T) {
 // TestGoldenBytes pins the format, because nodes of two releases exchange messages during an
 // upgrade. A change of these bytes needs a new codecVersion.
 func TestGoldenBytes(t *testing.T) {
+	t.Parallel()
 	m := Message{Message: raft.Message{
 		Type: raft.MsgAppend, From: "n1", To: "n2", Incarnation: 9, Term: 7, LogIndex: 300, LogTerm: 6, Commit: 299,
 		Round: 1, Index: 2, ID: 3, Reject: true, Force: true,
@@ -148,6 +151,7 @@ func TestGoldenBytes(t *testing.T) {
 // Some numbers and flags have a different meaning for each type, but the same position in the
 // format.
 func TestGoldenBytesOfTypes(t *testing.T) {
+	t.Parallel()
 	for golden, m := range map[string]Message{
 		"0103020007ac020600010000006ea7690d":         {Message: raft.Message{Type: raft.MsgVote, Term: 7, LogIndex: 300, LogTerm: 6, Nonce: 1, Force: true}},
 		"0108780007000000010000ac020203000f6645d9":   {Message: raft.Message{Type: raft.MsgHeartbeatReply, Term: 7, Round: 1, LowDisk: true}, MaxMemory: 300, Level: 2, Waiting: 3},
@@ -175,6 +179,7 @@ func TestGoldenBytesOfTypes(t *testing.T) {
 
 // A later version may add numbers, each with its own flag. This version skips them.
 func TestDecodeWithFlagsOfALaterVersion(t *testing.T) {
+	t.Parallel()
 	b := []byte{codecVersion, byte(raft.MsgHeartbeat)}
 	b = binary.AppendUvarint(b, 32|1<<40|1<<60)
 	b = append(b, group, 1, 2, 3, 4, 5, 6, 7)
@@ -188,6 +193,7 @@ func TestDecodeWithFlagsOfALaterVersion(t *testing.T) {
 }
 
 func TestDecodeSharesTheBufferButNotTheCapacity(t *testing.T) {
+	t.Parallel()
 	m := Message{Replica: ReplicaMessage{Type: MsgForward, Data: [][]byte{[]byte("first"), []byte("second")}}}
 	b := appendMessage(nil, &m)
 	got, err := decodeMessage(b)

@@ -9,6 +9,7 @@ import (
 )
 
 func TestFrames(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name, in string
 		want     error
@@ -47,6 +48,7 @@ func TestFrames(t *testing.T) {
 }
 
 func TestBulkLargerThanTheFirstAllocation(t *testing.T) {
+	t.Parallel()
 	want := strings.Repeat("0123456789abcdef", eagerBytes/8)
 	got, err := newFrameReader(strings.NewReader("$8388608\r\n"+want+"\r\n"), 4096).bulk(8 << 20)
 	if err != nil || string(got) != want {

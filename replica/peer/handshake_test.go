@@ -14,6 +14,7 @@ import (
 )
 
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name         string
 		caller       func(*Config) // n1, which dials n2
@@ -72,6 +73,7 @@ func TestRefusals(t *testing.T) {
 // While the secret is being changed, nodes accept each other if they have one secret in common. The
 // first secret of a cluster replaces the empty one.
 func TestCommonSecrets(t *testing.T) {
+	t.Parallel()
 	with := func(secrets string) func(*Config) {
 		return func(c *Config) { c.Secrets = strings.Split(secrets, ",") }
 	}
@@ -100,6 +102,7 @@ func TestCommonSecrets(t *testing.T) {
 }
 
 func TestTheDiallingSideChecksTheOther(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.setVerify("n2", ErrIncarnation)
 	if _, _, err := n1.dialHandshake(rawDial(t, n2.addr), "n2", laneCtl); !errors.Is(err, ErrIncarnation) {
@@ -109,6 +112,7 @@ func TestTheDiallingSideChecksTheOther(t *testing.T) {
 
 // A node that is not a member yet can ask whether it would be accepted.
 func TestProbe(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", nil)
 	self := Identity{ClusterID: n.config.Self.ClusterID, NodeID: "n9", Incarnation: 9, Version: "test"}
 	if err := Probe(Config{Self: self, Secrets: n.config.Secrets}, "n2", n.addr); err != nil {
@@ -129,6 +133,7 @@ func TestProbe(t *testing.T) {
 }
 
 func TestOtherProtocolVersion(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", nil)
 	for _, version := range []string{"1", "3"} {
 		conn := rawDial(t, n.addr)
@@ -143,6 +148,7 @@ func TestOtherProtocolVersion(t *testing.T) {
 // TestGoldenHandshake pins the frames of the handshake, because nodes of two releases connect to
 // each other.
 func TestGoldenHandshake(t *testing.T) {
+	t.Parallel()
 	nonce := strings.Repeat("x", nonceBytes)
 	h := hello{"cluster", "n1", "n2", 7, "host:1", "host:2", "0.1.0", laneLog, nonce}
 	c := challenge{"n2", 8, "0.1.0", nonce}
@@ -167,6 +173,7 @@ func testHello() hello {
 }
 
 func TestAReplayedHandshakeIsRefused(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", nil)
 	h := testHello()
 	first := rawDial(t, n.addr)
@@ -196,6 +203,7 @@ func TestAReplayedHandshakeIsRefused(t *testing.T) {
 
 // TestAnImpostor plays the accepting side without the secret.
 func TestAnImpostor(t *testing.T) {
+	t.Parallel()
 	tests := []struct {
 		name    string
 		verdict func(auth string) string
@@ -244,6 +252,7 @@ func TestAnImpostor(t *testing.T) {
 }
 
 func TestASlowHandshakeIsCut(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", func(c *Config) { c.HandshakeTimeout = 50 * time.Millisecond })
 	hello := string(testHello().append(nil))
 	for _, sent := range []string{"", "*", hello[:40], hello} {
@@ -254,6 +263,7 @@ func TestASlowHandshakeIsCut(t *testing.T) {
 }
 
 func TestHandshakesAreBounded(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", nil)
 	silent := make([]net.Conn, maxHandshakes)
 	for i := range silent {
@@ -270,6 +280,7 @@ func TestHandshakesAreBounded(t *testing.T) {
 }
 
 func TestGarbageDoesNotAffectOthers(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	hello := string(testHello().append(nil))

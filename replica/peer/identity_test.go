@@ -20,6 +20,7 @@ func knowing(secrets, passwords string) func(*Config) {
 }
 
 func TestPasswordReplacesAMissingSecret(t *testing.T) {
+	t.Parallel()
 	for i, tt := range []struct {
 		one, other func(*Config)
 		connect    bool
@@ -49,6 +50,7 @@ func TestPasswordReplacesAMissingSecret(t *testing.T) {
 }
 
 func TestNodeOlderThanTheFirstReleaseIsRefused(t *testing.T) {
+	t.Parallel()
 	n2 := start(t, "n2", "", nil)
 	conn := rawDial(t, n2.addr)
 	conn.Write(hello{testCluster, "n1", "n2", 1, "", "", "0.1.0", laneCtl, newNonce()}.append(nil))
@@ -70,6 +72,7 @@ func TestNodeOlderThanTheFirstReleaseIsRefused(t *testing.T) {
 }
 
 func TestRefusalByAnotherIncarnationIsNotFinal(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.setVerify("n2", ErrIncarnation)
 	for _, verdict := range []error{ErrIncarnation, ErrRemoved} {
@@ -83,6 +86,7 @@ func TestRefusalByAnotherIncarnationIsNotFinal(t *testing.T) {
 // A node that has lost its disk may not know the caller. It learns of the refusal when it calls back,
 // which takes longer than the caller needs for its next attempts.
 func TestWipedNodeHasTimeToCallBack(t *testing.T) {
+	t.Parallel()
 	port := listen(t, "127.0.0.1:0").(*net.TCPListener)
 	defer port.Close()
 	var calls atomic.Int64
@@ -112,6 +116,7 @@ func TestWipedNodeHasTimeToCallBack(t *testing.T) {
 }
 
 func TestSecondProcessOfAMemberIsRefused(t *testing.T) {
+	t.Parallel()
 	n1, n2, clone := start(t, "n1", "", nil), start(t, "n2", "", nil), start(t, "n2", "", nil)
 	says := func(n *node, to raft.NodeID, run uint64) Versions {
 		v := Versions{wal.Version{Run: run, Writes: 4}, wal.Version{Run: 5, Writes: 6}, wal.Version{Run: 7, Writes: 1<<64 - 1}}

@@ -36,6 +36,7 @@ func TestLongEntryIsAllocatedOnce(t *testing.T) {
 }
 
 func TestLongAndShortEntriesKeepTheirOrder(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	var sent [][]raft.Entry

@@ -23,6 +23,7 @@ func echoes(waits chan<- struct{}) func(*Config) {
 }
 
 func TestEachRPCGetsItsResponse(t *testing.T) {
+	t.Parallel()
 	waits := make(chan struct{}, 1)
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", echoes(waits))
 	n1.dials(t, n2)
@@ -61,6 +62,7 @@ func TestEachRPCGetsItsResponse(t *testing.T) {
 }
 
 func TestOnlyTheAskedNodeAnswers(t *testing.T) {
+	t.Parallel()
 	n1, answer := start(t, "n1", "", nil), make(chan ReplicaMessage, 1)
 	n1.calls[callKey{"n2", 7}] = answer
 	n1.finishCall("n3", ReplicaMessage{ID: 7})

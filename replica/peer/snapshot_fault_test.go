@@ -54,6 +54,7 @@ func reportsTo(failures chan error) func(*Config) {
 // Only a failing disk stops its node. A snapshot is offered again later if there is no space for
 // it, if its file cannot be opened at the moment, or if the file was removed in the meantime.
 func TestSnapshotsThatTheReceiverCannotStore(t *testing.T) {
+	t.Parallel()
 	f, _ := makeSnapshot(t, 1000)
 	for _, tt := range []struct {
 		name   string
@@ -120,6 +121,7 @@ func copySnapshot(t *testing.T, dir wal.Dir, f wal.SnapshotFile) {
 }
 
 func TestSnapshotsThatTheSenderCannotRead(t *testing.T) {
+	t.Parallel()
 	for _, tt := range []struct {
 		err    error
 		failed bool

@@ -155,6 +155,7 @@ func (p *proxy) forward(client net.Conn) {
 }
 
 func TestSnapshotTransfer(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	f, payload := makeSnapshot(t, 5<<20)
@@ -179,6 +180,7 @@ func TestSnapshotTransfer(t *testing.T) {
 }
 
 func TestSnapshotResumesWhereItBroke(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	p := startProxy(t, n2)
 	offsets := make(chan int64, 100)
@@ -217,6 +219,7 @@ func TestSnapshotResumesWhereItBroke(t *testing.T) {
 }
 
 func TestADamagedChunkIsSentAgain(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	p := startProxy(t, n2)
 	offsets := make(chan int64, 100)
@@ -248,6 +251,7 @@ func TestADamagedChunkIsSentAgain(t *testing.T) {
 
 // The receiver rejects the snapshot, and the sender finds out that its own disk is the cause.
 func TestASnapshotThatDoesNotVerifyIsRejected(t *testing.T) {
+	t.Parallel()
 	failures := make(chan error, 10)
 	n1, n2 := start(t, "n1", "", reportsTo(failures)), start(t, "n2", "", nil)
 	n1.dials(t, n2)
@@ -276,6 +280,7 @@ func TestASnapshotThatDoesNotVerifyIsRejected(t *testing.T) {
 }
 
 func TestSnapshotSendsThatEnd(t *testing.T) {
+	t.Parallel()
 	f, _ := makeSnapshot(t, 1000)
 	silent := listen(t, "127.0.0.1:0") // its backlog accepts connections, but there is no reply
 	defer silent.Close()
@@ -305,6 +310,7 @@ func TestSnapshotSendsThatEnd(t *testing.T) {
 }
 
 func TestRefusedSnapshotOffers(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", nil)
 	f, _ := makeSnapshot(t, 1000)
 	encode := func(m Message) string { return string(appendMessage(nil, &m)) }
@@ -343,6 +349,7 @@ func chunkOf(offset byte, data string) string {
 }
 
 func TestOnlyOneSnapshotIsReceivedAtATime(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", nil)
 	f, _ := makeSnapshot(t, 1000)
 	offer := func(from raft.NodeID, term uint64) (net.Conn, string) {

@@ -20,6 +20,7 @@ import (
 
 // A later version may send messages of new types.
 func TestMessagesOfUnknownTypesAreDropped(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	later := heartbeat(n2, 1)
@@ -32,6 +33,7 @@ func TestMessagesOfUnknownTypesAreDropped(t *testing.T) {
 }
 
 func TestMessagesArriveInOrderPerLane(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	const count = 2000
@@ -70,6 +72,7 @@ func TestMessagesArriveInOrderPerLane(t *testing.T) {
 }
 
 func TestLanes(t *testing.T) {
+	t.Parallel()
 	entries := []raft.Entry{{Index: 1}}
 	for _, typ := range messageTypes {
 		for _, e := range [][]raft.Entry{nil, entries} {
@@ -98,6 +101,7 @@ func TestLanes(t *testing.T) {
 // The goroutine that sends a message does not write a long one itself, because the next heartbeat
 // may wait for the same goroutine.
 func TestLongMessagesAreWrittenByTheStream(t *testing.T) {
+	t.Parallel()
 	l := listen(t, "127.0.0.1:0")
 	defer l.Close()
 	conn, err := net.Dial("tcp", l.Addr().String())
@@ -119,6 +123,7 @@ func TestLongMessagesAreWrittenByTheStream(t *testing.T) {
 }
 
 func TestABlockedReceiverDoesNotBlockTheSender(t *testing.T) {
+	t.Parallel()
 	n1 := start(t, "n1", "", func(c *Config) { c.QueueMessages = 8 })
 	open := make(chan struct{})
 	n2 := start(t, "n2", "", func(c *Config) {
@@ -159,6 +164,7 @@ func TestABlockedReceiverDoesNotBlockTheSender(t *testing.T) {
 }
 
 func TestTheQueueIsBoundedInBytes(t *testing.T) {
+	t.Parallel()
 	c := Config{QueueBytes: 1000, Listener: nil}.withDefaults()
 	p := &peer{t: &Transport{config: c}, traffic: &traffic{}}
 	s := newStream(p, laneLog)
@@ -186,6 +192,7 @@ func TestTheQueueIsBoundedInBytes(t *testing.T) {
 }
 
 func TestInvalidMessagesAreNotSent(t *testing.T) {
+	t.Parallel()
 	n1 := start(t, "n1", "", func(c *Config) { c.MaxMessageBytes = 10 << 10 })
 	n2 := start(t, "n2", "", nil)
 	n1.dials(t, n2)
@@ -211,6 +218,7 @@ func TestInvalidMessagesAreNotSent(t *testing.T) {
 }
 
 func TestALargeMessage(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	data := bytes.Repeat([]byte("0123456789abcdef"), (20<<20)/16)
@@ -221,6 +229,7 @@ func TestALargeMessage(t *testing.T) {
 }
 
 func TestReconnectAfterTheAcceptorRestarts(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	n2.Close()
@@ -243,6 +252,7 @@ func TestReconnectAfterTheAcceptorRestarts(t *testing.T) {
 }
 
 func TestAMemberThatMoves(t *testing.T) {
+	t.Parallel()
 	n1, old := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, old)
 	n2 := start(t, "n2", "", nil)
@@ -260,6 +270,7 @@ func TestAMemberThatMoves(t *testing.T) {
 // If a member cannot be reached at its address in the configuration, its node dials the address
 // from the settings. After that it uses the address that the member itself reports.
 func TestAMemberIsFoundElsewhere(t *testing.T) {
+	t.Parallel()
 	nowhere := listen(t, "127.0.0.1:0")
 	nowhere.Close()
 	n2 := start(t, "n2", "", nil)
@@ -277,6 +288,7 @@ func TestAMemberIsFoundElsewhere(t *testing.T) {
 
 // TestNodesReportTheirClientAddress: a node's address for clients is known while the node is up.
 func TestNodesReportTheirClientAddress(t *testing.T) {
+	t.Parallel()
 	at := func(addr string) func(*Config) { return func(c *Config) { c.Self.ClusterAddr = addr } }
 	n1, n2, n3 := start(t, "n1", "", at("a:1")), start(t, "n2", "", at("b:2")), start(t, "n3", "", nil)
 	n1.dials(t, n2, n3)
@@ -296,6 +308,7 @@ func TestNodesReportTheirClientAddress(t *testing.T) {
 }
 
 func TestSendRefusesSnapshots(t *testing.T) {
+	t.Parallel()
 	n1 := start(t, "n1", "", nil)
 	defer func() {
 		if recover() == nil {
@@ -306,6 +319,7 @@ func TestSendRefusesSnapshots(t *testing.T) {
 }
 
 func TestLinkDownWhenThePeerDies(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	n1.Close()
@@ -317,6 +331,7 @@ func TestLinkDownWhenThePeerDies(t *testing.T) {
 }
 
 func TestLinkDownOnlyForTheNewestControlConnection(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", nil)
 	first := rawLink(t, n, "n1", laneCtl)
 	log := rawLink(t, n, "n1", laneLog)
@@ -333,6 +348,7 @@ func TestLinkDownOnlyForTheNewestControlConnection(t *testing.T) {
 }
 
 func TestBadFramesCloseTheConnection(t *testing.T) {
+	t.Parallel()
 	n := start(t, "n2", "", func(c *Config) { c.MaxMessageBytes = 1 << 20 })
 	frame := func(m Message) string {
 		var c bigbytes.Chain
@@ -363,6 +379,7 @@ func TestBadFramesCloseTheConnection(t *testing.T) {
 }
 
 func TestARemovedMemberIsCutOff(t *testing.T) {
+	t.Parallel()
 	n1, n2 := start(t, "n1", "", nil), start(t, "n2", "", nil)
 	n1.dials(t, n2)
 	n1.Send(heartbeat(n2, 1))
@@ -378,6 +395,7 @@ func TestARemovedMemberIsCutOff(t *testing.T) {
 }
 
 func TestAPeerThatReadsNothingIsDisconnected(t *testing.T) {
+	t.Parallel()
 	n1 := start(t, "n1", "", func(c *Config) { c.WriteTimeout = 50 * time.Millisecond })
 	open := make(chan struct{})
 	n2 := start(t, "n2", "", func(c *Config) { c.Handler.Message = func(Message) { <-open } })
@@ -392,7 +410,10 @@ func TestAPeerThatReadsNothingIsDisconnected(t *testing.T) {
 
 // The write timeout is for a peer that reads nothing. A peer that reads a large message slowly gets
 // all of it.
-func TestSlowReaderGetsItAll(t *testing.T) { synctest.Test(t, slowReaderGetsItAll) }
+func TestSlowReaderGetsItAll(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, slowReaderGetsItAll)
+}
 
 func slowReaderGetsItAll(t *testing.T) {
 	conn, other := net.Pipe()
