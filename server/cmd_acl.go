@@ -19,12 +19,12 @@ import (
 
 func aclHandlers() []row {
 	return []row{
-		{name: "acl|cat", handle: aclCat},
-		{name: "acl|genpass", handle: aclGenPass},
+		{name: "acl|cat", handle: aclCat, local: true},
+		{name: "acl|genpass", handle: aclGenPass, local: true},
 		{name: "acl|load", handle: aclLoad, barrier: true},
 		{name: "acl|log", handle: replying(aclLog), barrier: true},
 		{name: "acl|save", handle: aclSave, barrier: true},
-		{name: "acl|whoami", handle: aclWhoAmI},
+		{name: "acl|whoami", handle: aclWhoAmI, local: true},
 	}
 }
 

@@ -26,13 +26,13 @@ func adminHandlers() []row {
 		{name: "config|resetstat", handle: configResetStat, barrier: true},
 		{name: "config|rewrite", handle: configRewrite},
 		{name: "migrate", handle: migrate, barrier: true},
-		{name: "module|list", handle: moduleList},
+		{name: "module|list", handle: moduleList, local: true},
 		{name: "monitor", handle: monitor, barrier: true},
 		{name: "save", handle: save, barrier: true},
 		{name: "shutdown", handle: shutdown, barrier: true},
-		{name: "time", handle: timeNow, quick: true},
-		{name: "wait", handle: wait, barrier: true},
-		{name: "waitaof", handle: waitAOF, barrier: true},
+		{name: "time", handle: timeNow, quick: true, local: true},
+		{name: "wait", handle: wait, barrier: true, local: true},
+		{name: "waitaof", handle: waitAOF, barrier: true, local: true},
 	}
 }
 
@@ -211,13 +211,13 @@ func configRewrite(_ *conn, _ [][]byte, dst []byte) []byte {
 // commandHandlers are the subcommands of COMMAND. They use the command table.
 func commandHandlers() []row {
 	return []row{
-		{name: "command", handle: commandReply},
-		{name: "command|count", handle: commandReply},
-		{name: "command|docs", handle: commandReply},
-		{name: "command|getkeys", handle: commandReply},
-		{name: "command|getkeysandflags", handle: commandReply},
-		{name: "command|info", handle: commandReply},
-		{name: "command|list", handle: commandReply},
+		{name: "command", handle: commandReply, local: true},
+		{name: "command|count", handle: commandReply, local: true},
+		{name: "command|docs", handle: commandReply, local: true, operator: true}, // redis-cli sends it first
+		{name: "command|getkeys", handle: commandReply, local: true},
+		{name: "command|getkeysandflags", handle: commandReply, local: true},
+		{name: "command|info", handle: commandReply, local: true},
+		{name: "command|list", handle: commandReply, local: true},
 	}
 }
 
@@ -239,9 +239,8 @@ func helpHandlers() (rows []row) {
 	for _, container := range command.Table() {
 		for _, s := range container.Subcommands {
 			if s.Name == container.Name+"|help" {
-				rows = append(rows, row{name: s.Name, handle: func(_ *conn, _ [][]byte, dst []byte) []byte {
-					return fsm.AppendHelp(dst, container)
-				}})
+				help := func(_ *conn, _ [][]byte, dst []byte) []byte { return fsm.AppendHelp(dst, container) }
+				rows = append(rows, row{name: s.Name, handle: help, local: true})
 			}
 		}
 	}

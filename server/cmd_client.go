@@ -9,24 +9,24 @@ import (
 
 func clientHandlers() []row {
 	return []row{
-		{name: "client|id", handle: clientID, quick: true},
-		{name: "client|getname", handle: clientGetName, quick: true},
-		{name: "client|setname", handle: clientSetName, quick: true},
-		{name: "client|setinfo", handle: clientSetInfo, quick: true},
+		{name: "client|id", handle: clientID, quick: true, local: true},
+		{name: "client|getname", handle: clientGetName, quick: true, local: true},
+		{name: "client|setname", handle: clientSetName, quick: true, local: true, greeting: true},
+		{name: "client|setinfo", handle: clientSetInfo, quick: true, local: true, greeting: true},
 		{name: "client|list", handle: clientList, barrier: true},
-		{name: "client|info", handle: clientInfo, barrier: true},
+		{name: "client|info", handle: clientInfo, barrier: true, local: true},
 		{name: "client|kill", handle: clientKill, barrier: true},
-		{name: "client|reply", handle: clientReply, barrier: true, quick: true},
+		{name: "client|reply", handle: clientReply, barrier: true, quick: true, local: true},
 		{name: "client|pause", handle: clientPause, barrier: true},
 		{name: "client|unpause", handle: clientUnpause, barrier: true},
 		{name: "client|unblock", handle: clientUnblock, barrier: true},
 		{name: "client|no-evict", handle: clientNoEvict},
-		{name: "client|maint_notifications", handle: clientMaintNotifications, quick: true},
-		{name: "client|no-touch", handle: clientNoTouch},
-		{name: "client|getredir", handle: clientGetRedir},
-		{name: "client|trackinginfo", handle: clientTrackingInfo},
-		{name: "client|tracking", handle: clientTracking, barrier: true},
-		{name: "client|caching", handle: clientCaching, quick: true},
+		{name: "client|maint_notifications", handle: clientMaintNotifications, quick: true, local: true, greeting: true},
+		{name: "client|no-touch", handle: clientNoTouch, local: true},
+		{name: "client|getredir", handle: clientGetRedir, local: true},
+		{name: "client|trackinginfo", handle: clientTrackingInfo, local: true},
+		{name: "client|tracking", handle: clientTracking, barrier: true, listens: true},
+		{name: "client|caching", handle: clientCaching, quick: true, local: true},
 	}
 }
 

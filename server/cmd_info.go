@@ -12,21 +12,21 @@ import (
 
 func infoHandlers() []row {
 	return []row{
-		{name: "info", handle: replying(info), barrier: true},
-		{name: "lastsave", handle: ofFigures((*stats.Figures).LastSave), barrier: true},
-		{name: "role", handle: ofFigures(func(f *stats.Figures) []any { return stats.Role(&f.Node) }), barrier: true},
-		{name: "latency|doctor", handle: replying(latencyDoctor), barrier: true},
-		{name: "latency|graph", handle: replying(latencyGraph), barrier: true},
-		{name: "latency|histogram", handle: replying(latencyHistogram), barrier: true},
-		{name: "latency|history", handle: replying(latencyHistory), barrier: true},
-		{name: "latency|latest", handle: replying(latencyLatest), barrier: true},
+		{name: "info", handle: replying(info), barrier: true, local: true, operator: true},
+		{name: "lastsave", handle: ofFigures((*stats.Figures).LastSave), barrier: true, local: true},
+		{name: "role", handle: ofFigures(func(f *stats.Figures) []any { return stats.Role(&f.Node) }), barrier: true, local: true},
+		{name: "latency|doctor", handle: replying(latencyDoctor), barrier: true, local: true},
+		{name: "latency|graph", handle: replying(latencyGraph), barrier: true, local: true},
+		{name: "latency|histogram", handle: replying(latencyHistogram), barrier: true, local: true},
+		{name: "latency|history", handle: replying(latencyHistory), barrier: true, local: true},
+		{name: "latency|latest", handle: replying(latencyLatest), barrier: true, local: true},
 		{name: "latency|reset", handle: replying(latencyReset), barrier: true},
-		{name: "memory|doctor", handle: ofFigures((*stats.Figures).MemoryDoctor), barrier: true},
-		{name: "memory|malloc-stats", handle: replying(memoryMallocStats)},
+		{name: "memory|doctor", handle: ofFigures((*stats.Figures).MemoryDoctor), barrier: true, local: true},
+		{name: "memory|malloc-stats", handle: replying(memoryMallocStats), local: true},
 		{name: "memory|purge", handle: memoryPurge},
-		{name: "memory|stats", handle: ofFigures((*stats.Figures).MemoryStats), barrier: true},
+		{name: "memory|stats", handle: ofFigures((*stats.Figures).MemoryStats), barrier: true, local: true},
 		{name: "slowlog|get", handle: replying(slowlogGet), barrier: true},
-		{name: "slowlog|len", handle: replying(slowlogLen), barrier: true},
+		{name: "slowlog|len", handle: replying(slowlogLen), barrier: true, local: true},
 		{name: "slowlog|reset", handle: slowlogReset, barrier: true},
 	}
 }

@@ -37,11 +37,11 @@ func (t *transaction) abort() {
 
 func transactionHandlers() []row {
 	return []row{
-		{name: "multi", handle: multi, immediate: true, quick: true},
-		{name: "exec", immediate: true}, // conn.exec
-		{name: "discard", handle: discard, immediate: true, quick: true},
+		{name: "multi", handle: multi, immediate: true, quick: true, local: true},
+		{name: "exec", immediate: true, local: true}, // conn.exec
+		{name: "discard", handle: discard, immediate: true, quick: true, local: true},
 		{name: "watch", immediate: true}, // the state machine executes it
-		{name: "unwatch", handle: unwatch, quick: true},
+		{name: "unwatch", handle: unwatch, quick: true, local: true},
 	}
 }
 

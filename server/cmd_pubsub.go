@@ -11,12 +11,12 @@ import (
 
 func pubsubHandlers() []row {
 	return []row{
-		{name: "subscribe", handle: subscribe(pubsub.Channel), barrier: true, subscribed: true},
-		{name: "psubscribe", handle: subscribe(pubsub.Pattern), barrier: true, subscribed: true},
-		{name: "ssubscribe", handle: subscribe(pubsub.ShardChannel), barrier: true, subscribed: true},
-		{name: "unsubscribe", handle: unsubscribe(pubsub.Channel), barrier: true, subscribed: true},
-		{name: "punsubscribe", handle: unsubscribe(pubsub.Pattern), barrier: true, subscribed: true},
-		{name: "sunsubscribe", handle: unsubscribe(pubsub.ShardChannel), barrier: true, subscribed: true},
+		{name: "subscribe", handle: subscribe(pubsub.Channel), barrier: true, subscribed: true, listens: true},
+		{name: "psubscribe", handle: subscribe(pubsub.Pattern), barrier: true, subscribed: true, listens: true},
+		{name: "ssubscribe", handle: subscribe(pubsub.ShardChannel), barrier: true, subscribed: true, listens: true},
+		{name: "unsubscribe", handle: unsubscribe(pubsub.Channel), barrier: true, subscribed: true, local: true},
+		{name: "punsubscribe", handle: unsubscribe(pubsub.Pattern), barrier: true, subscribed: true, local: true},
+		{name: "sunsubscribe", handle: unsubscribe(pubsub.ShardChannel), barrier: true, subscribed: true, local: true},
 		{name: "pubsub|channels", handle: pubsubChannels(pubsub.Channel), barrier: true},
 		{name: "pubsub|shardchannels", handle: pubsubChannels(pubsub.ShardChannel), barrier: true},
 		{name: "pubsub|numsub", handle: pubsubNumSub(pubsub.Channel), barrier: true},

@@ -22,8 +22,8 @@ import (
 // redoubtHandlers are the subcommands of REDOUBT, which Redis does not have.
 func redoubtHandlers() []row {
 	return []row{
-		{name: "redoubt|status", handle: redoubtStatus, barrier: true},
-		{name: "redoubt|ready", handle: redoubtReady},
+		{name: "redoubt|status", handle: redoubtStatus, barrier: true, local: true},
+		{name: "redoubt|ready", handle: redoubtReady, local: true},
 		{name: "redoubt|member", handle: redoubtMember, barrier: true},
 		{name: "redoubt|transfer", handle: redoubtTransfer, barrier: true},
 		{name: "redoubt|changes", handle: redoubtChanges, barrier: true},

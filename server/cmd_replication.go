@@ -107,7 +107,7 @@ type replicaOptions struct {
 func syncHandlers() []row {
 	return []row{
 		{name: "psync", handle: sendState, barrier: true},
-		{name: "replconf", handle: replconf},
+		{name: "replconf", handle: replconf, local: true},
 		{name: "sync", handle: sendState, barrier: true},
 	}
 }

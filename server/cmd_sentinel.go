@@ -20,15 +20,15 @@ import (
 
 func sentinelHandlers() []row {
 	return []row{
-		{name: "sentinel|ckquorum", handle: ofMaster(ofSettled(sentinelQuorum)), barrier: true},
+		{name: "sentinel|ckquorum", handle: ofMaster(ofSettled(sentinelQuorum)), barrier: true, local: true},
 		{name: "sentinel|failover", handle: ofMaster(sentinelFailover), barrier: true},
-		{name: "sentinel|get-master-addr-by-name", handle: sentinelMasterAddr, barrier: true},
-		{name: "sentinel|master", handle: ofMaster(ofSettled(sentinelMaster)), barrier: true},
-		{name: "sentinel|masters", handle: replying(sentinelMasters), barrier: true},
-		{name: "sentinel|myid", handle: myID},
-		{name: "sentinel|replicas", handle: ofMaster(ofSettled(sentinelReplicas)), barrier: true},
-		{name: "sentinel|sentinels", handle: ofMaster(ofStatus(sentinelSentinels)), barrier: true},
-		{name: "sentinel|slaves", handle: ofMaster(ofSettled(sentinelReplicas)), barrier: true},
+		{name: "sentinel|get-master-addr-by-name", handle: sentinelMasterAddr, barrier: true, local: true},
+		{name: "sentinel|master", handle: ofMaster(ofSettled(sentinelMaster)), barrier: true, local: true},
+		{name: "sentinel|masters", handle: replying(sentinelMasters), barrier: true, local: true},
+		{name: "sentinel|myid", handle: myID, local: true},
+		{name: "sentinel|replicas", handle: ofMaster(ofSettled(sentinelReplicas)), barrier: true, local: true},
+		{name: "sentinel|sentinels", handle: ofMaster(ofStatus(sentinelSentinels)), barrier: true, local: true},
+		{name: "sentinel|slaves", handle: ofMaster(ofSettled(sentinelReplicas)), barrier: true, local: true},
 	}
 }
 

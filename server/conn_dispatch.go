@@ -37,6 +37,15 @@ type row struct {
 	subscribed bool
 	// quick: the handler is short and never waits, so it may run in an event loop.
 	quick bool
+	// local: the command only concerns its connection, or shows the status. It works without a leader.
+	local bool
+	// listens: the command asks for messages. These come from the log, in order with the changes of users.
+	// It works without a leader, because many clients never repeat it after an error.
+	listens bool
+	// greeting: libraries send it by themselves when they connect. So it works when maxclients is reached.
+	greeting bool
+	// operator: it may use a slot that is reserved for operators, as the commands with the admin flag.
+	operator bool
 }
 
 // call calls the handler.
@@ -56,13 +65,13 @@ func handlers() []row {
 
 func connectionHandlers() []row {
 	return []row{
-		{name: "auth", handle: auth, barrier: true},
-		{name: "echo", handle: echo, quick: true},
-		{name: "hello", handle: hello, barrier: true},
-		{name: "ping", handle: ping, subscribed: true, quick: true},
-		{name: "quit", handle: quit, immediate: true, subscribed: true, quick: true},
-		{name: "reset", handle: reset, barrier: true, immediate: true, subscribed: true},
-		{name: "select", handle: selectDB, quick: true},
+		{name: "auth", handle: auth, barrier: true, local: true},
+		{name: "echo", handle: echo, quick: true, local: true},
+		{name: "hello", handle: hello, barrier: true, local: true},
+		{name: "ping", handle: ping, subscribed: true, quick: true, local: true},
+		{name: "quit", handle: quit, immediate: true, subscribed: true, quick: true, local: true},
+		{name: "reset", handle: reset, barrier: true, immediate: true, subscribed: true, local: true},
+		{name: "select", handle: selectDB, quick: true, local: true, greeting: true},
 	}
 }
 
@@ -88,7 +97,7 @@ func newCommands(counters *stats.Counters) commandTable {
 	for _, top := range command.Table() {
 		for _, spec := range append([]*command.Spec{top}, top.Subcommands...) {
 			c := &servedCommand{spec: spec, row: rows[spec.Name]}
-			c.confirmed = spec.Class == command.Session && !needsNoLeader(spec.Name)
+			c.confirmed = spec.Class == command.Session && !c.local && !c.listens
 			c.stats = counters.NewCommand(spec)
 			commands = append(commands, c)
 		}
@@ -114,6 +123,16 @@ func (c *conn) dispatch(args [][]byte) {
 	c.replies.endCommand()
 }
 
+// run checks a command and passes it on. The order of the checks decides which error a client gets.
+//
+//  1. The command exists, and the number of its arguments is right.
+//  2. The client has logged in, and has a slot among maxclients.
+//  3. The user may run the command. Most commands of the keyspace are checked later, by the state machine.
+//  4. The command can be written to the log, and no cluster client is sent to another node.
+//  5. The node has loaded its data, and a subscriber may send the command.
+//  6. All members know the command.
+//  7. CLIENT PAUSE has ended, and the cluster has confirmed the user.
+//  8. There is memory for the command.
 func (c *conn) run(args [][]byte) {
 	spec, errText := command.Resolve(args)
 	if spec == nil {
@@ -131,7 +150,7 @@ func (c *conn) run(args [][]byte) {
 			return
 		}
 	}
-	if c.access == loggedIn && !c.findSlot(spec, args) {
+	if c.access == loggedIn && !c.findSlot(cmd, args) {
 		return
 	}
 	if (c.multi != nil || spec.NeedsCheckWhenSent(args)) && !c.mayRun(cmd, args) {
@@ -251,7 +270,7 @@ func (c *conn) noteScripts() {
 // answer executes a session command.
 func (c *conn) answer(cmd *servedCommand, args [][]byte) {
 	monitored := c.server.isMonitored()
-	if cmd.barrier || monitored || strings.HasSuffix(cmd.name, "watch") && c.watch.pending {
+	if cmd.barrier || monitored || cmd.name == "unwatch" && c.watch.pending {
 		c.flush()
 		if c.isClosing() || !c.mayRun(cmd, args) { // the batch may take long, or change the user
 			return

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"net"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -111,7 +110,7 @@ func (c *conn) holdSlot() {
 	}
 }
 
-// releaseSlot ends holdPlace, unless the connection is a client now.
+// releaseSlot ends holdSlot, unless the connection is a client now.
 func (c *conn) releaseSlot() {
 	if c.access != admitted {
 		c.ordinary.Idle()
@@ -120,11 +119,12 @@ func (c *conn) releaseSlot() {
 
 // findSlot reports whether an authenticated connection that is no client may run a command. If
 // not, the connection gets the error and ends.
-func (c *conn) findSlot(spec *command.Spec, args [][]byte) bool {
-	if c.becomeClient() || isGreeting(spec) {
+func (c *conn) findSlot(cmd *servedCommand, args [][]byte) bool {
+	spec := cmd.spec
+	if c.becomeClient() || cmd.isGreeting() {
 		return true
 	}
-	if isForOperators(spec) && c.denied(spec, args).Reason == acl.Allowed {
+	if cmd.isForOperators() && c.denied(spec, args).Reason == acl.Allowed {
 		if c.reserved == nil && spec.Name == "info" { // applications send it too, and must not replace operators
 			c.reserved = c.server.slots.operators.EnterIfFree(operatorSlots, c.displace)
 			if c.reserved == nil {
@@ -139,7 +139,7 @@ func (c *conn) findSlot(spec *command.Spec, args [][]byte) bool {
 			return true
 		}
 		// Commands that wait for a leader may have all slots. The status is needed most then.
-		if spec.Class == command.Session && !c.server.needsLeader(c.server.commands.of(spec), args) {
+		if spec.Class == command.Session && !c.server.needsLeader(cmd, args) {
 			return true
 		}
 	}
@@ -148,17 +148,13 @@ func (c *conn) findSlot(spec *command.Spec, args [][]byte) bool {
 }
 
 // isGreeting reports whether libraries send this command by themselves when they connect.
-func isGreeting(spec *command.Spec) bool {
-	return spec.Flags&command.FlagNoAuth != 0 || spec.Name == "select" ||
-		spec.Name == "client|setname" || spec.Name == "client|setinfo" ||
-		spec.Name == "client|maint_notifications"
+func (cmd *servedCommand) isGreeting() bool {
+	return cmd.greeting || cmd.spec.Flags&command.FlagNoAuth != 0
 }
 
-// isForOperators reports whether a command may use a reserved slot. redis-cli sends COMMAND
-// DOCS before it shows its prompt. Applications send SENTINEL.
-func isForOperators(spec *command.Spec) bool {
-	return spec.Name == "info" || spec.Name == "command|docs" ||
-		spec.Flags&command.FlagAdmin != 0 && !strings.HasPrefix(spec.Name, "sentinel")
+// isForOperators reports whether a command may use a reserved slot. Applications send SENTINEL.
+func (cmd *servedCommand) isForOperators() bool {
+	return cmd.operator || cmd.spec.Flags&command.FlagAdmin != 0 && cmd.spec.Group != "sentinel"
 }
 
 // refuseWithoutSlot ends the connection with Redis's error.

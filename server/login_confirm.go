@@ -2,7 +2,6 @@ package server
 
 import (
 	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -14,30 +13,10 @@ import (
 
 // A node that is cut off or has just started may know users that the cluster has changed since. So:
 //
-//  1. A session command first waits until the leader has confirmed the users, unless needsNoLeader
-//     lists it. Other commands are checked by the state machine.
+//  1. A session command first waits until the leader has confirmed the users, unless its row
+//     is local or listens. Other commands are checked by the state machine.
 //  2. A login without this confirmation is provisional. It is checked again before each command, and the
 //     first command that needs a leader makes it final. So a login never fails because of an election.
-
-// needsNoLeader reports whether a session command only concerns its connection, or shows the status.
-func needsNoLeader(name string) bool {
-	const ofConnection = "acl|cat acl|genpass acl|whoami asking auth client|caching client|getname client|getredir client|id " +
-		"client|info client|maint_notifications client|no-touch client|reply client|setinfo client|setname client|trackinginfo " +
-		"discard echo exec hello multi ping punsubscribe quit readonly readwrite replconf reset select sunsubscribe unsubscribe unwatch wait waitaof"
-	const ofStatus = "cluster|count-failure-reports cluster|info cluster|keyslot cluster|links cluster|myid cluster|myshardid " +
-		"cluster|nodes cluster|replicas cluster|shards cluster|slaves cluster|slots info lastsave latency|doctor latency|graph " +
-		"latency|histogram latency|history latency|latest memory|doctor memory|malloc-stats memory|stats module|list " +
-		"redoubt|ready redoubt|status role sentinel|ckquorum sentinel|get-master-addr-by-name sentinel|master sentinel|masters " +
-		"sentinel|myid sentinel|replicas sentinel|sentinels sentinel|slaves slowlog|len time"
-	return slices.Contains(strings.Fields(ofConnection+" "+ofStatus), name) || listens(name) ||
-		strings.HasPrefix(name, "command") || strings.HasSuffix(name, "|help")
-}
-
-// listens reports whether a command asks for messages. These come from the log, in order with the changes
-// of users. Clients send such commands when they reconnect, and many never repeat them after an error.
-func listens(name string) bool {
-	return name == "subscribe" || name == "psubscribe" || name == "ssubscribe" || name == "client|tracking"
-}
 
 // needsLeader reports whether rule 1 applies to a command with these arguments.
 func (s *Server) needsLeader(cmd *servedCommand, args [][]byte) bool {
@@ -137,7 +116,7 @@ func (c *conn) isConfirmed(cmd *servedCommand, args [][]byte) bool {
 	if p == nil && !cmd.confirmed && cmd.name != "exec" && cmd.name != "client|tracking" {
 		return true
 	}
-	if p != nil && listens(cmd.spec.Name) {
+	if p != nil && cmd.listens {
 		p.listens.Store(true) // before the users are loaded, so that no change is missed
 	}
 	reads, waits := c.confirmationFor(cmd, args, p != nil)
