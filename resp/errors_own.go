@@ -89,6 +89,6 @@ func MigrateIncomplete(cause string) string {
 	return "ERR The target has got some keys, and this server may still have them. The next step has failed: " + cause
 }
 
-// ErrTooManyGuesses is the reply to a login that did not get its turn. It does not say whether the
+// ErrLoginThrottled is the reply to a login that did not get its turn. It does not say whether the
 // password is right.
-const ErrTooManyGuesses = "ERR too many wrong passwords from this address, try again later"
+const ErrLoginThrottled = "ERR too many wrong passwords from this address, try again later"

@@ -364,7 +364,7 @@ func TestFormatOfQueries(t *testing.T) {
 	id := w.id(t)
 	all := fmt.Sprintf(`"ids":[%s],"not_id":1,"addr":"%s","laddr":"%s","user_id":%d,"min_age_seconds":0,"type":"normal"`,
 		id, w.LocalAddr(), in.addr, in.users.Load().Default().ID)
-	for _, tt := range []struct{ question, answer string }{
+	for _, tt := range []struct{ request, answer string }{
 		{`{"action":"kill","filter":{"name":"a later condition"}}`, ""},
 		{`{"action":"a later action","filter":{}}`, ""},
 		{`{"action":`, ""},
@@ -373,8 +373,8 @@ func TestFormatOfQueries(t *testing.T) {
 		{`{"action":"unblock-error","filter":{"ids":[1]}}`, `{}`},
 		{`{"action":"kill","filter":{` + all + `}}`, `{"count":1,"complete":true}`},
 	} {
-		if got, ok := in.ServeRPC(t.Context(), "clients", []byte(tt.question)); string(got) != tt.answer || ok != (tt.answer != "") {
-			t.Errorf("%s: %s, %t", tt.question, got, ok)
+		if got, ok := in.ServeRPC(t.Context(), "clients", []byte(tt.request)); string(got) != tt.answer || ok != (tt.answer != "") {
+			t.Errorf("%s: %s, %t", tt.request, got, ok)
 		}
 	}
 }

@@ -108,7 +108,7 @@ func TestMemoryWithoutALoginIsBounded(t *testing.T) {
 	}
 }
 
-func TestOperatorsHaveReservedPlaces(t *testing.T) {
+func TestOperatorsHaveReservedSlots(t *testing.T) {
 	t.Parallel()
 	for _, password := range []string{"", "secret"} {
 		in := startLimited(t, password, 2, 8)
@@ -231,7 +231,7 @@ func TestApplicationsDoNotReplaceOperators(t *testing.T) {
 }
 
 // Some libraries send CONFIG GET when they connect. Without a leader, each keeps its place for seconds.
-func TestStatusWhileAllReservedPlacesAreBusy(t *testing.T) {
+func TestStatusWhileAllReservedSlotsAreBusy(t *testing.T) {
 	t.Parallel()
 	in := startLimited(t, "", 1, 100)
 	dial(t, "tcp", in.addr).want(t, "PING", "+PONG\r\n")

@@ -175,7 +175,7 @@ func (s *Server) waitForPause(ctx context.Context, writers int64) error {
 }
 
 // Authenticate checks a password of a client that does not use RESP. It returns the ID of the user,
-// for fsm.Command.User, or ErrWrongSecret or ErrTooManyGuesses. It waits if the address has sent many
+// for fsm.Command.User, or ErrWrongSecret or ErrLoginThrottled. It waits if the address has sent many
 // wrong passwords. ctx must end when the client leaves.
 func (s *Server) Authenticate(ctx context.Context, name, pass string, from net.Addr) (user uint64, err error) {
 	err = s.checkPassword(from, []byte(name), []byte(pass), func() bool {

@@ -61,7 +61,7 @@ func (c *conn) logIn(command, name, pass []byte) (errText string) {
 		c.authenticate()
 		return ""
 	case ErrLoginThrottled:
-		return resp.ErrTooManyGuesses
+		return resp.ErrLoginThrottled
 	}
 	c.note("auth", string(command), string(name), c.multi != nil || c.phase == inExec)
 	return resp.ErrWrongPass

@@ -154,7 +154,7 @@ func TestLoginsWaitForTheirTurn(t *testing.T) {
 		w := dial(t, "tcp", in.addr)
 		w.send(t, login+"\r\n")
 		w.Conn.(*net.TCPConn).CloseWrite()
-		if got := w.rest(t); got != "-"+resp.ErrTooManyGuesses+"\r\n" {
+		if got := w.rest(t); got != "-"+resp.ErrLoginThrottled+"\r\n" {
 			t.Errorf("%s: %q", login, got)
 		}
 	}
@@ -174,7 +174,7 @@ func TestNoGuessingInATransaction(t *testing.T) {
 	in.throttle.mu.Lock()
 	in.throttle.get(addrOf(w.LocalAddr())).wrongUntil = time.Now().Add(time.Hour)
 	in.throttle.mu.Unlock()
-	if got := w.do(t, transaction...); !strings.HasSuffix(got, resp.ErrTooManyGuesses+"\r\n$-1\r\n") {
+	if got := w.do(t, transaction...); !strings.HasSuffix(got, resp.ErrLoginThrottled+"\r\n$-1\r\n") {
 		t.Errorf("without a turn: %q", got)
 	}
 }

@@ -95,11 +95,11 @@ func (l *link) isBuiltIn(name string) (bool, error) {
 
 // settings returns the settings with these names that the server shows. Some servers forbid CONFIG.
 func (l *link) settings(names ...string) (map[string]string, error) {
-	var questions [][]string
+	var queries [][]string
 	for _, name := range names {
-		questions = append(questions, []string{"CONFIG", "GET", name})
+		queries = append(queries, []string{"CONFIG", "GET", name})
 	}
-	replies, err := l.ask(questions...)
+	replies, err := l.ask(queries...)
 	values := map[string]string{}
 	for i, v := range replies {
 		if len(v.Array) == 2 {

@@ -21,7 +21,7 @@ type Options struct {
 	// Replace is the name of the data that may be deleted at the target. A refusal shows this name.
 	Replace string
 	// Confirm asks a person whether data may be deleted. nil: nobody can be asked.
-	Confirm func(question string) bool
+	Confirm func(prompt string) bool
 	// SkipModules leaves out keys and commands of Redis modules.
 	SkipModules bool
 	// IgnoreDifferences names keys that differ, but does not stop for them.

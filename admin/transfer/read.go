@@ -30,18 +30,18 @@ func (l *link) scan(db int, cursor string) (keys []key, next string, err error) 
 
 // askEach sends each of the questions for each key, in one pipeline. It returns the replies for
 // each key.
-func (l *link) askEach(keys []key, questions ...[]string) ([][]resp.Value, error) {
+func (l *link) askEach(keys []key, queries ...[]string) ([][]resp.Value, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
 	var commands [][]string
-	places := make([]int, len(keys))
+	positions := make([]int, len(keys))
 	for i, k := range keys {
 		if i == 0 || k.db != keys[i-1].db {
 			commands = append(commands, selectDB(k.db))
 		}
-		places[i] = len(commands)
-		for _, words := range questions {
+		positions[i] = len(commands)
+		for _, words := range queries {
 			commands = append(commands, append(slices.Clip(words), k.name))
 		}
 	}
@@ -55,8 +55,8 @@ func (l *link) askEach(keys []key, questions ...[]string) ([][]resp.Value, error
 		}
 	}
 	each := make([][]resp.Value, len(keys))
-	for i, place := range places {
-		each[i] = replies[place : place+len(questions)]
+	for i, place := range positions {
+		each[i] = replies[place : place+len(queries)]
 	}
 	return each, nil
 }
@@ -103,14 +103,14 @@ func (l *link) readNow(keys []key) (contents []content, nowMs int64, err error) 
 }
 
 func (l *link) readTogether(keys []key, isLong bool) ([]content, error) {
-	questions := [][]string{{"PEXPIRETIME"}, {"DUMP"}}
+	queries := [][]string{{"PEXPIRETIME"}, {"DUMP"}}
 	if !l.knowsExpiry() {
-		questions[0] = []string{"PTTL"}
+		queries[0] = []string{"PTTL"}
 	}
 	if isLong {
-		questions = questions[:1]
+		queries = queries[:1]
 	}
-	replies, err := l.askEach(keys, questions...)
+	replies, err := l.askEach(keys, queries...)
 	if err != nil {
 		return nil, err
 	}

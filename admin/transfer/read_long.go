@@ -128,11 +128,11 @@ func (r *longReader) withExpiries(fields []rdb.Item) (live []rdb.Item) {
 	if !r.info.letsFieldsExpire() {
 		return fields
 	}
-	question := []string{"HPEXPIRETIME", r.key.name, "FIELDS", strconv.Itoa(len(fields))}
+	query := []string{"HPEXPIRETIME", r.key.name, "FIELDS", strconv.Itoa(len(fields))}
 	for _, f := range fields {
-		question = append(question, string(f.Text))
+		query = append(query, string(f.Text))
 	}
-	replies, err := r.ask(selectDB(r.key.db), question)
+	replies, err := r.ask(selectDB(r.key.db), query)
 	r.err = err
 	if err != nil {
 		return nil
@@ -171,9 +171,9 @@ func (r *longReader) stream() {
 }
 
 // eachByID visits all rows of a command whose rows begin with a stream ID.
-func (r *longReader) eachByID(question func(from, count string) []string, visit func(resp.Value)) {
+func (r *longReader) eachByID(query func(from, count string) []string, visit func(resp.Value)) {
 	for from := (rdb.StreamID{}); ; {
-		rows := r.get(question(streamID(from), decimal(r.count))...).Array
+		rows := r.get(query(streamID(from), decimal(r.count))...).Array
 		for _, row := range rows {
 			visit(row)
 		}

@@ -161,7 +161,7 @@ func (t *target) renew(lease time.Duration) [][]string {
 // transact executes commands and then last, which must change the mark to next.
 func (t *target) transact(commands []dbCommand, next mark, last [][]string) (replies []resp.Value, err error) {
 	all := [][]string{{"DEL", t.key}} // otherwise SWAPDB would move the mark
-	places := make([]int, len(commands))
+	positions := make([]int, len(commands))
 	db := 0
 	for i, c := range commands {
 		if err := t.admit(c); err != nil {
@@ -171,14 +171,14 @@ func (t *target) transact(commands []dbCommand, next mark, last [][]string) (rep
 			db = c.db
 			all = append(all, selectDB(db))
 		}
-		places[i] = len(all)
+		positions[i] = len(all)
 		all = append(all, t.adapt(c))
 	}
 	all = slices.Concat(all, [][]string{selectDB(0)}, last, [][]string{{"EXEC"}})
 	err = t.insist(func() error {
 		isDone, err := t.begin(next)
 		if err == nil && !isDone {
-			replies, err = t.execute(all, places)
+			replies, err = t.execute(all, positions)
 		}
 		return err
 	})
@@ -229,13 +229,13 @@ func (t *target) begin(next mark) (isDone bool, err error) {
 }
 
 // execute sends the commands of an open transaction. It returns the replies at the given places.
-func (t *target) execute(all [][]string, places []int) ([]resp.Value, error) {
+func (t *target) execute(all [][]string, positions []int) ([]resp.Value, error) {
 	queued, err := t.exchange(all...)
 	if err != nil {
 		return nil, err
 	}
 	for i, v := range queued {
-		if index, ok := slices.BinarySearch(places, i); ok && v.Err() != nil {
+		if index, ok := slices.BinarySearch(positions, i); ok && v.Err() != nil {
 			return nil, refusedError{index, describeRefusal(all[i], v.Err())}
 		} else if v.Err() != nil {
 			return nil, describeRefusal(all[i], v.Err())
@@ -246,12 +246,12 @@ func (t *target) execute(all [][]string, places []int) ([]resp.Value, error) {
 		return nil, temporary{errors.New("another connection has written the position")}
 	}
 	for i, v := range results {
-		if _, ok := slices.BinarySearch(places, i); !ok && v.Err() != nil {
+		if _, ok := slices.BinarySearch(positions, i); !ok && v.Err() != nil {
 			return nil, describeRefusal(all[i], v.Err())
 		}
 	}
-	replies := make([]resp.Value, len(places))
-	for i, place := range places {
+	replies := make([]resp.Value, len(positions))
+	for i, place := range positions {
 		replies[i] = results[place]
 	}
 	return replies, nil

@@ -64,8 +64,8 @@ func (l *liveFlags) options(
 		typed = linesOf(os.Stdin)
 	}
 	if typed != nil && l.Replace.isSet {
-		o.Confirm = func(question string) bool {
-			out.Say(question + " Type yes:")
+		o.Confirm = func(prompt string) bool {
+			out.Say(prompt + " Type yes:")
 			return isAnswer(ctx, typed, "yes")
 		}
 	}

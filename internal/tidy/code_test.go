@@ -14,11 +14,15 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"unicode/utf8"
 )
 
 const (
 	maxFileLines     = 1000
 	maxFunctionLines = 80
+	// Some lines are wider, because they hold one text that users search for, or one row of a table.
+	maxColumns   = 120
+	maxWideLines = 200
 )
 
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
@@ -267,6 +271,23 @@ func TestFilesAndFunctionsAreShort(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestFewLinesAreWide(t *testing.T) {
+	var wide []string
+	for _, s := range sources(t) {
+		if s.isTest() || s.path == "server/config/settings.go" {
+			continue
+		}
+		for i, line := range strings.Split(string(s.text), "\n") {
+			if utf8.RuneCountInString(strings.ReplaceAll(line, "\t", "    ")) > maxColumns {
+				wide = append(wide, s.path+":"+strconv.Itoa(i+1))
+			}
+		}
+	}
+	if len(wide) > maxWideLines {
+		t.Errorf("%d lines are wider than %d columns, more than %d: %s", len(wide), maxColumns, maxWideLines, wide)
 	}
 }
 

@@ -178,12 +178,12 @@ func (f *follower) now(ctx context.Context) (at changes.Position, err error) {
 	return at, err
 }
 
-// judge compares the copy with the keyspace, the changes with the acknowledged writes, and the
+// verify compares the copy with the keyspace, the changes with the acknowledged writes, and the
 // nodes with each other.
-func (f *follower) judge(ctx context.Context, c *caller, history []probe.Operation) error {
+func (f *follower) verify(ctx context.Context, c *caller, history []probe.Operation) error {
 	defer f.Disconnect()
-	f.judgeCopy(ctx, c.Nodes)
-	f.judgeValues(history)
+	f.verifyCopy(ctx, c.Nodes)
+	f.verifyValues(history)
 	for _, n := range withFeed(c.Nodes) {
 		if err := f.audit(ctx, n); err != nil {
 			f.mistake("%v", err)
@@ -192,9 +192,9 @@ func (f *follower) judge(ctx context.Context, c *caller, history []probe.Operati
 	return nil
 }
 
-// judgeValues checks that there is a change for each written value. The copy has only the last
+// verifyValues checks that there is a change for each written value. The copy has only the last
 // value of a key.
-func (f *follower) judgeValues(history []probe.Operation) {
+func (f *follower) verifyValues(history []probe.Operation) {
 	for _, op := range history {
 		isWrite := op.Verb == probe.Set || op.Verb == probe.GetSet || op.Verb == probe.Swap
 		if n := f.values[op.Arg]; isWrite && (n > 1 || n == 0 && op.Known) {
@@ -203,9 +203,9 @@ func (f *follower) judgeValues(history []probe.Operation) {
 	}
 }
 
-// judgeCopy compares the copy with the keyspace until they are equal, or differ although no changes
+// verifyCopy compares the copy with the keyspace until they are equal, or differ although no changes
 // were made during the comparison.
-func (f *follower) judgeCopy(ctx context.Context, nodes []*cluster.Node) {
+func (f *follower) verifyCopy(ctx context.Context, nodes []*cluster.Node) {
 	err := retry(ctx, func() error {
 		before, err := f.catchUp(ctx, nodes)
 		if err == nil {

@@ -64,7 +64,7 @@ func TestFollowerMissesAWrite(t *testing.T) {
 	for i, value := range []string{"once", "twice", "twice"} {
 		f.take(reported(t, fmt.Sprintf("%d.0", i+1), "SET a "+value))
 	}
-	f.judgeValues([]probe.Operation{
+	f.verifyValues([]probe.Operation{
 		{Verb: probe.Set, Key: "a", Arg: "once", Known: true}, {Verb: probe.Set, Key: "a", Arg: "twice", Known: true}, {Verb: probe.Set, Key: "a", Arg: "unknown"},
 		{Verb: probe.Swap, Key: "a", Arg: "lost", Reply: "OK", Known: true}, {Verb: probe.Append, Key: "b", Arg: "elsewhere", Known: true},
 	})

@@ -187,7 +187,7 @@ func (x *injector) start(nodes ...*cluster.Node) (err error) {
 		if n.Running() || x.isLeaving(n) {
 			continue
 		}
-		failure := x.judgeExit(n)
+		failure := x.verifyExit(n)
 		if failure == nil {
 			failure = n.Start()
 		}
@@ -196,8 +196,8 @@ func (x *injector) start(nodes ...*cluster.Node) (err error) {
 	return err
 }
 
-// judgeExit returns an error if the node has ended without a fault that explains it.
-func (x *injector) judgeExit(n *cluster.Node) error {
+// verifyExit returns an error if the node has ended without a fault that explains it.
+func (x *injector) verifyExit(n *cluster.Node) error {
 	if code := n.ExitCode(); n.Started() && !n.Running() && !slices.Contains(x.exits[n], code) {
 		return &cluster.ExitError{Node: n.ID, Code: code, Last: "see " + n.LogFile}
 	}

@@ -40,10 +40,10 @@ func (j *jobs) missing(left, moved []string) (missing []string) {
 	return missing
 }
 
-// judge returns all errors. A missing element must have been in a lost reply, and each lost reply
+// verify returns all errors. A missing element must have been in a lost reply, and each lost reply
 // can explain only one element. atOnce has the elements that went directly to a waiting client when
 // they were pushed.
-func (j *jobs) judge(left, moved []string, atOnce map[string]bool) (mistakes []string) {
+func (j *jobs) verify(left, moved []string, atOnce map[string]bool) (mistakes []string) {
 	places := map[string]int{}
 	for _, element := range slices.Concat(j.taken, left, moved) {
 		places[element]++

@@ -44,7 +44,7 @@ func TestJobs(t *testing.T) {
 			for _, element := range words(tt.atOnce) {
 				atOnce[element] = true
 			}
-			got := j.judge(words(tt.left), words(tt.moved), atOnce)
+			got := j.verify(words(tt.left), words(tt.moved), atOnce)
 			var want []string
 			if tt.want != "" {
 				want = strings.Split(tt.want, ",")

@@ -108,5 +108,5 @@ func (l *listeners) note(node, kind string, v resp.Value, last int) int {
 	return number
 }
 
-// judge has nothing to do, because note has found all mistakes.
-func (l *listeners) judge(context.Context, *caller, []probe.Operation) error { return nil }
+// verify has nothing to do, because note has found all mistakes.
+func (l *listeners) verify(context.Context, *caller, []probe.Operation) error { return nil }

@@ -80,7 +80,7 @@ func (x *injector) completeExchange(ctx context.Context) error {
 	if err := gone.AwaitExit(ctx); err != nil {
 		return err
 	}
-	if err := x.judgeExit(gone); err != nil {
+	if err := x.verifyExit(gone); err != nil {
 		return err
 	}
 	err := retry(ctx, func() error {

@@ -111,9 +111,9 @@ func (q *queue) note(out probe.Outcome) {
 	}
 }
 
-// judge searches for each element. It waits for elements that were given to a disconnected client,
+// verify searches for each element. It waits for elements that were given to a disconnected client,
 // because they come back after some time.
-func (q *queue) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
+func (q *queue) verify(ctx context.Context, c *caller, _ []probe.Operation) error {
 	var began time.Time
 	for {
 		missing, mistakes, err := q.search(ctx, c)
@@ -145,5 +145,5 @@ func (q *queue) search(ctx context.Context, c *caller) (missing int, mistakes []
 			return 0, nil, err
 		}
 	}
-	return missing, q.jobs.judge(left, moved, q.follower.atOnce), nil
+	return missing, q.jobs.verify(left, moved, q.follower.atOnce), nil
 }

@@ -69,8 +69,8 @@ func (r *requests) note(id string, place int64, out probe.Outcome) bool {
 	return true
 }
 
-// judge sends the requests without a reply again, and then checks all requests.
-func (r *requests) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
+// verify sends the requests without a reply again, and then checks all requests.
+func (r *requests) verify(ctx context.Context, c *caller, _ []probe.Operation) error {
 	for _, id := range r.open {
 		r.send(ctx, c, id)
 	}

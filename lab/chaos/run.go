@@ -262,9 +262,9 @@ func (r *run) round(ctx context.Context, round Round) error {
 	r.measure(from, to)
 	if whole {
 		history = append(history, r.readBack(ctx, history)...)
-		r.judgeOthers(ctx, history)
+		r.verifyOthers(ctx, history)
 	}
-	return r.judge(ctx, history)
+	return r.verify(ctx, history)
 }
 
 // measure records availability and failover times.

@@ -84,8 +84,8 @@ func (s *scripts) note(number int64, out probe.Outcome) {
 	}
 }
 
-// judge checks that each script was executed completely and once, or not at all.
-func (s *scripts) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
+// verify checks that each script was executed completely and once, or not at all.
+func (s *scripts) verify(ctx context.Context, c *caller, _ []probe.Operation) error {
 	values, err := c.Retry(ctx, probe.Multi([]string{"GET", s.key + ":count"}, []string{"XLEN", s.key})...)
 	if err != nil {
 		return fmt.Errorf("XLEN: %w", err)

@@ -53,14 +53,14 @@ func (s *standby) run(ctx context.Context, all clients) {
 		_ = cmd.Wait() // it was killed
 		s.counts["kills"]++
 		if !target.Running() {
-			_ = target.Start() // judge waits for it
+			_ = target.Start() // verify waits for it
 		}
 		return 0
 	})
 }
 
-// judge waits until the copy has caught up, and compares all keys.
-func (s *standby) judge(ctx context.Context, c *caller, _ []probe.Operation) error {
+// verify waits until the copy has caught up, and compares all keys.
+func (s *standby) verify(ctx context.Context, c *caller, _ []probe.Operation) error {
 	if err := s.target.Start(ctx); err != nil {
 		return fmt.Errorf("the target does not start: %w", err)
 	}

@@ -17,9 +17,9 @@ import (
 type workload interface {
 	// run runs the clients until ctx ends. Faults happen during that time.
 	run(ctx context.Context, all clients)
-	// judge compares the replies of the round with the current data, which it reads through c. There are
+	// verify compares the replies of the round with the current data, which it reads through c. There are
 	// no faults and no other clients during that time. An error counts as a mistake.
-	judge(ctx context.Context, c *caller, history []probe.Operation) error
+	verify(ctx context.Context, c *caller, history []probe.Operation) error
 	noted() *notes
 }
 

@@ -156,9 +156,9 @@ type outcome struct {
 	twice    int // writes that were counted twice
 }
 
-// judge returns the effect of a fault that lasted from began to healed. After that, no command may
+// summarize returns the effect of a fault that lasted from began to healed. After that, no command may
 // fail.
-func judge(attempts []attempt, began, healed time.Time) (o outcome) {
+func summarize(attempts []attempt, began, healed time.Time) (o outcome) {
 	o.texts = map[string]int{}
 	last, unknown := attempt{}, 0 // a write of unknown outcome may be executed at any later time
 	for _, a := range attempts {
@@ -335,7 +335,7 @@ func TestClients(t *testing.T) {
 		fault.do()
 		healed := l.settle(fault.name)
 		for _, c := range l.clients {
-			o := judge(c.since(time.Time{}), began, healed)
+			o := summarize(c.since(time.Time{}), began, healed)
 			fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%v\t%d\t%d\t\n", fault.name, c.library.name, c.mode, o.errors, o.outage.Round(time.Millisecond), o.late, o.twice)
 			for text, n := range o.texts {
 				t.Logf("%s, %s, %s: %d × %s", fault.name, c.library.name, c.mode, n, text)

@@ -104,8 +104,8 @@ func TestFollowBegins(t *testing.T) {
 		}
 	}
 	to = c.dialled(another.nodes[0].Addr)
-	for _, question := range []string{"HPEXPIRETIME h2 FIELDS 1 f", "HPEXPIRETIME h3 FIELDS 1 f", "PEXPIRETIME k", "DBSIZE"} {
-		args := strings.Fields(question)
+	for _, query := range []string{"HPEXPIRETIME h2 FIELDS 1 f", "HPEXPIRETIME h3 FIELDS 1 f", "PEXPIRETIME k", "DBSIZE"} {
+		args := strings.Fields(query)
 		wantTarget(must(t, from, args...).String(), args...)
 	}
 }

@@ -170,11 +170,11 @@ func wantEqual(t *testing.T, c *testCluster, target *resp.Client) {
 		}
 		for _, key := range lists[0] {
 			total++
-			questions := [][]string{{"DEBUG", "DIGEST-VALUE", key}, {"PEXPIRETIME", key}}
+			queries := [][]string{{"DEBUG", "DIGEST-VALUE", key}, {"PEXPIRETIME", key}}
 			if must(t, source, "TYPE", key).Str == "stream" {
-				questions = append(questions, []string{"XINFO", "GROUPS", key})
+				queries = append(queries, []string{"XINFO", "GROUPS", key})
 			}
-			for _, q := range questions {
+			for _, q := range queries {
 				if a, b := must(t, source, q...), must(t, target, q...); a.String() != b.String() && differences < 20 {
 					differences++
 					t.Errorf("database %d, %q: the cluster has %s, the target %s", db, q, a, b)

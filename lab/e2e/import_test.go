@@ -158,8 +158,8 @@ func TestImportAndExport(t *testing.T) {
 			}
 		}
 	}
-	for _, question := range []string{"XINFO GROUPS", "XINFO STREAM"} {
-		args := append(strings.Fields(question), "long stream")
+	for _, query := range []string{"XINFO GROUPS", "XINFO STREAM"} {
+		args := append(strings.Fields(query), "long stream")
 		must(t, old, "SELECT", "2")
 		must(t, moved, "SELECT", "2")
 		a, b := must(t, old, args...).Array, must(t, moved, args...).Array
@@ -168,7 +168,7 @@ func TestImportAndExport(t *testing.T) {
 				continue // depends on the encoding
 			}
 			if a[i].String() != b[i].String() {
-				t.Errorf("%s: got %s, want %s", question, b[i], a[i])
+				t.Errorf("%s: got %s, want %s", query, b[i], a[i])
 			}
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"redoubt/resp"
 )
 
-func TestJudge(t *testing.T) {
+func TestOutcomesOfReplies(t *testing.T) {
 	for _, c := range []struct {
 		replies string
 		want    Result

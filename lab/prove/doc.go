@@ -7,7 +7,7 @@
 //  2. Clients write, read, lock and queue (workloads.go), while the operator or Config.Faults break nodes.
 //  3. The data is read back through each node that confirms writes, until these nodes agree (read_back.go).
 //     Their writes must reach a majority of the nodes (replicas.go).
-//  4. The history and the data are compared (judge.go).
+//  4. The history and the data are compared (verify.go).
 //  5. The keys of the run are deleted.
 //
 // # No false accusations

@@ -83,7 +83,7 @@ func Run(ctx context.Context, config Config) (*Report, error) {
 	if err := r.cleanUp(history); err != nil {
 		r.report.NotCleanedUp = err.Error()
 	}
-	r.report.judge(ctx, history, end)
+	r.report.verify(ctx, history, end)
 	r.report.Verdict, r.report.Reason = r.report.decide()
 	return &r.report, nil
 }
@@ -167,10 +167,10 @@ func (r *run) awaitCalm(ctx context.Context) bool {
 		return r.report.ConfirmedWrites
 	}
 	before := confirmed()
-	patient, cancel := context.WithTimeout(ctx, r.config.Patience)
+	limited, cancel := context.WithTimeout(ctx, r.config.Patience)
 	defer cancel()
 	isConfirmed := func() (bool, error) { return confirmed() > before, nil }
-	if await.Done(patient, "a write is confirmed", isConfirmed) != nil &&
+	if await.Done(limited, "a write is confirmed", isConfirmed) != nil &&
 		ctx.Err() == nil {
 		r.tell("no write was confirmed for %s; the run ends early", r.config.Patience)
 		return false

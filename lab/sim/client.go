@@ -106,7 +106,7 @@ func (c *client) disconnected(s *session) {
 		c.w.Marks.HungUpWithReplies.reach()
 		for i, op := range c.waiting {
 			if i < len(c.ran) { // executed, but the reply was lost
-				op.reply, op.executed = c.ran[i].reply, judge(c.ran[i].reply) == outcomeDone
+				op.reply, op.executed = c.ran[i].reply, classify(c.ran[i].reply) == outcomeDone
 			}
 			c.settle(op, outcomeUnknown)
 		}
@@ -191,7 +191,7 @@ func (c *client) receive(b []byte) {
 		op.reply = slices.Clip(reply)
 		c.compare(op)
 		c.replies = rest
-		c.settle(op, judge(op.reply))
+		c.settle(op, classify(op.reply))
 	}
 	if len(c.replies) > 0 {
 		c.w.fail("session", "client %d received %q, for which it sent no command", c.index, c.replies)
@@ -212,8 +212,8 @@ func (c *client) settle(op *operation, o outcome) {
 // moment returns the number of the current step. It orders events more finely than the clock.
 func (w *World) moment() int64 { return int64(w.Stats.Events) }
 
-// judge returns the outcome that a reply states.
-func judge(reply []byte) outcome {
+// classify returns the outcome that a reply states.
+func classify(reply []byte) outcome {
 	switch {
 	case bytes.HasPrefix(reply, []byte("-UNCERTAIN")):
 		return outcomeUnknown

@@ -129,9 +129,9 @@ func (o *oracle) outcomeOf(b *machine.Batch, c *call) outcome {
 	for i := range b.Commands {
 		switch class := b.Commands[i].Class(); {
 		case class == command.Session:
-		case judge(rest) == outcomeUnknown:
+		case classify(rest) == outcomeUnknown:
 			return outcomeUnknown
-		case judge(rest) == outcomeNever && !c.writes:
+		case classify(rest) == outcomeNever && !c.writes:
 			return outcomeNever
 		case class == command.Write: // with any error, for example because the entry is too large
 			return outcomeNever

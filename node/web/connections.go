@@ -23,9 +23,9 @@ const (
 
 // connection is the state of one connection. Its requests have it in their context.
 type connection struct {
-	place *connlimit.Slot
-	from  net.Addr
-	end   context.CancelFunc
+	slot *connlimit.Slot
+	from net.Addr
+	end  context.CancelFunc
 }
 
 type connectionKey struct{}
@@ -34,7 +34,7 @@ type connectionKey struct{}
 func (s *Server) open(ctx context.Context, nc net.Conn) context.Context {
 	c := &connection{from: nc.RemoteAddr()}
 	ctx, c.end = context.WithCancel(ctx)
-	c.place = s.places.Enter(MaxConns, func() {
+	c.slot = s.slots.Enter(MaxConns, func() {
 		s.config.Server.Refused(metrics.RejectedHTTP, c.from)
 		c.end()
 		_ = tlsconf.Socket(nc).Close()
@@ -47,10 +47,10 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 	stored, _ := s.conns.Load(nc)
 	switch c := stored.(*connection); state {
 	case http.StateActive, http.StateIdle:
-		c.place.Idle()
+		c.slot.Idle()
 	case http.StateClosed, http.StateHijacked:
 		s.conns.Delete(nc)
-		c.place.Leave()
+		c.slot.Leave()
 		c.end()
 	}
 }
@@ -58,7 +58,7 @@ func (s *Server) connState(nc net.Conn, state http.ConnState) {
 // keepOpen protects the connection until the request is answered.
 func (s *Server) keepOpen(r *http.Request) *problem {
 	c, ok := r.Context().Value(connectionKey{}).(*connection)
-	if !ok || c.place.Keep(maxAuthorized) {
+	if !ok || c.slot.Keep(maxAuthorized) {
 		return nil
 	}
 	s.config.Server.Refused(metrics.RejectedHTTP, c.from)

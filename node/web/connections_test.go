@@ -67,7 +67,7 @@ func TestIdleConnectionsDoNotSilenceProbes(t *testing.T) {
 			p := start(t, options{values: func(v *config.Settings) { v.RequirePass = "geheim" }})
 			send := p.connector()
 			admitted := send(slowPut)
-			await.Until(t, "the request is admitted", func() bool { return p.places.Kept() == 1 })
+			await.Until(t, "the request is admitted", func() bool { return p.slots.Kept() == 1 })
 			for range MaxConns + 20 {
 				send(sent)
 			}
@@ -89,13 +89,13 @@ func TestSlowClientsDoNotSilenceProbes(t *testing.T) {
 	for range maxAuthorized {
 		slow = append(slow, send(slowPut))
 	}
-	await.Until(t, "the requests are admitted", func() bool { return p.places.Kept() == maxAuthorized })
+	await.Until(t, "the requests are admitted", func() bool { return p.slots.Kept() == maxAuthorized })
 	wantStatus(t, send(slowPut+"v"), http.StatusServiceUnavailable)
 	wantStatus(t, send(probe), http.StatusOK)
 	for _, c := range slow {
 		c.Close()
 	}
-	await.Until(t, "the places are free", func() bool { return p.places.Kept() == 0 })
+	await.Until(t, "the places are free", func() bool { return p.slots.Kept() == 0 })
 }
 
 // Passwords and tokens share the brake of package server. The clock of this test stands still.

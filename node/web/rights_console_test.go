@@ -8,7 +8,7 @@ import (
 )
 
 // tryConsole is tryHTTP for the paths that the console uses.
-func (u *judge) tryConsole(t *testing.T, at place, login string) {
+func (u *oracle) tryConsole(t *testing.T, at place, login string) {
 	allows := func(lines ...string) bool {
 		return !slices.ContainsFunc(lines, func(line string) bool { return !u.allows(line) })
 	}

@@ -27,7 +27,7 @@ func TestRights(t *testing.T) {
 	admin := places[0].login(t, "default")
 	mustDo(t, admin, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(_, args) return redis.pcall(unpack(args)) end)")
 	for i, selectors := range users {
-		u := newJudge(t, redis, fmt.Sprint("u", i), selectors, requests)
+		u := newOracle(t, redis, fmt.Sprint("u", i), selectors, requests)
 		mustDo(t, admin, u.setUser(func(string) bool { return true })...)
 		for j, w := range allWays() {
 			u.try(t, w, places[(i+j)%len(places)], requests)
@@ -205,7 +205,7 @@ func changesConnection(s *command.Spec) bool {
 }
 
 // try sends all requests in one way.
-func (u *judge) try(t *testing.T, w way, at place, requests []request) {
+func (u *oracle) try(t *testing.T, w way, at place, requests []request) {
 	if (w.before != nil || w.prefix != nil) && !strings.HasSuffix(u.selectors[0], wrappers) {
 		return
 	}
@@ -222,7 +222,7 @@ func (u *judge) try(t *testing.T, w way, at place, requests []request) {
 	u.pipeline(t, w, at, together)
 }
 
-func (u *judge) pipeline(t *testing.T, w way, at place, requests []request) {
+func (u *oracle) pipeline(t *testing.T, w way, at place, requests []request) {
 	c := at.login(t, u.name)
 	defer c.Close()
 	for part := range slices.Chunk(requests, 100) {
@@ -265,7 +265,7 @@ func errorsOf(v resp.Value) (text string) {
 }
 
 // tryHTTP sends requests that stand for commands.
-func (u *judge) tryHTTP(t *testing.T, at place) {
+func (u *oracle) tryHTTP(t *testing.T, at place) {
 	login := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(u.name+":x"))
 	try := func(method, uri, header string, commands ...string) {
 		want := !slices.ContainsFunc(commands, func(line string) bool { return !u.allows(line) })

@@ -38,7 +38,7 @@ type Server struct {
 	hub     *hub
 	cluster *cluster
 	http    *http.Server
-	places  connlimit.Pool
+	slots   connlimit.Pool
 	conns   sync.Map // net.Conn → *connection
 
 	views         chan struct{} // has an element for each request that reads a view
@@ -56,7 +56,7 @@ const maxHeaderBytes = 64 << 10
 func New(c Config) *Server {
 	s := &Server{
 		config: c, hub: newHub(), cluster: newCluster(c),
-		places: connlimit.Pool{Grace: connlimit.Grace}, progressEvery: progressEvery,
+		slots: connlimit.Pool{Grace: connlimit.Grace}, progressEvery: progressEvery,
 	}
 	s.views = make(chan struct{}, maxViews)
 	s.http = &http.Server{

@@ -250,10 +250,10 @@ func (h *Hub) forgetAfter() time.Duration {
 }
 
 const (
-	// maxCensusBytes limits the memory for the names of one other node. Further names are not counted.
-	maxCensusBytes = 128 << 20
+	// maxCountsBytes limits the memory for the names of one other node. Further names are not counted.
+	maxCountsBytes = 128 << 20
 	// The memory of a name besides its text. A pattern is also in the index.
-	censusNameBytes, censusPatternBytes = 64, 384
+	countNameBytes, countPatternBytes = 64, 384
 )
 
 // remoteCounts has the numbers of subscribers that another node has reported. The lock of the hub guards it.
@@ -326,9 +326,9 @@ func (h *Hub) newRemoteCounts(from raft.NodeID, series uint64) *remoteCounts {
 
 // set returns false if there is no room for the name.
 func (c *remoteCounts) set(k Kind, name string, count int) bool {
-	bytes := len(name) + censusNameBytes
+	bytes := len(name) + countNameBytes
 	if k == Pattern {
-		bytes = len(name) + censusPatternBytes
+		bytes = len(name) + countPatternBytes
 	}
 	switch isKnown := c.counts[k][name] > 0; {
 	case isKnown && count > 0:
@@ -340,7 +340,7 @@ func (c *remoteCounts) set(k Kind, name string, count int) bool {
 			c.patterns.remove(prefixOf(name), name)
 		}
 	case count == 0:
-	case c.bytes+bytes > maxCensusBytes:
+	case c.bytes+bytes > maxCountsBytes:
 		return false
 	default:
 		c.bytes += bytes

@@ -87,8 +87,8 @@ func TestReportsThatDoNotFit(t *testing.T) {
 	}
 }
 
-func TestCensusIsBounded(t *testing.T) {
-	c := remoteCounts{counts: [Monitor]map[string]int{{}, {}, {}}, bytes: maxCensusBytes - 10*(censusPatternBytes+1)}
+func TestRemoteCountsAreBounded(t *testing.T) {
+	c := remoteCounts{counts: [Monitor]map[string]int{{}, {}, {}}, bytes: maxCountsBytes - 10*(countPatternBytes+1)}
 	for i := range 20 {
 		if fits := c.set(Pattern, string(rune('a'+i)), 1); fits != (i < 10) {
 			t.Errorf("name %d fits: %t", i, fits)

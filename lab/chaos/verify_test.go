@@ -34,7 +34,7 @@ func TestWorkloadsNoticeWrongData(t *testing.T) {
 			w.note("n1", "SUBSCRIBE", resp.Value{Array: []resp.Value{{Str: "message"}, {Str: "scripts:1"}, {Str: "3"}}}, 1)
 		}
 	}
-	r.judgeOthers(t.Context(), nil)
+	r.verifyOthers(t.Context(), nil)
 	for _, kind := range []string{WrongRequest, WrongQueue, WrongScript, WrongMessage, WrongChanges} {
 		if !slices.ContainsFunc(r.report.Violations, func(v Violation) bool { return v.Kind == kind }) {
 			t.Errorf("no %q in %+v", kind, r.report.Violations)

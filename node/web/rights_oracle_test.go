@@ -25,9 +25,9 @@ import (
 	"redoubt/wal"
 )
 
-// judge knows what a user may do. It asks a real Redis. For commands that Redis does not have, it reads
+// oracle knows what a user may do. It asks a real Redis. For commands that Redis does not have, it reads
 // the rules itself.
-type judge struct {
+type oracle struct {
 	t         *testing.T
 	redis     *resp.Client
 	name      string
@@ -35,8 +35,8 @@ type judge struct {
 	verdicts  map[string]bool // by command
 }
 
-func newJudge(t *testing.T, redis *resp.Client, name string, selectors []string, requests []request) *judge {
-	u := &judge{t, redis, name, selectors, map[string]bool{}}
+func newOracle(t *testing.T, redis *resp.Client, name string, selectors []string, requests []request) *oracle {
+	u := &oracle{t, redis, name, selectors, map[string]bool{}}
 	known := map[string]bool{"select|0": true, "select|1": true}
 	for _, v := range mustDo(t, redis, "COMMAND", "LIST").Array {
 		known[v.Str] = true
@@ -67,7 +67,7 @@ func newJudge(t *testing.T, redis *resp.Client, name string, selectors []string,
 }
 
 // setUser returns the ACL SETUSER for a server that knows some commands.
-func (u *judge) setUser(knows func(command string) bool) []string {
+func (u *oracle) setUser(knows func(command string) bool) []string {
 	args := []string{"ACL", "SETUSER", u.name, "reset", "on", ">x"}
 	for i, selector := range u.selectors {
 		rules := slices.DeleteFunc(strings.Fields(selector), func(rule string) bool {
@@ -81,7 +81,7 @@ func (u *judge) setUser(knows func(command string) bool) []string {
 	return args
 }
 
-func (u *judge) allows(line string) bool {
+func (u *oracle) allows(line string) bool {
 	if _, ok := u.verdicts[line]; !ok {
 		u.verdicts[line] = mustDo(u.t, u.redis, append([]string{"ACL", "DRYRUN", u.name}, strings.Fields(line)...)...).Str == "OK"
 	}

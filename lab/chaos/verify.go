@@ -120,9 +120,9 @@ func (r *run) checkLedger(ctx context.Context) error {
 	return nil
 }
 
-// judge checks the history with porcupine. If there is a violation or an undecided key, it saves
+// verify checks the history with porcupine. If there is a violation or an undecided key, it saves
 // the history. If ctx ends, the remaining keys are not checked.
-func (r *run) judge(ctx context.Context, history []probe.Operation) error {
+func (r *run) verify(ctx context.Context, history []probe.Operation) error {
 	for _, s := range r.load.unexpectedReplies {
 		r.violate(WrongReply, "%s", s)
 	}
@@ -139,13 +139,13 @@ func (r *run) judge(ctx context.Context, history []probe.Operation) error {
 	return writeHistory(ctx, r.cluster.Dir, r.number, history, append(j.NotLinearizable, j.Undecided...))
 }
 
-// judgeOthers checks the results of the other workloads.
-func (r *run) judgeOthers(ctx context.Context, history []probe.Operation) {
+// verifyOthers checks the results of the other workloads.
+func (r *run) verifyOthers(ctx context.Context, history []probe.Operation) {
 	limited, cancel := context.WithTimeout(ctx, compareTimeout)
 	defer cancel()
 	for _, w := range r.others {
 		c, found := &caller{Nodes: r.cluster.Nodes}, w.noted()
-		if err := w.judge(limited, c, history); err != nil {
+		if err := w.verify(limited, c, history); err != nil {
 			found.mistake("%v", err)
 		}
 		c.Disconnect()

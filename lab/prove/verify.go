@@ -18,19 +18,19 @@ const (
 	longestExample = 40
 )
 
-// judge fills in the findings. end is nil if the data could not be read back.
-func (r *Report) judge(ctx context.Context, history []probe.Operation, end *ending) {
-	r.judgeEnding(history, end)
+// verify fills in the findings. end is nil if the data could not be read back.
+func (r *Report) verify(ctx context.Context, history []probe.Operation, end *ending) {
+	r.verifyEnding(history, end)
 	history = slices.SortedStableFunc(slices.Values(history), func(a, b probe.Operation) int {
 		return cmp.Compare(a.Call, b.Call)
 	})
-	r.judgeLocks(history)
-	r.judgeDeliveries(history)
+	r.verifyLocks(history)
+	r.verifyDeliveries(history)
 	isOther := func(op probe.Operation) bool { return !strings.HasPrefix(op.Key, r.Prefix+registerKey) }
-	r.judgeRegisters(ctx, slices.DeleteFunc(history, isOther))
+	r.verifyRegisters(ctx, slices.DeleteFunc(history, isOther))
 }
 
-func (r *Report) judgeEnding(history []probe.Operation, end *ending) {
+func (r *Report) verifyEnding(history []probe.Operation, end *ending) {
 	for _, op := range history {
 		if op.Known && op.Verb == push {
 			r.LostJobs.Of++
@@ -53,7 +53,7 @@ func (r *Report) judgeEnding(history []probe.Operation, end *ending) {
 	}
 }
 
-func (r *Report) judgeLocks(history []probe.Operation) {
+func (r *Report) verifyLocks(history []probe.Operation) {
 	r.TwoHolders = r.findTwice(history, func(op probe.Operation) string {
 		if op.Verb == lock && op.Reply == "1" {
 			return op.Key
@@ -62,7 +62,7 @@ func (r *Report) judgeLocks(history []probe.Operation) {
 	}, "both clients have got the lock; it does not expire, and nobody has released it")
 }
 
-func (r *Report) judgeDeliveries(history []probe.Operation) {
+func (r *Report) verifyDeliveries(history []probe.Operation) {
 	r.RepeatedJobs = r.findTwice(history, func(op probe.Operation) string {
 		if op.Verb == take {
 			return op.Reply
@@ -93,9 +93,9 @@ func (r *Report) findTwice(
 	return f
 }
 
-// judgeRegisters counts stale reads. The checker of package probe looks for other contradictions in the
+// verifyRegisters counts stale reads. The checker of package probe looks for other contradictions in the
 // registers that have none.
-func (r *Report) judgeRegisters(ctx context.Context, history []probe.Operation) {
+func (r *Report) verifyRegisters(ctx context.Context, history []probe.Operation) {
 	byKey := probe.Split(history)
 	stale := map[string]bool{}
 	for _, op := range history {
