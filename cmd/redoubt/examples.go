@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"maps"
 )
 
 // example is a command line at the end of a help text, with its purpose.
@@ -10,13 +11,17 @@ type example struct{ purpose, line string }
 
 // examples returns the examples of each subcommand. Each verb of a subcommand has one.
 func examples() map[string][]example {
+	all := operatorExamples()
+	maps.Copy(all, labExamples())
+	return all
+}
+
+func operatorExamples() map[string][]example {
 	check := example{"Check a file of settings", "redoubt config check --config redoubt.conf"}
 	show := example{
 		"Show the settings that follow from these flags",
 		"redoubt config show --id n2 --addr 127.0.0.1:7002",
 	}
-	suite := example{"Compare redoubt with Redis in one short round", "redoubt bench suite --rounds 1 --duration 500ms"}
-	node := example{"Run a node that loses unsynced data when it is killed", "redoubt chaos node --data-dir scratch"}
 	return map[string][]example{
 		"serve": {
 			{"Run a single node on another port", "redoubt serve --addr 127.0.0.1:6380 --data-dir data"},
@@ -63,30 +68,12 @@ func examples() map[string][]example {
 				"redoubt restore --from backups --until 2026-03-01T14:05:09Z \\\n" +
 					"      --data-dir restored --id r1 --announce 10.0.0.1:6379"},
 		},
-		"dev": {
-			{"Run three nodes on the ports 7001 to 7003, and keep their data", "redoubt dev --data-dir dev-data"},
-		},
-		"demo": {{"Watch the tour without pressing a key", "redoubt demo --auto"}},
-		"bench": {
-			{"Measure writes in pipelines of 16", "redoubt bench --addr 127.0.0.1:7001 --commands set --pipeline 16"},
-			suite,
-		},
-		"bench suite": {suite},
-		"sim":         {{"Test a thousand clusters", "redoubt sim --seed 1 --seeds 1000"}},
-		"chaos":       {{"Break a cluster of three nodes in ten rounds", "redoubt chaos --nodes 3 --rounds 10"}, node},
-		"chaos node":  {node},
 		"recover": {
 			{"See what would happen, and change nothing", "redoubt recover --data-dir redoubt-data --id n1 --dry-run"},
 		},
 		"reset-user": {
 			{"Give the user admin a new password and all rights",
 				"redoubt reset-user --data-dir redoubt-data --user admin"},
-		},
-		"prove": {
-			{"Test Redis through its Sentinels, while you kill nodes by hand",
-				"redoubt prove --sentinel mymaster 10.0.0.1:26379 10.0.0.2:26379"},
-			{"Test three nodes, and kill one of them",
-				"redoubt prove 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379 \\\n      --fault ./kill-and-restart-n1.sh"},
 		},
 		"state": {
 			{"List the keys in which two nodes differ", "redoubt state diff 10.0.0.1:6379 10.0.0.2:6379"},
@@ -101,6 +88,32 @@ func examples() map[string][]example {
 		"help": {
 			{"Run three nodes on this machine", "redoubt dev"},
 			{"Read about a subcommand", "redoubt help backup"},
+		},
+	}
+}
+
+// labExamples returns the examples of the subcommands that show, measure or test.
+func labExamples() map[string][]example {
+	suite := example{"Compare redoubt with Redis in one short round", "redoubt bench suite --rounds 1 --duration 500ms"}
+	node := example{"Run a node that loses unsynced data when it is killed", "redoubt chaos node --data-dir scratch"}
+	return map[string][]example{
+		"dev": {
+			{"Run three nodes on the ports 7001 to 7003, and keep their data", "redoubt dev --data-dir dev-data"},
+		},
+		"demo": {{"Watch the tour without pressing a key", "redoubt demo --auto"}},
+		"bench": {
+			{"Measure writes in pipelines of 16", "redoubt bench --addr 127.0.0.1:7001 --commands set --pipeline 16"},
+			suite,
+		},
+		"bench suite": {suite},
+		"sim":         {{"Test a thousand clusters", "redoubt sim --seed 1 --seeds 1000"}},
+		"chaos":       {{"Break a cluster of three nodes in ten rounds", "redoubt chaos --nodes 3 --rounds 10"}, node},
+		"chaos node":  {node},
+		"prove": {
+			{"Test Redis through its Sentinels, while you kill nodes by hand",
+				"redoubt prove --sentinel mymaster 10.0.0.1:26379 10.0.0.2:26379"},
+			{"Test three nodes, and kill one of them",
+				"redoubt prove 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379 \\\n      --fault ./kill-and-restart-n1.sh"},
 		},
 	}
 }
