@@ -75,17 +75,14 @@ func newFlag(field reflect.StructField, value reflect.Value) *Flag {
 	return f
 }
 
-// set stores one value of the flag in its field.
-func (f *Flag) set(text string) error {
-	if !f.Has("repeats") {
-		f.field.SetZero()
-	}
+// decode stores one value of the flag in a variable that has the type of its field.
+func (f *Flag) decode(variable reflect.Value, text string) error {
 	var err error
 	switch {
 	case text == "" && f.Has("nonempty"):
 		err = errors.New("the value is empty")
 	case text != "" || f.Has("repeats") || f.field.Type() != reflect.TypeFor[[]string]():
-		err = decode(f.field, text)
+		err = convert(variable, text)
 	}
 	if err != nil {
 		return fmt.Errorf("--%s: %w", f.Name, err)
@@ -93,8 +90,8 @@ func (f *Flag) set(text string) error {
 	return nil
 }
 
-// decode converts text to the type of field. It appends to a slice, and only a plain []string is split at commas.
-func decode(field reflect.Value, text string) (err error) {
+// convert reads text into field. It appends to a slice, and only a plain []string is split at commas.
+func convert(field reflect.Value, text string) (err error) {
 	switch p := field.Addr().Interface().(type) {
 	case encoding.TextUnmarshaler:
 		return p.UnmarshalText([]byte(text))

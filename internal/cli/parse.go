@@ -24,18 +24,31 @@ func (e *UnknownError) Error() string { return fmt.Sprintf("takes no argument %q
 // counts, unless its tag has the key repeats.
 func Parse(command any, args []string) error {
 	flags, operands := describe(command)
+	// Help shows a field that is not zero as the default. So the flags change only if all arguments are right.
+	given := map[*Flag]reflect.Value{}
+	err := scan(args, flags, operands, func(f *Flag, text string) error {
+		if !given[f].IsValid() || !f.Has("repeats") {
+			given[f] = reflect.New(f.field.Type()).Elem()
+		}
+		return f.decode(given[f], text)
+	})
+	if err != nil {
+		return err
+	}
 	for _, f := range flags {
 		text, ok := os.LookupEnv(f.Tag.Get("env"))
 		if !ok {
 			text, ok = f.Tag.Lookup("default")
 		}
-		if ok && f.field.IsZero() {
-			if err := f.set(text); err != nil {
+		if given[f].IsValid() {
+			f.field.Set(given[f])
+		} else if ok && f.field.IsZero() {
+			if err := f.decode(f.field, text); err != nil {
 				return err
 			}
 		}
 	}
-	return scan(args, flags, operands, (*Flag).set)
+	return nil
 }
 
 // Each reads the flags in args like Parse. It gives the name and the value of each flag to take, and does not

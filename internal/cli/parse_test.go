@@ -54,3 +54,19 @@ func TestParse(t *testing.T) {
 		}
 	}
 }
+
+// The environment and other arguments may have a password, which must not appear as a default.
+func TestHelpShowsOnlyTheDefaults(t *testing.T) {
+	t.Setenv("CLI_TEST_TEXT", "secret")
+	for _, args := range []string{"--help", "--text secret --help"} {
+		var e example
+		if err := Parse(&e, strings.Fields(args)); err != ErrHelp {
+			t.Fatalf("%s: %v", args, err)
+		}
+		var help strings.Builder
+		WriteFlags(&help, Flags(&e))
+		if strings.Contains(help.String(), "secret") || !strings.Contains(help.String(), "[7]") {
+			t.Errorf("%s:%s", args, &help)
+		}
+	}
+}
