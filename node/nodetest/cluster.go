@@ -49,6 +49,9 @@ func Start(t testing.TB, size int, flags ...string) *Cluster {
 			"--id", fmt.Sprint("n", i+1), "--cluster", strings.Join(list, ","), "--data-dir", t.TempDir(),
 			"--http-addr", "", "--fsync", "no", "--min-free-bytes", "0",
 		}
+		if size == 1 { // it waits for one election timeout, and has no leader to miss
+			own = append(own, "--election-timeout", "30ms", "--heartbeat", "10ms")
+		}
 		m.config = node.Config{Flags: append(own, flags...), Log: log, Listen: m.listen, NoBallast: true}
 	}
 	t.Cleanup(c.stop) // the last one runs first
