@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"syscall"
 )
 
 // Offsets from the port for clients. The first two are the defaults of `redoubt serve`.
@@ -68,7 +69,19 @@ func tryPort(port int) error {
 	if err != nil {
 		return err
 	}
-	return l.Close()
+	return freePort(l.(*net.TCPListener))
+}
+
+// freePort closes a listener so that its port is free at once. Close is not enough while another
+// goroutine starts a process: that process has a copy of the socket until it runs its program.
+func freePort(l *net.TCPListener) error {
+	socket, err := l.SyscallConn()
+	if err == nil {
+		err = socket.Control(func(fd uintptr) {
+			_ = syscall.Shutdown(int(fd), syscall.SHUT_RD) // only Linux allows this for a listener
+		})
+	}
+	return errors.Join(err, l.Close())
 }
 
 // Free ports are chosen below the range for outgoing connections. That range begins at 32768 on Linux and
