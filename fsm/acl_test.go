@@ -212,7 +212,7 @@ func TestPermissionsToKeysOfOptions(t *testing.T) {
 func TestPermissionsHideData(t *testing.T) {
 	const rules = "ACL SETUSER ann on ~a* %R~r* +@all -@dangerous -scan -dbsize -randomkey -acl"
 	allowed, denied := 0, 0
-	for seed := range uint64(100) {
+	for seed := range uint64(runsOf(100)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		now := func() int64 { return transcriptAt }
 		worlds := []*session{newSession(2, now), newSession(2, now)}

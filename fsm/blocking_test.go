@@ -280,7 +280,7 @@ func TestMayCome(t *testing.T) {
 // and to a simple model. The client that has waited longest must get an element, for any of its
 // keys. If a client has disconnected, its element must return to its end of the list.
 func TestFirstComeFirstServed(t *testing.T) {
-	for range 300 {
+	for range runsOf(300) {
 		seed := uint64(time.Now().UnixNano())
 		w := waitingWorld{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0)), store: newest(Config{}), lists: map[string][]string{}}
 		for w.step = range 200 {

@@ -33,7 +33,7 @@ func TestCompatRandom(t *testing.T) {
 	subscriber.subscribe(t)
 	start, errors := time.Now(), 0
 	sent := 0
-	for sent < *compatCommands {
+	for sent < runsOf(*compatCommands) {
 		seed := *compatSeed
 		if seed == 0 {
 			seed = rand.Uint64()

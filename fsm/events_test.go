@@ -99,7 +99,7 @@ var silentEvents = []string{"flushdb", "swapdb", "function", "xack", "xreadgroup
 // later time, gets the same data.
 func TestChangesReproduceTheData(t *testing.T) {
 	isSetting := func(args [][]byte, _ *compatSession) bool { return isCommand(args, "redoubt") }
-	for range 150 {
+	for range runsOf(150) {
 		seed := rand.Uint64()
 		if *compatSeed != 0 {
 			seed = *compatSeed
@@ -135,7 +135,7 @@ func TestChangesReproduceTheData(t *testing.T) {
 func TestCompatChanges(t *testing.T) {
 	redis := startRedis(t)(2)
 	redis.pipeline(t, [][][]byte{words("DEBUG", "SET-ACTIVE-EXPIRE", "0")})
-	for range 30 {
+	for range runsOf(30) {
 		seed := rand.Uint64()
 		if *compatSeed != 0 {
 			seed = *compatSeed

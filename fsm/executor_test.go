@@ -296,7 +296,7 @@ func undone(s *Store, inner []Command) Command {
 // TestUndo: when the changes of commands are undone, the state is the same as before, and the
 // listener receives nothing. A read that began earlier still sees the old state.
 func TestUndo(t *testing.T) {
-	for range 50 {
+	for range runsOf(50) {
 		seed := rand.Uint64()
 		rng := rand.New(rand.NewPCG(seed, 1))
 		s, want := newest(Config{}), newest(Config{})

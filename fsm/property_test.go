@@ -868,3 +868,11 @@ func swapped(t *testing.T) *Store {
 	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v"), commandIn(0, "SWAPDB", "0", "5")), nil)
 	return s
 }
+
+// runsOf returns how many of its runs a random test makes: all of them, or a quarter with -short.
+func runsOf(all int) int {
+	if testing.Short() {
+		return all / 4
+	}
+	return all
+}

@@ -471,7 +471,7 @@ func TestCompatLargeSortedSet(t *testing.T) {
 			forms = append(forms, f)
 		}
 	}
-	for seed := range uint64(40) {
+	for seed := range uint64(runsOf(40)) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		oneScore := seed%2 == 0
 		populate := words("ZADD", "z")
