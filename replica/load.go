@@ -48,7 +48,6 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 	return log, rec, store, nil
 }
 
-
 func (c *Config) logOptions() wal.Options {
 	options := wal.Options{NoSync: c.NoSync, CacheBytes: c.CacheBytes}
 	options.HighestLevel = cmp.Or(c.Store.HighestLevel, fsm.HighestLevel)
