@@ -140,6 +140,11 @@ func checkRDBFiles(t *testing.T, redis *redisConn) {
 		}
 		do("DISCARD")
 		do("RESET")
+		// Redis counts a key with a time in the past until a command meets it, but never loads it.
+		for db := range 16 {
+			do("SELECT", strconv.Itoa(db))
+			do("SCAN", "0", "COUNT", "10000")
+		}
 		do("FUNCTION", "FLUSH")
 		do("FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function() return 1 end)")
 		if reply := do("SAVE"); reply != "+OK\r\n" {
