@@ -119,7 +119,7 @@ sim: ## run 10,000 simulated clusters and 3,000 transfers through every kind of 
 	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds $(SEEDS) $(SIMFLAGS)
 	$(GO) run ./cmd/redoubt sim --seed $(SEED) --seeds $(TRANSFERS) --transfers
 
-chaos: ## break a cluster of real processes for ROUNDS (20) and judge it; CHAOSFLAGS='--seed 7' for more settings
+chaos: ## break a cluster of real processes for ROUNDS (20) and check it; CHAOSFLAGS='--seed 7' for more settings
 	$(GO) run ./cmd/redoubt chaos --rounds $(ROUNDS) $(CHAOSFLAGS)
 
 proof: build ## give redoubt, Redis and Valkey the same faults and count what they lose (Linux; needs "make tools")
