@@ -366,7 +366,7 @@ func scriptDebug(c *call) {
 const maxLibraries = 1000
 
 // maxLoaded is the maximum number of libraries that stay loaded. loadSteps is the approximate
-// cost of loading one, see spend.
+// cost of loading one, see call.count.
 const (
 	maxLoaded = 100
 	loadSteps = 1000

@@ -619,7 +619,7 @@ func randomRequests(rng *rand.Rand) func() [][]byte {
 	}
 }
 
-// isUnsentRequest: Redis does not find all keys of some commands. redoubt does, see optionKeys.
+// isUnsentRequest: Redis does not find all keys of some commands. redoubt does, see optionKeys in package command.
 func isUnsentRequest(s *command.Spec, args [][]byte) bool {
 	if findsOwnKeys(s) {
 		found, err := s.FindKeys(args)

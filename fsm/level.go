@@ -20,7 +20,8 @@ import (
 const HighestLevel = 3
 
 // LowestLevel is the lowest command level at which this version executes the writes of clients. Below it,
-// a log may only have the entries that nodes write on their own, see CheckEntryLevel.
+// a log may only have the entries that nodes write on their own, see CheckEntryLevel. Only the
+// preview, the builds before 0.1.0, has written others (docs/dev/FORMATS.md#the-preview).
 const LowestLevel = 3
 
 // firstLevel is the level of every new cluster, independent of the version that creates it.

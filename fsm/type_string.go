@@ -190,11 +190,11 @@ type stringOptions struct {
 	condition stringCondition
 }
 
-// The options that a command accepts in addition to EX, PX, EXAT and PXAT.
+// optionSet names the options that a command accepts in addition to EX, PX, EXAT and PXAT.
 type optionSet uint8
 
 const (
-	setOptions    optionSet = iota // NX, XX, KEEPTTL, GET, conditionWords
+	setOptions    optionSet = iota // NX, XX, KEEPTTL, GET, command.ConditionWords
 	msetExOptions                  // NX, XX, KEEPTTL
 	getExOptions                   // PERSIST
 )
@@ -245,7 +245,7 @@ func (c *call) expiry(arg []byte, form expiryForm) int64 {
 
 // Commands that compare a string, or its digest, before they change it.
 
-// stringCondition is one of conditionWords with its argument. The zero value is no condition.
+// stringCondition is one of command.ConditionWords with its argument. The zero value is no condition.
 type stringCondition struct {
 	word string
 	with []byte

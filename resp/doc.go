@@ -25,9 +25,9 @@
 //
 //	                     before AUTH      after
 //	arguments            10               1,048,576
-//	bytes per argument   16,384           proto-max-bulk-len, 512 MiB
+//	bytes per argument   16,384           proto-max-bulk-len
 //	bytes per line       65,536           65,536
-//	bytes per command    65,536           client-query-buffer-limit, 1 GiB
+//	bytes per command    65,536           client-query-buffer-limit
 //
 // A length is checked as soon as it is read, and no memory is allocated for it. The query buffer grows
 // with the bytes that arrive, to at most three times their size. Each byte is examined once, or twice

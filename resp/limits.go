@@ -15,8 +15,8 @@ type Limits struct {
 
 const (
 	maxInlineBytes  = 64 << 10  // PROTO_INLINE_MAX_SIZE
-	maxBulkBytes    = 512 << 20 // default of proto-max-bulk-len
-	maxCommandBytes = 1 << 30   // default of client-query-buffer-limit
+	maxBulkBytes    = 512 << 20 // Redis's default of proto-max-bulk-len
+	maxCommandBytes = 1 << 30   // Redis's default of client-query-buffer-limit
 	maxArgs         = 1 << 20   // as in Redis before 7.0, which has removed the limit
 
 	maxUnauthArgs      = 10

@@ -1,8 +1,10 @@
 // Package server serves clients. It accepts connections, turns commands into batches for the replica,
 // and writes the replies in order.
 //
-// The prefix of a file says what it has: conn_ the path of a request through its connection, login_ who a
+// The prefix of a file says what it has: conn_ the path of a request through its connection, login who a
 // client is, and cmd_ the handlers of the commands that do not need the keyspace. Package fsm has the others.
+// stats.go and status.go gather the values of a running server for the packages with these names.
+// settings.go applies the settings that package config defines.
 //
 // # One connection
 //

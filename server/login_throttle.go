@@ -23,13 +23,13 @@ import (
 // none. So an application with an old password does not slow down its neighbours.
 
 const (
-	// An address may send guessBurst different wrong passwords at once, and then one per
-	// guessInterval.
+	// An address may send loginBurst different wrong passwords at once, and then one per
+	// loginInterval.
 	loginBurst    = 16
 	loginInterval = 100 * time.Millisecond
 	// maxTurnWait limits the wait for a turn.
 	maxTurnWait = 8 * time.Second
-	// After guessBurst failed logins, repeated or not, a connection gets one per failureInterval.
+	// After loginBurst failed logins, repeated or not, a connection gets one per failureInterval.
 	failureInterval = time.Second
 
 	// maxAddrs and maxWrong limit the addresses that are remembered, and the passwords of each.

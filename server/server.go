@@ -94,7 +94,7 @@ type Server struct {
 
 	slots       slots
 	throttle    *loginThrottle
-	warnings    sync.Map // text → *rareWarning
+	warnings    sync.Map // text → *rateLimitedWarning
 	openQueries sync.Map // member → a channel with one element for each query, see queryMember
 	subscribers *pubsub.Hub
 	awaited     awaitedEntries

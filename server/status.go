@@ -107,7 +107,7 @@ func (s *Server) failingChecks() (reasons []string) {
 	return reasons
 }
 
-// Checks returns the conditions of replica.Machine.Ready, and those of the start and the end of the
+// Checks returns the conditions of machine.Machine.Ready, and those of the start and the end of the
 // process.
 func (s *Server) Checks() []status.Check {
 	st := s.node.Recent()

@@ -97,7 +97,7 @@ func (r *Replay) Databases() int { return r.backup.heads[r.state].Databases }
 // Now returns the position of the newest applied entry.
 func (r *Replay) Now() Point { return Point{r.applier.Index(), r.Store().Date()} }
 
-// Contradiction returns a replica.ErrDiverged if the log had another hash than the state.
+// Contradiction returns a machine.ErrDiverged if the log had another hash than the state.
 func (r *Replay) Contradiction() error { return r.applier.Contradiction() }
 
 // Forward applies the following entries, up to index or to the next gap.

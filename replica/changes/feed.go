@@ -17,7 +17,7 @@ type Config struct {
 	Dir       string // used by the feed only
 	Retention Retention
 	Log       *slog.Logger
-	// Short is optional. The feed calls it before it waits for a descriptor, as wal.Patient does.
+	// Short is optional. The feed calls it before it waits for a descriptor, as wal.WithRetry does.
 	Short func(error)
 }
 

@@ -11,7 +11,9 @@ import (
 // clockSlackMs is the greatest error of a time in a reply.
 const clockSlackMs = 10
 
-// reads has the read-only batches in progress.
+// reads has the read-only batches in progress. The leader and a follower handle them alike (ReadIndex,
+// section 6.4 of the dissertation): a batch waits until the leader has confirmed an index, and then until this
+// node has applied the entries up to it.
 type reads struct {
 	queue     []*Batch // of this turn
 	id        uint64
@@ -147,7 +149,7 @@ func (m *Machine) tickClock() {
 	_, _ = m.append(fsm.AppendEntry(nil, nil))
 }
 
-// confirmed handles the core's answers to reads.
+// confirmed handles the core's answers to reads. A read of a follower that is behind waits here for its index.
 func (m *Machine) confirmed(states []raft.ReadState, failed []uint64) {
 	for _, id := range failed {
 		if g := m.reads.asked[id]; g != nil {
