@@ -57,6 +57,8 @@ const (
 	healTimeout = time.Minute
 	// compareTimeout limits the time to read and compare all data, which grow with each round.
 	compareTimeout = 5 * time.Minute
+	// violatedTimeout replaces it after a violation. Then a workload may wait for data that is lost.
+	violatedTimeout = 5 * time.Second
 	// checkTimeout limits the time to check one key.
 	checkTimeout = 30 * time.Second
 )

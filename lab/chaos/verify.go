@@ -141,13 +141,17 @@ func (r *run) verify(ctx context.Context, history []probe.Operation) error {
 
 // verifyOthers checks the results of the other workloads.
 func (r *run) verifyOthers(ctx context.Context, history []probe.Operation) {
-	limited, cancel := context.WithTimeout(ctx, compareTimeout)
-	defer cancel()
+	timeout := compareTimeout
+	if len(r.report.Violations) > 0 {
+		timeout = violatedTimeout
+	}
 	for _, w := range r.others {
+		limited, cancel := context.WithTimeout(ctx, timeout)
 		c, found := &caller{Nodes: r.cluster.Nodes}, w.noted()
 		if err := w.verify(limited, c, history); err != nil {
 			found.mistake("%v", err)
 		}
+		cancel()
 		c.Disconnect()
 		if ctx.Err() != nil {
 			return
