@@ -37,21 +37,25 @@ func TestNodeWithoutFreeFiles(t *testing.T) {
 // Probes, operators and other nodes get in, although the node needs no file by itself.
 func TestPortsWithoutFreeFiles(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	c.startAll()
-	n := c.nodes[0]
-	for _, addr := range []string{n.HTTPAddr, n.PeerAddr, n.Addr} {
-		n.useAllFiles(t)
-		nc, err := net.Dial("tcp", addr)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer nc.Close()
-		nc.SetDeadline(time.Now().Add(await.Patience))
-		nc.(*net.TCPConn).CloseWrite()
-		if _, err := io.ReadAll(nc); errors.Is(err, os.ErrDeadlineExceeded) { // who accepts it, closes it
-			t.Fatalf("the port %s accepts no connection", addr)
-		}
+	// Each port gets its own node, because a node closes clients for a moment after the shortage has ended.
+	for _, port := range []string{"http", "peer", "client"} {
+		t.Run(port, func(t *testing.T) {
+			c := newCluster(t, 1)
+			c.startAll()
+			n := c.nodes[0]
+			addr := map[string]string{"http": n.HTTPAddr, "peer": n.PeerAddr, "client": n.Addr}[port]
+			n.useAllFiles(t)
+			nc, err := net.Dial("tcp", addr)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer nc.Close()
+			nc.SetDeadline(time.Now().Add(await.Patience))
+			nc.(*net.TCPConn).CloseWrite()
+			if _, err := io.ReadAll(nc); errors.Is(err, os.ErrDeadlineExceeded) { // who accepts it, closes it
+				t.Fatalf("the port %s accepts no connection", addr)
+			}
+		})
 	}
 }
 
