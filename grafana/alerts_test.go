@@ -27,7 +27,12 @@ func TestPrometheusAcceptsTheConfiguration(t *testing.T) {
 
 func TestPrometheusAcceptsTheAlerts(t *testing.T) { promtool(t, "check", "rules", "alerts.yml") }
 
-func TestAlertsFireWhenTheyShould(t *testing.T) { promtool(t, "test", "rules", "alerts_test.yml") }
+func TestAlertsFireWhenTheyShould(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
+	promtool(t, "test", "rules", "alerts_test.yml")
+}
 
 // rules returns the text of each alert, by name.
 func rules(t *testing.T) map[string]string {
