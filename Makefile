@@ -13,10 +13,12 @@ VIA         ?= leader
 ADDR        ?= 127.0.0.1:7001
 GOTESTFLAGS ?=
 
-# "make nightly" changes these three.
+# "make nightly" changes these four.
 SHORT    = -short
 TIMEOUT  = 20m
 RACE_E2E = KillsLoseNothing|ChangesSurviveKills|MembersChangeUnderLoad|ComesBackBySnapshot|GracefulStop|PausedLeader|RESTOnEveryNode|CertificatesAreRenewed
+# These tests do one thing at a time, and the race detector needs minutes for them.
+RACE_SKIP = ^Test(Sim|Rights$$|EveryOperation|SmallReads|EachOwnErrorCode)
 
 # Most parallel tests wait. With more than four of them on two cores, elections begin to starve.
 GOTEST = $(GO) test -vet=off -parallel 4 -timeout $(TIMEOUT) $(SHORT) $(GOTESTFLAGS)
@@ -36,7 +38,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly safety e2e race race-unit race-e2e lint packaging seeds sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging seeds sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -80,8 +82,13 @@ test: ## the quick tests, which start no redoubt process; they need Go alone
 # .ci/run has the same steps.
 check: test lint safety e2e race seeds ## everything a change must pass
 
-nightly: ## all tests in their long forms, also against nodes with the race detector, and 10,000 seeds
-	$(MAKE) --no-print-directory --keep-going SHORT= TIMEOUT=3h RACE_E2E=. test e2e race packaging sim
+nightly: TIMEOUT = 3h
+nightly: RACE_E2E = .
+nightly: RACE_SKIP = ^$$
+nightly: race-e2e long packaging race-unit sim ## all tests in their long forms, more of them with the race detector, and 10,000 seeds
+
+long: SHORT =
+long: e2e test
 
 safety: SHORT =
 safety: ## the long forms of the tests of Raft and of the log
@@ -94,7 +101,7 @@ e2e: ## the tests that start redoubt processes
 race: race-unit race-e2e ## the race detector, in packages with goroutines and in real nodes (needs a C compiler)
 
 race-unit:
-	$(GOTEST) -race -parallel 2 $(RACE_PACKAGES)
+	$(GOTEST) -race -parallel 2 -skip '$(RACE_SKIP)' $(RACE_PACKAGES)
 
 race-e2e:
 	$(GO) build -race -o bin/race/redoubt ./cmd/redoubt
