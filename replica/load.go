@@ -17,18 +17,12 @@ import (
 func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store *fsm.Store, err error) {
 	options := c.logOptions()
 	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
-		if snapshot == nil {
-			store = fsm.New(c.Store)
-			return checkLevels(log, 0, store.Level())
-		}
 		began := time.Now()
-		progress.begin("loads the snapshot", snapshot.Size)
-		store, err = readSnapshot(snapshot, c.Store, progress.counted)
-		c.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
-		if err != nil {
-			return err
+		store, err = c.acceptedState(log, snapshot, progress)
+		if snapshot != nil {
+			c.Metrics.Snapshot.Observe(metrics.SnapshotRestore, time.Since(began).Seconds(), err)
 		}
-		return checkLevels(log, snapshot.Meta.Index, store.Level())
+		return err
 	}
 	progress.begin("reads the log", 0)
 	log, rec, err = wal.Open(c.DataDir, c.Identity, options)
@@ -46,6 +40,20 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 		return nil, rec, nil, errors.Join(err, log.Close())
 	}
 	return log, rec, store, nil
+}
+
+// acceptedState returns the state of the snapshot, which may be nil, if this version may apply the log after it.
+func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progress *loading) (*fsm.Store, error) {
+	if snapshot == nil {
+		store := fsm.New(c.Store)
+		return store, checkLevels(log, 0, store.Level())
+	}
+	progress.begin("loads the snapshot", snapshot.Size)
+	store, err := readSnapshot(snapshot, c.Store, progress.counted)
+	if err != nil {
+		return nil, err
+	}
+	return store, checkLevels(log, snapshot.Meta.Index, store.Level())
 }
 
 func (c *Config) logOptions() wal.Options {

@@ -118,6 +118,13 @@ func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
 		if tt.isRefused != errors.Is(err, fsm.ErrOldLevel) || !tt.isRefused && err != nil {
 			t.Errorf("%s: %v, want a refusal: %t", name, err, tt.isRefused)
 		}
+		id, seen, err := c.DataDir.Inspect()
+		if err == nil {
+			_, err = Recover(c.DataDir, id, seen, wal.NewClusterID(), id.Bootstrap)
+		}
+		if tt.isRefused != errors.Is(err, fsm.ErrOldLevel) || !tt.isRefused && err != nil {
+			t.Errorf("%s: recover: %v, want a refusal: %t", name, err, tt.isRefused)
+		}
 		if tt.isRefused && !maps.Equal(filesOf(t, c.DataDir.Path), before) {
 			t.Errorf("%s: the files have changed", name)
 		}

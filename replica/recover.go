@@ -14,10 +14,13 @@ import (
 
 // Recover makes a new cluster from the data directory of a stopped node, see wal.Dir.Recover. A term
 // that elections cannot have reached was forged, and may leave no room for more. Then the new cluster
-// keeps the data, but not the log.
+// keeps the data, but not the log. Data that a node refuses with fsm.ErrOldLevel are refused here, too.
 func Recover(
 	dir wal.Dir, id wal.Identity, seen wal.Recovered, clusterID string, config raft.Configuration,
 ) (wal.Identity, error) {
+	if err := refuseOldLevel(dir, id); err != nil {
+		return id, err
+	}
 	if seen.HardState.Term < machine.MaxTermJump {
 		return dir.Recover(seen, clusterID, config)
 	}
@@ -30,6 +33,21 @@ func Recover(
 		return id, err
 	}
 	return dir.RecoverFrom(seen, clusterID, config, func(w io.Writer) error { return Encode(w, store) })
+}
+
+// refuseOldLevel returns an fsm.ErrOldLevel if the start of a node would. It changes no data. Other errors
+// are left to the recovery.
+func refuseOldLevel(dir wal.Dir, id wal.Identity) error {
+	c := Config{Store: fsm.Config{Databases: id.Databases}}
+	options := c.logOptions()
+	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) error {
+		_, err := c.acceptedState(log, snapshot, &loading{})
+		return cmp.Or(err, errors.New("replica: the log was only checked"))
+	}
+	if _, _, err := wal.Open(dir, id, options); errors.Is(err, fsm.ErrOldLevel) {
+		return err
+	}
+	return nil
 }
 
 // applyLog returns the state after the last entry of a log.
