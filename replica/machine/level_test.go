@@ -160,6 +160,19 @@ func TestFollowerKeepsWritesUntilTheLowestLevel(t *testing.T) {
 	}
 }
 
+// A leader of 0.1.0 may stay at level 1 and take writes, which stop this node. So a rolling upgrade must
+// not go on to the next node.
+func TestNodeIsNotReadyBelowTheLowestLevel(t *testing.T) {
+	m := machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	hear(m, "n2", 5, raft.Message{Type: raft.MsgHeartbeat})
+	for level := uint64(1); level <= fsm.LowestLevel; level++ {
+		m.AppliedTo(Applied{Level: level})
+		if m.Ready() != (level == fsm.LowestLevel) {
+			t.Errorf("level %d: ready: %t", level, m.Ready())
+		}
+	}
+}
+
 func TestApplierStopsAtAWriteBelowTheLowestLevel(t *testing.T) {
 	a := NewApplier(fsm.New(fsm.Config{}), raft.SnapshotMeta{}, 1, ApplierHooks{})
 	set := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: batchOf("SET a 1").entry}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/resp"
@@ -58,7 +59,8 @@ type writeSample struct {
 
 // Ready reports whether the node answers clients now. This is the only rule for readiness.
 func (m *Machine) Ready() bool {
-	return m.caughtUp() && !m.diskFull && !slices.ContainsFunc(m.problems, func(p Problem) bool { return p.Unready })
+	hasProblem := slices.ContainsFunc(m.problems, func(p Problem) bool { return p.Unready })
+	return m.caughtUp() && m.levels.inForce >= fsm.LowestLevel && !m.diskFull && !hasProblem
 }
 
 // caughtUp reports whether linearizable reads end in time.
