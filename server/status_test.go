@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/prometheus/client_golang/prometheus"
 
+	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/metrics"
 	"redoubt/raft"
@@ -38,6 +39,7 @@ func TestAllRepliesAgreeWhoIsReady(t *testing.T) {
 	st.Status = machine.Status{
 		Status:   raft.Status{ID: "n1", Role: raft.Follower, Leader: "n2"},
 		CaughtUp: true,
+		Level:    fsm.LowestLevel,
 		Unready:  []raft.NodeID{"n1", "n2"},
 		Problems: machine.Problems{{Name: "disk_stalled", Text: "slow, very", Unready: true}},
 	}
