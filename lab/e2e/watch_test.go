@@ -3,6 +3,7 @@ package e2e
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"unicode/utf8"
 
 	"redoubt/admin/monitor"
+	"redoubt/internal/await"
 )
 
 // run runs a subcommand of the program and returns its standard output.
@@ -182,7 +184,9 @@ func TestWatchWritesJSON(t *testing.T) {
 	c := newCluster(t, 3)
 	c.startAll()
 	dead := c.nodes[0]
-	cmd := exec.CommandContext(background(t), program, "watch", "--json", "--interval", "100ms", "--timeout", "1m", "--addr", dead.Addr)
+	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, "watch", "--json", "--interval", "100ms", "--timeout", "1m", "--addr", dead.Addr)
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -197,7 +201,7 @@ func TestWatchWritesJSON(t *testing.T) {
 			Events []monitor.Event
 		}
 		if err := lines.Decode(&line); err != nil {
-			t.Fatal(err)
+			t.Fatalf("no event says that %s does not answer: %v", dead.ID, err)
 		}
 		if len(line.Members) != 3 {
 			t.Fatalf("%d members", len(line.Members))
@@ -206,7 +210,9 @@ func TestWatchWritesJSON(t *testing.T) {
 			dead.Kill()
 			killed = true
 		}
-		if slices.ContainsFunc(line.Events, func(e monitor.Event) bool { return e.Text == dead.ID+" does not answer: connection refused" }) {
+		// The reason is another one if the node dies during a request.
+		isDeath := func(e monitor.Event) bool { return strings.HasPrefix(e.Text, dead.ID+" does not answer: ") }
+		if slices.ContainsFunc(line.Events, isDeath) {
 			break
 		}
 	}
