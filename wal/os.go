@@ -106,11 +106,20 @@ func (osFS) Lock(path string) (io.Closer, error) {
 	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
 	switch {
 	case err == nil:
-		return f, nil
+		return lockedFile{f}, nil
 	case errors.Is(err, unix.EWOULDBLOCK):
 		err = fmt.Errorf("%w: %s is locked", ErrLocked, path)
 	default:
 		err = fmt.Errorf("lock %s: %w", path, err)
 	}
 	return nil, errors.Join(err, f.Close())
+}
+
+type lockedFile struct{ file *os.File }
+
+// Close releases the lock first. A process that another goroutine is starting has a copy of the
+// descriptor, and would hold the lock until it runs its program.
+func (l lockedFile) Close() error {
+	err := unix.Flock(int(l.file.Fd()), unix.LOCK_UN)
+	return errors.Join(err, l.file.Close())
 }

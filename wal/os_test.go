@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -70,4 +71,23 @@ func TestUnreadableParent(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustOpen(t, dir, small)
+}
+
+// A process that is being started has copies of all descriptors of its parent.
+func TestLockIsFreeInSpiteOfACopyOfItsDescriptor(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "lock")
+	for range 2 {
+		held, err := OS().Lock(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		copied, err := unix.Dup(int(held.(lockedFile).file.Fd()))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer unix.Close(copied)
+		if err := held.Close(); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
