@@ -22,9 +22,8 @@ import (
 // Every query of the dashboard and every series in an alert has data, in a real Prometheus that
 // scrapes a healthy cluster under load. So no panel is empty because there is no error. The alerts
 // themselves and the annotations have no data then. The first panel shows what happens to the
-// cluster.
+// cluster. The test runs alone, because a cluster that is short of CPU is shown as degraded.
 func TestGrafanaShowsACluster(t *testing.T) {
-	t.Parallel()
 	nightly(t)
 	path := tool(t, "prometheus")
 	settings := append(settingsOf(tlsconf.Optional, newTestAuthority(t).node), "--changes-retention", "10mb")

@@ -285,6 +285,11 @@ func writeSome(c *resp.Client, rng *rand.Rand, n int, random func() [][]byte) (c
 			send("PFADD", "visitors", number)
 			args = []string{"PFCOUNT", "visitors"}
 		}
+		// Redis 7.0 accepts an id below a deleted one. Redis 7.2 and the cluster refuse it.
+		if strings.Contains(strings.ToUpper(strings.Join(args, " ")), "XSETID") {
+			send("XADD", "ids", number+"-1", "n", number)
+			args = []string{"XSETID", "ids", number + "-2"}
+		}
 		send(args...)
 	}
 	send("SET", "session:"+key, number, "NX", "PX", "300")
