@@ -17,7 +17,10 @@ import (
 // So if a version changes the effect of a command, it must introduce a new level here, and use
 // the new behavior only if call.level is at least that level. A new command has its level in
 // its row of the table.
-const HighestLevel = 3
+const HighestLevel = 4
+
+// Level4 is the level of release 0.2.0. docs/dev/FORMATS.md lists what it changes.
+const Level4 = 4
 
 // LowestLevel is the lowest command level at which this version executes the writes of clients. Below it,
 // a log may only have the entries that nodes write on their own, see CheckEntryLevel. Only the

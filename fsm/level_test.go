@@ -294,6 +294,7 @@ var levelLogs = []struct {
 	{3, "every_command", Config{}},
 	{3, "traffic_1", propertyConfig},
 	{3, "traffic_2", propertyConfig},
+	{4, "traffic", propertyConfig},
 }
 
 func levelFile(level uint64, name string) string {
