@@ -93,6 +93,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		Instructions: max(0, min(most, steps)) * stepInstructions,
 		MemoryBytes:  int64(s.settings[scriptMaxMemory]),
 		Surcharges:   true,
+		Poll:         s.pollScript,
 	}
 	m.SetLimits(limits)
 	h := &s.host
@@ -195,6 +196,8 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	s, outer := h.call.store, *h.call
 	m := &h.meter
 	*m = *s.meter.meter
+	m.poll, m.repliesAreFree = s.pollScript, false
+	m.isLocal = false // an Interruption ends the whole script
 	m.onlyCounts, m.replyBytes, m.longReply = false, int64(s.settings[scriptMaxMemory]), longest{}
 	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
 	if errText == resp.ErrCommandFailed {
@@ -349,9 +352,12 @@ func scriptFlush(c *call) {
 	c.ok()
 }
 
-// notBusy implements SCRIPT KILL and FUNCTION KILL. It always runs between two scripts, so no
-// script is running.
-func notBusy(c *call) { c.refuse(resp.ErrNotBusy) }
+// killScript implements SCRIPT KILL and FUNCTION KILL. They run between two entries, so they can end only a
+// long script that reads, on this node.
+func killScript(c *call) {
+	c.refuseIf(c.store.killScript == nil || !c.store.killScript(), resp.ErrNotBusy)
+	c.ok()
+}
 
 // scriptDebug accepts only the mode that disables the debugger: there is no debugger.
 func scriptDebug(c *call) {

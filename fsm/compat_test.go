@@ -271,6 +271,10 @@ func (s *session) apply(t *testing.T, batch []Command) [][]byte {
 	if s.origin.Hash() != s.replica.Hash() {
 		t.Fatalf("the replica differs after entry %d", s.index)
 	}
+	if left := s.origin.Postponed(); left > 0 {
+		done := len(batch) - left
+		return append(splitReplies(t, replies, done), s.apply(t, batch[done:])...)
+	}
 	if last := len(batch) - 1; last >= 0 && batch[last].Waiting != nil && s.origin.Wait() != nil {
 		replies = resp.AppendNullArray(replies, s.proto) // it times out immediately
 		if wait := s.origin.Wait(); wait.Since != 0 {

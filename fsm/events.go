@@ -69,8 +69,8 @@ func (s *Store) Listen(l Listener) {
 	s.report(nil)
 }
 
-// Failure is a panic in a command, which is a bug. The command had no effect, and its client got an
-// error. A logged command fails on all nodes alike.
+// Failure is a panic in a command, which is a bug. The command had no effect on this node, and its client got
+// an error. A logged command usually fails on all nodes alike. If not, their hashes differ.
 type Failure struct {
 	Index   uint64 // of the newest entry
 	Command string // its name; empty if the panic was outside a command

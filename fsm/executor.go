@@ -29,6 +29,7 @@ type executor struct {
 	budget     budget
 	meter      currentMeter
 	meters     meters
+	share      share
 	within     int   // nesting depth: the number of commands that contain the current one
 	savepoints int   // the number of open ones
 	wait       *Wait // see Wait
@@ -41,11 +42,16 @@ type executor struct {
 	observer  *observer
 	stopwatch *Stopwatch // nil: no measurement
 
+	poll, pollScript func() // see Store.OnPoll; they may be nil
+
 	compiler compiler
-	// readQueued executes a read of a logged transaction, if this node needs the reply.
+	// readQueued executes a read of a logged transaction below Level4, if this node needs the reply.
 	readQueued func(c *Command, own seeds, base int, dst []byte) []byte
 	// readScripts is observer.readScripts during a read of this node, and nil during a logged command.
 	readScripts *keyspace.Space
+	// killScript is set like readScripts, see Store.OnKill.
+	killScript    func() bool
+	isInterrupted bool // see Store.WasInterrupted
 }
 
 // begin advances log time to that of an entry, and removes expired keys. It returns the entry whose
@@ -86,7 +92,8 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 			entry, s.entry.Rest = whole, whole[headerLength:]
 		}
 	}
-	s.meters.writes.reports.bytes += 2 * int64(len(entry))
+	s.share = share{entryBytes: int64(len(entry)), dataBytes: s.space.Bytes()}
+	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
 	return entry
 }
 
@@ -113,6 +120,12 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrScriptsTookLong)
 	}
+	if s.share.hasFailed && c.Gone == nil {
+		s.stopwatch.skip(1)
+		return resp.AppendError(dst, resp.ErrWriteFailed)
+	}
+	s.renewLimits()
+	before := s.meters.taken()
 	s.stopwatch.begins(c)
 	s.budget.begin()
 	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte {
@@ -121,13 +134,68 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		s.endImportStep()
 		return out
 	})
+	if errText == resp.ErrCommandFailed {
+		errText, s.share.hasFailed = resp.ErrWriteFailed, s.level >= Level4
+	}
 	if errText != "" {
 		s.stopwatch.ended(c)
 		out = resp.AppendError(dst, errText)
 	}
 	s.budget.entrySteps += s.budget.stepsTaken
+	scriptSteps := s.budget.stepsTaken
 	s.serveWaiters(seeds)
+	s.share.add(before, s.meters.taken(), scriptSteps)
 	return out
+}
+
+// From Level4 on, each command of an entry has the limits that it would have alone. The entry as a whole
+// has a small share of the cluster's time and memory. When its commands have used the share, the others
+// are postponed: no node executes them, and the client's node sends them again (Store.Postponed). So
+// commands of other clients come between long commands, and a pipeline meets no limit of its own.
+
+const (
+	shareSteps = 250_000 // about 25 ms
+	shareBytes = 4 << 20 // of replies and reports
+)
+
+// share is what the finished commands of the current entry have taken.
+type share struct {
+	usage
+	commands   int
+	entryBytes int64
+	dataBytes  int64 // of the keyspace before the first command
+	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
+	// later writes they execute. It executes none, and calls them uncertain.
+	hasFailed bool
+}
+
+// usage is an amount of work, and of replies and reports.
+type usage struct{ steps, bytes int64 }
+
+func (u usage) fillsShare() bool { return u.steps >= shareSteps || u.bytes >= shareBytes }
+
+// add counts a command. The steps of its scripts include their compilation, which no meter counts.
+func (s *share) add(before, after usage, scriptSteps int64) {
+	s.commands++
+	s.steps += max(after.steps-before.steps, scriptSteps)
+	s.bytes += after.bytes - before.bytes
+}
+
+// postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
+func (s *executor) postpones(c *Command) bool {
+	return s.share.fillsShare() && s.level >= Level4 && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
+}
+
+// renewLimits gives a later command of the entry its own limits. Only the memory beyond all limits is
+// shared, or each command would add entryFreeBytes to the data.
+func (s *executor) renewLimits() {
+	if s.share.commands == 0 || s.level < Level4 {
+		return
+	}
+	m := &s.meters.writes
+	*m = s.newMeter()
+	m.freeBytes -= max(0, s.space.Bytes()-s.share.dataBytes)
+	m.reports.bytes += 2 * s.share.entryBytes
 }
 
 // seeds gives each command its own seed. So the random numbers of a command do not depend on
@@ -255,10 +323,10 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 		case d.Reason != acl.Allowed:
 			s.stopwatch.skip(1)
 			dst = resp.AppendError(dst, NoPermissionInExec(d))
-		case logged && queued.isLocalRead():
+		case logged && s.level < Level4 && queued.isLocalRead():
 			dst = s.readQueued(queued, *seeds, base, dst)
 			seeds.next()
-		case logged: // other nodes do not have the replies of the reads
+		case logged: // other nodes do not have the earlier part of dst
 			dst = s.perform(queued, seeds, logged, len(dst), dst)
 		default:
 			dst = s.perform(queued, seeds, logged, base, dst)

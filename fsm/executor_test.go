@@ -405,9 +405,10 @@ func plantPanic(t *testing.T, name string) {
 	t.Cleanup(func() { handlerByNumber[number] = run })
 }
 
-// A command that panics has no effect, gets an error, and is reported. Later commands work.
+// A command that panics has no effect, gets an error, and is reported. Later commands work. Other nodes may
+// not panic. So a write is uncertain, and so are the later writes of its entry.
 func TestPanicIsUndone(t *testing.T) {
-	const failed = "-" + resp.ErrCommandFailed + "\r\n"
+	const failed, uncertain = "-" + resp.ErrCommandFailed + "\r\n", "-" + resp.ErrWriteFailed + "\r\n"
 	for _, name := range []string{"ltrim", "lmove", "flushall", "llen", "blpop"} {
 		plantPanic(t, name)
 	}
@@ -419,7 +420,8 @@ func TestPanicIsUndone(t *testing.T) {
 		for _, c := range waysIn("a", strings.Fields(line)...) {
 			before := s.Hash()
 			failures = 0
-			if applyAlone(s, c, commandIn(0, "EXISTS", "k")) != failed+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
+			replies := applyAlone(s, c, commandIn(0, "DEL", "k"), commandIn(0, "EXISTS", "k"))
+			if replies != uncertain+uncertain+":1\r\n" || s.Hash() != before || l.reports > 0 || failures != 1 {
 				t.Errorf("%s: same state %v, %d reports, %d failures", describeBatch([]Command{c}), s.Hash() == before, l.reports, failures)
 			}
 		}

@@ -163,7 +163,7 @@ var handlerByName = map[string]handler{
 	"function|delete":  functionDelete,
 	"function|dump":    functionDump,
 	"function|flush":   functionFlush,
-	"function|kill":    notBusy,
+	"function|kill":    killScript,
 	"function|list":    functionList,
 	"function|load":    functionLoad,
 	"function|restore": functionRestore,
@@ -171,7 +171,7 @@ var handlerByName = map[string]handler{
 	"script|debug":     scriptDebug,
 	"script|exists":    scriptExists,
 	"script|flush":     scriptFlush,
-	"script|kill":      notBusy,
+	"script|kill":      killScript,
 	"script|load":      scriptLoad,
 
 	// command/table_server.go

@@ -12,8 +12,17 @@ import (
 
 // meters bound the time and the memory of one entry.
 type meters struct {
-	writes  meter // the logged commands
+	writes  meter // the logged commands; from Level4 on, the current one
 	waiters meter // the commands of waiting clients that the entry serves
+}
+
+// taken returns numbers that grow with the work of the entry.
+func (m *meters) taken() usage {
+	w := &m.writes
+	return usage{
+		steps: w.progress() + m.waiters.progress(),
+		bytes: w.longReply.bytes - w.replyBytes + w.reports.long.bytes - w.reports.bytes,
+	}
 }
 
 const (
@@ -30,7 +39,7 @@ const (
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
 	m := meter{
-		isOn: true, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64,
+		isOn: true, poll: s.poll, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64,
 		replyBytes: int64(s.maxReplyBytes),
 		steps:      int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
 	}
@@ -73,6 +82,13 @@ func (s *executor) metered(m *meter, work func()) (errText string) {
 		case nil:
 		case overLimit:
 			errText = string(p)
+		case Interruption:
+			s.isInterrupted = !m.isLocal
+			if s.isInterrupted {
+				panic(p)
+			}
+			errText, s.host.call = string(p), nil
+			s.compiler.reset()
 		default:
 			s.observer.failed(s.call.spec, p)
 			errText, s.host.call = resp.ErrCommandFailed, nil
@@ -132,8 +148,12 @@ func (c *Command) isLocalRead() bool { return c.Class() == command.Read && !c.Ru
 // Invariant: the counts of logged commands depend only on the log. They belong to the command
 // level. The meter is off only for work that no client has asked for, such as expiry.
 type meter struct {
-	isOn       bool
-	onlyCounts bool  // the current command runs to its end, see Spec.Trims
+	isOn           bool
+	isLocal        bool   // it counts a read that only this node executes
+	repliesAreFree bool   // see ReadLimits
+	onlyCounts     bool   // the current command runs to its end, see Spec.Trims
+	poll           func() // see executor.poll
+
 	steps      int64 // that may still be taken
 	lentSteps  int64 // the sum of all lendSteps
 	replyBytes int64 // that may still be replied
@@ -175,12 +195,19 @@ const (
 	doubleSteps = 4   // the cost of printing a floating-point number
 )
 
+// pollSteps is the work between two calls of executor.poll. It is a power of two.
+const pollSteps = 1 << 16
+
 // Count implements keyspace.Meter.
 func (m *meter) Count(steps, bytes int) {
 	if !m.isOn {
 		return
 	}
+	before := m.steps
 	m.steps -= int64(steps)
+	if uint64(before^m.steps) >= pollSteps && m.poll != nil {
+		m.poll()
+	}
 	if m.steps < 0 && !m.onlyCounts {
 		panic(overLimit(resp.ErrTooManySteps))
 	}
@@ -257,7 +284,9 @@ func (m *meter) reply(length int) {
 		if m.replyBytes < 0 && !m.onlyCounts {
 			panic(overLimit(resp.ErrReplyTooLong))
 		}
-		m.Count(2*length/copiedBytes, 0)
+		if !m.repliesAreFree {
+			m.Count(2*length/copiedBytes, 0)
+		}
 	}
 }
 
@@ -424,11 +453,10 @@ func (c *Command) RunsScripts() bool {
 // ScriptSteps returns how many of the script-max-steps the scripts of the newest entry have taken.
 func (s *executor) ScriptSteps() int64 { return s.budget.entrySteps }
 
-// isOverScriptBudget reports whether a command must wait for another entry, because the scripts before it
-// have taken as many steps as one script may. So other clients are served between the scripts of a
-// pipeline.
+// isOverScriptBudget reports whether a command is refused below Level4, because the scripts before it in
+// its entry have taken as many steps as one script may.
 func (s *executor) isOverScriptBudget(c *Command) bool {
-	return s.budget.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
+	return s.level < Level4 && s.budget.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
 }
 
 // needSteps refuses the command if the scripts of this command or transaction have no steps left.

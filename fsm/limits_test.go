@@ -48,12 +48,34 @@ func newLimited(t *testing.T, shapeName string) *limited {
 	return l
 }
 
+// atLevel returns l, with both nodes at a lower level.
+func (l *limited) atLevel(level uint64) *limited {
+	l.origin.level, l.other.level = level, level
+	return l
+}
+
 func (l *limited) set(setting int, value uint64) {
 	l.origin.settings[setting], l.other.settings[setting] = value, value
 }
 
-// apply applies one entry on both nodes and returns the replies.
-func (l *limited) apply(batch ...Command) string {
+// apply executes a pipeline on both nodes and returns the replies.
+func (l *limited) apply(batch ...Command) (replies string) {
+	l.t.Helper()
+	for left := len(batch); left > 0; left = l.origin.Postponed() {
+		part := batch[len(batch)-left:]
+		if part[0].Settled == nil {
+			replies += l.applyEntry(part)
+			continue
+		}
+		replies += string(l.origin.ReadPart(part[:1], 1, ReadLimits{Steps: AllSteps}, nil))
+		part[0].Settled.Release()
+		return replies + l.apply(part[1:]...)
+	}
+	return replies
+}
+
+// applyEntry applies one entry on both nodes and returns the replies.
+func (l *limited) applyEntry(batch []Command) string {
 	l.t.Helper()
 	index, entry := l.origin.Index()+1, entryOf(1000, 1, batch...)
 	l.reports = 0
@@ -110,12 +132,16 @@ func TestRepeatedWorkIsLimited(t *testing.T) {
 			once := transactionOf(times, tc[1])
 			once.Exec.Commands[0] = commandIn(0, "REDOUBT", "ONCE", "1000-a")
 			l.refuses(once, resp.ErrTooManySteps)
-			last := resp.ErrTooManySteps
+			l.applyEntry(slices.Repeat([]Command{c}, 3*times))
+			if l.origin.Postponed() == 0 {
+				t.Error("one entry has executed the whole pipeline")
+			}
+			last := resp.ErrTooManySteps // for a read, because the pipeline above still has its views
 			if c.Class() == command.Write {
 				l.refuses(transactionOf(times, tc[1]), resp.ErrTooManySteps)
 				last = resp.ErrPipelineOverLimit
 			}
-			if replies := l.apply(slices.Repeat([]Command{c}, times)...); !strings.HasSuffix(replies, last+"\r\n") {
+			if replies := l.atLevel(3).apply(slices.Repeat([]Command{c}, times)...); !strings.HasSuffix(replies, last+"\r\n") {
 				t.Errorf("a pipeline ends with %q", replies[len(replies)-100:])
 			}
 		})
@@ -174,7 +200,7 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 
 func TestLongRepliesInEntries(t *testing.T) {
 	const endless = "SRANDMEMBER k -1000000000"
-	l := newLimited(t, "long members")
+	l := newLimited(t, "long members").atLevel(3)
 	c, before := transactionOf(1, "SET a 1", endless), l.other.observer.commands
 	if got, want := l.apply(c, c), strings.Repeat("*2\r\n+OK\r\n-"+resp.ErrReplyTooLong+"\r\n", 2); got != want {
 		t.Errorf("the replies are %.200q, want %q", got, want)
@@ -183,6 +209,7 @@ func TestLongRepliesInEntries(t *testing.T) {
 		t.Errorf("the other node has executed %d commands, want only the writes", n)
 	}
 	l = newLimited(t, "long members")
+	l.refuses(c, resp.ErrReplyTooLong)
 	l.refuses(commandsOf("REDOUBT ONCE 1000-a " + endless)[0], resp.ErrReplyTooLong)
 	l.refuses(transactionOf(100, "REDOUBT ONCE 1000-a SRANDMEMBER k"), resp.ErrReplyTooLong)
 	l.refuses(transactionOf(20, "EVAL return('x'):rep(1e5) 0"), resp.ErrReplyTooLong)
@@ -408,8 +435,8 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 	}
 }
 
-// The limit holds for a whole pipeline, because the feed keeps the changes of an entry together. One
-// change must fit into a reply of the feed.
+// The changes of an entry are bounded, because the feed keeps them together. One change must fit into a
+// reply of the feed.
 func TestLimitsOfReports(t *testing.T) {
 	l := &limited{t: t, origin: newest(Config{}), other: newest(Config{})}
 	l.origin.Listen(l)
@@ -417,10 +444,14 @@ func TestLimitsOfReports(t *testing.T) {
 	l.set(scriptMaxMemory, 1<<20)
 	l.origin.maxReplyBytes, l.other.maxReplyBytes = 1<<20, 1<<20
 	want := ":1\r\n:1\r\n:1\r\n-" + resp.ErrTooManyChanges + "\r\n-" + resp.ErrPipelineOverLimit + "\r\n"
-	if got := l.apply(slices.Repeat(commandsOf("COPY s s DB 1 REPLACE"), 5)...); got != want {
-		t.Errorf("the replies are %q, want %q", got, want)
+	copies := commandsOf("COPY s s DB 1 REPLACE")
+	if got := l.applyEntry(slices.Repeat(copies, 9)); got != strings.Repeat(":1\r\n", 5) || l.origin.Postponed() != 4 {
+		t.Errorf("the replies are %q, and %d commands are postponed", got, l.origin.Postponed())
 	}
 	l.refuses(commandsOf("COPY l l DB 1")[0], resp.ErrTooManyChanges)
+	if got := l.atLevel(3).apply(slices.Repeat(copies, 5)...); got != want {
+		t.Errorf("at level 3 the replies are %q, want %q", got, want)
+	}
 }
 
 // TestCompilingCountsAsScripts: a transaction that only loads scripts and libraries, even if
@@ -464,11 +495,11 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 	})
 }
 
-// TestScriptsOfEntryAreOverdue: when the scripts of a pipeline have together taken as many steps as
+// TestScriptsOfEntryAreOverdue: at level 3, when the scripts of a pipeline have together taken as many steps as
 // one script may, the remaining scripts are refused. The client can send them again. Other commands
 // are executed.
 func TestScriptsOfEntryAreOverdue(t *testing.T) {
-	s, other := newest(Config{}), newest(Config{})
+	s, other := storeAt(3, Config{}), storeAt(3, Config{})
 	s.settings[scriptMaxSteps], other.settings[scriptMaxSteps] = 1_000_000, 1_000_000
 	script := commandIn(0, "EVAL", "for i = 1, 8000000 do end return redis.call('INCR', 'n')", "0")
 	again := "-" + resp.ErrScriptsTookLong + "\r\n"

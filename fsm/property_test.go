@@ -197,7 +197,7 @@ func applyBoth(t *rapid.T, origin, follower *Store, batch []Command, now int64, 
 	if origin.Hash() != a.hash {
 		t.Fatalf("entry %d: the nodes differ", a.index)
 	}
-	if n := countReplies(t, replies[len("before"):]); n != len(batch) {
+	if n := countReplies(t, replies[len("before"):]); n != len(batch)-origin.Postponed() {
 		t.Fatalf("%d replies to %d commands: %q", n, len(batch), replies)
 	}
 

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"math"
@@ -32,9 +33,12 @@ const (
 type Store struct {
 	executor
 	config        Config
-	reads         meter      // of the commands that only this node executes
-	isReplaying   bool       // nobody reads the replies
-	reportedUsers *acl.Users // the listener knows them
+	reads         meter       // of the commands that only this node executes
+	isReplaying   bool        // nobody reads the replies
+	postponed     int         // see Postponed
+	onKill        func() bool // see OnKill
+	settledViews  int         // that were not released yet, see Settled
+	reportedUsers *acl.Users  // the listener knows them
 
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next
@@ -75,6 +79,9 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 	for block := s.nextWrites(); len(block) > 0; block = s.nextWrites() {
 		s.prefetchBlock(block)
 		for i := range block {
+			if s.postpones(&block[i]) {
+				continue
+			}
 			s.useHint(i)
 			start := len(dst)
 			dst = s.report(s.executeLogged(&block[i], &seeds, dst))
@@ -87,47 +94,144 @@ func (s *Store) Apply(index uint64, entry []byte, dst []byte) []byte {
 	return dst
 }
 
-// Replay is Apply on a node where nobody reads the replies. It omits the reads of transactions.
-// It uses scratch for the other replies, and returns it for the next call.
+// Replay is Apply on a node where nobody reads the replies. It uses scratch for them, and returns it for
+// the next call.
 func (s *Store) Replay(index uint64, entry []byte, scratch []byte) []byte {
 	s.isReplaying = true
 	defer func() { s.isReplaying = false }()
 	return s.Apply(index, entry, scratch[:0])
 }
 
-// ApplyBatch is Apply on the node that made entry from batch. It appends the replies of all
-// commands of batch in order. Commands that are not in the entry run at their position between
-// the writes. After a Refusal there are no replies.
+// ApplyBatch is Apply on the node that made entry from batch. It appends the replies of the commands of
+// batch in order, except those that are Postponed. Commands that are not in the entry run at their position
+// between the writes. After a Refusal there are no replies.
 func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []byte) []byte {
 	entry = s.beginEntry(index, entry)
 	if s.refusal != "" {
 		batch = nil
 	}
-	logged, own, first := seeds{s.entry.seed}, seeds{^s.entry.seed}, len(dst)
+	own := localReads{seeds: seeds{^s.entry.seed}, first: len(dst), base: len(dst)}
+	head, tail := splitAfterWrites(batch)
+	s.postponed = 0
 	s.stopwatch.start()
+	dst = s.applyMixed(head, &own, dst)
+	if len(s.nextWrites()) > 0 {
+		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
+	}
+	if s.postponed > 0 {
+		s.postponed += len(tail)
+	} else if len(tail) > 0 {
+		dst = s.readPart(tail, &own, ReadLimits{Steps: MaxReadSteps}, dst)
+	}
+	s.stopwatch.stop()
+	s.endEntry(entry)
+	return dst
+}
+
+// Postponed returns how many commands at the end of the newest batch have no replies yet. The caller must
+// execute them next, as a new batch. The first ones may be Settled. No node has executed the others.
+func (s *Store) Postponed() int { return s.postponed }
+
+// splitAfterWrites divides a batch after its last write. The reads of tail can be postponed if they take long.
+func splitAfterWrites(batch []Command) (head, tail []Command) {
+	for i := len(batch); i > 0; i-- {
+		if batch[i-1].Class() == command.Write {
+			return batch[:i], batch[i:]
+		}
+	}
+	return batch, nil
+}
+
+// localReads is what the reads of one batch share.
+type localReads struct {
+	seeds seeds
+	first int // the position of their first reply
+	base  int // see executor.execute
+}
+
+// applyMixed executes the writes of the entry, and the reads of batch between them.
+func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte {
+	logged, settled := seeds{s.entry.seed}, 0
 	for part := range slices.Chunk(batch, blockCommands) {
 		block := s.withWrites(part)
 		s.prefetchBlock(block)
 		for i := range block {
 			s.useHint(i)
-			c := &block[i]
-			if c.Class() != command.Write {
-				dst = s.read(c, dst, func() []byte { return s.execute(c, &own, false, first, dst) })
+			c, start := &block[i], len(dst)
+			isWrite := c.Class() == command.Write
+			switch {
+			case s.postponed > 0 && c.Gone != nil: // as in Apply; it may be repeated
+				dst = s.report(s.executeLogged(c, &logged, dst))
+				fallthrough
+			case s.postponed > 0 || s.postpones(c):
+				s.postponed++
 				continue
+			case isWrite:
+				dst = s.report(s.executeLogged(c, &logged, dst))
+			case settled == 0:
+				dst = s.readOwn(c, own, dst)
 			}
-			start := len(dst)
-			dst = s.report(s.executeLogged(c, &logged, dst))
-			if start-first > s.maxReplyBytes {
+			if settled > 0 || !isWrite && s.reads.isUsedUp() && s.settledViews == 0 {
+				s.settle(&part[i], dst[start:])
+				dst = dst[:start]
+				settled++
+			} else if isWrite && start-own.base > s.maxReplyBytes {
 				dst = dst[:start] // truncated already
 			}
 		}
 	}
-	s.stopwatch.stop()
-	if len(s.nextWrites()) > 0 {
-		panic(fmt.Sprintf("fsm: entry %d has more writes than its batch", index))
-	}
-	s.endEntry(entry)
+	s.postponed += settled
 	return dst
+}
+
+// Settled is the outcome of a command whose reply is postponed, although its entry is applied.
+//
+// The reads between the writes of a batch share one limit. If they pass it, they cannot wait for another
+// entry, because all nodes execute the later writes. So each remaining read gets a view of the state at its
+// position, and each write keeps its reply. ReadPart then answers these commands. Views keep old data in
+// memory, so only one batch has them at a time.
+type Settled struct {
+	reply []byte
+	view  *Store // for a read
+	owner *Store
+}
+
+// settle gives a command its outcome. A write has the reply already.
+func (s *Store) settle(c *Command, reply []byte) {
+	switch c.Class() {
+	case command.Write:
+		c.Settled = &Settled{reply: bytes.Clone(reply)}
+	case command.Session:
+		c.Settled = &Settled{reply: c.Literal}
+	default:
+		s.keepScriptsOf([]Command{*c})
+		c.Settled = &Settled{view: s.View(), owner: s}
+		s.settledViews++
+	}
+}
+
+// readSettled appends the reply of a settled command. The work counts as that of s.
+func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
+	v := c.Settled.view
+	if v == nil {
+		s.stopwatch.skip(1)
+		return append(dst, c.Settled.reply...)
+	}
+	read := *c
+	read.Settled = nil
+	v.reads, v.stopwatch, v.pollScript = s.reads, s.stopwatch, s.pollScript
+	dst = v.readOwn(&read, own, dst)
+	s.reads = v.reads
+	return dst
+}
+
+// Release must be called once for each Settled, after its command was answered. Only the goroutine of the
+// Store that has applied the entry may call it.
+func (d *Settled) Release() {
+	if d.view != nil {
+		d.owner.EndView(d.view)
+		d.owner.settledViews--
+	}
 }
 
 func (s *Store) beginEntry(index uint64, entry []byte) (executed []byte) {
@@ -150,21 +254,28 @@ func (s *Store) endEntry(entry []byte) {
 
 func (s *Store) resetReads() {
 	s.reads = s.newMeter()
-	s.reads.freeBytes = minSpareBytes
+	s.reads.freeBytes, s.reads.isLocal = minSpareBytes, true
 }
 
 // read calls execute, which appends the reply of c to dst. The work and the reply concern only
 // this node.
 func (s *Store) read(c *Command, dst []byte, execute func() []byte) (out []byte) {
 	s.stopwatch.begins(c)
-	s.readScripts = s.observer.readScripts
+	s.readScripts, s.killScript = s.observer.readScripts, s.onKill
 	errText := s.metered(&s.reads, func() { out = execute() })
-	s.readScripts = nil
+	s.readScripts, s.killScript = nil, nil
 	if errText == "" {
 		return out
 	}
 	s.stopwatch.ended(c)
 	return resp.AppendError(dst, errText)
+}
+
+func (s *Store) readOwn(c *Command, own *localReads, dst []byte) []byte {
+	if c.Settled != nil {
+		return s.readSettled(c, own, dst)
+	}
+	return s.read(c, dst, func() []byte { return s.execute(c, &own.seeds, false, own.base, dst) })
 }
 
 // readInTransaction implements executor.readQueued.
@@ -173,38 +284,6 @@ func (s *Store) readInTransaction(c *Command, own seeds, base int, dst []byte) [
 		return dst
 	}
 	return s.read(c, dst, func() []byte { return s.perform(c, &own, false, base, dst) })
-}
-
-// ReadBatch executes commands on the current state and appends their replies to dst. None of
-// them may write, and the state does not change.
-func (s *Store) ReadBatch(batch []Command, seed uint64, dst []byte) []byte {
-	return s.ReadBatchWithin(s.maxReplyBytes, batch, seed, dst)
-}
-
-// ReadBatchWithin is ReadBatch with a lower limit for the replies, at most MaxReplyBytes.
-// Beyond maxBytes, strings are omitted.
-func (s *Store) ReadBatchWithin(maxBytes int, batch []Command, seed uint64, dst []byte) []byte {
-	return s.readBatch(longReadFactor*s.newMeter().steps, maxBytes, batch, seed, dst)
-}
-
-func (s *Store) readBatch(maxSteps int64, maxBytes int, batch []Command, seed uint64, dst []byte) []byte {
-	s.resetReads()
-	s.wait = nil
-	s.reads.steps, s.reads.replyBytes = maxSteps, math.MaxInt64/2
-	first, seeds := len(dst)-(s.maxReplyBytes-maxBytes), seeds{seed}
-	s.stopwatch.start()
-	for block := range slices.Chunk(batch, blockCommands) {
-		s.prefetchBlock(block)
-		for i := range block {
-			s.useHint(i)
-			if block[i].Class() == command.Write {
-				panic("fsm: a write in a batch of reads")
-			}
-			dst = s.read(&block[i], dst, func() []byte { return s.execute(&block[i], &seeds, false, first, dst) })
-		}
-	}
-	s.stopwatch.stop()
-	return dst
 }
 
 // nextWrites decodes the next commands of the entry.
@@ -257,6 +336,8 @@ type Command struct {
 	Gone    *Gone
 	// Watched receives the versions of the keys of a WATCH.
 	Watched *[]Watch
+	// Settled is set by ApplyBatch.
+	Settled *Settled
 }
 
 // Exec is a transaction. It executes all of its commands or, if a watched key has changed,
@@ -317,22 +398,121 @@ const stepBytes = 1 << 10
 // one millisecond.
 const MaxReadSteps = 10_000
 
-// TryReadBatch is ReadBatch for reads that must be short. If ok is false, they need more than
-// maxSteps, and nothing was replied. Run them with ReadBatch on a View then.
-func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []byte) (replies []byte, ok bool) {
-	before := s.observer.counters
-	replies = s.readBatch(int64(maxSteps), s.maxReplyBytes, batch, seed, dst)
-	if s.reads.steps >= 0 {
-		return replies, true
+// ReadLimits are the limits of ReadPart.
+type ReadLimits struct {
+	// Steps is the limit of an attempt. If the commands need more, all of them are Postponed. With
+	// AllSteps, each command has the limit of the cluster, and gets an error beyond it.
+	Steps int64
+	// ReplyBytes: longer replies omit strings. 0 means MaxReplyBytes, which is also the highest value.
+	ReplyBytes int
+	// RepliesAreFree: copying values into the replies takes no steps.
+	RepliesAreFree bool
+}
+
+// AllSteps is a value of ReadLimits.Steps.
+const AllSteps = -1
+
+// ReadPart executes commands on the current state and appends their replies to dst. None of them may
+// write, and the state does not change. When they have used the share of an entry, the others are Postponed.
+func (s *Store) ReadPart(batch []Command, seed uint64, limits ReadLimits, dst []byte) []byte {
+	own := localReads{seeds: seeds{seed}, first: len(dst), base: len(dst)}
+	if limits.ReplyBytes > 0 {
+		own.base -= s.maxReplyBytes - limits.ReplyBytes
 	}
-	s.observer.counters = before
-	for i := range batch {
-		if c := &batch[i]; c.Watched != nil && s.denied(c).Reason == acl.Allowed { // WATCH will record its keys again
-			*c.Watched = (*c.Watched)[:len(*c.Watched)-len(c.Args[1:])]
+	s.stopwatch.start()
+	dst = s.readPart(batch, &own, limits, dst)
+	s.stopwatch.stop()
+	return dst
+}
+
+// ReadBatch is ReadPart for all commands, however long they take.
+func (s *Store) ReadBatch(batch []Command, seed uint64, dst []byte) []byte {
+	own := localReads{seeds: seeds{seed}, first: len(dst), base: len(dst)}
+	s.stopwatch.start()
+	for left := len(batch); left > 0; left = s.postponed {
+		own.first = len(dst)
+		dst = s.readPart(batch[len(batch)-left:], &own, ReadLimits{Steps: AllSteps}, dst)
+	}
+	s.stopwatch.stop()
+	return dst
+}
+
+// TryReadBatch is ReadPart for reads that must be short. If ok is false, they need more than maxSteps, and
+// nothing was replied. Run them on a View then.
+func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []byte) (replies []byte, ok bool) {
+	replies = s.ReadPart(batch, seed, ReadLimits{Steps: int64(maxSteps)}, dst)
+	return replies, s.postponed == 0 || s.postponed < len(batch)
+}
+
+func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, dst []byte) []byte {
+	attempt := readAttempt{counters: s.observer.counters}
+	start, steps := len(dst), int64(0)
+	s.wait, s.postponed = nil, len(batch)
+	s.limitReads(limits)
+	for block := range slices.Chunk(batch, blockCommands) {
+		s.prefetchBlock(block)
+		for i := range block {
+			c, before, end := &block[i], s.reads.progress(), len(dst)
+			if c.Class() == command.Write && c.Settled == nil {
+				panic("fsm: a write in a batch of reads")
+			}
+			if (usage{steps, int64(end - start)}).fillsShare() && c.Literal == nil {
+				return dst
+			}
+			attempt.note(c)
+			s.useHint(i)
+			dst = s.readOwn(c, own, dst)
+			steps += s.reads.progress() - before
+			switch {
+			case limits.Steps == AllSteps:
+				s.limitReads(limits)
+			case s.reads.steps < 0:
+				s.undoReads(&attempt, batch)
+				return dst[:start]
+			}
+			if len(dst)-own.base > s.maxReplyBytes && end > own.first && c.Watched == nil {
+				return dst[:end] // the reply may fit if it is the first one
+			}
+			s.postponed--
 		}
 	}
+	return dst
+}
+
+// limitReads gives the reads of a batch without writes their limits.
+func (s *Store) limitReads(limits ReadLimits) {
+	s.resetReads()
+	s.reads.steps *= longReadFactor
+	s.reads.replyBytes, s.reads.repliesAreFree = math.MaxInt64/2, limits.RepliesAreFree
+	if limits.Steps != AllSteps {
+		s.reads.steps = limits.Steps
+	}
+}
+
+// readAttempt has what reads change, as it was before them.
+type readAttempt struct {
+	counters counters
+	watched  []watchedLength
+}
+
+type watchedLength struct {
+	list   *[]Watch
+	length int
+}
+
+func (a *readAttempt) note(c *Command) {
+	if c.Watched != nil {
+		a.watched = append(a.watched, watchedLength{c.Watched, len(*c.Watched)})
+	}
+}
+
+// undoReads postpones all commands of an attempt.
+func (s *Store) undoReads(a *readAttempt, batch []Command) {
+	s.observer.counters, s.postponed = a.counters, len(batch)
+	for _, w := range slices.Backward(a.watched) {
+		*w.list = (*w.list)[:w.length]
+	}
 	s.keepScriptsOf(batch)
-	return dst, false
 }
 
 // keepScriptsOf stores the scripts of all EVAL_RO. What a view stores is lost with the view.
@@ -354,6 +534,22 @@ func (s *Store) View() *Store {
 	v.maxReplyBytes, v.observer.onFailure = s.maxReplyBytes, s.observer.onFailure
 	return v
 }
+
+// Interruption is a panic that ends a command from outside. Its text is an error reply.
+type Interruption string
+
+// OnPoll makes long commands call poll every few milliseconds. poll may panic with an Interruption. A read of
+// this node then gets it as its reply. In a logged command the panic continues, and the Store must not be used
+// any more. Views do not inherit poll.
+func (s *Store) OnPoll(poll func(inScript bool)) {
+	s.poll, s.pollScript = func() { poll(false) }, func() { poll(true) }
+}
+
+// WasInterrupted reports whether an Interruption has ended a logged command.
+func (s *Store) WasInterrupted() bool { return s.isInterrupted }
+
+// OnKill sets what SCRIPT KILL and FUNCTION KILL call. kill reports whether it has found a script.
+func (s *Store) OnKill(kill func() bool) { s.onKill = kill }
 
 // EndView releases a View that is not used any more.
 func (s *Store) EndView(v *Store) {

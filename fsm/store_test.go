@@ -292,6 +292,7 @@ func TestRepliesAreBounded(t *testing.T) {
 		}
 	}
 	entry := AppendEntry(nil, writes)
+	origin.level, follower.level = 3, 3 // later levels postpone the rest of the pipeline
 	check("GETEX in a pipeline", origin.ApplyBatch(2, entry, writes, nil))
 	check("GETEX on a follower", follower.Apply(2, entry, nil))
 	if origin.Hash() != follower.Hash() {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"time"
 
 	"redoubt/fsm"
@@ -47,9 +48,12 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		},
 		History: func(id string) { n.history.Store(id) },
 		Failed:  n.commandFailed,
-		Start:   n.startSnapshot,
-		Drop:    func() { close(n.dropped) },
-		Beside:  func(read func() machine.ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
+
+		IsStopping: func() bool { return isClosed(n.quit) },
+
+		Start:  n.startSnapshot,
+		Drop:   func() { close(n.dropped) },
+		Beside: func(read func() machine.ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
 	})
 	return a
 }
@@ -119,7 +123,9 @@ func (n *Node) applyRound() {
 	}
 	began := time.Now()
 	if err := n.applier.Round(n.applies.take()); err != nil {
-		n.fence(err)
+		if !errors.Is(err, machine.ErrInterrupted) {
+			n.fence(err)
+		}
 		return
 	}
 	n.fanout.reached(n.applier.Index())

@@ -46,7 +46,7 @@ func (n *Node) actOnHashes() {
 
 // saveIfDiverged is the last task of the applier's goroutine.
 func (n *Node) saveIfDiverged(a *machine.Applier) {
-	if errors.Is(n.Err(), machine.ErrDiverged) {
+	if errors.Is(n.Err(), machine.ErrDiverged) && !a.Store().WasInterrupted() {
 		n.saveState(&machine.Batch{Index: a.Index(), Term: a.Term(), Members: a.Members()}, a.Store())
 	}
 }

@@ -58,7 +58,7 @@ func (n *Node) commandFailed(f fsm.Failure) {
 		"command", f.Command, "index", f.Index, "panic", fmt.Sprint(f.Cause), "stack", string(debug.Stack()))
 	n.Raise(machine.Problem{
 		Name: ProblemCommandFailed,
-		Text: fmt.Sprintf("the command %q has failed with an internal error at index %d and had no effect",
+		Text: fmt.Sprintf("the command %q has failed with an internal error at index %d",
 			f.Command, f.Index),
 	})
 	n.wg.Go(func() {

@@ -12,6 +12,8 @@ const (
 	ErrTryAgain       = "TRYAGAIN The leader is changing; the command was not executed"
 	ErrUncertain      = "UNCERTAIN Leadership was lost before the outcome was known" + uncertainTail
 	ErrEntryTooLarge  = "ERR The transaction is too large; the command was not executed"
+	ErrStopping       = "CLUSTERDOWN The node is stopping; the command was not executed"
+	ErrScriptKilled   = "ERR Script killed by user with SCRIPT KILL..."
 	ErrPiecesDropped  = "TRYAGAIN The long command was interrupted for too long; the command was not executed"
 	ErrDiverged       = "CLUSTERDOWN The states of the nodes have diverged and none has a majority: an operator must choose a node; the command was not executed"
 	ErrMisconf        = "MISCONF The disk is almost full: writes are refused and reads go on until space is freed; the command was not executed"
@@ -41,8 +43,12 @@ const (
 	uncertainTail   = "; the command may or may not have taken effect"
 )
 
-// ErrCommandFailed is the reply to a command or transaction that has met a bug of redoubt.
-const ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"
+// The replies to a command or transaction that has met a bug of redoubt. Other nodes may execute a write without
+// meeting the bug.
+const (
+	ErrCommandFailed = "ERR internal error; the command had no effect. The log of the server has the details"
+	ErrWriteFailed   = "UNCERTAIN internal error, see the log of the server" + uncertainTail
+)
 
 // ErrClientFilterTooLong is the reply to a CLIENT LIST or CLIENT KILL that is too long for other nodes.
 const ErrClientFilterTooLong = "ERR The filter has too many IDs, or its address is too long"

@@ -236,7 +236,7 @@ func restoreTTL(reply []byte) []byte {
 	switch ms := reply[1 : len(reply)-2]; string(ms) {
 	case "-1":
 		return []byte("0")
-	case "0":
+	case "0", "-2": // the key may expire between DUMP and PTTL
 		return []byte("1")
 	default:
 		return ms

@@ -82,7 +82,7 @@ func (c *conn) enqueue(cmd *servedCommand, args [][]byte) {
 	case cmd.spec.Class == command.Session && cmd.handle == nil:
 		c.reject(cmd, resp.UnknownCommand(args))
 		return
-	case c.oom:
+	case c.isMemoryFull():
 		c.reject(cmd, resp.ErrOOM)
 		return
 	}
@@ -147,7 +147,7 @@ func (c *conn) exec(cmd *servedCommand) {
 	case t == nil:
 		c.addError(cmd, resp.ErrExecWithoutMulti)
 		return
-	case c.oom && t.flags&command.FlagDenyOOM != 0:
+	case t.flags&command.FlagDenyOOM != 0 && c.isMemoryFull():
 		c.reject(cmd, resp.ErrOOM)
 		return
 	}

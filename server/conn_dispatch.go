@@ -185,9 +185,10 @@ func (c *conn) run(args [][]byte) {
 	switch {
 	case c.multi != nil && !cmd.immediate:
 		c.enqueue(cmd, args)
-	case c.oom && needsMemory(spec, args):
+	case c.oom && needsMemory(spec, args) && c.isMemoryFull():
 		c.reject(cmd, resp.ErrOOM)
 	case fsm.MayWait(spec, args):
+		c.flushIfAny(command.Read) // or the command could become fsm.Settled
 		c.add(cmd, fsm.Command{
 			User:    c.user.Load(),
 			DB:      c.db,
@@ -249,10 +250,12 @@ func (c *conn) add(cmd *servedCommand, f fsm.Command) {
 const shortScriptSteps = 4_000
 
 // flushLongScript executes the batch after a script that may take long, so that commands of other
-// clients come before the next script. Short scripts stay in one batch, which is much faster.
+// clients come before the next script. Short scripts stay in one batch, which is much faster. From
+// fsm.Level4 on, the state machine ends the batch instead.
 func (c *conn) flushLongScript() {
 	b := c.batch
-	if last := len(b.Commands) - 1; last >= 0 && !c.scriptsAreShort && b.Commands[last].RunsScripts() {
+	last := len(b.Commands) - 1
+	if last >= 0 && !c.scriptsAreShort && b.Commands[last].RunsScripts() && c.server.node.Recent().Level < fsm.Level4 {
 		c.flush()
 	}
 }
@@ -262,7 +265,7 @@ func (c *conn) noteScripts() {
 	b := c.batch
 	if b.ScriptSteps > int64(len(b.Commands))*shortScriptSteps {
 		c.scriptsAreShort = false
-	} else if b.Commands[len(b.Commands)-1].RunsScripts() {
+	} else if len(b.Commands) > 0 && b.Commands[len(b.Commands)-1].RunsScripts() {
 		c.scriptsAreShort = true
 	}
 }

@@ -3,6 +3,7 @@ package server
 import (
 	"bytes"
 	"iter"
+	"slices"
 	"time"
 
 	"redoubt/fsm"
@@ -40,11 +41,11 @@ type pipeline struct {
 	clocked   time.Duration  // from since to the end of the newest finished command
 	stopwatch *fsm.Stopwatch // of batches; nil before the first one
 	// scriptsAreShort: the scripts of the newest batch with scripts were short, so many may share a
-	// batch.
+	// batch. It matters only below fsm.Level4.
 	scriptsAreShort bool
 
 	// The same for all commands of the pipeline:
-	oom       bool // maxmemory is reached
+	oom       bool // maxmemory was reached, see isMemoryFull
 	loading   bool // the node is not open yet
 	maxOutput int  // how many bytes of replies may wait
 }
@@ -63,6 +64,17 @@ func (c *conn) beginPipeline() {
 	c.oom = c.server.node.MemoryIsFull()
 	c.maxOutput = c.maxOutputBytes()
 	c.loading = c.server.node.Recent().Loading != nil || c.server.awaitsUsers()
+}
+
+// isMemoryFull reports whether commands that need memory are refused. Earlier writes of the pipeline may
+// free memory, so they run first.
+func (c *conn) isMemoryFull() bool {
+	if !c.oom {
+		return false
+	}
+	c.flushIfAny(command.Write)
+	c.oom = c.server.node.MemoryIsFull()
+	return c.oom
 }
 
 // endPipeline writes the replies. last is the last command.
@@ -86,6 +98,53 @@ func (c *conn) flush() {
 	if len(b.Commands) == 0 || !c.execute() {
 		return
 	}
+	c.queueReplies()
+	for c.nextPart() {
+		if !c.execute() {
+			return
+		}
+		c.queueReplies()
+	}
+	wait, last := b.Wait, len(b.Commands)-1
+	cmd, f := c.inBatch[last], b.Commands[last]
+	c.endBatch()
+	c.checkOutput(0)
+	if wait != nil {
+		c.awaitServed(cmd, f, *wait)
+	}
+}
+
+// flushIfAny executes the batch if it has a command of this class.
+func (c *conn) flushIfAny(class command.Class) {
+	if slices.ContainsFunc(c.batch.Commands, func(f fsm.Command) bool { return f.Class() == class }) {
+		c.flush()
+	}
+}
+
+// nextPart prepares the commands that the node has postponed. It returns false if there are none, or if the
+// connection was closed. Long replies leave first, so that those of a whole pipeline need not fit into memory.
+func (c *conn) nextPart() bool {
+	b := c.batch
+	if !b.HasNext() {
+		return false
+	}
+	b.Reply = b.Reply[:0]
+	c.checkOutput(0)
+	if len(c.out) > maxIdleBytes {
+		c.write()
+		end, _ := c.outbox.writeReplies(nil)
+		c.behind = c.outbox.await(end, c.maxOutput/2) // room for the next part
+	}
+	if c.isDead() && !b.IsNextSettled() {
+		return false
+	}
+	c.inBatch = slices.Delete(c.inBatch, 0, len(b.Commands))
+	return b.Next()
+}
+
+// queueReplies takes the replies of the batch.
+func (c *conn) queueReplies() {
+	b := c.batch
 	if !c.replies.mutes() && len(c.out) > 0 && len(b.Reply) > maxIdleBytes {
 		// Do not copy a long reply: write what is queued, then the reply.
 		c.checkOutput(len(b.Reply))
@@ -102,13 +161,6 @@ func (c *conn) flush() {
 		if cap(b.Reply) > maxIdleBytes {
 			b.Reply = nil
 		}
-	}
-	wait, last := b.Wait, len(b.Commands)-1
-	cmd, f := c.inBatch[last], b.Commands[last]
-	c.endBatch()
-	c.checkOutput(0)
-	if wait != nil {
-		c.awaitServed(cmd, f, *wait)
 	}
 }
 
@@ -129,12 +181,14 @@ func (c *conn) execute() bool {
 			c.server.tracking.DropOwn(c.tracker, b.Index)
 		}
 	}
-	c.watch.settle()
+	if !b.HasNext() {
+		c.watch.settle()
+	}
 	c.noteScripts()
 	c.readClock()
 	c.noteSlow()
-	answered := c.inBatch
-	if b.Wait != nil || len(b.Reply) == 0 { // a blocking command without an element yet
+	answered := c.inBatch[:len(b.Commands)]
+	if b.Wait != nil || len(b.Reply) == 0 && len(answered) > 0 { // a blocking command without an element yet
 		answered = answered[:len(answered)-1]
 	}
 	c.server.account(b, answered, c.clocked)

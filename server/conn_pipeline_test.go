@@ -15,6 +15,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/internal/tlsconf"
+	"redoubt/resp"
 	"redoubt/resp/redistest"
 	"redoubt/server/config"
 	"redoubt/server/stats"
@@ -237,6 +238,80 @@ func TestRandomPipelinesAgreeWithRedis(t *testing.T) {
 			for _, w := range []*wire{conns[i].ours, conns[i].theirs} {
 				w.do(t, "RESET", "HELLO 3")
 			}
+		}
+	}
+}
+
+// Commands that each pass alone also pass in one pipeline, with the same replies, however low the limits
+// are. A follower gets the pipeline, and another cluster gets one command at a time.
+func TestPipelineDoesWhatItsCommandsDoAlone(t *testing.T) {
+	t.Parallel()
+	const fill = `EVAL "for i=1,1500 do redis.call('zadd','a',i,i) redis.call('rpush','l',i) end" 0`
+	kinds := [][]string{
+		{"INCR n"}, {"GET n"}, {"PING"}, {"APPEND long x"}, {"RPUSH l 7"},
+		{"ZUNIONSTORE d 2 a a"}, {"SORT l LIMIT 0 3 STORE e"}, {"COPY long copy DB 1 REPLACE"}, {"GETEX long PERSIST"},
+		{"LRANGE l 0 -1"}, {"GET long"}, {"ZINTERCARD 2 a a"},
+		{`EVAL "for i=1,20 do redis.call('lrange','l',0,-1) end return redis.call('incr','n')" 0`},
+		{`EVAL_RO "for i=1,20 do redis.call('lrange','l',0,-1) end return redis.call('get','n')" 0`},
+		{"MULTI", "INCR n", "ZINTERCARD 2 a a", "GET long", "EXEC"},
+		{"WATCH a", "MULTI", "INCR n", "EXEC"},
+		{"RPUSH jobs 1", "BLPOP jobs 0"},
+	}
+	limit := func(v *config.Settings) { v.MaxMemoryBytes = 32 << 20 }
+	nodes := startNodes(t, 3, limit, patient)
+	pipelined, alone := dial(t, "tcp", nodes[(leaderOf(t, nodes)+1)%3].addr), dial(t, "tcp", start(t, limit).addr)
+	for _, w := range []*wire{pipelined, alone} {
+		awaitField(t, w, "INFO raft", "raft_command_level:4")
+		w.do(t, fill, "SETRANGE long 400000 x", "CONFIG SET command-max-steps 100000 script-max-steps 50000")
+	}
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	for round := range len(kinds) + 3 {
+		var lines []string
+		for len(lines) < 40 {
+			if round < len(kinds) { // one kind, and writes between its commands
+				lines = append(append(lines, kinds[round]...), "INCR n")
+			} else {
+				lines = append(lines, kinds[rng.IntN(len(kinds))]...)
+			}
+		}
+		pipelined.send(t, strings.Join(lines, "\r\n")+"\r\n")
+		for i, line := range lines {
+			alone.send(t, line+"\r\n")
+			if got, want := pipelined.reply(t), alone.reply(t); got != want || want[0] == '-' {
+				t.Fatalf("round %d, command %d, %s: %.200q, alone %.200q", round, i, line, got, want)
+			}
+		}
+	}
+}
+
+// The replies of a pipeline may be longer than all that a node keeps for its clients.
+func TestRepliesOfAPipelineLeaveInParts(t *testing.T) {
+	t.Parallel()
+	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.MaxMemoryBytes = 32 << 20 }).addr)
+	awaitField(t, w, "INFO memory", "maxmemory:33554432")
+	w.do(t, "SETRANGE long 999999 x")
+	for _, pair := range []string{"PING\r\nGET long\r\n", "INCR n\r\nGETEX long\r\n", "INCR n\r\nGET long\r\n"} {
+		const times = 150
+		w.send(t, strings.Repeat(pair, times))
+		for i := range times {
+			if first, second := w.reply(t), w.reply(t); first[0] == '-' || len(second) < 1_000_000 {
+				t.Fatalf("%q, number %d: %.100q, %.100q", pair, i, first, second)
+			}
+		}
+	}
+}
+
+func TestPipelineFreesMemoryForItsLaterCommands(t *testing.T) {
+	t.Parallel()
+	w := dial(t, "tcp", start(t, nil).addr)
+	w.do(t, "CONFIG SET maxmemory 1mb")
+	for _, lines := range [][]string{{"DEL long", "SET k v"}, {"DEL long", "MULTI", "SET k v", "EXEC"}} {
+		w.do(t, "SETRANGE long 2000000 x")
+		w.want(t, "SET k v", "-"+resp.ErrOOM+"\r\n")
+		if replies := w.do(t, lines...); strings.Contains(replies, "-") {
+			t.Errorf("%q: %q", lines, replies)
 		}
 	}
 }

@@ -16,7 +16,8 @@
 // The guard ([resp.Guard]) checks the lengths in untrusted requests.
 // The connection reads the next pipeline when it has answered the last one. So each client has at most
 // one batch in progress, and its size is limited. Further commands wait in the kernel's socket buffer.
-// It does not wait until the client has read the replies (conn_write.go).
+// It does not wait until the client has read the replies (conn_write.go). The node may execute a batch in
+// parts. The connection then sends the long replies of each part before it continues (conn_pipeline.go).
 //
 // # Order
 //

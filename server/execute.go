@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -42,10 +43,23 @@ var errStopped = resp.ErrorReply(resp.Uncertain("the node has stopped"))
 
 // repliesTo executes a batch. If the node has stopped, the only reply is errStopped.
 func (s *Server) repliesTo(b *machine.Batch) []byte {
-	if s.node.Execute(b) != nil {
+	if s.executeParts(b) != nil {
 		return resp.AppendError(nil, string(errStopped))
 	}
 	return b.Reply
+}
+
+// executeParts executes all parts of a batch, unless their replies pass b.MaxReplyBytes.
+func (s *Server) executeParts(b *machine.Batch) error {
+	maxBytes := cmp.Or(b.MaxReplyBytes, fsm.MaxReplyBytes)
+	for {
+		if err := s.node.Execute(b); err != nil {
+			return err
+		}
+		if len(b.Reply) > maxBytes && !b.IsNextSettled() || !b.Next() {
+			return nil
+		}
+	}
 }
 
 // view calls look with one state of the data, and returns the index of its newest entry. The error
@@ -111,7 +125,7 @@ func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
 		for range b.Commands {
 			b.Reply = resp.AppendError(b.Reply, refused)
 		}
-	} else if err := s.node.Execute(b); err != nil {
+	} else if err := s.executeParts(b); err != nil {
 		return err
 	}
 	s.account(b, commands, time.Since(began))

@@ -11,7 +11,8 @@ const (
 	ofTheScript = "That of the script"
 	boundedWork = "If it passes script-max-steps or script-max-memory, it ends with an error, " +
 		"and all its changes are undone. redis.log writes nothing, and PUBLISH returns 0."
-	noOneIsBusy = "Always returns that no script is running. Scripts cannot be stopped, but their work is limited."
+	onlyReaders = "Stops only a call with EVAL_RO, EVALSHA_RO or FCALL_RO, on the node that gets the command. " +
+		"Other scripts run on all nodes and cannot be stopped, but their work is limited."
 )
 
 var scriptingCommands = []*Spec{
@@ -79,7 +80,7 @@ var scriptCommand = container("script", "2.6.0", "Contains the commands on store
 		Name: "kill", Arity: 2, Class: Read, Flags: FlagNoScript | FlagAllowBusy,
 		Since: "2.6.0", Complexity: "O(1)",
 		Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
-		Summary: "Stops a script.", Differences: noOneIsBusy,
+		Summary: "Stops a script.", Differences: onlyReaders,
 	},
 	{
 		Name: "load", Arity: 3, Class: Write, Flags: FlagNoScript | FlagStale, Syntax: "script",
@@ -112,7 +113,7 @@ var functionCommand = container("function", "7.0.0", "Contains the commands on l
 		Name: "kill", Arity: 2, Class: Read, Flags: FlagNoScript | FlagAllowBusy,
 		Since: "7.0.0", Complexity: "O(1)",
 		Tips:    []string{"request_policy:all_shards", "response_policy:one_succeeded"},
-		Summary: "Stops a function.", Differences: noOneIsBusy,
+		Summary: "Stops a function.", Differences: onlyReaders,
 	},
 	{
 		Name: "list", Arity: -2, Class: Read, Flags: FlagNoScript,

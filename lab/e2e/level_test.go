@@ -125,7 +125,7 @@ func TestBugInACommandEndsNoNode(t *testing.T) {
 	c.startAll()
 	client := c.nodes[0].client()
 	client.Set(ctx, "key", "kept", 0)
-	if err := client.GetDel(ctx, "key").Err(); err == nil || err.Error() != resp.ErrCommandFailed {
+	if err := client.GetDel(ctx, "key").Err(); err == nil || err.Error() != resp.ErrWriteFailed {
 		t.Errorf("GETDEL replies %v", err)
 	}
 	c.nodes[1].Kill()

@@ -1,10 +1,12 @@
 package machine
 
 import (
+	"errors"
 	"fmt"
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/resp"
 )
 
 // Applier owns the keyspace. It applies committed entries and answers reads, in the order in which
@@ -26,8 +28,7 @@ type Applier struct {
 	members     raft.Configuration // at index
 	seed        uint64
 	history     string
-	reading     *fsm.Store               // the view of the long read that runs, or nil
-	long        []*Batch                 // long reads that have not started
+	slow, fast  lane                     // of long reads
 	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
 	unanswered  []uint64                 // see Applied
 
@@ -56,6 +57,8 @@ type ApplierHooks struct {
 	History func(id string)
 	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
+	// IsStopping reports whether the node stops. Long commands ask it often, in any goroutine. It may be nil.
+	IsStopping func() bool
 }
 
 // Applied describes the state after a round.
@@ -88,18 +91,37 @@ func NewApplier(store *fsm.Store, at raft.SnapshotMeta, boot uint64, hooks Appli
 	if hooks.Failed == nil {
 		hooks.Failed = func(fsm.Failure) {}
 	}
-	store.OnFailure(hooks.Failed)
-	return &Applier{
+	if hooks.IsStopping == nil {
+		hooks.IsStopping = func() bool { return false }
+	}
+	a := &Applier{
 		MaxReadSteps: fsm.MaxReadSteps,
 		boot:         boot,
-		store:        store,
 		index:        at.Index,
 		term:         at.Term,
 		members:      at.Config,
 		hooks:        hooks,
 		waiting:      map[uint64]func(*Served){},
 	}
+	a.use(store)
+	return a
 }
+
+// use makes store the keyspace.
+func (a *Applier) use(store *fsm.Store) {
+	a.store = store
+	store.OnFailure(a.hooks.Failed)
+	store.OnKill(a.killScript)
+	store.OnPoll(func(bool) {
+		if a.hooks.IsStopping() {
+			panic(fsm.Interruption(resp.ErrStopping))
+		}
+	})
+}
+
+// ErrInterrupted means that the node stops, and that the applier has ended in the middle of an entry. Its
+// state must not be used any more. The next start applies the whole entry.
+var ErrInterrupted = errors.New("replica: an entry was interrupted, because the node stops")
 
 // Store returns the keyspace. The caller must not change it.
 func (a *Applier) Store() *fsm.Store { return a.store }
@@ -121,12 +143,17 @@ func (a *Applier) Compared() int { return a.compared }
 func (a *Applier) Reply() []byte { return a.reply }
 
 // Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
-// or the log needs another version.
-func (a *Applier) Round(items []ApplyItem) error {
+// the log needs another version, or it is ErrInterrupted.
+func (a *Applier) Round(items []ApplyItem) (err error) {
+	defer func() {
+		if a.store.WasInterrupted() { // other panics keep their stack
+			_ = recover()
+			err = ErrInterrupted
+		}
+	}()
 	moved := false
 	for i, item := range items {
 		a.prefetchEntries(items, i)
-		var err error
 		switch it := item.(type) {
 		case *ApplyEntry:
 			moved, err = true, a.entry(it.Entry, it.Batch)
@@ -139,6 +166,8 @@ func (a *Applier) Round(items []ApplyItem) error {
 			a.read(it.Batch)
 		case EndView:
 			a.endView(it.View)
+		case *endRead:
+			a.endRead(it)
 		case StateRequest:
 			st := a.state()
 			st.Stats = a.store.Stats()
@@ -178,8 +207,8 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	if err != nil {
 		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
 	}
-	store.OnFailure(a.hooks.Failed)
-	a.store, a.index, a.term = store, meta.Index, meta.Term
+	a.use(store)
+	a.index, a.term = meta.Index, meta.Term
 	a.members, a.checkpoints, a.contradicted = meta.Config, nil, 0
 	a.wakeAllAfterSnapshot()
 	a.history = ""
@@ -267,6 +296,9 @@ func (a *Applier) answer(e raft.Entry, b *Batch) {
 	b.Index, b.ScriptSteps = e.Index, a.store.ScriptSteps()
 	if len(b.Commands) > 0 { // otherwise it is a piece
 		a.hooks.Answered(b)
+	}
+	b.postpone(a.store.Postponed())
+	if len(b.Commands) > 0 {
 		a.waits(b)
 	}
 	b.finish()
@@ -290,19 +322,15 @@ func (a *Applier) DropSnapshot() {
 	}
 }
 
-// endView releases a view that a snapshot or a long read has used.
+// endView releases a view that a snapshot or a Batch.View has used.
 func (a *Applier) endView(view *fsm.Store) {
 	a.store.EndView(view)
-	switch view {
-	case a.snapshot:
+	if view == a.snapshot {
 		a.snapshot = nil
-	case a.reading:
-		a.reading = nil
-		a.nextLongRead()
 	}
 }
 
-// ApplyItem is one task of the applier: one of the types in this file. Those that each command causes
+// ApplyItem is one task of the applier: one of the types that follow, or an endRead. Those that each command causes
 // are or hold only a pointer, so that the interface allocates nothing.
 type ApplyItem interface{ isApplyItem() }
 
@@ -332,7 +360,7 @@ type BeginSnapshot struct {
 // InstallSnapshot replaces the state by a snapshot of the leader.
 type InstallSnapshot struct{ Meta raft.SnapshotMeta }
 
-// EndView releases the view of a snapshot or a long read.
+// EndView releases the view of a snapshot or of a Batch.View.
 type EndView struct{ View *fsm.Store }
 
 // StateRequest receives the state, with its statistics.
@@ -344,6 +372,7 @@ func (LocalRead) isApplyItem()       {}
 func (BeginSnapshot) isApplyItem()   {}
 func (InstallSnapshot) isApplyItem() {}
 func (EndView) isApplyItem()         {}
+func (*endRead) isApplyItem()        {}
 func (StateRequest) isApplyItem()    {}
 
 // A round often has many batches of one command. Each would wait for the memory of its key. So the

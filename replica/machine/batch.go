@@ -14,7 +14,8 @@ import (
 // batch and reuses it.
 //
 // The connection fills Commands and calls Node.Execute. Until Execute returns, the batch and all
-// its data belong to the node.
+// its data belong to the node. If the commands take long, Execute returns after a part of them, and Commands
+// has only that part. The caller then calls Next and Execute, until Next returns false.
 type Batch struct {
 	Commands []fsm.Command
 	// Long is an argument of Commands that may become a part of the entry, see fsm.NewEntry. It may be
@@ -56,6 +57,10 @@ type Batch struct {
 	// after Execute.
 	ScriptSteps int64
 
+	whole    []fsm.Command // all commands, if Commands is only a part of them; otherwise nil
+	from     int           // the position of Commands in whole
+	wasShort bool          // a part of Commands was postponed
+
 	entry      []byte     // the writes, encoded as a log entry; nil when there are none
 	copying    *EntryCopy // of entry, for the next proposal
 	needsClock bool
@@ -84,14 +89,83 @@ func NewBatch() *Batch { return &Batch{done: make(chan struct{}, 1)} }
 
 // Reset prepares the batch for the next pipeline and keeps its buffers.
 func (b *Batch) Reset() {
+	b.join()
 	clear(b.Commands) // release the arguments
 	b.Commands = b.Commands[:0]
-	b.Reply, b.Long, b.copying = b.Reply[:0], nil, nil
-	b.Reads, b.Wait = ReadsAsConfigured, nil
+	b.Reply, b.Reads = b.Reply[:0], ReadsAsConfigured
+	b.resetOutcome()
+}
+
+// resetOutcome forgets the newest execution. The log may keep Long, so only one entry can use it.
+func (b *Batch) resetOutcome() {
+	b.Long, b.copying, b.Wait, b.wasShort = nil, nil, nil, false
 	b.Index, b.Term, b.ScriptSteps = 0, 0, 0
 	b.entry, b.needsClock = nil, false
 	b.proposed, b.term = false, 0
 	b.refused, b.unknown, b.busy = "", false, false
+}
+
+// postpone shortens Commands by commands that were certainly not executed, see fsm.Store.Postponed.
+func (b *Batch) postpone(commands int) {
+	if commands == 0 {
+		return
+	}
+	if b.whole == nil {
+		b.whole = b.Commands
+	}
+	b.Commands, b.wasShort = b.Commands[:len(b.Commands)-commands], true
+}
+
+// HasNext reports whether commands remain after the part that was executed.
+func (b *Batch) HasNext() bool { return b.from+len(b.Commands) < len(b.whole) }
+
+// Next makes Commands the next part. Its replies will be appended to Reply. If there is none, Next returns
+// false, and Commands has all commands again.
+//
+// A part has as many commands as were executed last time, or twice as many if none was postponed. With all
+// remaining commands in each entry, the log would grow with the square of their number.
+func (b *Batch) Next() bool {
+	if !b.HasNext() {
+		b.join()
+		return false
+	}
+	size := len(b.Commands)
+	b.from += size
+	rest := b.whole[b.from:]
+	switch {
+	case isSettled(rest):
+		size = 1
+		for isSettled(rest[size:]) {
+			size++
+		}
+	case !b.wasShort:
+		size *= 2
+	}
+	b.Commands = rest[:min(size, len(rest))]
+	b.resetOutcome()
+	return true
+}
+
+// IsNextSettled reports whether the next part only collects the replies of an entry that is applied. The caller
+// must execute it even if nobody wants these, see fsm.Settled.
+func (b *Batch) IsNextSettled() bool {
+	return b.HasNext() && isSettled(b.whole[b.from+len(b.Commands):])
+}
+
+func isSettled(commands []fsm.Command) bool { return len(commands) > 0 && commands[0].Settled != nil }
+
+// join ends the division into parts.
+func (b *Batch) join() {
+	if b.whole != nil {
+		b.Commands, b.whole, b.from = b.whole, nil, 0
+	}
+}
+
+// takeRest adds all later parts to Commands, because they must not run after a part that has failed.
+func (b *Batch) takeRest() {
+	if b.whole != nil {
+		b.Commands = b.whole[b.from:]
+	}
 }
 
 // Consistency says how new the state must be that a read sees.
@@ -152,7 +226,7 @@ func (b *Batch) Prepare() {
 		}
 		b.needsClock = b.needsClock || b.Commands[i].NeedsClock()
 	}
-	if writes {
+	if writes && !isSettled(b.Commands) {
 		b.entry = fsm.NewEntry(b.Commands, b.Long)
 	}
 }
@@ -161,6 +235,7 @@ func (b *Batch) Prepare() {
 // the batch is never executed.
 func (b *Batch) Fail(text string) {
 	b.refused = text
+	b.takeRest()
 	for i := range b.Commands {
 		if c := &b.Commands[i]; c.Class() == command.Session {
 			b.Reply = append(b.Reply, c.Literal...)
@@ -176,6 +251,7 @@ func (b *Batch) Fail(text string) {
 // uncertain answers a batch whose entry may still be committed. Its reads were not executed.
 func (b *Batch) uncertain(why string) {
 	b.unknown = true
+	b.takeRest()
 	for i := range b.Commands {
 		switch c := &b.Commands[i]; c.Class() {
 		case command.Session:

@@ -1,11 +1,14 @@
 package machine
 
 import (
+	"bytes"
+	"slices"
 	"testing"
 
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
+	"redoubt/resp"
 )
 
 // A connection reuses one batch. The batch must not keep the arguments of the last pipeline in
@@ -97,5 +100,21 @@ func TestTimeoutOfAWriteIgnoresTheWallClock(t *testing.T) {
 				t.Errorf("the clock jumps by %d ms: after %d ms, answered is %v", jumpMs, upMs, b.Answered())
 			}
 		}
+	}
+}
+
+// Parts grow again after a long command. A part that fails takes the later ones with it, so that none of
+// them runs before it.
+func TestBatchInParts(t *testing.T) {
+	b := batchOf(slices.Repeat([]string{"INCR n"}, 20)...)
+	b.postpone(18)
+	for _, want := range []int{2, 4, 8} {
+		if !b.Next() || len(b.Commands) != want {
+			t.Fatalf("the part has %d commands, want %d", len(b.Commands), want)
+		}
+	}
+	b.Fail(resp.ErrClusterDown)
+	if refused := bytes.Count(b.Reply, []byte("-CLUSTERDOWN")); refused != 12 || b.Next() || len(b.Commands) != 20 {
+		t.Errorf("%d commands are refused, and the batch has %d", refused, len(b.Commands))
 	}
 }

@@ -33,6 +33,9 @@
 // The client gets -UNCERTAIN only if its timeout ends before the outcome is known, if a snapshot that
 // may contain the entry replaces the state, or if the node stops.
 //
+// An entry whose commands take long ends early, on all nodes alike. The batch keeps the other commands, and
+// its connection submits them as the next part (batch.go).
+//
 // A long entry goes through the log in pieces (long_write.go). Only the last one executes the commands,
 // so these rules decide the outcome of that piece. If an earlier one fails, the batch was not executed.
 //

@@ -1,15 +1,37 @@
 package machine
 
 import (
-	"cmp"
+	"slices"
 
 	"redoubt/fsm"
+	"redoubt/resp"
 )
 
 // A long read, such as KEYS with millions of keys, must not delay other clients. So the applier
 // stops a read that takes too many steps. It then runs again on a view of the state, in another
-// goroutine. Its connection waits for it, so replies keep their order. Only one long read runs at a
-// time, because several would use all processors.
+// goroutine. Its connection waits for it, so replies keep their order.
+//
+// Long reads run in two lanes, because more would use all processors. The slow lane takes any read. While it
+// is busy, a read first tries the fast lane. There it has few steps, but copying its reply is free. So a large
+// GET does not wait for a script that never ends.
+
+// fastLaneSteps is about 50 ms of work.
+const fastLaneSteps = 500_000
+
+// lane runs one long read at a time.
+type lane struct {
+	queue  []*Batch // that have not started
+	isBusy bool
+	kill   chan struct{} // ends the script of the read that runs; nil if it has none
+}
+
+// endRead reports that a lane is free.
+type endRead struct {
+	lane    *lane
+	view    *fsm.Store
+	settled []*fsm.Settled // of the commands that were answered
+	tooLong *Batch         // that was not answered, or nil
+}
 
 // read answers a batch of reads from the current state.
 func (a *Applier) read(b *Batch) {
@@ -18,16 +40,39 @@ func (a *Applier) read(b *Batch) {
 		return
 	}
 	a.seed++
-	a.store.Time(b.Stopwatch)
-	replies, ok := a.store.TryReadBatch(b.Commands, a.seed, a.MaxReadSteps, b.Reply)
-	a.store.Time(nil)
-	if !ok {
-		a.long = append(a.long, b)
-		a.nextLongRead()
-		return
+	limits := fsm.ReadLimits{Steps: int64(a.MaxReadSteps)}
+	switch settled, ok := b.read(a.store, a.seed, limits); {
+	case ok:
+		release(settled)
+	case a.slow.isBusy:
+		a.enter(&a.fast, b)
+	default:
+		a.enter(&a.slow, b)
 	}
-	b.Reply, b.Wait = replies, waitOf(b, a.store)
+}
+
+// read answers the batch, unless it needs more steps. It returns what the applier must release.
+func (b *Batch) read(store *fsm.Store, seed uint64, limits fsm.ReadLimits) (settled []*fsm.Settled, ok bool) {
+	limits.ReplyBytes = b.MaxReplyBytes
+	store.Time(b.Stopwatch)
+	replies := store.ReadPart(b.Commands, seed, limits, b.Reply)
+	store.Time(nil)
+	if left := store.Postponed(); left > 0 && left == len(b.Commands) {
+		return nil, false
+	}
+	b.postpone(store.Postponed())
+	for rest := b.Commands; isSettled(rest); rest = rest[1:] {
+		settled = append(settled, rest[0].Settled)
+	}
+	b.Reply, b.Wait = replies, waitOf(b, store)
 	b.finish()
+	return settled, true
+}
+
+func release(settled []*fsm.Settled) {
+	for _, s := range settled {
+		s.Release()
+	}
 }
 
 // readView passes a view of the state to a batch.
@@ -41,20 +86,66 @@ func (a *Applier) readView(b *Batch) {
 	})
 }
 
-// nextLongRead starts the oldest long read if none is running. It reads the current state, which is
+func (a *Applier) enter(l *lane, b *Batch) {
+	l.queue = append(l.queue, b)
+	a.nextLongRead(l)
+}
+
+// nextLongRead starts the oldest read of a lane if none is running. It reads the current state, which is
 // at least as new as the read requires.
-func (a *Applier) nextLongRead() {
-	if len(a.long) == 0 || a.reading != nil {
+func (a *Applier) nextLongRead(l *lane) {
+	if len(l.queue) == 0 || l.isBusy {
 		return
 	}
-	b, view, seed := a.long[0], a.store.View(), a.seed
-	a.long[0] = nil
-	a.long, a.reading = a.long[1:], view
+	b, view, seed := l.queue[0], a.store.View(), a.seed
+	l.queue[0] = nil
+	l.queue, l.isBusy = l.queue[1:], true
+	limits := fsm.ReadLimits{Steps: fsm.AllSteps}
+	if l == &a.fast {
+		limits = fsm.ReadLimits{Steps: fastLaneSteps, RepliesAreFree: true}
+	} else if slices.ContainsFunc(b.Commands, func(c fsm.Command) bool { return c.RunsScripts() }) {
+		l.kill = make(chan struct{}, 1)
+	}
+	view.OnPoll(a.pollOfRead(b, l.kill))
 	a.hooks.Beside(func() ApplyItem {
-		view.Time(b.Stopwatch)
-		b.Reply = view.ReadBatchWithin(cmp.Or(b.MaxReplyBytes, fsm.MaxReplyBytes), b.Commands, seed, b.Reply)
-		b.Wait = waitOf(b, view)
-		b.finish()
-		return EndView{view}
+		end := &endRead{lane: l, view: view}
+		var ok bool
+		if end.settled, ok = b.read(view, seed, limits); !ok {
+			end.tooLong = b
+		}
+		return end
 	})
+}
+
+// pollOfRead returns the function that ends a long read which nobody wants any more.
+func (a *Applier) pollOfRead(b *Batch, kill <-chan struct{}) func(inScript bool) {
+	return func(inScript bool) {
+		if a.hooks.IsStopping() || b.IsAbandoned != nil && b.IsAbandoned() {
+			panic(fsm.Interruption(resp.ErrStopping))
+		}
+		if inScript && len(kill) > 0 {
+			<-kill
+			panic(fsm.Interruption(resp.ErrScriptKilled))
+		}
+	}
+}
+
+// killScript ends the script that runs in the slow lane, and reports whether there is one. No other node
+// runs it. A script in the fast lane ends soon by itself, or moves to the slow lane.
+func (a *Applier) killScript() bool {
+	select {
+	case a.slow.kill <- struct{}{}:
+	default:
+	}
+	return a.slow.kill != nil
+}
+
+func (a *Applier) endRead(end *endRead) {
+	a.store.EndView(end.view)
+	release(end.settled)
+	end.lane.isBusy, end.lane.kill = false, nil
+	if end.tooLong != nil {
+		a.enter(&a.slow, end.tooLong)
+	}
+	a.nextLongRead(end.lane)
 }

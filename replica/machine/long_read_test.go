@@ -2,12 +2,14 @@ package machine
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/resp"
 )
 
 // A long read runs beside the applier on a clone of the state, while the applier continues with
@@ -40,26 +42,26 @@ func TestLongReadsRunBesideTheApplier(t *testing.T) {
 	for i := range 100 {
 		write(uint64(i+1), "SET", fmt.Sprint("key", i), "value")
 	}
-	first, second := read("KEYS", "*"), read("KEYS", "*")
-	if first.Answered() || second.Answered() || len(beside) != 1 {
-		t.Fatalf("two long reads: %d run beside the applier, want one, and no reply yet", len(beside))
+	first, second, third := read("KEYS", "*"), read("KEYS", "*"), read("KEYS", "*")
+	if first.Answered() || second.Answered() || len(beside) != 2 {
+		t.Fatalf("three long reads: %d run beside the applier, want two, and no reply yet", len(beside))
 	}
 	write(101, "SET", "new", "value")
 	write(102, "DEL", "key1", "key2", "key3")
 	if short := read("GET", "new"); !short.Answered() || string(short.Reply) != "$5\r\nvalue\r\n" {
 		t.Fatalf("a short read waits, or has the reply %q", short.Reply)
 	}
-	for i, b := range []*Batch{first, second} {
+	for i, b := range []*Batch{first, second, third} {
 		ended := beside[i]()
-		if want := fmt.Sprintf("*%d\r\n", [2]int{100, 98}[i]); !b.Answered() || !bytes.HasPrefix(b.Reply, []byte(want)) {
+		if want := fmt.Sprintf("*%d\r\n", [3]int{100, 100, 98}[i]); !b.Answered() || !bytes.HasPrefix(b.Reply, []byte(want)) {
 			t.Errorf("long read %d has the reply %.10q, want %q", i+1, b.Reply, want)
 		}
 		if err := a.Round([]ApplyItem{ended}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if len(beside) != 2 || len(a.long) != 0 {
-		t.Errorf("%d long reads ran and %d are left, want 2 and 0", len(beside), len(a.long))
+	if left := len(a.slow.queue) + len(a.fast.queue); len(beside) != 3 || left != 0 {
+		t.Errorf("%d long reads ran and %d are left, want 3 and 0", len(beside), left)
 	}
 }
 
@@ -77,5 +79,97 @@ func TestLongReadsAreTimed(t *testing.T) {
 	b.Stopwatch.Take(b.Commands, func(c *fsm.Command, tookNs int64) { got += fmt.Sprint(c.Spec.Name, " ", tookNs, " ") })
 	if got != "get 0 keys 1 " {
 		t.Errorf("the times are %q", got)
+	}
+}
+
+// lanes is an applier whose long reads run when the test says so.
+type lanes struct {
+	*Applier
+	t          *testing.T
+	beside     []func() ApplyItem
+	isStopping bool
+}
+
+func newLanes(t *testing.T) *lanes {
+	l := &lanes{t: t}
+	l.Applier = NewApplier(newStore(), raft.SnapshotMeta{}, 1, ApplierHooks{
+		Applied:    func(Applied) {},
+		Answered:   func(*Batch) {},
+		Beside:     func(read func() ApplyItem) { l.beside = append(l.beside, read) },
+		IsStopping: func() bool { return l.isStopping },
+	})
+	return l
+}
+
+func (l *lanes) write(line string) (*Batch, error) {
+	b := batchOf(line)
+	b.Prepare()
+	fsm.Stamp(b.entry, 1000, 1)
+	entry := raft.Entry{Index: l.Index() + 1, Term: 1, Type: raft.EntryCommand, Data: b.entry}
+	return b, l.Round([]ApplyItem{&ApplyEntry{Entry: entry, Batch: b}})
+}
+
+func (l *lanes) begin(line string) *Batch {
+	b := batchOf(line)
+	l.round(LocalRead{b})
+	return b
+}
+
+func (l *lanes) round(item ApplyItem) {
+	if err := l.Round([]ApplyItem{item}); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+func (l *lanes) expect(b *Batch, prefix string) {
+	l.t.Helper()
+	if !b.Answered() || !bytes.HasPrefix(b.Reply, []byte(prefix)) {
+		l.t.Fatalf("%s has the reply %.100q, want %q", b.Commands[0].Args, b.Reply, prefix)
+	}
+}
+
+// endlessScripts spend their time in different parts of the interpreter and of the commands.
+var endlessScripts = []string{
+	"while(1)do--[[]]end", "for--[[]]i=1,(1e18)do--[[]]end", "repeat(pcall)(string.rep,'x',1e6)until(nil)",
+	"repeat(redis).pcall('bitcount','long')until(nil)", "('a'):rep(1e5):find('.-.-.-b')",
+	"coroutine.wrap(function()while(1)do--[[]]end;end)()",
+}
+
+// A read that copies a long value passes a script. Another script does not take the fast lane for long.
+func TestLongValuePassesAScript(t *testing.T) {
+	l := newLanes(t)
+	l.write("SETRANGE long 100000000 x")
+	l.begin("EVAL_RO while(1)do--[[]]end 0")
+	second, get := l.begin("EVAL_RO while(1)do--[[]]end 0"), l.begin("GET long")
+	l.round(l.beside[1]())
+	l.round(l.beside[2]())
+	l.expect(get, "$100000001")
+	if second.Answered() || len(l.slow.queue) != 1 {
+		t.Errorf("the second script has the reply %q, and %d reads wait", second.Reply, len(l.slow.queue))
+	}
+}
+
+func TestLongScriptsEndWhenNobodyWantsThem(t *testing.T) {
+	for _, script := range endlessScripts {
+		t.Run(script, func(t *testing.T) {
+			l := newLanes(t)
+			l.write("SETRANGE long 1000000 x")
+			run := func(end func(b *Batch), reply string) {
+				t.Helper()
+				b := l.begin("EVAL_RO " + script + " 0")
+				end(b)
+				l.round(l.beside[len(l.beside)-1]())
+				l.expect(b, "-"+reply)
+				l.expect(l.begin("SCRIPT KILL"), "-NOTBUSY")
+				l.expect(l.begin("EVAL_RO return(1) 0"), ":1")
+			}
+			run(func(*Batch) { l.expect(l.begin("SCRIPT KILL"), "+OK") }, resp.ErrScriptKilled)
+			run(func(*Batch) { l.expect(l.begin("FUNCTION KILL"), "+OK") }, resp.ErrScriptKilled)
+			run(func(b *Batch) { b.IsAbandoned = func() bool { return true } }, resp.ErrStopping)
+			run(func(*Batch) { l.isStopping = true }, resp.ErrStopping)
+			if b, err := l.write("EVAL " + script + " 0"); !errors.Is(err, ErrInterrupted) || b.Answered() {
+				t.Errorf("a write while the node stops: %v, %q", err, b.Reply)
+			}
+		})
 	}
 }

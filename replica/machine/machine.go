@@ -150,6 +150,10 @@ func (m *Machine) upMs() int64 { return m.UpMicros / 1000 }
 // Submit accepts a batch from a connection.
 func (m *Machine) Submit(b *Batch) {
 	b.deadlineMs = m.upMs() + m.limits.TimeoutMs
+	if isSettled(b.Commands) { // it must not fail, because its writes are executed
+		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
+		return
+	}
 	if len(b.entry) > m.limits.LongEntryBytes {
 		m.submitLong(b)
 		return

@@ -4,7 +4,7 @@ package lua
 func (m *Machine) loop(d int) {
 	m.instructions += int64(d)
 	if m.instructions < 0 {
-		panic(ErrInstructions)
+		m.refill()
 	}
 }
 

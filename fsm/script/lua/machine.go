@@ -13,7 +13,9 @@ type Machine struct {
 	inGo    bool // a function written in Go is running
 	calls   [maxGoDepth + 1]Call
 
-	instructions int64 // that may still be executed
+	instructions int64 // that may be executed until the next poll
+	reserve      int64 // the rest of the limit
+	poll         func()
 	surcharges   bool
 	memory       memory
 	lastID       uint64
@@ -30,6 +32,8 @@ type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
 	Surcharges   bool // see Machine.Surcharge
+	// Poll is called every few milliseconds, and may panic. It may be nil.
+	Poll func()
 }
 
 // Phase is the phase in which an object is created. tostring shows the numbers of objects.
@@ -57,7 +61,8 @@ func New() *Machine {
 // Start begins a run with new limits. Call it before each Compile or Machine.Call that belongs
 // to a new run.
 func (m *Machine) Start(phase Phase, limits Limits) {
-	m.instructions, m.surcharges = limits.Instructions, limits.Surcharges
+	m.instructions = min(limits.Instructions, pollInstructions)
+	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
 	m.lastID = uint64(phase) << 32
 	m.touched = false
@@ -83,7 +88,22 @@ func (m *Machine) Scratch() []byte {
 }
 
 // InstructionsLeft returns how many instructions the run may still execute.
-func (m *Machine) InstructionsLeft() int64 { return max(0, m.instructions) }
+func (m *Machine) InstructionsLeft() int64 { return max(0, m.instructions+m.reserve) }
+
+const pollInstructions = 1 << 20
+
+// refill is called when m.instructions is negative. It ends the run if the limit is passed.
+func (m *Machine) refill() {
+	left := m.instructions + m.reserve
+	if left < 0 {
+		panic(ErrInstructions)
+	}
+	m.instructions = min(left, pollInstructions)
+	m.reserve = left - m.instructions
+	if m.poll != nil {
+		m.poll()
+	}
+}
 
 // Charge subtracts n instructions from the limit. Functions written in Go charge for work that
 // grows with their arguments: about 1 for each 16 bytes, or for each value. The charge must
@@ -91,7 +111,7 @@ func (m *Machine) InstructionsLeft() int64 { return max(0, m.instructions) }
 func (m *Machine) Charge(n int) {
 	m.instructions -= int64(n)
 	if m.instructions < 0 {
-		panic(ErrInstructions)
+		m.refill()
 	}
 }
 

@@ -263,7 +263,7 @@ frames:
 					r[uint8(a+3)].setNumber(index)
 					m.instructions += int64(i.d())
 					if m.instructions < 0 {
-						panic(ErrInstructions)
+						m.refill()
 					}
 				}
 				continue
