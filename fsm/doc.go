@@ -53,8 +53,8 @@
 //     after a clock was set back (state.go).
 //  2. A read changes nothing: it does not remove expired keys and does not store an access
 //     time. Hits and misses are counted outside the replicated state.
-//  3. Every entry first removes up to maxExpiredPerEntry expired keys and fields, in the order
-//     of (expiry, database, key).
+//  3. Every entry removes a bounded number of expired keys and fields, in the order of (expiry,
+//     database, key). They go before any key is evicted (expire.go).
 //  4. A command changes a key only through edit and done (call.go).
 //  5. Every change of a key gives it a new version (state.nextVersion). SWAPDB gives a new
 //     version to both databases. WATCH compares versions (executor.watchVersion).

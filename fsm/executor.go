@@ -75,9 +75,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	}
 	s.wait = nil
 	s.resetMeters()
-	if s.space.SoonestMs() < s.expiryCutoff() {
-		s.withoutLimits(s.expireDue)
-	}
+	s.expireFirst(entry)
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
 	s.forgetRequests(maxOnceBytes)
 	s.waiters.noteDue(s.now)
@@ -99,6 +97,9 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
+	if s.level >= Level4 {
+		s.expireDue(s.share.arguments)
+	}
 	if s.excessBytes() > 0 {
 		s.withoutLimits(s.evictExcess)
 	}
@@ -162,6 +163,7 @@ const (
 type share struct {
 	usage
 	commands   int
+	arguments  int // of the writes, also within scripts
 	entryBytes int64
 	dataBytes  int64 // of the keyspace before the first command
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
@@ -275,6 +277,7 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 	}
 	if logged && c.Spec.Class == command.Write {
 		k.version = s.nextVersion()
+		s.share.arguments += len(c.Args)
 		if s.isExpiryBehind {
 			k.expireKeys()
 		}

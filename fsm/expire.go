@@ -10,10 +10,16 @@ import (
 	"redoubt/fsm/keyspace"
 )
 
-// maxExpiredPerEntry bounds the number of expired keys and fields that one entry removes. So a
-// million keys with the same expiry do not block other commands. NextExpiry reports that more
-// of them remain.
-const maxExpiredPerEntry = 256
+// An entry removes a bounded number of expired keys and fields. So a million keys with the same expiry do not
+// block other commands. NextExpiry reports that more of them remain, and the leader then adds entries without
+// commands.
+//
+// From Level4 on, an entry also removes one for each argument of its writes. So expiry keeps up with any rate of
+// writes.
+const (
+	maxExpiredPerEntry = 256
+	maxExpiredPerTick  = 4096 // by an entry without commands, from Level4 on
+)
 
 // expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
 // another server decides what expires, so nothing expires here.
@@ -24,16 +30,52 @@ func (s *state) expiryCutoff() int64 {
 	return s.now
 }
 
-// expireDue removes expired keys and expired fields of hashes, in the order of their expiry.
-func (s *executor) expireDue() {
-	due := s.expiryCutoff()
-	for left := maxExpiredPerEntry; left > 0 && s.space.SoonestMs() < due; {
-		db, place, r, _ := s.space.Soonest()
-		if r.Expired(due) {
-			s.expireKey(db, place, r.Key)
-			left--
-		} else {
-			left -= s.expireFields(db, place, &r, due, left)
+// hasExpired reports whether expired keys or fields wait for their removal.
+func (s *state) hasExpired() bool { return s.space.SoonestMs() < s.expiryCutoff() }
+
+// expireFirst is the expiry at the beginning of an entry.
+func (s *executor) expireFirst(entry []byte) {
+	if HasCommands(entry) || s.level < Level4 {
+		s.expireDue(maxExpiredPerEntry)
+		return
+	}
+	s.expireDue(maxExpiredPerTick)
+	if s.hasExpired() {
+		s.wakeExpiredLocks()
+	}
+}
+
+// expireDue removes up to most expired keys and fields of hashes, in the order of their expiry.
+func (s *executor) expireDue(most int) {
+	if !s.hasExpired() {
+		return
+	}
+	s.withoutLimits(func() {
+		for most > 0 && s.hasExpired() {
+			most -= s.expireSoonest(most)
+		}
+	})
+}
+
+// expireSoonest removes the key that has expired first, or up to most fields. It returns their number.
+func (s *executor) expireSoonest(most int) (removed int) {
+	db, place, r, _ := s.space.Soonest()
+	if !r.Expired(s.expiryCutoff()) {
+		return s.expireFields(db, place, &r, s.expiryCutoff(), most)
+	}
+	s.expireKey(db, place, r.Key)
+	return 1
+}
+
+// wakeExpiredLocks lets clients get the locks that have expired behind many other keys.
+func (s *executor) wakeExpiredLocks() {
+	for _, w := range s.waiters.all {
+		if w.kind != keyspace.String || w.isServed() {
+			continue
+		}
+		var r keyspace.Record
+		if db, key := w.command.DB, w.keys[0]; s.space.Get(db, s.space.Place(key), key, &r) && r.Expired(s.now) {
+			s.waiters.keyChanged(db, key)
 		}
 	}
 }
@@ -178,6 +220,10 @@ const (
 	// lower limit does not block other commands. NextExpiry reports that more evictions are
 	// due.
 	maxEvictedPerEntry = 2048
+	// From Level4 on, an entry may remove one more key for each smallKeyBytes that it has added, up to
+	// maxEvictedForGrowth. So small keys can make room for large values.
+	smallKeyBytes       = 64
+	maxEvictedForGrowth = 64 << 10
 	// volatileTries is how many random keys volatile-random examines. If none of them has an
 	// expiry, such keys are rare. Then the key with the earliest expiry is evicted.
 	volatileTries = 16
@@ -192,12 +238,17 @@ func (s *executor) excessBytes() int64 {
 }
 
 // MemoryIsFull reports whether commands that may need memory must be refused. This is so if the
-// data exceeds maxmemory and no key can be evicted. Evictions may be delayed, but the data must
+// data exceeds maxmemory and no key can be removed. Evictions may be delayed, but the data must
 // not exceed the configured limit of the nodes by more than an eighth.
 func (s *executor) MemoryIsFull() bool {
 	excess, ofNodes := s.excessBytes(), s.settings.MaxMemoryOfNodes()
-	return excess > 0 && (!s.canEvict() || ofNodes > 0 && s.MemoryBytes()-ofNodes > ofNodes/8)
+	return excess > 0 && (!s.canFree() || ofNodes > 0 && s.MemoryBytes()-ofNodes > ofNodes/8)
 }
+
+func (s *executor) canFree() bool { return s.expiresFirst() || s.canEvict() }
+
+// expiresFirst reports whether expired keys can make room. They go before any other.
+func (s *executor) expiresFirst() bool { return s.level >= Level4 && s.hasExpired() }
 
 func (s *executor) canEvict() bool {
 	if s.settings[importMode] != 0 {
@@ -212,11 +263,18 @@ func (s *executor) canEvict() bool {
 	return false
 }
 
-// evictExcess evicts keys until the data is within the limit, or until the maximum for one
+// evictExcess removes keys until the data is within the limit, or until the maximum for one
 // entry is reached.
 func (s *executor) evictExcess() {
-	seeds := seeds{mix(s.entry.seed)}
-	for left := maxEvictedPerEntry; left > 0 && s.excessBytes() > 0 && s.canEvict(); left-- {
+	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
+	if s.level >= Level4 {
+		left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
+	}
+	for ; left > 0 && s.excessBytes() > 0 && s.canFree(); left-- {
+		if s.expiresFirst() {
+			s.expireSoonest(1)
+			continue
+		}
 		s.evictOne(&seeds)
 		s.evicted++
 	}

@@ -13,18 +13,18 @@ import (
 	"redoubt/resp"
 )
 
-// TestExpiryOrder: keys are removed in the order of their expiry, at most maxExpiredPerEntry in
+// TestExpiryOrder: keys are removed in the order of their expiry, at most maxExpiredPerTick in
 // one entry. NextExpiry returns the time of the next removal.
 func TestExpiryOrder(t *testing.T) {
 	s := newest(Config{})
 	random := rand.New(rand.NewPCG(1, 2))
-	const keys = 5 * maxExpiredPerEntry
+	const keys = 3 * maxExpiredPerTick
 	var cmds []Command
 	for i := range keys {
-		at := fmt.Sprint(1000 + random.IntN(keys/2))
+		at := fmt.Sprint(1000 + random.IntN(keys/32))
 		cmds = append(cmds, commandIn(i%3, "SET", fmt.Sprint("key", i), "v", "PXAT", at))
 	}
-	s.Apply(1, entryOf(1, 1, cmds...), nil)
+	s.Apply(1, entryOf(1, 1, Command{Proto: 2, Exec: &Exec{Commands: cmds}}), nil)
 	twin := restored(t, s) // its index was built in another order
 	for left := keys; left > 0; {
 		next, ok := s.NextExpiry()
@@ -46,7 +46,7 @@ func TestExpiryOrder(t *testing.T) {
 			t.Fatal("other keys went on a restored node")
 		}
 		gone := left - s.Stats().Keys
-		if gone == 0 || gone > maxExpiredPerEntry {
+		if gone == 0 || gone > maxExpiredPerTick {
 			t.Fatalf("%d keys went with one entry", gone)
 		}
 		if after, ok := s.NextExpiry(); ok && after < next {

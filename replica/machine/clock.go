@@ -256,5 +256,18 @@ func (m *Machine) expireKeys() {
 	}
 	if m.stamp.term != term || m.stamp.ms() < m.expiryMs || m.applied >= m.stamp.index {
 		m.tickClock()
+		m.expiryEntry = m.stamp
+	}
+}
+
+// continueExpiry adds the next entry at once if the applier has left keys that are due, and has applied the
+// entry before. So writes of clients come in between. If nothing was removed, it waits for the next tick.
+func (m *Machine) continueExpiry(a *Applied) {
+	if a.ExpiryMs == 0 || a.ExpiryMs > a.DateMs || uint64(a.MemoryBytes) == m.memory.used || !m.Leads() {
+		return
+	}
+	if _, term := m.Core.Leader(); m.expiryEntry.term != term || a.Index >= m.expiryEntry.index {
+		m.tickClock()
+		m.expiryEntry = m.stamp
 	}
 }

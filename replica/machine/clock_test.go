@@ -238,3 +238,16 @@ func TestNewLeaderContinuesFromTheLog(t *testing.T) {
 		t.Errorf("the next entry is %d ms ahead of the clock, want 2900", got)
 	}
 }
+
+// The leader does not wait for a tick while keys are due, and adds no entry when none is.
+func TestExpiryContinuesAtOnce(t *testing.T) {
+	n := newAlone(t)
+	n.want("EVAL for--[[]]i=1,(20000)do(redis).call('set',i,1,'px',5)end 0", "$-1\r\n")
+	before := n.applier.Index()
+	n.NowMs += 10
+	n.Tick()
+	n.rest()
+	if keys, entries := n.applier.Store().Stats().Keys, n.applier.Index()-before; keys != 0 || entries > 100 {
+		t.Errorf("after one tick and %d entries, %d keys are left", entries, keys)
+	}
+}

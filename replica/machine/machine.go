@@ -96,10 +96,12 @@ type Machine struct {
 	clocks   clocks
 	applied  uint64
 	expiryMs int64 // when the next key expires; 0 = never
-	ticks    uint64
-	heard    byMember[uint64] // tick of the newest message from each member
-	hashes   hashes
-	imports  importWatch
+	// expiryEntry is the newest entry that this leader has added to remove keys.
+	expiryEntry clockStamp
+	ticks       uint64
+	heard       byMember[uint64] // tick of the newest message from each member
+	hashes      hashes
+	imports     importWatch
 
 	readSample  readSample
 	writeSample writeSample
@@ -353,7 +355,6 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.applied = a.Index
 	m.expiryMs = a.ExpiryMs
 	m.levels.inForce = a.Level
-	m.memory.inForce, m.memory.used = uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)
 	m.waiters.nodes = a.WaitingNodes
 	for _, since := range a.Unanswered {
 		m.GiveUp(since)
@@ -361,6 +362,8 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.aheadMs = a.AheadMs
 	m.appliedImport(a.Import)
 	m.reachedTime(a.DateIndex, a.DateMs)
+	m.continueExpiry(&a)
+	m.memory.inForce, m.memory.used = uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)
 	m.Core.Applied(a.Index)
 	m.appliedHashes(&a)
 }
