@@ -125,3 +125,21 @@ func TestPlansThatFailed(t *testing.T) {
 		})
 	}
 }
+
+func TestStormIsAViolation(t *testing.T) {
+	for _, children := range []int{1, 2} {
+		w := &World{trace: &trace{}}
+		w.Stats.Events = maxEvents - 2*maxScheduledEvents
+		var storm func()
+		storm = func() {
+			for i := range children {
+				w.after(int64(children-1-i)*(maxEvents-int64(w.Stats.Events)), storm)
+			}
+		}
+		storm()
+		w.runUntil(1)
+		if w.failure == nil || w.failure.Oracle != "bounds" || w.Stats.Events > maxEvents+1 {
+			t.Errorf("each event causes %d: %v after %d events", children, w.failure, w.Stats.Events)
+		}
+	}
+}

@@ -106,6 +106,12 @@ func (w *World) push(us int64, e event) {
 	w.events.push(e)
 }
 
+// A run that passes one of these limits would never end, because its time hardly moves.
+const (
+	maxEvents          = 10_000_000
+	maxScheduledEvents = 50_000
+)
+
 // step runs the next event. It returns false if there is none up to limitUs.
 func (w *World) step(limitUs int64) bool {
 	next := len(w.events) - 1
@@ -122,6 +128,10 @@ func (w *World) step(limitUs int64) bool {
 		e.node.happen(e)
 	} else {
 		e.run()
+	}
+	if w.Stats.Events > maxEvents || len(w.events) > maxScheduledEvents {
+		w.fail("bounds", "a storm: %d events have happened, and %d are scheduled: %s",
+			w.Stats.Events, len(w.events), w.describeNodes())
 	}
 	return w.failure == nil
 }
