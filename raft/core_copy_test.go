@@ -267,6 +267,7 @@ func (f *fingerprint) progress(c *Core, p *progress) {
 	}
 	f.number(min(c.ticks-p.beatTick, uint64(c.cfg.HeartbeatTicks)))
 	f.flag(p.verify)
+	f.flag(p.throttled)
 	f.flag(p.down)
 	f.flag(p.lowDisk)
 	f.flag(p.behind)

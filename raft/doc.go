@@ -155,6 +155,8 @@
 //   - A follower that refuses an append names the last entry at which the logs may agree. The
 //     leader continues the search in its own log. This takes one round trip per conflicting
 //     term.
+//   - The leader sends appends without waiting, within a window. After a refusal it sends one at a
+//     time until the next heartbeat, so that late replies cannot multiply the messages (progress.go).
 //   - Reads need no heartbeats of their own (§8). Every append and heartbeat carries the number
 //     of the newest read round, and the replies repeat it.
 //   - A follower's read needs no round if the follower and the leader are a majority.

@@ -227,7 +227,7 @@ func (c *Core) replicate(id NodeID, p *progress) {
 	for p.next <= c.log.last() {
 		maxBytes := min(c.cfg.MaxAppendBytes, c.cfg.MaxInflightBytes-p.windowBytes)
 		entries, bytes := chunk(c.entriesAfter(p.next-1, id, &p.fetchBuffer), maxBytes)
-		if len(entries) == 0 || len(p.window) > 0 && p.windowBytes+bytes > c.cfg.MaxInflightBytes {
+		if len(entries) == 0 || !p.fits(bytes, c.cfg.MaxInflightBytes) {
 			break // the entries are being fetched, or the window is full
 		}
 		c.sendAppend(id, p, entries)

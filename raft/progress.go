@@ -14,6 +14,13 @@ const (
 //	probe:     it is not known where the logs agree; one message at a time
 //	replicate: the logs agree up to match; entries are sent without waiting, within a window
 //	snapshot:  the log no longer has what the member lacks; no entries until the snapshot is sent
+//
+// A refusal makes the leader forget its window, although these appends may still be on their way. Each
+// of them may cause another refusal. If each refusal sent a window again, the messages would multiply.
+// So after a refusal the member is throttled until its next heartbeat: it gets one append at a time,
+// and its refusals do not count. This bounds the appends, whatever the network does with the replies:
+// a window for each heartbeat, and those that an acknowledgement of new entries has made room for.
+// A lost append is still found, because the heartbeat ends the throttle before it verifies.
 type progress struct {
 	state string
 	match uint64 // highest index known to be durable there
@@ -25,6 +32,7 @@ type progress struct {
 	fetchBuffer fetchBuffer
 	window      []inflight // unacknowledged appends, oldest first
 	windowBytes int
+	throttled   bool
 
 	// If match does not move from one heartbeat to the next, the appends in the window may be
 	// lost. An empty append (verify) then finds out.
@@ -83,6 +91,11 @@ func (p *progress) beginSnapshot() {
 	p.state = StateSnapshot
 }
 
+// fits reports whether the window has room for another append. An empty window has room for any.
+func (p *progress) fits(bytes, maxWindowBytes int) bool {
+	return len(p.window) == 0 || !p.throttled && p.windowBytes+bytes <= maxWindowBytes
+}
+
 func (p *progress) sent(last uint64, bytes int) {
 	p.next = last + 1
 	p.window = append(p.window, inflight{last, bytes})
@@ -123,8 +136,9 @@ func (p *progress) refused(rejected, next uint64) {
 		}
 		p.probe(min(next, rejected))
 	case StateReplicate:
-		if rejected > p.match {
+		if rejected > p.match && !p.throttled {
 			p.probe(p.match + 1)
+			p.throttled = true
 		}
 	}
 }
@@ -137,6 +151,7 @@ func (p *progress) heartbeat(now uint64, everyTicks int) {
 	if now-p.beatTick < uint64(everyTicks) {
 		return
 	}
+	p.throttled = false
 	p.verify = p.state == StateReplicate && p.match+1 < p.next && p.match == p.beatMatch
 	p.beatMatch, p.beatTick = p.match, now
 }

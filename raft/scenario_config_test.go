@@ -209,6 +209,10 @@ func TestRefusalEmptiesTheWindow(t *testing.T) {
 		t.Fatalf("probe: %+v", probe)
 	}
 	s.ack(2, "2")
+	for range s.cfg.HeartbeatTicks {
+		s.Tick()
+	}
+	s.hear("2", Message{Type: MsgHeartbeatReply}) // ends the throttle
 	if again := toTwo(); len(again) != inflight {
 		t.Errorf("%d entries on their way, want %d", len(again), inflight)
 	}
