@@ -1,5 +1,14 @@
 package resp
 
+// Name returns the first argument of the command that caused a TooLongError, or nil if that argument is
+// too long itself. It is valid until Skip.
+func (r *Reader) Name() []byte {
+	if len(r.spans) == 0 {
+		return nil
+	}
+	return r.guard.buf[r.guard.start+r.spans[0].offset:][:r.spans[0].length]
+}
+
 // Skip reads and drops the rest of the command that caused a TooLongError. After an error the
 // connection must end.
 func (r *Reader) Skip() error {

@@ -263,6 +263,16 @@ func (w *watches) settle() {
 	w.pending = false
 }
 
+// refused is called when a WATCH gets an error before it is executed. The client may not look at the reply. So
+// its next EXEC fails, unless Redis would refuse this WATCH too.
+func (w *watches) refused(errText string) {
+	switch resp.ErrorReply(errText).Code() {
+	case "ERR", "NOAUTH", "NOPERM", "MOVED", "CROSSSLOT":
+	default:
+		w.broken = true
+	}
+}
+
 // addWatch prepares a WATCH for the batch. It returns false if the WATCH already has its reply. As
 // in Redis, the first version of a key counts, however often it is watched.
 func (c *conn) addWatch(cmd *servedCommand, f *fsm.Command) (ok bool) {

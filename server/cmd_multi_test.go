@@ -88,3 +88,36 @@ func TestRefusedWatchesStoreNothing(t *testing.T) {
 		t.Errorf("the next transaction: %q", got)
 	}
 }
+
+// A transaction runs after a refused WATCH only if Redis would refuse that WATCH too.
+func TestEachRefusalOfWatch(t *testing.T) {
+	t.Parallel()
+	const executed, failed = "*1\r\n+OK\r\n", "*-1\r\n"
+	for _, tt := range []struct {
+		name, refusal, exec string
+		isCut               bool
+		command             []string
+	}{
+		{"login without a leader", "-CLUSTERDOWN", failed, true, []string{"WATCH", "k"}},
+		{"long key", "-ERR", failed, false, []string{"watch", "k", strings.Repeat("x", 2<<20)}},
+		{"no key", "-ERR", executed, false, []string{"WATCH"}},
+		{"other command without a leader", "-CLUSTERDOWN", executed, true, []string{"GET", "k"}},
+		{"other long command", "-ERR", executed, false, []string{"GET", strings.Repeat("x", 2<<20)}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			p := startParted(t, "")
+			p.settings.update(func(v *config.Settings) bool { v.MaxBulkBytes = 1 << 20; return true })
+			p.node.cut(tt.isCut)
+			w := dial(t, "tcp", p.addr)
+			if got := w.exchange(t, pipelineOf(tt.command), 1); !strings.HasPrefix(got, tt.refusal) {
+				t.Fatalf("the command got %q", got)
+			}
+			p.node.cut(false)
+			for _, want := range []string{tt.exec, executed} {
+				if got := w.do(t, "MULTI", "SET k 1", "EXEC"); got != "+OK\r\n+QUEUED\r\n"+want {
+					t.Errorf("the transaction got %q, want %q", got, want)
+				}
+			}
+		})
+	}
+}

@@ -330,6 +330,9 @@ func (c *conn) reject(cmd *servedCommand, text string) {
 			c.discard()
 			text = execRefusal(text)
 		}
+		if cmd.spec.Name == "watch" {
+			c.watch.refused(text)
+		}
 	}
 	if c.multi != nil {
 		c.multi.abort()

@@ -55,6 +55,9 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 // because most clients read nothing until they have sent everything.
 func (c *conn) refuseTooLong(text string) error {
 	c.server.log.Warn("command refused: it is too long", "event", "too_long", "client", c.addr(), "err", text)
+	if isWord(c.reader.Name(), "watch") {
+		c.watch.broken = true
+	}
 	if err := c.reader.Skip(); err != nil {
 		return err
 	}

@@ -31,7 +31,7 @@
 //     replies are inserted at their places. A failed transaction changes nothing.
 //  5. The outbox of a connection combines messages and replies. A message never comes in the middle of
 //     a reply or of the replies of an EXEC.
-//  6. If a WATCH got no answer because there was no leader, the next EXEC fails as if a key had changed.
+//  6. If a WATCH gets an error that Redis would not give, the next EXEC fails as if a key had changed.
 //
 // # State
 //
