@@ -142,6 +142,8 @@ func (g *Guard) grown() (size, padding int) {
 		need = g.pos + g.bulk + minBufferBytes // with room for the end of the command
 	}
 	switch {
+	case g.limits.Unauthenticated: // anybody can repeat this, and so keep the garbage collector busy
+		return 2 * size, 0
 	case size < maxIdleBytes && need > 0:
 		return maxIdleBytes, 0
 	case need <= size+size/2:

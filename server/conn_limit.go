@@ -80,6 +80,15 @@ func (s *Server) refuse(socket netpoll.Conn, reason, text string) {
 	socket.Close()
 }
 
+// takeSlot is Pool.Enter for a connection that runs. A full pool may wait, and closes another connection.
+func (c *conn) takeSlot(pool *connlimit.Pool, limit int) *connlimit.Slot {
+	if slot := pool.EnterIfFree(limit, c.displace); slot != nil {
+		return slot
+	}
+	c.socket.Detach()
+	return pool.Enter(limit, c.displace)
+}
+
 // displace closes a connection whose slot a newer one needs.
 func (c *conn) displace() {
 	c.server.Refused(metrics.RejectedIdle, c.addrs.Remote)
@@ -90,7 +99,7 @@ func (c *conn) displace() {
 func (c *conn) becomeClient() bool {
 	v := c.server.settings.load()
 	if c.reserved != nil && c.server.slots.clients.Kept() < v.MaxClients {
-		c.ordinary = c.server.slots.clients.Enter(v.maxSlots(), c.displace)
+		c.ordinary = c.takeSlot(&c.server.slots.clients, v.maxSlots())
 	}
 	if c.ordinary.Keep(v.MaxClients) {
 		c.access = admitted
@@ -132,7 +141,7 @@ func (c *conn) findSlot(cmd *servedCommand, args [][]byte) bool {
 			}
 		}
 		if c.reserved == nil {
-			c.reserved = c.server.slots.operators.Enter(operatorSlots, c.displace)
+			c.reserved = c.takeSlot(&c.server.slots.operators, operatorSlots)
 		}
 		if c.reserved.Keep(operatorSlots) { // until the pipeline is answered
 			c.ordinary.Leave()
@@ -173,7 +182,7 @@ func (c *conn) needsSlot() bool { return c.access == loggedIn && c.reserved == n
 // noteLargeLogin records that a connection without a login has sent many bytes.
 func (c *conn) noteLargeLogin() {
 	if c.largeLogin == nil {
-		c.largeLogin = c.server.slots.largeLogins.Enter(maxLargeLogins, c.displace)
+		c.largeLogin = c.takeSlot(&c.server.slots.largeLogins, maxLargeLogins)
 	}
 }
 

@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
+	"redoubt/internal/connlimit"
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica"
@@ -169,6 +170,43 @@ func TestAnyNumberOfLoops(t *testing.T) {
 			w := dial(t, "tcp", nodes[2].addr)
 			w.want(t, "GET sum", "$3\r\n600\r\n")
 			awaitField(t, w, "INFO clients", fmt.Sprintf("event_loops:%d\r\n", loops))
+		})
+	}
+}
+
+// A full pool lets a new connection wait until the oldest one has had its time. The watchdog is off here.
+func TestNoSlotIsAwaitedInTheLoop(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		pool  func(*slots) *connlimit.Pool
+		slots int
+		sent  string
+	}{
+		{"large login", func(s *slots) *connlimit.Pool { return &s.largeLogins }, maxLargeLogins, "*2\r\n$16000\r\n" + strings.Repeat("x", 9000)},
+		{"operator", func(s *slots) *connlimit.Pool { return &s.operators }, operatorSlots, "AUTH secret\r\nCLIENT LIST\r\n"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			v := config.Default()
+			v.RequirePass, v.MaxClients, v.EventLoops = "secret", 1, 1
+			s := New(Config{
+				Node: start(t, nil).node, Settings: NewSettings(v), Metrics: metrics.New(prometheus.NewRegistry()).Server,
+				Log: slog.New(slog.DiscardHandler),
+			})
+			s.stallTime = time.Hour
+			s.UsersChanged(fsm.NewUsers())
+			displaced, release := make(chan struct{}), make(chan struct{})
+			for range tt.slots {
+				tt.pool(&s.slots).Enter(tt.slots, func() { close(displaced); <-release })
+			}
+			l := listen(t)
+			go func() { _ = s.Serve(l) }()
+			t.Cleanup(func() { _ = s.Shutdown(context.Background()) })
+			defer close(release)
+			other := dial(t, "tcp", l.Addr().String())
+			other.want(t, "AUTH secret", "+OK\r\n")
+			dial(t, "tcp", l.Addr().String()).send(t, tt.sent)
+			<-displaced
+			other.want(t, "PING", "+PONG\r\n")
 		})
 	}
 }
