@@ -56,6 +56,11 @@ const ErrClientFilterTooLong = "ERR The filter has too many IDs, or its address 
 // NoSuchNode is the reply to the option NODE of CLIENT LIST and CLIENT KILL.
 func NoSuchNode(id string) string { return fmt.Sprintf("ERR The cluster has no member %.100q", id) }
 
+// AddressAtManyNodes is the reply to a CLIENT KILL whose address does not say which client is meant.
+func AddressAtManyNodes(members string) string {
+	return "ERR The nodes " + members + " each have a client with this address: use ID, or ADDR with NODE"
+}
+
 // ClientsUnknown is the reply to a CLIENT LIST that would lack the clients of a member.
 func ClientsUnknown(member string) string {
 	return "TRYAGAIN No answer from " + member +

@@ -163,9 +163,16 @@ func parseType(arg []byte) (class string, ok bool) {
 // there may be more, and errText says so.
 func (c *conn) changeClients(action string, sel *selection) (count int64, errText string) {
 	results, errText := c.queryClients(action, sel)
-	var silent []string
 	for _, r := range results {
 		count += int64(r.Count)
+	}
+	return count, cmp.Or(errText, uncertainty(results, count))
+}
+
+// uncertainty returns the error that names the members which have not answered, or "".
+func uncertainty(results []memberResult, count int64) (errText string) {
+	var silent []string
+	for _, r := range results {
 		if r.err != nil {
 			silent = append(silent, r.silence())
 		}
@@ -173,7 +180,7 @@ func (c *conn) changeClients(action string, sel *selection) (count int64, errTex
 	if len(silent) > 0 {
 		errText = resp.ClientsUncertain(strings.Join(silent, ", "), count)
 	}
-	return count, errText
+	return errText
 }
 
 func appendCount(dst []byte, count int64, errText string) []byte {
@@ -185,7 +192,7 @@ func appendCount(dst []byte, count int64, errText string) []byte {
 
 func clientKill(c *conn, args [][]byte, dst []byte) []byte {
 	if len(args) == 3 {
-		count, errText := c.changeClients(actionKill, &selection{Filter: stats.Filter{Addr: new(string(args[2]))}})
+		count, errText := c.killClients(selection{Filter: stats.Filter{Addr: new(string(args[2]))}})
 		if count == 0 {
 			return resp.AppendError(dst, cmp.Or(errText, resp.ErrNoSuchClient))
 		}
@@ -195,8 +202,34 @@ func clientKill(c *conn, args [][]byte, dst []byte) []byte {
 	if errText != "" {
 		return resp.AppendError(dst, errText)
 	}
-	count, errText := c.changeClients(actionKill, &sel)
+	count, errText := c.killClients(sel)
 	return appendCount(dst, count, errText)
+}
+
+// killClients closes the selected clients. A machine may use one port for its connections to different nodes.
+// So an address means a client of this node, or else that of the only node which has one.
+func (c *conn) killClients(sel selection) (count int64, errText string) {
+	if sel.Addr == nil || sel.node != nil || len(sel.IDs) > 0 {
+		return c.changeClients(actionKill, &sel)
+	}
+	if own := c.server.runQuery(&clientQuery{Action: actionKill, Filter: sel.Filter}, c); own.Count > 0 {
+		return int64(own.Count), ""
+	}
+	results, errText := c.queryClients(actionList, &sel)
+	var nodes []string
+	for _, r := range results {
+		if len(r.Lines) > 0 {
+			nodes = append(nodes, string(r.id))
+		}
+	}
+	switch len(nodes) {
+	case 0:
+		return 0, cmp.Or(errText, uncertainty(results, 0))
+	case 1:
+		sel.node = new(raft.NodeID(nodes[0]))
+		return c.changeClients(actionKill, &sel)
+	}
+	return 0, resp.AddressAtManyNodes(strings.Join(nodes, ", "))
 }
 
 func (c *conn) parseKillFilter(args [][]byte) (f selection, errText string) {

@@ -1,15 +1,18 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -376,5 +379,41 @@ func TestFormatOfQueries(t *testing.T) {
 		if got, ok := in.ServeRPC(t.Context(), "clients", []byte(tt.request)); string(got) != tt.answer || ok != (tt.answer != "") {
 			t.Errorf("%s: %s, %t", tt.request, got, ok)
 		}
+	}
+}
+
+// dialFrom connects from a given address, which other connections may have too.
+func dialFrom(t *testing.T, local net.Addr, in *instance) *wire {
+	t.Helper()
+	d := net.Dialer{LocalAddr: local, Control: func(_, _ string, raw syscall.RawConn) error {
+		return raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1) })
+	}}
+	nc, err := d.Dial("tcp", in.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { nc.Close() })
+	_ = nc.SetDeadline(time.Now().Add(testTimeout))
+	w := &wire{nc, bufio.NewReader(nc)}
+	w.want(t, "PING", "+PONG\r\n")
+	return w
+}
+
+// A machine may use one port for its connections to different nodes.
+func TestKillByAnAddressThatTwoClientsHave(t *testing.T) {
+	t.Parallel()
+	nodes := startConnected(t, waitsForReports)
+	near, far := dial(t, "tcp", nodes[0].addr), dial(t, "tcp", nodes[2].addr)
+	for kill, reply := range map[string]string{"CLIENT KILL ": "+OK\r\n", "CLIENT KILL ADDR ": ":1\r\n"} {
+		first := dialFrom(t, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)}, nodes[0])
+		second := dialFrom(t, first.LocalAddr(), nodes[1])
+		kill += first.LocalAddr().String()
+		far.wantError(t, kill, "n1, n2", "NODE")
+		first.want(t, "PING", "+PONG\r\n")
+		near.want(t, kill, reply)
+		first.closed(t)
+		second.want(t, "PING", "+PONG\r\n")
+		far.want(t, kill, reply)
+		second.closed(t)
 	}
 }
