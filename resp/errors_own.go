@@ -61,6 +61,10 @@ func AddressAtManyNodes(members string) string {
 	return "ERR The nodes " + members + " each have a client with this address: use ID, or ADDR with NODE"
 }
 
+// ErrClosedInPause is the reply to a command whose client has closed its direction during CLIENT PAUSE.
+const ErrClosedInPause = "TRYAGAIN The client has closed the connection during CLIENT PAUSE. " +
+	"This command and the later ones were not executed"
+
 // ClientsUnknown is the reply to a CLIENT LIST that would lack the clients of a member.
 func ClientsUnknown(member string) string {
 	return "TRYAGAIN No answer from " + member +

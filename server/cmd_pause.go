@@ -94,7 +94,10 @@ func (c *conn) waitWhilePaused(cmd *servedCommand, args [][]byte) {
 	c.beginWait(paused)
 	defer c.endWait(noSignal)
 	for p := c.pauseOf(cmd, args); p != nil; p = c.pauseOf(cmd, args) {
-		if c.park(p.until) >= shuttingDown {
+		if why := c.park(p.until); why >= shuttingDown {
+			if why == clientGone { // it may still read
+				c.reject(cmd, resp.ErrClosedInPause)
+			}
 			c.enter(closing)
 			break
 		}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -36,6 +37,21 @@ func TestDisconnectDuringPause(t *testing.T) {
 		w.Close()
 	}
 	awaitStats(t, in, "the other clients are disconnected", func(st stats.Clients) bool { return st.Connected == 1 })
+	operator.want(t, "CLIENT UNPAUSE", "+OK\r\n")
+	operator.want(t, "GET k", "$-1\r\n")
+}
+
+// A node cannot tell such a client from one that has left. So its command is not executed, and it learns that.
+func TestHalfCloseDuringPause(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	operator, w := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	operator.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n")
+	w.send(t, "GET k\r\nINCR k\r\nINCR k\r\n")
+	_ = w.Conn.(*net.TCPConn).CloseWrite()
+	if got := w.rest(t); !strings.HasPrefix(got, "$-1\r\n-TRYAGAIN ") || strings.Count(got, "\n") != 2 {
+		t.Errorf("the client got %q", got)
+	}
 	operator.want(t, "CLIENT UNPAUSE", "+OK\r\n")
 	operator.want(t, "GET k", "$-1\r\n")
 }
