@@ -133,6 +133,7 @@ type Node struct {
 
 	divergence divergence
 	progress   progressWatch
+	ackWaiters ackWaiters // used only in a turn
 
 	clock clock // used only in a turn
 

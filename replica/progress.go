@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
+	"sort"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"redoubt/raft"
@@ -65,16 +67,83 @@ func acked(s *Status, reported progress, index uint64) (count int) {
 // what a committed entry guarantees: a majority.
 func (n *Node) AwaitAcked(ctx context.Context, index uint64, others int) int {
 	defer n.watchProgress()()
-	var count atomic.Int64 // a turn may still set it after ctx has ended
-	isEnough := func(s *Status) bool {
-		reported, hasAsked := n.progress.get()
-		count.Store(int64(acked(s, reported, index)))
-		return count.Load() >= int64(others) && (hasAsked || s.Role == raft.Leader)
+	w := &ackWaiter{others: others, index: index, count: make(chan int, 1)}
+	n.post(w)
+	for ended := ctx.Done(); ; {
+		select {
+		case count := <-w.count:
+			return count
+		case <-ended:
+			ended = nil
+			n.post(ackWaitEnded{w})
+		case <-n.dead:
+			return acked(n.Recent(), nil, index)
+		}
 	}
-	if n.await(ctx, isEnough) != nil { // ctx may have ended before the first count
-		_ = n.await(context.Background(), func(s *Status) bool { isEnough(s); return true })
+}
+
+// ackWaiter is a caller of AwaitAcked.
+type ackWaiter struct {
+	others int
+	index  uint64
+	count  chan int // gets the result
+}
+
+func (w *ackWaiter) handle(n *Node) {
+	n.ackWaiters = slices.Insert(n.ackWaiters, n.ackWaiters.search(w.others, w.index+1), w)
+}
+
+// ackWaitEnded gives a waiter the count that there is now, unless it has its result.
+type ackWaitEnded struct{ waiter *ackWaiter }
+
+func (e ackWaitEnded) handle(n *Node) {
+	if i := slices.Index(n.ackWaiters, e.waiter); i >= 0 {
+		n.ackWaiters = slices.Delete(n.ackWaiters, i, i+1)
+		reported, _ := n.progress.get()
+		e.waiter.count <- acked(new(n.status()), reported, e.waiter.index)
 	}
-	return int(count.Load())
+}
+
+// ackWaiters are sorted by the number of members that they need, and then by their index. Members that lack an
+// entry also lack all later ones. So the work of a turn does not grow with the waiters that stay.
+type ackWaiters []*ackWaiter
+
+// search returns the position of the first waiter that is not before these values.
+func (list ackWaiters) search(others int, index uint64) int {
+	return sort.Search(len(list), func(i int) bool {
+		return cmp.Or(cmp.Compare(list[i].others, others), cmp.Compare(list[i].index, index)) >= 0
+	})
+}
+
+// wake answers the waiters for which enough of the members have the entry, and returns the others.
+func (list ackWaiters) wake(members int, acked func(index uint64) int) ackWaiters {
+	for others := range members + 1 {
+		for from := range uint64(2) { // index 0 is no entry, and has a rule of its own
+			first := list.search(others, from)
+			end := first
+			for ; end < len(list) && list[end].others == others; end++ {
+				count := acked(list[end].index)
+				if count < others {
+					break
+				}
+				list[end].count <- count
+			}
+			list = slices.Delete(list, first, end)
+		}
+	}
+	return list
+}
+
+// wakeAckWaiters is called at the end of each turn.
+func (n *Node) wakeAckWaiters() {
+	if len(n.ackWaiters) == 0 {
+		return
+	}
+	s := n.status()
+	if reported, hasAsked := n.progress.get(); hasAsked || s.Role == raft.Leader {
+		count := func(index uint64) int { return acked(&s, reported, index) }
+		n.ackWaiters = n.ackWaiters.wake(len(s.Config.Members), count)
+	}
 }
 
 // progressWatch is what a node has heard from the leader since its clients began to wait.
@@ -84,6 +153,9 @@ type progressWatch struct {
 	isRunning bool // askForProgress
 	hasAsked  bool // the first RPC has ended, with or without an answer
 	reported  progress
+
+	newestCall time.Time
+	called     chan struct{} // gets a token at each call
 }
 
 func (w *progressWatch) get() (_ progress, hasAsked bool) {
@@ -96,6 +168,14 @@ func (w *progressWatch) set(p progress) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reported, w.hasAsked = p, true
+}
+
+// isUrgent reports whether a caller has come a moment ago. The others wait for a member that is down or far
+// behind. For them, an RPC after each write would be a waste.
+func (w *progressWatch) isUrgent() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.newestCall) < progressHold
 }
 
 // goesOn reports whether anybody waits. If not, askForProgress must end.
@@ -115,8 +195,13 @@ func (n *Node) watchProgress() (stop func()) {
 	defer w.mu.Unlock()
 	w.callers++
 	if !w.isRunning {
-		w.isRunning = true
-		go n.askForProgress()
+		w.isRunning, w.called = true, make(chan struct{}, 1)
+		go n.askForProgress(w.called)
+	}
+	w.newestCall = time.Now()
+	select {
+	case w.called <- struct{}{}:
+	default:
 	}
 	return func() {
 		w.mu.Lock()
@@ -130,19 +215,25 @@ type progressEvent struct{}
 
 func (progressEvent) handle(*Node) {}
 
-func (n *Node) askForProgress() {
+func (n *Node) askForProgress(called <-chan struct{}) {
 	var known progress
 	for n.progress.goesOn() {
 		var ok bool
 		known, ok = n.askLeaderForProgress(known)
 		n.progress.set(known)
 		n.post(progressEvent{})
+		if ok && n.progress.isUrgent() {
+			continue
+		}
+		hurry := called
 		if !ok {
-			select {
-			case <-time.After(progressRetry):
-			case <-n.dead:
-				return
-			}
+			hurry = nil
+		}
+		select {
+		case <-time.After(progressRetry):
+		case <-hurry:
+		case <-n.dead:
+			return
 		}
 	}
 }

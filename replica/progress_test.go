@@ -2,6 +2,7 @@ package replica
 
 import (
 	"encoding/json"
+	"slices"
 	"testing"
 
 	"redoubt/raft"
@@ -71,5 +72,36 @@ func TestReplacedLeaderDoesNotCountItsOwnEntries(t *testing.T) {
 	replaced := statusOf("a", raft.Leader, 9, 10, raft.PeerStatus{ID: "b", Match: 10, Active: true})
 	if got := progressOf(replaced); got["a"] != 9 || got["b"] != 9 {
 		t.Errorf("it reports %v", got)
+	}
+}
+
+// Many clients may wait for a member that is down. Each write must not cost work for each of them.
+func TestTurnLooksAtFewWaitersForAcks(t *testing.T) {
+	var n Node
+	add := func(others int, index uint64) *ackWaiter {
+		w := &ackWaiter{others: others, index: index, count: make(chan int, 1)}
+		w.handle(&n)
+		return w
+	}
+	for i := range 1000 {
+		add(2, uint64(i))
+		add(5+i, 7)
+	}
+	late, withoutEntry, answered := add(1, 11), add(1, 0), []*ackWaiter{add(1, 10), add(0, 99), add(1, 3)}
+	looks := 0
+	rest := n.ackWaiters.wake(3, func(index uint64) int {
+		looks++
+		if index == 0 || index > 10 {
+			return 0
+		}
+		return 1
+	})
+	if len(rest) != 2002 || !slices.Contains(rest, late) || !slices.Contains(rest, withoutEntry) || looks > 12 {
+		t.Errorf("%d waiters are left after %d looks", len(rest), looks)
+	}
+	for _, w := range answered {
+		if len(w.count) == 0 {
+			t.Errorf("WAIT %d for entry %d has no result", w.others, w.index)
+		}
 	}
 }

@@ -232,6 +232,7 @@ func (n *Node) afterTurn(ticks int) {
 	}
 	n.actOnHashes()
 	n.wakeWaiters()
+	n.wakeAckWaiters()
 }
 
 // periodEnded reports whether a period has ended within the ticks of this turn. An idle node counts several ticks
