@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -46,7 +47,9 @@ func timeNow(_ *conn, _ [][]byte, dst []byte) []byte {
 }
 
 func save(c *conn, _ [][]byte, dst []byte) []byte {
-	if err := c.server.node.TakeSnapshot(c.server.alive); err != nil {
+	var err error
+	c.workOn(func(ctx context.Context) { err = c.server.node.TakeSnapshot(ctx) })
+	if err != nil {
 		return resp.AppendError(dst, "ERR snapshot failed: "+err.Error())
 	}
 	return resp.AppendOK(dst)

@@ -49,7 +49,11 @@ func redoubtChanges(c *conn, args [][]byte, dst []byte) []byte {
 	r := feed.Read(q.after, q.filter)
 	var page changesPage
 	if q.blocks {
-		if c.waitFor(q.blockMs, func(ctx context.Context) { page = readChanges(ctx, r, &q) }) {
+		withError := c.blockOn(q.blockMs, func(ctx context.Context) bool {
+			page = readChanges(ctx, r, &q)
+			return len(page.found) > 0 || page.err != nil
+		})
+		if withError {
 			return resp.AppendError(dst, resp.ErrUnblocked)
 		}
 	} else {

@@ -420,25 +420,27 @@ func (c *conn) query(q clientQuery, members []raft.NodeID) []memberResult {
 	own := slices.Index(members, s.node.Recent().ID)
 	if own >= 0 {
 		results[own] = (memberResult{members[own], s.runQuery(&q, c), nil})
-		if results[own].Complete {
+		if results[own].Complete || len(members) == 1 {
 			return results[own : own+1]
 		}
 	}
-	ctx, cancel := context.WithCancel(s.alive)
-	defer cancel()
-	var wg sync.WaitGroup
-	for i, id := range members {
-		if i != own {
-			wg.Go(func() {
-				r, err := s.queryMember(ctx, id, q)
-				results[i] = (memberResult{id, r, err})
-				if r.Complete {
-					cancel()
-				}
-			})
+	c.workOn(func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		var wg sync.WaitGroup
+		for i, id := range members {
+			if i != own {
+				wg.Go(func() {
+					r, err := s.queryMember(ctx, id, q)
+					results[i] = (memberResult{id, r, err})
+					if r.Complete {
+						cancel()
+					}
+				})
+			}
 		}
-	}
-	wg.Wait()
+		wg.Wait()
+	})
 	if i := slices.IndexFunc(results, func(r memberResult) bool { return r.Complete }); i >= 0 {
 		return results[i : i+1]
 	}

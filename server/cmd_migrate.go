@@ -70,7 +70,8 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 		}
 		return ""
 	}
-	problems := []string{m.run(), m.refusal}
+	c.workOn(func(ctx context.Context) { errText = m.run(ctx) })
+	problems := []string{errText, m.refusal}
 	if len(m.changed) > 0 {
 		problems = append(problems, resp.MigrateChanged(m.changed))
 	}
@@ -85,20 +86,20 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 }
 
 // run moves the keys. It returns the text of an error that has ended it early.
-func (m *migration) run() (errText string) {
+func (m *migration) run(ctx context.Context) (errText string) {
 	// The values are read after the login. So other clients have less time to change them.
 	if exist := m.server.execute(commandOf(m.db, "EXISTS", m.keys...)); exist[0] == '-' || string(exist) == ":0\r\n" {
 		return errorText(exist)
 	}
-	var err error
-	m.target, err = resp.DialTLS(m.server.settings.load().ClientDialer(), m.addr, m.timeout)
+	socket, err := m.server.settings.load().ClientDialer().Dial(ctx, net.Dialer{Timeout: m.timeout}, m.addr, m.timeout)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return resp.ErrMigrateRefused
 	} else if err != nil {
 		return resp.ErrMigrateConnect
 	}
+	m.target = resp.NewClient(socket, m.timeout)
 	defer m.target.Close()
-	stop := context.AfterFunc(m.server.alive, func() { _ = m.target.Close() })
+	stop := context.AfterFunc(ctx, func() { _ = m.target.Close() })
 	defer stop()
 	m.target.SetMaxBytes(maxTargetBytes + targetReplyBytes*len(m.keys))
 	greeting := [][]string{{"SELECT", m.targetDB}}

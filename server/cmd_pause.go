@@ -87,12 +87,11 @@ func (c *conn) waitWhilePaused(cmd *servedCommand, args [][]byte) {
 		return
 	}
 	c.flush()
-	c.write()
 	if c.isClosing() {
 		return
 	}
 	c.beginWait(paused)
-	defer c.endWait(noSignal)
+	defer c.endWait(paused, noSignal)
 	for p := c.pauseOf(cmd, args); p != nil; p = c.pauseOf(cmd, args) {
 		if why := c.park(p.until); why >= shuttingDown {
 			if why == clientGone { // it may still read

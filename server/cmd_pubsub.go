@@ -45,6 +45,13 @@ func (o *outbox) IsRevoked() bool { return o.conn.revoked.Load() }
 // unsubscribeAll ends all subscriptions without a reply.
 func (c *conn) unsubscribeAll() { c.server.subscribers.Leave(c.subs.RemoveAll()) }
 
+// writeBeforeReports sends the earlier replies. The confirmation of a change waits for the other nodes.
+func (c *conn) writeBeforeReports() {
+	if c.phase == running && !c.subs.IsChanged && len(c.out) > 0 {
+		c.write()
+	}
+}
+
 // subscribe is SUBSCRIBE, PSUBSCRIBE or SSUBSCRIBE. The client gets one confirmation per name.
 func subscribe(k pubsub.Kind) handler {
 	return func(c *conn, args [][]byte, dst []byte) []byte {
@@ -55,6 +62,7 @@ func subscribe(k pubsub.Kind) handler {
 		if c.subs.Bytes+bytes > c.server.settings.load().MaxQueryBytes {
 			return resp.AppendError(dst, errSubscriptionsTooLong)
 		}
+		c.writeBeforeReports()
 		for _, name := range args[1:] {
 			c.subscribe(k, string(name))
 			c.confirm(args[0], k, name)
@@ -67,6 +75,7 @@ func subscribe(k pubsub.Kind) handler {
 // confirmations.
 func unsubscribe(k pubsub.Kind) handler {
 	return func(c *conn, args [][]byte, dst []byte) []byte {
+		c.writeBeforeReports()
 		own, names := &c.subs, args[1:]
 		if len(names) == 0 {
 			for _, name := range own.Names(k) {

@@ -97,7 +97,9 @@ func redoubtMember(c *conn, args [][]byte, dst []byte) []byte {
 		}
 		c.server.log.Info("a change of the members is asked for", "event", "members", "client", c.addr(),
 			"change", string(bytes.Join(args[2:], []byte(" "))))
-		return appendOutcome(dst, c.server.node.ChangeMembers(context.Background(), change))
+		var err error
+		c.workOn(func(ctx context.Context) { err = c.server.node.ChangeMembers(ctx, change) })
+		return appendOutcome(dst, err)
 	}
 	return resp.AppendError(dst, resp.SubcommandSyntax("redoubt", args[2]))
 }

@@ -24,12 +24,22 @@ func failoverHandlers() []row {
 // handOver asks the leader, wherever it is, to transfer its leadership to a voter, or to any if to
 // is empty. It replies when this is done.
 func (c *conn) handOver(dst []byte, to raft.NodeID) []byte {
-	return appendOutcome(dst, c.server.node.TransferTo(context.Background(), to))
+	return c.handOverWithin(dst, to, maxFailoverMs)
+}
+
+func (c *conn) handOverWithin(dst []byte, to raft.NodeID, timeoutMs int64) []byte {
+	var err error
+	c.workOn(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, time.Duration(timeoutMs)*time.Millisecond)
+		defer cancel()
+		err = c.server.node.TransferTo(ctx, to)
+	})
+	return appendOutcome(dst, err)
 }
 
 // failover is FAILOVER [TO host port [FORCE]] [ABORT] [TIMEOUT milliseconds].
 func failover(c *conn, args [][]byte, dst []byte) []byte {
-	to, ctx := raft.NodeID(""), context.Background()
+	to, timeoutMs := raft.NodeID(""), int64(maxFailoverMs)
 	for i := 1; i < len(args); {
 		more := len(args) - 1 - i
 		switch {
@@ -43,9 +53,7 @@ func failover(c *conn, args [][]byte, dst []byte) []byte {
 			case ms <= 0:
 				return resp.AppendError(dst, resp.ErrFailoverTimeout)
 			}
-			limited, cancel := context.WithTimeout(ctx, time.Duration(min(ms, maxFailoverMs))*time.Millisecond)
-			defer cancel()
-			ctx = limited
+			timeoutMs = min(timeoutMs, ms)
 			i += 2
 		case isWord(args[i], "to") && more >= 2:
 			to = c.follower(net.JoinHostPort(string(args[i+1]), string(args[i+2])))
@@ -60,7 +68,7 @@ func failover(c *conn, args [][]byte, dst []byte) []byte {
 			return resp.AppendError(dst, resp.ErrSyntax)
 		}
 	}
-	return appendOutcome(dst, c.server.node.TransferTo(ctx, to))
+	return c.handOverWithin(dst, to, timeoutMs)
 }
 
 // maxFailoverMs is longer than any transfer takes.
@@ -261,55 +269,15 @@ func waitAOF(c *conn, args [][]byte, dst []byte) []byte {
 // awaitAcked waits until enough members have the newest write, for at most ms milliseconds; 0 = no
 // limit. Inside a transaction it never waits.
 func (c *conn) awaitAcked(others, ms int64) (n int, errText string) {
-	withError := c.waitFor(ms, func(ctx context.Context) {
-		n = c.server.node.AwaitAcked(ctx, c.lastWrite, int(min(max(others, 0), int64(maxMembers))))
+	index := c.lastWrite
+	withError := c.blockOn(ms, func(ctx context.Context) bool {
+		n = c.server.node.AwaitAcked(ctx, index, int(min(max(others, 0), int64(maxMembers))))
+		return int64(n) >= others
 	})
 	if withError {
 		return 0, resp.ErrUnblocked
 	}
 	return n, ""
-}
-
-// waitFor runs wait. Its context ends after ms milliseconds (0 = never), or when the connection
-// must stop waiting. In a transaction the context has already ended. withError is true after CLIENT
-// UNBLOCK … ERROR.
-func (c *conn) waitFor(ms int64, wait func(context.Context)) (withError bool) {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	if c.phase != running {
-		cancel()
-		wait(ctx)
-		return false
-	}
-	c.beginWait(blocked)
-	why := noSignal
-	defer func() { c.endWait(why) }()
-	over := make(chan struct{})
-	go func() {
-		defer close(over)
-		wait(ctx)
-		c.notify(ready)
-	}()
-	why = c.park(deadline(c.server.now(), ms))
-	c.socket.Detach()      // park has returned to the event loop
-	if why == bufferFull { // the wait of a login is short, so nobody needs to notice that the client leaves
-		select {
-		case <-over:
-		case <-c.dead:
-		case <-c.server.closing:
-		}
-	}
-	cancel()
-	<-over
-	return why == unblockError
-}
-
-// deadline returns the time ms milliseconds later, or the zero time if ms is 0.
-func deadline(now time.Time, ms int64) time.Time {
-	if ms == 0 {
-		return time.Time{}
-	}
-	return now.Add(time.Duration(min(ms, maxTimeoutMs)) * time.Millisecond)
 }
 
 // maxMembers is larger than any cluster.

@@ -45,6 +45,8 @@ type shared struct {
 	seen   clientView // copy of the state
 	signal signal     // newest signal that was not handled yet
 
+	signalled chan struct{} // gets a token with each signal, see sleep
+
 	unblocker chan<- bool // of the CLIENT UNBLOCK that waits for endWait; mu guards it
 
 	served atomic.Pointer[machine.Served] // see wake
@@ -61,6 +63,7 @@ type shared struct {
 func newConn(s *Server, socket netpoll.Conn) *conn {
 	c := &conn{server: s, socket: socket}
 	c.addrs, c.began, c.dead = socket.Addrs(), time.Now(), make(chan struct{})
+	c.signalled = make(chan struct{}, 1)
 	c.options, c.waitsSince = defaultOptions(), c.began
 	c.pipeline = pipeline{since: c.began, batch: machine.NewBatch(), lit: newLiterals()}
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
@@ -237,7 +240,7 @@ func (c *conn) describe() *stats.Client {
 		AgeSeconds: int64(time.Since(c.began).Seconds()),
 		UserID:     c.user.Load(),
 		User:       "(none)",
-		IsBlocked:  v.phase.waits(),
+		IsBlocked:  v.phase.isBlocked(),
 		Tracking:   c.server.tracking.Describe(c.id),
 		QueryBytes: int(c.guard.BytesRead() - v.answeredBytes),
 	}

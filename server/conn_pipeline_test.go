@@ -185,7 +185,7 @@ func TestClientListShowsWaitingReplies(t *testing.T) {
 
 func TestTooManyCommandsBehindOneThatWaits(t *testing.T) {
 	t.Parallel()
-	in := start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 })
+	in := start(t, func(v *config.Settings) { v.MaxQueryBytes, v.WriteTimeout = 16<<10, 100*time.Millisecond })
 	w := dial(t, "tcp", in.addr)
 	go io.WriteString(w, "BLPOP k 0\r\n"+strings.Repeat("PING\r\n", 16<<10))
 	w.closed(t)

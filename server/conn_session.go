@@ -61,20 +61,25 @@ func (s *session) getsOnlyMessages() bool { return s.proto == 2 && s.isSubscribe
 //
 //	           ┌─ EXEC with session commands ─► inExec ──┐
 //	running ◄──┼─ BLPOP, WAIT, a delayed AUTH ► blocked ─┼─► closing ─► ended
-//	   │       └─ CLIENT PAUSE ───────────────► paused ──┘      ▲
+//	   │       ├─ CLIENT PAUSE ───────────────► paused ──┤      ▲
+//	   │       └─ MIGRATE, SAVE, FAILOVER ────► working ─┘      │
 //	   └─ QUIT, an error of the protocol, a limit ──────────────┘
 type phase uint8
 
 const (
 	running phase = iota // it reads or executes commands
-	inExec               // it runs the session commands of a transaction; these never wait
+	inExec               // it runs the session commands of a transaction; these never block
 	blocked              // a command waits; CLIENT UNBLOCK ends that
 	paused               // a command has not begun because of CLIENT PAUSE
+	working              // a command waits for work that has an end of its own
 	closing              // it writes the current replies, and begins no other command
 	ended                // it waits for the client to disconnect, and takes no messages
 )
 
-func (p phase) waits() bool { return p == blocked || p == paused }
+func (p phase) waits() bool { return p.isBlocked() || p == working }
+
+// isBlocked reports whether Redis would show the client as blocked.
+func (p phase) isBlocked() bool { return p == blocked || p == paused }
 
 // enter changes the phase, and panics if the drawing does not allow the change. A closing connection
 // never returns to an earlier phase. So a command may end its wait even if the connection has failed.

@@ -10,12 +10,13 @@ func TestPhases(t *testing.T) {
 	const panics = phase(255)
 	// One row for each phase, one column for each phase that is entered.
 	for from, row := range [][]phase{
-		running: {panics, inExec, blocked, paused, closing, ended},
-		inExec:  {running, panics, panics, panics, closing, ended},
-		blocked: {running, panics, panics, panics, closing, ended},
-		paused:  {running, panics, panics, panics, closing, ended},
-		closing: {closing, closing, closing, closing, closing, ended},
-		ended:   {ended, ended, ended, ended, ended, ended},
+		running: {panics, inExec, blocked, paused, working, closing, ended},
+		inExec:  {running, panics, panics, panics, panics, closing, ended},
+		blocked: {running, panics, panics, panics, panics, closing, ended},
+		paused:  {running, panics, panics, panics, panics, closing, ended},
+		working: {running, panics, panics, panics, panics, closing, ended},
+		closing: {closing, closing, closing, closing, closing, closing, ended},
+		ended:   {ended, ended, ended, ended, ended, ended, ended},
 	} {
 		for next, want := range row {
 			s := session{phase: phase(from)}

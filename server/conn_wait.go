@@ -3,8 +3,12 @@ package server
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
+	"fmt"
+	"io"
 	"os"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,9 +19,18 @@ import (
 	"redoubt/server/netpoll"
 )
 
-// A connection can wait in the middle of a command: for an element, for other members, or for the
-// end of CLIENT PAUSE. Meanwhile it continues to read. So it notices when the client disconnects,
-// and needs no second goroutine. What it reads is executed later.
+// A connection can wait in the middle of a command. All these waits are beginWait, park and endWait, so they
+// behave alike:
+//
+//  1. Earlier replies go out first. Messages and invalidations go out during the wait.
+//  2. A timeout begins with its command, and not with the pipeline.
+//  3. A broken connection, CLIENT KILL and a shutdown end the wait. The commands behind it never run then.
+//
+// Meanwhile the connection continues to read. So it notices when the client disconnects. What it reads is
+// executed later. The end of the input counts as a disconnect, as in Redis, except in the phase working.
+// Redis answers these commands also to a client that has nothing more to send, and each has an end of its own.
+//
+// A batch is no wait in this sense. It has an outcome within command-timeout, and its client needs that.
 
 // signal ends the wait of a connection and says why.
 type signal uint8
@@ -30,24 +43,28 @@ const (
 	unblockError        // by CLIENT UNBLOCK with ERROR
 	shuttingDown        // the server shuts down
 	clientGone
-	bufferFull // a client without a login has sent more than the connection reads ahead
 )
 
-// beginWait enters the phase blocked or paused.
+// beginWait enters a phase that waits.
 func (c *conn) beginWait(p phase) {
+	c.write()
 	c.enter(p)
 	c.publish(nil)
-	c.server.stats.Blocked.Add(1)
+	if p.isBlocked() {
+		c.server.stats.Blocked.Add(1)
+	}
 }
 
 // endWait ends this phase, and clears its signals. endedBy is noSignal if the wait has a result.
-func (c *conn) endWait(endedBy signal) {
-	c.readClock() // the command's time does not include the wait
+func (c *conn) endWait(p phase, endedBy signal) {
 	c.enter(running)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen.phase, c.signal = c.phase, noSignal
-	c.server.stats.Blocked.Add(-1)
+	if p.isBlocked() {
+		c.readClock() // the command's time does not include the wait
+		c.server.stats.Blocked.Add(-1)
+	}
 	if c.unblocker != nil {
 		c.unblocker <- endedBy == unblocked || endedBy == unblockError
 		c.unblocker = nil
@@ -58,9 +75,18 @@ func (c *conn) endWait(endedBy signal) {
 func (c *conn) notify(s signal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.raise(s)
+}
+
+// raise is notify for the holder of c.mu.
+func (c *conn) raise(s signal) {
 	c.signal = max(c.signal, s)
 	if c.seen.phase.waits() {
 		c.socket.Wake()
+	}
+	select {
+	case c.signalled <- struct{}{}:
+	default:
 	}
 }
 
@@ -71,8 +97,8 @@ func (c *conn) unblock(s signal) bool {
 	c.mu.Lock()
 	isFirst := c.seen.phase == blocked && c.unblocker == nil
 	if isFirst {
-		c.unblocker, c.signal = outcome, max(c.signal, s)
-		c.socket.Wake()
+		c.unblocker = outcome
+		c.raise(s)
 	}
 	c.mu.Unlock()
 	return isFirst && <-outcome
@@ -80,33 +106,81 @@ func (c *conn) unblock(s signal) bool {
 
 // park waits for a signal or a time. The zero time means without end.
 func (c *conn) park(until time.Time) signal {
-	c.endWriting()
+	if c.phase != working { // MIGRATE still writes
+		c.endWriting()
+	}
+	c.releaseInvalidations()
 	for c.until = until; c.phase.waits(); {
 		if s := c.takeSignal(); s != noSignal {
 			return s
 		}
-		if !c.isLoggedIn() && c.guard.Buffered() >= smallLoginBytes/2 {
-			return bufferFull
+		if c.hasReadEnough() {
+			return c.sleep(until)
 		}
-		err := c.guard.ReadAhead()
-		switch {
+		switch err := c.guard.ReadAhead(); {
 		case err == nil, err == netpoll.ErrWoken:
-		case errors.Is(err, resp.ErrQueryTooLong):
-			c.server.warnRateLimited(
-				"a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
-				"event", "too_long", "client", c.addr())
-			return clientGone
-		case !errors.Is(err, os.ErrDeadlineExceeded):
-			return clientGone
-		default:
+		case errors.Is(err, os.ErrDeadlineExceeded):
 			return cmp.Or(c.takeSignal(), timeIsUp)
+		case errors.Is(err, resp.ErrQueryTooLong):
+			return c.sleepWhileFull(until)
+		case c.phase == working && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)):
+			return c.sleep(until)
+		default:
+			return clientGone
 		}
 	}
 	return clientGone
 }
 
+// hasReadEnough reports whether further commands should stay in the kernel. That is so in a wait that has an end
+// of its own, because nobody needs to notice that its client leaves.
+func (c *conn) hasReadEnough() bool {
+	if !c.isLoggedIn() {
+		return c.guard.Buffered() >= smallLoginBytes/2
+	}
+	return c.phase == working && c.guard.Buffered() >= maxIdleBytes/2
+}
+
+// sleep is park for a connection that does not read.
+func (c *conn) sleep(until time.Time) signal {
+	c.socket.Detach()
+	var timeout <-chan time.Time
+	if !until.IsZero() {
+		timeout = time.After(until.Sub(c.server.now()))
+	}
+	for {
+		if s := c.takeSignal(); s != noSignal {
+			return s
+		}
+		select {
+		case <-c.signalled:
+		case <-c.server.closing:
+		case <-c.dead:
+			return clientGone
+		case <-timeout:
+			return timeIsUp
+		}
+	}
+}
+
+// sleepWhileFull is sleep for a connection that has read all that it may. It would not notice the end of its
+// client, so the wait must end soon.
+func (c *conn) sleepWhileFull(until time.Time) signal {
+	limit := c.server.now().Add(min(fullTimeout, c.server.settings.load().WriteTimeout))
+	if !until.IsZero() && until.Before(limit) {
+		return c.sleep(until)
+	}
+	if s := c.sleep(limit); s != timeIsUp {
+		return s
+	}
+	c.server.warnRateLimited(
+		"a command cannot wait: the commands behind it are longer than client-query-buffer-limit",
+		"event", "too_long", "client", c.addr())
+	return clientGone
+}
+
 func (c *conn) takeSignal() signal {
-	if c.server.isClosing() {
+	if c.server.isClosing() || c.revoked.Load() {
 		return shuttingDown
 	}
 	c.mu.Lock()
@@ -114,6 +188,83 @@ func (c *conn) takeSignal() signal {
 	s := c.signal
 	c.signal = noSignal
 	return s
+}
+
+// task is something that a command waits for. It runs in another goroutine, so it must not use what belongs to
+// the connection. It returns soon after ctx has ended, and reports whether it has its result all the same.
+type task func(ctx context.Context) (hasResult bool)
+
+// blockOn waits for a task, for at most ms milliseconds; 0 = without end. In a transaction it does not wait, so
+// the context has already ended. withError is true after CLIENT UNBLOCK … ERROR.
+func (c *conn) blockOn(ms int64, t task) (withError bool) {
+	if c.phase != running {
+		ctx, cancel := context.WithCancel(context.Background())
+		cancel()
+		t(ctx)
+		return false
+	}
+	return c.parkDuring(blocked, deadline(c.server.now(), ms), t) == unblockError
+}
+
+// workOn waits for work that has an end of its own, also in a transaction. The rules of a task apply.
+func (c *conn) workOn(work func(context.Context)) {
+	c.parkDuring(working, time.Time{}, untilEnded(work))
+}
+
+// untilEnded returns a task that has no result if it was ended early.
+func untilEnded(work func(context.Context)) task {
+	return func(ctx context.Context) bool {
+		work(ctx)
+		return ctx.Err() == nil
+	}
+}
+
+// parkDuring runs a task, and returns what has ended the wait for it. Its handler must be a barrier.
+func (c *conn) parkDuring(p phase, until time.Time, t task) (why signal) {
+	park := c.sleep // nothing may be written in the middle of EXEC's reply
+	if c.phase == running {
+		park = c.park
+		c.beginWait(p)
+		defer func() { c.endWait(p, why) }()
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var (
+		goroutine sync.WaitGroup
+		isOver    atomic.Bool
+		hasResult bool
+		failure   any
+	)
+	goroutine.Go(func() {
+		defer func() {
+			if p := recover(); p != nil {
+				failure = fmt.Sprintf("%v\n%s", p, debug.Stack())
+			}
+			isOver.Store(true)
+			c.notify(ready)
+		}()
+		hasResult = t(ctx)
+	})
+	for why = ready; why == ready && !isOver.Load(); {
+		why = park(until)
+	}
+	c.socket.Detach() // park has returned to the event loop
+	cancel()
+	goroutine.Wait()
+	if failure != nil {
+		panic(failure) // here it ends only this connection
+	}
+	if why >= shuttingDown && !hasResult {
+		c.enter(closing)
+	}
+	return why
+}
+
+// deadline returns the time ms milliseconds later, or the zero time if ms is 0.
+func deadline(now time.Time, ms int64) time.Time {
+	if ms == 0 {
+		return time.Time{}
+	}
+	return now.Add(time.Duration(min(ms, maxTimeoutMs)) * time.Millisecond)
 }
 
 // Blocking commands wait in the state, so that all nodes serve their clients in the same order (see
@@ -128,11 +279,10 @@ func (c *conn) wake(s *machine.Served) {
 
 // awaitServed waits until a blocking command has its reply.
 func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
-	until := deadline(c.since, w.TimeoutMs)
-	c.write()
+	until := deadline(c.since.Add(c.clocked), w.TimeoutMs) // it was the last command of its batch
 	c.beginWait(blocked)
 	endedBy := noSignal
-	defer func() { c.endWait(endedBy) }()
+	defer func() { c.endWait(blocked, endedBy) }()
 	defer c.served.Store(nil)
 	if w.Since == 0 {
 		defer c.server.awaited.add(c, f.DB, w.Entries)()
@@ -163,12 +313,10 @@ func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 		if b.Wait != nil && why == ready {
 			w = *b.Wait
 			c.endBatch()
-			c.releaseInvalidations()
 			continue
 		}
 		if isPaused && len(b.Reply) == 0 {
 			c.endBatch()
-			c.releaseInvalidations()
 			c.notify(c.awaitEndOfPause(cmd, f.Args, until))
 			continue
 		}

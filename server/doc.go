@@ -44,6 +44,8 @@
 // For anything else they leave a signal and wake the socket (conn_wait.go). So when the server shuts
 // down, a connection first answers what it has read.
 //
+// A handler that may wait for long calls blockOn or workOn. conn_wait.go has the rules of all waits.
+//
 // # Limits
 //
 // Before AUTH a client may send ten arguments of 16 KiB, gets at most 64 KiB of replies, and has ten

@@ -54,7 +54,7 @@ func (c *conn) logIn(command, name, pass []byte) (errText string) {
 			u = c.confirmPassword(name, pass)
 		}
 		return u != nil
-	}, func(wait func(context.Context)) { c.waitFor(0, wait) })
+	}, func(wait func(context.Context)) { c.blockOn(0, untilEnded(wait)) })
 	switch err {
 	case nil:
 		c.setUser(u.ID)

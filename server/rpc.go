@@ -53,8 +53,12 @@ type MemberPage struct {
 
 // MemberPages asks all other members for their status at the same time. It returns when all have
 // answered, or after the timeout. Members without a connection do not delay it.
-func (s *Server) MemberPages(timeout time.Duration) (pages []MemberPage) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+func (s *Server) MemberPages(timeout time.Duration) []MemberPage {
+	return s.memberPages(context.Background(), timeout)
+}
+
+func (s *Server) memberPages(ctx context.Context, timeout time.Duration) (pages []MemberPage) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	st := s.node.Recent()
 	for _, m := range st.Config.Members {
@@ -102,8 +106,12 @@ func (c *conn) appendMemberPages(dst, timeout []byte) []byte {
 	if !ok || ms < 1 {
 		return resp.AppendError(dst, resp.ErrNotInteger)
 	}
+	var answers []MemberPage
+	c.workOn(func(ctx context.Context) {
+		answers = c.server.memberPages(ctx, time.Duration(min(ms, maxRPCTimeoutMs))*time.Millisecond)
+	})
 	var pages resp.Map
-	for _, p := range c.server.MemberPages(time.Duration(min(ms, maxRPCTimeoutMs)) * time.Millisecond) {
+	for _, p := range answers {
 		if p.text == nil && p.Err != nil {
 			pages = append(pages, p.ID, resp.ErrorReply("ERR "+p.Err.Error()))
 		} else {

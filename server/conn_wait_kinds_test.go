@@ -1,0 +1,254 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/internal/await"
+	"redoubt/raft"
+	"redoubt/replica"
+	"redoubt/replica/changes"
+	"redoubt/server/config"
+	"redoubt/server/stats"
+)
+
+// stuckNode has a second member that never answers. Snapshots and changes of the cluster never end either.
+type stuckNode struct {
+	Node
+	calls atomic.Int64 // that wait now
+}
+
+func (n *stuckNode) wait(ctx context.Context) error {
+	n.calls.Add(1)
+	defer n.calls.Add(-1)
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+func (n *stuckNode) TakeSnapshot(ctx context.Context) error              { return n.wait(ctx) }
+func (n *stuckNode) TransferTo(ctx context.Context, _ raft.NodeID) error { return n.wait(ctx) }
+
+func (n *stuckNode) ChangeMembers(ctx context.Context, _ raft.MemberChange) error { return n.wait(ctx) }
+
+func (n *stuckNode) Call(ctx context.Context, _ raft.NodeID, _ string, _ []byte) ([]byte, error) {
+	return nil, n.wait(ctx)
+}
+
+func (n *stuckNode) Recent() *replica.Status {
+	st := *n.Node.Recent()
+	st.Config.Members = append([]raft.Member{{ID: "n0", Role: raft.Learner}}, st.Config.Members...)
+	return &st
+}
+
+// kindOfWait is a command that waits for longer than a test takes.
+type kindOfWait struct {
+	name    string
+	command string // <target> is a server that never replies
+	// timed is the command with a timeout of 200 ms, if it has such a form.
+	timed string
+	// works: Redis does not block for this command. So it is not shown as blocked, and goes on after a half-close.
+	works bool
+}
+
+func kindsOfWait() []kindOfWait {
+	return []kindOfWait{
+		{name: "element", command: "BLPOP q 0", timed: "BLPOP q 0.2"},
+		{name: "entry", command: "XREAD BLOCK 0 STREAMS s $", timed: "XREAD BLOCK 200 STREAMS s $"},
+		{name: "group", command: "XREADGROUP GROUP g c BLOCK 0 STREAMS s >", timed: "XREADGROUP GROUP g c BLOCK 200 STREAMS s >"},
+		{name: "lock", command: "REDOUBT LOCK l me 1000 BLOCK 0", timed: "REDOUBT LOCK l me 1000 BLOCK 200"},
+		{name: "WAIT", command: "WAIT 5 0", timed: "WAIT 5 200"},
+		{name: "WAITAOF", command: "WAITAOF 1 5 0", timed: "WAITAOF 1 5 200"},
+		{name: "changes", command: "REDOUBT CHANGES AFTER $ MATCH none BLOCK 0", timed: "REDOUBT CHANGES AFTER $ MATCH none BLOCK 200"},
+		{name: "pause", command: "CLIENT PAUSE 1000000 WRITE\r\nSET paused 1"},
+		{name: "login", command: "AUTH default x"},
+		{name: "MIGRATE", command: "MIGRATE <target> l 0 60000", timed: "MIGRATE <target> l 0 200", works: true},
+		{name: "SAVE", command: "SAVE", works: true},
+		{name: "FAILOVER", command: "FAILOVER", timed: "FAILOVER TIMEOUT 200", works: true},
+		{name: "transfer", command: "REDOUBT TRANSFER", works: true},
+		{name: "change of members", command: "REDOUBT MEMBER REMOVE n0", works: true},
+		{name: "status of members", command: "REDOUBT MEMBER STATUS 60000", timed: "REDOUBT MEMBER STATUS 200", works: true},
+		{name: "clients of members", command: "CLIENT LIST", works: true},
+	}
+}
+
+// waitScene is a node with a client that will wait, and that keeps the value of k.
+type waitScene struct {
+	*testing.T
+	*instance
+	kindOfWait
+	node          *stuckNode
+	client, other *wire
+	conn          *conn // of client
+}
+
+func newWaitScene(t *testing.T, kind kindOfWait, loops int) *waitScene {
+	edit := func(v *config.Settings) { v.EventLoops, v.ReportTimeout = loops, time.Hour }
+	s := &waitScene{T: t, kindOfWait: kind}
+	s.instance = startNodes(t, 1, edit, func(c *replica.Config) {
+		c.Changes = changes.New(changes.Config{Dir: t.TempDir() + "/changes", Log: slog.New(slog.DiscardHandler)})
+	})[0]
+	await.Until(t, "the highest level", func() bool { return s.replica.Recent().Level == fsm.HighestLevel })
+	s.node = &stuckNode{Node: s.Server.node}
+	s.mu.Lock()
+	s.Server.node = s.node
+	s.mu.Unlock()
+	s.throttle.mu.Lock()
+	s.throttle.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})).wrongUntil = time.Now().Add(time.Hour)
+	s.throttle.mu.Unlock()
+
+	target := listen(t)
+	t.Cleanup(func() { target.Close() })
+	names := strings.NewReplacer("<target>", strings.Replace(target.Addr().String(), ":", " ", 1))
+	s.command, s.timed = names.Replace(s.command), names.Replace(s.timed)
+
+	s.client = dial(t, "tcp", s.addr)
+	s.client.do(t, "HELLO 3", "CLIENT TRACKING ON", "XGROUP CREATE s g $ MKSTREAM", "SET l other", "SET k old")
+	s.conn = s.connections()[0]
+	s.other = dial(t, "tcp", s.addr)
+	s.other.want(t, "PING", "+PONG\r\n")
+	return s
+}
+
+// begin sends the command between two others, and reads the replies that come before it.
+func (s *waitScene) begin() {
+	s.client.send(s, "GET k\r\n"+s.command+"\r\nSET later 1\r\n")
+	if got := s.client.reply(s); got != "$3\r\nold\r\n" {
+		s.Fatalf("the earlier command got %q", got)
+	}
+	for range strings.Count(s.command, "\n") {
+		s.client.reply(s)
+	}
+	await.Until(s, "the client waits", func() bool { return s.conn.loadView().phase != running })
+}
+
+// execute executes a command past the server, which may be paused or shut down.
+func (s *waitScene) execute(name string, args ...string) string {
+	var words [][]byte
+	for _, arg := range args {
+		words = append(words, []byte(arg))
+	}
+	return string(s.Server.execute(commandOf(0, name, words...)))
+}
+
+// wantEnd checks that the connection has ended, and has left nothing behind.
+func (s *waitScene) wantEnd() {
+	await.Until(s, "the connection has ended", func() bool { return s.connection(s.conn.id) == nil })
+	awaitStats(s.T, s.instance, "nobody is blocked", func(st stats.Clients) bool { return st.Blocked.Load() == 0 })
+	if calls := s.node.calls.Load(); calls > 0 {
+		s.Errorf("%d calls still wait", calls)
+	}
+	if s.execute("EXISTS", "later") != ":0\r\n" {
+		s.Error("the command behind the wait was executed")
+	}
+}
+
+func TestEveryWaitBehavesAlike(t *testing.T) {
+	t.Parallel()
+	for property, check := range map[string]func(s *waitScene){
+		"replies and invalidations go out": func(s *waitScene) {
+			s.begin()
+			s.execute("SET", "k", "new")
+			if got := s.client.reply(s); !strings.Contains(got, "invalidate") {
+				s.Errorf("the client got %q", got)
+			}
+			if isBlocked := s.conn.describe().IsBlocked; isBlocked == s.works {
+				s.Errorf("shown as blocked: %v", isBlocked)
+			}
+		},
+		"the timeout begins with the command": func(s *waitScene) {
+			began := time.Now()
+			s.client.do(s, "WAIT 5 200", s.timed)
+			if took := time.Since(began); took < 400*time.Millisecond {
+				s.Errorf("two waits of 200 ms took %v", took)
+			}
+			s.client.want(s, "PING", "+PONG\r\n")
+		},
+		"a broken connection ends it": func(s *waitScene) {
+			s.begin()
+			_ = s.client.Conn.(*net.TCPConn).SetLinger(0)
+			s.client.Close()
+			s.wantEnd()
+		},
+		"the end of the input ends it, unless it works": func(s *waitScene) {
+			s.begin()
+			_ = s.client.Conn.(*net.TCPConn).CloseWrite()
+			if s.works {
+				s.execute("SET", "k", "new")
+				s.client.reply(s) // the invalidation
+				s.other.want(s, fmt.Sprint("CLIENT KILL ID ", s.conn.id), ":1\r\n")
+			}
+			s.wantEnd()
+		},
+		"CLIENT KILL ends it": func(s *waitScene) {
+			s.begin()
+			s.other.want(s, fmt.Sprint("CLIENT KILL ID ", s.conn.id), ":1\r\n")
+			s.wantEnd()
+		},
+		"a shutdown ends it": func(s *waitScene) {
+			s.begin()
+			s.other.Close()
+			go func() {
+				_, _ = io.Copy(io.Discard, s.client)
+				s.client.Close()
+			}()
+			s.shutDown(s.T)
+			s.wantEnd()
+		},
+	} {
+		for i, kind := range kindsOfWait() {
+			for loops := range 2 {
+				if kind.timed == "" && strings.Contains(property, "timeout") || testing.Short() && i%2 != loops {
+					continue
+				}
+				t.Run(fmt.Sprint(kind.name, "/", property, "/", loops), func(t *testing.T) {
+					t.Parallel()
+					check(newWaitScene(t, kind, loops))
+				})
+			}
+		}
+	}
+}
+
+// A client such as nc closes its direction at once. It gets the result of a command that need not wait for long.
+func TestHalfCloseAfterShortWaits(t *testing.T) {
+	t.Parallel()
+	w := dial(t, "tcp", startConnected(t, waitsForReports)[0].addr)
+	w.send(t, "SET k 1\r\nWAIT 1 0\r\nSAVE\r\nCLIENT LIST\r\nGET k\r\n")
+	_ = w.Conn.(*net.TCPConn).CloseWrite()
+	if got := w.rest(t); strings.Contains(got, "\n-") || !strings.HasSuffix(got, "$1\r\n1\r\n") {
+		t.Errorf("the client got %q", got)
+	}
+}
+
+// The connection stops reading, and the rest waits in the kernel.
+func TestLongPipelineBehindAShortWait(t *testing.T) {
+	t.Parallel()
+	const pings = 16 << 10
+	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.MaxQueryBytes = 16 << 10 }).addr)
+	for command, reply := range map[string]string{"WAIT 5 100": ":0\r\n", "BLPOP q 0.1": "*-1\r\n", "SAVE": "+OK\r\n"} {
+		go io.WriteString(w, command+"\r\n"+strings.Repeat("PING\r\n", pings))
+		want := reply + strings.Repeat("+PONG\r\n", pings)
+		got := make([]byte, len(want))
+		if n, err := io.ReadFull(w.r, got); err != nil || string(got) != want {
+			t.Fatalf("%s: got %d of %d bytes: %v", command, n, len(want), err)
+		}
+	}
+}
+
+// The session commands of a transaction cannot send earlier replies, but CLIENT KILL ends their wait too.
+func TestKillEndsAWaitInATransaction(t *testing.T) {
+	t.Parallel()
+	s := newWaitScene(t, kindOfWait{}, 1)
+	s.client.send(t, "MULTI\r\nCLIENT LIST\r\nEXEC\r\nSET later 1\r\n")
+	await.Until(t, "the client waits", func() bool { return s.node.calls.Load() > 0 })
+	s.other.want(t, fmt.Sprint("CLIENT KILL ID ", s.conn.id), ":1\r\n")
+	s.wantEnd()
+}
