@@ -24,6 +24,8 @@ import (
 //  2. The client's node then sends the command again, with Waiting.Since, and gets the reply.
 //  3. If the client or its node no longer exists, the popped items are returned to their key.
 //
+// A change that can serve nobody wakes nobody, see edit.wake. At level 3 every change does.
+//
 // Commands such as BLMOVE leave their items in the state, so step 3 returns nothing. Their reply is
 // final after step 1, and the node may skip step 2: see Store.FinalReply.
 
@@ -176,7 +178,6 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 // duplicate keys.
 func (w *waiter) copyArguments() {
 	w.command.Args = cloneAll(w.command.Args)
-	w.group = slices.Clone(w.group)
 	known := make(map[string]struct{}, len(w.keys))
 	var keys [][]byte
 	for _, key := range w.keys {
@@ -197,22 +198,33 @@ func cloneAll(args [][]byte) [][]byte {
 }
 
 // serveWaiters runs the commands of clients that wait for changed keys, in the order in which
-// they began to wait. These commands can change other keys, whose waiters are served, too.
+// they began to wait. These commands can change other keys, whose waiters are served in the next round.
 func (s *executor) serveWaiters(seeds *seeds) {
-	if len(s.waiters.changed) > 1 {
-		s.waiters.dropRepeatedChanges()
-	}
-	for len(s.waiters.changed) > 0 {
-		key := s.waiters.changed[0]
-		s.waiters.changed = s.waiters.changed[1:]
-		for _, kind := range waitedKinds {
-			key.kind = kind
-			for i := 0; i < len(s.waiters.byKey[key]) && s.mayServe(key); {
-				queue := s.waiters.byKey[key][i].waiters
-				if !s.serve(queue[0], seeds) && !s.serveClaim(queue, seeds) {
-					i++ // there is nothing for the others in this queue either
-				}
+	for round := 0; len(s.waiters.changed) > 0; round++ {
+		changed := s.waiters.changed
+		s.waiters.changed = nil
+		if s.level < Level4 {
+			for i := range changed {
+				changed[i].queues = queues{}
 			}
+		}
+		if round == 0 || s.level >= Level4 {
+			changed = withoutRepeats(changed)
+		}
+		for _, change := range changed {
+			for _, kind := range waitedKinds {
+				s.serveQueues(waitedKey{change.db, kind, change.name}, change.queues, seeds)
+			}
+		}
+	}
+}
+
+func (s *executor) serveQueues(key waitedKey, which queues, seeds *seeds) {
+	i, _ := findQueue(s.waiters.byKey[key], which.group)
+	for i < len(s.waiters.byKey[key]) && which.include(&s.waiters.byKey[key][i]) && s.mayServe(key) {
+		queue := s.waiters.byKey[key][i].waiters
+		if !s.serve(queue[0], key, seeds) && !s.serveClaim(queue, key, seeds) {
+			i++ // there is nothing for the others in this queue either
 		}
 	}
 }
@@ -227,9 +239,23 @@ func (s *executor) mayServe(key waitedKey) bool {
 		s.space.Get(key.db, s.space.Place(name), name, &r) && !r.Expired(s.expiryCutoff()) && r.Kind == key.kind
 }
 
-// serve runs the command of a waiter again. It returns false if the client must continue to
-// wait.
-func (s *executor) serve(w *waiter, seeds *seeds) bool {
+// hasNews reports whether the command of a waiter must run again after a key has changed. The command
+// reads all its streams. If it ran for each changed one in vain, the work would be quadratic.
+func (s *executor) hasNews(w *waiter, key waitedKey) bool {
+	has := true // also if the meter is used up: serve then sends the client away
+	if key.kind == keyspace.Stream && len(w.keys) > 1 && s.level >= Level4 {
+		c := call{store: s, db: key.db, now: s.now}
+		s.metered(&s.meters.waiters, func() { has = c.streamHasNews([]byte(key.name), w) })
+	}
+	return has
+}
+
+// serve runs the command of a waiter again after a key has changed. It returns false if the client must
+// continue to wait.
+func (s *executor) serve(w *waiter, key waitedKey, seeds *seeds) bool {
+	if !s.hasNews(w, key) {
+		return false
+	}
 	served := *w // a copy, because views may be reading w
 	served.waits, served.undo = false, nil
 	var reply []byte
@@ -296,13 +322,13 @@ type waiters struct {
 	claiming int         // the number of waiters in lines that have a claim
 	due      []dueWaiter // those of them with a due time, the earliest first
 
-	keys       int         // for which a client waits
-	groupKeys  int         // those of them for which a consumer of a group waits
-	bytes      int         // approximate memory
-	replyBytes int         // of the stored replies
-	digest     uint64      // the sum of their hashes; part of Store.Hash
-	changed    []waitedKey // changed keys whose waiters were not served yet; kind is not set
-	woken      []uint64    // see Store.Woken
+	keys       int          // for which a client waits
+	groupKeys  int          // those of them for which a consumer of a group waits
+	bytes      int          // approximate memory
+	replyBytes int          // of the stored replies
+	digest     uint64       // the sum of their hashes; part of Store.Hash
+	changed    []changedKey // their waiters were not served yet
+	woken      []uint64     // see Store.Woken
 }
 
 // waiter is a waiting client. Views share it, so it never changes after it was added: a new
@@ -313,7 +339,7 @@ type waiter struct {
 	command   Command
 	kind      keyspace.Kind
 	keys      [][]byte // each once
-	group     []byte   // consumer group of a stream, or empty
+	group     string   // consumer group of a stream, or empty
 	timeoutMs int64
 	entries   []AwaitedEntry // the entries for which XREAD waits
 	claim     claim
@@ -330,11 +356,26 @@ type waitedKey struct {
 	name string
 }
 
+// changedKey is a key whose change may serve the clients in some of its queues.
+type changedKey struct {
+	db   int
+	name string
+	queues
+}
+
+// queues selects among the queues of a key. The zero value selects all.
+type queues struct {
+	isOne bool
+	group string // of that one
+}
+
+func (which queues) include(q *waitQueue) bool { return !which.isOne || q.group == which.group }
+
 // waitQueue contains the clients that wait for the same kind of value at a key, ordered by since. If
 // the key has nothing for the first client, it has nothing for the others, except for a claim.
 type waitQueue struct {
 	name    string // of the key; all records in waiters.changed share it
-	group   []byte
+	group   string
 	waiters []*waiter
 }
 
@@ -442,7 +483,7 @@ func (ws *waiters) add(w *waiter) {
 	for _, key := range w.keys {
 		k := w.waitedKey(key)
 		lines := ws.byKey[k]
-		i, known := findQueue(lines, w)
+		i, known := findQueue(lines, w.group)
 		if !known {
 			ws.countKey(k, -1)
 			lines = slices.Insert(lines, i, waitQueue{name: k.name, group: w.group})
@@ -453,10 +494,21 @@ func (ws *waiters) add(w *waiter) {
 	}
 }
 
-func findQueue(lines []waitQueue, w *waiter) (i int, ok bool) {
-	return slices.BinarySearchFunc(lines, w.group, func(l waitQueue, group []byte) int {
-		return bytes.Compare(l.group, group)
+func findQueue(lines []waitQueue, group string) (i int, ok bool) {
+	return slices.BinarySearchFunc(lines, group, func(l waitQueue, group string) int {
+		return strings.Compare(l.group, group)
 	})
+}
+
+// deleteAt removes an element, and moves the shorter part of the list. Clients mostly leave in the order
+// in which they came.
+func deleteAt[T any](list []T, i int) []T {
+	if i >= len(list)/2 {
+		return slices.Delete(list, i, i+1)
+	}
+	copy(list[1:], list[:i])
+	clear(list[:1])
+	return list[1:]
 }
 
 func (ws *waiters) node(boot uint64) (i int, ok bool) {
@@ -491,7 +543,7 @@ func (ws *waiters) remove(w *waiter) {
 	ws.bytes -= w.bytes()
 	ws.replyBytes -= len(w.reply)
 	i, _ := search(ws.all, w.since)
-	ws.all = slices.Delete(ws.all, i, i+1)
+	ws.all = deleteAt(ws.all, i)
 	i, _ = ws.node(w.boot)
 	ws.nodes[i].count--
 	if ws.nodes[i].count == 0 {
@@ -536,14 +588,14 @@ func (ws *waiters) leaveKeys(w *waiter) {
 	for _, key := range w.keys {
 		k := w.waitedKey(key)
 		lines := ws.byKey[k]
-		i, _ := findQueue(lines, w)
+		i, _ := findQueue(lines, w.group)
 		at, _ := search(lines[i].waiters, w.since)
-		lines[i].waiters = slices.Delete(lines[i].waiters, at, at+1)
+		lines[i].waiters = deleteAt(lines[i].waiters, at)
 		if len(lines[i].waiters) > 0 {
 			continue
 		}
 		ws.countKey(k, -1)
-		lines = slices.Delete(lines, i, i+1)
+		lines = deleteAt(lines, i)
 		if len(lines) == 0 {
 			delete(ws.byKey, k)
 		} else {
@@ -576,22 +628,32 @@ func (ws *waiters) countKey(k waitedKey, n int) {
 var waitedKinds = [...]keyspace.Kind{keyspace.List, keyspace.SortedSet, keyspace.Stream, keyspace.String}
 
 // keyChanged records a key for serveWaiters if a client waits for it.
-func (ws *waiters) keyChanged(db int, key []byte) {
+func (ws *waiters) keyChanged(db int, key []byte) { ws.noteChange(db, key, queues{}) }
+
+// groupChanged is keyChanged for a change that can serve only the clients of one consumer group.
+func (ws *waiters) groupChanged(db int, key []byte, group string) {
+	ws.noteChange(db, key, queues{isOne: true, group: group})
+}
+
+func (ws *waiters) noteChange(db int, key []byte, which queues) {
 	if len(ws.byKey) == 0 {
 		return
 	}
 	for _, kind := range waitedKinds {
 		if lines, waited := ws.byKey[waitedKey{db, kind, string(key)}]; waited {
-			ws.changed = append(ws.changed, waitedKey{db: db, name: lines[0].name})
+			ws.changed = append(ws.changed, changedKey{db, lines[0].name, which})
 			return
 		}
 	}
 }
 
-// dropRepeatedChanges keeps only the first change of each key.
-func (ws *waiters) dropRepeatedChanges() {
-	seen := map[waitedKey]bool{}
-	ws.changed = slices.DeleteFunc(ws.changed, func(key waitedKey) bool {
+// withoutRepeats keeps only the first of equal changes.
+func withoutRepeats(changed []changedKey) []changedKey {
+	if len(changed) == 1 {
+		return changed
+	}
+	seen := map[changedKey]bool{}
+	return slices.DeleteFunc(changed, func(key changedKey) bool {
 		was := seen[key]
 		seen[key] = true
 		return was
@@ -616,8 +678,9 @@ func (ws *waiters) databaseChanged(db int) {
 // enough, although no command changes the key then. So its waiter has a due time. The leader writes an
 // entry at that time, as for a key that expires, and the entry runs the command again.
 //
-// Invariant: in each queue, the waiter with the shortest idle time has the right due time. The others
-// cannot be served before it. So after a change only this waiter must look at the pending entries.
+// Invariant: in each queue, the due time of the waiter with the shortest idle time is not too late. The
+// others cannot be served before it. So after a change only this waiter must look at the pending entries.
+// The time is too early if its entry was acknowledged or deleted. Then the waiter only gets a new one.
 
 // claim is the option CLAIM of XREADGROUP.
 type claim struct {
@@ -651,7 +714,7 @@ func (ws *waiters) addClaim(w *waiter) {
 func (ws *waiters) removeClaim(w *waiter) {
 	ws.claiming--
 	if i, ok := ws.findDue(w); ok {
-		ws.due = slices.Delete(ws.due, i, i+1)
+		ws.due = deleteAt(ws.due, i)
 	}
 }
 
@@ -666,7 +729,7 @@ func (ws *waiters) setDue(w *waiter, dueMs int64) {
 	ws.all[i] = &changed
 	for _, key := range w.keys {
 		lines := ws.byKey[w.waitedKey(key)]
-		i, _ := findQueue(lines, w)
+		i, _ := findQueue(lines, w.group)
 		at, _ := search(lines[i].waiters, w.since)
 		lines[i].waiters[at] = &changed
 	}
@@ -694,13 +757,13 @@ func (ws *waiters) noteDue(nowMs int64) {
 
 func (ws *waiters) keysChanged(w *waiter) {
 	for _, key := range w.keys {
-		ws.keyChanged(w.command.DB, key)
+		ws.groupChanged(w.command.DB, key, w.group)
 	}
 }
 
 // serveClaim is called if the first client of a queue must continue to wait. It tries the client with
 // the shortest idle time, and reports whether that one was served.
-func (s *executor) serveClaim(queue []*waiter, seeds *seeds) bool {
+func (s *executor) serveClaim(queue []*waiter, key waitedKey, seeds *seeds) bool {
 	if s.waiters.claiming == 0 {
 		return false
 	}
@@ -711,7 +774,7 @@ func (s *executor) serveClaim(queue []*waiter, seeds *seeds) bool {
 			shortest = w
 		}
 	}
-	return shortest != queue[0] && s.serve(shortest, seeds)
+	return shortest != queue[0] && s.serve(shortest, key, seeds)
 }
 
 // The format of the waiters in a snapshot. Each waiter has: since, boot, timeout, kind and
@@ -731,7 +794,7 @@ func (ws *waiters) appendTo(dst []byte) []byte {
 		dst = append(dst, byte(w.kind)|hasClaim*byte(countPresent(w.claim.isOn)))
 		dst = appendCommand(dst, &w.command, nil)
 		dst = appendStrings(dst, w.keys)
-		dst = wire.AppendSized(dst, w.group)
+		dst = wire.AppendSized(dst, []byte(w.group))
 		dst = wire.AppendSized(dst, w.reply)
 		dst = appendStrings(dst, w.undo)
 		if w.claim.isOn {
@@ -787,7 +850,7 @@ func (r *entryReader) waiter() *waiter {
 	w := &waiter{since: r.Uvarint(), boot: r.Uvarint(), timeoutMs: int64(r.Uvarint())}
 	kind := r.Byte()
 	w.kind, w.command = keyspace.Kind(kind&^hasClaim), r.queued()
-	w.keys, w.group = r.strings(nil), r.Sized()
+	w.keys, w.group = r.strings(nil), string(r.Sized())
 	if reply := r.Sized(); len(reply) > 0 {
 		w.reply = reply
 	}

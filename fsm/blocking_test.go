@@ -208,6 +208,100 @@ func TestManyWaitingClients(t *testing.T) {
 	}
 }
 
+// A command runs the commands of waiting clients only to serve them, or once to give them a due time.
+func TestWaitersDoNotRunInVain(t *testing.T) {
+	const streams = 20
+	forEach := func(format string) (text string) {
+		for i := range streams {
+			text += " " + strings.ReplaceAll(format, "#", fmt.Sprint(i))
+		}
+		return text
+	}
+	all := " STREAMS" + forEach("s#") + forEach(">")
+	for _, tc := range []struct {
+		line string
+		runs uint64
+	}{
+		{"XREADGROUP GROUP g p" + all, 0},
+		{"XREADGROUP GROUP g p CLAIM 5000" + all, 0},
+		{"XREADGROUP GROUP g p BLOCK 0" + all, 0},
+		{"XREADGROUP GROUP g old STREAMS" + forEach("s#") + forEach("0"), 0},
+		{"MULTI" + forEach(`"XACK s# g 1"`), 0},
+		{"MULTI" + forEach(`"XTRIM s# MAXLEN 0"`), 0},
+		{"MULTI" + forEach(`"EXPIRE s# 100"`), 0},
+		{"MULTI" + forEach(`"XGROUP CREATE s# other 0"`), 0},
+		{"MULTI" + forEach(`"XGROUP SETID s# g $"`), 0},
+		{"MULTI" + forEach(`"XADD s# 2 a b" "XDEL s# 2"`), 0},
+		{"MULTI" + forEach(`"COPY s# t" "RENAME t s#"`), 0},
+		{"MULTI" + forEach(`"XCLAIM s# g p 0 1 IDLE 1#"`), 1},
+		{"XADD s7 2 a b", 2}, // one client of each group
+	} {
+		q := &queueWorld{t: t, store: newest(Config{}), waiting: map[string]waitingClient{}}
+		send := func(line string) { q.send(line, 1, q.command(parseTranscript(t, line)[0])) }
+		send("MULTI" + forEach(`"XADD s# 1 a b" "XGROUP CREATE s# g 0" "XGROUP CREATE s# h $"`))
+		send("XREADGROUP GROUP g old" + all)
+		for _, client := range []string{"g a", "g b CLAIM 1000", "g c CLAIM 2000", "h a", "h b"} {
+			send("XREADGROUP GROUP " + client + " BLOCK 0" + all)
+		}
+		before := q.store.Stats().Commands
+		send(tc.line)
+		own := max(1, uint64(strings.Count(tc.line, `"`)/2))
+		if runs := q.store.Stats().Commands - before - own; runs != tc.runs {
+			t.Errorf("%.50s runs the commands of waiting clients %d times, want %d", tc.line, runs, tc.runs)
+		}
+	}
+}
+
+// After any command, no client waits although it would get a reply, and the next entry is not due too late.
+func TestNoWakeUpIsMissed(t *testing.T) {
+	lines := []string{
+		"XREADGROUP GROUP g|h a|b COUNT 1 BLOCK 0 STREAMS s t > >", "XREADGROUP GROUP g|h a|b BLOCK 0 STREAMS s|t >",
+		"XREADGROUP GROUP g|h a|b COUNT 1|2 BLOCK 0 CLAIM 3|7|20 STREAMS t s > >",
+		"XREADGROUP GROUP g|h a|b COUNT 1|2 BLOCK 0 CLAIM 3|7|20 STREAMS s t > >",
+		"XREADGROUP GROUP g|h a|b COUNT 1 STREAMS s|t 0|>", "XADD s|t NEW a b", "XADD s|t NEW a b", "XDEL s|t OLD",
+		"XACK s|t g|h OLD OLD", "XCLAIM s|t g|h a 0 OLD IDLE 0|2|30 FORCE", "XAUTOCLAIM s|t g|h b 2 OLD", "XTRIM s|t MAXLEN 3",
+		"XGROUP CREATE s|t g|h 0|$ MKSTREAM", "XGROUP CREATE s|t g|h 0|$ MKSTREAM", "XGROUP SETID s|t g|h OLD|$",
+		"XGROUP DELCONSUMER s|t g|h a|b", "COPY s|t|u s|t|u REPLACE", "COPY s|t s|t DB 1 REPLACE", "RARELY", "PING",
+	}
+	rare := []string{"XGROUP DESTROY s|t g|h", "RENAME s|t|u s|t|u", "SWAPDB 0 1", "DEL s|t", "PEXPIRE s|t 2"}
+	for seed := range uint64(runsOf(300)) {
+		rng, s, now := rand.New(rand.NewPCG(seed, 0)), newest(Config{}), int64(1000)
+		for step := range 200 {
+			var args []string
+			for word := range strings.FieldsSeq(strings.Replace(pickOf(rng, lines...), "RARELY", pickOf(rng, rare...), 1)) {
+				fill := strings.NewReplacer("NEW", fmt.Sprint(step+1), "OLD", fmt.Sprint(max(0, step-rng.IntN(20))))
+				args = append(args, fill.Replace(pickOf(rng, strings.Split(word, "|")...)))
+			}
+			c := commandIn(0, args...)
+			if MayWait(c.Spec, c.Args) {
+				c.Waiting = &Waiting{}
+			} else if c.Class() != command.Write {
+				c = Command{Gone: &Gone{Since: uint64(max(0, step-rng.IntN(10)))}}
+			}
+			now += rng.Int64N(2)
+			s.Apply(s.Index()+1, entryOf(now, 1, c), nil)
+			if w := missedWaiter(s); w != nil {
+				t.Fatalf("seed %d, step %d: after %q, a client waits too long in %q", seed, step, args, w.command.Args)
+			}
+		}
+	}
+}
+
+func missedWaiter(s *Store) *waiter {
+	for _, w := range s.waiters.all {
+		if w.isServed() {
+			continue
+		}
+		v, again := s.View(), &waiter{since: w.since}
+		v.run(&w.command, again, &seeds{}, true, 0, nil)
+		s.EndView(v)
+		if dueMs := s.waiters.nextDueMs(); !again.waits || earliest(dueMs, again.claim.dueMs) != dueMs {
+			return w
+		}
+	}
+	return nil
+}
+
 // The data of waiting clients takes memory on every node. This memory is bounded, and it is
 // released when the clients leave.
 func TestMemoryOfWaiters(t *testing.T) {

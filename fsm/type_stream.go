@@ -432,6 +432,7 @@ func xadd(c *call) {
 	given, ok := s.idFor(id, c.store.Date())
 	c.refuseIf(!ok, resp.ErrStreamSmallID)
 	s.add(given, fields)
+	e.servesAll = true
 	trimmed, gap := c.trim(&e, s, &t)
 	s.writeHead()
 	if trimmed == 0 || gap != nil {
@@ -897,7 +898,7 @@ func (c *call) noEntries(o *xreadOptions) {
 	if o.block {
 		c.orWait(keyspace.Stream, o.keys, o.blockMs, c.nullArray)
 		if c.waiter != nil {
-			c.waiter.group, c.waiter.claim = o.group, o.claim
+			c.waiter.group, c.waiter.claim = string(o.group), o.claim
 		}
 	} else {
 		c.nullArray()

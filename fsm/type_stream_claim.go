@@ -233,7 +233,7 @@ func (c *call) idleEntries(g *streamGroup, minIdleMs, count int64) (found []stre
 	g.s.items.Between(from, to, func(r *keyspace.Record) bool {
 		c.countMemory(deliveryBytes)
 		d := readDelivery(r)
-		switch fromMs := min(d.ms, longestMs) + min(minIdleMs, longestMs); {
+		switch fromMs := idleFromMs(d.ms, minIdleMs); {
 		case !g.s.has(d.id):
 			deleted = append(deleted, d)
 		case fromMs <= c.now:
@@ -247,6 +247,40 @@ func (c *call) idleEntries(g *streamGroup, minIdleMs, count int64) (found []stre
 		g.s.items.Remove(g.deliveryKey(d))
 	}
 	return found, dueMs
+}
+
+// idleFromMs returns the log time from which on an entry may be claimed.
+func idleFromMs(deliveredMs, minIdleMs int64) int64 {
+	return min(deliveredMs, longestMs) + min(minIdleMs, longestMs)
+}
+
+// oldestDeliveryMs returns a time before which no entry that can be claimed was delivered; longestMs: there is
+// no such entry. The group must have an index.
+func (g *streamGroup) oldestDeliveryMs() int64 {
+	from, to := g.s.span(g.indexKey())
+	if from == to {
+		return longestMs
+	}
+	r := g.s.items.At(from)
+	return readDelivery(&r).ms
+}
+
+// streamHasNews reports whether one stream may give a waiting XREADGROUP a reply or an earlier due time.
+func (c *call) streamHasNews(key []byte, w *waiter) bool {
+	r := c.lookup(key)
+	if r.Kind != keyspace.Stream {
+		return true
+	}
+	items := c.store.space.Items(&r)
+	g, ok := streamOf(&items).group([]byte(w.group))
+	switch {
+	case !ok || g.hasUnread():
+		return true
+	case !w.claim.isOn || !g.hasIndex:
+		return w.claim.isOn
+	}
+	oldestMs := g.oldestDeliveryMs()
+	return oldestMs < longestMs && (w.claim.dueMs == 0 || idleFromMs(oldestMs, w.claim.minIdleMs) < w.claim.dueMs)
 }
 
 // earliest returns the earlier of two times; 0 means never.
@@ -264,7 +298,7 @@ func (c *call) hasEntries(key []byte, g *streamGroup, o *xreadOptions) bool {
 	found, dueMs := c.idleEntries(g, o.claim.minIdleMs, 1)
 	o.claim.dueMs = earliest(o.claim.dueMs, dueMs)
 	has := len(found) > 0 || g.hasUnread()
-	if !hadIndex || s.items.Len() != items { // each put runs the commands of waiting clients again
+	if !hadIndex || s.items.Len() != items { // at level 3, each put runs the commands of waiting clients again
 		e.put(false)
 	}
 	return has

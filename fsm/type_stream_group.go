@@ -85,6 +85,9 @@ const reportBytes = 256
 func (g *streamGroup) reportPending(e *edit, p pendingEntry) {
 	e.call.countMemory(reportBytes + len(e.Key))
 	g.setPending(p)
+	if g.hasIndex { // otherwise no client waits with CLAIM
+		e.group = g
+	}
 	e.call.outcome("XCLAIM", e.Key, g.name, p.consumer, 0, p.id,
 		"TIME", e.call.store.dateOf(p.deliveredMs), "RETRYCOUNT", int64(p.deliveries), "FORCE", "JUSTID")
 	e.report(e.call.spec.Name)
@@ -392,6 +395,7 @@ func xgroupSetID(c *call) {
 	id := c.xgroupID(g.s, parseStreamEnd)
 	g.last, g.read = id, read
 	g.write()
+	e.group = g
 	e.doneUnwatched("xgroup-setid")
 	c.ok()
 }
@@ -411,6 +415,7 @@ func xgroupDestroy(c *call) {
 		s.removeAll(g.indexKey())
 	}
 	s.items.Remove(groupKey(g.name))
+	e.group = g
 	e.doneUnwatched("xgroup-destroy")
 	c.int(1)
 }
@@ -493,7 +498,7 @@ func xreadgroup(c *call) {
 			r.g = nil
 		}
 	}
-	if served == 0 && c.isServed() { // any change of the stream runs the command again, also DELCONSUMER
+	if served == 0 && c.isServed() { // it must not create its consumer again after a DELCONSUMER
 		c.noEntries(&o)
 		return
 	}
