@@ -21,6 +21,9 @@ func dump(c *call) {
 	}
 	size := int(c.store.space.RecordBytes(c.db, c.store.space.Place(c.args[1]), c.args[1]))
 	c.countMemory(size)
+	if c.hasExpiredFields(&r) {
+		r = c.withoutExpired(&r)
+	}
 	c.bulk(c.payload(&r))
 }
 
@@ -287,7 +290,7 @@ func (s *Store) writeDatabase(w *rdb.Writer, db int) {
 			return true
 		}
 		live := *r
-		if r.Items != nil && r.Items.SoonestMs() < s.expiryCutoff() {
+		if c.hasExpiredFields(r) {
 			live = c.withoutExpired(r)
 		}
 		if live.Exists() {

@@ -180,12 +180,15 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 	if !isHash {
 		keyEnd = behind
 	}
-	r := c.lookup(slices.Concat(before, element, keyEnd))
+	r := c.lookupFor(slices.Concat(before, element, keyEnd), keyspace.Hash)
 	switch {
 	case isHash && r.Kind == keyspace.Hash:
-		items := c.store.space.Items(&r)
-		found = items.Get(field, &r)
-		return c.bytes(&r), found
+		items := c.liveItems(&r)
+		stored, found := items.get(field)
+		if !found && c.isLoggedBelow(Level4) {
+			return r.Short, false // a bug of 0.1.0: it compares and stores the encoding of a small hash
+		}
+		return c.bytes(&stored), found
 	case isHash || r.Kind != keyspace.String:
 		return nil, false
 	}

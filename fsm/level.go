@@ -133,6 +133,10 @@ func (s *Store) RaiseLevel(level uint64) error {
 // as they do at that level.
 func (c *call) level() uint64 { return max(c.store.level, LowestLevel) }
 
+// isLoggedBelow reports whether the command must count its work as it does below a level. What a read of
+// one node counts does not depend on the level.
+func (c *call) isLoggedBelow(level uint64) bool { return c.logged && c.level() < level }
+
 // LevelOf returns the first command level that has the command with these arguments. It returns 0 if
 // LowestLevel has it.
 func LevelOf(s *command.Spec, args [][]byte) uint64 {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"math"
+	"sort"
 	"strconv"
 
 	"redoubt/fsm/keyspace"
@@ -18,6 +19,50 @@ func (c *call) lookupItems(key []byte, kind keyspace.Kind) keyspace.Items {
 	return c.store.space.Items(&r)
 }
 
+// liveItems is the content of a collection for reading, without the expired fields of a hash. These are
+// still stored if more have expired than one entry removes.
+type liveItems struct {
+	all      keyspace.Items
+	cutoffMs int64
+	expired  []int // their positions; at finds them
+}
+
+func (c *call) liveItems(r *keyspace.Record) liveItems {
+	return liveItems{all: c.store.space.Items(r), cutoffMs: c.store.expiryCutoff()}
+}
+
+// lookupLive is lookupItems for a collection that may be a hash.
+func (c *call) lookupLive(key []byte, kind keyspace.Kind) liveItems {
+	r := c.lookupFor(key, kind)
+	c.checkKind(&r, kind)
+	return c.liveItems(&r)
+}
+
+func (l *liveItems) has(r *keyspace.Record) bool { return !r.Expired(l.cutoffMs) }
+
+func (l *liveItems) get(key []byte) (r keyspace.Record, found bool) {
+	if !l.all.Get(key, &r) || !l.has(&r) {
+		return keyspace.Record{}, false
+	}
+	return r, true
+}
+
+// len visits all expired fields.
+func (l *liveItems) len() int {
+	n := l.all.Len()
+	l.all.Expired(l.cutoffMs, func(int) { n-- })
+	return n
+}
+
+// at returns the item at a position among the live ones.
+func (l *liveItems) at(position int) keyspace.Record {
+	if l.expired == nil {
+		l.all.Expired(l.cutoffMs, func(at int) { l.expired = append(l.expired, at) })
+	}
+	before := sort.Search(len(l.expired), func(i int) bool { return l.expired[i]-i > position })
+	return l.all.At(position + before)
+}
+
 // editItems is edit for a collection. Its content is in e.Items, which is empty if the key is
 // missing. Changes of e.Items take effect immediately. So change it only when no error is possible
 // any more, and call done at the end. It refuses a key of another type.
@@ -30,8 +75,8 @@ func (c *call) editItems(key []byte, kind keyspace.Kind) (e edit) {
 
 // length replies the number of items of a collection.
 func (c *call) length(kind keyspace.Kind) {
-	items := c.lookupItems(c.args[1], kind)
-	c.int(int64(items.Len()))
+	items := c.lookupLive(c.args[1], kind)
+	c.int(int64(items.len()))
 }
 
 func hasItem(items *keyspace.Items, key []byte) bool {
@@ -83,13 +128,13 @@ const positionSteps = 5
 // appends both parts of each item.
 func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *keyspace.Record, pairs bool)) {
 	count, pairs := c.randomOptions(pairWord)
-	items := c.lookupItems(c.args[1], kind)
-	n := int(max(count, -count))
-	if count > 0 || items.Len() == 0 {
-		n = min(n, items.Len())
+	items := c.lookupLive(c.args[1], kind)
+	n, length := int(max(count, -count)), items.len()
+	if count > 0 || length == 0 {
+		n = min(n, length)
 	}
 	one := func(position int) {
-		r := items.At(position)
+		r := items.at(position)
 		if pairs && c.proto == 3 {
 			c.array(2)
 		}
@@ -100,7 +145,7 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 		c.null()
 		return
 	case len(c.args) == 2:
-		one(c.randomBelow(items.Len()))
+		one(c.randomBelow(length))
 		return
 	case pairs && c.proto == 2:
 		c.array(2 * n)
@@ -110,13 +155,13 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 	if count < 0 {
 		for i := 0; i < n && !c.isFull(); i++ {
 			c.count(positionSteps)
-			one(c.randomBelow(items.Len()))
+			one(c.randomBelow(length))
 		}
 		return
 	}
 	// Floyd's algorithm for n different random numbers.
 	drawn := map[int]bool{}
-	for i := items.Len() - n; i < items.Len(); i++ {
+	for i := length - n; i < length; i++ {
 		c.count(positionSteps)
 		position := c.randomBelow(i + 1)
 		if drawn[position] {
@@ -164,23 +209,23 @@ func (c *call) scanItems(
 ) {
 	cursor := c.cursor(c.args[2])
 	c.checkKind(collection, kind)
-	items := c.store.space.Items(collection)
+	items := c.liveItems(collection)
 	var options scanOptions
-	if items.Len() > 0 { // for a missing key, Redis does not check the options
+	if items.all.Len() > 0 { // for a missing key, Redis does not check the options
 		options = c.scanOptions(c.from(3))
 		c.refuseIf(options.kind != nil, resp.ErrSyntax)
 	}
-	if items.Len() <= maxWholeScan {
+	if items.all.Len() <= maxWholeScan {
 		options.count = maxWholeScan
 	}
 	var found []keyspace.Record
 	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
-		items.Walk(from, func(place uint32, r *keyspace.Record) bool {
+		items.all.Walk(from, func(place uint32, r *keyspace.Record) bool {
 			c.count(1)
 			return visit(place, r)
 		})
 	}, func(r *keyspace.Record) {
-		if options.pattern == nil || c.match(options.pattern, key(r)) {
+		if items.has(r) && (options.pattern == nil || c.match(options.pattern, key(r))) {
 			found = append(found, *r)
 		}
 	})

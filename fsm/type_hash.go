@@ -11,22 +11,22 @@ import (
 // The hash commands. A hash has fields, each with a value.
 
 func hget(c *call) {
-	items := c.lookupItems(c.args[1], keyspace.Hash)
-	c.field(&items, c.args[2])
+	items := c.lookupLive(c.args[1], keyspace.Hash)
+	c.field(&items.all, c.args[2])
 }
 
 func hmget(c *call) {
-	items := c.lookupItems(c.args[1], keyspace.Hash)
+	items := c.lookupLive(c.args[1], keyspace.Hash)
 	c.array(len(c.args) - 2)
 	for _, name := range c.args[2:] {
-		c.field(&items, name)
+		c.field(&items.all, name)
 	}
 }
 
 // field replies the value of a field, or null.
 func (c *call) field(items *keyspace.Items, name []byte) {
 	var r keyspace.Record
-	if items.Get(name, &r) {
+	if items.Get(name, &r) && !r.Expired(c.store.expiryCutoff()) {
 		c.string(&r)
 	} else {
 		c.null()
@@ -34,14 +34,14 @@ func (c *call) field(items *keyspace.Items, name []byte) {
 }
 
 func hexists(c *call) {
-	items := c.lookupItems(c.args[1], keyspace.Hash)
-	c.bool(hasItem(&items, c.args[2]))
+	items := c.lookupLive(c.args[1], keyspace.Hash)
+	_, found := items.get(c.args[2])
+	c.bool(found)
 }
 
 func hstrlen(c *call) {
-	items := c.lookupItems(c.args[1], keyspace.Hash)
-	var r keyspace.Record
-	items.Get(c.args[2], &r)
+	items := c.lookupLive(c.args[1], keyspace.Hash)
+	r, _ := items.get(c.args[2])
 	c.int(int64(r.Len()))
 }
 
@@ -53,17 +53,17 @@ func hgetall(c *call) { c.wholeHash(true, true) }
 
 // wholeHash replies the names of all fields, their values, or both.
 func (c *call) wholeHash(names, values bool) {
-	items := c.lookupItems(c.args[1], keyspace.Hash)
+	items := c.lookupLive(c.args[1], keyspace.Hash)
 	if names && values {
-		c.mapHeader(items.Len())
+		c.mapHeader(items.len())
 	} else {
-		c.array(items.Len())
+		c.array(items.len())
 	}
-	items.Between(0, items.Len(), func(r *keyspace.Record) bool {
-		if names {
+	items.all.Between(0, items.all.Len(), func(r *keyspace.Record) bool {
+		if names && items.has(r) {
 			c.bulk(r.Key)
 		}
-		if values {
+		if values && items.has(r) {
 			c.string(r)
 		}
 		return true
@@ -185,8 +185,21 @@ func hscan(c *call) {
 // Fields of hashes may have their own expiry. Expired fields are removed like keys, at the
 // beginning of an entry (expire.go).
 
-// withoutExpired returns a copy of a hash without its expired fields. It is for reading. It is
-// needed if more fields have expired than one entry removes.
+// hasExpiredFields is true only if more keys and fields have expired than one entry removes.
+func (c *call) hasExpiredFields(r *keyspace.Record) bool {
+	return r.Items != nil && r.Items.SoonestMs() < c.store.expiryCutoff()
+}
+
+func (c *call) hasLiveField(r *keyspace.Record) (found bool) {
+	items := c.liveItems(r)
+	items.all.Between(0, items.all.Len(), func(field *keyspace.Record) bool {
+		found = items.has(field)
+		return !found
+	})
+	return found
+}
+
+// withoutExpired returns a copy of a hash without its expired fields. It is for reading.
 func (c *call) withoutExpired(r *keyspace.Record) (live keyspace.Record) {
 	live.Encoding = r.Encoding
 	items := c.store.space.EditItems(&live, keyspace.Hash)
@@ -295,13 +308,12 @@ func hpexpireTime(c *call) { c.fieldTTLs(c.store.AheadMs(), 1) }
 
 // fieldTTLs replies the expiry of fields, relative to baseMs, in units of unitMs, rounded up.
 func (c *call) fieldTTLs(baseMs, unitMs int64) {
-	items := c.lookupItems(c.args[1], keyspace.Hash)
+	items := c.lookupLive(c.args[1], keyspace.Hash)
 	names := c.fieldNames(c.from(2), resp.ErrNumFieldsNotPositive)
 	c.array(len(names))
 	for _, name := range names {
-		var r keyspace.Record
-		switch {
-		case !items.Get(name, &r):
+		switch r, found := items.get(name); {
+		case !found:
 			c.int(noField)
 		case r.ExpireAt == 0:
 			c.int(noFieldExpiry)

@@ -346,6 +346,47 @@ func TestManyFieldsExpireAtOnce(t *testing.T) {
 	}
 }
 
+// A read does not see expired fields that wait for their removal. Its work depends on them at most.
+func TestReadsOfAHashWithExpiredFields(t *testing.T) {
+	const n, bounded = 2000, "HLEN k,HRANDFIELD k 3,HSCAN k 0,EXISTS k,TYPE k,TTL k,GET k,SCARD k,ZRANDMEMBER k"
+	const single = "HGET k 1,HGET k 7,HMGET k 1 2 3,HEXISTS k 1,HSTRLEN k 1,HTTL k FIELDS 2 1 7,SORT_RO s BY *->1 GET *->7"
+	const whole = "HGETALL k,HKEYS k,HVALS k,HRANDFIELD k 5000 WITHVALUES,HRANDFIELD k -50,DUMP k"
+	for _, every := range []int{n, 5, 1} {
+		fill := fmt.Sprintf("r('sadd','s','k') for i=1,n do r('hset','k',i,i) end "+
+			"for i=1,n,%d do r('hpexpire','k',1,'fields',1,i) end", every)
+		behind := (&shape{fill: fill}).store(HighestLevel, n)
+		behind.now += 2
+		removed := restored(t, behind)
+		executeAlone(removed, commandIn(0, "HDEL", "k", "none"))
+		for lines, maxSteps := range map[string]int64{single: 100, bounded: int64(100 + 10*n/every), whole: 100 * n} {
+			for _, c := range commandsOf(strings.Split(lines, ",")...) {
+				got, want := behind.ReadBatch([]Command{c}, 1, nil), removed.ReadBatch([]Command{c}, 1, nil)
+				if !bytes.Equal(got, want) && c.Spec.Name != "hscan" {
+					t.Errorf("every %d: %s replies %.80q, want %.80q", every, c.Args, got, want)
+				}
+				if steps := measure(fork(behind), c).steps; steps > maxSteps {
+					t.Errorf("every %d: %s takes %d steps", every, c.Args, steps)
+				}
+			}
+		}
+		scan := commandsOf("HSCAN k 0 COUNT 5000")
+		if got, want := behind.ReadBatch(scan, 1, nil), removed.ReadBatch(scan, 1, nil); !bytes.Equal(got, want) {
+			t.Errorf("every %d: a whole scan replies %.80q, want %.80q", every, got, want)
+		}
+	}
+}
+
+// SORT stores an empty string for a field that a hash lacks. Level 3 stores what 0.1.0 does.
+func TestSortWithAMissingField(t *testing.T) {
+	for level, want := range map[uint64]string{3: "\x01\x01ab", Level4: ""} {
+		s := storeAt(level, Config{})
+		applyAlone(s, commandsOf("HSET h1 a b", "RPUSH l 1", "SORT l GET h*->none STORE m")...)
+		if got := decodeReply([]byte(applyAlone(s, commandIn(0, "LPOP", "m")))); got != want {
+			t.Errorf("level %d stores %q, want %q", level, got, want)
+		}
+	}
+}
+
 // TestDumpOfFieldExpiry: fields keep their expiry.
 func TestDumpOfFieldExpiry(t *testing.T) {
 	s := newSession(2, func() int64 { return transcriptAt })

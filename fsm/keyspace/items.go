@@ -191,6 +191,17 @@ func (it *Items) Soonest() Record {
 	return r
 }
 
+// Expired calls visit with the position of each item that has expired, in order.
+func (it *Items) Expired(nowMs int64, visit func(position int)) {
+	if it.root.soonest >= nowMs {
+		return
+	}
+	it.root.expired(nowMs, 0, func(position int) {
+		it.space.count(findSteps, 0)
+		visit(position)
+	})
+}
+
 // Rank returns the number of items before key in a sorted set or a stream.
 func (it *Items) Rank(key []byte) int {
 	it.space.count(findSteps, len(key))

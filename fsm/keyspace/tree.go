@@ -255,3 +255,23 @@ func (t *tree) soonest() (uint32, Record) {
 	_, i := c.leaf.soonest()
 	return c.page.place(i), c.recordAt(i)
 }
+
+// expired calls visit with the position of each record below c that has expired. first is the position
+// of the first record.
+func (c *child) expired(nowMs int64, first int, visit func(position int)) {
+	if c.node == nil {
+		for i := range c.count {
+			if c.expiryOf(c.page.record(i)) < nowMs {
+				visit(first + i)
+			}
+		}
+		return
+	}
+	for i := range c.node.children {
+		k := &c.node.children[i]
+		if k.soonest < nowMs {
+			k.expired(nowMs, first, visit)
+		}
+		first += k.count
+	}
+}
