@@ -3,6 +3,7 @@ package keyspace
 import (
 	"encoding/binary"
 	"errors"
+	"iter"
 	"math/bits"
 )
 
@@ -171,15 +172,22 @@ func (it *Items) store(r *Record) {
 
 // putIn puts a record into t, which is it.tree or it.members.
 func (it *Items) putIn(t *tree, place uint32, r *Record) {
-	it.saveItem(t, place, r.Key)
+	var old Record
+	to, found := t.locate(place, r.Key, &old)
+	it.saveItem(t, place, r.Key, &old)
 	g := it.generations()
-	t.put(g, place, canonical(g, r))
+	t.putAt(g, to, found, place, canonical(g, r))
 }
 
-// removeFrom is the opposite of putIn.
+// removeFrom is the opposite of putIn. The record must exist.
 func (it *Items) removeFrom(t *tree, place uint32, key []byte) {
-	it.saveItem(t, place, key)
-	t.remove(it.generations(), place, key)
+	var old Record
+	to, found := t.locate(place, key, &old)
+	if !found {
+		panic(errNoRecord)
+	}
+	it.saveItem(t, place, key, &old)
+	t.removeAt(it.generations(), to)
 }
 
 // SoonestMs returns the earliest expiry of all items; math.MaxInt64: no item expires.
@@ -212,20 +220,26 @@ func (it *Items) Rank(key []byte) int {
 
 // Remove removes an item and reports whether it existed. For hashes, sets and streams only.
 func (it *Items) Remove(key []byte) bool {
+	it.space.count(findSteps, len(key))
 	if it.isOrdered() {
-		it.space.count(findSteps, len(key))
 		position, found := it.position(key)
 		if found {
 			it.RemoveBetween(position, position+1)
 		}
 		return found
 	}
-	var r Record
-	if !it.Get(key, &r) {
+	var old Record
+	place := it.place(key)
+	to, found := it.locate(place, key, &old)
+	if !found {
 		return false
 	}
+	if old.Long != nil {
+		it.space.count(0, old.Len())
+	}
 	it.space.count(changeSteps, len(key))
-	it.removeFrom(&it.tree, it.place(key), key)
+	it.saveItem(&it.tree, place, key, &old)
+	it.removeAt(it.generations(), to)
 	return true
 }
 
@@ -256,21 +270,49 @@ func (it *Items) RemoveBetween(from, to int) {
 		it.space.count((to-from)*changeSteps, 0)
 		it.Between(from, to, func(*Record) bool { return true })
 	}
-	if !it.hasPlaces() {
-		it.saveBetween(insertElement, from, to)
-	} else {
-		it.saveBetween(restoreItem, from, to)
-	}
+	it.saveBetween(it.undoOfRemoval(), from, to)
 	if it.members != nil {
-		it.between(from, to, func(r *Record) bool {
-			_, member := ScoreOf(r)
-			it.removeFrom(it.members, it.space.itemPlace(member), member)
-			return true
-		})
+		it.unindex(from, to)
+	}
+	if to-from > it.Len()/2 { // it is less work to read the rest
+		it.removeBetween(it.generations(), from, to)
+		it.order = it.links(0, it.Len())
+		return
 	}
 	it.order -= it.links(from, to)
 	it.removeBetween(it.generations(), from, to)
 	it.order += it.links(from, from)
+}
+
+// RemoveEach removes the items at ascending positions. In a list it reads the elements between them. Not
+// for sorted sets.
+func (it *Items) RemoveEach(positions []int) {
+	if len(positions) == 0 {
+		return
+	}
+	it.space.count(len(positions)*(changeSteps+1), 0)
+	it.saveEach(positions)
+	from, to := positions[0], positions[len(positions)-1]+1
+	it.order -= it.links(from, to)
+	it.removeEach(it.generations(), positions)
+	it.order += it.links(from, to-len(positions))
+}
+
+// RemoveSorted removes those items of a stream that have one of the keys, which must ascend. It first
+// calls visit for each of them.
+func (it *Items) RemoveSorted(keys iter.Seq[[]byte], visit func(r *Record)) {
+	var positions []int
+	var r Record
+	f := finger{tree: &it.tree}
+	for key := range keys {
+		it.space.count(findSteps, len(key))
+		if position, found := f.find(it.place(key), key, &r); found {
+			it.space.count(0, r.Len())
+			visit(&r)
+			positions = append(positions, position)
+		}
+	}
+	it.RemoveEach(positions)
 }
 
 // Walk calls visit for the items whose place is at least from, until visit returns false. The

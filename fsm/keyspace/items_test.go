@@ -114,6 +114,33 @@ func (n *naiveItems) removeBetween(t *rapid.T, it *Items) {
 	it.RemoveBetween(from, to)
 }
 
+// removeEach removes the same random items in both: runs of them, and single ones.
+func (n *naiveItems) removeEach(t *rapid.T, it *Items) {
+	period := rapid.IntRange(1, it.Len()+1).Draw(t, "period")
+	run := rapid.IntRange(0, period).Draw(t, "run")
+	var positions []int
+	var keys [][]byte
+	for i := range it.Len() {
+		if r := it.At(i); i%period < run {
+			positions, keys = append(positions, i), append(keys, bytes.Clone(r.Key))
+			delete(n.values, string(r.Key))
+		} else if n.kind == Stream {
+			keys = append(keys, append(bytes.Clone(r.Key), 0)) // no item has it
+		}
+	}
+	switch n.kind {
+	case Stream:
+		it.RemoveSorted(slices.Values(keys), func(*Record) {})
+	case List:
+		for _, i := range slices.Backward(positions) {
+			n.list = slices.Delete(n.list, i, i+1)
+		}
+		fallthrough
+	case Hash, Set:
+		it.RemoveEach(positions)
+	}
+}
+
 // compare reads all items with every available method.
 func (n *naiveItems) compare(t *rapid.T, it *Items) {
 	if it.Len() != n.len() {
@@ -224,6 +251,8 @@ func TestItems(t *testing.T) {
 				}
 				if what == 0 {
 					want.removeBetween(t, it)
+				} else if what == 1 {
+					want.removeEach(t, it)
 				}
 				version++
 				r.Version = version
@@ -283,7 +312,7 @@ func TestItems(t *testing.T) {
 	})
 }
 
-// TestRemoveBetweenInDeepTree removes ranges of a list whose tree has several levels of nodes.
+// TestRemoveBetweenInDeepTree removes ranges and scattered elements of a list whose tree has several levels of nodes.
 // A clone must keep its content.
 func TestRemoveBetweenInDeepTree(t *testing.T) {
 	const length = maxChildren * 5 // four elements fill a page
@@ -299,7 +328,11 @@ func TestRemoveBetweenInDeepTree(t *testing.T) {
 		before, all := s.Clone(), want.clone()
 		for it.Len() > 0 {
 			it = s.EditItems(&r, List)
-			want.removeBetween(t, it)
+			if rapid.Bool().Draw(t, "range") {
+				want.removeBetween(t, it)
+			} else {
+				want.removeEach(t, it)
+			}
 			if it.Len() == 0 {
 				break
 			}

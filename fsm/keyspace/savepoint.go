@@ -94,8 +94,8 @@ func (s *Space) RollBack(p *Savepoint) {
 func (t *tree) restore(g *generations, place uint32, r *Record) {
 	if r.Exists() {
 		t.put(g, place, r)
-	} else if t.find(place, r.Key, &Record{}) {
-		t.remove(g, place, r.Key)
+	} else if to, _, found := t.search(place, r.Key); found {
+		t.removeAt(g, to)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 )
 
@@ -41,6 +42,10 @@ func (c changer) edit() (put func()) {
 		}
 		if from := c.rng.IntN(it.Len() + 1); n < 20 {
 			it.RemoveBetween(from/2, from+c.rng.IntN(it.Len()-from+1))
+		} else if n < 25 {
+			it.RemoveBetween(min(from, 10), it.Len())
+		} else if n < 35 && r.Kind != SortedSet {
+			it.RemoveEach(slices.Sorted(slices.Values(c.rng.Perm(it.Len())[:from])))
 		}
 	}
 	return func() {

@@ -83,25 +83,22 @@ func (it *Items) save(undo undoKind) *oldValue {
 	return &j.values[len(j.values)-1]
 }
 
-// saveItem saves the record with a key in t, which is it.tree or it.members.
-func (it *Items) saveItem(t *tree, place uint32, key []byte) {
+// saveItem saves the record of a key in t, which is it.tree or it.members. old is missing for a new key.
+func (it *Items) saveItem(t *tree, place uint32, key []byte, old *Record) {
 	if !it.mustSave(1) {
 		return
 	}
-	old := it.save(restoreItem)
-	old.place = place
+	saved := it.save(restoreItem)
+	saved.place, saved.record = place, *old
 	if t == it.members {
-		old.undo = restoreMember
+		saved.undo = restoreMember
 	}
-	t.find(place, key, &old.record)
-	it.space.journal.own(&old.record, key)
+	it.space.journal.own(&saved.record, key)
 }
 
 // saveBetween saves the items at positions from ≤ i < to.
 func (it *Items) saveBetween(undo undoKind, from, to int) {
-	if from < 0 || to > it.Len() { // a panic in the middle of the change could not be undone
-		panic(fmt.Sprintf("keyspace: a change of the items from %d to %d of %d", from, to, it.Len()))
-	}
+	it.checkRange(from, to)
 	if !it.mustSave(to - from) {
 		return
 	}
@@ -110,10 +107,39 @@ func (it *Items) saveBetween(undo undoKind, from, to int) {
 		it.space.journal.size += savedBytes
 	}
 	for i := from; i < to; i++ {
-		old := it.save(undo)
-		old.position = from
-		old.place, old.record = it.at(i)
-		it.space.journal.own(&old.record, old.record.Key)
+		it.saveAt(undo, i, from)
+	}
+}
+
+// saveEach saves the items at ascending positions before they are removed.
+func (it *Items) saveEach(positions []int) {
+	it.checkRange(positions[0], positions[len(positions)-1]+1)
+	if it.mustSave(len(positions)) {
+		for _, position := range slices.Backward(positions) {
+			it.saveAt(it.undoOfRemoval(), position, position)
+		}
+	}
+}
+
+func (it *Items) undoOfRemoval() undoKind {
+	if it.hasPlaces() {
+		return restoreItem
+	}
+	return insertElement
+}
+
+// saveAt saves the item at a position. RollBack puts it at undoAt.
+func (it *Items) saveAt(undo undoKind, position, undoAt int) {
+	old := it.save(undo)
+	old.position = undoAt
+	old.place, old.record = it.at(position)
+	it.space.journal.own(&old.record, old.record.Key)
+}
+
+// checkRange panics before a change begins. A panic in the middle of it could not be undone.
+func (it *Items) checkRange(from, to int) {
+	if from < 0 || to > it.Len() {
+		panic(fmt.Sprintf("keyspace: a change of the items from %d to %d of %d", from, to, it.Len()))
 	}
 }
 

@@ -137,6 +137,19 @@ func (it *Items) indexMember(item *Record) {
 	it.putIn(it.members, it.space.itemPlace(member), &r)
 }
 
+// unindex removes the items at positions from ≤ i < to from the index. They must have been saved.
+func (it *Items) unindex(from, to int) {
+	if n := to - from; n >= maxSavedAtOnce && it.Len()-n <= maxSearched { // RollBack has a clone of the index
+		it.members = nil
+		return
+	}
+	it.between(from, to, func(r *Record) bool {
+		_, member := ScoreOf(r)
+		it.removeFrom(it.members, it.space.itemPlace(member), member)
+		return true
+	})
+}
+
 // walkMembers is Walk for sorted sets. Scores change, so only the places in members are
 // constant. A small set is visited completely. It may have members on some nodes only: a set that
 // has shrunk keeps them until it is loaded from a snapshot.

@@ -165,7 +165,8 @@ func TestTreeOrder(t *testing.T) {
 			want[key] = true
 			if add == 3 && i%3 == 0 {
 				for gone := range want { // any
-					tr.remove(g, uint32(gone[0]+gone[4])%places, []byte(gone))
+					to, _, _ := tr.search(uint32(gone[0]+gone[4])%places, []byte(gone))
+					tr.removeAt(g, to)
 					delete(want, gone)
 					break
 				}

@@ -52,10 +52,8 @@ func (n *node) seek(place uint32, key []byte) int {
 		return i
 	}
 	// Several children may begin with this place. Compare their first records.
-	low, high := i, i+1
-	for low > 1 && n.from[low-1] == place {
-		low--
-	}
+	low, _ := slices.BinarySearch(n.from[1:i], place)
+	low, high := low+1, i+1
 	for low < high {
 		middle := int(uint(low+high) >> 1)
 		if first := n.children[middle].first(); first.compare(0, place, key) <= 0 {
@@ -87,11 +85,17 @@ func (c *child) first() *leaf {
 
 // find reads the record of a key into r and reports whether it exists.
 func (t *tree) find(place uint32, key []byte, r *Record) bool {
+	_, found := t.locate(place, key, r)
+	return found
+}
+
+// locate is find, and also returns the route to the key.
+func (t *tree) locate(place uint32, key []byte, r *Record) (_ route, found bool) {
 	to, l, found := t.search(place, key)
 	if found {
 		l.decode(l.page.record(to.record), r)
 	}
-	return found
+	return to, found
 }
 
 // at returns the place and the record at a position.
@@ -145,6 +149,31 @@ func (t *tree) rank(place uint32, key []byte) (position int, found bool) {
 	}
 	i, found := c.seek(place, key)
 	return position + i, found
+}
+
+// finger finds ascending keys in a tree that does not change. It searches from the root only once for
+// each page.
+type finger struct {
+	tree  *tree
+	leaf  *leaf // of the last key
+	first int   // the position of its first record
+}
+
+// find is tree.find, and also returns the position of the record.
+func (f *finger) find(place uint32, key []byte, r *Record) (position int, found bool) {
+	if f.leaf == nil || f.leaf.compare(f.leaf.page.count()-1, place, key) < 0 {
+		next, _ := f.tree.rank(place, key)
+		if next == f.tree.root.count {
+			return next, false
+		}
+		l, i := f.tree.leafAt(next)
+		f.leaf, f.first = l, next-i
+	}
+	i, found := f.leaf.seek(place, key)
+	if found {
+		f.leaf.decode(f.leaf.page.record(i), r)
+	}
+	return f.first + i, found
 }
 
 // between calls visit for the records at positions from ≤ i < to, until visit returns false.

@@ -32,35 +32,43 @@ func (t *tree) change(w *writer, place uint32, r *Record) {
 	}
 }
 
-// remove removes the record of a key, which must exist.
-func (t *tree) remove(g *generations, place uint32, key []byte) {
-	to, _, found := t.search(place, key)
-	if !found {
-		panic(errNoRecord)
-	}
-	t.removeAt(g, to)
-}
-
 const errNoRecord = "keyspace: the record to remove does not exist"
 
-// removeAt is remove for a caller that has found the key.
+// removeAt removes the record at the end of a route.
 func (t *tree) removeAt(g *generations, to route) {
 	t.removeUpTo(&writer{g: g, totals: &t.totals, position: byKey, route: to, existing: true}, 1)
 }
 
-// removeBetween removes the records at positions from ≤ i < to, page by page.
+// removeBetween removes the records at positions from ≤ i < to. It drops whole pages and nodes at once.
+// For the totals it reads the removed records, or the others if they are fewer.
 func (t *tree) removeBetween(g *generations, from, to int) {
+	sumsRest := to-from > t.root.count/2
 	for from < to {
-		to -= t.removeUpTo(&writer{g: g, totals: &t.totals, position: from, existing: true}, to-from)
+		w := writer{g: g, totals: &t.totals, position: from, existing: true, sumsRest: sumsRest}
+		to -= t.removeUpTo(&w, to-from)
+	}
+	if sumsRest {
+		t.totals = t.root.storedTotals()
 	}
 }
 
-// removeUpTo removes up to most records of one page and returns their number.
+// removeEach removes the records at ascending positions, page by page.
+func (t *tree) removeEach(g *generations, positions []int) {
+	for n := len(positions); n > 0; {
+		w := writer{g: g, totals: &t.totals, position: positions[n-1], existing: true, each: positions[:n]}
+		n -= t.removeUpTo(&w, 1)
+	}
+}
+
+// removeUpTo is writer.remove for the root.
 func (t *tree) removeUpTo(w *writer, most int) int {
 	*w.g.changes++
 	taken := w.remove(&t.root, most)
 	for t.root.node != nil && len(t.root.node.children) == 1 {
 		t.root = t.root.node.children[0]
+	}
+	if t.root.node != nil && t.root.count == 0 {
+		t.root = newTree().root
 	}
 	return taken
 }
@@ -73,6 +81,8 @@ type writer struct {
 	position int   // relative to the current child, or byKey
 	route    route // from the current child on, if position is byKey
 	existing bool  // the change concerns the record there; otherwise a record is inserted before it
+	each     []int // see removeEach; position began as the last of them
+	sumsRest bool  // the caller computes the totals afterwards
 }
 
 const byKey = -1
@@ -199,21 +209,50 @@ func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 	c.correct(old, c.expiryOf(c.page.record(i)))
 }
 
-// remove removes a record below c and those after it in the same page, at most most records in
-// total. It returns their number.
+// remove removes a record below c and some of those after it, at most most records in total. With
+// w.each, it removes those of them that are in the same page. It returns their number.
 func (w *writer) remove(c *child, most int) (removed int) {
-	if c.node == nil {
+	switch {
+	case c.node == nil && w.each != nil:
+		return w.removeEachInLeaf(c)
+	case c.node == nil:
 		return w.removeLeaf(c, most)
 	}
 	n := w.writableNode(c)
 	i := w.child(c)
 	k := &n.children[i]
+	if w.position == 0 && k.count <= most {
+		return w.removeChildren(c, i, most)
+	}
 	soonest := k.soonest
 	removed = w.remove(k, most)
 	c.count -= removed
 	c.correct(soonest, k.soonest)
 	if k.isSmall() {
 		w.join(n, i)
+	}
+	return removed
+}
+
+// removeChildren removes whole children of c, from the one at position from on.
+func (w *writer) removeChildren(c *child, from, most int) (removed int) {
+	n, to := c.node, from
+	for ; to < len(n.children) && removed+n.children[to].count <= most; to++ {
+		removed += n.children[to].count
+		if !w.sumsRest {
+			w.totals.subtract(n.children[to].storedTotals())
+		}
+	}
+	n.drop(from, to)
+	c.sum()
+	return removed
+}
+
+func (w *writer) removeEachInLeaf(c *child) (removed int) {
+	first := w.each[len(w.each)-1] - w.position // the position of the leaf's first record
+	for i := len(w.each) - 1; i >= 0 && w.each[i] >= first; i-- {
+		w.position = w.each[i] - first
+		removed += w.removeLeaf(c, 1)
 	}
 	return removed
 }
@@ -258,7 +297,7 @@ func (c *child) isSmall() bool {
 // both fit into one.
 func (w *writer) join(n *node, i int) {
 	if n.children[i].count == 0 {
-		n.drop(i)
+		n.drop(i, i+1)
 		return
 	}
 	i = max(i-1, 0) // with the previous child
@@ -283,12 +322,12 @@ func (w *writer) join(n *node, i int) {
 		a.leaf = joined
 	}
 	a.sum()
-	n.drop(i + 1)
+	n.drop(i+1, i+2)
 }
 
-func (n *node) drop(i int) {
-	n.from = slices.Delete(n.from, i, i+1)
-	n.children = slices.Delete(n.children, i, i+1)
+func (n *node) drop(from, to int) {
+	n.from = slices.Delete(n.from, from, to)
+	n.children = slices.Delete(n.children, from, to)
 }
 
 // begin returns the place of the first record below c.
@@ -306,6 +345,17 @@ func (c *child) sum() {
 		c.count += c.node.children[i].count
 		c.soonest = min(c.soonest, c.node.children[i].soonest)
 	}
+}
+
+// storedTotals returns the totals of all records below c. It does not read large values.
+func (c *child) storedTotals() (t totals) {
+	c.leaves(func(l *leaf) bool {
+		for i := range l.page.count() {
+			t.add(l.totalsOf(l.page.record(i)))
+		}
+		return true
+	})
+	return t
 }
 
 // correct updates the earliest expiry of c after the expiry of one part has changed from old to
