@@ -258,20 +258,17 @@ func TestNoWakeUpIsMissed(t *testing.T) {
 		"XREADGROUP GROUP g|h a|b COUNT 1 BLOCK 0 STREAMS s t > >", "XREADGROUP GROUP g|h a|b BLOCK 0 STREAMS s|t >",
 		"XREADGROUP GROUP g|h a|b COUNT 1|2 BLOCK 0 CLAIM 3|7|20 STREAMS t s > >",
 		"XREADGROUP GROUP g|h a|b COUNT 1|2 BLOCK 0 CLAIM 3|7|20 STREAMS s t > >",
-		"XREADGROUP GROUP g|h a|b COUNT 1 STREAMS s|t 0|>", "XADD s|t NEW a b", "XADD s|t NEW a b", "XDEL s|t OLD",
-		"XACK s|t g|h OLD OLD", "XCLAIM s|t g|h a 0 OLD IDLE 0|2|30 FORCE", "XAUTOCLAIM s|t g|h b 2 OLD", "XTRIM s|t MAXLEN 3",
-		"XGROUP CREATE s|t g|h 0|$ MKSTREAM", "XGROUP CREATE s|t g|h 0|$ MKSTREAM", "XGROUP SETID s|t g|h OLD|$",
+		"XREADGROUP GROUP g|h a|b COUNT 1 STREAMS s|t 0|>", "XADD s|t NEW a b", "XADD s|t NEW a b", "XDEL s|t #",
+		"XACK s|t g|h # #", "XCLAIM s|t g|h a 0 # IDLE 0|2|30 FORCE", "XAUTOCLAIM s|t g|h b 2 #", "XTRIM s|t MAXLEN 3",
+		"XGROUP CREATE s|t g|h 0|$ MKSTREAM", "XGROUP CREATE s|t g|h 0|$ MKSTREAM", "XGROUP SETID s|t g|h #|$",
 		"XGROUP DELCONSUMER s|t g|h a|b", "COPY s|t|u s|t|u REPLACE", "COPY s|t s|t DB 1 REPLACE", "RARELY", "PING",
 	}
 	rare := []string{"XGROUP DESTROY s|t g|h", "RENAME s|t|u s|t|u", "SWAPDB 0 1", "DEL s|t", "PEXPIRE s|t 2"}
 	for seed := range uint64(runsOf(300)) {
 		rng, s, now := rand.New(rand.NewPCG(seed, 0)), newest(Config{}), int64(1000)
 		for step := range 200 {
-			var args []string
-			for word := range strings.FieldsSeq(strings.Replace(pickOf(rng, lines...), "RARELY", pickOf(rng, rare...), 1)) {
-				fill := strings.NewReplacer("NEW", fmt.Sprint(step+1), "OLD", fmt.Sprint(max(0, step-rng.IntN(20))))
-				args = append(args, fill.Replace(pickOf(rng, strings.Split(word, "|")...)))
-			}
+			line := strings.NewReplacer("RARELY", pickOf(rng, rare...), "NEW", fmt.Sprint(step+1)).Replace(pickOf(rng, lines...))
+			args := randomWords(rng, line, func() int { return max(0, step-rng.IntN(20)) })
 			c := commandIn(0, args...)
 			if MayWait(c.Spec, c.Args) {
 				c.Waiting = &Waiting{}
@@ -285,6 +282,14 @@ func TestNoWakeUpIsMissed(t *testing.T) {
 			}
 		}
 	}
+}
+
+// randomWords picks one of the alternatives a|b in each word of a line, and replaces # by a number.
+func randomWords(rng *rand.Rand, line string, number func() int) (words []string) {
+	for word := range strings.FieldsSeq(line) {
+		words = append(words, strings.Replace(pickOf(rng, strings.Split(word, "|")...), "#", fmt.Sprint(number()), 1))
+	}
+	return words
 }
 
 func missedWaiter(s *Store) *waiter {

@@ -239,12 +239,10 @@ func lrem(c *call) {
 		found = append(found, at)
 		return int64(len(found)) != count
 	})
-	if dir == forwards {
+	if dir == backwards {
 		slices.Reverse(found)
 	}
-	for _, at := range found { // from the end, so that the other positions stay valid
-		e.Items.RemoveBetween(at, at+1)
-	}
+	e.Items.RemoveEach(found)
 	e.doneIf(len(found) > 0, "lrem")
 	c.int(int64(len(found)))
 }

@@ -19,7 +19,8 @@ import (
 //	head      last id 16, highest deleted id 16, entries ever added 8
 //	entry     key: id 16; value: its fields and values, each with its length in front
 //	group     key: name; value: last id delivered 16, entries read 8 (or -1: unknown);
-//	          the byte 1 if the group has an index by time (type_stream_claim.go)
+//	          the byte 1 if the group has an index by time (type_stream_claim.go); if the index has a gap,
+//	          its next time 8, next id 16 and last id 16
 //	consumer  key: group, name; value: time of its last command 8; time of its last new pending
 //	          entry 8 (or -1: never), which a record from before level 3 lacks
 //	pending   key: group, id 16; value: time of delivery 8, deliveries 8, consumer
@@ -39,6 +40,8 @@ const (
 
 // streamID is the id of an entry.
 type streamID struct{ Ms, Seq uint64 }
+
+const idBytes = 16 // of an id in a record
 
 var maxStreamID = streamID{math.MaxUint64, math.MaxUint64}
 
@@ -374,12 +377,21 @@ func (c *call) trim(e *edit, s *stream, t *trimOptions) (removed int, gap []stre
 	if t.refs > keepRefs {
 		return c.trimReferenced(e, s, t)
 	}
-	return s.trim(t, c.store.streamNode()), nil
+	n := s.trimmed(t, c.store.streamNode())
+	if c.level() < Level4 { // it counts each entry
+		for range n {
+			s.remove(s.first())
+		}
+	} else if n > 0 {
+		s.items.RemoveBetween(s.entriesAt, s.entriesAt+n)
+		s.entries -= n
+	}
+	return n, nil
 }
 
-// trim removes the oldest entries and returns their number. With the option ~, it removes only
+// trimmed returns how many of the oldest entries must be removed. With the option ~, these are only
 // complete nodes.
-func (s *stream) trim(t *trimOptions, node int) int {
+func (s *stream) trimmed(t *trimOptions, node int) int {
 	n := t.limited(s.excess(t), node)
 	if t.roughly {
 		if n < s.entries || t.byID && !s.deleted.less(t.minID) {
@@ -388,9 +400,6 @@ func (s *stream) trim(t *trimOptions, node int) int {
 			end := (first + uint64(n)) / node * node
 			n = max(int(end-first), 0)
 		}
-	}
-	for range n {
-		s.remove(s.first())
 	}
 	return n
 }
@@ -581,6 +590,8 @@ type deletion struct {
 	refs   references
 	groups []*streamGroup // that must be examined
 	ids    []streamID     // of the deleted entries
+	// nextPending is for ids that ascend: for each group, no id before this one is pending any more.
+	nextPending []streamID
 }
 
 func newDeletion(e *edit, s *stream, refs references) *deletion {
@@ -600,12 +611,17 @@ func (d *deletion) isUnread(id streamID) bool {
 // release does what the references need before an entry is deleted. It returns false if the entry
 // must stay.
 func (d *deletion) release(id streamID) bool {
-	for _, g := range d.groups {
+	for i, g := range d.groups {
 		d.e.call.countKey(g.name)
-		if d.refs == deleteRefs {
-			g.reportAcknowledged(d.e, id)
-		} else if g.last.less(id) || hasItem(d.s.items, id.append(g.pendingKey())) {
+		switch {
+		case d.refs == onlyAcked && g.last.less(id):
 			return false
+		case d.nextPending != nil && id.less(d.nextPending[i]):
+		case d.refs == deleteRefs && g.reportAcknowledged(d.e, id):
+		case d.refs == onlyAcked && hasItem(d.s.items, id.append(g.pendingKey())):
+			return false
+		case d.nextPending != nil:
+			d.nextPending[i] = g.firstPendingFrom(id)
 		}
 	}
 	return true
@@ -719,7 +735,7 @@ func (c *call) deletionOptions(args arguments) (refs references, ids [][]byte) {
 // consumer would make each XADD slow.
 const maxKeptEntries = 10_000
 
-// trimReferenced is stream.trim for DELREF and ACKED. As in Redis, ~ then only limits the work, and
+// trimReferenced is trim for DELREF and ACKED. As in Redis, ~ then only limits the work, and
 // MAXLEN removes newer entries in place of those that must stay. gap contains all removed entries if an
 // older one has stayed.
 func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, gap []streamID) {
@@ -733,7 +749,11 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 	}
 	most = t.limited(most, c.store.streamNode())
 	d, kept := newDeletion(e, s, t.refs), 0
+	if c.level() >= Level4 {
+		d.nextPending = make([]streamID, len(d.groups))
+	}
 	var ids []streamID
+	var positions []int
 	for i := 0; i < end && len(ids) < most && (!t.roughly || kept < maxKeptEntries); i++ {
 		id := s.at(i)
 		if d.isUnread(id) { // and so are all later ones
@@ -742,18 +762,22 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 		if !d.release(id) {
 			kept++
 		} else {
-			ids = append(ids, id)
+			ids, positions = append(ids, id), append(positions, s.entriesAt+i)
 			if kept > 0 {
 				gap = ids
 			}
 		}
 	}
-	for _, id := range ids {
-		if gap != nil {
-			s.delete(id) // otherwise the lag of groups would be wrong
-		} else {
+	if c.level() < Level4 { // it counts each search
+		for _, id := range ids {
 			s.remove(id)
 		}
+	} else {
+		s.items.RemoveEach(positions)
+		s.entries -= len(ids)
+	}
+	if gap != nil && s.deleted.less(gap[len(gap)-1]) { // otherwise the lag of groups would be wrong
+		s.deleted = gap[len(gap)-1]
 	}
 	return len(ids), gap
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+	"slices"
 	"strings"
 
 	"redoubt/fsm/keyspace"
@@ -181,7 +182,8 @@ func xautoclaim(c *call) {
 // been idle for some time.
 //
 // The first CLAIM gives the group an index of its pending entries by time of delivery. Other groups
-// do not pay for it. The index is part of the stream, so all nodes count the same steps.
+// do not pay for it. The index is part of the stream, so all nodes count the same steps. From level 4 on
+// it begins almost empty, see indexGap.
 
 // delivery is an element of the index.
 type delivery struct {
@@ -197,29 +199,120 @@ const (
 	signBit = 1 << 63
 )
 
-func (g *streamGroup) indexKey() []byte { return withName([]byte{tagDelivery}, g.name) }
+func (g *streamGroup) indexKey() []byte { return g.prefix(tagDelivery) }
 
-func (g *streamGroup) deliveryKey(d delivery) []byte {
-	return d.id.append(binary.BigEndian.AppendUint64(g.indexKey(), uint64(d.ms)^signBit))
+func (g *streamGroup) deliveryKey(d delivery) []byte { return d.append(g.indexKey()) }
+
+func (d delivery) append(dst []byte) []byte {
+	return d.id.append(binary.BigEndian.AppendUint64(dst, uint64(d.ms)^signBit))
 }
 
-func readDelivery(r *keyspace.Record) delivery {
-	b := r.Key[len(r.Key)-deliveryBytes:]
+// readDelivery reads the end of b.
+func readDelivery(b []byte) delivery {
+	b = b[len(b)-deliveryBytes:]
 	return delivery{int64(binary.BigEndian.Uint64(b) ^ signBit), readStreamID(b[8:])}
 }
 
+// deliveryOf reads the record of a pending entry.
+func deliveryOf(r *keyspace.Record) delivery {
+	return delivery{int64(binary.BigEndian.Uint64(r.Bytes())), idOf(r)}
+}
+
+func (d delivery) compare(o delivery) int {
+	return cmp.Or(cmp.Compare(d.ms, o.ms), cmp.Compare(d.id.Ms, o.id.Ms), cmp.Compare(d.id.Seq, o.id.Seq))
+}
+
+// indexGap is a range of ids whose pending entries the index may lack. Most entries were delivered in
+// the order of their ids. So the index need not get them before CLAIM does.
+//
+// Invariant: the times of the entries that the index lacks ascend with their ids, from next.ms on.
+type indexGap struct {
+	next delivery
+	last streamID
+}
+
+func (gap *indexGap) append(dst []byte) []byte { return gap.last.append(gap.next.append(dst)) }
+
+func readIndexGap(b []byte) *indexGap {
+	return &indexGap{readDelivery(b[:deliveryBytes]), readStreamID(b[deliveryBytes:])}
+}
+
 func (c *call) buildIndex(g *streamGroup) {
-	var all []delivery
-	g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
+	var needed []delivery
+	need := func(d delivery) {
 		c.countMemory(deliveryBytes)
-		all = append(all, delivery{p.deliveredMs, p.id})
+		needed = append(needed, d)
+	}
+	if c.level() >= Level4 {
+		g.findGap(need)
+	} else {
+		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
+			need(delivery{p.deliveredMs, p.id})
+			return true
+		})
+	}
+	slices.SortFunc(needed, delivery.compare)
+	g.index(needed)
+}
+
+// findGap sets the gap to all pending entries. It calls outOfOrder for those that cannot stay in it.
+func (g *streamGroup) findGap(outOfOrder func(delivery)) {
+	from, to := g.s.span(g.pendingKey())
+	g.s.items.Backwards(from, to, func(r *keyspace.Record) bool {
+		switch d := deliveryOf(r); {
+		case g.gap == nil:
+			g.gap = &indexGap{d, d.id}
+		case d.ms <= g.gap.next.ms:
+			g.gap.next = d
+		default:
+			outOfOrder(d)
+		}
 		return true
 	})
-	for _, d := range all {
+}
+
+// narrowGap moves the entries that idleEntries may need from the gap to the index.
+func (c *call) narrowGap(g *streamGroup, minIdleMs, count int64) {
+	var moved []delivery
+	gap, isEnough := g.gap, false
+	g.gap = nil
+	g.pendingFrom(gap.next.id, nil, func(p pendingEntry) bool {
+		switch d := (delivery{p.deliveredMs, p.id}); {
+		case gap.last.less(d.id):
+			return false
+		case isEnough:
+			gap.next.id, g.gap = d.id, gap
+			return false
+		case g.s.has(d.id) && !hasItem(g.s.items, g.deliveryKey(d)):
+			c.countMemory(deliveryBytes)
+			moved, gap.next = append(moved, d), d
+			isEnough = int64(len(moved)) == count || idleFromMs(d.ms, minIdleMs) > c.now
+		}
+		return true
+	})
+	g.index(moved)
+}
+
+// index adds to the index, and stores the group.
+func (g *streamGroup) index(deliveries []delivery) {
+	for _, d := range deliveries {
 		g.s.put(g.deliveryKey(d), nil)
 	}
 	g.hasIndex = true
 	g.write()
+}
+
+// unindex removes from the index what it has of the deliveries.
+func (g *streamGroup) unindex(deliveries []delivery) {
+	slices.SortFunc(deliveries, delivery.compare)
+	key := g.deliveryKey(delivery{})
+	g.s.items.RemoveSorted(func(yield func([]byte) bool) {
+		for _, d := range deliveries {
+			if !yield(d.append(key[:len(key)-deliveryBytes])) {
+				return
+			}
+		}
+	}, func(*keyspace.Record) {})
 }
 
 // idleEntries returns up to count entries that may be claimed, the longest idle first; 0 means all. If
@@ -228,11 +321,14 @@ func (c *call) idleEntries(g *streamGroup, minIdleMs, count int64) (found []stre
 	if !g.hasIndex {
 		c.buildIndex(g)
 	}
+	if g.gap != nil {
+		c.narrowGap(g, minIdleMs, count)
+	}
 	var deleted []delivery
 	from, to := g.s.span(g.indexKey())
 	g.s.items.Between(from, to, func(r *keyspace.Record) bool {
 		c.countMemory(deliveryBytes)
-		d := readDelivery(r)
+		d := readDelivery(r.Key)
 		switch fromMs := idleFromMs(d.ms, minIdleMs); {
 		case !g.s.has(d.id):
 			deleted = append(deleted, d)
@@ -257,12 +353,15 @@ func idleFromMs(deliveredMs, minIdleMs int64) int64 {
 // oldestDeliveryMs returns a time before which no entry that can be claimed was delivered; longestMs: there is
 // no such entry. The group must have an index.
 func (g *streamGroup) oldestDeliveryMs() int64 {
-	from, to := g.s.span(g.indexKey())
-	if from == to {
-		return longestMs
+	oldestMs := int64(longestMs)
+	if g.gap != nil {
+		oldestMs = g.gap.next.ms
 	}
-	r := g.s.items.At(from)
-	return readDelivery(&r).ms
+	if from, to := g.s.span(g.indexKey()); from < to {
+		r := g.s.items.At(from)
+		return min(oldestMs, readDelivery(r.Key).ms)
+	}
+	return oldestMs
 }
 
 // streamHasNews reports whether one stream may give a waiting XREADGROUP a reply or an earlier due time.
@@ -294,11 +393,11 @@ func (c *call) hasEntries(key []byte, g *streamGroup, o *xreadOptions) bool {
 	}
 	e, s := c.editStream(key)
 	g, _ = s.group(o.group)
-	hadIndex, items := g.hasIndex, s.items.Len()
+	wasComplete, items := g.hasIndex && g.gap == nil, s.items.Len()
 	found, dueMs := c.idleEntries(g, o.claim.minIdleMs, 1)
 	o.claim.dueMs = earliest(o.claim.dueMs, dueMs)
 	has := len(found) > 0 || g.hasUnread()
-	if !hadIndex || s.items.Len() != items { // at level 3, each put runs the commands of waiting clients again
+	if !wasComplete || s.items.Len() != items { // at level 3, each put runs the commands of waiting clients again
 		e.put(false)
 	}
 	return has

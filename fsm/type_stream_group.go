@@ -1,7 +1,9 @@
 package fsm
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 	"strconv"
 
 	"redoubt/fsm/keyspace"
@@ -17,7 +19,8 @@ type streamGroup struct {
 	last streamID // delivered
 	read int64    // the number of entries from the beginning up to last, or unknownRead
 
-	hasIndex bool // by time of delivery, see type_stream_claim.go
+	hasIndex bool      // by time of delivery, see type_stream_claim.go
+	gap      *indexGap // nil: the index lacks no entry
 }
 
 const unknownRead = -1
@@ -37,12 +40,16 @@ func withName(key, name []byte) []byte {
 
 func groupKey(name []byte) []byte { return append([]byte{tagGroup}, name...) }
 
-func (g *streamGroup) consumersKey() []byte { return withName([]byte{tagConsumer}, g.name) }
-func (g *streamGroup) pendingKey() []byte   { return withName([]byte{tagPending}, g.name) }
-
-func (g *streamGroup) ownedKey(consumer []byte) []byte {
-	return withName(withName([]byte{tagOwned}, g.name), consumer)
+// prefix returns the beginning of the keys of one kind, with room for the rest of a usual key.
+func (g *streamGroup) prefix(tag byte) []byte {
+	const restBytes = 48
+	return withName(append(make([]byte, 0, len(g.name)+restBytes), tag), g.name)
 }
+
+func (g *streamGroup) consumersKey() []byte { return g.prefix(tagConsumer) }
+func (g *streamGroup) pendingKey() []byte   { return g.prefix(tagPending) }
+
+func (g *streamGroup) ownedKey(consumer []byte) []byte { return withName(g.prefix(tagOwned), consumer) }
 
 // group returns a group; ok is false if there is none.
 func (s *stream) group(name []byte) (g *streamGroup, ok bool) {
@@ -51,13 +58,21 @@ func (s *stream) group(name []byte) (g *streamGroup, ok bool) {
 		return nil, false
 	}
 	value := r.Bytes()
-	return &streamGroup{s, name, readStreamID(value), int64(binary.BigEndian.Uint64(value[16:])), len(value) > 24}, true
+	g = &streamGroup{s: s, name: name, last: readStreamID(value), read: int64(binary.BigEndian.Uint64(value[16:]))}
+	g.hasIndex = len(value) > 24
+	if len(value) > 25 {
+		g.gap = readIndexGap(value[25:])
+	}
+	return g, true
 }
 
 func (g *streamGroup) write() {
 	value := binary.BigEndian.AppendUint64(g.last.append(nil), uint64(g.read))
 	if g.hasIndex {
 		value = append(value, 1)
+	}
+	if g.gap != nil {
+		value = g.gap.append(value)
 	}
 	g.s.put(groupKey(g.name), value)
 }
@@ -99,10 +114,13 @@ func (g *streamGroup) reportRead(e *edit) {
 	e.report(e.call.spec.Name)
 }
 
+// idOf returns the id at the end of the key of a record.
+func idOf(r *keyspace.Record) streamID { return readStreamID(r.Key[len(r.Key)-idBytes:]) }
+
 func readPending(r *keyspace.Record) pendingEntry {
 	value := r.Bytes()
 	return pendingEntry{
-		id:          readStreamID(r.Key[len(r.Key)-16:]),
+		id:          idOf(r),
 		deliveredMs: int64(binary.BigEndian.Uint64(value)),
 		deliveries:  binary.BigEndian.Uint64(value[8:]),
 		consumer:    append([]byte(nil), value[16:]...),
@@ -156,9 +174,20 @@ func (g *streamGroup) pendingFrom(low streamID, consumer []byte, visit func(pend
 		if consumer == nil {
 			return visit(readPending(r))
 		}
-		p, _ := g.pending(readStreamID(r.Key[len(r.Key)-16:]))
+		p, _ := g.pending(idOf(r))
 		return visit(p)
 	})
+}
+
+// firstPendingFrom returns the lowest pending id from an id on, or maxStreamID.
+func (g *streamGroup) firstPendingFrom(low streamID) streamID {
+	prefix := g.pendingKey()
+	if at := g.s.items.Rank(low.append(prefix)); at < g.s.items.Len() {
+		if r := g.s.items.At(at); bytes.HasPrefix(r.Key, prefix) {
+			return idOf(&r)
+		}
+	}
+	return maxStreamID
 }
 
 // pendingIDs returns the ids of the first count entries that pendingFrom visits; 0 means all.
@@ -171,11 +200,43 @@ func (g *streamGroup) pendingIDs(low streamID, consumer []byte, count int64) (id
 }
 
 // removeAll removes all items whose keys begin with prefix.
-func (s *stream) removeAll(prefix []byte) {
-	for from, to := s.span(prefix); from < to; to-- {
-		r := s.items.At(from)
-		s.items.Remove(append([]byte(nil), r.Key...))
+func (c *call) removeAll(s *stream, prefix []byte) {
+	from, to := s.span(prefix)
+	if c.level() >= Level4 {
+		s.items.RemoveBetween(from, to)
+		return
 	}
+	for range to - from {
+		r := s.items.At(from)
+		s.items.Remove(slices.Clone(r.Key))
+	}
+}
+
+// acknowledgeAll removes the pending entries of a consumer, and returns their number.
+func (c *call) acknowledgeAll(g *streamGroup, consumer []byte) int {
+	if c.level() < Level4 {
+		ids := g.pendingIDs(streamID{}, consumer, 0)
+		for _, id := range ids {
+			g.acknowledge(id)
+		}
+		return len(ids)
+	}
+	from, to := g.s.span(g.ownedKey(consumer))
+	keys := func(yield func([]byte) bool) {
+		key := streamID{}.append(g.pendingKey())
+		g.s.items.Between(from, to, func(owned *keyspace.Record) bool {
+			return yield(idOf(owned).append(key[:len(key)-idBytes]))
+		})
+	}
+	var indexed []delivery
+	g.s.items.RemoveSorted(keys, func(pending *keyspace.Record) {
+		if g.hasIndex {
+			indexed = append(indexed, deliveryOf(pending))
+		}
+	})
+	g.unindex(indexed)
+	c.removeAll(g.s, g.ownedKey(consumer))
+	return to - from
 }
 
 // hasUnread reports whether the stream has entries that the group has not read.
@@ -408,11 +469,11 @@ func xgroupDestroy(c *call) {
 		c.int(0)
 		return
 	}
-	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), withName([]byte{tagOwned}, g.name)} {
-		s.removeAll(prefix)
+	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), g.prefix(tagOwned)} {
+		c.removeAll(s, prefix)
 	}
 	if g.hasIndex {
-		s.removeAll(g.indexKey())
+		c.removeAll(s, g.indexKey())
 	}
 	s.items.Remove(groupKey(g.name))
 	e.group = g
@@ -437,13 +498,10 @@ func xgroupDelConsumer(c *call) {
 		c.int(0)
 		return
 	}
-	ids := g.pendingIDs(streamID{}, c.args[4], 0)
-	for _, id := range ids {
-		g.acknowledge(id)
-	}
+	pending := c.acknowledgeAll(g, c.args[4])
 	g.s.items.Remove(g.consumerKey(c.args[4]))
 	e.doneUnwatched("xgroup-delconsumer")
-	c.int(int64(len(ids)))
+	c.int(int64(pending))
 }
 
 func xack(c *call) {
@@ -655,7 +713,7 @@ func (c *call) pendingSummary(g *streamGroup) {
 	}
 	for _, position := range []int{from, to - 1} {
 		r := g.s.items.At(position)
-		c.bulkString(readStreamID(r.Key[len(r.Key)-16:]).String())
+		c.id(idOf(&r))
 	}
 	type owner struct {
 		name  []byte

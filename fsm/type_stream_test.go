@@ -129,6 +129,62 @@ func TestClaimAgreesWithPendingEntries(t *testing.T) {
 	}
 }
 
+// Level 4 removes ranges at once and indexes entries late. It must reply like level 3, which does neither.
+func TestStreamsReplyAsAtLevel3(t *testing.T) {
+	lines := []string{
+		"XREADGROUP GROUP g1|g2 a|b|c COUNT 1|3|200 STREAMS k >|>|#", "XREADGROUP GROUP g1|g2 a|b|c COUNT 1|3|200 STREAMS k >",
+		"XREADGROUP GROUP g1|g2 a|b COUNT 0|1|2|9 CLAIM 0|5|20 STREAMS k >", "XACK k g1|g2 # # #", "XDEL k # #",
+		"XCLAIM k g1|g2 a|b 0 # # IDLE 0|7|50 FORCE", "XAUTOCLAIM k g1|g2 c 3 # COUNT 5|150", "XGROUP SETID k g1|g2 #",
+		"XGROUP DELCONSUMER k g1|g2 a|b|c", "XTRIM k MINID =|~ # KEEPREF|DELREF|ACKED", "XTRIM k MAXLEN # ACKED",
+		"XGROUP DESTROY k g2", "XGROUP CREATE k g2 0", "XGROUP CREATE k g2 0", "XINFO STREAM k FULL COUNT 0",
+	}
+	const n = 600
+	full := (&shape{fill: addEntries}).store(3, n)
+	for seed := range uint64(runsOf(80)) {
+		rng, old, s := rand.New(rand.NewPCG(seed, 0)), restored(t, full), restored(t, full)
+		for step := range 80 {
+			if step >= int(seed%10) {
+				s.level = Level4
+			}
+			c := commandIn(0, randomWords(rng, pickOf(rng, lines...), func() int { return rng.IntN(1 + step*n/80) })...)
+			entry := entryOf(int64(1000+step), 1, c)
+			got := s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil)
+			if want := old.ApplyBatch(old.Index()+1, entry, []Command{c}, nil); !bytes.Equal(got, want) {
+				t.Fatalf("seed %d, step %d: %s replies %.300q, want %.300q", seed, step, c.Args, got, want)
+			}
+		}
+		checkStore(t, s)
+		for _, c := range commandsOf("XGROUP DESTROY k g2", "XGROUP DELCONSUMER k g1 a", "XGROUP DELCONSUMER k g1 b", "XGROUP DELCONSUMER k g1 c", "XTRIM k MAXLEN 0") {
+			executeAlone(s, c)
+		}
+		if left := s.space.Bytes() - full.space.Bytes()/2; left > 200 { // the rest is the copy l
+			t.Fatalf("seed %d: a stream without entries and consumers takes %d bytes", seed, left)
+		}
+	}
+}
+
+// These commands change a tree a few times for each page, and not for each item.
+func TestRangesAreRemovedAtOnce(t *testing.T) {
+	const n, list = 4000, "for i=1,n do r('rpush','k',i%2) end"
+	const inTurn = "for i=1,n do r('xreadgroup','group','g1','c'..i%2,'count',1,'claim',9,'streams','k','>') end"
+	for fill, lines := range map[string]string{
+		addEntries + readAll: "XTRIM k MAXLEN 0,XTRIM k MINID 999,XADD k MAXLEN ~ 5 * a b,XGROUP DESTROY k g1," +
+			"XGROUP DELCONSUMER k g1 c1,XREADGROUP GROUP g1 c2 COUNT 1 CLAIM 0 STREAMS k >",
+		addEntries + inTurn:                             "XGROUP DELCONSUMER k g1 c1,XGROUP DESTROY k g1",
+		addEntries + "r('xgroup','setid','k','g1','$')": "XTRIM k MAXLEN 9 ACKED,XTRIM k MAXLEN 9 DELREF",
+		list:                                 "LTRIM k 5 9,LPOP k 3000,LREM k 0 1",
+		"for i=1,n do r('zadd','k',i,i) end": "ZREMRANGEBYRANK k 5 -5,ZPOPMIN k 3999",
+	} {
+		s := (&shape{fill: fill}).store(HighestLevel, n)
+		for _, c := range commandsOf(strings.Split(lines, ",")...) {
+			f := fork(s)
+			if executeAlone(f, c); f.space.Changes() == 0 || f.space.Changes() > n/20 {
+				t.Errorf("%s makes %d changes", c.Args, f.space.Changes())
+			}
+		}
+	}
+}
+
 // streamWith returns a store after a script of a shape, and a function that runs a command on it.
 func streamWith(fill string, n int) (*Store, func(line string) string) {
 	s := (&shape{fill: fill}).store(HighestLevel, n)

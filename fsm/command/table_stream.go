@@ -118,7 +118,7 @@ var streamCommands = []*Spec{
 			"[CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary: "Returns new entries of several streams to a consumer, or its pending ones. " +
 			"With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
-		Differences: "The first CLAIM in a group builds an index of all its pending entries. " +
+		Differences: "The first CLAIM in a group reads all its pending entries once. " +
 			"CLAIM may ignore a pending entry that was deleted, even if XSETID and XADD use its id again. " +
 			"A client that waits with CLAIM loses its place in the line during CLIENT PAUSE.",
 	},
