@@ -293,6 +293,20 @@ func TestCopiesCountWithTheirFullSize(t *testing.T) {
 	l.refuses(commandsOf("COPY h m")[0], resp.ErrTooMuchMemory)
 }
 
+// The 65th member of a sorted set builds its index. This counts whether or not the node has one already.
+func TestIndexOfASortedSetCounts(t *testing.T) {
+	const memberBytes = 10_000
+	fill := "for i=1,65 do r('zadd','k',i,i..long) end r('zpopmax','k')"
+	s := (&shape{fill: fill}).store(HighestLevel, memberBytes/20)
+	for line, builds := range map[string]bool{"ZADD k 1 a": true, "ZINCRBY k 1 a": true, "GEOADD k 1 1 a": true, "ZADD k XX 1 a": false} {
+		c := commandsOf(line)[0]
+		with, without := measure(fork(s), c).steps, measure(restored(t, s), c).steps
+		if with != without || (with > 64*memberBytes/copiedBytes) != builds {
+			t.Errorf("%s takes %d steps with an index, and %d without", line, with, without)
+		}
+	}
+}
+
 // A command unpacks a small collection again for each time that it names the key.
 func TestUnpackedCollectionsCount(t *testing.T) {
 	l, long := nearlyFull(t), strings.Repeat("x", 700)

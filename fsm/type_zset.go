@@ -178,9 +178,20 @@ func (c *call) setScore(r *keyspace.Record, member []byte, score float64) {
 	if score == 0 && r.Encoding != keyspace.EncodingRaw {
 		score = 0
 	}
+	if c.level() >= Level4 {
+		c.countIndex(r.Items.IndexBytes(member))
+	}
 	r.Items.SetScore(member, score)
 	if r.Items.Len() > c.store.limit(zsetMaxEntries) {
 		r.Encoding = keyspace.EncodingRaw
+	}
+}
+
+// countIndex counts the index of a sorted set, which hashes and copies all members.
+func (c *call) countIndex(bytes int) {
+	const insertSteps = 200 // of 65 members
+	if bytes > 0 {
+		c.store.meter.Count(insertSteps+bytes/hashedBytes, bytes)
 	}
 }
 

@@ -102,6 +102,19 @@ func (it *Items) SetScore(member []byte, score float64) {
 	}
 }
 
+// IndexBytes returns the size of the index if SetScore for this member may have to build it, and otherwise 0.
+// The result does not depend on whether this node has the index already. The meter does not count that
+// work, because older levels do not.
+func (it *Items) IndexBytes(member []byte) (n int) {
+	if it.Len() != maxSearched {
+		return 0
+	}
+	if _, found := it.Score(member); found {
+		return 0
+	}
+	return int(it.totals.bytes) + len(member)
+}
+
 // RemoveMember removes a member from a sorted set and reports whether it existed.
 func (it *Items) RemoveMember(member []byte) bool {
 	score, found := it.Score(member)
