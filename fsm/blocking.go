@@ -161,7 +161,7 @@ func (s *executor) executeWaiting(c *Command, seeds *seeds, logged bool, base in
 	if w.bytes() > maxWaiterBytes {
 		return resp.AppendError(dst, resp.ErrWaiterTooLarge)
 	}
-	if logged && s.waiters.bytes+w.bytes() > maxWaitersBytes {
+	if logged && int64(s.waiters.bytes+w.bytes()) > s.waitersBound() {
 		return resp.AppendError(dst, resp.ErrWaitersMemory)
 	}
 	s.wait = w.wait(0)

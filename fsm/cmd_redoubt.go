@@ -132,7 +132,7 @@ func (s *executor) onceOnly(r *onceRequest, proto int, dst []byte, execute func(
 	s.requests.Put(0, place, &keyspace.Record{
 		Kind: keyspace.String, Key: r.id, Short: value, ExpireAt: r.ms + onceMs, Version: r.owner(),
 	})
-	s.forgetRequests(maxOnceBytes)
+	s.forgetRequests(s.requestsBound())
 	return appendOnceReply(dst[:start], reply, proto)
 }
 

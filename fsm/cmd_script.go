@@ -59,7 +59,7 @@ func (c *call) scriptArguments(errNotInteger string) (keys, args [][]byte) {
 // for a long text, the copy would take longer than many scripts run.
 func (c *call) runScript(id []byte, text *keyspace.Record, keys, args [][]byte) {
 	s := c.store
-	s.budget.uses(id, int64(text.Len()), 0)
+	s.prepares(id, int64(text.Len()), 0)
 	c.needSteps()
 	c.countPreparation(text.Len())
 	p, err := s.compiler.program(id, text)
@@ -91,7 +91,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
 	limits := script.Limits{
 		Instructions: max(0, min(most, steps)) * stepInstructions,
-		MemoryBytes:  int64(s.settings[scriptMaxMemory]),
+		MemoryBytes:  s.settings.scriptMemoryBytes(),
 		Surcharges:   true,
 		Poll:         s.pollScript,
 	}
@@ -139,6 +139,7 @@ type scriptHost struct {
 	isOutOfMemory bool  // the first write must not need memory
 	bytesBefore   int64 // of the keyspace
 	changesBefore int64 // of the keyspace
+	longestBytes  int   // of the strings that it has written into; the zeros of a bitmap take no memory
 	reportBytes   int   // of its messages
 	isFull        bool  // the script has added too much data
 	reply         []byte
@@ -183,7 +184,8 @@ func (h *scriptHost) run(c *Command, left int64) (instructions int64) {
 	if !h.runMetered(c) {
 		return left + 1
 	}
-	if added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes); added > int64(s.settings[scriptMaxMemory]) {
+	added := s.space.Bytes() - h.bytesBefore + int64(h.reportBytes-h.longestBytes)
+	if added > s.settings.scriptMemoryBytes() {
 		h.isFull = true
 		return left + 1
 	}
@@ -198,7 +200,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 	*m = *s.meter.meter
 	m.poll, m.repliesAreFree = s.pollScript, false
 	m.isLocal = false // an Interruption ends the whole script
-	m.onlyCounts, m.replyBytes, m.longReply = false, int64(s.settings[scriptMaxMemory]), longest{}
+	m.onlyCounts, m.replyBytes, m.longReply = false, s.settings.scriptMemoryBytes(), longest{}
 	errText := s.metered(m, func() { h.reply = h.call.nested(c, h.reply) })
 	if errText == resp.ErrCommandFailed {
 		panic(overLimit(errText)) // the script must not continue
@@ -325,7 +327,7 @@ func scriptLoad(c *call) {
 	s, body := c.store, c.args[2]
 	c.count(compileSteps + len(body))
 	id := scriptID(body)
-	s.budget.uses(id, int64(len(body)), 0)
+	s.prepares(id, int64(len(body)), 0)
 	c.needSteps()
 	_, err := s.compiler.program(id, &keyspace.Record{Short: body})
 	c.refuseOn(err)
@@ -381,7 +383,7 @@ const (
 // library returns a library of the state in its loaded form.
 func (s *executor) library(name []byte) (*script.Library, error) {
 	code, _ := s.codeNamed(libraryCode, name)
-	return s.compiler.library(&code)
+	return s.compiler.library(&code, s.librariesBound())
 }
 
 // fcall implements FCALL and FCALL_RO function numkeys [key ...] [arg ...].
@@ -396,7 +398,7 @@ func fcall(c *call) {
 	f := &l.Functions[i]
 	c.count(i / 8)
 	c.countPreparation(int(l.LoadInstructions / stepInstructions))
-	c.store.budget.uses(r.Bytes(), l.LoadInstructions/stepInstructions, l.MemoryBytes)
+	c.store.prepares(r.Bytes(), l.LoadInstructions/stepInstructions, l.MemoryBytes)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})
@@ -526,7 +528,7 @@ func functionRestore(c *call) {
 	if len(c.args) == 4 {
 		policy = c.oneOf(c.args[3], resp.ErrFunctionPolicy, "append", "replace", "flush")
 	}
-	payload, ok := rdb.OpenLibraries(c.args[2], maxCodeBytes)
+	payload, ok := rdb.OpenLibraries(c.args[2], int(c.store.codeBound()))
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
 	c.countMemory(int(c.store.code.Bytes())) // for the report
@@ -688,7 +690,7 @@ func (s *executor) noteScript(id []byte, text *keyspace.Record) {
 // limitCode removes scripts of EVAL until the code is within its limits. It returns false if
 // this is impossible because the rest was loaded explicitly.
 func (s *executor) limitCode() bool {
-	for s.code.Len(scriptCode) > maxScripts || s.code.Bytes() > maxCodeBytes {
+	for s.code.Len(scriptCode) > maxScripts || s.code.Bytes() > s.codeBound() {
 		_, _, oldest, ok := s.code.Soonest()
 		if !ok {
 			return false
@@ -768,7 +770,7 @@ func (c *compiler) program(id []byte, text *keyspace.Record) (*script.Program, e
 }
 
 // library returns a loaded library. The text of the error is a reply.
-func (c *compiler) library(code *keyspace.Record) (*script.Library, error) {
+func (c *compiler) library(code *keyspace.Record, maxBytes int64) (*script.Library, error) {
 	if kept := c.libraries[string(code.Key)]; kept.isOf(code) {
 		return kept.result, nil
 	}
@@ -777,7 +779,7 @@ func (c *compiler) library(code *keyspace.Record) (*script.Library, error) {
 		return nil, err
 	}
 	c.libraryBytes += l.MemoryBytes
-	if len(c.libraries) == maxLoaded || c.libraryBytes > maxLibraryBytes {
+	if len(c.libraries) == maxLoaded || c.libraryBytes > maxBytes {
 		clear(c.libraries)
 		c.libraryBytes = l.MemoryBytes
 	}

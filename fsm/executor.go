@@ -77,7 +77,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	s.resetMeters()
 	s.expireFirst(entry)
 	s.isExpiryBehind = s.space.SoonestMs() < s.now
-	s.forgetRequests(maxOnceBytes)
+	s.forgetRequests(s.requestsBound())
 	s.waiters.noteDue(s.now)
 	s.serveFreed()
 	s.dropAbandoned()

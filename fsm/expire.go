@@ -180,13 +180,10 @@ var policyNames = []string{
 	allKeysRandom:  "allkeys-random",
 }
 
-// limitOfNodes is the value of maxmemory if no client has set it.
-const limitOfNodes = -1
-
 // MaxMemoryBytes returns the current limit, 0 for none. It is the value of CONFIG SET. If
 // nobody has set one, it is the lowest maxmemory in the configuration of any member.
 func (s *Settings) MaxMemoryBytes() int64 {
-	if limit := int64(s[maxMemory]); limit != limitOfNodes {
+	if limit := int64(s[maxMemory]); limit != automatic {
 		return limit
 	}
 	return s.MaxMemoryOfNodes()

@@ -125,6 +125,9 @@ func (s *Store) RaiseLevel(level uint64) error {
 	if err := CheckLevel(level, s.config.HighestLevel); err != nil {
 		return err
 	}
+	if s.level < Level4 && level >= Level4 {
+		s.settings.takeDefaultsOfLevel4()
+	}
 	s.level = max(s.level, level)
 	return nil
 }

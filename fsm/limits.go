@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"math"
 
 	"redoubt/fsm/command"
@@ -36,6 +37,35 @@ const (
 	longReadFactor = 10
 )
 
+// capacityBytes returns the memory that every node has for data, or 0 if that is not known.
+func (s *Settings) capacityBytes() int64 {
+	return min(max(s.MaxMemoryBytes(), s.MaxMemoryOfNodes()), math.MaxInt64/2)
+}
+
+// scriptMemoryBytes returns script-max-memory. With auto it is half of the capacity, from 64 to 512 MB.
+func (s *Settings) scriptMemoryBytes() int64 {
+	if bytes := int64(s[scriptMaxMemory]); bytes != automatic {
+		return bytes
+	}
+	return min(max(cmp.Or(s.capacityBytes(), math.MaxInt64)/2, minSpareBytes), DefaultMaxBulkBytes)
+}
+
+// bound returns a limit for memory that does not count as data. From Level4 on it is at most a part of the
+// capacity, so that all bounds together fit into a small node.
+func (s *state) bound(maxBytes, divisor int64) int64 {
+	const minBytes = 8 << 20
+	capacity := s.settings.capacityBytes()
+	if capacity == 0 || s.level < Level4 {
+		return maxBytes
+	}
+	return min(maxBytes, max(capacity/divisor, minBytes))
+}
+
+func (s *state) waitersBound() int64   { return s.bound(maxWaitersBytes, 2) }
+func (s *state) requestsBound() int64  { return s.bound(maxOnceBytes, 4) }
+func (s *state) codeBound() int64      { return s.bound(maxCodeBytes, 4) }
+func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
+
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
 	m := meter{
@@ -43,9 +73,8 @@ func (s *executor) newMeter() meter {
 		replyBytes: int64(s.maxReplyBytes),
 		steps:      int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
 	}
-	limit := s.settings.MaxMemoryBytes()
-	if limit > 0 {
-		limit = min(max(limit, s.settings.MaxMemoryOfNodes()), math.MaxInt64/2)
+	if s.settings.MaxMemoryBytes() > 0 {
+		limit := s.settings.capacityBytes()
 		spare := max(limit/2, minSpareBytes)
 		m.maxBytes, m.replyBytes = limit+spare, min(m.replyBytes, spare)
 		// A node closes a client with a longer reply.
@@ -53,7 +82,7 @@ func (s *executor) newMeter() meter {
 		m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
 	}
 	m.reports = reportMeter{
-		isOn: true, bytes: m.replyBytes + int64(min(s.settings[scriptMaxMemory], math.MaxInt64/2)),
+		isOn: true, bytes: m.replyBytes + min(s.settings.scriptMemoryBytes(), math.MaxInt64/2),
 		long: longest{maxBytes: int64(s.maxReplyBytes)},
 	}
 	return m
@@ -235,6 +264,20 @@ func (m *meter) room() int {
 // progress returns a number that grows with the work. It counts lent steps as taken.
 func (m *meter) progress() int64 { return m.lentSteps - m.steps }
 
+// reserve is a part of each limit of a meter, which a command leaves for its end.
+type reserve struct{ steps, replyBytes, reportBytes, memoryBytes int64 }
+
+// newReserve returns an eighth of what is left.
+func (m *meter) newReserve() reserve {
+	return reserve{m.steps / 8, m.replyBytes / 8, m.reports.bytes / 8, int64(m.room() / 8)}
+}
+
+// keeps reports whether the reserve is still there after a reply of this length.
+func (m *meter) keeps(r reserve, replyBytes int) bool {
+	return m.steps >= r.steps && m.replyBytes-int64(replyBytes) >= r.replyBytes &&
+		m.reports.bytes >= r.reportBytes && int64(m.room()) >= r.memoryBytes
+}
+
 // isUsedUp reports whether a command has passed the limit of steps, of replies or of reports.
 func (m *meter) isUsedUp() bool {
 	return m.isOn && (m.steps < 0 || m.replyBytes < 0 || m.reports.bytes < 0)
@@ -413,10 +456,11 @@ func (b *budget) begin() {
 	}
 }
 
-// uses charges for preparing a script or a library. It charges even if this node still has it
+// prepares charges for preparing a script or a library. It charges even if this node still has it
 // prepared, because other nodes may not. The first one is free: so a single call has the full
 // limit.
-func (b *budget) uses(name []byte, steps, libraryBytes int64) {
+func (s *executor) prepares(name []byte, steps, libraryBytes int64) {
+	b := &s.budget
 	if _, paid := b.ready[string(name)]; paid {
 		return
 	}
@@ -424,7 +468,7 @@ func (b *budget) uses(name []byte, steps, libraryBytes int64) {
 		steps = 0
 	}
 	b.readyBytes += libraryBytes
-	if b.ready == nil || len(b.ready) == maxLoaded || b.readyBytes > maxLibraryBytes { // more may not be kept prepared
+	if b.ready == nil || len(b.ready) == maxLoaded || b.readyBytes > s.librariesBound() { // more are not kept
 		b.ready, b.readyBytes = map[string]struct{}{}, libraryBytes
 	}
 	b.ready[string(name)] = struct{}{}

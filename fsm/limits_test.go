@@ -780,3 +780,81 @@ func generatorOfShapes(random *rand.Rand) *syntax.Generator {
 		Value: func() string { return "a" }, DurationMs: func() int64 { return 9000 }, MomentMs: func() int64 { return 9000 },
 	})
 }
+
+func TestLevel4ReplacesOnlyOldDefaults(t *testing.T) {
+	s := storeAt(3, Config{})
+	if reply := applyAlone(s, commandsOf("REDOUBT SET script-max-memory auto", "REDOUBT SET command-max-steps 777777")...); reply[0] != '-' {
+		t.Errorf("level 3 replies %q", reply)
+	}
+	if err := s.RaiseLevel(Level4); err != nil {
+		t.Fatal(err)
+	}
+	for capacity, scriptBytes := range map[uint64]int64{0: 512 << 20, 1 << 20: 64 << 20, 400 << 20: 200 << 20, 1 << 40: 512 << 20} {
+		s.settings[maxMemoryOfNodes] = capacity
+		if got := s.settings.scriptMemoryBytes(); got != scriptBytes {
+			t.Errorf("with %d bytes for data, a script has %d, want %d", capacity, got, scriptBytes)
+		}
+	}
+	if got := restored(t, s).settings; got[commandMaxSteps] != 777777 || int64(got[scriptMaxSteps]) != defaultsOfLevel4[scriptMaxSteps] {
+		t.Errorf("the settings are %v", got)
+	}
+}
+
+// What does not count as data takes only a part of a small node's memory.
+func TestBoundsShrinkWithTheMemory(t *testing.T) {
+	long := strings.Repeat("x", 60_000)
+	for name, commandOf := range map[string]func(i string) Command{
+		"scripts":  func(i string) Command { return commandIn(0, "SCRIPT", "LOAD", "--"+long+i) },
+		"requests": func(i string) Command { return commandIn(0, "REDOUBT", "ONCE", "1000-"+i, "GETEX", "long") },
+		"waiters": func(i string) Command {
+			c := commandIn(0, "BLPOP", long+i, "0")
+			c.Waiting = &Waiting{}
+			return c
+		},
+	} {
+		s := newest(Config{})
+		s.settings[maxMemoryOfNodes] = 16 << 20
+		applyAlone(s, commandIn(0, "SET", "long", long))
+		for i := range 200 {
+			applyAlone(s, commandOf(fmt.Sprint(i)))
+		}
+		if bytes := s.code.Bytes() + s.requests.Bytes() + int64(s.waiters.bytes); bytes < 7<<20 || bytes > 8<<20 {
+			t.Errorf("%s take %d bytes", name, bytes)
+		}
+	}
+}
+
+func TestScriptSetsAHighBit(t *testing.T) {
+	s := newest(Config{})
+	const bloom = "for i=1,7 do redis.call('setbit',KEYS[1],i*600000000,1) end"
+	if reply := applyAlone(s, commandIn(0, "EVAL", bloom, "1", "a")); reply != "$-1\r\n" {
+		t.Errorf("one bitmap: %q", reply)
+	}
+	if reply := applyAlone(s, commandIn(0, "EVAL", bloom+" KEYS[1]='c' "+bloom, "1", "b")); reply[0] != '-' {
+		t.Errorf("two bitmaps: %q", reply)
+	}
+}
+
+// A consumer without COUNT gets each entry of a long backlog once, in as many calls as the limits need.
+func TestBacklogIsDeliveredInParts(t *testing.T) {
+	const n = 3000
+	for _, valueBytes := range []int{1, 1000} {
+		s := (&shape{fill: fmt.Sprintf("r('xgroup','create','k','g',0,'mkstream') "+
+			"for i=1,n do r('xadd','k',i,'f',('x'):rep(%d)) end", valueBytes)}).store(HighestLevel, n)
+		s.settings[commandMaxSteps], s.settings[scriptMaxSteps], s.maxReplyBytes = 50_000+1000*uint64(valueBytes), 1000, 1<<20
+		for _, options := range []string{"STREAMS k >", "STREAMS k 0", "CLAIM 0 STREAMS k >"} {
+			read := commandsOf("XREADGROUP GROUP g c " + options)
+			for got := 0; got < n; {
+				reply := applyAlone(s, read...)
+				entries := strings.Count(reply, "$1\r\nf\r\n")
+				if entries == 0 || entries == n {
+					t.Fatalf("%s after %d entries: %d more, %.100q", options, got, entries, reply)
+				}
+				got += entries
+			}
+		}
+		if reply := applyAlone(s, commandsOf("XPENDING k g")...); !strings.HasPrefix(reply, fmt.Sprint("*4\r\n:", n)) {
+			t.Errorf("XPENDING replies %q", reply)
+		}
+	}
+}

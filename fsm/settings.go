@@ -47,7 +47,7 @@ const (
 	number settingForm = iota
 	memory
 	classes
-	memoryLimit
+	memoryLimit // or auto
 	policy
 	channels
 	yesOrNo
@@ -73,8 +73,8 @@ var settingRows = [settingCount]struct {
 	hllMaxSparseBytes: {"hll-sparse-max-bytes", "", 3000, memory, 0, math.MaxInt64, 0},
 	notifyEvents:      {"notify-keyspace-events", "", 0, classes, 0, math.MaxInt64, 0},
 	scriptMaxSteps:    {"script-max-steps", "", 10_000_000, number, 1000, 1e12, 0},
-	scriptMaxMemory:   {"script-max-memory", "", 64 << 20, memory, 1 << 20, math.MaxInt64, 0},
-	maxMemory:         {"maxmemory", "", limitOfNodes, memoryLimit, 0, math.MaxInt64, 0},
+	scriptMaxMemory:   {"script-max-memory", "", 64 << 20, memoryLimit, 1 << 20, math.MaxInt64, 0},
+	maxMemory:         {"maxmemory", "", automatic, memoryLimit, 0, math.MaxInt64, 0},
 	maxMemoryOfNodes:  {"maxmemory-nodes", "", 0, memory, 0, math.MaxInt64, 0},
 	maxMemoryPolicy:   {"maxmemory-policy", "", int64(noEviction), policy, 0, math.MaxInt64, 0},
 	aclPubsubDefault:  {"acl-pubsub-default", "", 0, channels, 0, 1, 0},
@@ -83,6 +83,26 @@ var settingRows = [settingCount]struct {
 	setMaxEntries:     {"set-max-listpack-entries", "", 128, number, 0, math.MaxInt64, 3},
 	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64, 3},
 }
+
+// defaultsOfLevel4 replace the initial values when a cluster reaches Level4. They let the largest commands of
+// job queues pass with a million jobs. Values that an operator has changed stay.
+var defaultsOfLevel4 = [settingCount]int64{
+	scriptMaxSteps:  200_000_000,
+	scriptMaxMemory: automatic,
+	commandMaxSteps: 400_000_000,
+}
+
+// takeDefaultsOfLevel4 is called once, when the level rises.
+func (s *Settings) takeDefaultsOfLevel4() {
+	for i, value := range defaultsOfLevel4 {
+		if value != 0 && int64(s[i]) == settingRows[i].initial {
+			s[i] = uint64(value)
+		}
+	}
+}
+
+// automatic is the value auto of a memoryLimit. The limit then follows from other settings.
+const automatic = -1
 
 // settingWords are the values of settings that have a few, by number.
 var settingWords = map[settingForm][]string{
@@ -107,6 +127,9 @@ func (s Settings) Each(visit func(name, value string)) {
 			value = eventClasses(s[i]).String()
 		case memoryLimit:
 			value = strconv.FormatInt(s.MaxMemoryBytes(), 10)
+			if i == scriptMaxMemory {
+				value = strconv.FormatInt(s.scriptMemoryBytes(), 10)
+			}
 		case policy, channels, yesOrNo:
 			value = settingWords[row.form][s[i]]
 		}
@@ -141,11 +164,11 @@ func IsSetting(name []byte) bool {
 	return ok
 }
 
-// IsDefaultSetting reports whether text is the value that a setting has in a new cluster.
+// IsDefaultSetting reports whether text is the value that a setting has in a new cluster, at any level.
 func IsDefaultSetting(name, text string) bool {
 	i, ok := settingNamed([]byte(name))
 	n, why := parseSetting(i, text)
-	return ok && why == "" && n == settingRows[i].initial
+	return ok && why == "" && (n == settingRows[i].initial || n != 0 && n == defaultsOfLevel4[i])
 }
 
 // setSettings changes either all given settings or none.
@@ -161,6 +184,9 @@ func setSettings(c *call) {
 		c.refuseIf(i >= settingsAt(c.level()), resp.ErrLevel)
 		name := strings.ToLower(string(pairs[0]))
 		n, why := parseSetting(i, string(pairs[1]))
+		if i == scriptMaxMemory && n == automatic && c.level() < Level4 {
+			why = errMemoryValue
+		}
 		if seen[name] {
 			why = "duplicate parameter"
 		}
@@ -181,17 +207,19 @@ func setSettings(c *call) {
 	c.ok()
 }
 
+const errMemoryValue = "argument must be a memory value"
+
 // parseSetting also returns why a text is not a valid value.
 func parseSetting(setting int, text string) (n int64, why string) {
 	row := settingRows[setting]
 	switch row.form {
 	case memory, memoryLimit:
 		if row.form == memoryLimit && strings.EqualFold(text, "auto") {
-			return limitOfNodes, ""
+			return automatic, ""
 		}
 		n, ok := ParseMemory(text)
 		if !ok {
-			return 0, "argument must be a memory value"
+			return 0, errMemoryValue
 		}
 		return n, ""
 	case classes:

@@ -821,9 +821,10 @@ func (c *call) xrange(start, end []byte, reverse bool) {
 
 // xreadOptions are the options of XREAD and XREADGROUP.
 type xreadOptions struct {
-	count           int64 // 0: all
-	block           bool  // wait if there are no new entries, at most blockMs
-	blockMs         int64 // 0: no limit
+	reserve         reserve // of XREADGROUP, see entriesThatFit
+	count           int64   // 0: all
+	block           bool    // wait if there are no new entries, at most blockMs
+	blockMs         int64   // 0: no limit
 	noAck           bool
 	claim           claim
 	group, consumer []byte

@@ -534,6 +534,7 @@ type groupRead struct {
 
 func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
+	o.reserve = c.store.meter.newReserve()
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
 		g, ok := c.lookupStream(key).group(o.group)
@@ -614,40 +615,59 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 		from, to = g.s.between(next, maxStreamID)
 		to = c.upTo(from-len(idle), to, o.count) // COUNT includes the idle entries
 	}
-	c.array(len(idle) + to - from)
-	for _, id := range idle {
-		c.claimIdle(e, g, id, o.consumer)
-	}
-	for i := from; i < to; i++ {
-		r := g.s.items.At(g.s.entriesAt + i)
+	delivered := c.entriesThatFit(o, len(idle)+to-from, func(i int) {
+		if i < len(idle) {
+			c.claimIdle(e, g, idle[i], o.consumer)
+			return
+		}
+		r := g.s.items.At(g.s.entriesAt + from + i - len(idle))
 		c.entryWith(&r, history...)
 		id := readStreamID(r.Key[1:])
 		g.delivered(id)
 		if !o.noAck {
 			g.reportPending(e, pendingEntry{id: id, consumer: o.consumer, deliveredMs: c.now, deliveries: 1})
 		}
-	}
-	if from < to {
+	})
+	if delivered > len(idle) {
 		g.reportRead(e)
 	}
+}
+
+// entriesThatFit replies an array of up to n entries, and returns their number. From Level4 on it ends before
+// the command would pass a limit. Otherwise a consumer without COUNT could never read a long backlog. A script
+// gets all entries or an error, because its later steps may rely on that.
+func (c *call) entriesThatFit(o *xreadOptions, n int, reply func(i int)) (replied int) {
+	start, longest := len(c.out), 0
+	c.array(n)
+	first, mayEnd := len(c.out), c.level() >= Level4 && !c.isScripted()
+	for ; replied < n; replied++ {
+		if replied > 0 && mayEnd && !c.store.meter.keeps(o.reserve, longest) {
+			c.out = slices.Replace(c.out, start, first, resp.AppendArray(nil, replied)...)
+			break
+		}
+		before := len(c.out)
+		reply(replied)
+		longest = max(longest, len(c.out)-before)
+	}
+	return replied
 }
 
 // consumerHistory replies the pending entries of a consumer. That counts as a delivery, unless the
 // entry was deleted.
 func (c *call) consumerHistory(e *edit, g *streamGroup, o *xreadOptions, from streamID) {
 	ids := g.pendingIDs(from, o.consumer, o.count)
-	c.array(len(ids))
-	for _, id := range ids {
+	c.entriesThatFit(o, len(ids), func(i int) {
+		id := ids[i]
 		if !c.entryOf(g.s, id) {
 			c.array(2)
 			c.id(id)
 			c.nullArray()
-			continue
+			return
 		}
 		p, _ := g.pending(id)
 		p.deliveredMs, p.deliveries = c.now, p.deliveries+1
 		g.reportPending(e, p)
-	}
+	})
 }
 
 // entryOf replies an entry by its id. If there is none, it replies nothing and returns false.

@@ -61,6 +61,8 @@ await_cluster() {
 run_program() {
 	local name=${1%.*} through=$2 address=$3 what result seen status
 	name=${name%_app}
+	local seconds=180
+	[ "$name" != million ] || seconds=1800
 	local log=$logs/$name-$through.log
 	: >"$LEDGER"
 	redis-cli -h "${address%:*}" -p "${address#*:}" -n 15 flushdb >/dev/null
@@ -74,7 +76,7 @@ run_program() {
 	done < <(
 		status=0
 		REDIS_URL=redis://$address/15 OTHER_REDIS_URL=redis://${SERVER:-127.0.0.1:$((port + 2))}/15 \
-			timeout 180 "${program[@]}" 2>"$log" || status=$?
+			timeout "$seconds" "${program[@]}" 2>"$log" || status=$?
 		[ $status -eq 0 ] || printf 'failed\tthe program runs to its end\tcode %s: %s\n' $status "$(tail -n 1 "$log")"
 	)
 }
