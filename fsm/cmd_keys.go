@@ -315,6 +315,7 @@ func scan(c *call) {
 		c.walk(keyspace.Place(from), func(p keyspace.Place, r *keyspace.Record) bool { return visit(uint32(p), r) })
 	}, func(r *keyspace.Record) {
 		if !r.Expired(c.store.expiryCutoff()) && options.takes(c, r) {
+			c.countScratch(sliceHeaderBytes)
 			found = append(found, r.Key)
 		}
 	})
@@ -461,6 +462,7 @@ func getKeysInSlot(c *call) {
 	var found [][]byte
 	c.walkSlot(int(slot), func(key []byte) bool {
 		if int64(len(found)) < count {
+			c.countScratch(sliceHeaderBytes)
 			found = append(found, key)
 		}
 		return int64(len(found)) < count

@@ -3,8 +3,11 @@ package fsm
 import (
 	"bytes"
 	"cmp"
+	"iter"
 	"math/bits"
 	"slices"
+	"strings"
+	"unsafe"
 
 	"redoubt/fsm/keyspace"
 	"redoubt/resp"
@@ -36,21 +39,22 @@ func (c *call) sort(mayStore bool) {
 	if r.Kind == keyspace.Set && s.unsorted && (s.destination != nil || c.isScripted()) {
 		s.unsorted, s.alpha, s.by = false, true, nil // makes the order deterministic, as Redis does for its replicas
 	}
-	elements := c.elementsToSort(&r, &s)
-	if !s.unsorted {
-		s.sort(c, elements)
+	items := c.store.space.Items(&r)
+	from, to := s.limit(items.Len())
+	var elements iter.Seq[[]byte]
+	switch {
+	case s.unsorted:
+		elements = s.stored(c, &r, &items, from, to)
+	case s.alpha && s.by != nil:
+		elements = sorted(c, &s, s.stored(c, &r, &items, 0, items.Len()), items.Len(), orderOfTexts)
+	default:
+		elements = sorted(c, &s, s.stored(c, &r, &items, 0, items.Len()), items.Len(), orderOfNumbers)
 	}
-	n := int64(len(elements))
-	from := min(max(s.skip, 0), n)
-	if s.count >= 0 {
-		n = min(n, from+min(s.count, n))
-	}
-	elements = elements[from:n]
 	if s.destination != nil {
 		s.store(c, elements)
 		return
 	}
-	c.array(len(elements) * max(1, len(s.get)))
+	c.array((to - from) * max(1, len(s.get)))
 	s.each(c, elements, func(value []byte, found bool) {
 		if found {
 			c.bulk(value)
@@ -88,80 +92,149 @@ func (s *sortOptions) parse(c *call, args arguments, mayStore bool) {
 	}
 }
 
-// sort sorts the elements. If numbers are compared, it refuses a value that is not a number.
-func (s *sortOptions) sort(c *call, elements [][]byte) {
-	items := make([]sortItem, len(elements))
-	for i, element := range elements {
-		it := sortItem{element: element, text: element, found: true}
-		if s.by != nil {
-			it.text, it.found = c.valueByPattern(s.by, element)
-		}
-		if it.found && !s.alpha {
-			c.countNumber(it.text)
-			number, inRange, ok := looseDouble(it.text)
-			c.refuseIf(!ok || !inRange, resp.ErrSortNotFloat)
-			it.number = number
-		}
-		c.countBytes((len(it.text) + len(element)) * bits.Len(uint(len(elements))) / 8) // for the comparisons
-		items[i] = it
+// limit returns the positions from ≤ i < to of the result among n sorted elements.
+func (s *sortOptions) limit(n int) (from, to int) {
+	from = int(min(max(s.skip, 0), int64(n)))
+	if s.count < 0 {
+		return from, n
 	}
-	slices.SortFunc(items, s.compare)
-	for i := range items {
-		elements[i] = items[i].element
-	}
+	return from, from + int(min(s.count, int64(n-from)))
 }
 
-// elementsToSort returns the elements in their stored order. If the reply keeps this order but
-// starts at the end, it returns them in reverse.
-func (c *call) elementsToSort(r *keyspace.Record, s *sortOptions) (elements [][]byte) {
-	items, dir := c.store.space.Items(r), forwards
+// stored returns the elements at positions from ≤ i < to in their stored order. If the reply keeps this
+// order but starts at the end, the positions count from there. It counts all its work before it returns.
+func (s *sortOptions) stored(c *call, r *keyspace.Record, items *keyspace.Items, from, to int) iter.Seq[[]byte] {
+	dir := forwards
 	if s.unsorted && s.descending && r.Kind != keyspace.Set {
-		dir = backwards
+		dir, from, to = backwards, items.Len()-to, items.Len()-from
 	}
-	c.walkItems(&items, 0, items.Len(), dir, func(item *keyspace.Record) bool {
-		switch r.Kind {
-		case keyspace.List:
-			elements = append(elements, c.bytes(item))
-		case keyspace.Set:
-			elements = append(elements, item.Key)
-		default:
-			elements = append(elements, memberOf(item))
+	count := func(item *keyspace.Record) bool {
+		if r.Kind == keyspace.List && item.Long != nil {
+			c.countMemory(item.Len())
 		}
 		c.count(memberSteps)
 		return true
-	})
-	return elements
+	}
+	if c.isLoggedBelow(Level4) {
+		c.walkItems(items, 0, items.Len(), dir, count)
+	} else {
+		c.walkItems(items, from, to, dir, count)
+	}
+	return func(yield func([]byte) bool) {
+		counted := c.store.space.Unmetered().Items(r)
+		c.walkItems(&counted, from, to, dir, func(item *keyspace.Record) bool {
+			switch r.Kind {
+			case keyspace.List:
+				return yield(item.Bytes())
+			case keyspace.Set:
+				return yield(item.Key)
+			}
+			return yield(memberOf(item))
+		})
+	}
 }
 
-// sortItem is an element with the value that it is compared by.
-type sortItem struct {
-	element []byte
-	text    []byte
-	number  float64
-	found   bool // the value exists
+// sortItem is an element with the value that it is compared by. There may be very many, so the element is
+// a string, which is smaller than a slice. It points into the keyspace.
+type sortItem[V any] struct {
+	element string
+	value   V
 }
 
-// compare puts elements without a text before the others. Elements without a number count as 0.
-// If the values are equal, the elements themselves are compared: the order must be the same on
-// all nodes.
-func (s *sortOptions) compare(a, b sortItem) int {
-	order := cmp.Compare(a.number, b.number)
-	if s.alpha {
-		order = bytes.Compare(a.text, b.text)
-		if a.found != b.found {
-			order = -1
-			if a.found {
-				order = 1
+// sortOrder says how values of one type are found and compared.
+type sortOrder[V any] struct {
+	valueOf   func(c *call, s *sortOptions, text sortText) V
+	compare   func(a, b V) int
+	itemBytes int
+}
+
+// sortText is an element, or what BY finds for it.
+type sortText struct {
+	text  []byte
+	found bool
+}
+
+// In orderOfNumbers, an element without a number counts as 0. With ALPHA all do, so the elements decide.
+var orderOfNumbers = sortOrder[float64]{
+	valueOf: func(c *call, s *sortOptions, t sortText) float64 {
+		if !t.found || s.alpha {
+			return 0
+		}
+		c.countNumber(t.text)
+		number, inRange, ok := looseDouble(t.text)
+		c.refuseIf(!ok || !inRange, resp.ErrSortNotFloat)
+		return number
+	},
+	compare:   cmp.Compare[float64],
+	itemBytes: 24,
+}
+
+// orderOfTexts puts elements without a text before the others.
+var orderOfTexts = sortOrder[sortText]{
+	valueOf: func(_ *call, _ *sortOptions, t sortText) sortText { return t },
+	compare: func(a, b sortText) int {
+		return cmp.Or(countPresent(a.found)-countPresent(b.found), bytes.Compare(a.text, b.text))
+	},
+	itemBytes: 48,
+}
+
+// sorted sorts n elements, and returns those within LIMIT. If values are equal, the elements themselves
+// are compared: the order must be the same on all nodes.
+func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by sortOrder[V]) iter.Seq[[]byte] {
+	from, to := s.limit(n)
+	first := topK[sortItem[V]]{k: max(to, 1), compare: func(a, b sortItem[V]) int {
+		if s.descending {
+			a, b = b, a
+		}
+		if order := by.compare(a.value, b.value); order != 0 {
+			return order
+		}
+		return strings.Compare(a.element, b.element)
+	}}
+	c.countScratch(first.room(n) * by.itemBytes)
+	first.items = make([]sortItem[V], 0, first.room(n))
+	for element := range elements {
+		t := sortText{element, true}
+		if s.by != nil {
+			t.text, t.found = c.valueByPattern(s.by, element)
+		}
+		value := by.valueOf(c, s, t)
+		c.countBytes((len(t.text) + len(element)) * bits.Len(uint(n)) / 8) // for the comparisons
+		first.add(sortItem[V]{unsafe.String(unsafe.SliceData(element), len(element)), value})
+	}
+	result := first.sorted()[from:to]
+	return func(yield func([]byte) bool) {
+		for _, item := range result {
+			if !yield(unsafe.Slice(unsafe.StringData(item.element), len(item.element))) {
+				return
 			}
 		}
 	}
-	if order == 0 {
-		order = bytes.Compare(a.element, b.element)
+}
+
+// topK finds the k first items of an order, and keeps at most twice as many. k must be positive.
+type topK[T any] struct {
+	k       int
+	compare func(a, b T) int
+	items   []T
+	isCut   bool // the first k items are sorted, and later ones were dropped
+}
+
+// room returns how many of n items t keeps at most.
+func (t *topK[T]) room(n int) int { return min(n, 2*min(t.k, n)) }
+
+func (t *topK[T]) add(item T) {
+	if len(t.items)-t.k == t.k {
+		t.items, t.isCut = t.sorted(), true
 	}
-	if s.descending {
-		return -order
+	if !t.isCut || t.compare(item, t.items[t.k-1]) < 0 {
+		t.items = append(t.items, item)
 	}
-	return order
+}
+
+func (t *topK[T]) sorted() []T {
+	slices.SortFunc(t.items, t.compare)
+	return t.items[:min(t.k, len(t.items))]
 }
 
 // valueByPattern inserts an element into a pattern of BY or GET and returns the value of this
@@ -197,8 +270,8 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 
 // each calls visit for every value of the result: the elements, or the values that GET finds
 // for them.
-func (s *sortOptions) each(c *call, elements [][]byte, visit func(value []byte, found bool)) {
-	for _, element := range elements {
+func (s *sortOptions) each(c *call, elements iter.Seq[[]byte], visit func(value []byte, found bool)) {
+	for element := range elements {
 		if c.isFull() {
 			return
 		}
@@ -213,7 +286,7 @@ func (s *sortOptions) each(c *call, elements [][]byte, visit func(value []byte, 
 }
 
 // store stores the result as a list. A value that GET did not find becomes an empty string.
-func (s *sortOptions) store(c *call, elements [][]byte) {
+func (s *sortOptions) store(c *call, elements iter.Seq[[]byte]) {
 	var result keyspace.Record
 	list := c.store.space.EditItems(&result, keyspace.List)
 	s.each(c, elements, func(value []byte, _ bool) { addElement(list, right, element(value)) })

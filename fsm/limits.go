@@ -292,6 +292,16 @@ func (c *call) countBytes(n int) { c.count(n / copiedBytes) }
 // countMemory counts memory that the command is about to allocate and fill.
 func (c *call) countMemory(bytes int) { c.store.meter.Count(2*bytes/copiedBytes, bytes) }
 
+// countScratch counts the memory of an intermediate result that may grow with the data. Level 3 does not.
+func (c *call) countScratch(bytes int) {
+	if !c.isLoggedBelow(Level4) {
+		c.countMemory(bytes)
+	}
+}
+
+// sliceHeaderBytes is the memory of a slice without its content.
+const sliceHeaderBytes = 24
+
 // countKey counts the search for a key.
 func (c *call) countKey(key []byte) { c.count(keySteps + len(key)/hashedBytes) }
 

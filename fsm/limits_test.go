@@ -307,6 +307,25 @@ func TestIndexOfASortedSetCounts(t *testing.T) {
 	}
 }
 
+// Intermediate results count as memory. With a limit on the result they are small, so the command passes.
+func TestIntermediateResultsCount(t *testing.T) {
+	l := nearlyFull(t)
+	l.set(scriptMaxSteps, 1e9)
+	l.set(maxMemory, 1<<30)
+	l.apply(commandIn(0, "EVAL", "for i=1,30000 do redis.call('rpush','l',i*7%10) end "+
+		"for i=1,14000 do redis.call('geoadd','z',1,1,i) end", "0"))
+	l.set(maxMemory, uint64(l.origin.space.Bytes()-minSpareBytes+500_000))
+	const near = "GEOSEARCH z FROMLONLAT 1 1 BYRADIUS 1 km"
+	for _, line := range []string{"SORT l", "SORT l ALPHA BY * LIMIT 29000 1", "REDOUBT ONCE 1000-a " + near + " ASC"} {
+		l.refuses(commandsOf(line)[0], resp.ErrTooMuchMemory)
+	}
+	for _, line := range []string{"SORT l LIMIT 0 10 STORE m", "SORT l BY nothing", "REDOUBT ONCE 1000-b " + near + " COUNT 10"} {
+		if reply := l.apply(commandsOf(line)...); reply[0] == '-' {
+			t.Errorf("%s replies %q", line, reply)
+		}
+	}
+}
+
 // A command unpacks a small collection again for each time that it names the key.
 func TestUnpackedCollectionsCount(t *testing.T) {
 	l, long := nearlyFull(t), strings.Repeat("x", 700)

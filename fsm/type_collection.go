@@ -160,6 +160,8 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 		return
 	}
 	// Floyd's algorithm for n different random numbers.
+	const drawnBytes = 24
+	c.countScratch(n * drawnBytes)
 	drawn := map[int]bool{}
 	for i := length - n; i < length; i++ {
 		c.count(positionSteps)
@@ -218,23 +220,29 @@ func (c *call) scanItems(
 	if items.all.Len() <= maxWholeScan {
 		options.count = maxWholeScan
 	}
-	var found []keyspace.Record
+	var areTaken []bool // the records themselves would take more memory than the collection
 	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
 		items.all.Walk(from, func(place uint32, r *keyspace.Record) bool {
 			c.count(1)
 			return visit(place, r)
 		})
 	}, func(r *keyspace.Record) {
-		if items.has(r) && (options.pattern == nil || c.match(options.pattern, key(r))) {
-			found = append(found, *r)
-		}
+		areTaken = append(areTaken, items.has(r) && (options.pattern == nil || c.match(options.pattern, key(r))))
 	})
 	c.array(2)
 	c.bulkString(strconv.FormatUint(next, 10))
-	c.array(parts * len(found))
-	for i := range found {
-		reply(&found[i])
+	c.array(parts * countPresent(areTaken...))
+	if len(areTaken) == 0 {
+		return
 	}
+	counted := c.store.space.Unmetered().Items(collection)
+	counted.Walk(uint32(cursor), func(_ uint32, r *keyspace.Record) bool {
+		if areTaken[0] {
+			reply(r)
+		}
+		areTaken = areTaken[1:]
+		return len(areTaken) > 0
+	})
 }
 
 func keyOf(r *keyspace.Record) []byte { return r.Key }

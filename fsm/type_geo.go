@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"math"
 	"math/big"
 	"slices"
 	"strconv"
@@ -244,42 +245,47 @@ func (s *geoSearch) check(c *call) {
 // geoMatch is a member in the area.
 type geoMatch struct {
 	scoredMember
-	place    geo.Point
 	distance float64 // from the center, in metres
+	number   int     // of the earlier matches
 }
 
-// areaSteps is the cost of finding the beginning and the end of an area.
-const areaSteps = 50
+const (
+	areaSteps     = 50 // the cost of finding the beginning and the end of an area
+	geoMatchBytes = 48
+)
 
-func (s *geoSearch) find(c *call, items *keyspace.Items) (found []geoMatch) {
-	enough := func() bool { return s.any && int64(len(found)) == s.count }
+func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
+	found, matches := topK[geoMatch]{k: int(min(cmp.Or(s.count, math.MaxInt), math.MaxInt)), compare: s.compare}, 0
 	for _, scores := range s.area.Scores() {
 		c.count(areaSteps)
 		from, to := items.Rank(keyspace.AppendScore(nil, scores.Min)), items.Rank(keyspace.AppendScore(nil, scores.Max))
 		items.Between(from, to, func(r *keyspace.Record) bool {
-			if enough() {
+			if s.any && matches == found.k {
 				return false
 			}
 			c.count(memberSteps)
 			score, member := keyspace.ScoreOf(r)
-			place := geo.At(score)
-			if distance, ok := s.area.Contains(place); ok {
-				found = append(found, geoMatch{scoredMember{score, member}, place, distance})
+			if distance, ok := s.area.Contains(geo.At(score)); ok {
+				c.countScratch((found.room(matches+1) - found.room(matches)) * geoMatchBytes)
+				found.add(geoMatch{scoredMember{score, member}, distance, matches})
+				matches++
 			}
 			return true
 		})
 	}
-	near := func(a, b geoMatch) int { return cmp.Compare(a.distance, b.distance) }
-	switch {
-	case s.farthestFirst:
-		slices.SortStableFunc(found, func(a, b geoMatch) int { return near(b, a) })
-	case s.nearestFirst || s.count > 0 && !s.any:
-		slices.SortStableFunc(found, near)
+	if s.farthestFirst || s.nearestFirst || s.count > 0 && !s.any {
+		return found.sorted()
 	}
-	if s.count > 0 && s.count < int64(len(found)) {
-		found = found[:s.count]
+	return found.items
+}
+
+// compare keeps the order of members with the same distance.
+func (s *geoSearch) compare(a, b geoMatch) int {
+	order := cmp.Compare(a.distance, b.distance)
+	if s.farthestFirst {
+		order = -order
 	}
-	return found
+	return cmp.Or(order, a.number-b.number)
 }
 
 func (s *geoSearch) reply(c *call, found []geoMatch) {
@@ -298,7 +304,7 @@ func (s *geoSearch) reply(c *call, found []geoMatch) {
 			c.int(int64(f.score))
 		}
 		if s.withPlace {
-			c.place(f.place)
+			c.place(geo.At(f.score))
 		}
 	}
 }

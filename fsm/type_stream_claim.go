@@ -146,7 +146,7 @@ func xautoclaim(c *call) {
 	e, s := c.editStream(c.args[1])
 	g := c.groupOf(s)
 	g.reportSeen(&e, c.args[3], false)
-	var candidates []pendingEntry
+	var candidates []streamID
 	attempts := count * attemptsPerCount
 	next := streamID{}
 	g.pendingFrom(low, nil, func(p pendingEntry) bool {
@@ -157,17 +157,17 @@ func xautoclaim(c *call) {
 		}
 		attempts--
 		if isOld || !s.has(p.id) {
-			candidates = append(candidates, p)
+			candidates = append(candidates, p.id)
 			count--
 		}
 		return true
 	})
 	var claimed, deleted []streamID
-	for _, p := range candidates {
-		if c.claim(&e, g, p.id, 0, &o) {
-			claimed = append(claimed, p.id)
+	for _, id := range candidates {
+		if c.claim(&e, g, id, 0, &o) {
+			claimed = append(claimed, id)
 		} else {
-			deleted = append(deleted, p.id)
+			deleted = append(deleted, id)
 		}
 	}
 	g.write()

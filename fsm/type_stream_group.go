@@ -33,6 +33,9 @@ type pendingEntry struct {
 	deliveries  uint64
 }
 
+// bytes returns about the memory of p.
+func (p *pendingEntry) bytes() int { return 56 + len(p.consumer) }
+
 // withName appends a name, preceded by its length.
 func withName(key, name []byte) []byte {
 	return append(binary.AppendUvarint(key, uint64(len(name))), name...)
@@ -704,6 +707,7 @@ func xpending(c *call) {
 			return false
 		}
 		if minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs {
+			c.countScratch(p.bytes())
 			found = append(found, p)
 		}
 		c.count(1)
@@ -884,6 +888,7 @@ func (c *call) fullGroups(s *stream, count int64) {
 func (c *call) firstPending(g *streamGroup, consumer []byte, count int64) {
 	var first []pendingEntry
 	g.pendingFrom(streamID{}, consumer, func(p pendingEntry) bool {
+		c.countScratch(p.bytes())
 		first = append(first, p)
 		return count == 0 || int64(len(first)) < count
 	})

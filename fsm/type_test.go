@@ -376,6 +376,26 @@ func TestReadsOfAHashWithExpiredFields(t *testing.T) {
 	}
 }
 
+// LIMIT and COUNT give a part of the whole result, although the commands then keep only some items.
+func TestLimitedSortsAgreeWithWholeOnes(t *testing.T) {
+	s := (&shape{fill: "for i=1,n do r('rpush','k',i*37%101) r('set','w'..i%50,i%7) r('geoadd','z',i%30/100,0,i) end"}).store(HighestLevel, 300)
+	reply := func(line string) []any { return decodeReply(s.ReadBatch(commandsOf(line), 1, nil)).([]any) }
+	for _, line := range []string{
+		"SORT_RO k", "SORT_RO k DESC ALPHA", "SORT_RO k BY w*", "SORT_RO k BY w* ALPHA DESC", "SORT_RO k BY none DESC", "SORT_RO z BY none",
+		"GEOSEARCH z FROMLONLAT 0.1 0 BYRADIUS 99 km ASC", "GEOSEARCH z FROMLONLAT 0.1 0 BYRADIUS 99 km DESC",
+	} {
+		for _, count := range []int{1, 7, 140, 290} {
+			from, limit := 3, fmt.Sprint(" LIMIT 3 ", count)
+			if strings.HasPrefix(line, "GEO") {
+				from, limit = 0, fmt.Sprint(" COUNT ", count)
+			}
+			if got, want := reply(line+limit), reply(line)[from:from+count]; !slices.Equal(got, want) {
+				t.Errorf("%s%s replies %v, want %v", line, limit, got, want)
+			}
+		}
+	}
+}
+
 // SORT stores an empty string for a field that a hash lacks. Level 3 stores what 0.1.0 does.
 func TestSortWithAMissingField(t *testing.T) {
 	for level, want := range map[uint64]string{3: "\x01\x01ab", Level4: ""} {

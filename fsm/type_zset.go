@@ -625,6 +625,7 @@ func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 	from, to := end.first(count, e.Items.Len())
 	c.walkItems(e.Items, from, to, end, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
+		c.countScratch(4 * sliceHeaderBytes) // setUndo copies them
 		args = append(args, strconv.AppendFloat(nil, score, 'g', -1, 64), member)
 		return true
 	})
