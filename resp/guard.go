@@ -24,6 +24,8 @@ type Guard struct {
 	block      []byte // the memory that ends with buf, if there is padding before buf
 	start, end int
 	reach      int   // end after the last read
+	usualBytes int   // size of the buffer before release
+	takenBytes int   // memory of the newest batch
 	readErr    error // came with the last bytes; returned after they are used up
 
 	// State of the current command, after buf[start : start+pos].
@@ -61,6 +63,18 @@ func (g *Guard) Buffered() int { return g.end - g.start }
 
 // BufferBytes returns the size of the buffer.
 func (g *Guard) BufferBytes() int { return len(g.buf) }
+
+// release gives back a large buffer that is nearly empty. The next read may wait for long, so it gets room for
+// one byte. After that the buffer has its usual size again, so that a pipeline is not read in many parts.
+func (g *Guard) release() {
+	rest := g.buf[g.start:g.end]
+	if len(g.buf) <= minBufferBytes || len(rest) >= minBufferBytes {
+		return
+	}
+	g.usualBytes = min(len(g.buf), maxIdleBytes)
+	g.buf, g.block = make([]byte, len(rest)+1), nil
+	g.start, g.end, g.reach = 0, copy(g.buf, rest), 0
+}
 
 // fill makes room in the buffer and reads once. It is called only if the buffer has no complete
 // command. So it moves at most one incomplete command, and only once.
@@ -116,6 +130,8 @@ func (g *Guard) resize() {
 	switch {
 	case size == 0:
 		size = minBufferBytes
+	case g.reach == size && size < g.usualBytes:
+		size, g.usualBytes = g.usualBytes, 0
 	case g.end == size:
 		size, padding = g.grown()
 	case g.reach == size && size < maxIdleBytes:
@@ -161,9 +177,12 @@ func (g *Guard) grown() (size, padding int) {
 func (g *Guard) take(from int, dst []byte) (batch, block []byte) {
 	batch = g.buf[from:g.start:g.start]
 	if len(batch) < maxIdleBytes/2 || len(batch) < len(g.buf)/2 {
-		return bigbytes.Append(dst, batch), nil
+		batch = bigbytes.Append(dst, batch)
+		g.takenBytes = cap(batch)
+		return batch, nil
 	}
 	size := len(g.buf)
+	g.takenBytes = size
 	if size > maxIdleBytes {
 		size = minBufferBytes
 	}

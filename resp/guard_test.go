@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"slices"
 	"strings"
@@ -420,4 +421,51 @@ func TestSplitWords(t *testing.T) {
 			t.Errorf("%q: got %q, %t, want %q, %t", test.line, got, ok, test.words, test.ok)
 		}
 	}
+}
+
+// Release may come after any read.
+func TestReleaseLosesNoInput(t *testing.T) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	rng := rand.New(rand.NewPCG(seed, 0))
+	var input []byte
+	var values []string
+	for i := range 500 {
+		values = append(values, fmt.Sprint(i, strings.Repeat("v", rng.IntN(1<<rng.IntN(18)))))
+		input = AppendCommand(input, "ECHO", values[i])
+	}
+	r := NewReader(NewGuard(&pausingReader{input, rng}, DefaultLimits()))
+	for len(values) > 0 {
+		commands, err := r.ReadPipeline(1+rng.IntN(50), 1<<20)
+		if err != nil && err != os.ErrDeadlineExceeded {
+			t.Fatal(err)
+		}
+		if rng.IntN(2) == 0 {
+			r.Release()
+			if r.guard.Buffered() == 0 && r.BufferBytes() > minBufferBytes {
+				t.Fatalf("an idle reader keeps %d bytes", r.BufferBytes())
+			}
+		}
+		for _, args := range commands {
+			if len(args) != 2 || string(args[1]) != values[0] {
+				t.Fatalf("got %.30q, want %.30q", args, values[0])
+			}
+			values = values[1:]
+		}
+	}
+}
+
+// pausingReader returns random parts of its bytes, and often a deadline error.
+type pausingReader struct {
+	rest []byte
+	rng  *rand.Rand
+}
+
+func (r *pausingReader) Read(p []byte) (int, error) {
+	if r.rng.IntN(3) == 0 {
+		return 0, os.ErrDeadlineExceeded
+	}
+	n := copy(p, r.rest[:min(len(r.rest), 1<<r.rng.IntN(18))])
+	r.rest = r.rest[n:]
+	return n, nil
 }

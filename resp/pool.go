@@ -4,19 +4,23 @@ import "sync"
 
 // Pool has the memory of pipelines that have ended, for the next ones. Readers share it, so an idle
 // connection keeps none of it. It is safe for concurrent use.
-type Pool struct{ memories sync.Pool }
+type Pool struct{ small, large sync.Pool }
 
 // memory is what the commands of one pipeline consist of.
 type memory struct {
 	bytes    []byte
 	args     [][]byte
 	commands [][][]byte
+	home     *sync.Pool
 }
 
-// Larger pipelines get new memory. A short command may wait for long in the memory of a large one.
 const (
+	// Larger pipelines get new memory.
 	maxPooledBytes = 16 << 10
 	maxPooledArgs  = 256
+	// A short command may wait for long. It must not do so in the memory of a large pipeline.
+	maxSmallBytes = 1 << 10
+	maxSmallArgs  = 32
 )
 
 // get returns memory for a pipeline, or nil if the pipeline gets none from the pool.
@@ -24,10 +28,14 @@ func (p *Pool) get(bytes, args int) *memory {
 	if p == nil || bytes > maxPooledBytes || args > maxPooledArgs {
 		return nil
 	}
-	if m, ok := p.memories.Get().(*memory); ok {
+	home := &p.large
+	if bytes <= maxSmallBytes && args <= maxSmallArgs {
+		home = &p.small
+	}
+	if m, ok := home.Get().(*memory); ok {
 		return m
 	}
-	return new(memory)
+	return &memory{home: home}
 }
 
 // sized returns a slice of length n, in the memory of s if that is large enough.
@@ -45,7 +53,7 @@ func (r *Reader) UsePool(p *Pool) { r.pool = p }
 // other pipelines will overwrite them. Otherwise they still belong to the caller.
 func (r *Reader) Done(isUnused bool) {
 	if r.lent != nil && isUnused {
-		r.pool.memories.Put(r.lent)
+		r.lent.home.Put(r.lent)
 	}
-	r.lent = nil
+	r.lent, r.pipelineBytes = nil, 0
 }

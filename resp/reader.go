@@ -1,6 +1,10 @@
 package resp
 
-import "redoubt/internal/bigbytes"
+import (
+	"unsafe"
+
+	"redoubt/internal/bigbytes"
+)
 
 // Reader returns the commands that a Guard finds in batches.
 type Reader struct {
@@ -14,6 +18,8 @@ type Reader struct {
 	long *bigbytes.Padded // see TakeLong
 	pool *Pool            // nil: none
 	lent *memory          // of the newest pipeline, if it came from the pool
+
+	pipelineBytes int
 }
 
 // frame is a complete command: its start in the buffer, and the index in spans after its last
@@ -51,6 +57,22 @@ func (r *Reader) ReadPipeline(maxCommands, maxBytes int) ([][][]byte, error) {
 	}
 }
 
+// BufferBytes returns the memory that the Reader and its Guard keep between pipelines.
+func (r *Reader) BufferBytes() int {
+	return len(r.guard.buf) + cap(r.spans)*int(unsafe.Sizeof(span{})) + cap(r.commands)*int(unsafe.Sizeof(frame{}))
+}
+
+// PipelineBytes returns the memory of the newest pipeline, or 0 after Done.
+func (r *Reader) PipelineBytes() int { return r.pipelineBytes }
+
+// Release gives back the buffers that are not in use, for a connection that is idle. No input is lost.
+func (r *Reader) Release() {
+	if len(r.spans) == 0 {
+		r.spans, r.commands = nil, nil
+	}
+	r.guard.release()
+}
+
 // collect finds the complete commands in the buffer, within the limits of the batch.
 func (r *Reader) collect(maxCommands, maxBytes int) error {
 	for len(r.commands) == 0 || len(r.commands) < maxCommands && r.guard.start-r.commands[0].start < maxBytes {
@@ -78,8 +100,9 @@ func (r *Reader) take() [][][]byte {
 	batch, block := r.guard.take(first.start, m.bytes[:0])
 	args, commands := sized(m.args, last.spansEnd), sized(m.commands, len(r.commands))
 	if r.lent != nil {
-		*r.lent = memory{batch, args, commands}
+		*r.lent = memory{batch, args, commands, m.home}
 	}
+	r.pipelineBytes = r.guard.takenBytes + (cap(args)+cap(commands))*int(unsafe.Sizeof(args))
 	i := 0
 	for c, f := range r.commands {
 		from, base := i, f.start-first.start

@@ -38,6 +38,7 @@ type migration struct {
 	// denial returns an error text if the user has lost the right. The target can delay every step.
 	denial func() string
 
+	values   *Buffers // counts the values that were read
 	target   *resp.Client
 	hasMoved bool     // the target has accepted a key
 	refusal  string   // the first error that the target has replied
@@ -70,6 +71,8 @@ func migrate(c *conn, args [][]byte, dst []byte) []byte {
 		}
 		return ""
 	}
+	m.values = c.newBuffers()
+	defer m.values.Hold(0)
 	c.workOn(func(ctx context.Context) { errText = m.run(ctx) })
 	problems := []string{errText, m.refusal}
 	if len(m.changed) > 0 {
@@ -212,6 +215,7 @@ func (m *migration) read(keys [][]byte) (values []movedValue, fits bool, errText
 		commands = append(commands, commandOf(m.db, "DUMP", key), commandOf(m.db, "PTTL", key))
 	}
 	replies := m.server.executeWithin(maxBytes, commands)
+	m.values.Hold(min(len(replies), maxBytes))
 	if replies[0] == '-' {
 		return nil, true, errorText(replies)
 	}

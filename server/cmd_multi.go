@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
+	"unsafe"
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
@@ -14,13 +15,15 @@ import (
 
 // transaction has the commands since MULTI.
 type transaction struct {
-	queue    []queued
-	long     *bigbytes.Padded // an argument in the queue, for Batch.Long
-	bytes    int
-	flags    command.Flags // of all queued commands
-	writes   bool          // a queued command may write, perhaps in a script
-	sessions bool          // there is a queued session command
-	aborted  bool          // EXEC will fail
+	queue     []queued
+	long      *bigbytes.Padded // an argument in the queue, for Batch.Long
+	longBytes int              // of this argument
+	bytes     int              // for client-query-buffer-limit
+	argBytes  int              // the memory of the arguments
+	flags     command.Flags    // of all queued commands
+	writes    bool             // a queued command may write, perhaps in a script
+	sessions  bool             // there is a queued session command
+	aborted   bool             // EXEC will fail
 }
 
 type queued struct {
@@ -30,6 +33,10 @@ type queued struct {
 
 // queuedOverheadBytes is the memory of a queued command or argument besides its bytes.
 const queuedOverheadBytes = 64
+
+func (t *transaction) memoryBytes() int {
+	return cap(t.queue)*int(unsafe.Sizeof(queued{})) + t.argBytes
+}
 
 func (t *transaction) abort() {
 	*t = transaction{aborted: true} // the queued commands will never run
@@ -96,8 +103,11 @@ func (c *conn) enqueue(cmd *servedCommand, args [][]byte) {
 	}
 	if !t.aborted {
 		t.queue = append(t.queue, queued{cmd, cloneArgs(args, c.long)})
-		if slices.ContainsFunc(args, c.long.Is) {
-			t.long = c.long
+		for _, arg := range args {
+			t.argBytes += int(unsafe.Sizeof(arg)) + len(arg)
+			if c.long.Is(arg) {
+				t.long, t.longBytes = c.long, len(arg)
+			}
 		}
 		t.bytes += size
 		t.flags |= cmd.spec.Flags
@@ -253,6 +263,14 @@ type watches struct {
 	pending bool
 	// broken makes the next EXEC fail, because a WATCH got no answer or was refused.
 	broken bool
+}
+
+// memoryBytes returns the memory of keys and names. Both have each key.
+func (w *watches) memoryBytes() int {
+	if w.names == nil {
+		return 0
+	}
+	return 2 * w.bytes
 }
 
 // settle is called after the batch was executed.

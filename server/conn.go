@@ -24,7 +24,7 @@ type conn struct {
 	server  *Server
 	socket  netpoll.Conn
 	outbox  *outbox  // conn_write.go
-	buffers *Buffers // counts the memory of input and pipeline
+	buffers *Buffers // counts its memory, see conn_memory.go
 	shared
 }
 
@@ -82,7 +82,10 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 }
 
 func (c *conn) newBuffers() *Buffers {
-	b := c.server.Buffers(c.addr(), c.kill)
+	b := c.server.Buffers(c.addr(), func() {
+		c.kill()
+		c.outbox.close() // at once, or further clients would be closed for its memory
+	})
 	b.spared = func() bool { return c.loadView().NoEvict }
 	return b
 }
@@ -117,6 +120,9 @@ func (c *conn) serveCommands() (rests bool) {
 		if err != nil {
 			c.readFailed(err)
 			return false
+		}
+		if len(commands) == 0 {
+			continue
 		}
 		c.beginPipeline()
 		for _, args := range commands {

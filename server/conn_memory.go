@@ -2,7 +2,34 @@ package server
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"sync"
+	"sync/atomic"
+	"time"
+	"unsafe"
+
+	"redoubt/fsm"
+)
+
+// The memory of clients is counted as it is in the heap:
+//
+//   - A connection counts its buffers with their capacity, and what its session keeps. Up to smallClientBytes it
+//     counts nothing, because maxclients limits that. The same holds for its socket, its stack and TLS.
+//   - A text that waits in outboxes counts once, however many clients wait for it (conn_queue.go).
+//   - The keys of CLIENT TRACKING count too. They belong to no client, and have a limit of their own.
+//
+// If the sum is too large, the clients that hold the most are closed. Here a shared text counts fully for each
+// of them, because it is free only when all who are behind have gone.
+
+const (
+	smallClientBytes = 8 << 10
+	// trackingPart: the keys of CLIENT TRACKING may take this part of the limit.
+	trackingPart = 4
+	// A connection keeps its empty buffers for keepBuffersFor, so that a busy one need not allocate them for each
+	// pipeline. It keeps none if all clients together need more than sparePart of the limit.
+	keepBuffersFor = time.Second
+	sparePart      = 8
 )
 
 // minSharedBytes is the smallest maxmemory for which the percentage counts. An operator who sets
@@ -21,13 +48,28 @@ func (v *values) clientMemoryBytes() int64 {
 	return max(whole, minSharedBytes) / 100 * int64(v.ClientMemory.Percent)
 }
 
-// clientMemory adds up the buffers of all clients. If the sum is too large, it closes the clients
-// with the largest buffers.
+// clientMemory adds up the buffers of all clients.
 type clientMemory struct {
+	bytes    atomic.Int64
+	evicting sync.Mutex // held while clients are closed
+
 	mu      sync.Mutex
-	held    map[*Buffers]int64
-	bytes   int64 // sum over all clients
+	held    map[*Buffers]holding // of the clients that are not small
 	evicted uint64
+}
+
+// holding is the memory that one client holds.
+type holding struct {
+	own    int64
+	queued int64 // in its outbox, where others may share it
+}
+
+func (h holding) sum() int64 { return h.own + h.queued }
+
+func (m *clientMemory) add(bytes int) {
+	if bytes != 0 {
+		m.bytes.Add(int64(bytes))
+	}
 }
 
 // Buffers is the memory of one client: unanswered requests and unread replies. It belongs to the
@@ -38,7 +80,8 @@ type Buffers struct {
 	close   func()      // called once, from any goroutine
 	spared  func() bool // optional: reports whether the client must not be closed
 	counted int64
-	closed  bool // guarded by clientMemory.mu
+	queued  int64 // guarded by the lock of the outbox
+	closed  bool  // guarded by clientMemory.mu
 }
 
 // Buffers counts the memory of a client that does not use RESP. close is called if it uses too
@@ -47,14 +90,37 @@ func (s *Server) Buffers(client string, close func()) *Buffers {
 	return &Buffers{server: s, client: client, close: close, spared: func() bool { return false }}
 }
 
-// countedStepBytes: smaller changes are not counted, so that small requests and replies do not
-// change the sum all the time.
-const countedStepBytes = 16 << 10
-
 // Hold sets how many bytes the client uses now. Use 0 when the client has disconnected.
 func (b *Buffers) Hold(bytes int) {
-	if b.note(bytes) {
+	n, before := int64(bytes)&^(1<<10-1), b.counted // whole KB, so that not each read takes the lock
+	if n < smallClientBytes {
+		n = 0
+	}
+	if n == before {
+		return
+	}
+	b.counted = n
+	b.update(func(h *holding) { h.own = n })
+	if n > before {
 		b.server.limitClientMemory()
+	}
+}
+
+// noteQueue records what the outbox holds. The queue itself adds that to the sum.
+func (b *Buffers) noteQueue(bytes int64) {
+	if n := bytes - bytes%smallClientBytes; n != b.queued {
+		b.queued = n
+		b.update(func(h *holding) { h.queued = n })
+	}
+}
+
+func (b *Buffers) update(change func(*holding)) {
+	m := &b.server.buffers
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if h := m.held[b]; !b.closed {
+		change(&h)
+		m.set(b, h)
 	}
 }
 
@@ -66,70 +132,118 @@ func (b *Buffers) IsClosed() bool {
 	return b.closed
 }
 
-// note is like Hold, but closes no clients. If it returns true, the caller must call
-// limitClientMemory later.
-func (b *Buffers) note(bytes int) (more bool) {
-	n, before := int64(bytes-bytes%countedStepBytes), b.counted
-	if n == before {
-		return false
-	}
-	b.counted = n
-	m := &b.server.buffers
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if !b.closed {
-		m.set(b, n)
-	}
-	return n > before
-}
-
-func (m *clientMemory) set(b *Buffers, n int64) {
-	m.bytes += n - m.held[b]
-	if n == 0 {
+func (m *clientMemory) set(b *Buffers, h holding) {
+	m.bytes.Add(h.own - m.held[b].own)
+	if h.sum() == 0 {
 		delete(m.held, b)
 	} else {
-		m.held[b] = n
+		m.held[b] = h
 	}
 }
 
-func (m *clientMemory) figures() (bytes int64, evicted uint64) {
+func (m *clientMemory) evictedClients() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.bytes, m.evicted
+	return m.evicted
 }
 
-// limitClientMemory closes the clients with the largest buffers until the others are within the
-// limit. Their memory becomes free when their goroutines end.
+func (m *clientMemory) largestFirst() []*Buffers {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.SortedFunc(maps.Keys(m.held), func(a, b *Buffers) int {
+		return cmp.Compare(m.held[b].sum(), m.held[a].sum())
+	})
+}
+
+// evict stops counting a client, and returns what it has held. If that is nothing by now, the client stays.
+func (m *clientMemory) evict(b *Buffers) (bytes int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	bytes = m.held[b].sum()
+	if bytes > 0 {
+		m.set(b, holding{})
+		m.evicted++
+		b.closed = true
+	}
+	return bytes
+}
+
+// usedClientMemory returns the memory of all clients.
+func (s *Server) usedClientMemory() int64 { return s.buffers.bytes.Load() + s.tracking.Bytes() }
+
+// limitClientMemory closes the clients that hold the most until the others are within the
+// limit. Their memory becomes free when their goroutines end. The caller must not hold the lock of an outbox.
 func (s *Server) limitClientMemory() {
 	limit, m := s.settings.load().clientMemoryBytes(), &s.buffers
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for limit > 0 && m.bytes > limit {
-		var largest *Buffers
-		for b, n := range m.held {
-			if (largest == nil || n > m.held[largest]) && !b.spared() {
-				largest = b
-			}
-		}
-		if largest == nil {
+	if limit == 0 || s.usedClientMemory() <= limit {
+		return
+	}
+	m.evicting.Lock()
+	defer m.evicting.Unlock()
+	for _, b := range m.largestFirst() {
+		used := s.usedClientMemory()
+		if used <= limit {
 			return
 		}
-		s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients",
-			"event", "client_memory",
-			"client", largest.client, "bytes", m.held[largest], "all_bytes", m.bytes, "limit_bytes", limit)
-		m.set(largest, 0)
-		m.evicted++
-		largest.closed = true
-		largest.close()
+		if b.spared() {
+			continue
+		}
+		if bytes := m.evict(b); bytes > 0 {
+			s.log.Warn("client closed: the buffers of all clients are larger than maxmemory-clients",
+				"event", "client_memory", "client", b.client, "bytes", bytes, "all_bytes", used, "limit_bytes", limit)
+			b.close()
+		}
 	}
 }
 
-// countMemory records how much the buffers of this connection use.
+// countMemory records how much this connection holds, besides its outbox.
 func (c *conn) countMemory() {
-	inHand := int(c.guard.BytesRead()-c.answeredBytes) - c.guard.Buffered()
-	n := c.guard.BufferBytes() + inHand + cap(c.out) + cap(c.batch.Reply) + c.subs.Bytes
-	if c.multi != nil {
-		n += c.multi.bytes
+	n := c.bufferBytes() + c.reader.PipelineBytes() + c.awaitedBytes + c.session.memoryBytes()
+	if t := c.multi; t != nil && t.long != nil && t.long == c.long {
+		n -= t.longBytes // it is still a part of the pipeline
 	}
 	c.buffers.Hold(n)
+}
+
+// bufferBytes returns the memory that the connection reuses for each pipeline.
+func (c *conn) bufferBytes() int {
+	return c.reader.BufferBytes() + cap(c.out) + cap(c.lit) + cap(c.batch.Reply) +
+		cap(c.batch.Commands)*int(unsafe.Sizeof(fsm.Command{})) + cap(c.inBatch)*int(unsafe.Sizeof(c.inBatch[0]))
+}
+
+// memoryBytes returns the memory of what the client has set.
+func (s *session) memoryBytes() int {
+	n := s.subs.MemoryBytes() + s.watch.memoryBytes()
+	n += 2 * (len(s.name) + len(s.libName) + len(s.libVersion)) // CLIENT LIST has a copy
+	if s.multi != nil {
+		n += s.multi.memoryBytes()
+	}
+	if s.tracker != nil {
+		n += s.tracker.PrefixBytes
+	}
+	return n
+}
+
+// beginIdle is called when all replies are written or in the outbox, and the connection may wait for long.
+func (c *conn) beginIdle() {
+	c.shrink()
+	if c.bufferBytes() >= smallClientBytes {
+		limit := c.server.settings.load().clientMemoryBytes()
+		if limit > 0 && c.server.usedClientMemory() > limit/sparePart {
+			c.releaseBuffers()
+		} else if c.keepsUntil.IsZero() {
+			c.keepsUntil = c.since.Add(keepBuffersFor)
+		}
+	}
+	c.countMemory()
+}
+
+// releaseBuffers gives back the buffers of an idle connection.
+func (c *conn) releaseBuffers() {
+	c.keepsUntil = time.Time{}
+	c.reader.Release()
+	c.out, c.lit, c.inBatch = nil, newLiterals(), nil
+	c.batch.Reply, c.batch.Commands = nil, nil
+	c.publish(nil)
+	c.countMemory()
 }

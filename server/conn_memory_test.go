@@ -25,8 +25,10 @@ func unread(t *testing.T, in *instance, megabytes int64, setup string) *wire {
 	before := in.Stats()
 	w.send(t, "GET "+key+"\r\n")
 	awaitStats(t, in, "the reply waits, or a client is closed because of it", func(st stats.Clients) bool {
-		// The reply counts a little more until it is in the outbox. The next client must not come before.
-		return st.ClientMemoryBytes == before.ClientMemoryBytes+megabytes<<20 || st.EvictedClients > before.EvictedClients
+		// The next client must not come before the reply is in the outbox.
+		c := in.connections()
+		return st.ClientMemoryBytes >= before.ClientMemoryBytes+megabytes<<20 && c[len(c)-1].outbox.isWriting() ||
+			st.EvictedClients > before.EvictedClients
 	})
 	return w
 }
@@ -55,6 +57,70 @@ func TestClientMemoryClosesTheLargest(t *testing.T) {
 	if !strings.Contains(info, "evicted_clients:1\r\n") || !strings.Contains(info, "mem_clients_normal:") {
 		t.Errorf("INFO after one client was closed:\n%s", info)
 	}
+}
+
+// All receivers share the bytes of a message. It does not matter that they read only later.
+func TestMessageCountsOnceForAllSubscribers(t *testing.T) {
+	t.Parallel()
+	edit := func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 16 << 20} }
+	bothProtocols(t, edit, func(t *testing.T, in *instance, connect func() *wire) {
+		var subscribers []*wire
+		for range 12 {
+			subscribers = append(subscribers, connect())
+			subscribers[len(subscribers)-1].do(t, "SUBSCRIBE c")
+		}
+		publisher := connect()
+		for _, bytes := range []int{2 << 20, 2000, 500} {
+			text, n := strings.Repeat("x", bytes), 2<<20/bytes
+			publisher.exchange(t, []byte(strings.Repeat(encoded("PUBLISH c", text), n)), n)
+			for _, w := range subscribers {
+				for range n {
+					if got := messageText(t, w); got != text {
+						t.Fatalf("a message has %d of %d bytes", len(got), bytes)
+					}
+				}
+			}
+		}
+	})
+}
+
+// Their messages are free only when the last of them has gone. The subscriber that reads stays.
+func TestAllSubscribersThatDoNotReadAreClosed(t *testing.T) {
+	t.Parallel()
+	in := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 8 << 20} })
+	for range 10 {
+		subscriber(t, in, "c")
+	}
+	quick, publisher, text := subscriber(t, in, "c"), dial(t, "tcp", in.addr), strings.Repeat("x", 60_000)
+	for receivers := ""; receivers != ":1\r\n"; messageText(t, quick) {
+		receivers = publisher.do(t, "PUBLISH c "+text)
+	}
+	if st := in.Stats(); st.EvictedClients != 10 {
+		t.Errorf("%d clients were closed because of their memory", st.EvictedClients)
+	}
+}
+
+// The pool would keep more than the limit. The connections still work when they have given their buffers back.
+func TestIdleConnectionsGiveTheirBuffersBack(t *testing.T) {
+	t.Parallel()
+	edit := func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 2 << 20} }
+	bothProtocols(t, edit, func(t *testing.T, in *instance, connect func() *wire) {
+		value := strings.Repeat("x", 50_000)
+		var pool []*wire
+		for range 40 {
+			pool = append(pool, connect())
+		}
+		// A connection is idle between commands, within a command, and while it is blocked.
+		for _, tt := range []struct{ before, after string }{{"PING\r\n", "PI"}, {"NG\r\n", ""}, {"PING\r\n", "BLPOP q 0\r\n"}} {
+			for _, w := range pool {
+				got := w.exchange(t, []byte(tt.before+encoded("SET v", value)), 2) + w.exchange(t, []byte("GET v\r\n"+tt.after), 1)
+				if got != "+PONG\r\n+OK\r\n$50000\r\n"+value+"\r\n" {
+					t.Fatalf("got %.80q", got)
+				}
+			}
+			awaitStats(t, in, "nothing is counted", func(st stats.Clients) bool { return st.ClientMemoryBytes == 0 })
+		}
+	})
 }
 
 // An incomplete request also counts. A lower limit applies at once.

@@ -31,6 +31,9 @@ type pipeline struct {
 	out     []byte           // replies that are not written yet
 	behind  bool             // the last write has left replies in the outbox
 
+	keepsUntil   time.Time // when the connection gives its large buffers back; zero = it has none
+	awaitedBytes int       // the memory of the entries that it waits for
+
 	isWriter bool // Server.writers counts the connection
 
 	// mayKeep is the number of commands whose arguments may be in use after the pipeline: all but
@@ -88,8 +91,7 @@ func (c *conn) endPipeline(last [][]byte) {
 	c.mayKeep = 0
 	c.write()
 	c.reserved.Idle()
-	c.shrink()
-	c.countMemory()
+	c.beginIdle()
 }
 
 // flush executes the batch and queues its replies.
@@ -217,6 +219,9 @@ func (c *conn) failBatch() {
 
 func (c *conn) endBatch() {
 	c.batch.Reset()
+	if cap(c.batch.Reply) > maxIdleBytes { // or a short reply would keep it while it waits for the client
+		c.batch.Reply = nil
+	}
 	clear(c.inBatch)
 	c.inBatch = c.inBatch[:0]
 	c.lit = c.lit[:0]
@@ -227,8 +232,8 @@ func (c *conn) shrink() {
 	if cap(c.out) > maxIdleBytes {
 		c.out = nil
 	}
-	if cap(c.batch.Reply) > maxIdleBytes {
-		c.batch.Reply = nil
+	if c.stopwatch != nil {
+		c.stopwatch.Scripts = nil
 	}
 	if cap(c.lit) > maxIdleBytes {
 		c.lit = newLiterals()

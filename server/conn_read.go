@@ -23,6 +23,8 @@ type input struct {
 	answeredBytes int64   // bytes of all earlier pipelines
 }
 
+// readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can
+// rest.
 func (c *conn) readPipeline() ([][][]byte, error) {
 	maxCommands, maxBytes := maxBatchCommands, maxBatchBytes
 	if !c.isLoggedIn() { // after AUTH the guard uses other limits
@@ -30,6 +32,10 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 	}
 	for {
 		commands, err := c.reader.ReadPipeline(maxCommands, maxBytes)
+		if !c.keepsUntil.IsZero() && errors.Is(err, os.ErrDeadlineExceeded) {
+			c.releaseBuffers()
+			return nil, nil
+		}
 		if c.behind && errors.Is(err, os.ErrDeadlineExceeded) && !c.server.isClosing() && !c.isRevoked() {
 			c.drain() // a client that still gets replies is not idle
 			continue
@@ -58,6 +64,7 @@ func (c *conn) refuseTooLong(text string) error {
 	if isWord(c.reader.Name(), "watch") {
 		c.watch.broken = true
 	}
+	c.keepsUntil = time.Time{} // Skip cannot continue after a deadline
 	if err := c.reader.Skip(); err != nil {
 		return err
 	}
@@ -128,25 +135,27 @@ func (c *conn) read(p []byte, until time.Time) (int, error) {
 	return n, err
 }
 
-// readDeadline returns when a silent client has waited too long; zero = never.
-func (c *conn) readDeadline() (deadline time.Time) {
-	v := c.server.settings.load()
+// readDeadline returns when a silent client has waited too long, or must give its buffers back; zero = never.
+func (c *conn) readDeadline() time.Time {
+	v, deadline := c.server.settings.load(), c.keepsUntil
 	if v.TimeoutSeconds > 0 && !c.isListening() {
-		deadline = time.Now().Add(time.Duration(v.TimeoutSeconds) * time.Second)
+		deadline = earlier(deadline, time.Now().Add(time.Duration(v.TimeoutSeconds)*time.Second))
 	}
-	var limit time.Time
 	switch {
 	case !c.isLoggedIn():
-		limit = c.waitsSince.Add(v.AuthTimeout)
+		return earlier(deadline, c.waitsSince.Add(v.AuthTimeout))
 	case c.needsSlot():
-		limit = c.waitsSince.Add(v.PlaceTimeout)
-	default:
-		return deadline
-	}
-	if deadline.IsZero() || limit.Before(deadline) {
-		return limit
+		return earlier(deadline, c.waitsSince.Add(v.PlaceTimeout))
 	}
 	return deadline
+}
+
+// earlier returns the earlier of two deadlines; zero = never.
+func earlier(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
 }
 
 // applyTimeout applies a changed idle timeout to the connections that wait for a command.

@@ -49,6 +49,7 @@ const (
 func (c *conn) beginWait(p phase) {
 	c.write()
 	c.enter(p)
+	c.beginIdle()
 	c.publish(nil)
 	if p.isBlocked() {
 		c.server.stats.Blocked.Add(1)
@@ -110,15 +111,18 @@ func (c *conn) park(until time.Time) signal {
 		c.endWriting()
 	}
 	c.releaseInvalidations()
-	for c.until = until; c.phase.waits(); {
+	for c.phase.waits() {
 		if s := c.takeSignal(); s != noSignal {
 			return s
 		}
 		if c.hasReadEnough() {
 			return c.sleep(until)
 		}
+		c.until = earlier(until, c.keepsUntil)
 		switch err := c.guard.ReadAhead(); {
 		case err == nil, err == netpoll.ErrWoken:
+		case errors.Is(err, os.ErrDeadlineExceeded) && !c.until.Equal(until):
+			c.releaseBuffers()
 		case errors.Is(err, os.ErrDeadlineExceeded):
 			return cmp.Or(c.takeSignal(), timeIsUp)
 		case errors.Is(err, resp.ErrQueryTooLong):
@@ -280,6 +284,8 @@ func (c *conn) wake(s *machine.Served) {
 // awaitServed waits until a blocking command has its reply.
 func (c *conn) awaitServed(cmd *servedCommand, f fsm.Command, w fsm.Wait) {
 	until := deadline(c.since.Add(c.clocked), w.TimeoutMs) // it was the last command of its batch
+	c.awaitedBytes = awaitedBytes(w.Entries)
+	defer func() { c.awaitedBytes = 0 }()
 	c.beginWait(blocked)
 	endedBy := noSignal
 	defer func() { c.endWait(blocked, endedBy) }()
@@ -393,6 +399,15 @@ type awaitedEntries struct {
 type awaitedKey struct {
 	db  int
 	key string
+}
+
+// awaitedBytes returns the memory that add needs.
+func awaitedBytes(entries []fsm.AwaitedEntry) (bytes int) {
+	const entryBytes = 288 // with a map for its key
+	for i := range entries {
+		bytes += len(entries[i].Key) + entryBytes
+	}
+	return bytes
 }
 
 // add wakes a connection when a change may bring one of the entries. If the connection reads after

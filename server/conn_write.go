@@ -1,14 +1,13 @@
 package server
 
 import (
-	"errors"
-	"os"
-	"slices"
+	"bytes"
 	"sync"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/internal/bigbytes"
+	"redoubt/server/config"
 	"redoubt/server/pubsub"
 )
 
@@ -16,14 +15,8 @@ import (
 // each would wait for the other. So replies that the socket does not take at once go to the outbox,
 // and the connection reads on.
 
-const (
-	// writeChunkBytes is how much a slow client must read within WriteTimeout.
-	writeChunkBytes = 256 << 10
-	// fullTimeout replaces WriteTimeout when the waiting replies have reached their limit.
-	fullTimeout = 5 * time.Second
-	// maxUnauthOutputBytes limits the replies to a client before AUTH.
-	maxUnauthOutputBytes = 64 << 10
-)
+// maxUnauthOutputBytes limits the replies to a client before AUTH.
+const maxUnauthOutputBytes = 64 << 10
 
 // reply queues bytes for the client.
 func (c *conn) reply(b []byte) {
@@ -83,7 +76,7 @@ func (c *conn) write() {
 	if waits {
 		c.out = nil // the outbox keeps and counts this memory
 		c.countMemory()
-		c.outbox.limitReplies(int64(c.maxOutput))
+		c.outbox.keepReplies()
 		c.behind = c.outbox.await(end, c.maxOutput)
 	}
 	if c.isDead() {
@@ -99,36 +92,6 @@ func (c *conn) drain() {
 	c.behind = c.outbox.await(end, 0)
 }
 
-// send writes b and waits until the client has read enough of it. It returns false if the
-// connection has ended. Only the goroutine that writes for the outbox may call it.
-func (c *conn) send(b []byte) bool {
-	if len(b) == 0 {
-		return true
-	}
-	v := c.server.settings.load()
-	var slow time.Time
-	for len(b) > 0 {
-		_ = c.socket.SetWriteDeadline(time.Now().Add(v.WriteTimeout)) // if this fails, the write fails too
-		n, err := c.socket.Write(b[:min(len(b), writeChunkBytes)])
-		c.server.stats.NetOutput.Add(n)
-		b = b[n:]
-		if err != nil {
-			if errors.Is(err, os.ErrDeadlineExceeded) {
-				c.server.log.Warn("client closed: it does not read its replies; it is silent, or they have reached client-output-buffer-limit",
-					"event", "write_timeout", "client", c.addr())
-			}
-			c.kill()
-			return false
-		}
-		if v.Output.Normal.Exceeds(int64(len(b)), &slow) {
-			c.tooMuchOutput(len(b))
-			return false
-		}
-	}
-	_ = c.socket.SetWriteDeadline(time.Time{}) // a deadline in the past would also stop the next TryWrite
-	return true
-}
-
 // outbox has everything that waits to be written to a client: its replies, and the messages of other
 // goroutines. So they have one order.
 //
@@ -138,23 +101,21 @@ type outbox struct {
 	conn *conn
 
 	mu        sync.Mutex
-	proto     int       // RESP version of the client
-	pubsub    bool      // the output limits for subscribers apply
-	queue     [][]byte  // to be written in this order; other outboxes may share the bytes
-	ownsLast  bool      // the last element of queue has replies, and may grow
-	waiting   int64     // bytes that are not written yet
-	added     int64     // all bytes ever added
+	proto     int  // RESP version of the client
+	pubsub    bool // the output limits for subscribers apply
+	queue     sendQueue
 	writing   bool      // a goroutine is writing until the queue is empty
 	promised  bool      // no goroutine is writing, but one will call Flush
 	held      bool      // nothing is written until other nodes know the subscriptions
 	ended     bool      // the connection has ended
-	progress  sync.Cond // signals a smaller waiting, or the end of writing
-	softSince time.Time // when waiting exceeded the soft limit
-	memory    *Buffers  // counts waiting
+	progress  sync.Cond // signals a shorter queue, or the end of writing
+	softSince time.Time // when the queue exceeded the soft limit
+	isFull    bool      // the connection does not read, because too many replies wait
+	watchdog  writeWatchdog
 }
 
 func newOutbox(c *conn) *outbox {
-	o := &outbox{conn: c, proto: c.proto, memory: c.newBuffers()}
+	o := &outbox{conn: c, proto: c.proto, queue: sendQueue{memory: &c.server.buffers}}
 	o.progress.L = &o.mu
 	return o
 }
@@ -164,30 +125,44 @@ func (o *outbox) Add(m *pubsub.Message) (unflushed bool) {
 	if o.conn.isDead() {
 		return false
 	}
-	limits := &o.conn.server.settings.load().Output
 	o.mu.Lock()
 	if o.ended || o.conn.revoked.Load() { // the client can delay the end of its connection
 		o.mu.Unlock()
 		return false
 	}
-	limit := &limits.Normal
-	if o.pubsub {
-		limit = &limits.Pubsub
-	}
 	first, second := m.Text(o.proto)
-	o.push(first)
-	o.push(second)
-	bytes, tooMuch, more := o.waiting, limit.Exceeds(o.waiting, &o.softSince), o.memory.note(int(o.waiting))
+	hasGrown := o.queue.push(first)
+	hasGrown = o.queue.push(second) || hasGrown
+	bytes, limit := o.queue.waiting, o.limit()
+	tooMuch := limit.Exceeds(bytes, &o.softSince)
+	o.conn.buffers.noteQueue(o.queue.heldBytes())
 	unflushed = !o.writing && !o.promised
 	o.promised = o.promised || unflushed
 	o.mu.Unlock()
 	if tooMuch {
 		o.conn.tooMuchOutput(int(bytes))
+		o.close()
 	}
-	if more {
+	if hasGrown {
 		o.conn.server.limitClientMemory()
 	}
 	return unflushed
+}
+
+// limit returns the client-output-buffer-limit of this client. The caller holds o.mu.
+func (o *outbox) limit() config.OutputLimit {
+	limits := &o.conn.server.settings.load().Output
+	if o.pubsub {
+		return limits.Pubsub
+	}
+	return limits.Normal
+}
+
+// exceedsSoftLimit ignores the hard limit, at which a connection waits. The caller holds o.mu.
+func (o *outbox) exceedsSoftLimit() bool {
+	soft := o.limit()
+	soft.HardBytes = 0
+	return soft.Exceeds(o.queue.waiting, &o.softSince)
 }
 
 // TakesInvalidations reports whether the client can receive invalidations. In RESP2 this needs
@@ -199,29 +174,9 @@ func (o *outbox) TakesInvalidations(redirected bool) bool {
 	return o.proto == 3 || redirected && o.pubsub
 }
 
-func (o *outbox) push(text []byte) {
-	if len(text) > 0 {
-		o.queue, o.ownsLast = append(o.queue, text), false
-		o.waiting += int64(len(text))
-		o.added += int64(len(text))
-	}
-}
-
-// pushReplies is like push. It joins short replies, because their number has no limit.
-func (o *outbox) pushReplies(replies []byte) {
-	if last := len(o.queue) - 1; last >= 0 && o.ownsLast && len(o.queue[last])+len(replies) <= maxJoinedBytes {
-		o.queue[last] = append(o.queue[last], replies...)
-		o.waiting += int64(len(replies))
-		o.added += int64(len(replies))
-	} else if len(replies) > 0 {
-		o.push(replies)
-		o.ownsLast = true
-	}
-}
-
 // writeReplies queues the connection's own replies, and writes what the socket accepts at once.
-// The caller can pass end to await. If waits is true, the outbox keeps the slice, and the caller must
-// not reuse it.
+// The caller can pass end to await. If waits is true, the outbox keeps the slice. Then the caller must
+// not reuse it, and must call keepReplies.
 //
 // Subscriptions that these replies confirm become active here. So the first message comes after the
 // confirmation. Other nodes count them before the client gets it.
@@ -236,11 +191,15 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 		return 0, false
 	}
 	o.proto, o.pubsub = c.proto, c.isSubscribed()
-	o.pushReplies(replies)
-	end = o.added
+	if o.writing {
+		o.queue.lendBehind(replies)
+	} else {
+		o.queue.lend(replies)
+	}
+	end = o.queue.added
 	c.server.subscribers.Join(c.subs.New)
 	c.recheckSubscriptions(c.subs.New) // before Add can queue a message
-	c.subs.New = nil
+	c.subs.Activated()
 	if c.subs.IsChanged {
 		o.held = true
 		o.mu.Unlock()
@@ -250,24 +209,23 @@ func (o *outbox) writeReplies(replies []byte) (end int64, waits bool) {
 		o.held, c.subs.IsChanged = false, false
 	}
 	o.flushLocked(true)
-	waits = o.writing && o.written() < end
+	waits = o.ended || o.writing && o.queue.written() < end
 	o.mu.Unlock()
 	return end, waits
 }
-
-// written returns how many bytes were ever written. The caller holds o.mu.
-func (o *outbox) written() int64 { return o.added - o.waiting }
 
 // await returns when at most mayWait bytes up to end are not written, or when they cannot be written.
 // It reports whether some of them still wait. Only the connection itself may call it.
 func (o *outbox) await(end int64, mayWait int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.writing && end-o.written() > int64(mayWait) {
+	for o.writing && end-o.queue.written() > int64(mayWait) {
+		o.isFull = mayWait > 0
 		o.conn.socket.Detach()
 		o.progress.Wait()
 	}
-	return o.writing && o.written() < end
+	o.isFull = false
+	return o.writing && o.queue.written() < end
 }
 
 // reserve waits until nobody writes, and lets the caller use conn.send. Messages wait until release.
@@ -286,23 +244,13 @@ func (o *outbox) reserve() (release func()) {
 	}
 }
 
-// limitReplies applies the limits of memory and time to the replies that wait. A client that still
-// sends commands gets more time, because it may be unable to read before it has sent all.
-func (o *outbox) limitReplies(limitBytes int64) {
-	v := o.conn.server.settings.load()
+// keepReplies counts the replies that wait, and applies the limits to them.
+func (o *outbox) keepReplies() {
 	o.mu.Lock()
-	if !o.writing {
-		o.mu.Unlock()
-		return
-	}
-	timeout, soft := v.WriteTimeout, v.Output.Normal
-	if o.waiting > limitBytes {
-		timeout = min(timeout, fullTimeout)
-	}
-	_ = o.conn.socket.SetWriteDeadline(time.Now().Add(timeout))
-	soft.HardBytes = 0 // at the hard limit the connection waits
-	bytes, tooMuch := o.waiting, !o.pubsub && soft.Exceeds(o.waiting, &o.softSince)
-	o.memory.note(int(o.waiting))
+	o.queue.keep()
+	o.watchdog.movedAt = time.Now()
+	bytes, tooMuch := o.queue.waiting, o.exceedsSoftLimit()
+	o.conn.buffers.noteQueue(o.queue.heldBytes())
 	o.mu.Unlock()
 	if tooMuch {
 		o.conn.tooMuchOutput(int(bytes))
@@ -334,95 +282,74 @@ func (o *outbox) flushLocked(byOwner bool) {
 		return
 	}
 	o.writing = true
-	for i, chunk := 0, o.next(); chunk != nil; i, chunk = i+1, o.next() {
-		n := 0
+	for i := 0; ; i++ {
+		chunk, n := o.next(maxJoinedBytes), 0
+		if chunk == nil {
+			return
+		}
 		if i < maxFlushes {
 			o.mu.Unlock()
 			n = o.conn.socket.TryWrite(chunk, byOwner)
 			o.conn.server.stats.NetOutput.Add(n)
 			o.mu.Lock()
+			o.wrote(n)
 		}
 		if n < len(chunk) {
-			go o.finish(chunk, n)
+			go o.finish(bytes.Clone(chunk[n:min(n+maxWaitingCopyBytes, len(chunk))]))
 			return
 		}
-		o.wrote(n)
 	}
 }
 
-// finish writes the rest of chunk, of which the socket has accepted some bytes, and then the rest of
-// the queue. It waits for the client.
-func (o *outbox) finish(chunk []byte, taken int) {
-	for ; chunk != nil; taken = 0 {
-		if !o.conn.send(chunk[taken:]) {
+// maxWaitingCopyBytes limits the copy of the queue's first bytes with which a goroutine waits for the client.
+// Thousands may wait with the same bytes.
+const maxWaitingCopyBytes = 2 << 10
+
+// finish writes the first bytes of the queue, and then its rest. It waits for the client.
+func (o *outbox) finish(chunk []byte) {
+	for chunk != nil {
+		chunk = chunk[:min(len(chunk), writeChunkBytes)]
+		if !o.conn.send(chunk) {
 			o.close()
 			return
 		}
 		o.mu.Lock()
 		o.wrote(len(chunk))
-		chunk = o.next()
+		chunk = o.next(maxWaitingCopyBytes)
 		o.mu.Unlock()
 	}
 }
 
-const (
-	// maxJoinedBytes is how many bytes of short messages are written together.
-	maxJoinedBytes = 64 << 10
-	// maxIdleMessages limits the memory that an empty queue keeps.
-	maxIdleMessages = 64
-)
-
-// wrote records that a chunk is written. The caller holds o.mu.
+// wrote records that the first bytes are written. The caller holds o.mu.
 func (o *outbox) wrote(bytes int) {
 	if o.ended {
 		return
 	}
-	o.waiting -= int64(bytes)
-	if o.waiting == 0 {
+	o.queue.advance(int64(bytes))
+	if !o.softSince.IsZero() && o.queue.waiting <= o.limit().SoftBytes {
 		o.softSince = time.Time{}
 	}
-	o.memory.note(int(o.waiting))
+	o.conn.buffers.noteQueue(o.queue.heldBytes())
 	o.progress.Broadcast()
 }
 
 // next returns the next bytes to write. If there are none, it returns nil, and the caller stops
 // writing. The caller holds o.mu.
-func (o *outbox) next() []byte {
-	n, size := 0, 0
-	for !o.held && n < len(o.queue) && (n == 0 || size+len(o.queue[n]) <= maxJoinedBytes) {
-		size += len(o.queue[n])
-		n++
-	}
-	var chunk []byte
-	switch n {
-	case 0:
+func (o *outbox) next(maxCopyBytes int) []byte {
+	if o.held || o.queue.waiting == 0 {
 		o.writing = false
 		o.progress.Broadcast()
 		return nil
-	case 1:
-		chunk = o.queue[0]
-	default:
-		chunk = slices.Concat(o.queue[:n]...)
 	}
-	clear(o.queue[:n])
-	switch rest := o.queue[n:]; {
-	case len(rest) > 0:
-		o.queue = rest
-	case n > maxIdleMessages:
-		o.queue = nil
-	default:
-		o.queue = o.queue[:0]
-	}
-	return chunk
+	return o.queue.peek(maxCopyBytes)
 }
 
 // close releases everything, because the client has disconnected. Nothing can be added any more.
 func (o *outbox) close() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	o.wrote(int(o.queue.waiting))
 	o.ended, o.writing = true, false
-	o.queue, o.waiting = nil, 0
-	o.memory.note(0)
 	o.progress.Broadcast()
 }
 
@@ -430,5 +357,5 @@ func (o *outbox) close() {
 func (o *outbox) figures() (messages int, bytes int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return len(o.queue), o.waiting
+	return len(o.queue.rest()), o.queue.waiting
 }

@@ -51,8 +51,9 @@
 // Before AUTH a client may send ten arguments of 16 KiB, gets at most 64 KiB of replies, and has ten
 // seconds. conn_limit.go decides who gets a slot, and login_throttle.go slows down wrong
 // passwords. [config.Settings] has the other limits. After most errors the connection stays open. It is closed if
-// the client does not read its replies in time, or if one batch exceeds client-output-buffer-limit. A subscriber
-// that is too slow is disconnected, so it never misses a message without noticing.
+// the client stops reading its replies (conn_progress.go), or if one batch exceeds client-output-buffer-limit. A
+// subscriber that is too slow is disconnected, so it never misses a message without noticing. conn_memory.go
+// counts what all clients hold.
 //
 // # Differences from Redis
 //

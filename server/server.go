@@ -136,7 +136,7 @@ func New(c Config) *Server {
 		throttle:  newLoginThrottle(),
 		conns:     map[int64]*conn{},
 		listeners: map[net.Listener]bool{},
-		buffers:   clientMemory{held: map[*Buffers]int64{}},
+		buffers:   clientMemory{held: map[*Buffers]holding{}},
 	}
 	s.firstID = firstClientID()
 	s.nextID = s.firstID
@@ -153,8 +153,9 @@ func New(c Config) *Server {
 		ReportTimeout: func() time.Duration { return s.settings.load().ReportTimeout },
 	})
 	s.tracking = pubsub.NewTracking(s.subscribers, pubsub.TrackingConfig{
-		Find:    s.receiver,
-		MaxKeys: func() int { return s.settings.load().TrackingMaxKeys },
+		Find:     s.receiver,
+		MaxKeys:  func() int { return s.settings.load().TrackingMaxKeys },
+		MaxBytes: func() int64 { return s.settings.load().clientMemoryBytes() / trackingPart },
 	})
 	s.stats = stats.NewCounters(c.Metrics)
 	s.commands = newCommands(s.stats)

@@ -23,12 +23,12 @@ func (s *Server) Stats() stats.Clients {
 		stalls += l.Stalls()
 	}
 	v := s.settings.load()
-	buffers, evicted := s.buffers.figures()
 	return stats.Clients{
 		Connected: connected, MaxClients: v.MaxClients, EventLoops: len(loops), EventLoopStalls: stalls,
-		ClientMemoryBytes: buffers, MaxClientMemoryBytes: v.clientMemoryBytes(), EvictedClients: evicted,
-		Subscribed: s.subscribers.OwnNames(),
-		Counters:   s.stats,
+		ClientMemoryBytes: s.usedClientMemory(), MaxClientMemoryBytes: v.clientMemoryBytes(),
+		EvictedClients: s.buffers.evictedClients(),
+		Subscribed:     s.subscribers.OwnNames(),
+		Counters:       s.stats,
 	}
 }
 

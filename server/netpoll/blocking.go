@@ -75,6 +75,9 @@ func (s *BlockingConn) TryWrite(b []byte, byOwner bool) int {
 	return 0
 }
 
+// Unsent implements Conn.
+func (s *BlockingConn) Unsent() int { return s.writer.unsent() }
+
 // Discard implements Conn.
 func (s *BlockingConn) Discard(d time.Duration) bool {
 	s.until = time.Now().Add(d)

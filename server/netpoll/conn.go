@@ -8,7 +8,7 @@ import (
 
 // Conn reads and writes the bytes of one connection. One goroutine, the owner, reads. Only one
 // goroutine writes at a time.
-// Any goroutine may call Addrs, Wake, SetWriteDeadline and Close.
+// Any goroutine may call Addrs, Wake, SetWriteDeadline, Unsent and Close.
 type Conn interface {
 	Addrs() Addrs
 
@@ -32,6 +32,9 @@ type Conn interface {
 	// Write waits until all bytes are accepted, or until the deadline.
 	Write(b []byte) (int, error)
 	SetWriteDeadline(time.Time) error
+	// Unsent returns how many written bytes still wait in the kernel, or 0 if the system does not say. It shows
+	// that a client reads long before a Write goes on.
+	Unsent() int
 
 	// Discard drops the input for some time. It returns false if the input has ended.
 	Discard(time.Duration) bool

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -219,6 +220,24 @@ func TestLingerReadsOnAfterAnEarlierWake(t *testing.T) {
 		}
 		if err != io.EOF {
 			t.Errorf("%d bytes were left: %v", n, err)
+		}
+	})
+}
+
+// A Write that waits goes on only much later.
+func TestUnsentShowsThatTheClientReads(t *testing.T) {
+	if runtime.GOOS != "linux" && runtime.GOOS != "darwin" {
+		t.Skip("this system does not say what waits in a socket")
+	}
+	eachKindOfConn(t, func(t *testing.T, c Conn, client *net.TCPConn) {
+		taken := fill(c)
+		full := c.Unsent()
+		for read := 0; c.Unsent() >= full; {
+			n, err := client.Read(make([]byte, 4<<10))
+			if read += n; err != nil || read == taken {
+				t.Errorf("%d bytes seem to wait after the client has read %d of %d: %v", full, read, taken, err)
+				return
+			}
 		}
 	})
 }

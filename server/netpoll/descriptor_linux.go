@@ -81,6 +81,11 @@ func raw(call uintptr, fd int, b []byte) (int, error) {
 	return int(n), nil
 }
 
+func (d *descriptor) unsent() int {
+	bytes, _ := d.use(unsent)
+	return bytes
+}
+
 func (d *descriptor) endOutput() error {
 	_, err := d.use(func(fd int) (int, error) { return 0, unix.Shutdown(fd, unix.SHUT_WR) })
 	return err

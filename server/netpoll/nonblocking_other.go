@@ -10,3 +10,5 @@ func newNonblockingWriter(any) nonblockingWriter { return nonblockingWriter{} }
 func (*nonblockingWriter) TryWrite([]byte) int { return 0 }
 
 func (*nonblockingWriter) descriptor() int { return -1 }
+
+func (*nonblockingWriter) unsent() int { return 0 }

@@ -44,3 +44,11 @@ func (t *nonblockingWriter) descriptor() int {
 	}
 	return fd
 }
+
+// unsent may be called by any goroutine.
+func (t *nonblockingWriter) unsent() (bytes int) {
+	if t.raw != nil {
+		_ = t.raw.Control(func(fd uintptr) { bytes, _ = unsent(int(fd)) })
+	}
+	return bytes
+}

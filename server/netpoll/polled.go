@@ -99,6 +99,7 @@ func (s *PolledConn) settle(awaited events) {
 			awaited = endsRead
 		} else {
 			s.setTimer(time.Time{})
+			s.owner = nil // a stopped timer may keep s for a while
 			delete(s.loop.owners, s)
 		}
 	case resumed:
@@ -246,6 +247,9 @@ func (s *PolledConn) SetWriteDeadline(until time.Time) error {
 	s.note(room) // a Write that waits must see it
 	return nil
 }
+
+// Unsent implements Conn.
+func (s *PolledConn) Unsent() int { return s.socket.unsent() }
 
 // Discard implements Conn.
 func (s *PolledConn) Discard(d time.Duration) bool { return s.discard(d, math.MaxInt) }

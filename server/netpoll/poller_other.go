@@ -24,5 +24,6 @@ func (*poller) close()                {}
 func (*descriptor) duplicate(*net.TCPConn) (int, error) { return 0, errors.ErrUnsupported }
 func (*descriptor) read([]byte) (int, error)            { return 0, errors.ErrUnsupported }
 func (*descriptor) write([]byte) (int, error)           { return 0, errors.ErrUnsupported }
+func (*descriptor) unsent() int                         { return 0 }
 func (*descriptor) endOutput() error                    { return errors.ErrUnsupported }
 func (*descriptor) close()                              {}

@@ -4,6 +4,7 @@
 //   - A [Hub] has the subscribers of channels and patterns, and the clients that use MONITOR. Each
 //     client keeps its own list in [Subscriptions].
 //   - The hubs of all nodes tell each other how many subscribers they have (counts.go).
+//   - The text of a message is in a [Block], which all its receivers share.
 //   - [Tracking] tells clients that keys which they have read have changed (CLIENT TRACKING).
 //
 // # Rules

@@ -71,9 +71,10 @@ func NewHub(c Config) *Hub {
 
 // subscriberSet has the subscribers of one name.
 type subscriberSet struct {
-	heads   [2][]byte // the beginning of each message, in RESP2 and RESP3
+	heads   [2]Block // the beginning of each message, in RESP2 and RESP3
 	members []*Subscription
-	lent    bool // a queued message uses members, so they must not change
+	lent    bool   // a queued message uses members, so they must not change
+	arena   *arena // nil before the first message
 }
 
 func newSubscriberSet(k Kind, name string) *subscriberSet {
@@ -82,15 +83,26 @@ func newSubscriberSet(k Kind, name string) *subscriberSet {
 		proto := 2 + i
 		switch k {
 		case Channel:
-			a.heads[i] = resp.AppendBulkString(resp.AppendPush(nil, 3, proto), "message")
+			a.heads[i].Bytes = resp.AppendBulkString(resp.AppendPush(nil, 3, proto), "message")
 		case ShardChannel:
-			a.heads[i] = resp.AppendBulkString(resp.AppendPush(nil, 3, proto), "smessage")
+			a.heads[i].Bytes = resp.AppendBulkString(resp.AppendPush(nil, 3, proto), "smessage")
 		case Pattern:
-			a.heads[i] = resp.AppendBulkString(resp.AppendPush(nil, 4, proto), "pmessage")
-			a.heads[i] = resp.AppendBulkString(a.heads[i], name)
+			a.heads[i].Bytes = resp.AppendBulkString(resp.AppendPush(nil, 4, proto), "pmessage")
+			a.heads[i].Bytes = resp.AppendBulkString(a.heads[i].Bytes, name)
 		}
 	}
 	return a
+}
+
+// The memory of a subscriberSet besides its heads. A pattern is also in the index.
+const setBytes, indexedBytes = 176, 320
+
+func (a *subscriberSet) bytes(k Kind) int {
+	n := setBytes + cap(a.heads[0].Bytes) + cap(a.heads[1].Bytes)
+	if k == Pattern {
+		n += indexedBytes
+	}
+	return n
 }
 
 // Join activates subscriptions. They receive all later messages.
@@ -108,6 +120,7 @@ func (h *Hub) Join(list []*Subscription) {
 		if a == nil {
 			a = newSubscriberSet(sub.Kind, sub.Name)
 			h.subscribers[sub.Kind][sub.Name] = a
+			sub.setBytes = a.bytes(sub.Kind)
 			if sub.Kind == Pattern {
 				h.patterns.add(prefixOf(sub.Name), sub.Name)
 			}
@@ -146,6 +159,9 @@ func (h *Hub) remove(sub *Subscription) {
 	a.members[sub.at].at = sub.at
 	a.members[last] = nil
 	a.members = a.members[:last]
+	if a.arena != nil && a.arena.blockBytes > 2*arenaBytes(last) {
+		a.arena = nil
+	}
 	if last == 0 {
 		delete(h.subscribers[sub.Kind], sub.Name)
 		if sub.Kind == Pattern {
@@ -168,15 +184,19 @@ const (
 )
 
 // post queues a message for an audience and returns the number of receivers. The caller holds h.mu.
-func (h *Hub) post(a *subscriberSet, body []byte) int {
+func (h *Hub) post(a *subscriberSet, body *Block) int {
 	a.lent = true
-	h.bytes += len(body) + queuedMessageBytes
+	if size := arenaBytes(len(a.members)); a.arena == nil || size > 2*a.arena.blockBytes {
+		a.arena = &arena{blockBytes: size}
+	}
+	h.bytes += len(body.Bytes) + queuedMessageBytes
 	if n := len(h.queue); n == 0 || !h.queue[n-1].join(a, body) {
 		h.queue = append(h.queue, &Message{
 			to:    a.members,
+			arena: a.arena,
 			heads: &a.heads,
 			body:  body,
-			bytes: len(a.heads[0]) + len(body),
+			bytes: len(a.heads[0].Bytes) + len(body.Bytes),
 		})
 		h.bytes += len(a.members) * receiverBytes
 	}
@@ -249,14 +269,14 @@ func (h *Hub) flushSoon(unflushed []Receiver) {
 func (h *Hub) Publish(m *fsm.Message) (receivers int) {
 	h.mu.Lock()
 	defer h.unlockAndDrain()
-	var body []byte
+	var body *Block
 	post := func(a *subscriberSet) {
 		if a == nil {
 			return
 		}
 		if body == nil {
-			body = make([]byte, 0, len(m.Channel)+len(m.Text)+32)
-			body = resp.AppendBulk(resp.AppendBulk(body, m.Channel), m.Text)
+			text := make([]byte, 0, len(m.Channel)+len(m.Text)+32)
+			body = &Block{Bytes: resp.AppendBulk(resp.AppendBulk(text, m.Channel), m.Text)}
 		}
 		receivers += h.post(a, body)
 	}

@@ -73,7 +73,7 @@ func (c *client) Add(m *Message) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	first, second := m.Text(c.proto)
-	c.text = append(append(c.text, first...), second...)
+	c.text = append(append(c.text, first.Bytes()...), second.Bytes()...)
 	return true
 }
 
@@ -101,8 +101,8 @@ func TestQueueIsBoundedInMessagesTimesReceivers(t *testing.T) {
 	a, b := newSubscriberSet(Channel, "c"), newSubscriberSet(Pattern, "*")
 	a.members, b.members = make([]*Subscription, 1000), make([]*Subscription, 1000)
 	for range 500 {
-		subs.post(a, []byte("short"))
-		subs.post(b, []byte("short"))
+		subs.post(a, &Block{Bytes: []byte("short")})
+		subs.post(b, &Block{Bytes: []byte("short")})
 	}
 	if subs.bytes <= maxQueuedBytes {
 		t.Errorf("a million messages to deliver count as %d bytes", subs.bytes)

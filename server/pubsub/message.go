@@ -1,5 +1,7 @@
 package pubsub
 
+import "slices"
+
 // Receiver is somebody who gets messages. Any goroutine may call its methods, and none of them waits
 // for the client.
 type Receiver interface {
@@ -33,25 +35,32 @@ func flushAll(list []Receiver) {
 // receivers are combined. So it takes no longer to queue a thousand of them than one.
 type Message struct {
 	to    []*Subscription
-	heads *[2][]byte // the audience's heads, before each body
-	body  []byte     // the part that all audiences share
-	more  [][]byte   // the bodies of the combined messages
-	bytes int        // total size with heads
-	whole [2][]byte  // the complete text, built for the first receiver
+	arena *arena    // of the audience; nil if there is none
+	heads *[2]Block // the audience's heads, before each body
+	body  *Block    // the part that all audiences share
+	more  []*Block  // the bodies of the combined messages
+	bytes int       // total size with heads
+	whole [2]Span   // the complete text, built for the first receiver
 }
 
-// maxCopiedBytes is the longest body that is copied for each audience. There may be very many
-// patterns that match a channel.
+// maxCopiedBytes is the longest body that is copied for each audience, however small that is. There may be very
+// many patterns that match a channel.
 const maxCopiedBytes = 1 << 10
 
 // maxJoinedBytes limits the size of combined messages.
 const maxJoinedBytes = 64 << 10
 
+// copies reports whether a body is copied behind its head. For a large audience that needs less memory than two
+// spans for each receiver.
+func (m *Message) copies(body *Block) bool {
+	return len(body.Bytes) <= max(maxCopiedBytes, arenaBytes(len(m.to))/4)
+}
+
 // join adds a message for an audience to m if both can be combined.
-func (m *Message) join(a *subscriberSet, body []byte) bool {
-	size := len(a.heads[0]) + len(body)
+func (m *Message) join(a *subscriberSet, body *Block) bool {
+	size := len(a.heads[0].Bytes) + len(body.Bytes)
 	if m.heads != &a.heads || len(m.to) != len(a.members) || &m.to[0] != &a.members[0] ||
-		len(m.body) > maxCopiedBytes || len(body) > maxCopiedBytes || m.bytes+size > maxJoinedBytes {
+		!m.copies(m.body) || !m.copies(body) || m.bytes+size > maxJoinedBytes {
 		return false
 	}
 	m.more = append(m.more, body)
@@ -60,18 +69,21 @@ func (m *Message) join(a *subscriberSet, body []byte) bool {
 }
 
 // Text returns the message in a version of the protocol. A long message has two parts.
-func (m *Message) Text(proto int) (first, second []byte) {
+func (m *Message) Text(proto int) (first, second Span) {
 	i := proto - 2
-	if len(m.body) > maxCopiedBytes {
-		return m.heads[i], m.body
-	}
-	if m.whole[i] == nil {
-		all := make([]byte, 0, m.bytes)
-		all = append(append(all, m.heads[i]...), m.body...)
+	switch {
+	case m.whole[i].Block != nil:
+	case m.arena == nil:
+		m.whole[i] = spanOf(slices.Concat(m.heads[i].Bytes, m.body.Bytes))
+	case !m.copies(m.body):
+		return m.heads[i].Whole(), m.body.Whole()
+	default:
+		m.whole[i] = m.arena.reserve(proto, m.bytes)
+		head := m.heads[i].Bytes
+		all := append(append(m.whole[i].Bytes()[:0], head...), m.body.Bytes...)
 		for _, body := range m.more {
-			all = append(append(all, m.heads[i]...), body...)
+			all = append(append(all, head...), body.Bytes...)
 		}
-		m.whole[i] = all
 	}
-	return m.whole[i], nil
+	return m.whole[i], Span{}
 }

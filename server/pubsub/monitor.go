@@ -21,7 +21,7 @@ func (h *Hub) Show(origin string, db int, args [][]byte) {
 	h.mu.Lock()
 	defer h.unlockAndDrain()
 	if a := h.subscribers[Monitor][""]; a != nil {
-		h.post(a, line)
+		h.post(a, &Block{Bytes: line})
 	}
 }
 

@@ -31,6 +31,8 @@ type Subscription struct {
 	// Provisional: the cluster had not confirmed the client's login when it subscribed.
 	Provisional bool
 
+	setBytes int // the memory of its audience, if it was the first member
+
 	// Guarded by Hub.mu:
 	audience *subscriberSet // nil unless the subscription is active
 	at       int            // position in audience.members
@@ -47,6 +49,20 @@ type Subscriptions struct {
 	New       []*Subscription // not active yet, because their confirmation must come first
 	Bytes     int             // the memory of all subscriptions
 	IsChanged bool            // other nodes do not know about a change yet
+
+	setBytes int // of the active subscriptions
+}
+
+// MemoryBytes returns Bytes and the memory that the hub needs for the names of this client. A name that many
+// clients share counts for the first one.
+func (s *Subscriptions) MemoryBytes() int { return s.Bytes + s.setBytes }
+
+// Activated is called when the hub has got New.
+func (s *Subscriptions) Activated() {
+	for _, sub := range s.New {
+		s.setBytes += sub.setBytes
+	}
+	s.New = nil
 }
 
 // Counts returns the number of subscriptions.
@@ -88,7 +104,11 @@ func (s *Subscriptions) Remove(k Kind, name string) *Subscription {
 	if sub != nil {
 		delete(s.own[k], name)
 		s.Bytes -= len(name) + SubscriptionBytes
+		s.setBytes -= sub.setBytes
 		s.IsChanged = true
+	}
+	if len(s.own[k]) == 0 {
+		s.own[k] = nil // a map does not shrink
 	}
 	return sub
 }

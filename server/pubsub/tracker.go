@@ -24,6 +24,8 @@ type TrackingState struct {
 // Tracker is a client that keeps values. Its own goroutine may read the options without the lock.
 type Tracker struct {
 	TrackingState
+	PrefixBytes int // the memory of its prefixes
+
 	id       int64
 	receiver Receiver
 
@@ -103,7 +105,10 @@ func (t *Tracking) Join(c *Tracker, o TrackingOptions) {
 	o.Prefixes = slices.Concat(c.Prefixes, o.Prefixes) // a new list, because Describe has given away the old one
 	slices.Sort(o.Prefixes)
 	o.Prefixes = slices.Compact(o.Prefixes)
-	c.TrackingState = TrackingState{TrackingOptions: o}
+	c.TrackingState, c.PrefixBytes = TrackingState{TrackingOptions: o}, 0
+	for _, prefix := range o.Prefixes {
+		c.PrefixBytes += 2*len(prefix) + indexedBytes
+	}
 	t.clients[c.id] = c
 	t.count.Store(int32(len(t.clients)))
 	if !t.watched {
@@ -131,7 +136,7 @@ func (t *Tracking) Leave(c *Tracker) {
 func (t *Tracking) InvalidateAll(c *Tracker) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.notify(c, invalidation{everything, 0})
+	t.notify(c, invalidation{t.everything, 0})
 }
 
 // Describe returns the state of a client. Without tracking, Redirect is -1.

@@ -1,6 +1,7 @@
 package pubsub
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -22,17 +23,18 @@ import (
 //
 // If there are too many invalidations or too many keys, clients get one invalidation for all keys.
 type Tracking struct {
-	hub      *Hub
-	config   TrackingConfig
-	maxBytes int // limit for readers; maxTrackedBytes, but less in tests
-	backlog  changeBacklog
-	count    atomic.Int32 // number of clients; without any, changes are ignored
+	hub     *Hub
+	config  TrackingConfig
+	backlog changeBacklog
+	// everything is the invalidation of all keys.
+	everything *Message
+	bytes      atomic.Int64 // approximate memory of readers; it changes under mu
+	count      atomic.Int32 // number of clients; without any, changes are ignored
 
 	mu       sync.Mutex // guards the following fields and all trackers
 	clients  map[int64]*Tracker
 	readers  map[string][]int64 // clients that have read a key, sorted; some may have disconnected
 	items    int                // number of clients in readers, over all keys
-	bytes    int                // approximate memory of readers
 	prefixes prefixIndex[*Tracker]
 	pending  []*Tracker // clients with invalidations that can be sent
 	watched  bool       // watchLeader is running
@@ -59,6 +61,8 @@ const (
 type TrackingConfig struct {
 	// MaxKeys limits the keys whose readers are recorded; 0 = no limit.
 	MaxKeys func() int
+	// MaxBytes limits their memory; 0 = only the fixed limit.
+	MaxBytes func() int64
 	// Find returns the client with an id, for REDIRECT; nil: it is not connected.
 	Find func(id int64) Receiver
 }
@@ -66,11 +70,11 @@ type TrackingConfig struct {
 // NewTracking returns a Tracking without clients. The goroutine of the hub flushes its receivers.
 func NewTracking(h *Hub, c TrackingConfig) *Tracking {
 	return &Tracking{
-		hub:      h,
-		config:   c,
-		maxBytes: maxTrackedBytes,
-		clients:  map[int64]*Tracker{},
-		readers:  map[string][]int64{},
+		hub:        h,
+		config:     c,
+		everything: invalidationOfAll(),
+		clients:    map[int64]*Tracker{},
+		readers:    map[string][]int64{},
 	}
 }
 
@@ -102,7 +106,7 @@ func (t *Tracking) lookUp() {
 		if c.all {
 			t.forgetReaders()
 			for _, client := range t.clients {
-				t.notify(client, invalidation{everything, 0})
+				t.notify(client, invalidation{t.everything, 0})
 			}
 			continue
 		}
@@ -115,7 +119,13 @@ func (t *Tracking) lookUp() {
 	}
 }
 
-func (t *Tracking) forgetReaders() { t.readers, t.items, t.bytes = map[string][]int64{}, 0, 0 }
+func (t *Tracking) forgetReaders() {
+	t.readers, t.items = map[string][]int64{}, 0
+	t.bytes.Store(0)
+}
+
+// Bytes returns the memory for the keys that clients have read. It takes no lock.
+func (t *Tracking) Bytes() int64 { return t.bytes.Load() }
 
 // invalidate informs the clients that have read a key. Each is informed once, until it reads the
 // key again.
@@ -137,13 +147,13 @@ func (t *Tracking) invalidate(key string, index uint64) {
 		}
 	}
 	t.items -= len(readers) - len(kept)
-	t.bytes -= (len(readers) - len(kept)) * readerBytes
+	t.bytes.Add(-int64((len(readers) - len(kept)) * readerBytes))
 	if len(kept) > 0 {
 		t.readers[key] = kept
 		return
 	}
 	delete(t.readers, key)
-	t.bytes -= len(key) + trackedKeyBytes
+	t.bytes.Add(-int64(len(key) + trackedKeyBytes))
 }
 
 // broadcast informs clients that follow all keys with a prefix, with one message per prefix.
@@ -167,10 +177,10 @@ func (t *Tracking) broadcast(c *changedKeys) {
 
 // notify adds an invalidation for a client. It is sent as soon as the rules allow.
 func (t *Tracking) notify(c *Tracker, news invalidation) {
-	c.bytes += len(news.message.body) + trackedKeyBytes
-	if c.bytes > maxNewsBytes || news.message == everything {
+	c.bytes += news.message.bytes + trackedKeyBytes
+	if c.bytes > maxNewsBytes || news.message == t.everything {
 		clear(c.news)
-		c.news, c.bytes, news = c.news[:0], 0, invalidation{everything, 0}
+		c.news, c.bytes, news = c.news[:0], 0, invalidation{t.everything, 0}
 	}
 	c.news = append(c.news, news)
 	t.addPending(c)
@@ -226,19 +236,19 @@ func (t *Tracking) Note(c *Tracker, keys [][]byte) {
 			continue
 		}
 		if !known {
-			t.bytes += len(key) + trackedKeyBytes
+			t.bytes.Add(int64(len(key) + trackedKeyBytes))
 		}
 		t.readers[string(key)] = slices.Insert(readers, i, c.id)
 		t.items++
-		t.bytes += readerBytes
+		t.bytes.Add(readerBytes)
 	}
 	t.limit()
 }
 
 // limit forgets keys if there are too many, and informs their readers. The caller holds t.mu.
 func (t *Tracking) limit() {
-	most := t.config.MaxKeys()
-	isFull := func() bool { return most > 0 && len(t.readers) > most || t.bytes > t.maxBytes }
+	most, maxBytes := t.config.MaxKeys(), min(cmp.Or(t.config.MaxBytes(), maxTrackedBytes), maxTrackedBytes)
+	isFull := func() bool { return most > 0 && len(t.readers) > most || t.Bytes() > maxBytes }
 	for isFull() {
 		for key := range t.readers { // the order of a map is random
 			t.invalidate(key, 0)
@@ -287,9 +297,9 @@ func (t *Tracking) Figures() (keys, items, prefixes int) {
 }
 
 // invalidationHeads are the beginnings of invalidations in RESP2 and RESP3.
-var invalidationHeads = [2][]byte{
-	[]byte("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n"),
-	[]byte(">2\r\n$10\r\ninvalidate\r\n"),
+var invalidationHeads = [2]Block{
+	{Bytes: []byte("*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n")},
+	{Bytes: []byte(">2\r\n$10\r\ninvalidate\r\n")},
 }
 
 func invalidationOf(keys ...string) *Message {
@@ -297,18 +307,19 @@ func invalidationOf(keys ...string) *Message {
 	for _, key := range keys {
 		body = resp.AppendBulkString(body, key)
 	}
-	return &Message{heads: &invalidationHeads, body: body}
+	return &Message{heads: &invalidationHeads, body: &Block{Bytes: body}, bytes: len(body)}
 }
 
-// everything is the invalidation of all keys.
-var everything = &Message{whole: [2][]byte{
-	resp.AppendNull(slices.Clone(invalidationHeads[0]), 2),
-	resp.AppendNull(slices.Clone(invalidationHeads[1]), 3),
-}}
+func invalidationOfAll() *Message {
+	return &Message{whole: [2]Span{
+		spanOf(resp.AppendNull(slices.Clone(invalidationHeads[0].Bytes), 2)),
+		spanOf(resp.AppendNull(slices.Clone(invalidationHeads[1].Bytes), 3)),
+	}}
+}
 
 // redirectBroken returns the message that the connection for REDIRECT has ended. It is empty in
 // RESP2.
 func redirectBroken(id int64) *Message {
 	text := resp.AppendBulkString(resp.AppendPush(nil, 2, 3), "tracking-redir-broken")
-	return &Message{whole: [2][]byte{{}, resp.AppendInt(text, id)}}
+	return &Message{whole: [2]Span{spanOf(nil), spanOf(resp.AppendInt(text, id))}}
 }

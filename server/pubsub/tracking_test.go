@@ -11,7 +11,7 @@ import (
 
 // startTracking returns a Tracking with one client, which has all its replies.
 func startTracking(t *testing.T, o TrackingOptions) (*Tracking, *Tracker, *client) {
-	tracking := NewTracking(startHubs(t)[0], TrackingConfig{MaxKeys: func() int { return 0 }})
+	tracking := NewTracking(startHubs(t)[0], TrackingConfig{MaxKeys: func() int { return 0 }, MaxBytes: func() int64 { return 0 }})
 	c := &client{proto: 3}
 	tracker := NewTracker(1, c)
 	tracking.Join(tracker, o)
@@ -23,13 +23,13 @@ func startTracking(t *testing.T, o TrackingOptions) (*Tracking, *Tracker, *clien
 // invalidation.
 func TestTrackingIsBounded(t *testing.T) {
 	tracking, tracker, c := startTracking(t, TrackingOptions{})
-	tracking.maxBytes = 100_000
+	tracking.config.MaxBytes = func() int64 { return 100_000 }
 	for i := range 300 {
 		tracking.Note(tracker, [][]byte{fmt.Appendf(nil, "%01000d", i)})
 		tracking.Answered(tracker)
 	}
-	if invalidations := strings.Count(c.received(), "invalidate"); invalidations < 200 || tracking.bytes > tracking.maxBytes {
-		t.Errorf("%d keys were invalidated; the others take %d bytes", invalidations, tracking.bytes)
+	if invalidations := strings.Count(c.received(), "invalidate"); invalidations < 200 || tracking.Bytes() > 100_000 {
+		t.Errorf("%d keys were invalidated; the others take %d bytes", invalidations, tracking.Bytes())
 	}
 }
 

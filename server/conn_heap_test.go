@@ -1,0 +1,255 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+	"weak"
+
+	"redoubt/internal/await"
+	"redoubt/replica"
+	"redoubt/server/config"
+)
+
+// crowd is a node with clients that hold memory. They keep nothing themselves, so the heap shows the node.
+type crowd struct {
+	*testing.T
+	*instance
+	rng      *rand.Rand
+	operator *wire
+	members  []*member
+}
+
+// member is a client of a crowd. It reads only if it is told to.
+type member struct {
+	net.Conn
+	crowd *crowd
+	conn  *conn
+	sent  int64
+}
+
+// join connects a client whose sockets take only a few KB.
+func (c *crowd) join() *member {
+	nc, err := net.Dial("tcp", c.addr)
+	if err != nil {
+		c.Fatal(err)
+	}
+	m := &member{Conn: nc, crowd: c}
+	await.Until(c, "the connection", func() bool {
+		all := c.connections()
+		m.conn = all[len(all)-1]
+		return m.conn.addr() == nc.LocalAddr().String()
+	})
+	err = errors.Join(nc.(*net.TCPConn).SetReadBuffer(64<<10),
+		syscall.SetsockoptInt(m.conn.addrs.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 32<<10))
+	if err != nil {
+		c.Fatal(err)
+	}
+	c.members = append(c.members, m)
+	return m
+}
+
+// begin returns when the node has read the text.
+func (m *member) begin(text string) {
+	if _, err := io.WriteString(m, text); err != nil {
+		m.crowd.Fatal(err)
+	}
+	m.sent += int64(len(text))
+	await.Until(m.crowd, "the node has read", func() bool { return m.conn.guard.BytesRead() == m.sent })
+}
+
+// run returns when the node has executed the commands.
+func (m *member) run(text string) {
+	m.begin(text)
+	await.Until(m.crowd, "the node has answered", func() bool { return m.conn.loadView().answeredBytes == m.sent })
+}
+
+func (m *member) read(bytes int) {
+	if _, err := io.CopyN(io.Discard, m, int64(bytes)); err != nil {
+		m.crowd.Fatal(err)
+	}
+}
+
+func (c *crowd) between(least, most int) int { return least + c.rng.IntN(most-least+1) }
+
+// names returns different names.
+func (c *crowd) names(n int) (names []string) {
+	first, width := c.rng.IntN(1e9), c.between(10, 60)
+	for i := range n {
+		names = append(names, fmt.Sprintf("%0*d", width, first+i))
+	}
+	return names
+}
+
+func encoded(command string, args ...string) string {
+	return string(pipelineOf(append(strings.Fields(command), args...)))
+}
+
+// flood lets the operator repeat a command, until that is some MB.
+func (c *crowd) flood(command string) {
+	n := max(1, 64<<10/len(command))
+	for range max(1, bigBytes/(n*len(command))) {
+		c.operator.exchange(c.T, []byte(strings.Repeat(command, n)), n)
+	}
+}
+
+func (c *crowd) listeners(command string) {
+	for range c.between(1, 12) {
+		m := c.join()
+		m.run(fmt.Sprint("HELLO ", c.between(2, 3), "\r\n", command, "\r\n"))
+		m.run("PING\r\n") // it is active now
+	}
+}
+
+const bigBytes, midBytes = 4 << 20, 70 << 10
+
+// habit is a way in which clients hold memory.
+type habit struct {
+	name string
+	act  func(*crowd)
+}
+
+func habits() []habit {
+	return []habit{
+		{"subscribers", func(c *crowd) {
+			c.listeners("SUBSCRIBE news")
+			c.listeners("PSUBSCRIBE n*")
+			c.flood(encoded("PUBLISH news", strings.Repeat("x", 200<<c.rng.IntN(13))))
+		}},
+		{"subscriptions", func(c *crowd) {
+			command := encoded([]string{"SUBSCRIBE", "PSUBSCRIBE"}[c.rng.IntN(2)], c.names(8000)...)
+			for range c.between(1, 3) {
+				c.join().run(command)
+			}
+		}},
+		{"monitors", func(c *crowd) {
+			c.listeners("MONITOR")
+			c.flood(encoded("EXISTS", strings.Repeat("x", 200<<c.rng.IntN(10))))
+		}},
+		{"tracked keys", func(c *crowd) { c.join().run("CLIENT TRACKING ON\r\n" + encoded("EXISTS", c.names(30_000)...)) }},
+		{"invalidations", func(c *crowd) {
+			c.listeners("HELLO 3\r\nCLIENT TRACKING ON BCAST")
+			c.flood(encoded("SET", strings.Repeat("k", c.between(20_000, 60_000)), "v", "PX", "1"))
+		}},
+		{"slow reader", func(c *crowd) {
+			m := c.join()
+			m.run("GET big\r\n")
+			m.read(c.between(0, bigBytes/2))
+		}},
+		{"muted replies", func(c *crowd) {
+			m := c.join()
+			for range c.between(3, 6) {
+				m.run("CLIENT REPLY SKIP\r\nGET big\r\nGET mid\r\n")
+			}
+		}},
+		{"transaction", func(c *crowd) {
+			c.join().run("MULTI\r\n" + strings.Repeat(encoded("DEL", c.names(c.between(1, 4))...), 30_000))
+		}},
+		{"long transaction", func(c *crowd) { c.join().run("MULTI\r\n" + encoded("SET k", strings.Repeat("x", bigBytes))) }},
+		{"watched keys", func(c *crowd) { c.join().run(encoded("WATCH", c.names(25_000)...)) }},
+		{"long pipeline", func(c *crowd) {
+			bytes := 100 << c.rng.IntN(9)
+			c.join().run(strings.Repeat(fmt.Sprintf("GETRANGE mid 1 %d\r\n", bytes), bigBytes/bytes))
+		}},
+		{"incomplete command", func(c *crowd) {
+			command := encoded("DEL", c.names(80_000)...)
+			c.join().begin(command[:len(command)-9])
+		}},
+		{"long name", func(c *crowd) { c.join().run(encoded("CLIENT SETNAME", strings.Repeat("x", bigBytes))) }},
+		{"blocked reader", func(c *crowd) {
+			m := c.join()
+			m.begin(encoded("XREAD BLOCK 0 STREAMS", append(c.names(10_000), strings.Fields(strings.Repeat("$ ", 10_000))...)...))
+			await.Until(c, "the client waits", func() bool { return m.conn.loadView().phase == blocked })
+			m.begin(strings.Repeat("PING\r\n", c.between(1, 200_000)))
+		}},
+		{"idle pool", func(c *crowd) {
+			for range 25 {
+				m := c.join()
+				for range 2 {
+					m.run(strings.Repeat("GETRANGE mid 1 43\r\n", 1000))
+					m.read(50 * 1000)
+				}
+			}
+		}},
+	}
+}
+
+func liveHeapBytes() int64 {
+	runtime.GC() // a sync.Pool needs two
+	runtime.GC()
+	return int64(memoryNow().HeapAlloc)
+}
+
+// wantTrueCount waits until the count agrees with the growth of the heap.
+func (c *crowd) wantTrueCount(before int64, history string) {
+	var heap, count int64
+	defer func() {
+		if c.Failed() || testing.Verbose() {
+			c.Logf("%s: the heap has grown by %d KB, and the count is %d KB", history, heap>>10, count>>10)
+		}
+	}()
+	await.Until(c, "a true count", func() bool {
+		heap, count = liveHeapBytes()-before, c.Stats().ClientMemoryBytes
+		slack := int64(1<<20+len(c.members)*2*smallClientBytes) + min(heap, count)/4
+		return heap-count < slack && count-heap < slack
+	})
+}
+
+// disperse closes all members, and waits until nothing refers to their connections.
+func (c *crowd) disperse() {
+	var conns []weak.Pointer[conn]
+	for _, m := range c.members {
+		m.Close()
+		conns = append(conns, weak.Make(m.conn))
+	}
+	c.members = nil
+	await.Until(c, "the connections are free", func() bool {
+		if c.Stats().Connected > 1 {
+			return false
+		}
+		runtime.GC()
+		return !slices.ContainsFunc(conns, func(p weak.Pointer[conn]) bool { return p.Value() != nil })
+	})
+}
+
+// Each habit comes alone, and then random ones come together.
+func TestCountOfClientMemoryAgreesWithTheHeap(t *testing.T) {
+	seed := rand.Uint64()
+	t.Logf("seed %d", seed)
+	c := &crowd{T: t, rng: rand.New(rand.NewPCG(seed, 0))}
+	c.instance = startNodes(t, 1, func(v *config.Settings) {
+		v.EventLoops, v.WriteTimeout, v.SlowerThanMicros = c.rng.IntN(2), time.Hour, -1
+		v.Output.Pubsub = config.OutputLimit{}
+	}, func(c *replica.Config) { c.NoSync, c.CacheBytes, c.SnapshotBytes = true, 64<<10, 1<<40 })[0]
+	c.operator = dial(t, "tcp", c.addr)
+	_ = c.operator.SetDeadline(time.Time{})
+	c.operator.exchange(t, []byte(encoded("MSET big", strings.Repeat("b", bigBytes), "mid", strings.Repeat("m", midBytes))), 1)
+	all, mixed := habits(), 20
+	if testing.Short() {
+		mixed = 2
+	}
+	for round := range len(all) + mixed {
+		c.operator.want(t, "SET small v", "+OK\r\n") // the log keeps its newest entry
+		before, history := liveHeapBytes(), ""
+		chosen := []int{round}
+		if round >= len(all) {
+			chosen = c.rng.Perm(len(all))[:3]
+		}
+		for _, i := range chosen {
+			all[i].act(c)
+			c.operator.want(t, "SET small v", "+OK\r\n")
+			history += all[i].name + ", "
+			c.wantTrueCount(before, history+"then")
+		}
+		c.disperse()
+	}
+	await.Until(t, "nothing is counted", func() bool { return c.Stats().ClientMemoryBytes == 0 })
+}

@@ -1,0 +1,81 @@
+package server
+
+import (
+	"io"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"redoubt/internal/await"
+	"redoubt/server/config"
+	"redoubt/server/netpoll"
+	"redoubt/server/stats"
+)
+
+// creeping is a socket in which one byte less waits at each look, although no Write ends.
+type creeping struct {
+	*netpoll.BlockingConn
+	looks   atomic.Int64
+	isStuck atomic.Bool
+}
+
+func (c *creeping) Unsent() int {
+	if !c.isStuck.Load() {
+		c.looks.Add(1)
+	}
+	return 1<<30 - int(c.looks.Load())
+}
+
+func TestSlowReaderIsClosedOnlyWhenItStops(t *testing.T) {
+	t.Parallel()
+	in := start(t, func(v *config.Settings) { v.WriteTimeout = 20 * time.Millisecond })
+	client, far := net.Pipe()
+	defer client.Close()
+	socket, ended := &creeping{BlockingConn: netpoll.NewBlockingConn(far)}, make(chan struct{})
+	in.settings.update(func(v *config.Settings) bool { v.ProtectedMode = false; return true })
+	go func() {
+		defer close(ended)
+		in.ServeConn(socket)
+	}()
+	_, _ = io.WriteString(client, "PING\r\n")
+	await.Until(t, "ten timeouts have passed", func() bool {
+		select {
+		case <-ended:
+			t.Fatal("the client was closed although it reads")
+		default:
+		}
+		return socket.looks.Load() > 10*checksPerTimeout
+	})
+	socket.isStuck.Store(true)
+	awaitStats(t, in, "the client is closed", func(st stats.Clients) bool { return st.Connected == 0 })
+}
+
+// A subscriber may pause for longer than other clients, as long as it is within its limits and subscribed.
+func TestSubscriberThatPauses(t *testing.T) {
+	t.Parallel()
+	text := strings.Repeat("x", 7<<20) // more than the kernel buffers
+	edit := func(v *config.Settings) { v.WriteTimeout = 100 * time.Millisecond }
+	bothProtocols(t, edit, func(t *testing.T, in *instance, connect func() *wire) {
+		patient, quitting, limited := connect(), connect(), connect()
+		for _, w := range []*wire{patient, quitting, limited} {
+			w.do(t, "SUBSCRIBE c")
+		}
+		publisher, stuck := connect(), connect()
+		publisher.exchange(t, []byte(encoded("PUBLISH c", text)), 1)
+		stuck.exchange(t, []byte(encoded("SET k", text)), 1)
+		stuck.send(t, "MGET k k\r\n")
+		connected := func(n int, why string) {
+			awaitStats(t, in, why, func(st stats.Clients) bool { return st.Connected == n })
+		}
+		connected(4, "the other client is closed")
+		if got := messageText(t, patient); got != text {
+			t.Errorf("the message has %d bytes", len(got))
+		}
+		quitting.send(t, "QUIT\r\n")
+		connected(3, "the subscriber that has quit is closed")
+		publisher.want(t, `CONFIG SET client-output-buffer-limit "pubsub 0 1mb 1"`, "+OK\r\n")
+		connected(2, "the subscriber above the soft limit is closed without a further message")
+	})
+}

@@ -1,0 +1,5 @@
+//go:build unix && !linux && !darwin
+
+package netpoll
+
+func unsent(int) (int, error) { return 0, nil }
