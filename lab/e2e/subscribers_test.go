@@ -65,7 +65,8 @@ func readFromAll(t *testing.T, all []net.Conn, bytes int) {
 		readers.Go(func() { _, errs[i] = io.CopyN(io.Discard, nc, int64(bytes)) })
 	}
 	readers.Wait()
-	if errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil }); len(errs) > 0 {
+	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
+	if len(errs) > 0 {
 		t.Fatalf("%d of %d subscribers have not got %d bytes: %v", len(errs), len(all), bytes, errs[0])
 	}
 }

@@ -234,7 +234,8 @@ func TestUnsentShowsThatTheClientReads(t *testing.T) {
 		full := c.Unsent()
 		for read := 0; c.Unsent() >= full; {
 			n, err := client.Read(make([]byte, 4<<10))
-			if read += n; err != nil || read == taken {
+			read += n
+			if err != nil || read == taken {
 				t.Errorf("%d bytes seem to wait after the client has read %d of %d: %v", full, read, taken, err)
 				return
 			}
