@@ -263,8 +263,8 @@ const HistoryInfo = "redoubt-history"
 
 // WriteRDB writes the state as an RDB file that Redis 7.0 can load. It passes the file to send
 // in pieces. The file contains the function libraries and, unless onlyFunctions is set, all
-// keys. WriteRDB returns the first error of send. Use a View if entries are applied at the same
-// time.
+// keys. WriteRDB returns the first error of send, or ErrDamaged. Then the file lacks its end, so no reader
+// accepts it. Use a View if entries are applied at the same time.
 func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) error {
 	w := rdb.NewFileWriter(send)
 	w.Info("redis-ver", script.RedisVersion)
@@ -273,19 +273,25 @@ func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) erro
 	w.Info(PositionInfo, strconv.FormatUint(s.index, 10))
 	w.Info(HistoryInfo, s.History())
 	s.eachCode(libraryCode, func(r *keyspace.Record) { w.Library(r.Bytes()) })
+	if err := s.code.Verify(libraryCode, nil); err != nil {
+		return err
+	}
 	for db := 0; db < s.space.Databases() && !onlyFunctions; db++ {
-		if s.space.Len(db) > 0 {
-			s.writeDatabase(w, db)
+		if err := s.writeDatabase(w, db); err != nil {
+			return err
 		}
 	}
 	return w.End()
 }
 
-func (s *Store) writeDatabase(w *rdb.Writer, db int) {
+func (s *Store) writeDatabase(w *rdb.Writer, db int) error {
+	if s.space.Len(db) == 0 {
+		return nil
+	}
 	expiring, _ := s.space.Expires(db)
 	w.Database(db, s.space.Len(db), expiring)
 	c := call{store: &s.executor, db: db, now: s.now}
-	s.space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+	return s.space.Verify(db, func(r *keyspace.Record) bool {
 		if r.Expired(s.expiryCutoff()) {
 			return true
 		}

@@ -158,3 +158,20 @@ func readStart(in io.Reader) (start snapshotStart, err error) {
 	}
 	return start, err
 }
+
+// ErrDamaged means that the memory of this node has changed by itself. The node must stop.
+var ErrDamaged = keyspace.ErrDamaged
+
+// NextScrub returns the next part of the slow check of the memory, with about maxBytes. view must be a new
+// View, and must last until the part has run. When a pass over all keys, scripts and stored replies is
+// complete, ok is false once.
+func (s *Store) NextScrub(view *Store, maxBytes int64) (part keyspace.ScrubPart, ok bool) {
+	spaces, clones := s.spaces(), view.spaces()
+	for ; s.scrubbing < len(spaces); s.scrubbing++ {
+		if part, ok = spaces[s.scrubbing].NextScrub(clones[s.scrubbing], maxBytes); ok {
+			return part, true
+		}
+	}
+	s.scrubbing = 0
+	return part, false
+}

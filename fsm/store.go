@@ -39,6 +39,7 @@ type Store struct {
 	onKill        func() bool // see OnKill
 	settledViews  int         // that were not released yet, see Settled
 	reportedUsers *acl.Users  // the listener knows them
+	scrubbing     int         // position in spaces, see NextScrub
 
 	// Memory that every entry reuses.
 	block          [blockCommands]Command // decoded commands that are executed next

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
 	"redoubt/resp"
 )
 
@@ -590,6 +592,56 @@ func TestScriptedCommandsAreBounded(t *testing.T) {
 			if recorded == 0 || recorded > maxScriptedBytes {
 				t.Errorf("%s: %d bytes are recorded", name, recorded)
 			}
+		}
+	}
+}
+
+func scrubPass(s *Store) error {
+	for {
+		view := s.View()
+		part, ok := s.NextScrub(view, 100)
+		var err error
+		if ok {
+			err = part.Run()
+		}
+		s.EndView(view)
+		if !ok || err != nil {
+			return err
+		}
+	}
+}
+
+func TestDamageIsFoundAndNotExported(t *testing.T) {
+	const library = `FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 'AMOUNT-100' end)"`
+	for write, isExported := range map[string]bool{
+		"SET k AMOUNT-100":                  true,
+		"SELECT 1\nHSET k f AMOUNT-100":     true,
+		library:                             true,
+		`SCRIPT LOAD "return 'AMOUNT-100'"`: false,
+	} {
+		session := fixedSession()
+		expectReplies(t, session, "SET other v\n"+write)
+		s := session.origin
+		if err := scrubPass(s); err != nil {
+			t.Fatalf("%s: %v", write, err)
+		}
+		for _, space := range s.spaces() {
+			for db := range space.Databases() {
+				space.Walk(db, 0, func(_ keyspace.Place, r *keyspace.Record) bool {
+					if at := bytes.Index(r.Short, []byte("AMOUNT-100")); at >= 0 {
+						r.Short[at+7] = '9'
+					}
+					return true
+				})
+			}
+		}
+		if err := scrubPass(s); !errors.Is(err, ErrDamaged) {
+			t.Errorf("%s: the scrub says %v", write, err)
+		}
+		sent := 0
+		err := s.WriteRDB(false, func(piece []byte) error { sent += len(piece); return nil })
+		if isExported && (!errors.Is(err, ErrDamaged) || sent > 0) {
+			t.Errorf("%s: %d bytes of the RDB file, and %v", write, sent, err)
 		}
 	}
 }

@@ -166,6 +166,13 @@ func (h *Handle) AwaitAcked(ctx context.Context, index uint64, others int) int {
 	return 0
 }
 
+// StopIfDamaged stops the node if its memory is damaged, see Node.StopIfDamaged.
+func (h *Handle) StopIfDamaged(err error) {
+	if n := h.node.Load(); n != nil {
+		n.StopIfDamaged(err)
+	}
+}
+
 // Committed reads committed entries from the log on disk.
 func (h *Handle) Committed(after, upTo uint64) ([]raft.Entry, error) {
 	if n := h.node.Load(); n != nil {

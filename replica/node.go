@@ -159,6 +159,7 @@ type Node struct {
 	disk             atomic.Uint64 // free bytes
 	noRoom           atomic.Bool   // the logger waits for room
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
+	scrubbedMs       atomic.Int64  // Unix time at which the last scrub of the memory ended; 0 = none
 
 	wg      sync.WaitGroup
 	quit    chan struct{} // closed to end all goroutines
@@ -299,6 +300,7 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 	n.wg.Go(n.runApplier)
 	n.wg.Go(n.runLogger)
 	n.wg.Go(n.watchDisk)
+	n.wg.Go(n.runScrubber)
 	n.wg.Go(n.run)
 }
 

@@ -51,6 +51,7 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 			n.log.Error("snapshot not written", "event", "snapshot", "index", meta.Index, "err", err)
 			roomMade = wal.IsFull(err) && !errors.Is(err, errDoesNotFit) && n.releaseBallast()
 		default:
+			n.StopIfDamaged(err)
 			n.fence(err)
 		}
 		n.post(snapshotDoneEvent{run, meta, err == nil})

@@ -19,6 +19,7 @@ type Status struct {
 	ClusterID       string
 	Incarnation     uint64
 	LastSnapshot    time.Time // when the newest snapshot was made or received; zero = none
+	LastScrub       time.Time // when the memory was last checked completely; zero = not yet
 	SnapshotBytes   int64     // size of the newest snapshot's file
 	ContactTicks    uint64    // since the last contact with the leader or, on the leader, with a majority
 	MemoryPeakBytes int64     // the largest memory use of the keyspace since the start
@@ -53,6 +54,9 @@ func (n *Node) status() Status {
 	}
 	if f := n.newest.Load(); f != nil {
 		s.LastSnapshot, s.SnapshotBytes = f.at, f.bytes
+	}
+	if ms := n.scrubbedMs.Load(); ms > 0 {
+		s.LastScrub = time.UnixMilli(ms)
 	}
 	if n.transport != nil && n.config.ClusterAddr != "" {
 		s.ClusterAddrs = n.transport.ClusterAddrs()

@@ -197,9 +197,11 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency,
 		if !c.send([]byte(head(b, state) + "$EOF:" + mark + "\r\n")) {
 			return
 		}
-		if write(b, state, fileWriter{c}) == nil {
-			c.send([]byte(mark))
+		if err := write(b, state, fileWriter{c}); err != nil {
+			c.server.node.StopIfDamaged(err)
+			return // without the mark, the client knows that the file is not complete
 		}
+		c.send([]byte(mark))
 	})
 	if err != nil {
 		return resp.AppendError(dst, err.Error())

@@ -46,6 +46,7 @@ type Node interface {
 	GiveUp(since uint64) // see replica.Node
 	Replied(since uint64)
 	Committed(after, upTo uint64) ([]raft.Entry, error)
+	StopIfDamaged(error)
 }
 
 // Config has the dependencies of a Server. Shutdown, Changes and Now are optional.

@@ -43,5 +43,6 @@
 //
 // Every tree node stores the number of keys below it and their earliest expiry. Every database
 // stores the sum of the hashes of its records. So the number of keys, the next expiry, a random
-// key and a digest of the whole content are available without reading all keys.
+// key and a digest of the whole content are available without reading all keys. A scrub
+// computes the hashes again, and so finds errors of the memory (scrub.go).
 package keyspace

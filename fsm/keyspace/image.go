@@ -1,9 +1,6 @@
 package keyspace
 
-import (
-	"encoding/binary"
-	"fmt"
-)
+import "encoding/binary"
 
 // An image is a Space as a stream of bytes. It contains the pages, in order, as they are in
 // memory. Integers of fixed size are little endian; n is an unsigned varint.
@@ -43,7 +40,7 @@ type task struct {
 func NewImage(clone *Space) *Image { return &Image{space: clone} }
 
 // Next appends the next piece of about maxBytes to dst and reports whether it was the last one.
-// It compares the content with the stored totals and returns an error if they differ, for
+// It compares the content with the stored totals and returns ErrDamaged if they differ, for
 // example after a bit flip in memory.
 func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err error) {
 	limit := len(dst) + max(maxBytes, 1)
@@ -76,9 +73,8 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 // next database, or the end of the image.
 func (m *Image) nextDatabase() error {
 	if m.db > 0 {
-		if want := m.space.databases[m.db-1].totals; m.found != want {
-			return fmt.Errorf("keyspace: database %d is damaged in memory: its pages have totals %+v, expected %+v",
-				m.db-1, m.found, want)
+		if m.found != m.space.databases[m.db-1].totals {
+			return damaged(m.db-1, wrongDigest)
 		}
 		m.found = totals{}
 	}

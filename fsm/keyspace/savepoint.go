@@ -84,7 +84,9 @@ func (s *Space) RollBack(p *Savepoint) {
 		old.restore(s)
 	}
 	for _, old := range slices.Backward(keys) {
+		before := s.databases[old.db].totals.digest
 		s.databases[old.db].restore(&s.generations, uint32(old.place), &old.record)
+		s.wrote(old.db, old.place, before)
 	}
 	j.cut(p)
 	j.epoch++

@@ -15,6 +15,7 @@ type Space struct {
 	meter   Meter
 	journal journal
 	hint    *Hint // see UseHint
+	scrub   scrub
 }
 
 // New returns a Space with empty databases.
@@ -97,7 +98,9 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		old = l.page.record(to.record)
 	}
 	s.saveKey(db, place, r.Key, l, old, r)
+	before := s.databases[db].totals.digest
 	s.databases[db].putAt(&s.generations, to, found, uint32(place), canonical(&s.generations, r))
+	s.wrote(db, place, before)
 }
 
 // canonical returns r in a form that depends only on its content, not on its history: values
@@ -135,7 +138,9 @@ func (s *Space) Remove(db int, place Place, key []byte) {
 		panic(errNoRecord)
 	}
 	s.saveKey(db, place, key, l, l.page.record(to.record), &Record{})
+	before := s.databases[db].totals.digest
 	s.databases[db].removeAt(&s.generations, to)
+	s.wrote(db, place, before)
 }
 
 // Flush removes all keys of a database. The garbage collector frees the memory later.

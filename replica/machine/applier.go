@@ -168,6 +168,8 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			a.endView(it.View)
 		case *endRead:
 			a.endRead(it)
+		case Scrub:
+			a.scrub(it)
 		case StateRequest:
 			st := a.state()
 			st.Stats = a.store.Stats()
@@ -322,7 +324,19 @@ func (a *Applier) DropSnapshot() {
 	}
 }
 
-// endView releases a view that a snapshot or a Batch.View has used.
+func (a *Applier) scrub(s Scrub) {
+	view := a.store.View()
+	var run func() error
+	if part, ok := a.store.NextScrub(view, s.MaxBytes); ok {
+		run = part.Run
+	}
+	a.hooks.Beside(func() ApplyItem {
+		s.Run(run)
+		return EndView{view}
+	})
+}
+
+// endView releases a view that a snapshot, a scrub or a Batch.View has used.
 func (a *Applier) endView(view *fsm.Store) {
 	a.store.EndView(view)
 	if view == a.snapshot {
@@ -363,6 +377,13 @@ type InstallSnapshot struct{ Meta raft.SnapshotMeta }
 // EndView releases the view of a snapshot or of a Batch.View.
 type EndView struct{ View *fsm.Store }
 
+// Scrub checks the next part of the memory, see fsm.Store.NextScrub. Run is called in another goroutine,
+// and must call part. Part is nil when a pass is complete.
+type Scrub struct {
+	MaxBytes int64
+	Run      func(part func() error)
+}
+
 // StateRequest receives the state, with its statistics.
 type StateRequest chan<- Applied
 
@@ -373,6 +394,7 @@ func (BeginSnapshot) isApplyItem()   {}
 func (InstallSnapshot) isApplyItem() {}
 func (EndView) isApplyItem()         {}
 func (*endRead) isApplyItem()        {}
+func (Scrub) isApplyItem()           {}
 func (StateRequest) isApplyItem()    {}
 
 // A round often has many batches of one command. Each would wait for the memory of its key. So the

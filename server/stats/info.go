@@ -156,6 +156,7 @@ func infoPersistence(p *page) {
 	p.field("rdb_last_save_time", p.LastSave())
 	p.field("rdb_last_bgsave_status", last)
 	p.field("last_backup_time", p.LastBackupMs.Load()/1000)
+	p.field("last_memory_check_time", max(0, p.Node.LastScrub.Unix()))
 	p.field("import_mode", Flag(p.Node.Store.Import.IsOn))
 	p.field("import_mode_end_time", p.Node.Store.Import.UntilMs/1000)
 	p.field("aof_enabled", 1)

@@ -210,6 +210,8 @@ func (t *table) disk(s *replica.Status, p *Process) {
 	one(t, "redoubt_raft_snapshot_size_bytes", "Size of the newest snapshot.",
 		s.SnapshotBytes).OnlyIf(!s.LastSnapshot.IsZero())
 	t.timestamp("redoubt_raft_snapshot_timestamp_seconds", "Unix time of the newest snapshot.", s.LastSnapshot)
+	t.timestamp("redoubt_memory_check_timestamp_seconds",
+		"Unix time at which the last complete check of the data in memory ended.", s.LastScrub)
 	one(t, "redoubt_wal_size_bytes", "Bytes of log segments on disk.", s.WAL.Bytes)
 	one(t, "redoubt_wal_segments", "Log segments on disk.", s.WAL.Segments)
 	one(t, "redoubt_disk_free_bytes", "Free bytes on the data directory's file system.", s.DiskFree)

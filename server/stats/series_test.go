@@ -31,6 +31,7 @@ func full() (*Figures, Process) {
 	f.LastBackupMs.Store(1_700_000_000_000)
 	s := &f.Node
 	s.Role, s.Leader, s.LastIndex, s.LastSnapshot = raft.Leader, "n1", 100, time.UnixMilli(1_700_000_000_500)
+	s.LastScrub = s.LastSnapshot
 	s.Elections.Won, s.Elections.Lost, s.Elections.PreVoteLost = 1, 2, 3
 	s.Problems = machine.Problems{{Name: "disk_full"}}
 	s.Peers = []raft.PeerStatus{{ID: "n2", Match: 99}, {ID: "n3", Match: 120}}
@@ -128,7 +129,7 @@ func TestPlannedSeries(t *testing.T) {
 		redoubt_wal_truncated_records_total redoubt_disk_free_bytes redoubt_disk_min_free_bytes
 		redoubt_changes_records_total redoubt_changes_size_bytes redoubt_changes_oldest_timestamp_seconds
 		redoubt_tls_certificate_expiry_timestamp_seconds redoubt_tls_certificate_reload_failed
-		redoubt_backup_timestamp_seconds`)
+		redoubt_backup_timestamp_seconds redoubt_memory_check_timestamp_seconds`)
 	have := map[string]bool{}
 	for _, s := range Catalogue() {
 		have[s.Name] = true

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/replica/machine"
+)
+
+// The hashes that nodes compare change only with writes, so they do not show a bit that flips in memory.
+// Therefore each node reads all its data again and again: it scrubs its memory.
+
+const (
+	// scrubPartBytes limits how long a view lasts: some milliseconds, unless one key is larger.
+	scrubPartBytes = 4 << 20
+	// scrubPauseFactor makes the scrub take 1 % of one processor.
+	scrubPauseFactor = 99
+	// maxScrubPause matters if the process did not run during a part.
+	maxScrubPause = 10 * time.Minute
+	// scrubRest is the time between two passes.
+	scrubRest = 3 * time.Second
+)
+
+// runScrubber scrubs until the node stops.
+func (n *Node) runScrubber() {
+	for n.sleep(scrubRest) && n.scrub() {
+		n.scrubbedMs.Store(time.Now().UnixMilli())
+	}
+}
+
+// scrub makes one pass. It returns false if the node stops.
+func (n *Node) scrub() bool {
+	for {
+		var took time.Duration
+		hasRun := make(chan bool, 1)
+		n.applies.push(machine.Scrub{MaxBytes: scrubPartBytes, Run: func(part func() error) {
+			if part != nil {
+				began := time.Now()
+				n.StopIfDamaged(part())
+				took = time.Since(began)
+			}
+			hasRun <- part != nil
+		}})
+		select {
+		case <-n.quit:
+			return false
+		case more := <-hasRun:
+			if !more {
+				return true
+			}
+		}
+		if !n.sleep(min(scrubPauseFactor*took, maxScrubPause)) {
+			return false
+		}
+	}
+}
+
+// sleep returns false at once if the node stops.
+func (n *Node) sleep(d time.Duration) bool {
+	select {
+	case <-n.quit:
+		return false
+	case <-time.After(d):
+		return !isClosed(n.quit)
+	}
+}
+
+// StopIfDamaged stops the node if err is an fsm.ErrDamaged. Whoever reads a whole view calls it.
+func (n *Node) StopIfDamaged(err error) {
+	if errors.Is(err, fsm.ErrDamaged) {
+		n.fence(fmt.Errorf("%w; test the memory of this machine; a restart loads the data from the disk", err))
+	}
+}
