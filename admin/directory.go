@@ -40,13 +40,14 @@ type survivor struct {
 	written     time.Time // time of the last write to the log
 }
 
+// inspect accepts a log that has lost its end, see wal.Recovered.LostEnd.
 func inspect(path string) (*survivor, error) {
 	dir, err := openDir(path)
 	if err != nil {
 		return nil, err
 	}
 	s := &survivor{dir: dir}
-	if s.id, s.found, err = s.dir.Inspect(); err != nil {
+	if s.id, s.found, err = s.dir.Inspect(); err != nil && s.found.LostEnd == nil {
 		if errors.Is(err, wal.ErrLocked) {
 			err = fmt.Errorf("%w: stop the node first", err)
 		}

@@ -118,7 +118,8 @@ func refuse(all []*survivor) error {
 	}
 	here := func(m raft.Member) bool {
 		return slices.ContainsFunc(all, func(s *survivor) bool {
-			return s.id.NodeID == m.ID && (m.Incarnation == 0 || m.Incarnation == s.id.Incarnation)
+			isMember := s.id.NodeID == m.ID && (m.Incarnation == 0 || m.Incarnation == s.id.Incarnation)
+			return isMember && s.found.LostEnd == nil
 		})
 	}
 	if !chosen.config.HasQuorum(here) {

@@ -29,8 +29,10 @@ func (s *survivor) describe(w io.Writer) {
 	} else {
 		fmt.Fprintf(t, "  snapshot\tnone\n")
 	}
-	if s.found.TornBytes > 0 {
-		fmt.Fprintf(t, "  torn tail\t%d bytes, which were never confirmed\n", s.found.TornBytes)
+	if s.found.LostEnd != nil {
+		fmt.Fprintf(t, "  damage\t%v\n", s.found.LostEnd)
+	} else if s.found.TornBytes > 0 {
+		fmt.Fprintf(t, "  torn tail\t%d bytes of an unfinished write\n", s.found.TornBytes)
 	}
 	for i, m := range s.config.Members {
 		title := ""
@@ -68,6 +70,9 @@ func (s *survivor) describeLoss(w io.Writer) {
   after that time, and also before it if this node was behind.
 
 `, s.index, s.id.NodeID, s.written.Format(time.DateTime))
+	if s.found.LostEnd != nil {
+		fmt.Fprintf(w, "  This log has lost its end. The writes in it may have been confirmed.\n\n")
+	}
 	fmt.Fprintf(w, "What may appear\n")
 	commands := 0
 	for _, e := range s.found.Entries {

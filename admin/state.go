@@ -140,6 +140,9 @@ func CopyState(ctx context.Context, login resp.Servers, from, dataDir string, w 
 	if err != nil {
 		return err
 	}
+	if to.found.LostEnd != nil {
+		return to.found.LostEnd
+	}
 	s, err := LoadState(ctx, login, from)
 	if err != nil {
 		return err

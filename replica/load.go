@@ -30,7 +30,7 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 		return nil, rec, nil, err
 	}
 	if rec.TornBytes > 0 {
-		c.Log.Warn("torn tail cut off the log; it was never acknowledged",
+		c.Log.Warn("torn tail cut off the log; a crash leaves such an unfinished write",
 			"event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
 		c.Metrics.WAL.TornRecords.Inc()
 	}

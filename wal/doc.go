@@ -11,7 +11,8 @@
 //	IDENTITY        the node and the cluster that the directory belongs to
 //	HIGHWATER       a frame that was durable, the command level that the entries need, and
 //	                whether the log was closed
-//	RUNS            the starts of this directory, and the versions of the other members' (runs.go)
+//	RUNS            the starts of this directory, a frame that was durable about a second ago,
+//	                and the versions of the other members' directories (runs.go)
 //	LOCK            locked by the process that uses the directory (flock)
 //	BALLAST         reserved space, released when the disk is full
 //	wal/<seq>       segments, named after their first frame, 20 digits
@@ -145,22 +146,29 @@
 // # Unfinished or damaged
 //
 // Zeros after the last intact frame of a segment are its end. The name of the next segment
-// proves that no frame is missing there; for the last segment HIGHWATER does, as far as it is
-// up to date.
+// proves that no frame is missing there; for the last segment HIGHWATER and RUNS do, as far as
+// they are up to date. The owner saves RUNS every second.
+//
+// No crash makes these files name a missing frame. They name a frame only after its sync has
+// returned, so RUNS names none that was written with NoSync. They count frames, not entries, and no
+// operation removes the newest frame: a new leader's entries and a snapshot mark are further frames.
+// A snapshot of the volume is like a crash. A copy that takes RUNS later than the log may be refused,
+// and rightly so: it lacks frames that the node had acknowledged.
 //
 // Any other bytes after the last intact frame are a torn tail, which Open cuts off, if all of
 // this is true: they are in the last segment, no intact frame with the expected or a higher
-// number follows (see write rule 1), and HIGHWATER does not name a missing frame. Everything
+// number follows (see write rule 1), and neither file names a missing frame. Everything
 // else is damage: a wrong checksum, number, index or term, or a missing segment or snapshot.
 // Open then returns a *CorruptError with file and offset. The node has lost data that it
 // acknowledged. Keep the directory for inspection, and add the node to the cluster again under
-// a new id; the other nodes have the data.
+// a new id; the other nodes have the data. If there are none, and only the end of the log is lost,
+// Recover makes a new cluster from the rest.
 //
 // Some damage cannot be detected:
 //
-//   - damage to the last frame after an unclean stop, if HIGHWATER is older
-//   - loss of the last frames, if the file ends before them or contains zeros instead (it looks
-//     like write rule 1)
+//   - damage to the last frame after an unclean stop, if HIGHWATER and RUNS are older
+//   - loss of the frames after those that the two files name, if the segment ends before them or
+//     contains zeros instead (it looks like write rule 1)
 //   - replacement of the whole directory by an older copy
 //
 // # A full disk

@@ -19,7 +19,7 @@ type highWater struct {
 	Clean bool
 }
 
-// check returns an error if the log ends before h.
+// check returns an error if the log does not fit h. For missing frames see lostEnd.
 func (h highWater) check(d Dir, exists bool, s *scan) error {
 	path := d.path(highWaterName)
 	if !exists {
@@ -33,19 +33,35 @@ func (h highWater) check(d Dir, exists bool, s *scan) error {
 	if len(s.segments) == 0 {
 		return corrupt(path, 0, "frame %d was durable, but %s has no segment", h.Seq, s.dir)
 	}
-	tail := s.segments.tail()
-	end := filepath.Join(s.dir, tail.name())
-	switch {
-	case tail.next() <= h.Seq:
-		reason := "nothing follows"
-		if s.torn != nil {
-			reason = s.torn.reason
-		}
-		return corrupt(end, tail.bytes, "frame %d was durable, but the log ends before frame %d: %s",
-			h.Seq, tail.next(), reason)
-	case s.replay.hardState.Term < h.Term:
-		return corrupt(end, tail.bytes, "term %d was durable, but the log ends in term %d",
-			h.Term, s.replay.hardState.Term)
+	if tail := s.segments.tail(); s.frames() >= h.Seq && s.replay.hardState.Term < h.Term {
+		return corrupt(filepath.Join(s.dir, tail.name()), tail.bytes,
+			"term %d was durable, but the log ends in term %d", h.Term, s.replay.hardState.Term)
 	}
 	return nil
+}
+
+// durableFrames returns the newest frame that h or runs name. Recover accepts a log without its end, so
+// the files from before a recovery do not count. For RUNS, the id of the cluster shows this.
+func (h highWater) durableFrames(id *Identity, runs *Runs) uint64 {
+	if id.Recovery != nil && h.Term < id.Recovery.Term {
+		return runs.Frames
+	}
+	return max(h.Seq, runs.Frames)
+}
+
+// lostEnd returns an error if the log ends before a frame that was durable.
+func (s *scan) lostEnd(durable uint64) error {
+	if s.frames() >= durable {
+		return nil
+	}
+	if len(s.segments) == 0 {
+		return corrupt(s.dir, 0, "frame %d was durable, but there is no segment", durable)
+	}
+	tail, reason := s.segments.tail(), "nothing follows"
+	if s.torn != nil {
+		reason = s.torn.reason
+	}
+	return corrupt(filepath.Join(s.dir, tail.name()), tail.bytes,
+		"the log has lost its end: frame %d was durable, but the log ends before frame %d: %s",
+		durable, tail.next(), reason)
 }

@@ -69,6 +69,12 @@ type Recovered struct {
 	TornFile  string
 	// Clean reports whether the log was closed properly, not by a crash.
 	Clean bool
+	// Runs is the content of RUNS. Its Ended includes the last run.
+	Runs Runs
+	// LostEnd is a *CorruptError if the log lacks its last frames. Open refuses such a log.
+	LostEnd error
+
+	highTerm uint64 // of HIGHWATER
 }
 
 // Log is an open write-ahead log. It belongs to one goroutine. Only Stats and Entries are safe
@@ -166,7 +172,7 @@ func (l *Log) open(want Identity) (Recovered, error) {
 		return Recovered{}, fmt.Errorf("wal: recovery: %w", err)
 	}
 	s, rec, needMark, err := l.read(id)
-	if err != nil {
+	if err := cmp.Or(rec.LostEnd, err); err != nil {
 		return Recovered{}, err
 	}
 	l.index = s.index
@@ -200,8 +206,8 @@ func (l *Log) open(want Identity) (Recovered, error) {
 	return rec, nil
 }
 
-// read reads the log of id, and compares it with the snapshot and HIGHWATER. It changes nothing. For
-// needMark see reconcile.
+// read reads the log of id, and compares it with the snapshot, HIGHWATER and RUNS. It changes nothing.
+// For needMark see reconcile.
 func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err error) {
 	rec.Snapshot.Config = id.Bootstrap
 	file, exists, err := l.dir.LatestSnapshot()
@@ -229,6 +235,10 @@ func (l *Log) read(id Identity) (s *scan, rec Recovered, needMark bool, err erro
 	if err := high.check(l.dir, exists, s); err != nil {
 		return nil, rec, false, err
 	}
+	if rec.Runs, err = l.dir.endedRuns(id.ClusterID, s.frames()); err != nil {
+		return nil, rec, false, err
+	}
+	rec.LostEnd, rec.highTerm = s.lostEnd(high.durableFrames(&id, &rec.Runs)), high.Term
 	firstSeq := uint64(1)
 	if len(s.segments) > 0 {
 		firstSeq = s.segments[0].first

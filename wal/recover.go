@@ -23,7 +23,7 @@ var ErrChanged = errors.New("wal: the data directory has changed meanwhile")
 
 // Inspect reads the whole data directory of a node that is not running, and changes nothing. It
 // returns the same results and errors as Open. If there is no identity, the error is
-// ErrIdentity.
+// ErrIdentity. If the error is Recovered.LostEnd, the results are valid, and Recover accepts them.
 func (d Dir) Inspect() (Identity, Recovered, error) {
 	if _, _, err := d.FS.Stat(d.path(lockName)); err == nil {
 		held, err := d.lock(d.path(lockName))
@@ -62,7 +62,7 @@ func (d Dir) inspect() (Identity, Recovered, error) {
 	rec.Clean = s.clean
 	s.replay.recover(&id)
 	rec.State = s.replay.log.State(s.replay.hardState, rec.Snapshot)
-	return id, rec, nil
+	return id, rec, rec.LostEnd
 }
 
 // Recover makes the node the only member of a new cluster with the configuration config. All
@@ -83,7 +83,8 @@ func (d Dir) inspect() (Identity, Recovered, error) {
 // The incarnation does not change, because the checksums of all frames depend on it. This is
 // safe: no other node has it, and the new cluster receives none of the old cluster's messages.
 func (d Dir) Recover(seen Recovered, clusterID string, config raft.Configuration) (Identity, error) {
-	return d.recover(seen, clusterID, Recovery{Term: seen.HardState.Term + 1, Config: config})
+	term := max(seen.HardState.Term, seen.highTerm) + 1 // a lost end may have had a later term
+	return d.recover(seen, clusterID, Recovery{Term: term, Config: config})
 }
 
 func (d Dir) recover(seen Recovered, clusterID string, r Recovery) (Identity, error) {
@@ -106,7 +107,7 @@ func (d Dir) replaceIdentity(seen Recovered, clusterID string, r Recovery) (Iden
 	}
 	defer held.Close()
 	id, rec, err := d.inspect()
-	if err != nil {
+	if err != nil && (rec.LostEnd == nil || seen.LostEnd == nil) {
 		return id, err
 	}
 	index, term := rec.Last()

@@ -51,7 +51,7 @@ func (l *Log) rewriteTail(s *scan) error {
 	return l.dir.withBallast(func() error { return writeFile(l.dir.FS, path, s.tail) })
 }
 
-// keepTorn saves a copy of the torn bytes for inspection. They were never acknowledged, so a
+// keepTorn saves a copy of the torn bytes for inspection. Nothing depends on it, so a
 // full disk is not an error.
 func (l *Log) keepTorn(s *scan) (string, error) {
 	f, dir := l.dir.FS, l.dir.path(tornName)

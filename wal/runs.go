@@ -25,6 +25,9 @@ type Runs struct {
 	Current   uint64    // the newest run
 	Saves     uint64    // the owner raises it for each SaveRuns
 	Ended     []Version // the last version of each earlier run, oldest first
+	// Frames is the number of a frame that was durable before this file was written; 0: none is known.
+	// Open refuses a log that ends before it.
+	Frames uint64 `json:",omitempty"`
 	// Seen has the newest known version of each other member's directory, by incarnation.
 	Seen map[uint64]Version
 	// Stale says who has seen a version that this directory lacks; "": nobody.
@@ -44,18 +47,28 @@ func (r *Runs) End(v Version) (Version, bool) {
 
 // BeginRun ends the previous run and records a new one durably. Call it before the first Append.
 func (l *Log) BeginRun(clusterID string, random uint32) (Runs, error) {
-	var r Runs
-	if _, err := l.dir.load(runsName, &r); err != nil {
+	r, err := l.dir.endedRuns(clusterID, l.seq)
+	if err != nil {
 		return r, err
 	}
-	if r.ClusterID == clusterID {
-		r.Ended = append(r.Ended, Version{r.Current, r.Saves + l.seq})
-		r.Ended = r.Ended[max(0, len(r.Ended)-keptRuns):]
-	} else { // the first run, also after Recover
-		r = Runs{ClusterID: clusterID, Seen: map[uint64]Version{}}
+	if r.Current == 0 {
+		r.ClusterID, r.Seen = clusterID, map[uint64]Version{}
 	}
 	r.Current = (r.Current>>32+1)<<32 | uint64(random)
 	return r, l.dir.withBallast(func() error { return l.dir.SaveRuns(&r) })
+}
+
+// endedRuns reads the file, and ends its current run after so many frames.
+func (d Dir) endedRuns(clusterID string, frames uint64) (r Runs, err error) {
+	if _, err := d.load(runsName, &r); err != nil {
+		return r, err
+	}
+	if r.ClusterID != clusterID { // the first run, also after Recover
+		return Runs{}, nil
+	}
+	r.Ended = append(r.Ended, Version{r.Current, r.Saves + frames})
+	r.Ended = r.Ended[max(0, len(r.Ended)-keptRuns):]
+	return r, nil
 }
 
 // SaveRuns replaces the file durably. It may run while the log is written.

@@ -15,7 +15,7 @@ func TestRuns(t *testing.T) {
 	mustAppend(t, l, write(raft.HardState{Term: 2}, entries(1, 1, 2)...))
 	// These names are the format.
 	file, _ := Seal(map[string]any{
-		"ClusterID": "a", "Current": uint64(2<<32 | 7), "Saves": 10, "Stale": "n2",
+		"ClusterID": "a", "Current": uint64(2<<32 | 7), "Saves": 10, "Frames": 1, "Stale": "n2",
 		"Ended": []any{map[string]uint64{"Run": 1 << 32, "Writes": 3}}, "Seen": map[string]any{"9": map[string]int{"Run": 4, "Writes": 5}},
 	})
 	if err := os.WriteFile(dir.path(runsName), file, filePerm); err != nil {
@@ -28,7 +28,10 @@ func TestRuns(t *testing.T) {
 		}
 		return r
 	}
-	r, want := begin("a"), Runs{"a", 3<<32 | 8, 10, []Version{{1 << 32, 3}, {2<<32 | 7, 11}}, map[uint64]Version{9: {4, 5}}, "n2"}
+	r, want := begin("a"), Runs{
+		ClusterID: "a", Current: 3<<32 | 8, Saves: 10, Ended: []Version{{1 << 32, 3}, {2<<32 | 7, 11}},
+		Frames: 1, Seen: map[uint64]Version{9: {4, 5}}, Stale: "n2",
+	}
 	if !reflect.DeepEqual(r, want) {
 		t.Errorf("got %+v, want %+v", r, want)
 	}

@@ -99,6 +99,14 @@ func scanSegments(d Dir, seed uint32, o Options) (*scan, error) {
 	return s, nil
 }
 
+// frames returns the number of the last intact frame.
+func (s *scan) frames() uint64 {
+	if len(s.segments) == 0 {
+		return 0
+	}
+	return s.segments.tail().next() - 1
+}
+
 // segment reads the last element of s.segments. following is the first frame of the next
 // segment; 0: there is none.
 func (s *scan) segment(following uint64) error {

@@ -77,6 +77,7 @@ func (w *World) diskFault(f Fault, n *node) func() {
 // damage changes the disk of a node that is down.
 func (w *World) damage(f Fault, n *node) func() {
 	rng := w.plan.stream(streamDisk, n.index, int(f.AtMs)+1)
+	isNoted := n.up() && n.saved.Frames == n.log.Stats().LastSeq
 	n.powerOff("before damage")
 	if f.Kind == FaultWipe {
 		w.wipe(n)
@@ -94,10 +95,11 @@ func (w *World) damage(f Fault, n *node) func() {
 	victim := n.disk.names[name]
 	w.tracef("%s: %s in %s of %d bytes", n.id, f.Kind, name, len(victim.data))
 	// Damage to the last frame after an unclean stop cannot be distinguished from an unfinished
-	// frame (wal/doc.go, "Some damage cannot be detected"). So the last frame is not damaged.
+	// frame (wal/doc.go, "Some damage cannot be detected"). So the last frame is damaged only if RUNS
+	// names it.
 	limit := len(victim.data)
 	segments := n.disk.files(dataDir + "/wal/")
-	newest := len(segments) > 0 && name == segments[len(segments)-1]
+	newest := len(segments) > 0 && name == segments[len(segments)-1] && !isNoted
 	if newest {
 		limit = max(0, bytes.LastIndex(victim.data, []byte{0xa5, 0xb3, 0xd2, 0x9f}))
 	}
@@ -135,6 +137,6 @@ func (w *World) wipe(n *node) {
 	for i := range w.net.links {
 		w.net.links[i][n.index].sent = nil // they were sent to the old incarnation
 	}
-	n.damaged = true
+	n.damaged, n.saved = true, wal.Runs{}
 	w.oracle.wiped(n)
 }

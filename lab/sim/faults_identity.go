@@ -116,7 +116,7 @@ func (c *copied) start() {
 		return
 	}
 	if !w.mayLose(n) || slices.ContainsFunc(w.nodes, func(o *node) bool {
-		seen := o.savedSeen[n.identity.Incarnation]
+		seen := o.saved.Seen[n.identity.Incarnation]
 		_, has := c.runs.End(seen)
 		return o != n && (seen.Run == 0 || has)
 	}) {
@@ -176,7 +176,7 @@ func (n *node) saveRuns(runs *wal.Runs) {
 			return err
 		}) {
 			if durable {
-				n.savedSeen = runs.Seen
+				n.saved = *runs
 			}
 			n.post(func(m *machine.Machine) { m.RunsSaved(durable) })
 		}

@@ -30,8 +30,7 @@ type node struct {
 	dir      wal.Dir
 	rng      *rand.Rand
 	faults   nodeFaults
-	// savedSeen is the newest durable wal.Runs.Seen.
-	savedSeen map[uint64]wal.Version
+	saved    wal.Runs // the newest durable one
 
 	// lost: the disk was wiped or damaged, and the node must never start again.
 	lost    bool

@@ -22,7 +22,8 @@ import (
 const ProblemStaleCopy = "stale_copy"
 
 const (
-	// saveRunsMs is the time between two saves. Each save is a new version, also without clients.
+	// saveRunsMs is the time between two saves. Each save is a new version, also without clients. It
+	// notes the end of the log as well, so a single node saves when its log has grown.
 	saveRunsMs = 1000
 	// staleStopMs is the time in which a stale node tells the others.
 	staleStopMs = 2000
@@ -35,8 +36,9 @@ var ErrStale = fmt.Errorf("%w: its data directory is an old copy or a clone", Er
 
 // staleCheck is the state for these rules. They are off until BeginRun.
 type staleCheck struct {
-	runs      wal.Runs // Saves counts only the saves that are durable
-	saving    bool
+	runs      wal.Runs                    // Saves counts only the saves that are durable
+	saved     wal.Runs                    // the newest durable content of the file
+	saving    *wal.Runs                   // nil: no save runs
 	saveMs    int64                       // when the next save is due
 	stopMs    int64                       // when this node stops, if it is stale
 	bases     map[raft.NodeID]wal.Version // the end of the earlier run that a member remembers
@@ -143,10 +145,11 @@ func (m *Machine) tickStaleCheck() {
 	if c.runs.Current == 0 {
 		return
 	}
-	if m.upMs() >= c.saveMs && !c.saving {
+	if m.upMs() >= c.saveMs && c.saving == nil {
 		c.saveMs = m.upMs() + saveRunsMs
-		if len(m.Core.Members()) > 1 {
-			c.saving, m.fx.SaveRuns = true, m.RunsToSave()
+		if len(m.Core.Members()) > 1 || m.DurableFrames > c.saved.Frames {
+			c.saving = m.RunsToSave()
+			m.fx.SaveRuns = c.saving
 		}
 	}
 	for _, id := range c.due {
@@ -171,6 +174,7 @@ func (m *Machine) tickStaleCheck() {
 func (m *Machine) RunsToSave() *wal.Runs {
 	runs := m.stale.runs
 	runs.Saves++
+	runs.Frames = max(runs.Frames, m.DurableFrames)
 	runs.Seen = maps.Clone(runs.Seen)
 	return &runs
 }
@@ -179,10 +183,11 @@ func (m *Machine) RunsToSave() *wal.Runs {
 // send each other nothing else.
 func (m *Machine) RunsSaved(durable bool) {
 	c := &m.stale
-	c.saving = false
 	if durable {
 		c.runs.Saves++
+		c.saved = *c.saving
 	}
+	c.saving = nil
 	for _, member := range m.Core.Members() {
 		if member.ID != m.Core.ID() {
 			c.tell(member.ID)

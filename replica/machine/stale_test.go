@@ -97,3 +97,21 @@ func TestVersionsThatAnUnrecordedMemberRemembers(t *testing.T) {
 		}
 	}
 }
+
+func TestSingleNodeNotesTheEndOfItsLog(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
+	m.BeginRun(wal.Runs{Current: 1 << 32})
+	for i, step := range []struct{ durable, noted uint64 }{{5, 5}, {5, 0}, {6, 6}} {
+		m.DurableFrames = step.durable
+		m.UpMicros += saveRunsMs * 1000
+		m.Tick()
+		noted := uint64(0)
+		if runs := m.Flush().SaveRuns; runs != nil {
+			noted = runs.Frames
+			m.RunsSaved(true)
+		}
+		if noted != step.noted {
+			t.Errorf("second %d: frame %d is noted, want %d", i, noted, step.noted)
+		}
+	}
+}
