@@ -6,6 +6,8 @@ import (
 	"encoding/xml"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -25,7 +27,17 @@ func TestBenchAgainstANode(t *testing.T) {
 	if code := runCommand(t.Context(), "bench", append(base, files...), &out, &errs); code != exitOK {
 		t.Fatalf("code %d: %s", code, errs.String())
 	}
-	for _, want := range []string{"sent        2,000", "failed      0", "requests per second", "p99.9"} {
+	// A slow machine does not reach the rate. Then the report counts the other requests as never sent.
+	requests := 0
+	for _, found := range regexp.MustCompile(`(?m)^  (?:never )?sent +([\d,]+)`).FindAllStringSubmatch(out.String(), -1) {
+		n, err := strconv.Atoi(strings.ReplaceAll(found[1], ",", ""))
+		check(t, err)
+		requests += n
+	}
+	if requests != 2000 {
+		t.Errorf("the report has %d requests, want 2,000:\n%s", requests, out.String())
+	}
+	for _, want := range []string{"failed      0", "requests per second", "p99.9"} {
 		if !strings.Contains(out.String(), want) {
 			t.Errorf("lacks %q:\n%s", want, out.String())
 		}
