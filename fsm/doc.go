@@ -24,7 +24,7 @@
 //	call.go        what a command uses: keys, arguments, numbers, replies, refuse and edit
 //	entry.go       the format of log entries
 //	long_entry.go  entries that come in pieces
-//	snapshot.go    the format of snapshots
+//	snapshot.go    the format of snapshots, and the check of the memory
 //	level.go       command levels
 //	settings.go    the settings of the cluster
 //	limits.go      the limits of steps and memory
