@@ -342,7 +342,7 @@ func TestChangesOfDueKeys(t *testing.T) {
 	s.run(t, [][][]byte{words("SADD", "live", "y"), words("SUNIONSTORE", "all", last, "live")})
 	changes := s.forget(t).changes
 	for i, want := range []string{"0 sadd live: SADD live y", "0 expired " + last + ": DEL " + last, "0 sunionstore all: SUNIONSTORE all " + last + " live"} {
-		if got := changes[len(changes)-3+i].text(); got != want {
+		if got := changes[maxExpiredPerEntry+i].text(); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -97,7 +97,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
-	if s.level >= Level4 {
+	if s.isExpiryBehind && s.level >= Level4 {
 		s.expireDue(s.share.arguments)
 	}
 	if s.excessBytes() > 0 {

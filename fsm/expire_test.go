@@ -75,8 +75,8 @@ func TestEvictionIsBounded(t *testing.T) {
 	for i := range keys {
 		cmds = append(cmds, commandIn(0, "SET", fmt.Sprint(i), "v", "PX", "1000000"))
 	}
-	cmds = append(cmds, commandIn(0, "SET", "lasting", "v"), commandIn(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-ttl"))
-	s.Apply(1, entryOf(1, 1, cmds...), nil)
+	s.Apply(1, entryOf(1, 1, append(cmds, commandIn(0, "SET", "lasting", "v"))...), nil)
+	s.Apply(2, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "maxmemory", "1", "maxmemory-policy", "volatile-ttl")), nil)
 	for left := keys - maxEvictedPerEntry; left > 0; left -= maxEvictedPerEntry {
 		if ms, ok := s.NextExpiry(); !ok || ms != s.Now() || s.MemoryIsFull() {
 			t.Fatalf("with %d keys too many the next entry is wanted at %d, %v", left, ms, ok)

@@ -188,7 +188,14 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 			if !c.Spec.Trims {
 				l.set(scriptMaxSteps, 0)
 				l.set(commandMaxSteps, uint64(measure(fork(s), c).steps*3/4))
-				if c.Spec.Name != "restore" { // it gets more steps
+				switch c.Spec.Name {
+				case "restore": // it gets more steps
+				case "xreadgroup": // from level 4 on it may deliver fewer entries instead
+					old := (&limited{t: t, origin: fork(s), other: fork(s)}).atLevel(3)
+					old.set(scriptMaxSteps, 0)
+					old.set(commandMaxSteps, uint64(measure(fork(old.origin), c).steps*3/4))
+					old.refuses(c, resp.ErrTooManySteps)
+				default:
 					l.refuses(c, resp.ErrTooManySteps)
 				}
 				l.set(commandMaxSteps, 1e9)

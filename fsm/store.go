@@ -114,6 +114,9 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	own := localReads{seeds: seeds{^s.entry.seed}, first: len(dst), base: len(dst)}
 	head, tail := splitAfterWrites(batch)
 	s.postponed = 0
+	if s.level >= Level4 && s.settledViews == 0 { // longer replies are settled, so that they can leave in parts
+		s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
+	}
 	s.stopwatch.start()
 	dst = s.applyMixed(head, &own, dst)
 	if len(s.nextWrites()) > 0 {
@@ -192,9 +195,9 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 // position, and each write keeps its reply. ReadPart then answers these commands. Views keep old data in
 // memory, so only one batch has them at a time.
 type Settled struct {
-	reply []byte
-	view  *Store // for a read
-	owner *Store
+	reply   []byte
+	view    *Store // for a read
+	release func()
 }
 
 // settle gives a command its outcome. A write has the reply already.
@@ -206,8 +209,12 @@ func (s *Store) settle(c *Command, reply []byte) {
 		c.Settled = &Settled{reply: c.Literal}
 	default:
 		s.keepScriptsOf([]Command{*c})
-		c.Settled = &Settled{view: s.View(), owner: s}
+		view := s.View()
 		s.settledViews++
+		c.Settled = &Settled{view: view, release: func() {
+			s.EndView(view)
+			s.settledViews--
+		}}
 	}
 }
 
@@ -229,9 +236,8 @@ func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 // Release must be called once for each Settled, after its command was answered. Only the goroutine of the
 // Store that has applied the entry may call it.
 func (d *Settled) Release() {
-	if d.view != nil {
-		d.owner.EndView(d.view)
-		d.owner.settledViews--
+	if d.release != nil {
+		d.release()
 	}
 }
 

@@ -64,7 +64,7 @@ func TestExpiryOrder(t *testing.T) {
 func TestExpiredKeysBeforeRemoval(t *testing.T) {
 	s := newest(Config{})
 	var cmds []Command
-	for i := range maxExpiredPerEntry {
+	for i := range maxExpiredPerTick {
 		cmds = append(cmds, commandIn(0, "SET", fmt.Sprint("first", i), "v", "PXAT", "1000"))
 	}
 	cmds = append(cmds, commandIn(0, "SET", "last", "v", "PXAT", "1001"))
@@ -87,7 +87,7 @@ func TestExpiredKeysBeforeRemoval(t *testing.T) {
 	if got := s.ReadBatch([]Command{exec}, 1, nil); string(got) != "*1\r\n:0\r\n" {
 		t.Fatalf("EXEC replied %q", got)
 	}
-	if st := s.Stats(); st.ExpiredKeys != maxExpiredPerEntry+1 {
+	if st := s.Stats(); st.ExpiredKeys != maxExpiredPerTick+1 {
 		t.Fatalf("%d keys expired", st.ExpiredKeys)
 	}
 }

@@ -2,7 +2,9 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
+	"math"
 	"slices"
 	"strconv"
 
@@ -607,7 +609,7 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 	var idle []streamID
 	var history []int64 // of a new entry: its idle time and its earlier deliveries
 	if o.claim.isOn {
-		idle, _ = c.idleEntries(g, o.claim.minIdleMs, o.count)
+		idle, _ = c.idleEntries(g, o.claim.minIdleMs, c.idleCount(o))
 		history = []int64{0, 0}
 	}
 	if len(idle) > 0 {
@@ -634,6 +636,16 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 	if delivered > len(idle) {
 		g.reportRead(e)
 	}
+}
+
+// idleCount returns how many idle entries the command looks for. The search comes before entriesThatFit, so
+// it must leave most of the steps.
+func (c *call) idleCount(o *xreadOptions) int64 {
+	const searchSteps = 100 // for one entry, at most
+	if c.level() < Level4 || c.isScripted() {
+		return o.count
+	}
+	return min(cmp.Or(o.count, math.MaxInt64), max(1, c.store.meter.steps/(2*searchSteps)))
 }
 
 // entriesThatFit replies an array of up to n entries, and returns their number. From Level4 on it ends before

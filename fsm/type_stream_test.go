@@ -178,7 +178,8 @@ func TestRangesAreRemovedAtOnce(t *testing.T) {
 		s := (&shape{fill: fill}).store(HighestLevel, n)
 		for _, c := range commandsOf(strings.Split(lines, ",")...) {
 			f := fork(s)
-			if executeAlone(f, c); f.space.Changes() == 0 || f.space.Changes() > n/20 {
+			executeAlone(f, c)
+			if f.space.Changes() == 0 || f.space.Changes() > n/20 {
 				t.Errorf("%s makes %d changes", c.Args, f.space.Changes())
 			}
 		}

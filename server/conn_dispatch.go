@@ -188,16 +188,7 @@ func (c *conn) run(args [][]byte) {
 	case c.oom && needsMemory(spec, args) && c.isMemoryFull():
 		c.reject(cmd, resp.ErrOOM)
 	case fsm.MayWait(spec, args):
-		c.flushIfAny(command.Read) // or the command could become fsm.Settled
-		c.add(cmd, fsm.Command{
-			User:    c.user.Load(),
-			DB:      c.db,
-			Proto:   c.proto,
-			Spec:    spec,
-			Args:    args,
-			Waiting: &fsm.Waiting{},
-		})
-		c.flush() // no other command may follow in the same batch
+		c.runBlocking(cmd, args)
 	case spec.Class != command.Session:
 		c.mayKeep--
 		c.add(cmd, fsm.Command{User: c.user.Load(), DB: c.db, Proto: c.proto, Spec: spec, Args: args})
@@ -213,6 +204,20 @@ func (c *conn) run(args [][]byte) {
 		c.answer(cmd, args)
 	}
 	c.flushLongScript()
+}
+
+// runBlocking executes a command that may wait. It must be the last one of its batch.
+func (c *conn) runBlocking(cmd *servedCommand, args [][]byte) {
+	c.flushIfAny(command.Read) // or the command could become fsm.Settled
+	c.add(cmd, fsm.Command{
+		User:    c.user.Load(),
+		DB:      c.db,
+		Proto:   c.proto,
+		Spec:    cmd.spec,
+		Args:    args,
+		Waiting: &fsm.Waiting{},
+	})
+	c.flush()
 }
 
 // needsMemory reports whether a full node refuses a command. For REDOUBT ONCE, the inner command decides.
