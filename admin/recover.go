@@ -119,7 +119,7 @@ func refuse(all []*survivor) error {
 	here := func(m raft.Member) bool {
 		return slices.ContainsFunc(all, func(s *survivor) bool {
 			isMember := s.id.NodeID == m.ID && (m.Incarnation == 0 || m.Incarnation == s.id.Incarnation)
-			return isMember && s.found.LostEnd == nil
+			return isMember && s.found.LostEnd == nil && s.found.Runs.Stale == "" // others do not start
 		})
 	}
 	if !chosen.config.HasQuorum(here) {
@@ -129,7 +129,8 @@ func refuse(all []*survivor) error {
 		return fmt.Errorf("%s alone is a majority of the voters: start it, there is nothing to recover",
 			chosen.id.NodeID)
 	}
-	return errors.New("these nodes are a majority of the voters: start them, and no data is lost")
+	return errors.New("these nodes are a majority of the voters: start them, and no data is lost. " +
+		"If they do not start, use --force")
 }
 
 // sameCluster checks that the directories belong to different nodes of one cluster.

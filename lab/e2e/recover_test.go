@@ -40,6 +40,10 @@ func TestRecoverAfterALostMajority(t *testing.T) {
 
 	before := tree(t, left.DataDir)
 	refusedBy(t, left, exitError, "are a majority of the voters", "--compare", stale.DataDir)
+	runs := savedRuns(t, stale.DataDir)
+	runs.Stale = "n3" // an old copy does not start, so it is no part of a majority
+	check(t, wal.Dir{Path: stale.DataDir, FS: wal.OS()}.SaveRuns(&runs))
+	mustRecover(t, left, "--dry-run", "--compare", stale.DataDir)
 	text := mustRecover(t, left, "--dry-run")
 	for _, want := range []string{"Node n3 of cluster", "What may be lost", "What may appear", "n1 " + lost.Addr, "snapshot", "dry run"} {
 		if !strings.Contains(text, want) {
