@@ -121,6 +121,7 @@ func (n *Node) run(ctx context.Context) error {
 		return err
 	}
 	n.tasks.Go(func() { n.showExpiry(ctx) })
+	n.tasks.Go(func() { n.showLimits(ctx) })
 	select {
 	case <-ctx.Done():
 		if errors.Is(context.Cause(ctx), errKilled) {

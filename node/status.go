@@ -1,11 +1,16 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"net"
+	"strings"
+	"time"
 
+	"redoubt/internal/await"
 	"redoubt/internal/tlsconf"
 	"redoubt/raft"
+	"redoubt/replica/machine"
 	"redoubt/server/config"
 	"redoubt/server/stats"
 )
@@ -83,4 +88,18 @@ func (n *Node) figures() (*stats.Figures, stats.Process) {
 		own.Changes = new(n.changes.Stats())
 	}
 	return n.server.Figures(), own
+}
+
+// showLimits shows a problem while clients hit a limit again and again. It returns when ctx ends.
+func (n *Node) showLimits(ctx context.Context) {
+	const name = "limit_reached"
+	for await.Time(ctx, time.Second) == nil {
+		if settings := n.server.Stats().RepeatedLimits(time.Now()); len(settings) > 0 {
+			text := "commands are refused again and again because of " + strings.Join(settings, " and ") +
+				": raise the limit, or send smaller commands"
+			n.replica.Raise(machine.Problem{Name: name, Text: text})
+		} else if n.replica.Recent().Problems.Has(name) {
+			n.replica.Resolve(name)
+		}
+	}
 }

@@ -1,6 +1,9 @@
 package resp
 
-import "fmt"
+import (
+	"bytes"
+	"fmt"
+)
 
 // The errors that Redis does not have. CLUSTERDOWN, TRYAGAIN and MISCONF guarantee that the command
 // was not executed. Client libraries repeat such commands automatically. UNCERTAIN guarantees
@@ -107,3 +110,31 @@ func MigrateIncomplete(cause string) string {
 // ErrLoginThrottled is the reply to a login that did not get its turn. It does not say whether the
 // password is right.
 const ErrLoginThrottled = "ERR too many wrong passwords from this address, try again later"
+
+// limitErrors has the beginnings of the errors of limits that Redis does not have, and the setting for each.
+var limitErrors = [...]struct{ prefix, setting string }{
+	{ErrTooManySteps, "command-max-steps"},
+	{"ERR the script executed too many instructions", "script-max-steps"},
+	{"ERR the script used too much memory", "script-max-memory"},
+	{ErrScriptMemory, "script-max-memory"},
+	{ErrReplyTooLong, "maxmemory"},
+	{ErrTooManyChanges, "maxmemory"},
+	{ErrTooMuchMemory, "maxmemory"},
+	{ErrWaitersMemory, "maxmemory"},
+	{ErrTooMuchCode, "maxmemory"},
+	{"ERR An argument has", "proto-max-bulk-len"},
+	{"ERR The command is longer than", "client-query-buffer-limit"},
+	{"ERR transaction is longer than", "client-query-buffer-limit"},
+}
+
+// LimitOf returns the setting that has caused an error reply, if it is a limit that Redis does not have.
+// Otherwise it returns "".
+func LimitOf(reply []byte) (setting string) {
+	text := bytes.TrimPrefix(reply, []byte("-"))
+	for _, e := range &limitErrors {
+		if len(text) >= len(e.prefix) && string(text[:len(e.prefix)]) == e.prefix {
+			return e.setting
+		}
+	}
+	return ""
+}

@@ -11,6 +11,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/fsm/command"
 	"redoubt/metrics"
+	"redoubt/resp"
 )
 
 // Count is a number that only grows. Any goroutine may use it.
@@ -45,14 +46,18 @@ type Counters struct {
 	mu         sync.Mutex
 	errors     uint64
 	errorCodes map[string]*errorStat
-	keyspace   fsm.Stats // at the last reset
+	limitHits  map[string][repeatedHits]time.Time // the newest, by setting
+	keyspace   fsm.Stats                          // at the last reset
 	window     window
 }
 
 // NewCounters returns counters without commands.
 func NewCounters(m *metrics.Server) *Counters {
 	denied := map[string]*Count{"auth": {}, "command": {}, "key": {}, "channel": {}}
-	return &Counters{metrics: m, errorCodes: map[string]*errorStat{}, Denied: denied}
+	return &Counters{
+		metrics: m, Denied: denied,
+		errorCodes: map[string]*errorStat{}, limitHits: map[string][repeatedHits]time.Time{},
+	}
 }
 
 // Reject counts a refused connection. reason is one of package metrics.
@@ -200,6 +205,9 @@ func (c *Counters) Error(reply []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.errors++
+	if setting := resp.LimitOf(reply); setting != "" {
+		c.noteLimit(setting, time.Now())
+	}
 	st := c.errorCodes[string(code)]
 	if st == nil {
 		st = &errorStat{metric: c.metrics.Errors(string(code))}

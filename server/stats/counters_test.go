@@ -47,3 +47,18 @@ func TestRecentHasOnlyTheNewestReadsAndWrites(t *testing.T) {
 	get.Add(1, 0, 0, time.Millisecond)
 	want(0, 0, time.Millisecond, time.Millisecond)
 }
+
+func TestRepeatedLimits(t *testing.T) {
+	c := NewCounters(metrics.New(prometheus.NewRegistry()).Server)
+	for i, want := range []string{"[]", "[]", "[command-max-steps proto-max-bulk-len]"} {
+		for _, text := range []string{resp.ErrTooManySteps, resp.ArgumentTooLong(2, 1), resp.ErrSyntax, resp.ErrOOM} {
+			c.Error(resp.AppendError(nil, text))
+		}
+		if got := fmt.Sprint(c.RepeatedLimits(time.Now())); got != want {
+			t.Errorf("after %d hits: %s, want %s", i+1, got, want)
+		}
+	}
+	if got := c.RepeatedLimits(time.Now().Add(LimitWindow)); got != nil {
+		t.Errorf("later: %s", got)
+	}
+}
