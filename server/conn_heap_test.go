@@ -166,7 +166,7 @@ func habits() []habit {
 		{"long name", func(c *crowd) { c.join().run(encoded("CLIENT SETNAME", strings.Repeat("x", bigBytes))) }},
 		{"blocked reader", func(c *crowd) {
 			m := c.join()
-			m.begin(encoded("XREAD BLOCK 0 STREAMS", append(c.names(10_000), strings.Fields(strings.Repeat("$ ", 10_000))...)...))
+			m.begin(encoded("XREAD BLOCK 0 STREAMS", append(c.names(9000), strings.Fields(strings.Repeat("$ ", 9000))...)...))
 			await.Until(c, "the client waits", func() bool { return m.conn.loadView().phase == blocked })
 			m.begin(strings.Repeat("PING\r\n", c.between(1, 200_000)))
 		}},

@@ -94,12 +94,11 @@ func newWaitScene(t *testing.T, kind kindOfWait, loops int) *waitScene {
 	s := &waitScene{T: t, kindOfWait: kind}
 	s.instance = startNodes(t, 1, edit, func(c *replica.Config) {
 		c.Changes = changes.New(changes.Config{Dir: t.TempDir() + "/changes", Log: slog.New(slog.DiscardHandler)})
+	}, func(n Node) Node {
+		s.node = &stuckNode{Node: n}
+		return s.node
 	})[0]
 	await.Until(t, "the highest level", func() bool { return s.replica.Recent().Level == fsm.HighestLevel })
-	s.node = &stuckNode{Node: s.Server.node}
-	s.mu.Lock()
-	s.Server.node = s.node
-	s.mu.Unlock()
 	s.throttle.mu.Lock()
 	s.throttle.get(addrOf(&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})).wrongUntil = time.Now().Add(time.Hour)
 	s.throttle.mu.Unlock()

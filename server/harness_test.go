@@ -56,8 +56,9 @@ func startCluster(t testing.TB, n int, edit func(v *config.Settings)) []*instanc
 	return startNodes(t, n, edit, func(*replica.Config) {})
 }
 
-// startNodes is like startCluster, and can also change the configuration of the replicas.
-func startNodes(t testing.TB, n int, edit func(v *config.Settings), node func(c *replica.Config)) []*instance {
+// startNodes is like startCluster, and can also change the configuration of the replicas. The servers see
+// them through wrappers.
+func startNodes(t testing.TB, n int, edit func(v *config.Settings), node func(c *replica.Config), wrappers ...func(Node) Node) []*instance {
 	t.Helper()
 	var config raft.Configuration
 	clients, peers := make([]net.Listener, n), make([]net.Listener, n)
@@ -72,7 +73,7 @@ func startNodes(t testing.TB, n int, edit func(v *config.Settings), node func(c 
 	for i := range n {
 		list[i] = startInstance(t, wal.Identity{
 			ClusterID: strings.Repeat("0", 32), NodeID: config.Members[i].ID, Incarnation: uint64(i + 1), Bootstrap: config,
-		}, clients[i], peers[i], edit, node)
+		}, clients[i], peers[i], edit, node, wrappers...)
 	}
 	for _, in := range list {
 		in.awaitLeader(t)
@@ -89,7 +90,7 @@ func listen(t testing.TB) net.Listener {
 	return l
 }
 
-func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, edit func(v *config.Settings), below func(c *replica.Config)) *instance {
+func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, edit func(v *config.Settings), below func(c *replica.Config), wrappers ...func(Node) Node) *instance {
 	t.Helper()
 	dir := wal.Dir{Path: t.TempDir(), FS: wal.OS()}
 	if err := dir.CreateIdentity(id); err != nil {
@@ -114,8 +115,12 @@ func startInstance(t testing.TB, id wal.Identity, clients, peers net.Listener, e
 	}
 	below(&c)
 	handle := replica.NewHandle(id.NodeID)
+	wrapped := Node(handle)
+	for _, wrap := range wrappers {
+		wrapped = wrap(wrapped)
+	}
 	in.Server = New(Config{
-		Node: handle, Settings: settings, Metrics: m.Server, Log: log,
+		Node: wrapped, Settings: settings, Metrics: m.Server, Log: log,
 		Version: "test", Shutdown: func() { close(in.stopped) }, Changes: c.Changes,
 	})
 	stats.Register(in.registry, func() (*stats.Figures, stats.Process) { return in.Figures(), stats.Process{} })
