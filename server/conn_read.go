@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -32,7 +33,7 @@ func (c *conn) readPipeline() ([][][]byte, error) {
 	}
 	for {
 		commands, err := c.reader.ReadPipeline(maxCommands, maxBytes)
-		if !c.keepsUntil.IsZero() && errors.Is(err, os.ErrDeadlineExceeded) {
+		if errors.Is(err, errBuffersAreIdle) {
 			c.releaseBuffers()
 			return nil, nil
 		}
@@ -111,6 +112,10 @@ type requests struct{ c *conn }
 
 var errShuttingDown = errors.New("server: shutting down")
 
+// errBuffersAreIdle tells the end of keepsUntil from the timeout of the client. The guard may return an error long
+// after its read, so the time cannot tell them apart.
+var errBuffersAreIdle = fmt.Errorf("server: the buffers are idle: %w", os.ErrDeadlineExceeded)
+
 func (r requests) Read(p []byte) (int, error) {
 	c := r.c
 	if !c.isLoggedIn() && c.guard.BufferBytes() > smallLoginBytes {
@@ -120,7 +125,12 @@ func (r requests) Read(p []byte) (int, error) {
 		return c.read(p, c.until) // park handles the errors
 	}
 	for !c.server.isClosing() && !c.isRevoked() {
-		if n, err := c.read(p, c.readDeadline()); err != netpoll.ErrWoken {
+		until := c.readDeadline()
+		n, err := c.read(p, until)
+		if errors.Is(err, os.ErrDeadlineExceeded) && !until.IsZero() && until.Equal(c.keepsUntil) {
+			return n, errBuffersAreIdle
+		}
+		if err != netpoll.ErrWoken {
 			return n, err
 		}
 	}
