@@ -169,6 +169,12 @@ func (c *Core) Leader() (NodeID, uint64) { return c.leader, c.term }
 // with this term must wait for it.
 func (c *Core) TermSeq() uint64 { return c.hardSeq }
 
+// LastEntryUpTo returns the last entry whose term is not above term. If that entry is compacted, it returns the
+// last compacted one, whose term is higher.
+func (c *Core) LastEntryUpTo(term uint64) (index, itsTerm uint64) {
+	return c.log.lastNotAfter(c.log.last(), term)
+}
+
 // AllCommitted reports whether every entry of the log is committed.
 func (c *Core) AllCommitted() bool { return c.log.commit == c.log.last() }
 

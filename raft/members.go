@@ -18,6 +18,13 @@ func (c *Core) Member(id NodeID) (Member, bool) { return c.config().member(id) }
 // Members returns the members of the configuration in force. The slice is read-only.
 func (c *Core) Members() []Member { return c.config().Members }
 
+// AddedMemberAfter reports whether an entry after index has added a member, which may have left again. index must
+// not be before the log's base.
+func (c *Core) AddedMemberAfter(index uint64) bool {
+	then, now := c.configs.at(index), c.config()
+	return len(now.Members)+len(now.Removed) > len(then.Members)+len(then.Removed)
+}
+
 // SetBehind records on the leader whether the state machine of a member is far behind. A Joining
 // member gets no vote while it is: it could become the leader, or replace a member that serves
 // clients.

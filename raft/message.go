@@ -101,11 +101,16 @@ func (c *Core) Receive(m Message) {
 	}
 }
 
+// ProposesTerm reports whether Term is one that nobody has begun yet (thesis §9.6).
+func (m *Message) ProposesTerm() bool {
+	return m.Type == MsgPreVote || m.Type == MsgPreVoteReply && !m.Reject
+}
+
 // adoptTerm moves to the later term of m (§5.1). It returns false if m must be ignored instead.
 func (c *Core) adoptTerm(m *Message) bool {
 	switch {
-	case m.Type == MsgPreVote, m.Type == MsgPreVoteReply && !m.Reject:
-		return true // the term is only proposed (thesis §9.6)
+	case m.ProposesTerm():
+		return true
 	case m.Type == MsgVote && !m.Force && c.hearsLeader():
 		return false // thesis §4.2.3
 	}

@@ -177,7 +177,7 @@ func open(c Config, l *loading) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	runs, err := log.BeginRun(c.Identity.ClusterID, rand.Uint32())
+	runs, err := log.BeginRun(c.Identity.ClusterID, time.Now().Unix(), rand.Uint32())
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}

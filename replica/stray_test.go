@@ -195,7 +195,9 @@ func (g *group) copyOf(i int) wal.Dir {
 	for j := range g.nodes {
 		g.want(j, "+OK\r\n", "SET a 1")
 	}
+	original := g.nodes[i]
 	g.close(i)
+	copied := original.machine.Version()
 	old := newDir(g.t)
 	if err := os.CopyFS(old.Path, os.DirFS(g.dirs[i].Path)); err != nil {
 		g.t.Fatal(err)
@@ -205,7 +207,7 @@ func (g *group) copyOf(i int) wal.Dir {
 		await.Until(g.t, "the second start is known", func() bool {
 			n.turns.Lock()
 			defer n.turns.Unlock()
-			return j == i || n.machine.RunsToSave().Seen[uint64(i+1)].Run>>32 == 2
+			return j == i || n.machine.RunsToSave().Seen[uint64(i+1)].Run > copied.Run
 		})
 	}
 	return old

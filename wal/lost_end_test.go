@@ -13,7 +13,7 @@ import (
 // the end of each frame.
 func notedLog(t *testing.T, dir Dir, end func(*Log)) (path string, ends []int) {
 	l, _ := mustOpen(t, dir, Options{SegmentBytes: 4 << 10, BallastBytes: -1})
-	runs, err := l.BeginRun(testIdentity.ClusterID, 1)
+	runs, err := l.BeginRun(testIdentity.ClusterID, 0, 1)
 	for i := uint64(1); i <= 10 && err == nil; i++ {
 		mustAppend(t, l, write(raft.HardState{Term: i}, entries(i, i, i)...))
 		ends = append(ends, int(l.segments.tail().bytes))

@@ -4,13 +4,16 @@ const (
 	runsName = "RUNS"
 	// keptRuns limits the size of the file.
 	keptRuns = 100
+	// maxRunSeconds leaves numbers for more starts, whatever the clock says.
+	maxRunSeconds = 3 << 30
 )
 
 // Version is a moment in the history of a data directory. A copy of the directory lacks all versions
 // that the original reaches afterwards.
 type Version struct {
-	// Run names the process that used the directory. The upper 32 bits count the starts. The lower
-	// ones are random, so the starts of two copies differ. 0: no version.
+	// Run names the process that used the directory. The upper 32 bits grow with each start, and are
+	// at least the time in seconds. So the later start of two copies has the higher number. The lower bits
+	// are random, so their starts always differ. 0: no version.
 	Run uint64
 	// Writes counts the durable writes: the frames of the log, and Runs.Saves.
 	Writes uint64
@@ -32,21 +35,24 @@ type Runs struct {
 	Seen map[uint64]Version
 	// Stale says who has seen a version that this directory lacks; "": nobody.
 	Stale string `json:",omitempty"`
+	// Rejoined is the newest run that all members have accepted although it was stale; 0: none.
+	Rejoined uint64 `json:",omitempty"`
 }
 
 // End returns the last version of v's run, and reports whether v is part of an ended run. A run that
 // is too old to be listed counts as ended, so that no number of restarts makes a node look like a copy.
+// So does each run before Rejoined, because late messages may still name it.
 func (r *Runs) End(v Version) (Version, bool) {
 	for _, end := range r.Ended {
 		if end.Includes(v) {
 			return end, true
 		}
 	}
-	return v, len(r.Ended) > 0 && v.Run>>32 < r.Ended[0].Run>>32
+	return v, v.Run < r.Rejoined || len(r.Ended) == keptRuns && v.Run>>32 < r.Ended[0].Run>>32
 }
 
 // BeginRun ends the previous run and records a new one durably. Call it before the first Append.
-func (l *Log) BeginRun(clusterID string, random uint32) (Runs, error) {
+func (l *Log) BeginRun(clusterID string, unixSeconds int64, random uint32) (Runs, error) {
 	r, err := l.dir.endedRuns(clusterID, l.seq)
 	if err != nil {
 		return r, err
@@ -54,7 +60,8 @@ func (l *Log) BeginRun(clusterID string, random uint32) (Runs, error) {
 	if r.Current == 0 {
 		r.ClusterID, r.Seen = clusterID, map[uint64]Version{}
 	}
-	r.Current = (r.Current>>32+1)<<32 | uint64(random)
+	start := max(r.Current>>32+1, uint64(min(max(unixSeconds, 0), maxRunSeconds)))
+	r.Current = start<<32 | uint64(random)
 	return r, l.dir.withBallast(func() error { return l.dir.SaveRuns(&r) })
 }
 

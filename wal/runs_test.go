@@ -22,7 +22,7 @@ func TestRuns(t *testing.T) {
 		t.Fatal(err)
 	}
 	begin := func(cluster string) Runs {
-		r, err := l.BeginRun(cluster, 8)
+		r, err := l.BeginRun(cluster, 0, 8)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -40,6 +40,17 @@ func TestRuns(t *testing.T) {
 	}
 	if _, ok := r.End(want.Ended[1]); !ok || len(r.Ended) != keptRuns {
 		t.Errorf("%d runs are kept; an older one counts as ended: %t", len(r.Ended), ok)
+	}
+	for _, at := range [][2]int64{{-5, 0}, {1000, 1000}, {1 << 40, maxRunSeconds}, {1 << 40, 0}} {
+		seconds, want := at[0], uint64(at[1])
+		next, err := l.BeginRun("a", seconds, 8)
+		if err != nil || next.Current>>32 != max(want, r.Current>>32+1) {
+			t.Errorf("at second %d, run %x follows %x: %v", seconds, next.Current, r.Current, err)
+		}
+		r = next
+	}
+	if _, ok := (&Runs{Ended: []Version{{9 << 32, 1}}}).End(Version{8 << 32, 1}); ok {
+		t.Error("a directory that has forgotten no run takes an unknown one for its own")
 	}
 	r = begin("b")
 	if r.Stale != "" || len(r.Ended)+len(r.Seen) > 0 {

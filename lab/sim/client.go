@@ -61,6 +61,10 @@ func (c *client) think() {
 		c.done = true
 		return
 	}
+	if c.w.nowUs < c.w.idleUntilUs {
+		c.w.after(100_000, c.think)
+		return
+	}
 	if c.s == nil || c.rng.IntN(20) == 0 {
 		c.connect()
 		return

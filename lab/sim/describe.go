@@ -35,6 +35,8 @@ var replicaMessageNames = map[peer.ReplicaMessageType]string{
 	peer.MsgChange:       "Change",
 	peer.MsgChangeReply:  "ChangeReply",
 	peer.MsgVersions:     "Versions",
+	peer.MsgRejoin:       "Rejoin",
+	peer.MsgRejoinReply:  "RejoinReply",
 	peer.MsgHashes:       "Hashes",
 }
 

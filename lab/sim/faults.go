@@ -76,6 +76,7 @@ const (
 	// The disk is copied (Arg 0: while Node is stopped), and the copy replaces it at the end.
 	FaultOldDisk
 	FaultClone       // the same, but the copy runs beside Node
+	FaultIdle        // no client sends a command
 	FaultForeign     // Node is down, and another cluster answers at its address
 	FaultForgedTerm  // Node gets a heartbeat with the highest term
 	FaultAlterState  // Node executes a command that is not in the log
@@ -100,7 +101,7 @@ var faultNames = [faultKinds]string{
 	"suspend", "starve", "clock-jump", "clock-rate", "disk-stall", "disk-slow", "read-error",
 	"write-error", "sync-error", "meta-error", "disk-full",
 	"slow-apply", "hang-up", "rot", "lose-file", "misdirect", "wipe",
-	"old-disk", "clone", "foreign", "forged-term",
+	"old-disk", "clone", "idle", "foreign", "forged-term",
 	"alter-state", "clock-wrong", "clocks-wrong", "memory-limit", "pair",
 	"member-add", "member-replace", "member-remove", "member-demote", "member-promote", "transfer",
 }
@@ -308,6 +309,8 @@ func (w *World) inject(f Fault, n *node) (end func()) {
 		}
 	case FaultRot, FaultLoseFile, FaultMisdirect, FaultWipe:
 		return w.damage(f, n)
+	case FaultIdle:
+		w.idleUntilUs = w.nowUs + 1000*f.ForMs
 	case FaultOldDisk, FaultClone, FaultForeign, FaultForgedTerm:
 		return w.identityFault(f, n)
 	case FaultMemberAdd, FaultMemberReplace, FaultMemberRemove, FaultMemberDemote, FaultMemberPromote, FaultTransfer:

@@ -30,6 +30,12 @@ func (p *Plan) confuseIdentities(rng *rand.Rand) {
 			})
 		}
 	}
+	// Only without writes can a copy lack nothing. They begin again before, while or after it asks to rejoin.
+	i := slices.IndexFunc(p.Faults, func(f Fault) bool { return f.Kind == FaultOldDisk || f.Kind == FaultClone })
+	if i >= 0 && p.DurationMs >= 30_000 && rng.IntN(3) > 0 {
+		f := p.Faults[i]
+		p.add(Fault{Kind: FaultIdle, AtMs: max(0, f.AtMs-1000), ForMs: f.ForMs + rng.Int64N(14_000)})
+	}
 }
 
 func (w *World) identityFault(f Fault, n *node) (end func()) {
@@ -52,7 +58,8 @@ func (w *World) identityFault(f Fault, n *node) (end func()) {
 	if f.Arg == 0 {
 		n.stop()
 	}
-	c := &copied{of: n, dir: wal.Dir{Path: dataDir, FS: n.disk.copy()}, replaces: f.Kind == FaultOldDisk}
+	c := &copied{of: n, disk: n.disk.copy(), known: w.oracle.known[n.index].onDisk(), replaces: f.Kind == FaultOldDisk}
+	c.dir = wal.Dir{Path: dataDir, FS: c.disk}
 	n.start()
 	for range 1 + f.Arg { // so the copy may count more starts than the original
 		c.open()
@@ -85,11 +92,13 @@ func (d *disk) copy() *disk {
 }
 
 // copied is a process that runs on a copy of a member's disk. It uses the links of the member. It needs
-// neither logger nor applier, because it must never take part.
+// neither logger nor applier, because it must take no part until it has rejoined.
 type copied struct {
 	of       *node
+	disk     *disk
 	dir      wal.Dir
-	replaces bool // the original is lost
+	known    knownNode // what the oracle knew of the original when the copy was made
+	replaces bool      // the original is lost
 	runs     wal.Runs
 	machine  *machine.Machine
 }
@@ -147,9 +156,19 @@ func (c *copied) tick() {
 		w.fail("state machine safety", "a copy of %s takes part in the cluster", n.id)
 	}
 	if fx.SaveRuns != nil {
+		if err := c.dir.SaveRuns(fx.SaveRuns); err != nil {
+			panic(err) // this disk has no faults
+		}
+		if fx.SaveRuns.Rejoined == c.runs.Current {
+			c.rejoin()
+			return
+		}
 		m.RunsSaved(true)
 	}
 	for _, msg := range fx.Sends {
+		if msg.Replica.Type == peer.MsgRejoin && msg.Replica.ID != 0 {
+			n.damaged = true // a member may stop listening to the original
+		}
 		w.net.send(n, &msg)
 	}
 	if !errors.Is(m.Refusal(), machine.ErrStale) {
@@ -161,6 +180,24 @@ func (c *copied) tick() {
 	w.Marks.OldDiskRefused.reachIf(shown && c.replaces)
 	w.Marks.CloneRefused.reachIf(shown && !c.replaces)
 	w.copied = nil
+}
+
+// rejoin makes the copy the member's disk.
+func (c *copied) rejoin() {
+	n, w := c.of, c.of.w
+	w.Marks.CopyRejoins.reach()
+	for _, o := range w.nodes {
+		if o != n && o.saved.Seen[n.identity.Incarnation].Run < c.runs.Current {
+			w.fail("state machine safety", "a copy of %s rejoins, but %s may still listen to the original", n.id, o.id)
+		}
+	}
+	n.powerOff("for a copy of its disk that rejoins")
+	n.disk, n.dir, n.lost, w.copied = c.disk, c.dir, false, nil
+	w.oracle.known[n.index] = c.known
+	n.start()
+	if last := len(w.oracle.commits); n.up() && !w.oracle.onQuorum(uint64(last), w.oracle.commits[last-1].chain) {
+		w.fail("durable commits", "a copy of %s rejoins, and entry %d is no longer on a majority", n.id, last)
+	}
 }
 
 // saveRuns simulates replica.Node.saveRuns.

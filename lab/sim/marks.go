@@ -135,6 +135,7 @@ type Marks struct {
 	DamageHarmless              Mark `is:"a node starts although a file without importance is damaged"`
 	RefusedIncarnation          Mark `is:"a node with a new disk under its old id is refused"`
 	OldDiskRefused              Mark `is:"a node with an old copy of its disk stops, and the others show it"`
+	CopyRejoins                 Mark `is:"a copy of a disk lacks nothing, and takes the place of its original"`
 	CloneRefused                Mark `is:"a clone stops beside its original, and the others show it"`
 	OtherClusterShown           Mark `is:"a node shows that another cluster has the address of a member"`
 	Duplicate                   Mark `is:"a message arrives twice"`

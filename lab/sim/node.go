@@ -204,7 +204,7 @@ func (n *node) boot() error {
 func (n *node) openLog(dir wal.Dir) (log *wal.Log, rec wal.Recovered, runs wal.Runs, err error) {
 	log, rec, err = wal.Open(dir, n.identity, n.w.plan.Knobs.walOptions())
 	if err == nil && n.w.plan.Versions {
-		runs, err = log.BeginRun(n.identity.ClusterID, n.rng.Uint32())
+		runs, err = log.BeginRun(n.identity.ClusterID, n.nowMs()/1000, n.rng.Uint32())
 	}
 	return log, rec, runs, err
 }

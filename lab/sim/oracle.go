@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
 
@@ -65,6 +66,11 @@ type knownNode struct {
 	wiped     knownLog               // the log on a lost disk: its acknowledgements may still count
 	// unfinished is the number of unfinished snapshots when the process started.
 	unfinished int
+}
+
+// onDisk returns what is true for a copy of the node's disk.
+func (v *knownNode) onDisk() knownNode {
+	return knownNode{durable: v.durable.clone(), pending: slices.Clone(v.pending), votes: maps.Clone(v.votes)}
 }
 
 // knownLog is a log: its hard state and, for each entry, a hash of the history up to it.

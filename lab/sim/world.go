@@ -33,7 +33,8 @@ type World struct {
 	failure *Violation
 	picture func(path string) error
 
-	copied *copied // the copy of a member that runs; nil: none
+	copied      *copied // the copy of a member that runs; nil: none
+	idleUntilUs int64   // clients send nothing before
 }
 
 // Stats counts events of a run.

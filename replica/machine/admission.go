@@ -48,7 +48,7 @@ func (m *Machine) Refusal() error { return m.refusal }
 
 // admit reports whether a message may be processed.
 func (m *Machine) admit(msg *peer.Message) bool {
-	if m.refusal != nil || !m.admitVersions(msg) || msg.Replica.Type == peer.MsgVersions {
+	if m.refusal != nil || !m.admitVersions(msg) || isAboutVersions(msg) {
 		return false
 	}
 	a := &m.admission

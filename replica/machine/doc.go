@@ -13,6 +13,7 @@
 //	members.go     requests to change the members
 //	hashes.go      nodes compare their states; checkpoint.go has the format
 //	admission.go   messages that a node ignores; stale.go finds old copies of a data directory
+//	rejoin.go      a copy that lacks nothing takes the place of its original
 //	readiness.go   whether the node answers clients in time
 //	timing.go      timeouts that adapt to a slow machine
 //

@@ -3,6 +3,7 @@ package machine
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"redoubt/raft"
@@ -15,17 +16,20 @@ import (
 //
 //  1. A node reports only durable versions. So no crash takes a reported version away.
 //  2. A node ignores a new run of a member until that run descends from the remembered version.
-//  3. A node is stale if a member remembers a version that the node lacks. It tells the others and
-//     stops. It believes only members that pass rule 2, so a copy cannot stop an original.
+//  3. A node is stale if a member remembers a version that the node lacks. It believes only members that
+//     pass rule 2, so a copy cannot stop an original.
+//  4. A stale node takes no part. If it cannot rejoin (rejoin.go), it tells the others and stops.
 
 // ProblemStaleCopy is the name of a Problem.
 const ProblemStaleCopy = "stale_copy"
+
+const staleText = "the data directory of this node is an old copy or a clone"
 
 const (
 	// saveRunsMs is the time between two saves. Each save is a new version, also without clients. It
 	// notes the end of the log as well, so a single node saves when its log has grown.
 	saveRunsMs = 1000
-	// staleStopMs is the time in which a stale node tells the others.
+	// staleStopMs is the time in which a stale node tells the others before it stops.
 	staleStopMs = 2000
 	// staleShownMs is how long a copy is shown if the original still runs. An alert needs this time.
 	staleShownMs = 120_000
@@ -40,37 +44,44 @@ type staleCheck struct {
 	saved     wal.Runs                    // the newest durable content of the file
 	saving    *wal.Runs                   // nil: no save runs
 	saveMs    int64                       // when the next save is due
-	stopMs    int64                       // when this node stops, if it is stale
+	stopMs    int64                       // when this node stops; 0: it does not
 	bases     map[raft.NodeID]wal.Version // the end of the earlier run that a member remembers
 	due       []raft.NodeID               // members that get a MsgVersions at the next tick
 	staleAtMs map[raft.NodeID]int64       // when a copy of a member reported that it is stale
 	tookPart  bool                        // this node had accepted one of these copies
+
+	rejoin     rejoin
+	firstLast  struct{ index, term uint64 } // the last entry of the log at the start
+	heardTerms byMember[uint64]             // the highest term in which a member may have promised something
 }
 
 // BeginRun gives the machine the result of wal.Log.BeginRun.
 func (m *Machine) BeginRun(runs wal.Runs) {
 	m.stale = staleCheck{runs: runs, bases: map[raft.NodeID]wal.Version{}, staleAtMs: map[raft.NodeID]int64{}}
+	m.stale.firstLast.index, m.stale.firstLast.term = m.Core.LastEntryUpTo(math.MaxUint64)
 	if runs.Stale != "" {
-		m.becomeStale(runs.Stale)
+		m.becomeStale(raft.NodeID(runs.Stale))
 	}
 }
 
-// Stale reports whether this node knows that its data directory is a copy.
-func (m *Machine) Stale() bool { return m.stale.runs.Stale != "" }
+// Stale reports whether this node knows that its data directory is a copy. That ends when the node
+// has saved that it has rejoined.
+func (m *Machine) Stale() bool { return m.stale.runs.Stale != "" || m.stale.saved.Stale != "" }
+
+func (c *staleCheck) stops() bool { return c.stopMs != 0 }
+
+func (c *staleCheck) rejoins() bool { return c.runs.Stale != "" && !c.stops() }
 
 // Version returns the version of this node's data directory.
 func (m *Machine) Version() wal.Version {
 	return wal.Version{Run: m.stale.runs.Current, Writes: m.stale.runs.Saves + m.DurableFrames}
 }
 
-// admitVersions applies rules 2 and 3, and reports whether the message may be processed.
+// admitVersions applies the rules, and reports whether the message may be processed.
 func (m *Machine) admitVersions(msg *peer.Message) bool {
 	c, v := &m.stale, &msg.Versions
-	if m.Stale() {
-		return false
-	}
-	if c.runs.Current == 0 || v.Own.Run == 0 {
-		return true
+	if c.runs.Current == 0 || v.Own.Run == 0 || c.stops() {
+		return !m.Stale()
 	}
 	if msg.Replica.Type == peer.MsgVersions && msg.Replica.Reject {
 		c.staleAtMs[msg.From] = m.upMs()
@@ -82,30 +93,60 @@ func (m *Machine) admitVersions(msg *peer.Message) bool {
 		if own, _ := m.Core.Member(m.Core.ID()); !ours && ok && member.Incarnation == 0 && own.Incarnation == 0 {
 			// The copy is older than the first leader's entries. A newer directory believes only
 			// recorded members, because others may be left from an earlier cluster.
-			m.becomeStale(string(msg.From))
+			m.beginStop(msg.From)
 		}
-		return ours // the core decides about senders that the log does not record
+		return ours && !m.Stale() // the core decides about senders that the log does not record
 	}
+	if msg.Replica.Type == peer.MsgRejoin {
+		m.rejoinAsked(msg)
+	}
+	admitted := m.admitRun(msg)
+	if admitted && !ours && c.runs.Stale == "" {
+		m.becomeStale(msg.From)
+	}
+	if c.rejoins() {
+		m.watch(msg, ours)
+	}
+	if c.rejoins() && msg.Replica.Type == peer.MsgRejoinReply {
+		m.rejoinAnswered(msg, admitted)
+	}
+	return admitted && !m.Stale()
+}
+
+// isAdmitted reports whether a sender passes rule 2 at a node that remembers seen.
+func isAdmitted(v *peer.Versions, seen wal.Version) bool {
+	return v.Own.Run == seen.Run || seen.Run == 0 || v.Base.Includes(seen)
+}
+
+// admitRun applies rule 2, and remembers the version and the term of a sender that passes it.
+func (m *Machine) admitRun(msg *peer.Message) bool {
+	c, v := &m.stale, &msg.Versions
 	seen := c.runs.Seen[msg.Incarnation]
-	if v.Own.Run != seen.Run {
-		if seen.Run != 0 && !v.Base.Includes(seen) {
-			if msg.Replica.Type != peer.MsgVersions {
-				c.tell(msg.From)
-			}
-			return false
+	if !isAdmitted(v, seen) {
+		if msg.Replica.Type != peer.MsgVersions {
+			c.tell(msg.From)
 		}
+		return false
+	}
+	if v.Own.Run != seen.Run {
 		c.saveMs = 0
 	}
 	if !seen.Includes(v.Own) {
 		c.runs.Seen[msg.Incarnation] = v.Own
 	}
-	if !ours {
-		m.becomeStale(string(msg.From))
+	if msg.Term > c.heardTerms.get(msg.From) && !msg.ProposesTerm() {
+		c.heardTerms.set(msg.From, msg.Term)
 	}
 	if at, ok := c.staleAtMs[msg.From]; ok && m.upMs()-at >= staleShownMs {
 		delete(c.staleAtMs, msg.From)
 	}
-	return ours
+	return true
+}
+
+// isAboutVersions reports whether only these rules read a message. A stale node sends no others.
+func isAboutVersions(msg *peer.Message) bool {
+	t := msg.Replica.Type
+	return t == peer.MsgVersions || t == peer.MsgRejoin || t == peer.MsgRejoinReply
 }
 
 // hasVersion reports whether this directory has the version that a member remembers. If it is one of
@@ -129,14 +170,17 @@ func (c *staleCheck) tell(id raft.NodeID) {
 	}
 }
 
-func (m *Machine) becomeStale(witness string) {
+func (m *Machine) becomeStale(witness raft.NodeID) {
 	c := &m.stale
-	c.runs.Stale, c.saveMs, c.stopMs = witness, 0, m.upMs()+staleStopMs
-	m.Raise(Problem{
-		Name:    ProblemStaleCopy,
-		Text:    "the data directory of this node is an old copy or a clone",
-		Unready: true,
-	})
+	c.runs.Stale, c.saveMs = string(witness), 0
+	c.rejoin.restart()
+	m.showRejoin()
+}
+
+func (m *Machine) beginStop(witness raft.NodeID) {
+	c := &m.stale
+	c.runs.Stale, c.saveMs, c.stopMs = string(witness), 0, m.upMs()+staleStopMs
+	m.Raise(Problem{Name: ProblemStaleCopy, Text: staleText, Unready: true})
 }
 
 // tickStaleCheck saves and sends the versions when they are due.
@@ -157,14 +201,17 @@ func (m *Machine) tickStaleCheck() {
 	}
 	c.due = c.due[:0]
 	maps.DeleteFunc(c.staleAtMs, func(id raft.NodeID, _ int64) bool { return !m.isMember(id) })
-	if !m.Stale() {
+	switch {
+	case !m.Stale():
 		text := "an old copy or a clone of the data directory of %s was started, and is refused"
 		c.tookPart = c.tookPart && len(c.staleAtMs) > 0
 		if c.tookPart {
 			text += "; it took part before, so confirmed writes may be lost"
 		}
 		m.showMembers(ProblemStaleCopy, text, c.staleAtMs)
-	} else if m.upMs() >= c.stopMs {
+	case c.rejoins():
+		m.showRejoin()
+	case c.stops() && m.upMs() >= c.stopMs:
 		m.refusal = fmt.Errorf("%w: %s has seen a later state of it; replace this node unless the original still runs",
 			ErrStale, c.runs.Stale)
 	}
@@ -193,13 +240,16 @@ func (m *Machine) RunsSaved(durable bool) {
 			c.tell(member.ID)
 		}
 	}
+	if c.rejoins() && c.saved.Stale != "" {
+		m.askToRejoin()
+	}
 }
 
 // VersionsMessage returns the message that tells a member the versions of the data directories.
 func (m *Machine) VersionsMessage(to raft.NodeID) peer.Message {
 	return peer.Message{
 		Message: raft.Message{From: m.Core.ID(), To: to},
-		Replica: peer.ReplicaMessage{Type: peer.MsgVersions, Reject: m.Stale()}, Versions: m.versionsFor(to),
+		Replica: peer.ReplicaMessage{Type: peer.MsgVersions, Reject: m.stale.stops()}, Versions: m.versionsFor(to),
 	}
 }
 
@@ -220,9 +270,7 @@ func (m *Machine) addVersions() {
 		return
 	}
 	if m.Stale() {
-		m.fx.Sends = slices.DeleteFunc(m.fx.Sends, func(msg peer.Message) bool {
-			return msg.Replica.Type != peer.MsgVersions
-		})
+		m.fx.Sends = slices.DeleteFunc(m.fx.Sends, func(msg peer.Message) bool { return !isAboutVersions(&msg) })
 	}
 	for i := range m.fx.Sends {
 		m.fx.Sends[i].Versions = m.versionsFor(m.fx.Sends[i].To)

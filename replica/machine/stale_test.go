@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +15,8 @@ func version(start, random, writes uint64) wal.Version {
 }
 
 func TestVersionsOfDirectories(t *testing.T) {
-	known := version(2, 7, 50) // of n2
+	known := version(2, 7, 50)                                                              // of n2
+	ended := append(slices.Repeat([]wal.Version{version(4, 1, 10)}, 99), version(5, 1, 20)) // the list is full
 	for _, tt := range []struct {
 		name         string
 		says         peer.Versions
@@ -36,7 +38,7 @@ func TestVersionsOfDirectories(t *testing.T) {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 		m.BeginRun(wal.Runs{
 			Current: version(6, 1, 0).Run, Saves: 30,
-			Ended: []wal.Version{version(4, 1, 10), version(5, 1, 20)}, Seen: map[uint64]wal.Version{2: known},
+			Ended: ended, Seen: map[uint64]wal.Version{2: known},
 		})
 		deliver(m, "n2", 1, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeat}, Versions: tt.says})
 		if leader, _ := m.Core.Leader(); (leader == "n2") != tt.heard || m.Stale() != tt.stale {

@@ -167,7 +167,8 @@ func (m *Message) typeNumber() byte {
 // setType sets the type, and the fields for the two flags whose meaning depends on it.
 func (m *Message) setType(number byte, reject, force bool) {
 	switch t := ReplicaMessageType(number); t {
-	case MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgHashes, MsgVersions, MsgRPCRequest, MsgRPCResponse:
+	case MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgHashes, MsgVersions, MsgRPCRequest, MsgRPCResponse,
+		MsgRejoin, MsgRejoinReply:
 		m.Replica.Type, m.Replica.Reject = t, reject
 		return
 	}

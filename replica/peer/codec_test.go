@@ -21,7 +21,10 @@ var messageTypes = []raft.MessageType{
 	raft.MsgSnapshot, raft.MsgRemoved,
 }
 
-var replicaMessageTypes = []ReplicaMessageType{MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgHashes, MsgRPCRequest, MsgRPCResponse}
+var replicaMessageTypes = []ReplicaMessageType{
+	MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgHashes, MsgRPCRequest, MsgRPCResponse,
+	MsgRejoin, MsgRejoinReply,
+}
 
 // drawMessage draws a message of any type, with all fields that this type can have in the format.
 func drawMessage(t *rapid.T) Message {

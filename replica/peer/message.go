@@ -53,7 +53,9 @@ const (
 	MsgChange       ReplicaMessageType = 16 // a change of the members or of the leader
 	MsgChangeReply  ReplicaMessageType = 17
 	MsgHashes       ReplicaMessageType = 18 // hashes of the state; any member sends them to any other
-	MsgVersions     ReplicaMessageType = 20 // only Message.Versions; Reject: the sender's directory is a copy
+	MsgVersions     ReplicaMessageType = 20 // only Message.Versions; Reject: the sender is a copy, and stops
 	MsgRPCRequest   ReplicaMessageType = 21 // of Transport.Call; Data has the method and the body
 	MsgRPCResponse  ReplicaMessageType = 22 // ID is that of the RPC; Reject: there is no answer
+	MsgRejoin       ReplicaMessageType = 23 // of a copy; Boot is its run, LogIndex and LogTerm its last entry
+	MsgRejoinReply  ReplicaMessageType = 24
 )
