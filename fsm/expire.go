@@ -39,7 +39,9 @@ func (s *executor) expireFirst(entry []byte) {
 		s.expireDue(maxExpiredPerEntry)
 		return
 	}
-	s.expireDue(maxExpiredPerTick)
+	for range maxExpiredPerTick / maxExpiredPerEntry { // so the savepoints reuse their memory
+		s.expireDue(maxExpiredPerEntry)
+	}
 	if s.hasExpired() {
 		s.wakeExpiredLocks()
 	}

@@ -319,10 +319,10 @@ func (l *leaf) remove(from, to int) {
 }
 
 // soonest returns the earliest expiry and the position of the first record that has it. If no
-// record expires, it returns never.
-func (l *leaf) soonest() (at int64, i int) {
+// record expires, it returns never. The caller knows that none expires before floorMs.
+func (l *leaf) soonest(floorMs int64) (at int64, i int) {
 	at, i = never, -1
-	for n := range l.page.count() {
+	for n := 0; n < l.page.count() && at > floorMs; n++ {
 		if e := l.expiryOf(l.page.record(n)); e < at {
 			at, i = e, n
 		}

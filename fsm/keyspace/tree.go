@@ -281,7 +281,7 @@ func (t *tree) soonest() (uint32, Record) {
 		i := slices.IndexFunc(c.node.children, func(k child) bool { return k.soonest == c.soonest })
 		c = &c.node.children[i]
 	}
-	_, i := c.leaf.soonest()
+	_, i := c.leaf.soonest(c.soonest)
 	return c.page.place(i), c.recordAt(i)
 }
 

@@ -1,6 +1,9 @@
 package keyspace
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // put adds a record or replaces the one with the same key.
 func (t *tree) put(g *generations, place uint32, r *Record) {
@@ -337,7 +340,7 @@ func (c *child) begin() uint32 { return c.first().page.place(0) }
 func (c *child) sum() {
 	if c.node == nil {
 		c.count = c.page.count()
-		c.soonest, _ = c.leaf.soonest()
+		c.soonest, _ = c.leaf.soonest(math.MinInt64)
 		return
 	}
 	c.count, c.soonest = 0, never
@@ -359,14 +362,18 @@ func (c *child) storedTotals() (t totals) {
 }
 
 // correct updates the earliest expiry of c after the expiry of one part has changed from old to
-// now.
+// now. The search ends at another part with the old expiry, because many keys may share one.
 func (c *child) correct(old, now int64) {
 	switch {
 	case now <= c.soonest:
 		c.soonest = now
-	case old == c.soonest:
-		count := c.count
-		c.sum()
-		c.count = count
+	case old != c.soonest:
+	case c.node == nil:
+		c.soonest, _ = c.leaf.soonest(old)
+	default:
+		c.soonest = never
+		for i := 0; i < len(c.node.children) && c.soonest > old; i++ {
+			c.soonest = min(c.soonest, c.node.children[i].soonest)
+		}
 	}
 }
