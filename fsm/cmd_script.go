@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/hex"
+	"math"
 	"slices"
 	"strconv"
 
@@ -93,6 +94,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		Instructions: max(0, min(most, steps)) * stepInstructions,
 		MemoryBytes:  s.settings.scriptMemoryBytes(),
 		Surcharges:   true,
+		BarePcall:    c.level() >= Level4,
 		Poll:         s.pollScript,
 	}
 	m.SetLimits(limits)
@@ -240,6 +242,10 @@ func scriptsMayCall(s *command.Spec) bool {
 // answer replies to a Session command. It returns false if scripts must not call the command,
 // because its reply can differ between nodes.
 func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
+	if errText := h.excess(spec, args); errText != "" && h.call.level() >= Level4 {
+		h.reply = resp.AppendError(h.reply, errText)
+		return true
+	}
 	switch spec.Name {
 	case "echo":
 		h.reply = resp.AppendBulk(h.reply, args[1])
@@ -269,6 +275,22 @@ func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
 		return false
 	}
 	return true
+}
+
+// excess returns the error for a Session command with too many arguments, or with a number that is too large.
+func (h *scriptHost) excess(spec *command.Spec, args [][]byte) (errText string) {
+	last, _ := resp.ParseInt(args[len(args)-1])
+	switch {
+	case spec.Name == "ping" && len(args) > 2:
+		return resp.WrongArity(spec.Name)
+	case spec.Name == "select" && last != int64(int32(last)):
+		return resp.OutOfRange(math.MinInt32, math.MaxInt32)
+	case spec.Name == "wait" && last > math.MaxInt64-h.call.store.Date():
+		if _, isNumber := resp.ParseInt(args[1]); isNumber {
+			return resp.ErrTimeoutRange
+		}
+	}
+	return ""
 }
 
 // appendWaitInScript appends the reply of WAIT. It does not wait. The number of replicas is 0, because

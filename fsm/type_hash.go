@@ -235,10 +235,8 @@ const (
 // expireFields sets the expiry of fields. If it is in the past, it removes the fields.
 func (c *call) expireFields(form expiryForm) {
 	e := c.editItems(c.args[1], keyspace.Hash)
-	at, args := c.fieldExpiry(c.args[2], form), c.from(3)
-	var when condition
-	when.option(&args)
-	names := c.fieldNames(args, resp.ErrNumFieldsZero)
+	at := c.fieldExpiry(c.args[2], form)
+	when, names := c.expireFieldsArguments(c.from(3))
 	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {
@@ -249,6 +247,23 @@ func (c *call) expireFields(form expiryForm) {
 		c.int(int64(result))
 	}
 	e.doneExpiry(changed, at)
+}
+
+// expireFieldsArguments reads the arguments after the expiry.
+func (c *call) expireFieldsArguments(args arguments) (when condition, names [][]byte) {
+	if c.level() < Level4 {
+		when.option(&args)
+		return when, c.fieldNames(args, resp.ErrNumFieldsZero)
+	}
+	for len(args) > 0 {
+		if !when.option(&args) {
+			c.refuseIf(names == nil && len(args) < 3 && optionIs(args[0], "fields"), resp.ErrFieldsIncomplete)
+			c.fieldsOption(&args, &names, 1, resp.ErrNumFieldsZero)
+		}
+	}
+	c.refuseIf(names == nil, resp.ErrFieldsMissing)
+	c.refuseIf(countPresent(when.nx, when.xx, when.gt, when.lt) > 1, resp.ErrManyConditions)
+	return when, names
 }
 
 // doneExpiry is done for fields that all got the same expiry, or none if at is 0. If the expiry
@@ -299,6 +314,20 @@ func (c *call) fieldNames(args arguments, notPositive string) (names [][]byte) {
 	n := c.atLeast(1, args.next(), notPositive)
 	c.refuseIf(n != int64(len(args)), resp.ErrNumFields)
 	return args
+}
+
+// fieldsOption is fieldNames for the commands that take options after the fields, from Level4 on. Each
+// field has width arguments. It refuses any other word, so the caller tries its own options first.
+func (c *call) fieldsOption(args *arguments, fields *[][]byte, width int64, notPositive string) {
+	if word := args.next(); !optionIs(word, "fields") {
+		c.refuse(resp.UnknownArgument(word))
+	}
+	c.refuseIf(*fields != nil, resp.ErrFieldsTwice)
+	c.refuseArityIf(len(*args) == 0)
+	n := c.atLeast(1, args.next(), notPositive)
+	c.refuseIf(n > math.MaxInt32, notPositive)
+	c.refuseIf(n*width > int64(len(*args)), resp.ErrTooFewFields)
+	*fields, *args = (*args)[:n*width], (*args)[n*width:]
 }
 
 func httl(c *call)         { c.fieldTTLs(c.now, 1000) }
@@ -361,19 +390,13 @@ func hgetdel(c *call) {
 // hgetex replies the values of fields and then changes their expiry.
 func hgetex(c *call) {
 	e := c.editItems(c.args[1], keyspace.Hash)
-	args, at := c.from(2), int64(math.MaxInt64) // MaxInt64: do not change the expiry
-	if args.option("persist", 0) {
-		at = 0
-	} else if form, ok := args.expiryOption(); ok {
-		at = c.fieldExpiry(args.next(), form)
-	}
-	names := c.fieldNames(args, resp.ErrNumFieldsNotPositive)
+	at, names := c.hgetexArguments(c.from(2))
 	changed := make([][]byte, 0, len(names))
 	c.array(len(names))
 	for _, name := range names {
 		c.field(e.Items, name)
 		var r keyspace.Record
-		if at == math.MaxInt64 || !e.Items.Get(name, &r) || at == 0 && r.ExpireAt == 0 {
+		if at == sameExpiry || !e.Items.Get(name, &r) || at == 0 && r.ExpireAt == 0 {
 			continue
 		}
 		r.ExpireAt = at
@@ -386,6 +409,42 @@ func hgetex(c *call) {
 	}
 	e.doneExpiry(changed, at)
 }
+
+// sameExpiry means that HGETEX does not change the expiry.
+const sameExpiry = math.MaxInt64
+
+// hgetexArguments reads the arguments after the key.
+func (c *call) hgetexArguments(args arguments) (at int64, names [][]byte) {
+	at = sameExpiry
+	if c.level() < Level4 {
+		c.hgetexOption(&args, &at)
+		return at, c.fieldNames(args, resp.ErrNumFieldsNotPositive)
+	}
+	for len(args) > 0 {
+		if !c.hgetexOption(&args, &at) {
+			c.refuseIf(wordAmong(args[0], hsetexWords) >= 0, resp.ErrOptionOfOther)
+			c.fieldsOption(&args, &names, 1, resp.ErrFieldCount)
+		}
+	}
+	return at, names
+}
+
+// hgetexOption reads PERSIST or an expiry. It returns false if args begin with something else.
+func (c *call) hgetexOption(args *arguments, at *int64) bool {
+	form, isExpiry := args.expiryOption()
+	if !isExpiry && !args.option("persist", 0) {
+		return false
+	}
+	c.refuseIf(*at != sameExpiry, resp.ErrFieldPersistTwice)
+	*at = 0
+	if isExpiry {
+		c.refuseIf(len(*args) == 0, resp.ErrFieldExpiryMissing)
+		*at = c.fieldExpiry(args.next(), form)
+	}
+	return true
+}
+
+var hsetexWords = []string{"keepttl", "fnx", "fxx"}
 
 // fieldSetting contains the arguments of HSETEX.
 type fieldSetting struct {
@@ -451,22 +510,24 @@ func (s *fieldSetting) done(e *edit) {
 
 // parse reads the arguments after the key.
 func (s *fieldSetting) parse(c *call, args arguments) {
+	if c.level() < Level4 {
+		s.parseInOrder(c, args)
+		return
+	}
+	for len(args) > 0 {
+		if !s.option(c, &args) {
+			c.refuseIf(optionIs(args[0], "persist"), resp.ErrOptionOfOther)
+			c.fieldsOption(&args, &s.fields, 2, resp.ErrFieldCount)
+		}
+	}
+}
+
+// parseInOrder is parse for level 3, at which the fields come last.
+func (s *fieldSetting) parseInOrder(c *call, args arguments) {
 	for !args.option("fields", 0) {
 		c.refuseIf(len(args) == 0, resp.ErrNoFieldsWord)
-		word := args[0]
-		switch form, isExpiry := args.expiryOption(); {
-		case isExpiry:
-			c.refuseIf(s.hasExpiry || s.keepExpiry, resp.ErrFieldExpiryTwice)
-			c.refuseIf(len(args) == 0, resp.ErrFieldExpiryMissing)
-			s.hasExpiry, s.expireAt = true, c.fieldExpiry(args.next(), form)
-		case args.option("keepttl", 0):
-			c.refuseIf(s.hasExpiry || s.keepExpiry, resp.ErrFieldExpiryTwice)
-			s.keepExpiry = true
-		case args.option("fnx", 0), args.option("fxx", 0):
-			c.refuseIf(s.onlyMissing || s.onlyExisting, resp.ErrFieldConditionTwice)
-			s.onlyMissing, s.onlyExisting = optionIs(word, "fnx"), optionIs(word, "fxx")
-		default:
-			c.refuse(resp.UnknownArgument(word))
+		if !s.option(c, &args) {
+			c.refuse(resp.UnknownArgument(args[0]))
 		}
 	}
 	c.refuseArityIf(len(args) < 3)
@@ -474,4 +535,24 @@ func (s *fieldSetting) parse(c *call, args arguments) {
 	c.refuseIf(n > math.MaxInt32, resp.ErrFieldCount)
 	c.refuseArityIf(2*n != int64(len(args)))
 	s.fields = args
+}
+
+// option reads one option. It returns false if args begin with something else.
+func (s *fieldSetting) option(c *call, args *arguments) bool {
+	word := (*args)[0]
+	switch form, isExpiry := args.expiryOption(); {
+	case isExpiry:
+		c.refuseIf(s.hasExpiry || s.keepExpiry, resp.ErrFieldExpiryTwice)
+		c.refuseIf(len(*args) == 0, resp.ErrFieldExpiryMissing)
+		s.hasExpiry, s.expireAt = true, c.fieldExpiry(args.next(), form)
+	case args.option("keepttl", 0):
+		c.refuseIf(s.hasExpiry || s.keepExpiry, resp.ErrFieldExpiryTwice)
+		s.keepExpiry = true
+	case args.option("fnx", 0), args.option("fxx", 0):
+		c.refuseIf(s.onlyMissing || s.onlyExisting, resp.ErrFieldConditionTwice)
+		s.onlyMissing, s.onlyExisting = optionIs(word, "fnx"), optionIs(word, "fxx")
+	default:
+		return false
+	}
+	return true
 }

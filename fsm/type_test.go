@@ -223,8 +223,28 @@ func TestScanOfAnOrderedHashIsComplete(t *testing.T) {
 	}
 }
 
-// TestFieldExpiry: these commands exist since Redis 7.4 and 8.0, which are not available for a
-// comparison. A line that begins with + advances the clock.
+// Level 4 has the replies of Redis, see the transcripts. A script can store a reply, so level 3 keeps its own.
+func TestLevel3KeepsItsReplies(t *testing.T) {
+	s := fixedSession()
+	s.origin.level, s.replica.level = 3, 3
+	expectReplies(t, s, `
+HEXPIRE h 1 FOO 1 a -> -`+resp.ErrNoFieldsWord+`
+HEXPIRE h 1 NX NX FIELDS 1 a -> -`+resp.ErrNoFieldsWord+`
+HEXPIRE h 1 FIELDS 1 a NX -> -`+resp.ErrNumFields+`
+HGETEX h FIELDS 1 a EX 1 -> -`+resp.ErrNumFields+`
+HGETEX h EX 1 PERSIST FIELDS 1 a -> -`+resp.ErrNoFieldsWord+`
+HGETEX h FIELDS 0 a -> -`+resp.ErrNumFieldsNotPositive+`
+HSETEX h FIELDS 1 a 1 FNX -> -ERR wrong number of arguments for 'hsetex' command
+HSETEX h FIELDS 2 a 1 b -> -ERR wrong number of arguments for 'hsetex' command
+HSETEX h PERSIST FIELDS 1 a 1 -> -ERR unknown argument: PERSIST
+EVAL "return redis.call('ping','a','b')" 0 -> "a"
+EVAL "return redis.pcall('select',2^31)" 0 -> -ERR DB index is out of range
+EVAL "return redis.call('wait',0,'9223372036854775807')" 0 -> :0
+EVAL "return {pcall(pcall)}" 0 -> [nil "bad argument #1 to '?' (value expected)"]
+EVAL "return {pcall(xpcall)}" 0 -> [nil "bad argument #1 to '?' (value expected)"]`)
+}
+
+// TestFieldExpiry: a line that begins with + advances the clock.
 func TestFieldExpiry(t *testing.T) {
 	now := int64(transcriptAt)
 	s := newSession(2, func() int64 { return now })
@@ -284,14 +304,15 @@ HEXPIRE h x FIELDS 1 a -> -ERR value is not an integer or out of range
 HEXPIRE h -1 FIELDS 1 a -> -ERR invalid expire time, must be >= 0
 HEXPIRE h 70368744178 FIELDS 1 a -> -ERR invalid expire time in 'hexpire' command
 HPEXPIREAT h 70368744177664 FIELDS 1 a -> -ERR invalid expire time in 'hpexpireat' command
-HEXPIRE h 1 FOO 1 a -> -ERR Mandatory argument FIELDS is missing or not at the right position
+HEXPIRE h 1 FOO 1 a -> -ERR unknown argument: FOO
 HEXPIRE h 1 FIELDS 0 a -> -ERR Parameter `+"`numFields`"+` should be greater than 0
-HEXPIRE h 1 FIELDS 2 a -> -ERR The `+"`numfields`"+` parameter must match the number of arguments
+HEXPIRE h 1 FIELDS 2 a -> -ERR wrong number of arguments
+HTTL h FIELDS 2 a -> -ERR The `+"`numfields`"+` parameter must match the number of arguments
 HTTL h FIELDS x a -> -ERR Number of fields must be a positive integer
 HSETEX h EX 1 PX 1 FIELDS 1 a 1 -> -ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified
 HSETEX h FNX FXX FIELDS 1 a 1 -> -ERR Only one of FXX or FNX arguments can be specified
 HSETEX h FOO FIELDS 1 a 1 -> -ERR unknown argument: FOO
-HSETEX h FIELDS 2 a 1 b -> -ERR wrong number of arguments for 'hsetex' command
+HSETEX h FIELDS 2 a 1 b -> -ERR wrong number of arguments
 HSETEX h FIELDS x a 1 -> -ERR invalid number of fields
 HSETEX h FNX FNX a EX -> -ERR Only one of FXX or FNX arguments can be specified
 HSETEX h FNX EX 1 EX -> -ERR Only one of EX, PX, EXAT, PXAT or KEEPTTL arguments can be specified

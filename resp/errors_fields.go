@@ -14,5 +14,16 @@ const (
 	ErrFieldConditionTwice  = "ERR Only one of FXX or FNX arguments can be specified"
 )
 
-// UnknownArgument is the reply of HSETEX to an unknown argument.
+// The error replies of Redis 8.6, which takes the options and the fields in any order.
+const (
+	ErrFieldsMissing     = "ERR missing FIELDS argument"
+	ErrFieldsTwice       = "ERR FIELDS keyword specified multiple times"
+	ErrFieldsIncomplete  = "ERR FIELDS requires at least numfields and one field argument"
+	ErrTooFewFields      = "ERR wrong number of arguments"
+	ErrManyConditions    = "ERR Multiple condition flags specified"
+	ErrFieldPersistTwice = "ERR Only one of EX, PX, EXAT, PXAT or PERSIST arguments can be specified"
+	ErrOptionOfOther     = "ERR unknown argument" // HGETEX got an option of HSETEX, or the reverse
+)
+
+// UnknownArgument is the reply to a word that is no option of these commands.
 func UnknownArgument(word []byte) string { return "ERR unknown argument: " + cString(word) }

@@ -58,6 +58,5 @@
 //
 // pairs returns the keys in the order of their insertion. A coroutine may yield inside the
 // function that a generic for calls. The operator # may return another border of a table with
-// holes. collectgarbage does nothing. pcall without an argument fails as in plain Lua. Limits
-// replace Redis's time limit.
+// holes. collectgarbage does nothing. Limits replace Redis's time limit.
 package lua

@@ -17,6 +17,7 @@ type Machine struct {
 	reserve      int64 // the rest of the limit
 	poll         func()
 	surcharges   bool
+	barePcall    bool
 	memory       memory
 	lastID       uint64
 	touched      bool
@@ -32,6 +33,7 @@ type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
 	Surcharges   bool // see Machine.Surcharge
+	BarePcall    bool // pcall and xpcall without arguments behave as in Redis
 	// Poll is called every few milliseconds, and may panic. It may be nil.
 	Poll func()
 }
@@ -63,6 +65,7 @@ func New() *Machine {
 func (m *Machine) Start(phase Phase, limits Limits) {
 	m.instructions = min(limits.Instructions, pollInstructions)
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
+	m.barePcall = limits.BarePcall
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
 	m.lastID = uint64(phase) << 32
 	m.touched = false
