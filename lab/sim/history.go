@@ -29,6 +29,9 @@ func (w *World) checkHistory() {
 	var keys []string
 	byKey := map[string][]porcupine.Operation{}
 	add := func(user int, args [][]byte, reply string, known bool, call, ret int64) {
+		if sameCommand(args, longWrite) || sameCommand(args, longRead) || sameCommand(args, lowLimits) {
+			return
+		}
 		in := seen{verb: string(args[0]), reply: reply, known: known}
 		if len(args) > 2 {
 			in.arg = string(args[2])
@@ -46,7 +49,7 @@ func (w *World) checkHistory() {
 	}
 	commands := int64(0) // in the order of the log
 	for _, c := range w.oracle.committedUnknown() {
-		for _, args := range c.commands {
+		for _, args := range w.oracle.unanswered(c) {
 			commands++
 			if at := c.committedAt<<momentBits + commands; string(args[0]) != "GET" {
 				add(c.session.user.index, args, "", false, at, at)

@@ -11,7 +11,7 @@ import (
 // entry has 33 bytes, and the last piece about 40.
 func (p *Plan) splitEntries(rng *rand.Rand) {
 	p.Knobs.LongEntryBytes, p.Knobs.EntryPieceBytes = pick(rng, 50, 60, 200), pick(rng, 1000, 20_000)
-	if p.Registers || p.Queues { // their values are short
+	if p.Registers && !p.Parts || p.Queues { // their values are short
 		p.Knobs.LongEntryBytes, p.Knobs.EntryPieceBytes = pick(rng, 50, 60), pick(rng, 7, 20, 40)
 	}
 }

@@ -161,6 +161,9 @@ type Marks struct {
 	ExecSelects                 Mark `is:"a transaction selects another database"`
 	TransactionInPieces         Mark `is:"a transaction arrives in several pipelines"`
 	LongPipeline                Mark `is:"a batch of 20 commands or more is answered"`
+	EntryCut                    Mark `is:"an entry has used its share, and its other writes are postponed"`
+	ReadSettled                 Mark `is:"a read between two writes is answered after its entry"`
+	PartFailed                  Mark `is:"a later part of a pipeline is refused, or its outcome is unknown"`
 	HungUpWithReplies           Mark `is:"a connection breaks while replies are due"`
 	ServedAfterWaiting          Mark `is:"a client gets an element that it has waited for"`
 	ServedWithOneCommit         Mark `is:"a waiting client gets its reply without a second entry"`

@@ -182,6 +182,8 @@ func (n *node) boot() error {
 		onTurn:  n.turn,
 		onApply: n.apply,
 		sending: map[int]*shipment{},
+
+		reference: reference{settled: map[*fsm.Settled]*fsm.Settled{}},
 	}
 	if rec.SnapshotFile != nil {
 		n.snapshotBytes = rec.SnapshotFile.Size

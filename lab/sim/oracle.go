@@ -52,6 +52,7 @@ type commit struct {
 	whole []byte // the long entry that it executes, if it is a piece
 	chain uint64
 	state uint64 // hash of the state after it; 0: nobody has applied it yet
+	level uint64 // the command level of that state
 }
 
 // knownNode is what the oracle knows about one node.

@@ -16,8 +16,11 @@ import (
 type call struct {
 	session     *session
 	batch       *machine.Batch
-	floor       uint64 // highest position in the log of all commands that were answered before it began
-	point       uint64 // its own position in the log
+	sent        []fsm.Command // batch.Commands before the node has postponed any
+	isSettled   bool          // it only collects replies of an earlier call, see fsm.Settled
+	replies     int           // how many of sent have their replies
+	floor       uint64        // highest position in the log of all commands that were answered before it began
+	point       uint64        // its own position in the log
 	writes      bool
 	commits     int // how often it was committed
 	attempts    int
@@ -32,7 +35,8 @@ type call struct {
 // called is called when a session submits a batch.
 func (o *oracle) called(n *node, s *session, b *machine.Batch) *call {
 	leads, term := n.leads()
-	c := &call{session: s, batch: b, floor: o.settled, term: term}
+	c := &call{session: s, batch: b, sent: b.Commands, floor: o.settled, term: term}
+	c.isSettled = b.Commands[0].Settled != nil
 	o.w.Marks.StaleLeaderAsked.reachIf(leads && term < o.newestLed)
 	for i := range b.Commands {
 		if o.w.plan.Registers {
@@ -103,6 +107,9 @@ func (o *oracle) answered(n *node, c *call) {
 	}
 	switch c.outcome {
 	case outcomeDone:
+		if c.isSettled { // its position is that of its entry
+			break
+		}
 		if c.point < c.floor || c.writes && c.point == c.floor && c.floor > 0 {
 			o.w.fail("linearizable",
 				"%s answers a batch (writes: %v) at index %d, though index %d was answered before it began",
@@ -117,6 +124,7 @@ func (o *oracle) answered(n *node, c *call) {
 		}
 	}
 	c.session.user.executed(c.session, b)
+	o.answeredPart(c)
 	o.answeredMarks(n, c)
 }
 

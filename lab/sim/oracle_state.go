@@ -7,6 +7,7 @@ import (
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/machine"
+	"redoubt/resp"
 )
 
 // reference is a second store beside that of a process. It applies the committed entries one by one,
@@ -16,6 +17,8 @@ type reference struct {
 	store *fsm.Store
 	reads uint64 // number of batches of reads; the applier uses it as their seed
 	reply []byte
+	// settled has its own outcome for each one of the process.
+	settled map[*fsm.Settled]*fsm.Settled
 }
 
 // watchID identifies the result of a WATCH in package fsm.
@@ -60,6 +63,31 @@ func (r *reference) apply(e *raft.Entry, batch []fsm.Command) (hasCommands bool)
 	return true
 }
 
+// applyBatch applies an entry with all commands that the session has submitted. batch is a copy of sent.
+func (r *reference) applyBatch(e *raft.Entry, sent, batch []fsm.Command) {
+	for i := range batch {
+		batch[i].Settled = nil
+	}
+	r.apply(e, batch)
+	for i := range batch {
+		if batch[i].Settled != nil {
+			r.settled[sent[i].Settled] = batch[i].Settled
+		}
+	}
+}
+
+// read executes a copy of a batch that needs no entry. Settled commands get the outcomes of the reference.
+func (r *reference) read(batch []fsm.Command) {
+	for i := range batch {
+		if own := r.settled[batch[i].Settled]; own != nil {
+			batch[i].Settled = own
+			defer own.Release()
+		}
+	}
+	r.reads++
+	r.reply = r.store.ReadBatch(batch, r.reads, r.reply[:0])
+}
+
 // applied compares the work of the applier with that of the reference.
 func (o *oracle) applied(n *node, item machine.ApplyItem) {
 	if o.w.failure != nil {
@@ -86,7 +114,12 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 		r.apply(e, nil)
 		o.queues.applied(o.w, e, nil, r.store)
 	} else if b != nil {
-		o.sameReplies(n, b, e.Index, func(batch []fsm.Command) { r.apply(e, batch) })
+		sent := b.Commands
+		if c := o.calls[b]; c != nil {
+			sent = c.sent
+		}
+		o.sameReplies(n, b, sent, e.Index, func(batch []fsm.Command) { r.applyBatch(e, sent, batch) })
+		o.w.Marks.EntryCut.reachIf(hasPostponedWrite(sent[len(b.Commands):]))
 		o.queues.applied(o.w, e, b.Reply, r.store)
 	} else if r.apply(e, nil) {
 		reply := n.applier.Reply()
@@ -110,15 +143,14 @@ func (o *oracle) read(n *node, b *machine.Batch) {
 	if o.w.tracing() {
 		o.w.tracef("%s reads at index %d:%s -> %.100q", n.id, index, describeCommands(b.Commands), b.Reply)
 	}
-	r.reads++
-	o.sameReplies(n, b, index, func(batch []fsm.Command) { r.reply = r.store.ReadBatch(batch, r.reads, r.reply[:0]) })
+	o.sameReplies(n, b, b.Commands, index, r.read)
 }
 
-// sameReplies lets the reference execute a client's batch, and compares the replies. index is the
-// position of the batch in the log.
-func (o *oracle) sameReplies(n *node, b *machine.Batch, index uint64, execute func([]fsm.Command)) {
+// sameReplies lets the reference execute a copy of sent, and compares the replies with those of b.
+// index is the position of the batch in the log.
+func (o *oracle) sameReplies(n *node, b *machine.Batch, sent []fsm.Command, index uint64, execute func([]fsm.Command)) {
 	var watches []fsm.Watch
-	batch := slices.Clone(b.Commands)
+	batch := slices.Clone(sent)
 	for i := range batch {
 		if batch[i].Watched != nil {
 			batch[i].Watched = &watches // the original list belongs to the connection
@@ -129,7 +161,8 @@ func (o *oracle) sameReplies(n *node, b *machine.Batch, index uint64, execute fu
 		}
 	}
 	execute(batch)
-	if want := n.reference.reply; !bytes.Equal(b.Reply, want) {
+	isInterrupted := b.IsAbandoned != nil && b.IsAbandoned() && bytes.Contains(b.Reply, []byte(resp.ErrStopping))
+	if want := n.reference.reply; !bytes.Equal(b.Reply, want) && !isInterrupted {
 		o.w.fail("equal states", "%s at index %d%s: replies %.200q, the reference %.200q",
 			n.id, index, describeCommands(batch), b.Reply, want)
 	}
@@ -152,7 +185,7 @@ func (o *oracle) isWatched(w fsm.Watch) bool {
 func (o *oracle) sameState(n *node, index uint64) {
 	c := &o.commits[index-1]
 	if c.state == 0 {
-		c.state = n.reference.store.Hash() | 1
+		c.state, c.level = n.reference.store.Hash()|1, n.reference.store.Level()
 	}
 	if n.alteration.index == 0 && n.applier.Store().Hash()|1 != c.state {
 		o.w.fail("equal states", "%s has another state at index %d", n.id, index)

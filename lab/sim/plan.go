@@ -20,6 +20,7 @@ type Plan struct {
 	Registers bool // clients use only single keys, and porcupine judges the history
 	Queues    bool `json:",omitempty"` // clients wait for elements of queues
 	Starved   bool `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
+	Parts     bool `json:",omitempty"` // some pipelines are executed in parts (parts.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
 	Pieces, OddSessions bool `json:",omitempty"`
@@ -143,6 +144,9 @@ func NewPlan(seed uint64) *Plan {
 	}
 	if leases := p.stream(streamPlan, 7, 0); leases.IntN(4) == 0 && !p.Leases {
 		p.useLeases(leases)
+	}
+	if p.stream(streamPlan, 9, 0).IntN(8) == 0 && !p.Queues && !p.Starved {
+		p.useParts()
 	}
 	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {
 		p.splitEntries(long)

@@ -103,6 +103,9 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		default:
 			c.work = &everything{w: w, generator: generator, author: author{user: cp.Index}, left: cp.Operations}
 		}
+		if p.Parts {
+			c.work = &inParts{workload: c.work, user: cp.Index}
+		}
 		w.users = append(w.users, c)
 	}
 	return w
@@ -127,6 +130,7 @@ func (w *World) play() {
 	w.heal()
 	w.recover()
 	if w.failure == nil {
+		w.checkPipelines()
 		w.checkHistory()
 	}
 }

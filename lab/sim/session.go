@@ -39,6 +39,9 @@ type session struct {
 	reads    int   // counter; a timer ends only the read that has set it
 	call     *call // the batch that it waits for
 	answered bool
+
+	isInParts bool  // the call continues a pipeline
+	unsettled *call // the newest one that was answered and is not settled
 }
 
 // frontEnd is the server of one node. It is reused for many runs, because only its counters
@@ -163,6 +166,9 @@ func (n *node) wakeSessions() {
 // giveUp does what a real connection does if its client disconnects during a batch: it first
 // waits for the answer.
 func (n *node) giveUp(b *machine.Batch) {
+	if b.HasNext() { // only the last part can wait
+		return
+	}
 	since := uint64(0)
 	if last := b.Commands[len(b.Commands)-1].Waiting; last != nil && b.Index == 0 {
 		since = last.Since
