@@ -175,6 +175,9 @@ func (c *Core) LastEntryUpTo(term uint64) (index, itsTerm uint64) {
 	return c.log.lastNotAfter(c.log.last(), term)
 }
 
+// TruncatedTerm returns the highest term of an entry that a leader has replaced since New; 0: none.
+func (c *Core) TruncatedTerm() uint64 { return c.log.truncatedTerm }
+
 // AllCommitted reports whether every entry of the log is committed.
 func (c *Core) AllCommitted() bool { return c.log.commit == c.log.last() }
 

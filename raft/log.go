@@ -23,7 +23,8 @@ type log struct {
 
 	writes []pendingWrite
 
-	uncommitted int // bytes of the entries above commit
+	uncommitted   int    // bytes of the entries above commit
+	truncatedTerm uint64 // the highest term of an entry that was truncated
 }
 
 // pendingWrite is a Write that is not durable yet. last is the highest index of this log that
@@ -44,6 +45,7 @@ func (l *log) append(entries ...Entry) {
 
 // truncate removes entry i and all later ones.
 func (l *log) truncate(i uint64) {
+	l.truncatedTerm = max(l.truncatedTerm, l.lastTerm())
 	if i <= l.commit {
 		panic(fmt.Sprintf("raft: truncation at %d, committed up to %d", i, l.commit))
 	}

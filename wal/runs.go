@@ -37,18 +37,25 @@ type Runs struct {
 	Stale string `json:",omitempty"`
 	// Rejoined is the newest run that all members have accepted although it was stale; 0: none.
 	Rejoined uint64 `json:",omitempty"`
+	// LastEntry is the last entry of the log at the newest start. The owner sets it.
+	LastEntry LastEntry `json:",omitzero"`
 }
+
+// LastEntry is the last entry of a log, and the run that has written it, or a later one.
+type LastEntry struct{ Index, Term, Run uint64 }
 
 // End returns the last version of v's run, and reports whether v is part of an ended run. A run that
 // is too old to be listed counts as ended, so that no number of restarts makes a node look like a copy.
-// So does each run before Rejoined, because late messages may still name it.
+// But restarts do not clear a node that is stale. Each run before Rejoined counts as ended, because late
+// messages may still name it.
 func (r *Runs) End(v Version) (Version, bool) {
 	for _, end := range r.Ended {
 		if end.Includes(v) {
 			return end, true
 		}
 	}
-	return v, v.Run < r.Rejoined || len(r.Ended) == keptRuns && v.Run>>32 < r.Ended[0].Run>>32
+	isTooOld := len(r.Ended) == keptRuns && v.Run>>32 < r.Ended[0].Run>>32
+	return v, v.Run < r.Rejoined || isTooOld && r.Stale == ""
 }
 
 // BeginRun ends the previous run and records a new one durably. Call it before the first Append.

@@ -38,6 +38,10 @@ func TestRuns(t *testing.T) {
 	for range keptRuns {
 		r = begin("a")
 	}
+	if _, ok := r.End(Version{2<<32 | 7, 12}); ok {
+		t.Error("many restarts have cleared a stale directory")
+	}
+	r.Stale = ""
 	if _, ok := r.End(want.Ended[1]); !ok || len(r.Ended) != keptRuns {
 		t.Errorf("%d runs are kept; an older one counts as ended: %t", len(r.Ended), ok)
 	}

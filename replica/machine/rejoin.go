@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"math"
+
 	"redoubt/raft"
 	"redoubt/replica/peer"
 	"redoubt/wal"
@@ -39,6 +41,16 @@ type watched struct {
 
 func (r *rejoin) restart() { *r = rejoin{id: r.id + 1, members: map[raft.NodeID]watched{}} }
 
+// noteLastEntry is called at the start. A copy may get entries before it knows that it is stale, even from a
+// leader that only its own vote has elected. They prove nothing, so it asks with the last entry before them.
+func (m *Machine) noteLastEntry() {
+	runs := &m.stale.runs
+	index, term := m.Core.LastEntryUpTo(math.MaxUint64)
+	if n := len(runs.Ended); n > 0 && (index != runs.LastEntry.Index || term != runs.LastEntry.Term) {
+		runs.LastEntry = wal.LastEntry{Index: index, Term: term, Run: runs.Ended[n-1].Run}
+	}
+}
+
 // watch applies rule 2 to a message for a stale node. ours: this directory has the version that it names.
 func (m *Machine) watch(msg *peer.Message, ours bool) {
 	r, v := &m.stale.rejoin, &msg.Versions
@@ -48,6 +60,9 @@ func (m *Machine) watch(msg *peer.Message, ours bool) {
 			r.restart() // a crash may have taken entries from it that only the others have now
 		}
 		w = watched{run: v.Own.Run, seen: v.Seen, firstMs: m.upMs()}
+	}
+	if !ours && m.stale.runs.LastEntry.Run > v.Seen.Run {
+		m.beginStop(msg.From) // an earlier process of this copy has taken part
 	}
 	watchedMs := m.upMs() - w.firstMs
 	if !ours && !w.seen.Includes(v.Seen) {
@@ -72,7 +87,7 @@ func (m *Machine) missing(has func(watched) bool) (ids []raft.NodeID) {
 
 // askToRejoin sends the request to all members. Until rule 2 holds, it has no ID, and can only be refused.
 func (m *Machine) askToRejoin() {
-	c := &m.stale
+	c, last := &m.stale, m.stale.runs.LastEntry
 	request := peer.ReplicaMessage{Type: peer.MsgRejoin, Boot: c.runs.Current}
 	if len(m.missing(func(w watched) bool { return w.quiet })) == 0 {
 		request.ID = c.rejoin.id
@@ -81,9 +96,8 @@ func (m *Machine) askToRejoin() {
 		if member.ID == m.Core.ID() {
 			continue
 		}
-		// This process may have got entries before it knew that it is stale. They prove nothing.
-		last := raft.Message{From: m.Core.ID(), To: member.ID, LogIndex: c.firstLast.index, LogTerm: c.firstLast.term}
-		m.fx.Sends = append(m.fx.Sends, peer.Message{Message: last, Replica: request})
+		msg := raft.Message{From: m.Core.ID(), To: member.ID, LogIndex: last.Index, LogTerm: last.Term}
+		m.fx.Sends = append(m.fx.Sends, peer.Message{Message: msg, Replica: request})
 	}
 }
 
@@ -110,7 +124,8 @@ func (m *Machine) rejoinAsked(msg *peer.Message) {
 //
 // Let T be the term of the copy's last entry. T had a leader before the copy was made, so no vote in T matters.
 // An entry of T that is committed is in the log of another member. A vote or an acknowledgement in a later
-// term was heard by a member, in this process or in one that had reached this term.
+// term was heard by a member, in this process or in one that had reached this term. If the copy has
+// helped to elect a leader, that leader may have truncated the entries that the copy lacks.
 func (m *Machine) lacksNothing(msg *peer.Message) bool {
 	c, v := &m.stale, &msg.Versions
 	seen := c.runs.Seen[msg.Incarnation]
@@ -121,8 +136,10 @@ func (m *Machine) lacksNothing(msg *peer.Message) bool {
 	if isAdmitted(v, seen) {
 		return true
 	}
-	return term == msg.LogTerm && term >= max(m.bootTerm, c.heardTerms.get(msg.From)) &&
-		!m.Core.AddedMemberAfter(index)
+	if term != msg.LogTerm || term < max(m.bootTerm, c.heardTerms.get(msg.From)) {
+		return false
+	}
+	return m.Core.TruncatedTerm() < term && !m.Core.AddedMemberAfter(index)
 }
 
 // rejoinAnswered counts the answer of a member. admitted: the member is no stale copy itself, as far as this

@@ -64,6 +64,7 @@ func TestMemberAgreesIfTheCopyLacksNothing(t *testing.T) {
 		{name: "the original has voted since", disk: grown, from: "n2", heard: raft.Message{Type: raft.MsgVoteReply}, says: copied},
 		{name: "the original has proposed a term", disk: grown, from: "n2", heard: raft.Message{Type: raft.MsgPreVote}, says: copied, agrees: true},
 		{name: "the others have a new leader", disk: grown, from: "n3", heard: withNoop, says: copied, agrees: true},
+		{name: "a new leader has replaced an entry", disk: diskWith(2, 1, 2, 2), from: "n3", heard: withNoop, says: copied},
 		{name: "the others have a new member", disk: grown, from: "n3", heard: withMember, says: copied},
 		{name: "the original has started later", disk: grown, says: earlier},
 	} {
@@ -157,6 +158,20 @@ func TestStaleNodeRejoinsWhenAllHaveAgreed(t *testing.T) {
 	// Late messages still name the original.
 	if n.asks(10, true); n.Stale() || n.Problems().Has(ProblemStaleCopy) {
 		t.Fatalf("stale %t, problems %v", n.Stale(), n.Problems())
+	}
+}
+
+// Only a copy whose log is as the original has left it may ask, however often it was started.
+func TestStaleNodeThatHasGotEntriesBeforeItsStart(t *testing.T) {
+	for stops, disk := range map[bool]raft.State{false: diskWith(2, 1, 2), true: diskWith(3, 1, 2, 3)} {
+		n := newStaleNode()
+		runs := *n.RunsToSave()
+		runs.Ended, runs.Current = append(runs.Ended, n.Version()), 7<<32
+		n.Machine = machineOf(disk)
+		n.BeginRun(runs)
+		if request := n.asks(10, true); (request.ID == 0) != stops || errors.Is(n.Refusal(), ErrStale) != stops {
+			t.Errorf("with %d entries: request %+v, refusal %v", len(disk.Entries), request, n.Refusal())
+		}
 	}
 }
 

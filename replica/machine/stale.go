@@ -3,7 +3,6 @@ package machine
 import (
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 
 	"redoubt/raft"
@@ -51,14 +50,13 @@ type staleCheck struct {
 	tookPart  bool                        // this node had accepted one of these copies
 
 	rejoin     rejoin
-	firstLast  struct{ index, term uint64 } // the last entry of the log at the start
-	heardTerms byMember[uint64]             // the highest term in which a member may have promised something
+	heardTerms byMember[uint64] // the highest term in which a member may have promised something
 }
 
 // BeginRun gives the machine the result of wal.Log.BeginRun.
 func (m *Machine) BeginRun(runs wal.Runs) {
 	m.stale = staleCheck{runs: runs, bases: map[raft.NodeID]wal.Version{}, staleAtMs: map[raft.NodeID]int64{}}
-	m.stale.firstLast.index, m.stale.firstLast.term = m.Core.LastEntryUpTo(math.MaxUint64)
+	m.noteLastEntry()
 	if runs.Stale != "" {
 		m.becomeStale(raft.NodeID(runs.Stale))
 	}
