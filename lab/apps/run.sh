@@ -62,7 +62,7 @@ run_program() {
 	local name=${1%.*} through=$2 address=$3 what result seen status
 	name=${name%_app}
 	local seconds=180
-	[ "$name" != million ] || seconds=1800
+	[[ $name != million* ]] || seconds=1800
 	local log=$logs/$name-$through.log
 	: >"$LEDGER"
 	redis-cli -h "${address%:*}" -p "${address#*:}" -n 15 flushdb >/dev/null
@@ -94,7 +94,7 @@ for file in "${programs[@]}"; do
 		run_program "$file" server "$SERVER"
 	else
 		make_leader
-		if [[ $file != *_app.* ]]; then # see README.md
+		if [[ $file != *_app.* && $file != million* ]]; then # see README.md
 			run_program "$file" leader 127.0.0.1:$port
 			await_cluster
 			make_leader
