@@ -166,6 +166,53 @@ func (w *Stopwatch) readClock(first int) {
 	w.lookedNs, w.timed = nowNs, w.done
 }
 
+// timing is what was measured of one write or transaction. Its numbers begin at 0.
+type timing struct {
+	slow    []slowCommand
+	scripts [][]ScriptedCommand
+}
+
+// numbers returns how many numbers the Stopwatch gives to c.
+func (c *Command) numbers() int {
+	if c.Exec != nil {
+		return len(c.Exec.Commands)
+	}
+	return 1
+}
+
+// timingOf returns the timing of c, which was executed last.
+func (w *Stopwatch) timingOf(c *Command) (t timing) {
+	if w == nil {
+		return t
+	}
+	w.stop()
+	first := w.done - c.numbers()
+	for _, slow := range w.slow {
+		if slow.number >= first {
+			t.slow = append(t.slow, slowCommand{slow.number - first, slow.tookNs})
+		}
+	}
+	for n := first; n < w.done && w.Scripts != nil; n++ {
+		t.scripts = append(t.scripts, w.Scripts[n])
+	}
+	return t
+}
+
+// add counts c with the timing that it had in an earlier batch.
+func (w *Stopwatch) add(c *Command, t timing) {
+	if w == nil {
+		return
+	}
+	w.stop()
+	for _, slow := range t.slow {
+		w.slow = append(w.slow, slowCommand{w.done + slow.number, slow.tookNs})
+	}
+	for i := 0; i < len(t.scripts) && w.Scripts != nil; i++ {
+		w.Scripts[w.done+i] = t.scripts[i]
+	}
+	w.skip(c.numbers())
+}
+
 // Take calls slow for each slow command and then forgets them. batch must be the batch that was
 // measured.
 func (w *Stopwatch) Take(batch []Command, slow func(c *Command, tookNs int64)) {

@@ -196,6 +196,7 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 // memory, so only one batch has them at a time.
 type Settled struct {
 	reply   []byte
+	timing  timing // of a write
 	view    *Store // for a read
 	release func()
 }
@@ -204,7 +205,7 @@ type Settled struct {
 func (s *Store) settle(c *Command, reply []byte) {
 	switch c.Class() {
 	case command.Write:
-		c.Settled = &Settled{reply: bytes.Clone(reply)}
+		c.Settled = &Settled{reply: bytes.Clone(reply), timing: s.stopwatch.timingOf(c)}
 	case command.Session:
 		c.Settled = &Settled{reply: c.Literal}
 	default:
@@ -222,7 +223,7 @@ func (s *Store) settle(c *Command, reply []byte) {
 func (s *Store) readSettled(c *Command, own *localReads, dst []byte) []byte {
 	v := c.Settled.view
 	if v == nil {
-		s.stopwatch.skip(1)
+		s.stopwatch.add(c, c.Settled.timing)
 		return append(dst, c.Settled.reply...)
 	}
 	read := *c

@@ -1,0 +1,285 @@
+package server
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/fsm/command"
+	"redoubt/internal/await"
+	"redoubt/replica"
+	"redoubt/replica/machine"
+	"redoubt/resp"
+)
+
+// These commands count many steps, but take little time.
+var (
+	longWrite = "PFMERGE long" + strings.Repeat(" x", 830) // it uses the share of its entry
+	longRead  = "PFCOUNT long" + strings.Repeat(" x", 860) // it is settled between two writes
+)
+
+// gap stops one pipeline after its first part.
+type gap struct {
+	isReached atomic.Bool
+	over      chan struct{}
+}
+
+// gapNode is a node that stops at the gap of a partsScene.
+type gapNode struct {
+	Node
+	next *atomic.Pointer[gap]
+}
+
+func (n gapNode) Execute(b *machine.Batch) error {
+	if err := n.Node.Execute(b); err != nil || !b.HasNext() {
+		return err
+	}
+	g := n.next.Swap(nil)
+	if g == nil {
+		return nil
+	}
+	g.isReached.Store(true)
+	if b.Waiter != nil { // the event loop must serve other clients
+		var isOver atomic.Bool
+		go func() {
+			<-g.over
+			isOver.Store(true)
+			b.Waiter.Resume()
+		}()
+		for !isOver.Load() {
+			b.Waiter.Await()
+		}
+	}
+	<-g.over
+	return nil
+}
+
+// partsScene has a client whose pipelines are executed in parts, and another client of the same node.
+type partsScene struct {
+	*instance     // a follower, if there is one
+	t             *testing.T
+	nodes         []*instance
+	client, other *wire
+	next          atomic.Pointer[gap]
+}
+
+func newPartsScene(t *testing.T, size int) *partsScene {
+	t.Parallel()
+	s := &partsScene{t: t}
+	s.nodes = startNodes(t, size, nil, func(*replica.Config) {}, func(n Node) Node { return gapNode{n, &s.next} })
+	s.instance = s.nodes[(leaderOf(t, s.nodes)+1)%size]
+	s.client, s.other = dial(t, "tcp", s.addr), dial(t, "tcp", s.addr)
+	awaitField(t, s.other, "INFO raft", "raft_command_level:4")
+	awaitField(t, s.other, "CONFIG SET command-max-steps 260000 script-max-steps 130000", "+OK")
+	return s
+}
+
+// send sends a pipeline, and calls between after its first part.
+func (s *partsScene) send(lines []string, between func()) {
+	s.t.Helper()
+	g := &gap{over: make(chan struct{})}
+	defer close(g.over)
+	s.next.Store(g)
+	s.client.send(s.t, strings.Join(lines, "\r\n")+"\r\n")
+	await.Until(s.t, "the first part is executed", g.isReached.Load)
+	between()
+}
+
+// expect reads replies that have these beginnings.
+func (s *partsScene) expect(replies ...string) {
+	s.t.Helper()
+	for i, want := range replies {
+		if got := s.client.reply(s.t); !strings.HasPrefix(got, want) {
+			s.t.Fatalf("reply %d is %q, want %q", i, got, want)
+		}
+	}
+}
+
+func (s *partsScene) stop(in *instance) {
+	in.nodeClosed = true
+	if err := in.replica.Close(); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+var (
+	// The commands after longWrite are not executed yet.
+	postponedRest = []string{"INCR n", longWrite, "INCR n", "GET n", "INCR n"}
+	// The commands from longRead on have no replies yet, but the writes are executed.
+	settledRest = []string{"INCR n", longRead, "INCR n", "GET n", "INCR n"}
+)
+
+func TestRestOfAPipelineGoesToTheNextLeader(t *testing.T) {
+	s := newPartsScene(t, 3)
+	s.send(postponedRest, func() {
+		s.stop(s.nodes[leaderOf(t, s.nodes)])
+		awaitField(t, s.other, "SET elected 1", "+OK")
+	})
+	s.expect(":1", "+OK", ":2", "$1\r\n2", ":3")
+}
+
+func TestSettledCommandsNeedNoLeader(t *testing.T) {
+	s := newPartsScene(t, 3)
+	s.send(settledRest, func() {
+		for _, in := range s.nodes {
+			if in != s.instance {
+				s.stop(in)
+			}
+		}
+	})
+	s.expect(":1", ":0", ":2", "$1\r\n2", ":3")
+}
+
+func TestNodeStopsBetweenTwoParts(t *testing.T) {
+	for name, c := range map[string]struct {
+		lines   []string
+		replies []string
+		n       string
+	}{
+		"postponed": {postponedRest, []string{":1", "+OK", "-UNCERTAIN", "-CLUSTERDOWN"}, "1"},
+		"settled":   {settledRest, []string{":1", "-CLUSTERDOWN", "-UNCERTAIN", "-CLUSTERDOWN", "-UNCERTAIN"}, "3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newPartsScene(t, 3)
+			s.send(c.lines, func() { s.stop(s.instance) })
+			s.expect(c.replies...)
+			if rest := s.client.rest(t); rest != "" {
+				t.Errorf("further replies: %q", rest)
+			}
+			next := s.nodes[(slices.Index(s.nodes, s.instance)+1)%3]
+			dial(t, "tcp", next.addr).want(t, "GET n", "$1\r\n"+c.n+"\r\n")
+		})
+	}
+}
+
+func TestKillEndsAPipelineBetweenTwoParts(t *testing.T) {
+	s := newPartsScene(t, 1)
+	id := strings.Trim(s.client.do(t, "CLIENT ID"), ":\r\n")
+	s.send(postponedRest, func() { s.other.want(t, "CLIENT KILL ID "+id, ":1\r\n") })
+	awaitField(t, s.other, "INFO clients", "connected_clients:1\r\n")
+	s.other.want(t, "GET n", "$1\r\n1\r\n")
+}
+
+// Only one pipeline of a node has views at a time. So a lost view would make long reads fail for ever.
+func TestViewsOfSettledReadsEndWithTheirConnection(t *testing.T) {
+	for name, end := range map[string]func(*partsScene){
+		"killed": func(s *partsScene) { s.other.want(s.t, "CLIENT KILL TYPE normal", ":1\r\n") },
+		"broken": func(s *partsScene) { s.client.Close() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newPartsScene(t, 1)
+			s.other.do(t, "SETRANGE big 100000 x")
+			s.send([]string{"GETEX big", longRead, "GETEX big", longRead, "GET n", "INCR n"}, func() { end(s) })
+			await.Until(t, "another long read is settled", func() bool {
+				b := machine.NewBatch()
+				for _, line := range []string{longRead, "DEL k"} {
+					args := bytes.Fields([]byte(line))
+					b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: command.Lookup(args[0]), Args: args})
+				}
+				return string(s.repliesTo(b)) == ":0\r\n:0\r\n"
+			})
+			s.other.want(t, "GET n", "$1\r\n1\r\n")
+		})
+	}
+}
+
+// The rest has passed the check of the pause. So a cut-over must wait for it.
+func TestPauseCountsAPipelineUntilItsLastPart(t *testing.T) {
+	s := newPartsScene(t, 1)
+	s.send(postponedRest, func() {
+		s.other.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n")
+		if n := s.writesInProgress(); n != 1 {
+			t.Errorf("%d writes are in progress", n)
+		}
+	})
+	s.expect(":1", "+OK", ":2", "$1\r\n2", ":3")
+	if n := s.writesInProgress(); n != 0 {
+		t.Errorf("at the end, %d writes are in progress", n)
+	}
+}
+
+// A command has the rights of its position in the log.
+func TestRightsChangeBetweenTwoParts(t *testing.T) {
+	s := newPartsScene(t, 1)
+	s.send(postponedRest, func() { s.other.want(t, "ACL SETUSER default -incr", "+OK\r\n") })
+	s.expect(":1", "+OK", "-NOPERM", "$1\r\n1", "-NOPERM")
+	s.other.want(t, "ACL SETUSER default +incr", "+OK\r\n")
+	s.send(settledRest, func() { s.other.want(t, "ACL SETUSER default -incr -get", "+OK\r\n") })
+	s.expect(":2", ":0", ":3", "$1\r\n3", ":4")
+}
+
+func TestEachPartKeepsItsDatabase(t *testing.T) {
+	s := newPartsScene(t, 1)
+	for _, long := range []string{longWrite, longRead} {
+		s.other.want(t, "FLUSHALL", "+OK\r\n")
+		s.send([]string{
+			"INCR n", "SELECT 1", long, "INCRBY n 10", "SELECT 2", "INCRBY n 100", "SELECT 1", "GET n", "SELECT 0", "INCR n",
+		}, func() {})
+		s.expect(":1", "+OK", "", ":10", "+OK", ":100", "+OK", "$2\r\n10", "+OK", ":2")
+	}
+}
+
+// A WATCH sees the key as it is at its position: before the other client's write, unless it is postponed.
+func TestWatchedKeyChangesBetweenTwoParts(t *testing.T) {
+	s := newPartsScene(t, 1)
+	for _, c := range []struct{ first, second, exec string }{
+		{"WATCH k", longWrite, "*-1"},
+		{longWrite, "WATCH k", "*1"},
+		{"WATCH k", longRead, "*-1"},
+		{longRead, "WATCH k", "*-1"},
+	} {
+		lines := []string{"INCR n", c.first, c.second, "INCR n", "MULTI", "INCR n", "EXEC"}
+		s.send(lines, func() { s.other.do(t, "INCR k") })
+		s.expect(":", "", "", ":", "+OK", "+QUEUED", c.exec)
+	}
+}
+
+func TestBlockingCommandInALaterPart(t *testing.T) {
+	s := newPartsScene(t, 1)
+	s.send([]string{longWrite, "BLPOP jobs 0", "PING"}, func() {})
+	awaitField(t, s.other, "INFO clients", "blocked_clients:1\r\n")
+	s.other.do(t, "RPUSH jobs a")
+	s.expect("+OK", "*2", "+PONG")
+}
+
+// A pipeline is admitted as a whole, as if it had one part.
+func TestMemoryFillsBetweenTwoParts(t *testing.T) {
+	s := newPartsScene(t, 1)
+	s.send(postponedRest, func() { s.other.want(t, "CONFIG SET maxmemory 1", "+OK\r\n") })
+	s.expect(":1", "+OK", ":2", "$1\r\n2", ":3")
+	s.client.want(t, "INCR n", "-"+resp.ErrOOM+"\r\n")
+}
+
+// If the invalidation came first, the client would keep the value for ever.
+func TestInvalidationFollowsTheReplyOfALaterPart(t *testing.T) {
+	s := newPartsScene(t, 1)
+	s.client.do(t, "HELLO 3", "CLIENT TRACKING ON")
+	s.other.do(t, "SETRANGE big 100000 x", "SET k old")
+	s.send([]string{"GETEX big", longRead, "GET k", "INCR n"}, func() { s.other.do(t, "SET k new") })
+	s.expect("$100001", ":0", "$3\r\nold", ":1", ">2\r\n$10\r\ninvalidate")
+}
+
+func TestSettledCommandsAreMeasured(t *testing.T) {
+	s := newPartsScene(t, 1)
+	monitor := dial(t, "tcp", s.addr)
+	s.other.do(t, "CONFIG SET slowlog-log-slower-than 0", "SLOWLOG RESET")
+	s.send([]string{"DEL a", longRead, "DEL b", "MULTI", "DEL c", "DEL d", "EXEC", "TYPE e", "DEL f"}, func() {})
+	s.expect(":0", ":0", ":0", "+OK", "+QUEUED", "+QUEUED", "*2", "+none", ":0")
+	slow := s.other.do(t, "SLOWLOG GET 100")
+	for _, key := range []string{"a", "long", "b", "c", "d", "e", "f"} {
+		if n := strings.Count(slow, "\r\n"+key+"\r\n"); n != 1 {
+			t.Errorf("the slow log has the command on %s %d times", key, n)
+		}
+	}
+
+	monitor.want(t, "MONITOR", "+OK\r\n")
+	s.send([]string{"DEL a", longRead, "GET b", `EVAL "redis.call('del','c')" 0`, "DEL d"}, func() {})
+	for _, want := range []string{`"DEL" "a"`, `"PFCOUNT"`, `"GET" "b"`, `"EVAL"`, `lua] "del" "c"`, `"DEL" "d"`} {
+		if got := monitor.reply(t); !strings.Contains(got, want) {
+			t.Fatalf("MONITOR shows %.100q, want %q", got, want)
+		}
+	}
+}
