@@ -114,7 +114,7 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	own := localReads{seeds: seeds{^s.entry.seed}, first: len(dst), base: len(dst)}
 	head, tail := splitAfterWrites(batch)
 	s.postponed = 0
-	if s.level >= Level4 && s.settledViews == 0 { // longer replies are settled, so that they can leave in parts
+	if s.maySettle() { // longer replies are settled, so that they can leave in parts
 		s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
 	}
 	s.stopwatch.start()
@@ -175,7 +175,7 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 			case settled == 0:
 				dst = s.readOwn(c, own, dst)
 			}
-			if settled > 0 || !isWrite && s.reads.isUsedUp() && s.settledViews == 0 {
+			if settled > 0 || !isWrite && s.reads.isUsedUp() && s.maySettle() {
 				s.settle(&part[i], dst[start:])
 				dst = dst[:start]
 				settled++
@@ -200,6 +200,10 @@ type Settled struct {
 	view    *Store // for a read
 	release func()
 }
+
+// maySettle reports whether the reads of a batch may get views. Below Level4 the reads of a transaction use
+// their limit too, so any command after it would be settled.
+func (s *Store) maySettle() bool { return s.level >= Level4 && s.settledViews == 0 }
 
 // settle gives a command its outcome. A write has the reply already.
 func (s *Store) settle(c *Command, reply []byte) {
