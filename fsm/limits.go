@@ -286,6 +286,17 @@ func (m *meter) isUsedUp() bool {
 // count counts steps that the command is about to take.
 func (c *call) count(steps int) { c.store.meter.Count(steps, 0) }
 
+// poll lets others end a command that has counted its steps in advance, see Store.OnPoll.
+func (c *call) poll() {
+	poll := c.store.meter.poll
+	if c.isScripted() {
+		poll = c.store.pollScript
+	}
+	if poll != nil {
+		poll()
+	}
+}
+
 // countBytes counts bytes that the command is about to read.
 func (c *call) countBytes(n int) { c.count(n / copiedBytes) }
 

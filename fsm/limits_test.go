@@ -884,3 +884,36 @@ func TestBacklogIsDeliveredInParts(t *testing.T) {
 		}
 	}
 }
+
+// Below Level4, the reads of a transaction can use up the limit of all reads. A command that waits must not
+// be settled then, because its client would never get a reply.
+func TestNothingIsSettledBelowLevel4(t *testing.T) {
+	l := newLimited(t, "many elements").atLevel(3)
+	transaction := Command{Proto: 2, Exec: &Exec{Commands: commandsOf("SET a 1", "PFCOUNT"+strings.Repeat(" x", 400))}}
+	batch := append([]Command{transaction, {Literal: []byte("+PONG\r\n")}}, commandsOf("BLPOP jobs 0")...)
+	batch[2].Waiting = &Waiting{}
+	if replies := l.applyEntry(batch); l.origin.Postponed() > 0 || !strings.HasSuffix(replies, "+PONG\r\n") {
+		t.Errorf("the replies are %q, and %d commands are postponed", replies, l.origin.Postponed())
+	}
+}
+
+// LCS counts its steps before it begins. That polls only twice.
+func TestLCSCanBeInterrupted(t *testing.T) {
+	s := newest(Config{})
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SETRANGE", "a", "2500", "x")), nil)
+	for isScript, c := range map[bool]Command{
+		false: commandIn(0, "LCS", "a", "a"),
+		true:  commandIn(0, "EVAL_RO", "return redis.pcall('lcs','a','a')", "0"),
+	} {
+		polls := 0
+		s.OnPoll(func(inScript bool) {
+			polls++
+			if polls > 4 && inScript == isScript {
+				panic(Interruption("ERR interrupted"))
+			}
+		})
+		if reply := s.ReadBatch([]Command{c}, 1, nil); string(reply) != "-ERR interrupted\r\n" {
+			t.Errorf("%s replies %.50q", c.Args[0], reply)
+		}
+	}
+}

@@ -482,7 +482,7 @@ func lcs(c *call) {
 	c.refuseIf(int64(a.Len()+1)*int64(b.Len()+1) > int64(c.store.maxBulkBytes)/4, resp.ErrLCSMemory)
 	c.count(a.Len() * b.Len() / 64)
 	c.countMemory(4 * (a.Len() + 1) * (b.Len() + 1))
-	t := newLCSTable(a.Bytes(), b.Bytes())
+	t := newLCSTable(a.Bytes(), b.Bytes(), c.poll)
 	switch {
 	case opts.idx:
 		c.lcsIndexes(t, opts)
@@ -500,10 +500,16 @@ type lcsTable struct {
 	cells []uint32 // row by row, (len(a)+1) × (len(b)+1)
 }
 
-func newLCSTable(a, b []byte) *lcsTable {
+// lcsPollCells is about two milliseconds of work.
+const lcsPollCells = 1 << 20
+
+func newLCSTable(a, b []byte, poll func()) *lcsTable {
 	width := len(b) + 1
 	t := &lcsTable{a: a, b: b, cells: make([]uint32, (len(a)+1)*width)}
 	for i := range a {
+		if (i+1)*width%lcsPollCells < width {
+			poll()
+		}
 		above, row := t.cells[i*width:(i+1)*width], t.cells[(i+1)*width:(i+2)*width]
 		for j := range b {
 			if a[i] == b[j] {
