@@ -119,7 +119,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		c.err(resp.ErrScriptMemory)
 	default:
 		c.err(resp.ScriptEnded(err))
-		if steps < most { // it is a read that took too long for the main goroutine, see TryReadBatch
+		if steps < most { // it is a read that took too long for the main goroutine, see ReadLimits
 			s.meter.steps = -1
 		}
 	}

@@ -574,7 +574,7 @@ func (n *busyNode) endView() {
 func (n *busyNode) work(t *testing.T, c *traffic) {
 	switch r := c.rng.IntN(100); {
 	case r < 20:
-		n.TryReadBatch(c.reads(n.Store), c.rng.Uint64(), pickOf(c.rng, 1, 50, 1000, 1_000_000), nil)
+		n.ReadPart(c.reads(n.Store), c.rng.Uint64(), ReadLimits{Steps: pickOf[int64](c.rng, 1, 50, 1000, 1_000_000)}, nil)
 	case r < 22:
 		n.endView()
 		n.view = n.View()

@@ -449,13 +449,6 @@ func (s *Store) ReadBatch(batch []Command, seed uint64, dst []byte) []byte {
 	return dst
 }
 
-// TryReadBatch is ReadPart for reads that must be short. If ok is false, they need more than maxSteps, and
-// nothing was replied. Run them on a View then.
-func (s *Store) TryReadBatch(batch []Command, seed uint64, maxSteps int, dst []byte) (replies []byte, ok bool) {
-	replies = s.ReadPart(batch, seed, ReadLimits{Steps: int64(maxSteps)}, dst)
-	return replies, s.postponed == 0 || s.postponed < len(batch)
-}
-
 func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, dst []byte) []byte {
 	attempt := readAttempt{counters: s.observer.counters}
 	start, steps := len(dst), int64(0)

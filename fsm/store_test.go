@@ -342,8 +342,8 @@ func TestLongReadsAreAborted(t *testing.T) {
 		{"LCS a b", false},
 	} {
 		batch := []Command{commandIn(0, "GET", "key2"), commandIn(0, strings.Fields(test.text)...)}
-		got, ok := s.TryReadBatch(batch, 1, 100, []byte("before"))
-		want := []byte("before")
+		got := s.ReadPart(batch, 1, ReadLimits{Steps: 100}, []byte("before"))
+		want, ok := []byte("before"), s.Postponed() == 0
 		if ok {
 			want = s.ReadBatch(batch, 1, want)
 		}
@@ -364,7 +364,7 @@ func TestAbortedReadsCountOnce(t *testing.T) {
 	}
 	batch[1].Watched, batch[3].Watched = &noted, &noted
 	before := s.Stats()
-	if _, ok := s.TryReadBatch(batch, 1, 100, nil); ok {
+	if s.ReadPart(batch, 1, ReadLimits{Steps: 100}, nil); s.Postponed() < len(batch) {
 		t.Fatal("the batch was not given up")
 	}
 	if len(noted) != 1 || fmt.Sprint(s.Stats()) != fmt.Sprint(before) {
@@ -411,7 +411,8 @@ func TestLongReadWithRefusedWatch(t *testing.T) {
 		watched := make([]Watch, earlier)
 		batch := commandsOf("WATCH k", "WATCH secret", "LRANGE k 0 -1")
 		batch[0].Watched, batch[1].Watched = &watched, &watched
-		if _, ok := l.origin.TryReadBatch(batch, 1, 100, nil); ok || len(watched) != earlier {
+		l.origin.ReadPart(batch, 1, ReadLimits{Steps: 100}, nil)
+		if ok := l.origin.Postponed() < len(batch); ok || len(watched) != earlier {
 			t.Errorf("answered: %v; %d keys are watched, want %d", ok, len(watched), earlier)
 		}
 	}

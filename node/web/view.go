@@ -112,9 +112,9 @@ func (s *Server) writePage(w http.ResponseWriter, r *http.Request, page any) {
 const codeTooLarge = "TOOLARGE"
 
 // read runs a command. If that needs more than maxSteps, it stops before it copies the reply.
-func (v *view) read(maxSteps int, c fsm.Command) (resp.Value, *problem) {
-	reply, ok := v.store.TryReadBatch([]fsm.Command{c}, 0, maxSteps, nil)
-	if !ok {
+func (v *view) read(maxSteps int64, c fsm.Command) (resp.Value, *problem) {
+	reply := v.store.ReadPart([]fsm.Command{c}, 0, fsm.ReadLimits{Steps: maxSteps}, nil)
+	if v.store.Postponed() > 0 {
 		return resp.Value{}, newProblem(http.StatusUnprocessableEntity, codeTooLarge,
 			"the next part is too large for a page: read it with %s", c.Args[0])
 	}

@@ -14,7 +14,7 @@ import (
 // simulator can drive it.
 type Applier struct {
 	// MaxReadSteps limits the work of a batch of reads before it becomes a long read, see
-	// fsm.TryReadBatch.
+	// fsm.ReadLimits.
 	MaxReadSteps int
 	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
 	KeepsReplies bool
