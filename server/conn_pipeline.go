@@ -133,9 +133,7 @@ func (c *conn) nextPart() bool {
 	b.Reply = b.Reply[:0]
 	c.checkOutput(0)
 	if len(c.out) > maxIdleBytes {
-		c.write()
-		end, _ := c.outbox.writeReplies(nil)
-		c.behind = c.outbox.await(end, c.maxOutput/2) // room for the next part
+		c.writeUntil(c.maxOutput / 2) // room for the next part
 	}
 	if c.isDead() && !b.IsNextSettled() {
 		return false

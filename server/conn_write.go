@@ -64,7 +64,10 @@ func (c *conn) tooMuchOutput(bytes int) {
 
 // write sends all queued replies. It waits for the client only if more replies wait than its limit
 // allows.
-func (c *conn) write() {
+func (c *conn) write() { c.writeUntil(c.maxOutput) }
+
+// writeUntil sends all queued replies, and returns when at most mayWait bytes wait for the client.
+func (c *conn) writeUntil(mayWait int) {
 	if !c.isLoggedIn() {
 		c.unauthBytes += len(c.out)
 		if c.unauthBytes > maxUnauthOutputBytes {
@@ -77,7 +80,7 @@ func (c *conn) write() {
 		c.out = nil // the outbox keeps and counts this memory
 		c.countMemory()
 		c.outbox.keepReplies()
-		c.behind = c.outbox.await(end, c.maxOutput)
+		c.behind = c.outbox.await(end, mayWait)
 	}
 	if c.isDead() {
 		c.enter(closing)
