@@ -74,3 +74,15 @@ func TestHealthOfANodeThatIsNotReady(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitThatIsHitAgainIsAProblem(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 1), background(t)
+	c.startAll()
+	client := c.nodes[0].client()
+	check(t, client.ConfigSet(ctx, "script-max-steps", "1000").Err())
+	for range 3 {
+		client.Eval(ctx, "while true do end", nil)
+	}
+	c.await("the problem", func() bool { return strings.Contains(client.Info(ctx, "raft").Val(), "limit_reached") })
+}

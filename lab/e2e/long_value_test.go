@@ -42,15 +42,3 @@ func TestValueThatIsSentInPieces(t *testing.T) {
 		t.Errorf("the node that was down has %d other bytes, %v", len(got), err)
 	}
 }
-
-func TestLimitThatIsHitAgainIsAProblem(t *testing.T) {
-	t.Parallel()
-	c, ctx := newCluster(t, 1), background(t)
-	c.startAll()
-	client := c.nodes[0].client()
-	check(t, client.ConfigSet(ctx, "script-max-steps", "1000").Err())
-	for range 3 {
-		client.Eval(ctx, "while true do end", nil)
-	}
-	c.await("the problem", func() bool { return strings.Contains(client.Info(ctx, "raft").Val(), "limit_reached") })
-}
