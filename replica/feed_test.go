@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/replica/changes"
 )
@@ -114,5 +116,53 @@ func TestFeedHasAGapAfterASnapshot(t *testing.T) {
 	behind, again := readFeed(t, feed(down), gap.First, "end")
 	if again != nil || !slices.Equal(behind, all[len(all)-len(behind):]) || len(before)+len(behind) >= len(all) {
 		t.Fatalf("after the gap there are %d of %d changes: %v", len(behind), len(all), again)
+	}
+}
+
+// staller lets an entry wait after the change of the key "stall".
+type staller struct {
+	hearer
+	wait func()
+}
+
+func (s *staller) Changed(c *fsm.Change) {
+	if string(c.Key) == "stall" {
+		s.wait()
+	}
+}
+
+// The node stops in the middle of an entry. The feed has got its first changes, and must not keep them.
+func TestInterruptedEntryIsAppliedOnceAfterARestart(t *testing.T) {
+	t.Parallel()
+	stalled, quit := make(chan struct{}), make(chan chan struct{}, 1)
+	listener := &staller{wait: func() {
+		close(stalled)
+		<-<-quit
+	}}
+	g := newGroup(t, 1, func(c *Config) {
+		c.Listener, c.Changes = listener, changes.New(changes.Config{Dir: c.DataDir.Path + "/changes", Log: c.Log})
+	})
+	g.want(0, ":1\r\n", "INCR before")
+	stopped, failed := g.nodes[0], make(chan error)
+	quit <- stopped.quit
+	big := "SET big " + strings.Repeat("x", 300<<10) // it fills a frame of the feed
+	go func() {
+		const script = "redis.call('incr','n')for--[[]]i=1,(5e6)do--[[]]end;redis.call('incr','n')"
+		failed <- stopped.Execute(batchOf("INCR n", big, "INCR stall", "EVAL "+script+" 0"))
+	}()
+	<-stalled
+	g.close(0)
+	if err := <-failed; err == nil || !stopped.applier.Store().WasInterrupted() {
+		t.Fatalf("the entry was not interrupted: %v", err)
+	}
+
+	listener.wait = func() {}
+	g.open(0)
+	g.want(0, "$1\r\n3\r\n+OK\r\n", "GET n", "SET end 1")
+	lines, gap := readFeed(t, g.nodes[0].config.Changes, changes.EndOf(0), "end")
+	keys := []string{"before", "n", "big", "stall", "n", "n", "end"}
+	hasKey := func(line, key string) bool { return strings.Contains(line, strconv.Quote(key)) }
+	if gap != nil || !slices.EqualFunc(lines, keys, hasKey) {
+		t.Errorf("the feed has %.60q, want changes of %q: %v", lines, keys, gap)
 	}
 }
