@@ -47,15 +47,25 @@ func (s *executor) setUsers(users *acl.Users) {
 // Denied returns why a user may not run a command as a client has sent it. Resolve has accepted
 // the command. The user also needs the right to a command within it.
 func Denied(users *acl.Users, user uint64, s *command.Spec, args [][]byte) acl.Denial {
-	d, _ := check(users, user, s, args)
-	if inner, innerArgs := s.Inner(args); d.Reason == acl.Allowed && inner != nil {
-		d, _ = check(users, user, inner, innerArgs)
-		if d.Reason != acl.Allowed {
-			d.At, d.Needed = d.At+s.InnerAt, cmp.Or(d.Needed, inner.Name)
-		}
-	}
+	d, _ := checkWithInner(users, user, s, args)
 	return d
 }
+
+func checkWithInner(users *acl.Users, user uint64, s *command.Spec, args [][]byte) (_ acl.Denial, comparisons int) {
+	d, comparisons := check(users, user, s, args)
+	inner, innerArgs := s.Inner(args)
+	if d.Reason != acl.Allowed || inner == nil {
+		return d, comparisons
+	}
+	d, more := check(users, user, inner, innerArgs)
+	if d.Reason != acl.Allowed {
+		d.At, d.Needed = d.At+s.InnerAt, cmp.Or(d.Needed, inner.Name)
+	}
+	return d, comparisons + more
+}
+
+// ruleComparisons is the number of comparisons with rules in one step.
+const ruleComparisons = 4
 
 // check checks the right to a command and to those that it stands for.
 func check(users *acl.Users, user uint64, s *command.Spec, args [][]byte) (_ acl.Denial, comparisons int) {
@@ -86,7 +96,7 @@ func (s *executor) denied(c *Command) acl.Denial {
 	}
 	d, comparisons := check(s.users, c.User, c.Spec, c.Args)
 	if s.meter.isOn {
-		s.meter.steps -= int64(comparisons / 4) // the next count notices the end
+		s.meter.steps -= int64(comparisons / ruleComparisons) // the next count notices the end
 	}
 	return d
 }
@@ -216,6 +226,7 @@ func (c *call) changeUsers(users *acl.Users, errText string) {
 // countUsers counts a change of the users, which copies all of them.
 func (c *call) countUsers() {
 	c.count(bytesOf(c.args) + len(c.store.users.All()) + c.store.users.Bytes()/copiedBytes)
+	c.countFromLevel4(c.store.users.Bytes() / hashedBytes) // one user may have most of the rules
 }
 
 func setUser(c *call) {
@@ -257,14 +268,19 @@ func texts(args [][]byte) []string {
 
 func userNames(c *call) {
 	all := c.store.users.All()
+	c.countFromLevel4(len(all))
 	c.array(len(all))
 	for _, u := range all {
 		c.bulkString(u.Name)
 	}
 }
 
+// describedBytes is the part of a user's rules that one step describes.
+const describedBytes = 4
+
 func listUsers(c *call) {
 	all := c.store.users.All()
+	c.countFromLevel4(c.store.users.Bytes() / describedBytes)
 	c.array(len(all))
 	for _, u := range all {
 		c.bulkString(u.WithDefaultFlags().String())
@@ -291,6 +307,7 @@ func getUser(c *call) {
 
 // rights replies three pairs of a map.
 func (c *call) rights(r acl.Rights) {
+	c.countFromLevel4((len(r.Commands) + len(r.Keys) + len(r.Channels)) / describedBytes)
 	c.named("commands").bulkString(r.Commands)
 	c.named("keys").bulkString(r.Keys)
 	c.named("channels").bulkString(r.Channels)
@@ -308,7 +325,8 @@ func dryRun(c *call) {
 	case !spec.ArityFits(len(args)):
 		c.refuse(resp.WrongArity(spec.Name))
 	}
-	d := Denied(c.store.users, user.ID, spec, args)
+	d, comparisons := checkWithInner(c.store.users, user.ID, spec, args)
+	c.countFromLevel4(comparisons / ruleComparisons)
 	denied := "User " + user.Name + " has no permissions to "
 	switch d.Reason {
 	case acl.Allowed:

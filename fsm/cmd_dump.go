@@ -85,14 +85,16 @@ func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
 }
 
 func (c *call) dumpStream(w *rdb.Writer, s *stream) {
+	const itemBytes = 48 // about the size of a consumer or a pending entry
 	out := rdb.Stream{
 		Entries: uint64(s.entries), Added: s.added,
 		Last: rdb.StreamID(s.last), Deleted: rdb.StreamID(s.deleted),
 	}
-	for _, g := range s.groups() {
+	for _, g := range c.groups(s) {
 		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
 		positions := map[string]int{}
 		g.consumers(func(who consumer) {
+			c.countScratch(itemBytes + len(who.name))
 			positions[string(who.name)] = len(group.Consumers)
 			group.Consumers = append(group.Consumers, rdb.Consumer{
 				Name: who.name, SeenMs: c.store.dateOf(who.seenMs), ActiveMs: unlessNever(who.activeMs, c.store.dateOf),
@@ -104,6 +106,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 				DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
 			})
 			c.count(1)
+			c.countScratch(itemBytes)
 			return true
 		})
 		out.Groups = append(out.Groups, group)

@@ -81,6 +81,8 @@ func copyKey(c *call) {
 	// The copy shares memory with its source, but only until a node loads a snapshot.
 	size := int(c.store.space.RecordBytes(source, c.store.space.Place(from), from))
 	c.store.meter.Count(2*r.CopyBytes()/copiedBytes, size)
+	const pathBytes = 16 << 10 // the next change of either key copies the pages on one path of the tree
+	c.countFromLevel4(2 * min(size, pathBytes) / copiedBytes)
 	if destination != source { // a node that reports changes serializes the value
 		c.count(size / hashedBytes)
 	}

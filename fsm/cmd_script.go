@@ -82,6 +82,9 @@ func MayWrite(s *command.Spec, args [][]byte) bool {
 // isScripted reports whether a script has called the command.
 func (c *call) isScripted() bool { return c.store.host.call != nil }
 
+// runSteps is the cost of running an empty script.
+const runSteps = 10
+
 // runIn calls run, which executes a script or a function with these flags, and replies its
 // result. If it passes a limit, runIn undoes all its changes.
 func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) ([]byte, error)) {
@@ -89,6 +92,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	c.refuseIf(reads && flags&(script.NoWrites|script.Unflagged) == 0, resp.ErrScriptWrites)
 	isOutOfMemory := flags&(script.AllowOOM|script.NoWrites) == 0 && s.MemoryIsFull()
 	c.refuseIf(isOutOfMemory && flags&script.Unflagged == 0, resp.ErrOOM)
+	c.countFromLevel4(runSteps)
 	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
 	limits := script.Limits{
 		Instructions: max(0, min(most, steps)) * stepInstructions,
@@ -420,7 +424,11 @@ func fcall(c *call) {
 	f := &l.Functions[i]
 	c.count(i / 8)
 	c.countPreparation(int(l.LoadInstructions / stepInstructions))
-	c.store.prepares(r.Bytes(), l.LoadInstructions/stepInstructions, l.MemoryBytes)
+	steps := l.LoadInstructions / stepInstructions
+	if c.level() >= Level4 { // even an empty library needs its globals
+		steps += loadSteps
+	}
+	c.store.prepares(r.Bytes(), steps, l.MemoryBytes)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)
 	})

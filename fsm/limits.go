@@ -172,7 +172,7 @@ func (c *Command) isLocalRead() bool { return c.Class() == command.Read && !c.Ru
 //
 // Most work is counted in a few places: arguments in run, keys in lookup and edit, items in
 // package keyspace, and replies in call.go. A command counts only what it computes beyond that.
-// TestStepsCoverTheWork measures all commands.
+// The tests in cost_test.go measure all commands.
 //
 // Invariant: the counts of logged commands depend only on the log. They belong to the command
 // level. The meter is off only for work that no client has asked for, such as expiry.
@@ -307,6 +307,13 @@ func (c *call) countMemory(bytes int) { c.store.meter.Count(2*bytes/copiedBytes,
 func (c *call) countScratch(bytes int) {
 	if !c.isLoggedBelow(Level4) {
 		c.countMemory(bytes)
+	}
+}
+
+// countFromLevel4 counts steps that level 3 does not count.
+func (c *call) countFromLevel4(steps int) {
+	if !c.isLoggedBelow(Level4) {
+		c.count(steps)
 	}
 }
 

@@ -597,7 +597,7 @@ type deletion struct {
 func newDeletion(e *edit, s *stream, refs references) *deletion {
 	d := &deletion{e: e, s: s, refs: refs}
 	if refs > keepRefs && e.existed {
-		d.groups = s.groups()
+		d.groups = e.call.groups(s)
 	}
 	return d
 }

@@ -474,9 +474,11 @@ func xgroupDestroy(c *call) {
 		c.int(0)
 		return
 	}
+	before := e.ValueBytes()
 	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), g.prefix(tagOwned)} {
 		c.removeAll(s, prefix)
 	}
+	c.countFromLevel4(int(before-e.ValueBytes()) / copiedBytes) // names may be long
 	if g.hasIndex {
 		c.removeAll(s, g.indexKey())
 	}
@@ -758,6 +760,7 @@ func (c *call) pendingSummary(g *streamGroup) {
 	var owners []owner
 	g.consumers(func(who consumer) {
 		if n := g.s.countOf(g.ownedKey(who.name)); n > 0 {
+			c.countScratch(sliceHeaderBytes + 8)
 			owners = append(owners, owner{who.name, n})
 		}
 	})
@@ -786,8 +789,10 @@ func (c *call) infoStream() *stream {
 }
 
 // groups returns all groups, ordered by name.
-func (s *stream) groups() (groups []*streamGroup) {
+func (c *call) groups(s *stream) (groups []*streamGroup) {
+	const groupBytes = 96
 	from, to := s.span([]byte{tagGroup})
+	c.countScratch((to - from) * groupBytes)
 	for i := from; i < to; i++ {
 		r := s.items.At(i)
 		g, _ := s.group(append([]byte(nil), r.Key[1:]...))
@@ -798,7 +803,7 @@ func (s *stream) groups() (groups []*streamGroup) {
 
 func xinfoGroups(c *call) {
 	s := c.infoStream()
-	groups := s.groups()
+	groups := c.groups(s)
 	c.array(len(groups))
 	for _, g := range groups {
 		c.mapHeader(6)
@@ -874,7 +879,7 @@ func (c *call) entryAt(s *stream, i int) {
 
 // fullGroups replies all data of all groups. It replies only the first count pending entries.
 func (c *call) fullGroups(s *stream, count int64) {
-	groups := s.groups()
+	groups := c.groups(s)
 	c.named("groups").array(len(groups))
 	for _, g := range groups {
 		c.mapHeader(7)

@@ -1,6 +1,9 @@
 package command
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 var sumOverShards = []string{"request_policy:multi_shard", "response_policy:agg_sum"}
 
@@ -180,7 +183,7 @@ const expireSyntax = " [NX | XX | GT | LT]"
 
 func objectSubcommand(s Spec) *Spec {
 	s.Arity, s.Flags, s.KeySpecs = 3, FlagReadonly, keyAt(2, "RO")
-	s.Complexity, s.Syntax, s.Tips = "O(1)", "key", varyingOutput
+	s.Complexity, s.Syntax, s.Tips = cmp.Or(s.Complexity, "O(1)"), "key", varyingOutput
 	return &s
 }
 
@@ -190,7 +193,8 @@ var objectCommand = container("object", "2.2.3",
 var objectSubcommands = []*Spec{
 	objectSubcommand(Spec{
 		Name: "encoding", Class: Read, Since: "2.2.3",
-		Summary: "Returns the encoding that Redis would use for the value at a key.",
+		Complexity: "O(1); for a list O(N), N being the number of elements, up to list-max-listpack-size",
+		Summary:    "Returns the encoding that Redis would use for the value at a key.",
 		Differences: "redoubt itself stores all strings in the same way, and all lists. " +
 			"A list is a `listpack` whenever it is within `list-max-listpack-size`; " +
 			"Redis waits until a list has shrunk to half of that.",

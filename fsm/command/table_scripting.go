@@ -95,7 +95,7 @@ const changesFunctions = FlagWrite | FlagNoScript
 var functionCommand = container("function", "7.0.0", "Contains the commands on libraries of functions.", []*Spec{
 	{
 		Name: "delete", Arity: 3, Class: Write, Flags: changesFunctions, Syntax: "library-name",
-		Since: "7.0.0", Complexity: "O(1)", Tips: allShardsSucceeded,
+		Since: "7.0.0", Complexity: "O(N), N being the number of functions", Tips: allShardsSucceeded,
 		Summary: "Deletes a library with its functions.",
 	},
 	{

@@ -59,7 +59,8 @@ var serverCommands = []*Spec{
 	{
 		Name: "swapdb", Arity: 3, Class: Write, Flags: FlagWrite | FlagFast,
 		Categories: CategoryKeyspace | CategoryDangerous,
-		Since:      "4.0.0", Complexity: "O(1)", Syntax: "index1:integer index2:integer",
+		Since:      "4.0.0", Complexity: "O(N), N being the number of keys for which clients wait",
+		Syntax:  "index1:integer index2:integer",
 		Summary: "Exchanges two databases.",
 	},
 }

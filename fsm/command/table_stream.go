@@ -9,12 +9,15 @@ const (
 	ofTrimming      = "With MAXLEN and ACKED, it removes newer entries in place of pending ones; " +
 		"Redis does this only within one node of its radix tree. " +
 		"Then max-deleted-entry-id changes, as with XDEL. With ~ and ACKED, it passes at most 10,000 pending entries."
+
+	ofDeleting        = "O(log N) for each entry; with DELREF or ACKED O(G log N), G being the number of groups"
+	ofTrimmingForRefs = "; with DELREF or ACKED O(E*G log N), E being the entries looked at and G the number of groups"
 )
 
 var streamCommands = []*Spec{
 	{
 		Name: "xadd", Arity: -5, Class: Write, Flags: fastWrite, KeySpecs: oneKey("RW update"), Trims: true,
-		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed",
+		Since: "5.0.0", Complexity: "O(log N), and O(M) for M entries that are trimmed" + ofTrimmingForRefs,
 		Syntax:      "key [NOMKSTREAM] " + referenceSyntax + " [" + trimWords + "] <* | id> <field value> ...",
 		Tips:        varyingOutput,
 		Summary:     "Adds an entry to a stream and returns its id.",
@@ -27,7 +30,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xdelex", Arity: -5, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW delete"), Level: 3,
-		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group",
+		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax: "key " + referenceSyntax + " " + idsSyntax,
 		Summary: "Removes entries from a stream. With DELREF they are also no longer pending. " +
 			"With ACKED an entry stays until all groups have read and acknowledged it.",
@@ -67,7 +70,7 @@ var streamCommands = []*Spec{
 	},
 	{
 		Name: "xtrim", Arity: -4, Class: Write, Flags: FlagWrite, KeySpecs: oneKey("RW delete"), Trims: true,
-		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed",
+		Since: "5.0.0", Complexity: "O(M log N), M being the number of entries removed" + ofTrimmingForRefs,
 		Syntax: "key <" + trimWords + " " + referenceSyntax + ">", Tips: varyingOutput,
 		Summary: "Removes the oldest entries of a stream and returns their number. " +
 			"For DELREF and ACKED see XDELEX.",
@@ -82,7 +85,7 @@ var streamCommands = []*Spec{
 	{
 		Name: "xackdel", Arity: -6, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: oneKey("RW update delete"),
 		Level: 3,
-		Since: "8.2.0", Complexity: "O(log N) for each entry and, with DELREF or ACKED, each group",
+		Since: "8.2.0", Complexity: ofDeleting,
 		Syntax:  "key group " + referenceSyntax + " " + idsSyntax,
 		Summary: "Acknowledges pending entries, and removes them from the stream like XDELEX.",
 	},
@@ -113,7 +116,8 @@ var streamCommands = []*Spec{
 		Name: "xreadgroup", Arity: -7, Class: Write, Flags: FlagWrite | FlagBlocking,
 		KeySpecs:  []KeySpec{{Flags: "RO access", Keyword: "STREAMS", Index: 4, Last: -1, Step: 1, Limit: 2}},
 		findsKeys: optionKeys(1, xreadValues), ServedForGood: true,
-		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned",
+		Since: "5.0.0", Complexity: "O(M log N) for each stream, M being the number of entries returned; " +
+			"the first CLAIM of a group O(P log N), P being the number of all pending entries",
 		Syntax: "GROUP <group consumer> [COUNT count:integer] [BLOCK milliseconds:integer] " +
 			"[CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary: "Returns new entries of several streams to a consumer, or its pending ones. " +
