@@ -476,7 +476,7 @@ func TestHostileArguments(t *testing.T) {
 			args = spoil(c.rng, args, name)
 			from := pickOf(c.rng, append(slices.Clip(stores[spec.Group]), pickOf(c.rng, stores[""]...))...)
 			asks := commandIn(0, append([]string{"EVAL", "return redis.acl_check_cmd(unpack(ARGV))", "0"}, args...)...)
-			s := from.View()
+			s := fork(from)
 			s.Listen(&tally{hears: true})
 			s.OnFailure(func(f Failure) { t.Errorf("seed %d: %.60q: %v\n%s", seed, args, f.Cause, debug.Stack()) })
 			ways := append(waysIn("a", args...), asks)
