@@ -283,14 +283,14 @@ func TestStepsCoverTheTime(t *testing.T) {
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	var timings []timing
+	var timings []timedTrial
 	for _, sh := range shapes {
 		for _, tr := range sh.trials(400, 4) {
 			tr.checkGrowthOfTime(t)
-			timings = append(timings, timing{tr, tr.large.nsPerStep()})
+			timings = append(timings, timedTrial{tr, tr.large.nsPerStep()})
 		}
 	}
-	bySlowness := func(a, b timing) int { return cmp.Compare(b.nsPerStep, a.nsPerStep) }
+	bySlowness := func(a, b timedTrial) int { return cmp.Compare(b.nsPerStep, a.nsPerStep) }
 	slices.SortFunc(timings, bySlowness)
 	median := timings[len(timings)/2].nsPerStep
 	t.Logf("%d ns per step is the median", median)
@@ -313,7 +313,7 @@ func TestStepsCoverTheTime(t *testing.T) {
 	}
 }
 
-type timing struct {
+type timedTrial struct {
 	trial
 	nsPerStep int64
 }

@@ -277,6 +277,9 @@ func (it *Items) RemoveBetween(from, to int) {
 	if to-from > it.Len()/2 { // it is less work to read the rest
 		it.removeBetween(it.generations(), from, to)
 		it.order = it.links(0, it.Len())
+		if it.kind == SortedSet && it.members == nil && it.Len() > maxSearched {
+			it.indexMembers()
+		}
 		return
 	}
 	it.order -= it.links(from, to)

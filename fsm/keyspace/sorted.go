@@ -150,9 +150,10 @@ func (it *Items) indexMember(item *Record) {
 	it.putIn(it.members, it.space.itemPlace(member), &r)
 }
 
-// unindex removes the items at positions from ≤ i < to from the index. They must have been saved.
+// unindex removes the items at positions from ≤ i < to from the index. They must have been saved. If
+// the other items are fewer, it drops the index, and the caller builds a new one.
 func (it *Items) unindex(from, to int) {
-	if n := to - from; n >= maxSavedAtOnce && it.Len()-n <= maxSearched { // RollBack has a clone of the index
+	if n := to - from; n >= maxSavedAtOnce && it.Len()-n < n { // RollBack has a clone of the index
 		it.members = nil
 		return
 	}

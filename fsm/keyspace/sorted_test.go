@@ -112,3 +112,40 @@ func TestScoreOrder(t *testing.T) {
 		t.Errorf("%x are not in order", keys)
 	}
 }
+
+// The rest gets a new index, so the work does not grow with the removed members.
+func TestRemovalOfMostMembers(t *testing.T) {
+	const members, rest = 2000, 100
+	s := sortedSet(members)
+	digest, changes := s.Digest(), s.Changes()
+	var p Savepoint
+	s.Savepoint(&p)
+	var r Record
+	place, _ := s.Find(0, []byte("z"), &r)
+	r.Key = []byte("z")
+	s.EditItems(&r, SortedSet).RemoveBetween(rest/2, members-rest/2)
+	s.Put(0, place, &r)
+	if n := s.Changes() - changes; n > 2*rest {
+		t.Errorf("%d changes", n)
+	}
+	wantIndexed := func(want int) {
+		t.Helper()
+		it, found := itemsOf(s, "z"), 0
+		it.Between(0, it.Len(), func(r *Record) bool {
+			score, member := ScoreOf(r)
+			if got, ok := it.Score(member); ok && got == score {
+				found++
+			}
+			return true
+		})
+		if found != want || it.members.root.count != want {
+			t.Errorf("the index has %d members, and %d right ones; want %d", it.members.root.count, found, want)
+		}
+	}
+	wantIndexed(rest)
+	s.RollBack(&p)
+	wantIndexed(members)
+	if s.Digest() != digest {
+		t.Error("the content has changed")
+	}
+}
