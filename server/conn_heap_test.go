@@ -1,7 +1,6 @@
 package server
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -48,8 +47,7 @@ func (c *crowd) join() *member {
 		m.conn = all[len(all)-1]
 		return m.conn.addr() == nc.LocalAddr().String()
 	})
-	err = errors.Join(nc.(*net.TCPConn).SetReadBuffer(64<<10),
-		syscall.SetsockoptInt(m.conn.addrs.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 32<<10))
+	err = syscall.SetsockoptInt(m.conn.addrs.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 32<<10)
 	if err != nil {
 		c.Fatal(err)
 	}
@@ -72,7 +70,11 @@ func (m *member) run(text string) {
 	await.Until(m.crowd, "the node has answered", func() bool { return m.conn.loadView().answeredBytes == m.sent })
 }
 
+// read keeps the buffer of the socket small. Before the first read it is small anyway, see smallBuffers.
 func (m *member) read(bytes int) {
+	if err := m.Conn.(*net.TCPConn).SetReadBuffer(64 << 10); err != nil {
+		m.crowd.Fatal(err)
+	}
 	if _, err := io.CopyN(io.Discard, m, int64(bytes)); err != nil {
 		m.crowd.Fatal(err)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"regexp"
 	"strings"
@@ -140,10 +139,11 @@ func TestConnectionEndsWhileTheClientSends(t *testing.T) {
 }
 
 // smallBuffers makes sure that the sockets of the only client cannot take the replies of echoes.
+// The buffer of a client that does not read stays small by itself. With a fixed size, Linux drops segments that its
+// window has allowed, and may then ignore the acknowledgements of the server too.
 func smallBuffers(t *testing.T, in *instance, w *wire) {
 	w.want(t, "PING", "+PONG\r\n")
-	err := errors.Join(tlsconf.Socket(w.Conn).(*net.TCPConn).SetReadBuffer(1<<20),
-		syscall.SetsockoptInt(in.connections()[0].addrs.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 1<<20))
+	err := syscall.SetsockoptInt(in.connections()[0].addrs.Descriptor, syscall.SOL_SOCKET, syscall.SO_SNDBUF, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
