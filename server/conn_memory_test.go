@@ -2,6 +2,7 @@ package server
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -73,11 +74,11 @@ func TestMessageCountsOnceForAllSubscribers(t *testing.T) {
 		for _, bytes := range []int{2 << 20, 2000, 500} {
 			text, n := strings.Repeat("x", bytes), 2<<20/bytes
 			publisher.exchange(t, []byte(strings.Repeat(encoded("PUBLISH c", text), n)), n)
+			want := strings.Repeat(encoded("message c", text), n)
+			got := make([]byte, len(want))
 			for _, w := range subscribers {
-				for range n {
-					if got := messageText(t, w); got != text {
-						t.Fatalf("a message has %d of %d bytes", len(got), bytes)
-					}
+				if read, err := io.ReadFull(w.r, got); err != nil || string(got) != want {
+					t.Fatalf("messages of %d bytes: got %d of %d bytes, or others: %v", bytes, read, len(want), err)
 				}
 			}
 		}

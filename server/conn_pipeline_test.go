@@ -247,12 +247,14 @@ func TestRandomPipelinesAgreeWithRedis(t *testing.T) {
 func TestPipelineDoesWhatItsCommandsDoAlone(t *testing.T) {
 	t.Parallel()
 	const fill = `EVAL "for i=1,1500 do redis.call('zadd','a',i,i) redis.call('rpush','l',i) end" 0`
+	// Each of the 110 keys counts 300 steps, and takes little time.
+	const longCalls = `redis.call('lrange','l',0,-1) redis.call('pfcount',('x'):rep(110):byte(1,-1))`
 	kinds := [][]string{
 		{"INCR n"}, {"GET n"}, {"PING"}, {"APPEND long x"}, {"RPUSH l 7"},
 		{"ZUNIONSTORE d 2 a a"}, {"SORT l LIMIT 0 3 STORE e"}, {"COPY long copy DB 1 REPLACE"}, {"GETEX long PERSIST"},
 		{"LRANGE l 0 -1"}, {"GET long"}, {"ZINTERCARD 2 a a"},
-		{`EVAL "for i=1,20 do redis.call('lrange','l',0,-1) end return redis.call('incr','n')" 0`},
-		{`EVAL_RO "for i=1,20 do redis.call('lrange','l',0,-1) end return redis.call('get','n')" 0`},
+		{`EVAL "` + longCalls + ` return redis.call('incr','n')" 0`},
+		{`EVAL_RO "` + longCalls + ` return redis.call('get','n')" 0`},
 		{"MULTI", "INCR n", "ZINTERCARD 2 a a", "GET long", "EXEC"},
 		{"WATCH a", "MULTI", "INCR n", "EXEC"},
 		{"RPUSH jobs 1", "BLPOP jobs 0"},
