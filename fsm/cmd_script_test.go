@@ -111,7 +111,8 @@ func TestScriptsOfLongReadsAreKept(t *testing.T) {
 	s := newest(Config{})
 	scripts := []string{"for i = 1, 1e6 do end return 7", "return 7"}
 	batch := []Command{commandIn(0, "EVAL_RO", scripts[0], "0"), commandIn(0, "EVAL_RO", scripts[1], "0")}
-	if s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps}, nil); s.Postponed() < len(batch) {
+	s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps}, nil)
+	if s.Postponed() < len(batch) {
 		t.Fatal("the batch is short")
 	}
 	for _, text := range scripts {

@@ -364,7 +364,8 @@ func TestAbortedReadsCountOnce(t *testing.T) {
 	}
 	batch[1].Watched, batch[3].Watched = &noted, &noted
 	before := s.Stats()
-	if s.ReadPart(batch, 1, ReadLimits{Steps: 100}, nil); s.Postponed() < len(batch) {
+	s.ReadPart(batch, 1, ReadLimits{Steps: 100}, nil)
+	if s.Postponed() < len(batch) {
 		t.Fatal("the batch was not given up")
 	}
 	if len(noted) != 1 || fmt.Sprint(s.Stats()) != fmt.Sprint(before) {
