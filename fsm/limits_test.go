@@ -429,6 +429,8 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 	key := strings.Repeat("k", 1<<19) // a report has it twice
 	const pending = "for i=1,n do r('xadd',KEYS[1],i,'a','b') end " +
 		"r('xgroup','create',KEYS[1],'g',0) r('xreadgroup','group','g','c','streams',KEYS[1],'>')"
+	const inGroups = "r('xadd',KEYS[1],1,'a','b') for i=1,n do " +
+		"r('xgroup','create',KEYS[1],i,0) r('xreadgroup','group',i,'c','streams',KEYS[1],'>') end"
 	repeated := func(line string) func(int) Command { return func(n int) Command { return transactionOf(n, line) } }
 	single := func(words ...string) func(int) Command { return func(int) Command { return commandIn(0, words...) } }
 	for _, tc := range []struct {
@@ -440,7 +442,7 @@ func TestChangesAreReportedOrRefused(t *testing.T) {
 		{"SORT", "r('rpush','l',mb)", repeated("SORT l ALPHA STORE m"), resp.ErrTooManyChanges},
 		{"COPY", "r('set','s',mb)", repeated("COPY s s DB 1 REPLACE"), resp.ErrTooManyChanges},
 		{"GEOSEARCHSTORE", "r('geoadd','z',1,1,mb)", repeated("GEOSEARCHSTORE m z FROMLONLAT 1 1 BYRADIUS 1 km"), resp.ErrTooManyChanges},
-		{"XTRIM", pending, single("XTRIM", key, "MAXLEN", "0", "DELREF"), resp.ErrTooManyChanges},
+		{"XTRIM", inGroups, single("XTRIM", key, "MAXLEN", "0", "DELREF"), resp.ErrTooManyChanges},
 		{"XAUTOCLAIM", pending, single("XAUTOCLAIM", key, "g", "d", "0", "0", "COUNT", "1000", "JUSTID"), resp.ErrTooManyChanges},
 		{"script", "r('set','s',mb) r('set','n',n)", single("EVAL",
 			"local v=redis.call('get','s') for i=1,redis.call('get','n') do redis.pcall('set','t',v) end", "0"), resp.ErrScriptMemory},

@@ -748,6 +748,10 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 		end = most
 	}
 	most = t.limited(most, c.store.streamNode())
+	if t.refs == deleteRefs && c.level() >= Level4 {
+		c.trimAndAcknowledge(e, s, most)
+		return most, nil
+	}
 	d, kept := newDeletion(e, s, t.refs), 0
 	if c.level() >= Level4 {
 		d.nextPending = make([]streamID, len(d.groups))
@@ -780,6 +784,28 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 		s.deleted = gap[len(gap)-1]
 	}
 	return len(ids), gap
+}
+
+// trimAndAcknowledge removes the n oldest entries, and their pending entries in all groups.
+func (c *call) trimAndAcknowledge(e *edit, s *stream, n int) {
+	const batchEntries = 1024 // bounds the memory, and the length of a report
+	groups := c.groups(s)
+	for ; n > 0; n -= batchEntries {
+		var ids []streamID
+		from, to := s.entriesAt, s.entriesAt+min(n, batchEntries)
+		s.items.Between(from, to, func(r *keyspace.Record) bool {
+			ids = append(ids, idOf(r))
+			return true
+		})
+		for _, g := range groups {
+			if acknowledged := g.acknowledgeSorted(ids); acknowledged != nil {
+				c.outcome("XACK", e.Key, g.name, acknowledged)
+				e.report("xack")
+			}
+		}
+		s.items.RemoveBetween(from, to)
+		s.entries -= len(ids)
+	}
 }
 
 // Commands that read the entries of a stream.

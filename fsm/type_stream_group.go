@@ -167,6 +167,33 @@ func (g *streamGroup) acknowledge(id streamID) bool {
 	return ok
 }
 
+// acknowledgeSorted is acknowledge for ids that ascend. It removes page by page, and returns the ids that
+// were pending.
+func (g *streamGroup) acknowledgeSorted(ids []streamID) (acknowledged []streamID) {
+	keys := func(yield func([]byte) bool) {
+		prefix := g.pendingKey()
+		for _, id := range ids {
+			if !yield(id.append(prefix)) {
+				return
+			}
+		}
+	}
+	var owned [][]byte
+	var indexed []delivery
+	g.s.items.RemoveSorted(keys, func(r *keyspace.Record) {
+		p := readPending(r)
+		acknowledged = append(acknowledged, p.id)
+		owned = append(owned, p.id.append(g.ownedKey(p.consumer)))
+		if g.hasIndex {
+			indexed = append(indexed, deliveryOf(r))
+		}
+	})
+	slices.SortFunc(owned, bytes.Compare)
+	g.s.items.RemoveSorted(slices.Values(owned), func(*keyspace.Record) {})
+	g.unindex(indexed)
+	return acknowledged
+}
+
 // pendingFrom calls visit for the pending entries from an id on, until it returns false. If
 // consumer is not nil, it visits only the entries of this consumer.
 func (g *streamGroup) pendingFrom(low streamID, consumer []byte, visit func(pendingEntry) bool) {

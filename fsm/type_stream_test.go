@@ -169,7 +169,7 @@ func TestRangesAreRemovedAtOnce(t *testing.T) {
 	const inTurn = "for i=1,n do r('xreadgroup','group','g1','c'..i%2,'count',1,'claim',9,'streams','k','>') end"
 	for fill, lines := range map[string]string{
 		addEntries + readAll: "XTRIM k MAXLEN 0,XTRIM k MINID 999,XADD k MAXLEN ~ 5 * a b,XGROUP DESTROY k g1," +
-			"XGROUP DELCONSUMER k g1 c1,XREADGROUP GROUP g1 c2 COUNT 1 CLAIM 0 STREAMS k >",
+			"XTRIM k MAXLEN 9 DELREF,XGROUP DELCONSUMER k g1 c1,XREADGROUP GROUP g1 c2 COUNT 1 CLAIM 0 STREAMS k >",
 		addEntries + inTurn:                             "XGROUP DELCONSUMER k g1 c1,XGROUP DESTROY k g1",
 		addEntries + "r('xgroup','setid','k','g1','$')": "XTRIM k MAXLEN 9 ACKED,XTRIM k MAXLEN 9 DELREF",
 		list:                                 "LTRIM k 5 9,LPOP k 3000,LREM k 0 1",
@@ -184,6 +184,19 @@ func TestRangesAreRemovedAtOnce(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Trimming with DELREF works in batches. An entry that was deleted before stays pending.
+func TestTrimmingAcknowledgesAllBatches(t *testing.T) {
+	const inTurn = "for i=1,n do r('xreadgroup','group','g1','c'..i%2,'count',1,'claim',9,'streams','k','>') end "
+	s, run := streamWith(addEntries+inTurn+"r('xdel','k',1500)", 2500)
+	if got := run("XTRIM k MAXLEN 1 DELREF"); got != ":2498" {
+		t.Errorf("XTRIM replies %s", got)
+	}
+	if got, want := run("XPENDING k g1"), `[:2 "1500-0" "2500-0" [["c0" "2"]]]`; got != want {
+		t.Errorf("XPENDING replies %s, want %s", got, want)
+	}
+	checkStore(t, s)
 }
 
 // streamWith returns a store after a script of a shape, and a function that runs a command on it.

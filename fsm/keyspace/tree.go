@@ -157,23 +157,38 @@ type finger struct {
 	tree  *tree
 	leaf  *leaf // of the last key
 	first int   // the position of its first record
+	next  int   // the record in it after the last key; it often has the next key
 }
 
 // find is tree.find, and also returns the position of the record.
 func (f *finger) find(place uint32, key []byte, r *Record) (position int, found bool) {
-	if f.leaf == nil || f.leaf.compare(f.leaf.page.count()-1, place, key) < 0 {
-		next, _ := f.tree.rank(place, key)
-		if next == f.tree.root.count {
-			return next, false
+	i := f.next
+	found = f.leaf != nil && i < f.leaf.page.count() && f.leaf.compare(i, place, key) == 0
+	if !found {
+		if !f.reach(place, key) {
+			return f.tree.root.count, false
 		}
-		l, i := f.tree.leafAt(next)
-		f.leaf, f.first = l, next-i
+		i, found = f.leaf.seek(place, key)
 	}
-	i, found := f.leaf.seek(place, key)
 	if found {
 		f.leaf.decode(f.leaf.page.record(i), r)
 	}
+	f.next = i + 1
 	return f.first + i, found
+}
+
+// reach moves to the leaf that would have a key. It returns false if the key is after all records.
+func (f *finger) reach(place uint32, key []byte) bool {
+	if f.leaf != nil && f.leaf.compare(f.leaf.page.count()-1, place, key) >= 0 {
+		return true
+	}
+	next, _ := f.tree.rank(place, key)
+	if next == f.tree.root.count {
+		return false
+	}
+	l, i := f.tree.leafAt(next)
+	f.leaf, f.first = l, next-i
+	return true
 }
 
 // between calls visit for the records at positions from ≤ i < to, until visit returns false.
