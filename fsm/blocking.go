@@ -202,7 +202,7 @@ func cloneAll(args [][]byte) [][]byte {
 func (s *executor) serveWaiters(seeds *seeds) {
 	for round := 0; len(s.waiters.changed) > 0; round++ {
 		changed := s.waiters.changed
-		s.waiters.changed = nil
+		s.waiters.changed, s.waiters.noted, s.waiters.areServed = nil, nil, true
 		if s.level < Level4 {
 			for i := range changed {
 				changed[i].queues = queues{}
@@ -216,6 +216,7 @@ func (s *executor) serveWaiters(seeds *seeds) {
 				s.serveQueues(waitedKey{change.db, kind, change.name}, change.queues, seeds)
 			}
 		}
+		s.waiters.areServed = false
 	}
 }
 
@@ -329,6 +330,11 @@ type waiters struct {
 	digest     uint64       // the sum of their hashes; part of Store.Hash
 	changed    []changedKey // their waiters were not served yet
 	woken      []uint64     // see Store.Woken
+
+	// noted has most elements of a long list of changes. So a script that changes one key for ever does not fill it.
+	noted map[changedKey]bool
+	// areServed: the changes are those of waiters. They are few, and level 3 serves their repeats too.
+	areServed bool
 }
 
 // waiter is a waiting client. Views share it, so it never changes after it was added: a new
@@ -641,10 +647,32 @@ func (ws *waiters) noteChange(db int, key []byte, which queues) {
 	}
 	for _, kind := range waitedKinds {
 		if lines, waited := ws.byKey[waitedKey{db, kind, string(key)}]; waited {
-			ws.changed = append(ws.changed, changedKey{db, lines[0].name, which})
+			ws.note(changedKey{db, lines[0].name, which})
 			return
 		}
 	}
+}
+
+func (ws *waiters) note(change changedKey) {
+	const fewChanges = 64 // they need no map
+	if len(ws.changed) >= fewChanges && !ws.areServed {
+		if ws.noted[change] {
+			return
+		}
+		if ws.noted == nil {
+			ws.noted = map[changedKey]bool{}
+		}
+		ws.noted[change] = true
+	}
+	ws.changed = append(ws.changed, change)
+}
+
+// keepChanges forgets all changes but the first n.
+func (ws *waiters) keepChanges(n int) {
+	for _, change := range ws.changed[n:] {
+		delete(ws.noted, change)
+	}
+	ws.changed = ws.changed[:n]
 }
 
 // withoutRepeats keeps only the first of equal changes.

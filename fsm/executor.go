@@ -146,6 +146,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	scriptSteps := s.budget.stepsTaken
 	s.serveWaiters(seeds)
 	s.share.add(before, s.meters.taken(), scriptSteps)
+	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	return out
 }
 
@@ -156,7 +157,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 
 const (
 	shareSteps = 250_000 // about 25 ms
-	shareBytes = 4 << 20 // of replies and reports
+	shareBytes = 4 << 20 // of replies and reports; and of new data, for which the end of the entry makes room
 )
 
 // share is what the finished commands of the current entry have taken.
@@ -166,6 +167,7 @@ type share struct {
 	arguments  int // of the writes, also within scripts
 	entryBytes int64
 	dataBytes  int64 // of the keyspace before the first command
+	grownBytes int64 // by which it has grown since
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
@@ -185,7 +187,8 @@ func (s *share) add(before, after usage, scriptSteps int64) {
 
 // postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
 func (s *executor) postpones(c *Command) bool {
-	return s.share.fillsShare() && s.level >= Level4 && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
+	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes
+	return isFull && s.level >= Level4 && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
 }
 
 // renewLimits gives a later command of the entry its own limits. Only the memory beyond all limits is
@@ -196,7 +199,7 @@ func (s *executor) renewLimits() {
 	}
 	m := &s.meters.writes
 	*m = s.newMeter()
-	m.freeBytes -= max(0, s.space.Bytes()-s.share.dataBytes)
+	m.freeBytes -= max(0, s.share.grownBytes)
 	m.reports.bytes += 2 * s.share.entryBytes
 }
 
@@ -423,6 +426,6 @@ func (s *executor) rollBack(p *savepoint) {
 		space.RollBack(&p.journals[i])
 	}
 	s.state, s.savepoints = p.state, p.depth
-	s.waiters.changed = s.waiters.changed[:p.changed]
+	s.waiters.keepChanges(p.changed)
 	s.observer.rollBack(p.depth)
 }

@@ -701,6 +701,53 @@ func TestBacklogIsDeliveredInParts(t *testing.T) {
 	}
 }
 
+// Each stream has one long entry. Together they exceed the limit of a write, or half of maxmemory.
+func TestBacklogOfManyStreamsIsDeliveredInParts(t *testing.T) {
+	const n, valueBytes = 30, 100_000
+	read := commandIn(0, expandedWords("XREADGROUP GROUP g c COUNT 1 STREAMS s#… >…", n)...)
+	for _, c := range []struct{ proto, maxReplyBytes, maxMemory int }{{2, 1 << 20, 0}, {3, 64 << 20, 2 << 20}} {
+		s := (&shape{fill: fmt.Sprintf("for i=1,n do r('xgroup','create','s'..i,'g',0,'mkstream') "+
+			"r('xadd','s'..i,1,'f',('x'):rep(%d)) end", valueBytes)}).store(HighestLevel, n)
+		s.maxReplyBytes, s.settings[maxMemory], read.Proto = c.maxReplyBytes, uint64(c.maxMemory), c.proto
+		for got := 0; got < n; {
+			reply := applyAlone(s, read)
+			streams := strings.Count(reply, "$1\r\nf\r\n")
+			if streams == 0 || len(reply) > 1<<20 || !strings.HasPrefix(reply[1:], fmt.Sprint(streams, "\r\n")) {
+				t.Fatalf("%+v, after %d streams: %d more in %d bytes, %.100q", c, got, streams, len(reply), reply)
+			}
+			got += streams
+		}
+	}
+}
+
+// Keys are evicted at the end of an entry. So an entry must end before it has added too much.
+func TestPipelineOfLargeValuesEvicts(t *testing.T) {
+	l := newLimited(t, "nothing")
+	l.set(commandMaxSteps, 400_000_000)
+	l.set(maxMemory, 32<<20)
+	l.set(maxMemoryPolicy, allKeysRandom)
+	var lines []string
+	for i := range 200 {
+		lines = append(lines, fmt.Sprint("SETBIT b", i, " 8000000 1"))
+	}
+	if replies := l.apply(commandsOf(lines...)...); replies != strings.Repeat(":0\r\n", len(lines)) {
+		t.Errorf("the replies end with %q", replies[len(replies)-100:])
+	}
+}
+
+// A script changes keys for which clients wait, again and again.
+func TestRepeatedChangesAreNotedOnce(t *testing.T) {
+	for _, change := range []string{"r('rpush','k',1) r('lpop','k')", "r('swapdb',0,1) r('swapdb',0,1)"} {
+		s := (&shape{fill: "later('blpop','k','m',0)"}).store(HighestLevel, 1)
+		most := 0
+		s.OnPoll(func(bool) { most = max(most, len(s.waiters.changed)) })
+		applyAlone(s, commandIn(0, "EVAL", "local r=redis.call for i=1,20000 do "+change+" end r('rpush','k','a')", "0"))
+		if most == 0 || most > 100 || len(s.Woken()) != 1 {
+			t.Errorf("%s: up to %d changes are noted; waiters: %+v", change, most, s.waiters.all)
+		}
+	}
+}
+
 // Below Level4, the reads of a transaction can use up the limit of all reads. A command that waits must not
 // be settled then, because its client would never get a reply.
 func TestNothingIsSettledBelowLevel4(t *testing.T) {

@@ -847,7 +847,8 @@ func (c *call) xrange(start, end []byte, reverse bool) {
 
 // xreadOptions are the options of XREAD and XREADGROUP.
 type xreadOptions struct {
-	reserve         reserve // of XREADGROUP, see entriesThatFit
+	reserve         reserve // of XREADGROUP, see hasRoomForEntry
+	longestBytes    int     // of the entries that it has replied
 	count           int64   // 0: all
 	block           bool    // wait if there are no new entries, at most blockMs
 	blockMs         int64   // 0: no limit

@@ -568,7 +568,7 @@ type groupRead struct {
 
 func xreadgroup(c *call) {
 	o := c.xreadOptions(true)
-	o.reserve = c.store.meter.newReserve()
+	o.reserve = c.store.newReserve()
 	reads := make([]groupRead, 0, len(o.keys))
 	for i, key := range o.keys {
 		g, ok := c.lookupStream(key).group(o.group)
@@ -595,13 +595,24 @@ func xreadgroup(c *call) {
 		c.noEntries(&o)
 		return
 	}
+	c.readStreams(&o, reads, served)
+	if served == 0 {
+		c.noEntries(&o)
+	}
+}
+
+// readStreams replies the entries of the streams that have any, as far as they fit. served is their number.
+func (c *call) readStreams(o *xreadOptions, reads []groupRead, served int) {
+	start, replied := len(c.out), 0
 	if served > 0 {
 		c.streamsHeader(served)
 	}
+	first := len(c.out)
 	for i, key := range o.keys {
-		if reads[i].g != nil {
+		if reads[i].g != nil && c.hasRoomForEntry(o) {
 			c.streamHeader(key)
-			c.readForGroup(key, &o, reads[i])
+			c.readForGroup(key, o, reads[i])
+			replied++
 		} else {
 			e, s := c.editStream(key)
 			g, _ := s.group(o.group)
@@ -609,8 +620,8 @@ func xreadgroup(c *call) {
 			e.put(false)
 		}
 	}
-	if served == 0 {
-		c.noEntries(&o)
+	if replied < served { // the type of the header stays
+		c.out = slices.Replace(c.out, start+1, first, resp.AppendArray(nil, replied)[1:]...)
 	}
 }
 
@@ -677,21 +688,26 @@ func (c *call) idleCount(o *xreadOptions) int64 {
 	return min(cmp.Or(o.count, math.MaxInt64), max(1, c.store.meter.steps/(2*searchSteps)))
 }
 
-// entriesThatFit replies an array of up to n entries, and returns their number. From Level4 on it ends before
-// the command would pass a limit. Otherwise a consumer without COUNT could never read a long backlog. A script
-// gets all entries or an error, because its later steps may rely on that.
+// hasRoomForEntry reports whether XREADGROUP replies another entry. From Level4 on it ends before the command would
+// pass a limit. Otherwise a consumer without COUNT could never read a long backlog. A script gets all entries or an
+// error, because its later steps may rely on that.
+func (c *call) hasRoomForEntry(o *xreadOptions) bool {
+	return o.longestBytes == 0 || c.level() < Level4 || c.isScripted() || c.store.meter.keeps(o.reserve, o.longestBytes)
+}
+
+// entriesThatFit replies an array of up to n entries, and returns their number.
 func (c *call) entriesThatFit(o *xreadOptions, n int, reply func(i int)) (replied int) {
-	start, longest := len(c.out), 0
+	start := len(c.out)
 	c.array(n)
-	first, mayEnd := len(c.out), c.level() >= Level4 && !c.isScripted()
+	first := len(c.out)
 	for ; replied < n; replied++ {
-		if replied > 0 && mayEnd && !c.store.meter.keeps(o.reserve, longest) {
+		if replied > 0 && !c.hasRoomForEntry(o) {
 			c.out = slices.Replace(c.out, start, first, resp.AppendArray(nil, replied)...)
 			break
 		}
 		before := len(c.out)
 		reply(replied)
-		longest = max(longest, len(c.out)-before)
+		o.longestBytes = max(o.longestBytes, len(c.out)-before)
 	}
 	return replied
 }
