@@ -114,7 +114,8 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	own := localReads{seeds: seeds{^s.entry.seed}, first: len(dst), base: len(dst)}
 	head, tail := splitAfterWrites(batch)
 	s.postponed = 0
-	if s.maySettle() { // longer replies are settled, so that they can leave in parts
+	if s.maySettle() { // longer reads are settled, so that they delay nobody and their replies leave in parts
+		s.reads.steps = min(s.reads.steps, shareSteps)
 		s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
 	}
 	s.stopwatch.start()
@@ -192,8 +193,7 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 //
 // The reads between the writes of a batch share one limit. If they pass it, they cannot wait for another
 // entry, because all nodes execute the later writes. So each remaining read gets a view of the state at its
-// position, and each write keeps its reply. ReadPart then answers these commands. Views keep old data in
-// memory, so only one batch has them at a time.
+// position, and each write keeps its reply. ReadPart then answers these commands.
 type Settled struct {
 	reply   []byte
 	timing  timing // of a write
@@ -203,7 +203,10 @@ type Settled struct {
 
 // maySettle reports whether the reads of a batch may get views. Below Level4 the reads of a transaction use
 // their limit too, so any command after it would be settled.
-func (s *Store) maySettle() bool { return s.level >= Level4 && s.settledViews == 0 }
+func (s *Store) maySettle() bool { return s.level >= Level4 }
+
+// HoldsViews reports whether a Settled read was not released yet. Its view keeps old data in memory.
+func (s *Store) HoldsViews() bool { return s.settledViews > 0 }
 
 // settle gives a command its outcome. A write has the reply already.
 func (s *Store) settle(c *Command, reply []byte) {

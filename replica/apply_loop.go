@@ -21,6 +21,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 	a = machine.NewApplier(store, rec.Snapshot, n.machine.Boot(), machine.ApplierHooks{
 		Applied: func(a machine.Applied) {
 			n.recordMemory(a.MemoryBytes, a.MemoryIsFull)
+			n.recordViews(a.HoldsViews)
 			n.post(n.appliedEvents.of(appliedEvent(a)))
 		},
 		Answered: func(b *machine.Batch) {
@@ -130,6 +131,22 @@ func (n *Node) applyRound() {
 	}
 	n.fanout.reached(n.applier.Index())
 	n.metrics.Raft.ApplySeconds.Observe(time.Since(began).Seconds())
+}
+
+// maxViewsAge: a client that reads slowly holds the views of its pipeline, which keep old data in memory. After
+// this time, other pipelines get none. So all views are from about one moment, and share that data.
+const maxViewsAge = time.Second
+
+// ViewsHeldSince returns since when reads of pipelines have held views without a break; 0: they hold none.
+func (n *Node) ViewsHeldSince() machine.Micros { return machine.Micros(n.viewsHeldSince.Load()) }
+
+func (n *Node) recordViews(areHeld bool) {
+	switch since := n.ViewsHeldSince(); {
+	case areHeld && since == 0:
+		n.viewsHeldSince.Store(max(1, time.Since(n.began).Microseconds()))
+	case !areHeld && since != 0:
+		n.viewsHeldSince.Store(0)
+	}
 }
 
 // runApplier runs the rounds that no event loop runs, until the node stops.

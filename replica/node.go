@@ -156,6 +156,7 @@ type Node struct {
 	restrictsClients atomic.Bool // a client without a password may not do everything
 	showsFailure     atomic.Bool // see commandFailed
 	memoryIsFull     atomic.Bool
+	viewsHeldSince   atomic.Int64  // see ViewsHeldSince
 	disk             atomic.Uint64 // free bytes
 	noRoom           atomic.Bool   // the logger waits for room
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
@@ -342,6 +343,9 @@ func (n *Node) Close() error {
 // error the node has stopped without an answer, and the batch must not be used again.
 func (n *Node) Execute(b *machine.Batch) error {
 	b.Began = machine.Micros(time.Since(n.began).Microseconds())
+	if since := n.ViewsHeldSince(); since != 0 && duration(b.Began-since) > maxViewsAge {
+		b.SeparateReads()
+	}
 	b.Prepare()
 	n.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"time"
 
 	"redoubt/fsm"
@@ -90,23 +91,53 @@ func (c *conn) waitWhilePaused(cmd *servedCommand, args [][]byte) {
 	if c.isClosing() {
 		return
 	}
-	c.beginWait(paused)
-	defer c.endWait(paused, noSignal)
-	for p := c.pauseOf(cmd, args); p != nil; p = c.pauseOf(cmd, args) {
-		if why := c.park(p.until); why >= shuttingDown {
-			if why == clientGone { // it may still read
-				c.reject(cmd, resp.ErrClosedInPause)
-			}
-			c.enter(closing)
-			break
-		}
+	if c.awaitUnpause(func() *pause { return c.pauseOf(cmd, args) }) == clientGone { // it may still read
+		c.reject(cmd, resp.ErrClosedInPause)
 	}
 	c.startClock()
 }
 
+// waitWhilePartIsPaused is waitWhilePaused for a later part of a batch. It returns false if that must never run.
+func (c *conn) waitWhilePartIsPaused() bool {
+	commands := c.batch.Commands
+	if commands[0].Settled != nil {
+		return true
+	}
+	writes := slices.ContainsFunc(commands, func(f fsm.Command) bool { return f.Class() == command.Write })
+	current := func() *pause { return c.pauseFor(c.inBatch[0], writes) }
+	if current() == nil {
+		return true
+	}
+	if c.isClosing() {
+		return false
+	}
+	why := c.awaitUnpause(current)
+	if why == clientGone {
+		c.reply(resp.AppendError(nil, resp.ErrClosedInPause))
+	}
+	c.startClock()
+	return why == noSignal
+}
+
+// awaitUnpause waits until current returns nil. If the connection must end before, it returns why.
+func (c *conn) awaitUnpause(current func() *pause) signal {
+	c.beginWait(paused)
+	defer c.endWait(paused, noSignal)
+	for p := current(); p != nil; p = current() {
+		if why := c.park(p.until); why >= shuttingDown {
+			c.enter(closing)
+			return why
+		}
+	}
+	return noSignal
+}
+
 // pauseOf returns the pause that delays cmd, or nil. If cmd may write, it counts the connection as a writer.
 func (c *conn) pauseOf(cmd *servedCommand, args [][]byte) *pause {
-	writes := c.wouldWrite(cmd, args)
+	return c.pauseFor(cmd, c.wouldWrite(cmd, args))
+}
+
+func (c *conn) pauseFor(cmd *servedCommand, writes bool) *pause {
 	if writes {
 		c.beginWriting()
 	}

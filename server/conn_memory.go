@@ -242,8 +242,10 @@ func (c *conn) beginIdle() {
 func (c *conn) releaseBuffers() {
 	c.keepsUntil = time.Time{}
 	c.reader.Release()
-	c.out, c.lit, c.inBatch = nil, newLiterals(), nil
-	c.batch.Reply, c.batch.Commands = nil, nil
+	c.out, c.batch.Reply = nil, nil
+	if len(c.batch.Commands) == 0 { // a pause may come between two parts of a batch
+		c.lit, c.inBatch, c.batch.Commands = newLiterals(), nil, nil
+	}
 	c.publish(nil)
 	c.countMemory()
 }

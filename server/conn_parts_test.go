@@ -1,14 +1,12 @@
 package server
 
 import (
-	"bytes"
+	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
-	"redoubt/fsm"
-	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -163,7 +161,7 @@ func TestKillEndsAPipelineBetweenTwoParts(t *testing.T) {
 	s.other.want(t, "GET n", "$1\r\n1\r\n")
 }
 
-// Only one pipeline of a node has views at a time. So a lost view would make long reads fail for ever.
+// A lost view would keep old data for ever.
 func TestViewsOfSettledReadsEndWithTheirConnection(t *testing.T) {
 	for name, end := range map[string]func(*partsScene){
 		"killed": func(s *partsScene) { s.other.want(s.t, "CLIENT KILL TYPE normal", ":1\r\n") },
@@ -172,33 +170,75 @@ func TestViewsOfSettledReadsEndWithTheirConnection(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newPartsScene(t, 1)
 			s.other.do(t, "SETRANGE big 100000 x")
-			s.send([]string{"GETEX big", longRead, "GETEX big", longRead, "GET n", "INCR n"}, func() { end(s) })
-			await.Until(t, "another long read is settled", func() bool {
-				b := machine.NewBatch()
-				for _, line := range []string{longRead, "DEL k"} {
-					args := bytes.Fields([]byte(line))
-					b.Commands = append(b.Commands, fsm.Command{Proto: 2, Spec: command.Lookup(args[0]), Args: args})
-				}
-				return string(s.repliesTo(b)) == ":0\r\n:0\r\n"
+			s.send([]string{"GETEX big", longRead, "GETEX big", longRead, "GET n", "INCR n"}, func() {
+				await.Until(t, "the views are held", func() bool { return s.replica.ViewsHeldSince() != 0 })
+				end(s)
+			})
+			await.Until(t, "the views are released", func() bool {
+				s.other.do(t, "DEL k")
+				return s.replica.ViewsHeldSince() == 0
 			})
 			s.other.want(t, "GET n", "$1\r\n1\r\n")
 		})
 	}
 }
 
-// The rest has passed the check of the pause. So a cut-over must wait for it.
-func TestPauseCountsAPipelineUntilItsLastPart(t *testing.T) {
+// While one client holds views, the pipelines of others work, and after a while they take none.
+func TestPipelineBesideOneThatHoldsViews(t *testing.T) {
 	s := newPartsScene(t, 1)
-	s.send(postponedRest, func() {
-		s.other.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n")
-		if n := s.writesInProgress(); n != 1 {
-			t.Errorf("%d writes are in progress", n)
-		}
+	s.send(settledRest, func() {
+		await.Until(t, "each write has an entry of its own", func() bool {
+			before := s.replica.Status().Applied
+			s.other.send(t, strings.Join([]string{"DEL a", longRead, "DEL b", longRead, "DEL c\r\n"}, "\r\n"))
+			for range 5 {
+				if got := s.other.reply(t); got != ":0\r\n" {
+					t.Fatalf("got %q", got)
+				}
+			}
+			return s.replica.Status().Applied >= before+3
+		})
 	})
-	s.expect(":1", "+OK", ":2", "$1\r\n2", ":3")
-	if n := s.writesInProgress(); n != 0 {
-		t.Errorf("at the end, %d writes are in progress", n)
+	s.expect(":1", ":0", ":2", "$1\r\n2", ":3")
+}
+
+// The script runs beside the entry, although a write follows it.
+func TestReadBetweenWritesCanBeKilled(t *testing.T) {
+	s := newPartsScene(t, 1)
+	s.other.want(t, "CONFIG SET script-max-steps 1000000000", "+OK\r\n")
+	s.send([]string{"INCR n", `EVAL_RO "while true do end" 0`, "INCR n"}, func() {})
+	awaitField(t, s.other, "SCRIPT KILL", "+OK")
+	s.expect(":1", "-ERR", ":2")
+}
+
+// As in Redis, a pause stops a pipeline at its next write. Settled writes are executed already.
+func TestPauseStopsAPipelineBetweenTwoParts(t *testing.T) {
+	s := newPartsScene(t, 1)
+	pause := func() { s.other.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n") }
+	awaitPaused := func(n string) {
+		s.expect(":", "+OK")
+		await.Until(t, "no write is in progress", func() bool { return s.writesInProgress() == 0 })
+		s.other.want(t, "GET n", "$1\r\n"+n+"\r\n")
 	}
+	// With this limit, a client that waits gives its buffers back at once.
+	s.other.do(t, "CONFIG SET maxmemory-clients 300000", "SETRANGE big 50000 x", "GET big")
+	s.send(postponedRest, pause)
+	awaitPaused("1")
+	s.other.want(t, "CLIENT UNPAUSE", "+OK\r\n")
+	s.expect(":2", "$1\r\n2", ":3")
+
+	s.send(settledRest, pause)
+	s.expect(":4", ":0", ":5", "$1\r\n5", ":6")
+	s.other.want(t, "CLIENT UNPAUSE", "+OK\r\n")
+
+	s.send(postponedRest, pause)
+	awaitPaused("7")
+	if err := s.client.Conn.(*net.TCPConn).CloseWrite(); err != nil {
+		t.Fatal(err)
+	}
+	s.expect("-TRYAGAIN")
+	s.other.want(t, "CLIENT UNPAUSE", "+OK\r\n")
+	awaitField(t, s.other, "INFO clients", "connected_clients:1\r\n")
+	s.other.want(t, "GET n", "$1\r\n7\r\n")
 }
 
 // A command has the rights of its position in the log.

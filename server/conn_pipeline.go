@@ -139,7 +139,7 @@ func (c *conn) nextPart() bool {
 		return false
 	}
 	c.inBatch = slices.Delete(c.inBatch, 0, len(b.Commands))
-	return b.Next()
+	return b.Next() && c.waitWhilePartIsPaused()
 }
 
 // queueReplies takes the replies of the batch.

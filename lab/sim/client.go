@@ -223,8 +223,6 @@ func classify(reply []byte) outcome {
 		return outcomeUnknown
 	case bytes.HasPrefix(reply, []byte("-")) && resp.ErrorReply(reply[1:]).NotExecuted():
 		return outcomeNever
-	case string(reply) == "-"+resp.ErrTooManySteps+"\r\n": // only one batch of a node can be settled at a time
-		return outcomeNever
 	}
 	return outcomeDone
 }

@@ -187,6 +187,9 @@ var errGone = errors.New("sim: the process is gone")
 func (f *frontEnd) Execute(b *machine.Batch) error {
 	s := f.current
 	n := s.node
+	if n.w.plan.Parts && n.up() && n.applier.Store().HoldsViews() { // a real node waits a second before it does so
+		b.SeparateReads()
+	}
 	b.Prepare()
 	s.answered = false
 	s.call = n.w.oracle.called(n, s, b)

@@ -72,8 +72,9 @@ type Applied struct {
 	ExpiryMs    int64  // date at which the next key expires, 0 = none
 	Import      fsm.ImportStats
 	MemoryBytes int64
-	// MemoryIsFull and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
+	// MemoryIsFull, HoldsViews and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
 	MemoryIsFull     bool
+	HoldsViews       bool
 	MaxMemoryOfNodes int64
 	checkpoints      checkpoints
 	contradicted     uint64 // newest index at which the log has another hash than the state had
@@ -231,6 +232,7 @@ func (a *Applier) state() Applied {
 		Import:           a.store.Import(),
 		MemoryBytes:      a.store.MemoryBytes(),
 		MemoryIsFull:     a.store.MemoryIsFull(),
+		HoldsViews:       a.store.HoldsViews(),
 		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
 		WaitingNodes:     a.store.WaitingNodes(nil),
 		Unanswered:       a.unanswered,

@@ -116,6 +116,20 @@ func (b *Batch) postpone(commands int) {
 	b.Commands, b.wasShort = b.Commands[:len(b.Commands)-commands], true
 }
 
+// SeparateReads postpones the first write that follows a read, with all later commands. Then no read of this
+// part needs a view, see fsm.Settled. Call it before Prepare.
+func (b *Batch) SeparateReads() {
+	hasRead := false
+	for i := 0; i < len(b.Commands) && !isSettled(b.Commands); i++ {
+		class := b.Commands[i].Class()
+		if hasRead && class == command.Write {
+			b.postpone(len(b.Commands) - i)
+			return
+		}
+		hasRead = hasRead || class == command.Read
+	}
+}
+
 // HasNext reports whether commands remain after the part that was executed.
 func (b *Batch) HasNext() bool { return b.from+len(b.Commands) < len(b.whole) }
 
