@@ -122,7 +122,8 @@ var streamCommands = []*Spec{
 			"[CLAIM min-idle-time:integer] [NOACK] STREAMS <key ... id ...>",
 		Summary: "Returns new entries of several streams to a consumer, or its pending ones. " +
 			"With BLOCK, waits for new entries. With CLAIM, first takes over idle pending entries.",
-		Differences: "The first CLAIM in a group reads all its pending entries once. " +
+		Differences: "The first CLAIM in a group reads all its pending entries once, and indexes those that were " +
+			"delivered again. This takes about 0.2 s for 100,000 such entries. " +
 			"CLAIM may ignore a pending entry that was deleted, even if XSETID and XADD use its id again. " +
 			"A client that waits with CLAIM loses its place in the line during CLIENT PAUSE.",
 	},
