@@ -424,6 +424,8 @@ func parseTimeoutMs(arg []byte) (ms int64, errText string) {
 		return 0, resp.ErrTimeoutNotInteger
 	case n < 0:
 		return 0, resp.ErrTimeoutNegative
+	case n > math.MaxInt64-time.Now().UnixMilli():
+		return 0, resp.ErrTimeoutRange
 	}
 	return min(n, maxTimeoutMs), ""
 }

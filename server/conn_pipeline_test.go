@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -291,18 +292,30 @@ func TestPipelineDoesWhatItsCommandsDoAlone(t *testing.T) {
 // The replies of a pipeline may be longer than all that a node keeps for its clients.
 func TestRepliesOfAPipelineLeaveInParts(t *testing.T) {
 	t.Parallel()
-	w := dial(t, "tcp", start(t, func(v *config.Settings) { v.MaxMemoryBytes = 32 << 20 }).addr)
+	s := start(t, func(v *config.Settings) { v.MaxMemoryBytes = 32 << 20 })
+	w := dial(t, "tcp", s.addr)
 	awaitField(t, w, "INFO memory", "maxmemory:33554432")
 	w.do(t, "SETRANGE long 999999 x")
 	for _, pair := range []string{"PING\r\nGET long\r\n", "INCR n\r\nGETEX long\r\n", "INCR n\r\nGET long\r\n"} {
 		const times = 150
 		w.send(t, strings.Repeat(pair, times))
 		for i := range times {
+			if i < times/2 { // the client is as far behind as the node allows
+				await.Until(t, "the node waits for the client", s.waitsForAllClients)
+			}
 			if first, second := w.reply(t), w.reply(t); first[0] == '-' || len(second) < 1_000_000 {
 				t.Fatalf("%q, number %d: %.100q, %.100q", pair, i, first, second)
 			}
 		}
 	}
+}
+
+func (s *instance) waitsForAllClients() bool {
+	return !slices.ContainsFunc(s.connections(), func(c *conn) bool {
+		c.outbox.mu.Lock()
+		defer c.outbox.mu.Unlock()
+		return !c.outbox.isFull
+	})
 }
 
 func TestPipelineFreesMemoryForItsLaterCommands(t *testing.T) {

@@ -25,6 +25,8 @@ type sendQueue struct {
 const (
 	// maxJoinedBytes is how many bytes of short texts are kept or written together.
 	maxJoinedBytes = 64 << 10
+	// maxTrimmedBytes: longer replies are not copied into a buffer that fits. One part of a pipeline is shorter.
+	maxTrimmedBytes = 16 << 20
 	// maxIdleSpans limits the memory that an empty queue keeps. It is not counted.
 	maxIdleSpans = 64
 )
@@ -84,7 +86,7 @@ func (q *sendQueue) lendBehind(replies []byte) {
 		b.Bytes = append(b.Bytes, replies...)
 		q.memory.add(b.Hold() - before)
 		q.push(pubsub.Span{Block: b, From: last.To, To: uint32(len(b.Bytes))})
-	case len(replies) <= maxBatchBytes && len(replies) < cap(replies)-cap(replies)/8:
+	case len(replies) <= maxTrimmedBytes && len(replies) < cap(replies)-cap(replies)/8:
 		q.lend(slices.Clone(replies))
 	default:
 		q.lend(replies)
