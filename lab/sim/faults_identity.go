@@ -220,6 +220,23 @@ func (n *node) saveRuns(runs *wal.Runs) {
 	})
 }
 
+// giveUpWaitingNodes ends each node that can never rejoin, because a member that it must ask is gone. An operator
+// would replace it. A node is in this state if it has lost the file RUNS.
+func (w *World) giveUpWaitingNodes() {
+	for _, n := range w.nodes {
+		if !n.up() || !n.machine.Stale() {
+			continue
+		}
+		isGoneMember := func(o *node) bool {
+			_, isMember := n.machine.Core.Member(o.id)
+			return isMember && o.away()
+		}
+		if w.count(isGoneMember) > 0 {
+			n.refused(errors.New("it waits for a member that is gone"))
+		}
+	}
+}
+
 // refused ends a process that its machine has stopped. Only a node with a damaged disk may be refused.
 func (n *node) refused(err error) {
 	if !n.damaged {

@@ -145,7 +145,9 @@ func NewPlan(seed uint64) *Plan {
 	if leases := p.stream(streamPlan, 7, 0); leases.IntN(4) == 0 && !p.Leases {
 		p.useLeases(leases)
 	}
-	if p.stream(streamPlan, 9, 0).IntN(8) == 0 && !p.Queues && !p.Starved {
+	// An entry that has used its share would skip the command that alters a state.
+	alters := slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == FaultAlterState })
+	if p.stream(streamPlan, 9, 0).IntN(8) == 0 && !p.Queues && !p.Starved && !alters {
 		p.useParts()
 	}
 	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {

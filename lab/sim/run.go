@@ -175,6 +175,7 @@ func (w *World) recover() {
 	led := false
 	for w.failure == nil && w.nowUs < limit {
 		w.runUntil(w.nowUs + 100_000)
+		w.giveUpWaitingNodes()
 		led = led || w.leaderKnown()
 		if !led && w.nowUs > leaderBy && w.Stats.Elections > 0 {
 			w.fail("liveness", "no leader %d election timeouts after healing: %s", 10, w.describeNodes())
