@@ -388,6 +388,7 @@ func TestFingerprintDistinguishesAllStates(t *testing.T) {
 		".log.cache.runs[].at":         "sizes only",
 		".log.cache.maxBytes":          "the same in every state of a member",
 		".log.uncommitted":             "a sum over entries",
+		".log.truncatedTerm":           "it changes no later state",
 		".lead.progress[].windowBytes": "a sum over window",
 		".lead.reads.open[].round":     "they have none yet",
 		".lead.reads.waiting[].round":  "it is over",

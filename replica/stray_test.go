@@ -225,9 +225,12 @@ func TestOldCopyIsRefusedAfterAllHaveRestarted(t *testing.T) {
 	g.dirs[2] = old
 	g.open(1)
 	g.open(2)
+	await.Until(t, "the copy takes no part", func() bool {
+		return g.nodes[2].Recent().Problems.Has(machine.ProblemStaleCopy)
+	})
+	g.open(0) // only n1 knows that the copy lacks an entry
 	await.Until(t, "the copy stops", func() bool { return g.nodes[2].Err() != nil })
-	g.stoppedWith(2, machine.ErrStale, "n2 has seen")
-	g.open(0)
+	g.stoppedWith(2, machine.ErrStale, "has seen")
 	g.want(1, "$1\r\n2\r\n", "GET a")
 }
 

@@ -148,15 +148,18 @@ func TestStaleNodeRejoinsWhenAllHaveAgreed(t *testing.T) {
 	next := n.asks(2, true)
 	n.agree("n2", first) // late
 	n.agree("n3", next)
-	if n.asks(1, true); !n.Stale() {
+	n.asks(1, true)
+	if !n.Stale() {
 		t.Fatal("it rejoins with an agreement from before the restart of n3")
 	}
 	n.agree("n2", next)
-	if n.asks(1, false); !n.Stale() {
+	n.asks(1, false)
+	if !n.Stale() {
 		t.Fatal("it takes part before it has saved that it has rejoined")
 	}
 	// Late messages still name the original.
-	if n.asks(10, true); n.Stale() || n.Problems().Has(ProblemStaleCopy) {
+	n.asks(10, true)
+	if n.Stale() || n.Problems().Has(ProblemStaleCopy) {
 		t.Fatalf("stale %t, problems %v", n.Stale(), n.Problems())
 	}
 }
