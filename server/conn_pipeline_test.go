@@ -310,8 +310,8 @@ func TestRepliesOfAPipelineLeaveInParts(t *testing.T) {
 	}
 }
 
-func (s *instance) waitsForAllClients() bool {
-	return !slices.ContainsFunc(s.connections(), func(c *conn) bool {
+func (in *instance) waitsForAllClients() bool {
+	return !slices.ContainsFunc(in.connections(), func(c *conn) bool {
 		c.outbox.mu.Lock()
 		defer c.outbox.mu.Unlock()
 		return !c.outbox.isFull
