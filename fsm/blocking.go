@@ -638,7 +638,9 @@ func (ws *waiters) keyChanged(db int, key []byte) { ws.noteChange(db, key, queue
 
 // groupChanged is keyChanged for a change that can serve only the clients of one consumer group.
 func (ws *waiters) groupChanged(db int, key []byte, group string) {
-	ws.noteChange(db, key, queues{isOne: true, group: group})
+	if _, waits := findQueue(ws.byKey[waitedKey{db, keyspace.Stream, string(key)}], group); waits {
+		ws.noteChange(db, key, queues{isOne: true, group: group})
+	}
 }
 
 func (ws *waiters) noteChange(db int, key []byte, which queues) {

@@ -267,13 +267,13 @@ func (m *meter) progress() int64 { return m.lentSteps - m.steps }
 // reserve is a part of each limit of a meter, which a command leaves for its end.
 type reserve struct{ steps, replyBytes, reportBytes, memoryBytes int64 }
 
-// newReserve returns an eighth of what is left. The reply also stays within half of the capacity, because by
-// default the replies of all clients may take no more than the whole.
+// newReserve returns an eighth of what is left. The reply also stays within an eighth of the capacity, because
+// by default the replies of all clients may take no more than the whole.
 func (s *executor) newReserve() reserve {
 	m := s.meter
 	r := reserve{m.steps / 8, m.replyBytes / 8, m.reports.bytes / 8, int64(m.room() / 8)}
 	if s.settings.MaxMemoryBytes() > 0 {
-		r.replyBytes = max(r.replyBytes, m.replyBytes-s.settings.capacityBytes()/2)
+		r.replyBytes = max(r.replyBytes, m.replyBytes-s.settings.capacityBytes()/8)
 	}
 	return r
 }

@@ -701,11 +701,11 @@ func TestBacklogIsDeliveredInParts(t *testing.T) {
 	}
 }
 
-// Each stream has one long entry. Together they exceed the limit of a write, or half of maxmemory.
+// Each stream has one long entry. Together they exceed the limit of a write, or an eighth of maxmemory.
 func TestBacklogOfManyStreamsIsDeliveredInParts(t *testing.T) {
 	const n, valueBytes = 30, 100_000
 	read := commandIn(0, expandedWords("XREADGROUP GROUP g c COUNT 1 STREAMS s#… >…", n)...)
-	for _, c := range []struct{ proto, maxReplyBytes, maxMemory int }{{2, 1 << 20, 0}, {3, 64 << 20, 2 << 20}} {
+	for _, c := range []struct{ proto, maxReplyBytes, maxMemory int }{{2, 1 << 20, 0}, {3, 64 << 20, 8 << 20}} {
 		s := (&shape{fill: fmt.Sprintf("for i=1,n do r('xgroup','create','s'..i,'g',0,'mkstream') "+
 			"r('xadd','s'..i,1,'f',('x'):rep(%d)) end", valueBytes)}).store(HighestLevel, n)
 		s.maxReplyBytes, s.settings[maxMemory], read.Proto = c.maxReplyBytes, uint64(c.maxMemory), c.proto
@@ -737,7 +737,11 @@ func TestPipelineOfLargeValuesEvicts(t *testing.T) {
 
 // A script changes keys for which clients wait, again and again.
 func TestRepeatedChangesAreNotedOnce(t *testing.T) {
-	for _, change := range []string{"r('rpush','k',1) r('lpop','k')", "r('swapdb',0,1) r('swapdb',0,1)"} {
+	for _, change := range []string{
+		"r('rpush','k',1) r('lpop','k')",
+		"r('swapdb',0,1) r('swapdb',0,1)",
+		"r('xgroup','create','m',i,0,'mkstream') r('xgroup','destroy','m',i) r('del','m')",
+	} {
 		s := (&shape{fill: "later('blpop','k','m',0)"}).store(HighestLevel, 1)
 		most := 0
 		s.OnPoll(func(bool) { most = max(most, len(s.waiters.changed)) })

@@ -111,7 +111,9 @@ func (c *conn) waitWhilePartIsPaused() bool {
 	if c.isClosing() {
 		return false
 	}
+	retrack := c.suspendTracking()
 	why := c.awaitUnpause(current)
+	retrack()
 	if why == clientGone {
 		c.reply(resp.AppendError(nil, resp.ErrClosedInPause))
 	}

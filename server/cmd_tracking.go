@@ -123,9 +123,7 @@ func (c *conn) track(f *fsm.Command) {
 	case f.Exec != nil:
 		// A session command of the transaction may be CLIENT CACHING. It runs later.
 		if c.keeps() || slices.ContainsFunc(f.Exec.Commands, isLiteral) {
-			for i := range f.Exec.Commands {
-				keys = append(keys, keysRead(&f.Exec.Commands[i])...)
-			}
+			keys = appendKeysRead(nil, f.Exec.Commands)
 		}
 	case c.keeps():
 		keys = keysRead(f)
@@ -148,11 +146,39 @@ func keysRead(f *fsm.Command) [][]byte {
 	return keys
 }
 
+func appendKeysRead(keys [][]byte, commands []fsm.Command) [][]byte {
+	for i := range commands {
+		if f := &commands[i]; f.Exec != nil {
+			keys = appendKeysRead(keys, f.Exec.Commands)
+		} else {
+			keys = append(keys, keysRead(f)...)
+		}
+	}
+	return keys
+}
+
 // releaseInvalidations is called when replies are written. If the client now has all replies, waiting
 // invalidations can be sent.
 func (c *conn) releaseInvalidations() {
 	if c.tracker != nil && len(c.batch.Commands) == 0 {
 		c.server.tracking.Answered(c.tracker)
+	}
+}
+
+// suspendTracking lets invalidations leave between two parts of a batch. These may be for keys that a later part
+// reads. So resume tracks these keys again, also those that the client has not asked to track.
+func (c *conn) suspendTracking() (resume func()) {
+	if c.tracker == nil {
+		return func() {}
+	}
+	c.write()
+	c.server.tracking.Answered(c.tracker)
+	return func() {
+		var keys [][]byte
+		if !c.tracker.Bcast {
+			keys = appendKeysRead(nil, c.batch.Unanswered())
+		}
+		c.server.tracking.Note(c.tracker, keys)
 	}
 }
 

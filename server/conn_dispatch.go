@@ -240,7 +240,7 @@ func (c *conn) forLog(sent *command.Spec, args [][]byte) (_ *command.Spec, _ [][
 
 // add adds a command to the batch.
 func (c *conn) add(cmd *servedCommand, f fsm.Command) {
-	if f.Spec != nil && f.Spec.Name == "watch" && !c.addWatch(cmd, &f) {
+	if c.hasHole || f.Spec != nil && f.Spec.Name == "watch" && !c.addWatch(cmd, &f) {
 		return
 	}
 	if c.tracker != nil {
@@ -304,6 +304,9 @@ func (c *conn) answer(cmd *servedCommand, args [][]byte) {
 // was refused or queued. If there are too many bytes of such replies, they are written at once,
 // because the output limit counts only queued replies.
 func (c *conn) addReply(cmd *servedCommand, start int) {
+	if c.hasHole {
+		return
+	}
 	reply := c.lit[start:len(c.lit):len(c.lit)]
 	if len(c.batch.Commands) > 0 {
 		c.add(cmd, fsm.Command{Literal: reply})

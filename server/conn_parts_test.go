@@ -323,3 +323,47 @@ func TestSettledCommandsAreMeasured(t *testing.T) {
 		}
 	}
 }
+
+// Each of these last commands lets the batch before it run first. If a part of that is dropped, so is the command.
+func TestNothingRunsBehindADroppedPart(t *testing.T) {
+	for name, last := range map[string][]string{
+		"blocking":    {"BLMOVE q done LEFT RIGHT 0"},
+		"transaction": {"WATCH q", "MULTI", "LMOVE q done LEFT RIGHT", "EXEC"},
+		"muted":       {"CLIENT REPLY SKIP", "LMOVE q done LEFT RIGHT", "PING"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newPartsScene(t, 1)
+			s.other.do(t, "RPUSH q job")
+			s.send(slices.Concat(postponedRest, last), func() { s.other.want(t, "CLIENT PAUSE 1000000 WRITE", "+OK\r\n") })
+			s.expect(":1", "+OK")
+			if err := s.client.Conn.(*net.TCPConn).CloseWrite(); err != nil {
+				t.Fatal(err)
+			}
+			s.expect("-TRYAGAIN")
+			awaitField(t, s.other, "INFO clients", "connected_clients:1\r\n")
+			s.other.want(t, "LLEN q", ":1\r\n")
+		})
+	}
+}
+
+// The later parts read k only after its invalidation, and must track it again.
+func TestInvalidationsLeaveInAPauseBetweenParts(t *testing.T) {
+	s := newPartsScene(t, 1)
+	s.client.do(t, "HELLO 3", "CLIENT TRACKING ON")
+	s.client.do(t, "GET k")
+	s.send(append(slices.Clone(postponedRest), longWrite, "DEL a", "GET k"), func() {
+		s.other.do(t, "SET k 1", "CLIENT PAUSE 1000000 WRITE")
+	})
+	awaitInvalidationOfK := func() {
+		for reply := ""; !strings.HasSuffix(reply, "$1\r\nk\r\n"); {
+			reply = s.client.reply(t)
+		}
+	}
+	awaitInvalidationOfK()
+	s.other.want(t, "CLIENT UNPAUSE", "+OK\r\n")
+	for reply := ""; reply != "$1\r\n1\r\n"; {
+		reply = s.client.reply(t)
+	}
+	s.other.do(t, "SET k 2")
+	awaitInvalidationOfK()
+}

@@ -35,6 +35,8 @@ type pipeline struct {
 	awaitedBytes int       // the memory of the entries that it waits for
 
 	isWriter bool // Server.writers counts the connection
+	// hasHole: a part of a batch was dropped. No later command may run, and no later reply may take its place.
+	hasHole bool
 
 	// mayKeep is the number of commands whose arguments may be in use after the pipeline: all but
 	// those that only a batch has got.
@@ -133,13 +135,17 @@ func (c *conn) nextPart() bool {
 	b.Reply = b.Reply[:0]
 	c.checkOutput(0)
 	if len(c.out) > maxIdleBytes {
-		c.writeUntil(c.maxOutput / 2) // room for the next part
+		// The next part may be as long as this one, and a buffer is free only when all of it is written.
+		c.writeUntil(max(c.maxOutput/2-2*len(c.out), 1))
 	}
 	if c.isDead() && !b.IsNextSettled() {
+		c.hasHole = true
 		return false
 	}
 	c.inBatch = slices.Delete(c.inBatch, 0, len(b.Commands))
-	return b.Next() && c.waitWhilePartIsPaused()
+	b.Next()
+	c.hasHole = !c.waitWhilePartIsPaused()
+	return !c.hasHole
 }
 
 // queueReplies takes the replies of the batch.
@@ -212,6 +218,7 @@ func (c *conn) failBatch() {
 		}
 	}
 	c.batch, c.stopwatch, c.inBatch, c.lit = machine.NewBatch(), nil, nil, nil // nobody will call Wake
+	c.hasHole = true
 	c.enter(closing)
 }
 

@@ -310,6 +310,19 @@ func TestRepliesOfAPipelineLeaveInParts(t *testing.T) {
 	}
 }
 
+// The limit has room for two of these replies only if their buffers fit exactly.
+func TestPipelineOfRepliesThatTakeMuchOfTheLimit(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: 32 << 20} })
+	w := dial(t, "tcp", s.addr)
+	w.do(t, "SETRANGE long 12999999 x")
+	w.send(t, strings.Repeat("GET long\r\n", 5))
+	await.Until(t, "the node waits for the client", s.waitsForAllClients)
+	for range 5 {
+		w.reply(t)
+	}
+}
+
 func (in *instance) waitsForAllClients() bool {
 	return !slices.ContainsFunc(in.connections(), func(c *conn) bool {
 		c.outbox.mu.Lock()

@@ -130,6 +130,9 @@ func (b *Batch) SeparateReads() {
 	}
 }
 
+// Unanswered returns Commands and all later ones. Call it after Next.
+func (b *Batch) Unanswered() []fsm.Command { return b.whole[b.from:] }
+
 // HasNext reports whether commands remain after the part that was executed.
 func (b *Batch) HasNext() bool { return b.from+len(b.Commands) < len(b.whole) }
 
