@@ -112,12 +112,14 @@ func (m *Machine) rejoinAsked(msg *peer.Message) {
 		}
 		if c.runs.Seen[msg.Incarnation].Run != own.Run {
 			c.runs.Seen[msg.Incarnation], c.saveMs = own, 0
+			c.agreedRuns.set(msg.From, own.Run)
 		}
 		if c.saved.Seen[msg.Incarnation].Run != own.Run {
 			return
 		}
 	}
-	m.fx.Sends = append(m.fx.Sends, peer.Message{Message: raft.Message{From: m.Core.ID(), To: msg.From}, Replica: reply})
+	back := raft.Message{From: m.Core.ID(), To: msg.From}
+	m.fx.Sends = append(m.fx.Sends, peer.Message{Message: back, Replica: reply})
 }
 
 // lacksNothing reports whether this node knows of no entry and no vote that the sender of a MsgRejoin lacks.

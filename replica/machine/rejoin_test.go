@@ -96,6 +96,11 @@ func TestMemberAgreesIfTheCopyLacksNothing(t *testing.T) {
 		if _, term := m.Core.Leader(); term == 9 {
 			t.Errorf("%s: n1 still listens to the original", tt.name)
 		}
+		// Another member refuses, so the copy stops.
+		deliver(m, "n2", 0, peer.Message{Versions: tt.says, Replica: peer.ReplicaMessage{Type: peer.MsgVersions, Reject: true}})
+		if m.stale.tookPart != (tt.says == unnoticed) {
+			t.Errorf("%s: n1 says that the copy has taken part: %t", tt.name, m.stale.tookPart)
+		}
 	}
 }
 

@@ -51,6 +51,7 @@ type staleCheck struct {
 
 	rejoin     rejoin
 	heardTerms byMember[uint64] // the highest term in which a member may have promised something
+	agreedRuns byMember[uint64] // the run of a copy that this node knows only from its request to rejoin
 }
 
 // BeginRun gives the machine the result of wal.Log.BeginRun.
@@ -83,7 +84,9 @@ func (m *Machine) admitVersions(msg *peer.Message) bool {
 	}
 	if msg.Replica.Type == peer.MsgVersions && msg.Replica.Reject {
 		c.staleAtMs[msg.From] = m.upMs()
-		c.tookPart = c.tookPart || c.runs.Seen[msg.Incarnation].Run == v.Own.Run
+		if c.runs.Seen[msg.Incarnation].Run == v.Own.Run && c.agreedRuns.get(msg.From) != v.Own.Run {
+			c.tookPart = true
+		}
 		return false
 	}
 	ours := m.hasVersion(msg.From, v.Seen)
