@@ -128,6 +128,10 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.renewLimits()
 	before := s.meters.taken()
 	s.stopwatch.begins(c)
+	if s.share.dataBytes+s.share.grownBytes > s.meters.writes.maxBytes && s.deniesMemoryTo(c) {
+		s.stopwatch.ended(c)
+		return resp.AppendError(dst, resp.ErrOOM)
+	}
 	s.budget.begin()
 	out, errText := s.withinLimits(&s.meters.writes, c, func() []byte {
 		s.beginImportStep()
@@ -148,6 +152,29 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.share.add(before, s.meters.taken(), scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	return out
+}
+
+// deniesMemoryTo is asked when the data is far above the limit. The node of a client has seen a state that was
+// not full yet. That may be long ago for a later part of a pipeline, and each entry may add entryFreeBytes.
+func (s *executor) deniesMemoryTo(c *Command) bool {
+	return s.level >= Level4 && c.needsMemory() && s.MemoryIsFull()
+}
+
+// needsMemory reports whether a full node refuses a command. A client that has waited must get its reply.
+func (c *Command) needsMemory() bool {
+	if c.Exec != nil {
+		return slices.ContainsFunc(c.Exec.Commands, func(queued Command) bool { return queued.needsMemory() })
+	}
+	return c.Spec != nil && c.Waiting == nil && NeedsMemory(c.Spec, c.Args)
+}
+
+// NeedsMemory reports whether a full node refuses a command. For REDOUBT ONCE, the inner command decides.
+// A full node refuses every inner script. Otherwise the id would store the -OOM of the script as its reply.
+func NeedsMemory(spec *command.Spec, args [][]byte) bool {
+	if inner, _ := spec.Inner(args); inner != nil && inner.Group != "scripting" {
+		spec = inner
+	}
+	return spec.Flags&command.FlagDenyOOM != 0
 }
 
 // From Level4 on, each command of an entry has the limits that it would have alone. The entry as a whole

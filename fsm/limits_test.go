@@ -285,6 +285,22 @@ func nearlyFull(t *testing.T) *limited {
 	return l
 }
 
+// The node has let these commands pass before the memory was full. Each is a part of a pipeline.
+func TestSmallEntriesCannotFillTheMemory(t *testing.T) {
+	l := nearlyFull(t)
+	var last string
+	for i := range 100 {
+		line := fmt.Sprint("SETRANGE k", i, " 50000 x")
+		last = l.apply(commandsOf(line)...) + l.apply(transactionOf(1, line+"y", "DEL missing"))
+	}
+	if want := strings.Repeat("-"+resp.ErrOOM+"\r\n", 2); last != want {
+		t.Errorf("at %d bytes, the replies are %q", l.origin.MemoryBytes(), last)
+	}
+	if reply := l.apply(commandsOf("DEL zeros", "SET k v")...); reply != ":1\r\n+OK\r\n" {
+		t.Errorf("after a deletion: %q", reply)
+	}
+}
+
 // A copy shares the memory of its source only until a node loads a snapshot.
 func TestCopiesCountWithTheirFullSize(t *testing.T) {
 	l := nearlyFull(t)

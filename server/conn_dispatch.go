@@ -185,7 +185,7 @@ func (c *conn) run(args [][]byte) {
 	switch {
 	case c.multi != nil && !cmd.immediate:
 		c.enqueue(cmd, args)
-	case c.oom && needsMemory(spec, args) && c.isMemoryFull():
+	case c.oom && fsm.NeedsMemory(spec, args) && c.isMemoryFull():
 		c.reject(cmd, resp.ErrOOM)
 	case fsm.MayWait(spec, args):
 		c.runBlocking(cmd, args)
@@ -218,15 +218,6 @@ func (c *conn) runBlocking(cmd *servedCommand, args [][]byte) {
 		Waiting: &fsm.Waiting{},
 	})
 	c.flush()
-}
-
-// needsMemory reports whether a full node refuses a command. For REDOUBT ONCE, the inner command decides.
-// A full node refuses every inner script. Otherwise the id would store the -OOM of the script as its reply.
-func needsMemory(spec *command.Spec, args [][]byte) bool {
-	if inner, _ := spec.Inner(args); inner != nil && inner.Group != "scripting" {
-		spec = inner
-	}
-	return spec.Flags&command.FlagDenyOOM != 0
 }
 
 // forLog is fsm.ForLog, but keeps the passwords of ACL DRYRUN out of the log.
