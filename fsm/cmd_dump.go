@@ -130,9 +130,9 @@ func (c *call) entriesOf(s *stream) iter.Seq2[rdb.StreamID, [][]byte] {
 const restoreSteps = 8
 
 func restore(c *call) {
-	replace, isAbsolute := c.restoreOptions(c.from(4))
+	o := c.restoreOptions(c.from(4))
 	e := c.edit(c.args[1])
-	c.refuseIf(e.existed && !replace, resp.ErrBusyKey)
+	c.refuseIf(e.existed && !o.replace, resp.ErrBusyKey)
 	expiry := c.integer(c.args[2])
 	c.refuseIf(expiry < 0, resp.ErrRestoreTTL)
 	defer c.lendSteps(restoreSteps * len(c.args[3]))()
@@ -141,7 +141,7 @@ func restore(c *call) {
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	r, ok := c.restored(v)
 	c.refuseIf(!ok, resp.ErrBadDataFormat)
-	if expiry > 0 && !isAbsolute {
+	if expiry > 0 && !o.isAbsolute {
 		expiry = min(expiry, math.MaxInt64-c.store.Date())
 		expiry += c.store.Date()
 	}
@@ -153,30 +153,35 @@ func restore(c *call) {
 		e.existed = false // for Redis it is a new key
 		c.outcomeValue(e.Key, &e.Record)
 		e.done("restore")
+		c.store.observer.restored(c.store.accessKey(c.db, &e.Record), o.idleSeconds, o.frequency)
 	}
 	c.ok()
 }
 
-// restoreOptions accepts IDLETIME and FREQ and ignores them.
-func (c *call) restoreOptions(args arguments) (replace, isAbsolute bool) {
-	for hasIdle, hasFreq := false, false; len(args) > 0; {
+type restoreOptions struct {
+	replace, isAbsolute    bool
+	idleSeconds, frequency int64 // -1: not given
+}
+
+func (c *call) restoreOptions(args arguments) restoreOptions {
+	o := restoreOptions{idleSeconds: -1, frequency: -1}
+	for len(args) > 0 {
 		switch {
 		case args.option("replace", 0):
-			replace = true
+			o.replace = true
 		case args.option("absttl", 0):
-			isAbsolute = true
-		case !hasFreq && args.option("idletime", 1):
-			hasIdle = true
-			c.refuseIf(c.integer(args.next()) < 0, resp.ErrRestoreIdleTime)
-		case !hasIdle && args.option("freq", 1):
-			hasFreq = true
-			n := c.integer(args.next())
-			c.refuseIf(n < 0 || n > 255, resp.ErrRestoreFreq)
+			o.isAbsolute = true
+		case o.frequency < 0 && args.option("idletime", 1):
+			o.idleSeconds = c.integer(args.next())
+			c.refuseIf(o.idleSeconds < 0, resp.ErrRestoreIdleTime)
+		case o.idleSeconds < 0 && args.option("freq", 1):
+			o.frequency = c.integer(args.next())
+			c.refuseIf(o.frequency < 0 || o.frequency > 255, resp.ErrRestoreFreq)
 		default:
 			c.refuse(resp.ErrSyntax)
 		}
 	}
-	return replace, isAbsolute
+	return o
 }
 
 // restored converts the value of a payload to a record. ok is false if the payload is damaged,

@@ -23,12 +23,23 @@ func del(c *call) {
 	c.int(n)
 }
 
-// exists counts a key once for each time it is named. It also implements TOUCH: there is no access
-// time to update, see objectIdleTime.
+// exists counts a key once for each time it is named.
 func exists(c *call) {
 	n := int64(0)
 	for _, key := range c.args[1:] {
 		if c.lookup(key).Exists() {
+			n++
+		}
+	}
+	c.int(n)
+}
+
+// touch is recorded with every policy, and also after CLIENT NO-TOUCH.
+func touch(c *call) {
+	n := int64(0)
+	for _, key := range c.args[1:] {
+		if c.lookup(key).Exists() {
+			c.store.observer.touched(c.db, key)
 			n++
 		}
 	}
@@ -576,7 +587,7 @@ func (c *call) encodingName(r *keyspace.Record) string {
 		return zsetEncoding(r)
 	case r.Encoding == keyspace.EncodingRaw || r.Len() > maxEmbstrBytes:
 		return "raw"
-	case r.Encoding == keyspace.EncodingAuto:
+	case r.Encoding != keyspace.EncodingText:
 		if _, isInt := resp.ParseInt(r.Bytes()); isInt {
 			return "int"
 		}
@@ -599,17 +610,17 @@ func objectRefCount(c *call) {
 	c.int(1)
 }
 
-// objectIdleTime replies the time since the last change. Reads are not recorded, because only
-// some nodes execute them.
 func objectIdleTime(c *call) {
 	if r := c.lookupObject(); r.Exists() {
-		c.int(max(c.now-versionTime(r.Version), 0) / 1000)
+		c.refuseIf(c.store.accessRules().IsLFU, resp.ErrIsLFU)
+		c.int(c.accesses().IdleMs(c.store.accessKey(c.db, &r)) / 1000)
 	}
 }
 
 func objectFreq(c *call) {
-	if c.lookupObject().Exists() {
-		c.refuse(resp.ErrNotLFU)
+	if r := c.lookupObject(); r.Exists() {
+		c.refuseIf(!c.store.accessRules().IsLFU, resp.ErrNotLFU)
+		c.int(int64(c.accesses().Frequency(c.store.accessKey(c.db, &r))))
 	}
 }
 

@@ -271,6 +271,7 @@ func lock(c *call) {
 		c.setUndo([]byte("REDOUBT"), []byte("UNLOCK"), key, owner)
 		e.ExpireAt = c.now + forMs
 		e.setString(owner, keyspace.EncodingAuto)
+		e.markLock()
 		e.doneSet("set")
 		e.report("expire")
 		c.token(&e)
@@ -324,6 +325,13 @@ func (c *call) editLock() (e edit, isOwner bool) {
 
 func (e *edit) isOwnedBy(owner []byte) bool { return e.Equals(owner) }
 
+// markLock protects a lock from eviction. A command that writes the value removes the mark.
+func (e *edit) markLock() {
+	if e.call.level() >= Level4 {
+		e.Encoding = keyspace.EncodingLock
+	}
+}
+
 // lastUntil changes the end of the lock. The token stays the same. The owner now knows that it has
 // the lock. So a waiter that got the lock for this owner must not release it any more.
 func (e *edit) lastUntil(ms int64) {
@@ -331,6 +339,7 @@ func (e *edit) lastUntil(ms int64) {
 		ws.keepLock(tokenReply(&e.Record))
 	}
 	e.ExpireAt = ms
+	e.markLock()
 	e.call.outcome("PEXPIREAT", e.Key, e.call.store.dateOf(ms))
 	e.doneUnwatched("expire")
 }

@@ -28,7 +28,8 @@
 //	level.go       command levels
 //	settings.go    the settings of the cluster
 //	limits.go      the limits of steps and memory
-//	expire.go      expiry and eviction
+//	expire.go      expiry
+//	evict.go       eviction, and the accesses that LRU and LFU need
 //	blocking.go    clients that wait
 //	acl.go         the check of rights, and the commands on users
 //	events.go      what this node learns about changes, and keyspace notifications
@@ -51,8 +52,8 @@
 //     does not matter whether the key was removed yet. With the setting import-mode, keys do not
 //     expire by themselves (state.expiryCutoff). Clients send and see dates, which differ from log time
 //     after a clock was set back (state.go).
-//  2. A read changes nothing: it does not remove expired keys and does not store an access
-//     time. Hits and misses are counted outside the replicated state.
+//  2. A read changes nothing: it does not remove expired keys. Hits, misses and accesses are
+//     recorded outside the replicated state.
 //  3. Every entry removes a bounded number of expired keys and fields, in the order of (expiry,
 //     database, key). They go before any key is evicted (expire.go).
 //  4. A command changes a key only through edit and done (call.go).
@@ -93,6 +94,8 @@
 //	5  gone         since n, boot n (see Gone)
 //	6  piece        id n, offset n, total n, then bytes until the end; the only content of its
 //	                entry (long_entry.go)
+//	7  victims      until the end: database n, place n, version n; the only content of its
+//	                entry, from level 4 on (evict.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"errors"
@@ -32,6 +33,7 @@ const (
 	tagWaiting = 4 // before a tagCommand
 	tagGone    = 5
 	tagPiece   = 6 // alone in its entry
+	tagVictims = 7 // the same
 )
 
 // Origin identifies the pending batch from which a node made an entry. Boot is the number of
@@ -98,8 +100,15 @@ func appendWrites(dst []byte, cmds []Command, g *gap) []byte {
 	return dst
 }
 
-// HasCommands reports whether an entry contains commands. Otherwise it only advances log time.
-func HasCommands(entry []byte) bool { return len(entry) > headerLength }
+// HasCommands reports whether an entry contains commands. Otherwise it only advances log time, or evicts keys.
+func HasCommands(entry []byte) bool {
+	return len(entry) > headerLength && entry[headerLength] != tagVictims
+}
+
+// entryVictims returns the list of a Store.VictimsEntry.
+func entryVictims(entry []byte) (list []byte, ok bool) {
+	return bytes.CutPrefix(entry[headerLength:], []byte{tagVictims})
+}
 
 func appendCommand(dst []byte, c *Command, g *gap) []byte {
 	switch {
@@ -228,6 +237,9 @@ func (r *entryReader) reset(entry []byte, databases int) error {
 	r.seed = binary.LittleEndian.Uint64(entry[seedOffset:])
 	r.origin, _ = EntryOrigin(entry)
 	r.Decoder, r.cause = wire.Decoder{Rest: entry[headerLength:]}, nil
+	if !HasCommands(entry) {
+		r.Rest = nil
+	}
 	r.databases = databases
 	return nil
 }

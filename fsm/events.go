@@ -83,6 +83,7 @@ func (s *Store) OnFailure(report func(Failure)) { s.observer.onFailure = report 
 
 func (s *Store) beginReports() {
 	o := s.observer
+	o.touchMode, o.entryUpMs = touchNothing, o.upMs
 	o.hearsChanges, o.change.Number = o.listener != nil && o.listener.HearsChanges(), -1
 }
 
@@ -198,6 +199,7 @@ func (c *call) changed(db int, event string, key []byte) {
 type observer struct {
 	state *state
 	counters
+	accessLog
 	onFailure func(Failure) // see Store.OnFailure
 	// readScripts are the scripts of EVAL_RO, which cannot store them in the state.
 	readScripts *keyspace.Space
@@ -217,9 +219,9 @@ func (o *observer) hit()  { o.hits++ }
 func (o *observer) miss() { o.misses++ }
 
 // begins is called before each command.
-func (o *observer) begins(args [][]byte) {
+func (o *observer) begins(c *Command) {
 	o.commands++
-	o.effect = args
+	o.effect, o.touches = c.Args, o.touchMode == touchAll && !c.Spec.NoTouch
 }
 
 // failed is called during a panic.
@@ -562,7 +564,7 @@ func (e *edit) notifyNew() {
 }
 
 // has reports whether a key exists and has not expired.
-func (s *executor) has(db int, place keyspace.Place, key []byte) bool {
+func (s *state) has(db int, place keyspace.Place, key []byte) bool {
 	var r keyspace.Record
 	return s.space.Get(db, place, key, &r) && !r.Expired(s.expiryCutoff())
 }

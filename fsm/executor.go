@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"redoubt/fsm/access"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
@@ -50,7 +51,9 @@ type executor struct {
 	// readScripts is observer.readScripts during a read of this node, and nil during a logged command.
 	readScripts *keyspace.Space
 	// killScript is set like readScripts, see Store.OnKill.
-	killScript    func() bool
+	killScript func() bool
+	// readAccesses is for the commands that are not logged, see call.accesses.
+	readAccesses  func() *access.Table
 	isInterrupted bool // see Store.WasInterrupted
 }
 
@@ -89,6 +92,9 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 		if whole != nil {
 			entry, s.entry.Rest = whole, whole[headerLength:]
 		}
+	}
+	if list, ok := entryVictims(entry); ok {
+		s.withoutLimits(func() { s.evictVictims(list) })
 	}
 	s.share = share{entryBytes: int64(len(entry)), dataBytes: s.space.Bytes()}
 	s.meters.writes.reports.bytes += 2 * s.share.entryBytes
@@ -296,7 +302,7 @@ func (s *executor) perform(c *Command, seeds *seeds, logged bool, base int, dst 
 
 // run is execute for a single command. If it has a waiter, a blocking command may wait.
 func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base int, dst []byte) []byte {
-	s.observer.begins(c.Args)
+	s.observer.begins(c)
 	k := &s.call // set field by field: a literal would be built elsewhere and copied
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched

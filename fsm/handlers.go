@@ -64,7 +64,7 @@ var handlerByName = map[string]handler{
 	"scan":            scan,
 	"sort":            sortRW,
 	"sort_ro":         sortRO,
-	"touch":           exists,
+	"touch":           touch,
 	"ttl":             ttl,
 	"type":            typeOf,
 	"unlink":          del,

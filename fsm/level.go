@@ -147,6 +147,9 @@ func LevelOf(s *command.Spec, args [][]byte) uint64 {
 	if inner, _ := s.Inner(args); inner != nil {
 		level = max(level, inner.Level)
 	}
+	if s.LoggedFor == "config|set" {
+		level = max(level, levelOfSettings(args[2:]))
+	}
 	if level <= LowestLevel {
 		return 0
 	}

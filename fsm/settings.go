@@ -37,6 +37,8 @@ const (
 	commandMaxSteps
 	setMaxEntries
 	setMaxValue
+	lfuLogFactor
+	lfuDecayTime // in minutes
 	settingCount // new ones come last, and with a level
 )
 
@@ -82,6 +84,8 @@ var settingRows = [settingCount]struct {
 	commandMaxSteps:   {"command-max-steps", "", 50_000_000, number, 100_000, 1e12, 2},
 	setMaxEntries:     {"set-max-listpack-entries", "", 128, number, 0, math.MaxInt64, 3},
 	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64, 3},
+	lfuLogFactor:      {"lfu-log-factor", "", 10, number, 0, math.MaxInt32, 4},
+	lfuDecayTime:      {"lfu-decay-time", "", 1, number, 0, math.MaxInt32, 4},
 }
 
 // defaultsOfLevel4 replace the initial values when a cluster reaches Level4. They let the largest commands of
@@ -106,7 +110,7 @@ const automatic = -1
 
 // settingWords are the values of settings that have a few, by number.
 var settingWords = map[settingForm][]string{
-	policy:   policyNames,
+	policy:   policyNames(),
 	channels: {"resetchannels", "allchannels"},
 	yesOrNo:  {"no", "yes"},
 }
@@ -187,6 +191,9 @@ func setSettings(c *call) {
 		if i == scriptMaxMemory && n == automatic && c.level() < Level4 {
 			why = errMemoryValue
 		}
+		if i == maxMemoryPolicy && c.level() < Level4 && (why != "" || policies[n].isByAge()) {
+			why = noPolicyOfLevel3(string(pairs[1]))
+		}
 		if seen[name] {
 			why = "duplicate parameter"
 		}
@@ -207,7 +214,30 @@ func setSettings(c *call) {
 	c.ok()
 }
 
-const errMemoryValue = "argument must be a memory value"
+const (
+	errMemoryValue = "argument must be a memory value"
+	errOneOf       = "argument must be one of the following: "
+)
+
+func noPolicyOfLevel3(text string) (why string) {
+	why = errOneOf + strings.Join(policyNames()[:volatileLRU], ", ")
+	if strings.HasSuffix(text, "-lru") || strings.HasSuffix(text, "-lfu") {
+		why += ". Nodes do not tell each other which keys are read"
+	}
+	return why
+}
+
+// levelOfSettings returns the first level that has these names and policies.
+func levelOfSettings(pairs [][]byte) (level uint64) {
+	for ; len(pairs) >= 2; pairs = pairs[2:] {
+		i, _ := settingNamed(pairs[0])
+		level = max(level, settingRows[i].level)
+		if n, _ := parseSetting(i, string(pairs[1])); i == maxMemoryPolicy && policies[n].isByAge() {
+			level = max(level, Level4)
+		}
+	}
+	return level
+}
 
 // parseSetting also returns why a text is not a valid value.
 func parseSetting(setting int, text string) (n int64, why string) {
@@ -233,11 +263,7 @@ func parseSetting(setting int, text string) (n int64, why string) {
 		if i := slices.Index(words, strings.ToLower(text)); i >= 0 {
 			return int64(i), ""
 		}
-		why = "argument must be one of the following: " + strings.Join(words, ", ")
-		if row.form == policy && (strings.HasSuffix(text, "-lru") || strings.HasSuffix(text, "-lfu")) {
-			why += ". Nodes do not tell each other which keys are read"
-		}
-		return 0, why
+		return 0, errOneOf + strings.Join(words, ", ")
 	}
 	n, err := strconv.ParseInt(text, 10, 64)
 	switch {

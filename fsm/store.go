@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"redoubt/fsm/access"
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
@@ -66,6 +67,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts}, readQueued: s.readInTransaction,
 	}
+	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	return s
 }
 
@@ -172,6 +174,7 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 				s.postponed++
 				continue
 			case isWrite:
+				s.observer.beginOwn(&part[i])
 				dst = s.report(s.executeLogged(c, &logged, dst))
 			case settled == 0:
 				dst = s.readOwn(c, own, dst)
@@ -217,7 +220,7 @@ func (s *Store) settle(c *Command, reply []byte) {
 		c.Settled = &Settled{reply: c.Literal}
 	default:
 		s.keepScriptsOf([]Command{*c})
-		view := s.View()
+		view := s.ViewFor([]Command{*c})
 		s.settledViews++
 		c.Settled = &Settled{view: view, release: func() {
 			s.EndView(view)
@@ -290,6 +293,7 @@ func (s *Store) readOwn(c *Command, own *localReads, dst []byte) []byte {
 	if c.Settled != nil {
 		return s.readSettled(c, own, dst)
 	}
+	s.observer.beginOwn(c)
 	return s.read(c, dst, func() []byte { return s.execute(c, &own.seeds, false, own.base, dst) })
 }
 
@@ -353,6 +357,8 @@ type Command struct {
 	Watched *[]Watch
 	// Settled is set by ApplyBatch.
 	Settled *Settled
+	// NoTouch: the command is no access for LRU and LFU, see CLIENT NO-TOUCH. It is not in the log.
+	NoTouch bool
 }
 
 // Exec is a transaction. It executes all of its commands or, if a watched key has changed,
@@ -565,6 +571,7 @@ func (s *Store) EndView(v *Store) {
 		space.Release()
 	}
 	v.observer.readScripts.Release()
+	s.observer.accesses.TakeTouches(v.observer.accesses)
 	s.observer.hits += v.observer.hits
 	s.observer.misses += v.observer.misses
 	s.observer.commands += v.observer.commands
@@ -590,6 +597,7 @@ type Stats struct {
 	// Since the start of the process, on this node only.
 	KeyspaceHits, KeyspaceMisses uint64
 	Commands                     uint64 // executed, including those within a transaction
+	AccessTableBytes             int64  // for LRU and LFU; not a part of MemoryBytes
 }
 
 // DatabaseStats contains the numbers of one database.
@@ -615,6 +623,8 @@ func (s *Store) Stats() Stats {
 		KeyspaceMisses: s.observer.misses,
 		Commands:       s.observer.commands,
 		MemoryBytes:    s.MemoryBytes(),
+
+		AccessTableBytes: s.observer.accesses.Bytes(),
 	}
 	for db := range s.space.Databases() {
 		keys := s.space.Len(db)

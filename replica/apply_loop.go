@@ -50,6 +50,9 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		History: func(id string) { n.history.Store(id) },
 		Failed:  n.commandFailed,
 
+		Victims:  func(entry []byte) { n.post(victimsEvent(entry)) },
+		Accesses: func(report []byte) { n.post(accessesEvent(report)) },
+
 		IsStopping: func() bool { return isClosed(n.quit) },
 
 		Start:  n.startSnapshot,
@@ -123,6 +126,7 @@ func (n *Node) applyRound() {
 		return
 	}
 	began := time.Now()
+	n.applier.UpMs = began.Sub(n.began).Milliseconds()
 	if err := n.applier.Round(n.applies.take()); err != nil {
 		if !errors.Is(err, machine.ErrInterrupted) {
 			n.fence(err)

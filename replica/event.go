@@ -68,6 +68,8 @@ type (
 	resolveEvent        string // the name of the problem
 	membershipEvent     struct{ request *machine.Membership }
 	copiedEvent         struct{ entry *machine.EntryCopy }
+	victimsEvent        []byte // the entry
+	accessesEvent       []byte // the report
 	diskEvent           struct{ freeBytes, ballastBytes uint64 }
 
 	fetchedEvent struct {
@@ -113,4 +115,6 @@ func (e transferEvent) handle(n *Node)     { e.result <- n.machine.Core.Transfer
 func (e otherClusterEvent) handle(n *Node) { n.machine.OtherCluster(e.at, e.isSuccessor) }
 func (e membershipEvent) handle(n *Node)   { n.machine.RequestMembership(e.request) }
 func (e copiedEvent) handle(n *Node)       { n.machine.Copied(e.entry) }
+func (e victimsEvent) handle(n *Node)      { n.machine.Evict(e) }
+func (e accessesEvent) handle(n *Node)     { n.machine.ReportAccesses(e) }
 func (w waiter) handle(n *Node)            { n.waiters = append(n.waiters, w) }

@@ -86,6 +86,7 @@ const (
 	ErrRestoreTTL         = "ERR Invalid TTL value, must be >= 0"
 	ErrRestoreIdleTime    = "ERR Invalid IDLETIME value, must be >= 0"
 	ErrRestoreFreq        = "ERR Invalid FREQ value, must be >= 0 and <= 255"
+	ErrIsLFU              = "ERR An LFU maxmemory policy is selected, idle time not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
 	ErrNotLFU             = "ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
 	ErrSortNotFloat       = "ERR One or more scores can't be converted into double"
 

@@ -237,6 +237,7 @@ func (c *conn) add(cmd *servedCommand, f fsm.Command) {
 	if c.tracker != nil {
 		c.track(&f)
 	}
+	f.NoTouch = c.noTouch
 	c.batch.Commands = append(c.batch.Commands, f)
 	c.inBatch = append(c.inBatch, cmd)
 }

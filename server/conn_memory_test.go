@@ -278,8 +278,8 @@ func TestEvictionMakesRoom(t *testing.T) {
 	for i := range 100 {
 		w.want(t, fmt.Sprintf("SET k%d %s", i, strings.Repeat("x", 1000)), "+OK\r\n")
 	}
-	if got := w.do(t, "CONFIG SET maxmemory-policy allkeys-lru"); !strings.Contains(got, "must be one of") {
-		t.Errorf("allkeys-lru: %s", got)
+	if got := w.do(t, "CONFIG SET maxmemory-policy oldest"); !strings.Contains(got, "must be one of") {
+		t.Errorf("an unknown policy: %s", got)
 	}
 	w.want(t, "CONFIG SET maxmemory 50000 maxmemory-policy allkeys-random", "+OK\r\n")
 	awaitField(t, other, "INFO memory", "maxmemory_policy:allkeys-random\r\n")

@@ -110,6 +110,9 @@ type Spec struct {
 	// NeedsClock marks commands whose reply contains a time, such as TTL.
 	NeedsClock bool
 
+	// NoTouch marks commands that are no access to their keys for LRU and LFU, such as TYPE.
+	NoTouch bool
+
 	// Trims marks commands that remove a part of one collection. They run to their end whatever the limits
 	// are, so that a collection of any size can shrink. The mark belongs to the command level.
 	Trims bool

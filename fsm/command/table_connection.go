@@ -92,7 +92,7 @@ var clientCommand = container("client", "2.4.0", "Contains the commands on conne
 		Name: "no-touch", Arity: 3, Flags: sessionFlags,
 		Since: "7.2.0", Complexity: "O(1)", Syntax: "<ON | OFF>",
 		Summary:     "Sets whether the connection's commands update access times.",
-		Differences: "Has no effect, because access times are not stored.",
+		Differences: "A change of a key is always an access.",
 	},
 	{
 		Name: "reply", Arity: 3, Flags: sessionFlags,

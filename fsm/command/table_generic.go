@@ -16,7 +16,7 @@ var genericCommands = []*Spec{
 		Summary: "Copies a key with its expiration.",
 	},
 	{
-		Name: "del", Arity: -2, Class: Write, Flags: FlagWrite, KeySpecs: keysEvery(1, "RM delete"),
+		Name: "del", Arity: -2, Class: Write, Flags: FlagWrite, KeySpecs: keysEvery(1, "RM delete"), NoTouch: true,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
 		Summary: "Deletes keys.",
@@ -31,7 +31,7 @@ var genericCommands = []*Spec{
 			"A stream with consumers usually needs Redis 7.2, and a hash whose fields expire needs Redis 7.4.",
 	},
 	{
-		Name: "exists", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"),
+		Name: "exists", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), NoTouch: true,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
 		Summary: "Counts how many of the keys exist. A repeated key counts several times.",
@@ -55,29 +55,30 @@ var genericCommands = []*Spec{
 	},
 	{
 		Name: "restore", Arity: -4, Class: Write, Flags: FlagWrite | FlagDenyOOM, Categories: CategoryDangerous,
+		NoTouch:  true,
 		KeySpecs: oneKey("OW update"),
 		Since:    "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
 		Syntax: "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] " +
 			"[FREQ frequency:integer]",
-		Summary: "Creates a key from the result of DUMP, from this server or from Redis.",
-		Differences: "`IDLETIME` and `FREQ` are accepted and ignored. " +
-			"A ttl that ends after the highest date ends at that date; in Redis it overflows.",
+		Summary:     "Creates a key from the result of DUMP, from this server or from Redis.",
+		Differences: "A ttl that ends after the highest date ends at that date; in Redis it overflows.",
 	},
 	{
-		Name: "touch", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"),
+		Name: "touch", Arity: -2, Class: Read, Flags: fastRead, KeySpecs: keysEvery(1, "RO"), NoTouch: true,
 		Since: "3.2.1", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:        sumOverShards,
-		Summary:     "Counts how many of the keys exist.",
-		Differences: "It changes nothing, because access times are not stored.",
+		Summary:     "Records an access to keys, and counts how many of them exist.",
+		Differences: "Other nodes learn of the access a moment later.",
 	},
 	{
-		Name: "type", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"),
+		Name: "type", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO"), NoTouch: true,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the type of the value at a key.",
 	},
 	{
 		Name: "unlink", Arity: -2, Class: Write, Flags: FlagWrite | FlagFast, KeySpecs: keysEvery(1, "RM delete"),
-		Since: "4.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
+		NoTouch: true,
+		Since:   "4.0.0", Complexity: "O(N), N being the number of keys", Syntax: "key ...",
 		Tips:    sumOverShards,
 		Summary: "Deletes keys, like DEL.",
 	},
@@ -131,24 +132,26 @@ var genericCommands = []*Spec{
 	},
 
 	{
-		Name: "expiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
+		Name: "expiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NoTouch: true,
 		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the Unix time in seconds at which a key expires.",
 	},
 	{
-		Name: "pexpiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"),
+		Name: "pexpiretime", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NoTouch: true,
 		Since: "7.0.0", Complexity: "O(1)", Syntax: "key",
 		Summary: "Returns the Unix time in milliseconds at which a key expires.",
 	},
 	{
 		Name: "pttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NeedsClock: true,
-		Since: "2.6.0", Complexity: "O(1)", Syntax: "key",
+		NoTouch: true,
+		Since:   "2.6.0", Complexity: "O(1)", Syntax: "key",
 		Tips:    varyingOutput,
 		Summary: "Returns the time to live of a key in milliseconds.",
 	},
 	{
 		Name: "ttl", Arity: 2, Class: Read, Flags: fastRead, KeySpecs: oneKey("RO access"), NeedsClock: true,
-		Since: "1.0.0", Complexity: "O(1)", Syntax: "key",
+		NoTouch: true,
+		Since:   "1.0.0", Complexity: "O(1)", Syntax: "key",
 		Tips:    varyingOutput,
 		Summary: "Returns the time to live of a key in seconds.",
 	},
@@ -192,7 +195,7 @@ var objectCommand = container("object", "2.2.3",
 
 var objectSubcommands = []*Spec{
 	objectSubcommand(Spec{
-		Name: "encoding", Class: Read, Since: "2.2.3",
+		Name: "encoding", Class: Read, Since: "2.2.3", NoTouch: true,
 		Complexity: "O(1); for a list O(N), N being the number of elements, up to list-max-listpack-size",
 		Summary:    "Returns the encoding that Redis would use for the value at a key.",
 		Differences: "redoubt itself stores all strings in the same way, and all lists. " +
@@ -200,18 +203,19 @@ var objectSubcommands = []*Spec{
 			"Redis waits until a list has shrunk to half of that.",
 	}),
 	objectSubcommand(Spec{
-		Name: "freq", Class: Read, Since: "4.0.0",
+		Name: "freq", Class: Read, Since: "4.0.0", NoTouch: true,
 		Summary: "Returns the access frequency of a key.",
-		Differences: "Always returns the error of a server without an LFU policy, " +
-			"because access frequencies are not stored.",
+		Differences: "It is an estimate of this node. In a script or transaction that may write, " +
+			"it is the frequency of a key that was not used since its last change.",
 	}),
 	objectSubcommand(Spec{
-		Name: "idletime", Class: Read, Since: "2.2.3", NeedsClock: true,
-		Summary:     "Returns the number of seconds since the last access to a key.",
-		Differences: "Returns the time since the last change, because reads are not recorded.",
+		Name: "idletime", Class: Read, Since: "2.2.3", NeedsClock: true, NoTouch: true,
+		Summary: "Returns the number of seconds since the last access to a key.",
+		Differences: "It is an estimate of this node. Without an LRU policy, only changes and TOUCH are accesses. " +
+			"In a script or transaction that may write, only changes are.",
 	}),
 	objectSubcommand(Spec{
-		Name: "refcount", Class: Read, Since: "2.2.3",
+		Name: "refcount", Class: Read, Since: "2.2.3", NoTouch: true,
 		Summary:     "Returns the number of references to the value at a key.",
 		Differences: "Returns 1, or for a small integer the number that Redis uses for a shared object.",
 	}),

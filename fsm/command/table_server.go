@@ -219,7 +219,7 @@ var memoryTips = []string{"nondeterministic_output", "request_policy:all_shards"
 
 var memoryCommand = container("memory", "4.0.0", "Contains the commands on memory.", []*Spec{
 	{
-		Name: "usage", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: keyAt(2, "RO"),
+		Name: "usage", Arity: -3, Class: Read, Flags: FlagReadonly, KeySpecs: keyAt(2, "RO"), NoTouch: true,
 		Since: "4.0.0", Complexity: "O(1)", Syntax: "key [SAMPLES count:integer]",
 		Summary:     "Estimates the memory of a key in bytes.",
 		Differences: "The estimate differs from Redis's. There is no sampling.",

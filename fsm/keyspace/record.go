@@ -39,6 +39,8 @@ const (
 	EncodingText
 	// EncodingRaw is always raw: APPEND, SETRANGE, SETBIT.
 	EncodingRaw
+	// EncodingLock is EncodingAuto for a string that REDOUBT LOCK has written. See Record.IsLock.
+	EncodingLock
 )
 
 // Record is a key with its value. The zero Record is a missing key.
@@ -62,6 +64,11 @@ func (r Record) Exists() bool { return r.Kind != Missing }
 // Expired reports whether the key has expired. As in Redis, the key still exists in the
 // millisecond of its expiry.
 func (r *Record) Expired(nowMs int64) bool { return r.ExpireAt != 0 && nowMs > r.ExpireAt }
+
+// IsLock reports whether the key is a lock. Without its expiry it is an ordinary string.
+func (r *Record) IsLock() bool {
+	return r.Kind == String && r.Encoding == EncodingLock && r.ExpireAt != 0
+}
 
 // Len returns the length of a string in bytes.
 func (r *Record) Len() int {
@@ -111,6 +118,9 @@ const (
 	headVersion = 1 << 5
 	headExpiry  = 1 << 6
 	headLarge   = 1 << 7
+
+	headType = headVersion - 1 // kind and encoding
+	headLock = byte(String) | byte(EncodingLock)<<3
 )
 
 // layout contains the offsets of the parts of an encoded record. It has only four fields,
@@ -251,9 +261,12 @@ func appendRecord(dst []byte, r *Record, ref uint16) []byte {
 type totals struct {
 	bytes     int64  // estimated memory
 	digest    uint64 // sum of the hashes of the records
-	expires   int64  // number of records with an expiry
+	expires   int64  // number of records with an expiry, plus oneLock for each lock among them
 	expirySum uint64 // sum of these expiries, modulo 2^64
 }
+
+// oneLock lets two numbers share a field. Go passes a struct with more than four fields in memory.
+const oneLock = 1 << 32
 
 func (t *totals) add(o totals) {
 	t.bytes += o.bytes
@@ -286,6 +299,9 @@ func smallTotals(b []byte) totals {
 	t := totals{bytes: int64(len(b) + len(b)/8 + recordBytes), digest: xxhash.Sum64(b)}
 	if b[0]&headExpiry != 0 {
 		t.expires, t.expirySum = 1, uint64(keyExpiry(b))
+		if b[0]&headType == headLock {
+			t.expires += oneLock
+		}
 	}
 	return t
 }
@@ -315,7 +331,7 @@ var errRecord = errors.New("not the encoding of a record")
 // input.
 func checkRecord(b []byte) error {
 	if len(b) == 0 || Kind(b[0]&7) == Missing || Kind(b[0]&7) >= kinds ||
-		Encoding(b[0]>>3&3) > EncodingRaw && Kind(b[0]&7) != Set {
+		Encoding(b[0]>>3&3) > EncodingRaw && Kind(b[0]&7) != Set && Kind(b[0]&7) != String {
 		return errRecord
 	}
 	if _, _, _, err := checkLengths(b[1:]); err != nil {

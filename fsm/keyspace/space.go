@@ -39,6 +39,9 @@ func (s *Space) Place(key []byte) Place {
 	return Place(uint32(Slot(key))<<hashBits | uint32(s.secret.hash(key)>>(64-hashBits)))
 }
 
+// Hash returns a hash of a key that is the same on all nodes, and that clients cannot predict.
+func (s *Space) Hash(key []byte) uint64 { return s.secret.hash(key) }
+
 // FirstPlace returns the lowest place of a hash slot.
 func FirstPlace(slot int) Place { return Place(slot << hashBits) }
 
@@ -181,12 +184,16 @@ func (s *Space) Len(db int) int { return s.databases[db].root.count }
 // Expires returns the number of keys that have an expiry, and the average of these expiries.
 func (s *Space) Expires(db int) (keys int, averageMs int64) {
 	t := &s.databases[db].totals
-	if t.expires == 0 {
+	n := t.expires % oneLock
+	if n == 0 {
 		return 0, 0
 	}
 	// The sum overflows only with absurd expiries, and the figure is an estimate in Redis, too.
-	return int(t.expires), int64(t.expirySum / uint64(t.expires))
+	return int(n), int64(t.expirySum / uint64(n))
 }
+
+// Locks returns the number of keys for which Record.IsLock is true.
+func (s *Space) Locks(db int) int { return int(s.databases[db].totals.expires / oneLock) }
 
 // Bytes estimates the memory of all keys and values. It depends only on the content, so it is
 // the same on all nodes.
@@ -261,4 +268,12 @@ func (s *Space) At(db, position int) Record {
 // false. The Space must not change during the walk.
 func (s *Space) Walk(db int, from Place, visit func(Place, *Record) bool) {
 	s.databases[db].walk(uint32(from), func(place uint32, r *Record) bool { return visit(Place(place), r) })
+}
+
+// WalkExpiring is Walk for the keys that have an expiry. It skips the pages in which nothing ever expires. So
+// it may miss a key whose expiry is the highest time.
+func (s *Space) WalkExpiring(db int, from Place, visit func(Place, *Record) bool) {
+	s.databases[db].root.walk(uint32(from), true, func(place uint32, r *Record) bool {
+		return r.ExpireAt == 0 || visit(Place(place), r)
+	})
 }

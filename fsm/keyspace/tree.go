@@ -250,16 +250,19 @@ func (c *child) backwards(from, to int, visit func(r *Record) bool) bool {
 
 // walk calls visit for the records whose place is at least from, until visit returns false.
 func (t *tree) walk(from uint32, visit func(place uint32, r *Record) bool) {
-	t.root.walk(from, visit)
+	t.root.walk(from, false, visit)
 }
 
-func (c *child) walk(from uint32, visit func(uint32, *Record) bool) bool {
+func (c *child) walk(from uint32, needsExpiry bool, visit func(uint32, *Record) bool) bool {
+	if needsExpiry && c.soonest == never {
+		return true
+	}
 	if c.node != nil {
 		for i := range c.node.children {
 			if i+1 < len(c.node.from) && c.node.from[i+1] < from {
 				continue
 			}
-			if !c.node.children[i].walk(from, visit) {
+			if !c.node.children[i].walk(from, needsExpiry, visit) {
 				return false
 			}
 		}

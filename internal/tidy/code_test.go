@@ -40,7 +40,7 @@ var layers = strings.Fields(`
 
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
-	fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm
+	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm
 
 	replica/changes replica/peer replica/machine replica
 
@@ -90,7 +90,7 @@ var pure = strings.Fields(`
 	raft
 	fsm/keyspace fsm/rdb
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
-	fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm
+	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm
 	replica/machine`)
 
 // allowedInPure lists the packages of the standard library that pure packages may import.

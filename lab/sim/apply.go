@@ -35,9 +35,11 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 			}
 			return store, err
 		},
-		Start:  n.startSnapshot,
-		Drop:   n.snapshotDropped,
-		Beside: func(read func() machine.ApplyItem) { a.Round([]machine.ApplyItem{read()}) },
+		Victims:  func(entry []byte) { n.post(func(m *machine.Machine) { m.Evict(entry) }) },
+		Accesses: func(report []byte) { n.post(func(m *machine.Machine) { m.ReportAccesses(report) }) },
+		Start:    n.startSnapshot,
+		Drop:     n.snapshotDropped,
+		Beside:   func(read func() machine.ApplyItem) { a.Round([]machine.ApplyItem{read()}) },
 	})
 	a.KeepsReplies = true
 	if n.w.plan.Knobs.LongReads {
@@ -61,6 +63,7 @@ func (n *node) apply() {
 	items := n.applies
 	n.applies, n.applied = n.applied[:0], items
 	n.applying, n.report = false, machine.Applied{}
+	n.applier.UpMs = n.machine.UpMicros / 1000
 	for i := range items {
 		store := n.applier.Store()
 		limit := store.MaxMemoryOfNodes()

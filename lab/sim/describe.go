@@ -37,6 +37,7 @@ var replicaMessageNames = map[peer.ReplicaMessageType]string{
 	peer.MsgVersions:     "Versions",
 	peer.MsgRejoin:       "Rejoin",
 	peer.MsgRejoinReply:  "RejoinReply",
+	peer.MsgAccesses:     "Accesses",
 	peer.MsgHashes:       "Hashes",
 }
 

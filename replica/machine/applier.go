@@ -18,6 +18,8 @@ type Applier struct {
 	MaxReadSteps int
 	// KeepsReplies is for the simulator, which checks the replies on all nodes; see Reply.
 	KeepsReplies bool
+	// UpMs is the time since the process began. The node sets it before each round. No state depends on it.
+	UpMs int64
 
 	boot        uint64
 	store       *fsm.Store
@@ -31,6 +33,8 @@ type Applier struct {
 	slow, fast  lane                     // of long reads
 	waiting     map[uint64]func(*Served) // Batch.Wake of blocking commands that wait, by Waiting.Since
 	unanswered  []uint64                 // see Applied
+
+	nextReportMs int64 // of accesses
 
 	checkpoints   checkpoints
 	compared      int
@@ -57,6 +61,9 @@ type ApplierHooks struct {
 	History func(id string)
 	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
+	// Victims and Accesses must pass their results to Machine.Evict and Machine.ReportAccesses.
+	Victims  func(entry []byte)
+	Accesses func(report []byte)
 	// IsStopping reports whether the node stops. Long commands ask it often, in any goroutine. It may be nil.
 	IsStopping func() bool
 }
@@ -72,8 +79,9 @@ type Applied struct {
 	ExpiryMs    int64  // date at which the next key expires, 0 = none
 	Import      fsm.ImportStats
 	MemoryBytes int64
-	// MemoryIsFull, HoldsViews and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
+	// MemoryIsFull, NeedsVictims, HoldsViews and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
 	MemoryIsFull     bool
+	NeedsVictims     bool
 	HoldsViews       bool
 	MaxMemoryOfNodes int64
 	checkpoints      checkpoints
@@ -152,6 +160,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			err = ErrInterrupted
 		}
 	}()
+	a.store.SetUptime(a.UpMs)
 	moved := false
 	for i, item := range items {
 		a.prefetchEntries(items, i)
@@ -169,6 +178,10 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			a.endView(it.View)
 		case *endRead:
 			a.endRead(it)
+		case ChooseVictims:
+			a.hooks.Victims(a.store.VictimsEntry(it.seed))
+		case MergeAccesses:
+			a.store.MergeAccesses(it.report)
 		case Scrub:
 			a.scrub(it)
 		case StateRequest:
@@ -186,6 +199,7 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			return err
 		}
 	}
+	a.reportAccesses()
 	if moved {
 		a.hooks.Applied(a.state())
 		a.unanswered = nil
@@ -210,6 +224,7 @@ func (a *Applier) install(meta raft.SnapshotMeta) error {
 	if err != nil {
 		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
 	}
+	store.InheritAccesses(a.store)
 	a.use(store)
 	a.index, a.term = meta.Index, meta.Term
 	a.members, a.checkpoints, a.contradicted = meta.Config, nil, 0
@@ -232,6 +247,7 @@ func (a *Applier) state() Applied {
 		Import:           a.store.Import(),
 		MemoryBytes:      a.store.MemoryBytes(),
 		MemoryIsFull:     a.store.MemoryIsFull(),
+		NeedsVictims:     a.store.NeedsVictims(),
 		HoldsViews:       a.store.HoldsViews(),
 		MaxMemoryOfNodes: a.store.MaxMemoryOfNodes(),
 		WaitingNodes:     a.store.WaitingNodes(nil),
@@ -346,8 +362,8 @@ func (a *Applier) endView(view *fsm.Store) {
 	}
 }
 
-// ApplyItem is one task of the applier: one of the types that follow, or an endRead. Those that each command causes
-// are or hold only a pointer, so that the interface allocates nothing.
+// ApplyItem is one task of the applier: one of the types that follow, those of evict.go, or an endRead. Those
+// that each command causes are or hold only a pointer, so that the interface allocates nothing.
 type ApplyItem interface{ isApplyItem() }
 
 // ApplyEntry applies a committed entry.

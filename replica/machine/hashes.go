@@ -103,12 +103,7 @@ func (m *Machine) reportHashes() {
 	if h.now.index == 0 {
 		return
 	}
-	report := peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{encodeReport(h.own, h.now)}}
-	for _, member := range m.Core.Members() {
-		if member.ID != m.Core.ID() {
-			m.send(&peer.Message{Message: raft.Message{From: m.Core.ID(), To: member.ID}, Replica: report}, 0)
-		}
-	}
+	m.sendToAll(peer.ReplicaMessage{Type: peer.MsgHashes, Data: [][]byte{encodeReport(h.own, h.now)}})
 }
 
 // heardHashes handles the report of another member.

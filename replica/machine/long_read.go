@@ -97,7 +97,8 @@ func (a *Applier) nextLongRead(l *lane) {
 	if len(l.queue) == 0 || l.isBusy {
 		return
 	}
-	b, view, seed := l.queue[0], a.store.View(), a.seed
+	b := l.queue[0]
+	view, seed := a.store.ViewFor(b.Commands), a.seed
 	l.queue[0] = nil
 	l.queue, l.isBusy = l.queue[1:], true
 	limits := fsm.ReadLimits{Steps: fsm.AllSteps}

@@ -113,6 +113,7 @@ type Machine struct {
 
 	snapshot   snapshotState
 	memory     memoryLimits
+	eviction   eviction
 	levels     levels
 	waiters    waiters
 	timing     timing
@@ -251,8 +252,12 @@ func (m *Machine) Receive(msg peer.Message) {
 	if !m.admit(&msg) {
 		return
 	}
-	if msg.Replica.Type == peer.MsgHashes {
+	switch msg.Replica.Type {
+	case peer.MsgHashes:
 		m.heardHashes(&msg)
+		return
+	case peer.MsgAccesses:
+		m.heardAccesses(&msg)
 		return
 	}
 	m.heard.set(msg.From, m.ticks)
@@ -311,6 +316,7 @@ func (m *Machine) Tick() {
 	m.tickDate()
 	m.expireKeys()
 	m.tickMemory()
+	m.askForVictims()
 	m.tickHashes()
 	m.tickWaiters()
 	m.tickImport()
@@ -364,6 +370,8 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.reachedTime(a.DateIndex, a.DateMs)
 	m.continueExpiry(&a)
 	m.memory.inForce, m.memory.used = uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)
+	m.eviction.isDue, m.eviction.unmergedBytes = a.NeedsVictims, 0
+	m.askForVictims()
 	m.Core.Applied(a.Index)
 	m.appliedHashes(&a)
 }
@@ -452,6 +460,15 @@ func (m *Machine) send(msg *peer.Message, after uint64) {
 		return
 	}
 	m.fx.Sends = append(m.fx.Sends, *msg)
+}
+
+// sendToAll sends a message without a term to the other members.
+func (m *Machine) sendToAll(msg peer.ReplicaMessage) {
+	for _, member := range m.Core.Members() {
+		if member.ID != m.Core.ID() {
+			m.send(&peer.Message{Message: raft.Message{From: m.Core.ID(), To: member.ID}, Replica: msg}, 0)
+		}
+	}
 }
 
 // sendInTerm sends a message of this package with the current term, when the term is durable.

@@ -168,7 +168,7 @@ func (m *Message) typeNumber() byte {
 func (m *Message) setType(number byte, reject, force bool) {
 	switch t := ReplicaMessageType(number); t {
 	case MsgForward, MsgForwardReply, MsgChange, MsgChangeReply, MsgHashes, MsgVersions, MsgRPCRequest, MsgRPCResponse,
-		MsgRejoin, MsgRejoinReply:
+		MsgRejoin, MsgRejoinReply, MsgAccesses:
 		m.Replica.Type, m.Replica.Reject = t, reject
 		return
 	}

@@ -58,4 +58,5 @@ const (
 	MsgRPCResponse  ReplicaMessageType = 22 // ID is that of the RPC; Reject: there is no answer
 	MsgRejoin       ReplicaMessageType = 23 // of a copy; Boot is its run, LogIndex and LogTerm its last entry
 	MsgRejoinReply  ReplicaMessageType = 24
+	MsgAccesses     ReplicaMessageType = 25 // a report for LRU and LFU; any member sends it to any other
 )

@@ -1,0 +1,568 @@
+package fsm
+
+import (
+	"cmp"
+	"encoding/binary"
+	"math"
+	"slices"
+	"strconv"
+
+	"redoubt/fsm/access"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
+	"redoubt/internal/wire"
+)
+
+// Keys are evicted if the data takes more than maxmemory and the policy allows it. The limit
+// and the policy are settings in the log. The memory estimate depends only on the content, and
+// the random numbers on the entry. So all nodes evict the same keys at the same log position.
+// No policy evicts a lock.
+
+// evictionPolicy is a value of maxmemory-policy.
+type evictionPolicy struct {
+	name       string
+	order      evictionOrder
+	isVolatile bool // it evicts only keys with an expiry
+}
+
+type evictionOrder uint8
+
+const (
+	evictsNothing evictionOrder = iota
+	byExpiry
+	atRandom
+	byLastAccess // LRU
+	byFrequency  // LFU
+	byLastChange // LRM
+)
+
+// The numbers of the policies in the settings.
+const (
+	noEviction uint64 = iota
+	volatileTTL
+	volatileRandom
+	allKeysRandom
+	// From Level4 on.
+	volatileLRU
+	allKeysLRU
+	volatileLFU
+	allKeysLFU
+	volatileLRM
+	allKeysLRM
+)
+
+var policies = [...]evictionPolicy{
+	noEviction:     {"noeviction", evictsNothing, false},
+	volatileTTL:    {"volatile-ttl", byExpiry, true},
+	volatileRandom: {"volatile-random", atRandom, true},
+	allKeysRandom:  {"allkeys-random", atRandom, false},
+	volatileLRU:    {"volatile-lru", byLastAccess, true},
+	allKeysLRU:     {"allkeys-lru", byLastAccess, false},
+	volatileLFU:    {"volatile-lfu", byFrequency, true},
+	allKeysLFU:     {"allkeys-lfu", byFrequency, false},
+	volatileLRM:    {"volatile-lrm", byLastChange, true},
+	allKeysLRM:     {"allkeys-lrm", byLastChange, false},
+}
+
+func policyNames() (names []string) {
+	for _, p := range policies {
+		names = append(names, p.name)
+	}
+	return names
+}
+
+func (s *Settings) policy() *evictionPolicy { return &policies[s[maxMemoryPolicy]] }
+
+// isByAge reports whether the leader chooses the victims.
+func (p *evictionPolicy) isByAge() bool { return p.order >= byLastAccess }
+
+// needsAccesses reports whether reads matter for the order.
+func (p *evictionPolicy) needsAccesses() bool {
+	return p.order == byLastAccess || p.order == byFrequency
+}
+
+func (p *evictionPolicy) allows(r *keyspace.Record) bool {
+	return !r.IsLock() && (r.ExpireAt != 0 || !p.isVolatile)
+}
+
+// MaxMemoryBytes returns the current limit, 0 for none. It is the value of CONFIG SET. If
+// nobody has set one, it is the lowest maxmemory in the configuration of any member.
+func (s *Settings) MaxMemoryBytes() int64 {
+	if limit := int64(s[maxMemory]); limit != automatic {
+		return limit
+	}
+	return s.MaxMemoryOfNodes()
+}
+
+// MaxMemoryOfNodes returns the lowest maxmemory in the configuration of any member, 0 for none.
+// The leader updates it.
+func (s *Settings) MaxMemoryOfNodes() int64 { return int64(s[maxMemoryOfNodes]) }
+
+// MaxMemoryPolicy returns the name of the policy that applies above MaxMemoryBytes.
+func (s *Settings) MaxMemoryPolicy() string { return s.policy().name }
+
+// MaxMemoryOfNodes returns Settings.MaxMemoryOfNodes of the current settings.
+func (s *executor) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes() }
+
+// MaxMemoryEntry returns the log entry that sets what MaxMemoryOfNodes returns.
+func MaxMemoryEntry(bytes int64) []byte {
+	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), []byte("maxmemory-nodes"), strconv.AppendInt(nil, bytes, 10)}
+	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: command.LookupArgs(args), Args: args}})
+}
+
+// dropsBelowData reports whether a MaxMemoryEntry would lower the limit to less than the data. The
+// leader cannot know this if writes come before the entry that it has not applied yet.
+func (s *executor) dropsBelowData(limit int64) bool {
+	old := s.settings.MaxMemoryOfNodes()
+	return limit > 0 && limit < s.MemoryBytes() && (old == 0 || limit < old)
+}
+
+const (
+	// maxEvictedPerEntry bounds the evictions of one entry to some milliseconds of work. So a
+	// lower limit does not block other commands. NextExpiry reports that more evictions are
+	// due.
+	maxEvictedPerEntry = 2048
+	// From Level4 on, an entry may remove one more key for each smallKeyBytes that it has added, up to
+	// maxEvictedForGrowth. So small keys can make room for large values.
+	smallKeyBytes       = 64
+	maxEvictedForGrowth = 64 << 10
+	// evictionTries is how many keys a random policy examines. If it may evict none of them, such
+	// keys are rare. Then it takes one that expires soon.
+	evictionTries = 16
+)
+
+// excessBytes returns by how much the data exceeds maxmemory.
+func (s *executor) excessBytes() int64 {
+	if limit := s.settings.MaxMemoryBytes(); limit > 0 {
+		return s.MemoryBytes() - limit
+	}
+	return 0
+}
+
+// MemoryIsFull reports whether commands that may need memory must be refused. This is so if the
+// data exceeds maxmemory and no key can be removed. Evictions may be delayed, but the data must
+// not exceed the configured limit of the nodes by more than an eighth, or twice minOvershootBytes.
+func (s *executor) MemoryIsFull() bool {
+	if s.excessBytes() <= 0 {
+		return false
+	}
+	ofNodes := s.settings.MaxMemoryOfNodes()
+	spare := ofNodes / 8
+	if s.settings.policy().isByAge() {
+		spare = max(spare, 2*minOvershootBytes)
+	}
+	return !s.canFree() || ofNodes > 0 && s.MemoryBytes()-ofNodes > spare
+}
+
+func (s *executor) canFree() bool { return s.expiresFirst() || s.canEvict() }
+
+// expiresFirst reports whether expired keys can make room. They go before any other.
+func (s *executor) expiresFirst() bool { return s.level >= Level4 && s.hasExpired() }
+
+func (s *executor) canEvict() bool {
+	p := s.settings.policy()
+	if p.order == evictsNothing || s.settings[importMode] != 0 {
+		return false
+	}
+	if p.isVolatile && !p.isByAge() && s.sumOfDatabases(s.space.Locks) == 0 {
+		return s.space.SoonestMs() != math.MaxInt64 // it may be that of a field
+	}
+	return s.sumOfDatabases(s.evictableKeys) > 0
+}
+
+// evictableKeys returns the number of keys that the policy allows to evict, if it evicts at all.
+func (s *state) evictableKeys(db int) int {
+	keys := s.space.Len(db)
+	if s.settings.policy().isVolatile {
+		keys, _ = s.space.Expires(db)
+	}
+	return keys - s.space.Locks(db)
+}
+
+func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
+	for db := range s.databases() {
+		sum += count(db)
+	}
+	return sum
+}
+
+// evictExcess removes keys until the data is within the limit, or until the maximum for one
+// entry is reached.
+func (s *executor) evictExcess() {
+	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
+	if s.level >= Level4 {
+		left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
+	}
+	for ; left > 0 && s.excessBytes() > 0; left-- {
+		switch {
+		case s.expiresFirst():
+			s.expireSoonest(1)
+		case s.waitsForVictims() || !s.canEvict():
+			return
+		default:
+			s.evictOne(&seeds)
+			s.evicted++
+		}
+	}
+}
+
+func (s *executor) evictOne(seeds *seeds) {
+	p := s.settings.policy()
+	switch {
+	case p.isByAge():
+		s.evictKey(s.soonestOfSample(seeds, 1))
+		return
+	case p.order == atRandom:
+		for range evictionTries {
+			if db, r := s.sampleKey(seeds); p.allows(&r) {
+				s.evictKey(db, r)
+				return
+			}
+		}
+	}
+	soonestMs := s.space.SoonestMs()
+	switch db, place, r, ok := s.space.Soonest(); {
+	case !ok || r.IsLock() || !p.isVolatile:
+		s.evictKey(s.soonestOfSample(seeds, evictionTries))
+	case r.ExpireAt == soonestMs:
+		s.evictKey(db, r)
+	default: // a hash field with an expiry is evicted like a key
+		s.expireFields(db, place, &r, soonestMs+1, 1)
+	}
+}
+
+func (s *executor) evictKey(db int, r keyspace.Record) {
+	s.dropKey(db, s.space.Place(r.Key), r.Key, "evicted")
+}
+
+// sampleKey returns a random key of all databases. All keys have the same probability.
+func (s *state) sampleKey(seeds *seeds) (db int, r keyspace.Record) {
+	db, position := s.samplePosition(seeds, s.space.Len)
+	return db, s.space.At(db, position)
+}
+
+// samplePosition returns a random one of the things that count counts.
+func (s *state) samplePosition(seeds *seeds, count func(db int) int) (db, position int) {
+	position = int(seeds.next() % uint64(s.sumOfDatabases(count)))
+	for position >= count(db) {
+		position -= count(db)
+		db++
+	}
+	return db, position
+}
+
+// keyVisitor gets a record that is valid until the keyspace changes.
+type keyVisitor func(db int, place keyspace.Place, r *keyspace.Record)
+
+// sampleEvictable visits from 1 to n keys that the policy allows to evict, which must exist. They follow each
+// other from a random key on. That is much cheaper than n random keys.
+func (s *state) sampleEvictable(seeds *seeds, n int, visit keyVisitor) {
+	p := s.settings.policy()
+	db, _ := s.samplePosition(seeds, s.evictableKeys)
+	from := s.space.Place(s.space.At(db, int(seeds.next()%uint64(s.space.Len(db)))).Key)
+	n = min(n, s.sumOfDatabases(s.evictableKeys))
+	left := n
+	goRound := func(walk func(int, keyspace.Place, func(keyspace.Place, *keyspace.Record) bool)) {
+		for i := 0; i <= s.databases() && left > 0; i++ {
+			walk(db, from, func(place keyspace.Place, r *keyspace.Record) bool {
+				if p.allows(r) {
+					visit(db, place, r)
+					left--
+				}
+				return left > 0
+			})
+			db, from = (db+1)%s.databases(), 0
+		}
+	}
+	if p.isVolatile {
+		goRound(s.space.WalkExpiring)
+	}
+	if left == n {
+		goRound(s.space.Walk)
+	}
+}
+
+// soonestOfSample returns the key of sampleEvictable that expires first.
+func (s *state) soonestOfSample(seeds *seeds, n int) (soonestDB int, soonest keyspace.Record) {
+	s.sampleEvictable(seeds, n, func(db int, _ keyspace.Place, r *keyspace.Record) {
+		if !soonest.Exists() || uint64(r.ExpireAt-1) < uint64(soonest.ExpireAt-1) { // no expiry is the latest
+			soonestDB, soonest = db, *r
+		}
+	})
+	return soonestDB, soonest
+}
+
+// LRU and LFU need to know which keys are read, and no entry can know that. So the leader chooses the victims with
+// its table of accesses, and names them in an entry. LRM takes the same way. The entry is only advice: each node
+// checks with the state whether a victim must still go.
+//
+// Writes go on while the advice is on its way. So the leader begins a little below the limit, and the data may
+// pass the limit for a moment. If writes are faster than the leader, their entries evict random keys.
+
+const (
+	// The leader begins when less than 1/startDivisor of the limit is free, and frees 1/goalDivisor.
+	startDivisor = 128
+	goalDivisor  = 64
+	// The data may pass the limit by 1/overshootDivisor, or by minOvershootBytes: the share of some entries.
+	overshootDivisor  = 16
+	minOvershootBytes = 4 * shareBytes
+
+	maxVictims = 4096 // of one entry; they take some milliseconds
+	// One of samplesPerVictim keys is a victim. The keys are compared in groups of sampleRuns runs.
+	samplesPerVictim = 10
+	sampleRuns       = 20
+	sampleRunKeys    = 16
+)
+
+// waitsForVictims reports whether the current entry leaves the excess to the leader. It never evicts more than it
+// has added. So after the limit was lowered, the right keys go.
+func (s *executor) waitsForVictims() bool {
+	overshoot := max(s.settings.MaxMemoryBytes()/overshootDivisor, minOvershootBytes)
+	return s.settings.policy().isByAge() && (s.excessBytes() <= overshoot || s.space.Bytes() <= s.share.dataBytes)
+}
+
+// lackingBytes returns how much victims must free so that 1/divisor of the limit is free. It returns 0 if
+// victims must not be evicted now.
+func (s *executor) lackingBytes(divisor int64) int64 {
+	if !s.settings.policy().isByAge() || s.settings.MaxMemoryBytes() == 0 {
+		return 0
+	}
+	lacking := s.excessBytes() + s.settings.MaxMemoryBytes()/divisor
+	if lacking <= 0 || s.expiresFirst() || !s.canEvict() {
+		return 0
+	}
+	return lacking
+}
+
+// NeedsVictims reports whether the leader should append a Store.VictimsEntry.
+func (s *executor) NeedsVictims() bool { return s.lackingBytes(startDivisor) > 0 }
+
+// victim names a key in few bytes. A later change of the key spares it.
+type victim struct {
+	db      int
+	place   keyspace.Place
+	version uint64
+}
+
+// evictVictims executes the rest of an entry with tagVictims.
+func (s *executor) evictVictims(list []byte) {
+	goalBytes := s.MemoryBytes() - s.lackingBytes(goalDivisor)
+	for d := (wire.Decoder{Rest: list}); len(d.Rest) > 0 && s.MemoryBytes() > goalBytes; {
+		v := victim{int(d.Uvarint() % uint64(s.databases())), keyspace.Place(d.Uvarint()), d.Uvarint()}
+		if key, ok := s.findVictim(v); ok {
+			s.dropKey(v.db, v.place, key, "evicted")
+			s.evicted++
+		}
+	}
+}
+
+// findVictim returns the key of a victim, if it may still be evicted.
+func (s *state) findVictim(v victim) (key []byte, ok bool) {
+	s.space.Walk(v.db, v.place, func(place keyspace.Place, r *keyspace.Record) bool {
+		key, ok = r.Key, place == v.place && r.Version == v.version && s.settings.policy().allows(r)
+		return place == v.place && !ok
+	})
+	return key, ok
+}
+
+// VictimsEntry returns a log entry that evicts the keys which this node ranks lowest, or nil if none must go.
+func (s *Store) VictimsEntry(seed uint64) []byte {
+	lacking := s.lackingBytes(goalDivisor)
+	if lacking == 0 {
+		return nil
+	}
+	entry := append(AppendEntry(nil, nil), tagVictims)
+	seeds, isNamed := seeds{seed}, map[victim]bool{}
+	for lacking > 0 && len(isNamed) < maxVictims {
+		sample := s.rankedSample(&seeds, isNamed)
+		if len(sample) == 0 {
+			break
+		}
+		for _, c := range sample[:max(len(sample)/samplesPerVictim, 1)] {
+			isNamed[c.victim] = true
+			lacking -= s.space.RecordBytes(c.db, c.place, c.key)
+			for _, n := range [...]uint64{uint64(c.db), uint64(c.place), c.version} {
+				entry = binary.AppendUvarint(entry, n)
+			}
+		}
+	}
+	return entry
+}
+
+// candidate is a key that may become a victim.
+type candidate struct {
+	victim
+	key  []byte // it points into the keyspace
+	rank access.Rank
+}
+
+// rankedSample returns random keys that are not named yet, with the lowest rank first. Few keys are all in it.
+func (s *Store) rankedSample(seeds *seeds, isNamed map[victim]bool) []candidate {
+	const keys = sampleRuns * sampleRunKeys
+	runs, runKeys := sampleRuns, sampleRunKeys
+	if s.sumOfDatabases(s.evictableKeys) <= keys {
+		runs, runKeys = 1, keys
+	}
+	sample, hashes := make([]candidate, 0, keys), make([]access.Hash, 0, keys)
+	for range runs {
+		s.sampleEvictable(seeds, runKeys, func(db int, place keyspace.Place, r *keyspace.Record) {
+			if v := (victim{db, place, r.Version}); !isNamed[v] {
+				sample, hashes = append(sample, candidate{victim: v, key: r.Key}), append(hashes, s.accessHash(db, r.Key))
+			}
+		})
+	}
+	table := s.observer.updatedAccesses()
+	if !s.settings.policy().needsAccesses() {
+		table = s.noAccesses()
+	}
+	table.Prefetch(hashes)
+	for i := range sample {
+		sample[i].rank = table.Rank(access.Key{Hash: hashes[i], ChangedMs: versionTime(sample[i].version)})
+	}
+	slices.SortFunc(sample, func(a, b candidate) int { // runs may overlap, and equal keys must be neighbours
+		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.version, b.version), cmp.Compare(a.place, b.place))
+	})
+	return slices.CompactFunc(sample, func(a, b candidate) bool { return a.victim == b.victim })
+}
+
+// Each node records the accesses of its own clients, and reports them to the others (package access). Only
+// the policies LRU and LFU record all commands. With the others, only TOUCH and RESTORE reach the table.
+
+// touchMode says which accesses of the current command are recorded.
+type touchMode uint8
+
+const (
+	touchNothing  touchMode = iota // the client is one of another node
+	touchOnDemand                  // only TOUCH
+	touchAll
+)
+
+// accessLog is the part of the observer that records accesses.
+type accessLog struct {
+	accesses  *access.Table
+	touchMode touchMode
+	touches   bool // the current command is recorded, also within a script
+
+	// Log time stands still while nobody writes. So the node adds the time since the newest entry.
+	upMs, entryUpMs int64
+}
+
+// beginOwn is called before a command of a client of this node.
+func (o *observer) beginOwn(c *Command) {
+	o.touchMode = touchOnDemand
+	if !c.NoTouch && o.state.settings.policy().needsAccesses() {
+		o.touchMode = touchAll
+	}
+}
+
+// accessed is called for each key that a command finds.
+func (o *observer) accessed(db int, key []byte) {
+	if o.touches {
+		o.touched(db, key)
+	}
+}
+
+// replaced is called for a key that a command writes without a look at it. For LRU its new version is enough.
+func (o *observer) replaced(db int, place keyspace.Place, key []byte) {
+	if o.touches && o.state.settings.policy().order == byFrequency && o.state.has(db, place, key) {
+		o.touched(db, key)
+	}
+}
+
+// touched is called for each key of TOUCH.
+func (o *observer) touched(db int, key []byte) {
+	if o.touchMode != touchNothing {
+		o.accesses.Touch(o.state.accessHash(db, key))
+	}
+}
+
+// restored takes the options IDLETIME and FREQ of RESTORE, on all nodes. A negative value is missing.
+func (o *observer) restored(k access.Key, idleSeconds, frequency int64) {
+	if idleSeconds >= 0 {
+		o.updatedAccesses().SetIdleMs(k, 1000*min(idleSeconds, math.MaxInt32))
+	}
+	if frequency >= 0 {
+		o.updatedAccesses().SetFrequency(k, uint8(frequency))
+	}
+}
+
+func (o *observer) updatedAccesses() *access.Table {
+	s := o.state
+	o.accesses.Update(s.accessRules(), s.now+o.upMs-o.entryUpMs, s.sumOfDatabases(s.space.Len))
+	return o.accesses
+}
+
+func (s *state) accessRules() access.Rules {
+	return access.Rules{
+		IsLFU:     s.settings.policy().order == byFrequency,
+		LogFactor: int64(s.settings[lfuLogFactor]), DecayMinutes: int64(s.settings[lfuDecayTime]),
+	}
+}
+
+func (s *state) accessHash(db int, key []byte) access.Hash {
+	return access.Hash(s.space.Hash(key) + mix(uint64(db)))
+}
+
+func (s *state) accessKey(db int, r *keyspace.Record) access.Key {
+	return access.Key{Hash: s.accessHash(db, r.Key), ChangedMs: versionTime(r.Version)}
+}
+
+// noAccesses returns an empty table. Its estimates follow from the state alone.
+func (s *state) noAccesses() *access.Table {
+	var t access.Table
+	t.Update(s.accessRules(), s.now, 0)
+	return &t
+}
+
+// accesses returns the table that a command may read.
+func (c *call) accesses() *access.Table {
+	if c.logged || c.store.readAccesses == nil {
+		return c.store.noAccesses()
+	}
+	return c.store.readAccesses()
+}
+
+// SetUptime sets the time of a clock that never jumps. Only the table of accesses depends on it.
+func (s *Store) SetUptime(ms int64) { s.observer.upMs = ms }
+
+// RecordAccesses puts the accesses since its last call into the table. Call it after each few batches.
+func (s *Store) RecordAccesses() {
+	if !s.observer.accesses.IsEmpty() {
+		s.observer.updatedAccesses()
+	}
+}
+
+// AccessReport returns the news for the tables of other nodes, or nil. The caller owns the result.
+func (s *Store) AccessReport() []byte { return s.observer.accesses.TakeReport() }
+
+// MergeAccesses takes the AccessReport of another node. Any bytes are valid.
+func (s *Store) MergeAccesses(report []byte) { s.observer.updatedAccesses().Merge(report) }
+
+// InheritAccesses takes over the table of a Store that s replaces.
+func (s *Store) InheritAccesses(old *Store) {
+	s.observer.accessLog = old.observer.accessLog
+	s.observer.entryUpMs = s.observer.upMs
+}
+
+// ViewFor is View for the reads of a batch. The view knows the accesses to the keys that OBJECT asks for.
+func (s *Store) ViewFor(batch []Command) *Store {
+	v := s.View()
+	if keys := s.keysOfObject(nil, batch); len(keys) > 0 {
+		v.observer.accesses = s.observer.updatedAccesses().Extract(keys)
+		v.observer.upMs, v.observer.entryUpMs = s.observer.upMs, s.observer.entryUpMs
+	}
+	return v
+}
+
+func (s *Store) keysOfObject(keys []access.Hash, batch []Command) []access.Hash {
+	for i := range batch {
+		switch c := &batch[i]; {
+		case c.Exec != nil:
+			keys = s.keysOfObject(keys, c.Exec.Commands)
+		case c.Spec != nil && (c.Spec.Name == "object|idletime" || c.Spec.Name == "object|freq"):
+			keys = append(keys, s.accessHash(c.DB, c.Args[2]))
+		}
+	}
+	return keys
+}

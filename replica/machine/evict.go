@@ -1,0 +1,88 @@
+package machine
+
+import (
+	"redoubt/replica/peer"
+)
+
+// For LRU and LFU, each applier has a table of accesses (fsm/access), and the leader's applier chooses the
+// victims. The machine passes reports between the tables, and victims to the log. Neither is needed for
+// safety, so nothing is repeated when it is lost.
+
+const (
+	// accessReportMs is the least time between two reports of a node.
+	accessReportMs = 20
+	// maxUnmergedBytes limits the reports that wait for an applier which is busy with an entry or a snapshot.
+	maxUnmergedBytes = 4 << 20
+)
+
+// eviction is the state for these rules.
+type eviction struct {
+	isDue   bool // see fsm.Store.NeedsVictims
+	isAsked bool // the applier chooses victims
+	// The newest entry with victims. The next choice waits for it, or it would name keys that are gone.
+	term, entry uint64
+
+	unmergedBytes int // that the applier got since it has last reported
+}
+
+// ChooseVictims asks the applier to call the hook Victims.
+type ChooseVictims struct{ seed uint64 }
+
+// MergeAccesses is the report of another member.
+type MergeAccesses struct{ report []byte }
+
+func (ChooseVictims) isApplyItem() {}
+func (MergeAccesses) isApplyItem() {}
+
+// askForVictims is called at each tick, and when the applier has applied entries.
+func (m *Machine) askForVictims() {
+	e := &m.eviction
+	if !e.isDue || e.isAsked || !m.Leads() {
+		return
+	}
+	if _, term := m.Core.Leader(); term != e.term || m.applied >= e.entry {
+		e.isAsked = true
+		m.fx.Apply = append(m.fx.Apply, ChooseVictims{m.rng.Uint64()})
+	}
+}
+
+// Evict takes the result of the hook Victims.
+func (m *Machine) Evict(entry []byte) {
+	e := &m.eviction
+	e.isAsked = false
+	if entry == nil || !m.Leads() {
+		return
+	}
+	if index, err := m.append(entry); err == nil {
+		e.term, e.entry = m.stamp.term, index
+	}
+}
+
+// ReportAccesses takes the result of the hook Accesses. All members get it, because any may be the next leader.
+func (m *Machine) ReportAccesses(report []byte) {
+	m.sendToAll(peer.ReplicaMessage{Type: peer.MsgAccesses, Data: [][]byte{report}})
+}
+
+func (m *Machine) heardAccesses(msg *peer.Message) {
+	e := &m.eviction
+	if m.applied >= m.handed {
+		e.unmergedBytes = 0
+	}
+	if len(msg.Replica.Data) != 1 || e.unmergedBytes >= maxUnmergedBytes {
+		return
+	}
+	e.unmergedBytes += len(msg.Replica.Data[0])
+	m.fx.Apply = append(m.fx.Apply, MergeAccesses{msg.Replica.Data[0]})
+}
+
+// reportAccesses is called after each round. The check of readiness causes one when no client does.
+func (a *Applier) reportAccesses() {
+	a.store.RecordAccesses()
+	if a.UpMs < a.nextReportMs {
+		return
+	}
+	if report := a.store.AccessReport(); report != nil {
+		a.nextReportMs = a.UpMs + accessReportMs
+		a.hooks.Accesses(report)
+	}
+}
