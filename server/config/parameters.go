@@ -115,6 +115,12 @@ func counterparts() []*Family {
 		).showing(boundHost).applying(setHost).refusing(func(_ *Settings, value string) bool {
 			return len(requiredHosts(value)) != 1
 		}),
+		family(TakesEffect,
+			"A new single node imports these files of Redis from data-dir, once. It never writes them.",
+			atStart("dbfilename", "dump.rdb", anyText),
+			atStart("appendfilename", "appendonly.aof", anyText),
+			atStart("appenddirname", "appendonlydir", anyText),
+			parameter("aof-load-truncated", "yes", yesOrNo)),
 	}
 }
 
@@ -132,16 +138,10 @@ func ignoredForData() []*Family {
 			parameter("auto-aof-rewrite-min-size", "67108864", size(0)),
 			parameter("no-appendfsync-on-rewrite", "no", yesOrNo),
 			parameter("aof-rewrite-incremental-fsync", "yes", yesOrNo),
-			parameter("aof-load-truncated", "yes", yesOrNo),
 			parameter("aof-use-rdb-preamble", "yes", yesOrNo),
 			parameter("aof-timestamp-enabled", "no", yesOrNo),
 			parameter("shutdown-on-sigint", "default", shutdownOptions),
 			parameter("shutdown-on-sigterm", "default", shutdownOptions)),
-		family(NoEffect,
-			"A node neither reads nor writes these files. redoubt import and redoubt export do that for RDB files.",
-			atStart("dbfilename", "dump.rdb", anyText),
-			atStart("appendfilename", "appendonly.aof", anyText),
-			atStart("appenddirname", "appendonlydir", anyText)),
 		family(NoEffect, "The garbage collector frees memory in the background.",
 			parameter("lazyfree-lazy-eviction", "no", yesOrNo),
 			parameter("lazyfree-lazy-expire", "no", yesOrNo),
