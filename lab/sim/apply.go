@@ -35,8 +35,8 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 			}
 			return store, err
 		},
-		Victims:  func(entry []byte) { n.post(func(m *machine.Machine) { m.Evict(entry) }) },
-		Accesses: func(report []byte) { n.post(func(m *machine.Machine) { m.ReportAccesses(report) }) },
+		Victims:  func(entry []byte) { n.postSoon(func(m *machine.Machine) { m.Evict(entry) }) },
+		Accesses: func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
 		Start:    n.startSnapshot,
 		Drop:     n.snapshotDropped,
 		Beside:   func(read func() machine.ApplyItem) { a.Round([]machine.ApplyItem{read()}) },
@@ -167,9 +167,9 @@ func (n *node) snapshotDropped() {
 	n.snapshotDone(s, false)
 }
 
-// snapshotDone reports the end of a snapshot to the loop, after the present step.
 func (n *node) snapshotDone(s *snapshotRun, ok bool) {
-	n.after(0, func() {
-		n.post(func(m *machine.Machine) { m.SnapshotDone(s.run, s.meta, ok) })
-	})
+	n.postSoon(func(m *machine.Machine) { m.SnapshotDone(s.run, s.meta, ok) })
 }
+
+// postSoon passes an event to the loop after the present step.
+func (n *node) postSoon(event func(*machine.Machine)) { n.after(0, func() { n.post(event) }) }

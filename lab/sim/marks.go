@@ -169,6 +169,8 @@ type Marks struct {
 	ServedWithOneCommit         Mark `is:"a waiting client gets its reply without a second entry"`
 	WaiterGone                  Mark `is:"a client that was waiting disconnects"`
 	WaitingNodeGone             Mark `is:"a node whose clients were waiting stops"`
+	VictimsNamed                Mark `is:"a leader names the keys to evict"`
+	VictimsOfFormerLeader       Mark `is:"such an entry is applied when its leader has been replaced"`
 	KeyFellDue                  Mark `is:"a key expires"`
 	ClockBehind                 Mark `is:"a leader's clock is behind the time of the log"`
 	CheckpointCompared          Mark `is:"states are compared through the log"`

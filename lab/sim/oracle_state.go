@@ -33,6 +33,7 @@ func idOf(w fsm.Watch) watchID { return watchID{w.DB, string(w.Key), w.Version} 
 // loaded is called when a process has got the state at index from a snapshot, or begins with none.
 func (o *oracle) loaded(n *node, index uint64) {
 	n.reference.store = fsm.New(n.storeConfig())
+	o.watchEvictions(n.reference.store)
 	commits := o.commitsUpTo(index)
 	for i := range commits {
 		n.reference.apply(&commits[i].Entry, nil)
@@ -135,6 +136,7 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 		_, isLevel := fsm.EntryLevel(e.Data)
 		o.w.Marks.CheckpointCompared.reachIf(e.Type == raft.EntryCommand && !isLevel)
 	}
+	o.markVictims(n, e)
 	o.sameState(n, e.Index)
 }
 

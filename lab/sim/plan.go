@@ -21,6 +21,7 @@ type Plan struct {
 	Queues    bool `json:",omitempty"` // clients wait for elements of queues
 	Starved   bool `json:",omitempty"` // the only fault is a lack of CPU (starve.go)
 	Parts     bool `json:",omitempty"` // some pipelines are executed in parts (parts.go)
+	Evicts    bool `json:",omitempty"` // the memory is too small, and keys are evicted (evict.go)
 	// For the other clients: Pieces splits pipelines, so that transactions arrive in several
 	// parts. OddSessions adds commands that disturb transactions (workload_everything.go).
 	Pieces, OddSessions bool `json:",omitempty"`
@@ -150,6 +151,7 @@ func NewPlan(seed uint64) *Plan {
 	if p.stream(streamPlan, 9, 0).IntN(8) == 0 && !p.Queues && !p.Starved && !alters {
 		p.useParts()
 	}
+	p.Evicts = p.stream(streamPlan, 10, 0).IntN(3) == 0 && !p.Registers && !p.Queues
 	if long := p.stream(streamPlan, 8, 0); long.IntN(4) == 0 {
 		p.splitEntries(long)
 	}

@@ -103,6 +103,9 @@ func newWorld(p *Plan, fronts []*frontEnd, t *trace) *World {
 		default:
 			c.work = &everything{w: w, generator: generator, author: author{user: cp.Index}, left: cp.Operations}
 		}
+		if p.Evicts {
+			c.work = &withCache{workload: c.work, user: cp.Index}
+		}
 		if p.Parts {
 			c.work = &inParts{workload: c.work, user: cp.Index}
 		}
@@ -226,7 +229,7 @@ func (w *World) settled() bool {
 		if n.away() || !w.belongs(n) {
 			continue
 		}
-		if !n.up() || n.delayed() || n.alteration.index > 0 || n.machine.Disputed() {
+		if !n.up() || n.delayed() || n.alteration.index > 0 || n.machine.Disputed() || n.applier.Store().NeedsVictims() {
 			return false
 		}
 		id, _ := n.machine.Core.Leader()
