@@ -12,6 +12,7 @@ type example struct{ purpose, line string }
 // examples returns the examples of each subcommand. Each verb of a subcommand has one.
 func examples() map[string][]example {
 	all := operatorExamples()
+	maps.Copy(all, clientExamples())
 	maps.Copy(all, labExamples())
 	return all
 }
@@ -89,6 +90,17 @@ func operatorExamples() map[string][]example {
 			{"Run three nodes on this machine", "redoubt dev"},
 			{"Read about a subcommand", "redoubt help backup"},
 		},
+	}
+}
+
+func clientExamples() map[string][]example {
+	return map[string][]example{
+		"cli": {
+			{"Write a key", "redoubt cli set greeting hello"},
+			{`Open a prompt at a node of "redoubt dev"`, "redoubt cli -p 7001"},
+		},
+		"redis-cli":  {{"Check that a node answers", "redoubt redis-cli ping"}},
+		"valkey-cli": {{"Check that a node answers", "redoubt valkey-cli ping"}},
 	}
 }
 

@@ -34,7 +34,7 @@ func hideSecrets(args []string) (clone []string) {
 func isSecretFlag(arg string) bool {
 	name := strings.TrimLeft(arg, "-")
 	row, _ := config.Find(name)
-	return name != arg && (row.Secret || name == "password")
+	return name != arg && (row.Secret || name == "password" || name == "pass" || arg == "-a")
 }
 
 func overwrite(text string) {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -52,6 +53,9 @@ type runner interface {
 func commands() []command {
 	return []command{
 		{"serve", "run a node (the default)", serveUsage, &serveCommand{disk: func(string) wal.FS { return wal.OS() }}},
+		{"cli", "send commands, as redis-cli does", cliUsage(), &cliCommand{name: "redis-cli"}},
+		{"redis-cli", "", cliUsage(), &cliCommand{name: "redis-cli"}},
+		{"valkey-cli", "", cliUsage(), &cliCommand{name: "valkey-cli"}},
 		{"watch", "watch a cluster live in the terminal", watchUsage,
 			&watchCommand{remote: remote{Timeout: time.Second}}},
 		{"status", "show all members of a cluster", statusUsage,
@@ -110,7 +114,15 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	// The first signal stops the program gracefully, the second one kills it.
 	context.AfterFunc(ctx, stop)
-	os.Exit(dispatch(ctx, hideSecrets(os.Args[1:]), os.Stdout, os.Stderr))
+	os.Exit(dispatch(ctx, withProgramName(os.Args[0], hideSecrets(os.Args[1:])), os.Stdout, os.Stderr))
+}
+
+// withProgramName makes the name of the program its subcommand, if that is the name of a program of Redis or Valkey.
+func withProgramName(path string, args []string) []string {
+	if name := filepath.Base(path); strings.HasPrefix(name, "redis-") || strings.HasPrefix(name, "valkey-") {
+		return append([]string{name}, args...)
+	}
+	return args
 }
 
 // dispatch runs the subcommand at the beginning of args, or serve. It returns the exit code.

@@ -46,7 +46,7 @@ var layers = strings.Fields(`
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 
-	admin/backup admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin
+	admin/backup admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin/client admin
 
 	node/web node/tuning node node/nodetest
 
@@ -78,6 +78,7 @@ var libraryUsers = map[string][]string{
 	"github.com/zeebo/xxh3":                  {"fsm"},
 	"go.uber.org/goleak":                     {"lab/cluster/testprogram"},
 	"golang.org/x/crypto/x509roots":          {},
+	"golang.org/x/term":                      {"admin/client"},
 	"golang.org/x/sys": {
 		"wal", "server/netpoll", "server/config", "replica/peer", "node", "node/tuning", "lab/cluster", "bench",
 	},
@@ -100,7 +101,7 @@ var allowedInPure = strings.Fields(`bufio bytes cmp crypto/sha1 crypto/sha256 cr
 
 // mayStartGoroutines lists the directories that may contain go statements.
 var mayStartGoroutines = strings.Fields(`
-	replica replica/peer server server/netpoll server/pubsub node node/nodetest
+	replica replica/peer server server/netpoll server/pubsub admin/client node node/nodetest
 	lab/sim/sweep lab/cluster bench cmd/redoubt`)
 
 // mayBeLong lists functions that may be longer than the limit, with the reason.

@@ -18,6 +18,8 @@ type Dialer struct {
 	allowPlain bool
 	// Insecure accepts any certificate. The other side may then be anybody.
 	Insecure bool
+	// ServerName replaces the dialled host as the name of the other side, unless it is empty.
+	ServerName string
 }
 
 // Dialer returns a dialer that shows the own certificate if a server asks for it. With allowPlain it
@@ -48,7 +50,7 @@ func (s *Dialer) Dial(
 		return socket, err
 	}
 	host, _, _ := net.SplitHostPort(addr) // addr is valid, because it was dialled
-	conn := tls.Client(socket, s.config(host, s.Insecure))
+	conn := tls.Client(socket, s.config(cmp.Or(s.ServerName, host), s.Insecure))
 	if handshakeTimeout > 0 {
 		_ = socket.SetDeadline(time.Now().Add(handshakeTimeout))
 	}

@@ -19,7 +19,6 @@ const readme = "../../README.md"
 // because those of the page may be in use.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	tool(t, "redis-cli")
 	tool(t, "curl")
 	tool(t, "make")
 	page, err := os.ReadFile(readme)
@@ -72,6 +71,7 @@ go() { # runs what is built already
 	local what="$1 $2"
 	shift 2
 	[ $# -gt 0 ] || export REDOUBT_ADDR=127.0.0.1:$BASE
+	[ "${1-}" != cli ] || set -- cli -e -p "$BASE" "${@:2}"
 	[ "$what" = "run ./cmd/redoubt" ] && redoubt "$@"
 }
 curl() { command curl --fail "$@"; }
