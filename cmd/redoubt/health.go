@@ -3,8 +3,10 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"os"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"redoubt/admin/monitor"
 	"redoubt/internal/tlsconf"
 	"redoubt/node"
+	"redoubt/node/tuning"
 	"redoubt/server/config"
 )
 
@@ -78,7 +81,11 @@ func findNode(addr, dataDir string) (*config.Settings, error) {
 		return nil, err
 	}
 	c.DataDir = cmp.Or(dataDir, c.DataDir)
-	if err := node.ReadAddresses(c); err != nil {
+	err = node.ReadAddresses(c)
+	if errors.Is(err, fs.ErrPermission) && c.RunAs != 0 && tuning.BecomeOwner(c.DataDir) == nil {
+		err = node.ReadAddresses(c)
+	}
+	if err != nil {
 		return nil, err
 	}
 	c.Addr, c.HTTPAddr = config.Reachable(c.Addr), config.Reachable(c.HTTPAddr)

@@ -49,6 +49,10 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 	for _, w := range c.Warnings() {
 		log.Warn(w, "event", "config")
 	}
+	if err := tuning.DropRoot(c, log); err != nil {
+		fmt.Fprintf(logOutput, "redoubt: %v\n", err)
+		return exitError
+	}
 	if err := tuning.Fit(c, log); err != nil {
 		return usageError(logOutput, err, "redoubt help serve")
 	}
