@@ -1,28 +1,34 @@
 # syntax=docker/dockerfile:1
-# One static binary in an empty image. Build with .git in the context: the
-# version information comes from it.
+# One static binary, and BusyBox for commands and health checks that need a shell.
+# Build with .git in the context: the version information comes from it.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
 ARG TARGETOS
 ARG TARGETARCH
 WORKDIR /src
+COPY deploy/image/busybox.sh ./
+RUN ./busybox.sh /busybox $TARGETARCH && rm busybox.sh
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
-    go build -trimpath -ldflags '-s -w' -o /image/redoubt ./cmd/redoubt \
-    && mkdir /image/data
+    go build -trimpath -ldflags '-s -w' -o /redoubt ./cmd/redoubt \
+    && deploy/image/files.sh /image /redoubt /busybox/package
 
 # deploy/image reads this stage, and builds the image of a release from it without Docker.
 FROM scratch
-# A number, so that Kubernetes can see that it is not root.
-COPY --from=build --chown=65532:65532 /image /
-USER 65532:65532
+COPY --from=build /image/system /
+# A new volume works for Redis's user 999, and for user 65532 of the chart and of docker-compose.yml.
+COPY --from=build --chown=999:65532 /image/volume /
 VOLUME /data
+WORKDIR /data
+ENV PATH=/usr/local/bin:/bin
+# There is no USER. As in Redis's image, root takes over the volume, and then the node drops its rights.
+ENV REDOUBT_RUN_AS=999
 # Nobody reaches the ports of a container unless they are published. So it starts
 # without a password, as Redis's image does, and warns.
-ENV REDOUBT_DATA_DIR=/data REDOUBT_ADDR=:6379 REDOUBT_HTTP_ADDR=:7379 REDOUBT_PROTECTED_MODE=no
-EXPOSE 6379 7379 16379
+ENV REDOUBT_DATA_DIR=/data REDOUBT_ADDR=:6379 REDOUBT_PROTECTED_MODE=no
+EXPOSE 6379
 STOPSIGNAL SIGTERM
 # A node that loads much data is not ready for a while, and must not be replaced for it.
 HEALTHCHECK --interval=5s --timeout=3s --start-period=10m CMD ["/redoubt", "health"]
-ENTRYPOINT ["/redoubt"]
+ENTRYPOINT ["/usr/local/bin/docker-entrypoint.sh"]

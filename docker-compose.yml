@@ -14,10 +14,13 @@
 x-node: &node
   build: .
   image: redoubt:local
+  user: "65532:65532"
   restart: on-failure
   stop_grace_period: 20s
   environment: &environment
     REDOUBT_CLUSTER: "n1=127.0.0.1:7001@n1:16379,n2=127.0.0.1:7002@n2:16379,n3=127.0.0.1:7003@n3:16379"
+    REDOUBT_ADDR: ":6379"
+    REDOUBT_HTTP_ADDR: ":7379"
     REDOUBT_PROTECTED_MODE: "no"
 
 services:

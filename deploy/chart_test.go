@@ -74,6 +74,39 @@ func TestSettingsBecomeVariables(t *testing.T) {
 	}
 }
 
+// The image starts as root, so each pod must say what the Pod Security Standard "restricted" demands.
+func TestPodsAreRestricted(t *testing.T) {
+	t.Parallel()
+	all := install(t, allValues)
+	for name, pod := range map[string]core.PodSpec{
+		"nodes":   all.nodes().Spec.Template.Spec,
+		"backup":  all["Deployment/redoubt-backup"].(*apps.Deployment).Spec.Template.Spec,
+		"restore": install(t, `restore: {from: "s3://b"}`).restoreJob().Spec.Template.Spec,
+	} {
+		s := pod.SecurityContext
+		if !*s.RunAsNonRoot || *s.RunAsUser == 0 || s.SeccompProfile.Type != core.SeccompProfileTypeRuntimeDefault {
+			t.Errorf("%s: %v", name, s)
+		}
+		if pod.HostNetwork || pod.HostPID || pod.HostIPC {
+			t.Errorf("%s shares a namespace with its machine", name)
+		}
+		for _, v := range pod.Volumes {
+			if v.Secret == nil && v.PersistentVolumeClaim == nil && v.EmptyDir == nil {
+				t.Errorf("%s has the volume %v", name, v)
+			}
+		}
+		want := &core.SecurityContext{
+			AllowPrivilegeEscalation: new(false), ReadOnlyRootFilesystem: new(true),
+			Capabilities: &core.Capabilities{Drop: []core.Capability{"ALL"}},
+		}
+		for _, c := range append(pod.InitContainers, pod.Containers...) {
+			if !reflect.DeepEqual(c.SecurityContext, want) {
+				t.Errorf("%s, container %s: %v", name, c.Name, c.SecurityContext)
+			}
+		}
+	}
+}
+
 func TestSecretStays(t *testing.T) {
 	t.Parallel()
 	first := install(t, "")

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Creates all files of a release and their checksums: an archive for each target, a Debian package for each
-# target with Linux, one image for all of those, and the Helm chart. "make dist" runs it. The same commit and
-# the same tools always give identical files. It requires GNU tar and dpkg-deb.
+# target with Linux, one image for all of those with the source of its BusyBox, and the Helm chart. "make dist"
+# runs it. The same commit, the same tools and the same BusyBox always give identical files. It requires GNU tar,
+# dpkg-deb, and what image/busybox.sh needs.
 #
 #   deploy/dist.sh DIRECTORY VERSION REVISION linux/amd64 darwin/arm64 …
 set -euo pipefail
@@ -27,7 +28,7 @@ for shell in bash zsh fish; do
 	"$work/host" completion "$shell" >"$work/completion/redoubt.$shell"
 done
 
-programs=()
+platforms=()
 for target in "$@"; do
 	os=${target%/*} arch=${target#*/}
 	name=redoubt-$version-$os-$arch
@@ -39,13 +40,17 @@ for target in "$@"; do
 	pack "$work" "$name" | gzip -n >"$out/$name.tar.gz"
 	if [ "$os" = linux ]; then
 		deploy/debian/build.sh "$work/$name" "$version" "$arch" "$out/redoubt_${version}_$arch.deb"
-		programs+=("$arch=$work/$name/redoubt")
+		deploy/image/busybox.sh "$work/busybox-$arch" "$arch" sources
+		cp -r "$work/busybox-$arch/sources" "$work"
+		deploy/image/files.sh "$work/files-$arch" "$work/$name/redoubt" "$work/busybox-$arch/package"
+		platforms+=("$arch=$work/files-$arch")
 	fi
 done
 
-if [ ${#programs[@]} -gt 0 ]; then
-	go -C deploy run -trimpath ./image ../Dockerfile "$work/image" "$version" "${programs[@]}"
+if [ ${#platforms[@]} -gt 0 ]; then
+	go -C deploy run -trimpath ./image ../Dockerfile "$work/image" "$version" "${platforms[@]}"
 	pack "$work/image" blobs index.json oci-layout >"$out/redoubt-$version-image.tar"
+	pack "$work" sources >"$out/redoubt-$version-image-sources.tar"
 fi
 
 cp -r deploy/chart "$work/redoubt"

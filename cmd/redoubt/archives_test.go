@@ -18,7 +18,7 @@ import (
 // The same commit always gives the same archives, package, image and chart.
 func TestArchivesAreReproducible(t *testing.T) {
 	nightly(t)
-	for _, tool := range []string{"bash", "git", "gzip", "sha256sum", "dpkg-deb"} {
+	for _, tool := range []string{"bash", "git", "gzip", "sha256sum", "dpkg-deb", "apt-get"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed", tool)
 		}
@@ -51,7 +51,10 @@ func TestArchivesAreReproducible(t *testing.T) {
 	}
 	name := "redoubt-" + node.Version + "-linux-amd64"
 	deb := "redoubt_" + node.Version + "_amd64.deb"
-	for _, file := range []string{name + ".tar.gz", deb, "redoubt-" + node.Version + "-image.tar", "redoubt-" + node.Version + "-chart.tgz"} {
+	prefix := "redoubt-" + node.Version
+	for _, file := range []string{
+		name + ".tar.gz", deb, prefix + "-image.tar", prefix + "-image-sources.tar", prefix + "-chart.tgz",
+	} {
 		if !strings.Contains(sums[0], "  "+file+"\n") {
 			t.Errorf("SHA256SUMS lacks %s:\n%s", file, sums[0])
 		}

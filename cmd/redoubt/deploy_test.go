@@ -24,11 +24,14 @@ func readFile(t testing.TB, path string) string {
 // imageEnvironment returns the environment that the Dockerfile sets.
 func imageEnvironment(t *testing.T) []string {
 	t.Helper()
-	line := regexp.MustCompile(`(?m)^ENV (.*)$`).FindStringSubmatch(readFile(t, "../../Dockerfile"))
-	if line == nil {
+	var environ []string
+	for _, line := range regexp.MustCompile(`(?m)^ENV (.*)$`).FindAllStringSubmatch(readFile(t, "../../Dockerfile"), -1) {
+		environ = append(environ, strings.Fields(line[1])...)
+	}
+	if environ == nil {
 		t.Fatal("the Dockerfile sets no environment")
 	}
-	return strings.Fields(line[1])
+	return environ
 }
 
 // accepted loads the settings of a container and checks its ports.
@@ -39,8 +42,8 @@ func accepted(t *testing.T, env, ports []string) *config.Settings {
 		t.Fatalf("%q: %v", env, err)
 	}
 	for _, addr := range []string{c.Addr, c.HTTPAddr, c.PeerAddr} {
-		if _, port, _ := strings.Cut(addr, ":"); !slices.Contains(ports, port) {
-			t.Errorf("%s listens on %s, which is not among the ports %q", c.ID, addr, ports)
+		if _, port, _ := strings.Cut(addr, ":"); config.IsLoopback(addr) == slices.Contains(ports, port) {
+			t.Errorf("%s listens on %s, but exactly the ports %q must be open", c.ID, addr, ports)
 		}
 	}
 	return c
@@ -63,7 +66,7 @@ func TestImageStartsWithoutSettings(t *testing.T) {
 func TestComposeFile(t *testing.T) {
 	var file struct {
 		Services map[string]struct {
-			Image       string
+			Image, User string
 			Environment map[string]string
 			Ports       []string
 			Volumes     []string
@@ -85,6 +88,9 @@ func TestComposeFile(t *testing.T) {
 			continue
 		}
 		nodes++
+		if s.User != "65532:65532" {
+			t.Errorf("%s runs as user %q", name, s.User)
+		}
 		var env []string
 		for key, value := range s.Environment {
 			env = append(env, key+"="+value)

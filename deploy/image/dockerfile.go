@@ -5,6 +5,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"regexp"
+	"strconv"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -12,9 +14,17 @@ import (
 
 // stage is the last stage of the Dockerfile.
 type stage struct {
-	config   v1.Config
-	uid, gid int // of all files
+	config v1.Config
+	trees  []tree
 }
+
+// tree is a directory of files.sh that the stage copies to its root.
+type tree struct {
+	name     string
+	uid, gid int // of all its files
+}
+
+var copyArguments = regexp.MustCompile(`^--from=build (?:--chown=(\d+):(\d+) )?/image/(\w+) /$`)
 
 func parseDockerfile(text string) (*stage, error) {
 	_, last, found := strings.Cut(text, "\nFROM scratch\n")
@@ -42,10 +52,15 @@ func (s *stage) apply(line string) error {
 	c := &s.config
 	switch instruction {
 	case "COPY":
-		_, err := fmt.Sscanf(rest+"\n", "--from=build --chown=%d:%d /image /\n", &s.uid, &s.gid)
-		return err
-	case "USER":
-		c.User = rest
+		m := copyArguments.FindStringSubmatch(rest)
+		if m == nil {
+			return errors.New("only a directory of /image can be copied, and only to /")
+		}
+		uid, _ := strconv.Atoi(m[1]) // without --chown it is root
+		gid, _ := strconv.Atoi(m[2])
+		s.trees = append(s.trees, tree{m[3], uid, gid})
+	case "WORKDIR":
+		c.WorkingDir = rest
 	case "STOPSIGNAL":
 		c.StopSignal = rest
 	case "ENV":

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"io/fs"
 	"os"
-	"slices"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -31,9 +31,9 @@ func main() {
 func run(args []string, epoch string) error {
 	seconds, err := strconv.ParseInt(epoch, 10, 64)
 	if err != nil || len(args) < 4 {
-		return errors.New("usage: SOURCE_DATE_EPOCH=SECONDS image DOCKERFILE DIRECTORY TAG amd64=PROGRAM …")
+		return errors.New("usage: SOURCE_DATE_EPOCH=SECONDS image DOCKERFILE DIRECTORY TAG amd64=FILES …")
 	}
-	dockerfile, dir, tag, programs := args[0], args[1], args[2], args[3:]
+	dockerfile, dir, tag, platforms := args[0], args[1], args[2], args[3:]
 	text, err := os.ReadFile(dockerfile)
 	if err != nil {
 		return err
@@ -43,8 +43,8 @@ func run(args []string, epoch string) error {
 		return fmt.Errorf("%s: %w", dockerfile, err)
 	}
 	var index v1.ImageIndex = empty.Index
-	for _, program := range programs {
-		arch, path, _ := strings.Cut(program, "=")
+	for _, platform := range platforms {
+		arch, path, _ := strings.Cut(platform, "=")
 		image, err := s.image(arch, path, time.Unix(seconds, 0).UTC())
 		if err != nil {
 			return err
@@ -60,8 +60,8 @@ func run(args []string, epoch string) error {
 	return out.AppendIndex(index, layout.WithAnnotations(map[string]string{"org.opencontainers.image.ref.name": tag}))
 }
 
-func (s *stage) image(arch, programPath string, created time.Time) (v1.Image, error) {
-	files, err := s.files(programPath, created)
+func (s *stage) image(arch, dir string, created time.Time) (v1.Image, error) {
+	files, err := s.files(dir, created)
 	if err != nil {
 		return nil, err
 	}
@@ -84,28 +84,54 @@ func (s *stage) image(arch, programPath string, created time.Time) (v1.Image, er
 	return mutate.Append(image, mutate.Addendum{Layer: layer, History: v1.History{Created: v1.Time{Time: created}}})
 }
 
-// files returns a tar file with a directory for each volume, and the program at the entrypoint.
-func (s *stage) files(programPath string, created time.Time) ([]byte, error) {
-	program, err := os.ReadFile(programPath)
-	if err != nil {
-		return nil, err
-	}
-	if len(s.config.Entrypoint) == 0 {
-		return nil, errors.New("the Dockerfile has no ENTRYPOINT")
-	}
+// files returns a tar file with the trees of the stage, which are in dir.
+func (s *stage) files(dir string, created time.Time) ([]byte, error) {
 	var out bytes.Buffer
 	w := tar.NewWriter(&out)
-	add := func(kind byte, path string, content []byte) error {
-		err := w.WriteHeader(&tar.Header{Typeflag: kind, Name: strings.TrimPrefix(path, "/"), Size: int64(len(content)),
-			Mode: 0o755, Uid: s.uid, Gid: s.gid, ModTime: created})
-		if err == nil {
-			_, err = w.Write(content)
+	for _, t := range s.trees {
+		files := os.DirFS(filepath.Join(dir, t.name))
+		err := fs.WalkDir(files, ".", func(path string, _ fs.DirEntry, err error) error {
+			if err != nil || path == "." {
+				return err
+			}
+			return addFile(w, files, tar.Header{Name: path, Uid: t.uid, Gid: t.gid, ModTime: created})
+		})
+		if err != nil {
+			return nil, err
 		}
+	}
+	err := w.Close()
+	return out.Bytes(), err
+}
+
+// addFile completes the header with the kind, the mode and the content of its file. Nothing else comes from
+// this machine.
+func addFile(w *tar.Writer, files fs.FS, h tar.Header) error {
+	info, err := fs.Lstat(files, h.Name)
+	if err != nil {
 		return err
 	}
-	for _, volume := range slices.Sorted(maps.Keys(s.config.Volumes)) {
-		err = errors.Join(err, add(tar.TypeDir, volume+"/", nil))
+	h.Mode = int64(info.Mode().Perm())
+	if info.Mode()&fs.ModeSticky != 0 {
+		h.Mode |= 0o1000
 	}
-	err = errors.Join(err, add(tar.TypeReg, s.config.Entrypoint[0], program), w.Close())
-	return out.Bytes(), err
+	var content []byte
+	switch info.Mode().Type() {
+	case fs.ModeDir:
+		h.Typeflag, h.Name = tar.TypeDir, h.Name+"/"
+	case fs.ModeSymlink:
+		h.Typeflag = tar.TypeSymlink
+		h.Linkname, err = fs.ReadLink(files, h.Name)
+	default:
+		content, err = fs.ReadFile(files, h.Name)
+		h.Typeflag, h.Size = tar.TypeReg, int64(len(content))
+	}
+	if err != nil {
+		return err
+	}
+	if err := w.WriteHeader(&h); err != nil {
+		return err
+	}
+	_, err = w.Write(content)
+	return err
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"archive/tar"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -22,13 +23,21 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestImageOfTheDockerfile(t *testing.T) {
 	dir, archs := t.TempDir(), []string{"amd64", "arm64"}
 	args := []string{"../../Dockerfile", filepath.Join(dir, "image"), "1.2.3"}
 	for _, arch := range archs {
-		if err := os.WriteFile(filepath.Join(dir, arch), []byte("for "+arch), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		system, volume := filepath.Join(dir, arch, "system"), filepath.Join(dir, arch, "volume", "data")
+		check(t, errors.Join(os.MkdirAll(system, 0o755), os.MkdirAll(volume, 0o755), os.Chmod(volume, os.ModeSticky|0o775)))
+		check(t, os.WriteFile(filepath.Join(system, "redoubt"), []byte("for "+arch), 0o700))
+		check(t, os.Symlink("redoubt", filepath.Join(system, "link")))
 		args = append(args, arch+"="+filepath.Join(dir, arch))
 	}
 	if err := run(args, "1700000000"); err != nil {
@@ -48,14 +57,14 @@ func TestImageOfTheDockerfile(t *testing.T) {
 			if err == io.EOF {
 				break
 			}
-			got += fmt.Sprintf("%s %v %d:%d %q\n", must(h, err).Name, h.FileInfo().Mode(), h.Uid, h.Gid, must(io.ReadAll(files)))
+			got += fmt.Sprintf("%s %o %d:%d %s%s\n", must(h, err).Name, h.Mode, h.Uid, h.Gid, h.Linkname, must(io.ReadAll(files)))
 		}
 		got += string(must(json.Marshal(must(image.ConfigFile()).Config)))
-		want := "linux/" + arch + "\ndata drwxr-xr-x 65532:65532 \"\"\nredoubt -rwxr-xr-x 65532:65532 \"for " + arch + "\"\n" +
+		want := "linux/" + arch + "\nlink 777 0:0 redoubt\nredoubt 700 0:0 for " + arch + "\ndata 1775 999:65532 \n" +
 			`{"Healthcheck":{"Test":["CMD","/redoubt","health"],"Interval":5000000000,"Timeout":3000000000,"StartPeriod":600000000000},` +
-			`"Entrypoint":["/redoubt"],` +
-			`"Env":["REDOUBT_DATA_DIR=/data","REDOUBT_ADDR=:6379","REDOUBT_HTTP_ADDR=:7379","REDOUBT_PROTECTED_MODE=no"],` +
-			`"User":"65532:65532","Volumes":{"/data":{}},"ExposedPorts":{"16379/tcp":{},"6379/tcp":{},"7379/tcp":{}},"StopSignal":"SIGTERM"}`
+			`"Entrypoint":["/usr/local/bin/docker-entrypoint.sh"],` +
+			`"Env":["PATH=/usr/local/bin:/bin","REDOUBT_RUN_AS=999","REDOUBT_DATA_DIR=/data","REDOUBT_ADDR=:6379","REDOUBT_PROTECTED_MODE=no"],` +
+			`"Volumes":{"/data":{}},"WorkingDir":"/data","ExposedPorts":{"6379/tcp":{}},"StopSignal":"SIGTERM"}`
 		if got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)
 		}
@@ -65,7 +74,7 @@ func TestImageOfTheDockerfile(t *testing.T) {
 // If such a line were skipped, the image would differ from that of "docker build".
 func TestUnknownLinesAreRefused(t *testing.T) {
 	for _, line := range []string{
-		"WORKDIR /data", "FROM debian", "COPY a /a", "COPY --from=build --chown=1:1 /image /usr",
+		"RUN true", "FROM debian", "COPY a /a", "COPY --from=build --chown=1:1 /image /usr",
 		`ENV A="b c"`, `ENV A=b \`, "ENV A=$B", "ENTRYPOINT /redoubt", "HEALTHCHECK NONE",
 	} {
 		if _, err := parseDockerfile("\nFROM scratch\n" + line); err == nil {
