@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 
@@ -39,7 +40,8 @@ func BecomeOwner(dir string) error {
 // takeOver returns the user of a data directory, and gives it all files there. Only a directory of root gets
 // another owner, defaultUID.
 func takeOver(dir string, defaultUID int) (uid int, err error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	parent := filepath.Dir(filepath.Clean(dir)) // it stays with root, and the user must get through it
+	if err := cmp.Or(os.MkdirAll(parent, 0o755), os.MkdirAll(dir, 0o700)); err != nil {
 		return 0, err
 	}
 	info, err := os.Stat(dir)
