@@ -33,6 +33,10 @@ const (
 
 	formModuleOld = 6 // as written by release candidates of Redis 4.0
 	formModule    = 7
+
+	// Hashes whose fields expire, as written by release candidates of Redis 7.4.
+	formHashExpiringOld = 22 // Valkey uses this number for formHashValkey
+	formHashTriplesOld  = 23
 )
 
 // File reads an RDB file from beginning to end. In memory it keeps at most one Entry and one item
@@ -171,7 +175,10 @@ func (f *File) entry(form byte, e *Entry) {
 	case form == formModuleOld:
 		in.fail("the file has values of modules of a release candidate of Redis 4.0")
 		return
-	case !isKnown || form == formHashValkey && !f.isValkey:
+	case (form == formHashExpiringOld || form == formHashTriplesOld) && !f.isValkey:
+		in.fail("the file has hashes of a release candidate of Redis 7.4: load it with Redis 7.4 or newer, and SAVE")
+		return
+	case !isKnown:
 		in.fail("byte %d: unknown type %d. Is the file from a newer Redis?", in.offset()-1, form)
 		return
 	}

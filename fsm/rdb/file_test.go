@@ -59,6 +59,7 @@ func showFile(r io.Reader) string {
 
 func TestFile(t *testing.T) {
 	const a = "\x00\x01a\x01b" // the string b at the key a
+	const candidate = "error: the file has hashes of a release candidate of Redis 7.4: load it with Redis 7.4 or newer, and SAVE"
 	good := string(sealFile(a))
 	for _, test := range []struct{ name, file, want string }{
 		{"empty", string(sealFile("")), ""},
@@ -72,7 +73,11 @@ func TestFile(t *testing.T) {
 		{"data of modules outside their values", string(sealFile("\xf7\x01\x02\x02\x05\x03abc\x00" + a)), "0/a string b;"},
 		{"old module", string(sealFile("\x06\x01m\x01")), "error: the file has values of modules of a release candidate of Redis 4.0"},
 		{"Valkey", "VALKEY080\x16\x01h\x02\x01a\x01b\xff\xff\xff\xff\xff\xff\xff\xff\x01c\x01d\x05\x00\x00\x00\x00\x00\x00\x00\xff\x00\x00\x00\x00\x00\x00\x00\x00", "0/h hash a=b c=d@5;"},
-		{"a type of Valkey in Redis", string(sealFile("\x16\x01h\x00")), "error: byte 9: unknown type 22. Is the file from a newer Redis?"},
+		{"hash of a release candidate", string(sealFile("\x16\x01h\x00")), candidate},
+		{"short hash of a release candidate", string(sealFile("\x17\x01h\x00")), candidate},
+		{"this type in Valkey", "VALKEY080\x17\x01h\x00", "error: byte 9: unknown type 23. Is the file from a newer Redis?"},
+		{"first compact hash of Redis 8.10", string(sealFile("\x1d\x01h\x00")), "error: byte 9: unknown type 29. Is the file from a newer Redis?"},
+		{"last compact hash of Redis 8.10", string(sealFile("\x20\x01h\x00")), "error: byte 9: unknown type 32. Is the file from a newer Redis?"},
 		{"old file without a checksum", "REDIS0003" + a + "\xff", "0/a string b;"},
 		{"without a checksum", "REDIS0009" + a + "\xff\x00\x00\x00\x00\x00\x00\x00\x00", "0/a string b;"},
 		{"wrong checksum", strings.Replace(good, "b", "c", 1), "0/a string c; error: the checksum is wrong: the file is damaged"},
