@@ -21,7 +21,8 @@
 //	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 16 MB
 //	diverged/       states that differed from those of other nodes, as snapshot files; at most 3
 //	changes/        the feed of package changes, if there is one
-//	*.tmp           unfinished files, removed by Open or, in torn/, replaced
+//	*.tmp           unfinished files, removed by Open or, in torn/, replaced. While there is
+//	                NEW-IDENTITY.tmp and no IDENTITY, snap/ is unfinished too (restore.go)
 //
 // Directories have mode 0700, files 0600. Numbers are little endian. Checksums are CRC-32C.
 // IDENTITY, HIGHWATER and RUNS begin with the line "redoubt crc32c=XXXXXXXX", the checksum of the

@@ -17,6 +17,7 @@ const FormatVersion = 1
 
 const (
 	identityName  = "IDENTITY"
+	pendingName   = "NEW-IDENTITY" + tempSuffix // see CreateWithState
 	highWaterName = "HIGHWATER"
 	lockName      = "LOCK"
 	ballastName   = "BALLAST"
@@ -88,27 +89,37 @@ func (id Identity) validate() error {
 // LoadIdentity returns the identity of a data directory. It returns false if the directory is
 // new and has none.
 func (d Dir) LoadIdentity() (Identity, bool, error) {
-	path := d.path(identityName)
 	var id Identity
 	exists, err := d.load(identityName, &id)
 	if err != nil {
 		return Identity{}, false, err
 	}
 	if !exists {
-		for _, name := range []string{segmentsName, highWaterName, snapshotsName} {
-			if _, _, err := d.FS.Stat(d.path(name)); err == nil {
-				return Identity{}, false, corrupt(path, 0, "the file is missing, but %s exists", name)
-			} else if !errors.Is(err, fs.ErrNotExist) {
-				return Identity{}, false, wrap(err)
-			}
-		}
-		return Identity{}, false, nil
+		_, err := d.checkNew()
+		return Identity{}, false, err
 	}
 	if id.FormatVersion != FormatVersion {
-		return Identity{}, false, newer(path, "format version %d, this program reads %d",
+		return Identity{}, false, newer(d.path(identityName), "format version %d, this program reads %d",
 			id.FormatVersion, FormatVersion)
 	}
 	return id, true, id.validate()
+}
+
+// checkNew returns an error if a directory without an identity has data, so that it must have lost its
+// identity. It accepts the snapshot of an unfinished CreateWithState, and reports it.
+func (d Dir) checkNew() (isUnfinished bool, err error) {
+	for _, name := range []string{segmentsName, highWaterName, snapshotsName} {
+		if _, _, err := d.FS.Stat(d.path(name)); errors.Is(err, fs.ErrNotExist) {
+			continue
+		} else if err != nil {
+			return false, wrap(err)
+		}
+		if _, _, err := d.FS.Stat(d.path(pendingName)); err != nil || name != snapshotsName {
+			return false, corrupt(d.path(identityName), 0, "the file is missing, but %s exists", name)
+		}
+		isUnfinished = true
+	}
+	return isUnfinished, nil
 }
 
 // identity is LoadIdentity for a directory that must have one.
@@ -123,19 +134,12 @@ func (d Dir) identity() (Identity, error) {
 // CreateIdentity writes id to a new data directory and makes it durable. If the directory has
 // an identity already, the error is ErrIdentity.
 func (d Dir) CreateIdentity(id Identity) error {
-	return d.create(id, func() error {
-		if _, exists, err := d.LoadIdentity(); err != nil {
-			return err
-		} else if exists {
-			return fmt.Errorf("%w: %s already has an identity", ErrIdentity, d.Path)
-		}
-		return nil
-	})
+	return d.create(id, func(id Identity) error { return wrap(d.store(identityName, id)) })
 }
 
-// create makes a data directory, which is locked while prepare runs. Its identity is written last:
+// create makes a data directory, which is locked while fill runs. fill must write the identity last:
 // no node starts from a directory without one.
-func (d Dir) create(id Identity, prepare func() error) error {
+func (d Dir) create(id Identity, fill func(Identity) error) error {
 	id.FormatVersion = FormatVersion
 	if err := id.validate(); err != nil {
 		return err
@@ -151,10 +155,29 @@ func (d Dir) create(id Identity, prepare func() error) error {
 		return err
 	}
 	defer held.Close()
-	if err := prepare(); err != nil {
+	if err := d.makeNew(); err != nil {
 		return err
 	}
-	return wrap(d.store(identityName, id))
+	return fill(id)
+}
+
+// makeNew removes the snapshot of an unfinished CreateWithState. It refuses a directory with other data.
+func (d Dir) makeNew() error {
+	if exists, err := d.load(identityName, new(Identity)); err != nil {
+		return err
+	} else if exists {
+		return fmt.Errorf("%w: %s already has an identity", ErrIdentity, d.Path)
+	}
+	if isUnfinished, err := d.checkNew(); !isUnfinished {
+		return err
+	}
+	if err := emptyDir(d.FS, d.path(snapshotsName)); err != nil {
+		return wrap(err)
+	}
+	if err := d.FS.Remove(d.path(snapshotsName)); err != nil {
+		return wrap(err)
+	}
+	return wrap(d.FS.SyncDir(d.Path))
 }
 
 // check returns an error if id is not the identity that the caller expects.

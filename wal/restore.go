@@ -7,32 +7,44 @@ import (
 	"redoubt/raft"
 )
 
-// CreateFrom makes d the data directory of id. Its log begins after a state, which write writes. If d
-// contains anything besides lost+found, the error is ErrNotEmpty.
+// CreateFrom is CreateWithState for an empty directory. If d contains anything besides lost+found, the
+// error is ErrNotEmpty.
 func (d Dir) CreateFrom(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
-	if err := d.checkEmpty(""); err != nil {
-		return err
-	}
-	return d.create(id, func() error {
-		if err := d.checkEmpty(lockName); err != nil {
-			return err
-		}
-		_, err := d.WriteSnapshot(meta, id.Incarnation, write)
-		return err
-	})
-}
-
-// checkEmpty reports ErrNotEmpty if the directory contains anything besides lost+found and the
-// allowed file.
-func (d Dir) checkEmpty(allowed string) error {
 	names, err := listDir(d.FS, d.Path)
 	if err != nil {
 		return wrap(err)
 	}
 	for _, name := range names {
-		if name != "lost+found" && name != allowed {
+		if name != "lost+found" {
 			return fmt.Errorf("%w: %s has %s", ErrNotEmpty, d.Path, name)
 		}
 	}
-	return nil
+	return d.CreateWithState(id, meta, write)
+}
+
+// CreateWithState is CreateIdentity for a node whose log begins after a state, which write writes. After a
+// crash the directory has both the identity and the state, or it is still new.
+//
+// The identity waits under another name while the snapshot is written. This name tells an unfinished
+// directory from one that has lost its identity, and one rename ends that.
+func (d Dir) CreateWithState(id Identity, meta raft.SnapshotMeta, write func(io.Writer) error) error {
+	return d.create(id, func(id Identity) error {
+		sealed, err := Seal(id)
+		if err != nil {
+			return err
+		}
+		if err := writeSynced(d.FS, d.path(pendingName), sealed); err != nil {
+			return wrap(err)
+		}
+		if err := d.FS.SyncDir(d.Path); err != nil {
+			return wrap(err)
+		}
+		if _, err := d.WriteSnapshot(meta, id.Incarnation, write); err != nil {
+			return err
+		}
+		if err := d.FS.Rename(d.path(pendingName), d.path(identityName)); err != nil {
+			return wrap(err)
+		}
+		return wrap(d.FS.SyncDir(d.Path))
+	})
 }

@@ -1,0 +1,70 @@
+package wal
+
+import (
+	"io"
+	"os"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"redoubt/raft"
+)
+
+func createWithState(dir Dir, index uint64) error {
+	meta := raft.SnapshotMeta{Index: index, Term: 1, Config: testConfig}
+	return dir.CreateWithState(testIdentity, meta, func(w io.Writer) error {
+		_, err := io.WriteString(w, "state")
+		return err
+	})
+}
+
+// dyingAt returns the directory of a process that ends before its nth operation.
+func dyingAt(dir Dir, nth int) Dir {
+	return Dir{dir.Path, watchedFS{OS(), func(op, _ string) error {
+		if nth--; nth > 0 {
+			return nil
+		}
+		return unix.EIO
+	}}}
+}
+
+// The next start finds the whole state, or a new directory. It can give that another state, or none.
+func TestCreationWithAStateEndsAtEveryOperation(t *testing.T) {
+	for want, again := range map[uint64]func(Dir) error{
+		0: func(dir Dir) error { return dir.CreateIdentity(testIdentity) },
+		5: func(dir Dir) error { return createWithState(dir, 5) },
+	} {
+		for nth, isDone := 1, false; !isDone; nth++ {
+			dir, want := dataDir(fastDir(t)), want
+			isDone = createWithState(dyingAt(dir, nth), 9) == nil
+			_, exists, err := dir.LoadIdentity()
+			if exists {
+				want = 9
+			} else if err == nil {
+				err = again(dir)
+			}
+			if err != nil || isDone && !exists {
+				t.Fatalf("after operation %d: %v; the identity exists: %t", nth, err, exists)
+			}
+			l, rec := mustOpen(t, dir, small)
+			mustClose(t, l)
+			if rec.Snapshot.Index != want {
+				t.Errorf("after operation %d: the state has index %d, want %d", nth, rec.Snapshot.Index, want)
+			}
+		}
+	}
+}
+
+func TestCreatedStateIsNeverReplaced(t *testing.T) {
+	dir := dataDir(fastDir(t))
+	if err := createWithState(dir, 9); err != nil {
+		t.Fatal(err)
+	}
+	if err := createWithState(dir, 5); err == nil {
+		t.Error("a directory with an identity has got another state")
+	}
+	if err := os.Remove(dir.path(identityName)); err != nil {
+		t.Fatal(err)
+	}
+	wantCorrupt(t, createWithState(dir, 5))
+}
