@@ -1,9 +1,11 @@
 package rdb
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -16,6 +18,9 @@ const maxTextBytes = 512 << 20
 
 // markBytes is the length of the end mark of SYNC. "redis-cli --rdb -" writes it after the file.
 const markBytes = 40
+
+// ErrCommandsFollow means that an intact file is the preamble of an append-only file.
+var ErrCommandsFollow = errors.New("this is an append-only file")
 
 // Operation codes. Each is in the place where a key would have the type of its value.
 const (
@@ -44,6 +49,10 @@ const (
 type File struct {
 	// Info has the auxiliary fields that were read, such as redis-ver.
 	Info map[string]string
+	// Modules has the names of the types of modules whose data outside of keys was skipped.
+	Modules []string
+	// End is the length of the file, without what follows it. Next sets it after the checksum.
+	End int64
 
 	in       reader
 	version  int
@@ -92,7 +101,8 @@ func OpenFile(r io.Reader) (*File, error) {
 // Offset returns how many bytes of the file have been read.
 func (f *File) Offset() uint64 { return f.in.offset() }
 
-// Next returns the next entry. After the last one it checks the checksum and returns io.EOF.
+// Next returns the next entry. After the last one it checks the checksum and returns io.EOF or
+// ErrCommandsFollow.
 func (f *File) Next() (*Entry, error) {
 	if f.long != nil && f.in.offset() == f.longAt { // the caller has not read it
 		f.in.skipShape(shapes[f.long.form])
@@ -154,7 +164,10 @@ func (f *File) skipNote(op byte) bool {
 	case opFrequency:
 		in.byte()
 	case opModule:
-		in.skipShape("nnn") // module ID, operation code, and when the module reads the data
+		if name := moduleName(in.number()); len(f.Modules) < 100 && !slices.Contains(f.Modules, name) {
+			f.Modules = append(f.Modules, name)
+		}
+		in.skipShape("nn") // operation code, and when the module reads the data
 		in.skipModule()
 	case opLibraryOld:
 		in.fail("the file has functions of a release candidate of Redis 7.0")
@@ -224,9 +237,14 @@ func (f *File) end() error {
 		return in.err
 	}
 	at := in.offset()
+	f.End = int64(at)
+	if (len(in.b) > 0 || in.refill(1)) && (in.b[0] == '*' || in.b[0] == '#') {
+		in.err = fmt.Errorf("commands follow after byte %d: %w", at, ErrCommandsFollow)
+		return in.err
+	}
 	isMore := len(in.b) > markBytes || in.refill(markBytes+1)
 	if left := in.window.before + uint64(len(in.window.b)) - at; isMore || left != 0 && left != markBytes {
-		return fmt.Errorf("the file has more data after its end at byte %d. Is this an append-only file?", at)
+		return fmt.Errorf("the file has more data after its end at byte %d", at)
 	}
 	in.err = io.EOF
 	return io.EOF

@@ -83,7 +83,10 @@ func TestFile(t *testing.T) {
 		{"wrong checksum", strings.Replace(good, "b", "c", 1), "0/a string c; error: the checksum is wrong: the file is damaged"},
 		{"cut", good[:len(good)-12], "error: after 11 bytes: unexpected EOF"},
 		{"cut in the checksum", good[:len(good)-1], "0/a string b; error: after 22 bytes: unexpected EOF"},
-		{"append-only file", good + "*1\r\n", "0/a string b; error: the file has more data after its end at byte 23. Is this an append-only file?"},
+		{"append-only file", good + "*1\r\n", "0/a string b; error: commands follow after byte 23: this is an append-only file"},
+		{"commands as long as the mark of SYNC", good + "#" + strings.Repeat("0", 39), "0/a string b; error: commands follow after byte 23: this is an append-only file"},
+		{"mark of SYNC", good + strings.Repeat("0", 40), "0/a string b;"},
+		{"other bytes", good + "x", "0/a string b; error: the file has more data after its end at byte 23"},
 		{"not an RDB file", "*1\r\n$4\r\nPING\r\n", `error: not an RDB file: it begins with "*1\r\n$4\r\nP"`},
 		{"nothing", "", "error: after 0 bytes: unexpected EOF"},
 	} {
