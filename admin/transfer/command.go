@@ -29,12 +29,17 @@ func (c dbCommand) bytes() int {
 	return n
 }
 
-// keys returns the keys that the command may change. Unknown commands have none.
-func (c dbCommand) keys() (keys []key) {
+func (c dbCommand) argBytes() [][]byte {
 	args := make([][]byte, len(c.args))
 	for i, arg := range c.args {
 		args[i] = []byte(arg)
 	}
+	return args
+}
+
+// keys returns the keys that the command may change. Unknown commands have none.
+func (c dbCommand) keys() (keys []key) {
+	args := c.argBytes()
 	spec, _ := command.Resolve(args)
 	if spec == nil || spec.Name == "spublish" {
 		return nil

@@ -1,10 +1,11 @@
 // Package transfer moves data between Redis and redoubt, over any interruption. At the end both
 // sides are equal, or it names the keys that are not.
 //
-//	Load     an RDB file or a backup  ->  a cluster that serves clients
-//	Migrate  a running Redis          ->  a cluster
-//	Follow   a cluster                ->  a Redis, or another cluster
-//	Export   a cluster                ->  an RDB file
+//	Load         an RDB file, an AOF or a backup  ->  a cluster that serves clients
+//	Migrate      a running Redis                  ->  a cluster
+//	Follow       a cluster                        ->  a Redis, or another cluster
+//	Export       a cluster                        ->  an RDB file
+//	Volume.Load  the directory of a Redis         ->  the first state of a new node
 //
 // A source gives a snapshot (an RDB file) and then updates: its changes, with the position after
 // them. One writer (target.go) applies both. The rules are:
@@ -20,6 +21,9 @@
 //  5. If the replies of a transaction are lost, its keys are compared with the source.
 //  6. A cut-over compares all contents while clients write. Only the keys that changed last are
 //     compared while writes wait (compare.go, cut_over.go).
+//
+// An AOF (aof.go) is first executed in memory (replay.go), and Load gets the result as a snapshot. Volume.Load
+// (volume.go) chooses files as Redis does, and returns the result itself. So it has no target and no mark.
 //
 // A transfer runs in one goroutine. Clock, files and connections come from a World and a Server, so
 // the simulator in lab/sim/transfers runs the same code. Only system.go uses the real ones.

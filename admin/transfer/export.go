@@ -23,7 +23,7 @@ func Export(ctx context.Context, o Options, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	s, err := p.checkSnapshot(whole)
+	s, err := p.checkSnapshot(whole, false)
 	if err != nil {
 		return fmt.Errorf("the data from %s: %w", source.addr, err)
 	}

@@ -285,7 +285,7 @@ func (r *live) receiveSnapshot(file *spool, isOurs bool) (s *snapshot, at positi
 	if err != nil {
 		return nil, at, err
 	}
-	if s, err = r.checkSnapshot(whole); err != nil {
+	if s, err = r.checkSnapshot(whole, false); err != nil {
 		return nil, at, fmt.Errorf("the snapshot of the source: %w", err)
 	}
 	if at, err = r.source.snapshotAt(s.info); err != nil || !isOurs {

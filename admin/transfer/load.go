@@ -1,22 +1,38 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strings"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/fsm/rdb"
 	"redoubt/resp"
 )
 
-// Load writes the keys and libraries of an RDB file to o.Target, which may serve clients meanwhile.
+// Load writes the keys and libraries of an RDB file or an AOF to o.Target, which may serve clients meanwhile.
 // It reads each key back and compares it with the file. Without o.Overwrite it leaves existing keys
 // as they are. A damaged file changes nothing. A file that is no io.Seeker is first copied to a
 // temporary file.
 func Load(ctx context.Context, o Options, file io.Reader) error {
+	return load(ctx, o, func(t *target) (*snapshot, error) { return t.snapshotOfFile(file) })
+}
+
+// LoadParts is Load for an AOF of several files. The files of dir must implement io.ReaderAt.
+func LoadParts(ctx context.Context, o Options, dir fs.FS, manifest string) error {
+	paths, err := readManifest(dir, manifest)
+	parts := partsOf(dir, manifest, paths, err)
+	return load(ctx, o, func(t *target) (*snapshot, error) {
+		return t.snapshotOfReplay(func(o replayOptions) (*fsm.Store, error) { return parts.replay(t.process, dir, o) })
+	})
+}
+
+func load(ctx context.Context, o Options, read func(*target) (*snapshot, error)) error {
 	p := newProcess(ctx, o, o.Target.Timeout)
 	t := newTarget(p, "")
 	t.key, t.lease = loadPrefix+t.owner, leaseTime
@@ -27,18 +43,8 @@ func Load(ctx context.Context, o Options, file io.Reader) error {
 	if !t.info.isRedoubt() { // it may be the Redis that has written the file
 		return refuse("%s is not a node of redoubt: check --addr", t.addr)
 	}
-	whole := sectionOf(file)
-	if whole == nil {
-		s, err := p.newSpool()
-		if err != nil {
-			return err
-		}
-		defer s.close()
-		if whole, err = p.fill(s, file); err != nil {
-			return err
-		}
-	}
-	s, err := p.checkSnapshot(whole)
+	defer p.closeCopies()
+	s, err := read(t)
 	if err != nil {
 		return fmt.Errorf("nothing was imported: %w", err)
 	}
@@ -70,6 +76,43 @@ func Load(ctx context.Context, o Options, file io.Reader) error {
 	return errors.Join(err, p.verdict())
 }
 
+// snapshotOfFile returns the data of an RDB file or of an AOF.
+func (t *target) snapshotOfFile(file io.Reader) (*snapshot, error) {
+	whole, err := t.seekable(file)
+	if err != nil {
+		return nil, err
+	}
+	if !beginsWithCommand(whole) {
+		if s, err := t.checkSnapshot(whole, false); !errors.Is(err, rdb.ErrCommandsFollow) {
+			return s, err
+		}
+	}
+	return t.snapshotOfReplay(func(o replayOptions) (*fsm.Store, error) {
+		return t.replay(o, []part{{"the append-only file", whole, true}})
+	})
+}
+
+// snapshotOfReplay converts an AOF. Its commands must not run at the target: they could change keys of
+// others, and clients would see old states.
+func (t *target) snapshotOfReplay(replay func(replayOptions) (*fsm.Store, error)) (*snapshot, error) {
+	values, err := t.settings("databases")
+	if err != nil {
+		return nil, err
+	}
+	nowMs, err := t.nowMs()
+	if err != nil {
+		return nil, err
+	}
+	const maxDatabases = 1024 // for a user without the right to CONFIG GET
+	store, err := replay(replayOptions{databases: cmp.Or(int(number(values["databases"])), maxDatabases), nowMs: nowMs})
+	if err != nil {
+		return nil, err
+	}
+	file := FileOf(store)
+	defer file.Close()
+	return t.snapshotOfFile(file)
+}
+
 // checkEvictions returns an error if keys were evicted since before. A key may be gone after it was
 // compared.
 func (t *target) checkEvictions(before info) error {
@@ -79,6 +122,25 @@ func (t *target) checkEvictions(before info) error {
 		return refuse("the cluster has evicted %d keys during the import, older or imported ones: raise maxmemory, and run the same command again", n)
 	}
 	return err
+}
+
+// seekable returns a file that can be read more than once. It may be a copy, which lives until closeCopies.
+func (p *process) seekable(file io.Reader) (*io.SectionReader, error) {
+	if whole := sectionOf(file); whole != nil {
+		return whole, nil
+	}
+	s, err := p.newSpool()
+	if err != nil {
+		return nil, err
+	}
+	p.copies = append(p.copies, s)
+	return p.fill(s, file)
+}
+
+func (p *process) closeCopies() {
+	for _, s := range p.copies {
+		s.close()
+	}
 }
 
 // sectionOf returns nil if the file can be read only once.

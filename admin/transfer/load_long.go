@@ -19,13 +19,10 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 	}
 	known, temp := l.snapshot.long[k], key{k.db, l.tempKey()}
 	l.tempDB = k.db
-	b := builder{loader: l, temp: temp}
-	if err := b.value(e.Value, known.pending); err != nil {
+	w := tempWriter{loader: l, temp: temp}
+	b := builder{key: temp, isStandby: l.snapshot.isStandby, write: w.write}
+	if err := b.build(e.Value, known.pending); err != nil {
 		return err
-	}
-	b.flush()
-	if b.err != nil {
-		return b.err
 	}
 	found, nowMs, err := l.readNow([]key{temp})
 	if err != nil {
@@ -34,7 +31,7 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 	found[0].expireAt = 0
 	drop := in(k.db, "DEL", temp.name)
 	if how := difference(&known.content, &found[0], nowMs); how != "" {
-		l.differences.add("%s (%s%s)", k, how, b.refusal)
+		l.differences.add("%s (%s%s)", k, how, w.refusal)
 		_, err := l.commit([]dbCommand{drop}, l.next)
 		return err
 	}
@@ -59,27 +56,67 @@ func (l *loader) long(k key, e *rdb.Entry) error {
 	return err
 }
 
-// builder sends the commands that build a long value.
-type builder struct {
+// tempWriter sends the commands for a temporary key to the target.
+type tempWriter struct {
 	*loader
-	temp     key
+	temp    key
+	refusal string // the first error reply, for a message
+}
+
+func (w *tempWriter) write(commands []dbCommand) error {
+	err := w.ctx.Err()
+	for len(commands) > 0 && err == nil {
+		n := w.fitting(commands)
+		err = w.send(commands[:n:n])
+		commands = commands[n:]
+	}
+	return err
+}
+
+func (w *tempWriter) send(commands []dbCommand) error {
+	if w.lease > 0 {
+		commands = append(commands, in(w.temp.db, "PEXPIRE", w.temp.name, decimal(w.lease.Milliseconds())))
+	}
+	replies, err := w.commit(commands, w.next)
+	for _, v := range replies {
+		if v.Err() != nil && w.refusal == "" {
+			w.refusal = ": " + v.Str
+		}
+	}
+	return err
+}
+
+// builder makes the commands that build a long value.
+type builder struct {
+	key       key
+	isStandby bool // see snapshot
+	write     func([]dbCommand) error
+
 	commands []dbCommand
 	items    int
 	bytes    int
-	refusal  string // the first error reply, for a message
-	err      error
+	err      error // of write
+}
+
+// build writes a value. pending is that of its longValue.
+func (b *builder) build(v *rdb.Value, pending []rdb.StreamID) error {
+	if err := b.value(v, pending); err != nil {
+		return err
+	}
+	b.flush()
+	return b.err
 }
 
 // add adds a command. It sends the commands when there are enough.
 func (b *builder) add(args ...string) {
-	b.commands = append(b.commands, dbCommand{b.temp.db, args})
+	b.commands = append(b.commands, dbCommand{b.key.db, args})
 	b.count(args)
 }
 
 // more adds items to the last command if it has the same name. Otherwise it begins a new command.
 func (b *builder) more(name string, items ...string) {
 	if last := len(b.commands) - 1; last < 0 || b.commands[last].args[0] != name {
-		b.commands = append(b.commands, in(b.temp.db, name, b.temp.name))
+		b.commands = append(b.commands, in(b.key.db, name, b.key.name))
 	}
 	last := &b.commands[len(b.commands)-1]
 	last.args = append(last.args, items...)
@@ -100,26 +137,8 @@ func (b *builder) flush() {
 	commands := b.commands
 	b.commands, b.items, b.bytes = nil, 0, 0
 	if b.err == nil {
-		b.err = b.ctx.Err()
+		b.err = b.write(commands)
 	}
-	for len(commands) > 0 && b.err == nil {
-		n := b.fitting(commands)
-		b.send(commands[:n:n])
-		commands = commands[n:]
-	}
-}
-
-func (b *builder) send(commands []dbCommand) {
-	if b.lease > 0 {
-		commands = append(commands, in(b.temp.db, "PEXPIRE", b.temp.name, decimal(b.lease.Milliseconds())))
-	}
-	replies, err := b.commit(commands, b.next)
-	for _, v := range replies {
-		if v.Err() != nil && b.refusal == "" {
-			b.refusal = ": " + v.Str
-		}
-	}
-	b.err = err
 }
 
 // value returns errors of the file. Errors of the target are in b.err.
@@ -129,7 +148,7 @@ func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
 		text, err := v.Text()
 		for len(text) > 0 && err == nil {
 			n := min(len(text), maxBatchBytes/2)
-			b.add("APPEND", b.temp.name, string(text[:n]))
+			b.add("APPEND", b.key.name, string(text[:n]))
 			text = text[n:]
 		}
 		return err
@@ -146,12 +165,12 @@ func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
 		case keyspace.SortedSet:
 			b.more("ZADD", string(item.Value), text)
 		case keyspace.Hash:
-			if b.snapshot.isStandby {
+			if b.isStandby {
 				item.ExpireAt = withoutDelay(item.ExpireAt)
 			}
 			b.more("HSET", text, string(item.Value))
 			if item.ExpireAt != 0 {
-				b.add("HPEXPIREAT", b.temp.name, decimal(item.ExpireAt), "FIELDS", "1", text)
+				b.add("HPEXPIREAT", b.key.name, decimal(item.ExpireAt), "FIELDS", "1", text)
 			}
 		}
 	})
@@ -160,7 +179,7 @@ func (b *builder) value(v *rdb.Value, pending []rdb.StreamID) error {
 // stream builds a stream. XCLAIM makes only existing entries pending. So a pending entry that was
 // deleted is added, claimed, and deleted again.
 func (b *builder) stream(v *rdb.Value, pending []rdb.StreamID) error {
-	name := b.temp.name
+	name := b.key.name
 	var deleted []rdb.StreamID
 	var first *rdb.StreamID
 	addDeletedBefore := func(id *rdb.StreamID) {
@@ -199,7 +218,7 @@ func (b *builder) stream(v *rdb.Value, pending []rdb.StreamID) error {
 }
 
 func (b *builder) groups(s *rdb.Stream) {
-	name := b.temp.name
+	name := b.key.name
 	for _, g := range s.Groups {
 		create := []string{"XGROUP", "CREATE", name, string(g.Name), streamID(g.Last), "MKSTREAM"}
 		if s.SaysRead {

@@ -103,6 +103,7 @@ type process struct {
 	// keepAlive renews the lease at the target. It is called in every long loop.
 	keepAlive func() error
 
+	copies      []*spool // see seekable
 	differences names
 	shownAt     time.Time
 	waitedAt    time.Time // time of the last line about a server that fails

@@ -20,7 +20,12 @@ type snapshot struct {
 	long      map[key]longValue
 	// isStandby: the file is from a target of Follow, so its expiries are delayed.
 	isStandby bool
+	// isPreamble: the file may be an AOF. Its commands begin at end.
+	isPreamble bool
+	end        int64
 }
+
+const skipModulesHint = "redoubt import --skip-modules leaves such data out"
 
 // longValue is what must be known about a value before it is built in parts.
 type longValue struct {
@@ -30,16 +35,18 @@ type longValue struct {
 
 // checkSnapshot reads a whole file. So damage and keys of modules are found before the target
 // changes.
-func (p *process) checkSnapshot(file *io.SectionReader) (*snapshot, error) {
-	s := &snapshot{file: file, long: map[key]longValue{}}
+func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snapshot, error) {
+	s := &snapshot{file: file, long: map[key]longValue{}, isPreamble: isPreamble}
 	err := s.each(func(f *rdb.File, e *rdb.Entry) error {
 		s.info = f.Info
 		switch {
 		case e == nil:
+			s.end = f.End
 		case e.Library != nil:
 			s.libraries++
 		case e.Module != "" && !p.SkipModules:
-			return refuse("the key %q has a value of the module type %s, which redoubt does not have: --skip-modules leaves such keys out", e.Key, e.Module)
+			return refuse("the key %q has a value of the module type %s, which redoubt does not have: %s",
+				e.Key, e.Module, skipModulesHint)
 		case e.Value != nil:
 			s.add(e)
 		}
@@ -71,14 +78,18 @@ func (s *snapshot) add(e *rdb.Entry) {
 	s.long[key{e.DB, string(e.Key)}] = long
 }
 
-// each calls visit for all entries, and at the end of an intact file once more with nil.
 func (s *snapshot) each(visit func(*rdb.File, *rdb.Entry) error) error {
-	f, err := rdb.OpenFile(io.NewSectionReader(s.file, 0, s.file.Size()))
+	return eachEntry(io.NewSectionReader(s.file, 0, s.file.Size()), s.isPreamble, visit)
+}
+
+// eachEntry calls visit for all entries, and at the end of an intact file once more with nil.
+func eachEntry(file io.Reader, isPreamble bool, visit func(*rdb.File, *rdb.Entry) error) error {
+	f, err := rdb.OpenFile(file)
 	for err == nil {
 		var e *rdb.Entry
 		if e, err = f.Next(); err == nil {
 			err = visit(f, e)
-		} else if err == io.EOF {
+		} else if err == io.EOF || isPreamble && errors.Is(err, rdb.ErrCommandsFollow) {
 			return visit(f, nil)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -34,6 +35,31 @@ func (System) TempFile() (File, error) {
 		return nil, err
 	}
 	return f, os.Remove(f.Name())
+}
+
+// LoadPath is Load for a file, or LoadParts for a manifest or its directory.
+func LoadPath(ctx context.Context, o Options, path string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err == nil && info.IsDir() {
+		dir := os.DirFS(path)
+		manifests, _ := fs.Glob(dir, "*"+manifestSuffix) // the pattern is valid
+		if len(manifests) != 1 {
+			return refuse("%s has %d manifests: name an RDB file, an AOF, or its manifest", path, len(manifests))
+		}
+		return LoadParts(ctx, o, dir, manifests[0])
+	}
+	name := filepath.Base(path)
+	if strings.HasSuffix(name, manifestSuffix) {
+		return LoadParts(ctx, o, os.DirFS(filepath.Dir(path)), name)
+	}
+	if strings.Contains(name, ".base.") || strings.Contains(name, ".incr.") {
+		o.Output.Say(name + " seems to be only a part of an AOF. To import all parts, name their directory")
+	}
+	return Load(ctx, o, file)
 }
 
 // ExportFile is like Export. The file appears at path only when it is complete and on the disk.

@@ -14,7 +14,7 @@ import (
 	"redoubt/server/config"
 )
 
-const importUsage = `Load an RDB file or a backup into a running cluster, or migrate a running Redis.
+const importUsage = `Load a file of Redis or a backup into a running cluster, or migrate a running Redis.
 
 Usage: redoubt import FILE [--replace] [--addr HOST:PORT]
        redis-cli -h OLD --rdb - | redoubt import -
@@ -24,6 +24,9 @@ Usage: redoubt import FILE [--replace] [--addr HOST:PORT]
 It reads files of Redis up to 8.8 and of Valkey up to 9.1: all databases, types, expiry times
 and functions. Each key is read back and compared. Clients never see an incomplete value. After
 an interruption, run the same command again. --replace overwrites existing keys and libraries.
+
+FILE is an RDB file, an append-only file, or a directory such as appendonlydir. The command
+executes an append-only file in its own memory first.
 
 With --from, the cluster becomes a copy of a running Redis and follows its changes. Users and
 settings are not copied. In a terminal, Enter does the same as --cut-over. The data waits in a
@@ -77,18 +80,16 @@ func (c *importCommand) run(ctx context.Context, stdout, stderr io.Writer) error
 		o.Source = transfer.NewServer(ctx, source.Servers(sourceTimeout))
 		return out.exit(ctx, transfer.Migrate(ctx, o))
 	}
-	file := io.ReadCloser(os.Stdin)
-	if stored.Place != "" {
-		file, err = fileOf(ctx, stored)
-	} else if c.File != "-" {
-		file, err = os.Open(c.File)
-	}
-	if err != nil {
-		return out.exit(ctx, err)
-	}
-	defer file.Close()
 	o.Overwrite = c.Replace.isSet
-	return out.exit(ctx, transfer.Load(ctx, o, file))
+	switch c.File {
+	case "":
+		err = loadBackup(ctx, o, stored)
+	case "-":
+		err = transfer.Load(ctx, o, os.Stdin)
+	default:
+		err = transfer.LoadPath(ctx, o, c.File)
+	}
+	return out.exit(ctx, err)
 }
 
 // parseSource reads the URL of a running Redis. The password may be in the environment.
@@ -101,18 +102,12 @@ func parseSource(text string) (resp.URL, error) {
 	return u, err
 }
 
-// fileOf returns a moment of a backup as an RDB file.
-func fileOf(ctx context.Context, m backup.Moment) (io.ReadCloser, error) {
+func loadBackup(ctx context.Context, o transfer.Options, m backup.Moment) error {
 	replay, err := m.Load(ctx)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	r, w := io.Pipe()
-	go func() {
-		w.CloseWithError(replay.Store().WriteRDB(false, func(piece []byte) error {
-			_, err := w.Write(piece)
-			return err
-		}))
-	}()
-	return r, nil
+	file := transfer.FileOf(replay.Store())
+	defer file.Close()
+	return transfer.Load(ctx, o, file)
 }

@@ -1,0 +1,294 @@
+package transfer
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"redoubt/fsm"
+	"redoubt/fsm/acl"
+	"redoubt/fsm/command"
+	"redoubt/fsm/rdb"
+	"redoubt/resp"
+)
+
+// replay loads the files of a Redis into a store in memory, as Redis does at its start. No client sees this
+// store, so a replay needs no mark, no rights and no way to continue.
+//
+// Nothing expires before the end. A later command may have changed a key while it was still alive.
+type replay struct {
+	*process
+	replayOptions
+	store *fsm.Store
+	seed  uint64
+
+	entry, reply []byte // memory that each command reuses
+
+	doneBytes, totalBytes int64 // of the files; done are those before the current one
+	leftOut               int64 // keys and commands of modules
+}
+
+type replayOptions struct {
+	databases int
+	peakBytes int64 // the memory that the data may take at any moment; 0: no limit
+	nowMs     int64 // of all commands, so relative expiries count from here
+	// refusesTorn is aof-load-truncated no.
+	refusesTorn bool
+	progress    func(doneBytes, totalBytes int64) // may be nil
+}
+
+// part is an open file of a Redis.
+type part struct {
+	name  string
+	file  *io.SectionReader
+	isAOF bool
+}
+
+// replay returns the data of some files, which are an RDB file or the parts of an AOF.
+func (p *process) replay(o replayOptions, parts []part) (*fsm.Store, error) {
+	r := &replay{process: p, replayOptions: o, store: fsm.New(fsm.Config{Databases: o.databases})}
+	r.seed = hashOf(0, []byte(p.World.NewID()))
+	for _, part := range parts {
+		r.totalBytes += part.file.Size()
+	}
+	if err := r.store.RaiseLevel(fsm.HighestLevel); err != nil {
+		return nil, err
+	}
+	if err := r.execute(in(0, "REDOUBT", "SET", "import-mode", "yes")); err != nil {
+		return nil, err
+	}
+	for i, part := range parts {
+		if err := r.load(part, i == len(parts)-1); err != nil {
+			return nil, fmt.Errorf("%s: %w", part.name, err)
+		}
+		r.doneBytes += part.file.Size()
+	}
+	if r.leftOut > 0 {
+		p.Output.Result(fmt.Sprintf("%d keys and commands of modules were left out", r.leftOut))
+	}
+	return r.store, r.expire()
+}
+
+func (r *replay) load(p part, isLast bool) error {
+	if p.isAOF && (p.file.Size() == 0 || beginsWithCommand(p.file)) {
+		return r.loadCommands(p, 0, isLast)
+	}
+	s, err := r.checkSnapshot(p.file, p.isAOF)
+	if err == nil {
+		err = r.loadSnapshot(s)
+	}
+	if err != nil || !p.isAOF {
+		return err
+	}
+	return r.loadCommands(p, s.end, isLast)
+}
+
+func (r *replay) loadSnapshot(s *snapshot) error {
+	if err := r.needsDatabase(s.highestDB); err != nil {
+		return err
+	}
+	return s.each(func(f *rdb.File, e *rdb.Entry) (err error) {
+		switch {
+		case e == nil && f.Modules != nil: // some modules write this even if nobody uses them
+			r.say("what modules have stored outside of keys is left out: %q", f.Modules)
+		case e == nil:
+		case e.Library != nil:
+			err = r.execute(in(0, "FUNCTION", "LOAD", string(e.Library)))
+		case e.Script != nil:
+			err = r.executeOfFile(in(0, "SCRIPT", "LOAD", string(e.Script)))
+		case e.Module != "":
+			r.leftOut++
+		case !s.isPreamble && e.ExpireAt != 0 && e.ExpireAt < r.nowMs: // no command follows that could save it
+		case e.Long():
+			err = r.restoreLong(e, s.long[key{e.DB, string(e.Key)}])
+		default:
+			err = r.execute(in(e.DB, "RESTORE", string(e.Key), decimal(e.ExpireAt), string(e.Payload), "ABSTTL"))
+		}
+		if err != nil {
+			return err
+		}
+		return r.stepAt(int64(f.Offset()))
+	})
+}
+
+func (r *replay) restoreLong(e *rdb.Entry, known longValue) error {
+	b := builder{key: key{e.DB, string(e.Key)}, write: r.executeAll}
+	if err := b.build(e.Value, known.pending); err != nil || e.ExpireAt == 0 {
+		return err
+	}
+	return r.execute(in(e.DB, "PEXPIREAT", b.key.name, decimal(e.ExpireAt)))
+}
+
+func (r *replay) executeAll(commands []dbCommand) error {
+	for _, c := range commands {
+		if err := r.execute(c); err != nil {
+			return err
+		}
+	}
+	return r.ctx.Err()
+}
+
+// loadCommands executes the commands from an offset on.
+func (r *replay) loadCommands(p part, offset int64, isLast bool) error {
+	for file := newAOFReader(p.file, offset); ; {
+		begin := file.complete
+		commands, err := file.next()
+		switch {
+		case err == io.EOF:
+			return nil
+		case err == errTorn:
+			return r.acceptTorn(p, begin, isLast)
+		case err != nil:
+			return err
+		}
+		for _, c := range commands {
+			if err := r.executeOfFile(c); err != nil {
+				return fmt.Errorf("byte %d: %w", begin, err)
+			}
+		}
+		if err := r.stepAt(file.complete); err != nil {
+			return err
+		}
+	}
+}
+
+// acceptTorn follows Redis, but it does not cut the file.
+func (r *replay) acceptTorn(p part, complete int64, isLast bool) error {
+	switch {
+	case !isLast:
+		return fmt.Errorf("%w after byte %d, but another file follows it", errTorn, complete)
+	case r.refusesTorn:
+		return fmt.Errorf("%w after byte %d: --aof-load-truncated yes leaves out the rest", errTorn, complete)
+	}
+	r.say("%s: %v: its last %d bytes are left out, as in Redis", p.name, errTorn, p.file.Size()-complete)
+	return nil
+}
+
+// executeOfFile executes a command that a Redis has logged. It has succeeded there, so an error means that the
+// data would differ. A file cannot change users or settings.
+func (r *replay) executeOfFile(c dbCommand) error {
+	args := c.argBytes()
+	spec, errText := command.Resolve(args)
+	switch {
+	case spec == nil && strings.Contains(c.args[0], "."): // the custom for names of modules
+		return r.leaveOutOfModule(c)
+	case c.name() == "PFDEBUG", spec != nil && changesNoData(spec):
+		return nil
+	case spec == nil:
+		return refusal(c, resp.ErrorReply(errText))
+	case !writesOnlyData(spec) || c.name() == "REDOUBT":
+		return refusal(c, errors.New("it does not belong into such a file"))
+	}
+	err := r.apply(c, spec, args)
+	if reply, ok := errors.AsType[resp.ErrorReply](err); ok && mayFail(spec, reply) {
+		return nil
+	}
+	return err
+}
+
+func (r *replay) leaveOutOfModule(c dbCommand) error {
+	if !r.SkipModules {
+		return refuse("%.100q is a command of a module, which redoubt does not have: %s", c.args[0], skipModulesHint)
+	}
+	r.leftOut++
+	return nil
+}
+
+// changesNoData is true for commands such as PFCOUNT, which Redis logs because it stores the result.
+func changesNoData(spec *command.Spec) bool {
+	return spec.Class == command.Read || spec.Group == "pubsub" || spec.Name == "ping"
+}
+
+func writesOnlyData(spec *command.Spec) bool {
+	return spec.Class == command.Write && (spec.Flags&command.FlagWrite != 0 || spec.Group == "scripting")
+}
+
+// mayFail reports whether an error of a command leaves the same data as in Redis. Before version 7, Redis can
+// log a script itself, also one that has failed after a write. And a script that is not stored matters only
+// to a later EVALSHA.
+func mayFail(spec *command.Spec, reply resp.ErrorReply) bool {
+	ofRedoubt := []string{
+		resp.ErrNoScript, resp.ScriptSyntax(""), resp.ErrScriptCommand, resp.ErrNotInScript, resp.ErrWriteFailed,
+	}
+	switch spec.Name {
+	case "script|load":
+		return true
+	case "eval", "evalsha":
+		isInReply := func(text string) bool { return strings.Contains(string(reply), text) }
+		return resp.LimitOf([]byte(reply)) == "" && !slices.ContainsFunc(ofRedoubt, isInReply)
+	}
+	return false
+}
+
+func refusal(c dbCommand, why error) error {
+	return fmt.Errorf("redoubt refuses %.100q in database %d: %w", c.args[:min(len(c.args), 2)], c.db, why)
+}
+
+// execute executes a command that the replay has made.
+func (r *replay) execute(c dbCommand) error {
+	args := c.argBytes()
+	return r.apply(c, command.LookupArgs(args), args)
+}
+
+func (r *replay) apply(c dbCommand, spec *command.Spec, args [][]byte) error {
+	if err := r.needsDatabase(c.db); err != nil {
+		return err
+	}
+	r.applyEntry(fsm.Command{User: acl.Node, DB: c.db, Proto: 2, Spec: spec, Args: args})
+	if text, isError := bytes.CutPrefix(r.reply, []byte("-")); isError {
+		return refusal(c, resp.ErrorReply(bytes.TrimSpace(text)))
+	}
+	if r.peakBytes > 0 && r.store.MemoryBytes() > r.peakBytes {
+		return refuse("the data needs more than %s: raise maxmemory", megabytes(r.peakBytes))
+	}
+	return nil
+}
+
+func (r *replay) applyEntry(commands ...fsm.Command) {
+	index := r.store.Index() + 1
+	r.entry = fsm.AppendEntry(r.entry[:0], commands)
+	fsm.Stamp(r.entry, r.nowMs, r.seed+index)
+	r.reply = r.store.Apply(index, r.entry, r.reply[:0])
+}
+
+func (r *replay) needsDatabase(db int) error {
+	if db >= r.databases {
+		return refuse("it has keys in database %d, so redoubt needs the setting databases %d or more", db, db+1)
+	}
+	return nil
+}
+
+// stepAt is step at an offset of the current file.
+func (r *replay) stepAt(offset int64) error {
+	return r.step(func() string {
+		done := r.doneBytes + offset
+		if r.progress != nil {
+			r.progress(done, r.totalBytes)
+		}
+		return fmt.Sprintf("%3d%%  loading %d keys", 100*done/max(r.totalBytes, 1), r.store.Stats().Keys)
+	})
+}
+
+// expire ends the import mode, and removes what has expired.
+func (r *replay) expire() error {
+	if err := r.execute(in(0, "REDOUBT", "SET", "import-mode", "no")); err != nil {
+		return err
+	}
+	for r.ctx.Err() == nil {
+		if ms, ok := r.store.NextExpiry(); !ok || ms > r.nowMs {
+			break
+		}
+		r.applyEntry()
+	}
+	return r.ctx.Err()
+}
+
+// isStandby reports whether the data is from a target of Follow.
+func isStandby(store *fsm.Store) bool {
+	args := in(0, "EXISTS", FollowKey).argBytes()
+	exists := fsm.Command{User: acl.Node, Proto: 2, Spec: command.LookupArgs(args), Args: args}
+	return string(store.ReadBatch([]fsm.Command{exists}, 0, nil)) == ":1\r\n"
+}

@@ -1,0 +1,375 @@
+package transfer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/fsm/keyspace"
+	"redoubt/fsm/rdb"
+)
+
+// VolumeOptions are the parameters by which Redis chooses the files that it loads at its start.
+type VolumeOptions struct {
+	AppendOnly     string // "yes", "no", or "" for Redis's default, which is no
+	DBFilename     string
+	AppendFilename string
+	AppendDirname  string
+	LoadTruncated  bool // aof-load-truncated
+}
+
+// Volume is the directory of a Redis that has stopped. Its files are only read.
+type Volume struct {
+	dir     fs.FS
+	options VolumeOptions
+	chosen  dataSet   // Redis would load it; it may have no files
+	ignored []dataSet // each has files
+}
+
+// dataSet is the files that Redis loads together: an RDB file, or the parts of an AOF.
+type dataSet struct {
+	name    string // of the file or the manifest
+	paths   []string
+	isAOF   bool
+	bytes   int64
+	written time.Time // of the newest file
+	err     error     // why it cannot be loaded
+	remedy  string    // how the user makes Redis choose it
+}
+
+// FindVolume returns nil if a directory has no data of Redis. The files of dir must implement io.ReaderAt.
+func FindVolume(dir fs.FS, o VolumeOptions) *Volume {
+	dump := findFile(dir, o.DBFilename, false)
+	dump.remedy = "start with --appendonly no"
+	single := findFile(dir, o.AppendFilename, true)
+	single.remedy = "start with --appendonly yes"
+	parts := findParts(dir, o)
+	parts.remedy = single.remedy
+
+	aof, older := single, dataSet{}
+	if parts.exists() {
+		aof, older = parts, single
+		older.remedy = "move " + o.AppendDirname + " away, and start with --appendonly yes"
+	}
+	v := &Volume{dir: dir, options: o, chosen: dump, ignored: []dataSet{aof, older}}
+	if o.AppendOnly == "yes" {
+		v.chosen, v.ignored[0] = aof, dump
+	}
+	v.ignored = slices.DeleteFunc(v.ignored, func(s dataSet) bool { return !s.exists() })
+	if !v.chosen.exists() && len(v.ignored) == 0 {
+		return nil
+	}
+	return v
+}
+
+func (s *dataSet) exists() bool { return s.name != "" }
+
+func findFile(dir fs.FS, name string, isAOF bool) dataSet {
+	if isMissing(dir, name) {
+		return dataSet{}
+	}
+	s := dataSet{name: name, isAOF: isAOF}
+	s.add(dir, name)
+	return s
+}
+
+func isMissing(dir fs.FS, name string) bool {
+	_, err := fs.Stat(dir, name)
+	return name == "" || errors.Is(err, fs.ErrNotExist)
+}
+
+func (s *dataSet) add(dir fs.FS, name string) {
+	info, err := fs.Stat(dir, name)
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("%s is not a regular file", name)
+	}
+	if err != nil {
+		s.err = cmp.Or(s.err, err)
+		return
+	}
+	s.paths, s.bytes = append(s.paths, name), s.bytes+info.Size()
+	if info.ModTime().After(s.written) {
+		s.written = info.ModTime()
+	}
+}
+
+// findParts returns the AOF of Redis 7 and newer.
+func findParts(dir fs.FS, o VolumeOptions) dataSet {
+	manifest := path.Join(o.AppendDirname, o.AppendFilename+manifestSuffix)
+	if isMissing(dir, manifest) {
+		return findStrayParts(dir, o.AppendDirname, manifest)
+	}
+	paths, err := readManifest(dir, manifest)
+	movedHere := path.Join(o.AppendDirname, o.AppendFilename)
+	if slices.Equal(paths, []string{movedHere}) && isMissing(dir, movedHere) && !isMissing(dir, o.AppendFilename) {
+		return dataSet{} // Redis 7 was stopped before it had moved the file of an older version
+	}
+	return partsOf(dir, manifest, paths, err)
+}
+
+func partsOf(dir fs.FS, manifest string, paths []string, err error) dataSet {
+	s := dataSet{name: manifest, isAOF: true, err: err}
+	for _, name := range paths {
+		s.add(dir, name)
+	}
+	if s.err != nil {
+		s.add(dir, manifest) // its time counts instead
+	}
+	return s
+}
+
+// findStrayParts returns the files of a directory without the manifest. Redis would start without them.
+func findStrayParts(dir fs.FS, name, manifest string) dataSet {
+	if isMissing(dir, name) {
+		return dataSet{}
+	}
+	files, err := fs.ReadDir(dir, name)
+	s := dataSet{name: name, isAOF: true, err: err}
+	for _, file := range files {
+		if file.Type().IsRegular() && !strings.HasPrefix(file.Name(), "temp-") {
+			s.add(dir, path.Join(name, file.Name()))
+		}
+	}
+	if s.err == nil && s.bytes == 0 {
+		return dataSet{}
+	}
+	s.err = cmp.Or(s.err, fmt.Errorf("%s has files, but %s is missing: check --appendfilename", name, manifest))
+	return s
+}
+
+// Name returns the file or the manifest that Redis would load, or else one that it would ignore.
+func (v *Volume) Name() string {
+	if v.chosen.exists() {
+		return v.chosen.name
+	}
+	return v.ignored[0].name
+}
+
+// Capacity describes the node that gets the data of a volume.
+type Capacity struct {
+	Databases int
+	// MaxBytes limits the memory of the data. PeakBytes limits it while the files are loaded, because later
+	// commands may delete keys. 0: no limit.
+	MaxBytes, PeakBytes int64
+}
+
+// Load returns the data that Redis would have after its start. It refuses if Redis would ignore newer data,
+// and it never leaves out a key. It uses o.World and o.Output, and calls progress several times a second.
+func (v *Volume) Load(
+	ctx context.Context, o Options, c Capacity, progress func(doneBytes, totalBytes int64),
+) (*fsm.Store, error) {
+	p := newProcess(ctx, o, 0)
+	options := replayOptions{
+		databases: c.Databases, peakBytes: c.PeakBytes, nowMs: p.World.Now().UnixMilli(),
+		refusesTorn: !v.options.LoadTruncated, progress: progress,
+	}
+	if v.chosen.err != nil {
+		return nil, v.chosen.err
+	}
+	rivals, err := v.rivals(p, options) // first, so that only one store is in memory
+	if err != nil {
+		return nil, err
+	}
+	store, err := v.chosen.replay(p, v.dir, options)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.checkRivals(p, store, rivals); err != nil {
+		return nil, err
+	}
+	switch now := FindVolume(v.dir, v.options); {
+	case now == nil || now.stamp() != v.stamp():
+		return nil, refuse("the files have changed during the import: stop the Redis that writes them")
+	case c.MaxBytes > 0 && store.MemoryBytes() > c.MaxBytes:
+		return nil, refuse("the data of %s needs %s, but maxmemory is %s: raise it. No key is evicted for an import",
+			v.chosen.name, megabytes(store.MemoryBytes()), megabytes(c.MaxBytes))
+	case isStandby(store):
+		return nil, refuse("%s is from a target of redoubt follow, so its keys do not have their real expiry: "+
+			"move it away, start the node, and load it with redoubt import", v.chosen.name)
+	}
+	return store, nil
+}
+
+// stamp changes when a Redis writes to the volume.
+func (v *Volume) stamp() (text string) {
+	for _, s := range append([]dataSet{v.chosen}, v.ignored...) {
+		text += fmt.Sprintln(s.paths, s.bytes, s.written.UnixNano())
+	}
+	return text
+}
+
+func (s *dataSet) replay(p *process, dir fs.FS, o replayOptions) (*fsm.Store, error) {
+	if s.err != nil {
+		return nil, s.err
+	}
+	var parts []part
+	for _, name := range s.paths {
+		file, err := dir.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		section := sectionOf(file)
+		if section == nil {
+			return nil, fmt.Errorf("%s is not a regular file", name)
+		}
+		parts = append(parts, part{name, section, s.isAOF})
+	}
+	return p.replay(o, parts)
+}
+
+// A later file need not have newer data: at its shutdown, Redis writes the data of its AOF to an RDB file
+// too. So the times only say which files must be compared.
+
+// rival is an ignored data set that may be newer than the chosen one.
+type rival struct {
+	*dataSet
+	digest uint64
+}
+
+func (v *Volume) rivals(p *process, o replayOptions) (all []rival, err error) {
+	o.refusesTorn = false
+	for i := range v.ignored {
+		s := &v.ignored[i]
+		if v.isOlder(s) {
+			p.Output.Result(s.name + " is older than " + v.chosen.name + ", and is ignored")
+			continue
+		}
+		p.Output.Result(s.name + " may have newer data, so its contents are compared")
+		var digest uint64
+		store, err := s.replay(p, v.dir, o)
+		if err == nil {
+			digest, err = p.digestOf(store)
+		}
+		if err != nil {
+			return nil, cmp.Or(p.ctx.Err(), v.refuseIgnoring(s, fmt.Sprintf("may have newer data (%v)", err)))
+		}
+		all = append(all, rival{s, digest})
+	}
+	return all, nil
+}
+
+// isOlder reports whether a data set is surely older than the chosen one.
+func (v *Volume) isOlder(s *dataSet) bool {
+	_, latest := s.dataTimes(v.dir)
+	earliest, _ := v.chosen.dataTimes(v.dir)
+	return !latest.IsZero() && latest.Before(earliest)
+}
+
+func (v *Volume) checkRivals(p *process, store *fsm.Store, rivals []rival) error {
+	if len(rivals) == 0 {
+		return nil
+	}
+	digest, err := p.digestOf(store)
+	if err != nil {
+		return err
+	}
+	for _, r := range rivals {
+		if r.digest != digest {
+			return v.refuseIgnoring(r.dataSet, "seems to have newer data")
+		}
+	}
+	return nil
+}
+
+func (v *Volume) refuseIgnoring(s *dataSet, why string) error {
+	loads := "start empty"
+	if v.chosen.exists() {
+		loads = "load " + v.chosen.name
+	}
+	return refuse("with appendonly %s, Redis would %s and ignore %s, which %s. To import that, %s. "+
+		"To go on without it, move %s away",
+		cmp.Or(v.options.AppendOnly, "no (its default)"), loads, s.name, why, s.remedy, topOf(s.name))
+}
+
+// topOf returns the first element of a path.
+func topOf(name string) string {
+	top, _, _ := strings.Cut(name, "/")
+	return top
+}
+
+// dataTimes returns the times between which the data was current; zero: unknown. An RDB file names the second
+// in which Redis began to write it. Unlike the time of the file, this survives a copy.
+func (s *dataSet) dataTimes(dir fs.FS) (earliest, latest time.Time) {
+	seconds := s.createdSeconds(dir)
+	if seconds == 0 {
+		return s.written, s.written
+	}
+	earliest, latest = time.Unix(seconds, 0), time.Unix(seconds+1, 0)
+	if s.written.Before(latest) && s.written.After(earliest) {
+		latest = s.written
+	}
+	if s.bytes < chunkBytes && latest.Equal(s.written) { // a short file is written at once
+		earliest = latest
+	}
+	return earliest, latest
+}
+
+// createdSeconds returns the field ctime of an RDB file, or 0.
+func (s *dataSet) createdSeconds(dir fs.FS) int64 {
+	if s.isAOF || len(s.paths) == 0 {
+		return 0
+	}
+	file, err := dir.Open(s.name)
+	if err != nil {
+		return 0
+	}
+	defer file.Close()
+	f, err := rdb.OpenFile(file)
+	if err != nil {
+		return 0
+	}
+	_, _ = f.Next() // the fields come before the first entry
+	return number(f.Info["ctime"])
+}
+
+// digestOf returns one number for the keys and libraries of a store.
+func (p *process) digestOf(store *fsm.Store) (sum uint64, err error) {
+	file := FileOf(store)
+	defer file.Close()
+	keys := 0
+	err = eachEntry(file, false, func(_ *rdb.File, e *rdb.Entry) error {
+		switch {
+		case e == nil:
+		case e.Library != nil:
+			sum += hashOf(0, e.Library)
+		default:
+			c, err := roughContentOf(e)
+			if err != nil {
+				return err
+			}
+			sum, keys = sum+c.share(key{e.DB, string(e.Key)}), keys+1
+		}
+		return p.step(func() string { return fmt.Sprintf("comparing %d keys", keys) })
+	})
+	return sum, err
+}
+
+// roughContentOf leaves out what may differ between an AOF and the RDB file of the same moment. Redis 6 may log
+// an expiry a millisecond later. And redoubt rounds the last digit of a stored distance differently.
+func roughContentOf(e *rdb.Entry) (c content, err error) {
+	const maxDistance = 1e8 // half of the equator, in feet
+	if e.Value.Kind == keyspace.SortedSet {
+		c.kind = e.Value.Kind
+		err = e.Value.Items(func(item rdb.Item) {
+			score, _ := strconv.ParseFloat(string(item.Value), 64)
+			if score < maxDistance && score != math.Trunc(score) {
+				item.Value = strconv.AppendFloat(nil, score, 'e', 6, 64)
+			}
+			c.addItem(item)
+		})
+	} else {
+		c, _, err = contentOf(e.Value)
+	}
+	c.expireAt = min(e.ExpireAt, 1)
+	return c, err
+}
