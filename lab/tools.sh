@@ -19,6 +19,7 @@ install() {
 		micromamba create --yes --quiet --prefix "$dir" --override-channels --channel conda-forge "$1-server=$2"
 }
 
+install redis 6.2.6
 install redis 7.2.11
 install redis 8.6.2
 install valkey 9.1.0

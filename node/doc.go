@@ -14,6 +14,7 @@
 //	node.go          Run: the order of the start and of the shutdown
 //	ports.go         opens the ports and serves them
 //	identity.go      reads or creates the identity of the data directory
+//	import.go        gives a new node the data of the Redis that had its directory
 //	join.go          adds a node without data to a running cluster
 //	lost.go          replaces a member that has lost its data
 //	lease_clock.go   the clock of lease reads

@@ -143,11 +143,11 @@ func (n *Node) run(ctx context.Context) error {
 // stop first. In that case, loading continues, and the process may end meanwhile. For the data directory
 // this is like a crash, which it can handle.
 func (n *Node) open(ctx context.Context, failed <-chan error) (bool, error) {
-	var created bool
+	var origin string
 	var loadErr error
 	go func() {
 		defer close(n.loaded)
-		n.replica, created, loadErr = n.load(ctx)
+		n.replica, origin, loadErr = n.load(ctx)
 	}()
 	select {
 	case <-n.loaded:
@@ -155,7 +155,7 @@ func (n *Node) open(ctx context.Context, failed <-chan error) (bool, error) {
 			if err := n.writeAddresses(); err != nil {
 				n.program.Log.Warn("redoubt health may not find this node", "event", "start", "err", err)
 			}
-			n.greet(created)
+			n.greet(origin)
 			return true, nil
 		}
 		if !errors.Is(loadErr, context.Canceled) {
@@ -169,24 +169,20 @@ func (n *Node) open(ctx context.Context, failed <-chan error) (bool, error) {
 	return false, nil
 }
 
-// load reads or creates the identity of this node, and opens the node.
-func (n *Node) load(ctx context.Context) (opened *replica.Node, created bool, err error) {
+// load reads or creates the identity of this node, and opens the node. origin describes a new data directory.
+func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, err error) {
 	c := n.config
 	clock, err := leaseClock(c)
 	if err != nil {
-		return nil, false, err
+		return nil, "", err
 	}
 	dir := wal.Dir{Path: c.DataDir, FS: n.program.Disk}
 	id, found, err := ownIdentity(c, dir)
-	j := newJoiner(c, Version, n.program.Log)
 	if err == nil && !found {
-		n.handle.WaitForData(j.task())
-		if id, err = j.identity(ctx); err == nil {
-			err = dir.CreateIdentity(id)
-		}
+		id, origin, err = n.create(ctx, dir)
 	}
 	if err != nil {
-		return nil, false, err
+		return nil, "", err
 	}
 	opened, err = n.handle.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: Version, Seed: randomUint64(),
@@ -207,7 +203,21 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, created bool, er
 		ServeRPC: n.server.ServeRPC, Changes: n.changes, Turned: n.program.Turned,
 		Metrics: n.metrics, Log: n.program.Log,
 	})
-	return opened, !found, err
+	return opened, origin, err
+}
+
+// create makes the data directory of a new node.
+func (n *Node) create(ctx context.Context, dir wal.Dir) (id wal.Identity, origin string, err error) {
+	if volume := findVolume(n.config); volume != nil {
+		id, err = n.importVolume(ctx, volume, dir)
+		return id, "new, imported from " + volume.Name(), err
+	}
+	j := newJoiner(n.config, Version, n.program.Log)
+	n.handle.WaitForData(j.task())
+	if id, err = j.identity(ctx); err == nil {
+		err = dir.CreateIdentity(id)
+	}
+	return id, "new", err
 }
 
 // nodePasswords follows CONFIG SET.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -22,14 +23,11 @@ const aloneWarning = "--cluster adds no members to existing data: " +
 	"Add the others with --join, or start a new cluster with an empty data directory"
 
 // greet describes this node and what to try next.
-func (n *Node) greet(created bool) {
+func (n *Node) greet(origin string) {
 	c, w := n.config, n.program.Greeting
 	s := n.handle.Recent()
 	host, port, _ := net.SplitHostPort(n.Addr())
-	how := fmt.Sprintf("recovered up to index %d", s.LastIndex)
-	if created {
-		how = "new"
-	}
+	how := cmp.Or(origin, fmt.Sprintf("recovered up to index %d", s.LastIndex))
 	fmt.Fprintf(w, "redoubt %s, node %s, cluster %s\n", Version, s.ID, s.ClusterID)
 	fmt.Fprintf(w, "  data       %s (%s)\n", c.DataDir, how)
 	try, diskWarning := "set a 1", c.DiskWarning(n.program.Disk)

@@ -34,6 +34,17 @@ func (h *Handle) WaitForData(task string) {
 	h.loading.now.Store(&Loading{Task: task, Since: time.Now(), New: true})
 }
 
+// Prepare records a task that comes before Open. The caller reports its progress to the returned function.
+func (h *Handle) Prepare(task string) (progress func(doneBytes, totalBytes int64)) {
+	h.loading.begin(task, 0)
+	return func(doneBytes, totalBytes int64) {
+		if totalBytes != h.loading.now.Load().TotalBytes {
+			h.loading.begin(task, totalBytes)
+		}
+		h.loading.done.Store(doneBytes)
+	}
+}
+
 // Open opens the node, as the function Open does.
 func (h *Handle) Open(c Config) (*Node, error) {
 	n, err := open(c, &h.loading)

@@ -21,7 +21,8 @@ func createWithState(dir Dir, index uint64) error {
 // dyingAt returns the directory of a process that ends before its nth operation.
 func dyingAt(dir Dir, nth int) Dir {
 	return Dir{dir.Path, watchedFS{OS(), func(op, _ string) error {
-		if nth--; nth > 0 {
+		nth--
+		if nth > 0 {
 			return nil
 		}
 		return unix.EIO

@@ -74,6 +74,10 @@ func fill(t *testing.T, c *resp.Client, seed uint64) {
 
 // newTraffic generates commands on keys of all types.
 func newTraffic(rng *rand.Rand, momentMs, durationMs func() int64) *syntax.Generator {
+	return syntax.NewGenerator(rng, trafficConfig(rng, momentMs, durationMs))
+}
+
+func trafficConfig(rng *rand.Rand, momentMs, durationMs func() int64) syntax.Config {
 	forms := slices.DeleteFunc(command.Forms(), func(f syntax.Form) bool {
 		mayWait := f.Name[0] == 'b' || strings.HasPrefix(f.Name, "xread")
 		return mayWait || f.Sweeping || !slices.Contains(strings.Fields("string list hash set sorted-set stream geo hyperloglog"), f.Group)
@@ -82,10 +86,10 @@ func newTraffic(rng *rand.Rand, momentMs, durationMs func() int64) *syntax.Gener
 	for i := range 200 {
 		keys = append(keys, fmt.Sprintf("k%d", i))
 	}
-	return syntax.NewGenerator(rng, syntax.Config{
+	return syntax.Config{
 		Forms: forms, Databases: 3, Keys: keys, OddShare: 0.1, MomentMs: momentMs,
 		Value: func() string { return strconv.Itoa(rng.IntN(1000)) }, DurationMs: durationMs,
-	})
+	}
 }
 
 func sendTraffic(t *testing.T, c *resp.Client, g *syntax.Generator, count int) {

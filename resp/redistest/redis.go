@@ -20,6 +20,7 @@ type Version string
 
 // The versions that tests compare with. "make tools" installs them.
 const (
+	Redis62 Version = "redis-6.2"  // for the files that it writes
 	Redis72 Version = "redis-7.2"  // redoubt behaves as this one
 	Redis8  Version = "redis-8.6"  // for newer commands
 	Valkey9 Version = "valkey-9.1" // for commands that only Valkey has

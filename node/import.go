@@ -1,0 +1,80 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"redoubt/admin/transfer"
+	"redoubt/raft"
+	"redoubt/replica"
+	"redoubt/server/config"
+	"redoubt/wal"
+)
+
+// findVolume returns the files of Redis in the data directory, or nil.
+func findVolume(c *config.Settings) *transfer.Volume {
+	return transfer.FindVolume(os.DirFS(c.DataDir), transfer.VolumeOptions(c.RedisFiles()))
+}
+
+// importVolume creates the data directory with the data of Redis as its first snapshot. The directory gets
+// the identity and the whole snapshot in one step, before the node opens it. So no client sees a part of the
+// data, an interrupted import begins again, and a finished one is never repeated.
+func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wal.Dir) (wal.Identity, error) {
+	c, log := n.config, n.program.Log.With("event", "import")
+	path := filepath.Join(c.DataDir, volume.Name())
+	if len(c.Bootstrap.Members) != 1 {
+		return wal.Identity{}, fmt.Errorf("%s has data of Redis, and only a single node imports it at its start: "+
+			"move Redis's files out of %s, start the cluster, and load them with redoubt import", path, c.DataDir)
+	}
+	log.Info("importing the data of Redis; its files are not changed", "file", path)
+	began := time.Now()
+	options := transfer.Options{World: transfer.System{}, Output: &importLog{log: log, shownAt: began}}
+	store, err := volume.Load(ctx, options, capacity(c), n.handle.Prepare("imports "+volume.Name()))
+	if err != nil {
+		return wal.Identity{}, fmt.Errorf("the data of Redis in %s was not imported: %w", c.DataDir, err)
+	}
+	n.handle.Prepare("saves the imported data")
+	id := wal.NewIdentity(raft.NodeID(c.ID), c.Databases)
+	id.Bootstrap = c.Bootstrap
+	meta := raft.SnapshotMeta{Index: store.Index(), Term: 1, Config: id.Bootstrap}
+	if err := dir.CreateWithState(id, meta, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
+		return id, err
+	}
+	log.Info("imported the data of Redis; its files are never read again", "file", path,
+		"keys", store.Stats().Keys, "seconds", time.Since(began).Round(time.Millisecond).Seconds())
+	return id, nil
+}
+
+// capacity lets an AOF pass maxmemory for a while, as far as the machine has memory for that.
+func capacity(c *config.Settings) transfer.Capacity {
+	capacity := transfer.Capacity{Databases: c.Databases, MaxBytes: c.MaxMemoryBytes}
+	if c.MaxMemoryBytes > 0 && c.DefaultMemoryBytes > 0 {
+		capacity.PeakBytes = max(c.MaxMemoryBytes+c.MaxMemoryBytes/2, 2*c.DefaultMemoryBytes)
+	}
+	return capacity
+}
+
+// importLog is the transfer.Output of a node.
+type importLog struct {
+	log     *slog.Logger
+	shownAt time.Time
+}
+
+// progressInterval is the time between two lines about the progress.
+const progressInterval = time.Second
+
+func (l *importLog) Show(line string) {
+	if time.Since(l.shownAt) >= progressInterval {
+		l.shownAt = time.Now()
+		l.log.Info("importing", "progress", strings.Join(strings.Fields(line), " "))
+	}
+}
+
+func (l *importLog) Say(line string)    { l.log.Warn(line) }
+func (l *importLog) Result(line string) { l.log.Info(line) }
