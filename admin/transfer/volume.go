@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"math"
 	"path"
@@ -245,11 +246,7 @@ func (v *Volume) rivals(p *process, o replayOptions) (all []rival, err error) {
 			continue
 		}
 		p.Output.Result(s.name + " may have newer data, so its contents are compared")
-		var digest uint64
-		store, err := s.replay(p, v.dir, o)
-		if err == nil {
-			digest, err = p.digestOf(store)
-		}
+		digest, err := s.digest(p, v.dir, o)
 		if err != nil {
 			return nil, cmp.Or(p.ctx.Err(), v.refuseIgnoring(s, fmt.Sprintf("may have newer data (%v)", err)))
 		}
@@ -269,7 +266,7 @@ func (v *Volume) checkRivals(p *process, store *fsm.Store, rivals []rival) error
 	if len(rivals) == 0 {
 		return nil
 	}
-	digest, err := p.digestOf(store)
+	digest, err := p.digestOf(FileOf(store), store.Date())
 	if err != nil {
 		return err
 	}
@@ -332,14 +329,30 @@ func (s *dataSet) createdSeconds(dir fs.FS) int64 {
 	return number(f.Info["ctime"])
 }
 
-// digestOf returns one number for the keys and libraries of a store.
-func (p *process) digestOf(store *fsm.Store) (sum uint64, err error) {
-	file := FileOf(store)
+func (s *dataSet) digest(p *process, dir fs.FS, o replayOptions) (uint64, error) {
+	if s.isAOF || s.err != nil {
+		store, err := s.replay(p, dir, o)
+		if err != nil {
+			return 0, err
+		}
+		return p.digestOf(FileOf(store), o.nowMs)
+	}
+	file, err := dir.Open(s.name)
+	if err != nil {
+		return 0, err
+	}
+	return p.digestOf(file, o.nowMs)
+}
+
+// digestOf returns one number for the libraries of an RDB file, and for its keys at a time. It closes the file.
+func (p *process) digestOf(file io.ReadCloser, nowMs int64) (sum uint64, err error) {
 	defer file.Close()
 	keys := 0
 	err = eachEntry(file, false, func(_ *rdb.File, e *rdb.Entry) error {
 		switch {
-		case e == nil:
+		case e == nil, e.Script != nil, e.ExpireAt != 0 && e.ExpireAt < nowMs:
+		case e.Module != "":
+			return fmt.Errorf("the key %q has a value of a module", e.Key)
 		case e.Library != nil:
 			sum += hashOf(0, e.Library)
 		default:
@@ -347,6 +360,7 @@ func (p *process) digestOf(store *fsm.Store) (sum uint64, err error) {
 			if err != nil {
 				return err
 			}
+			c.expiring = slices.DeleteFunc(c.expiring, func(f expiringField) bool { return f.expireAt < nowMs })
 			sum, keys = sum+c.share(key{e.DB, string(e.Key)}), keys+1
 		}
 		return p.step(func() string { return fmt.Sprintf("comparing %d keys", keys) })

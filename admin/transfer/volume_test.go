@@ -226,6 +226,13 @@ func TestChoiceOfTheFile(t *testing.T) {
 	parts := []string{manifestPath, "file 1 seq 1 type i\n", "appendonlydir/1", aof("SET a parts")}
 	equalDump, damagedDump := []string{"dump.rdb", rdbFile("aof", 0)}, []string{"dump.rdb", "REDIS"}
 	copiedDump := []string{"dump.rdb", rdbFile("rdb", 0, func(w *rdb.Writer) { w.Info("ctime", "1000") })}
+	expiredField := func(w *rdb.Writer) {
+		w.Key([]byte("h"), 0)
+		w.ExpiringHash(1, 5)
+		w.Expiry(5)
+		w.Text([]byte("f"))
+		w.Text([]byte("v"))
+	}
 	const wantsYes, wantsNo = "error: start with --appendonly yes", "error: start with --appendonly no"
 	for _, test := range []struct {
 		name            string
@@ -242,6 +249,8 @@ func TestChoiceOfTheFile(t *testing.T) {
 		{"later AOF with the same data", slices.Concat(equalDump, single), "0/a=aof", "0/a=aof"},
 		{"old RDB that was copied last", slices.Concat(single, copiedDump), wantsYes, "0/a=aof"},
 		{"expiries a millisecond apart", []string{"appendonly.aof", aof("SET a 1 PXAT 1893456009001"), "dump.rdb", rdbFile("1", 1893456009000)}, "0/a=1+9s", "0/a=1+9s"},
+		{"a key has expired since", []string{"appendonly.aof", aof("SET a 1 PXAT 5"), "dump.rdb", rdbFile("1", 5)}, "", ""},
+		{"a field has expired since", []string{"appendonly.aof", aof("SET a 1; HSETEX h PXAT 5 FIELDS 1 f v"), "dump.rdb", rdbFile("1", 0, expiredField)}, "0/a=1", "0/a=1"},
 		{"older damaged RDB", slices.Concat(damagedDump, single), "error: dump.rdb: not an RDB file", "0/a=aof"},
 		{"newer damaged RDB", slices.Concat(single, damagedDump), "error: dump.rdb: not an RDB file", "error: may have newer data"},
 		{"empty AOF", []string{"appendonly.aof", ""}, "", ""},
