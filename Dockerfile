@@ -24,9 +24,9 @@ WORKDIR /data
 ENV PATH=/usr/local/bin:/bin
 # There is no USER. As in Redis's image, root takes over the volume, and then the node drops its rights.
 ENV REDOUBT_RUN_AS=999
-# Nobody reaches the ports of a container unless they are published. So it starts
-# without a password, as Redis's image does, and warns.
-ENV REDOUBT_DATA_DIR=/data REDOUBT_ADDR=:6379 REDOUBT_PROTECTED_MODE=no
+# The data is in /data. Nobody reaches the ports of a container unless they are published. So it
+# starts without a password, as Redis's image does, and warns. A file of the user wins against that.
+ENV REDOUBT_DEFAULTS=container
 EXPOSE 6379
 STOPSIGNAL SIGTERM
 # A node that loads much data is not ready for a while, and must not be replaced for it.

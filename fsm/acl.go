@@ -33,6 +33,9 @@ func newCatalog() *acl.Catalog {
 			commands = append(commands, acl.Command{Name: name})
 		}
 	}
+	for _, name := range newerCommands {
+		commands = append(commands, acl.Command{Name: name, Level: Level4})
+	}
 	return acl.NewCatalog(command.Categories(), commands)
 }
 
@@ -208,6 +211,17 @@ var unknownCommands = strings.Fields(`
 	memory|doctor memory|malloc-stats memory|purge memory|stats
 	module module|help module|list module|load module|loadex module|unload
 	script script|debug script|exists script|flush script|help script|kill script|load`)
+
+// newerCommands are like unknownCommands, for Redis 8.8 and Valkey 9.1.
+var newerCommands = strings.Fields(`
+	arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop
+	arring arscan arseek arset
+	vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim
+	clusterscan increx trimslots xcfgset xidmprecord xnack client|capa client|import-source script|show
+	cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations cluster|migrateslots cluster|migration
+	cluster|slot-stats cluster|syncslots
+	commandlog commandlog|get commandlog|help commandlog|len commandlog|reset
+	hotkeys hotkeys|get hotkeys|help hotkeys|reset hotkeys|start hotkeys|stop`)
 
 // The commands on users. The node of the connection answers those that concern only the
 // connection.

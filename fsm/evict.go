@@ -309,11 +309,19 @@ const (
 	minOvershootBytes = 4 * shareBytes
 
 	maxVictims = 4096 // of one entry; they take some milliseconds
-	// One of samplesPerVictim keys is a victim. The keys are compared in groups of sampleRuns runs.
-	samplesPerVictim = 10
-	sampleRuns       = 20
-	sampleRunKeys    = 16
+	// Keys are compared in samples of sampleRuns runs.
+	sampleRuns    = 20
+	sampleRunKeys = 16
 )
+
+// samplesPerVictim returns among how many keys one is a victim. An exact LFU evicts a new key before its counter
+// can grow. It then follows a moving hot set more slowly than Redis does.
+func (p *evictionPolicy) samplesPerVictim() int {
+	if p.order == byFrequency {
+		return 4
+	}
+	return 10
+}
 
 // waitsForVictims reports whether the current entry leaves the excess to the leader. It never evicts more than it
 // has added. So after the limit was lowered, the right keys go.
@@ -379,7 +387,7 @@ func (s *Store) VictimsEntry(seed uint64) []byte {
 		if len(sample) == 0 {
 			break
 		}
-		for _, c := range sample[:max(len(sample)/samplesPerVictim, 1)] {
+		for _, c := range sample[:max(len(sample)/s.settings.policy().samplesPerVictim(), 1)] {
 			isNamed[c.victim] = true
 			lacking -= s.space.RecordBytes(c.db, c.place, c.key)
 			for _, n := range [...]uint64{uint64(c.db), uint64(c.place), c.version} {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -125,23 +126,26 @@ func defaultSettings() (s Settings) {
 // Each calls visit with every name and value of the settings.
 func (s Settings) Each(visit func(name, value string)) {
 	for i, row := range settingRows {
-		value := strconv.FormatInt(int64(s[i]), 10)
-		switch row.form {
-		case classes:
-			value = eventClasses(s[i]).String()
-		case memoryLimit:
-			value = strconv.FormatInt(s.MaxMemoryBytes(), 10)
-			if i == scriptMaxMemory {
-				value = strconv.FormatInt(s.scriptMemoryBytes(), 10)
-			}
-		case policy, channels, yesOrNo:
-			value = settingWords[row.form][s[i]]
-		}
-		visit(row.name, value)
+		visit(row.name, s.text(i))
 		if row.alias != "" {
-			visit(row.alias, value)
+			visit(row.alias, s.text(i))
 		}
 	}
+}
+
+// text returns the value of a setting as CONFIG GET shows it.
+func (s *Settings) text(i int) string {
+	switch form := settingRows[i].form; {
+	case form == classes:
+		return eventClasses(s[i]).String()
+	case i == scriptMaxMemory:
+		return strconv.FormatInt(s.scriptMemoryBytes(), 10)
+	case i == maxMemory:
+		return strconv.FormatInt(s.MaxMemoryBytes(), 10)
+	case settingWords[form] != nil:
+		return settingWords[form][s[i]]
+	}
+	return strconv.FormatInt(int64(s[i]), 10)
 }
 
 // settingsAt returns the number of settings at a level. Settings with lower numbers exist at this
@@ -168,16 +172,47 @@ func IsSetting(name []byte) bool {
 	return ok
 }
 
-// IsDefaultSetting reports whether text is the value that a setting has in a new cluster, at any level.
-func IsDefaultSetting(name, text string) bool {
+// CheckSetting returns the main name of a setting, or why text is no value for it.
+func CheckSetting(name, text string) (mainName string, err error) {
 	i, ok := settingNamed([]byte(name))
-	n, why := parseSetting(i, text)
-	return ok && why == "" && (n == settingRows[i].initial || n != 0 && n == defaultsOfLevel4[i])
+	if !ok || i == maxMemoryOfNodes {
+		return "", errors.New("only the nodes can set it")
+	}
+	if _, why := parseSetting(i, text); why != "" {
+		return "", errors.New(why)
+	}
+	return settingRows[i].name, nil
 }
 
-// setSettings changes either all given settings or none.
+// Has reports whether a setting has the value of a text. Both have passed CheckSetting.
+func (s *Settings) Has(name, text string) bool {
+	i, _ := settingNamed([]byte(name))
+	n, _ := parseSetting(i, text)
+	return int64(s[i]) == n
+}
+
+// newestDefaults returns the settings of a new cluster at HighestLevel.
+func newestDefaults() Settings {
+	s := defaultSettings()
+	s.takeDefaultsOfLevel4()
+	return s
+}
+
+// DefaultSetting returns the value that a setting has in a new cluster; ok is false if there is no such setting.
+func DefaultSetting(name string) (text string, ok bool) {
+	defaults := newestDefaults()
+	i, ok := settingNamed([]byte(name))
+	if settingRows[i].form == memoryLimit && int64(defaults[i]) == automatic {
+		return "auto", ok
+	}
+	return defaults.text(i), ok
+}
+
+// setSettings changes either all given settings or none. A founding member of a cluster writes INIT before
+// them. That changes only settings which have their default, so the first member wins.
 func setSettings(c *call) {
-	pairs, changed := c.args[2:], c.store.settings
+	pairs, changed, defaults := c.from(2), c.store.settings, newestDefaults()
+	isFirst := c.user == acl.Node && c.level() >= Level4 && pairs.option("INIT", 0)
 	seen := map[string]bool{} // a name and its alias may both be present, as in the reply of CONFIG GET *
 	c.refuseIf(len(pairs)%2 != 0, resp.ErrSyntax)
 	for len(pairs) > 0 {
@@ -200,7 +235,10 @@ func setSettings(c *call) {
 		if why != "" {
 			c.refuse(resp.ConfigFailed(name, why))
 		}
-		changed[i], seen[name], pairs = uint64(n), true, pairs[2:]
+		if !isFirst || changed[i] == defaults[i] {
+			changed[i] = uint64(n)
+		}
+		seen[name], pairs = true, pairs[2:]
 	}
 	if c.user == acl.Node && c.store.level >= Level2 && c.store.dropsBelowData(changed.MaxMemoryOfNodes()) {
 		changed[maxMemoryOfNodes] = c.store.settings[maxMemoryOfNodes]

@@ -12,7 +12,7 @@ units=("$@")
 [ $# -gt 0 ] || units=(
 	unit/scan # first, because unit/type/hash does not restore the settings of encodings
 	unit/type/{string,incr,list,list-2,list-3,hash,set,zset,stream,stream-cgroups}
-	unit/{keyspace,expire,sort,dump,bitops,bitfield,geo,hyperloglog,other,lazyfree,multi,pubsub,pubsubshard}
+	unit/{keyspace,expire,sort,dump,bitops,bitfield,geo,hyperloglog,other,lazyfree,multi,pubsub,pubsubshard,maxmemory}
 	unit/{tracking,pause,slowlog,latency-monitor,introspection,introspection-2,info-command,querybuf,quit,protocol,violations}
 	unit/{acl,acl-v2,scripting,functions}
 	integration/redis-cli
@@ -76,7 +76,7 @@ for unit in "${units[@]}"; do
 	redis-cli -p $port acl deluser bob >/dev/null # several units create this user and leave it behind
 	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --baseport $((port + 100)) "${options[@]}" \
 		--skipfile "$work/skipped" --single "$unit" \
-		--tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:config-maxmemory -needs:pfdebug") ||
+		--tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:pfdebug") ||
 		failed=$((failed + 1))
 done
 echo "$failed of ${#units[@]} units failed"

@@ -3,8 +3,10 @@ package node
 import (
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"redoubt/internal/tlsconf"
 	"redoubt/server/config"
@@ -15,16 +17,41 @@ import (
 // addresses on which the node really listens, no matter where its settings come from.
 const addressesName = "ADDRESSES"
 
-// writeAddresses does not write the file if it is already correct, because the disk may be full.
+// addressesPaths returns the places of the file. The health check of a container does not know the arguments of
+// the node. So there the file also has a fixed place.
+func addressesPaths(c *config.Settings) []string {
+	paths := []string{filepath.Join(c.DataDir, addressesName)}
+	if c.Defaults == config.InContainer {
+		paths = append(paths, filepath.Join(os.TempDir(), "redoubt-addresses"))
+	}
+	return paths
+}
+
 func (n *Node) writeAddresses() error {
+	c := n.config
 	text := fmt.Sprintf("addr %s\n", n.Addr())
+	if _, isSocket := n.clients[0].Addr().(*net.UnixAddr); isSocket {
+		path, _ := filepath.Abs(n.Addr()) // without a working directory, redoubt health finds no socket
+		text = fmt.Sprintf("addr %q\n", path)
+	}
 	if n.http != nil {
 		text += fmt.Sprintf("http-addr %s\n", n.HTTPAddr())
 	}
-	if c := n.config; c.SpeaksTLS() {
+	if c.SpeaksTLS() {
 		text += fmt.Sprintf("tls %s\ntls-http %s\n", c.TLS, c.TLSHTTP)
 	}
-	path := filepath.Join(n.config.DataDir, addressesName)
+	if c.TLS != tlsconf.No && n.http == nil { // the port for clients may ask for a certificate
+		text += fmt.Sprintf("tls-cert-file %q\ntls-key-file %q\n", c.TLSCertFile, c.TLSKeyFile)
+	}
+	paths := addressesPaths(c)
+	for _, path := range paths[1:] {
+		_ = writeIfChanged(path, text) // a container may have no writable place but its volume
+	}
+	return writeIfChanged(paths[0], text)
+}
+
+// writeIfChanged does not write a file that is already correct, because the disk may be full.
+func writeIfChanged(path, text string) error {
 	if old, err := os.ReadFile(path); err == nil && string(old) == text {
 		return nil
 	}
@@ -39,14 +66,16 @@ func (n *Node) writeAddresses() error {
 // ReadAddresses sets the addresses of c to those of the node with its data directory, running or
 // not. If there is no such node, they stay unchanged.
 func ReadAddresses(c *config.Settings) error {
-	path := filepath.Join(c.DataDir, addressesName)
-	text, err := os.ReadFile(path)
-	if os.IsNotExist(err) {
-		return nil
+	for _, path := range slices.Backward(addressesPaths(c)) {
+		text, err := os.ReadFile(path)
+		if os.IsNotExist(err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		c.HTTPAddr, c.TLS, c.TLSHTTP = "", tlsconf.No, tlsconf.No
+		return c.ApplyFile(path, string(text))
 	}
-	if err != nil {
-		return err
-	}
-	c.HTTPAddr, c.TLS, c.TLSHTTP = "", tlsconf.No, tlsconf.No
-	return c.ApplyFile(path, string(text))
+	return nil
 }

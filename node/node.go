@@ -37,6 +37,8 @@ type Program struct {
 	Reload <-chan os.Signal    // optional: asks the node to read its certificates again
 	Turned func(now time.Time) // optional, see replica.Config
 	Pprof  http.Handler        // optional: serves /debug/pprof/
+	// Started is optional. A single node calls it when it is ready, and any other when it has loaded its data.
+	Started func()
 }
 
 // Node is a running node. Its methods are safe for concurrent use.
@@ -46,8 +48,9 @@ type Node struct {
 	noBallast bool
 	openPort  func(network, addr string) (net.Listener, error)
 
-	clients, peers net.Listener
-	http, cluster  net.Listener // nil: off
+	clients       []net.Listener // the first has the main address
+	peers         net.Listener
+	http, cluster net.Listener // nil: off
 
 	settings *server.Settings
 	registry *prometheus.Registry
@@ -58,6 +61,7 @@ type Node struct {
 
 	loaded       chan struct{} // closed when load has returned
 	replica      *replica.Node // set before that; nil after an error
+	isFounder    bool          // this start has created the data directory, for a new cluster of several
 	closeReplica func() error  // may be called again
 
 	cancel context.CancelCauseFunc // asks the node to stop
@@ -111,7 +115,12 @@ func (n *Node) build(ctx context.Context) context.Context {
 // run serves the ports first, and then loads the data. So clients get a reply while the node loads.
 func (n *Node) run(ctx context.Context) error {
 	n.tasks.Go(func() { n.reloadCertificates(ctx) })
-	failed := make(chan error, 3)
+	values, err := n.readStartValues()
+	n.server.HoldClients(values != nil || err != nil)
+	failed := make(chan error, len(n.clients)+3)
+	if err != nil {
+		failed <- err
+	}
 	closeHTTP := n.startPorts(ctx, failed)
 	defer closeHTTP()
 
@@ -120,6 +129,8 @@ func (n *Node) run(ctx context.Context) error {
 		n.stopLoading()
 		return err
 	}
+	n.tasks.Go(func() { n.takeStartValues(ctx, values) })
+	n.tasks.Go(func() { n.reportStart(ctx) })
 	n.tasks.Go(func() { n.showExpiry(ctx) })
 	n.tasks.Go(func() { n.showLimits(ctx) })
 	select {
@@ -139,6 +150,19 @@ func (n *Node) run(ctx context.Context) error {
 	return errors.Join(err, n.shutdown())
 }
 
+var errNeedsPeers = errors.New("the data directory belongs to a cluster of several nodes: set --cluster or --peer-addr")
+
+// reportStart calls Program.Started. A single node that cannot write, for example, has also finished its start.
+func (n *Node) reportStart(ctx context.Context) {
+	if n.program.Started == nil {
+		return
+	}
+	err := await.Done(ctx, "the start", func() (bool, error) { return !n.isSingle() || n.server.IsCurrent(), nil })
+	if err == nil {
+		n.program.Started()
+	}
+}
+
 // open loads the node and prints the greeting. It returns false after an error, or if the node must
 // stop first. In that case, loading continues, and the process may end meanwhile. For the data directory
 // this is like a crash, which it can handle.
@@ -151,6 +175,9 @@ func (n *Node) open(ctx context.Context, failed <-chan error) (bool, error) {
 	}()
 	select {
 	case <-n.loaded:
+		if loadErr == nil && n.config.HasNoPeers && !n.isSingle() {
+			return false, errors.Join(errNeedsPeers, n.closeReplica())
+		}
 		if loadErr == nil {
 			if err := n.writeAddresses(); err != nil {
 				n.program.Log.Warn("redoubt health may not find this node", "event", "start", "err", err)
@@ -180,6 +207,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 	id, found, err := ownIdentity(c, dir)
 	if err == nil && !found {
 		id, origin, err = n.create(ctx, dir)
+		n.isFounder = len(id.Bootstrap.Members) > 1
 	}
 	if err != nil {
 		return nil, "", err

@@ -60,7 +60,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		return nil, err
 	}
 	announced := settings.Announce
-	settings.UseListeners(n.clients.Addr(), n.peers.Addr())
+	settings.UseListeners(n.clients[0].Addr(), n.peers.Addr())
 	for _, warning := range settings.Warnings() {
 		n.program.Log.Warn(warning, "event", "config")
 	}
@@ -132,8 +132,8 @@ func (n *Node) recordAddresses(ctx context.Context) error {
 	return nil
 }
 
-// Addr returns the address for clients, as HOST:PORT.
-func (n *Node) Addr() string { return config.Reachable(n.clients.Addr().String()) }
+// Addr returns the address for clients, as HOST:PORT. For a node without TCP, it is the path of its socket.
+func (n *Node) Addr() string { return config.Reachable(n.clients[0].Addr().String()) }
 
 // HTTPAddr returns the address of the console and of /metrics, or "" if HTTP is off.
 func (n *Node) HTTPAddr() string {

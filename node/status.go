@@ -26,7 +26,10 @@ const aloneWarning = "--cluster adds no members to existing data: " +
 func (n *Node) greet(origin string) {
 	c, w := n.config, n.program.Greeting
 	s := n.handle.Recent()
-	host, port, _ := net.SplitHostPort(n.Addr())
+	where := "-s " + n.Addr()
+	if host, port, err := net.SplitHostPort(n.Addr()); err == nil {
+		where = "-h " + host + " -p " + port
+	}
 	how := cmp.Or(origin, fmt.Sprintf("recovered up to index %d", s.LastIndex))
 	fmt.Fprintf(w, "redoubt %s, node %s, cluster %s\n", Version, s.ID, s.ClusterID)
 	fmt.Fprintf(w, "  data       %s (%s)\n", c.DataDir, how)
@@ -37,7 +40,7 @@ func (n *Node) greet(origin string) {
 	if c.TLS == tlsconf.Yes {
 		try = "--tls … " + try
 	}
-	fmt.Fprintf(w, "  clients    %s   try: redis-cli -h %s -p %s %s\n", n.clients.Addr(), host, port, try)
+	fmt.Fprintf(w, "  clients    %s   try: redis-cli %s %s\n", n.clients[0].Addr(), where, try)
 	if n.cluster != nil {
 		fmt.Fprintf(w, "  discovery  clients of Redis Cluster connect to %s\n", c.ClusterAnnounce)
 	}
@@ -51,6 +54,8 @@ func (n *Node) greet(origin string) {
 	switch voters := s.Config.Count(raft.Voter); {
 	case voters == 0:
 		fmt.Fprintf(w, "  joining    this node was added to a cluster; it becomes a voter when it has caught up\n")
+	case c.HasNoPeers:
+		fmt.Fprintf(w, "  single     a write is confirmed when it is on disk\n")
 	case voters > 1:
 		fmt.Fprintf(w, "  cluster    %d members; a write is confirmed when it is on %d disks\n",
 			len(s.Config.Members), voters/2+1)

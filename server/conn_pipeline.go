@@ -68,7 +68,7 @@ func (c *conn) beginPipeline() {
 	}
 	c.oom = c.server.node.MemoryIsFull()
 	c.maxOutput = c.maxOutputBytes()
-	c.loading = c.server.node.Recent().Loading != nil || c.server.awaitsUsers()
+	c.loading = c.server.node.Recent().Loading != nil || c.server.isStarting()
 }
 
 // isMemoryFull reports whether commands that need memory are refused. Earlier writes of the pipeline may

@@ -116,7 +116,7 @@ func (s *Server) Execute(ctx context.Context, b *machine.Batch) error {
 	began := time.Now()
 	refused := ""
 	switch {
-	case s.awaitsUsers():
+	case s.isStarting():
 		refused = resp.ErrLoading
 	case flags&command.FlagDenyOOM != 0 && s.node.MemoryIsFull():
 		refused = resp.ErrOOM

@@ -32,12 +32,12 @@ func (s *Server) needsLeader(cmd *servedCommand, args [][]byte) bool {
 }
 
 // IsCurrent reports whether a leader has confirmed a read of this node a moment ago.
-func (s *Server) IsCurrent() bool { return s.node.Recent().CaughtUp && !s.awaitsUsers() }
+func (s *Server) IsCurrent() bool { return s.node.Recent().CaughtUp && !s.isStarting() }
 
 // Confirm returns when the node knows the users that a read with this consistency would see. It waits
 // for an election as a read does. The error is a resp.ErrorReply.
 func (s *Server) Confirm(reads machine.Consistency) error {
-	if s.awaitsUsers() {
+	if s.isStarting() {
 		return resp.ErrorReply(resp.ErrLoading)
 	}
 	return s.node.Confirm(reads)

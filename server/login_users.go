@@ -16,7 +16,6 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/replica/machine"
 	"redoubt/resp"
-	"redoubt/server/config"
 	"redoubt/server/pubsub"
 )
 
@@ -26,7 +25,7 @@ import (
 // UsersChanged implements replica.Listener. It ends the connections of deleted users, and of
 // subscribers whose user has lost the right to a channel.
 func (s *Server) UsersChanged(users *acl.Users) {
-	if users.AreNew() && s.settings.load().ACLFile != "" {
+	if users.AreNew() && s.settings.load().HasFirstUsers() {
 		return // the users of the file come first
 	}
 	before := s.users.Swap(users)
@@ -263,7 +262,7 @@ func usersAtStart(v *values) *acl.Users {
 
 // awaitsUsers reports whether a new cluster does not have the users of aclfile yet.
 func (s *Server) awaitsUsers() bool {
-	return s.users.Load() == s.starting && s.settings.load().ACLFile != ""
+	return s.users.Load() == s.starting && s.settings.load().HasFirstUsers()
 }
 
 // firstUsersEvery is the time between two attempts to write the first users into the log.
@@ -273,11 +272,11 @@ const firstUsersEvery = 50 * time.Millisecond
 // meanwhile. It returns when the node knows the users, or when ctx ends.
 func (s *Server) TakeFirstUsers(ctx context.Context) {
 	for logged := ""; s.awaitsUsers() && s.sleep(ctx, firstUsersEvery); {
-		if !s.takesWrites() {
+		if !s.takesWrites() || s.isHeld.Load() { // acl-pubsub-default comes first
 			continue
 		}
 		file := s.settings.load().ACLFile
-		lines, err := config.ReadUsers(file)
+		lines, err := s.settings.load().FirstUsers()
 		if err == nil {
 			err = errorOf(s.execute(usersCommand("INIT", lines)))
 		}

@@ -91,6 +91,8 @@ type Server struct {
 	pause     atomic.Pointer[pause]
 	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see cmd_pause.go
 
+	isHeld atomic.Bool // see HoldClients
+
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
 	slots       slots

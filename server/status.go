@@ -143,6 +143,9 @@ func (s *Server) Checks() []status.Check {
 	if s.awaitsUsers() {
 		checks = append(checks, status.Check{Name: "users", Detail: "the users of aclfile are not in force yet"})
 	}
+	if s.isHeld.Load() {
+		checks = append(checks, status.Check{Name: "settings", Detail: "the settings of the start are not in force yet"})
+	}
 	if s.stopping.Load() {
 		return append(checks, status.Check{Name: "running", Detail: "stopping"})
 	}

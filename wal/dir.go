@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -133,6 +134,14 @@ func writeSynced(f FS, path string, data []byte) error {
 	return errors.Join(err, file.Close())
 }
 
+// isTemp reports whether this package makes temporary files of this name. The data directory may be the working
+// directory of a user, with other files that end in the same way.
+func isTemp(name string) bool {
+	base, ok := strings.CutSuffix(name, tempSuffix)
+	own := []string{identityName, highWaterName, runsName, ballastName, ResetUserName, divergedName}
+	return name == pendingName || ok && (slices.Contains(own, base) || strings.HasSuffix(base, snapshotSuffix))
+}
+
 // removeTemps removes the temporary files of interrupted writes.
 func removeTemps(f FS, dir string) error {
 	names, err := f.ReadDir(dir)
@@ -141,7 +150,7 @@ func removeTemps(f FS, dir string) error {
 	}
 	removed := false
 	for _, name := range names {
-		if !strings.HasSuffix(name, tempSuffix) {
+		if !isTemp(name) {
 			continue
 		}
 		if err := f.Remove(filepath.Join(dir, name)); err != nil {

@@ -99,8 +99,10 @@ func clientExamples() map[string][]example {
 			{"Write a key", "redoubt cli set greeting hello"},
 			{`Open a prompt at a node of "redoubt dev"`, "redoubt cli -p 7001"},
 		},
-		"redis-cli":  {{"Check that a node answers", "redoubt redis-cli ping"}},
-		"valkey-cli": {{"Check that a node answers", "redoubt valkey-cli ping"}},
+		"redis-server":  {{"Start a cache", "redoubt redis-server --maxmemory 200mb --maxmemory-policy allkeys-lru"}},
+		"valkey-server": {{"Start on another port", "redoubt valkey-server --port 6380"}},
+		"redis-cli":     {{"Check that a node answers", "redoubt redis-cli ping"}},
+		"valkey-cli":    {{"Check that a node answers", "redoubt valkey-cli ping"}},
 	}
 }
 

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"time"
 
 	"redoubt/admin"
@@ -41,7 +41,7 @@ func (c *healthCommand) run(_ context.Context, stdout, _ io.Writer) error {
 		return wrongUsage("--timeout must be more than 0")
 	}
 	s, err := findNode(c.Addr, c.DataDir)
-	if err == nil {
+	if err == nil && !filepath.IsAbs(s.Addr) {
 		_, _, err = net.SplitHostPort(s.Addr)
 	}
 	if err != nil {
@@ -80,7 +80,9 @@ func findNode(addr, dataDir string) (*config.Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.DataDir = cmp.Or(dataDir, c.DataDir)
+	if dataDir != "" {
+		c.DataDir, c.Defaults = dataDir, ""
+	}
 	err = node.ReadAddresses(c)
 	if errors.Is(err, fs.ErrPermission) && c.RunAs != 0 && tuning.BecomeOwner(c.DataDir) == nil {
 		err = node.ReadAddresses(c)

@@ -19,11 +19,16 @@ func hideSecrets(args []string) (clone []string) {
 	}
 	for i, arg := range clone {
 		name, value, hasValue := strings.Cut(arg, "=")
+		if flag, rest, ok := strings.Cut(arg, " "); ok && len(flag) < len(name) { // as redis-server takes it
+			name, value, hasValue = flag, rest, true
+		}
 		switch at := urlPassword.FindStringSubmatchIndex(arg); {
 		case i > 0 && isSecretFlag(clone[i-1]):
 			overwrite(args[i])
 		case hasValue && isSecretFlag(name):
 			overwrite(args[i][len(arg)-len(value):])
+		case strings.HasPrefix(arg, ">"): // the password in a rule of --user
+			overwrite(args[i][1:])
 		case at != nil:
 			overwrite(args[i][at[2]:at[3]])
 		}
@@ -34,7 +39,7 @@ func hideSecrets(args []string) (clone []string) {
 func isSecretFlag(arg string) bool {
 	name := strings.TrimLeft(arg, "-")
 	row, _ := config.Find(name)
-	return name != arg && (row.Secret || name == "password" || name == "pass" || arg == "-a")
+	return name != arg && (row.Secret || name == "password" || name == "pass" || name == "primaryauth" || arg == "-a")
 }
 
 func overwrite(text string) {

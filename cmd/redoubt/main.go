@@ -53,6 +53,8 @@ type runner interface {
 func commands() []command {
 	return []command{
 		{"serve", "run a node (the default)", serveUsage, &serveCommand{disk: func(string) wal.FS { return wal.OS() }}},
+		{"redis-server", "", redisServerUsage, &redisServerCommand{name: "redis-server"}},
+		{"valkey-server", "", redisServerUsage, &redisServerCommand{name: "valkey-server"}},
 		{"cli", "send commands, as redis-cli does", cliUsage(), &cliCommand{name: "redis-cli"}},
 		{"redis-cli", "", cliUsage(), &cliCommand{name: "redis-cli"}},
 		{"valkey-cli", "", cliUsage(), &cliCommand{name: "valkey-cli"}},
@@ -114,7 +116,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	// The first signal stops the program gracefully, the second one kills it.
 	context.AfterFunc(ctx, stop)
-	os.Exit(dispatch(ctx, withProgramName(os.Args[0], hideSecrets(os.Args[1:])), os.Stdout, os.Stderr))
+	commandLine = hideSecrets(os.Args)
+	os.Exit(dispatch(ctx, withProgramName(commandLine[0], commandLine[1:]), os.Stdout, os.Stderr))
 }
 
 // withProgramName makes the name of the program its subcommand, if that is the name of a program of Redis or Valkey.

@@ -76,7 +76,7 @@ func remoteAddr(c *config.Settings) (string, error) {
 func nodeOfEnvironment() (*config.Settings, error) {
 	var environ []string
 	for _, name := range []string{
-		"config", "addr", "port", "bind", "id", "cluster", "requirepass", "requirepass-second",
+		"defaults", "config", "addr", "port", "bind", "id", "cluster", "requirepass", "requirepass-second",
 		"tls", "tls-http", "tls-cert-file", "tls-key-file", "tls-ca-cert-file", "tls-ca-cert-dir",
 	} {
 		if value := os.Getenv(config.EnvName(name)); value != "" {

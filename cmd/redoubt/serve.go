@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,8 +10,11 @@ import (
 	_ "net/http/pprof" // adds its paths to http.DefaultServeMux
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
+	"redoubt/fsm/script"
+	"redoubt/internal/cli"
 	"redoubt/node"
 	"redoubt/node/tuning"
 	"redoubt/server/config"
@@ -34,7 +38,54 @@ type serveCommand struct {
 }
 
 func (c *serveCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
+	if mustDaemonize(&c.Settings) {
+		return daemonize(ctx, nil, stderr)
+	}
 	return failure{code: runNode(ctx, &c.Settings, c.disk, stdout, stderr)}
+}
+
+const redisServerUsage = `Run one node with the command line of redis-server.
+
+Usage: redoubt redis-server [FILE] [--name value…]… [-]
+
+FILE has the format of redis.conf, and "-" reads such lines from standard input.
+If the program has the name redis-server or valkey-server, it is this subcommand.
+
+The defaults are those of Redis. The data is in the working directory, and the
+node imports the files of Redis that it finds there. It listens on all addresses,
+but without a password it accepts only clients of this machine. It opens no port
+for HTTP or for other nodes, unless a setting asks for one.
+
+All settings of "redoubt help serve" work too.
+`
+
+type redisServerCommand struct {
+	name     string
+	settings *config.Settings // nil: print the version
+	stdin    bytes.Buffer     // what the settings have read
+}
+
+func (c *redisServerCommand) load(args []string) (err error) {
+	switch strings.Join(args, " ") {
+	case "-h", "--help":
+		return cli.ErrHelp
+	case "-v", "--version":
+		return nil
+	}
+	c.settings, err = config.LoadAsRedis(args, os.Environ(), io.TeeReader(os.Stdin, &c.stdin))
+	return err
+}
+
+func (c *redisServerCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
+	switch {
+	case c.settings == nil:
+		product := map[string]string{"redis-server": "Redis", "valkey-server": "Valkey"}[c.name]
+		_, err := fmt.Fprintf(stdout, "%s server v=%s (redoubt %s)\n", product, script.RedisVersion, node.Version)
+		return err
+	case mustDaemonize(c.settings):
+		return daemonize(ctx, &c.stdin, stderr)
+	}
+	return failure{code: runNode(ctx, c.settings, func(string) wal.FS { return wal.OS() }, stdout, stderr)}
 }
 
 // runNode runs a node until ctx ends or the node stops by itself. disk returns the file system for its
@@ -42,20 +93,31 @@ func (c *serveCommand) run(ctx context.Context, stdout, stderr io.Writer) error 
 func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) wal.FS, stdout, stderr io.Writer) int {
 	// Without this, the process would end when the reader of its output ends.
 	signal.Ignore(syscall.SIGPIPE)
+	process, fatal := c.Process(), io.Discard
+	if process.LogFile != "" {
+		file, err := os.OpenFile(process.LogFile, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+		if err != nil {
+			return usageError(stderr, fmt.Errorf("logfile: %w", err), "redoubt help serve")
+		}
+		defer file.Close()
+		fatal, stdout, stderr = stderr, file, file
+	}
 	log, logOutput := openLog(c, stderr)
 	defer logOutput.close(flushTimeout)
+	fatal = io.MultiWriter(logOutput, fatal)
 	greeting := newOutput(stdout, func(int) error { return nil })
 	defer greeting.close(flushTimeout)
 	for _, w := range c.Warnings() {
 		log.Warn(w, "event", "config")
 	}
 	if err := tuning.DropRoot(c, log); err != nil {
-		fmt.Fprintf(logOutput, "redoubt: %v\n", err)
+		fmt.Fprintf(fatal, "redoubt: %v\n", err)
 		return exitError
 	}
 	if err := tuning.Fit(c, log); err != nil {
-		return usageError(logOutput, err, "redoubt help serve")
+		return usageError(fatal, err, "redoubt help serve")
 	}
+	defer writePIDFile(process.PIDFile, log)()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	hangUps := make(chan os.Signal, 1) // without this, SIGHUP would end the process
@@ -69,6 +131,7 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 		Revision: revision(), Disk: disk(c.DataDir),
 		Greeting: greeting, Log: log, LinesDropped: logOutput.dropped.Load,
 		Reload: hangUps, Turned: sysmon.Turned,
+		Started: func() { reportStart(c, greeting, log) },
 	}
 	if c.Pprof {
 		program.Pprof = http.DefaultServeMux
@@ -76,7 +139,7 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 	err := node.Run(ctx, c, program)
 	if err != nil {
 		log.Error("stopped", "event", "stop", "err", err)
-		fmt.Fprintf(logOutput, "redoubt: %v\n", err)
+		fmt.Fprintf(fatal, "redoubt: %v\n", err)
 		if c.StrictPorts && errors.Is(err, syscall.EADDRINUSE) {
 			return exitUsage
 		}

@@ -63,7 +63,7 @@ func TestImageOfTheDockerfile(t *testing.T) {
 		want := "linux/" + arch + "\nlink 777 0:0 redoubt\nredoubt 700 0:0 for " + arch + "\ndata 1775 999:65532 \n" +
 			`{"Healthcheck":{"Test":["CMD","/redoubt","health"],"Interval":5000000000,"Timeout":3000000000,"StartPeriod":600000000000},` +
 			`"Entrypoint":["/usr/local/bin/docker-entrypoint.sh"],` +
-			`"Env":["PATH=/usr/local/bin:/bin","REDOUBT_RUN_AS=999","REDOUBT_DATA_DIR=/data","REDOUBT_ADDR=:6379","REDOUBT_PROTECTED_MODE=no"],` +
+			`"Env":["PATH=/usr/local/bin:/bin","REDOUBT_RUN_AS=999","REDOUBT_DEFAULTS=container"],` +
 			`"Volumes":{"/data":{}},"WorkingDir":"/data","ExposedPorts":{"6379/tcp":{}},"StopSignal":"SIGTERM"}`
 		if got != want {
 			t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -69,6 +69,10 @@ func (s *selector) apply(e *editor, rule string) (why string) {
 		s.all(true)
 	case "nocommands", nothing:
 		s.all(false)
+	case "alldbs": // Valkey can limit a user to some databases. Here every user has all
+		if e.level < modulesLevel {
+			return resp.ACLSyntax
+		}
 	default:
 		switch rule[0] {
 		case '~', '%':
@@ -150,6 +154,10 @@ func (s *selector) addChannels(text string) (why string) {
 // +command|first-argument.
 func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	allowed, name := rule[0] == '+', strings.ToLower(rule[1:])
+	if e.level >= modulesLevel && isOfModule(name) {
+		s.remember(rule[:1], name)
+		return ""
+	}
 	if category, ok := strings.CutPrefix(name, "@"); ok {
 		bit := e.catalog.category(category)
 		if bit == 0 {
@@ -189,6 +197,19 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	}
 	s.remember(rule[:1], name)
 	return ""
+}
+
+// modulesLevel is the command level from which on rules may have the words of Redis 8 and Valkey 9.
+const modulesLevel = 4
+
+// isOfModule reports whether a name is a category or a command of the modules that come with Redis 8. redoubt has
+// none of them, so such a rule has no effect.
+func isOfModule(name string) bool {
+	categories := strings.Fields("@array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk")
+	prefix, command, _ := strings.Cut(name, ".")
+	isCommand := command != "" && strings.Trim(command, "abcdefghijklmnopqrstuvwxyz_") == ""
+	return slices.Contains(categories, name) ||
+		isCommand && slices.Contains(strings.Fields("bf cf cms ft json tdigest topk ts"), prefix)
 }
 
 // put allows or forbids a command and all its subcommands.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strings"
 	"syscall"
 	"time"
 )
@@ -41,11 +42,16 @@ func NewDialer(given *tls.Config) *Dialer {
 	return &Dialer{config: config, Insecure: given.InsecureSkipVerify}
 }
 
-// Dial connects and makes the handshake within handshakeTimeout; 0 = no limit.
+// Dial connects and makes the handshake within handshakeTimeout; 0 = no limit. addr is HOST:PORT, or the
+// absolute path of a Unix socket.
 func (s *Dialer) Dial(
 	ctx context.Context, d net.Dialer, addr string, handshakeTimeout time.Duration,
 ) (net.Conn, error) {
-	socket, err := d.DialContext(ctx, "tcp", addr)
+	network := "tcp"
+	if strings.HasPrefix(addr, "/") {
+		network = "unix"
+	}
+	socket, err := d.DialContext(ctx, network, addr)
 	if err != nil || s == nil {
 		return socket, err
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"redoubt/raft"
@@ -32,6 +33,9 @@ func (s *Settings) check() error {
 			"--proto-max-bulk-len %s is more than --client-query-buffer-limit %s: such an argument could never arrive",
 			formatBytes(int64(s.MaxBulkBytes)), formatBytes(int64(s.MaxQueryBytes)))
 	}
+	if !s.hasTCP() && !s.HasNoPeers {
+		refuse("--port 0: the other nodes and the tools of a cluster need a port for clients")
+	}
 	if s.DataDir == "" {
 		refuse("--data-dir must not be empty")
 	}
@@ -46,8 +50,12 @@ func (s *Settings) checkExposure(refuse func(string, ...any)) {
 	if !s.ProtectedMode {
 		return
 	}
+	clients := s.exposedAddr()
+	if s.AsRedis {
+		clients = "" // as in Redis, the server refuses each client of another machine
+	}
 	for _, port := range []struct{ flag, addr string }{
-		{"--addr", s.Addr}, {"--http-addr", s.HTTPAddr}, {"--cluster-addr", s.ClusterAddr},
+		{"--addr", clients}, {"--http-addr", s.HTTPAddr}, {"--cluster-addr", s.ClusterAddr},
 	} {
 		if port.addr != "" && !IsLoopback(port.addr) && !s.needsLogin() {
 			refuse("%s %s can be reached from other machines and there is no password: "+
@@ -64,6 +72,16 @@ func (s *Settings) checkExposure(refuse func(string, ...any)) {
 		refuse("--pprof on --http-addr %s would show memory contents to other machines: "+
 			"use a loopback address, or --protected-mode no", s.HTTPAddr)
 	}
+}
+
+// exposedAddr returns an address for clients that other machines can reach, or "".
+func (s *Settings) exposedAddr() string {
+	for _, port := range s.ClientPorts() {
+		if port.Network != "unix" && !IsLoopback(port.Addr) {
+			return port.Addr
+		}
+	}
+	return ""
 }
 
 func (s *Settings) checkPorts(refuse func(string, ...any)) {
@@ -99,11 +117,11 @@ func (s *Settings) Warnings() []string {
 		out = append(out, OpenToAllWarning+"; set --requirepass unless the network is protected")
 	}
 	switch hasPassword := s.RequirePass != "" || s.MasterAuth != ""; {
-	case s.ClusterSecret != "":
+	case s.ClusterSecret != "", s.HasNoPeers:
 	case hasPassword && !IsLoopback(s.PeerAddr):
 		out = append(out,
 			"no cluster secret: anyone who knows the password can act as a node; set --cluster-secret-file")
-	case !hasPassword && (s.ACLFile != "" || !IsLoopback(s.PeerAddr)):
+	case !hasPassword && (s.HasFirstUsers() || !IsLoopback(s.PeerAddr)):
 		out = append(out, "no cluster secret: anyone who can connect to "+s.PeerAddr+
 			" can act as a node; set --cluster-secret-file unless the network is protected")
 	}
@@ -125,10 +143,8 @@ func (s *Settings) Warnings() []string {
 	if s.Fsync && s.ElectionTimeout < 50*time.Millisecond {
 		out = append(out, "the election timeout is short: one slow fsync or a busy host may cause an election")
 	}
-	if ignored := s.ignoredWarning(); ignored != "" {
-		out = append(out, ignored)
-	}
-	return out
+	out = append(out, s.exceededWarning(), s.ignoredWarning())
+	return slices.DeleteFunc(out, func(text string) bool { return text == "" })
 }
 
 // OpenToAllWarning describes a node for which IsOpenToAll is true.
@@ -136,11 +152,11 @@ const OpenToAllWarning = "no password: anyone who can connect to this node can r
 
 // needsLogin reports whether clients need a password. This is also so if the cluster has its own
 // users.
-func (s *Settings) needsLogin() bool { return s.RequirePass != "" || s.ACLFile != "" }
+func (s *Settings) needsLogin() bool { return s.RequirePass != "" || s.HasFirstUsers() }
 
 // IsOpenToAll reports whether other machines can use the keys without a password.
 func (s *Settings) IsOpenToAll() bool {
-	isExposed := !IsLoopback(s.Addr) ||
+	isExposed := s.exposedAddr() != "" ||
 		s.HTTPAddr != "" && !IsLoopback(s.HTTPAddr) ||
 		s.ClusterAddr != "" && !IsLoopback(s.ClusterAddr)
 	return isExposed && !s.ProtectedMode && !s.needsLogin()

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"log/slog"
 	"net"
-	"slices"
-	"strings"
 
 	"redoubt/internal/tlsconf"
 )
@@ -52,7 +50,7 @@ func boundPort(s *Settings) string {
 }
 
 func plainPort(s *Settings) string {
-	if s.TLS == tlsconf.Yes {
+	if s.TLS == tlsconf.Yes || !s.hasTCP() {
 		return "0"
 	}
 	return boundPort(s)
@@ -60,7 +58,7 @@ func plainPort(s *Settings) string {
 
 func tlsPort(s *Settings) string {
 	if s.TLS == tlsconf.No {
-		return "0"
+		return givenTLSPort(s)
 	}
 	return boundPort(s)
 }
@@ -78,16 +76,20 @@ func setPort(s *Settings, port string) {
 	}
 }
 
-// requiredHosts returns the hosts in a value of bind, without the optional ones.
-func requiredHosts(bind string) []string {
-	return slices.DeleteFunc(strings.Fields(bind), func(host string) bool { return host[0] == '-' })
-}
-
 func setHost(s *Settings, bind string) {
-	if hosts := requiredHosts(bind); len(hosts) == 1 {
-		s.Addr = net.JoinHostPort(strings.NewReplacer("::*", "::", "*", "0.0.0.0").Replace(hosts[0]), boundPort(s))
+	if host := mainHost(bind); host != "" {
+		s.Addr = net.JoinHostPort(host, boundPort(s))
 	}
 }
+
+func boundHosts(s *Settings) string {
+	if bind := s.ofRedis["bind"]; bind != "" && mainHost(bind) == boundHost(s) {
+		return bind
+	}
+	return cmp.Or(boundHost(s), "* -::*")
+}
+
+func setDataDir(s *Settings, dir string) { s.DataDir = dir }
 
 func appendFsync(s *Settings) string {
 	if !s.Fsync {

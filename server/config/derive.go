@@ -21,10 +21,9 @@ func (s *Settings) derive() error {
 	if err := s.readSecret("cluster-secret", &s.ClusterSecret, s.ClusterSecretFile); err != nil {
 		return err
 	}
-	if s.ACLFile != "" {
-		if err := CheckUsers(s.ACLFile); err != nil {
-			return fmt.Errorf("--aclfile: %w", err)
-		}
+	s.derivePaths()
+	if err := s.checkFirstUsers(); err != nil {
+		return err
 	}
 	if err := s.readSecret("cluster-secret-second", &s.ClusterSecretSecond, s.ClusterSecretSecondFile); err != nil {
 		return err
@@ -32,6 +31,7 @@ func (s *Settings) derive() error {
 	if limit := queryBytesFor(s.MaxBulkBytes); limit > s.MaxQueryBytes && s.Derives("client-query-buffer-limit") {
 		s.MaxQueryBytes = limit
 	}
+	s.derivePortsOfRedis()
 	if err := s.deriveTLS(); err != nil {
 		return err
 	}
@@ -153,14 +153,17 @@ func (s *Settings) deriveListeners(own *raft.Member) error {
 		return fmt.Errorf("--addr: %w", err)
 	}
 	if s.Derives("peer-addr") {
-		if own != nil {
+		if s.HasNoPeers {
+			addr, _ := OffsetPort(net.JoinHostPort("127.0.0.1", boundPort(s)), PeerPortOffset)
+			s.PeerAddr = cmp.Or(addr, "127.0.0.1:0") // the log records it, for a later start with peers
+		} else if own != nil {
 			_, bus, _ := net.SplitHostPort(own.PeerAddr)
 			s.PeerAddr = net.JoinHostPort(host, bus)
 		} else if s.PeerAddr, err = OffsetPort(s.alone(s.Addr), PeerPortOffset); err != nil {
 			return fmt.Errorf("--peer-addr must be set: %w", err)
 		}
 	}
-	if s.Derives("http-addr") {
+	if s.Derives("http-addr") && !s.HasNoPeers {
 		if s.HTTPAddr, err = OffsetPort(s.Addr, HTTPPortOffset); err != nil {
 			return fmt.Errorf("--http-addr must be set: %w", err)
 		}
@@ -215,6 +218,9 @@ func (s *Settings) deriveAnnounce(own *raft.Member) error {
 // UseListeners replaces port 0 by the ports on which the node listens, so that it tells clients and other nodes
 // its real addresses.
 func (s *Settings) UseListeners(clients, peers net.Addr) {
+	if s.HasNoPeers {
+		return
+	}
 	s.Addr, s.PeerAddr = boundAddr(s.Addr, clients), boundAddr(s.PeerAddr, peers)
 	if s.Cluster == "" && s.Join == "" && !s.Given("announce") {
 		_ = s.deriveAnnounce(nil) // only a given address can be wrong

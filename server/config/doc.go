@@ -6,6 +6,7 @@
 // The other parameters of Redis are in one table, in parameters.go. It says which of them take effect,
 // which are only kept for CONFIG GET, and which values are refused.
 //
-// [Load] reads the settings (load.go, file.go), sets the values that follow from others (derive.go),
-// and refuses contradictions (check.go).
+// [Load] reads the settings (load.go, file.go), sets the values that follow from others (derive.go,
+// listeners.go), and refuses contradictions (check.go). [LoadAsRedis] does so for the command line of
+// redis-server (command_line.go).
 package config

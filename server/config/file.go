@@ -3,46 +3,87 @@ package config
 import (
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 )
 
 // ApplyFile sets the settings of a file in the format of redis.conf: one "name value" per line. A
 // line that begins with # is a comment. Values with spaces need quotes, except for lists.
+// It reports all wrong lines together.
 func (s *Settings) ApplyFile(path, text string) error {
+	var errs []error
 	seen := map[string]int{}
 	for i, line := range strings.Split(text, "\n") {
 		where := fmt.Sprintf("%s:%d", path, i+1)
-		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' {
-			continue
-		}
-		words, err := splitWords(line)
-		if err != nil {
-			return fmt.Errorf("%s: %w", where, err)
-		}
-		name := strings.ToLower(words[0])
+		a, err := parseLine(line, where)
+		_, isRow := Find(a.name)
 		switch {
-		case strings.ContainsAny(name, "=:"): // the value may be a secret
-			return fmt.Errorf("%s: %s: write a space between name and value",
-				where, name[:strings.IndexAny(name, "=:")])
-		case !exists(name):
-			return noSuchSetting(where+": "+words[0], name)
-		case name == "config":
-			return fmt.Errorf("%s: a file cannot refer to another file", where)
-		case takesList(name) && len(words) > 1:
-			words[1] = strings.Join(words[1:], " ")
-		case len(words) != 2:
-			return fmt.Errorf(
-				"%s: %s takes one value, not %d (values with spaces need quotes, comments need a separate line)",
-				where, name, len(words)-1)
-		case seen[name] != 0:
-			return fmt.Errorf("%s: %s is already set in line %d", where, name, seen[name])
+		case err != nil, a.name == "":
+		case a.name == "config":
+			err = fmt.Errorf("%s: a file cannot set config: write include", where)
+		case isRow && !takesList(a.name) && seen[a.name] != 0 && !s.AsRedis: // Redis takes the last line
+			err = fmt.Errorf("%s: %s is already set in line %d", where, a.name, seen[a.name])
+		default:
+			seen[a.name], err = i+1, s.assign(a)
 		}
-		seen[name] = i + 1
-		line := assignment{name: name, value: words[1], origin: "file " + where, label: where + ": " + name}
-		if err := s.assign(line); err != nil {
-			return err
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// parseLine returns an assignment without a name for an empty line or a comment.
+func parseLine(line, where string) (assignment, error) {
+	line = strings.TrimSpace(line)
+	if line == "" || line[0] == '#' {
+		return assignment{}, nil
+	}
+	words, err := splitWords(line)
+	if err != nil {
+		return assignment{}, fmt.Errorf("%s: %w", where, err)
+	}
+	if at := strings.IndexAny(words[0], "=:"); at >= 0 { // the value may be a secret
+		return assignment{}, fmt.Errorf("%s: %s: write a space between name and value", where, words[0][:at])
+	}
+	return assignmentOf(words, "file "+where, where+": "+words[0])
+}
+
+// assignmentOf takes a name and its values.
+func assignmentOf(words []string, origin, label string) (assignment, error) {
+	name, values := strings.ToLower(words[0]), words[1:]
+	switch {
+	case !exists(name):
+		return assignment{}, noSuchSetting(label, name)
+	case len(values) == 0 || len(values) > 1 && !takesList(name):
+		return assignment{}, fmt.Errorf(
+			"%s takes one value, not %d (values with spaces need quotes, comments need a separate line)",
+			label, len(values))
+	}
+	return assignment{name: name, value: strings.Join(values, " "), origin: origin, label: label}, nil
+}
+
+// maxIncludeDepth ends a circle of files.
+const maxIncludeDepth = 16
+
+// include applies the files that match a pattern.
+func (s *Settings) include(a assignment) error {
+	if s.includeDepth >= maxIncludeDepth {
+		return fmt.Errorf("%s: the files include each other", a.label)
+	}
+	paths, _ := filepath.Glob(a.value) // a wrong pattern is taken as a name
+	if paths == nil && !strings.ContainsAny(a.value, "*?[") {
+		paths = []string{a.value}
+	}
+	s.includeDepth++
+	defer func() { s.includeDepth-- }()
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err == nil {
+			err = s.ApplyFile(path, string(text))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", a.label, err)
 		}
 	}
 	return nil

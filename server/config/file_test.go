@@ -20,7 +20,7 @@ func TestFile(t *testing.T) {
 		{"id n1 # the first", ":1: id takes one value, not 4"},
 		{`id "n1`, ":1: no closing quote"},
 		{`id "n1"x`, ":1: there is text after the closing quote"},
-		{"config other", ":1: a file cannot refer to another file"},
+		{"config other", ":1: a file cannot set config"},
 		{"maxclients x", `:1: maxclients: "x" is not a whole number`},
 	}
 	for _, tt := range tests {

@@ -37,6 +37,14 @@ var (
 		return text, nil
 	}}
 
+	fileMode = form{read: func(text string) (string, error) {
+		n, err := strconv.ParseUint(text, 8, 9)
+		if err != nil {
+			return "", errors.New("argument must be an octal number up to 777")
+		}
+		return strconv.FormatUint(n, 8), nil
+	}}
+
 	savePoints = listOf(func(words []string) error {
 		for i, word := range words { // seconds from 1 on, and changes from 0 on, in turn
 			if n, err := strconv.ParseInt(word, 10, 64); err != nil || n < int64(1-i%2) || len(words)%2 != 0 {

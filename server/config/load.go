@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"redoubt/fsm/acl"
 	"redoubt/internal/cli"
 )
 
@@ -22,10 +23,15 @@ func Load(args, environ []string) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
+	return s, s.complete()
+}
+
+// complete derives the other values, and checks all.
+func (s *Settings) complete() error {
 	if err := s.derive(); err != nil {
-		return nil, err
+		return err
 	}
-	return s, s.check()
+	return s.check()
 }
 
 // Read returns the settings without derived values. They may contradict each other.
@@ -34,27 +40,66 @@ func Read(args, environ []string) (*Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, given, path := Default(), slices.Concat(parseEnvironment(environ), flags), ""
-	for _, a := range given {
-		if a.name == "config" {
-			path = a.value
+	return sources{environ: parseEnvironment(environ), flags: flags}.read()
+}
+
+// sources are the places at which a user gives settings, with the lowest priority first. The file of --config
+// comes before them.
+type sources struct {
+	environ []assignment
+	flags   []assignment
+	stdin   string // in the format of the file; it comes after the file
+
+	asRedis bool
+}
+
+// read reports all wrong values together.
+func (from sources) read() (*Settings, error) {
+	s, given := Default(), slices.Concat(from.environ, from.flags)
+	newest := func(name string) (value string) {
+		for _, a := range given {
+			if a.name == name {
+				value = a.value
+			}
 		}
+		return value
 	}
-	if path != "" {
+	s.AsRedis = from.asRedis
+	if s.AsRedis {
+		s.DataDir = "."
+	}
+	var errs []error
+	if newest("defaults") == InContainer {
+		errs = append(errs, s.assignAll(defaultsOfContainers()))
+	}
+	if path := newest("config"); path != "" {
 		text, err := os.ReadFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("reading the file of --config: %w", err)
 		}
-		if err := s.ApplyFile(path, string(text)); err != nil {
-			return nil, err
-		}
+		errs = append(errs, s.ApplyFile(path, string(text)))
 	}
-	for _, a := range given {
-		if err := s.assign(a); err != nil {
-			return nil, err
-		}
+	errs = append(errs, s.ApplyFile("standard input", from.stdin), s.assignAll(given))
+	if err := errors.Join(errs...); err != nil {
+		return nil, err
 	}
 	return &s, nil
+}
+
+// defaultsOfContainers are those of Redis's image. Nobody reaches a port of a container unless it is published.
+func defaultsOfContainers() (all []assignment) {
+	for _, pair := range [][2]string{{"data-dir", "/data"}, {"addr", ":6379"}, {"protected-mode", "no"}} {
+		all = append(all, assignment{name: pair[0], value: pair[1], origin: "container"})
+	}
+	return all
+}
+
+func (s *Settings) assignAll(all []assignment) error {
+	var errs []error
+	for _, a := range all {
+		errs = append(errs, s.assign(a))
+	}
+	return errors.Join(errs...)
 }
 
 // assignment is one value from one source.
@@ -64,6 +109,14 @@ type assignment struct {
 }
 
 func (s *Settings) assign(a assignment) error {
+	switch a.name {
+	case "user":
+		s.userLines = append(s.userLines, acl.HashPasswordsOfLine([]byte("user "+a.value)))
+		return nil
+	case "include":
+		return s.include(a)
+	}
+	a.name = cmp.Or(namesOfValkey[a.name], a.name)
 	row, ok := Find(a.name)
 	if !ok {
 		return s.assignOfRedis(a)
@@ -167,8 +220,8 @@ const (
 	originDerived = "derived"
 )
 
-// Origin returns the source of a setting: "default", "derived", "flag", "environment", "file
-// NAME:LINE", or "file NAME" for a secret in a file of its own.
+// Origin returns the source of a setting: "default", "derived", "container", "flag", "environment",
+// "file NAME:LINE", or "file NAME" for a secret in a file of its own.
 func (s *Settings) Origin(name string) string { return cmp.Or(s.origins[name], originDefault) }
 
 // Given reports whether the user set the value.
@@ -203,5 +256,8 @@ func (s *Settings) Show(w io.Writer) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.ofRedis)) {
 		show(name, s.ofRedis[name])
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.ofCluster)) {
+		show(name, s.ofCluster[name])
 	}
 }

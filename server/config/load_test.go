@@ -338,7 +338,7 @@ func TestRefusals(t *testing.T) {
 		// names
 		{"--requirepas x", "--requirepas: no such setting; did you mean one of requirepass, requirepass-second?"},
 		{"--election 1s", "did you mean election-timeout?"},
-		{"--rename-command FLUSHALL x", "no such setting; deny commands with the rules of users"},
+		{"--rename-command FLUSHALL x", "no such setting; deny the command with a rule"},
 		{"--zzzzzzzz x", "--zzzzzzzz: no such setting"},
 		{"--id", "--id needs a value: --id NAME"},
 		{"--id --addr x", "--id needs a value"},

@@ -6,11 +6,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-
-	"redoubt/internal/tlsconf"
 )
 
-// Parameter is a parameter of Redis 7.2 that is neither a field of Settings nor a setting of the
+// Parameter is a parameter of Redis or Valkey that is neither a field of Settings nor a setting of the
 // cluster.
 type Parameter struct {
 	Name, Alias string
@@ -29,7 +27,11 @@ const (
 	NoEffect    Treatment = "no effect"
 	Limited     Treatment = "no effect, some values are refused"
 	Fixed       Treatment = "other values are refused"
+	Exceeded    Treatment = "other values are accepted only at the start, without effect"
+	Unchecked   Treatment = "no effect, and any value is accepted"
 )
+
+func (t Treatment) hasOneValue() bool { return t == Fixed || t == Exceeded }
 
 // Family has parameters that are treated alike for the same reason.
 type Family struct {
@@ -78,7 +80,7 @@ func (f *Family) applying(apply func(*Settings, string)) *Family {
 
 var families = sync.OnceValue(func() []*Family {
 	return slices.Concat(counterparts(), ignoredForData(),
-		ignoredForReplication(), ignoredForProcess(), limited(), fixed())
+		ignoredForReplication(), ignoredForProcess(), limited(), fixed(), ofOtherVersions())
 })
 
 // Families returns all parameters. The caller must not change them.
@@ -104,17 +106,35 @@ func counterparts() []*Family {
 		family(TakesEffect, "It sets log-level: verbose and notice are info, warning is warn, and nothing is error.",
 			parameter("loglevel", "", oneOf("debug verbose notice warning nothing")),
 		).showing(redisLogLevel).applying(func(s *Settings, value string) { s.LogLevel = logLevels[value] }),
-		family(TakesEffect, "It sets the port of addr. It can be 0 only with tls yes.",
+		family(TakesEffect, "It sets the port of addr. It can be 0 only with TLS or unixsocket.",
 			atStart("port", "", portNumber),
-		).showing(plainPort).applying(setPort).refusing(func(s *Settings, value string) bool {
-			return value == "0" && s.TLS != tlsconf.Yes
+		).showing(plainPort).applying(setPort).refusing(func(s *Settings, _ string) bool {
+			return len(s.ClientPorts()) == 0
 		}),
 		family(TakesEffect,
-			"It sets the host of addr. A node listens on one host, so all others must be optional, as in 127.0.0.1 -::1.",
+			"It is a second port for clients, or with port 0 the only one. With the setting tls, it must be the port of addr.",
+			atStart("tls-port", "", portNumber),
+		).showing(tlsPort).refusing(func(s *Settings, value string) bool { return value != "0" && value != tlsPort(s) }),
+		family(TakesEffect,
+			"The node listens on all these hosts, and one with - before it may be missing. The first sets the host of addr.",
 			atStart("bind", "", hosts),
-		).showing(boundHost).applying(setHost).refusing(func(_ *Settings, value string) bool {
-			return len(requiredHosts(value)) != 1
+		).showing(boundHosts).applying(setHost).refusing(func(_ *Settings, value string) bool {
+			return mainHost(value) == ""
 		}),
+		family(TakesEffect, "The node also listens on this socket, which gets this mode and this group.",
+			atStart("unixsocket", "", anyText),
+			atStart("unixsocketperm", "0", fileMode),
+			atStart("unixsocketgroup", "", anyText)),
+		family(TakesEffect, "It sets data-dir. Relative paths of other settings begin there.",
+			atStart("dir", "", anyText),
+		).showing(func(s *Settings) string { return s.DataDir }).applying(setDataDir),
+		family(TakesEffect, "With daemonize yes, the command returns when the node has loaded its data.",
+			atStart("daemonize", "no", yesOrNo),
+			atStart("pidfile", "", anyText),
+			atStart("logfile", "", anyText)),
+		family(TakesEffect, "The node tells systemd when it has loaded its data. upstart is not accepted.",
+			atStart("supervised", "no", oneOf("upstart systemd auto no")),
+		).refusing(func(_ *Settings, value string) bool { return value == "upstart" }),
 		family(TakesEffect,
 			"A new single node imports these files of Redis from data-dir, once. It never writes them.",
 			atStart("dbfilename", "dump.rdb", anyText),
@@ -157,7 +177,7 @@ func ignoredForData() []*Family {
 			parameter("active-defrag-ignore-bytes", "104857600", size(1)),
 			parameter("active-defrag-max-scan-fields", "1000", between(1, math.MaxInt64)),
 			parameter("jemalloc-bg-thread", "yes", yesOrNo)),
-		family(NoEffect, "Keys expire and are evicted in the order of the log. The leader compares ten keys for each that it evicts.",
+		family(NoEffect, "Keys expire and are evicted in the order of the log. The number of samples is fixed.",
 			parameter("hz", "10", count.clamped(1, 500)),
 			parameter("dynamic-hz", "yes", yesOrNo),
 			parameter("active-expire-effort", "1", between(1, 10)),
@@ -223,8 +243,7 @@ func ignoredForReplication() []*Family {
 
 func ignoredForProcess() []*Family {
 	return []*Family{
-		family(NoEffect, "The log goes to standard error.",
-			atStart("logfile", "", anyText),
+		family(NoEffect, "The log goes to standard error or to logfile.",
 			atStart("syslog-enabled", "no", yesOrNo),
 			atStart("syslog-ident", "redis", anyText),
 			atStart("syslog-facility", "local0", oneOf("user local0 local1 local2 local3 local4 local5 local6 local7")),
@@ -234,7 +253,6 @@ func ignoredForProcess() []*Family {
 			parameter("crash-memcheck-enabled", "yes", yesOrNo)),
 		family(NoEffect,
 			"A node leaves these to the system and to the program that starts it. For threads, see event-loops.",
-			atStart("pidfile", "", anyText),
 			atStart("set-proc-title", "yes", yesOrNo),
 			parameter("proc-title-template", "{title} {listen-addr} {server-mode}", anyText),
 			parameter("oom-score-adj", "no", oneOf("no yes relative absolute")),
@@ -253,8 +271,7 @@ func ignoredForProcess() []*Family {
 		family(NoEffect, "redoubt has nothing that they would allow.",
 			atStart("enable-debug-command", "no", oneOf("no yes local")),
 			atStart("enable-module-command", "no", oneOf("no yes local")),
-			atStart("enable-protected-configs", "no", oneOf("no yes local")),
-			atStart("unixsocketperm", "0", anyText)),
+			atStart("enable-protected-configs", "no", oneOf("no yes local"))),
 		family(NoEffect, "A node always chooses the cipher, and it keeps no cache of TLS sessions.",
 			parameter("tls-prefer-server-ciphers", "no", yesOrNo),
 			parameter("tls-session-cache-size", "20480", count),
@@ -278,9 +295,6 @@ func limited() []*Family {
 				"majority: 0 with one voter, 1 with three, 2 with five. WAIT can ask for more nodes.",
 			parameter("min-replicas-to-write min-slaves-to-write", "0", count),
 		).refusing(exceedsMajority),
-		family(Limited, "A node does not tell a supervisor that it is ready, so only no and auto are accepted.",
-			atStart("supervised", "no", oneOf("upstart systemd auto no")),
-		).refusing(func(_ *Settings, value string) bool { return value != "no" && value != "auto" }),
 	}
 }
 
@@ -292,26 +306,17 @@ func exceedsMajority(s *Settings, value string) bool {
 
 func fixed() []*Family {
 	return []*Family{
-		family(Fixed,
+		family(Exceeded,
 			"Every write goes to the log, because the nodes replicate the log. fsync no makes writes faster and less safe.",
 			parameter("appendonly", "yes", yesOrNo)),
-		family(Fixed,
-			"The data is in data-dir, and a node does not load the files of Redis. Use redoubt import for them.",
-			parameter("dir", "", anyText),
-		).showing(func(s *Settings) string { return s.DataDir }),
 		family(Fixed, "Nodes form a cluster with cluster or join. To copy the data of a Redis, use redoubt import.",
 			parameter("replicaof slaveof", "", anyWords)),
 		family(Fixed, "Every node has all keys. For clients of Redis Cluster, use cluster-addr.",
 			parameter("cluster-enabled", "no", yesOrNo)),
-		family(Fixed, "A node stays in the foreground. Let systemd, a container or the shell run it in the background.",
-			parameter("daemonize", "no", yesOrNo)),
-		family(Fixed, "A node uses only TCP, and it sets neither a source address nor a mark for a firewall.",
-			parameter("unixsocket", "", anyText),
+		family(Fixed, "A node has no RDMA, and it sets neither a source address nor a mark for a firewall.",
+			parameter("rdma-port", "0", portNumber),
 			parameter("bind-source-addr", "", anyText),
 			parameter("socket-mark-id", "0", between(0, math.MaxUint32))),
-		family(Fixed, "A node uses TLS on its normal ports: set tls yes.",
-			parameter("tls-port", "", portNumber),
-		).showing(tlsPort),
 		family(Fixed, "For TLS between the nodes, set tls-replication yes.",
 			parameter("tls-cluster", "", yesOrNo),
 		).showing(tlsCluster),
@@ -329,10 +334,46 @@ func fixed() []*Family {
 	}
 }
 
-// directives says what redoubt has instead of the lines of redis.conf that are no parameters.
+// ofOtherVersions returns the parameters that Redis 7.2 does not have.
+func ofOtherVersions() []*Family {
+	unchecked := func(why, list string) *Family {
+		f := family(Unchecked, why)
+		for _, pair := range strings.Fields(list) {
+			name, usual, _ := strings.Cut(pair, "=")
+			f.Parameters = append(f.Parameters, parameter(name, usual, anyWords))
+		}
+		return f
+	}
+	return []*Family{
+		unchecked("They belong to Redis 8, or to both Redis 8 and Valkey 9.", `
+			aof-load-corrupt-tail-max-size=0 aof-rewrite-cpulist bgsave-cpulist bio-cpulist server-cpulist
+			array-slice-size=4096 array-sparse-kmax=10 array-sparse-kmin=5 cluster-compatibility-sample-ratio=0
+			cluster-slot-migration-handoff-max-lag-bytes=1048576 cluster-slot-migration-write-pause-timeout=10000
+			cluster-slot-stats-enabled=no hide-user-data-from-log=no key-memory-histograms=no lookahead=16
+			max-new-connections-per-cycle=10 max-new-tls-connections-per-cycle=1 replica-full-sync-buffer-limit=0
+			slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128 stream-idmp-duration=100
+			stream-idmp-maxsize=100 vset-force-single-threaded-execution=no`),
+		unchecked("They belong to Valkey 9.", `
+			active-defrag-cycle-us=500 availability-zone cluster-announce-client-ipv4 cluster-announce-client-ipv6
+			cluster-announce-client-port=0 cluster-announce-client-tls-port=0 cluster-blacklist-ttl=60
+			cluster-config-save-behavior=sync cluster-databases=1 cluster-manual-failover-timeout=5000
+			cluster-slot-migration-log-max-len=1000 commandlog-execution-slower-than=10000
+			commandlog-large-reply-max-len=128 commandlog-large-request-max-len=128
+			commandlog-reply-larger-than=1048576 commandlog-request-larger-than=1048576
+			commandlog-slow-execution-max-len=128 dual-channel-replication-enabled=no
+			extended-redis-compatibility=no hash-seed log-timestamp-format=legacy mptcp=no repl-mptcp=no
+			prefetch-batch-max-size=16 rdb-version-check=strict rdma-bind rdma-completion-vector=-1
+			rdma-rx-size=1048576 slot-migration-max-failover-repl-bytes=0 tls-auto-reload-interval=0`),
+		unchecked("They belong to Redis 6 and older.", `
+			gopher-enabled=no list-max-ziplist-entries=512 list-max-ziplist-value=64 lua-replicate-commands=yes
+			use-exit-on-panic=no watchdog-period=0`),
+	}
+}
+
+// directives says what redoubt has instead of the lines of redis.conf that it refuses. It must not ignore
+// rename-command, because that protects data.
 var directives = map[string]string{
-	"rename-command": "deny commands with the rules of users, see aclfile",
-	"user":           "write the users into the file of aclfile",
-	"loadmodule":     "redoubt has no modules",
-	"include":        "a file cannot refer to another file",
+	"rename-command": `deny the command with a rule, such as: user default on >PASSWORD ~* &* +@all -flushall`,
+	"loadmodule":     "redoubt has no modules: remove the line if the application uses none of their commands",
+	"sentinel":       "every node answers the clients of Sentinel, see sentinel-names",
 }

@@ -34,7 +34,7 @@ func (s *Settings) value(p Parameter) string {
 	if p.shows != nil {
 		return p.shows(s)
 	}
-	if value, ok := s.ofRedis[p.Name]; ok && p.Treatment != Fixed {
+	if value, ok := s.ofRedis[p.Name]; ok && !p.Treatment.hasOneValue() {
 		return value
 	}
 	return p.usual
@@ -51,7 +51,7 @@ func (s *Settings) store(p Parameter, value string) {
 }
 
 func (s *Settings) isRefused(p Parameter, value string) bool {
-	return p.Treatment == Fixed && value != s.value(p) || p.refuses != nil && p.refuses(s, value)
+	return p.Treatment.hasOneValue() && value != s.value(p) || p.refuses != nil && p.refuses(s, value)
 }
 
 // redisText is like Text, but numbers have no unit.
@@ -101,7 +101,7 @@ func (s *Settings) SetParameter(name, text string) (why string, exists bool) {
 	}
 	value, err := p.form.read(text)
 	switch {
-	case p.Treatment == Fixed && s.isRefused(p, value):
+	case p.Treatment.hasOneValue() && s.isRefused(p, value):
 		return immutable + ". " + p.Why, true
 	case err != nil:
 		return err.Error(), true
@@ -142,19 +142,31 @@ func (s *Settings) assignOfRedis(a assignment) error {
 		}
 		s.store(p, value)
 		s.origins[p.Name] = a.origin
-	case !fsm.IsSetting([]byte(a.name)):
-		return noSuchSetting(a.label, a.name)
-	case !fsm.IsDefaultSetting(a.name, a.value):
-		return fmt.Errorf("%s: it is a setting of the cluster: run CONFIG SET %s once, on any node", a.label, a.name)
+	case fsm.IsSetting([]byte(a.name)):
+		name, err := fsm.CheckSetting(a.name, a.value)
+		if err != nil {
+			return fmt.Errorf("%s: %w", a.label, err)
+		}
+		s.ofCluster[name], s.origins[name] = a.value, a.origin
 	default:
-		s.origins[a.name] = a.origin
+		return noSuchSetting(a.label, a.name)
 	}
 	return nil
 }
 
+// ClusterSettings returns the settings of the cluster that were given at the start, by name. The caller owns the
+// map. A single node that stands in for Redis has maxmemory among them, so that it replaces a CONFIG SET.
+func (s *Settings) ClusterSettings() map[string]string {
+	all := maps.Clone(s.ofCluster)
+	if s.AsRedis && s.HasNoPeers && s.Given("maxmemory") {
+		all["maxmemory"] = strconv.FormatInt(s.MaxMemoryBytes, 10)
+	}
+	return all
+}
+
 func (s *Settings) checkParameters(refuse func(string, ...any)) {
 	for _, name := range slices.Sorted(maps.Keys(s.ofRedis)) {
-		if p := parameters()[name]; s.isRefused(p, s.ofRedis[name]) {
+		if p := parameters()[name]; p.Treatment != Exceeded && s.isRefused(p, s.ofRedis[name]) {
 			refuse("%s (%s): this value is refused. %s", name, s.Origin(name), p.Why)
 		}
 	}
@@ -164,8 +176,7 @@ func (s *Settings) checkParameters(refuse func(string, ...any)) {
 func (s *Settings) ignoredWarning() string {
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(s.origins)) {
-		_, isRow := Find(name)
-		if p, ok := parameters()[name]; !isRow && (!ok || p.Treatment == NoEffect || p.Treatment == Limited) {
+		if p, ok := parameters()[name]; ok && p.Treatment != TakesEffect && !p.Treatment.hasOneValue() {
 			names = append(names, name)
 		}
 	}
@@ -175,16 +186,29 @@ func (s *Settings) ignoredWarning() string {
 	return "these parameters of Redis have no effect: " + strings.Join(names, ", ")
 }
 
+// exceededWarning is for a user who asks for less than redoubt gives, or is "".
+func (s *Settings) exceededWarning() string {
+	save, hasSave := s.ofRedis["save"]
+	if s.ofRedis["appendonly"] != "no" && (!hasSave || save != "") {
+		return ""
+	}
+	return `appendonly no and save "" do not turn persistence off: every write goes to the log on disk`
+}
+
 // takesList reports whether the value of a setting or parameter may be several words. Such a name may
 // also be in several lines of a file.
 func takesList(name string) bool {
 	row, isRow := Find(name)
-	return isRow && row.Has("list") || parameters()[name].form.isList
+	return isRow && row.Has("list") || parameters()[name].form.isList || name == "user"
 }
 
 // exists reports whether a user may give this name at the start.
 func exists(name string) bool {
 	_, isRow := Find(name)
 	_, isParameter := parameters()[name]
-	return isRow || isParameter || fsm.IsSetting([]byte(name))
+	return isRow || isParameter || fsm.IsSetting([]byte(name)) ||
+		name == "user" || name == "include" || namesOfValkey[name] != ""
 }
+
+// namesOfValkey has the settings for which Valkey has another name.
+var namesOfValkey = map[string]string{"primaryauth": "masterauth", "primaryuser": "masteruser"}

@@ -35,26 +35,26 @@ func TestFlagsOfRedis(t *testing.T) {
 
 func TestRefusedFlagsOfRedis(t *testing.T) {
 	for args, want := range map[string]string{
-		"--appendonly no":                             "appendonly (flag): this value is refused. Every write goes to the log",
-		"--appendfsync always --fsync no":             "only no is accepted",
-		"--slave-serve-stale-data no --reads local":   "only yes is accepted",
-		"--replica-priority 0":                        "Every voter can become the leader",
-		"--supervised systemd":                        "only no and auto",
-		"--dir /data":                                 "The data is in data-dir",
-		"--replicaof 10.0.0.1 6379":                   "redoubt import",
-		"--daemonize yes":                             "stays in the foreground",
-		"--port 0":                                    "only with tls yes",
-		"--tls-port 6380":                             "set tls yes",
-		"--tls-cluster yes":                           "set tls-replication yes",
-		"--tls-ciphers HIGH":                          "cannot be changed",
-		"--tls-key-file-pass hunter2":                 "without a password",
-		"--bind 127.0.0.1 10.0.0.1":                   "listens on one host",
-		"--bind 0.0.0.0":                              "there is no password",
-		"--maxmemory-policy allkeys-random":           "run CONFIG SET maxmemory-policy once",
-		"--hz 1 2":                                    "--hz takes one value, not 2",
-		"--hz often":                                  "--hz: argument couldn't be parsed into an integer",
-		"--save 60":                                   "--save: Invalid save parameters",
-		"--daemonize yes --unixsocket /run/some.sock": "only TCP",
+		"--appendfsync always --fsync no":                 "only no is accepted",
+		"--slave-serve-stale-data no --reads local":       "only yes is accepted",
+		"--replica-priority 0":                            "Every voter can become the leader",
+		"--supervised upstart":                            "upstart is not accepted",
+		"--replicaof 10.0.0.1 6379":                       "redoubt import",
+		"--port 0":                                        "only with TLS or unixsocket",
+		"--tls-port 6380":                                 "TLS needs a certificate",
+		"--cluster-enabled yes":                           "use cluster-addr",
+		"--bind 127.0.0.1 10.0.0.1":                       "there is no password",
+		"--unixsocketperm 999":                            "octal number",
+		"--port 0 --unixsocket s --peer-addr 127.0.0.1:1": "need a port for clients",
+		"--maxmemory-nodes 1":                             "only the nodes can set it",
+		"--tls-cluster yes":                               "set tls-replication yes",
+		"--tls-ciphers HIGH":                              "cannot be changed",
+		"--tls-key-file-pass hunter2":                     "without a password",
+		"--bind 0.0.0.0":                                  "there is no password",
+		"--maxmemory-policy oldest":                       "--maxmemory-policy: argument must be one of",
+		"--hz 1 2":                                        "--hz takes one value, not 2",
+		"--hz often":                                      "--hz: argument couldn't be parsed into an integer",
+		"--save 60":                                       "--save: Invalid save parameters",
 	} {
 		_, err := Load(strings.Fields(args), nil)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
@@ -94,7 +94,7 @@ client-output-buffer-limit pubsub 2mb 0 0`))
 	if c.Addr != "127.0.0.1:7000" || got["save"] != "300 10" || got["hz"] != "30" || c.Output.String() != "normal 1mb 0 0 pubsub 2mb 0 0" {
 		t.Errorf("addr %s, save %q, hz %s, limits %v", c.Addr, got["save"], got["hz"], c.Output)
 	}
-	want := "these parameters of Redis have no effect: hz, maxmemory-policy, notify-keyspace-events, save"
+	want := "these parameters of Redis have no effect: hz, save"
 	if w := c.Warnings(); len(w) != 1 || w[0] != want {
 		t.Errorf("warnings %q, want %q", w, want)
 	}

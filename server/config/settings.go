@@ -88,6 +88,7 @@ type Settings struct {
 	Output             OutputLimits `name:"client-output-buffer-limit" placeholder:"LIMITS" default:"normal 0 0 0 pubsub 32mb 8mb 60" list:"" live:"" help:"Close a client if more bytes of replies and messages wait for it than the first number, or more than the second number for this many seconds; 0 = no limit. Replies never take more than the longest string needs, 512 MB. pubsub applies to clients with subscriptions."`
 
 	ConfigFile  string `name:"config" group:"Process" placeholder:"FILE" help:"File with settings, one \"name value\" per line."`
+	Defaults    string `name:"defaults" enum:"machine,container" default:"machine" help:"container gives other defaults, as in the image of Redis: data-dir /data, addr :6379 and protected-mode no. It has no effect in a file. The container image sets it."`
 	StrictPorts bool   `name:"strict-ports" placeholder:"yes|no" default:"no" help:"If a port is in use, exit with code 2 as for a wrong setting, and not with 1. Then a supervisor does not restart the node, which could take the port while its owner restarts."`
 	LogFormat   string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`
 	LogLevel    string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
@@ -100,6 +101,10 @@ type Settings struct {
 // Derived has the values that no user sets. They follow from the settings or from the machine, or
 // only tests change them.
 type Derived struct {
+	// AsRedis: the node was started as redis-server, see LoadAsRedis.
+	AsRedis bool
+	// HasNoPeers: the node does not listen on PeerAddr, so it is the only member.
+	HasNoPeers bool
 	// Bootstrap is the configuration with which an empty data directory starts: the members of
 	// --cluster, or only this node. It is empty if the node joins a cluster.
 	Bootstrap raft.Configuration
@@ -132,6 +137,10 @@ type Derived struct {
 	origins map[string]string // name of a setting → source of its value
 	ofRedis map[string]string // name of a Parameter → the value that was set; store replaces the map
 	leveler *slog.LevelVar    // all copies of the settings share it
+
+	ofCluster    map[string]string // see ClusterSettings
+	userLines    [][]byte          // with hashes in place of passwords
+	includeDepth int
 }
 
 // Values of lost-data.
@@ -139,6 +148,9 @@ const (
 	RefuseLost  = "refuse"
 	ReplaceLost = "replace"
 )
+
+// InContainer is a value of defaults.
+const InContainer = "container"
 
 // UsersByName is a value of tls-auth-clients-user.
 const UsersByName = "CN"
@@ -152,6 +164,7 @@ func Default() Settings {
 		WriteTimeout:       30 * time.Second,
 		ReportTimeout:      500 * time.Millisecond,
 		origins:            map[string]string{},
+		ofCluster:          map[string]string{},
 		leveler:            new(slog.LevelVar),
 	}}
 	for _, row := range Rows() {

@@ -8,8 +8,10 @@ import (
 
 // SpeaksTLS reports whether any port uses TLS.
 func (s *Settings) SpeaksTLS() bool {
-	return s.TLS != tlsconf.No || s.TLSReplication != tlsconf.No || s.TLSHTTP != tlsconf.No
+	return s.clientsSpeakTLS() || s.TLSReplication != tlsconf.No || s.TLSHTTP != tlsconf.No
 }
+
+func (s *Settings) clientsSpeakTLS() bool { return s.TLS != tlsconf.No || s.hasSecondPort() }
 
 // TLSFiles returns the files of the certificates.
 func (s *Settings) TLSFiles() tlsconf.Files {
@@ -22,6 +24,9 @@ func (s *Settings) deriveTLS() (err error) {
 		if s.Derives(name) {
 			*mode = s.TLS
 		}
+	}
+	if s.HasNoPeers {
+		s.TLSReplication = tlsconf.No
 	}
 	if s.SpeaksTLS() && s.TLSCertFile != "" && s.TLSKeyFile != "" {
 		if s.Certificates, err = tlsconf.Load(s.TLSFiles()); err != nil {
@@ -39,16 +44,16 @@ func (s *Settings) checkTLS(refuse func(string, ...any)) {
 		refuse("--tls-cert-file and --tls-key-file belong together: set both")
 	case f.Cert == "" && s.SpeaksTLS():
 		refuse("TLS needs a certificate: set --tls-cert-file and --tls-key-file")
-	case f.Cert != "" && !s.SpeaksTLS():
+	case f.Cert != "" && !s.SpeaksTLS() && !s.AsRedis:
 		refuse("there is a --tls-cert-file, but no port uses TLS: set --tls yes")
 	}
-	if s.TLS != tlsconf.No && s.TLSAuthClients != tlsconf.No && !hasAuthority {
+	if s.clientsSpeakTLS() && s.TLSAuthClients != tlsconf.No && !hasAuthority {
 		refuse("--tls-auth-clients %s needs the authority of the clients: set --tls-ca-cert-file, or --tls-auth-clients no", s.TLSAuthClients)
 	}
 	if s.TLSReplication != tlsconf.No && !hasAuthority {
 		refuse("--tls-replication %s needs the authority of the nodes: set --tls-ca-cert-file", s.TLSReplication)
 	}
-	if s.TLSClientUser == UsersByName && (s.TLS == tlsconf.No || s.TLSAuthClients == tlsconf.No) {
+	if s.TLSClientUser == UsersByName && (!s.clientsSpeakTLS() || s.TLSAuthClients == tlsconf.No) {
 		refuse("--tls-auth-clients-user needs --tls, and --tls-auth-clients yes or optional")
 	}
 }

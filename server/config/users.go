@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 
@@ -16,6 +17,40 @@ func CheckUsers(file string) error {
 	if err != nil {
 		return err
 	}
+	return checkUsers(lines)
+}
+
+// HasFirstUsers reports whether the start names users, with aclfile or with lines that begin with user.
+func (s *Settings) HasFirstUsers() bool { return s.ACLFile != "" || s.userLines != nil }
+
+// FirstUsers returns these users as ReadUsers does.
+func (s *Settings) FirstUsers() (lines [][]byte, err error) {
+	if s.ACLFile != "" {
+		return ReadUsers(s.ACLFile)
+	}
+	return s.userLines, nil
+}
+
+// UsersFollowTheStart reports whether a single node replaces its users when FirstUsers changes, as Redis does.
+func (s *Settings) UsersFollowTheStart() bool { return s.AsRedis || s.userLines != nil }
+
+func (s *Settings) checkFirstUsers() error {
+	if s.ACLFile == "" {
+		if err := checkUsers(s.userLines); err != nil {
+			return fmt.Errorf("the settings that begin with user: %w", err)
+		}
+		return nil
+	}
+	if s.userLines != nil {
+		return errors.New("--aclfile and settings that begin with user exclude each other: move these into the file")
+	}
+	if err := CheckUsers(s.ACLFile); err != nil {
+		return fmt.Errorf("--aclfile: %w", err)
+	}
+	return nil
+}
+
+func checkUsers(lines [][]byte) error {
 	var texts []string
 	for _, line := range lines {
 		texts = append(texts, string(line))
@@ -26,13 +61,17 @@ func CheckUsers(file string) error {
 	return nil
 }
 
-// ReadUsers returns the lines of a file of users. Passwords are replaced by their hashes.
+// ReadUsers returns the lines of a file of users. Passwords are replaced by their hashes, and comments by
+// empty lines.
 func ReadUsers(file string) (lines [][]byte, err error) {
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
 	for line := range bytes.Lines(text) {
+		if bytes.HasPrefix(bytes.TrimSpace(line), []byte("#")) {
+			line = nil
+		}
 		lines = append(lines, acl.HashPasswordsOfLine(line))
 	}
 	return lines, nil

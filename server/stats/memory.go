@@ -59,6 +59,7 @@ func infoMemory(p *page) {
 	p.bytes("maxmemory", m.limit)
 	p.field("maxmemory_policy", store.Settings.MaxMemoryPolicy())
 	p.field("mem_clients_normal", p.ClientMemoryBytes)
+	p.field("mem_access_table", store.AccessTableBytes)
 	p.field("mem_allocator", "go")
 	p.bytes("used_memory_scripts", uint64(store.CodeBytes)) // their text, because only some compiled scripts are kept
 	p.field("number_of_cached_scripts", store.Scripts)

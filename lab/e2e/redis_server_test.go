@@ -1,0 +1,252 @@
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"redoubt/internal/await"
+	"redoubt/resp"
+	"redoubt/resp/redistest"
+)
+
+// standIn is the program under the name redis-server, in a working directory of its own.
+type standIn struct {
+	t         *testing.T
+	dir, port string
+}
+
+func newStandIn(t *testing.T) *standIn {
+	t.Parallel()
+	dir, err := os.MkdirTemp("", "r") // the path of a socket must be short
+	check(t, err)
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	check(t, os.Symlink(program, filepath.Join(dir, "redis-server")))
+	_, port, _ := net.SplitHostPort(freePorts(t, 1)[0])
+	return &standIn{t, dir, port}
+}
+
+func (s *standIn) path(name string) string { return filepath.Join(s.dir, name) }
+
+// run runs a command line that has daemonize yes, and returns when the node is ready or has ended.
+func (s *standIn) run(args ...string) (output string, err error) {
+	cmd := exec.CommandContext(patience(s.t), s.path("redis-server"), args...)
+	cmd.Dir = s.dir
+	out, err := cmd.CombinedOutput()
+	if pid, _ := os.ReadFile(s.path("pid")); err == nil && pid != nil {
+		s.t.Cleanup(s.kill)
+	}
+	return string(out), err
+}
+
+// start takes a line as a shell does.
+func (s *standIn) start(line string) {
+	s.t.Helper()
+	args := []string{"--daemonize", "yes", "--pidfile", "pid", "--port", s.port}
+	words, _ := resp.SplitWords([]byte(line))
+	for _, word := range words {
+		args = append(args, string(word))
+	}
+	if out, err := s.run(args...); err != nil {
+		s.t.Fatalf("%s: %v\n%s", line, err, out)
+	}
+}
+
+func (s *standIn) kill() {
+	text, err := os.ReadFile(s.path("pid"))
+	if err != nil {
+		return
+	}
+	pid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	check(s.t, err)
+	_ = syscall.Kill(pid, syscall.SIGKILL) // it may have ended by itself
+	await.Until(s.t, "the node has ended", func() bool {
+		lock, err := os.Open(s.path("LOCK"))
+		check(s.t, err)
+		defer lock.Close()
+		return syscall.Flock(int(lock.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) == nil
+	})
+	check(s.t, os.Remove(s.path("pid")))
+}
+
+// want sends commands on one connection without a retry. So the node must be ready.
+func (s *standIn) want(addr string, commandsAndReplies ...string) {
+	s.t.Helper()
+	c, err := resp.Dial(addr, await.Patience)
+	check(s.t, err)
+	defer c.Close()
+	for i := 0; i < len(commandsAndReplies); i += 2 {
+		got, err := c.Do(strings.Fields(commandsAndReplies[i])...)
+		if want := commandsAndReplies[i+1]; err != nil || !strings.Contains(got.String(), want) {
+			s.t.Errorf("%s: %v, %v; want %s", commandsAndReplies[i], got, err, want)
+		}
+	}
+}
+
+func (s *standIn) addr() string { return "127.0.0.1:" + s.port }
+
+func TestSingleNodeTakesTheValuesOfEachStart(t *testing.T) {
+	s := newStandIn(t)
+	check(t, os.WriteFile(s.path("notes.tmp"), nil, 0o600))
+	s.start(`--maxmemory 9mb --maxmemory-policy allkeys-lru --notify-keyspace-events Ex --user a on >old +@all`)
+	s.want(s.addr(), "CONFIG GET maxmemory-policy", "allkeys-lru", "AUTH a old", "OK", "AUTH default x", "OK", "SET k v", "OK",
+		"CONFIG SET notify-keyspace-events K$ maxmemory 5mb lfu-decay-time 7", "OK")
+	s.kill()
+	s.start(`--maxmemory 9mb --notify-keyspace-events Ex --user a on >new +@all`)
+	s.want(s.addr(), "GET k", `"v"`, "CONFIG GET maxmemory-policy", "noeviction", "CONFIG GET maxmemory", "9437184",
+		"CONFIG GET notify-keyspace-events", "xE", "CONFIG GET lfu-decay-time", "7",
+		"AUTH a old", "WRONGPASS", "AUTH a new", "OK", "REDOUBT MEMBER ADD n2 127.0.0.1:1", "--peer-addr")
+	s.kill()
+	s.start("")
+	s.want(s.addr(), "AUTH a new", "WRONGPASS", "GET k", `"v"`)
+	if _, err := os.Stat(s.path("notes.tmp")); err != nil {
+		t.Errorf("a file of the user is gone: %v", err)
+	}
+}
+
+func TestOnlyASocket(t *testing.T) {
+	s := newStandIn(t)
+	for range 2 { // a killed node leaves its socket
+		s.start("--port 0 --unixsocket s --unixsocketperm 640 --logfile log")
+		s.want(s.path("s"), "INCR n", "", "CLIENT LIST", "cmd=client|list")
+		if info, err := os.Stat(s.path("s")); err != nil || info.Mode().Perm() != 0o640 {
+			t.Errorf("the socket: %v, %v", info, err)
+		}
+		run(t, program, "health", "--data-dir", s.dir)
+		if sockets := tcpListenersOf(readFile(t, s.path("pid"))); len(sockets) > 0 {
+			t.Errorf("the node listens on %q", sockets)
+		}
+		await.Until(t, "the line for tools", func() bool {
+			return strings.Contains(readFile(t, s.path("log")), "Ready to accept connections")
+		})
+		s.kill()
+	}
+}
+
+// tcpListenersOf returns the lines of /proc/net/tcp and tcp6 for the listeners of a process.
+func tcpListenersOf(pid string) (lines []string) {
+	descriptors, _ := filepath.Glob("/proc/" + strings.TrimSpace(pid) + "/fd/*")
+	for _, descriptor := range descriptors {
+		link, _ := os.Readlink(descriptor)
+		inode, isSocket := strings.CutPrefix(strings.TrimSuffix(link, "]"), "socket:[")
+		for _, table := range []string{"/proc/net/tcp", "/proc/net/tcp6"} {
+			text, _ := os.ReadFile(table)
+			for line := range strings.Lines(string(text)) {
+				if f := strings.Fields(line); isSocket && f[3] == "0A" && f[9] == inode {
+					lines = append(lines, f[1])
+				}
+			}
+		}
+	}
+	return lines
+}
+
+func TestProtectedModeOfRedis(t *testing.T) {
+	s := newStandIn(t)
+	outside := ""
+	addrs, _ := net.InterfaceAddrs()
+	for _, a := range addrs {
+		if ip := a.(*net.IPNet).IP; ip.To4() != nil && !ip.IsLoopback() {
+			outside = net.JoinHostPort(ip.String(), s.port)
+		}
+	}
+	if outside == "" {
+		t.Skip("the machine has only loopback")
+	}
+	s.start("")
+	s.want(outside, "PING", "DENIED")
+	s.want(s.addr(), "PING", "PONG")
+	if sockets := tcpListenersOf(readFile(t, s.path("pid"))); len(sockets) > 1 {
+		t.Errorf("the node listens on %q", sockets)
+	}
+	s.kill()
+	s.start(`"--requirepass pw"`)
+	s.want(outside, "PING", "NOAUTH", "AUTH pw", "OK")
+}
+
+func TestDaemonReportsAFailedStart(t *testing.T) {
+	s := newStandIn(t)
+	check(t, os.WriteFile(s.path("dump.rdb"), []byte("REDIS0009"), 0o600))
+	if out, err := s.run("--daemonize", "yes", "--port", s.port, "--logfile", "log"); err == nil || !strings.Contains(out, "dump.rdb") {
+		t.Errorf("%v: %s", err, out)
+	}
+}
+
+// Only paths and the port are changed.
+func TestUnchangedFilesOfRedis(t *testing.T) {
+	t.Parallel()
+	files := map[string]string{"Debian": "/etc/redis/redis.conf"}
+	for _, v := range []redistest.Version{redistest.Redis62, redistest.Redis72, redistest.Redis8} {
+		files[string(v)] = filepath.Join(filepath.Dir(v.Program()), "../etc/redis.conf")
+	}
+	for name, file := range files {
+		t.Run(name, func(t *testing.T) {
+			s := newStandIn(t)
+			if _, err := os.ReadFile(file); err != nil {
+				t.Skip(err)
+			}
+			out, err := s.run(file, "--daemonize", "yes", "--port", s.port, "--dir", s.dir, "--pidfile", "pid", "--logfile", "log")
+			if err != nil {
+				t.Fatalf("%v: %s", err, out)
+			}
+			s.want(s.addr(), "SET a 1", "OK")
+		})
+	}
+}
+
+func TestParametersOfNewerServersAreKnown(t *testing.T) {
+	s := newStandIn(t)
+	s.start("")
+	ours := dialRedis(t, s.addr())
+	for _, v := range []redistest.Version{redistest.Redis8, redistest.Valkey9} {
+		theirs := resp.NewClient(redistest.Dial(t, redistest.StartVersion(t, v)), await.Patience)
+		all := must(t, theirs, "CONFIG", "GET", "*").Array
+		for i := 0; i < len(all); i += 2 {
+			isSecret := regexp.MustCompile(`^(master|primary)(auth|user)$`).MatchString(all[i].Str)
+			if !isSecret && len(must(t, ours, "CONFIG", "GET", all[i].Str).Array) == 0 {
+				t.Errorf("%s of %s is unknown", all[i].Str, v)
+			}
+		}
+		rules := []string{"ACL", "SETUSER", "u"}
+		for _, name := range must(t, theirs, "COMMAND", "LIST").Array {
+			rules = append(rules, "-"+name.Str)
+		}
+		must(t, ours, rules...)
+	}
+}
+
+func TestClusterTakesOnlyItsFirstValues(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, "--maxmemory-policy", "allkeys-lfu", "--notify-keyspace-events", "Ex")
+	c.startAll()
+	n := c.nodes[0]
+	wantPolicy := func(policy string) {
+		t.Helper()
+		wantReply(t, dialRedis(t, n.Addr), "CONFIG GET maxmemory-policy", fmt.Sprintf(`["maxmemory-policy" %q]`, policy))
+	}
+	c.await("the first values", func() bool {
+		return strings.Contains(must(t, dialRedis(t, n.Addr), "CONFIG", "GET", "notify*").String(), "xE")
+	})
+	wantPolicy("allkeys-lfu")
+	for _, n := range c.nodes {
+		c.await("the end of the first start", func() bool {
+			text, _ := os.ReadFile(filepath.Join(n.DataDir, "LAST-START"))
+			return strings.Contains(string(text), "maxmemory-policy")
+		})
+	}
+	must(t, dialRedis(t, n.Addr), "CONFIG", "SET", "maxmemory-policy", "noeviction")
+	n.Kill()
+	added := c.joining("n4", c.nodes[1])
+	for _, n := range []*testNode{n, added} {
+		c.start(n)
+		c.await("the warning", func() bool { return strings.Contains(n.logText(), "is not in force") })
+		wantPolicy("noeviction")
+	}
+}
