@@ -72,17 +72,17 @@ func policyNames() (names []string) {
 	return names
 }
 
-func (s *Settings) policy() *evictionPolicy { return &policies[s[maxMemoryPolicy]] }
+func (s *Settings) policy() evictionPolicy { return policies[s[maxMemoryPolicy]] }
 
 // isByAge reports whether the leader chooses the victims.
-func (p *evictionPolicy) isByAge() bool { return p.order >= byLastAccess }
+func (p evictionPolicy) isByAge() bool { return p.order >= byLastAccess }
 
 // needsAccesses reports whether reads matter for the order.
-func (p *evictionPolicy) needsAccesses() bool {
+func (p evictionPolicy) needsAccesses() bool {
 	return p.order == byLastAccess || p.order == byFrequency
 }
 
-func (p *evictionPolicy) allows(r *keyspace.Record) bool {
+func (p evictionPolicy) allows(r *keyspace.Record) bool {
 	return !r.IsLock() && (r.ExpireAt != 0 || !p.isVolatile)
 }
 
@@ -316,7 +316,7 @@ const (
 
 // samplesPerVictim returns among how many keys one is a victim. An exact LFU evicts a new key before its counter
 // can grow. It then follows a moving hot set more slowly than Redis does.
-func (p *evictionPolicy) samplesPerVictim() int {
+func (p evictionPolicy) samplesPerVictim() int {
 	if p.order == byFrequency {
 		return 4
 	}
