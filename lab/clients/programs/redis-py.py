@@ -12,7 +12,9 @@ def connect(mode, addresses):
     if mode == "sentinel":
         return redis.sentinel.Sentinel(pairs).master_for("redoubt")
     if mode == "cluster":
-        return redis.cluster.RedisCluster(startup_nodes=[redis.cluster.ClusterNode(*p) for p in pairs])
+        # After ten MOVED, 4.3 asks for the nodes again, keeps their old roles, and finds no primary.
+        options = {"reinitialize_steps": 0} if redis.__version__ < "5" else {}
+        return redis.cluster.RedisCluster(startup_nodes=[redis.cluster.ClusterNode(*p) for p in pairs], **options)
     return redis.Redis(*pairs[0])
 
 
