@@ -117,7 +117,8 @@ func (s *executor) deniedInBatch(c *Command) acl.Denial {
 
 // readsAllKeys reports whether the user may also read keys that the command does not name.
 func (c *call) readsAllKeys() bool {
-	return c.user == 0 && !c.store.checksDefault || ReadsAllKeys(c.store.users, c.user, c.spec, c.args)
+	return c.user == 0 && !c.store.checksDefault || c.user == acl.Node ||
+		ReadsAllKeys(c.store.users, c.user, c.spec, c.args)
 }
 
 // ReadsAllKeys reports whether a user may run a command that reads keys it does not name.

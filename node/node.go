@@ -117,7 +117,7 @@ func (n *Node) run(ctx context.Context) error {
 	n.tasks.Go(func() { n.reloadCertificates(ctx) })
 	values, err := n.readStartValues()
 	n.server.HoldClients(values != nil || err != nil)
-	failed := make(chan error, len(n.clients)+3)
+	failed := make(chan error, len(n.clients)+4)
 	if err != nil {
 		failed <- err
 	}
@@ -129,7 +129,7 @@ func (n *Node) run(ctx context.Context) error {
 		n.stopLoading()
 		return err
 	}
-	n.tasks.Go(func() { n.takeStartValues(ctx, values) })
+	n.tasks.Go(func() { n.takeStartValues(ctx, values, failed) })
 	n.tasks.Go(func() { n.reportStart(ctx) })
 	n.tasks.Go(func() { n.showExpiry(ctx) })
 	n.tasks.Go(func() { n.showLimits(ctx) })
@@ -203,11 +203,14 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 	if err != nil {
 		return nil, "", err
 	}
-	dir := wal.Dir{Path: c.DataDir, FS: n.program.Disk}
+	dir := n.dir()
 	id, found, err := ownIdentity(c, dir)
 	if err == nil && !found {
 		id, origin, err = n.create(ctx, dir)
 		n.isFounder = len(id.Bootstrap.Members) > 1
+	} else if volume := findVolume(c); volume != nil && found {
+		n.program.Log.Warn("a file of Redis is ignored, because the directory has redoubt's data",
+			"event", "import", "file", volume.Name())
 	}
 	if err != nil {
 		return nil, "", err

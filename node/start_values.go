@@ -1,22 +1,19 @@
 package node
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"os"
-	"path/filepath"
+	"reflect"
 	"slices"
-	"syscall"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/resp"
+	"redoubt/wal"
 )
 
 // The settings of the cluster and its users are in the log. Redis takes them from its command line at each start.
@@ -26,73 +23,67 @@ import (
 //   - A founding member of a larger cluster proposes them once. They replace only defaults.
 //   - Any other member warns about values that are not in force. A restart of one node must not change all.
 
-// lastStartName is a file in the data directory. A node that was never given such values has none.
-const lastStartName = "LAST-START"
-
-// lastStart is the content of that file.
+// lastStart is in a file of the data directory. A node that was never given such values has none.
 type lastStart struct {
 	Settings []string `json:",omitempty"` // the names that were given
-	Users    string   `json:",omitempty"` // a hash of the users that were given
+	HasUsers bool     `json:",omitempty"`
 	// IsFounder: the node has not proposed its values to its new cluster yet.
 	IsFounder bool `json:",omitempty"`
 }
 
-// maxFounderWait is how long clients wait for the first values when the cluster has a leader. These need command
-// level 4, which a cluster reaches only when all members run.
-const maxFounderWait = 5 * time.Second
+const (
+	// maxFounderWait is how long clients wait for the first values when the cluster has a leader. These need
+	// command level 4, which a cluster reaches only when all members run.
+	maxFounderWait = 5 * time.Second
+	// startRetry is the time between two attempts, for example while the disk is full.
+	startRetry = 500 * time.Millisecond
+)
 
 // startValues are the values of this start.
 type startValues struct {
-	settings map[string]string
-	users    [][]byte
-	now      lastStart
-	before   lastStart
+	settings   map[string]string
+	now, saved lastStart
 }
+
+func (n *Node) dir() wal.Dir { return wal.Dir{Path: n.config.DataDir, FS: n.program.Disk} }
 
 // readStartValues returns nil if there is nothing to do.
 func (n *Node) readStartValues() (*startValues, error) {
-	c := n.config
-	v := &startValues{settings: c.ClusterSettings()}
-	v.now.Settings = slices.Sorted(maps.Keys(v.settings))
-	text, err := os.ReadFile(filepath.Join(c.DataDir, lastStartName))
-	if err == nil {
-		_ = json.Unmarshal(text, &v.before) // a crash may leave a part, which is like a missing file
-	} else if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
-		return nil, err
+	v := &startValues{settings: n.config.ClusterSettings()}
+	v.now = lastStart{Settings: slices.Sorted(maps.Keys(v.settings)), HasUsers: n.config.UsersFollowTheStart()}
+	if err := n.dir().LoadLastStart(&v.saved); errors.As(err, new(*wal.CorruptError)) {
+		return nil, err // load reports other errors of the directory
 	}
-	switch {
-	case !c.UsersFollowTheStart():
-		v.before.Users = ""
-	case c.HasFirstUsers():
-		if v.users, err = c.FirstUsers(); err != nil {
-			return nil, err
-		}
-		v.now.Users = fmt.Sprintf("%x", sha256.Sum256(bytes.Join(v.users, []byte("\n"))))
-	}
-	if len(v.settings)+len(v.before.Settings) == 0 && v.now.Users+v.before.Users == "" {
+	if len(v.now.Settings)+len(v.saved.Settings) == 0 && !v.now.HasUsers && !v.saved.HasUsers {
 		return nil, nil
 	}
 	return v, nil
 }
 
-// takeStartValues is called when the node is open.
-func (n *Node) takeStartValues(ctx context.Context, v *startValues) {
-	defer n.server.HoldClients(false)
+// takeStartValues is called when the node is open. Clients wait until it has succeeded, because an old password or
+// an old policy must not stay in force. It repeats a command that the cluster refuses. Other errors stop the node.
+func (n *Node) takeStartValues(ctx context.Context, v *startValues, failed chan<- error) {
 	if v == nil {
 		return
 	}
-	var err error
+	take := n.proposeToCluster
 	if n.isSingle() {
-		err = n.putIntoForce(ctx, v)
-	} else {
-		v.before.IsFounder = v.before.IsFounder || n.isFounder
-		err = n.proposeToCluster(ctx, v)
+		take = n.putIntoForce
+	}
+	err := take(ctx, v)
+	for logged := ""; resp.ErrorCode(err) != "" && await.Time(ctx, startRetry) == nil; err = take(ctx, v) {
+		if err.Error() != logged {
+			logged = err.Error()
+			n.program.Log.Error("the settings and users of this start are not in force yet", "event", "config", "err", err)
+		}
 	}
 	if err == nil {
-		err = n.writeLastStart(v.now)
+		err = n.saveLastStart(v, v.now)
 	}
-	if err != nil && ctx.Err() == nil {
-		n.program.Log.Error("the settings and users of this start may not be in force", "event", "config", "err", err)
+	if err == nil {
+		n.server.HoldClients(false)
+	} else if ctx.Err() == nil {
+		failed <- fmt.Errorf("the settings and users of this start: %w", err)
 	}
 }
 
@@ -101,35 +92,42 @@ func (n *Node) isSingle() bool {
 	return len(s.Config.Members) == 1 && s.Config.Members[0].ID == s.ID
 }
 
+// putIntoForce writes only what differs, so most starts need no room on the disk.
 func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
-	if err := n.awaitLevel(ctx, fsm.Level4); err != nil {
-		return err
-	}
 	wanted := maps.Clone(v.settings)
-	for _, name := range v.before.Settings {
+	for _, name := range v.saved.Settings {
 		if text, ok := fsm.DefaultSetting(name); ok && !slices.Contains(v.now.Settings, name) {
 			wanted[name] = text
 		}
 	}
-	if changed := n.notInForce(wanted); len(changed) > 0 { // a start must not need room on the disk
-		if err := n.server.SetClusterSettings(ctx, changed, false); err != nil {
+	// After a crash, the next start must know of all that this one may have changed.
+	both := lastStart{Settings: slices.Sorted(maps.Keys(wanted)), HasUsers: v.now.HasUsers || v.saved.HasUsers}
+	if err := cmp.Or(n.saveLastStart(v, both), n.awaitLevel(ctx, fsm.Level4)); err != nil {
+		return err
+	}
+	if changed := n.notInForce(wanted); len(changed) > 0 {
+		if err := n.server.SetClusterSettings(changed, false); err != nil {
 			return err
 		}
 	}
-	if v.now.Users == v.before.Users {
+	if !both.HasUsers {
 		return nil
 	}
-	return n.server.ReplaceUsers(ctx, v.users)
+	users, err := n.config.FirstUsers()
+	if err != nil || n.server.HasUsers(users) {
+		return err
+	}
+	return n.server.ReplaceUsers(users)
 }
 
 func (n *Node) proposeToCluster(ctx context.Context, v *startValues) error {
-	if v.before.IsFounder && len(v.settings) > 0 {
+	if (n.isFounder || v.saved.IsFounder) && len(v.settings) > 0 {
 		if err := n.found(ctx, v); err != nil {
 			return err
 		}
 	}
 	n.server.HoldClients(false)
-	if err := n.awaitLevel(ctx, fsm.LowestLevel); err != nil {
+	if err := await.Done(ctx, "the state", func() (bool, error) { return n.server.IsCurrent(), nil }); err != nil {
 		return err
 	}
 	other := n.notInForce(v.settings)
@@ -137,20 +135,16 @@ func (n *Node) proposeToCluster(ctx context.Context, v *startValues) error {
 		n.program.Log.Warn("a value of this start is not in force, because the cluster has another: "+
 			"to change that, run CONFIG SET on any node", "event", "config", "setting", name, "given", other[name])
 	}
-	if v.before.Users != "" && v.now.Users != v.before.Users {
+	if users, err := n.config.FirstUsers(); err == nil && v.now.HasUsers && !n.server.HasUsers(users) {
 		n.program.Log.Warn("the users of this start are not in force, because the cluster has its own: "+
 			"to change them, run ACL SETUSER or ACL LOAD on any node", "event", "config")
-		v.now.Users = v.before.Users // so the next start warns again
 	}
 	return nil
 }
 
 // found gives a new cluster its first values.
 func (n *Node) found(ctx context.Context, v *startValues) error {
-	if err := n.writeLastStart(v.before); err != nil { // a restart before the end begins again
-		return err
-	}
-	if err := n.awaitLevel(ctx, fsm.LowestLevel); err != nil {
+	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true}), n.awaitLevel(ctx, fsm.LowestLevel)); err != nil {
 		return err
 	}
 	release := time.AfterFunc(maxFounderWait, func() {
@@ -161,7 +155,7 @@ func (n *Node) found(ctx context.Context, v *startValues) error {
 	if err := n.awaitLevel(ctx, fsm.Level4); err != nil {
 		return err
 	}
-	return n.server.SetClusterSettings(ctx, v.settings, true)
+	return n.server.SetClusterSettings(v.settings, true)
 }
 
 // awaitLevel returns when the node has the current state, and that has a command level.
@@ -179,7 +173,13 @@ func (n *Node) notInForce(values map[string]string) map[string]string {
 	return other
 }
 
-func (n *Node) writeLastStart(content lastStart) error {
-	text, _ := json.Marshal(content) // it has only strings and a bool
-	return writeIfChanged(filepath.Join(n.config.DataDir, lastStartName), string(text)+"\n")
+func (n *Node) saveLastStart(v *startValues, content lastStart) error {
+	if reflect.DeepEqual(content, v.saved) {
+		return nil
+	}
+	if err := n.dir().SaveLastStart(content); err != nil {
+		return err
+	}
+	v.saved = content
+	return nil
 }

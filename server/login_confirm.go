@@ -90,11 +90,8 @@ func (c *conn) confirmPassword(name, password []byte) *acl.User {
 		c.releaseSlot()
 		return nil
 	}
-	id, password := u.ID, slices.Clone(password)
-	isOfNode := u.Name == acl.DefaultUser && c.server.settings.load().accepts(password)
-	c.noteLogin(confirmed, func(users *acl.Users) bool {
-		return users.ByID(id).Accepts(password) || isOfNode && users.Default().IsOn()
-	})
+	id, password, v := u.ID, slices.Clone(password), c.server.settings.load()
+	c.noteLogin(confirmed, func(users *acl.Users) bool { return v.logsIn(users.ByID(id), password) })
 	return u
 }
 

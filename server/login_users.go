@@ -127,18 +127,22 @@ func (s *Server) login(name, password []byte) *acl.User {
 	return s.userWith(name, password)
 }
 
-// userWith is login with the users that this node knows now. requirepass is one more password of
-// the default user. If it is set, the default user cannot log in without a password.
+// userWith is login with the users that this node knows now.
 func (s *Server) userWith(name, password []byte) *acl.User {
-	u := s.users.Load().Named(string(name))
+	if u := s.users.Load().Named(string(name)); s.settings.load().logsIn(u, password) {
+		return u
+	}
+	return nil
+}
+
+// logsIn reports whether a user, who may be nil, has this password. requirepass is one more password of the
+// default user. If it is set, the default user cannot log in without a password.
+func (v *values) logsIn(u *acl.User, password []byte) bool {
 	right := u.Accepts(password)
-	if v := s.settings.load(); v.RequirePass != "" && string(name) == acl.DefaultUser && u.IsOn() {
-		right = v.accepts(password) || right && !u.NeedsNoPassword()
+	if v.RequirePass != "" && u != nil && u.Name == acl.DefaultUser && u.IsOn() {
+		return v.accepts(password) || right && !u.NeedsNoPassword()
 	}
-	if !right {
-		return nil
-	}
-	return u
+	return right
 }
 
 // accepts compares hashes, so that the duration reveals nothing about the password.

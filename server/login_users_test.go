@@ -1,6 +1,7 @@
 package server
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"log/slog"
@@ -763,4 +764,22 @@ func TestLastNodeAcceptsNothing(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	await.Until(t, "the node knows it", func() bool { return !nodes[0].IsCurrent() })
+}
+
+// A login is provisional while the values of the start are not in force. These take the old password away.
+func TestOldPasswordEndsWithTheUsersOfTheStart(t *testing.T) {
+	t.Parallel()
+	s := start(t, func(v *config.Settings) { v.RequirePass = "new" })
+	dial(t, "tcp", s.addr).do(t, "AUTH new", "ACL SETUSER default >old")
+	s.HoldClients(true)
+	w := dial(t, "tcp", s.addr)
+	w.want(t, "AUTH old", "+OK\r\n")
+	if err := s.ReplaceUsers(nil); err != nil {
+		t.Fatal(err)
+	}
+	s.HoldClients(false)
+	w.send(t, "GET k\r\n")
+	if reply, _ := bufio.NewReader(w.Conn).ReadString('\n'); reply == "$-1\r\n" {
+		t.Error("the client is still logged in")
+	}
 }

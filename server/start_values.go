@@ -1,12 +1,12 @@
 package server
 
 import (
-	"context"
 	"maps"
 	"slices"
 
 	"redoubt/fsm"
-	"redoubt/resp"
+	"redoubt/fsm/acl"
+	"redoubt/server/config"
 )
 
 // Settings of the cluster and users are in the log, but a user may give them at the start, as for Redis. Package
@@ -19,7 +19,7 @@ func (s *Server) HoldClients(isHeld bool) { s.isHeld.Store(isHeld) }
 func (s *Server) isStarting() bool { return s.isHeld.Load() || s.awaitsUsers() }
 
 // SetClusterSettings is CONFIG SET. With onlyDefaults, it keeps the settings that somebody has changed.
-func (s *Server) SetClusterSettings(ctx context.Context, values map[string]string, onlyDefaults bool) error {
+func (s *Server) SetClusterSettings(values map[string]string, onlyDefaults bool) error {
 	args := [][]byte{[]byte("SET")}
 	if onlyDefaults {
 		args = append(args, []byte("INIT"))
@@ -27,21 +27,18 @@ func (s *Server) SetClusterSettings(ctx context.Context, values map[string]strin
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		args = append(args, []byte(name), []byte(values[name]))
 	}
-	return s.executeUntilCertain(ctx, commandOf(0, "REDOUBT", args...))
+	return errorOf(s.execute(commandOf(0, "REDOUBT", args...)))
+}
+
+// HasUsers reports whether ReplaceUsers would change nothing.
+func (s *Server) HasUsers(lines [][]byte) bool {
+	settings := s.node.Status().Store.Settings
+	options := acl.Options{Level: fsm.HighestLevel, AllChannels: settings.Has("acl-pubsub-default", "allchannels")}
+	wanted, err := config.ParseUsers(lines, options)
+	return err == nil && wanted.File() == s.users.Load().File()
 }
 
 // ReplaceUsers is ACL LOAD with these lines.
-func (s *Server) ReplaceUsers(ctx context.Context, lines [][]byte) error {
-	return s.executeUntilCertain(ctx, usersCommand("LOAD", append(slices.Clip(lines), nil))) // it needs one line
-}
-
-// executeUntilCertain repeats a command while the cluster has no leader. It may be executed more than once.
-func (s *Server) executeUntilCertain(ctx context.Context, c fsm.Command) error {
-	for {
-		err := errorOf(s.execute(c))
-		isPassing := slices.Contains([]string{"CLUSTERDOWN", "TRYAGAIN", "UNCERTAIN"}, resp.ErrorCode(err))
-		if !isPassing || !s.sleep(ctx, firstUsersEvery) {
-			return err
-		}
-	}
+func (s *Server) ReplaceUsers(lines [][]byte) error {
+	return errorOf(s.execute(usersCommand("LOAD", append(slices.Clip(lines), nil)))) // it needs one line
 }

@@ -138,7 +138,7 @@ func writeSynced(f FS, path string, data []byte) error {
 // directory of a user, with other files that end in the same way.
 func isTemp(name string) bool {
 	base, ok := strings.CutSuffix(name, tempSuffix)
-	own := []string{identityName, highWaterName, runsName, ballastName, ResetUserName, divergedName}
+	own := []string{identityName, highWaterName, runsName, ballastName, ResetUserName, lastStartName, divergedName}
 	return name == pendingName || ok && (slices.Contains(own, base) || strings.HasSuffix(base, snapshotSuffix))
 }
 

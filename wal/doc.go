@@ -13,6 +13,7 @@
 //	                whether the log was closed
 //	RUNS            the starts of this directory, a frame that was durable about a second ago,
 //	                and the versions of the other members' directories (runs.go)
+//	LAST-START      which settings of the cluster the newest start was given, if any
 //	LOCK            locked by the process that uses the directory (flock)
 //	BALLAST         reserved space, released when the disk is full
 //	wal/<seq>       segments, named after their first frame, 20 digits

@@ -31,6 +31,8 @@ const (
 // state of this node differ from the others.
 const ResetUserName = "RESET-USER"
 
+const lastStartName = "LAST-START"
+
 // Identity says which node and cluster a data directory belongs to. It is written when the
 // directory is created, and by every Recover.
 type Identity struct {

@@ -57,3 +57,12 @@ func (d Dir) store(name string, v any) error {
 	}
 	return writeFile(d.FS, d.path(name), data)
 }
+
+// LoadLastStart reads what SaveLastStart has saved into v. Without such a file, v stays unchanged.
+func (d Dir) LoadLastStart(v any) error {
+	_, err := d.load(lastStartName, v)
+	return err
+}
+
+// SaveLastStart durably saves what a node must remember of the settings of its start.
+func (d Dir) SaveLastStart(v any) error { return wrap(d.store(lastStartName, v)) }

@@ -149,6 +149,7 @@ func TestCommandsOfAnAOF(t *testing.T) {
 		{"unknown script", aof("EVALSHA " + itsID + " 0"), "error: NOSCRIPT"},
 		{"a script calls an unknown command", aof(`EVAL "redis.call('JSON.SET','a')" 0`), "error: Unknown Redis command"},
 		{"functions", aof(`FUNCTION LOAD "#!lua name=l\nredis.register_function('f',function() redis.call('INCR','a') end)"; FCALL f 0`), "0/a=1"},
+		{"a command that needs all rights", aof("SET a 1; RPUSH l x; SORT l BY nosort GET a STORE m; DEL l m"), "0/a=1"},
 		{"no change of data", aof("PING; PFCOUNT h; PFDEBUG TODENSE h; PUBLISH c m"), ""},
 
 		{"unknown command", setA + aof("XCFGSET s"), `error: appendonly.aof: byte 27: redoubt refuses ["XCFGSET" "s"] in database 0: ERR unknown command`},

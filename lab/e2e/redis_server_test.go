@@ -111,6 +111,16 @@ func TestSingleNodeTakesTheValuesOfEachStart(t *testing.T) {
 	}
 }
 
+func TestUsersOfTheStartReplaceAllOthers(t *testing.T) {
+	s := newStandIn(t)
+	check(t, os.WriteFile(s.path("users"), []byte("user a on >a +@all\n"), 0o600))
+	s.start("--aclfile users")
+	s.want(s.addr(), "ACL SETUSER b on >b", "OK")
+	s.kill()
+	s.start("--aclfile users")
+	s.want(s.addr(), "AUTH b b", "WRONGPASS", "AUTH a a", "OK")
+}
+
 func TestOnlyASocket(t *testing.T) {
 	s := newStandIn(t)
 	for range 2 { // a killed node leaves its socket

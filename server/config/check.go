@@ -36,6 +36,9 @@ func (s *Settings) check() error {
 	if !s.hasTCP() && !s.HasNoPeers {
 		refuse("--port 0: the other nodes and the tools of a cluster need a port for clients")
 	}
+	if s.pipe != "" && s.Process().Daemonize {
+		refuse(`daemonize yes reads the settings again, so %s must be a regular file: for a pipe, write "-"`, s.pipe)
+	}
 	if s.DataDir == "" {
 		refuse("--data-dir must not be empty")
 	}

@@ -69,5 +69,8 @@ func cutFlag(args []string) (words, rest []string, err error) {
 	if isSave && len(words) == 1 {
 		words = append(words, "")
 	}
+	if isSave && words[1] == `""` { // from a list in YAML
+		words[1] = ""
+	}
 	return words, rest, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -60,7 +61,18 @@ func assignmentOf(words []string, origin, label string) (assignment, error) {
 			"%s takes one value, not %d (values with spaces need quotes, comments need a separate line)",
 			label, len(values))
 	}
+	if name == "user" { // a password may have spaces
+		values = slices.Concat(values[:1], hashPasswords(values[1:]))
+	}
 	return assignment{name: name, value: strings.Join(values, " "), origin: origin, label: label}, nil
+}
+
+// readFile notes a file that cannot be read twice.
+func (s *Settings) readFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() || strings.HasPrefix(path, "/dev/") {
+		s.pipe = path
+	}
+	return os.ReadFile(path)
 }
 
 // maxIncludeDepth ends a circle of files.
@@ -71,14 +83,15 @@ func (s *Settings) include(a assignment) error {
 	if s.includeDepth >= maxIncludeDepth {
 		return fmt.Errorf("%s: the files include each other", a.label)
 	}
-	paths, _ := filepath.Glob(a.value) // a wrong pattern is taken as a name
+	pattern := s.inDir(a.value)
+	paths, _ := filepath.Glob(pattern) // a wrong pattern is taken as a name
 	if paths == nil && !strings.ContainsAny(a.value, "*?[") {
-		paths = []string{a.value}
+		paths = []string{pattern}
 	}
 	s.includeDepth++
 	defer func() { s.includeDepth-- }()
 	for _, path := range paths {
-		text, err := os.ReadFile(path)
+		text, err := s.readFile(path)
 		if err == nil {
 			err = s.ApplyFile(path, string(text))
 		}

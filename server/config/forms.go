@@ -37,6 +37,13 @@ var (
 		return text, nil
 	}}
 
+	primary = form{isList: true, read: func(text string) (string, error) {
+		if strings.EqualFold(text, "no one") {
+			return "", nil
+		}
+		return text, nil
+	}}
+
 	fileMode = form{read: func(text string) (string, error) {
 		n, err := strconv.ParseUint(text, 8, 9)
 		if err != nil {

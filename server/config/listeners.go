@@ -103,21 +103,21 @@ func (s *Settings) derivePortsOfRedis() {
 	}
 }
 
-// derivePaths makes paths relative to dir. Redis changes into this directory.
-func (s *Settings) derivePaths() {
-	dir := s.ofRedis["dir"]
-	inDir := func(path string) string {
-		if dir == "" || path == "" || filepath.IsAbs(path) {
-			return path
-		}
+// inDir makes a path relative to dir. Redis changes into this directory.
+func (s *Settings) inDir(path string) string {
+	if dir := s.ofRedis["dir"]; dir != "" && path != "" && !filepath.IsAbs(path) {
 		return filepath.Join(dir, path)
 	}
+	return path
+}
+
+func (s *Settings) derivePaths() {
 	for _, path := range []*string{&s.ACLFile, &s.TLSCertFile, &s.TLSKeyFile, &s.TLSCAFile, &s.TLSCADir} {
-		*path = inDir(*path)
+		*path = s.inDir(*path)
 	}
 	for _, name := range []string{"unixsocket", "logfile", "pidfile"} {
 		if path := s.ofRedis[name]; path != "" {
-			s.store(parameters()[name], inDir(path))
+			s.store(parameters()[name], s.inDir(path))
 		}
 	}
 }

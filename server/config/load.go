@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -73,7 +72,7 @@ func (from sources) read() (*Settings, error) {
 		errs = append(errs, s.assignAll(defaultsOfContainers()))
 	}
 	if path := newest("config"); path != "" {
-		text, err := os.ReadFile(path)
+		text, err := s.readFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("reading the file of --config: %w", err)
 		}
@@ -120,6 +119,9 @@ func (s *Settings) assign(a assignment) error {
 	row, ok := Find(a.name)
 	if !ok {
 		return s.assignOfRedis(a)
+	}
+	if s.AsRedis {
+		a.value = row.withinMaximum(a.value)
 	}
 	if err := s.Set(row, a.value); err != nil {
 		return fmt.Errorf("%s: %w", a.label, err)

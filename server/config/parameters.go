@@ -289,7 +289,7 @@ func limited() []*Family {
 		).refusing(func(s *Settings, value string) bool { return s.Reads == "local" && value == "no" }),
 		family(Limited, "Every voter can become the leader, so 0 is not accepted.",
 			parameter("replica-priority slave-priority", "100", count),
-		).refusing(func(_ *Settings, value string) bool { return value == "0" }),
+		).refusing(func(s *Settings, value string) bool { return value == "0" && !s.HasNoPeers }),
 		family(Limited,
 			"A write is confirmed when a majority of the voters has it. So the highest value is the number of followers in a "+
 				"majority: 0 with one voter, 1 with three, 2 with five. WAIT can ask for more nodes.",
@@ -310,7 +310,7 @@ func fixed() []*Family {
 			"Every write goes to the log, because the nodes replicate the log. fsync no makes writes faster and less safe.",
 			parameter("appendonly", "yes", yesOrNo)),
 		family(Fixed, "Nodes form a cluster with cluster or join. To copy the data of a Redis, use redoubt import.",
-			parameter("replicaof slaveof", "", anyWords)),
+			parameter("replicaof slaveof", "", primary)),
 		family(Fixed, "Every node has all keys. For clients of Redis Cluster, use cluster-addr.",
 			parameter("cluster-enabled", "no", yesOrNo)),
 		family(Fixed, "A node has no RDMA, and it sets neither a source address nor a mark for a firewall.",
@@ -352,7 +352,7 @@ func ofOtherVersions() []*Family {
 			cluster-slot-stats-enabled=no hide-user-data-from-log=no key-memory-histograms=no lookahead=16
 			max-new-connections-per-cycle=10 max-new-tls-connections-per-cycle=1 replica-full-sync-buffer-limit=0
 			slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128 stream-idmp-duration=100
-			stream-idmp-maxsize=100 vset-force-single-threaded-execution=no`),
+			repl-rdb-channel=yes aof-disable-auto-gc=no stream-idmp-maxsize=100 vset-force-single-threaded-execution=no`),
 		unchecked("They belong to Valkey 9.", `
 			active-defrag-cycle-us=500 availability-zone cluster-announce-client-ipv4 cluster-announce-client-ipv6
 			cluster-announce-client-port=0 cluster-announce-client-tls-port=0 cluster-blacklist-ttl=60

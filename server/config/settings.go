@@ -141,6 +141,7 @@ type Derived struct {
 	ofCluster    map[string]string // see ClusterSettings
 	userLines    [][]byte          // with hashes in place of passwords
 	includeDepth int
+	pipe         string // a file of settings that cannot be read again
 }
 
 // Values of lost-data.

@@ -149,6 +149,14 @@ func (r Row) checkLimits(n int64, text string) error {
 	return invalid{why, fmt.Sprintf("argument must be between %d and %d inclusive", low, high)}
 }
 
+// withinMaximum lowers a size that is too large. Users of Redis raise limits far beyond what they need.
+func (r Row) withinMaximum(text string) string {
+	if n, ok := fsm.ParseMemory(text); ok && r.Placeholder == inBytes && n > r.limit("max", math.MaxInt64) {
+		return r.Tag.Get("max")
+	}
+	return text
+}
+
 func (r Row) limit(key string, otherwise int64) int64 {
 	if !r.Has(key) {
 		return otherwise

@@ -31,8 +31,10 @@ func (s *Settings) FirstUsers() (lines [][]byte, err error) {
 	return s.userLines, nil
 }
 
-// UsersFollowTheStart reports whether a single node replaces its users when FirstUsers changes, as Redis does.
-func (s *Settings) UsersFollowTheStart() bool { return s.AsRedis || s.userLines != nil }
+// UsersFollowTheStart reports whether FirstUsers replace those of a single node at each start, as in Redis.
+func (s *Settings) UsersFollowTheStart() bool {
+	return s.AsRedis && s.ACLFile != "" || s.userLines != nil
+}
 
 func (s *Settings) checkFirstUsers() error {
 	if s.ACLFile == "" {
@@ -51,14 +53,34 @@ func (s *Settings) checkFirstUsers() error {
 }
 
 func checkUsers(lines [][]byte) error {
+	_, err := ParseUsers(lines, acl.Options{Level: fsm.HighestLevel})
+	return err
+}
+
+// ParseUsers returns the users that a new cluster gets from these lines.
+func ParseUsers(lines [][]byte, o acl.Options) (*acl.Users, error) {
 	var texts []string
 	for _, line := range lines {
 		texts = append(texts, string(line))
 	}
-	if _, errText := fsm.NewUsers().Load(texts, acl.Options{Level: fsm.HighestLevel}); errText != "" {
-		return errors.New(strings.TrimPrefix(errText, "ERR "))
+	users, errText := fsm.NewUsers().Load(texts, o)
+	if errText != "" {
+		return nil, errors.New(strings.TrimPrefix(errText, "ERR "))
 	}
-	return nil
+	return users, nil
+}
+
+// deriveRequirePass follows Redis: if the users give the default user a password, requirepass does not count. It
+// may be an old password that the file still has.
+func (s *Settings) deriveRequirePass() {
+	if !s.AsRedis || !s.HasNoPeers || s.RequirePass == "" {
+		return
+	}
+	lines, _ := s.FirstUsers() // checkFirstUsers has reported an error
+	users, err := ParseUsers(lines, acl.Options{Level: fsm.HighestLevel})
+	if err == nil && len(users.Default().Passwords()) > 0 && !users.Default().Accepts([]byte(s.RequirePass)) {
+		s.RequirePass, s.origins["requirepass"] = "", originDerived
+	}
 }
 
 // ReadUsers returns the lines of a file of users. Passwords are replaced by their hashes, and comments by
@@ -75,4 +97,14 @@ func ReadUsers(file string) (lines [][]byte, err error) {
 		lines = append(lines, acl.HashPasswordsOfLine(line))
 	}
 	return lines, nil
+}
+
+func hashPasswords(rules []string) (hashed []string) {
+	for _, rule := range rules {
+		if strings.HasPrefix(rule, ">") {
+			rule = string(acl.HashPasswords([][]byte{[]byte(rule)})[0])
+		}
+		hashed = append(hashed, rule)
+	}
+	return hashed
 }
