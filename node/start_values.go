@@ -61,7 +61,7 @@ func (n *Node) readStartValues() (*startValues, error) {
 }
 
 // takeStartValues is called when the node is open. Clients wait until it has succeeded, because an old password or
-// an old policy must not stay in force. It repeats a command that the cluster refuses. Other errors stop the node.
+// an old policy must not stay in force. It repeats a command that is refused for now. Other errors stop the node.
 func (n *Node) takeStartValues(ctx context.Context, v *startValues, failed chan<- error) {
 	if v == nil {
 		return
@@ -71,7 +71,7 @@ func (n *Node) takeStartValues(ctx context.Context, v *startValues, failed chan<
 		take = n.putIntoForce
 	}
 	err := take(ctx, v)
-	for logged := ""; resp.ErrorCode(err) != "" && await.Time(ctx, startRetry) == nil; err = take(ctx, v) {
+	for logged := ""; mayEnd(err) && await.Time(ctx, startRetry) == nil; err = take(ctx, v) {
 		if err.Error() != logged {
 			logged = err.Error()
 			n.program.Log.Error("the settings and users of this start are not in force yet", "event", "config", "err", err)
@@ -87,6 +87,8 @@ func (n *Node) takeStartValues(ctx context.Context, v *startValues, failed chan<
 	}
 }
 
+func mayEnd(err error) bool { return resp.IsUnavailable(err) || resp.ErrorCode(err) == "MISCONF" }
+
 func (n *Node) isSingle() bool {
 	s := n.handle.Recent()
 	return len(s.Config.Members) == 1 && s.Config.Members[0].ID == s.ID
@@ -94,6 +96,14 @@ func (n *Node) isSingle() bool {
 
 // putIntoForce writes only what differs, so most starts need no room on the disk.
 func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
+	if err := n.awaitLevel(ctx, fsm.Level4); err != nil {
+		return err
+	}
+	if n.keepsOwnUsers(v) {
+		v.now.HasUsers = false
+		n.program.Log.Warn("the users of aclfile are not in force, because the data directory has others: "+
+			"run ACL LOAD to take those of the file, or ACL SAVE to keep these", "event", "config")
+	}
 	wanted := maps.Clone(v.settings)
 	for _, name := range v.saved.Settings {
 		if text, ok := fsm.DefaultSetting(name); ok && !slices.Contains(v.now.Settings, name) {
@@ -102,7 +112,7 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 	}
 	// After a crash, the next start must know of all that this one may have changed.
 	both := lastStart{Settings: slices.Sorted(maps.Keys(wanted)), HasUsers: v.now.HasUsers || v.saved.HasUsers}
-	if err := cmp.Or(n.saveLastStart(v, both), n.awaitLevel(ctx, fsm.Level4)); err != nil {
+	if err := n.saveLastStart(v, both); err != nil {
 		return err
 	}
 	if changed := n.notInForce(wanted); len(changed) > 0 {
@@ -118,6 +128,16 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 		return err
 	}
 	return n.server.ReplaceUsers(users)
+}
+
+// keepsOwnUsers reports whether the state has users that have never followed the aclfile. Version 0.1.0 promised
+// to keep them, and the image passes the same flags to redis-server now.
+func (n *Node) keepsOwnUsers(v *startValues) bool {
+	if !v.now.HasUsers || v.saved.HasUsers || n.config.ACLFile == "" || n.server.AwaitsUsers() {
+		return false
+	}
+	users, err := n.config.FirstUsers()
+	return err == nil && !n.server.HasUsers(users)
 }
 
 func (n *Node) proposeToCluster(ctx context.Context, v *startValues) error {

@@ -50,7 +50,11 @@ func (v *values) maxSlots() int {
 func (s *Server) admit(socket netpoll.Conn) *conn {
 	v := s.settings.load()
 	if v.ProtectedMode && !s.needsPassword(v) && !isLoopback(socket.Addrs().Remote) {
-		s.refuse(socket, metrics.RejectedAuth, resp.ErrProtectedMode)
+		text := resp.ErrProtectedMode
+		if !s.knowsLogin(acl.DefaultUser) {
+			text = resp.ErrLoading // the users of the start may have a password
+		}
+		s.refuse(socket, metrics.RejectedAuth, text)
 		return nil
 	}
 	c := newConn(s, socket)

@@ -134,21 +134,31 @@ func (c *conn) isConfirmed(cmd *servedCommand, args [][]byte) bool {
 	return !waits || cmd.spec.Class != command.Session || c.mayRun(cmd, args)
 }
 
-// mayTryLogin replies LOADING to other users than default until the node has read any users. After
-// WRONGPASS a client would give up.
+// mayTryLogin replies LOADING until the node knows the user. After WRONGPASS a client would give up.
 func (c *conn) mayTryLogin(cmd *servedCommand, args [][]byte) bool {
 	var name []byte
 	if cmd.name == "auth" && len(args) == 3 {
 		name = args[1]
+	} else if cmd.name == "auth" {
+		name = []byte(acl.DefaultUser)
 	} else if cmd.name == "hello" {
 		h, _ := parseHello(args, c.proto)
 		name = h.user
 	}
-	if name == nil || string(name) == acl.DefaultUser || c.server.users.Load() != c.server.starting || !c.loading {
+	if name == nil || !c.loading || c.server.knowsLogin(string(name)) {
 		return true
 	}
 	c.reject(cmd, resp.ErrLoading)
 	return false
+}
+
+// knowsLogin is for a node that loads. An operator needs requirepass most while the cluster has no leader.
+func (s *Server) knowsLogin(name string) bool {
+	v := s.settings.load()
+	if name == acl.DefaultUser && (v.RequirePass != "" || !v.HasFirstUsers()) {
+		return true
+	}
+	return s.users.Load() != s.starting && !(v.HasFirstUsers() && s.isHeld.Load())
 }
 
 // confirmationFor returns how new the users must be for a command.

@@ -264,8 +264,8 @@ func usersAtStart(v *values) *acl.Users {
 	return users
 }
 
-// awaitsUsers reports whether a new cluster does not have the users of aclfile yet.
-func (s *Server) awaitsUsers() bool {
+// AwaitsUsers reports whether a new cluster does not have the users of aclfile yet.
+func (s *Server) AwaitsUsers() bool {
 	return s.users.Load() == s.starting && s.settings.load().HasFirstUsers()
 }
 
@@ -275,7 +275,7 @@ const firstUsersEvery = 50 * time.Millisecond
 // TakeFirstUsers writes the users of aclfile into the log of a new cluster. Clients must wait
 // meanwhile. It returns when the node knows the users, or when ctx ends.
 func (s *Server) TakeFirstUsers(ctx context.Context) {
-	for logged := ""; s.awaitsUsers() && s.sleep(ctx, firstUsersEvery); {
+	for logged := ""; s.AwaitsUsers() && s.sleep(ctx, firstUsersEvery); {
 		if !s.takesWrites() || s.isHeld.Load() { // acl-pubsub-default comes first
 			continue
 		}

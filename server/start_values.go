@@ -16,7 +16,7 @@ import (
 func (s *Server) HoldClients(isHeld bool) { s.isHeld.Store(isHeld) }
 
 // isStarting reports whether clients must wait for settings or users.
-func (s *Server) isStarting() bool { return s.isHeld.Load() || s.awaitsUsers() }
+func (s *Server) isStarting() bool { return s.isHeld.Load() || s.AwaitsUsers() }
 
 // SetClusterSettings is CONFIG SET. With onlyDefaults, it keeps the settings that somebody has changed.
 func (s *Server) SetClusterSettings(values map[string]string, onlyDefaults bool) error {

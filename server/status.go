@@ -140,7 +140,7 @@ func (s *Server) Checks() []status.Check {
 			checks = append(checks, status.Check{Name: p.Name, Detail: p.Text})
 		}
 	}
-	if s.awaitsUsers() {
+	if s.AwaitsUsers() {
 		checks = append(checks, status.Check{Name: "users", Detail: "the users of aclfile are not in force yet"})
 	}
 	if s.isHeld.Load() {

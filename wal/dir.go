@@ -139,7 +139,8 @@ func writeSynced(f FS, path string, data []byte) error {
 func isTemp(name string) bool {
 	base, ok := strings.CutSuffix(name, tempSuffix)
 	own := []string{identityName, highWaterName, runsName, ballastName, ResetUserName, lastStartName, divergedName}
-	return name == pendingName || ok && (slices.Contains(own, base) || strings.HasSuffix(base, snapshotSuffix))
+	_, _, _, isSnapshot := parseSnapshotID(strings.TrimSuffix(base, snapshotSuffix))
+	return name == pendingName || ok && (slices.Contains(own, base) || isSnapshot)
 }
 
 // removeTemps removes the temporary files of interrupted writes.

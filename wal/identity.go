@@ -117,7 +117,8 @@ func (d Dir) checkNew() (isUnfinished bool, err error) {
 			return false, wrap(err)
 		}
 		if _, _, err := d.FS.Stat(d.path(pendingName)); err != nil || name != snapshotsName {
-			return false, corrupt(d.path(identityName), 0, "the file is missing, but %s exists", name)
+			return false, corrupt(d.path(identityName), 0,
+				"the file is missing, but %s exists (if that is not from redoubt, choose another data directory)", name)
 		}
 		isUnfinished = true
 	}

@@ -191,7 +191,8 @@ func (v *Volume) Load(
 	case now == nil || now.stamp() != v.stamp():
 		return nil, refuse("the files have changed during the import: stop the Redis that writes them")
 	case c.MaxBytes > 0 && store.MemoryBytes() > c.MaxBytes:
-		return nil, refuse("the data of %s needs %s, but maxmemory is %s: raise it. No key is evicted for an import",
+		return nil, refuse("the data of %s needs %s, but maxmemory is %s: raise it, or move the file away "+
+			"to start empty. No key is evicted for an import",
 			v.chosen.name, megabytes(store.MemoryBytes()), megabytes(c.MaxBytes))
 	case isStandby(store):
 		return nil, refuse("%s is from a target of redoubt follow, so its keys do not have their real expiry: "+

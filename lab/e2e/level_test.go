@@ -205,7 +205,7 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		if code := c.awaitExit(n); code != exitLevel {
 			t.Errorf("%s ended with code %d, want %d", n.ID, code, exitLevel)
 		}
-		const text = "a newer version of redoubt is needed: the cluster is at command level 4, and this version has no level above 3\n"
+		const text = "a newer version of redoubt is needed: the cluster is at command level 5, and this version has no level above 4\n"
 		if log := n.logText(); !strings.HasSuffix(log, text) {
 			t.Errorf("the last words of %s are not %q", n.ID, text)
 		}

@@ -100,7 +100,7 @@ func TestSingleNodeTakesTheValuesOfEachStart(t *testing.T) {
 		"CONFIG SET notify-keyspace-events K$ maxmemory 5mb lfu-decay-time 7", "OK")
 	s.kill()
 	s.start(`--maxmemory 9mb --notify-keyspace-events Ex --user a on >new +@all`)
-	s.want(s.addr(), "GET k", `"v"`, "CONFIG GET maxmemory-policy", "noeviction", "CONFIG GET maxmemory", "9437184",
+	s.want(s.addr(), "GET k", `"v"`, "CONFIG GET maxmemory-policy", "noeviction", "CONFIG GET maxmemory", "5242880",
 		"CONFIG GET notify-keyspace-events", "xE", "CONFIG GET lfu-decay-time", "7",
 		"AUTH a old", "WRONGPASS", "AUTH a new", "OK", "REDOUBT MEMBER ADD n2 127.0.0.1:1", "--peer-addr")
 	s.kill()
@@ -119,6 +119,25 @@ func TestUsersOfTheStartReplaceAllOthers(t *testing.T) {
 	s.kill()
 	s.start("--aclfile users")
 	s.want(s.addr(), "AUTH b b", "WRONGPASS", "AUTH a a", "OK")
+}
+
+// Version 0.1.0 read the file only once, so a directory may have users that the file lacks.
+func TestFileReplacesUsersOnlyAfterItHasMatchedThem(t *testing.T) {
+	s := newStandIn(t)
+	check(t, os.WriteFile(s.path("users"), []byte("user a on >a +@all\n"), 0o600))
+	s.start("")
+	s.want(s.addr(), "ACL SETUSER b on >b +@all", "OK")
+	for _, step := range []string{"PING", "ACL SAVE"} {
+		s.kill()
+		s.start("--aclfile users")
+		s.want(s.addr(), "AUTH b b", "OK", "AUTH default x", "OK", step, "")
+	}
+	s.kill()
+	s.start("--aclfile users")
+	s.want(s.addr(), "ACL SETUSER c on >c", "OK")
+	s.kill()
+	s.start("--aclfile users")
+	s.want(s.addr(), "AUTH c c", "WRONGPASS", "AUTH b b", "OK")
 }
 
 func TestOnlyASocket(t *testing.T) {

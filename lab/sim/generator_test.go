@@ -55,8 +55,10 @@ func TestGeneratorUsesTheCommandTable(t *testing.T) {
 			sent[spec.Name] = true
 		}
 	}
+	// The first changes a setting. Nodes may differ in the others, so only the scripts of evict.go call them.
+	elsewhere := []string{"redoubt|import", "object|freq", "object|idletime"}
 	for _, f := range forms {
-		if !sent[f.Name] && f.Name != "redoubt|import" { // it changes a setting
+		if !sent[f.Name] && !slices.Contains(elsewhere, f.Name) {
 			t.Errorf("no client sends %s", f.Name)
 		}
 	}

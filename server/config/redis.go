@@ -155,14 +155,8 @@ func (s *Settings) assignOfRedis(a assignment) error {
 }
 
 // ClusterSettings returns the settings of the cluster that were given at the start, by name. The caller owns the
-// map. A single node that stands in for Redis has maxmemory among them, so that it replaces a CONFIG SET.
-func (s *Settings) ClusterSettings() map[string]string {
-	all := maps.Clone(s.ofCluster)
-	if s.AsRedis && s.HasNoPeers && s.Given("maxmemory") {
-		all["maxmemory"] = strconv.FormatInt(s.MaxMemoryBytes, 10)
-	}
-	return all
-}
+// map. It never has maxmemory: a start that replaced the limit of a CONFIG SET could evict keys.
+func (s *Settings) ClusterSettings() map[string]string { return maps.Clone(s.ofCluster) }
 
 func (s *Settings) checkParameters(refuse func(string, ...any)) {
 	for _, name := range slices.Sorted(maps.Keys(s.ofRedis)) {
