@@ -47,7 +47,7 @@ const (
 
 // showSecrets raises and resolves the problems of the cluster secret.
 func (n *Node) showSecrets() {
-	if n.restrictsClients.Load() && n.transport.AcceptsAnybody() {
+	if n.restrictsClients.Load() && n.transport.AcceptsAnybody() && !n.config.HasNoPeerPort {
 		n.machine.Raise(machine.Problem{
 			Name: problemNoSecret,
 			Text: "users restrict the clients, but anybody who can connect to the port for nodes " +

@@ -34,6 +34,7 @@ type Config struct {
 
 	// PeerListener accepts connections of the other members. The node closes it.
 	PeerListener   net.Listener
+	HasNoPeerPort  bool            // nobody can connect to PeerListener
 	PeerAddr       string          // optional: where other nodes reach PeerListener
 	ClusterAddr    string          // optional, see peer.Identity
 	ClusterSecrets []string        // optional, see peer.Config

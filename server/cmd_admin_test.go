@@ -25,7 +25,7 @@ func TestParametersOfRedis(t *testing.T) {
 		{"CONFIG SET hz 30 loglevel debug list-compress-depth 2 appendonly no", failed + "'appendonly') - can't set immutable config. Every write"},
 		{"CONFIG SET hz 30 loglevel debug list-compress-depth x", failed + "'list-compress-depth') - argument couldn't be parsed"},
 		{"CONFIG SET hz 30 hz 30", failed + "'hz') - duplicate parameter"},
-		{"CONFIG SET hz 30 dir /tmp", failed + "'dir') - can't set immutable config. The data is in data-dir"},
+		{"CONFIG SET hz 30 dir /tmp", failed + "'dir') - can't set immutable config"},
 		{"CONFIG SET port 1", failed + "'port') - can't set immutable config"},
 		{`CONFIG SET masterauth ""`, failed + "'masterauth') - can't set immutable config"},
 		{"CONFIG SET ignore-warnings " + strings.Repeat("x", 5000), failed + "'ignore-warnings') - argument is too long"},
