@@ -265,7 +265,7 @@ func TestTLSSettingsThatAreWrong(t *testing.T) {
 		{[]string{"--tls", "yes", "--tls-cert-file", f.Cert, "--tls-key-file", f.Key}, "set --tls-ca-cert-file"},
 		{[]string{"--tls", "yes", "--tls-cert-file", filepath.Join(t.TempDir(), "none.crt"), "--tls-key-file", f.Key}, "none.crt"},
 		{[]string{"--tls", "maybe"}, "none of no, optional, yes"},
-		{[]string{"--tls-port", "6380"}, "tls yes"},
+		{[]string{"--tls-port", "6380"}, "set --tls-cert-file and --tls-key-file"},
 		{[]string{"--tls-protocols", "SSLv3"}, "SSLv3"},
 		{append(settingsOf("yes", f), "--tls-auth-clients", "no", "--tls-auth-clients-user", "CN"), "--tls-auth-clients yes or optional"},
 	} {
