@@ -39,6 +39,8 @@ cp -r "$REDIS_TREE"/{runtest,tests,utils} "$tests"
 cat lab/redis-suite.skip "$skipped" >"$work/skipped"
 # The first tests of these files also work with an external server.
 sed -i '1s/ external:skip//' "$tests"/tests/unit/{pubsubshard,acl,acl-v2}.tcl
+# So do the tests of the eviction policies.
+sed -i '/^start_server/{N;/small integers are shared/s/ external:skip//}' "$tests"/tests/unit/maxmemory.tcl
 options=(--durable --ignore-digest)
 if [ "${version%.*}" = 7.0 ]; then
 	# Redis 7.2 has other encodings for lists and sets, and its own tests check them.
@@ -74,6 +76,7 @@ echo "tests of Redis $version, through the $role on port $port"
 failed=0
 for unit in "${units[@]}"; do
 	redis-cli -p $port acl deluser bob >/dev/null # several units create this user and leave it behind
+	redis-cli -p $port config set maxmemory auto maxmemory-policy noeviction >/dev/null
 	(cd "$tests" && ./runtest --host 127.0.0.1 --port $port --baseport $((port + 100)) "${options[@]}" \
 		--skipfile "$work/skipped" --single "$unit" \
 		--tags "-needs:debug -needs:repl -needs:save -needs:reset -needs:pfdebug") ||
