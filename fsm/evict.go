@@ -310,18 +310,10 @@ const (
 
 	maxVictims = 4096 // of one entry; they take some milliseconds
 	// Keys are compared in samples of sampleRuns runs.
-	sampleRuns    = 20
-	sampleRunKeys = 16
+	sampleRuns       = 20
+	sampleRunKeys    = 16
+	samplesPerVictim = 10
 )
-
-// samplesPerVictim returns among how many keys one is a victim. An exact LFU evicts a new key before its counter
-// can grow. It then follows a moving hot set more slowly than Redis does.
-func (p evictionPolicy) samplesPerVictim() int {
-	if p.order == byFrequency {
-		return 4
-	}
-	return 10
-}
 
 // waitsForVictims reports whether the current entry leaves the excess to the leader. It never evicts more than it
 // has added. So after the limit was lowered, the right keys go.
@@ -387,7 +379,10 @@ func (s *Store) VictimsEntry(seed uint64) []byte {
 		if len(sample) == 0 {
 			break
 		}
-		for _, c := range sample[:max(len(sample)/s.settings.policy().samplesPerVictim(), 1)] {
+		if s.settings.policy().order == byFrequency {
+			sample = withoutRecent(sample)
+		}
+		for _, c := range sample[:max(len(sample)/samplesPerVictim, 1)] {
 			isNamed[c.victim] = true
 			lacking -= s.space.RecordBytes(c.db, c.place, c.key)
 			for _, n := range [...]uint64{uint64(c.db), uint64(c.place), c.version} {
@@ -403,6 +398,15 @@ type candidate struct {
 	victim
 	key  []byte // it points into the keyspace
 	rank access.Rank
+}
+
+// withoutRecent removes the third of a ranked sample that was used last, like the window of W-TinyLFU (Einziger,
+// Friedman and Manes 2017). A pure LFU evicts a new key before its counter can grow, and keeps the old hot set.
+func withoutRecent(sample []candidate) []candidate {
+	slices.SortStableFunc(sample, func(a, b candidate) int { return cmp.Compare(b.rank.IdleMs(), a.rank.IdleMs()) })
+	sample = sample[:len(sample)-len(sample)/3]
+	slices.SortStableFunc(sample, func(a, b candidate) int { return cmp.Compare(a.rank, b.rank) })
+	return sample
 }
 
 // rankedSample returns random keys that are not named yet, with the lowest rank first. Few keys are all in it.

@@ -278,6 +278,20 @@ func TestVictimsAreTheColdKeys(t *testing.T) {
 	}
 }
 
+// New keys have the lowest counters. They must stay long enough to be read.
+func TestLFUGivesNewKeysTime(t *testing.T) {
+	c := newCache(t, "allkeys-lfu")
+	c.each(3000, "SET old# v")
+	c.each(3000, "GET old#")
+	c.nowMs += 1000
+	c.each(200, "SET new# v")
+	c.limitTo(c.leader.MemoryBytes() / 2)
+	evictAsLeader(c.leader, c.follower)
+	if n := keysWith(c.follower, "new"); n < 196 {
+		t.Errorf("%d new keys of 200 are left", n)
+	}
+}
+
 // Something happens between the choice of the victims and their entry.
 func TestVictimsAreOnlyAdvice(t *testing.T) {
 	for line, evicted := range map[string]uint64{

@@ -92,6 +92,9 @@ type Rank int64
 
 func newRank(counter uint8, idleMs int64) Rank { return Rank(counter)<<48 - Rank(min(idleMs, 1<<47)) }
 
+// IdleMs returns the idle time that a rank was made of.
+func (r Rank) IdleMs() int64 { return int64(-r) & (1<<48 - 1) }
+
 // Rank returns the rank of a key.
 func (t *Table) Rank(k Key) Rank {
 	c := t.find(k.Hash)
