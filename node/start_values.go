@@ -131,13 +131,14 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 }
 
 // keepsOwnUsers reports whether the state has users that have never followed the aclfile. Version 0.1.0 promised
-// to keep them, and the image passes the same flags to redis-server now.
+// to keep them, and the image passes the same flags to redis-server now. But a file that asks for a login always
+// wins over an open node.
 func (n *Node) keepsOwnUsers(v *startValues) bool {
 	if !v.now.HasUsers || v.saved.HasUsers || n.config.ACLFile == "" || n.server.AwaitsUsers() {
 		return false
 	}
 	users, err := n.config.FirstUsers()
-	return err == nil && !n.server.HasUsers(users)
+	return err == nil && !n.server.HasUsers(users) && !n.server.IsMoreOpenThan(users)
 }
 
 func (n *Node) proposeToCluster(ctx context.Context, v *startValues) error {

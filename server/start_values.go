@@ -38,6 +38,13 @@ func (s *Server) HasUsers(lines [][]byte) bool {
 	return err == nil && wanted.File() == s.users.Load().File()
 }
 
+// IsMoreOpenThan reports whether clients need no login now, but would need one with these users.
+func (s *Server) IsMoreOpenThan(lines [][]byte) bool {
+	wanted, err := config.ParseUsers(lines, acl.Options{Level: fsm.HighestLevel})
+	isOpen := err == nil && wanted.Default().IsOn() && wanted.Default().NeedsNoPassword()
+	return !isOpen && !s.needsPassword(s.settings.load())
+}
+
 // ReplaceUsers is ACL LOAD with these lines.
 func (s *Server) ReplaceUsers(lines [][]byte) error {
 	return errorOf(s.execute(usersCommand("LOAD", append(slices.Clip(lines), nil)))) // it needs one line

@@ -140,6 +140,20 @@ func TestFileReplacesUsersOnlyAfterItHasMatchedThem(t *testing.T) {
 	s.want(s.addr(), "AUTH c c", "WRONGPASS", "AUTH b b", "OK")
 }
 
+func TestNewFileOfUsersNeverLeavesANodeOpen(t *testing.T) {
+	for name, before := range map[string]string{"open": "", "with requirepass": "--requirepass old"} {
+		t.Run(name, func(t *testing.T) {
+			s := newStandIn(t)
+			check(t, os.WriteFile(s.path("users"), []byte("user default on >new ~* +@all\n"), 0o600))
+			s.start(before)
+			s.want(s.addr(), "AUTH default old", "OK", "ACL SETUSER app on >a", "OK")
+			s.kill()
+			s.start(before + " --aclfile users")
+			s.want(s.addr(), "DBSIZE", "NOAUTH", "AUTH old", "WRONGPASS", "AUTH new", "OK")
+		})
+	}
+}
+
 func TestOnlyASocket(t *testing.T) {
 	s := newStandIn(t)
 	for range 2 { // a killed node leaves its socket
