@@ -165,3 +165,17 @@ func TestUsersOfNewerServers(t *testing.T) {
 		}
 	}
 }
+
+
+func TestIncludeMatchesAsTheShellDoes(t *testing.T) {
+	dir := t.TempDir()
+	for _, name := range []string{".old", "a", "x"} {
+		check(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
+	}
+	for pattern, want := range map[string]string{"*": "a x", ".*": ".old", "[!x]": "a", "[^a]": "x", "b*": ""} {
+		got := strings.ReplaceAll(strings.Join(glob(filepath.Join(dir, pattern)), " "), dir+"/", "")
+		if got != want {
+			t.Errorf("%s matches %q, want %q", pattern, got, want)
+		}
+	}
+}

@@ -84,8 +84,11 @@ func (s *Settings) include(a assignment) error {
 		return fmt.Errorf("%s: the files include each other", a.label)
 	}
 	pattern := s.inDir(a.value)
-	paths, _ := filepath.Glob(pattern) // a wrong pattern is taken as a name
-	if paths == nil && !strings.ContainsAny(a.value, "*?[") {
+	if strings.Contains(a.value, "[:") {
+		return fmt.Errorf("%s: a pattern cannot have a class such as [:alpha:]: write a range", a.label)
+	}
+	paths := glob(pattern)
+	if len(paths) == 0 && !strings.ContainsAny(a.value, "*?[") {
 		paths = []string{pattern}
 	}
 	s.includeDepth++
@@ -100,6 +103,16 @@ func (s *Settings) include(a assignment) error {
 		}
 	}
 	return nil
+}
+
+// glob follows glob(3), as Redis does: ! negates a set, and no wildcard matches the dot of a hidden file.
+func glob(pattern string) []string {
+	paths, _ := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^")) // a wrong pattern matches nothing
+	isHidden := func(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
+	if isHidden(pattern) {
+		return paths
+	}
+	return slices.DeleteFunc(paths, isHidden)
 }
 
 // splitWords splits a line at white space. "…" supports \n, \r, \t, \\, \" and \xHH. '…' supports
