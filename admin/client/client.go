@@ -122,7 +122,13 @@ func (s *session) run() error {
 		return s.afterLogin(s.listKeys)
 	case len(s.command) == 0 && s.scriptFile == "":
 		return s.runLines()
+	case s.scriptFile != "":
+		return s.afterLogin(s.runCommand)
 	}
+	return s.runCommand()
+}
+
+func (s *session) runCommand() error {
 	args, err := s.arguments()
 	if err != nil {
 		return err

@@ -191,6 +191,7 @@ func TestOptionsAndExitCodesAreThoseOfRedisCli(t *testing.T) {
 		{line: "OPEN --name me client getname"}, {line: "OPEN -a pw ping"}, {line: "OPEN shutdown nonsense"},
 		{line: "OPEN --scan"}, {line: "OPEN --no-raw --scan --pattern a* --count 1"}, {line: "OPEN --scan --pattern b*"},
 		{line: "OPEN --eval SCRIPT k1 k2 , a1 ,"}, {line: "OPEN --eval SCRIPT"}, {line: "OPEN --eval /nothing"},
+		{line: "OPEN -n 99 --eval SCRIPT"}, {line: "LOCKED -a wrong --eval SCRIPT"},
 		{"OPEN -x echo", "a\x00\n"}, {"OPEN -x echo", ""}, {"OPEN -X v mset a v b v", "1"}, {"OPEN ping", "nonsense\n"},
 		{"OPEN --pipe", "set a 1\r\n*1\r\n$4\r\nping\r\n"}, {"OPEN --pipe", "nonsense\nping"}, {"OPEN --pipe", ""},
 
