@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strconv"
 	"time"
 
 	"redoubt/fsm"
@@ -116,6 +117,9 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 		return err
 	}
 	if changed := n.notInForce(wanted); len(changed) > 0 {
+		if err := n.raiseMaxMemory(ctx, changed); err != nil {
+			return err
+		}
 		if err := n.server.SetClusterSettings(changed, false); err != nil {
 			return err
 		}
@@ -128,6 +132,25 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 		return err
 	}
 	return n.server.ReplaceUsers(users)
+}
+
+// raiseMaxMemory makes sure that a new policy does not evict under an old limit that is lower than this start's.
+// It may add maxmemory to the changed settings.
+func (n *Node) raiseMaxMemory(ctx context.Context, changed map[string]string) error {
+	own := n.config.MaxMemoryBytes
+	isHighEnough := func() (bool, error) {
+		settings := n.handle.Status().Store.Settings
+		limit := settings.MaxMemoryBytes()
+		return limit == 0 || own != 0 && limit >= own, nil
+	}
+	if ok, _ := isHighEnough(); ok || changed["maxmemory-policy"] == "" {
+		return nil
+	}
+	if settings := n.handle.Status().Store.Settings; settings.Has("maxmemory", "auto") {
+		return await.Done(ctx, "the limit of this start", isHighEnough) // the leader writes it at its next tick
+	}
+	changed["maxmemory"] = strconv.FormatInt(own, 10)
+	return nil
 }
 
 // keepsOwnUsers reports whether the state has users that have never followed the aclfile. Version 0.1.0 promised

@@ -100,7 +100,7 @@ func TestSingleNodeTakesTheValuesOfEachStart(t *testing.T) {
 		"CONFIG SET notify-keyspace-events K$ maxmemory 5mb lfu-decay-time 7", "OK")
 	s.kill()
 	s.start(`--maxmemory 9mb --notify-keyspace-events Ex --user a on >new +@all`)
-	s.want(s.addr(), "GET k", `"v"`, "CONFIG GET maxmemory-policy", "noeviction", "CONFIG GET maxmemory", "5242880",
+	s.want(s.addr(), "GET k", `"v"`, "CONFIG GET maxmemory-policy", "noeviction", "CONFIG GET maxmemory", "9437184",
 		"CONFIG GET notify-keyspace-events", "xE", "CONFIG GET lfu-decay-time", "7",
 		"AUTH a old", "WRONGPASS", "AUTH a new", "OK", "REDOUBT MEMBER ADD n2 127.0.0.1:1", "--peer-addr")
 	s.kill()
@@ -108,6 +108,26 @@ func TestSingleNodeTakesTheValuesOfEachStart(t *testing.T) {
 	s.want(s.addr(), "AUTH a new", "WRONGPASS", "GET k", `"v"`)
 	if _, err := os.Stat(s.path("notes.tmp")); err != nil {
 		t.Errorf("a file of the user is gone: %v", err)
+	}
+}
+
+// The data is above the lower limit, and below the higher one.
+func TestRestartEvictsNothing(t *testing.T) {
+	const low, high, lru = "--maxmemory 1mb", "--maxmemory 99mb", " --maxmemory-policy allkeys-lru"
+	for name, test := range map[string]struct{ first, set, second string }{
+		"a limit and a policy from CONFIG SET": {low, "maxmemory 99mb maxmemory-policy allkeys-lru", low},
+		"no limit any more":                    {low + lru, "maxmemory 99mb", lru},
+		"a policy and a higher limit":          {"", "maxmemory 1mb", high + lru},
+		"a policy and a higher flag":           {low, "maxmemory auto", high + lru},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStandIn(t)
+			s.start(test.first)
+			s.want(s.addr(), "CONFIG SET maxmemory 99mb", "OK", "SETRANGE k 2000000 v", "2000001", "CONFIG SET "+test.set, "OK")
+			s.kill()
+			s.start(test.second)
+			s.want(s.addr(), "SET other v", "OK", "STRLEN k", "2000001")
+		})
 	}
 }
 

@@ -31,8 +31,14 @@ const memoryReportMs = 60_000
 
 // tooSmall reports whether a member's limit would lower the cluster's limit to less than the data
 // and an eighth. Then all nodes would evict keys or refuse writes because of this member.
-func (l *memoryLimits) tooSmall(limit uint64) bool {
-	return limit > 0 && limit < l.used+l.used/8 && (l.inForce == 0 || limit < l.inForce)
+// A single node needs no such margin: it starts with a full cache after an import, and must get its limit.
+func (m *Machine) tooSmall(limit uint64) bool {
+	l := &m.memory
+	needed := l.used
+	if len(m.Core.Members()) > 1 {
+		needed += l.used / 8
+	}
+	return limit > 0 && limit < needed && (l.inForce == 0 || limit < l.inForce)
 }
 
 // tickMemory writes the smallest limit into the log when it has changed, if this node is the
@@ -53,7 +59,7 @@ func (m *Machine) tickMemory() {
 	least := uint64(0)
 	for _, member := range m.Core.Members() {
 		limit := m.memoryOf(member.ID)
-		if l.tooSmall(limit) {
+		if m.tooSmall(limit) {
 			limit = l.inForce
 		}
 		if limit > 0 && (least == 0 || limit < least) {
@@ -95,7 +101,7 @@ const problemMemory = "memory_too_small"
 
 func (m *Machine) reportMemory() {
 	own := m.limits.MaxMemoryBytes
-	if !m.memory.tooSmall(own) {
+	if !m.tooSmall(own) {
 		m.Resolve(problemMemory)
 		return
 	}

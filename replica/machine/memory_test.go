@@ -52,6 +52,19 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 	}
 }
 
+func TestSingleNodeTakesAnyLimitThatHoldsItsData(t *testing.T) {
+	for limit, isTaken := range map[uint64]bool{99: false, 100: true} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
+		lead(t, m)
+		m.limits.MaxMemoryBytes, m.applied, m.memory.used = limit, 1000, 100
+		before := m.Core.Status().LastIndex
+		m.tickMemory()
+		if got := m.Core.Status().LastIndex > before; got != isTaken {
+			t.Errorf("a limit of %d for 100 bytes: taken is %v", limit, got)
+		}
+	}
+}
+
 // A leader that still applies its log does not know how large the data is.
 func TestSmallLeaderKeepsTheLimit(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
