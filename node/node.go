@@ -61,6 +61,7 @@ type Node struct {
 
 	loaded       chan struct{} // closed when load has returned
 	replica      *replica.Node // set before that; nil after an error
+	isRecovered  bool          // redoubt recover has made this cluster
 	isFounder    bool          // this start has created the data directory, for a new cluster of several
 	closeReplica func() error  // may be called again
 
@@ -209,12 +210,14 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		id, origin, err = n.create(ctx, dir)
 		n.isFounder = len(id.Bootstrap.Members) > 1
 	} else if volume := findVolume(c); volume != nil && found {
-		n.program.Log.Warn("a file of Redis is ignored, because the directory has redoubt's data",
+		n.program.Log.Warn("a file of Redis is ignored, because the directory has redoubt's data: "+
+			"delete the file if it was imported before, or else load it with redoubt import",
 			"event", "import", "file", volume.Name())
 	}
 	if err != nil {
 		return nil, "", err
 	}
+	n.isRecovered = id.Recovery != nil
 	opened, err = n.handle.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: Version, Seed: randomUint64(),
 

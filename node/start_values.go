@@ -23,6 +23,7 @@ import (
 //   - A single node puts them into force at each start. A setting that is no longer given gets its default.
 //   - A founding member of a larger cluster proposes them once. They replace only defaults.
 //   - Any other member warns about values that are not in force. A restart of one node must not change all.
+//     A node that is left alone keeps this rule, because its values may be out of date for years.
 
 // lastStart is in a file of the data directory. A node that was never given such values has none.
 type lastStart struct {
@@ -30,6 +31,8 @@ type lastStart struct {
 	HasUsers bool     `json:",omitempty"`
 	// IsFounder: the node has not proposed its values to its new cluster yet.
 	IsFounder bool `json:",omitempty"`
+	// WasMember: the node has started in a larger cluster.
+	WasMember bool `json:",omitempty"`
 }
 
 const (
@@ -67,9 +70,9 @@ func (n *Node) takeStartValues(ctx context.Context, v *startValues, failed chan<
 	if v == nil {
 		return
 	}
-	take := n.proposeToCluster
-	if n.isSingle() {
-		take = n.putIntoForce
+	take := n.putIntoForce
+	if v.saved.WasMember || n.isRecovered || !n.isSingle() {
+		take, v.now.WasMember = n.proposeToCluster, true
 	}
 	err := take(ctx, v)
 	for logged := ""; mayEnd(err) && await.Time(ctx, startRetry) == nil; err = take(ctx, v) {
@@ -188,7 +191,7 @@ func (n *Node) proposeToCluster(ctx context.Context, v *startValues) error {
 
 // found gives a new cluster its first values.
 func (n *Node) found(ctx context.Context, v *startValues) error {
-	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true}), n.awaitLevel(ctx, fsm.LowestLevel)); err != nil {
+	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true, WasMember: true}), n.awaitLevel(ctx, fsm.LowestLevel)); err != nil {
 		return err
 	}
 	release := time.AfterFunc(maxFounderWait, func() {

@@ -285,6 +285,41 @@ func TestParametersOfNewerServersAreKnown(t *testing.T) {
 	}
 }
 
+// The flags are as on the first day, but the cluster has got other values since.
+func TestLastMemberKeepsTheValuesOfItsCluster(t *testing.T) {
+	for _, way := range []string{"recover", "remove"} {
+		t.Run(way, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t, 3, "--maxmemory-policy", "allkeys-lru", "--user", "first on nopass")
+			c.startAll()
+			last := c.leader()
+			c.await("the end of the first start", func() bool {
+				text, _ := os.ReadFile(filepath.Join(last.DataDir, "LAST-START"))
+				return strings.Contains(string(text), "maxmemory-policy")
+			})
+			client := dialRedis(t, last.Addr)
+			must(t, client, "CONFIG", "SET", "maxmemory-policy", "noeviction")
+			must(t, client, "ACL", "SETUSER", "later")
+			for _, n := range c.nodes {
+				if n != last && way == "remove" {
+					run(t, program, "member", "remove", "--addr", last.Addr, n.ID)
+				}
+			}
+			for _, n := range c.nodes {
+				n.Kill()
+			}
+			if way == "recover" {
+				run(t, program, "recover", "--data-dir", last.DataDir, "--id", last.ID, "--yes")
+			}
+			c.start(last)
+			c.awaitReady(last)
+			client = dialRedis(t, last.Addr)
+			wantReply(t, client, "CONFIG GET maxmemory-policy", `["maxmemory-policy" "noeviction"]`)
+			wantReply(t, client, "ACL USERS", `["default" "first" "later"]`)
+		})
+	}
+}
+
 func TestClusterTakesOnlyItsFirstValues(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, "--maxmemory-policy", "allkeys-lfu", "--notify-keyspace-events", "Ex")
