@@ -166,7 +166,6 @@ func TestUsersOfNewerServers(t *testing.T) {
 	}
 }
 
-
 func TestIncludeMatchesAsTheShellDoes(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{".old", "a", "x"} {
