@@ -61,7 +61,7 @@ type Node struct {
 
 	loaded       chan struct{} // closed when load has returned
 	replica      *replica.Node // set before that; nil after an error
-	isRecovered  bool          // redoubt recover has made this cluster
+	isRestored   bool          // see wal.Identity
 	isFounder    bool          // this start has created the data directory, for a new cluster of several
 	closeReplica func() error  // may be called again
 
@@ -117,10 +117,11 @@ func (n *Node) build(ctx context.Context) context.Context {
 func (n *Node) run(ctx context.Context) error {
 	n.tasks.Go(func() { n.reloadCertificates(ctx) })
 	values, err := n.readStartValues()
-	n.server.HoldClients(values != nil || err != nil)
+	n.server.HoldClients(!values.areNone() || err != nil)
 	failed := make(chan error, len(n.clients)+4)
 	if err != nil {
 		failed <- err
+		values = nil
 	}
 	closeHTTP := n.startPorts(ctx, failed)
 	defer closeHTTP()
@@ -130,7 +131,9 @@ func (n *Node) run(ctx context.Context) error {
 		n.stopLoading()
 		return err
 	}
-	n.tasks.Go(func() { n.takeStartValues(ctx, values, failed) })
+	if values != nil {
+		n.tasks.Go(func() { n.admitClients(ctx, values, failed) })
+	}
 	n.tasks.Go(func() { n.reportStart(ctx) })
 	n.tasks.Go(func() { n.showExpiry(ctx) })
 	n.tasks.Go(func() { n.showLimits(ctx) })
@@ -217,7 +220,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 	if err != nil {
 		return nil, "", err
 	}
-	n.isRecovered = id.Recovery != nil
+	n.isRestored = id.IsRestored
 	opened, err = n.handle.Open(replica.Config{
 		DataDir: dir, Identity: id, Version: Version, Seed: randomUint64(),
 

@@ -1,14 +1,14 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
-	"strconv"
 	"time"
 
 	"redoubt/fsm"
@@ -20,20 +20,26 @@ import (
 // The settings of the cluster and its users are in the log. Redis takes them from its command line at each start.
 // So a node does this with the values that it is given:
 //
-//   - A single node puts them into force at each start. A setting that is no longer given gets its default.
+//   - A node that has always been alone puts them into force at each start.
+//   - A single node whose state comes from a larger cluster or a backup takes only values that differ from those of
+//     its last start. The others may be out of date for years.
 //   - A founding member of a larger cluster proposes them once. They replace only defaults.
-//   - Any other member warns about values that are not in force. A restart of one node must not change all.
-//     A node that is left alone keeps this rule, because its values may be out of date for years.
+//   - Any other member takes none. A restart of one node must not change all.
+//
+// Each node then warns about the values that are not in force.
 
 // lastStart is in a file of the data directory. A node that was never given such values has none.
 type lastStart struct {
-	Settings []string `json:",omitempty"` // the names that were given
-	HasUsers bool     `json:",omitempty"`
+	// Given has the settings by their names, and a hash of the users. A value is "" while a start changes it.
+	Given map[string]string `json:",omitempty"`
+	// KeepsUsers: the state has users that have never followed the aclfile.
+	KeepsUsers bool `json:",omitempty"`
 	// IsFounder: the node has not proposed its values to its new cluster yet.
 	IsFounder bool `json:",omitempty"`
-	// WasMember: the node has started in a larger cluster.
-	WasMember bool `json:",omitempty"`
 }
+
+// allUsers is the name of the users in lastStart.Given.
+const allUsers = "users"
 
 const (
 	// maxFounderWait is how long clients wait for the first values when the cluster has a leader. These need
@@ -46,33 +52,47 @@ const (
 // startValues are the values of this start.
 type startValues struct {
 	settings   map[string]string
+	users      [][]byte
 	now, saved lastStart
+}
+
+func (v *startValues) areNone() bool { return len(v.now.Given)+len(v.saved.Given) == 0 }
+
+// isEdited reports whether the last start had another value.
+func (v *startValues) isEdited(name string) bool {
+	before, was := v.saved.Given[name]
+	now, is := v.now.Given[name]
+	return was && (!is || before != now)
 }
 
 func (n *Node) dir() wal.Dir { return wal.Dir{Path: n.config.DataDir, FS: n.program.Disk} }
 
-// readStartValues returns nil if there is nothing to do.
-func (n *Node) readStartValues() (*startValues, error) {
-	v := &startValues{settings: n.config.ClusterSettings()}
-	v.now = lastStart{Settings: slices.Sorted(maps.Keys(v.settings)), HasUsers: n.config.UsersFollowTheStart()}
-	if err := n.dir().LoadLastStart(&v.saved); errors.As(err, new(*wal.CorruptError)) {
-		return nil, err // load reports other errors of the directory
+func (n *Node) readStartValues() (v *startValues, err error) {
+	v = &startValues{settings: n.config.ClusterSettings(), now: lastStart{Given: map[string]string{}}}
+	for name, value := range v.settings {
+		v.now.Given[name] = fmt.Sprintf("%q", value)
 	}
-	if len(v.now.Settings)+len(v.saved.Settings) == 0 && !v.now.HasUsers && !v.saved.HasUsers {
-		return nil, nil
+	if v.users, err = n.config.FirstUsers(); err != nil {
+		return v, err
+	}
+	if n.config.UsersFollowTheStart() {
+		v.now.Given[allUsers] = fmt.Sprintf("%x", sha256.Sum256(bytes.Join(v.users, []byte("\n"))))
+	}
+	if err := n.dir().LoadLastStart(&v.saved); errors.As(err, new(*wal.CorruptError)) {
+		return v, err // load reports other errors of the directory
 	}
 	return v, nil
 }
 
 // takeStartValues is called when the node is open. Clients wait until it has succeeded, because an old password or
 // an old policy must not stay in force. It repeats a command that is refused for now. Other errors stop the node.
-func (n *Node) takeStartValues(ctx context.Context, v *startValues, failed chan<- error) {
-	if v == nil {
-		return
+func (n *Node) takeStartValues(ctx context.Context, v *startValues) error {
+	if v.areNone() {
+		return nil
 	}
-	take := n.putIntoForce
-	if v.saved.WasMember || n.isRecovered || !n.isSingle() {
-		take, v.now.WasMember = n.proposeToCluster, true
+	take := n.proposeToCluster
+	if n.isSingle() {
+		take = n.putIntoForce
 	}
 	err := take(ctx, v)
 	for logged := ""; mayEnd(err) && await.Time(ctx, startRetry) == nil; err = take(ctx, v) {
@@ -81,13 +101,23 @@ func (n *Node) takeStartValues(ctx context.Context, v *startValues, failed chan<
 			n.program.Log.Error("the settings and users of this start are not in force yet", "event", "config", "err", err)
 		}
 	}
-	if err == nil {
-		err = n.saveLastStart(v, v.now)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		n.server.HoldClients(false)
-	} else if ctx.Err() == nil {
-		failed <- fmt.Errorf("the settings and users of this start: %w", err)
+	return n.saveLastStart(v, v.now)
+}
+
+// admitClients lets clients in when the values of this start are taken.
+func (n *Node) admitClients(ctx context.Context, v *startValues, failed chan<- error) {
+	if err := n.takeStartValues(ctx, v); err != nil {
+		if ctx.Err() == nil {
+			failed <- fmt.Errorf("the settings and users of this start: %w", err)
+		}
+		return
+	}
+	n.server.HoldClients(false)
+	if await.Done(ctx, "the state", func() (bool, error) { return n.server.IsCurrent(), nil }) == nil {
+		n.warnOfOtherValues(v)
 	}
 }
 
@@ -98,100 +128,125 @@ func (n *Node) isSingle() bool {
 	return len(s.Config.Members) == 1 && s.Config.Members[0].ID == s.ID
 }
 
+// hasAlwaysBeenAlone is for a single node. Raft remembers all former members.
+func (n *Node) hasAlwaysBeenAlone() bool {
+	return !n.isRestored && len(n.handle.Recent().Config.Removed) == 0
+}
+
 // putIntoForce writes only what differs, so most starts need no room on the disk.
 func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 	if err := n.awaitLevel(ctx, fsm.Level4); err != nil {
 		return err
 	}
-	if n.keepsOwnUsers(v) {
-		v.now.HasUsers = false
-		n.program.Log.Warn("the users of aclfile are not in force, because the data directory has others: "+
-			"run ACL LOAD to take those of the file, or ACL SAVE to keep these", "event", "config")
+	settings := n.notInForce(n.settingsToTake(v))
+	if len(settings) > 0 {
+		if err := n.beginChange(v, slices.Collect(maps.Keys(settings))...); err != nil {
+			return err
+		}
+		if err := n.raiseMaxMemory(ctx, settings); err != nil {
+			return err
+		}
+		if err := n.server.SetClusterSettings(settings, false); err != nil {
+			return err
+		}
 	}
-	wanted := maps.Clone(v.settings)
-	for _, name := range v.saved.Settings {
-		if text, ok := fsm.DefaultSetting(name); ok && !slices.Contains(v.now.Settings, name) {
+	if !n.config.UsersFollowTheStart() && !v.isEdited(allUsers) || n.server.HasUsers(v.users) {
+		return nil
+	}
+	if !n.takesUsers(v) {
+		v.now.KeepsUsers = true
+		return nil
+	}
+	if err := n.beginChange(v, allUsers); err != nil {
+		return err
+	}
+	return n.server.ReplaceUsers(v.users)
+}
+
+// beginChange lets the next start know of all that this one may have changed before a crash.
+func (n *Node) beginChange(v *startValues, names ...string) error {
+	content := lastStart{Given: map[string]string{}, KeepsUsers: v.saved.KeepsUsers}
+	maps.Copy(content.Given, v.saved.Given)
+	for _, name := range names {
+		content.Given[name] = ""
+	}
+	return n.saveLastStart(v, content)
+}
+
+// settingsToTake has the default for a setting that is no longer given.
+func (n *Node) settingsToTake(v *startValues) map[string]string {
+	wanted := map[string]string{}
+	for name := range v.saved.Given {
+		if text, ok := fsm.DefaultSetting(name); ok {
 			wanted[name] = text
 		}
 	}
-	// After a crash, the next start must know of all that this one may have changed.
-	both := lastStart{Settings: slices.Sorted(maps.Keys(wanted)), HasUsers: v.now.HasUsers || v.saved.HasUsers}
-	if err := n.saveLastStart(v, both); err != nil {
-		return err
+	maps.Copy(wanted, v.settings)
+	if !n.hasAlwaysBeenAlone() {
+		maps.DeleteFunc(wanted, func(name, _ string) bool { return !v.isEdited(name) })
 	}
-	if changed := n.notInForce(wanted); len(changed) > 0 {
-		if err := n.raiseMaxMemory(ctx, changed); err != nil {
-			return err
-		}
-		if err := n.server.SetClusterSettings(changed, false); err != nil {
-			return err
-		}
+	return wanted
+}
+
+// takesUsers reports whether the users of this start replace others. A directory that first gets an aclfile keeps
+// its users: version 0.1.0 promised that, and the image passes the same flags to redis-server now.
+//
+// Users that may be out of date never open a node, and they always close it.
+func (n *Node) takesUsers(v *startValues) bool {
+	_, hadUsers := v.saved.Given[allUsers]
+	isNewFile := n.config.ACLFile != "" && !hadUsers && !n.server.AwaitsUsers()
+	if n.hasAlwaysBeenAlone() && !isNewFile && !v.saved.KeepsUsers {
+		return true
 	}
-	if !both.HasUsers {
-		return nil
+	if closes := n.server.NeedsPasswordWith(v.users); closes != n.server.NeedsPassword() {
+		return closes
 	}
-	users, err := n.config.FirstUsers()
-	if err != nil || n.server.HasUsers(users) {
-		return err
-	}
-	return n.server.ReplaceUsers(users)
+	return v.isEdited(allUsers)
 }
 
 // raiseMaxMemory makes sure that a new policy does not evict under an old limit that is lower than this start's.
 // It may add maxmemory to the changed settings.
 func (n *Node) raiseMaxMemory(ctx context.Context, changed map[string]string) error {
-	own := n.config.MaxMemoryBytes
-	isHighEnough := func() (bool, error) {
-		settings := n.handle.Status().Store.Settings
-		limit := settings.MaxMemoryBytes()
-		return limit == 0 || own != 0 && limit >= own, nil
-	}
-	if ok, _ := isHighEnough(); ok || changed["maxmemory-policy"] == "" {
+	if changed["maxmemory-policy"] == "" {
 		return nil
 	}
-	if settings := n.handle.Status().Store.Settings; settings.Has("maxmemory", "auto") {
-		return await.Done(ctx, "the limit of this start", isHighEnough) // the leader writes it at its next tick
+	own := n.config.MaxMemoryBytes
+	isHighEnough := func(limit int64) bool { return limit == 0 || own != 0 && limit >= own }
+	if settings := n.handle.Status().Store.Settings; !isHighEnough(settings.MaxMemoryBytes()) {
+		changed["maxmemory"] = "auto"
 	}
-	changed["maxmemory"] = strconv.FormatInt(own, 10)
-	return nil
-}
-
-// keepsOwnUsers reports whether the state has users that have never followed the aclfile. Version 0.1.0 promised
-// to keep them, and the image passes the same flags to redis-server now. But a file that asks for a login always
-// wins over an open node.
-func (n *Node) keepsOwnUsers(v *startValues) bool {
-	if !v.now.HasUsers || v.saved.HasUsers || n.config.ACLFile == "" || n.server.AwaitsUsers() {
-		return false
-	}
-	users, err := n.config.FirstUsers()
-	return err == nil && !n.server.HasUsers(users) && !n.server.IsMoreOpenThan(users)
+	return await.Done(ctx, "the limit of this start", func() (bool, error) { // the leader writes it at its next tick
+		settings := n.handle.Status().Store.Settings
+		return isHighEnough(settings.MaxMemoryOfNodes()), nil
+	})
 }
 
 func (n *Node) proposeToCluster(ctx context.Context, v *startValues) error {
 	if (n.isFounder || v.saved.IsFounder) && len(v.settings) > 0 {
-		if err := n.found(ctx, v); err != nil {
-			return err
-		}
-	}
-	n.server.HoldClients(false)
-	if err := await.Done(ctx, "the state", func() (bool, error) { return n.server.IsCurrent(), nil }); err != nil {
-		return err
-	}
-	other := n.notInForce(v.settings)
-	for _, name := range slices.Sorted(maps.Keys(other)) {
-		n.program.Log.Warn("a value of this start is not in force, because the cluster has another: "+
-			"to change that, run CONFIG SET on any node", "event", "config", "setting", name, "given", other[name])
-	}
-	if users, err := n.config.FirstUsers(); err == nil && v.now.HasUsers && !n.server.HasUsers(users) {
-		n.program.Log.Warn("the users of this start are not in force, because the cluster has its own: "+
-			"to change them, run ACL SETUSER or ACL LOAD on any node", "event", "config")
+		return n.found(ctx, v)
 	}
 	return nil
 }
 
+func (n *Node) warnOfOtherValues(v *startValues) {
+	other := n.notInForce(v.settings)
+	settings := n.handle.Status().Store.Settings
+	if own := n.config.MaxMemoryBytes; n.config.Given("maxmemory") && !settings.Has("maxmemory", "auto") {
+		maps.Copy(other, n.notInForce(map[string]string{"maxmemory": fmt.Sprint(own)}))
+	}
+	for _, name := range slices.Sorted(maps.Keys(other)) {
+		n.program.Log.Warn("a value of this start is not in force, because the cluster has another: "+
+			"to change that, run CONFIG SET on any node", "event", "config", "setting", name, "given", other[name])
+	}
+	if n.config.UsersFollowTheStart() && !n.server.HasUsers(v.users) {
+		n.program.Log.Warn("the users of this start are not in force, because the cluster has its own: "+
+			"to change them, run ACL SETUSER or ACL LOAD on any node", "event", "config")
+	}
+}
+
 // found gives a new cluster its first values.
 func (n *Node) found(ctx context.Context, v *startValues) error {
-	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true, WasMember: true}), n.awaitLevel(ctx, fsm.LowestLevel)); err != nil {
+	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true}), n.awaitLevel(ctx, fsm.LowestLevel)); err != nil {
 		return err
 	}
 	release := time.AfterFunc(maxFounderWait, func() {
@@ -221,7 +276,8 @@ func (n *Node) notInForce(values map[string]string) map[string]string {
 }
 
 func (n *Node) saveLastStart(v *startValues, content lastStart) error {
-	if reflect.DeepEqual(content, v.saved) {
+	if maps.Equal(content.Given, v.saved.Given) && content.KeepsUsers == v.saved.KeepsUsers &&
+		content.IsFounder == v.saved.IsFounder {
 		return nil
 	}
 	if err := n.dir().SaveLastStart(content); err != nil {

@@ -106,8 +106,10 @@ func (c *conn) recheckSubscriptions(joined []*pubsub.Subscription) {
 }
 
 // needsPassword reports whether a new connection must log in first.
-func (s *Server) needsPassword(v *values) bool {
-	main := s.users.Load().Default()
+func (s *Server) needsPassword(v *values) bool { return needsPassword(s.users.Load(), v) }
+
+func needsPassword(users *acl.Users, v *values) bool {
+	main := users.Default()
 	return v.RequirePass != "" || !main.IsOn() || !main.NeedsNoPassword()
 }
 

@@ -38,11 +38,10 @@ func (s *Server) HasUsers(lines [][]byte) bool {
 	return err == nil && wanted.File() == s.users.Load().File()
 }
 
-// IsMoreOpenThan reports whether clients need no login now, but would need one with these users.
-func (s *Server) IsMoreOpenThan(lines [][]byte) bool {
+// NeedsPasswordWith is what NeedsPassword would report after ReplaceUsers.
+func (s *Server) NeedsPasswordWith(lines [][]byte) bool {
 	wanted, err := config.ParseUsers(lines, acl.Options{Level: fsm.HighestLevel})
-	isOpen := err == nil && wanted.Default().IsOn() && wanted.Default().NeedsNoPassword()
-	return !isOpen && !s.needsPassword(s.settings.load())
+	return err != nil || needsPassword(wanted, s.settings.load())
 }
 
 // ReplaceUsers is ACL LOAD with these lines.

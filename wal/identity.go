@@ -48,6 +48,8 @@ type Identity struct {
 	Bootstrap raft.Configuration
 	// Recovery is nil unless Recover created the cluster.
 	Recovery *Recovery `json:",omitempty"`
+	// IsRestored: the first state came from a backup.
+	IsRestored bool `json:",omitempty"`
 }
 
 // NewIdentity returns the identity for a new data directory, with a random incarnation and a random

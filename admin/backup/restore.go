@@ -115,6 +115,7 @@ func (r *Replay) Write(dir wal.Dir, id wal.Identity) error {
 	if meta.Term >= machine.MaxTermJump { // see replica.Recover
 		meta.Term = 1
 	}
+	id.IsRestored = true
 	return dir.CreateFrom(id, meta, func(w io.Writer) error { return replica.Encode(w, r.Store()) })
 }
 

@@ -285,6 +285,81 @@ func TestParametersOfNewerServersAreKnown(t *testing.T) {
 	}
 }
 
+func TestEditedFileReplacesKeptUsers(t *testing.T) {
+	s := newStandIn(t)
+	s.start("")
+	s.want(s.addr(), "ACL SETUSER old on >old +@all", "OK")
+	s.kill()
+	check(t, os.WriteFile(s.path("users"), []byte("user a on >a +@all\n"), 0o600))
+	s.start("--aclfile users")
+	s.want(s.addr(), "AUTH old old", "OK", "ACL LOAD", "OK")
+	s.kill()
+	check(t, os.WriteFile(s.path("users"), []byte("user b on >b +@all\n"), 0o600))
+	s.start("--aclfile users")
+	s.want(s.addr(), "AUTH a a", "WRONGPASS", "AUTH b b", "OK")
+}
+
+func TestLimitFollowsTheFlagAfterAStartHasRaisedIt(t *testing.T) {
+	s := newStandIn(t)
+	s.start("")
+	s.want(s.addr(), "CONFIG SET maxmemory 2mb", "OK")
+	for _, limit := range []string{"4000000", "9000000"} {
+		s.kill()
+		s.start("--maxmemory-policy allkeys-lru --maxmemory " + limit)
+		await.Until(t, "the limit "+limit, func() bool {
+			return strings.Contains(must(t, dialRedis(t, s.addr()), "CONFIG", "GET", "maxmemory").String(), limit)
+		})
+	}
+}
+
+// Whatever a directory has been through, its old flags change nothing, edited ones count, and it is never open if
+// either its users or those of the start need a login.
+func TestStartsOfANodeWithAPast(t *testing.T) {
+	const first = "--maxmemory-policy allkeys-lru --user first on nopass"
+	pasts := map[string]func(s *standIn){
+		"it had another member": func(s *standIn) {
+			free := freePorts(s.t, 2)
+			_, peerPort, _ := net.SplitHostPort(free[1])
+			s.want(s.addr(), "REDOUBT MEMBER ADD n2 "+free[0]+"@"+peerPort, "OK", "REDOUBT MEMBER REMOVE n2", "OK")
+			s.kill()
+		},
+		"it was restored": func(s *standIn) {
+			backup, restored := s.t.TempDir(), s.t.TempDir()
+			run(s.t, program, "backup", "--to", backup, "--addr", s.addr())
+			s.kill()
+			run(s.t, program, "restore", "--from", backup, "--data-dir", restored, "--id", "n1", "--announce", s.addr())
+			check(s.t, os.RemoveAll(s.dir))
+			check(s.t, os.Rename(restored, s.dir))
+			check(s.t, os.Symlink(program, s.path("redis-server")))
+		},
+	}
+	for name, past := range pasts {
+		t.Run(name, func(t *testing.T) {
+			s := newStandIn(t)
+			s.start(first + " --bind 127.0.0.1 --peer-addr " + freePorts(t, 1)[0])
+			s.want(s.addr(), "CONFIG SET maxmemory-policy noeviction", "OK", "ACL SETUSER later", "OK")
+			past(s)
+			for _, step := range []struct {
+				line string
+				want []string
+			}{
+				{first, []string{"CONFIG GET maxmemory-policy", "noeviction", "ACL USERS", "later"}},
+				{first, []string{"CONFIG GET maxmemory-policy", "noeviction", "ACL USERS", "later"}},
+				{"--maxmemory-policy volatile-ttl --user second on nopass",
+					[]string{"CONFIG GET maxmemory-policy", "volatile-ttl", "ACL USERS", `["default" "second"]`}},
+				{"--requirepass old --user default on >new ~* +@all",
+					[]string{"DBSIZE", "NOAUTH", "AUTH new", "OK", "ACL SETUSER default nopass", "OK"}},
+				{"--requirepass old --user default on >new ~* +@all", []string{"DBSIZE", "NOAUTH"}},
+				{"--user third on nopass", []string{"DBSIZE", "NOAUTH", "AUTH new", "OK"}},
+			} {
+				s.start(step.line)
+				s.want(s.addr(), step.want...)
+				s.kill()
+			}
+		})
+	}
+}
+
 // The flags are as on the first day, but the cluster has got other values since.
 func TestLastMemberKeepsTheValuesOfItsCluster(t *testing.T) {
 	for _, way := range []string{"recover", "remove"} {
