@@ -150,7 +150,7 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 			return err
 		}
 	}
-	if !n.config.UsersFollowTheStart() && !v.isEdited(allUsers) || n.server.HasUsers(v.users) {
+	if !n.config.UsersFollowTheStart() && !n.dropsUsers(v) || n.server.HasUsers(v.users) {
 		return nil
 	}
 	if !n.takesUsers(v) {
@@ -160,7 +160,15 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 	if err := n.beginChange(v, allUsers); err != nil {
 		return err
 	}
+	if !n.server.AwaitsUsers() {
+		n.program.Log.Warn("the users of this start replace those of the data directory", "event", "config")
+	}
 	return n.server.ReplaceUsers(v.users)
+}
+
+// dropsUsers reports whether the users came from the last start, and this one has none.
+func (n *Node) dropsUsers(v *startValues) bool {
+	return v.isEdited(allUsers) && !v.saved.KeepsUsers && !n.config.HasFirstUsers() && n.hasAlwaysBeenAlone()
 }
 
 // beginChange lets the next start know of all that this one may have changed before a crash.

@@ -146,6 +146,8 @@ func TestCommandsOfAnAOF(t *testing.T) {
 
 		{"scripts", aof("EVAL " + incrementsA + " 0; SCRIPT FLUSH; SCRIPT LOAD " + incrementsA + "; EVALSHA " + itsID + " 0"), "0/a=2"},
 		{"a script fails after a write", aof(`EVAL "redis.call('SET','a',1) redis.call('LPOP','a')" 0`), "0/a=1"},
+		{"a script needs the Lua of Redis 6", aof(`EVAL "print('') redis.call('SET','a',1)" 0`), "error: print"},
+		{"a script changes a library", aof(`EVAL "string.x = 1 redis.call('SET','a',1)" 0`), "error: readonly"},
 		{"unknown script", aof("EVALSHA " + itsID + " 0"), "error: NOSCRIPT"},
 		{"a script calls an unknown command", aof(`EVAL "redis.call('JSON.SET','a')" 0`), "error: Unknown Redis command"},
 		{"functions", aof(`FUNCTION LOAD "#!lua name=l\nredis.register_function('f',function() redis.call('INCR','a') end)"; FCALL f 0`), "0/a=1"},

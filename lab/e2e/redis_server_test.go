@@ -285,6 +285,18 @@ func TestParametersOfNewerServersAreKnown(t *testing.T) {
 	}
 }
 
+func TestUsersThatWereNeverInForceRemoveNone(t *testing.T) {
+	s := newStandIn(t)
+	check(t, os.WriteFile(s.path("users"), []byte("user a on >a +@all\n"), 0o600))
+	s.start("")
+	s.want(s.addr(), "ACL SETUSER own on >own +@all", "OK")
+	for _, line := range []string{"--aclfile users", ""} {
+		s.kill()
+		s.start(line)
+		s.want(s.addr(), "AUTH own own", "OK")
+	}
+}
+
 func TestEditedFileReplacesKeptUsers(t *testing.T) {
 	s := newStandIn(t)
 	s.start("")
@@ -347,6 +359,7 @@ func TestStartsOfANodeWithAPast(t *testing.T) {
 				{first, []string{"CONFIG GET maxmemory-policy", "noeviction", "ACL USERS", "later"}},
 				{"--maxmemory-policy volatile-ttl --user second on nopass",
 					[]string{"CONFIG GET maxmemory-policy", "volatile-ttl", "ACL USERS", `["default" "second"]`}},
+				{"", []string{"CONFIG GET maxmemory-policy", "noeviction", "ACL USERS", `["default" "second"]`}},
 				{"--requirepass old --user default on >new ~* +@all",
 					[]string{"DBSIZE", "NOAUTH", "AUTH new", "OK", "ACL SETUSER default nopass", "OK"}},
 				{"--requirepass old --user default on >new ~* +@all", []string{"DBSIZE", "NOAUTH"}},

@@ -52,6 +52,7 @@ func TestCommandLineOfRedis(t *testing.T) {
 		{"--dir " + filepath.Dir(included) + " --include *.conf", "timeout", "7"},
 		{"--requirepass old --user default on >new", "requirepass", ""},
 		{`--requirepass "a b" --user default on ">a b"`, "requirepass", "a b"},
+		{"--requirepass old --user default on resetpass", "requirepass", ""},
 		{"--requirepass old --user default on nopass", "requirepass", "old"},
 		{"REDOUBT_DEFAULTS=container", "dir", "/data"},
 		{"REDOUBT_DEFAULTS=container", "protected-mode", "no"},
