@@ -183,10 +183,23 @@ func (r *replay) executeOfFile(c dbCommand) error {
 		return refusal(c, errors.New("it does not belong into such a file"))
 	}
 	err := r.apply(c, spec, args)
-	if reply, ok := errors.AsType[resp.ErrorReply](err); ok && mayFail(spec, reply) {
+	switch reply, ok := errors.AsType[resp.ErrorReply](err); {
+	case ok && mayFail(spec, reply):
 		return nil
+	case ok && reply == resp.ErrStreamBelowOwnDeleted:
+		return r.setIDBelowDeleted(c)
 	}
 	return err
+}
+
+// setIDBelowDeleted executes an XSETID to an id below that of a deleted entry, which only Redis 7.0 allows. The id
+// of the deleted entry must go down too.
+func (r *replay) setIDBelowDeleted(c dbCommand) error {
+	const highestID = "18446744073709551615-18446744073709551615"
+	if err := r.execute(in(c.db, "XSETID", c.args[1], highestID, "MAXDELETEDID", c.args[2])); err != nil {
+		return err
+	}
+	return r.execute(c)
 }
 
 func (r *replay) leaveOutOfModule(c dbCommand) error {

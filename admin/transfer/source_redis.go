@@ -152,6 +152,9 @@ func (s *redisSource) psync(id, next string) ([]string, error) {
 		err = refuse("PSYNC: %v. The user needs PSYNC and REPLCONF. If the provider forbids them, import an RDB file",
 			err)
 	}
+	if resp.ErrorCode(err) == "NOMASTERLINK" {
+		err = fmt.Errorf("it is a replica that has lost its master: %w", err)
+	}
 	return append(strings.Fields(line), "", "", ""), classify(err)
 }
 

@@ -144,6 +144,7 @@ func TestCommandsOfAnAOF(t *testing.T) {
 		{"an expiry of the preamble was extended", rdbFile("1", 5) + aof("EXPIRE a 3"), "0/a=1+3s"},
 		{"a change does not revive a field", aof("HSET h f 1; HPEXPIREAT h 5 FIELDS 1 f; HINCRBY h f 1"), ""},
 
+		{"Redis 7.0 sets an id below a deleted one", aof("XADD s 5-1 f v; XDEL s 5-1; XSETID s 2-0; XADD s 3-1 f v; DEL s"), ""},
 		{"scripts", aof("EVAL " + incrementsA + " 0; SCRIPT FLUSH; SCRIPT LOAD " + incrementsA + "; EVALSHA " + itsID + " 0"), "0/a=2"},
 		{"a script fails after a write", aof(`EVAL "redis.call('SET','a',1) redis.call('LPOP','a')" 0`), "0/a=1"},
 		{"a script needs the Lua of Redis 6", aof(`EVAL "print('') redis.call('SET','a',1)" 0`), "error: print"},

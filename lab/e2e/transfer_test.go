@@ -202,6 +202,7 @@ func TestSourceIsAReplica(t *testing.T) {
 	must(t, master, "CONFIG", "SET", "requirepass", "x")
 	must(t, master, "CLIENT", "KILL", "TYPE", "replica")
 	must(t, master, "SET", "order", "cancelled")
+	// If a PING of the master has come since the first run, the second one first tries to read that, for a minute.
 	p.migrate("--cut-over", "--pause", "0").ends(exitError, "has lost its master")
 	must(t, p.redis, "CONFIG", "SET", "masterauth", "x")
 	p.await("the replica", func() bool { return strings.Contains(must(t, p.redis, "INFO").Str, "master_link_status:up") })
