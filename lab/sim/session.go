@@ -215,8 +215,8 @@ func (f *frontEnd) Status() replica.Status { return *f.Recent() }
 
 // Recent implements server.Node.
 func (f *frontEnd) Recent() *replica.Status {
-	m := f.current.node.machine
-	return &replica.Status{Status: machine.Status{Status: m.Core.Status(), InDoubt: m.InDoubt()}}
+	m, level := f.current.node.machine, f.current.node.applier.Store().Level()
+	return &replica.Status{Status: machine.Status{Status: m.Core.Status(), InDoubt: m.InDoubt(), Level: level}}
 }
 
 // MemoryBytes implements server.Node.

@@ -79,6 +79,17 @@ func TestPlansSurviveFiles(t *testing.T) {
 	}
 }
 
+// Clients get an error for a command of a level that their node does not report, and the oracle accepts that. So only
+// a mark shows that such commands run. LRU needs the newest level.
+func TestCommandsOfTheNewestLevelRun(t *testing.T) {
+	for seed := range uint64(100) {
+		if p := NewPlan(seed); p.Evicts && (&Runner{}).Run(p).Marks.VictimsNamed > 0 {
+			return
+		}
+	}
+	t.Error("no leader has named victims")
+}
+
 func TestMarksHaveNames(t *testing.T) {
 	names := map[string]bool{}
 	for name := range new(Marks).All() {
