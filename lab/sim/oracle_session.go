@@ -110,10 +110,14 @@ func (o *oracle) answered(n *node, c *call) {
 		if c.isSettled { // its position is that of its entry
 			break
 		}
+		if c.point == 0 && !slices.ContainsFunc(b.Commands, usesState) { // it failed, and has only replies like OK
+			break
+		}
 		if c.point < c.floor || c.writes && c.point == c.floor && c.floor > 0 {
 			o.w.fail("linearizable",
-				"%s answers a batch (writes: %v) at index %d, though index %d was answered before it began",
-				n.id, c.writes, c.point, c.floor)
+				"%s answers a batch (writes: %v) at index %d, though index %d was answered before it began:%s"+
+					" -> %.200q",
+				n.id, c.writes, c.point, c.floor, describeCommands(b.Commands), b.Reply)
 		}
 		o.settled = max(o.settled, c.point)
 	case outcomeUnknown:
@@ -127,6 +131,8 @@ func (o *oracle) answered(n *node, c *call) {
 	o.answeredPart(c)
 	o.answeredMarks(n, c)
 }
+
+func usesState(c fsm.Command) bool { return c.Class() != command.Session }
 
 // outcomeOf returns the outcome of a batch, as stated by its replies.
 func (o *oracle) outcomeOf(b *machine.Batch, c *call) outcome {
