@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -18,14 +19,41 @@ import (
 )
 
 // writeVolume lets a real server write random data to dir, as an RDB file and as an AOF. It returns the contents.
+//
+// A server does not always get its data back from its own AOF: Redis 8.6 may keep an entry of a stream that it had
+// trimmed. redoubt then gets the same, and rightly refuses to ignore the RDB file. So such data are written anew.
 func writeVolume(t *testing.T, v redistest.Version, dir string, flags ...string) map[string]string {
+	t.Helper()
+	for range 5 {
+		written, reloaded := t.TempDir(), t.TempDir()
+		contents := writeRandomData(t, v, written, flags...)
+		copyVolume(t, written, reloaded)
+		if maps.Equal(contents, contentsOf(t, startWithAOF(t, v, reloaded))) {
+			copyVolume(t, written, dir)
+			return contents
+		}
+		t.Logf("%s loads other data from its AOF than it had", v)
+	}
+	t.Fatalf("%s never loads the data that it had", v)
+	return nil
+}
+
+func awaitInfo(t *testing.T, c *resp.Client, field string) {
+	t.Helper()
+	await.Until(t, field, func() bool { return strings.Contains(must(t, c, "INFO").Str, "\n"+field) })
+}
+
+func startWithAOF(t *testing.T, v redistest.Version, dir string, flags ...string) *resp.Client {
 	t.Helper()
 	flags = append(flags, "--dir", dir, "--appendonly", "yes", "--auto-aof-rewrite-percentage", "0")
 	c := resp.NewClient(redistest.Dial(t, redistest.StartVersion(t, v, flags...)), await.Patience)
-	awaitInfo := func(field string) {
-		await.Until(t, field, func() bool { return strings.Contains(must(t, c, "INFO").Str, "\n"+field) })
-	}
-	awaitInfo("loading:0")
+	awaitInfo(t, c, "loading:0")
+	return c
+}
+
+func writeRandomData(t *testing.T, v redistest.Version, dir string, flags ...string) map[string]string {
+	t.Helper()
+	c := startWithAOF(t, v, dir, flags...)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
@@ -41,7 +69,7 @@ func writeVolume(t *testing.T, v redistest.Version, dir string, flags ...string)
 		if round == 2 {
 			must(t, c, "EVAL", longValues, "0")
 			must(t, c, "BGREWRITEAOF")
-			awaitInfo("aof_rewrite_in_progress:0")
+			awaitInfo(t, c, "aof_rewrite_in_progress:0")
 		}
 	}
 	contents := contentsOf(t, c)
