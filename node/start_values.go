@@ -107,7 +107,7 @@ func (n *Node) takeStartValues(ctx context.Context, v *startValues) error {
 	return n.saveLastStart(v, v.now)
 }
 
-// admitClients lets clients in when the values of this start are taken.
+// admitClients takes the values of this start, and then lets clients in.
 func (n *Node) admitClients(ctx context.Context, v *startValues, failed chan<- error) {
 	if err := n.takeStartValues(ctx, v); err != nil {
 		if ctx.Err() == nil {
@@ -128,7 +128,7 @@ func (n *Node) isSingle() bool {
 	return len(s.Config.Members) == 1 && s.Config.Members[0].ID == s.ID
 }
 
-// hasAlwaysBeenAlone is for a single node. Raft remembers all former members.
+// hasAlwaysBeenAlone reports whether a single node never had other members, and was not restored.
 func (n *Node) hasAlwaysBeenAlone() bool {
 	return !n.isRestored && len(n.handle.Recent().Config.Removed) == 0
 }
@@ -171,7 +171,7 @@ func (n *Node) dropsUsers(v *startValues) bool {
 	return v.isEdited(allUsers) && !v.saved.KeepsUsers && !n.config.HasFirstUsers() && n.hasAlwaysBeenAlone()
 }
 
-// beginChange lets the next start know of all that this one may have changed before a crash.
+// beginChange marks values as unknown before they change. After a crash, the next start sets them again.
 func (n *Node) beginChange(v *startValues, names ...string) error {
 	content := lastStart{Given: map[string]string{}, KeepsUsers: v.saved.KeepsUsers}
 	maps.Copy(content.Given, v.saved.Given)
@@ -181,7 +181,7 @@ func (n *Node) beginChange(v *startValues, names ...string) error {
 	return n.saveLastStart(v, content)
 }
 
-// settingsToTake has the default for a setting that is no longer given.
+// settingsToTake returns the settings to put into force. A setting that is no longer given gets its default.
 func (n *Node) settingsToTake(v *startValues) map[string]string {
 	wanted := map[string]string{}
 	for name := range v.saved.Given {
@@ -199,7 +199,7 @@ func (n *Node) settingsToTake(v *startValues) map[string]string {
 // takesUsers reports whether the users of this start replace others. A directory that first gets an aclfile keeps
 // its users: version 0.1.0 promised that, and the image passes the same flags to redis-server now.
 //
-// Users that may be out of date never open a node, and they always close it.
+// If the users of this start may be out of date, the side that needs a login wins.
 func (n *Node) takesUsers(v *startValues) bool {
 	_, hadUsers := v.saved.Given[allUsers]
 	isNewFile := n.config.ACLFile != "" && !hadUsers && !n.server.AwaitsUsers()

@@ -192,8 +192,8 @@ func (r *replay) executeOfFile(c dbCommand) error {
 	return err
 }
 
-// setIDBelowDeleted executes an XSETID to an id below that of a deleted entry, which only Redis 7.0 allows. The id
-// of the deleted entry must go down too.
+// setIDBelowDeleted executes an XSETID whose id is below the stream's max-deleted-entry-id. Only Redis 7.0 allows
+// that. So it lowers max-deleted-entry-id first.
 func (r *replay) setIDBelowDeleted(c dbCommand) error {
 	const highestID = "18446744073709551615-18446744073709551615"
 	if err := r.execute(in(c.db, "XSETID", c.args[1], highestID, "MAXDELETEDID", c.args[2])); err != nil {
