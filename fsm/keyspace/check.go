@@ -8,7 +8,9 @@ import (
 
 // Check reads the whole content. It returns an error if pages, counts or digests are
 // inconsistent.
-func (s *Space) Check() error {
+func (s *Space) Check() (err error) {
+	defer CatchReadError(&err)
+	defer s.disk.scanning()()
 	for db := range s.databases {
 		c := checker{space: s, deep: true}
 		if err := c.tree(&s.databases[db]); err != nil {
@@ -34,7 +36,7 @@ func (c *checker) tree(t *tree) error {
 	if err := c.child(&t.root); err != nil {
 		return err
 	}
-	if c.totals != t.totals {
+	if c.totals != t.totals && (c.of.kind != Missing || c.totals.withoutCold() != t.totals.withoutCold()) {
 		return fmt.Errorf("totals are %+v, the content has %+v", t.totals, c.totals)
 	}
 	return nil
@@ -63,22 +65,57 @@ func (c *checker) leaf(k *child) error {
 	if k.page.count() > 0 && k.page.hasPlaces() != c.of.hasPlaces() {
 		return fmt.Errorf("a page of the kind %v has places: %v", c.of.kind, k.page.hasPlaces())
 	}
+	if k.isCold() {
+		return c.coldLeaf(k)
+	}
 	for i := range k.page.count() {
 		if err := checkRecord(k.page.record(i)); err != nil {
 			return err
 		}
 		place, r := k.page.place(i), k.recordAt(i)
+		if c.deep {
+			c.space.disk.load(&r)
+		}
 		if err := c.record(place, &r); err != nil {
 			return fmt.Errorf("key %.100q %w", r.Key, err)
 		}
 		c.begun, c.place, c.key = true, place, r.Key
 		if c.deep {
-			c.totals.add(k.freshTotals(i))
+			c.totals.add(k.freshTotals(c.space.disk, i))
 		} else {
 			c.totals.add(k.totalsOf(k.page.record(i)))
 		}
 	}
 	return k.checkSum()
+}
+
+// coldLeaf checks a cold leaf. It reads the items only for a deep check.
+func (c *checker) coldLeaf(k *child) error {
+	if c.of.kind == Missing {
+		return errors.New("a page of a database is cold")
+	}
+	if c.deep {
+		return c.coldItems(k, c.space.disk.leaf(k))
+	}
+	_, _, sums := k.coldSums()
+	c.totals.add(sums)
+	c.begun, c.place, c.key = true, k.page.place(0), k.key(0)
+	return nil
+}
+
+// coldItems checks that l has the items of the cold leaf k.
+func (c *checker) coldItems(k *child, l *leaf) error {
+	_, _, sums := k.coldSums()
+	want := c.totals
+	want.add(sums)
+	if err := c.leaf(&child{leaf: *l, count: k.count, soonest: k.soonest}); err != nil {
+		return err
+	}
+	c.totals.cold += sums.cold
+	if c.totals != want || l.compare(0, k.page.place(0), k.key(0)) != 0 {
+		return errors.New("a cold page has other items than its stub says")
+	}
+	return nil
 }
 
 func (c *checker) record(place uint32, r *Record) error {
@@ -96,7 +133,13 @@ func (c *checker) record(place uint32, r *Record) error {
 		return fmt.Errorf("has place %x instead of %x", place, want)
 	case c.begun && !c.follows(place, r.Key):
 		return errors.New("is out of order")
-	case r.Kind == String && r.Items == nil:
+	}
+	return c.value(r)
+}
+
+func (c *checker) value(r *Record) error {
+	switch {
+	case r.Kind == String && r.Items == nil, r.isStub && c.of.kind == Missing:
 		return nil
 	case r.Kind == String || r.Long != nil || c.of.kind != Missing,
 		r.Items != nil && r.Items.form != formOf(r.Kind, r.Encoding):
@@ -112,9 +155,21 @@ func (c *checker) record(place uint32, r *Record) error {
 	if err := checkPacked(r.Kind, r.Short); err != nil {
 		return err
 	}
-	small := child{leaf: leaf{page: c.space.unpack(inner.of, r.Short, 0)}}
+	small := child{leaf: leaf{page: c.space.unpack(inner.of, r.Short, 0), made: firstGeneration}}
 	small.sum()
 	return inner.leaf(&small)
+}
+
+// stub checks the cold bytes of a record. They are untrusted input.
+func (c *checker) stub(r Record, b []byte) error {
+	isLarge := stub(r.Short).isLarge()
+	if r.Kind == String && (len(b) > maxInline) != isLarge || !isLarge && len(b) > maxInline || len(b) > maxStubLength {
+		return fmt.Errorf("%d bytes are not in their usual form", len(b))
+	}
+	if err := c.space.fill(&r, b); err != nil {
+		return err
+	}
+	return (&checker{space: c.space, of: c.of, deep: true}).value(&r)
 }
 
 // follows reports whether a record may come after the last one.
@@ -136,10 +191,13 @@ func (c *child) checkSum() error {
 	return nil
 }
 
-// freshTotals computes the totals of record i from its content.
-func (l *leaf) freshTotals(i int) totals {
+// freshTotals computes the totals of record i from its content. If d is nil, it trusts the stubs of cold content.
+func (l *leaf) freshTotals(d *disk, i int) totals {
 	b := l.page.record(i)
-	if b[0]&headLarge == 0 {
+	if !holdsLarge(b) {
+		if isStub(b) {
+			d.decode(l, i, new(Record)) // it compares the value with the stub
+		}
 		return l.totalsOf(b)
 	}
 	r := l.recordAt(i)
@@ -148,29 +206,55 @@ func (l *leaf) freshTotals(i int) totals {
 		big.key = r.Key
 	}
 	if r.Items != nil {
-		big.items = &Items{tree: tree{root: r.Items.root, totals: r.Items.root.contentTotals()}, form: r.Items.form}
-		big.items.order = big.items.links(0, r.Items.root.count)
-		return largeTotals(appendRecord(nil, &r, 0), &big)
-	}
-	big.text = &Text{length: r.Long.length}
-	for i := range r.Long.blocks {
-		if data := r.Long.blocks[i].data; data != nil {
-			big.text.sum += blockHash(data, i)
-		}
+		big.items = r.Items.fresh(d)
+	} else {
+		big.text = r.Long.fresh(d)
 	}
 	return largeTotals(appendRecord(nil, &r, 0), &big)
 }
 
-// contentTotals computes the totals of all records below c from their content.
-func (c *child) contentTotals() (t totals) {
-	if c.node == nil {
-		for i := range c.page.count() {
-			t.add(c.freshTotals(i))
+// fresh returns a collection whose sums are computed from the content.
+func (it *Items) fresh(d *disk) *Items {
+	f := &Items{tree: tree{it.root, it.root.contentTotals(d)}, form: it.form, members: it.members, order: it.order}
+	if d != nil || it.totals.cold == 0 {
+		f.space = &Space{generations: generations{disk: d}}
+		f.order = f.links(0, it.root.count)
+	}
+	return f
+}
+
+// fresh returns a Text without blocks whose sums are computed from the content.
+func (t *Text) fresh(d *disk) *Text {
+	f := &Text{length: t.length}
+	for i := range t.blocks {
+		switch b := &t.blocks[i]; {
+		case b.data != nil:
+			f.sum += blockHash(b.data, i)
+		case b.offset != 0:
+			if d != nil {
+				t.blockData(d, i) // it compares the block with its hash
+			}
+			f.sum += b.hash
+			f.coldBytes += t.blockLength(i)
 		}
-		return t
 	}
-	for i := range c.node.children {
-		t.add(c.node.children[i].contentTotals())
-	}
+	return f
+}
+
+// contentTotals computes the totals of all records below c from their content, like freshTotals.
+func (c *child) contentTotals(d *disk) (t totals) {
+	c.leaves(func(l *child) bool {
+		if l.isCold() {
+			if d != nil {
+				d.leaf(l) // it compares the page with its hash
+			}
+			t.add(l.storedTotals())
+			return true
+		}
+		for i := range l.page.count() {
+			t.add(l.freshTotals(d, i))
+		}
+		return true
+	})
 	return t
 }

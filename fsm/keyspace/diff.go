@@ -7,6 +7,7 @@ import "bytes"
 func Diff(a, b *Space, db int, visit func(key []byte, inA, inB *Record)) {
 	a.Walk(db, 0, func(_ Place, r *Record) bool {
 		var other Record
+		a.Find(db, r.Key, r)
 		b.Get(db, b.Place(r.Key), r.Key, &other)
 		if !r.SameValue(&other) || r.ExpireAt != other.ExpireAt || r.Version != other.Version {
 			visit(r.Key, r, &other)
@@ -14,7 +15,8 @@ func Diff(a, b *Space, db int, visit func(key []byte, inA, inB *Record)) {
 		return true
 	})
 	b.Walk(db, 0, func(_ Place, r *Record) bool {
-		if !a.Get(db, a.Place(r.Key), r.Key, &Record{}) {
+		if _, found := a.Peek(db, r.Key, &Record{}); !found {
+			b.Find(db, r.Key, r)
 			visit(r.Key, &Record{}, r)
 		}
 		return true

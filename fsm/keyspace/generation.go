@@ -10,8 +10,13 @@ type generations struct {
 	newest  uint64   // the newest generation that a clone uses; 0: there is no clone
 	clones  []uint64 // generations of the clones in use, ascending
 
+	// Every change needs these two.
 	changes *int64 // see Space.Changes
+	disk    *disk
 }
+
+// firstGeneration is also that of leaves which are only read. 0 marks a cold leaf.
+const firstGeneration = 1
 
 func (g *generations) frozen(made uint64) bool { return made <= g.newest }
 

@@ -1,6 +1,10 @@
 package keyspace
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+)
 
 // An image is a Space as a stream of bytes. It contains the pages, in order, as they are in
 // memory. Integers of fixed size are little endian; n is an unsigned varint.
@@ -12,11 +16,30 @@ import "encoding/binary"
 //	             0 for zeros, or 1 and its bytes. For a collection: its pages, then 0.
 //	             The byte of the Kind has EncodingListed or EncodingNumeric in bits 3-4
 //	3  end       digest 8
+//
+// From command level 4 on, an image keeps what is cold in that form:
+//
+//   - A page may have stubs. Their cold bytes follow its large records, in order.
+//   - A block may be 2, its offset 8, its hash 8 and its bytes.
+//   - A page of a collection may be 4, the page of a cold leaf, and its cold bytes.
+//   - A collection with cold parts has 5 after its pages, then Items.order 8, the pages of its index, and 0.
+//
+// A thin image leaves the cold bytes out. It can only be read with the same Values. The offsets in any other image
+// mean nothing.
 const (
 	imageItemsEnd = 0
 	imageDatabase = 1
 	imagePage     = 2
 	imageEnd      = 3
+	imageColdPage = 4
+	imageSums     = 5
+)
+
+// The forms of a block.
+const (
+	imageZeros     = 0
+	imageBlock     = 1
+	imageColdBlock = 2
 )
 
 // Image writes a clone as a stream of bytes, in pieces.
@@ -27,11 +50,15 @@ type Image struct {
 	db    int    // the next database to begin
 	found totals // of the pages written of the database before it
 	ended bool
+
+	isThin  bool
+	omitted []Address
 }
 
-// task is something to write: bytes or a tree.
+// task is something to write: bytes, cold bytes or a tree.
 type task struct {
 	bytes []byte
+	cold  Address
 	tree  *child
 	items bool // the tree is a collection
 }
@@ -39,12 +66,29 @@ type task struct {
 // NewImage returns the image of clone, which must not change any more.
 func NewImage(clone *Space) *Image { return &Image{space: clone} }
 
+// MakeThin must be called before Next.
+func (m *Image) MakeThin() { m.isThin = true }
+
+// Omitted returns the cold bytes that a thin image has left out after the newest piece. It is valid until Next.
+func (m *Image) Omitted() []Address { return m.omitted }
+
+// image returns the pages of a collection of which nothing is cold.
+func (it *Items) image(s *Space) (b []byte) {
+	m := Image{space: s, todo: []task{{bytes: []byte{imageItemsEnd}}, {tree: &it.root, items: true}}, ended: true}
+	b, _, _ = m.Next(make([]byte, 0, it.totals.bytes), math.MaxInt32) // only databases and cold bytes can fail
+	return b
+}
+
 // Next appends the next piece of about maxBytes to dst and reports whether it was the last one.
 // It compares the content with the stored totals and returns ErrDamaged if they differ, for
-// example after a bit flip in memory.
+// example after a bit flip in memory. Any other error is a ReadError.
 func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err error) {
 	limit := len(dst) + max(maxBytes, 1)
+	m.omitted = m.omitted[:0]
 	for len(dst) < limit {
+		if len(m.omitted) > 0 && (len(m.todo) == 0 || m.todo[len(m.todo)-1].cold.Offset == 0) {
+			break
+		}
 		if len(m.todo) == 0 {
 			if m.ended {
 				return dst, true, nil
@@ -59,6 +103,11 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 			m.open()
 			continue
 		}
+		if p.cold.Offset != 0 {
+			if err := m.readCold(p); err != nil {
+				return dst, false, err
+			}
+		}
 		n := min(len(p.bytes), limit-len(dst))
 		dst = append(dst, p.bytes[:n]...)
 		p.bytes = p.bytes[n:]
@@ -69,11 +118,22 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 	return dst, false, nil
 }
 
+// readCold gives a task the cold bytes that the image needs. Values has checked them.
+func (m *Image) readCold(p *task) (err error) {
+	if m.isThin {
+		m.omitted = append(m.omitted, p.cold)
+	} else if p.bytes, err = m.space.disk.values.Read(p.cold, false); err != nil {
+		return ReadError{err}
+	}
+	p.cold = Address{}
+	return nil
+}
+
 // nextDatabase compares the pages written of a database with its totals. Then it begins the
 // next database, or the end of the image.
 func (m *Image) nextDatabase() error {
 	if m.db > 0 {
-		if m.found != m.space.databases[m.db-1].totals {
+		if m.found.withoutCold() != m.space.databases[m.db-1].totals.withoutCold() {
 			return damaged(m.db-1, wrongDigest)
 		}
 		m.found = totals{}
@@ -107,33 +167,56 @@ func (m *Image) open() {
 // page is open for a leaf.
 func (m *Image) page(l *leaf, items bool) {
 	for i := 0; i < l.page.count() && !items; i++ {
-		m.found.add(l.freshTotals(i))
+		m.found.add(l.freshTotals(nil, i))
 	}
 	packed := l.excerpt(&m.space.generations, 0, l.page.count(), 0) // without gaps and dead bytes
-	p := packed.page
-	tasks := []task{
-		{bytes: append([]byte{imagePage}, p[:p.index(p.count())]...)},
-		{bytes: p[len(p)-p.used():]},
-		{bytes: binary.AppendUvarint(nil, uint64(len(packed.larges())))},
+	p, first := packed.page, len(m.todo)
+	head := append([]byte{imagePage}, p[:p.index(p.count())]...)
+	m.todo = append(m.todo, task{bytes: head}, task{bytes: p[len(p)-p.used():]})
+	if l.isCold() {
+		head[0] = imageColdPage
+	} else {
+		m.add(binary.AppendUvarint(nil, uint64(len(packed.larges())))...)
 	}
 	for i := range packed.larges() {
-		big := &packed.larges()[i]
-		head := append(binary.AppendUvarint(nil, uint64(len(big.key))), big.key...)
-		if big.items != nil {
-			tasks = append(tasks, task{bytes: append(head, byte(big.items.kind)|byte(big.items.ordering)<<3)},
-				task{tree: &big.items.root, items: true}, task{bytes: []byte{imageItemsEnd}})
-			continue
-		}
-		tasks = append(tasks, task{bytes: binary.AppendUvarint(append(head, byte(String)), uint64(big.text.length))})
-		for _, b := range big.text.blocks {
-			if b.data == nil {
-				tasks = append(tasks, task{bytes: []byte{0}})
-			} else {
-				tasks = append(tasks, task{bytes: []byte{1}}, task{bytes: b.data})
-			}
+		m.large(&packed.larges()[i])
+	}
+	for i := range p.count() {
+		if b := p.record(i); isStub(b) || l.isCold() {
+			m.todo = append(m.todo, task{cold: stubOf(b).address()})
 		}
 	}
-	for i := len(tasks) - 1; i >= 0; i-- {
-		m.todo = append(m.todo, tasks[i])
+	slices.Reverse(m.todo[first:])
+}
+
+func (m *Image) add(b ...byte) { m.todo = append(m.todo, task{bytes: b}) }
+
+// large adds the tasks for a large value, the first one first.
+func (m *Image) large(big *large) {
+	head := append(binary.AppendUvarint(nil, uint64(len(big.key))), big.key...)
+	if it := big.items; it != nil {
+		m.add(append(head, byte(it.kind)|byte(it.ordering)<<3)...)
+		m.todo = append(m.todo, task{tree: &it.root, items: true})
+		if it.coldBytes() > 0 {
+			m.add(binary.LittleEndian.AppendUint64([]byte{imageSums}, it.order)...)
+			if it.needsIndex() {
+				m.todo = append(m.todo, task{tree: &it.members.root, items: true})
+			}
+		}
+		m.add(imageItemsEnd)
+		return
+	}
+	m.add(binary.AppendUvarint(append(head, byte(String)), uint64(big.text.length))...)
+	for i, b := range big.text.blocks {
+		switch {
+		case b.data != nil:
+			m.add(imageBlock)
+			m.add(b.data...)
+		case b.isZeros():
+			m.add(imageZeros)
+		default:
+			m.add(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte{imageColdBlock}, b.offset), b.hash)...)
+			m.todo = append(m.todo, task{cold: big.text.address(i)})
+		}
 	}
 }

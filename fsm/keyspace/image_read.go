@@ -2,43 +2,71 @@ package keyspace
 
 import (
 	"bufio"
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // Read returns the Space of an image. databases and secret must be those of the Space that the
 // image was made from. The input is untrusted: memory use is limited to a small multiple of the
 // bytes read.
 func Read(r *bufio.Reader, databases int, secret Secret) (*Space, error) {
-	in := &reader{r: r, space: New(databases, secret), db: -1}
+	s := New(databases, secret)
+	if err := s.Load(r, false); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// ErrNoRoom means that Values has no room for an image.
+var ErrNoRoom = errors.New("there is no room for the values")
+
+// Load is Read into an empty Space. It spills while it reads, so the image may be larger than the budget. If the Space
+// has no Values and the image has cold bytes, it gets MemoryValues.
+func (s *Space) Load(r *bufio.Reader, isThin bool) (err error) {
+	defer CatchReadError(&err)
+	in := &reader{r: r, space: s, db: -1, isThin: isThin}
 	for pages := 0; ; pages++ {
 		done, err := in.next()
+		if err == io.EOF {
+			err = io.ErrUnexpectedEOF
+		}
 		if err != nil {
-			if err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
-			return nil, fmt.Errorf("keyspace: page %d: %w", pages, err)
+			return fmt.Errorf("keyspace: page %d: %w", pages, err)
 		}
 		if done {
-			return in.space, nil
+			s.hand, s.disk.grownBytes = hand{}, 0
+			return nil
 		}
 	}
 }
 
 // reader reads an image.
 type reader struct {
-	r        *bufio.Reader
-	space    *Space
+	r interface {
+		io.Reader
+		io.ByteReader
+	}
+	space  *Space
+	isThin bool
+	// isStub: the image is that of one collection with a stub, whose digest the caller checks. Nothing in it is cold.
+	isStub bool
+
 	db       int // -1 before the first database
 	database builder
+	// Estimates of what was read: all of it, and what was in memory after the last spill.
+	totalBytes, newBytes int64
 }
 
-// builder collects leaves and makes a tree of them.
+// builder appends leaves to a tree.
 type builder struct {
-	leaves []child
-	check  checker
+	tree  *tree
+	check checker
 }
 
 func (in *reader) next() (done bool, err error) {
@@ -48,20 +76,21 @@ func (in *reader) next() (done bool, err error) {
 	}
 	switch kind {
 	case imageDatabase:
-		in.finish()
 		db, err := binary.ReadUvarint(in.r)
 		if err == nil && (db >= uint64(in.space.Databases()) || int(db) <= in.db) {
 			err = fmt.Errorf("database %d is out of order, or --databases is lower than it was", db)
 		}
-		in.db, in.database = int(db), builder{check: checker{space: in.space}}
-		return false, err
+		if err != nil {
+			return false, err
+		}
+		in.db, in.database = int(db), builder{&in.space.databases[db], checker{space: in.space}}
+		return false, nil
 	case imagePage:
 		if in.db < 0 {
 			return false, errors.New("a page before the first database")
 		}
 		return false, in.page(&in.database)
 	case imageEnd:
-		in.finish()
 		var digest [8]byte
 		if _, err := io.ReadFull(in.r, digest[:]); err != nil {
 			return false, err
@@ -76,29 +105,16 @@ func (in *reader) next() (done bool, err error) {
 
 // page reads and checks a page and the large values of its records.
 func (in *reader) page(b *builder) error {
-	var head [pageHead]byte
-	if _, err := io.ReadFull(in.r, head[:]); err != nil {
-		return err
-	}
-	h := page(head[:])
-	index, records := h.index(h.count()), h.used()
-	if h.count() == 0 || index+records > 2*maxPage {
-		return fmt.Errorf("%d records of %d bytes are not a page", h.count(), records)
-	}
-	l := leaf{page: newPage(index + records), made: in.space.current}
-	copy(l.page, head[:])
-	if _, err := io.ReadFull(in.r, l.page[pageHead:index]); err != nil {
-		return err
-	}
-	if _, err := io.ReadFull(in.r, l.page[len(l.page)-records:]); err != nil {
+	l, err := in.pageBytes()
+	if err != nil {
 		return err
 	}
 	larges, err := binary.ReadUvarint(in.r)
 	if err != nil {
 		return err
 	}
-	if larges > uint64(h.count()) {
-		return fmt.Errorf("%d large records of %d", larges, h.count())
+	if larges > uint64(l.page.count()) {
+		return fmt.Errorf("%d large records of %d", larges, l.page.count())
 	}
 	for range larges {
 		big, err := in.large(b.check.of.kind != Missing)
@@ -113,11 +129,137 @@ func (in *reader) page(b *builder) error {
 	c := child{leaf: l}
 	c.noteLarge()
 	c.sum()
-	if err := b.check.leaf(&c); err != nil {
+	if err := in.stubs(&c.leaf, &b.check); err != nil {
 		return err
 	}
-	b.leaves = append(b.leaves, c)
+	if in.isStub {
+		b.check.totals = c.storedTotals()
+	} else if err := b.check.leaf(&c); err != nil {
+		return err
+	}
+	return in.appendLeaf(b, &c)
+}
+
+// pageBytes reads a page. Only its head is checked.
+func (in *reader) pageBytes() (leaf, error) {
+	var head [pageHead]byte
+	if _, err := io.ReadFull(in.r, head[:]); err != nil {
+		return leaf{}, err
+	}
+	h := page(head[:])
+	index, records := h.index(h.count()), h.used()
+	if h.count() == 0 || index+records > 2*maxPage {
+		return leaf{}, fmt.Errorf("%d records of %d bytes are not a page", h.count(), records)
+	}
+	l := leaf{page: newPage(index + records), made: in.space.current}
+	copy(l.page, head[:])
+	if _, err := io.ReadFull(in.r, l.page[pageHead:index]); err != nil {
+		return l, err
+	}
+	_, err := io.ReadFull(in.r, l.page[len(l.page)-records:])
+	in.count(index + records)
+	return l, err
+}
+
+func (in *reader) count(bytes int) {
+	in.totalBytes += int64(bytes)
+	in.newBytes += int64(bytes)
+}
+
+// appendLeaf adds a leaf that b.check has counted. If the Space will be above its budget, it spills all that was read.
+func (in *reader) appendLeaf(b *builder, c *child) error {
+	s, d := in.space, in.space.disk
+	b.tree.appendLeaf(&s.generations, c)
+	b.tree.totals.add(b.check.totals)
+	b.check.totals = totals{}
+	if in.isStub || d.budget.StartBytes == 0 || in.totalBytes <= d.budget.StartBytes {
+		return nil
+	}
+	if d.isSpilling = true; in.newBytes < minReliefBytes && !d.budget.SpillsAll {
+		return nil
+	}
+	b.check.key = bytes.Clone(b.check.key) // its page may change
+	in.database.check.key = bytes.Clone(in.database.check.key)
+	p := unlimitedSpiller(s)
+	for p.database() && s.hand.db < in.db {
+		s.hand = hand{db: s.hand.db + 1}
+	}
+	if b != &in.database {
+		p.items(b.tree, &s.generations)
+	}
+	in.newBytes = 0
 	return nil
+}
+
+// coldBytes reads the bytes of an address, and moves them to the Values of the Space. A thin image has none.
+func (in *reader) coldBytes(a Address, check func(b []byte) error) (offset uint64, err error) {
+	d := in.space.disk
+	in.totalBytes += int64(a.Length)
+	switch {
+	case in.isStub || a.Length == 0 || a.Offset == 0 || in.isThin && d.values == nil:
+		return 0, errors.New("a value cannot be cold here")
+	case in.isThin:
+		return a.Offset, nil
+	case d.values == nil:
+		d.values = &MemoryValues{}
+	}
+	b := make([]byte, a.Length)
+	if _, err := io.ReadFull(in.r, b); err != nil {
+		return 0, err
+	}
+	if err := check(b); err != nil {
+		return 0, fmt.Errorf("a cold value: %w", err)
+	}
+	a, ok := d.values.Append(b)
+	if !ok {
+		return 0, ErrNoRoom
+	}
+	return a.Offset, nil
+}
+
+// stubs reads the cold bytes of the records of a leaf.
+func (in *reader) stubs(l *leaf, c *checker) error {
+	for i := range l.page.count() {
+		if !isStub(l.page.record(i)) {
+			continue
+		}
+		s := stubOf(l.page.record(i))
+		offset, err := in.coldBytes(s.address(), func(b []byte) error { return c.stub(l.recordAt(i), b) })
+		if err != nil {
+			return err
+		}
+		s.setOffset(offset)
+	}
+	return nil
+}
+
+// coldPage reads a cold leaf of a collection.
+func (in *reader) coldPage(b *builder) error {
+	l, err := in.pageBytes()
+	if err == nil {
+		err = l.checkCold()
+	}
+	if err != nil {
+		return err
+	}
+	l.made = 0
+	c, s := child{leaf: l}, stubOf(l.page.record(0))
+	c.sum()
+	offset, err := in.coldBytes(s.address(), func(p []byte) error {
+		items := leaf{page: p, made: firstGeneration}
+		if err := items.check(); err != nil || xxhash.Sum64(p) != s.digest() || !items.isPlain() {
+			return cmp.Or(err, errDigest)
+		}
+		return b.check.coldItems(&c, &items)
+	})
+	if err == nil && in.isThin {
+		err = b.check.leaf(&c)
+	}
+	if err != nil {
+		return err
+	}
+	s.setOffset(offset)
+	return in.appendLeaf(b, &c)
 }
 
 // large reads the large value of a record. Items of a collection cannot contain collections.
@@ -142,50 +284,102 @@ func (in *reader) large(isItem bool) (large, error) {
 		big.items, err = in.items(f)
 		return big, err
 	}
-	length, err := binary.ReadUvarint(in.r)
-	if err != nil {
-		return large{}, err
-	}
-	big.text = &Text{made: in.space.current}
-	for at := uint64(0); at < length; at += blockBytes {
-		b := block{made: in.space.current}
-		hasData, err := in.r.ReadByte()
-		if err == nil && hasData != 0 {
-			b.data = make([]byte, min(blockBytes, length-at))
-			_, err = io.ReadFull(in.r, b.data)
-		}
-		if err != nil {
-			return large{}, err
-		}
-		big.text.length = int(min(at+blockBytes, length))
-		big.text.stale = append(big.text.stale, len(big.text.blocks))
-		big.text.blocks = append(big.text.blocks, b)
-	}
-	return big, nil
+	big.text, err = in.text()
+	return big, err
 }
 
-// items reads the pages of a collection.
-func (in *reader) items(f form) (*Items, error) {
-	b := builder{check: checker{space: in.space, of: f}}
-	for {
-		part, err := in.r.ReadByte()
-		switch {
-		case err != nil:
-			return nil, err
-		case part == imageItemsEnd && len(b.leaves) > 0:
-			it := &Items{tree: b.tree(in.space.current), form: f, space: in.space, made: in.space.current}
-			it.order = it.links(0, it.root.count)
-			if f.kind == SortedSet && it.root.count > maxSearched {
-				it.indexMembers()
-			}
-			return it, nil
-		case part != imagePage:
-			return nil, fmt.Errorf("unknown part %d of a collection", part)
+// text reads a long string.
+func (in *reader) text() (*Text, error) {
+	length, err := binary.ReadUvarint(in.r)
+	t := &Text{made: in.space.current}
+	for at := uint64(0); at < length && err == nil; at += blockBytes {
+		t.length = int(min(at+blockBytes, length))
+		t.stale = append(t.stale, len(t.blocks))
+		t.blocks = append(t.blocks, block{made: in.space.current})
+		err = in.block(t, len(t.blocks)-1)
+	}
+	return t, err
+}
+
+func (in *reader) block(t *Text, i int) error {
+	b := &t.blocks[i]
+	form, err := in.r.ReadByte()
+	switch {
+	case err != nil || form == imageZeros:
+		return err
+	case form != imageColdBlock:
+		b.data = make([]byte, t.blockLength(i))
+		in.count(len(b.data))
+		_, err = io.ReadFull(in.r, b.data)
+		return err
+	}
+	var head [16]byte
+	if _, err := io.ReadFull(in.r, head[:]); err != nil {
+		return err
+	}
+	b.offset, b.hash = binary.LittleEndian.Uint64(head[:]), binary.LittleEndian.Uint64(head[8:])
+	t.sum, t.coldBytes = t.sum+b.hash, t.coldBytes+t.blockLength(i)
+	b.offset, err = in.coldBytes(t.address(i), func(data []byte) error {
+		if blockHash(data, i) != b.hash {
+			return errDigest
 		}
-		if err := in.page(&b); err != nil {
-			return nil, err
+		return nil
+	})
+	return err
+}
+
+// items reads a collection.
+func (in *reader) items(f form) (*Items, error) {
+	it := &Items{tree: newTree(), form: f, space: in.space, made: in.space.current}
+	end, err := in.pages(&it.tree, f)
+	switch {
+	case err != nil:
+		return nil, err
+	case it.root.count == 0:
+		return nil, errors.New("a collection without items")
+	case end == imageSums:
+		return it, in.sums(it)
+	}
+	it.order = it.links(0, it.root.count)
+	if it.needsIndex() {
+		it.indexMembers()
+	}
+	return it, nil
+}
+
+// pages reads the pages of a collection or of its index into t. It returns the part that follows them.
+func (in *reader) pages(t *tree, f form) (end byte, err error) {
+	b := builder{t, checker{space: in.space, of: f}}
+	for err == nil {
+		switch end, err = in.r.ReadByte(); {
+		case err != nil || end == imageItemsEnd || end == imageSums:
+			return end, err
+		case end == imagePage:
+			err = in.page(&b)
+		case end == imageColdPage:
+			err = in.coldPage(&b)
+		default:
+			err = fmt.Errorf("unknown part %d of a collection", end)
 		}
 	}
+	return 0, err
+}
+
+// sums reads what only a read of all cold items could compute.
+func (in *reader) sums(it *Items) error {
+	if err := binary.Read(in.r, binary.LittleEndian, &it.order); err != nil {
+		return err
+	}
+	members := newTree()
+	end, err := in.pages(&members, form{kind: Hash})
+	want := 0
+	if it.needsIndex() {
+		it.members, want = &members, it.root.count
+	}
+	if err == nil && (end != imageItemsEnd || members.root.count != want) {
+		err = fmt.Errorf("an index of %d members for %d items", members.root.count, it.root.count)
+	}
+	return err
 }
 
 // readBytes reads n bytes. It allocates at most about twice as many bytes as the input has.
@@ -205,44 +399,9 @@ func readBytes(r io.Reader, n uint64) ([]byte, error) {
 func (c *child) noteLarge() {
 	for i := range c.page.count() {
 		b := c.page.record(i)
-		if at := layoutOf(b); b[0]&headLarge != 0 {
+		if at := layoutOf(b); holdsLarge(b) {
 			r := c.recordAt(i)
 			c.largeOf(b, at).note(&r)
 		}
 	}
-}
-
-// finish completes the current database.
-func (in *reader) finish() {
-	if len(in.database.leaves) > 0 {
-		in.space.databases[in.db] = in.database.tree(in.space.current)
-	}
-}
-
-// tree builds the nodes above the leaves.
-func (b *builder) tree(made uint64) tree {
-	level := b.leaves
-	for len(level) > 1 {
-		level = above(level, made)
-	}
-	return tree{root: level[0], totals: b.check.totals}
-}
-
-// above returns the nodes above a level. The children are distributed evenly.
-func above(level []child, made uint64) []child {
-	const children = maxChildren * 3 / 4 // leaves room, so that the next changes do not split nodes
-	nodes := (len(level) + children - 1) / children
-	up := make([]child, 0, nodes)
-	for i := range nodes {
-		part := level[len(level)*i/nodes : len(level)*(i+1)/nodes]
-		n := &node{made: made}
-		for j := range part {
-			n.from = append(n.from, part[j].begin())
-			n.children = append(n.children, part[j])
-		}
-		c := child{node: n}
-		c.sum()
-		up = append(up, c)
-	}
-	return up
 }

@@ -131,6 +131,16 @@ func (it *Items) generations() *generations {
 	return &g
 }
 
+// needsIndex reports whether the collection has members on every node.
+func (it *Items) needsIndex() bool { return it.kind == SortedSet && it.root.count > maxSearched }
+
+func (it *Items) coldBytes() int64 {
+	if it.members != nil {
+		return it.totals.cold + it.members.totals.cold
+	}
+	return it.totals.cold
+}
+
 // Len returns the number of items.
 func (it *Items) Len() int { return it.root.count }
 
@@ -143,10 +153,10 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 	}
 	it.space.count(findSteps, len(key))
 	if !it.isOrdered() {
-		found = it.find(it.place(key), key, r)
+		found = it.find(it.space.disk, it.place(key), key, r)
 	} else if position, isThere := it.position(key); isThere {
-		l, i := it.leafAt(position)
-		l.decode(l.page.record(i), r)
+		l, i := it.leafAt(it.space.disk, position)
+		it.space.disk.decode(l, i, r)
 		found = true
 	}
 	if found && r.Long != nil {
@@ -173,21 +183,23 @@ func (it *Items) store(r *Record) {
 // putIn puts a record into t, which is it.tree or it.members.
 func (it *Items) putIn(t *tree, place uint32, r *Record) {
 	var old Record
-	to, found := t.locate(place, r.Key, &old)
+	to, found := t.locate(it.space.disk, place, r.Key, &old)
 	it.saveItem(t, place, r.Key, &old)
 	g := it.generations()
 	t.putAt(g, to, found, place, canonical(g, r))
+	it.relieve(t)
 }
 
 // removeFrom is the opposite of putIn. The record must exist.
 func (it *Items) removeFrom(t *tree, place uint32, key []byte) {
 	var old Record
-	to, found := t.locate(place, key, &old)
+	to, found := t.locate(it.space.disk, place, key, &old)
 	if !found {
 		panic(errNoRecord)
 	}
 	it.saveItem(t, place, key, &old)
 	t.removeAt(it.generations(), to)
+	it.relieve(t)
 }
 
 // SoonestMs returns the earliest expiry of all items; math.MaxInt64: no item expires.
@@ -195,7 +207,7 @@ func (it *Items) SoonestMs() int64 { return it.root.soonest }
 
 // Soonest returns the item that expires first. At least one item must have an expiry.
 func (it *Items) Soonest() Record {
-	_, r := it.soonest()
+	_, r := it.soonest(it.space.disk)
 	return r
 }
 
@@ -204,7 +216,7 @@ func (it *Items) Expired(nowMs int64, visit func(position int)) {
 	if it.root.soonest >= nowMs {
 		return
 	}
-	it.root.expired(nowMs, 0, func(position int) {
+	it.root.expired(it.space.disk, nowMs, 0, func(position int) {
 		it.space.count(findSteps, 0)
 		visit(position)
 	})
@@ -214,7 +226,7 @@ func (it *Items) Expired(nowMs int64, visit func(position int)) {
 func (it *Items) Rank(key []byte) int {
 	it.space.count(findSteps, len(key))
 	it.open()
-	position, _ := it.rank(it.place(key), key)
+	position, _ := it.rank(it.space.disk, it.place(key), key)
 	return position
 }
 
@@ -230,23 +242,26 @@ func (it *Items) Remove(key []byte) bool {
 	}
 	var old Record
 	place := it.place(key)
-	to, found := it.locate(place, key, &old)
+	to, found := it.locate(it.space.disk, place, key, &old)
 	if !found {
 		return false
 	}
 	if old.Long != nil {
 		it.space.count(0, old.Len())
+	} else if old.isStub && stub(old.Short).isLarge() {
+		it.space.count(0, stub(old.Short).address().Length)
 	}
 	it.space.count(changeSteps, len(key))
 	it.saveItem(&it.tree, place, key, &old)
 	it.removeAt(it.generations(), to)
+	it.relieve(&it.tree)
 	return true
 }
 
 // At returns the item at a position.
 func (it *Items) At(position int) Record {
 	it.open()
-	_, r := it.at(position)
+	_, r := it.at(it.space.disk, position)
 	it.space.count(findSteps, r.size())
 	return r
 }
@@ -254,13 +269,13 @@ func (it *Items) At(position int) Record {
 // Between calls visit for the items at positions from ≤ i < to, until visit returns false.
 func (it *Items) Between(from, to int, visit func(r *Record) bool) {
 	it.open()
-	it.between(from, to, it.space.counting(visit))
+	it.between(it.space.disk, from, to, it.space.counting(visit))
 }
 
 // Backwards is like Between, but begins with the last item.
 func (it *Items) Backwards(from, to int, visit func(r *Record) bool) {
 	it.open()
-	it.root.backwards(from, to, it.space.counting(visit))
+	it.root.backwards(it.space.disk, from, to, it.space.counting(visit))
 }
 
 // RemoveBetween removes the items at positions from ≤ i < to.
@@ -277,7 +292,7 @@ func (it *Items) RemoveBetween(from, to int) {
 	if to-from > it.Len()/2 { // it is less work to read the rest
 		it.removeBetween(it.generations(), from, to)
 		it.order = it.links(0, it.Len())
-		if it.kind == SortedSet && it.members == nil && it.Len() > maxSearched {
+		if it.needsIndex() && it.members == nil {
 			it.indexMembers()
 		}
 		return
@@ -297,7 +312,7 @@ func (it *Items) RemoveEach(positions []int) {
 	it.saveEach(positions)
 	from, to := positions[0], positions[len(positions)-1]+1
 	it.order -= it.links(from, to)
-	it.removeEach(it.generations(), positions)
+	it.removeEach(it.generations(), positions, func() { it.relieve(&it.tree) })
 	it.order += it.links(from, to-len(positions))
 }
 
@@ -306,7 +321,7 @@ func (it *Items) RemoveEach(positions []int) {
 func (it *Items) RemoveSorted(keys iter.Seq[[]byte], visit func(r *Record)) {
 	var positions []int
 	var r Record
-	f := finger{tree: &it.tree}
+	f := finger{tree: &it.tree, disk: it.space.disk}
 	for key := range keys {
 		it.space.count(findSteps, len(key))
 		if position, found := f.find(it.place(key), key, &r); found {
@@ -331,9 +346,9 @@ func (it *Items) Walk(from uint32, visit func(place uint32, r *Record) bool) {
 	case it.kind == SortedSet:
 		it.walkMembers(from, counted)
 	case it.hasPlaces():
-		it.walk(from, counted)
+		it.walk(it.space.disk, from, counted)
 	default:
-		it.walk(0, counted)
+		it.walk(it.space.disk, 0, counted)
 	}
 }
 

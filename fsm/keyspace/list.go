@@ -13,6 +13,7 @@ import (
 func (it *Items) Insert(position int, r *Record) {
 	it.space.countWrite(r.size())
 	it.insertAt(position, r)
+	it.relieve(&it.tree)
 }
 
 func (it *Items) insertAt(position int, r *Record) {
@@ -31,6 +32,7 @@ func (it *Items) Replace(position int, r *Record) {
 	g := it.generations()
 	it.replace(g, position, canonical(g, r))
 	it.order += it.links(position, position+1)
+	it.relieve(&it.tree)
 }
 
 // The digest of a list must depend on the order of its elements, but LPUSH must not read the
@@ -47,7 +49,7 @@ func (it *Items) links(from, to int) (order uint64) {
 		return 0
 	}
 	last := it.hashAt(from - 1)
-	it.between(from, to, func(r *Record) bool {
+	it.between(it.space.disk, from, to, func(r *Record) bool {
 		hash := elementHash(r)
 		order, last = order+link(last, hash), hash
 		return true
@@ -63,7 +65,7 @@ func (it *Items) hashAt(i int) uint64 {
 	if i < 0 || i >= it.root.count {
 		return 0
 	}
-	_, r := it.at(i)
+	_, r := it.at(it.space.disk, i)
 	return elementHash(&r)
 }
 

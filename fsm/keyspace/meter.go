@@ -59,4 +59,6 @@ func (r *Record) ValueBytes() int64 {
 func (r *Record) CopyBytes() int { return r.Len() / tableShare }
 
 // Unmetered returns s without its meter, for reading. The result is valid until s changes.
-func (s *Space) Unmetered() *Space { return &Space{databases: s.databases, secret: s.secret} }
+func (s *Space) Unmetered() *Space {
+	return &Space{databases: s.databases, secret: s.secret, generations: generations{disk: s.disk}}
+}

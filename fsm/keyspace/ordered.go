@@ -46,7 +46,7 @@ func (r *Record) SetEncoding(e Encoding) {
 	it.mustSave(maxSavedAtOnce) // saves the whole collection
 	old := it.tree
 	it.tree, it.form, it.order = newTree(), next, 0
-	old.between(0, old.root.count, func(item *Record) bool {
+	old.between(it.space.disk, 0, old.root.count, func(item *Record) bool {
 		it.space.count(changeSteps, len(item.Key)+len(item.Short)) // a long value is not copied
 		it.store(item)
 		return true
@@ -69,11 +69,11 @@ func (it *Items) putOrdered(r *Record) {
 func (it *Items) position(key []byte) (position int, found bool) {
 	if it.ordering == EncodingNumeric {
 		it.space.count(findSteps, 0)
-		return sort.Find(it.Len(), func(i int) int { return CompareIntegers(key, it.keyAt(i)) })
+		return sort.Find(it.Len(), func(i int) int { return CompareIntegers(key, it.keyAt(it.space.disk, i)) })
 	}
-	it.root.leaves(func(l *leaf) bool {
-		i := l.scan(key)
-		position, found = position+i, i < l.page.count()
+	it.root.leaves(func(c *child) bool {
+		i := it.space.disk.leaf(c).scan(key)
+		position, found = position+i, i < c.count
 		return !found
 	})
 	it.space.count(position/16, position*len(key)/16) // comparing is faster than copying
@@ -130,6 +130,6 @@ func (it *Items) keyHashAt(i int) uint64 {
 	if i < 0 || i >= it.root.count {
 		return 0
 	}
-	key := it.keyAt(i)
+	key := it.keyAt(it.space.disk, i)
 	return xxhash.Sum64(key[:min(len(key), maxInline)]) | 1
 }

@@ -20,9 +20,16 @@ import (
 //
 // Invariant: the result depends only on the items. It must be the same on all nodes, although
 // the distribution of items over leaves is not: that also depends on earlier clones.
-func (it *Items) packed() (b []byte, ok bool) {
+func (it *Items) packed(d *disk) (b []byte, ok bool) {
+	const maxTotalBytes = 6 * maxInline // the shortest item takes 2 bytes here, and 9 in the totals
+	if it.SoonestMs() != never || it.totals.bytes > maxTotalBytes {
+		return nil, false
+	}
+	if it.totals.cold > 0 {
+		return it.packedFromCold(d)
+	}
 	size := 0
-	if it.SoonestMs() != never || !it.root.leaves(func(l *leaf) bool {
+	if !it.root.leaves(func(l *child) bool {
 		n := l.page.count()
 		size += l.live() - l.page.index(n) - n // without the index and the head bytes of the records
 		return size <= maxInline && !l.hasLarge()
@@ -30,7 +37,7 @@ func (it *Items) packed() (b []byte, ok bool) {
 		return nil, false
 	}
 	b = make([]byte, 0, size)
-	it.root.leaves(func(l *leaf) bool {
+	it.root.leaves(func(l *child) bool {
 		for i := range l.page.count() {
 			item := l.page.record(i)
 			b = append(b, item[1:layoutOf(item).size]...)
@@ -40,13 +47,22 @@ func (it *Items) packed() (b []byte, ok bool) {
 	return b, true
 }
 
+// packedFromCold is a slower form of packed that reads cold values.
+func (it *Items) packedFromCold(d *disk) (b []byte, ok bool) {
+	ok = it.root.between(d, 0, it.root.count, func(r *Record) bool {
+		b = append(b, appendRecord(nil, r, 0)[1:]...)
+		return len(b) <= maxInline && !r.isLarge()
+	})
+	return b, ok
+}
+
 // open converts a small collection to a tree.
 func (it *Items) open() {
 	if len(it.small) > 0 {
 		if m := it.space.meter; m != nil {
 			m.Count(it.Len()/4, len(it.small)+it.Len()*(entryOf(true)+1))
 		}
-		it.root.page = it.space.unpack(it.form, it.small, 0)
+		it.root.leaf = leaf{page: it.space.unpack(it.form, it.small, 0), made: firstGeneration}
 		it.small = nil
 	}
 }

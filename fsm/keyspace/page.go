@@ -140,7 +140,7 @@ func (l *leaf) appendLarge(big large) int {
 func (l *leaf) key(i int) []byte {
 	b := l.page.record(i)
 	at := layoutOf(b)
-	if b[0]&headLarge != 0 {
+	if holdsLarge(b) {
 		if key := l.largeOf(b, at).key; key != nil {
 			return key
 		}
@@ -198,6 +198,13 @@ func (l *leaf) excerpt(g *generations, from, to, spare int) leaf {
 	return next
 }
 
+// compactPage returns a copy of the page without free space and dead bytes.
+func (l *leaf) compactPage() page {
+	compact := leaf{page: make(page, l.live())}
+	compact.appendFrom(l, 0, l.page.count())
+	return compact.page
+}
+
 // appendFrom appends the records from ≤ i < to of o. Their places must be after those in l, and
 // l must have room for them.
 func (l *leaf) appendFrom(o *leaf, from, to int) {
@@ -210,7 +217,7 @@ func (l *leaf) appendFrom(o *leaf, from, to int) {
 		at := layoutOf(b)
 		used += at.size
 		copy(p[len(p)-used:], b[:at.size])
-		if b[0]&headLarge != 0 {
+		if holdsLarge(b) {
 			ref := l.appendLarge(*o.largeOf(b, at))
 			binary.LittleEndian.PutUint16(p[len(p)-used+at.value:], uint16(ref))
 		}
@@ -299,7 +306,7 @@ func (l *leaf) addLarge(r *Record) uint16 {
 
 // drop removes the large value of an encoded record, if it has one.
 func (l *leaf) drop(b []byte, at layout) {
-	if b[0]&headLarge != 0 {
+	if holdsLarge(b) {
 		*l.largeOf(b, at) = large{}
 	}
 }
@@ -352,7 +359,7 @@ func (l *leaf) check() error {
 		if distance != used {
 			return fmt.Errorf("record %d does not end where the one before begins", i)
 		}
-		if b[0]&headLarge != 0 {
+		if holdsLarge(b) {
 			if int(binary.LittleEndian.Uint16(b[at.value:])) != refs || refs == len(l.larges()) {
 				return fmt.Errorf("record %d refers to a value that is not there", i)
 			}

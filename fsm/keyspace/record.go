@@ -47,6 +47,7 @@ const (
 type Record struct {
 	Kind     Kind
 	Encoding Encoding
+	isStub   bool   // Short is a stub; no exported function returns such a record
 	Version  uint64 // changes with every write, for WATCH
 	ExpireAt int64  // the last millisecond of log time at which the key exists; 0: no expiry
 	Key      []byte
@@ -56,6 +57,8 @@ type Record struct {
 	Long  *Text
 	// Items is the content of a large collection. The content of a small one is in Short.
 	Items *Items
+
+	disk *disk // for the cold blocks of Long
 }
 
 // Exists reports whether the key exists.
@@ -113,7 +116,7 @@ func (l large) isGap() bool { return l.text == nil && l.items == nil }
 //	8  version, if there is one
 //	8  expiry, if there is one
 //	   key
-//	   value; for a large record its position in leaf.large, 2 bytes
+//	   value; for a large record its position in leaf.large, 2 bytes, or a stub (stub.go)
 const (
 	headVersion = 1 << 5
 	headExpiry  = 1 << 6
@@ -153,7 +156,7 @@ func (l *leaf) decode(b []byte, r *Record) {
 	at, head := layoutOf(b), b[0]
 	r.Kind, r.Encoding, r.Version, r.ExpireAt = Kind(head&7), Encoding(head>>3&3), 0, 0
 	r.Key, r.Short, r.Long = b[at.key:at.value:at.value], b[at.value:at.size:at.size], nil
-	r.Items = nil
+	r.Items, r.isStub = nil, false
 	fixed := b[at.fixed:]
 	if head&headVersion != 0 {
 		r.Version = binary.LittleEndian.Uint64(fixed)
@@ -163,6 +166,9 @@ func (l *leaf) decode(b []byte, r *Record) {
 		r.ExpireAt = int64(binary.LittleEndian.Uint64(fixed))
 	}
 	if head&headLarge != 0 {
+		if r.isStub = len(r.Short) == stubBytes; r.isStub {
+			return
+		}
 		big := l.largeOf(b, at)
 		if big.key != nil {
 			r.Key = big.key
@@ -179,7 +185,7 @@ func (l *leaf) recordAt(i int) (r Record) {
 
 // expiryOf returns the earliest expiry of an encoded record and its items; never: none expires.
 func (l *leaf) expiryOf(b []byte) int64 {
-	if b[0]&headLarge != 0 {
+	if holdsLarge(b) {
 		return l.largeOf(b, layoutOf(b)).soonest
 	}
 	return keyExpiry(b)
@@ -233,6 +239,9 @@ func appendRecord(dst []byte, r *Record, ref uint16) []byte {
 	if r.ExpireAt != 0 {
 		head |= headExpiry
 	}
+	if r.isStub {
+		head |= headLarge
+	}
 	key, value := r.Key, r.Short
 	var position [2]byte
 	if r.isLarge() {
@@ -256,16 +265,26 @@ func appendRecord(dst []byte, r *Record, ref uint16) []byte {
 	return append(dst, value...)
 }
 
-// totals are sums over records. They depend only on the content, so they are the same on all
+// totals are sums over records. Except for cold, they depend only on the content, so they are the same on all
 // nodes.
 type totals struct {
 	bytes     int64  // estimated memory
 	digest    uint64 // sum of the hashes of the records
 	expires   int64  // number of records with an expiry, plus oneLock for each lock among them
 	expirySum uint64 // sum of these expiries, modulo 2^64
+	pinned    int64  // the part of bytes that stays in memory if all values are cold
+	longKeys  int64  // the part of pinned that belongs to records with long keys
+	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
+	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.
+	cold int64
 }
 
-// oneLock lets two numbers share a field. Go passes a struct with more than four fields in memory.
+func (t totals) withoutCold() totals {
+	t.cold = 0
+	return t
+}
+
+// oneLock lets two numbers share a field.
 const oneLock = 1 << 32
 
 func (t *totals) add(o totals) {
@@ -273,6 +292,9 @@ func (t *totals) add(o totals) {
 	t.digest += o.digest
 	t.expires += o.expires
 	t.expirySum += o.expirySum
+	t.pinned += o.pinned
+	t.longKeys += o.longKeys
+	t.cold += o.cold
 }
 
 func (t *totals) subtract(o totals) {
@@ -280,6 +302,9 @@ func (t *totals) subtract(o totals) {
 	t.digest -= o.digest
 	t.expires -= o.expires
 	t.expirySum -= o.expirySum
+	t.pinned -= o.pinned
+	t.longKeys -= o.longKeys
+	t.cold -= o.cold
 }
 
 // recordBytes is the memory that a record needs in addition to its encoding: its index entry
@@ -289,14 +314,26 @@ const recordBytes = 6
 // totalsOf returns the totals of an encoded record.
 func (l *leaf) totalsOf(b []byte) totals {
 	at := layoutOf(b)
-	if b[0]&headLarge != 0 {
-		return l.largeOf(b, at).totals
+	switch {
+	case b[0]&headLarge == 0:
+		return smallTotals(b[:at.size])
+	case isStub(b):
+		return stubTotals(b)
 	}
-	return smallTotals(b[:at.size])
+	return l.largeOf(b, at).totals
 }
 
+// memoryOf estimates the memory of an encoded record of some size.
+func memoryOf(size int) int64 { return int64(size + size/8 + recordBytes) }
+
 func smallTotals(b []byte) totals {
-	t := totals{bytes: int64(len(b) + len(b)/8 + recordBytes), digest: xxhash.Sum64(b)}
+	t := expiryTotals(b)
+	t.bytes, t.digest = memoryOf(len(b)), xxhash.Sum64(b)
+	t.pinned = pinnedBytes(b, len(b)-layoutOf(b).value)
+	return t
+}
+
+func expiryTotals(b []byte) (t totals) {
 	if b[0]&headExpiry != 0 {
 		t.expires, t.expirySum = 1, uint64(keyExpiry(b))
 		if b[0]&headType == headLock {
@@ -313,7 +350,7 @@ func largeTotals(b []byte, l *large) totals {
 	t.digest += xxhash.Sum64(l.key) * digestFactor
 	if l.items != nil {
 		t.bytes += l.items.totals.bytes
-		if l.items.kind == SortedSet && l.items.root.count > maxSearched {
+		if l.items.needsIndex() {
 			t.bytes += l.items.totals.bytes // the index members is as large
 		}
 		// This differs from the digest of keys with the same content.
@@ -322,7 +359,42 @@ func largeTotals(b []byte, l *large) totals {
 		t.bytes += l.text.bytes()
 		t.digest += l.text.digest()
 	}
+	t.pinned, t.cold = l.pinnedBytes(b), l.coldBytes()
+	if l.key != nil {
+		t.longKeys = t.pinned
+	}
 	return t
+}
+
+// The memory of a large value with cold content, about.
+const (
+	emptyTextBytes  = 256
+	emptyItemsBytes = 512
+	coldBlockBytes  = 48
+)
+
+// pinnedBytes returns totals.pinned. b is as for largeTotals.
+func (l *large) pinnedBytes(b []byte) int64 {
+	if l.fitsStub() {
+		return pinnedBytes(b, minColdBytes)
+	}
+	own := memoryOf(len(b)) + int64(len(l.key))
+	if l.items == nil {
+		return own + min(l.text.bytes(), emptyTextBytes+coldBlockBytes*int64(l.text.length/blockBytes))
+	}
+	t := &l.items.totals
+	items := min(t.bytes, emptyItemsBytes+min(t.pinned, t.longKeys+t.bytes/coldLeafShare))
+	if l.items.needsIndex() {
+		items *= 2
+	}
+	return own + items
+}
+
+func (l *large) coldBytes() int64 {
+	if l.items == nil {
+		return int64(l.text.coldBytes)
+	}
+	return l.items.coldBytes()
 }
 
 var errRecord = errors.New("not the encoding of a record")
@@ -337,7 +409,7 @@ func checkRecord(b []byte) error {
 	if _, _, _, err := checkLengths(b[1:]); err != nil {
 		return err
 	}
-	if at := layoutOf(b); at.size > len(b) || b[0]&headLarge != 0 && at.size-at.value != 2 {
+	if at := layoutOf(b); at.size > len(b) || holdsLarge(b) && at.size-at.value != 2 {
 		return errRecord
 	}
 	return nil

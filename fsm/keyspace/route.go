@@ -13,15 +13,16 @@ type route struct {
 }
 
 // search returns the route to a key, its leaf, and whether the key exists.
-func (t *tree) search(place uint32, key []byte) (to route, l *leaf, found bool) {
+func (t *tree) search(d *disk, place uint32, key []byte) (to route, l *leaf, found bool) {
 	c := &t.root
 	for shift := uint(0); c.node != nil; shift += 8 {
 		i := c.node.seek(place, key)
 		to.children |= uint64(i) << shift
 		c = &c.node.children[i]
 	}
-	to.record, found = c.seek(place, key)
-	return to, &c.leaf, found
+	l = d.leaf(c)
+	to.record, found = l.seek(place, key)
+	return to, l, found
 }
 
 // follow returns the leaf at the end of a route if the route leads to the key, and otherwise nil.

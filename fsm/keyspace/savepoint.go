@@ -96,7 +96,7 @@ func (s *Space) RollBack(p *Savepoint) {
 func (t *tree) restore(g *generations, place uint32, r *Record) {
 	if r.Exists() {
 		t.put(g, place, r)
-	} else if to, _, found := t.search(place, r.Key); found {
+	} else if to, _, found := t.search(g.disk, place, r.Key); found {
 		t.removeAt(g, to)
 	}
 }

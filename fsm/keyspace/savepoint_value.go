@@ -132,7 +132,7 @@ func (it *Items) undoOfRemoval() undoKind {
 func (it *Items) saveAt(undo undoKind, position, undoAt int) {
 	old := it.save(undo)
 	old.position = undoAt
-	old.place, old.record = it.at(position)
+	old.place, old.record = it.at(it.space.disk, position)
 	it.space.journal.own(&old.record, old.record.Key)
 }
 
@@ -144,12 +144,12 @@ func (it *Items) checkRange(from, to int) {
 }
 
 // saveBytes saves n bytes of a string from offset at on, and its length.
-func (j *journal) saveBytes(t *Text, at, n int) {
+func (j *journal) saveBytes(d *disk, t *Text, at, n int) {
 	if !j.isOpen || j.isCovered {
 		return
 	}
 	at, start := min(at, t.length), len(j.bytes)
-	for chunk := range t.Chunks(at, min(at+n, t.length)) {
+	for chunk := range t.chunks(d, at, min(at+n, t.length)) {
 		j.bytes = append(j.bytes, chunk...)
 	}
 	old := Record{Long: t, Short: j.bytes[start:]}
@@ -161,11 +161,14 @@ func (j *journal) saveBytes(t *Text, at, n int) {
 func (t *Text) truncate(g *generations, n int) {
 	t.digest()
 	blocks := (n + blockBytes - 1) / blockBytes
-	for _, b := range t.blocks[blocks:] {
+	for i, b := range t.blocks[blocks:] {
 		t.sum -= b.hash
+		if b.offset != 0 {
+			t.coldBytes -= t.blockLength(blocks + i)
+		}
 	}
 	t.blocks = slices.Delete(t.blocks, blocks, len(t.blocks))
-	if last := blocks - 1; n < t.length && last >= 0 && t.blocks[last].data != nil {
+	if last := blocks - 1; n < t.length && last >= 0 && !t.blocks[last].isZeros() {
 		t.blocks[last].data = t.writableBlock(g, last)[:n-last*blockBytes]
 	}
 	t.length = n

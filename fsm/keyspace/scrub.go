@@ -76,20 +76,22 @@ func (s *Space) NextScrub(clone *Space, maxBytes int64) (part ScrubPart, ok bool
 
 // placeAfter returns the place that is about so many bytes after from.
 func (t *tree) placeAfter(from Place, bytes int64) Place {
-	position, _ := t.rank(uint32(from), nil)
+	position, _ := t.rank(nil, uint32(from), nil)
 	position += int(bytes / max(1, t.totals.bytes/int64(t.root.count)))
 	if position >= t.root.count-1 {
 		return lastPlace
 	}
-	l, i := t.leafAt(position)
+	l, i := t.leafAt(nil, position)
 	if place := Place(l.page.place(i)); place >= from {
 		return place
 	}
 	return lastPlace // a damaged place must not lead the scrub in a circle
 }
 
-// Run reads the part. Any goroutine may call it. The error is ErrDamaged.
+// Run reads the part. Any goroutine may call it. It also reads all cold values. The error is
+// ErrDamaged or a ReadError.
 func (p *ScrubPart) Run() error {
+	defer p.clone.disk.scanning()()
 	agrees, err := p.read()
 	if err != nil || agrees {
 		return err
@@ -99,32 +101,34 @@ func (p *ScrubPart) Run() error {
 
 // read reports whether the sums agree so far.
 func (p *ScrubPart) read() (agrees bool, err error) {
+	var r Record
 	t := &p.clone.databases[p.db]
 	t.root.recordsFrom(uint32(p.cursor), func(l *leaf, i int) bool {
 		if Place(l.page.place(i)) > p.through {
 			return false
 		}
 		var hash uint64
-		hash, err = p.clone.freshHash(p.db, l, i)
+		hash, err = p.clone.freshHash(p.db, l, i, &r)
 		*p.found += hash
 		return err == nil
 	})
 	return p.through < lastPlace || *p.found+p.written == t.totals.digest, err
 }
 
-// Verify reads a whole database, and returns ErrDamaged or nil. It calls visit, which may be nil, for each
+// Verify reads a whole database, and returns ErrDamaged, a ReadError or nil. It calls visit, which may be nil, for each
 // key in order. Only the result says whether these keys were right. If visit returns false, Verify ends
 // without a result.
 func (s *Space) Verify(db int, visit func(*Record) bool) (err error) {
+	defer CatchReadError(&err)
+	defer s.disk.scanning()()
 	var r Record
 	t, found := &s.databases[db], uint64(0)
 	complete := t.root.recordsFrom(0, func(l *leaf, i int) bool {
 		var hash uint64
-		if hash, err = s.freshHash(db, l, i); err != nil {
+		if hash, err = s.freshHash(db, l, i, &r); err != nil {
 			return false
 		}
 		found += hash
-		l.decode(l.page.record(i), &r)
 		return visit == nil || visit(&r)
 	})
 	if complete && found != t.totals.digest {
@@ -133,22 +137,29 @@ func (s *Space) Verify(db int, visit func(*Record) bool) (err error) {
 	return err
 }
 
-// freshHash computes the hash of record i from its content. It also checks what searches rely on, and the
-// hash does not cover: the place, and the index of a sorted set.
-func (s *Space) freshHash(db int, l *leaf, i int) (hash uint64, err error) {
+// freshHash reads record i into r, and computes its hash from its content. It also checks what searches rely on,
+// and the hash does not cover: the place, and the index of a sorted set.
+func (s *Space) freshHash(db int, l *leaf, i int, r *Record) (hash uint64, err error) {
 	defer func() {
-		if cause := recover(); cause != nil { // a length or an offset is damaged
+		switch cause := recover().(type) {
+		case nil:
+		case ReadError:
+			err = cause
+		default: // a length or an offset is damaged
 			err = damaged(db, cause)
 		}
 	}()
-	r := l.recordAt(i)
+	s.disk.decode(l, i, r)
 	if s.Place(r.Key) != Place(l.page.place(i)) {
 		return 0, damaged(db, "a key is not at its place")
 	}
-	if it := r.Items; it != nil && it.members != nil && it.members.root.contentTotals() != it.members.totals {
+	if it := r.Items; it != nil && it.members != nil && it.members.root.contentTotals(s.disk) != it.members.totals {
 		return 0, damaged(db, "the index of a sorted set does not match its checksum")
 	}
-	return l.freshTotals(i).digest, nil
+	if b := l.page.record(i); isStub(b) { // decode has checked it
+		return stubOf(b).digest(), nil
+	}
+	return l.freshTotals(s.disk, i).digest, nil
 }
 
 // recordsFrom is walk without decoding.

@@ -69,14 +69,14 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 	it.open()
 	if it.members != nil {
 		var r Record
-		if !it.members.find(it.space.itemPlace(member), member, &r) {
+		if !it.members.find(it.space.disk, it.space.itemPlace(member), member, &r) {
 			return 0, false
 		}
 		b := r.Bytes()
 		score, _ = ScoreOf(&Record{Key: b[:scoreBytes], Short: b[scoreBytes:]})
 		return score, true
 	}
-	it.between(0, it.root.count, func(r *Record) bool {
+	it.between(it.space.disk, 0, it.root.count, func(r *Record) bool {
 		found = bytes.Equal(r.Key[scoreBytes:], member)
 		if found {
 			score, _ = ScoreOf(r)
@@ -137,7 +137,7 @@ func (it *Items) removeItem(r *Record) {
 func (it *Items) indexMembers() {
 	members := newTree()
 	it.members = &members
-	it.between(0, it.root.count, func(r *Record) bool {
+	it.between(it.space.disk, 0, it.root.count, func(r *Record) bool {
 		it.indexMember(r)
 		return true
 	})
@@ -157,7 +157,7 @@ func (it *Items) unindex(from, to int) {
 		it.members = nil
 		return
 	}
-	it.between(from, to, func(r *Record) bool {
+	it.between(it.space.disk, from, to, func(r *Record) bool {
 		_, member := ScoreOf(r)
 		it.removeFrom(it.members, it.space.itemPlace(member), member)
 		return true
@@ -169,8 +169,8 @@ func (it *Items) unindex(from, to int) {
 // has shrunk keeps them until it is loaded from a snapshot.
 func (it *Items) walkMembers(from uint32, visit func(place uint32, r *Record) bool) {
 	if it.members == nil || it.Len() <= maxSearched {
-		it.between(0, it.root.count, func(r *Record) bool { return visit(0, r) })
+		it.between(it.space.disk, 0, it.root.count, func(r *Record) bool { return visit(0, r) })
 		return
 	}
-	it.members.walk(from, func(place uint32, r *Record) bool { return visit(place, itemOf(r)) })
+	it.members.walk(it.space.disk, from, func(place uint32, r *Record) bool { return visit(place, itemOf(r)) })
 }

@@ -16,6 +16,7 @@ type Space struct {
 	journal journal
 	hint    *Hint // see UseHint
 	scrub   scrub
+	hand    hand
 }
 
 // New returns a Space with empty databases.
@@ -24,8 +25,15 @@ func New(databases int, secret Secret) *Space {
 	for db := range s.databases {
 		s.databases[db] = newTree()
 	}
-	s.current, s.changes = 1, new(int64)
+	s.current, s.changes, s.disk = firstGeneration, new(int64), &disk{space: s}
 	return s
+}
+
+// Empty returns a Space with empty databases and another secret. It takes over the Values of s.
+func (s *Space) Empty(secret Secret) *Space {
+	e := New(len(s.databases), secret)
+	e.UseValues(s.disk.values, s.disk.budget)
+	return e
 }
 
 // Place is the position of a key in the order of a database: the hash slot in the high bits, a
@@ -51,17 +59,27 @@ func (p Place) Slot() int { return int(p >> hashBits) }
 // Get reads the record of a key into r and reports whether it exists. It returns expired keys,
 // too. Slices in r are valid until the next Put. If the key does not exist, r does not change.
 func (s *Space) Get(db int, place Place, key []byte, r *Record) bool {
-	return s.databases[db].find(uint32(place), key, r)
+	return s.databases[db].find(s.disk, uint32(place), key, r)
 }
 
 // Find is Get for a caller that does not know the place. It returns the place, too.
 func (s *Space) Find(db int, key []byte, r *Record) (_ Place, found bool) {
+	return s.find(s.disk, db, key, r)
+}
+
+// Peek is Find for a caller that does not need the value, so it never waits for the disk. r may lack the value, and
+// must get a new one before it is passed to Put. A collection with an item that expires is always there.
+func (s *Space) Peek(db int, key []byte, r *Record) (_ Place, found bool) {
+	return s.find(nil, db, key, r)
+}
+
+func (s *Space) find(d *disk, db int, key []byte, r *Record) (_ Place, found bool) {
 	if l := s.hinted(db, key); l != nil {
-		l.decode(l.page.record(s.hint.record), r)
+		d.decode(l, s.hint.record, r)
 		return Place(l.page.place(s.hint.record)), true
 	}
 	place := s.Place(key)
-	return place, s.Get(db, place, key, r)
+	return place, s.databases[db].find(d, uint32(place), key, r)
 }
 
 // PlaceIn is Place for a key that may exist in a database. With a hint it needs no hash.
@@ -85,7 +103,7 @@ func (s *Space) search(db int, place Place, key []byte) (_ route, _ *leaf, found
 	if l := s.hinted(db, key); l != nil {
 		return s.hint.route, l, true
 	}
-	return s.databases[db].search(uint32(place), key)
+	return s.databases[db].search(nil, uint32(place), key)
 }
 
 // Put adds a record or replaces the one with the same key. It copies Key and Short, which may
@@ -101,9 +119,16 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		old = l.page.record(to.record)
 	}
 	s.saveKey(db, place, r.Key, l, old, r)
+	var key []byte
+	if s.disk.needsRelief() {
+		key = append([]byte{}, r.Key...) // it may point into the replaced record
+	}
 	before := s.databases[db].totals.digest
 	s.databases[db].putAt(&s.generations, to, found, uint32(place), canonical(&s.generations, r))
 	s.wrote(db, place, before)
+	if key != nil {
+		s.relieve(db, place, key)
+	}
 }
 
 // canonical returns r in a form that depends only on its content, not on its history: values
@@ -112,7 +137,7 @@ func canonical(g *generations, r *Record) *Record {
 	longKey := len(r.Key) > maxInline
 	if r.Kind != String {
 		if r.Items != nil && !longKey {
-			if small, ok := r.Items.packed(); ok {
+			if small, ok := r.Items.packed(g.disk); ok {
 				return r.with(small, nil)
 			}
 		}
@@ -164,11 +189,20 @@ func (s *Space) Clone() *Space {
 	held := s.hold()
 	c := &Space{databases: slices.Clone(s.databases), secret: s.secret, origin: s}
 	c.current, c.newest, c.clones, c.changes = s.current, held, []uint64{held}, new(int64)
+	c.disk = &disk{space: c}
+	if s.disk.values != nil {
+		c.disk.values = s.disk.values.Hold()
+	}
 	return c
 }
 
 // Release ends the use of a clone. The original Space must not be in use at the same time.
-func (s *Space) Release() { s.origin.release(s.clones[0]) }
+func (s *Space) Release() {
+	s.origin.release(s.clones[0])
+	if s.disk.values != nil {
+		s.disk.values.Release()
+	}
+}
 
 // Changes returns the number of records written or removed so far, including items of
 // collections. The number depends on pages and indexes, which differ between nodes. Use a Meter
@@ -236,7 +270,7 @@ func (s *Space) Digest() uint64 {
 
 // Soonest returns the key with the earliest expiry, its own or that of one of its items. If
 // there are several, it returns the first one in the order of databases and places. ok is false
-// if nothing expires.
+// if nothing expires. The record is as from Peek.
 func (s *Space) Soonest() (db int, place Place, r Record, ok bool) {
 	ms := s.SoonestMs()
 	if ms == never {
@@ -245,7 +279,7 @@ func (s *Space) Soonest() (db int, place Place, r Record, ok bool) {
 	for s.databases[db].root.soonest != ms {
 		db++
 	}
-	at, r := s.databases[db].soonest()
+	at, r := s.databases[db].soonest(nil)
 	return db, Place(at), r, true
 }
 
@@ -258,22 +292,22 @@ func (s *Space) SoonestMs() int64 {
 	return at
 }
 
-// At returns the record at a position in the order of a database.
+// At returns the record at a position in the order of a database, as from Peek.
 func (s *Space) At(db, position int) Record {
-	_, r := s.databases[db].at(position)
+	_, r := s.databases[db].at(nil, position)
 	return r
 }
 
 // Walk calls visit for the keys whose place is at least from, in order, until visit returns
-// false. The Space must not change during the walk.
+// false. The Space must not change during the walk. The records are as from Peek.
 func (s *Space) Walk(db int, from Place, visit func(Place, *Record) bool) {
-	s.databases[db].walk(uint32(from), func(place uint32, r *Record) bool { return visit(Place(place), r) })
+	s.databases[db].walk(nil, uint32(from), func(place uint32, r *Record) bool { return visit(Place(place), r) })
 }
 
 // WalkExpiring is Walk for the keys that have an expiry. It skips the pages in which nothing ever expires. So
 // it may miss a key whose expiry is the highest time.
 func (s *Space) WalkExpiring(db int, from Place, visit func(Place, *Record) bool) {
-	s.databases[db].root.walk(uint32(from), true, func(place uint32, r *Record) bool {
+	s.databases[db].root.walk(nil, uint32(from), true, func(place uint32, r *Record) bool {
 		return r.ExpireAt == 0 || visit(Place(place), r)
 	})
 }

@@ -149,7 +149,7 @@ func compare(t *rapid.T, s *Space, want naive) {
 func TestTreeOrder(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		places := uint32(rapid.IntRange(1, 5).Draw(t, "places"))
-		tr, g := newTree(), &generations{current: 1, changes: new(int64)}
+		tr, g := newTree(), &New(1, Secret{}).generations
 		want := map[string]bool{}
 		add := rapid.IntRange(0, 3).Draw(t, "order")
 		for i := range rapid.IntRange(0, 3000).Draw(t, "keys") {
@@ -165,7 +165,7 @@ func TestTreeOrder(t *testing.T) {
 			want[key] = true
 			if add == 3 && i%3 == 0 {
 				for gone := range want { // any
-					to, _, _ := tr.search(uint32(gone[0]+gone[4])%places, []byte(gone))
+					to, _, _ := tr.search(nil, uint32(gone[0]+gone[4])%places, []byte(gone))
 					tr.removeAt(g, to)
 					delete(want, gone)
 					break
@@ -174,13 +174,13 @@ func TestTreeOrder(t *testing.T) {
 		}
 		for key := range want {
 			var r Record
-			tr.find(uint32(key[0]+key[4])%places, []byte(key), &r)
+			tr.find(nil, uint32(key[0]+key[4])%places, []byte(key), &r)
 			if string(r.Short) != key {
 				t.Fatalf("%q is not found", key)
 			}
 		}
 		seen, last := 0, ""
-		tr.walk(0, func(place uint32, r *Record) bool {
+		tr.walk(nil, 0, func(place uint32, r *Record) bool {
 			at := fmt.Sprint(place, string(r.Key))
 			if at <= last {
 				t.Fatalf("%q comes after %q", at, last)

@@ -21,14 +21,48 @@ type Text struct {
 	stale []int
 	made  uint64 // generation, as in leaf
 	// shared: blocks of this generation or older may also belong to another Text.
-	shared uint64
+	shared    uint64
+	coldBytes int // length of the cold blocks
 }
 
 // block is a part of a Text. All blocks have blockBytes, except the last one.
 type block struct {
-	data []byte // nil: zeros
-	made uint64
-	hash uint64 // 0: not included in Text.sum
+	data   []byte // nil: the block is cold, or has only zeros
+	made   uint64
+	hash   uint64 // 0: not included in Text.sum; a cold block is
+	offset uint64 // of its Address if it is cold, and otherwise 0
+}
+
+func (b *block) isZeros() bool { return b.data == nil && b.offset == 0 }
+
+func (t *Text) blockLength(i int) int { return min(blockBytes, t.length-i*blockBytes) }
+
+func (t *Text) address(i int) Address { return Address{t.blocks[i].offset, t.blockLength(i)} }
+
+// blockData returns the bytes of block i. Zeros are longer than the last block.
+func (t *Text) blockData(d *disk, i int) []byte {
+	b := &t.blocks[i]
+	if b.data != nil {
+		return b.data
+	}
+	if b.isZeros() {
+		return zeros[:]
+	}
+	data := d.read(t.address(i))
+	if blockHash(data, i) != b.hash {
+		d.damaged(t.address(i))
+	}
+	return data
+}
+
+// thaw brings block i back into memory if it is cold.
+func (t *Text) thaw(g *generations, i int) {
+	if b := &t.blocks[i]; b.offset != 0 {
+		a := t.address(i)
+		b.data, b.made, b.offset = slices.Clone(t.blockData(g.disk, i)), g.current, 0
+		t.coldBytes -= a.Length
+		g.disk.values.Forget(a)
+	}
 }
 
 const blockBytes = 16 << 10
@@ -76,24 +110,27 @@ func blockHash(data []byte, i int) uint64 {
 	return max(bits.RotateLeft64(xxhash.Sum64(data), 27)*(uint64(i)*digestFactor|1), 1)
 }
 
-// Chunks returns the bytes from ≤ i < to, in order, in several slices. The slices are read-only
-// and valid until the next change of the Text.
-func (t *Text) Chunks(from, to int) iter.Seq[[]byte] {
+// chunks implements Record.Chunks.
+func (t *Text) chunks(d *disk, from, to int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
+		for i := from / blockBytes; t.coldBytes > 0 && d.mayNotWait && i*blockBytes < to; i++ {
+			if t.blocks[i].offset != 0 && len(d.missing) < maxMissingBlocks {
+				d.note(t.address(i))
+			}
+		}
 		for from < to {
 			i, at := from/blockBytes, from%blockBytes
 			n := min(blockBytes-at, to-from)
-			data := t.blocks[i].data
-			if data == nil {
-				data = zeros[:]
-			}
-			if !yield(data[at : at+n : at+n]) {
+			if !yield(t.blockData(d, i)[at : at+n : at+n]) {
 				return
 			}
 			from += n
 		}
 	}
 }
+
+// maxMissingBlocks bounds what a Miss in a Text fetches.
+const maxMissingBlocks = 64
 
 var zeros [blockBytes]byte
 
@@ -133,7 +170,8 @@ func (t *Text) grow(g *generations, n int) {
 	if n <= t.length {
 		return
 	}
-	if last := len(t.blocks) - 1; last >= 0 && t.blocks[last].data != nil {
+	if last := len(t.blocks) - 1; last >= 0 && !t.blocks[last].isZeros() {
+		t.thaw(g, last)
 		size := min(n-last*blockBytes, blockBytes)
 		if b := &t.blocks[last]; cap(b.data) < size || t.isShared(g, b) {
 			spare := min(size/4, blockBytes-size) // room for the next APPEND
@@ -154,10 +192,11 @@ func (t *Text) isShared(g *generations, b *block) bool { return g.frozen(b.made)
 
 // writableBlock returns the data of block i for writing.
 func (t *Text) writableBlock(g *generations, i int) []byte {
+	t.thaw(g, i)
 	b := &t.blocks[i]
 	switch {
 	case b.data == nil:
-		b.data, b.made = make([]byte, min(blockBytes, t.length-i*blockBytes)), g.current
+		b.data, b.made = make([]byte, t.blockLength(i)), g.current
 	case t.isShared(g, b):
 		b.data, b.made = slices.Clone(b.data), g.current
 	}

@@ -10,6 +10,8 @@ type tree struct {
 	totals totals
 }
 
+// The methods that take a *disk read cold leaves and values with it. For a database it may be nil, see disk.decode.
+
 // child is a leaf, or a node with everything below it. Its size is 64 bytes, one cache line of
 // the processor.
 type child struct {
@@ -26,6 +28,9 @@ type node struct {
 	// place in children[i-1]. from[0] is not used.
 	from     []uint32
 	children []child
+	// isSpilled: nothing below the node can be spilled. Only the goroutine that spills uses it, so it may be set in
+	// a frozen node.
+	isSpilled bool
 }
 
 const (
@@ -84,14 +89,17 @@ func (c *child) first() *leaf {
 }
 
 // find reads the record of a key into r and reports whether it exists.
-func (t *tree) find(place uint32, key []byte, r *Record) bool {
-	_, found := t.locate(place, key, r)
+func (t *tree) find(d *disk, place uint32, key []byte, r *Record) bool {
+	to, l, found := t.search(d, place, key)
+	if found {
+		d.decode(l, to.record, r)
+	}
 	return found
 }
 
-// locate is find, and also returns the route to the key.
-func (t *tree) locate(place uint32, key []byte, r *Record) (_ route, found bool) {
-	to, l, found := t.search(place, key)
+// locate is find, and also returns the route to the key. The record may have a stub.
+func (t *tree) locate(d *disk, place uint32, key []byte, r *Record) (_ route, found bool) {
+	to, l, found := t.search(d, place, key)
 	if found {
 		l.decode(l.page.record(to.record), r)
 	}
@@ -99,25 +107,32 @@ func (t *tree) locate(place uint32, key []byte, r *Record) (_ route, found bool)
 }
 
 // at returns the place and the record at a position.
-func (t *tree) at(position int) (uint32, Record) {
-	l, i := t.leafAt(position)
-	return l.page.place(i), l.recordAt(i)
+func (t *tree) at(d *disk, position int) (place uint32, r Record) {
+	l, i := t.leafAt(d, position)
+	d.decode(l, i, &r)
+	return l.page.place(i), r
 }
 
 // keyAt returns the key of the record at a position.
-func (t *tree) keyAt(position int) []byte {
-	l, i := t.leafAt(position)
+func (t *tree) keyAt(d *disk, position int) []byte {
+	l, i := t.leafAt(d, position)
 	return l.key(i)
 }
 
 // leafAt returns the leaf with the record at a position, and the position within that leaf.
-func (t *tree) leafAt(position int) (*leaf, int) {
+func (t *tree) leafAt(d *disk, position int) (*leaf, int) {
+	c, i := t.childAt(position)
+	return d.leaf(c), i
+}
+
+// childAt is leafAt without a read of a cold leaf.
+func (t *tree) childAt(position int) (*child, int) {
 	c := &t.root
 	for c.node != nil {
 		i, within := c.at(position)
 		c, position = &c.node.children[i], within
 	}
-	return &c.leaf, position
+	return c, position
 }
 
 // at returns the child that contains the record at a position, and the position within that
@@ -138,7 +153,7 @@ func (c *child) at(position int) (i, within int) {
 }
 
 // rank returns the number of records before (place, key) and whether that key exists.
-func (t *tree) rank(place uint32, key []byte) (position int, found bool) {
+func (t *tree) rank(d *disk, place uint32, key []byte) (position int, found bool) {
 	c := &t.root
 	for c.node != nil {
 		i := c.node.seek(place, key)
@@ -147,7 +162,7 @@ func (t *tree) rank(place uint32, key []byte) (position int, found bool) {
 		}
 		c = &c.node.children[i]
 	}
-	i, found := c.seek(place, key)
+	i, found := d.leaf(c).seek(place, key)
 	return position + i, found
 }
 
@@ -155,6 +170,7 @@ func (t *tree) rank(place uint32, key []byte) (position int, found bool) {
 // each page.
 type finger struct {
 	tree  *tree
+	disk  *disk
 	leaf  *leaf // of the last key
 	first int   // the position of its first record
 	next  int   // the record in it after the last key; it often has the next key
@@ -171,7 +187,7 @@ func (f *finger) find(place uint32, key []byte, r *Record) (position int, found 
 		i, found = f.leaf.seek(place, key)
 	}
 	if found {
-		f.leaf.decode(f.leaf.page.record(i), r)
+		f.disk.decode(f.leaf, i, r)
 	}
 	f.next = i + 1
 	return f.first + i, found
@@ -182,19 +198,21 @@ func (f *finger) reach(place uint32, key []byte) bool {
 	if f.leaf != nil && f.leaf.compare(f.leaf.page.count()-1, place, key) >= 0 {
 		return true
 	}
-	next, _ := f.tree.rank(place, key)
+	next, _ := f.tree.rank(f.disk, place, key)
 	if next == f.tree.root.count {
 		return false
 	}
-	l, i := f.tree.leafAt(next)
+	l, i := f.tree.leafAt(f.disk, next)
 	f.leaf, f.first = l, next-i
 	return true
 }
 
 // between calls visit for the records at positions from ≤ i < to, until visit returns false.
-func (t *tree) between(from, to int, visit func(r *Record) bool) { t.root.between(from, to, visit) }
+func (t *tree) between(d *disk, from, to int, visit func(r *Record) bool) {
+	t.root.between(d, from, to, visit)
+}
 
-func (c *child) between(from, to int, visit func(r *Record) bool) bool {
+func (c *child) between(d *disk, from, to int, visit func(r *Record) bool) bool {
 	if from >= to {
 		return true
 	}
@@ -202,7 +220,7 @@ func (c *child) between(from, to int, visit func(r *Record) bool) bool {
 		for i, at := c.at(from); from < to; i, at = i+1, 0 {
 			k := &c.node.children[i]
 			n := min(to-from, k.count-at)
-			if !k.between(at, at+n, visit) {
+			if !k.between(d, at, at+n, visit) {
 				return false
 			}
 			from += n
@@ -210,8 +228,9 @@ func (c *child) between(from, to int, visit func(r *Record) bool) bool {
 		return true
 	}
 	var r Record
+	l := d.leaf(c)
 	for i := from; i < to; i++ {
-		c.decode(c.page.record(i), &r)
+		d.decode(l, i, &r)
 		if !visit(&r) {
 			return false
 		}
@@ -220,7 +239,7 @@ func (c *child) between(from, to int, visit func(r *Record) bool) bool {
 }
 
 // backwards is like between, but begins with the last record.
-func (c *child) backwards(from, to int, visit func(r *Record) bool) bool {
+func (c *child) backwards(d *disk, from, to int, visit func(r *Record) bool) bool {
 	if from >= to {
 		return true
 	}
@@ -228,7 +247,7 @@ func (c *child) backwards(from, to int, visit func(r *Record) bool) bool {
 		i, last := c.at(to - 1)
 		for end := last + 1; ; end = c.node.children[i].count {
 			n := min(to-from, end)
-			if !c.node.children[i].backwards(end-n, end, visit) {
+			if !c.node.children[i].backwards(d, end-n, end, visit) {
 				return false
 			}
 			to -= n
@@ -239,8 +258,9 @@ func (c *child) backwards(from, to int, visit func(r *Record) bool) bool {
 		}
 	}
 	var r Record
+	l := d.leaf(c)
 	for i := to - 1; i >= from; i-- {
-		c.decode(c.page.record(i), &r)
+		d.decode(l, i, &r)
 		if !visit(&r) {
 			return false
 		}
@@ -249,11 +269,11 @@ func (c *child) backwards(from, to int, visit func(r *Record) bool) bool {
 }
 
 // walk calls visit for the records whose place is at least from, until visit returns false.
-func (t *tree) walk(from uint32, visit func(place uint32, r *Record) bool) {
-	t.root.walk(from, false, visit)
+func (t *tree) walk(d *disk, from uint32, visit func(place uint32, r *Record) bool) {
+	t.root.walk(d, from, false, visit)
 }
 
-func (c *child) walk(from uint32, needsExpiry bool, visit func(uint32, *Record) bool) bool {
+func (c *child) walk(d *disk, from uint32, needsExpiry bool, visit func(uint32, *Record) bool) bool {
 	if needsExpiry && c.soonest == never {
 		return true
 	}
@@ -262,16 +282,17 @@ func (c *child) walk(from uint32, needsExpiry bool, visit func(uint32, *Record) 
 			if i+1 < len(c.node.from) && c.node.from[i+1] < from {
 				continue
 			}
-			if !c.node.children[i].walk(from, needsExpiry, visit) {
+			if !c.node.children[i].walk(d, from, needsExpiry, visit) {
 				return false
 			}
 		}
 		return true
 	}
 	var r Record
-	for i := c.page.seek(from); i < c.count; i++ {
-		c.decode(c.page.record(i), &r)
-		if !visit(c.page.place(i), &r) {
+	l := d.leaf(c)
+	for i := l.page.seek(from); i < c.count; i++ {
+		d.decode(l, i, &r)
+		if !visit(l.page.place(i), &r) {
 			return false
 		}
 	}
@@ -279,10 +300,10 @@ func (c *child) walk(from uint32, needsExpiry bool, visit func(uint32, *Record) 
 }
 
 // leaves calls visit for all leaves below c that are not empty, in order, until visit returns
-// false. It returns the result of the last call.
-func (c *child) leaves(visit func(l *leaf) bool) bool {
+// false. It returns the result of the last call. The leaves may be cold.
+func (c *child) leaves(visit func(c *child) bool) bool {
 	if c.node == nil {
-		return c.count == 0 || visit(&c.leaf)
+		return c.count == 0 || visit(c)
 	}
 	for i := range c.node.children {
 		if !c.node.children[i].leaves(visit) {
@@ -293,22 +314,25 @@ func (c *child) leaves(visit func(l *leaf) bool) bool {
 }
 
 // soonest returns the first record with the earliest expiry.
-func (t *tree) soonest() (uint32, Record) {
+func (t *tree) soonest(d *disk) (place uint32, r Record) {
 	c := &t.root
 	for c.node != nil {
 		i := slices.IndexFunc(c.node.children, func(k child) bool { return k.soonest == c.soonest })
 		c = &c.node.children[i]
 	}
-	_, i := c.leaf.soonest(c.soonest)
-	return c.page.place(i), c.recordAt(i)
+	l := d.leaf(c)
+	_, i := l.soonest(c.soonest)
+	d.decode(l, i, &r)
+	return l.page.place(i), r
 }
 
 // expired calls visit with the position of each record below c that has expired. first is the position
 // of the first record.
-func (c *child) expired(nowMs int64, first int, visit func(position int)) {
+func (c *child) expired(d *disk, nowMs int64, first int, visit func(position int)) {
 	if c.node == nil {
+		l := d.leaf(c)
 		for i := range c.count {
-			if c.expiryOf(c.page.record(i)) < nowMs {
+			if l.expiryOf(l.page.record(i)) < nowMs {
 				visit(first + i)
 			}
 		}
@@ -317,7 +341,7 @@ func (c *child) expired(nowMs int64, first int, visit func(position int)) {
 	for i := range c.node.children {
 		k := &c.node.children[i]
 		if k.soonest < nowMs {
-			k.expired(nowMs, first, visit)
+			k.expired(d, nowMs, first, visit)
 		}
 		first += k.count
 	}

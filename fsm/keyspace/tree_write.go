@@ -7,7 +7,7 @@ import (
 
 // put adds a record or replaces the one with the same key.
 func (t *tree) put(g *generations, place uint32, r *Record) {
-	to, _, found := t.search(place, r.Key)
+	to, _, found := t.search(g.disk, place, r.Key)
 	t.putAt(g, to, found, place, r)
 }
 
@@ -29,9 +29,61 @@ func (t *tree) replace(g *generations, position int, r *Record) {
 func (t *tree) change(w *writer, place uint32, r *Record) {
 	*w.g.changes++
 	if right := w.put(&t.root, place, r); right != nil {
-		n := &node{made: w.g.current, from: []uint32{0, right.begin()}, children: []child{t.root, *right}}
-		t.root = child{node: n}
-		t.root.sum()
+		t.growRoot(w.g, right)
+	}
+}
+
+// growRoot adds a level above the root and its new neighbour.
+func (t *tree) growRoot(g *generations, right *child) {
+	n := &node{made: g.current, from: []uint32{0, right.begin()}, children: []child{t.root, *right}}
+	t.root = child{node: n}
+	t.root.sum()
+}
+
+// appendLeaf adds a leaf after all others. No node may be frozen. The caller updates the totals.
+func (t *tree) appendLeaf(g *generations, l *child) {
+	if t.root.count == 0 {
+		t.root = *l
+	} else if right := t.root.appendLeaf(g, l); right != nil {
+		t.growRoot(g, right)
+	}
+}
+
+// appendLeaf returns a new neighbour with the leaf if c has no room for it.
+func (c *child) appendLeaf(g *generations, l *child) (right *child) {
+	if c.node == nil {
+		return l
+	}
+	n := c.node
+	n.isSpilled = false
+	if right = n.children[len(n.children)-1].appendLeaf(g, l); right != nil {
+		const fullChildren = maxChildren * 3 / 4 // leaves room, so that the next changes do not split nodes
+		if len(n.children) >= fullChildren {
+			n = &node{made: g.current, from: []uint32{0}, children: []child{*right}}
+			return &child{node: n, count: l.count, soonest: l.soonest}
+		}
+		n.from, n.children = append(n.from, right.begin()), append(n.children, *right)
+	}
+	c.count, c.soonest = c.count+l.count, min(c.soonest, l.soonest)
+	return nil
+}
+
+// editLeaf lets edit replace the leaf with the record at a position by one with the same content.
+func (t *tree) editLeaf(g *generations, position int, edit func(c *child)) {
+	(&writer{g: g, position: position, existing: true}).editLeaf(&t.root, edit)
+	t.shrinkRoot()
+}
+
+func (w *writer) editLeaf(c *child, edit func(c *child)) {
+	if c.node == nil {
+		edit(c)
+		return
+	}
+	n := w.writableNode(c)
+	i := w.child(c)
+	w.editLeaf(&n.children[i], edit)
+	if k := &n.children[i]; k.isSmall() || k.node == nil && k.live() < maxPage/2 {
+		w.join(n, i)
 	}
 }
 
@@ -55,11 +107,12 @@ func (t *tree) removeBetween(g *generations, from, to int) {
 	}
 }
 
-// removeEach removes the records at ascending positions, page by page.
-func (t *tree) removeEach(g *generations, positions []int) {
+// removeEach removes the records at ascending positions, page by page. It calls afterPage after each.
+func (t *tree) removeEach(g *generations, positions []int, afterPage func()) {
 	for n := len(positions); n > 0; {
 		w := writer{g: g, totals: &t.totals, position: positions[n-1], existing: true, each: positions[:n]}
 		n -= t.removeUpTo(&w, 1)
+		afterPage()
 	}
 }
 
@@ -67,13 +120,17 @@ func (t *tree) removeEach(g *generations, positions []int) {
 func (t *tree) removeUpTo(w *writer, most int) int {
 	*w.g.changes++
 	taken := w.remove(&t.root, most)
+	t.shrinkRoot()
+	return taken
+}
+
+func (t *tree) shrinkRoot() {
 	for t.root.node != nil && len(t.root.node.children) == 1 {
 		t.root = t.root.node.children[0]
 	}
 	if t.root.node != nil && t.root.count == 0 {
 		t.root = newTree().root
 	}
-	return taken
 }
 
 // writer makes one change in a tree and updates the totals. It finds the record by the route to
@@ -139,7 +196,7 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 		return nil
 	}
 	half := len(n.children) / 2
-	right = &child{node: &node{w.g.current, slices.Clone(n.from[half:]), slices.Clone(n.children[half:])}}
+	right = &child{node: newNode(w.g, n.from[half:], n.children[half:])}
 	clear(n.children[half:]) // so that the garbage collector can free them
 	n.from, n.children = n.from[:half], n.children[:half]
 	right.sum()
@@ -149,9 +206,10 @@ func (w *writer) put(c *child, place uint32, r *Record) (right *child) {
 
 // putLeaf is put for a leaf.
 func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
+	w.thaw(c)
 	i, replace := w.record(), w.existing
 	if replace {
-		w.totals.subtract(c.totalsOf(c.page.record(i)))
+		w.subtract(c, c.page.record(i))
 	}
 	need := encodedSize(r) + entryOf(w.hasPlaces())
 	if n := c.page.count(); n > 1 && c.live()+need > maxPage && c.page.free() < need {
@@ -164,6 +222,16 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	}
 	w.write(c, i, replace, place, r)
 	return right
+}
+
+// subtract is called for an encoded record before it is replaced or removed.
+func (w *writer) subtract(c *child, b []byte) {
+	t := c.totalsOf(b)
+	w.totals.subtract(t)
+	w.g.disk.grownBytes -= t.bytes - t.cold
+	if isStub(b) {
+		w.g.disk.values.Forget(stubOf(b).address())
+	}
 }
 
 // split moves the second half of a leaf to a new one. If the new record is at an end of the
@@ -208,7 +276,9 @@ func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 		c.page.begin(w.hasPlaces())
 	}
 	c.leaf.put(i, replace, place, r)
-	w.totals.add(c.totalsOf(c.page.record(i)))
+	t := c.totalsOf(c.page.record(i))
+	w.totals.add(t)
+	w.g.disk.grownBytes += t.bytes - t.cold
 	c.correct(old, c.expiryOf(c.page.record(i)))
 }
 
@@ -262,12 +332,13 @@ func (w *writer) removeEachInLeaf(c *child) (removed int) {
 
 // removeLeaf is remove for a leaf.
 func (w *writer) removeLeaf(c *child, most int) (removed int) {
+	w.thaw(c)
 	from := w.record()
 	to, soonest := min(from+most, c.count), int64(never)
 	for i := from; i < to; i++ {
 		b := c.page.record(i)
 		soonest = min(soonest, c.expiryOf(b))
-		w.totals.subtract(c.totalsOf(b))
+		w.subtract(c, b)
 	}
 	if w.g.frozen(c.made) {
 		c.resize(w.g, 0)
@@ -284,9 +355,14 @@ func (w *writer) removeLeaf(c *child, most int) (removed int) {
 // writableNode returns the node of c for writing.
 func (w *writer) writableNode(c *child) *node {
 	if w.g.frozen(c.node.made) {
-		c.node = &node{w.g.current, slices.Clone(c.node.from), slices.Clone(c.node.children)}
+		c.node = newNode(w.g, c.node.from, c.node.children)
 	}
+	c.node.isSpilled = false
 	return c.node
+}
+
+func newNode(g *generations, from []uint32, children []child) *node {
+	return &node{made: g.current, from: slices.Clone(from), children: slices.Clone(children)}
 }
 
 func (c *child) isSmall() bool {
@@ -317,7 +393,7 @@ func (w *writer) join(n *node, i int) {
 		own.from = append(append(own.from, n.from[i+1]), b.node.from[1:]...)
 		own.children = append(own.children, b.node.children...)
 	default:
-		if a.live()+b.live() > maxPage*3/4 {
+		if a.isCold() || b.isCold() || a.live()+b.live() > maxPage*3/4 {
 			return
 		}
 		joined := a.excerpt(w.g, 0, a.page.count(), b.live())
@@ -338,6 +414,10 @@ func (c *child) begin() uint32 { return c.first().page.place(0) }
 
 // sum computes count and earliest expiry of c from its children or records.
 func (c *child) sum() {
+	if c.isCold() {
+		c.count, c.soonest, _ = c.coldSums()
+		return
+	}
 	if c.node == nil {
 		c.count = c.page.count()
 		c.soonest, _ = c.leaf.soonest(math.MinInt64)
@@ -350,9 +430,14 @@ func (c *child) sum() {
 	}
 }
 
-// storedTotals returns the totals of all records below c. It does not read large values.
+// storedTotals returns the totals of all records below c. It reads no large or cold values.
 func (c *child) storedTotals() (t totals) {
-	c.leaves(func(l *leaf) bool {
+	c.leaves(func(l *child) bool {
+		if l.isCold() {
+			_, _, sums := l.coldSums()
+			t.add(sums)
+			return true
+		}
 		for i := range l.page.count() {
 			t.add(l.totalsOf(l.page.record(i)))
 		}

@@ -12,7 +12,7 @@ import (
 // are read-only and valid until the next change of the Space.
 func (r *Record) Chunks(from, to int) iter.Seq[[]byte] {
 	if r.Long != nil {
-		return r.Long.Chunks(from, to)
+		return r.Long.chunks(r.disk, from, to)
 	}
 	return func(yield func([]byte) bool) {
 		if from < to {
@@ -83,7 +83,7 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		r.Short, r.Long = nil, newText(&s.generations, r.Short)
 	} else {
 		r.Long = r.Long.writable(&s.generations)
-		s.journal.saveBytes(r.Long, at, len(b))
+		s.journal.saveBytes(s.disk, r.Long, at, len(b))
 	}
 	r.Long.write(&s.generations, at, b)
 }

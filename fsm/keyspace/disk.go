@@ -1,0 +1,176 @@
+package keyspace
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+)
+
+// Address says where Values keeps some bytes. The offset is never 0, and is never used twice.
+type Address struct {
+	Offset uint64
+	Length int
+}
+
+// Values keeps bytes outside of the Space, usually in files behind a cache. It is private to a node: no result of a
+// command depends on what it has. Slices that it returns never change.
+type Values interface {
+	// Append stores a copy of b, which is not empty. ok is false if there is no room.
+	Append(b []byte) (a Address, ok bool)
+	// Read returns the bytes at an address. It may wait for a disk. Without keeps, no cache takes them.
+	Read(a Address, keeps bool) ([]byte, error)
+	// Cached returns the bytes if that needs no wait, and otherwise nil. It counts as a use.
+	Cached(a Address) []byte
+	// IsCached is Cached without a use.
+	IsCached(a Address) bool
+	// Prefetch begins to read addresses into the cache. Any goroutine may call wait. It reports no errors.
+	Prefetch(addresses []Address) (wait func())
+	// Forget says that the bytes are probably not needed again.
+	Forget(a Address)
+	// Damaged is called for bytes that do not match their digest. It returns an error that says where they are.
+	Damaged(a Address) error
+	// Hold returns Values for another goroutine. They can read all present addresses until Release.
+	Hold() Values
+	Release()
+}
+
+// ReadError is the panic of any method that needs a cold value and cannot get it. A change may be incomplete then,
+// so the Space must not be used any more.
+type ReadError struct{ Err error }
+
+func (e ReadError) Error() string { return "keyspace: a value cannot be read: " + e.Err.Error() }
+func (e ReadError) Unwrap() error { return e.Err }
+
+// CatchReadError turns the panic of a ReadError into an error. It must be deferred.
+func CatchReadError(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case ReadError:
+		*err = p
+	default:
+		panic(p)
+	}
+}
+
+// Miss is the panic of a method that would have to wait for a value, see Space.SetMayWait.
+type Miss struct{}
+
+// disk connects one Space with its Values. A method that gets a nil *disk reads no cold value.
+type disk struct {
+	space  *Space
+	values Values // nil: nothing is cold
+	budget Budget
+
+	mayNotWait bool
+	missing    []Address // see Space.FetchMissing
+	isScan     bool      // values are read once, so the cache must not take them
+	waits      int       // see Space.Waits
+	failure    error
+
+	isSpilling bool  // the content is larger than budget.StartBytes
+	grownBytes int64 // that changes have brought into memory since the last Spill
+}
+
+// UseValues lets the Space spill values. It must have no cold value of other Values.
+func (s *Space) UseValues(v Values, b Budget) { s.disk.values, s.disk.budget = v, b }
+
+// SetMayWait(false) makes reads panic with a Miss where they would wait for the disk. No key may change meanwhile.
+func (s *Space) SetMayWait(may bool) { s.disk.mayNotWait = !may }
+
+// Waits returns how often a method has waited for the disk.
+func (s *Space) Waits() int { return s.disk.waits }
+
+// ReadFailure returns the first ReadError, or nil.
+func (s *Space) ReadFailure() error { return s.disk.failure }
+
+// NoteKey adds the value of a key to FetchMissing, if a read of it would wait.
+func (s *Space) NoteKey(db int, key []byte) {
+	to, l, found := s.search(db, s.PlaceIn(db, key), key)
+	if !found {
+		return
+	}
+	if b := l.page.record(to.record); isStub(b) {
+		s.disk.note(stubOf(b).address())
+	}
+}
+
+// maxMissing bounds the reads that one prefetch begins.
+const maxMissing = 1024
+
+func (d *disk) note(a Address) {
+	if len(d.missing) < maxMissing && !d.values.IsCached(a) {
+		d.missing = append(d.missing, a)
+	}
+}
+
+// FetchMissing begins to read what NoteKey and each Miss have named. It returns nil if that is nothing.
+func (s *Space) FetchMissing() (wait func()) {
+	missing := s.disk.missing
+	if s.disk.missing = nil; missing == nil {
+		return nil
+	}
+	return s.disk.values.Prefetch(missing)
+}
+
+// read returns the bytes at an address. The caller must check them, and call damaged if they are wrong.
+func (d *disk) read(a Address) []byte {
+	if !d.isScan {
+		if b := d.values.Cached(a); b != nil {
+			return b
+		}
+	}
+	if d.mayNotWait {
+		d.note(a)
+		panic(Miss{})
+	}
+	d.waits++
+	b, err := d.values.Read(a, !d.isScan)
+	if err != nil {
+		d.fail(err)
+	}
+	return b
+}
+
+func (d *disk) damaged(a Address) { d.fail(d.values.Damaged(a)) }
+
+func (d *disk) fail(err error) {
+	if d.failure == nil {
+		d.failure = ReadError{err}
+	}
+	panic(ReadError{err})
+}
+
+// scanning makes the following reads pass the cache, until the result is called.
+func (d *disk) scanning() (end func()) {
+	before := d.isScan
+	d.isScan = true
+	return func() { d.isScan = before }
+}
+
+// MemoryValues are Values in memory, for a program without a directory. They never free anything.
+type MemoryValues struct {
+	all [][]byte // by offset − 1
+}
+
+// Append implements Values.
+func (m *MemoryValues) Append(b []byte) (Address, bool) {
+	m.all = append(m.all, bytes.Clone(b))
+	return Address{uint64(len(m.all)), len(b)}, true
+}
+
+// Cached implements Values.
+func (m *MemoryValues) Cached(a Address) []byte {
+	return m.all[a.Offset-1]
+}
+
+var errDigest = errors.New("its bytes do not match their digest")
+
+func (m *MemoryValues) Read(a Address, _ bool) ([]byte, error) { return m.Cached(a), nil }
+func (m *MemoryValues) IsCached(Address) bool                  { return true }
+func (m *MemoryValues) Prefetch([]Address) func()              { return func() {} }
+func (m *MemoryValues) Forget(Address)                         {}
+func (m *MemoryValues) Damaged(a Address) error {
+	return fmt.Errorf("value %d: %w", a.Offset, errDigest)
+}
+func (m *MemoryValues) Hold() Values { return &MemoryValues{m.all} }
+func (m *MemoryValues) Release()     {}

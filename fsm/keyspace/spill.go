@@ -1,0 +1,343 @@
+package keyspace
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+)
+
+// Budget says when values leave the memory of a Space. It is private to a node.
+type Budget struct {
+	// StartBytes: while Space.Bytes is not above this, nothing is spilled. 0: nothing ever is.
+	StartBytes int64
+	// BufferBytes is the memory that values may keep after that. These are the ones that were written last, so many
+	// changes of one value cause one write. The cache of Values has those that are read.
+	BufferBytes int64
+	// SpillsAll is for tests. It also spills values that are too short to gain anything.
+	SpillsAll bool
+}
+
+// hand is the position from which Spill goes on, like the hand of the clock algorithm. Writes move keys past it,
+// which does no harm.
+type hand struct {
+	db, position int
+	// restBytes is the excess that a whole round has left, because nothing more could be spilled.
+	restBytes  int64
+	hasSpilled bool // in this round
+}
+
+// PinnedBytes estimates the part of Bytes that cannot leave the memory: keys, stubs and short values. It depends only
+// on the content.
+func (s *Space) PinnedBytes() int64 { return s.totals().pinned }
+
+// ColdBytes estimates the part of Bytes that is not in the memory of this Space.
+func (s *Space) ColdBytes() int64 { return s.totals().cold }
+
+func (s *Space) totals() (t totals) {
+	for db := range s.databases {
+		t.add(s.databases[db].totals)
+	}
+	return t
+}
+
+// excessBytes returns how much more than its budget the Space has in memory.
+func (s *Space) excessBytes() int64 {
+	d := s.disk
+	if d.isSpilling = d.budget.StartBytes > 0 && s.Bytes() > d.budget.StartBytes; !d.isSpilling {
+		return 0
+	}
+	t := s.totals()
+	if d.budget.SpillsAll {
+		t.pinned = 0
+	}
+	return t.bytes - t.cold - t.pinned - d.budget.BufferBytes
+}
+
+const (
+	// spillStepBytes is the work of Spill besides keeping up with the writes: less than a millisecond.
+	spillStepBytes = 128 << 10
+	// leafWorkBytes is the cost of looking at a leaf of a database, in bytes that could be spilled in that time.
+	leafWorkBytes = 128
+)
+
+// Spill moves some values to Values if the Space is above its budget. It spills twice as much as the changes since the
+// last call have brought into memory, so it keeps up with any rate of writes. It reports whether it should be called
+// again soon. No savepoint may be open.
+func (s *Space) Spill() (hasMore bool) {
+	d, h := s.disk, &s.hand
+	grown := d.grownBytes
+	d.grownBytes = 0
+	excess := s.excessBytes()
+	if h.restBytes = max(0, min(h.restBytes, excess)); excess <= h.restBytes {
+		return false
+	}
+	p := spiller{space: s, leftBytes: spillStepBytes + 2*max(0, grown)}
+	if p.toEnd() {
+		if !h.hasSpilled {
+			h.restBytes = s.excessBytes() + d.budget.BufferBytes/8
+		}
+		h.db, h.position, h.hasSpilled = 0, 0, false
+	}
+	d.grownBytes = 0
+	return !p.isFull && s.excessBytes() > h.restBytes
+}
+
+// spiller spills until it has done some work.
+type spiller struct {
+	space     *Space
+	leftBytes int64
+	isFull    bool // Values has no room
+}
+
+func unlimitedSpiller(s *Space) *spiller { return &spiller{space: s, leftBytes: math.MaxInt64} }
+
+func (p *spiller) isDone() bool { return p.leftBytes <= 0 || p.isFull }
+
+// toEnd moves the hand, and reports whether it has passed the last key.
+func (p *spiller) toEnd() bool {
+	s, h := p.space, &p.space.hand
+	for ; h.db < len(s.databases); h.db, h.position = h.db+1, 0 {
+		if !p.database() {
+			return false
+		}
+	}
+	return true
+}
+
+// database moves the hand, and reports whether it has passed the last key of its database.
+func (p *spiller) database() bool {
+	s, h := p.space, &p.space.hand
+	for t := &s.databases[h.db]; h.position < t.root.count; p.leftBytes -= leafWorkBytes {
+		if p.isDone() {
+			return false
+		}
+		h.position = p.records(t, &s.generations, h.position)
+	}
+	return true
+}
+
+// append stores bytes in Values.
+func (p *spiller) append(b []byte) (Address, bool) {
+	a, ok := p.space.disk.values.Append(b)
+	p.leftBytes -= int64(len(b))
+	p.isFull = !ok
+	p.space.hand.hasSpilled = p.space.hand.hasSpilled || ok
+	return a, ok
+}
+
+// records spills the values of a leaf, from a position in the tree on. It returns the position of the first record
+// that it has not finished.
+func (p *spiller) records(t *tree, g *generations, position int) int {
+	c, i := t.childAt(position)
+	from, end, hasChanged := position, position-i+c.count, false
+	for ; position < end && !p.isDone(); position, i = position+1, i+1 {
+		if i == c.count { // the leaf was split
+			c, i = t.childAt(position)
+		}
+		if !p.wantsRecord(&c.leaf, i) {
+			continue
+		}
+		place, r, hasMore := c.page.place(i), p.record(&c.leaf, i), false
+		if !r.isStub && !p.isFull {
+			hasMore = !p.parts(&r, g)
+		}
+		if r.isStub || r.isLarge() {
+			t.change(&writer{g: g, totals: &t.totals, position: position, existing: true}, place, &r)
+			c, i = t.childAt(position)
+			hasChanged = true
+		}
+		if hasMore || p.isFull {
+			break
+		}
+	}
+	if hasChanged {
+		t.editLeaf(g, from, func(c *child) { c.leaf = c.excerpt(g, 0, c.count, 0) })
+	}
+	return position
+}
+
+// wantsRecord reports whether a record has something to spill.
+func (p *spiller) wantsRecord(l *leaf, i int) bool {
+	b := l.page.record(i)
+	at := layoutOf(b)
+	if b[0]&headLarge == 0 {
+		return at.size-at.value >= minColdBytes || at.size > at.value && p.space.disk.budget.SpillsAll
+	}
+	if isStub(b) {
+		return false
+	}
+	big := l.largeOf(b, at)
+	if big.isWhole() {
+		return true
+	}
+	if it := big.items; it != nil {
+		return p.wantsTree(&it.tree) || it.members != nil && p.wantsTree(it.members)
+	}
+	return slices.ContainsFunc(big.text.blocks, p.wantsBlock)
+}
+
+// isWhole reports whether a large value gets a stub. If parts of it are cold already, it does not.
+func (l *large) isWhole() bool { return l.fitsStub() && l.coldBytes() == 0 }
+
+func (p *spiller) wantsBlock(b block) bool {
+	return len(b.data) >= minColdBytes || b.data != nil && p.space.disk.budget.SpillsAll
+}
+
+// record returns record i with a stub. It returns it unchanged if only its parts can be cold, or if there is no room.
+func (p *spiller) record(l *leaf, i int) Record {
+	b, r := l.page.record(i), l.recordAt(i)
+	value, flags := r.Short, uint16(0)
+	if r.isLarge() {
+		if !l.largeOf(b, layoutOf(b)).isWhole() {
+			return r
+		}
+		value, flags = r.Bytes(), stubIsLarge
+		if r.Items != nil {
+			value = r.Items.image(p.space)
+		}
+	}
+	a, ok := p.append(value)
+	if !ok {
+		return r
+	}
+	t := l.totalsOf(b)
+	s := binary.LittleEndian.AppendUint16(appendStubHead(make([]byte, 0, stubBytes), a, flags, t.digest), uint16(t.bytes))
+	r.Key = slices.Clone(r.Key) // the new record overwrites the old one
+	r.Short, r.Long, r.Items, r.isStub = s, nil, nil, true
+	return r
+}
+
+// parts spills blocks or leaves of a large record, and reports whether it has finished. r must be written afterwards.
+func (p *spiller) parts(r *Record, g *generations) (isFinished bool) {
+	r.Key = slices.Clone(r.Key)
+	if r.Items != nil {
+		it := p.space.EditItems(r, r.Kind)
+		return p.items(&it.tree, it.generations()) && (it.members == nil || p.items(it.members, it.generations()))
+	}
+	r.Long = r.Long.writable(g)
+	return p.blocks(r.Long)
+}
+
+func (p *spiller) blocks(t *Text) (isFinished bool) {
+	t.digest()
+	for i := range t.blocks {
+		b := &t.blocks[i]
+		if !p.wantsBlock(*b) {
+			continue
+		}
+		if p.isDone() {
+			return false
+		}
+		a, ok := p.append(b.data)
+		if !ok {
+			return false
+		}
+		b.data, b.offset = nil, a.Offset
+		t.coldBytes += a.Length
+	}
+	return true
+}
+
+// items spills the tree of a collection, and reports whether it has finished.
+func (p *spiller) items(t *tree, g *generations) (isFinished bool) {
+	for position, ok := t.root.nextToSpill(p, 0); ok; position, ok = t.root.nextToSpill(p, position) {
+		if p.isDone() {
+			return false
+		}
+		c, i := t.childAt(position)
+		if !c.isPlain() {
+			position = p.records(t, g, position)
+			continue
+		}
+		position += c.count - i
+		compact := c.compactPage()
+		if a, ok := p.append(compact); ok {
+			cold := newColdLeaf(c, a, compact)
+			_, _, sums := cold.coldSums()
+			t.editLeaf(g, position-1, func(c *child) { c.leaf = cold })
+			t.totals.cold += sums.cold
+		}
+	}
+	return !p.isFull
+}
+
+func (p *spiller) wantsTree(t *tree) bool {
+	_, ok := t.root.nextToSpill(p, 0)
+	return ok
+}
+
+// nextToSpill returns the first position from a position on whose leaf has something to spill. It marks the nodes
+// that have nothing. So the next search passes the cold middle of a long list at once.
+func (c *child) nextToSpill(p *spiller, from int) (position int, ok bool) {
+	if from >= c.count {
+		return 0, false
+	}
+	if c.node == nil {
+		return from, !c.isCold() && p.wantsLeaf(c, from)
+	}
+	if c.node.isSpilled {
+		return 0, false
+	}
+	for i := range c.node.children {
+		k := &c.node.children[i]
+		if within, ok := k.nextToSpill(p, max(0, from-position)); ok {
+			return position + within, true
+		}
+		position += k.count
+	}
+	c.node.isSpilled = from == 0
+	return 0, false
+}
+
+func (p *spiller) wantsLeaf(c *child, from int) bool {
+	if c.isPlain() {
+		return c.live() >= 4*minColdBytes || p.space.disk.budget.SpillsAll
+	}
+	for i := from; i < c.count; i++ {
+		if p.wantsRecord(&c.leaf, i) {
+			return true
+		}
+	}
+	return false
+}
+
+// isPlain reports whether the page has the whole content of a leaf.
+func (l *leaf) isPlain() bool {
+	for i := range l.page.count() {
+		if l.page.record(i)[0]&headLarge != 0 {
+			return false
+		}
+	}
+	return true
+}
+
+// One command can bring much more into memory than it writes: each small change of a cold collection brings a whole
+// leaf. So a long command does not wait for Spill.
+
+// minReliefBytes is the least growth after which a command spills.
+const minReliefBytes = 1 << 20
+
+func (d *disk) needsRelief() bool {
+	return d.isSpilling && (d.grownBytes > max(d.budget.BufferBytes/4, minReliefBytes) || d.budget.SpillsAll)
+}
+
+// relieve is called after a change of t, which is it.tree or it.members.
+func (it *Items) relieve(t *tree) {
+	if d := it.space.disk; d.needsRelief() {
+		unlimitedSpiller(it.space).items(t, it.generations())
+		d.grownBytes = 0
+	}
+}
+
+// relieve is called after a write of a key.
+func (s *Space) relieve(db int, place Place, key []byte) {
+	t := &s.databases[db]
+	to, l, _ := t.search(nil, uint32(place), key)
+	if p := unlimitedSpiller(s); p.wantsRecord(l, to.record) {
+		if r := p.record(l, to.record); r.isStub {
+			t.putAt(&s.generations, to, true, uint32(place), &r)
+			position, _ := t.rank(nil, uint32(place), r.Key)
+			t.editLeaf(&s.generations, position, func(c *child) { c.leaf = c.excerpt(&s.generations, 0, c.count, 0) })
+		}
+	}
+}

@@ -1,0 +1,340 @@
+package keyspace
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+// testValues count their reads, and have faults on request.
+type testValues struct {
+	MemoryValues
+	reads          int
+	isFull, isSlow bool
+	err            error
+	fetched        []Address
+}
+
+func (v *testValues) Append(b []byte) (Address, bool) {
+	if v.isFull {
+		return Address{}, false
+	}
+	return v.MemoryValues.Append(b)
+}
+
+func (v *testValues) IsCached(a Address) bool { return !v.isSlow || slices.Contains(v.fetched, a) }
+
+func (v *testValues) Cached(a Address) []byte {
+	if !v.IsCached(a) {
+		return nil
+	}
+	v.reads++
+	return v.MemoryValues.Cached(a)
+}
+
+func (v *testValues) Read(a Address, _ bool) ([]byte, error) {
+	v.reads++
+	return v.MemoryValues.Cached(a), v.err
+}
+
+func (v *testValues) Prefetch(addresses []Address) func() {
+	return func() { v.fetched = append(v.fetched, addresses...) }
+}
+
+func (v *testValues) Hold() Values { return v }
+
+var spillsAll = Budget{StartBytes: 1, SpillsAll: true}
+
+func spilling(b Budget) (*Space, *testValues) {
+	s, v := New(2, Secret{1, 2}), &testValues{}
+	s.UseValues(v, b)
+	return s, v
+}
+
+func spillFully(s *Space) {
+	for range 2 { // the hand may be in the middle of a round
+		for s.hand.restBytes = 0; s.Spill(); {
+		}
+	}
+}
+
+// loaded returns the Space of an image of s.
+func loaded(t *testing.T, s *Space, b Budget, isThin bool) *Space {
+	t.Helper()
+	next, _ := spilling(b)
+	m := NewImage(s)
+	if isThin {
+		m.MakeThin()
+		next.UseValues(s.disk.values, b)
+	}
+	var image []byte
+	var err error
+	for last := false; !last && err == nil; {
+		image, last, err = m.Next(image, 3000)
+	}
+	if err := errors.Join(err, next.Load(bufio.NewReader(bytes.NewReader(image)), isThin)); err != nil {
+		t.Fatal(err)
+	}
+	return next
+}
+
+type sumMeter struct{ steps, bytes int }
+
+func (m *sumMeter) Count(steps, bytes int) { m.steps, m.bytes = m.steps+steps, m.bytes+bytes }
+
+// Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
+func TestNothingDependsOnWhatIsCold(t *testing.T) {
+	budgets := []Budget{spillsAll, {StartBytes: 1}, {StartBytes: 50_000, BufferBytes: 10_000}}
+	for seed := range uint64(24) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
+			faults, budget := rand.New(rand.NewPCG(seed, 2)), budgets[seed%3]
+			plain := changer{New(2, Secret{1, 2}), rand.New(rand.NewPCG(seed, 1))}
+			cold := changer{nil, rand.New(rand.NewPCG(seed, 1))}
+			cold.Space, _ = spilling(budget)
+			for range 25 {
+				clone, before := cold.Clone(), contentOfSpace(t, cold.Space)
+				if faults.IntN(2) == 0 {
+					clone.Release()
+					clone = nil
+				}
+				values := cold.disk.values.(*testValues)
+				values.isFull = faults.IntN(8) == 0
+				sameChanges(t, plain, cold)
+				for range faults.IntN(4) {
+					cold.Spill()
+				}
+				if clone != nil && contentOfSpace(t, clone) != before {
+					t.Fatal("a clone has changed")
+				} else if clone != nil {
+					clone.Release()
+				}
+				if values.isFull = false; faults.IntN(5) == 0 {
+					cold.Space = loaded(t, cold.Space, budgets[faults.IntN(3)], faults.IntN(2) == 0)
+				}
+				if want, got := contentOfSpace(t, plain.Space), contentOfSpace(t, cold.Space); got != want {
+					t.Fatalf("the content is %s, want %s", got, want)
+				}
+			}
+		})
+	}
+}
+
+func sameChanges(t *testing.T, both ...changer) {
+	var counted [2]sumMeter
+	for i, c := range both {
+		p := savepointOf(c.Space)
+		c.SetMeter(&counted[i])
+		for range 1 + c.rng.IntN(4) {
+			c.edit()()
+		}
+		c.SetMeter(nil)
+		c.Keep(&p)
+		c.nest(t, 0)
+	}
+	if counted[0] != counted[1] || both[0].PinnedBytes() != both[1].PinnedBytes() {
+		t.Fatalf("counted %v, pinned %d and %d", counted, both[0].PinnedBytes(), both[1].PinnedBytes())
+	}
+}
+
+func putKey(s *Space, key string, r Record) {
+	r.Key, r.Version = []byte(key), 1
+	s.Put(0, s.Place(r.Key), &r)
+}
+
+func putItems(s *Space, key string, kind Kind, count, valueBytes int) {
+	var r Record
+	it, value := s.EditItems(&r, kind), bytes.Repeat([]byte{'v'}, valueBytes)
+	for i := range count {
+		switch name := fmt.Appendf([]byte{1}, "%015d", i); kind {
+		case List:
+			it.Insert(i, &Record{Kind: String, Short: value})
+		case SortedSet:
+			it.SetScore(append(name, value...), float64(i))
+		default:
+			it.Put(&Record{Kind: String, Key: name, Short: value})
+		}
+	}
+	putKey(s, key, r)
+}
+
+func manyKeys(count int, put func(s *Space, key string)) func(s *Space) {
+	return func(s *Space) {
+		for i := range count {
+			put(s, fmt.Sprint("k", i))
+		}
+	}
+}
+
+func stringKeys(count, length int) func(s *Space) {
+	return manyKeys(count, func(s *Space, key string) {
+		putKey(s, key, Record{Kind: String, Short: bytes.Repeat([]byte{'v'}, length)})
+	})
+}
+
+func collections(keys int, kind Kind, items, valueBytes int) func(s *Space) {
+	return manyKeys(keys, func(s *Space, key string) { putItems(s, key, kind, items, valueBytes) })
+}
+
+// shapes has each way in which something is cold. The key k0 exists in all.
+var shapes = map[string]func(s *Space){
+	"strings in pages":         stringKeys(2000, 900),
+	"strings of one block":     stringKeys(500, 4096),
+	"strings of many blocks":   stringKeys(4, 500_000),
+	"packed hashes":            collections(2000, Hash, 10, 60),
+	"small hashes":             collections(500, Hash, 3, 1500),
+	"a list of short elements": collections(1, List, 50_000, 30),
+	"a list of long elements":  collections(1, List, 1000, 2000),
+	"a list of huge elements":  collections(1, List, 20, 100_000),
+	"a stream":                 collections(1, Stream, 20_000, 80),
+	"a hash":                   collections(1, Hash, 20_000, 80),
+	"a sorted set":             collections(1, SortedSet, 20_000, 30),
+}
+
+func eachShape(t *testing.T, test func(t *testing.T, s *Space, v *testValues)) {
+	for name, fill := range shapes {
+		t.Run(name, func(t *testing.T) {
+			s, v := spilling(Budget{StartBytes: 1})
+			fill(s)
+			spillFully(s)
+			v.reads = 0
+			test(t, s, v)
+		})
+	}
+}
+
+// heapOf adds up the memory of a tree, without what the allocator adds.
+func heapOf(c *child) (n int) {
+	const childBytes, largeBytes, textBytes, itemsBytes = 68, 104, 88, 200
+	if c.node != nil {
+		for i := range c.node.children {
+			n += childBytes + heapOf(&c.node.children[i])
+		}
+	}
+	for _, big := range c.larges() {
+		n += largeBytes + len(big.key)
+		if it := big.items; it != nil {
+			if n += itemsBytes + heapOf(&it.root); it.members != nil {
+				n += heapOf(&it.members.root)
+			}
+		} else if big.text != nil {
+			n += textBytes + len(big.text.blocks)*coldBlockBytes + big.text.length - big.text.coldBytes
+		}
+	}
+	return n + len(c.page)
+}
+
+func TestOnlyThePinnedBytesStayInMemory(t *testing.T) {
+	eachShape(t, func(t *testing.T, s *Space, _ *testValues) {
+		heap, pinned := int64(heapOf(&s.databases[0].root)), s.PinnedBytes()
+		if heap > pinned*5/4 || heap < pinned/3 || pinned > s.Bytes()/12 {
+			t.Errorf("%d bytes are in memory; %d of %d are pinned", heap, pinned, s.Bytes())
+		}
+	})
+}
+
+func TestAnImageIsSpilledWhileItIsLoaded(t *testing.T) {
+	for name, fill := range shapes {
+		whole := New(2, Secret{1, 2})
+		fill(whole)
+		s := loaded(t, whole, Budget{StartBytes: 100_000}, false)
+		if heap := int64(heapOf(&s.databases[0].root)); heap > s.PinnedBytes()+minReliefBytes*3/2 || s.ColdBytes() == 0 {
+			t.Errorf("%s: %d of %d bytes are in memory", name, heap, s.Bytes())
+		}
+		contentOfSpace(t, s)
+	}
+}
+
+func TestWhatNeedsNoValueReadsNone(t *testing.T) {
+	eachShape(t, func(t *testing.T, s *Space, v *testValues) {
+		key := []byte("k0")
+		s.Peek(0, key, new(Record))
+		s.Walk(0, 0, func(Place, *Record) bool { return true })
+		loaded(t, s, Budget{}, true)
+		p := savepointOf(s)
+		s.Remove(0, s.Place(key), key)
+		s.RollBack(&p)
+		putKey(s, "k0", Record{Kind: String})
+		if v.reads > 0 {
+			t.Errorf("%d reads", v.reads)
+		}
+	})
+}
+
+// readAll reads the whole value of k0.
+func readAll(s *Space) (err error) {
+	defer CatchReadError(&err)
+	var r Record
+	if s.Find(0, []byte("k0"), &r); r.Kind == String {
+		r.Bytes()
+		return nil
+	}
+	it := s.Items(&r)
+	it.Between(0, it.Len(), func(item *Record) bool { return item.Bytes() != nil })
+	return nil
+}
+
+func TestBadReadsAreNeverServed(t *testing.T) {
+	faults := map[string]func(v *testValues){
+		"failed": func(v *testValues) { v.isSlow, v.err = true, errors.New("EIO") },
+		"damaged": func(v *testValues) {
+			for _, b := range v.all {
+				b[len(b)-1] ^= 1
+			}
+		},
+	}
+	for name, fault := range faults {
+		t.Run(name, func(t *testing.T) {
+			eachShape(t, func(t *testing.T, s *Space, v *testValues) {
+				fault(v)
+				part, _ := s.NextScrub(s.Clone(), 1<<30)
+				for i, err := range []error{readAll(s), s.ReadFailure(), s.Verify(0, nil), part.Run()} {
+					if !errors.As(err, new(ReadError)) {
+						t.Errorf("reader %d: %v", i, err)
+					}
+				}
+			})
+		})
+	}
+}
+
+func TestAReadThatMayNotWaitNamesWhatItLacks(t *testing.T) {
+	eachShape(t, func(t *testing.T, s *Space, v *testValues) {
+		v.isSlow = true
+		s.SetMayWait(false)
+		misses := func() (missed bool) {
+			defer func() { missed = recover() == Miss{} }()
+			var r Record
+			if s.Find(0, []byte("k0"), &r); r.Kind != String {
+				it := s.Items(&r)
+				r = it.At(it.Len() / 2)
+			}
+			r.Bytes()
+			return false
+		}
+		if !misses() {
+			t.Fatal("nothing is missing")
+		}
+		if s.FetchMissing()(); misses() || s.Waits() > 0 {
+			t.Errorf("a value is missing after the fetch, or there were %d waits", s.Waits())
+		}
+	})
+}
+
+func TestOneLongChangeStaysWithinTheBudget(t *testing.T) {
+	s, _ := spilling(Budget{StartBytes: 1})
+	putItems(s, "k0", Hash, 40_000, 200)
+	spillFully(s)
+	var r Record
+	s.Find(0, []byte("k0"), &r)
+	it := s.EditItems(&r, Hash)
+	for i := range 8000 {
+		it.Remove(fmt.Appendf([]byte{1}, "%015d", i))
+	}
+	if heap := heapOf(&it.root); heap > 2*minReliefBytes {
+		t.Errorf("%d bytes are in memory", heap)
+	}
+}

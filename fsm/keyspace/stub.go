@@ -1,0 +1,242 @@
+package keyspace
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+
+	"github.com/cespare/xxhash/v2"
+
+	"redoubt/internal/wire"
+)
+
+// Three things can be cold, that is in Values and not in the Space: the value of a record, a leaf of a collection,
+// and a block of a Text (text.go). A stub takes the place of the first two. It has all that the totals need, so a
+// cold thing is replaced or removed without a read. It also has a digest, which each read checks.
+//
+// Invariant: cold bytes contain no address. So the Space alone says which bytes are still needed.
+
+// stub is the value of a record that is cold. The record has headLarge, and stubBytes as the length of its value.
+//
+//	offset  size
+//	     0     8  Address.Offset
+//	     8     2  Address.Length; bit 15 is set if the record is large
+//	    10     8  totals.digest of the record
+//	    18     2  totals.bytes
+//
+// The cold bytes are Record.Short, the bytes of a Text, or the image of a collection.
+type stub []byte
+
+const (
+	stubBytes   = 20
+	stubIsLarge = 1 << 15
+	// maxStubLength is more than a block, and more than the image of the largest collection with a stub.
+	maxStubLength = stubIsLarge - 1
+
+	// minColdBytes is the shortest value for which a stub pays.
+	minColdBytes = 128
+	// maxStubItemsBytes is the largest collection that is cold as a whole. Each use must decode all of it.
+	maxStubItemsBytes = 8 << 10
+)
+
+// isStub reports whether an encoded record has a stub.
+func isStub(b []byte) bool {
+	if b[0]&headLarge == 0 {
+		return false
+	}
+	at := layoutOf(b)
+	return at.size-at.value == stubBytes
+}
+
+// holdsLarge reports whether an encoded record refers to leaf.large.
+func holdsLarge(b []byte) bool { return b[0]&headLarge != 0 && !isStub(b) }
+
+func stubOf(b []byte) stub {
+	at := layoutOf(b)
+	return b[at.value:at.size]
+}
+
+// appendStubHead appends the fields that both kinds of stubs begin with.
+func appendStubHead(dst []byte, a Address, flags uint16, digest uint64) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, a.Offset)
+	dst = binary.LittleEndian.AppendUint16(dst, uint16(a.Length)|flags)
+	return binary.LittleEndian.AppendUint64(dst, digest)
+}
+
+const stubHeadBytes = 18
+
+func (s stub) address() Address {
+	return Address{binary.LittleEndian.Uint64(s), int(binary.LittleEndian.Uint16(s[8:]) &^ stubIsLarge)}
+}
+func (s stub) setOffset(offset uint64) { binary.LittleEndian.PutUint64(s, offset) }
+func (s stub) isLarge() bool           { return binary.LittleEndian.Uint16(s[8:])&stubIsLarge != 0 }
+func (s stub) digest() uint64          { return binary.LittleEndian.Uint64(s[10:]) }
+func (s stub) bytes() int64            { return int64(binary.LittleEndian.Uint16(s[stubHeadBytes:])) }
+
+// stubTotals returns the totals of an encoded record with a stub.
+func stubTotals(b []byte) totals {
+	s, t := stubOf(b), expiryTotals(b)
+	t.bytes, t.digest = s.bytes(), s.digest()
+	t.pinned = pinnedBytes(b, s.address().Length)
+	if s.isLarge() {
+		t.pinned = pinnedBytes(b, minColdBytes)
+	}
+	t.cold = max(1, t.bytes-t.pinned)
+	return t
+}
+
+// pinnedBytes returns totals.pinned for an encoded record whose value has this length and can get a stub.
+func pinnedBytes(b []byte, valueBytes int) int64 {
+	if valueBytes >= minColdBytes {
+		valueBytes = stubBytes
+	}
+	at := layoutOf(b)
+	return memoryOf(3 + at.value - at.fixed + valueBytes)
+}
+
+// fitsStub reports whether a large value can be cold as a whole. This depends only on the content. A sorted set with
+// an index cannot: each use would have to build that.
+func (l *large) fitsStub() bool {
+	if it := l.items; it != nil {
+		return l.key == nil && it.totals.bytes <= maxStubItemsBytes && it.root.soonest == never && !it.needsIndex()
+	}
+	return l.key == nil && l.text.length <= blockBytes
+}
+
+// decode is leaf.decode for record i. It reads a cold value. If d is nil, the record has no value instead.
+func (d *disk) decode(l *leaf, i int, r *Record) {
+	l.decode(l.page.record(i), r)
+	if r.isStub || r.Long != nil {
+		d.load(r)
+	}
+}
+
+// load completes a record that leaf.decode has returned.
+func (d *disk) load(r *Record) {
+	switch {
+	case r.Long != nil && r.Long.coldBytes > 0:
+		r.disk = d
+	case !r.isStub:
+	case d == nil:
+		r.Short, r.isStub = nil, false
+	default:
+		if a := stub(r.Short).address(); d.space.fill(r, d.read(a)) != nil {
+			d.damaged(a)
+		}
+	}
+}
+
+// fill replaces the stub of r by its cold bytes, and checks them.
+func (s *Space) fill(r *Record, b []byte) (err error) {
+	was := stub(r.Short)
+	r.Short, r.isStub = nil, false
+	var big large
+	switch {
+	case !was.isLarge():
+		r.Short = b
+	case r.Kind == String:
+		r.Long = newText(&s.generations, b)
+	default:
+		in := &reader{r: bytes.NewReader(b), space: s, isStub: true}
+		if r.Items, err = in.items(formOf(r.Kind, r.Encoding)); err != nil {
+			return err
+		}
+	}
+	if was.isLarge() {
+		big.text, big.items = r.Long, r.Items
+		big.note(r)
+	} else {
+		var room [2*maxInline + 32]byte
+		big.totals = smallTotals(appendRecord(room[:0], r, 0))
+	}
+	if big.totals.digest != was.digest() || big.totals.bytes != was.bytes() {
+		return errDigest
+	}
+	return nil
+}
+
+// A cold leaf has a page with one record of the kind coldLeaf. This record has the place and the key of the first
+// item, so a search passes the leaf without a read. Its value begins like a stub:
+//
+//	8  Address.Offset
+//	2  Address.Length
+//	8  hash of the cold bytes, which are a page without free space and without large records
+//	n  count, soonest and the totals, as unsigned varints
+//
+// Its generation is 0, which no other leaf with a page has.
+const coldLeaf = kinds
+
+func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
+
+// newColdLeaf returns the leaf that replaces c, whose page is at an address.
+func newColdLeaf(c *child, a Address, p page) leaf {
+	t := c.storedTotals()
+	value := appendStubHead(nil, a, 0, xxhash.Sum64(p))
+	for _, n := range [...]int64{
+		int64(c.count), never - c.soonest, t.bytes, int64(t.digest), t.expires, int64(t.expirySum), t.pinned,
+	} {
+		value = binary.AppendUvarint(value, uint64(n))
+	}
+	r := Record{Kind: coldLeaf, Key: c.key(0), Short: value}
+	l := leaf{page: newPage(pageHead + p.entry() + encodedSize(&r))}
+	l.page.begin(p.hasPlaces())
+	l.put(0, false, p.place(0), &r)
+	return l
+}
+
+// coldSums returns what a cold leaf says about its items.
+func (l *leaf) coldSums() (count int, soonest int64, t totals) {
+	d := wire.Decoder{Rest: stubOf(l.page.record(0))[stubHeadBytes:]}
+	count, soonest = int(d.Uvarint()), never-int64(d.Uvarint())
+	t = totals{bytes: int64(d.Uvarint()), digest: d.Uvarint(), expires: int64(d.Uvarint()), expirySum: d.Uvarint()}
+	t.pinned, t.cold = int64(d.Uvarint()), max(1, t.bytes-t.bytes/coldLeafShare)
+	return count, soonest, t
+}
+
+// coldLeafShare is about the memory of a leaf divided by that of a cold one.
+const coldLeafShare = 20
+
+// leaf returns the leaf of c with its items. It must not be changed.
+func (d *disk) leaf(c *child) *leaf {
+	if !c.isCold() {
+		return &c.leaf
+	}
+	s := stubOf(c.page.record(0))
+	p := d.read(s.address())
+	if xxhash.Sum64(p) != s.digest() {
+		d.damaged(s.address())
+	}
+	return &leaf{page: p, made: firstGeneration}
+}
+
+// thaw brings the leaf of c back into the tree, because it will change.
+func (w *writer) thaw(c *child) {
+	if !c.isCold() {
+		return
+	}
+	d, a := w.g.disk, stubOf(c.page.record(0)).address()
+	_, _, t := c.coldSums()
+	c.leaf = d.leaf(c).excerpt(w.g, 0, c.count, 0)
+	w.totals.cold -= t.cold
+	d.grownBytes += t.cold
+	d.values.Forget(a)
+}
+
+var errColdLeaf = errors.New("not a cold page")
+
+// checkCold returns an error if the page of a cold leaf is malformed. It is untrusted input.
+func (l *leaf) checkCold() error {
+	p := l.page
+	if p.count() != 1 || p.used() == 0 || p.distance(0) != p.used() || p.dead() > 0 {
+		return errColdLeaf
+	}
+	b := p.record(0)
+	key, value, n, err := checkLengths(b[1:])
+	if err != nil || b[0] != byte(coldLeaf) || 1+n+key+value != len(b) || value <= stubHeadBytes {
+		return errColdLeaf
+	}
+	if count, _, _ := l.coldSums(); count <= 0 || count > maxPage {
+		return errColdLeaf
+	}
+	return nil
+}
