@@ -89,6 +89,7 @@ nightly: race-e2e long packaging race-unit sim ## all tests in their long forms,
 
 long: SHORT =
 long: e2e test
+	$(GOTEST) -short ./fsm -cold
 
 safety: SHORT =
 safety: ## the long forms of the tests of Raft and of the log

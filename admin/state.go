@@ -14,8 +14,10 @@ import (
 
 	"redoubt/admin/backup"
 	"redoubt/fsm"
+	"redoubt/internal/heap"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/wal"
@@ -62,7 +64,9 @@ func LoadState(ctx context.Context, login resp.Servers, name string) (s *State, 
 	if err != nil {
 		return nil, err
 	}
-	if s.Store, err = fsm.Restore(r, fsm.Config{Databases: about.Databases}); err != nil {
+	config := fsm.Config{Databases: about.Databases}
+	cold.Scratch("", heap.LimitBytes()/2, &config) // a comparison holds two states
+	if s.Store, err = fsm.Restore(r, config); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	if s.Store.Hash() != about.Hash {

@@ -56,6 +56,15 @@ func newGenerator(o *Options, connection int, random []byte) *generator {
 		}
 	}
 	g.next = func() uint64 { return g.rng.Uint64N(uint64(o.Keys)) }
+	if o.HotPercent != 0 {
+		g.next = func() uint64 {
+			hotKeys := uint64(o.Keys) / 10
+			if g.rng.IntN(100) < o.HotPercent {
+				return g.rng.Uint64N(hotKeys)
+			}
+			return hotKeys + g.rng.Uint64N(uint64(o.Keys)-hotKeys)
+		}
+	}
 	if o.Zipf != 0 {
 		g.next = rand.NewZipf(g.rng, o.Zipf, 1, uint64(o.Keys-1)).Uint64
 	}

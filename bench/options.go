@@ -27,6 +27,7 @@ type Options struct {
 
 	Commands   Mix     `json:"commands" group:"Requests" placeholder:"LIST" help:"Commands with weights, for example get=4,set=1, which is also called \"mixed\"."`
 	Keys       int     `json:"keys" placeholder:"N" help:"Number of keys."`
+	HotPercent int     `name:"hot" json:"hot_percent,omitempty" placeholder:"PERCENT" default:"0" help:"Send this part of the requests to a tenth of the keys, and the others to the rest. 0 uses all keys equally."`
 	Zipf       float64 `json:"zipf" placeholder:"S" default:"0" help:"Use some keys more often than others: exponent of Zipf's law, above 1. 0 uses all keys equally."`
 	ValueBytes Range   `json:"value_bytes" placeholder:"N" help:"Length of a value, or a range, such as 64-1024."`
 	Fill       bool    `json:"fill" placeholder:"yes|no" shown:"yes" help:"First store all keys if one of the commands reads."`
@@ -77,6 +78,9 @@ func (o *Options) Check() error {
 	}
 	if o.Keys < 1 || o.Keys > maxKeys {
 		refuse("%d keys: not between 1 and %d", o.Keys, int64(maxKeys))
+	}
+	if o.HotPercent < 0 || o.HotPercent > 100 || o.HotPercent > 0 && (o.Zipf != 0 || o.Keys < 10) {
+		refuse("hot %d: it must be from 0 to 100, needs ten keys, and excludes zipf", o.HotPercent)
 	}
 	if o.Zipf != 0 && o.Zipf <= 1 {
 		refuse("zipf %v: the exponent must be above 1, or 0 for a uniform distribution", o.Zipf)

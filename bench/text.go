@@ -22,6 +22,9 @@ func (o *Options) Describe() string {
 	}
 	fmt.Fprintf(&b, ", %s connections to %s, pipeline %d, commands %v, %s keys",
 		number(o.Connections), strings.Join(o.Addrs, ","), o.Pipeline, o.Commands, number(o.Keys))
+	if o.HotPercent != 0 {
+		fmt.Fprintf(&b, " of which a tenth gets %d %%", o.HotPercent)
+	}
 	if o.Zipf != 0 {
 		fmt.Fprintf(&b, " by zipf %v", o.Zipf)
 	}

@@ -234,10 +234,12 @@ func (s *executor) serveQueues(key waitedKey, which queues, seeds *seeds) {
 // consumer group also get a reply if their stream is deleted. Clients that wait for a lock wait
 // until its key is deleted.
 func (s *executor) mayServe(key waitedKey) bool {
+	if key.kind == keyspace.Stream || key.kind == keyspace.String {
+		return true
+	}
 	var r keyspace.Record
-	name := []byte(key.name)
-	return key.kind == keyspace.Stream || key.kind == keyspace.String ||
-		s.space.Get(key.db, s.space.Place(name), name, &r) && !r.Expired(s.expiryCutoff()) && r.Kind == key.kind
+	_, found := s.space.Peek(key.db, []byte(key.name), &r)
+	return found && !r.Expired(s.expiryCutoff()) && r.Kind == key.kind
 }
 
 // hasNews reports whether the command of a waiter must run again after a key has changed. The command

@@ -131,7 +131,7 @@ const restoreSteps = 8
 
 func restore(c *call) {
 	o := c.restoreOptions(c.from(4))
-	e := c.edit(c.args[1])
+	e := c.editKey(c.args[1])
 	c.refuseIf(e.existed && !o.replace, resp.ErrBusyKey)
 	expiry := c.integer(c.args[2])
 	c.refuseIf(expiry < 0, resp.ErrRestoreTTL)

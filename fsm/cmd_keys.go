@@ -27,7 +27,7 @@ func del(c *call) {
 func exists(c *call) {
 	n := int64(0)
 	for _, key := range c.args[1:] {
-		if c.lookup(key).Exists() {
+		if c.peek(key).Exists() {
 			n++
 		}
 	}
@@ -38,7 +38,7 @@ func exists(c *call) {
 func touch(c *call) {
 	n := int64(0)
 	for _, key := range c.args[1:] {
-		if c.lookup(key).Exists() {
+		if c.peek(key).Exists() {
 			c.store.observer.touched(c.db, key)
 			n++
 		}
@@ -47,7 +47,7 @@ func touch(c *call) {
 }
 
 func typeOf(c *call) {
-	c.simple(c.lookup(c.args[1]).Kind.String())
+	c.simple(c.peek(c.args[1]).Kind.String())
 }
 
 func rename(c *call) {
@@ -266,7 +266,7 @@ func pexpireTime(c *call) { c.ttl(c.store.AheadMs(), 1) }
 // ttl replies the expiry of a key, relative to baseMs, in units of unitMs, rounded to the
 // nearest. It replies -1 if the key has no expiry, and -2 if there is no key.
 func (c *call) ttl(baseMs, unitMs int64) {
-	r := c.lookup(c.args[1])
+	r := c.peek(c.args[1])
 	switch {
 	case !r.Exists():
 		c.int(-2)
@@ -631,7 +631,7 @@ func memoryUsage(c *call) {
 		c.refuseIf(!args.option("SAMPLES", 1) || c.integer(args.next()) < 0, resp.ErrSyntax)
 	}
 	key := c.args[2]
-	if c.lookup(key).Exists() {
+	if c.peek(key).Exists() {
 		c.int(c.store.space.RecordBytes(c.db, c.store.space.Place(key), key))
 	} else {
 		c.null()

@@ -25,6 +25,7 @@
 //	entry.go       the format of log entries
 //	long_entry.go  entries that come in pieces
 //	snapshot.go    the format of snapshots, and the check of the memory
+//	cold.go        values that are not in memory
 //	level.go       command levels
 //	settings.go    the settings of the cluster
 //	limits.go      the limits of steps and memory

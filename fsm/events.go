@@ -272,7 +272,11 @@ func (o *observer) computeOutcome(compute func(c *call)) {
 	beside := &executor{state: *o.state, maxReplyBytes: MaxReplyBytes, meter: unmetered(), observer: o}
 	beside.space = o.state.space.Unmetered()
 	defer func() {
-		if cause := recover(); cause != nil {
+		switch cause := recover().(type) {
+		case nil:
+		case ReadError:
+			panic(cause)
+		default:
 			o.reports.areLost = true
 			o.failed(nil, cause)
 		}
@@ -564,7 +568,8 @@ func (e *edit) notifyNew() {
 }
 
 // has reports whether a key exists and has not expired.
-func (s *state) has(db int, place keyspace.Place, key []byte) bool {
+func (s *state) has(db int, key []byte) bool {
 	var r keyspace.Record
-	return s.space.Get(db, place, key, &r) && !r.Expired(s.expiryCutoff())
+	_, found := s.space.Peek(db, key, &r)
+	return found && !r.Expired(s.expiryCutoff())
 }

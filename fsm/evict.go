@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"math"
+	"math/bits"
 	"slices"
 	"strconv"
 
@@ -105,18 +106,57 @@ func (s *Settings) MaxMemoryPolicy() string { return s.policy().name }
 // MaxMemoryOfNodes returns Settings.MaxMemoryOfNodes of the current settings.
 func (s *executor) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes() }
 
+// MaxPinnedBytes returns the limit for Store.PinnedBytes, 0 for none. It follows from the member with the least
+// memory. The leader updates it, from Level4 on.
+func (s *Settings) MaxPinnedBytes() int64 { return int64(s[maxPinned]) }
+
+// MaxPinnedBytes returns Settings.MaxPinnedBytes of the current settings.
+func (s *executor) MaxPinnedBytes() int64 { return s.settings.MaxPinnedBytes() }
+
+func (s *Settings) hasLimit() bool { return s.MaxMemoryBytes() > 0 || s.MaxPinnedBytes() > 0 }
+
 // MaxMemoryEntry returns the log entry that sets what MaxMemoryOfNodes returns.
-func MaxMemoryEntry(bytes int64) []byte {
-	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), []byte("maxmemory-nodes"), strconv.AppendInt(nil, bytes, 10)}
+func MaxMemoryEntry(bytes int64) []byte { return limitEntry(maxMemoryOfNodes, bytes) }
+
+// MaxPinnedEntry returns the log entry that sets what MaxPinnedBytes returns.
+func MaxPinnedEntry(bytes int64) []byte { return limitEntry(maxPinned, bytes) }
+
+func limitEntry(setting int, bytes int64) []byte {
+	name, value := []byte(settingRows[setting].name), strconv.AppendInt(nil, bytes, 10)
+	args := [][]byte{[]byte("REDOUBT"), []byte("SET"), name, value}
 	return AppendEntry(nil, []Command{{User: acl.Node, Proto: 2, Spec: command.LookupArgs(args), Args: args}})
 }
 
-// dropsBelowData reports whether a MaxMemoryEntry would lower the limit to less than the data. The
+// keepAboveData takes back a change of a limitEntry that would lower the limit to less than is used. The
 // leader cannot know this if writes come before the entry that it has not applied yet.
-func (s *executor) dropsBelowData(limit int64) bool {
-	old := s.settings.MaxMemoryOfNodes()
-	return limit > 0 && limit < s.MemoryBytes() && (old == 0 || limit < old)
+func (s *executor) keepAboveData(changed *Settings, setting int, usedBytes int64) {
+	limit, old := int64(changed[setting]), int64(s.settings[setting])
+	if limit > 0 && limit < usedBytes && (old == 0 || limit < old) {
+		changed[setting] = uint64(old)
+	}
 }
+
+// lowerLimit returns the lower of two limits, for which 0 means none.
+func lowerLimit(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+
+// withinPinned lowers a limit of the data to the size at which data of the present shape reach MaxPinnedBytes. So one
+// set of rules serves both limits.
+func (s *state) withinPinned(limit int64) int64 {
+	maxPinned := s.settings.MaxPinnedBytes()
+	if maxPinned == 0 {
+		return limit
+	}
+	high, low := bits.Mul64(uint64(maxPinned), uint64(s.MemoryBytes()))
+	pinned := uint64(s.PinnedBytes())
+	if high >= pinned/4 { // the result would overflow
+		return limit
+	}
+	bytes, _ := bits.Div64(high, low, pinned)
+	return lowerLimit(limit, max(1, int64(bytes)))
+}
+
+// limitBytes returns the limit for MemoryBytes, 0 for none.
+func (s *state) limitBytes() int64 { return s.withinPinned(s.settings.MaxMemoryBytes()) }
 
 const (
 	// maxEvictedPerEntry bounds the evictions of one entry to some milliseconds of work. So a
@@ -132,9 +172,9 @@ const (
 	evictionTries = 16
 )
 
-// excessBytes returns by how much the data exceeds maxmemory.
+// excessBytes returns by how much the data exceeds its limit.
 func (s *executor) excessBytes() int64 {
-	if limit := s.settings.MaxMemoryBytes(); limit > 0 {
+	if limit := s.limitBytes(); limit > 0 {
 		return s.MemoryBytes() - limit
 	}
 	return 0
@@ -147,7 +187,7 @@ func (s *executor) MemoryIsFull() bool {
 	if s.excessBytes() <= 0 {
 		return false
 	}
-	ofNodes := s.settings.MaxMemoryOfNodes()
+	ofNodes := s.withinPinned(s.settings.MaxMemoryOfNodes())
 	spare := ofNodes / 8
 	if s.settings.policy().isByAge() {
 		spare = max(spare, 2*minOvershootBytes)
@@ -318,17 +358,17 @@ const (
 // waitsForVictims reports whether the current entry leaves the excess to the leader. It never evicts more than it
 // has added. So after the limit was lowered, the right keys go.
 func (s *executor) waitsForVictims() bool {
-	overshoot := max(s.settings.MaxMemoryBytes()/overshootDivisor, minOvershootBytes)
+	overshoot := max(s.limitBytes()/overshootDivisor, minOvershootBytes)
 	return s.settings.policy().isByAge() && (s.excessBytes() <= overshoot || s.space.Bytes() <= s.share.dataBytes)
 }
 
 // lackingBytes returns how much victims must free so that 1/divisor of the limit is free. It returns 0 if
 // victims must not be evicted now.
 func (s *executor) lackingBytes(divisor int64) int64 {
-	if !s.settings.policy().isByAge() || s.settings.MaxMemoryBytes() == 0 {
+	if !s.settings.policy().isByAge() || s.limitBytes() == 0 {
 		return 0
 	}
-	lacking := s.excessBytes() + s.settings.MaxMemoryBytes()/divisor
+	lacking := s.excessBytes() + s.limitBytes()/divisor
 	if lacking <= 0 || s.expiresFirst() || !s.canEvict() {
 		return 0
 	}
@@ -476,8 +516,8 @@ func (o *observer) accessed(db int, key []byte) {
 }
 
 // replaced is called for a key that a command writes without a look at it. For LRU its new version is enough.
-func (o *observer) replaced(db int, place keyspace.Place, key []byte) {
-	if o.touches && o.state.settings.policy().order == byFrequency && o.state.has(db, place, key) {
+func (o *observer) replaced(db int, key []byte) {
+	if o.touches && o.state.settings.policy().order == byFrequency && o.state.has(db, key) {
 		o.touched(db, key)
 	}
 }

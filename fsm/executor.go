@@ -134,7 +134,7 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.renewLimits()
 	before := s.meters.taken()
 	s.stopwatch.begins(c)
-	if s.share.dataBytes+s.share.grownBytes > s.meters.writes.maxBytes && s.deniesMemoryTo(c) {
+	if s.isFarAboveLimit() && s.deniesMemoryTo(c) {
 		s.stopwatch.ended(c)
 		return resp.AppendError(dst, resp.ErrOOM)
 	}
@@ -158,6 +158,11 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 	s.share.add(before, s.meters.taken(), scriptSteps)
 	s.share.grownBytes = s.space.Bytes() - s.share.dataBytes
 	return out
+}
+
+func (s *executor) isFarAboveLimit() bool {
+	m, bytes := &s.meters.writes, s.share.dataBytes+s.share.grownBytes
+	return bytes > m.maxBytes || m.maxPinnedBytes > 0 && bytes > m.maxPinnedBytes && s.PinnedBytes() > m.maxPinnedBytes
 }
 
 // deniesMemoryTo is asked when the data is far above the limit. The node of a client has seen a state that was
@@ -389,7 +394,7 @@ func (s *executor) haveChanged(watches []Watch) bool {
 // key that expires after WATCH has changed. A key that had expired before WATCH has not.
 func (s *executor) watchVersion(db int, key []byte) uint64 {
 	var r keyspace.Record
-	if !s.space.Get(db, s.space.Place(key), key, &r) || r.Expired(s.expiryCutoff()) {
+	if _, found := s.space.Peek(db, key, &r); !found || r.Expired(s.expiryCutoff()) {
 		return 0
 	}
 	return max(r.Version, s.swapped[db])

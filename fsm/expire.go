@@ -73,7 +73,8 @@ func (s *executor) wakeExpiredLocks() {
 			continue
 		}
 		var r keyspace.Record
-		if db, key := w.command.DB, w.keys[0]; s.space.Get(db, s.space.Place(key), key, &r) && r.Expired(s.now) {
+		db, key := w.command.DB, w.keys[0]
+		if _, found := s.space.Peek(db, key, &r); found && r.Expired(s.now) {
 			s.waiters.keyChanged(db, key)
 		}
 	}
@@ -88,7 +89,7 @@ func (c *call) expireKeys() {
 		return
 	}
 	for _, key := range keys {
-		c.edit(key)
+		c.editKey(key)
 	}
 }
 

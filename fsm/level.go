@@ -129,6 +129,7 @@ func (s *Store) RaiseLevel(level uint64) error {
 		s.settings.takeDefaultsOfLevel4()
 	}
 	s.level = max(s.level, level)
+	s.useValues()
 	return nil
 }
 

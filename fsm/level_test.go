@@ -157,6 +157,10 @@ func newest(c Config) *Store { return storeAt(HighestLevel, c) }
 func storeAt(level uint64, c Config) *Store {
 	s := New(c)
 	s.level = level
+	if *allCold && c.Values == nil {
+		s.config = withColdValues(s.config)
+	}
+	s.useValues()
 	return s
 }
 

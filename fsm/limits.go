@@ -37,8 +37,13 @@ const (
 	longReadFactor = 10
 )
 
-// capacityBytes returns the memory that every node has for data, or 0 if that is not known.
+// capacityBytes returns the memory that every node has for the data of commands and replies, or 0 if that is not known.
 func (s *Settings) capacityBytes() int64 {
+	return lowerLimit(s.dataCapacityBytes(), s.MaxPinnedBytes()/2)
+}
+
+// dataCapacityBytes returns how much data every node can hold, or 0 if that is not known.
+func (s *Settings) dataCapacityBytes() int64 {
 	return min(max(s.MaxMemoryBytes(), s.MaxMemoryOfNodes()), math.MaxInt64/2)
 }
 
@@ -73,10 +78,16 @@ func (s *executor) newMeter() meter {
 		replyBytes: int64(s.maxReplyBytes),
 		steps:      int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
 	}
-	if s.settings.MaxMemoryBytes() > 0 {
+	if s.settings.hasLimit() {
 		limit := s.settings.capacityBytes()
 		spare := max(limit/2, minSpareBytes)
-		m.maxBytes, m.replyBytes = limit+spare, min(m.replyBytes, spare)
+		m.replyBytes = min(m.replyBytes, spare)
+		if s.settings.MaxMemoryBytes() > 0 {
+			m.maxBytes = s.settings.dataCapacityBytes() + spare
+		}
+		if pinned := s.settings.MaxPinnedBytes(); pinned > 0 {
+			m.maxPinnedBytes, m.maxCommandBytes = pinned+spare/2, limit+spare
+		}
 		// A node closes a client with a longer reply.
 		m.maxPartBytes = max(limit, minSpareBytes)
 		m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
@@ -111,13 +122,12 @@ func (s *executor) metered(m *meter, work func()) (errText string) {
 		case nil:
 		case overLimit:
 			errText = string(p)
+		case keyspace.Miss:
+			m.steps, errText = -1, resp.ErrTooManySteps // it ends an attempt in the same way, see readPart
+		case ReadError: // to go on would make this node differ
+			errText = s.interrupt(m, p, resp.ErrStopping)
 		case Interruption:
-			s.isInterrupted = !m.isLocal
-			if s.isInterrupted {
-				panic(p)
-			}
-			errText, s.host.call = string(p), nil
-			s.compiler.reset()
+			errText = s.interrupt(m, p, string(p))
 		default:
 			s.observer.failed(s.call.spec, p)
 			errText, s.host.call = resp.ErrCommandFailed, nil
@@ -126,6 +136,17 @@ func (s *executor) metered(m *meter, work func()) (errText string) {
 	}()
 	work()
 	return ""
+}
+
+// interrupt returns errText for a read of this node. In a logged command the panic goes on.
+func (s *executor) interrupt(m *meter, cause any, errText string) string {
+	s.isInterrupted = !m.isLocal
+	if s.isInterrupted {
+		panic(cause)
+	}
+	s.host.call = nil
+	s.compiler.reset()
+	return errText
 }
 
 // atomically is metered for work that changes the state. After an error, work has no effect.
@@ -189,8 +210,11 @@ type meter struct {
 	longReply  longest
 	reports    reportMeter
 
-	space        *keyspace.Space
-	maxBytes     int64 // for the data and commandBytes together
+	space    *keyspace.Space
+	maxBytes int64 // for the data and commandBytes together
+	// The same for the pinned part of the data, and for commandBytes alone. 0: there is no limit.
+	maxPinnedBytes, maxCommandBytes int64
+
 	maxPartBytes int64 // for one allocation, so that no value is longer than a reply
 	commandBytes int64 // the memory that the current command has taken
 	freeBytes    int64 // the memory that commands may still take before maxBytes applies
@@ -258,7 +282,16 @@ func (m *meter) room() int {
 	if !m.isOn {
 		return math.MaxInt
 	}
-	return int(min(max(0, m.freeBytes, m.maxBytes-m.space.Bytes()-m.commandBytes), m.maxPartBytes, math.MaxInt))
+	return int(min(max(0, m.freeBytes, m.spareBytes()-m.commandBytes), m.maxPartBytes, math.MaxInt))
+}
+
+// spareBytes returns the memory that the limits leave besides the data.
+func (m *meter) spareBytes() int64 {
+	spare := m.maxBytes - m.space.Bytes()
+	if m.maxPinnedBytes > 0 {
+		return min(spare, m.maxPinnedBytes-m.space.PinnedBytes(), m.maxCommandBytes)
+	}
+	return spare
 }
 
 // progress returns a number that grows with the work. It counts lent steps as taken.
@@ -272,7 +305,7 @@ type reserve struct{ steps, replyBytes, reportBytes, memoryBytes int64 }
 func (s *executor) newReserve() reserve {
 	m := s.meter
 	r := reserve{m.steps / 8, m.replyBytes / 8, m.reports.bytes / 8, int64(m.room() / 8)}
-	if s.settings.MaxMemoryBytes() > 0 {
+	if s.settings.hasLimit() {
 		r.replyBytes = max(r.replyBytes, m.replyBytes-s.settings.capacityBytes()/8)
 	}
 	return r

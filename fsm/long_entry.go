@@ -80,7 +80,7 @@ func (s *executor) Refusal() string { return s.refusal }
 func (s *executor) takePiece(p Piece) (whole []byte, errText string) {
 	e := s.removeLongEntry(s.entry.origin.Boot)
 	if p.Offset == 0 {
-		if s.space.Bytes()+s.LongEntryBytes()+int64(p.Total) > s.newMeter().maxBytes {
+		if m := s.newMeter(); s.LongEntryBytes()+int64(p.Total) > m.spareBytes() {
 			return nil, resp.ErrTooMuchMemory
 		}
 		if s.exceedsReplies(p.Total) {

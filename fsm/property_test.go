@@ -587,6 +587,8 @@ func (n *busyNode) work(t *testing.T, c *traffic) {
 		n.endView()
 	case r < 34:
 		n.Listen(pickOf[Listener](c.rng, nil, &tally{}, &tally{hears: true}, &tally{hears: true}))
+	case r >= 50:
+		n.Spill()
 	case r == 34:
 		n.endView()
 		n.Store = restored(t, n.Store)
@@ -610,7 +612,7 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 }
 
 // What only one node does or knows does not change what a log entry does. One store only applies
-// the entries. One also serves reads, views and listeners, and restarts. One replays the log as a
+// the entries. One also serves reads, views and listeners, spills values, and restarts. One replays the log as a
 // restore does. With the same flags, all processors print the same sum.
 func TestSameLogSameState(t *testing.T) {
 	seed, commands, sum := *sameSeed, 0, uint64(0)
@@ -627,6 +629,9 @@ func TestSameLogSameState(t *testing.T) {
 func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 	c := newTraffic(seed)
 	quiet, replay, busy := newest(propertyConfig), newest(propertyConfig), &busyNode{Store: newest(propertyConfig)}
+	if seed%2 == 0 {
+		busy.Store = newest(withColdValues(propertyConfig))
+	}
 	quiet.Listen(&tally{})
 	var batch []Command
 	var entry []byte
@@ -835,6 +840,7 @@ func FuzzRestore(f *testing.F) {
 // TestRestoreRefusesDamage: Restore refuses a snapshot with a missing byte, an extra byte, or a
 // changed bit in its keys.
 func TestRestoreRefusesDamage(t *testing.T) {
+	needsValuesInPages(t)
 	s := filled(10)
 	image := snapshotOf(s)
 	if _, err := Restore(bytes.NewReader(image), Config{}); err != nil {

@@ -40,6 +40,7 @@ const (
 	setMaxValue
 	lfuLogFactor
 	lfuDecayTime // in minutes
+	maxPinned    // see Settings.MaxPinnedBytes
 	settingCount // new ones come last, and with a level
 )
 
@@ -87,6 +88,7 @@ var settingRows = [settingCount]struct {
 	setMaxValue:       {"set-max-listpack-value", "", 64, number, 0, math.MaxInt64, 3},
 	lfuLogFactor:      {"lfu-log-factor", "", 10, number, 0, math.MaxInt32, 4},
 	lfuDecayTime:      {"lfu-decay-time", "", 1, number, 0, math.MaxInt32, 4},
+	maxPinned:         {"maxmemory-pinned", "", 0, memory, 0, math.MaxInt64 / 2, 4},
 }
 
 // defaultsOfLevel4 replace the initial values when a cluster reaches Level4. They let the largest commands of
@@ -175,7 +177,7 @@ func IsSetting(name []byte) bool {
 // CheckSetting returns the main name of a setting, or why text is no value for it.
 func CheckSetting(name, text string) (mainName string, err error) {
 	i, ok := settingNamed([]byte(name))
-	if !ok || i == maxMemoryOfNodes {
+	if !ok || i == maxMemoryOfNodes || i == maxPinned {
 		return "", errors.New("only the nodes can set it")
 	}
 	if _, why := parseSetting(i, text); why != "" {
@@ -240,8 +242,9 @@ func setSettings(c *call) {
 		}
 		seen[name], pairs = true, pairs[2:]
 	}
-	if c.user == acl.Node && c.store.level >= Level2 && c.store.dropsBelowData(changed.MaxMemoryOfNodes()) {
-		changed[maxMemoryOfNodes] = c.store.settings[maxMemoryOfNodes]
+	if c.user == acl.Node && c.store.level >= Level2 {
+		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
+		c.store.keepAboveData(&changed, maxPinned, c.store.PinnedBytes())
 	}
 	c.store.settings = changed
 	if changed[importMode] == 0 {

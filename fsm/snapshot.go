@@ -29,8 +29,22 @@ func (s *Store) Snapshot() *Snapshot {
 	return &Snapshot{head, images}
 }
 
+// ThinSnapshot is Snapshot without the cold values. RestoreThin reads it.
+func (s *Store) ThinSnapshot() *Snapshot {
+	n := s.Snapshot()
+	n.images[len(n.images)-1].MakeThin()
+	return n
+}
+
+// LetGo frees the old pages of a View as soon as they are written. The View can only be ended afterwards.
+func (n *Snapshot) LetGo() { n.images[len(n.images)-1].LetGo() }
+
+// Omitted returns the cold values that a ThinSnapshot has left out after the newest piece. With these bytes it would
+// be a Snapshot. The result is valid until Next.
+func (n *Snapshot) Omitted() []Address { return n.images[0].Omitted() }
+
 // Next appends the next piece to dst, about maxBytes, and reports whether it was the last. An
-// error means that the content is damaged in memory.
+// error is ErrDamaged or a ReadError.
 func (n *Snapshot) Next(dst []byte, maxBytes int) (piece []byte, last bool, err error) {
 	if len(n.head) > 0 {
 		part := n.head[0]
@@ -83,9 +97,14 @@ func (s *Store) appendHead(dst []byte) []byte {
 // Restore returns a Store with the state of a snapshot. The snapshot must end where r ends.
 // Restore limits its memory to a small multiple of the data that it has read, even if r
 // contains invalid data.
-func Restore(r io.Reader, c Config) (*Store, error) {
+func Restore(r io.Reader, c Config) (*Store, error) { return restoreStore(r, c, false) }
+
+// RestoreThin is Restore for a ThinSnapshot. c.Values must have its cold values.
+func RestoreThin(r io.Reader, c Config) (*Store, error) { return restoreStore(r, c, true) }
+
+func restoreStore(r io.Reader, c Config, isThin bool) (*Store, error) {
 	s, in := New(c), bufio.NewReaderSize(r, 64<<10)
-	if err := s.restore(in); err != nil {
+	if err := s.restore(in, isThin); err != nil {
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
@@ -94,7 +113,7 @@ func Restore(r io.Reader, c Config) (*Store, error) {
 	return s, nil
 }
 
-func (s *Store) restore(in *bufio.Reader) error {
+func (s *Store) restore(in *bufio.Reader, isThin bool) error {
 	start, err := readStart(in)
 	if err != nil {
 		return err
@@ -135,7 +154,9 @@ func (s *Store) restore(in *bufio.Reader) error {
 	if s.requests, err = keyspace.Read(in, 1, s.secret); err != nil {
 		return err
 	}
-	if s.space, err = keyspace.Read(in, len(s.swapped), s.secret); err != nil {
+	s.space = s.space.Empty(s.secret)
+	s.useValues()
+	if err = s.space.Load(in, isThin); err != nil {
 		return err
 	}
 	if _, err = in.ReadByte(); err != io.EOF {

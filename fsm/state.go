@@ -50,13 +50,14 @@ func newState(databases int) state {
 		level: firstLevel, settings: defaultSettings(), users: NewUsers(),
 		waiters: &waiters{}, swapped: make([]uint64, databases),
 	}
+	s.space = keyspace.New(databases, s.secret)
 	s.createSpaces()
 	return s
 }
 
 // createSpaces creates the empty keyspaces, with the current secret.
 func (s *state) createSpaces() {
-	s.space = keyspace.New(s.databases(), s.secret)
+	s.space = s.space.Empty(s.secret)
 	s.code = keyspace.New(codeDatabases, s.secret)
 	s.requests = keyspace.New(1, s.secret)
 }

@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"bytes"
+	"errors"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -11,6 +13,7 @@ import (
 
 	"redoubt/fsm/acl"
 	"redoubt/fsm/command"
+	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
 )
 
@@ -340,5 +343,105 @@ func TestDiff(t *testing.T) {
 		if strings.Join(got, ";") != tc[2] {
 			t.Errorf("%.30s and %.30s: got %q, want %q", tc[0], tc[1], got, tc[2])
 		}
+	}
+}
+
+var allCold = flag.Bool("cold", false, "the stores of the tests spill all values")
+
+func withColdValues(c Config) Config {
+	c.Values, c.Budget = &keyspace.MemoryValues{}, Budget{StartBytes: 1, SpillsAll: true}
+	return c
+}
+
+// needsValuesInPages is for a test of the form that values have in memory.
+func needsValuesInPages(t *testing.T) {
+	if *allCold {
+		t.Skip("all values are cold")
+	}
+}
+
+// brokenDisk has no cache, and cannot be read.
+type brokenDisk struct{ keyspace.MemoryValues }
+
+var errBroken = errors.New("EIO")
+
+func (*brokenDisk) Cached(Address) []byte              { return nil }
+func (*brokenDisk) IsCached(Address) bool              { return false }
+func (*brokenDisk) Read(Address, bool) ([]byte, error) { return nil, errBroken }
+
+// onBrokenDisk returns a store with the cold keys k and other.
+func onBrokenDisk() *Store {
+	c := withColdValues(Config{})
+	c.Values = &brokenDisk{}
+	s := newest(c)
+	s.Apply(1, entryOf(1, 1, commandIn(0, "MSET", "k", "v", "other", "v")), nil)
+	return s
+}
+
+// executeLine runs a command as a client would, and returns its reply or its panic.
+func executeLine(s *Store, line string) (reply string, cause any) {
+	defer func() { cause = recover() }()
+	c := commandIn(0, strings.Fields(line)...)
+	if c.Class() != command.Write {
+		return string(s.ReadBatch([]Command{c}, 1, nil)), nil
+	}
+	return string(s.Apply(s.Index()+1, entryOf(2, 2, c), nil)), nil
+}
+
+func TestCommandsThatReadNoValue(t *testing.T) {
+	for _, line := range []string{
+		"SET k w", "SET k w NX", "SET k w XX KEEPTTL", "SETNX k w", "SETEX k 1 w", "PSETEX k 1 w", "MSET k w", "MSETNX k w",
+		"MSETEX 1 k w", "RESTORE k 0 x", "DEL k", "UNLINK k", "EXISTS k", "TOUCH k", "TYPE k", "TTL k", "PTTL k",
+		"EXPIRETIME k", "PEXPIRETIME k", "WATCH k", "MEMORY USAGE k", "SCAN 0 TYPE string", "KEYS *", "RANDOMKEY",
+		"FLUSHALL", "SWAPDB 0 1", "REDOUBT SET maxmemory 1 maxmemory-policy allkeys-random",
+	} {
+		s := onBrokenDisk()
+		s.NoteBatch([]Command{commandIn(0, strings.Fields(line)...)})
+		if reply, cause := executeLine(s, line); cause != nil || s.ReadFailure() != nil || s.HasMissed() {
+			t.Errorf("%s: %q, %v; prefetches: %t", line, reply, cause, s.HasMissed())
+		}
+	}
+}
+
+// Other nodes can read the value. So a write must not go on, not even with an error.
+func TestFailedReadIsNeverSwallowed(t *testing.T) {
+	for line, isWrite := range map[string]bool{
+		"GET k": false, "EVAL_RO return(redis.pcall('get','k')) 0": false,
+		"APPEND k x": true, "EXPIRE k 9": true, "RENAME k other": true, "EVAL pcall(redis.call,'get','k') 0": true,
+	} {
+		s := onBrokenDisk()
+		reply, cause := executeLine(s, line)
+		if !errors.Is(s.ReadFailure(), errBroken) || (cause != nil) != isWrite || !isWrite && reply[0] != '-' {
+			t.Errorf("%s: %q, %v, %v", line, reply, cause, s.ReadFailure())
+		}
+	}
+}
+
+func TestReadThatMayNotWaitIsPostponed(t *testing.T) {
+	for _, line := range []string{"GET k", "EVAL_RO return(redis.pcall('get','k')) 0", "EVAL_RO pcall(redis.call,'get','k') 0"} {
+		s := onBrokenDisk()
+		s.OnFailure(func(f Failure) { t.Errorf("%s: %v", line, f.Cause) })
+		batch := []Command{commandIn(0, "GET", "missing"), commandIn(0, strings.Fields(line)...)}
+		reply := s.ReadPart(batch, 1, ReadLimits{Steps: MaxReadSteps, MayNotWait: true}, nil)
+		if len(reply) > 0 || s.Postponed() != 2 || !s.HasMissed() || s.ReadFailure() != nil || s.Stats().KeyspaceMisses > 0 {
+			t.Errorf("%s: %q, %d are postponed, %v", line, reply, s.Postponed(), s.ReadFailure())
+		}
+	}
+}
+
+// An older version could not read a snapshot with cold values.
+func TestNothingIsSpilledBelowLevel4(t *testing.T) {
+	s := storeAt(Level4-1, withColdValues(Config{}))
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v")), nil)
+	s.Spill()
+	if s.HasColdValues() || restored(t, s).HasColdValues() {
+		t.Error("a value is cold")
+	}
+	if err := s.RaiseLevel(Level4); err != nil {
+		t.Fatal(err)
+	}
+	s.Spill()
+	if !s.HasColdValues() {
+		t.Error("no value is cold at level 4")
 	}
 }

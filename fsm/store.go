@@ -15,12 +15,14 @@ import (
 	"redoubt/resp"
 )
 
-// Config must be the same on every node, except for HighestLevel: replies depend on it.
+// Config must be the same on every node, except for HighestLevel, Values and Budget: replies depend on it.
 type Config struct {
 	Databases    int    // numbered from 0; 0 means DefaultDatabases
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
 	HighestLevel uint64 // the highest command level that this node supports; 0 means HighestLevel
 	ClusterID    string // only for History
+	Values       Values // optional: takes the values that do not fit into the Budget
+	Budget       Budget
 }
 
 // Redis's defaults.
@@ -428,6 +430,8 @@ type ReadLimits struct {
 	ReplyBytes int
 	// RepliesAreFree: copying values into the replies takes no steps.
 	RepliesAreFree bool
+	// MayNotWait: a cold value that is not in the cache ends the attempt, like too many steps. See FetchMissing.
+	MayNotWait bool
 }
 
 // AllSteps is a value of ReadLimits.Steps.
@@ -463,6 +467,10 @@ func (s *Store) readPart(batch []Command, own *localReads, limits ReadLimits, ds
 	start, steps := len(dst), int64(0)
 	s.wait, s.postponed = nil, len(batch)
 	s.limitReads(limits)
+	if limits.MayNotWait {
+		s.space.SetMayWait(false)
+		defer s.space.SetMayWait(true)
+	}
 	for block := range slices.Chunk(batch, blockCommands) {
 		s.prefetchBlock(block)
 		for i := range block {
@@ -583,6 +591,7 @@ type Stats struct {
 	Keys        int             // of all databases, including expired keys that were not removed yet
 	Expires     int             // keys with an expiry
 	MemoryBytes int64           // see Store.MemoryBytes
+	PinnedBytes int64           // see Store.PinnedBytes
 	Settings    Settings
 	Import      ImportStats
 	Scripts     int    // that EVALSHA can find
@@ -597,6 +606,8 @@ type Stats struct {
 	// Since the start of the process, on this node only.
 	KeyspaceHits, KeyspaceMisses uint64
 	Commands                     uint64 // executed, including those within a transaction
+	ColdBytes                    int64  // the part of MemoryBytes that is on the disk
+	ColdWaits                    uint64 // how often all other commands have waited for a read of the disk
 	AccessTableBytes             int64  // for LRU and LFU; not a part of MemoryBytes
 }
 
@@ -624,6 +635,9 @@ func (s *Store) Stats() Stats {
 		Commands:       s.observer.commands,
 		MemoryBytes:    s.MemoryBytes(),
 
+		PinnedBytes:      s.PinnedBytes(),
+		ColdBytes:        s.space.ColdBytes(),
+		ColdWaits:        uint64(s.space.Waits()),
 		AccessTableBytes: s.observer.accesses.Bytes(),
 	}
 	for db := range s.space.Databases() {

@@ -210,6 +210,7 @@ func TestValuesAreCopies(t *testing.T) {
 
 // TestOverwritingAllocatesNothing: overwriting and reading a value allocate no memory.
 func TestOverwritingAllocatesNothing(t *testing.T) {
+	needsValuesInPages(t)
 	s := filledWith(1000, value64)
 	set := entryOf(1, 1, commandIn(0, "SET", "key:000000000007", value64))
 	reads := []Command{commandIn(0, "GET", "key:000000000007"), commandIn(0, "MGET", "key:000000000007", "other")}
@@ -614,6 +615,7 @@ func scrubPass(s *Store) error {
 }
 
 func TestDamageIsFoundAndNotExported(t *testing.T) {
+	needsValuesInPages(t)
 	const library = `FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 'AMOUNT-100' end)"`
 	for write, isExported := range map[string]bool{
 		"SET k AMOUNT-100":                  true,

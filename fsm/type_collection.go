@@ -110,7 +110,7 @@ func (c *call) popCount() (count int64, isGiven bool) {
 // An empty collection removes the key.
 func (c *call) storeItems(key []byte, r *keyspace.Record, event string) {
 	c.int(int64(r.Items.Len()))
-	e := c.edit(key)
+	e := c.editKey(key)
 	if r.Items.Len() == 0 {
 		e.remove()
 		return

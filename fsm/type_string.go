@@ -55,9 +55,11 @@ func set(c *call) {
 		c.ok()
 		return
 	}
-	e := c.edit(key)
+	var e edit
 	if readsValue {
-		c.checkKind(&e.Record, keyspace.String)
+		e = c.editString(key)
+	} else {
+		e = c.editKey(key)
 	}
 	sets := opts.allows(e.existed) && c.holds(opts.condition, &e.Record)
 	switch {
@@ -86,7 +88,7 @@ func (e *edit) replace(value []byte, expireAt int64, keepTTL bool) {
 }
 
 func setNX(c *call) {
-	e := c.edit(c.args[1])
+	e := c.editKey(c.args[1])
 	if e.existed {
 		c.int(0)
 		return
@@ -145,7 +147,7 @@ func mset(c *call) {
 func msetNX(c *call) {
 	c.refuseArityIf(len(c.args)%2 == 0)
 	for i := 1; i < len(c.args); i += 2 {
-		if c.edit(c.args[i]).existed {
+		if c.editKey(c.args[i]).existed {
 			c.int(0)
 			return
 		}
@@ -162,13 +164,13 @@ func msetEx(c *call) {
 	opts := c.stringOptions(c.from(2+len(pairs)), msetExOptions)
 	expireAt := c.expiry(opts.expire, opts.form)
 	for i := 0; i < len(pairs) && (opts.nx || opts.xx); i += 2 {
-		if !opts.allows(c.edit(pairs[i]).existed) {
+		if !opts.allows(c.editKey(pairs[i]).existed) {
 			c.int(0)
 			return
 		}
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		e := c.edit(pairs[i])
+		e := c.editKey(pairs[i])
 		e.replace(pairs[i+1], expireAt, opts.keepTTL)
 	}
 	c.int(1)

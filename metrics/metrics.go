@@ -12,6 +12,7 @@ type Metrics struct {
 	Peer     *Peers
 	WAL      *WAL
 	Snapshot *Snapshot
+	Values   *Values
 }
 
 // New registers all counted series, and those of the Go runtime and the process, with reg. It
@@ -31,6 +32,7 @@ func build(b *builder) *Metrics {
 		Peer:     newPeers(b),
 		WAL:      newWAL(b),
 		Snapshot: newSnapshot(b),
+		Values:   newValues(b),
 	}
 }
 

@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"redoubt/admin/transfer"
+	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/replica/cold"
 	"redoubt/server/config"
 	"redoubt/wal"
 )
@@ -35,6 +37,13 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	log.Info("importing the data of Redis; its files are not changed", "file", path)
 	began := time.Now()
 	options := transfer.Options{World: transfer.System{}, Output: &importLog{log: log, shownAt: began}}
+	var scratch []func()
+	options.UseDisk = func(store *fsm.Config) { scratch = append(scratch, cold.Scratch(c.DataDir, c.HeapBytes, store)) }
+	defer func() {
+		for _, release := range scratch {
+			release()
+		}
+	}()
 	store, err := volume.Load(ctx, options, capacity(c), n.handle.Prepare("imports "+volume.Name()))
 	if err != nil {
 		return wal.Identity{}, fmt.Errorf("the data of Redis in %s was not imported: %w", c.DataDir, err)
@@ -51,13 +60,12 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	return id, nil
 }
 
-// capacity lets an AOF pass maxmemory for a while, as far as the machine has memory for that.
+// capacity lets an AOF pass the limits for a while, as far as the machine has memory for that.
 func capacity(c *config.Settings) transfer.Capacity {
-	capacity := transfer.Capacity{Databases: c.Databases, MaxBytes: c.MaxMemoryBytes}
-	if c.MaxMemoryBytes > 0 && c.DefaultMemoryBytes > 0 {
-		capacity.PeakBytes = max(c.MaxMemoryBytes+c.MaxMemoryBytes/2, 2*c.DefaultMemoryBytes)
+	pinned := cold.MaxPinnedBytes(c.HeapBytes)
+	return transfer.Capacity{
+		Databases: c.Databases, MaxBytes: c.MaxMemoryBytes, MaxPinnedBytes: pinned, PeakBytes: pinned + pinned/2,
 	}
-	return capacity
 }
 
 // importLog is the transfer.Output of a node.

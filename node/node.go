@@ -36,7 +36,9 @@ type Program struct {
 
 	Reload <-chan os.Signal    // optional: asks the node to read its certificates again
 	Turned func(now time.Time) // optional, see replica.Config
-	Pprof  http.Handler        // optional: serves /debug/pprof/
+	// LiveHeap is optional, see replica.Config. It is for a process that has only this node.
+	LiveHeap func() (bytes int64, gc uint64)
+	Pprof    http.Handler // optional: serves /debug/pprof/
 	// Started is optional. A single node calls it when it is ready, and any other when it has loaded its data.
 	Started func()
 }
@@ -234,7 +236,8 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 
 		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
-		Store: fsm.Config{Databases: c.Databases}, MaxMemoryBytes: c.MaxMemoryBytes,
+		Store: fsm.Config{Databases: c.Databases}, HeapBytes: c.HeapBytes, LiveHeap: n.program.LiveHeap,
+		MaxMemoryBytes: c.MaxMemoryBelowLevel4(), MaxDataBytes: c.MaxMemoryBytes,
 
 		Listener: n.server, Latency: n.server.NoteLatency, NewLeader: n.server.NewLeader,
 		ServeRPC: n.server.ServeRPC, Changes: n.changes, Turned: n.program.Turned,
@@ -288,6 +291,7 @@ func (n *Node) shutdown() error {
 	case <-ended:
 	case <-ctx.Done(): // commands that wait for a majority end with the node
 	}
+	n.replica.PrepareRestart(ctx)
 	err := n.closeReplica()
 	<-ended
 	return err

@@ -93,6 +93,9 @@ func embeddedSettings(flags []string) (*config.Settings, error) {
 	if settings.Derives("event-loops") {
 		settings.EventLoops = 0 // a loop needs a processor of its own, see package tuning
 	}
+	if settings.ProcessBytes > 0 {
+		settings.FitHeap(settings.ProcessBytes)
+	}
 	settings.FitVolume()
 	return settings, nil
 }

@@ -33,7 +33,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
 			began := time.Now()
-			s, err := LoadSnapshot(n.config.DataDir, m, n.config.Store)
+			s, err := LoadSnapshot(n.config.DataDir, n.config.values, m, n.config.Store)
 			took := time.Since(began)
 			n.metrics.Snapshot.Observe(metrics.SnapshotRestore, took.Seconds(), err)
 			n.config.Latency(EventLoadSnapshot, took)
@@ -57,6 +57,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },
+		Later:  func(item machine.ApplyItem) { n.applies.push(item) },
 		Beside: func(read func() machine.ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
 	})
 	return a

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -48,10 +50,73 @@ func WriteState(w io.Writer, b *machine.Batch, state *fsm.Store) error {
 	return e.End()
 }
 
-// Encode writes the whole content of a state that does not change.
+// Encode writes the whole content of a state that does not change. A view cannot be read afterwards.
 func Encode(w io.Writer, state *fsm.Store) error {
 	return eachPiece(state, func(piece []byte) error {
 		_, err := w.Write(piece)
 		return err
 	})
+}
+
+// StateHead says which state a snapshot has.
+type StateHead struct {
+	Index  uint64
+	DateMs int64
+	Hash   uint64
+}
+
+// HeadOf describes the state after the entry with an index.
+func HeadOf(index uint64, state *fsm.Store) StateHead {
+	return StateHead{index, state.Date(), state.Hash()}
+}
+
+// HasLargeState reports whether a view that lasts could take too much memory: it keeps each page that changes.
+func (n *Node) HasLargeState() bool {
+	return n.config.HeapBytes > 0 && n.memory.Load() > n.config.HeapBytes/4
+}
+
+var errNewerSnapshot = errors.New("replica: the snapshot was replaced")
+
+// ReadSnapshot takes a snapshot, and calls read with its file, in the form for another node. That needs no view. The
+// node stops if the file cannot be read.
+func (n *Node) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)) error {
+	if err := n.TakeSnapshot(ctx); err != nil {
+		return err
+	}
+	file, exists, release, err := n.config.values.Files.SnapshotToSend()
+	defer release()
+	head := n.savedHead.Load()
+	if err != nil || !exists || head.Index != file.Meta.Index {
+		return cmp.Or(err, errNewerSnapshot)
+	}
+	raw, err := file.OpenRaw()
+	if err != nil {
+		return err
+	}
+	defer raw.Close()
+	read(*head, fencingReader{raw, n})
+	return nil
+}
+
+type fencingReader struct {
+	io.Reader
+	node *Node
+}
+
+func (r fencingReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p)
+	if err != nil && err != io.EOF {
+		r.node.fence(err)
+	}
+	return n, err
+}
+
+// IsShortOfMemory reports whether the heap is almost full, although the cache has given way. Views should end then.
+func (n *Node) IsShortOfMemory() bool {
+	c := &n.config
+	if c.LiveHeap == nil || c.HeapBytes == 0 {
+		return false
+	}
+	liveBytes, _ := c.LiveHeap()
+	return liveBytes > c.HeapBytes/100*shortHeapPercent && c.values.Stats().CacheBytes < c.HeapBytes/minCacheDivisor*2
 }

@@ -21,6 +21,7 @@ func (n *Node) watchDisk() {
 			n.fence(err)
 			return
 		}
+		n.checkValueFiles()
 		n.post(diskEvent{free, n.config.DataDir.BallastBytes()})
 		select {
 		case <-n.quit:

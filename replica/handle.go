@@ -145,6 +145,26 @@ func (h *Handle) TakeSnapshot(ctx context.Context) error {
 	return errLoading
 }
 
+// HasLargeState is Node.HasLargeState.
+func (h *Handle) HasLargeState() bool {
+	n := h.node.Load()
+	return n != nil && n.HasLargeState()
+}
+
+// IsShortOfMemory is Node.IsShortOfMemory.
+func (h *Handle) IsShortOfMemory() bool {
+	n := h.node.Load()
+	return n != nil && n.IsShortOfMemory()
+}
+
+// ReadSnapshot reads a new snapshot, see Node.ReadSnapshot.
+func (h *Handle) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)) error {
+	if n := h.node.Load(); n != nil {
+		return n.ReadSnapshot(ctx, read)
+	}
+	return errLoading
+}
+
 // ChangeMembers changes the members, see Node.ChangeMembers.
 func (h *Handle) ChangeMembers(ctx context.Context, change raft.MemberChange) error {
 	if n := h.node.Load(); n != nil {

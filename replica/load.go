@@ -29,6 +29,9 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 	if err != nil {
 		return nil, rec, nil, err
 	}
+	if err := c.values.Files.RemoveUnused(); err != nil {
+		return nil, rec, nil, errors.Join(err, log.Close())
+	}
 	if rec.TornBytes > 0 {
 		c.Log.Warn("torn tail cut off the log; a crash leaves such an unfinished write",
 			"event", "repair", "file", rec.TornFile, "bytes", rec.TornBytes)
@@ -44,12 +47,15 @@ func (c *Config) load(progress *loading) (log *wal.Log, rec wal.Recovered, store
 
 // acceptedState returns the state of the snapshot, which may be nil, if this version may apply the log after it.
 func (c *Config) acceptedState(log *wal.Log, snapshot *wal.SnapshotFile, progress *loading) (*fsm.Store, error) {
+	if err := c.openValues(); err != nil {
+		return nil, err
+	}
 	if snapshot == nil {
 		store := fsm.New(c.Store)
 		return store, checkLevels(log, 0, store.Level())
 	}
 	progress.begin("loads the snapshot", snapshot.Size)
-	store, err := readSnapshot(snapshot, c.Store, progress.counted)
+	store, err := readSnapshot(snapshot, c.values, c.Store, progress.counted)
 	if err != nil {
 		return nil, err
 	}

@@ -17,6 +17,7 @@ import (
 	"redoubt/metrics"
 	"redoubt/raft"
 	"redoubt/replica/changes"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/resp"
@@ -48,16 +49,23 @@ type Config struct {
 	MaxElectionTimeout            time.Duration // optional: delays lengthen the election timeout up to this
 
 	CommandTimeout   time.Duration // each batch gets an answer within this time
-	SnapshotBytes    int           // log bytes that make a snapshot due, if they are more than half of the newest one
+	SnapshotBytes    int           // log bytes that make a snapshot due, if they are more than the newest one
 	SnapshotInterval time.Duration // optional: the maximum age of the newest snapshot
 	MinFreeBytes     uint64        // optional: with less free space, writes are refused
-	MaxMemoryBytes   int64         // optional: memory for data; 0 = no limit
 	NoSync           bool          // do not sync the log: confirmed writes may be lost
 	NoBallast        bool          // set no disk space aside for the time when the disk is full
 	LocalReads       bool          // serve reads from the local state, however old it is
 	CacheBytes       int           // optional: how much of the log stays in memory, about; default 8 MB
 
 	LongEntryBytes, PieceBytes int // optional, see Limits
+
+	// What the node can hold. All are optional.
+	MaxMemoryBytes int64 // of data; 0 = no limit
+	MaxDataBytes   int64 // replaces that from command level 4 on
+	HeapBytes      int64 // the memory of the process; 0 = no limit, and no value leaves it
+	// LiveHeap returns the bytes that the newest collection of garbage has left, and its number.
+	LiveHeap       func() (bytes int64, gc uint64)
+	ValueFileBytes int64 // see wal.ValueOptions
 
 	// LeaseClock turns lease reads on. It must never jump, and must count while the machine sleeps. Optional.
 	LeaseClock func() time.Duration
@@ -76,6 +84,10 @@ type Config struct {
 	ServeRPC func(ctx context.Context, method string, body []byte) (answer []byte, ok bool)
 	Metrics  *metrics.Metrics
 	Log      *slog.Logger
+
+	// Set by load.
+	values    *cold.Store
+	valuesDue <-chan struct{}
 }
 
 // Events that a node waits for. They have Redis's names where Redis has them.
@@ -146,6 +158,7 @@ type Node struct {
 	leaderReads, followerReads, leaseReads interface{ Observe(float64) }
 
 	newest           atomic.Pointer[snapshotFile]    // nil = no snapshot
+	savedHead        atomic.Pointer[StateHead]       // of the newest snapshot that this process has written or started with
 	recovered        uint64                          // commit index at the start
 	applierState     atomic.Pointer[machine.Applied] // the applier's newest answer to Status
 	history          atomic.Value                    // a string, see History
@@ -161,6 +174,7 @@ type Node struct {
 	disk             atomic.Uint64 // free bytes
 	noRoom           atomic.Bool   // the logger waits for room
 	installed        atomic.Uint64 // newest entry of the last snapshot that the leader has sent
+	cleanings        atomic.Int64  // snapshots and cleanings of the value files that run
 	scrubbedMs       atomic.Int64  // Unix time at which the last scrub of the memory ended; 0 = none
 
 	wg      sync.WaitGroup
@@ -173,8 +187,13 @@ type Node struct {
 // Open loads the node from its data directory and starts it.
 func Open(c Config) (*Node, error) { return open(c, &loading{}) }
 
-func open(c Config, l *loading) (*Node, error) {
+func open(c Config, l *loading) (_ *Node, err error) {
 	c.setDefaults()
+	defer func() {
+		if err != nil {
+			c.closeValues()
+		}
+	}()
 	log, rec, store, err := c.load(l)
 	if err != nil {
 		return nil, err
@@ -195,6 +214,7 @@ func open(c Config, l *loading) (*Node, error) {
 		n.noteSnapshot(rec.SnapshotFile)
 	}
 	n.history.Store(store.History())
+	n.savedHead.Store(new(HeadOf(rec.Snapshot.Index, store)))
 	n.recovered = rec.HardState.Commit
 	n.applierState.Store(&machine.Applied{Index: rec.Snapshot.Index, Hash: store.Hash(), Stats: store.Stats()})
 	n.recordMemory(store.MemoryBytes(), store.MemoryIsFull())
@@ -276,6 +296,8 @@ func (n *Node) newMachine(rec *wal.Recovered, store *fsm.Store) (*machine.Machin
 		Tick:           machine.Micros(c.Tick.Microseconds()),
 		MaxElection:    machine.Micros(c.MaxElectionTimeout.Microseconds()),
 		MaxMemoryBytes: uint64(c.MaxMemoryBytes),
+		MaxDataBytes:   uint64(c.MaxDataBytes),
+		MaxPinnedBytes: uint64(cold.MaxPinnedBytes(c.HeapBytes)),
 		LongEntryBytes: c.LongEntryBytes,
 		PieceBytes:     c.PieceBytes,
 	})
@@ -299,6 +321,8 @@ func (n *Node) start(rec *wal.Recovered, store *fsm.Store) {
 		go c.Changes.Run() // ends with Close, after the last change
 	}
 	n.applier = n.newApplier(rec, store)
+	c.values.Failed = n.fence
+	n.wg.Go(n.runValues)
 	n.wg.Go(n.runApplier)
 	n.wg.Go(n.runLogger)
 	n.wg.Go(n.watchDisk)
@@ -337,6 +361,7 @@ func (n *Node) Close() error {
 	if n.config.Changes != nil {
 		n.config.Changes.Close()
 	}
+	n.config.closeValues()
 	return errors.Join(n.Err(), n.wal.Close())
 }
 

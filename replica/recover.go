@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"redoubt/fsm"
+	"redoubt/internal/heap"
 	"redoubt/raft"
 	"redoubt/replica/machine"
 	"redoubt/wal"
@@ -28,7 +29,9 @@ func Recover(
 	if err != nil {
 		return id, err
 	}
-	store, err := applyLog(dir, log, &rec, fsm.Config{Databases: id.Databases})
+	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, HeapBytes: heap.LimitBytes()}
+	defer c.closeValues()
+	store, err := c.applyLog(log, &rec)
 	if err := errors.Join(err, log.Close()); err != nil {
 		return id, err
 	}
@@ -38,10 +41,13 @@ func Recover(
 // refuseOldLevel returns an fsm.ErrOldLevel if the start of a node would. It changes no data. Other errors
 // are left to the recovery.
 func refuseOldLevel(dir wal.Dir, id wal.Identity) error {
-	c := Config{Store: fsm.Config{Databases: id.Databases}}
+	c := Config{DataDir: dir, Store: fsm.Config{Databases: id.Databases}, HeapBytes: heap.LimitBytes()}
+	defer c.closeValues()
 	options := c.logOptions()
-	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) error {
-		_, err := c.acceptedState(log, snapshot, &loading{})
+	options.Accept = func(log *wal.Log, snapshot *wal.SnapshotFile) (err error) {
+		if snapshot == nil || !snapshot.IsThin { // that has a newer level
+			_, err = c.acceptedState(log, snapshot, &loading{})
+		}
 		return cmp.Or(err, errors.New("replica: the log was only checked"))
 	}
 	if _, _, err := wal.Open(dir, id, options); errors.Is(err, fsm.ErrOldLevel) {
@@ -51,10 +57,13 @@ func refuseOldLevel(dir wal.Dir, id wal.Identity) error {
 }
 
 // applyLog returns the state after the last entry of a log.
-func applyLog(dir wal.Dir, log *wal.Log, rec *wal.Recovered, c fsm.Config) (store *fsm.Store, err error) {
+func (c *Config) applyLog(log *wal.Log, rec *wal.Recovered) (store *fsm.Store, err error) {
+	if err := c.openValues(); err != nil {
+		return nil, err
+	}
 	if rec.Snapshot.Index == 0 {
-		store = fsm.New(c)
-	} else if store, err = LoadSnapshot(dir, rec.Snapshot, c); err != nil {
+		store = fsm.New(c.Store)
+	} else if store, err = LoadSnapshot(c.DataDir, c.values, rec.Snapshot, c.Store); err != nil {
 		return nil, err
 	}
 	a := machine.NewApplier(store, rec.Snapshot, 0, machine.ApplierHooks{})

@@ -1,26 +1,22 @@
 package replica
 
 import (
-	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"sync"
-	"syscall"
 	"time"
 
 	"redoubt/fsm"
 	"redoubt/metrics"
 	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
 )
-
-// keepSnapshots is the number of snapshot files to keep. A follower may still receive the older
-// one.
-const keepSnapshots = 2
 
 // snapshotPieceBytes is the size of one write to a snapshot file.
 const snapshotPieceBytes = 256 << 10
@@ -32,9 +28,13 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 	n.fanout.reached(meta.Index)
 	dropped := make(chan struct{})
 	n.dropped = dropped
+	w := NewSnapshotWriter(n.config.DataDir, n.config.values, view)
+	head := HeadOf(meta.Index, view)
+	n.cleanings.Add(1)
 	n.wg.Go(func() {
+		defer n.cleanings.Add(-1)
 		began := time.Now()
-		file, err := n.writeSnapshot(meta, view, dropped)
+		file, err := n.writeSnapshot(w, meta, dropped)
 		if !errors.Is(err, errSnapshotDropped) {
 			n.metrics.Snapshot.Observe(metrics.SnapshotCreate, time.Since(began).Seconds(), err)
 		}
@@ -43,8 +43,10 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 		switch {
 		case err == nil:
 			n.noteSnapshot(&file)
+			n.savedHead.Store(&head)
 			n.log.Info("snapshot written", "event", "snapshot", "index", meta.Index, "term", meta.Term,
 				"bytes", file.Size, "seconds", time.Since(began).Seconds())
+			n.cleanValues(w)
 		case errors.Is(err, errSnapshotDropped):
 		case wal.IsTransient(err):
 			// The log is not affected, and space may become free.
@@ -72,35 +74,29 @@ func (n *Node) releaseBallast() bool {
 }
 
 func (n *Node) writeSnapshot(
-	meta raft.SnapshotMeta, view *fsm.Store, dropped <-chan struct{},
+	w *SnapshotWriter, meta raft.SnapshotMeta, dropped <-chan struct{},
 ) (wal.SnapshotFile, error) {
-	if err := RoomForSnapshot(n.config.DataDir, view, n.newestSnapshot(), n.config.MinFreeBytes); err != nil {
+	if err := w.Create(meta, rand.Uint64(), n.newestSnapshot(), n.config.MinFreeBytes); err != nil {
 		return wal.SnapshotFile{}, err
 	}
-	file, err := n.config.DataDir.WriteSnapshot(meta, rand.Uint64(), func(w io.Writer) error {
-		err := eachPiece(view, func(piece []byte) error {
-			select {
-			case <-dropped:
-				return errSnapshotDropped
-			default:
-				_, err := w.Write(piece)
-				return err
-			}
-		})
-		if err == nil {
-			n.fanout.keep() // the next start may begin with this snapshot
+	for last := false; !last; {
+		err := errSnapshotDropped
+		if !isClosed(dropped) {
+			last, err = w.WritePiece(snapshotPieceBytes)
 		}
-		return err
-	})
-	if err != nil {
-		return wal.SnapshotFile{}, err
+		if err != nil {
+			w.Abort()
+			return wal.SnapshotFile{}, err
+		}
 	}
-	return file, n.config.DataDir.RemoveOldSnapshots(meta.Index, keepSnapshots)
+	n.fanout.keep() // the next start may begin with this snapshot
+	return w.Commit()
 }
 
 // eachPiece encodes a state that does not change. It stops at the first error of use.
 func eachPiece(state *fsm.Store, use func(piece []byte) error) (err error) {
 	snapshot, piece := state.Snapshot(), []byte(nil)
+	snapshot.LetGo()
 	for last := false; !last && err == nil; {
 		if piece, last, err = snapshot.Next(piece[:0], snapshotPieceBytes); err == nil {
 			err = use(piece)
@@ -110,8 +106,9 @@ func eachPiece(state *fsm.Store, use func(piece []byte) error) (err error) {
 }
 
 // LoadSnapshot loads the keyspace from the snapshot file of an index. It deletes older files.
-// Otherwise a node that often restarts or often receives snapshots would keep them all.
-func LoadSnapshot(dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config) (*fsm.Store, error) {
+// Otherwise a node that often restarts or often receives snapshots would keep them all. The state
+// replaces any other that has used the values.
+func LoadSnapshot(dir wal.Dir, values *cold.Store, meta raft.SnapshotMeta, c fsm.Config) (*fsm.Store, error) {
 	// This may not be the newest file, because the node may already have received the next one.
 	file, ok, err := dir.Snapshot(meta.Index, meta.Term)
 	if err != nil {
@@ -120,21 +117,27 @@ func LoadSnapshot(dir wal.Dir, meta raft.SnapshotMeta, c fsm.Config) (*fsm.Store
 	if !ok {
 		return nil, fmt.Errorf("replica: there is no snapshot of entry %d of term %d", meta.Index, meta.Term)
 	}
-	store, err := readSnapshot(&file, c, func(r io.Reader) io.Reader { return r })
+	store, err := readSnapshot(&file, values, c, func(r io.Reader) io.Reader { return r })
 	if err != nil {
 		return nil, err
 	}
-	return store, dir.RemoveOldSnapshots(meta.Index, 1)
+	return store, cmp.Or(dir.RemoveOldSnapshots(meta.Index, 1), values.Files.RemoveUnused())
 }
 
 // readSnapshot returns the state in a file. The reader that watch returns can show the progress.
-func readSnapshot(file *wal.SnapshotFile, c fsm.Config, watch func(io.Reader) io.Reader) (*fsm.Store, error) {
+func readSnapshot(
+	file *wal.SnapshotFile, values *cold.Store, c fsm.Config, watch func(io.Reader) io.Reader,
+) (store *fsm.Store, err error) {
 	r, err := file.Open()
 	if err != nil {
 		return nil, err
 	}
 	defer r.Close()
-	store, err := fsm.Restore(bufio.NewReaderSize(watch(r), 64<<10), c)
+	if file.IsThin {
+		store, err = fsm.RestoreThin(values.Files.StateOf(watch(r)), c)
+	} else if err = values.Clear(); err == nil {
+		store, err = fsm.Restore(watch(r), c)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("replica: %s: %w", file.Path, err)
 	}
@@ -143,35 +146,6 @@ func readSnapshot(file *wal.SnapshotFile, c fsm.Config, watch func(io.Reader) io
 			file.Path, store.Index(), file.Meta.Index)
 	}
 	return store, nil
-}
-
-// errDoesNotFit: a snapshot was not begun.
-var errDoesNotFit = fmt.Errorf("replica: the snapshot would take the space that the log needs: %w", syscall.ENOSPC)
-
-// RoomForSnapshot returns an error if a snapshot of view does not fit on the disk. If space is
-// short, it first deletes the snapshots before the one with the index newest.
-func RoomForSnapshot(dir wal.Dir, view *fsm.Store, newest, minFree uint64) error {
-	free, err := dir.FreeBytes()
-	if err != nil || free >= minFree+2*uint64(view.MemoryBytes()+view.LongEntryBytes()) {
-		return err
-	}
-	if err := dir.RemoveOldSnapshots(newest, 1); err != nil {
-		return err
-	}
-	if free, err = dir.FreeBytes(); err != nil {
-		return err
-	}
-	free += dir.BallastBytes()
-	// A small snapshot must be possible on a very full disk, because it frees the log.
-	room := int64(free - min(2*machine.ClosedBytes(minFree), free/2))
-	// An estimate that is too high would keep the log forever. So count the bytes.
-	return eachPiece(view, func(piece []byte) error {
-		room -= int64(len(piece))
-		if room < 0 {
-			return errDoesNotFit
-		}
-		return nil
-	})
 }
 
 // newestSnapshot returns the index of the newest durable snapshot, or 0.
@@ -231,7 +205,7 @@ func (n *Node) sendSnapshot(send machine.SnapshotSend) {
 		Incarnation: n.config.Identity.Incarnation,
 	}
 	n.wg.Go(func() {
-		file, ok, err := n.config.DataDir.LatestSnapshot()
+		file, ok, release, err := n.config.values.Files.SnapshotToSend()
 		switch {
 		case wal.IsTransient(err):
 			n.log.Warn("snapshot not sent", "event", "snapshot", "peer", to, "err", err)
@@ -243,7 +217,10 @@ func (n *Node) sendSnapshot(send machine.SnapshotSend) {
 			done(errNoSnapshot)
 		default:
 			msg.Snapshot = &file.Meta
-			n.transport.SendSnapshot(msg, file, done)
+			n.transport.SendSnapshot(msg, file, func(err error) {
+				release()
+				done(err)
+			})
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/internal/await"
 	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/wal"
 )
 
@@ -52,7 +53,11 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	loaded, err := LoadSnapshot(dir, metas[15], fsm.Config{})
+	values, err := cold.Open(dir, cold.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	loaded, err := LoadSnapshot(dir, values, metas[15], fsm.Config{})
 	if err != nil || loaded.Index() != 15 {
 		t.Fatalf("loaded index %v, %v; want 15", loaded, err)
 	}
@@ -62,7 +67,7 @@ func TestLoadSnapshotLoadsTheRequestedOne(t *testing.T) {
 	if newest, ok, err := dir.LatestSnapshot(); !ok || err != nil || newest.Meta.Index != 61 {
 		t.Errorf("the newest snapshot is %v, %v, %v; want 61", newest.Meta.Index, ok, err)
 	}
-	if _, err := LoadSnapshot(dir, metas[5], fsm.Config{}); err == nil {
+	if _, err := LoadSnapshot(dir, values, metas[5], fsm.Config{}); err == nil {
 		t.Error("a snapshot that is gone was loaded")
 	}
 }

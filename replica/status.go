@@ -8,6 +8,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/replica/peer"
 	"redoubt/wal"
@@ -18,11 +19,12 @@ type Status struct {
 	machine.Status
 	ClusterID       string
 	Incarnation     uint64
-	LastSnapshot    time.Time // when the newest snapshot was made or received; zero = none
-	LastScrub       time.Time // when the memory was last checked completely; zero = not yet
-	SnapshotBytes   int64     // size of the newest snapshot's file
-	ContactTicks    uint64    // since the last contact with the leader or, on the leader, with a majority
-	MemoryPeakBytes int64     // the largest memory use of the keyspace since the start
+	LastSnapshot    time.Time  // when the newest snapshot was made or received; zero = none
+	LastScrub       time.Time  // when the memory was last checked completely; zero = not yet
+	Values          cold.Stats // only from Node.Status
+	SnapshotBytes   int64      // size of the newest snapshot's file
+	ContactTicks    uint64     // since the last contact with the leader or, on the leader, with a majority
+	MemoryPeakBytes int64      // the largest memory use of the keyspace since the start
 	DiskFree        uint64
 	// ClusterAddrs has the addresses for clients of Redis Cluster, of all members that are up. The
 	// map never changes.
@@ -137,6 +139,7 @@ func (n *Node) Status() Status {
 	a := n.applierState.Load()
 	s.StateHash, s.StateHashIndex, s.Store = a.Hash, a.Index, a.Stats
 	s.History, s.WAL, s.Links = n.History(), n.wal.Stats(), n.transport.Peers()
+	s.Values = n.config.values.Stats()
 	return s
 }
 

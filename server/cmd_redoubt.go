@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -208,14 +209,43 @@ func redoubtBackup(c *conn, args [][]byte, dst []byte) []byte {
 // entry in the state, the log's time in ms and the state's hash. Then comes a snapshot file, up to a
 // mark as in SYNC.
 func (c *conn) backupState(dst []byte, args [][]byte, reads machine.Consistency) []byte {
-	head := func(b *machine.Batch, state *fsm.Store) string {
-		return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n",
-			c.server.node.Recent().ClusterID, c.server.settings.load().Databases,
-			b.Index, state.Date(), state.Hash())
+	s := c.server
+	fromView := s.viewSource(reads,
+		func(b *machine.Batch, state *fsm.Store) string { return s.stateLine(replica.HeadOf(b.Index, state)) },
+		func(b *machine.Batch, state *fsm.Store, w io.Writer) error { return replica.WriteState(w, b, state) })
+	if reads == machine.ReadsLocal || !s.node.HasLargeState() { // a local state is wanted as it is in memory
+		return c.sendFile(dst, args, fromView)
 	}
-	return c.sendFile(dst, args, reads, head, func(b *machine.Batch, state *fsm.Store, send fileWriter) error {
-		return replica.WriteState(send, b, state)
-	})
+	return c.sendFile(dst, args, s.snapshotSource(reads, fromView))
+}
+
+func (s *Server) stateLine(h replica.StateHead) string {
+	return fmt.Sprintf("+STATE %s %d %d %d %016x\r\n",
+		s.node.Recent().ClusterID, s.settings.load().Databases, h.Index, h.DateMs, h.Hash)
+}
+
+// snapshotPatience is less than the time for which a backup waits.
+const snapshotPatience = 20 * time.Second
+
+// snapshotSource sends a new snapshot from the disk. If none is written in time, it uses the other source.
+func (s *Server) snapshotSource(reads machine.Consistency, otherwise fileSource) fileSource {
+	return func(send func(string, func(io.Writer) error)) error {
+		if err := s.node.Confirm(reads); err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), snapshotPatience)
+		defer cancel()
+		err := s.node.ReadSnapshot(ctx, func(head replica.StateHead, file io.Reader) {
+			send(s.stateLine(head), func(w io.Writer) error {
+				_, err := io.Copy(w, file)
+				return err
+			})
+		})
+		if err != nil {
+			return otherwise(send)
+		}
+		return nil
+	}
 }
 
 // backupLog replies the cluster's id, the index up to which the log is committed, and the packed

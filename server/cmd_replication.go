@@ -2,6 +2,8 @@ package server
 
 import (
 	"context"
+	"errors"
+	"io"
 	"net"
 	"time"
 
@@ -161,21 +163,49 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		}
 		return ""
 	}
-	return c.sendFile(dst, args, machine.ReadsAsConfigured, head,
-		func(_ *machine.Batch, state *fsm.Store, send fileWriter) error {
-			return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
-				_, err := send.Write(piece)
-				return err
-			})
+	write := func(_ *machine.Batch, state *fsm.Store, w io.Writer) error {
+		return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
+			_, err := w.Write(piece)
+			return err
 		})
+	}
+	return c.sendFile(dst, args, c.server.viewSource(machine.ReadsAsConfigured, head, write))
 }
 
-// sendFile sends the text of head, a line with a random mark, the file that write creates from one
-// state of the data, and the mark again. The mark shows the client where the file ends. Then the
-// connection closes. args is the client's command.
-func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency,
+// fileSource calls send once, unless it returns an error, which is a resp.ErrorReply.
+type fileSource func(send func(head string, write func(io.Writer) error)) error
+
+// viewSource makes a file from one state of the data. The file ends early if its view takes the last memory.
+func (s *Server) viewSource(reads machine.Consistency,
 	head func(*machine.Batch, *fsm.Store) string,
-	write func(*machine.Batch, *fsm.Store, fileWriter) error) []byte {
+	write func(*machine.Batch, *fsm.Store, io.Writer) error) fileSource {
+	return func(send func(string, func(io.Writer) error)) error {
+		_, err := s.view(reads, func(b *machine.Batch, state *fsm.Store) {
+			send(head(b, state), func(w io.Writer) error { return write(b, state, viewWriter{w, s}) })
+		})
+		return err
+	}
+}
+
+type viewWriter struct {
+	io.Writer
+	server *Server
+}
+
+var errShortOfMemory = errors.New("the node is short of memory")
+
+func (w viewWriter) Write(piece []byte) (int, error) {
+	if w.server.node.IsShortOfMemory() {
+		w.server.log.Warn("an export was ended, because the data that changed meanwhile took the last memory: "+
+			"use redoubt backup, or give the node more memory", "event", "memory")
+		return 0, errShortOfMemory
+	}
+	return w.Writer.Write(piece)
+}
+
+// sendFile sends the head of a source, a line with a random mark, its file, and the mark again. The mark shows the
+// client where the file ends. Then the connection closes. args is the client's command.
+func (c *conn) sendFile(dst []byte, args [][]byte, source fileSource) []byte {
 	if c.getsMessages() {
 		return resp.AppendError(dst, resp.ErrSyncMessages)
 	}
@@ -186,7 +216,7 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency,
 	c.write()
 	defer c.outbox.reserve()() // earlier replies come first
 	mark := newRunID()
-	_, err := c.server.view(reads, func(b *machine.Batch, state *fsm.Store) {
+	err := source(func(head string, write func(io.Writer) error) {
 		c.enter(closing) // in any case, because the client could not tell a reply from the file
 		c.outbox.close() // no message may follow the file
 		// The client may have delayed the state until its right was gone.
@@ -194,10 +224,10 @@ func (c *conn) sendFile(dst []byte, args [][]byte, reads machine.Consistency,
 			c.send(resp.AppendError(nil, resp.ErrNoPermChanges))
 			return
 		}
-		if !c.send([]byte(head(b, state) + "$EOF:" + mark + "\r\n")) {
+		if !c.send([]byte(head + "$EOF:" + mark + "\r\n")) {
 			return
 		}
-		if err := write(b, state, fileWriter{c}); err != nil {
+		if err := write(fileWriter{c}); err != nil {
 			c.server.node.StopIfDamaged(err)
 			return // without the mark, the client knows that the file is not complete
 		}

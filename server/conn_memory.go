@@ -42,6 +42,9 @@ func (v *values) clientMemoryBytes() int64 {
 		return v.ClientMemory.Bytes
 	}
 	whole := cmp.Or(v.MaxMemoryBytes, v.DefaultMemoryBytes)
+	if v.HeapBytes > 0 && whole > v.HeapBytes/2 { // most of these data would be on the disk
+		whole = v.DefaultMemoryBytes
+	}
 	if whole == 0 {
 		return 0
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -39,6 +40,9 @@ type Node interface {
 	MemoryBytes() int64
 	MemoryIsFull() bool
 	TakeSnapshot(context.Context) error
+	ReadSnapshot(ctx context.Context, read func(replica.StateHead, io.Reader)) error
+	HasLargeState() bool
+	IsShortOfMemory() bool
 	ChangeMembers(context.Context, raft.MemberChange) error
 	TransferTo(ctx context.Context, to raft.NodeID) error
 	AwaitAcked(ctx context.Context, index uint64, others int) int

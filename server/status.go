@@ -50,6 +50,7 @@ func (s *Server) StatusPage() *status.Page {
 		DiskFreeBytes:    st.DiskFree,
 		Keys:             st.Store.Keys,
 		MemoryUsedBytes:  st.Store.MemoryBytes,
+		MemoryColdBytes:  st.Store.ColdBytes,
 		MemoryMaxBytes:   st.Store.Settings.MaxMemoryBytes(),
 		ImportMode:       st.Store.Import.IsOn,
 		ConnectedClients: counts.Connected,

@@ -19,6 +19,7 @@
 //	wal/<seq>       segments, named after their first frame, 20 digits
 //	snap/<id>.snap  snapshots, id = index-term-random
 //	snap/<id>.recv  a snapshot that is being received; a restart keeps it
+//	values/<range>  values that are not in memory, named after their offsets
 //	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 16 MB
 //	diverged/       states that differed from those of other nodes, as snapshot files; at most 3
 //	changes/        the feed of package changes, if there is one
@@ -36,7 +37,8 @@
 // copied into the frame's buffer, so it has a write of its own. The same sync covers the zeros,
 // which are written in advance up to the next multiple of 512 KB, but not beyond the size of a
 // full segment. So most frames overwrite zeros. This changes neither the length of the file nor
-// its blocks, and takes half the time of a write that extends the file. A frame:
+// its blocks, and takes half the time of a write that extends the file. A frame of 16 KB or more
+// only gets its blocks allocated. A frame:
 //
 //	offset  bytes  field
 //	0       4      magic 0x9fd2b3a5
@@ -89,7 +91,7 @@
 //
 //	bytes  field
 //	8      "RDBTSNAP"
-//	4      version 1
+//	4      version 1, or 2 for a thin snapshot (snapshot_thin.go)
 //	4      length n of the configuration
 //	8      random part of the id
 //	8, 8   index, term
@@ -101,6 +103,18 @@
 //	8, 8   number of chunks, bytes of the payload
 //	4      checksum of the header again: proves that header and trailer belong together
 //	4      checksum of the trailer up to here
+//
+// # Value files
+//
+// All values that a directory has ever stored lie one after the other in a space of offsets. Each is followed by a
+// checksum of 4 bytes, which starts with its offset. A file has a range of this space:
+//
+//	values/<first>        all bytes from the offset first on; a process never continues the file of another
+//	values/<first>-<end>  a compacted file: the values that were still needed, and an index (values_file.go)
+//
+// Only the newest snapshot needs values. They and the names of their files are durable before it is renamed. A file is
+// deleted only when a durable snapshot needs nothing of it, or when a compacted file with its range is durable. So a
+// crash may leave too many files, but never too few. The next start deletes them.
 //
 // # Write rules, and the state after a crash
 //

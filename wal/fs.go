@@ -28,7 +28,7 @@ type FS interface {
 	Lock(path string) (io.Closer, error)
 }
 
-// File is an open file of an FS. It need not be safe for concurrent use.
+// File is an open file of an FS. Only ReadAt must be safe beside other calls.
 type File interface {
 	io.Reader
 	io.ReaderAt
@@ -38,6 +38,11 @@ type File interface {
 	Truncate(size int64) error
 	Sync() error     // fsync
 	Datasync() error // fdatasync: content and size
+}
+
+// extender is a File that can grow by zeros without writing them. The error may be errors.ErrUnsupported.
+type extender interface {
+	extend(from, to int64) error
 }
 
 // reserver is a File that can allocate blocks without writing them.

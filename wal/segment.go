@@ -11,6 +11,10 @@ import (
 // of one that extends the file, because the file system need not write to its journal.
 const zeroAheadBytes = 512 << 10
 
+// largeFrameBytes is the size from which a frame gets no zeros ahead. They would double what the disk must write, and
+// many writes share the slower sync of such a frame.
+const largeFrameBytes = 16 << 10
+
 var zeroAhead [zeroAheadBytes]byte // read-only
 
 // segmentFile is the file of the newest segment.
@@ -28,7 +32,7 @@ func (l *Log) writeFrame(st *AppendStats) error {
 	start := time.Now()
 	tail := l.segments.tail()
 	end := tail.bytes + int64(l.frame.Len())
-	if err := l.withRoom(func() error { return l.file.makeRoom(end) }); err != nil {
+	if err := l.withRoom(func() error { return l.file.makeRoom(tail.bytes, end) }); err != nil {
 		return fmt.Errorf("room for frame %d: %w", l.seq+1, err)
 	}
 	at := tail.bytes
@@ -61,12 +65,17 @@ func (l *Log) writeFrame(st *AppendStats) error {
 }
 
 // makeRoom writes zeros up to end, where the next frame will end, and further if the disk has
-// room. The zeros need no sync of their own: if they are lost, the file only ends earlier.
+// room. The zeros need no sync of their own: if they are lost, the file only ends earlier. For a
+// large frame it only allocates the blocks, if the file system can do that.
 //
 // If the disk is full, makeRoom may be called again. This is safe, unlike a second attempt
 // after a failed fsync or a failed write of a frame, because the log ends before these bytes.
-func (f *segmentFile) makeRoom(end int64) error {
+func (f *segmentFile) makeRoom(begin, end int64) error {
 	if end <= f.filled {
+		return nil
+	}
+	if e, ok := f.File.(extender); ok && end-begin >= largeFrameBytes && e.extend(f.filled, end) == nil {
+		f.filled = end
 		return nil
 	}
 	step := int64(len(f.zeros))

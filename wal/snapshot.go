@@ -39,7 +39,10 @@ type SnapshotFile struct {
 	ID   string // unique in the cluster; the file name without suffix
 	Meta raft.SnapshotMeta
 	Size int64 // of the file
-	fs   FS
+	// IsThin: the payload needs the value files, see ValueFiles.StateOf.
+	IsThin bool
+	fs     FS
+	values *ValueSet // not nil: the file at Path is thin, and is read with these values
 }
 
 // snapshotID returns the id of a snapshot. Ids sort by index and term, and the random part
@@ -68,6 +71,10 @@ type SnapshotWriter struct {
 // CreateSnapshot begins a snapshot of meta in the data directory. random distinguishes it from
 // other nodes' snapshots of the same index.
 func (d Dir) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWriter, error) {
+	return d.createSnapshot(meta, random, snapshotVersion)
+}
+
+func (d Dir) createSnapshot(meta raft.SnapshotMeta, random uint64, version uint32) (*SnapshotWriter, error) {
 	snaps := d.path(snapshotsName)
 	if err := makeDir(d.FS, snaps); err != nil {
 		return nil, wrapSnapshot(err)
@@ -79,7 +86,8 @@ func (d Dir) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*SnapshotWri
 		return nil, wrapSnapshot(err)
 	}
 	w := &SnapshotWriter{f: syncedFile{File: f}, file: SnapshotFile{Path: path, ID: id, Meta: meta, fs: d.FS}}
-	if w.SnapshotEncoder, err = EncodeSnapshot(&w.f, meta, random); err != nil {
+	w.file.IsThin = version == thinSnapshotVersion
+	if w.SnapshotEncoder, err = encodeSnapshot(&w.f, version, meta, random); err != nil {
 		w.Abort()
 		return nil, err
 	}
@@ -250,7 +258,7 @@ func (d Dir) statSnapshot(path string) (SnapshotFile, error) {
 	if reason != "" {
 		return SnapshotFile{}, corrupt(path, at, "%s", reason)
 	}
-	return SnapshotFile{Path: path, ID: id, Meta: h.meta, Size: size, fs: d.FS}, nil
+	return SnapshotFile{Path: path, ID: id, Meta: h.meta, Size: size, IsThin: h.isThin, fs: d.FS}, nil
 }
 
 // RemoveOldSnapshots removes the snapshots up to index upTo, except the newest keep of them (at

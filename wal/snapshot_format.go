@@ -20,9 +20,13 @@ type SnapshotEncoder struct {
 
 // EncodeSnapshot writes the header to w. Write the state with Write, then call End.
 func EncodeSnapshot(w io.Writer, meta raft.SnapshotMeta, random uint64) (*SnapshotEncoder, error) {
+	return encodeSnapshot(w, snapshotVersion, meta, random)
+}
+
+func encodeSnapshot(w io.Writer, version uint32, meta raft.SnapshotMeta, random uint64) (*SnapshotEncoder, error) {
 	// Most snapshots are small; the buffer grows if necessary.
 	e := &SnapshotEncoder{w: w, chunk: make([]byte, chunkHeaderBytes, 4<<10)}
-	header := appendSnapshotHeader(nil, random, meta)
+	header := appendSnapshotHeader(nil, version, random, meta)
 	if _, err := readSnapshotHeader(bytes.NewReader(header), "snapshot"); err != nil {
 		return nil, err
 	}
@@ -76,13 +80,14 @@ type snapshotHeader struct {
 	meta   raft.SnapshotMeta
 	sum    uint32 // checksum at the end of the header
 	size   int64
+	isThin bool
 }
 
-func appendSnapshotHeader(dst []byte, random uint64, meta raft.SnapshotMeta) []byte {
+func appendSnapshotHeader(dst []byte, version uint32, random uint64, meta raft.SnapshotMeta) []byte {
 	le := binary.LittleEndian
 	start := len(dst)
 	dst = append(dst, snapshotMagic...)
-	dst = le.AppendUint32(dst, snapshotVersion)
+	dst = le.AppendUint32(dst, version)
 	dst = le.AppendUint32(dst, 0)
 	dst = le.AppendUint64(dst, random)
 	dst = le.AppendUint64(dst, meta.Index)
@@ -114,8 +119,10 @@ func readSnapshotHeader(r io.Reader, path string) (snapshotHeader, error) {
 	if le.Uint32(b[end:]) != crc32.Checksum(b[:end], castagnoli) {
 		return snapshotHeader{}, corrupt(path, 0, "header checksum failed")
 	}
-	if v := le.Uint32(b[8:]); v != snapshotVersion { // the header has the same form in all versions
-		return snapshotHeader{}, newer(path, "format version %d, this program reads %d", v, snapshotVersion)
+	version := le.Uint32(b[8:])
+	if version != snapshotVersion && version != thinSnapshotVersion { // the header has the same form in all versions
+		return snapshotHeader{}, newer(path, "format version %d, this program reads up to %d",
+			version, thinSnapshotVersion)
 	}
 	config, err := raft.DecodeConfiguration(b[snapshotFixedBytes:end])
 	if err != nil {
@@ -126,6 +133,7 @@ func readSnapshotHeader(r io.Reader, path string) (snapshotHeader, error) {
 		meta:   raft.SnapshotMeta{Index: le.Uint64(b[24:]), Term: le.Uint64(b[32:]), Config: config},
 		sum:    le.Uint32(b[end:]),
 		size:   int64(len(b)),
+		isThin: version == thinSnapshotVersion,
 	}, nil
 }
 

@@ -60,9 +60,18 @@ func ReadSnapshot(r io.Reader, path string) (*SnapshotReader, error) {
 	}, nil
 }
 
+// RawSnapshot is an open snapshot file. It is not safe for concurrent use.
+type RawSnapshot interface {
+	io.ReadCloser
+	io.ReaderAt
+}
+
 // OpenRaw opens the file itself, for example to send it.
-func (f SnapshotFile) OpenRaw() (File, error) {
+func (f SnapshotFile) OpenRaw() (RawSnapshot, error) {
 	file, err := f.fs.OpenFile(f.Path, os.O_RDONLY, 0)
+	if err == nil && f.values != nil {
+		return &expansion{thin: file, path: f.Path, values: f.values}, nil
+	}
 	return file, wrapSnapshot(err)
 }
 

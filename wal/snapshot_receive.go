@@ -205,7 +205,7 @@ func (r *SnapshotReceiver) verify(path string) error {
 	}
 	defer sr.Close()
 	h := sr.header
-	if h.random != r.random || h.meta.Index != r.file.Meta.Index || h.meta.Term != r.file.Meta.Term ||
+	if h.isThin || h.random != r.random || h.meta.Index != r.file.Meta.Index || h.meta.Term != r.file.Meta.Term ||
 		!bytes.Equal(h.meta.Config.Append(nil), r.file.Meta.Config.Append(nil)) {
 		return corrupt(path, 0, "the file contains snapshot %s or another configuration",
 			snapshotID(h.meta.Index, h.meta.Term, h.random))

@@ -170,7 +170,7 @@ func TestSplicedSnapshot(t *testing.T) {
 	if err := errors.Join(errA, errB); err != nil {
 		t.Fatal(err)
 	}
-	header := len(appendSnapshotHeader(nil, 0, b.Meta))
+	header := len(appendSnapshotHeader(nil, snapshotVersion, 0, b.Meta))
 	if err := os.WriteFile(b.Path, append(rawB[:header:header], rawA[header:]...), filePerm); err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,9 @@ import (
 	"io"
 
 	"redoubt/fsm"
+	"redoubt/internal/heap"
 	"redoubt/raft"
+	"redoubt/replica/cold"
 	"redoubt/replica/machine"
 	"redoubt/wal"
 )
@@ -18,6 +20,8 @@ type Backup struct {
 	*Catalogue
 	// IgnoreHashes lets a replay continue if the log has another hash than the state.
 	IgnoreHashes bool
+	// ScratchDir takes the values that do not fit into the memory. It is optional, see cold.Scratch.
+	ScratchDir string
 
 	place Place
 	about about
@@ -68,7 +72,9 @@ func (b *Backup) Load(ctx context.Context, s State) (*Replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := fsm.Restore(r, fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster})
+	config := fsm.Config{Databases: b.heads[s].Databases, ClusterID: b.about.Cluster}
+	cold.Scratch(b.ScratchDir, heap.LimitBytes(), &config)
+	store, err := fsm.Restore(r, config)
 	if err != nil {
 		if _, damage := io.Copy(io.Discard, r); damage != nil {
 			return nil, damage // the damage is the reason for err

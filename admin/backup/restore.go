@@ -21,10 +21,12 @@ type Until Point
 
 // Moment names a moment of a backup.
 type Moment struct {
-	Place        string // as for OpenPlace
-	S3           S3Options
-	Until        Until
-	IgnoreHashes bool // as in Backup
+	Place string // as for OpenPlace
+	S3    S3Options
+	Until Until
+	// As in Backup.
+	IgnoreHashes bool
+	ScratchDir   string
 }
 
 // Load returns the state at the moment.
@@ -37,7 +39,7 @@ func (m Moment) Load(ctx context.Context) (*Replay, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.IgnoreHashes = m.IgnoreHashes
+	b.IgnoreHashes, b.ScratchDir = m.IgnoreHashes, m.ScratchDir
 	return b.At(ctx, m.Until)
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/resp"
 )
 
@@ -15,6 +16,9 @@ type Options struct {
 	Output Output
 	Source Server
 	Target Server
+
+	// UseDisk may give the store for the data of an AOF a place for values that do not fit into the memory.
+	UseDisk func(*fsm.Config)
 
 	// Overwrite lets Load replace existing keys and libraries.
 	Overwrite bool

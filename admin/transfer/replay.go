@@ -49,7 +49,11 @@ type part struct {
 
 // replay returns the data of some files, which are an RDB file or the parts of an AOF.
 func (p *process) replay(o replayOptions, parts []part) (*fsm.Store, error) {
-	r := &replay{process: p, replayOptions: o, store: fsm.New(fsm.Config{Databases: o.databases})}
+	config := fsm.Config{Databases: o.databases}
+	if p.UseDisk != nil {
+		p.UseDisk(&config)
+	}
+	r := &replay{process: p, replayOptions: o, store: fsm.New(config)}
 	r.seed = hashOf(0, []byte(p.World.NewID()))
 	for _, part := range parts {
 		r.totalBytes += part.file.Size()
@@ -255,8 +259,8 @@ func (r *replay) apply(c dbCommand, spec *command.Spec, args [][]byte) error {
 	if text, isError := bytes.CutPrefix(r.reply, []byte("-")); isError {
 		return refusal(c, resp.ErrorReply(bytes.TrimSpace(text)))
 	}
-	if r.peakBytes > 0 && r.store.MemoryBytes() > r.peakBytes {
-		return refuse("the data needs more than %s: raise maxmemory", megabytes(r.peakBytes))
+	if r.peakBytes > 0 && r.store.MemoryBytes()-r.store.ColdBytes() > r.peakBytes {
+		return refuse("the data needs more than %s of memory: give the node more", megabytes(r.peakBytes))
 	}
 	return nil
 }
@@ -266,6 +270,7 @@ func (r *replay) applyEntry(commands ...fsm.Command) {
 	r.entry = fsm.AppendEntry(r.entry[:0], commands)
 	fsm.Stamp(r.entry, r.nowMs, r.seed+index)
 	r.reply = r.store.Apply(index, r.entry, r.reply[:0])
+	r.store.Spill()
 }
 
 func (r *replay) needsDatabase(db int) error {

@@ -158,9 +158,9 @@ func (v *Volume) Name() string {
 // Capacity describes the node that gets the data of a volume.
 type Capacity struct {
 	Databases int
-	// MaxBytes limits the memory of the data. PeakBytes limits it while the files are loaded, because later
-	// commands may delete keys. 0: no limit.
-	MaxBytes, PeakBytes int64
+	// MaxBytes limits the data, and MaxPinnedBytes the part that must stay in memory. PeakBytes limits what is in
+	// memory while the files are loaded, because later commands may delete keys. 0: no limit.
+	MaxBytes, MaxPinnedBytes, PeakBytes int64
 }
 
 // Load returns the data that Redis would have after its start. It refuses if Redis would ignore newer data,
@@ -194,6 +194,10 @@ func (v *Volume) Load(
 		return nil, refuse("the data of %s needs %s, but maxmemory is %s: raise it, or move the file away "+
 			"to start empty. No key is evicted for an import",
 			v.chosen.name, megabytes(store.MemoryBytes()), megabytes(c.MaxBytes))
+	case c.MaxPinnedBytes > 0 && store.PinnedBytes() > c.MaxPinnedBytes:
+		return nil, refuse("the keys and short values of %s need %s of memory, but the node has %s for them: "+
+			"give it more",
+			v.chosen.name, megabytes(store.PinnedBytes()), megabytes(c.MaxPinnedBytes))
 	case isStandby(store):
 		return nil, refuse("%s is from a target of redoubt follow, so its keys do not have their real expiry: "+
 			"move it away, start the node, and load it with redoubt import", v.chosen.name)

@@ -303,9 +303,9 @@ func TestDataMustFit(t *testing.T) {
 		"SET a" + large:                                    "error: but maxmemory is",
 		"SET a" + large + "; SET a 1":                      "0/a=1",
 		"SET a" + large + " PXAT 5":                        "",
-		"SET a" + large + "; SET b" + large + "; FLUSHALL": "error: raise maxmemory",
+		"SET a" + large + "; SET b" + large + "; FLUSHALL": "error: of memory",
 	} {
-		dir, small := volume("appendonly.aof", aof(commands)), Capacity{16, 50_000, 150_000}
+		dir, small := volume("appendonly.aof", aof(commands)), Capacity{Databases: 16, MaxBytes: 50_000, PeakBytes: 150_000}
 		wantOutcome(t, strings.ReplaceAll(commands, large, " …"), outcome(loadVolume(t, dir, withAppendOnly("yes"), small)), want)
 	}
 }

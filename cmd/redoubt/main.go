@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/signal"
@@ -21,6 +22,7 @@ import (
 	"redoubt/bench"
 	"redoubt/internal/cli"
 	"redoubt/lab/chaos"
+	"redoubt/node/tuning"
 	"redoubt/wal"
 )
 
@@ -128,6 +130,12 @@ func withProgramName(path string, args []string) []string {
 	return args
 }
 
+// holdsState reports whether a subcommand may load all data of a node, which may be more than the memory.
+func holdsState(name string) bool {
+	first, _, _ := strings.Cut(name, " ")
+	return slices.Contains([]string{"backup", "restore", "recover", "state", "import", "export"}, first)
+}
+
 // dispatch runs the subcommand at the beginning of args, or serve. It returns the exit code.
 func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	switch {
@@ -153,6 +161,9 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return exitOK
 	} else if err != nil {
 		return usageError(stderr, err, "redoubt help "+c.name)
+	}
+	if holdsState(c.name) {
+		tuning.LimitMemory(0, slog.New(slog.DiscardHandler))
 	}
 	err := c.flags.run(ctx, stdout, stderr)
 	if err == nil {

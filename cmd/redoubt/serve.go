@@ -15,6 +15,7 @@ import (
 
 	"redoubt/fsm/script"
 	"redoubt/internal/cli"
+	"redoubt/internal/heap"
 	"redoubt/node"
 	"redoubt/node/tuning"
 	"redoubt/server/config"
@@ -128,6 +129,7 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 	go tuning.PaceGC(ctx)
 
 	program := node.Program{
+		LiveHeap: heap.Live,
 		Revision: revision(), Disk: disk(c.DataDir),
 		Greeting: greeting, Log: log, LinesDropped: logOutput.dropped.Load,
 		Reload: hangUps, Turned: sysmon.Turned,

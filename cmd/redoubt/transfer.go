@@ -11,6 +11,9 @@ import (
 	"time"
 
 	"redoubt/admin/transfer"
+	"redoubt/fsm"
+	"redoubt/internal/heap"
+	"redoubt/replica/cold"
 )
 
 // liveFlags are the flags that import --from and follow share.
@@ -56,7 +59,8 @@ func (l *liveFlags) options(
 ) (transfer.Options, *transferOutput) {
 	out := &transferOutput{stdout: stdout, stderr: stderr, terminal: isTerminal(stderr), written: time.Now()}
 	o := transfer.Options{
-		World: transfer.System{}, Output: out,
+		UseDisk: func(store *fsm.Config) { cold.Scratch("", heap.LimitBytes(), store) },
+		World:   transfer.System{}, Output: out,
 		Pause: l.Pause, Replace: l.Replace.name, IgnoreDifferences: l.IgnoreDifferences,
 	}
 	var typed <-chan string

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Address says where Values keeps some bytes. The offset is never 0, and is never used twice.
@@ -95,18 +96,22 @@ func (s *Space) NoteKey(db int, key []byte) {
 }
 
 // maxMissing bounds the reads that one prefetch begins.
-const maxMissing = 1024
+const maxMissing = 256
 
 func (d *disk) note(a Address) {
-	if len(d.missing) < maxMissing && !d.values.IsCached(a) {
+	if len(d.missing) < maxMissing && !slices.Contains(d.missing, a) && !d.values.IsCached(a) {
 		d.missing = append(d.missing, a)
 	}
 }
 
+// HasMissing reports whether FetchMissing has something to read.
+func (s *Space) HasMissing() bool { return len(s.disk.missing) > 0 }
+
 // FetchMissing begins to read what NoteKey and each Miss have named. It returns nil if that is nothing.
 func (s *Space) FetchMissing() (wait func()) {
 	missing := s.disk.missing
-	if s.disk.missing = nil; missing == nil {
+	s.disk.missing = nil
+	if missing == nil {
 		return nil
 	}
 	return s.disk.values.Prefetch(missing)
@@ -120,7 +125,9 @@ func (d *disk) read(a Address) []byte {
 		}
 	}
 	if d.mayNotWait {
-		d.note(a)
+		if !slices.Contains(d.missing, a) {
+			d.missing = append(d.missing, a)
+		}
 		panic(Miss{})
 	}
 	d.waits++

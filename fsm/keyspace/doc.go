@@ -1,4 +1,4 @@
-// Package keyspace stores keys and values in memory. It has no clock, no I/O, no goroutines and
+// Package keyspace stores keys and values. It has no clock, no I/O, no goroutines and
 // no randomness.
 //
 // # Structure
@@ -38,6 +38,12 @@
 //
 // Savepoint and RollBack undo changes. The Space saves each record before it changes
 // (savepoint.go).
+//
+// # Cold values
+//
+// A Space with Values can be larger than memory (disk.go). Spill moves values out of it (spill.go), and leaves stubs
+// (stub.go). All methods read what they need, so a caller notices nothing but the wait. Peek and the walks over keys
+// read nothing.
 //
 // # Counts and digests
 //

@@ -52,6 +52,7 @@ type Image struct {
 	ended bool
 
 	isThin  bool
+	letsGo  bool
 	omitted []Address
 }
 
@@ -68,6 +69,10 @@ func NewImage(clone *Space) *Image { return &Image{space: clone} }
 
 // MakeThin must be called before Next.
 func (m *Image) MakeThin() { m.isThin = true }
+
+// LetGo makes the image of a clone free the pages that it has written, if the original no longer has them. Afterwards
+// the clone can only be released. LetGo does nothing for a Space that is no clone.
+func (m *Image) LetGo() { m.letsGo = m.space.origin != nil }
 
 // Omitted returns the cold bytes that a thin image has left out after the newest piece. It is valid until Next.
 func (m *Image) Omitted() []Address { return m.omitted }
@@ -112,10 +117,16 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 		dst = append(dst, p.bytes[:n]...)
 		p.bytes = p.bytes[n:]
 		if len(p.bytes) == 0 {
-			m.todo = m.todo[:len(m.todo)-1]
+			m.pop()
 		}
 	}
 	return dst, false, nil
+}
+
+func (m *Image) pop() task {
+	top := m.todo[len(m.todo)-1]
+	m.todo = slices.Delete(m.todo, len(m.todo)-1, len(m.todo))
+	return top
 }
 
 // readCold gives a task the cold bytes that the image needs. Values has checked them.
@@ -145,7 +156,10 @@ func (m *Image) nextDatabase() error {
 	}
 	if root := &m.space.databases[m.db].root; root.count > 0 {
 		head := binary.AppendUvarint([]byte{imageDatabase}, uint64(m.db))
-		m.todo = append(m.todo, task{tree: root}, task{bytes: head})
+		m.todo = append(m.todo, task{tree: new(*root)}, task{bytes: head})
+		if m.letsGo {
+			*root = child{}
+		}
 	}
 	m.db++
 	return nil
@@ -153,14 +167,13 @@ func (m *Image) nextDatabase() error {
 
 // open replaces the tree on top of todo by its content.
 func (m *Image) open() {
-	p := m.todo[len(m.todo)-1]
-	m.todo = m.todo[:len(m.todo)-1]
+	p := m.pop()
 	if p.tree.node == nil {
 		m.page(&p.tree.leaf, p.items)
 		return
 	}
 	for i := len(p.tree.node.children) - 1; i >= 0; i-- {
-		m.todo = append(m.todo, task{tree: &p.tree.node.children[i], items: p.items})
+		m.todo = append(m.todo, task{tree: new(p.tree.node.children[i]), items: p.items}) // a copy keeps no sibling
 	}
 }
 
@@ -215,7 +228,8 @@ func (m *Image) large(big *large) {
 		case b.isZeros():
 			m.add(imageZeros)
 		default:
-			m.add(binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte{imageColdBlock}, b.offset), b.hash)...)
+			head := binary.LittleEndian.AppendUint64([]byte{imageColdBlock}, b.offset)
+			m.add(binary.LittleEndian.AppendUint64(head, b.hash)...)
 			m.todo = append(m.todo, task{cold: big.text.address(i)})
 		}
 	}

@@ -175,7 +175,8 @@ func (in *reader) appendLeaf(b *builder, c *child) error {
 	if in.isStub || d.budget.StartBytes == 0 || in.totalBytes <= d.budget.StartBytes {
 		return nil
 	}
-	if d.isSpilling = true; in.newBytes < minReliefBytes && !d.budget.SpillsAll {
+	d.isSpilling = true
+	if in.newBytes < minReliefBytes && !d.budget.SpillsAll {
 		return nil
 	}
 	b.check.key = bytes.Clone(b.check.key) // its page may change
@@ -351,7 +352,8 @@ func (in *reader) items(f form) (*Items, error) {
 func (in *reader) pages(t *tree, f form) (end byte, err error) {
 	b := builder{t, checker{space: in.space, of: f}}
 	for err == nil {
-		switch end, err = in.r.ReadByte(); {
+		end, err = in.r.ReadByte()
+		switch {
 		case err != nil || end == imageItemsEnd || end == imageSums:
 			return end, err
 		case end == imagePage:

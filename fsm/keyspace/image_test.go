@@ -3,7 +3,9 @@ package keyspace
 import (
 	"bufio"
 	"bytes"
+	"runtime"
 	"testing"
+	"weak"
 
 	"pgregory.net/rapid"
 )
@@ -78,4 +80,25 @@ func FuzzRead(f *testing.F) {
 			t.Fatal(err)
 		}
 	})
+}
+
+func TestImageLetsGoOfWrittenPages(t *testing.T) {
+	s := filled(20_000, []byte("value"))
+	clone := s.Clone()
+	first, last := weak.Make(&clone.databases[0].root.first().page[0]), weak.Pointer[byte]{}
+	clone.databases[0].root.leaves(func(c *child) bool {
+		last = weak.Make(&c.page[0])
+		return true
+	})
+	s.Flush(0)
+	m := NewImage(clone)
+	m.LetGo()
+	if _, _, err := m.Next(nil, 100_000); err != nil {
+		t.Fatal(err)
+	}
+	runtime.GC()
+	if first.Value() != nil || last.Value() == nil {
+		t.Errorf("the first page is kept: %t; the last one: %t", first.Value() != nil, last.Value() != nil)
+	}
+	runtime.KeepAlive(m)
 }

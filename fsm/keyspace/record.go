@@ -166,7 +166,8 @@ func (l *leaf) decode(b []byte, r *Record) {
 		r.ExpireAt = int64(binary.LittleEndian.Uint64(fixed))
 	}
 	if head&headLarge != 0 {
-		if r.isStub = len(r.Short) == stubBytes; r.isStub {
+		r.isStub = len(r.Short) == stubBytes
+		if r.isStub {
 			return
 		}
 		big := l.largeOf(b, at)

@@ -118,7 +118,8 @@ func contentOfSpace(t *testing.T, s *Space) string {
 				defer again.Release()
 				own := again.EditItems(&Record{Items: it}, SortedSet)
 				own.indexMembers()
-				if own.members.totals.cold = it.members.totals.cold; own.members.totals != it.members.totals {
+				own.members.totals.cold = it.members.totals.cold
+				if own.members.totals != it.members.totals {
 					t.Fatal("the index of a sorted set differs from its items")
 				}
 			}

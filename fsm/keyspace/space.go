@@ -124,7 +124,7 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		key = append([]byte{}, r.Key...) // it may point into the replaced record
 	}
 	before := s.databases[db].totals.digest
-	s.databases[db].putAt(&s.generations, to, found, uint32(place), canonical(&s.generations, r))
+	s.databases[db].putAt(&s.generations, to, found, uint32(place), s.toStore(r))
 	s.wrote(db, place, before)
 	if key != nil {
 		s.relieve(db, place, key)

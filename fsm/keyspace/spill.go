@@ -28,29 +28,32 @@ type hand struct {
 
 // PinnedBytes estimates the part of Bytes that cannot leave the memory: keys, stubs and short values. It depends only
 // on the content.
-func (s *Space) PinnedBytes() int64 { return s.totals().pinned }
+func (s *Space) PinnedBytes() (n int64) {
+	for db := range s.databases {
+		n += s.databases[db].totals.pinned
+	}
+	return n
+}
 
 // ColdBytes estimates the part of Bytes that is not in the memory of this Space.
-func (s *Space) ColdBytes() int64 { return s.totals().cold }
-
-func (s *Space) totals() (t totals) {
+func (s *Space) ColdBytes() (n int64) {
 	for db := range s.databases {
-		t.add(s.databases[db].totals)
+		n += s.databases[db].totals.cold
 	}
-	return t
+	return n
 }
 
 // excessBytes returns how much more than its budget the Space has in memory.
 func (s *Space) excessBytes() int64 {
 	d := s.disk
-	if d.isSpilling = d.budget.StartBytes > 0 && s.Bytes() > d.budget.StartBytes; !d.isSpilling {
+	d.isSpilling = d.budget.StartBytes > 0 && s.Bytes() > d.budget.StartBytes
+	if !d.isSpilling {
 		return 0
 	}
-	t := s.totals()
 	if d.budget.SpillsAll {
-		t.pinned = 0
+		return s.Bytes()
 	}
-	return t.bytes - t.cold - t.pinned - d.budget.BufferBytes
+	return s.Bytes() - s.ColdBytes() - s.PinnedBytes() - d.budget.BufferBytes
 }
 
 const (
@@ -68,7 +71,8 @@ func (s *Space) Spill() (hasMore bool) {
 	grown := d.grownBytes
 	d.grownBytes = 0
 	excess := s.excessBytes()
-	if h.restBytes = max(0, min(h.restBytes, excess)); excess <= h.restBytes {
+	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
+	if excess <= 0 || excess <= h.restBytes && !d.budget.SpillsAll {
 		return false
 	}
 	p := spiller{space: s, leftBytes: spillStepBytes + 2*max(0, grown)}
@@ -186,25 +190,39 @@ func (p *spiller) wantsBlock(b block) bool {
 // record returns record i with a stub. It returns it unchanged if only its parts can be cold, or if there is no room.
 func (p *spiller) record(l *leaf, i int) Record {
 	b, r := l.page.record(i), l.recordAt(i)
-	value, flags := r.Short, uint16(0)
-	if r.isLarge() {
-		if !l.largeOf(b, layoutOf(b)).isWhole() {
-			return r
-		}
-		value, flags = r.Bytes(), stubIsLarge
-		if r.Items != nil {
-			value = r.Items.image(p.space)
-		}
+	if !r.isLarge() || l.largeOf(b, layoutOf(b)).isWhole() {
+		r.Key = slices.Clone(r.Key) // the new record overwrites the old one
+		p.giveStub(&r, l.totalsOf(b))
 	}
-	a, ok := p.append(value)
-	if !ok {
+	return r
+}
+
+// giveStub replaces the value of r, which has the totals t, unless there is no room.
+func (p *spiller) giveStub(r *Record, t totals) {
+	value, flags := r.Bytes(), uint16(0)
+	if r.isLarge() {
+		flags = stubIsLarge
+	}
+	if r.Items != nil {
+		value = r.Items.image(p.space)
+	}
+	if a, ok := p.append(value); ok {
+		s := appendStubHead(make([]byte, 0, stubBytes), a, flags, t.digest)
+		r.Short, r.Long, r.Items, r.isStub = binary.LittleEndian.AppendUint16(s, uint16(t.bytes)), nil, nil, true
+	}
+}
+
+// toStore returns the form in which Put stores r. While the Space spills, a new string gets a stub at once. In its page
+// it would make that grow and shrink again, which takes three times as long as the rest of a SET.
+func (s *Space) toStore(r *Record) *Record {
+	isNewString := r.Kind == String && len(r.Short) >= minColdBytes && len(r.Short) <= blockBytes
+	r = canonical(&s.generations, r)
+	if !s.disk.isSpilling || !isNewString || len(r.Key) > maxInline {
 		return r
 	}
-	t := l.totalsOf(b)
-	s := binary.LittleEndian.AppendUint16(appendStubHead(make([]byte, 0, stubBytes), a, flags, t.digest), uint16(t.bytes))
-	r.Key = slices.Clone(r.Key) // the new record overwrites the old one
-	r.Short, r.Long, r.Items, r.isStub = s, nil, nil, true
-	return r
+	stubbed := *r
+	(&spiller{space: s}).giveStub(&stubbed, r.totals())
+	return &stubbed
 }
 
 // parts spills blocks or leaves of a large record, and reports whether it has finished. r must be written afterwards.
@@ -318,7 +336,7 @@ func (l *leaf) isPlain() bool {
 const minReliefBytes = 1 << 20
 
 func (d *disk) needsRelief() bool {
-	return d.isSpilling && (d.grownBytes > max(d.budget.BufferBytes/4, minReliefBytes) || d.budget.SpillsAll)
+	return d.isSpilling && d.grownBytes > max(d.budget.BufferBytes/4, minReliefBytes) || d.budget.SpillsAll
 }
 
 // relieve is called after a change of t, which is it.tree or it.members.

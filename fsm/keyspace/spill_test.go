@@ -112,7 +112,8 @@ func TestNothingDependsOnWhatIsCold(t *testing.T) {
 				} else if clone != nil {
 					clone.Release()
 				}
-				if values.isFull = false; faults.IntN(5) == 0 {
+				values.isFull = false
+				if faults.IntN(5) == 0 {
 					cold.Space = loaded(t, cold.Space, budgets[faults.IntN(3)], faults.IntN(2) == 0)
 				}
 				if want, got := contentOfSpace(t, plain.Space), contentOfSpace(t, cold.Space); got != want {
@@ -217,7 +218,8 @@ func heapOf(c *child) (n int) {
 	for _, big := range c.larges() {
 		n += largeBytes + len(big.key)
 		if it := big.items; it != nil {
-			if n += itemsBytes + heapOf(&it.root); it.members != nil {
+			n += itemsBytes + heapOf(&it.root)
+			if it.members != nil {
 				n += heapOf(&it.members.root)
 			}
 		} else if big.text != nil {
@@ -268,7 +270,8 @@ func TestWhatNeedsNoValueReadsNone(t *testing.T) {
 func readAll(s *Space) (err error) {
 	defer CatchReadError(&err)
 	var r Record
-	if s.Find(0, []byte("k0"), &r); r.Kind == String {
+	s.Find(0, []byte("k0"), &r)
+	if r.Kind == String {
 		r.Bytes()
 		return nil
 	}
@@ -308,7 +311,8 @@ func TestAReadThatMayNotWaitNamesWhatItLacks(t *testing.T) {
 		misses := func() (missed bool) {
 			defer func() { missed = recover() == Miss{} }()
 			var r Record
-			if s.Find(0, []byte("k0"), &r); r.Kind != String {
+			s.Find(0, []byte("k0"), &r)
+			if r.Kind != String {
 				it := s.Items(&r)
 				r = it.At(it.Len() / 2)
 			}
@@ -318,7 +322,8 @@ func TestAReadThatMayNotWaitNamesWhatItLacks(t *testing.T) {
 		if !misses() {
 			t.Fatal("nothing is missing")
 		}
-		if s.FetchMissing()(); misses() || s.Waits() > 0 {
+		s.FetchMissing()()
+		if misses() || s.Waits() > 0 {
 			t.Errorf("a value is missing after the fetch, or there were %d waits", s.Waits())
 		}
 	})

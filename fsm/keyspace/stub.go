@@ -130,7 +130,6 @@ func (d *disk) load(r *Record) {
 func (s *Space) fill(r *Record, b []byte) (err error) {
 	was := stub(r.Short)
 	r.Short, r.isStub = nil, false
-	var big large
 	switch {
 	case !was.isLarge():
 		r.Short = b
@@ -142,17 +141,21 @@ func (s *Space) fill(r *Record, b []byte) (err error) {
 			return err
 		}
 	}
-	if was.isLarge() {
-		big.text, big.items = r.Long, r.Items
-		big.note(r)
-	} else {
-		var room [2*maxInline + 32]byte
-		big.totals = smallTotals(appendRecord(room[:0], r, 0))
-	}
-	if big.totals.digest != was.digest() || big.totals.bytes != was.bytes() {
+	if t := r.totals(); t.digest != was.digest() || t.bytes != was.bytes() {
 		return errDigest
 	}
 	return nil
+}
+
+// totals returns the totals of a canonical record with a short key.
+func (r *Record) totals() totals {
+	if r.isLarge() {
+		big := large{text: r.Long, items: r.Items}
+		big.note(r)
+		return big.totals
+	}
+	var room [2*maxInline + 32]byte
+	return smallTotals(appendRecord(room[:0], r, 0))
 }
 
 // A cold leaf has a page with one record of the kind coldLeaf. This record has the place and the key of the first

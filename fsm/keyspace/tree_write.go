@@ -56,7 +56,8 @@ func (c *child) appendLeaf(g *generations, l *child) (right *child) {
 	}
 	n := c.node
 	n.isSpilled = false
-	if right = n.children[len(n.children)-1].appendLeaf(g, l); right != nil {
+	right = n.children[len(n.children)-1].appendLeaf(g, l)
+	if right != nil {
 		const fullChildren = maxChildren * 3 / 4 // leaves room, so that the next changes do not split nodes
 		if len(n.children) >= fullChildren {
 			n = &node{made: g.current, from: []uint32{0}, children: []child{*right}}

@@ -27,7 +27,7 @@ const (
 
 // layers lists the packages from the lowest to the highest. A package may import only those before it.
 var layers = strings.Fields(`
-	internal/await internal/bigbytes internal/wire internal/glob internal/humanize
+	internal/await internal/bigbytes internal/wire internal/glob internal/humanize internal/heap
 	internal/tlsconf internal/connlimit internal/cli internal/tidy
 
 	metrics
@@ -42,7 +42,7 @@ var layers = strings.Fields(`
 	fsm/script/number fsm/script/pattern fsm/script/lua fsm/script/library fsm/script
 	fsm/access fsm/acl fsm/syntax fsm/command fsm/geo fsm/hll fsm
 
-	replica/changes replica/peer replica/machine replica
+	replica/changes replica/cold replica/peer replica/machine replica
 
 	server/netpoll server/config server/pubsub server/stats server/status server
 

@@ -1,13 +1,13 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/machine"
-	"redoubt/wal"
 )
 
 // snapshotRun is a snapshot that is being written.
@@ -15,8 +15,8 @@ type snapshotRun struct {
 	run    uint64
 	meta   raft.SnapshotMeta
 	view   *fsm.Store
-	state  *fsm.Snapshot
-	writer *wal.SnapshotWriter
+	writer *replica.SnapshotWriter
+	isOpen bool // the writer has created its file
 }
 
 func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Applier {
@@ -29,7 +29,7 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Failed:   func(f fsm.Failure) { panic(f.Cause) },
 		Answered: func(*machine.Batch) {},
 		Load: func(m raft.SnapshotMeta) (*fsm.Store, error) {
-			store, err := replica.LoadSnapshot(n.dir, m, n.storeConfig())
+			store, err := replica.LoadSnapshot(n.dir, n.values.Store, m, n.configWith(n.values))
 			if file, ok, _ := n.dir.Snapshot(m.Index, m.Term); ok { // LoadSnapshot reports the same error
 				n.snapshotBytes = file.Size
 			}
@@ -39,6 +39,7 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Accesses: func(report []byte) { n.postSoon(func(m *machine.Machine) { m.ReportAccesses(report) }) },
 		Start:    n.startSnapshot,
 		Drop:     n.snapshotDropped,
+		Later:    func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
 		Beside:   func(read func() machine.ApplyItem) { a.Round([]machine.ApplyItem{read()}) },
 	})
 	a.KeepsReplies = true
@@ -67,13 +68,14 @@ func (n *node) apply() {
 	for i := range items {
 		store := n.applier.Store()
 		limit := store.MaxMemoryOfNodes()
-		if !n.onDisk(func() error { return n.applier.Round(n.altered(items[i : i+1])) }) {
+		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(n.altered(items[i:i+1])), n.values.failure) }) {
 			return
 		}
 		n.w.oracle.limited(n, store, limit)
 		n.w.oracle.applied(n, items[i])
 	}
 	if report := n.report; report.Index > 0 {
+		n.w.Marks.ValueRead.reachIf(n.w.plan.Cold && n.values.Stats().Misses > 0)
 		n.w.Marks.KeyFellDue.reachIf(report.ExpiryMs > 0 && report.ExpiryMs <= n.nowMs())
 		n.w.Marks.ClockBehind.reachIf(n.applier.Store().Now() > n.nowMs())
 		n.post(func(m *machine.Machine) { m.AppliedTo(report) })
@@ -87,7 +89,7 @@ func (n *node) apply() {
 // startSnapshot begins to write a snapshot in pieces.
 func (n *node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store) {
 	n.w.oracle.snapshotMarks(n)
-	s := &snapshotRun{run: run, meta: meta, view: view, state: view.Snapshot()}
+	s := &snapshotRun{run: run, meta: meta, view: view, writer: replica.NewSnapshotWriter(n.dir, n.values.Store, view)}
 	n.snapshot = s
 	n.afterDisk(n.diskUs(), func() { n.snapshotPiece(s) })
 }
@@ -107,20 +109,14 @@ func (n *node) snapshotEnded(s *snapshotRun) {
 }
 
 func (n *node) writePiece(s *snapshotRun) error {
-	if s.writer == nil {
-		err := replica.RoomForSnapshot(n.dir, s.view, n.snapshotIndex, minFreeBytes)
-		if err == nil {
-			s.writer, err = n.dir.CreateSnapshot(s.meta, n.rng.Uint64())
-		}
-		if err != nil {
+	if !s.isOpen {
+		if err := s.writer.Create(s.meta, n.rng.Uint64(), n.snapshotIndex, minFreeBytes); err != nil {
 			return n.snapshotFailed(s, err)
 		}
+		s.isOpen = true
 	}
-	piece, last, err := s.state.Next(nil, n.w.plan.Knobs.PieceBytes)
+	last, err := s.writer.WritePiece(n.w.plan.Knobs.PieceBytes)
 	if err != nil {
-		return err
-	}
-	if _, err := s.writer.Write(piece); err != nil {
 		s.writer.Abort()
 		return n.snapshotFailed(s, err)
 	}
@@ -131,13 +127,11 @@ func (n *node) writePiece(s *snapshotRun) error {
 	if err != nil {
 		return n.snapshotFailed(s, err)
 	}
-	if err := n.dir.RemoveOldSnapshots(s.meta.Index, keepSnapshots); err != nil {
-		return err
-	}
 	n.w.Marks.SnapshotWritten.reach()
 	n.snapshotEnded(s)
 	n.snapshotBytes, n.snapshotIndex = file.Size, s.meta.Index
 	n.snapshotDone(s, true)
+	n.cleanSoon(s.writer)
 	n.w.gotSnapshot(n)
 	return nil
 }
@@ -161,7 +155,7 @@ func (n *node) snapshotDropped() {
 	}
 	n.w.Marks.SnapshotDropped.reach()
 	n.snapshotEnded(s)
-	if s.writer != nil {
+	if s.isOpen {
 		s.writer.Abort()
 	}
 	n.snapshotDone(s, false)

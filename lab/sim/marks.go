@@ -171,6 +171,10 @@ type Marks struct {
 	WaitingNodeGone             Mark `is:"a node whose clients were waiting stops"`
 	VictimsNamed                Mark `is:"a leader names the keys to evict"`
 	VictimsOfFormerLeader       Mark `is:"such an entry is applied when its leader has been replaced"`
+	ValueRead                   Mark `is:"a command needs a value from the disk"`
+	ThinSnapshotLoaded          Mark `is:"a node starts from a snapshot that leaves out values"`
+	ValuesFreed                 Mark `is:"a value file is deleted"`
+	ValuesCompacted             Mark `is:"value files are compacted"`
 	KeyFellDue                  Mark `is:"a key expires"`
 	ClockBehind                 Mark `is:"a leader's clock is behind the time of the log"`
 	CheckpointCompared          Mark `is:"states are compared through the log"`

@@ -30,7 +30,8 @@ func (n *node) sendSnapshot(id raft.NodeID, run uint64) {
 	_, term := n.machine.Core.Leader()
 	s := &shipment{from: n, to: n.w.node(id), fromProcess: n.processNo, run: run}
 	ok := n.onDisk(func() error {
-		file, exists, err := n.dir.LatestSnapshot()
+		file, exists, release, err := n.values.Files.SnapshotToSend()
+		defer release()
 		if err != nil || !exists {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	databases     = 2
 	keepSnapshots = 2
+	databases     = 2
 	minFreeBytes  = 64 << 10
 )
 
@@ -60,6 +60,9 @@ type process struct {
 	machine *machine.Machine
 	applier *machine.Applier
 	clock   leaseClock
+
+	values     *coldValues
+	isFlushDue bool
 
 	reference  reference
 	alteration alteration
@@ -169,14 +172,23 @@ func (n *node) boot() error {
 	}
 	n.w.oracle.recovered(n, rec, entries)
 	n.w.Marks.DamageHarmless.reachIf(n.damaged)
-	store := fsm.New(n.storeConfig())
-	if rec.Snapshot.Index > 0 {
-		if store, err = replica.LoadSnapshot(n.dir, rec.Snapshot, n.storeConfig()); err != nil {
-			return err
-		}
+	values, err := n.openValues()
+	if err != nil {
+		return err
 	}
+	store := fsm.New(n.configWith(values))
+	if rec.Snapshot.Index > 0 {
+		store, err = replica.LoadSnapshot(n.dir, values.Store, rec.Snapshot, n.configWith(values))
+	} else {
+		err = values.Files.RemoveUnused()
+	}
+	if err != nil {
+		return err
+	}
+	n.w.Marks.ThinSnapshotLoaded.reachIf(rec.SnapshotFile != nil && rec.SnapshotFile.IsThin)
 	n.process = &process{
 		log:     log,
+		values:  values,
 		clock:   n.newLeaseClock(),
 		onTick:  n.tick,
 		onTurn:  n.turn,

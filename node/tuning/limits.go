@@ -8,13 +8,13 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"syscall"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
 	"redoubt/internal/await"
+	"redoubt/internal/heap"
 	"redoubt/node/web"
 	"redoubt/server"
 	"redoubt/server/config"
@@ -31,9 +31,9 @@ func Fit(c *config.Settings, log *slog.Logger) error {
 	if err := fitClients(c, uint64(files.Cur), log); err != nil {
 		return err
 	}
+	LimitMemory(c.ProcessBytes, log)
+	c.FitHeap(heap.LimitBytes())
 	c.FitVolume()
-	limitMemory(log)
-	fitMemory(c)
 	return nil
 }
 
@@ -91,31 +91,21 @@ func fitClients(c *config.Settings, limit uint64, log *slog.Logger) error {
 	return nil
 }
 
-// limitMemory sets the memory limit of the Go runtime to nine tenths of the memory of the container
+// LimitMemory sets the memory limit of the Go runtime to nine tenths of the memory of the container
 // or machine. Without it, the heap could double before the next collection, and the kernel would
-// kill the node. GOMEMLIMIT and AUTOMEMLIMIT in the environment have priority.
-func limitMemory(log *slog.Logger) {
+// kill the node. GOMEMLIMIT and AUTOMEMLIMIT in the environment have priority. processBytes lowers the result of
+// all these, unless it is 0.
+func LimitMemory(processBytes int64, log *slog.Logger) {
 	limit, err := memlimit.Set(memlimit.WithProvider(memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)))
+	if own := processBytes / 10 * 9; own > 0 && own < debug.SetMemoryLimit(-1) {
+		debug.SetMemoryLimit(own)
+		limit, err = own, nil
+	}
 	if err != nil {
 		log.Warn("no limit for the heap", "event", "memory", "err", err)
 		return
 	}
 	log.Info("limit for the heap", "event", "memory", "bytes", limit)
-}
-
-// datasetFraction: by default, the data may use a quarter of the heap.
-const datasetFraction = 4
-
-// fitMemory derives the default of maxmemory from the heap limit. The rest of the heap is for the
-// buffers of clients, the newest part of the log, pages that change while a snapshot is written,
-// and garbage.
-func fitMemory(c *config.Settings) {
-	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
-		c.DefaultMemoryBytes = limit / datasetFraction
-	}
-	if c.Derives("maxmemory") {
-		c.MaxMemoryBytes = c.DefaultMemoryBytes
-	}
 }
 
 const (
@@ -132,10 +122,9 @@ func PaceGC(ctx context.Context) {
 		return
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(100))
-	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	for set := 100; ctx.Err() == nil; {
-		metrics.Read(live)
-		if percent := gcPercent(live[0].Value.Uint64()); percent < set*9/10 || percent > set*11/10 {
+		live, _ := heap.Live()
+		if percent := gcPercent(uint64(live)); percent < set*9/10 || percent > set*11/10 {
 			debug.SetGCPercent(percent)
 			set = percent
 		}

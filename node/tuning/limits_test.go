@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/internal/heap"
 	"redoubt/server/config"
 )
 
@@ -24,7 +25,7 @@ func TestHeapHasALimit(t *testing.T) {
 	before := debug.SetMemoryLimit(math.MaxInt64)
 	defer debug.SetMemoryLimit(before)
 	limit := func() int64 {
-		limitMemory(slog.New(slog.DiscardHandler))
+		LimitMemory(0, slog.New(slog.DiscardHandler))
 		return debug.SetMemoryLimit(-1)
 	}
 	t.Setenv("AUTOMEMLIMIT", "off")
@@ -56,7 +57,7 @@ func TestMaxmemoryFitsTheMemory(t *testing.T) {
 	} {
 		debug.SetMemoryLimit(c.heap)
 		got := load(t, c.args...)
-		fitMemory(got)
+		got.FitHeap(heap.LimitBytes())
 		if got.MaxMemoryBytes != c.want {
 			t.Errorf("a heap of %d and %q: maxmemory is %d, want %d", c.heap, c.args, got.MaxMemoryBytes, c.want)
 		}

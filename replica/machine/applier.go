@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -36,6 +37,8 @@ type Applier struct {
 
 	nextReportMs int64 // of accesses
 
+	mustSpill, isSpillQueued bool
+
 	checkpoints   checkpoints
 	compared      int
 	contradicted  uint64 // see Applied
@@ -61,6 +64,8 @@ type ApplierHooks struct {
 	History func(id string)
 	// Beside runs a read in another goroutine, and passes its result to a Round.
 	Beside func(read func() ApplyItem)
+	// Later passes an item to a later Round. It may be nil.
+	Later func(ApplyItem)
 	// Victims and Accesses must pass their results to Machine.Evict and Machine.ReportAccesses.
 	Victims  func(entry []byte)
 	Accesses func(report []byte)
@@ -79,7 +84,10 @@ type Applied struct {
 	ExpiryMs    int64  // date at which the next key expires, 0 = none
 	Import      fsm.ImportStats
 	MemoryBytes int64
-	// MemoryIsFull, NeedsVictims, HoldsViews and MaxMemoryOfNodes: see fsm.Store and fsm.Settings.
+	// For these, see fsm.Store and fsm.Settings.
+	PinnedBytes      int64
+	MaxPinnedBytes   int64
+	HasColdValues    bool
 	MemoryIsFull     bool
 	NeedsVictims     bool
 	HoldsViews       bool
@@ -152,17 +160,13 @@ func (a *Applier) Compared() int { return a.compared }
 func (a *Applier) Reply() []byte { return a.reply }
 
 // Round executes items in order. After an error the node must stop: a snapshot cannot be loaded,
-// the log needs another version, or it is ErrInterrupted.
+// a value cannot be read, the log needs another version, or it is ErrInterrupted.
 func (a *Applier) Round(items []ApplyItem) (err error) {
-	defer func() {
-		if a.store.WasInterrupted() { // other panics keep their stack
-			_ = recover()
-			err = ErrInterrupted
-		}
-	}()
+	defer a.catch(&err)
 	a.store.SetUptime(a.UpMs)
 	moved := false
 	for i, item := range items {
+		a.fetchForEntries(items, i)
 		a.prefetchEntries(items, i)
 		switch it := item.(type) {
 		case *ApplyEntry:
@@ -174,6 +178,12 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			}
 		case LocalRead:
 			a.read(it.Batch)
+		case fetchedRead:
+			a.tryRead(it.batch, it.fetches)
+		case LookAhead:
+			a.lookAhead(it.Entries)
+		case Spill:
+			a.mustSpill, a.isSpillQueued = a.store.Spill(), false
 		case EndView:
 			a.endView(it.View)
 		case *endRead:
@@ -195,10 +205,11 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 		case InstallSnapshot:
 			moved, err = true, a.install(it.Meta)
 		}
-		if err != nil {
+		if err = cmp.Or(err, a.store.ReadFailure()); err != nil {
 			return err
 		}
 	}
+	a.spillLater()
 	a.reportAccesses()
 	if moved {
 		a.hooks.Applied(a.state())
@@ -207,8 +218,17 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 	return nil
 }
 
+// catch must be deferred. It turns the panics that end an entry on purpose into errors. Others keep their stack.
+func (a *Applier) catch(err *error) {
+	if failure := a.store.ReadFailure(); failure != nil || a.store.WasInterrupted() {
+		_ = recover()
+		*err = cmp.Or(failure, ErrInterrupted)
+	}
+}
+
 // Replay applies entries for which no client waits. It calls no hook but Failed and History.
-func (a *Applier) Replay(entries ...raft.Entry) error {
+func (a *Applier) Replay(entries ...raft.Entry) (err error) {
+	defer a.catch(&err)
 	for _, e := range entries {
 		if err := a.entry(e, nil); err != nil {
 			return err
@@ -220,6 +240,7 @@ func (a *Applier) Replay(entries ...raft.Entry) error {
 
 func (a *Applier) install(meta raft.SnapshotMeta) error {
 	a.DropSnapshot()
+	a.store.DropKeys()
 	store, err := a.hooks.Load(meta)
 	if err != nil {
 		return fmt.Errorf("replica: load snapshot at index %d: %w", meta.Index, err)
@@ -246,6 +267,9 @@ func (a *Applier) state() Applied {
 		AheadMs:          a.store.AheadMs(),
 		Import:           a.store.Import(),
 		MemoryBytes:      a.store.MemoryBytes(),
+		PinnedBytes:      a.store.PinnedBytes(),
+		MaxPinnedBytes:   a.store.MaxPinnedBytes(),
+		HasColdValues:    a.store.HasColdValues(),
 		MemoryIsFull:     a.store.MemoryIsFull(),
 		NeedsVictims:     a.store.NeedsVictims(),
 		HoldsViews:       a.store.HoldsViews(),
@@ -287,6 +311,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	if b != nil {
 		a.answer(e, b)
 		a.wake()
+		a.mustSpill = a.store.Spill()
 		return nil
 	}
 	if cap(a.reply) > maxScratchBytes {
@@ -300,6 +325,7 @@ func (a *Applier) entry(e raft.Entry, b *Batch) error {
 	a.noteHistory()
 	a.waitsLate(e.Data)
 	a.wake()
+	a.mustSpill = a.store.Spill()
 	return nil
 }
 
@@ -362,8 +388,8 @@ func (a *Applier) endView(view *fsm.Store) {
 	}
 }
 
-// ApplyItem is one task of the applier: one of the types that follow, those of evict.go, or an endRead. Those
-// that each command causes are or hold only a pointer, so that the interface allocates nothing.
+// ApplyItem is one task of the applier: one of the types that follow, those of evict.go and cold.go, or an
+// endRead. Those that each command causes are or hold only a pointer, so that the interface allocates nothing.
 type ApplyItem interface{ isApplyItem() }
 
 // ApplyEntry applies a committed entry.

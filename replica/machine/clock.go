@@ -263,7 +263,7 @@ func (m *Machine) expireKeys() {
 // continueExpiry adds the next entry at once if the applier has left keys that are due, and has applied the
 // entry before. So writes of clients come in between. If nothing was removed, it waits for the next tick.
 func (m *Machine) continueExpiry(a *Applied) {
-	if a.ExpiryMs == 0 || a.ExpiryMs > a.DateMs || uint64(a.MemoryBytes) == m.memory.used || !m.Leads() {
+	if a.ExpiryMs == 0 || a.ExpiryMs > a.DateMs || uint64(a.MemoryBytes) == m.memory.data.used || !m.Leads() {
 		return
 	}
 	if _, term := m.Core.Leader(); m.expiryEntry.term != term || a.Index >= m.expiryEntry.index {

@@ -39,11 +39,17 @@ func (a *Applier) read(b *Batch) {
 		a.readView(b)
 		return
 	}
+	a.tryRead(b, 0)
+}
+
+// tryRead answers a batch if that is quick. fetches is how often the batch has stepped aside.
+func (a *Applier) tryRead(b *Batch, fetches int) {
 	a.seed++
-	limits := fsm.ReadLimits{Steps: int64(a.MaxReadSteps)}
+	limits := fsm.ReadLimits{Steps: int64(a.MaxReadSteps), MayNotWait: true}
 	switch settled, ok := b.read(a.store, a.seed, limits); {
 	case ok:
 		release(settled)
+	case a.stepAside(b, fetches):
 	case a.slow.isBusy:
 		a.enter(&a.fast, b)
 	default:

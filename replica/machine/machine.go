@@ -43,9 +43,12 @@ type Limits struct {
 	SampleEveryMs int64 // time between two reads that check readiness; 0 = a node with a leader has caught up
 	SnapshotAgeMs int64 // age of the newest snapshot after which the next is due; 0 = no limit
 
-	Tick           Micros
-	MaxElection    Micros // delays lengthen the election timeout up to this
-	MaxMemoryBytes uint64 // memory for data; 0 = no limit
+	Tick        Micros
+	MaxElection Micros // delays lengthen the election timeout up to this
+	// What the node can hold, see memory.go; 0 = no limit.
+	MaxMemoryBytes uint64 // data, while they must all be in memory
+	MaxDataBytes   uint64 // data from fsm.Level4 on; 0: MaxMemoryBytes
+	MaxPinnedBytes uint64
 
 	LongEntryBytes, PieceBytes int // a longer entry is sent in pieces of this size; 0 = the defaults
 }
@@ -334,7 +337,8 @@ func (m *Machine) IdleTicks() int {
 
 // Recovered records what the node has found on its disk: a state, and the newest entries after it.
 func (m *Machine) Recovered(store *fsm.Store, entries []raft.Entry) {
-	m.levels.inForce, m.memory.inForce = store.Level(), uint64(store.MaxMemoryOfNodes())
+	m.levels.inForce = store.Level()
+	m.memory.data.inForce, m.memory.pinned.inForce = uint64(store.MaxMemoryOfNodes()), uint64(store.MaxPinnedBytes())
 	m.appliedImport(store.Import())
 	m.reachedTime(store.Index(), store.Date())
 	m.loggedTime(entries)
@@ -369,7 +373,7 @@ func (m *Machine) AppliedTo(a Applied) {
 	m.appliedImport(a.Import)
 	m.reachedTime(a.DateIndex, a.DateMs)
 	m.continueExpiry(&a)
-	m.memory.inForce, m.memory.used = uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)
+	m.memory.applied(&a)
 	m.eviction.isDue, m.eviction.unmergedBytes = a.NeedsVictims, 0
 	m.askForVictims()
 	m.Core.Applied(a.Index)
@@ -405,6 +409,7 @@ func (m *Machine) Flush() Effects {
 	if out.Write != nil {
 		m.fx.Writes = append(m.fx.Writes, *out.Write)
 		m.loggedTime(out.Write.Entries)
+		m.lookAhead(out.Write)
 	}
 	for i := range out.Sends {
 		s := &out.Sends[i]
@@ -449,6 +454,9 @@ type heldMessage struct {
 // send sends a message when write number after is durable.
 func (m *Machine) send(msg *peer.Message, after uint64) {
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
+	if isFollowerReply(msg.Type) {
+		msg.MaxData, msg.MaxPinned = m.limits.MaxDataBytes, m.limits.MaxPinnedBytes
+	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)
 	if after > m.persisted && len(m.held) >= maxHeld && m.diskHangs() {

@@ -1,6 +1,7 @@
 package machine
 
 import (
+	"cmp"
 	"fmt"
 
 	"redoubt/fsm"
@@ -8,32 +9,42 @@ import (
 	"redoubt/replica/peer"
 )
 
-// memoryLimits are the memory limits of the members, in bytes of data; 0 = no limit. All members
-// hold the same data, so the smallest limit counts. Each follower reports its limit to the leader.
-// The leader writes the smallest one into the log, where it sets maxmemory (see fsm.Settings).
+// memoryLimits are the limits of the members, in bytes of data; 0 = no limit. All members hold the same data, so the
+// smallest limit counts. Each follower reports its limits to the leader. The leader writes the smallest ones into the
+// log (see fsm.Settings).
 type memoryLimits struct {
-	inForce uint64 // the limit in the state
-	used    uint64 // by the state
+	data          memoryLimit // for all data, wherever they lie
+	pinned        memoryLimit // for the part that must stay in memory; from fsm.Level4 on
+	hasColdValues bool
+	isFull        bool
 
 	// Only used by the leader.
 	heard byMember[memoryReport]
 	term  uint64
-	entry uint64 // the state must have this index before the limit changes
+	entry uint64 // the state must have this index before a limit changes
 }
+
+// memoryLimit is one limit in the state, and what the state uses of it.
+type memoryLimit struct{ inForce, used uint64 }
 
 type memoryReport struct {
-	limit uint64
-	upMs  int64
+	data, pinned uint64
+	upMs         int64
 }
 
-// memoryReportMs is how long the limit of a silent member counts. It covers a restart.
+// memoryReportMs is how long the limits of a silent member count. It covers a restart.
 const memoryReportMs = 60_000
+
+func (l *memoryLimits) applied(a *Applied) {
+	l.data = memoryLimit{uint64(a.MaxMemoryOfNodes), uint64(a.MemoryBytes)}
+	l.pinned = memoryLimit{uint64(a.MaxPinnedBytes), uint64(a.PinnedBytes)}
+	l.hasColdValues, l.isFull = a.HasColdValues, a.MemoryIsFull
+}
 
 // tooSmall reports whether a member's limit would lower the cluster's limit to less than the data
 // and an eighth. Then all nodes would evict keys or refuse writes because of this member.
 // A single node needs no such margin: it starts with a full cache after an import, and must get its limit.
-func (m *Machine) tooSmall(limit uint64) bool {
-	l := &m.memory
+func (m *Machine) tooSmall(l memoryLimit, limit uint64) bool {
 	needed := l.used
 	if len(m.Core.Members()) > 1 {
 		needed += l.used / 8
@@ -41,7 +52,7 @@ func (m *Machine) tooSmall(limit uint64) bool {
 	return limit > 0 && limit < needed && (l.inForce == 0 || limit < l.inForce)
 }
 
-// tickMemory writes the smallest limit into the log when it has changed, if this node is the
+// tickMemory writes the smallest limits into the log when they have changed, if this node is the
 // leader.
 func (m *Machine) tickMemory() {
 	l := &m.memory
@@ -56,56 +67,87 @@ func (m *Machine) tickMemory() {
 	if m.applied < l.entry {
 		return
 	}
-	least := uint64(0)
+	var data, pinned uint64
 	for _, member := range m.Core.Members() {
-		limit := m.memoryOf(member.ID)
-		if m.tooSmall(limit) {
-			limit = l.inForce
-		}
-		if limit > 0 && (least == 0 || limit < least) {
-			least = limit
-		}
+		report := m.memoryOf(member.ID)
+		data, pinned = m.lowered(l.data, data, report.data), m.lowered(l.pinned, pinned, report.pinned)
 	}
+	m.writeLimit(l.pinned, pinned, fsm.MaxPinnedEntry) // first, because the limit of the data relies on it
+	m.writeLimit(l.data, data, fsm.MaxMemoryEntry)
+}
+
+// lowered returns the least limit so far, after that of one more member.
+func (m *Machine) lowered(l memoryLimit, least, limit uint64) uint64 {
+	if m.tooSmall(l, limit) {
+		limit = l.inForce
+	}
+	return min(cmp.Or(least, limit), cmp.Or(limit, least))
+}
+
+func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64) []byte) {
 	if least == l.inForce {
 		return
 	}
-	if index, err := m.append(fsm.MaxMemoryEntry(int64(least))); err == nil {
-		l.entry = index
+	if index, err := m.append(entry(int64(least))); err == nil {
+		m.memory.entry = index
 	}
 }
 
-// memoryOf returns the limit of a member. Before its first report, this is the limit in the state.
-func (m *Machine) memoryOf(id raft.NodeID) uint64 {
+// reportOf returns the limits that count at the present level.
+func (m *Machine) reportOf(memory, data, pinned uint64) memoryReport {
+	if m.levels.inForce < fsm.Level4 {
+		return memoryReport{memory, 0, m.upMs()}
+	}
+	return memoryReport{cmp.Or(data, memory), pinned, m.upMs()}
+}
+
+// memoryOf returns the limits of a member. Before its first report, these are the limits in the state.
+func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	if id == m.Core.ID() {
-		return m.limits.MaxMemoryBytes
+		return m.reportOf(m.limits.MaxMemoryBytes, m.limits.MaxDataBytes, m.limits.MaxPinnedBytes)
 	}
 	report, known := m.memory.heard.find(id)
 	if !known {
-		report = memoryReport{m.memory.inForce, m.upMs()}
+		report = memoryReport{m.memory.data.inForce, m.memory.pinned.inForce, m.upMs()}
 		m.memory.heard.set(id, report)
 	}
 	if m.upMs()-report.upMs > memoryReportMs {
-		return 0
+		return memoryReport{}
 	}
-	return report.limit
+	return report
 }
 
-// heardMaxMemory records the limit that a member reports.
+// heardMaxMemory records the limits that a member reports.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if isFollowerReply(msg.Type) {
-		m.memory.heard.set(msg.From, memoryReport{msg.MaxMemory, m.upMs()})
+		m.memory.heard.set(msg.From, m.reportOf(msg.MaxMemory, msg.MaxData, msg.MaxPinned))
 	}
 }
 
-const problemMemory = "memory_too_small"
+const (
+	problemMemory = "memory_too_small"
+	problemPinned = "keys_fill_memory"
+)
 
 func (m *Machine) reportMemory() {
-	own := m.limits.MaxMemoryBytes
-	if !m.tooSmall(own) {
+	own, l := m.memoryOf(m.Core.ID()), &m.memory
+	switch {
+	case m.tooSmall(l.pinned, own.pinned):
+		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+			"this node has memory for %d bytes of keys and short values, and these take %d, so the cluster keeps its "+
+				"limit: give the node more memory", own.pinned, l.pinned.used)})
+	case m.tooSmall(l.data, own.data):
+		m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
+			"maxmemory of this node is %d bytes and the data takes %d, so the cluster keeps its limit: "+
+				"give the node more memory or a larger volume", own.data, l.data.used)})
+	default:
 		m.Resolve(problemMemory)
+	}
+	if !l.isFull || l.pinned.inForce == 0 || l.pinned.used <= l.pinned.inForce {
+		m.Resolve(problemPinned)
 		return
 	}
-	m.Raise(Problem{Name: problemMemory, Text: fmt.Sprintf(
-		"maxmemory of this node is %d bytes and the data takes %d, so the cluster keeps its limit: "+
-			"give the node more memory", own, m.memory.used)})
+	m.Raise(Problem{Name: problemPinned, Text: fmt.Sprintf(
+		"keys and short values take all %d bytes that the members have for them, so writes get OOM: "+
+			"delete keys, or give all members more memory", l.pinned.inForce)})
 }

@@ -36,10 +36,10 @@ func TestLowestMaxMemoryIsInTheLog(t *testing.T) {
 		{"n2", 0, 30, 31, memoryReportMs},
 		{"n2", 0, 100, 31, 1},
 	} {
-		m.memory.used = step.used
+		m.memory.data.used = step.used
 		m.UpMicros += 1000 * step.laterMs
 		deliver(m, step.from, term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, MaxMemory: uint64(step.says)})
-		m.applied, m.memory.inForce = 1000, uint64(store.MaxMemoryOfNodes())
+		m.applied, m.memory.data.inForce = 1000, uint64(store.MaxMemoryOfNodes())
 		m.tickMemory()
 		for _, w := range rest(m).Writes {
 			for _, e := range w.Entries {
@@ -56,7 +56,7 @@ func TestSingleNodeTakesAnyLimitThatHoldsItsData(t *testing.T) {
 	for limit, isTaken := range map[uint64]bool{99: false, 100: true} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(1)}})
 		lead(t, m)
-		m.limits.MaxMemoryBytes, m.applied, m.memory.used = limit, 1000, 100
+		m.limits.MaxMemoryBytes, m.applied, m.memory.data.used = limit, 1000, 100
 		before := m.Core.Status().LastIndex
 		m.tickMemory()
 		if got := m.Core.Status().LastIndex > before; got != isTaken {
@@ -68,10 +68,10 @@ func TestSingleNodeTakesAnyLimitThatHoldsItsData(t *testing.T) {
 // A leader that still applies its log does not know how large the data is.
 func TestSmallLeaderKeepsTheLimit(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-	m.limits.MaxMemoryBytes, m.memory.inForce = 30, 100
+	m.limits.MaxMemoryBytes, m.memory.data.inForce = 30, 100
 	lead(t, m)
 	m.tickMemory()
-	m.applied, m.memory.used = 1000, 40
+	m.applied, m.memory.data.used = 1000, 40
 	m.tickMemory()
 	if m.stamp.index != 0 || !m.Problems().Has(problemMemory) {
 		t.Errorf("wrote entry %d and shows %v, want no entry and a problem", m.stamp.index, m.Problems())

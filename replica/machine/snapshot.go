@@ -12,7 +12,7 @@ const entryOverheadBytes = 64
 // need the next snapshot immediately afterwards.
 const (
 	laggingKeepFactor   = 2 // × dueBytes
-	receivingKeepFactor = 8 // × Limits.SnapshotBytes, if that is more
+	receivingKeepFactor = 8 // × Limits.SnapshotBytes, or half of the data, if that is more
 )
 
 // snapshotState has what the machine knows about snapshots.
@@ -33,9 +33,13 @@ type snapshotState struct {
 	sending   map[raft.NodeID]uint64 // the newest transfer to each member
 }
 
-// dueBytes is the growth of the log after which a snapshot is due. It grows with the data. So
-// snapshots never write more than twice as many bytes as the log.
-func (m *Machine) dueBytes() int { return max(m.limits.SnapshotBytes, int(m.SnapshotFileBytes/2)) }
+// dueBytes is the growth of the log after which a snapshot is due. It grows with the data, so snapshots never write
+// more than the log. A thin snapshot is much smaller than its data, and writes less, as long as a restart replays no
+// more than a fifth of the data.
+func (m *Machine) dueBytes() int {
+	file := m.SnapshotFileBytes
+	return max(m.limits.SnapshotBytes, int(max(file, min(4*file, int64(m.memory.data.used/5)))))
+}
 
 // RequestSnapshot makes a snapshot due.
 func (m *Machine) RequestSnapshot() { m.snapshot.wanted = true }
@@ -103,7 +107,7 @@ func (m *Machine) compactLog() {
 	upTo := snap.Index
 	logBytes := m.Core.LogBytes()
 	lagging := laggingKeepFactor * m.dueBytes()
-	receiving := max(lagging, receivingKeepFactor*m.limits.SnapshotBytes)
+	receiving := max(lagging, receivingKeepFactor*m.limits.SnapshotBytes, int(m.memory.data.used/2))
 	for _, p := range m.Core.Status().Peers {
 		if p.State == raft.StateReplicate && p.Match >= snap.Index {
 			delete(m.snapshot.receiving, p.ID)

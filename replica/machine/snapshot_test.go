@@ -89,7 +89,7 @@ func TestEndOfAnOvertakenSnapshotIsIgnored(t *testing.T) {
 
 // The larger the last snapshot, the longer the log may grow before the next one.
 func TestSnapshotIsDueByTheSizeOfTheLog(t *testing.T) {
-	for fileBytes, due := range map[int64]int{0: 2000, 3000: 2000, 10_000: 5000} {
+	for fileBytes, due := range map[int64]int{0: 2000, 1500: 2000, 5000: 5000} {
 		m := newAlone(t)
 		m.applier.hooks.Start = func(uint64, raft.SnapshotMeta, *fsm.Store) {}
 		m.limits.SnapshotBytes, m.SnapshotFileBytes = 2000, fileBytes

@@ -52,6 +52,7 @@ func optionalNumbers(m *Message) []*uint64 {
 		&m.Versions.Seen.Run, &m.Versions.Seen.Writes,
 		&m.ClockMs,
 		&m.PromiseMicros,
+		&m.MaxData, &m.MaxPinned,
 	}
 }
 

@@ -13,12 +13,12 @@ import (
 // default could be more than the whole volume, and the node would never accept a write.
 const minFreeFraction = 10
 
-// FitVolume lowers the default of min-free-bytes on a small volume. If the size is unknown, the
-// default stays, and opening the directory will report the error.
+// dataFraction: by default, the data may take a third of the volume. Its files take up to twice as much.
+const dataFraction = 3
+
+// FitVolume derives the default of maxmemory, and lowers that of min-free-bytes on a small volume. If the size is
+// unknown, the defaults stay, and opening the directory will report the error.
 func (s *Settings) FitVolume() {
-	if s.Given("min-free-bytes") {
-		return
-	}
 	var st unix.Statfs_t
 	path := s.DataDir
 	for unix.Statfs(path, &st) != nil {
@@ -28,9 +28,33 @@ func (s *Settings) FitVolume() {
 		}
 		path = parent // the directory does not exist yet
 	}
-	if fitting := int64(st.Blocks) * int64(st.Bsize) / minFreeFraction; fitting < s.MinFreeBytes {
+	volumeBytes := int64(st.Blocks) * int64(st.Bsize)
+	if fitting := volumeBytes / minFreeFraction; fitting < s.MinFreeBytes && !s.Given("min-free-bytes") {
 		s.MinFreeBytes, s.origins["min-free-bytes"] = fitting, originDerived
 	}
+	if s.HeapBytes > 0 && volumeBytes > 0 && s.Derives("maxmemory") {
+		s.MaxMemoryBytes = volumeBytes / dataFraction
+	}
+}
+
+// heapFraction: a quarter of the heap is the measure for the limits of clients. Below command level 4 the data may
+// take that much.
+const heapFraction = 4
+
+// FitHeap derives the defaults that follow from the memory of the node; 0: it has no limit. FitVolume comes after it.
+func (s *Settings) FitHeap(heapBytes int64) {
+	s.HeapBytes, s.DefaultMemoryBytes = heapBytes, heapBytes/heapFraction
+	if s.Derives("maxmemory") {
+		s.MaxMemoryBytes = s.DefaultMemoryBytes
+	}
+}
+
+// MaxMemoryBelowLevel4 returns the limit for data that must all be in memory.
+func (s *Settings) MaxMemoryBelowLevel4() int64 {
+	if s.HeapBytes > 0 && !s.Given("maxmemory") {
+		return s.DefaultMemoryBytes
+	}
+	return s.MaxMemoryBytes
 }
 
 // DiskWarning returns why writes may be refused, or "" if there is enough space.

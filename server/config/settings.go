@@ -65,9 +65,10 @@ type Settings struct {
 	CommandTimeout     time.Duration `name:"command-timeout" placeholder:"DURATION" min:"10ms" max:"1h" default:"2s" help:"A command without a result after this time gets an error reply that says whether it may still be executed. Choose less than the read timeout of the clients (often 3 s), because clients repeat commands that get no reply."`
 	ShutdownTimeout    time.Duration `name:"shutdown-timeout" placeholder:"DURATION" max:"1h" default:"10s" seconds:"" live:"" help:"Maximum time between SIGTERM and exit. The node uses it to transfer leadership and to finish running commands."`
 
-	MaxMemoryBytes   int64         `name:"maxmemory" group:"Storage" placeholder:"BYTES" default:"0" shown:"a quarter of the heap limit" live:"" help:"Memory for data on this node; 0 = no limit. The lowest value of all members is the limit of the cluster, until CONFIG SET sets another one for the cluster. Above the limit, writes that may need memory are refused, or keys are evicted: see docs/OPERATIONS.md#memory."`
+	MaxMemoryBytes   int64         `name:"maxmemory" group:"Storage" placeholder:"BYTES" default:"0" shown:"a third of the volume" live:"" help:"Limit for the data on this node, in memory and on the disk together; 0 = no limit. The lowest value of all members is the limit of the cluster, until CONFIG SET sets another one for the cluster. Above the limit, writes that may need memory are refused, or keys are evicted: see docs/OPERATIONS.md#memory."`
 	Databases        int           `name:"databases" placeholder:"N" min:"1" max:"1024" default:"16" help:"Number of databases for SELECT. It must be the same on every node, and it can never change."`
-	SnapshotBytes    int64         `name:"snapshot-bytes" placeholder:"BYTES" min:"64kb" default:"64mb" help:"Take a snapshot when the log since the last one is larger than this and larger than half of that snapshot."`
+	ProcessBytes     int64         `name:"max-process-memory" placeholder:"BYTES" default:"0" shown:"that of the container or machine" help:"Use no more memory than this. Values that do not fit stay on the disk: see docs/OPERATIONS.md#memory."`
+	SnapshotBytes    int64         `name:"snapshot-bytes" placeholder:"BYTES" min:"64kb" default:"64mb" help:"Take a snapshot when the log since the last one is larger than this and larger than that snapshot."`
 	SnapshotInterval time.Duration `name:"snapshot-interval" placeholder:"DURATION" max:"720h" default:"1h" help:"Also take a snapshot when the last one is this old and there were writes since; 0s = never."`
 	MinFreeBytes     int64         `name:"min-free-bytes" placeholder:"BYTES" default:"128mb" shown:"128mb, or a tenth of a smaller disk" help:"A leader with less free disk space than this transfers leadership. If no majority of the members has this much, the cluster refuses writes. Reads continue."`
 	ChangesRetention Retention     `name:"changes-retention" placeholder:"BYTES|DURATION" default:"0" help:"How many changes of keys this node keeps for the feed of changes (docs/HTTP.md#changes): a size such as 1gb, or a time such as 24h; 0 = none. Each node has its own feed."`
@@ -123,7 +124,10 @@ type Derived struct {
 	MaxUnauthenticated int
 	// MaxConnections is how many connections the limit of open files allows; 0 = no limit.
 	MaxConnections int
-	// DefaultMemoryBytes is the default of MaxMemoryBytes. It depends on the machine's memory.
+	// HeapBytes is the memory that the node may use; 0 = no limit. It follows from the machine, or from ProcessBytes.
+	HeapBytes int64
+	// DefaultMemoryBytes is the part of that on which the limits of clients are based. Below command level 4 it is
+	// the default of MaxMemoryBytes.
 	DefaultMemoryBytes int64
 	// PlaceTimeout is how long a connection above MaxClients may wait before its first command.
 	PlaceTimeout time.Duration

@@ -15,6 +15,7 @@ import (
 	"redoubt/raft"
 	"redoubt/replica"
 	"redoubt/replica/changes"
+	"redoubt/replica/cold"
 	"redoubt/server/pubsub"
 )
 
@@ -48,6 +49,7 @@ func scrape(f *Figures, p Process) []*metrics.Scraped {
 	t.process(f, &p)
 	t.clients(&f.Clients)
 	t.keyspace(&f.Node.Store)
+	t.values(&f.Node.Values)
 	t.raft(&f.Node, p.Tick)
 	t.peers(&f.Node)
 	t.disk(&f.Node, &p)
@@ -144,6 +146,23 @@ func (t *table) keyspace(s *fsm.Stats) {
 	}
 	one(t, "redoubt_memory_used_bytes", "Estimated bytes of the data: used_memory.", s.MemoryBytes)
 	one(t, "redoubt_memory_max_bytes", "Configured memory limit, 0 for none.", s.Settings.MaxMemoryBytes())
+	one(t, "redoubt_memory_pinned_bytes", "The part of the data that must stay in memory: keys and short values.",
+		s.PinnedBytes)
+	one(t, "redoubt_memory_pinned_max_bytes", "The limit of the cluster for that part, 0 for none.",
+		s.Settings.MaxPinnedBytes())
+	one(t, "redoubt_memory_cold_bytes", "The part of the data that this node has on its disk.", s.ColdBytes)
+	one(t, "redoubt_value_blocking_reads_total", "Reads of the disk for which all other commands have waited.",
+		s.ColdWaits)
+}
+
+func (t *table) values(s *cold.Stats) {
+	one(t, "redoubt_value_cache_bytes", "Memory of the cache for values on the disk.", s.CacheBytes)
+	one(t, "redoubt_value_cache_hits_total", "Uses of a value in that cache.", s.Hits)
+	one(t, "redoubt_value_files", "Number of value files.", s.Files)
+	one(t, "redoubt_value_file_bytes", "Size of the value files, with values that are no longer needed.", s.FileBytes)
+	one(t, "redoubt_value_written_bytes_total", "Bytes of values that have left the memory.", s.WrittenBytes)
+	one(t, "redoubt_value_compacted_bytes_total", "Bytes that compaction of value files has written.", s.CompactedBytes)
+	one(t, "redoubt_value_freed_bytes_total", "Bytes by which cleaning has shrunk the value files.", s.FreedBytes)
 }
 
 func (t *table) raft(s *replica.Status, tick time.Duration) {

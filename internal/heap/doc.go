@@ -1,0 +1,2 @@
+// Package heap reads the limit and the size of the heap from the Go runtime. It changes nothing.
+package heap

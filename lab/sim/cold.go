@@ -1,0 +1,71 @@
+package sim
+
+import (
+	"redoubt/fsm"
+	"redoubt/replica"
+	"redoubt/replica/cold"
+	"redoubt/wal"
+)
+
+// In a plan with Cold, each process has its own memory: it spills nothing, all that it can, or only longer values. Its
+// cache and its files are tiny. The reference of the oracle keeps everything in memory.
+
+// coldValues are the value files of a process.
+type coldValues struct {
+	*cold.Store
+	budget  fsm.Budget
+	failure error // of a read
+}
+
+func (n *node) openValues() (v *coldValues, err error) {
+	v = &coldValues{}
+	var options cold.Options
+	if n.w.plan.Cold {
+		all := fsm.Budget{StartBytes: 1, SpillsAll: true}
+		v.budget = pick(n.rng, fsm.Budget{}, all, all, all, fsm.Budget{StartBytes: 1000, BufferBytes: 500})
+		options.CacheBytes, options.SegmentBytes = pick[int64](n.rng, 0, 500, 50_000), pick(n.rng, 1, 200)
+		options.Files = wal.ValueOptions{MinFileBytes: pick[int64](n.rng, 30, 300, 3000), Due: n.flushSoon}
+	}
+	if v.Store, err = cold.Open(n.dir, options); err == nil {
+		v.Failed = func(err error) { v.failure = err }
+	}
+	return v, err
+}
+
+// configWith returns the settings of the store of a process.
+func (n *node) configWith(v *coldValues) fsm.Config {
+	c := n.storeConfig()
+	c.Values, c.Budget = v.Values(), v.budget
+	return c
+}
+
+func (n *node) flushSoon() {
+	if !n.up() || n.isFlushDue {
+		return
+	}
+	n.isFlushDue = true
+	n.afterDisk(n.diskUs(), func() {
+		n.isFlushDue = false
+		n.onDisk(func() error {
+			if err := n.values.Files.Flush(); !wal.IsFull(err) {
+				return err
+			}
+			return nil
+		})
+	})
+}
+
+// cleanSoon lets other things happen between a snapshot and its cleaning.
+func (n *node) cleanSoon(w *replica.SnapshotWriter) {
+	if !n.w.plan.Cold {
+		return
+	}
+	n.afterDisk(n.exponential(20*n.w.plan.Knobs.DiskUs), func() {
+		files := n.values.Files
+		before := files.Stats()
+		if n.onDisk(func() error { return w.Clean(func() bool { return false }) }) {
+			n.w.Marks.ValuesCompacted.reachIf(files.Stats().CompactedBytes > before.CompactedBytes)
+			n.w.Marks.ValuesFreed.reachIf(files.Stats().FreedBytes > before.FreedBytes)
+		}
+	})
+}

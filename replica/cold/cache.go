@@ -1,0 +1,139 @@
+package cold
+
+import (
+	"encoding/binary"
+	"sync"
+)
+
+// cache is a FIFO queue with reinsertion, like the main queue of S3-FIFO (Yang and others 2023). A value that has
+// reached the end goes back to the beginning if it was used, and is dropped otherwise.
+//
+// The queue consists of large segments without pointers, so the garbage collector has little to do. The bytes of a
+// value never change, and no segment is used twice. So a reader needs no copy and no lock for them.
+type cache struct {
+	segmentBytes int
+
+	mu        sync.Mutex
+	maxBytes  int64
+	positions map[uint64]position // by the offset of a value
+	segments  [][]byte            // the oldest first
+	first     uint32              // the number of the oldest segment
+	hits      uint64
+}
+
+type position struct{ segment, at uint32 }
+
+// A value in a segment begins with its offset 8, its length 2 and its uses 1.
+const (
+	lengthAt  = 8
+	usesAt    = 10
+	headBytes = 11
+
+	// positionBytes is about the memory of one entry of the map.
+	positionBytes = 32
+
+	// A value stays if it has keptUses. So the read that has fetched it is not enough.
+	keptUses = 2
+	maxUses  = 4
+
+	defaultSegmentBytes = 256 << 10
+)
+
+func (c *cache) entry(p position) []byte { return c.segments[p.segment-c.first][p.at:] }
+
+func valueOf(entry []byte) []byte {
+	end := headBytes + int(binary.LittleEndian.Uint16(entry[lengthAt:]))
+	return entry[headBytes:end:end]
+}
+
+// get returns a value or nil, and counts a use if isUse is set.
+func (c *cache) get(offset uint64, isUse bool) []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p, ok := c.positions[offset]
+	if !ok {
+		return nil
+	}
+	entry := c.entry(p)
+	if isUse {
+		entry[usesAt] = min(entry[usesAt]+1, maxUses)
+		c.hits++
+	}
+	return valueOf(entry)
+}
+
+func (c *cache) forget(offset uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.positions, offset)
+}
+
+// put adds a copy of a value. The cache may pass its limit a little, so that no put takes long.
+func (c *cache) put(offset uint64, value []byte, uses byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, ok := c.positions[offset]; ok {
+		return
+	}
+	for i := 0; i < 2 && c.isOverLimit(); i++ {
+		c.dropOldest()
+	}
+	c.append(offset, value, uses)
+}
+
+func (c *cache) bytes() int64 {
+	return int64(len(c.segments))*int64(c.segmentBytes) + int64(len(c.positions))*positionBytes
+}
+
+// isOverLimit leaves the cache the segment that it fills.
+func (c *cache) isOverLimit() bool { return len(c.segments) > 1 && c.bytes() > c.maxBytes }
+
+func (c *cache) append(offset uint64, value []byte, uses byte) {
+	last := len(c.segments) - 1
+	if need := headBytes + len(value); last < 0 || len(c.segments[last])+need > cap(c.segments[last]) {
+		c.segments = append(c.segments, make([]byte, 0, max(need, c.segmentBytes)))
+		last++
+	}
+	b := c.segments[last]
+	c.positions[offset] = position{c.first + uint32(last), uint32(len(b))}
+	b = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(b, offset), uint16(len(value)))
+	c.segments[last] = append(append(b, uses), value...)
+}
+
+// dropOldest removes the oldest segment, and adds its used values again.
+func (c *cache) dropOldest() {
+	oldest, number := c.segments[0], c.first
+	c.segments[0], c.segments, c.first = nil, c.segments[1:], c.first+1
+	for at := 0; at < len(oldest); {
+		entry := oldest[at:]
+		offset, value := binary.LittleEndian.Uint64(entry), valueOf(entry)
+		switch p, ok := c.positions[offset]; {
+		case !ok || p != position{number, uint32(at)}:
+		case entry[usesAt] >= keptUses:
+			c.append(offset, value, entry[usesAt]-1)
+		default:
+			delete(c.positions, offset)
+		}
+		at += headBytes + len(value)
+	}
+}
+
+// setLimit returns when the cache is within the limit. Others can use it meanwhile.
+func (c *cache) setLimit(maxBytes int64) {
+	for isOver := true; isOver; {
+		c.mu.Lock()
+		c.maxBytes = maxBytes
+		isOver = c.isOverLimit()
+		if isOver {
+			c.dropOldest()
+		}
+		c.mu.Unlock()
+	}
+}
+
+// clear drops all values.
+func (c *cache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.positions, c.segments = map[uint64]position{}, nil
+}

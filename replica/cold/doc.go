@@ -1,0 +1,10 @@
+// Package cold keeps the values that a keyspace has spilled. It puts a cache before the value files of package wal,
+// and implements fsm.Values with both.
+//
+//	store.go  reads, prefetches and errors
+//	cache.go  the cache
+//
+// A value that is read stays in the cache, and does not return into its page. So a read changes no tree, views share
+// the cache, and values, leaves and blocks need only one rule. The page cache of the kernel could not do this: it keeps
+// pages of 4 KB, and in most of them only one value is in use.
+package cold

@@ -1,0 +1,196 @@
+package cold
+
+import (
+	"cmp"
+	"crypto/rand"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/wal"
+)
+
+// Options are all optional.
+type Options struct {
+	Files        wal.ValueOptions
+	CacheBytes   int64 // until SetCacheBytes
+	SegmentBytes int   // of the cache
+	// Go runs a read beside its caller. nil: one read comes after the other.
+	Go func(read func())
+	// Missed gets the duration of each read for a command. Any goroutine may call it.
+	Missed func(took time.Duration)
+}
+
+// maxParallelReads bounds the threads that wait for the disk. An SSD needs about so many reads to be busy.
+const maxParallelReads = 32
+
+// Store has the cold values of one node. It is safe for concurrent use.
+type Store struct {
+	Files *wal.ValueFiles
+	// Failed is called for each read that has failed or is damaged, before the reader gets the error. Set it before
+	// other goroutines use the Store.
+	Failed func(error)
+
+	options Options
+	cache   cache
+	readers chan struct{} // has one element for each prefetch that reads
+	misses  atomic.Uint64
+}
+
+// Open opens the value files of a data directory that the caller has locked.
+func Open(dir wal.Dir, o Options) (*Store, error) {
+	files, err := dir.OpenValues(o.Files)
+	if err != nil {
+		return nil, err
+	}
+	if o.Go == nil {
+		o.Go = func(read func()) { read() }
+	}
+	if o.Missed == nil {
+		o.Missed = func(time.Duration) {}
+	}
+	s := &Store{Files: files, Failed: func(error) {}, options: o, readers: make(chan struct{}, maxParallelReads)}
+	s.cache.segmentBytes, s.cache.maxBytes = cmp.Or(o.SegmentBytes, defaultSegmentBytes), o.CacheBytes
+	s.cache.clear()
+	return s, nil
+}
+
+// Budget returns how a keyspace uses a heap of some size; 0: no limit.
+//
+// All data stay in their pages while they take a third of the heap. They may need twice as much during a snapshot, and
+// their estimate may be a quarter too low.
+func Budget(heapBytes int64) fsm.Budget {
+	return fsm.Budget{StartBytes: heapBytes / 3, BufferBytes: heapBytes / 16}
+}
+
+// MaxPinnedBytes returns how much of a heap the keys may take. During a snapshot the cache gives them more.
+func MaxPinnedBytes(heapBytes int64) int64 { return heapBytes / 2 }
+
+// Scratch lets a program hold a state that is larger than its heap. It sets the Values and the Budget of c. The files
+// are in a directory, but have no names. They end with release, or when c is garbage.
+//
+// The default directory is $TMPDIR or else /var/tmp, because /tmp is often in memory.
+func Scratch(directory string, heapBytes int64, c *fsm.Config) (release func()) {
+	dir := wal.Dir{Path: cmp.Or(directory, os.Getenv("TMPDIR"), "/var/tmp"), FS: wal.OS()}
+	files := wal.ValueOptions{ScratchName: ".redoubt-" + rand.Text() + "-"}
+	s, _ := Open(dir, Options{Files: files, CacheBytes: heapBytes / 8}) // it reads nothing
+	c.Values, c.Budget = s.Values(), Budget(heapBytes)
+	return s.Files.Close
+}
+
+// SetCacheBytes returns when the cache is within a new limit.
+func (s *Store) SetCacheBytes(maxBytes int64) { s.cache.setLimit(maxBytes) }
+
+// Clear deletes all values, see wal.ValueFiles.RemoveAll.
+func (s *Store) Clear() error {
+	s.cache.clear()
+	return s.Files.RemoveAll()
+}
+
+// Stats are figures since the start of the process.
+type Stats struct {
+	wal.ValueStats
+	CacheBytes   int64
+	Hits, Misses uint64 // of commands in the cache
+}
+
+// Stats returns the current figures.
+func (s *Store) Stats() Stats {
+	stats := Stats{ValueStats: s.Files.Stats(), Misses: s.misses.Load()}
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	stats.CacheBytes, stats.Hits = s.cache.bytes(), s.cache.hits
+	return stats
+}
+
+// Values returns the Store for a keyspace that changes.
+func (s *Store) Values() fsm.Values { return values{store: s} }
+
+// values implements fsm.Values.
+type values struct {
+	store *Store
+	held  *wal.ValueSet // nil: the current files
+}
+
+func (v values) files() *wal.ValueSet {
+	if v.held != nil {
+		return v.held.Hold()
+	}
+	return v.store.Files.Hold()
+}
+
+func (v values) Hold() fsm.Values { return values{v.store, v.files()} }
+func (v values) Release()         { v.held.Release() }
+
+func (v values) Cached(a fsm.Address) []byte { return v.store.cache.get(a.Offset, true) }
+func (v values) IsCached(a fsm.Address) bool { return v.store.cache.get(a.Offset, false) != nil }
+func (v values) Forget(a fsm.Address)        { v.store.cache.forget(a.Offset) }
+
+// Append also puts the value into the cache. It was written not long ago, so it is probably in use.
+func (v values) Append(b []byte) (fsm.Address, bool) {
+	e, ok := v.store.Files.Append(b)
+	if ok {
+		v.store.cache.put(e.Offset, b, keptUses)
+	}
+	return fsm.Address(e), ok
+}
+
+func (v values) Read(a fsm.Address, keeps bool) ([]byte, error) {
+	if b := v.store.cache.get(a.Offset, false); b != nil {
+		return b, nil
+	}
+	files := v.files()
+	defer files.Release()
+	if keeps {
+		return v.store.fetch(files, a, 1)
+	}
+	return v.store.read(files, a)
+}
+
+func (s *Store) read(files *wal.ValueSet, a fsm.Address) ([]byte, error) {
+	b, err := files.Read(wal.Extent(a))
+	if err != nil {
+		s.Failed(err)
+	}
+	return b, err
+}
+
+// fetch reads a value into the cache.
+func (s *Store) fetch(files *wal.ValueSet, a fsm.Address, uses byte) ([]byte, error) {
+	began := time.Now()
+	b, err := s.read(files, a)
+	if err == nil {
+		s.cache.put(a.Offset, b, uses)
+	}
+	s.misses.Add(1)
+	s.options.Missed(time.Since(began))
+	return b, err
+}
+
+func (v values) Prefetch(addresses []fsm.Address) (wait func()) {
+	s, reads := v.store, new(sync.WaitGroup)
+	reads.Add(len(addresses))
+	for _, a := range addresses {
+		files := v.files()
+		s.options.Go(func() {
+			defer reads.Done()
+			defer files.Release()
+			s.readers <- struct{}{}
+			defer func() { <-s.readers }()
+			if !v.IsCached(a) {
+				_, _ = s.fetch(files, a, 0) // it has called Failed
+			}
+		})
+	}
+	return reads.Wait
+}
+
+func (v values) Damaged(a fsm.Address) error {
+	files := v.files()
+	defer files.Release()
+	err := files.Damaged(wal.Extent(a), "the value, or its copy in memory, does not match the digest of its key")
+	v.store.Failed(err)
+	return err
+}

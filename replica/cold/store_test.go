@@ -1,0 +1,85 @@
+package cold
+
+import (
+	"bytes"
+	"errors"
+	"math/rand/v2"
+	"os"
+	"testing"
+
+	"redoubt/fsm"
+	"redoubt/wal"
+)
+
+func valueAt(offset uint64) []byte { return bytes.Repeat([]byte{byte(offset)}, 900) }
+
+// 95 % of the reads go to a tenth of the values, and the cache has room for an eighth.
+func TestCacheKeepsWhatIsInUse(t *testing.T) {
+	const values, reads = 50_000, 100_000
+	c := cache{segmentBytes: 16 << 10, maxBytes: values / 8 * (900 + headBytes + positionBytes)}
+	c.clear()
+	rng, misses := rand.New(rand.NewPCG(1, 2)), 0
+	for i := range 2 * reads {
+		offset := rng.Uint64N(values / 10)
+		if rng.IntN(20) == 0 {
+			offset = values/10 + rng.Uint64N(values/10*9)
+		}
+		if c.get(offset, false) == nil {
+			c.put(offset, valueAt(offset), 0)
+			misses += i / reads
+		}
+		if b := c.get(offset, true); len(b) != 900 || b[0] != byte(offset) || b[899] != byte(offset) {
+			t.Fatalf("value %d is %q", offset, b)
+		}
+		if c.bytes() > c.maxBytes*101/100 {
+			t.Fatalf("the cache takes %d of %d bytes", c.bytes(), c.maxBytes)
+		}
+	}
+	if misses > reads*6/100 {
+		t.Errorf("%d of %d reads miss", misses, reads)
+	}
+	c.setLimit(c.maxBytes / 10)
+	if c.bytes() > c.maxBytes {
+		t.Errorf("the cache takes %d of %d bytes", c.bytes(), c.maxBytes)
+	}
+}
+
+func TestAViewOutlastsItsFiles(t *testing.T) {
+	s, err := Open(wal.Dir{Path: t.TempDir(), FS: wal.OS()}, Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Files.Close()
+	var failure error
+	s.Failed = func(err error) { failure = err }
+	a, _ := s.Values().Append(valueAt(7))
+	view := s.Values().Hold()
+	defer view.Release()
+	if err := s.Clear(); err != nil {
+		t.Fatal(err)
+	}
+	if b, err := view.Read(a, false); err != nil || !bytes.Equal(b, valueAt(7)) || view.IsCached(a) {
+		t.Errorf("a scan of the view reads %q, %v; cached: %t", b, err, view.IsCached(a))
+	}
+	s.Values().Prefetch([]fsm.Address{a})()
+	if !errors.As(failure, new(*wal.CorruptError)) {
+		t.Errorf("a prefetch of a value that is gone reports %v", failure)
+	}
+	view.Prefetch([]fsm.Address{a})()
+	if !view.IsCached(a) {
+		t.Error("the value is not in the cache after a prefetch")
+	}
+}
+
+func TestScratchLeavesNoFile(t *testing.T) {
+	dir, c := t.TempDir(), fsm.Config{}
+	defer Scratch(dir, 1<<20, &c)()
+	first, _ := c.Values.Append(valueAt(1))
+	for range 20_000 { // more than waits in memory
+		c.Values.Append(valueAt(2))
+	}
+	files, _ := os.ReadDir(dir)
+	if b, err := c.Values.Read(first, true); err != nil || !bytes.Equal(b, valueAt(1)) || len(files) > 0 {
+		t.Errorf("%q, %v; files: %v", b, err, files)
+	}
+}

@@ -1,0 +1,131 @@
+package replica
+
+import (
+	"fmt"
+	"syscall"
+
+	"redoubt/fsm"
+	"redoubt/raft"
+	"redoubt/replica/cold"
+	"redoubt/replica/machine"
+	"redoubt/wal"
+)
+
+// keepSnapshots is the number of snapshot files to keep. A follower may still receive the older
+// one.
+const keepSnapshots = 2
+
+// SnapshotWriter writes the snapshot of a view to the own data directory, piece by piece. The snapshot is thin if
+// there are value files. After Create, call Commit or Abort.
+type SnapshotWriter struct {
+	dir    wal.Dir
+	values *wal.ValueFiles
+	isThin bool
+	next   uint64 // the offset of the first value that is newer than the view
+
+	view   *fsm.Store
+	state  *fsm.Snapshot
+	piece  []byte
+	writer interface {
+		Write([]byte) (int, error)
+		Commit() (wal.SnapshotFile, error)
+		Abort()
+	}
+	file wal.SnapshotFile
+}
+
+// NewSnapshotWriter must be called before the state of the view changes again.
+func NewSnapshotWriter(dir wal.Dir, values *cold.Store, view *fsm.Store) *SnapshotWriter {
+	files := values.Files
+	return &SnapshotWriter{dir: dir, values: files, isThin: files.Stats().Files > 0, next: files.Next(), view: view}
+}
+
+func (w *SnapshotWriter) newState() *fsm.Snapshot {
+	if w.isThin {
+		return w.view.ThinSnapshot()
+	}
+	return w.view.Snapshot()
+}
+
+// errDoesNotFit: a snapshot was not begun.
+var errDoesNotFit = fmt.Errorf("replica: the snapshot would take the space that the log needs: %w", syscall.ENOSPC)
+
+// Create creates the file, if the snapshot fits on the disk. If space is short, it first deletes the snapshots before
+// the one with the index newest.
+func (w *SnapshotWriter) Create(meta raft.SnapshotMeta, random, newest, minFree uint64) (err error) {
+	if err := w.checkRoom(newest, minFree); err != nil {
+		return err
+	}
+	w.state = w.newState()
+	w.state.LetGo()
+	if w.isThin {
+		w.writer, err = w.values.CreateSnapshot(meta, random)
+	} else {
+		w.writer, err = w.dir.CreateSnapshot(meta, random)
+	}
+	return err
+}
+
+func (w *SnapshotWriter) checkRoom(newest, minFree uint64) error {
+	estimate := max(w.view.MemoryBytes()-w.view.ColdBytes(), w.view.PinnedBytes()) + w.view.LongEntryBytes()
+	free, err := w.dir.FreeBytes()
+	if err != nil || free >= minFree+2*uint64(estimate) {
+		return err
+	}
+	if err := w.dir.RemoveOldSnapshots(newest, 1); err != nil {
+		return err
+	}
+	if free, err = w.dir.FreeBytes(); err != nil {
+		return err
+	}
+	free += w.dir.BallastBytes()
+	// A small snapshot must be possible on a very full disk, because it frees the log.
+	room := int64(free - min(2*machine.ClosedBytes(minFree), free/2))
+	// An estimate that is too high would keep the log forever. So count the bytes.
+	const omittedBytes = 8
+	for state, last := w.newState(), false; !last; {
+		if w.piece, last, err = state.Next(w.piece[:0], snapshotPieceBytes); err != nil {
+			return err
+		}
+		room -= int64(len(w.piece) + omittedBytes*len(state.Omitted()))
+		if room < 0 {
+			return errDoesNotFit
+		}
+	}
+	return nil
+}
+
+// WritePiece writes up to about maxBytes, and reports whether they were the last.
+func (w *SnapshotWriter) WritePiece(maxBytes int) (last bool, err error) {
+	if w.piece, last, err = w.state.Next(w.piece[:0], maxBytes); err == nil {
+		_, err = w.writer.Write(w.piece)
+	}
+	for omitted := w.state.Omitted(); len(omitted) > 0 && err == nil; omitted = omitted[1:] {
+		err = w.writer.(*wal.ThinWriter).Omit(wal.Extent(omitted[0]))
+	}
+	return last, err
+}
+
+// Abort deletes the unfinished file.
+func (w *SnapshotWriter) Abort() { w.writer.Abort() }
+
+// Commit makes the snapshot durable, and deletes older ones.
+func (w *SnapshotWriter) Commit() (file wal.SnapshotFile, err error) {
+	w.view, w.state = nil, nil // Clean takes long, and must not keep old pages in memory
+	if w.file, err = w.writer.Commit(); err != nil {
+		return file, err
+	}
+	keep := keepSnapshots
+	if w.isThin { // Clean makes the older one useless
+		keep = 1
+	}
+	return w.file, w.dir.RemoveOldSnapshots(w.file.Meta.Index, keep)
+}
+
+// Clean frees the values that the committed snapshot does not need, see wal.ValueFiles.Clean.
+func (w *SnapshotWriter) Clean(isStopped func() bool) error {
+	if !w.isThin {
+		return nil
+	}
+	return w.values.Clean(w.file, w.next, isStopped)
+}

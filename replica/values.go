@@ -1,0 +1,119 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/replica/cold"
+	"redoubt/wal"
+)
+
+const (
+	// liveHeapPercent is the part of the heap that the cache fills up. The rest is for garbage.
+	liveHeapPercent = 82
+	// Above shortHeapPercent, the garbage collector runs nearly all the time.
+	shortHeapPercent = 92
+	// The cache keeps at least 1/minCacheDivisor of the heap, and begins with that.
+	minCacheDivisor = 32
+	// fitInterval is the time between two looks at the heap, while there are value files.
+	fitInterval = 50 * time.Millisecond
+)
+
+// openValues gives c.Store the value files of the directory, which must be locked.
+func (c *Config) openValues() (err error) {
+	due := make(chan struct{}, 1)
+	options := cold.Options{CacheBytes: c.HeapBytes / minCacheDivisor, Go: func(read func()) { go read() }}
+	options.Files.MinFileBytes = c.ValueFileBytes
+	options.Files.Due = func() {
+		select {
+		case due <- struct{}{}:
+		default:
+		}
+	}
+	if c.Metrics != nil {
+		options.Missed = func(took time.Duration) { c.Metrics.Values.ReadSeconds.Observe(took.Seconds()) }
+	}
+	if c.values, err = cold.Open(c.DataDir, options); err != nil {
+		return err
+	}
+	c.valuesDue, c.Store.Values = due, c.values.Values()
+	if c.Store.Budget == (fsm.Budget{}) {
+		c.Store.Budget = cold.Budget(c.HeapBytes)
+	}
+	return nil
+}
+
+func (c *Config) closeValues() {
+	if c.values != nil {
+		c.values.Files.Close()
+	}
+}
+
+// runValues writes the values that the applier has spilled, and fits the cache into the heap.
+func (n *Node) runValues() {
+	files, seenGC := n.config.values.Files, uint64(0)
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		select {
+		case <-n.quit:
+			return
+		case <-n.config.valuesDue:
+		case <-timer.C:
+		}
+		if err := files.Flush(); err != nil && !wal.IsFull(err) {
+			n.fence(err)
+		}
+		if files.Stats().Files == 0 {
+			n.config.values.SetCacheBytes(0)
+			seenGC = 0
+			continue
+		}
+		n.fitCache(&seenGC)
+		timer.Reset(fitInterval)
+	}
+}
+
+// fitCache gives the cache what nothing else needs. A snapshot or a slow client may need much, and nobody counts
+// all of that. So the garbage collector measures it.
+func (n *Node) fitCache(seenGC *uint64) {
+	c := &n.config
+	if c.LiveHeap == nil {
+		c.values.SetCacheBytes(c.HeapBytes / 4)
+		return
+	}
+	liveBytes, gc := c.LiveHeap()
+	if gc == *seenGC {
+		return
+	}
+	*seenGC = gc
+	otherBytes := liveBytes - c.values.Stats().CacheBytes
+	c.values.SetCacheBytes(max(c.HeapBytes/minCacheDivisor, c.HeapBytes/100*liveHeapPercent-otherBytes))
+}
+
+// cleanValues deletes and compacts value files after a snapshot.
+func (n *Node) cleanValues(w *SnapshotWriter) {
+	n.cleanings.Add(1)
+	n.wg.Go(func() {
+		defer n.cleanings.Add(-1)
+		if err := w.Clean(func() bool { return isClosed(n.quit) }); err != nil {
+			n.fence(err)
+		}
+	})
+}
+
+// PrepareRestart takes a snapshot if that is thin, and waits for it until ctx ends. It is much quicker to load than
+// the log is to apply.
+func (n *Node) PrepareRestart(ctx context.Context) {
+	if n.config.values.Files.Stats().Files > 0 {
+		_ = n.TakeSnapshot(ctx) // the log has everything
+	}
+}
+
+// checkValueFiles asks for a snapshot if the files have much garbage. Deletions make it with few bytes of log.
+func (n *Node) checkValueFiles() {
+	if n.cleanings.Load() == 0 && n.config.values.Files.NeedsCleaning(n.memory.Load()) {
+		n.post(snapshotWantedEvent{})
+	}
+}

@@ -1,0 +1,239 @@
+package wal
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+
+	"redoubt/raft"
+)
+
+// A thin snapshot leaves out the values that are in the value files. Its payload consists of parts, which each begin
+// with an unsigned varint n:
+//
+//	n is even  n/2 bytes of the state
+//	n is odd   a value of n/2 bytes is left out here; its offset follows as an unsigned varint
+//
+// It is only of use in its own directory. Other nodes get it with the values in their places, as a snapshot of
+// version 1.
+
+const thinSnapshotVersion = 2
+
+// ThinWriter writes one thin snapshot. Call Commit or Abort at the end.
+type ThinWriter struct {
+	*SnapshotWriter
+	values *ValueFiles
+}
+
+// CreateSnapshot is Dir.CreateSnapshot for a thin one.
+func (v *ValueFiles) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*ThinWriter, error) {
+	w, err := v.dir.createSnapshot(meta, random, thinSnapshotVersion)
+	return &ThinWriter{w, v}, err
+}
+
+// Write adds bytes of the state.
+func (w *ThinWriter) Write(p []byte) (int, error) {
+	var head [binary.MaxVarintLen64]byte
+	w.SnapshotWriter.Write(binary.AppendUvarint(head[:0], uint64(len(p))<<1)) // the next call returns its error
+	return w.SnapshotWriter.Write(p)
+}
+
+// Omit adds a value that is left out.
+func (w *ThinWriter) Omit(e Extent) error {
+	var part [2 * binary.MaxVarintLen64]byte
+	head := binary.AppendUvarint(part[:0], uint64(e.Length)<<1|1)
+	_, err := w.SnapshotWriter.Write(binary.AppendUvarint(head, e.Offset))
+	return err
+}
+
+// Commit makes the values durable, and then the snapshot.
+func (w *ThinWriter) Commit() (SnapshotFile, error) {
+	if err := w.values.Sync(); err != nil {
+		w.Abort()
+		return SnapshotFile{}, err
+	}
+	return w.SnapshotWriter.Commit()
+}
+
+// thinReader reads the state of a thin snapshot. For a value that is left out, it reads what fill returns.
+type thinReader struct {
+	r     *bufio.Reader
+	fill  func(Extent) ([]byte, error)
+	left  uint64 // of the current part of the state
+	value []byte
+}
+
+func newThinReader(payload io.Reader, fill func(Extent) ([]byte, error)) *thinReader {
+	return &thinReader{r: bufio.NewReaderSize(payload, 64<<10), fill: fill}
+}
+
+func (t *thinReader) Read(p []byte) (n int, err error) {
+	for t.left == 0 && len(t.value) == 0 {
+		if err := t.nextPart(); err != nil {
+			return 0, err
+		}
+	}
+	if len(t.value) > 0 {
+		n = copy(p, t.value)
+		t.value = t.value[n:]
+		return n, nil
+	}
+	n, err = t.r.Read(p[:min(uint64(len(p)), t.left)])
+	t.left -= uint64(n)
+	return n, withinPart(err)
+}
+
+func (t *thinReader) nextPart() error {
+	n, err := binary.ReadUvarint(t.r)
+	if err != nil || n&1 == 0 {
+		t.left = n >> 1
+		return err
+	}
+	offset, err := binary.ReadUvarint(t.r)
+	if err == nil {
+		t.value, err = t.fill(Extent{offset, int(uint32(n >> 1))})
+	}
+	return withinPart(err)
+}
+
+func withinPart(err error) error {
+	if err == io.EOF {
+		return io.ErrUnexpectedEOF
+	}
+	return err
+}
+
+// eachOmitted visits the values that a thin snapshot leaves out, until visit fails.
+func (f SnapshotFile) eachOmitted(visit func(Extent) error) error {
+	_, err := f.stateBytes(visit)
+	return err
+}
+
+// stateBytes is eachOmitted, and also returns the number of bytes that are not left out.
+func (f SnapshotFile) stateBytes(visit func(Extent) error) (int64, error) {
+	r, err := f.Open()
+	if err != nil {
+		return 0, err
+	}
+	defer r.Close()
+	return io.Copy(io.Discard, newThinReader(r, func(e Extent) ([]byte, error) { return nil, visit(e) }))
+}
+
+// StateOf returns the state in the payload of a thin snapshot, without its values. If a file lacks one of them, Read
+// returns a *CorruptError.
+func (v *ValueFiles) StateOf(payload io.Reader) io.Reader {
+	return newThinReader(payload, func(e Extent) ([]byte, error) {
+		v.mu.Lock()
+		defer v.mu.Unlock()
+		i, _, err := v.set.locate(e)
+		if err == nil {
+			v.set.files[i].isUnused = false
+		}
+		return nil, err
+	})
+}
+
+// SnapshotToSend is Dir.LatestSnapshot for another node. If that is thin, the result is a file that exists only while
+// it is read: it has the values, too. The caller must call release when it needs the file no more.
+func (v *ValueFiles) SnapshotToSend() (file SnapshotFile, exists bool, release func(), err error) {
+	for {
+		file, exists, err = v.dir.LatestSnapshot()
+		if !file.IsThin {
+			return file, exists, func() {}, err
+		}
+		set := v.Hold()
+		newest, _, err := v.dir.LatestSnapshot()
+		if err == nil && newest.Path == file.Path { // so no later snapshot has cleaned the files before Hold
+			if file, err = file.expanded(set); err == nil {
+				return file, true, set.Release, nil
+			}
+		}
+		set.Release()
+		if err != nil {
+			return SnapshotFile{}, false, func() {}, err
+		}
+	}
+}
+
+func (f SnapshotFile) expanded(values *ValueSet) (SnapshotFile, error) {
+	var valueBytes int64
+	payload, err := f.stateBytes(func(e Extent) error {
+		valueBytes += int64(e.Length)
+		return nil
+	})
+	payload += valueBytes
+	chunks := (payload + snapshotChunkBytes - 1) / snapshotChunkBytes
+	header := appendSnapshotHeader(nil, snapshotVersion, 0, f.Meta)
+	f.Size = int64(len(header)) + chunks*chunkHeaderBytes + payload + snapshotTrailerBytes
+	f.IsThin, f.values = false, values
+	return f, err
+}
+
+// expansion makes the bytes of an expanded snapshot. They are the same each time, so a transfer can continue. To go
+// back, it begins again.
+type expansion struct {
+	thin   RawSnapshot
+	path   string
+	values *ValueSet
+
+	state   io.Reader // nil: not begun
+	encoder *SnapshotEncoder
+	made    bytes.Buffer // from offset on
+	offset  int64
+	isAtEnd bool
+	read    int64 // the position of Read
+}
+
+func (x *expansion) Close() error { return x.thin.Close() }
+
+func (x *expansion) Read(p []byte) (int, error) {
+	n, err := x.ReadAt(p, x.read)
+	x.read += int64(n)
+	return n, err
+}
+
+func (x *expansion) ReadAt(p []byte, offset int64) (n int, err error) {
+	if x.state == nil || offset < x.offset {
+		err = x.begin()
+	}
+	for err == nil && n < len(p) {
+		x.offset += int64(len(x.made.Next(int(min(max(0, offset-x.offset), int64(x.made.Len()))))))
+		if x.made.Len() == 0 {
+			err = x.makeMore()
+			continue
+		}
+		copied := copy(p[n:], x.made.Next(len(p)-n))
+		n, x.offset = n+copied, x.offset+int64(copied)
+	}
+	return n, err
+}
+
+func (x *expansion) begin() error {
+	x.state, x.offset, x.isAtEnd = nil, 0, false
+	x.made.Reset()
+	r, err := ReadSnapshot(io.NewSectionReader(x.thin, 0, 1<<62), x.path)
+	if err != nil {
+		return err
+	}
+	if x.encoder, err = EncodeSnapshot(&x.made, r.header.meta, r.header.random); err == nil {
+		x.state = newThinReader(r, x.values.Read)
+	}
+	return err
+}
+
+func (x *expansion) makeMore() error {
+	if x.isAtEnd {
+		return io.EOF
+	}
+	_, err := io.CopyN(x.encoder, x.state, snapshotChunkBytes)
+	x.isAtEnd = errors.Is(err, io.EOF)
+	if x.isAtEnd {
+		return x.encoder.End()
+	}
+	if err != nil {
+		x.state = nil
+	}
+	return err
+}

@@ -1,0 +1,419 @@
+package wal
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"os"
+	"slices"
+	"sync"
+)
+
+// Extent is a value in the value files. Its offset never changes, also not when its file is compacted.
+type Extent struct {
+	Offset uint64
+	Length int
+}
+
+const (
+	valuesName = "values"
+	// valueSumBytes is the checksum after each value. It covers the offset, too.
+	valueSumBytes = 4
+
+	valueBufferBytes = 256 << 10
+	// maxPendingBytes bounds the values that wait for the disk. Above it, Append writes them itself.
+	maxPendingBytes = 16 << 20
+
+	// A file has a part of all values, so there are some hundreds of files at most up to a terabyte.
+	valueFileShare           = 32
+	defaultMinValueFileBytes = 32 << 20
+	maxValueFileBytes        = 1 << 30
+)
+
+// stored returns the number of bytes that a value takes in its file.
+func (e Extent) stored() uint64 { return uint64(e.Length) + valueSumBytes }
+
+func valueSum(offset uint64, value []byte) uint32 {
+	return crc32.Update(uint32(offset^offset>>32), castagnoli, value)
+}
+
+// ValueOptions are all optional.
+type ValueOptions struct {
+	MinFileBytes int64
+	// Due is called when Flush has something to do. It must not block.
+	Due func()
+	// ScratchName is for a program that needs the values only while it runs. It must be unique in the directory. Such
+	// files are deleted as soon as they are open.
+	ScratchName string
+}
+
+// ValueFiles keep the values that are not in memory. All methods are safe for concurrent use.
+type ValueFiles struct {
+	dir     Dir
+	options ValueOptions
+
+	cleaning     sync.Mutex // held by Clean
+	cleanedIndex uint64     // of its newest snapshot
+
+	writing sync.Mutex // held while files are written, synced or replaced; it comes before mu
+	// Guarded by writing.
+	unsyncedBytes int64
+	hasNewNames   bool
+
+	mu      sync.Mutex
+	set     *ValueSet
+	active  *valueFile     // gets new values; nil: the next one begins a file
+	next    uint64         // offset of the next value
+	pending []*valueBuffer // not written yet, in order
+	isFull  bool           // the last write has found no room
+	err     error
+	stats   ValueStats
+
+	// retired are files that nobody reads any more. Flush closes them: to free their blocks takes long.
+	retired   []File
+	leftovers []string // names that the last process has not deleted
+}
+
+// ValueStats are figures since the start of the process.
+type ValueStats struct {
+	Files          int
+	FileBytes      int64 // with values that are no longer needed
+	WrittenBytes   int64 // of new values
+	CompactedBytes int64 // that Clean has copied
+	FreedBytes     int64
+}
+
+// valueBuffer has values that follow each other in one file.
+type valueBuffer struct {
+	file     *valueFile
+	offset   uint64
+	bytes    []byte
+	isClosed bool // it gets no more values
+}
+
+// Append stores a copy of a value. It is durable after Sync. ok is false while the disk is full, and after an error.
+func (v *ValueFiles) Append(value []byte) (e Extent, ok bool) {
+	if v.isBehind() {
+		_ = v.Flush() // v.err or v.isFull has the result
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.isFull || v.err != nil {
+		return e, false
+	}
+	e = Extent{v.next, len(value)}
+	b := v.bufferFor(int(e.stored()))
+	b.bytes = binary.LittleEndian.AppendUint32(append(b.bytes, value...), valueSum(e.Offset, value))
+	v.next += e.stored()
+	b.file.end, b.file.size = v.next, b.file.size+int64(e.stored())
+	v.stats.FileBytes += int64(e.stored())
+	v.stats.WrittenBytes += int64(e.stored())
+	return e, true
+}
+
+func (v *ValueFiles) isBehind() bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return len(v.pending) > maxPendingBytes/valueBufferBytes && !v.isFull
+}
+
+// fileBytes returns the size at which a file is full.
+func (v *ValueFiles) fileBytes() int64 {
+	return min(max(v.stats.FileBytes/valueFileShare, v.options.MinFileBytes), maxValueFileBytes)
+}
+
+// bufferFor returns a buffer with room for n bytes at the next offset.
+func (v *ValueFiles) bufferFor(n int) *valueBuffer {
+	if v.active == nil || v.active.size >= v.fileBytes() {
+		v.active = &valueFile{first: v.next, end: v.next, name: appendedName(v.next)}
+		v.useFiles(append(slices.Clone(v.set.files), v.active))
+	}
+	if len(v.pending) > 0 {
+		b := v.pending[len(v.pending)-1]
+		if !b.isClosed && b.file == v.active && len(b.bytes)+n <= cap(b.bytes) {
+			return b
+		}
+		b.isClosed = true
+		v.options.Due()
+	}
+	b := &valueBuffer{file: v.active, offset: v.next}
+	b.bytes = make([]byte, 0, max(n, int(min(valueBufferBytes, v.options.MinFileBytes))))
+	v.pending = append(v.pending, b)
+	return b
+}
+
+// Next returns the offset of the next value.
+func (v *ValueFiles) Next() uint64 {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.next
+}
+
+// Stats returns the current figures.
+func (v *ValueFiles) Stats() ValueStats {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	s := v.stats
+	s.Files = len(v.set.files)
+	return s
+}
+
+// Flush writes the buffers that are full. On a full disk it may be called again: the bytes stay in memory, and no sync
+// has failed. Any other error is final, as in the log.
+func (v *ValueFiles) Flush() error {
+	v.closeRetired()
+	v.writing.Lock()
+	defer v.writing.Unlock()
+	return v.flush(false)
+}
+
+func (v *ValueFiles) closeRetired() {
+	v.mu.Lock()
+	retired := v.retired
+	v.retired = nil
+	v.mu.Unlock()
+	for _, file := range retired {
+		file.Close() // its content is durable or garbage
+	}
+}
+
+// Sync makes all values durable. Errors are as for Flush.
+func (v *ValueFiles) Sync() error {
+	v.writing.Lock()
+	defer v.writing.Unlock()
+	if err := v.flush(true); err != nil {
+		return err
+	}
+	return v.syncFiles()
+}
+
+func (v *ValueFiles) flush(all bool) error {
+	v.mu.Lock()
+	due, err := slices.Clone(v.pending), v.err
+	if last := len(due) - 1; last >= 0 && (all || v.isFull) {
+		due[last].isClosed = true
+	} else if last >= 0 && !due[last].isClosed {
+		due = due[:last]
+	}
+	v.mu.Unlock()
+	for ; err == nil && len(due) > 0; due = due[1:] {
+		if err = v.write(due[0]); err == nil && v.unsyncedBytes >= snapshotSyncBytes {
+			err = v.syncFiles() // so the next sync of the log does not wait for much, and few pages are dirty
+		}
+	}
+	return err
+}
+
+// write writes the oldest buffer.
+func (v *ValueFiles) write(b *valueBuffer) error {
+	var err error
+	f := b.file
+	if f.file == nil {
+		err = v.create(f)
+	}
+	if err == nil {
+		f.isDirty = true
+		_, err = f.file.WriteAt(b.bytes, int64(b.offset-f.first))
+	}
+	if err != nil && !IsFull(err) {
+		return v.poison(err)
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.isFull = err != nil
+	if !v.isFull {
+		v.pending = slices.Delete(v.pending, 0, 1)
+		v.unsyncedBytes += int64(len(b.bytes))
+	}
+	return wrapValues(err)
+}
+
+func (v *ValueFiles) create(f *valueFile) error {
+	if err := makeDir(v.dir.FS, v.folder()); err != nil {
+		return err
+	}
+	file, err := v.dir.FS.OpenFile(v.path(f.name), os.O_CREATE|os.O_EXCL|os.O_RDWR, filePerm)
+	if err != nil {
+		return err
+	}
+	f.file, v.hasNewNames = file, true // readers find the values in pending until the write has ended
+	if v.options.ScratchName != "" {
+		return v.dir.FS.Remove(v.path(f.name))
+	}
+	return nil
+}
+
+func (v *ValueFiles) syncFiles() error {
+	set := v.Hold()
+	defer set.Release()
+	for _, f := range set.files {
+		if !f.isDirty {
+			continue
+		}
+		if err := f.file.Datasync(); err != nil {
+			return v.poison(err)
+		}
+		f.isDirty = false
+	}
+	if v.hasNewNames {
+		if err := v.dir.FS.SyncDir(v.folder()); err != nil {
+			return v.poison(err)
+		}
+	}
+	v.unsyncedBytes, v.hasNewNames = 0, false
+	return nil
+}
+
+func (v *ValueFiles) poison(err error) error {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if IsTransient(err) { // nobody must take a failed sync for a full disk, and try again
+		err = errors.New(err.Error())
+	}
+	v.err = cmp.Or(v.err, fmt.Errorf("%w: values: %w", ErrPoisoned, err))
+	return v.err
+}
+
+func wrapValues(err error) error { return wrapAs("wal: values", err) }
+
+// Close closes the files that no ValueSet holds. It writes nothing: only a snapshot makes values matter.
+func (v *ValueFiles) Close() {
+	defer v.closeRetired()
+	v.writing.Lock()
+	defer v.writing.Unlock()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.err, v.active = cmp.Or(v.err, ErrClosed), nil
+	v.useFiles(nil)
+}
+
+// ValueSet is the files of one moment. They stay readable while it is held, also if they are deleted.
+type ValueSet struct {
+	owner   *ValueFiles
+	files   []*valueFile // ascending
+	holders int
+}
+
+// useFiles replaces the current set. The caller holds v.mu.
+func (v *ValueFiles) useFiles(files []*valueFile) {
+	old := v.set
+	v.set, v.stats.FileBytes = &ValueSet{owner: v, files: files, holders: 1}, 0
+	for _, f := range files {
+		f.sets++
+		v.stats.FileBytes += f.size
+	}
+	if old != nil {
+		old.release()
+	}
+}
+
+// Hold returns the current files. They have all values that were appended so far and are still needed.
+func (v *ValueFiles) Hold() *ValueSet {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.set.holders++
+	return v.set
+}
+
+// Hold needs one more Release.
+func (s *ValueSet) Hold() *ValueSet {
+	s.owner.mu.Lock()
+	defer s.owner.mu.Unlock()
+	s.holders++
+	return s
+}
+
+// Release must be called once for each Hold.
+func (s *ValueSet) Release() {
+	s.owner.mu.Lock()
+	defer s.owner.mu.Unlock()
+	s.release()
+}
+
+func (s *ValueSet) release() {
+	s.holders--
+	if s.holders > 0 {
+		return
+	}
+	for _, f := range s.files {
+		f.sets--
+		if f.sets == 0 && f.file != nil {
+			s.owner.retired = append(s.owner.retired, f.file)
+			s.owner.options.Due()
+		}
+	}
+}
+
+// find returns the position of the file whose range may have an offset, or -1.
+func (s *ValueSet) find(offset uint64) int {
+	i, isFirst := slices.BinarySearchFunc(s.files, offset, func(f *valueFile, offset uint64) int {
+		return cmp.Compare(f.first, offset)
+	})
+	if isFirst {
+		return i
+	}
+	return i - 1
+}
+
+// locate returns the position of the file of a value, and where the value is in that. The caller holds mu.
+func (s *ValueSet) locate(e Extent) (i int, at int64, err error) {
+	v := s.owner
+	i = s.find(e.Offset)
+	if i < 0 {
+		return 0, 0, corrupt(v.folder(), 0, "no file has the value at offset %#x", e.Offset)
+	}
+	at, ok := s.files[i].position(e)
+	if !ok {
+		return 0, 0, corrupt(v.path(s.files[i].name), s.files[i].size,
+			"neither this file nor the next has the value at offset %#x", e.Offset)
+	}
+	return i, at, nil
+}
+
+// Read returns a value in new memory. If it is damaged, the error is a *CorruptError.
+func (s *ValueSet) Read(e Extent) ([]byte, error) {
+	v, b := s.owner, make([]byte, e.stored())
+	v.mu.Lock()
+	i, at, err := s.locate(e)
+	isPending := err == nil && v.copyPending(e, b)
+	v.mu.Unlock()
+	if err != nil {
+		return nil, err
+	}
+	f := s.files[i]
+	if !isPending {
+		if n, err := f.file.ReadAt(b, at); n < len(b) && errors.Is(err, io.EOF) {
+			return nil, corrupt(v.path(f.name), at+int64(n), "the file ends within a value")
+		} else if n < len(b) {
+			return nil, fmt.Errorf("wal: %s at offset %d: %w", v.path(f.name), at, err)
+		}
+	}
+	if binary.LittleEndian.Uint32(b[e.Length:]) != valueSum(e.Offset, b[:e.Length]) {
+		return nil, corrupt(v.path(f.name), at, "value checksum failed")
+	}
+	return b[:e.Length:e.Length], nil
+}
+
+func (v *ValueFiles) copyPending(e Extent, dst []byte) bool {
+	for _, b := range v.pending {
+		if e.Offset >= b.offset && e.Offset+e.stored() <= b.offset+uint64(len(b.bytes)) {
+			copy(dst, b.bytes[e.Offset-b.offset:])
+			return true
+		}
+	}
+	return false
+}
+
+// Damaged returns the *CorruptError for a value that the caller has found to be wrong.
+func (s *ValueSet) Damaged(e Extent, reason string) error {
+	s.owner.mu.Lock()
+	defer s.owner.mu.Unlock()
+	i, at, err := s.locate(e)
+	if err != nil {
+		return err
+	}
+	return corrupt(s.owner.path(s.files[i].name), at, "%s", reason)
+}

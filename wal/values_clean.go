@@ -1,0 +1,251 @@
+package wal
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+)
+
+// Nobody counts references to values. A thin snapshot names all values that its state needs. Later states need only
+// some of these, and values that were appended after it began. So each snapshot says what is garbage. Older states
+// hold a ValueSet.
+//
+// A compacted file keeps the offsets of its values. So cleaning changes neither the state nor a snapshot. If it gave
+// them new offsets, it would have to rewrite most pages of the keyspace, and to wait for another snapshot.
+
+const (
+	// Clean compacts the emptiest files until all files take at most cleanedPercent of the needed values.
+	cleanedPercent = 160
+	// smallFileDivisor: neighbours that are below this part of a full file are merged.
+	smallFileDivisor = 8
+	// maxCompactedValues bounds the memory for one pass over the snapshot.
+	maxCompactedValues = 1 << 20
+)
+
+// NeedsCleaning reports whether a snapshot is due, because the files take much more than the data that they are for.
+func (v *ValueFiles) NeedsCleaning(dataBytes int64) bool {
+	return v.Stats().FileBytes > 2*dataBytes+2*v.options.MinFileBytes
+}
+
+// fileUse says how much of a file a snapshot needs.
+type fileUse struct {
+	*valueFile
+	liveBytes int64
+	values    int
+	isChosen  bool
+}
+
+// cleaning is one run of Clean.
+type cleaning struct {
+	*ValueFiles
+	snapshot  SnapshotFile
+	files     *ValueSet
+	uses      []fileUse // of the first files of the set
+	isStopped func() bool
+}
+
+var errStopped = errors.New("wal: the cleaning was stopped")
+
+// Clean deletes and compacts files. snapshot must be durable and thin, and next is what Next returned when its state
+// was taken. Clean ends early if isStopped returns true, if the snapshot is replaced, or if the disk has no room for a
+// compacted file. Any error is final.
+func (v *ValueFiles) Clean(snapshot SnapshotFile, next uint64, isStopped func() bool) error {
+	v.cleaning.Lock()
+	defer v.cleaning.Unlock()
+	if snapshot.Meta.Index < v.cleanedIndex { // values that it names are gone
+		return nil
+	}
+	v.cleanedIndex = snapshot.Meta.Index
+	c := &cleaning{ValueFiles: v, snapshot: snapshot, isStopped: isStopped}
+	err := c.deleteEmpty(next)
+	for err == nil && len(c.uses) > 0 {
+		err = c.compactNext()
+	}
+	if errors.Is(err, errStopped) || IsTransient(err) {
+		return nil
+	}
+	return err
+}
+
+// deleteEmpty counts what each file is needed for, and chooses those to compact.
+func (c *cleaning) deleteEmpty(next uint64) error {
+	c.mu.Lock()
+	if c.active != nil && c.active.end <= next {
+		c.active = nil
+	}
+	for _, f := range c.set.files {
+		if f != c.active && f.end <= next {
+			c.uses = append(c.uses, fileUse{valueFile: f})
+		}
+	}
+	fileBytes := c.fileBytes()
+	c.mu.Unlock()
+	err := c.eachValue(c.uses, func(i int, e Extent) {
+		c.uses[i].liveBytes += int64(e.stored())
+		c.uses[i].values++
+	})
+	if err != nil {
+		return err
+	}
+	err = c.remove(func(f *valueFile) bool {
+		return slices.ContainsFunc(c.uses, func(u fileUse) bool { return u.valueFile == f && u.values == 0 })
+	})
+	c.uses = slices.DeleteFunc(c.uses, func(u fileUse) bool { return u.values == 0 })
+	choose(c.uses, fileBytes)
+	c.closeRetired()
+	return err
+}
+
+// eachValue visits the values of the snapshot that are in the range of some files.
+func (c *cleaning) eachValue(uses []fileUse, visit func(i int, e Extent)) error {
+	set := ValueSet{}
+	for _, u := range uses {
+		set.files = append(set.files, u.valueFile)
+	}
+	return c.snapshot.eachOmitted(func(e Extent) error {
+		if i := set.find(e.Offset); i >= 0 && e.Offset < uses[i].end {
+			visit(i, e)
+		}
+		if c.isStopped() {
+			return errStopped
+		}
+		return nil
+	})
+}
+
+func choose(uses []fileUse, fileBytes int64) {
+	var excess int64
+	emptiest := make([]*fileUse, len(uses))
+	for i := range uses {
+		excess += uses[i].size - uses[i].liveBytes*cleanedPercent/100
+		emptiest[i] = &uses[i]
+	}
+	share := func(u *fileUse) float64 { return float64(u.liveBytes) / float64(u.size) }
+	slices.SortStableFunc(emptiest, func(a, b *fileUse) int { return cmp.Compare(share(a), share(b)) })
+	for ; excess > 0 && len(emptiest) > 0; emptiest = emptiest[1:] {
+		emptiest[0].isChosen = true
+		excess -= emptiest[0].size - emptiest[0].liveBytes
+	}
+	isSmall := func(i int) bool { return uses[i].liveBytes < fileBytes/smallFileDivisor }
+	for i := 1; i < len(uses); i++ {
+		if isSmall(i-1) && isSmall(i) {
+			uses[i-1].isChosen, uses[i].isChosen = true, true
+		}
+	}
+}
+
+// compactNext compacts as many of the first files as one pass over the snapshot can serve.
+func (c *cleaning) compactNext() error {
+	n, values := 0, 0
+	for ; n < len(c.uses) && (values == 0 || values+c.uses[n].values <= maxCompactedValues); n++ {
+		if c.uses[n].isChosen {
+			values += c.uses[n].values
+		}
+	}
+	uses := c.uses[:n]
+	c.uses = c.uses[n:]
+	if values == 0 {
+		return nil
+	}
+	extents := make([][]Extent, n)
+	err := c.eachValue(uses, func(i int, e Extent) {
+		if uses[i].isChosen {
+			extents[i] = append(extents[i], e)
+		}
+	})
+	c.mu.Lock()
+	fileBytes := c.fileBytes()
+	c.mu.Unlock()
+	for from, to := 0, 1; from < n && err == nil; from, to = to, to+1 {
+		if !uses[from].isChosen {
+			continue
+		}
+		for bytes := uses[from].liveBytes; to < n && uses[to].isChosen && bytes+uses[to].liveBytes <= fileBytes; to++ {
+			bytes += uses[to].liveBytes
+		}
+		err = c.compact(uses[from:to], extents[from:to])
+		c.closeRetired() // the next file may need the room
+	}
+	return err
+}
+
+// compact replaces neighbours by one file with their needed values.
+func (c *cleaning) compact(sources []fileUse, extents [][]Extent) error {
+	c.files = c.Hold()
+	defer c.files.Release()
+	isThere := func(files []*valueFile) bool { return slices.Contains(files, sources[0].valueFile) }
+	if !isThere(c.files.files) {
+		return errStopped // by RemoveAll
+	}
+	need := uint64(ReserveBytes)
+	for _, u := range sources {
+		need += uint64(u.liveBytes)
+	}
+	if free, err := c.dir.FreeBytes(); err != nil || free < need {
+		return err
+	}
+	f := &valueFile{first: sources[0].first, end: sources[len(sources)-1].end}
+	f.name = compactedName(f.first, f.end)
+	temp := c.path(f.name + tempSuffix)
+	file, err := c.dir.FS.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_RDWR, filePerm)
+	if err != nil {
+		return wrapValues(err)
+	}
+	f.file = file
+	err = c.copyValues(f, extents)
+
+	c.writing.Lock() // RemoveAll must not come between the check and the replacement
+	defer c.writing.Unlock()
+	now := c.Hold()
+	defer now.Release()
+	if err == nil && !isThere(now.files) {
+		err = errStopped
+	}
+	if err == nil {
+		err = wrapValues(c.dir.FS.Rename(temp, c.path(f.name)))
+	}
+	if err != nil {
+		file.Close()
+		c.dir.FS.Remove(temp) // if this fails, the next start removes the file
+		return err
+	}
+	return c.replace(func(old *valueFile) bool { return old.first >= f.first && old.end <= f.end }, f)
+}
+
+// copyValues writes a compacted file, and makes its content durable.
+func (c *cleaning) copyValues(f *valueFile, extents [][]Extent) error {
+	out := &syncedFile{File: f.file}
+	w, next := bufio.NewWriterSize(out, valueBufferBytes), uint64(0)
+	for _, ofFile := range extents {
+		slices.SortFunc(ofFile, func(a, b Extent) int { return cmp.Compare(a.Offset, b.Offset) })
+		for _, e := range slices.Compact(ofFile) { // copies of a key share values
+			if c.isStopped() {
+				return errStopped
+			}
+			value, err := c.files.Read(e)
+			if err != nil {
+				return err
+			}
+			if e.Offset != next {
+				f.starts, f.positions = append(f.starts, e.Offset), append(f.positions, uint32(f.size))
+			}
+			next, f.size = e.Offset+e.stored(), f.size+int64(e.stored())
+			w.Write(value) // Flush reports an error
+			w.Write(binary.LittleEndian.AppendUint32(w.AvailableBuffer(), valueSum(e.Offset, value)))
+		}
+	}
+	w.Write(f.appendIndex(nil))
+	f.starts, f.positions = slices.Clone(f.starts), slices.Concat(f.positions, []uint32{uint32(f.size)})
+	if err := cmp.Or(w.Flush(), out.Sync()); err != nil {
+		return fmt.Errorf("wal: %s: %w", c.path(f.name), err)
+	}
+	f.size = out.size
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stats.CompactedBytes += f.size
+	return nil
+}

@@ -1,0 +1,253 @@
+package wal
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// valueFile has values with offsets from first to before end. The ranges of files do not overlap.
+type valueFile struct {
+	name string
+	file File // nil until its first write
+	// An appended file has all offsets of its range. A compacted one has runs of values: run i begins at the offset
+	// starts[i], and at positions[i] in the file. The last position is the end of the values.
+	starts    []uint64
+	positions []uint32
+
+	isDirty bool // guarded by ValueFiles.writing
+
+	// Guarded by ValueFiles.mu.
+	first, end uint64
+	size       int64
+	sets       int  // that have the file
+	isUnused   bool // it is from an earlier process, and the loaded snapshot has not named it
+}
+
+func appendedName(first uint64) string       { return fmt.Sprintf("%016x", first) }
+func compactedName(first, end uint64) string { return fmt.Sprintf("%016x-%016x", first, end) }
+
+// position returns where a value is in the file.
+func (f *valueFile) position(e Extent) (at int64, ok bool) {
+	if f.positions == nil {
+		return int64(e.Offset - f.first), e.Offset+e.stored() <= f.end
+	}
+	i, isStart := slices.BinarySearch(f.starts, e.Offset)
+	if !isStart {
+		i--
+	}
+	if i < 0 {
+		return 0, false
+	}
+	within := e.Offset - f.starts[i]
+	return int64(f.positions[i]) + int64(within), within+e.stored() <= uint64(f.positions[i+1]-f.positions[i])
+}
+
+func (v *ValueFiles) folder() string {
+	if v.options.ScratchName != "" {
+		return v.dir.Path
+	}
+	return v.dir.path(valuesName)
+}
+
+func (v *ValueFiles) path(name string) string {
+	return filepath.Join(v.folder(), v.options.ScratchName+name)
+}
+
+// OpenValues opens the value files of a directory that the caller has locked. It changes nothing.
+func (d Dir) OpenValues(o ValueOptions) (*ValueFiles, error) {
+	o.MinFileBytes = cmp.Or(o.MinFileBytes, defaultMinValueFileBytes)
+	if o.Due == nil {
+		o.Due = func() {}
+	}
+	v := &ValueFiles{dir: d, options: o, next: 1}
+	files, err := v.listFiles()
+	for i := 0; i < len(files) && err == nil; i++ {
+		err = v.open(files[i])
+	}
+	v.useFiles(files)
+	if err != nil {
+		v.Close()
+		return nil, err
+	}
+	return v, nil
+}
+
+// listFiles returns the files in order. A crash after a compaction leaves its sources, which it leaves out.
+func (v *ValueFiles) listFiles() (files []*valueFile, err error) {
+	if v.options.ScratchName != "" {
+		return nil, nil
+	}
+	names, err := listDir(v.dir.FS, v.folder())
+	if err != nil {
+		return nil, wrapValues(err)
+	}
+	var all []*valueFile
+	for _, name := range names {
+		if strings.HasSuffix(name, tempSuffix) {
+			v.leftovers = append(v.leftovers, name)
+			continue
+		}
+		f, err := v.statFile(name)
+		if err != nil {
+			return nil, err
+		}
+		all, v.next = append(all, f), max(v.next, f.end+1)
+	}
+	slices.SortFunc(all, func(a, b *valueFile) int {
+		return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.end, a.end), cmp.Compare(b.name, a.name))
+	})
+	for _, f := range all {
+		if len(files) > 0 && f.first < files[len(files)-1].end {
+			v.leftovers = append(v.leftovers, f.name)
+		} else {
+			files = append(files, f)
+		}
+	}
+	return files, nil
+}
+
+func (v *ValueFiles) statFile(name string) (f *valueFile, err error) {
+	f = &valueFile{name: name, isUnused: true}
+	if f.size, _, err = v.dir.FS.Stat(v.path(name)); err != nil {
+		return nil, wrapValues(err)
+	}
+	first, end, _ := strings.Cut(name, "-")
+	f.first, _ = strconv.ParseUint(first, 16, 64) // after an error, the names below differ
+	f.end, _ = strconv.ParseUint(end, 16, 64)
+	switch name {
+	case appendedName(f.first):
+		f.end = f.first + uint64(f.size)
+	case compactedName(f.first, f.end):
+	default:
+		return nil, corrupt(v.path(name), 0, "this is not the name of a value file")
+	}
+	return f, nil
+}
+
+// The index of a compacted file follows its values:
+//
+//	12  for each run: its offset 8, and its position 4
+//	4   the number of runs
+//	4   the checksum of the index up to here
+const (
+	runBytes          = 12
+	indexTrailerBytes = 8
+)
+
+func (f *valueFile) appendIndex(b []byte) []byte {
+	le := binary.LittleEndian
+	for i, start := range f.starts {
+		b = le.AppendUint32(le.AppendUint64(b, start), f.positions[i])
+	}
+	b = le.AppendUint32(b, uint32(len(f.starts)))
+	return le.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+func (v *ValueFiles) open(f *valueFile) (err error) {
+	le, path := binary.LittleEndian, v.path(f.name)
+	if f.file, err = v.dir.FS.OpenFile(path, os.O_RDONLY, 0); err != nil {
+		f.file = nil
+		return wrapValues(err)
+	}
+	if f.name == appendedName(f.first) {
+		return nil
+	}
+	at := f.size - indexTrailerBytes
+	var trailer [indexTrailerBytes]byte
+	if at >= 0 {
+		if _, err := f.file.ReadAt(trailer[:], at); err != nil {
+			return wrapValues(err)
+		}
+	}
+	runs := int(le.Uint32(trailer[:]))
+	at -= int64(runs) * runBytes
+	if at < 0 {
+		return corrupt(path, max(0, f.size-indexTrailerBytes), "the file is shorter than its index")
+	}
+	index := make([]byte, f.size-at)
+	if _, err := f.file.ReadAt(index, at); err != nil {
+		return wrapValues(err)
+	}
+	if crc32.Checksum(index[:len(index)-4], castagnoli) != le.Uint32(trailer[4:]) {
+		return corrupt(path, at, "index checksum failed")
+	}
+	f.starts, f.positions = make([]uint64, runs), make([]uint32, runs+1)
+	for i := range runs {
+		f.starts[i], f.positions[i] = le.Uint64(index[i*runBytes:]), le.Uint32(index[i*runBytes+8:])
+	}
+	f.positions[runs] = uint32(at)
+	return nil
+}
+
+// RemoveUnused deletes the files of earlier processes that the loaded snapshot has not named. That must be the newest
+// snapshot. If it is not thin, RemoveUnused may come before the load.
+func (v *ValueFiles) RemoveUnused() error {
+	defer v.closeRetired()
+	return v.remove(func(f *valueFile) bool { return f.isUnused })
+}
+
+// RemoveAll deletes all files, because the newest snapshot is not thin and replaces the state.
+func (v *ValueFiles) RemoveAll() error {
+	v.writing.Lock()
+	err := v.flush(true) // older views may still read these values
+	v.writing.Unlock()
+	if err != nil && !IsFull(err) {
+		return err
+	}
+	defer v.closeRetired()
+	return v.remove(func(*valueFile) bool { return true })
+}
+
+// remove deletes the files for which isDead is true, unless values still wait for them. It calls isDead under mu.
+func (v *ValueFiles) remove(isDead func(*valueFile) bool) error {
+	v.writing.Lock()
+	defer v.writing.Unlock()
+	return v.replace(isDead, nil)
+}
+
+// replace is remove, and adds a file if that is not nil. The caller holds v.writing.
+func (v *ValueFiles) replace(isDead func(*valueFile) bool, added *valueFile) error {
+	v.mu.Lock()
+	names, before := v.leftovers, v.stats.FileBytes
+	files := slices.DeleteFunc(slices.Clone(v.set.files), func(f *valueFile) bool {
+		if !isDead(f) || slices.ContainsFunc(v.pending, func(b *valueBuffer) bool { return b.file == f }) {
+			return false
+		}
+		if added == nil || f.name != added.name {
+			names = append(names, f.name)
+		}
+		if f == v.active {
+			v.active = nil
+		}
+		return true
+	})
+	if added != nil {
+		files = slices.Insert(files, (&ValueSet{files: files}).find(added.first)+1, added)
+	}
+	v.useFiles(files)
+	v.leftovers, v.stats.FreedBytes = nil, v.stats.FreedBytes+before-v.stats.FileBytes
+	v.mu.Unlock()
+	if len(names) == 0 && added == nil {
+		return nil
+	}
+	// What makes the files unnecessary must be durable first. An earlier process may have ended before its sync.
+	err := errors.Join(ignoreMissing(v.dir.FS.SyncDir(v.dir.path(snapshotsName))), v.dir.FS.SyncDir(v.folder()))
+	for i := 0; i < len(names) && err == nil; i++ {
+		err = v.dir.FS.Remove(v.path(names[i]))
+	}
+	if err == nil {
+		err = v.dir.FS.SyncDir(v.folder()) // a later process may use the names again
+	}
+	if err != nil {
+		return v.poison(err)
+	}
+	return nil
+}

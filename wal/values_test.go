@@ -1,0 +1,325 @@
+package wal
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"redoubt/raft"
+)
+
+// valuesScene has value files, and the values that a state needs.
+type valuesScene struct {
+	*ValueFiles
+	t     *testing.T
+	rng   *rand.Rand
+	live  []Extent
+	index uint64
+}
+
+const testFileBytes = 4000
+
+func newValuesScene(t *testing.T, files FS) *valuesScene {
+	seed := rand.Uint64()
+	t.Log("seed", seed)
+	s := &valuesScene{t: t, rng: rand.New(rand.NewPCG(seed, 0))}
+	s.open(Dir{t.TempDir(), files})
+	return s
+}
+
+func (s *valuesScene) check(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s *valuesScene) open(d Dir) {
+	var err error
+	s.ValueFiles, err = d.OpenValues(ValueOptions{MinFileBytes: testFileBytes})
+	s.check(err)
+	s.t.Cleanup(s.Close)
+}
+
+// contentOf returns the value that the tests store at an extent.
+func contentOf(e Extent) []byte { return bytes.Repeat([]byte{byte(e.Offset)}, e.Length) }
+
+func (s *valuesScene) add(n int) {
+	for range n {
+		e, ok := s.Append(contentOf(Extent{s.Next(), 1 + s.rng.IntN(300)}))
+		if !ok {
+			s.t.Fatal("no room")
+		}
+		s.live = slices.Insert(s.live, s.rng.IntN(len(s.live)+1), e)
+	}
+}
+
+func (s *valuesScene) snapshot() (SnapshotFile, error) {
+	s.index++
+	w, err := s.CreateSnapshot(raft.SnapshotMeta{Index: s.index, Term: 1}, 0)
+	s.check(err)
+	for _, e := range s.live {
+		fmt.Fprint(w, e.Offset)
+		s.check(w.Omit(e))
+	}
+	return w.Commit()
+}
+
+func (s *valuesScene) clean() {
+	file, err := s.snapshot()
+	s.check(err)
+	s.check(s.Clean(file, s.Next(), func() bool { return false }))
+}
+
+// load is the start of a node.
+func (s *valuesScene) load() error {
+	s.Close()
+	s.open(s.dir)
+	file, _, err := s.dir.LatestSnapshot()
+	s.check(err)
+	r, err := file.Open()
+	s.check(err)
+	defer r.Close()
+	if _, err := io.Copy(io.Discard, s.StateOf(r)); err != nil {
+		return err
+	}
+	return s.RemoveUnused()
+}
+
+func (s *valuesScene) wantValues(set *ValueSet, extents []Extent) {
+	s.t.Helper()
+	defer set.Release()
+	for _, e := range extents {
+		if b, err := set.Read(e); err != nil || !bytes.Equal(b, contentOf(e)) {
+			s.t.Fatalf("%v: %q, %v", e, b, err)
+		}
+	}
+}
+
+func (s *valuesScene) onDisk() (paths []string, size int64) {
+	paths, _ = filepath.Glob(filepath.Join(s.folder(), "*"))
+	for _, path := range paths {
+		info, err := os.Stat(path)
+		s.check(err)
+		size += info.Size()
+	}
+	return paths, size
+}
+
+func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
+	s := newValuesScene(t, unsynced{OS()})
+	for range 40 {
+		s.add(s.rng.IntN(200))
+		view, ofView := s.Hold(), slices.Clone(s.live)
+		s.live = s.live[s.rng.IntN(len(s.live)+1):]
+		file, err := s.snapshot()
+		s.check(err)
+		next, ofSnapshot, liveBytes := s.Next(), slices.Clone(s.live), int64(0)
+		s.add(s.rng.IntN(2) * 30) // no snapshot names these
+		s.check(s.Clean(file, next, func() bool { return false }))
+		s.wantValues(view, ofView)
+		s.wantValues(s.Hold(), s.live)
+		if s.rng.IntN(3) == 0 {
+			s.check(s.load())
+			s.live = ofSnapshot
+		}
+		for _, e := range s.live {
+			liveBytes += int64(e.stored())
+		}
+		if paths, size := s.onDisk(); size > 2*liveBytes+2*testFileBytes || int64(len(paths)) > 4+size/(testFileBytes/16) {
+			t.Fatalf("%d files take %d bytes for %d", len(paths), size, liveBytes)
+		}
+	}
+	s.live = nil
+	s.clean()
+	if s.Stats().Files > 0 {
+		t.Errorf("%d files are left", s.Stats().Files)
+	}
+}
+
+func TestAnOlderSnapshotCleansNothing(t *testing.T) {
+	s := newValuesScene(t, unsynced{OS()})
+	s.add(300)
+	s.live = s.live[:100]
+	older, err := s.snapshot()
+	s.check(err)
+	s.live = s.live[:10]
+	s.clean()
+	s.check(s.Clean(older, s.Next(), func() bool { return false }))
+	s.wantValues(s.Hold(), s.live)
+}
+
+func TestSentSnapshotHasItsValues(t *testing.T) {
+	s := newValuesScene(t, unsynced{OS()})
+	s.add(4000)
+	var state, want bytes.Buffer
+	for _, e := range s.live {
+		fmt.Fprintf(&state, "%d%s", e.Offset, contentOf(e))
+	}
+	s.clean()
+	encoder, _ := EncodeSnapshot(&want, raft.SnapshotMeta{Index: 1, Term: 1}, 0)
+	encoder.Write(state.Bytes())
+	s.check(encoder.End())
+
+	file, _, release, err := s.SnapshotToSend()
+	s.check(err)
+	defer release()
+	raw, err := file.OpenRaw()
+	s.check(err)
+	defer raw.Close()
+	s.live = nil
+	s.clean() // the transfer outlasts the values
+	if file.IsThin || file.Size != int64(want.Len()) {
+		t.Fatalf("%+v, want %d bytes", file, want.Len())
+	}
+	for range 20 {
+		from := s.rng.IntN(want.Len())
+		got := make([]byte, s.rng.IntN(want.Len()-from+1))
+		if _, err := raw.ReadAt(got, int64(from)); err != nil || !bytes.HasPrefix(want.Bytes()[from:], got) {
+			t.Fatalf("%d bytes at %d differ: %v", len(got), from, err)
+		}
+	}
+	if all, err := io.ReadAll(raw); err != nil || !bytes.Equal(all, want.Bytes()) {
+		t.Errorf("the whole file differs: %v", err)
+	}
+}
+
+func TestDamagedValueFilesAreRefused(t *testing.T) {
+	flip := func(path string, at int) error {
+		b, _ := os.ReadFile(path)
+		b[(at+len(b))%len(b)] ^= 1
+		return os.WriteFile(path, b, filePerm)
+	}
+	for name, damage := range map[string]func(path string) error{
+		"its first byte": func(path string) error { return flip(path, 0) },
+		"its last byte":  func(path string) error { return flip(path, -1) },
+		"it is cut":      func(path string) error { return os.Truncate(path, 10) },
+		"it is missing":  os.Remove,
+	} {
+		for _, kept := range []int{300, 100} { // with 100, the files are compacted
+			s := newValuesScene(t, unsynced{OS()})
+			s.add(300)
+			s.live = s.live[:kept]
+			s.clean()
+			paths, _ := s.onDisk()
+			path := paths[max(0, slices.IndexFunc(paths, func(p string) bool { return strings.Contains(filepath.Base(p), "-") }))]
+			s.check(damage(path))
+			v, err := s.dir.OpenValues(ValueOptions{})
+			if err == nil {
+				t.Cleanup(v.Close)
+			}
+			for i := 0; i < len(s.live) && err == nil; i++ {
+				set := v.Hold()
+				_, err = set.Read(s.live[i])
+				set.Release()
+			}
+			if !errors.As(err, new(*CorruptError)) {
+				t.Errorf("%s, %d values: %v", name, kept, err)
+			}
+		}
+	}
+}
+
+func TestAStartNoticesAMissingValueFile(t *testing.T) {
+	s := newValuesScene(t, unsynced{OS()})
+	s.add(300)
+	s.clean()
+	paths, _ := s.onDisk()
+	s.check(os.Remove(paths[3]))
+	if err := s.load(); !errors.As(err, new(*CorruptError)) {
+		t.Error(err)
+	}
+}
+
+// unsynced makes the tests quick. The simulator checks what a power cut leaves.
+type unsynced struct{ FS }
+
+type unsyncedFile struct{ File }
+
+func (u unsynced) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
+	f, err := u.FS.OpenFile(path, flag, perm)
+	return unsyncedFile{f}, err
+}
+func (unsynced) SyncDir(string) error { return nil }
+func (unsyncedFile) Sync() error      { return nil }
+func (unsyncedFile) Datasync() error  { return nil }
+
+// failingValues fails the writes or the syncs of value files.
+type failingValues struct {
+	FS
+	write, sync *error
+}
+
+type failingValueFile struct {
+	File
+	failingValues
+}
+
+func (v failingValues) OpenFile(path string, flag int, perm fs.FileMode) (File, error) {
+	f, err := v.FS.OpenFile(path, flag, perm)
+	return failingValueFile{f, v}, err
+}
+
+func (f failingValueFile) WriteAt(b []byte, at int64) (int, error) {
+	if *f.write != nil {
+		return 0, *f.write
+	}
+	return f.File.WriteAt(b, at)
+}
+
+func (f failingValueFile) Datasync() error { return *f.sync }
+
+func TestOnlyAWriteToAFullDiskIsRepeated(t *testing.T) {
+	for _, test := range []struct {
+		write, sync error
+		isFinal     bool
+	}{{write: syscall.ENOSPC}, {write: syscall.EIO, isFinal: true}, {sync: syscall.ENOSPC, isFinal: true}} {
+		s := newValuesScene(t, failingValues{unsynced{OS()}, &test.write, &test.sync})
+		s.add(100)
+		if _, err := s.snapshot(); err == nil || IsTransient(err) == test.isFinal {
+			t.Fatalf("%+v: the snapshot: %v", test, err)
+		}
+		if _, ok := s.Append([]byte("x")); ok {
+			t.Errorf("%+v: a value is taken", test)
+		}
+		s.wantValues(s.Hold(), s.live)
+		test.write, test.sync = nil, nil
+		if _, err := s.snapshot(); errors.Is(err, ErrPoisoned) != test.isFinal {
+			t.Errorf("the next snapshot: %v", err)
+		}
+		s.wantValues(s.Hold(), s.live)
+	}
+}
+
+// These bytes are frozen, see docs/dev/FORMATS.md.
+func TestGoldenValues(t *testing.T) {
+	s := newValuesScene(t, unsynced{OS()})
+	for _, length := range []int{2, 60, 3} {
+		e, _ := s.Append(contentOf(Extent{s.Next(), length}))
+		s.live = append(s.live, e)
+	}
+	s.live = slices.Delete(s.live, 1, 2)
+	s.clean()
+	s.Append([]byte("new"))
+	s.check(s.Sync())
+	paths, _ := s.onDisk()
+	snapshot, _, _ := s.dir.LatestSnapshot()
+	got := ""
+	for _, path := range append(paths, snapshot.Path) {
+		b, _ := os.ReadFile(path)
+		got += fmt.Sprintf("%s\n%s", filepath.Base(path), hex.Dump(b))
+	}
+	if want, err := os.ReadFile("testdata/values.txt"); err != nil || got != string(want) {
+		t.Errorf("%v; the files are:\n%s", err, got)
+	}
+}
