@@ -38,7 +38,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging seeds sim chaos proof bench mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -133,8 +133,14 @@ chaos: ## break a cluster of real processes for ROUNDS (20) and check it; CHAOSF
 proof: build ## give redoubt, Redis and Valkey the same faults and count what they lose (Linux; needs "make tools")
 	lab/prove.sh
 
-bench: build ## measure redoubt and Redis side by side, into docs/BENCHMARKS.md (BENCHFLAGS='--rounds 1')
+bench: ## run bench-memory and bench-disk, which write docs/BENCHMARKS.md (BENCHFLAGS='--rounds 1')
+	$(MAKE) --no-print-directory -j1 bench-memory bench-disk
+
+bench-memory: build ## measure redoubt and Redis side by side
 	bin/redoubt bench suite --report docs/BENCHMARKS.md $(BENCHFLAGS)
+
+bench-disk: build ## measure a node whose data are larger than its memory (an hour; needs root for cgroups)
+	bin/redoubt bench disk --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
 mutants: ## plant every known mistake and see it found (hours; ONLY=M1,M2 for some)
 	nice $(GO) test -count=1 -timeout 0 -run '^TestMutants$$' -v ./lab/sim/mutant -mutants $(if $(ONLY),-only $(ONLY))
@@ -163,8 +169,8 @@ clients: ## take client libraries through failovers: go-redis, and those of lab/
 upgrade: ## upgrade clusters of all releases to this version while clients use them, and try to go back
 	$(GO) test -count=1 -v ./lab/upgrade -all
 
-redis-suite: ## run the tests of Redis itself against three nodes (REDIS_TREE=source, VIA=follower, UNITS='unit/sort unit/dump'; needs tcl)
-	VIA=$(VIA) lab/redis-suite.sh $(UNITS)
+redis-suite: ## run the tests of Redis itself against three nodes (REDIS_TREE=source, VIA=follower, COLD=yes, UNITS='unit/sort unit/dump'; needs tcl)
+	VIA=$(VIA) COLD=$(COLD) lab/redis-suite.sh $(UNITS)
 
 apps: ## run BullMQ, Celery, Sidekiq and others while the leader is killed (APPS='locks.py', SERVER=host:port; see lab/apps)
 	lab/apps/run.sh $(APPS)

@@ -1,6 +1,9 @@
 package bench
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // command is a command that the generator can send.
 type command struct {
@@ -44,13 +47,34 @@ func commands() []command {
 	}
 }
 
+const streamKey, streamGroup = "bench:stream", "group"
+
+// queueCommands are only for RunDisk, which prepares their keys.
+func queueCommands() []command {
+	words := func(text string) (args []argument) {
+		for w := range strings.FieldsSeq(text) {
+			args = append(args, word(w))
+		}
+		return args
+	}
+	return []command{
+		{"rpush", false, ':', append(words("bench:list"), (*generator).value)},
+		{"lpop", false, '$', words("bench:list")},
+		{"xadd", false, '$', append(words(streamKey+" * field"), (*generator).value)},
+		{"xreadgroup", false, '*', words("GROUP " + streamGroup + " consumer COUNT 1 NOACK STREAMS " + streamKey + " >")},
+	}
+}
+
 // accepts reports whether p is a valid reply to c.
 func (c *command) accepts(p reply) bool {
 	return p.kind == c.answer || p.kind == anyString && (c.answer == '+' || c.answer == '$')
 }
 
 // lookupCommand panics if the name is unknown. A Mix contains only known commands.
-func lookupCommand(name string) command { return commands()[slices.Index(CommandNames(), name)] }
+func lookupCommand(name string) command {
+	all := append(commands(), queueCommands()...)
+	return all[slices.IndexFunc(all, func(c command) bool { return c.name == name })]
+}
 
 // CommandNames returns the commands that a Mix may contain.
 func CommandNames() []string {

@@ -30,7 +30,8 @@
 // # Comparison
 //
 // [RunSuite] starts redoubt and Redis as separate processes and runs the same workloads on each of
-// them in turn. [Suite.Markdown] writes the report.
+// them in turn. [Suite.Markdown] writes the report. [RunDisk] does the same for data that are larger
+// than the memory.
 //
 // During a Run there is one goroutine per connection. The suite runs its processes with
 // package cluster. All of them end before the call returns.

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -247,18 +248,34 @@ func (w *worker) connected(ctx context.Context, giveUp time.Time) bool {
 // fillPipeline is the number of keys per batch when all keys are stored.
 const fillPipeline = 128
 
+// Many keys are stored through several connections, which share their syncs.
+const (
+	bytesPerFillConnection = 16 << 20
+	maxFillConnections     = 32
+)
+
 // storeKeys stores each key once.
 func storeKeys(ctx context.Context, o Options, random []byte) error {
 	o.Commands = Mix{{"set", 1}}
-	w := &worker{run: &run{o: o}, g: newGenerator(&o, -1, random), batch: make([]request, fillPipeline)}
+	errs := make([]error, min(1+o.Keys*(64+o.ValueBytes.Max)/bytesPerFillConnection, maxFillConnections, o.Connections))
+	var storing sync.WaitGroup
+	for i := range errs {
+		w := &worker{run: &run{o: o}, g: newGenerator(&o, -1-i, random), batch: make([]request, fillPipeline)}
+		storing.Go(func() { errs[i] = w.store(ctx, uint64(i*o.Keys/len(errs)), uint64((i+1)*o.Keys/len(errs))) })
+	}
+	storing.Wait()
+	return cmp.Or(errs...)
+}
+
+// store stores the keys from key to before end.
+func (w *worker) store(ctx context.Context, key, end uint64) error {
 	if err := w.firstDial(ctx); err != nil {
 		return err
 	}
 	defer w.hangUp()
-	key := uint64(0)
 	w.g.next = func() uint64 { key++; return key - 1 }
-	for key < uint64(o.Keys) && ctx.Err() == nil {
-		batch := w.batch[:min(uint64(len(w.batch)), uint64(o.Keys)-key)]
+	for key < end && ctx.Err() == nil {
+		batch := w.batch[:min(uint64(len(w.batch)), end-key)]
 		w.g.draw(batch)
 		if err := w.link.roundTrip(batch); err != nil {
 			return err

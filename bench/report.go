@@ -237,14 +237,9 @@ func (s *Suite) rounds() (n int) {
 	return n
 }
 
-// The lines around the report in a page.
-const (
-	reportBegin = "<!-- generated: bench suite -->\n"
-	reportEnd   = "<!-- end -->\n"
-)
-
-// ReplaceReport replaces the report in page, which is between two comments.
-func ReplaceReport(page, report string) (string, error) {
+// ReplaceReport replaces the report in page, which is between two comments. The first one has the name.
+func ReplaceReport(page, name, report string) (string, error) {
+	reportBegin, reportEnd := "<!-- generated: "+name+" -->\n", "<!-- end -->\n"
 	head, rest, ok := strings.Cut(page, reportBegin)
 	_, tail, ok2 := strings.Cut(rest, reportEnd)
 	if !ok || !ok2 {

@@ -82,16 +82,17 @@ func TestMedian(t *testing.T) {
 }
 
 func TestReplaceReport(t *testing.T) {
+	const reportBegin, reportEnd = "<!-- generated: bench suite -->\n", "<!-- end -->\n"
 	page := "before\n" + reportBegin + "old\n" + reportEnd + "after\n"
-	got, err := ReplaceReport(page, "new\n")
+	got, err := ReplaceReport(page, "bench suite", "new\n")
 	if want := "before\n" + reportBegin + "\nnew\n\n" + reportEnd + "after\n"; err != nil || got != want {
 		t.Errorf("%q, %v", got, err)
 	}
-	if again, err := ReplaceReport(got, "new\n"); err != nil || again != got {
+	if again, err := ReplaceReport(got, "bench suite", "new\n"); err != nil || again != got {
 		t.Errorf("a second time: %q, %v", again, err)
 	}
 	for _, page := range []string{"", reportBegin, reportEnd + reportBegin} {
-		if _, err := ReplaceReport(page, "new\n"); err == nil {
+		if _, err := ReplaceReport(page, "bench suite", "new\n"); err == nil {
 			t.Errorf("%q was accepted", page)
 		}
 	}

@@ -154,6 +154,17 @@ func info(n *cluster.Node, field string) (string, error) {
 	return value, err
 }
 
+// call sends one command.
+func call(n *cluster.Node, args ...string) error {
+	c, err := n.Dial(DefaultOptions().Timeout)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	_, err = c.Call(args...)
+	return err
+}
+
 // infoNumber is info for a field that must be a number.
 func infoNumber(n *cluster.Node, field string) (float64, error) {
 	text, err := info(n, field)

@@ -212,6 +212,7 @@ func (h *scriptHost) runMetered(c *Command) bool {
 		panic(overLimit(errText)) // the script must not continue
 	}
 	s.meter.steps, s.meter.freeBytes, s.meter.reports = m.steps, m.freeBytes, m.reports
+	s.meter.cold = m.cold
 	if errText != "" {
 		*h.call, h.isFull = outer, errText != resp.ErrTooManySteps
 	}

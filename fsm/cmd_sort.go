@@ -193,10 +193,20 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 	}}
 	c.countScratch(first.room(n) * by.itemBytes)
 	first.items = make([]sortItem[V], 0, first.room(n))
+	mayBeCold := c.store.meter.mayBeCold()
 	for element := range elements {
+		if mayBeCold { // otherwise each element would keep its page in memory
+			element = bytes.Clone(element)
+		}
+		if !first.isCut {
+			c.hold(int64(len(element)))
+		}
 		t := sortText{element, true}
 		if s.by != nil {
 			t.text, t.found = c.valueByPattern(s.by, element)
+		}
+		if mayBeCold && s.by != nil && s.alpha {
+			t.text = bytes.Clone(t.text)
 		}
 		value := by.valueOf(c, s, t)
 		c.countBytes((len(t.text) + len(element)) * bits.Len(uint(n)) / 8) // for the comparisons

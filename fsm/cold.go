@@ -1,8 +1,11 @@
 package fsm
 
 import (
-	"redoubt/fsm/command"
+	"bytes"
+	"slices"
+
 	"redoubt/fsm/keyspace"
+	"redoubt/resp"
 )
 
 // From Level4 on, the values of keys may be cold: they are on the disk of this node, see package keyspace.
@@ -21,6 +24,15 @@ type (
 
 // ErrNoRoom means that the Values have no room for a snapshot that is being loaded.
 var ErrNoRoom = keyspace.ErrNoRoom
+
+// BudgetFor returns how a node uses its memory, of which the pinned data may take half; 0: it has no limit.
+//
+// All data stay in their pages while they take a third of the memory. They may need twice as much during a snapshot,
+// and their estimate may be a quarter too low.
+func BudgetFor(maxPinnedBytes int64) Budget {
+	memoryBytes := 2 * maxPinnedBytes
+	return Budget{StartBytes: memoryBytes / 3, BufferBytes: memoryBytes / 16, CommandBytes: memoryBytes / 8}
+}
 
 // useValues gives the keyspace the Values of the node. An older version could not read a snapshot with cold values.
 func (s *Store) useValues() {
@@ -47,9 +59,23 @@ func (s *Store) ReadFailure() error { return s.space.ReadFailure() }
 
 // NoteBatch names the cold values that commands will probably need, for FetchMissing.
 func (s *Store) NoteBatch(batch []Command) {
-	for i := range batch {
-		s.noteCommand(&batch[i])
+	for block := range slices.Chunk(batch, blockCommands) {
+		s.prefetchBlock(block)
+		for i := range block {
+			s.useHint(i)
+			s.noteCommand(&block[i])
+		}
 	}
+}
+
+// NeedsValues reports whether NoteBatch may name a value.
+func NeedsValues(batch []Command) bool {
+	for i := range batch {
+		if c := &batch[i]; c.needsValue() || c.Exec != nil && NeedsValues(c.Exec.Commands) {
+			return true
+		}
+	}
+	return false
 }
 
 // NoteEntry is NoteBatch for the commands of an entry. It ignores data of any other kind.
@@ -67,11 +93,12 @@ func (s *Store) NoteEntry(entry []byte) {
 }
 
 func (s *Store) noteCommand(c *Command) {
-	if c.Exec != nil {
-		s.NoteBatch(c.Exec.Commands)
-	}
 	switch spec := c.Spec; {
-	case spec == nil || c.Settled != nil || needsNoValue(spec):
+	case c.Exec != nil:
+		for i := range c.Exec.Commands {
+			s.noteCommand(&c.Exec.Commands[i])
+		}
+	case !c.needsValue():
 	case spec.FirstKey == 1 && spec.LastKey == 1 && len(spec.KeySpecs) == 1: // the usual case allocates nothing
 		s.space.NoteKey(c.DB, c.Args[1])
 	default:
@@ -81,14 +108,23 @@ func (s *Store) noteCommand(c *Command) {
 	}
 }
 
-// needsNoValue reports whether a command uses only call.peek and call.editKey, unless it has rare options.
-func needsNoValue(spec *command.Spec) bool {
-	switch spec.Name {
-	case "set", "setnx", "setex", "psetex", "mset", "msetnx", "msetex", "restore", "del", "unlink",
-		"exists", "touch", "type", "ttl", "pttl", "expiretime", "pexpiretime", "watch", "memory|usage":
-		return true
+// needsValue is false for a command that uses only call.peek and call.editKey.
+func (c *Command) needsValue() bool {
+	if c.Spec == nil || c.Settled != nil || len(c.Spec.KeySpecs) == 0 {
+		return false
 	}
-	return false
+	switch c.Spec.Name {
+	case "set":
+		return slices.ContainsFunc(c.Args[3:], isOptionWithValue)
+	case "setnx", "setex", "psetex", "mset", "msetnx", "msetex", "restore", "del", "unlink",
+		"exists", "touch", "type", "ttl", "pttl", "expiretime", "pexpiretime", "watch", "memory|usage":
+		return false
+	}
+	return true
+}
+
+func isOptionWithValue(option []byte) bool {
+	return bytes.EqualFold(option, []byte("get")) || len(option) > 2 && bytes.EqualFold(option[:2], []byte("if"))
 }
 
 // HasMissed reports whether a read with ReadLimits.MayNotWait has lacked a value since FetchMissing.
@@ -100,3 +136,38 @@ func (s *Store) DropKeys() { s.space = s.space.Empty(s.secret) }
 // FetchMissing begins to read what NoteBatch and NoteEntry have named, and what a read with ReadLimits.MayNotWait has
 // lacked. It returns nil if nothing is missing. Any goroutine may call wait.
 func (s *Store) FetchMissing() (wait func()) { return s.space.FetchMissing() }
+
+// coldMeter has the limits of a command that apply only while values may be cold. They model the node with the least
+// memory, and depend only on the log.
+type coldMeter struct {
+	pinnedLimitBytes int64 // Settings.MaxPinnedBytes; 0: there are no limits
+	// The command leaves about rewrittenBytes of garbage in the value files. Only a snapshot frees that.
+	rewrittenBytes, maxRewrittenBytes int64
+}
+
+func (m *meter) mayBeCold() bool {
+	return m.cold.pinnedLimitBytes > 0 && m.space.Bytes() > BudgetFor(m.cold.pinnedLimitBytes).StartBytes
+}
+
+// CountRewrite implements keyspace.Meter. A value stays in memory during a command if it is small enough.
+func (m *meter) CountRewrite(partsBytes, valueBytes int64) {
+	if valueBytes > BudgetFor(m.cold.pinnedLimitBytes).CommandBytes {
+		m.rewrite(partsBytes)
+	}
+}
+
+func (m *meter) rewrite(bytes int64) {
+	c := &m.cold
+	c.rewrittenBytes += bytes
+	if c.rewrittenBytes > c.maxRewrittenBytes && c.maxRewrittenBytes > 0 && m.mayBeCold() {
+		panic(overLimit(resp.ErrTooManyRewrites))
+	}
+}
+
+// hold counts a value that the command may use until its end. That takes memory if the value was cold.
+func (c *call) hold(bytes int64) {
+	c.heldBytes += bytes
+	if m := c.store.meter; c.heldBytes > m.cold.pinnedLimitBytes/2 && m.mayBeCold() {
+		panic(overLimit(resp.ErrTooMuchMemory))
+	}
+}

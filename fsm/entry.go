@@ -382,6 +382,34 @@ func checkCommands(entry []byte, databases int) error {
 	}
 }
 
+// OnlyDeletes reports whether all commands of an entry delete keys or their elements.
+func OnlyDeletes(entry []byte, databases int) bool {
+	_, commands, err := DecodeEntry(entry, databases)
+	return err == nil && len(commands) > 0 && onlyDelete(commands)
+}
+
+func onlyDelete(commands []Command) bool {
+	return !slices.ContainsFunc(commands, func(c Command) bool {
+		switch {
+		case c.Exec != nil:
+			return !onlyDelete(c.Exec.Commands)
+		case c.Class() != command.Write:
+			return false
+		}
+		return c.Spec == nil || !deletes(c.Spec)
+	})
+}
+
+func deletes(spec *command.Spec) bool {
+	switch spec.Name {
+	case "del", "unlink", "getdel", "flushdb", "flushall", "hdel", "lpop", "rpop", "lmpop", "lrem", "ltrim",
+		"spop", "srem", "xdel", "xtrim", "zpopmin", "zpopmax", "zmpop",
+		"zrem", "zremrangebylex", "zremrangebyrank", "zremrangebyscore":
+		return true
+	}
+	return false
+}
+
 // DecodeEntry returns the commands of an entry and its time. The commands refer to the memory
 // of the entry. It is for tools that read a log; a Store decodes step by step.
 func DecodeEntry(entry []byte, databases int) (timeMs int64, commands []Command, err error) {

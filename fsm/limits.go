@@ -87,6 +87,7 @@ func (s *executor) newMeter() meter {
 		}
 		if pinned := s.settings.MaxPinnedBytes(); pinned > 0 {
 			m.maxPinnedBytes, m.maxCommandBytes = pinned+spare/2, limit+spare
+			m.cold = coldMeter{pinnedLimitBytes: pinned, maxRewrittenBytes: s.settings.dataCapacityBytes()}
 		}
 		// A node closes a client with a longer reply.
 		m.maxPartBytes = max(limit, minSpareBytes)
@@ -214,6 +215,7 @@ type meter struct {
 	maxBytes int64 // for the data and commandBytes together
 	// The same for the pinned part of the data, and for commandBytes alone. 0: there is no limit.
 	maxPinnedBytes, maxCommandBytes int64
+	cold                            coldMeter
 
 	maxPartBytes int64 // for one allocation, so that no value is longer than a reply
 	commandBytes int64 // the memory that the current command has taken

@@ -308,6 +308,9 @@ var (
 	// Commands that the generator rarely combines. A word may have alternatives, separated by |.
 	//go:embed testdata/random/commands.txt
 	randomCommands string
+	// These commands have the same keys and fields so often that each meets the values of the others. $ is a value.
+	//go:embed testdata/random/values.txt
+	randomValueCommands string
 )
 
 // traffic makes random batches with everything that clients send: commands of the table, scripts,
@@ -317,6 +320,7 @@ type traffic struct {
 	g                                      *syntax.Generator
 	ms                                     int64
 	statements, lines, programs, libraries []string
+	hasLongValues                          bool
 }
 
 func pickOf[T any](rng *rand.Rand, all ...T) T { return all[rng.IntN(len(all))] }
@@ -339,6 +343,20 @@ func newTraffic(seed uint64) *traffic {
 		c.libraries = append(c.libraries, c.library(i%3))
 	}
 	return c
+}
+
+// useLongValues makes many commands work on values of the lengths at which their form changes.
+func (c *traffic) useLongValues() {
+	c.lines, c.hasLongValues = strings.Split(strings.TrimSpace(randomValueCommands), "\n"), true
+}
+
+func (c *traffic) word(choices string) []byte {
+	word := pickOf(c.rng, strings.Split(choices, "|")...)
+	if word != "$" || !c.hasLongValues {
+		return []byte(word)
+	}
+	length := pickOf(c.rng, 20, 127, 128, 300, 300, 1000, 1001, 3000, 3000, 16<<10, 16<<10+1, 40_000)
+	return bytes.Repeat([]byte(pickOf(c.rng, "abcdefg", "0123456", "\x00")), length)[:length]
 }
 
 func (c *traffic) statement() string {
@@ -442,9 +460,9 @@ func (c *traffic) args() (args [][]byte) {
 		return c.scripted()
 	case n < 60:
 		return append(c.once(), c.args()...)
-	case n < 160:
+	case n < 160 || n < 360 && c.hasLongValues:
 		for word := range strings.FieldsSeq(pickOf(c.rng, c.lines...)) {
-			args = append(args, []byte(pickOf(c.rng, strings.Split(word, "|")...)))
+			args = append(args, c.word(word))
 		}
 		return args
 	}
@@ -529,14 +547,19 @@ var (
 type tally struct {
 	hears           bool
 	reports, missed int
+	sum             uint64 // of the changes
 }
 
 func (l *tally) Published(*Message) int  { l.reports++; return 0 }
-func (l *tally) Changed(*Change)         { l.reports++ }
 func (l *tally) HearsChanges() bool      { return l.hears }
 func (l *tally) UsersChanged(*acl.Users) {}
 func (l *tally) ChangesEnd()             {}
 func (l *tally) Missed()                 { l.missed++ }
+
+func (l *tally) Changed(c *Change) {
+	l.reports++
+	l.sum = mix(l.sum ^ xxhash.Sum64(c.Key) ^ xxhash.Sum64(bytes.Join(c.Command, []byte(" "))))
+}
 
 // figures must be equal on all nodes after each entry.
 type figures struct {
@@ -595,6 +618,20 @@ func (n *busyNode) work(t *testing.T, c *traffic) {
 	}
 }
 
+// changeMemory lets values collect in the pages, and later spills them in the middle of the commands that use them.
+func (n *busyNode) changeMemory(rng *rand.Rand) {
+	use := func(b Budget) { n.space.UseValues(n.config.Values, b) }
+	use(pickOf(rng, Budget{}, Budget{StartBytes: 1, BufferBytes: 1 << 40}))
+	n.Spill() // it only notes whether the budget is passed
+	switch r := rng.IntN(20); {
+	case r < 5:
+		use(n.config.Budget)
+	case r == 5:
+		use(pickOf(rng, n.config.Budget, Budget{StartBytes: 1}))
+		n.Spill()
+	}
+}
+
 // apply applies an entry as the node of its client, and returns the replies of the writes.
 func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 	n.Time(&Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}})
@@ -632,7 +669,12 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 	if seed%2 == 0 {
 		busy.Store = newest(withColdValues(propertyConfig))
 	}
-	quiet.Listen(&tally{})
+	changesMemory, changes := seed%4 == 0, &tally{}
+	if changesMemory {
+		c.useLongValues()
+		changes.hears = true
+	}
+	quiet.Listen(changes)
 	var batch []Command
 	var entry []byte
 	defer func() {
@@ -643,12 +685,20 @@ func compareStores(t *testing.T, seed uint64) (commands int, sum uint64) {
 	}()
 	for index := uint64(1); index <= 500; index++ {
 		busy.work(t, c)
+		busyChanges := *changes
+		if changesMemory {
+			busy.changeMemory(c.rng)
+			busy.Listen(&busyChanges)
+		}
 		batch, entry = c.entry(quiet)
 		want, got := quiet.Apply(index, entry, nil), busy.apply(entry, batch)
 		replay.Replay(index, entry, nil)
 		f := figuresOf(quiet)
 		if a, b := figuresOf(busy.Store), figuresOf(replay); a != f || b != f || !bytes.Equal(got, want) {
 			t.Fatalf("the stores differ:\nquiet  %+v\nbusy   %+v\nreplay %+v\nquiet %.2000q\nbusy  %.2000q", f, a, b, want, got)
+		}
+		if changesMemory && busyChanges.sum != changes.sum {
+			t.Fatal("the stores report different changes")
 		}
 		sum = mix(sum ^ f.hash ^ uint64(f.steps) ^ xxhash.Sum64(want))
 		commands += len(singleCommands(slices.DeleteFunc(batch, func(c Command) bool { return c.Class() != command.Write })))

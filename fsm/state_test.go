@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -380,8 +381,12 @@ func onBrokenDisk() *Store {
 
 // executeLine runs a command as a client would, and returns its reply or its panic.
 func executeLine(s *Store, line string) (reply string, cause any) {
+	return executeWords(s, strings.Fields(line))
+}
+
+func executeWords(s *Store, words []string) (reply string, cause any) {
 	defer func() { cause = recover() }()
-	c := commandIn(0, strings.Fields(line)...)
+	c := commandIn(0, words...)
 	if c.Class() != command.Write {
 		return string(s.ReadBatch([]Command{c}, 1, nil)), nil
 	}
@@ -443,5 +448,71 @@ func TestNothingIsSpilledBelowLevel4(t *testing.T) {
 	s.Spill()
 	if !s.HasColdValues() {
 		t.Error("no value is cold at level 4")
+	}
+}
+
+func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
+	const members = 30_000 // 12 MB with the index
+	remove := func(last string) []string { return []string{"ZREMRANGEBYRANK", "z", "0", last} }
+	touch := func(times string) []string {
+		return []string{"EVAL", "for i = 1, ARGV[1] do redis.call('expire', 'k', i + 9) end", "0", times}
+	}
+	for _, test := range []struct {
+		maxPinnedMB int64
+		args        []string
+		isRefused   bool
+	}{
+		{8, remove("3000"), false},
+		{8, remove("10000"), true},
+		{8, remove("-100"), false}, // the index of the rest is new
+		{100, remove("10000"), false},
+		{8, touch("1000"), false},
+		{8, touch("3000"), true},
+		{100, touch("3000"), false},
+	} {
+		s := newest(Config{})
+		add := []string{"ZADD", "z"}
+		for i := range members {
+			add = append(add, fmt.Sprint(i), fmt.Sprintf("%0150d", i))
+		}
+		s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", strings.Repeat("v", 16_000)), commandIn(0, add...)), nil)
+		s.Apply(2, MaxPinnedEntry(test.maxPinnedMB<<20), nil)
+		s.Apply(3, MaxMemoryEntry(32<<20), nil)
+		before := s.space.Digest()
+		reply := string(s.Apply(4, entryOf(2, 2, commandIn(0, test.args...)), nil))
+		if isRefused := reply[0] == '-'; isRefused != test.isRefused || isRefused != (s.space.Digest() == before) {
+			t.Errorf("%+v: %q", test, reply)
+		}
+	}
+}
+
+func TestOneCommandHoldsFewerValuesThanTheMemoryHas(t *testing.T) {
+	const keys, mb = 600, 1 << 20 // 9 MB of strings, and as much in a list
+	var names []string
+	for i := range keys {
+		names = append(names, fmt.Sprint(i))
+	}
+	for _, test := range []struct {
+		maxPinnedBytes int64
+		args           []string
+		isRefused      bool
+	}{
+		{8 * mb, append([]string{"BITOP", "OR", "result"}, names...), true},
+		{8 * mb, append([]string{"BITOP", "OR", "result"}, names[:200]...), false},
+		{64 * mb, append([]string{"BITOP", "OR", "result"}, names...), false},
+		{8 * mb, append([]string{"EXISTS"}, names...), false},
+		{8 * mb, []string{"EVAL", "for i = 0, 599 do redis.call('strlen', i) end", "0"}, false},
+		{8 * mb, []string{"SORT_RO", "list", "ALPHA", "LIMIT", "9000", "1"}, true},
+		{8 * mb, []string{"SORT_RO", "list", "ALPHA", "LIMIT", "0", "100"}, false},
+	} {
+		s := newest(Config{})
+		for _, name := range names {
+			push := append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("e", 900)}, 17)...)
+			s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, "SET", name, strings.Repeat("v", 15_000)), commandIn(0, push...)), nil)
+		}
+		s.Apply(s.Index()+1, MaxPinnedEntry(test.maxPinnedBytes), nil)
+		if reply, _ := executeWords(s, test.args); (reply[0] == '-') != test.isRefused {
+			t.Errorf("%.60s within %d bytes: %.100q", strings.Join(test.args, " "), test.maxPinnedBytes, reply)
+		}
 	}
 }

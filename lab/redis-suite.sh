@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs Redis's own tests against three nodes: through the leader, or with VIA=follower through a
-# follower. The arguments are the units to run. It needs tcl.
+# follower. With COLD=yes nearly all values are on the disk. The arguments are the units to run. It needs tcl.
 #
 # REDIS_TREE names a source tree of Redis 7.0 or 7.2, which is only read. Without it, the tests come from
 # Debian's source package. That needs dpkg-dev and a deb-src line for apt. The unit integration/redis-cli
@@ -18,7 +18,7 @@ units=("$@")
 	integration/redis-cli
 )
 work=$(mktemp -d)
-trap 'kill %1 2>/dev/null && wait %1 2>/dev/null; rm -rf "$work"' EXIT
+trap 'kill $(jobs -p) 2>/dev/null && wait; rm -rf "$work"' EXIT
 
 if [ -z "${REDIS_TREE:-}" ]; then
 	(cd "$work" && apt-get source -qq redis >source.log 2>&1) || {
@@ -56,7 +56,15 @@ done
 
 go build -o "$work/redoubt" ./cmd/redoubt
 port=${PORT:-7401}
-"$work/redoubt" dev --nodes 3 --port $port --data-dir "$work/data" >"$work/cluster.log" 2>&1 &
+if [ "${COLD:-}" ]; then
+	members=n0=127.0.0.1:$port,n1=127.0.0.1:$((port + 1)),n2=127.0.0.1:$((port + 2))
+	for i in 0 1 2; do
+		"$work/redoubt" chaos cold-node --id n$i --addr 127.0.0.1:$((port + i)) --cluster $members \
+			--data-dir "$work/n$i" >>"$work/cluster.log" 2>&1 &
+	done
+else
+	"$work/redoubt" dev --nodes 3 --port $port --data-dir "$work/data" >"$work/cluster.log" 2>&1 &
+fi
 for _ in {1..60}; do
 	"$work/redoubt" status --addr 127.0.0.1:$port >/dev/null 2>&1 && ready=yes && break
 	sleep 1

@@ -36,9 +36,11 @@ type Program struct {
 
 	Reload <-chan os.Signal    // optional: asks the node to read its certificates again
 	Turned func(now time.Time) // optional, see replica.Config
-	// LiveHeap is optional, see replica.Config. It is for a process that has only this node.
-	LiveHeap func() (bytes int64, gc uint64)
-	Pprof    http.Handler // optional: serves /debug/pprof/
+	// NeededHeap is optional, see replica.Config. It is for a process that has only this node.
+	NeededHeap func() (bytes int64, gc uint64)
+	Pprof      http.Handler // optional: serves /debug/pprof/
+	// SpillsAll is for tests, see replica.Config.
+	SpillsAll bool
 	// Started is optional. A single node calls it when it is ready, and any other when it has loaded its data.
 	Started func()
 }
@@ -236,8 +238,8 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 
 		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
-		Store: fsm.Config{Databases: c.Databases}, HeapBytes: c.HeapBytes, LiveHeap: n.program.LiveHeap,
-		MaxMemoryBytes: c.MaxMemoryBelowLevel4(), MaxDataBytes: c.MaxMemoryBytes,
+		Store: fsm.Config{Databases: c.Databases}, HeapBytes: c.HeapBytes, NeededHeap: n.program.NeededHeap,
+		MaxMemoryBytes: c.MaxMemoryBelowLevel4(), MaxDataBytes: c.MaxMemoryBytes, SpillsAll: n.program.SpillsAll,
 
 		Listener: n.server, Latency: n.server.NoteLatency, NewLeader: n.server.NewLeader,
 		ServeRPC: n.server.ServeRPC, Changes: n.changes, Turned: n.program.Turned,

@@ -22,6 +22,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		Applied: func(a machine.Applied) {
 			n.recordMemory(a.MemoryBytes, a.MemoryIsFull)
 			n.recordViews(a.HoldsViews)
+			n.hasColdValues.Store(a.HasColdValues)
 			n.post(n.appliedEvents.of(appliedEvent(a)))
 		},
 		Answered: func(b *machine.Batch) {
@@ -58,9 +59,17 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 		Start:  n.startSnapshot,
 		Drop:   func() { close(n.dropped) },
 		Later:  func(item machine.ApplyItem) { n.applies.push(item) },
-		Beside: func(read func() machine.ApplyItem) { n.wg.Go(func() { n.applies.push(read()) }) },
+		Beside: n.runBeside,
 	})
 	return a
+}
+
+func (n *Node) runBeside(read func() machine.ApplyItem) {
+	n.wg.Go(func() {
+		if item := read(); item != nil {
+			n.applies.push(item)
+		}
+	})
 }
 
 // recordMemory records the memory use of the keyspace. Only the applier calls it.
@@ -128,6 +137,8 @@ func (n *Node) applyRound() {
 	}
 	began := time.Now()
 	n.applier.UpMs = began.Sub(n.began).Milliseconds()
+	n.roundBegan.Store(max(1, began.Sub(n.began).Microseconds()))
+	defer n.roundBegan.Store(0)
 	if err := n.applier.Round(n.applies.take()); err != nil {
 		if !errors.Is(err, machine.ErrInterrupted) {
 			n.fence(err)

@@ -72,7 +72,7 @@ func HeadOf(index uint64, state *fsm.Store) StateHead {
 
 // HasLargeState reports whether a view that lasts could take too much memory: it keeps each page that changes.
 func (n *Node) HasLargeState() bool {
-	return n.config.HeapBytes > 0 && n.memory.Load() > n.config.HeapBytes/4
+	return n.config.HeapBytes > 0 && n.memory.Load() > n.config.HeapBytes/4 || n.config.SpillsAll
 }
 
 var errNewerSnapshot = errors.New("replica: the snapshot was replaced")
@@ -114,9 +114,9 @@ func (r fencingReader) Read(p []byte) (int, error) {
 // IsShortOfMemory reports whether the heap is almost full, although the cache has given way. Views should end then.
 func (n *Node) IsShortOfMemory() bool {
 	c := &n.config
-	if c.LiveHeap == nil || c.HeapBytes == 0 {
+	if c.NeededHeap == nil || c.HeapBytes == 0 {
 		return false
 	}
-	liveBytes, _ := c.LiveHeap()
-	return liveBytes > c.HeapBytes/100*shortHeapPercent && c.values.Stats().CacheBytes < c.HeapBytes/minCacheDivisor*2
+	neededBytes, _ := c.NeededHeap()
+	return neededBytes > c.HeapBytes/100*shortHeapPercent && c.values.Stats().CacheBytes < c.HeapBytes/minCacheDivisor*2
 }

@@ -21,6 +21,7 @@ func (n *Node) watchDisk() {
 			n.fence(err)
 			return
 		}
+		n.config.values.Files.SetReserve(n.wantedFreeBytes() - n.config.MinFreeBytes/2)
 		n.checkValueFiles()
 		n.post(diskEvent{free, n.config.DataDir.BallastBytes()})
 		select {
@@ -31,9 +32,17 @@ func (n *Node) watchDisk() {
 	}
 }
 
+// wantedFreeBytes includes the next thin snapshot, because deleted values leave the disk only after it.
+func (n *Node) wantedFreeBytes() uint64 {
+	if f := n.newest.Load(); f != nil && f.isThin {
+		return n.config.MinFreeBytes + uint64(f.bytes)
+	}
+	return n.config.MinFreeBytes
+}
+
 // makeRoom deletes what the node does not need if space is short. It returns the free space.
 func (n *Node) makeRoom() (uint64, error) {
-	dir, wanted := n.config.DataDir, n.config.MinFreeBytes+n.config.MinFreeBytes/changesFraction
+	dir, wanted := n.config.DataDir, n.wantedFreeBytes()+n.config.MinFreeBytes/changesFraction
 	free, err := dir.FreeBytes()
 	if err != nil || free >= wanted && !n.noRoom.Load() {
 		return free, err
@@ -56,9 +65,9 @@ func (n *Node) diskSeen(free, ballast uint64) {
 	m := n.machine
 	m.BallastBytes = ballast
 	wasFull := m.DiskFull()
-	m.Disk(free, n.config.MinFreeBytes)
+	m.Disk(free, n.wantedFreeBytes())
 	figures := []any{
-		"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", free, "wanted_bytes", n.config.MinFreeBytes,
+		"event", "disk", "dir", n.config.DataDir.Path, "free_bytes", free, "wanted_bytes", n.wantedFreeBytes(),
 	}
 	switch {
 	case m.DiskFull() == wasFull:

@@ -36,13 +36,18 @@ func (n *Node) runLogger() {
 		n.noRoom.Store(false)
 		clear(batch)
 		// If the index has changed, awaitRoom has done the work, or the next round does it.
-		if last || compactTo == 0 || !n.compactTo.CompareAndSwap(compactTo, 0) {
+		if compactTo == 0 || !n.compactTo.CompareAndSwap(compactTo, 0) {
 			continue
 		}
-		if err := n.wal.Compact(compactTo); err != nil {
+		if err := n.wal.Detach(compactTo); err != nil {
 			n.fence(err)
 			return
 		}
+		n.wg.Go(func() {
+			if err := n.wal.RemoveDetached(); err != nil {
+				n.fence(err)
+			}
+		})
 	}
 }
 

@@ -63,9 +63,10 @@ type Config struct {
 	MaxMemoryBytes int64 // of data; 0 = no limit
 	MaxDataBytes   int64 // replaces that from command level 4 on
 	HeapBytes      int64 // the memory of the process; 0 = no limit, and no value leaves it
-	// LiveHeap returns the bytes that the newest collection of garbage has left, and its number.
-	LiveHeap       func() (bytes int64, gc uint64)
-	ValueFileBytes int64 // see wal.ValueOptions
+	// NeededHeap returns the memory that the newest collection of garbage has left in use, and its number.
+	NeededHeap func() (bytes int64, gc uint64)
+	// SpillsAll is for tests: nearly all values are on the disk, in small files behind a small cache.
+	SpillsAll bool
 
 	// LeaseClock turns lease reads on. It must never jump, and must count while the machine sleeps. Optional.
 	LeaseClock func() time.Duration
@@ -136,6 +137,9 @@ type Node struct {
 
 	compactTo  atomic.Uint64 // the logger may delete the entries up to here; 0 = nothing new
 	roomWanted time.Time     // when the logger last reported a full disk
+
+	hasColdValues atomic.Bool
+	roundBegan    atomic.Int64 // of the applier, in microseconds since began; 0: no round runs
 
 	pauses         snapshotPauses
 	leader         leadership
@@ -373,12 +377,25 @@ func (n *Node) Execute(b *machine.Batch) error {
 		b.SeparateReads()
 	}
 	b.Prepare()
+	if err := n.prefetch(b); err != nil {
+		return err
+	}
 	n.inbox.add((*batchEvent)(b))
 	if b.Waiter == nil {
 		n.takeTurns()
+	}
+	if err := n.awaitAnswer(b); err != nil {
+		return err
+	}
+	n.count(b)
+	return nil
+}
+
+// awaitAnswer returns when a batch is answered, or with errStopped.
+func (n *Node) awaitAnswer(b *machine.Batch) error {
+	if b.Waiter == nil {
 		select {
 		case <-b.Done():
-			n.count(b)
 			return nil
 		case <-n.dead:
 		}
@@ -387,7 +404,6 @@ func (n *Node) Execute(b *machine.Batch) error {
 		stopped := isClosed(n.dead) // first, because the node may answer just before it stops
 		switch {
 		case b.Answered():
-			n.count(b)
 			return nil
 		case stopped:
 			return errStopped

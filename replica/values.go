@@ -6,14 +6,17 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/replica/cold"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
 const (
-	// liveHeapPercent is the part of the heap that the cache fills up. The rest is for garbage.
-	liveHeapPercent = 82
+	// usedHeapPercent is the part of the heap that the cache fills up. The rest is for garbage.
+	usedHeapPercent = 87
+	// burstBytes stay free in a small heap, up to 2/5 of it. Replies can take them before the cache has given way.
+	burstBytes = 96 << 20
 	// Above shortHeapPercent, the garbage collector runs nearly all the time.
-	shortHeapPercent = 92
+	shortHeapPercent = 95
 	// The cache keeps at least 1/minCacheDivisor of the heap, and begins with that.
 	minCacheDivisor = 32
 	// fitInterval is the time between two looks at the heap, while there are value files.
@@ -24,7 +27,11 @@ const (
 func (c *Config) openValues() (err error) {
 	due := make(chan struct{}, 1)
 	options := cold.Options{CacheBytes: c.HeapBytes / minCacheDivisor, Go: func(read func()) { go read() }}
-	options.Files.MinFileBytes = c.ValueFileBytes
+	c.Store.Budget = cold.Budget(c.HeapBytes)
+	if c.SpillsAll {
+		c.Store.Budget = fsm.Budget{StartBytes: 1, SpillsAll: true}
+		options.CacheBytes, options.SegmentBytes, options.Files.MinFileBytes = 4<<10, 1<<10, 64<<10
+	}
 	options.Files.Due = func() {
 		select {
 		case due <- struct{}{}:
@@ -38,9 +45,6 @@ func (c *Config) openValues() (err error) {
 		return err
 	}
 	c.valuesDue, c.Store.Values = due, c.values.Values()
-	if c.Store.Budget == (fsm.Budget{}) {
-		c.Store.Budget = cold.Budget(c.HeapBytes)
-	}
 	return nil
 }
 
@@ -58,12 +62,16 @@ func (n *Node) runValues() {
 	for {
 		select {
 		case <-n.quit:
+			n.config.values.EndScans()
 			return
 		case <-n.config.valuesDue:
 		case <-timer.C:
 		}
 		if err := files.Flush(); err != nil && !wal.IsFull(err) {
 			n.fence(err)
+		}
+		if n.config.SpillsAll {
+			continue
 		}
 		if files.Stats().Files == 0 {
 			n.config.values.SetCacheBytes(0)
@@ -79,17 +87,37 @@ func (n *Node) runValues() {
 // all of that. So the garbage collector measures it.
 func (n *Node) fitCache(seenGC *uint64) {
 	c := &n.config
-	if c.LiveHeap == nil {
+	if c.NeededHeap == nil {
 		c.values.SetCacheBytes(c.HeapBytes / 4)
 		return
 	}
-	liveBytes, gc := c.LiveHeap()
+	neededBytes, gc := c.NeededHeap()
 	if gc == *seenGC {
 		return
 	}
 	*seenGC = gc
-	otherBytes := liveBytes - c.values.Stats().CacheBytes
-	c.values.SetCacheBytes(max(c.HeapBytes/minCacheDivisor, c.HeapBytes/100*liveHeapPercent-otherBytes))
+	otherBytes := neededBytes - c.values.Stats().CacheBytes
+	usedBytes := min(c.HeapBytes/100*usedHeapPercent, max(c.HeapBytes-burstBytes, c.HeapBytes/5*3))
+	c.values.SetCacheBytes(max(c.HeapBytes/minCacheDivisor, usedBytes-otherBytes))
+}
+
+// maxPrefetchDelay is the age of a round of the applier after which no batch waits for it. The timeout of a batch
+// begins only after its prefetch.
+const maxPrefetchDelay = 100 * time.Millisecond
+
+// prefetch returns when the values of a batch with writes are in the cache, see machine.Prefetch.
+func (n *Node) prefetch(b *machine.Batch) error {
+	if !n.hasColdValues.Load() || !b.NeedsPrefetch() {
+		return nil
+	}
+	if began := machine.Micros(n.roundBegan.Load()); began != 0 && duration(b.Began-began) > maxPrefetchDelay {
+		return nil
+	}
+	n.applies.add(machine.Prefetch{Batch: b})
+	if b.Waiter == nil { // an event loop runs the applier itself
+		n.applies.wake()
+	}
+	return n.awaitAnswer(b)
 }
 
 // cleanValues deletes and compacts value files after a snapshot.

@@ -38,6 +38,7 @@ const (
 
 	ErrTooManySteps      = "ERR The command or its pipeline needs more steps than command-max-steps allows" + notExecutedTail
 	ErrReplyTooLong      = "ERR The replies of the command or its pipeline need too much memory" + notExecutedTail
+	ErrTooManyRewrites   = "ERR The command would write more than maxmemory to the disk, because the data is larger than the memory: divide it" + notExecutedTail
 	ErrTooManyChanges    = "ERR The changes of the command or its pipeline need too much memory" + notExecutedTail
 	ErrTooMuchMemory     = "OOM The command needs much more memory than maxmemory allows" + notExecutedTail
 	ErrPipelineOverLimit = "TRYAGAIN An earlier command of the pipeline has passed a limit" + notExecutedTail
@@ -119,6 +120,7 @@ var limitErrors = [...]struct{ prefix, setting string }{
 	{ErrScriptMemory, "script-max-memory"},
 	{ErrReplyTooLong, "maxmemory"},
 	{ErrTooManyChanges, "maxmemory"},
+	{ErrTooManyRewrites, "maxmemory"},
 	{ErrTooMuchMemory, "maxmemory"},
 	{ErrWaitersMemory, "maxmemory"},
 	{ErrTooMuchCode, "maxmemory"},

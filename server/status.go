@@ -46,7 +46,7 @@ func (s *Server) StatusPage() *status.Page {
 		SnapshotRunning:  st.SnapshotRunning,
 		WALBytes:         st.WAL.Bytes,
 		WALSegments:      st.WAL.Segments,
-		DiskUsedBytes:    st.WAL.Bytes + st.SnapshotBytes,
+		DiskUsedBytes:    st.WAL.Bytes + st.SnapshotBytes + st.Values.FileBytes,
 		DiskFreeBytes:    st.DiskFree,
 		Keys:             st.Store.Keys,
 		MemoryUsedBytes:  st.Store.MemoryBytes,

@@ -136,8 +136,8 @@
 //     HIGHWATER is written last.
 //  5. A snapshot is renamed to its final name after its fsync. A crash leaves a .tmp or .recv
 //     file. Receiving a snapshot continues after the last intact chunk.
-//  6. Compact removes the oldest segments first and makes each removal durable before the next
-//     one. After a crash the log may begin earlier than necessary. Compact keeps the newest
+//  6. Compaction removes the oldest segments first and makes each removal durable before the next
+//     one. After a crash the log may begin earlier than necessary. It keeps the newest
 //     segment and one more, and it requires an intact snapshot. So it never removes the only
 //     frame with the hard state, nor an entry that no snapshot covers.
 //  7. After the first error of a write, an fsync or a removal, the log does nothing more; it is

@@ -77,8 +77,8 @@ type Recovered struct {
 	highTerm uint64 // of HIGHWATER
 }
 
-// Log is an open write-ahead log. It belongs to one goroutine. Only Stats and Entries are safe
-// for concurrent use.
+// Log is an open write-ahead log. It belongs to one goroutine. Only Stats, Entries and
+// RemoveDetached are safe for concurrent use.
 type Log struct {
 	dir   Dir
 	o     Options
@@ -88,6 +88,7 @@ type Log struct {
 	frame bigbytes.Chain // the frame being built; its buffer is reused
 
 	segments  segments
+	detached  detached
 	index     *index         // positions of the entries, for readers
 	added     added          // entries of the frame being built
 	seq       uint64         // number of the newest frame

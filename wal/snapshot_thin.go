@@ -25,25 +25,24 @@ const thinSnapshotVersion = 2
 type ThinWriter struct {
 	*SnapshotWriter
 	values *ValueFiles
+	head   [2 * binary.MaxVarintLen64]byte // of a part
 }
 
 // CreateSnapshot is Dir.CreateSnapshot for a thin one.
 func (v *ValueFiles) CreateSnapshot(meta raft.SnapshotMeta, random uint64) (*ThinWriter, error) {
 	w, err := v.dir.createSnapshot(meta, random, thinSnapshotVersion)
-	return &ThinWriter{w, v}, err
+	return &ThinWriter{SnapshotWriter: w, values: v}, err
 }
 
 // Write adds bytes of the state.
 func (w *ThinWriter) Write(p []byte) (int, error) {
-	var head [binary.MaxVarintLen64]byte
-	w.SnapshotWriter.Write(binary.AppendUvarint(head[:0], uint64(len(p))<<1)) // the next call returns its error
+	w.SnapshotWriter.Write(binary.AppendUvarint(w.head[:0], uint64(len(p))<<1)) // the next call returns its error
 	return w.SnapshotWriter.Write(p)
 }
 
 // Omit adds a value that is left out.
 func (w *ThinWriter) Omit(e Extent) error {
-	var part [2 * binary.MaxVarintLen64]byte
-	head := binary.AppendUvarint(part[:0], uint64(e.Length)<<1|1)
+	head := binary.AppendUvarint(w.head[:0], uint64(e.Length)<<1|1)
 	_, err := w.SnapshotWriter.Write(binary.AppendUvarint(head, e.Offset))
 	return err
 }
@@ -59,21 +58,36 @@ func (w *ThinWriter) Commit() (SnapshotFile, error) {
 
 // thinReader reads the state of a thin snapshot. For a value that is left out, it reads what fill returns.
 type thinReader struct {
-	r     *bufio.Reader
-	fill  func(Extent) ([]byte, error)
-	left  uint64 // of the current part of the state
-	value []byte
+	r    *bufio.Reader
+	fill func(Extent) ([]byte, error)
+	// announce, if not nil, gets values that follow each other before fill gets the first.
+	announce func(Extent)
+
+	// These come next, in this order.
+	value   []byte
+	omitted []Extent // from position filled on
+	filled  int
+	left    uint64 // bytes of the state
 }
+
+// maxAnnounced is more than the keys of a usual page.
+const maxAnnounced = 128
 
 func newThinReader(payload io.Reader, fill func(Extent) ([]byte, error)) *thinReader {
 	return &thinReader{r: bufio.NewReaderSize(payload, 64<<10), fill: fill}
 }
 
 func (t *thinReader) Read(p []byte) (n int, err error) {
-	for t.left == 0 && len(t.value) == 0 {
-		if err := t.nextPart(); err != nil {
-			return 0, err
+	for err == nil && len(t.value) == 0 && (t.left == 0 || t.filled < len(t.omitted)) {
+		if t.filled == len(t.omitted) {
+			err = t.nextParts()
+			continue
 		}
+		t.value, err = t.fill(t.omitted[t.filled])
+		t.filled++
+	}
+	if err != nil {
+		return 0, err
 	}
 	if len(t.value) > 0 {
 		n = copy(p, t.value)
@@ -85,17 +99,41 @@ func (t *thinReader) Read(p []byte) (n int, err error) {
 	return n, withinPart(err)
 }
 
-func (t *thinReader) nextPart() error {
-	n, err := binary.ReadUvarint(t.r)
-	if err != nil || n&1 == 0 {
-		t.left = n >> 1
-		return err
+// nextParts reads the values that are left out before the next bytes of the state.
+func (t *thinReader) nextParts() error {
+	t.omitted, t.filled = t.omitted[:0], 0
+	for t.left == 0 && len(t.omitted) < maxAnnounced {
+		n, err := t.uvarint()
+		switch {
+		case err == io.EOF && len(t.omitted) > 0:
+			return nil
+		case err != nil:
+			return err
+		case n&1 == 0:
+			t.left = n >> 1
+			continue
+		}
+		e := Extent{Length: int(uint32(n >> 1))}
+		if e.Offset, err = t.uvarint(); err != nil {
+			return withinPart(err)
+		}
+		t.omitted = append(t.omitted, e)
+		if t.announce != nil {
+			t.announce(e)
+		}
 	}
-	offset, err := binary.ReadUvarint(t.r)
-	if err == nil {
-		t.value, err = t.fill(Extent{offset, int(uint32(n >> 1))})
+	return nil
+}
+
+// uvarint is a quicker binary.ReadUvarint.
+func (t *thinReader) uvarint() (uint64, error) {
+	buffered, _ := t.r.Peek(min(t.r.Buffered(), binary.MaxVarintLen64))
+	value, size := binary.Uvarint(buffered)
+	if size <= 0 {
+		return binary.ReadUvarint(t.r)
 	}
-	return withinPart(err)
+	_, err := t.r.Discard(size)
+	return value, err
 }
 
 func withinPart(err error) error {
@@ -218,7 +256,8 @@ func (x *expansion) begin() error {
 		return err
 	}
 	if x.encoder, err = EncodeSnapshot(&x.made, r.header.meta, r.header.random); err == nil {
-		x.state = newThinReader(r, x.values.Read)
+		state := newThinReader(r, x.values.Read)
+		x.state, state.announce = state, x.values.ReadAhead
 	}
 	return err
 }

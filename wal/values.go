@@ -24,8 +24,9 @@ const (
 	valueSumBytes = 4
 
 	valueBufferBytes = 256 << 10
+	valueSyncBytes   = 4 << 20
 	// maxPendingBytes bounds the values that wait for the disk. Above it, Append writes them itself.
-	maxPendingBytes = 16 << 20
+	maxPendingBytes = 8 << 20
 
 	// A file has a part of all values, so there are some hundreds of files at most up to a terabyte.
 	valueFileShare           = 32
@@ -68,9 +69,13 @@ type ValueFiles struct {
 	active  *valueFile     // gets new values; nil: the next one begins a file
 	next    uint64         // offset of the next value
 	pending []*valueBuffer // not written yet, in order
+	spare   [][]byte       // empty memory for buffers
 	isFull  bool           // the last write has found no room
 	err     error
 	stats   ValueStats
+
+	reserveBytes uint64
+	isTight      bool // Flush has found less free space than that
 
 	// retired are files that nobody reads any more. Flush closes them: to free their blocks takes long.
 	retired   []File
@@ -101,7 +106,7 @@ func (v *ValueFiles) Append(value []byte) (e Extent, ok bool) {
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.isFull || v.err != nil {
+	if v.isFull || v.isTight || v.err != nil {
 		return e, false
 	}
 	e = Extent{v.next, len(value)}
@@ -140,7 +145,11 @@ func (v *ValueFiles) bufferFor(n int) *valueBuffer {
 		v.options.Due()
 	}
 	b := &valueBuffer{file: v.active, offset: v.next}
-	b.bytes = make([]byte, 0, max(n, int(min(valueBufferBytes, v.options.MinFileBytes))))
+	if last := len(v.spare) - 1; last >= 0 && cap(v.spare[last]) >= n {
+		b.bytes, v.spare = v.spare[last], v.spare[:last]
+	} else {
+		b.bytes = make([]byte, 0, max(n, int(min(valueBufferBytes, v.options.MinFileBytes))))
+	}
 	v.pending = append(v.pending, b)
 	return b
 }
@@ -167,7 +176,25 @@ func (v *ValueFiles) Flush() error {
 	v.closeRetired()
 	v.writing.Lock()
 	defer v.writing.Unlock()
-	return v.flush(false)
+	err := v.flush(false)
+	v.checkReserve()
+	return err
+}
+
+// SetReserve makes Append refuse values while the disk has less free space. The log and the next snapshot need it:
+// without these, no value could ever be freed.
+func (v *ValueFiles) SetReserve(bytes uint64) {
+	v.mu.Lock()
+	v.reserveBytes = bytes
+	v.mu.Unlock()
+	v.checkReserve()
+}
+
+func (v *ValueFiles) checkReserve() {
+	free, err := v.dir.FreeBytes() // the owner watches the disk, and gets the same error
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.isTight = err == nil && free < v.reserveBytes
 }
 
 func (v *ValueFiles) closeRetired() {
@@ -200,7 +227,7 @@ func (v *ValueFiles) flush(all bool) error {
 	}
 	v.mu.Unlock()
 	for ; err == nil && len(due) > 0; due = due[1:] {
-		if err = v.write(due[0]); err == nil && v.unsyncedBytes >= snapshotSyncBytes {
+		if err = v.write(due[0]); err == nil && v.unsyncedBytes >= valueSyncBytes {
 			err = v.syncFiles() // so the next sync of the log does not wait for much, and few pages are dirty
 		}
 	}
@@ -227,6 +254,9 @@ func (v *ValueFiles) write(b *valueBuffer) error {
 	if !v.isFull {
 		v.pending = slices.Delete(v.pending, 0, 1)
 		v.unsyncedBytes += int64(len(b.bytes))
+		if len(v.spare) < valueSyncBytes/valueBufferBytes {
+			v.spare = append(v.spare, b.bytes[:0])
+		}
 	}
 	return wrapValues(err)
 }
@@ -294,13 +324,22 @@ func (v *ValueFiles) Close() {
 type ValueSet struct {
 	owner   *ValueFiles
 	files   []*valueFile // ascending
+	firsts  []uint64     // of files
 	holders int
+}
+
+func newValueSet(owner *ValueFiles, files []*valueFile) *ValueSet {
+	s := &ValueSet{owner: owner, files: files, holders: 1}
+	for _, f := range files {
+		s.firsts = append(s.firsts, f.first)
+	}
+	return s
 }
 
 // useFiles replaces the current set. The caller holds v.mu.
 func (v *ValueFiles) useFiles(files []*valueFile) {
 	old := v.set
-	v.set, v.stats.FileBytes = &ValueSet{owner: v, files: files, holders: 1}, 0
+	v.set, v.stats.FileBytes = newValueSet(v, files), 0
 	for _, f := range files {
 		f.sets++
 		v.stats.FileBytes += f.size
@@ -349,13 +388,20 @@ func (s *ValueSet) release() {
 
 // find returns the position of the file whose range may have an offset, or -1.
 func (s *ValueSet) find(offset uint64) int {
-	i, isFirst := slices.BinarySearchFunc(s.files, offset, func(f *valueFile, offset uint64) int {
-		return cmp.Compare(f.first, offset)
-	})
-	if isFirst {
-		return i
+	return lastAtMost(s.firsts, offset)
+}
+
+// lastAtMost returns the position of the last number that is not above n, or -1. The numbers are ascending and below
+// 2^63. A start calls it for each value, in random order, so it has no branch that depends on them.
+func lastAtMost(numbers []uint64, n uint64) int {
+	if len(numbers) == 0 || numbers[0] > n {
+		return -1
 	}
-	return i - 1
+	at := 0
+	for left := len(numbers); left > 1; left -= left / 2 {
+		at += left / 2 &^ int(int64(n-numbers[at+left/2])>>63)
+	}
+	return at
 }
 
 // locate returns the position of the file of a value, and where the value is in that. The caller holds mu.
@@ -395,6 +441,22 @@ func (s *ValueSet) Read(e Extent) ([]byte, error) {
 		return nil, corrupt(v.path(f.name), at, "value checksum failed")
 	}
 	return b[:e.Length:e.Length], nil
+}
+
+// ReadAhead lets the disk work on a value that Read will need. Values in the order of their keys are scattered over
+// the files, and an SSD reads many of them in the time of one.
+func (s *ValueSet) ReadAhead(e Extent) {
+	v := s.owner
+	v.mu.Lock()
+	i, at, err := s.locate(e)
+	isWritten := len(v.pending) == 0 || e.Offset < v.pending[0].offset
+	v.mu.Unlock()
+	if err != nil || !isWritten {
+		return
+	}
+	if f, ok := s.files[i].file.(readAheader); ok {
+		f.readAhead(at, int64(e.stored()))
+	}
 }
 
 func (v *ValueFiles) copyPending(e Extent, dst []byte) bool {

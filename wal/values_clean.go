@@ -20,10 +20,13 @@ import (
 const (
 	// Clean compacts the emptiest files until all files take at most cleanedPercent of the needed values.
 	cleanedPercent = 160
+	// tightPercent replaces it while the free space is less than tightReserves times the reserve.
+	tightPercent, tightReserves = 105, 4
 	// smallFileDivisor: neighbours that are below this part of a full file are merged.
 	smallFileDivisor = 8
-	// maxCompactedValues bounds the memory for one pass over the snapshot.
-	maxCompactedValues = 1 << 20
+	// One pass over the snapshot finds passValues to compact, or one for each passSnapshotBytes if that is more. This
+	// bounds its memory.
+	passValues, passSnapshotBytes = 1 << 20, 256
 )
 
 // NeedsCleaning reports whether a snapshot is due, because the files take much more than the data that they are for.
@@ -95,19 +98,29 @@ func (c *cleaning) deleteEmpty(next uint64) error {
 		return slices.ContainsFunc(c.uses, func(u fileUse) bool { return u.valueFile == f && u.values == 0 })
 	})
 	c.uses = slices.DeleteFunc(c.uses, func(u fileUse) bool { return u.values == 0 })
-	choose(c.uses, fileBytes)
 	c.closeRetired()
+	choose(c.uses, fileBytes, c.wantedPercent())
 	return err
+}
+
+func (c *cleaning) wantedPercent() int64 {
+	free, err := c.dir.FreeBytes() // compact returns the error
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err == nil && free < tightReserves*c.reserveBytes {
+		return tightPercent
+	}
+	return cleanedPercent
 }
 
 // eachValue visits the values of the snapshot that are in the range of some files.
 func (c *cleaning) eachValue(uses []fileUse, visit func(i int, e Extent)) error {
-	set := ValueSet{}
+	var firsts []uint64
 	for _, u := range uses {
-		set.files = append(set.files, u.valueFile)
+		firsts = append(firsts, u.first)
 	}
 	return c.snapshot.eachOmitted(func(e Extent) error {
-		if i := set.find(e.Offset); i >= 0 && e.Offset < uses[i].end {
+		if i := lastAtMost(firsts, e.Offset); i >= 0 && e.Offset < uses[i].end {
 			visit(i, e)
 		}
 		if c.isStopped() {
@@ -117,11 +130,11 @@ func (c *cleaning) eachValue(uses []fileUse, visit func(i int, e Extent)) error 
 	})
 }
 
-func choose(uses []fileUse, fileBytes int64) {
+func choose(uses []fileUse, fileBytes, wantedPercent int64) {
 	var excess int64
 	emptiest := make([]*fileUse, len(uses))
 	for i := range uses {
-		excess += uses[i].size - uses[i].liveBytes*cleanedPercent/100
+		excess += uses[i].size - uses[i].liveBytes*wantedPercent/100
 		emptiest[i] = &uses[i]
 	}
 	share := func(u *fileUse) float64 { return float64(u.liveBytes) / float64(u.size) }
@@ -140,8 +153,8 @@ func choose(uses []fileUse, fileBytes int64) {
 
 // compactNext compacts as many of the first files as one pass over the snapshot can serve.
 func (c *cleaning) compactNext() error {
-	n, values := 0, 0
-	for ; n < len(c.uses) && (values == 0 || values+c.uses[n].values <= maxCompactedValues); n++ {
+	n, values, maxValues := 0, 0, max(passValues, int(c.snapshot.Size/passSnapshotBytes))
+	for ; n < len(c.uses) && (values == 0 || values+c.uses[n].values <= maxValues); n++ {
 		if c.uses[n].isChosen {
 			values += c.uses[n].values
 		}

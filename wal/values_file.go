@@ -39,10 +39,7 @@ func (f *valueFile) position(e Extent) (at int64, ok bool) {
 	if f.positions == nil {
 		return int64(e.Offset - f.first), e.Offset+e.stored() <= f.end
 	}
-	i, isStart := slices.BinarySearch(f.starts, e.Offset)
-	if !isStart {
-		i--
-	}
+	i := lastAtMost(f.starts, e.Offset)
 	if i < 0 {
 		return 0, false
 	}
@@ -99,7 +96,9 @@ func (v *ValueFiles) listFiles() (files []*valueFile, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all, v.next = append(all, f), max(v.next, f.end+1)
+		if f != nil {
+			all, v.next = append(all, f), max(v.next, f.end+1)
+		}
 	}
 	slices.SortFunc(all, func(a, b *valueFile) int {
 		return cmp.Or(cmp.Compare(a.first, b.first), cmp.Compare(b.end, a.end), cmp.Compare(b.name, a.name))
@@ -114,6 +113,7 @@ func (v *ValueFiles) listFiles() (files []*valueFile, err error) {
 	return files, nil
 }
 
+// statFile returns nil for a file of somebody else. If it was a value file, the snapshot misses that.
 func (v *ValueFiles) statFile(name string) (f *valueFile, err error) {
 	f = &valueFile{name: name, isUnused: true}
 	if f.size, _, err = v.dir.FS.Stat(v.path(name)); err != nil {
@@ -127,7 +127,7 @@ func (v *ValueFiles) statFile(name string) (f *valueFile, err error) {
 		f.end = f.first + uint64(f.size)
 	case compactedName(f.first, f.end):
 	default:
-		return nil, corrupt(v.path(name), 0, "this is not the name of a value file")
+		return nil, nil
 	}
 	return f, nil
 }
@@ -230,7 +230,7 @@ func (v *ValueFiles) replace(isDead func(*valueFile) bool, added *valueFile) err
 		return true
 	})
 	if added != nil {
-		files = slices.Insert(files, (&ValueSet{files: files}).find(added.first)+1, added)
+		files = slices.Insert(files, newValueSet(v, files).find(added.first)+1, added)
 	}
 	v.useFiles(files)
 	v.leftovers, v.stats.FreedBytes = nil, v.stats.FreedBytes+before-v.stats.FileBytes

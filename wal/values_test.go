@@ -205,6 +205,7 @@ func TestDamagedValueFilesAreRefused(t *testing.T) {
 		"its last byte":  func(path string) error { return flip(path, -1) },
 		"it is cut":      func(path string) error { return os.Truncate(path, 10) },
 		"it is missing":  os.Remove,
+		"it is renamed":  func(path string) error { return os.Rename(path, path+"~") },
 	} {
 		for _, kept := range []int{300, 100} { // with 100, the files are compacted
 			s := newValuesScene(t, unsynced{OS()})
@@ -302,6 +303,28 @@ func TestOnlyAWriteToAFullDiskIsRepeated(t *testing.T) {
 }
 
 // These bytes are frozen, see docs/dev/FORMATS.md.
+func TestValuesLeaveTheReserveFree(t *testing.T) {
+	s := newValuesScene(t, OS())
+	s.SetReserve(1 << 62)
+	if _, ok := s.Append([]byte("value")); ok {
+		t.Error("a value takes the reserve")
+	}
+	s.SetReserve(1)
+	s.add(1)
+}
+
+func TestOtherFilesAmongTheValuesAreLeftAlone(t *testing.T) {
+	s := newValuesScene(t, OS())
+	s.add(1)
+	s.check(s.Sync())
+	other := s.path(".nfs001")
+	s.check(os.WriteFile(other, nil, filePerm))
+	s.open(s.dir)
+	s.check(s.RemoveUnused())
+	_, err := os.Stat(other)
+	s.check(err)
+}
+
 func TestGoldenValues(t *testing.T) {
 	s := newValuesScene(t, unsynced{OS()})
 	for _, length := range []int{2, 60, 3} {

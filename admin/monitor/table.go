@@ -24,6 +24,9 @@ func WriteTable(w io.Writer, s *Snapshot) error {
 			notes = append(notes, m.Name()+": "+m.Error+"; connected to "+strings.Join(m.SeenBy, " and "))
 		} else if m.Figures == nil {
 			notes = append(notes, m.Name()+": "+m.Error)
+		} else if m.MemoryColdBytes > 0 {
+			notes = append(notes, fmt.Sprintf("%s: %s of %s of data are only on its disk",
+				m.Name(), humanize.Bytes(m.MemoryColdBytes), humanize.Bytes(m.MemoryUsedBytes)))
 		}
 	}
 	_, summary := s.Verdict()

@@ -34,6 +34,15 @@ degraded: n1 and n3 do not answer; 1 of 3 members up, leader n2, term 8, command
 	}
 }
 
+func TestTableShowsValuesOnTheDisk(t *testing.T) {
+	s := monitortest.Three().Snapshot()
+	s.Leading().MemoryUsedBytes, s.Leading().MemoryColdBytes = 15<<30, 14<<30
+	var b strings.Builder
+	if err := monitor.WriteTable(&b, &s); err != nil || !strings.Contains(b.String(), ": 14G of 15G of data are only on") {
+		t.Errorf("%v, and the table is\n%s", err, &b)
+	}
+}
+
 func TestTableShowsImportMode(t *testing.T) {
 	s := monitortest.Three().Snapshot()
 	s.Leading().ImportMode = true

@@ -19,8 +19,9 @@ const chaosUsage = `Test a real cluster with every kind of fault while clients u
 
 Usage: redoubt chaos [--rounds N] [--seed S] [--nodes N] [--round DURATION]
                      [--faults LIST] [--canary NAME] [--netns] [--tls] [--follow]
-                     [--leases] [--duration DURATION] [--out DIR] [--plan] [--json]
-       redoubt chaos node [--name value]…
+                     [--leases] [--cold] [--duration DURATION] [--out DIR] [--plan]
+                     [--json]
+       redoubt chaos node|cold-node [--name value]…
 
 It starts nodes of this program on this machine. In each round, clients write and
 read through all nodes, while nodes are killed, paused, disconnected, slowed down or
@@ -37,7 +38,7 @@ not count as a success.
 
 "redoubt chaos node" runs one node like "redoubt serve" and has the same settings.
 Its disk loses all data that was not synced when the process is killed, as in a power
-failure.
+failure. "redoubt chaos cold-node" also keeps nearly all values on the disk.
 `
 
 type chaosCommand struct {
@@ -52,6 +53,7 @@ type chaosCommand struct {
 	TLS      bool          `help:"Use TLS for clients, and with --netns also between the nodes."`
 	Follow   bool          `help:"Run \"redoubt follow\" to another node, sometimes kill both, and compare all keys after each round."`
 	Leases   bool          `help:"Run the nodes with --reads lease."`
+	Cold     bool          `help:"Give the nodes little memory, and keep even short values on the disk."`
 	Out      string        `placeholder:"DIR" help:"Directory for data, logs and histories." shown:"a temporary one, deleted unless there was a violation"`
 	Plan     bool          `help:"Print the planned faults as JSON, and stop."`
 	JSON     bool          `help:"Print the report as JSON."`
@@ -62,6 +64,7 @@ func (c *chaosCommand) config() (o chaos.Config, err error) {
 	o = chaos.Config{
 		Rounds: c.Rounds, Duration: c.Duration, Seed: c.Seed, Nodes: c.Nodes, Length: c.Round,
 		Canary: c.Canary, Namespaces: c.Netns, TLS: c.TLS, Follow: c.Follow, Leases: c.Leases, Dir: c.Out,
+		Cold: c.Cold,
 	}
 	switch {
 	case c.Rounds < 1:

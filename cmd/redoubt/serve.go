@@ -35,14 +35,16 @@ flag has priority over the environment, and the environment over the file.
 
 type serveCommand struct {
 	nodeFlags
-	disk func(dataDir string) wal.FS
+	disk      func(dataDir string) wal.FS
+	spillsAll bool
 }
 
 func (c *serveCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
 	if mustDaemonize(&c.Settings) {
 		return daemonize(ctx, nil, stderr)
 	}
-	return failure{code: runNode(ctx, &c.Settings, c.disk, stdout, stderr)}
+	program := node.Program{Disk: c.disk(c.DataDir), SpillsAll: c.spillsAll}
+	return failure{code: runNode(ctx, &c.Settings, program, stdout, stderr)}
 }
 
 const redisServerUsage = `Run one node with the command line of redis-server.
@@ -86,12 +88,11 @@ func (c *redisServerCommand) run(ctx context.Context, stdout, stderr io.Writer) 
 	case mustDaemonize(c.settings):
 		return daemonize(ctx, &c.stdin, stderr)
 	}
-	return failure{code: runNode(ctx, c.settings, func(string) wal.FS { return wal.OS() }, stdout, stderr)}
+	return failure{code: runNode(ctx, c.settings, node.Program{Disk: wal.OS()}, stdout, stderr)}
 }
 
-// runNode runs a node until ctx ends or the node stops by itself. disk returns the file system for its
-// data directory.
-func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) wal.FS, stdout, stderr io.Writer) int {
+// runNode runs a node until ctx ends or the node stops by itself. It completes the program.
+func runNode(ctx context.Context, c *config.Settings, program node.Program, stdout, stderr io.Writer) int {
 	// Without this, the process would end when the reader of its output ends.
 	signal.Ignore(syscall.SIGPIPE)
 	process, fatal := c.Process(), io.Discard
@@ -128,13 +129,10 @@ func runNode(ctx context.Context, c *config.Settings, disk func(dataDir string) 
 	go sysmon.Run(ctx)
 	go tuning.PaceGC(ctx)
 
-	program := node.Program{
-		LiveHeap: heap.Live,
-		Revision: revision(), Disk: disk(c.DataDir),
-		Greeting: greeting, Log: log, LinesDropped: logOutput.dropped.Load,
-		Reload: hangUps, Turned: sysmon.Turned,
-		Started: func() { reportStart(c, greeting, log) },
-	}
+	program.Revision, program.NeededHeap = revision(), heap.Needed
+	program.Greeting, program.Log, program.LinesDropped = greeting, log, logOutput.dropped.Load
+	program.Reload, program.Turned = hangUps, sysmon.Turned
+	program.Started = func() { reportStart(c, greeting, log) }
 	if c.Pprof {
 		program.Pprof = http.DefaultServeMux
 	}

@@ -13,8 +13,9 @@ Usage: redoubt state diff STATE STATE
        redoubt state copy STATE DIR
 
 A STATE is HOST:PORT of a running node, or a file that a node has saved in the folder
-"diverged" of its data directory. Keep the name of such a file. The states are loaded
-into memory. A running node needs a leader, unless it has the problem state_diverged.
+"diverged" of its data directory. Keep the name of such a file. The keys are loaded
+into memory, and values that do not fit there into TMPDIR. A running node needs a leader,
+unless it has the problem state_diverged.
 
 diff lists the keys that differ, with the value in the first and in the second state.
 

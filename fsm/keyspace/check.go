@@ -163,7 +163,8 @@ func (c *checker) value(r *Record) error {
 // stub checks the cold bytes of a record. They are untrusted input.
 func (c *checker) stub(r Record, b []byte) error {
 	isLarge := stub(r.Short).isLarge()
-	if r.Kind == String && (len(b) > maxInline) != isLarge || !isLarge && len(b) > maxInline || len(b) > maxStubLength {
+	if r.Kind == String && (len(b) > maxInline) != isLarge || !isLarge && len(b) > maxInline || len(b) > maxStubLength ||
+		r.Kind == String && len(b) > blockBytes {
 		return fmt.Errorf("%d bytes are not in their usual form", len(b))
 	}
 	if err := c.space.fill(&r, b); err != nil {
@@ -195,7 +196,7 @@ func (c *child) checkSum() error {
 func (l *leaf) freshTotals(d *disk, i int) totals {
 	b := l.page.record(i)
 	if !holdsLarge(b) {
-		if isStub(b) {
+		if d != nil && isStub(b) {
 			d.decode(l, i, new(Record)) // it compares the value with the stub
 		}
 		return l.totalsOf(b)

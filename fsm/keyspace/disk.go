@@ -26,6 +26,8 @@ type Values interface {
 	IsCached(a Address) bool
 	// Prefetch begins to read addresses into the cache. Any goroutine may call wait. It reports no errors.
 	Prefetch(addresses []Address) (wait func())
+	// ReadAhead says that Read will soon be called without keeps.
+	ReadAhead(a Address)
 	// Forget says that the bytes are probably not needed again.
 	Forget(a Address)
 	// Damaged is called for bytes that do not match their digest. It returns an error that says where they are.
@@ -70,6 +72,8 @@ type disk struct {
 
 	isSpilling bool  // the content is larger than budget.StartBytes
 	grownBytes int64 // that changes have brought into memory since the last Spill
+	// stubbedBytes is the length of the new strings that got a stub at once since then.
+	stubbedBytes int
 }
 
 // UseValues lets the Space spill values. It must have no cold value of other Values.
@@ -154,6 +158,15 @@ func (d *disk) scanning() (end func()) {
 	return func() { d.isScan = before }
 }
 
+// readAhead is called before a scan reads all values of a leaf.
+func (d *disk) readAhead(l *leaf) {
+	for i := 0; i < l.page.count() && d.values != nil; i++ {
+		if b := l.page.record(i); isStub(b) {
+			d.values.ReadAhead(stubOf(b).address())
+		}
+	}
+}
+
 // MemoryValues are Values in memory, for a program without a directory. They never free anything.
 type MemoryValues struct {
 	all [][]byte // by offset − 1
@@ -175,6 +188,7 @@ var errDigest = errors.New("its bytes do not match their digest")
 func (m *MemoryValues) Read(a Address, _ bool) ([]byte, error) { return m.Cached(a), nil }
 func (m *MemoryValues) IsCached(Address) bool                  { return true }
 func (m *MemoryValues) Prefetch([]Address) func()              { return func() {} }
+func (m *MemoryValues) ReadAhead(Address)                      {}
 func (m *MemoryValues) Forget(Address)                         {}
 func (m *MemoryValues) Damaged(a Address) error {
 	return fmt.Errorf("value %d: %w", a.Offset, errDigest)

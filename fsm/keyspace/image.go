@@ -105,7 +105,9 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 		}
 		p := &m.todo[len(m.todo)-1]
 		if p.tree != nil {
-			m.open()
+			if err := m.open(); err != nil {
+				return dst, false, err
+			}
 			continue
 		}
 		if p.cold.Offset != 0 {
@@ -124,8 +126,9 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 }
 
 func (m *Image) pop() task {
-	top := m.todo[len(m.todo)-1]
-	m.todo = slices.Delete(m.todo, len(m.todo)-1, len(m.todo))
+	last := len(m.todo) - 1
+	top := m.todo[last]
+	m.todo[last], m.todo = task{}, m.todo[:last]
 	return top
 }
 
@@ -166,21 +169,34 @@ func (m *Image) nextDatabase() error {
 }
 
 // open replaces the tree on top of todo by its content.
-func (m *Image) open() {
+func (m *Image) open() error {
 	p := m.pop()
 	if p.tree.node == nil {
-		m.page(&p.tree.leaf, p.items)
-		return
+		m.page(&p.tree.leaf)
+		return m.count(&p.tree.leaf, p.items)
 	}
 	for i := len(p.tree.node.children) - 1; i >= 0; i-- {
 		m.todo = append(m.todo, task{tree: new(p.tree.node.children[i]), items: p.items}) // a copy keeps no sibling
 	}
+	return nil
+}
+
+// count adds the records of a leaf to m.found. The digest of a stub cannot be checked without its value, so the place
+// checks its key.
+func (m *Image) count(l *leaf, items bool) error {
+	for i := 0; i < l.page.count() && !items; i++ {
+		if isStub(l.page.record(i)) && m.space.Place(l.key(i)) != Place(l.page.place(i)) {
+			return damaged(m.db-1, wrongPlace)
+		}
+		m.found.add(l.freshTotals(nil, i))
+	}
+	return nil
 }
 
 // page is open for a leaf.
-func (m *Image) page(l *leaf, items bool) {
-	for i := 0; i < l.page.count() && !items; i++ {
-		m.found.add(l.freshTotals(nil, i))
+func (m *Image) page(l *leaf) {
+	if !m.isThin {
+		m.space.disk.readAhead(l)
 	}
 	packed := l.excerpt(&m.space.generations, 0, l.page.count(), 0) // without gaps and dead bytes
 	p, first := packed.page, len(m.todo)

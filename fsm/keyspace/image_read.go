@@ -30,6 +30,9 @@ var ErrNoRoom = errors.New("there is no room for the values")
 // has no Values and the image has cold bytes, it gets MemoryValues.
 func (s *Space) Load(r *bufio.Reader, isThin bool) (err error) {
 	defer CatchReadError(&err)
+	if isThin && s.disk.values == nil {
+		return errors.New("keyspace: a thin image needs its values")
+	}
 	in := &reader{r: r, space: s, db: -1, isThin: isThin}
 	for pages := 0; ; pages++ {
 		done, err := in.next()
@@ -127,17 +130,31 @@ func (in *reader) page(b *builder) error {
 		return err
 	}
 	c := child{leaf: l}
-	c.noteLarge()
-	c.sum()
-	if err := in.stubs(&c.leaf, &b.check); err != nil {
-		return err
+	if larges > 0 {
+		c.noteLarge()
 	}
-	if in.isStub {
-		b.check.totals = c.storedTotals()
-	} else if err := b.check.leaf(&c); err != nil {
+	c.sum()
+	if err := in.records(&c, &b.check); err != nil {
 		return err
 	}
 	return in.appendLeaf(b, &c)
+}
+
+// records checks and counts the records of a leaf, and reads their cold bytes.
+func (in *reader) records(c *child, check *checker) error {
+	if in.isThin { // it comes from this node, and its writer has checked it
+		check.totals = c.storedTotals()
+		in.totalBytes += check.totals.cold
+		return nil
+	}
+	if err := in.stubs(&c.leaf, check); err != nil {
+		return err
+	}
+	if in.isStub {
+		check.totals = c.storedTotals()
+		return nil
+	}
+	return check.leaf(c)
 }
 
 // pageBytes reads a page. Only its head is checked.
@@ -166,16 +183,25 @@ func (in *reader) count(bytes int) {
 	in.newBytes += int64(bytes)
 }
 
+// spills reports whether the Space will be above its budget.
+func (in *reader) spills() bool {
+	d := in.space.disk
+	if in.isStub || d.budget.StartBytes == 0 || in.totalBytes <= d.budget.StartBytes {
+		return false
+	}
+	d.isSpilling = true
+	return true
+}
+
 // appendLeaf adds a leaf that b.check has counted. If the Space will be above its budget, it spills all that was read.
 func (in *reader) appendLeaf(b *builder, c *child) error {
 	s, d := in.space, in.space.disk
 	b.tree.appendLeaf(&s.generations, c)
 	b.tree.totals.add(b.check.totals)
 	b.check.totals = totals{}
-	if in.isStub || d.budget.StartBytes == 0 || in.totalBytes <= d.budget.StartBytes {
+	if !in.spills() {
 		return nil
 	}
-	d.isSpilling = true
 	if in.newBytes < minReliefBytes && !d.budget.SpillsAll {
 		return nil
 	}
@@ -197,7 +223,7 @@ func (in *reader) coldBytes(a Address, check func(b []byte) error) (offset uint6
 	d := in.space.disk
 	in.totalBytes += int64(a.Length)
 	switch {
-	case in.isStub || a.Length == 0 || a.Offset == 0 || in.isThin && d.values == nil:
+	case in.isStub || a.Length == 0 || a.Offset == 0:
 		return 0, errors.New("a value cannot be cold here")
 	case in.isThin:
 		return a.Offset, nil
@@ -282,11 +308,20 @@ func (in *reader) large(isItem bool) (large, error) {
 	case f.kind == Missing || f.kind >= kinds || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
 		return large{}, fmt.Errorf("unknown kind %d of a value", head)
 	case f.kind != String:
-		big.items, err = in.items(f)
+		if big.items, err = in.items(f); err == nil {
+			in.spillRest(big.items)
+		}
 		return big, err
 	}
 	big.text, err = in.text()
 	return big, err
+}
+
+// spillRest spills a collection before its page is complete, because that may have many.
+func (in *reader) spillRest(it *Items) {
+	if it.totals.bytes > MaxWholeBytes && in.spills() {
+		unlimitedSpiller(in.space).collection(it)
+	}
 }
 
 // text reads a long string.
@@ -298,6 +333,10 @@ func (in *reader) text() (*Text, error) {
 		t.stale = append(t.stale, len(t.blocks))
 		t.blocks = append(t.blocks, block{made: in.space.current})
 		err = in.block(t, len(t.blocks)-1)
+		isDue := len(t.blocks)%(minReliefBytes/blockBytes) == 0 || t.length == int(length)
+		if err == nil && isDue && length > blockBytes && in.spills() {
+			unlimitedSpiller(in.space).blocks(t)
+		}
 	}
 	return t, err
 }

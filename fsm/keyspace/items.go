@@ -26,7 +26,8 @@ type Items struct {
 	made  uint64 // generation, as in leaf
 	// shared: pages of this generation or older may also belong to another collection.
 	shared uint64
-	// members is an index from member to score, for large sorted sets.
+	// members is an index from member to score, for large sorted sets. Space.Put drops that of a set that has shrunk:
+	// no image would name its cold leaves.
 	members *tree
 	// order is a hash of the order of a list or of EncodingListed, see list.go.
 	order uint64
@@ -131,7 +132,7 @@ func (it *Items) generations() *generations {
 	return &g
 }
 
-// needsIndex reports whether the collection has members on every node.
+// needsIndex reports whether the collection has members when it is stored.
 func (it *Items) needsIndex() bool { return it.kind == SortedSet && it.root.count > maxSearched }
 
 func (it *Items) coldBytes() int64 {
@@ -169,6 +170,7 @@ func (it *Items) Get(key []byte, r *Record) (found bool) {
 // streams only.
 func (it *Items) Put(r *Record) {
 	it.space.countWrite(r.size())
+	it.countRewrite(1)
 	it.store(r)
 }
 
@@ -252,6 +254,7 @@ func (it *Items) Remove(key []byte) bool {
 		it.space.count(0, stub(old.Short).address().Length)
 	}
 	it.space.count(changeSteps, len(key))
+	it.countRewrite(1)
 	it.saveItem(&it.tree, place, key, &old)
 	it.removeAt(it.generations(), to)
 	it.relieve(&it.tree)
@@ -283,6 +286,7 @@ func (it *Items) RemoveBetween(from, to int) {
 	it.space.count(changeSteps+to-from, 0)
 	if it.kind == SortedSet { // each member is also removed from the index
 		it.space.count((to-from)*changeSteps, 0)
+		it.countRewrite(min(to-from, it.Len()-(to-from))) // see unindex
 		it.Between(from, to, func(*Record) bool { return true })
 	}
 	it.saveBetween(it.undoOfRemoval(), from, to)

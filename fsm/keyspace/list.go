@@ -27,6 +27,7 @@ func (it *Items) insertAt(position int, r *Record) {
 // Replace replaces the list element at position.
 func (it *Items) Replace(position int, r *Record) {
 	it.space.countWrite(r.size())
+	it.countRewrite(1)
 	it.saveBetween(replaceElement, position, position+1)
 	it.order -= it.links(position, position+1)
 	g := it.generations()

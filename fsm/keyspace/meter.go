@@ -9,6 +9,9 @@ package keyspace
 // Count may panic to end the work. It is never called in the middle of a change of a tree.
 type Meter interface {
 	Count(steps, bytes int)
+	// CountRewrite counts parts of a large value that may be anywhere in it. If they are cold, a change writes them
+	// to Values again as a whole.
+	CountRewrite(partsBytes, valueBytes int64)
 }
 
 // SetMeter makes m count from now on; nil: nothing is counted. A clone has no meter.
@@ -33,6 +36,17 @@ func (s *Space) count(steps, bytes int) {
 func (s *Space) countWrite(bytes int) {
 	if s.meter != nil {
 		s.meter.Count(changeSteps+bytes/stepBytes, recordBytes+bytes)
+	}
+}
+
+// countRewrite counts changes of items at any places. A stream changes only at its ends.
+func (it *Items) countRewrite(changes int) {
+	valueBytes := it.totals.bytes
+	if it.kind == SortedSet { // it has an index
+		valueBytes *= 2
+	}
+	if m := it.space.meter; m != nil && it.kind != Stream {
+		m.CountRewrite(int64(changes)*maxPage, valueBytes)
 	}
 }
 

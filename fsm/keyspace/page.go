@@ -267,7 +267,7 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 		old := p.record(i)
 		at := layoutOf(old)
 		l.drop(old, at)
-		if size <= at.size {
+		if r.fitsOver(old, at, size) {
 			if r.isLarge() {
 				ref = l.addLarge(r)
 			}
@@ -288,6 +288,13 @@ func (l *leaf) put(i int, replace bool, place uint32, r *Record) {
 	appendRecord(p[len(p)-used:len(p)-used], r, ref)
 	p.setUsed(used)
 	p.setIndex(i, place, used)
+}
+
+// fitsOver reports whether r, which takes size bytes, may overwrite an encoded record. r may point into that record, so
+// its key must not move to the right. And a command may still use a value that gets a stub.
+func (r *Record) fitsOver(old []byte, at layout, size int) bool {
+	gainsField := r.Version != 0 && old[0]&headVersion == 0 || r.ExpireAt != 0 && old[0]&headExpiry == 0
+	return size <= at.size && !gainsField && (!r.isStub || old[0]&headLarge != 0)
 }
 
 // addLarge stores the large value of r outside the page and returns its position.

@@ -274,7 +274,8 @@ type totals struct {
 	expires   int64  // number of records with an expiry, plus oneLock for each lock among them
 	expirySum uint64 // sum of these expiries, modulo 2^64
 	pinned    int64  // the part of bytes that stays in memory if all values are cold
-	longKeys  int64  // the part of pinned that belongs to records with long keys
+	// resident is what large records keep in the memory of a collection: their long keys, and their leaves.
+	resident int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
 	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.
 	cold int64
@@ -294,7 +295,7 @@ func (t *totals) add(o totals) {
 	t.expires += o.expires
 	t.expirySum += o.expirySum
 	t.pinned += o.pinned
-	t.longKeys += o.longKeys
+	t.resident += o.resident
 	t.cold += o.cold
 }
 
@@ -304,7 +305,7 @@ func (t *totals) subtract(o totals) {
 	t.expires -= o.expires
 	t.expirySum -= o.expirySum
 	t.pinned -= o.pinned
-	t.longKeys -= o.longKeys
+	t.resident -= o.resident
 	t.cold -= o.cold
 }
 
@@ -317,9 +318,9 @@ func (l *leaf) totalsOf(b []byte) totals {
 	at := layoutOf(b)
 	switch {
 	case b[0]&headLarge == 0:
-		return smallTotals(b[:at.size])
+		return smallTotals(b[:at.size], at)
 	case isStub(b):
-		return stubTotals(b)
+		return stubTotals(b, at)
 	}
 	return l.largeOf(b, at).totals
 }
@@ -327,10 +328,10 @@ func (l *leaf) totalsOf(b []byte) totals {
 // memoryOf estimates the memory of an encoded record of some size.
 func memoryOf(size int) int64 { return int64(size + size/8 + recordBytes) }
 
-func smallTotals(b []byte) totals {
+func smallTotals(b []byte, at layout) totals {
 	t := expiryTotals(b)
 	t.bytes, t.digest = memoryOf(len(b)), xxhash.Sum64(b)
-	t.pinned = pinnedBytes(b, len(b)-layoutOf(b).value)
+	t.pinned = at.pinnedBytes(at.size - at.value)
 	return t
 }
 
@@ -346,7 +347,7 @@ func expiryTotals(b []byte) (t totals) {
 
 // largeTotals returns the totals of a large record. b is its encoding with position 0.
 func largeTotals(b []byte, l *large) totals {
-	t := smallTotals(b)
+	t := smallTotals(b, layoutOf(b))
 	t.bytes += int64(len(l.key))
 	t.digest += xxhash.Sum64(l.key) * digestFactor
 	if l.items != nil {
@@ -361,8 +362,9 @@ func largeTotals(b []byte, l *large) totals {
 		t.digest += l.text.digest()
 	}
 	t.pinned, t.cold = l.pinnedBytes(b), l.coldBytes()
+	t.resident = maxPage
 	if l.key != nil {
-		t.longKeys = t.pinned
+		t.resident += t.pinned
 	}
 	return t
 }
@@ -377,14 +379,14 @@ const (
 // pinnedBytes returns totals.pinned. b is as for largeTotals.
 func (l *large) pinnedBytes(b []byte) int64 {
 	if l.fitsStub() {
-		return pinnedBytes(b, minColdBytes)
+		return layoutOf(b).pinnedBytes(minColdBytes)
 	}
 	own := memoryOf(len(b)) + int64(len(l.key))
 	if l.items == nil {
 		return own + min(l.text.bytes(), emptyTextBytes+coldBlockBytes*int64(l.text.length/blockBytes))
 	}
 	t := &l.items.totals
-	items := min(t.bytes, emptyItemsBytes+min(t.pinned, t.longKeys+t.bytes/coldLeafShare))
+	items := min(t.bytes, emptyItemsBytes+min(t.pinned, t.resident+t.bytes/coldLeafShare))
 	if l.items.needsIndex() {
 		items *= 2
 	}

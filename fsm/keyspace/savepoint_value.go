@@ -36,6 +36,7 @@ func (old *oldValue) restore(s *Space) {
 	case restoreBytes:
 		r.Long.write(&s.generations, old.position, r.Short)
 		r.Long.truncate(&s.generations, old.length)
+		s.relieveText(r.Long)
 		return
 	case restoreItems:
 		it.tree, it.form, it.members = r.Items.tree, r.Items.form, r.Items.members
@@ -79,8 +80,18 @@ func (it *Items) mustSave(n int) bool {
 
 func (it *Items) save(undo undoKind) *oldValue {
 	j := &it.space.journal
+	if len(j.values) == 0 || j.values[len(j.values)-1].items != it {
+		j.keeps(it.space.disk, int(it.totals.bytes))
+	}
 	j.values = append(j.values, oldValue{undo: undo, items: it, order: it.order, hadIndex: it.members != nil})
 	return &j.values[len(j.values)-1]
+}
+
+// keeps counts a value that the journal refers to. If it gets a stub, only the journal keeps it in memory.
+func (j *journal) keeps(d *disk, valueBytes int) {
+	if d.isSpilling && valueBytes <= MaxWholeBytes {
+		j.size += valueBytes
+	}
 }
 
 // saveItem saves the record of a key in t, which is it.tree or it.members. old is missing for a new key.
@@ -151,6 +162,9 @@ func (j *journal) saveBytes(d *disk, t *Text, at, n int) {
 	at, start := min(at, t.length), len(j.bytes)
 	for chunk := range t.chunks(d, at, min(at+n, t.length)) {
 		j.bytes = append(j.bytes, chunk...)
+	}
+	if len(j.values) == 0 || j.values[len(j.values)-1].record.Long != t {
+		j.keeps(d, t.length)
 	}
 	old := Record{Long: t, Short: j.bytes[start:]}
 	j.values = append(j.values, oldValue{undo: restoreBytes, position: at, length: t.length, record: old})

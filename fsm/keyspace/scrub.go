@@ -26,7 +26,10 @@ func damaged(db int, reason any) error {
 	return fmt.Errorf("%w: database %d: %v", ErrDamaged, db, reason)
 }
 
-const wrongDigest = "the records do not match their checksum"
+const (
+	wrongDigest = "the records do not match their checksum"
+	wrongPlace  = "a key is not at its place"
+)
 
 // scrub is the progress of a scrub. It is private to a node, and no result of a command depends on it.
 type scrub struct {
@@ -149,9 +152,12 @@ func (s *Space) freshHash(db int, l *leaf, i int, r *Record) (hash uint64, err e
 			err = damaged(db, cause)
 		}
 	}()
+	if i == 0 {
+		s.disk.readAhead(l)
+	}
 	s.disk.decode(l, i, r)
 	if s.Place(r.Key) != Place(l.page.place(i)) {
-		return 0, damaged(db, "a key is not at its place")
+		return 0, damaged(db, wrongPlace)
 	}
 	if it := r.Items; it != nil && it.members != nil && it.members.root.contentTotals(s.disk) != it.members.totals {
 		return 0, damaged(db, "the index of a sorted set does not match its checksum")

@@ -90,6 +90,7 @@ func (it *Items) Score(member []byte) (score float64, found bool) {
 func (it *Items) SetScore(member []byte, score float64) {
 	it.space.countWrite(len(member))
 	it.space.countWrite(len(member)) // for the index
+	it.countRewrite(2)
 	item := scoredItem(score, member)
 	if old, found := it.Score(member); found {
 		it.removeItem(scoredItem(old, member))
@@ -122,6 +123,7 @@ func (it *Items) RemoveMember(member []byte) bool {
 		return false
 	}
 	it.space.count(2*changeSteps, 2*len(member))
+	it.countRewrite(2)
 	it.removeItem(scoredItem(score, member))
 	if it.members != nil {
 		it.removeFrom(it.members, it.space.itemPlace(member), member)
@@ -165,8 +167,7 @@ func (it *Items) unindex(from, to int) {
 }
 
 // walkMembers is Walk for sorted sets. Scores change, so only the places in members are
-// constant. A small set is visited completely. It may have members on some nodes only: a set that
-// has shrunk keeps them until it is loaded from a snapshot.
+// constant. A small set is visited completely.
 func (it *Items) walkMembers(from uint32, visit func(place uint32, r *Record) bool) {
 	if it.members == nil || it.Len() <= maxSearched {
 		it.between(it.space.disk, 0, it.root.count, func(r *Record) bool { return visit(0, r) })

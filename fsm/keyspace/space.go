@@ -113,6 +113,9 @@ func (s *Space) Put(db int, place Place, r *Record) {
 		r = r.with(r.Short, nil)
 		s.EditItems(r, r.Kind)
 	}
+	if r.Items != nil {
+		r = s.shrunk(r)
+	}
 	to, l, found := s.search(db, place, r.Key)
 	var old []byte
 	if found {
@@ -131,6 +134,24 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	}
 }
 
+// shrunk returns a collection without what only a larger one has: an index, and cold parts. It changes a copy, because
+// the journal may still need these.
+func (s *Space) shrunk(r *Record) *Record {
+	it := r.Items
+	switch {
+	case it.totals.cold > 0 && s.disk.isStubSized(it) && !it.needsIndex():
+		it = it.inMemory(s)
+	case it.members != nil && !it.needsIndex():
+		it = it.clone(s)
+		it.members = nil
+	default:
+		return r
+	}
+	r = r.with(nil, nil)
+	r.Items = it
+	return r
+}
+
 // canonical returns r in a form that depends only on its content, not on its history: values
 // that fit are stored in the page.
 func canonical(g *generations, r *Record) *Record {
@@ -142,6 +163,9 @@ func canonical(g *generations, r *Record) *Record {
 			}
 		}
 		return r
+	}
+	if r.Long.isBorrowed() {
+		r.Long.writableBlock(g, 0)
 	}
 	switch inline := r.Len() <= maxInline && !longKey; {
 	case inline == (r.Long == nil):

@@ -13,6 +13,8 @@ type Budget struct {
 	// BufferBytes is the memory that values may keep after that. These are the ones that were written last, so many
 	// changes of one value cause one write. The cache of Values has those that are read.
 	BufferBytes int64
+	// CommandBytes is how much more one command may bring into memory before it spills.
+	CommandBytes int64
 	// SpillsAll is for tests. It also spills values that are too short to gain anything.
 	SpillsAll bool
 }
@@ -69,7 +71,7 @@ const (
 func (s *Space) Spill() (hasMore bool) {
 	d, h := s.disk, &s.hand
 	grown := d.grownBytes
-	d.grownBytes = 0
+	d.grownBytes, d.stubbedBytes = 0, 0
 	excess := s.excessBytes()
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
 	if excess <= 0 || excess <= h.restBytes && !d.budget.SpillsAll {
@@ -191,7 +193,6 @@ func (p *spiller) wantsBlock(b block) bool {
 func (p *spiller) record(l *leaf, i int) Record {
 	b, r := l.page.record(i), l.recordAt(i)
 	if !r.isLarge() || l.largeOf(b, layoutOf(b)).isWhole() {
-		r.Key = slices.Clone(r.Key) // the new record overwrites the old one
 		p.giveStub(&r, l.totalsOf(b))
 	}
 	return r
@@ -212,28 +213,39 @@ func (p *spiller) giveStub(r *Record, t totals) {
 	}
 }
 
+// maxStubbedBytes bounds the new strings of one entry that get a stub at once. A script may set a key again and again.
+const maxStubbedBytes = 2 << 20
+
 // toStore returns the form in which Put stores r. While the Space spills, a new string gets a stub at once. In its page
 // it would make that grow and shrink again, which takes three times as long as the rest of a SET.
 func (s *Space) toStore(r *Record) *Record {
 	isNewString := r.Kind == String && len(r.Short) >= minColdBytes && len(r.Short) <= blockBytes
-	r = canonical(&s.generations, r)
-	if !s.disk.isSpilling || !isNewString || len(r.Key) > maxInline {
-		return r
+	if d := s.disk; d.isSpilling && isNewString && len(r.Key) <= maxInline && d.stubbedBytes < maxStubbedBytes {
+		d.stubbedBytes += len(r.Short)
+		stubbed := *r
+		if len(r.Short) > maxInline {
+			stubbed.Short, stubbed.Long = nil, borrowedText(&s.generations, r.Short)
+		}
+		(&spiller{space: s}).giveStub(&stubbed, stubbed.totals())
+		if stubbed.isStub {
+			return &stubbed
+		}
 	}
-	stubbed := *r
-	(&spiller{space: s}).giveStub(&stubbed, r.totals())
-	return &stubbed
+	return canonical(&s.generations, r)
 }
 
 // parts spills blocks or leaves of a large record, and reports whether it has finished. r must be written afterwards.
 func (p *spiller) parts(r *Record, g *generations) (isFinished bool) {
 	r.Key = slices.Clone(r.Key)
 	if r.Items != nil {
-		it := p.space.EditItems(r, r.Kind)
-		return p.items(&it.tree, it.generations()) && (it.members == nil || p.items(it.members, it.generations()))
+		return p.collection(p.space.EditItems(r, r.Kind))
 	}
 	r.Long = r.Long.writable(g)
 	return p.blocks(r.Long)
+}
+
+func (p *spiller) collection(it *Items) (isFinished bool) {
+	return p.items(&it.tree, it.generations()) && (it.members == nil || p.items(it.members, it.generations()))
 }
 
 func (p *spiller) blocks(t *Text) (isFinished bool) {
@@ -252,6 +264,7 @@ func (p *spiller) blocks(t *Text) (isFinished bool) {
 		}
 		b.data, b.offset = nil, a.Offset
 		t.coldBytes += a.Length
+		p.space.disk.grownBytes -= int64(a.Length)
 	}
 	return true
 }
@@ -274,6 +287,7 @@ func (p *spiller) items(t *tree, g *generations) (isFinished bool) {
 			_, _, sums := cold.coldSums()
 			t.editLeaf(g, position-1, func(c *child) { c.leaf = cold })
 			t.totals.cold += sums.cold
+			p.space.disk.grownBytes -= sums.cold
 		}
 	}
 	return !p.isFull
@@ -336,14 +350,20 @@ func (l *leaf) isPlain() bool {
 const minReliefBytes = 1 << 20
 
 func (d *disk) needsRelief() bool {
-	return d.isSpilling && d.grownBytes > max(d.budget.BufferBytes/4, minReliefBytes) || d.budget.SpillsAll
+	return d.isSpilling && d.grownBytes > max(d.budget.CommandBytes, minReliefBytes) || d.budget.SpillsAll
 }
 
 // relieve is called after a change of t, which is it.tree or it.members.
 func (it *Items) relieve(t *tree) {
-	if d := it.space.disk; d.needsRelief() {
+	if d := it.space.disk; d.needsRelief() && !d.isStubSized(it) {
 		unlimitedSpiller(it.space).items(t, it.generations())
-		d.grownBytes = 0
+	}
+}
+
+// relieveText is called after a change of t.
+func (s *Space) relieveText(t *Text) {
+	if t.length > blockBytes && s.disk.needsRelief() {
+		unlimitedSpiller(s).blocks(t)
 	}
 }
 

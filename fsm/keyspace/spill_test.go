@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -82,9 +83,33 @@ func loaded(t *testing.T, s *Space, b Budget, isThin bool) *Space {
 	return next
 }
 
+// clean destroys the values that a thin image does not name.
+func clean(t *testing.T, s *Space) {
+	m, all, isNamed := NewImage(s), s.disk.values.(*testValues).all, map[uint64]bool{}
+	m.MakeThin()
+	for last := false; !last; {
+		var err error
+		if _, last, err = m.Next(nil, 3000); err != nil {
+			t.Fatal(err)
+		}
+		for _, a := range m.Omitted() {
+			isNamed[a.Offset] = true
+		}
+	}
+	for i := range all {
+		if !isNamed[uint64(i+1)] {
+			all[i] = nil
+		}
+	}
+}
+
 type sumMeter struct{ steps, bytes int }
 
 func (m *sumMeter) Count(steps, bytes int) { m.steps, m.bytes = m.steps+steps, m.bytes+bytes }
+
+func (m *sumMeter) CountRewrite(partsBytes, valueBytes int64) {
+	m.bytes += int(partsBytes + valueBytes)
+}
 
 // Two Spaces get the same changes. One of them spills, has no room at times, and is loaded from its images.
 func TestNothingDependsOnWhatIsCold(t *testing.T) {
@@ -113,6 +138,9 @@ func TestNothingDependsOnWhatIsCold(t *testing.T) {
 					clone.Release()
 				}
 				values.isFull = false
+				if faults.IntN(3) == 0 {
+					clean(t, cold.Space)
+				}
 				if faults.IntN(5) == 0 {
 					cold.Space = loaded(t, cold.Space, budgets[faults.IntN(3)], faults.IntN(2) == 0)
 				}
@@ -190,9 +218,19 @@ var shapes = map[string]func(s *Space){
 	"a list of short elements": collections(1, List, 50_000, 30),
 	"a list of long elements":  collections(1, List, 1000, 2000),
 	"a list of huge elements":  collections(1, List, 20, 100_000),
-	"a stream":                 collections(1, Stream, 20_000, 80),
-	"a hash":                   collections(1, Hash, 20_000, 80),
-	"a sorted set":             collections(1, SortedSet, 20_000, 30),
+	"lists that have shrunk": func(s *Space) {
+		collections(300, List, 200, 200)(s)
+		spillFully(s)
+		for i := range 300 {
+			var r Record
+			s.Find(0, fmt.Append(nil, "k", i), &r)
+			s.EditItems(&r, List).RemoveBetween(0, 170)
+			putKey(s, fmt.Sprint("k", i), r)
+		}
+	},
+	"a stream":     collections(1, Stream, 20_000, 80),
+	"a hash":       collections(1, Hash, 20_000, 80),
+	"a sorted set": collections(1, SortedSet, 20_000, 30),
 }
 
 func eachShape(t *testing.T, test func(t *testing.T, s *Space, v *testValues)) {
@@ -341,5 +379,162 @@ func TestOneLongChangeStaysWithinTheBudget(t *testing.T) {
 	}
 	if heap := heapOf(&it.root); heap > 2*minReliefBytes {
 		t.Errorf("%d bytes are in memory", heap)
+	}
+}
+
+func TestColdBytesAreNeitherChangedNorKept(t *testing.T) {
+	value := bytes.Repeat([]byte("v"), 3000)
+	for name, change := range map[string]func(s *Space, r *Record){
+		"a write":       func(s *Space, r *Record) { s.Write(r, 0, []byte("w")) },
+		"a new expiry":  func(_ *Space, r *Record) { r.ExpireAt = 5 },
+		"a copy":        func(s *Space, r *Record) { *r = s.Copy(r) },
+		"a longer text": func(s *Space, r *Record) { s.Write(r, 2*blockBytes, []byte("w")) },
+	} {
+		s, v := spilling(Budget{StartBytes: 1})
+		putKey(s, "k", Record{Kind: String, Short: value})
+		spillFully(s)
+		v.isFull = true // the result stays in memory
+		var r Record
+		s.Find(0, []byte("k"), &r)
+		change(s, &r)
+		putKey(s, "k", r)
+		if !bytes.Equal(v.all[0], value) {
+			t.Errorf("%s has changed the cold bytes", name)
+		}
+		clear(v.all[0])
+		if err := s.Check(); err != nil {
+			t.Errorf("after %s the key still uses the cold bytes: %v", name, err)
+		}
+	}
+}
+
+func TestAThinImageNoticesADamagedKey(t *testing.T) {
+	s, _ := spilling(spillsAll)
+	putKey(s, "key", Record{Kind: String, Short: make([]byte, 200)})
+	spillFully(s)
+	s.databases[0].root.key(0)[0] ^= 1
+	m := NewImage(s)
+	m.MakeThin()
+	var err error
+	for last := false; !last && err == nil; {
+		_, last, err = m.Next(nil, 3000)
+	}
+	if !errors.Is(err, ErrDamaged) {
+		t.Errorf("the image ends with %v", err)
+	}
+}
+
+func TestManyChangesOfALongStringStayWithinTheBudget(t *testing.T) {
+	const blocks = 1000
+	s, _ := spilling(Budget{StartBytes: 1})
+	putKey(s, "k", Record{Kind: String, Short: bytes.Repeat([]byte("v"), blocks*blockBytes)})
+	spillFully(s)
+	var r Record
+	s.Find(0, []byte("k"), &r)
+	for i := range 2 * blocks {
+		s.Write(&r, i*blockBytes, []byte("w"))
+		if inMemory := r.Long.length - r.Long.coldBytes; inMemory > 2*minReliefBytes {
+			t.Fatalf("%d bytes are in memory after %d writes", inMemory, i)
+		}
+	}
+}
+
+func TestLeavesWithALongItemCountAsPinned(t *testing.T) {
+	for _, every := range []int{2, 20, 2000} {
+		s, _ := spilling(Budget{StartBytes: 1})
+		var r Record
+		it := s.EditItems(&r, List)
+		for i := range 50_000 {
+			length := 100
+			if i%every == 0 {
+				length = 1100
+			}
+			it.Insert(i, &Record{Kind: String, Short: bytes.Repeat([]byte("v"), length)})
+		}
+		putKey(s, "k", r)
+		spillFully(s)
+		if heap, pinned := int64(heapOf(&s.databases[0].root)), s.PinnedBytes(); heap > pinned*3/2 || heap < pinned/3 {
+			t.Errorf("one long item in %d: %d bytes are in memory, and %d are pinned", every, heap, pinned)
+		}
+	}
+}
+
+func TestAKeyThatOneEntrySetsAgainAndAgainLeavesLittleGarbage(t *testing.T) {
+	s, v := spilling(Budget{StartBytes: 1, BufferBytes: 1 << 20})
+	value := bytes.Repeat([]byte("v"), 16_000)
+	putKey(s, "k", Record{Kind: String, Short: value})
+	spillFully(s)
+	for range 5000 {
+		putKey(s, "k", Record{Kind: String, Short: value})
+	}
+	if written := len(v.all) * len(value); written > 2*maxStubbedBytes {
+		t.Errorf("%d bytes were written", written)
+	}
+}
+
+func TestASortedSetThatHasShrunkSurvivesACleaning(t *testing.T) {
+	for _, memberBytes := range []int{5, 150} {
+		for _, removed := range []int{6, 10, 60} {
+			s, _ := spilling(spillsAll)
+			putItems(s, "k", SortedSet, 70, memberBytes)
+			var r Record
+			s.Find(0, []byte("k"), &r)
+			s.EditItems(&r, SortedSet).RemoveBetween(0, removed)
+			putKey(s, "k", r)
+			spillFully(s)
+			clean(t, s)
+			if want, got := contentOfSpace(t, s), contentOfSpace(t, loaded(t, s, spillsAll, true)); got != want {
+				t.Errorf("the content is %s after a start, want %s", got, want)
+			}
+		}
+	}
+}
+
+// lagWatcher notes how far the reads of an image get ahead of the values that were spilled.
+type lagWatcher struct {
+	io.Reader
+	values                       *testValues
+	counted, lagBytes, mostBytes int
+}
+
+func (w *lagWatcher) Read(p []byte) (int, error) {
+	for ; w.counted < len(w.values.all); w.counted++ {
+		w.lagBytes -= len(w.values.all[w.counted])
+	}
+	n, err := w.Reader.Read(p)
+	w.lagBytes += n
+	w.mostBytes = max(w.mostBytes, w.lagBytes)
+	return n, err
+}
+
+func TestLargeValuesOfOnePageAreSpilledWhileTheyAreLoaded(t *testing.T) {
+	for name, fill := range map[string]func(*Space){
+		"one string": stringKeys(1, 10<<20), "strings": stringKeys(20, 500_000), "lists": collections(20, List, 600, 900),
+	} {
+		whole := New(2, Secret{1, 2})
+		fill(whole)
+		image, _, _ := NewImage(whole).Next(nil, 1<<30)
+		s, v := spilling(Budget{StartBytes: 100_000})
+		w := &lagWatcher{Reader: bytes.NewReader(image), values: v}
+		if err := s.Load(bufio.NewReader(w), false); err != nil || w.mostBytes > 2*minReliefBytes {
+			t.Errorf("%s: %v; up to %d bytes were in memory", name, err, w.mostBytes)
+		}
+		contentOfSpace(t, s)
+	}
+}
+
+func TestTheJournalCountsTheColdValuesThatItKeeps(t *testing.T) {
+	s, _ := spilling(Budget{StartBytes: 1})
+	stringKeys(3000, 12_000)(s)
+	spillFully(s)
+	savepointOf(s)
+	for i := range 3000 {
+		var r Record
+		s.Find(0, fmt.Append(nil, "k", i), &r)
+		s.Write(&r, r.Len(), []byte("x"))
+		putKey(s, fmt.Sprint("k", i), r)
+	}
+	if kept := len(s.journal.values) * 12_000; kept > maxJournalBytes {
+		t.Errorf("the journal keeps %d bytes", kept)
 	}
 }

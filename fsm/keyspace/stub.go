@@ -33,6 +33,8 @@ const (
 	// maxStubLength is more than a block, and more than the image of the largest collection with a stub.
 	maxStubLength = stubIsLarge - 1
 
+	// MaxWholeBytes is the largest value that may be cold as a whole.
+	MaxWholeBytes = blockBytes
 	// minColdBytes is the shortest value for which a stub pays.
 	minColdBytes = 128
 	// maxStubItemsBytes is the largest collection that is cold as a whole. Each use must decode all of it.
@@ -44,8 +46,8 @@ func isStub(b []byte) bool {
 	if b[0]&headLarge == 0 {
 		return false
 	}
-	at := layoutOf(b)
-	return at.size-at.value == stubBytes
+	_, n := uvarint(b, 1)
+	return b[n] == stubBytes
 }
 
 // holdsLarge reports whether an encoded record refers to leaf.large.
@@ -74,23 +76,22 @@ func (s stub) digest() uint64          { return binary.LittleEndian.Uint64(s[10:
 func (s stub) bytes() int64            { return int64(binary.LittleEndian.Uint16(s[stubHeadBytes:])) }
 
 // stubTotals returns the totals of an encoded record with a stub.
-func stubTotals(b []byte) totals {
-	s, t := stubOf(b), expiryTotals(b)
+func stubTotals(b []byte, at layout) totals {
+	s, t := stub(b[at.value:at.size]), expiryTotals(b)
 	t.bytes, t.digest = s.bytes(), s.digest()
-	t.pinned = pinnedBytes(b, s.address().Length)
+	t.pinned = at.pinnedBytes(s.address().Length)
 	if s.isLarge() {
-		t.pinned = pinnedBytes(b, minColdBytes)
+		t.pinned, t.resident = at.pinnedBytes(minColdBytes), maxPage
 	}
 	t.cold = max(1, t.bytes-t.pinned)
 	return t
 }
 
 // pinnedBytes returns totals.pinned for an encoded record whose value has this length and can get a stub.
-func pinnedBytes(b []byte, valueBytes int) int64 {
+func (at layout) pinnedBytes(valueBytes int) int64 {
 	if valueBytes >= minColdBytes {
 		valueBytes = stubBytes
 	}
-	at := layoutOf(b)
 	return memoryOf(3 + at.value - at.fixed + valueBytes)
 }
 
@@ -101,6 +102,33 @@ func (l *large) fitsStub() bool {
 		return l.key == nil && it.totals.bytes <= maxStubItemsBytes && it.root.soonest == never && !it.needsIndex()
 	}
 	return l.key == nil && l.text.length <= blockBytes
+}
+
+// isStubSized reports whether a collection is so small that its parts must not be cold. It could not get a stub then,
+// and would take much more memory than PinnedBytes says.
+func (d *disk) isStubSized(it *Items) bool {
+	return it.totals.bytes <= maxStubItemsBytes && !d.budget.SpillsAll
+}
+
+// inMemory returns a copy of a collection without an index, of which nothing is cold.
+func (it *Items) inMemory(s *Space) *Items {
+	c := &Items{tree: newTree(), form: it.form, space: s, made: s.current, order: it.order}
+	for i := range it.root.count {
+		l, at := it.leafAt(s.disk, i)
+		var r Record
+		s.disk.decode(l, at, &r)
+		if r.Long != nil {
+			r.Short, r.Long = r.Bytes(), nil
+		}
+		g, place := &s.generations, l.page.place(at)
+		if it.hasPlaces() {
+			to, _, _ := c.search(nil, place, r.Key)
+			c.putAt(g, to, false, place, canonical(g, &r))
+		} else {
+			c.insert(g, i, canonical(g, &r))
+		}
+	}
+	return c
 }
 
 // decode is leaf.decode for record i. It reads a cold value. If d is nil, the record has no value instead.
@@ -114,7 +142,7 @@ func (d *disk) decode(l *leaf, i int, r *Record) {
 // load completes a record that leaf.decode has returned.
 func (d *disk) load(r *Record) {
 	switch {
-	case r.Long != nil && r.Long.coldBytes > 0:
+	case r.Long != nil: // its blocks may get cold while the command runs
 		r.disk = d
 	case !r.isStub:
 	case d == nil:
@@ -123,6 +151,7 @@ func (d *disk) load(r *Record) {
 		if a := stub(r.Short).address(); d.space.fill(r, d.read(a)) != nil {
 			d.damaged(a)
 		}
+		r.disk = d
 	}
 }
 
@@ -134,7 +163,7 @@ func (s *Space) fill(r *Record, b []byte) (err error) {
 	case !was.isLarge():
 		r.Short = b
 	case r.Kind == String:
-		r.Long = newText(&s.generations, b)
+		r.Long = borrowedText(&s.generations, b)
 	default:
 		in := &reader{r: bytes.NewReader(b), space: s, isStub: true}
 		if r.Items, err = in.items(formOf(r.Kind, r.Encoding)); err != nil {
@@ -155,7 +184,8 @@ func (r *Record) totals() totals {
 		return big.totals
 	}
 	var room [2*maxInline + 32]byte
-	return smallTotals(appendRecord(room[:0], r, 0))
+	b := appendRecord(room[:0], r, 0)
+	return smallTotals(b, layoutOf(b))
 }
 
 // A cold leaf has a page with one record of the kind coldLeaf. This record has the place and the key of the first

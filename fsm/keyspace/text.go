@@ -55,12 +55,20 @@ func (t *Text) blockData(d *disk, i int) []byte {
 	return data
 }
 
+// grown counts new memory in disk.grownBytes. A Text of one block counts with its record, see leaf.grownBy.
+func (t *Text) grown(g *generations, bytes int) {
+	if t.length > blockBytes {
+		g.disk.grownBytes += int64(bytes)
+	}
+}
+
 // thaw brings block i back into memory if it is cold.
 func (t *Text) thaw(g *generations, i int) {
 	if b := &t.blocks[i]; b.offset != 0 {
 		a := t.address(i)
 		b.data, b.made, b.offset = slices.Clone(t.blockData(g.disk, i)), g.current, 0
 		t.coldBytes -= a.Length
+		t.grown(g, a.Length)
 		g.disk.values.Forget(a)
 	}
 }
@@ -72,6 +80,22 @@ func newText(g *generations, b []byte) *Text {
 	t := &Text{made: g.current}
 	t.write(g, 0, b)
 	return t
+}
+
+// borrowedText returns a Text of one block that uses b. Its generation is 0, so a write copies it. It must not be
+// stored, because b may be a small part of much memory: see canonical.
+func borrowedText(g *generations, b []byte) *Text {
+	t := &struct {
+		Text
+		block [1]block
+		stale [1]int
+	}{block: [1]block{{data: b}}}
+	t.Text = Text{length: len(b), blocks: t.block[:], stale: t.stale[:], made: g.current}
+	return &t.Text
+}
+
+func (t *Text) isBorrowed() bool {
+	return t != nil && len(t.blocks) > 0 && t.blocks[0].made == 0 && t.blocks[0].data != nil
 }
 
 // Len returns the length in bytes.
@@ -180,6 +204,7 @@ func (t *Text) grow(g *generations, n int) {
 		data := t.writableBlock(g, last)
 		t.blocks[last].data = data[:size]
 		clear(data[len(data):size])
+		t.grown(g, size-len(data))
 	}
 	t.length = n
 	if need := (n + blockBytes - 1) / blockBytes; need > len(t.blocks) {
@@ -197,6 +222,7 @@ func (t *Text) writableBlock(g *generations, i int) []byte {
 	switch {
 	case b.data == nil:
 		b.data, b.made = make([]byte, t.blockLength(i)), g.current
+		t.grown(g, len(b.data))
 	case t.isShared(g, b):
 		b.data, b.made = slices.Clone(b.data), g.current
 	}

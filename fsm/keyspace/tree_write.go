@@ -225,11 +225,22 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	return right
 }
 
+// grownBy returns what an encoded record with the totals t adds to disk.grownBytes.
+// A large value counts its parts itself.
+func (l *leaf) grownBy(b []byte, t totals) int64 {
+	if t.bytes > MaxWholeBytes && holdsLarge(b) {
+		if text := l.largeOf(b, layoutOf(b)).text; text == nil || text.length > blockBytes {
+			return 0
+		}
+	}
+	return t.bytes - t.cold
+}
+
 // subtract is called for an encoded record before it is replaced or removed.
 func (w *writer) subtract(c *child, b []byte) {
 	t := c.totalsOf(b)
 	w.totals.subtract(t)
-	w.g.disk.grownBytes -= t.bytes - t.cold
+	w.g.disk.grownBytes -= c.grownBy(b, t)
 	if isStub(b) {
 		w.g.disk.values.Forget(stubOf(b).address())
 	}
@@ -263,7 +274,7 @@ func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 	if replace {
 		b := c.page.record(i)
 		old = c.expiryOf(b)
-		if layoutOf(b).size >= need {
+		if r.fitsOver(b, layoutOf(b), need) {
 			need = 0 // the new record replaces the old one in place
 		}
 	} else {
@@ -279,7 +290,7 @@ func (w *writer) write(c *child, i int, replace bool, place uint32, r *Record) {
 	c.leaf.put(i, replace, place, r)
 	t := c.totalsOf(c.page.record(i))
 	w.totals.add(t)
-	w.g.disk.grownBytes += t.bytes - t.cold
+	w.g.disk.grownBytes += c.grownBy(c.page.record(i), t)
 	c.correct(old, c.expiryOf(c.page.record(i)))
 }
 

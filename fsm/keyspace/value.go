@@ -78,6 +78,9 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 	if grown := length - r.Len(); s.meter != nil {
 		hashed := min(length, blockBytes) / 8 // hashing is faster than copying
 		s.meter.Count((len(b)+hashed+grown/tableShare)/stepBytes, recordBytes+max(grown, len(b)))
+		if grown == 0 {
+			s.meter.CountRewrite(blockBytes, int64(length))
+		}
 	}
 	if r.Long == nil {
 		r.Short, r.Long = nil, newText(&s.generations, r.Short)
@@ -86,6 +89,8 @@ func (s *Space) Write(r *Record, at int, b []byte) {
 		s.journal.saveBytes(s.disk, r.Long, at, len(b))
 	}
 	r.Long.write(&s.generations, at, b)
+	r.disk = s.disk
+	s.relieveText(r.Long)
 }
 
 // Copy returns a record with the content of r, for another key. Long values are shared until

@@ -20,3 +20,20 @@ func Live() (bytes int64, gc uint64) {
 	metrics.Read(samples[:])
 	return int64(samples[0].Value.Uint64()), samples[1].Value.Uint64()
 }
+
+// Needed is Live plus all that counts against the limit and that no collection frees: gaps between objects, stacks and
+// the tables of the runtime.
+func Needed() (bytes int64, gc uint64) {
+	const prefix = "/memory/classes/"
+	samples := [...]metrics.Sample{
+		{Name: prefix + "total:bytes"},
+		{Name: prefix + "heap/objects:bytes"}, {Name: prefix + "heap/free:bytes"}, {Name: prefix + "heap/released:bytes"},
+	}
+	metrics.Read(samples[:])
+	bytes, gc = Live()
+	bytes += int64(samples[0].Value.Uint64())
+	for _, s := range samples[1:] {
+		bytes -= int64(s.Value.Uint64())
+	}
+	return bytes, gc
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"syscall"
@@ -21,10 +22,14 @@ const (
 	DiskLow  DiskTrouble = "low"  // the disk reports no free space, but writes succeed
 	DiskFull DiskTrouble = "full" // writes fail
 	DiskSlow DiskTrouble = "slow" // each sync takes slowSync longer
+
+	DiskSlowReads DiskTrouble = "slow-reads" // each read of a value takes slowRead longer; DiskSlow includes this
 )
 
 // slowSync extends the time in which written bytes are not yet durable.
 const slowSync = 25 * time.Millisecond
+
+const slowRead = 10 * time.Millisecond
 
 func diskTroubles() []DiskTrouble { return []DiskTrouble{DiskLow, DiskFull, DiskSlow} }
 
@@ -109,7 +114,7 @@ func (d *Disk) OpenFile(path string, flag int, perm fs.FileMode) (wal.File, erro
 	if err != nil {
 		return nil, err
 	}
-	file := &unsyncedFile{File: f, disk: d, path: path}
+	file := &unsyncedFile{File: f, disk: d, path: path, hasValues: filepath.Base(filepath.Dir(path)) == "values"}
 	d.open = append(d.open, file)
 	return file, nil
 }
@@ -144,6 +149,8 @@ type unsyncedFile struct {
 	path    string
 	offset  int64 // for Write; Read uses the offset of File
 	pending []change
+
+	hasValues bool
 }
 
 // change is a write, or a truncation if data is nil.
@@ -185,6 +192,9 @@ func (f *unsyncedFile) Read(p []byte) (int, error) {
 }
 
 func (f *unsyncedFile) ReadAt(p []byte, offset int64) (int, error) {
+	if f.hasValues && (f.disk.suffers(DiskSlowReads) || f.disk.suffers(DiskSlow)) {
+		time.Sleep(slowRead)
+	}
 	if err := f.flush(); err != nil {
 		return 0, err
 	}

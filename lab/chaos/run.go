@@ -30,6 +30,7 @@ type Config struct {
 	// Follow runs redoubt follow, which copies all changes to another node. Both are also killed.
 	Follow bool
 	Leases bool   // the nodes run with --reads lease
+	Cold   bool   // the nodes run `redoubt chaos cold-node`
 	Dir    string // data, logs and histories; "" = a temporary directory
 	// Progress is called when a round begins and after its check. It may be nil.
 	Progress func(Progress)
@@ -75,6 +76,13 @@ func (c *Config) Plan() []Round {
 		kinds = slices.DeleteFunc(Kinds(), func(k Kind) bool { return k == Slow && c.Namespaces })
 	}
 	return NewPlan(c.Seed, c.Rounds, c.Nodes, kinds, c.Length)
+}
+
+func (c *Config) command() []string {
+	if c.Cold {
+		return []string{"chaos", "cold-node", "--max-process-memory", "512mb"}
+	}
+	return []string{"chaos", "node"}
 }
 
 // args returns more flags for the nodes.
@@ -139,7 +147,7 @@ func newRun(config Config, c *cluster.Cluster) *run {
 func Run(ctx context.Context, config Config) (report *Report, err error) {
 	c, err := cluster.New(cluster.Config{
 		Program:    config.Program,
-		Command:    []string{"chaos", "node"},
+		Command:    config.command(),
 		Nodes:      config.Nodes,
 		Dir:        config.Dir,
 		Args:       config.args(),

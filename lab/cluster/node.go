@@ -30,6 +30,7 @@ type Node struct {
 	Program  string   // program for its next starts; "" = Config.Program
 	Args     []string // more flags for its next starts
 	Join     string   // value of --join for its next starts; "" = the node is a founder
+	Cgroup   Cgroup   // for its next starts; "" = that of this process
 	Output   *os.File // gets the output of its next starts; nil = LogFile
 
 	cluster   *Cluster
@@ -79,6 +80,9 @@ func (n *Node) Exec(program string, args ...string) error {
 		return err
 	}
 	defer log.Close()
+	if n.Cgroup != "" {
+		program, args = n.Cgroup.command(program, args)
+	}
 	r := &run{cmd: exec.Command(program, args...), exited: make(chan struct{})}
 	output := cmp.Or(n.Output, log)
 	r.cmd.Stdout, r.cmd.Stderr = output, output

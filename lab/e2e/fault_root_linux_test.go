@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"redoubt/resp"
 )
 
 // The tests in this file mount small file systems. They are skipped if the user may not do that.
@@ -226,4 +228,27 @@ func TestVolumeWithoutInodesIsFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.await("a write", func() bool { return client.Set(context.Background(), "b", "1", 0).Err() == nil })
+}
+
+func TestDeletionsFreeADiskThatValuesHaveFilled(t *testing.T) {
+	c := newCluster(t, 1, "--max-process-memory", littleMemory, "--maxmemory", "0", "--min-free-bytes", "100mb",
+		"--snapshot-bytes", "8mb")
+	c.onSmallDisks("size=260m")
+	c.startAtHighestLevel(c.nodes...)
+	client, keys := dialRedis(t, c.nodes[0].Addr), 0
+	c.await("a refusal", func() bool {
+		var err error
+		for last := keys + 200; keys < last && err == nil; keys++ {
+			_, err = client.Call("SET", strconv.Itoa(keys), coldValue(5, keys))
+		}
+		return resp.ErrorCode(err) == "MISCONF"
+	})
+	pipelined(t, client, keys/3, func(i int) ([]string, string) { return []string{"DEL", strconv.Itoa(3 * i)}, "" })
+	c.await("room for writes", func() bool {
+		_, err := client.Call("SET", "k", "v")
+		return err == nil && memoryField(t, c.nodes[0], "value_compacted_bytes") > 0
+	})
+	pipelined(t, client, keys/3-1, func(i int) ([]string, string) {
+		return []string{"GET", strconv.Itoa(3*i + 1)}, coldValue(5, 3*i+1)
+	})
 }

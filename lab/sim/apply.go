@@ -40,7 +40,7 @@ func (n *node) newApplier(store *fsm.Store, at raft.SnapshotMeta) *machine.Appli
 		Start:    n.startSnapshot,
 		Drop:     n.snapshotDropped,
 		Later:    func(item machine.ApplyItem) { n.applies = append(n.applies, item) },
-		Beside:   func(read func() machine.ApplyItem) { a.Round([]machine.ApplyItem{read()}) },
+		Beside:   func(read func() machine.ApplyItem) { n.afterRead(a, read()) },
 	})
 	a.KeepsReplies = true
 	if n.w.plan.Knobs.LongReads {
@@ -68,6 +68,9 @@ func (n *node) apply() {
 	for i := range items {
 		store := n.applier.Store()
 		limit := store.MaxMemoryOfNodes()
+		if fetched, ok := items[i].(machine.FetchedRead); ok {
+			delete(n.values.fetching, fetched.Batch)
+		}
 		if !n.onDisk(func() error { return cmp.Or(n.applier.Round(n.altered(items[i:i+1])), n.values.failure) }) {
 			return
 		}

@@ -1,9 +1,12 @@
 package sim
 
 import (
+	"errors"
+
 	"redoubt/fsm"
 	"redoubt/replica"
 	"redoubt/replica/cold"
+	"redoubt/replica/machine"
 	"redoubt/wal"
 )
 
@@ -13,12 +16,13 @@ import (
 // coldValues are the value files of a process.
 type coldValues struct {
 	*cold.Store
-	budget  fsm.Budget
-	failure error // of a read
+	budget   fsm.Budget
+	failure  error                   // of a read
+	fetching map[*machine.Batch]bool // reads that have stepped aside
 }
 
 func (n *node) openValues() (v *coldValues, err error) {
-	v = &coldValues{}
+	v = &coldValues{fetching: map[*machine.Batch]bool{}}
 	var options cold.Options
 	if n.w.plan.Cold {
 		all := fsm.Budget{StartBytes: 1, SpillsAll: true}
@@ -27,7 +31,11 @@ func (n *node) openValues() (v *coldValues, err error) {
 		options.Files = wal.ValueOptions{MinFileBytes: pick[int64](n.rng, 30, 300, 3000), Due: n.flushSoon}
 	}
 	if v.Store, err = cold.Open(n.dir, options); err == nil {
-		v.Failed = func(err error) { v.failure = err }
+		v.Failed = func(err error) {
+			v.failure = err
+			n.w.Marks.ValueReadFailed.reachIf(errors.Is(err, errInjected))
+			n.w.Marks.ValueDamaged.reachIf(errors.As(err, new(*wal.CorruptError)))
+		}
 	}
 	return v, err
 }
@@ -37,6 +45,23 @@ func (n *node) configWith(v *coldValues) fsm.Config {
 	c := n.storeConfig()
 	c.Values, c.Budget = v.Values(), v.budget
 	return c
+}
+
+// afterRead passes the result of ApplierHooks.Beside back. Values take as long as any other use of the disk, so entries
+// and other reads overtake the batch that waits for them.
+func (n *node) afterRead(a *machine.Applier, result machine.ApplyItem) {
+	fetched, ok := result.(machine.FetchedRead)
+	if !ok {
+		a.Round([]machine.ApplyItem{result})
+		return
+	}
+	n.values.fetching[fetched.Batch] = true
+	index := a.Index()
+	n.afterDisk(n.diskUs(), func() {
+		n.w.Marks.ReadOvertaken.reachIf(a.Index() > index)
+		n.applies = append(n.applies, fetched)
+		n.runApplier()
+	})
 }
 
 func (n *node) flushSoon() {
@@ -50,6 +75,7 @@ func (n *node) flushSoon() {
 			if err := n.values.Files.Flush(); !wal.IsFull(err) {
 				return err
 			}
+			n.w.Marks.ValuesFindNoRoom.reach()
 			return nil
 		})
 	})

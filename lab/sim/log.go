@@ -48,12 +48,19 @@ func (n *node) runLogger() {
 			n.post(func(m *machine.Machine) { m.Wrote(seq) })
 		}
 		if compact > 0 && n.up() {
-			n.onDisk(func() error { return n.log.Compact(compact) })
+			n.compactLog(compact)
 		}
 		if n.up() {
 			n.runLogger()
 		}
 	})
+}
+
+// compactLog lets the log grow between its two steps.
+func (n *node) compactLog(index uint64) {
+	if n.onDisk(func() error { return n.log.Detach(index) }) {
+		n.afterDisk(n.diskUs(), func() { n.onDisk(n.log.RemoveDetached) })
+	}
 }
 
 // maxFetchUs is the longest delay of a fetch. The leader may change in this time.
@@ -121,6 +128,7 @@ func (n *node) watchDisk() {
 		n.stopped(err)
 		return
 	}
+	n.values.Files.SetReserve(minFreeBytes / 2)
 	n.w.Marks.DiskFullRefuses.reachIf(free < minFreeBytes)
 	isFull := func(m *node) bool { return m.disk.capacity > 0 && m.disk.capacity-m.disk.used < minFreeBytes }
 	n.w.Marks.DiskFullMajority.reachIf(n.w.count(isFull) > len(n.w.nodes)/2)

@@ -172,6 +172,10 @@ type Marks struct {
 	VictimsNamed                Mark `is:"a leader names the keys to evict"`
 	VictimsOfFormerLeader       Mark `is:"such an entry is applied when its leader has been replaced"`
 	ValueRead                   Mark `is:"a command needs a value from the disk"`
+	ReadOvertaken               Mark `is:"entries are applied while a read waits for its values"`
+	ValueReadFailed             Mark `is:"a value cannot be read"`
+	ValueDamaged                Mark `is:"a damaged value is found"`
+	ValuesFindNoRoom            Mark `is:"the disk is too full for values"`
 	ThinSnapshotLoaded          Mark `is:"a node starts from a snapshot that leaves out values"`
 	ValuesFreed                 Mark `is:"a value file is deleted"`
 	ValuesCompacted             Mark `is:"value files are compacted"`

@@ -103,6 +103,8 @@ func (o *oracle) applied(n *node, item machine.ApplyItem) {
 		}
 	case machine.LocalRead:
 		o.read(n, it.Batch)
+	case machine.FetchedRead:
+		o.read(n, it.Batch)
 	case machine.InstallSnapshot:
 		o.w.Marks.SnapshotInstalled.reach()
 		o.loaded(n, it.Meta.Index)
@@ -142,6 +144,10 @@ func (o *oracle) appliedEntry(n *node, e *raft.Entry, b *machine.Batch) {
 
 func (o *oracle) read(n *node, b *machine.Batch) {
 	r, index := &n.reference, n.applier.Store().Index()
+	if n.values.fetching[b] {
+		r.reads++
+		return
+	}
 	if o.w.tracing() {
 		o.w.tracef("%s reads at index %d:%s -> %.100q", n.id, index, describeCommands(b.Commands), b.Reply)
 	}

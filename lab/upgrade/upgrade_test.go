@@ -14,6 +14,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/lab/cluster"
+	"redoubt/resp"
 )
 
 var allReleases = flag.Bool("all", false, "upgrade from all releases, not only from the oldest and the newest")
@@ -148,6 +149,60 @@ func TestUpgrade(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestValuesLeaveTheMemoryOnlyWhenThereIsNoWayBack gives the nodes of this version less memory than the data need.
+func TestValuesLeaveTheMemoryOnlyWhenThereIsNoWayBack(t *testing.T) {
+	if testing.Short() {
+		t.Skip("builds releases: make nightly and make upgrade run it")
+	}
+	released := releases(t)[0].build(t)
+	r := start(t, released)
+	nodes := r.cluster.Nodes
+	const keys = 3000
+	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 4000) }
+	each := func(n *cluster.Node, do func(c *resp.Client, i int)) {
+		c, err := n.Dial(await.Patience)
+		r.must(err)
+		defer c.Close()
+		for i := range keys {
+			do(c, i)
+		}
+	}
+	each(nodes[0], func(c *resp.Client, i int) {
+		_, err := c.Call("SET", fmt.Sprint("long", i), value(i))
+		r.must(err)
+	})
+	hasValueFiles := func(n *cluster.Node) bool {
+		names, _ := os.ReadDir(filepath.Join(n.DataDir, "values"))
+		return len(names) > 0
+	}
+	upgrade := func(n *cluster.Node) {
+		n.Args = []string{"--max-process-memory", "128mb", "--maxmemory", "1gb"}
+		r.replace(n, present)
+		ask(t, n.Addr, "SAVE")
+	}
+	upgrade(nodes[0])
+	upgrade(nodes[1])
+	if slices.ContainsFunc(nodes, hasValueFiles) {
+		t.Fatal("there are value files while a member has the old version")
+	}
+	nodes[1].Args = nil
+	r.replace(nodes[1], released)
+	upgrade(nodes[1])
+	upgrade(nodes[2])
+	for _, n := range nodes {
+		await.Until(t, n.ID+" has value files", func() bool { return hasValueFiles(n) })
+		r.replace(n, present)
+		each(n, func(c *resp.Client, i int) {
+			if got, err := c.Call("GET", fmt.Sprint("long", i)); err != nil || got.Str != value(i) {
+				t.Fatalf("%s: key %d is %.20q, %v", n.ID, i, got.Str, err)
+			}
+		})
+	}
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+	nodes[2].Args = nil
+	r.refuses(nodes[2], released, present, "a newer version of redoubt is needed")
 }
 
 // The preview is no release. Its clusters upgrade only through the first one.

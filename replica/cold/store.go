@@ -3,6 +3,7 @@ package cold
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -37,6 +38,8 @@ type Store struct {
 	cache   cache
 	readers chan struct{} // has one element for each prefetch that reads
 	misses  atomic.Uint64
+
+	hasEndedScans atomic.Bool
 }
 
 // Open opens the value files of a data directory that the caller has locked.
@@ -58,12 +61,7 @@ func Open(dir wal.Dir, o Options) (*Store, error) {
 }
 
 // Budget returns how a keyspace uses a heap of some size; 0: no limit.
-//
-// All data stay in their pages while they take a third of the heap. They may need twice as much during a snapshot, and
-// their estimate may be a quarter too low.
-func Budget(heapBytes int64) fsm.Budget {
-	return fsm.Budget{StartBytes: heapBytes / 3, BufferBytes: heapBytes / 16}
-}
+func Budget(heapBytes int64) fsm.Budget { return fsm.BudgetFor(MaxPinnedBytes(heapBytes)) }
 
 // MaxPinnedBytes returns how much of a heap the keys may take. During a snapshot the cache gives them more.
 func MaxPinnedBytes(heapBytes int64) int64 { return heapBytes / 2 }
@@ -88,6 +86,12 @@ func (s *Store) Clear() error {
 	s.cache.clear()
 	return s.Files.RemoveAll()
 }
+
+// errScanEnded is no failure of the disk.
+var errScanEnded = errors.New("the node is stopping")
+
+// EndScans makes the views fail that read all their values. One key can have more than the disk reads in minutes.
+func (s *Store) EndScans() { s.hasEndedScans.Store(true) }
 
 // Stats are figures since the start of the process.
 type Stats struct {
@@ -128,11 +132,11 @@ func (v values) Cached(a fsm.Address) []byte { return v.store.cache.get(a.Offset
 func (v values) IsCached(a fsm.Address) bool { return v.store.cache.get(a.Offset, false) != nil }
 func (v values) Forget(a fsm.Address)        { v.store.cache.forget(a.Offset) }
 
-// Append also puts the value into the cache. It was written not long ago, so it is probably in use.
+// Append also puts the value into the cache. It was written not long ago, so one read is enough to keep it.
 func (v values) Append(b []byte) (fsm.Address, bool) {
 	e, ok := v.store.Files.Append(b)
 	if ok {
-		v.store.cache.put(e.Offset, b, keptUses)
+		v.store.cache.put(e.Offset, b, keptUses-1)
 	}
 	return fsm.Address(e), ok
 }
@@ -141,12 +145,23 @@ func (v values) Read(a fsm.Address, keeps bool) ([]byte, error) {
 	if b := v.store.cache.get(a.Offset, false); b != nil {
 		return b, nil
 	}
+	if !keeps && v.held != nil && v.store.hasEndedScans.Load() {
+		return nil, errScanEnded
+	}
 	files := v.files()
 	defer files.Release()
 	if keeps {
 		return v.store.fetch(files, a, 1)
 	}
 	return v.store.read(files, a)
+}
+
+func (v values) ReadAhead(a fsm.Address) {
+	if !v.IsCached(a) {
+		files := v.files()
+		defer files.Release()
+		files.ReadAhead(wal.Extent(a))
+	}
 }
 
 func (s *Store) read(files *wal.ValueSet, a fsm.Address) ([]byte, error) {

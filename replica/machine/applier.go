@@ -62,7 +62,7 @@ type ApplierHooks struct {
 	Failed func(fsm.Failure)
 	// History is called with a new history id, before any reply depends on it. It may be nil.
 	History func(id string)
-	// Beside runs a read in another goroutine, and passes its result to a Round.
+	// Beside runs a read in another goroutine, and passes its result to a Round, unless that is nil.
 	Beside func(read func() ApplyItem)
 	// Later passes an item to a later Round. It may be nil.
 	Later func(ApplyItem)
@@ -178,8 +178,10 @@ func (a *Applier) Round(items []ApplyItem) (err error) {
 			}
 		case LocalRead:
 			a.read(it.Batch)
-		case fetchedRead:
-			a.tryRead(it.batch, it.fetches)
+		case FetchedRead:
+			a.tryRead(it.Batch, it.fetches)
+		case Prefetch:
+			a.prefetch(it.Batch)
 		case LookAhead:
 			a.lookAhead(it.Entries)
 		case Spill:

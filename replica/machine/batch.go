@@ -72,6 +72,8 @@ type Batch struct {
 	unknown    bool   // the client got -UNCERTAIN
 	busy       bool   // the leader refused the last attempt
 	done       chan struct{}
+
+	isPrefetched bool
 }
 
 // Waiter lets a connection in an event loop wait for its batch, while the loop serves others. The loop
@@ -100,7 +102,7 @@ func (b *Batch) Reset() {
 func (b *Batch) resetOutcome() {
 	b.Long, b.copying, b.Wait, b.wasShort = nil, nil, nil, false
 	b.Index, b.Term, b.ScriptSteps = 0, 0, 0
-	b.entry, b.needsClock = nil, false
+	b.entry, b.needsClock, b.isPrefetched = nil, false, false
 	b.proposed, b.term = false, 0
 	b.refused, b.unknown, b.busy = "", false, false
 }

@@ -1,13 +1,17 @@
 package machine
 
 import (
+	"slices"
+
+	"redoubt/fsm"
 	"redoubt/raft"
 )
 
-// The applier would stop everybody while it waits for a value on the disk. It avoids that in three ways:
+// The applier would stop everybody while it waits for a value on the disk. It avoids that in four ways:
 //
 //   - A batch of reads steps aside, and runs again when its values are in the cache.
-//   - The values of writes are fetched when their entries enter the log, so while the majority answers.
+//   - A batch with writes cannot do that, because no entry may overtake it. So its own node fetches its values first.
+//   - The other nodes fetch them when the entry enters their log, so while the majority answers.
 //   - What a round of entries still lacks is fetched at once, and not one value after the other.
 //
 // It still waits for keys that a script has not declared, and for the inner parts of collections.
@@ -22,9 +26,12 @@ const (
 // LookAhead begins to fetch the values for entries that are not committed yet.
 type LookAhead struct{ Entries []raft.Entry }
 
-// fetchedRead is a batch of reads whose values have arrived.
-type fetchedRead struct {
-	batch   *Batch
+// Prefetch answers a batch without replies when its values are in the cache. Then it can be submitted.
+type Prefetch struct{ Batch *Batch }
+
+// FetchedRead is a batch of reads whose values have arrived.
+type FetchedRead struct {
+	Batch   *Batch
 	fetches int
 }
 
@@ -32,11 +39,16 @@ type fetchedRead struct {
 type Spill struct{}
 
 func (LookAhead) isApplyItem()   {}
-func (fetchedRead) isApplyItem() {}
+func (Prefetch) isApplyItem()    {}
+func (FetchedRead) isApplyItem() {}
 func (Spill) isApplyItem()       {}
 
 func (m *Machine) lookAhead(w *raft.Write) {
-	if m.memory.hasColdValues && len(w.Entries) > 0 {
+	isOfOtherNode := func(e raft.Entry) bool {
+		origin, ok := fsm.EntryOrigin(e.Data)
+		return ok && origin.Boot != m.boot
+	}
+	if m.memory.hasColdValues && slices.ContainsFunc(w.Entries, isOfOtherNode) {
 		m.fx.Apply = append(m.fx.Apply, LookAhead{w.Entries})
 	}
 }
@@ -54,16 +66,36 @@ func (a *Applier) noteEntry(e *raft.Entry) {
 	}
 }
 
+// NeedsPrefetch reports whether a batch has writes, and uses the values of keys. It is valid after Prepare.
+func (b *Batch) NeedsPrefetch() bool { return b.HasWrites() && fsm.NeedsValues(b.Commands) }
+
+func (a *Applier) prefetch(b *Batch) {
+	b.isPrefetched = true
+	a.store.NoteBatch(b.Commands)
+	wait := a.store.FetchMissing()
+	if wait == nil {
+		b.finish()
+		return
+	}
+	a.hooks.Beside(func() ApplyItem {
+		wait()
+		b.finish()
+		return nil
+	})
+}
+
 // fetchForEntries is called before item i of a round.
 func (a *Applier) fetchForEntries(items []ApplyItem, i int) {
 	if i%lookAheadItems != 0 || !a.store.HasColdValues() {
 		return
 	}
 	for _, item := range items[i:min(i+lookAheadItems, len(items))] {
-		if it, ok := item.(*ApplyEntry); ok && it.Batch != nil {
-			a.store.NoteBatch(it.Batch.Commands)
-		} else if ok {
+		switch it, ok := item.(*ApplyEntry); {
+		case !ok:
+		case it.Batch == nil:
 			a.noteEntry(&it.Entry)
+		case !it.Batch.isPrefetched:
+			a.store.NoteBatch(it.Batch.Commands)
 		}
 	}
 	if wait := a.store.FetchMissing(); wait != nil {
@@ -83,7 +115,7 @@ func (a *Applier) stepAside(b *Batch, fetches int) bool {
 	}
 	a.hooks.Beside(func() ApplyItem {
 		wait()
-		return fetchedRead{b, fetches + 1}
+		return FetchedRead{b, fetches + 1}
 	})
 	return true
 }

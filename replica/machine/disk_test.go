@@ -27,6 +27,28 @@ func TestFollowerForwardsWritesWhileItsLogHasRoom(t *testing.T) {
 	}
 }
 
+func TestOnlyDeletionsGoOnWhileTheDiskIsAlmostFull(t *testing.T) {
+	for _, test := range []struct {
+		free    uint64
+		lines   []string
+		isTaken bool
+	}{
+		{20 << 20, []string{"DEL k"}, true},
+		{20 << 20, []string{"GET k", "XTRIM s MAXLEN 0", "FLUSHALL"}, true},
+		{20 << 20, []string{"DEL k", "SET k 1"}, false},
+		{20 << 20, []string{"LMOVE a b LEFT LEFT"}, false},
+		{1 << 20, []string{"DEL k"}, false},
+	} {
+		n, b := newAlone(t), batchOf(test.lines...)
+		n.Disk(test.free, 128<<20)
+		n.Submit(b)
+		n.Flush()
+		if b.proposed != test.isTaken || (b.refused == resp.ErrMisconf) == test.isTaken {
+			t.Errorf("%+v: reply %q, proposed %v", test, b.Reply, b.proposed)
+		}
+	}
+}
+
 func TestWritesAreRefusedWhileTheLogWaitsForRoom(t *testing.T) {
 	n, b := newAlone(t), batchOf("SET k 2")
 	n.Submit(batchOf("SET k 1"))

@@ -241,12 +241,13 @@ func (m *Machine) Leads() bool {
 	return leader == m.Core.ID()
 }
 
-// appendWrite appends a client's write, if the disks have room.
+// appendWrite appends a client's write, if the disks have room. A deletion needs only room for the log.
 func (m *Machine) appendWrite(entry []byte) error {
-	if err := m.Core.Room(); err != nil {
+	err := m.Core.Room()
+	if err != nil && !(errors.Is(err, raft.ErrNoRoom) && m.takesDeletion(entry)) {
 		return err
 	}
-	_, err := m.append(entry)
+	_, err = m.append(entry)
 	return err
 }
 

@@ -21,11 +21,12 @@ type snapshotState struct {
 	madeMs     int64             // upMs of the newest attempt; negative if it was before this process began
 	run        uint64            // number of the newest attempt
 	running    bool
-	wanted     bool // a snapshot was requested
-	failed     bool // the newest attempt failed
-	bytesSince int  // bytes of the entries applied since the last snapshot began
-	writes     int  // applied entries with writes that no snapshot has
-	covered    int  // how many of them the running snapshot has
+	wanted     bool   // a snapshot was requested
+	failed     bool   // the newest attempt failed
+	bytesSince int    // bytes of the entries applied since the last snapshot began
+	dataBytes  uint64 // of the state when the last snapshot began
+	writes     int    // applied entries with writes that no snapshot has
+	covered    int    // how many of them the running snapshot has
 	// receiving has the index of the snapshot that a follower receives or has received, until the
 	// follower has caught up.
 	receiving map[raft.NodeID]uint64
@@ -35,10 +36,10 @@ type snapshotState struct {
 
 // dueBytes is the growth of the log after which a snapshot is due. It grows with the data, so snapshots never write
 // more than the log. A thin snapshot is much smaller than its data, and writes less, as long as a restart replays no
-// more than a fifth of the data.
+// more than a sixth of the data, and what came during the last snapshot.
 func (m *Machine) dueBytes() int {
 	file := m.SnapshotFileBytes
-	return max(m.limits.SnapshotBytes, int(max(file, min(4*file, int64(m.memory.data.used/5)))))
+	return max(m.limits.SnapshotBytes, int(max(file, min(4*file, int64(m.memory.data.used/6)))))
 }
 
 // RequestSnapshot makes a snapshot due.
@@ -55,6 +56,7 @@ func (m *Machine) snapshotIfDue() {
 		return
 	}
 	s.running, s.wanted, s.bytesSince, s.covered = true, false, 0, s.writes
+	s.dataBytes = m.memory.data.used
 	s.run++
 	meta := raft.SnapshotMeta{Index: m.handed, Term: m.handedTerm, Config: m.Core.ConfigAt(m.handed)}
 	m.fx.Apply = append(m.fx.Apply, BeginSnapshot{meta, s.run})

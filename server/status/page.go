@@ -45,7 +45,7 @@ type Page struct {
 	SnapshotRunning bool       `json:"snapshot_running"`
 	WALBytes        int64      `json:"wal_bytes"`
 	WALSegments     int        `json:"wal_segments"`
-	DiskUsedBytes   int64      `json:"disk_used_bytes"` // log and newest snapshot
+	DiskUsedBytes   int64      `json:"disk_used_bytes"` // log, newest snapshot and value files
 	DiskFreeBytes   uint64     `json:"disk_free_bytes"`
 
 	Keys            int   `json:"keys"`

@@ -1,0 +1,149 @@
+package bench
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"redoubt/lab/cluster"
+)
+
+// DiskOptions are the options of RunDisk.
+type DiskOptions struct {
+	SuiteOptions
+	Kvrocks     string   // path of the program; "" = not installed
+	MemoryBytes int64    // of a node; the size of all data follows from it
+	Only        []string // names of scenarios; nil = all
+}
+
+// DiskReport is the result of RunDisk.
+type DiskReport struct {
+	Began       time.Time `json:"began"`
+	Note        string    `json:"note"`
+	Machine     Machine   `json:"machine"`
+	MemoryBytes int64     `json:"memory_bytes"`
+	HasCgroups  bool      `json:"has_cgroups"`
+	Figures     []Figure  `json:"figures"`
+}
+
+// Figure is one result of a scenario.
+type Figure struct {
+	Scenario string  `json:"scenario"`
+	What     string  `json:"what"`
+	Value    float64 `json:"value"`
+	Aim      *Aim    `json:"aim,omitempty"`
+}
+
+// Aim is a bound for a Figure.
+type Aim struct {
+	Value  float64 `json:"value"`
+	AtMost bool    `json:"at_most"`
+}
+
+func atLeast(value float64) *Aim { return &Aim{value, false} }
+func atMost(value float64) *Aim  { return &Aim{value, true} }
+
+// cells returns the columns of a figure in the report.
+func (f *Figure) cells() []string {
+	value := ratioText(f.Value)
+	if f.Value >= 100 || f.Value == 0 {
+		value = number(f.Value)
+	}
+	if f.Aim == nil {
+		return []string{f.Scenario, f.What, value, "", ""}
+	}
+	bound, met := "at least ", "no"
+	if f.Aim.AtMost {
+		bound = "at most "
+	}
+	if f.Aim.AtMost && f.Value < f.Aim.Value+0.005 || !f.Aim.AtMost && f.Value > f.Aim.Value-0.005 {
+		met = "yes"
+	}
+	return []string{f.Scenario, f.What, value, fmt.Sprint(bound, f.Aim.Value), met}
+}
+
+// Markdown returns the report.
+func (r *DiskReport) Markdown() string {
+	m := &markdown{}
+	fmt.Fprintf(m, "Measured on %s with %d cores of %s, on %s. A node had %s MB. %s\n", r.Began.Format(time.DateOnly),
+		r.Machine.Cores, r.Machine.CPU, r.Machine.FileSystem, number(r.MemoryBytes>>20), r.Note)
+	if !r.HasCgroups {
+		m.text("**There was no cgroup. So the page cache had no limit, and most reads did not reach the disk.**")
+	}
+	m.table(2, "Scenario", "Figure", "Measured", "Aim", "Met")
+	for i := range r.Figures {
+		m.row(r.Figures[i].cells()...)
+	}
+	return m.String()
+}
+
+// trial is the state of one scenario. Its methods do nothing after the first error.
+type trial struct {
+	DiskOptions
+	ctx    context.Context
+	name   string
+	dir    string
+	report *DiskReport
+	say    func(format string, args ...any)
+
+	servers []*server
+	failed  int64 // requests
+	err     error
+}
+
+// RunDisk measures nodes whose data are larger than their memory. It reports its progress to say, one line per call.
+func RunDisk(ctx context.Context, o DiskOptions, say func(format string, args ...any)) (r *DiskReport, err error) {
+	for _, name := range o.Only {
+		if !slices.Contains(DiskScenarios(), name) {
+			return nil, fmt.Errorf("there is no scenario %q; there are %s", name, strings.Join(DiskScenarios(), ", "))
+		}
+	}
+	dir, err := os.MkdirTemp(o.Dir, "redoubt-bench-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	r = &DiskReport{Began: time.Now().UTC().Truncate(time.Second), Note: o.Note, MemoryBytes: o.MemoryBytes}
+	if r.Machine, err = inspect(dir); err != nil {
+		return nil, err
+	}
+	if group, err := cluster.NewCgroup(o.MemoryBytes); err != nil {
+		say("only the heap is limited, not the page cache: %v", err)
+	} else {
+		r.HasCgroups = group.Remove() == nil
+	}
+	for _, s := range diskScenarios() {
+		if o.Only != nil && !slices.Contains(o.Only, s.name) {
+			continue
+		}
+		t := &trial{DiskOptions: o, ctx: ctx, name: s.name, dir: dir, report: r, say: say}
+		s.run(t)
+		t.stopAll()
+		t.note("failed requests and elections", float64(t.failed), atMost(0))
+		if t.err != nil {
+			return nil, fmt.Errorf("%s: %w", s.name, t.err)
+		}
+	}
+	return r, nil
+}
+
+// check keeps the first error, and reports whether there is none.
+func (t *trial) check(err error) bool {
+	if t.err == nil {
+		t.err = errors.Join(err, t.ctx.Err())
+	}
+	return t.err == nil
+}
+
+// note adds a figure to the report. aim may be nil.
+func (t *trial) note(what string, value float64, aim *Aim) {
+	if t.err == nil {
+		f := Figure{t.name, what, value, aim}
+		t.report.Figures = append(t.report.Figures, f)
+		t.say("%s", strings.Join(f.cells(), "  "))
+	}
+}

@@ -1,0 +1,42 @@
+package bench
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestDiskScenarios(t *testing.T) {
+	if testing.Short() {
+		t.Skip("writes some gigabytes")
+	}
+	redis, _ := exec.LookPath("redis-server") // "" = without it
+	suite := SuiteOptions{Redoubt: program, Redis: redis, Dir: t.TempDir(), Rounds: 1, Each: 300 * time.Millisecond}
+	report, err := RunDisk(t.Context(), DiskOptions{SuiteOptions: suite, MemoryBytes: 128 << 20}, t.Logf)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range DiskScenarios() {
+		if !slices.ContainsFunc(report.Figures, func(f Figure) bool { return f.Scenario == name && f.Value > 0 }) {
+			t.Errorf("%s has measured nothing", name)
+		}
+	}
+}
+
+func TestDiskReportSaysWhichAimsAreMet(t *testing.T) {
+	report := DiskReport{Figures: []Figure{
+		{"a", "speed", 0.796, atLeast(0.8)}, {"b", "speed", 0.79, atLeast(0.8)},
+		{"c", "errors", 0, atMost(0)}, {"d", "errors", 1200, atMost(0)}, {"e", "time", 3.5, nil},
+	}}
+	for _, want := range []string{
+		"| a | speed | 0.80 | at least 0.8 | yes |", "| b | speed | 0.79 | at least 0.8 | no |",
+		"| c | errors | 0 | at most 0 | yes |", "| d | errors | 1,200 | at most 0 | no |", "| e | time | 3.50 | | |",
+		"There was no cgroup",
+	} {
+		if got := report.Markdown(); !strings.Contains(got, want) {
+			t.Errorf("the report lacks %q:\n%s", want, got)
+		}
+	}
+}
