@@ -212,7 +212,7 @@ func (in *reader) appendLeaf(b *builder, c *child) error {
 		s.hand = hand{db: s.hand.db + 1}
 	}
 	if b != &in.database {
-		p.items(b.tree, &s.generations)
+		p.items(b.tree, &s.generations, 0)
 	}
 	in.newBytes = 0
 	return nil

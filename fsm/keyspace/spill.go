@@ -23,6 +23,9 @@ type Budget struct {
 // which does no harm.
 type hand struct {
 	db, position int
+	// within is the position in a collection at which the last step ended. A search from 0 would look at the same
+	// leaves in each step, if the collection changes there: each XADD changes the head of its stream.
+	within int
 	// restBytes is the excess that a whole round has left, because nothing more could be spilled.
 	restBytes  int64
 	hasSpilled bool // in this round
@@ -77,12 +80,14 @@ func (s *Space) Spill() (hasMore bool) {
 	if excess <= 0 || excess <= h.restBytes && !d.budget.SpillsAll {
 		return false
 	}
-	p := spiller{space: s, leftBytes: spillStepBytes + 2*max(0, grown)}
-	if p.toEnd() {
+	p := spiller{space: s, leftBytes: spillStepBytes + 2*max(0, grown), within: h.within}
+	isAtEnd := p.toEnd()
+	h.within = p.within
+	if isAtEnd {
 		if !h.hasSpilled {
 			h.restBytes = s.excessBytes() + d.budget.BufferBytes/8
 		}
-		h.db, h.position, h.hasSpilled = 0, 0, false
+		h.db, h.position, h.within, h.hasSpilled = 0, 0, 0, false
 	}
 	d.grownBytes = 0
 	return !p.isFull && s.excessBytes() > h.restBytes
@@ -92,6 +97,7 @@ func (s *Space) Spill() (hasMore bool) {
 type spiller struct {
 	space     *Space
 	leftBytes int64
+	within    int  // as in hand; the next collection takes it
 	isFull    bool // Values has no room
 }
 
@@ -177,7 +183,7 @@ func (p *spiller) wantsRecord(l *leaf, i int) bool {
 		return true
 	}
 	if it := big.items; it != nil {
-		return p.wantsTree(&it.tree) || it.members != nil && p.wantsTree(it.members)
+		return p.within > 0 || p.wantsTree(&it.tree) || it.members != nil && p.wantsTree(it.members)
 	}
 	return slices.ContainsFunc(big.text.blocks, p.wantsBlock)
 }
@@ -245,7 +251,15 @@ func (p *spiller) parts(r *Record, g *generations) (isFinished bool) {
 }
 
 func (p *spiller) collection(it *Items) (isFinished bool) {
-	return p.items(&it.tree, it.generations()) && (it.members == nil || p.items(it.members, it.generations()))
+	from := p.within
+	p.within = 0
+	end, isFinished := p.items(&it.tree, it.generations(), from)
+	if !isFinished {
+		p.within = end
+	} else if it.members != nil {
+		_, isFinished = p.items(it.members, it.generations(), 0)
+	}
+	return isFinished
 }
 
 func (p *spiller) blocks(t *Text) (isFinished bool) {
@@ -269,11 +283,11 @@ func (p *spiller) blocks(t *Text) (isFinished bool) {
 	return true
 }
 
-// items spills the tree of a collection, and reports whether it has finished.
-func (p *spiller) items(t *tree, g *generations) (isFinished bool) {
-	for position, ok := t.root.nextToSpill(p, 0); ok; position, ok = t.root.nextToSpill(p, position) {
+// items spills the tree of a collection from a position on. If it has not finished, it returns where to go on.
+func (p *spiller) items(t *tree, g *generations, from int) (end int, isFinished bool) {
+	for position, ok := t.root.nextToSpill(p, from); ok; position, ok = t.root.nextToSpill(p, position) {
 		if p.isDone() {
-			return false
+			return position, false
 		}
 		c, i := t.childAt(position)
 		if !c.isPlain() {
@@ -290,7 +304,7 @@ func (p *spiller) items(t *tree, g *generations) (isFinished bool) {
 			p.space.disk.grownBytes -= sums.cold
 		}
 	}
-	return !p.isFull
+	return 0, !p.isFull
 }
 
 func (p *spiller) wantsTree(t *tree) bool {
@@ -356,7 +370,7 @@ func (d *disk) needsRelief() bool {
 // relieve is called after a change of t, which is it.tree or it.members.
 func (it *Items) relieve(t *tree) {
 	if d := it.space.disk; d.needsRelief() && !d.isStubSized(it) {
-		unlimitedSpiller(it.space).items(t, it.generations())
+		unlimitedSpiller(it.space).items(t, it.generations(), 0)
 	}
 }
 
