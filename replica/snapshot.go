@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"sync"
+	"syscall"
 	"time"
 
 	"redoubt/fsm"
@@ -137,6 +138,9 @@ func readSnapshot(
 		store, err = fsm.RestoreThin(values.Files.StateOf(watch(r)), c)
 	} else if err = values.Clear(); err == nil {
 		store, err = fsm.Restore(watch(r), c)
+	}
+	if errors.Is(err, fsm.ErrNoRoom) { // the keyspace does not know why
+		err = fmt.Errorf("%w: %w", err, cmp.Or[error](values.Files.Flush(), syscall.ENOSPC))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("replica: %s: %w", file.Path, err)

@@ -202,8 +202,10 @@ func (v *ValueFiles) RemoveAll() error {
 	if err != nil && !IsFull(err) {
 		return err
 	}
-	defer v.closeRetired()
-	return v.remove(func(*valueFile) bool { return true })
+	err = v.remove(func(*valueFile) bool { return true })
+	v.closeRetired()
+	v.checkReserve() // the values of the snapshot come next
+	return err
 }
 
 // remove deletes the files for which isDead is true, unless values still wait for them. It calls isDead under mu.

@@ -302,7 +302,6 @@ func TestOnlyAWriteToAFullDiskIsRepeated(t *testing.T) {
 	}
 }
 
-// These bytes are frozen, see docs/dev/FORMATS.md.
 func TestValuesLeaveTheReserveFree(t *testing.T) {
 	s := newValuesScene(t, OS())
 	s.SetReserve(1 << 62)
@@ -311,6 +310,32 @@ func TestValuesLeaveTheReserveFree(t *testing.T) {
 	}
 	s.SetReserve(1)
 	s.add(1)
+}
+
+// freedByRemoval is full until a file is removed.
+type freedByRemoval struct {
+	FS
+	freeBytes uint64
+}
+
+func (f *freedByRemoval) FreeBytes(string) (uint64, error) { return f.freeBytes, nil }
+
+func (f *freedByRemoval) Remove(name string) error {
+	f.freeBytes = 1 << 30
+	return f.FS.Remove(name)
+}
+
+// A follower removes its values, and appends those of a snapshot at once.
+func TestRemovedValuesMakeRoomAtOnce(t *testing.T) {
+	s := newValuesScene(t, &freedByRemoval{FS: OS()})
+	s.add(1)
+	s.SetReserve(1 << 20)
+	if err := s.RemoveAll(); err != nil {
+		t.Fatal(err)
+	}
+	if _, ok := s.Append([]byte("value")); !ok {
+		t.Error("there is no room")
+	}
 }
 
 func TestOtherFilesAmongTheValuesAreLeftAlone(t *testing.T) {
@@ -325,6 +350,7 @@ func TestOtherFilesAmongTheValuesAreLeftAlone(t *testing.T) {
 	s.check(err)
 }
 
+// These bytes are frozen, see docs/dev/FORMATS.md.
 func TestGoldenValues(t *testing.T) {
 	s := newValuesScene(t, unsynced{OS()})
 	for _, length := range []int{2, 60, 3} {
