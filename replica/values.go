@@ -12,7 +12,7 @@ import (
 
 const (
 	// usedHeapPercent is the part of the heap that the cache fills up. The rest is for garbage.
-	usedHeapPercent = 87
+	usedHeapPercent = 90
 	// burstBytes stay free in a small heap, up to 2/5 of it. Replies can take them before the cache has given way.
 	burstBytes = 96 << 20
 	// Above shortHeapPercent, the garbage collector runs nearly all the time.

@@ -30,6 +30,8 @@ type Values interface {
 	ReadAhead(a Address)
 	// Forget says that the bytes are probably not needed again.
 	Forget(a Address)
+	// Inherit says that the bytes at heir replace those at a, and will be used as often.
+	Inherit(heir, a Address)
 	// Damaged is called for bytes that do not match their digest. It returns an error that says where they are.
 	Damaged(a Address) error
 	// Hold returns Values for another goroutine. They can read all present addresses until Release.
@@ -189,6 +191,7 @@ func (m *MemoryValues) Read(a Address, _ bool) ([]byte, error) { return m.Cached
 func (m *MemoryValues) IsCached(Address) bool                  { return true }
 func (m *MemoryValues) Prefetch([]Address) func()              { return func() {} }
 func (m *MemoryValues) ReadAhead(Address)                      {}
+func (m *MemoryValues) Inherit(_, _ Address)                   {}
 func (m *MemoryValues) Forget(Address)                         {}
 func (m *MemoryValues) Damaged(a Address) error {
 	return fmt.Errorf("value %d: %w", a.Offset, errDigest)

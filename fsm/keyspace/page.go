@@ -238,6 +238,9 @@ func (l *leaf) resize(g *generations, need int) {
 		*l = l.excerpt(g, 0, l.page.count(), spare)
 		return
 	}
+	if l.live() > maxPage/2 {
+		spare = need // the sizes of the allocator are far apart here, and more would often skip one
+	}
 	old := l.page
 	index := old.index(old.count())
 	l.page = newPage(index + old.used() + spare)

@@ -210,7 +210,11 @@ func (w *writer) putLeaf(c *child, place uint32, r *Record) (right *child) {
 	w.thaw(c)
 	i, replace := w.record(), w.existing
 	if replace {
-		w.subtract(c, c.page.record(i))
+		old := c.page.record(i)
+		if r.isStub && isStub(old) {
+			w.g.disk.values.Inherit(stub(r.Short).address(), stubOf(old).address())
+		}
+		w.subtract(c, old)
 	}
 	need := encodedSize(r) + entryOf(w.hasPlaces())
 	if n := c.page.count(); n > 1 && c.live()+need > maxPage && c.page.free() < need {

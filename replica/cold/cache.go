@@ -34,7 +34,7 @@ const (
 
 	// A value stays if it has keptUses. So the read that has fetched it is not enough.
 	keptUses = 2
-	maxUses  = 4
+	maxUses  = 15
 
 	defaultSegmentBytes = 256 << 10
 )
@@ -60,6 +60,18 @@ func (c *cache) get(offset uint64, isUse bool) []byte {
 		c.hits++
 	}
 	return valueOf(entry)
+}
+
+// inherit gives a value the uses of the one that it replaces, and one for the write. Otherwise each write would make a
+// hot key look new.
+func (c *cache) inherit(heir, offset uint64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	from, hasOld := c.positions[offset]
+	to, hasHeir := c.positions[heir]
+	if hasOld && hasHeir {
+		c.entry(to)[usesAt] = min(c.entry(from)[usesAt]+1, maxUses)
+	}
 }
 
 func (c *cache) forget(offset uint64) {

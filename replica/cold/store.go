@@ -131,6 +131,7 @@ func (v values) Release()         { v.held.Release() }
 func (v values) Cached(a fsm.Address) []byte { return v.store.cache.get(a.Offset, true) }
 func (v values) IsCached(a fsm.Address) bool { return v.store.cache.get(a.Offset, false) != nil }
 func (v values) Forget(a fsm.Address)        { v.store.cache.forget(a.Offset) }
+func (v values) Inherit(heir, a fsm.Address) { v.store.cache.inherit(heir.Offset, a.Offset) }
 
 // Append also puts the value into the cache. It was written not long ago, so one read is enough to keep it.
 func (v values) Append(b []byte) (fsm.Address, bool) {

@@ -44,6 +44,34 @@ func TestCacheKeepsWhatIsInUse(t *testing.T) {
 	}
 }
 
+// As above, but a fifth of the requests replace their value.
+func TestCacheKeepsWhatIsWrittenOften(t *testing.T) {
+	const keys, requests = 50_000, 100_000
+	c := cache{segmentBytes: 16 << 10, maxBytes: keys / 10 * 115 / 100 * (900 + headBytes + positionBytes)}
+	c.clear()
+	rng, misses, versions := rand.New(rand.NewPCG(1, 2)), 0, make([]uint64, keys)
+	for i := range 3 * requests {
+		key := rng.Uint64N(keys / 10)
+		if rng.IntN(20) == 0 {
+			key = keys/10 + rng.Uint64N(keys/10*9)
+		}
+		offset := versions[key]*keys + key
+		switch {
+		case rng.IntN(5) == 0:
+			versions[key]++
+			c.put(offset+keys, valueAt(offset), keptUses-1)
+			c.inherit(offset+keys, offset)
+			c.forget(offset)
+		case c.get(offset, true) == nil:
+			c.put(offset, valueAt(offset), 1)
+			misses += i / (2 * requests)
+		}
+	}
+	if misses > requests*8/100 {
+		t.Errorf("%d of %d requests miss", misses, requests)
+	}
+}
+
 func TestAViewOutlastsItsFiles(t *testing.T) {
 	s, err := Open(wal.Dir{Path: t.TempDir(), FS: wal.OS()}, Options{})
 	if err != nil {
