@@ -6,7 +6,8 @@ import (
 )
 
 // cache is a FIFO queue with reinsertion, like the main queue of S3-FIFO (Yang and others 2023). A value that has
-// reached the end goes back to the beginning if it was used, and is dropped otherwise.
+// reached the end goes back to the beginning if it was used, and is dropped otherwise. While replaced
+// values leave enough gaps, only new values are dropped: the gaps make the room, and the others do not age.
 //
 // The queue consists of large segments without pointers, so the garbage collector has little to do. The bytes of a
 // value never change, and no segment is used twice. So a reader needs no copy and no lock for them.
@@ -19,15 +20,17 @@ type cache struct {
 	segments  [][]byte            // the oldest first
 	first     uint32              // the number of the oldest segment
 	hits      uint64
+	gapBytes  int64 // of forgotten values in the segments
 }
 
 type position struct{ segment, at uint32 }
 
-// A value in a segment begins with its offset 8, its length 2 and its uses 1.
+// A value in a segment begins with its offset 8, its length 2, its uses 1, and 1 if it has reached the end before.
 const (
 	lengthAt  = 8
 	usesAt    = 10
-	headBytes = 11
+	isOldAt   = 11
+	headBytes = 12
 
 	// positionBytes is about the memory of one entry of the map.
 	positionBytes = 32
@@ -35,6 +38,9 @@ const (
 	// A value stays if it has keptUses. So the read that has fetched it is not enough.
 	keptUses = 2
 	maxUses  = 15
+
+	// maxGapPercent of the cache may be gaps. With fewer, each write would move more values.
+	maxGapPercent = 5
 
 	defaultSegmentBytes = 256 << 10
 )
@@ -77,7 +83,10 @@ func (c *cache) inherit(heir, offset uint64) {
 func (c *cache) forget(offset uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.positions, offset)
+	if p, ok := c.positions[offset]; ok {
+		c.gapBytes += int64(headBytes + len(valueOf(c.entry(p))))
+		delete(c.positions, offset)
+	}
 }
 
 // put adds a copy of a value. The cache may pass its limit a little, so that no put takes long.
@@ -90,7 +99,7 @@ func (c *cache) put(offset uint64, value []byte, uses byte) {
 	for i := 0; i < 2 && c.isOverLimit(); i++ {
 		c.dropOldest()
 	}
-	c.append(offset, value, uses)
+	c.append(offset, value, uses, 0)
 }
 
 func (c *cache) bytes() int64 {
@@ -100,7 +109,7 @@ func (c *cache) bytes() int64 {
 // isOverLimit leaves the cache the segment that it fills.
 func (c *cache) isOverLimit() bool { return len(c.segments) > 1 && c.bytes() > c.maxBytes }
 
-func (c *cache) append(offset uint64, value []byte, uses byte) {
+func (c *cache) append(offset uint64, value []byte, uses, isOld byte) {
 	last := len(c.segments) - 1
 	if need := headBytes + len(value); last < 0 || len(c.segments[last])+need > cap(c.segments[last]) {
 		c.segments = append(c.segments, make([]byte, 0, max(need, c.segmentBytes)))
@@ -109,7 +118,7 @@ func (c *cache) append(offset uint64, value []byte, uses byte) {
 	b := c.segments[last]
 	c.positions[offset] = position{c.first + uint32(last), uint32(len(b))}
 	b = binary.LittleEndian.AppendUint16(binary.LittleEndian.AppendUint64(b, offset), uint16(len(value)))
-	c.segments[last] = append(append(b, uses), value...)
+	c.segments[last] = append(append(b, uses, isOld), value...)
 }
 
 // dropOldest removes the oldest segment, and adds its used values again.
@@ -119,10 +128,14 @@ func (c *cache) dropOldest() {
 	for at := 0; at < len(oldest); {
 		entry := oldest[at:]
 		offset, value := binary.LittleEndian.Uint64(entry), valueOf(entry)
+		uses, hasGaps := entry[usesAt], c.gapBytes > c.maxBytes/100*maxGapPercent
 		switch p, ok := c.positions[offset]; {
 		case !ok || p != position{number, uint32(at)}:
-		case entry[usesAt] >= keptUses:
-			c.append(offset, value, entry[usesAt]-1)
+			c.gapBytes -= int64(headBytes + len(value))
+		case hasGaps && (uses >= keptUses || entry[isOldAt] == 1):
+			c.append(offset, value, uses, 1)
+		case uses >= keptUses:
+			c.append(offset, value, uses-1, 1)
 		default:
 			delete(c.positions, offset)
 		}
@@ -147,5 +160,5 @@ func (c *cache) setLimit(maxBytes int64) {
 func (c *cache) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.positions, c.segments = map[uint64]position{}, nil
+	c.positions, c.segments, c.gapBytes = map[uint64]position{}, nil, 0
 }

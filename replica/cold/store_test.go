@@ -66,8 +66,11 @@ func TestCacheKeepsWhatIsWrittenOften(t *testing.T) {
 			c.put(offset, valueAt(offset), 1)
 			misses += i / (2 * requests)
 		}
+		if c.bytes() > c.maxBytes*102/100 {
+			t.Fatalf("the cache takes %d of %d bytes", c.bytes(), c.maxBytes)
+		}
 	}
-	if misses > requests*8/100 {
+	if misses > requests*6/100 {
 		t.Errorf("%d of %d requests miss", misses, requests)
 	}
 }
