@@ -99,6 +99,25 @@ func transactionOf(times int, lines ...string) Command {
 	return Command{Proto: 2, Exec: &Exec{Commands: slices.Repeat(commandsOf(lines...), times)}}
 }
 
+// Such entries are accepted while the disks are almost full.
+func TestOnlyDeletes(t *testing.T) {
+	for name, tt := range map[string]struct {
+		commands []Command
+		want     bool
+	}{
+		"deletions":                    {commandsOf("DEL a", "LPOP b"), true},
+		"a transaction that reads too": {[]Command{transactionOf(1, "GET a", "DEL a")}, true},
+		"a write":                      {commandsOf("SET a 1"), false},
+		"a write beside a deletion":    {commandsOf("DEL a", "SET b 1"), false},
+		"a write in a transaction":     {[]Command{transactionOf(1, "DEL a", "SET b 1")}, false},
+		"a script":                     {commandsOf("EVAL return 0"), false},
+	} {
+		if got := OnlyDeletes(AppendEntry(nil, tt.commands), DefaultDatabases); got != tt.want {
+			t.Errorf("%s: %v", name, got)
+		}
+	}
+}
+
 // A command with much work and a short reply cannot be repeated without end.
 func TestRepeatedWorkIsLimited(t *testing.T) {
 	for _, tc := range [][2]string{

@@ -147,15 +147,20 @@ func TestCleaningKeepsWhatIsNeededAndBoundsTheRest(t *testing.T) {
 	}
 }
 
+// The older snapshot names values that are gone. Its cleaning would need them, to merge files that are small by now.
 func TestAnOlderSnapshotCleansNothing(t *testing.T) {
 	s := newValuesScene(t, unsynced{OS()})
 	s.add(300)
-	s.live = s.live[:100]
 	older, err := s.snapshot()
 	s.check(err)
-	s.live = s.live[:10]
+	next := s.Next()
+	s.live = s.live[:100]
 	s.clean()
-	s.check(s.Clean(older, s.Next(), func() bool { return false }))
+	for s.fileBytes() < 8*smallFileDivisor*testFileBytes {
+		s.add(1000)
+		s.check(s.Flush())
+	}
+	s.check(s.Clean(older, next, func() bool { return false }))
 	s.wantValues(s.Hold(), s.live)
 }
 
