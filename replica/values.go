@@ -12,7 +12,7 @@ import (
 
 const (
 	// usedHeapPercent is the part of the heap that the cache fills up. The rest is for garbage.
-	usedHeapPercent = 90
+	usedHeapPercent = 92
 	// burstBytes stay free in a small heap, up to 2/5 of it. Replies can take them before the cache has given way.
 	burstBytes = 96 << 20
 	// Above shortHeapPercent, the garbage collector runs nearly all the time.
@@ -29,7 +29,7 @@ func (c *Config) openValues() (err error) {
 	options := cold.Options{CacheBytes: c.HeapBytes / minCacheDivisor, Go: func(read func()) { go read() }}
 	c.Store.Budget = cold.Budget(c.HeapBytes)
 	if c.SpillsAll {
-		c.Store.Budget = fsm.Budget{StartBytes: 1, SpillsAll: true}
+		c.Store.Budget = fsm.Budget{StartBytes: 1, BufferBytes: 256 << 10, SpillsAll: true}
 		options.CacheBytes, options.SegmentBytes, options.Files.MinFileBytes = 4<<10, 1<<10, 64<<10
 	}
 	options.Files.Due = func() {

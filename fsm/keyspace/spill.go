@@ -15,7 +15,8 @@ type Budget struct {
 	BufferBytes int64
 	// CommandBytes is how much more one command may bring into memory before it spills.
 	CommandBytes int64
-	// SpillsAll is for tests. It also spills values that are too short to gain anything.
+	// SpillsAll is for tests. It also spills values that are too short to gain anything, and each write spills its own.
+	// BufferBytes then only lets the search for other values rest.
 	SpillsAll bool
 }
 
@@ -28,7 +29,7 @@ type hand struct {
 	within int
 	// restBytes is the excess that a whole round has left, because nothing more could be spilled.
 	restBytes  int64
-	hasSpilled bool // in this round
+	hasSpilled bool // in this round; what writes spill by themselves does not count
 }
 
 // PinnedBytes estimates the part of Bytes that cannot leave the memory: keys, stubs and short values. It depends only
@@ -77,12 +78,13 @@ func (s *Space) Spill() (hasMore bool) {
 	d.grownBytes, d.stubbedBytes = 0, 0
 	excess := s.excessBytes()
 	h.restBytes = max(0, min(h.restBytes, excess+d.budget.BufferBytes/8))
-	if excess <= 0 || excess <= h.restBytes && !d.budget.SpillsAll {
+	mayRest := !d.budget.SpillsAll || d.budget.BufferBytes > 0
+	if excess <= 0 || excess <= h.restBytes && mayRest {
 		return false
 	}
 	p := spiller{space: s, leftBytes: spillStepBytes + 2*max(0, grown), within: h.within}
 	isAtEnd := p.toEnd()
-	h.within = p.within
+	h.within, h.hasSpilled = p.within, h.hasSpilled || p.hasSpilled
 	if isAtEnd {
 		if !h.hasSpilled {
 			h.restBytes = s.excessBytes() + d.budget.BufferBytes/8
@@ -95,10 +97,11 @@ func (s *Space) Spill() (hasMore bool) {
 
 // spiller spills until it has done some work.
 type spiller struct {
-	space     *Space
-	leftBytes int64
-	within    int  // as in hand; the next collection takes it
-	isFull    bool // Values has no room
+	space      *Space
+	leftBytes  int64
+	within     int  // as in hand; the next collection takes it
+	isFull     bool // Values has no room
+	hasSpilled bool
 }
 
 func unlimitedSpiller(s *Space) *spiller { return &spiller{space: s, leftBytes: math.MaxInt64} }
@@ -133,7 +136,7 @@ func (p *spiller) append(b []byte) (Address, bool) {
 	a, ok := p.space.disk.values.Append(b)
 	p.leftBytes -= int64(len(b))
 	p.isFull = !ok
-	p.space.hand.hasSpilled = p.space.hand.hasSpilled || ok
+	p.hasSpilled = p.hasSpilled || ok
 	return a, ok
 }
 

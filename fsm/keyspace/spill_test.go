@@ -538,3 +538,21 @@ func TestTheJournalCountsTheColdValuesThatItKeeps(t *testing.T) {
 		t.Errorf("the journal keeps %d bytes", kept)
 	}
 }
+
+// A round over many keys takes several steps. Writes between them, whose values get their stubs at once, must not keep
+// the hand from its rest. Otherwise each write would pay for a search that finds nothing.
+func TestTheHandRestsWhileWritesSpillThemselves(t *testing.T) {
+	s, _ := spilling(Budget{StartBytes: 1, BufferBytes: 256 << 10, SpillsAll: true})
+	stringKeys(100_000, 8)(s)
+	const writes = 2000
+	searches := 0
+	for i := range writes {
+		putKey(s, fmt.Sprint("new", i), Record{Kind: String, Short: []byte("value")})
+		if s.Spill() {
+			searches++
+		}
+	}
+	if searches == 0 || searches > writes/20 {
+		t.Errorf("the hand has searched after %d of %d writes", searches, writes)
+	}
+}
