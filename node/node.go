@@ -229,6 +229,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		DataDir: dir, Identity: id, Version: Version, Seed: randomUint64(),
 
 		PeerListener: n.peers, PeerTLS: c.Dialer(c.TLSReplication), PeerAddr: c.Self.PeerAddr,
+		PeerService:   c.PeerService,
 		HasNoPeerPort: c.HasNoPeers, ClusterAddr: c.ClusterAnnounce, Listed: c.Listed,
 		ClusterSecrets: c.ClusterSecrets(), Passwords: n.nodePasswords,
 

@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"redoubt/metrics"
@@ -66,6 +67,13 @@ func (n *Node) showSecrets() {
 	}
 }
 
+func refusalOf(by raft.NodeID, reason string) error {
+	if strings.HasPrefix(reason, peer.ReasonRemoved) {
+		return fmt.Errorf("%w, says %s", ErrRemoved, by)
+	}
+	return fmt.Errorf("%w: %s says: %s", machine.ErrRefused, by, reason)
+}
+
 func (n *Node) peerConfig() peer.Config {
 	c := n.config
 	var recoveredFrom string
@@ -83,6 +91,7 @@ func (n *Node) peerConfig() peer.Config {
 		DataDir:       c.DataDir,
 		Log:           n.log,
 		Elsewhere:     n.elsewhere(),
+		Service:       c.PeerService,
 		Passwords:     c.Passwords,
 		RecoveredFrom: recoveredFrom,
 		Handler: peer.Handler{
@@ -93,9 +102,7 @@ func (n *Node) peerConfig() peer.Config {
 			TrustsRefusal: func(id raft.NodeID) bool {
 				return trustsRefusal(&n.members.Load().config, c.Identity.NodeID, id)
 			},
-			Refused: func(by raft.NodeID, reason string) {
-				n.fence(fmt.Errorf("%w: %s says: %s", machine.ErrRefused, by, reason))
-			},
+			Refused: func(by raft.NodeID, reason string) { n.fence(refusalOf(by, reason)) },
 			OtherCluster: func(id raft.NodeID, reason string) {
 				n.post(otherClusterEvent{id, reason == peer.ReasonSuccessor})
 			},

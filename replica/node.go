@@ -37,6 +37,7 @@ type Config struct {
 	PeerListener   net.Listener
 	HasNoPeerPort  bool            // nobody can connect to PeerListener
 	PeerAddr       string          // optional: where other nodes reach PeerListener
+	PeerService    string          // optional, see peer.Config.Service
 	ClusterAddr    string          // optional, see peer.Identity
 	ClusterSecrets []string        // optional, see peer.Config
 	Passwords      func() []string // optional, see peer.Config
@@ -478,5 +479,7 @@ func (n *Node) TakeSnapshot(ctx context.Context) error {
 var (
 	errStopped  = errors.New("replica: the node has stopped")
 	errReplaced = fmt.Errorf("%w: it knows this node id with another data directory", machine.ErrRefused)
-	errRemoved  = fmt.Errorf("%w: this node was removed from it", machine.ErrRefused)
 )
+
+// ErrRemoved is why a node stops after an operator has removed it from the cluster.
+var ErrRemoved = fmt.Errorf("%w: this node was removed from it", machine.ErrRefused)

@@ -94,7 +94,7 @@ func (n *Node) publish() {
 func (n *Node) fenceIfRefused() {
 	switch s := n.recent.Load(); {
 	case s.Removed:
-		n.fence(errRemoved)
+		n.fence(ErrRemoved)
 	case s.Replaced:
 		n.fence(errReplaced)
 	case n.machine.Refusal() != nil:

@@ -18,6 +18,7 @@ import (
 	"redoubt/internal/heap"
 	"redoubt/node"
 	"redoubt/node/tuning"
+	"redoubt/replica"
 	"redoubt/server/config"
 	"redoubt/wal"
 )
@@ -137,6 +138,10 @@ func runNode(ctx context.Context, c *config.Settings, program node.Program, stdo
 		program.Pprof = http.DefaultServeMux
 	}
 	err := node.Run(ctx, c, program)
+	if errors.Is(err, replica.ErrRemoved) {
+		log.Info("stopped, because this node was removed from the cluster", "event", "stop")
+		return exitRefused
+	}
 	if err != nil {
 		log.Error("stopped", "event", "stop", "err", err)
 		fmt.Fprintf(fatal, "redoubt: %v\n", err)

@@ -42,6 +42,16 @@ func NewDialer(given *tls.Config) *Dialer {
 	return &Dialer{config: config, Insecure: given.InsecureSkipVerify}
 }
 
+// For returns a dialer that expects the certificate of addr, wherever it connects. s may be nil.
+func (s *Dialer) For(addr string) *Dialer {
+	if s == nil || s.ServerName != "" {
+		return s
+	}
+	named := *s
+	named.ServerName, _, _ = net.SplitHostPort(addr)
+	return &named
+}
+
 // Dial connects and makes the handshake within handshakeTimeout; 0 = no limit. addr is HOST:PORT, or the
 // absolute path of a Unix socket.
 func (s *Dialer) Dial(

@@ -55,7 +55,8 @@
 // B may not know A yet, if B's configuration is older than A's membership. Then B dials <address> to
 // answer, as long as A holds a connection. So a node is not excluded by an old configuration. Raft
 // decides which messages it accepts from a node that is not a member. If a member does not answer at
-// its own address, it is also dialled at the address of its last call or at that of Config.Elsewhere.
+// its own address, it is also dialled on other routes (route.go): at the address that it has announced, at the IP
+// address of its last call, and through Config.Service.
 //
 // A final refusal counts only with B's mac, because anybody can answer on a port. It does not count
 // if A knows B's name with another incarnation, or if Handler.TrustsRefusal says no. A then calls

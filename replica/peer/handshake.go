@@ -51,6 +51,9 @@ const (
 	refusedDuplicate    = "duplicate"
 )
 
+// ReasonRemoved begins the reason for Handler.Refused if this node was removed from the cluster.
+const ReasonRemoved = refusedRemoved + ": "
+
 // ReasonSuccessor is the reason for Handler.OtherCluster if the other cluster was recovered from the
 // cluster of this node.
 const ReasonSuccessor = refusedWrongCluster + ": " + successorText

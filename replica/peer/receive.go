@@ -114,7 +114,7 @@ func (t *Transport) register(h hello, k *link) *inbound {
 	}
 	t.inbound[key] = in
 	if h.addr != "" {
-		t.elsewhere[h.from] = h.addr
+		t.elsewhere[h.from] = routeBack(h.addr, k.RemoteAddr())
 	}
 	if p := t.peers[h.from]; p != nil && p.guest && p.addr != h.addr { // the peer has a new address
 		p.cancel()
@@ -209,7 +209,8 @@ func (t *Transport) leave(in *inbound, err error) {
 // logRefusal logs each reason once per caller, until the caller is accepted or ten minutes have
 // passed. Unknown callers share one line per reason, so they cannot fill the log or the memory.
 func (t *Transport) logRefusal(h hello, conn net.Conn, err error) {
-	if t.ctx.Err() != nil {
+	isByChance := t.config.Service != "" && refusalIn(err).word == refusedWrongNode
+	if t.ctx.Err() != nil || isByChance {
 		return
 	}
 	key := refusalKey{word: cmp.Or(refusalIn(err).word, "handshake")}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"redoubt/internal/tlsconf"
-	"redoubt/raft"
 )
 
 const (
@@ -178,37 +177,16 @@ func cause(err error) string {
 	return err.Error()
 }
 
-// dial connects to the peer, at its address or at another one to which it may have moved. The
-// returned error is from the first address, except for a final refusal.
-func (p *peer) dial(ctx context.Context, l lane) (*link, challenge, error) {
-	k, answer, err := p.dialAt(ctx, p.addr, l)
-	addr := p.t.elsewhereOf(p.id)
-	if err == nil || refusalIn(err).final() || addr == "" || addr == p.addr {
-		return k, answer, err
-	}
-	k, answer, errElsewhere := p.dialAt(ctx, addr, l)
-	if errElsewhere == nil || refusalIn(errElsewhere).final() {
-		return k, answer, errElsewhere
-	}
-	return nil, answer, err
-}
-
-func (t *Transport) elsewhereOf(id raft.NodeID) string {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.elsewhere[id]
-}
-
-// dialAt connects to an address and makes the handshake.
-func (p *peer) dialAt(ctx context.Context, addr string, l lane) (*link, challenge, error) {
+// dialAt connects on a route and makes the handshake.
+func (p *peer) dialAt(ctx context.Context, r route, l lane) (*link, challenge, error) {
 	c := &p.t.config
 	d := net.Dialer{Timeout: c.DialTimeout, KeepAliveConfig: keepAlive()}
-	conn, err := c.TLS.Dial(ctx, d, addr, c.HandshakeTimeout)
+	conn, err := c.TLS.For(r.addr).Dial(ctx, d, r.via, c.HandshakeTimeout)
 	if err != nil {
 		return nil, challenge{}, err
 	}
 	k := newLink(ctx, conn)
-	k.addr = addr
+	k.addr = r.addr
 	patience := c.WriteTimeout
 	if l == laneSnap {
 		patience = c.SnapshotTimeout // a receiver may be busy with an fsync for this long

@@ -80,7 +80,9 @@ type Config struct {
 	DataDir  wal.Dir // for received snapshots
 	// Elsewhere has more addresses of members that may have moved. Optional.
 	Elsewhere map[raft.NodeID]string
-	Log       *slog.Logger
+	// Service is an address that leads to any member. It is the last route to each of them. Optional.
+	Service string
+	Log     *slog.Logger
 
 	QueueMessages    int           // per peer and lane; default 4096
 	QueueBytes       int           // per peer and lane; default 64 MB. An empty queue accepts one larger message.
@@ -132,7 +134,7 @@ type Transport struct {
 	versions map[raft.NodeID]Message // the newest MsgVersions for each node
 	// elsewhere has other addresses of peers. At first these come from Config, later from the
 	// peers' own handshakes.
-	elsewhere map[raft.NodeID]string
+	elsewhere map[raft.NodeID]route
 }
 
 // peer is a member that this node dials.
@@ -185,10 +187,12 @@ func New(c Config) *Transport {
 		refusals:  map[refusalKey]time.Time{},
 		calls:     map[callKey]chan ReplicaMessage{},
 		versions:  map[raft.NodeID]Message{},
-		elsewhere: map[raft.NodeID]string{},
+		elsewhere: map[raft.NodeID]route{},
 	}
 	t.callID.Store(rand.Uint64())
-	maps.Copy(t.elsewhere, c.Elsewhere)
+	for id, addr := range c.Elsewhere {
+		t.elsewhere[id] = direct(addr)
+	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
 }

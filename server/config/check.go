@@ -39,6 +39,9 @@ func (s *Settings) check() error {
 	if s.pipe != "" && s.Process().Daemonize {
 		refuse(`daemonize yes reads the settings again, so %s must be a regular file: for a pipe, write "-"`, s.pipe)
 	}
+	if _, port, err := SplitAddr(s.PeerService); s.PeerService != "" && (err != nil || port == 0) {
+		refuse("--peer-service %q is not HOST:PORT", s.PeerService)
+	}
 	if s.DataDir == "" {
 		refuse("--data-dir must not be empty")
 	}
