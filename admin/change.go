@@ -159,7 +159,10 @@ func (m *Change) state(page *status.Page) (text string, complete bool) {
 		isDone := page.Leader != "" && (id == "" || id == page.Leader)
 		return fmt.Sprintf("%s leads", cmp.Or(page.Leader, "nobody")), isDone
 	case "remove":
-		return text, s == nil && slices.Contains(page.Removed, id)
+		if s == nil && slices.Contains(page.Removed, id) {
+			return fmt.Sprintf("done: %s is removed", id), true
+		}
+		return text, false
 	case "demote":
 		return text, role == "learner" && !joint
 	case "address":

@@ -13,6 +13,7 @@ import (
 
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/server/config"
 	"redoubt/wal"
 )
 
@@ -36,7 +37,7 @@ func (r *Recovery) Run(w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	if chosen.id.NodeID != raft.NodeID(r.ID) {
+	if !config.IsNameOf(chosen.id.NodeID, r.ID) {
 		return fmt.Errorf("data directory %s belongs to node %s, not to %s", r.DataDir, chosen.id.NodeID, r.ID)
 	}
 	all := []*survivor{chosen}
@@ -54,7 +55,7 @@ func (r *Recovery) Run(w io.Writer) error {
 	if len(all) > 1 {
 		describeLogs(w, all)
 	}
-	config, err := r.newConfiguration(chosen)
+	alone, err := r.newConfiguration(chosen)
 	if err != nil {
 		return err
 	}
@@ -69,7 +70,7 @@ func (r *Recovery) Run(w io.Writer) error {
 	if !r.Confirm() {
 		return errors.New("nothing was changed")
 	}
-	id, err := replica.Recover(chosen.dir, chosen.id, chosen.found, wal.NewClusterID(), config)
+	id, err := replica.Recover(chosen.dir, chosen.id, chosen.found, wal.NewClusterID(), alone)
 	if err != nil {
 		return err
 	}

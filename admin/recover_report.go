@@ -105,11 +105,11 @@ Before, it belonged to cluster %s.
  1. No node of the old cluster may still run (%s): stop them, and move their
     data directories away. The new cluster refuses them, but clients may still use them.
 `, m.ID, id.ClusterID, max(id.Recovery.Term, 1), id.Recovery.FromClusterID, strings.Join(gone, ", "))
-	describeStart(w, 2, id, m, dataDir)
+	describeStart(w, 2, id, m, dataDir, "a name that was never used")
 }
 
 // describeStart describes how to start the only member of a new cluster, and how to add others.
-func describeStart(w io.Writer, step int, id *wal.Identity, m raft.Member, dataDir string) {
+func describeStart(w io.Writer, step int, id *wal.Identity, m raft.Member, dataDir, otherNames string) {
 	databases := ""
 	if id.Databases != fsm.DefaultDatabases {
 		databases = fmt.Sprintf(" --databases %d", id.Databases)
@@ -117,9 +117,9 @@ func describeStart(w io.Writer, step int, id *wal.Identity, m raft.Member, dataD
 	fmt.Fprintf(w, ` %[1]d. Start this node, with the other settings as before:
       redoubt serve --id %[4]s --data-dir %[5]s --addr %[6]s --peer-addr %[7]s%[8]s
  %[2]d. Check the data, and compare it with what the clients know.
- %[3]d. Add nodes, each with an empty data directory and a name that was never used:
+ %[3]d. Add nodes, each with an empty data directory and %[9]s:
       redoubt serve --id NAME --data-dir DIR --addr HOST:PORT --join %[6]s%[8]s
-`, step, step+1, step+2, m.ID, shellWord(dataDir), m.Addr, m.PeerAddr, databases)
+`, step, step+1, step+2, m.ID, shellWord(dataDir), m.Addr, m.PeerAddr, databases, otherNames)
 }
 
 // shellWord quotes a word for a shell if necessary.

@@ -57,6 +57,6 @@ func (r *Restoration) Run(ctx context.Context, w io.Writer) error {
 Node %s is the only member of the new cluster %s. The backup was made from cluster %s.
 
 `, replay.Now(), replay.Store().Hash(), r.ID, id.ClusterID, replay.Cluster())
-	describeStart(w, 1, &id, id.Bootstrap.Members[0], r.DataDir)
+	describeStart(w, 1, &id, id.Bootstrap.Members[0], r.DataDir, "its old name or a new one")
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 // Verified says what Verify has checked.
 type Verified struct {
+	States   int    // loaded full states
 	Entries  uint64 // replayed entries
 	Compared int    // compared hashes
 }
@@ -38,6 +39,7 @@ func (b *Backup) Verify(ctx context.Context) (done Verified, err error) {
 			if err := replay.reaches(ctx, next); err != nil {
 				return done, fmt.Errorf("%s: %w", s.name(), err)
 			}
+			done.States++
 			done.Entries += next.Index - s.Index
 			done.Compared += replay.applier.Compared()
 			if next.Hash != 0 {

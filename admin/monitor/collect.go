@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"net"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -80,6 +81,11 @@ func (c *Collector) Collect() Snapshot {
 	}
 	s := Assemble(time.Now(), members, answers)
 	s.ClusterID = c.clusterID
+	for _, m := range c.members {
+		if shown := s.Member(string(m.ID)); shown != nil && isLoopback(shown.Addr) && isName(m.Addr) {
+			shown.Addr = m.Addr // inside a container, loopback tells nobody which member this is
+		}
+	}
 	for _, m := range s.Answering() {
 		m.Page.Members = nil // the snapshot already contains this information
 	}
@@ -135,6 +141,16 @@ func (c *Collector) direct() []string {
 // not be reachable from here.
 func (c *Collector) addrOf(m status.Member) string {
 	return cmp.Or(c.seedOf[string(m.ID)], m.Addr)
+}
+
+func isLoopback(addr string) bool {
+	ip, err := netip.ParseAddrPort(addr)
+	return err == nil && ip.Addr().IsLoopback()
+}
+
+func isName(addr string) bool {
+	_, err := netip.ParseAddrPort(addr)
+	return err != nil
 }
 
 func hasAddr(answers []Answer, addr string) bool {

@@ -73,6 +73,21 @@ func pageOf(n *monitortest.Node, members ...status.Member) string {
 	return string(resp.AppendBulk(nil, text))
 }
 
+// In a pod, the seed is loopback, and the members have names.
+func TestAMemberBehindLoopbackIsShownWithItsName(t *testing.T) {
+	const name = "redoubt-0.redoubt-nodes:6379"
+	own := listen(t, func() string {
+		return pageOf(monitortest.Three().Node(1), status.Member{ID: "n1", Role: "voter", Addr: name})
+	})
+	c := monitor.Collector{Seeds: []string{own.addr()}, Timeout: 10 * time.Second}
+	defer c.Close()
+	for range 2 {
+		if s := c.Collect(); s.MembersUp != 1 || s.Member("n1").Addr != name {
+			t.Errorf("%+v", s)
+		}
+	}
+}
+
 // TestCollectFindsTheOthers: one address is enough. If a node replies at a seed address, it is
 // asked there, even if the cluster lists another address for it.
 func TestCollectFindsTheOthers(t *testing.T) {

@@ -63,14 +63,7 @@ func (d *differ) first() {
 		leads = s.Leader + " leads, "
 	}
 	level, verdict := s.Verdict()
-	d.emit("start", level, "watching %s: %sterm %d, %s", count(len(s.Members), "member"), leads, s.Term, verdict)
-}
-
-func count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
+	d.emit("start", level, "watching %s: %sterm %d, %s", humanize.Count(len(s.Members), "member"), leads, s.Term, verdict)
 }
 
 func (d *differ) membership() {

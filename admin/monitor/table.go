@@ -35,7 +35,7 @@ func WriteTable(w io.Writer, s *Snapshot) error {
 			notes = append(notes, "import-mode is on: no key expires or is evicted")
 		}
 		summary += fmt.Sprintf("; %d of %s up, leader %s, term %d, command level %d",
-			s.MembersUp, count(len(s.Members), "member"), cmp.Or(s.Leader, "none"), s.Term, f.CommandLevel)
+			s.MembersUp, humanize.Count(len(s.Members), "member"), cmp.Or(s.Leader, "none"), s.Term, f.CommandLevel)
 	}
 	_, err := fmt.Fprintf(w, "%s\n%s\n", align(rows), strings.Join(append(notes, summary), "\n"))
 	return err

@@ -66,6 +66,9 @@ func (r *live) advance(wait time.Duration) error {
 	if err != nil {
 		return err
 	}
+	if u.commands, err = r.narrow(u.commands); err != nil {
+		return err
+	}
 	if err := r.apply(u); err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func TestKeysOfCommands(t *testing.T) {
 }
 
 func TestMarks(t *testing.T) {
-	m := mark{position{"h", 12, 3, 1700000000000}, 7, partial, 5, 9, 0xab, "first"}
+	m := mark{position{"h", 12, 3, 1700000000000}, 7, partial, 5, 9, 0xab, "", "first"}
 	taken := m
 	taken.owner = "second"
 	for text, want := range map[string]mark{

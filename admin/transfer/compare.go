@@ -175,13 +175,15 @@ func (r *live) scanSome() error {
 		}
 		var lacking []key
 		for i, k := range keys {
-			if exist[i][0].Int == 0 {
+			if exist[i][0].Int == 0 || !r.Match.match(k.name) {
 				lacking = append(lacking, k)
 			}
 		}
 		keys = lacking
+	} else {
+		keys = slices.DeleteFunc(keys, func(k key) bool { return !r.Match.match(k.name) })
 	}
-	if err := r.compareAgainIfChanged(keys); err != nil || !s.ofTarget {
+	if err := r.compareAgainIfChanged(keys); err != nil || !s.ofTarget && len(keys) > 0 {
 		return err
 	}
 	return r.catchUpNow() // so that changes do not pile up while there is nothing to compare

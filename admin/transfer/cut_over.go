@@ -142,8 +142,12 @@ func (r *live) finish(began time.Time, unread int) error {
 			" The last changes of %d keys were not compared, because Redis before 6.2 also holds back reads.", unread)
 	}
 	if r.Pause != 0 {
-		text += fmt.Sprintf(" Writes have waited for %d ms so far. The source holds them back until %s.\nWrites that it accepts after that are lost: stop it before then.",
-			waited.Milliseconds(), began.Add(r.Pause).Format(time.TimeOnly))
+		advice := "Writes that it accepts after that are lost: stop it before then."
+		if len(r.Match) > 0 {
+			advice = "Later writes to these keys are lost: move their clients before then. CLIENT UNPAUSE ends the pause early."
+		}
+		text += fmt.Sprintf(" Writes have waited for %d ms so far. The source holds them back until %s.\n%s",
+			waited.Milliseconds(), began.Add(r.Pause).Format(time.TimeOnly), advice)
 	}
 	r.say("%d changes followed", r.changes)
 	r.Output.Result(text)

@@ -22,6 +22,8 @@
 //  6. A cut-over compares all contents while clients write. Only the keys that changed last are
 //     compared while writes wait (compare.go, cut_over.go).
 //
+// Migrate and Follow can be limited to some keys (match.go).
+//
 // An AOF (aof.go) is first executed in memory (replay.go), and Load gets the result as a snapshot. Volume.Load
 // (volume.go) chooses files as Redis does, and returns the result itself. So it has no target and no mark.
 //

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"io"
+
+	"redoubt/internal/humanize"
 )
 
 // Export writes one state of the cluster o.Source to w as an RDB file. It writes only when the whole
@@ -30,6 +32,6 @@ func Export(ctx context.Context, o Options, w io.Writer) error {
 	if _, err := io.Copy(w, whole); err != nil {
 		return err
 	}
-	p.say("exported %d keys, %s, %.1f s", s.keys, megabytes(whole.Size()), p.since(began).Seconds())
+	p.say("exported %s, %s, %.1f s", humanize.Count(s.keys, "key"), megabytes(whole.Size()), p.since(began).Seconds())
 	return nil
 }

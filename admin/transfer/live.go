@@ -129,7 +129,7 @@ func (r *live) check() error {
 		}
 	}
 	used, limit := number(from.info["used_memory_dataset"]), number(to.info["maxmemory"])
-	if limit > 0 && used > limit {
+	if limit > 0 && used > limit && len(r.Match) == 0 {
 		r.say("The source uses %s, and maxmemory of the target is only %s.", megabytes(used), megabytes(limit))
 	}
 	var err error
@@ -167,6 +167,8 @@ func (r *live) begin() error {
 		return r.copy("the data of the target is not from this source. Either the source is another server, or the source has lost its data", false)
 	case relation == isOlder:
 		return r.copy("the target has newer data than the source. The source has lost writes", false)
+	case t.mark.match != r.Match.id() && t.mark.state != releasing && t.mark.state != ended:
+		return r.copy("the target was copied with another --match", false)
 	case t.mark.state == releasing:
 		return r.copy(
 			"the target is being released: run redoubt follow --release to complete that, unless you want a new copy",

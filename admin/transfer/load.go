@@ -12,6 +12,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/rdb"
+	"redoubt/internal/humanize"
 	"redoubt/resp"
 )
 
@@ -201,8 +202,8 @@ func (l *loader) run(verb string) error {
 	began := l.World.Now()
 	progress := func() string {
 		seconds := max(l.since(began), time.Millisecond).Seconds()
-		return fmt.Sprintf("%d keys, %s, %.1f s, %.0f keys/s",
-			l.keys, megabytes(l.snapshot.file.Size()), seconds, float64(l.keys)/seconds)
+		return fmt.Sprintf("%s, %s, %.1f s, %.0f keys/s",
+			humanize.Count(l.keys, "key"), megabytes(l.snapshot.file.Size()), seconds, float64(l.keys)/seconds)
 	}
 	err := l.snapshot.each(func(f *rdb.File, e *rdb.Entry) error {
 		if e == nil {

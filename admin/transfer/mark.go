@@ -33,6 +33,7 @@ type mark struct {
 	done   int    // how many commands after the position were executed
 	reach  int64  // while partial: the offset after the whole transaction
 	sum    uint64 // while copying: the sum of the contents of all keys so far
+	match  string // Patterns.id
 	owner  string // id of the only process that may write
 }
 
@@ -48,9 +49,15 @@ const (
 
 const markFormat = "%s %d %d %d %s %d %x %d %d"
 
+// matchPrefix begins an optional word before the owners.
+const matchPrefix = "match="
+
 func (m mark) String() string {
-	return fmt.Sprintf(markFormat+" %s", m.history, m.offset, m.db,
-		m.number, m.state, m.done, m.sum, m.timeMs, m.reach, m.owner)
+	text := fmt.Sprintf(markFormat, m.history, m.offset, m.db, m.number, m.state, m.done, m.sum, m.timeMs, m.reach)
+	if m.match != "" {
+		text += " " + matchPrefix + m.match
+	}
+	return text + " " + m.owner
 }
 
 // parseMark reads a mark. The owner is the last word, because a process takes over by appending
@@ -67,6 +74,11 @@ func parseMark(text string) (m mark) {
 		m = (mark{position: position{history: words[0]}, state: following})
 		if words[1] == string(copying) {
 			m.state = copying
+		}
+	}
+	for _, word := range words {
+		if id, ok := strings.CutPrefix(word, matchPrefix); ok {
+			m.match = id
 		}
 	}
 	m.owner = words[len(words)-1]

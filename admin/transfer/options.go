@@ -20,6 +20,8 @@ type Options struct {
 	// UseDisk may give the store for the data of an AOF a place for values that do not fit into the memory.
 	UseDisk func(*fsm.Config)
 
+	// Match chooses the keys of Migrate and Follow. Libraries are always copied.
+	Match Patterns
 	// Overwrite lets Load replace existing keys and libraries.
 	Overwrite bool
 	// Replace is the name of the data that may be deleted at the target. A refusal shows this name.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"redoubt/internal/humanize"
 )
 
 // Release makes the target of Follow an ordinary Redis: keys get their real expiry, and the mark is
@@ -101,7 +103,7 @@ func (t *target) release() error {
 	if _, err := t.askIn(0, "DEL", t.key); err != nil {
 		return err
 	}
-	t.say("released: %d keys have their original expiry again", released)
+	t.say("released: %s got the original expiry back", humanize.Count(released, "key"))
 	return nil
 }
 

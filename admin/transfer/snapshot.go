@@ -12,7 +12,9 @@ import (
 // snapshot is an RDB file that was read once and is intact.
 type snapshot struct {
 	file      *io.SectionReader
-	info      map[string]string // its auxiliary fields
+	match     Patterns
+	skipped   func(*rdb.File) error // is called for each key that match does not choose
+	info      map[string]string     // its auxiliary fields
 	keys      int64
 	libraries int
 	highestDB int
@@ -36,7 +38,10 @@ type longValue struct {
 // checkSnapshot reads a whole file. So damage and keys of modules are found before the target
 // changes.
 func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snapshot, error) {
-	s := &snapshot{file: file, long: map[key]longValue{}, isPreamble: isPreamble}
+	s := &snapshot{file: file, match: p.Match, long: map[key]longValue{}, isPreamble: isPreamble}
+	s.skipped = func(f *rdb.File) error {
+		return p.step(func() string { return fmt.Sprintf("%3d%%  skipping keys outside of --match", s.percent(f)) })
+	}
 	err := s.each(func(f *rdb.File, e *rdb.Entry) error {
 		s.info = f.Info
 		switch {
@@ -79,7 +84,18 @@ func (s *snapshot) add(e *rdb.Entry) {
 }
 
 func (s *snapshot) each(visit func(*rdb.File, *rdb.Entry) error) error {
-	return eachEntry(io.NewSectionReader(s.file, 0, s.file.Size()), s.isPreamble, visit)
+	file := io.NewSectionReader(s.file, 0, s.file.Size())
+	return eachEntry(file, s.isPreamble, func(f *rdb.File, e *rdb.Entry) error {
+		if e != nil && e.Library == nil && e.Script == nil && !s.wants(string(e.Key)) {
+			return s.skipped(f)
+		}
+		return visit(f, e)
+	})
+}
+
+// wants includes the mark of Follow, because it says how to read all expiries.
+func (s *snapshot) wants(name string) bool {
+	return name == FollowKey || s.match.match(name)
 }
 
 // eachEntry calls visit for all entries, and at the end of an intact file once more with nil.

@@ -130,7 +130,7 @@ func (e refusedError) Unwrap() error { return e.error }
 // commit executes commands and stores the next mark, in one transaction. It returns the replies to
 // the commands, or nil if the connection broke after the transaction was executed.
 func (t *target) commit(commands []dbCommand, next mark) ([]resp.Value, error) {
-	next.number, next.owner = t.mark.number+1, t.owner
+	next.number, next.match, next.owner = t.mark.number+1, t.Match.id(), t.owner
 	store := []string{"SET", t.key, next.String()}
 	if t.lease > 0 {
 		store = append(store, "PX", decimal(t.lease.Milliseconds()))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"redoubt/admin/backup"
+	"redoubt/internal/humanize"
 )
 
 const backupUsage = `Back up a running cluster, so that any moment can be restored.
@@ -114,9 +115,21 @@ func describeBackup(ctx context.Context, place backup.Place, verifies bool, w io
 		return err
 	}
 	describeRanges(w, b)
-	fmt.Fprintf(w, "All files are intact. Replayed entries: %d. Hashes of the state that were compared: %d.\n",
-		done.Entries, done.Compared)
+	describeVerified(w, done)
 	return nil
+}
+
+func describeVerified(w io.Writer, done backup.Verified) {
+	fmt.Fprintln(w, "The backup is intact. This was checked:")
+	fmt.Fprintln(w, "  All files were read, and their checksums are right.")
+	fmt.Fprintf(w, "  %s could be loaded.\n", humanize.Count(done.States, "full state"))
+	fmt.Fprintf(w, "  The log has no unexplained gap. Entries that were replayed: %d.\n", done.Entries)
+	if done.Compared == 0 {
+		fmt.Fprintln(w, "  No hash was due: the cluster has recorded none since the full state.")
+		return
+	}
+	fmt.Fprintf(w, "  The replay gave the hash that the cluster had recorded, at %s.\n",
+		humanize.Count(done.Compared, "point"))
 }
 
 func describeRanges(w io.Writer, b *backup.Backup) {
@@ -125,7 +138,8 @@ func describeRanges(w io.Writer, b *backup.Backup) {
 		if i > 0 {
 			fmt.Fprintf(w, "but not between these, because a part of the log is missing, and\n")
 		}
-		fmt.Fprintf(w, "  from %v\n  to   %v, with %d full states\n", r.States[0].Point, r.End, len(r.States))
+		fmt.Fprintf(w, "  from %v\n  to   %v, with %s\n",
+			r.States[0].Point, r.End, humanize.Count(len(r.States), "full state"))
 	}
 }
 

@@ -106,9 +106,10 @@ func (d *dev) greet() {
 	}
 	fmt.Fprintf(d.out, "redoubt %s, %d nodes; data and logs in %s (%s)\n\n", node.Version, len(c.Nodes), c.Dir, where)
 	leader := c.Leader()
-	cli, scheme := "redis-cli", "http"
+	cli, scheme, watchFlags := "redis-cli", "http", ""
 	if d.config.TLS {
 		cli, scheme = "redis-cli --tls --cacert "+c.ClientFiles.CA, "https"
+		watchFlags = " --tls --cacert " + c.ClientFiles.CA
 	}
 	w := tabwriter.NewWriter(d.out, 0, 0, 3, ' ', 0)
 	fmt.Fprintln(w, "  node\tclients\tconsole, REST\tpid\t")
@@ -126,12 +127,13 @@ func (d *dev) greet() {
 	for _, try := range [][2]string{
 		{cli + " -p " + first + " set a 1", "write through any node"},
 		{cli + " -p " + last + " get a", "read it through another"},
+		{"redoubt watch --addr " + c.Nodes[0].Addr + watchFlags, "watch all nodes"},
 		{
 			fmt.Sprintf("kill -9 %d", victim.Pid()),
 			fmt.Sprintf("kill the leader; it starts again after %v", devRestartDelay),
 		},
 	} {
-		fmt.Fprintf(d.out, "  %-*s %s\n", len(cli)+21, try[0], try[1])
+		fmt.Fprintf(d.out, "  %-*s %s\n", len(cli)+27, try[0], try[1])
 	}
 	if d.config.TLS {
 		fmt.Fprintf(d.out, "Clients use the certificate %s and the key %s.\n", c.ClientFiles.Cert, c.ClientFiles.Key)

@@ -127,9 +127,9 @@ func labExamples() map[string][]example {
 		"chaos cold-node": {{"Run a node that keeps nearly all values on the disk", "redoubt chaos cold-node --data-dir scratch"}},
 		"prove": {
 			{"Test Redis through its Sentinels, while you kill nodes by hand",
-				"redoubt prove --sentinel mymaster 10.0.0.1:26379 10.0.0.2:26379"},
+				"redoubt prove --sentinel mymaster --addr 10.0.0.1:26379,10.0.0.2:26379"},
 			{"Test three nodes, and kill one of them",
-				"redoubt prove 10.0.0.1:6379 10.0.0.2:6379 10.0.0.3:6379 \\\n      --fault ./kill-and-restart-n1.sh"},
+				"redoubt prove --addr 10.0.0.1:6379,10.0.0.2:6379,10.0.0.3:6379 \\\n      --fault ./kill-and-restart-n1.sh"},
 		},
 	}
 }

@@ -51,7 +51,7 @@ func (c *followCommand) run(ctx context.Context, stdout, stderr io.Writer) error
 		return failure{exitUsage, err}
 	case url.DB != 0:
 		return wrongUsage("--to has no database: the target gets all databases")
-	case c.Release && (c.UntilCaughtUp || c.Replace.isSet || c.CutOver):
+	case c.Release && (c.UntilCaughtUp || c.Replace.isSet || c.CutOver || len(c.Match) > 0):
 		return wrongUsage("--release stands alone")
 	case c.UntilCaughtUp && c.CutOver:
 		return wrongUsage("--cut-over includes --until-caught-up")

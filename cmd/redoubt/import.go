@@ -66,8 +66,8 @@ func (c *importCommand) run(ctx context.Context, stdout, stderr io.Writer) error
 		err = errors.New("import needs a FILE, or - for standard input, or --backup, or --from")
 	case c.Backup == "" && c.Until != nil:
 		err = errors.New("--until belongs to --backup")
-	case c.From == "" && (c.CutOver || c.IgnoreDifferences || c.Replace.name != ""):
-		err = errors.New("--cut-over, --ignore-differences and --replace=NAME belong to --from")
+	case c.From == "" && (c.CutOver || len(c.Match) > 0 || c.IgnoreDifferences || c.Replace.name != ""):
+		err = errors.New("--cut-over, --match, --ignore-differences and --replace=NAME belong to --from")
 	case c.From != "":
 		source, err = parseSource(c.From)
 	}

@@ -156,7 +156,7 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		return usageError(stderr, hint, "redoubt help serve")
 	}
 	if !ok {
-		return usageError(stderr, fmt.Sprintf("unknown subcommand %q", args[0]), "redoubt help")
+		return usageError(stderr, unknownCommand(args[0]), "redoubt help")
 	}
 	if err := c.parse(rest); errors.Is(err, cli.ErrHelp) {
 		c.writeHelp(stdout)
@@ -182,6 +182,14 @@ func dispatch(ctx context.Context, args []string, stdout, stderr io.Writer) int 
 		fmt.Fprintf(stderr, "redoubt: %v\n", f.error)
 	}
 	return f.code
+}
+
+func unknownCommand(name string) string {
+	var known []string
+	for _, c := range listedCommands() {
+		known = append(known, c.name)
+	}
+	return fmt.Sprintf("unknown subcommand %q%s", name, cli.SuggestWord(known, name, ""))
 }
 
 // parse reads the flags, and what the environment adds to them.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -19,16 +20,17 @@ import (
 
 const proveUsage = `Count what redoubt, Redis or any such server loses when nodes fail.
 
-Usage: redoubt prove SERVER… [--sentinel NAME] [--duration DURATION]
-       redoubt prove SERVER… [--sentinel NAME] --fault COMMAND… [--rounds N]
+Usage: redoubt prove --addr SERVER,… [--sentinel NAME] [--duration DURATION]
+       redoubt prove --addr SERVER,… [--sentinel NAME] --fault COMMAND… [--rounds N]
 
 Clients write, read, take locks and use a queue. Meanwhile you kill nodes or cut them off,
 by hand or with --fault. Then the data is read back. The report counts lost writes, stale
 reads, locks with two holders and lost jobs, and shows one example of each.
 
 A SERVER is HOST:PORT or redis://[USER:PASSWORD@]HOST:PORT[/DATABASE]. Give the nodes of one
-cluster, or its Sentinels. The clients send about 1,500 commands per second. They use only
-their own keys, which have a random prefix, and delete them at the end.
+cluster, or its Sentinels. They may also stand alone, without --addr; a password with a comma
+needs that. The clients send about 1,500 commands per second. They use only their own keys,
+which have a random prefix, and delete them at the end.
 
 ` + redisURLUsage + `
 Exit code 0: there were faults, and nothing is lost. 1: the test could not begin. 2: wrong usage.
@@ -48,7 +50,8 @@ type shellCommands []string
 
 type proveCommand struct {
 	Servers    []string      `arg:"" optional:""`
-	Sentinel   string        `group:"Server" placeholder:"NAME" help:"The servers are Sentinels. Ask them for the primary with this name."`
+	Addr       []string      `group:"Server" placeholder:"SERVER,…" repeats:"" help:"The servers, separated by commas."`
+	Sentinel   string        `placeholder:"NAME" help:"The servers are Sentinels. Ask them for the primary with this name."`
 	User       string        `placeholder:"NAME" help:"The user for --password."`
 	Password   string        `placeholder:"TEXT" help:"Password of the nodes with the data. Sentinels get only that of their URL." shown:"that of the URL, else REDOUBT_PASSWORD in the environment"`
 	Wait       int           `placeholder:"N" help:"Send WAIT after each write. The write counts as confirmed only if N replicas have it."`
@@ -61,13 +64,25 @@ type proveCommand struct {
 	JSON       bool          `group:"Output" help:"Print the report as JSON."`
 }
 
+func (c *proveCommand) servers() []string {
+	all := slices.Clone(c.Addr)
+	for _, operand := range c.Servers {
+		if strings.Contains(operand, "://") {
+			all = append(all, operand)
+		} else {
+			all = append(all, strings.Split(operand, ",")...)
+		}
+	}
+	return all
+}
+
 // config checks the flags. The commands of faults write to output.
 func (c *proveCommand) config(output io.Writer) (o prove.Config, err error) {
 	o = prove.Config{
 		Sentinel: c.Sentinel, User: c.User, Password: c.Password, Wait: c.Wait, NoEviction: c.NoEviction,
 		Calm: c.Calm, Duration: c.Duration, Patience: c.Patience, Settle: proveSettle,
 	}
-	for _, server := range c.Servers {
+	for _, server := range c.servers() {
 		if !strings.Contains(server, "://") {
 			server = "redis://" + server
 		}
@@ -81,8 +96,8 @@ func (c *proveCommand) config(output io.Writer) (o prove.Config, err error) {
 		o.Servers = append(o.Servers, u)
 	}
 	switch {
-	case len(c.Servers) == 0:
-		return o, errors.New("prove needs the address of a server")
+	case len(o.Servers) == 0:
+		return o, errors.New("prove needs --addr, the addresses of the servers")
 	case c.User != "" && o.Password == "":
 		return o, errors.New("--user needs --password")
 	case c.Duration <= 0 || c.Duration > longestProof:

@@ -30,7 +30,7 @@ data is damaged.
 
 type recoverCommand struct {
 	DataDir  string   `placeholder:"DIR" help:"Data directory of the node, which must not be running."`
-	ID       string   `placeholder:"NAME" help:"Name of the node, as a check."`
+	ID       string   `placeholder:"NAME" help:"Name of the node, as a check. n2 also fits n2.3, which has replaced it."`
 	Announce string   `placeholder:"ADDR" help:"New address of the node, HOST:PORT[@[BUSHOST:]BUSPORT]." shown:"the address in the log"`
 	Compare  []string `placeholder:"DIR,…" repeats:"" help:"Data directories of all other surviving nodes. The command shows which has the best log, and refuses to recover a worse one."`
 	DryRun   bool     `help:"Describe everything and change nothing."`

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"strings"
@@ -97,6 +98,13 @@ func (r *remote) credentials() []resp.Credential {
 
 func (r *remote) servers() resp.Servers {
 	return resp.Servers{Addrs: r.addrs(), Credentials: r.credentials(), Timeout: r.Timeout}
+}
+
+// explainSilence is for the case that no node has answered.
+func (r *remote) explainSilence(w io.Writer) {
+	if r.Addr == "127.0.0.1:6379" { // the default
+		fmt.Fprintf(w, "No node answers at %s. Name one with --addr. \"redoubt dev\" has one at 127.0.0.1:7001.\n", r.Addr)
+	}
 }
 
 func (r *remote) addrs() []string { return strings.Split(r.Addr, ",") }

@@ -24,7 +24,7 @@ type statusCommand struct {
 	remote
 }
 
-func (c *statusCommand) run(_ context.Context, stdout, _ io.Writer) (err error) {
+func (c *statusCommand) run(_ context.Context, stdout, stderr io.Writer) (err error) {
 	collector := monitor.Collector{Seeds: c.addrs(), Credentials: c.credentials(), Timeout: c.Timeout}
 	defer collector.Close()
 	s := collector.Collect()
@@ -32,6 +32,9 @@ func (c *statusCommand) run(_ context.Context, stdout, _ io.Writer) (err error) 
 		err = writeIndented(stdout, s)
 	} else {
 		err = monitor.WriteTable(stdout, &s)
+	}
+	if s.MembersUp == 0 {
+		c.explainSilence(stderr)
 	}
 	if level, _ := s.Verdict(); err == nil && level != monitor.LevelInfo {
 		return failure{code: exitError}

@@ -27,7 +27,7 @@ type watchCommand struct {
 	remote
 }
 
-func (c *watchCommand) run(ctx context.Context, stdout, _ io.Writer) error {
+func (c *watchCommand) run(ctx context.Context, stdout, stderr io.Writer) error {
 	collector := &monitor.Collector{Seeds: c.addrs(), Credentials: c.credentials(), Timeout: c.Timeout}
 	switch {
 	case c.Interval < 100*time.Millisecond:
@@ -39,6 +39,7 @@ func (c *watchCommand) run(ctx context.Context, stdout, _ io.Writer) error {
 		if _, err := io.WriteString(stdout, text); answered {
 			return err
 		}
+		c.explainSilence(stderr)
 		return failure{code: exitError}
 	case c.JSON:
 		return watch.WriteJSON(ctx, collector.Collect, c.Interval, stdout)

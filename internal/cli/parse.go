@@ -127,10 +127,17 @@ func unknown(flags []*Flag, arg string) error {
 		return ErrHelp
 	case find(flags, "-"+arg) != nil:
 		return &UnknownError{arg, "; flags have two dashes: did you mean -" + arg + "?"}
+	case find(flags, "--addr") != nil && meansAddress(arg):
+		return &UnknownError{arg, "; did you mean --addr HOST:PORT?"}
 	case strings.HasPrefix(arg, "--") && find(flags, arg) == nil:
 		return &UnknownError{arg, suggest(flags, arg[2:], "--")}
 	}
 	return &UnknownError{Arg: arg}
+}
+
+// meansAddress reports whether arg is an address, or a flag with which other programs take one.
+func meansAddress(arg string) bool {
+	return slices.Contains([]string{"-p", "-u", "--host", "--port", "--url"}, arg) || strings.Contains(arg, ":")
 }
 
 // Suggest returns a question about the flags that are similar to an unknown name, or "". The
@@ -141,10 +148,19 @@ func Suggest(command any, name string) string {
 }
 
 func suggest(flags []*Flag, name, dashes string) string {
-	var similar []string
+	var known []string
 	for _, f := range flags {
-		if strings.HasPrefix(f.Name, name) || editDistance(f.Name, name) <= 2 {
-			similar = append(similar, dashes+f.Name)
+		known = append(known, f.Name)
+	}
+	return SuggestWord(known, name, dashes)
+}
+
+// SuggestWord is Suggest for any known words. They get the prefix in the question.
+func SuggestWord(known []string, word, prefix string) string {
+	var similar []string
+	for _, k := range known {
+		if strings.HasPrefix(k, word) || editDistance(k, word) <= 2 {
+			similar = append(similar, prefix+k)
 		}
 	}
 	switch len(similar) {

@@ -19,6 +19,14 @@ func Comma[N int | uint64](n N) string {
 	return digits
 }
 
+// Count formats a number of things: "1 key", "2 keys". The plural of noun must end in s.
+func Count[N int | int64 | uint64](n N, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
 // Digits is like Comma, but omits the commas if the result would be wider than width.
 func Digits(n uint64, width int) string {
 	if s := Comma(n); len(s) <= width {

@@ -52,7 +52,7 @@ var layers = strings.Fields(`
 
 	lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
 	lab/cluster lab/cluster/testprogram
-	lab/clients lab/upgrade lab/probe lab/chaos lab/prove lab/demo lab/e2e
+	lab/clients lab/kubernetes lab/upgrade lab/probe lab/chaos lab/prove lab/demo lab/e2e
 
 	bench grafana deploy/image deploy docs/generate
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -40,6 +41,10 @@ func Run(ctx context.Context, config Config, in io.Reader, out io.Writer) (err e
 	t.story, t.selected = t.stage.Story(), t.stage.Cluster.Nodes[0].ID
 	terminal := screen.Terminal{Title: "redoubt demo", PollEvery: lookLength, DrawEvery: spinLength, Keys: in, Out: out}
 	err = terminal.Run(ctx, t)
+	fmt.Fprintf(out, "\n%s\n", plainLook(t.look)) // the screen of the tour is gone now
+	if t.result != "" {
+		fmt.Fprintf(out, "\n%s\n", strings.Join(paragraphs(t.result, textWidth), "\n"))
+	}
 	return errors.Join(err, t.failure)
 }
 

@@ -64,14 +64,14 @@ func TestFollowBegins(t *testing.T) {
 	must(t, to, "CONFIG", "SET", "maxmemory", "100mb", "maxmemory-policy", "allkeys-lru")
 	want(exitError, "set its maxmemory-policy to noeviction", replace)
 	must(t, to, "CONFIG", "SET", "maxmemory", "0")
-	want(exitOK, "copied 1 keys", replace)
+	want(exitOK, "copied 1 key,", replace)
 	wantTarget(must(t, from, "HGETALL", "h").String(), "HGETALL", "h")
 
 	must(t, from, "SET", "k", "1", "PX", "1")
 	must(t, from, "SET", "k", "2", "PX", "100000000")
 	want(exitOK, " changes, ")
 	at := must(t, from, "PEXPIRETIME", "k").String()
-	want(exitOK, "released: 1 keys", "--release")
+	want(exitOK, "released: 1 key ", "--release")
 	wantTarget(at, "PEXPIRETIME", "k")
 	want(exitError, "follows no cluster", "--release")
 	replace = replaceFlagIn(t, want(exitError, "has other data", replace)) // the old name deletes nothing
@@ -148,7 +148,7 @@ func TestFollowAfterAGap(t *testing.T) {
 	if code != exitError || !strings.Contains(said, "no longer has all changes") {
 		t.Errorf("exit code %d, %s", code, said)
 	}
-	if said, code := followTo(t, c, addr, replaceFlagIn(t, said)); code != exitOK || !strings.Contains(said, "copied 1 keys") {
+	if said, code := followTo(t, c, addr, replaceFlagIn(t, said)); code != exitOK || !strings.Contains(said, "copied 1 key,") {
 		t.Errorf("exit code %d, %s", code, said)
 	}
 	if v := must(t, to, "GET", "k"); v.Str != value {

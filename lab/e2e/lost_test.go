@@ -46,7 +46,7 @@ func TestLostDataIsReplaced(t *testing.T) {
 	if out := c.mustMember(at, "remove", "n2.3"); strings.Contains(out, "already") {
 		t.Errorf("remove printed %q", out)
 	}
-	if out := c.mustMember(at, "remove", "n2"); out != "n2 was already removed\nn2 is not a member\n" {
+	if out := c.mustMember(at, "remove", "n2"); out != "n2 was already removed\ndone: n2 is removed\n" {
 		t.Errorf("remove printed %q", out)
 	}
 }

@@ -124,7 +124,7 @@ func (c *testCluster) refusedAgain(n *testNode) {
 	if code := c.awaitExit(n); code != exitRefused {
 		c.t.Errorf("%s ended with code %d, want %d", n.ID, code, exitRefused)
 	}
-	if text := readFile(c.t, n.LogFile); !strings.Contains(text, "removed") {
+	if text := readFile(c.t, n.LogFile); !strings.Contains(text, "stopped, because this node was removed") {
 		c.t.Errorf("%s does not say that it was removed: %s", n.ID, text)
 	}
 }
@@ -302,7 +302,7 @@ func TestNodeIsRemovedThroughItself(t *testing.T) {
 		if n == leader {
 			continue
 		}
-		if out := c.mustMember([]*testNode{n}, "remove", n.ID); !strings.HasSuffix(out, n.ID+" is not a member\n") {
+		if out := c.mustMember([]*testNode{n}, "remove", n.ID); !strings.HasSuffix(out, "done: "+n.ID+" is removed\n") {
 			t.Errorf("remove printed %q", out)
 		}
 		if code := c.awaitExit(n); code != exitRefused {
@@ -335,7 +335,7 @@ func TestRemovalThatWouldStopTheCluster(t *testing.T) {
 	if code, out := c.member(at, "remove", alive.ID); code != exitError || !strings.Contains(out, "nothing was changed: ERR too few of the voters that would be left are up") {
 		t.Errorf("remove: code %d, %s", code, out)
 	}
-	if out := c.mustMember(at, "remove", dead.ID); out != dead.ID+" is not a member\n" {
+	if out := c.mustMember(at, "remove", dead.ID); out != "done: "+dead.ID+" is removed\n" {
 		t.Errorf("remove printed %q", out)
 	}
 	out := c.mustMember(at, "list")

@@ -130,6 +130,7 @@ func TestRecoverChoosesTheBestLog(t *testing.T) {
 		{"removed", []string{"--data-dir", dirOf(t, "n1", voters, 1, 2, config(removed)), "--id", "n1"}, exitError, "recover another node"},
 		{"not a member", []string{"--data-dir", dirOf(t, "n9", voters, 1, 2, nil), "--id", "n9"}, exitError, "--announce"},
 		{"not a member, with an address", []string{"--data-dir", dirOf(t, "n9", voters, 1, 2, nil), "--id", "n9", "--announce", "h9:1"}, exitOK, "dry run"},
+		{"a later name", []string{"--data-dir", dirOf(t, "n9.2", voters, 1, 2, nil), "--id", "n9", "--announce", "h9:1"}, exitOK, "dry run"},
 		{"no id", []string{"--data-dir", later}, exitUsage, "--id"},
 		{"no address", []string{"--data-dir", later, "--id", "n2", "--announce", ":1"}, exitUsage, "--announce"},
 		{"an argument", []string{"--data-dir", later, "--id", "n2", "now"}, exitUsage, `"now"`},

@@ -452,7 +452,7 @@ func TestImportOfABackup(t *testing.T) {
 	p.begin("backup", "--to", place).ends(exitOK)
 	must(t, p.node, "SET", "kept", "new")
 	must(t, p.node, "DEL", "deleted")
-	p.begin("import", "--backup", place).ends(exitOK, "imported 1 keys")
+	p.begin("import", "--backup", place).ends(exitOK, "imported 1 key,")
 	wantReply(t, p.node, "MGET kept deleted", `["new" "old"]`)
 }
 

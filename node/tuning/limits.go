@@ -105,7 +105,7 @@ func LimitMemory(processBytes int64, log *slog.Logger) {
 		log.Warn("no limit for the heap", "event", "memory", "err", err)
 		return
 	}
-	log.Info("limit for the heap", "event", "memory", "bytes", limit)
+	log.Debug("limit for the heap", "event", "memory", "bytes", limit)
 }
 
 const (

@@ -1,0 +1,90 @@
+package transfer
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"redoubt/internal/glob"
+)
+
+// Patterns choose the keys of a transfer, in the syntax of KEYS. A key needs to match only one. No patterns choose all
+// keys.
+type Patterns []string
+
+func (p Patterns) match(name string) bool {
+	return len(p) == 0 || slices.ContainsFunc(p, func(pattern string) bool {
+		return glob.Match([]byte(pattern), []byte(name))
+	})
+}
+
+// id is stored in the mark, so that no transfer continues with other keys. It is "" without patterns.
+func (p Patterns) id() string {
+	if len(p) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%x", hashOf(0, fmt.Appendf(nil, "%q", slices.Sorted(slices.Values(p)))))
+}
+
+// narrow returns the arguments that have the effect of c on the chosen keys, or nil if it has none. ok is false if that
+// effect may depend on other keys. A command without keys stays as it is.
+func (p Patterns) narrow(c dbCommand) (args []string, ok bool) {
+	keys := c.keys()
+	chosen := slices.DeleteFunc(slices.Clone(keys), func(k key) bool { return !p.match(k.name) })
+	switch name := c.name(); {
+	case len(chosen) == 0 && len(keys) > 0:
+		return nil, true
+	case name == "SORT" && slices.ContainsFunc(c.args[2:], namesOtherKeys):
+		return nil, false
+	case len(chosen) == len(keys):
+		return c.args, true
+	case name == "DEL", name == "UNLINK":
+		return p.narrowGroups(name, c.args[1:], 1), true
+	case name == "MSET", name == "MSETNX": // a source sends MSETNX only if it has set all keys
+		return p.narrowGroups("MSET", c.args[1:], 2), true
+	}
+	return nil, false
+}
+
+func namesOtherKeys(optionOfSort string) bool {
+	return strings.EqualFold(optionOfSort, "BY") || strings.EqualFold(optionOfSort, "GET")
+}
+
+// narrowGroups keeps the groups of arguments that begin with a chosen key.
+func (p Patterns) narrowGroups(name string, groups []string, size int) []string {
+	args := []string{name}
+	for group := range slices.Chunk(groups, size) {
+		if p.match(group[0]) {
+			args = append(args, group...)
+		}
+	}
+	return args
+}
+
+// narrow leaves out what commands do to keys that are not chosen. The result depends only on the commands, because the
+// mark counts them.
+func (r *live) narrow(commands []dbCommand) (narrowed []dbCommand, err error) {
+	if len(r.Match) == 0 {
+		return commands, nil
+	}
+	for _, c := range commands {
+		args, ok := r.Match.narrow(c)
+		if !ok {
+			return nil, r.refuseCrossing(c)
+		}
+		if args != nil {
+			narrowed = append(narrowed, dbCommand{c.db, args})
+		}
+	}
+	return narrowed, nil
+}
+
+func (r *live) refuseCrossing(c dbCommand) error {
+	h, err := r.target.survey(false)
+	if err != nil {
+		return err
+	}
+	return refuse("a client of the source has sent %.100q, which uses keys inside and outside of --match. "+
+		"It would not work after the move either. Change that client or the patterns, "+
+		"and copy everything again with --replace=%s", c.args[:min(len(c.args), 4)], r.target.nameOf(h))
+}
