@@ -92,6 +92,7 @@ func TestConsoleKeys(t *testing.T) {
 	p.click("#tab-keys")
 	p.awaitText("#key-note", "is empty")
 	p.showsEachType()
+	p.showsGroupsAndJSON()
 	p.editsSafely()
 	p.survivesRepeats()
 	p.keepsAnUnknownExpiry()
@@ -105,6 +106,17 @@ func TestConsoleKeys(t *testing.T) {
 	p.shoot("keys-login")
 	p.write("#login-password", "sésame"+kb.Enter)
 	p.open("greeting", "string")
+	p.awaitText("#login-name", "default")
+	p.awaitText("#login-button", "Log out")
+	p.click("#login-button")
+	p.awaitText("#key-note", "A password is needed")
+	p.check("no keys", `!document.querySelector("#key-list button") && document.querySelector("#value-body").hidden`)
+
+	// A link opens its key after the login.
+	p.check("a link", `(location.hash = "#keys/0/greeting", true)`)
+	p.write("#login-password", "sésame"+kb.Enter)
+	p.awaitText("#value-name", "greeting")
+	p.awaitText("#value-type", "string")
 
 	// The outcome is unknown.
 	p.click("#value-delete")
@@ -119,6 +131,28 @@ func TestConsoleKeys(t *testing.T) {
 	})
 	p.mu.Unlock()
 	p.checkMessages()
+}
+
+func (p keysTab) showsGroupsAndJSON() {
+	p.command("XGROUP", "CREATE", "orders", "billing", "0")
+	p.open("orders", "stream")
+	p.command("XREADGROUP", "GROUP", "billing", "ada", "COUNT", 1, "STREAMS", "orders", ">")
+	p.awaitText("#value-groups", "billing1111-1")
+	p.shoot("keys-groups")
+	p.command("XACK", "orders", "billing", "1-1")
+	p.awaitText("#value-groups", "billing1011-1")
+
+	p.command("SET", "doc/é", `{"id":12345678901234567890,"a":[],"b":["x,\"y"]}`)
+	p.open("doc/é", "string")
+	p.awaitText("#value-text", "{\n  \"id\": 12345678901234567890,\n  \"a\": [],\n  \"b\": [\n    \"x,\\\"y\"\n  ]\n}")
+	p.check("the URL names the key", `location.hash === "#keys/0/doc%2f%c3%a9"`)
+	p.do(chromedp.Reload())
+	p.awaitText("#value-name", "doc/é")
+	p.awaitText("#value-text", "12345678901234567890")
+	p.shoot("keys-json")
+	p.click("#value-json input")
+	p.awaitText("#value-text", `{"id":12345678901234567890,`)
+	p.command("DEL", "doc/é")
 }
 
 func (p keysTab) showsEachType() {

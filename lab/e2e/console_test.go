@@ -192,9 +192,16 @@ func TestConsole(t *testing.T) {
 	// the node that serves the page dies
 	host.Kill()
 	page.await("the page says so", `document.querySelector("#banner").textContent.includes("does not answer") && document.querySelector("main").classList.contains("stale")`)
+	page.await("nobody is shown as alive",
+		`[...document.querySelectorAll(".card")].every(c => c.dataset.state === "unknown") && document.querySelector("[data-key=leader]").textContent === "–"`)
+	page.await("links to the others", `document.querySelectorAll("#others a").length === 2`)
 	page.shoot("lost")
 	c.start(host)
 	page.await("the page is back", `document.querySelector("#live").dataset.state === "live" && document.querySelector("#banner").hidden`)
+	page.await("the time that it has not seen",
+		`document.querySelector("#strip .unseen") !== null && document.querySelector("#log").textContent.includes("was away")`)
+	page.dress("dark", 1280, 1180)
+	page.shoot("back")
 	stop()
 	page.checkMessages()
 }

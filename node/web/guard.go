@@ -151,6 +151,9 @@ func misdirected(host string) *problem {
 // knownHost reports whether the host is a name of this port. Every IP address is accepted, because an
 // attacker cannot redirect it with DNS.
 func (s *Server) knownHost(hostPort string) bool {
+	if hostPort == "" { // every browser sends a Host, but the usual health check of HAProxy does not
+		return true
+	}
 	host, _, err := net.SplitHostPort(hostPort)
 	if err != nil {
 		host = strings.Trim(hostPort, "[]")

@@ -53,6 +53,7 @@ func TestForeignPages(t *testing.T) {
 		{request: "GET /events", headers: []string{rebound}, code: 421, want: "~WRONGHOST"},
 		{request: "GET /", headers: []string{rebound}, code: 421, want: "~WRONGHOST"},
 		// names of this port
+		{request: "GET /healthz", headers: []string{"Host: "}, code: 200, want: "ok\n"},
 		{request: "GET /v1/keys/a", headers: []string{"Host: localhost:7379"}, code: 404, want: "~NOTFOUND"},
 		{request: "GET /v1/keys/a", headers: []string{"Host: [::1]:7379"}, code: 404, want: "~NOTFOUND"},
 		{request: "GET /v1/keys/a", headers: []string{"Host: [::1]"}, code: 404, want: "~NOTFOUND"},

@@ -144,10 +144,7 @@ func (q *keyRequest) commandOf(words ...string) fsm.Command {
 	for _, word := range words {
 		c.Args = append(c.Args, []byte(word))
 	}
-	c.Spec = command.Lookup(c.Args[0])
-	if words[0] == "REDOUBT" {
-		c.Spec, _ = command.Resolve(c.Args) // the subcommand
-	}
+	c.Spec = command.LookupArgs(c.Args)
 	return c
 }
 

@@ -3,6 +3,7 @@ package web
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"redoubt/fsm"
@@ -10,17 +11,21 @@ import (
 	"redoubt/resp"
 )
 
-// stringBytes is how much a page shows of a string.
-const stringBytes = 256 << 10
+// How much a page shows of a string, and of the name of a consumer group.
+const (
+	stringBytes    = 256 << 10
+	groupNameBytes = 1 << 10
+)
 
 // valuePage is the response of /v1/value. Fields that the user may not read are missing.
 type valuePage struct {
-	Type  string `json:"type"`
-	Size  *int64 `json:"size,omitempty"` // the bytes of a string, or the number of items
-	TTLMs *int64 `json:"ttl_ms,omitempty"`
-	Items []item `json:"items"`
-	Next  string `json:"next,omitempty"`  // the cursor of the next page
-	Error string `json:"error,omitempty"` // why the items are missing
+	Type   string  `json:"type"`
+	Size   *int64  `json:"size,omitempty"` // the bytes of a string, or the number of items
+	TTLMs  *int64  `json:"ttl_ms,omitempty"`
+	Items  []item  `json:"items"`
+	Groups []group `json:"groups,omitempty"` // of a stream; the ETag does not cover them
+	Next   string  `json:"next,omitempty"`   // the cursor of the next page
+	Error  string  `json:"error,omitempty"`  // why the items are missing
 }
 
 // item is a string, or a part of a collection.
@@ -30,6 +35,15 @@ type item struct {
 	TTLMs  *int64     `json:"ttl_ms,omitempty"`
 	Fields []*preview `json:"fields,omitempty"` // of an entry of a stream: name, value, name, …
 	Cut    bool       `json:"cut,omitempty"`    // the entry has more fields
+}
+
+// group is a consumer group, as in XINFO GROUPS.
+type group struct {
+	Name            *preview `json:"name"`
+	Consumers       int64    `json:"consumers"`
+	Pending         int64    `json:"pending"`
+	Lag             *int64   `json:"lag"` // nil if deleted entries make it unknown
+	LastDeliveredID string   `json:"last_delivered_id"`
 }
 
 // valueType says how a type is read.
@@ -177,8 +191,29 @@ func (v *view) readSet(page *valuePage, cursor string) *problem {
 	return nil
 }
 
+// readGroups returns the first groups of a stream, or nil if the user may not read them.
+func (v *view) readGroups() (groups []group) {
+	reply, _ := v.read(maxItemSteps, v.commandOf("XINFO", "GROUPS", string(v.key)))
+	for _, pairs := range reply.Array[:min(len(reply.Array), pageItems)] {
+		fields := map[string]resp.Value{}
+		for pair := range slices.Chunk(pairs.Array, 2) {
+			fields[pair[0].Str] = pair[1]
+		}
+		g := group{
+			Name: v.preview(fields["name"].Str, groupNameBytes), LastDeliveredID: fields["last-delivered-id"].Str,
+			Consumers: fields["consumers"].Int, Pending: fields["pending"].Int,
+		}
+		if lag := fields["lag"]; !lag.Null {
+			g.Lag = &lag.Int
+		}
+		groups = append(groups, g)
+	}
+	return groups
+}
+
 // readStream begins with the newest entry.
 func (v *view) readStream(page *valuePage, cursor string) *problem {
+	page.Groups = v.readGroups()
 	reply, p := v.readMany("XREVRANGE", string(v.key), cmp.Or(cursor, "+"), "-")
 	if p != nil || len(reply.Array) == 0 {
 		return p

@@ -193,3 +193,22 @@ func editBody(do, name, value string) string {
 	encode := base64.StdEncoding.EncodeToString
 	return fmt.Sprintf(`{"do":%q,"name":%q,"value":%q}`, do, encode([]byte(name)), encode([]byte(value)))
 }
+
+func TestAStreamShowsItsGroups(t *testing.T) {
+	t.Parallel()
+	p := startAtLevel(t, options{})
+	p.command("XADD", "s", "1", "f", "a")
+	p.command("XADD", "s", "2", "f", "b")
+	p.command("XADD", "s", "3", "f", "c")
+	p.command("XGROUP", "CREATE", "s", "mail", "0")
+	p.command("XREADGROUP", "GROUP", "mail", "ada", "COUNT", "2", "STREAMS", "s", ">")
+	p.setUser("reader", "on >pw ~* +@read -xinfo")
+	const want = `"groups":[{"name":{"data":"mail"},"consumers":1,"pending":2,"lag":1,"last_delivered_id":"2-0"}]`
+	if got := p.do("GET", "/v1/value?key=s", "").Body.String(); !strings.Contains(got, want) {
+		t.Errorf("%s lacks %s", got, want)
+	}
+	asReader := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("reader:pw"))
+	if w := p.do("GET", "/v1/value?key=s", "", asReader); w.Code != 200 || strings.Contains(w.Body.String(), "mail") {
+		t.Errorf("without the right to XINFO: %d %s", w.Code, w.Body)
+	}
+}

@@ -135,7 +135,7 @@ func differences(old, now *replica.Status) []monitor.Event {
 	}
 	add(now.Elections.Lost > old.Elections.Lost, "election", monitor.LevelWarn, "%s lost an election", now.ID)
 	add(now.Elections.PreVoteLost > old.Elections.PreVoteLost,
-		"election", monitor.LevelWarn, "%s would not win an election now", now.ID)
+		"election", monitor.LevelInfo, "%s finds no majority for an election yet", now.ID)
 	add(now.Transferee != "" && now.Transferee != old.Transferee,
 		"leader", monitor.LevelInfo, "%s transfers leadership to %s", now.ID, now.Transferee)
 	add(now.SnapshotRunning && !old.SnapshotRunning, "snapshot", monitor.LevelInfo, "%s starts a snapshot", now.ID)

@@ -35,7 +35,7 @@ func TestChangesBecomeEvents(t *testing.T) {
 			"election warn: n1 does not hear from a leader and is now a candidate; leader warn: n2 is no longer the leader"},
 		{"still candidate", func(s *replica.Status) { s.Role, s.Leader = raft.PreCandidate, "" }, func(s *replica.Status) { s.Role, s.Leader, s.Term = raft.Candidate, "", 4 }, ""},
 		{"lost", nil, func(s *replica.Status) { s.Elections.Lost = 1 }, "election warn: n1 lost an election"},
-		{"would have lost", nil, func(s *replica.Status) { s.Elections.PreVoteLost = 1 }, "election warn: n1 would not win an election now"},
+		{"would have lost", nil, func(s *replica.Status) { s.Elections.PreVoteLost = 1 }, "election info: n1 finds no majority for an election yet"},
 		{"hands over", nil, func(s *replica.Status) { s.Transferee = "n2" }, "leader info: n1 transfers leadership to n2"},
 		{"snapshot begins", nil, func(s *replica.Status) { s.SnapshotRunning = true }, "snapshot info: n1 starts a snapshot"},
 		{"snapshot ends", func(s *replica.Status) { s.SnapshotRunning = true }, func(s *replica.Status) { s.SnapshotIndex, s.SnapshotBytes = 12, 500 }, "snapshot info: n1 has a snapshot up to index 12, 500B"},

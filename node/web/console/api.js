@@ -4,6 +4,7 @@ import {forURL, fromText} from './bytes.js';
 
 export const session = {
   authorization: '',
+  user: '', // who has logged in
   token: '',
   actions: 'off', // what the node needs for an action; see /v1/cluster
 };
@@ -12,7 +13,12 @@ export const session = {
 let nodeAheadMs = 0;
 
 export function logIn(user, password) {
+  session.user = user || (password ? 'default' : '');
   session.authorization = user || password ? 'Basic ' + btoa(fromText(`${user}:${password}`)) : '';
+}
+
+export function logOut() {
+  session.authorization = session.user = session.token = '';
 }
 
 // request never throws. A failure has a problem, as the node would send it. parameters are bytes.

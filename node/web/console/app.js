@@ -17,6 +17,7 @@ let state = null;     // the newest
 let heardAt = 0;      // when it arrived, by the clock of the browser
 let openedAt = Date.now();
 let source = null;
+let isBroken = false; // the stream has ended, and no state has arrived since
 
 function open() {
   source = new EventSource('/events');
@@ -24,18 +25,29 @@ function open() {
   source.addEventListener('sample', e => charts.add(JSON.parse(e.data)));
   source.addEventListener('event', e => {
     const event = JSON.parse(e.data);
+    if (isBroken && event.kind === 'start') noteRestart(event);
     if (log.add(byId('log'), byId('log-note'), e.lastEventId, event)) strip.note(event);
   });
   source.addEventListener('state', e => {
     state = JSON.parse(e.data);
     heardAt = Date.now();
+    isBroken = false;
     show();
   });
   // The browser reconnects by itself, except after an error response.
   source.addEventListener('error', () => {
     if (source.readyState === EventSource.CLOSED) setTimeout(open, reopenMs);
+    isBroken = true;
     health();
   });
+}
+
+// noteRestart marks the time since the last state as unknown. A new process has no events of that time.
+function noteRestart(start) {
+  if (!state || new Date(start.at) <= new Date(state.at)) return;
+  const text = `${state.node} was away. This page has not seen what happened until its start.`;
+  const away = {at: state.at, node: state.node, kind: 'unseen', level: 'warn', text};
+  if (log.add(byId('log'), byId('log-note'), `unseen ${state.at}`, away)) strip.noteUnseen(state.at);
 }
 
 function show() {
@@ -58,7 +70,7 @@ function show() {
 
 // drawStrip uses the clock of the node, as the events do.
 function drawStrip() {
-  if (!state || Date.now() - heardAt > staleAfterMs) return;
+  if (!state || isBroken || Date.now() - heardAt > staleAfterMs) return;
   const now = new Date(state.at).getTime() + Date.now() - heardAt;
   strip.draw(byId('strip'), byId('strip-axis'), byId('strip-note'), now);
 }
@@ -83,7 +95,9 @@ function summary() {
 // health reports problems, and whether this page is out of date.
 function health() {
   const silentMs = Date.now() - (heardAt || openedAt);
-  const stale = silentMs > staleAfterMs;
+  const stale = isBroken || silentMs > staleAfterMs;
+  if (stale) forget();
+  if (stale === byId('others').hidden) showOthers(stale);
   byId('page').classList.toggle('stale', stale);
   const live = byId('live');
   live.dataset.state = stale ? 'lost' : heardAt ? 'live' : 'waiting';
@@ -91,12 +105,32 @@ function health() {
   const text = stale ? lostText(silentMs) : state ? trouble() : '';
   byId('banner').hidden = !text;
   byId('banner').dataset.level = stale ? 'lost' : 'warn';
-  setText(byId('banner'), text);
+  setText(byId('banner').firstElementChild, text);
+}
+
+// forget removes each claim that a member is alive.
+function forget() {
+  cards.forget();
+  for (const figure of byId('summary').querySelectorAll('b')) setText(figure, '–');
+  document.title = 'no answer · redoubt';
+}
+
+// showOthers links to the consoles of the other members. Their ports are a guess: they are as far from the ports for
+// clients as that of this node.
+function showOthers(isShown) {
+  const portOf = m => Number(m.addr.split(':').at(-1));
+  const self = state?.members.find(m => m.id === state.node);
+  const others = isShown && self ? state.members.filter(m => m !== self) : [];
+  byId('others').hidden = !isShown;
+  byId('others').replaceChildren(...others.map(m => {
+    const host = m.addr.replace(/\d+$/, portOf(m) + Number(location.port) - portOf(self));
+    return Object.assign(document.createElement('a'), {href: `${location.protocol}//${host}/`, textContent: `Console of ${m.id}`});
+  }));
 }
 
 function lostText(silentMs) {
   const who = state ? state.node : 'The node';
-  const since = heardAt ? `This page shows the state of ${duration(silentMs / 1000)} ago. ` : '';
+  const since = heardAt ? `The figures are from ${duration(silentMs / 1000)} ago. ` : '';
   return `${who} at ${location.host} does not answer. ${since}Trying again…`;
 }
 

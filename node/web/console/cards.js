@@ -39,6 +39,15 @@ export function update(container, state, act) {
   }
 }
 
+// forget shows that the roles are unknown, until the next update.
+export function forget() {
+  for (const card of cards.values()) {
+    card.root.dataset.state = 'unknown';
+    setText(card.pill, 'unknown');
+    card.transfer.disabled = card.snapshot.disabled = true;
+  }
+}
+
 function make(container, m, act) {
   const root = document.getElementById('card').content.firstElementChild.cloneNode(true);
   const find = selector => root.querySelector(selector);

@@ -17,8 +17,9 @@ export function add(sample) {
   while (samples.length > 0 && samples[0].t < sample.t - windowSeconds * 1000) samples.shift();
 }
 
-// chart creates one chart. value(figures) returns a number or null, and text(value) formats it.
-function chart(name, value, text) {
+// chart creates one chart. value(figures) returns a number or null, and text(value) formats it. The axis
+// reaches at least leastTop, so that an idle cluster has whole numbers on it.
+function chart(name, value, text, leastTop) {
   const box = document.getElementById(name + '-chart');
   const legend = document.getElementById(name + '-legend');
   let plot, members = [];
@@ -27,9 +28,9 @@ function chart(name, value, text) {
     plot?.destroy();
     const axis = {stroke: css('--faint'), font: '11px system-ui', grid: {stroke: css('--line'), width: 1}, ticks: {show: false}};
     plot = new uPlot({
-      ...size(), padding: [8, 8, 0, 0], legend: {show: false},
+      ...size(), padding: [8, 26, 0, 0], legend: {show: false},
       cursor: {sync: {key: 'redoubt'}, y: false, points: {size: 6}, drag: {x: false, y: false}},
-      scales: {x: {range: () => [range().min, range().max]}, y: {range: (u, min, max) => [0, max > 0 ? max * 1.15 : 1]}},
+      scales: {x: {range: () => [range().min, range().max]}, y: {range: (u, min, max) => [0, Math.max(leastTop, (max ?? 0) * 1.15)]}},
       axes: [
         {...axis, space: 70, size: 26, values: (u, ticks) => ticks.map(t => new Date(t * 1000).toLocaleTimeString('en-GB'))},
         {...axis, size: 56, space: 34, values: (u, ticks) => ticks.map(t => t === 0 ? '0' : text(t))},
@@ -96,8 +97,8 @@ let charts = [];
 export function draw(ids) {
   if (charts.length === 0) {
     charts = [
-      chart('ops', f => f.ops, count),
-      chart('latency', f => f.p99 || null, latency),
+      chart('ops', f => f.ops, count, 10),
+      chart('latency', f => f.p99 || null, latency, 100),
     ];
     new ResizeObserver(() => charts.forEach(c => c.resize())).observe(document.querySelector('.charts'));
     matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => charts.forEach(c => c.recolour()));

@@ -116,6 +116,7 @@ function prepare(form, seen, item, value) {
   if (form.isNumber && ttl == null) fields.value.value = 'unknown'; // an empty field would remove the expiry
   else if (form.isNumber && ttl >= 0) fields.value.value = Math.max(1, Math.ceil((ttl - (performance.now() - seen.at)) / 1000));
   fields.value.rows = form.isNumber || form.value === 'Score' ? 1 : 8;
+  byId('editor-token').value = api.session.token;
   byId('editor-token').parentElement.hidden = api.session.actions !== 'token';
   byId('editor-error').hidden = true;
   ok.textContent = form.button;

@@ -37,7 +37,7 @@ function patternOf(text) {
 function search() {
   if (!byId('db').validity.valid) return;
   const db = Number(byId('db').value);
-  if (db !== query.db) value.close();
+  if (db !== query.db) close();
   query = {db, match: patternOf(byId('pattern').value)};
   pager.turn([''], restart);
 }
@@ -49,7 +49,8 @@ async function load(signal) {
     const {status, page, problem} = await api.search(query.db, query.match, cursor, signal);
     if (signal.aborted) return 0;
     if (problem) return fail(status, problem, found) ? requests : 0;
-    byId('login').hidden = !byId('login').dataset.wanted;
+    showLogin(Boolean(byId('login').dataset.wanted));
+    openLink();
     byId('db').max = page.databases - 1;
     found.push(...page.keys);
     cursor = page.next;
@@ -69,7 +70,7 @@ function summary(shown, total, hasPages) {
   if (total === 0) return `Database ${query.db} is empty. Keys appear here when you write them.`;
   if (shown === 0) return pager.cursor ? 'No more keys match.' : 'No key matches.';
   const of = total > shown ? ` of ${count(total)}` : '';
-  return `${count(shown)}${of} ${shown === 1 && !of ? 'key' : 'keys'}${hasPages ? ' on this page' : ''}`;
+  return `${count(shown)}${of} ${shown === 1 && !of ? 'key' : 'keys'}${hasPages ? ' on this page. Each page has keys from all over the alphabet.' : ''}`;
 }
 
 function note(text, isError = false) {
@@ -81,8 +82,12 @@ function note(text, isError = false) {
 function fail(status, problem, found) {
   const mayPass = status === 0 || status >= 500;
   if (isNew || !mayPass) showKeys(found);
-  if (status === 401) value.close();
-  if (status === 401 || problem.code === 'NOPERM') byId('login').hidden = false;
+  if (status === 401) {
+    api.logOut();
+    value.close();
+  }
+  if (status === 401 || problem.code === 'NOPERM') showLogin(true);
+  if (problem.code === 'NOPERM') openLink();
   note(api.sentence(problem.message) + (problem.code === 'NOPERM' ? ' To open a key, type its name and press Enter.' : ''), true);
   return mayPass;
 }
@@ -111,8 +116,27 @@ function markOpen() {
 }
 
 function open(key) {
+  history.replaceState(null, '', `#keys/${query.db}/${bytes.forURL(key)}`);
   value.open(query.db, key, reload);
   markOpen();
+}
+
+function close() {
+  history.replaceState(null, '', '#keys');
+  value.close();
+}
+
+// link returns the key that the URL names, as in #keys/0/user%3a1, or null.
+function link() {
+  const [, db, name] = location.hash.match(/^#keys\/(\d+)\/(.*)$/) ?? [];
+  const key = name?.replace(/%([0-9a-f]{2})/gi, (_, code) => String.fromCharCode(parseInt(code, 16)));
+  return db ? {db: Number(db), key} : null;
+}
+
+// openLink is called when the user may read, because a link may need a login first.
+function openLink() {
+  const {db, key} = link() ?? {};
+  if (db === query.db && !value.isOpen(db, key)) open(key);
 }
 
 list.onclick = event => {
@@ -136,7 +160,7 @@ byId('keys-tab').onkeydown = event => {
 document.addEventListener('keydown', event => {
   if (event.key !== '/' || event.ctrlKey || event.metaKey || event.target.closest('input, textarea, dialog')) return;
   event.preventDefault();
-  location.hash = 'keys';
+  if (byId('keys-tab').hidden) location.hash = 'keys';
   showTab();
   byId('pattern').focus();
   byId('pattern').select();
@@ -157,9 +181,25 @@ byId('search').onsubmit = event => {
   if (text && !/[*?[\\]/.test(text)) open(bytes.fromText(text));
 };
 
+function showLogin(hasForm) {
+  const {user} = api.session;
+  byId('login').hidden = !hasForm;
+  byId('login-button').hidden = hasForm && !user;
+  setText(byId('login-button'), user ? 'Log out' : 'Log in');
+  setText(byId('login-name'), user && `Logged in as ${user}`);
+}
+
 byId('login-button').onclick = () => {
-  byId('login').dataset.wanted = byId('login').hidden ? 'yes' : '';
-  byId('login').hidden = !byId('login').hidden;
+  if (api.session.user) {
+    api.logOut();
+    close();
+    showKeys([]);
+    showLogin(false);
+    search();
+    return;
+  }
+  byId('login').dataset.wanted = 'yes';
+  showLogin(true);
   byId('login-user').focus();
 };
 
@@ -167,20 +207,28 @@ byId('login').onsubmit = event => {
   event.preventDefault();
   api.logIn(byId('login-user').value, byId('login-password').value);
   byId('login-password').value = byId('login').dataset.wanted = '';
-  byId('login').hidden = true;
+  showLogin(false);
   value.close();
   search();
   byId('pattern').focus();
 };
 
 function showTab() {
-  const isKeys = location.hash === '#keys';
+  const isKeys = /^#keys($|\/)/.test(location.hash);
   const wasHidden = byId('keys-tab').hidden;
   byId('keys-tab').hidden = !isKeys;
   byId('page').hidden = isKeys;
   byId('tab-keys').setAttribute('aria-current', isKeys && 'page');
   byId('tab-cluster').setAttribute('aria-current', !isKeys && 'page');
-  if (isKeys && wasHidden) reload();
+  const linked = link();
+  if (linked && linked.db !== query.db) {
+    value.close();
+    byId('db').value = linked.db;
+    query = {...query, db: linked.db};
+    pager.turn([''], restart);
+  } else if (linked || isKeys && wasHidden) {
+    reload();
+  }
 }
 
 addEventListener('hashchange', showTab);

@@ -17,6 +17,11 @@ export function note(e) {
   if (changes.length > 1000) changes.shift();
 }
 
+// noteUnseen says that nothing is known from this time until the next event.
+export function noteUnseen(at) {
+  changes.push({at: Math.max(new Date(at).getTime(), changes.at(-1)?.at ?? 0), leader: null});
+}
+
 const segments = [];
 
 export function draw(container, axis, noteElement, now) {
@@ -27,7 +32,7 @@ export function draw(container, axis, noteElement, now) {
   let previous = null; // the last entry with a leader; a start of this node is not a change
   changes.forEach((c, i) => {
     const end = Math.min(changes[i + 1]?.at ?? now, now);
-    if (end <= from || c.leader === null) return;
+    if (end <= from || end === c.at && c.leader === null) return;
     if (c.leader) {
       if (c.leader !== previous?.leader || c.term !== previous.term) leaders++;
       previous = c;
@@ -46,12 +51,12 @@ export function draw(container, axis, noteElement, now) {
 
 function paint(segment, c, begin, end, from, now, pixels) {
   const share = (end - begin) / (now - from);
-  segment.className = c.leader ? 'led' : 'leaderless';
+  segment.className = c.leader ? 'led' : c.leader === null ? 'unseen' : 'leaderless';
   segment.style.left = `${100 * (begin - from) / (now - from)}%`;
   segment.style.width = `${100 * share}%`;
   if (c.leader) segment.style.setProperty('--colour', variable(c.leader));
   const seconds = ((end - begin) / 1000).toFixed(1);
-  segment.title = c.leader ? `${c.leader}, term ${c.term}, ${seconds} s` : `no known leader for ${seconds} s`;
+  segment.title = c.leader ? `${c.leader}, term ${c.term}, ${seconds} s` : `${c.leader === null ? 'not seen' : 'no known leader'} for ${seconds} s`;
   const room = share * pixels;
   setText(segment.firstChild, !c.leader ? '' : room > 90 ? `${c.leader} · term ${c.term}` : room > 30 ? c.leader : '');
 }

@@ -5,6 +5,7 @@ import * as bytes from './bytes.js';
 import * as editor from './editor.js';
 import {Pager, follower, lightUp, updateRows} from './follow.js';
 import * as format from './format.js';
+import {indent} from './json.js';
 
 const byId = id => document.getElementById(id);
 const {setText} = format;
@@ -58,7 +59,8 @@ async function load(signal) {
   if (!opened) return 0;
   const place = {...opened, cursor: pager.cursor};
   const isSame = shown?.cursor === place.cursor;
-  const {status, page, etag, problem} = await api.value(place, isSame && shown.etag, signal);
+  const hasGroups = shown?.page.type === 'stream'; // they change without a new ETag
+  const {status, page, etag, problem} = await api.value(place, isSame && !hasGroups && shown.etag, signal);
   if (signal.aborted) return 0;
   const mayPass = status === 0 || status >= 500;
   if (page) {
@@ -88,7 +90,8 @@ function show(highlight) {
   byId('value-edit').title = text?.cut ? 'Only the beginning is shown, so it cannot be edited here.' : '';
   byId('value-add').hidden = !type.name || page.type === 'stream';
   byId('value-expire').hidden = byId('value-delete').hidden = page.type === 'none';
-  if (text) bytes.show(byId('value-text'), bytes.fromPreview(text), text);
+  showText(text);
+  showGroups(page.groups ?? []);
   if (text && highlight) lightUp(byId('value-text'));
   const heads = byId('value-table').querySelectorAll('th');
   setText(heads[0], type.name ?? '');
@@ -99,6 +102,28 @@ function show(highlight) {
   updateRows(byId('value-rows'), entries, () => byId('value-row').content.firstElementChild.cloneNode(true), fillRow, highlight);
   pager.show(page.next);
   countDown();
+}
+
+function showText(text) {
+  const content = text ? bytes.fromPreview(text) : '';
+  const json = indent(content);
+  byId('value-json').hidden = json === null;
+  if (content.startsWith('HYLL')) setText(byId('value-type'), 'string: HyperLogLog');
+  const isFormatted = json !== null && byId('value-json').firstElementChild.checked;
+  if (text) bytes.show(byId('value-text'), isFormatted ? json : content, text);
+}
+
+byId('value-json').onchange = () => show(false);
+
+function showGroups(groups) {
+  byId('value-groups').hidden = groups.length === 0;
+  const entries = groups.map((group, id) => ({group, id, version: JSON.stringify(group)}));
+  updateRows(byId('value-groups').tBodies[0], entries, () => document.createElement('tr'), (row, {group}) => {
+    row.replaceChildren();
+    bytes.show(row.insertCell(), bytes.fromPreview(group.name), {cut: group.name.cut, isName: true});
+    for (const n of [group.consumers, group.pending, group.lag]) setText(row.insertCell(), format.count(n));
+    setText(row.insertCell(), group.last_delivered_id);
+  }, false);
 }
 
 function sizeOf(page, type) {
