@@ -40,10 +40,12 @@ type shippedPanel struct {
 	GridPos                  struct{ X, Y, W, H int }
 	Datasource               datasource
 	Targets                  []target
+	Collapsed                bool
+	Panels                   []shippedPanel // of a collapsed row
 	FieldConfig              struct {
 		Defaults struct {
-			Unit       string
-			Thresholds struct{ Steps []struct{ Value *float64 } }
+			Unit, NoValue string
+			Thresholds    struct{ Steps []struct{ Value *float64 } }
 		}
 	}
 }
@@ -63,7 +65,19 @@ func load(t *testing.T) shipped {
 	if err := json.Unmarshal(text, &d); err != nil {
 		t.Fatal(err)
 	}
+	for _, row := range d.Panels {
+		d.Panels = append(d.Panels, row.Panels...)
+	}
 	return d
+}
+
+// Grafana runs the queries of a collapsed row only when somebody opens it.
+func TestOnlyTheFirstRowIsOpen(t *testing.T) {
+	for i, p := range load(t).Panels {
+		if p.Type == "row" && (p.Collapsed != (i > 0) || p.Collapsed != (len(p.Panels) > 0)) {
+			t.Errorf("row %q: collapsed is %v, and it contains %d panels", p.Title, p.Collapsed, len(p.Panels))
+		}
+	}
 }
 
 func TestPanelsDoNotOverlap(t *testing.T) {
@@ -118,6 +132,8 @@ func TestPanelsAreComplete(t *testing.T) {
 			t.Errorf("panel %d: title %q is missing or used twice", p.ID, p.Title)
 		case p.Description == "" || p.FieldConfig.Defaults.Unit == "":
 			t.Errorf("%q has no description or no unit", p.Title)
+		case p.FieldConfig.Defaults.NoValue == "":
+			t.Errorf(`%q would only say "No data"`, p.Title)
 		case p.Datasource != (datasource{"prometheus", "${datasource}"}):
 			t.Errorf("%q queries %+v, not the selected data source", p.Title, p.Datasource)
 		case len(p.Targets) == 0:

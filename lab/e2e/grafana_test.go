@@ -246,11 +246,14 @@ func selectors(query string) []string {
 	return regexp.MustCompile(`\b(?:(?:redoubt|process)_\w+|up)\b(?:\{[^}]*\})?`).FindAllString(query, -1)
 }
 
+type panel struct {
+	Title   string
+	Targets []struct{ Expr string }
+	Panels  []panel // of a collapsed row
+}
+
 type dashboard struct {
-	Panels []struct {
-		Title   string
-		Targets []struct{ Expr string }
-	}
+	Panels      []panel
 	Annotations struct {
 		List []struct {
 			Name   string
@@ -267,6 +270,9 @@ func readDashboard(t *testing.T) (d dashboard) {
 	}
 	if err := json.Unmarshal(text, &d); err != nil {
 		t.Fatal(err)
+	}
+	for _, row := range d.Panels {
+		d.Panels = append(d.Panels, row.Panels...)
 	}
 	return d
 }
