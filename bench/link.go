@@ -37,12 +37,13 @@ const anyString = 's'
 
 // rawLink uses RESP2 directly.
 type rawLink struct {
-	conn     net.Conn
-	r        *bufio.Reader // reads through Read
-	arrived  time.Time
-	out      []byte
-	timeout  time.Duration
-	deadline time.Time // current deadline of conn
+	conn        net.Conn
+	r           *bufio.Reader // reads through Read
+	arrived     time.Time
+	out         []byte
+	waitsForAOF bool
+	timeout     time.Duration
+	deadline    time.Time // current deadline of conn
 }
 
 // Read records when bytes arrived. All replies that one read returns have arrived at that time, even
@@ -79,7 +80,7 @@ func dialRaw(ctx context.Context, addr string, o *Options) (link, error) {
 			return nil, fmt.Errorf("%s: %w", args[0], err)
 		}
 	}
-	l := &rawLink{conn: conn, timeout: o.Timeout}
+	l := &rawLink{conn: conn, timeout: o.Timeout, waitsForAOF: o.WaitAOF}
 	l.r = bufio.NewReaderSize(l, 16<<10)
 	return l, nil
 }
@@ -90,6 +91,9 @@ func (l *rawLink) roundTrip(batch []request) error {
 	l.out = l.out[:0]
 	for i := range batch {
 		l.out = resp.AppendCommand(l.out, batch[i].args...)
+	}
+	if l.waitsForAOF {
+		l.out = append(l.out, waitAOF...)
 	}
 	// Setting the deadline takes as long as a small read, so do not set it for each batch.
 	if now := time.Now(); l.deadline.Sub(now) < l.timeout*9/10 {
@@ -108,7 +112,26 @@ func (l *rawLink) roundTrip(batch []request) error {
 		}
 		batch[i].reply, batch[i].arrived = p, l.arrived
 	}
+	if l.waitsForAOF {
+		return l.readWaitAOF(batch)
+	}
 	return nil
+}
+
+const waitAOF = "*4\r\n$7\r\nWAITAOF\r\n$1\r\n1\r\n$1\r\n1\r\n$1\r\n0\r\n"
+
+// readWaitAOF gives all requests the time of the reply to WAITAOF, and its failure.
+func (l *rawLink) readWaitAOF(batch []request) error {
+	p, err := readReply(l.r, maxReplyDepth)
+	for i := range batch {
+		batch[i].arrived = l.arrived
+		if err != nil {
+			batch[i].arrived = time.Time{}
+		} else if p.kind == '-' {
+			batch[i].reply = p
+		}
+	}
+	return err
 }
 
 // maxReplyDepth is the maximum depth of nested arrays.

@@ -22,6 +22,9 @@ func recordIn(h *hdrhistogram.Histogram, d time.Duration) {
 	}
 }
 
+// noReply begins the kind of error of a request that got no reply.
+const noReply = "no reply: "
+
 // tally counts the outcomes of requests. Several connections may share it.
 type tally struct {
 	mu                          sync.Mutex
@@ -105,7 +108,7 @@ func (t *tally) addBatch(g *generator, batch []request, from time.Time, err erro
 		t.last = later(t.last, cmp.Or(q.arrived, now))
 		switch {
 		case q.arrived.IsZero():
-			t.errors["no reply: "+failure(err)]++
+			t.errors[noReply+failure(err)]++
 		case q.reply.code == "UNCERTAIN":
 			t.uncertain++
 		case q.reply.kind == '-':

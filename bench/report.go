@@ -33,6 +33,7 @@ func (s *Suite) Markdown() string {
 	s.writeCircumstances(m)
 	s.writeSystems(m)
 	s.writeMedians(m)
+	s.writeWaiting(m)
 	s.writeMemory(m)
 	s.writeRatios(m)
 	s.writeLosses(m)

@@ -19,6 +19,7 @@ import (
 type SuiteOptions struct {
 	Redoubt string        // path of the program
 	Redis   string        // path of redis-server; "" = not installed
+	Valkey  string        // path of valkey-server; "" = not installed
 	Dir     string        // directory for the data of all systems; "" = a temporary directory
 	Rounds  int           // in each round, each workload runs once on each system
 	Each    time.Duration // duration of one run
@@ -36,7 +37,9 @@ type Suite struct {
 	Skipped  []string         `json:"skipped"`
 	Loads    []WorkloadReport `json:"workloads"`
 	Runs     []SuiteRun       `json:"runs"`
-	Memory   []MemoryReport   `json:"memory"`
+	// WaitingRuns compare redoubt with servers whose clients send WAITAOF.
+	WaitingRuns []SuiteRun     `json:"waitaof_runs,omitempty"`
+	Memory      []MemoryReport `json:"memory"`
 }
 
 // WorkloadReport describes a workload in the report.
@@ -144,12 +147,9 @@ func RunSuite(ctx context.Context, o SuiteOptions, say func(format string, args 
 		say("skipping Redis: redis-server is not installed")
 	}
 	for _, p := range products {
-		out, err := exec.Command(p.program, "--version").Output()
-		if err != nil {
-			return nil, fmt.Errorf("%s --version: %w", p.program, err)
+		if err := s.noteVersion(p.program); err != nil {
+			return nil, err
 		}
-		version, _, _ := strings.Cut(string(out), "\n")
-		s.Versions = append(s.Versions, version)
 		for _, nodes := range []int{1, 3} {
 			if err := s.start(ctx, p, nodes); err != nil {
 				return nil, err
@@ -159,12 +159,26 @@ func RunSuite(ctx context.Context, o SuiteOptions, say func(format string, args 
 	if err := s.measure(ctx); err != nil {
 		return nil, err
 	}
+	if err := s.measureWaiting(ctx); err != nil {
+		return nil, err
+	}
 	for _, p := range products {
 		if err := s.measureMemory(ctx, p); err != nil {
 			return nil, fmt.Errorf("memory of %s: %w", p.name, err)
 		}
 	}
 	return &s.Suite, nil
+}
+
+func (s *suite) noteVersion(program string) error {
+	out, err := exec.Command(program, "--version").Output()
+	if err != nil {
+		return fmt.Errorf("%s --version: %w", program, err)
+	}
+	if version, _, _ := strings.Cut(string(out), "\n"); !slices.Contains(s.Versions, version) {
+		s.Versions = append(s.Versions, version)
+	}
+	return nil
 }
 
 // start adds systems to s.running.
@@ -225,6 +239,7 @@ func turns(n, round int) []int {
 
 func (s *suite) runOne(ctx context.Context, round int, sys system, w workload) (err error) {
 	o := s.options(w)
+	o.WaitAOF = sys.waitsForAOF
 	if o.Addrs, err = sys.addrs(ctx); err != nil {
 		return err
 	}

@@ -24,7 +24,8 @@ type SystemReport struct {
 // system is a running system that the suite measures.
 type system struct {
 	SystemReport
-	first *cluster.Node
+	first       *cluster.Node
+	waitsForAOF bool // its clients use Options.WaitAOF
 	// addrs returns the current addresses for clients. They can change with the leader.
 	addrs func(ctx context.Context) ([]string, error)
 	stop  func() error

@@ -46,8 +46,9 @@ func (r *Result) WriteText(w io.Writer) {
 	if r.Misses > 0 {
 		fmt.Fprintf(w, " (%s found no key)", number(r.Misses))
 	}
-	fmt.Fprintf(w, "\n  uncertain   %s\n", number(r.Uncertain))
-	fmt.Fprintf(w, "  failed      %s\n", countsText(r.Errors))
+	uncertain, failed := r.byOutcome()
+	fmt.Fprintf(w, "\n  uncertain   %s\n", countsText(uncertain))
+	fmt.Fprintf(w, "  failed      %s\n", countsText(failed))
 	if len(r.DialErrors) > 0 {
 		fmt.Fprintf(w, "  unreachable %s\n", countsText(r.DialErrors))
 	}
@@ -147,4 +148,20 @@ func us(v float64) string {
 		return fmt.Sprintf("%.1f %s", v, unit)
 	}
 	return fmt.Sprintf("%.2f %s", v, unit)
+}
+
+// byOutcome divides the requests that have not succeeded. One without a reply may have been executed.
+func (r *Result) byOutcome() (uncertain, failed map[string]int64) {
+	uncertain, failed = map[string]int64{}, map[string]int64{}
+	if r.Uncertain > 0 {
+		uncertain["UNCERTAIN"] = r.Uncertain
+	}
+	for kind, n := range r.Errors {
+		if strings.HasPrefix(kind, noReply) {
+			uncertain[kind] = n
+		} else {
+			failed[kind] = n
+		}
+	}
+	return uncertain, failed
 }

@@ -28,3 +28,8 @@ install valkey 9.1.0
 [ "${1:-}" != --without-helm ] || exit 0
 [ -x "$tools/helm/bin/helm" ] ||
 	micromamba create --yes --quiet --prefix "$tools/helm" --override-channels --channel conda-forge kubernetes-helm=4.2.0
+
+# For "make bench". Not every platform has it.
+[ -x "$tools/kvrocks/bin/kvrocks" ] ||
+	micromamba create --yes --quiet --prefix "$tools/kvrocks" --override-channels --channel conda-forge kvrocks ||
+	echo "could not install Kvrocks" >&2

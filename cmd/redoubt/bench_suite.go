@@ -18,7 +18,9 @@ Usage: redoubt bench suite [--name value]…
 It starts one node and three nodes of this program, and redis-server with
 appendfsync always, alone and with two replicas. All run on loopback with their
 data on disk. In each round, every system gets the same loads. The report has
-medians, ratios and every run. The suite takes about rounds × duration × 40.
+medians, ratios and every run. If redis-server or valkey-server in the path
+knows WAITAOF, it is also measured with that. The suite takes about
+rounds × duration × 50.
 `
 
 type suiteCommand struct {
@@ -41,6 +43,7 @@ func findPrograms(o *bench.SuiteOptions) (err error) {
 	if o.Redoubt, err = os.Executable(); err != nil {
 		return err
 	}
+	o.Valkey, _ = exec.LookPath("valkey-server") // "" = skipped
 	if o.Redis != "" {
 		_, err = exec.LookPath(o.Redis)
 		return err
