@@ -15,5 +15,6 @@
 // outcome of that write was unknown.
 //
 // TestExamples runs the programs of docs/CLIENTS.md. The one in Java needs a JDK, and Jedis with its
-// libraries in CLASSPATH. The one for .NET is not run.
+// libraries in CLASSPATH. The one for .NET is not run. TestShardingLosesNothing runs the examples for
+// several clusters. It needs haproxy and nutcracker.
 package clients
