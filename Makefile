@@ -38,7 +38,7 @@ LDFLAGS  = -s -w -X main.linkedRevision=$(REVISION)
 TARGETS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
 .DEFAULT_GOAL := help
-.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
+.PHONY: help run demo start-3 start-5 watch build dist image release test check nightly long safety e2e race race-unit race-e2e lint packaging kubernetes seeds sim chaos proof bench bench-memory bench-disk mutants exhaustive fuzz compat clients upgrade tools redis-suite apps faults docs clean
 
 help: ## list the targets
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## */\1\t/' | expand -t 12
@@ -114,6 +114,9 @@ packaging: ## test the Helm chart, the scripts of the Debian package and the bui
 	$(GO) -C deploy test -timeout 30m $(GOTESTFLAGS) ./...
 	cd deploy && $(STATICCHECK) ./image
 
+kubernetes: ## follow docs/INSTALL.md under real kubelets while clients write (Linux with cgroup v1; needs root)
+	lab/kubernetes/run.sh $(VERSION) $(GOTESTFLAGS)
+
 lint: ## gofmt, go vet, staticcheck
 	@unformatted=$$(gofmt -l .); if [ -n "$$unformatted" ]; then echo "not gofmt'ed:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
@@ -136,11 +139,15 @@ proof: build ## give redoubt, Redis and Valkey the same faults and count what th
 bench: ## run bench-memory and bench-disk, which write docs/BENCHMARKS.md (BENCHFLAGS='--rounds 1')
 	$(MAKE) --no-print-directory -j1 bench-memory bench-disk
 
-bench-memory: build ## measure redoubt and Redis side by side
-	bin/redoubt bench suite --report docs/BENCHMARKS.md $(BENCHFLAGS)
+# The programs of "make tools" come first.
+TOOLS      = $${REDIS_TOOLS:-$${XDG_CACHE_HOME:-$$HOME/.cache}/redoubt/tools}
+BENCH_PATH = $(TOOLS)/redis-8.6/bin:$(TOOLS)/valkey-9.1/bin:$(TOOLS)/kvrocks/bin:$$PATH
+
+bench-memory: build ## measure redoubt, Redis and Valkey side by side
+	PATH="$(BENCH_PATH)" bin/redoubt bench suite --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
 bench-disk: build ## measure a node whose data are larger than its memory (an hour; needs root for cgroups)
-	bin/redoubt bench disk --report docs/BENCHMARKS.md $(BENCHFLAGS)
+	PATH="$(BENCH_PATH)" bin/redoubt bench disk --report docs/BENCHMARKS.md $(BENCHFLAGS)
 
 mutants: ## plant every known mistake and see it found (hours; ONLY=M1,M2 for some)
 	nice $(GO) test -count=1 -timeout 0 -run '^TestMutants$$' -v ./lab/sim/mutant -mutants $(if $(ONLY),-only $(ONLY))
@@ -156,7 +163,7 @@ fuzz: ## run every fuzz target for FUZZTIME (30s)
 		done; \
 	done
 
-tools: ## install the versions of Redis and Valkey that tests compare with, and Helm (needs micromamba)
+tools: ## install the versions of Redis and Valkey that tests compare with, Kvrocks and Helm (needs micromamba)
 	lab/tools.sh
 
 compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), and run the tools of Redis against a node
@@ -164,7 +171,7 @@ compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), 
 	$(GO) test -count=1 -run 'Compat|Redis|Quickstart' -v ./resp ./lab/e2e
 
 clients: ## take client libraries through failovers: go-redis, and those of lab/clients/doc.go that are installed
-	$(GO) test -count=1 -run 'Clients|Examples' -v ./lab/clients
+	$(GO) test -count=1 -run 'Clients|Examples|Sharding' -v ./lab/clients
 
 upgrade: ## upgrade clusters of all releases to this version while clients use them, and try to go back
 	$(GO) test -count=1 -v ./lab/upgrade -all

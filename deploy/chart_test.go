@@ -1,7 +1,9 @@
 package deploy
 
 import (
+	"maps"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,7 +19,10 @@ const allValues = `replicas: 5, image: {repository: r/redoubt, tag: "1", pullSec
 	auth: {existingSecret: own}, tls: {existingSecret: tls}, storage: {size: 1Ti, className: ssd},
 	settings: {maxclients: 1000000, fsync: no, lost-data: refuse}, resources: {limits: {memory: 9Gi}},
 	antiAffinity: {mode: preferred}, nodeSelector: {a: b}, tolerations: [{operator: Exists}],
-	priorityClassName: high, podAnnotations: {a: b}, serviceMonitor: {enabled: true, labels: {a: b}},
+	priorityClassName: high, podAnnotations: {a: b}, podLabels: {a: b, app.kubernetes.io/name: other},
+	service: {type: NodePort, annotations: {a: b}, labels: {a: b}, extraPorts: {http: 7379}},
+	extraEnv: [{name: A, value: b}], extraVolumes: [{name: acl, secret: {secretName: acl}}],
+	extraVolumeMounts: [{name: acl, mountPath: /acl}], serviceMonitor: {enabled: true, labels: {a: b}},
 	backup: {to: /backup/a, keep: 7, existingClaim: nfs, existingSecret: aws, serviceAccountName: s3}`
 
 func (r release) nodes() *apps.StatefulSet { return r["StatefulSet/redoubt"].(*apps.StatefulSet) }
@@ -25,12 +30,12 @@ func (r release) secret() *core.Secret     { return r["Secret/redoubt"].(*core.S
 
 func TestLintAndObjects(t *testing.T) {
 	t.Parallel()
-	const services = "Service/redoubt Service/redoubt-nodes"
+	const services = "Service/redoubt Service/redoubt-nodes Service/redoubt-peers"
 	for values, want := range map[string]string{
-		"":        "PodDisruptionBudget/redoubt Secret/redoubt " + services + " StatefulSet/redoubt",
-		allValues: "Deployment/redoubt-backup PodDisruptionBudget/redoubt " + services + " ServiceMonitor/redoubt StatefulSet/redoubt",
-		`backup: {to: "s3://b"}, disruptionBudget: {enabled: false}`: "Deployment/redoubt-backup Secret/redoubt " + services + " StatefulSet/redoubt",
-		allValues + `, restore: {from: "s3://b", until: 1000000}`: "Job/redoubt-restore PersistentVolumeClaim/data-redoubt-0 PodDisruptionBudget/redoubt " +
+		"":        "Pod/redoubt-test PodDisruptionBudget/redoubt Secret/redoubt " + services + " StatefulSet/redoubt",
+		allValues: "Deployment/redoubt-backup Pod/redoubt-test PodDisruptionBudget/redoubt " + services + " ServiceMonitor/redoubt StatefulSet/redoubt",
+		`backup: {to: "s3://b"}, disruptionBudget: {enabled: false}`: "Deployment/redoubt-backup Pod/redoubt-test Secret/redoubt " + services + " StatefulSet/redoubt",
+		allValues + `, restore: {from: "s3://b", until: 1000000}`: "Job/redoubt-restore PersistentVolumeClaim/data-redoubt-0 Pod/redoubt-test PodDisruptionBudget/redoubt " +
 			services + " ServiceMonitor/redoubt",
 	} {
 		if _, err := helm(t, values, "lint", "--strict", "chart"); err != nil {
@@ -51,6 +56,7 @@ func TestSelectorsFindOnlyNodes(t *testing.T) {
 	for name, selector := range map[string]map[string]string{
 		"clients":       r["Service/redoubt"].(*core.Service).Spec.Selector,
 		"names":         r["Service/redoubt-nodes"].(*core.Service).Spec.Selector,
+		"peers":         r["Service/redoubt-peers"].(*core.Service).Spec.Selector,
 		"budget":        r["PodDisruptionBudget/redoubt"].(*policy.PodDisruptionBudget).Spec.Selector.MatchLabels,
 		"set":           r.nodes().Spec.Selector.MatchLabels,
 		"anti-affinity": apart.LabelSelector.MatchLabels,
@@ -81,6 +87,8 @@ func TestPodsAreRestricted(t *testing.T) {
 	for name, pod := range map[string]core.PodSpec{
 		"nodes":   all.nodes().Spec.Template.Spec,
 		"backup":  all["Deployment/redoubt-backup"].(*apps.Deployment).Spec.Template.Spec,
+		"test":    all["Pod/redoubt-test"].(*core.Pod).Spec,
+		"recover": install(t, "recover: {pod: redoubt-1}").recoverJob().Spec.Template.Spec,
 		"restore": install(t, `restore: {from: "s3://b"}`).restoreJob().Spec.Template.Spec,
 	} {
 		s := pod.SecurityContext
@@ -172,6 +180,13 @@ func TestDangerousValuesAreRefused(t *testing.T) {
 		{three, "backup: {to: /backup/a}", "needs backup.existingClaim"},
 		{three, "backup: {to: /tmp/a, existingClaim: nfs}", "does not match"},
 		{three, `restore: {from: "s3://b"}`, "install it as a new release"},
+		{three.withReady(2), "", "only 2 of 3 pods"},
+		{five.withReady(2), "membersRemovedDownTo: 3", "only 2 of 5 pods"},
+		{three.withReady(2), "recover: {pod: redoubt-0}", "it has a majority"},
+		{three, "recover: {pod: other-0}", "a pod of this release"},
+		{withClaims("data-redoubt-3"), "auth: {existingSecret: own}", "Its member still counts"},
+		{withClaims("data-redoubt-10"), "auth: {existingSecret: own}, replicas: 5", "Its member still counts"},
+		{withClaims("data-redoubt-3"), "auth: {existingSecret: own}, membersRemovedDownTo: 4", "set membersRemovedDownTo to 0"},
 		{three, "replicas: 5, membersRemovedDownTo: 3", "set membersRemovedDownTo to 0"},
 		{release{}, `auth: {existingSecret: own}, restore: {from: "s3://b", until: "2026-03-01 14:05:09"}`, "needs a time zone"},
 		{release{}, `auth: {existingSecret: own}, restore: {from: "s3://b/"}, backup: {to: "s3://b"}`, "another backup.to"},
@@ -187,15 +202,6 @@ func TestDangerousValuesAreRefused(t *testing.T) {
 func TestRestoreRefusesOldVolumes(t *testing.T) {
 	t.Parallel()
 	const values = `restore: {from: "s3://b"}`
-	withClaims := func(names ...string) release {
-		r := release{}
-		for _, name := range names {
-			r["PersistentVolumeClaim/"+name] = &core.PersistentVolumeClaim{
-				TypeMeta: meta.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}, ObjectMeta: meta.ObjectMeta{Name: name},
-			}
-		}
-		return r
-	}
 	for _, old := range []string{"data-redoubt-1", "data-redoubt-10"} {
 		if _, err := withClaims(old).render(t, false, values); err == nil || !strings.Contains(err.Error(), "the volume "+old+" ") {
 			t.Errorf("a restore beside %s: the error is %v", old, err)
@@ -210,3 +216,75 @@ func TestRestoreRefusesOldVolumes(t *testing.T) {
 }
 
 func (r release) restoreJob() *batch.Job { return r["Job/redoubt-restore"].(*batch.Job) }
+func (r release) recoverJob() *batch.Job { return r["Job/redoubt-recover"].(*batch.Job) }
+
+func withClaims(names ...string) release {
+	r := release{}
+	for _, name := range names {
+		r["PersistentVolumeClaim/"+name] = &core.PersistentVolumeClaim{
+			TypeMeta: meta.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}, ObjectMeta: meta.ObjectMeta{Name: name},
+		}
+	}
+	return r
+}
+
+// withReady returns a copy in which this many pods are ready.
+func (r release) withReady(pods int32) release {
+	set, next := r.nodes().DeepCopy(), maps.Clone(r)
+	set.Status.ReadyReplicas = pods
+	next["StatefulSet/redoubt"] = set
+	return next
+}
+
+func TestHonestUpgradesAreAccepted(t *testing.T) {
+	t.Parallel()
+	three, five := install(t, ""), install(t, "replicas: 5")
+	for name, tt := range map[string]struct {
+		before release
+		values string
+	}{
+		"all pods are ready":            {three.withReady(3), "replicas: 5"},
+		"no pod has ever been ready":    {three, "image: {repository: right}"},
+		"the upgrade repairs a pod":     {three.withReady(2), "allowUnreadyPods: true"},
+		"removed members are not ready": {five.withReady(3), "membersRemovedDownTo: 3"},
+		"their volumes are still there": {withClaims("data-redoubt-4"), "auth: {existingSecret: own}, membersRemovedDownTo: 3"},
+		"volumes of other releases":     {withClaims("data-redoubt2-4", "data-redoubt-1-4"), "auth: {existingSecret: own}"},
+	} {
+		if _, err := tt.before.render(t, true, tt.values); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestRecoveryNeverStartsByItself(t *testing.T) {
+	t.Parallel()
+	r := install(t, "").upgrade(t, "recover: {pod: redoubt-2}")
+	if job := r.recoverJob().Spec; !*job.Suspend || *job.BackoffLimit != 0 || *r.nodes().Spec.Replicas != 0 {
+		t.Errorf("%d nodes run beside the job %+v", *r.nodes().Spec.Replicas, job)
+	}
+	if after := r.upgrade(t, ""); after["Job/redoubt-recover"] != nil || *after.nodes().Spec.Replicas != 3 {
+		t.Errorf("after the recovery: %s", after.names())
+	}
+}
+
+func TestUsualValuesArrive(t *testing.T) {
+	t.Parallel()
+	r := install(t, allValues)
+	service, pod := r["Service/redoubt"].(*core.Service), r.nodes().Spec.Template
+	hasVariable := func(c core.Container) bool { return slices.Contains(c.Env, core.EnvVar{Name: "A", Value: "b"}) }
+	for name, ok := range map[string]bool{
+		"service.type":        service.Spec.Type == core.ServiceTypeNodePort,
+		"service.annotations": service.Annotations["a"] == "b",
+		"service.labels":      service.Labels["a"] == "b",
+		"service.extraPorts":  len(service.Spec.Ports) == 2 && service.Spec.Ports[1].Port == 7379,
+		"podLabels":           pod.Labels["a"] == "b",
+		"extraEnv":            hasVariable(pod.Spec.Containers[0]),
+		"extraEnv for tools":  hasVariable(r["Pod/redoubt-test"].(*core.Pod).Spec.Containers[0]),
+		"extraVolumes":        pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name == "acl",
+		"extraVolumeMounts":   slices.Contains(pod.Spec.Containers[0].VolumeMounts, core.VolumeMount{Name: "acl", MountPath: "/acl"}),
+	} {
+		if !ok {
+			t.Errorf("%s has no effect", name)
+		}
+	}
+}

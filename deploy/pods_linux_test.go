@@ -148,6 +148,7 @@ func (k *kubelet) resolve(text string) string {
 	for i := range 4 {
 		text = strings.ReplaceAll(text, fmt.Sprintf("redoubt-%d.redoubt-nodes.%s.svc", i, namespace), k.ip(i))
 	}
+	text = strings.ReplaceAll(text, "redoubt-peers."+namespace+".svc:16379", k.ip(servicePod)+":27500")
 	return otherPorts(strings.ReplaceAll(text, "redoubt."+namespace+".svc", k.ip(servicePod)))
 }
 

@@ -35,7 +35,7 @@ type serviceMonitor struct {
 
 // kinds has the types of the Kubernetes API that the chart uses, by API version and kind.
 var kinds = map[string]map[string]func() meta.Object{
-	"v1":                       {"Service": object[core.Service], "Secret": object[core.Secret], "PersistentVolumeClaim": object[core.PersistentVolumeClaim]},
+	"v1":                       {"Service": object[core.Service], "Pod": object[core.Pod], "Secret": object[core.Secret], "PersistentVolumeClaim": object[core.PersistentVolumeClaim]},
 	"apps/v1":                  {"StatefulSet": object[apps.StatefulSet], "Deployment": object[apps.Deployment]},
 	"batch/v1":                 {"Job": object[batch.Job]},
 	"policy/v1":                {"PodDisruptionBudget": object[policy.PodDisruptionBudget]},

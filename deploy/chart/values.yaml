@@ -11,6 +11,18 @@ replicas: 3
 # The chart refuses to lower replicas, unless this value has the same number.
 # Set it after you have removed the other members with "redoubt member remove".
 membersRemovedDownTo: 0
+# The chart refuses an upgrade while a pod is not ready, because it would stop a second one.
+# Set this for an upgrade that repairs that pod.
+allowUnreadyPods: false
+
+# The service for clients, with port 6379.
+service:
+  type: ClusterIP
+  annotations: {}
+  labels: {}
+  # More ports of the nodes. {http: 7379} is the console and the REST API. {cluster: 6479} needs
+  # settings.cluster-addr.
+  extraPorts: {}
 
 auth:
   # The password of the clients. Default: a random one. It is used only at the first installation.
@@ -31,12 +43,20 @@ tls:
 # More settings of the nodes, for example {maxmemory: 400mb, changes-retention: 24h}.
 settings: {}
 
+# More variables, in the form of Kubernetes. Use them for settings from a Secret, such as REDOUBT_MASTERAUTH.
+# The pods for backups and for "helm test" get them too.
+extraEnv: []
+# More volumes for the nodes, for example for an aclfile.
+extraVolumes: []
+extraVolumeMounts: []
+
+# The data may take a third of a volume, also if that is more than the memory.
 # Kubernetes refuses a later change of these two.
 storage:
   size: 20Gi
   className: "" # default: that of the Kubernetes cluster
 
-# A node keeps data up to a little less than a quarter of the memory limit.
+# The memory holds the keys and the values that are in use. The other values are only on the volume.
 # A limit for the CPU delays heartbeats, so there is none.
 resources:
   requests: {cpu: 500m, memory: 2Gi}
@@ -50,6 +70,7 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
 
 # Lets "kubectl drain" stop only one node at a time.
 disruptionBudget:
@@ -76,3 +97,8 @@ backup:
 restore:
   from: ""
   until: "" # a time with its zone, such as 2026-03-01T14:05:09Z, or a log index. Default: the newest moment
+
+# For a majority of volumes that is lost for good. The name of a pod stops all nodes, and creates a suspended job
+# that makes a new cluster of this pod's volume. Only you start that job, because it may lose writes.
+recover:
+  pod: ""

@@ -32,3 +32,8 @@ would belong to another cluster.
 {{- define "redoubt.labels" -}}
 app.kubernetes.io/name: redoubt, app.kubernetes.io/instance: {{ (first .).Release.Name | quote }}, app.kubernetes.io/component: {{ last . }}
 {{- end }}
+
+{{/* These labels and more, as JSON. The argument is (list $ COMPONENT MORE). */}}
+{{- define "redoubt.labelsWith" -}}
+{{ merge (printf "{%s}" (include "redoubt.labels" (initial .)) | printf "all: %s" | fromYaml).all (last .) | toJson }}
+{{- end }}

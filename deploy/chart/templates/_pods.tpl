@@ -47,6 +47,9 @@ securityContext:
 - {name: REDOUBT_TLS_KEY_FILE, value: /tls/tls.key}
 - {name: REDOUBT_TLS_CA_CERT_FILE, value: /tls/ca.crt}
 {{- end }}
+{{- range .Values.extraEnv }}
+- {{ toJson . }}
+{{- end }}
 {{- end }}
 
 {{- define "redoubt.scheme" -}}

@@ -5,7 +5,7 @@
 {{- end }}
 
 {{- range $setting, $_ := .Values.settings }}
-  {{- if regexMatch "^(id|cluster|join|announce|(peer-|http-)?addr|bind|port|(data-)?dir|config|requirepass.*|cluster-secret.*|tls(-http|-replication|-auth-clients|-.*-file)?)$" $setting }}
+  {{- if regexMatch "^(id|cluster|join|announce|(peer-|http-)?addr|peer-service|bind|port|(data-)?dir|config|requirepass.*|cluster-secret.*|tls(-http|-replication|-auth-clients|-.*-file)?)$" $setting }}
     {{- fail (printf "settings.%s: the chart sets this itself" $setting) }}
   {{- end }}
 {{- end }}
@@ -26,8 +26,13 @@
   {{- fail "restore.until needs a time zone, because the job does not know yours. Write 2026-03-01T14:05:09Z or 2026-03-01T15:05:09+01:00" }}
 {{- end }}
 
-{{- if and .Values.membersRemovedDownTo (lt (int .Values.membersRemovedDownTo) (int .Values.replicas)) }}
-  {{- fail "set membersRemovedDownTo to 0: it is lower than replicas, so it would allow a later reduction without a check" }}
+{{- with .Values.recover.pod }}
+  {{- if not (regexMatch (printf "^%s-[0-9]+$" $name) .) }}
+    {{- fail (printf "recover.pod must be a pod of this release, such as %s-0" $name) }}
+  {{- end }}
+  {{- if $.Values.restore.from }}
+    {{- fail "set recover.pod or restore.from, not both" }}
+  {{- end }}
 {{- end }}
 
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
@@ -36,9 +41,21 @@
   {{- if and (lt $new $now) (ne $new (int $.Values.membersRemovedDownTo)) }}
     {{- fail (printf "%s has %d nodes, but replicas is %d. A stopped node still counts for the majority. Set replicas=%d, or first remove the last members with \"redoubt member remove\" and then set membersRemovedDownTo=%d" $name $now $new $now $new) }}
   {{- end }}
+  {{- $ready := int (dig "status" "readyReplicas" 0 .) }}
+  {{- if and $ready $.Values.recover.pod }}
+    {{- fail (printf "%s has ready pods, so it has a majority. A recovery is not necessary, and could lose writes" $name) }}
+  {{- end }}
+  {{- /* Without a ready pod, there is no service that an upgrade could stop. */}}
+  {{- if and $ready (lt $ready (min $now $new)) (not $.Values.allowUnreadyPods) }}
+    {{- fail (printf "only %d of %d pods of %s are ready, and an upgrade may stop one more. Wait for them. If this upgrade repairs them, add --set allowUnreadyPods=true" $ready $now $name) }}
+  {{- end }}
   {{- if $.Values.restore.from }}
     {{- fail (printf "%s has nodes. A restore makes a new cluster, so install it as a new release" $name) }}
   {{- end }}
+{{- end }}
+
+{{- if and .Values.membersRemovedDownTo (ne (int .Values.membersRemovedDownTo) (int .Values.replicas)) }}
+  {{- fail "set membersRemovedDownTo to 0: it differs from replicas, so it would allow a later reduction without a check" }}
 {{- end }}
 
 {{- if .Values.restore.from }}
@@ -49,6 +66,14 @@
     {{- end }}
   {{- end }}
 {{- else }}
+  {{- /* After "helm uninstall" or "kubectl scale", only the volumes show how many members there are. */}}
+  {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
+    {{- $isOwn := and (regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name) (not .metadata.deletionTimestamp) }}
+    {{- $number := regexFind "[0-9]+$" .metadata.name | atoi }}
+    {{- if and $isOwn (ge $number (int $.Values.replicas)) (not $.Values.membersRemovedDownTo) }}
+      {{- fail (printf "the volume %s exists, but replicas is %d. Its member still counts for the majority. Set replicas as it was before. If you have removed that member, delete its claim" .metadata.name (int $.Values.replicas)) }}
+    {{- end }}
+  {{- end }}
   {{- with lookup "batch/v1" "Job" .Release.Namespace (printf "%s-restore" $name) }}
     {{- if not (dig "status" "succeeded" 0 .) }}
       {{- fail (printf "the job %s-restore has not succeeded, so the nodes would start without the data" $name) }}

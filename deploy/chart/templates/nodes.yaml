@@ -8,7 +8,7 @@ metadata:
   labels: { {{- $labels -}} }
 spec:
   serviceName: {{ include "redoubt.name" . }}-nodes
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if .Values.recover.pod }}0{{ else }}{{ .Values.replicas }}{{ end }}
   # All pods start together, because the first election needs all members. Updates still go one by one.
   podManagementPolicy: Parallel
   updateStrategy: {type: RollingUpdate}
@@ -18,7 +18,7 @@ spec:
     matchLabels: { {{- $labels -}} }
   template:
     metadata:
-      labels: { {{- $labels -}} }
+      labels: {{ include "redoubt.labelsWith" (list . "node" .Values.podLabels) }}
       {{- with .Values.podAnnotations }}
       annotations: {{ toJson . }}
       {{- end }}
@@ -49,6 +49,7 @@ spec:
             - {name: REDOUBT_ANNOUNCE, value: "$(REDOUBT_ID){{ include "redoubt.afterPod" . }}"}
             - {name: REDOUBT_CLUSTER, value: {{ include "redoubt.founders" . | quote }}}
             - {name: REDOUBT_JOIN, value: "{{ include "redoubt.host" . }}:6379"}
+            - {name: REDOUBT_PEER_SERVICE, value: "{{ include "redoubt.name" . }}-peers.{{ .Release.Namespace }}.svc:16379"}
             - name: REDOUBT_CLUSTER_SECRET
               valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . | quote }}, key: cluster-secret}}
             - name: REDOUBT_CLUSTER_SECRET_SECOND
@@ -82,11 +83,19 @@ spec:
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - {name: data, mountPath: /data}
-      {{- with .Values.tls.existingSecret }}
+            {{- if .Values.tls.existingSecret }}
             - {name: tls, mountPath: /tls, readOnly: true}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
       volumes:
+        {{- with .Values.tls.existingSecret }}
         - {name: tls, secret: {secretName: {{ quote . }}}}
-      {{- end }}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:

@@ -1,0 +1,109 @@
+package kubernetes
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+)
+
+// patience is longer than a rolling upgrade of three pods.
+const patience = 4 * time.Minute
+
+var dateTime = regexp.MustCompile(`\d{4}-\d\d-\d\dT[\d:.]+Z`)
+
+// operator types commands into a shell, in the directory with the charts.
+type operator struct{ t *testing.T }
+
+func newOperator(t *testing.T) *operator {
+	if *filesFlag == "" {
+		t.Skip("needs a Kubernetes: make kubernetes")
+	}
+	t.Chdir(*filesFlag)
+	o := &operator{t}
+	o.writeFile("values.yaml", values)
+	t.Cleanup(func() {
+		if t.Failed() {
+			out, _ := o.try("kubectl get pod,pvc -o wide; kubectl logs --prefix --tail=40 " + nodePods)
+			t.Log(out)
+		}
+		o.uninstall()
+	})
+	return o
+}
+
+func (o *operator) writeFile(name, text string) {
+	o.t.Helper()
+	if err := os.WriteFile(name, []byte(strings.ReplaceAll(text, "\t", " ")), 0o600); err != nil {
+		o.t.Fatal(err)
+	}
+}
+
+func (o *operator) try(script string) (output string, err error) {
+	out, err := exec.Command("timeout", fmt.Sprint(patience.Seconds()), "bash", "-ec", script).CombinedOutput()
+	return strings.TrimSpace(string(out)), err
+}
+
+func (o *operator) run(script string) (output string) {
+	o.t.Helper()
+	out, err := o.try(script)
+	if err != nil {
+		o.t.Fatalf("%s\n%v\n%s", script, err, out)
+	}
+	return out
+}
+
+// follow runs the commands that INSTALL.md marks with a name. Pairs of words fill in its placeholders.
+func (o *operator) follow(name string, pairs ...string) (output string) {
+	o.t.Helper()
+	page, err := os.ReadFile("INSTALL.md")
+	_, rest, found := strings.Cut(string(page), "<!-- trial: "+name+" -->\n```sh\n")
+	if err != nil || !found {
+		o.t.Fatalf("INSTALL.md has no commands for %q (%v)", name, err)
+	}
+	script, _, _ := strings.Cut(rest, "```")
+	return o.run(strings.NewReplacer(pairs...).Replace(script))
+}
+
+func (o *operator) uninstall() {
+	o.t.Helper()
+	o.run("helm uninstall redoubt --ignore-not-found; kubectl delete pod --all --force")
+	o.run("kubectl delete pvc,secret -l app.kubernetes.io/instance=redoubt")
+}
+
+// await asks rarely, because each question starts a process.
+func (o *operator) await(what string, condition func() bool) {
+	o.t.Helper()
+	for tick, end := time.Tick(500*time.Millisecond), time.After(patience); !condition(); {
+		select {
+		case <-tick:
+		case <-end:
+			o.t.Fatalf("waited %v for: %s", patience, what)
+		}
+	}
+}
+
+// awaitReady waits until this many pods of a release are ready and are not being deleted.
+func (o *operator) awaitReady(release string, pods int) {
+	o.t.Helper()
+	ready := regexp.MustCompile(`(?m)^` + release + `-\d+ +1/1 +Running`)
+	o.await(fmt.Sprintf("%d ready pods of %s", pods, release), func() bool {
+		return len(ready.FindAllString(o.run("kubectl get pod"), -1)) == pods
+	})
+}
+
+// awaitHealthy returns the output of "redoubt status".
+func (o *operator) awaitHealthy(release string, members int) (status string) {
+	o.t.Helper()
+	o.awaitReady(release, members)
+	want := fmt.Sprintf("%d of %[1]d members up", members)
+	o.await(want+", and no problem", func() bool {
+		var err error
+		status, err = o.try("kubectl exec " + release + "-0 -- /redoubt status")
+		return err == nil && strings.Contains(status, want)
+	})
+	return status
+}
