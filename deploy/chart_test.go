@@ -281,7 +281,7 @@ func TestUsualValuesArrive(t *testing.T) {
 		"extraEnv":            hasVariable(pod.Spec.Containers[0]),
 		"extraEnv for tools":  hasVariable(r["Pod/redoubt-test"].(*core.Pod).Spec.Containers[0]),
 		"extraVolumes":        pod.Spec.Volumes[len(pod.Spec.Volumes)-1].Name == "acl",
-		"extraVolumeMounts":   slices.Contains(pod.Spec.Containers[0].VolumeMounts, core.VolumeMount{Name: "acl", MountPath: "/acl"}),
+		"extraVolumeMounts":   pod.Spec.Containers[0].VolumeMounts[len(pod.Spec.Volumes)].MountPath == "/acl",
 	} {
 		if !ok {
 			t.Errorf("%s has no effect", name)
