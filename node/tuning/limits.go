@@ -15,6 +15,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/internal/heap"
+	"redoubt/internal/humanize"
 	"redoubt/node/web"
 	"redoubt/server"
 	"redoubt/server/config"
@@ -105,7 +106,7 @@ func LimitMemory(processBytes int64, log *slog.Logger) {
 		log.Warn("no limit for the heap", "event", "memory", "err", err)
 		return
 	}
-	log.Debug("limit for the heap", "event", "memory", "bytes", limit)
+	log.Info("the node may use up to "+humanize.Bytes(limit)+" of memory", "event", "memory", "bytes", limit)
 }
 
 const (
