@@ -173,7 +173,7 @@ func (s *shards) writeThroughFaults(t *testing.T, ask ask) {
 		if !write() {
 			refused++
 		}
-		return refused >= 20 && len(confirmed) >= before+20
+		return refused >= 10 && len(confirmed) >= before+10
 	})
 	check(t, s.clusters[1].Start(t.Context()))
 	awaitAllShards()

@@ -153,6 +153,7 @@ func (p keysTab) showsGroupsAndJSON() {
 	p.click("#value-json input")
 	p.awaitText("#value-text", `{"id":12345678901234567890,`)
 	p.command("DEL", "doc/é")
+	p.open("greeting", "string")
 }
 
 func (p keysTab) showsEachType() {

@@ -97,7 +97,7 @@ let charts = [];
 export function draw(ids) {
   if (charts.length === 0) {
     charts = [
-      chart('ops', f => f.ops, count, 10),
+      chart('ops', f => f.ops, count, 4),
       chart('latency', f => f.p99 || null, latency, 100),
     ];
     new ResizeObserver(() => charts.forEach(c => c.resize())).observe(document.querySelector('.charts'));
