@@ -556,3 +556,23 @@ func TestTheHandRestsWhileWritesSpillThemselves(t *testing.T) {
 		t.Errorf("the hand has searched after %d of %d writes", searches, writes)
 	}
 }
+
+// The key of a record that was read points into its page. A new expiry or version would be written over it.
+func TestARecordThatShrinksAndGainsAFieldKeepsItsKey(t *testing.T) {
+	key := []byte("a key of some length")
+	for name, gain := range map[string]func(*Record){
+		"expiry":  func(r *Record) { r.ExpireAt = 1 << 40 },
+		"version": func(r *Record) { r.Version = 1 << 40 },
+	} {
+		s := New(1, Secret{1, 2})
+		s.Put(0, s.Place(key), &Record{Kind: String, Key: key, Short: bytes.Repeat([]byte{'v'}, 100)})
+		var r Record
+		place, _ := s.Find(0, key, &r)
+		r.Short = []byte("short")
+		gain(&r)
+		s.Put(0, place, &r)
+		if _, found := s.Find(0, key, &r); !found || string(r.Short) != "short" {
+			t.Errorf("after a new %s: found is %v, and the value is %q", name, found, r.Short)
+		}
+	}
+}
