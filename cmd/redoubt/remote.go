@@ -103,7 +103,7 @@ func (r *remote) servers() resp.Servers {
 // explainSilence is for the case that no node has answered.
 func (r *remote) explainSilence(w io.Writer) {
 	if r.Addr == "127.0.0.1:6379" { // the default
-		fmt.Fprintf(w, "No node answers at %s. Name one with --addr. \"redoubt dev\" has one at 127.0.0.1:7001.\n", r.Addr)
+		fmt.Fprintf(w, "The default address is %s. Name another one with --addr. \"redoubt dev\" has a node at 127.0.0.1:7001.\n", r.Addr)
 	}
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"io"
+	"slices"
 
 	"redoubt/admin/monitor"
 )
@@ -33,7 +34,8 @@ func (c *statusCommand) run(_ context.Context, stdout, stderr io.Writer) (err er
 	} else {
 		err = monitor.WriteTable(stdout, &s)
 	}
-	if s.MembersUp == 0 {
+	isDenied := func(m monitor.Member) bool { return m.Role == monitor.RoleDenied }
+	if s.MembersUp == 0 && !slices.ContainsFunc(s.Members, isDenied) {
 		c.explainSilence(stderr)
 	}
 	if level, _ := s.Verdict(); err == nil && level != monitor.LevelInfo {

@@ -80,7 +80,7 @@ func (o *operator) growAndShrink() {
 func (o *operator) loseTwoVolumes(l *load) {
 	l.paused.Lock()
 	defer l.paused.Unlock()
-	o.run("kubectl exec redoubt-2 -- /redoubt cli dbsize") // a read waits until this node has all writes
+	o.cli("redoubt-2", "dbsize") // a read waits until this node has all writes
 	o.run("kubectl delete pvc data-redoubt-0 data-redoubt-1 --wait=false")
 	o.run("kubectl delete pod redoubt-0 redoubt-1")
 	o.awaitReady("redoubt", 0)
@@ -95,17 +95,16 @@ func (o *operator) loseTwoVolumes(l *load) {
 
 // turnDefaultUserOff loses a volume while only another user can log in.
 func (o *operator) turnDefaultUserOff() {
-	const cli = "kubectl exec redoubt-0 -- /redoubt cli "
-	o.run(cli + "acl setuser admin on '>secret' '~*' '&*' +@all")
+	o.cli("redoubt-0", "acl setuser admin on '>secret' '~*' '&*' +@all")
 	o.writeFile("values.yaml", values+`extraEnv: [{name: REDOUBT_MASTERUSER, value: admin},
 		{name: REDOUBT_MASTERAUTH, value: secret}, {name: REDOUBT_USER, value: admin},
 		{name: REDOUBT_PASSWORD, value: secret}]`)
 	o.follow("upgrade")
-	o.run(cli + "--user admin --pass secret acl setuser default off")
+	o.cli("redoubt-0", "acl setuser default off")
 	o.follow("replace volume")
 	o.awaitHealthy("redoubt", 3)
 	o.run("helm test redoubt")
-	o.run(cli + "--user admin --pass secret acl setuser default on")
+	o.cli("redoubt-0", "--user admin -a secret acl setuser default on")
 }
 
 func (o *operator) restore(l *load) {

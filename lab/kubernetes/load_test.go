@@ -26,7 +26,7 @@ type load struct {
 func (o *operator) connect(release string) *redis.Client {
 	client := redis.NewClient(&redis.Options{
 		Addr:        release + ".default.svc:6379",
-		Password:    o.run("kubectl get secret redoubt -o jsonpath='{.data.password}' | base64 -d"),
+		Password:    o.password(),
 		DialTimeout: time.Second, ReadTimeout: 2 * time.Second, DialerRetries: 1, MaxRetries: -1,
 	})
 	o.t.Cleanup(func() { client.Close() })

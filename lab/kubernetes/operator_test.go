@@ -56,6 +56,17 @@ func (o *operator) run(script string) (output string) {
 	return out
 }
 
+// cli sends a command in a pod, with the password of the release unless args has another one. An error reply ends the
+// test.
+func (o *operator) cli(pod, args string) {
+	o.t.Helper()
+	o.run("kubectl exec " + pod + " -- /redoubt cli -e -a " + o.password() + " " + args)
+}
+
+func (o *operator) password() string {
+	return o.run("kubectl get secret redoubt -o jsonpath='{.data.password}' | base64 -d")
+}
+
 // follow runs the commands that INSTALL.md marks with a name. Pairs of words fill in its placeholders.
 func (o *operator) follow(name string, pairs ...string) (output string) {
 	o.t.Helper()
