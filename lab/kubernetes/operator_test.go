@@ -79,10 +79,11 @@ func (o *operator) follow(name string, pairs ...string) (output string) {
 	return o.run(strings.NewReplacer(pairs...).Replace(script))
 }
 
+// uninstall keeps the secret. A kubelet caches an immutable one, and may give it to a pod of the next release.
 func (o *operator) uninstall() {
 	o.t.Helper()
 	o.run("helm uninstall redoubt --ignore-not-found; kubectl delete pod --all --force")
-	o.run("kubectl delete pvc,secret -l app.kubernetes.io/instance=redoubt")
+	o.run("kubectl delete pvc -l app.kubernetes.io/instance=redoubt")
 }
 
 // await asks rarely, because each question starts a process.
