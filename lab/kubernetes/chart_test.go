@@ -24,7 +24,7 @@ func TestInstallation(t *testing.T) {
 	o.run("kubectl wait --for=create pod/redoubt-0 pod/redoubt-1 pod/redoubt-2")
 	o.follow("correct")
 	o.awaitHealthy("redoubt", 3)
-	o.uninstall()
+	o.follow("uninstall")
 
 	o.follow("install", "REGISTRY/redoubt", "localhost/redoubt --set resources.requests.cpu=50m")
 	load := o.startLoad("redoubt")
@@ -96,9 +96,8 @@ func (o *operator) loseTwoVolumes(l *load) {
 // turnDefaultUserOff loses a volume while only another user can log in.
 func (o *operator) turnDefaultUserOff() {
 	o.cli("redoubt-0", "acl setuser admin on '>secret' '~*' '&*' +@all")
-	o.writeFile("values.yaml", values+`extraEnv: [{name: REDOUBT_MASTERUSER, value: admin},
-		{name: REDOUBT_MASTERAUTH, value: secret}, {name: REDOUBT_USER, value: admin},
-		{name: REDOUBT_PASSWORD, value: secret}]`)
+	o.run("kubectl create secret generic redoubt-admin --from-literal=password=secret")
+	o.writeFile("values.yaml", values+o.block("values without the default user"))
 	o.follow("upgrade")
 	o.cli("redoubt-0", "acl setuser default off")
 	o.follow("replace volume")

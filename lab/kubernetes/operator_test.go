@@ -30,7 +30,7 @@ func newOperator(t *testing.T) *operator {
 			out, _ := o.try("kubectl get pod,pvc -o wide; kubectl logs --prefix --tail=40 " + nodePods)
 			t.Log(out)
 		}
-		o.uninstall()
+		o.follow("uninstall")
 	})
 	return o
 }
@@ -56,34 +56,33 @@ func (o *operator) run(script string) (output string) {
 	return out
 }
 
-// cli sends a command in a pod, with the password of the release unless args has another one. An error reply ends the
-// test.
+// cli sends a command in a pod. An error reply ends the test.
 func (o *operator) cli(pod, args string) {
 	o.t.Helper()
-	o.run("kubectl exec " + pod + " -- /redoubt cli -e -a " + o.password() + " " + args)
+	o.run("kubectl exec " + pod + " -- /redoubt cli -e " + args)
 }
 
 func (o *operator) password() string {
 	return o.run("kubectl get secret redoubt -o jsonpath='{.data.password}' | base64 -d")
 }
 
-// follow runs the commands that INSTALL.md marks with a name. Pairs of words fill in its placeholders.
-func (o *operator) follow(name string, pairs ...string) (output string) {
+// block returns the code that INSTALL.md marks with a name.
+func (o *operator) block(name string) string {
 	o.t.Helper()
 	page, err := os.ReadFile("INSTALL.md")
-	_, rest, found := strings.Cut(string(page), "<!-- trial: "+name+" -->\n```sh\n")
+	_, rest, found := strings.Cut(string(page), "<!-- trial: "+name+" -->\n```")
 	if err != nil || !found {
-		o.t.Fatalf("INSTALL.md has no commands for %q (%v)", name, err)
+		o.t.Fatalf("INSTALL.md has no code for %q (%v)", name, err)
 	}
-	script, _, _ := strings.Cut(rest, "```")
-	return o.run(strings.NewReplacer(pairs...).Replace(script))
+	_, rest, _ = strings.Cut(rest, "\n") // the language
+	code, _, _ := strings.Cut(rest, "```")
+	return code
 }
 
-// uninstall keeps the secret. A kubelet caches an immutable one, and may give it to a pod of the next release.
-func (o *operator) uninstall() {
+// follow runs a block of INSTALL.md. Pairs of words fill in its placeholders.
+func (o *operator) follow(name string, pairs ...string) (output string) {
 	o.t.Helper()
-	o.run("helm uninstall redoubt --ignore-not-found; kubectl delete pod --all --force")
-	o.run("kubectl delete pvc -l app.kubernetes.io/instance=redoubt")
+	return o.run(strings.NewReplacer(pairs...).Replace(o.block(name)))
 }
 
 // await asks rarely, because each question starts a process.

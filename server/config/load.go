@@ -198,12 +198,17 @@ func EnvName(name string) string {
 var kubernetesVariable = regexp.MustCompile(
 	`^REDOUBT(_\w+)?_(SERVICE_HOST|SERVICE_PORT\w*|PORT_\d+_(TCP|UDP)\w*)=|^REDOUBT(_\w+)?_PORT=(tcp|udp)://`)
 
+// isForTools reports whether only other subcommands read this variable. In a pod, they share the environment of
+// the node.
+func isForTools(key string) bool {
+	return key == EnvName("user") || key == EnvName("password") || key == EnvName("follow-to")
+}
+
 func parseEnvironment(environ []string) (all []assignment) {
 	for _, variable := range environ {
 		key, value, _ := strings.Cut(variable, "=")
 		rest, ok := strings.CutPrefix(key, EnvPrefix)
-		if !ok || rest == "PASSWORD" || kubernetesVariable.MatchString(variable) {
-			// The password is for other subcommands.
+		if !ok || isForTools(key) || kubernetesVariable.MatchString(variable) {
 			continue
 		}
 		name := strings.ToLower(strings.ReplaceAll(rest, "_", "-"))

@@ -11,7 +11,8 @@ spec:
   replicas: {{ if .Values.recover.pod }}0{{ else }}{{ .Values.replicas }}{{ end }}
   # All pods start together, because the first election needs all members. Updates still go one by one.
   podManagementPolicy: Parallel
-  updateStrategy: {type: RollingUpdate}
+  # Without a partition, Kubernetes may give a deleted pod its old values again.
+  updateStrategy: {type: RollingUpdate, rollingUpdate: {partition: 0}}
   minReadySeconds: 10
   persistentVolumeClaimRetentionPolicy: {whenDeleted: Retain, whenScaled: Retain}
   selector:
@@ -54,6 +55,9 @@ spec:
               valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . | quote }}, key: cluster-secret}}
             - name: REDOUBT_CLUSTER_SECRET_SECOND
               valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . | quote }}, key: cluster-secret-second, optional: true}}
+            # For "redoubt cli".
+            - name: REDISCLI_AUTH
+              valueFrom: {secretKeyRef: {name: {{ include "redoubt.secret" . | quote }}, key: password}}
             {{- include "redoubt.access" . | nindent 12 }}
             {{- if .Values.tls.existingSecret }}
             - {name: REDOUBT_TLS_AUTH_CLIENTS, value: {{ include "redoubt.text" .Values.tls.clientCertificates | quote }}}
