@@ -290,6 +290,15 @@ func tokenReply(r *keyspace.Record) string {
 	return string(resp.AppendBulk(nil, strconv.AppendUint(nil, r.Version, 10)))
 }
 
+// LockToken returns the fencing token of a key, or 0 if it is no lock. Before level 4 no key is known as a lock.
+func (s *Store) LockToken(db int, key []byte) uint64 {
+	var r keyspace.Record
+	if _, found := s.space.Peek(db, key, &r); !found || !r.IsLock() {
+		return 0
+	}
+	return r.Version
+}
+
 // hasLostLock reports whether the lock that a waiter got has ended. Its owner may have acquired
 // the lock again since then, with another token.
 func (s *executor) hasLostLock(w *waiter) bool {

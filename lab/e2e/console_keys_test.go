@@ -93,6 +93,7 @@ func TestConsoleKeys(t *testing.T) {
 	p.awaitText("#key-note", "is empty")
 	p.showsEachType()
 	p.showsGroupsAndJSON()
+	p.createsKeys()
 	p.editsSafely()
 	p.survivesRepeats()
 	p.keepsAnUnknownExpiry()
@@ -153,6 +154,32 @@ func (p keysTab) showsGroupsAndJSON() {
 	p.click("#value-json input")
 	p.awaitText("#value-text", `{"id":12345678901234567890,`)
 	p.command("DEL", "doc/é")
+	p.open("greeting", "string")
+}
+
+func (p keysTab) createsKeys() {
+	p.command("COPY", "greeting", "other", "DB", 3)
+	p.click("#databases button")
+	p.open("other", "string")
+	p.awaitText("#databases", "0 has 6 keys")
+	p.click("#databases button")
+
+	p.write("#pattern", "new"+kb.Enter)
+	p.awaitText("#value-type", "no such key")
+	p.shoot("keys-new")
+	p.check("the type is chosen", `(document.querySelector("#value-new select").value = "hash", true)`)
+	p.click("#value-create")
+	p.write("#editor-name", "f")
+	p.write("#editor-value", "v")
+	token := p.command("REDOUBT", "LOCK", "new", "anna", 600_000)
+	p.awaitText("#value-token", token)
+	p.click("#editor-ok")
+	p.awaitText("#editor-error", "has changed")
+	p.expect("1", "REDOUBT", "UNLOCK", "new", "anna")
+	p.confirm()
+	p.expect("v", "HGET", "new", "f")
+	p.command("DEL", "new")
+	p.write("#pattern", strings.Repeat(kb.Backspace, 3))
 	p.open("greeting", "string")
 }
 

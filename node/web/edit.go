@@ -96,6 +96,9 @@ func (s *Server) serveEdit(w http.ResponseWriter, r *http.Request) *problem {
 	if p != nil {
 		return p
 	}
+	if replies[0].Null && q.mustNotExist {
+		return preconditionFailed("the key exists")
+	}
 	if p := e.outcome(replies[0]); p != nil {
 		return p
 	}
@@ -138,11 +141,11 @@ func (s *Server) transactionOf(q *keyRequest, e *edit) (*fsm.Exec, *problem) {
 		x.Commands = append(x.Commands, q.command(words[0], words[1:]...))
 	}
 	switch {
-	case q.match != 0:
+	case q.match != 0 || q.mustNotExist: // a missing key has the version 0
 		x.Watches = []fsm.Watch{{DB: q.db, Key: q.key, Version: q.match}}
 	case !q.mustExist || e.Do != "delete": // a key that changes all the time could never be deleted otherwise
 		return nil, newProblem(http.StatusPreconditionRequired, "PRECONDITION",
-			"an edit needs If-Match with the ETag of the key")
+			"an edit needs If-Match with the ETag of the key, or If-None-Match: * for a new key")
 	}
 	return &x, nil
 }

@@ -110,6 +110,22 @@ func TestEditsOfTheWholeKey(t *testing.T) {
 	})
 }
 
+func TestANewKeyReplacesNothing(t *testing.T) {
+	t.Parallel()
+	p := startAtLevel(t, options{})
+	isNew := []string{editAction, "If-None-Match: *"}
+	for _, kind := range []string{"string-set", "list-add", "hash-add", "set-add", "zset-add"} {
+		request := "POST /v1/actions/edit?key=k " + editBody(kind, "a", "1")
+		name, _, _ := strings.Cut(kind, "-")
+		p.run([]step{
+			{request: request, headers: isNew, code: 204},
+			{request: "GET /v1/value?key=k", code: 200, want: `~"type":"` + name + `","size":1`},
+			{request: request, headers: isNew, code: 412, want: "~the key exists"},
+		})
+		p.lines("DEL k")
+	}
+}
+
 // A browser repeats a request by itself if the connection breaks before the response.
 func TestARepeatedEditGetsTheFirstAnswer(t *testing.T) {
 	t.Parallel()

@@ -21,6 +21,12 @@ type searchPage struct {
 	Next      string     `json:"next,omitempty"` // the cursor of the next page
 	Total     *int64     `json:"total,omitempty"`
 	Databases int        `json:"databases"`
+	InUse     []database `json:"in_use,omitempty"` // the first databases that have keys
+}
+
+type database struct {
+	DB   int `json:"db"`
+	Keys int `json:"keys"`
 }
 
 type foundKey struct {
@@ -37,6 +43,9 @@ func (s *Server) serveSearch(w http.ResponseWriter, r *http.Request) *problem {
 	}
 	page := searchPage{Keys: []foundKey{}, Databases: s.config.Server.Settings().Databases}
 	p = s.withView(w, r, q, func(v *view) *problem {
+		if page.Total = v.number(v.commandOf("DBSIZE")); page.Total != nil {
+			page.InUse = s.databasesInUse(v)
+		}
 		return v.search(&page, cmp.Or(query["match"], "*"), cmp.Or(query["cursor"], "0"))
 	})
 	if p == nil {
@@ -45,8 +54,17 @@ func (s *Server) serveSearch(w http.ResponseWriter, r *http.Request) *problem {
 	return p
 }
 
+// databasesInUse omits those that the user may not select.
+func (s *Server) databasesInUse(v *view) (inUse []database) {
+	for _, d := range v.store.Stats().Databases {
+		if len(inUse) < pageItems && s.config.Server.MayUse(v.user, d.DB) == nil {
+			inUse = append(inUse, database{d.DB, d.Keys})
+		}
+	}
+	return inUse
+}
+
 func (v *view) search(page *searchPage, pattern, cursor string) *problem {
-	page.Total = v.number(v.commandOf("DBSIZE"))
 	for end := time.Now().Add(searchTime); ; {
 		reply, p := v.readMany("SCAN", cursor, "MATCH", pattern)
 		switch {

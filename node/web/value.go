@@ -22,6 +22,7 @@ type valuePage struct {
 	Type   string  `json:"type"`
 	Size   *int64  `json:"size,omitempty"` // the bytes of a string, or the number of items
 	TTLMs  *int64  `json:"ttl_ms,omitempty"`
+	Token  uint64  `json:"token,omitempty,string"` // the fencing token of a lock
 	Items  []item  `json:"items"`
 	Groups []group `json:"groups,omitempty"` // of a stream; the ETag does not cover them
 	Next   string  `json:"next,omitempty"`   // the cursor of the next page
@@ -115,6 +116,7 @@ func (s *Server) serveValue(w http.ResponseWriter, r *http.Request) *problem {
 func (v *view) readString(page *valuePage, _ string) *problem {
 	text, p := v.read(maxItemSteps, v.command("GETRANGE", "0", strconv.Itoa(stringBytes)))
 	page.Items = append(page.Items, item{Value: v.preview(text.Str, stringBytes)})
+	page.Token = v.store.LockToken(v.db, v.key)
 	return p
 }
 

@@ -212,3 +212,15 @@ func TestAStreamShowsItsGroups(t *testing.T) {
 		t.Errorf("without the right to XINFO: %d %s", w.Code, w.Body)
 	}
 }
+
+func TestALockShowsItsToken(t *testing.T) {
+	t.Parallel()
+	p := startAtLevel(t, options{})
+	token := p.command("REDOUBT", "LOCK", "k", "anna", "600000").Str
+	p.lines("REDOUBT EXTEND k anna 700000")
+	p.run([]step{{request: "GET /v1/value?key=k", code: 200, want: `~"token":"` + token + `"`}})
+	p.lines("SET k anna PX 600000")
+	if page := p.do("GET", "/v1/value?key=k", "").Body.String(); strings.Contains(page, "token") {
+		t.Errorf("a plain string has a token: %s", page)
+	}
+}

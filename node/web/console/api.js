@@ -46,9 +46,9 @@ export function value({db, key, cursor}, etag, signal) {
 }
 
 // A browser repeats a request by itself if the connection breaks. Because of the id, the repeat gets the
-// outcome of the first request.
+// outcome of the first request. Without an etag the key must be new.
 export function edit({db, key}, etag, what, name = '', value = '') {
-  const headers = {'Content-Type': 'application/json', 'Redoubt-Action': 'edit', 'If-Match': etag};
+  const headers = {'Content-Type': 'application/json', 'Redoubt-Action': 'edit', ...etag ? {'If-Match': etag} : {'If-None-Match': '*'}};
   if (session.token) headers['Redoubt-Token'] = fromText(session.token);
   const id = [Date.now() + nodeAheadMs, ...crypto.getRandomValues(new Uint32Array(4))].join('-');
   const body = JSON.stringify({id, do: what, name: btoa(name), value: btoa(value)});

@@ -11,14 +11,14 @@ const ok = byId('editor-ok');
 
 let isSaving = false;
 
-// ask runs an edit when the user confirms it. verb is set, add, remove, expire or delete. seen is the page
-// that the user has seen, and item the part of it that changes.
+// ask runs an edit when the user confirms it. verb is create, set, add, remove, expire or delete. seen is the
+// page that the user has seen, and item the part of it that changes.
 export function ask(verb, seen, words, item, done) {
   if (isSaving) return dialog.showModal(); // its outcome must not appear in the dialog of another edit
   const form = describe(verb, seen.page.type, words);
   const name = item?.name ? bytes.fromPreview(item.name) : '';
   const value = verb === 'set' ? bytes.fromPreview(item.value) : '';
-  let etag = seen.etag;
+  let etag = verb === 'create' ? null : seen.etag;
   prepare(form, seen, item, value);
   ok.onclick = async event => {
     event.preventDefault();
@@ -62,7 +62,7 @@ export function ask(verb, seen, words, item, done) {
 // new version, if the part that the edit replaces is still as the user has seen it. It does not
 // for a list, where an index may mean another element now.
 async function save(verb, seen, item, etag, send) {
-  if (verb === 'delete' || verb === 'expire' || seen.page.type === 'list') return send(etag);
+  if (['create', 'delete', 'expire'].includes(verb) || seen.page.type === 'list') return send(etag);
   for (let tries = 1; ; tries++) {
     const result = await send(etag);
     if (result.status !== 412 || tries === 5) return result;
@@ -81,6 +81,10 @@ function describe(verb, type, words) {
   const what = `${type}-${verb}`;
   const part = words.one ?? 'value';
   return {
+    create: {
+      what: type === 'string' ? 'string-set' : `${type}-add`, title: `Create a ${words.title}`, text: 'The key gets no expiry.', button: 'Create',
+      name: type !== 'list' && words.name, value: words.value,
+    },
     set: {what, title: `Edit the ${type === 'zset' ? 'score' : part}`, text: 'The expiry stays as it is.', button: 'Save', value: words.value},
     add: {
       what, title: type === 'list' ? 'Append an element' : `Add a ${part}`, text: '', button: 'Add',

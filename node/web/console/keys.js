@@ -52,6 +52,7 @@ async function load(signal) {
     showLogin(Boolean(byId('login').dataset.wanted));
     openLink();
     byId('db').max = page.databases - 1;
+    showDatabases(page.in_use ?? []);
     found.push(...page.keys);
     cursor = page.next;
     const isDone = !cursor || found.length >= enoughKeys;
@@ -64,6 +65,19 @@ async function load(signal) {
     }
     if (isNew) note(`Searching… ${count(found.length)} so far`);
   }
+}
+
+// showDatabases offers the other databases that have keys.
+function showDatabases(inUse) {
+  const entries = inUse.filter(d => d.db !== query.db).map(d => ({...d, id: d.db, version: d.keys}));
+  updateRows(byId('databases'), entries, () => Object.assign(document.createElement('button'), {type: 'button'}), (button, {db, keys}) => {
+    setText(button, `${db} has ${count(keys)} ${keys === 1 ? 'key' : 'keys'}`);
+    button.onclick = () => {
+      byId('db').value = db;
+      search();
+    };
+  }, false);
+  byId('databases').hidden = entries.length === 0;
 }
 
 function summary(shown, total, hasPages) {
@@ -82,6 +96,7 @@ function note(text, isError = false) {
 function fail(status, problem, found) {
   const mayPass = status === 0 || status >= 500;
   if (isNew || !mayPass) showKeys(found);
+  if (!mayPass) showDatabases([]);
   if (status === 401) {
     api.logOut();
     value.close();

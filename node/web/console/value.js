@@ -89,7 +89,9 @@ function show(highlight) {
   byId('value-edit').disabled = Boolean(text?.cut);
   byId('value-edit').title = text?.cut ? 'Only the beginning is shown, so it cannot be edited here.' : '';
   byId('value-add').hidden = !type.name || page.type === 'stream';
-  byId('value-expire').hidden = byId('value-delete').hidden = page.type === 'none';
+  byId('value-edits').hidden = page.type === 'none';
+  byId('value-new').hidden = page.type !== 'none';
+  setText(byId('value-token'), page.token ? `lock, fencing token ${page.token}` : '');
   showText(text);
   showGroups(page.groups ?? []);
   if (text && highlight) lightUp(byId('value-text'));
@@ -160,14 +162,15 @@ function countDown() {
 setInterval(countDown, 500);
 
 // ask opens the editor for the value as it is shown now. Later changes do not reach the editor.
-function ask(verb, item) {
-  editor.ask(verb, shown, types[shown.page.type], item, () => {
+function ask(verb, item, type = shown.page.type) {
+  editor.ask(verb, {...shown, page: {...shown.page, type}}, types[type], item, () => {
     reload();
     edited();
   });
 }
 
 byId('value-edit').onclick = () => ask('set', shown.page.items[0]);
+byId('value-create').onclick = () => ask('create', null, byId('value-new').firstElementChild.value);
 byId('value-add').onclick = () => ask('add');
 byId('value-expire').onclick = () => ask('expire');
 byId('value-delete').onclick = () => ask('delete');
