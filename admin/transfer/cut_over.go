@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"redoubt/internal/humanize"
 )
 
 // MinPause is the shortest Options.Pause other than 0.
@@ -132,8 +134,8 @@ func (r *live) finish(began time.Time, unread int) error {
 	if r.target.isStandby {
 		keys-- // the mark
 	}
-	text := fmt.Sprintf("All data is copied, %d keys, and the contents of both sides are equal: the clients can move.",
-		keys)
+	text := fmt.Sprintf("All data is copied, %s, and the contents of both sides are equal: the clients can move.",
+		humanize.Count(keys, "key"))
 	if r.differences.count > 0 {
 		text = fmt.Sprintf("%d keys are copied: the clients can move. %s.", keys, r.describeDifferences())
 	}

@@ -34,7 +34,7 @@ func (p Patterns) narrow(c dbCommand) (args []string, ok bool) {
 	switch name := c.name(); {
 	case len(chosen) == 0 && len(keys) > 0:
 		return nil, true
-	case name == "SORT" && slices.ContainsFunc(c.args[2:], namesOtherKeys):
+	case name == "SORT" && !p.coversSort(c.args[2:]):
 		return nil, false
 	case len(chosen) == len(keys):
 		return c.args, true
@@ -46,8 +46,28 @@ func (p Patterns) narrow(c dbCommand) (args []string, ok bool) {
 	return nil, false
 }
 
-func namesOtherKeys(optionOfSort string) bool {
-	return strings.EqualFold(optionOfSort, "BY") || strings.EqualFold(optionOfSort, "GET")
+// coversSort reports whether the options of SORT surely read only chosen keys.
+func (p Patterns) coversSort(options []string) bool {
+	for i := 0; i+1 < len(options); i++ {
+		switch strings.ToUpper(options[i]) {
+		case "STORE":
+			i++
+		case "BY", "GET":
+			i++
+			if prefix, _, readsKeys := strings.Cut(options[i], "*"); readsKeys && !p.coversPrefix(prefix) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// coversPrefix reports whether all names that begin with prefix are surely chosen.
+func (p Patterns) coversPrefix(prefix string) bool {
+	return slices.ContainsFunc(p, func(pattern string) bool {
+		endsWithWildcard := strings.HasSuffix(pattern, "*") && !strings.ContainsAny(pattern, `\[`)
+		return endsWithWildcard && glob.Match([]byte(pattern), []byte(prefix))
+	})
 }
 
 // narrowGroups keeps the groups of arguments that begin with a chosen key.

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 )
@@ -51,5 +52,15 @@ func TestRemoteOfTheEnvironment(t *testing.T) {
 				t.Errorf("got %+v, %v; want %+v", got, err, tt.want)
 			}
 		})
+	}
+}
+
+func TestOnlyTheDefaultAddressGetsAHint(t *testing.T) {
+	for addr, want := range map[string]bool{"127.0.0.1:6379": true, "10.0.0.1:6379": false} {
+		var said strings.Builder
+		(&remote{Addr: addr}).explainSilence(&said)
+		if strings.Contains(said.String(), "--addr") != want {
+			t.Errorf("for %s it says %q", addr, &said)
+		}
 	}
 }

@@ -66,7 +66,9 @@ func TestBackupOfRestartingNodes(t *testing.T) {
 		}
 	}
 	say(t, exitOK, "backup", "--to", place, "--addr", c.nodes[0].Addr)
-	t.Log(say(t, exitOK, "backup", "verify", place))
+	if said := say(t, exitOK, "backup", "verify", place); !strings.Contains(said, "checksums are right") {
+		t.Errorf("verify does not say what it has checked:\n%s", said)
+	}
 	p, err := backup.OpenPlace(place, backup.S3Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 
@@ -38,6 +39,28 @@ func TestImportOfSomeKeys(t *testing.T) {
 	}
 	wantReply(t, p.node, "EXISTS jobs:4 jobs:n", "2")
 	wantReply(t, p.node, "INCR jobs:n", "3")
+}
+
+// The mark counts commands. Those that are left out must not shift that count after a broken connection.
+func TestImportOfSomeKeysOverBrokenConnections(t *testing.T) {
+	t.Parallel()
+	const rounds, perRound = 6, 50
+	p := newTwoServers(t)
+	r := p.migrate("--match", "jobs:*").says("in step")
+	for round := 1; round <= rounds; round++ {
+		for i := range perRound {
+			send(t, p.redis, "INCR cart:n; MULTI; INCR cart:n; INCR jobs:n; EXEC")
+			if i == perRound/2 && round%2 == 0 {
+				send(t, p.redis, "CLIENT KILL TYPE replica")
+			} else if i == perRound/2 {
+				send(t, p.node, "CLIENT KILL TYPE normal")
+			}
+		}
+		want := strconv.Itoa(round * perRound)
+		p.await("jobs:n is "+want, func() bool { return must(t, p.node, "GET", "jobs:n").Str == want })
+	}
+	r.interrupted()
+	p.migrate("--match", "jobs:*", "--cut-over").ends(exitOK, "1 key, and the contents of both sides are equal")
 }
 
 func TestACommandAcrossThePatternStopsTheImport(t *testing.T) {

@@ -1,12 +1,19 @@
 package peer
 
 import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
 	"io"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
+	"redoubt/internal/tlsconf"
 	"redoubt/raft"
 )
 
@@ -50,6 +57,42 @@ func TestAMemberIsFoundWhereItCallsFrom(t *testing.T) {
 	n1.awaitUp(t)
 	if got := n1.Peers()[0].Addr; got != staleName(n2.addr) {
 		t.Errorf("the member seems to have moved to %s", got)
+	}
+}
+
+// The certificate of a pod has its name, but not its IP address. With the authorities of the system, names are checked.
+func TestEveryRouteNeedsTheCertificateOfTheName(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	authority, err := tlsconf.NewAuthority(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	system := x509.NewCertPool()
+	if pem, err := os.ReadFile(filepath.Join(dir, tlsconf.AuthorityFile)); !system.AppendCertsFromPEM(pem) {
+		t.Fatalf("the authority cannot be read (%v)", err)
+	}
+	for host, isValid := range map[string]bool{"stale..name": true, "127.0.0.1": false} {
+		files, err := authority.Issue("n2", time.Hour, host)
+		if err != nil {
+			t.Fatal(err)
+		}
+		certificates, err := tlsconf.Load(files)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n1 := start(t, "n1", "", func(c *Config) { c.TLS = tlsconf.NewDialer(&tls.Config{RootCAs: system}) })
+		n2 := start(t, "n2", "", func(c *Config) {
+			c.Listener = certificates.Listen(c.Listener, tlsconf.Protocols{}, "no", false)
+		})
+		p := &peer{t: n1.Transport, id: "n2"}
+		k, _, err := p.dialAt(t.Context(), route{staleName(n2.addr), n2.addr}, laneSnap)
+		if err == nil {
+			k.Close()
+		}
+		if isValid && err != nil || !isValid && !errors.As(err, new(x509.HostnameError)) {
+			t.Errorf("with a certificate for %s: %v", host, err)
+		}
 	}
 }
 

@@ -366,11 +366,22 @@ func TestAllErrorsAreReportedTogether(t *testing.T) {
 	}
 }
 
+// Redis has a directive with the name user.
+func TestTheUserOfTheToolsIsNoSetting(t *testing.T) {
+	s, err := Load(nil, []string{"REDOUBT_USER=admin"})
+	if err != nil || s.Given("user") {
+		t.Errorf("the node takes REDOUBT_USER for a setting (%v)", err)
+	}
+}
+
 func TestEnvironment(t *testing.T) {
 	tests := []struct{ env, want string }{
 		{"REDOUBT_DATADIR=x", "environment variable REDOUBT_DATADIR: no such setting; did you mean data-dir?"},
 		{"REDOUBT_MAXCLIENTS=x", "environment variable REDOUBT_MAXCLIENTS: \"x\" is not a whole number"},
 		{"redoubt_maxclients=x", ""},
+		// These are for the tools.
+		{"REDOUBT_PASSWORD=secret", ""},
+		{"REDOUBT_FOLLOW_TO=redis://old", ""},
 		// Kubernetes sets these for Services called redoubt and redoubt-headless.
 		{"REDOUBT_SERVICE_HOST=10.0.0.1", ""},
 		{"REDOUBT_SERVICE_PORT_RESP=6379", ""},
