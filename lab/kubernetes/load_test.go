@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/go-redis/v9/logging"
 
 	"redoubt/internal/await"
 )
@@ -24,6 +25,7 @@ type load struct {
 }
 
 func (o *operator) connect(release string) *redis.Client {
+	logging.Disable() // connections break on purpose
 	client := redis.NewClient(&redis.Options{
 		Addr:        release + ".default.svc:6379",
 		Password:    o.password(),

@@ -20,7 +20,7 @@ import (
 var (
 	runFlag   = flag.Bool("mutants", false, "run all mutants and write the table of README.md")
 	onlyFlag  = flag.String("only", "", "mutants to run, separated by commas (default: all)")
-	seedsFlag = flag.Int("seeds", 20_000, "maximum number of seeds to find a mutant")
+	seedsFlag = flag.Int("seeds", 20_000, "maximum number of seeds to find a mutant; 0: run only the tests")
 	aloneFlag = flag.Int("alone", 2000, "number of seeds in which no other oracle may find it")
 )
 
@@ -61,7 +61,9 @@ func find(t *testing.T, m *Mutant) finding {
 	}
 	o := newOverlay(t, m)
 	var f finding
-	f.oracle, f.seeds = o.simulate(m, *seedsFlag)
+	if *seedsFlag > 0 {
+		f.oracle, f.seeds = o.simulate(m, *seedsFlag)
+	}
 	if f.oracle == "" {
 		f.test = o.test(m)
 		if f.test == "" {
@@ -209,7 +211,7 @@ func (o *overlay) test(m *Mutant) string {
 		if slices.Contains(packages[:min(i, len(packages))], name) {
 			continue
 		}
-		args := []string{"go", "test", "-overlay", list, "-count=1", "-failfast"}
+		args := []string{"go", "test", "-vet=off", "-overlay", list, "-count=1", "-failfast"}
 		if name == "./lab/sim" {
 			args = append(args, "-run", "^TestScenarios$") // its seeds were run before
 		}
