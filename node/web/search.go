@@ -43,7 +43,8 @@ func (s *Server) serveSearch(w http.ResponseWriter, r *http.Request) *problem {
 	}
 	page := searchPage{Keys: []foundKey{}, Databases: s.config.Server.Settings().Databases}
 	p = s.withView(w, r, q, func(v *view) *problem {
-		if page.Total = v.number(v.commandOf("DBSIZE")); page.Total != nil {
+		page.Total = v.number(v.commandOf("DBSIZE"))
+		if page.Total != nil {
 			page.InUse = s.databasesInUse(v)
 		}
 		return v.search(&page, cmp.Or(query["match"], "*"), cmp.Or(query["cursor"], "0"))
