@@ -358,6 +358,9 @@ func startInPieces(t *testing.T) *inPieces {
 		for _, conn := range c.follower.connections() {
 			conn.kill()
 		}
+		if t.Failed() { // perhaps because a kill ends no write
+			_ = c.follower.replica.Close()
+		}
 	})
 	before := c.follower.replica.Status().Applied
 	c.first.exchange(t, pipelineOf([]string{"SET", "first", strings.Repeat("f", 4<<20)}), 0)

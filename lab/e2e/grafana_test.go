@@ -26,9 +26,13 @@ import (
 func TestGrafanaShowsACluster(t *testing.T) {
 	nightly(t)
 	path := tool(t, "prometheus")
-	settings := append(settingsOf(tlsconf.Optional, newTestAuthority(t).node), "--changes-retention", "10mb")
+	settings := append(settingsOf(tlsconf.Optional, newTestAuthority(t).node),
+		"--changes-retention", "10mb", "--max-process-memory", littleMemory)
 	c := newCluster(t, 3, settings...)
 	c.startAll()
+	pipelined(t, dialRedis(t, c.leader().Addr), coldKeys, func(i int) ([]string, string) {
+		return []string{"SET", fmt.Sprint("cold", i), coldValue(i, 0)}, "OK"
+	})
 	var said strings.Builder
 	if code := runCommand(t.Context(), "backup", []string{"--to", t.TempDir() + "/backup", "--addr", c.addrs()}, &said, &said); code != exitOK {
 		t.Fatalf("backup: exit code %d, %s", code, &said)
@@ -106,6 +110,7 @@ func (c *testCluster) keepBusy() {
 				_, _ = pipe.Exec(ctx) // errors are normal, because nodes are killed
 				client.Get(ctx, fmt.Sprint("k", i%100))
 				client.Get(ctx, "missing")
+				client.Get(ctx, fmt.Sprint("cold", i%coldKeys))
 				client.Do(ctx, "INCR", "n", "too", "many")
 				client.Append(ctx, "text", "x")
 				client.Incr(ctx, "text") // not a number
