@@ -48,7 +48,11 @@ func (v *values) clientMemoryBytes() int64 {
 	if whole == 0 {
 		return 0
 	}
-	return max(whole, minSharedBytes) / 100 * int64(v.ClientMemory.Percent)
+	least := int64(minSharedBytes)
+	if v.HeapBytes > 0 { // a small node would be killed before its clients reach that
+		least = min(least, v.DefaultMemoryBytes)
+	}
+	return max(whole, least) / 100 * int64(v.ClientMemory.Percent)
 }
 
 // clientMemory adds up the buffers of all clients.

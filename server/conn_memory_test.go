@@ -147,6 +147,18 @@ func TestClientMemoryOfRefusedCommands(t *testing.T) {
 	awaitStats(t, in, "the memory is free", func(st stats.Clients) bool { return st.ClientMemoryBytes < 1<<20 })
 }
 
+func TestClientsTakeAQuarterOfASmallHeap(t *testing.T) {
+	t.Parallel()
+	for _, heapBytes := range []int64{40e6, 120e6, 240e6} {
+		var v values
+		v.HeapBytes, v.DefaultMemoryBytes, v.MaxMemoryBytes = heapBytes, heapBytes/4, 1e12
+		v.ClientMemory.Percent = 100
+		if got := v.clientMemoryBytes(); got != heapBytes/4 {
+			t.Errorf("with a heap of %d bytes, clients may take %d", heapBytes, got)
+		}
+	}
+}
+
 func TestClientMemoryAsAPartOfMaxmemory(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
