@@ -49,7 +49,7 @@ func (v *values) clientMemoryBytes() int64 {
 		return 0
 	}
 	least := int64(minSharedBytes)
-	if v.HeapBytes > 0 { // a small node would be killed before its clients reach that
+	if v.HeapBytes > 0 { // the kernel would kill a small node before its clients take minSharedBytes
 		least = min(least, v.DefaultMemoryBytes)
 	}
 	return max(whole, least) / 100 * int64(v.ClientMemory.Percent)
