@@ -637,7 +637,13 @@ func (n *busyNode) apply(entry []byte, batch []Command) (replies []byte) {
 	n.Time(&Stopwatch{NowNs: func() int64 { return 0 }, Scripts: map[int][]ScriptedCommand{}})
 	rest := n.ApplyBatch(n.Index()+1, entry, batch, nil)
 	for _, c := range batch {
-		if c.Gone == nil && len(rest) > 0 {
+		switch {
+		case c.Settled != nil: // it follows a long read
+			if c.Class() == command.Write {
+				replies = append(replies, c.Settled.reply...)
+			}
+			c.Settled.Release()
+		case c.Gone == nil && len(rest) > 0:
 			_, next := renderReply(rest)
 			if c.Class() == command.Write {
 				replies = append(replies, rest[:len(rest)-len(next)]...)
