@@ -24,7 +24,10 @@ func dump(c *call) {
 	if c.hasExpiredFields(&r) {
 		r = c.withoutExpired(&r)
 	}
-	c.bulk(c.payload(&r))
+	var w rdb.Writer
+	w.Grow(min(size, c.store.maxReplyBytes)) // to grow step by step would need three times the memory
+	c.dumpValue(&w, &r)
+	c.bulk(w.Payload())
 }
 
 // payload returns a value in Redis's serialization format.

@@ -100,6 +100,10 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 		Surcharges:   true,
 		BarePcall:    c.level() >= Level4,
 		Poll:         s.pollScript,
+		MakeRoom:     s.makeRoom,
+	}
+	if steps < most { // an attempt, see ReadLimits
+		limits.MemoryBytes = lowerLimit(limits.MemoryBytes, s.meter.maxAttemptBytes)
 	}
 	m.SetLimits(limits)
 	h := &s.host
@@ -134,7 +138,7 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	default:
 		s.rollBack(&before)
 	}
-	c.countReply(len(c.out) - start)
+	s.meter.reply(len(c.out) - start)
 }
 
 // scriptHost implements script.Host: it is the server as a script sees it.

@@ -20,8 +20,9 @@ type executor struct {
 	// handlers is handlerByNumber. Go does not allow that handlers refer to the variable that lists them.
 	handlers []handler
 
-	maxBulkBytes  int // DefaultMaxBulkBytes, except in tests
-	maxReplyBytes int // MaxReplyBytes, except in tests
+	maxBulkBytes  int                  // DefaultMaxBulkBytes, except in tests
+	makeRoom      func(bytes int) bool // see Config
+	maxReplyBytes int                  // MaxReplyBytes, except in tests
 
 	// These fields describe the current entry or command.
 	entry      entryReader

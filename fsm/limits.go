@@ -30,8 +30,10 @@ const (
 	// entryFreeBytes is the memory that the writes of an entry may always take. So a client can
 	// delete data however full the memory is.
 	entryFreeBytes = 64 << 10
-	// minSpareBytes is the least memory beyond maxmemory that commands and replies may take.
+	// minSpareBytes is the least memory beyond maxmemory that commands and replies may take, if the nodes have it.
 	minSpareBytes = 64 << 20
+	// minBoundBytes is the least of any limit that follows the memory.
+	minBoundBytes = 8 << 20
 	// longReadFactor is how many times more steps than an entry a batch of reads may take. It
 	// runs on a view and delays no writes.
 	longReadFactor = 10
@@ -47,23 +49,29 @@ func (s *Settings) dataCapacityBytes() int64 {
 	return min(max(s.MaxMemoryBytes(), s.MaxMemoryOfNodes()), math.MaxInt64/2)
 }
 
-// scriptMemoryBytes returns script-max-memory. With auto it is half of the capacity, from 64 to 512 MB.
+// leastSpareBytes returns minSpareBytes, or a quarter of the least heap if that is less.
+func (s *Settings) leastSpareBytes() int64 {
+	return max(lowerLimit(minSpareBytes, s.MaxPinnedBytes()/2), minBoundBytes)
+}
+
+// scriptMemoryBytes returns script-max-memory. With auto it is half of the capacity, from 64 to 512 MB. A script
+// may need three times as much for a moment, so it gets at most an eighth of the least heap.
 func (s *Settings) scriptMemoryBytes() int64 {
 	if bytes := int64(s[scriptMaxMemory]); bytes != automatic {
 		return bytes
 	}
-	return min(max(cmp.Or(s.capacityBytes(), math.MaxInt64)/2, minSpareBytes), DefaultMaxBulkBytes)
+	bytes := min(max(cmp.Or(s.capacityBytes(), math.MaxInt64)/2, minSpareBytes), DefaultMaxBulkBytes)
+	return max(lowerLimit(bytes, s.MaxPinnedBytes()/4), minBoundBytes)
 }
 
 // bound returns a limit for memory that does not count as data. From Level4 on it is at most a part of the
 // capacity, so that all bounds together fit into a small node.
 func (s *state) bound(maxBytes, divisor int64) int64 {
-	const minBytes = 8 << 20
 	capacity := s.settings.capacityBytes()
 	if capacity == 0 || s.level < Level4 {
 		return maxBytes
 	}
-	return min(maxBytes, max(capacity/divisor, minBytes))
+	return min(maxBytes, max(capacity/divisor, minBoundBytes))
 }
 
 func (s *state) waitersBound() int64   { return s.bound(maxWaitersBytes, 2) }
@@ -74,13 +82,13 @@ func (s *state) librariesBound() int64 { return s.bound(maxLibraryBytes, 4) }
 // newMeter returns a meter with the limits of one entry. They depend only on settings in the log.
 func (s *executor) newMeter() meter {
 	m := meter{
-		isOn: true, poll: s.poll, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64,
+		isOn: true, poll: s.poll, makeRoom: s.makeRoom, space: s.space, freeBytes: entryFreeBytes, maxBytes: math.MaxInt64,
 		replyBytes: int64(s.maxReplyBytes),
 		steps:      int64(max(s.settings[commandMaxSteps], 2*s.settings[scriptMaxSteps])), maxPartBytes: math.MaxInt64,
 	}
 	if s.settings.hasLimit() {
 		limit := s.settings.capacityBytes()
-		spare := max(limit/2, minSpareBytes)
+		spare := max(limit/2, s.settings.leastSpareBytes())
 		m.replyBytes = min(m.replyBytes, spare)
 		if s.settings.MaxMemoryBytes() > 0 {
 			m.maxBytes = s.settings.dataCapacityBytes() + spare
@@ -90,7 +98,7 @@ func (s *executor) newMeter() meter {
 			m.cold = coldMeter{pinnedLimitBytes: pinned, maxRewrittenBytes: s.settings.dataCapacityBytes()}
 		}
 		// A node closes a client with a longer reply.
-		m.maxPartBytes = max(limit, minSpareBytes)
+		m.maxPartBytes = max(limit, s.settings.leastSpareBytes())
 		m.longReply.maxBytes = min(m.maxPartBytes+replyHeadBytes, int64(s.maxReplyBytes)) - m.replyBytes
 	}
 	m.reports = reportMeter{
@@ -200,10 +208,11 @@ func (c *Command) isLocalRead() bool { return c.Class() == command.Read && !c.Ru
 // level. The meter is off only for work that no client has asked for, such as expiry.
 type meter struct {
 	isOn           bool
-	isLocal        bool   // it counts a read that only this node executes
-	repliesAreFree bool   // see ReadLimits
-	onlyCounts     bool   // the current command runs to its end, see Spec.Trims
-	poll           func() // see executor.poll
+	isLocal        bool                 // it counts a read that only this node executes
+	repliesAreFree bool                 // see ReadLimits
+	onlyCounts     bool                 // the current command runs to its end, see Spec.Trims
+	poll           func()               // see executor.poll
+	makeRoom       func(bytes int) bool // see Config
 
 	steps      int64 // that may still be taken
 	lentSteps  int64 // the sum of all lendSteps
@@ -216,6 +225,8 @@ type meter struct {
 	// The same for the pinned part of the data, and for commandBytes alone. 0: there is no limit.
 	maxPinnedBytes, maxCommandBytes int64
 	cold                            coldMeter
+
+	maxAttemptBytes int64 // for one allocation, see ReadLimits.Steps; 0: no limit
 
 	maxPartBytes int64 // for one allocation, so that no value is longer than a reply
 	commandBytes int64 // the memory that the current command has taken
@@ -277,6 +288,30 @@ func (m *meter) take(bytes int) {
 	}
 	m.freeBytes -= int64(bytes)
 	m.commandBytes += int64(bytes)
+	m.announce(bytes)
+}
+
+// maxAttemptBytes returns a sixteenth of the least heap, or 0 if that is not known.
+func (s *state) maxAttemptBytes() int64 {
+	if pinned := s.settings.MaxPinnedBytes(); pinned > 0 {
+		return max(pinned/8, longBytes)
+	}
+	return 0
+}
+
+// longBytes is the least allocation that a command announces.
+const longBytes = 1 << 20
+
+// announce is called before an allocation. It never ends a logged command, because that depends on the node.
+func (m *meter) announce(bytes int) {
+	switch {
+	case bytes < longBytes:
+	case m.maxAttemptBytes > 0 && int64(bytes) > m.maxAttemptBytes:
+		m.steps = -1
+		panic(overLimit(resp.ErrTooManySteps))
+	case m.makeRoom != nil && !m.makeRoom(bytes) && m.isLocal:
+		panic(overLimit(resp.ErrNoMemoryForRead))
+	}
 }
 
 // room returns how much more memory the current command may take.
@@ -381,7 +416,12 @@ func (c *call) countArguments() {
 }
 
 // countReply counts a part of the reply with a content of this length.
-func (c *call) countReply(length int) { c.store.meter.reply(length) }
+func (c *call) countReply(length int) {
+	c.store.meter.reply(length)
+	if need := len(c.out) + length + 4*frameBytes; need > cap(c.out) && need-c.base <= c.store.maxReplyBytes {
+		c.store.meter.announce(max(need, 2*cap(c.out))) // see bigbytes.Grow
+	}
+}
 
 // frameBytes is about what a part of a reply takes besides its content.
 const frameBytes = 8

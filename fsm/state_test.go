@@ -16,6 +16,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
+	"redoubt/resp"
 )
 
 const (
@@ -513,6 +514,67 @@ func TestOneCommandHoldsFewerValuesThanTheMemoryHas(t *testing.T) {
 		s.Apply(s.Index()+1, MaxPinnedEntry(test.maxPinnedBytes), nil)
 		if reply, _ := executeWords(s, test.args); (reply[0] == '-') != test.isRefused {
 			t.Errorf("%.60s within %d bytes: %.100q", strings.Join(test.args, " "), test.maxPinnedBytes, reply)
+		}
+	}
+}
+
+// storeWithHeap has a string of some megabytes under the key k, and members with this heap.
+func storeWithHeap(c Config, heapMB int64, valueMB int) *Store {
+	s := newest(c)
+	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", strings.Repeat("v", valueMB<<20))), nil)
+	s.Apply(2, MaxPinnedEntry(heapMB<<20/2), nil)
+	s.Apply(3, MaxMemoryEntry(1<<30), nil)
+	s.Apply(4, entryOf(1, 1, commandIn(0, "REDOUBT", "SET", "script-max-memory", "auto")), nil)
+	return s
+}
+
+func TestLimitsOfCommandsFollowASmallHeap(t *testing.T) {
+	for _, test := range []struct {
+		args      []string
+		isRefused bool
+	}{
+		{[]string{"GETEX", "k", "PERSIST"}, true},
+		{[]string{"GETRANGE", "k", "0", "19000000"}, false},
+		{[]string{"EVAL", "return #string.rep('x', 9e6)", "0"}, false},
+		{[]string{"EVAL", "return #string.rep('x', 11e6)", "0"}, true},
+	} {
+		if reply, _ := executeWords(storeWithHeap(Config{}, 80, 21), test.args); (reply[0] == '-') != test.isRefused {
+			t.Errorf("%q: %.100q", test.args, reply)
+		}
+	}
+}
+
+// Attempts run beside each other. Only the one long read of a node may take much memory.
+func TestAttemptTakesLittleMemory(t *testing.T) {
+	for _, args := range [][]string{{"GET", "k"}, {"DUMP", "k"}, {"EVAL_RO", "return #string.rep('x', 6e6)", "0"}} {
+		for heapMB, isPostponed := range map[int64]bool{80: true, 800: false} {
+			s := storeWithHeap(Config{}, heapMB, 6)
+			reply := s.ReadPart([]Command{commandIn(0, args...)}, 1, ReadLimits{Steps: 1e7, RepliesAreFree: true}, nil)
+			if s.Postponed() > 0 != isPostponed || bytes.HasPrefix(reply, []byte("-")) {
+				t.Errorf("%q with a heap of %d MB: %.100q", args, heapMB, reply)
+			}
+		}
+	}
+}
+
+// Whether an allocation fits depends on the node. So it must not change what an entry does.
+func TestOnlyReadsFailWithoutRoom(t *testing.T) {
+	for _, test := range []struct {
+		args      []string
+		isRefused bool
+	}{
+		{[]string{"GET", "k"}, true},
+		{[]string{"DUMP", "k"}, true},
+		{[]string{"GETDEL", "k"}, false},
+		{[]string{"EVAL", "return redis.call('set', 'copy', redis.call('get', 'k'))", "0"}, false},
+		{[]string{"EVAL", "return #string.rep('x', 3e6)", "0"}, false},
+	} {
+		asked := 0
+		s := storeWithHeap(Config{MakeRoom: func(int) bool { asked++; return false }}, 800, 3)
+		asked = 0
+		reply, _ := executeWords(s, test.args)
+		if strings.HasPrefix(string(reply), "-"+resp.ErrNoMemoryForRead) != test.isRefused || asked == 0 {
+			t.Errorf("%q asks %d times for room: %.100q", test.args, asked, reply)
 		}
 	}
 }

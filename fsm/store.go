@@ -15,7 +15,7 @@ import (
 	"redoubt/resp"
 )
 
-// Config must be the same on every node, except for HighestLevel, Values and Budget: replies depend on it.
+// Config must be the same on every node, except for HighestLevel, Values, Budget and MakeRoom: replies depend on it.
 type Config struct {
 	Databases    int    // numbered from 0; 0 means DefaultDatabases
 	MaxBulkBytes int    // longest string value (proto-max-bulk-len); 0 means DefaultMaxBulkBytes
@@ -23,6 +23,9 @@ type Config struct {
 	ClusterID    string // only for History
 	Values       Values // optional: takes the values that do not fit into the Budget
 	Budget       Budget
+	// MakeRoom is called before a command allocates much memory at once. If that does not fit, a read gets an error,
+	// and a write goes on. Views call it too. Optional.
+	MakeRoom func(bytes int) (fits bool)
 }
 
 // Redis's defaults.
@@ -66,7 +69,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	s := &Store{config: c}
 	s.executor = executor{
 		state: st, handlers: handlerByNumber,
-		maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
+		makeRoom: c.MakeRoom, maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
 		observer: &observer{state: &s.state, readScripts: readScripts}, readQueued: s.readInTransaction,
 	}
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
@@ -268,13 +271,13 @@ func (s *Store) endEntry(entry []byte) {
 	s.endReports()
 	if bigbytes.IsLong(entry) { // the memory that entries reuse would keep it, perhaps for long
 		s.entry, s.call, s.block, s.prefetcher = entryReader{}, call{}, [blockCommands]Command{}, keyspace.Prefetcher{}
-		s.observer.effect = nil
+		s.observer.effect, s.prefetchReader = nil, entryReader{}
 	}
 }
 
 func (s *Store) resetReads() {
 	s.reads = s.newMeter()
-	s.reads.freeBytes, s.reads.isLocal = minSpareBytes, true
+	s.reads.freeBytes, s.reads.isLocal = s.settings.leastSpareBytes(), true
 }
 
 // read calls execute, which appends the reply of c to dst. The work and the reply concern only
@@ -423,7 +426,8 @@ const MaxReadSteps = 10_000
 
 // ReadLimits are the limits of ReadPart.
 type ReadLimits struct {
-	// Steps is the limit of an attempt. If the commands need more, all of them are Postponed. With
+	// Steps is the limit of an attempt. If the commands need more, all of them are Postponed. So they are if
+	// they allocate a sixteenth of the least heap at once: several attempts may run at the same time. With
 	// AllSteps, each command has the limit of the cluster, and gets an error beyond it.
 	Steps int64
 	// ReplyBytes: longer replies omit strings. 0 means MaxReplyBytes, which is also the highest value.
@@ -508,6 +512,7 @@ func (s *Store) limitReads(limits ReadLimits) {
 	s.reads.replyBytes, s.reads.repliesAreFree = math.MaxInt64/2, limits.RepliesAreFree
 	if limits.Steps != AllSteps {
 		s.reads.steps = limits.Steps
+		s.reads.maxAttemptBytes = s.maxAttemptBytes()
 	}
 }
 

@@ -36,9 +36,10 @@ type Program struct {
 
 	Reload <-chan os.Signal    // optional: asks the node to read its certificates again
 	Turned func(now time.Time) // optional, see replica.Config
-	// NeededHeap is optional, see replica.Config. It is for a process that has only this node.
-	NeededHeap func() (bytes int64, gc uint64)
-	Pprof      http.Handler // optional: serves /debug/pprof/
+	// NeededHeap and CollectHeap are optional, see replica.Config. They are for a process that has only this node.
+	NeededHeap  func() (bytes int64, gc uint64)
+	CollectHeap func(bytes int64) (lackingBytes int64)
+	Pprof       http.Handler // optional: serves /debug/pprof/
 	// SpillsAll is for tests, see replica.Config.
 	SpillsAll bool
 	// Started is optional. A single node calls it when it is ready, and any other when it has loaded its data.
@@ -239,7 +240,8 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 
 		SnapshotBytes: int(c.SnapshotBytes), SnapshotInterval: c.SnapshotInterval,
 		MinFreeBytes: uint64(c.MinFreeBytes), NoSync: !c.Fsync, NoBallast: n.noBallast,
-		Store: fsm.Config{Databases: c.Databases}, HeapBytes: c.HeapBytes, NeededHeap: n.program.NeededHeap,
+		Store:     fsm.Config{Databases: c.Databases},
+		HeapBytes: c.HeapBytes, NeededHeap: n.program.NeededHeap, CollectHeap: n.program.CollectHeap,
 		MaxMemoryBytes: c.MaxMemoryBelowLevel4(), MaxDataBytes: c.MaxMemoryBytes, SpillsAll: n.program.SpillsAll,
 
 		Listener: n.server, Latency: n.server.NoteLatency, NewLeader: n.server.NewLeader,

@@ -23,6 +23,7 @@ func (n *Node) newApplier(rec *wal.Recovered, store *fsm.Store) *machine.Applier
 			n.recordMemory(a.MemoryBytes, a.MemoryIsFull)
 			n.recordViews(a.HoldsViews)
 			n.hasColdValues.Store(a.HasColdValues)
+			n.leastHeapBytes.Store(2 * a.MaxPinnedBytes)
 			n.post(n.appliedEvents.of(appliedEvent(a)))
 		},
 		Answered: func(b *machine.Batch) {
@@ -139,7 +140,9 @@ func (n *Node) applyRound() {
 	n.applier.UpMs = began.Sub(n.began).Milliseconds()
 	n.roundBegan.Store(max(1, began.Sub(n.began).Microseconds()))
 	defer n.roundBegan.Store(0)
-	if err := n.applier.Round(n.applies.take()); err != nil {
+	items := n.applies.take()
+	n.makeRoomForValues(items)
+	if err := n.applier.Round(items); err != nil {
 		if !errors.Is(err, machine.ErrInterrupted) {
 			n.fence(err)
 		}

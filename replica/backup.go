@@ -26,7 +26,7 @@ func (n *Node) Committed(after, upTo uint64) ([]raft.Entry, error) {
 		// committed.
 		return nil, ErrCut
 	}
-	entries, err := n.wal.Entries(after)
+	entries, err := n.wal.EntriesIn(after, n.allocateEntries)
 	if err != nil {
 		return nil, err
 	}

@@ -94,6 +94,7 @@ func (n *Node) peerConfig() peer.Config {
 		Service:       c.PeerService,
 		Passwords:     c.Passwords,
 		RecoveredFrom: recoveredFrom,
+		Allocate:      n.allocateMessage,
 		Handler: peer.Handler{
 			Message:  func(m peer.Message) { n.post(n.messageEvents.of(messageEvent(m))) },
 			LinkDown: func(id raft.NodeID) { n.post(linkDownEvent(id)) },

@@ -157,6 +157,28 @@ func (h *Handle) IsShortOfMemory() bool {
 	return n != nil && n.IsShortOfMemory()
 }
 
+// MakeRoom is Node.MakeRoom.
+func (h *Handle) MakeRoom(bytes int) (fits bool) {
+	n := h.node.Load()
+	return n == nil || n.MakeRoom(bytes)
+}
+
+// Allocate is Node.Allocate.
+func (h *Handle) Allocate(bytes int) []byte {
+	if n := h.node.Load(); n != nil {
+		return n.Allocate(bytes)
+	}
+	return make([]byte, bytes)
+}
+
+// LeastHeapBytes is Node.LeastHeapBytes.
+func (h *Handle) LeastHeapBytes() int64 {
+	if n := h.node.Load(); n != nil {
+		return n.LeastHeapBytes()
+	}
+	return 0
+}
+
 // ReadSnapshot reads a new snapshot, see Node.ReadSnapshot.
 func (h *Handle) ReadSnapshot(ctx context.Context, read func(StateHead, io.Reader)) error {
 	if n := h.node.Load(); n != nil {

@@ -66,6 +66,8 @@ type Config struct {
 	HeapBytes      int64 // the memory of the process; 0 = no limit, and no value leaves it
 	// NeededHeap returns the memory that the newest collection of garbage has left in use, and its number.
 	NeededHeap func() (bytes int64, gc uint64)
+	// CollectHeap collects garbage if so many more bytes do not fit into the heap. It returns how many still do not.
+	CollectHeap func(bytes int64) (lackingBytes int64)
 	// SpillsAll is for tests: nearly all values are on the disk, in small files behind a small cache.
 	SpillsAll bool
 
@@ -119,18 +121,19 @@ type Node struct {
 	log     *slog.Logger
 	metrics *metrics.Metrics
 
-	turns     sync.Mutex       // held during a turn, see turn.go
-	machine   *machine.Machine // used only in a turn
-	wal       *wal.Log         // used by the logger
-	inbox     *queue[event]
-	writes    *queue[raft.Write]
-	applies   *queue[machine.ApplyItem]
-	transport *peer.Transport
-	applying  sync.Mutex       // held during a round of the applier, see apply_loop.go
-	applier   *machine.Applier // used only in such a round
-	fanout    fanout           // used by the applier
-	waiters   []waiter         // used only in a turn
-	dropped   chan struct{}    // closed to cancel the running snapshot; used by the applier
+	turns       sync.Mutex       // held during a turn, see turn.go
+	machine     *machine.Machine // used only in a turn
+	allocations allocations      // see heap.go
+	wal         *wal.Log         // used by the logger
+	inbox       *queue[event]
+	writes      *queue[raft.Write]
+	applies     *queue[machine.ApplyItem]
+	transport   *peer.Transport
+	applying    sync.Mutex       // held during a round of the applier, see apply_loop.go
+	applier     *machine.Applier // used only in such a round
+	fanout      fanout           // used by the applier
+	waiters     []waiter         // used only in a turn
+	dropped     chan struct{}    // closed to cancel the running snapshot; used by the applier
 
 	messageEvents pool[messageEvent]
 	wroteEvents   pool[wroteEvent]
@@ -172,6 +175,7 @@ type Node struct {
 	recent           atomic.Pointer[Status]
 	memory           atomic.Int64
 	memoryPeak       atomic.Int64
+	leastHeapBytes   atomic.Int64
 	restrictsClients atomic.Bool // a client without a password may not do everything
 	showsFailure     atomic.Bool // see commandFailed
 	memoryIsFull     atomic.Bool

@@ -45,6 +45,7 @@ func (c *Config) openValues() (err error) {
 		return err
 	}
 	c.valuesDue, c.Store.Values = due, c.values.Values()
+	c.Store.MakeRoom = c.makeRoom
 	return nil
 }
 

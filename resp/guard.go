@@ -16,6 +16,9 @@ import (
 //
 // Only one goroutine may use it, but any goroutine may call BytesRead.
 type Guard struct {
+	// Allocate returns the memory for a buffer above maxIdleBytes, like make. It may block, and may be nil.
+	Allocate func(bytes int) []byte
+
 	src    io.Reader
 	limits Limits
 
@@ -141,12 +144,19 @@ func (g *Guard) resize() {
 	default:
 		return
 	}
-	block := make([]byte, padding+size)
+	block := g.allocate(padding + size)
 	bigbytes.Copy(block[padding:], g.buf[:g.end])
 	g.buf, g.block = block[padding:], nil
 	if padding > 0 {
 		g.block = block
 	}
+}
+
+func (g *Guard) allocate(bytes int) []byte {
+	if bytes > maxIdleBytes && g.Allocate != nil {
+		return g.Allocate(bytes)
+	}
+	return make([]byte, bytes)
 }
 
 // grown returns the next size of a full buffer. It grows by at least half, except for the first step

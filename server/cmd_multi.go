@@ -177,6 +177,7 @@ func (c *conn) exec(cmd *servedCommand) {
 			return
 		}
 	}
+	c.makeRoom(t.argBytes)
 	c.batch.Long = cmp.Or(t.long, c.batch.Long)
 	c.add(cmd, fsm.Command{Proto: c.proto, Exec: &fsm.Exec{Watches: w.keys, Commands: c.transactionCommands(t)}})
 	if t.sessions && c.execute() {

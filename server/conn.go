@@ -53,6 +53,9 @@ type shared struct {
 
 	followsPauses atomic.Bool // each change of the pause wakes it, see cmd_pause.go
 
+	// awaitsLongEntry: the node executes a long request. To close the connection would free nothing.
+	awaitsLongEntry atomic.Bool
+
 	revoked atomic.Bool // see expel
 	bcast   atomic.Bool // it uses CLIENT TRACKING with BCAST
 
@@ -69,6 +72,7 @@ func newConn(s *Server, socket netpoll.Conn) *conn {
 	c.batch.Wake, c.batch.IsAbandoned = c.wake, c.isDead
 	c.buffers, c.outbox = c.newBuffers(), newOutbox(c)
 	c.guard = resp.NewGuard(requests{c}, resp.UnauthenticatedLimits())
+	c.guard.Allocate = c.allocate
 	c.reader = resp.NewReader(c.guard)
 	c.reader.UsePool(&s.requests)
 	if c.tlsConn() == nil && !s.NeedsPassword() {
@@ -86,7 +90,7 @@ func (c *conn) newBuffers() *Buffers {
 		c.kill()
 		c.outbox.close() // at once, or further clients would be closed for its memory
 	})
-	b.spared = func() bool { return c.loadView().NoEvict }
+	b.spared = func() bool { return c.loadView().NoEvict || c.awaitsLongEntry.Load() }
 	return b
 }
 
@@ -149,6 +153,7 @@ const discardFor = 50 * time.Millisecond
 func (c *conn) close() {
 	c.enter(ended)
 	c.endWriting() // after a panic
+	c.endLongRequest()
 	c.publishPhase()
 	c.endTracking()
 	c.unsubscribeAll()

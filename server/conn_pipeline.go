@@ -62,6 +62,9 @@ func (c *conn) beginPipeline() {
 	c.useCertificate()
 	c.long = c.reader.TakeLong()
 	c.batch.Long = c.long
+	if c.long == nil {
+		c.makeRoom(c.reader.PipelineBytes())
+	}
 	c.startClock()
 	if c.tracker != nil {
 		c.server.tracking.CatchUp() // earlier invalidations come before the replies
@@ -94,6 +97,9 @@ func (c *conn) endPipeline(last [][]byte) {
 	c.write()
 	c.reserved.Idle()
 	c.beginIdle()
+	if c.multi == nil {
+		c.endLongRequest()
+	}
 }
 
 // flush executes the batch and queues its replies.
@@ -177,6 +183,11 @@ func (c *conn) execute() bool {
 	}
 	b := c.batch
 	b.MaxReplyBytes, b.Stopwatch, b.Reads = c.maxOutput, c.timed(), c.consistency()
+	if c.longRequest.hasBegun && c.multi == nil {
+		c.keepPermit()
+		c.awaitsLongEntry.Store(true)
+		defer c.awaitsLongEntry.Store(false)
+	}
 	if c.server.node.Execute(b) != nil {
 		c.failBatch()
 		return false

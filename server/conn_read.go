@@ -20,8 +20,9 @@ import (
 type input struct {
 	guard         *resp.Guard
 	reader        *resp.Reader
-	framed        *values // the limits that the guard uses; nil = those before AUTH
-	answeredBytes int64   // bytes of all earlier pipelines
+	framed        *values     // the limits that the guard uses; nil = those before AUTH
+	answeredBytes int64       // bytes of all earlier pipelines
+	longRequest   longRequest // conn_long.go
 }
 
 // readPipeline waits for commands. It returns none after it has given the buffers back, so that the connection can
@@ -124,6 +125,7 @@ func (r requests) Read(p []byte) (int, error) {
 	if c.phase.waits() {
 		return c.read(p, c.until) // park handles the errors
 	}
+	c.awaitPermit()
 	for !c.server.isClosing() && !c.isRevoked() {
 		until := c.readDeadline()
 		n, err := c.read(p, until)

@@ -43,6 +43,9 @@ type Node interface {
 	ReadSnapshot(ctx context.Context, read func(replica.StateHead, io.Reader)) error
 	HasLargeState() bool
 	IsShortOfMemory() bool
+	MakeRoom(bytes int) (fits bool)
+	Allocate(bytes int) []byte
+	LeastHeapBytes() int64
 	ChangeMembers(context.Context, raft.MemberChange) error
 	TransferTo(ctx context.Context, to raft.NodeID) error
 	AwaitAcked(ctx context.Context, index uint64, others int) int
@@ -99,6 +102,9 @@ type Server struct {
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
+	permits    chan struct{} // has an element while a long request has the permit, see conn_long.go
+	permitTime time.Duration
+
 	slots       slots
 	throttle    *loginThrottle
 	warnings    sync.Map // text → *rateLimitedWarning
@@ -138,6 +144,7 @@ func New(c Config) *Server {
 		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now,
 		started:   time.Now(),
 		stallTime: netpoll.StallTime,
+		permits:   make(chan struct{}, 1), permitTime: permitTime,
 		ended:     make(chan struct{}),
 		runID:     newRunID(),
 		throttle:  newLoginThrottle(),

@@ -17,12 +17,17 @@ import (
 //
 // Errors are *CorruptError and those of the file system.
 func (l *Log) Entries(after uint64) ([]raft.Entry, error) {
+	return l.EntriesIn(after, func(bytes int) []byte { return make([]byte, bytes) })
+}
+
+// EntriesIn is Entries for a caller that provides the memory. allocate may block.
+func (l *Log) EntriesIn(after uint64, allocate func(bytes int) []byte) ([]raft.Entry, error) {
 	for {
 		s, last := l.index.find(after + 1)
 		if last <= after {
 			return nil, nil
 		}
-		entries, err := l.readSpan(s, after+1, last)
+		entries, err := l.readSpan(s, after+1, last, allocate(int(s.to-s.from)))
 		if now, _ := l.index.find(after + 1); err != nil && now.segment != s.segment {
 			continue // the segment was removed in the meantime
 		}
@@ -30,10 +35,9 @@ func (l *Log) Entries(after uint64) ([]raft.Entry, error) {
 	}
 }
 
-// readSpan returns the entries from first to last, which are in s.
-func (l *Log) readSpan(s span, first, last uint64) ([]raft.Entry, error) {
+// readSpan returns the entries from first to last, which are in s. It reads s into data.
+func (l *Log) readSpan(s span, first, last uint64, data []byte) ([]raft.Entry, error) {
 	path := l.dir.path(segmentsName, segment{first: s.segment}.name())
-	data := make([]byte, s.to-s.from)
 	switch err := readAt(l.dir.FS, path, data, s.from); {
 	case errors.Is(err, fs.ErrNotExist) || errors.Is(err, io.EOF):
 		return nil, corrupt(path, s.from, "%v", err)

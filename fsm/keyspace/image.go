@@ -56,10 +56,11 @@ type Image struct {
 	omitted []Address
 }
 
-// task is something to write: bytes, cold bytes or a tree.
+// task is something to write: bytes, cold bytes, a large value or a tree.
 type task struct {
 	bytes []byte
 	cold  Address
+	large *large // its blocks get their tasks late, because a leaf may have gigabytes of them
 	tree  *child
 	items bool // the tree is a collection
 }
@@ -104,6 +105,10 @@ func (m *Image) Next(dst []byte, maxBytes int) (piece []byte, last bool, err err
 			continue
 		}
 		p := &m.todo[len(m.todo)-1]
+		if p.large != nil {
+			m.openLarge()
+			continue
+		}
 		if p.tree != nil {
 			if err := m.open(); err != nil {
 				return dst, false, err
@@ -181,6 +186,14 @@ func (m *Image) open() error {
 	return nil
 }
 
+// openLarge replaces the large value on top of todo by its parts.
+func (m *Image) openLarge() {
+	big := m.pop().large
+	first := len(m.todo)
+	m.large(big)
+	slices.Reverse(m.todo[first:])
+}
+
 // count adds the records of a leaf to m.found. The digest of a stub cannot be checked without its value, so the place
 // checks its key.
 func (m *Image) count(l *leaf, items bool) error {
@@ -208,7 +221,7 @@ func (m *Image) page(l *leaf) {
 		m.add(binary.AppendUvarint(nil, uint64(len(packed.larges())))...)
 	}
 	for i := range packed.larges() {
-		m.large(&packed.larges()[i])
+		m.todo = append(m.todo, task{large: &packed.larges()[i]})
 	}
 	for i := range p.count() {
 		if b := p.record(i); isStub(b) || l.isCold() {

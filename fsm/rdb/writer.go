@@ -21,6 +21,9 @@ type Writer struct {
 	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
 }
 
+// Grow reserves memory for n more bytes.
+func (w *Writer) Grow(n int) { w.b = bigbytes.Grow(w.b, n) }
+
 // String writes a string value of n bytes, which come in pieces.
 func (w *Writer) String(n int, pieces iter.Seq[[]byte]) {
 	w.form(formString)

@@ -2,6 +2,7 @@ package heap
 
 import (
 	"math"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 )
@@ -21,13 +22,14 @@ func Live() (bytes int64, gc uint64) {
 	return int64(samples[0].Value.Uint64()), samples[1].Value.Uint64()
 }
 
+const classes = "/memory/classes/"
+
 // Needed is Live plus all that counts against the limit and that no collection frees: gaps between objects, stacks and
 // the tables of the runtime.
 func Needed() (bytes int64, gc uint64) {
-	const prefix = "/memory/classes/"
 	samples := [...]metrics.Sample{
-		{Name: prefix + "total:bytes"},
-		{Name: prefix + "heap/objects:bytes"}, {Name: prefix + "heap/free:bytes"}, {Name: prefix + "heap/released:bytes"},
+		{Name: classes + "total:bytes"},
+		{Name: classes + "heap/objects:bytes"}, {Name: classes + "heap/free:bytes"}, {Name: classes + "heap/released:bytes"},
 	}
 	metrics.Read(samples[:])
 	bytes, gc = Live()
@@ -36,4 +38,24 @@ func Needed() (bytes int64, gc uint64) {
 		bytes -= int64(s.Value.Uint64())
 	}
 	return bytes, gc
+}
+
+// Collect collects the garbage if so many more bytes would pass the limit. It returns how many of them would still
+// pass it. The runtime does that only after an allocation, which is too late for a long one.
+func Collect(bytes int64) (lackingBytes int64) {
+	if lacking(bytes) == 0 {
+		return 0
+	}
+	runtime.GC()
+	return lacking(bytes)
+}
+
+func lacking(bytes int64) int64 {
+	samples := [...]metrics.Sample{
+		{Name: "/gc/gomemlimit:bytes"},
+		{Name: classes + "total:bytes"}, {Name: classes + "heap/free:bytes"}, {Name: classes + "heap/released:bytes"},
+	}
+	metrics.Read(samples[:])
+	usedBytes := samples[1].Value.Uint64() - samples[2].Value.Uint64() - samples[3].Value.Uint64()
+	return max(0, int64(usedBytes)+bytes-int64(samples[0].Value.Uint64()))
 }

@@ -142,6 +142,9 @@ type EntryCopy struct {
 // Run makes the copy. It follows the head of a piece, if there is one.
 func (c *EntryCopy) Run() { c.to = bigbytes.Append(c.to, c.from) }
 
+// Bytes returns the length of the copy.
+func (c *EntryCopy) Bytes() int { return len(c.to) + len(c.from) }
+
 // Copied reports that Run has returned.
 func (m *Machine) Copied(c *EntryCopy) { c.isDone = true }
 

@@ -160,6 +160,10 @@ func (m *Machine) Submit(b *Batch) {
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 		return
 	}
+	if !m.memory.takesEntry(len(b.entry)) {
+		b.Fail(resp.ErrTooLongForNodes)
+		return
+	}
 	if len(b.entry) > m.limits.LongEntryBytes {
 		m.submitLong(b)
 		return

@@ -41,6 +41,15 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.hasColdValues, l.isFull = a.HasColdValues, a.MemoryIsFull
 }
 
+// minEntryBytes is the length of an entry that every node takes.
+const minEntryBytes = 8 << 20
+
+// takesEntry reports whether all members have the memory for an entry. A node may hold five copies of it at once.
+// So it may have an eighth of the heap, of which the pinned data may take half.
+func (l *memoryLimits) takesEntry(bytes int) bool {
+	return l.pinned.inForce == 0 || uint64(bytes) <= max(l.pinned.inForce/4, minEntryBytes)
+}
+
 // tooSmall reports whether a member's limit would lower the cluster's limit to less than the data
 // and an eighth. Then all nodes would evict keys or refuse writes because of this member.
 // A single node needs no such margin: it starts with a full cache after an import, and must get its limit.

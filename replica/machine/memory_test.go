@@ -1,11 +1,13 @@
 package machine
 
 import (
+	"strings"
 	"testing"
 
 	"redoubt/fsm"
 	"redoubt/raft"
 	"redoubt/replica/peer"
+	"redoubt/resp"
 )
 
 // The leader writes the lowest limit of all members into the log. While it has not heard from a
@@ -75,5 +77,27 @@ func TestSmallLeaderKeepsTheLimit(t *testing.T) {
 	m.tickMemory()
 	if m.stamp.index != 0 || !m.Problems().Has(problemMemory) {
 		t.Errorf("wrote entry %d and shows %v, want no entry and a problem", m.stamp.index, m.Problems())
+	}
+}
+
+func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
+	const mb = 1 << 20
+	for _, test := range []struct {
+		maxPinnedBytes uint64
+		valueBytes     int
+		isRefused      bool
+	}{
+		{0, 11 * mb, false},
+		{40 * mb, 9 * mb, false},
+		{40 * mb, 10 * mb, true},
+		{1 * mb, 7 * mb, false},
+	} {
+		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+		m.memory.pinned.inForce = test.maxPinnedBytes
+		b := batchOf("SET k " + strings.Repeat("v", test.valueBytes))
+		m.Submit(b)
+		if isRefused := b.Answered() && b.refused == resp.ErrTooLongForNodes; isRefused != test.isRefused {
+			t.Errorf("%+v: %q", test, b.Reply)
+		}
 	}
 }

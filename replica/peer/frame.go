@@ -24,10 +24,15 @@ var errProtocol = errors.New("protocol error")
 
 // frameReader reads the RESP commands of a peer. It accepts only arrays of bulk strings with
 // numbers in their shortest form. Anything else ends the connection.
-type frameReader struct{ r *bufio.Reader }
+type frameReader struct {
+	r        *bufio.Reader
+	allocate func(bytes int) []byte // see Config.Allocate
+}
+
+func allocate(bytes int) []byte { return make([]byte, bytes) }
 
 func newFrameReader(r io.Reader, bufferBytes int) frameReader {
-	return frameReader{bufio.NewReaderSize(r, bufferBytes)}
+	return frameReader{bufio.NewReaderSize(r, bufferBytes), allocate}
 }
 
 // number reads "<kind>N\r\n" with 0 ≤ N ≤ limit.
@@ -84,12 +89,12 @@ func (f frameReader) bulkInto(buf []byte, maxBytes int) ([]byte, error) {
 	}
 	n := int(size)
 	if cap(buf) < n {
-		buf = make([]byte, 0, bigbytes.NextCapacity(n, eagerBytes, growth))
+		buf = f.allocate(bigbytes.NextCapacity(n, eagerBytes, growth))
 	}
 	buf = buf[:0]
 	for len(buf) < n {
 		if len(buf) == cap(buf) {
-			grown := make([]byte, len(buf), bigbytes.NextCapacity(n, growth*len(buf), growth))
+			grown := f.allocate(bigbytes.NextCapacity(n, growth*len(buf), growth))[:len(buf)]
 			bigbytes.Copy(grown, buf)
 			buf = grown
 		}

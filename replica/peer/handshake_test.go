@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bufio"
 	"errors"
 	"fmt"
 	"io"
@@ -306,7 +305,7 @@ func TestGarbageDoesNotAffectOthers(t *testing.T) {
 	conn := rawDial(t, n2.addr)
 	h := testHello()
 	conn.Write(h.append(nil))
-	c, err := readChallenge(frameReader{bufio.NewReader(conn)})
+	c, err := readChallenge(newFrameReader(conn, helloBufferBytes))
 	if err != nil {
 		t.Fatal(err)
 	}

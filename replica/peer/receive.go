@@ -93,6 +93,7 @@ func (t *Transport) serveInbound(conn net.Conn, proven func()) {
 	}
 	in := t.register(h, k)
 	k.reader = newFrameReader(conn, readBufferBytes)
+	k.reader.allocate = t.config.Allocate
 	if h.lane == laneSnap {
 		err = t.receiveSnapshot(in)
 	} else {

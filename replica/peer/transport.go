@@ -82,7 +82,9 @@ type Config struct {
 	Elsewhere map[raft.NodeID]string
 	// Service is an address that leads to any member. It is the last route to each of them. Optional.
 	Service string
-	Log     *slog.Logger
+	// Allocate returns the memory for a message, like make. It may block. Optional.
+	Allocate func(bytes int) []byte
+	Log      *slog.Logger
 
 	QueueMessages    int           // per peer and lane; default 4096
 	QueueBytes       int           // per peer and lane; default 64 MB. An empty queue accepts one larger message.
@@ -103,6 +105,9 @@ func (c Config) withDefaults() Config {
 	c.SnapshotTimeout = cmp.Or(c.SnapshotTimeout, 30*time.Second)
 	if len(c.Secrets) == 0 {
 		c.Secrets = []string{""}
+	}
+	if c.Allocate == nil {
+		c.Allocate = allocate
 	}
 	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c

@@ -16,6 +16,7 @@ type Machine struct {
 	instructions int64 // that may be executed until the next poll
 	reserve      int64 // the rest of the limit
 	poll         func()
+	makeRoom     func(bytes int) bool
 	surcharges   bool
 	barePcall    bool
 	memory       memory
@@ -36,6 +37,8 @@ type Limits struct {
 	BarePcall    bool // pcall and xpcall without arguments behave as in Redis
 	// Poll is called every few milliseconds, and may panic. It may be nil.
 	Poll func()
+	// MakeRoom is called before a long allocation. The run goes on whatever it returns. It may be nil.
+	MakeRoom func(bytes int) (fits bool)
 }
 
 // Phase is the phase in which an object is created. tostring shows the numbers of objects.
@@ -65,6 +68,7 @@ func New() *Machine {
 func (m *Machine) Start(phase Phase, limits Limits) {
 	m.instructions = min(limits.Instructions, pollInstructions)
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
+	m.makeRoom = limits.MakeRoom
 	m.barePcall = limits.BarePcall
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
 	m.lastID = uint64(phase) << 32

@@ -35,7 +35,13 @@ func (m *Machine) Alloc(n int) {
 	if u.fresh > u.trigger {
 		m.countMemory(int64(n))
 	}
+	if n >= longBytes && m.makeRoom != nil {
+		m.makeRoom(n)
+	}
 }
+
+// longBytes is the least allocation for Limits.MakeRoom.
+const longBytes = 1 << 20
 
 // MemoryBytes estimates the memory that the run uses, including recent garbage.
 func (m *Machine) MemoryBytes() int64 { return m.memory.limit - m.memory.trigger + m.memory.fresh }

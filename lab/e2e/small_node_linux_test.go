@@ -1,0 +1,183 @@
+package e2e
+
+import (
+	"debug/buildinfo"
+	"fmt"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+
+	"redoubt/internal/await"
+	"redoubt/lab/cluster"
+	"redoubt/resp"
+)
+
+// inCgroups gives each node a control group with this many megabytes; 0: none. The kernel kills a node that needs more.
+func (c *testCluster) inCgroups(megabytes ...int64) {
+	c.t.Helper()
+	built, err := buildinfo.ReadFile(program)
+	check(c.t, err)
+	if slices.Contains(built.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		c.t.Skip("the race detector takes memory outside the heap")
+	}
+	for i, n := range c.nodes {
+		if megabytes[i] == 0 {
+			continue
+		}
+		group, err := cluster.NewCgroup(megabytes[i] << 20)
+		if err != nil {
+			c.t.Skip(err)
+		}
+		n.Cgroup = group
+		c.t.Cleanup(func() {
+			n.Kill()
+			check(c.t, group.Remove())
+		})
+	}
+}
+
+// longWriter sends long commands. The node may refuse them, or close the connection.
+type longWriter struct {
+	name, addr string
+	value      string
+	confirmed  map[string]int // the length of the value of each key
+}
+
+func (w *longWriter) run(rounds int) {
+	w.confirmed = map[string]int{}
+	for round := range rounds {
+		key := fmt.Sprint(w.name, "-", round)
+		half := w.value[:len(w.value)/2]
+		if w.send([]string{"SET", key, w.value}) {
+			w.confirmed[key] = len(w.value)
+		}
+		if w.send([]string{"MULTI"}, []string{"SET", key + "a", half}, []string{"SET", key + "b", half}, []string{"EXEC"}) {
+			w.confirmed[key+"a"], w.confirmed[key+"b"] = len(half), len(half)
+		}
+		if w.send([]string{"MSET", key + "c", half, key + "d", half}) {
+			w.confirmed[key+"c"], w.confirmed[key+"d"] = len(half), len(half)
+		}
+		w.send([]string{"GET", key})
+	}
+}
+
+// send reports whether all commands have succeeded.
+func (w *longWriter) send(commands ...[]string) bool {
+	c, err := resp.Dial(w.addr, await.Patience)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	for _, args := range commands {
+		if _, err := c.Call(args...); err != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// However many long commands arrive, the kernel never has to kill a node.
+func TestLongCommandsFitIntoLittleMemory(t *testing.T) {
+	for i, test := range []struct {
+		nodesMB          []int64
+		clients, valueMB int
+	}{
+		{[]int64{128}, 5, 14},
+		{[]int64{128, 128, 128}, 3, 10},
+		{[]int64{256}, 30, 3},
+		{[]int64{256}, 3, 28},
+		{[]int64{512}, 4, 30},
+		{[]int64{0, 0, 128}, 6, 14},
+	} {
+		if testing.Short() && i >= 2 {
+			break
+		}
+		t.Run(fmt.Sprintf("%v MB, %d clients, %d MB", test.nodesMB, test.clients, test.valueMB), func(t *testing.T) {
+			c := newCluster(t, len(test.nodesMB))
+			c.inCgroups(test.nodesMB...)
+			c.startAtHighestLevel(c.nodes...)
+			value := strings.Repeat("0123456789abcdef", test.valueMB<<20/16)
+			writers := make([]longWriter, test.clients)
+			var running sync.WaitGroup
+			for i := range writers {
+				writers[i] = longWriter{name: fmt.Sprint("w", i), addr: c.nodes[i%len(c.nodes)].Addr, value: value}
+				running.Go(func() { writers[i].run(3) })
+			}
+			running.Wait()
+			c.wantAllRunning()
+			c.awaitEqualState()
+			c.killAll()
+			c.startAll()
+			c.awaitEqualState()
+			reader, confirmed := dialRedis(t, c.nodes[len(c.nodes)-1].Addr), 0
+			for _, w := range writers {
+				for key, length := range w.confirmed {
+					confirmed++
+					if end := must(t, reader, "GETRANGE", key, strconv.Itoa(length-16), "-1"); end.Str != value[:16] {
+						t.Errorf("%s ends with %.100q", key, end.Str)
+					}
+				}
+			}
+			if all := 15 * test.clients; confirmed < all/2 {
+				t.Errorf("the nodes have confirmed only %d of %d keys", confirmed, all)
+			}
+		})
+	}
+}
+
+func (c *testCluster) wantAllRunning() {
+	c.t.Helper()
+	for _, n := range c.nodes {
+		if !n.Running() {
+			c.t.Fatalf("%s has ended: %v", n.ID, n.ProcessState())
+		}
+	}
+}
+
+// A short command may need much memory, too. It may be refused, or its client may be closed.
+func TestLongResultsFitIntoLittleMemory(t *testing.T) {
+	for _, megabytes := range []int64{128, 256} {
+		if testing.Short() && megabytes > 128 {
+			break
+		}
+		for _, command := range [][]string{
+			{"GET", "long"},
+			{"MGET", "short", "short", "short", "short", "short", "short", "short", "short"},
+			{"LRANGE", "list", "0", "-1"},
+			{"DUMP", "long"},
+			{"COPY", "long", "copy", "REPLACE"},
+			{"BITOP", "NOT", "copy", "long"},
+			{"GETEX", "long", "PERSIST"},
+			{"SORT", "list", "ALPHA", "STORE", "copy"},
+			{"EVAL", "return #redis.call('GET', KEYS[1])", "1", "long"},
+			{"EVAL", "local t = {} for i = 1, 1000 do t[i] = string.rep('x', 1e6) .. i end", "0"},
+			{"EVAL_RO", "return string.rep('x', 3e7)", "0"},
+		} {
+			t.Run(fmt.Sprintf("%d MB, %.30s", megabytes, strings.Join(command, " ")), func(t *testing.T) {
+				c := newCluster(t, 1)
+				c.inCgroups(megabytes)
+				c.startAtHighestLevel(c.nodes...)
+				client, part := dialRedis(t, c.nodes[0].Addr), strings.Repeat("x", 1<<20)
+				must(t, client, "SET", "short", strings.Repeat(part, int(megabytes/40)))
+				for range megabytes * 7 / 32 { // nearly a quarter of the heap
+					must(t, client, "APPEND", "long", part)
+					must(t, client, "RPUSH", "list", part)
+				}
+				var running sync.WaitGroup
+				for range 4 {
+					w := longWriter{addr: c.nodes[0].Addr}
+					running.Go(func() {
+						w.send(command)
+						w.send(command)
+					})
+				}
+				running.Wait()
+				c.wantAllRunning()
+				must(t, client, "DEL", "long")
+			})
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"time"
+	"weak"
+
+	"redoubt/fsm"
+	"redoubt/replica/machine"
+)
+
+// A long command exists in several copies: in the buffer of its client, in its entry, in messages, and as values. Each
+// copy is one allocation, which may be larger than the margin between the heap and the memory of a small node. These
+// rules keep the kernel from killing such a node:
+//
+//   - No entry is longer than an eighth of the least heap of all members, see Machine.Submit.
+//   - Clients with long requests wait for each other when memory is short, see package server.
+//   - Before each copy, the node frees garbage and cached values (MakeRoom).
+//   - A long request, message or entry of the log files waits until earlier ones have left room (allocate).
+
+const (
+	// MinRoomBytes is the shortest allocation that needs preparation.
+	MinRoomBytes = 2 << 20
+	// The heap may pass its limit by 1/overdraftDivisor. That is less than half of its margin.
+	overdraftDivisor = 25
+	// maxRoomWait is less than the time after which the sender closes a link that takes no data.
+	maxRoomWait = 2 * time.Second
+)
+
+// MakeRoom prepares the heap for an allocation, and reports whether that fits. It may take as long as two
+// collections of garbage.
+func (n *Node) MakeRoom(bytes int) (fits bool) { return n.config.makeRoom(bytes) }
+
+func (c *Config) makeRoom(bytes int) (fits bool) {
+	if bytes < MinRoomBytes || c.CollectHeap == nil {
+		return true
+	}
+	lackingBytes := c.CollectHeap(int64(bytes))
+	if cachedBytes := c.values.Stats().CacheBytes; lackingBytes > 0 && cachedBytes > c.HeapBytes/minCacheDivisor {
+		c.values.SetCacheBytes(max(c.HeapBytes/minCacheDivisor, cachedBytes-lackingBytes))
+		lackingBytes = c.CollectHeap(int64(bytes))
+	}
+	return lackingBytes <= c.HeapBytes/overdraftDivisor
+}
+
+// purpose says what memory is for. A node needs the lower purposes to finish the work of the higher ones. The value is
+// also the number of further copies for which an allocation leaves room.
+type purpose int
+
+const (
+	forEntries purpose = 1 + iota // of the log files
+	forMessage                    // of another node
+	forRequest                    // of a client
+)
+
+// allocations has the long allocations.
+type allocations struct {
+	queues [forRequest + 1]sync.Mutex // held by the first one that waits, for each purpose
+
+	mu   sync.Mutex // held while one is made, or several would count on the same room
+	made []allocation
+}
+
+type allocation struct {
+	memory  weak.Pointer[byte]
+	bytes   int
+	purpose purpose
+}
+
+// Allocate returns memory for the request of a client. It may wait for room.
+func (n *Node) Allocate(bytes int) []byte { return n.allocate(bytes, forRequest) }
+
+func (n *Node) allocateMessage(bytes int) []byte { return n.allocate(bytes, forMessage) }
+func (n *Node) allocateEntries(bytes int) []byte { return n.allocate(bytes, forEntries) }
+
+// allocate waits while the heap is full and earlier allocations may still become free. It does not wait for ever: this
+// very message may be needed to commit the earlier entries.
+func (n *Node) allocate(bytes int, p purpose) []byte {
+	if bytes < MinRoomBytes {
+		return make([]byte, bytes)
+	}
+	n.allocations.queues[p].Lock()
+	defer n.allocations.queues[p].Unlock()
+	for began := time.Now(); ; {
+		mayWait := time.Since(began) < maxRoomWait && !isClosed(n.quit)
+		if b := n.tryAllocate(bytes, p, mayWait); b != nil {
+			return b
+		}
+		select {
+		case <-n.quit:
+		case <-time.After(fitInterval):
+		}
+	}
+}
+
+// tryAllocate returns nil if the caller must wait. A smaller allocation is no reason for that, because it may be the
+// caller's own buffer.
+func (n *Node) tryAllocate(bytes int, p purpose, mayWait bool) []byte {
+	a := &n.allocations
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	fits := n.MakeRoom(bytes + int(p)*bytes)
+	a.made = slices.DeleteFunc(a.made, func(earlier allocation) bool { return earlier.memory.Value() == nil })
+	if !fits && mayWait && a.bytesUpTo(p) > bytes/4*3 {
+		return nil
+	}
+	b := make([]byte, bytes)
+	a.made = append(a.made, allocation{weak.Make(&b[0]), bytes, p})
+	return b
+}
+
+// bytesUpTo returns the memory that can become free while an allocation for p waits.
+func (a *allocations) bytesUpTo(p purpose) (bytes int) {
+	for _, earlier := range a.made {
+		if earlier.purpose <= p {
+			bytes += earlier.bytes
+		}
+	}
+	return bytes
+}
+
+// makeRoomForValues prepares the heap for the copies that the applier makes of long entries.
+func (n *Node) makeRoomForValues(items []machine.ApplyItem) {
+	bytes := 0
+	for _, item := range items {
+		e, ok := item.(*machine.ApplyEntry)
+		if !ok {
+			continue
+		}
+		bytes += len(e.Entry.Data)
+		if p, isPiece := fsm.EntryPiece(e.Entry.Data); isPiece && (p.Offset == 0 || p.IsLast()) {
+			bytes += p.Total
+		}
+	}
+	n.MakeRoom(bytes)
+}
+
+// LeastHeapBytes returns the least heap of all members, or 0 if that is not known.
+func (n *Node) LeastHeapBytes() int64 { return n.leastHeapBytes.Load() }

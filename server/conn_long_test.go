@@ -1,0 +1,90 @@
+package server
+
+import (
+	"strings"
+	"sync"
+	"testing"
+
+	"redoubt/internal/await"
+	"redoubt/replica"
+	"redoubt/replica/machine"
+	"redoubt/server/config"
+	"redoubt/server/stats"
+)
+
+func withClientMemory(bytes int64) func(*config.Settings) {
+	return func(v *config.Settings) { v.ClientMemory = config.ClientMemory{Bytes: bytes} }
+}
+
+// Together, these requests are several times as long as the limit.
+func TestLongRequestsWaitForEachOther(t *testing.T) {
+	t.Parallel()
+	value := strings.Repeat("v", 6<<20)
+	transaction := [][]string{{"MULTI"}}
+	for range 600 {
+		transaction = append(transaction, []string{"SET", "k", value[:10<<10]})
+	}
+	for _, commands := range [][][]string{{{"SET", "k", value}}, append(transaction, []string{"EXEC"})} {
+		in, request := start(t, withClientMemory(24<<20)), pipelineOf(commands...)
+		in.permitTime = await.Patience
+		var running sync.WaitGroup
+		for range 10 {
+			w := dial(t, "tcp", in.addr)
+			running.Go(func() {
+				_, err := w.Write(request)
+				for i := 0; i < len(commands) && err == nil; i++ {
+					_, err = w.readReply(nil)
+				}
+				if err != nil {
+					t.Errorf("%s: %v", commands[0][0], err)
+				}
+			})
+		}
+		running.Wait()
+	}
+}
+
+func TestPermitOfASlowClientExpires(t *testing.T) {
+	t.Parallel()
+	in, request := start(t, withClientMemory(24<<20)), pipelineOf([]string{"SET", "k", strings.Repeat("v", 7<<20)})
+	slow := dial(t, "tcp", in.addr)
+	slow.exchange(t, request[:len(request)-1], 0)
+	awaitStats(t, in, "the request is in the buffer", func(st stats.Clients) bool { return st.ClientMemoryBytes >= 7<<20 })
+	await.Until(t, "the permit is free", func() bool { return len(in.permits) == 0 })
+	replies := dial(t, "tcp", in.addr).exchange(t, request, 1) + slow.exchange(t, request[len(request)-1:], 1)
+	if replies != "+OK\r\n+OK\r\n" {
+		t.Errorf("the replies are %q", replies)
+	}
+}
+
+// heldNode executes long writes only while its gate is open.
+type heldNode struct {
+	Node
+	gate chan struct{}
+}
+
+func (n heldNode) Execute(b *machine.Batch) error {
+	if b.Long != nil {
+		n.gate <- struct{}{}
+		n.gate <- struct{}{}
+	}
+	return n.Node.Execute(b)
+}
+
+// The node holds the memory of a write until it is executed. To close its client would only make the outcome unknown.
+func TestClientOfALongEntryIsNotClosed(t *testing.T) {
+	t.Parallel()
+	gate := make(chan struct{})
+	in := startNodes(t, 1, func(v *config.Settings) { withClientMemory(8 << 20)(v); v.EventLoops = 0 },
+		func(*replica.Config) {}, func(n Node) Node { return heldNode{n, gate} })[0]
+	writer, other := dial(t, "tcp", in.addr), dial(t, "tcp", in.addr)
+	other.do(t, "SETRANGE big 3000000 x")
+	writer.exchange(t, pipelineOf([]string{"SET", "k", strings.Repeat("v", 6<<20)}), 0)
+	<-gate
+	other.send(t, strings.Repeat("GET big\r\n", 10))
+	awaitStats(t, in, "a client is closed", func(st stats.Clients) bool { return st.EvictedClients > 0 })
+	<-gate
+	if got := writer.reply(t); got != "+OK\r\n" {
+		t.Errorf("the writer got %q", got)
+	}
+}
