@@ -105,7 +105,7 @@ func (n *Node) build(ctx context.Context) context.Context {
 	if c.ChangesRetention != (config.Retention{}) {
 		n.changes = changes.New(changes.Config{
 			Dir: filepath.Join(c.DataDir, "changes"), Retention: changes.Retention(c.ChangesRetention),
-			Log: log, Short: n.noteShortage,
+			Log: log, Short: n.noteShortage, HeapBytes: c.HeapBytes,
 		})
 	}
 	n.handle = replica.NewHandle(c.Self.ID)

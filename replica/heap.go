@@ -120,7 +120,8 @@ func (a *allocations) bytesUpTo(p purpose) (bytes int) {
 	return bytes
 }
 
-// makeRoomForValues prepares the heap for the copies that the applier makes of long entries.
+// makeRoomForValues prepares the heap for the copies that the applier makes of long entries: values, and changes for
+// the feed.
 func (n *Node) makeRoomForValues(items []machine.ApplyItem) {
 	bytes := 0
 	for _, item := range items {
@@ -132,6 +133,9 @@ func (n *Node) makeRoomForValues(items []machine.ApplyItem) {
 		if p, isPiece := fsm.EntryPiece(e.Entry.Data); isPiece && (p.Offset == 0 || p.IsLast()) {
 			bytes += p.Total
 		}
+	}
+	if n.config.Changes != nil {
+		bytes *= 2
 	}
 	n.MakeRoom(bytes)
 }

@@ -17,6 +17,7 @@ type Config struct {
 	Dir       string // used by the feed only
 	Retention Retention
 	Log       *slog.Logger
+	HeapBytes int64 // the memory of the node; 0: it has no limit
 	// Short is optional. The feed calls it before it waits for a descriptor, as wal.WithRetry does.
 	Short func(error)
 }
@@ -34,8 +35,8 @@ const (
 	// memory and copies all of it for each further frame.
 	segmentBytes, minSegmentBytes = 256 << 10, 64 << 10
 	segmentsKept                  = 16
-	// maxWaitingBytes may wait for the disk. Above this, the applier waits too.
-	maxWaitingBytes = 64 << 20
+	// maxWaitingBytes may wait for the disk, or 1/heapDivisor of a small heap. Above this, the applier waits too.
+	maxWaitingBytes, heapDivisor = 64 << 20, 16
 	// gatherPause is the time between two small frames. One write per log entry would cost too
 	// much.
 	gatherPause = 20 * time.Millisecond
@@ -104,6 +105,9 @@ func New(c Config) *Feed {
 	}
 	if c.Retention.Bytes > 0 {
 		f.segmentBytes = int(max(min(segmentBytes, c.Retention.Bytes/segmentsKept), minSegmentBytes))
+	}
+	if c.HeapBytes > 0 {
+		f.maxWaiting = int(min(maxWaitingBytes, c.HeapBytes/heapDivisor))
 	}
 	f.frameBytes = f.segmentBytes
 	f.moved.L = &f.mu
@@ -192,7 +196,7 @@ func (f *Feed) Changed(c *fsm.Change) {
 			f.moved.Wait()
 		}
 		if f.spare == nil { // the writer is using it; the next frame will have about the same size
-			f.spare = make([]byte, 0, f.lastBytes+f.lastBytes/8)
+			f.spare = make([]byte, 0, min(f.lastBytes+f.lastBytes/8, longFrameBytes))
 		}
 		g.frame, f.spare = newFrame(f.spare), nil
 	}

@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
@@ -312,5 +313,27 @@ func TestEntryWithMissedChangesIsAGap(t *testing.T) {
 		m.wantGap("0", len(expected(EndOf(0), 10)), "11")
 		m.wantGap("11.0", 0, "11")
 		m.wantAll("11")
+	}
+}
+
+// Long frames do not go through the library. It must continue behind them, also after a restart.
+func TestLongFramesBetweenShortOnes(t *testing.T) {
+	m := newMember(t)
+	var want []string
+	for _, length := range []int{longFrameBytes, 1, 1, longFrameBytes, longFrameBytes, 0, longFrameBytes, 0, 1, 0, longFrameBytes, 1} {
+		if length == 0 {
+			m.takeSnapshot()
+			m.restart()
+			continue
+		}
+		m.applied++
+		c := fsm.Change{Index: m.applied, Event: "set", Key: bytes.Repeat([]byte("k"), length)}
+		m.feed.Changed(&c)
+		m.feed.Reached(m.applied)
+		m.feed.Sync()
+		want = append(want, text(c))
+	}
+	if got, gap := m.read(Position{}); gap != nil || !slices.Equal(got, want) {
+		t.Errorf("%d of %d changes, gap %v", len(got), len(want), gap)
 	}
 }

@@ -63,11 +63,12 @@ func (s *segment) offsetOf(index uint64) int64 {
 // files are the feed's files. The library only appends to them. Its reads are not safe for
 // concurrent use, and its truncations are not safe in a crash.
 type files struct {
-	dir      string
-	log      *tidwall.Log
-	last     uint64 // number of the newest frame
-	segments []segment
-	to       uint64 // end of the newest frame
+	dir          string
+	segmentBytes int
+	log          *tidwall.Log
+	last         uint64 // number of the newest frame
+	segments     []segment
+	to           uint64 // end of the newest frame
 }
 
 const (
@@ -81,29 +82,37 @@ func openFiles(dir string, segmentBytes int) (*files, error) {
 	if err := os.MkdirAll(dir, dirPerm); err != nil {
 		return nil, err
 	}
-	f := &files{dir: dir}
+	f := &files{dir: dir, segmentBytes: segmentBytes}
 	if err := f.recover(); err != nil {
 		return nil, err
 	}
-	log, err := tidwall.Open(dir, &tidwall.Options{
+	if err := f.openLog(); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// openLog lets the library continue in the newest file.
+func (f *files) openLog() error {
+	log, err := tidwall.Open(f.dir, &tidwall.Options{
 		NoSync:           true,
 		AllowEmpty:       true,
-		SegmentSize:      segmentBytes,
+		SegmentSize:      f.segmentBytes,
 		SegmentCacheSize: 1,
 		DirPerms:         dirPerm,
 		FilePerms:        filePerm,
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	f.log = log
 	if f.last, err = log.LastIndex(); err == nil {
-		err = errors.Join(wal.OS().SyncDir(dir), wal.OS().SyncDir(filepath.Dir(dir)))
+		err = errors.Join(wal.OS().SyncDir(f.dir), wal.OS().SyncDir(filepath.Dir(f.dir)))
 	}
 	if err != nil {
-		return nil, errors.Join(err, log.Close())
+		return errors.Join(err, log.Close())
 	}
-	return f, nil
+	return nil
 }
 
 // recover reads the newest file completely, and the beginning of the others.
@@ -184,12 +193,47 @@ func (f *files) readBeginning(s *segment) error {
 // write appends a frame. The library decides when a new file begins, and names it after its first
 // frame. begins is true for the first frame of a file.
 func (f *files) write(frame []byte) (begins bool, err error) {
+	if len(frame) >= longFrameBytes {
+		return true, f.writeLong(frame)
+	}
 	if err := f.log.Write(f.last+1, frame); err != nil {
 		return false, err
 	}
 	f.last++
 	_, err = os.Stat(f.path(f.last))
 	return err == nil, nil
+}
+
+// longFrameBytes is the length from which a frame gets a file of its own.
+const longFrameBytes = 2 << 20
+
+// writeLong writes a frame without the library, which would make two copies and keep them. The library then continues
+// in an empty file, as it does after a full one.
+func (f *files) writeLong(frame []byte) error {
+	if err := f.log.Close(); err != nil {
+		return err
+	}
+	if err := writeFile(f.path(f.last+1), binary.AppendUvarint(nil, uint64(len(frame))), frame); err != nil {
+		return err
+	}
+	if err := writeFile(f.path(f.last + 2)); err != nil {
+		return err
+	}
+	return f.openLog()
+}
+
+// writeFile creates a file with this content, and syncs it.
+func writeFile(path string, parts ...[]byte) error {
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, filePerm)
+	if err != nil {
+		return err
+	}
+	for _, part := range parts {
+		if _, err := file.Write(part); err != nil {
+			return errors.Join(err, file.Close())
+		}
+	}
+	return errors.Join(file.Sync(), file.Close())
 }
 
 // note adds a written frame to the list of segments.
