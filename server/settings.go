@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"redoubt/fsm"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -18,6 +19,9 @@ func (v *values) limits() resp.Limits {
 		l.MaxBulkBytes = fsm.MaxReplyBytes // for the dump of the longest string; see fsm.ForLog
 	}
 	l.MaxCommandBytes = v.MaxQueryBytes
+	if v.HeapBytes > 0 { // the list of the arguments is allocated before maxmemory-clients counts it
+		l.MaxArgs = int(min(int64(l.MaxArgs), v.HeapBytes/8/machine.ArgumentBytes))
+	}
 	return l
 }
 

@@ -160,7 +160,7 @@ func (m *Machine) Submit(b *Batch) {
 		m.fx.Apply = append(m.fx.Apply, LocalRead{b})
 		return
 	}
-	if !m.memory.takesEntry(len(b.entry)) {
+	if !m.memory.takesEntry(b) {
 		b.Fail(resp.ErrTooLongForNodes)
 		return
 	}

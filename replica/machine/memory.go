@@ -41,13 +41,31 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.hasColdValues, l.isFull = a.HasColdValues, a.MemoryIsFull
 }
 
-// minEntryBytes is the length of an entry that every node takes.
-const minEntryBytes = 8 << 20
+const (
+	// minEntryBytes is the length of an entry that every node takes.
+	minEntryBytes = 8 << 20
+	// ArgumentBytes is what a decoded argument counts besides its content.
+	ArgumentBytes = 40
+)
 
-// takesEntry reports whether all members have the memory for an entry. A node may hold five copies of it at once.
+// takesEntry reports whether all members have the memory for the entry of b. A node may hold five copies of it at once.
 // So it may have an eighth of the heap, of which the pinned data may take half.
-func (l *memoryLimits) takesEntry(bytes int) bool {
-	return l.pinned.inForce == 0 || uint64(bytes) <= max(l.pinned.inForce/4, minEntryBytes)
+func (l *memoryLimits) takesEntry(b *Batch) bool {
+	if l.pinned.inForce == 0 || len(b.entry) < minEntryBytes/(ArgumentBytes+1) { // an argument takes a byte at least
+		return true
+	}
+	bytes := len(b.entry) + ArgumentBytes*countArguments(b.Commands)
+	return uint64(bytes) <= max(l.pinned.inForce/4, minEntryBytes)
+}
+
+func countArguments(commands []fsm.Command) (n int) {
+	for i := range commands {
+		n += len(commands[i].Args)
+		if exec := commands[i].Exec; exec != nil {
+			n += countArguments(exec.Commands)
+		}
+	}
+	return n
 }
 
 // tooSmall reports whether a member's limit would lower the cluster's limit to less than the data

@@ -83,18 +83,20 @@ func TestSmallLeaderKeepsTheLimit(t *testing.T) {
 func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
 	const mb = 1 << 20
 	for _, test := range []struct {
-		maxPinnedBytes uint64
-		valueBytes     int
-		isRefused      bool
+		maxPinnedBytes        uint64
+		valueBytes, arguments int
+		isRefused             bool
 	}{
-		{0, 11 * mb, false},
-		{40 * mb, 9 * mb, false},
-		{40 * mb, 10 * mb, true},
-		{1 * mb, 7 * mb, false},
+		{0, 11 * mb, 0, false},
+		{40 * mb, 9 * mb, 0, false},
+		{40 * mb, 10 * mb, 0, true},
+		{40 * mb, 1, 240_000, false},
+		{40 * mb, 1, 260_000, true},
+		{1 * mb, 7 * mb, 0, false},
 	} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
 		m.memory.pinned.inForce = test.maxPinnedBytes
-		b := batchOf("SET k " + strings.Repeat("v", test.valueBytes))
+		b := batchOf("RPUSH k " + strings.Repeat("v", test.valueBytes) + strings.Repeat(" a", test.arguments))
 		m.Submit(b)
 		if isRefused := b.Answered() && b.refused == resp.ErrTooLongForNodes; isRefused != test.isRefused {
 			t.Errorf("%+v: %q", test, b.Reply)
