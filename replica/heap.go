@@ -14,7 +14,7 @@ import (
 // copy is one allocation, which may be larger than the margin between the heap and the memory of a small node. These
 // rules keep the kernel from killing such a node:
 //
-//   - No entry is longer than an eighth of the least heap of all members, see Machine.Submit.
+//   - No entry is longer than a twelfth of the least heap of all members, see Machine.Submit.
 //   - Clients with long requests wait for each other when memory is short, see package server.
 //   - Before each copy, the node frees garbage and cached values (MakeRoom).
 //   - A long request, message or entry of the log files waits until earlier ones have left room (allocate).

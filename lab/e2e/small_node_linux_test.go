@@ -61,6 +61,7 @@ func (w *longWriter) run(rounds int) {
 			w.confirmed[key+"c"], w.confirmed[key+"d"] = len(half), len(half)
 		}
 		w.send([]string{"GET", key})
+		w.send([]string{"SET", key, w.value, "GET"})
 	}
 }
 
@@ -85,18 +86,18 @@ func TestLongCommandsFitIntoLittleMemory(t *testing.T) {
 		nodesMB          []int64
 		clients, valueMB int
 	}{
-		{[]int64{128}, 5, 14},
-		{[]int64{128, 128, 128}, 3, 10},
+		{[]int64{128}, 5, 9},
+		{[]int64{128, 128, 128}, 3, 9},
 		{[]int64{256}, 30, 3},
-		{[]int64{256}, 3, 28},
+		{[]int64{256}, 3, 19},
 		{[]int64{512}, 4, 30},
-		{[]int64{0, 0, 128}, 6, 14},
+		{[]int64{0, 0, 128}, 6, 9},
 	} {
 		if testing.Short() && i >= 2 {
 			break
 		}
 		t.Run(fmt.Sprintf("%v MB, %d clients, %d MB", test.nodesMB, test.clients, test.valueMB), func(t *testing.T) {
-			c := newCluster(t, len(test.nodesMB))
+			c := newCluster(t, len(test.nodesMB), "--changes-retention", "100mb")
 			c.inCgroups(test.nodesMB...)
 			c.startAtHighestLevel(c.nodes...)
 			value := strings.Repeat("0123456789abcdef", test.valueMB<<20/16)
@@ -145,6 +146,7 @@ func TestLongResultsFitIntoLittleMemory(t *testing.T) {
 		}
 		for _, command := range [][]string{
 			{"GET", "long"},
+			append([]string{"RPUSH", "copy"}, slices.Repeat([]string{"a"}, 1_000_000)...),
 			{"MGET", "short", "short", "short", "short", "short", "short", "short", "short"},
 			{"LRANGE", "list", "0", "-1"},
 			{"DUMP", "long"},
@@ -156,7 +158,7 @@ func TestLongResultsFitIntoLittleMemory(t *testing.T) {
 			{"EVAL", "local t = {} for i = 1, 1000 do t[i] = string.rep('x', 1e6) .. i end", "0"},
 			{"EVAL_RO", "return string.rep('x', 3e7)", "0"},
 		} {
-			t.Run(fmt.Sprintf("%d MB, %.30s", megabytes, strings.Join(command, " ")), func(t *testing.T) {
+			t.Run(fmt.Sprintf("%d MB, %.30s", megabytes, strings.Join(command[:min(len(command), 9)], " ")), func(t *testing.T) {
 				c := newCluster(t, 1)
 				c.inCgroups(megabytes)
 				c.startAtHighestLevel(c.nodes...)

@@ -48,14 +48,14 @@ const (
 	ArgumentBytes = 40
 )
 
-// takesEntry reports whether all members have the memory for the entry of b. A node may hold five copies of it at once.
-// So it may have an eighth of the heap, of which the pinned data may take half.
+// takesEntry reports whether all members have the memory for the entry of b. A node may hold eight copies of it at once.
+// So it may have a twelfth of the heap, of which the pinned data may take half.
 func (l *memoryLimits) takesEntry(b *Batch) bool {
 	if l.pinned.inForce == 0 || len(b.entry) < minEntryBytes/(ArgumentBytes+1) { // an argument takes a byte at least
 		return true
 	}
 	bytes := len(b.entry) + ArgumentBytes*countArguments(b.Commands)
-	return uint64(bytes) <= max(l.pinned.inForce/4, minEntryBytes)
+	return uint64(bytes) <= max(l.pinned.inForce/6, minEntryBytes)
 }
 
 func countArguments(commands []fsm.Command) (n int) {

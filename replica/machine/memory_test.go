@@ -88,10 +88,10 @@ func TestNoEntryIsTooLongForTheSmallestMember(t *testing.T) {
 		isRefused             bool
 	}{
 		{0, 11 * mb, 0, false},
-		{40 * mb, 9 * mb, 0, false},
-		{40 * mb, 10 * mb, 0, true},
-		{40 * mb, 1, 240_000, false},
-		{40 * mb, 1, 260_000, true},
+		{60 * mb, 9 * mb, 0, false},
+		{60 * mb, 10 * mb, 0, true},
+		{60 * mb, 1, 240_000, false},
+		{60 * mb, 1, 260_000, true},
 		{1 * mb, 7 * mb, 0, false},
 	} {
 		m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
