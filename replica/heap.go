@@ -49,7 +49,7 @@ func (c *Config) makeRoom(bytes int) (fits bool) {
 type purpose int
 
 const (
-	forEntries purpose = 1 + iota // of the log files
+	forEntries purpose = 3 + iota // of the log files; they become values, a reply and changes for the feed
 	forMessage                    // of another node
 	forRequest                    // of a client
 )

@@ -60,12 +60,12 @@ func TestWhichAllocationWaits(t *testing.T) {
 		earlierMB       int
 		waits           bool
 	}{
-		{"a request with room for its copies", 32, forRequest, forRequest, 8, false},
-		{"a request without it", 24, forRequest, forRequest, 8, true},
+		{"a request with room for its copies", 48, forRequest, forRequest, 8, false},
+		{"a request without it", 40, forRequest, forRequest, 8, true},
 		{"a request behind entries", 0, forEntries, forRequest, 8, true},
 		{"a request beside its own smaller buffer", 0, forRequest, forRequest, 3, false},
-		{"a message needs less room", 24, forMessage, forMessage, 8, false},
-		{"a message behind a message", 16, forMessage, forMessage, 8, true},
+		{"a message needs less room", 40, forMessage, forMessage, 8, false},
+		{"a message behind a message", 32, forMessage, forMessage, 8, true},
 		{"a message that may answer a request", 0, forRequest, forMessage, 8, false},
 		{"entries that may commit a message", 0, forMessage, forEntries, 8, false},
 	} {
