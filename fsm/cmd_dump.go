@@ -25,7 +25,7 @@ func dump(c *call) {
 		r = c.withoutExpired(&r)
 	}
 	var w rdb.Writer
-	w.Grow(min(size, c.store.maxReplyBytes)) // to grow step by step would need three times the memory
+	w.Grow(min(size, c.store.maxReplyBytes)) // a growing buffer would need three times the memory
 	c.dumpValue(&w, &r)
 	c.bulk(w.Payload())
 }

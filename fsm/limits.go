@@ -302,7 +302,8 @@ func (s *state) maxAttemptBytes() int64 {
 // longBytes is the least allocation that a command announces.
 const longBytes = 1 << 20
 
-// announce is called before an allocation. It never ends a logged command, because that depends on the node.
+// announce is called before an allocation. A full heap fails only local reads: a logged command must have the same
+// result on all nodes.
 func (m *meter) announce(bytes int) {
 	switch {
 	case bytes < longBytes:

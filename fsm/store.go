@@ -426,8 +426,8 @@ const MaxReadSteps = 10_000
 
 // ReadLimits are the limits of ReadPart.
 type ReadLimits struct {
-	// Steps is the limit of an attempt. If the commands need more, all of them are Postponed. So they are if
-	// they allocate a sixteenth of the least heap at once: several attempts may run at the same time. With
+	// Steps is the limit of an attempt. If the commands need more, all of them are Postponed. The same
+	// happens if one allocation exceeds a sixteenth of the least heap, because several attempts may run at once. With
 	// AllSteps, each command has the limit of the cluster, and gets an error beyond it.
 	Steps int64
 	// ReplyBytes: longer replies omit strings. 0 means MaxReplyBytes, which is also the highest value.

@@ -94,8 +94,8 @@ func (n *Node) allocate(bytes int, p purpose) []byte {
 	}
 }
 
-// tryAllocate returns nil if the caller must wait. A smaller allocation is no reason for that, because it may be the
-// caller's own buffer.
+// tryAllocate returns nil if the caller must wait. The caller does not wait for earlier allocations that are much
+// smaller than the new one, because they may be its own buffers.
 func (n *Node) tryAllocate(bytes int, p purpose, mayWait bool) []byte {
 	a := &n.allocations
 	a.mu.Lock()

@@ -66,7 +66,7 @@ type Config struct {
 	HeapBytes      int64 // the memory of the process; 0 = no limit, and no value leaves it
 	// NeededHeap returns the memory that the newest collection of garbage has left in use, and its number.
 	NeededHeap func() (bytes int64, gc uint64)
-	// CollectHeap collects garbage if so many more bytes do not fit into the heap. It returns how many still do not.
+	// CollectHeap collects garbage if an allocation does not fit into the heap. It returns the bytes that are still missing.
 	CollectHeap func(bytes int64) (lackingBytes int64)
 	// SpillsAll is for tests: nearly all values are on the disk, in small files behind a small cache.
 	SpillsAll bool

@@ -53,10 +53,10 @@ type shared struct {
 
 	followsPauses atomic.Bool // each change of the pause wakes it, see cmd_pause.go
 
-	// awaitsLongEntry: the node executes a long request. To close the connection would free nothing.
+	// awaitsLongEntry is true while the node executes a long request. A closed connection would free no memory then.
 	awaitsLongEntry atomic.Bool
 
-	revoked atomic.Bool // see expel
+	revoked atomic.Bool // see revoke
 	bcast   atomic.Bool // it uses CLIENT TRACKING with BCAST
 
 	dead  chan struct{} // closed by kill

@@ -28,6 +28,7 @@ func (s *Server) UsersChanged(users *acl.Users) {
 	if users.AreNew() && s.settings.load().HasFirstUsers() {
 		return // the users of the file come first
 	}
+	s.subscribers.Deliver() // a revoked client would lose the messages that are still in the queue
 	before := s.users.Swap(users)
 	s.logUsers(before, users)
 	s.revokeProvisional(users)
@@ -88,7 +89,7 @@ func (c *conn) revoke() {
 	c.socket.Wake()
 }
 
-// isRevoked reports whether expel was called.
+// isRevoked reports whether revoke was called, or the user was deleted.
 func (c *conn) isRevoked() bool {
 	return c.revoked.Load() || c.server.users.Load().ByID(c.user.Load()) == nil
 }

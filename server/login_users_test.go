@@ -783,3 +783,27 @@ func TestOldPasswordEndsWithTheUsersOfTheStart(t *testing.T) {
 		t.Error("the client is still logged in")
 	}
 }
+
+// PUBLISH has counted the subscriber, so the message must not be lost in the queue of the hub.
+func TestRevokedSubscriberGetsTheEarlierMessagesOnly(t *testing.T) {
+	t.Parallel()
+	in := start(t, nil)
+	admin := dial(t, "tcp", in.addr)
+	for _, revoke := range []string{"ACL SETUSER eve resetchannels", "ACL DELUSER eve"} {
+		for _, commands := range [][]string{
+			{"PUBLISH one early", revoke, "PUBLISH one late"},
+			{"PUBLISH one early", "MULTI", revoke, "PUBLISH one late", "EXEC"},
+		} {
+			for range 20 {
+				admin.want(t, "ACL SETUSER eve on nopass allchannels +@all", "+OK\r\n")
+				eve := dial(t, "tcp", in.addr)
+				eve.do(t, "AUTH eve x", "SUBSCRIBE one")
+				admin.do(t, commands...)
+				if got := eve.rest(t); !strings.Contains(got, "early") || strings.Contains(got, "late") {
+					t.Fatalf("%q: the subscriber got %q", commands, got)
+				}
+				eve.Close()
+			}
+		}
+	}
+}

@@ -60,7 +60,7 @@ type Image struct {
 type task struct {
 	bytes []byte
 	cold  Address
-	large *large // its blocks get their tasks late, because a leaf may have gigabytes of them
+	large *large // see openLarge
 	tree  *child
 	items bool // the tree is a collection
 }
@@ -186,7 +186,8 @@ func (m *Image) open() error {
 	return nil
 }
 
-// openLarge replaces the large value on top of todo by its parts.
+// openLarge replaces the large value on top of todo by its parts. Only one value is open at a time, because the
+// values of one leaf may have millions of blocks.
 func (m *Image) openLarge() {
 	big := m.pop().large
 	first := len(m.todo)

@@ -40,8 +40,8 @@ func Needed() (bytes int64, gc uint64) {
 	return bytes, gc
 }
 
-// Collect collects the garbage if so many more bytes would pass the limit. It returns how many of them would still
-// pass it. The runtime does that only after an allocation, which is too late for a long one.
+// Collect runs the garbage collector if an allocation of this size would exceed the memory limit. It returns how many
+// bytes are still missing. The runtime itself collects only after an allocation, which is too late for a long one.
 func Collect(bytes int64) (lackingBytes int64) {
 	if lacking(bytes) == 0 {
 		return 0

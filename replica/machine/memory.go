@@ -49,7 +49,7 @@ const (
 )
 
 // takesEntry reports whether all members have the memory for the entry of b. A node may hold eight copies of it at once.
-// So it may have a twelfth of the heap, of which the pinned data may take half.
+// So an entry may have a twelfth of the least heap. The limit for pinned data is half of that heap.
 func (l *memoryLimits) takesEntry(b *Batch) bool {
 	if l.pinned.inForce == 0 || len(b.entry) < minEntryBytes/(ArgumentBytes+1) { // an argument takes a byte at least
 		return true
