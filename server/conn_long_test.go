@@ -1,6 +1,7 @@
 package server
 
 import (
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -86,5 +87,19 @@ func TestClientOfALongEntryIsNotClosed(t *testing.T) {
 	<-gate
 	if got := writer.reply(t); got != "+OK\r\n" {
 		t.Errorf("the writer got %q", got)
+	}
+}
+
+func TestSmallNodeTakesFewerArguments(t *testing.T) {
+	t.Parallel()
+	in := start(t, func(v *config.Settings) { v.HeapBytes = 32_000_000 })
+	exists := func(arguments int) []byte {
+		return pipelineOf(append([]string{"EXISTS"}, slices.Repeat([]string{"k"}, arguments-1)...))
+	}
+	if got := dial(t, "tcp", in.addr).exchange(t, exists(100_000), 1); got != ":0\r\n" {
+		t.Errorf("at the limit the reply is %q", got)
+	}
+	if got := dial(t, "tcp", in.addr).exchange(t, exists(100_001), 1); !strings.Contains(got, "invalid multibulk length") {
+		t.Errorf("above the limit the reply is %q", got)
 	}
 }

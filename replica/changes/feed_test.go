@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -335,5 +336,22 @@ func TestLongFramesBetweenShortOnes(t *testing.T) {
 	}
 	if got, gap := m.read(Position{}); gap != nil || !slices.Equal(got, want) {
 		t.Errorf("%d of %d changes, gap %v", len(got), len(want), gap)
+	}
+}
+
+func TestFeedKeepsNoCopyOfALongChange(t *testing.T) {
+	const length = 32 << 20
+	liveBytes := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	m, before := newMember(t), liveBytes()
+	m.feed.Changed(&fsm.Change{Index: 1, Event: "set", Key: make([]byte, length)})
+	m.feed.Reached(1)
+	m.feed.Sync()
+	if kept := liveBytes() - before; kept > length/2 {
+		t.Errorf("the feed keeps %d bytes", kept)
 	}
 }
