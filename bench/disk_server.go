@@ -13,6 +13,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/internal/await"
+	"redoubt/internal/freeport"
 	"redoubt/lab/cluster"
 )
 
@@ -80,7 +81,7 @@ func (t *trial) start(s *server) (seconds float64) {
 // other starts Redis or Kvrocks.
 func (t *trial) other(program string, memoryBytes int64, args ...string) *server {
 	s := &server{Node: &cluster.Node{ID: filepath.Base(program), DataDir: t.newDir()}}
-	ports, claim, err := cluster.FreePorts(1)
+	ports, claim, err := freeport.Reserve(1)
 	if !t.check(err) {
 		return s
 	}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/internal/freeport"
 	"redoubt/resp"
 )
 
@@ -238,13 +239,9 @@ func TestErrorsAreCountedByKind(t *testing.T) {
 }
 
 func TestNoServerAtTheAddress(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
+	nowhere := freeport.Addrs(t, 1)[0]
 	for _, compat := range []bool{false, true} {
-		o := brief(l.Addr().String())
+		o := brief(nowhere)
 		o.Compat = compat
 		if _, err := Run(t.Context(), o, nil); err == nil || !strings.Contains(err.Error(), "connection refused") {
 			t.Errorf("%v", err)
@@ -255,12 +252,8 @@ func TestNoServerAtTheAddress(t *testing.T) {
 // An address without a server only costs a connection attempt. The other addresses get the load.
 func TestConnectionsTakeTurns(t *testing.T) {
 	addrs := startNodes(t, 3)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	l.Close()
-	o := brief(append(slices.Clone(addrs), l.Addr().String())...)
+	nowhere := freeport.Addrs(t, 1)[0]
+	o := brief(append(slices.Clone(addrs), nowhere)...)
 	o.Commands, o.Requests, o.Connections = mix(t, "ping"), 3000, 6
 	r, err := Run(t.Context(), o, nil)
 	if err != nil || r.OK != 3000 {

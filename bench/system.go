@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"redoubt/internal/freeport"
 	"redoubt/lab/cluster"
 )
 
@@ -87,7 +88,7 @@ func startRedoubt(ctx context.Context, program, dir string, nodes int) ([]system
 
 // startRedis starts a Redis in dir. All nodes but the first are asynchronous replicas.
 func startRedis(ctx context.Context, program, dir string, nodes int) ([]system, error) {
-	ports, claim, err := cluster.FreePorts(nodes)
+	ports, claim, err := freeport.Reserve(nodes)
 	if err != nil {
 		return nil, err
 	}

@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"strings"
 	"syscall"
 	"testing"
 
-	"redoubt/lab/cluster"
+	"redoubt/internal/freeport"
 	"redoubt/server/config"
 )
 
@@ -42,15 +41,7 @@ func TestStopDuringAJoinRequest(t *testing.T) {
 
 // TestJoinWithoutAReachableMember checks that a node that cannot join names the address that it asked, and ends.
 func TestJoinWithoutAReachableMember(t *testing.T) {
-	ports, claim, err := cluster.FreePorts(4)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer claim.Close()
-	var addrs []string
-	for _, port := range ports {
-		addrs = append(addrs, fmt.Sprint("127.0.0.1:", port))
-	}
+	addrs := freeport.Addrs(t, 4)
 	c, err := config.Load([]string{"--id", "n4", "--addr", addrs[0], "--peer-addr", addrs[1], "--announce", addrs[0] + "@1",
 		"--join", addrs[2] + "," + addrs[3]}, nil)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/internal/freeport"
 )
 
 // objectStorage starts a real S3 server with the bucket "backups".
@@ -26,12 +27,7 @@ func objectStorage(t *testing.T) S3Options {
 	if err != nil {
 		t.Skip("needs versitygw: go install github.com/versity/versitygw/cmd/versitygw@v1.8.0")
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	addr := l.Addr().String()
-	l.Close()
+	addr := freeport.Addrs(t, 1)[0]
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "backups"), 0o700); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/internal/freeport"
 	"redoubt/internal/tlsconf"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
@@ -91,8 +92,7 @@ func listen(t *testing.T) (l net.Listener, port string) {
 }
 
 func freePort(t *testing.T) string {
-	l, port := listen(t)
-	l.Close()
+	_, port, _ := net.SplitHostPort(freeport.Addrs(t, 1)[0])
 	return port
 }
 

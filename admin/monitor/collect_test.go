@@ -11,6 +11,7 @@ import (
 
 	"redoubt/admin/monitor"
 	"redoubt/admin/monitor/monitortest"
+	"redoubt/internal/freeport"
 	"redoubt/resp"
 	"redoubt/server/status"
 )
@@ -96,12 +97,11 @@ func TestCollectFindsTheOthers(t *testing.T) {
 	var first, second *stub
 	first = listen(t, func() string { return pageOf(w.Node(1), members...) })
 	second = listen(t, func() string { return pageOf(w.Node(2), members...) })
-	dead := listen(t, nil)
-	dead.Close()
+	dead := freeport.Addrs(t, 1)[0]
 	members = []status.Member{
 		{ID: "n1", Role: "voter", Addr: "192.0.2.1:6379"}, // unreachable
 		{ID: "n2", Role: "voter", Addr: second.addr()},
-		{ID: "n3", Role: "voter", Addr: dead.addr()},
+		{ID: "n3", Role: "voter", Addr: dead},
 	}
 	c := monitor.Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
@@ -131,11 +131,10 @@ func TestCollectKeepsTheMembersWhileANodeLoads(t *testing.T) {
 	w := monitortest.Three()
 	var reply atomic.Value
 	first := listen(t, func() string { return reply.Load().(string) })
-	dead := listen(t, nil)
-	dead.Close()
+	dead := freeport.Addrs(t, 1)[0]
 	reply.Store(pageOf(w.Node(1),
 		status.Member{ID: "n1", Role: "voter", Addr: first.addr()},
-		status.Member{ID: "n2", Role: "voter", Addr: dead.addr()}))
+		status.Member{ID: "n2", Role: "voter", Addr: dead}))
 	c := monitor.Collector{Seeds: []string{first.addr()}, Timeout: 10 * time.Second}
 	defer c.Close()
 	c.Collect()

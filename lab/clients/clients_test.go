@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"redoubt/internal/await"
+	"redoubt/internal/freeport"
 	"redoubt/lab/cluster"
 	"redoubt/lab/cluster/testprogram"
 )
@@ -206,14 +207,10 @@ func start(t *testing.T) *lab {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
-	ports, claim, err := cluster.FreePorts(len(c.Nodes))
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { claim.Close() })
+	addrs := freeport.Addrs(t, len(c.Nodes))
 	var mains, clusters []string
 	for i, n := range c.Nodes {
-		addr := fmt.Sprint("127.0.0.1:", ports[i])
+		addr := addrs[i]
 		n.Args = []string{"--cluster-addr", addr}
 		mains, clusters = append(mains, n.Addr), append(clusters, addr)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"redoubt/internal/await"
+	"redoubt/internal/freeport"
 	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
@@ -48,7 +49,7 @@ func check(t *testing.T, err error) {
 func newShards(t *testing.T) *shards {
 	page, err := os.ReadFile("../../docs/CLIENTS.md")
 	check(t, err)
-	ports, claim, err := cluster.FreePorts(5)
+	ports, claim, err := freeport.Reserve(5)
 	check(t, err)
 	t.Cleanup(func() { claim.Close() })
 	s, pairs := &shards{ports: ports}, []string{":6400", fmt.Sprint(":", ports[0])}

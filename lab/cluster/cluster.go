@@ -47,7 +47,7 @@ type Cluster struct {
 	tls    *tlsconf.Dialer // nil = plain text
 
 	networks *namespaces  // nil without Config.Namespaces
-	claim    net.Listener // reserves the block of ports, see FreePorts; may be nil
+	claim    net.Listener // reserves the block of ports, see freeport.Reserve; may be nil
 
 	mu    sync.Mutex // guards Nodes and links, which Follow and the proxies read
 	links map[[2]string]*Link

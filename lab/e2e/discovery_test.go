@@ -4,6 +4,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+
+	"redoubt/internal/freeport"
 )
 
 // TestRedisCLIInACluster checks that redis-cli accepts the ports of --cluster-addr as a Redis
@@ -12,7 +14,7 @@ func TestRedisCLIInACluster(t *testing.T) {
 	t.Parallel()
 	cli := tool(t, "redis-cli")
 	c := newCluster(t, 3)
-	addrs := freePorts(t, 3)
+	addrs := freeport.Addrs(t, 3)
 	for i, n := range c.nodes {
 		n.Args = []string{"--cluster-addr", addrs[i]}
 	}

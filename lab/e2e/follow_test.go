@@ -15,6 +15,7 @@ import (
 	"redoubt/admin/transfer"
 	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/freeport"
 	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
@@ -57,7 +58,7 @@ func (p *victim) wantSuccess() {
 // newTarget starts a Redis that loses no data when it is killed.
 func newTarget(t *testing.T) (p *victim, addr string) {
 	t.Helper()
-	addr = freePorts(t, 1)[0]
+	addr = freeport.Addrs(t, 1)[0]
 	_, port, _ := strings.Cut(addr, ":")
 	p = startVictim(t, tool(t, "redis-server"), "--port", port, "--dir", t.TempDir(), "--save", "",
 		"--appendonly", "yes", "--appendfsync", "always", "--enable-debug-command", "yes")

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"redoubt/internal/freeport"
 	"redoubt/internal/tlsconf"
 )
 
@@ -157,7 +158,7 @@ func (c *testCluster) startPrometheus(path string) *scraper {
 			t.Fatal(err)
 		}
 	}
-	addr := freePorts(t, 1)[0]
+	addr := freeport.Addrs(t, 1)[0]
 	log, err := os.Create(filepath.Join(dir, "log"))
 	if err != nil {
 		t.Fatal(err)

@@ -3,10 +3,8 @@ package e2e
 import (
 	"context"
 	"encoding/json"
-	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -146,19 +144,6 @@ func (n *testNode) client() *redis.Client {
 		PoolSize:    10_000,
 		DialTimeout: time.Second, ReadTimeout: time.Minute, WriteTimeout: time.Minute,
 	})
-}
-
-// freePorts returns addresses that are free until the end of the test.
-func freePorts(t testing.TB, count int) []string {
-	t.Helper()
-	ports, claim, err := cluster.FreePorts(count)
-	check(t, err)
-	t.Cleanup(func() { claim.Close() })
-	var addrs []string
-	for _, port := range ports {
-		addrs = append(addrs, net.JoinHostPort("127.0.0.1", strconv.Itoa(port)))
-	}
-	return addrs
 }
 
 func logEndIfFailed(t testing.TB, n *cluster.Node) {

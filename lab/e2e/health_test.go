@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"redoubt/internal/freeport"
 	"redoubt/server/config"
 )
 
@@ -35,7 +36,7 @@ func TestHealthFindsTheNode(t *testing.T) {
 			}
 			t.Setenv(config.EnvName("config"), file)
 			t.Setenv(config.EnvName("data-dir"), n.DataDir)
-			t.Setenv(config.EnvName("addr"), freePorts(t, 1)[0]) // the arguments have another address
+			t.Setenv(config.EnvName("addr"), freeport.Addrs(t, 1)[0]) // the arguments have another address
 			c.start(n)
 			c.await("health says that the node is ready", func() bool {
 				_, code := c.run("health")

@@ -13,6 +13,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/syntax"
 	"redoubt/internal/await"
+	"redoubt/internal/freeport"
 	"redoubt/resp"
 )
 
@@ -25,7 +26,7 @@ func startRedis(t *testing.T, dir string) *resp.Client {
 // runRedis starts a Redis with the data in dir, and returns its address.
 func runRedis(t *testing.T, dir string, settings ...string) (addr string) {
 	t.Helper()
-	addr = freePorts(t, 1)[0]
+	addr = freeport.Addrs(t, 1)[0]
 	_, port, _ := strings.Cut(addr, ":")
 	args := []string{"--port", port, "--dir", dir, "--save", "", "--rdbcompression", "no", "--enable-debug-command", "yes"}
 	startVictim(t, tool(t, "redis-server"), append(args, settings...)...)

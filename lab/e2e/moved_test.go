@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+
+	"redoubt/internal/freeport"
 )
 
 // move gives new addresses to a stopped node.
 func (c *testCluster) move(n *testNode) {
-	ports := freePorts(c.t, 3)
+	ports := freeport.Addrs(c.t, 3)
 	n.Addr, n.PeerAddr, n.HTTPAddr = ports[0], ports[1], ports[2]
 }
 

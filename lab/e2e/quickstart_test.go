@@ -190,7 +190,7 @@ func movePorts(text string, base int) string {
 
 // freePortRange returns a multiple of ten, followed by free ports for a single node (+0) and four
 // nodes of a cluster (+1 to +4). Their ports for HTTP and for nodes are free too. All are below the
-// range of cluster.FreePorts. A listener (+9) keeps other tests away until this one ends.
+// range of freeport.Reserve. A listener (+9) keeps other tests away until this one ends.
 func freePortRange(t *testing.T) int {
 	t.Helper()
 	const first = 5010

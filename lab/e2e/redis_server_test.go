@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"redoubt/internal/await"
+	"redoubt/internal/freeport"
 	"redoubt/resp"
 	"redoubt/resp/redistest"
 )
@@ -29,7 +30,7 @@ func newStandIn(t *testing.T) *standIn {
 	check(t, err)
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	check(t, os.Symlink(program, filepath.Join(dir, "redis-server")))
-	_, port, _ := net.SplitHostPort(freePorts(t, 1)[0])
+	_, port, _ := net.SplitHostPort(freeport.Addrs(t, 1)[0])
 	return &standIn{t, dir, port}
 }
 
@@ -330,7 +331,7 @@ func TestStartsOfANodeWithAPast(t *testing.T) {
 	const first = "--maxmemory-policy allkeys-lru --user first on nopass"
 	pasts := map[string]func(s *standIn){
 		"it had another member": func(s *standIn) {
-			free := freePorts(s.t, 2)
+			free := freeport.Addrs(s.t, 2)
 			_, peerPort, _ := net.SplitHostPort(free[1])
 			s.want(s.addr(), "REDOUBT MEMBER ADD n2 "+free[0]+"@"+peerPort, "OK", "REDOUBT MEMBER REMOVE n2", "OK")
 			s.kill()
@@ -348,7 +349,7 @@ func TestStartsOfANodeWithAPast(t *testing.T) {
 	for name, past := range pasts {
 		t.Run(name, func(t *testing.T) {
 			s := newStandIn(t)
-			s.start(first + " --bind 127.0.0.1 --peer-addr " + freePorts(t, 1)[0])
+			s.start(first + " --bind 127.0.0.1 --peer-addr " + freeport.Addrs(t, 1)[0])
 			s.want(s.addr(), "CONFIG SET maxmemory-policy noeviction", "OK", "ACL SETUSER later", "OK")
 			past(s)
 			for _, step := range []struct {

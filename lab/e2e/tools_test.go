@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"redoubt/internal/freeport"
 )
 
 // The tools of Redis work with any node without changes.
@@ -96,7 +98,7 @@ func TestRedisExporter(t *testing.T) {
 	c := newCluster(t, 1)
 	c.startAll()
 	c.set("a", "1")
-	addr := freePorts(t, 1)[0]
+	addr := freeport.Addrs(t, 1)[0]
 	cmd := exec.Command(exporter, "-redis.addr", c.nodes[0].Addr, "-web.listen-address", addr)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"redoubt/internal/freeport"
 )
 
 // TestImportIsNoReplicaForFailover: FAILOVER takes the first replica that has confirmed all changes.
@@ -125,7 +127,7 @@ func TestSourceIsAShard(t *testing.T) {
 	t.Parallel()
 	p := newTwoServers(t)
 	shard := func(from, to string) (bus string) {
-		_, bus, _ = net.SplitHostPort(freePorts(t, 1)[0])
+		_, bus, _ = net.SplitHostPort(freeport.Addrs(t, 1)[0])
 		p.redisAddr, p.redis = quickRedis(t, t.TempDir(), "--cluster-enabled", "yes", "--cluster-port", bus)
 		must(t, p.redis, "CLUSTER", "ADDSLOTSRANGE", from, to)
 		return bus

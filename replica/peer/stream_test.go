@@ -15,6 +15,7 @@ import (
 
 	"redoubt/internal/await"
 	"redoubt/internal/bigbytes"
+	"redoubt/internal/freeport"
 	"redoubt/raft"
 )
 
@@ -271,11 +272,10 @@ func TestAMemberThatMoves(t *testing.T) {
 // from the settings. After that it uses the address that the member itself reports.
 func TestAMemberIsFoundElsewhere(t *testing.T) {
 	t.Parallel()
-	nowhere := listen(t, "127.0.0.1:0")
-	nowhere.Close()
+	nowhere := freeport.Addrs(t, 1)[0]
 	n2 := start(t, "n2", "", nil)
 	n1 := start(t, "n1", "", func(c *Config) { c.Elsewhere = map[raft.NodeID]string{"n2": n2.addr} })
-	n1.SetMembers([]raft.Member{{ID: "n2", PeerAddr: nowhere.Addr().String()}})
+	n1.SetMembers([]raft.Member{{ID: "n2", PeerAddr: nowhere}})
 	n1.awaitUp(t)
 	if got := n1.Peers()[0].Addr; got != n2.addr {
 		t.Errorf("reached at %s, want %s", got, n2.addr)

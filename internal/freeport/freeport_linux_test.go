@@ -1,4 +1,4 @@
-package cluster
+package freeport
 
 import (
 	"net"
@@ -7,7 +7,7 @@ import (
 
 // A process that is being started has copies of all sockets of its parent.
 func TestPortIsFreeInSpiteOfACopyOfItsSocket(t *testing.T) {
-	ports, claim, err := FreePorts(1)
+	ports, claim, err := Reserve(1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -21,10 +21,10 @@ func TestPortIsFreeInSpiteOfACopyOfItsSocket(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer copied.Close()
-	if err := freePort(l); err != nil {
+	if err := release(l); err != nil {
 		t.Fatal(err)
 	}
-	if err := tryPort(ports[0]); err != nil {
+	if err := Check(ports[0]); err != nil {
 		t.Error(err)
 	}
 }
