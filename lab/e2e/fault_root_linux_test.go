@@ -233,7 +233,7 @@ func TestVolumeWithoutInodesIsFull(t *testing.T) {
 func TestDeletionsFreeADiskThatValuesHaveFilled(t *testing.T) {
 	c := newCluster(t, 1, "--max-process-memory", littleMemory, "--maxmemory", "0", "--min-free-bytes", "100mb",
 		"--snapshot-bytes", "8mb")
-	c.onSmallDisks("size=260m")
+	c.onSmallDisks("size=340m")
 	c.startAtHighestLevel(c.nodes...)
 	client, keys := dialRedis(t, c.nodes[0].Addr), 0
 	c.await("a refusal", func() bool {
@@ -241,6 +241,13 @@ func TestDeletionsFreeADiskThatValuesHaveFilled(t *testing.T) {
 		for last := keys + 200; keys < last && err == nil; keys++ {
 			_, err = client.Call("SET", strconv.Itoa(keys), coldValue(5, keys))
 		}
+		return resp.ErrorCode(err) == "MISCONF"
+	})
+	// A snapshot cuts the log. If the writes stopped near the limit, that alone would make room.
+	must(t, client, "SAVE")
+	c.nodes[0].fill(t, 80<<20)
+	c.await("a refusal that lasts", func() bool {
+		_, err := client.Call("SET", "k", "v")
 		return resp.ErrorCode(err) == "MISCONF"
 	})
 	pipelined(t, client, keys/3, func(i int) ([]string, string) { return []string{"DEL", strconv.Itoa(3 * i)}, "" })
