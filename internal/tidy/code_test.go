@@ -170,6 +170,7 @@ func files(t *testing.T, endings ...string) []string {
 }
 
 func TestImportsPointDownwards(t *testing.T) {
+	t.Chdir(root)
 	for _, s := range sources(t) {
 		layer := slices.Index(layers, s.dir)
 		if s.isTest() {
@@ -200,6 +201,7 @@ func TestImportsPointDownwards(t *testing.T) {
 // A subdirectory is a part of the directory at the root, so it lies below that package. As with
 // net/http/httptest, a package that supports tests lies above.
 func TestPartsLieBelowTheirDirectory(t *testing.T) {
+	t.Chdir(root)
 	var seen []string
 	for i, dir := range layers {
 		root, _, isPart := strings.Cut(dir, "/")
@@ -225,6 +227,7 @@ func mayUseLibrary(dir, imported string) bool {
 // A pure package gets its source of randomness as an argument. It must not use the functions of
 // math/rand/v2 that draw from the hidden global source.
 func TestRandomnessIsPassedIn(t *testing.T) {
+	t.Chdir(root)
 	allowed := []string{"Rand", "Source"}
 	for _, s := range sources(t) {
 		if s.isTest() || !slices.Contains(pure, s.dir) || !strings.Contains(string(s.text), `"math/rand/v2"`) {
@@ -244,6 +247,7 @@ func TestRandomnessIsPassedIn(t *testing.T) {
 }
 
 func TestGoStatementsAreOnlyWhereAllowed(t *testing.T) {
+	t.Chdir(root)
 	for _, s := range sources(t) {
 		if s.isTest() || slices.Contains(mayStartGoroutines, s.dir) {
 			continue
@@ -258,6 +262,7 @@ func TestGoStatementsAreOnlyWhereAllowed(t *testing.T) {
 }
 
 func TestFilesAndFunctionsAreShort(t *testing.T) {
+	t.Chdir(root)
 	for _, s := range sources(t) {
 		if s.isTest() {
 			continue
@@ -276,6 +281,7 @@ func TestFilesAndFunctionsAreShort(t *testing.T) {
 }
 
 func TestFewLinesAreWide(t *testing.T) {
+	t.Chdir(root)
 	var wide []string
 	for _, s := range sources(t) {
 		if s.isTest() || s.path == "server/config/settings.go" {
@@ -293,6 +299,7 @@ func TestFewLinesAreWide(t *testing.T) {
 }
 
 func TestNoInitFunctions(t *testing.T) {
+	t.Chdir(root)
 	for _, s := range sources(t) {
 		for _, d := range s.tree.Decls {
 			if f, ok := d.(*ast.FuncDecl); ok && f.Name.Name == "init" && f.Recv == nil {
@@ -304,6 +311,7 @@ func TestNoInitFunctions(t *testing.T) {
 
 // A test that sleeps is either slow or flaky. Package await waits for what a test needs.
 func TestTestsDoNotSleep(t *testing.T) {
+	t.Chdir(root)
 	for _, s := range sources(t) {
 		if !s.isTest() {
 			continue
@@ -325,6 +333,7 @@ func TestTestsDoNotSleep(t *testing.T) {
 // keyspace may use it, because its pages are short. The simulator may use it, because a simulated
 // node has no real time.
 func TestSlicesGrowInPieces(t *testing.T) {
+	t.Chdir(root)
 	for _, s := range sources(t) {
 		if s.isTest() || slices.Contains([]string{"internal/bigbytes", "fsm/keyspace", "lab/sim"}, s.dir) {
 			continue
@@ -341,6 +350,7 @@ func TestSlicesGrowInPieces(t *testing.T) {
 }
 
 func TestEveryPackageHasADocFile(t *testing.T) {
+	t.Chdir(root)
 	seen := map[string]bool{}
 	for _, s := range sources(t) {
 		if seen[s.dir] {
@@ -357,6 +367,7 @@ func TestEveryPackageHasADocFile(t *testing.T) {
 }
 
 func TestNames(t *testing.T) {
+	t.Chdir(root)
 	drawer := regexp.MustCompile(`(?i)^(util|utils|common|helper|helpers|misc|base|manager)(_test)?\.go$|/(util|utils|common|helper|helpers|misc|base|manager)/`)
 	for _, name := range files(t, ".go") {
 		if drawer.MatchString(path.Base(name)) || drawer.MatchString(name) {
@@ -366,6 +377,7 @@ func TestNames(t *testing.T) {
 }
 
 func TestNoNotesForLater(t *testing.T) {
+	t.Chdir(root)
 	later := regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME|X` + `XX|HA` + `CK)\b`)
 	for _, name := range files(t, ".go", ".md", "Makefile", ".sh") {
 		text, err := os.ReadFile(name)
@@ -380,6 +392,7 @@ func TestNoNotesForLater(t *testing.T) {
 
 // Relative links in the documents must have an existing target, including anchors.
 func TestLinksHaveTargets(t *testing.T) {
+	t.Chdir(root)
 	link := regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	for _, name := range files(t, ".md", "llms.txt") {
 		text, err := os.ReadFile(name)
@@ -409,6 +422,7 @@ func TestLinksHaveTargets(t *testing.T) {
 }
 
 func TestPagesNameTestsThatExist(t *testing.T) {
+	t.Chdir(root)
 	defined := map[string]bool{}
 	for _, name := range files(t, "_test.go", ".md") { // a page may show a whole test
 		text, err := os.ReadFile(name)
@@ -448,6 +462,7 @@ func anchors(text string) []string {
 // One step a line: the head of an if or a switch may declare variables, or assign the error or the ok that
 // its condition tests. Any other statement there is an effect that a reader overlooks.
 func TestNoEffectsInTheHeadOfACondition(t *testing.T) {
+	t.Chdir(root)
 	for _, s := range sources(t) {
 		ast.Inspect(s.tree, func(n ast.Node) bool {
 			var head ast.Stmt

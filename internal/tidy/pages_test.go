@@ -12,6 +12,7 @@ import (
 
 // Help texts, errors, comments, alerts and the console send people to a page or to a section of it.
 func TestReferencesToPagesHaveTargets(t *testing.T) {
+	t.Chdir(root)
 	reference := regexp.MustCompile(`((?:docs/(?:dev/)?)?\b[A-Z_]+\.md)(?:#([\w-]+))?`)
 	for _, name := range files(t, ".go", ".yml", ".yaml", ".json", ".js", ".html", ".py", ".sh", ".service", ".conf", ".tpl", "NOTES.txt", "Makefile", "Dockerfile") {
 		for _, m := range reference.FindAllStringSubmatch(read(t, name), -1) {
@@ -32,6 +33,7 @@ var forDevelopers = strings.Fields(`CONTRIBUTING.md docs/dev lab/sim lab/sim/mut
 // The pages for users have one word for one thing. Only a reader can tell whether a server or a
 // replica is ours, so this test has the words that need no such decision.
 func TestPagesUseTheWordsOfTheGlossary(t *testing.T) {
+	t.Chdir(root)
 	words := []struct {
 		other, ours string
 		exceptAt    string // a line with this text is about something that Redis names so
@@ -64,6 +66,7 @@ func TestPagesUseTheWordsOfTheGlossary(t *testing.T) {
 
 // A reader must be able to survey the pages.
 func TestFewPages(t *testing.T) {
+	t.Chdir(root)
 	for dir, most := range map[string]int{"docs": 13, "docs/dev": 4} {
 		if pages, _ := filepath.Glob(dir + "/*.md"); len(pages) > most {
 			t.Errorf("%s has %d pages, more than %d", dir, len(pages), most)

@@ -19,6 +19,7 @@ var updateTexts = flag.Bool("update", false, "write "+frozenTexts+" anew, before
 // A script can store the text of an error. So the texts of commands and of Lua belong to the command
 // level: a later level may use another text, but the old one must stay for the old levels.
 func TestTextsThatScriptsSeeAreFrozen(t *testing.T) {
+	t.Chdir(root)
 	used := map[string]bool{} // names of package resp
 	for _, pattern := range []string{"fsm/*.go", "fsm/command/*.go", "fsm/script/*.go"} {
 		inspectFiles(t, pattern, func(n ast.Node) bool {

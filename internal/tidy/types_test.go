@@ -85,6 +85,7 @@ func loadTypes(t *testing.T, dir string) *typedPackage {
 // decision. So a loop over a map must either collect values that are then sorted, or have a comment
 // with the word "order" that explains why the order does not matter.
 func TestNoOutputInTheOrderOfAMap(t *testing.T) {
+	t.Chdir(root)
 	for _, dir := range pure {
 		p := loadTypes(t, dir)
 		for _, f := range p.files {
@@ -112,6 +113,7 @@ func TestNoOutputInTheOrderOfAMap(t *testing.T) {
 // A pure package has no global state. Its package-level variables are tables, and no code changes
 // them.
 func TestNoStateInPackageVariables(t *testing.T) {
+	t.Chdir(root)
 	for _, dir := range pure {
 		p := loadTypes(t, dir)
 		isGlobal := func(e ast.Expr) bool {
@@ -161,6 +163,7 @@ func TestNoStateInPackageVariables(t *testing.T) {
 // They may use its parts that belong to one node only by calls that return nothing. The compiler is
 // an exception: its results depend only on the arguments.
 func TestEntriesCannotReadLocalState(t *testing.T) {
+	t.Chdir(root)
 	p := loadTypes(t, "fsm")
 	name := func(e ast.Expr) string {
 		return strings.TrimPrefix(strings.TrimPrefix(fmt.Sprint(p.info.TypeOf(e)), "*"), "redoubt/fsm.")
