@@ -126,7 +126,12 @@ func (c *call) outcome(name string, args ...any) {
 }
 
 // extendOutcome appends a copy of a word to the plain command of the last outcome.
+// That command has as many copies as an entry, so it has the same limit.
 func (c *call) extendOutcome(word []byte) {
+	c.outcomeBytes += int64(len(word) + ArgumentBytes)
+	if c.outcomeBytes > MaxEntryBytes(c.store.meter.cold.pinnedLimitBytes) {
+		panic(overLimit(resp.ErrTooManyChanges))
+	}
 	c.countOutcome(wordBytes(word))
 	c.store.observer.extendOutcome(word)
 }
@@ -257,6 +262,7 @@ func (o *observer) outcome(name string, args ...any) {
 // extendOutcome appends a copy of a word to the command of the last outcome.
 func (o *observer) extendOutcome(word []byte) {
 	if o.wantsChanges() {
+		o.plain.text = bigbytes.NextBlock(o.plain.text, len(word))
 		o.plain.add(string(word))
 		o.effect = o.plain.words
 	}

@@ -8,6 +8,7 @@ import (
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/script/lua"
 	luanumber "redoubt/fsm/script/number"
+	"redoubt/internal/bigbytes"
 	"redoubt/resp"
 )
 
@@ -47,6 +48,18 @@ func (s *Settings) capacityBytes() int64 {
 // dataCapacityBytes returns how much data every node can hold, or 0 if that is not known.
 func (s *Settings) dataCapacityBytes() int64 {
 	return min(max(s.MaxMemoryBytes(), s.MaxMemoryOfNodes()), math.MaxInt64/2)
+}
+
+// ArgumentBytes is what a decoded argument counts besides its content.
+const ArgumentBytes = 40
+
+// MaxEntryBytes returns the limit for an entry, including ArgumentBytes for each argument. A node may hold eight copies
+// of it at once. So it may have a twelfth of the least heap. maxPinnedBytes is half of that heap; 0: there is no limit.
+func MaxEntryBytes(maxPinnedBytes int64) int64 {
+	if maxPinnedBytes == 0 {
+		return math.MaxInt64
+	}
+	return max(maxPinnedBytes/6, minBoundBytes)
 }
 
 // leastSpareBytes returns minSpareBytes, or a quarter of the least heap if that is less.
@@ -420,8 +433,23 @@ func (c *call) countArguments() {
 func (c *call) countReply(length int) {
 	c.store.meter.reply(length)
 	if need := len(c.out) + length + 4*frameBytes; need > cap(c.out) && need-c.base <= c.store.maxReplyBytes {
-		c.store.meter.announce(max(need, 2*cap(c.out))) // see bigbytes.Grow
+		c.growReply(need)
 	}
+}
+
+// growReply gives long replies a larger buffer. Its whole capacity counts for maxmemory-clients. If it doubled beyond
+// the limit for replies, the server would close a client whose write was executed.
+func (c *call) growReply(need int) {
+	if 2*need < longBytes {
+		return
+	}
+	m, leftBytes := c.store.meter, int64(c.store.maxReplyBytes-(need-c.base))
+	if m.isOn && m.replyBytes >= 0 {
+		leftBytes = min(leftBytes, m.replyBytes)
+	}
+	capacity := bigbytes.Capacity(c.out, need, int(leftBytes))
+	m.announce(capacity)
+	c.out = bigbytes.WithCapacity(c.out, capacity)
 }
 
 // frameBytes is about what a part of a reply takes besides its content.

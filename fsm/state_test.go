@@ -544,6 +544,32 @@ func TestLimitsOfCommandsFollowASmallHeap(t *testing.T) {
 	}
 }
 
+func TestSPOPTakesNoMoreThanAnSREMCouldName(t *testing.T) {
+	for heapMB, isRefused := range map[int64]bool{80: true, 160: false} {
+		s := storeWithHeap(Config{}, heapMB, 0)
+		for i := range 101 {
+			executeWords(s, []string{"SADD", "set", fmt.Sprintf("%100000d", i)})
+		}
+		if reply, _ := executeWords(s, []string{"SPOP", "set", "100"}); (reply[0] == '-') != isRefused {
+			t.Errorf("with %d MB: %.100q", heapMB, reply)
+		}
+	}
+}
+
+// The server counts the whole buffer, and its clients may have a quarter of the heap.
+func TestTheBufferOfAReplyStaysWithinTheLimit(t *testing.T) {
+	s := storeWithHeap(Config{}, 40, 0)
+	for count := 500; count <= 1000; count += 100 {
+		for range count {
+			executeWords(s, []string{"RPUSH", "list", strings.Repeat("e", 10_000)})
+		}
+		reply := s.Apply(s.Index()+1, entryOf(2, 2, commandIn(0, "LPOP", "list", fmt.Sprint(count))), nil)
+		if reply[0] != '*' || cap(reply) > 10<<20 {
+			t.Errorf("%d elements: %.50q in a buffer of %d bytes", count, reply, cap(reply))
+		}
+	}
+}
+
 // Attempts run beside each other. Only the one long read of a node may take much memory.
 func TestAttemptTakesLittleMemory(t *testing.T) {
 	for _, args := range [][]string{{"GET", "k"}, {"DUMP", "k"}, {"EVAL_RO", "return #string.rep('x', 6e6)", "0"}} {

@@ -102,13 +102,13 @@ func (n *Node) build(ctx context.Context) context.Context {
 	n.settings = server.NewSettings(*c)
 	n.registry = prometheus.NewRegistry()
 	n.metrics = metrics.New(n.registry)
+	n.handle = replica.NewHandle(c.Self.ID)
 	if c.ChangesRetention != (config.Retention{}) {
 		n.changes = changes.New(changes.Config{
 			Dir: filepath.Join(c.DataDir, "changes"), Retention: changes.Retention(c.ChangesRetention),
-			Log: log, Short: n.noteShortage, HeapBytes: c.HeapBytes,
+			Log: log, Short: n.noteShortage, HeapBytes: c.HeapBytes, Allocate: n.handle.AllocateChange,
 		})
 	}
-	n.handle = replica.NewHandle(c.Self.ID)
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
 		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes,

@@ -164,9 +164,14 @@ func (h *Handle) MakeRoom(bytes int) (fits bool) {
 }
 
 // Allocate is Node.Allocate.
-func (h *Handle) Allocate(bytes int) []byte {
+func (h *Handle) Allocate(bytes int) []byte { return h.allocate(bytes, forRequest) }
+
+// AllocateChange returns memory for a reader of the feed. It may wait for room.
+func (h *Handle) AllocateChange(bytes int) []byte { return h.allocate(bytes, forChange) }
+
+func (h *Handle) allocate(bytes int, p purpose) []byte {
 	if n := h.node.Load(); n != nil {
-		return n.Allocate(bytes)
+		return n.allocate(bytes, p)
 	}
 	return make([]byte, bytes)
 }

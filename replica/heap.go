@@ -17,7 +17,7 @@ import (
 //   - No entry is longer than a twelfth of the least heap of all members, see Machine.Submit.
 //   - Clients with long requests wait for each other when memory is short, see package server.
 //   - Before each copy, the node frees garbage and cached values (MakeRoom).
-//   - A long request, message or entry of the log files waits until earlier ones have left room (allocate).
+//   - A long request, message, change or entry of the log files waits until earlier ones have left room (allocate).
 
 const (
 	// MinRoomBytes is the shortest allocation that needs preparation.
@@ -52,11 +52,12 @@ const (
 	forEntries purpose = 3 + iota // of the log files; they become values, a reply and changes for the feed
 	forMessage                    // of another node
 	forRequest                    // of a client
+	forChange                     // that a reader of the feed has asked for
 )
 
 // allocations has the long allocations.
 type allocations struct {
-	queues [forRequest + 1]sync.Mutex // held by the first one that waits, for each purpose
+	queues [forChange + 1]sync.Mutex // held by the first one that waits, for each purpose
 
 	mu   sync.Mutex // held while one is made, or several would count on the same room
 	made []allocation
@@ -100,7 +101,11 @@ func (n *Node) tryAllocate(bytes int, p purpose, mayWait bool) []byte {
 	a := &n.allocations
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	fits := n.MakeRoom(bytes + int(p)*bytes)
+	copiedBytes := bytes
+	if p == forChange { // entries are copied one after the other, but all readers copy their changes at once
+		copiedBytes += a.bytesUpTo(forChange) - a.bytesUpTo(forRequest)
+	}
+	fits := n.MakeRoom(bytes + int(p)*copiedBytes)
 	a.made = slices.DeleteFunc(a.made, func(earlier allocation) bool { return earlier.memory.Value() == nil })
 	if !fits && mayWait && a.bytesUpTo(p) > bytes/4*3 {
 		return nil

@@ -68,6 +68,8 @@ func TestWhichAllocationWaits(t *testing.T) {
 		{"a message behind a message", 32, forMessage, forMessage, 8, true},
 		{"a message that may answer a request", 0, forRequest, forMessage, 8, false},
 		{"entries that may commit a message", 0, forMessage, forEntries, 8, false},
+		{"a change leaves room for the copies of other readers", 60, forChange, forChange, 8, true},
+		{"a change beside a request", 60, forRequest, forChange, 8, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := nodeWithHeap(t, 0, new(test.freeMB*mb))

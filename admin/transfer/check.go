@@ -125,6 +125,8 @@ func (t *target) check(rights string) error {
 	if n := number(values["client-query-buffer-limit"]); n > 0 {
 		t.limits.transactionBytes = int(n) / 8 * 7
 	}
+	entryBytes := fsm.MaxEntryBytes(number(t.info["maxmemory_pinned"])) // small nodes take less
+	t.limits.transactionBytes = int(min(int64(t.limits.transactionBytes), entryBytes/8*7))
 	policy := t.info["maxmemory_policy"]
 	switch {
 	case !t.info.isAtLeast(7, 0):

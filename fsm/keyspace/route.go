@@ -16,7 +16,7 @@ type route struct {
 func (t *tree) search(d *disk, place uint32, key []byte) (to route, l *leaf, found bool) {
 	c := &t.root
 	for shift := uint(0); c.node != nil; shift += 8 {
-		i := c.node.seek(place, key)
+		i := c.node.seek(d, place, key)
 		to.children |= uint64(i) << shift
 		c = &c.node.children[i]
 	}

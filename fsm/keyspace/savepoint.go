@@ -1,6 +1,10 @@
 package keyspace
 
-import "slices"
+import (
+	"slices"
+
+	"redoubt/internal/bigbytes"
+)
 
 // journal records how to undo the changes since the oldest open savepoint. Every command runs under
 // a savepoint, so it must be cheap: the journal saves single records. A clone would be simpler, but
@@ -10,7 +14,7 @@ type journal struct {
 	keys   []oldKey
 	values []oldValue
 	clones []oldSpace
-	bytes  []byte // memory of the saved keys and short values
+	bytes  []byte // the newest block of the memory for saved keys and short values
 	span
 	epoch uint64 // changes with every savepoint, see Items.savedIn
 }
@@ -111,7 +115,7 @@ func (j *journal) cut(p *Savepoint) {
 		clone.Release()
 	}
 	j.keys, j.values, j.clones = truncate(j.keys, p.keys), truncate(j.values, p.values), truncate(j.clones, p.clones)
-	j.bytes = j.bytes[:p.bytes]
+	j.bytes = j.bytes[:min(p.bytes, len(j.bytes))] // a block that is newer than p has nothing that is needed
 	if p.bytes == 0 && cap(j.bytes) > maxIdleSaved*savedBytes {
 		j.bytes = nil
 	}
@@ -160,6 +164,7 @@ func (s *Space) saveAll() {
 
 // own makes a record independent of its page.
 func (j *journal) own(r *Record, key []byte) {
+	j.bytes = bigbytes.NextBlock(j.bytes, len(key)+len(r.Short))
 	start := len(j.bytes)
 	j.bytes = append(append(j.bytes, key...), r.Short...)
 	r.Key, r.Short = j.bytes[start:start+len(key)], j.bytes[start+len(key):]

@@ -4,8 +4,11 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
+
+	"redoubt/internal/heap"
 )
 
 // changer makes random changes of all kinds.
@@ -172,6 +175,23 @@ func TestFullJournalDoesNotGrow(t *testing.T) {
 	s.RollBack(&outer)
 	if s.Len(0) != 0 {
 		t.Error("RollBack has not removed the key")
+	}
+}
+
+func TestTheJournalTakesTheMemoryThatItCounts(t *testing.T) {
+	s := New(1, Secret{1, 2})
+	write := stringKeys(10_000, 900)
+	write(s)
+	liveBytes := func() int {
+		runtime.GC()
+		bytes, _ := heap.Live()
+		return int(bytes)
+	}
+	before := liveBytes()
+	savepointOf(s)
+	write(s)
+	if taken := liveBytes() - before; taken > s.journal.size*3/2 {
+		t.Errorf("the journal takes %d bytes, and counts %d", taken, s.journal.size)
 	}
 }
 

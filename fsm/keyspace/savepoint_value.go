@@ -3,6 +3,8 @@ package keyspace
 import (
 	"fmt"
 	"slices"
+
+	"redoubt/internal/bigbytes"
 )
 
 // oldValue undoes one change of a collection or a long string. These change in place, so it is not
@@ -159,8 +161,10 @@ func (j *journal) saveBytes(d *disk, t *Text, at, n int) {
 	if !j.isOpen || j.isCovered {
 		return
 	}
-	at, start := min(at, t.length), len(j.bytes)
-	for chunk := range t.chunks(d, at, min(at+n, t.length)) {
+	at, end := min(at, t.length), min(at+n, t.length)
+	j.bytes = bigbytes.NextBlock(j.bytes, end-at)
+	start := len(j.bytes)
+	for chunk := range t.chunks(d, at, end) {
 		j.bytes = append(j.bytes, chunk...)
 	}
 	if len(j.values) == 0 || j.values[len(j.values)-1].record.Long != t {

@@ -276,7 +276,7 @@ func (s *Space) RecordDigest(db int, place Place, key []byte) uint64 {
 func (s *Space) recordTotals(db int, place Place, key []byte) totals {
 	c := &s.databases[db].root
 	for c.node != nil {
-		c = &c.node.children[c.node.seek(uint32(place), key)]
+		c = &c.node.children[c.node.seek(nil, uint32(place), key)]
 	}
 	i, _ := c.seek(uint32(place), key)
 	return c.totalsOf(c.page.record(i))

@@ -228,9 +228,10 @@ var shapes = map[string]func(s *Space){
 			putKey(s, fmt.Sprint("k", i), r)
 		}
 	},
-	"a stream":     collections(1, Stream, 20_000, 80),
-	"a hash":       collections(1, Hash, 20_000, 80),
-	"a sorted set": collections(1, SortedSet, 20_000, 30),
+	"a sorted set of long members": collections(1, SortedSet, 4000, 500),
+	"a stream":                     collections(1, Stream, 20_000, 80),
+	"a hash":                       collections(1, Hash, 20_000, 80),
+	"a sorted set":                 collections(1, SortedSet, 20_000, 30),
 }
 
 func eachShape(t *testing.T, test func(t *testing.T, s *Space, v *testValues)) {
@@ -536,6 +537,25 @@ func TestTheJournalCountsTheColdValuesThatItKeeps(t *testing.T) {
 	}
 	if kept := len(s.journal.values) * 12_000; kept > maxJournalBytes {
 		t.Errorf("the journal keeps %d bytes", kept)
+	}
+}
+
+func TestKeysThatBeginAlikeAreFoundInColdLeaves(t *testing.T) {
+	const members = 600
+	for _, shared := range []int{0, 20, 21, 24, 25, 85, 86, 900} {
+		for _, tail := range []int{0, 100} {
+			member := func(i int) []byte { return fmt.Appendf(nil, "%*s%03d%*s", shared, "", i, tail, "") }
+			s, _ := spilling(Budget{StartBytes: 1, SpillsAll: true})
+			it := s.EditItems(new(Record), SortedSet)
+			for i := 0; i < members; i += 2 {
+				it.SetScore(member(i*7%members), 1)
+			}
+			for i := range members {
+				if rank := it.Rank(scoredItem(1, member(i)).Key); rank != (i+1)/2 {
+					t.Fatalf("%d equal bytes before and %d after: member %d has the rank %d", shared, tail, i, rank)
+				}
+			}
+		}
 	}
 }
 

@@ -188,7 +188,7 @@ func (r *Record) totals() totals {
 	return smallTotals(b, layoutOf(b))
 }
 
-// A cold leaf has a page with one record of the kind coldLeaf. This record has the place and the key of the first
+// A cold leaf has a page with one record of the kind coldLeaf. This record has the place and the coldKey of the first
 // item, so a search passes the leaf without a read. Its value begins like a stub:
 //
 //	8  Address.Offset
@@ -201,6 +201,27 @@ const coldLeaf = kinds
 
 func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
 
+// A cold leaf keeps only a prefix of a long key. Otherwise a third of a set with long members would stay in memory.
+const maxColdKeyBytes, coldPrefixBytes = 96, 32
+
+func coldKey(key []byte) []byte {
+	if len(key) > maxColdKeyBytes {
+		return key[:coldPrefixBytes]
+	}
+	return key
+}
+
+// compareFirst is leaf.compare for the first record below c. It reads a cold leaf only if its prefix cannot decide.
+func (c *child) compareFirst(d *disk, place uint32, key []byte) int {
+	first := c.first()
+	if first.isCold() && first.page.place(0) == place {
+		if prefix := first.key(0); len(prefix) == coldPrefixBytes && bytes.HasPrefix(key, prefix) {
+			return d.leaf(first).compare(0, place, key)
+		}
+	}
+	return first.compare(0, place, key)
+}
+
 // newColdLeaf returns the leaf that replaces c, whose page is at an address.
 func newColdLeaf(c *child, a Address, p page) leaf {
 	t := c.storedTotals()
@@ -210,7 +231,7 @@ func newColdLeaf(c *child, a Address, p page) leaf {
 	} {
 		value = binary.AppendUvarint(value, uint64(n))
 	}
-	r := Record{Kind: coldLeaf, Key: c.key(0), Short: value}
+	r := Record{Kind: coldLeaf, Key: coldKey(c.key(0)), Short: value}
 	l := leaf{page: newPage(pageHead + p.entry() + encodedSize(&r))}
 	l.page.begin(p.hasPlaces())
 	l.put(0, false, p.place(0), &r)

@@ -42,7 +42,7 @@ const (
 func newTree() tree { return tree{root: child{soonest: never}} }
 
 // seek returns the position of the child that contains the key, or to which it must be added.
-func (n *node) seek(place uint32, key []byte) int {
+func (n *node) seek(d *disk, place uint32, key []byte) int {
 	i := 0
 	if last := len(n.from) - 1; last > 0 && place >= n.from[1] {
 		i = guessPosition(place, n.from[1], n.from[last], 1, last)
@@ -61,7 +61,7 @@ func (n *node) seek(place uint32, key []byte) int {
 	low, high := low+1, i+1
 	for low < high {
 		middle := int(uint(low+high) >> 1)
-		if first := n.children[middle].first(); first.compare(0, place, key) <= 0 {
+		if n.children[middle].compareFirst(d, place, key) <= 0 {
 			low = middle + 1
 		} else {
 			high = middle
@@ -81,11 +81,11 @@ func guessPosition(place, low, high uint32, i, j int) int {
 }
 
 // first returns the leaf with the first record.
-func (c *child) first() *leaf {
+func (c *child) first() *child {
 	for c.node != nil {
 		c = &c.node.children[0]
 	}
-	return &c.leaf
+	return c
 }
 
 // find reads the record of a key into r and reports whether it exists.
@@ -156,7 +156,7 @@ func (c *child) at(position int) (i, within int) {
 func (t *tree) rank(d *disk, place uint32, key []byte) (position int, found bool) {
 	c := &t.root
 	for c.node != nil {
-		i := c.node.seek(place, key)
+		i := c.node.seek(d, place, key)
 		for j := range i {
 			position += c.node.children[j].count
 		}

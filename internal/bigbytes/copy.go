@@ -1,6 +1,9 @@
 package bigbytes
 
-import "slices"
+import (
+	"math"
+	"slices"
+)
 
 // maxBytes is copied at once. This usually takes well below a millisecond, and a few
 // milliseconds if the kernel is slow to provide new memory.
@@ -54,9 +57,31 @@ func Grow(dst []byte, n int) []byte {
 	case need <= maxBytes:
 		return slices.Grow(dst, n)
 	}
-	grown := make([]byte, len(dst), max(need+spareBytes, 2*cap(dst)))
-	Copy(grown, dst)
+	return WithCapacity(dst, Capacity(dst, need, math.MaxInt))
+}
+
+// Capacity returns the next capacity of a long buffer that must take need bytes. It doubles, but it adds at most half
+// of leftBytes, which is how much may still follow. So the capacity stays near the limit of the content.
+func Capacity(buffer []byte, need, leftBytes int) int {
+	return need + max(spareBytes, min(2*cap(buffer)-need, leftBytes/2))
+}
+
+// WithCapacity returns a copy of b.
+func WithCapacity(b []byte, capacity int) []byte {
+	grown := make([]byte, len(b), capacity)
+	Copy(grown, b)
 	return grown
+}
+
+const maxBlockBytes = 64 << 10
+
+// NextBlock returns block if it has room for n more bytes, and otherwise a new, empty block. It is for a caller that
+// keeps slices of what it appends. With append, these slices would keep all earlier copies of a growing buffer.
+func NextBlock(block []byte, n int) []byte {
+	if len(block)+n <= cap(block) {
+		return block
+	}
+	return make([]byte, 0, max(n, min(2*cap(block), maxBlockBytes)))
 }
 
 // NextCapacity returns the next size of a buffer that must reach need bytes, but may have at most limit

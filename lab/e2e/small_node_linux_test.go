@@ -183,3 +183,80 @@ func TestLongResultsFitIntoLittleMemory(t *testing.T) {
 		}
 	}
 }
+
+// smallNode starts a node with 128 MB that keeps its changes.
+func smallNode(t *testing.T) (*testCluster, *resp.Client) {
+	c := newCluster(t, 1, "--changes-retention", "100mb", "--command-timeout", "1m")
+	c.inCgroups(128)
+	c.startAtHighestLevel(c.nodes...)
+	return c, dialRedis(t, c.nodes[0].Addr)
+}
+
+func TestASetWithLongMembersFitsIntoLittleMemory(t *testing.T) {
+	if testing.Short() {
+		t.Skip("make nightly runs it")
+	}
+	c, client := smallNode(t)
+	for batch := range 150 {
+		add := []string{"SADD", "set"}
+		for i := range 1000 {
+			add = append(add, fmt.Sprintf("%900d", 1000*batch+i))
+		}
+		must(t, client, add...)
+	}
+	must(t, client, "SPOP", "set", "10000")
+	if _, err := client.Call("SPOP", "set", "30000"); err != resp.ErrorReply(resp.ErrTooManyChanges) {
+		t.Errorf("SPOP of a quarter of the heap: %v", err)
+	}
+	c.killAll()
+	c.startAll()
+	wantReply(t, dialRedis(t, c.nodes[0].Addr), "SCARD set", "140000")
+}
+
+func TestManyReadersOfALongChangeFitIntoLittleMemory(t *testing.T) {
+	c, client := smallNode(t)
+	before := must(t, client, "REDOUBT", "CHANGES", "AFTER", "$").Array[0].Str
+	must(t, client, "SET", "k", strings.Repeat("v", 8<<20))
+	var running sync.WaitGroup
+	for range 20 {
+		reader := longWriter{addr: c.nodes[0].Addr}
+		running.Go(func() { reader.send([]string{"REDOUBT", "CHANGES", "AFTER", before, "BLOCK", "0"}) })
+	}
+	running.Wait()
+	wantReply(t, client, "DEL k", "1")
+}
+
+func TestTooManyChangesForTheMemoryBecomeAGap(t *testing.T) {
+	_, client := smallNode(t)
+	for count, want := range map[string]string{"100000": "", "1000000": "GAP"} {
+		before := must(t, client, "REDOUBT", "CHANGES", "AFTER", "$").Array[0].Str
+		must(t, client, "EVAL", "for i = 1, ARGV[1] do redis.call('INCR', 'the-counter') end", "0", count)
+		if _, err := client.Call("REDOUBT", "CHANGES", "AFTER", before, "BLOCK", "0"); resp.ErrorCode(err) != want {
+			t.Errorf("%s changes: %v", count, err)
+		}
+	}
+	wantReply(t, client, "INCR the-counter", "1100001")
+}
+
+// Otherwise the elements would be lost.
+func TestTheOnlyClientGetsAllThatItPops(t *testing.T) {
+	_, client := smallNode(t)
+	element := strings.Repeat("e", 10_000)
+	for _, count := range []int{1500, 1900, 2300, 2700, 2900} { // the limit is at 3,000
+		pipelined(t, client, count, func(int) ([]string, string) { return []string{"RPUSH", "queue", element}, "" })
+		if popped := must(t, client, "LPOP", "queue", strconv.Itoa(count)).Array; len(popped) != count {
+			t.Errorf("%d of %d elements", len(popped), count)
+		}
+	}
+}
+
+func TestImportDividesATransactionForASmallNode(t *testing.T) {
+	t.Parallel()
+	p := newTwoServers(t, "--max-process-memory", "128mb")
+	p.await("the limits of the node", func() bool { return memoryField(t, p.nodes[0], "maxmemory_pinned") > 0 })
+	r := p.migrate().says("in step")
+	must(t, p.redis, "EVAL", "for i = 1, 1200 do redis.call('SET', i, string.rep('v', 10000)) end", "0")
+	p.await("the last key", func() bool { return r.hasEnded.Load() || must(t, p.node, "EXISTS", "1200").Int == 1 })
+	r.interrupted()
+	p.migrate("--cut-over").ends(exitOK, "the contents of both sides are equal")
+}

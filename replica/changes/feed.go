@@ -20,6 +20,8 @@ type Config struct {
 	HeapBytes int64 // the memory of the node; 0: it has no limit
 	// Short is optional. The feed calls it before it waits for a descriptor, as wal.WithRetry does.
 	Short func(error)
+	// Allocate returns the memory into which a reader reads, like make. It may block. Optional.
+	Allocate func(bytes int) []byte
 }
 
 // Retention limits the size and the age of a feed. Zero means no limit. The feed deletes whole files
@@ -37,6 +39,9 @@ const (
 	segmentsKept                  = 16
 	// maxWaitingBytes may wait for the disk, or 1/heapDivisor of a small heap. Above this, the applier waits too.
 	maxWaitingBytes, heapDivisor = 64 << 20, 16
+	// The changes of one entry may take 1/entryDivisor of the heap, besides the last one. More of them become a gap.
+	// Otherwise the kernel would kill the node, and again at each start.
+	entryDivisor = 8
 	// gatherPause is the time between two small frames. One write per log entry would cost too
 	// much.
 	gatherPause = 20 * time.Millisecond
@@ -99,6 +104,9 @@ type sealed struct {
 
 // New returns a feed. Open must be called next.
 func New(c Config) *Feed {
+	if c.Allocate == nil {
+		c.Allocate = func(bytes int) []byte { return make([]byte, bytes) }
+	}
 	f := &Feed{
 		config: c, segmentBytes: segmentBytes, maxWaiting: maxWaitingBytes, retryPause: retryPause,
 		closing: make(chan struct{}), done: make(chan struct{}), reading: make(chan struct{}, maxReading),
@@ -158,9 +166,12 @@ func (f *Feed) Replaced(index uint64) {
 func (f *Feed) Missed(index uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if index <= f.known {
-		return
+	if index > f.known {
+		f.dropEntry(index)
 	}
+}
+
+func (f *Feed) dropEntry(index uint64) {
 	if g := &f.growing; g.newest == index {
 		g.frame, g.changes = g.frame[:g.olderBytes], g.olderChanges
 	}
@@ -202,6 +213,12 @@ func (f *Feed) Changed(c *fsm.Change) {
 	}
 	if c.Index != g.newest {
 		g.olderBytes, g.olderChanges = len(g.frame), g.changes
+	}
+	if maxBytes := f.config.HeapBytes / entryDivisor; maxBytes > 0 && int64(len(g.frame)-g.olderBytes) > maxBytes {
+		f.config.Log.Warn("the feed drops the changes of one command, because they need too much memory",
+			"event", "changes", "index", c.Index, "limit_bytes", maxBytes)
+		f.dropEntry(c.Index)
+		return
 	}
 	g.frame = appendChange(g.frame, c)
 	g.changes++

@@ -317,6 +317,19 @@ func TestEntryWithMissedChangesIsAGap(t *testing.T) {
 	}
 }
 
+func TestEntryWithTooManyChangesForTheHeapIsAGap(t *testing.T) {
+	m := newMember(t)
+	m.feed.config.HeapBytes = entryDivisor * 10_000
+	m.apply(10)
+	for number := range 20 {
+		m.feed.Changed(&fsm.Change{Index: 11, Number: number, Event: "set", Key: make([]byte, 1000)})
+	}
+	m.applied++
+	m.apply(20)
+	m.wantGap("0", len(expected(EndOf(0), 10)), "11")
+	m.wantAll("11")
+}
+
 // Long frames do not go through the library. It must continue behind them, also after a restart.
 func TestLongFramesBetweenShortOnes(t *testing.T) {
 	m := newMember(t)

@@ -73,6 +73,13 @@ func (r *Reader) closeFile() {
 	}
 }
 
+// dropLongWindow frees a long frame, because the reader may now wait for a long time.
+func (r *Reader) dropLongWindow() {
+	if len(r.window) > segmentBytes {
+		r.window = nil
+	}
+}
+
 // Await waits until Next has more to read, or until ctx ends.
 func (r *Reader) Await(ctx context.Context) error {
 	f := r.feed
@@ -99,6 +106,7 @@ func (r *Reader) Await(ctx context.Context) error {
 // *GapError. If Next is called again, it returns the same error.
 func (r *Reader) Next() (found []fsm.Change, isMore bool, err error) {
 	defer r.closeFile()
+	defer r.dropLongWindow()
 	for tries := 1; ; tries++ {
 		s, end, err := r.place()
 		if err != nil || s.number == 0 {
@@ -230,7 +238,7 @@ func (r *Reader) nextFrame(s *segment) (frame, error) {
 // read returns n bytes of the file, which has end bytes. They are never overwritten.
 func (r *Reader) read(at, n, end int64) ([]byte, error) {
 	if at < r.windowAt || at+n > r.windowAt+int64(len(r.window)) {
-		window := make([]byte, max(n, min(windowBytes, end-at)))
+		window := r.feed.config.Allocate(int(max(n, min(windowBytes, end-at))))
 		if _, err := r.file.ReadAt(window, at); err != nil {
 			return nil, err
 		}

@@ -41,21 +41,14 @@ func (l *memoryLimits) applied(a *Applied) {
 	l.hasColdValues, l.isFull = a.HasColdValues, a.MemoryIsFull
 }
 
-const (
-	// minEntryBytes is the length of an entry that every node takes.
-	minEntryBytes = 8 << 20
-	// ArgumentBytes is what a decoded argument counts besides its content.
-	ArgumentBytes = 40
-)
-
-// takesEntry reports whether all members have the memory for the entry of b. A node may hold eight copies of it at once.
-// So an entry may have a twelfth of the least heap. The limit for pinned data is half of that heap.
+// takesEntry reports whether all members have the memory for the entry of b.
 func (l *memoryLimits) takesEntry(b *Batch) bool {
-	if l.pinned.inForce == 0 || len(b.entry) < minEntryBytes/(ArgumentBytes+1) { // an argument takes a byte at least
+	maxBytes := fsm.MaxEntryBytes(int64(l.pinned.inForce))
+	if int64(len(b.entry)) < maxBytes/(fsm.ArgumentBytes+1) { // an argument takes a byte at least
 		return true
 	}
-	bytes := len(b.entry) + ArgumentBytes*countArguments(b.Commands)
-	return uint64(bytes) <= max(l.pinned.inForce/6, minEntryBytes)
+	bytes := len(b.entry) + fsm.ArgumentBytes*countArguments(b.Commands)
+	return int64(bytes) <= maxBytes
 }
 
 func countArguments(commands []fsm.Command) (n int) {
