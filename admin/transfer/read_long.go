@@ -45,14 +45,25 @@ func (l *link) readLong(k key) (content, error) {
 	return r.found, r.err
 }
 
-// get returns the zero Value after an error. It adapts r.count, so that replies have about
-// chunkBytes.
-func (r *longReader) get(args ...string) (v resp.Value) {
+// get returns the zero Value after an error.
+func (r *longReader) get(args ...string) resp.Value {
+	return r.getItems(func(int64) []string { return args })
+}
+
+// getItems is get for a command with a count. It adapts r.count, so that replies have about chunkBytes.
+func (r *longReader) getItems(query func(count int64) []string) (v resp.Value) {
 	if r.err == nil {
 		r.err = r.step(func() string { return "reading " + r.key.String() })
 	}
 	if r.err == nil {
-		v, r.err = r.askIn(r.key.db, args...)
+		v, r.err = retry(r.link, func() (resp.Value, error) {
+			replies, err := r.demand(selectDB(r.key.db), query(r.count))
+			if err != nil {
+				r.count = 1 // long items may follow short ones, and the reply may have been too long for the server
+				return resp.Value{}, err
+			}
+			return replies[1], nil
+		})
 	}
 	if bytesOf(v) > chunkBytes {
 		r.count = max(r.count/2, 1)
@@ -86,7 +97,9 @@ func (r *longReader) text() {
 func (r *longReader) list() {
 	r.found.kind = keyspace.List
 	for {
-		elements := r.get("LRANGE", r.key.name, decimal(r.found.items), decimal(r.found.items+r.count-1)).Array
+		elements := r.getItems(func(count int64) []string {
+			return []string{"LRANGE", r.key.name, decimal(r.found.items), decimal(r.found.items + count - 1)}
+		}).Array
 		if len(elements) == 0 {
 			return
 		}
@@ -101,7 +114,9 @@ func (r *longReader) members(kind keyspace.Kind, scan string, width int) {
 	r.found.kind = kind
 	seen := map[uint64]bool{} // a scan may return an item twice
 	for cursor := ""; cursor != "0" && r.err == nil; {
-		v := r.get(scan, r.key.name, max(cursor, "0"), "COUNT", decimal(r.count))
+		v := r.getItems(func(count int64) []string {
+			return []string{scan, r.key.name, max(cursor, "0"), "COUNT", decimal(count)}
+		})
 		cursor = max(at(v, 0).Str, "0")
 		var items []rdb.Item
 		for page := at(v, 1).Array; len(page) >= width; page = page[width:] {
@@ -173,7 +188,7 @@ func (r *longReader) stream() {
 // eachByID visits all rows of a command whose rows begin with a stream ID.
 func (r *longReader) eachByID(query func(from, count string) []string, visit func(resp.Value)) {
 	for from := (rdb.StreamID{}); ; {
-		rows := r.get(query(streamID(from), decimal(r.count))...).Array
+		rows := r.getItems(func(count int64) []string { return query(streamID(from), decimal(count)) }).Array
 		for _, row := range rows {
 			visit(row)
 		}

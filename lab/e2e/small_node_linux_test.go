@@ -260,3 +260,13 @@ func TestImportDividesATransactionForASmallNode(t *testing.T) {
 	r.interrupted()
 	p.migrate("--cut-over").ends(exitOK, "the contents of both sides are equal")
 }
+
+func TestImportComparesLongElementsBehindShortOnes(t *testing.T) {
+	t.Parallel()
+	p := newTwoServers(t, "--max-process-memory", "128mb")
+	p.await("the limits of the node", func() bool { return memoryField(t, p.nodes[0], "maxmemory_pinned") > 0 })
+	const push = "for i = 1, ARGV[1] do redis.call('RPUSH', 'list', string.rep('e', ARGV[2])) end"
+	must(t, p.redis, "EVAL", push, "0", "20000", "1")
+	must(t, p.redis, "EVAL", push, "0", "500", "100000")
+	p.migrate("--cut-over").ends(exitOK, "the contents of both sides are equal")
+}
