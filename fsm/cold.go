@@ -45,7 +45,7 @@ func (s *Store) useValues() {
 // returns true.
 func (s *Store) Spill() (hasMore bool) { return s.space.Spill() }
 
-// PinnedBytes estimates the part of MemoryBytes that must stay in memory. It is the same on all nodes.
+// PinnedBytes estimates what must stay in memory. It is the same on all nodes.
 func (s *state) PinnedBytes() int64 { return emptyBytes + s.space.PinnedBytes() }
 
 // ColdBytes estimates the part of MemoryBytes that this node has on its disk.

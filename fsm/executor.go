@@ -163,7 +163,8 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 
 func (s *executor) isFarAboveLimit() bool {
 	m, bytes := &s.meters.writes, s.share.dataBytes+s.share.grownBytes
-	return bytes > m.maxBytes || m.maxPinnedBytes > 0 && bytes > m.maxPinnedBytes && s.PinnedBytes() > m.maxPinnedBytes
+	mayBePinned := m.maxPinnedBytes > 0 && bytes > m.maxPinnedBytes/keyspace.MaxPinnedFactor
+	return bytes > m.maxBytes || mayBePinned && s.PinnedBytes() > m.maxPinnedBytes
 }
 
 // deniesMemoryTo is asked when the data is far above the limit. The node of a client has seen a state that was

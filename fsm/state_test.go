@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/syntax"
+	"redoubt/internal/heap"
 	"redoubt/resp"
 )
 
@@ -505,15 +507,86 @@ func TestOneCommandHoldsFewerValuesThanTheMemoryHas(t *testing.T) {
 		{8 * mb, []string{"EVAL", "for i = 0, 599 do redis.call('strlen', i) end", "0"}, false},
 		{8 * mb, []string{"SORT_RO", "list", "ALPHA", "LIMIT", "9000", "1"}, true},
 		{8 * mb, []string{"SORT_RO", "list", "ALPHA", "LIMIT", "0", "100"}, false},
+		{8 * mb, strings.Fields("GEOSEARCH places FROMLONLAT 0 0 BYRADIUS 1 km"), true},
+		{8 * mb, strings.Fields("GEOSEARCH places FROMLONLAT 0 0 BYRADIUS 1 km COUNT 10"), false},
 	} {
 		s := newest(Config{})
 		for _, name := range names {
 			push := append([]string{"RPUSH", "list"}, slices.Repeat([]string{strings.Repeat("e", 900)}, 17)...)
 			s.Apply(s.Index()+1, entryOf(1, 1, commandIn(0, "SET", name, strings.Repeat("v", 15_000)), commandIn(0, push...)), nil)
+			for i := range 9 {
+				executeWords(s, []string{"GEOADD", "places", "0", "0", fmt.Sprintf("%s%900d", name, i)})
+			}
 		}
 		s.Apply(s.Index()+1, MaxPinnedEntry(test.maxPinnedBytes), nil)
 		if reply, _ := executeWords(s, test.args); (reply[0] == '-') != test.isRefused {
 			t.Errorf("%.60s within %d bytes: %.100q", strings.Join(test.args, " "), test.maxPinnedBytes, reply)
+		}
+	}
+}
+
+// valuesElsewhere keeps values in one buffer that never grows, so they do not change the size of the heap.
+type valuesElsewhere struct {
+	keyspace.MemoryValues
+	all []byte
+}
+
+func (v *valuesElsewhere) Append(b []byte) (Address, bool) {
+	v.all = append(v.all, b...)
+	return Address{Offset: uint64(len(v.all)), Length: len(b)}, true
+}
+
+func (v *valuesElsewhere) Cached(a Address) []byte {
+	return v.all[int(a.Offset)-a.Length : a.Offset : a.Offset]
+}
+
+func (v *valuesElsewhere) Read(a Address, _ bool) ([]byte, error) { return v.Cached(a), nil }
+
+// The pinned data may take half of the heap. So the estimate must not be much too low for any shape.
+func TestPinnedBytesAreNearTheHeap(t *testing.T) {
+	liveBytes := func() int64 {
+		runtime.GC()
+		bytes, _ := heap.Live()
+		return bytes
+	}
+	itemsPerKey := []int{1, 4000, 4, 70}
+	if testing.Short() {
+		itemsPerKey = itemsPerKey[:2]
+	}
+	values := &valuesElsewhere{all: make([]byte, 0, 64<<20)}
+	for _, line := range []string{
+		"APPEND KEY VALUE", "SET VALUE KEY", "RPUSH KEY VALUE", "SADD KEY VALUE", "ZADD KEY 1 VALUE", "XADD KEY * f VALUE",
+		"HSET KEY N VALUE", "HSET KEY VALUE N", "HSETEX KEY EX 9999 FIELDS 1 N VALUE", "HSETEX KEY EX 9999 FIELDS 1 VALUE N",
+		"XGROUP CREATE KEY VALUE 0 MKSTREAM", "SADD VALUE KEY",
+	} {
+		for _, length := range []int{8, 80, 150, 500, 900, 1500} {
+			for _, perKey := range itemsPerKey {
+				values.all = values.all[:0]
+				s := newest(Config{Values: values, Budget: Budget{StartBytes: 1}})
+				for i := range 4000 {
+					words := strings.Fields(line)
+					for at, word := range words {
+						switch word {
+						case "KEY":
+							words[at] = fmt.Sprint("key:", i/perKey)
+						case "N":
+							words[at] = fmt.Sprint(i)
+						case "VALUE":
+							words[at] = fmt.Sprintf("%*d", length, i)
+						}
+					}
+					executeWords(s, words)
+				}
+				for s.Spill() {
+				}
+				pinned, taken := s.space.PinnedBytes(), liveBytes()
+				s.space.Flush(0)
+				taken -= liveBytes()
+				if taken > pinned*8/5+16<<10 {
+					t.Errorf("%s with %d bytes, %d for each key: %d in memory, %d pinned", line, length, perKey, taken, pinned)
+				}
+				runtime.KeepAlive(s)
+			}
 		}
 	}
 }

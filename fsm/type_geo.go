@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"math"
 	"math/big"
@@ -256,6 +257,7 @@ const (
 
 func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 	found, matches := topK[geoMatch]{k: int(min(cmp.Or(s.count, math.MaxInt), math.MaxInt)), compare: s.compare}, 0
+	mayBeCold := c.store.meter.mayBeCold()
 	for _, scores := range s.area.Scores() {
 		c.count(areaSteps)
 		from, to := items.Rank(keyspace.AppendScore(nil, scores.Min)), items.Rank(keyspace.AppendScore(nil, scores.Max))
@@ -267,6 +269,12 @@ func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 			score, member := keyspace.ScoreOf(r)
 			if distance, ok := s.area.Contains(geo.At(score)); ok {
 				c.countScratch((found.room(matches+1) - found.room(matches)) * geoMatchBytes)
+				if mayBeCold { // otherwise each member would keep its page in memory
+					member = bytes.Clone(member)
+				}
+				if !found.isCut {
+					c.hold(int64(len(member)))
+				}
 				found.add(geoMatch{scoredMember{score, member}, distance, matches})
 				matches++
 			}

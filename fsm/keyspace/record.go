@@ -276,6 +276,8 @@ type totals struct {
 	pinned    int64  // the part of bytes that stays in memory if all values are cold
 	// resident is what large records keep in the memory of a collection: their long keys, and their leaves.
 	resident int64
+	// overhead stays in memory besides pinned. bytes lacks it, because level 3 has fixed that estimate.
+	overhead int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
 	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.
 	cold int64
@@ -296,6 +298,7 @@ func (t *totals) add(o totals) {
 	t.expirySum += o.expirySum
 	t.pinned += o.pinned
 	t.resident += o.resident
+	t.overhead += o.overhead
 	t.cold += o.cold
 }
 
@@ -306,6 +309,7 @@ func (t *totals) subtract(o totals) {
 	t.expirySum -= o.expirySum
 	t.pinned -= o.pinned
 	t.resident -= o.resident
+	t.overhead -= o.overhead
 	t.cold -= o.cold
 }
 
@@ -366,6 +370,9 @@ func largeTotals(b []byte, l *large) totals {
 	if l.key != nil {
 		t.resident += t.pinned
 	}
+	if l.items != nil && l.items.totals.bytes < maxWarmItemsBytes && !l.fitsStub() {
+		t.overhead = warmItemsBytes
+	}
 	return t
 }
 
@@ -374,7 +381,15 @@ const (
 	emptyTextBytes  = 256
 	emptyItemsBytes = 512
 	coldBlockBytes  = 48
+	coldItemBytes   = 32 // the share of an item in a cold leaf may exceed a stub by this much
 )
+
+// A hash with a field that expires is neither packed nor a stub. If it is small, its leaf stays in memory too. It then
+// takes warmItemsBytes besides its items.
+const warmItemsBytes, maxWarmItemsBytes = 400, 5 * minColdBytes
+
+// MaxPinnedFactor bounds Space.PinnedBytes divided by Space.Bytes.
+const MaxPinnedFactor = 16
 
 // pinnedBytes returns totals.pinned. b is as for largeTotals.
 func (l *large) pinnedBytes(b []byte) int64 {
@@ -386,7 +401,8 @@ func (l *large) pinnedBytes(b []byte) int64 {
 		return own + min(l.text.bytes(), emptyTextBytes+coldBlockBytes*int64(l.text.length/blockBytes))
 	}
 	t := &l.items.totals
-	items := min(t.bytes, emptyItemsBytes+min(t.pinned, t.resident+t.bytes/coldLeafShare))
+	smallItems := max(0, int64(l.items.Len())-t.resident/maxPage)
+	items := min(t.bytes, emptyItemsBytes+min(t.pinned+smallItems*coldItemBytes, t.resident+t.bytes/coldLeafShare))
 	if l.items.needsIndex() {
 		items *= 2
 	}

@@ -8,7 +8,7 @@ import (
 
 // Budget says when values leave the memory of a Space. It is private to a node.
 type Budget struct {
-	// StartBytes: while Space.Bytes is not above this, nothing is spilled. 0: nothing ever is.
+	// StartBytes: while the content takes no more than this, nothing is spilled. 0: nothing ever is.
 	StartBytes int64
 	// BufferBytes is the memory that values may keep after that. These are the ones that were written last, so many
 	// changes of one value cause one write. The cache of Values has those that are read.
@@ -32,11 +32,11 @@ type hand struct {
 	hasSpilled bool // in this round; what writes spill by themselves does not count
 }
 
-// PinnedBytes estimates the part of Bytes that cannot leave the memory: keys, stubs and short values. It depends only
-// on the content.
+// PinnedBytes estimates what cannot leave the memory: keys, stubs and short values. It depends only on the content.
+// Many small hashes with fields that expire make it larger than Bytes.
 func (s *Space) PinnedBytes() (n int64) {
 	for db := range s.databases {
-		n += s.databases[db].totals.pinned
+		n += s.databases[db].totals.pinned + s.databases[db].totals.overhead
 	}
 	return n
 }
@@ -51,15 +51,18 @@ func (s *Space) ColdBytes() (n int64) {
 
 // excessBytes returns how much more than its budget the Space has in memory.
 func (s *Space) excessBytes() int64 {
-	d := s.disk
-	d.isSpilling = d.budget.StartBytes > 0 && s.Bytes() > d.budget.StartBytes
+	d, bytes := s.disk, int64(0)
+	for db := range s.databases {
+		bytes += s.databases[db].totals.bytes + s.databases[db].totals.overhead
+	}
+	d.isSpilling = d.budget.StartBytes > 0 && bytes > d.budget.StartBytes
 	if !d.isSpilling {
 		return 0
 	}
 	if d.budget.SpillsAll {
-		return s.Bytes()
+		return bytes
 	}
-	return s.Bytes() - s.ColdBytes() - s.PinnedBytes() - d.budget.BufferBytes
+	return bytes - s.ColdBytes() - s.PinnedBytes() - d.budget.BufferBytes
 }
 
 const (

@@ -460,6 +460,17 @@ func TestLeavesWithALongItemCountAsPinned(t *testing.T) {
 	}
 }
 
+func TestTheSmallestHashWithAnExpiryCountsAsPinned(t *testing.T) {
+	s := New(1, Secret{1, 2})
+	var r Record
+	s.EditItems(&r, Hash).Put(&Record{Kind: String, ExpireAt: 1})
+	putKey(s, "", r)
+	heap, pinned := int64(heapOf(&s.databases[0].root)), s.PinnedBytes()
+	if heap > pinned*5/4 || pinned > MaxPinnedFactor*s.Bytes() {
+		t.Errorf("%d bytes are in memory; %d of %d are pinned", heap, pinned, s.Bytes())
+	}
+}
+
 func TestAKeyThatOneEntrySetsAgainAndAgainLeavesLittleGarbage(t *testing.T) {
 	s, v := spilling(Budget{StartBytes: 1, BufferBytes: 1 << 20})
 	value := bytes.Repeat([]byte("v"), 16_000)
