@@ -164,6 +164,13 @@ func (m *meter) rewrite(bytes int64) {
 	}
 }
 
+// checkPinned ends the command if the pinned data are far above their limit.
+func (m *meter) checkPinned() {
+	if m.maxPinnedBytes > 0 && m.space.PinnedBytes() > m.maxPinnedBytes {
+		panic(overLimit(resp.ErrTooMuchMemory))
+	}
+}
+
 // hold counts a value that the command may use until its end. That takes memory if the value was cold.
 func (c *call) hold(bytes int64) {
 	c.heldBytes += bytes

@@ -557,7 +557,7 @@ func TestPinnedBytesAreNearTheHeap(t *testing.T) {
 	for _, line := range []string{
 		"APPEND KEY VALUE", "SET VALUE KEY", "RPUSH KEY VALUE", "SADD KEY VALUE", "ZADD KEY 1 VALUE", "XADD KEY * f VALUE",
 		"HSET KEY N VALUE", "HSET KEY VALUE N", "HSETEX KEY EX 9999 FIELDS 1 N VALUE", "HSETEX KEY EX 9999 FIELDS 1 VALUE N",
-		"XGROUP CREATE KEY VALUE 0 MKSTREAM", "SADD VALUE KEY",
+		"XGROUP CREATE KEY VALUE 0 MKSTREAM", "SADD VALUE KEY", "HSETEX KEY EX 9999 FIELDS 2 N VALUE N short",
 	} {
 		for _, length := range []int{8, 80, 150, 500, 900, 1500} {
 			for _, perKey := range itemsPerKey {
@@ -576,6 +576,7 @@ func TestPinnedBytesAreNearTheHeap(t *testing.T) {
 						}
 					}
 					executeWords(s, words)
+					s.Spill()
 				}
 				for s.Spill() {
 				}
@@ -625,6 +626,24 @@ func TestSPOPTakesNoMoreThanAnSREMCouldName(t *testing.T) {
 		}
 		if reply, _ := executeWords(s, []string{"SPOP", "set", "100"}); (reply[0] == '-') != isRefused {
 			t.Errorf("with %d MB: %.100q", heapMB, reply)
+		}
+	}
+}
+
+func TestHGETEXStopsFarAboveTheLimitForPinnedData(t *testing.T) {
+	const keys = 30_000
+	s := storeWithHeap(Config{}, 16, 0)
+	for _, line := range []string{"HSET %d f v", "HGETEX %d EX 9999 FIELDS 1 f"} {
+		for i := range keys {
+			executeWords(s, strings.Fields(fmt.Sprintf(line, i)))
+		}
+	}
+	if s.PinnedBytes() > 13<<20 {
+		t.Errorf("%d bytes are pinned", s.PinnedBytes())
+	}
+	for _, line := range []string{"HGETEX 0 EX 99 FIELDS 1 f", "HGETEX 29999 FIELDS 1 f", "HGETEX 29999 PERSIST FIELDS 1 f"} {
+		if reply, _ := executeWords(s, strings.Fields(line)); reply[0] == '-' {
+			t.Errorf("%s: %q", line, reply)
 		}
 	}
 }

@@ -370,8 +370,8 @@ func largeTotals(b []byte, l *large) totals {
 	if l.key != nil {
 		t.resident += t.pinned
 	}
-	if l.items != nil && l.items.totals.bytes < maxWarmItemsBytes && !l.fitsStub() {
-		t.overhead = warmItemsBytes
+	if l.items != nil && !l.fitsStub() {
+		t.overhead = emptyItemsBytes
 	}
 	return t
 }
@@ -384,9 +384,8 @@ const (
 	coldItemBytes   = 32 // the share of an item in a cold leaf may exceed a stub by this much
 )
 
-// A hash with a field that expires is neither packed nor a stub. If it is small, its leaf stays in memory too. It then
-// takes warmItemsBytes besides its items.
-const warmItemsBytes, maxWarmItemsBytes = 400, 5 * minColdBytes
+// A hash with a field that expires is neither packed nor a stub. Below minColdItemsBytes, its leaf stays in memory too.
+const minColdItemsBytes = 5 * minColdBytes
 
 // MaxPinnedFactor bounds Space.PinnedBytes divided by Space.Bytes.
 const MaxPinnedFactor = 16
@@ -401,8 +400,11 @@ func (l *large) pinnedBytes(b []byte) int64 {
 		return own + min(l.text.bytes(), emptyTextBytes+coldBlockBytes*int64(l.text.length/blockBytes))
 	}
 	t := &l.items.totals
+	if t.bytes < minColdItemsBytes {
+		return own + t.bytes
+	}
 	smallItems := max(0, int64(l.items.Len())-t.resident/maxPage)
-	items := min(t.bytes, emptyItemsBytes+min(t.pinned+smallItems*coldItemBytes, t.resident+t.bytes/coldLeafShare))
+	items := min(t.bytes, t.pinned+smallItems*coldItemBytes, t.resident+t.bytes/coldLeafShare)
 	if l.items.needsIndex() {
 		items *= 2
 	}

@@ -134,12 +134,14 @@ func (s *Space) Put(db int, place Place, r *Record) {
 	}
 }
 
-// shrunk returns a collection without what only a larger one has: an index, and cold parts. It changes a copy, because
-// the journal may still need these.
+// shrunk returns a collection without what only a larger one has: an index, cold parts and a large page.
+// It changes a copy, because the journal may still need these.
 func (s *Space) shrunk(r *Record) *Record {
 	it := r.Items
 	switch {
 	case it.totals.cold > 0 && s.disk.isStubSized(it) && !it.needsIndex():
+		it = it.inMemory(s)
+	case it.hasOversizedPage():
 		it = it.inMemory(s)
 	case it.members != nil && !it.needsIndex():
 		it = it.clone(s)

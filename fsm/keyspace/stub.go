@@ -110,6 +110,12 @@ func (d *disk) isStubSized(it *Items) bool {
 	return it.totals.bytes <= maxStubItemsBytes && !d.budget.SpillsAll
 }
 
+// hasOversizedPage reports whether a hash that never leaves the memory has a page that is mostly unused.
+func (it *Items) hasOversizedPage() bool {
+	staysInMemory := it.root.soonest != never && it.totals.bytes < minColdItemsBytes
+	return staysInMemory && len(it.root.page) > 2*it.root.live()+minColdBytes
+}
+
 // inMemory returns a copy of a collection without an index, of which nothing is cold.
 func (it *Items) inMemory(s *Space) *Items {
 	c := &Items{tree: newTree(), form: it.form, space: s, made: s.current, order: it.order}

@@ -208,7 +208,11 @@ func (t *Text) grow(g *generations, n int) {
 	}
 	t.length = n
 	if need := (n + blockBytes - 1) / blockBytes; need > len(t.blocks) {
-		t.blocks = slices.Grow(t.blocks, need-len(t.blocks))[:need]
+		old := t.blocks
+		t.blocks = slices.Grow(old, need-len(old))[:need]
+		if need > cap(old) {
+			clear(old) // a borrowedText contains this array, and would keep its block for ever
+		}
 	}
 }
 
