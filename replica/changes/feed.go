@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"sync"
 	"time"
@@ -39,9 +40,9 @@ const (
 	segmentsKept                  = 16
 	// maxWaitingBytes may wait for the disk, or 1/heapDivisor of a small heap. Above this, the applier waits too.
 	maxWaitingBytes, heapDivisor = 64 << 20, 16
-	// The changes of one entry may take 1/entryDivisor of the heap, besides the last one. More of them become a gap.
+	// The changes of one entry may take 1/entryDivisor of the heap, besides the longest. More of them become a gap.
 	// Otherwise the kernel would kill the node, and again at each start.
-	entryDivisor = 8
+	entryDivisor, minEntryBytes = 8, 8 << 20
 	// gatherPause is the time between two small frames. One write per log entry would cost too
 	// much.
 	gatherPause = 20 * time.Millisecond
@@ -56,14 +57,15 @@ const (
 // Feed keeps the changes of keys on this node. The goroutine that applies the log adds changes.
 // Another goroutine runs Run, which writes them. Any number of goroutines may read.
 type Feed struct {
-	config       Config
-	frameBytes   int
-	segmentBytes int
-	maxWaiting   int
-	retryPause   time.Duration
-	closing      chan struct{} // closed by Close
-	done         chan struct{} // closed when Run has ended
-	reading      chan struct{} // has one element for each reader that may open a file
+	config        Config
+	frameBytes    int
+	segmentBytes  int
+	maxWaiting    int
+	maxEntryBytes int
+	retryPause    time.Duration
+	closing       chan struct{} // closed by Close
+	done          chan struct{} // closed when Run has ended
+	reading       chan struct{} // has one element for each reader that may open a file
 
 	mu      sync.Mutex
 	moved   sync.Cond     // signals any change of the following fields
@@ -93,6 +95,7 @@ type growing struct {
 	newest  uint64 // log index of the newest change
 	// The length of frame and the number of changes before that entry.
 	olderBytes, olderChanges int
+	longestBytes             int // of the changes of that entry
 }
 
 // sealed is a complete frame.
@@ -109,13 +112,15 @@ func New(c Config) *Feed {
 	}
 	f := &Feed{
 		config: c, segmentBytes: segmentBytes, maxWaiting: maxWaitingBytes, retryPause: retryPause,
-		closing: make(chan struct{}), done: make(chan struct{}), reading: make(chan struct{}, maxReading),
+		maxEntryBytes: math.MaxInt,
+		closing:       make(chan struct{}), done: make(chan struct{}), reading: make(chan struct{}, maxReading),
 	}
 	if c.Retention.Bytes > 0 {
 		f.segmentBytes = int(max(min(segmentBytes, c.Retention.Bytes/segmentsKept), minSegmentBytes))
 	}
 	if c.HeapBytes > 0 {
 		f.maxWaiting = int(min(maxWaitingBytes, c.HeapBytes/heapDivisor))
+		f.maxEntryBytes = int(min(max(minEntryBytes, c.HeapBytes/entryDivisor), math.MaxInt))
 	}
 	f.frameBytes = f.segmentBytes
 	f.moved.L = &f.mu
@@ -212,15 +217,17 @@ func (f *Feed) Changed(c *fsm.Change) {
 		g.frame, f.spare = newFrame(f.spare), nil
 	}
 	if c.Index != g.newest {
-		g.olderBytes, g.olderChanges = len(g.frame), g.changes
+		g.olderBytes, g.olderChanges, g.longestBytes = len(g.frame), g.changes, 0
 	}
-	if maxBytes := f.config.HeapBytes / entryDivisor; maxBytes > 0 && int64(len(g.frame)-g.olderBytes) > maxBytes {
+	if len(g.frame)-g.olderBytes-g.longestBytes > f.maxEntryBytes {
 		f.config.Log.Warn("the feed drops the changes of one command, because they need too much memory",
-			"event", "changes", "index", c.Index, "limit_bytes", maxBytes)
+			"event", "changes", "index", c.Index, "limit_bytes", f.maxEntryBytes)
 		f.dropEntry(c.Index)
 		return
 	}
+	before := len(g.frame)
 	g.frame = appendChange(g.frame, c)
+	g.longestBytes = max(g.longestBytes, len(g.frame)-before)
 	g.changes++
 	g.newest = c.Index
 }

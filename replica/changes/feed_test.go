@@ -319,7 +319,7 @@ func TestEntryWithMissedChangesIsAGap(t *testing.T) {
 
 func TestEntryWithTooManyChangesForTheHeapIsAGap(t *testing.T) {
 	m := newMember(t)
-	m.feed.config.HeapBytes = entryDivisor * 10_000
+	m.feed.maxEntryBytes = 10_000
 	m.apply(10)
 	for number := range 20 {
 		m.feed.Changed(&fsm.Change{Index: 11, Number: number, Event: "set", Key: make([]byte, 1000)})
@@ -328,6 +328,19 @@ func TestEntryWithTooManyChangesForTheHeapIsAGap(t *testing.T) {
 	m.apply(20)
 	m.wantGap("0", len(expected(EndOf(0), 10)), "11")
 	m.wantAll("11")
+}
+
+func TestTheLongestChangeOfAnEntryMakesNoGap(t *testing.T) {
+	m := newMember(t)
+	m.feed.maxEntryBytes = 10_000
+	for number, length := range []int{1, 20_000, 1} {
+		m.feed.Changed(&fsm.Change{Index: 1, Number: number, Event: "set", Key: make([]byte, length)})
+	}
+	m.feed.Reached(1)
+	m.feed.Sync()
+	if found, _, err := m.feed.Read(EndOf(0), Filter{}).Next(); len(found) != 3 {
+		t.Errorf("%d changes: %v", len(found), err)
+	}
 }
 
 // Long frames do not go through the library. It must continue behind them, also after a restart.
