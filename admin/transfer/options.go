@@ -28,7 +28,7 @@ type Options struct {
 	Replace string
 	// Confirm asks a person whether data may be deleted. nil: nobody can be asked.
 	Confirm func(prompt string) bool
-	// SkipModules leaves out keys and commands of Redis modules.
+	// SkipModules leaves out keys, commands and other data of Redis modules.
 	SkipModules bool
 	// IgnoreDifferences names keys that differ, but does not stop for them.
 	IgnoreDifferences bool

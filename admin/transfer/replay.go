@@ -96,8 +96,6 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 	}
 	return s.each(func(f *rdb.File, e *rdb.Entry) (err error) {
 		switch {
-		case e == nil && f.Modules != nil: // some modules write this even if nobody uses them
-			r.say("what modules have stored outside of keys is left out: %q", f.Modules)
 		case e == nil:
 		case e.Library != nil:
 			err = r.execute(in(0, "FUNCTION", "LOAD", string(e.Library)))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"redoubt/fsm/rdb"
 )
@@ -35,7 +36,7 @@ type longValue struct {
 	pending []rdb.StreamID // of all groups, in order
 }
 
-// checkSnapshot reads a whole file. So damage and keys of modules are found before the target
+// checkSnapshot reads a whole file. So damage and data of modules are found before the target
 // changes.
 func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snapshot, error) {
 	s := &snapshot{file: file, match: p.Match, long: map[key]longValue{}, isPreamble: isPreamble}
@@ -47,6 +48,7 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 		switch {
 		case e == nil:
 			s.end = f.End
+			return p.leaveOutModuleData(f.ModuleData)
 		case e.Library != nil:
 			s.libraries++
 		case e.Module != "" && !p.SkipModules:
@@ -58,6 +60,30 @@ func (p *process) checkSnapshot(file *io.SectionReader, isPreamble bool) (*snaps
 		return p.step(func() string { return fmt.Sprintf("%3d%%  checking %d keys", s.percent(f), s.keys) })
 	})
 	return s, err
+}
+
+// leaveOutModuleData names what modules have stored outside of keys. It refuses unless the user allows the loss.
+func (p *process) leaveOutModuleData(all []rdb.ModuleData) error {
+	if len(all) == 0 {
+		return nil
+	}
+	if !p.SkipModules {
+		return refuse("the data include %s, which redoubt does not have: %s", describeModuleData(all), skipModulesHint)
+	}
+	p.Output.Result("left out: " + describeModuleData(all))
+	return nil
+}
+
+func describeModuleData(all []rdb.ModuleData) string {
+	var names []string
+	for _, data := range all {
+		what := "data of the module type " + data.Type
+		if data.Type == "ft_index0" {
+			what = "search indexes"
+		}
+		names = append(names, fmt.Sprintf("%s (such as %q)", what, data.FirstText))
+	}
+	return strings.Join(names, " and ")
 }
 
 func (s *snapshot) add(e *rdb.Entry) {

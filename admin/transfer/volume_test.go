@@ -319,6 +319,8 @@ func TestKeysOfAnRDBFile(t *testing.T) {
 		w.Text([]byte("m"))
 		w.Text([]byte("m"))
 	}
+	const searchData = "\xf7\x81\x7e\xdf\xe2\x9d\xd7\xb1\xd0\x11\x02\x01"
+	const fileEnd = "\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	const module = "REDIS0009\x07\x01m\x81\x45\xe2\x52\x38\xdf\x91\x2c\x03\x00\xff\x00\x00\x00\x00\x00\x00\x00\x00"
 	for _, test := range []struct{ name, file, want string }{
 		{"expired", rdbFile("1", 5), ""},
@@ -326,6 +328,9 @@ func TestKeysOfAnRDBFile(t *testing.T) {
 		{"too few databases", rdbFile("1", 0, inDatabase16), "error: needs the setting databases 17 or more"},
 		{"refused", rdbFile("1", 0, twice), `error: redoubt refuses ["RESTORE" "s"]`},
 		{"a module without keys", "REDIS0009\xf7\x01\x02\x02\x00\x00\x01a\x011\xff\x00\x00\x00\x00\x00\x00\x00\x00", "0/a=1"},
+		{"an unused module for search", "REDIS0009" + searchData + "\x02\x00\x00\x00\x01a\x011" + fileEnd, "0/a=1"},
+		{"a search index", "REDIS0009" + searchData + "\x02\x01\x05\x04idx\x00\x05\x01f\x00" + fileEnd, `error: search indexes (such as "idx")`},
+		{"data of another module", "REDIS0009\xf7\x01\x02\x02\x05\x01x\x00" + fileEnd, `error: module type AAAAAAAAA (such as "x")`},
 		{"module", module, "error: the module type ReJSON-RL"},
 		{"empty", "", "error: unexpected EOF"},
 	} {

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -49,8 +48,8 @@ const (
 type File struct {
 	// Info has the auxiliary fields that were read, such as redis-ver.
 	Info map[string]string
-	// Modules has the names of the types of modules whose data outside of keys was skipped.
-	Modules []string
+	// ModuleData describes what modules have stored outside of keys, as far as the file was read.
+	ModuleData []ModuleData
 	// End is the length of the file, without what follows it. Next sets it after the checksum.
 	End int64
 
@@ -164,11 +163,9 @@ func (f *File) skipNote(op byte) bool {
 	case opFrequency:
 		in.byte()
 	case opModule:
-		if name := moduleName(in.number()); len(f.Modules) < 100 && !slices.Contains(f.Modules, name) {
-			f.Modules = append(f.Modules, name)
+		if data, hasData := in.moduleData(); hasData && len(f.ModuleData) < 100 {
+			f.ModuleData = append(f.ModuleData, data)
 		}
-		in.skipShape("nn") // operation code, and when the module reads the data
-		in.skipModule()
 	case opLibraryOld:
 		in.fail("the file has functions of a release candidate of Redis 7.0")
 	default:

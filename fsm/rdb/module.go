@@ -1,5 +1,7 @@
 package rdb
 
+import "bytes"
+
 // Redis modules have their own types of values. Since Redis 4, each part of such a value begins with its
 // type, so a reader without the module can skip it.
 const (
@@ -11,22 +13,55 @@ const (
 	partText     = 5
 )
 
+// ModuleData describes data that a module has stored outside of keys, such as the definitions of search indexes.
+type ModuleData struct {
+	Type string // the name that the module gives to such data
+	// FirstText is the beginning of the first string in the data. For search indexes it is the name of one.
+	FirstText string
+}
+
+// moduleData skips such data. Modules that nobody uses store only numbers there, such as "0 indexes". Whatever a
+// user creates has a name. So data without a string do not count.
+func (r *reader) moduleData() (data ModuleData, hasData bool) {
+	const maxNameBytes = 100
+	data.Type = moduleName(r.number())
+	r.skipShape("nn") // operation code, and when the module reads the data
+	for r.canContinue() {
+		switch part := r.number(); {
+		case part == partEnd:
+			return data, hasData
+		case part == partText && !hasData:
+			text := bytes.TrimSuffix(r.text(), []byte{0})
+			data.FirstText, hasData = string(text[:min(len(text), maxNameBytes)]), true
+		default:
+			r.skipPart(part)
+		}
+	}
+	return data, false
+}
+
 func (r *reader) skipModule() {
 	for r.canContinue() {
-		switch part := r.number(); part {
-		case partEnd:
+		part := r.number()
+		if part == partEnd {
 			return
-		case partSigned, partUnsigned:
-			r.number()
-		case partFloat:
-			r.take(4)
-		case partDouble:
-			r.take(8)
-		case partText:
-			r.skipText()
-		default:
-			r.fail("a module's value has a part of unknown type %d", part)
 		}
+		r.skipPart(part)
+	}
+}
+
+func (r *reader) skipPart(part uint64) {
+	switch part {
+	case partSigned, partUnsigned:
+		r.number()
+	case partFloat:
+		r.take(4)
+	case partDouble:
+		r.take(8)
+	case partText:
+		r.skipText()
+	default:
+		r.fail("a module's value has a part of unknown type %d", part)
 	}
 }
 
