@@ -74,10 +74,11 @@ func (c *call) dumpItems(w *rdb.Writer, r *keyspace.Record) {
 			w.Text(item.Key)
 		case keyspace.Hash:
 			if isExpiring {
-				w.Expiry(c.store.dateOf(item.ExpireAt))
+				w.ExpiringField(item.Key, item.Bytes(), c.store.dateOf(item.ExpireAt))
+			} else {
+				w.Text(item.Key)
+				w.Text(item.Bytes())
 			}
-			w.Text(item.Key)
-			w.Text(item.Bytes())
 		case keyspace.SortedSet:
 			score, member := keyspace.ScoreOf(item)
 			w.Text(member)
@@ -272,12 +273,21 @@ const PositionInfo = "redoubt-position"
 // only in this history.
 const HistoryInfo = "redoubt-history"
 
-// WriteRDB writes the state as an RDB file that Redis 7.0 can load. It passes the file to send
-// in pieces. The file contains the function libraries and, unless onlyFunctions is set, all
-// keys. WriteRDB returns the first error of send, or ErrDamaged. Then the file lacks its end, so no reader
+// RDBOptions describe an RDB file. The zero value is a file with all data, which Redis 7.0 can load.
+type RDBOptions struct {
+	OnlyFunctions bool
+	// Dialect counts only if its servers have what the state needs. No data are left out for it.
+	Dialect rdb.Dialect
+}
+
+// WriteRDB writes the state as an RDB file, which contains the function libraries and the keys. It passes the file to
+// send in pieces. WriteRDB returns the first error of send, or ErrDamaged. Then the file lacks its end, so no reader
 // accepts it. Use a View if entries are applied at the same time.
-func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) error {
-	w := rdb.NewFileWriter(send)
+func (s *Store) WriteRDB(o RDBOptions, send func(piece []byte) error) error {
+	if o.Dialect == rdb.Redis6 && s.code.Len(libraryCode) > 0 {
+		o.Dialect = rdb.Redis7
+	}
+	w := rdb.NewFileWriter(o.Dialect, send)
 	w.Info("redis-ver", script.RedisVersion)
 	w.Info("redis-bits", "64")
 	w.Info("ctime", strconv.FormatInt(s.Date()/1000, 10))
@@ -287,7 +297,7 @@ func (s *Store) WriteRDB(onlyFunctions bool, send func(piece []byte) error) erro
 	if err := s.code.Verify(libraryCode, nil); err != nil {
 		return err
 	}
-	for db := 0; db < s.space.Databases() && !onlyFunctions; db++ {
+	for db := 0; db < s.space.Databases() && !o.OnlyFunctions; db++ {
 		if err := s.writeDatabase(w, db); err != nil {
 			return err
 		}

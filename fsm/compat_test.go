@@ -157,7 +157,7 @@ func checkRDBFiles(t *testing.T, redis *redisConn) {
 		}
 		s := load(t, file)
 		var out bytes.Buffer
-		if err := s.WriteRDB(false, func(piece []byte) error { out.Write(piece); return nil }); err != nil {
+		if err := s.WriteRDB(RDBOptions{}, func(piece []byte) error { out.Write(piece); return nil }); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(path, out.Bytes(), 0o600); err != nil {

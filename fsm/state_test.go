@@ -80,7 +80,7 @@ func TestDatesAfterAClockWasAhead(t *testing.T) {
 			c := commandIn(0, args...)
 			reply = d.ApplyBatch(d.Index()+1, entryOf(someDateMs+ms, 1, c), []Command{c}, nil)
 			seen[i].text = append(seen[i].text, reply...)
-			_ = d.WriteRDB(false, func(piece []byte) error { seen[i].text = append(seen[i].text, piece...); return nil })
+			_ = d.WriteRDB(RDBOptions{}, func(piece []byte) error { seen[i].text = append(seen[i].text, piece...); return nil })
 		}
 		if reply[0] == '-' || !bytes.Equal(seen[0].text, seen[1].text) {
 			t.Fatalf("%q:\n got %q\nwant %q", args, seen[1].text, seen[0].text)

@@ -643,7 +643,7 @@ func TestDamageIsFoundAndNotExported(t *testing.T) {
 			t.Errorf("%s: the scrub says %v", write, err)
 		}
 		sent := 0
-		err := s.WriteRDB(false, func(piece []byte) error { sent += len(piece); return nil })
+		err := s.WriteRDB(RDBOptions{}, func(piece []byte) error { sent += len(piece); return nil })
 		if isExported && (!errors.Is(err, ErrDamaged) || sent > 0) {
 			t.Errorf("%s: %d bytes of the RDB file, and %v", write, sent, err)
 		}

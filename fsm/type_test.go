@@ -138,7 +138,7 @@ MOVE renamed 0
 SELECT 0
 EVAL "return redis.call('restore','restored',0,redis.call('dump','k'))" 0`)
 		var file bytes.Buffer
-		if err := s.origin.WriteRDB(false, func(piece []byte) error { file.Write(piece); return nil }); err != nil {
+		if err := s.origin.WriteRDB(RDBOptions{}, func(piece []byte) error { file.Write(piece); return nil }); err != nil {
 			t.Fatal(err)
 		}
 		for _, store := range []*Store{s.origin, s.replica, restored(t, s.origin), s.origin.View(), load(t, file.Bytes())} {

@@ -164,7 +164,7 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 		return ""
 	}
 	write := func(_ *machine.Batch, state *fsm.Store, w io.Writer) error {
-		return state.WriteRDB(c.replica.onlyFunctions, func(piece []byte) error {
+		return state.WriteRDB(fsm.RDBOptions{OnlyFunctions: c.replica.onlyFunctions}, func(piece []byte) error {
 			_, err := w.Write(piece)
 			return err
 		})

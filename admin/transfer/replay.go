@@ -38,6 +38,8 @@ type replayOptions struct {
 	// refusesTorn is aof-load-truncated no.
 	refusesTorn bool
 	progress    func(doneBytes, totalBytes int64) // may be nil
+	// beforeCommand may be nil. It gets the data before each command or transaction of an AOF.
+	beforeCommand func(*fsm.Store) error
 }
 
 // part is an open file of a Redis.
@@ -145,6 +147,11 @@ func (r *replay) loadCommands(p part, offset int64, isLast bool) error {
 			return r.acceptTorn(p, begin, isLast)
 		case err != nil:
 			return err
+		}
+		if r.beforeCommand != nil {
+			if err := r.beforeCommand(r.store); err != nil {
+				return err
+			}
 		}
 		for _, c := range commands {
 			if err := r.executeOfFile(c); err != nil {
@@ -304,8 +311,4 @@ func (r *replay) expire() error {
 }
 
 // isStandby reports whether the data is from a target of Follow.
-func isStandby(store *fsm.Store) bool {
-	args := in(0, "EXISTS", FollowKey).argBytes()
-	exists := fsm.Command{User: acl.Node, Proto: 2, Spec: command.LookupArgs(args), Args: args}
-	return string(store.ReadBatch([]fsm.Command{exists}, 0, nil)) == ":1\r\n"
-}
+func isStandby(store *fsm.Store) bool { return readFrom(store, in(0, "EXISTS", FollowKey)).Int == 1 }

@@ -12,7 +12,7 @@ import (
 func FileOf(store *fsm.Store) io.ReadCloser {
 	f := &storeFile{}
 	f.next, f.stop = iter.Pull(func(yield func([]byte) bool) {
-		f.err = store.WriteRDB(false, func(piece []byte) error {
+		f.err = store.WriteRDB(fsm.RDBOptions{}, func(piece []byte) error {
 			if !yield(piece) {
 				return io.ErrClosedPipe
 			}

@@ -86,9 +86,7 @@ func TestHashForValkey(t *testing.T) {
 	var w rdb.Writer
 	w.ExpiringHash(2, 4e12)
 	for i, expireAt := range []int64{4e12, 0} {
-		w.Expiry(expireAt)
-		w.Text([]byte("ab")[i : i+1])
-		w.Text([]byte("12")[i : i+1])
+		w.ExpiringField([]byte("ab")[i:i+1], []byte("12")[i:i+1], expireAt)
 	}
 	ours := string(w.Payload())
 	// Valkey itself writes the values as numbers.

@@ -45,6 +45,8 @@ type dataSet struct {
 	written time.Time // of the newest file
 	err     error     // why it cannot be loaded
 	remedy  string    // how the user makes Redis choose it
+	// isImported: Load has returned all its data, or a later state of them.
+	isImported bool
 }
 
 // FindVolume returns nil if a directory has no data of Redis. The files of dir must implement io.ReaderAt.
@@ -155,6 +157,41 @@ func (v *Volume) Name() string {
 	return v.ignored[0].name
 }
 
+// DataSet describes the files that Redis loads together: an RDB file, or an AOF.
+type DataSet struct {
+	Name  string   // of the file or the manifest
+	Paths []string // of the files with data
+	IsAOF bool
+	// IsChosen: Redis would load it. IsImported: Volume.Load has returned all its data, or a later state of them.
+	IsChosen, IsImported bool
+	// Dialect is what the server that wrote the files can read.
+	Dialect rdb.Dialect
+	// History and Position are the state of which redoubt has made the first file. Redis drops them when it saves.
+	History  string
+	Position uint64
+}
+
+// DataSets returns all data sets of the volume, which may be nil.
+func (v *Volume) DataSets() (all []DataSet) {
+	if v == nil {
+		return nil
+	}
+	for _, s := range append([]dataSet{v.chosen}, v.ignored...) {
+		if !s.exists() {
+			continue
+		}
+		h := s.header(v.dir)
+		if !h.isRDB && s.name == v.options.AppendFilename { // newer servers keep their AOF in a directory
+			h.dialect = rdb.Redis6
+		}
+		all = append(all, DataSet{
+			Name: s.name, Paths: s.paths, IsAOF: s.isAOF, IsChosen: s.name == v.chosen.name, IsImported: s.isImported,
+			Dialect: h.dialect, History: h.history, Position: uint64(h.position),
+		})
+	}
+	return all
+}
+
 // Capacity describes the node that gets the data of a volume.
 type Capacity struct {
 	Databases int
@@ -184,8 +221,17 @@ func (v *Volume) Load(
 	if err != nil {
 		return nil, err
 	}
-	if err := v.checkRivals(p, store, rivals); err != nil {
+	v.chosen.isImported = true
+	if rivals, err = withOtherData(p, store, rivals); err != nil {
 		return nil, err
+	}
+	for _, r := range rivals {
+		if r.isAOF || !v.chosen.isAOF {
+			return nil, v.refuseIgnoring(r.dataSet, "seems to have newer data")
+		}
+		if store, err = v.replayPast(p, r, options); err != nil {
+			return nil, err
+		}
 	}
 	switch now := FindVolume(v.dir, v.options); {
 	case now == nil || now.stamp() != v.stamp():
@@ -239,7 +285,13 @@ func (s *dataSet) replay(p *process, dir fs.FS, o replayOptions) (*fsm.Store, er
 // rival is an ignored data set that may be newer than the chosen one.
 type rival struct {
 	*dataSet
-	digest uint64
+	summary
+}
+
+// summary describes the data of an RDB file.
+type summary struct {
+	digest uint64 // of the libraries, and of the keys that have not expired
+	keys   int    // with those that have expired
 }
 
 func (v *Volume) rivals(p *process, o replayOptions) (all []rival, err error) {
@@ -251,36 +303,59 @@ func (v *Volume) rivals(p *process, o replayOptions) (all []rival, err error) {
 			continue
 		}
 		p.Output.Result(s.name + " may have newer data, so its contents are compared")
-		digest, err := s.digest(p, v.dir, o)
+		summary, err := s.summary(p, v.dir, o)
 		if err != nil {
 			return nil, cmp.Or(p.ctx.Err(), v.refuseIgnoring(s, fmt.Sprintf("may have newer data (%v)", err)))
 		}
-		all = append(all, rival{s, digest})
+		all = append(all, rival{s, summary})
 	}
 	return all, nil
 }
 
 // isOlder reports whether a data set is surely older than the chosen one.
 func (v *Volume) isOlder(s *dataSet) bool {
+	if !s.isAOF && v.chosen.isAOF { // a rewrite of the AOF has removed the states before it
+		if saved := s.header(v.dir); saved.seconds > 0 && saved.seconds <= v.chosen.header(v.dir).rewrittenSeconds() {
+			return true
+		}
+	}
 	_, latest := s.dataTimes(v.dir)
 	earliest, _ := v.chosen.dataTimes(v.dir)
 	return !latest.IsZero() && latest.Before(earliest)
 }
 
-func (v *Volume) checkRivals(p *process, store *fsm.Store, rivals []rival) error {
+// withOtherData returns the rivals whose data differ from those of the store.
+func withOtherData(p *process, store *fsm.Store, rivals []rival) ([]rival, error) {
 	if len(rivals) == 0 {
-		return nil
+		return nil, nil
 	}
-	digest, err := p.digestOf(FileOf(store), store.Date())
+	own, err := p.summaryOf(FileOf(store), store.Date())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for _, r := range rivals {
-		if r.digest != digest {
-			return v.refuseIgnoring(r.dataSet, "seems to have newer data")
-		}
+		r.isImported = r.digest == own.digest
 	}
-	return nil
+	return slices.DeleteFunc(rivals, func(r rival) bool { return r.isImported }), nil
+}
+
+// replayPast loads the chosen AOF again. It refuses if the AOF never had the data of an RDB file.
+func (v *Volume) replayPast(p *process, dump rival, o replayOptions) (*fsm.Store, error) {
+	search := newPastSearch(v.dir, dump.dataSet, &v.chosen, dump.keys)
+	o.beforeCommand = search.compare
+	store, err := v.chosen.replay(p, v.dir, o)
+	switch {
+	case err != nil:
+		return nil, err
+	case search.isFound:
+		dump.isImported = true
+		p.Output.Result(dump.name + " has an earlier state of " + v.chosen.name + ", and is ignored")
+	case search.hasGivenUp():
+		p.say("%s has other data than %s, and is ignored as in Redis", dump.name, v.chosen.name)
+	default:
+		return nil, v.refuseIgnoring(dump.dataSet, "seems to have newer data")
+	}
+	return store, nil
 }
 
 func (v *Volume) refuseIgnoring(s *dataSet, why string) error {
@@ -302,8 +377,8 @@ func topOf(name string) string {
 // dataTimes returns the times between which the data was current; zero: unknown. An RDB file names the second
 // in which Redis began to write it. Unlike the time of the file, this survives a copy.
 func (s *dataSet) dataTimes(dir fs.FS) (earliest, latest time.Time) {
-	seconds := s.createdSeconds(dir)
-	if seconds == 0 {
+	seconds := s.header(dir).seconds
+	if s.isAOF || seconds == 0 {
 		return s.written, s.written
 	}
 	earliest, latest = time.Unix(seconds, 0), time.Unix(seconds+1, 0)
@@ -316,61 +391,85 @@ func (s *dataSet) dataTimes(dir fs.FS) (earliest, latest time.Time) {
 	return earliest, latest
 }
 
-// createdSeconds returns the field ctime of an RDB file, or 0.
-func (s *dataSet) createdSeconds(dir fs.FS) int64 {
-	if s.isAOF || len(s.paths) == 0 {
+// header is the beginning of an RDB file, or of the preamble of an AOF. Other files have the zero value.
+type header struct {
+	isRDB    bool
+	dialect  rdb.Dialect
+	seconds  int64 // the field ctime
+	position int64 // the field fsm.PositionInfo
+	history  string
+	hasData  bool
+}
+
+// rewrittenSeconds returns when the AOF was rewritten. A new AOF also has a preamble, but without data.
+func (h header) rewrittenSeconds() int64 {
+	if !h.hasData {
 		return 0
 	}
-	file, err := dir.Open(s.name)
+	return h.seconds
+}
+
+func (s *dataSet) header(dir fs.FS) header {
+	if len(s.paths) == 0 {
+		return header{}
+	}
+	file, err := dir.Open(s.paths[0])
 	if err != nil {
-		return 0
+		return header{}
 	}
 	defer file.Close()
 	f, err := rdb.OpenFile(file)
 	if err != nil {
-		return 0
+		return header{}
 	}
-	_, _ = f.Next() // the fields come before the first entry
-	return number(f.Info["ctime"])
+	first, _ := f.Next() // the fields come before the first entry
+	return header{
+		isRDB: true, dialect: f.Dialect(), seconds: number(f.Info["ctime"]), hasData: first != nil,
+		position: number(f.Info[fsm.PositionInfo]), history: f.Info[fsm.HistoryInfo],
+	}
 }
 
-func (s *dataSet) digest(p *process, dir fs.FS, o replayOptions) (uint64, error) {
+func (s *dataSet) summary(p *process, dir fs.FS, o replayOptions) (summary, error) {
 	if s.isAOF || s.err != nil {
 		store, err := s.replay(p, dir, o)
 		if err != nil {
-			return 0, err
+			return summary{}, err
 		}
-		return p.digestOf(FileOf(store), o.nowMs)
+		return p.summaryOf(FileOf(store), o.nowMs)
 	}
 	file, err := dir.Open(s.name)
 	if err != nil {
-		return 0, err
+		return summary{}, err
 	}
-	return p.digestOf(file, o.nowMs)
+	return p.summaryOf(file, o.nowMs)
 }
 
-// digestOf returns one number for the libraries of an RDB file, and for its keys at a time. It closes the file.
-func (p *process) digestOf(file io.ReadCloser, nowMs int64) (sum uint64, err error) {
+// summaryOf reads an RDB file as it is at a time. It closes the file.
+func (p *process) summaryOf(file io.ReadCloser, nowMs int64) (s summary, err error) {
 	defer file.Close()
-	keys := 0
-	err = eachEntry(file, false, func(_ *rdb.File, e *rdb.Entry) error {
+	err = eachEntry(file, false, func(f *rdb.File, e *rdb.Entry) error {
 		switch {
-		case e == nil, e.Script != nil, e.ExpireAt != 0 && e.ExpireAt < nowMs:
+		case e == nil && f.ModuleData != nil:
+			return fmt.Errorf("it has %s", describeModuleData(f.ModuleData))
+		case e == nil, e.Script != nil:
+		case e.ExpireAt != 0 && e.ExpireAt < nowMs:
+			s.keys++
 		case e.Module != "":
 			return fmt.Errorf("the key %q has a value of a module", e.Key)
 		case e.Library != nil:
-			sum += hashOf(0, e.Library)
+			s.digest += hashOf(0, e.Library)
 		default:
 			c, err := roughContentOf(e)
 			if err != nil {
 				return err
 			}
 			c.expiring = slices.DeleteFunc(c.expiring, func(f expiringField) bool { return f.expireAt < nowMs })
-			sum, keys = sum+c.share(key{e.DB, string(e.Key)}), keys+1
+			s.digest += c.share(key{e.DB, string(e.Key)})
+			s.keys++
 		}
-		return p.step(func() string { return fmt.Sprintf("comparing %d keys", keys) })
+		return p.step(func() string { return fmt.Sprintf("comparing %d keys", s.keys) })
 	})
-	return sum, err
+	return s, err
 }
 
 // roughContentOf leaves out what may differ between an AOF and the RDB file of the same moment. Redis 6 may log

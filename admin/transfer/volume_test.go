@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"io"
@@ -14,7 +13,6 @@ import (
 	"time"
 
 	"redoubt/fsm"
-	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 	"redoubt/fsm/rdb"
 	"redoubt/resp"
@@ -49,10 +47,7 @@ func loadVolume(t *testing.T, dir fs.FS, o VolumeOptions, c Capacity) (*fsm.Stor
 
 // query executes a read.
 func query(store *fsm.Store, db int, words ...string) resp.Value {
-	args := in(db, words...).argBytes()
-	read := fsm.Command{DB: db, Proto: 2, Spec: command.LookupArgs(args), Args: args}
-	reply, _ := resp.ReadValue(bufio.NewReader(bytes.NewReader(store.ReadBatch([]fsm.Command{read}, 0, nil))))
-	return reply
+	return readFrom(store, in(db, words...))
 }
 
 // outcome lists the strings of a store, or returns the error.
@@ -100,7 +95,7 @@ func aof(commands string) string {
 // rdbFile returns a file that has the string value at the key a. write may add more.
 func rdbFile(value string, expireAt int64, write ...func(*rdb.Writer)) string {
 	var file bytes.Buffer
-	w := rdb.NewFileWriter(func(piece []byte) error {
+	w := rdb.NewFileWriter(rdb.Redis7, func(piece []byte) error {
 		file.Write(piece)
 		return nil
 	})
@@ -233,9 +228,7 @@ func TestChoiceOfTheFile(t *testing.T) {
 	expiredField := func(w *rdb.Writer) {
 		w.Key([]byte("h"), 0)
 		w.ExpiringHash(1, 5)
-		w.Expiry(5)
-		w.Text([]byte("f"))
-		w.Text([]byte("v"))
+		w.ExpiringField([]byte("f"), []byte("v"), 5)
 	}
 	const wantsYes, wantsNo = "error: start with --appendonly yes", "error: start with --appendonly no"
 	for _, test := range []struct {
@@ -268,6 +261,57 @@ func TestChoiceOfTheFile(t *testing.T) {
 			got := outcome(loadVolume(t, volume(test.files...), withAppendOnly(value), usualCapacity))
 			wantOutcome(t, test.name+", appendonly "+value, got, want)
 		}
+	}
+}
+
+// dumpAfter returns the RDB file that a Redis saves after these commands.
+func dumpAfter(t *testing.T, commands string) string {
+	t.Helper()
+	store, err := loadVolume(t, volume("appendonly.aof", aof(commands)), withAppendOnly("yes"), usualCapacity)
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := io.ReadAll(FileOf(store))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(file)
+}
+
+// The RDB file always has the later time. Its contents decide whether the AOF lacks something.
+func TestRDBFileOfAnyMomentOfTheAOF(t *testing.T) {
+	history := strings.Split("SET a 1; INCR a; SET b 1 EX 9; RPUSH l x y; LPOP l; INCR a; DEL l; SELECT 2; SET a 5; "+
+		"SWAPDB 2 3; SELECT 0; DECR a; RENAME b c; PERSIST c; INCRBY a 7", "; ")
+	all := strings.Join(history, "; ")
+	load := func(dump string) string {
+		dir := volume("appendonly.aof", aof(all), "dump.rdb", dump)
+		return outcome(loadVolume(t, dir, withAppendOnly("yes"), usualCapacity))
+	}
+	for i := range history {
+		saved := strings.Join(history[:i+1], "; ")
+		wantOutcome(t, "saved after "+saved, load(dumpAfter(t, saved)), "0/a=9 0/c=1 3/a=5")
+	}
+	for _, later := range []string{"INCR a", "DEL a", "DEL c", "SET d 1", "SET a 1", "MOVE c 1"} {
+		wantOutcome(t, "without the AOF: "+later, load(dumpAfter(t, all+"; "+later)), "error: seems to have newer data")
+	}
+}
+
+func TestRDBFileFromBeforeARewrite(t *testing.T) {
+	at := func(seconds string) func(*rdb.Writer) { return func(w *rdb.Writer) { w.Info("ctime", seconds) } }
+	for saved, want := range map[string]string{"8999": "0/a=2", "9000": "0/a=2", "9001": "error: newer data"} {
+		dir := volume("appendonly.aof", rdbFile("2", 0, at("9000")), "dump.rdb", rdbFile("1", 0, at(saved)))
+		wantOutcome(t, saved, outcome(loadVolume(t, dir, withAppendOnly("yes"), usualCapacity)), want)
+	}
+}
+
+// Each command changes a long value, so the search for the moment of the RDB file would take quadratic time.
+func TestSearchInThePastHasABound(t *testing.T) {
+	const long = "SETRANGE a 1000000 x"
+	dir := volume("appendonly.aof", aof(long+strings.Repeat("; APPEND a x", 1000)), "dump.rdb", dumpAfter(t, "SET a 1"))
+	v := FindVolume(dir, withAppendOnly("yes"))
+	_, err := v.Load(t.Context(), Options{World: stoppedClock{}, Output: noOutput{}}, usualCapacity, nil)
+	if sets := v.DataSets(); err != nil || !sets[0].IsImported || sets[1].IsImported {
+		t.Errorf("got %+v, %v; want only the AOF imported", sets, err)
 	}
 }
 

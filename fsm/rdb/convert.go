@@ -97,9 +97,7 @@ func WithFieldExpiries(payload []byte, change func(atMs int64) int64) []byte {
 	var w Writer
 	w.ExpiringHash(len(fields), earliest)
 	for _, f := range fields {
-		w.Expiry(f.ExpireAt)
-		w.Text(f.Text)
-		w.Text(f.Value)
+		w.ExpiringField(f.Text, f.Value, f.ExpireAt)
 	}
 	return w.Payload()
 }

@@ -97,6 +97,17 @@ func OpenFile(r io.Reader) (*File, error) {
 	return f, nil
 }
 
+// Dialect returns what the server that wrote the file can read.
+func (f *File) Dialect() Dialect {
+	switch {
+	case f.isValkey:
+		return Valkey9
+	case f.version <= redis6Version:
+		return Redis6
+	}
+	return Redis7
+}
+
 // Offset returns how many bytes of the file have been read.
 func (f *File) Offset() uint64 { return f.in.offset() }
 

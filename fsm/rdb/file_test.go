@@ -102,7 +102,7 @@ func TestFile(t *testing.T) {
 func TestLongValues(t *testing.T) {
 	const items = 300_000
 	var file bytes.Buffer
-	w := NewFileWriter(func(piece []byte) error { file.Write(piece); return nil })
+	w := NewFileWriter(Redis7, func(piece []byte) error { file.Write(piece); return nil })
 	w.Info("redis-ver", "7.2.4")
 	w.Library([]byte("code"))
 	w.Database(3, 2, 1)

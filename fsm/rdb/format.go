@@ -62,6 +62,8 @@ func kindOf(form byte) (keyspace.Kind, bool) {
 func isNewStream(form byte) bool { return form == formStream4 || form == formStream5 }
 
 const (
+	// redis6Version is the version of Redis 5 and 6.
+	redis6Version = 9
 	// writtenVersion is the version of Redis 7.0. Older versions cannot read the streams that this
 	// package writes.
 	writtenVersion = 10

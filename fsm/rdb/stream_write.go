@@ -24,7 +24,9 @@ const blockEntries = 100
 // A payload has the form of Redis 7.2 if Consumer.ActiveMs needs that. A file loses these times.
 func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
 	form := byte(formStream2)
-	if !w.dropsActive && s.hasActiveTimes() {
+	if w.dialect == Redis6 {
+		form = formStream
+	} else if !w.dropsActive && s.hasActiveTimes() {
 		form, w.version = formStream3, activeTimeVersion
 	}
 	w.form(form)
@@ -48,10 +50,12 @@ func (w *Writer) Stream(s *Stream, entries iter.Seq2[StreamID, [][]byte]) {
 		}
 	}
 	w.number(s.Entries)
-	for _, id := range [...]StreamID{s.Last, first, s.Deleted} {
-		w.id(id)
+	w.id(s.Last)
+	if form != formStream {
+		w.id(first)
+		w.id(s.Deleted)
+		w.number(s.Added)
 	}
-	w.number(s.Added)
 	w.number(uint64(len(s.Groups)))
 	for i := range s.Groups {
 		w.group(&s.Groups[i], form)
@@ -72,7 +76,9 @@ func (w *Writer) id(id StreamID) {
 func (w *Writer) group(g *Group, form byte) {
 	w.Text(g.Name)
 	w.id(g.Last)
-	w.number(uint64(g.Read))
+	if form != formStream {
+		w.number(uint64(g.Read))
+	}
 	w.number(uint64(len(g.Pending)))
 	owned := make([][]StreamID, len(g.Consumers))
 	for _, p := range g.Pending {

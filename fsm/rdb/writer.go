@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
 	"iter"
 	"math"
@@ -17,6 +18,7 @@ type Writer struct {
 	earliest int64  // earliest expiry of the fields of a hash
 	key      []byte // in a file: key of the next value
 	file     *output
+	dialect  Dialect
 
 	dropsActive bool // Consumer.ActiveMs is not written, so that Redis 7.0 can read streams
 }
@@ -45,20 +47,32 @@ func (w *Writer) Collection(kind keyspace.Kind, n int) {
 }
 
 // ExpiringHash begins a hash with n fields, some of which expire. earliestMs is the first expiry.
-// The caller writes Expiry before each field.
+// The caller writes each field with ExpiringField.
 func (w *Writer) ExpiringHash(n int, earliestMs int64) {
 	w.version, w.earliest = newestVersion, earliestMs
-	w.form(formHashExpiring)
-	w.uint64(uint64(earliestMs))
+	if w.dialect == Valkey9 {
+		w.form(formHashValkey)
+	} else {
+		w.form(formHashExpiring)
+		w.uint64(uint64(earliestMs))
+	}
 	w.number(uint64(n))
 }
 
-// Expiry writes the Unix time in ms at which the next field expires; 0 means never.
-func (w *Writer) Expiry(atMs int64) {
+// ExpiringField writes a field that expires at a Unix time in ms; 0 means never.
+func (w *Writer) ExpiringField(name, value []byte, atMs int64) {
+	if w.dialect == Valkey9 {
+		w.Text(name)
+		w.Text(value)
+		w.uint64(uint64(cmp.Or(atMs, -1)))
+		return
+	}
 	if atMs > 0 {
 		atMs += 1 - w.earliest
 	}
 	w.number(uint64(atMs))
+	w.Text(name)
+	w.Text(value)
 }
 
 // Text writes a string.

@@ -139,7 +139,7 @@ func (s *server) do(db int, args ...string) resp.Value {
 }
 
 func (s *server) rdb() (file []byte) {
-	_ = s.store.WriteRDB(false, func(piece []byte) error { // it returns only the errors of this function
+	_ = s.store.WriteRDB(fsm.RDBOptions{}, func(piece []byte) error { // it returns only the errors of this function
 		file = append(file, piece...)
 		return nil
 	})
