@@ -15,6 +15,7 @@
 //	ports.go         opens the ports and serves them
 //	identity.go      reads or creates the identity of the data directory
 //	import.go        gives a new node the data of the Redis that had its directory
+//	redis_files.go   lets a Redis have the directory again, with package redisdir
 //	start_values.go  puts the settings of the cluster and the users of a start into force
 //	join.go          adds a node without data to a running cluster
 //	lost.go          replaces a member that has lost its data

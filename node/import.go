@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -19,11 +18,6 @@ import (
 	"redoubt/wal"
 )
 
-// findVolume returns the files of Redis in the data directory, or nil.
-func findVolume(c *config.Settings) *transfer.Volume {
-	return transfer.FindVolume(os.DirFS(c.DataDir), transfer.VolumeOptions(c.RedisFiles()))
-}
-
 // importVolume creates the data directory with the data of Redis as its first snapshot. The directory gets
 // the identity and the whole snapshot in one step, before the node opens it. So no client sees a part of the
 // data, an interrupted import begins again, and a finished one is never repeated.
@@ -34,7 +28,7 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 		return wal.Identity{}, fmt.Errorf("%s has data of Redis, and only a single node imports it at its start: "+
 			"move Redis's files out of %s, start the cluster, and load them with redoubt import", path, c.DataDir)
 	}
-	log.Info("importing the data of Redis; its files are not changed", "file", path)
+	log.Info("importing the data of Redis", "file", path)
 	began := time.Now()
 	options := transfer.Options{World: transfer.System{}, Output: &importLog{log: log, shownAt: began}}
 	var scratch []func()
@@ -49,13 +43,16 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 		return wal.Identity{}, fmt.Errorf("the data of Redis in %s was not imported: %w", c.DataDir, err)
 	}
 	n.handle.Prepare("saves the imported data")
+	if err := n.redis.Import(volume, store.Index()); err != nil {
+		return wal.Identity{}, err
+	}
 	id := wal.NewIdentity(raft.NodeID(c.ID), c.Databases)
 	id.Bootstrap = c.Bootstrap
 	meta := raft.SnapshotMeta{Index: store.Index(), Term: 1, Config: id.Bootstrap}
 	if err := dir.CreateWithState(id, meta, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
 		return id, err
 	}
-	log.Info("imported the data of Redis; its files are never read again", "file", path,
+	log.Info("imported the data of Redis", "file", path,
 		"keys", store.Stats().Keys, "seconds", time.Since(began).Round(time.Millisecond).Seconds())
 	return id, nil
 }

@@ -63,6 +63,7 @@ type Node struct {
 	changes  *changes.Feed // nil: off
 	handle   *replica.Handle
 	server   *server.Server
+	redis    redisFiles
 
 	loaded       chan struct{} // closed when load has returned
 	replica      *replica.Node // set before that; nil after an error
@@ -105,15 +106,16 @@ func (n *Node) build(ctx context.Context) context.Context {
 	n.handle = replica.NewHandle(c.Self.ID)
 	if c.ChangesRetention != (config.Retention{}) {
 		n.changes = changes.New(changes.Config{
-			Dir: filepath.Join(c.DataDir, "changes"), Retention: changes.Retention(c.ChangesRetention),
+			Dir: filepath.Join(c.DataDir, wal.ChangesName), Retention: changes.Retention(c.ChangesRetention),
 			Log: log, Short: n.noteShortage, HeapBytes: c.HeapBytes, Allocate: n.handle.AllocateChange,
 		})
 	}
+	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
+	n.redis = newRedisFiles(n)
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
-		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes,
+		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes, RedisFiles: n.redis,
 	})
-	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
 	stats.Register(n.registry, n.figures)
 	return ctx
 }
@@ -142,12 +144,14 @@ func (n *Node) run(ctx context.Context) error {
 	n.tasks.Go(func() { n.reportStart(ctx) })
 	n.tasks.Go(func() { n.showExpiry(ctx) })
 	n.tasks.Go(func() { n.showLimits(ctx) })
+	n.tasks.Go(func() { n.showChangedFiles(ctx) })
 	select {
 	case <-ctx.Done():
 		if errors.Is(context.Cause(ctx), errKilled) {
 			return nil
 		}
 		n.program.Log.Info("stopping after a signal or SHUTDOWN", "event", "stop")
+		return n.stopAndHandOver()
 	case <-n.replica.Done():
 		if errors.Is(n.replica.Err(), machine.ErrDiverged) {
 			n.stopLoading()
@@ -191,6 +195,7 @@ func (n *Node) open(ctx context.Context, failed <-chan error) (bool, error) {
 			if err := n.writeAddresses(); err != nil {
 				n.program.Log.Warn("redoubt health may not find this node", "event", "start", "err", err)
 			}
+			n.redis.RemoveUnfinished()
 			n.greet(origin)
 			return true, nil
 		}
@@ -213,15 +218,7 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 		return nil, "", err
 	}
 	dir := n.dir()
-	id, found, err := ownIdentity(c, dir)
-	if err == nil && !found {
-		id, origin, err = n.create(ctx, dir)
-		n.isFounder = len(id.Bootstrap.Members) > 1
-	} else if volume := findVolume(c); volume != nil && found {
-		n.program.Log.Warn("a file of Redis is ignored, because the directory has redoubt's data: "+
-			"delete the file if it was imported before, or else load it with redoubt import",
-			"event", "import", "file", volume.Name())
-	}
+	id, origin, err := n.findIdentity(ctx, dir)
 	if err != nil {
 		return nil, "", err
 	}
@@ -251,18 +248,43 @@ func (n *Node) load(ctx context.Context) (opened *replica.Node, origin string, e
 	return opened, origin, err
 }
 
-// create makes the data directory of a new node.
-func (n *Node) create(ctx context.Context, dir wal.Dir) (id wal.Identity, origin string, err error) {
-	if volume := findVolume(n.config); volume != nil {
-		id, err = n.importVolume(ctx, volume, dir)
-		return id, "new, imported from " + volume.Name(), err
+// findIdentity reads or creates the identity of this node. origin describes a new data directory.
+func (n *Node) findIdentity(ctx context.Context, dir wal.Dir) (id wal.Identity, origin string, err error) {
+	if err := dir.FinishSetAside(); err != nil {
+		return id, "", err
 	}
+	id, found, err := ownIdentity(n.config, dir)
+	if err != nil {
+		return id, "", err
+	}
+	if !found && n.redis.Volume() == nil {
+		if id, err = n.create(ctx, dir); err != nil {
+			return id, "", err
+		}
+		origin, found = "new", true
+	}
+	mustImport := !found
+	if found {
+		mustImport, err = n.redis.Open()
+	}
+	if !mustImport {
+		return id, origin, err
+	}
+	volume := n.redis.Volume()
+	id, err = n.importVolume(ctx, volume, dir)
+	return id, "new, imported from " + volume.Name(), err
+}
+
+// create makes the data directory of a node without data.
+func (n *Node) create(ctx context.Context, dir wal.Dir) (wal.Identity, error) {
 	j := newJoiner(n.config, Version, n.program.Log)
 	n.handle.WaitForData(j.task())
-	if id, err = j.identity(ctx); err == nil {
-		err = dir.CreateIdentity(id)
+	id, err := j.identity(ctx)
+	if err != nil {
+		return id, err
 	}
-	return id, "new", err
+	n.isFounder = len(id.Bootstrap.Members) > 1
+	return id, dir.CreateIdentity(id)
 }
 
 // nodePasswords follows CONFIG SET.

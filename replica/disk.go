@@ -40,9 +40,14 @@ func (n *Node) wantedFreeBytes() uint64 {
 	return n.config.MinFreeBytes
 }
 
+// comfortableFreeBytes is the free space below which the node deletes what it does not need.
+func (n *Node) comfortableFreeBytes() uint64 {
+	return n.wantedFreeBytes() + n.config.MinFreeBytes/changesFraction
+}
+
 // makeRoom deletes what the node does not need if space is short. It returns the free space.
 func (n *Node) makeRoom() (uint64, error) {
-	dir, wanted := n.config.DataDir, n.wantedFreeBytes()+n.config.MinFreeBytes/changesFraction
+	dir, wanted := n.config.DataDir, n.comfortableFreeBytes()
 	free, err := dir.FreeBytes()
 	if err != nil || free >= wanted && !n.noRoom.Load() {
 		return free, err
@@ -54,6 +59,25 @@ func (n *Node) makeRoom() (uint64, error) {
 		n.config.Changes.MakeRoom(int64(wanted - free))
 	}
 	return free, err
+}
+
+// MakeDiskRoom reports whether another file may take so many bytes now, without getting writes refused. It deletes
+// the older snapshot if that is necessary.
+func (n *Node) MakeDiskRoom(bytes int64) bool {
+	dir := n.config.DataDir
+	fits := func() bool {
+		free, err := dir.FreeBytes()
+		return err == nil && free >= n.comfortableFreeBytes()+uint64(bytes)
+	}
+	return fits() || dir.RemoveOldSnapshots(n.newestSnapshot(), 1) == nil && fits()
+}
+
+// SnapshotReserveBytes estimates how much more of the disk the node takes until its next snapshot has cut the log.
+// That snapshot is due when the log is as long as a snapshot.
+// It needs the result of Node.Status.
+func (s *Status) SnapshotReserveBytes() int64 {
+	snapshotBytes := max(s.Store.MemoryBytes-s.Store.ColdBytes, s.Store.PinnedBytes)
+	return snapshotBytes + max(0, snapshotBytes-int64(s.WAL.Bytes))
 }
 
 // diskSeen passes the free space to the machine, and logs when it becomes low or sufficient.

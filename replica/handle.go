@@ -145,6 +145,12 @@ func (h *Handle) TakeSnapshot(ctx context.Context) error {
 	return errLoading
 }
 
+// MakeDiskRoom is Node.MakeDiskRoom.
+func (h *Handle) MakeDiskRoom(bytes int64) bool {
+	n := h.node.Load()
+	return n != nil && n.MakeDiskRoom(bytes)
+}
+
 // HasLargeState is Node.HasLargeState.
 func (h *Handle) HasLargeState() bool {
 	n := h.node.Load()

@@ -477,10 +477,21 @@ func (n *Node) TakeSnapshot(ctx context.Context) error {
 	now := n.Status()
 	want := max(now.Applied, now.StateHashIndex) // the applier may be ahead of the machine
 	n.post(snapshotWantedEvent{})
-	return n.await(ctx, func(s *Status) bool { return s.SnapshotIndex >= want })
+	hasFailed := false
+	err := n.await(ctx, func(s *Status) bool {
+		isDone := s.SnapshotIndex >= want
+		hasFailed = !isDone && s.SnapshotFailed && !s.SnapshotRunning && s.SnapshotRun > now.SnapshotRun
+		return isDone || hasFailed
+	})
+	if err == nil && hasFailed {
+		return errSnapshotFailed
+	}
+	return err
 }
 
 var (
+	errSnapshotFailed = errors.New("replica: the snapshot has failed; the log of the node says why")
+
 	errStopped  = errors.New("replica: the node has stopped")
 	errReplaced = fmt.Errorf("%w: it knows this node id with another data directory", machine.ErrRefused)
 )

@@ -57,10 +57,10 @@ func (n *Node) startSnapshot(run uint64, meta raft.SnapshotMeta, view *fsm.Store
 			n.StopIfDamaged(err)
 			n.fence(err)
 		}
-		n.post(snapshotDoneEvent{run, meta, err == nil})
-		if roomMade {
+		if roomMade { // first, so that TakeSnapshot waits for the second attempt
 			n.post(snapshotWantedEvent{})
 		}
+		n.post(snapshotDoneEvent{run, meta, err == nil})
 	})
 }
 

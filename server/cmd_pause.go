@@ -18,6 +18,8 @@ type pause struct {
 	until time.Time
 	all   bool          // all commands, not only writes
 	over  chan struct{} // closed when it ends early
+	// isFinal: the node is stopping, so no client can end or replace the pause.
+	isFinal bool
 }
 
 func clientPause(c *conn, args [][]byte, dst []byte) []byte {
@@ -45,7 +47,8 @@ func clientPause(c *conn, args [][]byte, dst []byte) []byte {
 func clientUnpause(c *conn, _ [][]byte, dst []byte) []byte {
 	c.server.mu.Lock()
 	defer c.server.mu.Unlock()
-	if old := c.server.pause.Swap(nil); old != nil {
+	if old := c.server.pause.Load(); old != nil && !old.isFinal {
+		c.server.pause.Store(nil)
 		c.server.pauseChanged(old)
 	}
 	return resp.AppendOK(dst)
@@ -57,6 +60,9 @@ func (s *Server) pauseUntil(t time.Time, all bool) {
 	defer s.mu.Unlock()
 	p := &pause{until: t, all: all, over: make(chan struct{})}
 	old := s.pause.Load()
+	if old != nil && old.isFinal {
+		return
+	}
 	if old != nil && time.Now().Before(old.until) {
 		p.all = p.all || old.all
 		if p.until.Before(old.until) {
@@ -65,6 +71,14 @@ func (s *Server) pauseUntil(t time.Time, all bool) {
 	}
 	s.pause.Store(p)
 	s.pauseChanged(old)
+}
+
+// pauseWritesForGood holds back all writes until Shutdown drops them.
+func (s *Server) pauseWritesForGood() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	final := &pause{until: time.Now().AddDate(1, 0, 0), over: make(chan struct{}), isFinal: true}
+	s.pauseChanged(s.pause.Swap(final))
 }
 
 // pauseChanged wakes the connections that must check the pause again. old may be nil. The caller holds

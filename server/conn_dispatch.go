@@ -58,7 +58,7 @@ func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
 
 func handlers() []row {
 	return slices.Concat(infoHandlers(), aclHandlers(), connectionHandlers(),
-		transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(),
+		transactionHandlers(), clientHandlers(), pubsubHandlers(), adminHandlers(), saveHandlers(),
 		commandHandlers(), helpHandlers(), redoubtHandlers(),
 		failoverHandlers(), syncHandlers(), sentinelHandlers(), clusterHandlers())
 }

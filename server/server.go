@@ -56,7 +56,7 @@ type Node interface {
 	StopIfDamaged(error)
 }
 
-// Config has the dependencies of a Server. Shutdown, Changes and Now are optional.
+// Config has the dependencies of a Server. Shutdown, Changes, RedisFiles and Now are optional.
 type Config struct {
 	Node     Node
 	Settings *Settings
@@ -64,6 +64,8 @@ type Config struct {
 	Log      *slog.Logger
 	Version  string // redoubt_version in INFO
 	Changes  *changes.Feed
+	// RedisFiles is for a node in the place of a Redis.
+	RedisFiles RedisFiles
 	// Now is the clock for the timeouts of blocking commands. If it is nil, the server uses
 	// time.Now. The simulator has its own clock.
 	Now func() time.Time
@@ -82,6 +84,9 @@ type Server struct {
 	stop     func()
 	now      func() time.Time
 	changes  *changes.Feed // nil = off
+
+	redisFiles RedisFiles // may be nil
+	saves      saves
 
 	requests  resp.Pool // memory for pipelines
 	commands  commandTable
@@ -141,7 +146,7 @@ var ErrClosed = errors.New("server: shut down")
 func New(c Config) *Server {
 	s := &Server{
 		node: c.Node, settings: c.Settings, metrics: c.Metrics, log: c.Log,
-		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now,
+		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now, redisFiles: c.RedisFiles,
 		started:   time.Now(),
 		stallTime: netpoll.StallTime,
 		permits:   make(chan struct{}, 1), permitTime: permitTime,
@@ -156,6 +161,7 @@ func New(c Config) *Server {
 	s.nextID = s.firstID
 	s.alive, s.beginClosing = context.WithCancel(context.Background())
 	s.closing = s.alive.Done()
+	s.saves.background, s.saves.endBackground = context.WithCancel(s.alive)
 	if s.now == nil {
 		s.now = monotonic(time.Now())
 	}

@@ -316,6 +316,18 @@ func TestSnapshotCommands(t *testing.T) {
 	}
 }
 
+// Jobs for backups wait for this, also while nobody writes.
+func TestEachSaveAdvancesLastSave(t *testing.T) {
+	t.Parallel()
+	c := connect(t, start(t, nil).addr)
+	do(t, c, "SET k v")
+	do(t, c, "SAVE")
+	saved := do(t, c, "LASTSAVE").Int
+	await.Until(t, "the next second", func() bool { return time.Now().Unix() > saved })
+	do(t, c, "BGSAVE")
+	await.Until(t, "a new LASTSAVE", func() bool { return do(t, c, "LASTSAVE").Int > saved })
+}
+
 func TestShutdownCommand(t *testing.T) {
 	t.Parallel()
 	in := start(t, nil)

@@ -34,8 +34,10 @@ func (s *Server) Stats() stats.Clients {
 
 // Figures describes the node. It may wait a moment for the applier.
 func (s *Server) Figures() *stats.Figures {
+	node := s.node.Status()
 	return &stats.Figures{
-		Node:        s.node.Status(),
+		Node:        node,
+		Saves:       s.saveFigures(&node),
 		Clients:     s.Stats(),
 		Tracking:    s.tracking,
 		MemoryBytes: s.node.MemoryBytes(),

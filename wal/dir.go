@@ -138,7 +138,9 @@ func writeSynced(f FS, path string, data []byte) error {
 // directory of a user, with other files that end in the same way.
 func isTemp(name string) bool {
 	base, ok := strings.CutSuffix(name, tempSuffix)
-	own := []string{identityName, highWaterName, runsName, ballastName, ResetUserName, lastStartName, divergedName}
+	own := []string{
+		identityName, highWaterName, runsName, ballastName, ResetUserName, lastStartName, redisRecordName, divergedName,
+	}
 	_, _, _, isSnapshot := parseSnapshotID(strings.TrimSuffix(base, snapshotSuffix))
 	return name == pendingName || ok && (slices.Contains(own, base) || isSnapshot)
 }

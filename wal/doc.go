@@ -14,6 +14,7 @@
 //	RUNS            the starts of this directory, a frame that was durable about a second ago,
 //	                and the versions of the other members' directories (runs.go)
 //	LAST-START      which settings of the cluster the newest start was given, if any
+//	REDIS-FILES     which files of Redis the node has imported, written or seen, if any
 //	LOCK            locked by the process that uses the directory (flock)
 //	BALLAST         reserved space, released when the disk is full
 //	wal/<seq>       segments, named after their first frame, 20 digits
@@ -23,6 +24,7 @@
 //	torn/*.torn     copies of unfinished frames that were cut off; at most 8 of 16 MB
 //	diverged/       states that differed from those of other nodes, as snapshot files; at most 3
 //	changes/        the feed of package changes, if there is one
+//	*.setting-aside a directory into which the data are being moved (set_aside.go)
 //	*.tmp           unfinished files, removed by Open or, in torn/, replaced. While there is
 //	                NEW-IDENTITY.tmp and no IDENTITY, snap/ is unfinished too (restore.go)
 //

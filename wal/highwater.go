@@ -19,6 +19,16 @@ type highWater struct {
 	Clean bool
 }
 
+// ClosedAt returns the last frame of a log that was closed, and 0 if the log is open or has ended in a crash. While the
+// result stays the same, nothing was added to the log.
+func (d Dir) ClosedAt() (frame uint64, err error) {
+	var h highWater
+	if _, err := d.load(highWaterName, &h); err != nil || !h.Clean {
+		return 0, err
+	}
+	return h.Seq, nil
+}
+
 // check returns an error if the log does not fit h. For missing frames see lostEnd.
 func (h highWater) check(d Dir, exists bool, s *scan) error {
 	path := d.path(highWaterName)

@@ -31,7 +31,13 @@ const (
 // state of this node differ from the others.
 const ResetUserName = "RESET-USER"
 
-const lastStartName = "LAST-START"
+// ChangesName is the directory of the feed of changes.
+const ChangesName = "changes"
+
+const (
+	lastStartName   = "LAST-START"
+	redisRecordName = "REDIS-FILES"
+)
 
 // Identity says which node and cluster a data directory belongs to. It is written when the
 // directory is created, and by every Recover.

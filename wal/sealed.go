@@ -66,3 +66,12 @@ func (d Dir) LoadLastStart(v any) error {
 
 // SaveLastStart durably saves what a node must remember of the settings of its start.
 func (d Dir) SaveLastStart(v any) error { return wrap(d.store(lastStartName, v)) }
+
+// LoadRedisRecord reads what SaveRedisRecord has saved into v. Without such a file, v stays unchanged.
+func (d Dir) LoadRedisRecord(v any) error {
+	_, err := d.load(redisRecordName, v)
+	return err
+}
+
+// SaveRedisRecord durably saves what a node knows about the files of Redis in its directory.
+func (d Dir) SaveRedisRecord(v any) error { return wrap(d.store(redisRecordName, v)) }

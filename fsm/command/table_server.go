@@ -88,8 +88,9 @@ var introspectionCommands = []*Spec{
 	{
 		Name: "bgrewriteaof", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading,
 		Since: "1.0.0", Complexity: "O(1)",
-		Summary:     "Starts a snapshot and removes the older part of the log. Does not wait for the end.",
-		Differences: "The same as BGSAVE. This also happens automatically.",
+		Summary: "Starts a snapshot and removes the older part of the log. Does not wait for the end.",
+		Differences: "Snapshots also happen automatically. " +
+			"Only a single node that runs as `redis-server --appendonly yes` also writes an append-only file.",
 	},
 	{
 		Name: "lolwut", Arity: -1, Class: Read, Flags: FlagReadonly | FlagFast,
@@ -100,13 +101,13 @@ var introspectionCommands = []*Spec{
 		Name: "bgsave", Arity: -1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[SCHEDULE]",
 		Summary:     "Starts a snapshot and does not wait for its end.",
-		Differences: "Writes a snapshot of the node that receives the command, not an RDB file. No data depends on it.",
+		Differences: "See SAVE.",
 	},
 	{
 		Name: "lastsave", Arity: 1, Flags: sessionFastFlags, Categories: CategoryAdmin | CategoryDangerous,
 		Since: "1.0.0", Complexity: "O(1)",
 		Tips:    varyingOutput,
-		Summary: "Returns the Unix time of the last snapshot.",
+		Summary: "Returns the Unix time of the last save.",
 	},
 	{
 		Name: "monitor", Arity: 1, Flags: adminFlags,
@@ -124,14 +125,15 @@ var introspectionCommands = []*Spec{
 		Name: "save", Arity: 1, Flags: FlagAdmin | FlagNoScript | FlagNoAsyncLoading | FlagNoMulti,
 		Since: "1.0.0", Complexity: "O(N), N being the number of keys in all databases",
 		Summary: "Makes a snapshot and waits for it.",
-		Differences: "Writes a snapshot of the node that receives the command, not an RDB file. " +
-			"Other connections do not wait.",
+		Differences: "Writes a snapshot of the node that receives the command. No data depends on it. " +
+			"Only a single node that runs as `redis-server` also writes an RDB file.",
 	},
 	{
 		Name: "shutdown", Arity: -1, Flags: adminFlags | FlagNoMulti | FlagAllowBusy,
 		Since: "1.0.0", Complexity: "O(1)", Syntax: "[NOSAVE | SAVE] [NOW] [FORCE] [ABORT]",
-		Summary:     "Transfers leadership and stops the node.",
-		Differences: "Every confirmed write is stored in all cases.",
+		Summary: "Transfers leadership and stops the node.",
+		Differences: "Every confirmed write is stored in all cases. " +
+			"If the node cannot write the files of Redis, it replies with an error and still stops.",
 	},
 	{
 		Name: "time", Arity: 1, Flags: sessionFastFlags, InScripts: true,

@@ -48,7 +48,7 @@ var layers = strings.Fields(`
 
 	admin/backup admin/transfer admin/screen admin/monitor admin/monitor/monitortest admin/watch admin/client admin
 
-	node/web node/tuning node node/nodetest
+	node/web node/tuning node/redisdir node node/nodetest
 
 	lab/sim lab/sim/sweep lab/sim/transfers lab/sim/mutant
 	lab/cluster lab/cluster/testprogram

@@ -259,3 +259,40 @@ func TestDeletionsFreeADiskThatValuesHaveFilled(t *testing.T) {
 		return []string{"GET", strconv.Itoa(3*i + 1)}, coldValue(5, 3*i+1)
 	})
 }
+
+// The node keeps the room that it needs itself, and says that a Redis would get older data.
+func TestNoRoomForTheRDBFile(t *testing.T) {
+	c := newCluster(t, 1)
+	c.onSmallDisks("size=100m")
+	s, dir := newStandIn(t), c.nodes[0].DataDir
+	u := s.takeTurn(s.redoubt(), "--dir", dir, "--maxmemory", "0")
+	s.want(s.addr(), "SET small v", "OK", "SAVE", "OK", "SETRANGE large 9000000 v", "9000001")
+	before := readFile(t, filepath.Join(dir, "dump.rdb"))
+	free := c.nodes[0].fill(t, 30<<20)
+	s.want(s.addr(), "SAVE", "no room", "INFO persistence", "rdb_last_bgsave_status:err", "SET other v", "OK")
+	if code := u.end(syscall.SIGTERM); code != exitError || !strings.Contains(readFile(t, u.output), "may get older") {
+		t.Errorf("exit code %d", code)
+	}
+	temporary, _ := filepath.Glob(filepath.Join(dir, "temp-*"))
+	if readFile(t, filepath.Join(dir, "dump.rdb")) != before || temporary != nil {
+		t.Errorf("the old file has changed, or there is %q", temporary)
+	}
+	free()
+	u = s.takeTurn(s.redoubt(), "--dir", dir, "--maxmemory", "0")
+	s.want(s.addr(), "DBSIZE", "3", "SAVE", "OK")
+	u.stop()
+}
+
+func TestSaveOnAFullDiskFails(t *testing.T) {
+	c := newCluster(t, 1, "--maxmemory", "0")
+	c.onSmallDisks("size=200m")
+	c.startAll()
+	client := dialRedis(t, c.nodes[0].Addr)
+	must(t, client, "EVAL", "for i = 1, 300000 do redis.call('SET', i, string.rep('v', 100)) end", "0")
+	free := c.nodes[0].fill(t, 1<<20)
+	if reply, err := client.Call("SAVE"); resp.ErrorCode(err) != "ERR" {
+		t.Errorf("SAVE: %v, %v", reply, err)
+	}
+	free()
+	must(t, client, "SAVE")
+}

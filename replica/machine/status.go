@@ -11,6 +11,7 @@ type Status struct {
 	raft.Status
 	SnapshotIndex   uint64
 	SnapshotRunning bool
+	SnapshotRun     uint64 // number of the newest attempt
 	SnapshotFailed  bool   // the newest attempt failed
 	UnsavedWrites   int    // log entries with writes that the newest snapshot does not cover
 	Level           uint64 // the valid command level
@@ -34,6 +35,7 @@ func (m *Machine) Status() Status {
 		Status:          m.Core.Status(),
 		SnapshotIndex:   m.snapshot.meta.Index,
 		SnapshotRunning: m.snapshot.running,
+		SnapshotRun:     m.snapshot.run,
 		SnapshotFailed:  m.snapshot.failed,
 		UnsavedWrites:   m.snapshot.writes,
 		Level:           m.levels.inForce,

@@ -44,6 +44,22 @@ func (v Version) Program() string {
 	return filepath.Join(tools, string(v), "bin", name+"-server")
 }
 
+// Installed returns the path of the server, or skips the test if it is missing.
+func (v Version) Installed(t testing.TB) string {
+	t.Helper()
+	program, origin := v.Program(), `"make tools"`
+	if v == Redis70 {
+		origin = "Debian's package redis-server"
+	}
+	if _, err := os.Stat(program); err != nil {
+		if os.Getenv("CI") == "true" {
+			t.Fatalf("comparing with Redis needs %s, from %s: %v", program, origin, err)
+		}
+		t.Skipf("no %s (from %s) to compare with", program, origin)
+	}
+	return program
+}
+
 // Start is StartVersion for the version whose behavior redoubt has.
 func Start(t testing.TB, flags ...string) (socket string) {
 	t.Helper()
@@ -56,16 +72,7 @@ func Start(t testing.TB, flags ...string) (socket string) {
 // be missing.
 func StartVersion(t testing.TB, v Version, flags ...string) (socket string) {
 	t.Helper()
-	program, origin := v.Program(), `"make tools"`
-	if v == Redis70 {
-		origin = "Debian's package redis-server"
-	}
-	if _, err := os.Stat(program); err != nil {
-		if os.Getenv("CI") == "true" {
-			t.Fatalf("comparing with Redis needs %s, from %s: %v", program, origin, err)
-		}
-		t.Skipf("no %s (from %s) to compare with", program, origin)
-	}
+	program := v.Installed(t)
 	dir, err := os.MkdirTemp("", "redis") // the path of t.TempDir may be too long for a socket
 	if err != nil {
 		t.Fatal(err)

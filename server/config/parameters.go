@@ -136,7 +136,7 @@ func counterparts() []*Family {
 			atStart("supervised", "no", oneOf("upstart systemd auto no")),
 		).refusing(func(_ *Settings, value string) bool { return value == "upstart" }),
 		family(TakesEffect,
-			"A new single node imports these files of Redis from data-dir, once. It never writes them.",
+			"A single node imports these files of Redis from data-dir. As redis-server it also writes them.",
 			atStart("dbfilename", "dump.rdb", anyText),
 			atStart("appendfilename", "appendonly.aof", anyText),
 			atStart("appenddirname", "appendonlydir", anyText),
@@ -147,7 +147,8 @@ func counterparts() []*Family {
 func ignoredForData() []*Family {
 	return []*Family{
 		family(NoEffect,
-			"Every write is in the log. Snapshots follow snapshot-bytes and snapshot-interval. An error of the disk stops the node.",
+			"Every write is in the log. Snapshots follow snapshot-bytes and snapshot-interval. An error of the disk stops the node. "+
+				`As redis-server, a node writes the RDB file at its stop unless save is "", but never by the clock.`,
 			parameter("save", "", savePoints),
 			parameter("stop-writes-on-bgsave-error", "yes", yesOrNo),
 			parameter("rdbcompression", "yes", yesOrNo),

@@ -1,5 +1,10 @@
 package config
 
+import (
+	"slices"
+	"strings"
+)
+
 // RedisFiles has the parameters by which Redis chooses the files that it loads at its start.
 type RedisFiles struct {
 	AppendOnly     string // "yes", "no", or "" if the user did not give it
@@ -19,4 +24,11 @@ func (s *Settings) RedisFiles() RedisFiles {
 		AppendDirname:  value("appenddirname"),
 		LoadTruncated:  value("aof-load-truncated") == "yes",
 	}
+}
+
+// SavesAtStop reports whether Redis would write its RDB file at a clean stop. It does unless save is empty.
+func (s *Settings) SavesAtStop() bool {
+	points, isGiven := s.ofRedis["save"]
+	onSignals := strings.Fields(s.ofRedis["shutdown-on-sigterm"] + " " + s.ofRedis["shutdown-on-sigint"])
+	return !isGiven || points != "" || slices.Contains(onSignals, "save")
 }

@@ -24,6 +24,7 @@ type Clients struct {
 type Figures struct {
 	Clients
 	Node        replica.Status
+	Saves       Saves
 	Tracking    *pubsub.Tracking
 	MemoryBytes int64 // of the data; newer than the value in Node
 
@@ -33,9 +34,31 @@ type Figures struct {
 	Port           int
 }
 
-// LastSave returns the Unix time of the newest snapshot, or of the start if there is none.
+// Saves describes what SAVE, BGSAVE and BGREWRITEAOF do.
+type Saves struct {
+	RDB, AOF Save
+	Changes  int // entries of the log since the last save
+}
+
+// Save describes the saves of one kind.
+type Save struct {
+	IsRunning, IsScheduled bool // in the background
+	HasFailed              bool // the newest one
+	// Last is when the newest successful one has ended. It has at least the entries up to Index.
+	Last  time.Time
+	Index uint64
+}
+
+func (s Save) status() string {
+	if s.HasFailed {
+		return "err"
+	}
+	return "ok"
+}
+
+// LastSave returns the Unix time of the newest save, or of the start if there is none.
 func (f *Figures) LastSave() int64 {
-	if t := f.Node.LastSnapshot; !t.IsZero() {
+	if t := f.Saves.RDB.Last; !t.IsZero() {
 		return t.Unix()
 	}
 	return f.Started.Unix()

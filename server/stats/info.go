@@ -146,22 +146,20 @@ func humanBytes(n uint64) string {
 }
 
 func infoPersistence(p *page) {
-	last := "ok"
-	if p.Node.SnapshotFailed {
-		last = "err"
-	}
 	p.loading()
-	p.field("rdb_changes_since_last_save", p.Node.UnsavedWrites)
-	p.field("rdb_bgsave_in_progress", Flag(p.Node.SnapshotRunning))
+	p.field("rdb_changes_since_last_save", p.Saves.Changes)
+	p.field("rdb_bgsave_in_progress", Flag(p.Saves.RDB.IsRunning))
 	p.field("rdb_last_save_time", p.LastSave())
-	p.field("rdb_last_bgsave_status", last)
+	p.field("rdb_last_bgsave_status", p.Saves.RDB.status())
 	p.field("last_backup_time", p.LastBackupMs.Load()/1000)
 	p.field("last_memory_check_time", max(0, p.Node.LastScrub.Unix()))
 	p.field("import_mode", Flag(p.Node.Store.Import.IsOn))
 	p.field("import_mode_end_time", p.Node.Store.Import.UntilMs/1000)
 	p.field("aof_enabled", 1)
-	p.field("aof_last_bgrewrite_status", last) // a snapshot takes the place of a rewrite
-	p.field("aof_last_write_status", "ok")     // after a failed write the node has stopped
+	p.field("aof_rewrite_in_progress", Flag(p.Saves.AOF.IsRunning))
+	p.field("aof_rewrite_scheduled", Flag(p.Saves.AOF.IsScheduled))
+	p.field("aof_last_bgrewrite_status", p.Saves.AOF.status())
+	p.field("aof_last_write_status", "ok") // after a failed write the node has stopped
 	p.field("aof_current_size", p.Node.WAL.Bytes)
 }
 

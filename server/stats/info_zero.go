@@ -14,7 +14,7 @@ func alwaysZero(section string) []string {
 			lazyfree_pending_objects lazyfreed_objects`,
 		// A snapshot needs no fork, the log is never rewritten, and no fsync is put off.
 		"persistence": `async_loading current_cow_peak current_cow_size current_cow_size_age current_fork_perc
-			rdb_last_cow_size aof_rewrite_in_progress aof_rewrite_scheduled aof_rewrites
+			rdb_last_cow_size aof_rewrites
 			aof_rewrites_consecutive_failures aof_last_cow_size module_fork_in_progress module_fork_last_cow_size
 			aof_pending_rewrite aof_pending_bio_fsync aof_delayed_fsync`,
 		"stats": `sync_partial_ok latest_fork_usec total_forks migrate_cached_sockets slave_expires_tracked_keys

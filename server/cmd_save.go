@@ -1,0 +1,259 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"redoubt/fsm"
+	"redoubt/fsm/rdb"
+	"redoubt/internal/await"
+	"redoubt/replica"
+	"redoubt/replica/machine"
+	"redoubt/resp"
+	"redoubt/server/stats"
+)
+
+// Every confirmed write is in the log, so a node needs no command to save its data. These commands take a snapshot.
+// But whoever sends them to a single Redis means its files. So a node in that place writes these files too.
+
+func saveHandlers() []row {
+	return []row{
+		{name: "bgrewriteaof", handle: bgRewriteAOF, barrier: true},
+		{name: "bgsave", handle: bgSave, barrier: true},
+		{name: "save", handle: save, barrier: true},
+		{name: "shutdown", handle: shutdown, barrier: true},
+	}
+}
+
+// RedisFile is a file that Redis loads at its start.
+type RedisFile int
+
+// The RDB file and the append-only file.
+const (
+	RDBFile RedisFile = iota
+	AOFFile
+)
+
+// RedisFiles writes the files of Redis.
+type RedisFiles interface {
+	// Has reports whether the node writes this file.
+	Has(RedisFile) bool
+	Write(context.Context, RedisFile) error
+	// Position returns the index of the newest state in these files.
+	Position() uint64
+}
+
+func (s *Server) writes(file RedisFile) bool { return s.redisFiles != nil && s.redisFiles.Has(file) }
+
+// saves is the state of these commands.
+type saves struct {
+	mu   sync.Mutex
+	jobs [2]stats.Save // by RedisFile
+
+	background    context.Context
+	endBackground context.CancelFunc
+
+	shutdownOption string // "save", "nosave" or ""
+	stopErr        error  // of SaveAtStop
+}
+
+func save(c *conn, _ [][]byte, dst []byte) []byte {
+	var err error
+	c.workOn(func(ctx context.Context) { err = c.server.save(ctx, RDBFile) })
+	if err != nil {
+		return resp.AppendError(dst, "ERR saving failed: "+err.Error())
+	}
+	return resp.AppendOK(dst)
+}
+
+// save counts as a save even if nothing has changed. Jobs for backups wait until LASTSAVE grows.
+func (s *Server) save(ctx context.Context, file RedisFile) (err error) {
+	applied := s.node.Recent().Applied
+	if s.writes(file) {
+		err = s.redisFiles.Write(ctx, file)
+	}
+	if err == nil {
+		err = s.node.TakeSnapshot(ctx)
+	}
+	s.saves.mu.Lock()
+	defer s.saves.mu.Unlock()
+	job := &s.saves.jobs[file]
+	job.HasFailed = err != nil && s.writes(file) // the node knows itself whether its last snapshot has failed
+	if err == nil {
+		job.Last, job.Index = time.Now(), applied
+	}
+	return err
+}
+
+func bgRewriteAOF(c *conn, _ [][]byte, dst []byte) []byte {
+	if wasRunning := c.server.saveInBackground(AOFFile, true); wasRunning {
+		return resp.AppendSimple(dst, "Background append only file rewriting scheduled")
+	}
+	return resp.AppendSimple(dst, "Background append only file rewriting started")
+}
+
+func bgSave(c *conn, args [][]byte, dst []byte) []byte {
+	schedules := len(args) == 2 && isWord(args[1], "schedule")
+	if len(args) > 1 && !schedules {
+		return resp.AppendError(dst, resp.ErrSyntax)
+	}
+	switch wasRunning := c.server.saveInBackground(RDBFile, schedules); {
+	case !wasRunning:
+		return resp.AppendSimple(dst, "Background saving started")
+	case schedules:
+		return resp.AppendSimple(dst, "Background saving scheduled")
+	}
+	return resp.AppendError(dst, "ERR Background save already in progress")
+}
+
+// saveInBackground begins a save. If one is running, it may schedule another after it. The caller is a connection,
+// so Shutdown waits for the save.
+func (s *Server) saveInBackground(file RedisFile, schedules bool) (wasRunning bool) {
+	s.saves.mu.Lock()
+	defer s.saves.mu.Unlock()
+	job := &s.saves.jobs[file]
+	if job.IsRunning {
+		job.IsScheduled = job.IsScheduled || schedules
+		return true
+	}
+	job.IsRunning = true
+	s.work.Go(func() {
+		for again := true; again; again = s.saves.takeScheduled(file) {
+			if err := s.save(s.saves.background, file); err != nil && s.saves.background.Err() == nil {
+				s.log.Error("saving in the background failed", "event", "save", "err", err)
+			}
+		}
+	})
+	return false
+}
+
+func (v *saves) takeScheduled(file RedisFile) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	job := &v.jobs[file]
+	job.IsRunning, job.IsScheduled = job.IsScheduled, false
+	return job.IsRunning
+}
+
+// saveFigures describes the saves. If the node writes no such file, its own snapshots count too.
+func (s *Server) saveFigures(node *replica.Status) stats.Saves {
+	s.saves.mu.Lock()
+	figures := stats.Saves{RDB: s.saves.jobs[RDBFile], AOF: s.saves.jobs[AOFFile]}
+	s.saves.mu.Unlock()
+	if !s.writes(AOFFile) {
+		figures.AOF.HasFailed = node.SnapshotFailed
+	}
+	if s.writes(RDBFile) {
+		saved := max(figures.RDB.Index, s.redisFiles.Position())
+		figures.Changes = int(node.Applied - min(node.Applied, saved))
+		return figures
+	}
+	figures.Changes = node.UnsavedWrites
+	figures.RDB.IsRunning = figures.RDB.IsRunning || node.SnapshotRunning
+	figures.RDB.HasFailed = node.SnapshotFailed
+	if node.LastSnapshot.After(figures.RDB.Last) {
+		figures.RDB.Last = node.LastSnapshot
+	}
+	return figures
+}
+
+// WriteRDB writes one state that has all confirmed writes as an RDB file, and returns its index.
+func (s *Server) WriteRDB(ctx context.Context, dialect rdb.Dialect, w io.Writer) (index uint64, err error) {
+	var writeErr error
+	_, err = s.view(machine.ReadsLinearizable, func(_ *machine.Batch, state *fsm.Store) {
+		index = state.Index()
+		writeErr = state.WriteRDB(fsm.RDBOptions{Dialect: dialect}, func(piece []byte) error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			_, err := viewWriter{w, s}.Write(piece)
+			return err
+		})
+	})
+	if writeErr != nil {
+		s.node.StopIfDamaged(writeErr)
+	}
+	return index, errors.Join(err, writeErr)
+}
+
+// shutdown is SHUTDOWN. On success the connection closes without a reply, as in Redis.
+func shutdown(c *conn, args [][]byte, dst []byte) []byte {
+	seen := map[string]bool{}
+	option := ""
+	for _, arg := range args[1:] {
+		word := strings.ToLower(string(arg))
+		if !slices.Contains([]string{"save", "nosave", "now", "force", "abort"}, word) {
+			return resp.AppendError(dst, resp.ErrSyntax)
+		}
+		if word == "save" || word == "nosave" {
+			option = word
+		}
+		seen[word] = true
+	}
+	s := c.server
+	switch {
+	case seen["save"] && seen["nosave"], seen["abort"] && len(args) > 2:
+		return resp.AppendError(dst, resp.ErrSyntax)
+	case seen["abort"]:
+		return resp.AppendError(dst, resp.ErrNoShutdown)
+	case s.stop == nil:
+		return resp.AppendError(dst, "ERR SHUTDOWN is not available here")
+	}
+	s.log.Info("shutdown requested", "event", "shutdown", "client", c.addr())
+	s.saves.mu.Lock()
+	s.saves.shutdownOption = option
+	s.saves.mu.Unlock()
+	s.stop()
+	if s.writes(RDBFile) { // the client may use the files as soon as its connection closes
+		c.workOn(func(context.Context) { <-s.closing })
+	}
+	c.enter(closing)
+	s.saves.mu.Lock()
+	defer s.saves.mu.Unlock()
+	if err := s.saves.stopErr; err != nil {
+		return resp.AppendError(dst, "ERR The node stops, but "+strings.ReplaceAll(err.Error(), "\n", "; "))
+	}
+	return dst
+}
+
+// SaveAtStop writes the files that Redis would have after a clean stop. It is called before Shutdown, so that no Redis
+// can take the port and load older files meanwhile. No write of a client is executed afterwards. hasAll reports
+// whether the file that Redis loads has all data.
+func (s *Server) SaveAtStop() (hasAll bool, err error) {
+	files := s.filesAtStop()
+	if len(files) == 0 {
+		return false, nil
+	}
+	s.saves.endBackground()
+	ctx, cancel := context.WithTimeout(context.Background(), s.settings.load().ShutdownTimeout)
+	defer cancel()
+	s.pauseWritesForGood()
+	waitErr := await.Done(ctx, "the last writes", func() (bool, error) { return s.writesInProgress() == 0, nil })
+	var errs []error
+	for _, file := range files {
+		errs = append(errs, s.redisFiles.Write(context.Background(), file))
+	}
+	s.saves.mu.Lock()
+	defer s.saves.mu.Unlock()
+	s.saves.stopErr = errors.Join(append(errs, waitErr)...)
+	return waitErr == nil && errs[0] == nil, s.saves.stopErr
+}
+
+// filesAtStop begins with the file that Redis would load.
+func (s *Server) filesAtStop() (files []RedisFile) {
+	if s.writes(AOFFile) {
+		files = append(files, AOFFile)
+	}
+	s.saves.mu.Lock()
+	option := s.saves.shutdownOption
+	s.saves.mu.Unlock()
+	if s.writes(RDBFile) && (option == "save" || option == "" && s.settings.load().SavesAtStop()) {
+		files = append(files, RDBFile)
+	}
+	return files
+}
