@@ -17,7 +17,7 @@ import (
 // So if a version changes the effect of a command, it must introduce a new level here, and use
 // the new behavior only if call.level is at least that level. A new command has its level in
 // its row of the table.
-const HighestLevel = 4
+const HighestLevel = 5
 
 // Level4 is the level of release 0.2.0. docs/dev/FORMATS.md lists what it changes.
 const Level4 = 4

@@ -299,6 +299,7 @@ var levelLogs = []struct {
 	{3, "traffic_1", propertyConfig},
 	{3, "traffic_2", propertyConfig},
 	{4, "traffic", propertyConfig},
+	{5, "traffic", propertyConfig},
 }
 
 func levelFile(level uint64, name string) string {

@@ -1,12 +1,14 @@
 package server
 
 import (
+	"fmt"
 	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/replica"
 	"redoubt/replica/machine"
@@ -70,7 +72,7 @@ func newPartsScene(t *testing.T, size int) *partsScene {
 	s.nodes = startNodes(t, size, nil, func(*replica.Config) {}, func(n Node) Node { return gapNode{n, &s.next} })
 	s.instance = s.nodes[(leaderOf(t, s.nodes)+1)%size]
 	s.client, s.other = dial(t, "tcp", s.addr), dial(t, "tcp", s.addr)
-	awaitField(t, s.other, "INFO raft", "raft_command_level:4")
+	awaitField(t, s.other, "INFO raft", fmt.Sprint("raft_command_level:", fsm.HighestLevel))
 	awaitField(t, s.other, "CONFIG SET command-max-steps 260000 script-max-steps 130000", "+OK")
 	return s
 }

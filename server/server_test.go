@@ -81,7 +81,7 @@ func TestInfo(t *testing.T) {
 		"loading": "0", "aof_enabled": "1", "rdb_bgsave_in_progress": "0", "total_connections_received": "1",
 		"rejected_connections": "0", "keyspace_hits": "1", "keyspace_misses": "1", "evicted_keys": "0", "total_error_replies": "2",
 		"errorstat_ERR": "count=2", "role": "master", "connected_slaves": "0", "cluster_enabled": "0",
-		"raft_role": "leader", "raft_leader_id": "n1", "raft_leader_addr": in.addr, "raft_voters": "1", "raft_snapshot_index": "0", "raft_command_level": "4",
+		"raft_role": "leader", "raft_leader_id": "n1", "raft_leader_addr": in.addr, "raft_voters": "1", "raft_snapshot_index": "0", "raft_command_level": fmt.Sprint(fsm.HighestLevel),
 	} {
 		if fields[name] != want {
 			t.Errorf("%s:%s, want %s", name, fields[name], want)

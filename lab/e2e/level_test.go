@@ -107,12 +107,12 @@ func TestVersionsWithOtherErrorTexts(t *testing.T) {
 // are APPEND and a new setting. GETDEL has a bug.
 func newerVersion(t *testing.T) string {
 	return anotherVersion(t,
-		change{"fsm/level.go", "const HighestLevel = 4\n", "const HighestLevel = 5\n"},
-		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-3))"},
+		change{"fsm/level.go", "const HighestLevel = 5\n", "const HighestLevel = 6\n"},
+		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-4))"},
 		change{"fsm/type_string.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
-		change{"fsm/command/table_string.go", `Name: "append",`, `Name: "append", Level: 5,`},
+		change{"fsm/command/table_string.go", `Name: "append",`, `Name: "append", Level: 6,`},
 		change{"fsm/settings.go", "\tsettingCount ", "\tbrandNew\n\tsettingCount "},
-		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 5},\n\taclPubsubDefault: "})
+		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 6},\n\taclPubsubDefault: "})
 }
 
 // A command that panics ends no node, also when they apply the log again. All nodes report it.
@@ -183,9 +183,9 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		c.restartAs(n, newer)
 		c.awaitReady(n)
 	}
-	c.await("level 5 on all nodes", func() bool {
+	c.await("level 6 on all nodes", func() bool {
 		for _, n := range c.nodes {
-			if s, ok := n.status(); !ok || s.CommandLevel != 5 {
+			if s, ok := n.status(); !ok || s.CommandLevel != 6 {
 				return false
 			}
 		}
@@ -205,7 +205,7 @@ func TestRollingUpgradeToANewLevel(t *testing.T) {
 		if code := c.awaitExit(n); code != exitLevel {
 			t.Errorf("%s ended with code %d, want %d", n.ID, code, exitLevel)
 		}
-		const text = "a newer version of redoubt is needed: the cluster is at command level 5, and this version has no level above 4\n"
+		const text = "a newer version of redoubt is needed: the cluster is at command level 6, and this version has no level above 5\n"
 		if log := n.logText(); !strings.HasSuffix(log, text) {
 			t.Errorf("the last words of %s are not %q", n.ID, text)
 		}
