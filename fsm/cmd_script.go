@@ -668,10 +668,11 @@ func functionStats(c *call) {
 // a separate keyspace, state.code. So clones, hashes and snapshots work as for keys. These are
 // its databases.
 const (
-	scriptCode    = iota // SHA1 in hex → script
-	libraryCode          // name of a library → its code
-	functionNames        // name of a function → name of its library
-	codeDatabases
+	scriptCode    = 0 // SHA1 in hex → script
+	libraryCode   = 1 // name of a library → its code
+	functionNames = 2 // name of a function → name of its library
+
+	codeDatabases = 3
 )
 
 // Redis keeps all scripts until SCRIPT FLUSH. But some clients create a new script for every

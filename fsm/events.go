@@ -473,8 +473,10 @@ func (o *observer) pass(r *report, isCounted bool) (receivers int) {
 // channels of notifications. Bit i means classLetters[i].
 type eventClasses uint64
 
-// classLetters are in the order that CONFIG GET uses.
-const classLetters = "g$lshzxetdnKEm"
+// classLetters has the letter of each bit. Snapshots store these bits. CONFIG GET uses this order.
+var classLetters = []rune{
+	0: 'g', 1: '$', 2: 'l', 3: 's', 4: 'h', 5: 'z', 6: 'x', 7: 'e', 8: 't', 9: 'd', 10: 'n', 11: 'K', 12: 'E', 13: 'm',
+}
 
 // The letters with a special meaning.
 const (
@@ -516,7 +518,7 @@ func indexEvents(rows [][2]string) map[string]eventClasses {
 // parseEventClasses also accepts A, which means most of the letters.
 func parseEventClasses(text string) (classes eventClasses, ok bool) {
 	for _, letter := range text {
-		at := strings.IndexRune(classLetters, letter)
+		at := slices.Index(classLetters, letter)
 		switch {
 		case letter == 'A':
 			classes |= classAll

@@ -40,17 +40,17 @@ const (
 
 // The numbers of the policies in the settings.
 const (
-	noEviction uint64 = iota
-	volatileTTL
-	volatileRandom
-	allKeysRandom
+	noEviction     uint64 = 0
+	volatileTTL    uint64 = 1
+	volatileRandom uint64 = 2
+	allKeysRandom  uint64 = 3
 	// From Level4 on.
-	volatileLRU
-	allKeysLRU
-	volatileLFU
-	allKeysLFU
-	volatileLRM
-	allKeysLRM
+	volatileLRU uint64 = 4
+	allKeysLRU  uint64 = 5
+	volatileLFU uint64 = 6
+	allKeysLFU  uint64 = 7
+	volatileLRM uint64 = 8
+	allKeysLRM  uint64 = 9
 )
 
 var policies = [...]evictionPolicy{

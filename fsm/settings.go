@@ -17,32 +17,35 @@ import (
 // complement.
 type Settings [settingCount]uint64
 
+// The positions of the settings in a snapshot.
 const (
-	hashMaxEntries = iota
-	hashMaxValue
-	setMaxIntegers
-	zsetMaxEntries
-	zsetMaxValue
-	listMaxSize
-	listCompressDepth // has no effect
-	streamNodeEntries
-	hllMaxSparseBytes
-	scriptMaxSteps
-	scriptMaxMemory
-	maxMemory // see Settings.MaxMemoryBytes
-	maxMemoryOfNodes
-	maxMemoryPolicy
-	notifyEvents     // eventClasses
-	aclPubsubDefault // 1: new users may use all channels
-	importMode       // 1: nothing expires or is evicted by itself
-	commandMaxSteps
-	setMaxEntries
-	setMaxValue
-	lfuLogFactor
-	lfuDecayTime // in minutes
-	maxPinned    // see Settings.MaxPinnedBytes
-	settingCount // new ones come last, and with a level
+	hashMaxEntries    = 0
+	hashMaxValue      = 1
+	setMaxIntegers    = 2
+	zsetMaxEntries    = 3
+	zsetMaxValue      = 4
+	listMaxSize       = 5
+	listCompressDepth = 6 // has no effect
+	streamNodeEntries = 7
+	hllMaxSparseBytes = 8
+	scriptMaxSteps    = 9
+	scriptMaxMemory   = 10
+	maxMemory         = 11 // see Settings.MaxMemoryBytes
+	maxMemoryOfNodes  = 12
+	maxMemoryPolicy   = 13
+	notifyEvents      = 14 // eventClasses
+	aclPubsubDefault  = 15 // 1: new users may use all channels
+	importMode        = 16 // 1: nothing expires or is evicted by itself
+	commandMaxSteps   = 17
+	setMaxEntries     = 18
+	setMaxValue       = 19
+	lfuLogFactor      = 20
+	lfuDecayTime      = 21 // in minutes
+	maxPinned         = 22 // see Settings.MaxPinnedBytes
 )
+
+// settingCount is the number of settings. A new one comes last, and has a level.
+const settingCount = 23
 
 // settingForm is the text format of a value.
 type settingForm uint8
@@ -114,8 +117,8 @@ const automatic = -1
 // settingWords are the values of settings that have a few, by number.
 var settingWords = map[settingForm][]string{
 	policy:   policyNames(),
-	channels: {"resetchannels", "allchannels"},
-	yesOrNo:  {"no", "yes"},
+	channels: {0: "resetchannels", 1: "allchannels"},
+	yesOrNo:  {0: "no", 1: "yes"},
 }
 
 func defaultSettings() (s Settings) {

@@ -29,13 +29,13 @@ import (
 //
 // The names of groups and consumers in keys are preceded by their length.
 const (
-	tagHead = iota
-	tagEntry
-	tagGroup
-	tagConsumer
-	tagPending
-	tagOwned
-	tagDelivery
+	tagHead     = 0
+	tagEntry    = 1
+	tagGroup    = 2
+	tagConsumer = 3
+	tagPending  = 4
+	tagOwned    = 5
+	tagDelivery = 6
 )
 
 // streamID is the id of an entry.

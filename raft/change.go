@@ -22,19 +22,19 @@ type ChangeKind uint8
 
 const (
 	// AddVoter adds ID as a learner, which becomes a voter when it has caught up.
-	AddVoter ChangeKind = iota + 1
+	AddVoter ChangeKind = 1
 	// AddLearner adds ID as a learner.
-	AddLearner
+	AddLearner ChangeKind = 2
 	// Replace is AddVoter, but Old is removed in the step in which ID becomes a voter.
-	Replace
+	Replace ChangeKind = 3
 	// Promote makes a learner a voter as soon as it has caught up.
-	Promote
+	Promote ChangeKind = 4
 	// Demote makes a voter a learner.
-	Demote
+	Demote ChangeKind = 5
 	// Remove removes ID for ever.
-	Remove
+	Remove ChangeKind = 6
 	// Readdress changes the addresses of ID.
-	Readdress
+	Readdress ChangeKind = 7
 )
 
 // MemberChange is one change of the members.

@@ -9,9 +9,9 @@ type NodeID string
 type EntryType uint8
 
 const (
-	EntryCommand EntryType = iota + 1 // Data belongs to the state machine
-	EntryNoOp                         // no Data; the first entry of every leader's term (§8)
-	EntryConfig                       // Data is an encoded Configuration
+	EntryCommand EntryType = 1 // Data belongs to the state machine
+	EntryNoOp    EntryType = 2 // no Data; the first entry of every leader's term (§8)
+	EntryConfig  EntryType = 3 // Data is an encoded Configuration
 )
 
 // Entry is one entry of the replicated log. Data never changes after the core has received the
@@ -36,13 +36,13 @@ type HardState struct {
 type MemberRole uint8
 
 const (
-	Voter MemberRole = iota + 1
-	Learner
+	Voter   MemberRole = 1
+	Learner MemberRole = 2
 	// Joining is a learner that the leader makes a voter when it has caught up.
-	Joining
+	Joining MemberRole = 3
 	// Leaving is a member that the next configuration, after this joint one, no longer
 	// contains.
-	Leaving
+	Leaving MemberRole = 4
 )
 
 func (r MemberRole) String() string {
@@ -99,22 +99,22 @@ type SnapshotMeta struct {
 type MessageType uint8
 
 const (
-	MsgPreVote MessageType = iota + 1
-	MsgPreVoteReply
-	MsgVote
-	MsgVoteReply
-	MsgAppend
-	MsgAppendReply
-	MsgHeartbeat
-	MsgHeartbeatReply
-	MsgTimeoutNow
-	MsgReadIndex
-	MsgReadIndexReply
-	MsgSnapshot
-	_ // 13, 14, 16 and 17 are messages between nodes that are not for the core; see package peer
-	_
+	MsgPreVote        MessageType = 1
+	MsgPreVoteReply   MessageType = 2
+	MsgVote           MessageType = 3
+	MsgVoteReply      MessageType = 4
+	MsgAppend         MessageType = 5
+	MsgAppendReply    MessageType = 6
+	MsgHeartbeat      MessageType = 7
+	MsgHeartbeatReply MessageType = 8
+	MsgTimeoutNow     MessageType = 9
+	MsgReadIndex      MessageType = 10
+	MsgReadIndexReply MessageType = 11
+	MsgSnapshot       MessageType = 12
+	// 13, 14, 16 and 17 are messages between nodes that are not for the core; see package peer.
+
 	// MsgRemoved answers every message of a node that was removed from the cluster.
-	MsgRemoved
+	MsgRemoved MessageType = 15
 )
 
 // Message is a message from the core of one node to that of another.

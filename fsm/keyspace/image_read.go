@@ -305,7 +305,7 @@ func (in *reader) large(isItem bool) (large, error) {
 	switch f := (form{Kind(head & 7), Encoding(head >> 3)}); {
 	case err != nil:
 		return large{}, err
-	case f.kind == Missing || f.kind >= kinds || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
+	case !f.kind.isType() || f.kind != String && isItem || f != formOf(f.kind, f.ordering):
 		return large{}, fmt.Errorf("unknown kind %d of a value", head)
 	case f.kind != String:
 		if big.items, err = in.items(f); err == nil {

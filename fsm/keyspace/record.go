@@ -11,21 +11,28 @@ import (
 // Kind is the type of a value.
 type Kind uint8
 
-// The types of Redis.
+// The types of Redis. Snapshots and value files have these numbers, in three bits. All eight are taken.
 const (
-	Missing Kind = iota // there is no such key
-	String
-	List
-	Set
-	SortedSet
-	Hash
-	Stream
-	kinds
+	Missing   Kind = 0 // there is no such key
+	String    Kind = 1
+	List      Kind = 2
+	Set       Kind = 3
+	SortedSet Kind = 4
+	Hash      Kind = 5
+	Stream    Kind = 6
+
+	// coldLeaf is no type. It marks the only record of a cold leaf, see stub.go.
+	coldLeaf Kind = 7
 )
+
+// isType reports whether a stored value may have this kind.
+func (k Kind) isType() bool { return String <= k && k <= Stream }
 
 // String returns the name that TYPE replies.
 func (k Kind) String() string {
-	return [...]string{"none", "string", "list", "set", "zset", "hash", "stream"}[k]
+	return [...]string{
+		Missing: "none", String: "string", List: "list", Set: "set", SortedSet: "zset", Hash: "hash", Stream: "stream",
+	}[k]
 }
 
 // Encoding affects the reply of OBJECT ENCODING. It records how the value was created, not how
@@ -34,13 +41,13 @@ type Encoding uint8
 
 const (
 	// EncodingAuto is int, embstr or raw, depending on the content: SET, INCR, …
-	EncodingAuto Encoding = iota
+	EncodingAuto Encoding = 0
 	// EncodingText is embstr or raw, but never int: INCRBYFLOAT.
-	EncodingText
+	EncodingText Encoding = 1
 	// EncodingRaw is always raw: APPEND, SETRANGE, SETBIT.
-	EncodingRaw
+	EncodingRaw Encoding = 2
 	// EncodingLock is EncodingAuto for a string that REDOUBT LOCK has written. See Record.IsLock.
-	EncodingLock
+	EncodingLock Encoding = 3
 )
 
 // Record is a key with its value. The zero Record is a missing key.
@@ -423,7 +430,7 @@ var errRecord = errors.New("not the encoding of a record")
 // checkRecord returns an error if b does not begin with a valid encoded record. b is untrusted
 // input.
 func checkRecord(b []byte) error {
-	if len(b) == 0 || Kind(b[0]&7) == Missing || Kind(b[0]&7) >= kinds ||
+	if len(b) == 0 || !Kind(b[0]&7).isType() ||
 		Encoding(b[0]>>3&3) > EncodingRaw && Kind(b[0]&7) != Set && Kind(b[0]&7) != String {
 		return errRecord
 	}

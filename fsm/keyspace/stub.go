@@ -203,8 +203,6 @@ func (r *Record) totals() totals {
 //	n  count, soonest and the totals, as unsigned varints
 //
 // Its generation is 0, which no other leaf with a page has.
-const coldLeaf = kinds
-
 func (l *leaf) isCold() bool { return l.made == 0 && l.page != nil }
 
 // A cold leaf keeps only a prefix of a long key. Otherwise a third of a set with long members would stay in memory.

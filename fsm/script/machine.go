@@ -32,10 +32,10 @@ type Host interface {
 
 // The levels of Host.Log.
 const (
-	LogDebug = iota
-	LogVerbose
-	LogNotice
-	LogWarning
+	LogDebug   = 0
+	LogVerbose = 1
+	LogNotice  = 2
+	LogWarning = 3
 )
 
 // Machine runs scripts. It belongs to one goroutine.

@@ -111,7 +111,7 @@ func newerVersion(t *testing.T) string {
 		change{"fsm/type_string.go", "c.add(-1)", "c.add(-max(1, int64(c.level())-4))"},
 		change{"fsm/type_string.go", "func getDel(c *call) {", "func getDel(c *call) { defer panic(`a bug`)"},
 		change{"fsm/command/table_string.go", `Name: "append",`, `Name: "append", Level: 6,`},
-		change{"fsm/settings.go", "\tsettingCount ", "\tbrandNew\n\tsettingCount "},
+		change{"fsm/settings.go", "const settingCount = ", "const brandNew = settingCount - 1\nconst settingCount = 1 + "},
 		change{"fsm/settings.go", "\taclPubsubDefault: ", "\tbrandNew: {\"brand-new\", \"\", 7, number, 0, 100, 6},\n\taclPubsubDefault: "})
 }
 

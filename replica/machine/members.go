@@ -119,13 +119,19 @@ func (r *Membership) answered(attempt uint64) {
 	r.open = slices.DeleteFunc(r.open, func(id uint64) bool { return id == attempt })
 }
 
-// refusals are the leader's reasons. The Result of a MsgChangeReply is a position in this list, so the
-// order is part of the protocol between nodes.
+// refusals are the leader's reasons, by the number that the Result of a MsgChangeReply has.
 var refusals = []error{
-	errors.New("replica: the leader does not know this request"),
-	raft.ErrNotLeader, raft.ErrTransferring, raft.ErrChanging,
-	raft.ErrNoQuorum, raft.ErrMember, raft.ErrNoMember, raft.ErrNotVoter,
-	raft.ErrRemoved, raft.ErrLast, raft.ErrNoTransferee,
+	0:  errors.New("replica: the leader does not know this request"),
+	1:  raft.ErrNotLeader,
+	2:  raft.ErrTransferring,
+	3:  raft.ErrChanging,
+	4:  raft.ErrNoQuorum,
+	5:  raft.ErrMember,
+	6:  raft.ErrNoMember,
+	7:  raft.ErrNotVoter,
+	8:  raft.ErrRemoved,
+	9:  raft.ErrLast,
+	10: raft.ErrNoTransferee,
 }
 
 // transientRefusals are reasons that may disappear soon.

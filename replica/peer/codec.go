@@ -42,17 +42,21 @@ var errMalformed = errors.New("malformed message")
 // flags. Add a new one at the end. Older versions skip it.
 func optionalNumbers(m *Message) []*uint64 {
 	return []*uint64{
-		&m.MaxMemory,
-		&m.Level,
-		&m.Waiting,
-		&m.Unready,
-		&m.DelayMs,
-		&m.Versions.Own.Run, &m.Versions.Own.Writes,
-		&m.Versions.Base.Run, &m.Versions.Base.Writes,
-		&m.Versions.Seen.Run, &m.Versions.Seen.Writes,
-		&m.ClockMs,
-		&m.PromiseMicros,
-		&m.MaxData, &m.MaxPinned,
+		0:  &m.MaxMemory,
+		1:  &m.Level,
+		2:  &m.Waiting,
+		3:  &m.Unready,
+		4:  &m.DelayMs,
+		5:  &m.Versions.Own.Run,
+		6:  &m.Versions.Own.Writes,
+		7:  &m.Versions.Base.Run,
+		8:  &m.Versions.Base.Writes,
+		9:  &m.Versions.Seen.Run,
+		10: &m.Versions.Seen.Writes,
+		11: &m.ClockMs,
+		12: &m.PromiseMicros,
+		13: &m.MaxData,
+		14: &m.MaxPinned,
 	}
 }
 

@@ -10,12 +10,13 @@ type Kind uint8
 
 // The kinds of subscriptions.
 const (
-	Channel Kind = iota
-	Pattern
-	ShardChannel
-	Monitor // the commands of this node; its only name is ""
-	kinds
+	Channel      Kind = 0
+	Pattern      Kind = 1
+	ShardChannel Kind = 2
+	Monitor      Kind = 3 // the commands of this node; its only name is ""
 )
+
+const kinds = Monitor + 1
 
 // Counts has a number for each kind.
 type Counts [kinds]int
