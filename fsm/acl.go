@@ -34,7 +34,7 @@ func newCatalog() *acl.Catalog {
 		}
 	}
 	for _, name := range newerCommands {
-		commands = append(commands, acl.Command{Name: name, Level: Level4})
+		commands = append(commands, acl.Command{Name: name, Level: levelNewerCommandNames})
 	}
 	return acl.NewCatalog(command.Categories(), commands)
 }
@@ -241,7 +241,7 @@ func (c *call) changeUsers(users *acl.Users, errText string) {
 // countUsers counts a change of the users, which copies all of them.
 func (c *call) countUsers() {
 	c.count(bytesOf(c.args) + len(c.store.users.All()) + c.store.users.Bytes()/copiedBytes)
-	c.countFromLevel4(c.store.users.Bytes() / hashedBytes) // one user may have most of the rules
+	c.count(c.store.users.Bytes() / hashedBytes) // one user may have most of the rules
 }
 
 func setUser(c *call) {
@@ -283,7 +283,7 @@ func texts(args [][]byte) []string {
 
 func userNames(c *call) {
 	all := c.store.users.All()
-	c.countFromLevel4(len(all))
+	c.count(len(all))
 	c.array(len(all))
 	for _, u := range all {
 		c.bulkString(u.Name)
@@ -295,7 +295,7 @@ const describedBytes = 4
 
 func listUsers(c *call) {
 	all := c.store.users.All()
-	c.countFromLevel4(c.store.users.Bytes() / describedBytes)
+	c.count(c.store.users.Bytes() / describedBytes)
 	c.array(len(all))
 	for _, u := range all {
 		c.bulkString(u.WithDefaultFlags().String())
@@ -322,7 +322,7 @@ func getUser(c *call) {
 
 // rights replies three pairs of a map.
 func (c *call) rights(r acl.Rights) {
-	c.countFromLevel4((len(r.Commands) + len(r.Keys) + len(r.Channels)) / describedBytes)
+	c.count((len(r.Commands) + len(r.Keys) + len(r.Channels)) / describedBytes)
 	c.named("commands").bulkString(r.Commands)
 	c.named("keys").bulkString(r.Keys)
 	c.named("channels").bulkString(r.Channels)
@@ -341,7 +341,7 @@ func dryRun(c *call) {
 		c.refuse(resp.WrongArity(spec.Name))
 	}
 	d, comparisons := checkWithInner(c.store.users, user.ID, spec, args)
-	c.countFromLevel4(comparisons / ruleComparisons)
+	c.count(comparisons / ruleComparisons)
 	denied := "User " + user.Name + " has no permissions to "
 	switch d.Reason {
 	case acl.Allowed:

@@ -24,7 +24,7 @@ import (
 //  2. The client's node then sends the command again, with Waiting.Since, and gets the reply.
 //  3. If the client or its node no longer exists, the popped items are returned to their key.
 //
-// A change that can serve nobody wakes nobody, see edit.wake. At level 3 every change does.
+// A change that can serve nobody wakes nobody, see edit.wake.
 //
 // Commands such as BLMOVE leave their items in the state, so step 3 returns nothing. Their reply is
 // final after step 1, and the node may skip step 2: see Store.FinalReply.
@@ -200,23 +200,14 @@ func cloneAll(args [][]byte) [][]byte {
 // serveWaiters runs the commands of clients that wait for changed keys, in the order in which
 // they began to wait. These commands can change other keys, whose waiters are served in the next round.
 func (s *executor) serveWaiters(seeds *seeds) {
-	for round := 0; len(s.waiters.changed) > 0; round++ {
-		changed := s.waiters.changed
-		s.waiters.changed, s.waiters.noted, s.waiters.areServed = nil, nil, true
-		if s.level < Level4 {
-			for i := range changed {
-				changed[i].queues = queues{}
-			}
-		}
-		if round == 0 || s.level >= Level4 {
-			changed = withoutRepeats(changed)
-		}
+	for len(s.waiters.changed) > 0 {
+		changed := withoutRepeats(s.waiters.changed)
+		s.waiters.changed, s.waiters.noted = nil, nil
 		for _, change := range changed {
 			for _, kind := range waitedKinds {
 				s.serveQueues(waitedKey{change.db, kind, change.name}, change.queues, seeds)
 			}
 		}
-		s.waiters.areServed = false
 	}
 }
 
@@ -246,7 +237,7 @@ func (s *executor) mayServe(key waitedKey) bool {
 // reads all its streams. If it ran for each changed one in vain, the work would be quadratic.
 func (s *executor) hasNews(w *waiter, key waitedKey) bool {
 	has := true // also if the meter is used up: serve then sends the client away
-	if key.kind == keyspace.Stream && len(w.keys) > 1 && s.level >= Level4 {
+	if key.kind == keyspace.Stream && len(w.keys) > 1 {
 		c := call{store: s, db: key.db, now: s.now}
 		s.metered(&s.meters.waiters, func() { has = c.streamHasNews([]byte(key.name), w) })
 	}
@@ -335,8 +326,6 @@ type waiters struct {
 
 	// noted has most elements of a long list of changes. So a script that changes one key for ever does not fill it.
 	noted map[changedKey]bool
-	// areServed: the changes are those of waiters. They are few, and level 3 serves their repeats too.
-	areServed bool
 }
 
 // waiter is a waiting client. Views share it, so it never changes after it was added: a new
@@ -659,7 +648,7 @@ func (ws *waiters) noteChange(db int, key []byte, which queues) {
 
 func (ws *waiters) note(change changedKey) {
 	const fewChanges = 64 // they need no map
-	if len(ws.changed) >= fewChanges && !ws.areServed {
+	if len(ws.changed) >= fewChanges {
 		if ws.noted[change] {
 			return
 		}

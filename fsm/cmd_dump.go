@@ -98,7 +98,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 		group := rdb.Group{Name: g.name, Last: rdb.StreamID(g.last), Read: g.read}
 		positions := map[string]int{}
 		g.consumers(func(who consumer) {
-			c.countScratch(itemBytes + len(who.name))
+			c.countMemory(itemBytes + len(who.name))
 			positions[string(who.name)] = len(group.Consumers)
 			group.Consumers = append(group.Consumers, rdb.Consumer{
 				Name: who.name, SeenMs: c.store.dateOf(who.seenMs), ActiveMs: unlessNever(who.activeMs, c.store.dateOf),
@@ -110,7 +110,7 @@ func (c *call) dumpStream(w *rdb.Writer, s *stream) {
 				DeliveredMs: c.store.dateOf(p.deliveredMs), Deliveries: p.deliveries,
 			})
 			c.count(1)
-			c.countScratch(itemBytes)
+			c.countMemory(itemBytes)
 			return true
 		})
 		out.Groups = append(out.Groups, group)

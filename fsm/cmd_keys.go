@@ -93,7 +93,7 @@ func copyKey(c *call) {
 	size := int(c.store.space.RecordBytes(source, c.store.space.Place(from), from))
 	c.store.meter.Count(2*r.CopyBytes()/copiedBytes, size)
 	const pathBytes = 16 << 10 // the next change of either key copies the pages on one path of the tree
-	c.countFromLevel4(2 * min(size, pathBytes) / copiedBytes)
+	c.count(2 * min(size, pathBytes) / copiedBytes)
 	if destination != source { // a node that reports changes serializes the value
 		c.count(size / hashedBytes)
 	}
@@ -328,7 +328,7 @@ func scan(c *call) {
 		c.walk(keyspace.Place(from), func(p keyspace.Place, r *keyspace.Record) bool { return visit(uint32(p), r) })
 	}, func(r *keyspace.Record) {
 		if !r.Expired(c.store.expiryCutoff()) && options.takes(c, r) {
-			c.countScratch(sliceHeaderBytes)
+			c.countMemory(sliceHeaderBytes)
 			found = append(found, r.Key)
 		}
 	})
@@ -475,7 +475,7 @@ func getKeysInSlot(c *call) {
 	var found [][]byte
 	c.walkSlot(int(slot), func(key []byte) bool {
 		if int64(len(found)) < count {
-			c.countScratch(sliceHeaderBytes)
+			c.countMemory(sliceHeaderBytes)
 			found = append(found, key)
 		}
 		return int64(len(found)) < count

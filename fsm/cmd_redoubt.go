@@ -290,7 +290,7 @@ func tokenReply(r *keyspace.Record) string {
 	return string(resp.AppendBulk(nil, strconv.AppendUint(nil, r.Version, 10)))
 }
 
-// LockToken returns the fencing token of a key, or 0 if it is no lock. Before level 4 no key is known as a lock.
+// LockToken returns the fencing token of a key, or 0 if it is no lock.
 func (s *Store) LockToken(db int, key []byte) uint64 {
 	var r keyspace.Record
 	if _, found := s.space.Peek(db, key, &r); !found || !r.IsLock() {
@@ -335,11 +335,7 @@ func (c *call) editLock() (e edit, isOwner bool) {
 func (e *edit) isOwnedBy(owner []byte) bool { return e.Equals(owner) }
 
 // markLock protects a lock from eviction. A command that writes the value removes the mark.
-func (e *edit) markLock() {
-	if e.call.level() >= Level4 {
-		e.Encoding = keyspace.EncodingLock
-	}
-}
+func (e *edit) markLock() { e.Encoding = keyspace.EncodingLock }
 
 // lastUntil changes the end of the lock. The token stays the same. The owner now knows that it has
 // the lock. So a waiter that got the lock for this owner must not release it any more.

@@ -92,13 +92,12 @@ func (c *call) runIn(flags script.Flags, run func(*script.Machine, script.Host) 
 	c.refuseIf(reads && flags&(script.NoWrites|script.Unflagged) == 0, resp.ErrScriptWrites)
 	isOutOfMemory := flags&(script.AllowOOM|script.NoWrites) == 0 && s.MemoryIsFull()
 	c.refuseIf(isOutOfMemory && flags&script.Unflagged == 0, resp.ErrOOM)
-	c.countFromLevel4(runSteps)
+	c.count(runSteps)
 	most, steps := max(0, int64(s.settings[scriptMaxSteps])-s.budget.stepsTaken), s.meter.steps
 	limits := script.Limits{
 		Instructions: max(0, min(most, steps)) * stepInstructions,
 		MemoryBytes:  s.settings.scriptMemoryBytes(),
 		Surcharges:   true,
-		BarePcall:    c.level() >= Level4,
 		Poll:         s.pollScript,
 		MakeRoom:     s.makeRoom,
 	}
@@ -251,7 +250,7 @@ func scriptsMayCall(s *command.Spec) bool {
 // answer replies to a Session command. It returns false if scripts must not call the command,
 // because its reply can differ between nodes.
 func (h *scriptHost) answer(spec *command.Spec, args [][]byte) (ok bool) {
-	if errText := h.excess(spec, args); errText != "" && h.call.level() >= Level4 {
+	if errText := h.excess(spec, args); errText != "" {
 		h.reply = resp.AppendError(h.reply, errText)
 		return true
 	}
@@ -429,10 +428,7 @@ func fcall(c *call) {
 	f := &l.Functions[i]
 	c.count(i / 8)
 	c.countPreparation(int(l.LoadInstructions / stepInstructions))
-	steps := l.LoadInstructions / stepInstructions
-	if c.level() >= Level4 { // even an empty library needs its globals
-		steps += loadSteps
-	}
+	steps := l.LoadInstructions/stepInstructions + loadSteps // even an empty library needs its globals
 	c.store.prepares(r.Bytes(), steps, l.MemoryBytes)
 	c.runIn(f.Flags, func(m *script.Machine, h script.Host) ([]byte, error) {
 		return m.CallFunction(l, f.Name, keys, args, h, c.proto, c.out)

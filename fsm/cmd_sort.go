@@ -115,11 +115,7 @@ func (s *sortOptions) stored(c *call, r *keyspace.Record, items *keyspace.Items,
 		c.count(memberSteps)
 		return true
 	}
-	if c.isLoggedBelow(Level4) {
-		c.walkItems(items, 0, items.Len(), dir, count)
-	} else {
-		c.walkItems(items, from, to, dir, count)
-	}
+	c.walkItems(items, from, to, dir, count)
 	return func(yield func([]byte) bool) {
 		counted := c.store.space.Unmetered().Items(r)
 		c.walkItems(&counted, from, to, dir, func(item *keyspace.Record) bool {
@@ -191,7 +187,7 @@ func sorted[V any](c *call, s *sortOptions, elements iter.Seq[[]byte], n int, by
 		}
 		return strings.Compare(a.element, b.element)
 	}}
-	c.countScratch(first.room(n) * by.itemBytes)
+	c.countMemory(first.room(n) * by.itemBytes)
 	first.items = make([]sortItem[V], 0, first.room(n))
 	mayBeCold := c.store.meter.mayBeCold()
 	for element := range elements {
@@ -268,9 +264,6 @@ func (c *call) valueByPattern(pattern, element []byte) (value []byte, found bool
 	case isHash && r.Kind == keyspace.Hash:
 		items := c.liveItems(&r)
 		stored, found := items.get(field)
-		if !found && c.isLoggedBelow(Level4) {
-			return r.Short, false // a bug of 0.1.0: it compares and stores the encoding of a small hash
-		}
 		return c.bytes(&stored), found
 	case isHash || r.Kind != keyspace.String:
 		return nil, false

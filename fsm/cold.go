@@ -8,7 +8,7 @@ import (
 	"redoubt/resp"
 )
 
-// From Level4 on, the values of keys may be cold: they are on the disk of this node, see package keyspace.
+// The values of keys may be cold: they are on the disk of this node, see package keyspace.
 //
 // Invariant: no reply, no counted step and no hash depends on that. Any command may wait for a cold value. The
 // methods in this file only make such waits rare.
@@ -34,9 +34,9 @@ func BudgetFor(maxPinnedBytes int64) Budget {
 	return Budget{StartBytes: memoryBytes / 3, BufferBytes: memoryBytes / 16, CommandBytes: memoryBytes / 8}
 }
 
-// useValues gives the keyspace the Values of the node. An older version could not read a snapshot with cold values.
+// useValues gives the keyspace the Values of the node.
 func (s *Store) useValues() {
-	if s.level >= Level4 && s.config.Values != nil {
+	if s.config.Values != nil {
 		s.space.UseValues(s.config.Values, s.config.Budget)
 	}
 }

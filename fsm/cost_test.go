@@ -143,7 +143,7 @@ type cost struct {
 // runCounted executes a command as the only one of an entry, and serves the clients that wait.
 func runCounted(s *Store, c Command) (_ counts, reply []byte) {
 	s.index++
-	s.share, s.budget.entrySteps, s.isExpiryBehind = share{}, 0, s.space.SoonestMs() < s.now
+	s.share, s.isExpiryBehind = share{}, s.space.SoonestMs() < s.now
 	s.resetMeters()
 	reply = s.executeLogged(&c, &seeds{}, nil)
 	return counts{s.share.steps, 2*entryFreeBytes - s.meters.writes.freeBytes - s.meters.waiters.freeBytes}, reply

@@ -96,7 +96,7 @@
 //	6  piece        id n, offset n, total n, then bytes until the end; the only content of its
 //	                entry (long_entry.go)
 //	7  victims      until the end: database n, place n, version n; the only content of its
-//	                entry, from level 4 on (evict.go)
+//	                entry (evict.go)
 //
 // The commands of an entry are writes. Only a transaction may also contain reads.
 //

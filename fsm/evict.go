@@ -44,13 +44,12 @@ const (
 	volatileTTL    uint64 = 1
 	volatileRandom uint64 = 2
 	allKeysRandom  uint64 = 3
-	// From Level4 on.
-	volatileLRU uint64 = 4
-	allKeysLRU  uint64 = 5
-	volatileLFU uint64 = 6
-	allKeysLFU  uint64 = 7
-	volatileLRM uint64 = 8
-	allKeysLRM  uint64 = 9
+	volatileLRU    uint64 = 4
+	allKeysLRU     uint64 = 5
+	volatileLFU    uint64 = 6
+	allKeysLFU     uint64 = 7
+	volatileLRM    uint64 = 8
+	allKeysLRM     uint64 = 9
 )
 
 var policies = [...]evictionPolicy{
@@ -107,7 +106,7 @@ func (s *Settings) MaxMemoryPolicy() string { return s.policy().name }
 func (s *executor) MaxMemoryOfNodes() int64 { return s.settings.MaxMemoryOfNodes() }
 
 // MaxPinnedBytes returns the limit for Store.PinnedBytes, 0 for none. It follows from the member with the least
-// memory. The leader updates it, from Level4 on.
+// memory. The leader updates it.
 func (s *Settings) MaxPinnedBytes() int64 { return int64(s[maxPinned]) }
 
 // MaxPinnedBytes returns Settings.MaxPinnedBytes of the current settings.
@@ -163,7 +162,7 @@ const (
 	// lower limit does not block other commands. NextExpiry reports that more evictions are
 	// due.
 	maxEvictedPerEntry = 2048
-	// From Level4 on, an entry may remove one more key for each smallKeyBytes that it has added, up to
+	// An entry may remove one more key for each smallKeyBytes that it has added, up to
 	// maxEvictedForGrowth. So small keys can make room for large values.
 	smallKeyBytes       = 64
 	maxEvictedForGrowth = 64 << 10
@@ -195,10 +194,8 @@ func (s *executor) MemoryIsFull() bool {
 	return !s.canFree() || ofNodes > 0 && s.MemoryBytes()-ofNodes > spare
 }
 
-func (s *executor) canFree() bool { return s.expiresFirst() || s.canEvict() }
-
-// expiresFirst reports whether expired keys can make room. They go before any other.
-func (s *executor) expiresFirst() bool { return s.level >= Level4 && s.hasExpired() }
+// canFree reports whether keys can make room. Expired keys go before any other.
+func (s *executor) canFree() bool { return s.hasExpired() || s.canEvict() }
 
 func (s *executor) canEvict() bool {
 	p := s.settings.policy()
@@ -231,12 +228,10 @@ func (s *state) sumOfDatabases(count func(db int) int) (sum int) {
 // entry is reached.
 func (s *executor) evictExcess() {
 	seeds, left := seeds{mix(s.entry.seed)}, maxEvictedPerEntry
-	if s.level >= Level4 {
-		left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
-	}
+	left += int(min(max(0, s.space.Bytes()-s.share.dataBytes)/smallKeyBytes, maxEvictedForGrowth))
 	for ; left > 0 && s.excessBytes() > 0; left-- {
 		switch {
-		case s.expiresFirst():
+		case s.hasExpired():
 			s.expireSoonest(1)
 		case s.waitsForVictims() || !s.canEvict():
 			return
@@ -369,7 +364,7 @@ func (s *executor) lackingBytes(divisor int64) int64 {
 		return 0
 	}
 	lacking := s.excessBytes() + s.limitBytes()/divisor
-	if lacking <= 0 || s.expiresFirst() || !s.canEvict() {
+	if lacking <= 0 || s.hasExpired() || !s.canEvict() {
 		return 0
 	}
 	return lacking

@@ -463,17 +463,6 @@ func TestAccessesHaveTheTimeOfTheNode(t *testing.T) {
 	}
 }
 
-func TestPoliciesByAgeNeedLevel4(t *testing.T) {
-	l := newLimited(t, "nothing").atLevel(LowestLevel)
-	for _, p := range policies {
-		set := commandIn(0, "REDOUBT", "SET", "maxmemory-policy", p.name)
-		reply := l.apply(set)
-		if isRefused := reply[0] == '-'; isRefused != p.isByAge() || isRefused != (LevelOf(set.Spec, set.Args) == Level4) {
-			t.Errorf("%s: %q", p.name, reply)
-		}
-	}
-}
-
 // withExpired returns a store at time 1000, with keys that expire at 1500.
 func withExpired(keys int) *Store {
 	return (&shape{fill: "for i=1,n do r('set','old'..i,'v','pxat',1500) end"}).store(HighestLevel, keys)

@@ -47,8 +47,6 @@ type executor struct {
 	poll, pollScript func() // see Store.OnPoll; they may be nil
 
 	compiler compiler
-	// readQueued executes a read of a logged transaction below Level4, if this node needs the reply.
-	readQueued func(c *Command, own seeds, base int, dst []byte) []byte
 	// readScripts is observer.readScripts during a read of this node, and nil during a logged command.
 	readScripts *keyspace.Space
 	// killScript is set like readScripts, see Store.OnKill.
@@ -67,7 +65,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 	if err := s.entry.reset(entry, s.databases()); err != nil {
 		panic(fmt.Sprintf("fsm: entry %d: %v", index, err))
 	}
-	s.index, s.budget.entrySteps = index, 0
+	s.index = index
 	s.advance(s.entry.timeMs)
 	if s.secret == (keyspace.Secret{}) { // the first entry
 		seeds := seeds{s.entry.seed}
@@ -104,7 +102,7 @@ func (s *executor) begin(index uint64, entry []byte) []byte {
 
 // end frees memory after the commands of an entry have run.
 func (s *executor) end() {
-	if s.isExpiryBehind && s.level >= Level4 {
+	if s.isExpiryBehind {
 		s.expireDue(s.share.arguments)
 	}
 	if s.excessBytes() > 0 {
@@ -124,10 +122,6 @@ func (s *executor) serveFreed() {
 // executeLogged executes a write, and then serves the clients that were waiting for its
 // changes.
 func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
-	if s.isOverScriptBudget(c) {
-		s.stopwatch.skip(1)
-		return resp.AppendError(dst, resp.ErrScriptsTookLong)
-	}
 	if s.share.hasFailed && c.Gone == nil {
 		s.stopwatch.skip(1)
 		return resp.AppendError(dst, resp.ErrWriteFailed)
@@ -147,13 +141,12 @@ func (s *executor) executeLogged(c *Command, seeds *seeds, dst []byte) []byte {
 		return out
 	})
 	if errText == resp.ErrCommandFailed {
-		errText, s.share.hasFailed = resp.ErrWriteFailed, s.level >= Level4
+		errText, s.share.hasFailed = resp.ErrWriteFailed, true
 	}
 	if errText != "" {
 		s.stopwatch.ended(c)
 		out = resp.AppendError(dst, errText)
 	}
-	s.budget.entrySteps += s.budget.stepsTaken
 	scriptSteps := s.budget.stepsTaken
 	s.serveWaiters(seeds)
 	s.share.add(before, s.meters.taken(), scriptSteps)
@@ -170,7 +163,7 @@ func (s *executor) isFarAboveLimit() bool {
 // deniesMemoryTo is asked when the data is far above the limit. The node of a client has seen a state that was
 // not full yet. That may be long ago for a later part of a pipeline, and each entry may add entryFreeBytes.
 func (s *executor) deniesMemoryTo(c *Command) bool {
-	return s.level >= Level4 && c.needsMemory() && s.MemoryIsFull()
+	return c.needsMemory() && s.MemoryIsFull()
 }
 
 // needsMemory reports whether a full node refuses a command. A client that has waited must get its reply.
@@ -190,7 +183,7 @@ func NeedsMemory(spec *command.Spec, args [][]byte) bool {
 	return spec.Flags&command.FlagDenyOOM != 0
 }
 
-// From Level4 on, each command of an entry has the limits that it would have alone. The entry as a whole
+// Each command of an entry has the limits that it would have alone. The entry as a whole
 // has a small share of the cluster's time and memory. When its commands have used the share, the others
 // are postponed: no node executes them, and the client's node sends them again (Store.Postponed). So
 // commands of other clients come between long commands, and a pipeline meets no limit of its own.
@@ -203,11 +196,12 @@ const (
 // share is what the finished commands of the current entry have taken.
 type share struct {
 	usage
-	commands   int
-	arguments  int // of the writes, also within scripts
-	entryBytes int64
-	dataBytes  int64 // of the keyspace before the first command
-	grownBytes int64 // by which it has grown since
+	commands    int
+	scriptSteps int64 // the golden files of the levels record them
+	arguments   int   // of the writes, also within scripts
+	entryBytes  int64
+	dataBytes   int64 // of the keyspace before the first command
+	grownBytes  int64 // by which it has grown since
 	// hasFailed: a command has met a bug. Other nodes may not meet it, so this one cannot know which of the
 	// later writes they execute. It executes none, and calls them uncertain.
 	hasFailed bool
@@ -221,6 +215,7 @@ func (u usage) fillsShare() bool { return u.steps >= shareSteps || u.bytes >= sh
 // add counts a command. The steps of its scripts include their compilation, which no meter counts.
 func (s *share) add(before, after usage, scriptSteps int64) {
 	s.commands++
+	s.scriptSteps += scriptSteps
 	s.steps += max(after.steps-before.steps, scriptSteps)
 	s.bytes += after.bytes - before.bytes
 }
@@ -228,13 +223,13 @@ func (s *share) add(before, after usage, scriptSteps int64) {
 // postpones reports whether a command must wait for another entry. Nobody would send a Gone again.
 func (s *executor) postpones(c *Command) bool {
 	isFull := s.share.fillsShare() || s.share.grownBytes >= shareBytes
-	return isFull && s.level >= Level4 && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
+	return isFull && !s.share.hasFailed && c.Gone == nil && c.Literal == nil
 }
 
 // renewLimits gives a later command of the entry its own limits. Only the memory beyond all limits is
 // shared, or each command would add entryFreeBytes to the data.
 func (s *executor) renewLimits() {
-	if s.share.commands == 0 || s.level < Level4 {
+	if s.share.commands == 0 {
 		return
 	}
 	m := &s.meters.writes
@@ -370,9 +365,6 @@ func (s *executor) executeAll(c *Command, seeds *seeds, logged bool, base int, d
 		case d.Reason != acl.Allowed:
 			s.stopwatch.skip(1)
 			dst = resp.AppendError(dst, NoPermissionInExec(d))
-		case logged && s.level < Level4 && queued.isLocalRead():
-			dst = s.readQueued(queued, *seeds, base, dst)
-			seeds.next()
 		case logged: // other nodes do not have the earlier part of dst
 			dst = s.perform(queued, seeds, logged, len(dst), dst)
 		default:

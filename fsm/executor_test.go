@@ -215,7 +215,7 @@ func madeUp(s *Store, class command.Class, handle handler) Command {
 // executeAlone runs a command in a separate entry.
 func executeAlone(s *Store, c Command) string {
 	s.index++
-	s.budget.entrySteps = 0
+	s.share.scriptSteps = 0
 	s.beginReports()
 	s.resetReads()
 	s.resetMeters()

@@ -11,11 +11,10 @@ import (
 // block other commands. NextExpiry reports that more of them remain, and the leader then adds entries without
 // commands.
 //
-// From Level4 on, an entry also removes one for each argument of its writes. So expiry keeps up with any rate of
-// writes.
+// An entry also removes one for each argument of its writes. So expiry keeps up with any rate of writes.
 const (
 	maxExpiredPerEntry = 256
-	maxExpiredPerTick  = 4096 // by an entry without commands, from Level4 on
+	maxExpiredPerTick  = 4096 // by an entry without commands
 )
 
 // expiryCutoff returns the log time up to which keys and fields have expired. With the setting import-mode
@@ -32,7 +31,7 @@ func (s *state) hasExpired() bool { return s.space.SoonestMs() < s.expiryCutoff(
 
 // expireFirst is the expiry at the beginning of an entry.
 func (s *executor) expireFirst(entry []byte) {
-	if HasCommands(entry) || s.level < Level4 {
+	if HasCommands(entry) {
 		s.expireDue(maxExpiredPerEntry)
 		return
 	}

@@ -19,19 +19,22 @@ import (
 // its row of the table.
 const HighestLevel = 5
 
-// Level4 is the level of release 0.2.0. docs/dev/FORMATS.md lists what it changes.
-const Level4 = 4
+// LowestLevel is the lowest command level at which this version executes the writes of clients. It is the level of
+// the release before. Below it, a log may only have the entries that nodes write on their own, see CheckEntryLevel.
+const LowestLevel = 4
 
-// LowestLevel is the lowest command level at which this version executes the writes of clients. Below it,
-// a log may only have the entries that nodes write on their own, see CheckEntryLevel. Only the
-// preview, the builds before 0.1.0, has written others (docs/dev/FORMATS.md#the-preview).
-const LowestLevel = 3
+// FirstLevel is the level at which every log begins, independent of the version that creates it.
+const FirstLevel = 1
 
-// firstLevel is the level of every new cluster, independent of the version that creates it.
-const firstLevel = 1
-
-// Level2 is the level from which on the date can go back. Its state has more numbers than that of firstLevel.
-const Level2 = 2
+// Each gate is the level from which on one rule holds. docs/dev/FORMATS.md lists the rules of each level. A gate up to
+// LowestLevel remains only if it matters for the entries of nodes, or for a snapshot without data.
+const (
+	levelDateGoesBack        = 2 // the state has aheadMs and the numbers that came with it
+	levelLimitStaysAboveData = 2 // see keepAboveData
+	levelLongEntries         = 3 // a snapshot has a part for them
+	levelHigherDefaults      = 4 // see higherDefaults
+	levelNewerCommandNames   = 4 // the rules of users may name newerCommands
+)
 
 // ErrLevel means that the data require a newer version of redoubt.
 var ErrLevel = errors.New("a newer version of redoubt is needed")
@@ -47,8 +50,8 @@ func CheckLevel(level, highest uint64) error {
 }
 
 // ErrOldLevel means that clients have written the data below LowestLevel.
-var ErrOldLevel = errors.New("the data have writes below command level 3, which this version does not execute: " +
-	"run redoubt 0.1.0 on all nodes until the cluster is at level 3, send SAVE to each node, and then upgrade")
+var ErrOldLevel = errors.New("the data have writes below command level 4, which this version does not execute: " +
+	"run redoubt 0.2.0 on all nodes until the cluster is at level 4, send SAVE to each node, and then upgrade")
 
 // CheckEntryLevel returns ErrOldLevel if an entry must not be applied at a level, because it has a client's
 // write and the level is below LowestLevel. Apply does not check this. Data that are no entry with
@@ -125,8 +128,8 @@ func (s *Store) RaiseLevel(level uint64) error {
 	if err := CheckLevel(level, s.config.HighestLevel); err != nil {
 		return err
 	}
-	if s.level < Level4 && level >= Level4 {
-		s.settings.takeDefaultsOfLevel4()
+	if s.level < levelHigherDefaults && level >= levelHigherDefaults {
+		s.settings.takeHigherDefaults()
 	}
 	s.level = max(s.level, level)
 	s.useValues()
@@ -136,10 +139,6 @@ func (s *Store) RaiseLevel(level uint64) error {
 // level returns the level that the effect of a command may depend on. Below LowestLevel, reads behave
 // as they do at that level.
 func (c *call) level() uint64 { return max(c.store.level, LowestLevel) }
-
-// isLoggedBelow reports whether the command must count its work as it does below a level. What a read of
-// one node counts does not depend on the level.
-func (c *call) isLoggedBelow(level uint64) bool { return c.logged && c.level() < level }
 
 // LevelOf returns the first command level that has the command with these arguments. It returns 0 if
 // LowestLevel has it.

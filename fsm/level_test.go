@@ -23,9 +23,9 @@ import (
 // An entry can raise the level, and the level never decreases. It is part of the state and of
 // snapshots, and commands can read it.
 func TestLevelIsPartOfTheState(t *testing.T) {
-	s := New(Config{HighestLevel: 4})
+	s := New(Config{HighestLevel: 5})
 	before := s.Hash()
-	for _, step := range []struct{ entry, want uint64 }{{3, 3}, {4, 4}, {3, 4}} {
+	for _, step := range []struct{ entry, want uint64 }{{4, 4}, {5, 5}, {4, 5}} {
 		level, ok := EntryLevel(LevelEntry(step.entry))
 		if !ok {
 			t.Fatal("an entry that raises the level is not known as one")
@@ -40,7 +40,7 @@ func TestLevelIsPartOfTheState(t *testing.T) {
 	if s.Hash() == before {
 		t.Error("the hash of the state does not cover the level")
 	}
-	if r, v := restored(t, s), s.View(); r.Level() != 4 || v.Level() != 4 {
+	if r, v := restored(t, s), s.View(); r.Level() != 5 || v.Level() != 5 {
 		t.Errorf("a restored node has level %d, a view %d", r.Level(), v.Level())
 	}
 	if _, ok := EntryLevel(entryOf(1, 1, commandIn(0, "SET", "a", "1"))); ok {
@@ -67,22 +67,22 @@ func TestLevelAboveTheHighest(t *testing.T) {
 func TestCommandOfAHigherLevel(t *testing.T) {
 	spec := command.Lookup([]byte("digest"))
 	defer func(level uint64) { spec.Level = level }(spec.Level)
-	spec.Level = 4
+	spec.Level = HighestLevel
 	for line, unknown := range map[string]string{
 		"EVAL return(redis.pcall(ARGV[1],'k')) 0 digest":         resp.ErrScriptCommand,
 		"EVAL return(redis.acl_check_cmd(ARGV[1],'k')) 0 digest": "Invalid command",
 		"ACL DRYRUN default digest k":                            resp.CommandNotFound([]byte("digest")),
 		"REDOUBT ONCE 1-a digest k":                              resp.ErrOnceCommand,
 	} {
-		for _, level := range []uint64{3, 4} {
+		for _, level := range []uint64{LowestLevel, HighestLevel} {
 			batch := commandsOf(line)
 			reply := string(storeAt(level, Config{}).ApplyBatch(1, entryOf(1, 1, batch...), batch, nil))
-			if strings.Contains(reply, unknown) != (level == 3) {
+			if strings.Contains(reply, unknown) != (level == LowestLevel) {
 				t.Errorf("level %d: %s replies %q", level, line, reply)
 			}
 		}
 	}
-	for line, want := range map[string]uint64{"DIGEST k": 4, "REDOUBT ONCE 1-a DIGEST k": 4, "DELEX k": 0, "GET k": 0} {
+	for line, want := range map[string]uint64{"DIGEST k": HighestLevel, "REDOUBT ONCE 1-a DIGEST k": HighestLevel, "DELEX k": 0, "GET k": 0} {
 		if c := commandsOf(line)[0]; LevelOf(c.Spec, c.Args) != want {
 			t.Errorf("%s has the level %d, want %d", line, LevelOf(c.Spec, c.Args), want)
 		}
@@ -91,7 +91,7 @@ func TestCommandOfAHigherLevel(t *testing.T) {
 
 func TestOnlyNodesWriteBelowTheLowestLevel(t *testing.T) {
 	for _, entry := range append(entriesOfNodes(), LevelEntry(3), nil) {
-		if err := CheckEntryLevel(entry, firstLevel); err != nil {
+		if err := CheckEntryLevel(entry, FirstLevel); err != nil {
 			t.Errorf("%q: %v", entry, err)
 		}
 	}
@@ -111,7 +111,7 @@ func TestOnlyNodesWriteBelowTheLowestLevel(t *testing.T) {
 		entryOf(1, 1, asNode("REDOUBT SET maxmemory-nodes 0 import-mode yes")),
 		PieceEntry(Piece{Total: 1}),
 	} {
-		for level, want := range map[uint64]error{1: ErrOldLevel, 2: ErrOldLevel, 3: nil} {
+		for level, want := range map[uint64]error{1: ErrOldLevel, 3: ErrOldLevel, 4: nil} {
 			if err := CheckEntryLevel(entry, level); !errors.Is(err, want) {
 				t.Errorf("level %d, %q: %v, want %v", level, entry, err, want)
 			}
@@ -126,7 +126,7 @@ func TestSnapshotWithDataBelowTheLowestLevelIsRefused(t *testing.T) {
 		s, entry := newest(Config{}), entryOf(1, 1, c)
 		SetOrigin(entry, Origin{Boot: 1, Seq: 1})
 		s.Apply(1, entry, nil)
-		for level, want := range map[uint64]error{1: ErrOldLevel, 2: ErrOldLevel, 3: nil} {
+		for level, want := range map[uint64]error{1: ErrOldLevel, 3: ErrOldLevel, 4: nil} {
 			s.level = level
 			if _, err := Restore(bytes.NewReader(snapshotOf(s)), Config{}); !errors.Is(err, want) {
 				t.Errorf("level %d, after %s: %v, want %v", level, c.Args, err, want)
@@ -164,20 +164,20 @@ func storeAt(level uint64, c Config) *Store {
 	return s
 }
 
-// Release 0.1.0 wrote the files in testdata/level3 and testdata/preview. They are never rewritten. If a
+// Release 0.2.0 wrote the files in testdata/level4 and testdata/preview. They are never rewritten. If a
 // test fails here, nodes of this version and of a released version would have different data. A change
 // that affects the data needs a new command level, see docs/dev/FORMATS.md.
 const (
-	goldenLog      = "testdata/level3/every_command.gz"
-	goldenHashes   = "testdata/level3/hashes.txt"  // of the state, at regular intervals of goldenLog
-	goldenSnapshot = "testdata/level3/snapshot.gz" // of its last state
-	goldenCommands = "testdata/level3/commands.txt"
+	goldenLog      = "testdata/level4/every_command.gz"
+	goldenHashes   = "testdata/level4/hashes.txt"  // of the state, at regular intervals of goldenLog
+	goldenSnapshot = "testdata/level4/snapshot.gz" // of its last state
+	goldenCommands = "testdata/level4/commands.txt"
 	goldenInterval = 10 // entries between two hashes
 )
 
 // TestGoldenLog applies a log with commands of every kind. Every later version must reach the same state.
 func TestGoldenLog(t *testing.T) {
-	s, log := storeAt(3, Config{}), goldenEntries(t, goldenLog)
+	s, log := storeAt(4, Config{}), goldenEntries(t, goldenLog)
 	var hashes strings.Builder
 	for i, entry := range log {
 		s.Apply(uint64(i+1), entry, nil)
@@ -192,11 +192,11 @@ func TestGoldenLog(t *testing.T) {
 	got := strings.Split(hashes.String(), "\n")
 	for i, line := range strings.Split(string(want), "\n") {
 		if i >= len(got) || got[i] != line {
-			t.Fatalf("the state after entry %s is not that of 0.1.0: a command before it has changed its effect", line)
+			t.Fatalf("the state after entry %s is not that of 0.2.0: a command before it has changed its effect", line)
 		}
 	}
 	if !bytes.Equal(snapshotOf(s), unpackFile(t, goldenSnapshot)) {
-		t.Error("a snapshot of the same state has other bytes than in 0.1.0")
+		t.Error("a snapshot of the same state has other bytes than in 0.2.0")
 	}
 }
 
@@ -215,7 +215,7 @@ func TestGoldenEntries(t *testing.T) {
 	}
 }
 
-// TestGoldenSnapshot loads the snapshot of 0.1.0.
+// TestGoldenSnapshot loads the snapshot of 0.2.0.
 func TestGoldenSnapshot(t *testing.T) {
 	s, err := Restore(bytes.NewReader(unpackFile(t, goldenSnapshot)), Config{})
 	if err != nil {
@@ -231,14 +231,14 @@ func TestGoldenSnapshot(t *testing.T) {
 	}
 }
 
-// TestGoldenCommands: every command that is newer than 0.1.0 has a Level, because older nodes can
-// neither apply it nor use it in the rules of users. The commands of 0.1.0 keep their class, categories
+// TestGoldenCommands: every command that is newer than 0.2.0 has a Level, because older nodes can
+// neither apply it nor use it in the rules of users. The commands of 0.2.0 keep their class, categories
 // and level.
 func TestGoldenCommands(t *testing.T) {
 	var list strings.Builder
 	for _, s := range command.Table() {
 		for _, s := range append([]*command.Spec{s}, s.Subcommands...) {
-			if s.Level <= 3 {
+			if s.Level <= 4 {
 				fmt.Fprintf(&list, "%s class %d categories %06x level %d\n", s.Name, s.Class, s.Categories, s.Level)
 			}
 		}
@@ -250,12 +250,12 @@ func TestGoldenCommands(t *testing.T) {
 	now, then := strings.Split(list.String(), "\n"), strings.Split(string(text), "\n")
 	for _, line := range then {
 		if !slices.Contains(now, line) {
-			t.Errorf("0.1.0 has: %s", line)
+			t.Errorf("0.2.0 has: %s", line)
 		}
 	}
 	for _, line := range now {
 		if !slices.Contains(then, line) {
-			t.Errorf("0.1.0 does not have: %s", line)
+			t.Errorf("0.2.0 does not have: %s", line)
 		}
 	}
 }
@@ -295,9 +295,9 @@ var levelLogs = []struct {
 	name   string
 	config Config
 }{
-	{3, "every_command", Config{}},
-	{3, "traffic_1", propertyConfig},
-	{3, "traffic_2", propertyConfig},
+	{4, "every_command", Config{}},
+	{4, "traffic_1", propertyConfig},
+	{4, "traffic_2", propertyConfig},
 	{4, "traffic", propertyConfig},
 	{5, "traffic", propertyConfig},
 }
@@ -341,7 +341,7 @@ func resultsOf(name string, s *Store, log [][]byte) (results string) {
 	sum := xxhash.New()
 	for i, entry := range log {
 		sum.Write(s.Apply(s.Index()+1, entry, nil))
-		fmt.Fprint(sum, s.Hash(), s.ScriptSteps(), s.meters.writes.steps)
+		fmt.Fprint(sum, s.Hash(), s.share.scriptSteps, s.meters.writes.steps)
 		if (i+1)%(5*goldenInterval) == 0 {
 			results += fmt.Sprintf("%s %d %016x\n", name, i+1, sum.Sum64())
 		}
@@ -366,7 +366,7 @@ func expectResults(t *testing.T, path, results string) {
 }
 
 // TestGoldenFormerPreview loads snapshots of clusters that got their data at levels 1 and 2, and have just
-// reached level 3. They hold old encodings. The entries after them must do what they do in 0.1.0.
+// reached level 4. They hold old encodings. The entries after them must do what they do in 0.2.0.
 func TestGoldenFormerPreview(t *testing.T) {
 	expectResults(t, "testdata/preview/results.txt", resultsAfterPreview(t))
 }
@@ -374,7 +374,7 @@ func TestGoldenFormerPreview(t *testing.T) {
 func resultsAfterPreview(t *testing.T) string {
 	s := loadedFrom(t, unpackFile(t, "testdata/preview/every_command.gz"), Config{})
 	results := resultsOf("every_command", s, goldenEntries(t, goldenLog))
-	log := goldenEntries(t, levelFile(3, "traffic_1.gz"))
+	log := goldenEntries(t, levelFile(4, "traffic_1.gz"))
 	for _, snapshot := range goldenEntries(t, "testdata/preview/traffic_1.gz") {
 		s := loadedFrom(t, snapshot, propertyConfig)
 		results += resultsOf(fmt.Sprint("traffic_1 after ", s.Index()), s, log[s.Index():][:50])
@@ -391,20 +391,20 @@ func loadedFrom(t *testing.T, snapshot []byte, c Config) *Store {
 	}
 	checkStore(t, s)
 	if !bytes.Equal(snapshotOf(s), snapshot) {
-		t.Error("a snapshot of the same state has other bytes than in 0.1.0")
+		t.Error("a snapshot of the same state has other bytes than in 0.2.0")
 	}
 	return s
 }
 
-// continueFrom gives a session the state of a cluster that has just left the preview.
+// continueFrom gives a session the state of a cluster that began as the preview.
 func (s *session) continueFrom(t *testing.T, name string) {
 	snapshot := unpackFile(t, "testdata/preview/"+name+".gz")
 	s.origin, s.replica = loadedFrom(t, snapshot, Config{}), loadedFrom(t, snapshot, Config{})
 	s.index = s.origin.Index()
 }
 
-// TestGoldenStart applies all kinds of entries that nodes of 0.1.0 write on their own, at each level up to
-// 3. After each entry the hash and the snapshot must be those of 0.1.0, and the snapshot must load.
+// TestGoldenStart applies all kinds of entries that nodes write on their own, at each level below
+// LowestLevel. After each entry the hash and the snapshot must be those of the releases, and the snapshot must load.
 func TestGoldenStart(t *testing.T) {
 	expectResults(t, "testdata/preview/start.txt", resultsOfStart(t))
 }

@@ -14,7 +14,7 @@ import (
 
 // meters bound the time and the memory of one entry.
 type meters struct {
-	writes  meter // the logged commands; from Level4 on, the current one
+	writes  meter // the current logged command
 	waiters meter // the commands of waiting clients that the entry serves
 }
 
@@ -77,11 +77,11 @@ func (s *Settings) scriptMemoryBytes() int64 {
 	return max(lowerLimit(bytes, s.MaxPinnedBytes()/4), minBoundBytes)
 }
 
-// bound returns a limit for memory that does not count as data. From Level4 on it is at most a part of the
+// bound returns a limit for memory that does not count as data. It is at most a part of the
 // capacity, so that all bounds together fit into a small node.
 func (s *state) bound(maxBytes, divisor int64) int64 {
 	capacity := s.settings.capacityBytes()
-	if capacity == 0 || s.level < Level4 {
+	if capacity == 0 {
 		return maxBytes
 	}
 	return min(maxBytes, max(capacity/divisor, minBoundBytes))
@@ -205,10 +205,6 @@ func (s *executor) withinLimits(m *meter, c *Command, execute func() []byte) (ou
 	errText = s.atomically(m, func() { out = execute() })
 	return out, errText
 }
-
-// isLocalRead reports whether a command of a transaction has no influence on the others. A script
-// that only reads has: it shares its limit with the other scripts.
-func (c *Command) isLocalRead() bool { return c.Class() == command.Read && !c.RunsScripts() }
 
 // meter counts the work and the memory of commands. It ends a command that passes a limit: it
 // panics with an overLimit. So no loop has to check for the end.
@@ -393,20 +389,6 @@ func (c *call) countBytes(n int) { c.count(n / copiedBytes) }
 // countMemory counts memory that the command is about to allocate and fill.
 func (c *call) countMemory(bytes int) { c.store.meter.Count(2*bytes/copiedBytes, bytes) }
 
-// countScratch counts the memory of an intermediate result that may grow with the data. Level 3 does not.
-func (c *call) countScratch(bytes int) {
-	if !c.isLoggedBelow(Level4) {
-		c.countMemory(bytes)
-	}
-}
-
-// countFromLevel4 counts steps that level 3 does not count.
-func (c *call) countFromLevel4(steps int) {
-	if !c.isLoggedBelow(Level4) {
-		c.count(steps)
-	}
-}
-
 // sliceHeaderBytes is the memory of a slice without its content.
 const sliceHeaderBytes = 24
 
@@ -584,7 +566,6 @@ type budget struct {
 	stepsTaken int64
 	ready      map[string]struct{} // scripts and libraries whose preparation was charged already
 	readyBytes int64               // the memory of these libraries
-	entrySteps int64               // steps of all finished commands of the entry
 }
 
 func (b *budget) begin() {
@@ -630,15 +611,6 @@ func (c *Command) RunsScripts() bool {
 		return inner.Categories&command.CategoryScripting != 0
 	}
 	return c.Spec.Categories&command.CategoryScripting != 0
-}
-
-// ScriptSteps returns how many of the script-max-steps the scripts of the newest entry have taken.
-func (s *executor) ScriptSteps() int64 { return s.budget.entrySteps }
-
-// isOverScriptBudget reports whether a command is refused below Level4, because the scripts before it in
-// its entry have taken as many steps as one script may.
-func (s *executor) isOverScriptBudget(c *Command) bool {
-	return s.level < Level4 && s.budget.entrySteps >= int64(s.settings[scriptMaxSteps]) && c.RunsScripts()
 }
 
 // needSteps refuses the command if the scripts of this command or transaction have no steps left.

@@ -147,13 +147,8 @@ func TestRepeatedWorkIsLimited(t *testing.T) {
 			if l.origin.Postponed() == 0 {
 				t.Error("one entry has executed the whole pipeline")
 			}
-			last := resp.ErrTooManySteps // for a read, because the pipeline above still has its views
 			if c.Class() == command.Write {
 				l.refuses(transactionOf(times, tc[1]), resp.ErrTooManySteps)
-				last = resp.ErrPipelineOverLimit
-			}
-			if replies := l.atLevel(3).apply(slices.Repeat([]Command{c}, times)...); !strings.HasSuffix(replies, last+"\r\n") {
-				t.Errorf("a pipeline ends with %q", replies[len(replies)-100:])
 			}
 		})
 	}
@@ -201,11 +196,7 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 				l.set(commandMaxSteps, uint64(measure(fork(s), c).steps*3/4))
 				switch c.Spec.Name {
 				case "restore": // it gets more steps
-				case "xreadgroup": // from level 4 on it may deliver fewer entries instead
-					old := (&limited{t: t, origin: fork(s), other: fork(s)}).atLevel(3)
-					old.set(scriptMaxSteps, 0)
-					old.set(commandMaxSteps, uint64(measure(fork(old.origin), c).steps*3/4))
-					old.refuses(c, resp.ErrTooManySteps)
+				case "xreadgroup": // it may deliver fewer entries instead
 				default:
 					l.refuses(c, resp.ErrTooManySteps)
 				}
@@ -218,15 +209,7 @@ func TestEveryWriteCanBeEnded(t *testing.T) {
 
 func TestLongRepliesInEntries(t *testing.T) {
 	const endless = "SRANDMEMBER k -1000000000"
-	l := newLimited(t, "long members").atLevel(3)
-	c, before := transactionOf(1, "SET a 1", endless), l.other.observer.commands
-	if got, want := l.apply(c, c), strings.Repeat("*2\r\n+OK\r\n-"+resp.ErrReplyTooLong+"\r\n", 2); got != want {
-		t.Errorf("the replies are %.200q, want %q", got, want)
-	}
-	if n := l.other.observer.commands - before; n != 2 {
-		t.Errorf("the other node has executed %d commands, want only the writes", n)
-	}
-	l = newLimited(t, "long members")
+	l, c := newLimited(t, "long members"), transactionOf(1, "SET a 1", endless)
 	l.refuses(c, resp.ErrReplyTooLong)
 	l.refuses(commandsOf("REDOUBT ONCE 1000-a " + endless)[0], resp.ErrReplyTooLong)
 	l.refuses(transactionOf(100, "REDOUBT ONCE 1000-a SRANDMEMBER k"), resp.ErrReplyTooLong)
@@ -281,7 +264,7 @@ func TestSlowWorkOfScriptsCounts(t *testing.T) {
 		s := newest(Config{})
 		executeAlone(s, commandIn(0, "ACL", "SETUSER", "default", "resetkeys", "~*xxy"))
 		executeAlone(s, commandIn(0, "EVAL", "for i = 1, 100 do "+code+" end", "0", argument, argument))
-		return s.ScriptSteps()
+		return s.share.scriptSteps
 	}
 	quickNumbers := strings.NewReplacer("e-310", "e-1", "e-308", "e-1")
 	for _, code := range []string{
@@ -512,15 +495,11 @@ func TestLimitsOfReports(t *testing.T) {
 	l.apply(commandsOf("SETRANGE s 900000 x", "EVAL redis.call('rpush','l',('x'):rep(6e5),('y'):rep(6e5)) 0")...)
 	l.set(scriptMaxMemory, 1<<20)
 	l.origin.maxReplyBytes, l.other.maxReplyBytes = 1<<20, 1<<20
-	want := ":1\r\n:1\r\n:1\r\n-" + resp.ErrTooManyChanges + "\r\n-" + resp.ErrPipelineOverLimit + "\r\n"
 	copies := commandsOf("COPY s s DB 1 REPLACE")
 	if got := l.applyEntry(slices.Repeat(copies, 9)); got != strings.Repeat(":1\r\n", 5) || l.origin.Postponed() != 4 {
 		t.Errorf("the replies are %q, and %d commands are postponed", got, l.origin.Postponed())
 	}
 	l.refuses(commandsOf("COPY l l DB 1")[0], resp.ErrTooManyChanges)
-	if got := l.atLevel(3).apply(slices.Repeat(copies, 5)...); got != want {
-		t.Errorf("at level 3 the replies are %q, want %q", got, want)
-	}
 }
 
 // TestCompilingCountsAsScripts: a transaction that only loads scripts and libraries, even if
@@ -562,32 +541,6 @@ func TestCompilingCountsAsScripts(t *testing.T) {
 			t.Errorf("the reply is %q", reply)
 		}
 	})
-}
-
-// TestScriptsOfEntryAreOverdue: at level 3, when the scripts of a pipeline have together taken as many steps as
-// one script may, the remaining scripts are refused. The client can send them again. Other commands
-// are executed.
-func TestScriptsOfEntryAreOverdue(t *testing.T) {
-	s, other := storeAt(3, Config{}), storeAt(3, Config{})
-	s.settings[scriptMaxSteps], other.settings[scriptMaxSteps] = 1_000_000, 1_000_000
-	script := commandIn(0, "EVAL", "for i = 1, 8000000 do end return redis.call('INCR', 'n')", "0")
-	again := "-" + resp.ErrScriptsTookLong + "\r\n"
-	batch := []Command{
-		script, commandIn(0, "EVAL_RO", "for i = 1, 15000000 do end return 1", "0"), script, script, script, commandIn(0, "INCR", "n"),
-		{Proto: 2, Exec: &Exec{Commands: []Command{commandIn(0, "INCR", "n"), script}}},
-		commandIn(0, append([]string{"REDOUBT", "ONCE", "4102445900000-a"}, texts(script.Args)...)...),
-	}
-	entry := entryOf(1, 1, batch...)
-	if reply, want := string(s.ApplyBatch(1, entry, batch, nil)), ":1\r\n:1\r\n:2\r\n:3\r\n"+again+":4\r\n"+again+again; reply != want {
-		t.Errorf("the replies are %q, want %q", reply, want)
-	}
-	other.Apply(1, entry, nil)
-	if other.Hash() != s.Hash() {
-		t.Error("the other node has another state")
-	}
-	if reply := string(s.ApplyBatch(2, entryOf(1, 2, script), []Command{script}, nil)); reply != ":5\r\n" {
-		t.Errorf("in the next entry the reply is %q", reply)
-	}
 }
 
 // library returns a library with one function. It runs code when it is loaded.
@@ -658,12 +611,10 @@ func TestLoadingSmallLibrariesCounts(t *testing.T) {
 	}
 }
 
-func TestLevel4ReplacesOnlyOldDefaults(t *testing.T) {
-	s := storeAt(3, Config{})
-	if reply := applyAlone(s, commandsOf("REDOUBT SET script-max-memory auto", "REDOUBT SET command-max-steps 777777")...); reply[0] != '-' {
-		t.Errorf("level 3 replies %q", reply)
-	}
-	if err := s.RaiseLevel(Level4); err != nil {
+func TestHigherDefaultsReplaceOnlyOldDefaults(t *testing.T) {
+	s := storeAt(levelHigherDefaults-1, Config{})
+	s.settings[commandMaxSteps] = 777777
+	if err := s.RaiseLevel(levelHigherDefaults); err != nil {
 		t.Fatal(err)
 	}
 	for capacity, scriptBytes := range map[uint64]int64{0: 512 << 20, 1 << 20: 64 << 20, 400 << 20: 200 << 20, 1 << 40: 512 << 20} {
@@ -672,7 +623,7 @@ func TestLevel4ReplacesOnlyOldDefaults(t *testing.T) {
 			t.Errorf("with %d bytes for data, a script has %d, want %d", capacity, got, scriptBytes)
 		}
 	}
-	if got := restored(t, s).settings; got[commandMaxSteps] != 777777 || int64(got[scriptMaxSteps]) != defaultsOfLevel4[scriptMaxSteps] {
+	if got := restored(t, s).settings; got[commandMaxSteps] != 777777 || int64(got[scriptMaxSteps]) != higherDefaults[scriptMaxSteps] {
 		t.Errorf("the settings are %v", got)
 	}
 }
@@ -784,18 +735,6 @@ func TestRepeatedChangesAreNotedOnce(t *testing.T) {
 		if most == 0 || most > 100 || len(s.Woken()) != 1 {
 			t.Errorf("%s: up to %d changes are noted; waiters: %+v", change, most, s.waiters.all)
 		}
-	}
-}
-
-// Below Level4, the reads of a transaction can use up the limit of all reads. A command that waits must not
-// be settled then, because its client would never get a reply.
-func TestNothingIsSettledBelowLevel4(t *testing.T) {
-	l := newLimited(t, "many elements").atLevel(3)
-	transaction := Command{Proto: 2, Exec: &Exec{Commands: commandsOf("SET a 1", "PFCOUNT"+strings.Repeat(" x", 400))}}
-	batch := append([]Command{transaction, {Literal: []byte("+PONG\r\n")}}, commandsOf("BLPOP jobs 0")...)
-	batch[2].Waiting = &Waiting{}
-	if replies := l.applyEntry(batch); l.origin.Postponed() > 0 || !strings.HasSuffix(replies, "+PONG\r\n") {
-		t.Errorf("the replies are %q, and %d commands are postponed", replies, l.origin.Postponed())
 	}
 }
 

@@ -152,7 +152,7 @@ func (e *longEntry) numbers() [5]uint64 {
 
 // longEntriesImage returns the long entries as a snapshot has them. It does not copy their bytes.
 func (s *state) longEntriesImage() [][]byte {
-	if s.level < LowestLevel {
+	if s.level < levelLongEntries {
 		return nil
 	}
 	parts := [][]byte{binary.LittleEndian.AppendUint64(nil, uint64(len(s.longEntries)))}
@@ -169,7 +169,7 @@ func (s *state) longEntriesImage() [][]byte {
 // readLongEntries reads the format of longEntriesImage.
 func (s *state) readLongEntries(in io.Reader) (err error) {
 	var count uint64
-	if s.level >= LowestLevel {
+	if s.level >= levelLongEntries {
 		err = binary.Read(in, binary.LittleEndian, &count)
 	}
 	for ; count > 0 && err == nil; count-- {

@@ -576,7 +576,7 @@ func figuresOf(s *Store) figures {
 		woken = mix(woken ^ since)
 	}
 	return figures{s.Hash(), woken, s.MemoryBytes(), s.code.Bytes(), s.requests.Bytes(), next,
-		s.ScriptSteps(), m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
+		s.share.scriptSteps, m.steps, s.meters.waiters.steps, m.replyBytes, m.freeBytes, int64(s.waiters.bytes + s.waiters.replyBytes)}
 }
 
 // busyNode does between the entries everything that only one node does.

@@ -94,17 +94,17 @@ var settingRows = [settingCount]struct {
 	maxPinned:         {"maxmemory-pinned", "", 0, memory, 0, math.MaxInt64 / 2, 4},
 }
 
-// defaultsOfLevel4 replace the initial values when a cluster reaches Level4. They let the largest commands of
+// higherDefaults replace the initial values at levelHigherDefaults. They let the largest commands of
 // job queues pass with a million jobs. Values that an operator has changed stay.
-var defaultsOfLevel4 = [settingCount]int64{
+var higherDefaults = [settingCount]int64{
 	scriptMaxSteps:  200_000_000,
 	scriptMaxMemory: automatic,
 	commandMaxSteps: 400_000_000,
 }
 
-// takeDefaultsOfLevel4 is called once, when the level rises.
-func (s *Settings) takeDefaultsOfLevel4() {
-	for i, value := range defaultsOfLevel4 {
+// takeHigherDefaults is called once, when the level rises.
+func (s *Settings) takeHigherDefaults() {
+	for i, value := range higherDefaults {
 		if value != 0 && int64(s[i]) == settingRows[i].initial {
 			s[i] = uint64(value)
 		}
@@ -199,7 +199,7 @@ func (s *Settings) Has(name, text string) bool {
 // newestDefaults returns the settings of a new cluster at HighestLevel.
 func newestDefaults() Settings {
 	s := defaultSettings()
-	s.takeDefaultsOfLevel4()
+	s.takeHigherDefaults()
 	return s
 }
 
@@ -217,7 +217,7 @@ func DefaultSetting(name string) (text string, ok bool) {
 // them. That changes only settings which have their default, so the first member wins.
 func setSettings(c *call) {
 	pairs, changed, defaults := c.from(2), c.store.settings, newestDefaults()
-	isFirst := c.user == acl.Node && c.level() >= Level4 && pairs.option("INIT", 0)
+	isFirst := c.user == acl.Node && pairs.option("INIT", 0)
 	seen := map[string]bool{} // a name and its alias may both be present, as in the reply of CONFIG GET *
 	c.refuseIf(len(pairs)%2 != 0, resp.ErrSyntax)
 	for len(pairs) > 0 {
@@ -228,12 +228,6 @@ func setSettings(c *call) {
 		c.refuseIf(i >= settingsAt(c.level()), resp.ErrLevel)
 		name := strings.ToLower(string(pairs[0]))
 		n, why := parseSetting(i, string(pairs[1]))
-		if i == scriptMaxMemory && n == automatic && c.level() < Level4 {
-			why = errMemoryValue
-		}
-		if i == maxMemoryPolicy && c.level() < Level4 && (why != "" || policies[n].isByAge()) {
-			why = noPolicyOfLevel3(string(pairs[1]))
-		}
 		if seen[name] {
 			why = "duplicate parameter"
 		}
@@ -245,7 +239,7 @@ func setSettings(c *call) {
 		}
 		seen[name], pairs = true, pairs[2:]
 	}
-	if c.user == acl.Node && c.store.level >= Level2 {
+	if c.user == acl.Node && c.store.level >= levelLimitStaysAboveData {
 		c.store.keepAboveData(&changed, maxMemoryOfNodes, c.store.MemoryBytes())
 		c.store.keepAboveData(&changed, maxPinned, c.store.PinnedBytes())
 	}
@@ -263,22 +257,11 @@ const (
 	errOneOf       = "argument must be one of the following: "
 )
 
-func noPolicyOfLevel3(text string) (why string) {
-	why = errOneOf + strings.Join(policyNames()[:volatileLRU], ", ")
-	if strings.HasSuffix(text, "-lru") || strings.HasSuffix(text, "-lfu") {
-		why += ". Nodes do not tell each other which keys are read"
-	}
-	return why
-}
-
-// levelOfSettings returns the first level that has these names and policies.
+// levelOfSettings returns the first level that has these settings.
 func levelOfSettings(pairs [][]byte) (level uint64) {
 	for ; len(pairs) >= 2; pairs = pairs[2:] {
 		i, _ := settingNamed(pairs[0])
 		level = max(level, settingRows[i].level)
-		if n, _ := parseSetting(i, string(pairs[1])); i == maxMemoryPolicy && policies[n].isByAge() {
-			level = max(level, Level4)
-		}
 	}
 	return level
 }

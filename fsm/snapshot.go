@@ -73,7 +73,7 @@ func (s *Store) fields() []*uint64 {
 	for db := range s.swapped {
 		fields = append(fields, &s.swapped[db])
 	}
-	if s.level >= Level2 {
+	if s.level >= levelDateGoesBack {
 		fields = append(fields, &s.aheadMs, &s.forgottenAhead)
 		fields = append(fields, &s.imports.renewedMs, &s.imports.untilMs, &s.imports.ownsData)
 	}

@@ -37,7 +37,7 @@ type state struct {
 	requests  *keyspace.Space // executed by REDOUBT ONCE, with their replies, see cmd_redoubt.go
 	forgotten uint64          // time of the newest request that was forgotten early
 
-	// From Level2 on.
+	// From levelDateGoesBack on.
 	aheadMs        uint64 // see AheadMs
 	forgottenAhead uint64 // see setRequestsBack
 	imports        importState
@@ -47,7 +47,7 @@ type state struct {
 
 func newState(databases int) state {
 	s := state{
-		level: firstLevel, settings: defaultSettings(), users: NewUsers(),
+		level: FirstLevel, settings: defaultSettings(), users: NewUsers(),
 		waiters: &waiters{}, swapped: make([]uint64, databases),
 	}
 	s.space = keyspace.New(databases, s.secret)
@@ -94,7 +94,7 @@ func (s *state) Hash() uint64 {
 	for _, setting := range s.settings[:settingsAt(s.level)] {
 		h = mix(h ^ setting)
 	}
-	if s.level >= Level2 {
+	if s.level >= levelDateGoesBack {
 		i := s.imports
 		for _, n := range [...]uint64{s.aheadMs, s.forgottenAhead, i.renewedMs, i.untilMs, i.ownsData} {
 			h = mix(h ^ n)
@@ -136,7 +136,7 @@ func versionTime(version uint64) int64 { return int64(version >> versionTimeShif
 // ClockStepMs: an entry whose time is more than this before the date sets the date back.
 const ClockStepMs = 5000
 
-// DateAfter returns the date after an entry with the time entryMs, from Level2 on.
+// DateAfter returns the date after an entry with the time entryMs, from levelDateGoesBack on.
 func DateAfter(dateMs, entryMs int64) int64 {
 	if entryMs > 0 && entryMs < dateMs-ClockStepMs {
 		return entryMs
@@ -148,7 +148,7 @@ func DateAfter(dateMs, entryMs int64) int64 {
 func (s *executor) advance(entryMs int64) {
 	before := s.Date()
 	switch date := DateAfter(before, entryMs); {
-	case s.level < Level2:
+	case s.level < levelDateGoesBack:
 	case date < before:
 		s.aheadMs = uint64(s.now - date)
 		s.setRequestsBack()

@@ -437,23 +437,6 @@ func TestReadThatMayNotWaitIsPostponed(t *testing.T) {
 	}
 }
 
-// An older version could not read a snapshot with cold values.
-func TestNothingIsSpilledBelowLevel4(t *testing.T) {
-	s := storeAt(Level4-1, withColdValues(Config{}))
-	s.Apply(1, entryOf(1, 1, commandIn(0, "SET", "k", "v")), nil)
-	s.Spill()
-	if s.HasColdValues() || restored(t, s).HasColdValues() {
-		t.Error("a value is cold")
-	}
-	if err := s.RaiseLevel(Level4); err != nil {
-		t.Fatal(err)
-	}
-	s.Spill()
-	if !s.HasColdValues() {
-		t.Error("no value is cold at level 4")
-	}
-}
-
 func TestOneCommandLeavesLessGarbageThanTheDiskHolds(t *testing.T) {
 	const members = 30_000 // 12 MB with the index
 	remove := func(last string) []string { return []string{"ZREMRANGEBYRANK", "z", "0", last} }

@@ -70,7 +70,7 @@ func newStore(c Config, st state, readScripts *keyspace.Space) *Store {
 	s.executor = executor{
 		state: st, handlers: handlerByNumber,
 		makeRoom: c.MakeRoom, maxBulkBytes: c.MaxBulkBytes, maxReplyBytes: MaxReplyBytes, meter: unmetered(),
-		observer: &observer{state: &s.state, readScripts: readScripts}, readQueued: s.readInTransaction,
+		observer: &observer{state: &s.state, readScripts: readScripts},
 	}
 	s.observer.accesses, s.readAccesses = &access.Table{}, s.observer.updatedAccesses
 	return s
@@ -121,10 +121,9 @@ func (s *Store) ApplyBatch(index uint64, entry []byte, batch []Command, dst []by
 	own := localReads{seeds: seeds{^s.entry.seed}, first: len(dst), base: len(dst)}
 	head, tail := splitAfterWrites(batch)
 	s.postponed = 0
-	if s.maySettle() { // longer reads are settled, so that they delay nobody and their replies leave in parts
-		s.reads.steps = min(s.reads.steps, shareSteps)
-		s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
-	}
+	// Longer reads are settled, so that they delay nobody and their replies leave in parts.
+	s.reads.steps = min(s.reads.steps, shareSteps)
+	s.reads.replyBytes, s.reads.longReply = min(s.reads.replyBytes, 2*shareBytes), longest{}
 	s.stopwatch.start()
 	dst = s.applyMixed(head, &own, dst)
 	if len(s.nextWrites()) > 0 {
@@ -184,7 +183,7 @@ func (s *Store) applyMixed(batch []Command, own *localReads, dst []byte) []byte 
 			case settled == 0:
 				dst = s.readOwn(c, own, dst)
 			}
-			if settled > 0 || !isWrite && s.reads.isUsedUp() && s.maySettle() {
+			if settled > 0 || !isWrite && s.reads.isUsedUp() {
 				s.settle(&part[i], dst[start:])
 				dst = dst[:start]
 				settled++
@@ -208,10 +207,6 @@ type Settled struct {
 	view    *Store // for a read
 	release func()
 }
-
-// maySettle reports whether the reads of a batch may get views. Below Level4 the reads of a transaction use
-// their limit too, so any command after it would be settled.
-func (s *Store) maySettle() bool { return s.level >= Level4 }
 
 // HoldsViews reports whether a Settled read was not released yet. Its view keeps old data in memory.
 func (s *Store) HoldsViews() bool { return s.settledViews > 0 }
@@ -280,34 +275,21 @@ func (s *Store) resetReads() {
 	s.reads.freeBytes, s.reads.isLocal = s.settings.leastSpareBytes(), true
 }
 
-// read calls execute, which appends the reply of c to dst. The work and the reply concern only
-// this node.
-func (s *Store) read(c *Command, dst []byte, execute func() []byte) (out []byte) {
+// readOwn appends the reply of a read to dst. The work and the reply concern only this node.
+func (s *Store) readOwn(c *Command, own *localReads, dst []byte) (out []byte) {
+	if c.Settled != nil {
+		return s.readSettled(c, own, dst)
+	}
+	s.observer.beginOwn(c)
 	s.stopwatch.begins(c)
 	s.readScripts, s.killScript = s.observer.readScripts, s.onKill
-	errText := s.metered(&s.reads, func() { out = execute() })
+	errText := s.metered(&s.reads, func() { out = s.execute(c, &own.seeds, false, own.base, dst) })
 	s.readScripts, s.killScript = nil, nil
 	if errText == "" {
 		return out
 	}
 	s.stopwatch.ended(c)
 	return resp.AppendError(dst, errText)
-}
-
-func (s *Store) readOwn(c *Command, own *localReads, dst []byte) []byte {
-	if c.Settled != nil {
-		return s.readSettled(c, own, dst)
-	}
-	s.observer.beginOwn(c)
-	return s.read(c, dst, func() []byte { return s.execute(c, &own.seeds, false, own.base, dst) })
-}
-
-// readInTransaction implements executor.readQueued.
-func (s *Store) readInTransaction(c *Command, own seeds, base int, dst []byte) []byte {
-	if s.isReplaying {
-		return dst
-	}
-	return s.read(c, dst, func() []byte { return s.perform(c, &own, false, base, dst) })
 }
 
 // nextWrites decodes the next commands of the entry.

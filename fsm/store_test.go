@@ -261,7 +261,7 @@ func TestBrokenInvariantsPanic(t *testing.T) {
 }
 
 // Even if a large value is requested many times, the reply stays bounded. That of a read is detected as
-// truncated, and a write is refused. The node that made the entry and the other nodes have the same
+// truncated, and a transaction is refused. The node that made the entry and the other nodes have the same
 // hash.
 func TestRepliesAreBounded(t *testing.T) {
 	const limit, valueBytes, times = 1 << 20, 48 << 10, 60
@@ -290,14 +290,20 @@ func TestRepliesAreBounded(t *testing.T) {
 	}
 	check := func(what string, reply []byte) {
 		t.Helper()
-		if len(reply) > limit || !strings.Contains(string(reply), resp.ErrReplyTooLong) {
-			t.Errorf("%s: %d bytes for a limit of %d, or no refusal", what, len(reply), limit)
+		if len(reply) > limit+2*valueBytes {
+			t.Errorf("%s: %d bytes for a limit of %d", what, len(reply), limit)
 		}
 	}
 	entry := AppendEntry(nil, writes)
-	origin.level, follower.level = 3, 3 // later levels postpone the rest of the pipeline
 	check("GETEX in a pipeline", origin.ApplyBatch(2, entry, writes, nil))
 	check("GETEX on a follower", follower.Apply(2, entry, nil))
+	transaction := []Command{{Proto: 2, Exec: &Exec{Commands: writes}}}
+	entry = AppendEntry(nil, transaction)
+	for _, reply := range [][]byte{origin.ApplyBatch(3, entry, transaction, nil), follower.Apply(3, entry, nil)} {
+		if string(reply) != "-"+resp.ErrReplyTooLong+"\r\n" {
+			t.Errorf("GETEX in a transaction: %.100q", reply)
+		}
+	}
 	if origin.Hash() != follower.Hash() {
 		t.Error("the hashes of origin and follower differ")
 	}

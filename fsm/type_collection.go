@@ -130,7 +130,7 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 	count, pairs := c.randomOptions(pairWord)
 	items := c.lookupLive(c.args[1], kind)
 	n, length := int(max(count, -count)), items.len()
-	c.countScratch(8 * (items.all.Len() - length)) // for items.at
+	c.countMemory(8 * (items.all.Len() - length)) // for items.at
 	if count > 0 || length == 0 {
 		n = min(n, length)
 	}
@@ -162,7 +162,7 @@ func (c *call) randomItems(kind keyspace.Kind, pairWord string, reply func(r *ke
 	}
 	// Floyd's algorithm for n different random numbers.
 	const drawnBytes = 24
-	c.countScratch(n * drawnBytes)
+	c.countMemory(n * drawnBytes)
 	drawn := map[int]bool{}
 	for i := length - n; i < length; i++ {
 		c.count(positionSteps)

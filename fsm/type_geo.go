@@ -268,7 +268,7 @@ func (s *geoSearch) find(c *call, items *keyspace.Items) []geoMatch {
 			c.count(memberSteps)
 			score, member := keyspace.ScoreOf(r)
 			if distance, ok := s.area.Contains(geo.At(score)); ok {
-				c.countScratch((found.room(matches+1) - found.room(matches)) * geoMatchBytes)
+				c.countMemory((found.room(matches+1) - found.room(matches)) * geoMatchBytes)
 				if mayBeCold { // otherwise each member would keep its page in memory
 					member = bytes.Clone(member)
 				}

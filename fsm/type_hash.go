@@ -251,10 +251,6 @@ func (c *call) expireFields(form expiryForm) {
 
 // expireFieldsArguments reads the arguments after the expiry.
 func (c *call) expireFieldsArguments(args arguments) (when condition, names [][]byte) {
-	if c.level() < Level4 {
-		when.option(&args)
-		return when, c.fieldNames(args, resp.ErrNumFieldsZero)
-	}
 	for len(args) > 0 {
 		if !when.option(&args) {
 			c.refuseIf(names == nil && len(args) < 3 && optionIs(args[0], "fields"), resp.ErrFieldsIncomplete)
@@ -316,7 +312,7 @@ func (c *call) fieldNames(args arguments, notPositive string) (names [][]byte) {
 	return args
 }
 
-// fieldsOption is fieldNames for the commands that take options after the fields, from Level4 on. Each
+// fieldsOption is fieldNames for the commands that take options after the fields. Each
 // field has width arguments. It refuses any other word, so the caller tries its own options first.
 func (c *call) fieldsOption(args *arguments, fields *[][]byte, width int64, notPositive string) {
 	if word := args.next(); !optionIs(word, "fields") {
@@ -420,10 +416,6 @@ const sameExpiry = math.MaxInt64
 // hgetexArguments reads the arguments after the key.
 func (c *call) hgetexArguments(args arguments) (at int64, names [][]byte) {
 	at = sameExpiry
-	if c.level() < Level4 {
-		c.hgetexOption(&args, &at)
-		return at, c.fieldNames(args, resp.ErrNumFieldsNotPositive)
-	}
 	for len(args) > 0 {
 		if !c.hgetexOption(&args, &at) {
 			c.refuseIf(wordAmong(args[0], hsetexWords) >= 0, resp.ErrOptionOfOther)
@@ -514,31 +506,12 @@ func (s *fieldSetting) done(e *edit) {
 
 // parse reads the arguments after the key.
 func (s *fieldSetting) parse(c *call, args arguments) {
-	if c.level() < Level4 {
-		s.parseInOrder(c, args)
-		return
-	}
 	for len(args) > 0 {
 		if !s.option(c, &args) {
 			c.refuseIf(optionIs(args[0], "persist"), resp.ErrOptionOfOther)
 			c.fieldsOption(&args, &s.fields, 2, resp.ErrFieldCount)
 		}
 	}
-}
-
-// parseInOrder is parse for level 3, at which the fields come last.
-func (s *fieldSetting) parseInOrder(c *call, args arguments) {
-	for !args.option("fields", 0) {
-		c.refuseIf(len(args) == 0, resp.ErrNoFieldsWord)
-		if !s.option(c, &args) {
-			c.refuse(resp.UnknownArgument(args[0]))
-		}
-	}
-	c.refuseArityIf(len(args) < 3)
-	n := c.atLeast(1, args.next(), resp.ErrFieldCount)
-	c.refuseIf(n > math.MaxInt32, resp.ErrFieldCount)
-	c.refuseArityIf(2*n != int64(len(args)))
-	s.fields = args
 }
 
 // option reads one option. It returns false if args begin with something else.

@@ -262,7 +262,7 @@ func lpos(c *call) {
 	c.search(&items, c.args[2], from, to, dir, func(at int) bool {
 		rank--
 		if rank <= 0 {
-			c.countScratch(8)
+			c.countMemory(8)
 			found = append(found, at)
 		}
 		return rank > 0 || o.count == 0 || int64(len(found)) < o.count
@@ -347,7 +347,7 @@ func (c *call) setUndoOfElements(e *edit, side direction, count int64) {
 	args := [][]byte{push, e.Key}
 	from, to := side.first(count, e.Items.Len())
 	c.walkItems(e.Items, from, to, side.reversed(), func(r *keyspace.Record) bool {
-		c.countScratch(2 * sliceHeaderBytes) // setUndo copies it
+		c.countMemory(2 * sliceHeaderBytes) // setUndo copies it
 		args = append(args, r.Bytes())
 		return true
 	})

@@ -378,11 +378,7 @@ func (c *call) trim(e *edit, s *stream, t *trimOptions) (removed int, gap []stre
 		return c.trimReferenced(e, s, t)
 	}
 	n := s.trimmed(t, c.store.streamNode())
-	if c.level() < Level4 { // it counts each entry
-		for range n {
-			s.remove(s.first())
-		}
-	} else if n > 0 {
+	if n > 0 {
 		s.items.RemoveBetween(s.entriesAt, s.entriesAt+n)
 		s.entries -= n
 	}
@@ -748,14 +744,12 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 		end = most
 	}
 	most = t.limited(most, c.store.streamNode())
-	if t.refs == deleteRefs && c.level() >= Level4 {
+	if t.refs == deleteRefs {
 		c.trimAndAcknowledge(e, s, most)
 		return most, nil
 	}
 	d, kept := newDeletion(e, s, t.refs), 0
-	if c.level() >= Level4 {
-		d.nextPending = make([]streamID, len(d.groups))
-	}
+	d.nextPending = make([]streamID, len(d.groups))
 	var ids []streamID
 	var positions []int
 	for i := 0; i < end && len(ids) < most && (!t.roughly || kept < maxKeptEntries); i++ {
@@ -772,14 +766,8 @@ func (c *call) trimReferenced(e *edit, s *stream, t *trimOptions) (removed int, 
 			}
 		}
 	}
-	if c.level() < Level4 { // it counts each search
-		for _, id := range ids {
-			s.remove(id)
-		}
-	} else {
-		s.items.RemoveEach(positions)
-		s.entries -= len(ids)
-	}
+	s.items.RemoveEach(positions)
+	s.entries -= len(ids)
 	if gap != nil && s.deleted.less(gap[len(gap)-1]) { // otherwise the lag of groups would be wrong
 		s.deleted = gap[len(gap)-1]
 	}

@@ -182,8 +182,8 @@ func xautoclaim(c *call) {
 // been idle for some time.
 //
 // The first CLAIM gives the group an index of its pending entries by time of delivery. Other groups
-// do not pay for it. The index is part of the stream, so all nodes count the same steps. From level 4 on
-// it begins almost empty, see indexGap.
+// do not pay for it. The index is part of the stream, so all nodes count the same steps. It begins
+// almost empty, see indexGap.
 
 // delivery is an element of the index.
 type delivery struct {
@@ -243,14 +243,7 @@ func (c *call) buildIndex(g *streamGroup) {
 		c.countMemory(deliveryBytes)
 		needed = append(needed, d)
 	}
-	if c.level() >= Level4 {
-		g.findGap(need)
-	} else {
-		g.pendingFrom(streamID{}, nil, func(p pendingEntry) bool {
-			need(delivery{p.deliveredMs, p.id})
-			return true
-		})
-	}
+	g.findGap(need)
 	slices.SortFunc(needed, delivery.compare)
 	g.index(needed)
 }
@@ -397,7 +390,7 @@ func (c *call) hasEntries(key []byte, g *streamGroup, o *xreadOptions) bool {
 	found, dueMs := c.idleEntries(g, o.claim.minIdleMs, 1)
 	o.claim.dueMs = earliest(o.claim.dueMs, dueMs)
 	has := len(found) > 0 || g.hasUnread()
-	if !wasComplete || s.items.Len() != items { // at level 3, each put runs the commands of waiting clients again
+	if !wasComplete || s.items.Len() != items { // the index has changed
 		e.put(false)
 	}
 	return has

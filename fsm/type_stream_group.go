@@ -232,27 +232,10 @@ func (g *streamGroup) pendingIDs(low streamID, consumer []byte, count int64) (id
 }
 
 // removeAll removes all items whose keys begin with prefix.
-func (c *call) removeAll(s *stream, prefix []byte) {
-	from, to := s.span(prefix)
-	if c.level() >= Level4 {
-		s.items.RemoveBetween(from, to)
-		return
-	}
-	for range to - from {
-		r := s.items.At(from)
-		s.items.Remove(slices.Clone(r.Key))
-	}
-}
+func (s *stream) removeAll(prefix []byte) { s.items.RemoveBetween(s.span(prefix)) }
 
 // acknowledgeAll removes the pending entries of a consumer, and returns their number.
 func (c *call) acknowledgeAll(g *streamGroup, consumer []byte) int {
-	if c.level() < Level4 {
-		ids := g.pendingIDs(streamID{}, consumer, 0)
-		for _, id := range ids {
-			g.acknowledge(id)
-		}
-		return len(ids)
-	}
 	from, to := g.s.span(g.ownedKey(consumer))
 	keys := func(yield func([]byte) bool) {
 		key := streamID{}.append(g.pendingKey())
@@ -267,7 +250,7 @@ func (c *call) acknowledgeAll(g *streamGroup, consumer []byte) int {
 		}
 	})
 	g.unindex(indexed)
-	c.removeAll(g.s, g.ownedKey(consumer))
+	g.s.removeAll(g.ownedKey(consumer))
 	return to - from
 }
 
@@ -503,11 +486,11 @@ func xgroupDestroy(c *call) {
 	}
 	before := e.ValueBytes()
 	for _, prefix := range [][]byte{g.consumersKey(), g.pendingKey(), g.prefix(tagOwned)} {
-		c.removeAll(s, prefix)
+		s.removeAll(prefix)
 	}
-	c.countFromLevel4(int(before-e.ValueBytes()) / copiedBytes) // names may be long
+	c.count(int(before-e.ValueBytes()) / copiedBytes) // names may be long
 	if g.hasIndex {
-		c.removeAll(s, g.indexKey())
+		s.removeAll(g.indexKey())
 	}
 	s.items.Remove(groupKey(g.name))
 	e.group = g
@@ -682,17 +665,17 @@ func (c *call) deliver(e *edit, g *streamGroup, o *xreadOptions) {
 // it must leave most of the steps.
 func (c *call) idleCount(o *xreadOptions) int64 {
 	const searchSteps = 100 // for one entry, at most
-	if c.level() < Level4 || c.isScripted() {
+	if c.isScripted() {
 		return o.count
 	}
 	return min(cmp.Or(o.count, math.MaxInt64), max(1, c.store.meter.steps/(2*searchSteps)))
 }
 
-// hasRoomForEntry reports whether XREADGROUP replies another entry. From Level4 on it ends before the command would
+// hasRoomForEntry reports whether XREADGROUP replies another entry. It ends before the command would
 // pass a limit. Otherwise a consumer without COUNT could never read a long backlog. A script gets all entries or an
 // error, because its later steps may rely on that.
 func (c *call) hasRoomForEntry(o *xreadOptions) bool {
-	return o.longestBytes == 0 || c.level() < Level4 || c.isScripted() || c.store.meter.keeps(o.reserve, o.longestBytes)
+	return o.longestBytes == 0 || c.isScripted() || c.store.meter.keeps(o.reserve, o.longestBytes)
 }
 
 // entriesThatFit replies an array of up to n entries, and returns their number.
@@ -764,7 +747,7 @@ func xpending(c *call) {
 			return false
 		}
 		if minIdleMs <= 0 || c.now-p.deliveredMs >= minIdleMs {
-			c.countScratch(p.bytes())
+			c.countMemory(p.bytes())
 			found = append(found, p)
 		}
 		c.count(1)
@@ -803,7 +786,7 @@ func (c *call) pendingSummary(g *streamGroup) {
 	var owners []owner
 	g.consumers(func(who consumer) {
 		if n := g.s.countOf(g.ownedKey(who.name)); n > 0 {
-			c.countScratch(sliceHeaderBytes + 8)
+			c.countMemory(sliceHeaderBytes + 8)
 			owners = append(owners, owner{who.name, n})
 		}
 	})
@@ -835,7 +818,7 @@ func (c *call) infoStream() *stream {
 func (c *call) groups(s *stream) (groups []*streamGroup) {
 	const groupBytes = 96
 	from, to := s.span([]byte{tagGroup})
-	c.countScratch((to - from) * groupBytes)
+	c.countMemory((to - from) * groupBytes)
 	for i := from; i < to; i++ {
 		r := s.items.At(i)
 		g, _ := s.group(append([]byte(nil), r.Key[1:]...))
@@ -948,7 +931,7 @@ func (c *call) fullGroups(s *stream, count int64) {
 func (c *call) firstPending(g *streamGroup, consumer []byte, count int64) {
 	var first []pendingEntry
 	g.pendingFrom(streamID{}, consumer, func(p pendingEntry) bool {
-		c.countScratch(p.bytes())
+		c.countMemory(p.bytes())
 		first = append(first, p)
 		return count == 0 || int64(len(first)) < count
 	})

@@ -5,10 +5,13 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/cespare/xxhash/v2"
 
 	"redoubt/resp"
 )
@@ -129,8 +132,9 @@ func TestClaimAgreesWithPendingEntries(t *testing.T) {
 	}
 }
 
-// Level 4 removes ranges at once and indexes entries late. It must reply like level 3, which does neither.
-func TestStreamsReplyAsAtLevel3(t *testing.T) {
+// Streams remove ranges at once and index entries late. Release 0.1.0 did neither. The file has checksums of the
+// replies that its simpler code gives.
+func TestStreamsReplyLikeSimplerCode(t *testing.T) {
 	lines := []string{
 		"XREADGROUP GROUP g1|g2 a|b|c COUNT 1|3|200 STREAMS k >|>|#", "XREADGROUP GROUP g1|g2 a|b|c COUNT 1|3|200 STREAMS k >",
 		"XREADGROUP GROUP g1|g2 a|b COUNT 0|1|2|9 CLAIM 0|5|20 STREAMS k >", "XACK k g1|g2 # # #", "XDEL k # #",
@@ -139,19 +143,20 @@ func TestStreamsReplyAsAtLevel3(t *testing.T) {
 		"XGROUP DESTROY k g2", "XGROUP CREATE k g2 0", "XGROUP CREATE k g2 0", "XINFO STREAM k FULL COUNT 0",
 	}
 	const n = 600
-	full := (&shape{fill: addEntries}).store(3, n)
-	for seed := range uint64(runsOf(80)) {
-		rng, old, s := rand.New(rand.NewPCG(seed, 0)), restored(t, full), restored(t, full)
+	full := (&shape{fill: addEntries}).store(HighestLevel, n)
+	want, err := os.ReadFile("testdata/level4/stream_replies.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for seed := range uint64(min(runsOf(80), 80)) {
+		rng, s, sum := rand.New(rand.NewPCG(seed, 0)), restored(t, full), xxhash.New()
 		for step := range 80 {
-			if step >= int(seed%10) {
-				s.level = Level4
-			}
 			c := commandIn(0, randomWords(rng, pickOf(rng, lines...), func() int { return rng.IntN(1 + step*n/80) })...)
 			entry := entryOf(int64(1000+step), 1, c)
-			got := s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil)
-			if want := old.ApplyBatch(old.Index()+1, entry, []Command{c}, nil); !bytes.Equal(got, want) {
-				t.Fatalf("seed %d, step %d: %s replies %.300q, want %.300q", seed, step, c.Args, got, want)
-			}
+			sum.Write(s.ApplyBatch(s.Index()+1, entry, []Command{c}, nil))
+		}
+		if !bytes.Contains(want, fmt.Appendf(nil, "seed %d %016x\n", seed, sum.Sum64())) {
+			t.Fatalf("seed %d: a reply has changed", seed)
 		}
 		checkStore(t, s)
 		for _, c := range commandsOf("XGROUP DESTROY k g2", "XGROUP DELCONSUMER k g1 a", "XGROUP DELCONSUMER k g1 b", "XGROUP DELCONSUMER k g1 c", "XTRIM k MAXLEN 0") {

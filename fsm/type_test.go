@@ -223,27 +223,6 @@ func TestScanOfAnOrderedHashIsComplete(t *testing.T) {
 	}
 }
 
-// Level 4 has the replies of Redis, see the transcripts. A script can store a reply, so level 3 keeps its own.
-func TestLevel3KeepsItsReplies(t *testing.T) {
-	s := fixedSession()
-	s.origin.level, s.replica.level = 3, 3
-	expectReplies(t, s, `
-HEXPIRE h 1 FOO 1 a -> -`+resp.ErrNoFieldsWord+`
-HEXPIRE h 1 NX NX FIELDS 1 a -> -`+resp.ErrNoFieldsWord+`
-HEXPIRE h 1 FIELDS 1 a NX -> -`+resp.ErrNumFields+`
-HGETEX h FIELDS 1 a EX 1 -> -`+resp.ErrNumFields+`
-HGETEX h EX 1 PERSIST FIELDS 1 a -> -`+resp.ErrNoFieldsWord+`
-HGETEX h FIELDS 0 a -> -`+resp.ErrNumFieldsNotPositive+`
-HSETEX h FIELDS 1 a 1 FNX -> -ERR wrong number of arguments for 'hsetex' command
-HSETEX h FIELDS 2 a 1 b -> -ERR wrong number of arguments for 'hsetex' command
-HSETEX h PERSIST FIELDS 1 a 1 -> -ERR unknown argument: PERSIST
-EVAL "return redis.call('ping','a','b')" 0 -> "a"
-EVAL "return redis.pcall('select',2^31)" 0 -> -ERR DB index is out of range
-EVAL "return redis.call('wait',0,'9223372036854775807')" 0 -> :0
-EVAL "return {pcall(pcall)}" 0 -> [nil "bad argument #1 to '?' (value expected)"]
-EVAL "return {pcall(xpcall)}" 0 -> [nil "bad argument #1 to '?' (value expected)"]`)
-}
-
 // TestFieldExpiry: a line that begins with + advances the clock.
 func TestFieldExpiry(t *testing.T) {
 	now := int64(transcriptAt)
@@ -417,14 +396,12 @@ func TestLimitedSortsAgreeWithWholeOnes(t *testing.T) {
 	}
 }
 
-// SORT stores an empty string for a field that a hash lacks. Level 3 stores what 0.1.0 does.
+// SORT stores an empty string for a field that a hash lacks.
 func TestSortWithAMissingField(t *testing.T) {
-	for level, want := range map[uint64]string{3: "\x01\x01ab", Level4: ""} {
-		s := storeAt(level, Config{})
-		applyAlone(s, commandsOf("HSET h1 a b", "RPUSH l 1", "SORT l GET h*->none STORE m")...)
-		if got := decodeReply([]byte(applyAlone(s, commandIn(0, "LPOP", "m")))); got != want {
-			t.Errorf("level %d stores %q, want %q", level, got, want)
-		}
+	s := newest(Config{})
+	applyAlone(s, commandsOf("HSET h1 a b", "RPUSH l 1", "SORT l GET h*->none STORE m")...)
+	if got := decodeReply([]byte(applyAlone(s, commandIn(0, "LPOP", "m")))); got != "" {
+		t.Errorf("SORT stores %q", got)
 	}
 }
 

@@ -178,9 +178,7 @@ func (c *call) setScore(r *keyspace.Record, member []byte, score float64) {
 	if score == 0 && r.Encoding != keyspace.EncodingRaw {
 		score = 0
 	}
-	if c.level() >= Level4 {
-		c.countIndex(r.Items.IndexBytes(member))
-	}
+	c.countIndex(r.Items.IndexBytes(member))
 	r.Items.SetScore(member, score)
 	if r.Items.Len() > c.store.limit(zsetMaxEntries) {
 		r.Encoding = keyspace.EncodingRaw
@@ -625,7 +623,7 @@ func (c *call) setUndoOfMembers(e *edit, end direction, count int64) {
 	from, to := end.first(count, e.Items.Len())
 	c.walkItems(e.Items, from, to, end, func(r *keyspace.Record) bool {
 		score, member := keyspace.ScoreOf(r)
-		c.countScratch(4 * sliceHeaderBytes) // setUndo copies them
+		c.countMemory(4 * sliceHeaderBytes) // setUndo copies them
 		args = append(args, strconv.AppendFloat(nil, score, 'g', -1, 64), member)
 		return true
 	})

@@ -41,13 +41,8 @@ type lastStart struct {
 // allUsers is the name of the users in lastStart.Given.
 const allUsers = "users"
 
-const (
-	// maxFounderWait is how long clients wait for the first values when the cluster has a leader. These need
-	// command level 4, which a cluster reaches only when all members run.
-	maxFounderWait = 5 * time.Second
-	// startRetry is the time between two attempts, for example while the disk is full.
-	startRetry = 500 * time.Millisecond
-)
+// startRetry is the time between two attempts, for example while the disk is full.
+const startRetry = 500 * time.Millisecond
 
 // startValues are the values of this start.
 type startValues struct {
@@ -135,7 +130,7 @@ func (n *Node) hasAlwaysBeenAlone() bool {
 
 // putIntoForce writes only what differs, so most starts need no room on the disk.
 func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
-	if err := n.awaitLevel(ctx, fsm.Level4); err != nil {
+	if err := n.awaitLevel(ctx, fsm.LowestLevel); err != nil {
 		return err
 	}
 	settings := n.notInForce(n.settingsToTake(v))
@@ -255,14 +250,6 @@ func (n *Node) warnOfOtherValues(v *startValues) {
 // found gives a new cluster its first values.
 func (n *Node) found(ctx context.Context, v *startValues) error {
 	if err := cmp.Or(n.saveLastStart(v, lastStart{IsFounder: true}), n.awaitLevel(ctx, fsm.LowestLevel)); err != nil {
-		return err
-	}
-	release := time.AfterFunc(maxFounderWait, func() {
-		n.server.HoldClients(false)
-		n.program.Log.Warn("the settings of this start wait until all members run", "event", "config")
-	})
-	defer release.Stop()
-	if err := n.awaitLevel(ctx, fsm.Level4); err != nil {
 		return err
 	}
 	return n.server.SetClusterSettings(v.settings, true)

@@ -83,8 +83,8 @@ func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
 		't': fsm.AppendEntry(nil, nil), // the time
 		'm': fsm.MaxMemoryEntry(1 << 30),
 		'w': fsm.AppendEntry(nil, batchOf("SET a 1").Commands),
-		'2': fsm.LevelEntry(2),
 		'3': fsm.LevelEntry(3),
+		'4': fsm.LevelEntry(4),
 	}
 	manySegments := strings.Repeat("t", 200)
 	for _, tt := range []struct {
@@ -93,16 +93,18 @@ func TestWritesBelowTheLowestLevelAreRefusedAndNotTouched(t *testing.T) {
 		isRefused bool
 	}{
 		{"tm", 0, false},
-		{"tm3w", 0, false},
-		{"tm3w", 2, false},
-		{manySegments + "3w", 0, false},
+		{"tm4w", 0, false},
+		{"tm4w", 2, false},
+		{"3tm4w", 0, false}, // the usual log of 0.2.0
+		{"3tm4w", 3, false},
+		{manySegments + "4w", 0, false},
 		{"w", 0, true},
 		{"w", 1, true},
-		{"2w3", 0, true},
-		{"tw3w", 1, true},
-		{"tw3w", 2, true},
-		{manySegments + "w3", 0, true},
-		{"tw3w", 3, false}, // the way out
+		{"3w4", 0, true},
+		{"3w4w", 1, true},
+		{"3w4w", 2, true},
+		{manySegments + "w4", 0, true},
+		{"3w4w", 3, false}, // the way out
 	} {
 		name := fmt.Sprintf("%.8s with a snapshot at %d", tt.log, tt.covered)
 		var data [][]byte

@@ -75,8 +75,6 @@ const (
 	ErrTooMuchCode  = "ERR The scripts and functions that were loaded take too much memory: SCRIPT FLUSH and FUNCTION DELETE free some"
 	ErrScriptMemory = "ERR the script added too much data" + undoneTail
 
-	ErrScriptsTookLong = "TRYAGAIN the scripts before this one in the pipeline have taken as many steps as script-max-steps allows" + notExecutedTail
-
 	undoneTail = "; what it had changed was undone (script-max-steps and script-max-memory are the limits)"
 )
 

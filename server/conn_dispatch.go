@@ -203,7 +203,6 @@ func (c *conn) run(args [][]byte) {
 	default:
 		c.answer(cmd, args)
 	}
-	c.flushLongScript()
 }
 
 // runBlocking executes a command that may wait. It must be the last one of its batch.
@@ -240,31 +239,6 @@ func (c *conn) add(cmd *servedCommand, f fsm.Command) {
 	f.NoTouch = c.noTouch
 	c.batch.Commands = append(c.batch.Commands, f)
 	c.inBatch = append(c.inBatch, cmd)
-}
-
-// shortScriptSteps is the length of a script that delays other clients by less than half a
-// millisecond. 1024 such scripts, the longest batch, stay far below script-max-steps.
-const shortScriptSteps = 4_000
-
-// flushLongScript executes the batch after a script that may take long, so that commands of other
-// clients come before the next script. Short scripts stay in one batch, which is much faster. From
-// fsm.Level4 on, the state machine ends the batch instead.
-func (c *conn) flushLongScript() {
-	b := c.batch
-	last := len(b.Commands) - 1
-	if last >= 0 && !c.scriptsAreShort && b.Commands[last].RunsScripts() && c.server.node.Recent().Level < fsm.Level4 {
-		c.flush()
-	}
-}
-
-// noteScripts records whether the scripts of the batch were short.
-func (c *conn) noteScripts() {
-	b := c.batch
-	if b.ScriptSteps > int64(len(b.Commands))*shortScriptSteps {
-		c.scriptsAreShort = false
-	} else if len(b.Commands) > 0 && b.Commands[len(b.Commands)-1].RunsScripts() {
-		c.scriptsAreShort = true
-	}
 }
 
 // answer executes a session command.

@@ -45,9 +45,6 @@ type pipeline struct {
 	since     time.Time      // when the commands were read
 	clocked   time.Duration  // from since to the end of the newest finished command
 	stopwatch *fsm.Stopwatch // of batches; nil before the first one
-	// scriptsAreShort: the scripts of the newest batch with scripts were short, so many may share a
-	// batch. It matters only below fsm.Level4.
-	scriptsAreShort bool
 
 	// The same for all commands of the pipeline:
 	oom       bool // maxmemory was reached, see isMemoryFull
@@ -201,7 +198,6 @@ func (c *conn) execute() bool {
 	if !b.HasNext() {
 		c.watch.settle()
 	}
-	c.noteScripts()
 	c.readClock()
 	c.noteSlow()
 	answered := c.inBatch[:len(b.Commands)]

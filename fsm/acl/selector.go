@@ -70,7 +70,7 @@ func (s *selector) apply(e *editor, rule string) (why string) {
 	case "nocommands", nothing:
 		s.all(false)
 	case "alldbs": // Valkey can limit a user to some databases. Here every user has all
-		if e.level < modulesLevel {
+		if e.level < levelModules {
 			return resp.ACLSyntax
 		}
 	default:
@@ -154,7 +154,7 @@ func (s *selector) addChannels(text string) (why string) {
 // +command|first-argument.
 func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	allowed, name := rule[0] == '+', strings.ToLower(rule[1:])
-	if e.level >= modulesLevel && isOfModule(name) {
+	if e.level >= levelModules && isOfModule(name) {
 		s.remember(rule[:1], name)
 		return ""
 	}
@@ -199,8 +199,12 @@ func (s *selector) applyToCommands(e *editor, rule string) (why string) {
 	return ""
 }
 
-// modulesLevel is the command level from which on rules may have the words of Redis 8 and Valkey 9.
-const modulesLevel = 4
+// The command levels from which on a rule holds. The first users of a cluster may be loaded at any level.
+const (
+	levelUnicodeSpaces   = 2 // they do not separate rules
+	levelNestedSelectors = 3 // see joinSelectors
+	levelModules         = 4 // rules may have the words of Redis 8 and Valkey 9
+)
 
 // isOfModule reports whether a name is a category or a command of the modules that come with Redis 8. redoubt has
 // none of them, so such a rule has no effect.
@@ -294,9 +298,9 @@ func words(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(spaces, r) })
 }
 
-// split is words, except at command level 1. The first users of a cluster may be loaded at that level.
+// split is words, except at the first command level.
 func (e *editor) split(text string) []string {
-	if e.level < 2 {
+	if e.level < levelUnicodeSpaces {
 		return strings.Fields(text)
 	}
 	return words(text)

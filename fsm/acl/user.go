@@ -88,14 +88,13 @@ func (e *editor) modify(u *User, modifiers []string) (changed *User, errText str
 	return u, ""
 }
 
-// joinSelectors combines selectors that were passed in several arguments. Below command level 3, a
+// joinSelectors combines selectors that were passed in several arguments. Below levelNestedSelectors, a
 // selector that begins inside another one replaces it. From then on it is a wrong rule of the first.
-// The first users of a cluster may be loaded below level 3.
 func (e *editor) joinSelectors(modifiers []string) (joined []string, errText string) {
 	var open []string
 	for _, m := range modifiers {
 		switch {
-		case strings.HasPrefix(m, "(") && !strings.HasSuffix(m, ")") && (open == nil || e.level < 3):
+		case strings.HasPrefix(m, "(") && !strings.HasSuffix(m, ")") && (open == nil || e.level < levelNestedSelectors):
 			open = []string{m}
 		case open == nil:
 			joined = append(joined, m)

@@ -17,7 +17,7 @@ import (
 //	             The byte of the Kind has EncodingListed or EncodingNumeric in bits 3-4
 //	3  end       digest 8
 //
-// From command level 4 on, an image keeps what is cold in that form:
+// An image keeps what is cold in that form:
 //
 //   - A page may have stubs. Their cold bytes follow its large records, in order.
 //   - A block may be 2, its offset 8, its hash 8 and its bytes.

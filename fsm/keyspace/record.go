@@ -283,7 +283,7 @@ type totals struct {
 	pinned    int64  // the part of bytes that stays in memory if all values are cold
 	// resident is what large records keep in the memory of a collection: their long keys, and their leaves.
 	resident int64
-	// overhead stays in memory besides pinned. bytes lacks it, because level 3 has fixed that estimate.
+	// overhead stays in memory besides pinned. bytes lacks it, because level 4 has frozen that estimate.
 	overhead int64
 	// cold is the part of bytes that is not in memory. In a collection, it is at least 1 for each cold thing. In a
 	// database it is only an estimate, because a change that is rolled back may have moved parts of a large value.

@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-const frozenTexts = "fsm/testdata/level3/texts.txt"
+const frozenTexts = "fsm/testdata/level4/texts.txt"
 
 var updateTexts = flag.Bool("update", false, "write "+frozenTexts+" anew, before its level is released")
 

@@ -64,11 +64,11 @@ func (o *oracle) watchEvictions(store *fsm.Store) {
 	}
 }
 
-// Changed checks that no lock is evicted. Below Level4 a lock has no mark.
+// Changed checks that no lock is evicted.
 func (e *evictions) Changed(c *fsm.Change) {
 	switch key := string(c.Key); {
 	case c.Event == "set" && strings.HasPrefix(key, lockPrefix):
-		e.isLock[key] = e.store.Level() >= fsm.Level4
+		e.isLock[key] = true
 	case c.Event == "evicted" && e.isLock[key]:
 		e.w.fail("locks stay", "entry %d evicts the lock %s", c.Index, key)
 	}

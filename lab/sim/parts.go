@@ -98,7 +98,7 @@ func (o *oracle) answeredPart(c *call) {
 func (o *oracle) unanswered(c *call) [][][]byte {
 	executed := c.commands
 	i := slices.IndexFunc(executed, func(args [][]byte) bool { return sameCommand(args, longWrite) })
-	if i >= 0 && o.commits[c.index-1].level >= fsm.Level4 {
+	if i >= 0 {
 		executed = executed[:i+1]
 	}
 	return executed[min(c.replies, len(executed)):]

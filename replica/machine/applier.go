@@ -341,7 +341,7 @@ func (a *Applier) answer(e raft.Entry, b *Batch) {
 		b.Fail(text)
 		return
 	}
-	b.Index, b.ScriptSteps = e.Index, a.store.ScriptSteps()
+	b.Index = e.Index
 	if len(b.Commands) > 0 { // otherwise it is a piece
 		a.hooks.Answered(b)
 	}

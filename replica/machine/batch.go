@@ -53,9 +53,6 @@ type Batch struct {
 	// Began and Committed are the node's notes for its metrics: when the batch arrived, and when its
 	// entry was committed. They count from the start of the process.
 	Began, Committed Micros
-	// ScriptSteps is how many steps of script-max-steps the scripts of that entry took. It is valid
-	// after Execute.
-	ScriptSteps int64
 
 	whole    []fsm.Command // all commands, if Commands is only a part of them; otherwise nil
 	from     int           // the position of Commands in whole
@@ -101,7 +98,7 @@ func (b *Batch) Reset() {
 // resetOutcome forgets the newest execution. The log may keep Long, so only one entry can use it.
 func (b *Batch) resetOutcome() {
 	b.Long, b.copying, b.Wait, b.wasShort = nil, nil, nil, false
-	b.Index, b.Term, b.ScriptSteps = 0, 0, 0
+	b.Index, b.Term = 0, 0
 	b.entry, b.needsClock, b.isPrefetched = nil, false, false
 	b.proposed, b.term = false, 0
 	b.refused, b.unknown, b.busy = "", false, false

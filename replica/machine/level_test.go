@@ -54,21 +54,21 @@ func TestLevelRisesWhenAllMembersHaveIt(t *testing.T) {
 // The level is not raised while a member is down, because it may return with an older version.
 func TestLevelWaitsForMembersThatAreDown(t *testing.T) {
 	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
-	m.limits.HighestLevel = 4
+	m.limits.HighestLevel = 5
 	lead(t, m)
 	_, term := m.Core.Leader()
 	tick(m)
-	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4})
+	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 5})
 	for range 10 { // an election timeout
 		tick(m)
 	}
-	deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4})
+	deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 5})
 	if got := raisedTo(m); got != 0 {
 		t.Errorf("the level is raised to %d while n3 is down", got)
 	}
-	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 4})
-	if got := raisedTo(m); got != 4 {
-		t.Errorf("the level is raised to %d when n3 is back, want 4", got)
+	deliver(m, "n3", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: 5})
+	if got := raisedTo(m); got != 5 {
+		t.Errorf("the level is raised to %d when n3 is back, want 5", got)
 	}
 }
 
@@ -145,7 +145,7 @@ func TestLowestLevelNeedsNoReports(t *testing.T) {
 	}
 }
 
-// The leader may be a node of 0.1.0, which would append the write at any level.
+// The leader may be a node of 0.2.0, which would append the write at any level.
 func TestFollowerKeepsWritesUntilTheLowestLevel(t *testing.T) {
 	m := machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
 	m.levels.inForce = 1
@@ -160,7 +160,7 @@ func TestFollowerKeepsWritesUntilTheLowestLevel(t *testing.T) {
 	}
 }
 
-// A leader of 0.1.0 may stay at level 1 and take writes, which stop this node. So a rolling upgrade must
+// A leader of 0.2.0 may stay at level 3 and take writes, which stop this node. So a rolling upgrade must
 // not go on to the next node.
 func TestNodeIsNotReadyBelowTheLowestLevel(t *testing.T) {
 	m := machineOf(raft.State{HardState: raft.HardState{Term: 5}, Snapshot: raft.SnapshotMeta{Config: members(3)}})
@@ -178,5 +178,21 @@ func TestApplierStopsAtAWriteBelowTheLowestLevel(t *testing.T) {
 	set := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: batchOf("SET a 1").entry}
 	if err := a.Replay(set); !errors.Is(err, fsm.ErrOldLevel) || a.Store().Index() != 0 {
 		t.Errorf("the error is %v, and the state has entry %d", err, a.Store().Index())
+	}
+}
+
+// A node of 0.2.0 would refuse the limit for pinned data below the lowest level, and this version would take it.
+func TestNoLimitIsWrittenBelowTheLowestLevel(t *testing.T) {
+	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+	lead(t, m)
+	m.limits.MaxPinnedBytes = 1 << 30
+	m.tickMemory()
+	for _, level := range []uint64{fsm.LowestLevel - 1, fsm.LowestLevel} {
+		before := m.Core.Status().LastIndex
+		m.AppliedTo(Applied{Index: before, Level: level})
+		m.tickMemory()
+		if isWritten := m.Core.Status().LastIndex > before; isWritten != (level == fsm.LowestLevel) {
+			t.Errorf("level %d: a limit is written: %t", level, isWritten)
+		}
 	}
 }

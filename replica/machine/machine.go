@@ -46,8 +46,7 @@ type Limits struct {
 	Tick        Micros
 	MaxElection Micros // delays lengthen the election timeout up to this
 	// What the node can hold, see memory.go; 0 = no limit.
-	MaxMemoryBytes uint64 // data, while they must all be in memory
-	MaxDataBytes   uint64 // data from fsm.Level4 on; 0: MaxMemoryBytes
+	MaxMemoryBytes uint64 // of data
 	MaxPinnedBytes uint64
 
 	LongEntryBytes, PieceBytes int // a longer entry is sent in pieces of this size; 0 = the defaults
@@ -460,7 +459,7 @@ type heldMessage struct {
 func (m *Machine) send(msg *peer.Message, after uint64) {
 	msg.MaxMemory, msg.Level, msg.Waiting = m.limits.MaxMemoryBytes, m.limits.HighestLevel, m.waitingBoot()
 	if isFollowerReply(msg.Type) {
-		msg.MaxData, msg.MaxPinned = m.limits.MaxDataBytes, m.limits.MaxPinnedBytes
+		msg.MaxPinned = m.limits.MaxPinnedBytes
 	}
 	msg.ClockMs = uint64(max(1, m.clockMs()))
 	msg.Unready = m.unreadyFor(msg.Type)

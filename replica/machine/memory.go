@@ -14,7 +14,7 @@ import (
 // log (see fsm.Settings).
 type memoryLimits struct {
 	data          memoryLimit // for all data, wherever they lie
-	pinned        memoryLimit // for the part that must stay in memory; from fsm.Level4 on
+	pinned        memoryLimit // for the part that must stay in memory
 	hasColdValues bool
 	isFull        bool
 
@@ -84,7 +84,7 @@ func (m *Machine) tickMemory() {
 	if _, term := m.Core.Leader(); l.term != term {
 		l.term, l.entry = term, m.Core.Status().LastIndex // an older state may have less data
 	}
-	if m.applied < l.entry {
+	if m.applied < l.entry || m.levels.inForce < fsm.LowestLevel { // lower levels lack a limit
 		return
 	}
 	var data, pinned uint64
@@ -113,18 +113,10 @@ func (m *Machine) writeLimit(l memoryLimit, least uint64, entry func(bytes int64
 	}
 }
 
-// reportOf returns the limits that count at the present level.
-func (m *Machine) reportOf(memory, data, pinned uint64) memoryReport {
-	if m.levels.inForce < fsm.Level4 {
-		return memoryReport{memory, 0, m.upMs()}
-	}
-	return memoryReport{cmp.Or(data, memory), pinned, m.upMs()}
-}
-
 // memoryOf returns the limits of a member. Before its first report, these are the limits in the state.
 func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 	if id == m.Core.ID() {
-		return m.reportOf(m.limits.MaxMemoryBytes, m.limits.MaxDataBytes, m.limits.MaxPinnedBytes)
+		return memoryReport{m.limits.MaxMemoryBytes, m.limits.MaxPinnedBytes, m.upMs()}
 	}
 	report, known := m.memory.heard.find(id)
 	if !known {
@@ -140,7 +132,7 @@ func (m *Machine) memoryOf(id raft.NodeID) memoryReport {
 // heardMaxMemory records the limits that a member reports.
 func (m *Machine) heardMaxMemory(msg *peer.Message) {
 	if isFollowerReply(msg.Type) {
-		m.memory.heard.set(msg.From, m.reportOf(msg.MaxMemory, msg.MaxData, msg.MaxPinned))
+		m.memory.heard.set(msg.From, memoryReport{cmp.Or(msg.MaxData, msg.MaxMemory), msg.MaxPinned, m.upMs()})
 	}
 }
 

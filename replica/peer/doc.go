@@ -41,7 +41,7 @@
 // <version> is the release of redoubt, and after a semicolon the newest MsgVersions (versions.go).
 //
 //	word           final  meaning
-//	protocol       no     another protocol version, or a node older than 0.1.0; without mac
+//	protocol       no     another protocol version, or a node older than 0.2.0; without mac
 //	tls            no     B accepts only TLS; "-" instead of the mac
 //	secret         no     the secrets differ; "-" instead of the mac
 //	wrong-node     no     B is not <to>: an address is wrong

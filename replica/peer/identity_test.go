@@ -49,13 +49,18 @@ func TestPasswordReplacesAMissingSecret(t *testing.T) {
 	}
 }
 
-func TestNodeOlderThanTheFirstReleaseIsRefused(t *testing.T) {
+func TestNodeWithoutTheLowestLevelIsRefused(t *testing.T) {
 	t.Parallel()
+	wantRefusalOf(t, "0.1.0") // the preview
+	wantRefusalOf(t, "0.1.0;1.2 1.2 0.0 false")
+}
+
+func wantRefusalOf(t *testing.T, release string) {
 	n2 := start(t, "n2", "", nil)
 	conn := rawDial(t, n2.addr)
-	conn.Write(hello{testCluster, "n1", "n2", 1, "", "", "0.1.0", laneCtl, newNonce()}.append(nil))
+	conn.Write(hello{testCluster, "n1", "n2", 1, "", "", release, laneCtl, newNonce()}.append(nil))
 	_, err := readChallenge(newFrameReader(conn, helloBufferBytes))
-	if r := refusalIn(err); r.word != refusedProtocol || !strings.Contains(r.text, "upgrade all nodes to 0.1.0") {
+	if r := refusalIn(err); r.word != refusedProtocol || !strings.Contains(r.text, "upgrade all nodes to 0.2.0") {
 		t.Errorf("as a caller: %v", err)
 	}
 
@@ -64,7 +69,7 @@ func TestNodeOlderThanTheFirstReleaseIsRefused(t *testing.T) {
 	go func() {
 		defer theirs.Close()
 		readHello(newFrameReader(theirs, helloBufferBytes))
-		theirs.Write(challenge{"n1", 1, "0.1.0", newNonce()}.append(nil))
+		theirs.Write(challenge{"n1", 1, release, newNonce()}.append(nil))
 	}()
 	if _, _, err := n2.dialHandshake(ours, "n1", laneCtl); refusalIn(err).word != refusedProtocol {
 		t.Errorf("when it is called: %v", err)

@@ -15,8 +15,8 @@ type Message struct {
 	MaxMemory uint64 // how many bytes of data From can hold; 0: no limit
 	Level     uint64 // the highest command level that From supports; 0: unknown
 	Waiting   uint64 // the boot number of From if it has clients that may wait; 0: no client waits
-	// MaxData replaces MaxMemory from command level 4 on, unless it is 0. MaxPinned is the part of the data that From
-	// can hold in its memory; 0: no limit.
+	// MaxData replaces MaxMemory unless it is 0. Only release 0.2.0 sends it. MaxPinned is the part of the data that
+	// From can hold in its memory; 0: no limit.
 	MaxData, MaxPinned uint64
 	// Unready: in a heartbeat, bit i is set if member i of the configuration is not ready. In the
 	// reply of a follower, it is 1 if From is behind, and 2 if From is not ready for another reason.

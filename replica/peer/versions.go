@@ -45,13 +45,13 @@ func parseRelease(text string) (release string, m Message, ok bool) {
 	return release, m, true
 }
 
-// checkRelease refuses a node from before release 0.1.0, which sends no versions. So every node that
-// takes part supports fsm.LowestLevel.
+// checkRelease refuses a node from before release 0.2.0. So every node that takes part supports fsm.LowestLevel.
+// The builds before 0.1.0 send no versions.
 func checkRelease(text string) *refusal {
-	if _, _, ok := parseRelease(text); ok {
+	if release, _, ok := parseRelease(text); ok && !strings.HasPrefix(release, "0.1.") {
 		return nil
 	}
-	return &refusal{word: refusedProtocol, text: "a node is older than redoubt 0.1.0: upgrade all nodes to 0.1.0 first"}
+	return &refusal{word: refusedProtocol, text: "a node is older than redoubt 0.2.0: upgrade all nodes to 0.2.0 first"}
 }
 
 // runOf returns the run in the result of releaseFor; 0: unknown.

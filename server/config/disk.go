@@ -37,8 +37,7 @@ func (s *Settings) FitVolume() {
 	}
 }
 
-// heapFraction: a quarter of the heap is the measure for the limits of clients. Below command level 4 the data may
-// take that much.
+// heapFraction: a quarter of the heap is the measure for the limits of clients.
 const heapFraction = 4
 
 // FitHeap derives the defaults that follow from the memory of the node; 0: it has no limit. FitVolume comes after it.
@@ -47,14 +46,6 @@ func (s *Settings) FitHeap(heapBytes int64) {
 	if s.Derives("maxmemory") {
 		s.MaxMemoryBytes = s.DefaultMemoryBytes
 	}
-}
-
-// MaxMemoryBelowLevel4 returns the limit for data that must all be in memory.
-func (s *Settings) MaxMemoryBelowLevel4() int64 {
-	if s.HeapBytes > 0 && !s.Given("maxmemory") {
-		return s.DefaultMemoryBytes
-	}
-	return s.MaxMemoryBytes
 }
 
 // DiskWarning returns why writes may be refused, or "" if there is enough space.

@@ -127,8 +127,7 @@ type Derived struct {
 	MaxConnections int
 	// HeapBytes is the memory that the node may use; 0 = no limit. It follows from the machine, or from ProcessBytes.
 	HeapBytes int64
-	// DefaultMemoryBytes is the part of that on which the limits of clients are based. Below command level 4 it is
-	// the default of MaxMemoryBytes.
+	// DefaultMemoryBytes is the part of that on which the limits of clients are based.
 	DefaultMemoryBytes int64
 	// PlaceTimeout is how long a connection above MaxClients may wait before its first command.
 	PlaceTimeout time.Duration

@@ -208,7 +208,7 @@ func basicUnpack(c *Call) {
 // Pcall is Lua's pcall with one difference. For an error with a text in its field err, such as
 // that of redis.call, it returns only the text, as Redis did before version 7.
 func Pcall(c *Call) {
-	if c.Count() == 0 && c.Machine().barePcall { // Redis then calls its own result, true
+	if c.Count() == 0 { // Redis then calls its own result, true
 		c.Push(False)
 		c.Push(String("attempt to call a boolean value"))
 		return
@@ -251,10 +251,8 @@ func (c *Call) pushBehind(first Value, results []Value) {
 }
 
 func basicXpcall(c *Call) {
-	if c.Machine().barePcall { // Redis misses the handler first
-		c.Any(2)
-	}
-	f, handler := c.Any(1), c.Any(2)
+	handler := c.Any(2) // Redis misses it first
+	f := c.Any(1)
 	results, err := c.Protected(f)
 	if err == nil {
 		c.pushBehind(True, results)

@@ -18,7 +18,6 @@ type Machine struct {
 	poll         func()
 	makeRoom     func(bytes int) bool
 	surcharges   bool
-	barePcall    bool
 	memory       memory
 	lastID       uint64
 	touched      bool
@@ -34,7 +33,6 @@ type Limits struct {
 	Instructions int64
 	MemoryBytes  int64
 	Surcharges   bool // see Machine.Surcharge
-	BarePcall    bool // pcall and xpcall without arguments behave as in Redis
 	// Poll is called every few milliseconds, and may panic. It may be nil.
 	Poll func()
 	// MakeRoom is called before a long allocation. The run goes on whatever it returns. It may be nil.
@@ -69,7 +67,6 @@ func (m *Machine) Start(phase Phase, limits Limits) {
 	m.instructions = min(limits.Instructions, pollInstructions)
 	m.reserve, m.poll, m.surcharges = limits.Instructions-m.instructions, limits.Poll, limits.Surcharges
 	m.makeRoom = limits.MakeRoom
-	m.barePcall = limits.BarePcall
 	m.memory = memory{limit: limits.MemoryBytes, trigger: limits.MemoryBytes, mark: m.memory.mark}
 	m.lastID = uint64(phase) << 32
 	m.touched = false
