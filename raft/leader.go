@@ -38,6 +38,14 @@ func (c *Core) becomeLeader() {
 	c.advanceCommit()
 }
 
+// TermStart returns the index of the first entry of this leader's term, or 0 if the node does not lead.
+func (c *Core) TermStart() uint64 {
+	if c.role != Leader {
+		return 0
+	}
+	return c.lead.noOp
+}
+
 // trackMembers makes lead.progress match the members of the configuration in force.
 func (c *Core) trackMembers() {
 	known := c.lead.progress

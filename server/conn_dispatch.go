@@ -9,6 +9,7 @@ import (
 
 	"redoubt/fsm"
 	"redoubt/fsm/command"
+	"redoubt/replica/machine"
 	"redoubt/resp"
 	"redoubt/server/stats"
 )
@@ -174,8 +175,8 @@ func (c *conn) run(args [][]byte) {
 		c.reject(cmd, resp.OnlySubscribed(spec.Name))
 		return
 	}
-	if level := fsm.LevelOf(spec, args); level > 0 && level > c.server.node.Recent().Level {
-		c.reject(cmd, resp.ErrLevel)
+	if text := c.lacksLevel(fsm.LevelOf(spec, args)); text != "" {
+		c.reject(cmd, text)
 		return
 	}
 	c.waitWhilePaused(cmd, args)
@@ -203,6 +204,26 @@ func (c *conn) run(args [][]byte) {
 	default:
 		c.answer(cmd, args)
 	}
+}
+
+// lacksLevel returns the text of an error if the cluster is below a command level. The node may be behind, or its
+// cluster may be new. So it asks the leader before it refuses.
+func (c *conn) lacksLevel(level uint64) (errText string) {
+	if level == 0 || level <= c.server.node.Recent().Level {
+		return ""
+	}
+	c.socket.Detach()
+	var inForce uint64
+	look := func(_ *machine.Batch, state *fsm.Store) { inForce = state.Level() }
+	_, err := c.server.view(machine.ReadsLinearizable, look)
+	c.readClock()
+	switch {
+	case err != nil:
+		return err.Error()
+	case inForce < level:
+		return resp.ErrLevel
+	}
+	return ""
 }
 
 // runBlocking executes a command that may wait. It must be the last one of its batch.

@@ -610,6 +610,17 @@ func TestNewCommandsBelowTheirLevel(t *testing.T) {
 	w.want(t, "SET DIGEST DIGEST", "+OK\r\n")
 }
 
+// The status of a node that is new or behind lacks the level of the cluster. That refuses no command. The test
+// changes the table of commands, so it runs alone.
+func TestNewCommandsOnANodeThatLacksTheLevelYet(t *testing.T) {
+	spec := command.Lookup([]byte("digest"))
+	level := spec.Level
+	t.Cleanup(func() { spec.Level = level })
+	spec.Level = fsm.HighestLevel
+	node := &askedNode{Node: startNodes(t, 1, nil, func(*replica.Config) {})[0].node, level: fsm.FirstLevel}
+	dial(t, "tcp", serveAsked(t, node, testTimeout)).want(t, "DIGEST k", "$-1\r\n")
+}
+
 // loadingNode is a node that has read a part of its snapshot.
 type loadingNode struct {
 	*replica.Handle

@@ -210,7 +210,8 @@ func (o *oracle) commandsAt(index uint64) []fsm.Command {
 	return commands
 }
 
-// raised checks that a leader raises the command level only if all members support the new one.
+// raised checks that a leader raises the command level only if all members support the new one. For a new cluster
+// a majority is enough.
 func (o *oracle) raised(n *node, w *raft.Write, term uint64) {
 	for i := range w.Entries {
 		level, ok := fsm.EntryLevel(w.Entries[i].Data)
@@ -219,11 +220,16 @@ func (o *oracle) raised(n *node, w *raft.Write, term uint64) {
 		}
 		o.w.Marks.LevelRaised.reach()
 		config := n.machine.Core.ConfigAt(w.Entries[i].Index) // nodes that join later see the level and stop
-		for _, m := range config.Members {
-			if member := o.w.node(m.ID); member.level < level {
-				o.w.fail("command level", "%s raises the level to %d, but the highest level of %s is %d",
-					n.id, level, m.ID, member.level)
-			}
+		older := slices.DeleteFunc(slices.Clone(config.Members), func(m raft.Member) bool {
+			return o.w.node(m.ID).level >= level
+		})
+		isNew := !slices.ContainsFunc(o.commits, func(c commit) bool {
+			_, isLevel := fsm.EntryLevel(c.Data)
+			return isLevel
+		})
+		olderVoters := slices.DeleteFunc(slices.Clone(older), func(m raft.Member) bool { return m.Role != raft.Voter })
+		if len(older) > 0 && (!isNew || 2*len(olderVoters) >= len(config.Members)) {
+			o.w.fail("command level", "%s raises the level to %d, but %s lacks it", n.id, level, older[0].ID)
 		}
 	}
 }

@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"cmp"
+
 	"redoubt/fsm"
 	"redoubt/replica/peer"
 )
@@ -38,6 +40,9 @@ func (m *Machine) raiseLevel() {
 		return
 	}
 	next := m.commonLevel()
+	if m.logLevel() == fsm.FirstLevel {
+		next = m.foundingLevel()
+	}
 	if next <= m.logLevel() {
 		return
 	}
@@ -63,6 +68,22 @@ func (m *Machine) commonLevel() uint64 {
 		level = min(level, report.highest)
 	}
 	return max(level, fsm.LowestLevel)
+}
+
+// foundingLevel returns the level at which a new cluster begins: the highest that all members support of which the
+// leader has ever heard. Its voters are among them, so they are a majority. A founder that starts later with an older
+// version stops, like a node that joins.
+//
+// It returns 0 while the leader has not applied the entries of earlier terms. They may show that the cluster is not new.
+func (m *Machine) foundingLevel() uint64 {
+	if m.applied+1 < m.Core.TermStart() {
+		return 0
+	}
+	level := m.limits.HighestLevel
+	for _, member := range m.Core.Members() {
+		level = min(level, cmp.Or(m.levels.reports.get(member.ID).highest, level))
+	}
+	return level
 }
 
 // logLevel returns a level that an entry has at least, if it is appended now.

@@ -134,14 +134,41 @@ func TestLevelRisesBeforeTheFirstWrite(t *testing.T) {
 	}
 }
 
-// A member that has voted may be silent when the leader begins. The writes of clients must not wait for it,
-// and must not enter the log at the first level.
-func TestLowestLevelNeedsNoReports(t *testing.T) {
-	m := machineOf(raft.State{Snapshot: raft.SnapshotMeta{Config: members(3)}})
+// founder returns the first leader of three members. Only n2 has voted, and has reported its highest level.
+func founder(t *testing.T, disk raft.State, levelOfVoter uint64) *Machine {
+	disk.Snapshot.Config = members(3)
+	m := machineOf(disk)
 	lead(t, m)
-	m.limits.HighestLevel, m.levels.inForce = fsm.LowestLevel+1, 1
-	if got := raisedTo(m); got != fsm.LowestLevel {
-		t.Errorf("the level is raised to %d", got)
+	m.limits.HighestLevel, m.levels.inForce = fsm.HighestLevel, fsm.FirstLevel
+	_, term := m.Core.Leader()
+	deliver(m, "n2", term, peer.Message{Message: raft.Message{Type: raft.MsgHeartbeatReply}, Level: levelOfVoter})
+	return m
+}
+
+// A new cluster begins with all that its running members have, also if one has not started yet.
+func TestNewClusterDoesNotWaitForAFounder(t *testing.T) {
+	for _, level := range []uint64{fsm.LowestLevel, fsm.HighestLevel} {
+		if got := raisedTo(founder(t, raft.State{}, level)); got != level {
+			t.Errorf("the voter has level %d, and the cluster begins at %d", level, got)
+		}
+	}
+}
+
+// After a restart, the state is at the first level until the log is applied. That is no new cluster: the silent member
+// may have the older version.
+func TestRestartedLeaderIsNoFounder(t *testing.T) {
+	old := raft.Entry{Index: 1, Term: 1, Type: raft.EntryCommand, Data: fsm.LevelEntry(fsm.LowestLevel)}
+	for applied, want := range map[uint64]uint64{
+		fsm.FirstLevel: fsm.HighestLevel, fsm.LowestLevel - 1: fsm.LowestLevel, fsm.LowestLevel: 0,
+	} {
+		m := founder(t, raft.State{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{old}}, fsm.HighestLevel)
+		if got := raisedTo(m); got != 0 {
+			t.Errorf("the level is raised to %d before the log is applied", got)
+		}
+		m.AppliedTo(Applied{Index: old.Index, Level: applied})
+		if got := raisedTo(m); got != want {
+			t.Errorf("the log leads to level %d, and it is raised to %d, want %d", applied, got, want)
+		}
 	}
 }
 
