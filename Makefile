@@ -171,7 +171,7 @@ compat: ## compare with a real redis-server 7.2 (COMMANDS, 300000 random ones), 
 	$(GO) test -count=1 -run 'Compat|Redis|Quickstart' -v ./resp ./lab/e2e
 
 clients: ## take client libraries through failovers: go-redis, and those of lab/clients/doc.go that are installed
-	$(GO) test -count=1 -run 'Clients|Examples|Sharding' -v ./lab/clients
+	$(GO) test -count=1 -run 'Clients|Retries|Examples|Sharding' -v ./lab/clients
 
 upgrade: ## upgrade clusters of all releases to this version while clients use them, and try to go back
 	$(GO) test -count=1 -v ./lab/upgrade -all

@@ -6,7 +6,7 @@ import (
 )
 
 // The errors that Redis does not have. CLUSTERDOWN, TRYAGAIN and MISCONF guarantee that the command
-// was not executed. Client libraries repeat such commands automatically. UNCERTAIN guarantees
+// was not executed. Client libraries repeat such commands automatically, see WithoutRetry. UNCERTAIN guarantees
 // nothing, and no library repeats the command.
 const (
 	ErrClusterDown    = "CLUSTERDOWN No leader with a majority can be reached; the command was not executed"
@@ -74,7 +74,7 @@ const ErrClosedInPause = "TRYAGAIN The client has closed the connection during C
 // ClientsUnknown is the reply to a CLIENT LIST that would lack the clients of a member.
 func ClientsUnknown(member string) string {
 	return "TRYAGAIN No answer from " + member +
-		", so its clients are unknown. The option NODE lists the clients of one node"
+		", so its clients are unknown. The option NODE lists the clients of one node" + notExecutedTail
 }
 
 // ClientListTooLong is the reply to a CLIENT LIST for which another member has too many lines.

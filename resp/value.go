@@ -48,7 +48,7 @@ func (e ErrorReply) Code() string {
 // Another attempt may succeed.
 func (e ErrorReply) IsTemporary() bool {
 	code := e.Code()
-	return code == "CLUSTERDOWN" || code == "TRYAGAIN" || code == "LOADING"
+	return code == "CLUSTERDOWN" || code == "TRYAGAIN" || code == "LOADING" || code == codeNotExecuted
 }
 
 // NotExecuted reports whether the error guarantees that a valid command was not executed: it is temporary,

@@ -59,16 +59,23 @@ func inCluster(handle handler) handler {
 	}
 }
 
-// moved returns the error that sends a client of Redis Cluster to the leader. It returns "" if this
-// node can execute the command. If the node does not know an address of the leader for such
-// clients, it executes all commands, as on the main port.
-func (c *conn) moved(spec *command.Spec, args [][]byte) string {
-	if !c.forCluster || spec.Class == command.Session || spec.Class == command.Read && c.reads == machine.ReadsLocal {
+// leaderForRedirect returns the leader's address for a client of Redis Cluster. It returns "" if this node leads
+// or does not know such an address. Then the node executes all commands, as on the main port.
+func (c *conn) leaderForRedirect() string {
+	if !c.forCluster {
 		return ""
 	}
-	st := c.server.node.Recent()
-	addr := st.ClusterAddrs[st.Leader]
-	if st.Leader == st.ID || addr == "" {
+	if st := c.server.node.Recent(); st.Leader != st.ID {
+		return st.ClusterAddrs[st.Leader]
+	}
+	return ""
+}
+
+// moved returns the error that sends a client of Redis Cluster to the leader. It returns "" if this
+// node can execute the command.
+func (c *conn) moved(spec *command.Spec, args [][]byte) string {
+	addr := c.retry.redirect
+	if addr == "" || spec.Class == command.Session || spec.Class == command.Read && c.reads == machine.ReadsLocal {
 		return ""
 	}
 	keys, err := spec.Keys(args)

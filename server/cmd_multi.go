@@ -252,7 +252,7 @@ func (c *conn) runQueued(q *queued) (reply []byte) {
 		c.noteDenied(q.cmd.spec, q.args, true)
 		return resp.AppendError(c.lit[:0], fsm.NoPermissionInExec(d))
 	}
-	return q.cmd.call(c, q.args, c.lit[:0])
+	return resp.WithoutRetry(q.cmd.call(c, q.args, c.lit[:0])) // the transaction was executed
 }
 
 // watches has the keys of WATCH and their versions.

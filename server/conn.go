@@ -128,6 +128,7 @@ func (c *conn) serveCommands() (rests bool) {
 		if len(commands) == 0 {
 			continue
 		}
+		c.beginPiece(len(commands))
 		c.beginPipeline()
 		for _, args := range commands {
 			c.dispatch(args)

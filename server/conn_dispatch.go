@@ -54,6 +54,9 @@ func (cmd *servedCommand) call(c *conn, args [][]byte, dst []byte) []byte {
 	if !cmd.quick {
 		c.socket.Detach()
 	}
+	if cmd.spec.Flags&command.FlagWrite != 0 {
+		c.retry.mayHaveWritten = true
+	}
 	return cmd.handle(c, args, dst)
 }
 

@@ -139,8 +139,8 @@ func TestNodeStopsBetweenTwoParts(t *testing.T) {
 		replies []string
 		n       string
 	}{
-		"postponed": {postponedRest, []string{":1", "+OK", "-UNCERTAIN", "-CLUSTERDOWN"}, "1"},
-		"settled":   {settledRest, []string{":1", "-CLUSTERDOWN", "-UNCERTAIN", "-CLUSTERDOWN", "-UNCERTAIN"}, "3"},
+		"postponed": {postponedRest, []string{":1", "+OK", "-UNCERTAIN", "-NOTEXECUTED"}, "1"},
+		"settled":   {settledRest, []string{":1", "-NOTEXECUTED", "-UNCERTAIN", "-NOTEXECUTED", "-UNCERTAIN"}, "3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newPartsScene(t, 3)

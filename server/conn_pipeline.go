@@ -30,6 +30,7 @@ type pipeline struct {
 	lit     []byte           // memory for the literals in the batch
 	out     []byte           // replies that are not written yet
 	behind  bool             // the last write has left replies in the outbox
+	retry   retryUnit        // conn_retry.go
 
 	keepsUntil   time.Time // when the connection gives its large buffers back; zero = it has none
 	awaitedBytes int       // the memory of the entries that it waits for
@@ -85,12 +86,14 @@ func (c *conn) isMemoryFull() bool {
 // endPipeline writes the replies. last is the last command.
 func (c *conn) endPipeline(last [][]byte) {
 	c.endWriting()
-	c.answeredBytes = c.guard.BytesRead() - int64(c.guard.Buffered())
+	pieceBytes := c.guard.BytesRead() - int64(c.guard.Buffered()) - c.answeredBytes
+	c.answeredBytes += pieceBytes
 	c.long, c.batch.Long = nil, nil
 	c.publish(last) // after its reply, a client sees itself in CLIENT LIST
 	// A node that has stopped keeps the batch.
 	c.reader.Done(c.mayKeep == 0 && !c.isClosing())
 	c.mayKeep = 0
+	c.endPiece(pieceBytes)
 	c.write()
 	c.reserved.Idle()
 	c.beginIdle()
@@ -189,6 +192,9 @@ func (c *conn) execute() bool {
 		c.failBatch()
 		return false
 	}
+	if failure, _ := b.Failure(); b.Index > 0 || failure.IsUncertain {
+		c.retry.mayHaveWritten = true
+	}
 	if b.Index > 0 {
 		c.lastWrite = b.Index
 		if c.tracker != nil && c.tracker.NoLoop {
@@ -221,6 +227,7 @@ func (c *conn) failBatch() {
 		case command.Read:
 			c.reply(resp.AppendError(nil, resp.ClusterDown("the node has stopped")))
 		default:
+			c.retry.mayHaveWritten = true
 			c.reply(resp.AppendError(nil, resp.Uncertain("the node has stopped")))
 		}
 	}

@@ -70,6 +70,7 @@ func (c *conn) refuseTooLong(text string) error {
 	if err := c.reader.Skip(); err != nil {
 		return err
 	}
+	c.beginPiece(1)
 	c.startClock()
 	c.replies.beginCommand()
 	c.reject(nil, text)

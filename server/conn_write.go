@@ -68,6 +68,7 @@ func (c *conn) write() { c.writeUntil(c.maxOutput) }
 
 // writeUntil sends all queued replies, and returns when at most mayWait bytes wait for the client.
 func (c *conn) writeUntil(mayWait int) {
+	c.preventUnsafeRetry()
 	if !c.isLoggedIn() {
 		c.unauthBytes += len(c.out)
 		if c.unauthBytes > maxUnauthOutputBytes {

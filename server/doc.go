@@ -32,6 +32,7 @@
 //  5. The outbox of a connection combines messages and replies. A message never comes in the middle of
 //     a reply or of the replies of an EXEC.
 //  6. If a WATCH gets an error that Redis would not give, the next EXEC fails as if a key had changed.
+//  7. No error makes a library repeat a pipeline that may have written (conn_retry.go).
 //
 // # State
 //

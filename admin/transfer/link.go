@@ -40,7 +40,7 @@ func mayPass(err error) bool {
 	text := strings.TrimPrefix(err.Error(), "EXECABORT Transaction discarded because of: ")
 	first, _, _ := strings.Cut(text, " ")
 	passing := strings.Fields(
-		"BUSY CLUSTERDOWN LOADING MASTERDOWN MISCONF NOMASTERLINK NOREPLICAS OOM READONLY TRYAGAIN UNCERTAIN")
+		"BUSY CLUSTERDOWN LOADING MASTERDOWN MISCONF NOMASTERLINK NOREPLICAS NOTEXECUTED OOM READONLY TRYAGAIN UNCERTAIN")
 	return slices.Contains(passing, first) ||
 		strings.HasPrefix(text, "ERR max number of clients") || text == resp.ErrTooManySyncs
 }

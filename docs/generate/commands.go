@@ -63,7 +63,7 @@ These commands apply **only to the node that receives them**:
 - its clients: MONITOR, CLIENT PAUSE, CLIENT UNPAUSE, and REDIRECT of CLIENT TRACKING;
 - its process and files: SAVE, BGSAVE, BGREWRITEAOF, LASTSAVE, SHUTDOWN, CONFIG REWRITE, and CONFIG GET and SET for the settings of a node.
 
-Any command may also be answered with CLUSTERDOWN, TRYAGAIN, LOADING, UNCERTAIN or MISCONF;
+Any command may also be answered with CLUSTERDOWN, TRYAGAIN, LOADING, NOTEXECUTED, UNCERTAIN or MISCONF;
 docs/CONSISTENCY.md says what they promise. Expiry follows the time of the log, on all nodes alike.
 
 In the syntax, capitals are literal, [ ] may be left out, < > groups, | separates alternatives and ... repeats.

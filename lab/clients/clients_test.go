@@ -42,35 +42,51 @@ type library struct {
 	careful bool
 }
 
-// libraries returns the client programs that are installed.
+// libraries returns the programs for TestClients that are installed.
 func libraries(t *testing.T) []library {
+	t.Helper()
+	hiredis := filepath.Join(t.TempDir(), "hiredis")
+	_ = exec.Command("cc", "-O1", "-o", hiredis, "programs/hiredis.c", "-lhiredis").Run() // if it fails, the program does not exist and is skipped
+	careful := goRedisProgram(t)
+	careful.name, careful.env, careful.careful = ", MaxRetries -1", goRedisEnv+"=never", true
+	return installed(t,
+		goRedisProgram(t),
+		careful,
+		library{command: []string{"/usr/bin/python3", "programs/redis-py.py"}},
+		nodeProgram(t, "programs/node-redis.cjs"),
+		nodeProgram(t, "programs/ioredis.cjs"),
+		library{command: []string{hiredis}, careful: true},
+	)
+}
+
+func goRedisProgram(t *testing.T) library {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := []library{
-		{name: "go-redis", command: []string{self}, env: goRedisEnv + "=repeats"},
-		{name: "go-redis, MaxRetries -1", command: []string{self}, env: goRedisEnv + "=never", careful: true},
-	}
+	return library{command: []string{self}, env: goRedisEnv + "=repeats"}
+}
+
+func nodeProgram(t *testing.T, file string) library {
+	t.Helper()
 	modules, err := filepath.Abs("../../.clients/node_modules")
 	if err != nil {
 		t.Fatal(err)
 	}
-	hiredis := filepath.Join(t.TempDir(), "hiredis")
-	_ = exec.Command("cc", "-O1", "-o", hiredis, "programs/hiredis.c", "-lhiredis").Run() // if it fails, the program does not exist and is skipped
-	for _, l := range []library{
-		{command: []string{"/usr/bin/python3", "programs/redis-py.py"}},
-		{command: []string{"node", "programs/node-redis.cjs"}, env: "NODE_PATH=" + modules},
-		{command: []string{"node", "programs/ioredis.cjs"}, env: "NODE_PATH=" + modules},
-		{command: []string{hiredis}, careful: true},
-	} {
+	return library{command: []string{"node", file}, env: "NODE_PATH=" + modules}
+}
+
+// installed returns the programs that run. It puts the library and its version before their names.
+func installed(t *testing.T, programs ...library) (found []library) {
+	t.Helper()
+	for _, l := range programs {
 		version, err := l.start("version").Output()
 		if err != nil {
 			t.Logf("skipped, because it is not installed (see doc.go): %s", strings.Join(l.command, " "))
 			continue
 		}
-		l.name = strings.TrimSpace(string(version))
+		l.name = strings.TrimSpace(string(version)) + l.name
 		found = append(found, l)
 	}
 	return found

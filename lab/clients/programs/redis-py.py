@@ -18,8 +18,29 @@ def connect(mode, addresses):
     return redis.Redis(*pairs[0])
 
 
+def send(client, line):
+    how, _, texts = line.partition(":")
+    commands = [text.split() for text in texts.split(",")]
+    if how == "command":
+        client.execute_command(*commands[0])
+        return
+    pipeline = client.pipeline(transaction=how == "transaction")
+    for words in commands:
+        pipeline.execute_command(*words)
+    pipeline.execute()
+
+
 if sys.argv[1] == "version":
     print("redis-py", redis.__version__)
+    sys.exit()
+
+if sys.argv[1] == "pipelines":
+    client = connect(sys.argv[2], sys.argv[3:])
+    for line in sys.stdin:
+        try:
+            print(send(client, line), flush=True)
+        except Exception as e:
+            print(type(e).__name__, str(e).replace("\n", " "), flush=True)
     sys.exit()
 
 mode, key, addresses = sys.argv[1], sys.argv[2], sys.argv[3:]
