@@ -28,6 +28,9 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 		return wal.Identity{}, fmt.Errorf("%s has data of Redis, and only a single node imports it at its start: "+
 			"move Redis's files out of %s, start the cluster, and load them with redoubt import", path, c.DataDir)
 	}
+	if err := c.CheckOtherData(volume.Name()); err != nil {
+		return wal.Identity{}, err
+	}
 	log.Info("importing the data of Redis", "file", path)
 	began := time.Now()
 	options := transfer.Options{World: transfer.System{}, Output: &importLog{log: log, shownAt: began}}

@@ -254,29 +254,27 @@ func (n *Node) findIdentity(ctx context.Context, dir wal.Dir) (id wal.Identity, 
 		return id, "", err
 	}
 	id, found, err := ownIdentity(n.config, dir)
-	if err != nil {
-		return id, "", err
-	}
-	if !found && n.redis.Volume() == nil {
-		if id, err = n.create(ctx, dir); err != nil {
-			return id, "", err
-		}
+	volume := n.redis.Volume()
+	if err == nil && !found && volume == nil {
+		id, err = n.create(ctx, dir)
 		origin, found = "new", true
 	}
 	mustImport := !found
-	if found {
+	if err == nil && found {
 		mustImport, err = n.redis.Open()
 	}
-	if !mustImport {
+	if err != nil || !mustImport {
 		return id, origin, err
 	}
-	volume := n.redis.Volume()
 	id, err = n.importVolume(ctx, volume, dir)
 	return id, "new, imported from " + volume.Name(), err
 }
 
 // create makes the data directory of a node without data.
 func (n *Node) create(ctx context.Context, dir wal.Dir) (wal.Identity, error) {
+	if err := n.config.CheckOtherData(""); err != nil {
+		return wal.Identity{}, err
+	}
 	j := newJoiner(n.config, Version, n.program.Log)
 	n.handle.WaitForData(j.task())
 	id, err := j.identity(ctx)

@@ -101,6 +101,9 @@ func clientExamples() map[string][]example {
 		},
 		"redis-server":  {{"Start a cache", "redoubt redis-server --maxmemory 200mb --maxmemory-policy allkeys-lru"}},
 		"valkey-server": {{"Start on another port", "redoubt valkey-server --port 6380"}},
+		"keydb-server":  {{"Start on another port", "redoubt keydb-server --port 6380"}},
+		"dragonfly":     {{"Start on another port", "redoubt dragonfly --port=6380"}},
+		"keydb-cli":     {{"Check that a node answers", "redoubt keydb-cli ping"}},
 		"redis-cli":     {{"Check that a node answers", "redoubt redis-cli ping"}},
 		"valkey-cli":    {{"Check that a node answers", "redoubt valkey-cli ping"}},
 	}

@@ -57,9 +57,12 @@ func commands() []command {
 		{"serve", "run a node (the default)", serveUsage, &serveCommand{disk: func(string) wal.FS { return wal.OS() }}},
 		{"redis-server", "", redisServerUsage, &redisServerCommand{name: "redis-server"}},
 		{"valkey-server", "", redisServerUsage, &redisServerCommand{name: "valkey-server"}},
+		{"keydb-server", "", redisServerUsage, &redisServerCommand{name: "redis-server"}},
+		{"dragonfly", "", redisServerUsage, &redisServerCommand{name: "redis-server"}},
 		{"cli", "send commands, as redis-cli does", cliUsage(), &cliCommand{name: "redis-cli"}},
 		{"redis-cli", "", cliUsage(), &cliCommand{name: "redis-cli"}},
 		{"valkey-cli", "", cliUsage(), &cliCommand{name: "valkey-cli"}},
+		{"keydb-cli", "", cliUsage(), &cliCommand{name: "redis-cli"}},
 		{"watch", "watch a cluster live in the terminal", watchUsage,
 			&watchCommand{remote: remote{Timeout: time.Second}}},
 		{"status", "show all members of a cluster", statusUsage,
@@ -124,9 +127,10 @@ func main() {
 	os.Exit(dispatch(ctx, withProgramName(commandLine[0], commandLine[1:]), os.Stdout, os.Stderr))
 }
 
-// withProgramName makes the name of the program its subcommand, if that is the name of a program of Redis or Valkey.
+// withProgramName makes the name of the program its subcommand, if that is a program of Redis or a similar server.
 func withProgramName(path string, args []string) []string {
-	if name := filepath.Base(path); strings.HasPrefix(name, "redis-") || strings.HasPrefix(name, "valkey-") {
+	name := filepath.Base(path)
+	if product, _, _ := strings.Cut(name, "-"); slices.Contains([]string{"redis", "valkey", "keydb", "dragonfly"}, product) {
 		return append([]string{name}, args...)
 	}
 	return args

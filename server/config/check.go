@@ -45,6 +45,9 @@ func (s *Settings) check() error {
 	if s.DataDir == "" {
 		refuse("--data-dir must not be empty")
 	}
+	if _, err := os.Stat(s.DataDir); s.AsRedis && s.DataDir == s.ofRedis["dir"] && os.IsNotExist(err) {
+		refuse("dir (%s): %s does not exist: mount its disk, or create it for a new node", s.Origin("dir"), s.DataDir)
+	}
 	if s.Pprof && s.HTTPAddr == "" {
 		refuse("--pprof needs --http-addr")
 	}
@@ -108,7 +111,7 @@ func (s *Settings) checkPorts(refuse func(string, ...any)) {
 
 // Warnings lists settings that are allowed but weaken a guarantee or do nothing. serve logs them.
 func (s *Settings) Warnings() []string {
-	var out []string
+	out := slices.Clone(s.notes)
 	if !s.Fsync {
 		out = append(out, "fsync is off: a power failure may lose confirmed writes")
 	}
@@ -131,7 +134,7 @@ func (s *Settings) Warnings() []string {
 		out = append(out, "no cluster secret: anyone who can connect to "+s.PeerAddr+
 			" can act as a node; set --cluster-secret-file unless the network is protected")
 	}
-	if info, err := os.Stat(s.DataDir); err == nil && info.Mode()&0o002 != 0 {
+	if s.allUsersCanWriteData() {
 		out = append(out,
 			"all users can write the data directory, so they can replace the data; run: chmod o-w "+s.DataDir)
 	}
@@ -151,6 +154,12 @@ func (s *Settings) Warnings() []string {
 	}
 	out = append(out, s.exceededWarning(), s.ignoredWarning())
 	return slices.DeleteFunc(out, func(text string) bool { return text == "" })
+}
+
+// allUsersCanWriteData is false for a new volume of the image, which is like /tmp. A container has one user.
+func (s *Settings) allUsersCanWriteData() bool {
+	info, err := os.Stat(s.DataDir)
+	return err == nil && info.Mode()&0o002 != 0 && (s.Defaults != InContainer || info.Mode()&os.ModeSticky == 0)
 }
 
 // OpenToAllWarning describes a node for which IsOpenToAll is true.

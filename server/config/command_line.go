@@ -1,8 +1,10 @@
 package config
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 )
 
@@ -11,14 +13,44 @@ import (
 //
 // The defaults are then those of Redis: the data is in the working directory, and a single node listens on all
 // addresses, in protected mode, and on no other port.
+//
+// In a container, the node also obeys the variables and files of the image that it replaces: see images.go.
 func LoadAsRedis(args, environ []string, stdin io.Reader) (*Settings, error) {
-	var sources sources
+	workDir, _ := os.Getwd() // without one, the node uses /data
+	return container{workDir: workDir}.load(args, environ, stdin)
+}
+
+func (c container) load(args, environ []string, stdin io.Reader) (*Settings, error) {
+	from := sources{environ: parseEnvironment(environ), asRedis: true}
+	if newest("defaults", from.environ) != InContainer {
+		if err := from.addCommandLine(args, stdin); err != nil {
+			return nil, err
+		}
+		s, err := from.read()
+		if err != nil {
+			return nil, err
+		}
+		return s, s.complete()
+	}
+	r, err := readImages(c, args, environ, isYes(newest("image-variables", from.environ)))
+	if err := errors.Join(err, from.addCommandLine(r.args, stdin)); err != nil {
+		return nil, err
+	}
+	r.addTo(&from)
+	s, err := from.read()
+	if err != nil {
+		return nil, err
+	}
+	return s, r.complete(s)
+}
+
+func (from *sources) addCommandLine(args []string, stdin io.Reader) error {
 	if last := len(args) - 1; last >= 0 && (args[0] == "-" || args[last] == "-") {
 		text, err := io.ReadAll(stdin)
 		if err != nil {
-			return nil, fmt.Errorf("reading the settings from standard input: %w", err)
+			return fmt.Errorf("reading the settings from standard input: %w", err)
 		}
-		sources.stdin = string(text)
+		from.stdin = string(text)
 		if args[0] == "-" {
 			args = args[1:]
 		} else {
@@ -26,8 +58,14 @@ func LoadAsRedis(args, environ []string, stdin io.Reader) (*Settings, error) {
 		}
 	}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
-		sources.flags, args = []assignment{flagAssignment("config", args[0])}, args[1:]
+		from.flags, args = []assignment{flagAssignment("config", args[0])}, args[1:]
 	}
+	flags, err := parseFlagsOfRedis(args)
+	from.flags = append(from.flags, flags...)
+	return err
+}
+
+func parseFlagsOfRedis(args []string) (flags []assignment, err error) {
 	for len(args) > 0 {
 		words, rest, err := cutFlag(args)
 		if err != nil {
@@ -37,14 +75,9 @@ func LoadAsRedis(args, environ []string, stdin io.Reader) (*Settings, error) {
 		if err != nil {
 			return nil, err
 		}
-		sources.flags, args = append(sources.flags, a), rest
+		flags, args = append(flags, a), rest
 	}
-	sources.environ, sources.asRedis = parseEnvironment(environ), true
-	s, err := sources.read()
-	if err != nil {
-		return nil, err
-	}
-	return s, s.complete()
+	return flags, nil
 }
 
 // cutFlag returns the name and the values of the first flag. As in redis-server, one argument may have both, and

@@ -23,12 +23,12 @@ func asRedis(line, stdin string) (*Settings, error) {
 			args = append(args, string(word))
 		}
 	}
-	return LoadAsRedis(args, environ, strings.NewReader(stdin))
+	return container{root: "/no/files", workDir: "/data"}.load(args, environ, strings.NewReader(stdin))
 }
 
 func TestCommandLineOfRedis(t *testing.T) {
 	included := writeFile(t, "timeout 7\n")
-	file := writeFile(t, "requirepass a\nrequirepass b\nprotected-mode yes\ndir /own\ninclude "+included)
+	file := writeFile(t, "requirepass a\nrequirepass b\nprotected-mode yes\ndir /usr\ninclude "+included)
 	for _, tt := range []struct{ line, name, want string }{
 		{"", "dir", "."},
 		{"FILE", "requirepass", "b"},
@@ -44,7 +44,7 @@ func TestCommandLineOfRedis(t *testing.T) {
 		{`--save "60 1"`, "save", "60 1"},
 		{"--MAXCLIENTS=9", "maxclients", "9"},
 		{"--primaryuser u", "masteruser", "u"},
-		{"--dir /d --unixsocket s", "unixsocket", "/d/s"},
+		{"--dir /usr --unixsocket s", "unixsocket", "/usr/s"},
 		{"--appendonly no", "appendonly", "yes"},
 		{`--save '""' --replicaof no one --replica-priority 0`, "save", ""},
 		{"--proto-max-bulk-len 1gb", "proto-max-bulk-len", "536870912"},
@@ -56,7 +56,7 @@ func TestCommandLineOfRedis(t *testing.T) {
 		{"--requirepass old --user default on nopass", "requirepass", "old"},
 		{"REDOUBT_DEFAULTS=container", "dir", "/data"},
 		{"REDOUBT_DEFAULTS=container", "protected-mode", "no"},
-		{"REDOUBT_DEFAULTS=container FILE", "dir", "/own"},
+		{"REDOUBT_DEFAULTS=container FILE", "dir", "/usr"},
 		{"REDOUBT_DEFAULTS=container FILE", "protected-mode", "yes"},
 	} {
 		s, err := asRedis(strings.ReplaceAll(tt.line, "FILE", file), "maxclients 5")

@@ -9,4 +9,7 @@
 // [Load] reads the settings (load.go, file.go), sets the values that follow from others (derive.go,
 // listeners.go), and refuses contradictions (check.go). [LoadAsRedis] does so for the command line of
 // redis-server (command_line.go).
+//
+// In a container, the node stands in for the image of another server. One table, in images.go, has the variables,
+// files and directories of these images.
 package config

@@ -43,11 +43,12 @@ func Read(args, environ []string) (*Settings, error) {
 }
 
 // sources are the places at which a user gives settings, with the lowest priority first. The file of --config
-// comes before them.
+// comes after the defaults.
 type sources struct {
-	environ []assignment
-	flags   []assignment
-	stdin   string // in the format of the file; it comes after the file
+	defaults []assignment // of a container
+	stdin    string       // in the format of the file
+	environ  []assignment
+	flags    []assignment
 
 	asRedis bool
 }
@@ -55,23 +56,15 @@ type sources struct {
 // read reports all wrong values together.
 func (from sources) read() (*Settings, error) {
 	s, given := Default(), slices.Concat(from.environ, from.flags)
-	newest := func(name string) (value string) {
-		for _, a := range given {
-			if a.name == name {
-				value = a.value
-			}
-		}
-		return value
-	}
 	s.AsRedis = from.asRedis
 	if s.AsRedis {
 		s.DataDir = "."
 	}
 	var errs []error
-	if newest("defaults") == InContainer {
-		errs = append(errs, s.assignAll(defaultsOfContainers()))
+	if newest("defaults", given) == InContainer {
+		errs = append(errs, s.assignAll(defaultsOfContainers()), s.assignAll(from.defaults))
 	}
-	if path := newest("config"); path != "" {
+	if path := newest("config", given); path != "" {
 		text, err := s.readFile(path)
 		if err != nil {
 			return nil, fmt.Errorf("reading the file of --config: %w", err)
@@ -85,10 +78,20 @@ func (from sources) read() (*Settings, error) {
 	return &s, nil
 }
 
+// newest returns the last value that the lists have for a name, or "".
+func newest(name string, lists ...[]assignment) (value string) {
+	for _, a := range slices.Concat(lists...) {
+		if a.name == name {
+			value = a.value
+		}
+	}
+	return value
+}
+
 // defaultsOfContainers are those of Redis's image. Nobody reaches a port of a container unless it is published.
 func defaultsOfContainers() (all []assignment) {
-	for _, pair := range [][2]string{{"data-dir", "/data"}, {"addr", ":6379"}, {"protected-mode", "no"}} {
-		all = append(all, assignment{name: pair[0], value: pair[1], origin: "container"})
+	for _, pair := range [][2]string{{"data-dir", containerDataDir}, {"addr", ":6379"}, {"protected-mode", "no"}} {
+		all = append(all, assignment{name: pair[0], value: pair[1], origin: originContainer})
 	}
 	return all
 }
@@ -223,12 +226,13 @@ func parseEnvironment(environ []string) (all []assignment) {
 }
 
 const (
-	originDefault = "default"
-	originDerived = "derived"
+	originDefault   = "default"
+	originDerived   = "derived"
+	originContainer = "container"
 )
 
 // Origin returns the source of a setting: "default", "derived", "container", "flag", "environment",
-// "file NAME:LINE", or "file NAME" for a secret in a file of its own.
+// "environment NAME" for a variable of another image, "file NAME:LINE", or "file NAME" for a secret in a file of its own.
 func (s *Settings) Origin(name string) string { return cmp.Or(s.origins[name], originDefault) }
 
 // Given reports whether the user set the value.

@@ -365,6 +365,9 @@ func ofOtherVersions() []*Family {
 			extended-redis-compatibility=no hash-seed log-timestamp-format=legacy mptcp=no repl-mptcp=no
 			prefetch-batch-max-size=16 rdb-version-check=strict rdma-bind rdma-completion-vector=-1
 			rdma-rx-size=1048576 slot-migration-max-failover-repl-bytes=0 tls-auto-reload-interval=0`),
+		unchecked("They belong to KeyDB.", `
+			server-threads=2 server-thread-affinity=false min-clients-per-thread=20 active-client-balancing=yes
+			replica-weighting-factor=2 enable-motd=yes use-fork=yes`),
 		unchecked("They belong to Redis 6 and older.", `
 			gopher-enabled=no list-max-ziplist-entries=512 list-max-ziplist-value=64 lua-replicate-commands=yes
 			use-exit-on-panic=no watchdog-period=0`),
@@ -374,7 +377,11 @@ func ofOtherVersions() []*Family {
 // directives says what redoubt has instead of the lines of redis.conf that it refuses. It must not ignore
 // rename-command, because that protects data.
 var directives = map[string]string{
-	"rename-command": `deny the command with a rule, such as: user default on >PASSWORD ~* &* +@all -flushall`,
-	"loadmodule":     "redoubt has no modules: remove the line if the application uses none of their commands",
-	"sentinel":       "every node answers the clients of Sentinel, see sentinel-names",
+	"rename-command":   `deny the command with a rule, such as: user default on >PASSWORD ~* &* +@all -flushall`,
+	"loadmodule":       "redoubt has no modules: remove the line if the application uses none of their commands",
+	"active-replica":   "all nodes of a cluster accept writes: see cluster and join",
+	"multi-master":     "all nodes of a cluster accept writes: see cluster and join",
+	"storage-provider": "redoubt cannot read the files of KeyDB FLASH: copy the data with redoubt import --from",
+	"cluster_mode":     "for clients of Redis Cluster, use cluster-addr",
+	"sentinel":         "every node answers the clients of Sentinel, see sentinel-names",
 }

@@ -89,13 +89,14 @@ type Settings struct {
 	LatencyThresholdMs int          `name:"latency-monitor-threshold" placeholder:"MILLISECONDS" default:"0" live:"" help:"LATENCY records events that take at least this number of milliseconds; 0 = none."`
 	Output             OutputLimits `name:"client-output-buffer-limit" placeholder:"LIMITS" default:"normal 0 0 0 pubsub 32mb 8mb 60" list:"" live:"" help:"Close a client if more bytes of replies and messages wait for it than the first number, or more than the second number for this many seconds; 0 = no limit. Replies never take more than the longest string needs, 512 MB. pubsub applies to clients with subscriptions."`
 
-	ConfigFile  string `name:"config" group:"Process" placeholder:"FILE" help:"File with settings, one \"name value\" per line."`
-	Defaults    string `name:"defaults" enum:"machine,container" default:"machine" help:"container gives other defaults, as in the image of Redis: data-dir /data, addr :6379 and protected-mode no. It has no effect in a file. The container image sets it."`
-	StrictPorts bool   `name:"strict-ports" placeholder:"yes|no" default:"no" help:"If a port is in use, exit with code 2 as for a wrong setting, and not with 1. Then a supervisor does not restart the node, which could take the port while its owner restarts."`
-	LogFormat   string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`
-	LogLevel    string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
-	RunAs       int    `name:"run-as" placeholder:"UID" max:"2147483647" default:"0" help:"If root starts the node, it continues as the owner of the data directory, and gives that user all files there. If the owner is root, this user takes its place. 0: the node stays root. The container image sets it."`
-	Pprof       bool   `name:"pprof" placeholder:"yes|no" default:"no" help:"Serve /debug/pprof/ on --http-addr."`
+	ConfigFile     string `name:"config" group:"Process" placeholder:"FILE" help:"File with settings, one \"name value\" per line."`
+	Defaults       string `name:"defaults" enum:"machine,container" default:"machine" help:"container gives other defaults, as in the image of Redis: data-dir /data, addr :6379 and protected-mode no. It has no effect in a file. The container image sets it."`
+	ImageVariables bool   `name:"image-variables" placeholder:"yes|no" default:"no" help:"As redis-server in a container, obey the variables and files that only the start scripts of Bitnami and Redis Stack read: see docs/MIGRATION.md#replace-an-image. It has an effect only in the environment. The image sets it for a container without a command."`
+	StrictPorts    bool   `name:"strict-ports" placeholder:"yes|no" default:"no" help:"If a port is in use, exit with code 2 as for a wrong setting, and not with 1. Then a supervisor does not restart the node, which could take the port while its owner restarts."`
+	LogFormat      string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`
+	LogLevel       string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
+	RunAs          int    `name:"run-as" placeholder:"UID" max:"2147483647" default:"0" help:"If root starts the node, it continues as the owner of the data directory, and gives that user all files there. If the owner is root, this user takes its place. 0: the node stays root. The container image sets it."`
+	Pprof          bool   `name:"pprof" placeholder:"yes|no" default:"no" help:"Serve /debug/pprof/ on --http-addr."`
 
 	Derived `name:"-"` // must be the last field
 }
@@ -144,6 +145,7 @@ type Derived struct {
 
 	ofCluster    map[string]string // see ClusterSettings
 	userLines    [][]byte          // with hashes in place of passwords
+	notes        []string          // warnings that arise while the settings are read
 	includeDepth int
 	pipe         string // a file of settings that cannot be read again
 }
