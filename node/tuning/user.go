@@ -11,21 +11,66 @@ import (
 	"slices"
 	"syscall"
 
+	"golang.org/x/sys/unix"
+
 	"redoubt/server/config"
 )
 
-// DropRoot does what the setting run-as says. A container may forbid it, and Redis would run there. So the node
-// then stays root, and warns.
+// DropRoot does what the setting run-as says. A container may forbid it, or have files that only root can use, and
+// Redis would run there. So the node then stays root, and warns.
 func DropRoot(c *config.Settings, log *slog.Logger) error {
-	if c.RunAs == 0 || os.Geteuid() != 0 {
+	if c.RunAs == 0 {
 		return nil
 	}
-	uid, err := takeOver(c.DataDir, c.RunAs)
-	if err != nil {
-		log.Warn("the node runs as root", "event", "config", "err", err)
+	if os.Geteuid() == 0 {
+		if uid, err := takeOver(c); err != nil {
+			log.Warn("the node runs as root", "event", "config", "err", err)
+		} else if err := become(uid); err != nil {
+			return err
+		}
+	}
+	return checkWritable(c.DataDir)
+}
+
+// checkWritable says what to change in the container. The node itself reports all other errors of the directory.
+func checkWritable(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil || !errors.Is(access(dir, unix.W_OK), fs.ErrPermission) {
 		return nil
 	}
-	return become(uid)
+	return fmt.Errorf("user %d may not write to %s, which belongs to user %d: "+
+		"run the container as that user, or change the owner of the volume", os.Geteuid(), dir, ownerOf(info))
+}
+
+func access(path string, mode uint32) error {
+	return unix.Faccessat(unix.AT_FDCWD, path, mode, unix.AT_EACCESS)
+}
+
+// checkAccess returns an error if the present user may not use a path that the node needs. It leaves out the data
+// directory, where the user gets all files.
+func checkAccess(c *config.Settings) error {
+	needs := map[string]uint32{}
+	for _, file := range []string{c.ACLFile, c.TLSCertFile, c.TLSKeyFile, c.TLSCAFile, c.TLSCADir} {
+		needs[file] = unix.R_OK
+	}
+	for _, port := range c.ClientPorts() {
+		if port.Network == "unix" {
+			needs[filepath.Dir(port.Addr)] = unix.W_OK
+		}
+	}
+	for path, mode := range needs {
+		if err := access(path, mode); errors.Is(err, fs.ErrPermission) && !isWithin(path, c.DataDir) {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	}
+	return nil
+}
+
+func isWithin(path, dir string) bool {
+	path, _ = filepath.Abs(path) // without a working directory, Rel fails
+	dir, _ = filepath.Abs(dir)
+	rest, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rest)
 }
 
 // BecomeOwner lets root continue as the owner of a directory. Without capabilities, root cannot read its files.
@@ -38,8 +83,9 @@ func BecomeOwner(dir string) error {
 }
 
 // takeOver returns the user of a data directory, and gives it all files there. Only a directory of root gets
-// another owner, defaultUID.
-func takeOver(dir string, defaultUID int) (uid int, err error) {
+// another owner, the user of run-as.
+func takeOver(c *config.Settings) (uid int, err error) {
+	dir := c.DataDir
 	parent := filepath.Dir(filepath.Clean(dir)) // it stays with root, and the user must get through it
 	if err := cmp.Or(os.MkdirAll(parent, 0o755), os.MkdirAll(dir, 0o700)); err != nil {
 		return 0, err
@@ -51,9 +97,9 @@ func takeOver(dir string, defaultUID int) (uid int, err error) {
 	if top, err := os.Stat("/"); err != nil || os.SameFile(top, info) {
 		return 0, errors.New("the data directory is the root directory")
 	}
-	uid = cmp.Or(ownerOf(info), defaultUID)
-	if err := mayBecome(uid); err != nil {
-		return 0, fmt.Errorf("it may not become user %d: %w", uid, err)
+	uid = cmp.Or(ownerOf(info), c.RunAs)
+	if err := tryAs(uid, func() error { return checkAccess(c) }); err != nil {
+		return 0, fmt.Errorf("it cannot work as user %d: %w", uid, err)
 	}
 	root, err := os.OpenRoot(dir) // no link leads out of it
 	if err != nil {
@@ -79,25 +125,44 @@ func takeOver(dir string, defaultUID int) (uid int, err error) {
 
 func ownerOf(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }
 
-// mayBecome tries the change, and takes it back. Root may lose access to the files that it gives away, so
-// it must know this before.
-func mayBecome(uid int) error {
+// tryAs changes the user, calls try, and takes the change back. Root may lose access to the files that it gives
+// away, so it must know the result before.
+func tryAs(uid int, try func() error) error {
 	gid := os.Getegid()
+	groups, err := os.Getgroups()
+	if err != nil {
+		return err
+	}
 	if err := syscall.Setegid(uid); err != nil {
 		return err
 	}
-	err := syscall.Seteuid(uid)
-	return errors.Join(err, syscall.Seteuid(0), syscall.Setegid(gid))
+	err = cmp.Or(leaveGroupOfRoot(), syscall.Seteuid(uid))
+	if err == nil {
+		err = try()
+	}
+	return errors.Join(err, syscall.Seteuid(0), syscall.Setegid(gid), setGroups(groups))
+}
+
+func leaveGroupOfRoot() error {
+	groups, err := os.Getgroups()
+	if err != nil {
+		return err
+	}
+	return setGroups(slices.DeleteFunc(groups, func(gid int) bool { return gid == 0 }))
+}
+
+// setGroups makes no system call if nothing changes, because a user namespace may forbid it.
+func setGroups(groups []int) error {
+	if now, err := os.Getgroups(); err != nil || slices.Equal(now, groups) {
+		return err
+	}
+	return syscall.Setgroups(groups)
 }
 
 // become changes the user and the group of all threads for good. The process keeps the groups that the container
 // has added for its volumes, but not that of root.
 func become(uid int) error {
-	groups, err := os.Getgroups()
-	if err == nil && slices.Contains(groups, 0) {
-		err = syscall.Setgroups(slices.DeleteFunc(groups, func(gid int) bool { return gid == 0 }))
-	}
-	if err := cmp.Or(err, syscall.Setgid(uid), syscall.Setuid(uid)); err != nil {
+	if err := cmp.Or(leaveGroupOfRoot(), syscall.Setgid(uid), syscall.Setuid(uid)); err != nil {
 		return fmt.Errorf("becoming user %d: %w", uid, err)
 	}
 	return nil
