@@ -139,7 +139,8 @@ func (r *aofReader) argument() (string, error) {
 }
 
 func (r *aofReader) damage(format string, args ...any) error {
-	return fmt.Errorf("the file is damaged after byte %d: %s. redis-check-aof can repair a copy of it",
+	return fmt.Errorf("the file is damaged after byte %d: %s. "+
+		"redis-check-aof can repair a copy of it: it comes with Redis, for example in the image redis",
 		r.complete, fmt.Sprintf(format, args...))
 }
 
