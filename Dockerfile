@@ -1,5 +1,5 @@
 # syntax=docker/dockerfile:1
-# One static binary, and BusyBox for commands and health checks that need a shell.
+# One static binary, and BusyBox and Bash for commands and health checks that need a shell.
 # Build with .git in the context: the version information comes from it.
 FROM --platform=$BUILDPLATFORM golang:1.26-bookworm AS build
 ARG TARGETOS
@@ -17,7 +17,7 @@ RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH \
 # deploy/image reads this stage, and builds the image of a release from it without Docker.
 FROM scratch
 COPY --from=build /image/system /
-# A new volume works for Redis's user 999, and for user 65532 of the chart and of docker-compose.yml.
+# A new volume belongs to Redis's user 999. Its mode lets every other user write too.
 COPY --from=build --chown=999:65532 /image/volume /
 VOLUME /data
 WORKDIR /data

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Creates all files of a release and their checksums: an archive for each target, a Debian package for each
-# target with Linux, one image for all of those with the source of its BusyBox, and the Helm chart. "make dist"
-# runs it. The same commit, the same tools and the same BusyBox always give identical files. It requires GNU tar,
+# target with Linux, one image for all of those with the source of its tools, and the Helm chart. "make dist"
+# runs it. The same commit, tools, BusyBox and Bash always give identical files. It requires GNU tar,
 # dpkg-deb, and what image/busybox.sh needs.
 #
 #   deploy/dist.sh DIRECTORY VERSION REVISION linux/amd64 darwin/arm64 …

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Downloads Debian's static BusyBox for one processor, and unpacks the package into DIRECTORY/package. With
-# "sources", it also downloads all that this program is built from into DIRECTORY/sources. It needs apt-get and
+# Downloads Debian's static BusyBox and Bash for one processor, and unpacks them into DIRECTORY/package. With
+# "sources", it also downloads all that they are built from into DIRECTORY/sources. It needs apt-get and
 # Debian's keys (the package debian-archive-keyring), but no root, and it does not change the system.
 #
 #   deploy/image/busybox.sh DIRECTORY amd64 [sources]
@@ -24,11 +24,14 @@ apt() {
 }
 
 apt update --error-on=any
-apt download busybox-static
-dpkg-deb --extract busybox-static_*.deb package
+apt download busybox-static bash-static
+for file in *.deb; do
+	dpkg-deb --extract "$file" package
+done
 # The C library is a part of a static program. Each line is NAME=VERSION.
-dpkg-deb --show --showformat='${source:Package}=${source:Version}, ${Built-Using}\n' busybox-static_*.deb |
-	tr -d ' ()' | tr , '\n' >package/built-from
+for file in *.deb; do
+	dpkg-deb --show --showformat='${source:Package}=${source:Version}, ${Built-Using}\n' "$file"
+done | tr -d ' ()' | tr , '\n' | sort -u >package/built-from
 if [ -n "${3-}" ]; then
 	mkdir -p sources
 	cd sources

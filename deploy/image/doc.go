@@ -8,8 +8,10 @@
 //
 // FILES is a directory that files.sh has made, as it does in the first stage of the Dockerfile.
 //
-//	busybox.sh     downloads BusyBox, and its source
-//	files.sh       lays out the program with its five names, BusyBox, the users and the licenses
+//	busybox.sh     downloads BusyBox and Bash, and their source
+//	files.sh       lays out the program with its names, BusyBox, Bash, the paths of other images, users and licenses
 //	entrypoint.sh  decides what the arguments of a container mean
-//	NOTICE         says which licenses the image has, and where the source of BusyBox is
+//	run.sh         stands in for the start scripts of other images
+//	nc.sh          adds options to nc, and pgrep.sh is pgrep; health checks need them
+//	NOTICE         says which licenses the image has, and where the source of BusyBox and Bash is
 package main

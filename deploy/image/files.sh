@@ -7,30 +7,50 @@ set -euo pipefail
 umask 022
 here=$(dirname "$(realpath "$0")") program=$(realpath "$2") busybox=$(realpath "$3")
 mkdir -p "$1/system" "$1/volume"
-mkdir -m 775 "$1/volume/data"
+# A new volume gets this mode, so that it works for every user, and for root without capabilities.
+mkdir -m 1777 "$1/volume/data"
 cd "$1/system"
-mkdir -p bin etc/redis etc/valkey root usr/local/bin usr/local/etc/redis usr/share/doc var
+mkdir -p bin etc/{redis,valkey,keydb} root usr/local/bin usr/local/etc/redis usr/share/doc var/lib
 mkdir -m 1777 tmp run
 ln -s ../run var/run
 ln -s ../bin usr/bin
 
 install -m 755 "$program" redoubt
-for name in redoubt redis-server redis-cli valkey-server valkey-cli; do
+for name in redoubt {redis,valkey,keydb}-{server,cli} dragonfly; do
 	ln -s /redoubt "usr/local/bin/$name"
 done
-# Commands that were written for Redis's image call the script by this name.
+
+# Commands that were written for other images name these scripts, programs, files and directories.
 install -m 755 "$here/entrypoint.sh" usr/local/bin/docker-entrypoint.sh
+install -m 755 "$here/run.sh" run.sh
+ln -s /usr/local/bin/docker-entrypoint.sh entrypoint.sh
+ln -s /usr/local/bin/docker-entrypoint.sh usr/local/bin/entrypoint.sh
+ln -s /run.sh usr/local/bin/redis-stack-server
+printf '#!/bin/sh\nexec /redoubt health\n' >usr/local/bin/healthcheck.sh
+chmod 755 usr/local/bin/healthcheck.sh
+: >etc/keydb/keydb.conf
+ln -s keydb.conf etc/keydb/redis.conf
+mkdir -m 1777 var/lib/redis-stack
+for server in redis valkey keydb; do
+	mkdir -p "bitnami/$server" opt/bitnami/{"$server","scripts/$server"}
+	mkdir -m 1777 "bitnami/$server/data"
+	ln -s /usr/local/bin "opt/bitnami/$server/bin"
+	ln -s /entrypoint.sh /run.sh "opt/bitnami/scripts/$server"
+done
 
 install -m 755 "$busybox/bin/busybox" bin/busybox
-for name in sh ash '[' '[[' awk base64 basename cat chgrp chmod chown cp cut date dd df dirname du echo egrep env expr \
-	false fgrep find grep gunzip gzip head hostname id kill less ln ls md5sum mkdir mktemp mv nc netstat nslookup \
-	pidof ping printf ps pwd readlink realpath rm rmdir sed seq sha1sum sha256sum sleep sort stat su sync sysctl tail \
-	tar tee test timeout top touch tr true uname uniq vi wc wget which whoami xargs; do
+for name in ash '[' '[[' awk base64 basename cat chgrp chmod chown cmp cp cut date dd df diff dirname du echo egrep env \
+	expr false fgrep find free grep gunzip gzip head hostname id ip kill killall less ln ls md5sum mkdir mkfifo mktemp \
+	mount mv netstat nproc nslookup od pidof ping printf ps pwd readlink realpath rm rmdir sed seq setpriv setsid \
+	sha1sum sha256sum sha512sum sleep sort stat su sync sysctl tail tar tee telnet test timeout top touch tr true \
+	uname uniq usleep vi wc wget which whoami xargs yes; do
 	ln -s busybox "bin/$name"
 done
-# Most commands that name bash need only what this shell has.
-printf '#!/bin/sh\nexec /bin/sh "$@"\n' >bin/bash
-chmod 755 bin/bash
+install -m 755 "$here/nc.sh" bin/nc
+install -m 755 "$here/pgrep.sh" bin/pgrep
+# Health checks use /dev/tcp, and start scripts use arrays. The sh of BusyBox would also prefer its own nc.
+install -m 755 "$busybox/bin/bash-static" bin/bash
+ln -s bash bin/sh
 
 cat >etc/passwd <<END
 root:x:0:0::/root:/bin/sh
@@ -42,6 +62,7 @@ cut -d: -f1-3 etc/passwd | sed 's/$/:/' >etc/group
 
 cd usr/share/doc
 install -m 644 "$here/../../LICENSE" LICENSE
-install -m 644 /usr/share/common-licenses/{GPL-2,LGPL-2.1} .
+install -m 644 /usr/share/common-licenses/{GPL-2,GPL-3,LGPL-2.1} .
 install -m 644 "$busybox/usr/share/doc/busybox-static/copyright" busybox-copyright
+install -m 644 "$busybox/usr/share/doc/bash-static/copyright" bash-copyright
 cat "$here/NOTICE" "$busybox/built-from" >NOTICE

@@ -35,9 +35,11 @@ func newEngine(t *testing.T) *engine {
 	}
 	dir := t.TempDir()
 	busybox, files, oci := filepath.Join(dir, "busybox"), filepath.Join(dir, "files"), filepath.Join(dir, "image")
-	// The installed package stands for the one that busybox.sh downloads.
-	if _, err := os.Stat("/usr/share/doc/busybox-static/copyright"); err != nil {
-		t.Skip("Debian's package busybox-static is not installed")
+	// The installed packages stand for those that busybox.sh downloads.
+	for _, name := range []string{"busybox-static", "bash-static"} {
+		if _, err := os.Stat("/usr/share/doc/" + name + "/copyright"); err != nil {
+			t.Skipf("Debian's package %s is not installed", name)
+		}
 	}
 	output(t, "sh", "-c", `mkdir "$0" && ln -s /bin /usr "$0" && echo busybox=1 >"$0/built-from"`, busybox)
 	program := os.Getenv("TEST_PROGRAM")
@@ -82,6 +84,8 @@ type options struct {
 	readOnly                 bool              // the files of the image
 	mounts                   map[string]string // the contents of read-only files, by path
 	volume                   string            // the directory for /data; "": a new volume of Docker
+	volumes                  map[string]string // other directories, by their path in the container
+	workDir                  string            // "": that of the image
 }
 
 var dockerCapabilities = strings.Fields(`CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID CAP_SETUID
@@ -100,6 +104,9 @@ func (e *engine) bundle(t *testing.T, dir string, o options) {
 		mounts = append(mounts, object{"source": source, "destination": destination, "options": []string{"rbind", mode}})
 	}
 	bind(cmp.Or(o.volume, filepath.Join(dir, "rootfs", "data")), "/data", "rw")
+	for path, volume := range o.volumes {
+		bind(volume, path, "rw")
+	}
 	for _, library := range e.libraries {
 		bind(library, library, "ro")
 	}
@@ -131,7 +138,7 @@ func (e *engine) bundle(t *testing.T, dir string, o options) {
 		"linux":      object{"namespaces": namespaces},
 		"process": object{
 			"args": slices.Concat(o.entrypoint, o.command), "env": slices.Concat(e.config.Env, o.env),
-			"cwd": e.config.WorkingDir, "capabilities": capabilities, "noNewPrivileges": true,
+			"cwd": cmp.Or(o.workDir, e.config.WorkingDir), "capabilities": capabilities, "noNewPrivileges": true,
 			"user": object{"uid": o.uid, "gid": o.uid, "additionalGids": []int{o.uid}},
 		},
 	})), 0o600))
@@ -176,6 +183,14 @@ func (c *container) log() string { return string(must(os.ReadFile(filepath.Join(
 func (c *container) exec(args ...string) (string, error) {
 	out, err := c.command(append([]string{"exec", c.id}, args...)...).Output()
 	return strings.TrimSpace(string(out)), err
+}
+
+// wantReply checks that the output of a command contains a text.
+func (c *container) wantReply(command, want string) {
+	c.t.Helper()
+	if got, err := c.exec(strings.Fields(command)...); !strings.Contains(got, want) {
+		c.t.Errorf("%s: %q, %v; want %s", command, got, err, want)
+	}
 }
 
 // awaitHealthy repeats a health check until it succeeds.

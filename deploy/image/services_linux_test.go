@@ -64,7 +64,10 @@ func servicesWithFlags() []service {
 		{name: "another port", options: options{command: words("redis-server --port 6380")},
 			healthCheck: words("redis-cli -p 6380 ping"), client: "-p 6380", open: "6380"},
 		{name: "only this machine", options: options{command: words("redis-server --bind 127.0.0.1")}, open: "none"},
-		{name: "another directory", options: options{command: words("redis-server --dir /data/redis")}},
+		{name: "another directory", options: options{command: shell("mkdir redis && redis-server --dir /data/redis")}},
+		{name: "a health check with nc", healthCheck: shell("nc -z localhost 6379 && ! nc -zv -w 1 127.0.0.1 1")},
+		{name: "a health check with /dev/tcp", healthCheck: words("timeout 5 bash -c </dev/tcp/localhost/6379")},
+		{name: "a health check with pgrep", healthCheck: shell("pgrep redis-server && ! pgrep -x redis")},
 		{name: "a socket", options: options{command: words("redis-server --unixsocket /tmp/s --unixsocketperm 770")},
 			healthCheck: shell("redis-cli -s /tmp/s ping && stat -c %a /tmp/s | grep 770"), client: "-s /tmp/s"},
 	}
@@ -80,8 +83,8 @@ func servicesWithFilesAndShells() []service {
 		{name: "a file alone", options: file("/etc/redis.conf", "requirepass pw\ndir ./\n"), client: "-a pw", replies: refused},
 		{name: "a file in the volume", options: file("/data/redis.conf", "appendonly yes\n", "redis-server"), hostDir: new(0)},
 		{name: "a file wins against the image", client: "-p 7000", open: "none",
-			options:     file("/etc/redis/redis.conf", "bind 127.0.0.1 -::1\nport 7000\ndir /data/own\n", "redis-server"),
-			healthCheck: shell("redis-cli -p 7000 ping && test -d /data/own/wal")},
+			options:     file("/etc/redis/redis.conf", "bind 127.0.0.1 -::1\nport 7000\ndir /tmp\n", "redis-server"),
+			healthCheck: shell("redis-cli -p 7000 ping && test -d /tmp/wal")},
 		{name: "a shell expands the password", client: "-a pw", replies: refused,
 			options:     options{command: shell(`redis-server --requirepass "$PASSWORD"`), env: words("PASSWORD=pw")},
 			healthCheck: shell(`[ "$(redis-cli -a "$PASSWORD" ping)" = PONG ]`)},
@@ -112,6 +115,14 @@ func servicesWithUsers() []service {
 		{name: "root may only change owners", hostDir: new(0), user: new(0),
 			options: options{capabilities: words("CAP_CHOWN")}},
 		{name: "root may nothing", options: options{capabilities: none, readOnly: true}, hostDir: new(0), user: new(0)},
+		{name: "root may nothing, with a new volume", options: options{capabilities: none}, user: new(0)},
+		{name: "any user with a new volume", options: options{uid: 1000}, user: new(1000)},
+		{name: "only root may read the users", client: "-a pw", replies: refused, user: new(0), options: options{
+			command: shell("umask 027; echo 'user default on >pw ~* +@all' >/users; redis-server --aclfile /users")}},
+		{name: "only root may create the socket", client: "-s /run/redis/s", user: new(0), options: options{
+			command: shell("mkdir -m 775 /run/redis; redis-server --unixsocket /run/redis/s")}},
+		{name: "the users are in the volume", client: "-a pw", replies: refused, options: options{
+			command: shell("umask 077; echo 'user default on >pw ~* +@all' >users; redis-server --aclfile users")}},
 		{name: "root wants to stay", options: options{env: words("SKIP_DROP_PRIVS=1")}, user: new(0)},
 		{name: "serve", options: options{command: words("serve --id a"), env: words("REDOUBT_REQUIREPASS=pw")},
 			client: "-a pw", replies: refused},
@@ -129,6 +140,7 @@ func TestImage(t *testing.T) {
 	for _, s := range slices.Concat(servicesWithFlags(), servicesWithFilesAndShells(), servicesWithUsers()) {
 		t.Run(s.name, func(t *testing.T) { e.testService(t, s) })
 	}
+	t.Run("other images", e.testOtherImages)
 	t.Run("other programs", e.testPrograms)
 	t.Run("links in the volume", e.testLinks)
 	t.Run("old volumes", e.testOldVolumes)
@@ -144,14 +156,10 @@ func (e *engine) testService(t *testing.T, s service) {
 	if s.healthCheck != nil {
 		c.awaitHealthy(s.healthCheck)
 	}
-	ask := func(command, want string) {
-		if got, err := c.exec(words("redis-cli " + s.client + " " + command)...); !strings.Contains(got, want) {
-			t.Errorf("%s: %q, %v; want %s", command, got, err, want)
-		}
-	}
-	ask("incrby n 42", "42")
+	client := "redis-cli " + s.client + " "
+	c.wantReply(client+"incrby n 42", "42")
 	for command, want := range s.replies {
-		ask(command, want)
+		c.wantReply(client+command, want)
 	}
 	if got, want := c.openPorts(), cmp.Or(s.open, "6379"); got != want {
 		t.Errorf("the open ports are %s, want %s", got, want)
