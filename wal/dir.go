@@ -145,6 +145,14 @@ func isTemp(name string) bool {
 	return name == pendingName || ok && (slices.Contains(own, base) || isSnapshot)
 }
 
+// holdsState reports whether a name is that of a segment or a snapshot, which may be unfinished.
+func holdsState(name string) bool {
+	base := strings.TrimSuffix(strings.TrimSuffix(name, tempSuffix), receivedSuffix)
+	_, _, _, isSnapshot := parseSnapshotID(strings.TrimSuffix(base, snapshotSuffix))
+	isSegment := len(base) == segmentNameBytes && strings.Trim(base, "0123456789") == ""
+	return isSnapshot || isSegment || strings.HasSuffix(name, snapshotSuffix)
+}
+
 // removeTemps removes the temporary files of interrupted writes.
 func removeTemps(f FS, dir string) error {
 	names, err := f.ReadDir(dir)

@@ -4,9 +4,8 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"io/fs"
+	"slices"
 
 	"redoubt/raft"
 )
@@ -119,10 +118,10 @@ func (d Dir) LoadIdentity() (Identity, bool, error) {
 // identity. It accepts the snapshot of an unfinished CreateWithState, and reports it.
 func (d Dir) checkNew() (isUnfinished bool, err error) {
 	for _, name := range []string{segmentsName, highWaterName, snapshotsName} {
-		if _, _, err := d.FS.Stat(d.path(name)); errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
+		if isOwn, err := d.isOwn(name); err != nil {
 			return false, wrap(err)
+		} else if !isOwn {
+			continue
 		}
 		if _, _, err := d.FS.Stat(d.path(pendingName)); err != nil || name != snapshotsName {
 			return false, corrupt(d.path(identityName), 0,
@@ -131,6 +130,17 @@ func (d Dir) checkNew() (isUnfinished bool, err error) {
 		isUnfinished = true
 	}
 	return isUnfinished, nil
+}
+
+// isOwn reports whether a file or directory exists and comes from a node. The data directory may be the working
+// directory of a user, with other directories of these names. An empty directory of the log has lost its files.
+func (d Dir) isOwn(name string) (bool, error) {
+	_, isDir, err := d.FS.Stat(d.path(name))
+	if err != nil || !isDir {
+		return err == nil, ignoreMissing(err)
+	}
+	files, err := d.FS.ReadDir(d.path(name))
+	return slices.ContainsFunc(files, holdsState) || len(files) == 0 && name == segmentsName, err
 }
 
 // identity is LoadIdentity for a directory that must have one.
@@ -182,13 +192,7 @@ func (d Dir) makeNew() error {
 	if isUnfinished, err := d.checkNew(); !isUnfinished {
 		return err
 	}
-	if err := emptyDir(d.FS, d.path(snapshotsName)); err != nil {
-		return wrap(err)
-	}
-	if err := d.FS.Remove(d.path(snapshotsName)); err != nil {
-		return wrap(err)
-	}
-	return wrap(d.FS.SyncDir(d.Path))
+	return wrap(removeState(d.FS, d.path(snapshotsName)))
 }
 
 // check returns an error if id is not the identity that the caller expects.

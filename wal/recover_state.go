@@ -52,7 +52,7 @@ func (d Dir) finishRecovery(id Identity) error {
 		return err
 	}
 	for _, name := range []string{segmentsName, snapshotsName} {
-		if err := emptyDir(d.FS, d.path(name)); err != nil {
+		if err := removeState(d.FS, d.path(name)); err != nil {
 			return err
 		}
 	}
@@ -69,13 +69,16 @@ func (d Dir) finishRecovery(id Identity) error {
 	return errors.Join(d.FS.SyncDir(staged), d.FS.Remove(staged), d.FS.Remove(filepath.Dir(staged)))
 }
 
-// emptyDir durably removes the files of a directory.
-func emptyDir(f FS, dir string) error {
+// removeState durably removes the segments and snapshots of a directory.
+func removeState(f FS, dir string) error {
 	names, err := f.ReadDir(dir)
 	if err != nil {
 		return err
 	}
 	for _, name := range names {
+		if !holdsState(name) {
+			continue
+		}
 		if err := f.Remove(filepath.Join(dir, name)); err != nil {
 			return err
 		}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 )
 
 const (
@@ -63,12 +65,16 @@ func (l *Log) keepTorn(s *scan) (string, error) {
 	if err != nil {
 		return "", ignoreFull(err)
 	}
-	names, err := f.ReadDir(dir) // in the order of their frames
-	if err != nil {
-		return "", err
-	}
+	return path, l.dir.removeOldTorn()
+}
+
+func (d Dir) removeOldTorn() error {
+	names, err := d.FS.ReadDir(d.path(tornName)) // in the order of their frames
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !strings.HasSuffix(strings.TrimSuffix(name, tempSuffix), ".torn")
+	})
 	for i := 0; i+maxTornFiles < len(names); i++ {
-		err = errors.Join(err, f.Remove(filepath.Join(dir, names[i])))
+		err = errors.Join(err, d.FS.Remove(d.path(tornName, names[i])))
 	}
-	return path, err
+	return err
 }

@@ -1,8 +1,10 @@
 package wal
 
 import (
+	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -68,4 +70,39 @@ func TestCreatedStateIsNeverReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantCorrupt(t, createWithState(dir, 5))
+}
+
+// The data directory may be the home directory of a user.
+func TestFilesOfAUserAreLeftAlone(t *testing.T) {
+	dir := dataDir(fastDir(t))
+	others := []string{"snap/firefox/profile", "snap/notes", "snap/mail.recv", "wal/notes", "values/notes.tmp", "torn/notes"}
+	for i := range maxTornFiles {
+		others = append(others, fmt.Sprint("torn/notes", i))
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range others {
+		must(os.MkdirAll(filepath.Dir(dir.path(name)), dirPerm))
+		must(os.WriteFile(dir.path(name), nil, filePerm))
+	}
+	must(createWithState(dir, 5))
+	must(os.Rename(dir.path(identityName), dir.path(pendingName))) // as after a crash
+	must(createWithState(dir, 9))
+	if names, err := dir.listSnapshots(); len(names) != 1 {
+		t.Fatalf("the snapshots are %q: %v", names, err)
+	}
+	must(dir.removeOvertaken(9))
+	values, err := dir.OpenValues(ValueOptions{})
+	must(err)
+	defer values.Close()
+	must(values.RemoveUnused())
+	must(dir.removeOldTorn())
+	for _, name := range others {
+		_, err := os.Stat(dir.path(name))
+		must(err)
+	}
 }

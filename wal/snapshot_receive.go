@@ -239,8 +239,8 @@ func (r *SnapshotReceiver) Abort() {
 // index newest.
 func (d Dir) removeOvertaken(newest uint64) error {
 	return d.removeReceived(func(id string) bool {
-		index, _, _, ok := parseSnapshotID(id)
-		return !ok || index <= newest
+		index, _, _, _ := parseSnapshotID(id)
+		return index <= newest
 	})
 }
 
@@ -253,7 +253,7 @@ func (d Dir) removeReceived(stale func(id string) bool) error {
 	}
 	for _, name := range names {
 		id, received := strings.CutSuffix(name, receivedSuffix)
-		if !received || !stale(id) {
+		if !received || !holdsState(name) || !stale(id) {
 			continue
 		}
 		held, err := d.lock(d.path(snapshotsName, name))

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -33,6 +34,9 @@ type valueFile struct {
 
 func appendedName(first uint64) string       { return fmt.Sprintf("%016x", first) }
 func compactedName(first, end uint64) string { return fmt.Sprintf("%016x-%016x", first, end) }
+
+// unfinishedName matches a compacted file that is being written. A user may have other temporary files here.
+var unfinishedName = regexp.MustCompile(`^[0-9a-f]{16}-[0-9a-f]{16}\.tmp$`)
 
 // position returns where a value is in the file.
 func (f *valueFile) position(e Extent) (at int64, ok bool) {
@@ -88,7 +92,7 @@ func (v *ValueFiles) listFiles() (files []*valueFile, err error) {
 	}
 	var all []*valueFile
 	for _, name := range names {
-		if strings.HasSuffix(name, tempSuffix) {
+		if unfinishedName.MatchString(name) {
 			v.leftovers = append(v.leftovers, name)
 			continue
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"os"
 	"sync"
 	"time"
 
@@ -144,7 +143,7 @@ func (f *Feed) Open(index, lastIndex uint64) error {
 		// Without fsync the log may have lost its end. Other entries will take these indexes.
 		f.config.Log.Warn("the feed of changes begins anew: it has more than the log",
 			"event", "changes", "index", opened.to, "log", lastIndex)
-		if err = errors.Join(opened.log.Close(), os.RemoveAll(f.config.Dir)); err == nil {
+		if err = errors.Join(opened.log.Close(), removeSegments(f.config.Dir)); err == nil {
 			opened, err = openFiles(f.config.Dir, f.segmentBytes)
 		}
 	}

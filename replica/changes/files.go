@@ -147,6 +147,17 @@ func (f *files) recover() error {
 	return nil
 }
 
+// removeSegments leaves other files alone, because the data directory may be the working directory of a user.
+func removeSegments(dir string) error {
+	entries, err := os.ReadDir(dir)
+	for _, entry := range entries {
+		if number, _ := strconv.ParseUint(entry.Name(), 10, 64); segmentName(number) == entry.Name() {
+			err = errors.Join(err, os.Remove(filepath.Join(dir, entry.Name())))
+		}
+	}
+	return err
+}
+
 // repairTail cuts the file after its last valid frame.
 func (f *files) repairTail(s *segment) error {
 	text, err := os.ReadFile(f.path(s.number))
