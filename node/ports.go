@@ -88,6 +88,12 @@ func (n *Node) listen() error {
 		}
 		p.keep(l)
 	}
+	if len(n.clients) == 0 {
+		for _, l := range opened {
+			l.Close()
+		}
+		return errors.New("--bind: this machine has none of the addresses")
+	}
 	return nil
 }
 

@@ -41,3 +41,19 @@ func TestPortInUseNamesItsSetting(t *testing.T) {
 		}
 	}
 }
+
+func TestOneOfTheOptionalAddressesIsEnough(t *testing.T) {
+	for bind, starts := range map[string]bool{"-192.0.2.1 -127.0.0.1": true, "-192.0.2.1": false} {
+		c, err := config.LoadAsRedis([]string{"--addr", ":0", "--bind " + bind}, nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := newNode(c, Program{})
+		if err := n.listen(); (err == nil) != starts {
+			t.Errorf("bind %s: %v", bind, err)
+		}
+		for _, l := range n.clients {
+			l.Close()
+		}
+	}
+}

@@ -34,7 +34,7 @@ func (s *Settings) check() error {
 			formatBytes(int64(s.MaxBulkBytes)), formatBytes(int64(s.MaxQueryBytes)))
 	}
 	if !s.hasTCP() && !s.HasNoPeers {
-		refuse("--port 0: the other nodes and the tools of a cluster need a port for clients")
+		refuse("--port 0 or an empty --bind: the other nodes and the tools of a cluster need a port for clients")
 	}
 	if s.pipe != "" && s.Process().Daemonize {
 		refuse(`daemonize yes reads the settings again, so %s must be a regular file: for a pipe, write "-"`, s.pipe)

@@ -45,6 +45,13 @@ func TestCommandLineOfRedis(t *testing.T) {
 		{"--MAXCLIENTS=9", "maxclients", "9"},
 		{"--primaryuser u", "masteruser", "u"},
 		{"--dir /usr --unixsocket s", "unixsocket", "/usr/s"},
+		{"--dir /usr --dir lib --dir ../bin", "dir", "/usr/bin"},
+		{"--lazyexpire-nested-arbitrary-keys no", "lazyexpire-nested-arbitrary-keys", "no"},
+		{`'--requirepass "\a\b"'`, "requirepass", "\a\b"},
+		{`'--requirepass a"b c"'`, "requirepass", "ab c"},
+		{`'--requirepass a"b'`, "requirepass", `a"b`},
+		{`--requirepass "a b" '--user default on >"a b"'`, "requirepass", "a b"},
+		{`--requirepass c '--user default on >"a b" >c <"a b"'`, "requirepass", "c"},
 		{"--appendonly no", "appendonly", "yes"},
 		{`--save '""' --replicaof no one --replica-priority 0`, "save", ""},
 		{"--proto-max-bulk-len 1gb", "proto-max-bulk-len", "536870912"},
@@ -78,6 +85,7 @@ func TestRefusedCommandLinesOfRedis(t *testing.T) {
 		"--replicaof host 6379":                  "redoubt import",
 		"--loadmodule /json.so":                  "has no modules",
 		`--rename-command flushall ""`:           "-flushall",
+		`--bind ""`:                              "only with unixsocket",
 		"--sentinel":                             "sentinel-names",
 		"--user a on >hunter2 +nonsense":         "Unknown command",
 		"--user a --aclfile f":                   "exclude each other",
@@ -111,20 +119,26 @@ func TestPortsAreThoseOfRedis(t *testing.T) {
 	check(t, err)
 	certificates := " --tls-cert-file " + files.Cert + " --tls-key-file " + files.Key + " --tls-ca-cert-file " + files.CA
 	for line, want := range map[string]string{
-		"":                                       "tcp :6379",
-		"--port 60000":                           "tcp :60000",
-		"--bind 0.0.0.0":                         "tcp4 0.0.0.0:6379",
-		"--bind -::1 127.0.0.1 10.0.0.1":         "tcp4 127.0.0.1:6379, tcp6 [::1]:6379 optional, tcp4 10.0.0.1:6379",
-		"--bind * -::* --port 1":                 "tcp4 0.0.0.0:1, tcp6 [::]:1 optional",
-		"--bind * ::1 --addr 127.0.0.1:1":        "tcp 127.0.0.1:1",
-		"--unixsocket /s":                        "tcp :6379, unix /s",
-		"--port 0 --unixsocket /s":               "unix /s",
-		"--port 0 --tls-port 2" + certificates:   "tcp :2 TLS",
-		"--bind ::1 --tls-port 2" + certificates: "tcp6 [::1]:6379, tcp6 [::1]:2 TLS",
-		"--port 1" + certificates:                "tcp :1",
-		"--http-addr 127.0.0.1:3":                "tcp :6379, HTTP 127.0.0.1:3",
-		"REDOUBT_DEFAULTS=container --bind ::1":  "tcp6 [::1]:6379",
-		"--id a --cluster a=127.0.0.1:1":         "tcp 127.0.0.1:1, peers 127.0.0.1:10001, HTTP 127.0.0.1:1001",
+		"":                                "tcp :6379",
+		"--port 60000":                    "tcp :60000",
+		"--bind 0.0.0.0":                  "tcp4 0.0.0.0:6379",
+		"--bind -::1 127.0.0.1 10.0.0.1":  "tcp4 127.0.0.1:6379, tcp6 [::1]:6379 optional, tcp4 10.0.0.1:6379",
+		"--bind * -::* --port 1":          "tcp4 0.0.0.0:1, tcp6 [::]:1 optional",
+		"--bind * ::1 --addr 127.0.0.1:1": "tcp 127.0.0.1:1",
+		"--bind -10.1.1.1 -127.0.0.1":     "tcp4 10.1.1.1:6379 optional, tcp4 127.0.0.1:6379 optional",
+		`--bind "" --unixsocket /s`:       "unix /s",
+		`--bind "" --unixsocket /s --tls-port 2` + certificates: "unix /s",
+		"--peer-addr 127.0.0.1:2":                               "tcp :6379, peers 127.0.0.1:2, HTTP 127.0.0.1:7379",
+		"--announce 127.0.0.1:6379":                             "tcp :6379, peers 127.0.0.1:16379, HTTP 127.0.0.1:7379",
+		"--announce a:6379 --cluster-secret s":                  "tcp :6379, peers :16379, HTTP 127.0.0.1:7379",
+		"--unixsocket /s":                                       "tcp :6379, unix /s",
+		"--port 0 --unixsocket /s":                              "unix /s",
+		"--port 0 --tls-port 2" + certificates:                  "tcp :2 TLS",
+		"--bind ::1 --tls-port 2" + certificates:                "tcp6 [::1]:6379, tcp6 [::1]:2 TLS",
+		"--port 1" + certificates:                               "tcp :1",
+		"--http-addr 127.0.0.1:3":                               "tcp :6379, HTTP 127.0.0.1:3",
+		"REDOUBT_DEFAULTS=container --bind ::1":                 "tcp6 [::1]:6379",
+		"--id a --cluster a=127.0.0.1:1":                        "tcp 127.0.0.1:1, peers 127.0.0.1:10001, HTTP 127.0.0.1:1001",
 	} {
 		s, err := asRedis(line, "")
 		if err != nil {
@@ -168,14 +182,29 @@ func TestUsersOfNewerServers(t *testing.T) {
 }
 
 func TestIncludeMatchesAsTheShellDoes(t *testing.T) {
-	dir := t.TempDir()
-	for _, name := range []string{".old", "a", "x"} {
-		check(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
-	}
-	for pattern, want := range map[string]string{"*": "a x", ".*": ".old", "[!x]": "a", "[^a]": "x", "b*": ""} {
-		got := strings.ReplaceAll(strings.Join(glob(filepath.Join(dir, pattern)), " "), dir+"/", "")
-		if got != want {
-			t.Errorf("%s matches %q, want %q", pattern, got, want)
+	dir := filepath.Join(t.TempDir(), "[dir]")
+	files{".old": "", "a": "", "x": "", "-": "", "]": "", "[b": "", "sub/f": "", ".sub/f": ""}.writeTo(t, dir)
+	for pattern, want := range map[string]string{
+		"?": "- ] a x", ".o*": ".old", "[!x]": "- ] a", "[^a]": "- ] x", "b*": "", "*/f": "sub/f", "none/*": "",
+		"[a-c_-]": "- a", "[-x]": "- x", "[]a]": "] a", "[!]-]": "a x", "[*": "[b", `\[?`: "[b", "sub/../[a]": "a",
+	} {
+		paths, err := glob(dir, pattern)
+		if got := strings.ReplaceAll(strings.Join(paths, " "), dir+"/", ""); got != want || err != nil {
+			t.Errorf("%s matches %q, %v; want %q", pattern, got, err, want)
 		}
+	}
+}
+
+// The files may have the password.
+func TestIncludeDoesNotMissFilesInSilence(t *testing.T) {
+	dir := t.TempDir()
+	s, err := asRedis("--include "+dir+"/*.conf", "")
+	check(t, err)
+	if all := strings.Join(s.Warnings(), "\n"); !strings.Contains(all, "no file matches") {
+		t.Errorf("the warnings are:\n%s", all)
+	}
+	check(t, os.Symlink("circle", filepath.Join(dir, "circle")))
+	if _, err := asRedis("--include "+dir+"/circle/*.conf", ""); err == nil {
+		t.Error("a directory that cannot be read is no error")
 	}
 }

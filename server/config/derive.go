@@ -188,9 +188,10 @@ func (s *Settings) deriveListeners(own *raft.Member) error {
 }
 
 // alone replaces the "any" address by loopback, unless --announce is set. Without --announce, no
-// other machine knows an address of this node.
+// other machine knows an address of this node. Neither does it if redis-server announces loopback.
 func (s *Settings) alone(addr string) string {
-	if s.Given("announce") {
+	_, announced, _ := ParseAnnounced(s.Announce) // deriveAnnounce reports an error
+	if s.Given("announce") && (s.Origin("addr") != originDerived || !IsLoopback(announced)) {
 		return addr
 	}
 	return Reachable(addr)

@@ -83,13 +83,12 @@ func (s *Settings) include(a assignment) error {
 	if s.includeDepth >= maxIncludeDepth {
 		return fmt.Errorf("%s: the files include each other", a.label)
 	}
-	pattern := s.inDir(a.value)
-	if strings.Contains(a.value, "[:") {
-		return fmt.Errorf("%s: a pattern cannot have a class such as [:alpha:]: write a range", a.label)
+	paths, err := s.filesToInclude(a.value)
+	if err != nil {
+		return fmt.Errorf("%s: %w", a.label, err)
 	}
-	paths := glob(pattern)
-	if len(paths) == 0 && !strings.ContainsAny(a.value, "*?[") {
-		paths = []string{pattern}
+	if len(paths) == 0 {
+		s.notes = append(s.notes, fmt.Sprintf("%s: no file matches %s", a.label, a.value))
 	}
 	s.includeDepth++
 	defer func() { s.includeDepth-- }()
@@ -105,18 +104,20 @@ func (s *Settings) include(a assignment) error {
 	return nil
 }
 
-// glob follows glob(3), as Redis does: ! negates a set, and no wildcard matches the dot of a hidden file.
-func glob(pattern string) []string {
-	paths, _ := filepath.Glob(strings.ReplaceAll(pattern, "[!", "[^")) // a wrong pattern matches nothing
-	isHidden := func(path string) bool { return strings.HasPrefix(filepath.Base(path), ".") }
-	if isHidden(pattern) {
-		return paths
+func (s *Settings) filesToInclude(pattern string) ([]string, error) {
+	switch {
+	case !strings.ContainsAny(pattern, "*?["):
+		return []string{s.inDir(pattern)}, nil
+	case strings.Contains(pattern, "[:"):
+		return nil, errors.New("a pattern cannot have a class such as [:alpha:]: write a range")
+	case filepath.IsAbs(pattern):
+		return glob("/", pattern)
 	}
-	return slices.DeleteFunc(paths, isHidden)
+	return glob(s.inDir("."), pattern)
 }
 
-// splitWords splits a line at white space. "…" supports \n, \r, \t, \\, \" and \xHH. '…' supports
-// only \'.
+// splitWords splits a line at white space. "…" supports \a, \b, \n, \r, \t, \\, \" and \xHH. '…' supports
+// only \'. As in Redis, the quotes may begin within a word: >"a b". If they do not end it, they are ordinary characters.
 func splitWords(line string) ([]string, error) {
 	var words []string
 	for {
@@ -124,21 +125,17 @@ func splitWords(line string) ([]string, error) {
 		if line == "" {
 			return words, nil
 		}
-		if line[0] != '"' && line[0] != '\'' {
-			end := strings.IndexAny(line, " \t\r")
-			if end < 0 {
-				end = len(line)
+		end := strings.IndexAny(line+" ", " \t\r")
+		word, rest := line[:end], line[end:]
+		if at := strings.IndexAny(word, `"'`); at >= 0 {
+			text, after, err := quoted(line[at:])
+			if err == nil {
+				word, rest = word[:at]+text, after
+			} else if at == 0 {
+				return nil, err
 			}
-			words = append(words, line[:end])
-			line = line[end:]
-			continue
 		}
-		word, rest, err := quoted(line)
-		if err != nil {
-			return nil, err
-		}
-		words = append(words, word)
-		line = rest
+		words, line = append(words, word), rest
 	}
 }
 
@@ -172,6 +169,10 @@ func quoted(s string) (word, rest string, err error) {
 // escaped returns the character for the text after a backslash, and the length of that text.
 func escaped(s string) (c byte, used int) {
 	switch s[0] {
+	case 'a':
+		return '\a', 1
+	case 'b':
+		return '\b', 1
 	case 'n':
 		return '\n', 1
 	case 'r':

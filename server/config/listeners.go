@@ -25,7 +25,7 @@ func (s *Settings) ClientPorts() (ports []ClientPort) {
 	if s.hasTCP() {
 		ports = s.boundPorts(boundPort(s), s.TLS)
 	}
-	if s.hasSecondPort() {
+	if s.hasHost() && s.hasSecondPort() {
 		ports = append(ports, s.boundPorts(s.ofRedis["tls-port"], tlsconf.Yes)...)
 	}
 	if path := s.ofRedis["unixsocket"]; path != "" {
@@ -34,8 +34,12 @@ func (s *Settings) ClientPorts() (ports []ClientPort) {
 	return ports
 }
 
-// hasTCP is false for port 0 without TLS.
-func (s *Settings) hasTCP() bool { return s.ofRedis["port"] != "0" || s.TLS == tlsconf.Yes }
+// hasTCP is false for port 0 without TLS, and for a bind without a host.
+func (s *Settings) hasTCP() bool {
+	return s.hasHost() && (s.ofRedis["port"] != "0" || s.TLS == tlsconf.Yes)
+}
+
+func (s *Settings) hasHost() bool { return !s.Given("bind") || mainHost(s.ofRedis["bind"]) != "" }
 
 // hasSecondPort reports whether clients have a port with TLS beside one without.
 func (s *Settings) hasSecondPort() bool { return s.TLS == tlsconf.No && givenTLSPort(s) != "0" }
@@ -52,7 +56,7 @@ func (s *Settings) boundPorts(port, tls string) []ClientPort {
 			p.Network = "tcp6"
 		}
 		if host == boundHost(s) {
-			ports[0].Network = p.Network
+			ports[0].Network, ports[0].IsOptional = p.Network, isOptional && s.HasNoPeers // peers know this address
 		} else if mainHost(s.ofRedis["bind"]) == boundHost(s) { // otherwise a later addr has replaced bind
 			ports = append(ports, p)
 		}
@@ -98,7 +102,7 @@ func (s *Settings) derivePortsOfRedis() {
 		setPort(s, givenTLSPort(s))
 	}
 	s.HasNoPeers = s.isAlone() && (s.AsRedis || !s.hasTCP())
-	if s.HasNoPeers && s.AsRedis && !s.Given("bind") && s.Derives("addr") {
+	if s.AsRedis && s.Cluster == "" && !s.Given("bind") && s.Derives("addr") {
 		s.Addr = net.JoinHostPort("", boundPort(s))
 	}
 }

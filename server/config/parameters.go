@@ -116,10 +116,11 @@ func counterparts() []*Family {
 			atStart("tls-port", "", portNumber),
 		).showing(tlsPort).refusing(func(s *Settings, value string) bool { return value != "0" && value != tlsPort(s) }),
 		family(TakesEffect,
-			"The node listens on all these hosts, and one with - before it may be missing. The first sets the host of addr.",
+			"The node listens on all these hosts, and one with - before it may be missing. The first sets the host of addr. "+
+				"It can be empty only with unixsocket.",
 			atStart("bind", "", hosts),
-		).showing(boundHosts).applying(setHost).refusing(func(_ *Settings, value string) bool {
-			return mainHost(value) == ""
+		).showing(boundHosts).applying(setHost).refusing(func(s *Settings, value string) bool {
+			return mainHost(value) == "" && len(s.ClientPorts()) == 0
 		}),
 		family(TakesEffect, "The node also listens on this socket, which gets this mode and this group.",
 			atStart("unixsocket", "", anyText),
@@ -353,7 +354,9 @@ func ofOtherVersions() []*Family {
 			cluster-slot-stats-enabled=no hide-user-data-from-log=no key-memory-histograms=no lookahead=16
 			max-new-connections-per-cycle=10 max-new-tls-connections-per-cycle=1 replica-full-sync-buffer-limit=0
 			slowlog-entry-max-argc=32 slowlog-entry-max-string-len=128 stream-idmp-duration=100
-			repl-rdb-channel=yes aof-disable-auto-gc=no stream-idmp-maxsize=100 vset-force-single-threaded-execution=no`),
+			repl-rdb-channel=yes aof-disable-auto-gc=no stream-idmp-maxsize=100 vset-force-single-threaded-execution=no
+			lazyexpire-nested-arbitrary-keys=yes key-load-delay=0 rdb-key-save-delay=0 cluster-ping-interval=0
+			loading-process-events-interval-bytes=2097152`),
 		unchecked("They belong to Valkey 9.", `
 			active-defrag-cycle-us=500 availability-zone cluster-announce-client-ipv4 cluster-announce-client-ipv6
 			cluster-announce-client-port=0 cluster-announce-client-tls-port=0 cluster-blacklist-ttl=60

@@ -140,6 +140,9 @@ func (s *Settings) assignOfRedis(a assignment) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", a.label, err)
 		}
+		if p.Name == "dir" && s.AsRedis { // Redis changes into each dir in turn
+			value = s.inDir(value)
+		}
 		s.store(p, value)
 		s.origins[p.Name] = a.origin
 	case fsm.IsSetting([]byte(a.name)):

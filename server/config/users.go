@@ -101,7 +101,7 @@ func ReadUsers(file string) (lines [][]byte, err error) {
 
 func hashPasswords(rules []string) (hashed []string) {
 	for _, rule := range rules {
-		if strings.HasPrefix(rule, ">") {
+		if strings.HasPrefix(rule, ">") || strings.HasPrefix(rule, "<") {
 			rule = string(acl.HashPasswords([][]byte{[]byte(rule)})[0])
 		}
 		hashed = append(hashed, rule)
