@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
@@ -8,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"redoubt/internal/await"
 	"redoubt/internal/tlsconf"
 	"redoubt/server/config"
 	"redoubt/wal"
@@ -48,6 +50,21 @@ func (n *Node) writeAddresses() error {
 		_ = writeIfChanged(path, text) // a container may have no writable place but its volume
 	}
 	return writeIfChanged(paths[0], text)
+}
+
+// recordAnnounced writes the addresses of --announce into the log of a single node. Nodes that join find them there.
+func (n *Node) recordAnnounced(ctx context.Context) {
+	if !n.config.Given("announce") || !n.isSingle() {
+		return
+	}
+	err := await.Done(ctx, "the start", func() (bool, error) { return n.server.IsCurrent(), nil })
+	if err == nil {
+		err = n.recordAddresses(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
+		n.program.Log.Warn("the address of --announce was not recorded: use redoubt member address",
+			"event", "start", "err", err)
+	}
 }
 
 // writeIfChanged does not write a file that is already correct, because the disk may be full.

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"fmt"
+	"slices"
 
 	"redoubt/server/config"
 	"redoubt/wal"
@@ -36,6 +37,12 @@ func (j *joiner) identity(ctx context.Context) (id wal.Identity, err error) {
 	if isNew && c.LostData == config.ReplaceLost && len(c.Bootstrap.Members) > 1 {
 		if isNew, err = j.isNewCluster(ctx); err != nil {
 			return id, err
+		}
+	} else if isNew && c.Join != "" {
+		isNew = !slices.ContainsFunc(c.JoinAddrs(), j.knowsLeader)
+		if isNew {
+			j.log.Warn("no address of --join knows a leader, so this node starts the cluster of --cluster. "+
+				"To join a running one instead, empty the data directory and start again", "event", "join")
 		}
 	}
 	if isNew {

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"redoubt/internal/await"
 	"redoubt/internal/freeport"
 	"redoubt/server/config"
 )
@@ -56,5 +57,31 @@ func TestJoinWithoutAReachableMember(t *testing.T) {
 		if !strings.Contains(log.String(), "by="+addr) {
 			t.Errorf("the log does not name %s: %s", addr, &log)
 		}
+	}
+}
+
+// A single node gets other addresses. Then a node joins it that is also in the list of an earlier cluster.
+func TestFromOneNodeToTwo(t *testing.T) {
+	dir, addrs := t.TempDir(), freeport.Addrs(t, 4)
+	if err := mustStart(t, onFreePorts(dir)).Close(); err != nil {
+		t.Fatal(err)
+	}
+	first, second := addrs[0]+"@"+addrs[1], addrs[2]+"@"+addrs[3]
+	n1 := mustStart(t, onFreePorts(dir, "--addr", addrs[0], "--peer-addr", addrs[1], "--announce", first, "--http-addr", ""))
+	ctx, cancel := context.WithTimeout(t.Context(), await.Patience)
+	defer cancel()
+	hasMoved := func() (bool, error) { return n1.replica.Members().Members[0].PeerAddr == addrs[1], nil }
+	if err := await.Done(ctx, "the new address in the log", hasMoved); err != nil {
+		t.Fatal(err)
+	}
+	call(t, n1, "SET", "k", "v")
+	n2, err := Start(ctx, onFreePorts(t.TempDir(), "--id", "n2", "--addr", addrs[2], "--http-addr", "",
+		"--cluster", "n1="+first+",n2="+second, "--join", addrs[0]))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n2.Kill()
+	if got := call(t, n2, "GET", "k").Str; got != "v" {
+		t.Errorf("k is %q", got)
 	}
 }

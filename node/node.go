@@ -142,6 +142,7 @@ func (n *Node) run(ctx context.Context) error {
 		n.tasks.Go(func() { n.admitClients(ctx, values, failed) })
 	}
 	n.tasks.Go(func() { n.reportStart(ctx) })
+	n.tasks.Go(func() { n.recordAnnounced(ctx) })
 	n.tasks.Go(func() { n.showExpiry(ctx) })
 	n.tasks.Go(func() { n.showLimits(ctx) })
 	n.tasks.Go(func() { n.showChangedFiles(ctx) })
