@@ -2,7 +2,8 @@ package wal
 
 import (
 	"errors"
-	"io/fs"
+	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -39,24 +40,54 @@ func (d Dir) FinishSetAside() error {
 
 // moveDataTo begins with the identity. So no version opens a directory that has lost a part of its files.
 func (d Dir) moveDataTo(name string) error {
-	unfinished := name + unfinishedSuffix
-	for _, file := range []string{
-		identityName, highWaterName, runsName, ResetUserName,
-		segmentsName, snapshotsName, valuesName, tornName, divergedName, ChangesName,
-	} {
-		err := d.FS.Rename(d.path(file), d.path(unfinished, file))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(d.FS.SyncDir(d.path(unfinished)), d.FS.SyncDir(d.Path)); err != nil {
+	to := Dir{d.path(name + unfinishedSuffix), d.FS}
+	for _, file := range []string{identityName, highWaterName, runsName, ResetUserName} {
+		if err := move(d, to, file); err != nil {
 			return err
 		}
 	}
-	if err := d.FS.Rename(d.path(unfinished), d.path(name)); err != nil {
+	for _, directory := range []string{segmentsName, snapshotsName, valuesName, tornName, divergedName, ChangesName} {
+		if err := moveOwnFiles(Dir{d.path(directory), d.FS}, Dir{to.path(directory), d.FS}); err != nil {
+			return err
+		}
+	}
+	if err := d.FS.SyncDir(d.Path); err != nil {
+		return err
+	}
+	if err := d.FS.Rename(to.Path, d.path(name)); err != nil {
 		return err
 	}
 	return d.FS.SyncDir(d.Path)
+}
+
+// numberedName matches the beginning of each name that a node uses in its subdirectories.
+var numberedName = regexp.MustCompile(`^[0-9a-f]{16}`)
+
+// moveOwnFiles leaves the files of a user alone, because the data directory may be a working directory.
+func moveOwnFiles(from, to Dir) error {
+	names, err := from.FS.ReadDir(from.Path)
+	if err != nil {
+		return ignoreMissing(err)
+	}
+	if err := makeDir(to.FS, to.Path); err != nil {
+		return err
+	}
+	own := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !numberedName.MatchString(name) })
+	for _, name := range own {
+		if err := move(from, to, name); err != nil {
+			return err
+		}
+	}
+	if len(own) < len(names) {
+		return nil
+	}
+	return from.FS.Remove(from.Path)
+}
+
+// move durably moves a file, if it exists.
+func move(from, to Dir, name string) error {
+	if err := from.FS.Rename(from.path(name), to.path(name)); err != nil {
+		return ignoreMissing(err)
+	}
+	return errors.Join(to.FS.SyncDir(to.Path), from.FS.SyncDir(from.Path))
 }

@@ -14,7 +14,7 @@ func TestSetAsideEndsAtEveryOperation(t *testing.T) {
 		}
 		l, _ := mustOpen(t, dir, small)
 		mustClose(t, l)
-		if err := os.WriteFile(dir.path("dump.rdb"), nil, filePerm); err != nil {
+		if err := os.WriteFile(dir.path(snapshotsName, "of the user"), nil, filePerm); err != nil {
 			t.Fatal(err)
 		}
 		isDone = dyingAt(dir, nth).SetAside("kept") == nil
@@ -22,7 +22,7 @@ func TestSetAsideEndsAtEveryOperation(t *testing.T) {
 			t.Fatalf("after operation %d: %v", nth, err)
 		}
 		_, exists, err := dir.LoadIdentity()
-		if _, _, statErr := dir.FS.Stat(dir.path("dump.rdb")); err != nil || statErr != nil || isDone && exists {
+		if _, _, statErr := dir.FS.Stat(dir.path(snapshotsName, "of the user")); err != nil || statErr != nil || isDone && exists {
 			t.Fatalf("after operation %d: %v, %v; the identity exists: %t", nth, err, statErr, exists)
 		}
 		if !exists {
