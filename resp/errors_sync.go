@@ -4,8 +4,8 @@ import "fmt"
 
 // The error replies for clients that copy the whole state or the log.
 const (
-	ErrNoReplicas   = "ERR A Redis cannot be a replica of this cluster. REDOUBT CHANGES has every change, redis-cli --rdb the whole state"
-	ErrSyncEOF      = "ERR The length of the file is not known before its end. Send REPLCONF capa eof first"
+	// After this code a replica waits a second before it tries again.
+	ErrNoReplicas   = "NOMASTERLINK A Redis cannot be a replica of this cluster. REDOUBT CHANGES has every change, redis-cli --rdb the whole state"
 	ErrSyncMessages = "ERR A connection with subscriptions cannot take the state"
 	ErrTooManySyncs = "ERR Other clients are taking the state of this node. Try again later, or on another node"
 	ErrLogUnread    = "ERR The log of this node cannot be read. Its own log file says why"

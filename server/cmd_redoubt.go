@@ -214,9 +214,9 @@ func (c *conn) backupState(dst []byte, args [][]byte, reads machine.Consistency)
 		func(b *machine.Batch, state *fsm.Store) string { return s.stateLine(replica.HeadOf(b.Index, state)) },
 		func(b *machine.Batch, state *fsm.Store, w io.Writer) error { return replica.WriteState(w, b, state) })
 	if reads == machine.ReadsLocal || !s.node.HasLargeState() { // a local state is wanted as it is in memory
-		return c.sendFile(dst, args, fromView)
+		return c.sendFile(dst, args, fromView, withMark)
 	}
-	return c.sendFile(dst, args, s.snapshotSource(reads, fromView))
+	return c.sendFile(dst, args, s.snapshotSource(reads, fromView), withMark)
 }
 
 func (s *Server) stateLine(h replica.StateHead) string {

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"time"
@@ -137,6 +138,7 @@ func replconf(c *conn, args [][]byte, dst []byte) []byte {
 			o.onlyFile = string(value) != "0"
 		case isWord(name, "rdb-filter-only") && (len(value) == 0 || isWord(value, "functions")):
 			o.onlyFunctions = len(value) > 0
+			o.isReplica = o.isReplica || len(value) == 0 // only redis-cli --replica sends this without rdb-only
 		case isWord(name, "ip-address"), isWord(name, "version"):
 		default:
 			return resp.AppendError(dst, resp.UnknownReplconf(name))
@@ -152,8 +154,6 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 	switch {
 	case c.replica.isReplica && !c.replica.onlyFile:
 		return refuse(resp.ErrNoReplicas)
-	case !c.replica.knowsEOF:
-		return refuse(resp.ErrSyncEOF)
 	case !c.readsAllKeys(args):
 		return refuse(resp.ErrNoPermChanges)
 	}
@@ -169,7 +169,11 @@ func sendState(c *conn, args [][]byte, dst []byte) []byte {
 			return err
 		})
 	}
-	return c.sendFile(dst, args, c.server.viewSource(machine.ReadsAsConfigured, head, write))
+	framing := withLength
+	if c.replica.knowsEOF {
+		framing = withMark
+	}
+	return c.sendFile(dst, args, c.server.viewSource(machine.ReadsAsConfigured, head, write), framing)
 }
 
 // fileSource calls send once, unless it returns an error, which is a resp.ErrorReply.
@@ -203,9 +207,48 @@ func (w viewWriter) Write(piece []byte) (int, error) {
 	return w.Writer.Write(piece)
 }
 
-// sendFile sends the head of a source, a line with a random mark, its file, and the mark again. The mark shows the
-// client where the file ends. Then the connection closes. args is the client's command.
-func (c *conn) sendFile(dst []byte, args [][]byte, source fileSource) []byte {
+// framing sends a file so that the client finds its end. After an error, the client can see that a part is missing.
+type framing func(client io.Writer, write func(io.Writer) error) error
+
+// withMark sends a line with a random mark, the file, and the mark again.
+func withMark(client io.Writer, write func(io.Writer) error) error {
+	mark := newRunID()
+	if _, err := io.WriteString(client, "$EOF:"+mark+"\r\n"); err != nil {
+		return err
+	}
+	if err := write(client); err != nil {
+		return err
+	}
+	_, err := io.WriteString(client, mark)
+	return err
+}
+
+// withLength sends a line with the length, and the file. It makes the file twice, first to count its bytes.
+func withLength(client io.Writer, write func(io.Writer) error) error {
+	counter := byteCounter{client: client}
+	if err := write(&counter); err != nil {
+		return err
+	}
+	if _, err := fmt.Fprintf(client, "$%d\r\n", counter.bytes); err != nil {
+		return err
+	}
+	return write(client)
+}
+
+// byteCounter sends an empty line for each piece, as Redis does while its client waits.
+type byteCounter struct {
+	client io.Writer
+	bytes  int64
+}
+
+func (b *byteCounter) Write(piece []byte) (int, error) {
+	b.bytes += int64(len(piece))
+	_, err := io.WriteString(b.client, "\n")
+	return len(piece), err
+}
+
+// sendFile sends the head of a source and its file. Then the connection closes. args is the client's command.
+func (c *conn) sendFile(dst []byte, args [][]byte, source fileSource, frame framing) []byte {
 	if c.getsMessages() {
 		return resp.AppendError(dst, resp.ErrSyncMessages)
 	}
@@ -215,7 +258,6 @@ func (c *conn) sendFile(dst []byte, args [][]byte, source fileSource) []byte {
 	}
 	c.write()
 	defer c.outbox.reserve()() // earlier replies come first
-	mark := newRunID()
 	err := source(func(head string, write func(io.Writer) error) {
 		c.enter(closing) // in any case, because the client could not tell a reply from the file
 		c.outbox.close() // no message may follow the file
@@ -224,14 +266,12 @@ func (c *conn) sendFile(dst []byte, args [][]byte, source fileSource) []byte {
 			c.send(resp.AppendError(nil, resp.ErrNoPermChanges))
 			return
 		}
-		if !c.send([]byte(head + "$EOF:" + mark + "\r\n")) {
+		if head != "" && !c.send([]byte(head)) {
 			return
 		}
-		if err := write(fileWriter{c}); err != nil {
+		if err := frame(fileWriter{c}, write); err != nil {
 			c.server.node.StopIfDamaged(err)
-			return // without the mark, the client knows that the file is not complete
 		}
-		c.send([]byte(mark))
 	})
 	if err != nil {
 		return resp.AppendError(dst, err.Error())

@@ -55,7 +55,6 @@ func TestSync(t *testing.T) {
 	}
 	a.want(t, "SELECT 3", "+OK\r\n")
 	a.want(t, "RPUSH l a b", ":2\r\n")
-	b.want(t, "SYNC", "-ERR The length of the file is not known before its end. Send REPLCONF capa eof first\r\n")
 	b.want(t, "REPLCONF capa eof capa psync2", "+OK\r\n")
 	b.want(t, "REPLCONF nosuch 1", "-ERR Unrecognized REPLCONF option: nosuch\r\n")
 	b.send(t, "PING\r\nPSYNC ? -1\r\n")
@@ -78,10 +77,23 @@ func TestSync(t *testing.T) {
 		t.Errorf("the file has %v", keys)
 	}
 
-	c := dial(t, "tcp", in.addr)
-	c.want(t, "REPLCONF listening-port 6380", "+OK\r\n")
-	c.want(t, "REPLCONF capa eof", "+OK\r\n")
-	c.want(t, "PSYNC ? -1", "-ERR A Redis cannot be a replica of this cluster. REDOUBT CHANGES has every change, redis-cli --rdb the whole state\r\n")
+	for _, ofReplica := range []string{"listening-port 6380", `rdb-filter-only ""`} {
+		c := dial(t, "tcp", in.addr)
+		c.want(t, "REPLCONF capa eof "+ofReplica, "+OK\r\n")
+		c.want(t, "PSYNC ? -1", "-NOMASTERLINK A Redis cannot be a replica of this cluster. REDOUBT CHANGES has every change, redis-cli --rdb the whole state\r\n")
+	}
+}
+
+// redis-cli --cluster backup does not know the mark.
+func TestSyncWithALength(t *testing.T) {
+	t.Parallel()
+	w := dial(t, "tcp", start(t, nil).addr)
+	w.do(t, "SETRANGE long 1000000 x", "SADD s a b c")
+	w.send(t, "SYNC\r\n")
+	head, file, _ := strings.Cut(strings.TrimLeft(w.rest(t), "\n"), "\r\n")
+	if keys, _ := keysOf(t, strings.NewReader(file)); head != fmt.Sprint("$", len(file)) || len(keys) != 2 {
+		t.Errorf("%q comes before %d bytes with %v", head, len(file), keys)
+	}
 }
 
 // The client finds the end of the file by its mark, so no message may come in the file or after it.

@@ -368,8 +368,14 @@ func TestFollower(t *testing.T) {
 		t.Errorf("INFO at a follower, for clients of Redis Cluster: %v", fields)
 	}
 	fields, _ = infoFields(t, l, "replication")
+	if fields["role"] != "master" || fields["connected_slaves"] != "0" || fields["slave0"] != "" {
+		t.Errorf("INFO at the leader lists nodes that call themselves masters: %v", fields)
+	}
+	forCluster = listen(t)
+	go list[leader].ServeCluster(forCluster)
+	fields, _ = infoFields(t, connect(t, forCluster.Addr().String()), "replication")
 	if fields["role"] != "master" || !strings.HasPrefix(fields["slave0"], "ip=127.0.0.1,port=") {
-		t.Errorf("INFO at the leader: %v", fields)
+		t.Errorf("INFO at the leader, for clients of Redis Cluster: %v", fields)
 	}
 	hello := do(t, f, "HELLO 2").Array
 	if i := slices.IndexFunc(hello, func(v resp.Value) bool { return v.Str == "role" }); i < 0 || hello[i+1].Str != "master" {

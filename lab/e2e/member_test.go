@@ -329,8 +329,7 @@ func TestRemovalThatWouldStopTheCluster(t *testing.T) {
 	dead.Kill()
 	at := []*testNode{dead, alive} // the first one does not answer
 	c.await("the leader misses the dead node", func() bool {
-		info, err := leader.client().Info(background(t), "replication").Result()
-		return err == nil && strings.Contains(info, "connected_slaves:1\r\n")
+		return len(must(t, dialRedis(t, leader.Addr), "ROLE").Array[2].Array) == 1
 	})
 	if code, out := c.member(at, "remove", alive.ID); code != exitError || !strings.Contains(out, "nothing was changed: ERR too few of the voters that would be left are up") {
 		t.Errorf("remove: code %d, %s", code, out)

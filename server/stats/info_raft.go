@@ -1,6 +1,7 @@
 package stats
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -19,11 +20,16 @@ const replidBytes = 40
 // clients check with it whether they have found the leader.
 func SaysMaster(s *replica.Status, forCluster bool) bool { return !forCluster || s.Role == raft.Leader }
 
-// infoReplication uses Redis's terms. Only the leader has replicas. Offsets are log indexes.
+// infoReplication uses Redis's terms. Offsets are log indexes. It lists no replica that calls itself a master, because
+// clients that follow the list would find several masters.
 func infoReplication(p *page) {
 	s := &p.Node
+	addrOf := func(id raft.NodeID) string { return cmp.Or(s.ClusterAddrs[id], s.Config.Addr(id)) }
 	if SaysMaster(s, p.forCluster) {
-		followers := attached(s)
+		var followers []follower
+		if p.forCluster {
+			followers = attached(s, addrOf)
+		}
 		p.field("role", "master")
 		p.field("connected_slaves", len(followers))
 		for i, f := range followers {
@@ -31,7 +37,7 @@ func infoReplication(p *page) {
 				f.host, f.port, f.state, f.match))
 		}
 	} else {
-		host, port := HostPort(s.Config.Addr(s.Leader))
+		host, port := HostPort(addrOf(s.Leader))
 		link := "up"
 		if s.Leader == "" {
 			link = "down"
@@ -109,7 +115,7 @@ func RaftRole(s *replica.Status) string {
 func Role(s *replica.Status) []any {
 	if s.Role == raft.Leader {
 		var followers [][]string
-		for _, f := range attached(s) {
+		for _, f := range attached(s, s.Config.Addr) {
 			followers = append(followers, []string{f.host, strconv.Itoa(f.port), strconv.FormatUint(f.match, 10)})
 		}
 		return []any{"master", s.Commit, followers}
@@ -134,7 +140,7 @@ type follower struct {
 }
 
 // attached returns the other members that are active. Only the leader knows them.
-func attached(s *replica.Status) (list []follower) {
+func attached(s *replica.Status, addrOf func(raft.NodeID) string) (list []follower) {
 	for _, p := range s.Peers {
 		if !p.Active {
 			continue
@@ -145,7 +151,7 @@ func attached(s *replica.Status) (list []follower) {
 		} else if slices.Contains(s.Unready, p.ID) {
 			f.state = "wait_bgsave" // Redis has no other word for a replica that is not online
 		}
-		f.host, f.port = HostPort(s.Config.Addr(p.ID))
+		f.host, f.port = HostPort(addrOf(p.ID))
 		list = append(list, f)
 	}
 	return list
