@@ -186,7 +186,7 @@ func TestOptionsAndExitCodesAreThoseOfRedisCli(t *testing.T) {
 	for _, in := range []invocation{
 		{line: "OPEN ping"}, {line: "OPEN set k -1"}, {line: "OPEN echo --raw"}, {line: "OPEN quit"},
 		{line: "OPEN nonsense"}, {line: "OPEN -e nonsense"}, {line: "OPEN -e --no-raw nonsense"}, {line: "OPEN -e ping"},
-		{line: "OPEN --raw --no-raw incr n"}, {line: "OPEN -n 1 dbsize"}, {line: "OPEN -n 99 dbsize"},
+		{line: "OPEN --raw --no-raw incr n"}, {line: "OPEN -n 1 dbsize"},
 		{line: "OPEN -r 3 -i 0.001 incr n"}, {line: "OPEN -r 0 incr n"}, {line: "OPEN -r -1 -e nonsense"},
 		{line: "OPEN --name me client getname"}, {line: "OPEN -a pw ping"}, {line: "OPEN shutdown nonsense"},
 		{line: "OPEN --scan"}, {line: "OPEN --no-raw --scan --pattern a* --count 1"}, {line: "OPEN --scan --pattern b*"},
@@ -214,6 +214,8 @@ func TestOptionsAndExitCodesAreThoseOfRedisCli(t *testing.T) {
 		{line: "-h localhost -p PORT -t 60 -c ping"}, {line: "-p NOPORT ping"}, {line: "-s /nothing ping"},
 		{line: "-p NOPORT --scan"}, {line: "-u redis://pw@127.0.0.1:PORT/1 move nothing 1"},
 		{line: "-p PORT -u redis://anna:p%40ss@127.0.0.1 acl whoami"},
+		{line: "-4 -h localhost -p PORT ping"}, {line: "-6 -h 127.0.0.1 -p PORT ping"},
+		{line: "-u redis://a/b#c?d@127.0.0.1:PORT ping"},
 		{line: "-p TLSPORT --tls --cacert CAFILE OWNCERT ping"}, {line: "-p TLSPORT --tls --insecure OWNCERT ping"},
 		{line: "-u rediss://pw@127.0.0.1:TLSPORT --sni redis.example --cacert CAFILE OWNCERT ping"},
 	} {
@@ -236,6 +238,27 @@ func TestOptionsAndExitCodesAreThoseOfRedisCli(t *testing.T) {
 		got, want := in.ours("redis-cli"), in.theirs(t, "redis-cli")
 		if got.code != want.code || got.stdout != want.stdout || !strings.Contains(got.stderr, message) {
 			t.Errorf("%s:\n got %v\nwant %v, but with %q", line, got, want, message)
+		}
+	}
+}
+
+func TestNoCommandRunsInAnotherDatabase(t *testing.T) {
+	t.Parallel()
+	redis := startRedis(t)
+	run := func(line, stdin string) string {
+		got := invocation{redis.names.Replace(line), stdin}.ours("redis-cli")
+		return fmt.Sprint(got.code, " ", strings.TrimSpace(got.stdout))
+	}
+	for _, step := range [][3]string{
+		{"OPEN set k 1", "", "0 OK"},
+		{"OPEN -n 99 flushdb", "", "1 "},
+		{"OPEN -n 99", "flushdb\nselect 1\ndbsize\n", "0 OK\n0"},
+		{"OPEN -a unneeded -n 1 flushdb", "", "0 OK"},
+		{"OPEN dbsize", "", "0 1"},
+		{"--addr 127.0.0.1:PORT,other:1 -a pw ping", "", "0 PONG"},
+	} {
+		if got := run(step[0], step[1]); got != step[2] {
+			t.Errorf("%s: got %q, want %q", step[0], got, step[2])
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,7 +107,7 @@ func (s *session) connect() error {
 	if s.socket != "" {
 		conn, err = dialer.Dial("unix", s.socket)
 	} else {
-		addr := net.JoinHostPort(s.host, strconv.Itoa(s.port))
+		addr := net.JoinHostPort(s.preferredHost(), strconv.Itoa(s.port))
 		conn, err = s.dialer.Dial(context.Background(), dialer, addr, s.connectTimeout)
 	}
 	if err != nil {
@@ -118,6 +119,21 @@ func (s *session) connect() error {
 	}
 	s.conn = &connection{Conn: conn, reader: resp.NewClient(conn, 0)}
 	return s.login()
+}
+
+// preferredHost returns an address of the family that -4 or -6 names, if the host has one.
+func (s *session) preferredHost() string {
+	if s.family == "" {
+		return s.host
+	}
+	ips, err := net.DefaultResolver.LookupIP(context.Background(), s.family, s.host)
+	if err != nil {
+		return s.host
+	}
+	if s.dialer != nil {
+		s.dialer.ServerName = cmp.Or(s.serverName, s.host)
+	}
+	return ips[0].String()
 }
 
 func (s *session) login() error {

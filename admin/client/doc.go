@@ -1,6 +1,7 @@
 // Package client is "redoubt cli": a client for the command line that takes the place of redis-cli. Scripts read
 // its output and its exit code, so both are those of redis-cli, also where another choice would be better. For
-// example, an error reply gives the exit code 0 unless there is -e.
+// example, an error reply gives the exit code 0 unless there is -e. The exception is a command that would run in
+// another database than -n names: it is not sent.
 //
 //	options.go     the command line and its help
 //	client.go      Run, and the modes that take one command

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,6 +23,7 @@ type Options struct {
 
 	host, socket   string
 	port           int
+	family         string        // of net.LookupIP; "": any
 	connectTimeout time.Duration // 0: none
 	db             int
 	protocol       int // 0: the default of the format
@@ -70,6 +73,9 @@ func (o *Options) connectionOptions() []option {
 	return []option{
 		{"-h", "HOST", "Host of the node. [127.0.0.1]", text(&o.host)},
 		{"-p", "PORT", "Its port. [6379]", integer(&o.port, 0, math.MaxUint16)},
+		{"--addr", "HOST:PORT", "Both, as in the other subcommands.", o.setAddr},
+		{"-4", "", "Prefer IPv4.", constant(&o.family, "ip4")},
+		{"-6", "", "Prefer IPv6.", constant(&o.family, "ip6")},
 		{"-s", "PATH", "Unix socket, in place of host and port.", text(&o.socket)},
 		{"-u", "URL", "redis://USER:PASSWORD@HOST:PORT/DATABASE, or rediss:// for TLS.", o.setURL},
 		{"-t", "SECONDS", "Maximum time to wait for the connection.", seconds(&o.connectTimeout)},
@@ -135,6 +141,16 @@ func OptionsHelp() string {
 		}
 	}
 	return b.String()
+}
+
+// Flags returns the options with two dashes, for the completion in a shell.
+func Flags() (flags []*cli.Flag) {
+	for _, opt := range new(Options).table() {
+		if _, name, ok := strings.Cut(opt.names, "--"); ok {
+			flags = append(flags, &cli.Flag{Name: name, Placeholder: opt.placeholder, Help: opt.help})
+		}
+	}
+	return flags
 }
 
 // Parse reads a command line. The first argument without a dash begins the command.
@@ -206,10 +222,29 @@ func (o *Options) setPassword(password string) error {
 	return nil
 }
 
+// setAddr takes the first address of a list.
+func (o *Options) setAddr(list string) error {
+	first, _, _ := strings.Cut(list, ",")
+	host, port, err := net.SplitHostPort(first)
+	if err != nil {
+		return errors.New("an address has the format HOST:PORT")
+	}
+	o.host = cmp.Or(host, o.host)
+	return integer(&o.port, 0, math.MaxUint16)(port)
+}
+
+// escapeLogin escapes the characters at which package url would end the login. For redis-cli only @ ends it.
+func escapeLogin(s string) string {
+	scheme, rest, _ := strings.Cut(s, "://")
+	end := max(0, strings.LastIndexByte(rest, '@'))
+	login := regexp.MustCompile(`[^\w%:]`).ReplaceAllStringFunc(rest[:end], url.PathEscape)
+	return scheme + "://" + login + rest[end:]
+}
+
 // setURL changes only what the URL names, unlike resp.ParseURL. Errors never contain the URL, because it may
 // have a password.
 func (o *Options) setURL(s string) error {
-	u, err := url.Parse(s)
+	u, err := url.Parse(escapeLogin(s))
 	if err != nil || !slices.Contains([]string{"redis", "rediss", "valkey", "valkeys"}, u.Scheme) {
 		return errors.New("the URL has the format redis://[[USER:]PASSWORD@]HOST[:PORT][/DATABASE]; " +
 			"write special characters of a password as %XX")

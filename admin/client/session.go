@@ -39,6 +39,9 @@ func (s *session) execute(args []string, times int) error {
 	if err := s.ensureConnection(); err != nil {
 		return err
 	}
+	if err := s.ensureDatabase(args); err != nil {
+		return err
+	}
 	for n := 0; n != times && s.conn != nil; n++ {
 		if n > 0 {
 			select {
@@ -66,6 +69,22 @@ func (s *session) ensureConnection() error {
 		return nil
 	}
 	return err
+}
+
+// ensureDatabase keeps a command away from database 0 if -n names another one. redis-cli would send it. A server that
+// needs a login refuses the command itself.
+func (s *session) ensureDatabase(args []string) error {
+	if is(args, "select") || is(args, "auth") || is(args, "hello") {
+		return nil
+	}
+	switch err := s.selectDB(); {
+	case resp.ErrorCode(err) == "NOAUTH":
+		return nil
+	case isReply(err):
+		return fmt.Errorf("Error: The command was not sent, because database %d is not selected.", s.db)
+	default:
+		return err
+	}
 }
 
 func (s *session) executeOnce(args []string) error {

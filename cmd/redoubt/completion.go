@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 
+	"redoubt/admin/client"
 	"redoubt/internal/cli"
 )
 
@@ -36,6 +37,9 @@ func (c *completionCommand) run(_ context.Context, stdout, _ io.Writer) error {
 func completions() (all []cli.Completion) {
 	for _, c := range listedCommands() {
 		first := cli.Completion{Path: c.name, Summary: c.summary, Flags: cli.Flags(c.flags)}
+		if c.name == "cli" {
+			first.Flags = client.Flags()
+		}
 		if c.name == "help" {
 			for _, other := range listedCommands() {
 				first.Words = append(first.Words, other.name)
