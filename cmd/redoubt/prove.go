@@ -14,18 +14,23 @@ import (
 	"syscall"
 	"time"
 
+	"redoubt/lab/cluster"
 	"redoubt/lab/prove"
 	"redoubt/resp"
 )
 
 const proveUsage = `Count what redoubt, Redis or any such server loses when nodes fail.
 
-Usage: redoubt prove --addr SERVER,… [--sentinel NAME] [--duration DURATION]
+Usage: redoubt prove
+       redoubt prove --addr SERVER,… [--sentinel NAME] [--duration DURATION]
        redoubt prove --addr SERVER,… [--sentinel NAME] --fault COMMAND… [--rounds N]
 
-Clients write, read, take locks and use a queue. Meanwhile you kill nodes or cut them off,
-by hand or with --fault. Then the data is read back. The report counts lost writes, stale
-reads, locks with two holders and lost jobs, and shows one example of each.
+Clients write, read, take locks and use a queue, while nodes fail. Then the data is read back.
+The report counts lost writes, stale reads, locks with two holders and lost jobs, and shows one
+example of each.
+
+Without servers, it starts three nodes of redoubt on this machine, and kills them. With servers,
+you kill nodes or cut them off, by hand or with --fault.
 
 A SERVER is HOST:PORT or redis://[USER:PASSWORD@]HOST:PORT[/DATABASE]. Give the nodes of one
 cluster, or its Sentinels. They may also stand alone, without --addr; a password with a comma
@@ -58,8 +63,8 @@ type proveCommand struct {
 	NoEviction bool          `help:"The server evicts no keys and has free memory. Needed only if INFO is forbidden or shows no maxmemory_policy."`
 	Duration   time.Duration `group:"Faults" placeholder:"DURATION" default:"1m" help:"Time for faults by hand, without --fault. Ctrl-C ends it early."`
 	Fault      shellCommands `placeholder:"COMMAND" repeats:"" sep:"none" help:"A shell command that breaks something and repairs it. Several run one after the other."`
-	Rounds     int           `placeholder:"N" default:"1" help:"How often each command runs."`
-	Calm       time.Duration `placeholder:"DURATION" default:"5s" help:"Time with confirmed writes before and after each command."`
+	Rounds     int           `placeholder:"N" default:"1" help:"How often each fault happens."`
+	Calm       time.Duration `placeholder:"DURATION" default:"5s" help:"Time with confirmed writes before and after each fault."`
 	Patience   time.Duration `placeholder:"DURATION" default:"1m" help:"How long the server may take to work again."`
 	JSON       bool          `group:"Output" help:"Print the report as JSON."`
 }
@@ -96,8 +101,8 @@ func (c *proveCommand) config(output io.Writer) (o prove.Config, err error) {
 		o.Servers = append(o.Servers, u)
 	}
 	switch {
-	case len(o.Servers) == 0:
-		return o, errors.New("prove needs --addr, the addresses of the servers")
+	case len(o.Servers) == 0 && (c.Sentinel != "" || c.Password != "" || c.Fault != nil):
+		return o, errors.New("--sentinel, --password and --fault need --addr, the addresses of the servers")
 	case c.User != "" && o.Password == "":
 		return o, errors.New("--user needs --password")
 	case c.Duration <= 0 || c.Duration > longestProof:
@@ -132,7 +137,11 @@ func (c *proveCommand) run(ctx context.Context, stdout, stderr io.Writer) error 
 		ctx, cancel = signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGPIPE)
 		defer cancel()
 	}
-	report, err := prove.Run(ctx, o)
+	run := prove.Run
+	if len(o.Servers) == 0 {
+		run = c.proveOwnCluster
+	}
+	report, err := run(ctx, o)
 	if err != nil {
 		return err
 	}
@@ -148,4 +157,27 @@ func (c *proveCommand) run(ctx context.Context, stdout, stderr io.Writer) error 
 	return failure{code: map[prove.Verdict]int{
 		prove.Broken: 5, prove.NotReadBack: 6, prove.NothingConfirmed: 7, prove.NoFault: 8, prove.Undecided: 9,
 	}[report.Verdict]}
+}
+
+func (c *proveCommand) proveOwnCluster(ctx context.Context, o prove.Config) (*prove.Report, error) {
+	program, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	nodes, err := cluster.New(cluster.Config{Program: program, Nodes: 3})
+	if err != nil {
+		return nil, err
+	}
+	defer nodes.Close()
+	o.Tell("three nodes start in " + nodes.Dir + ", which is deleted at the end")
+	if err := nodes.Start(ctx); err != nil {
+		return nil, err
+	}
+	for _, n := range nodes.Nodes {
+		o.Servers = append(o.Servers, resp.URL{Addr: n.Addr})
+	}
+	for range c.Rounds {
+		o.Faults = append(o.Faults, prove.KillsOf(nodes, c.Patience)...)
+	}
+	return prove.Run(ctx, o)
 }

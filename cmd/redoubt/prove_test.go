@@ -27,7 +27,7 @@ func TestProveTakesAddressesAsOtherTools(t *testing.T) {
 }
 
 func TestProveUsage(t *testing.T) {
-	for _, args := range []string{"", "http://a", "a:1 --duration 1h", "a:1 --rounds 0", "a:1 --wait=-1", "a:1 --patience 0s", "a:1 --user u"} {
+	for _, args := range []string{"--fault true", "--sentinel a", "http://a", "a:1 --duration 1h", "a:1 --rounds 0", "a:1 --wait=-1", "a:1 --patience 0s", "a:1 --user u"} {
 		var stdout, stderr bytes.Buffer
 		if code := runCommand(t.Context(), "prove", strings.Fields(args), &stdout, &stderr); code != exitUsage || stderr.Len() == 0 {
 			t.Errorf("prove %s: code %d, %q", args, code, &stderr)

@@ -37,3 +37,12 @@ func TestProveFindsTheLossesOfRedisAndNoneOfRedoubt(t *testing.T) {
 		})
 	}
 }
+
+func TestProveWithoutServersKillsItsOwnNodes(t *testing.T) {
+	t.Parallel()
+	out, err := exec.Command(program, "prove", "--json", "--calm", "300ms").Output()
+	var r prove.Report
+	if err != nil || json.Unmarshal(out, &r) != nil || r.FaultsDone != 3 || !r.FaultNoticed || r.LostWrites.Of == 0 {
+		t.Errorf("%v:\n%s", err, out)
+	}
+}

@@ -1,5 +1,5 @@
 // Package prove counts what a server of Redis's protocol loses while its nodes fail. It knows nothing
-// about the server, and it causes no faults itself. docs/PROOF.md describes it for users.
+// about the server, and its caller causes the faults. docs/PROOF.md describes it for users.
 //
 // # A run
 //
