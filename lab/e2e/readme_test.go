@@ -167,3 +167,10 @@ func TestReadmeNamesTheGoVersion(t *testing.T) {
 		t.Errorf("README.md does not say %q, the version of go.mod", want)
 	}
 }
+
+func TestReadmeIsAFrontPage(t *testing.T) {
+	t.Parallel()
+	if lines := strings.Count(readFile(t, readme), "\n"); lines > 130 {
+		t.Errorf("README.md has %d lines: move details to the pages of docs", lines)
+	}
+}
