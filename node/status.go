@@ -40,7 +40,11 @@ func (n *Node) greet(origin string) {
 	if c.TLS == tlsconf.Yes {
 		try = "--tls … " + try
 	}
-	fmt.Fprintf(w, "  clients    %s   try: redis-cli %s %s\n", n.clients[0].Addr(), where, try)
+	client := "redoubt cli"
+	if c.AsRedis {
+		client = "redis-cli"
+	}
+	fmt.Fprintf(w, "  clients    %s   try: %s %s %s\n", n.clients[0].Addr(), client, where, try)
 	if n.cluster != nil {
 		fmt.Fprintf(w, "  discovery  clients of Redis Cluster connect to %s\n", c.ClusterAnnounce)
 	}

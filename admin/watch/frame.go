@@ -68,15 +68,15 @@ func (h *history) overview(s viewport) []string {
 	style, mark := Style(level, "●")
 
 	quorum, term := "unknown", humanize.Unknown
-	keys, memory, clients := humanize.Unknown, humanize.Unknown, humanize.Unknown
+	keys, data, clients := humanize.Unknown, humanize.Unknown, humanize.Unknown
 	if f := last.Leading(); f != nil {
 		quorum, term = "no", humanize.Fit(last.Term, 8)
-		keys, memory = humanize.Fit(uint64(f.Keys), 9), humanize.Bytes(f.MemoryUsedBytes)
+		keys, data = humanize.Fit(uint64(f.Keys), 9), humanize.Bytes(f.MemoryUsedBytes)
 		if last.Quorum {
 			quorum = "yes"
 		}
 		if f.MemoryMaxBytes > 0 {
-			memory += " of " + humanize.Bytes(f.MemoryMaxBytes)
+			data += " of " + humanize.Bytes(f.MemoryMaxBytes)
 		}
 		total := 0
 		for _, m := range last.Answering() {
@@ -94,7 +94,7 @@ func (h *history) overview(s viewport) []string {
 		{Title: "ops/s", Width: 9, Text: humanize.Rate(newest(h.Ops))},
 		{Title: "p99", Width: 5, Text: humanize.Latency(newest(h.LatencyUs))},
 		{Title: "keys", Width: 9, Text: keys},
-		{Title: "memory", Width: 12, Text: memory},
+		{Title: "data", Width: 14, Text: data},
 		{Title: "clients", Width: 5, Text: clients},
 	}
 	return []string{

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"redoubt/bench"
+	"redoubt/internal/humanize"
 )
 
 // benchProgress shows the progress of a run. On a terminal it updates one line. Otherwise it writes
@@ -42,10 +43,11 @@ func (p *benchProgress) show(at bench.Point) {
 		return
 	}
 	p.written = time.Now()
-	line := fmt.Sprintf("%5.1f s  %10.0f/s  p50 %11s  p99 %11s", at.Seconds, at.OKPerSecond, "–", "–")
+	p50, p99 := humanize.Unknown, humanize.Unknown
 	if at.HasLatency() {
-		line = fmt.Sprintf("%5.1f s  %10.0f/s  p50 %8.0f µs  p99 %8.0f µs", at.Seconds, at.OKPerSecond, at.P50, at.P99)
+		p50, p99 = humanize.Latency(at.P50), humanize.Latency(at.P99)
 	}
+	line := fmt.Sprintf("%5.1f s  %10.0f/s  p50 %5s  p99 %5s", at.Seconds, at.OKPerSecond, p50, p99)
 	if at.Seconds < 0 {
 		line = "warming up"
 	}

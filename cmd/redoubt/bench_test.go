@@ -73,7 +73,7 @@ func TestBenchProgress(t *testing.T) {
 	}
 	lines := strings.Split(terminal.String(), "\r\x1b[K")
 	if len(lines) != 6 || !strings.Contains(lines[1], "warming up") || !strings.HasPrefix(lines[2], "[██████████··········]   5.0 s        1234/s") ||
-		!strings.HasSuffix(lines[3], "0/s  p50           –  p99           –") ||
+		!strings.HasSuffix(lines[3], "0/s  p50     –  p99     –") ||
 		!strings.HasPrefix(lines[4], "[████████████████████]") || !strings.HasSuffix(lines[4], "3 errors") || lines[5] != "" {
 		t.Errorf("%q", lines)
 	}

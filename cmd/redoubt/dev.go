@@ -106,9 +106,9 @@ func (d *dev) greet() {
 	}
 	fmt.Fprintf(d.out, "redoubt %s, %d nodes; data and logs in %s (%s)\n\n", node.Version, len(c.Nodes), c.Dir, where)
 	leader := c.Leader()
-	cli, scheme, watchFlags := "redis-cli", "http", ""
+	cli, scheme, watchFlags := "redoubt cli", "http", ""
 	if d.config.TLS {
-		cli, scheme = "redis-cli --tls --cacert "+c.ClientFiles.CA, "https"
+		cli, scheme = "redoubt cli --tls --cacert "+c.ClientFiles.CA, "https"
 		watchFlags = " --tls --cacert " + c.ClientFiles.CA
 	}
 	w := tabwriter.NewWriter(d.out, 0, 0, 3, ' ', 0)

@@ -94,7 +94,7 @@ func (s *Stage) Story() []Step {
 func (s *Stage) commands() (lines string) {
 	for _, e := range s.examples()[:3] {
 		_, port, _ := net.SplitHostPort(e.node.Addr)
-		lines += fmt.Sprintf("\n  %-40s through %s", "redis-cli -p "+port+" "+strings.ToLower(e.command), e.node.ID)
+		lines += fmt.Sprintf("\n  %-40s through %s", "redoubt cli -p "+port+" "+strings.ToLower(e.command), e.node.ID)
 	}
 	return lines
 }

@@ -140,8 +140,8 @@ func TestDemoProofFails(t *testing.T) {
 	t.Parallel()
 	nightly(t)
 	d := startDemo(t, "100")
-	address := regexp.MustCompile(`redis-cli -p (\d+)`)
-	if !d.read("redis-cli -p") {
+	address := regexp.MustCompile(`redoubt cli -p (\d+)`)
+	if !d.read("redoubt cli -p") {
 		t.Fatal(d.text.String())
 	}
 	port := address.FindStringSubmatch(d.text.String())[1]

@@ -50,7 +50,7 @@ func (s *Server) sendEvents(ctx context.Context) {
 	for _, text := range s.config.Warnings {
 		s.send(old, []monitor.Event{{Kind: "start", Level: monitor.LevelWarn, Text: text}})
 	}
-	var elections elections
+	elections := elections{isStarting: old.Leader == ""}
 	every(ctx, eventInterval, func() {
 		now := s.config.Node.Recent()
 		if !old.Opened() && now.Opened() {
@@ -99,11 +99,14 @@ func (s *Server) send(now *replica.Status, events []monitor.Event) {
 type elections struct {
 	since    time.Time // zero: there is a leader
 	reported map[string]bool
+	// isStarting: the node has seen neither a leader nor an election. The others may have a leader.
+	isStarting bool
 }
 
 func (q *elections) filter(events []monitor.Event, hasLeader bool, now time.Time) []monitor.Event {
 	kept := events[:0]
 	for _, e := range events {
+		q.isStarting = q.isStarting && e.Kind != "election"
 		if e.Kind == "election" && q.reported[e.Text] {
 			continue
 		}
@@ -118,7 +121,7 @@ func (q *elections) filter(events []monitor.Event, hasLeader bool, now time.Time
 	switch {
 	case hasLeader:
 		*q = elections{}
-	case q.since.IsZero():
+	case q.since.IsZero() && !q.isStarting:
 		*q = elections{since: now, reported: map[string]bool{}}
 	}
 	return kept

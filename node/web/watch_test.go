@@ -126,3 +126,15 @@ func TestLinksBecomeEvents(t *testing.T) {
 		}
 	}
 }
+
+// A node that starts beside a running leader needs a moment to hear it. That is no time without a leader.
+func TestStartIsNoTimeWithoutALeader(t *testing.T) {
+	for kind, want := range map[string]string{"start": "n2 leads", "election": "n2 leads, after 1.0 s without a leader"} {
+		q, began := elections{isStarting: true}, time.Now()
+		q.filter([]monitor.Event{{Kind: kind}}, false, began)
+		got := q.filter([]monitor.Event{{Kind: "leader", Text: "n2 leads"}}, true, began.Add(time.Second))
+		if got[0].Text != want {
+			t.Errorf("after an event of the kind %s: %q", kind, got[0].Text)
+		}
+	}
+}

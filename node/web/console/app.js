@@ -21,7 +21,7 @@ let isBroken = false; // the stream has ended, and no state has arrived since
 
 function open() {
   source = new EventSource('/events');
-  source.addEventListener('history', e => charts.reset(JSON.parse(e.data) ?? []));
+  source.addEventListener('history', e => charts.merge(JSON.parse(e.data) ?? []));
   source.addEventListener('sample', e => charts.add(JSON.parse(e.data)));
   source.addEventListener('event', e => {
     const event = JSON.parse(e.data);

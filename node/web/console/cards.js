@@ -10,7 +10,7 @@ const rows = [
   ['p50 · p99', m => `${latency(m.status.latency_p50_us)} · ${latency(m.status.latency_p99_us)}`],
   ['applied', m => count(m.status.applied_index)],
   ['keys', m => `${count(m.status.keys)} · ${bytes(m.status.memory_used_bytes)}`],
-  ['values on disk', m => bytes(m.status.memory_cold_bytes ?? 0)],
+  ['not in memory', m => bytes(m.status.memory_cold_bytes ?? 0)],
   ['log', m => bytes(m.status.wal_bytes)],
   ['snapshot', snapshotText],
   ['disk free', m => bytes(m.status.disk_free_bytes)],

@@ -8,8 +8,11 @@ const windowSeconds = 180;
 const minWindowSeconds = 60;
 const samples = []; // oldest first
 
-export function reset(list) {
-  samples.splice(0, samples.length, ...list);
+// merge takes the samples that the node has. A node that has restarted lacks the older ones, so the page keeps them.
+export function merge(list) {
+  const older = samples.filter(s => s.t < (list[0]?.t ?? Infinity));
+  const gap = older.length > 0 && !samples.some(s => s.t === list[0]?.t) ? [{t: older.at(-1).t + 1, m: {}}] : [];
+  samples.splice(0, samples.length, ...older, ...gap, ...list);
 }
 
 export function add(sample) {

@@ -12,6 +12,7 @@ export function note(e) {
   const at = new Date(e.at).getTime();
   if (e.kind === 'start') changes.push({at, term: e.term, leader: null}); // nothing is known about the time before
   const last = changes.at(-1);
+  if (last?.leader === null && !e.leader && e.kind !== 'election') return; // the node has not met the others yet
   if (last && last.term === e.term && last.leader === e.leader) return;
   changes.push({at, term: e.term, leader: e.leader});
   if (changes.length > 1000) changes.shift();
