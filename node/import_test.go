@@ -66,13 +66,27 @@ func TestImportKeepsThePasswordsOfTheNewNode(t *testing.T) {
 	}
 }
 
+func TestImportedCacheHasItsLimitAndPolicy(t *testing.T) {
+	t.Parallel()
+	value := strings.Repeat("x", 600<<10)
+	dir := oldVolume(t, "SET a "+value, "SET b "+value, "SET c "+value)
+	n := mustStart(t, withAOF(dir, "--maxmemory", "1mb", "--maxmemory-policy", "allkeys-lru"))
+	if keys := call(t, n, "DBSIZE").Int; keys != 1 {
+		t.Errorf("%d keys are left", keys)
+	}
+	if policy := call(t, n, "CONFIG", "GET", "maxmemory-policy").Array[1].Str; policy != "allkeys-lru" {
+		t.Errorf("the policy is %s", policy)
+	}
+}
+
 func TestRefusedImportLeavesNothingBehind(t *testing.T) {
 	t.Parallel()
 	dir := oldVolume(t, "SELECT 3", "SETRANGE a 0 "+strings.Repeat("x", 2<<20))
 	for flags, want := range map[string]string{
-		"":                                 "start with --appendonly yes",
-		"--appendonly yes --databases 2":   "needs the setting databases 4 or more",
-		"--appendonly yes --maxmemory 1mb": "but maxmemory is 1.0 MB",
+		"":                               "start with --appendonly yes",
+		"--appendonly yes --databases 2": "needs the setting databases 4 or more",
+		"--appendonly yes --maxmemory 1mb --maxmemory-policy volatile-lru":     "eviction cannot make it fit",
+		"--appendonly yes --maxmemory 1mb":                                     "but maxmemory is 1.0 MB",
 		"--appendonly yes --id n2 --join 127.0.0.1:1 --announce 127.0.0.1:2@3": "load them with redoubt import",
 		"--appendonly yes --id n1 --cluster n1=127.0.0.1:1@2,n2=127.0.0.1:3@4": "load them with redoubt import",
 	} {

@@ -198,10 +198,12 @@ type Capacity struct {
 	// MaxBytes limits the data, and MaxPinnedBytes the part that must stay in memory. PeakBytes limits what is in
 	// memory while the files are loaded, because later commands may delete keys. 0: no limit.
 	MaxBytes, MaxPinnedBytes, PeakBytes int64
+	// Policy is the maxmemory-policy by which keys are evicted until the data fits into MaxBytes. "": none are.
+	Policy string
 }
 
 // Load returns the data that Redis would have after its start. It refuses if Redis would ignore newer data,
-// and it never leaves out a key. It uses o.World and o.Output, and calls progress several times a second.
+// and only c.Policy leaves out keys. It uses o.World and o.Output, and calls progress several times a second.
 func (v *Volume) Load(
 	ctx context.Context, o Options, c Capacity, progress func(doneBytes, totalBytes int64),
 ) (*fsm.Store, error) {
@@ -233,13 +235,17 @@ func (v *Volume) Load(
 			return nil, err
 		}
 	}
+	neededBytes := store.MemoryBytes()
+	if err := p.evictToFit(store, c); err != nil {
+		return nil, err
+	}
 	switch now := FindVolume(v.dir, v.options); {
 	case now == nil || now.stamp() != v.stamp():
 		return nil, refuse("the files have changed during the import: stop the Redis that writes them")
 	case c.MaxBytes > 0 && store.MemoryBytes() > c.MaxBytes:
 		return nil, refuse("the data of %s needs %s, but maxmemory is %s: raise it, or move the file away "+
-			"to start empty. No key is evicted for an import",
-			v.chosen.name, megabytes(store.MemoryBytes()), megabytes(c.MaxBytes))
+			"to start empty. With this maxmemory-policy, eviction cannot make it fit",
+			v.chosen.name, megabytes(neededBytes), megabytes(c.MaxBytes))
 	case c.MaxPinnedBytes > 0 && store.PinnedBytes() > c.MaxPinnedBytes:
 		return nil, refuse("the keys and short values of %s need %s of memory, but the node has %s for them: "+
 			"give it more",

@@ -354,6 +354,43 @@ func TestDataMustFit(t *testing.T) {
 	}
 }
 
+func TestFullCacheIsEvictedByItsPolicy(t *testing.T) {
+	const lasting, volatile = 300, 6000 // more than one entry evicts
+	value, commands := strings.Repeat("x", 100), []string{}
+	for i := range lasting {
+		commands = append(commands, fmt.Sprintf("SET lasting%d %s", i, value))
+	}
+	for i := range volatile {
+		commands = append(commands, fmt.Sprintf("SET volatile%d %s EX 100", i, value))
+	}
+	dir := volume("appendonly.aof", aof(strings.Join(commands, "; ")))
+	for _, tt := range []struct {
+		policy                string
+		maxBytes, pinnedBytes int64
+		fits                  bool
+	}{
+		{"allkeys-lru", 20_000, 0, true}, {"allkeys-lfu", 200_000, 0, true}, {"allkeys-random", 20_000, 0, true},
+		{"volatile-lru", 200_000, 0, true}, {"volatile-ttl", 200_000, 0, true}, {"allkeys-lru", 1 << 30, 200_000, true},
+		{"volatile-lru", 20_000, 0, false}, {"volatile-random", 20_000, 0, false}, {"noeviction", 200_000, 0, false},
+	} {
+		c := Capacity{Databases: 16, MaxBytes: tt.maxBytes, MaxPinnedBytes: tt.pinnedBytes, Policy: tt.policy}
+		store, err := loadVolume(t, dir, withAppendOnly("yes"), c)
+		if (err == nil) != tt.fits {
+			t.Errorf("%+v: %v", tt, err)
+		}
+		if err != nil {
+			continue
+		}
+		if limit := min(tt.maxBytes, 200_000); store.MemoryBytes() < limit*8/10 {
+			t.Errorf("%+v: only %d bytes are left", tt, store.MemoryBytes())
+		}
+		left := len(query(store, 0, "KEYS", "lasting*").Array)
+		if strings.HasPrefix(tt.policy, "volatile") && left != lasting {
+			t.Errorf("%+v: %d keys without an expiry are left", tt, left)
+		}
+	}
+}
+
 func TestKeysOfAnRDBFile(t *testing.T) {
 	long := strings.Repeat("x", rdb.MaxPayloadBytes+1)
 	inDatabase16 := func(w *rdb.Writer) { w.Database(16, 1, 0) }
