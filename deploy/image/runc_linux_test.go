@@ -86,6 +86,7 @@ type options struct {
 	volume                   string            // the directory for /data; "": a new volume of Docker
 	volumes                  map[string]string // other directories, by their path in the container
 	workDir                  string            // "": that of the image
+	memoryBytes              int64             // the limit of the container; 0: none
 }
 
 var dockerCapabilities = strings.Fields(`CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID CAP_KILL CAP_SETGID CAP_SETUID
@@ -99,6 +100,7 @@ func (e *engine) bundle(t *testing.T, dir string, o options) {
 	mounts := []object{
 		{"destination": "/proc", "type": "proc", "source": "proc"},
 		{"destination": "/dev", "type": "tmpfs", "source": "tmpfs", "options": []string{"mode=755"}},
+		{"destination": "/sys/fs/cgroup", "type": "cgroup", "source": "cgroup", "options": []string{"ro"}},
 	}
 	bind := func(source, destination, mode string) {
 		mounts = append(mounts, object{"source": source, "destination": destination, "options": []string{"rbind", mode}})
@@ -131,11 +133,15 @@ func (e *engine) bundle(t *testing.T, dir string, o options) {
 	for _, kind := range []string{"pid", "network", "ipc", "uts", "mount"} {
 		namespaces = append(namespaces, object{"type": kind})
 	}
+	linux := object{"namespaces": namespaces}
+	if o.memoryBytes > 0 {
+		linux["resources"] = object{"memory": object{"limit": o.memoryBytes, "swap": o.memoryBytes}}
+	}
 	check(t, os.WriteFile(filepath.Join(dir, "config.json"), must(json.Marshal(object{
 		"ociVersion": "1.0.2",
 		"root":       object{"path": "rootfs", "readonly": o.readOnly},
 		"mounts":     mounts,
-		"linux":      object{"namespaces": namespaces},
+		"linux":      linux,
 		"process": object{
 			"args": slices.Concat(o.entrypoint, o.command), "env": slices.Concat(e.config.Env, o.env),
 			"cwd": cmp.Or(o.workDir, e.config.WorkingDir), "capabilities": capabilities, "noNewPrivileges": true,

@@ -1,7 +1,10 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
+	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -143,6 +146,7 @@ func TestImage(t *testing.T) {
 	t.Run("other images", e.testOtherImages)
 	t.Run("other programs", e.testPrograms)
 	t.Run("links in the volume", e.testLinks)
+	t.Run("a cache on tmpfs", e.testTmpfs)
 	t.Run("old volumes", e.testOldVolumes)
 }
 
@@ -198,6 +202,36 @@ func (e *engine) testLinks(t *testing.T) {
 	if got, err := c.exec(words("stat -c %u /data/sub/file /etc /etc/passwd")...); got != "999\n0\n0" {
 		t.Errorf("the owners are %q: %v", got, err)
 	}
+}
+
+// The files on tmpfs count as memory of the container. The client runs outside of it.
+func (e *engine) testTmpfs(t *testing.T) {
+	const memoryBytes, valueBytes, batch = 128 << 20, 1000, 100
+	volume := t.TempDir()
+	check(t, syscall.Mount("tmpfs", volume, "tmpfs", 0, ""))
+	t.Cleanup(func() { check(t, syscall.Unmount(volume, syscall.MNT_DETACH)) })
+	c := e.start(t, options{
+		command: words("--save --maxmemory 32mb --maxmemory-policy allkeys-lru --unixsocket /data/s"),
+		volume:  volume, memoryBytes: memoryBytes,
+	})
+	c.awaitHealthy(e.config.Healthcheck.Test[1:])
+	conn := must(net.Dial("unix", filepath.Join(volume, "s")))
+	defer conn.Close()
+	check(t, conn.SetDeadline(time.Now().Add(5*time.Minute)))
+	replies, value := bufio.NewReader(conn), strings.Repeat("x", valueBytes)
+	for key := 0; key < 3*memoryBytes/valueBytes; key += batch {
+		var commands []byte
+		for i := range batch {
+			commands = fmt.Appendf(commands, "SET %d %s\r\n", key+i, value)
+		}
+		_, _ = conn.Write(commands) // after an error, the replies are missing
+		for range batch {
+			if reply, err := replies.ReadString('\n'); reply != "+OK\r\n" {
+				t.Fatalf("after %d MB: %q, %v", key*valueBytes>>20, reply, err)
+			}
+		}
+	}
+	c.stop()
 }
 
 // testOldVolumes lets each installed server write a volume. A node then has the same contents, also after a restart.

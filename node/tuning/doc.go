@@ -2,6 +2,7 @@
 // settings of the Go runtime. So only `redoubt serve` uses it, and package node does not import it.
 //
 //	limits.go  processors, open files, memory and the garbage collector
+//	tmpfs.go   shares the memory of a container with a data directory on tmpfs
 //	user.go    drops the rights of root
 //	sysmon.go  keeps Go's monitor thread from waking up all the time
 package tuning

@@ -32,9 +32,16 @@ func Fit(c *config.Settings, log *slog.Logger) error {
 	if err := fitClients(c, uint64(files.Cur), log); err != nil {
 		return err
 	}
+	var dataBytes int64
+	if memoryBytes := memoryWithFiles(c); memoryBytes > 0 {
+		dataBytes = shareWithFiles(c, memoryBytes)
+	}
 	LimitMemory(c.ProcessBytes, log)
 	c.FitHeap(heap.LimitBytes())
 	c.FitVolume()
+	if dataBytes > 0 {
+		fitData(c, dataBytes, log)
+	}
 	return nil
 }
 
