@@ -239,6 +239,12 @@ func (v *Volume) Load(
 	if err := p.evictToFit(store, c); err != nil {
 		return nil, err
 	}
+	if store.MemoryBytes() < neededBytes { // only the files have the evicted keys
+		v.chosen.isImported = false
+		for i := range v.ignored {
+			v.ignored[i].isImported = false
+		}
+	}
 	switch now := FindVolume(v.dir, v.options); {
 	case now == nil || now.stamp() != v.stamp():
 		return nil, refuse("the files have changed during the import: stop the Redis that writes them")

@@ -374,12 +374,16 @@ func TestFullCacheIsEvictedByItsPolicy(t *testing.T) {
 		{"volatile-lru", 20_000, 0, false}, {"volatile-random", 20_000, 0, false}, {"noeviction", 200_000, 0, false},
 	} {
 		c := Capacity{Databases: 16, MaxBytes: tt.maxBytes, MaxPinnedBytes: tt.pinnedBytes, Policy: tt.policy}
-		store, err := loadVolume(t, dir, withAppendOnly("yes"), c)
+		v := FindVolume(dir, withAppendOnly("yes"))
+		store, err := v.Load(t.Context(), Options{World: stoppedClock{}, Output: noOutput{}}, c, nil)
 		if (err == nil) != tt.fits {
 			t.Errorf("%+v: %v", tt, err)
 		}
 		if err != nil {
 			continue
+		}
+		if v.DataSets()[0].IsImported {
+			t.Errorf("%+v: the file counts as imported, so the node would replace it", tt)
 		}
 		if limit := min(tt.maxBytes, 200_000); store.MemoryBytes() < limit*8/10 {
 			t.Errorf("%+v: only %d bytes are left", tt, store.MemoryBytes())

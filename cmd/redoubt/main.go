@@ -130,7 +130,8 @@ func main() {
 // withProgramName makes the name of the program its subcommand, if that is a program of Redis or a similar server.
 func withProgramName(path string, args []string) []string {
 	name := filepath.Base(path)
-	if product, _, _ := strings.Cut(name, "-"); slices.Contains([]string{"redis", "valkey", "keydb", "dragonfly"}, product) {
+	product, _, _ := strings.Cut(name, "-")
+	if slices.Contains([]string{"redis", "valkey", "keydb", "dragonfly"}, product) {
 		return append([]string{name}, args...)
 	}
 	return args

@@ -116,8 +116,8 @@ func (d *Dir) Import(volume *transfer.Volume, position uint64) error {
 		if err := d.config.Own.SetAside(name); err != nil {
 			return err
 		}
-		d.config.Log.Warn("the files of Redis have changed since the node's last stop, so their data replace the node's. "+
-			"Its older data and users are kept: delete them when you no longer need them",
+		d.config.Log.Warn("the files of Redis have changed since the node's last stop, so their data replace "+
+			"the node's. Its older data and users are kept: delete them when you no longer need them",
 			"event", "import", "kept", d.path(name))
 	}
 	return d.save(firstRecord(d.withFingerprints(volume.DataSets()), position))

@@ -44,6 +44,6 @@ func fitData(c *config.Settings, dataBytes int64, log *slog.Logger) {
 	c.SnapshotBytes = min(c.SnapshotBytes, dataBytes)
 	c.MaxMemoryBytes = min(c.MaxMemoryBytes, dataBytes)
 	log.Warn("the data directory is on tmpfs, so its files count as memory. The container holds at most "+
-		humanize.Bytes(dataBytes)+" of data, and a higher maxmemory is lowered: give it a volume on a disk, or more memory",
-		"event", "config", "maxmemory", c.MaxMemoryBytes)
+		humanize.Bytes(dataBytes)+" of data, and a higher maxmemory is lowered: "+
+		"give it a volume on a disk, or more memory", "event", "config", "maxmemory", c.MaxMemoryBytes)
 }

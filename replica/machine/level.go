@@ -74,7 +74,8 @@ func (m *Machine) commonLevel() uint64 {
 // leader has ever heard. Its voters are among them, so they are a majority. A founder that starts later with an older
 // version stops, like a node that joins.
 //
-// It returns 0 while the leader has not applied the entries of earlier terms. They may show that the cluster is not new.
+// It returns 0 while the leader has not applied the entries of earlier terms.
+// They may show that the cluster is not new.
 func (m *Machine) foundingLevel() uint64 {
 	if m.applied+1 < m.Core.TermStart() {
 		return 0

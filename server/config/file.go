@@ -117,7 +117,8 @@ func (s *Settings) filesToInclude(pattern string) ([]string, error) {
 }
 
 // splitWords splits a line at white space. "…" supports \a, \b, \n, \r, \t, \\, \" and \xHH. '…' supports
-// only \'. As in Redis, the quotes may begin within a word: >"a b". If they do not end it, they are ordinary characters.
+// only \'. As in Redis, the quotes may begin within a word: >"a b".
+// If they do not end it, they are ordinary characters.
 func splitWords(line string) ([]string, error) {
 	var words []string
 	for {

@@ -232,7 +232,8 @@ const (
 )
 
 // Origin returns the source of a setting: "default", "derived", "container", "flag", "environment",
-// "environment NAME" for a variable of another image, "file NAME:LINE", or "file NAME" for a secret in a file of its own.
+// "environment NAME" for a variable of another image, "file NAME:LINE", or "file NAME" for a secret in a
+// file of its own.
 func (s *Settings) Origin(name string) string { return cmp.Or(s.origins[name], originDefault) }
 
 // Given reports whether the user set the value.
