@@ -16,17 +16,40 @@ import (
 // present is the binary of this version.
 var present string
 
-func TestMain(m *testing.M) { testprogram.Main(m, &present) }
+// builds is the directory for the binaries of releases.
+var builds string
+
+func TestMain(m *testing.M) {
+	var err error
+	if builds, err = os.MkdirTemp("", "redoubt-releases-"); err != nil {
+		panic(err)
+	}
+	code := testprogram.Run(m, &present)
+	_ = os.RemoveAll(builds) // it is a temporary directory
+	os.Exit(code)
+}
 
 type release struct{ version, commit string }
 
-func releases(t *testing.T) (all []release) {
+func readFile(t *testing.T, path string) string {
 	t.Helper()
-	text, err := os.ReadFile("releases")
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for line := range strings.Lines(string(text)) {
+	return string(text)
+}
+
+func releases(t *testing.T) []release { return parseReleases(t, readFile(t, "releases")) }
+
+func newestRelease(t *testing.T) release {
+	all := releases(t)
+	return all[len(all)-1]
+}
+
+func parseReleases(t *testing.T, text string) (all []release) {
+	t.Helper()
+	for line := range strings.Lines(text) {
 		if strings.HasPrefix(line, "#") {
 			continue
 		}
@@ -50,9 +73,12 @@ func run(t *testing.T, dir, name string, args ...string) string {
 	return string(out)
 }
 
-// build builds the binary of a release from its commit.
+// build builds the binary of a release from its commit, once for all tests.
 func (r release) build(t *testing.T) (program string) {
 	t.Helper()
+	if testing.Short() {
+		t.Skip("builds releases: make nightly and make upgrade run it")
+	}
 	const root = "../.."
 	if exec.Command("git", "-C", root, "cat-file", "-e", r.commit+"^{commit}").Run() != nil {
 		if exec.Command("git", "-C", root, "rev-parse", "--verify", "HEAD").Run() != nil {
@@ -60,14 +86,19 @@ func (r release) build(t *testing.T) (program string) {
 		}
 		t.Fatalf("this repository does not have commit %s of release %s. Is it a shallow clone?", r.commit, r.version)
 	}
-	dir := t.TempDir()
+	dir := filepath.Join(builds, r.version)
+	program = filepath.Join(dir, "redoubt-"+r.version)
+	if _, err := os.Stat(program); err == nil {
+		return program
+	}
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
 	source := filepath.Join(dir, "source.tar")
 	run(t, root, "git", "archive", "--format=tar", "--output="+source, r.commit)
 	run(t, dir, "tar", "-xf", source)
-	program = filepath.Join(dir, "redoubt-"+r.version)
-	run(t, dir, "go", "build", "-ldflags", "-X main.linkedRevision="+r.commit[:12], "-o", program, "./cmd/redoubt")
-	number := strings.TrimSuffix(r.version, "-preview")
-	if version := run(t, dir, program, "version"); !strings.HasPrefix(version, "redoubt "+number+" ") {
+	run(t, dir, "go", "build", "-trimpath", "-ldflags", "-X main.linkedRevision="+r.commit[:12], "-o", program, "./cmd/redoubt")
+	if version := run(t, dir, program, "version"); !strings.HasPrefix(version, "redoubt "+r.version+" ") {
 		t.Fatalf("the commit of release %s has version %s", r.version, version)
 	}
 	return program

@@ -1,6 +1,8 @@
 package upgrade
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,39 +31,53 @@ var data = []struct{ write, read string }{
 	{"CONFIG SET hash-max-listpack-entries 100", "CONFIG GET hash-max-listpack-entries"},
 }
 
-// begin writes the data and returns the replies to the reads.
+// begin writes the data and the shapes, and returns the replies to the reads.
 func begin(t *testing.T, addr string) (replies []string) {
 	t.Helper()
 	for _, d := range data {
 		ask(t, addr, d.write)
-		replies = append(replies, ask(t, addr, d.read))
 	}
-	return replies
+	fillShapes(t, addr)
+	return readAll(t, addr)
 }
 
-// check compares the current replies of a node with those of begin.
+func readAll(t *testing.T, addr string) (replies []string) {
+	t.Helper()
+	for _, d := range data {
+		replies = append(replies, fmt.Sprintf("%s: %q", d.read, ask(t, addr, d.read)))
+	}
+	return append(replies, readShapes(t, addr)...)
+}
+
+// check compares the current replies of a node with earlier ones of readAll.
 func check(t *testing.T, addr string, replies []string) {
 	t.Helper()
-	for i, d := range data {
-		if got := ask(t, addr, d.read); got != replies[i] {
-			t.Errorf("%s at %s replies %s; before the upgrade it was %s", d.read, addr, got, replies[i])
+	now := readAll(t, addr)
+	for _, before := range replies {
+		if !slices.Contains(now, before) {
+			t.Errorf("%s no longer replies %s", addr, before)
 		}
 	}
 }
 
 func ask(t *testing.T, addr, command string) string {
 	t.Helper()
+	return call(t, addr, strings.Fields(command)...)
+}
+
+func call(t *testing.T, addr string, command ...string) string {
+	t.Helper()
 	c, err := resp.Dial(addr, patience)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	v, err := c.Do(strings.Fields(command)...)
+	v, err := c.Do(command...)
 	if err == nil {
 		err = v.Err()
 	}
 	if err != nil {
-		t.Fatalf("%s at %s: %v", command, addr, err)
+		t.Fatalf("%.200s at %s: %v", command, addr, err)
 	}
 	return v.String()
 }

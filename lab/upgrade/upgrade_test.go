@@ -2,22 +2,21 @@ package upgrade
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"redoubt/fsm"
 	"redoubt/internal/await"
 	"redoubt/lab/cluster"
 	"redoubt/resp"
 )
-
-var allReleases = flag.Bool("all", false, "upgrade from all releases, not only from the oldest and the newest")
 
 const exitLevel = 4 // docs/PROBLEMS.md#exit-codes
 
@@ -29,12 +28,14 @@ type running struct {
 	replies []string // replies of begin
 }
 
-func start(t *testing.T, program string) *running {
+// layOut returns a cluster whose nodes have not started.
+func layOut(t *testing.T, config cluster.Config) *running {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	t.Cleanup(cancel)
 	// On a busy machine an election may take longer than the default timeout of commands.
-	c, err := cluster.New(cluster.Config{Program: program, Nodes: 3, Args: []string{"--command-timeout", "10s"}})
+	config.Args = append(config.Args, "--command-timeout", "10s")
+	c, err := cluster.New(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,10 +46,56 @@ func start(t *testing.T, program string) *running {
 		}
 		c.Close()
 	})
-	r := &running{T: t, ctx: ctx, cluster: c}
-	r.must(c.Start(ctx))
-	r.replies = begin(t, c.Nodes[0].Addr)
+	return &running{T: t, ctx: ctx, cluster: c}
+}
+
+// start returns three nodes with data, which they have written at their highest level.
+func start(t *testing.T, program string, level uint64, args ...string) *running {
+	t.Helper()
+	r := layOut(t, cluster.Config{Program: program, Nodes: 3, Args: args})
+	r.must(r.cluster.Start(r.ctx))
+	r.awaitLevel(level)
+	r.replies = begin(t, r.cluster.Nodes[0].Addr)
 	return r
+}
+
+func (r *running) startLoad() *load {
+	var addrs []string
+	for _, n := range r.cluster.Nodes {
+		addrs = append(addrs, n.Addr)
+	}
+	return startLoad(addrs)
+}
+
+func (r *running) startNodes(nodes ...*cluster.Node) {
+	r.Helper()
+	for _, n := range nodes {
+		r.must(n.Start())
+	}
+	for _, n := range nodes {
+		r.must(n.AwaitReady(r.ctx))
+	}
+}
+
+// restore makes the data directory of n from a backup.
+func (r *running) restore(program, backup string, n *cluster.Node) {
+	r.Helper()
+	run(r.T, ".", program, "restore", "--from", backup, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced())
+}
+
+func (r *running) saveAll() {
+	r.Helper()
+	for _, n := range r.cluster.Nodes {
+		ask(r.T, n.Addr, "SAVE")
+	}
+}
+
+func (r *running) awaitColdValues(n *cluster.Node) {
+	r.Helper()
+	await.Until(r, n.ID+" has value files", func() bool {
+		names, _ := os.ReadDir(filepath.Join(n.DataDir, "values"))
+		return len(names) > 0
+	})
 }
 
 func (r *running) must(err error) {
@@ -63,8 +110,7 @@ func (r *running) replace(n *cluster.Node, program string) {
 	r.Helper()
 	r.stop(n)
 	n.Program = program
-	r.must(n.Start())
-	r.must(n.AwaitReady(r.ctx))
+	r.startNodes(n)
 	for _, other := range r.cluster.Nodes {
 		check(r.T, other.Addr, r.replies)
 	}
@@ -94,13 +140,6 @@ func (r *running) replaceAll(program string, between func()) {
 	r.replace(leader, program)
 }
 
-func (r *running) level() uint64 {
-	r.Helper()
-	s, err := r.cluster.AwaitLeaderStatus(r.ctx)
-	r.must(err)
-	return s.CommandLevel
-}
-
 // awaitLevel waits until all nodes have reached a command level.
 func (r *running) awaitLevel(level uint64) {
 	r.Helper()
@@ -112,54 +151,35 @@ func (r *running) awaitLevel(level uint64) {
 	}
 }
 
-// TestUpgrade upgrades a cluster from a release to this version, and then to a version with a
+// TestUpgrade upgrades a cluster from the newest release to this version, and then to a version with a
 // higher command level, while clients use it. Before the level rises, a downgrade is possible.
 // After that, the older version must refuse to start and must not change any data.
 func TestUpgrade(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds releases: make nightly and make upgrade run it")
-	}
-	all := releases(t)
-	if !*allReleases && len(all) > 2 {
-		all = []release{all[0], all[len(all)-1]}
-	}
+	released := newestRelease(t).build(t)
 	later, highest := next(t)
-	for _, from := range all {
-		t.Run(from.version, func(t *testing.T) {
-			released := from.build(t)
-			r := start(t, released)
-			was := r.level()
-			var addrs []string
-			for _, n := range r.cluster.Nodes {
-				addrs = append(addrs, n.Addr)
-			}
-			clients := startLoad(addrs)
-			scripts := func() { r.runScripts(released) }
-			r.replaceAll(present, scripts)
-			r.awaitLevel(highest - 1)
-			if was == highest-1 {
-				r.replace(r.cluster.Nodes[1], released)
-			}
-			r.replaceAll(later, scripts)
-			r.awaitLevel(highest)
-			clients.end(t)
-			r.must(r.cluster.AwaitEqualState(r.ctx))
-			for _, older := range []string{present, released} {
-				r.refuses(r.cluster.Nodes[2], older, later, "a newer version of redoubt is needed")
-			}
-		})
+	r := start(t, released, fsm.LowestLevel)
+	clients := r.startLoad()
+	scripts := func() { r.runScripts(released) }
+	r.replace(r.cluster.Nodes[1], present)
+	r.replace(r.cluster.Nodes[1], released)
+	r.replaceAll(present, scripts)
+	r.awaitLevel(fsm.HighestLevel)
+	r.replaceAll(later, scripts)
+	r.awaitLevel(highest)
+	clients.end(t)
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+	for _, older := range []string{present, released} {
+		r.refuses(r.cluster.Nodes[2], older, later, needsNewer)
 	}
 }
 
-// TestValuesLeaveTheMemoryOnlyWhenThereIsNoWayBack gives the nodes of this version less memory than the data need.
-func TestValuesLeaveTheMemoryOnlyWhenThereIsNoWayBack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds releases: make nightly and make upgrade run it")
-	}
-	released := releases(t)[0].build(t)
-	r := start(t, released)
+// TestUpgradeWithColdValues gives the nodes less memory than the data need. The release writes the value files, and
+// snapshots that refer to them.
+func TestUpgradeWithColdValues(t *testing.T) {
+	released := newestRelease(t).build(t)
+	r := start(t, released, fsm.LowestLevel, "--max-process-memory", "128mb", "--maxmemory", "1gb")
 	nodes := r.cluster.Nodes
-	const keys = 3000
+	const keys = 5000
 	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 4000) }
 	each := func(n *cluster.Node, do func(c *resp.Client, i int)) {
 		c, err := n.Dial(await.Patience)
@@ -173,27 +193,21 @@ func TestValuesLeaveTheMemoryOnlyWhenThereIsNoWayBack(t *testing.T) {
 		_, err := c.Call("SET", fmt.Sprint("long", i), value(i))
 		r.must(err)
 	})
-	hasValueFiles := func(n *cluster.Node) bool {
-		names, _ := os.ReadDir(filepath.Join(n.DataDir, "values"))
-		return len(names) > 0
-	}
-	upgrade := func(n *cluster.Node) {
-		n.Args = []string{"--max-process-memory", "128mb", "--maxmemory", "1gb"}
-		r.replace(n, present)
-		ask(t, n.Addr, "SAVE")
-	}
-	upgrade(nodes[0])
-	upgrade(nodes[1])
-	if slices.ContainsFunc(nodes, hasValueFiles) {
-		t.Fatal("there are value files while a member has the old version")
-	}
-	nodes[1].Args = nil
-	r.replace(nodes[1], released)
-	upgrade(nodes[1])
-	upgrade(nodes[2])
 	for _, n := range nodes {
-		await.Until(t, n.ID+" has value files", func() bool { return hasValueFiles(n) })
-		r.replace(n, present)
+		r.awaitColdValues(n)
+	}
+	r.saveAll()
+	clients := r.startLoad()
+	r.replace(nodes[1], present)
+	ask(t, nodes[1].Addr, "SAVE")
+	r.replace(nodes[1], released) // the way back, with a snapshot of this version
+	r.replaceAll(present, func() {
+		changeShapes(t, nodes[0].Addr)
+		r.replies = readAll(t, nodes[0].Addr)
+	})
+	r.awaitLevel(fsm.HighestLevel)
+	clients.end(t)
+	for _, n := range nodes {
 		each(n, func(c *resp.Client, i int) {
 			if got, err := c.Call("GET", fmt.Sprint("long", i)); err != nil || got.Str != value(i) {
 				t.Fatalf("%s: key %d is %.20q, %v", n.ID, i, got.Str, err)
@@ -201,30 +215,87 @@ func TestValuesLeaveTheMemoryOnlyWhenThereIsNoWayBack(t *testing.T) {
 		})
 	}
 	r.must(r.cluster.AwaitEqualState(r.ctx))
-	nodes[2].Args = nil
-	r.refuses(nodes[2], released, present, "a newer version of redoubt is needed")
 }
 
-// The preview is no release. Its clusters upgrade only through the first one.
-var preview = release{"0.1.0-preview", "05ada24c1722a19c4db264ef1dff4675203bd087"}
+// The last words of a node whose version does not fit its data.
+const (
+	needsNewer = "a newer version of redoubt is needed"
+	wayOut     = "run redoubt 0.2.0 on all nodes until the cluster is at level 4, send SAVE to each node"
+)
 
-// TestDataOfThePreview follows the way out that the refusal names.
-func TestDataOfThePreview(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds releases: make nightly and make upgrade run it")
-	}
-	const wayOut = "run redoubt 0.1.0 on all nodes until the cluster is at level 3, send SAVE to each node"
-	old, first := preview.build(t), releases(t)[0].build(t)
-	r := start(t, old)
-	r.refuses(r.cluster.Nodes[2], present, old, wayOut)
-	r.replaceAll(first, func() {})
-	r.awaitLevel(3)
-	r.refuses(r.cluster.Nodes[2], present, first, wayOut)
-	for _, n := range r.cluster.Nodes {
-		ask(t, n.Addr, "SAVE")
-	}
+// TestUpgradeThroughTheReleaseBetween follows the way out that the refusal names.
+func TestUpgradeThroughTheReleaseBetween(t *testing.T) {
+	all := releases(t)
+	oldest, between := all[0].build(t), all[1].build(t)
+	r := start(t, oldest, fsm.LowestLevel-1)
+	r.refuses(r.cluster.Nodes[2], present, oldest, wayOut)
+	clients := r.startLoad()
+	r.replaceAll(between, func() {})
+	r.awaitLevel(fsm.LowestLevel)
+	r.refuses(r.cluster.Nodes[2], present, between, wayOut)
+	r.saveAll()
 	r.replaceAll(present, func() {})
+	r.awaitLevel(fsm.HighestLevel)
+	clients.end(t)
 	r.must(r.cluster.AwaitEqualState(r.ctx))
+}
+
+// Release 0.2.0 takes writes at level 3 while a founder has not reported a higher one. This version meets them in the
+// log of the leader, in a data directory, and in a backup. One SAVE with the release is the way out of each.
+func TestWritesOfTheReleaseBelowItsLevel(t *testing.T) {
+	all := releases(t)
+	released, backup := all[1].build(t), t.TempDir()
+	r := layOut(t, cluster.Config{Program: released, Nodes: 3})
+	nodes := r.cluster.Nodes
+	nodes[2].Program = all[0].build(t)
+	r.startNodes(nodes...)
+	r.awaitLevel(fsm.LowestLevel - 1)
+	r.stop(nodes[2])
+	r.replies = begin(t, nodes[0].Addr)
+	run(t, ".", released, "backup", "--to", backup, "--addr", nodes[0].Addr)
+
+	nodes[2].Program = present
+	r.must(nodes[2].Start())
+	r.awaitRefusal(nodes[2], wayOut)
+	nodes[2].Program = released
+	r.startNodes(nodes[2])
+	r.awaitLevel(fsm.LowestLevel)
+	r.refuses(nodes[0], present, released, wayOut)
+	r.saveAll()
+	r.replaceAll(present, func() {})
+	r.awaitLevel(fsm.HighestLevel)
+	joins, err := r.cluster.Add() // no leader may send it the old entries
+	r.must(err)
+	joins.Program = present
+	r.startNodes(joins)
+	check(t, joins.Addr, r.replies)
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+
+	restored := layOut(t, cluster.Config{Program: released, Nodes: 1})
+	restored.replies = r.replies
+	n := restored.cluster.Nodes[0]
+	refusal := exec.Command(present, "restore", "--from", backup, "--data-dir", n.DataDir, "--id", n.ID, "--announce", n.Announced())
+	if out, err := refusal.CombinedOutput(); err == nil || !strings.Contains(string(out), wayOut) {
+		t.Errorf("restore: %v: %s", err, out)
+	}
+	restored.restore(released, backup, n)
+	restored.startNodes(n)
+	restored.awaitLevel(fsm.LowestLevel)
+	restored.saveAll()
+	restored.replace(n, present)
+}
+
+func TestFoundersOfTwoVersions(t *testing.T) {
+	released := newestRelease(t).build(t)
+	r := layOut(t, cluster.Config{Program: present, Nodes: 3})
+	nodes := r.cluster.Nodes
+	nodes[2].Program = released
+	r.startNodes(nodes...)
+	r.replies = begin(t, nodes[0].Addr)
+	r.awaitLevel(fsm.LowestLevel)
+	r.must(r.cluster.AwaitEqualState(r.ctx))
+	r.replace(nodes[2], present)
+	r.awaitLevel(fsm.HighestLevel)
 }
 
 // refuses starts a node with a version that does not fit its data, and then with the right
@@ -235,20 +306,22 @@ func (r *running) refuses(n *cluster.Node, wrong, right, message string) {
 	before := files(r.T, n.DataDir)
 	n.Program = wrong
 	r.must(n.Start())
-	r.must(n.AwaitExit(r.ctx))
-	text, err := os.ReadFile(n.LogFile)
-	r.must(err)
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	if last := lines[len(lines)-1]; n.ExitCode() != exitLevel || !strings.Contains(last, message) {
-		r.Errorf("the wrong version exits with code %d and the message: %s", n.ExitCode(), last)
-	}
+	r.awaitRefusal(n, message)
 	if after := files(r.T, n.DataDir); !slices.Equal(after, before) {
 		r.Errorf("the wrong version has changed the data directory:\n%s\nbefore:\n%s", strings.Join(after, "\n"), strings.Join(before, "\n"))
 	}
 	n.Program = right
-	r.must(n.Start())
-	r.must(n.AwaitReady(r.ctx))
+	r.startNodes(n)
 	check(r.T, n.Addr, r.replies)
+}
+
+func (r *running) awaitRefusal(n *cluster.Node, message string) {
+	r.Helper()
+	r.must(n.AwaitExit(r.ctx))
+	lines := strings.Split(strings.TrimSpace(readFile(r.T, n.LogFile)), "\n")
+	if last := lines[len(lines)-1]; n.ExitCode() != exitLevel || !strings.Contains(last, message) {
+		r.Errorf("the wrong version exits with code %d and the message: %s", n.ExitCode(), last)
+	}
 }
 
 // files lists the files of a directory with their sizes and modification times.

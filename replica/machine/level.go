@@ -71,7 +71,7 @@ func (m *Machine) commonLevel() uint64 {
 }
 
 // foundingLevel returns the level at which a new cluster begins: the highest that all members support of which the
-// leader has ever heard. Its voters are among them, so they are a majority. A founder that starts later with an older
+// leader has ever heard. Its voters are among them, so they are a majority. Any other founder with an older
 // version stops, like a node that joins.
 //
 // It returns 0 while the leader has not applied the entries of earlier terms.

@@ -145,7 +145,7 @@ func founder(t *testing.T, disk raft.State, levelOfVoter uint64) *Machine {
 	return m
 }
 
-// A new cluster begins with all that its running members have, also if one has not started yet.
+// A new cluster begins with all that its running members have, also if one has failed.
 func TestNewClusterDoesNotWaitForAFounder(t *testing.T) {
 	for _, level := range []uint64{fsm.LowestLevel, fsm.HighestLevel} {
 		if got := raisedTo(founder(t, raft.State{}, level)); got != level {
