@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"redoubt/fsm/command"
 	"redoubt/fsm/keyspace"
 )
 
@@ -112,21 +113,58 @@ func (s *executor) dropKey(db int, place keyspace.Place, key []byte, event strin
 func (s *executor) expireFields(
 	db int, place keyspace.Place, r *keyspace.Record, beforeMs int64, most int,
 ) (removed int) {
-	items, command := s.space.EditItems(r, keyspace.Hash), [][]byte{[]byte("HDEL"), r.Key}
-	for ; removed < most && items.SoonestMs() < beforeMs; removed++ {
-		first := items.Soonest()
-		command = append(command, slices.Clone(first.Key))
-		items.Remove(first.Key)
+	items := s.space.EditItems(r, keyspace.Hash)
+	var names [][]byte
+	for len(names) < most && items.SoonestMs() < beforeMs {
+		name := slices.Clone(items.Soonest().Key)
+		items.Remove(name)
+		names = append(names, name)
 	}
-	s.observer.changedBy(command, db, "hexpired", r.Key, false)
-	if items.Len() == 0 {
+	s.storeWithout(db, place, r, names)
+	return len(names)
+}
+
+// storeWithout stores and reports a hash from which expired fields were removed.
+func (s *executor) storeWithout(db int, place keyspace.Place, r *keyspace.Record, names [][]byte) {
+	s.observer.changedBy(append([][]byte{[]byte("HDEL"), r.Key}, names...), db, "hexpired", r.Key, false)
+	if r.Items.Len() == 0 {
 		s.observer.changedBy(nil, db, "del", r.Key, false)
 		s.space.Remove(db, place, r.Key)
-		return removed
+		return
 	}
 	r.Version = s.nextVersion()
 	s.space.Put(db, place, r)
-	return removed
+}
+
+// expireFields removes those expired fields of a hash that the command could notice. The others may be millions, and
+// stay for later entries. After the call, the record is invalid.
+func (e *edit) expireFields() {
+	switch c, s := e.call, e.call.store; {
+	case c.level() < levelBoundedFieldExpiry:
+		s.expireFields(e.db, e.place, &e.Record, s.expiryCutoff(), math.MaxInt)
+	case !c.hasLiveField(&e.Record):
+		s.observer.changedBy([][]byte{[]byte("DEL"), e.Key}, e.db, "hexpired", e.Key, false)
+		s.observer.changedBy(nil, e.db, "del", e.Key, false)
+		s.space.Remove(e.db, e.place, e.Key)
+	case c.spec.Categories&command.CategoryHash != 0:
+		e.expireFieldsAmong(c.args[2:]) // it does no harm if a value or an option is also the name of a field
+	}
+}
+
+func (e *edit) expireFieldsAmong(names [][]byte) {
+	s := e.call.store
+	var expired [][]byte
+	var field keyspace.Record
+	for _, name := range names {
+		items := s.space.Items(&e.Record)
+		if items.Get(name, &field) && field.Expired(s.expiryCutoff()) {
+			s.space.EditItems(&e.Record, keyspace.Hash).Remove(name)
+			expired = append(expired, name)
+		}
+	}
+	if len(expired) > 0 {
+		s.storeWithout(e.db, e.place, &e.Record, expired)
+	}
 }
 
 // NextExpiry returns the log time in ms at which an entry is needed even if no client writes: for

@@ -34,6 +34,8 @@ const (
 	levelLongEntries         = 3 // a snapshot has a part for them
 	levelHigherDefaults      = 4 // see higherDefaults
 	levelNewerCommandNames   = 4 // the rules of users may name newerCommands
+
+	levelBoundedFieldExpiry = 5 // a write removes only the expired fields that it names
 )
 
 // ErrLevel means that the data require a newer version of redoubt.

@@ -357,7 +357,7 @@ func TestReadsOfAHashWithExpiredFields(t *testing.T) {
 		behind := (&shape{fill: fill}).store(HighestLevel, n)
 		behind.now += 2
 		removed := restored(t, behind)
-		executeAlone(removed, commandIn(0, "HDEL", "k", "none"))
+		removed.expireDue(2 * n)
 		for lines, maxSteps := range map[string]int64{single: 100, bounded: int64(100 + 10*n/every), whole: 100 * n} {
 			for _, c := range commandsOf(strings.Split(lines, ",")...) {
 				got, want := behind.ReadBatch([]Command{c}, 1, nil), removed.ReadBatch([]Command{c}, 1, nil)

@@ -224,6 +224,18 @@ func (it *Items) Expired(nowMs int64, visit func(position int)) {
 	})
 }
 
+// HasLive reports whether any item has not expired. If all items have an expiry, it looks at the times of those
+// before the first live one.
+func (it *Items) HasLive(nowMs int64) bool {
+	if it.root.soonest >= nowMs || it.totals.expires < int64(it.Len()) {
+		return it.Len() > 0
+	}
+	const timesPerStep = 16
+	expired := it.root.leadingExpired(it.space.disk, nowMs)
+	it.space.count(expired/timesPerStep, 0)
+	return expired < it.Len()
+}
+
 // Rank returns the number of items before key in a sorted set or a stream.
 func (it *Items) Rank(key []byte) int {
 	it.space.count(findSteps, len(key))

@@ -346,3 +346,21 @@ func (c *child) expired(d *disk, nowMs int64, first int, visit func(position int
 		first += k.count
 	}
 }
+
+// leadingExpired returns the number of records below c before the first one that has not expired.
+func (c *child) leadingExpired(d *disk, nowMs int64) (n int) {
+	c.leaves(func(k *child) bool {
+		if k.soonest >= nowMs {
+			return false
+		}
+		l := d.leaf(k)
+		for i := range k.count {
+			if l.expiryOf(l.page.record(i)) >= nowMs {
+				return false
+			}
+			n++
+		}
+		return true
+	})
+	return n
+}

@@ -1,0 +1,88 @@
+package fsm
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+
+	"redoubt/fsm/command"
+)
+
+// Each write on the hash k names the field 1, which has expired, and the field 7.
+var writesOnAHash = strings.Split("HSET k 1 x 7 y,HMSET k 1 x 7 y,HSETNX k 1 x,HDEL k 1 7,HINCRBY k 1 5,HINCRBYFLOAT k 1 0.5,"+
+	"HEXPIRE k 99 FIELDS 2 1 7,HPEXPIRE k 99 GT FIELDS 2 1 7,HEXPIREAT k 1 FIELDS 2 1 7,HPEXPIREAT k 9999 FIELDS 2 1 7,"+
+	"HPERSIST k FIELDS 2 1 7,HGETDEL k FIELDS 2 1 7,HGETEX k PERSIST FIELDS 2 1 7,HSETEX k KEEPTTL FIELDS 2 1 x 7 y,"+
+	"HSETEX k FNX FIELDS 1 1 x,HSETEX k FXX FIELDS 1 1 x,EVAL return(redis.call(unpack(ARGV))) 0 HSETNX k 1 x,"+
+	"DEL k,UNLINK k,SET k v,SETNX k v,EXPIRE k 99,PERSIST k,RENAME k m,RENAMENX l k,MOVE k 1,COPY k m,SADD k a,INCR k", ",")
+
+// A write does not pay for the expired fields that it does not name. Yet it acts as if all of them were gone, and
+// another server that repeats the reported changes gets the same data.
+func TestWritesToAHashWithExpiredFields(t *testing.T) {
+	const n = 3000
+	for _, s := range command.Table() {
+		isTried := strings.Contains(","+strings.ToLower(strings.Join(writesOnAHash, ",")), ","+s.Name+" ")
+		if s.Group == "hash" && s.Class == command.Write && !isTried {
+			t.Errorf("%s is not tried", s.Name)
+		}
+	}
+	for name, change := range map[string]string{
+		"all have expired": "", "one never expires": "r('hpersist','k','fields',1,7)",
+		"one expires later": "r('hpexpire','k',9999,'fields',1,7)",
+	} {
+		fill := "for i=1,n do r('hsetex','k','px',1,'fields',1,i,i) end r('pexpire','k',5000) " + change
+		full := (&shape{fill: fill}).store(HighestLevel, n)
+		full.now += 2
+		removed := restored(t, full)
+		removed.expireDue(2 * n)
+		for _, c := range commandsOf(writesOnAHash...) {
+			behind, current, target := fork(full), fork(removed), fork(full)
+			target.settings[importMode] = 1
+			reports := &heard{}
+			behind.Listen(reports)
+			got, want := applyAlone(behind, c), applyAlone(current, c)
+			words := 0
+			for _, change := range reports.changes {
+				words += len(change.Command)
+				if len(change.Command) > 0 {
+					applyAlone(target, commandIn(change.DB, texts(change.Command)...))
+				}
+			}
+			if got != want || words > maxExpiredPerEntry+50 {
+				t.Errorf("%s: %s replies %q, want %q, and its entry reports %d words", name, c.Args, got, want, words)
+			}
+			if steps := measure(fork(full), c).steps; steps > n/4 && c.Spec.Name != "copy" {
+				t.Errorf("%s: %s takes %d steps", name, c.Args, steps)
+			}
+			target.settings[importMode] = 0
+			for _, other := range []*Store{behind, target} {
+				if got, want := contentOfHashes(other), contentOfHashes(current); !bytes.Equal(got, want) {
+					t.Errorf("%s: after %s the data are %q, want %q", name, c.Args, got, want)
+				}
+			}
+		}
+	}
+}
+
+func contentOfHashes(s *Store) []byte {
+	var reads []Command
+	for _, at := range []struct {
+		db  int
+		key string
+	}{{0, "k"}, {0, "m"}, {1, "k"}} {
+		for _, line := range []string{"TYPE %s", "PTTL %s", "HLEN %s", "HMGET %s 1 2 7", "HPTTL %s FIELDS 3 1 2 7"} {
+			reads = append(reads, commandIn(at.db, strings.Fields(fmt.Sprintf(line, at.key))...))
+		}
+	}
+	return s.ReadBatch(reads, 1, nil)
+}
+
+// At the level of release 0.2.0, a write removes all expired fields of its hash.
+func TestOlderLevelRemovesAllExpiredFields(t *testing.T) {
+	s := (&shape{fill: "r('hset','k','a',1) for i=1,n do r('hsetex','k','px',1,'fields',1,i,i) end"}).store(LowestLevel, 1000)
+	s.now += 2
+	applyAlone(s, commandsOf("DEL l", "HSET k b 1")...)
+	if s.hasExpired() {
+		t.Error("expired fields stay")
+	}
+}
