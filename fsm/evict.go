@@ -202,6 +202,9 @@ func (s *executor) canEvict() bool {
 	if p.order == evictsNothing || s.settings[importMode] != 0 {
 		return false
 	}
+	if s.settings.MaxMemoryBytes() == 0 && s.level >= levelEvictionNeedsLimit {
+		return false // as in Redis, although the limit for pinned data may be passed
+	}
 	if p.isVolatile && !p.isByAge() && s.sumOfDatabases(s.space.Locks) == 0 {
 		return s.space.SoonestMs() != math.MaxInt64 // it may be that of a field
 	}

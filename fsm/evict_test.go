@@ -528,3 +528,29 @@ func TestLockIsHandedOverBehindExpiredKeys(t *testing.T) {
 		}
 	}
 }
+
+// As in Redis, maxmemory 0 turns eviction off. The limit for pinned data then refuses writes.
+func TestNoEvictionWithoutMaxMemory(t *testing.T) {
+	full := (&shape{fill: "for i=1,n do r('set',i,'v','ex',999) end"}).store(HighestLevel, 1000)
+	for number, policy := range policies {
+		for _, tt := range []struct {
+			level, limit, ofNodes uint64
+			evicts                bool
+		}{
+			{HighestLevel, 0, 1 << 30, false},
+			{HighestLevel, 1<<64 + automatic, 0, false},
+			{HighestLevel, 1 << 30, 0, true},
+			{HighestLevel, 1<<64 + automatic, 1 << 30, true},
+			{LowestLevel, 0, 0, true},
+		} {
+			s := fork(full)
+			s.level, s.settings[maxMemoryPolicy], s.settings[maxPinned] = tt.level, uint64(number), uint64(s.PinnedBytes()/2)
+			s.settings[maxMemory], s.settings[maxMemoryOfNodes] = tt.limit, tt.ofNodes
+			applyAlone(s)
+			evictAsLeader(s)
+			if evicts := tt.evicts && policy.order != evictsNothing; (s.evicted > 0) != evicts || s.MemoryIsFull() == evicts {
+				t.Errorf("%s, %+v: %d keys are evicted; full: %t", policy.name, tt, s.evicted, s.MemoryIsFull())
+			}
+		}
+	}
+}

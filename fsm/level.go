@@ -36,6 +36,7 @@ const (
 	levelNewerCommandNames   = 4 // the rules of users may name newerCommands
 
 	levelBoundedFieldExpiry = 5 // a write removes only the expired fields that it names
+	levelEvictionNeedsLimit = 5 // nothing is evicted with maxmemory 0
 )
 
 // ErrLevel means that the data require a newer version of redoubt.
