@@ -141,7 +141,7 @@ func restore(c *call) {
 	c.refuseIf(expiry < 0, resp.ErrRestoreTTL)
 	defer c.lendSteps(restoreSteps * len(c.args[3]))()
 	c.count(len(c.args[3]) / 4)
-	v, ok := rdb.Open(c.args[3], min(c.store.maxBulkBytes, c.store.meter.room()))
+	v, ok := c.openPayload(c.args[3])
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	r, ok := c.restored(v)
 	c.refuseIf(!ok, resp.ErrBadDataFormat)
@@ -160,6 +160,17 @@ func restore(c *call) {
 		c.store.observer.restored(c.store.accessKey(c.db, &e.Record), o.idleSeconds, o.frequency)
 	}
 	c.ok()
+}
+
+// openPayload takes what an import takes. For a type that it does not know, the version decides the error.
+func (c *call) openPayload(payload []byte) (v *rdb.Value, ok bool) {
+	maxBytes := min(c.store.maxBulkBytes, c.store.meter.room())
+	if c.level() >= levelNewerPayloads {
+		if v, ok = rdb.OpenAnyVersion(payload, maxBytes); ok {
+			return v, true
+		}
+	}
+	return rdb.Open(payload, maxBytes)
 }
 
 type restoreOptions struct {

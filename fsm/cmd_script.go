@@ -559,7 +559,11 @@ func functionRestore(c *call) {
 	if len(c.args) == 4 {
 		policy = c.oneOf(c.args[3], resp.ErrFunctionPolicy, "append", "replace", "flush")
 	}
-	payload, ok := rdb.OpenLibraries(c.args[2], int(c.store.codeBound()))
+	open := rdb.OpenLibraries
+	if c.level() >= levelNewerPayloads {
+		open = rdb.OpenLibrariesOfAnyVersion
+	}
+	payload, ok := open(c.args[2], int(c.store.codeBound()))
 	c.refuseIf(!ok, resp.ErrDumpPayload)
 	c.addLibraries(c.loadAll(payload), policy == replace, policy == flush)
 	c.countMemory(int(c.store.code.Bytes())) // for the report

@@ -60,7 +60,7 @@ var genericCommands = []*Spec{
 		Since:    "2.6.0", Complexity: "O(N), N being the size of the value; O(N*log(N)) for sorted sets",
 		Syntax: "key ttl:integer serialized-value [REPLACE] [ABSTTL] [IDLETIME seconds:integer] " +
 			"[FREQ frequency:integer]",
-		Summary:     "Creates a key from the result of DUMP, from this server or from Redis.",
+		Summary:     "Creates a key from the result of DUMP, from this server, Redis or Valkey.",
 		Differences: "A ttl that ends after the highest date ends at that date; in Redis it overflows.",
 	},
 	{

@@ -50,7 +50,7 @@ var kinds = map[byte]keyspace.Kind{
 }
 
 // kindOf also knows the forms that only files and newer payloads have. Open does not accept them,
-// because RESTORE must do the same in all versions of redoubt.
+// because RESTORE must refuse them at the command level of release 0.2.0.
 func kindOf(form byte) (keyspace.Kind, bool) {
 	if isNewStream(form) {
 		return keyspace.Stream, true

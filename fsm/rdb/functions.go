@@ -14,6 +14,15 @@ func OpenLibraries(payload []byte, maxBytes int) (l *Libraries, ok bool) {
 	return &Libraries{in: reader{b: content, spare: uint64(maxBytes)}}, ok
 }
 
+// OpenLibrariesOfAnyVersion is like OpenLibraries, but also accepts payloads of newer servers.
+func OpenLibrariesOfAnyVersion(payload []byte, maxBytes int) (l *Libraries, ok bool) {
+	n := len(payload) - footBytes
+	if n < 0 || !isIntact(payload) {
+		return nil, false
+	}
+	return &Libraries{in: reader{b: payload[:n], spare: uint64(maxBytes)}}, true
+}
+
 // Libraries are the libraries in a payload.
 type Libraries struct{ in reader }
 

@@ -1,0 +1,44 @@
+package fsm
+
+import (
+	"encoding/binary"
+	"hash/crc64"
+	"testing"
+
+	"redoubt/resp"
+)
+
+// withVersion returns a payload as a server of another version writes it.
+func withVersion(payload string, version uint16) string {
+	b := binary.LittleEndian.AppendUint16([]byte(payload[:len(payload)-10]), version)
+	sum := ^crc64.Update(^uint64(0), crc64.MakeTable(0x95ac9329ac4bc9b5), b)
+	return string(binary.LittleEndian.AppendUint64(b, sum))
+}
+
+// RESTORE takes what an import takes: a known type in a payload of any version.
+func TestRestoreTakesPayloadsOfNewerServers(t *testing.T) {
+	const redis86, valkey9 = 13, 80
+	const ok, refused = "+OK\r\n", "-" + resp.ErrDumpPayload + "\r\n"
+	origin := newest(Config{})
+	applyAlone(origin, commandIn(0, "FUNCTION", "LOAD", library("l", "")))
+	libraries := decodeReply(origin.ReadBatch(commandsOf("FUNCTION DUMP"), 1, nil)).(string)
+	value := dumpOfString("v")
+	for _, version := range []uint16{redis86, valkey9} {
+		for level, want := range map[uint64]string{LowestLevel: refused, HighestLevel: ok} {
+			s := storeAt(level, Config{})
+			for _, tt := range []struct {
+				command Command
+				want    string
+			}{
+				{commandIn(0, "RESTORE", "k", "0", withVersion(value, version)), want},
+				{commandIn(0, "FUNCTION", "RESTORE", withVersion(libraries, version)), want},
+				{commandIn(0, "RESTORE", "unknown type", "0", withVersion("\x63"+value[1:], version)), refused},
+				{commandIn(0, "RESTORE", "damaged", "0", "\x01"+withVersion(value, version)[1:]), refused},
+			} {
+				if got := applyAlone(s, tt.command); got != tt.want {
+					t.Errorf("level %d, version %d: %s replies %q, want %q", level, version, tt.command.Args[:2], got, tt.want)
+				}
+			}
+		}
+	}
+}
