@@ -324,7 +324,7 @@ func (c *call) bulks(found [][]byte) {
 func scan(c *call) {
 	cursor, options := c.cursor(c.args[1]), c.scanOptions(c.from(2))
 	var found [][]byte
-	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
+	next := c.scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
 		c.walk(keyspace.Place(from), func(p keyspace.Place, r *keyspace.Record) bool { return visit(uint32(p), r) })
 	}, func(r *keyspace.Record) {
 		if !r.Expired(c.store.expiryCutoff()) && options.takes(c, r) {
@@ -335,28 +335,6 @@ func scan(c *call) {
 	c.array(2)
 	c.bulkString(strconv.FormatUint(next, 10))
 	c.bulks(found)
-}
-
-// scanFrom calls take for at least count records from the place in a cursor on, in the order of
-// walk. It returns the next cursor, or 0 at the end. It never splits the records of one place, so
-// the place is enough to continue.
-func scanFrom(
-	cursor uint64, count int64,
-	walk func(from uint32, visit func(uint32, *keyspace.Record) bool), take func(*keyspace.Record),
-) (next uint64) {
-	seen, last := int64(0), uint32(cursor)
-	if cursor <= math.MaxUint32 { // larger cursors are never returned
-		walk(last, func(place uint32, r *keyspace.Record) bool {
-			if seen >= count && place != last {
-				next = uint64(place)
-				return false
-			}
-			seen, last = seen+1, place
-			take(r)
-			return true
-		})
-	}
-	return next
 }
 
 type scanOptions struct {
@@ -392,33 +370,6 @@ func (c *call) scanOptions(args arguments) (s scanOptions) {
 		}
 	}
 	return s
-}
-
-func (c *call) cursor(arg []byte) uint64 {
-	cursor, ok := parseCursor(arg)
-	c.refuseIf(!ok, resp.ErrInvalidCursor)
-	return cursor
-}
-
-// parseCursor reads a number as Redis does, with strtoul. An empty string is 0. A sign is
-// allowed, and a negative number is taken modulo 2^64. Leading blanks are refused.
-func parseCursor(b []byte) (cursor uint64, ok bool) {
-	b, _, _ = bytes.Cut(b, []byte{0}) // Redis reads it as a C string
-	if len(b) == 0 {
-		return 0, true
-	}
-	digits, minus := b, b[0] == '-'
-	if minus || b[0] == '+' {
-		digits = b[1:]
-	}
-	cursor, err := strconv.ParseUint(string(digits), 10, 64)
-	if err != nil {
-		return 0, false
-	}
-	if minus {
-		cursor = -cursor
-	}
-	return cursor, true
 }
 
 // randomTries is how many random keys randomKey examines before it iterates over the keys.

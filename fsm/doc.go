@@ -40,6 +40,7 @@
 // and sorted sets share. The other commands:
 //
 //	cmd_keys.go     commands on keys of every type, and on databases
+//	cursor.go       the cursors of SCAN, HSCAN, SSCAN and ZSCAN
 //	cmd_dump.go     DUMP, RESTORE and RDB files
 //	cmd_sort.go     SORT
 //	cmd_script.go   scripts and functions

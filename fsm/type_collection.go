@@ -222,7 +222,7 @@ func (c *call) scanItems(
 		options.count = maxWholeScan
 	}
 	var areTaken []bool // the records themselves would take more memory than the collection
-	next := scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
+	next := c.scanFrom(cursor, options.count, func(from uint32, visit func(uint32, *keyspace.Record) bool) {
 		items.all.Walk(from, func(place uint32, r *keyspace.Record) bool {
 			c.count(1)
 			return visit(place, r)
@@ -237,7 +237,7 @@ func (c *call) scanItems(
 		return
 	}
 	counted := c.store.space.Unmetered().Items(collection)
-	counted.Walk(uint32(cursor), func(_ uint32, r *keyspace.Record) bool {
+	counted.Walk(c.placeOf(cursor), func(_ uint32, r *keyspace.Record) bool {
 		if areTaken[0] {
 			reply(r)
 		}
