@@ -91,6 +91,8 @@ func swapsOfOtherServers() []swap {
 			options: options{command: words("keydb-server --appendonly yes --protected-mode no")}},
 		{name: "KeyDB's file and variable", old: dumpIn("."), password: "pw", options: options{
 			command: words("keydb-server /etc/keydb/keydb.conf --server-threads 2"), env: words("KEYDB_PASSWORD=pw")}},
+		{name: "KeyDB's field before each key",
+			old: map[string]string{"dump.rdb": strings.Replace(oldRDB, "\x00\x03old", "\xfa\x0bmvcc-tstamp\x011\x00\x03old", 1)}},
 		{name: "Dragonfly", password: "pw", healthCheck: shell("/usr/local/bin/healthcheck.sh"),
 			options: options{env: words("DFLY_requirepass=pw")}},
 		{name: "Dragonfly's command", password: "pw", replies: map[string]string{"config get maxmemory-policy": "lru"},
@@ -107,6 +109,7 @@ func (e *engine) testOtherImages(t *testing.T) {
 			t.Run(s.name, func(t *testing.T) { e.testSwap(t, s) })
 		}
 	}
+	t.Run("the files keep their owner", e.testOwnerOfOldFiles)
 	t.Run("the data of 0.2.0 stays in use", e.testDataOfEarlierImage)
 }
 
@@ -162,4 +165,14 @@ func (e *engine) testDataOfEarlierImage(t *testing.T) {
 		c.wantReply("redis-cli incr starts", fmt.Sprint(i+1))
 		c.stop()
 	}
+}
+
+// A volume of Bitnami belongs to root, and its files to user 1001. That user must read them after a change back.
+func (e *engine) testOwnerOfOldFiles(t *testing.T) {
+	volume := t.TempDir()
+	check(t, os.WriteFile(filepath.Join(volume, "dump.rdb"), []byte(oldRDB), 0o600))
+	check(t, os.Chown(filepath.Join(volume, "dump.rdb"), 1001, 0))
+	c := e.start(t, options{volumes: map[string]string{bitnamiData: volume}})
+	c.awaitHealthy(e.config.Healthcheck.Test[1:])
+	c.wantUser(1001)
 }

@@ -83,7 +83,7 @@ func BecomeOwner(dir string) error {
 }
 
 // takeOver returns the user of a data directory, and gives it all files there. Only a directory of root gets
-// another owner, the user of run-as.
+// another owner: that of the files of Redis in it, or else the user of run-as.
 func takeOver(c *config.Settings) (uid int, err error) {
 	dir := c.DataDir
 	parent := filepath.Dir(filepath.Clean(dir)) // it stays with root, and the user must get through it
@@ -97,7 +97,7 @@ func takeOver(c *config.Settings) (uid int, err error) {
 	if top, err := os.Stat("/"); err != nil || os.SameFile(top, info) {
 		return 0, errors.New("the data directory is the root directory")
 	}
-	uid = cmp.Or(ownerOf(info), c.RunAs)
+	uid = cmp.Or(ownerOf(info), ownerOfRedisFiles(c), c.RunAs)
 	if err := tryAs(uid, func() error { return checkAccess(c) }); err != nil {
 		return 0, fmt.Errorf("it cannot work as user %d: %w", uid, err)
 	}
@@ -121,6 +121,17 @@ func takeOver(c *config.Settings) (uid int, err error) {
 		}
 		return nil
 	})
+}
+
+// ownerOfRedisFiles returns 0 if there are none. Their server must still read them when it comes back.
+func ownerOfRedisFiles(c *config.Settings) int {
+	files := c.RedisFiles()
+	for _, name := range []string{files.DBFilename, files.AppendDirname, files.AppendFilename} {
+		if info, err := os.Lstat(filepath.Join(c.DataDir, name)); err == nil && ownerOf(info) != 0 {
+			return ownerOf(info)
+		}
+	}
+	return 0
 }
 
 func ownerOf(info fs.FileInfo) int { return int(info.Sys().(*syscall.Stat_t).Uid) }

@@ -13,12 +13,14 @@ type container struct {
 	workDir string
 }
 
-func (c container) onHost(path string) string {
-	if !filepath.IsAbs(path) {
-		path = filepath.Join(c.workDir, path)
+func (c container) absolute(path string) string {
+	if filepath.IsAbs(path) {
+		return filepath.Clean(path)
 	}
-	return filepath.Join(c.root, path)
+	return filepath.Join(c.workDir, path)
 }
+
+func (c container) onHost(path string) string { return filepath.Join(c.root, c.absolute(path)) }
 
 // has is also true if the node may not look at the path. It then reports that error when it needs the file.
 func (c container) has(path string) bool {

@@ -24,6 +24,8 @@ type image struct {
 	volume  string // users mount their volume here or below
 	dataDir string // in the volume
 	hasAOF  bool   // appendonly is yes by default
+
+	needsPassword bool // it does not start without one, unless the user allows that
 }
 
 func images() []image {
@@ -82,6 +84,8 @@ func bitnami(server string) image {
 		volume:    "/bitnami",
 		dataDir:   "/bitnami/" + server + "/data",
 		hasAOF:    true,
+
+		needsPassword: true,
 	}
 }
 

@@ -15,11 +15,17 @@ const containerDataDir = "/data"
 // chooseDataDir finds the directory that the replaced image has used, unless the user names one. Data has priority
 // over an empty volume: redoubt 0.2.0 has always used /data.
 func (r *imageReader) chooseDataDir(s *Settings) error {
-	if s.Origin("data-dir") != originContainer || s.ofRedis["dir"] != "" {
+	wanted, dir := r.wantedDataDir(), s.ofRedis["dir"]
+	switch {
+	case s.Origin("data-dir") != originContainer:
+		return nil
+	case dir == "":
+	case r.isOfImage(s.Origin("dir")) && r.hasNode(containerDataDir): // 0.2.0 has ignored this dir
+		wanted = r.absolute(dir)
+	default:
 		return nil
 	}
-	wanted := r.wantedDataDir()
-	switch used := r.dirsWithData(s); len(used) {
+	switch used := r.dirsWithData(s, wanted); len(used) {
 	case 0:
 		s.DataDir = wanted
 		return r.checkVolumes(wanted)
@@ -34,6 +40,12 @@ func (r *imageReader) chooseDataDir(s *Settings) error {
 			"if that is no volume of yours, stop the node and move the files", wanted, s.DataDir))
 	}
 	return nil
+}
+
+// isOfImage reports whether a setting comes from a variable or a file of another image.
+func (r *imageReader) isOfImage(origin string) bool {
+	isOfFile := func(a assignment) bool { return strings.HasPrefix(origin, "file "+a.value+":") }
+	return strings.HasPrefix(origin, "environment ") || slices.ContainsFunc(r.files, isOfFile)
 }
 
 // wantedDataDir returns the directory for a node without data. It is on a volume.
@@ -54,8 +66,8 @@ func (r *imageReader) wantedDataDir() string {
 	return containerDataDir
 }
 
-func (r *imageReader) dirsWithData(s *Settings) []string {
-	dirs := append([]string{containerDataDir, r.workDir}, r.namedDirs...)
+func (r *imageReader) dirsWithData(s *Settings, wanted string) []string {
+	dirs := append([]string{wanted, containerDataDir, r.workDir}, r.namedDirs...)
 	for _, i := range images() {
 		dirs = append(dirs, i.dataDir)
 	}
@@ -67,11 +79,15 @@ func (r *imageReader) dirsWithData(s *Settings) []string {
 	return slices.Compact(dirs)
 }
 
-// hasData is also true for a directory of redoubt that is damaged.
 func (c container) hasData(dir string, s *Settings) bool {
-	_, isOfRedoubt, err := wal.Dir{Path: c.onHost(dir), FS: wal.OS()}.LoadIdentity()
 	isOfRedis := c.hasAny(dir, s.RedisFiles().DBFilename) || c.hasAOF(dir, s)
-	return isOfRedoubt || err != nil || isOfRedis || dataFiles(c.onHost(dir)) != nil
+	return c.hasNode(dir) || isOfRedis || dataFiles(c.onHost(dir)) != nil
+}
+
+// hasNode reports whether a directory has data of redoubt, which may be damaged.
+func (c container) hasNode(dir string) bool {
+	_, found, err := wal.Dir{Path: c.onHost(dir), FS: wal.OS()}.LoadIdentity()
+	return found || err != nil
 }
 
 func (c container) hasAny(dir string, names ...string) bool {

@@ -14,6 +14,7 @@ type imageReader struct {
 	container
 	asScript bool              // the setting image-variables
 	environ  map[string]string // without the variables that say nothing
+	blank    []string          // the names of those
 	args     []string          // the command line, without the flags that only another server has
 
 	defaults  []assignment // they lose against the file of the user
@@ -38,6 +39,8 @@ func readImages(c container, args, environ []string, asScript bool) (*imageReade
 		name, value, _ := strings.Cut(variable, "=")
 		if value != "" && value != "null" && !strings.HasPrefix(value, "tcp://") {
 			r.environ[name] = value
+		} else {
+			r.blank = append(r.blank, name)
 		}
 	}
 	for _, i := range images() {
@@ -197,9 +200,7 @@ func (r *imageReader) checkOpenNode(s *Settings) error {
 		s.notes = append(s.notes, "the node obeys "+strings.Join(r.guessed, ", ")+", as the images of Bitnami and "+
 			"Redis Stack do. To ignore them as Redis's own image does, give the container the command redis-server")
 	}
-	ignored := slices.DeleteFunc(r.unread(), func(name string) bool {
-		return !mayProtect.MatchString(name) || slices.Contains([]string{"no", "false", "0"}, r.environ[name])
-	})
+	ignored := r.signsOfProtection()
 	isOpen := s.IsOpenToAll() || r.denied != nil && s.RequirePass == ""
 	if len(ignored) == 0 || !isOpen || isYes(r.environ[allowsNoPassword]) {
 		return nil
@@ -211,4 +212,23 @@ func (r *imageReader) checkOpenNode(s *Settings) error {
 	}
 	s.notes = append(s.notes, text)
 	return nil
+}
+
+// signsOfProtection returns the variables without an effect that suggest that the replaced server was not open.
+func (r *imageReader) signsOfProtection() []string {
+	names := slices.DeleteFunc(r.unread(), func(name string) bool {
+		return !mayProtect.MatchString(name) || slices.Contains([]string{"no", "false", "0"}, r.environ[name])
+	})
+	if !slices.ContainsFunc(images(), func(i image) bool { return i.needsPassword && r.hasVolumeOf(i) }) {
+		return names
+	}
+	for _, name := range r.blank { // as after a lost .env file
+		if mayProtect.MatchString(name) {
+			names = append(names, name+" without a value")
+		}
+	}
+	if value := r.environ[allowsNoPassword]; value != "" {
+		names = append(names, allowsNoPassword+"="+value)
+	}
+	return names
 }

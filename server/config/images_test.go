@@ -139,6 +139,9 @@ func TestNoNodeIsOpenInSilence(t *testing.T) {
 		{line: noCommand + "REDIS_PASSWORD_FILE=/missing", refusal: "REDIS_PASSWORD_FILE: open"},
 		{line: noCommand + "REDIS_PASSWORD_FILE=/empty", files: files{"/empty": "\n"}, refusal: "has REDIS_PASSWORD_FILE"},
 		{line: noCommand + "REDIS_DISABLE_COMMANDS=KEYS REDIS_PASS=hunter2", refusal: "has REDIS_PASS"},
+		{line: noCommand + "REDIS_PASSWORD=", mounts: "/bitnami", refusal: "has REDIS_PASSWORD"},
+		{line: noCommand + "ALLOW_EMPTY_PASSWORD=no", mounts: "/bitnami", refusal: "has ALLOW_EMPTY_PASSWORD"},
+		{line: noCommand + "REDIS_PASSWORD= ALLOW_EMPTY_PASSWORD=yes", mounts: "/bitnami"},
 		{line: noCommand + "REDIS_TLS_ENABLED=yes", refusal: "tls-cert-file"},
 		{line: `"VALKEY_EXTRA_FLAGS=--requirepass hunter2 hunter2"`, refusal: "VALKEY_EXTRA_FLAGS: --requirepass takes one"},
 		{line: "DFLY_flagfile=/flags", refusal: "DFLY_flagfile: redoubt has no such setting"},
@@ -209,6 +212,13 @@ func TestTheDataDirectoryIsThatOfTheImage(t *testing.T) {
 			mounts: bitnami, files: files{"/data/IDENTITY": "x", bitnami + "/dump.rdb": anRDB},
 			refusal: "there is data in " + bitnami + " and in /data",
 		},
+		{line: "DFLY_dir=/usr", mounts: "/usr", want: "dir=/usr", files: files{"/data/dump.rdb": anRDB}},
+		{line: "DFLY_dir=/usr", mounts: "/usr", want: "dir=/data", files: ofRedoubt, warning: "the volume at /usr"},
+		{
+			files:   files{"/data/IDENTITY": "x", "/etc/keydb/keydb.conf": "dir /usr", "/usr/dump.rdb": anRDB},
+			refusal: "there is data in /data and in /usr",
+		},
+		{line: "--dir /usr", want: "dir=/usr", files: ofRedoubt},
 		{line: "--dir /no/such/disk", refusal: "/no/such/disk does not exist"},
 	})
 }

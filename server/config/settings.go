@@ -95,7 +95,7 @@ type Settings struct {
 	StrictPorts    bool   `name:"strict-ports" placeholder:"yes|no" default:"no" help:"If a port is in use, exit with code 2 as for a wrong setting, and not with 1. Then a supervisor does not restart the node, which could take the port while its owner restarts."`
 	LogFormat      string `name:"log-format" enum:"auto,text,json" default:"auto" help:"auto is text on a terminal and json otherwise."`
 	LogLevel       string `name:"log-level" enum:"debug,info,warn,error" default:"info" live:"" help:"Lowest level that is logged."`
-	RunAs          int    `name:"run-as" placeholder:"UID" max:"2147483647" default:"0" help:"If root starts the node, it continues as the owner of the data directory, and gives that user all files there. If the owner is root, this user takes its place. 0: the node stays root. The container image sets it."`
+	RunAs          int    `name:"run-as" placeholder:"UID" max:"2147483647" default:"0" help:"If root starts the node, it continues as the owner of the data directory, and gives that user all files there. If root owns the directory and the files of Redis in it, this user takes its place. 0: the node stays root. The container image sets it."`
 	Pprof          bool   `name:"pprof" placeholder:"yes|no" default:"no" help:"Serve /debug/pprof/ on --http-addr."`
 
 	Derived `name:"-"` // must be the last field
