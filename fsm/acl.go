@@ -293,12 +293,20 @@ func userNames(c *call) {
 // describedBytes is the part of a user's rules that one step describes.
 const describedBytes = 4
 
+// shown returns a user as it is in force on the client's node. A logged command must not depend on that node.
+func (c *call) shown(u *acl.User) *acl.User {
+	if !c.logged {
+		u = u.WithRequirePass(c.requirePass)
+	}
+	return u.WithDefaultFlags()
+}
+
 func listUsers(c *call) {
 	all := c.store.users.All()
 	c.count(c.store.users.Bytes() / describedBytes)
 	c.array(len(all))
 	for _, u := range all {
-		c.bulkString(u.WithDefaultFlags().String())
+		c.bulkString(c.shown(u).String())
 	}
 }
 
@@ -308,8 +316,9 @@ func getUser(c *call) {
 		c.null()
 		return
 	}
+	u = c.shown(u)
 	c.mapHeader(6)
-	c.named("flags").bulkStrings(c.setHeader, u.WithDefaultFlags().Flags())
+	c.named("flags").bulkStrings(c.setHeader, u.Flags())
 	c.named("passwords").bulkStrings(c.array, u.Passwords())
 	rights := u.Rights()
 	c.rights(rights[0])

@@ -122,8 +122,8 @@ func TestUsersInSnapshots(t *testing.T) {
 	s.Apply(1, entryOf(0, 1, commandIn(0, "ACL", "SETUSER", "ann", "on", ">x", "~a*", "+@read", "(+set %W~b)"),
 		commandIn(0, "REDOUBT", "SET", "acl-pubsub-default", "allchannels")), nil)
 	twin := restored(t, s)
-	if s.Hash() == before || twin.Hash() != s.Hash() || twin.users.File() != s.users.File() {
-		t.Errorf("got\n%swant\n%s", twin.users.File(), s.users.File())
+	if s.Hash() == before || twin.Hash() != s.Hash() || twin.users.File(nil) != s.users.File(nil) {
+		t.Errorf("got\n%swant\n%s", twin.users.File(nil), s.users.File(nil))
 	}
 	for _, store := range []*Store{s, twin, s.View()} {
 		if got := store.ReadBatch([]Command{commandIn(0, "ACL", "LIST")}, 1, nil); !bytes.Contains(got, []byte("~a*")) {

@@ -308,7 +308,7 @@ func (s *executor) run(c *Command, w *waiter, seeds *seeds, logged bool, base in
 	k := &s.call // set field by field: a literal would be built elsewhere and copied
 	k.store, k.now, k.index = s, s.now, s.index
 	k.user, k.db, k.proto, k.spec, k.args, k.watched = c.User, c.DB, c.Proto, c.Spec, c.Args, c.Watched
-	k.waiter, k.logged, k.hasOutcome = w, logged, false
+	k.waiter, k.logged, k.hasOutcome, k.requirePass = w, logged, false, c.RequirePass
 	k.heldBytes, k.outcomeBytes = 0, 0
 	k.seeds.last, k.version, k.base, k.out = seeds.next(), 0, base, dst
 	if s.meter.isOn {

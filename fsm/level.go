@@ -39,6 +39,7 @@ const (
 	levelEvictionNeedsLimit = 5 // nothing is evicted with maxmemory 0
 	levelShortCursors       = 5 // they have 31 bits
 	levelNewerPayloads      = 5 // RESTORE takes payloads of any version
+	// The gate acl.LevelEndsRequirePass is in the package that uses it.
 )
 
 // ErrLevel means that the data require a newer version of redoubt.

@@ -346,6 +346,8 @@ type Command struct {
 	Settled *Settled
 	// NoTouch: the command is no access for LRU and LFU, see CLIENT NO-TOUCH. It is not in the log.
 	NoTouch bool
+	// RequirePass is that of the client's node, for reads that show users. It is not in the log.
+	RequirePass *acl.RequirePass
 }
 
 // Exec is a transaction. It executes all of its commands or, if a watched key has changed,

@@ -1,10 +1,8 @@
 package node
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"maps"
@@ -26,20 +24,24 @@ import (
 //   - A founding member of a larger cluster proposes them once. They replace only defaults.
 //   - Any other member takes none. A restart of one node must not change all.
 //
-// Each node then warns about the values that are not in force.
+// Each node then warns about the values that are not in force. start_users.go has the rules for users.
 
-// lastStart is in a file of the data directory. A node that was never given such values has none.
+// lastStart is in a file of the data directory.
 type lastStart struct {
-	// Given has the settings by their names, and a hash of the users. A value is "" while a start changes it.
+	// Given has the settings by their names, and the values of start_users.go. A value is "" while a start
+	// changes it.
 	Given map[string]string `json:",omitempty"`
-	// KeepsUsers: the state has users that have never followed the aclfile.
+	// KeepsUsers: version 0.2.0 has kept users in place of those of the aclfile. An upgrade must not change that.
 	KeepsUsers bool `json:",omitempty"`
 	// IsFounder: the node has not proposed its values to its new cluster yet.
 	IsFounder bool `json:",omitempty"`
 }
 
-// allUsers is the name of the users in lastStart.Given.
-const allUsers = "users"
+const (
+	maxMemory      = "maxmemory"
+	evictionPolicy = "maxmemory-policy"
+	automatic      = "auto"
+)
 
 // startRetry is the time between two attempts, for example while the disk is full.
 const startRetry = 500 * time.Millisecond
@@ -51,7 +53,11 @@ type startValues struct {
 	now, saved lastStart
 }
 
-func (v *startValues) areNone() bool { return len(v.now.Given)+len(v.saved.Given) == 0 }
+// areNone reports whether neither this start nor the last one was given a value.
+func (v *startValues) areNone() bool {
+	all := slices.AppendSeq(slices.Collect(maps.Values(v.now.Given)), maps.Values(v.saved.Given))
+	return !slices.ContainsFunc(all, func(value string) bool { return value != notGiven })
+}
 
 // isEdited reports whether the last start had another value.
 func (v *startValues) isEdited(name string) bool {
@@ -67,12 +73,13 @@ func (n *Node) readStartValues() (v *startValues, err error) {
 	for name, value := range v.settings {
 		v.now.Given[name] = fmt.Sprintf("%q", value)
 	}
+	if n.config.Given(maxMemory) {
+		v.now.Given[maxMemory] = fmt.Sprint(n.config.MaxMemoryBytes)
+	}
 	if v.users, err = n.config.FirstUsers(); err != nil {
 		return v, err
 	}
-	if n.config.UsersFollowTheStart() {
-		v.now.Given[allUsers] = fmt.Sprintf("%x", sha256.Sum256(bytes.Join(v.users, []byte("\n"))))
-	}
+	n.noteUsers(v)
 	if err := n.dir().LoadLastStart(&v.saved); errors.As(err, new(*wal.CorruptError)) {
 		return v, err // load reports other errors of the directory
 	}
@@ -83,7 +90,7 @@ func (n *Node) readStartValues() (v *startValues, err error) {
 // an old policy must not stay in force. It repeats a command that is refused for now. Other errors stop the node.
 func (n *Node) takeStartValues(ctx context.Context, v *startValues) error {
 	if v.areNone() {
-		return nil
+		return n.saveLastStart(v, v.now)
 	}
 	take := n.proposeToCluster
 	if n.isSingle() {
@@ -113,6 +120,7 @@ func (n *Node) admitClients(ctx context.Context, v *startValues, failed chan<- e
 	n.server.HoldClients(false)
 	if await.Done(ctx, "the state", func() (bool, error) { return n.server.IsCurrent(), nil }) == nil {
 		n.warnOfOtherValues(v)
+		n.checkUsers(v)
 	}
 }
 
@@ -133,37 +141,20 @@ func (n *Node) putIntoForce(ctx context.Context, v *startValues) error {
 	if err := n.awaitLevel(ctx, fsm.LowestLevel); err != nil {
 		return err
 	}
-	settings := n.notInForce(n.settingsToTake(v))
+	settings := n.settingsToTake(v)
+	if err := n.fitMaxMemory(ctx, settings); err != nil {
+		return err
+	}
+	settings = n.notInForce(settings)
 	if len(settings) > 0 {
 		if err := n.beginChange(v, slices.Collect(maps.Keys(settings))...); err != nil {
-			return err
-		}
-		if err := n.raiseMaxMemory(ctx, settings); err != nil {
 			return err
 		}
 		if err := n.server.SetClusterSettings(settings, false); err != nil {
 			return err
 		}
 	}
-	if !n.config.UsersFollowTheStart() && !n.dropsUsers(v) || n.server.HasUsers(v.users) {
-		return nil
-	}
-	if !n.takesUsers(v) {
-		v.now.KeepsUsers = true
-		return nil
-	}
-	if err := n.beginChange(v, allUsers); err != nil {
-		return err
-	}
-	if !n.server.AwaitsUsers() {
-		n.program.Log.Warn("the users of this start replace those of the data directory", "event", "config")
-	}
-	return n.server.ReplaceUsers(v.users)
-}
-
-// dropsUsers reports whether the users came from the last start, and this one has none.
-func (n *Node) dropsUsers(v *startValues) bool {
-	return v.isEdited(allUsers) && !v.saved.KeepsUsers && !n.config.HasFirstUsers() && n.hasAlwaysBeenAlone()
+	return n.takeUsers(ctx, v)
 }
 
 // beginChange marks values as unknown before they change. After a crash, the next start sets them again.
@@ -185,38 +176,36 @@ func (n *Node) settingsToTake(v *startValues) map[string]string {
 		}
 	}
 	maps.Copy(wanted, v.settings)
+	if n.config.Given(maxMemory) {
+		wanted[maxMemory] = automatic // the limit of this node
+	}
 	if !n.hasAlwaysBeenAlone() {
 		maps.DeleteFunc(wanted, func(name, _ string) bool { return !v.isEdited(name) })
 	}
 	return wanted
 }
 
-// takesUsers reports whether the users of this start replace others. A directory that first gets an aclfile keeps
-// its users: version 0.1.0 promised that, and the image passes the same flags to redis-server now.
-//
-// If the users of this start may be out of date, the side that needs a login wins.
-func (n *Node) takesUsers(v *startValues) bool {
-	_, hadUsers := v.saved.Given[allUsers]
-	isNewFile := n.config.ACLFile != "" && !hadUsers && !n.server.AwaitsUsers()
-	if n.hasAlwaysBeenAlone() && !isNewFile && !v.saved.KeepsUsers {
-		return true
+// fitMaxMemory changes the settings to take, so that keys are evicted only as this start asks: not under an old
+// limit, and not by an old policy under a lower limit.
+func (n *Node) fitMaxMemory(ctx context.Context, wanted map[string]string) error {
+	own, store := n.config.MaxMemoryBytes, n.handle.Status().Store
+	isHighEnough := func(limit int64) bool { return limit == 0 || own != 0 && limit >= own }
+	limit := store.Settings.MaxMemoryBytes()
+	policy, hasPolicy := wanted[evictionPolicy]
+	if hasPolicy && !store.Settings.Has(evictionPolicy, policy) && !isHighEnough(limit) {
+		wanted[maxMemory] = automatic
 	}
-	if closes := n.server.NeedsPasswordWith(v.users); closes != n.server.NeedsPassword() {
-		return closes
-	}
-	return v.isEdited(allUsers)
-}
-
-// raiseMaxMemory makes sure that a new policy does not evict under an old limit that is lower than this start's.
-// It may add maxmemory to the changed settings.
-func (n *Node) raiseMaxMemory(ctx context.Context, changed map[string]string) error {
-	if changed["maxmemory-policy"] == "" {
+	if wanted[maxMemory] == "" {
 		return nil
 	}
-	own := n.config.MaxMemoryBytes
-	isHighEnough := func(limit int64) bool { return limit == 0 || own != 0 && limit >= own }
-	if settings := n.handle.Status().Store.Settings; !isHighEnough(settings.MaxMemoryBytes()) {
-		changed["maxmemory"] = "auto"
+	if n.config.Given(maxMemory) && own != 0 && n.handle.MemoryBytes() > own {
+		wanted[maxMemory] = fmt.Sprint(own) // the limit of the nodes never drops below the data
+		if !hasPolicy && limit != own {
+			wanted[evictionPolicy], _ = fsm.DefaultSetting(evictionPolicy)
+		}
+	}
+	if len(n.notInForce(wanted)) == 0 {
+		return nil
 	}
 	return await.Done(ctx, "the limit of this start", func() (bool, error) { // the leader writes it at its next tick
 		settings := n.handle.Status().Store.Settings
@@ -234,16 +223,12 @@ func (n *Node) proposeToCluster(ctx context.Context, v *startValues) error {
 func (n *Node) warnOfOtherValues(v *startValues) {
 	other := n.notInForce(v.settings)
 	settings := n.handle.Status().Store.Settings
-	if own := n.config.MaxMemoryBytes; n.config.Given("maxmemory") && !settings.Has("maxmemory", "auto") {
-		maps.Copy(other, n.notInForce(map[string]string{"maxmemory": fmt.Sprint(own)}))
+	if own := n.config.MaxMemoryBytes; n.config.Given(maxMemory) && !settings.Has(maxMemory, automatic) {
+		maps.Copy(other, n.notInForce(map[string]string{maxMemory: fmt.Sprint(own)}))
 	}
 	for _, name := range slices.Sorted(maps.Keys(other)) {
 		n.program.Log.Warn("a value of this start is not in force, because the cluster has another: "+
 			"to change that, run CONFIG SET on any node", "event", "config", "setting", name, "given", other[name])
-	}
-	if n.config.UsersFollowTheStart() && !n.server.HasUsers(v.users) {
-		n.program.Log.Warn("the users of this start are not in force, because the cluster has its own: "+
-			"to change them, run ACL SETUSER or ACL LOAD on any node", "event", "config")
 	}
 }
 

@@ -71,7 +71,7 @@ func (n *Node) greet(origin string) {
 		n.program.Log.Warn(aloneWarning, "event", "config")
 		fmt.Fprintf(w, "  WARNING    %s\n", aloneWarning)
 	}
-	if c.IsOpenToAll() {
+	if origin != "" && c.IsOpenToAll() { // stored users may have a password, see checkUsers
 		fmt.Fprintf(w, "  WARNING    %s\n", config.OpenToAllWarning)
 		fmt.Fprintf(w, "             (ports of a container are only reachable if they are published, "+
 			"for example with docker run -p)\n")

@@ -91,20 +91,20 @@ func aclSave(c *conn, _ [][]byte, dst []byte) []byte {
 	if file == "" {
 		return resp.AppendError(dst, resp.ErrNoACLFile)
 	}
-	if err := writeUsers(file, c.server.users.Load()); err != nil {
+	if err := writeUsers(file, c.server.users.Load().File(c.server.settings.load().requirePass)); err != nil {
 		c.server.log.Error("the users were not saved", "event", "acl_save", "file", file, "err", err)
 		return resp.AppendError(dst, resp.ErrACLSave)
 	}
 	return resp.AppendOK(dst)
 }
 
-func writeUsers(file string, users *acl.Users) error {
+func writeUsers(file, text string) error {
 	temporary := file + ".new"
 	f, err := os.OpenFile(temporary, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteString(users.File())
+	_, err = f.WriteString(text)
 	// A file cannot express every pattern, and a wrong file prevents the next start.
 	if err = cmp.Or(err, f.Sync(), f.Close(), config.CheckUsers(temporary)); err == nil {
 		err = os.Rename(temporary, file)

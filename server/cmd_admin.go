@@ -77,7 +77,9 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendError(dst, resp.ErrSyntax)
 	}
 	var own, ofCluster [][]byte
+	namesRequirePass := false
 	for pair := range slices.Chunk(args[2:], 2) {
+		namesRequirePass = namesRequirePass || isWord(pair[0], "requirepass")
 		if fsm.IsSetting(pair[0]) {
 			ofCluster = append(ofCluster, pair...)
 		} else {
@@ -89,7 +91,8 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 		v.Voters = voters
 		return setAll(v, own)
 	}
-	if errText := setOwn(new(c.server.settings.Current())); errText != "" {
+	before, after := c.server.settings.Current(), c.server.settings.Current()
+	if errText := setOwn(&after); errText != "" {
 		return resp.AppendError(dst, errText)
 	}
 	if len(ofCluster) > 0 {
@@ -98,6 +101,9 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 		if reply := c.server.execute(set); reply[0] == '-' {
 			return append(dst, reply...)
 		}
+	}
+	if err := c.server.followRequirePass(&before, &after, namesRequirePass); err != nil {
+		return resp.AppendError(dst, err.Error())
 	}
 	c.server.settings.update(func(v *config.Settings) bool { return setOwn(v) == "" })
 	c.server.applyTimeout()

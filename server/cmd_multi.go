@@ -194,6 +194,7 @@ func (c *conn) transactionCommands(t *transaction) []fsm.Command {
 	for i, q := range t.queue {
 		if q.cmd.spec.Class != command.Session {
 			commands[i] = fsm.Command{User: c.user.Load(), DB: db, Proto: proto, Spec: q.cmd.spec, Args: q.args}
+			commands[i].RequirePass = c.server.settings.load().requirePass
 			continue
 		}
 		commands[i].Literal = []byte{}

@@ -243,13 +243,13 @@ func (c *conn) runBlocking(cmd *servedCommand, args [][]byte) {
 	c.flush()
 }
 
-// forLog is fsm.ForLog, but keeps the passwords of ACL DRYRUN out of the log.
+// forLog is fsm.ForLog, but keeps the passwords of ACL DRYRUN out of the log, and lets ACL SETUSER end requirepass.
 func (c *conn) forLog(sent *command.Spec, args [][]byte) (_ *command.Spec, _ [][]byte, errText string) {
 	if inner, _ := sent.Inner(args); c.multi != nil && sent.Name == "acl|dryrun" ||
 		inner != nil && inner.Name == "acl|dryrun" {
 		args = redacted(sent, args) // the reply does not depend on a password
 	}
-	return fsm.ForLog(sent, args)
+	return fsm.ForLog(sent, c.server.endingRequirePass(sent, args))
 }
 
 // add adds a command to the batch.
@@ -260,7 +260,7 @@ func (c *conn) add(cmd *servedCommand, f fsm.Command) {
 	if c.tracker != nil {
 		c.track(&f)
 	}
-	f.NoTouch = c.noTouch
+	f.NoTouch, f.RequirePass = c.noTouch, c.server.settings.load().requirePass
 	c.batch.Commands = append(c.batch.Commands, f)
 	c.inBatch = append(c.inBatch, cmd)
 }

@@ -57,6 +57,7 @@ type pipeline struct {
 func newLiterals() []byte { return make([]byte, 0, 128) }
 
 func (c *conn) beginPipeline() {
+	c.awaitStart()
 	c.useCertificate()
 	c.long = c.reader.TakeLong()
 	c.batch.Long = c.long

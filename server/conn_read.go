@@ -253,7 +253,7 @@ func (c *conn) useCertificate() {
 
 // authError is the answer to a command that needs a user.
 func (c *conn) authError() string {
-	if c.certified != "" { // its user is not known yet
+	if c.certified != "" || c.loading && !c.server.knowsLogin(acl.DefaultUser) { // its user is not known yet
 		return resp.ErrLoading
 	}
 	return resp.ErrNoAuth

@@ -31,7 +31,7 @@ func auth(c *conn, args [][]byte, dst []byte) []byte {
 	user, pass := []byte(acl.DefaultUser), args[1]
 	switch len(args) {
 	case 2:
-		if c.server.settings.load().RequirePass == "" && c.server.users.Load().Default().NeedsNoPassword() {
+		if c.server.settings.load().defaultUser(c.server.users.Load()).NeedsNoPassword() {
 			return resp.AppendError(dst, resp.ErrAuthNotConfigured)
 		}
 	case 3:

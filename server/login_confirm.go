@@ -71,7 +71,7 @@ func (c *conn) noteLogin(confirmed bool, holds func(*acl.Users) bool) {
 // noteOpenLogin is noteLogin for a client that needs no password. It never waits.
 func (c *conn) noteOpenLogin() {
 	c.noteLogin(c.server.IsCurrent(), func(users *acl.Users) bool {
-		return users.Default().IsOn() && users.Default().NeedsNoPassword()
+		return users.Default().IsOn() && users.Default().NeedsNoPassword() // a later requirepass does not end it
 	})
 }
 
@@ -154,11 +154,15 @@ func (c *conn) mayTryLogin(cmd *servedCommand, args [][]byte) bool {
 
 // knowsLogin is for a node that loads. An operator needs requirepass most while the cluster has no leader.
 func (s *Server) knowsLogin(name string) bool {
-	v := s.settings.load()
-	if name == acl.DefaultUser && (v.RequirePass != "" || !v.HasFirstUsers()) {
+	v, users := s.settings.load(), s.users.Load()
+	isDefault := name == acl.DefaultUser
+	switch {
+	case isDefault && v.RequirePass == "" && !v.HasFirstUsers():
+		return true
+	case isDefault && v.acceptsRequirePass(s.first) && v.acceptsRequirePass(users):
 		return true
 	}
-	return s.users.Load() != s.starting && !(v.HasFirstUsers() && s.isHeld.Load())
+	return users != s.starting && !s.isHeld.Load()
 }
 
 // confirmationFor returns how new the users must be for a command.

@@ -3,8 +3,6 @@ package server
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"crypto/subtle"
 	"errors"
 	"slices"
 	"strconv"
@@ -106,12 +104,17 @@ func (c *conn) recheckSubscriptions(joined []*pubsub.Subscription) {
 	}
 }
 
-// needsPassword reports whether a new connection must log in first.
-func (s *Server) needsPassword(v *values) bool { return needsPassword(s.users.Load(), v) }
+// needsPassword reports whether a new connection must log in first. Until the users of the start are in force, it
+// must if they would demand it.
+func (s *Server) needsPassword(v *values) bool {
+	users := s.users.Load()
+	return !v.areOpen(users) || (users == s.starting || s.isHeld.Load()) && !v.areOpen(s.first)
+}
 
-func needsPassword(users *acl.Users, v *values) bool {
-	main := users.Default()
-	return v.RequirePass != "" || !main.IsOn() || !main.NeedsNoPassword()
+// areOpen reports whether clients need no login with these users.
+func (v *values) areOpen(users *acl.Users) bool {
+	main := v.defaultUser(users)
+	return main.IsOn() && main.NeedsNoPassword()
 }
 
 // NeedsPassword reports whether a client must log in first.
@@ -138,23 +141,9 @@ func (s *Server) userWith(name, password []byte) *acl.User {
 	return nil
 }
 
-// logsIn reports whether a user, who may be nil, has this password. requirepass is one more password of the
-// default user. If it is set, the default user cannot log in without a password.
+// logsIn reports whether a user, who may be nil, has this password on this node.
 func (v *values) logsIn(u *acl.User, password []byte) bool {
-	right := u.Accepts(password)
-	if v.RequirePass != "" && u != nil && u.Name == acl.DefaultUser && u.IsOn() {
-		return v.accepts(password) || right && !u.NeedsNoPassword()
-	}
-	return right
-}
-
-// accepts compares hashes, so that the duration reveals nothing about the password.
-func (v *values) accepts(password []byte) bool {
-	digest, right := sha256.Sum256(password), 0
-	for i := range v.passDigests {
-		right |= subtle.ConstantTimeCompare(digest[:], v.passDigests[i][:])
-	}
-	return right == 1
+	return u.WithRequirePass(v.requirePass).Accepts(password)
 }
 
 // mayRun checks the right to a session command. If it returns false, the client already has the
@@ -279,7 +268,8 @@ const firstUsersEvery = 50 * time.Millisecond
 // meanwhile. It returns when the node knows the users, or when ctx ends.
 func (s *Server) TakeFirstUsers(ctx context.Context) {
 	for logged := ""; s.AwaitsUsers() && s.sleep(ctx, firstUsersEvery); {
-		if !s.takesWrites() || s.isHeld.Load() { // acl-pubsub-default comes first
+		// acl-pubsub-default and the first command level decide what the lines mean.
+		if !s.takesWrites() || s.isHeld.Load() || s.node.Recent().Level < fsm.LowestLevel {
 			continue
 		}
 		file := s.settings.load().ACLFile
@@ -332,8 +322,8 @@ func (s *Server) logUsers(before, now *acl.Users) {
 func (s *Server) hasAdministrator(users *acl.Users) bool {
 	spec, args := resolve("ACL", "SETUSER", "name")
 	for _, u := range users.All() {
-		hasPassword := u.NeedsNoPassword() || len(u.Passwords()) > 0 ||
-			u == users.Default() && s.settings.load().RequirePass != ""
+		u = u.WithRequirePass(s.settings.load().requirePass)
+		hasPassword := u.NeedsNoPassword() || len(u.Passwords()) > 0
 		if u.IsOn() && hasPassword && fsm.Denied(users, u.ID, spec, args).Reason == acl.Allowed {
 			return true
 		}

@@ -81,7 +81,7 @@ func TestPasswordsAreNotShown(t *testing.T) {
 	if strings.Contains(seen, "topsecret") {
 		t.Errorf("a password is shown: %s", seen)
 	}
-	page := in.Server.users.Load().File()
+	page := in.Server.users.Load().File(nil)
 	if !strings.Contains(page, "#") || strings.Contains(page, "topsecret") {
 		t.Errorf("the users have no hashes: %s", page)
 	}
@@ -167,8 +167,7 @@ func TestFirstUsers(t *testing.T) {
 	w := dial(t, "tcp", in.addr)
 	w.want(t, "GET a", "-LOADING Redis is loading the dataset in memory\r\n")
 	w.want(t, "CONFIG GET requirepass", "-LOADING Redis is loading the dataset in memory\r\n")
-	w.want(t, "MULTI", "+OK\r\n")
-	w.want(t, "EXEC", "*0\r\n")
+	w.want(t, "INFO", "-LOADING Redis is loading the dataset in memory\r\n") // the file demands a login
 	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	in.TakeFirstUsers(ctx)
@@ -205,7 +204,32 @@ func TestFirstUsers(t *testing.T) {
 	}
 }
 
-// requirepass is one more password of the default user, valid on this node only.
+// While a node starts, it shows nothing to a client that the users of the start would refuse.
+func TestStatusNeedsTheLoginOfTheStart(t *testing.T) {
+	t.Parallel()
+	for users, want := range map[string]string{
+		"user default on >pw +@all": "-LOADING",
+		"user default off":          "-LOADING",
+		"user other on >pw":         "$",
+	} {
+		file := filepath.Join(t.TempDir(), "users.acl")
+		if err := os.WriteFile(file, []byte(users), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		in := start(t, func(v *config.Settings) { v.ACLFile = file })
+		for _, known := range []string{"no users", "open users of an earlier start"} {
+			if got := dial(t, "tcp", in.addr).do(t, "INFO"); !strings.HasPrefix(got, want) {
+				t.Errorf("%s, the node knows %s: INFO replies %.40q", users, known, got)
+			}
+			in.HoldClients(true)
+			if err := in.ReplaceUsers(nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}
+
+// requirepass is a password of the default user on this node only.
 func TestRequirePass(t *testing.T) {
 	t.Parallel()
 	in := start(t, func(v *config.Settings) { v.RequirePass = "own" })

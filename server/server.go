@@ -98,12 +98,14 @@ type Server struct {
 	slowlog   stats.Slowlog
 	users     atomic.Pointer[acl.Users]
 	starting  *acl.Users // used until the node knows the cluster's users
+	first     *acl.Users // those that the start names
 	aclEvents aclEvents
 	latencies stats.LatencyMonitor
 	pause     atomic.Pointer[pause]
 	writers   atomic.Int64 // number of clients whose writes a new pause would not stop, see cmd_pause.go
 
-	isHeld atomic.Bool // see HoldClients
+	isHeld        atomic.Bool      // see HoldClients
+	startDeadline func() time.Time // see awaitStart
 
 	timedWaiters atomic.Int64 // number of blocked clients that time alone can serve, see cmd_pause.go
 
@@ -166,8 +168,9 @@ func New(c Config) *Server {
 		s.now = monotonic(time.Now())
 	}
 	s.slots.clients.Grace, s.slots.operators.Grace = connlimit.Grace, connlimit.Grace
-	s.starting = usersAtStart(c.Settings.load())
+	s.starting, s.first = usersAtStart(c.Settings.load()), firstUsers(c.Settings.load())
 	s.users.Store(s.starting)
+	s.startDeadline = sync.OnceValue(func() time.Time { return time.Now().Add(c.Settings.load().CommandTimeout) })
 	s.subscribers = pubsub.NewHub(pubsub.Config{
 		Node: c.Node, Log: c.Log, Closing: s.closing,
 		ReportTimeout: func() time.Duration { return s.settings.load().ReportTimeout },

@@ -580,7 +580,7 @@ func TestPasswords(t *testing.T) {
 	t.Parallel()
 	v := NewSettings(config.Settings{RequirePass: "secret"}).load()
 	for pass, want := range map[string]bool{"secret": true, "Secret": false, "": false, "secret\x00": false, "secretsecret": false} {
-		if got := v.accepts([]byte(pass)); got != want {
+		if got := v.logsIn(fsm.NewUsers().Default(), []byte(pass)); got != want {
 			t.Errorf("%q: %t", pass, got)
 		}
 	}

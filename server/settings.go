@@ -1,11 +1,11 @@
 package server
 
 import (
-	"crypto/sha256"
 	"sync"
 	"sync/atomic"
 
 	"redoubt/fsm"
+	"redoubt/fsm/acl"
 	"redoubt/resp"
 	"redoubt/server/config"
 )
@@ -34,7 +34,7 @@ type Settings struct {
 // values are the settings at one moment, with what the server derives from them.
 type values struct {
 	config.Settings
-	passDigests [][sha256.Size]byte // of the default user's passwords, without empty ones
+	requirePass *acl.RequirePass
 }
 
 // NewSettings returns Settings with the values v.
@@ -50,12 +50,7 @@ func (s *Settings) Current() config.Settings { return s.current.Load().Settings 
 func (s *Settings) load() *values { return s.current.Load() }
 
 func (s *Settings) store(v config.Settings) {
-	stored := &values{Settings: v}
-	for _, password := range []string{v.RequirePass, v.RequirePassSecond} {
-		if password != "" {
-			stored.passDigests = append(stored.passDigests, sha256.Sum256([]byte(password)))
-		}
-	}
+	stored := &values{v, acl.NewRequirePass(v.RequirePass, v.RequirePassSecond)}
 	v.PublishLogLevel()
 	s.current.Store(stored)
 }

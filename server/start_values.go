@@ -1,11 +1,13 @@
 package server
 
 import (
+	"context"
 	"maps"
 	"slices"
 
 	"redoubt/fsm"
 	"redoubt/fsm/acl"
+	"redoubt/internal/await"
 	"redoubt/server/config"
 )
 
@@ -14,6 +16,24 @@ import (
 
 // HoldClients makes clients get -LOADING, or ends that.
 func (s *Server) HoldClients(isHeld bool) { s.isHeld.Store(isHeld) }
+
+// awaitStart lets the commands of a single node wait for the values of the start, as they wait for its election.
+// The node has loaded its data then, and clients of Redis expect no more -LOADING. All waits have one end.
+func (c *conn) awaitStart() {
+	s := c.server
+	if !s.isHeld.Load() {
+		return
+	}
+	if recent := s.node.Recent(); recent.Loading != nil || len(recent.Config.Members) != 1 {
+		return
+	}
+	c.socket.Detach()
+	ctx, cancel := context.WithDeadline(context.Background(), s.startDeadline())
+	defer cancel()
+	_ = await.Done(ctx, "the start", func() (bool, error) { // after an error the client gets -LOADING
+		return !s.isStarting() || s.isClosing(), nil
+	})
+}
 
 // isStarting reports whether clients must wait for settings or users.
 func (s *Server) isStarting() bool { return s.isHeld.Load() || s.AwaitsUsers() }
@@ -30,18 +50,60 @@ func (s *Server) SetClusterSettings(values map[string]string, onlyDefaults bool)
 	return errorOf(s.execute(commandOf(0, "REDOUBT", args...)))
 }
 
-// HasUsers reports whether ReplaceUsers would change nothing.
-func (s *Server) HasUsers(lines [][]byte) bool {
-	settings := s.node.Status().Store.Settings
-	options := acl.Options{Level: fsm.HighestLevel, AllChannels: settings.Has("acl-pubsub-default", "allchannels")}
-	wanted, err := config.ParseUsers(lines, options)
-	return err == nil && wanted.File() == s.users.Load().File()
+// firstUsers returns the users that the start names. After an error, with which the node does not start, nobody
+// can log in.
+func firstUsers(v *values) *acl.Users {
+	lines, err := v.FirstUsers()
+	if err != nil {
+		return nobody()
+	}
+	return parseUsers(lines, false)
 }
 
-// NeedsPasswordWith is what NeedsPassword would report after ReplaceUsers.
-func (s *Server) NeedsPasswordWith(lines [][]byte) bool {
-	wanted, err := config.ParseUsers(lines, acl.Options{Level: fsm.HighestLevel})
-	return err != nil || needsPassword(wanted, s.settings.load())
+func parseUsers(lines [][]byte, allChannels bool) *acl.Users {
+	users, err := config.ParseUsers(lines, acl.Options{Level: fsm.HighestLevel, AllChannels: allChannels})
+	if err != nil {
+		return nobody()
+	}
+	return users
+}
+
+func nobody() *acl.Users {
+	users, _ := fsm.NewUsers().Set(acl.DefaultUser, []string{"off"}, acl.Options{})
+	return users
+}
+
+// HasUsers reports whether ReplaceUsers is needless.
+func (s *Server) HasUsers(lines [][]byte) bool {
+	settings, v := s.node.Status().Store.Settings, s.settings.load()
+	wanted, stored := parseUsers(lines, settings.Has("acl-pubsub-default", "allchannels")), s.users.Load()
+	// Version 0.2.0 has accepted requirepass beside the passwords of these lines. Its clients may use both.
+	mayKeepBoth := stored.Default().TakesRequirePass() && !(v.AsRedis && v.HasNoPeers)
+	return wanted.File(nil) == stored.File(nil) &&
+		(wanted.Default().TakesRequirePass() == stored.Default().TakesRequirePass() || mayKeepBoth)
+}
+
+// HasOpenUsers reports whether the users that the node knows let clients in without a login.
+func (s *Server) HasOpenUsers() bool { return s.settings.load().areOpen(s.users.Load()) }
+
+// IsOpenToAll reports whether the node has its current users, and these let other machines in without a login.
+func (s *Server) IsOpenToAll() bool {
+	return s.IsCurrent() && s.HasOpenUsers() && s.settings.load().IsExposed()
+}
+
+// HasOpenFirstUsers is HasOpenUsers for the users that the start names.
+func (s *Server) HasOpenFirstUsers() bool { return s.settings.load().areOpen(s.first) }
+
+// IgnoresRequirePass reports whether the node has a requirepass, and only the stored users keep it out of force.
+func (s *Server) IgnoresRequirePass() bool {
+	return s.settings.load().RequirePass != "" && s.first.Default().TakesRequirePass() &&
+		!s.users.Load().Default().TakesRequirePass()
+}
+
+// RefusesRequirePass reports whether the node has a requirepass, but the default user is on and has only others.
+func (s *Server) RefusesRequirePass() bool {
+	v, users := s.settings.load(), s.users.Load()
+	return v.RequirePass != "" && users.Default().IsOn() && !v.acceptsRequirePass(users)
 }
 
 // ReplaceUsers is ACL LOAD with these lines.

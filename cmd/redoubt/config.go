@@ -46,6 +46,9 @@ func (c *configCheckCommand) run(_ context.Context, stdout, stderr io.Writer) er
 	for _, w := range c.Warnings() {
 		fmt.Fprintln(stderr, "warning:", w)
 	}
+	if c.IsOpenToAll() {
+		fmt.Fprintln(stderr, "warning:", config.OpenToAllWarning+config.OpenToAllAdvice)
+	}
 	fmt.Fprintln(stdout, "ok")
 	return nil
 }

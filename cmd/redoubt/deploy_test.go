@@ -57,8 +57,8 @@ func TestImageStartsWithoutSettings(t *testing.T) {
 		warn bool
 	}{{nil, true}, {[]string{"REDOUBT_REQUIREPASS=x"}, false}} {
 		c := accepted(t, tt.env, strings.Fields(exposed[1]))
-		if got := strings.Join(c.Warnings(), "\n"); strings.Contains(got, config.OpenToAllWarning) != tt.warn {
-			t.Errorf("%q: the warnings are %q", tt.env, got)
+		if got := c.IsOpenToAll(); got != tt.warn {
+			t.Errorf("%q: the node is open to all: %v", tt.env, got)
 		}
 	}
 }

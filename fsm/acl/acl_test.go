@@ -211,14 +211,14 @@ func TestDeletedUsers(t *testing.T) {
 func TestLoad(t *testing.T) {
 	u := modified(t, modified(t, New(testCatalog()), "ann", "on >x ~a +get"), "bob", "on")
 	ann, bob := u.Named("ann").ID, u.Named("bob").ID
-	lines := strings.Split(u.File(), "\n")
+	lines := strings.Split(u.File(nil), "\n")
 	changed, errText := u.Load(append(lines, "", "user eve on"), Options{})
 	if errText != "" || changed.Named("ann").ID != ann || changed.Named("eve") == nil {
 		t.Fatalf("%s", errText)
 	}
 	changed, errText = u.Load([]string{"user bob off", "user default off"}, Options{})
 	if errText != "" || changed.Named("bob").ID == bob || changed.Named("ann") != nil || changed.Default().IsOn() {
-		t.Errorf("%s, now %s", errText, changed.File())
+		t.Errorf("%s, now %s", errText, changed.File(nil))
 	}
 	_, errText = u.Load([]string{"user bob on", "user bob off", "bob", "user eve +nosuch"}, Options{})
 	want := "ERR line 2: Duplicate user 'bob' found. line 3: should start with user keyword followed by the username. " +
@@ -250,20 +250,20 @@ func TestSnapshot(t *testing.T) {
 		}
 		read, err := Restore(u.AppendTo(nil), testCatalog())
 		if err != nil {
-			t.Fatalf("seed %d: %v\n%s", seed, err, u.File())
+			t.Fatalf("seed %d: %v\n%s", seed, err, u.File(nil))
 		}
-		if read.Digest() != u.Digest() || read.File() != u.File() || read.bytes != u.bytes {
-			t.Fatalf("seed %d:\n%s\n%s", seed, u.File(), read.File())
+		if read.Digest() != u.Digest() || read.File(nil) != u.File(nil) || read.bytes != u.bytes {
+			t.Fatalf("seed %d:\n%s\n%s", seed, u.File(nil), read.File(nil))
 		}
 		for _, user := range u.All() {
 			one, _ := u.Set(user.Name, []string{"~next"}, Options{})
 			if other, _ := read.Set(user.Name, []string{"~next"}, Options{}); one.Digest() != other.Digest() {
-				t.Fatalf("seed %d: after one more rule\n%s\n%s", seed, one.File(), other.File())
+				t.Fatalf("seed %d: after one more rule\n%s\n%s", seed, one.File(nil), other.File(nil))
 			}
 		}
-		loaded, errText := u.Load(strings.Split(u.File(), "\n"), Options{Level: 2})
-		if errText != "" || loaded.File() != u.File() {
-			t.Fatalf("seed %d: %s\n%s\n%s", seed, errText, u.File(), loaded.File())
+		loaded, errText := u.Load(strings.Split(u.File(nil), "\n"), Options{Level: 2})
+		if errText != "" || loaded.File(nil) != u.File(nil) {
+			t.Fatalf("seed %d: %s\n%s\n%s", seed, errText, u.File(nil), loaded.File(nil))
 		}
 	}
 }
@@ -273,7 +273,7 @@ func TestOldSnapshots(t *testing.T) {
 	for _, rules := range []string{"%R~* ~a %W~*", "~a %RW~*", "~* (%RW~* ~a)", "%RW~* ~a (~*)"} {
 		u := modified(t, New(testCatalog()), "default", "resetkeys "+rules)
 		old := appendModifiers([]byte{1, 0, 1}, u.Default(), (*selector).listed)
-		if read, err := Restore(old, testCatalog()); err != nil || read.Digest() != u.Digest() || read.File() != u.File() {
+		if read, err := Restore(old, testCatalog()); err != nil || read.Digest() != u.Digest() || read.File(nil) != u.File(nil) {
 			t.Errorf("%s: %v", rules, err)
 		}
 	}
@@ -287,7 +287,7 @@ func TestSpacesOfUnicode(t *testing.T) {
 		r := request("get secret")
 		r.Keys = []Key{{1, Read}}
 		if bob := u.Named("bob"); !bob.Accepts([]byte("pass\u00a0word")) || u.Check(bob, r).Reason != want {
-			t.Errorf("level %d: %s%s", level, errText, u.File())
+			t.Errorf("level %d: %s%s", level, errText, u.File(nil))
 		}
 	}
 }

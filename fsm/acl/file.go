@@ -43,7 +43,7 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 		if len(seen) > maxUsers {
 			return u, resp.ErrUsersTooLong
 		}
-		user, errText := e.modify(e.newUser(name, 0), words[2:])
+		user, errText := e.load(name, words[2:])
 		if errText != "" {
 			refuse("%s", strings.TrimPrefix(errText, "ERR "))
 			continue
@@ -59,6 +59,18 @@ func (u *Users) Load(lines []string, o Options) (changed *Users, errText string)
 	}
 	all.changes = u.changes + 1
 	return all, ""
+}
+
+// load returns the user of a line. As in Redis, passwords of the default user replace requirepass. But nopass does
+// not, so that no file opens a node that was given a password.
+func (e *editor) load(name string, modifiers []string) (user *User, errText string) {
+	user = e.newUser(name, 0)
+	user.endsRequirePass = name == DefaultUser && e.level >= LevelEndsRequirePass
+	user, errText = e.modify(user, modifiers)
+	if errText == "" && user.noPass && user.endsRequirePass {
+		return e.modify(user, []string{TakeRequirePass})
+	}
+	return user, errText
 }
 
 // identify gives a loaded user the ID of the existing one if both are equal, otherwise a new
@@ -80,11 +92,11 @@ func (u *Users) identify(user, before *User) *User {
 	return user
 }
 
-// File returns the users in the format of a file for Load.
-func (u *Users) File() string {
+// File returns the users in the format of a file for Load, as they are in force on a node with r.
+func (u *Users) File(r *RequirePass) string {
 	var b strings.Builder
 	for _, user := range u.sorted {
-		fmt.Fprintln(&b, user.line((*selector).exact))
+		fmt.Fprintln(&b, user.WithRequirePass(r).line((*selector).exact))
 	}
 	return b.String()
 }

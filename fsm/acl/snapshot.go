@@ -27,6 +27,9 @@ func (u *Users) AppendTo(dst []byte) []byte {
 // modifiers.
 func appendModifiers(dst []byte, u *User, rules func(*selector) []string) []byte {
 	modifiers := u.describe(rules)
+	if u.endsRequirePass {
+		modifiers = append(modifiers, EndRequirePass)
+	}
 	dst = binary.AppendUvarint(dst, u.ID)
 	dst = wire.AppendSized(dst, u.Name)
 	dst = binary.AppendUvarint(dst, uint64(len(modifiers)))

@@ -26,6 +26,8 @@ type User struct {
 	passwords [][sha256.Size]byte
 	selectors []*selector // the first one contains the rules outside parentheses
 
+	endsRequirePass bool // see requirepass.go
+
 	digest, bytes uint64
 }
 
@@ -125,9 +127,12 @@ func (e *editor) apply(u *User, m string) (why string) {
 		u.selectors = u.selectors[:1]
 	case "reset":
 		selectors := []*selector{newSelector(e.catalog, e.allChannels)}
-		*u = User{Name: u.Name, ID: u.ID, sanitize: "sanitize-payload", selectors: selectors}
+		*u = User{Name: u.Name, ID: u.ID, sanitize: "sanitize-payload", selectors: selectors,
+			endsRequirePass: u.endsRequirePass}
 	default:
 		switch {
+		case e.isAboutRequirePass(u, word):
+			return u.applyRequirePass(word)
 		case strings.ContainsRune("><#!", rune(m[0])):
 			return u.applyPassword(m)
 		case m[0] == '(' && m[len(m)-1] == ')':

@@ -24,7 +24,7 @@ var aclCommand = container("acl", "6.0.0", "Contains the commands on users and t
 		Name: "list", Arity: 2, Class: Read, Flags: adminFlags,
 		Since: "6.0.0", Complexity: "O(N), N being the number of users",
 		Summary:     "Lists the users with their rules, in the syntax of ACL SETUSER.",
-		Differences: "`requirepass` is a setting of the node. Its password is not in the list.",
+		Differences: "In a transaction that writes, the list lacks the `requirepass` of the node.",
 	},
 	{
 		Name: "setuser", Arity: -3, Class: Write, Flags: adminFlags, Tips: allNodesSucceeded,

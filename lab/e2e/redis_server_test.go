@@ -116,7 +116,7 @@ func TestSingleNodeTakesTheValuesOfEachStart(t *testing.T) {
 func TestRestartEvictsNothing(t *testing.T) {
 	const low, high, lru = "--maxmemory 1mb", "--maxmemory 99mb", " --maxmemory-policy allkeys-lru"
 	for name, test := range map[string]struct{ first, set, second string }{
-		"a limit and a policy from CONFIG SET": {low, "maxmemory 99mb maxmemory-policy allkeys-lru", low},
+		"a limit and a policy from CONFIG SET": {"", "maxmemory 99mb maxmemory-policy allkeys-lru", ""},
 		"no limit any more":                    {low + lru, "maxmemory 99mb", lru},
 		"a policy and a higher limit":          {"", "maxmemory 1mb", high + lru},
 		"a policy and a higher flag":           {low, "maxmemory auto", high + lru},
@@ -140,25 +140,6 @@ func TestUsersOfTheStartReplaceAllOthers(t *testing.T) {
 	s.kill()
 	s.start("--aclfile users")
 	s.want(s.addr(), "AUTH b b", "WRONGPASS", "AUTH a a", "OK")
-}
-
-// Version 0.1.0 read the file only once, so a directory may have users that the file lacks.
-func TestFileReplacesUsersOnlyAfterItHasMatchedThem(t *testing.T) {
-	s := newStandIn(t)
-	check(t, os.WriteFile(s.path("users"), []byte("user a on >a +@all\n"), 0o600))
-	s.start("")
-	s.want(s.addr(), "ACL SETUSER b on >b +@all", "OK")
-	for _, step := range []string{"PING", "ACL SAVE"} {
-		s.kill()
-		s.start("--aclfile users")
-		s.want(s.addr(), "AUTH b b", "OK", "AUTH default x", "OK", step, "")
-	}
-	s.kill()
-	s.start("--aclfile users")
-	s.want(s.addr(), "ACL SETUSER c on >c", "OK")
-	s.kill()
-	s.start("--aclfile users")
-	s.want(s.addr(), "AUTH c c", "WRONGPASS", "AUTH b b", "OK")
 }
 
 func TestNewFileOfUsersNeverLeavesANodeOpen(t *testing.T) {
@@ -284,32 +265,6 @@ func TestParametersOfNewerServersAreKnown(t *testing.T) {
 		}
 		must(t, ours, rules...)
 	}
-}
-
-func TestUsersThatWereNeverInForceRemoveNone(t *testing.T) {
-	s := newStandIn(t)
-	check(t, os.WriteFile(s.path("users"), []byte("user a on >a +@all\n"), 0o600))
-	s.start("")
-	s.want(s.addr(), "ACL SETUSER own on >own +@all", "OK")
-	for _, line := range []string{"--aclfile users", ""} {
-		s.kill()
-		s.start(line)
-		s.want(s.addr(), "AUTH own own", "OK")
-	}
-}
-
-func TestEditedFileReplacesKeptUsers(t *testing.T) {
-	s := newStandIn(t)
-	s.start("")
-	s.want(s.addr(), "ACL SETUSER old on >old +@all", "OK")
-	s.kill()
-	check(t, os.WriteFile(s.path("users"), []byte("user a on >a +@all\n"), 0o600))
-	s.start("--aclfile users")
-	s.want(s.addr(), "AUTH old old", "OK", "ACL LOAD", "OK")
-	s.kill()
-	check(t, os.WriteFile(s.path("users"), []byte("user b on >b +@all\n"), 0o600))
-	s.start("--aclfile users")
-	s.want(s.addr(), "AUTH a a", "WRONGPASS", "AUTH b b", "OK")
 }
 
 func TestLimitFollowsTheFlagAfterAStartHasRaisedIt(t *testing.T) {

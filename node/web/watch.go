@@ -9,6 +9,7 @@ import (
 	"redoubt/admin/monitor"
 	"redoubt/raft"
 	"redoubt/replica"
+	"redoubt/server/config"
 	"redoubt/server/status"
 )
 
@@ -51,8 +52,13 @@ func (s *Server) sendEvents(ctx context.Context) {
 		s.send(old, []monitor.Event{{Kind: "start", Level: monitor.LevelWarn, Text: text}})
 	}
 	elections := elections{isStarting: old.Leader == ""}
+	wasOpen := false
 	every(ctx, eventInterval, func() {
 		now := s.config.Node.Recent()
+		if !wasOpen && s.config.Server.IsOpenToAll() {
+			wasOpen = true
+			s.send(now, []monitor.Event{{Kind: "start", Level: monitor.LevelWarn, Text: config.OpenToAllWarning}})
+		}
 		if !old.Opened() && now.Opened() {
 			s.sendStart(now)
 			old = now

@@ -109,7 +109,8 @@ func (s *Settings) checkPorts(refuse func(string, ...any)) {
 	}
 }
 
-// Warnings lists settings that are allowed but weaken a guarantee or do nothing. serve logs them.
+// Warnings lists settings that are allowed but weaken a guarantee or do nothing. serve logs them. Only a running node
+// knows whether it needs OpenToAllWarning.
 func (s *Settings) Warnings() []string {
 	out := slices.Clone(s.notes)
 	if !s.Fsync {
@@ -121,9 +122,6 @@ func (s *Settings) Warnings() []string {
 	if s.Reads == "lease" {
 		out = append(out,
 			"reads rely on leases: they may return old values if a clock stops, or is more than 10 % fast or slow")
-	}
-	if s.IsOpenToAll() {
-		out = append(out, OpenToAllWarning+"; set --requirepass unless the network is protected")
 	}
 	switch hasPassword := s.RequirePass != "" || s.MasterAuth != ""; {
 	case s.ClusterSecret != "", s.HasNoPeers:
@@ -162,17 +160,23 @@ func (s *Settings) allUsersCanWriteData() bool {
 	return err == nil && info.Mode()&0o002 != 0 && (s.Defaults != InContainer || info.Mode()&os.ModeSticky == 0)
 }
 
-// OpenToAllWarning describes a node for which IsOpenToAll is true.
+// OpenToAllWarning describes a node for which IsExposed is true, and whose clients need no login.
 const OpenToAllWarning = "no password: anyone who can connect to this node can read and change all data"
+
+// OpenToAllAdvice follows it.
+const OpenToAllAdvice = "; set --requirepass unless the network is protected"
 
 // needsLogin reports whether clients need a password. This is also so if the cluster has its own
 // users.
 func (s *Settings) needsLogin() bool { return s.RequirePass != "" || s.HasFirstUsers() }
 
-// IsOpenToAll reports whether other machines can use the keys without a password.
-func (s *Settings) IsOpenToAll() bool {
+// IsOpenToAll reports whether other machines can use the keys of a new node without a password.
+func (s *Settings) IsOpenToAll() bool { return s.IsExposed() && !s.needsLogin() }
+
+// IsExposed reports whether only a login keeps other machines from the keys.
+func (s *Settings) IsExposed() bool {
 	isExposed := s.exposedAddr() != "" ||
 		s.HTTPAddr != "" && !IsLoopback(s.HTTPAddr) ||
 		s.ClusterAddr != "" && !IsLoopback(s.ClusterAddr)
-	return isExposed && !s.ProtectedMode && !s.needsLogin()
+	return isExposed && !s.ProtectedMode
 }

@@ -32,7 +32,6 @@ func (s *Settings) derive() error {
 		s.MaxQueryBytes = limit
 	}
 	s.derivePortsOfRedis()
-	s.deriveRequirePass()
 	if s.MaxBulkBytes > s.MaxQueryBytes && s.AsRedis && s.Derives("proto-max-bulk-len") {
 		s.MaxBulkBytes = s.MaxQueryBytes
 	}

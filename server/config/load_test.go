@@ -417,13 +417,24 @@ func TestTicks(t *testing.T) {
 	}
 }
 
+func TestIsOpenToAll(t *testing.T) {
+	for args, want := range map[string]bool{
+		"--addr 0.0.0.0:1 --protected-mode no":                 true,
+		"--http-addr 0.0.0.0:1 --protected-mode no":            true,
+		"--addr 0.0.0.0:1 --protected-mode no --requirepass x": false,
+		"--protected-mode no":                                  false,
+	} {
+		if got := load(t, strings.Fields(args)...).IsOpenToAll(); got != want {
+			t.Errorf("%s: %v", args, got)
+		}
+	}
+}
+
 func TestWarnings(t *testing.T) {
 	for _, tt := range []struct{ args, want string }{
 		{"--fsync no", "fsync is off"},
 		{"--reads local", "may return old values"},
 		{"--reads lease", "if a clock stops"},
-		{"--addr 0.0.0.0:1 --protected-mode no", "no password: "},
-		{"--http-addr 0.0.0.0:1 --protected-mode no", "no password: "},
 		{"--peer-addr 0.0.0.0:1 --protected-mode no", "no cluster secret: "},
 		{"--id a --cluster a=127.0.0.1:1,b=127.0.0.1:2", "2 voters tolerate no more failures than 1"},
 		{"--heartbeat 5ms --election-timeout 20ms", "election timeout is short"},

@@ -158,7 +158,7 @@ func (s *Settings) assignOfRedis(a assignment) error {
 }
 
 // ClusterSettings returns the settings of the cluster that were given at the start, by name. The caller owns the
-// map. It never has maxmemory: a start that replaced the limit of a CONFIG SET could evict keys.
+// map. It never has maxmemory, which is a setting of the node too.
 func (s *Settings) ClusterSettings() map[string]string { return maps.Clone(s.ofCluster) }
 
 func (s *Settings) checkParameters(refuse func(string, ...any)) {

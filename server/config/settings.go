@@ -40,7 +40,7 @@ type Settings struct {
 
 	RequirePass       string `name:"requirepass" group:"Security" placeholder:"PASSWORD" live:"" secret:"" help:"Password of the default user, for AUTH, HELLO and the REST API."`
 	RequirePassSecond string `name:"requirepass-second" placeholder:"PASSWORD" live:"" secret:"" help:"Second password, also accepted. Use it while you change the password."`
-	ACLFile           string `name:"aclfile" placeholder:"FILE" help:"File with the users of a new cluster, one per line in the format of ACL LIST. The cluster reads it once, and clients wait until then. Give it to all nodes. ACL LOAD and ACL SAVE read and write it."`
+	ACLFile           string `name:"aclfile" placeholder:"FILE" help:"File with the users of a new cluster, one per line in the format of ACL LIST. The cluster reads it once, and clients wait until then. A single node also takes a changed file at its start. Give it to all nodes. ACL LOAD and ACL SAVE read and write it."`
 	MasterUser        string `name:"masteruser" placeholder:"NAME" help:"User with which a node without data logs in to join, if that is not the default user."`
 	MasterAuth        string `name:"masterauth" placeholder:"PASSWORD" secret:"" help:"Password of --masteruser."`
 	ProtectedMode     bool   `name:"protected-mode" placeholder:"yes|no" default:"yes" live:"" help:"Refuse to listen on addresses that other machines can reach, unless --requirepass protects clients and HTTP, and --cluster-secret protects the nodes."`

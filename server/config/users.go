@@ -70,19 +70,6 @@ func ParseUsers(lines [][]byte, o acl.Options) (*acl.Users, error) {
 	return users, nil
 }
 
-// deriveRequirePass follows Redis: if the users say which passwords the default user has, requirepass does not
-// count. It may be an old password that the file still has.
-func (s *Settings) deriveRequirePass() {
-	if !s.AsRedis || !s.HasNoPeers || s.RequirePass == "" {
-		return
-	}
-	lines, _ := s.FirstUsers() // checkFirstUsers has reported an error
-	users, err := ParseUsers(lines, acl.Options{Level: fsm.HighestLevel})
-	if err == nil && !users.Default().NeedsNoPassword() && !users.Default().Accepts([]byte(s.RequirePass)) {
-		s.RequirePass, s.origins["requirepass"] = "", originDerived
-	}
-}
-
 // ReadUsers returns the lines of a file of users. Passwords are replaced by their hashes, and comments by
 // empty lines.
 func ReadUsers(file string) (lines [][]byte, err error) {
