@@ -31,6 +31,7 @@
 //	limits.go      the limits of steps and memory
 //	expire.go      expiry
 //	evict.go       eviction, and the accesses that LRU and LFU need
+//	evict_saved.go the accesses across a restart or an import
 //	blocking.go    clients that wait
 //	acl.go         the check of rights, and the commands on users
 //	events.go      what this node learns about changes, and keyspace notifications

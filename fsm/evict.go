@@ -491,6 +491,7 @@ const (
 // accessLog is the part of the observer that records accesses.
 type accessLog struct {
 	accesses  *access.Table
+	saved     savedAccesses
 	touchMode touchMode
 	touches   bool // the current command is recorded, also within a script
 
@@ -529,11 +530,17 @@ func (o *observer) touched(db int, key []byte) {
 
 // restored takes the options IDLETIME and FREQ of RESTORE, on all nodes. A negative value is missing.
 func (o *observer) restored(k access.Key, idleSeconds, frequency int64) {
+	if idleSeconds >= 0 || frequency >= 0 {
+		setAccess(o.updatedAccesses(), k, idleSeconds, frequency)
+	}
+}
+
+func setAccess(t *access.Table, k access.Key, idleSeconds, frequency int64) {
 	if idleSeconds >= 0 {
-		o.updatedAccesses().SetIdleMs(k, 1000*min(idleSeconds, math.MaxInt32))
+		t.SetIdleMs(k, 1000*min(idleSeconds, math.MaxInt32))
 	}
 	if frequency >= 0 {
-		o.updatedAccesses().SetFrequency(k, uint8(frequency))
+		t.SetFrequency(k, uint8(frequency))
 	}
 }
 
@@ -578,6 +585,7 @@ func (s *Store) SetUptime(ms int64) { s.observer.upMs = ms }
 
 // RecordAccesses puts the accesses since its last call into the table. Call it after each few batches.
 func (s *Store) RecordAccesses() {
+	s.useSavedAccesses()
 	if !s.observer.accesses.IsEmpty() {
 		s.observer.updatedAccesses()
 	}

@@ -55,6 +55,9 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	if err := dir.CreateWithState(id, meta, func(w io.Writer) error { return replica.Encode(w, store) }); err != nil {
 		return id, err
 	}
+	if err := dir.SaveAccesses(store.SaveAccesses()); err != nil {
+		log.Warn("the idle times and frequencies of the keys are not saved", "err", err)
+	}
 	log.Info("imported the data of Redis", "file", path,
 		"keys", store.Stats().Keys, "seconds", time.Since(began).Round(time.Millisecond).Seconds())
 	return id, nil

@@ -140,6 +140,7 @@ func isTemp(name string) bool {
 	base, ok := strings.CutSuffix(name, tempSuffix)
 	own := []string{
 		identityName, highWaterName, runsName, ballastName, ResetUserName, lastStartName, redisRecordName, divergedName,
+		accessesName,
 	}
 	_, _, _, isSnapshot := parseSnapshotID(strings.TrimSuffix(base, snapshotSuffix))
 	return name == pendingName || ok && (slices.Contains(own, base) || isSnapshot)

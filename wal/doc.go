@@ -13,6 +13,7 @@
 //	                whether the log was closed
 //	RUNS            the starts of this directory, a frame that was durable about a second ago,
 //	                and the versions of the other members' directories (runs.go)
+//	ACCESSES        which keys were hot at the newest clean stop; only a hint, so it has no checksum
 //	LAST-START      which settings of the cluster the newest start was given, if any
 //	REDIS-FILES     which files of Redis the node has imported, written or seen, if any
 //	LOCK            locked by the process that uses the directory (flock)

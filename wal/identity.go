@@ -35,6 +35,7 @@ const ChangesName = "changes"
 
 const (
 	lastStartName   = "LAST-START"
+	accessesName    = "ACCESSES"
 	redisRecordName = "REDIS-FILES"
 )
 

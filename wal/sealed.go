@@ -75,3 +75,17 @@ func (d Dir) LoadRedisRecord(v any) error {
 
 // SaveRedisRecord durably saves what a node knows about the files of Redis in its directory.
 func (d Dir) SaveRedisRecord(v any) error { return wrap(d.store(redisRecordName, v)) }
+
+// LoadAccesses returns what SaveAccesses has saved, or nil.
+func (d Dir) LoadAccesses() ([]byte, error) {
+	data, err := readFile(d.FS, d.path(accessesName))
+	return data, wrap(ignoreMissing(err))
+}
+
+// SaveAccesses saves the hints for LRU and LFU. With nil it removes them.
+func (d Dir) SaveAccesses(data []byte) error {
+	if data == nil {
+		return wrap(ignoreMissing(d.FS.Remove(d.path(accessesName))))
+	}
+	return wrap(writeFile(d.FS, d.path(accessesName), data))
+}

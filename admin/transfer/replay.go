@@ -114,6 +114,9 @@ func (r *replay) loadSnapshot(s *snapshot) error {
 		if err != nil {
 			return err
 		}
+		if e != nil {
+			r.store.ImportAccess(e.DB, e.Key, e.IdleSeconds, e.Frequency)
+		}
 		return r.stepAt(int64(f.Offset()))
 	})
 }

@@ -67,6 +67,8 @@ type Entry struct {
 	DB       int
 	Key      []byte
 	ExpireAt int64 // Unix time in ms, 0: never
+	// A server with LRU writes IdleSeconds, and one with LFU Frequency. -1: the file does not say.
+	IdleSeconds, Frequency int64
 	// Value is nil if its type belongs to a module.
 	Value *Value
 	// Payload is the value in the format of DUMP. It is nil if the value is longer than
@@ -118,13 +120,17 @@ func (f *File) Next() (*Entry, error) {
 		f.in.skipShape(shapes[f.long.form])
 	}
 	f.long = nil
-	var e Entry
+	e := Entry{IdleSeconds: -1, Frequency: -1}
 	for f.in.err == nil {
 		switch op := f.in.byte(); op {
 		case opExpiryMs:
 			e.ExpireAt = int64(f.in.uint64())
 		case opExpiry:
 			e.ExpireAt = littleEndian(f.in.take(4)) * 1000
+		case opIdle:
+			e.IdleSeconds = int64(min(f.in.number(), math.MaxInt64))
+		case opFrequency:
+			e.Frequency = int64(f.in.byte())
 		case formLibrary:
 			e.Library = f.in.text()
 			if f.in.err == nil {
@@ -169,10 +175,6 @@ func (f *File) skipNote(op byte) bool {
 		in.skipShape("nn")
 	case opSlot:
 		in.skipShape("nnn")
-	case opIdle:
-		in.number()
-	case opFrequency:
-		in.byte()
 	case opModule:
 		if data, hasData := in.moduleData(); hasData && len(f.ModuleData) < 100 {
 			f.ModuleData = append(f.ModuleData, data)
