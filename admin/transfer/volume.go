@@ -326,14 +326,22 @@ func (v *Volume) rivals(p *process, o replayOptions) (all []rival, err error) {
 
 // isOlder reports whether a data set is surely older than the chosen one.
 func (v *Volume) isOlder(s *dataSet) bool {
-	if !s.isAOF && v.chosen.isAOF { // a rewrite of the AOF has removed the states before it
-		if saved := s.header(v.dir); saved.seconds > 0 && saved.seconds <= v.chosen.header(v.dir).rewrittenSeconds() {
-			return true
-		}
+	if seconds, ok := v.secondsAfterRewrite(s); ok && seconds < 0 {
+		return true
 	}
 	_, latest := s.dataTimes(v.dir)
 	earliest, _ := v.chosen.dataTimes(v.dir)
 	return !latest.IsZero() && latest.Before(earliest)
+}
+
+// secondsAfterRewrite returns how long after the rewrite of the chosen AOF an RDB file was saved. A rewrite removes
+// the states before it from the AOF.
+func (v *Volume) secondsAfterRewrite(dump *dataSet) (seconds int64, ok bool) {
+	if dump.isAOF || !v.chosen.isAOF {
+		return 0, false
+	}
+	saved, rewritten := dump.header(v.dir).seconds, v.chosen.header(v.dir).rewrittenSeconds()
+	return saved - rewritten, saved > 0 && rewritten > 0
 }
 
 // withOtherData returns the rivals whose data differ from those of the store.
@@ -356,13 +364,14 @@ func (v *Volume) replayPast(p *process, dump rival, o replayOptions) (*fsm.Store
 	search := newPastSearch(v.dir, dump.dataSet, &v.chosen, dump.keys)
 	o.beforeCommand = search.compare
 	store, err := v.chosen.replay(p, v.dir, o)
+	seconds, isRewritten := v.secondsAfterRewrite(dump.dataSet)
 	switch {
 	case err != nil:
 		return nil, err
 	case search.isFound:
 		dump.isImported = true
 		p.Output.Result(dump.name + " has an earlier state of " + v.chosen.name + ", and is ignored")
-	case search.hasGivenUp():
+	case search.hasGivenUp(), isRewritten && seconds == 0: // it may be from just before the rewrite
 		p.say("%s has other data than %s, and is ignored as in Redis", dump.name, v.chosen.name)
 	default:
 		return nil, v.refuseIgnoring(dump.dataSet, "seems to have newer data")
