@@ -24,6 +24,7 @@ const (
 	ErrTimeoutNotFloat    = "ERR timeout is not a float or out of range"
 	ErrTimeoutNotInteger  = "ERR timeout is not an integer or out of range"
 	ErrOOM                = "OOM command not allowed when used memory > 'maxmemory'."
+	ErrNoConfigFile       = "ERR The server is running without a config file"
 	ErrLoading            = "LOADING Redis is loading the dataset in memory"
 	ErrNoScript           = "NOSCRIPT No matching script. Please use EVAL."
 	ErrNotAllowedInMulti  = "ERR Command not allowed inside a transaction"

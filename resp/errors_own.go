@@ -56,6 +56,10 @@ const (
 	ErrWriteFailed   = "UNCERTAIN internal error, see the log of the server" + uncertainTail
 )
 
+// ErrNoRewrite is the reply to CONFIG REWRITE on a node that has a file of settings.
+const ErrNoRewrite = "ERR Rewriting config file: redoubt never changes its file of settings. " +
+	"Write the new values into it yourself"
+
 // ErrClientFilterTooLong is the reply to a CLIENT LIST or CLIENT KILL that is too long for other nodes.
 const ErrClientFilterTooLong = "ERR The filter has too many IDs, or its address is too long"
 

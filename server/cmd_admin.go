@@ -140,8 +140,11 @@ func configResetStat(c *conn, _ [][]byte, dst []byte) []byte {
 	return resp.AppendOK(dst)
 }
 
-func configRewrite(_ *conn, _ [][]byte, dst []byte) []byte {
-	return resp.AppendError(dst, "ERR The server is running without a config file")
+func configRewrite(c *conn, _ [][]byte, dst []byte) []byte {
+	if c.server.settings.load().ConfigFile == "" {
+		return resp.AppendError(dst, resp.ErrNoConfigFile)
+	}
+	return resp.AppendError(dst, resp.ErrNoRewrite)
 }
 
 // commandHandlers are the subcommands of COMMAND. They use the command table.

@@ -157,7 +157,8 @@ var configCommand = container("config", "2.0.0", "Contains the commands on the n
 	{
 		Name: "rewrite", Arity: 2, Flags: adminFlags, Tips: allNodesSucceeded,
 		Since: "2.8.0", Complexity: "O(1)",
-		Summary: "Writes the current configuration to the configuration file.",
+		Summary:     "Writes the current configuration to the configuration file.",
+		Differences: "Always an error: a node never changes its file of settings.",
 	},
 	{
 		Name: "set", Arity: -4, Flags: adminFlags, Tips: allNodesSucceeded,

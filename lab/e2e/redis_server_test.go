@@ -156,6 +156,18 @@ func TestNewFileOfUsersNeverLeavesANodeOpen(t *testing.T) {
 	}
 }
 
+func TestConfigKnowsTheFileAndTheDirectory(t *testing.T) {
+	s := newStandIn(t)
+	check(t, os.WriteFile(s.path("redis.conf"), []byte("timeout 7\n"), 0o600))
+	s.start("")
+	s.want(s.addr(), "CONFIG REWRITE", "without a config file", "CONFIG GET dir", s.dir)
+	s.kill()
+	if out, err := s.run("redis.conf", "--daemonize", "yes", "--pidfile", "pid", "--port", s.port); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	s.want(s.addr(), "CONFIG REWRITE", "never changes its file")
+}
+
 func TestOnlyASocket(t *testing.T) {
 	s := newStandIn(t)
 	for range 2 { // a killed node leaves its socket

@@ -30,7 +30,7 @@ func TestCommandLineOfRedis(t *testing.T) {
 	included := writeFile(t, "timeout 7\n")
 	file := writeFile(t, "requirepass a\nrequirepass b\nprotected-mode yes\ndir /usr\ninclude "+included)
 	for _, tt := range []struct{ line, name, want string }{
-		{"", "dir", "."},
+		{"", "dir", inWorkingDir(t, ".")},
 		{"FILE", "requirepass", "b"},
 		{"FILE", "timeout", "7"},
 		{"FILE --requirepass c", "requirepass", "c"},

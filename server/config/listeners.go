@@ -107,6 +107,14 @@ func (s *Settings) derivePortsOfRedis() {
 	}
 }
 
+// absoluteDataDir is for clients, which have another working directory than the node.
+func absoluteDataDir(s *Settings) string {
+	if dir, err := filepath.Abs(s.DataDir); err == nil {
+		return dir
+	}
+	return s.DataDir
+}
+
 // inDir makes a path relative to dir. Redis changes into this directory.
 func (s *Settings) inDir(path string) string {
 	if dir := s.ofRedis["dir"]; dir != "" && path != "" && !filepath.IsAbs(path) {

@@ -455,7 +455,7 @@ func TestShownInConfigGet(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"appendfsync": "no", "port": "6379", "bind": "127.0.0.1", "dir": "./redoubt-data",
+		"appendfsync": "no", "port": "6379", "bind": "127.0.0.1", "dir": inWorkingDir(t, "redoubt-data"),
 		"election-timeout": "150ms", "reads": "linearizable", "snapshot-bytes": "64mb",
 	} {
 		if v, ok := got[name]; !ok || v != want {
@@ -511,4 +511,13 @@ func TestShownSettingsHideSecrets(t *testing.T) {
 	if n := len(strings.Split(strings.TrimSpace(b.String()), "\n")); n != len(Rows()) {
 		t.Errorf("%d lines for %d settings", n, len(Rows()))
 	}
+}
+
+func inWorkingDir(t *testing.T, name string) string {
+	t.Helper()
+	dir, err := os.Getwd()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return filepath.Join(dir, name)
 }

@@ -128,7 +128,7 @@ func counterparts() []*Family {
 			atStart("unixsocketgroup", "", anyText)),
 		family(TakesEffect, "It sets data-dir. Relative paths of other settings begin there.",
 			atStart("dir", "", anyText),
-		).showing(func(s *Settings) string { return s.DataDir }).applying(setDataDir),
+		).showing(absoluteDataDir).applying(setDataDir),
 		family(TakesEffect, "With daemonize yes, the command returns when the node has loaded its data.",
 			atStart("daemonize", "no", yesOrNo),
 			atStart("pidfile", "", anyText),
