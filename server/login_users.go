@@ -343,7 +343,7 @@ func (s *Server) MakeAdministrator(ctx context.Context, name, hash string) bool 
 		both.Commands = append(both.Commands, fsm.Command{User: acl.Node, Proto: 2, Spec: spec, Args: args})
 	}
 	for wait := firstUsersEvery; s.sleep(ctx, wait); {
-		if !s.takesWrites() {
+		if !s.takesWrites() || s.isHeld.Load() { // the start may replace all users
 			continue
 		}
 		reply := s.execute(fsm.Command{Proto: 2, Exec: &both})

@@ -238,6 +238,17 @@ func TestStartWithAnUnknownPastReplacesNoUsers(t *testing.T) {
 		AUTH app a = OK`, s.restart)
 }
 
+func TestRescueUserOutlivesAStartThatReplacesTheUsers(t *testing.T) {
+	s := newStandIn(t)
+	s.start("")
+	s.kill()
+	out, err := exec.Command(program, "reset-user", "--data-dir", s.dir, "--user", "rescue").Output()
+	check(t, err)
+	s.start("--requirepass first --logfile log")
+	await.Until(t, "the user", func() bool { return strings.Contains(readFile(t, s.path("log")), "reset_user") })
+	s.want(s.addr(), "AUTH rescue "+strings.Fields(string(out))[3], "OK")
+}
+
 func TestWarningFollowsTheUsersInForce(t *testing.T) {
 	s := newStandIn(t)
 	const flags, warning = "--protected-mode no --logfile log", "no password: anyone"
