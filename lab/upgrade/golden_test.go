@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"flag"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -65,13 +66,17 @@ func recordGolden(t *testing.T, from release) {
 		t.Fatalf("golden data are written only once: %v", err)
 	}
 	released, dir := from.build(t), t.TempDir()
-	// A cold node puts nearly all values on the disk, however few they are.
-	r := layOut(t, cluster.Config{Program: released, Nodes: 1, Command: []string{"chaos", "cold-node"}})
+	r := layOut(t, cluster.Config{Program: released, Nodes: 1, Args: littleMemory})
 	n := r.cluster.Nodes[0]
 	n.DataDir = filepath.Join(dir, "directory")
 	r.must(r.cluster.Start(r.ctx))
 	begin(t, n.Addr)
+	// A filler in another database pushes the shapes to the disk. Scripts make it, so that the log stays short.
+	for round := range 100 {
+		runOn(t, n.Addr, fmt.Sprint(round), "r('select',1) for i=1,100 do r('set',k..':'..i,('x'):rep(9000)) end")
+	}
 	r.awaitColdValues(n)
+	runOn(t, n.Addr, "", "r('select',1) r('flushdb')")
 	ask(t, n.Addr, "SAVE")
 	run(t, dir, released, "backup", "--to", "backup", "--addr", n.Addr)
 	changeShapes(t, n.Addr)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// shapes are values of each type, in each form that a cold value can have. A small one is cold as a whole. A long
-// string has cold blocks, and a large collection has cold pages. The golden data have them, so only add to this list.
+// shapes are values of each type, in each form that a cold value can have. A small or medium one is cold as a whole.
+// A long string has cold blocks, and a large collection has cold pages. The golden data have them, so only add to this list.
 //
 // The Lua code of fill runs for i from 1 to n. That of change runs once. Both have the key in k.
 var shapes = []struct {
@@ -38,6 +38,11 @@ var shapes = []struct {
 		"r('xadd',k,i,'f','v') redis.pcall('xgroup','create',k,'g',0) r('xreadgroup','group','g','c'..i%3,'streams',k,'>')",
 		"r('xack',k,'g',7)", "XPENDING g"},
 	{strings.Repeat("long key", 200), 1, "r('set',k,text(i,5000))", "r('append',k,'x')", "GET"},
+	{"medium list", 60, "r('rpush',k,text(i,30))", "r('lpop',k)", "LRANGE 0 -1"},
+	{"medium hash", 60, "r('hset',k,i,text(i,30))", "r('hdel',k,1)", "HGETALL"},
+	{"medium set", 60, "r('sadd',k,text(i,30))", "r('sadd',k,'x')", "SMEMBERS"},
+	{"medium sorted set", 50, "r('zadd',k,i,text(i,30))", "r('zpopmin',k)", "ZRANGE 0 -1 WITHSCORES"},
+	{"medium stream", 40, "r('xadd',k,i,'f',text(i,30))", "r('xdel',k,1)", "XRANGE - +"},
 }
 
 // Each shape has two keys. Only one of them changes, so the other stays as it was written.

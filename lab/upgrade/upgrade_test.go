@@ -20,6 +20,9 @@ import (
 
 const exitLevel = 4 // docs/PROBLEMS.md#exit-codes
 
+// littleMemory are the flags of a node that puts values on the disk from about 40 MB on.
+var littleMemory = []string{"--max-process-memory", "128mb", "--maxmemory", "1gb"}
+
 // running is a cluster with data and clients.
 type running struct {
 	*testing.T
@@ -177,7 +180,7 @@ func TestUpgrade(t *testing.T) {
 // snapshots that refer to them.
 func TestUpgradeWithColdValues(t *testing.T) {
 	released := newestRelease(t).build(t)
-	r := start(t, released, fsm.LowestLevel, "--max-process-memory", "128mb", "--maxmemory", "1gb")
+	r := start(t, released, fsm.LowestLevel, littleMemory...)
 	nodes := r.cluster.Nodes
 	const keys = 5000
 	value := func(i int) string { return strings.Repeat(fmt.Sprintf("%04d", i), 4000) }
