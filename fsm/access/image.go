@@ -3,6 +3,8 @@ package access
 import (
 	"encoding/binary"
 	"slices"
+
+	"redoubt/internal/bigbytes"
 )
 
 const pageBytes = 8 * pageCells
@@ -16,7 +18,7 @@ func (t *Table) AppendImage(dst []byte) []byte {
 	if t.rules.IsLFU {
 		form = 1
 	}
-	dst = append(slices.Grow(dst, 1+len(t.pages)*pageBytes), form)
+	dst = append(bigbytes.Grow(dst, 1+len(t.pages)*pageBytes), form)
 	for _, p := range t.pages {
 		for b := range p {
 			for _, c := range p[b] {
