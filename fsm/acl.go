@@ -42,6 +42,15 @@ func newCatalog() *acl.Catalog {
 // NewUsers returns the users of a new cluster.
 func NewUsers() *acl.Users { return acl.New(catalog) }
 
+// ImportUsers gives a state that no log has yet the users of another. image is from acl.Users.AppendTo.
+func (s *Store) ImportUsers(image []byte) error {
+	users, err := acl.Restore(image, catalog)
+	if err == nil {
+		s.setUsers(users)
+	}
+	return err
+}
+
 // setUsers replaces the current users.
 func (s *executor) setUsers(users *acl.Users) {
 	s.users, s.checksDefault = users, !users.Default().MayAll()

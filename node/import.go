@@ -45,6 +45,11 @@ func (n *Node) importVolume(ctx context.Context, volume *transfer.Volume, dir wa
 	if err != nil {
 		return wal.Identity{}, fmt.Errorf("the data of Redis in %s was not imported: %w", c.DataDir, err)
 	}
+	if users := n.redis.Users(); users != nil {
+		if err := store.ImportUsers(users); err != nil {
+			return wal.Identity{}, fmt.Errorf("the users of the last stop: %w", err)
+		}
+	}
 	n.handle.Prepare("saves the imported data")
 	if err := n.redis.Import(volume, store.Index()); err != nil {
 		return wal.Identity{}, err

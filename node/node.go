@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -65,11 +66,14 @@ type Node struct {
 	server   *server.Server
 	redis    redisFiles
 
-	loaded       chan struct{} // closed when load has returned
-	replica      *replica.Node // set before that; nil after an error
-	isRestored   bool          // see wal.Identity
-	isFounder    bool          // this start has created the data directory, for a new cluster of several
-	closeReplica func() error  // may be called again
+	loaded              chan struct{} // closed when load has returned
+	replica             *replica.Node // set before that; nil after an error
+	areRedisFilesBehind bool          // at the start, see redisdir.Dir.IsBehind
+	isHandingOver       atomic.Bool
+
+	isRestored   bool         // see wal.Identity
+	isFounder    bool         // this start has created the data directory, for a new cluster of several
+	closeReplica func() error // may be called again
 
 	cancel context.CancelCauseFunc // asks the node to stop
 	tasks  sync.WaitGroup          // the goroutines of this package, for release
@@ -112,6 +116,7 @@ func (n *Node) build(ctx context.Context) context.Context {
 	}
 	n.program.Disk = wal.WithRetry(n.program.Disk, n.noteShortage)
 	n.redis = newRedisFiles(n)
+	n.areRedisFilesBehind = n.redis.IsBehind()
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
 		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes, RedisFiles: n.redis,
@@ -136,6 +141,9 @@ func (n *Node) run(ctx context.Context) error {
 	isOpen, err := n.open(ctx, failed)
 	if !isOpen {
 		n.stopLoading()
+		if err == nil && !errors.Is(context.Cause(ctx), errKilled) {
+			return n.errOfEarlyStop()
+		}
 		return err
 	}
 	if values != nil {
@@ -274,6 +282,9 @@ func (n *Node) findIdentity(ctx context.Context, dir wal.Dir) (id wal.Identity, 
 // create makes the data directory of a node without data.
 func (n *Node) create(ctx context.Context, dir wal.Dir) (wal.Identity, error) {
 	if err := n.config.CheckOtherData(""); err != nil {
+		return wal.Identity{}, err
+	}
+	if err := dir.EndWantedImport(); err != nil { // there is nothing to import, and a later start must not obey it
 		return wal.Identity{}, err
 	}
 	j := newJoiner(n.config, Version, n.program.Log)

@@ -1,9 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"redoubt/admin/transfer"
@@ -29,7 +32,7 @@ func newRedisFiles(n *Node) redisFiles {
 
 // Has implements server.RedisFiles. A member of a larger cluster is in the place of no Redis.
 func (f redisFiles) Has(file server.RedisFile) bool {
-	c := f.node.config
+	c := f.node.settings.Current()
 	return c.AsRedis && f.node.isSingle() && (file == server.RDBFile || c.RedisFiles().AppendOnly == "yes")
 }
 
@@ -47,7 +50,11 @@ type stateSource struct{ node *Node }
 func (s stateSource) History() string               { return s.node.handle.History() }
 func (s stateSource) MakeDiskRoom(bytes int64) bool { return s.node.handle.MakeDiskRoom(bytes) }
 
+// SnapshotReserveBytes is 0 during a stop, because the way back to Redis then matters more.
 func (s stateSource) SnapshotReserveBytes() int64 {
+	if s.node.isHandingOver.Load() {
+		return 0
+	}
 	status := s.node.handle.Status()
 	return status.SnapshotReserveBytes()
 }
@@ -59,26 +66,45 @@ func (s stateSource) WriteRDB(ctx context.Context, d rdb.Dialect, w io.Writer) (
 // stopAndHandOver is a clean stop, after which a Redis can continue with all data.
 func (n *Node) stopAndHandOver() error {
 	n.server.Stopping()
-	hasAll, saveErr := false, error(nil)
-	if n.replica.Recent().Loading == nil {
-		hasAll, saveErr = n.server.SaveAtStop()
+	if n.replica.Recent().Loading != nil {
+		return cmp.Or(n.shutdown(), n.errOfEarlyStop())
 	}
+	n.isHandingOver.Store(true)
+	complete, saveErr := n.server.SaveAtStop()
 	if err := n.shutdown(); err != nil {
 		return err
 	}
-	if hasAll {
-		if err := n.redis.HandOver(); err != nil {
-			return err
-		}
+	if n.redis.Has(server.RDBFile) {
+		n.noteStop(complete)
 	}
 	if saveErr != nil {
 		return fmt.Errorf("the node has all its data, but a Redis in this directory may get older ones: %w", saveErr)
 	}
-	if n.redis.Has(server.RDBFile) && !hasAll && n.redis.Volume() != nil {
-		n.program.Log.Warn("the node stops without saving, so a Redis in this directory may get older data",
-			"event", "stop")
-	}
 	return nil
+}
+
+func (n *Node) noteStop(complete []server.RedisFile) {
+	log := n.program.Log.With("event", "stop")
+	stop := redisdir.Stop{
+		HasRDB: slices.Contains(complete, server.RDBFile), HasAOF: slices.Contains(complete, server.AOFFile),
+		Users: n.server.UsersImage(),
+	}
+	if err := n.redis.NoteStop(stop, n.handle.History()); err != nil { // it is like a kill then, which loses nothing
+		log.Warn("the next start will not know that this stop was clean", "err", err)
+	}
+	if len(complete) == 0 && n.redis.Volume() != nil {
+		log.Warn("the node stops without saving, so a Redis in this directory may get older data")
+	}
+}
+
+// errOfEarlyStop returns the result of a stop while the node loads. Exit code 0 would promise that Redis has all data.
+func (n *Node) errOfEarlyStop() error {
+	c := n.config
+	if !n.areRedisFilesBehind || !c.AsRedis || !c.HasNoPeers || !c.SavesAtStop() && c.RedisFiles().AppendOnly != "yes" {
+		return nil
+	}
+	return errors.New("the node has all its data, but a Redis in this directory would get older ones, because the node " +
+		"was still loading. To change back to Redis, start the node, wait until it answers PING, and stop it")
 }
 
 // showChangedFiles shows a problem while somebody else has written a file of Redis. It returns when ctx ends.

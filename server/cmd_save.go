@@ -222,12 +222,12 @@ func shutdown(c *conn, args [][]byte, dst []byte) []byte {
 }
 
 // SaveAtStop writes the files that Redis would have after a clean stop. It is called before Shutdown, so that no Redis
-// can take the port and load older files meanwhile. No write of a client is executed afterwards. hasAll reports
-// whether the file that Redis loads has all data.
-func (s *Server) SaveAtStop() (hasAll bool, err error) {
-	files := s.filesAtStop()
+// can take the port and load older files meanwhile. No write of a client is executed afterwards. It returns the
+// files that have all data.
+func (s *Server) SaveAtStop() (complete []RedisFile, err error) {
+	files := s.FilesAtStop()
 	if len(files) == 0 {
-		return false, nil
+		return nil, nil
 	}
 	s.saves.endBackground()
 	ctx, cancel := context.WithTimeout(context.Background(), s.settings.load().ShutdownTimeout)
@@ -236,16 +236,19 @@ func (s *Server) SaveAtStop() (hasAll bool, err error) {
 	waitErr := await.Done(ctx, "the last writes", func() (bool, error) { return s.writesInProgress() == 0, nil })
 	var errs []error
 	for _, file := range files {
-		errs = append(errs, s.redisFiles.Write(context.Background(), file))
+		err := s.redisFiles.Write(context.Background(), file)
+		if errs = append(errs, err); err == nil && waitErr == nil {
+			complete = append(complete, file)
+		}
 	}
 	s.saves.mu.Lock()
 	defer s.saves.mu.Unlock()
 	s.saves.stopErr = errors.Join(append(errs, waitErr)...)
-	return waitErr == nil && errs[0] == nil, s.saves.stopErr
+	return complete, s.saves.stopErr
 }
 
-// filesAtStop begins with the file that Redis would load.
-func (s *Server) filesAtStop() (files []RedisFile) {
+// FilesAtStop returns the files that a clean stop writes. It begins with the one that Redis would load.
+func (s *Server) FilesAtStop() (files []RedisFile) {
 	if s.writes(AOFFile) {
 		files = append(files, AOFFile)
 	}

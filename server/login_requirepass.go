@@ -50,8 +50,8 @@ func (s *Server) followRequirePass(before, after *config.Settings, namesRequireP
 	}
 	var modifiers []string
 	switch isNew := after.RequirePass != before.RequirePass; {
-	case isNew && after.RequirePass == "":
-		return s.TakeRequirePass()
+	case isNew && after.RequirePass == "": // with TakeRequirePass, other nodes would accept a password that has ended
+		return s.setDefaultUser("nopass")
 	case isNew, namesRequirePass && after.RequirePass != "" && !stored.TakesRequirePass():
 		modifiers = []string{acl.EndRequirePass, "resetpass", ">" + after.RequirePass}
 	case stored.TakesRequirePass() || stored.NeedsNoPassword() || after.RequirePassSecond == before.RequirePassSecond:

@@ -106,6 +106,9 @@ func (s *Server) RefusesRequirePass() bool {
 	return v.RequirePass != "" && users.Default().IsOn() && !v.acceptsRequirePass(users)
 }
 
+// UsersImage returns the users for fsm.Store.ImportUsers.
+func (s *Server) UsersImage() []byte { return s.users.Load().AppendTo(nil) }
+
 // ReplaceUsers is ACL LOAD with these lines.
 func (s *Server) ReplaceUsers(lines [][]byte) error {
 	return errorOf(s.execute(usersCommand("LOAD", append(slices.Clip(lines), nil)))) // it needs one line

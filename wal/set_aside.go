@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"slices"
@@ -9,6 +10,23 @@ import (
 
 // unfinishedSuffix ends the name of the directory that SetAside fills.
 const unfinishedSuffix = ".setting-aside"
+
+// ImportName is a file that the user creates, so that the next start takes the data of Redis in place of the node's.
+const ImportName = "IMPORT"
+
+// IsImportWanted reports whether that file exists, and is empty.
+func (d Dir) IsImportWanted() bool {
+	size, isDir, err := d.FS.Stat(d.path(ImportName))
+	return err == nil && !isDir && size == 0
+}
+
+// EndWantedImport durably removes that file, if it exists.
+func (d Dir) EndWantedImport() error {
+	if !d.IsImportWanted() {
+		return nil
+	}
+	return wrap(cmp.Or(d.FS.Remove(d.path(ImportName)), d.FS.SyncDir(d.Path)))
+}
 
 // SetAside moves the node's data into a new subdirectory, which is then a data directory itself. d is new afterwards.
 // After a crash, FinishSetAside does the rest.
@@ -41,7 +59,7 @@ func (d Dir) FinishSetAside() error {
 // moveDataTo begins with the identity. So no version opens a directory that has lost a part of its files.
 func (d Dir) moveDataTo(name string) error {
 	to := Dir{d.path(name + unfinishedSuffix), d.FS}
-	for _, file := range []string{identityName, highWaterName, runsName, ResetUserName} {
+	for _, file := range []string{identityName, highWaterName, runsName, ResetUserName, accessesName} {
 		if err := move(d, to, file); err != nil {
 			return err
 		}

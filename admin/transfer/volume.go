@@ -41,6 +41,7 @@ type dataSet struct {
 	name    string // of the file or the manifest
 	paths   []string
 	isAOF   bool
+	isStray bool // parts without their manifest; they may be those of another Redis
 	bytes   int64
 	written time.Time // of the newest file
 	err     error     // why it cannot be loaded
@@ -59,7 +60,7 @@ func FindVolume(dir fs.FS, o VolumeOptions) *Volume {
 	parts.remedy = single.remedy
 
 	aof, older := single, dataSet{}
-	if parts.exists() {
+	if parts.exists() && !(parts.isStray && single.exists()) {
 		aof, older = parts, single
 		older.remedy = "move " + o.AppendDirname + " away, and start with --appendonly yes"
 	}
@@ -136,7 +137,7 @@ func findStrayParts(dir fs.FS, name, manifest string) dataSet {
 		return dataSet{}
 	}
 	files, err := fs.ReadDir(dir, name)
-	s := dataSet{name: name, isAOF: true, err: err}
+	s := dataSet{name: name, isAOF: true, isStray: true, err: err}
 	for _, file := range files {
 		if file.Type().IsRegular() && !strings.HasPrefix(file.Name(), "temp-") {
 			s.add(dir, path.Join(name, file.Name()))
@@ -166,18 +167,19 @@ type DataSet struct {
 	IsChosen, IsImported bool
 	// Dialect is what the server that wrote the files can read.
 	Dialect rdb.Dialect
+	Version int // of the RDB format; 0: the files begin with commands
 	// History and Position are the state of which redoubt has made the first file. Redis drops them when it saves.
 	History  string
 	Position uint64
 }
 
-// DataSets returns all data sets of the volume, which may be nil.
+// DataSets returns the data sets of the volume, which may be nil. Parts without their manifest are none.
 func (v *Volume) DataSets() (all []DataSet) {
 	if v == nil {
 		return nil
 	}
 	for _, s := range append([]dataSet{v.chosen}, v.ignored...) {
-		if !s.exists() {
+		if !s.exists() || s.isStray {
 			continue
 		}
 		h := s.header(v.dir)
@@ -186,7 +188,7 @@ func (v *Volume) DataSets() (all []DataSet) {
 		}
 		all = append(all, DataSet{
 			Name: s.name, Paths: s.paths, IsAOF: s.isAOF, IsChosen: s.name == v.chosen.name, IsImported: s.isImported,
-			Dialect: h.dialect, History: h.history, Position: uint64(h.position),
+			Dialect: h.dialect, Version: h.version, History: h.history, Position: uint64(h.position),
 		})
 	}
 	return all
@@ -416,6 +418,7 @@ func (s *dataSet) dataTimes(dir fs.FS) (earliest, latest time.Time) {
 type header struct {
 	isRDB    bool
 	dialect  rdb.Dialect
+	version  int
 	seconds  int64 // the field ctime
 	position int64 // the field fsm.PositionInfo
 	history  string
@@ -446,7 +449,7 @@ func (s *dataSet) header(dir fs.FS) header {
 	first, _ := f.Next() // the fields come before the first entry
 	return header{
 		isRDB: true, dialect: f.Dialect(), seconds: number(f.Info["ctime"]), hasData: first != nil,
-		position: number(f.Info[fsm.PositionInfo]), history: f.Info[fsm.HistoryInfo],
+		position: number(f.Info[fsm.PositionInfo]), history: f.Info[fsm.HistoryInfo], version: f.Version(),
 	}
 }
 

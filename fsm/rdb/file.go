@@ -99,6 +99,9 @@ func OpenFile(r io.Reader) (*File, error) {
 	return f, nil
 }
 
+// Version returns that of the format.
+func (f *File) Version() int { return int(f.version) }
+
 // Dialect returns what the server that wrote the file can read.
 func (f *File) Dialect() Dialect {
 	switch {

@@ -315,3 +315,65 @@ func TestKillsAtAnyMomentOfASwap(t *testing.T) {
 		})
 	}
 }
+
+// A node loads a backup only if it cannot lose a write by that, or if the user asks for it. It never ignores one in silence.
+func TestRestoreOfABackup(t *testing.T) {
+	t.Parallel()
+	for name, test := range map[string]struct {
+		flags, nextFlags []string
+		needsRequest     bool
+	}{
+		"after a stop that saved":   {},
+		"after one that did not":    {flags: []string{"--save", ""}, nextFlags: []string{"--save", ""}, needsRequest: true},
+		"without the AOF, as usual": {flags: []string{"--appendonly", "yes"}, nextFlags: []string{"--appendonly", "no"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, backup := newStandIn(t), filepath.Join(t.TempDir(), "backup.rdb")
+			u := s.takeTurn(s.redoubt(), test.flags...)
+			s.want(s.addr(), "SET k old", "OK")
+			say(t, exitOK, "export", "--to", backup, "--addr", s.addr())
+			s.want(s.addr(), "SET k new", "OK", "ACL SETUSER app on >pw", "OK")
+			u.stop()
+			run(t, "rm", "-f", s.path("appendonly.aof"))
+			run(t, "mv", backup, s.path("dump.rdb"))
+			if test.needsRequest {
+				u = s.launch(s.redoubt(), test.nextFlags...)
+				if code := u.end(0); code != exitError || !strings.Contains(readFile(t, u.output), "IMPORT") {
+					t.Fatalf("exit code %d", code)
+				}
+				run(t, "touch", s.path("IMPORT"))
+			}
+			u = s.takeTurn(s.redoubt(), test.nextFlags...)
+			s.want(s.addr(), "GET k", "old", "SET k newest", "OK", "AUTH app pw", "OK")
+			u.end(syscall.SIGKILL)
+			s.takeTurn(s.redoubt(), test.nextFlags...)
+			s.want(s.addr(), "GET k", "newest")
+		})
+	}
+}
+
+func TestAOFThatWasSwitchedOnLater(t *testing.T) {
+	s, redis := newStandIn(t), redistest.Redis72.Installed(t)
+	u := s.takeTurn(s.redoubt())
+	s.want(s.addr(), "SET k v", "OK", "CONFIG SET appendonly yes", "OK")
+	u.stop()
+	s.takeTurn(redis, "--appendonly", "yes")
+	s.want(s.addr(), "GET k", "v")
+}
+
+// Whenever the signal comes, exit code 0 means that Redis gets all writes.
+func TestStopDuringTheStartAfterAKill(t *testing.T) {
+	s, redis := newStandIn(t), redistest.Redis72.Installed(t)
+	u := s.takeTurn(s.redoubt())
+	must(t, u.Client, "EVAL", "for i=1,200000 do redis.call('set',i,i) end", "0")
+	u.end(syscall.SIGKILL)
+	u = s.launch(s.redoubt())
+	await.Until(t, "the port", func() bool {
+		c, err := resp.Dial(s.addr(), await.Patience)
+		return err == nil && c.Close() == nil
+	})
+	if u.end(syscall.SIGTERM) == exitOK {
+		s.takeTurn(redis)
+		s.want(s.addr(), "DBSIZE", "200000")
+	}
+}

@@ -31,6 +31,7 @@ type Dir struct {
 
 	mu     sync.Mutex // is held while files get their names
 	record *record    // nil: the node has nothing to do with Redis's files
+	stop   *Stop      // the clean stop before this start, or nil
 }
 
 // New touches no file.
@@ -54,25 +55,48 @@ func (d *Dir) Open() (mustImport bool, err error) {
 	if err := d.config.Own.LoadRedisRecord(&d.record); err != nil {
 		return false, err
 	}
+	if d.stop, err = d.lastStop(d.record); err != nil {
+		return false, err
+	}
 	sets := d.dataSets()
+	if d.config.Own.IsImportWanted() {
+		return true, d.checkWantedImport(sets)
+	}
 	if d.record == nil {
 		d.keepUnknown(sets)
 		return false, nil
 	}
-	isHandedOver, err := d.isHandedOver()
-	if err != nil {
-		return false, err
-	}
+	isHandedOver := d.stop.hasHandedOver(d.usesAOF())
 	for _, s := range sets {
+		isEmptied := isHandedOver && s.IsChosen && s.fingerprint == "" // an AOF without a preamble and without keys
 		switch {
-		case d.record.knows(s):
+		case d.record.knows(s) && !isEmptied:
 		case isHandedOver && sets[0].IsChosen:
 			return true, nil
-		case !d.record.isExport(s, s.History): // the node does not know its history before it has loaded its data
+		// The node does not know its history before it has loaded its data. After a stop, no client was there to export.
+		case d.stop != nil || !d.record.isExport(s, s.History):
 			return false, d.refuseStart(s)
 		}
 	}
+	if len(sets) > 0 && sets[0].IsChosen && !isHandedOver && d.config.IsOfRedis {
+		d.config.Log.Warn("the node continues with its own data, which may be newer than the file of Redis. "+
+			"To use that file instead, stop the node, "+d.adviceToImport(), "event", "import", "file", sets[0].Name)
+	}
 	return false, nil
+}
+
+func (d *Dir) adviceToImport() string {
+	return "create the empty file " + d.path(wal.ImportName) + ", and start it"
+}
+
+func (d *Dir) checkWantedImport(sets []dataSet) error {
+	if len(sets) == 0 {
+		return fmt.Errorf("%s asks for an import, but the directory has no file of Redis: remove it", d.path(wal.ImportName))
+	}
+	if d.record == nil {
+		d.record = &record{} // so Import sets the data aside
+	}
+	return nil
 }
 
 // keepUnknown begins the record of a directory that has none. Release 0.2.0 did not note what it had imported.
@@ -89,20 +113,43 @@ func (d *Dir) keepUnknown(sets []dataSet) {
 	}
 }
 
-func (d *Dir) isHandedOver() (bool, error) {
-	h := d.record.Handover
-	if h == nil || h.IsAOF != d.usesAOF() {
-		return false, nil
+// lastStop returns nil if the log was written after the stop that a record describes. r may be nil.
+func (d *Dir) lastStop(r *record) (*Stop, error) {
+	if r == nil || r.Stop == nil {
+		return nil, nil
 	}
-	frame, err := d.config.Own.ClosedAt()
-	return frame == h.Frame, err
+	if frame, err := d.config.Own.ClosedAt(); err != nil || frame == 0 || frame != r.Stop.Frame {
+		return nil, err
+	}
+	return r.Stop, nil
+}
+
+// IsBehind reports whether the node has data that the file which Redis loads may lack. It is called before Open.
+func (d *Dir) IsBehind() bool {
+	var r *record
+	_, hasData, _ := d.config.Own.LoadIdentity() // Open and its caller report these errors
+	_ = d.config.Own.LoadRedisRecord(&r)
+	stop, _ := d.lastStop(r)
+	return hasData && !stop.hasHandedOver(d.usesAOF())
+}
+
+// Users returns those that the node had at its last stop, or nil if that was not clean. It is called before Import.
+func (d *Dir) Users() []byte {
+	var interrupted record // of an import that has set the data aside
+	if d.record == nil && d.config.Own.LoadRedisRecord(&interrupted) == nil {
+		d.stop = interrupted.Stop
+	}
+	if d.stop == nil {
+		return nil
+	}
+	return d.stop.Users
 }
 
 func (d *Dir) refuseStart(s dataSet) error {
-	return fmt.Errorf("%w: %s. Redis did not get all data of the node, so each may have writes that the other lacks. "+
+	return fmt.Errorf("%w: %s. It may have writes that the node lacks, and the node may have writes that it lacks. "+
 		"Nothing was changed. Move %s to another directory, and the node starts with its own data. "+
-		"redoubt import --replace then adds those of Redis. To use only those of Redis, start a node in that directory",
-		ErrChanged, d.path(s.Name), s.top())
+		"redoubt import --replace then adds those of Redis. To give the node only those of Redis, %s",
+		ErrChanged, d.path(s.Name), s.top(), d.adviceToImport())
 }
 
 // Import is called between the load of a volume and the creation of the node's files. It sets the node's older
@@ -116,23 +163,35 @@ func (d *Dir) Import(volume *transfer.Volume, position uint64) error {
 		if err := d.config.Own.SetAside(name); err != nil {
 			return err
 		}
-		d.config.Log.Warn("the files of Redis have changed since the node's last stop, so their data replace "+
-			"the node's. Its older data and users are kept: delete them when you no longer need them",
-			"event", "import", "kept", d.path(name))
+		d.config.Log.Warn("the data in the files of Redis replace the node's. Its older data are set aside: "+
+			"delete them when you no longer need them", "event", "import", "kept", d.path(name))
+		if d.stop == nil {
+			d.config.Log.Warn("the last stop was not clean, so the node has only the users and the password of this start",
+				"event", "import")
+		}
 	}
-	return d.save(firstRecord(d.withFingerprints(volume.DataSets()), position))
-}
-
-// HandOver is called after the log was closed, if the files that Redis loads have all data of the node.
-func (d *Dir) HandOver() error {
-	frame, err := d.config.Own.ClosedAt()
-	if err != nil || frame == 0 {
+	if err := d.config.Own.EndWantedImport(); err != nil { // a directory without data imports anyway
 		return err
 	}
+	first := firstRecord(d.withFingerprints(volume.DataSets()), position)
+	if d.stop != nil {
+		first.Stop = &Stop{Users: d.stop.Users}
+	}
+	return d.save(first)
+}
+
+// NoteStop is called after the log was closed.
+func (d *Dir) NoteStop(stop Stop, history string) (err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	if stop.Frame, err = d.config.Own.ClosedAt(); err != nil || stop.Frame == 0 || d.record == nil {
+		return err
+	}
 	next := *d.record
-	next.Handover = &handover{Frame: frame, IsAOF: d.usesAOF()}
+	if sets := d.dataSets(); d.check(sets, history) == nil {
+		next = d.record.of(sets) // with a file that a client has exported
+	}
+	next.Stop = &stop
 	return d.save(next)
 }
 

@@ -264,6 +264,8 @@ func TestWhatAStartDoesWithTheFiles(t *testing.T) {
 		{"an older backup", "", "", files{"dump.rdb": backup.file()}, imports, refuses},
 		{"redis-cli --rdb", "", "", files{"dump.rdb": export.file()}, imports, starts},
 		{"Redis has appended", "yes", "yes", files{"appendonly.aof": written + aofOf("redis")}, imports, refuses},
+		{"Redis has emptied its AOF", "yes", "yes", files{"appendonly.aof": ""}, imports, starts},
+		{"another Redis uses the directory of the AOF", "yes", "yes", files{"appendonlydir/b.aof": "x"}, starts, starts},
 		{"Redis has an AOF in parts", "yes", "yes", partsOf("redis"), imports, refuses},
 		{"Redis has begun an AOF, without the node's data", "", "yes", partsOf("redis"), refuses, refuses},
 		{"Redis has run without the node's AOF", "yes", "no", files{"dump.rdb": dumpOf("redis")}, refuses, refuses},
@@ -279,8 +281,10 @@ func TestWhatAStartDoesWithTheFiles(t *testing.T) {
 			d := imported(t, old, test.appendOnly, wal.OS())
 			check(t, writeChosen(t, d, nodeWith("new")))
 			closeLog(t, d, 3, true)
-			if end != "no handover" {
-				check(t, d.HandOver())
+			stop := Stop{HasRDB: end != "no handover" && !d.usesAOF(), HasAOF: end != "no handover" && d.usesAOF()}
+			check(t, d.NoteStop(stop, "own"))
+			if end == "no handover" && test.name == "redis-cli --rdb" {
+				want = refuses // the file has come while the node was away, so somebody wants to restore it
 			}
 			switch end {
 			case "later crash":
@@ -347,6 +351,23 @@ func TestWriteLeavesRoomForTheNode(t *testing.T) {
 		left := filesIn(t, d.path(""))
 		if !errors.Is(err, test.want) || (left["dump.rdb"] == old) != (err != nil) || len(left) != 2 {
 			t.Errorf("%s: got %v and the files %q", test.name, err, slices.Collect(maps.Keys(left)))
+		}
+	}
+}
+
+func TestWriteLeavesThePartsOfAnotherRedis(t *testing.T) {
+	others := files{"appendonlydir/b.aof.manifest": "file b.aof.1 seq 1 type i\n", "appendonlydir/b.aof.1": aofOf("b")}
+	for _, open := range []func(*testing.T, files, string, wal.FS) *Dir{imported, upgraded} {
+		d := open(t, partsOf("old"), "yes", wal.OS())
+		others.writeTo(t, d.path(""))
+		for _, value := range []string{"new", "newer"} {
+			check(t, d.WriteAOF(t.Context(), nodeWith(value)))
+			left := filesIn(t, d.path(""))
+			for name, content := range others {
+				if left[name] != content || !strings.Contains(loadedByRedis(t, d), value) {
+					t.Errorf("the write has left %q", slices.Collect(maps.Keys(left)))
+				}
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@
 //  3. A clean stop hands over: the files that Redis loads then have all data of the node. If they have changed
 //     at the next start, a Redis has continued from there. The node then imports them as Redis would load them.
 //  4. Without a handover, both sides may have writes that the other lacks. So changed files stop the start.
+//     The user can then ask for an import, see wal.ImportName.
 //  5. What may be the only copy of something is renamed, and never deleted. That is the node's own data in rule 3,
 //     and a file that the node has seen but not imported.
 //

@@ -19,15 +19,25 @@ type record struct {
 	Kept []string `json:",omitempty"`
 	// Dialect is that of the server that the node has replaced.
 	Dialect rdb.Dialect `json:",omitempty"`
+	// Version is that of the RDB format which that server has written, or 0.
+	Version int `json:",omitempty"`
 	// Position is the index of the newest state that the node has imported or written.
 	Position uint64
-	Handover *handover `json:",omitempty"`
+	Stop     *Stop `json:",omitempty"`
 }
 
-// handover says that the files of Redis had all data of the node. This is true until the log is written again.
-type handover struct {
-	Frame uint64 // see wal.Dir.ClosedAt
-	IsAOF bool   // the data are in the AOF, and not in the RDB file
+// Stop describes a clean stop. It is valid until the log is written again.
+type Stop struct {
+	// HasRDB and HasAOF say which files had all data of the node.
+	HasRDB, HasAOF bool
+	// Users are those of the node, which no file of Redis has.
+	Users []byte
+	Frame uint64 // see wal.Dir.ClosedAt; NoteStop sets it
+}
+
+// hasHandedOver reports whether a Redis that loads this kind of file gets all data. s may be nil.
+func (s *Stop) hasHandedOver(isAOF bool) bool {
+	return s != nil && (isAOF && s.HasAOF || !isAOF && s.HasRDB)
 }
 
 func firstRecord(sets []dataSet, position uint64) record {
@@ -39,7 +49,7 @@ func firstRecord(sets []dataSet, position uint64) record {
 			r.Kept = append(r.Kept, s.fingerprint)
 		}
 		if s.IsChosen {
-			r.Dialect = s.Dialect
+			r.Dialect, r.Version = s.Dialect, s.Version
 		}
 	}
 	return r
@@ -61,7 +71,7 @@ func (r *record) isExport(s dataSet, history string) bool {
 
 // of returns the record of a directory that has only these data sets. None of them may be changed.
 func (r *record) of(sets []dataSet) record {
-	next := record{Dialect: r.Dialect, Position: r.Position}
+	next := record{Dialect: r.Dialect, Version: r.Version, Position: r.Position}
 	for _, s := range sets {
 		if r.keeps(s) {
 			next.Kept = append(next.Kept, s.fingerprint)

@@ -7,7 +7,9 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"redoubt/fsm/rdb"
 	"redoubt/wal"
@@ -132,11 +134,23 @@ func (d *Dir) install(name string, isAOF bool, history string, position uint64) 
 	if err := d.replace(name, old); err != nil {
 		return err
 	}
+	d.warnOfNewerFormat(name)
 	return d.save(d.record.of(remaining))
 }
 
-// replace puts the temporary file in the place of the old data sets. Redis prefers the directory of an AOF to a single
-// file. So that directory goes last, and in one step.
+// warnOfNewerFormat is for data that the format of the replaced server cannot hold.
+func (d *Dir) warnOfNewerFormat(name string) {
+	for _, s := range d.Volume().DataSets() {
+		if s.Name == name && d.record.Version > 0 && s.Version > d.record.Version {
+			d.config.Log.Warn("the server that the node has replaced cannot load this file. To change back, "+
+				"remove the expiries of hash fields (HPERSIST), and for Redis 6 also the functions (FUNCTION FLUSH)",
+				"event", "save", "file", d.path(name))
+		}
+	}
+}
+
+// replace puts the temporary file in the place of the old data sets. Redis prefers the parts of an AOF to a single
+// file. So they go last.
 func (d *Dir) replace(name string, old []dataSet) error {
 	for _, s := range old {
 		if s.Name == name && d.record.keeps(s) {
@@ -158,28 +172,33 @@ func (d *Dir) replace(name string, old []dataSet) error {
 	return nil
 }
 
-// retire moves a data set out of Redis's sight. Then it deletes the files whose data the node has.
+// retire takes a data set out of Redis's sight. That takes one step, because its manifest goes first. The directory
+// of the parts stays: another Redis may use it too.
 func (d *Dir) retire(s dataSet) error {
-	kept, err := d.freeName(s.top())
+	files := slices.Compact(append([]string{s.Name}, s.Paths...))
+	if !d.record.keeps(s) {
+		return d.removeAll(files)
+	}
+	kept, err := d.freeName(s.Name)
 	if err != nil {
 		return err
 	}
-	if err := d.rename(s.top(), kept); err != nil {
-		return err
-	}
-	if !d.record.keeps(s) && d.remove(s, kept) == nil {
-		return nil
+	for _, name := range files {
+		if err := d.rename(name, name+strings.TrimPrefix(kept, s.Name)); err != nil {
+			return err
+		}
 	}
 	d.config.Log.Warn("files of Redis that the node has not imported are kept under another name: "+
 		"delete them when you no longer need them", "event", "save", "kept", d.path(kept))
 	return nil
 }
 
-// remove deletes the directory of an AOF, which now has another name. It fails if the directory has other files.
-func (d *Dir) remove(s dataSet, directory string) error {
-	for _, path := range append(slices.Clone(s.Paths), s.Name, s.top()) {
-		moved := directory + path[len(s.top()):]
-		if err := d.config.Own.FS.Remove(d.path(moved)); err != nil {
+func (d *Dir) removeAll(names []string) error {
+	for _, name := range names {
+		if err := d.config.Own.FS.Remove(d.path(name)); err != nil {
+			return err
+		}
+		if err := d.syncName(name); err != nil {
 			return err
 		}
 	}
@@ -190,8 +209,10 @@ func (d *Dir) rename(from, to string) error {
 	if err := d.config.Own.FS.Rename(d.path(from), d.path(to)); err != nil {
 		return err
 	}
-	return d.config.Own.FS.SyncDir(d.config.Own.Path)
+	return d.syncName(to)
 }
+
+func (d *Dir) syncName(name string) error { return d.config.Own.FS.SyncDir(filepath.Dir(d.path(name))) }
 
 // syncBytes keeps each sync short. A long one would delay the syncs of the log.
 const syncBytes = 8 << 20

@@ -92,8 +92,8 @@ func (s *Settings) SetParameter(name, text string) (why string, exists bool) {
 		return reasonOfRedis(s.Set(row, text)), true
 	case !isRow && !isParameter:
 		return "", false
-	case isRow && !row.Secret && text == s.Text(row), isParameter && text == s.value(p):
-		return "", true
+	case isRow && !row.Secret && text == s.Text(row), isParameter && text == s.value(p) && p.Treatment != Exceeded:
+		return "", true // appendonly always shows yes, but the way back to Redis needs to know what was set
 	case isRow || p.AtStart:
 		return immutable, true
 	case len(text) > maxParameterBytes:
