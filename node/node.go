@@ -69,6 +69,7 @@ type Node struct {
 	loaded              chan struct{} // closed when load has returned
 	replica             *replica.Node // set before that; nil after an error
 	areRedisFilesBehind bool          // at the start, see redisdir.Dir.IsBehind
+	notingRequirePass   sync.Mutex
 	isHandingOver       atomic.Bool
 
 	isRestored   bool         // see wal.Identity
@@ -120,6 +121,7 @@ func (n *Node) build(ctx context.Context) context.Context {
 	n.server = server.New(server.Config{
 		Node: n.handle, Settings: n.settings, Metrics: n.metrics.Server, Log: log,
 		Shutdown: func() { n.cancel(nil) }, Version: Version, Changes: n.changes, RedisFiles: n.redis,
+		NewRequirePass: n.noteRequirePass,
 	})
 	stats.Register(n.registry, n.figures)
 	return ctx

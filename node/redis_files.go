@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"redoubt/admin/transfer"
@@ -33,7 +34,7 @@ func newRedisFiles(n *Node) redisFiles {
 // Has implements server.RedisFiles. A member of a larger cluster is in the place of no Redis.
 func (f redisFiles) Has(file server.RedisFile) bool {
 	c := f.node.settings.Current()
-	return c.AsRedis && f.node.isSingle() && (file == server.RDBFile || c.RedisFiles().AppendOnly == "yes")
+	return c.AsRedis && f.node.isSingle() && (file == server.RDBFile || c.WritesAOF())
 }
 
 // Write implements server.RedisFiles.
@@ -100,7 +101,7 @@ func (n *Node) noteStop(complete []server.RedisFile) {
 // errOfEarlyStop returns the result of a stop while the node loads. Exit code 0 would promise that Redis has all data.
 func (n *Node) errOfEarlyStop() error {
 	c := n.config
-	if !n.areRedisFilesBehind || !c.AsRedis || !c.HasNoPeers || !c.SavesAtStop() && c.RedisFiles().AppendOnly != "yes" {
+	if !n.areRedisFilesBehind || !c.AsRedis || !c.HasNoPeers || !c.SavesAtStop() && !c.WritesAOF() {
 		return nil
 	}
 	return errors.New("the node has all its data, but a Redis in this directory would get older ones, because the node " +
@@ -110,9 +111,16 @@ func (n *Node) errOfEarlyStop() error {
 // showChangedFiles shows a problem while somebody else has written a file of Redis. It returns when ctx ends.
 func (n *Node) showChangedFiles(ctx context.Context) {
 	const name = "redis_files_changed"
+	warnOfOldFiles := sync.OnceFunc(func() {
+		n.program.Log.Warn("the files of Redis in the data directory get old, because only a single node writes them: "+
+			"remove them, and use redoubt backup or redoubt export", "event", "save")
+	})
 	for await.Time(ctx, 5*time.Second) == nil {
 		if n.replica.Recent().Loading != nil {
 			continue
+		}
+		if !n.isSingle() && n.redis.Volume() != nil {
+			warnOfOldFiles()
 		}
 		if err := n.redis.Check(n.handle.History()); err != nil {
 			n.replica.Raise(machine.Problem{Name: name, Text: err.Error()})

@@ -15,15 +15,18 @@ const (
 	allUsers    = "users" // only if config.Settings.UsersFollowTheStart
 	usersFile   = "aclfile"
 	requirePass = "requirepass"
-	// notGiven is the value of the last two if the start lacks them. Version 0.2.0 has noted neither, so a
-	// missing name means "unknown". Therefore an upgrade replaces no users.
+	// livePass is the requirepass from the newest CONFIG SET. Only the saved values have it.
+	livePass = "requirepass of CONFIG SET"
+	// notGiven is the value of usersFile and requirePass if the start lacks them. Version 0.2.0 has noted neither,
+	// so a missing name means "unknown". Therefore an upgrade replaces no users.
 	notGiven = "none"
 )
 
+func hashOf(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
+
 // noteUsers adds what the start says about users to v.now.
 func (n *Node) noteUsers(v *startValues) {
-	hash := func(text []byte) string { return fmt.Sprintf("%x", sha256.Sum256(text)) }
-	users, given := hash(bytes.Join(v.users, []byte("\n"))), v.now.Given
+	users, given := hashOf(bytes.Join(v.users, []byte("\n"))), v.now.Given
 	given[usersFile], given[requirePass] = notGiven, notGiven
 	if n.config.UsersFollowTheStart() {
 		given[allUsers] = users
@@ -32,7 +35,22 @@ func (n *Node) noteUsers(v *startValues) {
 		given[usersFile] = users
 	}
 	if n.config.RequirePass != "" {
-		given[requirePass] = hash([]byte(n.config.RequirePass))
+		given[requirePass] = hashOf([]byte(n.config.RequirePass))
+	}
+}
+
+// noteRequirePass is called by CONFIG SET. The user will write that password into the settings of the next start.
+func (n *Node) noteRequirePass(password string) {
+	n.notingRequirePass.Lock()
+	defer n.notingRequirePass.Unlock()
+	var saved lastStart
+	err := n.dir().LoadLastStart(&saved)
+	if err == nil && saved.Given != nil {
+		saved.Given[livePass] = hashOf([]byte(password))
+		err = n.dir().SaveLastStart(saved)
+	}
+	if err != nil {
+		n.program.Log.Warn("a start with the new requirepass may remove the stored users", "event", "config", "err", err)
 	}
 }
 
@@ -56,7 +74,8 @@ func (n *Node) takeUsers(ctx context.Context, v *startValues) error {
 		return err
 	}
 	if !n.server.AwaitsUsers() {
-		n.program.Log.Warn("the users of this start replace those of the data directory", "event", "config")
+		n.program.Log.Warn("the users of this start replace those of the data directory", "event", "config",
+			"before", n.server.UserNames())
 	}
 	return n.server.ReplaceUsers(v.users)
 }
@@ -79,10 +98,14 @@ func (n *Node) replacesUsers(v *startValues) bool {
 }
 
 // locksOutOldUsers reports whether a new requirepass ends the stored users. Anybody may have made them while the
-// node had none. As redis-server, each new password does so, because Redis keeps no users.
+// node had none. As redis-server, each new password does so, because Redis keeps no users. The password that was in
+// force before the start is not new.
 func (n *Node) locksOutOldUsers(v *startValues) bool {
-	return n.config.RequirePass != "" && v.isEdited(requirePass) &&
-		(v.saved.Given[requirePass] == notGiven || n.config.AsRedis && n.hasAlwaysBeenAlone())
+	if n.config.RequirePass == "" || !v.isEdited(requirePass) {
+		return false
+	}
+	isNew := v.saved.Given[livePass] != v.now.Given[requirePass]
+	return v.saved.Given[requirePass] == notGiven || isNew && n.config.AsRedis && n.hasAlwaysBeenAlone()
 }
 
 // checkUsers is called when the node has the current users. A start with requirepass never leaves its node open,

@@ -106,6 +106,10 @@ func configSet(c *conn, args [][]byte, dst []byte) []byte {
 		return resp.AppendError(dst, err.Error())
 	}
 	c.server.settings.update(func(v *config.Settings) bool { return setOwn(v) == "" })
+	if after.RequirePass != before.RequirePass && c.server.newRequirePass != nil {
+		c.socket.Detach() // it writes a file
+		c.server.newRequirePass(after.RequirePass)
+	}
 	c.server.applyTimeout()
 	c.server.limitClientMemory()
 	c.server.tracking.ApplyLimit()

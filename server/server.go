@@ -56,7 +56,7 @@ type Node interface {
 	StopIfDamaged(error)
 }
 
-// Config has the dependencies of a Server. Shutdown, Changes, RedisFiles and Now are optional.
+// Config has the dependencies of a Server. Shutdown, Changes, RedisFiles, NewRequirePass and Now are optional.
 type Config struct {
 	Node     Node
 	Settings *Settings
@@ -66,6 +66,8 @@ type Config struct {
 	Changes  *changes.Feed
 	// RedisFiles is for a node in the place of a Redis.
 	RedisFiles RedisFiles
+	// NewRequirePass is called when CONFIG SET has changed that setting. It may wait for the disk.
+	NewRequirePass func(password string)
 	// Now is the clock for the timeouts of blocking commands. If it is nil, the server uses
 	// time.Now. The simulator has its own clock.
 	Now func() time.Time
@@ -86,7 +88,9 @@ type Server struct {
 	changes  *changes.Feed // nil = off
 
 	redisFiles RedisFiles // may be nil
-	saves      saves
+
+	newRequirePass func(password string) // may be nil
+	saves          saves
 
 	requests  resp.Pool // memory for pipelines
 	commands  commandTable
@@ -149,9 +153,10 @@ func New(c Config) *Server {
 	s := &Server{
 		node: c.Node, settings: c.Settings, metrics: c.Metrics, log: c.Log,
 		version: c.Version, stop: c.Shutdown, changes: c.Changes, now: c.Now, redisFiles: c.RedisFiles,
-		started:   time.Now(),
-		stallTime: netpoll.StallTime,
-		permits:   make(chan struct{}, 1), permitTime: permitTime,
+		newRequirePass: c.NewRequirePass,
+		started:        time.Now(),
+		stallTime:      netpoll.StallTime,
+		permits:        make(chan struct{}, 1), permitTime: permitTime,
 		ended:     make(chan struct{}),
 		runID:     newRunID(),
 		throttle:  newLoginThrottle(),

@@ -106,6 +106,14 @@ func (s *Server) RefusesRequirePass() bool {
 	return v.RequirePass != "" && users.Default().IsOn() && !v.acceptsRequirePass(users)
 }
 
+// UserNames returns the names of the users that the node knows.
+func (s *Server) UserNames() (names []string) {
+	for _, u := range s.users.Load().All() {
+		names = append(names, u.Name)
+	}
+	return names
+}
+
 // UsersImage returns the users for fsm.Store.ImportUsers.
 func (s *Server) UsersImage() []byte { return s.users.Load().AppendTo(nil) }
 

@@ -225,6 +225,16 @@ func TestStartsKeepTheUsersOfCommands(t *testing.T) {
 	}
 }
 
+func TestStartWithThePasswordInForceKeepsTheUsers(t *testing.T) {
+	s := newStandIn(t)
+	s.tell(`
+		start --requirepass old
+		AUTH old = OK ; ACL SETUSER app on >a = OK ; CONFIG SET requirepass new = OK
+		start --requirepass new
+		logs in: new, not old
+		AUTH app a = OK`, s.restart)
+}
+
 // The data directories of version 0.2.0 do not say which password and which file their last start had.
 func TestStartWithAnUnknownPastReplacesNoUsers(t *testing.T) {
 	s := newStandIn(t)

@@ -113,9 +113,10 @@ func (r *imageReader) checkVolumes(dataDir string) error {
 // chooseAppendOnly takes the default of the image whose directory the node uses. A directory that has only an RDB
 // file was not written with that default.
 func (r *imageReader) chooseAppendOnly(s *Settings) {
-	isDefault := slices.ContainsFunc(images(), func(i image) bool { return i.hasAOF && i.dataDir == s.DataDir })
+	s.imageHasAOF = slices.ContainsFunc(images(), func(i image) bool { return i.hasAOF && i.dataDir == s.DataDir }) ||
+		slices.ContainsFunc(r.inUse, func(i image) bool { return i.hasAOF && slices.Contains(r.namedDirs, s.DataDir) })
 	hasOnlyRDB := r.hasAny(s.DataDir, s.RedisFiles().DBFilename) && !r.hasAOF(s.DataDir, s)
-	if isDefault && !hasOnlyRDB && s.ofRedis["appendonly"] == "" {
+	if s.imageHasAOF && !hasOnlyRDB && s.ofRedis["appendonly"] == "" {
 		s.store(parameters()["appendonly"], "yes")
 	}
 }

@@ -200,7 +200,7 @@ func (r *imageReader) checkOpenNode(s *Settings) error {
 		s.notes = append(s.notes, "the node obeys "+strings.Join(r.guessed, ", ")+", as the images of Bitnami and "+
 			"Redis Stack do. To ignore them as Redis's own image does, give the container the command redis-server")
 	}
-	ignored := r.signsOfProtection()
+	ignored := r.signsOfProtection(s)
 	isOpen := s.IsOpenToAll() || r.denied != nil && s.RequirePass == ""
 	if len(ignored) == 0 || !isOpen || isYes(r.environ[allowsNoPassword]) {
 		return nil
@@ -215,10 +215,15 @@ func (r *imageReader) checkOpenNode(s *Settings) error {
 }
 
 // signsOfProtection returns the variables without an effect that suggest that the replaced server was not open.
-func (r *imageReader) signsOfProtection() []string {
+func (r *imageReader) signsOfProtection(s *Settings) []string {
 	names := slices.DeleteFunc(r.unread(), func(name string) bool {
 		return !mayProtect.MatchString(name) || slices.Contains([]string{"no", "false", "0"}, r.environ[name])
 	})
+	for _, a := range r.defaults {
+		if a.name == "requirepass" && s.RequirePass == "" {
+			names = append(names, strings.TrimPrefix(a.origin, "environment ")+" (another setting has emptied it)")
+		}
+	}
 	if !slices.ContainsFunc(images(), func(i image) bool { return i.needsPassword && r.hasVolumeOf(i) }) {
 		return names
 	}

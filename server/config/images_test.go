@@ -139,6 +139,10 @@ func TestNoNodeIsOpenInSilence(t *testing.T) {
 		{line: noCommand + "REDIS_PASSWORD_FILE=/missing", refusal: "REDIS_PASSWORD_FILE: open"},
 		{line: noCommand + "REDIS_PASSWORD_FILE=/empty", files: files{"/empty": "\n"}, refusal: "has REDIS_PASSWORD_FILE"},
 		{line: noCommand + "REDIS_DISABLE_COMMANDS=KEYS REDIS_PASS=hunter2", refusal: "has REDIS_PASS"},
+		{
+			line: noCommand + "REDIS_PASSWORD=hunter2", refusal: "has REDIS_PASSWORD (another setting",
+			files: files{"/opt/bitnami/redis/etc/redis.conf": `requirepass ""`},
+		},
 		{line: noCommand + "REDIS_PASSWORD=", mounts: "/bitnami", refusal: "has REDIS_PASSWORD"},
 		{line: noCommand + "ALLOW_EMPTY_PASSWORD=no", mounts: "/bitnami", refusal: "has ALLOW_EMPTY_PASSWORD"},
 		{line: noCommand + "REDIS_PASSWORD= ALLOW_EMPTY_PASSWORD=yes", mounts: "/bitnami"},
@@ -236,6 +240,9 @@ func TestBitnamiLoadsItsAOF(t *testing.T) {
 		check(t, err)
 		if got := s.RedisFiles().AppendOnly; got != want {
 			t.Errorf("%+v: appendonly is %q, want %q", sh, got, want)
+		}
+		if s.WritesAOF() != (want != "no") { // Bitnami would start empty without it
+			t.Errorf("%+v: the node writes the AOF: %t", sh, s.WritesAOF())
 		}
 	}
 }

@@ -26,6 +26,11 @@ func (s *Settings) RedisFiles() RedisFiles {
 	}
 }
 
+// WritesAOF reports whether a Redis in the place of the node may load the AOF.
+func (s *Settings) WritesAOF() bool {
+	return s.ofRedis["appendonly"] == "yes" || s.ofRedis["appendonly"] == "" && s.imageHasAOF
+}
+
 // SavesAtStop reports whether Redis would write its RDB file at a clean stop. It does unless save is empty.
 func (s *Settings) SavesAtStop() bool {
 	points, isGiven := s.ofRedis["save"]

@@ -145,6 +145,7 @@ type Derived struct {
 
 	ofCluster    map[string]string // see ClusterSettings
 	userLines    [][]byte          // with hashes in place of passwords
+	imageHasAOF  bool              // the image that the node replaces has appendonly yes by default
 	notes        []string          // warnings that arise while the settings are read
 	includeDepth int
 	pipe         string // a file of settings that cannot be read again
