@@ -13,6 +13,8 @@ import (
 	"redoubt/wal"
 )
 
+var errDatabases = fmt.Errorf("%w", wal.ErrIdentity)
+
 // ownIdentity returns the identity in the data directory, if there is one.
 func ownIdentity(c *config.Settings, dir wal.Dir) (id wal.Identity, found bool, err error) {
 	if id, found, err = dir.LoadIdentity(); found && err == nil {
@@ -22,7 +24,7 @@ func ownIdentity(c *config.Settings, dir wal.Dir) (id wal.Identity, found bool, 
 		}
 		if id.Databases != c.Databases {
 			return id, false, fmt.Errorf("%w: %s was created with --databases %d, which cannot be changed to %d",
-				wal.ErrIdentity, c.DataDir, id.Databases, c.Databases)
+				errDatabases, c.DataDir, id.Databases, c.Databases)
 		}
 	}
 	return id, found, err

@@ -273,6 +273,10 @@ func (n *Node) findIdentity(ctx context.Context, dir wal.Dir) (id wal.Identity, 
 	mustImport := !found
 	if err == nil && found {
 		mustImport, err = n.redis.Open()
+	} else if errors.Is(err, errDatabases) && n.config.AsRedis {
+		if isChanged, openErr := n.redis.Open(); isChanged { // the new data get a new identity
+			mustImport, err = true, openErr
+		}
 	}
 	if err != nil || !mustImport {
 		return id, origin, err

@@ -14,6 +14,9 @@ const unfinishedSuffix = ".setting-aside"
 // ImportName is a file that the user creates, so that the next start takes the data of Redis in place of the node's.
 const ImportName = "IMPORT"
 
+// RunsPath returns a file that a node writes about once a second while its log grows.
+func (d Dir) RunsPath() string { return d.path(runsName) }
+
 // IsImportWanted reports whether that file exists, and is empty.
 func (d Dir) IsImportWanted() bool {
 	size, isDir, err := d.FS.Stat(d.path(ImportName))

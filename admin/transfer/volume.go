@@ -167,6 +167,8 @@ type DataSet struct {
 	IsChosen, IsImported bool
 	// Dialect is what the server that wrote the files can read.
 	Dialect rdb.Dialect
+	// Written is the time at which the data were current, at the earliest.
+	Written time.Time
 	Version int // of the RDB format; 0: the files begin with commands
 	// History and Position are the state of which redoubt has made the first file. Redis drops them when it saves.
 	History  string
@@ -186,8 +188,10 @@ func (v *Volume) DataSets() (all []DataSet) {
 		if !h.isRDB && s.name == v.options.AppendFilename { // newer servers keep their AOF in a directory
 			h.dialect = rdb.Redis6
 		}
+		written, _ := s.dataTimes(v.dir)
 		all = append(all, DataSet{
-			Name: s.name, Paths: s.paths, IsAOF: s.isAOF, IsChosen: s.name == v.chosen.name, IsImported: s.isImported,
+			Written: written,
+			Name:    s.name, Paths: s.paths, IsAOF: s.isAOF, IsChosen: s.name == v.chosen.name, IsImported: s.isImported,
 			Dialect: h.dialect, Version: h.version, History: h.history, Position: uint64(h.position),
 		})
 	}

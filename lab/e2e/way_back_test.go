@@ -377,3 +377,13 @@ func TestStopDuringTheStartAfterAKill(t *testing.T) {
 		s.want(s.addr(), "DBSIZE", "200000")
 	}
 }
+
+func TestRedisHasUsedMoreDatabases(t *testing.T) {
+	s, redis := newStandIn(t), redistest.Redis72.Installed(t)
+	s.takeTurn(s.redoubt()).stop()
+	u := s.takeTurn(redis, "--databases", "32")
+	s.want(s.addr(), "SELECT 20", "OK", "SET k v", "OK")
+	u.stop()
+	s.takeTurn(s.redoubt(), "--databases", "32")
+	s.want(s.addr(), "SELECT 20", "OK", "GET k", "v")
+}

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"redoubt/admin/transfer"
 	"redoubt/wal"
@@ -63,6 +64,9 @@ func (d *Dir) Open() (mustImport bool, err error) {
 		return true, d.checkWantedImport(sets)
 	}
 	if d.record == nil {
+		if len(sets) > 0 && d.config.IsOfRedis && d.isNewerThanTheNode(sets[0]) {
+			return false, d.refuseStart(sets[0])
+		}
 		d.keepUnknown(sets)
 		return false, nil
 	}
@@ -97,6 +101,13 @@ func (d *Dir) checkWantedImport(sets []dataSet) error {
 		d.record = &record{} // so Import sets the data aside
 	}
 	return nil
+}
+
+// isNewerThanTheNode reports whether a Redis has saved since a node without a record has last written its log.
+func (d *Dir) isNewerThanTheNode(s dataSet) bool {
+	const copyTime = time.Minute // a copy of the directory gives the files new times, in any order
+	runs, err := os.Stat(d.config.Own.RunsPath())
+	return s.IsChosen && s.History == "" && err == nil && s.Written.After(runs.ModTime().Add(copyTime))
 }
 
 // keepUnknown begins the record of a directory that has none. Release 0.2.0 did not note what it had imported.

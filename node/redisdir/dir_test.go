@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"redoubt/admin/transfer"
 	"redoubt/fsm"
@@ -368,6 +369,18 @@ func TestWriteLeavesThePartsOfAnotherRedis(t *testing.T) {
 					t.Errorf("the write has left %q", slices.Collect(maps.Keys(left)))
 				}
 			}
+		}
+	}
+}
+
+// Somebody has tried release 0.2.0, and has gone back to Redis for a long time.
+func TestStartWithoutARecordRefusesWhatRedisHasWrittenLater(t *testing.T) {
+	for age, want := range map[time.Duration]error{time.Second: nil, time.Hour: ErrChanged} {
+		d := dirAt(t.TempDir(), "", wal.OS())
+		files{"dump.rdb": dumpOf("redis"), "RUNS": ""}.writeTo(t, d.path(""))
+		check(t, os.Chtimes(d.path("RUNS"), time.Time{}, time.Now().Add(-age)))
+		if _, err := d.Open(); !errors.Is(err, want) {
+			t.Errorf("the node has last run %v before the save: %v", age, err)
 		}
 	}
 }
